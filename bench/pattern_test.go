@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/redistest"
+	"github.com/evald/evald/internal/testutil/redistest"
 	"github.com/evald/evald/scripts"
 )
 

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/redistest"
+	"github.com/evald/evald/internal/testutil/redistest"
 )
 
 // piped covers every form of reply, and of quoting.

@@ -17,8 +17,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/evald/evald/internal/proctest"
-	"github.com/evald/evald/internal/redistest"
+	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/redistest"
 	"github.com/evald/evald/scripts"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/evald/evald/internal/redistest"
+	"github.com/evald/evald/internal/testutil/redistest"
 )
 
 var quick = LockOptions{TTL: 2 * time.Second, MinWait: time.Millisecond, MaxWait: 5 * time.Millisecond}

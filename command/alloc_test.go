@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/inprocess"
+	"github.com/evald/evald/internal/testutil/inprocess"
 )
 
 // TestNoAllocations pins what a command allocates from its parsed arguments to the written reply, the turn's end included.

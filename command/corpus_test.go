@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/corpus"
-	"github.com/evald/evald/internal/inprocess"
+	"github.com/evald/evald/internal/testutil/corpus"
+	"github.com/evald/evald/internal/testutil/inprocess"
 )
 
 // way is one way in which every file must give the same replies.

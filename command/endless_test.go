@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/inprocess"
+	"github.com/evald/evald/internal/testutil/inprocess"
 )
 
 // TestEndlessRepliesAreNotBegun asks for more elements than any reply may have. Building the reply up to the limit would keep everybody

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/inprocess"
+	"github.com/evald/evald/internal/testutil/inprocess"
 )
 
 // TestStreamAllocations pins what the usual stream commands allocate; XADD's nodes are left out by averaging.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/stream"
-	"github.com/evald/evald/internal/enginetest"
+	"github.com/evald/evald/internal/testutil/enginetest"
 )
 
 // entry is the rows of some turns, as one node gives them to another.

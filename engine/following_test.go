@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/enginetest"
+	"github.com/evald/evald/internal/testutil/enginetest"
 )
 
 // TestFollowingHides: while another node leads, expired keys and fields are absent for readers, and stay until that node

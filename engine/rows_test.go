@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/enginetest"
+	"github.com/evald/evald/internal/testutil/enginetest"
 )
 
 // TestRowsGiveTheKeyspace runs random units, rolled-back ones among them, and after every turn loads the rows into a new keyspace.

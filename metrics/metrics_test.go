@@ -17,7 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/certtest"
+	"github.com/evald/evald/internal/testutil/certtest"
 	"github.com/evald/evald/server"
 )
 

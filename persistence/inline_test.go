@@ -8,7 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/enginetest"
+	"github.com/evald/evald/internal/testutil/enginetest"
 )
 
 // Inline commits: the loop writes to the log itself.

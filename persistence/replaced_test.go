@@ -7,7 +7,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/evald/evald/internal/enginetest"
+	"github.com/evald/evald/internal/testutil/enginetest"
 )
 
 // Files of a store that were deleted, emptied, or taken from another store by hand.

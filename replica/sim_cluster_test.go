@@ -7,7 +7,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/evald/evald/internal/enginetest"
+	"github.com/evald/evald/internal/testutil/enginetest"
 )
 
 // This file is a whole run: a cluster with its clients works while things break, then all is mended, and what the clients

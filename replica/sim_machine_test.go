@@ -3,7 +3,7 @@ package replica
 import (
 	"time"
 
-	"github.com/evald/evald/internal/enginetest"
+	"github.com/evald/evald/internal/testutil/enginetest"
 )
 
 // This file is a simulated machine: what outlives a process (disk, tables, clocks), and the events that stop or end one.

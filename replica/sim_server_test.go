@@ -8,7 +8,7 @@ import (
 	"go.etcd.io/raft/v3"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/enginetest"
+	"github.com/evald/evald/internal/testutil/enginetest"
 )
 
 // This file is the server above a simulated replica: the loop with its turns, on a real keyspace.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/liveredis"
+	"github.com/evald/evald/internal/testutil/liveredis"
 	"github.com/evald/evald/scripting/lua"
 	"github.com/evald/evald/scripting/types"
 )

@@ -3,7 +3,7 @@ package server
 import (
 	"testing"
 
-	"github.com/evald/evald/internal/corpus"
+	"github.com/evald/evald/internal/testutil/corpus"
 )
 
 // TestSessionsCoverEveryCommand makes sure that every command of the server's table is called in a recorded session, or in the corpus of

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/redistest"
+	"github.com/evald/evald/internal/testutil/redistest"
 )
 
 // TestMigrate moves keys to another server. The replies are those of Redis 7.0.15.

@@ -19,7 +19,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/certtest"
+	"github.com/evald/evald/internal/testutil/certtest"
 )
 
 // startTLS runs a server with a port for TLS, and returns the port's address.

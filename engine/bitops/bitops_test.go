@@ -12,8 +12,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/liveredis"
-	"github.com/evald/evald/internal/transcript"
+	"github.com/evald/evald/internal/testutil/liveredis"
+	"github.com/evald/evald/internal/testutil/transcript"
 )
 
 func randomString(r *rand.Rand) []byte {

@@ -14,8 +14,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/liveredis"
-	"github.com/evald/evald/internal/transcript"
+	"github.com/evald/evald/internal/testutil/liveredis"
+	"github.com/evald/evald/internal/testutil/transcript"
 )
 
 // digest shows short strings whole and long ones by hash.

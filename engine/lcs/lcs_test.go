@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/liveredis"
-	"github.com/evald/evald/internal/transcript"
+	"github.com/evald/evald/internal/testutil/liveredis"
+	"github.com/evald/evald/internal/testutil/transcript"
 )
 
 func recordReplies(t *testing.T, w io.Writer) {

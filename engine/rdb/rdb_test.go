@@ -18,7 +18,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/engine/stream"
-	"github.com/evald/evald/internal/liveredis"
+	"github.com/evald/evald/internal/testutil/liveredis"
 )
 
 var record = flag.Bool("record", false, "record goldens from a redis-server in PATH")

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/liveredis"
-	"github.com/evald/evald/internal/transcript"
+	"github.com/evald/evald/internal/testutil/liveredis"
+	"github.com/evald/evald/internal/testutil/transcript"
 )
 
 const transcriptLimits = 10 // stream-node-max-entries of the recording

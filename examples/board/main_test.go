@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/exampletest"
+	"github.com/evald/evald/internal/testutil/exampletest"
 )
 
 func TestBoard(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/client"
-	"github.com/evald/evald/internal/exampletest"
+	"github.com/evald/evald/internal/testutil/exampletest"
 )
 
 func TestCatalogue(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/evald/evald/internal/exampletest"
+	"github.com/evald/evald/internal/testutil/exampletest"
 )
 
 func TestGateway(t *testing.T) {

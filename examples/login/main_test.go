@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/exampletest"
+	"github.com/evald/evald/internal/testutil/exampletest"
 )
 
 func TestLogin(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/exampletest"
+	"github.com/evald/evald/internal/testutil/exampletest"
 )
 
 func TestStock(t *testing.T) {

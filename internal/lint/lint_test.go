@@ -74,16 +74,17 @@ func rooms() []room {
 			"github.com/tidwall/resp", "github.com/rogpeppe/go-internal/diff", "github.com/fsnotify/fsnotify", "golang.org/x/term"}},
 		{"evaldtest/disk", []string{"evaldtest", "persistence", "server"}},
 		{"evaldtest", []string{"server", "server/logs", "client/respclient", "github.com/tidwall/resp"}}, // whoever imports it compiles these
+		{"internal/app", []string{"cli", "internal/version", "cluster", "replica", "replica/peer", "server", "server/...", "metrics", "console",
+			"persistence", "scripting", "engine", "command", "engine/rdb", "scripts", "client/...", "bench", "github.com/urfave/cli/v2"}},
 		{"internal/files", nil},
 		{"internal/handoff", nil},
 		{"internal/version", nil},
-		{"internal/redistest", []string{"client/respclient", "internal/proctest"}},
-		{"internal/exampletest", []string{"internal/redistest", "client/...", "github.com/redis/go-redis/v9/..."}},
+		{"internal/testutil/redistest", []string{"client/respclient", "internal/testutil/proctest"}},
+		{"internal/testutil/exampletest", []string{"internal/testutil/redistest", "client/...", "github.com/redis/go-redis/v9/..."}},
 		{"internal", []string{"internal/...", "engine/...", "command", "scripting/...", "persistence", "server/...", "client/...", "scripts",
 			"github.com/tidwall/resp"}},
 		{"tests", []string{"..."}},
-		{"", []string{"cli", "internal/version", "cluster", "replica", "replica/peer", "server", "server/...", "metrics", "console",
-			"persistence", "scripting", "engine", "command", "engine/rdb", "scripts", "client/...", "bench", "github.com/urfave/cli/v2"}},
+		{"", []string{"internal/app"}},
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/liveredis"
+	"github.com/evald/evald/internal/testutil/liveredis"
 )
 
 // diffDriver runs the program in ARGV[1], so that redis compiles and caches one script only.

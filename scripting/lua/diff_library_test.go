@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/liveredis"
+	"github.com/evald/evald/internal/testutil/liveredis"
 )
 
 func TestLibraryDiff(t *testing.T) {

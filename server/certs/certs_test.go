@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/certtest"
+	"github.com/evald/evald/internal/testutil/certtest"
 	"github.com/evald/evald/server/certs"
 )
 

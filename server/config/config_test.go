@@ -37,7 +37,8 @@ func TestValuesAreRead(t *testing.T) {
 	if err != nil || len(files) == 0 {
 		t.Fatal(files, err)
 	}
-	files = append(files, "../../main.go", "../../log.go", "../../service.go", "../../cluster.go")
+	program, _ := filepath.Glob("../../internal/app/*.go")
+	files = append(files, program...)
 	read := map[string]bool{}
 	for _, name := range files {
 		text, err := os.ReadFile(name)

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/anishathalye/porcupine"
-	"github.com/evald/evald/internal/proctest"
+	"github.com/evald/evald/internal/testutil/proctest"
 )
 
 var plant = flag.Bool("planted", false, "build servers with a bug each, and see whether their histories tell")

@@ -18,7 +18,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/proctest"
+	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/tidwall/resp"
 )
 

@@ -22,7 +22,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"github.com/evald/evald/internal/proctest"
+	"github.com/evald/evald/internal/testutil/proctest"
 )
 
 var (

@@ -12,8 +12,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/evald/evald/internal/certtest"
-	"github.com/evald/evald/internal/proctest"
+	"github.com/evald/evald/internal/testutil/certtest"
+	"github.com/evald/evald/internal/testutil/proctest"
 )
 
 // TestTLS runs the sessions again by TLS. The clients have no password: their certificate makes them an ACL user, and nobody

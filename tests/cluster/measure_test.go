@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/proctest"
-	"github.com/evald/evald/internal/redistest"
+	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/redistest"
 )
 
 // The measurements need a quiet machine, so they run only with -args -measure: `make bench-cluster`.

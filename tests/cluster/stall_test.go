@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/proctest"
+	"github.com/evald/evald/internal/testutil/proctest"
 )
 
 // TestStalledDisk freezes the file system of the leader for 4 seconds while 50 clients write, and measures the longest time

@@ -10,7 +10,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/proctest"
+	"github.com/evald/evald/internal/testutil/proctest"
 )
 
 // site is a server with a console.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"github.com/evald/evald/internal/proctest"
+	"github.com/evald/evald/internal/testutil/proctest"
 )
 
 // faint returns the texts of a page whose colour is too close to what lies behind them (WCAG 2, level AA), and "wide" if the page

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/proctest"
+	"github.com/evald/evald/internal/testutil/proctest"
 )
 
 var rounds = flag.Int("rounds", 9, "how often the server is killed")

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/proctest"
-	"github.com/evald/evald/internal/redistest"
 	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/redistest"
 )
 
 var (

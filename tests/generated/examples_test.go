@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/exampletest"
-	"github.com/evald/evald/internal/proctest"
+	"github.com/evald/evald/internal/testutil/exampletest"
+	"github.com/evald/evald/internal/testutil/proctest"
 )
 
 func TestExpress(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/generate"
-	"github.com/evald/evald/internal/proctest"
+	"github.com/evald/evald/internal/testutil/proctest"
 )
 
 // pythons returns the interpreters that have the modules: of clients/python/.venv, of PATH, and of the system, whose packages

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/proctest"
-	"github.com/evald/evald/internal/redistest"
+	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/redistest"
 )
 
 // servers returns how to start each kind of server.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/redistest"
+	"github.com/evald/evald/internal/testutil/redistest"
 )
 
 // The real redis-cli debugs an EVAL script, in both modes, and with a function named in its shebang. What it prints against a real

@@ -14,7 +14,7 @@ import (
 	"github.com/tidwall/resp"
 
 	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/redistest"
+	"github.com/evald/evald/internal/testutil/redistest"
 	"github.com/evald/evald/persistence"
 	"github.com/evald/evald/server"
 )

@@ -19,8 +19,8 @@ import (
 	"github.com/tidwall/resp"
 
 	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/proctest"
-	"github.com/evald/evald/internal/redistest"
+	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/redistest"
 )
 
 // server is a running server with a connection to it.

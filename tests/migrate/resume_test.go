@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/evald/evald/internal/proctest"
+	"github.com/evald/evald/internal/testutil/proctest"
 )
 
 // relay passes connections on to a server. Once armed it lets so many bytes of replies through, then cuts the connection, or holds it.

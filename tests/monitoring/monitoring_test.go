@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/proctest"
+	"github.com/evald/evald/internal/testutil/proctest"
 )
 
 const docs = "../../docs/"

@@ -21,7 +21,7 @@ import (
 
 	"github.com/evald/evald/cli"
 	"github.com/evald/evald/evaldtest"
-	"github.com/evald/evald/internal/certtest"
+	"github.com/evald/evald/internal/testutil/certtest"
 )
 
 // TestMain lets this test binary be evald, for a process of its own in the terminal.

@@ -4,7 +4,7 @@ import (
 	"flag"
 	"testing"
 
-	"github.com/evald/evald/internal/inprocess"
+	"github.com/evald/evald/internal/testutil/inprocess"
 	"github.com/evald/evald/tests/diff"
 )
 

@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/proctest"
-	"github.com/evald/evald/internal/redistest"
+	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/redistest"
 )
 
 var (

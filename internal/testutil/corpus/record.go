@@ -7,7 +7,7 @@ import (
 	"net"
 	"testing"
 
-	"github.com/evald/evald/internal/redistest"
+	"github.com/evald/evald/internal/testutil/redistest"
 )
 
 var (

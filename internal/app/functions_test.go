@@ -1,4 +1,4 @@
-package main
+package app
 
 // Tests of what people use who write functions: evald dev from outside, and docs/functions.md line by line.
 
@@ -20,7 +20,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/redistest"
+	"github.com/evald/evald/internal/testutil/redistest"
 )
 
 // freeAddr returns an address on which nobody listens.
@@ -245,7 +245,7 @@ func TestTestsOnRedis(t *testing.T) {
 
 // The stories of the pattern library hold.
 func TestPatternStories(t *testing.T) {
-	if out, err := exec.Command("evald", "test", "examples/patterns").CombinedOutput(); err != nil {
+	if out, err := exec.Command("evald", "test", "../../examples/patterns").CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}
 }
@@ -278,7 +278,7 @@ func TestFunctionsGuide(t *testing.T) {
 	if _, err := exec.LookPath("redis-cli"); err != nil {
 		t.Skip("needs redis-cli on PATH: ", err)
 	}
-	page, err := os.ReadFile("docs/functions.md")
+	page, err := os.ReadFile("../../docs/functions.md")
 	if err != nil {
 		t.Fatal(err)
 	}

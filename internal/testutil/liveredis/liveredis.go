@@ -11,7 +11,7 @@ import (
 	"github.com/tidwall/resp"
 
 	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/redistest"
+	"github.com/evald/evald/internal/testutil/redistest"
 )
 
 // Client is a connection to a redis-server that lives as long as the test.

@@ -1,5 +1,5 @@
 // Tests of the whole program from outside: it serves, is killed, serves again, and names what keeps it from starting.
-package main
+package app
 
 import (
 	"context"
@@ -16,11 +16,11 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/certtest"
+	"github.com/evald/evald/internal/testutil/certtest"
 )
 
 func TestMain(m *testing.M) {
-	testscript.Main(m, map[string]func(){"evald": main})
+	testscript.Main(m, map[string]func(){"evald": Main})
 }
 
 // TestProgram runs testdata/*.txt with free addresses, $ADDR, $ADDR2, $BUS and $BUS2, and certificates in $CERTS. The

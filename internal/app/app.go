@@ -1,0 +1,307 @@
+// Package app is the evald program: it connects the command line to the server, the store and the cluster.
+package app
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"runtime"
+	"runtime/pprof"
+	"strings"
+	"sync/atomic"
+	"syscall"
+
+	"github.com/evald/evald/cli"
+	"github.com/evald/evald/console"
+	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/rdb"
+	"github.com/evald/evald/internal/version"
+	"github.com/evald/evald/metrics"
+	"github.com/evald/evald/persistence"
+	"github.com/evald/evald/server"
+	"github.com/evald/evald/server/certs"
+	"github.com/evald/evald/server/config"
+)
+
+// Main runs the command line in os.Args and exits.
+func Main() {
+	os.Args = hideSecrets(os.Args)
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	app := cli.App{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Environ: os.Environ(), Serve: serve,
+		IsParameter: server.IsParameter, RedisVersion: server.RedisVersion, Check: check, RDB: rdbFormat(), Local: local,
+		Commands: server.Commands}
+	code := app.Run(ctx, os.Args)
+	stop()
+	os.Exit(code)
+}
+
+// local starts a server in this process that keeps its data in memory, for the tools of those who write functions.
+func local(o cli.LocalOptions) (cli.LocalServer, error) {
+	s, err := server.New(server.Options{Addr: o.Addr, Config: o.Config, Log: o.Log, ScriptFailed: o.Failed, Guest: true})
+	if err != nil {
+		return nil, err
+	}
+	s.Start()
+	return s, nil
+}
+
+// serve runs a server until ctx ends, SIGTERM or SIGINT comes, or a client says SHUTDOWN.
+func serve(ctx context.Context, o cli.ServeOptions) error {
+	so := server.Options{
+		Addr: o.Addr, UnixSocket: o.UnixSocket, Dir: o.Dir, Loading: o.Loading,
+		ConfigFile: o.ConfigFile, ConfigText: o.ConfigText, Config: o.Config, Arguments: o.Arguments,
+	}
+	if o.AsRedis {
+		so.Defaults = [][]string{{"appendonly", "no"}, {"bind", "*", "-::*"}}
+	}
+	start, err := so.Parameters()
+	if err != nil {
+		return err
+	}
+	if start.Daemonize && os.Getenv(inBackground) == "" {
+		return startInBackground(o.ConfigText)
+	}
+	process := newService(start)
+	so.Dir, so.Told = start.Dir, process.tell
+	err = serveWith(ctx, o, so, start, process)
+	process.end(err)
+	return err
+}
+
+// serveWith prepares the process for the server, and runs it.
+func serveWith(ctx context.Context, o cli.ServeOptions, so server.Options, start *config.Table, process *service) error {
+	if o.CPUProfile != "" {
+		stop, err := profile(o.CPUProfile)
+		if err != nil {
+			return err
+		}
+		defer stop()
+	}
+	durable := !keepsNothing(o, start)
+	if durable || start.Find("dir").Given {
+		if err := workIn(start.Dir, &so.UnixSocket); err != nil {
+			return start.Blame("dir", err)
+		}
+	}
+	log, err := openLog(o, start)
+	if err != nil {
+		return start.Blame("logfile", err)
+	}
+	defer log.Close()
+	var serving atomic.Pointer[server.Server] // in a cluster one follows another
+	defer onHangup(func() {
+		log.Reopen()
+		if s := serving.Load(); s != nil {
+			s.ReloadCertificates()
+		}
+	})()
+	so.Made = serving.Store
+	so.Certificates = new(certs.InForce)
+	process.log, so.Log, so.LogLevel = log.Logger, log.Logger, &log.Level
+	if durable {
+		so.OpenStore, so.StoreFiles = openStore(so.Log, start.MaxMemory), persistence.MaxFiles()
+	}
+	traces, err := openTraces(start, &so)
+	if err != nil {
+		return start.Blame("trace-endpoint", err)
+	}
+	defer traces.Close()
+	if start.HTTPPort != 0 {
+		site, err := openSite(start, &so, traces)
+		if err != nil {
+			return start.Blame("http-port", err)
+		}
+		defer site.Close()
+		so.Made = func(s *server.Server) { serving.Store(s); site.Show(s) }
+	}
+	err = run(ctx, o, so, start)
+	if err != nil && log.InFile() { // the command line prints it to standard error
+		log.Error("The server ends", "error", err)
+	}
+	return err
+}
+
+// workIn makes dir the working directory: as in Redis the paths of parameters count from there. That of the flag for a
+// Unix socket keeps its meaning.
+func workIn(dir string, unixSocket *string) (err error) {
+	if *unixSocket != "" {
+		if *unixSocket, err = filepath.Abs(*unixSocket); err != nil {
+			return err
+		}
+	}
+	if err = os.MkdirAll(dir, 0o755); err == nil {
+		err = os.Chdir(dir)
+	}
+	if err != nil {
+		return fmt.Errorf("data directory: %w", err)
+	}
+	return nil
+}
+
+// run runs a server of its own, or a node of a cluster.
+func run(ctx context.Context, o cli.ServeOptions, so server.Options, start *config.Table) error {
+	if so.OpenStore != nil && os.Getenv("GOMAXPROCS") == "" {
+		// One more than there are processors: else the loop, back from the kernel, waits for one of Go's processors while the store's
+		// goroutines have them, for whole time slices. The system parts the real ones more finely. Without a store Go's collector
+		// would use it, and take the loop's processor from it.
+		runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + 1)
+	}
+	so.Log.Info(fmt.Sprintf("Starting evald %s, PID: %d", version.Number, os.Getpid()), // test libraries wait for the id
+		"redis", server.RedisVersion, "dir", so.Dir, "config", so.ConfigFile)
+	if len(o.Unknown) > 0 {
+		so.Log.Warn("These variables are no parameters, and have no effect", "names", strings.Join(o.Unknown, ", "))
+	}
+	if o.Cluster != "" {
+		if so.OpenStore == nil {
+			return errors.New("a node of a cluster must keep its data: appendonly must be yes")
+		}
+		return serveCluster(ctx, o, so)
+	}
+	if so.OpenStore != nil {
+		if err := adopt(ctx, so, start); err != nil {
+			return err
+		}
+	}
+	err := server.Run(ctx, so)
+	if errors.Is(err, persistence.ErrInUse) && o.AsRedis && !start.AppendOnly && !start.Find("dir").Given {
+		// Many a redis-server may run in one folder, and test libraries start them so. Which of them has left its data there is chance.
+		so.Log.Warn("Another server keeps its data in this folder, so this one keeps nothing on disk. Give it a dir of its own to change that")
+		so.OpenStore = nil
+		return server.Run(ctx, so)
+	}
+	return err
+}
+
+// openTraces begins to send slow scripts to the collector that the parameters name, if they name one.
+func openTraces(start *config.Table, so *server.Options) (*metrics.Traces, error) {
+	if start.TraceEndpoint == "" {
+		return nil, nil
+	}
+	traces, err := metrics.OpenTraces(metrics.TraceOptions{Endpoint: start.TraceEndpoint, Headers: start.TraceHeaders,
+		Version: version.Number, Log: so.Log})
+	if err != nil {
+		return nil, err
+	}
+	so.SlowRun = traces.Add
+	return traces, nil
+}
+
+// openSite opens the HTTP port.
+func openSite(start *config.Table, so *server.Options, traces *metrics.Traces) (*metrics.Site, error) {
+	o := metrics.Options{Port: start.HTTPPort, Bind: strings.Fields(start.HTTPBind), Hosts: strings.Fields(start.HTTPHosts),
+		Password: start.HTTPPassword, Profile: start.HTTPProfile, Traces: traces, Log: so.Log}
+	if start.HTTPTLS {
+		loaded, err := start.TLS.Load() // /healthz answers before there is a server
+		if err != nil {
+			return nil, fmt.Errorf("http-tls: %w", err)
+		}
+		so.Certificates.Set(loaded)
+		o.TLS = so.Certificates.Site()
+	}
+	if start.Console != "no" {
+		o.Console = console.New(console.Options{ReadOnly: start.Console == "read-only", Log: so.Log})
+	}
+	return metrics.Listen(o)
+}
+
+// keepsNothing reports whether the server keeps nothing on disk. As in Redis that takes two settings: neither a log nor
+// save points.
+func keepsNothing(o cli.ServeOptions, start *config.Table) bool {
+	return o.InMemory || !start.AppendOnly && start.Find("save").Given && start.Save == ""
+}
+
+// openStore returns how a server opens its store. A small maxmemory gives the store small buffers.
+func openStore(log *slog.Logger, maxMemory int) func(dir, fsync string) (server.Store, error) {
+	return func(dir, fsync string) (server.Store, error) {
+		policy, err := persistence.ParsePolicy(fsync)
+		if err != nil {
+			return nil, err
+		}
+		// A nil *Store in the interface would not be nil: errors return it apart.
+		store, err := persistence.Open(persistence.Options{Dir: dir, Policy: policy, Memory: persistence.MemoryFor(maxMemory),
+			WillLoad: true, Log: log})
+		if err != nil {
+			return nil, err
+		}
+		return store, nil
+	}
+}
+
+// profile writes a CPU profile to a file until stop is called.
+func profile(file string) (stop func(), err error) {
+	f, err := os.Create(file)
+	if err != nil {
+		return nil, fmt.Errorf("CPU profile: %w", err)
+	}
+	if err := pprof.StartCPUProfile(f); err != nil {
+		f.Close()
+		return nil, fmt.Errorf("CPU profile: %w", err)
+	}
+	return func() {
+		pprof.StopCPUProfile()
+		f.Close()
+	}, nil
+}
+
+// check verifies a store. Rows of functions, scripts and users are read, but nothing of them runs.
+func check(dir string) (cli.StoreReport, error) {
+	ks := engine.New(engine.Options{Random: func() uint64 { return 0 }})
+	for prefix := byte('A'); prefix <= 'Z'; prefix++ {
+		ks.RegisterRows(prefix, anyRow{})
+	}
+	r, err := persistence.Check(persistence.Options{Dir: dir}, ks)
+	if err != nil {
+		return cli.StoreReport{}, err
+	}
+	entries, err := checkNode(dir, r.Commit)
+	if err != nil {
+		r.Faults = append(r.Faults, "the log of the cluster: "+err.Error())
+	}
+	return cli.StoreReport{Tables: r.Tables, Rows: r.Rows, Keys: r.Keys, Entries: entries, Faults: r.Faults}, nil
+}
+
+// rdbFormat is Redis's file format for import and export.
+func rdbFormat() cli.RDBFormat {
+	return cli.RDBFormat{
+		Read:  func(r io.Reader) cli.RDBReader { return rdbReader{rdb.NewFileReader(r)} },
+		Write: func(w io.ReadWriteSeeker) cli.RDBWriter { return rdb.NewFileWriter(w) },
+		CheckValue: func(payload []byte) error {
+			_, err := rdb.Decode(payload)
+			return err
+		},
+		CheckCode: func(payload []byte) error {
+			_, err := rdb.DecodeFunctions(payload)
+			return err
+		},
+		DumpCode: func(sources []string) []byte {
+			return new(rdb.Writer).Functions(func(yield func([]byte) bool) {
+				for _, s := range sources {
+					if !yield([]byte(s)) {
+						return
+					}
+				}
+			})
+		},
+	}
+}
+
+// rdbReader gives a file's entries the type the command line knows.
+type rdbReader struct{ *rdb.FileReader }
+
+func (r rdbReader) Next() (cli.RDBEntry, error) {
+	e, err := r.FileReader.Next()
+	return cli.RDBEntry(e), err
+}
+
+// anyRow takes every row of another room for good.
+type anyRow struct{}
+
+func (anyRow) Row([]byte) ([]byte, bool) { return nil, false }
+func (anyRow) LoadRow(_, _ []byte) error { return nil }
+func (anyRow) SetRow(_, _ []byte)        {}
+func (anyRow) DropRow([]byte)            {}
