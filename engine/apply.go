@@ -154,6 +154,7 @@ func (a *Applier) Delete(key []byte) {
 	case rowHeader:
 		a.fail(key, a.dropHeader(key))
 	case rowState:
+		a.fail(key, a.ks.applyPin(key, false))
 	default:
 		a.named(key, nil, false)
 	}
@@ -195,7 +196,7 @@ func (a *Applier) state(key, value []byte) error {
 	case string(swapRow):
 		return a.ks.applySwap(value)
 	}
-	return nil // other state rows belong to the store itself
+	return a.ks.applyPin(key, true)
 }
 
 func (a *Applier) named(key, value []byte, set bool) {

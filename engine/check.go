@@ -53,11 +53,20 @@ func (c *checker) fault(format string, args ...any) {
 
 func (c *checker) database(db *DB) {
 	n, timed, used := 0, 0, int64(0)
+	var protected tally
 	db.dict.All(func(e entry) bool {
 		n++
 		used += int64(entrySize(e))
 		if entryHas(e, flagTTL) {
 			timed++
+		}
+		if db.protects(entryKey(e)) {
+			protected.add(e, 1)
+		}
+		if entryKind(e).big() {
+			if _, listed := c.ks.objects.protected[entryObject(e)]; listed != db.protects(entryKey(e)) {
+				c.fault("db %d: key %.80q and its object differ in protection", db.index, entryKey(e))
+			}
 		}
 		c.entry(db, e)
 		return true
@@ -80,6 +89,9 @@ func (c *checker) database(db *DB) {
 	if b.places != db.blocks.places || b.unfilled != db.blocks.unfilled {
 		c.fault("db %d: pages have %v places, %v of them free; counted as %v and %v", db.index, b.places, b.unfilled,
 			db.blocks.places, db.blocks.unfilled)
+	}
+	if protected != db.protected {
+		c.fault("db %d: protected entries are %+v, counted as %+v", db.index, protected, db.protected)
 	}
 	if used != db.used {
 		c.fault("db %d: entries take %d bytes, counted as %d", db.index, used, db.used)

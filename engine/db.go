@@ -77,6 +77,9 @@ func (db *DB) touchEntry(key []byte, old entry, removed bool) {
 		keepForUndo(old)
 	}
 	db.ks.record(t)
+	if removed {
+		db.changePin(key, false)
+	}
 }
 
 // insert adds a new entry and records it. Its key must be absent, or hidden while expiry is paused.
@@ -102,7 +105,7 @@ func (db *DB) insert(e entry) {
 func (db *DB) attach(e entry) {
 	db.dict.Insert(e)
 	revive(e)
-	db.used += int64(entrySize(e))
+	db.account(e, 1)
 	if entryHas(e, flagTTL) {
 		db.ttl.add(e)
 	}
@@ -118,13 +121,14 @@ func (db *DB) named(e entry) {
 	before := cap(o.name)
 	o.name = append(o.name[:0], entryKey(e)...)
 	db.ks.objects.used += int64(cap(o.name) - before)
+	db.classifyObject(e)
 }
 
 // detach takes an entry out of the table and the expiry heap.
 func (db *DB) detach(e entry) {
 	db.dict.Delete(entryKey(e))
 	db.blocks.retire(e)
-	db.used -= int64(entrySize(e))
+	db.account(e, -1)
 	if entryHas(e, flagTTL) {
 		db.ttl.remove(e)
 	}
@@ -217,7 +221,8 @@ func (db *DB) swapBlock(e, c entry) {
 	}
 	db.blocks.retire(e)
 	revive(c)
-	db.used += int64(entrySize(c) - entrySize(e))
+	db.account(e, -1)
+	db.account(c, 1)
 	db.ks.unit.held += db.ks.replaced(e, c)
 	switch had, has := entryHas(e, flagTTL), entryHas(c, flagTTL); {
 	case had && has:

@@ -58,18 +58,20 @@ type candidate struct {
 type evictPool struct {
 	policy     EvictPolicy
 	candidates []candidate
-	nextDB     int // for the random policies: databases take turns
+	nextDB     int  // for the random policies: databases take turns
+	missed     bool // see EvictMissed
 }
 
 // Evict removes keys by the policy until the data takes at most limit bytes or max keys are gone. Each step
 // samples so many keys of every database. Evict returns the number of removed keys and whether the limit is
-// met. It gives up when no key qualifies.
+// met. It gives up when no key qualifies. Protected keys never do.
 //
 // The caller surrounds it with a unit of its own: the removals are ordinary deletes with "evicted" events.
 func (ks *Keyspace) Evict(policy EvictPolicy, samples int, limit int64, max int) (n int, ok bool) {
 	if ks.pool.policy != policy {
 		ks.pool = evictPool{policy: policy}
 	}
+	ks.pool.missed = false
 	gone, avoided := ks.goneMemory(), 0
 	for ks.UsedMemory()-gone > limit {
 		if n >= max || policy == NoEviction || avoided > maxAvoided {
@@ -134,34 +136,51 @@ func (ks *Keyspace) victim(samples int) (*DB, entry) {
 			c := p.candidates[last]
 			p.candidates = p.candidates[:last] // offer uses the key's memory again
 			db := ks.byID[c.db]
-			if e := db.dict.Find(c.key); e != nil && (!p.policy.volatile() || entryHas(e, flagTTL)) {
+			if e := db.dict.Find(c.key); e != nil && !db.protects(c.key) && (!p.policy.volatile() || entryHas(e, flagTTL)) {
 				return db, e
 			}
 		}
 	}
 }
 
-// sample returns a random key that the policy may remove, or nil.
+// maxDraws bounds the search for one unprotected key.
+const maxDraws = 256
+
+// sample returns a random key that the policy may remove. It returns nil if there is none, or if it has drawn only
+// protected keys.
 func (db *DB) sample(policy EvictPolicy) entry {
-	rnd := db.ks.random
+	n, protected := db.dict.Len(), db.protected.keys
 	if policy.volatile() {
-		if n := len(db.ttl.items); n > 0 {
-			return db.ttl.items[rnd()%uint64(n)].t.entry()
+		n, protected = len(db.ttl.items), db.protected.volatile
+	}
+	if n == protected {
+		return nil
+	}
+	for range maxDraws {
+		var e entry
+		if policy.volatile() {
+			e = db.ttl.items[db.ks.random()%uint64(n)].t.entry()
+		} else {
+			e = db.dict.Random(db.ks.random)
 		}
-		return nil
+		if protected == 0 || !db.protects(entryKey(e)) {
+			return e
+		}
 	}
-	if db.dict.Len() == 0 {
-		return nil
-	}
-	return db.dict.Random(rnd)
+	db.ks.pool.missed = true
+	return nil
 }
 
-// fillPool samples keys of db into the pool. It returns false if no key qualifies.
+// EvictMissed reports whether the last Evict failed to find keys that qualify among many protected ones. Another call
+// may find them.
+func (ks *Keyspace) EvictMissed() bool { return ks.pool.missed }
+
+// fillPool samples keys of db into the pool. It returns false if it finds none that qualifies.
 func (ks *Keyspace) fillPool(db *DB, samples int) (found bool) {
 	for range samples {
 		e := db.sample(ks.pool.policy)
 		if e == nil {
-			return false
+			break
 		}
 		ks.pool.offer(db, e, ks.evictScore(e))
 		found = true

@@ -46,6 +46,7 @@ func (db *DB) Flush() int {
 	}
 	n := db.dict.Len()
 	db.empty()
+	db.unpinAll()
 	ks.stats.Dirty += uint64(n)
 	return n
 }
@@ -53,10 +54,12 @@ func (db *DB) Flush() int {
 // empty forgets every entry.
 func (db *DB) empty() {
 	db.dict, db.blocks, db.ttl, db.used = dict.NewWeak(keyOffset), &blocks{}, expiryHeap{}, 0
+	db.protected = tally{}
 }
 
 func (db *DB) restoreFlushed(f *flushed) {
 	db.dict, db.blocks, db.ttl, db.used = f.dict, f.blocks, f.ttl, f.used
+	db.recountProtected()
 	for _, i := range f.objects {
 		db.ks.objects.at(i).gone = false
 		db.ks.retime(i)
@@ -92,5 +95,7 @@ func (ks *Keyspace) swap(x, y *DB) {
 	x.blocks, y.blocks = y.blocks, x.blocks
 	x.ttl, y.ttl = y.ttl, x.ttl
 	x.used, y.used = y.used, x.used
+	x.pins, y.pins = y.pins, x.pins
+	x.protected, y.protected = y.protected, x.protected
 	ks.byID[x.id], ks.byID[y.id] = x, y
 }

@@ -81,6 +81,8 @@ type Keyspace struct {
 	pool    evictPool
 	loose   bool // a database may need compaction
 
+	prefixes prefixSet // of the keys that are never evicted
+
 	// For units that are set aside, see beside.go.
 	asides    []*Aside // the last one is the one to go on with next
 	reads     []uint64 // hashes of the keys that the running unit has read, if it notes them
@@ -128,6 +130,7 @@ func New(o Options) *Keyspace {
 	}
 	ks := &Keyspace{Limits: DefaultLimits(), random: o.Random, ActiveExpire: true, named: map[byte]RowSource{}}
 	ks.objects.next = 1
+	ks.objects.protected = map[uint32]struct{}{}
 	for i := range o.Databases {
 		ks.dbs = append(ks.dbs, newDB(ks, i))
 		ks.byID = append(ks.byID, ks.dbs[i])
@@ -157,7 +160,7 @@ func (ks *Keyspace) Stats() *Stats { return &ks.stats }
 func (ks *Keyspace) UsedMemory() int64 {
 	n := ks.objects.used + int64(len(ks.hashes.items))*16
 	for _, db := range ks.dbs {
-		n += db.used + int64(db.dict.MemUsage()) + int64(len(db.ttl.items))*16
+		n += db.used + db.pins.bytes + int64(db.dict.MemUsage()) + int64(len(db.ttl.items))*16
 	}
 	return n
 }
@@ -171,6 +174,9 @@ type DB struct {
 	blocks *blocks    // memory of the entries
 	ttl    expiryHeap // keys by expiry
 	used   int64      // bytes of the entries
+
+	pins      pinSet
+	protected tally // the entries that are never evicted
 }
 
 func newDB(ks *Keyspace, index int) *DB {

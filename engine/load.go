@@ -96,7 +96,7 @@ func (l *Loader) state(key, value []byte) error {
 	case string(swapRow):
 		return ks.applySwap(value)
 	}
-	return nil // other state rows belong to the store itself
+	return ks.applyPin(key, true)
 }
 
 // applyState takes the clock and the next object id from the value of stateRow. Neither ever runs back.
@@ -196,7 +196,7 @@ func (db *DB) attachAll(list []header) {
 		db.dict.InsertAll(group[:n])
 		for _, e := range group[:n] {
 			db.blocks.load(e)
-			db.used += int64(entrySize(e))
+			db.account(e, 1)
 			if entryHas(e, flagTTL) {
 				db.ttl.add(e)
 			}

@@ -46,6 +46,8 @@ type objectTable struct {
 	free  []uint32
 	next  uint64 // next id
 	used  int64  // bytes
+
+	protected map[uint32]struct{} // indexes of the objects of protected keys
 }
 
 // maxObject is the highest id of an object. The upper 16 bits of an id are the number of the group that made
@@ -86,6 +88,7 @@ func (t *objectTable) add(id uint64, h home, owner uint8, v object) uint32 {
 func (t *objectTable) remove(i uint32) {
 	t.used -= t.slots[i].memory()
 	t.slots[i] = objectSlot{}
+	delete(t.protected, i)
 	t.free = append(t.free, i)
 }
 

@@ -55,6 +55,9 @@ func (ks *Keyspace) appendRows(rows *rowList, db *DB, e entry) {
 	b.key = headerKey(b.key[:0], db.id, entryKey(e))
 	b.val = ks.headerValue(b.val[:0], e)
 	rows.add(b.key, b.val)
+	if db.pins.has(entryKey(e)) {
+		rows.add(pinKey(nil, db.id, entryKey(e)), nil)
+	}
 	if !entryKind(e).big() {
 		return
 	}

@@ -10,6 +10,7 @@ import (
 // integers in row keys are big-endian. Layout, by the first byte of the row key:
 //
 //	'!' name                               state: clock, next object id, database ids (stateRow, swapRow)
+//	"!pin" db u8, key                      the key is never evicted, see protect.go
 //	'k' db u8, slot u16, key               header: kind u8, flags u8, [expiry u64 ms], inline value or home db u8, slot u16, object id u64
 //	'o' db u8, slot u16, object id u64, sub  element: what object.element gives
 //	'A'..'Z' name                          rows of other rooms (functions, scripts, users ...), see RowSource
@@ -227,6 +228,13 @@ func (ks *Keyspace) encodeTouch(w RowWriter, t *touch) {
 		b.key = append(o.home.rowPrefix(b.key[:0], o.id), ks.span(t.name)...)
 		if b.val, ok = o.v.element(b.val[:0], ks.span(t.name)); ok {
 			w.Set(b.key, b.val)
+		} else {
+			w.Delete(b.key)
+		}
+	case touchPin:
+		b.key = pinKey(b.key[:0], int(t.db), ks.span(t.name))
+		if ks.byID[t.db].pins.has(ks.span(t.name)) {
+			w.Set(b.key, []byte{})
 		} else {
 			w.Delete(b.key)
 		}

@@ -113,8 +113,9 @@ func (db *DB) overwrite(key []byte, kind Kind, vlen int, expire int64) entry {
 	if expire != KeepTTL && expire != entryExpire(e) {
 		if entryHas(e, flagTTL) != (expire != NoTTL) { // another block: drop the old value, so that it is not copied
 			before := entrySize(e)
+			db.account(e, -1)
 			*word(e, 8) = 0
-			db.used += int64(entrySize(e) - before)
+			db.account(e, 1)
 			db.ks.unit.held += entrySize(e) - before
 		}
 		e = db.setExpire(e, expire)

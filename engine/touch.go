@@ -21,6 +21,7 @@ const (
 	touchSwap                      // two databases changed places
 	touchShape                     // something beside the value changed, such as an encoding's name: only undo needs it
 	touchNamed                     // a named row that is not a key: function library, script, ACL user ...
+	touchPin                       // a key was pinned, or unpinned (had): its pin row
 )
 
 // A touch records one change. name points into the turn's arena and prev into the unit's, so that recording
@@ -305,6 +306,8 @@ func (ks *Keyspace) undoTo(first, arena, events int, dirty uint64) {
 			}
 		case touchFlush:
 			ks.byID[t.db].restoreFlushed(t.undo.(*flushed))
+		case touchPin:
+			ks.byID[t.db].setPin(ks.span(t.name), t.had)
 		case touchSwap:
 			ks.swap(ks.byID[t.db], ks.byID[t.id])
 		case touchShape, touchNamed:

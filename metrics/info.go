@@ -50,6 +50,8 @@ func fields() []field {
 		{info: "mem_clients_normal", name: "memory_clients_bytes", help: "Memory of the clients' buffers."},
 		{info: "used_memory_lua", name: "memory_lua_bytes", help: "Memory of Lua values after the last run."},
 		{info: "used_memory_scripts", name: "memory_scripts_bytes", help: "Sources of scripts and libraries."},
+		{info: "used_memory_protected", name: "memory_protected_bytes", help: "Memory of keys that are never evicted."},
+		{info: "protected_keys", name: "protected_keys", help: "Keys that are never evicted."},
 		{info: "maxmemory", name: "memory_max_bytes", help: "Limit of the used memory: maxmemory. 0 for none."},
 		{info: "total_system_memory", name: "memory_system_bytes", help: "Memory of the machine."},
 		{info: "allocator_allocated", name: "memory_allocated_bytes", help: "Heap that is allocated, with garbage."},

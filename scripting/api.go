@@ -27,6 +27,7 @@ func (r *Runtime) openRedis() {
 		{Name: "acl_check_cmd", Fn: r.inRun("acl_check_cmd", (*Runtime).aclCheckCmd)},
 		{Name: "require", Fn: r.require},
 		{Name: "rollback", Fn: r.inRun("rollback", (*Runtime).rollback)},
+		{Name: "protect", Fn: r.inRun("protect", (*Runtime).protect)},
 		{Name: "breakpoint", Fn: r.inRun("breakpoint", (*Runtime).breakpoint)},
 		{Name: "debug", Fn: r.inRun("debug", (*Runtime).debugLog)},
 	})
@@ -185,6 +186,19 @@ func (r *Runtime) setRepl(c *lua.Call) int {
 		r.throw(c, "ERR Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.")
 	}
 	return c.Return0()
+}
+
+// protect is redis.protect(key). It needs no permission of its own, because it applies only to a key that was written.
+func (r *Runtime) protect(c *lua.Call) int {
+	if c.N() != 1 || !c.Arg(1).IsString() {
+		r.throw(c, "ERR redis.protect() takes one key")
+	}
+	if !r.run.script.Wrote {
+		return c.Return1(lua.Bool(false))
+	}
+	ok, searched := r.run.ctx.DB.Protect(c.Arg(1).Bytes())
+	c.Steps(searched)
+	return c.Return1(lua.Bool(ok))
 }
 
 func (r *Runtime) aclCheckCmd(c *lua.Call) int {

@@ -168,6 +168,7 @@ func (s *Server) effects() map[string]func() error {
 		"requirepass":             s.applyRequirePass,
 		"maxmemory":               s.applyMaxMemory,
 		"maxmemory-policy":        s.applyMaxMemory,
+		"maxmemory-protect":       s.applyMaxMemory,
 		"maxmemory-clients":       func() error { s.nextCron = 0; return nil }, // it evicts clients
 		"busy-reply-threshold":    s.applyScriptLimits,
 		"script-max-runtime":      s.applyScriptLimits,

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math/bits"
 	"slices"
+	"strings"
 
 	"github.com/evald/evald/engine"
 )
@@ -13,10 +14,11 @@ const (
 	evictBudget = 500_000 // ns per command or turn, at the default of maxmemory-eviction-tenacity
 )
 
-// applyMaxMemory puts maxmemory and its policy into effect.
+// applyMaxMemory puts maxmemory, its policy and the protected prefixes into effect.
 func (s *Server) applyMaxMemory() error {
 	s.memory.policy, _ = engine.ParseEvictPolicy(s.config.MaxMemoryPolicy)
 	s.ks.Access().LFU = s.memory.policy.LFU()
+	s.ks.ProtectPrefixes(strings.Fields(s.config.MaxMemoryProtect))
 	return nil
 }
 
@@ -42,7 +44,7 @@ func (s *Server) evict() bool {
 		found = s.ownUnit(func() {
 			var n int
 			n, fits = s.ks.Evict(s.memory.policy, s.config.MaxMemorySamples, limit-s.memory.startup-s.memory.clients, evictBatch)
-			found = n > 0
+			found = n > 0 || s.ks.EvictMissed()
 		}) && found
 	}
 	s.latency("eviction-cycle", s.env.Nanotime()-start)

@@ -165,6 +165,8 @@ func (s *Server) infoMemory(b *strings.Builder) {
 		"used_memory_scripts", in.ScriptBytes+in.LibraryBytes,
 		"used_memory_scripts_human", human(in.ScriptBytes+in.LibraryBytes),
 	)
+	protectedKeys, protectedBytes := s.ks.Protected()
+	writeFields(b, "used_memory_protected", protectedBytes, "protected_keys", protectedKeys)
 	writeFields(b,
 		"maxmemory", s.config.MaxMemory, "maxmemory_human", human(int64(s.config.MaxMemory)),
 		"maxmemory_policy", policy, "allocator_frag_ratio", float64(h.inUse)/float64(max(h.allocated, 1)),

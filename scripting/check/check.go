@@ -128,7 +128,7 @@ type unit struct {
 	params    map[*syntax.Variable]origin // of callbacks: their keys and arguments
 	origins   map[*syntax.Variable]origin
 	members   map[member][]syntax.Expr
-	named     map[any]bool    // keys and extensions that were reported
+	named     map[any]bool    // keys and extensions that were reported, or need not be
 	meant     map[string]bool // variables whose names were probably misspelt elsewhere
 	needed    map[*syntax.Function]map[*syntax.Variable]*syntax.Name
 	findings  []Finding

@@ -36,6 +36,10 @@ func (u *unit) names() {
 				assigned[target] = true
 				u.assigned(target, written)
 			}
+		case *syntax.If:
+			for _, b := range n.Branches {
+				u.guard(b.Cond, b.Body)
+			}
 		case *syntax.Index:
 			if !assigned[n] {
 				u.field(n)
@@ -59,6 +63,28 @@ func (u *unit) names() {
 		}
 		seen[g.Name] = true
 		u.report(g.Pos(), "undefined", u.undefined(g))
+	}
+}
+
+// guard accepts an extension where the code has asked whether it exists: if redis.protect then ... end.
+func (u *unit) guard(cond syntax.Expr, body []syntax.Stat) {
+	switch c := cond.(type) {
+	case *syntax.Binary:
+		if c.Op == "and" {
+			u.guard(c.X, body)
+			u.guard(c.Y, body)
+		}
+	case *syntax.Index:
+		if n, ok := types.Names()[path(c)]; !ok || n.Redis || types.Loading(path(c)) {
+			return // while it loads a library, Redis raises an error for a field that it lacks
+		}
+		u.named[c] = true
+		syntax.WalkAll(body, func(n syntax.Node) bool {
+			if index, ok := n.(*syntax.Index); ok && path(index) == path(c) {
+				u.named[index] = true
+			}
+			return true
+		})
 	}
 }
 
@@ -142,7 +168,7 @@ func (u *unit) field(index *syntax.Index) {
 		u.report(index.Pos(), "undefined", "there is no "+name+similar(name, fields))
 		return
 	}
-	if n, ok := types.Names()[path(index)]; ok && !n.Redis {
+	if n, ok := types.Names()[path(index)]; ok && !n.Redis && !u.named[index] {
 		u.extension(index.Pos(), "Redis 7.0 has no "+name)
 	}
 }

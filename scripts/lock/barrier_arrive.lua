@@ -22,6 +22,7 @@ local left = arrivals(barrier)
 if not left then
   redis.call('HSET', barrier, '', int(n))
   redis.call('PEXPIRE', barrier, int(ttl))
+  protect(barrier)
   left = n
 end
 return arrive(barrier, KEYS[2], id, left)

@@ -50,10 +50,12 @@ if not owner then
   end
   if mine then
     fence = redis.call('INCR', seq)
+    protect(seq)
     drop_dead(queue, alive, now)
     redis.call('ZREM', queue, id)
     redis.call('ZREM', alive, id)
     redis.call('SET', lock, int(fence) .. ':' .. id, 'PX', int(ttl))
+    protect(lock)
     return {1, fence, 0, 0}
   end
 end
@@ -63,6 +65,7 @@ if heartbeat == 0 then
 end
 if not queued or tonumber(beat or 0) <= now then
   local ticket = redis.call('INCR', seq)
+  protect(seq)
   drop_dead(queue, alive, now)
   redis.call('ZADD', queue, int(ticket), id)
 else
@@ -72,6 +75,8 @@ redis.call('ZADD', alive, int(now + heartbeat), id)
 local position = redis.call('ZRANK', queue, id) + 1 -- before the expiry is set: a moment that has passed deletes the key
 outlive(alive, now + heartbeat)
 outlive(queue, now + heartbeat)
+protect(alive)
+protect(queue)
 if not owner then -- then the head's heartbeat bounds the wait
   left = heartbeat
 end

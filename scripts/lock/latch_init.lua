@@ -22,4 +22,5 @@ if left then
 end
 redis.call('HSET', latch, '', int(n))
 redis.call('PEXPIRE', latch, int(ttl))
+protect(latch)
 return {1, n}

@@ -32,4 +32,6 @@ end
 local term = redis.call('INCR', epoch)
 redis.call('HSET', leader, 'id', id, 'epoch', int(term), 'meta', meta or '')
 redis.call('PEXPIRE', leader, int(ttl))
+protect(leader)
+protect(epoch)
 return {1, term, id, ttl, meta or ''}

@@ -28,4 +28,6 @@ if owner then
 end
 local number = fence and redis.call('INCR', fence) or 0 -- before SET: it fails on a key of another type
 redis.call('SET', lock, token, 'PX', int(ttl))
+protect(lock)
+protect(fence)
 return {1, number, ttl}

@@ -31,6 +31,7 @@ for i = 1, #KEYS do
     lengthen(KEYS[i], ttl)
   else
     redis.call('SET', KEYS[i], token, 'PX', int(ttl))
+    protect(KEYS[i])
   end
 end
 return {1, 0, ttl}

@@ -26,5 +26,7 @@ if owner == token then
 end
 local number = redis.call('INCR', fence)
 redis.call('SET', lock, token, 'PX', int(ttl))
+protect(lock)
+protect(fence)
 wake(KEYS[3], lock)
 return {number, owner or ''}

@@ -42,9 +42,11 @@ local last = redis.call('ZREVRANGEBYSCORE', readers, '+inf', '(' .. int(now), 'W
 if last[2] then
   if wait > 0 then
     redis.call('SET', waiting, id, 'PX', int(wait))
+    protect(waiting)
   end
   return {0, last[2] - now}
 end
 redis.call('SET', writer, id, 'PX', int(ttl))
+protect(writer)
 redis.call('DEL', readers, waiting) -- readers: only locks that have run out
 return {1, 0}

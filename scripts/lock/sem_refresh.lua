@@ -11,7 +11,7 @@
 -- @flags allow-oom
 -- @since 0.1.0
 -- @example FCALL sem_refresh 1 sem:{db} w1 10000
--- include: shared/args.lua shared/clock.lua shared/expiry.lua
+-- include: shared/args.lua shared/protect.lua shared/clock.lua shared/expiry.lua
 
 local holders, weights, id, lease = KEYS[1], KEYS[2], ARGV[1], whole(ARGV[2], 1, MAX_MS)
 local bad = needs_text(id, 'id') or needs_ms(lease, 'lease')
@@ -29,8 +29,10 @@ if now + lease > deadline then
   deadline = now + lease
   redis.call('ZADD', holders, int(deadline), id)
   outlive(holders, deadline)
+  protect(holders)
   if weights then
     outlive(weights, deadline)
+    protect(weights)
   end
 end
 return {1, deadline - now}

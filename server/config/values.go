@@ -32,7 +32,7 @@ type Values struct {
 
 	// memory
 	MaxMemory, MaxMemorySamples, EvictionTenacity int
-	MaxMemoryPolicy                               string
+	MaxMemoryPolicy, MaxMemoryProtect             string
 	MaxMemoryClients                              int // bytes, or a percentage of MaxMemory as a negative number
 
 	// scripts and transactions

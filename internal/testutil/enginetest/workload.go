@@ -16,6 +16,7 @@ const Databases = 4
 func New(seed uint64) *engine.Keyspace {
 	ks := engine.New(engine.Options{Databases: Databases, Random: rand.New(rand.NewPCG(seed, 1)).Uint64})
 	LowLimits(&ks.Limits)
+	ks.ProtectPrefixes([]string{"key:1"})
 	return ks
 }
 
@@ -125,7 +126,11 @@ func (w *Workload) op() {
 		w.list, w.list, w.list, w.stream, w.stream,
 		w.remove, w.remove, w.expire, w.expire, w.transfer, w.transfer, w.transfer, w.whole,
 	}
-	ops[w.rng.IntN(len(ops))](w.db(), w.key())
+	i, db, key := w.rng.IntN(len(ops)), w.db(), w.key()
+	ops[i](db, key)
+	if i%4 == 0 {
+		db.Protect(key)
+	}
 }
 
 func (w *Workload) when() int64 {

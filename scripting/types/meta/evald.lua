@@ -8,6 +8,11 @@ server = redis
 ---@param message? string begins with an error code: 'EMPTY no coupons left'
 function redis.rollback(message) end
 
+---Keeps a key from being evicted until it is deleted or expires. Call it after writing the key.
+---@param key string
+---@return boolean ok false if it had no effect: the key does not exist, or the script has not changed it
+function redis.protect(key) end
+
 ---Returns the table that a library exports.
 ---@param library string its name
 ---@return table

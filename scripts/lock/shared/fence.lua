@@ -1,5 +1,5 @@
 -- The resource's side of fencing.
--- include: shared/args.lua
+-- include: shared/args.lua shared/protect.lua
 
 -- pass_fence accepts fence if it is the highest so far (or equal: the same owner again) and remembers it.
 local function pass_fence(mark, fence)
@@ -9,6 +9,7 @@ local function pass_fence(mark, fence)
   end
   if fence > highest then
     redis.call('SET', mark, int(fence))
+    protect(mark)
   end
   return {1, fence}
 end

@@ -1,6 +1,6 @@
 -- Permits with deadlines: a sorted set of holder to deadline and, when permits have weights, a hash of holder to weight
 -- whose field '' keeps the sum.
--- include: shared/args.lua shared/expiry.lua
+-- include: shared/args.lua shared/protect.lua shared/expiry.lua
 
 -- count_permits returns the permits in use at now and the holders that have run out but are still stored (up to 1000).
 local function count_permits(holders, weights, now)
@@ -55,8 +55,10 @@ end
 local function add_permit(holders, weights, id, weight, now, lease, used)
   redis.call('ZADD', holders, 'GT', int(now + lease), id)
   outlive(holders, now + lease)
+  protect(holders)
   if weights then
     redis.call('HSET', weights, id, int(weight), '', int(used))
     outlive(weights, now + lease)
+    protect(weights)
   end
 end

@@ -1,6 +1,6 @@
 -- The latch of a reentrant lock: it keeps the answer to one request, so that a client that lost the reply can ask
 -- again with the same request id without counting twice.
--- include: shared/args.lua
+-- include: shared/args.lua shared/protect.lua
 
 -- latched returns the answer kept for this request, or nil.
 local function latched(latch, request)
@@ -16,6 +16,7 @@ end
 local function keep(latch, request, answer, ms)
   if latch then
     redis.call('SET', latch, request .. ' ' .. int(answer), 'PX', int(ms))
+    protect(latch)
   end
 end
 

@@ -1,5 +1,5 @@
 -- What the locks kept in one string have in common.
--- include: shared/args.lua
+-- include: shared/args.lua shared/protect.lua
 
 -- lengthen sets a time to live of at least ttl ms and returns the one the key has now.
 local function lengthen(key, ttl)
@@ -8,6 +8,7 @@ local function lengthen(key, ttl)
     return left
   end
   redis.call('PEXPIRE', key, int(ttl))
+  protect(key)
   return ttl
 end
 

@@ -1,6 +1,6 @@
 -- A read-write lock: readers in a sorted set, each with its own deadline, so that a crashed reader delays a writer by
 -- its own lease and no other's.
--- include: shared/args.lua shared/expiry.lua
+-- include: shared/args.lua shared/protect.lua shared/expiry.lua
 
 -- reading returns the end of id's read lock, nil if it holds none at now.
 local function reading(readers, id, now)
@@ -19,5 +19,6 @@ local function add_reader(readers, id, now, ttl)
   redis.call('ZADD', readers, 'GT', int(now + ttl), id)
   local n = redis.call('ZCOUNT', readers, '(' .. int(now), '+inf')
   outlive(readers, now + ttl)
+  protect(readers)
   return n
 end
