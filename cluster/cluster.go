@@ -17,6 +17,11 @@ type View struct {
 	Why     string    // why the leader changed last, in plain words
 	Commit  uint64    // the newest log entry that a majority has
 	Nodes   []Node    // in the order of their ids
+
+	// Stale is how far this node's keyspace is behind the leader's, or may be if the leader does not answer.
+	Stale time.Duration
+	// Syncing is true until the keyspace has caught up with the leader for the first time since it was loaded.
+	Syncing bool
 }
 
 // A Node is one member of a cluster.
@@ -28,6 +33,7 @@ type Node struct {
 	Match   uint64        // the newest log entry that it has on disk. Only the leader knows
 	Lag     time.Duration // since this node heard from it
 	Alive   bool          // this node heard from it within the last second
+	Behind  time.Duration // age of the oldest committed entry that it lacks, up to a minute. Only the leader knows
 }
 
 // Node returns the node with an id, nil if the view has none.

@@ -57,6 +57,9 @@ type core struct {
 	pulses  map[uint64]int64 // when its process gave another sign of life
 	news    news
 
+	staleness staleness
+	space     space
+
 	marks [60]uint64 // what was committed at the end of each of the last seconds, the newest first
 
 	out     []*raftpb.Message // the rest is for the next work
@@ -77,7 +80,8 @@ type config struct {
 
 func newCore(o config) (*core, error) {
 	c := &core{id: o.id, log: o.log, now: o.now, lastTick: o.now, started: o.now, applied: o.applied, readable: o.applied,
-		refuses: electionTicks, heard: map[uint64]int64{}, pulses: map[uint64]int64{}, renewed: true}
+		refuses: electionTicks, heard: map[uint64]int64{}, pulses: map[uint64]int64{}, renewed: true,
+		space: space{reports: map[uint64]spaceReport{}}}
 	if err := c.members.read(o.members); err != nil {
 		return nil, err
 	}
@@ -125,6 +129,7 @@ func (c *core) tick(now int64) {
 		c.endChange()
 		c.promote()
 		c.watchDisk()
+		c.watchSpace()
 		c.chooseSpares()
 	}
 }
@@ -152,6 +157,8 @@ func (c *core) step(now int64, m *raftpb.Message) {
 		if c.ticks < c.refuses && string(m.GetContext()) != "CampaignTransfer" {
 			return
 		}
+	case raftpb.MsgHeartbeatResp:
+		c.space.reports[m.GetFrom()] = spaceReport{term: m.GetTerm(), low: m.GetReject()}
 	case raftpb.MsgTimeoutNow:
 		if !c.fit {
 			return
@@ -222,6 +229,7 @@ func (c *core) ready() (w work) {
 		}
 	}
 	c.endAsks(c.answered, true)
+	c.settleProbes()
 	w.messages = append(w.messages, c.out...)
 	w.calls, w.lines, w.copyFrom = c.calls, c.lines, c.copies
 	if c.renewed {
@@ -272,6 +280,9 @@ func (c *core) route(w *work, m *raftpb.Message) {
 	default:
 		if m.GetType() == raftpb.MsgPreVote && !c.fit {
 			return // without a keyspace it would lead, and serve nobody
+		}
+		if m.GetType() == raftpb.MsgHeartbeatResp && c.space.low {
+			m.Reject = new(true)
 		}
 		w.messages = append(w.messages, m)
 	}

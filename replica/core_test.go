@@ -184,6 +184,7 @@ func (c *testCluster) pass(ticks int) {
 		c.now += int64(tickEvery)
 		for _, n := range c.nodes {
 			n.tick(c.now)
+			n.probe()
 		}
 		c.run()
 	}

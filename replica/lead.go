@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"errors"
 
 	"go.etcd.io/raft/v3"
@@ -30,7 +31,7 @@ func (c *core) attach() {
 	b.reset()
 	c.lead = lead{batch: b}
 	c.reads.turns = nil
-	c.fit = false
+	c.fit, c.staleness = false, staleness{asOf: c.now}
 	if c.state == raft.StateLeader {
 		c.transfer(0, func(error) {}) // others need not wait until the new server has loaded its keyspace
 	}
@@ -114,9 +115,18 @@ func (c *core) transfer(to uint64, done func(error)) {
 
 // successor returns to if that node can lead, or the best of all if to is 0.
 func (c *core) successor(to uint64) uint64 {
+	if to != 0 {
+		return c.bestVoter(func(p progress) bool { return p.id == to })
+	}
+	return cmp.Or(c.bestVoter(func(p progress) bool { return !c.space.reports[p.id].low }),
+		c.bestVoter(func(progress) bool { return true }))
+}
+
+// bestVoter returns the eligible live voter with the longest log, 0 if there is none.
+func (c *core) bestVoter(eligible func(progress) bool) uint64 {
 	best := progress{}
 	for _, p := range c.progress() {
-		if p.id == c.id || !p.votes || !p.active || to != 0 && p.id != to {
+		if p.id == c.id || !p.votes || !p.active || !eligible(p) {
 			continue
 		}
 		if best.id == 0 || best.id == c.moving.idle || p.match > best.match && p.id != c.moving.idle {

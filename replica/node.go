@@ -252,7 +252,8 @@ func (n *Node) publish() (notify func()) {
 	n.changed.Broadcast()
 	more := n.hasMore()
 	old := n.view.Load()
-	news := old == nil || old.Leader != n.core.leader || old.Term != n.core.term || old.Elected != n.core.offersLead()
+	news := old == nil || old.Leader != n.core.leader || old.Term != n.core.term || old.Elected != n.core.offersLead() ||
+		old.Syncing == n.core.staleness.synced
 	s := n.store
 	if news || s != nil && s.durable.Load() != n.core.lead.durable {
 		n.renewView() // before the server sees that turns are durable: WAIT asks how many nodes have them
@@ -305,7 +306,9 @@ func (n *Node) ticks() {
 			n.writer.more.Signal()
 			n.taker.more.Signal()
 			n.core.setFull(n.tables.Full())
+			n.core.space.low = n.tables.WriteError() != nil
 			n.core.tick(n.now())
+			n.core.probe()
 			if n.renewView() && n.store != nil {
 				n.core.calls = append(n.core.calls, n.store.notify)
 			}

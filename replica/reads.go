@@ -65,9 +65,11 @@ func (c *core) confirmed(s raft.ReadState) {
 		}
 		c.settleReads()
 	}
-	for i := range r.asks {
-		if a := &r.asks[i]; a.round == round && a.began == began { // else it is the answer to a process that has ended
-			a.index = max(s.Index, 1)
+	for _, asks := range [...][]ask{r.asks, c.staleness.probes} {
+		for i := range asks {
+			if a := &asks[i]; a.round == round && a.began == began { // else it is the answer to a process that has ended
+				a.index = max(s.Index, 1)
+			}
 		}
 	}
 }

@@ -103,7 +103,7 @@ func (c *core) name(id uint64) string {
 // view returns what this node knows. start is the wall clock's time when the core's clock was 0.
 func (c *core) view(start time.Time) *cluster.View {
 	v := &cluster.View{Self: c.id, Leader: c.leader, Term: c.term, Why: c.news.why, Commit: c.commit,
-		Elected: c.offersLead()}
+		Elected: c.offersLead(), Stale: c.stale(), Syncing: !c.staleness.synced}
 	if c.leader != 0 {
 		v.Since = start.Add(time.Duration(c.news.since))
 	}
@@ -121,6 +121,9 @@ func (c *core) view(start time.Time) *cluster.View {
 				node.Lag = min(node.Lag, time.Duration(c.now-c.pulses[n.ID]))
 			}
 			node.Lag = node.Lag.Truncate(2 * tickEvery)
+			if c.state == raft.StateLeader {
+				node.Behind = c.behind(node.Match)
+			}
 		}
 		v.Nodes = append(v.Nodes, node)
 	}
@@ -130,5 +133,5 @@ func (c *core) view(start time.Time) *cluster.View {
 // same reports whether two views of a node say the same.
 func same(a, b *cluster.View) bool {
 	return a.Leader == b.Leader && a.Elected == b.Elected && a.Term == b.Term && a.Why == b.Why &&
-		a.Commit == b.Commit && slices.Equal(a.Nodes, b.Nodes)
+		a.Commit == b.Commit && a.Stale == b.Stale && a.Syncing == b.Syncing && slices.Equal(a.Nodes, b.Nodes)
 }
