@@ -93,6 +93,10 @@ func peerOptions(ctx context.Context, o cli.ServeOptions, so *server.Options) (p
 	if po.Secret == "" && !peer.OnlyLoopback(list) {
 		return po, errors.New("a cluster needs a secret that its nodes know and nobody else: --set cluster-secret=..., the same on all")
 	}
+	if start.ClusterSecret == "" && po.Secret != "" {
+		so.Log.Warn("The nodes authenticate each other with the requirepass of their configuration. " +
+			"Set cluster-secret to that value before you change requirepass there")
+	}
 	at := "" // a name of this machine may lead to an address that others cannot reach, so listen on all
 	if peer.IsLoopback(host) {
 		at = host
@@ -146,6 +150,16 @@ func runReplica(ctx context.Context, transport *peer.Transport, so server.Option
 		}
 		return nodeStore{store, transport}, nil
 	}
+	// Installing a snapshot stops the server but not the process. After STOPPING, systemd would kill the process when
+	// its stop timeout ends.
+	tell, process, stopping := so.Told, ctx, false
+	so.Told = func(state server.State) {
+		if state == server.Stopping && process.Err() == nil && errors.Is(node.Err(), replica.ErrCopied) {
+			return
+		}
+		stopping = state == server.Stopping
+		tell(state)
+	}
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	go func() {
@@ -164,6 +178,9 @@ func runReplica(ctx context.Context, transport *peer.Transport, so server.Option
 	}
 	if node.Err() != nil {
 		err = node.Err()
+	}
+	if stopping && errors.Is(err, replica.ErrCopied) {
+		err = nil // the snapshot arrived during a shutdown
 	}
 	return node.Applied(), errors.Join(err, node.Close())
 }
