@@ -29,7 +29,7 @@ type collector struct {
 // descriptions are those of the metrics that have labels, or more than one number.
 type descriptions struct {
 	build, errors, dbKeys, dbExpiring, dbTTL, replicaLag, replicaOffset *prometheus.Desc
-	turns, commits                                                      *prometheus.Desc
+	replicaUp, turns, commits                                           *prometheus.Desc
 	command, commandRejected, commandFailed                             *prometheus.Desc
 	script, scriptErrors, scriptRollbacks, scriptKills                  *prometheus.Desc
 	memory, memoryLimit                                                 *prometheus.Desc
@@ -46,7 +46,8 @@ func newCollector(figures func(context.Context) (server.Figures, error)) *collec
 		dbKeys:        desc("db_keys", "Keys of a database.", "db"),
 		dbExpiring:    desc("db_keys_expiring", "Keys of a database that have a time to live.", "db"),
 		dbTTL:         desc("db_ttl_average_seconds", "Average time to live of these keys.", "db"),
-		replicaLag:    desc("replica_lag_seconds", "How long ago the leader heard a follower.", "replica"),
+		replicaLag:    desc("replica_lag_seconds", "How long a follower has been silent or has lacked committed entries.", "replica"),
+		replicaUp:     desc("replica_up", "1 if the leader has heard a follower within the last second.", "replica"),
 		replicaOffset: desc("replica_offset", "Newest entry of the cluster's log that a follower has.", "replica"),
 		turns: desc("loop_turn_duration_seconds",
 			"Turns of the command loop. Whoever sends a command waits until the present one ends."),
@@ -109,6 +110,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 func (c *collector) collectInfo(p page, in info) {
 	p.gauge(c.d.build, 1, in["evald_version"], in["redis_version"])
 	codes := map[string]uint64{}
+	followers := map[string]map[string]float64{}
 	for name, value := range in {
 		switch {
 		case strings.HasPrefix(name, "errorstat_"):
@@ -120,14 +122,22 @@ func (c *collector) collectInfo(p page, in info) {
 			p.gauge(c.d.dbTTL, db["avg_ttl"]*milli, name[2:])
 		case replica.MatchString(name):
 			m := replicaLine.FindStringSubmatch(value)
-			if r := pairs(value); m != nil {
-				p.gauge(c.d.replicaLag, r["lag"], m[1]+":"+m[2])
-				p.gauge(c.d.replicaOffset, r["offset"], m[1]+":"+m[2])
+			if m == nil {
+				continue
+			}
+			// A replaced node and its successor share an address for a while, and a duplicate series fails the scrape.
+			if addr := m[1] + ":" + m[2]; followers[addr]["up"] == 0 {
+				followers[addr] = pairs(value)
 			}
 		case name == "store_commit_times":
 			sum, _ := in.number("store_commit_usec")
 			p.commits(c.d.commits, pairs(value), sum)
 		}
+	}
+	for addr, r := range followers {
+		p.gauge(c.d.replicaUp, r["up"], addr)
+		p.gauge(c.d.replicaLag, r["lag"], addr)
+		p.gauge(c.d.replicaOffset, r["offset"], addr)
 	}
 	for code, n := range byCode(codes, len(codes)) {
 		p.counter(c.d.errors, n, code)
@@ -136,7 +146,7 @@ func (c *collector) collectInfo(p page, in info) {
 
 var (
 	database    = regexp.MustCompile(`^db\d+$`)
-	replica     = regexp.MustCompile(`^slave\d+$`)
+	replica     = regexp.MustCompile(`^follower\d+$`)
 	replicaLine = regexp.MustCompile(`^ip=(.*),port=(\d+),`)
 	errorCode   = regexp.MustCompile(`^[A-Z][A-Z0-9_]{0,31}$`)
 )

@@ -130,6 +130,7 @@ func fields() []field {
 		{info: "master_repl_offset", name: "replication_offset", help: "Newest committed entry of the cluster's log."},
 		{info: "master_link_status", name: "leader_reachable", help: "A follower's view: 1 if it hears the leader."},
 		{info: "master_last_io_seconds_ago", name: "leader_silence_seconds", help: "How long ago a follower heard the leader."},
+		{info: "replica_stale_ms", unit: milli, name: "stale_seconds", help: "How far a follower's data is behind the leader's."},
 		{info: "relayed_clients", name: "clients_relayed", help: "Clients that this node connects with the leader."},
 	}
 }

@@ -165,6 +165,9 @@ func (s *Server) aclSetUser(x *command.Ctx) error {
 	if strings.ContainsAny(name, acl.Space) {
 		return command.Error("ERR Usernames can't contain spaces or null characters")
 	}
+	if err := (*userSource)(s).checkReplicated(name); err != nil {
+		return err
+	}
 	var words []string
 	for _, a := range x.Args[3:] {
 		words = append(words, string(a))
@@ -189,6 +192,9 @@ func (s *Server) aclDelUser(x *command.Ctx) error {
 	for _, a := range x.Args[2:] {
 		if string(a) == "default" {
 			return command.Error("ERR The 'default' user cannot be removed")
+		}
+		if err := (*userSource)(s).checkReplicated(string(a)); err != nil {
+			return err
 		}
 	}
 	for _, a := range x.Args[2:] {

@@ -127,6 +127,8 @@ func (s *Server) changes(x *command.Ctx) ([]change, error) {
 			return nil, errNotSet(name, config.Error("can't set immutable config"))
 		case p.Mode == config.Protected && !s.allowsProtected(x.Client, s.config.EnableProtected):
 			return nil, errNotSet(name, config.Error("can't set protected config"))
+		case p.Name == "requirepass" && s.InCluster() && s.acl.inFile["default"]:
+			return nil, errNotSet(name, config.Error("a file defines the default user: change the password there, on every node"))
 		case slices.ContainsFunc(list, func(c change) bool { return c.givenName == name }):
 			return nil, errNotSet(name, config.Error("duplicate parameter"))
 		}
@@ -193,6 +195,9 @@ func (s *Server) userLines() []string {
 	}
 	var lines []string
 	for _, name := range sortedNames(s.acl.users) {
+		if s.InCluster() && !s.acl.inFile[name] {
+			continue // a line would detach this node from later changes to the replicated user
+		}
 		line := "user " + config.Quote(name)
 		for rule := range strings.SplitSeq(s.acl.users[name].Rules(), " ") {
 			line += " " + config.Quote(rule)

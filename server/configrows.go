@@ -4,7 +4,7 @@ import "github.com/evald/evald/server/config"
 
 // paramRows is the prefix of the rows of parameters. A row is 'P' and the name, with the value as text.
 // CONFIG REWRITE writes one for each parameter that has another value than at start, if there is no
-// configuration file.
+// configuration file. In a cluster, CONFIG SET writes one for each replicated parameter that it sets.
 const paramRows = 'P'
 
 // paramSource is the server as the source of these rows.
@@ -18,15 +18,25 @@ func (s *paramSource) Row(name []byte) ([]byte, bool) {
 	return []byte(p.Value.String()), true
 }
 
-// LoadRow sets a parameter, unless a flag, a variable or the configuration file sets it. A value that is
-// refused has no effect.
+// replicates reports whether all nodes of the cluster share the parameter's stored value.
+func (m *member) replicates(p *config.Parameter) bool { return m.store != nil && !p.PerNode }
+
+// logOverride warns if the cluster's value differs from this node's configuration. Values may be secret.
+func (s *paramSource) logOverride(p *config.Parameter) {
+	if p.Given && p.Value.String() != p.Start {
+		s.opts.Log.Warn("The cluster's value overrides this node's configuration; change it with CONFIG SET", "name", p.Name)
+	}
+}
+
+// LoadRow sets a parameter. Flags, variables and the configuration file take precedence, unless the parameter is
+// replicated. A value that is refused has no effect.
 func (s *paramSource) LoadRow(name, value []byte) error {
 	p := s.config.Find(string(name[1:]))
 	switch {
 	case p == nil || p.Mode == config.Immutable:
 		s.config.Refused[string(name[1:])] = config.Error("this version has no such parameter")
 		return nil
-	case p.Given:
+	case p.Given && !s.member.replicates(p):
 		p.Stored = true // until the next CONFIG REWRITE
 		return nil
 	}
@@ -35,6 +45,7 @@ func (s *paramSource) LoadRow(name, value []byte) error {
 		s.config.Refused[p.Name] = err
 		return nil
 	}
+	s.logOverride(p)
 	// The password is set at once, because the default user's own row comes later and wins.
 	if p.Name == "requirepass" && !s.acl.inFile["default"] {
 		return (*Server)(s).applyRequirePass()
@@ -42,8 +53,8 @@ func (s *paramSource) LoadRow(name, value []byte) error {
 	return nil
 }
 
-// SetRow takes a value that CONFIG SET has given the cluster. At the next start this node's flags, variables and
-// configuration file win over it again. The password comes with the row of the default user.
+// SetRow takes a value that CONFIG SET has given the cluster. The password comes with the row of the default user,
+// except with an aclfile: users have no rows then.
 func (s *paramSource) SetRow(name, value []byte) {
 	p := s.config.Find(string(name[1:]))
 	switch {
@@ -52,6 +63,10 @@ func (s *paramSource) SetRow(name, value []byte) {
 	case !p.PerNode:
 		p.Stored = true
 		(*Server)(s).changeParam(p, string(value))
+		s.logOverride(p)
+		if p.Name == "requirepass" && s.config.ACLFile != "" && !s.acl.inFile["default"] {
+			(*userSource)(s).update("default", func() { s.acl.defaultUser.SetPassword(s.config.RequirePass) })
+		}
 	}
 }
 
@@ -102,22 +117,25 @@ func (s *Server) applyParam(p *config.Parameter, old string) {
 // parameter keeps its start value.
 func (s *Server) paramsLoaded() {
 	for _, p := range s.config.All() {
-		if p.Stored && !p.Given {
+		if p.Stored && (!p.Given || s.member.replicates(p)) {
 			s.applyParam(p, p.Start)
 		}
 	}
 }
 
-// storeParams writes or removes the rows.
+// storeParams writes or removes the rows. Those of replicated parameters are up to date.
 func (s *Server) storeParams() {
 	for _, p := range s.config.All() {
-		s.storeParam(p)
+		if !s.member.replicates(p) {
+			s.storeParam(p)
+		}
 	}
 }
 
-// storeParam writes or removes the row of a parameter. In a cluster that gives every node the value.
+// storeParam writes or removes the row of a parameter. In a cluster that gives every node the value. The row
+// is needed even if this node started with that value: other nodes may have different flags.
 func (s *Server) storeParam(p *config.Parameter) {
-	changed := p.Value.String() != p.Start && p.Name != "dir" && (s.member.store == nil || !p.PerNode)
+	changed := s.member.replicates(p) || s.member.store == nil && p.Value.String() != p.Start && p.Name != "dir"
 	if changed || p.Stored {
 		p.Stored = changed
 		delete(s.config.Refused, p.Name)

@@ -55,10 +55,10 @@ func (s *Server) Trouble() (why string, ok bool) {
 			why = fmt.Sprintf("loading the data: %d of about %d rows", s.stats.loadDone, s.stats.loadTotal)
 		case m.store != nil && m.leader() == nil:
 			why = "the cluster has no leader"
-		case m.store != nil && m.rest:
-			why = "this node does not have the cluster's newest data yet"
 		case s.diskError != nil:
 			why = "writes are refused: " + strings.TrimPrefix(s.diskError.Error(), "MISCONF ")
+		case m.store != nil && (m.rest || !m.leads && !m.fresh(s.config.ReplicaMaxLag)):
+			why = "this node does not have the cluster's newest data yet"
 		}
 	})
 	return why, ok

@@ -71,7 +71,7 @@ func TestFollowerAsksLeader(t *testing.T) {
 		0: SCRIPT EXISTS e0e1f9fabfc9d4800c877a703b823ac0578ff8db => [1]
 		1a: AUTH ann pw => OK
 		1a: ACL DELUSER bob => -NOPERM User ann has no permissions to run the 'acl|deluser' command
-		1: ACL DELUSER bob ann => 2
+		1: ACL DELUSER bob nobody => 1
 		1: CLUSTER MEET x y => -ERR Invalid TCP base port specified: y
 		1: CLUSTER MEET 127.0.0.1 9999 => OK
 		1: CLUSTER FORGET 0000000000000002000000000000000000000000 => OK

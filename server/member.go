@@ -67,7 +67,7 @@ func (s *Server) viewChanged() {
 		m.lastLeader = leader
 		m.relays.endOthers(leader)
 	}
-	if m.leads || leader != 0 && leader != m.view.Self {
+	if m.leads || leader != 0 && leader != m.view.Self && !m.view.Syncing {
 		for i, c := range m.parked {
 			m.parked[i] = nil
 			s.clients.resumeLater(c)

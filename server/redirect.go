@@ -72,10 +72,10 @@ func (s *Server) redirect(x *command.Ctx) error {
 		if s.answersHere(x) {
 			return nil
 		}
-		return errRelay
+		return s.member.whenSynced(errRelay)
 	}
 	if !s.member.leads && x.Spec.Flags&command.ClusterWide != 0 && !s.setsThisNode(x) {
-		return errAsk
+		return s.member.whenSynced(errAsk)
 	}
 	slot, flags := s.slotOf(x.Spec, x.Args), x.Spec.CallFlags(x.Args)
 	if x.Spec == s.specs.exec {
@@ -88,11 +88,22 @@ func (s *Server) redirect(x *command.Ctx) error {
 	switch {
 	case s.member.leads:
 		return nil
+	case slot == noSlot && c.flags&readsReplica != 0 && flags&command.ReadOnly != 0 && !s.member.fresh(s.config.ReplicaMaxLag):
+		return s.moved(c, 0) // SCAN, KEYS and the like
 	case slot == noSlot || x.Spec.Flags&command.PubSub != 0: // every node has the messages of every channel
 	case c.flags&readsReplica == 0 || flags&command.Write != 0 || !s.member.fresh(s.config.ReplicaMaxLag):
 		return s.moved(c, slot)
 	}
 	return s.readConfirmed(c, x)
+}
+
+// whenSynced returns action, or errPark while this node's users may be out of date: the leader trusts a follower to
+// have authenticated its clients.
+func (m *member) whenSynced(action error) error {
+	if m.view.Syncing {
+		return errPark
+	}
+	return action
 }
 
 // redirectCall is redirect for a command that a script calls.
@@ -102,6 +113,8 @@ func (s *Server) redirectCall(c *conn, x *command.Ctx) error {
 	case slot == noSlot:
 		return nil
 	case slot == crossSlot, !s.member.leads && c.flags&readsReplica == 0:
+		return errNotLocal
+	case c.slot == noSlot && !s.member.leads && !s.member.fresh(s.config.ReplicaMaxLag): // the script declared no keys
 		return errNotLocal
 	case x.Script.AnySlot:
 		return nil
@@ -170,10 +183,10 @@ func (s *Server) portFor(c *conn, n *cluster.Node) int {
 	return n.Port + s.config.TLS.Port - s.config.Port
 }
 
-// fresh reports whether this follower has heard the leader within so many ms.
+// fresh reports whether this follower has heard the leader, and had all committed data, within limit ms.
 func (m *member) fresh(limit int) bool {
 	leader := m.view.Node(m.view.Leader)
-	return leader != nil && leader.Lag.Milliseconds() <= int64(limit)
+	return leader != nil && !m.view.Syncing && max(leader.Lag, m.view.Stale).Milliseconds() <= int64(limit)
 }
 
 // leader returns the node that leads, or nil.

@@ -79,9 +79,27 @@ func (s *Server) infoReplicas(b *strings.Builder) {
 	}
 	writeFields(b, "role", "master", "connected_slaves", len(replicas))
 	for i, n := range replicas {
-		fmt.Fprintf(b, "slave%d:ip=%s,port=%d,state=online,offset=%d,lag=%d\r\n", i, n.Host, n.Port, n.Match, int(n.Lag.Seconds()))
+		fmt.Fprintf(b, "slave%d:ip=%s,port=%d,state=online,offset=%d,lag=%d\r\n", i, n.Host, n.Port, n.Match, int(lag(n).Seconds()))
+	}
+	if s.member.store != nil {
+		s.member.infoFollowers(b)
 	}
 }
+
+// infoFollowers writes a line for every other member. Redis's slaveN lines omit those that are down.
+func (m *member) infoFollowers(b *strings.Builder) {
+	i, digit := 0, map[bool]int{true: 1}
+	for _, n := range m.view.Nodes {
+		if n.ID != m.view.Self {
+			fmt.Fprintf(b, "follower%d:ip=%s,port=%d,up=%d,voter=%d,offset=%d,lag=%d\r\n",
+				i, n.Host, n.Port, digit[n.Alive], digit[!n.Learner], n.Match, int(lag(&n).Seconds()))
+			i++
+		}
+	}
+}
+
+// lag is how long a follower has been silent or has lacked committed entries, whichever is longer.
+func lag(n *cluster.Node) time.Duration { return max(n.Lag, n.Behind) }
 
 // infoMaster writes a follower's lines about the leader.
 func (s *Server) infoMaster(b *strings.Builder) {
@@ -92,7 +110,8 @@ func (s *Server) infoMaster(b *strings.Builder) {
 	}
 	writeFields(b, "role", "slave", "master_host", master.Host, "master_port", master.Port, "master_link_status", link,
 		"master_last_io_seconds_ago", int(master.Lag.Seconds()), "master_sync_in_progress", 0, "slave_read_repl_offset", m.view.Commit,
-		"slave_repl_offset", m.view.Commit, "slave_priority", 100, "slave_read_only", 1, "replica_announced", 1, "connected_slaves", 0)
+		"slave_repl_offset", m.view.Commit, "slave_priority", 100, "slave_read_only", 1, "replica_announced", 1, "connected_slaves", 0,
+		"replica_stale_ms", m.view.Stale.Milliseconds())
 }
 
 // infoLead says in plain words who leads, since when and why, and how far each node is. Redis has no such lines.
@@ -272,7 +291,7 @@ func (s *Server) goodReplicas() (n int) {
 	}
 	limit := time.Duration(s.config.MinReplicasLag) * time.Second
 	for i := range s.member.view.Nodes {
-		if r := &s.member.view.Nodes[i]; r.ID != s.member.view.Self && r.Alive && !r.Learner && r.Lag <= limit {
+		if r := &s.member.view.Nodes[i]; r.ID != s.member.view.Self && r.Alive && !r.Learner && lag(r) <= limit {
 			n++
 		}
 	}

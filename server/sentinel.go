@@ -28,11 +28,12 @@ type sentinel struct {
 	table *command.Table
 	hub   hub
 	// names are those that clients have for the master. They choose it, so any will do; events must have it.
-	names []string
+	names      []string
+	configured *string // sentinel-master-names
 }
 
 func (s *Server) newSentinel(port int) *sentinel {
-	t := &sentinel{port: port, hub: newHub()}
+	t := &sentinel{port: port, hub: newHub(), configured: &s.config.SentinelMasterNames}
 	only := func(family []command.Spec, names ...string) []command.Spec {
 		return slices.DeleteFunc(family, func(c command.Spec) bool { return !slices.Contains(names, c.Name) })
 	}
@@ -124,13 +125,17 @@ func (s *Server) sentinelAddr(x *command.Ctx) error {
 
 func (s *Server) sentinelMaster(x *command.Ctx) error {
 	s.member.sentinel.learn(string(x.Args[2]))
-	s.replyMaster(x.Reply)
+	s.replyMaster(x.Reply, string(x.Args[2]))
 	return nil
 }
 
 func (s *Server) sentinelMasters(x *command.Ctx) error {
-	x.Reply.Array(1)
-	s.replyMaster(x.Reply)
+	t := s.member.sentinel
+	names := t.withConfigured(t.name())
+	x.Reply.Array(len(names))
+	for _, name := range names {
+		s.replyMaster(x.Reply, name)
+	}
 	return nil
 }
 
@@ -156,12 +161,24 @@ func (t *sentinel) learn(name string) {
 	t.names = append(t.names, name)
 }
 
-// name returns the newest name, or the one that Redis's documentation uses.
+// name returns the newest name, else the first configured one, else the one that Redis's documentation uses.
 func (t *sentinel) name() string {
 	if len(t.names) == 0 {
-		return "mymaster"
+		return append(t.withConfigured(), "mymaster")[0]
 	}
 	return t.names[len(t.names)-1]
+}
+
+// withConfigured returns names and the configured ones, each once. A client that searches SENTINEL MASTERS never
+// sends its name, so that name cannot be learned.
+func (t *sentinel) withConfigured(names ...string) []string {
+	names = slices.Clone(names)
+	for name := range strings.FieldsSeq(*t.configured) {
+		if !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // sentinelCall runs a command that has come to the port.
@@ -199,7 +216,7 @@ func (s *Server) replyNode(r command.Reply, name string, n *cluster.Node, port i
 		"last-ping-reply", silent, "down-after-milliseconds", 1000}, more...)...)
 }
 
-func (s *Server) replyMaster(r command.Reply) {
+func (s *Server) replyMaster(r command.Reply, name string) {
 	m := &s.member
 	n := m.master()
 	flags := "master"
@@ -207,7 +224,7 @@ func (s *Server) replyMaster(r command.Reply) {
 		flags = "master,o_down"
 	}
 	led := max(0, s.ms-m.view.Since.UnixMilli())
-	s.replyNode(r, m.sentinel.name(), n, n.Port, flags, "info-refresh", n.Lag.Milliseconds(),
+	s.replyNode(r, name, n, n.Port, flags, "info-refresh", n.Lag.Milliseconds(),
 		"role-reported", "master", "role-reported-time", led, "config-epoch", m.view.Term,
 		"num-slaves", len(m.view.Nodes)-1, "num-other-sentinels", len(m.view.Nodes)-1, "quorum", m.quorum(),
 		"failover-timeout", handoverLimit, "parallel-syncs", 1)
@@ -249,7 +266,7 @@ func (s *Server) announceMaster(old, now *cluster.Node) {
 		return
 	}
 	s.aside(func() {
-		for _, name := range t.names {
+		for _, name := range t.withConfigured(t.names...) {
 			text := fmt.Appendf(nil, "%s %s %d %s %d", name, old.Host, old.Port, now.Host, now.Port)
 			t.hub.publish(s, []byte("+switch-master"), text)
 		}

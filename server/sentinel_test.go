@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -59,5 +60,20 @@ func TestFailoverClient(t *testing.T) {
 			t.Fatal(got, err)
 		}
 		c.elect((i + 1) % 3)
+	}
+}
+
+// redis-py searches SENTINEL MASTERS for its name, whichever names other clients have asked for.
+func TestSentinelListsConfiguredNames(t *testing.T) {
+	c := newFakeCluster(t, 3, func(o *Options) { o.Config["sentinel-master-names"] = "prod cache" })
+	w := newWire(t, dialNet(t, c.sentinelAddr(1)))
+	for _, other := range []string{"other", "prod"} {
+		w.do("SENTINEL get-master-addr-by-name " + other)
+		got := c.names(w.do("SENTINEL masters"))
+		for _, name := range []string{"prod", "cache", other} {
+			if strings.Count(got, `"name" "`+name+`" "ip" "127.0.0.1" "port" "PORT0"`) != 1 {
+				t.Errorf("%s is not listed once: %s", name, got)
+			}
+		}
 	}
 }

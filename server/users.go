@@ -1,6 +1,7 @@
 package server
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/evald/evald/command"
@@ -149,10 +150,41 @@ func (s *Server) putStored(name, rules string) {
 // SetRow does what ACL SETUSER has done on another node. A file of this node wins over it.
 func (u *userSource) SetRow(name, value []byte) {
 	s, user := (*Server)(u), string(name[1:])
-	if s.config.ACLFile == "" && !s.acl.inFile[user] {
-		s.putStored(user, string(value))
-		s.revokeChannels(s.acl.users[user])
+	if s.config.ACLFile != "" || s.acl.inFile[user] {
+		s.opts.Log.Warn("Ignoring the cluster's change to a user that this node takes from a file", "user", user)
+		return
 	}
+	u.update(user, func() { s.putStored(user, string(value)) })
+	s.revokeChannels(s.acl.users[user])
+}
+
+// update applies a replicated change to a user. A node that is still catching up after a start may have accepted
+// credentials that the cluster revoked long ago, so it closes the user's connections when it learns of that.
+func (u *userSource) update(name string, change func()) {
+	user := u.acl.users[name]
+	if user == nil || u.member.store == nil || !u.member.view.Syncing {
+		change()
+		return
+	}
+	old := user.Clone()
+	change()
+	removed := func(hash string) bool { return !slices.Contains(user.Passwords(), hash) }
+	if !user.Enabled() || !user.NoPass() && (old.NoPass() || slices.ContainsFunc(old.Passwords(), removed)) {
+		(*Server)(u).dropUser(user)
+	}
+}
+
+// checkReplicated refuses a change to a user that would reach only the leader of a cluster.
+func (u *userSource) checkReplicated(name string) error {
+	switch {
+	case u.member.store == nil:
+	case u.config.ACLFile != "":
+		return command.Error("ERR users in an aclfile are not replicated: edit the file and run ACL LOAD on every node")
+	case u.acl.inFile[name]:
+		return command.Error("ERR users in the configuration file are not replicated: " +
+			"edit or remove the user's line on every node, and restart it")
+	}
+	return nil
 }
 
 // DropRow does what ACL DELUSER has done on another node.

@@ -118,7 +118,8 @@ func (s *Server) usersLoaded() error {
 
 // startRequirePass puts the requirepass of this start into effect. It wins over the stored password of the
 // default user. It loses against a file that names this user, as in Redis. If it comes from a flag or
-// variable, it wins over a "user" line too.
+// variable, it wins over a "user" line too. In a cluster the stored password wins. A stored user without a
+// password does not, unless CONFIG SET removed it: adding requirepass must never leave a node open.
 func (s *Server) startRequirePass() error {
 	u, password := s.acl.defaultUser, s.config.RequirePass
 	given := s.opts.Config["requirepass"] != "" && s.config.ACLFile == ""
@@ -127,6 +128,11 @@ func (s *Server) startRequirePass() error {
 	case s.acl.refused[u.Name] != nil: // the operator can always log in
 		delete(s.acl.refused, u.Name)
 		*u = *s.newDefaultUser()
+	case s.InCluster() && !s.acl.inFile["default"] && (!u.NoPass() || s.config.Find("requirepass").Stored):
+		if !u.Accepts([]byte(password)) {
+			s.opts.Log.Warn("The cluster's default user overrides this node's configuration; change it with ACL SETUSER",
+				"name", "requirepass")
+		}
 	case given || !s.acl.inFile["default"]:
 		return s.applyRequirePass()
 	case u.Open() || !u.Accepts([]byte(password)):

@@ -12,7 +12,9 @@ func cluster(v *Values) []Parameter {
 			Summary: "Which clients a follower sends to the leader by MOVED: those that know clusters, all, or none. " +
 				"It relays the others."},
 		{Name: "replica-max-lag", Default: "1000", Value: Int{To: &v.ReplicaMaxLag, Min: 1, Max: maxInt32},
-			Summary: "Milliseconds after which a follower that has not heard the leader refuses reads."},
+			Summary: "Milliseconds after which a follower that is behind the leader, or has not heard it, refuses reads."},
+		{Name: "sentinel-master-names", Default: "mymaster", Value: List{To: &v.SentinelMasterNames},
+			Summary: "The names that SENTINEL MASTERS lists, for clients that look their master up there, as redis-py does."},
 		{Name: "sentinel-port", Default: "-1", Value: Int{To: &v.SentinelPort, Min: -1, Max: 65535}, Mode: Immutable,
 			Summary: "The port for clients that ask a Sentinel who leads; -1 for port + 20000, 0 for none."},
 	}

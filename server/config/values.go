@@ -21,6 +21,7 @@ type Values struct {
 	// cluster
 	ClusterSecret, ClusterReads, ClusterRedirect string
 	ReplicaMaxLag                                int // ms
+	SentinelMasterNames                          string
 	SentinelPort                                 int
 
 	TLS TLS

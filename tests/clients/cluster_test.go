@@ -43,7 +43,7 @@ func TestCluster(t *testing.T) {
 		sentinels = append(sentinels, fmt.Sprintf("127.0.0.1:%d", port+20000))
 	}
 	for name, client := range map[string]redis.UniversalClient{
-		"cluster":  redis.NewClusterClient(&redis.ClusterOptions{Addrs: c.Addrs}),
+		"cluster":  redis.NewClusterClient(&redis.ClusterOptions{Addrs: c.Addrs, ClusterStateReloadInterval: time.Second}),
 		"failover": redis.NewFailoverClient(&redis.FailoverOptions{MasterName: "main", SentinelAddrs: sentinels}),
 		"plain":    redis.NewClient(&redis.Options{Addr: c.Addrs[0]}),
 	} {

@@ -65,7 +65,7 @@ func freeNodeAddr(tb testing.TB) string {
 		}
 		port := ln.Addr().(*net.TCPAddr).Port - 10000
 		ln.Close()
-		if port < 10000 {
+		if port < 10000 || port+20000 > 65535 { // the Sentinel port must exist, too
 			continue
 		}
 		addr := net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
