@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 
 	"github.com/urfave/cli/v2"
 
@@ -23,6 +24,7 @@ type copying struct {
 	RunID     string `json:"run_id"` // of the source: another run has other cursors
 	Functions bool   `json:"functions"`
 	DB        int    `json:"db"`
+	Shard     int    `json:"shard,omitempty"` // of a Redis Cluster, within DB
 	Cursor    string `json:"cursor"`
 	Keys      int    `json:"keys"` // for the progress; a key that SCAN gives twice counts twice
 
@@ -90,13 +92,16 @@ func (a *App) importLive(c *cli.Context, o importOptions, bar *progress) error {
 	if err != nil {
 		return nothingWritten(c, err)
 	}
-	defer src.c.Close()
+	defer src.close()
 	defer t.c.Close()
-	if resumed && state.RunID != src.runID {
+	if resumed && state.RunID != src.runID() {
+		if src.slots != nil { // keys of any database may have changed shards
+			state.DB = 0
+		}
 		fmt.Fprintf(a.Err, "%s has been restarted: database %d is read from its start again\n", from.addr, state.DB)
-		state.Cursor = scanStart
+		state.Shard, state.Cursor = 0, scanStart
 	}
-	state.RunID = src.runID
+	state.RunID = src.runID()
 	if err := state.save(); err != nil { // from now on the target may hold keys
 		return nothingWritten(c, err)
 	}
@@ -118,7 +123,7 @@ func (a *App) importLive(c *cli.Context, o importOptions, bar *progress) error {
 
 // connectBoth connects to both servers. It refuses a target that holds keys unless they may be overwritten.
 // SCAN may give a key twice, so every RESTORE of a live copy overwrites.
-func (a *App) connectBoth(c *cli.Context, from endpoint, o importOptions, resumed bool) (_ *source, _ *target, err error) {
+func (a *App) connectBoth(c *cli.Context, from endpoint, o importOptions, resumed bool) (_ *dataset, _ *target, err error) {
 	out, err := o.to.dial(c.Context)
 	if err != nil {
 		return nil, nil, err
@@ -128,23 +133,19 @@ func (a *App) connectBoth(c *cli.Context, from endpoint, o importOptions, resume
 			out.Close()
 		}
 	}()
-	in, err := from.dial(c.Context)
+	src, err := openDataset(c.Context, from)
 	if err != nil {
 		return nil, nil, err
 	}
 	defer func() {
 		if err != nil {
-			in.Close()
+			src.close()
 		}
 	}()
-	src, err := newSource(in, from.addr)
-	if err != nil {
-		return nil, nil, err
-	}
-	switch id, _, err := serverInfo(out); {
+	switch info, err := serverInfo(out); {
 	case err != nil:
 		return nil, nil, fmt.Errorf("%s: %w", o.to.addr, err)
-	case id == src.runID && id != "":
+	case info["run_id"] != "" && strings.Contains(src.runID(), info["run_id"]):
 		return nil, nil, errors.New("--from and --to are the same server")
 	}
 	held, err := databases(out, o.db)
@@ -159,13 +160,13 @@ func (a *App) connectBoth(c *cli.Context, from endpoint, o importOptions, resume
 }
 
 // copyAll copies everything that is left according to the state. It saves the state from time to time.
-func (a *App) copyAll(src *source, t *target, state *copying, bar *progress) error {
-	dbs, err := databases(src.c, state.Only)
+func (a *App) copyAll(src *dataset, t *target, state *copying, bar *progress) error {
+	parts, total, err := src.parts(state.Only)
 	if err != nil {
-		return src.wrap(err)
+		return err
 	}
 	if state.Only == allDatabases && !state.Functions {
-		payload, err := src.functions()
+		payload, err := src.functions(a.RDB)
 		if err != nil {
 			return err
 		}
@@ -177,25 +178,25 @@ func (a *App) copyAll(src *source, t *target, state *copying, bar *progress) err
 		state.Functions = true
 	}
 	t.replace = true
-	total := 0
-	for _, d := range dbs {
-		total += d.keys
-	}
-	for _, d := range dbs {
-		if d.number < state.DB {
+	for _, p := range parts {
+		if p.number < state.DB || p.number == state.DB && p.shard < state.Shard {
 			continue
 		}
-		if d.number > state.DB {
-			state.DB, state.Cursor = d.number, scanStart
+		if p.number != state.DB || p.shard != state.Shard {
+			state.DB, state.Shard, state.Cursor = p.number, p.shard, scanStart
 		}
 		show := func(done int) {
 			if bar != nil {
 				bar.show("copy", min(done, total), total)
 			}
 		}
-		if err := copyDatabase(src, t, state, show); err != nil {
+		if err := copyDatabase(src.shards[p.shard], t, state, show); err != nil {
 			return err
 		}
+	}
+	if err := src.checkStable(); err != nil {
+		state.DB, state.Shard, state.Keys = 0, 0, 0 // a resumed copy must read everything again
+		return err
 	}
 	return nil
 }
@@ -220,7 +221,7 @@ func copyDatabase(src *source, t *target, state *copying, show func(done int)) e
 			}
 			state.Cursor, state.Keys = next, done
 			if last {
-				state.DB++
+				state.Shard++
 			}
 			if err := state.save(); err != nil || last {
 				return err

@@ -6,9 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net"
-	"slices"
 	"strconv"
 	"time"
 
@@ -66,22 +64,19 @@ func (e endpoint) primaries(ctx context.Context) ([]*deployTarget, error) {
 	}
 	first := &deployTarget{conn: conn, addr: e.addr}
 	list := []*deployTarget{first}
-	v, err := conn.Do("CLUSTER", "SLOTS")
+	slots, err := slotMap(conn, e.addr)
 	if err != nil && !isRefusal(err) {
 		return list, err
 	}
-	owners := map[string]bool{}
-	if err == nil {
-		for _, r := range v.Array() {
-			if node := r.Array()[2].Array(); len(node) > 1 {
-				owners[nodeAddress(e.addr, node[0].String(), node[1].Integer())] = true
-			}
+	if err != nil {
+		if info, _ := serverInfo(conn); sharded(info) {
+			return list, fmt.Errorf("%s is a Redis Cluster node, and its primaries cannot be listed: %w", e.addr, err)
 		}
 	}
-	if len(owners) > 0 {
+	if len(slots) > 0 {
 		conn.Close()
 		list = nil
-		for _, addr := range slices.Sorted(maps.Keys(owners)) {
+		for _, addr := range primaryAddrs(slots) {
 			node := e
 			node.addr = addr
 			conn, err := node.dial(ctx)

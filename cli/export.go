@@ -19,7 +19,8 @@ func (a *App) exportCommand() *cli.Command {
 		Name:  "export",
 		Usage: "write the keys of a running server to an RDB file, which Redis loads as its dump.rdb",
 		Description: "Redis 7.0 and later load the file; if hashes with expiring fields are among the keys, Redis 7.4 and later.\n" +
-			"The server is read with SCAN: what changes meanwhile may be in the file or not.",
+			"The server is read with SCAN: what changes meanwhile may be in the file or not.\n" +
+			"For a node of a Redis Cluster, all primaries are read.",
 		Flags: append([]cli.Flag{
 			&cli.StringFlag{Name: "addr", Usage: "the server: " + addressForms + "; with /N at its end only database N", Value: defaultAddr},
 			&cli.StringFlag{Name: "rdb", Usage: "the `FILE` to write; {time} at its end stands for the time",
@@ -50,16 +51,12 @@ func (a *App) export(c *cli.Context, path string) error {
 	if _, err := os.Stat(path); err == nil && !c.Bool("replace") {
 		return fmt.Errorf("%s exists already (--replace overwrites)", path)
 	}
-	conn, err := e.dial(c.Context)
+	src, err := openDataset(c.Context, e)
 	if err != nil {
 		return err
 	}
-	defer conn.Close()
-	src, err := newSource(conn, e.addr)
-	if err != nil {
-		return err
-	}
-	x := exporter{src: src}
+	defer src.close()
+	x := exporter{src: src, format: a.RDB}
 	if isTerminal(a.Err) {
 		x.bar = &progress{w: a.Err}
 		defer x.bar.clear()
@@ -73,7 +70,8 @@ func (a *App) export(c *cli.Context, path string) error {
 
 // exporter writes one file.
 type exporter struct {
-	src     *source
+	src     *dataset
+	format  RDBFormat
 	bar     *progress
 	keys    int
 	version int // of the file
@@ -81,12 +79,12 @@ type exporter struct {
 
 // write writes the whole file, or one database without the function libraries.
 func (x *exporter) write(w RDBWriter, only int) error {
-	w.Aux("redis-ver", x.src.version)
+	w.Aux("redis-ver", x.src.shards[0].version)
 	w.Aux("redis-bits", "64")
 	w.Aux("ctime", strconv.FormatInt(time.Now().Unix(), 10))
 	w.Aux("aof-base", "0")
 	if only == allDatabases {
-		payload, err := x.src.functions()
+		payload, err := x.src.functions(x.format)
 		if err != nil {
 			return err
 		}
@@ -96,22 +94,22 @@ func (x *exporter) write(w RDBWriter, only int) error {
 			}
 		}
 	}
-	dbs, err := databases(x.src.c, only)
+	parts, total, err := x.src.parts(only)
 	if err != nil {
-		return x.src.wrap(err)
+		return err
 	}
-	total := 0
-	for _, d := range dbs {
-		total += d.keys
-	}
-	for _, d := range dbs {
-		if err := x.src.selectDB(d.number); err != nil {
+	for _, p := range parts {
+		src := x.src.shards[p.shard]
+		if err := src.selectDB(p.number); err != nil {
 			return err
 		}
-		w.SelectDB(d.number, uint64(d.keys), uint64(d.expiring))
-		if err := x.database(w, total); err != nil {
+		w.SelectDB(p.number, uint64(p.keys), uint64(p.expiring))
+		if err := x.database(src, w, total); err != nil {
 			return err
 		}
+	}
+	if err := x.src.checkStable(); err != nil {
+		return err
 	}
 	x.version, err = w.Close()
 	return err
@@ -119,10 +117,10 @@ func (x *exporter) write(w RDBWriter, only int) error {
 
 // database writes the keys of the selected database. SCAN may give a key twice, but Redis refuses a file
 // that has a key twice, so a repeated key is left out.
-func (x *exporter) database(w RDBWriter, total int) error {
+func (x *exporter) database(src *source, w RDBWriter, total int) error {
 	seen := newKeySet()
 	for cursor := scanStart; ; {
-		next, err := x.src.page(cursor, func(e RDBEntry) error {
+		next, err := src.page(cursor, func(e RDBEntry) error {
 			if !seen.add(e.Key) {
 				return nil
 			}

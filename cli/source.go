@@ -24,6 +24,7 @@ type source struct {
 	runID    string // identifies this run of the server: cursors do not survive it
 	version  string // of Redis, as far as it says so
 	absolute bool   // it knows PEXPIRETIME (Redis 7.0)
+	sharded  bool   // it has only a part of the keys
 }
 
 // database is one database in INFO keyspace.
@@ -37,12 +38,13 @@ const scanCount = 256
 
 func newSource(c *respclient.Client, addr string) (*source, error) {
 	s := &source{c: c, addr: addr}
-	var err error
-	if s.runID, s.version, err = serverInfo(c); err != nil {
+	info, err := serverInfo(c)
+	if err != nil {
 		return nil, s.wrap(err)
 	}
+	s.runID, s.version, s.sharded = info["run_id"], info["redis_version"], sharded(info)
 	_, err = c.Do("PEXPIRETIME", "")
-	if s.absolute = err == nil; s.absolute || isRefusal(err) {
+	if s.absolute = err == nil || strings.HasPrefix(err.Error(), "MOVED "); s.absolute || isRefusal(err) {
 		return s, nil
 	}
 	return nil, s.wrap(err)
@@ -55,22 +57,23 @@ func isRefusal(err error) bool {
 	return errors.As(err, &refused)
 }
 
-// serverInfo returns the id of the server's run, and the version of Redis.
-func serverInfo(c *respclient.Client) (runID, version string, err error) {
+// serverInfo returns the fields of INFO server.
+func serverInfo(c *respclient.Client) (map[string]string, error) {
 	v, err := c.Do("INFO", "server")
 	if err != nil {
-		return "", "", err
+		return nil, err
 	}
+	info := map[string]string{}
 	for line := range strings.Lines(v.String()) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), ":")
-		switch name {
-		case "run_id":
-			runID = value
-		case "redis_version":
-			version = value
-		}
+		info[name] = value
 	}
-	return runID, version, nil
+	return info, nil
+}
+
+// sharded reports whether INFO server describes a node of a Redis or Valkey cluster. A node of evald has all keys.
+func sharded(info map[string]string) bool {
+	return (info["redis_mode"] == "cluster" || info["server_mode"] == "cluster") && info["evald_version"] == ""
 }
 
 // databases returns the databases that have keys, in order. If only is not allDatabases, it returns only

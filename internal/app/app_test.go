@@ -23,7 +23,7 @@ func TestMain(m *testing.M) {
 	testscript.Main(m, map[string]func(){"evald": Main})
 }
 
-// TestProgram runs testdata/*.txt with free addresses, $ADDR, $ADDR2, $BUS and $BUS2, and certificates in $CERTS. The
+// TestProgram runs testdata/*.txt with free addresses, $ADDR to $ADDR3, $BUS and $BUS2, and certificates in $CERTS. The
 // command "ready ADDR" waits for a PONG. "hangup FILE" sends SIGHUP to the background process and waits for the
 // file that it makes.
 func TestProgram(t *testing.T) {
@@ -35,7 +35,7 @@ func TestProgram(t *testing.T) {
 		Dir: "testdata", RequireExplicitExec: true, RequireUniqueNames: true,
 		Setup: func(e *testscript.Env) error {
 			e.Setenv("CERTS", filepath.Dir(authority.CA))
-			for names := []string{"ADDR", "ADDR2", "BUS", "BUS2"}; len(names) > 0; {
+			for names := []string{"ADDR", "ADDR2", "ADDR3", "BUS", "BUS2"}; len(names) > 0; {
 				ln, err := net.Listen("tcp", "127.0.0.1:0")
 				if err != nil {
 					return err

@@ -1,0 +1,198 @@
+package cli
+
+// This file finds all servers that `evald import --from` and `evald export` must read: one, or every primary of a
+// Redis Cluster.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/evald/evald/client/respclient"
+)
+
+const clusterSlots = 16384
+
+// slotRange is one element of the reply to CLUSTER SLOTS.
+type slotRange struct {
+	first, last int
+	primary     string
+}
+
+// slotMap asks the server at addr which primary serves which slots. The ranges are sorted.
+func slotMap(c *respclient.Client, addr string) ([]slotRange, error) {
+	v, err := c.Do("CLUSTER", "SLOTS")
+	if err != nil {
+		return nil, err
+	}
+	var ranges []slotRange
+	for _, e := range v.Array() {
+		r := e.Array()
+		if len(r) < 3 || len(r[2].Array()) < 2 {
+			return nil, errors.New("malformed reply to CLUSTER SLOTS")
+		}
+		node := r[2].Array()
+		ranges = append(ranges, slotRange{r[0].Integer(), r[1].Integer(), nodeAddress(addr, node[0].String(), node[1].Integer())})
+	}
+	slices.SortFunc(ranges, func(a, b slotRange) int { return a.first - b.first })
+	return ranges, nil
+}
+
+// primaryAddrs returns the primaries of a slot map, sorted.
+func primaryAddrs(ranges []slotRange) []string {
+	var addrs []string
+	for _, r := range ranges {
+		addrs = append(addrs, r.primary)
+	}
+	slices.Sort(addrs)
+	return slices.Compact(addrs)
+}
+
+// dataset is the set of servers that together hold all keys.
+type dataset struct {
+	shards []*source
+	slots  []slotRange // nil: one server has all keys
+}
+
+// openDataset connects to e or, if e is a node of a Redis Cluster, to all its primaries.
+func openDataset(ctx context.Context, e endpoint) (_ *dataset, err error) {
+	d := &dataset{}
+	defer func() {
+		if err != nil {
+			d.close()
+		}
+	}()
+	if err := d.connect(ctx, e); err != nil {
+		return nil, err
+	}
+	first := d.shards[0]
+	if !first.sharded {
+		return d, nil
+	}
+	if d.slots, err = slotMap(first.c, e.addr); err != nil {
+		return nil, fmt.Errorf("%s is a Redis Cluster node, and its primaries cannot be listed: %w", e.addr, err)
+	}
+	served := 0
+	for _, r := range d.slots {
+		served += r.last - r.first + 1
+	}
+	if served != clusterSlots {
+		return nil, fmt.Errorf("only %d of the %d slots have a primary: repair the cluster of %s first", served, clusterSlots, e.addr)
+	}
+	d.close()
+	for _, addr := range primaryAddrs(d.slots) {
+		e.addr = addr
+		if err := d.connect(ctx, e); err != nil {
+			return nil, err
+		}
+	}
+	return d, d.checkStable()
+}
+
+func (d *dataset) connect(ctx context.Context, e endpoint) error {
+	c, err := e.dial(ctx)
+	if err != nil {
+		return err
+	}
+	s, err := newSource(c, e.addr)
+	if err != nil {
+		c.Close()
+		return err
+	}
+	d.shards = append(d.shards, s)
+	return nil
+}
+
+func (d *dataset) close() {
+	for _, s := range d.shards {
+		s.c.Close()
+	}
+	d.shards = nil
+}
+
+// checkStable fails if a slot is moving or has moved since openDataset. SCAN misses a key that moves to a primary which it
+// has already read.
+func (d *dataset) checkStable() error {
+	if d.slots == nil {
+		return nil
+	}
+	for _, s := range d.shards {
+		now, err := slotMap(s.c, s.addr)
+		if err != nil {
+			return s.wrap(err)
+		}
+		nodes, err := s.c.Do("CLUSTER", "NODES")
+		if err != nil {
+			return s.wrap(err)
+		}
+		if !slices.Equal(now, d.slots) || strings.Contains(nodes.String(), "->-") || strings.Contains(nodes.String(), "-<-") {
+			return s.wrap(errors.New("slots are moving, so keys could be missed: try again when resharding or failover has finished"))
+		}
+	}
+	return nil
+}
+
+// runID identifies the processes and their slots. SCAN cursors are valid as long as it stays the same.
+func (d *dataset) runID() string {
+	var id strings.Builder
+	for _, s := range d.shards {
+		id.WriteString(s.runID)
+	}
+	if d.slots != nil {
+		fmt.Fprint(&id, d.slots)
+	}
+	return id.String()
+}
+
+// part is one database of one shard.
+type part struct {
+	database
+	shard int
+}
+
+// parts returns the databases that have keys, ordered by number and then by shard, and the total of their keys.
+func (d *dataset) parts(only int) (list []part, keys int, err error) {
+	for i, s := range d.shards {
+		dbs, err := databases(s.c, only)
+		if err != nil {
+			return nil, 0, s.wrap(err)
+		}
+		for _, db := range dbs {
+			list, keys = append(list, part{db, i}), keys+db.keys
+		}
+	}
+	slices.SortStableFunc(list, func(a, b part) int { return a.number - b.number })
+	return list, keys, nil
+}
+
+// functions returns the libraries of all shards as a FUNCTION DUMP payload, nil if there are none. Redis Cluster does not
+// keep them equal, so they are merged.
+func (d *dataset) functions(format RDBFormat) ([]byte, error) {
+	code := map[string]string{}
+	for _, s := range d.shards {
+		payload, err := s.functions()
+		if err != nil || len(d.shards) == 1 {
+			return payload, err
+		}
+		if payload == nil {
+			continue
+		}
+		node := deployTarget{conn: s.c, addr: s.addr}
+		if err := node.open(); err != nil {
+			return nil, err
+		}
+		for name, lib := range node.libraries {
+			if other, ok := code[name]; ok && other != lib.source {
+				return nil, s.wrap(fmt.Errorf("library %s differs between the primaries: load one version on all of them", name))
+			}
+			code[name] = lib.source
+		}
+	}
+	if len(code) == 0 {
+		return nil, nil
+	}
+	return format.DumpCode(slices.Sorted(maps.Values(code))), nil
+}
