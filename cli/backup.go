@@ -1,12 +1,10 @@
 package cli
 
-// This file has `evald backup`, `evald restore` and `evald check`, which copy a store and verify it.
+// This file has `evald backup`, and `evald check` of a store.
 
 import (
 	"errors"
 	"fmt"
-	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -105,8 +103,10 @@ func prune(pattern string, keep int) error {
 // StoreReport is the result of a check.
 type StoreReport struct {
 	Tables, Rows, Keys int
-	Entries            int      // of the log of a cluster's node
-	Faults             []string // one line each; none: the store is intact
+	Entries            int       // of the log of a cluster's node
+	Faults             []string  // one line each; none: the store is intact
+	LastWrite          time.Time // of the newest write in the store; zero if there was none
+	Node               bool      // the directory is a cluster node's: its store is incomplete without its Raft log
 }
 
 func (a *App) checkStore(dir string) error {
@@ -114,6 +114,10 @@ func (a *App) checkStore(dir string) error {
 	if err != nil {
 		return err
 	}
+	return a.printReport(dir, r)
+}
+
+func (a *App) printReport(dir string, r StoreReport) error {
 	fmt.Fprintf(a.Out, "%d tables, %d rows, %d keys\n", r.Tables, r.Rows, r.Keys)
 	if r.Entries > 0 {
 		fmt.Fprintf(a.Out, "%d entries in the log of the cluster, whose rows are not counted\n", r.Entries)
@@ -126,84 +130,4 @@ func (a *App) checkStore(dir string) error {
 	}
 	fmt.Fprintln(a.Out, "intact")
 	return nil
-}
-
-func (a *App) restoreCommand() *cli.Command {
-	return &cli.Command{
-		Name:  "restore",
-		Usage: "make a data directory of a copy, after checking it",
-		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "from", Usage: "the copy", Required: true},
-			&cli.StringFlag{Name: "dir", Usage: "the data directory to make; it must not hold a store", Value: "./data"},
-		},
-		Action: func(c *cli.Context) error {
-			if err := noArgs(c); err != nil {
-				return err
-			}
-			return a.restore(c.String("from"), c.String("dir"))
-		},
-	}
-}
-
-// restore copies a checked store to dir. The copy gets its name there only when it is complete.
-func (a *App) restore(from, dir string) error {
-	if _, err := os.Stat(filepath.Join(dir, "store")); err == nil {
-		return fmt.Errorf("restore: %s holds a store already", dir)
-	}
-	if err := a.checkStore(from); err != nil {
-		return err
-	}
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return fmt.Errorf("restore: %w", err)
-	}
-	part := filepath.Join(dir, "store.part")
-	if err := os.RemoveAll(part); err != nil {
-		return fmt.Errorf("restore: %w", err)
-	}
-	if err := copyTree(filepath.Join(from, "store"), part); err != nil {
-		return fmt.Errorf("restore: %w", err)
-	}
-	if err := os.Rename(part, filepath.Join(dir, "store")); err != nil {
-		return fmt.Errorf("restore: %w", err)
-	}
-	if err := files.SyncDir(os.Open, dir); err != nil {
-		return fmt.Errorf("restore: %w", err)
-	}
-	fmt.Fprintln(a.Out, "restored to "+dir)
-	return nil
-}
-
-// copyTree copies files and folders. They are on disk when it returns.
-func copyTree(from, to string) error {
-	return filepath.WalkDir(from, func(path string, d fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		rel, err := filepath.Rel(from, path)
-		if err != nil {
-			return err
-		}
-		target := filepath.Join(to, rel)
-		if d.IsDir() {
-			return os.MkdirAll(target, 0o755)
-		}
-		return copyFile(path, target)
-	})
-}
-
-func copyFile(from, to string) (err error) {
-	in, err := os.Open(from)
-	if err != nil {
-		return err
-	}
-	defer in.Close()
-	out, err := os.Create(to)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, out.Close()) }()
-	if _, err := io.Copy(out, in); err != nil {
-		return err
-	}
-	return out.Sync()
 }

@@ -32,7 +32,9 @@ type App struct {
 	RedisVersion string // the version of Redis that the server is compatible with
 	// Check verifies the store in a data directory that no server is using.
 	Check func(dir string) (StoreReport, error)
-	RDB   RDBFormat
+	// Recover makes the standalone data directory dir from the directory of a stopped cluster node.
+	Recover func(from, dir string, skipLog bool) (Recovery, error)
+	RDB     RDBFormat
 	// Commands returns every command that functions may call.
 	Commands func() *command.Table
 	// Local starts a server in this process.

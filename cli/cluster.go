@@ -60,6 +60,7 @@ func (a *App) clusterCommand() *cli.Command {
 				"The node must already run: evald serve --cluster with the addresses of all nodes, its own too.", addNode),
 			change("remove", "do without a node", "Its process may be stopped afterwards. To join again it needs an empty directory.", removeNode),
 			change("failover", "let a node lead", "Writes wait for some milliseconds. None is lost.", failOver),
+			a.recoverCommand(),
 		},
 	}
 }

@@ -21,6 +21,9 @@ type Loader struct {
 	access  uint32            // access bits of all keys; fixed, because the owner's clock goes on while decoders work
 	Keys    int               // headers loaded
 	Rows    int               // all rows loaded
+
+	// AnyDatabases gives the keyspace as many databases as the store has, for tools that read no configuration.
+	AnyDatabases bool
 }
 
 // NewLoader returns a loader for ks.
@@ -82,6 +85,9 @@ func (l *Loader) state(key, value []byte) error {
 			return err
 		}
 		l.access = ks.access.initial(ks)
+		if l.AnyDatabases {
+			l.fitDatabases(value[16:])
+		}
 		reserve := uint64(maxReserve)
 		for rest, i := value[16:], 0; len(rest) > 0; i++ {
 			n, w := binary.Uvarint(rest)
@@ -97,6 +103,19 @@ func (l *Loader) state(key, value []byte) error {
 		return ks.applySwap(value)
 	}
 	return ks.applyPin(key, true)
+}
+
+// fitDatabases makes one database for each varint in counts. No key has been loaded yet.
+func (l *Loader) fitDatabases(counts []byte) {
+	ks := l.ks
+	ks.dbs, ks.byID = nil, nil
+	for _, b := range counts {
+		if b < 0x80 && len(ks.dbs) < 256 { // the last byte of a varint
+			db := newDB(ks, len(ks.dbs))
+			ks.dbs, ks.byID = append(ks.dbs, db), append(ks.byID, db)
+		}
+	}
+	l.decoder = l.NewDecoder()
 }
 
 // applyState takes the clock and the next object id from the value of stateRow. Neither ever runs back.

@@ -128,6 +128,7 @@ func (s *Store) checkRows(r *Report, ks *engine.Keyspace, fault func(string, ...
 	}
 	defer it.Close()
 	loader := ks.NewLoader()
+	loader.AnyDatabases = true
 	for ok := it.First(); ok; ok = it.Next() {
 		value, err := it.ValueAndErr()
 		if err != nil {

@@ -32,7 +32,7 @@ func (s *Store) readLog() (found logContents, err error) {
 	if s.version < 3 {
 		return s.readOldLog()
 	}
-	if ids, _, err := wal.Files(s.fs, s.dir); err == nil && len(ids) == 0 && s.isReplica() {
+	if s.needsRaftLog() {
 		return found, nil
 	}
 	found.log = s.newLog()

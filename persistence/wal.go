@@ -132,4 +132,4 @@ func (t *Tables) isReplica() bool {
 }
 
 var errInCluster = errors.New("belongs to a node of a cluster, and a part of it is in the log of that node; " +
-	"start it with --cluster, or restore a backup of it, which is a store by itself")
+	"start it with --cluster, or make a standalone copy with evald cluster recover")

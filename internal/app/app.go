@@ -18,7 +18,6 @@ import (
 
 	"github.com/evald/evald/cli"
 	"github.com/evald/evald/console"
-	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/internal/version"
 	"github.com/evald/evald/metrics"
@@ -34,7 +33,7 @@ func Main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	app := cli.App{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Environ: os.Environ(), Serve: serve,
 		IsParameter: server.IsParameter, RedisVersion: server.RedisVersion, Check: check, RDB: rdbFormat(), Local: local,
-		Commands: server.Commands}
+		Commands: server.Commands, Recover: recoverNode}
 	code := app.Run(ctx, os.Args)
 	stop()
 	os.Exit(code)
@@ -248,23 +247,6 @@ func profile(file string) (stop func(), err error) {
 	}, nil
 }
 
-// check verifies a store. Rows of functions, scripts and users are read, but nothing of them runs.
-func check(dir string) (cli.StoreReport, error) {
-	ks := engine.New(engine.Options{Random: func() uint64 { return 0 }})
-	for prefix := byte('A'); prefix <= 'Z'; prefix++ {
-		ks.RegisterRows(prefix, anyRow{})
-	}
-	r, err := persistence.Check(persistence.Options{Dir: dir}, ks)
-	if err != nil {
-		return cli.StoreReport{}, err
-	}
-	entries, err := checkNode(dir, r.Commit)
-	if err != nil {
-		r.Faults = append(r.Faults, "the log of the cluster: "+err.Error())
-	}
-	return cli.StoreReport{Tables: r.Tables, Rows: r.Rows, Keys: r.Keys, Entries: entries, Faults: r.Faults}, nil
-}
-
 // rdbFormat is Redis's file format for import and export.
 func rdbFormat() cli.RDBFormat {
 	return cli.RDBFormat{
@@ -297,11 +279,3 @@ func (r rdbReader) Next() (cli.RDBEntry, error) {
 	e, err := r.FileReader.Next()
 	return cli.RDBEntry(e), err
 }
-
-// anyRow takes every row of another room for good.
-type anyRow struct{}
-
-func (anyRow) Row([]byte) ([]byte, bool) { return nil, false }
-func (anyRow) LoadRow(_, _ []byte) error { return nil }
-func (anyRow) SetRow(_, _ []byte)        {}
-func (anyRow) DropRow([]byte)            {}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net"
 	"runtime"
 	"strconv"
@@ -124,6 +123,12 @@ func peerOptions(ctx context.Context, o cli.ServeOptions, so *server.Options) (p
 			return po, err
 		}
 	}
+	if po.Self.Cluster == "" && !o.Rejoin && persistence.Exists(so.Dir) {
+		if partial, _ := persistence.NeedsRaftLog(so.Dir); partial { // HasData has reported any error
+			return po, fmt.Errorf("%s has the store of a cluster node without its identity, so the newest writes are missing: "+
+				"use evald cluster recover on the node's whole directory, or start with --rejoin", so.Dir)
+		}
+	}
 	po.Listen = net.JoinHostPort(at, strconv.Itoa(port+peer.PortOffset))
 	po.Dir, po.Rejoin = so.Dir, o.Rejoin
 	po.Logf = func(format string, args ...any) { so.Log.Info(fmt.Sprintf(format, args...)) }
@@ -206,17 +211,4 @@ func (s nodeStore) Change(c cluster.Change, done func(error)) {
 		c.Add.ID = id
 		s.Store.Change(c, done)
 	}()
-}
-
-// checkNode reads the log of a node that does not run, if dir is the directory of one. It returns how many entries were read. The
-// node's tables end at entry applied.
-func checkNode(dir string, applied uint64) (entries int, err error) {
-	self, err := peer.StoredIdentity(dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return 0, nil
-	}
-	if err != nil {
-		return 0, err
-	}
-	return replica.CheckLog(dir, self.ID, applied)
 }

@@ -74,7 +74,7 @@ func rooms() []room {
 			"github.com/tidwall/resp", "github.com/rogpeppe/go-internal/diff", "github.com/fsnotify/fsnotify", "golang.org/x/term"}},
 		{"evaldtest/disk", []string{"evaldtest", "persistence", "server"}},
 		{"evaldtest", []string{"server", "server/logs", "client/respclient", "github.com/tidwall/resp"}}, // whoever imports it compiles these
-		{"internal/app", []string{"cli", "internal/version", "cluster", "replica", "replica/peer", "server", "server/...", "metrics", "console",
+		{"internal/app", []string{"cli", "internal/files", "internal/version", "cluster", "replica", "replica/peer", "server", "server/...", "metrics", "console",
 			"persistence", "scripting", "engine", "command", "engine/rdb", "scripts", "client/...", "bench", "github.com/urfave/cli/v2"}},
 		{"internal/files", nil},
 		{"internal/handoff", nil},

@@ -1,0 +1,94 @@
+package app
+
+// This file verifies and recovers data directories that no server is using.
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/evald/evald/cli"
+	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/files"
+	"github.com/evald/evald/persistence"
+	"github.com/evald/evald/replica"
+	"github.com/evald/evald/replica/peer"
+)
+
+// check verifies a store, and the Raft log if dir is a node's. Rows of functions, scripts and users are read but not run.
+func check(dir string) (cli.StoreReport, error) {
+	ks := engine.New(engine.Options{Random: func() uint64 { return 0 }})
+	for prefix := byte('A'); prefix <= 'Z'; prefix++ {
+		ks.RegisterRows(prefix, anyRow{})
+	}
+	r, err := persistence.Check(persistence.Options{Dir: dir}, ks)
+	if err != nil {
+		return cli.StoreReport{}, err
+	}
+	report := cli.StoreReport{Tables: r.Tables, Rows: r.Rows, Keys: r.Keys, Faults: r.Faults}
+	if ks.Now() != 0 {
+		report.LastWrite = time.UnixMilli(ks.Now())
+	}
+	if report.Node, err = persistence.NeedsRaftLog(dir); err != nil {
+		return report, err
+	}
+	self, err := peer.StoredIdentity(dir)
+	if errors.Is(err, fs.ErrNotExist) && !report.Node {
+		return report, nil
+	}
+	report.Node = true
+	if err == nil {
+		report.Entries, err = replica.CheckLog(dir, self.ID, r.Commit)
+	}
+	if err != nil {
+		report.Faults = append(report.Faults, raftLogFault+err.Error())
+	}
+	return report, nil
+}
+
+const raftLogFault = "the Raft log: "
+
+// recoverNode makes a standalone store in dir from a copy of a node's directory. The caller removes the rest of dir.
+func recoverNode(from, dir string, skipLog bool) (none cli.Recovery, err error) {
+	report, err := check(from)
+	if err != nil {
+		return none, err
+	}
+	if !report.Node {
+		return none, fmt.Errorf("%s is not the directory of a cluster node: use evald restore", from)
+	}
+	for _, fault := range report.Faults {
+		if !strings.HasPrefix(fault, raftLogFault) {
+			return none, fmt.Errorf("%s is corrupt: %s. Use another node or a backup", from, fault)
+		}
+		if !skipLog {
+			return none, fmt.Errorf("cannot read %s. --skip-log recovers the older state without it", fault)
+		}
+	}
+	scratch := filepath.Join(dir, "node")
+	var self peer.Identity
+	if !skipLog {
+		if self, err = peer.StoredIdentity(from); err != nil {
+			return none, err
+		}
+		if err := files.CopyTree(filepath.Join(from, "log"), filepath.Join(scratch, "log")); err != nil {
+			return none, err
+		}
+	}
+	if err := files.CopyTree(filepath.Join(from, "store"), filepath.Join(scratch, "store")); err != nil {
+		return none, err
+	}
+	r, err := replica.Recover(scratch, self.ID, dir)
+	return cli.Recovery(r), err
+}
+
+// anyRow accepts every row that is not a key.
+type anyRow struct{}
+
+func (anyRow) Row([]byte) ([]byte, bool) { return nil, false }
+func (anyRow) LoadRow(_, _ []byte) error { return nil }
+func (anyRow) SetRow(_, _ []byte)        {}
+func (anyRow) DropRow([]byte)            {}

@@ -1,0 +1,75 @@
+package cluster
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/evald/evald/internal/testutil/proctest"
+)
+
+// TestRecoverFromOneSurvivor follows the runbook in docs/recovery.md after kill -9 of every node.
+func TestRecoverFromOneSurvivor(t *testing.T) {
+	bin := proctest.Build(t)
+	c := proctest.StartCluster(t, bin, 3, "--set", "databases=20")
+	do := func(want string, args ...string) {
+		t.Helper()
+		if got, err := c.Do(c.Leader(t), args...); got != want {
+			t.Fatalf("%.60q: %q, %v; want %q", args, got, err, want)
+		}
+	}
+	evald := func(ok bool, want string, args ...string) {
+		t.Helper()
+		if out, err := exec.Command(bin, args...).CombinedOutput(); (err == nil) != ok || !strings.Contains(string(out), want) {
+			t.Fatalf("evald %q: %v, want %q in:\n%s", args, err, want, out)
+		}
+	}
+	do("3000001", "SETRANGE", "spans entries", "3000000", "x")
+	do("lib", "FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('f', function() return 7 end)")
+	for i := range 299 {
+		do("OK", "SET", strconv.Itoa(i), "v")
+	}
+	c.AwaitWhole(t)
+	leader := c.Leader(t)
+	survivor := (leader + 1) % 3
+	evald(false, "in use", "cluster", "recover", "--from", c.Dir(survivor), "--dir", t.TempDir())
+	for _, p := range c.Nodes {
+		p.Kill()
+	}
+
+	evald(false, "evald cluster recover --from", "restore", "--from", c.Dir(survivor), "--dir", t.TempDir())
+	evald(true, "recovered 300 keys", "cluster", "recover", "--from", c.Dir(leader), "--dir", t.TempDir())
+
+	// A node's store without its log never passes for the whole data.
+	bare := t.TempDir()
+	if err := os.Rename(filepath.Join(c.Dir(leader), "store"), filepath.Join(bare, "store")); err != nil {
+		t.Fatal(err)
+	}
+	evald(false, "Raft log", "check", bare)
+	evald(false, "evald cluster recover", "restore", "--from", bare, "--dir", t.TempDir())
+	evald(false, "evald cluster recover", "serve", "--cluster", strings.Join(c.Addrs, ","), "--addr", c.Addrs[0], "--dir", bare)
+	evald(false, "--skip-log", "cluster", "recover", "--from", bare, "--dir", t.TempDir())
+	evald(true, "(0 entries replayed", "cluster", "recover", "--skip-log", "--from", bare, "--dir", t.TempDir())
+	evald(false, "still belongs to a cluster node", "cluster", "recover", "--from", c.Dir(survivor), "--dir", c.Dir(leader))
+
+	for i := range c.Nodes {
+		if err := os.Rename(c.Dir(i), c.Dir(i)+".old"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	evald(true, "may be missing: writes acknowledged after 2", "cluster", "recover", "--from", c.Dir(survivor)+".old",
+		"--dir", c.Dir(survivor))
+	evald(true, "intact", "check", c.Dir(survivor)+".old")
+	for i := range c.Nodes {
+		c.Start(t, i)
+	}
+	c.AwaitWhole(t)
+	c.Nodes[survivor].Kill() // the others must have everything
+	do("300", "DBSIZE")
+	do("3000001", "STRLEN", "spans entries")
+	do("7", "FCALL", "f", "0")
+	do("OK", "SET", "new", "v")
+}
