@@ -1,12 +1,14 @@
 package persistence
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/files"
 	"github.com/evald/evald/persistence/wal"
 )
@@ -160,4 +162,24 @@ func (t *Tables) writeLog(to string, newest uint64) error {
 		err = log.Sync()
 	}
 	return errors.Join(err, log.Close())
+}
+
+// ReadRows calls read with a snapshot of the rows that has every turn handed over so far. Commits continue meanwhile. Any
+// goroutine may call it.
+func (s *Store) ReadRows(read func(engine.RowScanner) error) error {
+	if err := s.settle(); err != nil {
+		return err
+	}
+	l := load{t: &s.Tables, rows: s.db.NewSnapshot()}
+	defer l.rows.Close()
+	return read(func(from, to []byte, f func(key, value []byte) error) error {
+		var failed error // of f: eachRow would report it as corruption
+		err := l.eachRow(engine.Section{From: from, To: to}, func(key, value []byte) error {
+			if failed = f(key, value); failed != nil {
+				return errQuit
+			}
+			return nil
+		})
+		return cmp.Or(failed, err)
+	})
 }

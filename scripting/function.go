@@ -239,15 +239,28 @@ func badSubcommand(c *command.Ctx) error {
 }
 
 func (r *Runtime) functionDump(c *command.Ctx) error {
-	var w rdb.Writer
-	c.Reply.Bulk(w.Functions(func(yield func([]byte) bool) {
+	c.Reply.Bulk(r.DumpLibraries())
+	return nil
+}
+
+// DumpLibraries returns the payload of FUNCTION DUMP.
+func (r *Runtime) DumpLibraries() []byte {
+	return new(rdb.Writer).Functions(func(yield func([]byte) bool) {
 		for _, name := range r.libs.order {
 			if lib := r.libs.byName[name]; lib.failed == nil && !yield([]byte(lib.source)) {
 				return
 			}
 		}
-	}))
-	return nil
+	})
+}
+
+// LoadLibraries adds all libraries or none. A unit must be open.
+func (r *Runtime) LoadLibraries(sources []string) error {
+	libs, names, err := r.addLibraries(r.libs, sources, false)
+	if err == nil {
+		r.setLibraries(libs, names...)
+	}
+	return err
 }
 
 // functionRestore loads all libraries of a dump, or none. FUNCTION RESTORE payload [FLUSH | APPEND | REPLACE]

@@ -41,6 +41,12 @@ type Options struct {
 	// StoreFiles is how many file descriptors the store may need. maxclients leaves them free.
 	StoreFiles int
 
+	// RDBFile makes SAVE and BGSAVE write the file dbfilename, as redis-server does. A server without a store also loads
+	// that file at startup.
+	RDBFile bool
+	// NoSave, if not empty, is the reason with which SAVE and BGSAVE are refused.
+	NoSave string
+
 	// Loading, if set, is told the progress of the load at start: done rows of about total. When the load
 	// has ended, total is 0. If Loading is nil, the log shows the progress.
 	Loading func(done, total int)

@@ -341,7 +341,10 @@ func (s *Server) load() error {
 	if s.store == nil {
 		s.acl.reading = false
 		s.ks.OpenGate()
-		return s.usersLoaded()
+		if err := s.usersLoaded(); err != nil || !s.opts.RDBFile {
+			return err
+		}
+		return s.loadRDB()
 	}
 	s.tick()
 	s.env.Loading = true
@@ -388,6 +391,11 @@ func (s *Server) closeAll() error {
 	var err error
 	s.memory.collector.end()
 	s.endSave()
+	if s.ending.save { // a failure loses nothing: the store has the data
+		if err := s.rdbWriter()(); err != nil {
+			s.opts.Log.Warn("save failed", "error", err)
+		}
+	}
 	if s.store != nil {
 		for ok := s.store.Sync() == nil; ok; ok = s.gate.more {
 			s.acknowledge()

@@ -13,6 +13,7 @@ type ending struct {
 	quit      atomic.Pointer[string] // why another goroutine asks the loop to end
 	leaving   bool                   // the server is to end, once another node leads
 	stopped   bool
+	save      bool // bring dbfilename up to date before the store closes
 	err       error
 	abandoned bool          // the shutdown has stopped a script: the turn is not committed
 	loop      chan error    // takes the loop's result, on whatever goroutine it ends
@@ -45,6 +46,12 @@ func (s *Server) shutdownCmd(x *command.Ctx) error {
 	if s.beside.depth > 0 && !seen["nosave"] {
 		panic(engine.Conflict{}) // it waits for the script
 	}
+	if seen["save"] && s.opts.RDBFile && !s.loading() {
+		if err := s.saveInCommand(); err != nil && !seen["force"] {
+			return command.Error("ERR Errors trying to SHUTDOWN. Check logs.")
+		}
+	}
+	s.ending.save = !seen["save"] && !seen["nosave"] && s.savesAtExit()
 	s.opts.Log.Info("Shutting down: SHUTDOWN was called", "client", s.running.client)
 	s.leaveLead()
 	return nil
@@ -53,5 +60,9 @@ func (s *Server) shutdownCmd(x *command.Ctx) error {
 // stopRequested acts on a signal or on Close.
 func (s *Server) stopRequested() {
 	s.opts.Log.Info("Shutting down: " + *s.ending.quit.Swap(nil))
+	s.ending.save = s.savesAtExit()
 	s.leaveLead()
 }
+
+// savesAtExit reports whether a shutdown writes dbfilename. As in Redis it does so if there are save points.
+func (s *Server) savesAtExit() bool { return s.opts.RDBFile && s.config.Save != "" && !s.loading() }

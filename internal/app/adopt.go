@@ -22,10 +22,40 @@ import (
 // unfinished is the folder in which the data of Redis become a store. It gets its own name when it is complete.
 const unfinished = "from-redis"
 
+// planRDB decides whether the server keeps dbfilename up to date, and logs the data in its directory that it will not load.
+func planRDB(o cli.ServeOptions, so *server.Options, start *config.Table) {
+	file := filepath.Join(so.Dir, start.DBFilename)
+	info, err := os.Stat(file)
+	exists := err == nil && info.Mode().IsRegular() && info.Size() > 0
+	wanted := exists || start.Find("dbfilename").Given
+	ignored := ""
+	switch {
+	case o.InMemory:
+		so.NoSave = "the server was started with --in-memory"
+		ignored = "--in-memory neither reads nor writes it"
+	case o.Cluster != "":
+		ignored = "a cluster node neither reads nor writes it; use evald import and evald export"
+	default:
+		so.RDBFile = start.DBFilename != "" && (o.AsRedis || wanted || so.OpenStore == nil)
+		if so.OpenStore == nil && !so.RDBFile {
+			so.NoSave = "dbfilename is empty"
+		}
+		if exists && so.OpenStore != nil && persistence.Exists(so.Dir) {
+			ignored = "the store takes precedence, and the next save overwrites the file; to start from the file, move store/ away"
+		}
+	}
+	if wanted && ignored != "" {
+		so.Log.Warn("Not loading the RDB file: "+ignored, "file", file)
+	}
+	if so.OpenStore == nil && persistence.Exists(so.Dir) {
+		so.Log.Warn("Not loading the store: this server runs in memory; start it with appendonly yes to use the store", "dir", so.Dir)
+	}
+}
+
 // adopt makes a store of Redis's RDB file if the data directory has none yet. Otherwise a server that takes the place of
 // redis-server would come up empty. The file stays.
 func adopt(ctx context.Context, so server.Options, start *config.Table) error {
-	file := filepath.Join(so.Dir, start.Find("dbfilename").Value.String())
+	file := filepath.Join(so.Dir, start.DBFilename)
 	if persistence.Exists(so.Dir) {
 		return nil
 	}

@@ -155,6 +155,7 @@ func run(ctx context.Context, o cli.ServeOptions, so server.Options, start *conf
 	if len(o.Unknown) > 0 {
 		so.Log.Warn("These variables are no parameters, and have no effect", "names", strings.Join(o.Unknown, ", "))
 	}
+	planRDB(o, &so, start)
 	if o.Cluster != "" {
 		if so.OpenStore == nil {
 			return errors.New("a node of a cluster must keep its data: appendonly must be yes")
@@ -167,13 +168,19 @@ func run(ctx context.Context, o cli.ServeOptions, so server.Options, start *conf
 		}
 	}
 	err := server.Run(ctx, so)
-	if errors.Is(err, persistence.ErrInUse) && o.AsRedis && !start.AppendOnly && !start.Find("dir").Given {
+	if errors.Is(err, persistence.ErrInUse) && o.AsRedis && !asksForDurability(start) {
 		// Many a redis-server may run in one folder, and test libraries start them so. Which of them has left its data there is chance.
 		so.Log.Warn("Another server keeps its data in this folder, so this one keeps nothing on disk. Give it a dir of its own to change that")
-		so.OpenStore = nil
+		so.OpenStore, so.RDBFile, so.NoSave = nil, false, "another server owns the data directory"
 		return server.Run(ctx, so)
 	}
 	return err
+}
+
+// asksForDurability reports whether a redis-server command line says anything about keeping data.
+func asksForDurability(start *config.Table) bool {
+	return start.AppendOnly || start.Save != "" || start.Find("dir").Given || start.Find("dbfilename").Given ||
+		start.Find("appendfsync").Given
 }
 
 // openTraces begins to send slow scripts to the collector that the parameters name, if they name one.

@@ -52,6 +52,7 @@ func rooms() []room {
 		{"server/resp", []string{"command", structure}},
 		{"server/acl", []string{"command", structure}},
 		{"server/certs", nil},
+		{"server/internal/rdbfile", []string{"engine/...", "persistence", "internal/files"}},
 		{"server/config", []string{"engine", "engine/glob", "engine/quote", "internal/files", "server/certs", "server/resp"}},
 		{"server/poll", []string{"golang.org/x/sys/unix"}},
 		{"server", []string{"engine/...", "cluster", "command", "scripting", "scripting/check", "persistence", "server/...", "scripts", "internal/handoff", "internal/version", "golang.org/x/sys/unix",

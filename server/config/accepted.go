@@ -9,7 +9,7 @@ import (
 // loses nothing by it: a parameter that asks for something belongs into refused.go.
 func accepted() []Parameter {
 	return slices.Concat(
-		noEffect("Every write is on disk as appendfsync says. There are no RDB and AOF files.", redisFiles()),
+		noEffect("The WAL replaces the AOF, and RDB files are always compressed and checksummed.", redisFiles()),
 		noEffect("Go's garbage collector frees memory beside the commands, and moves no values.", allocation()),
 		noEffect("A cluster replicates by itself, see docs/cluster.md.", replication()),
 		noEffect("The option --cluster makes a server a member of a cluster, see docs/cluster.md.", clusterMode()),
@@ -42,7 +42,6 @@ func redisFiles() []Parameter {
 		{Name: "auto-aof-rewrite-min-size", Default: "64mb", Value: Int{To: new(int), Unit: Bytes}},
 		{Name: "auto-aof-rewrite-percentage", Default: "100", Value: Int{To: new(int), Max: maxInt32}},
 		{Name: "no-appendfsync-on-rewrite", Default: "no", Value: Bool{new(bool)}},
-		{Name: "dbfilename", Default: "dump.rdb", Value: Text{new(string)}, Mode: Protected},
 		{Name: "rdbchecksum", Default: "yes", Value: Bool{new(bool)}, Mode: Immutable},
 		{Name: "rdbcompression", Default: "yes", Value: Bool{new(bool)}},
 		{Name: "rdb-del-sync-files", Default: "no", Value: Bool{new(bool)}},

@@ -17,9 +17,21 @@ func service(v *Values) []Parameter {
 			Summary: "Tells systemd when the server is ready and when it stops; auto does so if systemd has started it."},
 		{Name: "appendonly", Default: "yes", Value: Bool{&v.AppendOnly},
 			Summary: "Keeps every write on disk, as appendfsync says. With no here and no save points either, which save \"\" says, nothing is kept."},
+		{Name: "dbfilename", PerNode: true, Default: "dump.rdb", Value: fileName{Text{&v.DBFilename}}, Mode: Protected,
+			Summary: "The RDB file in dir that SAVE and BGSAVE write, and that a server without a store loads at startup."},
 		{Name: "save", Default: "", Value: List{&v.Save, checkSavePoints},
 			Summary: "Makes a copy of the data like BGSAVE after so many seconds if there were so many changes; any number of pairs."},
 	}
+}
+
+// fileName is the name of a file in the data directory.
+type fileName struct{ Text }
+
+func (v fileName) Set(text string) error {
+	if strings.ContainsAny(text, `/\`) {
+		return Error("dbfilename can't be a path, just a filename")
+	}
+	return v.Text.Set(text)
 }
 
 // checkSavePoints takes pairs of seconds and changes.

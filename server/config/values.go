@@ -48,6 +48,7 @@ type Values struct {
 	// the process, and what it keeps
 	Daemonize, AppendOnly     bool
 	PIDFile, Supervised, Save string
+	DBFilename                string
 
 	// the log
 	LogFile, LogLevel, LogFormat string

@@ -1,0 +1,88 @@
+package engine
+
+// This file writes a keyspace as the key section of an RDB file: from memory, or from the rows of a store.
+
+import (
+	"bytes"
+
+	"github.com/evald/evald/engine/rdb"
+)
+
+// WriteRDB writes every live key to w. It notes no access. No unit may be preempted: its writes are not final.
+func (ks *Keyspace) WriteRDB(w *rdb.FileWriter) (err error) {
+	for _, db := range ks.dbs {
+		if db.Len() == 0 || err != nil {
+			continue
+		}
+		w.SelectDB(db.index, uint64(db.Len()), uint64(db.Expires()))
+		db.dict.All(func(e entry) bool {
+			if db.over(e) {
+				return true
+			}
+			var expire int64
+			if entryHas(e, flagTTL) {
+				expire = entryExpire(e)
+			}
+			err = w.Key(entryKey(e), expire, db.dumpEntry(entryKey(e), e))
+			return err == nil
+		})
+	}
+	return err
+}
+
+// RowScanner calls f for the rows from <= row < to of one snapshot of a store, in order. f may call the scanner again.
+type RowScanner func(from, to []byte, f func(key, value []byte) error) error
+
+// convertBytes is how many bytes of rows RowsToRDB decodes before it writes them out.
+const convertBytes = 1 << 20
+
+// RowsToRDB writes the keys in a store's rows to w. It needs no live keyspace, so any goroutine may call it. It holds
+// convertBytes and one value in memory.
+func RowsToRDB(w *rdb.FileWriter, scan RowScanner, databases int) error {
+	var swap []byte
+	err := scan(swapRow, prefixEnd(nil, swapRow), func(_, value []byte) error {
+		swap = bytes.Clone(value)
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	var l *Loader // of the keys that are decoded and not yet written
+	size := 0
+	load := func(key, value []byte) error {
+		size += len(key) + len(value)
+		return l.Load(key, value)
+	}
+	flush := func() error {
+		if l != nil {
+			if err := l.Finish(); err != nil {
+				return err
+			}
+			if err := l.ks.WriteRDB(w); err != nil {
+				return err
+			}
+		}
+		l, size = New(Options{Databases: databases, Random: func() uint64 { return 0 }}).NewLoader(), 0
+		if swap == nil {
+			return nil
+		}
+		return l.ks.applySwap(swap)
+	}
+	err = scan([]byte{rowHeader}, []byte{rowHeader + 1}, func(key, value []byte) error {
+		if l == nil || size >= convertBytes {
+			if err := flush(); err != nil {
+				return err
+			}
+		}
+		if err := load(key, value); err != nil || !Kind(value[0]).big() {
+			return err
+		}
+		h, _ := l.ks.parseHeader(key, value) // load has accepted it
+		prefix := h.home.rowPrefix(nil, h.id)
+		return scan(prefix, prefixEnd(nil, prefix), load)
+	})
+	if err != nil {
+		return err
+	}
+	return flush()
+}

@@ -1,0 +1,98 @@
+// Package rdbfile writes and loads the file dbfilename, for a server that stands in for redis-server.
+package rdbfile
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"strconv"
+	"time"
+
+	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/rdb"
+	"github.com/evald/evald/internal/files"
+)
+
+// Write replaces the file at path atomically. libraries is a FUNCTION DUMP payload, and keys writes the keys.
+func Write(path, redisVersion string, libraries []byte, keys func(*rdb.FileWriter) error) error {
+	err := files.Replace(path, func(f *os.File) error {
+		if old, err := os.Stat(path); err == nil { // the operator may have restricted it
+			if err := f.Chmod(old.Mode().Perm()); err != nil {
+				return err
+			}
+		}
+		w := rdb.NewFileWriter(f)
+		w.Aux("redis-ver", redisVersion)
+		w.Aux("ctime", strconv.FormatInt(time.Now().Unix(), 10))
+		if err := w.Functions(libraries); err != nil {
+			return err
+		}
+		if err := keys(w); err != nil {
+			return err
+		}
+		_, err := w.Close()
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("write %s: %w", path, err)
+	}
+	return nil
+}
+
+// pollEvery is the number of keys between two calls of Load's poll.
+const pollEvery = 1024
+
+// Load reads a file into ks, an empty keyspace without a store, and returns the sources of its libraries. It calls poll
+// between units so that the caller can answer clients. After an error ks is incomplete and must not be served.
+func Load(r io.Reader, ks *engine.Keyspace, poll func() error) (libraries []string, err error) {
+	file := rdb.NewFileReader(r)
+	for n := 1; ; n++ {
+		e, err := file.Next()
+		switch {
+		case err == io.EOF:
+			return libraries, nil
+		case err != nil:
+			return nil, err
+		case e.Function:
+			sources, err := rdb.DecodeFunctions(e.Payload)
+			if err != nil {
+				return nil, err
+			}
+			for _, source := range sources {
+				libraries = append(libraries, string(source))
+			}
+		case e.ExpireAt == 0 || e.ExpireAt >= ks.Now():
+			if err := restore(ks, e); err != nil {
+				return nil, fmt.Errorf("key %.80q: %w", e.Key, err)
+			}
+		}
+		if n%pollEvery == 0 {
+			if err := poll(); err != nil {
+				return nil, err
+			}
+		}
+	}
+}
+
+func restore(ks *engine.Keyspace, e rdb.Entry) error {
+	if e.DB >= ks.Databases() {
+		return fmt.Errorf("it is in database %d, but the parameter databases is %d", e.DB, ks.Databases())
+	}
+	v, err := rdb.Decode(e.Payload)
+	if err != nil {
+		return err
+	}
+	db := ks.DB(e.DB)
+	if db.Has(e.Key) {
+		return fmt.Errorf("it occurs twice in database %d", e.DB)
+	}
+	ks.Begin(false)
+	db.Restore(e.Key, v)
+	if e.ExpireAt != 0 && db.Has(e.Key) {
+		db.SetExpire(e.Key, e.ExpireAt)
+	}
+	db.SetAccess(e.Key, e.Idle, e.Freq)
+	ks.End()
+	ks.Committed(ks.EncodeTurn(nil))
+	return nil
+}
