@@ -2,6 +2,7 @@ package persistence
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -12,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/evald/evald/internal/testutil/enginetest"
+	"github.com/evald/evald/persistence/wal"
 )
 
 // Damage: flipped bits, cut and zeroed files. It must be found, or not matter; never may a store give another state without a word.
@@ -44,6 +46,20 @@ func storeToDamage(t *testing.T) (*vfs.MemFS, [][32]byte, Options) {
 	return clone, states, o
 }
 
+// walTail marks corruption that destroys the newest record of a WAL file.
+const walTail = " (WAL tail)"
+
+// newestRecord returns the record with the highest number in a WAL file. Older ones follow it if the file was recycled.
+func newestRecord(file []byte) (newest []byte) {
+	for i := range max(0, len(file)-24) {
+		r := file[i:]
+		if bytes.HasPrefix(r, []byte("\xe7\xa1\xd1\x0e")) && (newest == nil || bytes.Compare(r[16:24], newest[16:24]) > 0) {
+			newest = r[:min(len(r), int(wal.Size(int(binary.BigEndian.Uint32(r[4:])))))]
+		}
+	}
+	return newest
+}
+
 // damage changes one file of the store and says what it did. ok is false if there was nothing to change.
 func damage(t *testing.T, fs *vfs.MemFS, rng *rand.Rand) (what, file string, ok bool) {
 	names, err := fs.List("d/store")
@@ -63,6 +79,7 @@ func damage(t *testing.T, fs *vfs.MemFS, rng *rand.Rand) (what, file string, ok 
 	}
 	used := len(bytes.TrimRight(data, "\x00")) // the log's files are larger than what is in them
 	at := rng.IntN(max(1, used))
+	intact := bytes.Clone(data)
 	switch rng.IntN(3) {
 	case 0:
 		data[at] ^= 1 << rng.IntN(8)
@@ -74,6 +91,9 @@ func damage(t *testing.T, fs *vfs.MemFS, rng *rand.Rand) (what, file string, ok 
 		end := min(len(data), at+512)
 		what = fmt.Sprintf("bytes %d to %d of %d zeroed", at, end, len(data))
 		clear(data[at:end])
+	}
+	if kind(name) == "wal" && !bytes.Contains(data, newestRecord(intact)) {
+		what += walTail
 	}
 	g, err := fs.Create(path, vfs.WriteCategoryUnspecified)
 	if err != nil {
@@ -116,8 +136,8 @@ func reopen(o Options) ([32]byte, error) {
 	return r.digest, r.err
 }
 
-// TestDamageIsFoundOrHarmless counts what Pebble cannot tell: a log that is cut or damaged at its very end looks like one that was
-// being written when the power failed, and the manifest's end likewise. Then the state must at least be one that was there.
+// TestDamageIsFoundOrHarmless allows one exception: a WAL that has lost its tail looks like a write torn by a power
+// failure. The store then opens in an earlier committed state.
 func TestDamageIsFoundOrHarmless(t *testing.T) {
 	intact, states, o := storeToDamage(t)
 	last := states[len(states)-1]
@@ -146,6 +166,9 @@ func TestDamageIsFoundOrHarmless(t *testing.T) {
 			}
 			if !known {
 				t.Errorf("%s: opened without a word, with a state that was never there", what)
+			}
+			if !strings.HasSuffix(what, walTail) {
+				t.Errorf("%s: opened in an older state", what)
 			}
 			older[kind(file)]++
 		}
