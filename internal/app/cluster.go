@@ -88,6 +88,7 @@ func peerOptions(ctx context.Context, o cli.ServeOptions, so *server.Options) (p
 		so.Certificates.Set(loaded)
 		po.TLS = so.Certificates.Config()
 	}
+	po.RefuseLegacy = !start.ClusterLegacyHandshake
 	po.Secret = cmp.Or(start.ClusterSecret, start.RequirePass)
 	if po.Secret == "" && !peer.OnlyLoopback(list) {
 		return po, errors.New("a cluster needs a secret that its nodes know and nobody else: --set cluster-secret=..., the same on all")

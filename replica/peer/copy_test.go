@@ -139,7 +139,7 @@ func TestAdopt(t *testing.T) {
 // TestDamagedFile receives a file whose checksum is another file's.
 func TestDamagedFile(t *testing.T) {
 	x, y := net.Pipe()
-	a, b, errA, errB := meet(x, y, testKey(), testKey())
+	a, b, errA, errB := meet(x, y, key(t, "s"), key(t, "s"))
 	if errA != nil || errB != nil {
 		t.Fatal(errA, errB)
 	}

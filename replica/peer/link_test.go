@@ -104,8 +104,8 @@ func freePort(t *testing.T) int {
 }
 
 // testKey is the key of every test's nodes. It takes long to make.
-var testKey = sync.OnceValue(func() []byte {
-	key, err := secretKey("s")
+var testKey = sync.OnceValue(func() *keyring {
+	key, err := newKeyring("s")
 	if err != nil {
 		panic(err)
 	}
@@ -120,7 +120,7 @@ func newNode(t *testing.T, id uint64, port int, change func(*Options)) *node {
 	n.view = func() *cluster.View { return nil }
 	n.Self = Self{Identity: Identity{Cluster: "one", ID: id, Host: "127.0.0.1", Port: port, Member: true}}
 	o := Options{Listen: address("127.0.0.1", port+PortOffset), Secret: "s", Dir: t.TempDir(), Self: n.Self, Logf: n.log.printf}
-	o.key = testKey()
+	o.keys = testKey()
 	if change != nil {
 		change(&o)
 		n.Self = o.Self
@@ -309,7 +309,7 @@ func TestRefused(t *testing.T) {
 		want   string // in the log of either node
 	}{
 		{"another cluster", func(o *Options) { o.Self.Cluster = "two" }, "belongs to cluster two, and"},
-		{"another secret", func(o *Options) { o.Secret, o.key = "t", nil }, "another cluster-secret"},
+		{"another secret", func(o *Options) { o.Secret, o.keys = "t", nil }, "another cluster-secret"},
 		{"a copied directory", func(o *Options) { o.Self.ID = 1 }, "same identity"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

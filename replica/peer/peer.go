@@ -2,7 +2,7 @@
 //
 // For the messages of the consensus there is one connection for each pair of nodes and direction (link.go). Copies of the
 // store, requests of a new node and relayed clients have connections of their own. On every connection both nodes first
-// prove that they know the cluster's secret (secret.go), and then say who they are (hello.go).
+// prove that they know the cluster's secret (handshake.go), and then say who they are (hello.go).
 package peer
 
 import (
@@ -45,29 +45,32 @@ type Replica interface {
 type Options struct {
 	Listen string      // HOST:PORT for other nodes, HOST may be empty
 	Secret string      // what every node of the cluster knows
-	TLS    *tls.Config // for both ends of every connection; nil: none
+	TLS    *tls.Config // for both ends of every connection; nil: TLS without certificate checks
 	Dir    string      // data directory, which has the node's identity
 	Self   Self
 	Rejoin bool // forget the data in Dir as soon as another node belongs to a cluster, and copy them from there
 	// Logf takes one line for each event worth knowing.
 	Logf func(format string, args ...any)
 
-	key []byte // what secretKey makes of Secret, if a test has it already
+	// RefuseLegacy refuses nodes that only speak peer protocol 1.
+	RefuseLegacy bool
+
+	keys *keyring // of Secret, if a test has them already
 }
 
 // Transport is a node's end of all connections with the other nodes.
 type Transport struct {
-	opts     Options
-	secret   []byte
-	listener net.Listener
-	log      limitedLog
-	replica  atomic.Pointer[Replica]        // nil until Attach
-	clients  atomic.Pointer[func(net.Conn)] // takes relayed clients
-	self     atomic.Pointer[Self]
-	links    atomic.Pointer[map[uint64]*link] // to the other members. Members changes it
-	ctx      context.Context                  // ends with Close
-	end      context.CancelFunc
-	running  sync.WaitGroup
+	opts       Options
+	handshaker *handshaker
+	listener   net.Listener
+	log        limitedLog
+	replica    atomic.Pointer[Replica]        // nil until Attach
+	clients    atomic.Pointer[func(net.Conn)] // takes relayed clients
+	self       atomic.Pointer[Self]
+	links      atomic.Pointer[map[uint64]*link] // to the other members. Members changes it
+	ctx        context.Context                  // ends with Close
+	end        context.CancelFunc
+	running    sync.WaitGroup
 
 	mu      sync.Mutex
 	pending map[net.Conn]struct{} // of strangers, who have not proved themselves yet
@@ -77,12 +80,9 @@ type Transport struct {
 
 // Listen starts to answer other nodes. Until Attach is called, the answers say only who this node is.
 func Listen(o Options) (*Transport, error) {
-	if o.key == nil {
-		key, err := secretKey(o.Secret)
-		if err != nil {
-			return nil, err
-		}
-		o.key = key
+	h, err := newHandshaker(o)
+	if err != nil {
+		return nil, err
 	}
 	if err := os.RemoveAll(filepath.Join(o.Dir, outgoing)); err != nil {
 		return nil, fmt.Errorf("remove copies that were sent: %w", err)
@@ -91,7 +91,7 @@ func Listen(o Options) (*Transport, error) {
 	if err != nil {
 		return nil, fmt.Errorf("listen for other nodes: %w", err)
 	}
-	t := &Transport{opts: o, secret: o.key, listener: l, pending: map[net.Conn]struct{}{}, from: map[uint64]net.Conn{},
+	t := &Transport{opts: o, handshaker: h, listener: l, pending: map[net.Conn]struct{}{}, from: map[uint64]net.Conn{},
 		out: map[uint64]*outCopy{}}
 	t.ctx, t.end = context.WithCancel(context.Background())
 	t.log.print = o.Logf
@@ -208,11 +208,7 @@ func (t *Transport) admit(nc net.Conn) {
 // serve answers one connection, from the greeting to its end. It returns true if the server has taken the connection.
 func (t *Transport) serve(nc net.Conn) bool {
 	from, _, _ := net.SplitHostPort(nc.RemoteAddr().String())
-	inner := nc
-	if t.opts.TLS != nil {
-		inner = tls.Server(nc, t.opts.TLS)
-	}
-	c, err := authenticate(inner, t.secret, false)
+	c, err := t.handshaker.authenticate(t.ctx, nc, "", false)
 	t.mu.Lock()
 	delete(t.pending, nc)
 	t.mu.Unlock()
@@ -248,13 +244,7 @@ func (t *Transport) dial(ctx context.Context, host string, port int, want string
 		return nil, hello{}, cause(err)
 	}
 	nc = own(ctx, nc)
-	inner := nc
-	if t.opts.TLS != nil {
-		config := t.opts.TLS.Clone()
-		config.ServerName = host
-		inner = tls.Client(nc, config)
-	}
-	c, err := authenticate(inner, t.secret, true)
+	c, err := t.handshaker.authenticate(ctx, nc, host, true)
 	if err != nil {
 		nc.Close()
 		return nil, hello{}, err
@@ -263,6 +253,9 @@ func (t *Transport) dial(ctx context.Context, host string, port int, want string
 	if err != nil {
 		c.Close()
 		return nil, theirs, err
+	}
+	if c.version == legacyProtocol && want == wantMessages {
+		t.log.printf("using the legacy handshake with %s: upgrade it, then set cluster-legacy-handshake no", theirs.Addr())
 	}
 	return c, theirs, nil
 }

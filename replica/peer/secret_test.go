@@ -2,7 +2,10 @@ package peer
 
 import (
 	"bytes"
+	"context"
+	"crypto/tls"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"strings"
@@ -27,35 +30,46 @@ func (r *recorder) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func key(t testing.TB, secret string) []byte {
+// key returns the handshaker of a node with a secret.
+func key(t testing.TB, secret string) *handshaker {
 	t.Helper()
-	k, err := secretKey(secret)
+	h, err := newHandshaker(Options{Secret: secret})
 	if err != nil {
 		t.Fatal(err)
 	}
-	return k
+	return h
+}
+
+// eachProtocol runs a test for nodes whose newest protocol is each of the versions.
+func eachProtocol(t *testing.T, test func(t *testing.T, secret *handshaker)) {
+	h := key(t, "s")
+	for _, h.newest = range []byte{legacyProtocol, protocol} {
+		t.Run(fmt.Sprint("protocol ", h.newest), func(t *testing.T) { test(t, h) })
+	}
 }
 
 // meet lets two nodes authenticate each other, and returns both ends and both errors.
-func meet(dialer, listener net.Conn, secretOfDialer, secretOfListener []byte) (a, b *secured, errA, errB error) {
+func meet(dialer, listener net.Conn, secretOfDialer, secretOfListener *handshaker) (a, b *secured, errA, errB error) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		if b, errB = authenticate(listener, secretOfListener, false); errB != nil {
+		if b, errB = secretOfListener.authenticate(context.Background(), listener, "", false); errB != nil {
 			listener.Close()
 		}
 	}()
-	if a, errA = authenticate(dialer, secretOfDialer, true); errA != nil {
+	if a, errA = secretOfDialer.authenticate(context.Background(), dialer, "", true); errA != nil {
 		dialer.Close()
 	}
 	<-done
 	return a, b, errA, errB
 }
 
-func TestSecret(t *testing.T) {
-	right, wrong := key(t, "right"), key(t, "wrong")
+func TestSecret(t *testing.T) { eachProtocol(t, testSecret) }
+
+func testSecret(t *testing.T, right *handshaker) {
+	wrong := key(t, "wrong")
 	x, y := net.Pipe()
-	a, b, errA, errB := meet(x, y, right, right)
+	a, b, errA, errB := meet(x, y, key(t, "s"), right)
 	if errA != nil || errB != nil {
 		t.Fatal(errA, errB)
 	}
@@ -97,7 +111,7 @@ func TestStrangers(t *testing.T) {
 			got, _ := io.ReadAll(x)
 			answer <- got
 		}()
-		_, err := authenticate(y, secret, false)
+		_, err := secret.authenticate(context.Background(), y, "", false)
 		y.Close()
 		if err == nil || !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%.20q: %v, want %s", tt.says, err, tt.want)
@@ -110,8 +124,9 @@ func TestStrangers(t *testing.T) {
 }
 
 // TestReplay plays back, to each end, what the other one has said on an earlier connection.
-func TestReplay(t *testing.T) {
-	secret := key(t, "s")
+func TestReplay(t *testing.T) { eachProtocol(t, testReplay) }
+
+func testReplay(t *testing.T, secret *handshaker) {
 	x, y := net.Pipe()
 	dialer, listener := &recorder{Conn: x}, &recorder{Conn: y}
 	a, b, errA, errB := meet(dialer, listener, secret, secret)
@@ -133,7 +148,7 @@ func TestReplay(t *testing.T) {
 			x.Write(said)
 			x.Close()
 		}()
-		if _, err := authenticate(y, secret, isDialer); !errors.Is(err, errSecret) {
+		if _, err := secret.authenticate(context.Background(), y, "", isDialer); err == nil {
 			t.Errorf("dialer %v: %v", isDialer, err)
 		}
 		y.Close()
@@ -141,8 +156,9 @@ func TestReplay(t *testing.T) {
 }
 
 // TestTampering changes single records of a connection.
-func TestTampering(t *testing.T) {
-	secret := key(t, "s")
+func TestTampering(t *testing.T) { eachProtocol(t, testTampering) }
+
+func testTampering(t *testing.T, secret *handshaker) {
 	for name, change := range map[string]func(p []byte) []byte{
 		"a byte changed":   func(p []byte) []byte { p[len(p)/2]++; return p },
 		"a length changed": func(p []byte) []byte { p[1]--; return p },
@@ -165,4 +181,91 @@ func TestTampering(t *testing.T) {
 			t.Errorf("%s: read %q, %v", name, got, err)
 		}
 	}
+}
+
+func TestNegotiation(t *testing.T) {
+	current, old := key(t, "s"), key(t, "s")
+	old.newest = legacyProtocol
+	strict, err := newHandshaker(Options{Secret: "s", RefuseLegacy: true})
+	if err != nil || bytes.Equal(strict.keys.own, current.keys.own) {
+		t.Fatalf("two processes derive the same key: %v", err)
+	}
+	for i, tt := range []struct {
+		dialer, listener *handshaker
+		want             string
+	}{
+		{current, current, "*tls.Conn"}, {current, strict, "*tls.Conn"}, {strict, current, "*tls.Conn"},
+		{current, old, "*peer.records"}, {old, current, "*peer.records"},
+		{strict, old, errLegacy.why}, {old, strict, errLegacy.why},
+	} {
+		x, y := net.Pipe()
+		a, _, errA, errB := meet(x, y, tt.dialer, tt.listener)
+		got := fmt.Sprint(errA, errB)
+		if errA == nil && errB == nil {
+			got = fmt.Sprintf("%T", a.stream)
+		}
+		if !strings.Contains(got, tt.want) {
+			t.Errorf("case %d: %s, want %s", i, got, tt.want)
+		}
+	}
+}
+
+// Altered greetings must not make two current nodes connect by the legacy protocol.
+func TestNoDowngrade(t *testing.T) {
+	alter := func(p []byte) []byte {
+		if len(p) == greetingSize {
+			p[len(magic)+1] = legacyProtocol
+		}
+		return p
+	}
+	x, y := net.Pipe()
+	h := key(t, "s")
+	_, _, errA, errB := meet(&recorder{Conn: x, change: alter}, &recorder{Conn: y, change: alter}, h, h)
+	if !errors.Is(errA, errSecret) || !errors.Is(errB, errSecret) {
+		t.Errorf("%v and %v", errA, errB)
+	}
+}
+
+// A proxy that terminates TLS forwards both proofs unchanged, but they belong to different sessions.
+func TestProofIsBoundToSession(t *testing.T) {
+	x, left := net.Pipe()
+	right, y := net.Pipe()
+	h := key(t, "s")
+	go func() {
+		defer left.Close()
+		io.CopyN(right, left, int64(greetingSize))
+		io.CopyN(left, right, int64(greetingSize))
+		a, b := tls.Server(left, h.anonymous), tls.Client(right, h.anonymous)
+		go io.Copy(b, a)
+		io.Copy(a, b)
+	}()
+	if _, _, errA, errB := meet(x, y, h, h); errA == nil || !errors.Is(errB, errSecret) {
+		t.Errorf("%v and %v", errA, errB)
+	}
+}
+
+// more sees a record that has arrived whole, does not wait for a partial one, and loses nothing.
+func TestMoreWithPartialRecord(t *testing.T) {
+	eachProtocol(t, func(t *testing.T, h *handshaker) {
+		x, y := net.Pipe()
+		a, b, errA, errB := meet(x, y, h, h)
+		if errA != nil || errB != nil {
+			t.Fatal(errA, errB)
+		}
+		var sealed []byte
+		for i := range byte(3) {
+			a.seal([]byte{i})
+			sealed = append(sealed, a.rest...)
+		}
+		go func() {
+			x.Write(sealed[:len(sealed)-1])
+			x.Write(sealed[len(sealed)-1:])
+		}()
+		for i := range byte(3) {
+			var got [1]byte
+			if _, err := b.Read(got[:]); err != nil || got[0] != i || b.more() != (i == 0) {
+				t.Fatalf("record %d: %v, %v, more %v", i, got, err, b.more())
+			}
+		}
+	})
 }

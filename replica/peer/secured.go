@@ -2,46 +2,63 @@ package peer
 
 import (
 	"bufio"
-	"crypto/aes"
-	"crypto/cipher"
-	"encoding/binary"
 	"errors"
 	"io"
 	"net"
+	"os"
+	"slices"
+	"sync"
 	"syscall"
 )
 
-// secured is a connection on which everything is encrypted, and nothing can be changed, left out or repeated unnoticed.
-// What is written travels in records of at most recordSize bytes: a length u16, then the sealed bytes. One goroutine may
-// read while another writes.
+// secured is an authenticated, encrypted connection. It adds two things that Raft messages need and tls.Conn lacks:
+// a write that never blocks, and a test for buffered input. One goroutine may read while another writes.
 type secured struct {
+	net.Conn               // the TCP connection, for addresses, deadlines and Close
+	version  byte          // of the protocol
+	stream   io.ReadWriter // plaintext: a *tls.Conn over socket, or *records
+	reader   *bufio.Reader // of stream
+	socket   socket
+	sealed   []byte          // ciphertext taken from socket,
+	rest     []byte          // and the part that is still to be written
+	raw      syscall.RawConn // nil if the connection has no descriptor
+}
+
+// socket is the connection as the encryption sees it. After the handshake, it only collects what is written.
+type socket struct {
 	net.Conn
-	out, in         cipher.AEAD
-	sent, received  uint64 // records so far: each record's nonce
-	reader          *bufio.Reader
-	sealed          []byte // records, and what of them is still to be written
-	rest            []byte
-	raw             syscall.RawConn // the socket; nil if there is something between, like TLS
-	record, pending []byte          // the record read last, and what of it Read has not returned yet
+	reader  *bufio.Reader // nil during the handshake
+	polling bool          // Read must not block
+
+	mu  sync.Mutex // TLS also writes from Read, to send alerts
+	out []byte
 }
 
-const (
-	recordSize = 32 << 10
-	writeSize  = 256 << 10 // records are written together up to this size
-)
-
-var errTampered = errors.New("somebody has changed what the other node sent")
-
-func newCipher(key []byte) (cipher.AEAD, error) {
-	block, err := aes.NewCipher(key)
-	if err != nil {
-		return nil, err
+func (s *socket) Read(p []byte) (int, error) {
+	switch {
+	case s.reader == nil:
+		return s.Conn.Read(p)
+	case s.polling && s.reader.Buffered() == 0:
+		return 0, os.ErrDeadlineExceeded // a tls.Conn stays usable after a read timeout
 	}
-	return cipher.NewGCM(block)
+	return s.reader.Read(p)
 }
 
-func newSecured(nc net.Conn, k *connectionKeys) *secured {
-	c := &secured{Conn: nc, out: k.out, in: k.in, reader: bufio.NewReaderSize(nc, 64<<10)}
+func (s *socket) Write(p []byte) (int, error) {
+	if s.reader == nil {
+		return s.Conn.Write(p)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.out = append(s.out, p...)
+	return len(p), nil
+}
+
+// writeSize is how much plaintext goes into one write to the socket.
+const writeSize = 256 << 10
+
+func newSecured(nc net.Conn) *secured {
+	c := &secured{Conn: nc, socket: socket{Conn: nc}}
 	if o, ok := nc.(*owned); ok {
 		if tcp, ok := o.Conn.(*net.TCPConn); ok {
 			c.raw, _ = tcp.SyscallConn()
@@ -50,33 +67,26 @@ func newSecured(nc net.Conn, k *connectionKeys) *secured {
 	return c
 }
 
-// nonce is different for every record of a connection and direction; so is the key for every connection and direction.
-func nonce(number uint64) []byte {
-	return binary.BigEndian.AppendUint64(make([]byte, 4, 12), number)
-}
-
 func (c *secured) Write(p []byte) (int, error) {
 	if err := c.flush(); err != nil {
 		return 0, err
 	}
-	written := 0
-	for written < len(p) {
-		n := min(len(p)-written, writeSize)
-		c.seal(p[written : written+n])
+	for chunk := range slices.Chunk(p, writeSize) {
+		if err := c.seal(chunk); err != nil {
+			return 0, err
+		}
 		if err := c.flush(); err != nil {
 			return 0, err
 		}
-		written += n
 	}
-	return written, nil
+	return len(p), nil
 }
 
 // writeNow writes p as far as the socket takes it without waiting. The rest follows with flush or the next Write. all tells that
 // there is none.
 func (c *secured) writeNow(p []byte) (all bool, err error) {
-	c.seal(p)
-	if c.raw == nil {
-		return false, nil
+	if err := c.seal(p); err != nil || c.raw == nil {
+		return false, err
 	}
 	failed := c.raw.Write(func(fd uintptr) bool {
 		var n int
@@ -101,53 +111,22 @@ func (c *secured) flush() error {
 	return err
 }
 
-// seal makes records of p. Those before must have been written.
-func (c *secured) seal(p []byte) {
-	c.sealed = c.sealed[:0]
-	for len(p) > 0 {
-		n, head := min(len(p), recordSize), len(c.sealed)
-		c.sealed = binary.BigEndian.AppendUint16(c.sealed, uint16(n+c.out.Overhead()))
-		c.sealed = c.out.Seal(c.sealed, nonce(c.sent), p[:n], c.sealed[head:head+2])
-		c.sent++
-		p = p[n:]
-	}
+// seal encrypts p into rest, which must be empty.
+func (c *secured) seal(p []byte) error {
+	_, err := c.stream.Write(p)
+	c.socket.mu.Lock()
+	defer c.socket.mu.Unlock()
+	c.sealed, c.socket.out = c.socket.out, c.sealed[:0]
 	c.rest = c.sealed
+	return err
 }
 
-func (c *secured) Read(p []byte) (int, error) {
-	for len(c.pending) == 0 {
-		if err := c.readRecord(); err != nil {
-			return 0, err
-		}
-	}
-	n := copy(p, c.pending)
-	c.pending = c.pending[n:]
-	return n, nil
-}
+func (c *secured) Read(p []byte) (int, error) { return c.reader.Read(p) }
 
-// more reports whether a part of what the next Read returns has arrived. It may not notice.
-func (c *secured) more() bool { return len(c.pending)+c.reader.Buffered() > 0 }
-
-func (c *secured) readRecord() error {
-	var head [2]byte
-	if _, err := io.ReadFull(c.reader, head[:]); err != nil {
-		return err
-	}
-	n := int(binary.BigEndian.Uint16(head[:]))
-	if n > recordSize+c.in.Overhead() {
-		return errTampered
-	}
-	if c.record == nil {
-		c.record = make([]byte, recordSize+c.in.Overhead())
-	}
-	if _, err := io.ReadFull(c.reader, c.record[:n]); err != nil {
-		return err
-	}
-	opened, err := c.in.Open(c.record[:0], nonce(c.received), c.record[:n], head[:])
-	if err != nil {
-		return errTampered
-	}
-	c.received++
-	c.pending = opened
-	return nil
+// more reports whether the next Read can return data without a system call.
+func (c *secured) more() bool {
+	c.socket.polling = true
+	_, err := c.reader.Peek(1) // a real error recurs in the next Read
+	c.socket.polling = false
+	return err == nil
 }

@@ -5,6 +5,8 @@ func cluster(v *Values) []Parameter {
 	return []Parameter{
 		{Name: "cluster-secret", Default: "", Value: Text{&v.ClusterSecret}, Mode: Immutable,
 			Summary: "What the nodes of a cluster prove to each other to know, the same for all. Without it they use requirepass."},
+		{Name: "cluster-legacy-handshake", PerNode: true, Default: "yes", Value: Bool{&v.ClusterLegacyHandshake}, Mode: Immutable,
+			Summary: "Allows connections with nodes of evald 0.1, which lack the TLS handshake. Set it to no once all are upgraded."},
 		{Name: "cluster-reads", Default: "lease", Value: Enum{&v.ClusterReads, []string{"lease", "quorum"}},
 			Summary: "How a read is known to be the newest: the leader holds a lease, or a majority confirms every turn. " +
 				"With quorum that holds for reads on followers, too."},

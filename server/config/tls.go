@@ -40,7 +40,7 @@ func tls(t *TLS) []Parameter {
 		{Name: "tls-session-cache-timeout", Default: "300", Value: Int{To: &t.SessionTimeout, Max: maxInt32},
 			Summary: "Seconds for which a session can be resumed."},
 		{Name: "tls-cluster", Default: "no", Value: Bool{&t.Cluster}, Mode: Immutable,
-			Summary: "Secures the connections between the nodes of a cluster by TLS, and those of MIGRATE."},
+			Summary: "Requires certificates between the nodes of a cluster, and uses TLS for MIGRATE."},
 		{Name: "tls-replication", Default: "no", Value: Bool{&t.Replication}, Mode: Immutable,
 			Summary: "Does the same as tls-cluster: the nodes of a cluster replicate on the same connections."},
 		{Name: "tls-ciphersuites", Default: "", Value: List{new(string), checkCiphersuites},

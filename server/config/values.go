@@ -22,6 +22,7 @@ type Values struct {
 	ClusterSecret, ClusterReads, ClusterRedirect string
 	ReplicaMaxLag                                int // ms
 	SentinelMasterNames                          string
+	ClusterLegacyHandshake                       bool
 	SentinelPort                                 int
 
 	TLS TLS

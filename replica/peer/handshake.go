@@ -1,0 +1,226 @@
+package peer
+
+import (
+	"bufio"
+	"context"
+	"crypto/ecdh"
+	"crypto/ed25519"
+	"crypto/hmac"
+	"crypto/rand"
+	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"time"
+)
+
+// This file authenticates and encrypts a connection between two nodes.
+//
+//	dialer                                 listener
+//	greeting: protocol versions   <---->   greeting
+//	                   TLS 1.3 handshake               (with tls-cluster, TLS comes before the greetings)
+//	salt, proof                    ---->
+//	                              <----    proof
+//
+// crypto/tls has no pre-shared keys, and a certificate derived from the secret would let any dialer guess the secret
+// offline. So the listener's certificate is a throwaway, and the proofs authenticate the session: each is an HMAC of
+// keying material exported from it (RFC 5705), and is worthless in any other session.
+
+// The versions of the peer protocol.
+const (
+	legacyProtocol = 1 // see legacy.go
+	protocol       = 2
+)
+
+const (
+	magic        = "evald"
+	greetingSize = len(magic) + 2 + 32 // the oldest and newest version, and a public key for legacyProtocol
+	proofSize    = 32
+	proofTime    = 5 * time.Second // for the whole exchange
+)
+
+var (
+	errSecret  = refused{"it has another cluster-secret"}
+	errForeign = refused{"it is not a node of evald"}
+	errLegacy  = refused{"it runs evald 0.1, and cluster-legacy-handshake is off: upgrade it"}
+)
+
+// handshaker is a node's side of its handshakes. Any goroutine may use it.
+type handshaker struct {
+	keys           *keyring
+	oldest, newest byte        // protocol versions
+	certified      *tls.Config // of tls-cluster, or nil
+	anonymous      *tls.Config
+}
+
+func newHandshaker(o Options) (*handshaker, error) {
+	public, private, err := ed25519.GenerateKey(nil)
+	if err != nil {
+		return nil, err
+	}
+	certificate, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{}, &x509.Certificate{}, public, private)
+	if err != nil {
+		return nil, err
+	}
+	h := &handshaker{keys: o.keys, oldest: legacyProtocol, newest: protocol, certified: o.TLS, anonymous: &tls.Config{
+		Certificates:                []tls.Certificate{{Certificate: [][]byte{certificate}, PrivateKey: private}},
+		InsecureSkipVerify:          true, // prove authenticates the session
+		MinVersion:                  tls.VersionTLS13,
+		SessionTicketsDisabled:      true,
+		DynamicRecordSizingDisabled: true,
+	}}
+	if o.RefuseLegacy {
+		h.oldest = protocol
+	}
+	if h.keys == nil {
+		h.keys, err = newKeyring(o.Secret)
+	}
+	return h, err
+}
+
+// authenticate runs the handshake, and returns the connection to use from then on. A dialer names the other host.
+func (h *handshaker) authenticate(ctx context.Context, nc net.Conn, host string, dialer bool) (*secured, error) {
+	ctx, cancel := context.WithTimeout(ctx, proofTime)
+	defer cancel()
+	if err := nc.SetDeadline(time.Now().Add(proofTime)); err != nil {
+		return nil, err
+	}
+	c := newSecured(nc)
+	var inner net.Conn = &c.socket
+	if h.certified != nil {
+		inner = startTLS(inner, h.certified, host, dialer)
+	}
+	own, err := ecdh.X25519().GenerateKey(rand.Reader)
+	if err != nil {
+		return nil, err
+	}
+	mine := slices.Concat([]byte(magic), []byte{h.oldest, h.newest}, own.PublicKey().Bytes())
+	theirs := make([]byte, greetingSize)
+	if err := greet(inner, mine, theirs, dialer); err != nil {
+		return nil, err
+	}
+	if c.version, err = h.negotiate(theirs[len(magic)], theirs[len(magic)+1]); err != nil {
+		return nil, err
+	}
+	greetings := slices.Concat(mine, theirs)
+	if !dialer {
+		greetings = slices.Concat(theirs, mine)
+	}
+	if c.version == legacyProtocol {
+		c.stream, err = h.legacy(inner, own, theirs, greetings, dialer)
+	} else {
+		if h.certified == nil {
+			inner = startTLS(inner, h.anonymous, host, dialer)
+		}
+		c.stream, err = inner, h.prove(ctx, inner.(*tls.Conn), greetings, dialer)
+	}
+	if err != nil {
+		return nil, err
+	}
+	c.reader, c.socket.reader = bufio.NewReader(c.stream), bufio.NewReaderSize(nc, 64<<10)
+	return c, nc.SetDeadline(time.Time{})
+}
+
+func startTLS(nc net.Conn, config *tls.Config, host string, dialer bool) *tls.Conn {
+	if !dialer {
+		return tls.Server(nc, config)
+	}
+	config = config.Clone()
+	config.ServerName = host
+	return tls.Client(nc, config)
+}
+
+// greet exchanges the greetings. A listener does not answer what is no greeting.
+func greet(nc net.Conn, mine, theirs []byte, dialer bool) error {
+	if dialer {
+		if _, err := nc.Write(mine); err != nil {
+			return err
+		}
+	}
+	if _, err := io.ReadFull(nc, theirs); err != nil {
+		return fmt.Errorf("it does not greet as a node: %w", err)
+	}
+	if string(theirs[:len(magic)]) != magic {
+		return errForeign
+	}
+	if !dialer {
+		if _, err := nc.Write(mine); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// negotiate returns the newest version that this node shares with one that speaks those from first to last.
+func (h *handshaker) negotiate(first, last byte) (byte, error) {
+	switch {
+	case last < h.oldest && last == legacyProtocol:
+		return 0, errLegacy
+	case last < h.oldest:
+		return 0, refusedf("it runs an older evald (node protocol %d, this one needs %d): upgrade it", last, h.oldest)
+	case first > h.newest:
+		return 0, refusedf("it runs a newer evald (node protocol %d, this one has %d): upgrade this node", first, h.newest)
+	}
+	return min(last, h.newest), nil
+}
+
+// prove checks that both ends of a TLS session know the secret, and saw the same greetings.
+func (h *handshaker) prove(ctx context.Context, c *tls.Conn, greetings []byte, dialer bool) error {
+	if err := c.Handshake(); err != nil {
+		return err
+	}
+	state := c.ConnectionState()
+	binding, err := state.ExportKeyingMaterial("EXPERIMENTAL evald peer", greetings, 32)
+	if err != nil {
+		return err
+	}
+	salt, key := h.keys.salt, h.keys.own
+	if dialer {
+		_, err = c.Write(salt[:])
+	} else if _, err = io.ReadFull(c, salt[:]); err == nil {
+		key, err = h.keys.key(ctx, salt)
+	}
+	if err != nil {
+		return err
+	}
+	proof := func(role string) []byte {
+		mac := hmac.New(sha256.New, key)
+		mac.Write(append([]byte(role), binding...))
+		return mac.Sum(nil)
+	}
+	if err := exchangeProofs(c, proof("dialer"), proof("listener"), dialer); err != nil {
+		return err
+	}
+	h.keys.remember(salt, key)
+	return nil
+}
+
+// exchangeProofs sends the dialer's proof first, so that an unauthenticated dialer learns nothing that depends on the
+// secret. A listener that refuses the proof closes the connection.
+func exchangeProofs(nc net.Conn, ofDialer, ofListener []byte, dialer bool) error {
+	want := ofDialer
+	if dialer {
+		want = ofListener
+		if _, err := nc.Write(ofDialer); err != nil {
+			return err
+		}
+	}
+	proof := make([]byte, proofSize)
+	switch _, err := io.ReadFull(nc, proof); {
+	case errors.Is(err, io.EOF) && dialer:
+		return errSecret
+	case err != nil:
+		return err
+	case !hmac.Equal(proof, want):
+		return errSecret
+	}
+	if !dialer {
+		_, err := nc.Write(ofListener)
+		return err
+	}
+	return nil
+}
