@@ -48,9 +48,10 @@ type Traces struct {
 	ended      chan struct{}
 
 	// These belong to the goroutine that sends.
-	next  []byte // the request under way, which is sent again until the collector answers
-	spans int    // in next
-	cut   bool   // the last request has failed
+	next    []byte    // the request under way, which is sent again until the collector answers
+	spans   int       // in next
+	cut     bool      // the last request has failed
+	retryAt time.Time // the collector has asked for no request before this time
 }
 
 // What waits for a collector that does not answer. What comes beyond that is lost, and counted.
@@ -58,6 +59,9 @@ const (
 	maxQueue = 4096
 	maxSpans = 512 // of a request
 )
+
+// maxRetryAfter keeps one wrong header from ending the export for good.
+const maxRetryAfter = time.Hour
 
 // OpenTraces begins to send what Add is given.
 func OpenTraces(o TraceOptions) (*Traces, error) {
@@ -135,13 +139,16 @@ func (t *Traces) run(ctx context.Context) {
 	}
 }
 
-// flush sends what waits. If the collector does not answer it goes on at the next tick.
+// flush sends what waits. If the collector does not answer it goes on at the next tick, or after Retry-After.
 func (t *Traces) flush(ctx context.Context) {
+	if time.Now().Before(t.retryAt) {
+		return
+	}
 	for t.next != nil || len(t.queue) > 0 {
 		if t.next == nil {
 			t.next, t.spans = t.request()
 		}
-		again, err := t.post(ctx)
+		accepted, again, err := t.post(ctx)
 		if again && ctx.Err() != nil {
 			return // the server stops
 		}
@@ -155,20 +162,17 @@ func (t *Traces) flush(ctx context.Context) {
 		if again {
 			return
 		}
-		if err == nil {
-			t.sent.Add(uint64(t.spans))
-		} else {
-			t.lost.Add(uint64(t.spans))
-		}
+		t.sent.Add(uint64(accepted))
+		t.lost.Add(uint64(t.spans - accepted))
 		t.next = nil
 	}
 }
 
-// post sends the request. again says that the collector may take it later.
-func (t *Traces) post(ctx context.Context) (again bool, err error) {
+// post sends the request, and returns how many spans were accepted. again says that the collector may take it later.
+func (t *Traces) post(ctx context.Context) (accepted int, again bool, err error) {
 	r, err := http.NewRequestWithContext(ctx, "POST", t.url, bytes.NewReader(t.next))
 	if err != nil {
-		return false, err
+		return 0, false, err
 	}
 	r.Header = t.header.Clone()
 	reply, err := t.client.Do(r)
@@ -176,17 +180,44 @@ func (t *Traces) post(ctx context.Context) (again bool, err error) {
 		if u := (*url.Error)(nil); errors.As(err, &u) {
 			err = u.Err
 		}
-		return true, err
+		return 0, true, err
 	}
 	defer reply.Body.Close()
-	io.Copy(io.Discard, io.LimitReader(reply.Body, 64<<10)) // so that the connection can be used again
+	body, _ := io.ReadAll(io.LimitReader(reply.Body, 64<<10)) // the status stands even if the body breaks off
 	switch reply.StatusCode {
 	case http.StatusOK, http.StatusAccepted, http.StatusNoContent:
-		return false, nil
+		rejected, err := rejectedSpans(body)
+		return max(0, t.spans-rejected), false, err
 	case http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
-		again = true
+		now := time.Now()
+		again, t.retryAt = true, now.Add(retryAfter(reply.Header.Get("Retry-After"), now))
 	}
-	return again, errors.New(reply.Status)
+	return 0, again, errors.New(reply.Status)
+}
+
+// retryAfter reads a Retry-After header, which has seconds or a date. It returns 0 for anything else.
+func retryAfter(header string, now time.Time) time.Duration {
+	if date, err := http.ParseTime(header); err == nil {
+		return min(max(0, date.Sub(now)), maxRetryAfter)
+	}
+	seconds, _ := strconv.ParseUint(header, 10, 32) // saturates
+	return min(time.Duration(seconds)*time.Second, maxRetryAfter)
+}
+
+// rejectedSpans reads a partial success. OTLP forbids sending such a request again.
+func rejectedSpans(body []byte) (int, error) {
+	var reply struct {
+		PartialSuccess struct {
+			RejectedSpans json.Number // quoted or not
+			ErrorMessage  string
+		}
+	}
+	_ = json.Unmarshal(body, &reply) // any other body means full success
+	n, _ := strconv.Atoi(reply.PartialSuccess.RejectedSpans.String())
+	if n <= 0 {
+		return 0, nil
+	}
+	return n, fmt.Errorf("%d spans rejected: %.200s", n, reply.PartialSuccess.ErrorMessage)
 }
 
 // request makes a request of the oldest runs in the queue, and says how many.

@@ -9,6 +9,8 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/evald/evald/server"
 )
@@ -132,6 +134,61 @@ func TestTraceOptions(t *testing.T) {
 		{Endpoint: "http://c", Headers: "secret"}, {Endpoint: "http://c", Headers: "a=%zz"}} {
 		if _, err := newTraces(o); err == nil {
 			t.Errorf("%+v is accepted", o)
+		}
+	}
+}
+
+// scriptedCollector gives every request the same answer, without a network.
+type scriptedCollector struct {
+	status, requests int
+	retryAfter, body string
+}
+
+func (c *scriptedCollector) RoundTrip(*http.Request) (*http.Response, error) {
+	c.requests++
+	return &http.Response{StatusCode: c.status, Header: http.Header{"Retry-After": {c.retryAfter}},
+		Body: io.NopCloser(strings.NewReader(c.body))}, nil
+}
+
+// export sends five spans to c.
+func (c *scriptedCollector) export(t *testing.T) *Traces {
+	traces, err := newTraces(TraceOptions{Endpoint: "http://collector", Log: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	traces.client.Transport = c
+	for range 5 {
+		traces.Add(server.SlowRun{})
+	}
+	traces.flush(t.Context())
+	return traces
+}
+
+func TestTracesRetryAfter(t *testing.T) {
+	for header, want := range map[string]time.Duration{
+		"30": 30 * time.Second, "Sat, 01 Jan 2000 00:02:00 GMT": 2 * time.Minute, "99999999999999999999": time.Hour,
+		"": time.Second, "-5": time.Second, "soon": time.Second, "Fri, 31 Dec 1999 00:00:00 GMT": time.Second,
+	} {
+		synctest.Test(t, func(t *testing.T) { // its clock starts on 1 January 2000
+			c, start := &scriptedCollector{status: 429, retryAfter: header}, time.Now()
+			traces := c.export(t)
+			for c.status = 200; c.requests == 1; traces.flush(t.Context()) {
+				<-time.After(time.Second)
+			}
+			if got := time.Since(start); got != want || traces.sent.Load() != 5 {
+				t.Errorf("Retry-After %q: %d spans sent after %v, want 5 after %v", header, traces.sent.Load(), got, want)
+			}
+		})
+	}
+}
+
+func TestTracesPartialSuccess(t *testing.T) {
+	for rejected, lost := range map[string]uint64{`"2"`: 2, `3`: 3, `"0"`: 0, `99`: 5, `-1`: 0, `<html>`: 0} {
+		c := &scriptedCollector{status: 200, body: `{"partialSuccess":{"rejectedSpans":` + rejected + `}}`}
+		traces := c.export(t)
+		traces.flush(t.Context())
+		if traces.lost.Load() != lost || traces.sent.Load() != 5-lost || c.requests != 1 {
+			t.Errorf("%s: %d lost, %d sent, %d requests", c.body, traces.lost.Load(), traces.sent.Load(), c.requests)
 		}
 	}
 }
