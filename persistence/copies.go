@@ -72,7 +72,7 @@ func (t *Tables) SaveCopy(dir string, keep int) error {
 		err = t.fs.Rename(part, name)
 	}
 	if err == nil {
-		err = errors.Join(files.SyncDir(t.fs.OpenDir, dir), files.SyncDir(t.fs.OpenDir, t.fs.PathDir(dir)))
+		err = errors.Join(files.SyncDir(t.fs.OpenDir, dir), t.syncAncestor(t.fs.PathDir(dir)))
 	}
 	if err != nil {
 		return errors.Join(err, t.fs.RemoveAll(part))

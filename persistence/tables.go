@@ -200,13 +200,24 @@ func (t *Tables) makeDir() error {
 		if parent == dir {
 			return nil
 		}
-		if err := files.SyncDir(t.fs.OpenDir, parent); err != nil {
+		if err := t.syncAncestor(parent); err != nil {
 			return fmt.Errorf("cannot sync directory %s: %w", parent, reason(err))
 		}
 		if dir = parent; dir == "." || dir == "/" {
 			return nil
 		}
 	}
+}
+
+// syncAncestor syncs a directory above one of ours, in case we have created an entry in it. A directory that this user
+// cannot read (mode 0711, say) cannot be synced, and was not created by evald. Nor was one on a read-only file system.
+func (t *Tables) syncAncestor(dir string) error {
+	err := files.SyncDir(t.fs.OpenDir, dir)
+	if dir != t.fs.PathDir(t.dir) &&
+		(errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) || errors.Is(err, syscall.EINVAL)) {
+		return nil
+	}
+	return err
 }
 
 // reason strips the path from a system error, for messages that name it already.

@@ -268,3 +268,30 @@ func TestCopyForReplica(t *testing.T) {
 		}
 	}
 }
+
+// closedDirFS fails to open one directory.
+type closedDirFS struct {
+	vfs.FS
+	dir string
+	err error
+}
+
+func (f closedDirFS) OpenDir(name string) (vfs.File, error) {
+	if name == f.dir {
+		return nil, f.err
+	}
+	return f.FS.OpenDir(name)
+}
+
+func TestBelowUnreadableDirectory(t *testing.T) {
+	s := mustOpen(t, Options{Dir: "/home/data", FS: closedDirFS{vfs.NewMem(), "/home", syscall.EACCES}})
+	if err := s.SaveCopy("/home/backups", 0); err != nil {
+		t.Error(err)
+	}
+	mustClose(t, s)
+	for dir, failure := range map[string]error{"/home": syscall.EIO, "/home/data": syscall.EACCES} {
+		if _, err := Open(Options{Dir: "/home/data", FS: closedDirFS{vfs.NewMem(), dir, failure}}); !errors.Is(err, failure) {
+			t.Errorf("%s: got %v, want %v", dir, err, failure)
+		}
+	}
+}
