@@ -38,14 +38,15 @@ func (a *App) clusterCommand() *cli.Command {
 					return fmt.Errorf("%s %s: %w", name, node, err)
 				}
 				awaitLeader(c.Context, e)
-				return a.clusterStatus(c.Context, e)
+				return a.clusterStatus(c.Context, e, false)
 			}}
 	}
 	return &cli.Command{
 		Name:  "cluster",
 		Usage: "show a cluster of servers, or change it",
 		Subcommands: []*cli.Command{
-			{Name: "status", Usage: "say which node leads, since when and why, and how far the others are", Flags: flags,
+			{Name: "status", Usage: "say which node leads, since when and why, and how far the others are",
+				Flags: append([]cli.Flag{&cli.BoolFlag{Name: "check", Usage: "exit with code 1 if the cluster has no leader"}}, flags...),
 				Action: func(c *cli.Context) error {
 					if err := noArgs(c); err != nil {
 						return err
@@ -54,7 +55,7 @@ func (a *App) clusterCommand() *cli.Command {
 					if err != nil {
 						return err
 					}
-					return a.clusterStatus(c.Context, e)
+					return a.clusterStatus(c.Context, e, c.Bool("check"))
 				}},
 			change("add", "take a node in",
 				"The node must already run: evald serve --cluster with the addresses of all nodes, its own too.", addNode),
@@ -66,15 +67,19 @@ func (a *App) clusterCommand() *cli.Command {
 }
 
 // clusterStatus prints what the leader says of the cluster, or the node at e if there is no leader that answers.
-func (a *App) clusterStatus(ctx context.Context, e endpoint) error {
+// With check, a missing leader is an error.
+func (a *App) clusterStatus(ctx context.Context, e endpoint, check bool) error {
 	info, err := clusterInfo(ctx, e)
 	if err != nil {
 		return err
 	}
 	if leader := info["leader"]; leader != "nobody" && leader != e.addr {
+		asked := e
 		e.addr = leader
 		if at, err := clusterInfo(ctx, e); err == nil {
 			info = at
+		} else if info, err = clusterInfo(ctx, asked); err != nil { // it may have lost the leader meanwhile
+			return err
 		}
 	}
 	if info["leader"] == "nobody" {
@@ -85,6 +90,9 @@ func (a *App) clusterStatus(ctx context.Context, e endpoint) error {
 	for i := 0; info[fmt.Sprint("node", i)] != ""; i++ {
 		addr, state, _ := strings.Cut(info[fmt.Sprint("node", i)], " ")
 		fmt.Fprintf(a.Out, "  %-24s %s\n", addr, state)
+	}
+	if check && (info["leader"] == "nobody" || info["master_link_status"] == "down") {
+		return errors.New("the cluster has no leader")
 	}
 	return nil
 }
@@ -118,8 +126,18 @@ const busOffset = 10000
 
 var errNoCluster = errors.New("the server is not a node of a cluster")
 
+// infoTimeout keeps a frozen node from blocking a health check.
+const infoTimeout = 5 * time.Second
+
 // clusterInfo returns the lines of INFO replication by their names.
-func clusterInfo(ctx context.Context, e endpoint) (map[string]string, error) {
+func clusterInfo(ctx context.Context, e endpoint) (_ map[string]string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, infoTimeout)
+	defer cancel()
+	defer func() {
+		if err != nil && ctx.Err() == context.DeadlineExceeded {
+			err = fmt.Errorf("%s did not answer within %v", e.addr, infoTimeout)
+		}
+	}()
 	c, err := e.dial(ctx)
 	if err != nil {
 		return nil, err

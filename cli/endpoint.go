@@ -161,6 +161,7 @@ func (e endpoint) open(ctx context.Context) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	if err := e.logIn(respclient.New(conn)); err != nil {
 		conn.Close()
 		return nil, fmt.Errorf("log in to %s: %w", e.addr, err)

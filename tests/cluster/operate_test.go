@@ -3,6 +3,7 @@ package cluster
 import (
 	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -122,4 +123,33 @@ func TestFullDisk(t *testing.T) {
 	}
 	free()
 	r.until(value, "GET", "k")
+}
+
+// TestStatusCheck kills one follower, and then the other.
+func TestStatusCheck(t *testing.T) {
+	t.Parallel()
+	bin := proctest.Build(t)
+	c := proctest.StartCluster(t, bin, 3)
+	leader := c.Leader(t)
+	status := func(node int, args ...string) (string, error) {
+		out, err := exec.Command(bin, append([]string{"cluster", "status", "--addr", c.Addrs[node%3]}, args...)...).CombinedOutput()
+		return string(out), err
+	}
+	c.Nodes[(leader+1)%3].Kill()
+	dead := regexp.MustCompile(`follower\d:.*,up=0,.*,lag=[1-9]`)
+	proctest.Await(t, "the dead follower's lag", func() bool {
+		info, _ := c.Do(leader, "INFO", "replication")
+		return dead.MatchString(info)
+	})
+	if out, err := status(leader+2, "--check"); err != nil {
+		t.Errorf("with a majority: %v: %s", err, out)
+	}
+	c.Nodes[(leader+2)%3].Kill()
+	proctest.Await(t, "--check to fail", func() bool {
+		out, err := status(leader, "--check")
+		return err != nil && strings.Contains(out, "the cluster has no leader")
+	})
+	if out, err := status(leader); err != nil {
+		t.Errorf("without --check: %v: %s", err, out)
+	}
 }
