@@ -22,11 +22,24 @@ spec:
     spec:
       terminationGracePeriodSeconds: 60 # it gives the lead to another node, and finishes what it has acknowledged
       securityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532, seccompProfile: {type: RuntimeDefault}}
+      affinity:
+        podAntiAffinity: # two pods on one machine would lose the majority together
+          requiredDuringSchedulingIgnoredDuringExecution:
+          - {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: evald}}}
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - weight: 100
+            podAffinityTerm: {topologyKey: topology.kubernetes.io/zone, labelSelector: {matchLabels: {app: evald}}}
       containers:
       - name: evald
         image: your-registry/evald:0.1.0 # packaging/Dockerfile
         args: [serve, --dir, /data, --cluster, "evald-0.evald:6379,evald-1.evald:6379,evald-2.evald:6379"]
+        resources: # no CPU limit: throttling delays heartbeats and causes elections
+          requests: {cpu: "1", memory: 2Gi}
+          limits: {memory: 2Gi}
         env:
+        - {name: EVALD_MAXMEMORY, value: 1gb} # docs/memory.md says how much more the limit must allow
+        # Uncomment unless a pod still runs evald 0.1 (docs/security.md):
+        # - {name: EVALD_CLUSTER_LEGACY_HANDSHAKE, value: "no"}
         - {name: EVALD_CLUSTER_SECRET, valueFrom: {secretKeyRef: {name: evald, key: cluster}}}
         - {name: EVALD_REQUIREPASS, valueFrom: {secretKeyRef: {name: evald, key: password}}}
         - {name: REDISCLI_AUTH, valueFrom: {secretKeyRef: {name: evald, key: password}}} # for the probes, and for kubectl exec
