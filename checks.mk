@@ -61,6 +61,9 @@ patterns-guide: ## name and describe every function of the pattern library in do
 	$(GO) test -count=1 -run 'TestGuide$$' ./scripts -args -write
 config-page: ## describe every parameter in docs/config.md
 	$(GO) test -count=1 -run 'TestPage$$' ./server/config -args -write
+.PHONY: alerts
+alerts: ## cause the condition of every alert, and see Prometheus fire it; needs prometheus, and root to mount small disks
+	$(GO) test -count=1 -v -run 'TestAlerts$$' ./tests/monitoring -args -alerts
 chaos: ## a cluster of real processes is broken and mended for an hour; what its clients saw must be linearizable
 	$(GO) test -count=1 -v -timeout 120m ./tests/chaos -args -minutes 60 -seed 0
 bench-cluster: ## three nodes against one and against redis-server with WAIT 1; 50 kills of the leader, and one whose disk stands still: 4 minutes

@@ -24,7 +24,7 @@ func (c *counters) committed(d time.Duration, size int) {
 	c.commits.Add(1)
 	c.bytes.Add(int64(size))
 	c.commitTime.Add(int64(d))
-	c.times.add(d)
+	c.times.Add(d)
 	c.lastCommit.Store(int64(d))
 	if int64(d) > c.maxCommit.Load() {
 		c.maxCommit.Store(int64(d))
@@ -49,7 +49,7 @@ type Metrics struct {
 	CommitTime time.Duration // of all commits
 	MeanCommit time.Duration
 	LastSync   time.Duration // everysec's newest sync
-	Times      *commitTimes  // nil in a replica
+	Times      *commitTimes  // nil: not counted
 
 	DiskFree  uint64 // bytes; 0 if the file system does not tell
 	Refusing  bool   // writes are refused because the disk is full
@@ -134,7 +134,11 @@ func (m Metrics) AppendInfo(dst []byte) []byte {
 // commitTimes counts commits by how long they took: entry i has those of up to 16 us * 4^i. The last one has the rest.
 type commitTimes [11]atomic.Int64
 
-func (t *commitTimes) add(d time.Duration) {
+// CommitTimes is the histogram in Metrics. A replica keeps its own.
+type CommitTimes = commitTimes
+
+// Add counts a commit.
+func (t *commitTimes) Add(d time.Duration) {
 	i := 0
 	for limit := 16 * time.Microsecond; d > limit && i < len(t)-1; limit *= 4 {
 		i++

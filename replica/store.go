@@ -232,11 +232,12 @@ func (s *Store) SlowestCommit() time.Duration {
 func (s *Store) AppendInfo(dst []byte) []byte {
 	m := s.n.tables.Metrics()
 	s.n.mu.Lock()
-	f := s.n.core.figures
+	defer s.n.mu.Unlock()
+	f := &s.n.core.figures
 	if l := &s.n.core.lead; !l.batch.empty() {
 		m.Queued = int64(len(l.batch.data))
 	}
-	s.n.mu.Unlock()
+	m.Times, m.CommitTime = &f.times, time.Duration(f.sum)
 	m.Turns, m.Commits, m.Bytes = f.turns, f.commits, f.bytes
 	m.LastCommit, m.MaxCommit = time.Duration(f.last), time.Duration(f.longest)
 	if f.commits > 0 {

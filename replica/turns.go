@@ -1,7 +1,11 @@
 package replica
 
 import (
+	"time"
+
 	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/evald/evald/persistence"
 )
 
 // This file has the way of turns from a server that leads to a majority of the nodes.
@@ -18,10 +22,12 @@ type flight struct {
 type figures struct {
 	turns, commits, bytes int64
 	last, longest, sum    int64 // times that commits took
+	times                 persistence.CommitTimes
 }
 
 func (g *figures) committed(took int64) {
 	g.commits++
+	g.times.Add(time.Duration(took))
 	g.last, g.longest, g.sum = took, max(g.longest, took), g.sum+took
 }
 

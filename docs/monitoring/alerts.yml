@@ -60,7 +60,8 @@ groups:
         annotations:
           summary: "More than a run in twenty of script {{ $labels.script }} fails on {{ $labels.instance }}"
       - alert: EvaldScriptKilled
-        expr: increase(evald_script_kills_total[10m]) > 0
+        # The series of a script that is killed in its first run starts at 1, which increase() misses.
+        expr: increase(evald_script_kills_total[10m]) > 0 or (evald_script_kills_total > 0 unless evald_script_kills_total offset 10m)
         labels: {severity: warning}
         annotations:
           summary: "Script {{ $labels.script }} was killed on {{ $labels.instance }}"
@@ -81,8 +82,14 @@ groups:
         annotations:
           summary: "The cluster {{ $labels.job }} has no leader: writes wait or are refused"
       - alert: EvaldFollowerSilent
-        expr: evald_replica_lag_seconds > 10
+        expr: evald_replica_lag_seconds > 10 and evald_replica_up == 0
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "The leader {{ $labels.instance }} has not heard {{ $labels.replica }} for {{ $value | humanizeDuration }}"
+      - alert: EvaldFollowerBehind
+        expr: evald_replica_lag_seconds > 10 and evald_replica_up == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.replica }} is at least {{ $value | humanizeDuration }} behind the leader {{ $labels.instance }}"

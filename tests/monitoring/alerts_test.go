@@ -1,0 +1,142 @@
+package monitoring
+
+import (
+	"crypto/rand"
+	"flag"
+	"log/slog"
+	"os"
+	"regexp"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/metrics"
+	"github.com/evald/evald/server"
+)
+
+var alerts = flag.Bool("alerts", false, "cause the condition of every alert, and see a real Prometheus fire it")
+
+func TestEveryAlertIsTestedAndDocumented(t *testing.T) {
+	for file, quote := range map[string]string{"alerts_test.go": `"`, docs + "monitoring.md": "`"} {
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, m := range regexp.MustCompile(`alert: (\w+)`).FindAllStringSubmatch(string(readRules(t)), -1) {
+			if !strings.Contains(string(text), quote+m[1]+quote) {
+				t.Errorf("%s lacks %s", file, m[1])
+			}
+		}
+	}
+}
+
+func TestAlerts(t *testing.T) {
+	if !*alerts {
+		t.Skip("runs only with -args -alerts")
+	}
+	t.Run("server", serverAlerts)
+	t.Run("cluster", clusterAlerts)
+	t.Run("bug", bugAlert)
+}
+
+// connect returns a function that runs a command. It ignores the reply: most conditions are caused by errors.
+func connect(t *testing.T, addr string) func(args ...string) {
+	c, err := respclient.Dial(t.Context(), addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { c.Close() })
+	return func(args ...string) { c.Do(args...) }
+}
+
+func serverAlerts(t *testing.T) {
+	bin, dir, port := proctest.Build(t), t.TempDir(), proctest.FreePort(t)
+	proctest.SmallDisk(t, dir)
+	var s *proctest.Process
+	start := func() {
+		var err error
+		if s, err = proctest.Run(bin, "--dir", dir, "--set", "http-port="+port, "--set", "enable-debug-command=yes",
+			"--set", "busy-reply-threshold=10"); err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(s.Kill)
+	}
+	start()
+	p := startPrometheus(t, port)
+	p.fires(t, "EvaldDown", s.Kill, nil)
+	p.fires(t, "EvaldRestarted", start, nil)
+	do, other := connect(t, s.Addr), connect(t, s.Addr)
+	p.fires(t, "EvaldScriptFails", nil, func() { do("EVAL", "error('no')", "0") })
+	p.fires(t, "EvaldScriptKilled", func() { go other("EVAL", "while true do end", "0") }, func() { do("SCRIPT", "KILL") })
+	p.fires(t, "EvaldLoopBusy", nil, func() { do("DEBUG", "SLEEP", "0.1") })
+	p.fires(t, "EvaldClientsRefused", func() {
+		do("CONFIG", "SET", "maxclients", "2")
+		connect(t, s.Addr)("PING")
+	}, nil)
+	write := func() { do("SET", rand.Text(), strings.Repeat("x", 10_000)) }
+	p.fires(t, "EvaldMemoryHigh", func() { do("CONFIG", "SET", "maxmemory", "6mb") }, write)
+	p.fires(t, "EvaldEvicts", func() { do("CONFIG", "SET", "maxmemory-policy", "allkeys-lru") }, write)
+	p.fires(t, "EvaldDiskFillsUp", func() { os.WriteFile(dir+"/growth", make([]byte, 12<<20), 0o600) }, nil)
+	p.fires(t, "EvaldRefusesWrites", func() { proctest.FillDisk(t, dir) }, nil)
+	p.fires(t, "EvaldSaveFailed", func() { do("BGSAVE") }, nil)
+}
+
+func clusterAlerts(t *testing.T) {
+	c := proctest.NewCluster(t, proctest.Build(t), 3)
+	var ports []string
+	for i := range c.Addrs {
+		proctest.SmallDisk(t, c.Dir(i))
+		ports = append(ports, proctest.FreePort(t))
+		c.Start(t, i, "--set", "http-port="+ports[i])
+	}
+	c.AwaitWhole(t)
+	p := startPrometheus(t, ports...)
+	write := func() { c.Do(c.Leader(t), "INCR", "n") }
+	follower := (c.Leader(t) + 1) % 3
+	p.fires(t, "EvaldFollowerBehind", func() { proctest.FillDisk(t, c.Dir(follower)) }, write)
+	p.fires(t, "EvaldFollowerSilent", c.Nodes[follower].Kill, nil)
+	leader := c.Leader(t)
+	last := c.Nodes[3-leader-follower]
+	p.fires(t, "EvaldCommitsSlow", nil, func() {
+		last.Signal(syscall.SIGSTOP)
+		time.AfterFunc(200*time.Millisecond, func() { last.Signal(syscall.SIGCONT) })
+		write()
+	})
+	p.fires(t, "EvaldNoLeader", last.Kill, nil)
+}
+
+// bugAlert plants a panic in the random number generator of a server in this process.
+func bugAlert(t *testing.T) {
+	var planted atomic.Bool
+	s, err := server.New(server.Options{Addr: "127.0.0.1:" + proctest.FreePort(t), Dir: t.TempDir(), Guest: true,
+		Random: func() uint64 {
+			if planted.Swap(false) {
+				panic("planted")
+			}
+			return 1
+		}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	do := connect(t, s.Addr())
+	s.Start()
+	defer s.Close()
+	port := proctest.FreePort(t)
+	number, _ := strconv.Atoi(port)
+	site, err := metrics.Listen(metrics.Options{Port: number, Bind: []string{"127.0.0.1"}, Log: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer site.Close()
+	site.Show(s)
+	startPrometheus(t, port).fires(t, "EvaldInternalError", func() {
+		do("SADD", "s", "a", "b")
+		planted.Store(true)
+		do("SRANDMEMBER", "s")
+	}, nil)
+}
