@@ -29,7 +29,7 @@ generate() { # RESP commands that make the keys of shape $1
     }'
 }
 
-resident() { awk '/VmRSS/ { print $2 }' "/proc/$pid/status"; }
+resident() { awk '/RssAnon/ { print $2 }' "/proc/$pid/status"; }
 
 measure() { # shape, server: prints resident kB before and after the load
   rm -rf "$dir/data"; mkdir "$dir/data"

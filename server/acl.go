@@ -8,6 +8,7 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/server/acl"
 	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/help"
 )
 
 // aclSpec declares ACL.
@@ -74,7 +75,7 @@ func (s *Server) aclSpec() command.Spec {
 				Flags:      open,
 				Summary:    "Returns the authenticated username of the current connection.",
 				Complexity: "O(1)"},
-			help("acl", "6.0.0", strings.Split(aclHelp, "\n")...),
+			help.Spec("acl", "6.0.0", strings.Split(aclHelp, "\n")...),
 		}}
 }
 
@@ -327,7 +328,7 @@ func (s *Server) aclLogCmd(x *command.Ctx) error {
 		r.BulkString("username")
 		r.BulkString(e.Username)
 		r.BulkString("age-seconds")
-		r.Double(float64(s.ms-e.Created) / 1000)
+		r.Double(float64(s.clock.Millis-e.Created) / 1000)
 		r.BulkString("client-info")
 		r.BulkString(e.Client)
 		r.BulkString("entry-id")

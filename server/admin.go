@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/server/internal/help"
 )
 
 // administration declares the commands about the server as a whole, except CONFIG.
@@ -35,14 +36,14 @@ func (s *Server) administration() []command.Spec {
 			Summary:    "Returns information and statistics about the server.",
 			Complexity: "O(1)",
 			Tips:       []string{"nondeterministic_output", "request_policy:all_shards", "response_policy:special"}},
-		{Name: "lastsave", Arity: 1, Since: "1.0.0", Do: s.stats.lastsave,
+		{Name: "lastsave", Arity: 1, Since: "1.0.0", Do: s.saving.lastsave,
 			Flags: read | command.Fast, Categories: "admin dangerous",
 			Summary:    "Returns the Unix timestamp of the last successful save to disk.",
 			Complexity: "O(1)",
 			Tips:       []string{"nondeterministic_output"}},
 		s.bigkeysSpec(),
-		s.hotkeysSpec(),
-		s.latencySpec(),
+		s.hot.Spec(),
+		s.latency.Spec(),
 		{Name: "lolwut", Arity: -1, Since: "5.0.0", Do: s.lolwut,
 			Flags:      command.ReadOnly | command.Fast,
 			Syntax:     "[VERSION version]",
@@ -57,7 +58,7 @@ func (s *Server) administration() []command.Spec {
 					Summary:    "Returns all loaded modules.",
 					Complexity: "O(N) where N is the number of loaded modules.",
 					Tips:       []string{"nondeterministic_output_order"}},
-				help("module", "5.0.0", "LIST", "    Return a list of loaded modules."),
+				help.Spec("module", "5.0.0", "LIST", "    Return a list of loaded modules."),
 			}},
 		{Name: "monitor", Arity: 1, Since: "1.0.0", Do: s.clients.monitor,
 			Flags:      admin | read,
@@ -86,7 +87,7 @@ func (s *Server) administration() []command.Spec {
 			Syntax:     "<host port | NO ONE>",
 			Summary:    "Sets a Redis server as a replica of another, or promotes it to being a master.",
 			Complexity: "O(1)"},
-		s.slowlogSpec(),
+		s.slow.Spec(),
 		{Name: "time", Arity: 1, Since: "2.6.0", Do: timeCmd,
 			Flags:      read | command.Fast,
 			Summary:    "Returns the server time.",
@@ -146,11 +147,6 @@ func (s *Server) backup(x *command.Ctx) error {
 
 func bgrewriteaof(x *command.Ctx) error {
 	x.Reply.Status("Background append only file rewriting started")
-	return nil
-}
-
-func (st *stats) lastsave(x *command.Ctx) error {
-	x.Reply.Int(st.lastSave)
 	return nil
 }
 

@@ -108,7 +108,7 @@ func (s *Server) othersWait(wait int, short bool) bool {
 	s.giveWay()
 	l := s.besideLevel()
 	if wait > 0 {
-		wait = min(wait, s.timeout(s.clock.since()))
+		wait = min(wait, s.timeout(s.clock.Since()))
 	}
 	l.events, _ = s.sockets.poll.Wait(l.events[:0], wait)
 	if len(l.events) == 0 && s.beside.served && !short {
@@ -173,7 +173,7 @@ func (s *Server) turnBeside() {
 	l.client.swapOutput(&l.output)
 	l.began = began
 	s.beside.depth++
-	s.stats.turnsBeside++
+	s.stats.Preemptions++
 	s.running, s.pushes, s.sockets.readBuf = running{units: l.running.units}, pushes{}, l.readBuf
 
 	s.tick()
@@ -247,7 +247,7 @@ func (s *Server) conflicts(c *conn, x *command.Ctx, db *engine.DB, from int) {
 	now, before := s.running.told, s.running.toldBefore
 	c.told = told{max(now.monitor, before.monitor), max(now.log, before.log)}
 	if s.ks.Apart() {
-		s.stats.waitedForScript++
+		s.stats.WaitedForScript++
 		s.beside.waits = append(s.beside.waits, yielded{c, c.paused})
 		return
 	}

@@ -389,7 +389,7 @@ func TestSlowScriptsAreTriedOnce(t *testing.T) {
 		}
 	}
 	s.Do(func() {
-		if n := s.stats.waitedForScript; n > 10 {
+		if n := s.stats.WaitedForScript; n > 10 {
 			t.Errorf("10 scripts have waited %d times", n)
 		}
 	})

@@ -8,6 +8,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/server/internal/stats"
 )
 
 // bigKeys is the walk of a BIGKEYS command through all keys. Each turn of the loop looks at some of them, so other clients
@@ -118,7 +119,7 @@ func (b *bigKeys) add(db *engine.DB, key []byte, typ engine.Type) {
 	if !ok || len(b.found) == b.count && in.Size <= b.found[b.count-1].bytes {
 		return
 	}
-	k := bigKey{name: shorten(key, maxBigName), db: db.Index(), typ: typ, bytes: in.Size, length: in.Len}
+	k := bigKey{name: stats.Shorten(key, maxBigName), db: db.Index(), typ: typ, bytes: in.Size, length: in.Len}
 	// A walk may come to a key twice, if the table has shrunk meanwhile.
 	b.found = slices.DeleteFunc(b.found, func(o bigKey) bool { return o.name == k.name && o.db == k.db })
 	at, _ := slices.BinarySearchFunc(b.found, k, func(o, k bigKey) int { return cmp.Compare(k.bytes, o.bytes) })

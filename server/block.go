@@ -51,7 +51,7 @@ func (c *conn) Block(x *command.Ctx, b command.Block) {
 	w := &wait{c: c, spec: x.Spec, args: cloneArgs(x.Args), db: x.DB, typ: b.Type, onGone: b.OnGone, timeout: b.Timeout,
 		heapIndex: -1}
 	if b.Wait != 0 {
-		w.deadline = s.uptime + min(b.Wait, math.MaxInt64-s.uptime)
+		w.deadline = s.clock.Uptime + min(b.Wait, math.MaxInt64-s.clock.Uptime)
 	}
 	t := &s.waits
 	for _, key := range b.Keys {
@@ -201,7 +201,7 @@ func (s *Server) unblock(c *conn) {
 // expireWaits replies to the parked commands whose time is over.
 func (s *Server) expireWaits() {
 	t := &s.waits
-	for len(t.timers) > 0 && t.timers[0].deadline <= s.uptime {
+	for len(t.timers) > 0 && t.timers[0].deadline <= s.clock.Uptime {
 		s.timeOutWait(t.timers[0])
 	}
 }
@@ -219,7 +219,7 @@ func (s *Server) failWait(w *wait, text string) {
 	u := w.spec.Usage()
 	u.Add(0)
 	u.Failed++
-	s.stats.countError(text)
+	s.stats.CountError(text)
 	w.c.out.Error(text)
 	s.clients.wrote(w.c)
 	s.unblock(w.c)

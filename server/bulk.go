@@ -88,8 +88,8 @@ func (s *Server) serveBulk() {
 		return
 	}
 	s.evictClients() // what they have announced may be too much
-	for began := s.now(); len(b.list) > 0; {
-		now := s.now()
+	for began := s.clock.Now(); len(b.list) > 0; {
+		now := s.clock.Now()
 		if now < b.at() || now > began+longCommand {
 			return
 		}
@@ -103,8 +103,8 @@ func (s *Server) serveBulk() {
 		if s.ks.TurnBytes() >= largeCommand && s.busy.depth == 0 && !s.loading() {
 			s.commit() // now, since the time counts
 		}
-		end := s.now()
-		b.next = max(b.next, end-bulkAhead) + b.share(s.uptime)*min(end-now, bulkStep)
+		end := s.clock.Now()
+		b.next = max(b.next, end-bulkAhead) + b.share(s.clock.Uptime)*min(end-now, bulkStep)
 	}
 }
 

@@ -19,7 +19,7 @@ func largeSet(key string, n int) string {
 // It returns when they may go on.
 func crowded(s *Server, long time.Duration) (next int64) {
 	s.Do(func() {
-		now := s.now()
+		now := s.clock.Now()
 		next = now + int64(long)
 		s.bulk.others, s.bulk.next = now+int64(time.Hour), next
 	})
@@ -83,7 +83,7 @@ func TestLargeCommandsWait(t *testing.T) {
 func TestLargeCommandsAlone(t *testing.T) {
 	s := startServer(t, func(o *Options) { o.Addr = "127.0.0.1:0" })
 	large := newWire(t, dialNet(t, s.Addr()))
-	s.Do(func() { s.bulk.next = s.now() + int64(time.Hour) })
+	s.Do(func() { s.bulk.next = s.clock.Now() + int64(time.Hour) })
 	for range 3 {
 		if _, err := large.conn.Write([]byte(largeSet("k", 1<<20))); err != nil {
 			t.Fatal(err)
@@ -129,7 +129,7 @@ func TestLargeCommandThatTakesLong(t *testing.T) {
 		t.Fatal(got)
 	}
 	s.Do(func() {
-		if rest := s.bulk.next - s.now(); rest > bulkShare*bulkStep {
+		if rest := s.bulk.next - s.clock.Now(); rest > bulkShare*bulkStep {
 			t.Errorf("large commands rest for %v", time.Duration(rest))
 		}
 	})

@@ -6,6 +6,7 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/server/acl"
 	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/help"
 )
 
 // client declares CLIENT.
@@ -104,7 +105,7 @@ func (s *Server) client() []command.Spec {
 					Flags:      admin,
 					Summary:    "Resumes processing commands from paused clients.",
 					Complexity: "O(N) Where N is the number of paused clients"},
-				help("client", "5.0.0", clientHelp...),
+				help.Spec("client", "5.0.0", clientHelp...),
 			}},
 	})
 }
@@ -299,7 +300,7 @@ func (s *Server) clientKill(x *command.Ctx) error {
 	}
 	killed := 0
 	for _, c := range append([]*conn(nil), s.clients.all...) {
-		if f.matches(c, me, s.uptime) {
+		if f.matches(c, me, s.clock.Uptime) {
 			s.kill(c, me)
 			killed++
 		}
@@ -408,7 +409,7 @@ func (s *Server) clientPause(x *command.Ctx) error {
 	if n < 0 {
 		return command.Error("ERR timeout is negative")
 	}
-	s.pause(s.uptime+n, all)
+	s.pause(s.clock.Uptime+n, all)
 	x.Reply.Status("OK")
 	return nil
 }

@@ -50,7 +50,7 @@ func (c *conn) describe() string {
 		"tot-mem=%d events=%s cmd=%s user=%s "+
 		"redir=%d resp=%d lib-name=%s lib-ver=%s",
 		c.id, c.addr, c.laddr, c.fd, c.name,
-		(s.uptime-c.created)/1000, (s.uptime-c.active)/1000, c.flagLetters(),
+		(s.clock.Uptime-c.created)/1000, (s.clock.Uptime-c.active)/1000, c.flagLetters(),
 		c.db.Index(), sub, psub, ssub, multi,
 		used, free, c.tx.bytes,
 		cap(c.out.Buf), cap(c.out.Buf), obl, oll, omem,

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/server/internal/help"
 )
 
 // clustered returns the handler of a command that only a member of a cluster has. Other servers reply as a standalone Redis.
@@ -245,4 +246,4 @@ SLOTS
 SHARDS
     Return information about slot range mappings and the nodes associated with them.`, "\n")
 
-func clusterHelp(x *command.Ctx) error { return replyHelp(x.Reply, "cluster", clusterUsage) }
+func clusterHelp(x *command.Ctx) error { return help.Reply(x.Reply, "cluster", clusterUsage) }

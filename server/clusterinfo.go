@@ -167,7 +167,7 @@ func (s *Server) describeNode(c *conn, n *cluster.Node) string {
 	if n.ID == m.view.Self {
 		flags = "myself," + flags
 	}
-	link, heard := "connected", s.ms-n.Lag.Milliseconds()
+	link, heard := "connected", s.clock.Millis-n.Lag.Milliseconds()
 	if !n.Alive {
 		flags, link = flags+",fail", "disconnected"
 	}
@@ -348,7 +348,7 @@ func (s *Server) clusterLinks(x *command.Ctx) error {
 		r.BulkString("node")
 		r.BulkString(c.name)
 		r.BulkString("create-time")
-		r.Int(s.ms - (s.uptime - c.created))
+		r.Int(s.clock.Millis - (s.clock.Uptime - c.created))
 		r.BulkString("events")
 		r.BulkString("r")
 		r.BulkString("send-buffer-allocated")

@@ -119,7 +119,7 @@ func (s *Server) encodeTurn() bool {
 	}
 	s.commits.newest = s.ks.EncodeTurn(s.store.Batch())
 	if s.member.store != nil {
-		s.commits.gathering.begin(s.now())
+		s.commits.gathering.begin(s.clock.Now())
 	}
 	return true
 }

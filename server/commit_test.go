@@ -129,10 +129,10 @@ func TestRepliesGoInBatchesBesideReaders(t *testing.T) {
 	}
 	for _, readers := range []bool{false, true} {
 		s.tick()
-		s.nextCron = s.uptime + cronInterval
-		s.gate.lastRead = s.uptime - readersGone
+		s.nextCron = s.clock.Uptime + cronInterval
+		s.gate.lastRead = s.clock.Uptime - readersGone
 		if readers {
-			s.gate.lastRead = s.uptime
+			s.gate.lastRead = s.clock.Uptime
 		}
 		const n = 2*ackBatch + 1
 		for range n {

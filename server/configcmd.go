@@ -8,7 +8,12 @@ import (
 	"strings"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine"
 	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/help"
+	"github.com/evald/evald/server/internal/listen"
+	"github.com/evald/evald/server/internal/redact"
+	"github.com/evald/evald/server/internal/stats"
 )
 
 // configuration declares CONFIG.
@@ -40,7 +45,7 @@ func (s *Server) configuration() []command.Spec {
 					Summary:    "Persists the effective configuration to file.",
 					Complexity: "O(1)",
 					Tips:       []string{"request_policy:all_nodes", "response_policy:all_succeeded"}},
-				help("config", "5.0.0",
+				help.Spec("config", "5.0.0",
 					"GET <pattern>", "    Return parameters matching the glob-like <pattern> and their values.",
 					"SET <directive> <value>", "    Set the configuration <directive> to <value>.",
 					"RESETSTAT", "    Reset statistics reported by the INFO command.",
@@ -59,7 +64,7 @@ func (s *Server) configGet(x *command.Ctx) error {
 		x.Reply.BulkString(name)
 		value := found[name].Value.String()
 		if found[name].Secret && value != "" {
-			value = redaction
+			value = redact.Text
 		}
 		x.Reply.BulkString(value)
 	}
@@ -161,7 +166,9 @@ func (s *Server) configResetStat(x *command.Ctx) error {
 	for _, spec := range s.table.All() {
 		*spec.Usage() = command.Usage{}
 	}
-	s.stats.reset(s)
+	s.stats = stats.Counters{PeakMemory: s.usedMemory()}
+	s.saving.finished = 0
+	*s.ks.Stats() = engine.Stats{Dirty: s.ks.Stats().Dirty}
 	x.Reply.Status("OK")
 	return nil
 }
@@ -179,10 +186,10 @@ func (s *Server) configRewrite(x *command.Ctx) error {
 	}
 	old, err := os.ReadFile(s.opts.ConfigFile)
 	if err != nil && !os.IsNotExist(err) {
-		return command.Error("ERR Rewriting config file: " + reason(err).Error())
+		return command.Error("ERR Rewriting config file: " + listen.Cause(err).Error())
 	}
 	if err := config.WriteFile(s.opts.ConfigFile, s.config.Rewrite(string(old), append(s.renameLines(), s.userLines()...))); err != nil {
-		return command.Error("ERR Rewriting config file: " + reason(err).Error())
+		return command.Error("ERR Rewriting config file: " + listen.Cause(err).Error())
 	}
 	x.Reply.Status("OK")
 	return nil

@@ -89,7 +89,8 @@ func (s *Server) configure() error {
 			return err
 		}
 	}
-	if err := s.takeAddr(); err != nil {
+	s.wire()
+	if err := s.listeners.UseAddr(s.opts.Addr); err != nil {
 		return err
 	}
 	if err := s.opts.settleDir(s.config); err != nil {
@@ -158,8 +159,8 @@ func databases(given []config.Setting) int {
 func (s *Server) effects() map[string]func() error {
 	effects := map[string]func() error{
 		"cluster-redirect":        s.applyRedirect,
-		"port":                    s.applyListen,
-		"bind":                    s.applyListen,
+		"port":                    s.listeners.Rebind,
+		"bind":                    s.listeners.Rebind,
 		"maxclients":              s.applyMaxClients,
 		"proto-max-bulk-len":      s.applyMaxBulk,
 		"tracking-table-max-keys": func() error { s.boundTracking(); return nil },
@@ -186,7 +187,7 @@ func (s *Server) effects() map[string]func() error {
 		"appendonly":              s.applyAppendOnly,
 		"save":                    s.applySave,
 		"hz":                      func() error { s.config.Hz = min(max(s.config.Hz, 1), 500); return nil },
-		"slowlog-max-len":         s.applySlowlogLen,
+		"slowlog-max-len":         func() error { s.slow.Trim(); return nil },
 	}
 	for _, name := range []string{"port", "cert-file", "key-file", "key-file-pass", "client-cert-file", "client-key-file",
 		"client-key-file-pass", "ca-cert-file", "ca-cert-dir", "auth-clients", "protocols", "ciphers", "session-caching",

@@ -137,7 +137,7 @@ type clients struct {
 
 func (s *Server) newConn(fd int) *conn {
 	s.clients.lastID++
-	c := &conn{s: s, id: s.clients.lastID, fd: fd, db: s.ks.DB(0), created: s.uptime, active: s.uptime, flags: s.redirects()}
+	c := &conn{s: s, id: s.clients.lastID, fd: fd, db: s.ks.DB(0), created: s.clock.Uptime, active: s.clock.Uptime, flags: s.redirects()}
 	c.in.MaxBulk, c.in.Spare = s.config.ProtoMaxBulkLen, &s.sockets.spareIn
 	c.out.Spare = &s.sockets.spareOut
 	s.setUser(c, s.acl.defaultUser, s.acl.defaultUser.Open())
@@ -166,13 +166,13 @@ func (l *clients) add(c *conn) {
 func (s *Server) process(c *conn) {
 	s.env.Mark = 0
 	defer s.containParser(c)
-	used := share{uptime: s.clock.uptime}
+	used := share{uptime: s.clock.UptimeNanos}
 	for c.flags&stopped == 0 && !s.mustYield(c) {
 		s.running.parsing = true
 		args, err := c.in.Next()
 		s.running.parsing = false
 		if err != nil {
-			s.stats.protocolErrors++
+			s.stats.ProtocolErrors++
 			c.out.Error(err.Error())
 			s.clients.wrote(c)
 			c.flags |= closeAfter
@@ -201,7 +201,7 @@ const unauthQueryBuffer = 1 << 20
 func (s *Server) checkQueryBuffer(c *conn) {
 	if n := c.in.Pending(); n > s.config.ClientQueryBufferLimit || n > unauthQueryBuffer && !c.authed {
 		s.opts.Log.Warn("closing client that reached max query buffer length", "client", c)
-		s.stats.queryBufferDisconnects++
+		s.stats.QueryBufferDisconnects++
 		s.close(c)
 	}
 }

@@ -1,8 +1,6 @@
 package server
 
 import (
-	"strings"
-
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/server/acl"
 )
@@ -221,29 +219,5 @@ func checkAttribute(text, what string) error {
 			return command.Error("ERR " + what + " cannot contain spaces, newlines or special characters.")
 		}
 	}
-	return nil
-}
-
-// help declares a container's HELP subcommand, which replies the container's usage.
-func help(container, since string, lines ...string) command.Spec {
-	categories := ""
-	if container == "pubsub" {
-		categories = "-group" // sic: in Redis only CLIENT HELP is in its group's category
-	}
-	return command.Spec{Name: "help", Arity: 2, Since: since,
-		Do:    func(x *command.Ctx) error { return replyHelp(x.Reply, container, lines) },
-		Flags: command.Loading | command.Stale, Categories: categories,
-		Summary:    "Returns helpful text about the different subcommands.",
-		Complexity: "O(1)"}
-}
-
-func replyHelp(r command.Reply, container string, lines []string) error {
-	r.Array(len(lines) + 3)
-	r.Status(strings.ToUpper(container) + " <subcommand> [<arg> [value] [opt] ...]. Subcommands are:")
-	for _, l := range lines {
-		r.Status(l)
-	}
-	r.Status("HELP")
-	r.Status("    Prints this help.")
 	return nil
 }

@@ -120,7 +120,7 @@ func (o *console) receive() {
 	}
 	o.in.Filled(n)
 	o.c.received += uint64(n)
-	o.s.stats.bytesIn += uint64(n)
+	o.s.stats.BytesIn += uint64(n)
 }
 
 // maxConsoleInput is how many bytes may wait for the session.

@@ -10,6 +10,7 @@ import (
 	"github.com/evald/evald/engine/glob"
 	"github.com/evald/evald/scripting"
 	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/help"
 	"github.com/evald/evald/server/resp"
 )
 
@@ -100,7 +101,7 @@ func (s *Server) debug(x *command.Ctx) error {
 	r := x.Reply
 	switch {
 	case name == "help":
-		return help("debug", "1.0.0", strings.Split(debugHelp, "\n")...).Do(x)
+		return help.Spec("debug", "1.0.0", strings.Split(debugHelp, "\n")...).Do(x)
 	case name == "change-repl-id" && n == 2,
 		name == "jmap" && n == 2,
 		name == "pause-cron" && n == 3,
@@ -169,15 +170,15 @@ func (s *Server) debugClock(x *command.Ctx) error {
 		if err != nil {
 			return err
 		}
-		s.clock.step += us * 1000
+		s.clock.Step += us * 1000
 	case len(x.Args) > 3:
 		return command.ErrSyntax
 	case x.Is(2, "expire"):
 		if x.KS.NextExpire() == x.KS.Now() {
-			s.clock.set((x.KS.NowMicros() + 1000) * 1000)
+			s.clock.Set((x.KS.NowMicros() + 1000) * 1000)
 		}
 	case x.Is(2, "real"):
-		s.clock.follow(s.opts.Clock)
+		s.clock.Follow(s.opts.Clock)
 	default:
 		us, err := x.Int(2)
 		if err != nil {
@@ -186,7 +187,7 @@ func (s *Server) debugClock(x *command.Ctx) error {
 		if us < x.KS.NowMicros() {
 			return command.Error("ERR time cannot run backwards")
 		}
-		s.clock.set(us * 1000)
+		s.clock.Set(us * 1000)
 	}
 	x.Reply.Status("OK")
 	return nil

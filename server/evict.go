@@ -47,7 +47,7 @@ func (s *Server) evict() bool {
 			found = n > 0 || s.ks.EvictMissed()
 		}) && found
 	}
-	s.latency("eviction-cycle", s.env.Nanotime()-start)
+	s.latency.Record("eviction-cycle", s.env.Nanotime()-start)
 	return fits || found
 }
 
@@ -69,8 +69,8 @@ func (s *Server) evictClients() {
 			if fits() {
 				return
 			}
-			s.stats.evictedClients++
-			s.bulk.calm = s.uptime + bulkCalm
+			s.stats.EvictedClients++
+			s.bulk.calm = s.clock.Uptime + bulkCalm
 			s.opts.Log.Info("evicting client", "client", c, "awaited", c.awaited)
 			s.close(c)
 		}

@@ -34,8 +34,8 @@ func TestAnnouncedCommandsCount(t *testing.T) {
 		}
 	}
 	s.Do(func() {
-		if s.stats.evictedClients != 1 {
-			t.Errorf("%d clients were evicted, not 1", s.stats.evictedClients)
+		if s.stats.EvictedClients != 1 {
+			t.Errorf("%d clients were evicted, not 1", s.stats.EvictedClients)
 		}
 		if s.measureMemory(); s.memory.awaited != 0 {
 			t.Errorf("%d bytes are awaited, and all have come", s.memory.awaited)
@@ -47,12 +47,12 @@ func TestAnnouncedCommandsCount(t *testing.T) {
 // housekeeping meanwhile.
 func TestOutputCountsAtOnce(t *testing.T) {
 	s := startServer(t, func(o *Options) { o.Addr = "127.0.0.1:0"; o.Config["maxmemory-clients"] = "3500kb" })
-	s.Do(func() { s.nextCron = s.uptime + 3_600_000 })
+	s.Do(func() { s.nextCron = s.clock.Uptime + 3_600_000 })
 	c := newWire(t, dialNet(t, s.Addr()))
 	c.do("SETRANGE k 30000000 x")
 	io.WriteString(c.conn, "GET k\r\n")
 	for end, evicted := time.Now().Add(5*time.Second), uint64(0); evicted == 0; {
-		s.Do(func() { evicted = s.stats.evictedClients })
+		s.Do(func() { evicted = s.stats.EvictedClients })
 		if time.Now().After(end) {
 			t.Fatal("the client is still there")
 		}

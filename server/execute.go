@@ -34,7 +34,7 @@ type told struct{ monitor, log int }
 func (s *Server) execute(c *conn, args [][]byte) {
 	from := len(c.out.Buf)
 	c.out.Limit = s.outputRoom(c)
-	c.active = s.uptime
+	c.active = s.clock.Uptime
 	outer := s.running.client
 	s.running.client = c
 	s.dispatch(c, args, from)
@@ -156,7 +156,7 @@ func (s *Server) call(c *conn, x *command.Ctx, from int) {
 
 // reject replies an error to a command that has not run. Inside MULTI, EXEC will abort the transaction.
 func (s *Server) reject(c *conn, spec *command.Spec, text string) {
-	s.stats.countError(text)
+	s.stats.CountError(text)
 	if c.flags&inMulti != 0 {
 		c.flags |= dirtyExec
 	}

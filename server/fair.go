@@ -31,7 +31,7 @@ type share struct {
 // up counts a command, and reports whether the share is used up.
 func (u *share) up(s *Server) bool {
 	switch u.commands++; {
-	case u.uptime != s.clock.uptime:
+	case u.uptime != s.clock.UptimeNanos:
 		return true
 	case u.commands%shareLook != 0:
 		return false
@@ -84,7 +84,7 @@ func (s *Server) resume() {
 	if len(l.resumed) == 0 {
 		return
 	}
-	others, began := s.clock.since(), s.env.Nanotime()
+	others, began := s.clock.Since(), s.env.Nanotime()
 	for n := len(l.resumed) - l.next; n > 0 && l.next < len(l.resumed); n-- {
 		c := l.resumed[l.next]
 		l.next++

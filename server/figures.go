@@ -35,7 +35,7 @@ func (s *Server) Figures() (f Figures, ok bool) {
 			}
 		}
 		f.Memory = s.memoryShares()
-		f.Scripts, f.Turns = s.scripts.Busiest(), copyUsage(&s.stats.turns)
+		f.Scripts, f.Turns = s.scripts.Busiest(), copyUsage(&s.stats.Turns)
 	})
 	return f, ok
 }
@@ -52,7 +52,7 @@ func (s *Server) Trouble() (why string, ok bool) {
 		m := &s.member
 		switch {
 		case s.loading():
-			why = fmt.Sprintf("loading the data: %d of about %d rows", s.stats.loadDone, s.stats.loadTotal)
+			why = fmt.Sprintf("loading the data: %d of about %d rows", s.progress.done, s.progress.total)
 		case m.store != nil && m.leader() == nil:
 			why = "the cluster has no leader"
 		case s.diskError != nil:

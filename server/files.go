@@ -50,27 +50,5 @@ func (s *Server) applyMaxClients() error {
 // outOfFiles reports whether err means that the process, or the machine, has no file descriptor left.
 func outOfFiles(err error) bool { return errors.Is(err, unix.EMFILE) || errors.Is(err, unix.ENFILE) }
 
-// fileWarnings is the least time, in ms, between two log lines about missing file descriptors.
-const fileWarnings = 10_000
-
-// acceptLater stops watching l until the next housekeeping. Otherwise the poller would report the waiting
-// clients in every turn.
-func (s *Server) acceptLater(l *listener, err error) {
-	s.sockets.poll.Remove(l.fd)
-	l.resting = true
-	if s.warnings.files.due(s.uptime, fileWarnings) {
-		s.opts.Log.Warn("clients wait to be accepted", "addr", l.addr, "error", err)
-	}
-}
-
-// acceptAgain watches every resting listener again.
-func (s *Server) acceptAgain() {
-	for _, l := range s.sockets.listeners {
-		if l.resting {
-			l.resting = s.sockets.poll.Add(l.fd) != nil
-		}
-	}
-}
-
 // acceptRest is how long acceptStreams waits before it tries again to get a file descriptor.
 const acceptRest = cronInterval * time.Millisecond

@@ -61,10 +61,10 @@ func TestNoDescriptorLeft(t *testing.T) {
 	})
 	for resting := false; !resting; {
 		w.do("PING")
-		s.Do(func() { resting = s.sockets.listeners[0].resting })
+		s.Do(func() { resting = s.listeners.All[0].Suspended })
 	}
 	for range 20 {
-		s.Do(s.acceptAgain)
+		s.Do(s.listeners.Resume)
 		w.do("PING")
 	}
 	if n := said.count("clients wait to be accepted"); n != 1 {

@@ -59,7 +59,7 @@ func (s *Server) takeRows() error {
 	if end := m.applier.End(); err == nil {
 		err = end
 	}
-	if at := m.applier.Time(); at != 0 && m.current && s.clock.hear(at*1000) {
+	if at := m.applier.Time(); at != 0 && m.current && s.clock.Hear(at*1000) {
 		s.ks.SetClock(at)
 	}
 	m.rest, m.current = rest, m.current || !rest
@@ -116,7 +116,7 @@ const memoryWarnings = 60_000
 
 // watchLimit warns of the evictions that begin if this node leads.
 func (s *Server) watchLimit() {
-	if s.aboveLimit() && s.warnings.memory.due(s.uptime, memoryWarnings) {
+	if s.aboveLimit() && s.member.memoryWarning.Due(s.clock.Uptime, memoryWarnings) {
 		s.opts.Log.Warn("The data take more memory here than maxmemory allows. If this node leads, it refuses writes or deletes keys, as "+
 			"maxmemory-policy says. Does it have the same maxmemory as the leader?",
 			"data", s.ks.UsedMemory(), "maxmemory", s.config.MaxMemory)

@@ -207,9 +207,9 @@ func TestFollowerKeepsExpired(t *testing.T) {
 	w.until("OK", "SET k v PX 100000")
 	c.agree()
 	s := c.running(1)
-	s.Do(func() { s.clock.set(s.clock.unix + int64(time.Hour)) })
+	s.Do(func() { s.clock.Set(s.clock.Nanos + int64(time.Hour)) })
 	s.Do(func() {
-		if s.ms < s.ks.NextExpire() {
+		if s.clock.Millis < s.ks.NextExpire() {
 			t.Error("the key has not expired")
 		}
 		s.ownUnit(func() {

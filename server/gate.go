@@ -51,7 +51,7 @@ func (s *Server) acknowledge() {
 		return
 	}
 	if s.member.store != nil && durable >= s.commits.newest {
-		s.commits.gathering.end(s.now(), len(g.held))
+		s.commits.gathering.end(s.clock.Now(), len(g.held))
 	}
 	left := len(g.held)
 	if s.hasReaders() {
@@ -102,11 +102,11 @@ const readersGone = 10
 func (s *Server) noteReaders() {
 	for _, c := range s.clients.dirty[s.gate.acked:] {
 		if c.sent < len(c.out.Buf) && len(c.holds) == 0 {
-			s.gate.lastRead = s.uptime
+			s.gate.lastRead = s.clock.Uptime
 			return
 		}
 	}
 }
 
 // hasReaders reports whether there are clients that must not wait for the disk.
-func (s *Server) hasReaders() bool { return s.uptime-s.gate.lastRead < readersGone }
+func (s *Server) hasReaders() bool { return s.clock.Uptime-s.gate.lastRead < readersGone }

@@ -77,7 +77,7 @@ func (s *Server) gathers() bool {
 		g.waits = false
 		return false
 	}
-	return g.keeps(s.now(), waiting, idle)
+	return g.keeps(s.clock.Now(), waiting, idle)
 }
 
 // mayGather reports whether the turn has rows that nobody needs at once. A turn beside a script must be committed before the

@@ -59,7 +59,7 @@ func (s *Server) handOver(to uint64, done func(error)) {
 		done(errors.New("the lead is being given away already"))
 		return
 	}
-	s.member.handover = &handover{to: to, done: done, until: s.uptime + handoverLimit, before: s.paused}
+	s.member.handover = &handover{to: to, done: done, until: s.clock.Uptime + handoverLimit, before: s.paused}
 	s.pause(s.member.handover.until, false)
 	s.Wake()
 }
@@ -71,7 +71,7 @@ func (s *Server) goOnHandover() {
 	case h == nil:
 	case !s.member.leads && s.member.leader() != nil:
 		s.endHandover(nil)
-	case s.uptime >= h.until:
+	case s.clock.Uptime >= h.until:
 		s.endHandover(errors.New("no other node has taken the lead in time"))
 	case !h.transferred && !s.ks.TurnTouched() && s.store.Durable() >= s.commits.newest:
 		h.transferred = true
@@ -92,7 +92,7 @@ func (s *Server) endHandover(err error) {
 	h := s.member.handover
 	s.member.handover = nil
 	s.unpause()
-	if h.before.until > s.uptime {
+	if h.before.until > s.clock.Uptime {
 		s.pause(h.before.until, h.before.all)
 	}
 	h.done(err)

@@ -148,8 +148,8 @@ func (s *Server) handshakeOver(c *conn, err error) {
 	s.tls.handshakes.all.Remove(c.secure.handshake.place)
 	c.secure.handshake = nil
 	if err != nil {
-		s.stats.failedHandshakes++
-		if s.warnings.handshakes.due(s.uptime, handshakeWarnings) {
+		s.stats.FailedHandshakes++
+		if s.tls.failureWarning.Due(s.clock.Uptime, handshakeWarnings) {
 			s.opts.Log.Warn("TLS handshake failed", "client", c.addr, "error", err)
 		}
 		s.close(c)
@@ -158,7 +158,7 @@ func (s *Server) handshakeOver(c *conn, err error) {
 	s.sockets.poll.Set(c.fd, true, false)
 	s.clients.wrote(c)
 	if s.isProtectedFrom(c) {
-		s.stats.rejectedConnections++
+		s.stats.RejectedConnections++
 		c.out.Error(protectedModeText)
 		c.flags |= closeAfter
 		return
@@ -190,10 +190,10 @@ func (s *Server) endOldHandshakes() {
 // endOldestHandshake closes the connection that has been in its handshake for longest, if that is more than limit ms.
 func (s *Server) endOldestHandshake(limit int64) bool {
 	oldest := s.tls.handshakes.all.Front()
-	if oldest == nil || s.uptime-oldest.Value.(*conn).created <= limit {
+	if oldest == nil || s.clock.Uptime-oldest.Value.(*conn).created <= limit {
 		return false
 	}
-	s.stats.failedHandshakes++
+	s.stats.FailedHandshakes++
 	s.close(oldest.Value.(*conn))
 	return true
 }

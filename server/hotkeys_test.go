@@ -1,7 +1,6 @@
 package server
 
 import (
-	"fmt"
 	"regexp"
 	"strings"
 	"testing"
@@ -59,29 +58,8 @@ func TestHotkeys(t *testing.T) {
 	w.expect("HOTKEYS RESET", "OK")
 	w.expect("HOTKEYS GET", "(nil array)")
 	w.expect("HOTKEYS START METRICS 1 NET DURATION 10", "OK")
-	s.Do(func() { s.clock.set(s.clock.unix + 11e9) })
+	s.Do(func() { s.clock.Set(s.clock.Nanos + 11e9) })
 	if got := w.do("HOTKEYS GET"); !strings.Contains(got, `"tracking-active" 0`) || !strings.Contains(got, `"collection-duration-ms" 10000`) {
 		t.Error(got)
-	}
-}
-
-// TestHeaviest finds the heavy keys among many times more than are remembered, and allocates nothing for known ones.
-func TestHeaviest(t *testing.T) {
-	h := newHeaviest()
-	for i := range 100_000 {
-		h.add(fmt.Appendf(nil, "light%d", i), 1)
-		h.add(fmt.Appendf(nil, "heavy%d", i%5), 2)
-	}
-	if len(h.heap) != maxWeighed || len(h.byKey) != maxWeighed {
-		t.Errorf("%d keys are remembered", len(h.heap))
-	}
-	for i := range 5 {
-		if w := h.byKey[fmt.Sprintf("heavy%d", i)]; w == nil || w.sum < 40_000 || w.sum > 40_000+300_000/maxWeighed {
-			t.Errorf("heavy%d: %+v", i, w)
-		}
-	}
-	key := []byte("heavy1")
-	if n := testing.AllocsPerRun(100, func() { h.add(key, 1) }); n != 0 {
-		t.Errorf("%v allocations", n)
 	}
 }

@@ -1,42 +1,44 @@
 package server
 
+import "github.com/evald/evald/server/internal/stats"
+
 // Housekeeping is the work that the loop does ten times a second.
 
 // cron runs the housekeeping if it is due.
 func (s *Server) cron() {
-	if s.uptime < s.nextCron {
+	if s.clock.Uptime < s.nextCron {
 		if s.ending.quit.Load() != nil {
 			s.stopRequested()
 		}
 		return
 	}
-	s.nextCron = s.uptime + cronInterval
+	s.nextCron = s.clock.Uptime + cronInterval
 	if s.ending.quit.Load() != nil {
 		s.stopRequested()
 	}
-	calls := s.totalCommands()
+	calls := stats.TotalCommands(s.table)
 	if s.beside.depth == 0 && !s.loading() { // a running script confines the collector, and a load switches it off
-		s.memory.collector.tick(calls, s.config.MaxMemory)
+		s.gc.Tick(calls, s.config.MaxMemory)
 	}
-	s.stats.commandsRate.sample(s.uptime, calls)
-	s.stats.inRate.sample(s.uptime, s.stats.bytesIn)
-	s.stats.outRate.sample(s.uptime, s.stats.bytesOut)
+	s.stats.CommandsRate.Sample(s.clock.Uptime, calls)
+	s.stats.InRate.Sample(s.clock.Uptime, s.stats.BytesIn)
+	s.stats.OutRate.Sample(s.clock.Uptime, s.stats.BytesOut)
 	if s.config.MaxMemory != 0 || s.config.MaxMemoryClients != 0 { // it walks all clients
 		s.measureMemory()
 		s.evictClients()
 	}
-	s.stats.peakMemory = max(s.stats.peakMemory, s.usedMemory())
+	s.stats.PeakMemory = max(s.stats.PeakMemory, s.usedMemory())
 	s.watchStore()
 	s.watchLimit()
 	s.scheduleSave()
-	s.acceptAgain()
+	s.listeners.Resume()
 	s.endOldHandshakes()
 	s.watchCertificates()
 	s.keepLinks()
 	s.endParking()
 	s.cronClients()
-	if s.uptime >= s.nextRelease {
-		s.nextRelease = s.uptime + releaseInterval
+	if s.clock.Uptime >= s.nextRelease {
+		s.nextRelease = s.clock.Uptime + releaseInterval
 		s.sockets.spareIn.Release()
 		s.sockets.spareOut.Release()
 		s.ks.DropSpare()
@@ -54,7 +56,7 @@ func (s *Server) cronClients() {
 		}
 		s.clients.cronLast = (s.clients.cronLast + 1) % len(s.clients.all)
 		c := s.clients.all[s.clients.cronLast]
-		idle := s.uptime - c.active
+		idle := s.clock.Uptime - c.active
 		listens := c.flags&(isBlocked|monitoring|isAside) != 0 || c.subs.count() > 0
 		if t := int64(s.config.Timeout); t > 0 && idle > t*1000 && !listens {
 			s.logClient("closing idle client", c)

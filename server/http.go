@@ -16,7 +16,7 @@ func isHTTP(name []byte) bool {
 const httpWarnings = 60_000
 
 func (s *Server) dropHTTP(c *conn) {
-	if s.warnings.http.due(s.uptime, httpWarnings) {
+	if s.httpWarning.Due(s.clock.Uptime, httpWarnings) {
 		s.opts.Log.Warn("possible SECURITY ATTACK detected: POST or Host: commands, as by a browser that is made to send "+
 			"commands. Connection aborted", "client", c.addr)
 	}

@@ -9,6 +9,8 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/version"
 	"github.com/evald/evald/server/acl"
+	"github.com/evald/evald/server/internal/gctuner"
+	"github.com/evald/evald/server/internal/stats"
 )
 
 // infoSections are the sections of INFO in order. Extra ones are shown only with "all", "everything" or by name.
@@ -91,16 +93,16 @@ func writeFields(b *strings.Builder, namesAndValues ...any) {
 func percent(p float64) string { return fmt.Sprintf("%.2f%%", p) }
 
 func (s *Server) infoServer(b *strings.Builder) {
-	uptime := (s.uptime - s.started) / 1000
+	uptime := (s.clock.Uptime - s.started) / 1000
 	exe, _ := os.Executable()
 	writeFields(b,
 		"redis_version", RedisVersion, "evald_version", version.Number, "server_name", "evald",
 		"redis_git_sha1", "00000000", "redis_git_dirty", 0, "redis_build_id", 0, "redis_mode", s.mode(),
-		"os", systemName(), "arch_bits", 32<<(^uint(0)>>63), "monotonic_clock", "go",
+		"os", stats.SystemName(), "arch_bits", 32<<(^uint(0)>>63), "monotonic_clock", "go",
 		"multiplexing_api", s.sockets.poll.Name(), "process_id", os.Getpid(), "process_supervised", "no", "run_id", s.runID,
-		"tcp_port", s.config.AnyPort(), "server_time_usec", s.us, "uptime_in_seconds", uptime,
+		"tcp_port", s.config.AnyPort(), "server_time_usec", s.clock.Micros, "uptime_in_seconds", uptime,
 		"uptime_in_days", uptime/86400, "hz", s.config.Hz, "configured_hz", s.config.Hz,
-		"lru_clock", s.ms/1000&(1<<24-1), "executable", exe, "config_file", s.opts.ConfigFile,
+		"lru_clock", s.clock.Millis/1000&(1<<24-1), "executable", exe, "config_file", s.opts.ConfigFile,
 		"io_threads_active", 0,
 	)
 }
@@ -134,11 +136,11 @@ func (s *Server) infoClients(b *strings.Builder) {
 }
 
 func (s *Server) infoMemory(b *strings.Builder) {
-	h := readHeap()
+	h := gctuner.ReadHeap()
 	s.measureMemory()
-	used, rss, peak := s.usedMemory(), residentSize(), s.stats.peakMemory
+	used, rss, peak := s.usedMemory(), stats.ResidentSize(), s.stats.PeakMemory
 	data, normal := s.ks.UsedMemory(), s.memory.clients
-	overhead, system := used-data, systemMemory()
+	overhead, system := used-data, stats.SystemMemory()
 	policy := s.config.MaxMemoryPolicy
 	ratio := float64(rss) / float64(max(used, 1))
 	writeFields(b,
@@ -149,7 +151,7 @@ func (s *Server) infoMemory(b *strings.Builder) {
 		"used_memory_dataset_perc", percent(100*float64(data)/float64(max(used-s.memory.startup, 1))),
 	)
 	writeFields(b,
-		"allocator_allocated", h.allocated, "allocator_active", h.inUse, "allocator_resident", h.resident,
+		"allocator_allocated", h.Allocated, "allocator_active", h.InUse, "allocator_resident", h.Resident,
 		"total_system_memory", system, "total_system_memory_human", human(system),
 	)
 	in := s.scripts.Info()
@@ -169,16 +171,16 @@ func (s *Server) infoMemory(b *strings.Builder) {
 	writeFields(b, "used_memory_protected", protectedBytes, "protected_keys", protectedKeys)
 	writeFields(b,
 		"maxmemory", s.config.MaxMemory, "maxmemory_human", human(int64(s.config.MaxMemory)),
-		"maxmemory_policy", policy, "allocator_frag_ratio", float64(h.inUse)/float64(max(h.allocated, 1)),
-		"allocator_frag_bytes", h.inUse-h.allocated,
-		"allocator_rss_ratio", float64(h.resident)/float64(max(h.inUse, 1)),
-		"allocator_rss_bytes", h.resident-h.inUse, "rss_overhead_ratio", float64(rss)/float64(max(h.resident, 1)),
-		"rss_overhead_bytes", rss-h.resident, "mem_fragmentation_ratio", ratio,
+		"maxmemory_policy", policy, "allocator_frag_ratio", float64(h.InUse)/float64(max(h.Allocated, 1)),
+		"allocator_frag_bytes", h.InUse-h.Allocated,
+		"allocator_rss_ratio", float64(h.Resident)/float64(max(h.InUse, 1)),
+		"allocator_rss_bytes", h.Resident-h.InUse, "rss_overhead_ratio", float64(rss)/float64(max(h.Resident, 1)),
+		"rss_overhead_bytes", rss-h.Resident, "mem_fragmentation_ratio", ratio,
 		"mem_fragmentation_bytes", rss-used, "mem_not_counted_for_evict", 0,
 		"mem_replication_backlog", 0, "mem_total_replication_buffers", 0, "mem_clients_slaves", 0,
 		"mem_clients_normal", normal, "mem_cluster_links", 0, "mem_aof_buffer", 0, "mem_allocator", "go",
 		"active_defrag_running", 0, "lazyfree_pending_objects", 0, "lazyfreed_objects", s.ks.Stats().LazyFreed,
-		"gc_cycles", h.cycles,
+		"gc_cycles", h.Cycles,
 	)
 }
 
@@ -203,25 +205,25 @@ func (s *Server) infoPersistence(b *strings.Builder) {
 	writeFields(b,
 		"loading", loading, "async_loading", 0, "current_cow_peak", 0, "current_cow_size", 0,
 		"current_cow_size_age", 0, "current_fork_perc", 0.0, "current_save_keys_processed", 0,
-		"current_save_keys_total", 0, "rdb_changes_since_last_save", s.ks.Stats().Dirty-s.stats.savedDirty,
-		"rdb_bgsave_in_progress", saving, "rdb_last_save_time", s.stats.lastSave,
+		"current_save_keys_total", 0, "rdb_changes_since_last_save", s.ks.Stats().Dirty-s.saving.savedDirty,
+		"rdb_bgsave_in_progress", saving, "rdb_last_save_time", s.saving.lastSave,
 		"rdb_last_bgsave_status", status, "rdb_last_bgsave_time_sec", last,
 		"rdb_current_bgsave_time_sec", current, "rdb_saves", s.saving.finished, "rdb_last_cow_size", 0,
-		"rdb_last_load_keys_expired", 0, "rdb_last_load_keys_loaded", s.stats.loadDone, "aof_enabled", appendOnly,
+		"rdb_last_load_keys_expired", 0, "rdb_last_load_keys_loaded", s.progress.done, "aof_enabled", appendOnly,
 		"aof_rewrite_in_progress", 0, "aof_rewrite_scheduled", 0, "aof_last_rewrite_time_sec", -1,
 		"aof_current_rewrite_time_sec", -1, "aof_last_bgrewrite_status", "ok", "aof_last_write_status", "ok",
 		"aof_last_cow_size", 0, "aof_rewrites", 0, "aof_rewrites_consecutive_failures", 0,
 		"module_fork_in_progress", 0, "module_fork_last_cow_size", 0,
 	)
 	if s.loading() {
-		done, total := float64(s.stats.loadDone), float64(max(s.stats.loadTotal, 1))
+		done, total := float64(s.progress.done), float64(max(s.progress.total, 1))
 		eta := 1.0 // Redis says 1 as long as it knows nothing: clients take 0 for ready
 		if done > 0 {
-			eta = max(1, float64(s.us-s.stats.loadStart)/1e6*(total-done)/done)
+			eta = max(1, float64(s.clock.Micros-s.progress.start)/1e6*(total-done)/done)
 		}
 		writeFields(b,
-			"loading_start_time", s.stats.loadStart/1e6, "loading_loaded_rows", s.stats.loadDone,
-			"loading_total_rows", s.stats.loadTotal, "loading_loaded_perc", 100*done/total,
+			"loading_start_time", s.progress.start/1e6, "loading_loaded_rows", s.progress.done,
+			"loading_total_rows", s.progress.total, "loading_loaded_perc", 100*done/total,
 			"loading_eta_seconds", fmt.Sprintf("%.0f", eta),
 		)
 	}
@@ -250,42 +252,42 @@ func (s *Server) infoStats(b *strings.Builder) {
 		items += len(ids)
 	}
 	writeFields(b,
-		"total_connections_received", st.connections, "total_commands_processed", s.totalCommands(),
-		"instantaneous_ops_per_sec", int(st.commandsRate.mean()+0.5), "total_net_input_bytes", st.bytesIn,
-		"total_net_output_bytes", st.bytesOut, "total_net_repl_input_bytes", 0,
-		"total_net_repl_output_bytes", 0, "instantaneous_input_kbps", st.inRate.mean()/1024,
-		"instantaneous_output_kbps", st.outRate.mean()/1024, "instantaneous_input_repl_kbps", 0.0,
-		"instantaneous_output_repl_kbps", 0.0, "rejected_connections", st.rejectedConnections, "sync_full", 0,
+		"total_connections_received", st.Connections, "total_commands_processed", stats.TotalCommands(s.table),
+		"instantaneous_ops_per_sec", int(st.CommandsRate.Mean()+0.5), "total_net_input_bytes", st.BytesIn,
+		"total_net_output_bytes", st.BytesOut, "total_net_repl_input_bytes", 0,
+		"total_net_repl_output_bytes", 0, "instantaneous_input_kbps", st.InRate.Mean()/1024,
+		"instantaneous_output_kbps", st.OutRate.Mean()/1024, "instantaneous_input_repl_kbps", 0.0,
+		"instantaneous_output_repl_kbps", 0.0, "rejected_connections", st.RejectedConnections, "sync_full", 0,
 		"sync_partial_ok", 0, "sync_partial_err", 0, "expired_keys", ks.Expired,
 		"expired_subkeys", ks.ExpiredFields, "expired_stale_perc", 0.0,
 		"expired_time_cap_reached_count", ks.ExpiredTimeCapCount, "expire_cycle_cpu_milliseconds", 0,
-		"evicted_keys", ks.Evicted, "evicted_clients", st.evictedClients, "total_eviction_exceeded_time", 0,
+		"evicted_keys", ks.Evicted, "evicted_clients", st.EvictedClients, "total_eviction_exceeded_time", 0,
 		"current_eviction_exceeded_time", 0, "keyspace_hits", ks.Hits, "keyspace_misses", ks.Misses,
 	)
 	writeFields(b,
-		"eventloop_cycles", st.turns.Calls, "eventloop_duration_sum", st.turns.Nanos/1000,
-		"slowlog_commands_count", s.slow.nextID, "pubsub_channels", len(s.hub.channels), "pubsub_patterns", len(s.hub.patterns),
+		"eventloop_cycles", st.Turns.Calls, "eventloop_duration_sum", st.Turns.Nanos/1000,
+		"slowlog_commands_count", s.slow.Total(), "pubsub_channels", len(s.hub.channels), "pubsub_patterns", len(s.hub.patterns),
 		"pubsubshard_channels", len(s.hub.shards), "latest_fork_usec", 0, "total_forks", 0,
 		"migrate_cached_sockets", 0, "slave_expires_tracked_keys", 0, "active_defrag_hits", 0,
 		"active_defrag_misses", 0, "active_defrag_key_hits", 0, "active_defrag_key_misses", 0,
 		"total_active_defrag_time", 0, "current_active_defrag_time", 0,
 		"tracking_total_keys", len(s.tracked.keys), "tracking_total_items", items,
-		"tracking_total_prefixes", prefixes, "unexpected_error_replies", 0, "total_error_replies", st.errors,
+		"tracking_total_prefixes", prefixes, "unexpected_error_replies", 0, "total_error_replies", st.Errors,
 		"dump_payload_sanitizations", 0, "total_reads_processed", 0, "total_writes_processed", 0,
 		"io_threaded_reads_processed", 0, "io_threaded_writes_processed", 0,
-		"client_query_buffer_limit_disconnections", st.queryBufferDisconnects,
-		"client_output_buffer_limit_disconnections", st.outputBufferDisconnects, "reply_buffer_shrinks", 0,
-		"reply_buffer_expands", 0, "acl_access_denied_auth", st.aclDenied[acl.Auth],
-		"acl_access_denied_cmd", st.aclDenied[acl.Command], "acl_access_denied_key", st.aclDenied[acl.Key],
-		"acl_access_denied_channel", st.aclDenied[acl.Channel],
-		"acl_access_denied_tls_cert", st.aclDenied[acl.TLSCert], "units_rolled_back", ks.RolledBack,
+		"client_query_buffer_limit_disconnections", st.QueryBufferDisconnects,
+		"client_output_buffer_limit_disconnections", st.OutputBufferDisconnects, "reply_buffer_shrinks", 0,
+		"reply_buffer_expands", 0, "acl_access_denied_auth", st.ACLDenied[acl.Auth],
+		"acl_access_denied_cmd", st.ACLDenied[acl.Command], "acl_access_denied_key", st.ACLDenied[acl.Key],
+		"acl_access_denied_channel", st.ACLDenied[acl.Channel],
+		"acl_access_denied_tls_cert", st.ACLDenied[acl.TLSCert], "units_rolled_back", ks.RolledBack,
 		"evicted_scripts", s.scripts.Info().EvictedScripts, "internal_errors", s.defects.panics,
-		"turns_beside_scripts", st.turnsBeside, "commands_waited_for_script", st.waitedForScript,
+		"turns_beside_scripts", st.Preemptions, "commands_waited_for_script", st.WaitedForScript,
 	)
 }
 
 func (s *Server) infoCPU(b *strings.Builder) {
-	sys, user := cpuTime()
+	sys, user := stats.CPUTime()
 	fmt.Fprintf(b, "used_cpu_sys:%.6f\r\nused_cpu_user:%.6f\r\n", sys, user)
 	fmt.Fprintf(b, "used_cpu_sys_children:%.6f\r\nused_cpu_user_children:%.6f\r\n", 0.0, 0.0)
 }
@@ -304,8 +306,8 @@ func (s *Server) infoCommandStats(b *strings.Builder) {
 }
 
 func (s *Server) infoErrorStats(b *strings.Builder) {
-	for _, code := range sortedNames(s.stats.errorCodes) {
-		fmt.Fprintf(b, "errorstat_%s:count=%d\r\n", code, *s.stats.errorCodes[code])
+	for _, code := range sortedNames(s.stats.ErrorCodes) {
+		fmt.Fprintf(b, "errorstat_%s:count=%d\r\n", code, *s.stats.ErrorCodes[code])
 	}
 }
 

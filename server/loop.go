@@ -57,7 +57,7 @@ func (s *Server) turns() {
 // turn handles everything that is ready. It returns false if another goroutine has taken the loop over.
 func (s *Server) turn() bool {
 	s.tick()
-	s.stats.turnBegan = s.clock.uptime
+	s.turnBegan = s.clock.UptimeNanos
 	s.ks.Compact()
 	if s.follow(); s.ending.stopped {
 		return true
@@ -88,10 +88,8 @@ func (s *Server) endTurn() {
 
 // tick reads the clock: once per turn, and after a command that took long.
 func (s *Server) tick() {
-	s.clock.tick(s.ks.NowMicros() * 1000) // the loaded keyspace may be ahead of the clock
-	s.us, s.uptime = s.clock.unix/1000, s.clock.uptime/1e6
-	s.ms = s.us / 1000
-	s.ks.BeginTurn(s.us)
+	s.clock.Tick(s.ks.NowMicros() * 1000) // the loaded keyspace may be ahead of the clock
+	s.ks.BeginTurn(s.clock.Micros)
 	s.lookAround()
 	s.endPause()
 	s.applyWriteRefusal()
@@ -114,9 +112,9 @@ func (s *Server) applyWriteRefusal() error {
 
 // countTurn notes how long the turn that ends now has taken. It returns the ns since the clock was read.
 func (s *Server) countTurn() (since int64) {
-	since = s.clock.since()
-	if began := s.stats.turnBegan; began != 0 {
-		s.stats.turns.Add(s.clock.uptime + since - began)
+	since = s.clock.Since()
+	if began := s.turnBegan; began != 0 {
+		s.stats.Turns.Add(s.clock.UptimeNanos + since - began)
 	}
 	return since
 }
@@ -128,7 +126,7 @@ func (s *Server) timeout(since int64) int {
 		next = min(next, at)
 	}
 	if at := s.ks.NextExpire(); at != 0 && s.ks.ActiveExpire && !s.ks.ExpirePaused && s.member.leads {
-		next = min(next, max(s.uptime+at+1-s.ms, s.expireAgain))
+		next = min(next, max(s.clock.Uptime+at+1-s.clock.Millis, s.expireAgain))
 	}
 	if len(s.bulk.list) > 0 {
 		next = min(next, (s.bulk.at()+999_999)/1e6)
@@ -140,9 +138,9 @@ func (s *Server) timeout(since int64) int {
 		return 0
 	}
 	if s.ks.TurnTouched() { // gathers has left the turn open
-		next = min(next, s.uptime+gatherTime.Milliseconds())
+		next = min(next, s.clock.Uptime+gatherTime.Milliseconds())
 	}
-	return int(min(max(0, next-s.uptime-since/1e6), cronInterval))
+	return int(min(max(0, next-s.clock.Uptime-since/1e6), cronInterval))
 }
 
 // clientAt returns the client with descriptor fd, or nil.
@@ -172,8 +170,8 @@ func (s *Server) handle(ev poll.Event) {
 
 // acceptAt accepts connections if fd is a listening socket.
 func (s *Server) acceptAt(fd int) {
-	for _, l := range s.sockets.listeners {
-		if l.fd == fd {
+	for _, l := range s.listeners.All {
+		if l.FD == fd {
 			s.accept(l)
 		}
 	}
@@ -182,20 +180,20 @@ func (s *Server) acceptAt(fd int) {
 // expire deletes keys whose time to live is over. Each batch is a unit of its own.
 func (s *Server) expire() {
 	at := s.ks.NextExpire()
-	if at == 0 || at >= s.ms || s.loading() || s.uptime < s.expireAgain || !s.member.leads {
+	if at == 0 || at >= s.clock.Millis || s.loading() || s.clock.Uptime < s.expireAgain || !s.member.leads {
 		return
 	}
 	start := s.env.Nanotime()
 	for s.env.Nanotime()-start < expireBudget {
 		n := 0
 		if !s.ownUnit(func() { n = s.ks.ExpireDue(expireBatch) }) {
-			s.expireAgain = s.uptime + expireRest
+			s.expireAgain = s.clock.Uptime + expireRest
 		}
 		if n < expireBatch {
 			break
 		}
 	}
-	s.latency("expire-cycle", s.env.Nanotime()-start)
+	s.latency.Record("expire-cycle", s.env.Nanotime()-start)
 }
 
 // sendReplies sends the output that waits for no commit, and closes the sockets of the connections that

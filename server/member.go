@@ -3,6 +3,7 @@ package server
 import (
 	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/server/internal/clock"
 )
 
 // member is this server's place in its cluster. A server without a ClusterStore has none, and leads.
@@ -11,6 +12,7 @@ type member struct {
 	view  *cluster.View // as of this turn; never nil in a cluster
 	leads bool          // the keyspace may write, and every turn is proposed to the other nodes; see setLeads
 	following
+	memoryWarning clock.Limiter
 
 	lastLeader uint64           // the newest that was known
 	sentinel   *sentinel        // nil: the port is closed
@@ -54,7 +56,7 @@ func (s *Server) lookAround() {
 func (s *Server) setLeads(leads bool) {
 	s.member.leads, s.ks.Following, s.env.ReadOnlyReplica = leads, !leads, !leads
 	if leads {
-		s.clock.lead()
+		s.clock.Lead()
 	}
 	s.viewChanged()
 }
@@ -82,7 +84,7 @@ func (s *Server) viewChanged() {
 // park keeps a command until there is a leader that can run it.
 func (s *Server) park(c *conn, args [][]byte) {
 	c.postpone(args)
-	c.active = s.uptime
+	c.active = s.clock.Uptime
 	s.member.parked = append(s.member.parked, c)
 }
 
@@ -95,7 +97,7 @@ func (s *Server) endParking() {
 	for _, c := range s.member.parked {
 		switch {
 		case c.flags&isPaused == 0: // gone
-		case s.uptime-c.active < parkLimit:
+		case s.clock.Uptime-c.active < parkLimit:
 			kept = append(kept, c)
 		default:
 			c.paused, c.flags = nil, c.flags&^isPaused

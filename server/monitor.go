@@ -7,6 +7,7 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/quote"
+	"github.com/evald/evald/server/internal/redact"
 )
 
 // monitor makes the client a monitor: it gets a line for every command that runs.
@@ -80,11 +81,11 @@ func (s *Server) feedMonitors(db *engine.DB, from string, spec *command.Spec, ar
 			return
 		}
 	}
-	line := fmt.Appendf(nil, "+%d.%06d [%d %s]", s.us/1e6, s.us%1e6, db.Index(), from)
+	line := fmt.Appendf(nil, "+%d.%06d [%d %s]", s.clock.Micros/1e6, s.clock.Micros%1e6, db.Index(), from)
 	for i, a := range args {
 		line = append(line, ' ')
-		if secret(spec, args, i) {
-			a = []byte(redaction)
+		if redact.IsSecret(spec, args, i) {
+			a = []byte(redact.Text)
 		}
 		line = quote.Append(line, a)
 	}

@@ -107,7 +107,7 @@ func (c *conn) free() int {
 func (s *Server) sentTo(c *conn, n int) {
 	c.sent += n
 	c.delivered += uint64(n)
-	s.stats.bytesOut += uint64(n)
+	s.stats.BytesOut += uint64(n)
 }
 
 // send hands bytes to the socket or to the stream's writer and returns how many it took.
@@ -149,15 +149,15 @@ func (s *Server) limitOutput(c *conn) {
 	over := limit.Hard > 0 && n >= limit.Hard || c.out.Refused
 	if limit.Soft > 0 && n >= limit.Soft {
 		if c.softSince == 0 {
-			c.softSince = s.uptime
+			c.softSince = s.clock.Uptime
 		}
-		over = over || s.uptime-c.softSince > int64(limit.Seconds)*1000
+		over = over || s.clock.Uptime-c.softSince > int64(limit.Seconds)*1000
 	} else {
 		c.softSince = 0
 	}
 	if over {
 		s.opts.Log.Warn("closing client that reached its output buffer limit", "client", c)
-		s.stats.outputBufferDisconnects++
+		s.stats.OutputBufferDisconnects++
 		s.close(c)
 	}
 }

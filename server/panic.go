@@ -86,7 +86,7 @@ func (s *Server) containParser(c *conn) {
 	s.running.parsing = false
 	s.ctx.Spec, s.ctx.Args = nil, nil
 	number := s.defects.note(s, &s.ctx, p)
-	s.stats.countError("ERR")
+	s.stats.CountError("ERR")
 	c.out.Error(fmt.Sprintf(textInternal, number))
 	s.clients.wrote(c)
 	c.flags |= closeAfter
@@ -153,16 +153,16 @@ func (d *defects) note(s *Server, x *command.Ctx, p any) int {
 	}
 	seen := d.known[key]
 	if seen == nil {
-		seen = &sighting{number: len(d.known) + 1, logged: s.uptime}
+		seen = &sighting{number: len(d.known) + 1, logged: s.clock.Uptime}
 		d.known[key] = seen
 		s.opts.Log.Error(fmt.Sprintf("internal error %d", seen.number), "in", callShape(x),
 			"panic", fmt.Sprintf("%.500s", fmt.Sprint(p)), "stack", string(debug.Stack()))
 		return seen.number
 	}
-	if seen.panics++; s.uptime-seen.logged >= repeatLogged {
+	if seen.panics++; s.clock.Uptime-seen.logged >= repeatLogged {
 		s.opts.Log.Error(fmt.Sprintf("internal error %d again", seen.number), "times", seen.panics,
-			"seconds", (s.uptime-seen.logged)/1000, "last_in", callShape(x))
-		seen.logged, seen.panics = s.uptime, 0
+			"seconds", (s.clock.Uptime-seen.logged)/1000, "last_in", callShape(x))
+		seen.logged, seen.panics = s.clock.Uptime, 0
 	}
 	return seen.number
 }

@@ -60,7 +60,7 @@ func (s *Server) unpause() {
 
 // endPause ends a pause whose time is over.
 func (s *Server) endPause() {
-	if s.paused.until != 0 && s.uptime >= s.paused.until {
+	if s.paused.until != 0 && s.clock.Uptime >= s.paused.until {
 		s.unpause()
 	}
 }

@@ -3,6 +3,7 @@ package server
 import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine/glob"
+	"github.com/evald/evald/server/internal/help"
 )
 
 // pubsub declares the publish/subscribe commands, which subscribe to the channels of h.
@@ -85,7 +86,7 @@ func (s *Server) pubsub(h *hub) []command.Spec {
 					Summary: "Returns the count of subscribers of shard channels.",
 					Complexity: "O(N) for the SHARDNUMSUB subcommand, where N is the number of requested " +
 						"shard channels"},
-				help("pubsub", "6.2.0",
+				help.Spec("pubsub", "6.2.0",
 					"CHANNELS [<pattern>]", "    Return the currently active channels matching a <pattern> (default: '*').",
 					"NUMPAT", "    Return number of subscriptions to patterns.",
 					"NUMSUB [<channel> ...]",

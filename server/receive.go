@@ -112,7 +112,7 @@ func (s *Server) received(c *conn, n int, err error) bool {
 		return false
 	}
 	c.received += uint64(n)
-	s.stats.bytesIn += uint64(n)
-	c.active = s.uptime
+	s.stats.BytesIn += uint64(n)
+	c.active = s.clock.Uptime
 	return true
 }

@@ -29,6 +29,9 @@ type saving struct {
 	failed   bool          // the last one
 	last     time.Duration // of BGSAVE
 	finished int           // since start or CONFIG RESETSTAT
+
+	lastSave   int64  // unix seconds of the last success
+	savedDirty uint64 // changes counted by then
 }
 
 // saveFolder is where copies are made, in the data directory.
@@ -100,13 +103,13 @@ func (s *Server) scheduleSave() {
 	if s.config.Save == "" || s.store == nil || sv.done != nil || sv.asked {
 		return
 	}
-	now, changes := s.ms/1000, s.ks.Stats().Dirty-s.stats.savedDirty
+	now, changes := s.clock.Millis/1000, s.ks.Stats().Dirty-s.saving.savedDirty
 	if sv.failed && now < sv.tried+saveRetry {
 		return
 	}
 	for seconds, least := range config.SavePoints(s.config.Save) {
-		if changes >= uint64(least) && now-s.stats.lastSave > int64(seconds) {
-			s.opts.Log.Info("A save point is reached", "changes", changes, "seconds", now-s.stats.lastSave)
+		if changes >= uint64(least) && now-s.saving.lastSave > int64(seconds) {
+			s.opts.Log.Info("A save point is reached", "changes", changes, "seconds", now-s.saving.lastSave)
 			sv.asked = true
 			return
 		}
@@ -133,7 +136,7 @@ func (s *Server) cronSave() {
 
 func (s *Server) beginSave() {
 	sv := &s.saving
-	sv.done, sv.began, sv.tried, sv.dirty = make(chan error, 1), time.Now(), s.ms/1000, s.ks.Stats().Dirty
+	sv.done, sv.began, sv.tried, sv.dirty = make(chan error, 1), time.Now(), s.clock.Millis/1000, s.ks.Stats().Dirty
 	writeRDB := s.rdbWriter()
 	if s.store == nil {
 		sv.done <- writeRDB()
@@ -187,7 +190,7 @@ func (s *Server) loadRDB() error {
 		return fmt.Errorf("load the RDB file: %w", err)
 	}
 	defer f.Close()
-	s.env.Loading, s.stats.loadStart = true, s.us
+	s.env.Loading, s.progress.start = true, s.clock.Micros
 	libraries, err := rdbfile.Load(f, s.ks, s.pollWhileLoading)
 	if err == errStopped {
 		return err
@@ -200,7 +203,7 @@ func (s *Server) loadRDB() error {
 	if err != nil {
 		return fmt.Errorf("cannot load %s: %w. Replace the file or move it away", path, err)
 	}
-	s.env.Loading, s.stats.savedDirty = false, s.ks.Stats().Dirty
+	s.env.Loading, s.saving.savedDirty = false, s.ks.Stats().Dirty
 	s.opts.Log.Info("Loaded the RDB file", "file", path)
 	return nil
 }
@@ -214,7 +217,7 @@ func (s *Server) saveDone(err error) error {
 		return err
 	}
 	sv.finished++
-	s.stats.lastSave, s.stats.savedDirty = s.ms/1000, sv.dirty
+	s.saving.lastSave, s.saving.savedDirty = s.clock.Millis/1000, sv.dirty
 	return nil
 }
 
@@ -223,4 +226,9 @@ func (s *Server) endSave() {
 	if s.saving.done != nil {
 		_ = s.saveDone(<-s.saving.done)
 	}
+}
+
+func (sv *saving) lastsave(x *command.Ctx) error {
+	x.Reply.Int(sv.lastSave)
+	return nil
 }

@@ -8,11 +8,16 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/scripting"
 	"github.com/evald/evald/scripts"
+	"github.com/evald/evald/server/internal/scriptlint"
 	"github.com/evald/evald/server/logs"
 )
 
 // openScripting creates the Lua runtime and connects it with the loop.
 func (s *Server) openScripting() {
+	lint := (&scriptlint.Linter{Log: s.opts.Log, Commands: Commands, Done: s.ending.done}).Check
+	if s.opts.Guest || len(s.renames) > 0 { // renamed commands would seem not to exist
+		lint = func(_, _ string) {}
+	}
 	s.scripts = scripting.New(scripting.Options{
 		KS:            s.ks,
 		Env:           &s.env,
@@ -26,8 +31,8 @@ func (s *Server) openScripting() {
 		Mark:          func() int { return s.pushes.list.len() },
 		Unwind:        s.dropPushes,
 		CommandsAdded: s.allowAdded,
-		Loaded:        s.reviewLoaded,
-		OnLap:         s.memory.collector.confine,
+		Loaded:        lint,
+		OnLap:         s.gc.Confine,
 		Rest:          s.yield,
 		DebugReady:    s.debugReady,
 		OpenConsole:   s.openConsole,

@@ -223,7 +223,7 @@ func (s *Server) replyMaster(r command.Reply, name string) {
 	if m.leader() == nil {
 		flags = "master,o_down"
 	}
-	led := max(0, s.ms-m.view.Since.UnixMilli())
+	led := max(0, s.clock.Millis-m.view.Since.UnixMilli())
 	s.replyNode(r, name, n, n.Port, flags, "info-refresh", n.Lag.Milliseconds(),
 		"role-reported", "master", "role-reported-time", led, "config-epoch", m.view.Term,
 		"num-slaves", len(m.view.Nodes)-1, "num-other-sentinels", len(m.view.Nodes)-1, "quorum", m.quorum(),
@@ -237,7 +237,7 @@ func (s *Server) replyReplica(r command.Reply, n *cluster.Node) {
 		status = "err"
 	}
 	s.replyNode(r, fmt.Sprintf("%s:%d", n.Host, n.Port), n, n.Port, "slave", "info-refresh", n.Lag.Milliseconds(),
-		"role-reported", "slave", "role-reported-time", max(0, s.ms-m.view.Since.UnixMilli()),
+		"role-reported", "slave", "role-reported-time", max(0, s.clock.Millis-m.view.Since.UnixMilli()),
 		"master-link-down-time", 0, "master-link-status", status, "master-host", master.Host, "master-port", master.Port,
 		"slave-priority", 100, "slave-repl-offset", m.offset(n), "replica-announced", 1)
 }
@@ -283,7 +283,7 @@ func (s *Server) listenSentinel() error {
 	if s.member.store == nil || port <= 0 || port > 65535 {
 		return nil
 	}
-	list, err := s.listenBound(port)
+	err := s.listeners.OpenSentinel(port)
 	switch {
 	case err == nil:
 	case s.config.SentinelPort < 0:
@@ -292,10 +292,6 @@ func (s *Server) listenSentinel() error {
 	default:
 		return err
 	}
-	for _, l := range list {
-		l.sentinel, l.tls = true, s.config.Port == 0 && s.config.TLS.Port != 0
-	}
-	s.sockets.listeners = append(s.sockets.listeners, list...)
 	s.member.sentinel = s.newSentinel(port)
 	return nil
 }

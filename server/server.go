@@ -16,6 +16,10 @@ import (
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/scripting"
 	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/clock"
+	"github.com/evald/evald/server/internal/gctuner"
+	"github.com/evald/evald/server/internal/listen"
+	"github.com/evald/evald/server/internal/stats"
 	"github.com/evald/evald/server/poll"
 )
 
@@ -26,33 +30,32 @@ type Server struct {
 	ks      *engine.Keyspace
 	scripts *scripting.Runtime
 
-	reviewer reviewer
-
 	table   *command.Table
 	specs   special
 	renames []config.Setting // the lines of the configuration that rename commands
 	env     command.Env
 	ctx     command.Ctx // of the command that runs for a client
 
-	clock       clock
-	us, ms      int64 // time of the turn, unix us and ms
-	uptime      int64 // ms since the start, read once per turn; time-outs count by it
+	clock       clock.Clock
 	started     int64 // uptime of the first turn
+	turnBegan   int64 // uptime in ns
+	progress    loadProgress
 	nextCron    int64 // uptime
 	nextRelease int64 // ms of uptime at which spare memory is given back if nobody has needed it
 
-	sockets  sockets // the poller and what it watches
-	heard    heard
-	owed     int64 // ns that the next turn gives to long commands, see share.go
-	lastLong int   // the descriptor of the client that had such a turn last
-	tls      encryption
-	clients  clients
-	inbox    inbox // work that other goroutines leave for the loop
-	running  running
-	busy     busy
-	beside   beside // turns beside a long script
-	paused   paused // CLIENT PAUSE
-	ending   ending
+	sockets   sockets // the poller and what it watches
+	listeners listen.Set
+	heard     heard
+	owed      int64 // ns that the next turn gives to long commands, see share.go
+	lastLong  int   // the descriptor of the client that had such a turn last
+	tls       encryption
+	clients   clients
+	inbox     inbox // work that other goroutines leave for the loop
+	running   running
+	busy      busy
+	beside    beside // turns beside a long script
+	paused    paused // CLIENT PAUSE
+	ending    ending
 
 	store     Store   // nil: nothing is durable
 	member    member  // its place in a cluster
@@ -70,14 +73,15 @@ type Server struct {
 
 	acl         accounts
 	memory      memoryUse
-	stats       stats
+	gc          gctuner.Tuner
+	stats       stats.Counters
 	saving      saving
-	slow        slowlog
-	hot         *hotkeys // nil: no session of HOTKEYS
+	slow        stats.SlowLog
+	hot         stats.HotKeys
 	big         *bigKeys // nil: nobody waits for BIGKEYS
-	latencies   latencies
+	latency     stats.Latency
 	defects     defects
-	warnings    warnings
+	httpWarning clock.Limiter
 	expireAgain int64 // uptime before which the loop expires no keys
 	runID       string
 }
@@ -99,27 +103,26 @@ func New(o Options) (*Server, error) {
 	s.hub = newHub()
 	s.watches.byKey = map[string][]*watch{}
 	s.waits.byKey, s.waits.isReady = map[string][]*wait{}, map[string]bool{}
-	s.stats.errorCodes = map[string]*uint64{}
 	s.tls = newEncryption(o.Certificates)
 	if err := s.configure(); err != nil {
 		return nil, err
 	}
-	s.clock = newClock(o.Clock)
+	s.clock = clock.New(o.Clock)
 	s.tick()
-	s.started, s.stats.lastSave = s.uptime, s.ms/1000
+	s.started, s.saving.lastSave = s.clock.Uptime, s.clock.Millis/1000
 	start := time.Now()
 	s.runID = fmt.Sprintf("%016x%016x%08x", o.Random(), o.Random(), uint32(o.Random()))
 	s.tracked = trackTable{keys: map[string]map[uint64]struct{}{}, bcast: map[*conn]struct{}{}}
 	s.env = command.Env{
 		Nanotime:  func() int64 { return int64(time.Since(start)) },
 		MaxBulk:   s.config.ProtoMaxBulkLen,
-		OnError:   s.stats.countError,
+		OnError:   s.stats.CountError,
 		AfterCall: s.afterCall,
 		Memory:    (*memoryReport)(s),
 	}
 	s.ks.RegisterRows(userRows, (*userSource)(s))
 	s.ks.RegisterRows(paramRows, (*paramSource)(s))
-	s.memory.collector = newCollector(o.Guest)
+	s.gc = gctuner.New(o.Guest)
 	s.openScripting()
 	s.ks.OnRest = s.rest
 	s.env.Table = s.commands()
@@ -142,7 +145,7 @@ func New(o Options) (*Server, error) {
 	if err := s.openDir(); err != nil {
 		return nil, err
 	}
-	s.memory.startup = min(heapSize(), emptyServer)
+	s.memory.startup = min(gctuner.HeapSize(), emptyServer)
 	return s, nil
 }
 
@@ -194,17 +197,20 @@ func (s *Server) openDir() (err error) {
 		s.initCommits()
 	}
 	s.joinCluster()
-	return s.listen()
+	if err := s.listeners.Open(s.sockets.poll, s.opts.UnixSocket); err != nil {
+		return err
+	}
+	return s.listenSentinel()
 }
 
 // checkDir creates the directory and returns an error if no file can be created in it. The error is one line.
 func checkDir(dir string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return fmt.Errorf("data directory %s: %w", dir, reason(err))
+		return fmt.Errorf("data directory %s: %w", dir, listen.Cause(err))
 	}
 	f, err := os.CreateTemp(dir, ".write-test-*")
 	if err != nil {
-		return fmt.Errorf("data directory %s is not writable: %w", dir, reason(err))
+		return fmt.Errorf("data directory %s is not writable: %w", dir, listen.Cause(err))
 	}
 	f.Close()
 	os.Remove(f.Name())
@@ -213,10 +219,10 @@ func checkDir(dir string) error {
 
 // Addr returns the address of the first listening socket, "" if there is none.
 func (s *Server) Addr() string {
-	if len(s.sockets.listeners) == 0 {
+	if len(s.listeners.All) == 0 {
 		return ""
 	}
-	return s.sockets.listeners[0].addr
+	return s.listeners.All[0].Addr
 }
 
 // Table returns the commands. Once the server runs, a function library may add some: then only Do may read
@@ -280,7 +286,7 @@ func (s *Server) Serve() error {
 		err = cerr
 	}
 	if err == nil {
-		s.opts.Log.Info("Stopped", "uptime", time.Duration(s.uptime-s.started)*time.Millisecond)
+		s.opts.Log.Info("Stopped", "uptime", time.Duration(s.clock.Uptime-s.started)*time.Millisecond)
 	}
 	if err == ErrReload && s.ending.quit.Load() != nil { // it was asked to end meanwhile
 		return nil
@@ -327,13 +333,19 @@ func (s *Server) acceptStreams(l net.Listener) {
 }
 
 func (s *Server) logReady() {
-	for _, l := range s.sockets.listeners {
-		if l.sentinel {
-			s.opts.Log.Info("Ready for questions to a Sentinel", "addr", l.addr)
+	for _, l := range s.listeners.All {
+		if l.Sentinel {
+			s.opts.Log.Info("Ready for questions to a Sentinel", "addr", l.Addr)
 		} else {
-			s.opts.Log.Info("Ready to accept connections", "addr", l.addr) // and for these
+			s.opts.Log.Info("Ready to accept connections", "addr", l.Addr) // and for these
 		}
 	}
+}
+
+// loadProgress is how far the load at startup has come.
+type loadProgress struct {
+	done, total int   // rows
+	start       int64 // unix us
 }
 
 // load fills the keyspace from the store. It serves clients between the rows.
@@ -349,9 +361,9 @@ func (s *Server) load() error {
 	s.tick()
 	s.env.Loading = true
 	start, shown := time.Now(), time.Now()
-	s.stats.loadStart = s.us
+	s.progress.start = s.clock.Micros
 	err := s.store.Load(s.ks, func(done, total int) error {
-		s.stats.loadDone, s.stats.loadTotal = done, total
+		s.progress.done, s.progress.total = done, total
 		if s.opts.Loading != nil {
 			s.opts.Loading(done, total)
 		} else if time.Since(shown) > time.Second {
@@ -389,7 +401,7 @@ func (s *Server) loading() bool { return s.env.Loading }
 // clients that wait for a commit get their replies.
 func (s *Server) closeAll() error {
 	var err error
-	s.memory.collector.end()
+	s.gc.Close()
 	s.endSave()
 	if s.ending.save { // a failure loses nothing: the store has the data
 		if err := s.rdbWriter()(); err != nil {
@@ -404,10 +416,7 @@ func (s *Server) closeAll() error {
 		err = s.store.Close()
 		s.store = nil
 	}
-	for _, l := range s.sockets.listeners { // before the clients, which connect again at once
-		l.close()
-	}
-	s.sockets.listeners = nil
+	s.listeners.Close() // before the clients, which connect again at once
 	for len(s.clients.all) > 0 {
 		c := s.clients.all[len(s.clients.all)-1]
 		c.flags |= closeAfter

@@ -32,11 +32,11 @@ func (s *Server) handleAll(events []poll.Event) {
 
 // handleShort handles events until there was another turn beside one of the commands.
 func (s *Server) handleShort(events []poll.Event) {
-	for before := s.stats.turnsBeside; len(events) > 0; {
+	for before := s.stats.Preemptions; len(events) > 0; {
 		n := s.receiveMany(events)
 		s.serveHeard() // first: handle may use the buffer in which the input lies
 		for _, ev := range events[:n] {
-			if s.stats.turnsBeside != before {
+			if s.stats.Preemptions != before {
 				return
 			}
 			s.handle(ev)
@@ -48,7 +48,7 @@ func (s *Server) handleShort(events []poll.Event) {
 // handleLong handles one event, and more until the given time. The poller reports clients in the same order as long as they are
 // ready, and some always are. So handleLong begins behind the one that was last.
 func (s *Server) handleLong(events []poll.Event, until int64) {
-	before := s.stats.turnsBeside
+	before := s.stats.Preemptions
 	next := 1 + slices.IndexFunc(events, func(ev poll.Event) bool { return ev.FD == s.lastLong })
 	for i := range events {
 		ev := events[(next+i)%len(events)]
@@ -56,7 +56,7 @@ func (s *Server) handleLong(events []poll.Event, until int64) {
 			continue // resume goes on with it
 		}
 		s.lastLong = ev.FD
-		if s.handle(ev); s.stats.turnsBeside != before || s.env.Nanotime() >= until {
+		if s.handle(ev); s.stats.Preemptions != before || s.env.Nanotime() >= until {
 			return
 		}
 	}

@@ -227,8 +227,8 @@ func (s *Server) takeInbox() {
 		}
 		a.c.in.Feed(a.data)
 		a.c.received += uint64(len(a.data))
-		s.stats.bytesIn += uint64(len(a.data))
-		a.c.active = s.uptime
+		s.stats.BytesIn += uint64(len(a.data))
+		a.c.active = s.clock.Uptime
 		s.process(a.c)
 		a.c.stream.taken <- struct{}{}
 	}

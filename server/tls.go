@@ -11,14 +11,16 @@ import (
 	"github.com/evald/evald/server/acl"
 	"github.com/evald/evald/server/certs"
 	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/clock"
 )
 
 // encryption is what the server has for TLS. secure.go has the connections, handshake.go how they begin.
 type encryption struct {
-	inForce    *certs.InForce
-	handshakes handshakes
-	received   []byte // read from a socket, still encrypted
-	sealed     []byte // to be sent; its capacity is used again
+	inForce                       *certs.InForce
+	handshakes                    handshakes
+	failureWarning, expiryWarning clock.Limiter
+	received                      []byte // read from a socket, still encrypted
+	sealed                        []byte // to be sent; its capacity is used again
 }
 
 func newEncryption(inForce *certs.InForce) encryption {
@@ -55,7 +57,7 @@ func (s *Server) applyTLS() error {
 	if err := s.loadCertificates(); err != nil {
 		return config.Error("Unable to update TLS configuration: " + err.Error())
 	}
-	return s.applyListen()
+	return s.listeners.Rebind()
 }
 
 // loadCertificates puts what the parameters name into force.
@@ -71,7 +73,7 @@ func (s *Server) loadCertificates() error {
 		s.tls.received, s.tls.sealed = make([]byte, readSize), make([]byte, 0, sealedSpace)
 	}
 	s.tls.inForce.Set(loaded)
-	s.warnings.certificates = atMost{}
+	s.tls.expiryWarning = clock.Limiter{}
 	return nil
 }
 
@@ -87,10 +89,10 @@ const certificateWarnings = 24 * 3600_000
 // watchCertificates says so in the log if a certificate ends soon.
 func (s *Server) watchCertificates() {
 	loaded := s.tls.inForce.Loaded()
-	if loaded == nil || !s.warnings.certificates.due(s.uptime, certificateWarnings) {
+	if loaded == nil || !s.tls.expiryWarning.Due(s.clock.Uptime, certificateWarnings) {
 		return
 	}
-	if c := loaded.Expiring(time.UnixMilli(s.ms)); c != nil {
+	if c := loaded.Expiring(time.UnixMilli(s.clock.Millis)); c != nil {
 		s.opts.Log.Warn("a TLS certificate ends soon: replace the file, and send the process SIGHUP",
 			"subject", c.Subject.String(), "end", c.NotAfter.Format(time.DateTime))
 	}
@@ -132,7 +134,7 @@ func (s *Server) infoTLS(b *strings.Builder) {
 		}
 	}
 	writeFields(b, "tls_connected_clients", secured, "tls_handshakes_in_progress", s.tls.handshakes.all.Len(),
-		"tls_failed_handshakes", s.stats.failedHandshakes)
+		"tls_failed_handshakes", s.stats.FailedHandshakes)
 	s.writeCertificates(b, "server", loaded.Server)
 	s.writeCertificates(b, "client", cmp.Or(loaded.Client, loaded.Server))
 	s.writeCertificates(b, "ca", loaded.CAs...)
@@ -146,7 +148,7 @@ func (s *Server) writeCertificates(b *strings.Builder, role string, list ...*x50
 		if c == nil {
 			continue
 		}
-		if ends := c.NotAfter.Unix() - s.ms/1000; serial == "none" || ends < left {
+		if ends := c.NotAfter.Unix() - s.clock.Millis/1000; serial == "none" || ends < left {
 			serial, left = fmt.Sprintf("%X", c.SerialNumber), ends
 		}
 	}

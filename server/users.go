@@ -48,7 +48,7 @@ func (c *conn) ReadsAllKeys(x *command.Ctx) bool { return c.user.ReadsAllKeys(x.
 
 // logRefusal adds a refusal to ACL LOG and to the statistics.
 func (s *Server) logRefusal(c *conn, mode command.Mode, reason acl.Reason, object, username string) {
-	s.stats.aclDenied[reason]++
+	s.stats.ACLDenied[reason]++
 	context := "toplevel"
 	switch {
 	case mode&command.InScript != 0:
@@ -57,7 +57,7 @@ func (s *Server) logRefusal(c *conn, mode command.Mode, reason acl.Reason, objec
 		context = "multi"
 	}
 	event := acl.Event{Reason: reason, Context: context, Object: object, Username: username}
-	s.acl.log.Add(event, c.describe(), s.ms, s.config.ACLLogMaxLen)
+	s.acl.log.Add(event, c.describe(), s.clock.Millis, s.config.ACLLogMaxLen)
 }
 
 // replaceUsers makes these the only users.

@@ -8,6 +8,7 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/server/acl"
 	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/listen"
 )
 
 // At a start, users come from the "user" lines of the configuration or from the aclfile. The store has the
@@ -71,7 +72,7 @@ func (s *Server) loadUserLines() error {
 func (s *Server) readACLFile() (acl.Users, error) {
 	text, err := os.ReadFile(s.config.ACLFile)
 	if err != nil {
-		return nil, command.Error(fmt.Sprintf("Error loading ACLs, opening file '%s': %v", s.config.ACLFile, reason(err)))
+		return nil, command.Error(fmt.Sprintf("Error loading ACLs, opening file '%s': %v", s.config.ACLFile, listen.Cause(err)))
 	}
 	parser := s.aclParser()
 	parser.AllowMissing = true

@@ -38,14 +38,15 @@ func TestValuesAreRead(t *testing.T) {
 		t.Fatal(files, err)
 	}
 	program, _ := filepath.Glob("../../internal/app/*.go")
-	files = append(files, program...)
+	subsystems, _ := filepath.Glob("../internal/*/*.go")
+	files = append(append(files, program...), subsystems...)
 	read := map[string]bool{}
 	for _, name := range files {
 		text, err := os.ReadFile(name)
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, m := range regexp.MustCompile(`\b(config|c|start)\.([A-Z]\w+)`).FindAllSubmatch(text, -1) {
+		for _, m := range regexp.MustCompile(`\b([cC]onfig|c|start)\.([A-Z]\w+)`).FindAllSubmatch(text, -1) {
 			read[string(m[2])] = true
 		}
 	}

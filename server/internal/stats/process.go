@@ -1,4 +1,4 @@
-package server
+package stats
 
 import (
 	"bytes"
@@ -11,8 +11,8 @@ import (
 
 // These functions measure the process and its machine for INFO.
 
-// residentSize returns the process's memory in bytes, or 0 where the system has no cheap way to ask.
-func residentSize() int64 {
+// ResidentSize returns the process's memory in bytes, or 0 where the system has no cheap way to ask.
+func ResidentSize() int64 {
 	text, err := os.ReadFile("/proc/self/statm")
 	if err != nil {
 		return 0
@@ -25,8 +25,8 @@ func residentSize() int64 {
 	return pages * int64(os.Getpagesize())
 }
 
-// systemMemory returns the machine's memory in bytes, or 0 if it is unknown.
-func systemMemory() int64 {
+// SystemMemory returns the machine's memory in bytes, or 0 if it is unknown.
+func SystemMemory() int64 {
 	text, err := os.ReadFile("/proc/meminfo")
 	if err != nil {
 		return 0
@@ -39,8 +39,8 @@ func systemMemory() int64 {
 	return kb << 10
 }
 
-// systemName returns the operating system, its release and the machine, as uname shows them.
-func systemName() string {
+// SystemName returns the operating system, its release and the machine, as uname shows them.
+func SystemName() string {
 	var u unix.Utsname
 	if err := unix.Uname(&u); err != nil {
 		return runtime.GOOS + " " + runtime.GOARCH
@@ -49,8 +49,8 @@ func systemName() string {
 		unix.ByteSliceToString(u.Machine[:])
 }
 
-// cpuTime returns the seconds of CPU time that the process has used.
-func cpuTime() (sys, user float64) {
+// CPUTime returns the seconds of CPU time that the process has used.
+func CPUTime() (sys, user float64) {
 	var r unix.Rusage
 	if err := unix.Getrusage(unix.RUSAGE_SELF, &r); err != nil {
 		return 0, 0

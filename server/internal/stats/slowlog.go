@@ -1,13 +1,19 @@
-package server
+package stats
 
 import (
 	"fmt"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/clock"
+	"github.com/evald/evald/server/internal/help"
+	"github.com/evald/evald/server/internal/redact"
 )
 
-// slowlog keeps the latest slow commands, newest last.
-type slowlog struct {
+// SlowLog keeps the latest slow commands, newest last.
+type SlowLog struct {
+	Config  *config.Table
+	Clock   *clock.Clock
 	entries []slowEntry
 	nextID  int64
 }
@@ -24,58 +30,17 @@ const (
 	slowMaxArg  = 128
 )
 
-// afterCall runs after every call, for SLOWLOG, LATENCY, MONITOR and client tracking.
-func (s *Server) afterCall(x *command.Ctx, nanos int64) {
-	s.running.late = s.running.late || nanos >= clockGrain
-	limit := int64(s.config.SlowlogSlowerThan)
-	if limit >= 0 && nanos >= limit*1000 && x.Spec.Flags&command.SkipSlowlog == 0 {
-		s.slow.add(s, x, nanos/1000)
-	}
-	if s.config.LatencyThreshold > 0 {
-		event := "command"
-		if x.Spec.Flags&command.Fast != 0 {
-			event = "fast-command"
-		}
-		s.latency(event, nanos)
-	}
-	if s.hot != nil {
-		s.hot.noteKeys(s, x, nanos)
-	}
-	if s.clients.monitors != nil {
-		s.monitorCall(x)
-	}
-	if len(s.tracked.keys) > 0 && (x.Spec == s.specs.flushall || x.Spec == s.specs.flushdb) && !s.ks.UnitTouched() {
-		// sic: an empty database counts too, since clients may cache that a key is missing.
-		s.invalidateAll()
-	}
-	c, ok := x.Client.(*conn)
-	if !ok {
-		c = s.running.client
-	}
-	if c != nil && x.Mode&(command.InMulti|command.InScript) == 0 {
-		c.noteLong(nanos)
-		if nanos < longCommand && c.flags&isBulk == 0 {
-			s.bulk.others = s.clock.uptime
-		}
-	}
-	if c != nil && c.tracking != nil {
-		s.recordRead(c, x)
-		if x.Mode&(command.InMulti|command.InScript) == 0 {
-			c.forgetCaching(x.Spec)
-		}
-	}
-}
-
-// shorten returns a, or its first limit bytes and how many are left out.
-func shorten(a []byte, limit int) string {
+// Shorten returns a, or its first limit bytes and how many are left out.
+func Shorten(a []byte, limit int) string {
 	if len(a) > limit {
 		return fmt.Sprintf("%s... (%d more bytes)", a[:limit], len(a)-limit)
 	}
 	return string(a)
 }
 
-func (l *slowlog) add(s *Server, x *command.Ctx, micros int64) {
-	e := slowEntry{id: l.nextID, at: s.us / 1e6, micros: micros}
+// Add records a call by the client with that address and name.
+func (l *SlowLog) Add(x *command.Ctx, micros int64, addr, name string) {
+	e := slowEntry{id: l.nextID, at: l.Clock.Micros / 1e6, micros: micros, addr: addr, name: name}
 	l.nextID++
 	for i, a := range x.Args {
 		if i == slowMaxArgs-1 && len(x.Args) > slowMaxArgs {
@@ -83,55 +48,52 @@ func (l *slowlog) add(s *Server, x *command.Ctx, micros int64) {
 			break
 		}
 		switch {
-		case secret(x.Spec, x.Args, i):
-			e.args = append(e.args, redaction)
+		case redact.IsSecret(x.Spec, x.Args, i):
+			e.args = append(e.args, redact.Text)
 		default:
-			e.args = append(e.args, shorten(a, slowMaxArg))
+			e.args = append(e.args, Shorten(a, slowMaxArg))
 		}
 	}
-	if c := s.running.client; c != nil {
-		e.addr, e.name = c.addr, c.name
-	}
 	l.entries = append(l.entries, e)
-	l.trim(s.config.SlowlogMaxLen)
+	l.Trim()
 }
 
-func (l *slowlog) trim(limit int) {
-	if over := len(l.entries) - limit; over > 0 {
+// Total returns how many calls were ever recorded.
+func (l *SlowLog) Total() int64 { return l.nextID }
+
+// Trim drops the entries beyond slowlog-max-len.
+func (l *SlowLog) Trim() {
+	if over := len(l.entries) - l.Config.SlowlogMaxLen; over > 0 {
 		n := copy(l.entries, l.entries[over:])
 		clear(l.entries[n:])
 		l.entries = l.entries[:n]
 	}
 }
 
-func (s *Server) applySlowlogLen() error {
-	s.slow.trim(s.config.SlowlogMaxLen)
-	return nil
-}
-
-func (s *Server) slowlogSpec() command.Spec {
+// Spec declares SLOWLOG.
+func (l *SlowLog) Spec() command.Spec {
 	const flags = command.Admin | command.Loading | command.Stale
 	return command.Spec{Name: "slowlog", Arity: -2, Since: "2.2.12",
 		Summary:    "A container for slow log commands.",
 		Complexity: "Depends on subcommand.",
 		Sub: []command.Spec{
-			{Name: "get", Arity: -2, Since: "2.2.12", Do: s.slow.get,
+			{Name: "get", Arity: -2, Since: "2.2.12", Do: l.get,
 				Flags:      flags,
 				Syntax:     "[count]",
 				Summary:    "Returns the slow log's entries.",
 				Complexity: "O(N) where N is the number of entries returned",
 				Tips:       []string{"request_policy:all_nodes", "nondeterministic_output"}},
-			{Name: "len", Arity: 2, Since: "2.2.12", Do: s.slow.len,
+			{Name: "len", Arity: 2, Since: "2.2.12", Do: l.len,
 				Flags:      flags,
 				Summary:    "Returns the number of entries in the slow log.",
 				Complexity: "O(1)",
 				Tips:       []string{"request_policy:all_nodes", "response_policy:agg_sum", "nondeterministic_output"}},
-			{Name: "reset", Arity: 2, Since: "2.2.12", Do: s.slow.reset,
+			{Name: "reset", Arity: 2, Since: "2.2.12", Do: l.reset,
 				Flags:      flags,
 				Summary:    "Clears all entries from the slow log.",
 				Complexity: "O(N) where N is the number of entries in the slowlog",
 				Tips:       []string{"request_policy:all_nodes", "response_policy:all_succeeded"}},
-			help("slowlog", "6.2.0",
+			help.Spec("slowlog", "6.2.0",
 				"GET [<count>]", "    Return top <count> entries from the slowlog (default: 10, -1 mean all).",
 				"    Entries are made of:",
 				"    id, timestamp, time in microseconds, arguments array, client IP and port,",
@@ -140,7 +102,7 @@ func (s *Server) slowlogSpec() command.Spec {
 		}}
 }
 
-func (l *slowlog) get(x *command.Ctx) error {
+func (l *SlowLog) get(x *command.Ctx) error {
 	count := int64(10)
 	if len(x.Args) > 3 {
 		return command.SubcommandSyntax(x)
@@ -174,12 +136,12 @@ func (l *slowlog) get(x *command.Ctx) error {
 	return nil
 }
 
-func (l *slowlog) len(x *command.Ctx) error {
+func (l *SlowLog) len(x *command.Ctx) error {
 	x.Reply.Int(int64(len(l.entries)))
 	return nil
 }
 
-func (l *slowlog) reset(x *command.Ctx) error {
+func (l *SlowLog) reset(x *command.Ctx) error {
 	l.entries = nil
 	x.Reply.Status("OK")
 	return nil

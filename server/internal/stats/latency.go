@@ -1,15 +1,24 @@
-package server
+package stats
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"sort"
 	"strings"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/clock"
+	"github.com/evald/evald/server/internal/help"
 )
 
-// latencies has the slow events of each kind: those that took latency-monitor-threshold ms or longer.
-type latencies struct{ events map[string]*latencyEvent }
+// Latency has the slow events of each kind: those that took latency-monitor-threshold ms or longer.
+type Latency struct {
+	Config *config.Table
+	Clock  *clock.Clock
+	events map[string]*latencyEvent
+}
 
 // latencyEvent is a ring of the latest samples, one per second at most, and the worst ever.
 type latencyEvent struct {
@@ -20,21 +29,21 @@ type latencyEvent struct {
 
 type latencySample struct{ at, millis int64 } // at: unix seconds, 0: free
 
-// latency records an event that took nanos, if that is slow.
-func (s *Server) latency(event string, nanos int64) {
-	limit := int64(s.config.LatencyThreshold)
+// Record records an event that took nanos, if that is slow.
+func (l *Latency) Record(event string, nanos int64) {
+	limit := int64(l.Config.LatencyThreshold)
 	if limit == 0 || nanos < limit*1e6 {
 		return
 	}
-	if s.latencies.events == nil {
-		s.latencies.events = map[string]*latencyEvent{}
+	if l.events == nil {
+		l.events = map[string]*latencyEvent{}
 	}
-	e := s.latencies.events[event]
+	e := l.events[event]
 	if e == nil {
 		e = &latencyEvent{}
-		s.latencies.events[event] = e
+		l.events[event] = e
 	}
-	now, millis := s.us/1e6, nanos/1e6
+	now, millis := l.Clock.Micros/1e6, nanos/1e6
 	e.worst = max(e.worst, millis)
 	if last := &e.samples[(e.next+len(e.samples)-1)%len(e.samples)]; last.at == now {
 		last.millis = max(last.millis, millis)
@@ -42,19 +51,6 @@ func (s *Server) latency(event string, nanos int64) {
 	}
 	e.samples[e.next] = latencySample{now, millis}
 	e.next = (e.next + 1) % len(e.samples)
-}
-
-// watchStore records slow commits under the names that Redis has for them. With appendfsync always, replies
-// wait for the write and the sync. With the other policies, they wait for the write.
-func (s *Server) watchStore() {
-	if s.store == nil {
-		return
-	}
-	event := "aof-write"
-	if s.config.AppendFsync == "always" {
-		event = "aof-fsync-always"
-	}
-	s.latency(event, int64(s.store.SlowestCommit()))
 }
 
 // inOrder returns the samples, oldest first.
@@ -68,48 +64,49 @@ func (e *latencyEvent) inOrder() []latencySample {
 	return out
 }
 
-func (s *Server) latencySpec() command.Spec {
+// Spec declares LATENCY.
+func (l *Latency) Spec() command.Spec {
 	const flags = command.Admin | command.NoScript | command.Loading | command.Stale
 	read := []string{"nondeterministic_output", "request_policy:all_nodes", "response_policy:special"}
 	return command.Spec{Name: "latency", Arity: -2, Since: "2.8.13",
 		Summary:    "A container for latency diagnostics commands.",
 		Complexity: "Depends on subcommand.",
 		Sub: []command.Spec{
-			{Name: "doctor", Arity: 2, Since: "2.8.13", Do: s.latencyDoctor,
+			{Name: "doctor", Arity: 2, Since: "2.8.13", Do: l.doctor,
 				Flags:      flags,
 				Summary:    "Returns a human-readable latency analysis report.",
 				Complexity: "O(1)",
 				Tips:       read},
-			{Name: "graph", Arity: 3, Since: "2.8.13", Do: s.latencyGraph,
+			{Name: "graph", Arity: 3, Since: "2.8.13", Do: l.graph,
 				Flags:      flags,
 				Syntax:     "event",
 				Summary:    "Returns a latency graph for an event.",
 				Complexity: "O(1)",
 				Tips:       read},
-			{Name: "histogram", Arity: -2, Since: "7.0.0", Do: s.latencyHistogram,
+			{Name: "histogram", Arity: -2, Since: "7.0.0", Do: l.histogram,
 				Flags:      flags,
 				Syntax:     "[command [command ...]]",
 				Summary:    "Returns the cumulative distribution of latencies of a subset or all commands.",
 				Complexity: "O(N) where N is the number of commands with latency information being retrieved.",
 				Tips:       read},
-			{Name: "history", Arity: 3, Since: "2.8.13", Do: s.latencies.history,
+			{Name: "history", Arity: 3, Since: "2.8.13", Do: l.history,
 				Flags:      flags,
 				Syntax:     "event",
 				Summary:    "Returns timestamp-latency samples for an event.",
 				Complexity: "O(1)",
 				Tips:       read},
-			{Name: "latest", Arity: 2, Since: "2.8.13", Do: s.latencies.latest,
+			{Name: "latest", Arity: 2, Since: "2.8.13", Do: l.latest,
 				Flags:      flags,
 				Summary:    "Returns the latest latency samples for all events.",
 				Complexity: "O(1)",
 				Tips:       read},
-			{Name: "reset", Arity: -2, Since: "2.8.13", Do: s.latencies.reset,
+			{Name: "reset", Arity: -2, Since: "2.8.13", Do: l.reset,
 				Flags:      flags,
 				Syntax:     "[event [event ...]]",
 				Summary:    "Resets the latency data for one or more events.",
 				Complexity: "O(1)",
 				Tips:       []string{"request_policy:all_nodes", "response_policy:all_succeeded"}},
-			help("latency", "2.8.13", "DOCTOR", "    Return a human readable latency analysis report.",
+			help.Spec("latency", "2.8.13", "DOCTOR", "    Return a human readable latency analysis report.",
 				"GRAPH <event>", "    Return an ASCII latency graph for the <event> class.",
 				"HISTORY <event>", "    Return time-latency samples for the <event> class.",
 				"LATEST", "    Return the latest latency samples for all events.",
@@ -122,7 +119,7 @@ func (s *Server) latencySpec() command.Spec {
 		}}
 }
 
-func (l *latencies) history(x *command.Ctx) error {
+func (l *Latency) history(x *command.Ctx) error {
 	e := l.events[string(x.Args[2])]
 	if e == nil {
 		x.Reply.Array(0)
@@ -138,8 +135,8 @@ func (l *latencies) history(x *command.Ctx) error {
 	return nil
 }
 
-func (l *latencies) latest(x *command.Ctx) error {
-	names := sortedNames(l.events)
+func (l *Latency) latest(x *command.Ctx) error {
+	names := slices.Sorted(maps.Keys(l.events))
 	x.Reply.Array(len(names))
 	for _, name := range names {
 		e := l.events[name]
@@ -153,7 +150,7 @@ func (l *latencies) latest(x *command.Ctx) error {
 	return nil
 }
 
-func (l *latencies) reset(x *command.Ctx) error {
+func (l *Latency) reset(x *command.Ctx) error {
 	n := 0
 	if len(x.Args) == 2 {
 		n = len(l.events)
@@ -169,15 +166,15 @@ func (l *latencies) reset(x *command.Ctx) error {
 	return nil
 }
 
-func (s *Server) latencyDoctor(x *command.Ctx) error {
-	if s.config.LatencyThreshold == 0 && len(s.latencies.events) == 0 {
+func (l *Latency) doctor(x *command.Ctx) error {
+	if l.Config.LatencyThreshold == 0 && len(l.events) == 0 {
 		x.Reply.Verbatim("txt", "I'm sorry, Dave, I can't do that. Latency monitoring is disabled in this Redis "+
 			"instance. You may use \"CONFIG SET latency-monitor-threshold <milliseconds>.\" in order to enable it. "+
 			"If we weren't in a deep space mission I'd suggest to take a look at "+
 			"https://redis.io/topics/latency-monitor.\n")
 		return nil
 	}
-	if len(s.latencies.events) == 0 {
+	if len(l.events) == 0 {
 		x.Reply.Verbatim("txt", "Dave, no latency spike was observed during the lifetime of this Redis instance, not "+
 			"in the slightest bit. I honestly think you ought to sit down calmly, take a stress pill, and think "+
 			"things over.\n")
@@ -186,8 +183,8 @@ func (s *Server) latencyDoctor(x *command.Ctx) error {
 	var b strings.Builder
 	b.WriteString("Dave, I have observed latency spikes in this Redis instance. " +
 		"You don't mind talking about it, do you Dave?\n\n")
-	for i, name := range sortedNames(s.latencies.events) {
-		e := s.latencies.events[name]
+	for i, name := range slices.Sorted(maps.Keys(l.events)) {
+		e := l.events[name]
 		list := e.inOrder()
 		sum := int64(0)
 		for _, sm := range list {
@@ -198,7 +195,7 @@ func (s *Server) latencyDoctor(x *command.Ctx) error {
 		for _, sm := range list {
 			deviation += max(sm.millis-mean, mean-sm.millis)
 		}
-		period := (s.us/1e6 - list[0].at) / int64(len(list))
+		period := (l.Clock.Micros/1e6 - list[0].at) / int64(len(list))
 		fmt.Fprintf(&b, "%d. %s: %d latency spikes (average %dms, mean deviation %dms, period %d sec). "+
 			"Worst all time event %dms.\n",
 			i+1, name, len(list), mean, deviation/int64(len(list)), period, e.worst)
@@ -209,10 +206,10 @@ func (s *Server) latencyDoctor(x *command.Ctx) error {
 	return nil
 }
 
-// latencyGraph draws the samples as columns of characters.
-func (s *Server) latencyGraph(x *command.Ctx) error {
+// graph draws the samples as columns of characters.
+func (l *Latency) graph(x *command.Ctx) error {
 	name := string(x.Args[2])
-	e := s.latencies.events[name]
+	e := l.events[name]
 	if e == nil {
 		return command.Error("ERR No samples available for event '" + name + "'")
 	}
@@ -248,7 +245,7 @@ func (s *Server) latencyGraph(x *command.Ctx) error {
 	labels := make([]string, len(list))
 	longest := 0
 	for i, sm := range list {
-		labels[i] = ago(s.us/1e6 - sm.at)
+		labels[i] = ago(l.Clock.Micros/1e6 - sm.at)
 		longest = max(longest, len(labels[i]))
 	}
 	for i := range longest {
@@ -277,12 +274,12 @@ func ago(seconds int64) string {
 	return fmt.Sprintf("%dd", seconds/86400)
 }
 
-// latencyHistogram replies the cumulative distribution of the commands' times, in
+// histogram replies the cumulative distribution of the commands' times, in
 // powers of two of a microsecond.
-func (s *Server) latencyHistogram(x *command.Ctx) error {
+func (l *Latency) histogram(x *command.Ctx) error {
 	var specs []*command.Spec
 	for _, a := range x.Args[2:] {
-		if spec := s.table.Find(a); spec != nil {
+		if spec := x.Env.Table.Find(a); spec != nil {
 			if spec.Usage().Calls > 0 || len(spec.Sub) == 0 {
 				specs = append(specs, spec)
 			}
@@ -292,7 +289,7 @@ func (s *Server) latencyHistogram(x *command.Ctx) error {
 		}
 	}
 	if len(x.Args) == 2 {
-		specs = append(specs, s.table.All()...)
+		specs = append(specs, x.Env.Table.All()...)
 		sort.Slice(specs, func(i, j int) bool { return specs[i].FullName() < specs[j].FullName() })
 	}
 	r := x.Reply

@@ -1,4 +1,4 @@
-package server
+package stats
 
 import (
 	"cmp"
@@ -7,11 +7,19 @@ import (
 	"slices"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/server/internal/clock"
+	"github.com/evald/evald/server/internal/help"
 )
 
-// hotkeys is a tracking session of HOTKEYS: which keys take the most time, and the most bytes on the network. A script
+// HotKeys implements the HOTKEYS command.
+type HotKeys struct {
+	Clock   *clock.Clock
+	session *hotSession // nil: none since the last reset
+}
+
+// hotSession is a tracking session of HOTKEYS: which keys take the most time, and the most bytes on the network. A script
 // counts for the keys that it was called with. A command with several keys counts for each of them in equal parts.
-type hotkeys struct {
+type hotSession struct {
 	active        bool
 	count, ratio  int   // how many keys are shown; one command in so many is looked at
 	length        int64 // ms that the session may last; 0 for ever
@@ -20,44 +28,44 @@ type hotkeys struct {
 	userAt, sysAt float64
 	user, sys     float64 // s of CPU that the process took, as of ended
 	nanos, bytes  int64   // of all commands
-	time, network *heaviest
+	time, network *topKeys
 	unit          uint64 // whose replies are counted up to replied
 	replied       int
 	refs          []command.KeyRef
-	random        func() uint64
 }
 
 // maxHot is the highest COUNT.
 const maxHot = 64
 
-func (s *Server) hotkeysSpec() command.Spec {
+// Spec declares HOTKEYS.
+func (k *HotKeys) Spec() command.Spec {
 	const flags = command.Admin | command.NoScript
 	return command.Spec{Name: "hotkeys", Arity: -2, Since: "8.6.0",
 		Summary:    "A container for hotkeys tracking commands.",
 		Complexity: "Depends on subcommand.",
 		Sub: []command.Spec{
-			{Name: "get", Arity: 2, Since: "8.6.0", Do: s.hotkeysGet,
+			{Name: "get", Arity: 2, Since: "8.6.0", Do: k.get,
 				Flags:      flags,
 				Summary:    "Returns lists of top K hotkeys depending on metrics chosen in HOTKEYS START command.",
 				Complexity: "O(K) where K is the number of hotkeys returned.",
 				Tips:       []string{"nondeterministic_output", "request_policy:special", "response_policy:special"}},
-			{Name: "reset", Arity: 2, Since: "8.6.0", Do: s.hotkeysReset,
+			{Name: "reset", Arity: 2, Since: "8.6.0", Do: k.reset,
 				Flags:      flags,
 				Summary:    "Release the resources used for hotkey tracking.",
 				Complexity: "O(1)",
 				Tips:       []string{"request_policy:special"}},
-			{Name: "start", Arity: -2, Since: "8.6.0", Do: s.hotkeysStart,
+			{Name: "start", Arity: -2, Since: "8.6.0", Do: k.start,
 				Flags:      flags,
 				Syntax:     "METRICS count [CPU] [NET] [COUNT k] [DURATION seconds] [SAMPLE ratio]",
 				Summary:    "Starts hotkeys tracking.",
 				Complexity: "O(1)",
 				Tips:       []string{"request_policy:special"}},
-			{Name: "stop", Arity: 2, Since: "8.6.0", Do: s.hotkeysStop,
+			{Name: "stop", Arity: 2, Since: "8.6.0", Do: k.stop,
 				Flags:      flags,
 				Summary:    "Stops hotkeys tracking.",
 				Complexity: "O(1)",
 				Tips:       []string{"request_policy:special"}},
-			help("hotkeys", "8.6.1", "GET", "    Return the hottest keys of the running or last session.",
+			help.Spec("hotkeys", "8.6.1", "GET", "    Return the hottest keys of the running or last session.",
 				"RESET", "    Forget the last session.",
 				"START METRICS <count> [CPU] [NET] [COUNT <k>] [DURATION <seconds>] [SAMPLE <ratio>]",
 				"    Begin to watch which keys take the most time (CPU) and the most bytes on the network (NET).",
@@ -65,11 +73,11 @@ func (s *Server) hotkeysSpec() command.Spec {
 		}}
 }
 
-func (s *Server) hotkeysStart(x *command.Ctx) error {
-	if s.hot.running(s) {
+func (k *HotKeys) start(x *command.Ctx) error {
+	if k.Running() {
 		return command.Error("ERR hotkeys tracking session already in progress")
 	}
-	h := &hotkeys{active: true, count: 10, ratio: 1, began: s.ms, random: s.opts.Random}
+	h := &hotSession{active: true, count: 10, ratio: 1, began: k.Clock.Millis}
 	metrics := 0
 	number := func(i int, name string, least, most int64) (int, error) {
 		if i >= len(x.Args) {
@@ -91,9 +99,9 @@ func (s *Server) hotkeysStart(x *command.Ctx) error {
 			for range metrics {
 				switch {
 				case x.Is(i+2, "cpu") && h.time == nil:
-					h.time = newHeaviest()
+					h.time = newTopKeys()
 				case x.Is(i+2, "net") && h.network == nil:
-					h.network = newHeaviest()
+					h.network = newTopKeys()
 				default:
 					return command.Error("ERR METRICS wants CPU, NET or both, as many as its count says")
 				}
@@ -105,7 +113,7 @@ func (s *Server) hotkeysStart(x *command.Ctx) error {
 			var seconds int
 			if seconds, err = number(i+1, "DURATION", 0, 1_000_000); seconds > 0 {
 				h.length = int64(seconds) * 1000
-				h.until = s.uptime + h.length
+				h.until = k.Clock.Uptime + h.length
 			}
 		case x.Is(i, "sample"):
 			h.ratio, err = number(i+1, "SAMPLE ratio", 1, math.MaxInt32)
@@ -121,62 +129,63 @@ func (s *Server) hotkeysStart(x *command.Ctx) error {
 	if metrics == 0 {
 		return command.Error("ERR METRICS parameter is required")
 	}
-	h.sysAt, h.userAt = cpuTime()
-	s.hot = h
+	h.sysAt, h.userAt = CPUTime()
+	k.session = h
 	x.Reply.Status("OK")
 	return nil
 }
 
-// running reports whether a session is under way. It ends one whose time is over.
-func (h *hotkeys) running(s *Server) bool {
+// Running reports whether a session is active. It ends one whose time is over.
+func (k *HotKeys) Running() bool {
+	h := k.session
 	if h == nil {
 		return false
 	}
-	if h.active && h.until != 0 && s.uptime >= h.until {
+	if h.active && h.until != 0 && k.Clock.Uptime >= h.until {
 		h.end(h.began + h.length)
 	}
 	return h.active
 }
 
-func (h *hotkeys) end(at int64) {
-	sys, user := cpuTime()
+func (h *hotSession) end(at int64) {
+	sys, user := CPUTime()
 	h.active, h.ended, h.sys, h.user = false, at, sys-h.sysAt, user-h.userAt
 }
 
-func (s *Server) hotkeysStop(x *command.Ctx) error {
-	if !s.hot.running(s) {
+func (k *HotKeys) stop(x *command.Ctx) error {
+	if !k.Running() {
 		return command.Error("ERR no hotkeys tracking session in progress")
 	}
-	s.hot.end(s.ms)
+	k.session.end(k.Clock.Millis)
 	x.Reply.Status("OK")
 	return nil
 }
 
-func (s *Server) hotkeysReset(x *command.Ctx) error {
-	if s.hot.running(s) {
+func (k *HotKeys) reset(x *command.Ctx) error {
+	if k.Running() {
 		return command.Error("ERR hotkeys tracking session in progress, stop tracking first")
 	}
-	s.hot = nil
+	k.session = nil
 	x.Reply.Status("OK")
 	return nil
 }
 
-// noteKeys counts a finished call of a client for its keys. Commands that a script calls count as part of the script.
-func (h *hotkeys) noteKeys(s *Server, x *command.Ctx, nanos int64) {
-	c := s.running.client
-	if !h.running(s) || c == nil || x.Mode&command.InScript != 0 || x.Spec == s.specs.exec {
+// Record counts a finished call for its keys. The replies of its unit so far lie between replyFrom and replyTo.
+func (k *HotKeys) Record(x *command.Ctx, nanos int64, unit uint64, replyFrom, replyTo int) {
+	h := k.session
+	if !k.Running() {
 		return
 	}
-	if h.unit != s.running.units {
-		h.unit, h.replied = s.running.units, s.running.replyAt
+	if h.unit != unit {
+		h.unit, h.replied = unit, replyFrom
 	}
-	bytes := int64(max(0, len(c.out.Buf)-h.replied))
-	h.replied = len(c.out.Buf)
+	bytes := int64(max(0, replyTo-h.replied))
+	h.replied = replyTo
 	for _, a := range x.Args {
 		bytes += int64(len(a))
 	}
 	h.nanos, h.bytes = h.nanos+nanos, h.bytes+bytes
-	if h.ratio > 1 && h.random()%uint64(h.ratio) != 0 {
+	if h.ratio > 1 && x.KS.Random()%uint64(h.ratio) != 0 {
 		return
 	}
 	h.refs, _ = x.Spec.KeyRefs(h.refs[:0], x.Args)
@@ -190,15 +199,15 @@ func (h *hotkeys) noteKeys(s *Server, x *command.Ctx, nanos int64) {
 	}
 }
 
-func (s *Server) hotkeysGet(x *command.Ctx) error {
-	r, h := x.Reply, s.hot
+func (k *HotKeys) get(x *command.Ctx) error {
+	r, h := x.Reply, k.session
 	if h == nil {
 		r.NilArray()
 		return nil
 	}
 	active := int64(0)
-	if h.running(s) {
-		h.end(s.ms)
+	if k.Running() {
+		h.end(k.Clock.Millis)
 		h.active, active = true, 1
 	}
 	r.Array(1) // as many as there are nodes, for clients that ask several
@@ -236,10 +245,10 @@ func (s *Server) hotkeysGet(x *command.Ctx) error {
 	return nil
 }
 
-// heaviest finds the keys with the highest sums in a stream of any length, in bounded memory: the Space-Saving algorithm of
+// topKeys finds the keys with the highest sums in a stream of any length, in bounded memory: the Space-Saving algorithm of
 // Metwally and others. When there are too many keys, a new one takes the place and the sum of the lightest. So a sum may be
 // too high, by no more than a part in maxWeighed of everything.
-type heaviest struct {
+type topKeys struct {
 	byKey map[string]*weighed
 	heap  weighedHeap // the lightest first
 }
@@ -255,9 +264,9 @@ const (
 	maxHotKey  = 1024 // longer keys are not tracked
 )
 
-func newHeaviest() *heaviest { return &heaviest{byKey: make(map[string]*weighed, maxWeighed)} }
+func newTopKeys() *topKeys { return &topKeys{byKey: make(map[string]*weighed, maxWeighed)} }
 
-func (t *heaviest) add(key []byte, weight int64) {
+func (t *topKeys) add(key []byte, weight int64) {
 	w := t.byKey[string(key)]
 	switch {
 	case w != nil:
@@ -278,7 +287,7 @@ func (t *heaviest) add(key []byte, weight int64) {
 	heap.Fix(&t.heap, w.at)
 }
 
-func (t *heaviest) reply(r command.Reply, name string, count int, unit int64) {
+func (t *topKeys) reply(r command.Reply, name string, count int, unit int64) {
 	list := slices.SortedFunc(slices.Values(t.heap), func(a, b *weighed) int {
 		return cmp.Or(cmp.Compare(b.sum, a.sum), cmp.Compare(a.key, b.key))
 	})
@@ -299,5 +308,5 @@ func (h weighedHeap) Swap(i, j int) {
 	h[i], h[j] = h[j], h[i]
 	h[i].at, h[j].at = i, j
 }
-func (h *weighedHeap) Push(any) { panic("server: hotkeys uses heap.Fix only") }
-func (h *weighedHeap) Pop() any { panic("server: hotkeys uses heap.Fix only") }
+func (h *weighedHeap) Push(any) { panic("stats: hotkeys uses heap.Fix only") }
+func (h *weighedHeap) Pop() any { panic("stats: hotkeys uses heap.Fix only") }

@@ -1,14 +1,15 @@
-package server
+// Package redact finds the arguments of a command that must not be shown.
+package redact
 
 import "github.com/evald/evald/command"
 
-// redaction stands for a secret argument wherever commands are shown.
-const redaction = "(redacted)"
+// Text stands for a secret argument wherever commands are shown.
+const Text = "(redacted)"
 
-// secret reports whether argument i of a call is a password or a user's name beside it. Everything that
+// IsSecret reports whether argument i of a call is a password or a user's name beside it. Everything that
 // shows commands must ask here first, as SLOWLOG and MONITOR do. A call with a syntax error can hold a
 // password too.
-func secret(spec *command.Spec, args [][]byte, i int) bool {
+func IsSecret(spec *command.Spec, args [][]byte, i int) bool {
 	switch spec.FullName() {
 	case "auth":
 		return i > 0

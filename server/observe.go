@@ -1,0 +1,65 @@
+package server
+
+import "github.com/evald/evald/command"
+
+// This file feeds finished calls and commits to whatever observes them.
+
+// afterCall runs after every call, for SLOWLOG, LATENCY, MONITOR and client tracking.
+func (s *Server) afterCall(x *command.Ctx, nanos int64) {
+	s.running.late = s.running.late || nanos >= clockGrain
+	limit := int64(s.config.SlowlogSlowerThan)
+	if limit >= 0 && nanos >= limit*1000 && x.Spec.Flags&command.SkipSlowlog == 0 {
+		addr, name := "", ""
+		if c := s.running.client; c != nil {
+			addr, name = c.addr, c.name
+		}
+		s.slow.Add(x, nanos/1000, addr, name)
+	}
+	if s.config.LatencyThreshold > 0 {
+		event := "command"
+		if x.Spec.Flags&command.Fast != 0 {
+			event = "fast-command"
+		}
+		s.latency.Record(event, nanos)
+	}
+	// The commands of a script count as part of the script, and those of a transaction by themselves.
+	if r := &s.running; s.hot.Running() && r.client != nil && x.Mode&command.InScript == 0 && x.Spec != s.specs.exec {
+		s.hot.Record(x, nanos, r.units, r.replyAt, len(r.client.out.Buf))
+	}
+	if s.clients.monitors != nil {
+		s.monitorCall(x)
+	}
+	if len(s.tracked.keys) > 0 && (x.Spec == s.specs.flushall || x.Spec == s.specs.flushdb) && !s.ks.UnitTouched() {
+		// sic: an empty database counts too, since clients may cache that a key is missing.
+		s.invalidateAll()
+	}
+	c, ok := x.Client.(*conn)
+	if !ok {
+		c = s.running.client
+	}
+	if c != nil && x.Mode&(command.InMulti|command.InScript) == 0 {
+		c.noteLong(nanos)
+		if nanos < longCommand && c.flags&isBulk == 0 {
+			s.bulk.others = s.clock.UptimeNanos
+		}
+	}
+	if c != nil && c.tracking != nil {
+		s.recordRead(c, x)
+		if x.Mode&(command.InMulti|command.InScript) == 0 {
+			c.forgetCaching(x.Spec)
+		}
+	}
+}
+
+// watchStore records slow commits under the names that Redis has for them. With appendfsync always, replies
+// wait for the write and the sync. With the other policies, they wait for the write.
+func (s *Server) watchStore() {
+	if s.store == nil {
+		return
+	}
+	event := "aof-write"
+	if s.config.AppendFsync == "always" {
+		event = "aof-fsync-always"
+	}
+	s.latency.Record(event, int64(s.store.SlowestCommit()))
+}
