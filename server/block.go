@@ -4,9 +4,12 @@ import (
 	"container/heap"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/server/internal/clock"
+	"github.com/evald/evald/server/internal/stats"
 )
 
 // A blocking command that finds nothing is parked here with its arguments. It runs again, as a new unit,
@@ -31,6 +34,11 @@ type wait struct {
 
 // waits are all parked commands.
 type waits struct {
+	clock   *clock.Clock
+	stats   *stats.Counters
+	clients *clients
+	inbox   *inbox
+
 	byKey   map[string][]*wait
 	ready   []string        // keys that have changed, in order
 	isReady map[string]bool // the same keys
@@ -68,21 +76,19 @@ func (c *conn) Block(x *command.Ctx, b command.Block) {
 		heap.Push(&t.timers, w)
 	}
 	t.count++
-	s.observers++
-	if s.clients.monitors != nil {
-		s.monitorCall(x) // MONITOR shows the command now, and not when it runs again
+	if s.monitors.all != nil {
+		s.monitors.call(x) // MONITOR shows the command now, and not when it runs again
 	}
 	c.wait = w
 	c.flags |= isBlocked
 }
 
-// unwait removes the client's parked command.
-func (s *Server) unwait(c *conn) {
+// remove removes the client's parked command.
+func (t *waits) remove(c *conn) {
 	w := c.wait
 	if w == nil {
 		return
 	}
-	t := &s.waits
 	for _, key := range w.keys {
 		list := t.byKey[key]
 		kept := list[:0]
@@ -102,7 +108,6 @@ func (s *Server) unwait(c *conn) {
 		heap.Remove(&t.timers, w.heapIndex)
 	}
 	t.count--
-	s.observers--
 	c.wait = nil
 	c.flags &^= isBlocked
 }
@@ -187,42 +192,41 @@ func (s *Server) rerunUnit(w *wait, x *command.Ctx, from int) {
 	s.ks.Begin(true)
 	command.Call(x)
 	if !w.again {
-		s.unblock(w.c)
+		s.waits.unblock(w.c)
 	}
 	s.endUnit(w.c, from)
 }
 
 // unblock ends a wait and lets the client's next commands run.
-func (s *Server) unblock(c *conn) {
-	s.unwait(c)
-	s.clients.resumeLater(c)
+func (t *waits) unblock(c *conn) {
+	t.remove(c)
+	t.clients.resumeLater(c)
 }
 
-// expireWaits replies to the parked commands whose time is over.
-func (s *Server) expireWaits() {
-	t := &s.waits
-	for len(t.timers) > 0 && t.timers[0].deadline <= s.clock.Uptime {
-		s.timeOutWait(t.timers[0])
+// expire replies to the parked commands whose time is over.
+func (t *waits) expire() {
+	for len(t.timers) > 0 && t.timers[0].deadline <= t.clock.Uptime {
+		t.timeOut(t.timers[0])
 	}
 }
 
-// timeOutWait replies to a parked command as if its time were over, and counts the call.
-func (s *Server) timeOutWait(w *wait) {
+// timeOut replies to a parked command as if its time were over, and counts the call.
+func (t *waits) timeOut(w *wait) {
 	w.spec.Usage().Add(0) // the time of waiting is not counted
 	w.timeout(&w.c.out)
-	s.clients.wrote(w.c)
-	s.unblock(w.c)
+	t.clients.wrote(w.c)
+	t.unblock(w.c)
 }
 
-// failWait replies an error to a parked command, and counts the call.
-func (s *Server) failWait(w *wait, text string) {
+// fail replies an error to a parked command, and counts the call.
+func (t *waits) fail(w *wait, text string) {
 	u := w.spec.Usage()
 	u.Add(0)
 	u.Failed++
-	s.stats.CountError(text)
+	t.stats.CountError(text)
 	w.c.out.Error(text)
-	s.clients.wrote(w.c)
-	s.unblock(w.c)
+	t.clients.wrote(w.c)
+	t.unblock(w.c)
 }
 
 // nextDeadline returns the earliest deadline, 0 if there is none.
@@ -258,4 +262,44 @@ func (d *deadlines) Pop() any {
 	*d = (*d)[:last]
 	w.heapIndex = -1
 	return w
+}
+
+// later replies when start has called done, from any goroutine. The client's next commands wait until then.
+func (t *waits) later(x *command.Ctx, start func(done func(reply []byte, err error))) error {
+	if x.Mode != command.FromClient {
+		return command.Error("ERR " + strings.ToUpper(x.Spec.FullName()) + " is not allowed in transactions and scripts")
+	}
+	c := x.Client.(*conn)
+	c.Block(x, command.Block{Timeout: func(r command.Reply) { r.Nil() }})
+	w := c.wait
+	w.anyLead = true
+	start(func(reply []byte, err error) {
+		t.inbox.post(func() {
+			switch {
+			case c.wait != w: // gone
+			case err != nil:
+				t.fail(w, errorText(err))
+			default:
+				c.out.Buf = append(c.out.Buf, reply...)
+				t.clients.wrote(c)
+				t.unblock(c)
+			}
+		})
+	})
+	return nil
+}
+
+// laterOK replies OK, or an error, when start has called done.
+func (t *waits) laterOK(x *command.Ctx, start func(done func(error))) error {
+	return t.later(x, func(done func([]byte, error)) {
+		start(func(err error) { done([]byte("+OK\r\n"), err) })
+	})
+}
+
+// errorText returns err as an error reply.
+func errorText(err error) string {
+	if e, ok := err.(command.Error); ok {
+		return string(e)
+	}
+	return "ERR " + err.Error()
 }

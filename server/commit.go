@@ -8,8 +8,8 @@ import "github.com/evald/evald/internal/handoff"
 // on with the next turn. The store commits the turn on a goroutine of its own and wakes the loop, which then sends the
 // replies that had to wait (gate.go).
 //
-// The leader of a cluster may leave a turn open, to commit the writes of more clients together (gather.go). If it is not
-// certain that it still leads, the replies to reads wait for a commit, too (reads.go).
+// The leader of a cluster may leave a turn open, to commit the writes of more clients together (cluster_batch.go). If it is not
+// certain that it still leads, the replies to reads wait for a commit, too (cluster_reads.go).
 //
 // The two wake-ups take as long as a fast disk takes to sync. So if no other client needs the loop meanwhile, the loop
 // writes and syncs the turn itself. This is an inline commit. It makes SET by a single client about 1.5 times as fast.
@@ -28,9 +28,6 @@ import "github.com/evald/evald/internal/handoff"
 //
 // internal/handoff decides that.
 
-// inlineCommits switches inline commits on. Without them the store commits every turn beside the loop.
-const inlineCommits = true
-
 // commits is the state of the loop's commits.
 type commits struct {
 	newest     uint64      // turn handed to the store
@@ -43,9 +40,8 @@ type commits struct {
 
 // initCommits prepares for commits to s.store.
 func (s *Server) initCommits() {
-	if inlineCommits {
-		s.commits.inline, _ = s.store.(InlineStore)
-	}
+	s.gate.enabled, s.saving.store = true, s.store
+	s.commits.inline, _ = s.store.(InlineStore)
 	s.commits.queue, _ = s.store.(QueueStore)
 	s.commits.loop.Init(func() {
 		s.endTurn()
@@ -65,7 +61,7 @@ func (s *Server) commit() {
 // commitTurn ends a turn: it hands over what is left, or commits it inline. If it returns false, another goroutine runs
 // the loop now, and the caller must not touch anything that belongs to the loop.
 func (s *Server) commitTurn() bool {
-	s.noteReaders()
+	s.gate.noteReaders()
 	s.askIndex()
 	confirm, seq := s.confirmReads(), s.ks.Turn()
 	if s.gathers() {
@@ -79,7 +75,7 @@ func (s *Server) commitTurn() bool {
 		}
 		return true
 	}
-	if s.commits.inline == nil || s.beside.depth > 0 {
+	if s.commits.inline == nil || s.preempt.depth > 0 {
 		s.store.Commit(s.commits.newest)
 	} else if !s.commitInline(s.commits.newest) {
 		return false
@@ -91,7 +87,7 @@ func (s *Server) commitTurn() bool {
 // commitInline commits turn seq inline if the store expects that to be quick. It returns false if the calling goroutine
 // has lost the loop meanwhile.
 func (s *Server) commitInline(seq uint64) bool {
-	maySync := len(s.clients.resumed) == 0 && !s.hasReaders()
+	maySync := len(s.clients.resumed) == 0 && !s.gate.hasReaders()
 	write := s.commits.inline.CommitInline(seq, maySync)
 	if write == nil {
 		return true
@@ -129,7 +125,7 @@ const turnLimit = 4 << 20
 
 // commitIfLarge commits a turn that has reached turnLimit, and reports whether it did.
 func (s *Server) commitIfLarge() bool {
-	if s.ks.TurnBytes() <= turnLimit || s.loading() {
+	if s.ks.TurnBytes() <= turnLimit || s.env.Loading {
 		return false
 	}
 	s.commit()

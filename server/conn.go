@@ -1,14 +1,16 @@
 package server
 
 import (
+	"log/slog"
 	"net"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/server/acl"
 	"github.com/evald/evald/server/resp"
-
-	"golang.org/x/sys/unix"
 )
 
 // connFlags are the states of a connection.
@@ -32,20 +34,20 @@ const (
 	isPaused                            // a command waits for the end of CLIENT PAUSE
 	isResumed                           // on the list clients.resumed
 	holding                             // on the list of connections with held replies
-	knowsCluster                        // follows MOVED: see redirect.go
+	knowsCluster                        // follows MOVED: see cluster_redirect.go
 	readsReplica                        // READONLY
-	fromNode                            // another server speaks, see introduction.go
+	fromNode                            // another server speaks, see cluster_proxy_handshake.go
 	relayed                             // the client is connected to another node
-	asksSentinel                        // came to the port of sentinel.go
+	asksSentinel                        // came to the port of cluster_sentinel.go
 	overTLS                             // the client speaks TLS, here or to the node that relays it
 	link                                // takes messages for the clients of another node
-	isAside                             // its script is set aside, see beside.go
+	isPreempted                         // its script is preempted, see sched_preempt.go
 	commitsFirst                        // the turn is committed before the command that waits runs
 	isLagging                           // its next command waits until it has taken replies
 	hungUp                              // has gone, but commands that it has sent still run
 	isSlow                              // its last command took long, or takes long to arrive, or it sends very many
 	waitsSlow                           // the command that waits is slow: it need not be tried beside another
-	isBulk                              // a large command is arriving: see bulk.go
+	isBulk                              // a large command is arriving: see sched_throttle.go
 )
 
 // stopped are the states in which no further command is taken from the buffer.
@@ -54,27 +56,28 @@ const stopped = closeAfter | closed | isBlocked | isPaused
 // conn is the connection of one client. It belongs to the loop. If the poller cannot watch the connection,
 // it has a stream, which the loop shares with the stream's two goroutines.
 type conn struct {
-	s       *Server
-	id      uint64
-	fd      int     // -1: closed, or served by a stream
-	stream  *stream // nil: polled
-	secure  *secure // nil: no TLS, or that of a stream
-	unix    bool
-	remote  net.IP // nil for Unix sockets and in-process clients
-	addr    string // host:port of the peer
-	laddr   string
-	flags   connFlags
-	in      resp.Reader
-	out     resp.Writer // everything not yet sent, held replies included
-	sent    int         // bytes of out.Buf that were sent
-	holds   []hold      // replies in out that wait for a commit
-	db      *engine.DB
-	user    *acl.User
-	authed  bool
-	name    string
-	libName string
-	libVer  string
-	trace   string // the traceparent of CLIENT SETINFO
+	s        *Server
+	id       uint64
+	fd       int             // -1: closed, or served by a stream
+	stream   *stream         // nil: polled
+	internal *internalClient // nil: it has a socket or a stream
+	secure   *secure         // nil: no TLS, or that of a stream
+	unix     bool
+	remote   net.IP // nil for Unix sockets and in-process clients
+	addr     string // host:port of the peer
+	laddr    string
+	flags    connFlags
+	in       resp.Reader
+	out      resp.Writer // everything not yet sent, held replies included
+	sent     int         // bytes of out.Buf that were sent
+	holds    []hold      // replies in out that wait for a commit
+	db       *engine.DB
+	user     *acl.User
+	authed   bool
+	name     string
+	libName  string
+	libVer   string
+	trace    string // the traceparent of CLIENT SETINFO
 
 	created   int64 // uptime
 	active    int64 // uptime of the last command
@@ -96,11 +99,11 @@ type conn struct {
 	names    int // bytes of the keys that it watches, and of the channels and prefixes that it has subscribed to
 	notices  int // bytes of output that are invalidations, and may not have been sent: see recount
 	index    int // in clients.all
-	counted  int // its share of memory.clients
-	awaited  int // its share of memory.awaited
+	counted  int // its share of clients.memory
+	awaited  int // its share of clients.awaited
 
-	late      *output // messages that came while its command was set aside
-	settled   int     // the output up to here is known to be the newest, see reads.go
+	late      *output // messages that came while its command was preempted
+	settled   int     // the output up to here is known to be the newest, see cluster_reads.go
 	confirmed uint64  // a follower may run the commands up to this received byte
 }
 
@@ -121,129 +124,26 @@ func (c *conn) Select(ctx *command.Ctx, db int) {
 // Authenticated tells whether the client may run more than AUTH, HELLO, QUIT and RESET.
 func (c *conn) Authenticated() bool { return c.authed }
 
-// clients are all connections.
-type clients struct {
-	all      []*conn
-	byID     map[uint64]*conn
-	byFD     []*conn
-	lastID   uint64
-	dirty    []*conn // with output to be sent
-	resumed  []*conn // whose buffered commands may run again: see fair.go
-	next     int     // the first in resumed that has not been taken from it in this turn
-	closing  []*conn // closed in this turn
-	monitors []*conn
-	cronLast int // the index in all of the client that cronClients has looked at last
-}
-
 func (s *Server) newConn(fd int) *conn {
 	s.clients.lastID++
-	c := &conn{s: s, id: s.clients.lastID, fd: fd, db: s.ks.DB(0), created: s.clock.Uptime, active: s.clock.Uptime, flags: s.redirects()}
+	c := &conn{s: s, id: s.clients.lastID, fd: fd, db: s.ks.DB(0), created: s.clock.Uptime, active: s.clock.Uptime, flags: s.router.defaultFlags()}
 	c.in.MaxBulk, c.in.Spare = s.config.ProtoMaxBulkLen, &s.sockets.spareIn
 	c.out.Spare = &s.sockets.spareOut
-	s.setUser(c, s.acl.defaultUser, s.acl.defaultUser.Open())
+	c.setUser(s.acl.defaultUser, s.acl.defaultUser.Open())
 	return c
 }
 
 // setUser makes u the client's user.
-func (s *Server) setUser(c *conn, u *acl.User, authenticated bool) {
+func (c *conn) setUser(u *acl.User, authenticated bool) {
 	c.user, c.authed = u, authenticated
 	c.in.Unauthenticated = !authenticated
 }
 
-func (l *clients) add(c *conn) {
-	c.index = len(l.all)
-	l.all = append(l.all, c)
-	l.byID[c.id] = c
-	if c.fd >= 0 {
-		for len(l.byFD) <= c.fd {
-			l.byFD = append(l.byFD, nil)
-		}
-		l.byFD[c.fd] = c
-	}
-}
-
-// process runs every complete command that the connection has received, unless one of them stops the connection.
-func (s *Server) process(c *conn) {
-	s.env.Mark = 0
-	defer s.containParser(c)
-	used := share{uptime: s.clock.UptimeNanos}
-	for c.flags&stopped == 0 && !s.mustYield(c) {
-		s.running.parsing = true
-		args, err := c.in.Next()
-		s.running.parsing = false
-		if err != nil {
-			s.stats.ProtocolErrors++
-			c.out.Error(err.Error())
-			s.clients.wrote(c)
-			c.flags |= closeAfter
-			break
-		}
-		if args == nil {
-			break
-		}
-		s.execute(c, args)
-		if s.busy.depth == 0 && (s.commitIfLarge() || used.up(s)) && c.in.Pending() > 0 {
-			s.clients.resumeLater(c) // after other clients
-			c.flags |= isSlow
-			break
-		}
-	}
-	if c.flags&closed == 0 {
-		c.in.Keep()
-		s.recount(c)
-		s.checkQueryBuffer(c)
-	}
-}
-
-// unauthQueryBuffer is how much an unauthenticated client may send without a complete command.
-const unauthQueryBuffer = 1 << 20
-
-func (s *Server) checkQueryBuffer(c *conn) {
-	if n := c.in.Pending(); n > s.config.ClientQueryBufferLimit || n > unauthQueryBuffer && !c.authed {
-		s.opts.Log.Warn("closing client that reached max query buffer length", "client", c)
-		s.stats.QueryBufferDisconnects++
-		s.close(c)
-	}
-}
-
-// keepOutput is the largest output buffer that a connection keeps when it is empty.
-const keepOutput = 16 << 10
-
-// close drops the connection and everything it holds. The socket itself is closed at the end of the turn.
-// Until then, the system cannot give its descriptor to a new connection, which would get the old one's events.
-func (s *Server) close(c *conn) {
-	if c.flags&closed != 0 {
-		return
-	}
-	s.logClient("client disconnected", c)
-	s.forget(c)
-	c.flags |= closed
-	s.memory.clients -= int64(c.counted)
-	s.memory.awaited -= int64(c.awaited)
-	c.counted, c.awaited = 0, 0
-	last := len(s.clients.all) - 1
-	s.clients.all[c.index] = s.clients.all[last]
-	s.clients.all[c.index].index = c.index
-	s.clients.all[last] = nil
-	s.clients.all = s.clients.all[:last]
-	delete(s.clients.byID, c.id)
-	if c.flags&isBulk != 0 {
-		s.bulk.drop(c)
-	}
-	if c.secure != nil && c.secure.handshake != nil {
-		s.tls.handshakes.abandon(c.secure.handshake)
-	}
-	if c.fd >= 0 {
-		s.clients.byFD[c.fd] = nil
-		s.sockets.poll.Remove(c.fd)
-		s.clients.closing = append(s.clients.closing, c)
-		return
-	}
-	c.closeSocket()
-}
-
 // closeSocket closes the socket.
 func (c *conn) closeSocket() {
+	if c.internal != nil {
+		c.internal.sink.closed()
+	}
 	if c.stream != nil {
 		c.stream.finish(c.flags&closeAfter == 0)
 	}
@@ -256,19 +156,51 @@ func (c *conn) closeSocket() {
 	}
 }
 
+// release removes a connection that is being closed from every subsystem.
+func (s *Server) release(c *conn) {
+	s.forget(c)
+	if c.flags&isBulk != 0 {
+		s.bulk.drop(c)
+	}
+	if c.secure != nil && c.secure.handshake != nil {
+		s.tls.handshakes.abandon(c.secure.handshake)
+	}
+}
+
 // forget ends the connection's wait, transaction, subscriptions, tracking, MONITOR and debug session. RESET
 // does the same.
 func (s *Server) forget(c *conn) {
-	s.unwait(c)
-	s.discard(c)
-	s.unwatch(c)
+	s.waits.remove(c)
+	s.watches.discard(c)
+	s.watches.unwatch(c)
 	if c.flags&asksSentinel != 0 {
-		s.member.sentinel.hub.unsubscribeAll(c)
+		s.sentinel.hub.unsubscribeAll(c)
 	} else {
 		s.hub.unsubscribeAll(c)
 	}
-	s.stopTracking(c)
-	s.clients.stopMonitor(c)
+	s.tracked.stop(c)
+	s.monitors.stop(c)
 	s.scripts.ForgetDebug(c.id)
 	c.paused, c.told, c.flags = nil, told{}, c.flags&^(isPaused|waitsSlow)
+}
+
+// LogValue implements slog.LogValuer.
+func (c *conn) LogValue() slog.Value {
+	if c == nil {
+		return slog.StringValue("none")
+	}
+	return slog.StringValue(c.describe())
+}
+
+// executing reports whether the client's own script is running or preempted. Its next commands must wait, and lie in the buffer
+// that has the script's arguments.
+func (c *conn) executing() bool { return c == c.s.running.client || c.flags&isPreempted != 0 }
+
+// postpone keeps a command that must wait. continueClient runs it.
+func (c *conn) postpone(args [][]byte) {
+	c.paused, c.kept = cloneArgs(args), 0
+	for _, a := range args {
+		c.kept += len(a) + int(unsafe.Sizeof(a))
+	}
+	c.flags |= isPaused
 }

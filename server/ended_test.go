@@ -21,7 +21,7 @@ func TestEndedServerIsSilent(t *testing.T) {
 		defer unix.Close(pair[1])
 		pairs = append(pairs, pair)
 	}
-	s.arrived(arrival{})
+	s.inbox.arrived(arrival{})
 	s.Wake()
 	for _, pair := range pairs {
 		for _, fd := range pair {

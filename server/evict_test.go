@@ -37,8 +37,8 @@ func TestAnnouncedCommandsCount(t *testing.T) {
 		if s.stats.EvictedClients != 1 {
 			t.Errorf("%d clients were evicted, not 1", s.stats.EvictedClients)
 		}
-		if s.measureMemory(); s.memory.awaited != 0 {
-			t.Errorf("%d bytes are awaited, and all have come", s.memory.awaited)
+		if s.measureMemory(); s.clients.awaited != 0 {
+			t.Errorf("%d bytes are awaited, and all have come", s.clients.awaited)
 		}
 	})
 }

@@ -6,7 +6,7 @@ import (
 
 // The way of one command, from top to bottom:
 //
-//	execute   called by process (conn.go) for each command that a client has sent
+//	execute   called by process for each command that a client has sent
 //	dispatch  finds the command, asks command.Check, then queues, parks or runs it
 //	call      runs its handler by command.Call
 //	endUnit   tells other clients what has changed, and makes the reply wait until it is durable
@@ -20,106 +20,153 @@ type running struct {
 	invalidated int    // touches of the unit that tracking clients have been told of
 	units       uint64 // finished
 	exec        execution
-	resting     resting
+	yielding    yielding
 	told        told
 	toldBefore  told  // the command runs again
-	aside       int64 // when the command was set aside for the first time, ns
-	away        int64 // ns that it was set aside since then
+	preemptedAt int64 // when the command was preempted for the first time, ns
+	away        int64 // ns that it was preempted since then
 }
 
 // told counts what monitors and the log have been told of a command. A command that must run again does not repeat it.
 type told struct{ monitor, log int }
 
+// process runs every complete command that the connection has received, unless one of them stops the connection.
+func (s *Server) process(c *conn) {
+	s.env.Mark = 0
+	defer s.containParser(c)
+	used := share{uptime: s.clock.UptimeNanos}
+	for c.flags&stopped == 0 && !s.mustYield(c) {
+		if c.internal != nil && c.in.Pending() == 0 {
+			c.internal.feed(c)
+		}
+		s.running.parsing = true
+		args, err := c.in.Next()
+		s.running.parsing = false
+		if err != nil {
+			s.stats.ProtocolErrors++
+			c.out.Error(err.Error())
+			s.clients.wrote(c)
+			c.flags |= closeAfter
+			break
+		}
+		if args == nil {
+			break
+		}
+		s.execute(c, args)
+		if s.busy.depth == 0 && (s.commitIfLarge() || used.up(s)) && c.in.Pending() > 0 {
+			s.clients.resumeLater(c) // after other clients
+			c.flags |= isSlow
+			break
+		}
+	}
+	if c.flags&closed == 0 {
+		c.in.Keep()
+		s.clients.recount(c)
+		s.clients.checkQueryBuffer(c)
+	}
+}
+
 // execute runs one command of a client. args lie in the client's buffer.
 func (s *Server) execute(c *conn, args [][]byte) {
 	from := len(c.out.Buf)
-	c.out.Limit = s.outputRoom(c)
+	c.out.Limit = s.clients.outputRoom(c)
 	c.active = s.clock.Uptime
 	outer := s.running.client
 	s.running.client = c
 	s.dispatch(c, args, from)
 	s.running.client = outer
 	if c.stream != nil && c.stream.late != nil {
-		s.arrived(arrival{c, c.stream.late})
+		s.inbox.arrived(arrival{c, c.stream.late})
 		c.stream.late = nil
 	}
 	if c.flags&(replyOff|replySkip|replySkipNext) != 0 && c.flags&isPaused == 0 {
 		dropReply(c, from)
 	}
 	if c.late != nil {
-		s.addLate(c)
+		s.gate.addLate(c)
 	}
 	if len(c.out.Buf) > from {
 		s.clients.wrote(c)
-		s.limitOutput(c)
+		s.clients.limitOutput(c)
 	} else if c.flags&closeAfter != 0 {
 		s.clients.wrote(c)
 	}
 }
 
-// dispatch refuses a command, queues it for EXEC, parks it until CLIENT PAUSE ends, or runs it as a unit.
+// dispatch takes a command through its stages. A stage that returns true has dealt with the command. The reply begins at
+// offset from of the client's output.
 func (s *Server) dispatch(c *conn, args [][]byte, from int) {
 	x := &s.ctx
 	x.Spec, x.Args = nil, args
-	s.running.told, s.running.aside, s.running.away = told{}, 0, 0
+	s.running.told, s.running.preemptedAt, s.running.away = told{}, 0, 0
 	defer s.contain(c, x, c.db, from, s.running.units)
 	switch {
 	case c.flags&fromNode != 0:
 		s.fromNode(c, args)
-		return
 	case c.flags&asksSentinel != 0:
-		s.sentinelCall(c, args)
-		return
+		s.sentinel.call(x, c, args)
+	case s.unknown(c, x):
+	case s.refusedOrRouted(c, x):
+	case s.paused.until != 0 && s.paused.mustWait(c, x):
+		c.postpone(args)
+	case c.flags&inMulti != 0 && !s.runsInMulti(x.Spec):
+		c.tx.queue(x.Spec, args)
+		c.out.Status("QUEUED")
+		s.gate.hold(c, from, s.ks.SawNamed())
+	default:
+		s.runUnit(c, x, from)
 	}
-	spec, err := s.table.Resolve(args)
+}
+
+// unknown looks the command up and completes x. It rejects a command that does not exist.
+func (s *Server) unknown(c *conn, x *command.Ctx) bool {
+	spec, err := s.table.Resolve(x.Args)
 	if err != nil {
-		if isHTTP(args[0]) {
+		if isHTTP(x.Args[0]) {
 			s.dropHTTP(c)
-			return
+		} else {
+			s.reject(c, nil, err.Error())
 		}
-		s.reject(c, nil, err.Error())
-		return
+		return true
 	}
 	c.last = spec
-	x.DB, x.Client, x.Spec, x.Args, x.Reply, x.Mode = c.db, c, spec, args, &c.out, command.FromClient
+	x.DB, x.Client, x.Spec, x.Reply, x.Mode = c.db, c, spec, &c.out, command.FromClient
 	if c.flags&inMulti != 0 {
 		x.Mode = command.Queueing
 	}
+	return false
+}
+
+// refusedOrRouted runs command.Check. If the command cannot run here and now, it is rejected, sent to the leader or parked.
+func (s *Server) refusedOrRouted(c *conn, x *command.Ctx) bool {
 	if s.busy.depth == 0 {
 		s.env.OutOfMemory = !s.evict() // first, so that tracking clients get their invalidations before the reply
 	}
-	if err := command.Check(x); err != nil {
-		switch err {
-		case errRelay:
-			err = s.relay(c, args)
-		case errAsk:
-			err = s.askLeader(x, args)
-		}
-		switch err {
-		case nil:
-			return
-		case errPark:
-			s.park(c, args)
-			return
-		case errConfirm:
-			s.confirm(c, args)
-			return
-		}
-		spec.Usage().Rejected++
-		s.reject(c, spec, err.Error())
-		return
+	err := command.Check(x)
+	switch err {
+	case nil:
+		return false
+	case errRelay:
+		err = s.relay(c, x.Args)
+	case errAsk:
+		err = s.askLeader(x, x.Args)
 	}
-	if s.paused.until != 0 && s.mustWait(c, x) {
-		c.postpone(args)
-		return
+	switch err {
+	case nil:
+	case errPark:
+		s.router.park(c, x.Args)
+	case errConfirm:
+		s.router.confirm(c, x.Args)
+	default:
+		x.Spec.Usage().Rejected++
+		s.reject(c, x.Spec, err.Error())
 	}
-	if c.flags&inMulti != 0 && !s.runsInMulti(spec) {
-		c.tx.queue(spec, args)
-		c.out.Status("QUEUED")
-		s.hold(c, from, s.ks.SawNamed())
-		return
-	}
-	s.monitorScript(c, spec, args)
+	return true
+}
+
+// runUnit runs the command as an execution unit: its writes commit together, or are rolled back together.
+func (s *Server) runUnit(c *conn, x *command.Ctx, from int) {
+	s.monitors.script(c, x.Spec, x.Args)
 	if s.busy.depth > 0 {
 		command.Call(x) // inside the open unit of the script: such commands touch no key
 		return
@@ -127,7 +174,7 @@ func (s *Server) dispatch(c *conn, args [][]byte, from int) {
 	if s.scripts.Debugging(c.id) {
 		s.commit() // a debug session may last long, and earlier replies must not wait for it
 	}
-	s.ks.NoTouch = c.flags&noTouch != 0 && spec != s.specs.touch
+	s.ks.NoTouch = c.flags&noTouch != 0 && x.Spec != s.specs.touch
 	s.running.replyAt = len(c.out.Buf)
 	s.ks.Begin(true)
 	s.call(c, x, from)
@@ -149,7 +196,7 @@ func (s *Server) call(c *conn, x *command.Ctx, from int) {
 		return
 	}
 	s.ks.RollbackTo(save)
-	s.dropPushes(mark)
+	s.pushes.drop(mark)
 	c.out.Buf = c.out.Buf[:from]
 	s.reject(c, spec, command.ErrUnitTooLarge.Error())
 }
@@ -161,7 +208,7 @@ func (s *Server) reject(c *conn, spec *command.Spec, text string) {
 		c.flags |= dirtyExec
 	}
 	if spec != nil && spec == s.specs.exec {
-		s.discard(c)
+		s.watches.discard(c)
 		if !isRedirection(text) {
 			text = execAborted + text[skipCode(text):]
 		}
@@ -171,7 +218,7 @@ func (s *Server) reject(c *conn, spec *command.Spec, text string) {
 	// A reply that is held while a script is busy would wait for the end of the script. This error says how
 	// to stop it, so it goes out at once.
 	if s.busy.depth == 0 {
-		s.hold(c, from, s.ks.SawNamed())
+		s.gate.hold(c, from, s.ks.SawNamed())
 	}
 }
 
@@ -216,11 +263,11 @@ func (c *conn) Refuses(x *command.Ctx) error {
 // unit of the loop itself, such as expiry.
 func (s *Server) endUnit(c *conn, from int) {
 	if s.ks.HasEvents() {
-		s.ks.EachEvent(s.publishEvent)
+		s.ks.EachEvent(s.hub.publishEvent)
 	}
-	if (s.observers > 0 || len(s.tracked.keys) > 0) && s.ks.UnitTouched() {
+	if (s.waits.count > 0 || len(s.watches.byKey) > 0 || s.tracked.active()) && s.ks.UnitTouched() {
 		s.ks.Touched(0, s.touched)
-		s.invalidateTouched()
+		s.tracked.invalidateTouched()
 	}
 	o := s.ks.End()
 	s.running.units++
@@ -234,19 +281,19 @@ func (s *Server) endUnit(c *conn, from int) {
 		seq = s.ks.Turn()
 	}
 	if c != nil && seq > s.gate.durable {
-		s.hold(c, from, seq)
+		s.gate.hold(c, from, seq)
 	}
 	if o.Apart {
 		s.scriptEnded()
 	}
 	if s.pushes.list.len() > 0 {
-		s.deliver(seq)
+		s.pushes.deliver(seq)
 	}
 	if len(s.waits.ready) > 0 {
 		s.serveWaits()
 	}
 	if o.Apart {
-		s.commit() // the next long script can be set aside only if it changes no key that this turn has changed
+		s.commit() // the next long script can be preempted only if it changes no key that this turn has changed
 	}
 }
 
@@ -254,10 +301,10 @@ func (s *Server) endUnit(c *conn, from int) {
 // stands for the whole database.
 func (s *Server) touched(db int, key []byte) {
 	if key == nil {
-		s.watches.flushed(s, db)
+		s.watches.flushed(db)
 		s.waits.flushed(db)
 		return
 	}
-	s.watches.changed(s, db, key)
+	s.watches.changed(db, key)
 	s.waits.changed(db, key)
 }

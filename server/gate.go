@@ -1,5 +1,7 @@
 package server
 
+import "github.com/evald/evald/server/internal/clock"
+
 // The reply gate: no client learns of a state that a crash could undo.
 //
 // The reply to a unit waits for the turn in which the unit wrote, or for the newest turn from which it read. Whatever the
@@ -7,6 +9,10 @@ package server
 
 // gate holds replies back until their turn is durable.
 type gate struct {
+	clock   *clock.Clock
+	clients *clients
+
+	enabled bool    // the server has a store
 	durable uint64  // newest durable turn that the loop knows of
 	held    []*conn // the connections with held replies
 	more    bool    // replies of durable turns are left for the next turn of the loop
@@ -22,8 +28,8 @@ type hold struct {
 }
 
 // hold holds back what c has written from offset from on, until turn seq is durable.
-func (s *Server) hold(c *conn, from int, seq uint64) {
-	if s.store == nil || seq <= s.gate.durable || from == len(c.out.Buf) || c.flags&closed != 0 {
+func (g *gate) hold(c *conn, from int, seq uint64) {
+	if !g.enabled || seq <= g.durable || from == len(c.out.Buf) || c.flags&closed != 0 {
 		return
 	}
 	if n := len(c.holds); n > 0 && c.holds[n-1].seq >= seq {
@@ -32,7 +38,7 @@ func (s *Server) hold(c *conn, from int, seq uint64) {
 	c.holds = append(c.holds, hold{from, seq})
 	if c.flags&holding == 0 {
 		c.flags |= holding
-		s.gate.held = append(s.gate.held, c)
+		g.held = append(g.held, c)
 	}
 }
 
@@ -54,7 +60,7 @@ func (s *Server) acknowledge() {
 		s.commits.gathering.end(s.clock.Now(), len(g.held))
 	}
 	left := len(g.held)
-	if s.hasReaders() {
+	if s.gate.hasReaders() {
 		left = ackBatch
 	}
 	g.durable, g.more = durable, false
@@ -99,14 +105,14 @@ const readersGone = 10
 
 // noteReaders notes whether any client got a reply in this turn that needs no commit. It runs before the turn is
 // committed. Replies that were held for an earlier commit do not count.
-func (s *Server) noteReaders() {
-	for _, c := range s.clients.dirty[s.gate.acked:] {
+func (g *gate) noteReaders() {
+	for _, c := range g.clients.dirty[g.acked:] {
 		if c.sent < len(c.out.Buf) && len(c.holds) == 0 {
-			s.gate.lastRead = s.clock.Uptime
+			g.lastRead = g.clock.Uptime
 			return
 		}
 	}
 }
 
 // hasReaders reports whether there are clients that must not wait for the disk.
-func (s *Server) hasReaders() bool { return s.clock.Uptime-s.gate.lastRead < readersGone }
+func (g *gate) hasReaders() bool { return g.clock.Uptime-g.lastRead < readersGone }

@@ -6,12 +6,12 @@ import (
 )
 
 // One goroutine at a time runs the loop (commit.go). It owns the keyspace, every connection and every list of
-// the server. It shares only the inbox (stream.go), the output of streams and the store with other goroutines.
+// the server. It shares only the inbox (conn_stream.go), the output of streams and the store with other goroutines.
 // A turn of the loop is:
 //
 //	wait for sockets, the inbox, the committer, timers
 //	acknowledge the turns that have become durable
-//	read from each ready connection once (receive.go), run every complete command (execute.go)
+//	read from each ready connection once (conn_read.go), run every complete command (execute.go)
 //	end the waits that have timed out, go on with clients that were stopped
 //	expire and evict, within a budget
 //	hand the turn's rows to the committer
@@ -62,11 +62,11 @@ func (s *Server) turn() bool {
 	if s.follow(); s.ending.stopped {
 		return true
 	}
-	s.goOnHandover()
+	s.advanceTransfer()
 	s.acknowledge()
 	s.takeInbox()
 	s.handleAll(s.sockets.events)
-	s.expireWaits()
+	s.waits.expire()
 	s.cron()
 	s.resume()
 	s.serveBulk()
@@ -82,7 +82,7 @@ func (s *Server) turn() bool {
 
 // endTurn runs what must follow the commit: saving, and sending replies.
 func (s *Server) endTurn() {
-	s.cronSave()
+	s.saving.poll()
 	s.sendReplies()
 }
 
@@ -90,8 +90,8 @@ func (s *Server) endTurn() {
 func (s *Server) tick() {
 	s.clock.Tick(s.ks.NowMicros() * 1000) // the loaded keyspace may be ahead of the clock
 	s.ks.BeginTurn(s.clock.Micros)
-	s.lookAround()
-	s.endPause()
+	s.refreshView()
+	s.paused.endPause()
 	s.applyWriteRefusal()
 }
 
@@ -103,7 +103,7 @@ func (s *Server) applyWriteRefusal() error {
 		s.diskError = s.store.WriteError()
 	}
 	err := s.diskError
-	if err == nil && s.config.MinReplicas > 0 && s.config.MinReplicasLag > 0 && s.goodReplicas() < s.config.MinReplicas {
+	if err == nil && s.config.MinReplicas > 0 && s.config.MinReplicasLag > 0 && s.member.goodReplicas() < s.config.MinReplicas {
 		err = command.ErrNoReplicas
 	}
 	s.env.RefuseWrites = err
@@ -143,22 +143,14 @@ func (s *Server) timeout(since int64) int {
 	return int(min(max(0, next-s.clock.Uptime-since/1e6), cronInterval))
 }
 
-// clientAt returns the client with descriptor fd, or nil.
-func (s *Server) clientAt(fd int) *conn {
-	if fd < len(s.clients.byFD) {
-		return s.clients.byFD[fd]
-	}
-	return nil
-}
-
 func (s *Server) handle(ev poll.Event) {
-	if c := s.clientAt(ev.FD); c != nil {
+	if c := s.clients.at(ev.FD); c != nil {
 		if s.busy.console.of(c) {
 			s.busy.console.ready(ev)
 			return
 		}
 		if ev.Writable {
-			s.writable(c)
+			s.clients.writable(c)
 		}
 		if ev.Readable {
 			s.receive(c)
@@ -180,7 +172,7 @@ func (s *Server) acceptAt(fd int) {
 // expire deletes keys whose time to live is over. Each batch is a unit of its own.
 func (s *Server) expire() {
 	at := s.ks.NextExpire()
-	if at == 0 || at >= s.clock.Millis || s.loading() || s.clock.Uptime < s.expireAgain || !s.member.leads {
+	if at == 0 || at >= s.clock.Millis || s.env.Loading || s.clock.Uptime < s.expireAgain || !s.member.leads {
 		return
 	}
 	start := s.env.Nanotime()
@@ -199,32 +191,6 @@ func (s *Server) expire() {
 // sendReplies sends the output that waits for no commit, and closes the sockets of the connections that
 // were dropped in this turn.
 func (s *Server) sendReplies() {
-	s.sendMany(s.clients.dirty)
-	held := false // by a commit: it tells nothing about a client that it has not taken such output
-	for i := 0; i < len(s.clients.dirty); i++ {
-		c := s.clients.dirty[i]
-		s.clients.dirty[i] = nil
-		c.flags &^= dirtyOut
-		if c.flags&closed == 0 && !c.apart(s) {
-			s.flush(c)
-			s.limitOutput(c)
-			held = held || len(c.holds) > 0
-		}
-	}
-	s.clients.dirty, s.gate.acked = s.clients.dirty[:0], 0
-	if !held {
-		s.evictClients()
-	}
-	if c := s.running.client; c != nil && len(c.out.Buf) > c.sent {
-		s.clients.wrote(c) // the client of a busy script, whose unit is not over
-	}
-	for i, c := range s.clients.closing {
-		s.clients.closing[i] = nil
-		c.closeSocket()
-		if !c.apart(s) { // else its command still uses them
-			c.in.End()
-			c.out.Release()
-		}
-	}
-	s.clients.closing = s.clients.closing[:0]
+	s.gate.acked = 0
+	s.clients.flushAll()
 }

@@ -12,36 +12,21 @@ import (
 // memoryUse has the sizes and rules that maxmemory and INFO need.
 type memoryUse struct {
 	policy  engine.EvictPolicy
-	clients int64 // bytes of all clients
-	awaited int64 // bytes that are still to come of the commands that clients have begun to send
 	startup int64 // bytes of the heap when the server was made
 }
 
 // usedMemory returns the bytes that maxmemory limits: the data, the clients' buffers, and what an empty server
 // takes. They are counted, not measured. The process takes more: docs/memory.md says what for.
-func (s *Server) usedMemory() int64 { return s.memory.startup + s.ks.UsedMemory() + s.memory.clients }
+func (s *Server) usedMemory() int64 { return s.memory.startup + s.ks.UsedMemory() + s.clients.memory }
 
 // emptyServer is the most that counts for a server without data. Its heap may hold more: garbage, and in a test what the
 // test itself has.
 const emptyServer = 4 << 20
 
-// recount notes what c's buffers take now. Invalidations count only when the client could have taken them. Otherwise those of
-// evicted keys would evict more keys, and so on until none is left.
-func (s *Server) recount(c *conn) {
-	n := c.memory()
-	if c.notices > 0 {
-		n -= cap(c.out.Buf) - len(c.out.Buf) + c.notices
-	}
-	awaited := c.in.Awaited()
-	s.memory.clients += int64(n - c.counted)
-	s.memory.awaited += int64(awaited - c.awaited)
-	c.counted, c.awaited = n, awaited
-}
-
 // measureMemory counts the buffers of all clients again, since some may have got messages, and notes the peak.
 func (s *Server) measureMemory() {
 	for _, c := range s.clients.all {
-		s.recount(c)
+		s.clients.recount(c)
 	}
 	s.stats.PeakMemory = max(s.stats.PeakMemory, s.usedMemory())
 }
@@ -58,7 +43,7 @@ func (m *memoryReport) Usage() command.MemoryUsage {
 		Peak:      s.stats.PeakMemory,
 		Used:      s.usedMemory(),
 		Startup:   s.memory.startup,
-		Clients:   s.memory.clients,
+		Clients:   s.clients.memory,
 		Allocated: h.Allocated,
 		Active:    h.InUse,
 		Resident:  h.Resident,
@@ -80,7 +65,7 @@ func (s *Server) memoryShares() []command.MemoryShare {
 	}
 	list := []command.MemoryShare{
 		{Name: "data", Bytes: s.ks.UsedMemory(), Limit: maxMemory},
-		{Name: "clients", Bytes: s.memory.clients, Limit: clients},
+		{Name: "clients", Bytes: s.clients.memory, Limit: clients},
 		{Name: "scripts", Bytes: int64(s.scripts.Info().Memory), Limit: int64(s.config.ScriptMaxMemory)},
 		{Name: "undo", Bytes: int64(s.ks.TurnMemory()), Limit: int64(s.config.ScriptMaxMemory)},
 		{Name: "garbage", Bytes: s.gc.Garbage(), Limit: s.gc.Headroom()},

@@ -167,7 +167,7 @@ func TestCommandsThatWaitCount(t *testing.T) {
 	waiting.send("SET k " + strings.Repeat("x", 1<<20))
 	c.untilContains("blocked_clients:1", "INFO clients", 1)
 	count := func() (n int64) {
-		s.Do(func() { s.measureMemory(); n = s.memory.clients })
+		s.Do(func() { s.measureMemory(); n = s.clients.memory })
 		return n
 	}
 	if n := count(); n < 1<<20 || n > 3<<20 {

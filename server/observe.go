@@ -26,12 +26,12 @@ func (s *Server) afterCall(x *command.Ctx, nanos int64) {
 	if r := &s.running; s.hot.Running() && r.client != nil && x.Mode&command.InScript == 0 && x.Spec != s.specs.exec {
 		s.hot.Record(x, nanos, r.units, r.replyAt, len(r.client.out.Buf))
 	}
-	if s.clients.monitors != nil {
-		s.monitorCall(x)
+	if s.monitors.all != nil {
+		s.monitors.call(x)
 	}
 	if len(s.tracked.keys) > 0 && (x.Spec == s.specs.flushall || x.Spec == s.specs.flushdb) && !s.ks.UnitTouched() {
 		// sic: an empty database counts too, since clients may cache that a key is missing.
-		s.invalidateAll()
+		s.tracked.invalidateAll()
 	}
 	c, ok := x.Client.(*conn)
 	if !ok {
@@ -44,7 +44,7 @@ func (s *Server) afterCall(x *command.Ctx, nanos int64) {
 		}
 	}
 	if c != nil && c.tracking != nil {
-		s.recordRead(c, x)
+		s.tracked.recordRead(c, x)
 		if x.Mode&(command.InMulti|command.InScript) == 0 {
 			c.forgetCaching(x.Spec)
 		}

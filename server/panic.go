@@ -54,10 +54,10 @@ func (s *Server) contain(c *conn, x *command.Ctx, db *engine.DB, from int, units
 			s.scriptEnded()
 		}
 		s.scripts.Abort()
-		s.dropPushes(0)
+		s.pushes.drop(0)
 		from = s.running.replyAt
 	case s.running.units != units: // the unit has ended and its reply stands: only work for other clients was left
-		s.dropPushes(0)
+		s.pushes.drop(0)
 		s.waits.serving = false
 		return
 	}
@@ -103,11 +103,11 @@ func (s *Server) failInternally(c *conn, x *command.Ctx, from, number int, saw u
 	}
 	c.takeBack(max(from, c.sent))
 	if c.wait != nil {
-		s.unblock(c)
+		s.waits.unblock(c)
 	}
 	from = len(c.out.Buf)
 	s.reject(c, spec, fmt.Sprintf(textInternal, number))
-	s.hold(c, from, saw)
+	s.gate.hold(c, from, saw)
 	s.clients.wrote(c)
 	if spec != nil && (spec.Group == command.GroupConnection || spec.Group == command.GroupPubSub) {
 		// Undo restores the data, but not the connection. Its state may not be the one that the client expects.

@@ -1,10 +1,24 @@
 package server
 
-import "github.com/evald/evald/command"
+import (
+	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine"
+	"github.com/evald/evald/server/internal/clock"
+)
 
 // During CLIENT PAUSE, commands wait in their connections, and no key expires or is evicted. Only pause,
 // unpause and endPause begin or end a pause. endPause runs whenever the clock is read. So clients and
 // keyspace always agree whether there is a pause.
+
+// pauser implements CLIENT PAUSE.
+type pauser struct {
+	clock   *clock.Clock
+	ks      *engine.Keyspace
+	clients *clients
+	specs   *special
+
+	paused
+}
 
 // paused says how long commands wait.
 type paused struct {
@@ -13,15 +27,15 @@ type paused struct {
 }
 
 // mustWait reports whether a command must wait for the end of the present pause.
-func (s *Server) mustWait(c *conn, x *command.Ctx) bool {
+func (p *pauser) mustWait(c *conn, x *command.Ctx) bool {
 	spec := x.Spec
-	if spec == s.specs.clientUnpause || spec == s.specs.clientPause && s.paused.all {
-		return spec == s.specs.clientPause
+	if spec == p.specs.clientUnpause || spec == p.specs.clientPause && p.all {
+		return spec == p.specs.clientPause
 	}
-	if s.paused.all {
+	if p.all {
 		return true
 	}
-	if spec == s.specs.exec {
+	if spec == p.specs.exec {
 		for _, q := range c.tx.queued {
 			if mayWrite(q.spec, q.args) {
 				return true
@@ -38,29 +52,29 @@ func mayWrite(spec *command.Spec, args [][]byte) bool {
 }
 
 // pause stops commands until the given uptime. If there is a pause already, the later end counts.
-func (s *Server) pause(until int64, all bool) {
-	if until > s.paused.until {
-		s.paused.until = until
+func (p *pauser) pause(until int64, all bool) {
+	if until > p.until {
+		p.until = until
 	}
-	s.paused.all = s.paused.all || all
-	s.ks.ExpirePaused = true
+	p.all = p.all || all
+	p.ks.ExpirePaused = true
 }
 
 // unpause ends the pause. The waiting commands run later in this turn. Their clients stay stopped until
 // then, because the commands that they sent afterwards must also run afterwards.
-func (s *Server) unpause() {
-	s.paused.until, s.paused.all = 0, false
-	s.ks.ExpirePaused = false
-	for _, c := range s.clients.all {
+func (p *pauser) unpause() {
+	p.until, p.all = 0, false
+	p.ks.ExpirePaused = false
+	for _, c := range p.clients.all {
 		if c.flags&isPaused != 0 {
-			s.clients.resumeLater(c)
+			p.clients.resumeLater(c)
 		}
 	}
 }
 
 // endPause ends a pause whose time is over.
-func (s *Server) endPause() {
-	if s.paused.until != 0 && s.clock.Uptime >= s.paused.until {
-		s.unpause()
+func (p *pauser) endPause() {
+	if p.until != 0 && p.clock.Uptime >= p.until {
+		p.unpause()
 	}
 }

@@ -101,7 +101,7 @@ func TestPauseAtAnyCommand(t *testing.T) {
 			}
 			if rng.IntN(3) == 0 {
 				p.tick()
-				p.expireWaits()
+				p.waits.expire()
 				p.resume()
 				p.expire()
 			}
@@ -112,7 +112,7 @@ func TestPauseAtAnyCommand(t *testing.T) {
 		p.now += 1e6
 		for len(p.clients.resumed) > 0 || p.paused.until != 0 || len(p.waits.timers) > 0 {
 			p.tick()
-			p.expireWaits()
+			p.waits.expire()
 			p.resume()
 		}
 		for _, c := range clients {

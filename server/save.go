@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/clock"
 	"github.com/evald/evald/server/internal/rdbfile"
 )
 
@@ -21,6 +23,17 @@ import (
 
 // saving is the state of saves. The loop owns it.
 type saving struct {
+	config    *config.Table
+	clock     *clock.Clock
+	log       *slog.Logger
+	ks        *engine.Keyspace
+	env       *command.Env
+	sockets   *sockets
+	rdbFile   bool          // Options.RDBFile
+	noSave    string        // Options.NoSave
+	libraries func() []byte // returns the payload of FUNCTION DUMP
+
+	store    Store         // nil: nothing is durable
 	asked    bool          // BGSAVE was called in this turn
 	done     chan error    // nil: none is under way
 	began    time.Time     // of the one under way
@@ -41,7 +54,7 @@ const errSaveInProgress command.Error = "ERR Background save already in progress
 
 // save makes a copy and replies when it is there. SAVE
 func (s *Server) save(x *command.Ctx) error {
-	if err := s.saving.refusal(s.opts.NoSave); err != nil {
+	if err := s.saving.refusal(); err != nil {
 		return err
 	}
 	if err := s.saveInCommand(); err != nil {
@@ -52,10 +65,10 @@ func (s *Server) save(x *command.Ctx) error {
 }
 
 // refusal returns why no save can begin, or nil.
-func (sv *saving) refusal(noSave string) error {
+func (sv *saving) refusal() error {
 	switch {
-	case noSave != "":
-		return command.Error("ERR cannot save: " + noSave)
+	case sv.noSave != "":
+		return command.Error("ERR cannot save: " + sv.noSave)
 	case sv.done != nil || sv.asked:
 		return errSaveInProgress
 	}
@@ -67,21 +80,21 @@ func (s *Server) saveInCommand() error {
 	if s.store == nil && s.ks.Apart() {
 		panic(engine.Conflict{})
 	}
-	s.endSave()
+	s.saving.wait()
 	s.commitUnit()
-	s.beginSave()
-	return s.saveDone(<-s.saving.done)
+	s.saving.begin()
+	return s.saving.finish(<-s.saving.done)
 }
 
 // bgsave has a copy made beside the loop. BGSAVE [SCHEDULE]
-func (s *Server) bgsave(x *command.Ctx) error {
+func (sv *saving) bgsave(x *command.Ctx) error {
 	if len(x.Args) > 2 || len(x.Args) == 2 && !x.Is(1, "schedule") {
 		return command.ErrSyntax
 	}
-	if err := s.saving.refusal(s.opts.NoSave); err != nil {
+	if err := sv.refusal(); err != nil {
 		return err
 	}
-	s.saving.asked = true
+	sv.asked = true
 	x.Reply.Status("Background saving started")
 	return nil
 }
@@ -97,59 +110,57 @@ func (s *Server) commitUnit() {
 // saveRetry is how many seconds a save point waits after a save that has failed.
 const saveRetry = 5
 
-// scheduleSave asks for a save if one of the save points is due: so many changes, and so many seconds since the last one.
-func (s *Server) scheduleSave() {
-	sv := &s.saving
-	if s.config.Save == "" || s.store == nil || sv.done != nil || sv.asked {
+// schedule asks for a save if one of the save points is due: so many changes, and so many seconds since the last one.
+func (sv *saving) schedule() {
+	if sv.config.Save == "" || sv.store == nil || sv.done != nil || sv.asked {
 		return
 	}
-	now, changes := s.clock.Millis/1000, s.ks.Stats().Dirty-s.saving.savedDirty
+	now, changes := sv.clock.Millis/1000, sv.ks.Stats().Dirty-sv.savedDirty
 	if sv.failed && now < sv.tried+saveRetry {
 		return
 	}
-	for seconds, least := range config.SavePoints(s.config.Save) {
-		if changes >= uint64(least) && now-s.saving.lastSave > int64(seconds) {
-			s.opts.Log.Info("A save point is reached", "changes", changes, "seconds", now-s.saving.lastSave)
+	for seconds, least := range config.SavePoints(sv.config.Save) {
+		if changes >= uint64(least) && now-sv.lastSave > int64(seconds) {
+			sv.log.Info("A save point is reached", "changes", changes, "seconds", now-sv.lastSave)
 			sv.asked = true
 			return
 		}
 	}
 }
 
-// cronSave begins the save that was asked for, and takes the result of one that has ended. It runs when the store has the
+// poll begins the save that was asked for, and takes the result of one that has ended. It runs when the store has the
 // turn.
-func (s *Server) cronSave() {
-	if s.saving.asked && (s.store != nil || !s.ks.Apart()) {
-		s.saving.asked = false
-		s.beginSave()
+func (sv *saving) poll() {
+	if sv.asked && (sv.store != nil || !sv.ks.Apart()) {
+		sv.asked = false
+		sv.begin()
 	}
-	if s.saving.done == nil {
+	if sv.done == nil {
 		return
 	}
 	select {
-	case err := <-s.saving.done:
-		s.saving.last = time.Since(s.saving.began)
-		_ = s.saveDone(err) // logged, and seen in INFO
+	case err := <-sv.done:
+		sv.last = time.Since(sv.began)
+		_ = sv.finish(err) // logged, and seen in INFO
 	default:
 	}
 }
 
-func (s *Server) beginSave() {
-	sv := &s.saving
-	sv.done, sv.began, sv.tried, sv.dirty = make(chan error, 1), time.Now(), s.clock.Millis/1000, s.ks.Stats().Dirty
-	writeRDB := s.rdbWriter()
-	if s.store == nil {
+func (sv *saving) begin() {
+	sv.done, sv.began, sv.tried, sv.dirty = make(chan error, 1), time.Now(), sv.clock.Millis/1000, sv.ks.Stats().Dirty
+	writeRDB := sv.rdbWriter()
+	if sv.store == nil {
 		sv.done <- writeRDB()
 		return
 	}
-	store, dir, keep, done := s.store, filepath.Join(s.config.Dir, saveFolder), s.config.BackupKeep, sv.done
+	store, dir, keep, done := sv.store, filepath.Join(sv.config.Dir, saveFolder), sv.config.BackupKeep, sv.done
 	go func() {
 		err := store.SaveCopy(dir, keep)
 		if err == nil {
 			err = writeRDB()
 		}
 		done <- err
-		s.Wake()
+		sv.sockets.wake()
 	}()
 }
 
@@ -160,14 +171,14 @@ type rowStore interface {
 
 // rdbWriter returns the function that writes dbfilename, if the server keeps that file. With a store, any goroutine may
 // call it.
-func (s *Server) rdbWriter() func() error {
-	renamed := s.config.DBFilename != s.config.Find("dbfilename").Start // by CONFIG SET
-	store, readable := s.store.(rowStore)
-	if !s.opts.RDBFile && !(renamed && readable) {
+func (sv *saving) rdbWriter() func() error {
+	renamed := sv.config.DBFilename != sv.config.Find("dbfilename").Start // by CONFIG SET
+	store, readable := sv.store.(rowStore)
+	if !sv.rdbFile && !(renamed && readable) {
 		return func() error { return nil }
 	}
-	keys, databases := s.ks.WriteRDB, s.ks.Databases()
-	if s.store != nil {
+	keys, databases := sv.ks.WriteRDB, sv.ks.Databases()
+	if sv.store != nil {
 		keys = func(w *rdb.FileWriter) error {
 			if !readable {
 				return errors.ErrUnsupported
@@ -175,7 +186,7 @@ func (s *Server) rdbWriter() func() error {
 			return store.ReadRows(func(scan engine.RowScanner) error { return engine.RowsToRDB(w, scan, databases) })
 		}
 	}
-	path, libraries := filepath.Join(s.config.Dir, s.config.DBFilename), s.scripts.DumpLibraries()
+	path, libraries := filepath.Join(sv.config.Dir, sv.config.DBFilename), sv.libraries()
 	return func() error { return rdbfile.Write(path, RedisVersion, libraries, keys) }
 }
 
@@ -208,23 +219,22 @@ func (s *Server) loadRDB() error {
 	return nil
 }
 
-// saveDone notes a save's end and returns err.
-func (s *Server) saveDone(err error) error {
-	sv := &s.saving
+// finish notes a save's end and returns err.
+func (sv *saving) finish(err error) error {
 	sv.done, sv.failed = nil, err != nil
 	if err != nil {
-		s.opts.Log.Warn("save failed", "error", err)
+		sv.log.Warn("save failed", "error", err)
 		return err
 	}
 	sv.finished++
-	s.saving.lastSave, s.saving.savedDirty = s.clock.Millis/1000, sv.dirty
+	sv.lastSave, sv.savedDirty = sv.clock.Millis/1000, sv.dirty
 	return nil
 }
 
-// endSave waits for the save under way: it uses the store.
-func (s *Server) endSave() {
-	if s.saving.done != nil {
-		_ = s.saveDone(<-s.saving.done)
+// wait waits for the save under way: it uses the store.
+func (sv *saving) wait() {
+	if sv.done != nil {
+		_ = sv.finish(<-sv.done)
 	}
 }
 

@@ -45,33 +45,37 @@ type Server struct {
 
 	sockets   sockets // the poller and what it watches
 	listeners listen.Set
-	heard     heard
-	owed      int64 // ns that the next turn gives to long commands, see share.go
+	batch     readBatch
+	owed      int64 // ns that the next turn gives to long commands, see sched_priority.go
 	lastLong  int   // the descriptor of the client that had such a turn last
 	tls       encryption
 	clients   clients
 	inbox     inbox // work that other goroutines leave for the loop
 	running   running
 	busy      busy
-	beside    beside // turns beside a long script
-	paused    paused // CLIENT PAUSE
+	preempt   preemption
+	paused    pauser // CLIENT PAUSE
 	ending    ending
 
-	store     Store   // nil: nothing is durable
-	member    member  // its place in a cluster
-	bulk      bulk    // large commands
-	commits   commits // how turns become durable
-	gate      gate    // replies that wait for a commit
-	diskError error   // why the store takes no writes, or nil
+	store     Store  // nil: nothing is durable
+	member    member // its place in a cluster
+	router    router
+	acks      replicaAcks
+	sentinel  *sentinel // nil: the port is closed
+	bulk      bulk      // large commands
+	commits   commits   // how turns become durable
+	gate      gate      // replies that wait for a commit
+	diskError error     // why the store takes no writes, or nil
 
-	hub       hub    // channels and who listens to them
-	pushes    pushes // messages of the running unit
-	observers int    // how many watches, waits and tracking clients must hear of changed keys
-	watches   watchTable
-	waits     waits
-	tracked   trackTable
+	hub      hub    // channels and who listens to them
+	pushes   outbox // messages of the running unit
+	monitors monitors
+	watches  watchTable
+	waits    waits
+	tracked  tracker
 
 	acl         accounts
+	params      storedParams
 	memory      memoryUse
 	gc          gctuner.Tuner
 	stats       stats.Counters
@@ -99,11 +103,6 @@ func New(o Options) (*Server, error) {
 	o.ensureDefaults()
 	s := &Server{opts: o}
 	s.ending.done, s.ending.loop = make(chan struct{}), make(chan error, 1)
-	s.clients.byID = map[uint64]*conn{}
-	s.hub = newHub()
-	s.watches.byKey = map[string][]*watch{}
-	s.waits.byKey, s.waits.isReady = map[string][]*wait{}, map[string]bool{}
-	s.tls = newEncryption(o.Certificates)
 	if err := s.configure(); err != nil {
 		return nil, err
 	}
@@ -112,7 +111,6 @@ func New(o Options) (*Server, error) {
 	s.started, s.saving.lastSave = s.clock.Uptime, s.clock.Millis/1000
 	start := time.Now()
 	s.runID = fmt.Sprintf("%016x%016x%08x", o.Random(), o.Random(), uint32(o.Random()))
-	s.tracked = trackTable{keys: map[string]map[uint64]struct{}{}, bcast: map[*conn]struct{}{}}
 	s.env = command.Env{
 		Nanotime:  func() int64 { return int64(time.Since(start)) },
 		MaxBulk:   s.config.ProtoMaxBulkLen,
@@ -120,11 +118,11 @@ func New(o Options) (*Server, error) {
 		AfterCall: s.afterCall,
 		Memory:    (*memoryReport)(s),
 	}
-	s.ks.RegisterRows(userRows, (*userSource)(s))
-	s.ks.RegisterRows(paramRows, (*paramSource)(s))
+	s.ks.RegisterRows(userRows, &s.acl)
+	s.ks.RegisterRows(paramRows, &s.params)
 	s.gc = gctuner.New(o.Guest)
 	s.openScripting()
-	s.ks.OnRest = s.rest
+	s.ks.OnRest = s.yieldPoint
 	s.env.Table = s.commands()
 	s.table = s.env.Table
 	s.findSpecial()
@@ -133,13 +131,13 @@ func New(o Options) (*Server, error) {
 	if err := s.renameCommands(); err != nil {
 		return nil, err
 	}
-	if err := s.loadUsers(); err != nil {
+	if err := s.acl.loadUsers(); err != nil {
 		return nil, err
 	}
 	if err := s.applyAll(); err != nil {
 		return nil, err
 	}
-	if err := s.loadCertificates(); err != nil {
+	if err := s.tls.loadCertificates(); err != nil {
 		return nil, s.config.Blame(firstWord(err), err)
 	}
 	if err := s.openDir(); err != nil {
@@ -155,7 +153,7 @@ func Commands() *command.Table { return new(Server).commands() }
 // commands builds the table of every command.
 func (s *Server) commands() *command.Table {
 	families := append(command.Families(), s.scripts.Commands(), s.connection(), s.client(), s.transactions(),
-		s.pubsub(&s.hub), s.configuration(), s.administration(), s.clusterCommands(),
+		s.hub.commands(), s.configuration(), s.administration(), s.clusterCommands(),
 		command.Family(command.GroupGeneric, []command.Spec{s.migrateSpec()}), command.Docs())
 	return command.NewTable(families...)
 }
@@ -184,7 +182,7 @@ func (s *Server) openDir() (err error) {
 	s.sockets.readBuf = make([]byte, readSize)
 	s.sockets.spareOut.More = 15
 	if s.sockets.poll.Many() {
-		s.sockets.readBuf = make([]byte, len(s.heard.conns)*readMany)
+		s.sockets.readBuf = make([]byte, len(s.batch.conns)*readMany)
 	}
 	if s.opts.OpenStore != nil {
 		if err := checkDir(s.opts.Dir); err != nil {
@@ -281,7 +279,7 @@ func (s *Server) Serve() error {
 	if err != ErrReload {
 		s.opts.Told(Stopping)
 	}
-	s.leaveSettings()
+	s.params.leaveSettings()
 	if cerr := s.closeAll(); err == nil {
 		err = cerr
 	}
@@ -378,14 +376,14 @@ func (s *Server) load() error {
 	if err != nil {
 		return err
 	}
-	s.paramsLoaded()
-	s.takeSettings()
+	s.params.loaded()
+	s.params.takeSettings()
 	if err := s.usersLoaded(); err != nil {
 		return err
 	}
 	s.scripts.Loaded()
 	s.acl.reading, s.env.Loading = false, false
-	s.logSetAside()
+	s.logQuarantined()
 	keys := 0
 	for i := range s.ks.Databases() {
 		keys += s.ks.DB(i).Len()
@@ -395,16 +393,14 @@ func (s *Server) load() error {
 	return nil
 }
 
-func (s *Server) loading() bool { return s.env.Loading }
-
 // closeAll closes everything that New and the clients have opened. It syncs the store first, so that
 // clients that wait for a commit get their replies.
 func (s *Server) closeAll() error {
 	var err error
 	s.gc.Close()
-	s.endSave()
+	s.saving.wait()
 	if s.ending.save { // a failure loses nothing: the store has the data
-		if err := s.rdbWriter()(); err != nil {
+		if err := s.saving.rdbWriter()(); err != nil {
 			s.opts.Log.Warn("save failed", "error", err)
 		}
 	}
@@ -420,7 +416,7 @@ func (s *Server) closeAll() error {
 	for len(s.clients.all) > 0 {
 		c := s.clients.all[len(s.clients.all)-1]
 		c.flags |= closeAfter
-		s.close(c)
+		s.clients.close(c)
 	}
 	s.sendReplies()
 	s.member.relays.endAll()

@@ -43,26 +43,26 @@ func (s *Server) shutdownCmd(x *command.Ctx) error {
 	if s.busy.depth > 0 && !seen["nosave"] {
 		return s.busy.refusal
 	}
-	if s.beside.depth > 0 && !seen["nosave"] {
+	if s.preempt.depth > 0 && !seen["nosave"] {
 		panic(engine.Conflict{}) // it waits for the script
 	}
-	if seen["save"] && s.opts.RDBFile && !s.loading() {
+	if seen["save"] && s.opts.RDBFile && !s.env.Loading {
 		if err := s.saveInCommand(); err != nil && !seen["force"] {
 			return command.Error("ERR Errors trying to SHUTDOWN. Check logs.")
 		}
 	}
-	s.ending.save = !seen["save"] && !seen["nosave"] && s.savesAtExit()
+	s.ending.save = !seen["save"] && !seen["nosave"] && s.saving.savesAtExit()
 	s.opts.Log.Info("Shutting down: SHUTDOWN was called", "client", s.running.client)
-	s.leaveLead()
+	s.stepDownAndStop()
 	return nil
 }
 
 // stopRequested acts on a signal or on Close.
 func (s *Server) stopRequested() {
 	s.opts.Log.Info("Shutting down: " + *s.ending.quit.Swap(nil))
-	s.ending.save = s.savesAtExit()
-	s.leaveLead()
+	s.ending.save = s.saving.savesAtExit()
+	s.stepDownAndStop()
 }
 
 // savesAtExit reports whether a shutdown writes dbfilename. As in Redis it does so if there are save points.
-func (s *Server) savesAtExit() bool { return s.opts.RDBFile && s.config.Save != "" && !s.loading() }
+func (sv *saving) savesAtExit() bool { return sv.rdbFile && sv.config.Save != "" && !sv.env.Loading }

@@ -1,6 +1,10 @@
 package server
 
 import (
+	"cmp"
+	"runtime"
+
+	"github.com/evald/evald/server/certs"
 	"github.com/evald/evald/server/internal/listen"
 	"github.com/evald/evald/server/internal/stats"
 )
@@ -8,9 +12,46 @@ import (
 // wire connects the subsystems. None of them knows the Server: each gets what it uses here, so this function is their
 // dependency graph. The configuration and the keyspace must exist.
 func (s *Server) wire() {
-	cfg, clk, log := s.config, &s.clock, s.opts.Log
+	cfg, clk, log, ks := s.config, &s.clock, s.opts.Log, s.ks
 	s.slow = stats.SlowLog{Config: cfg, Clock: clk}
 	s.latency = stats.Latency{Config: cfg, Clock: clk}
 	s.hot = stats.HotKeys{Clock: clk}
 	s.listeners = listen.Set{Config: cfg, Clock: clk, Log: log}
+
+	// Connections.
+	s.inbox = inbox{sockets: &s.sockets}
+	s.clients = clients{config: cfg, clock: clk, log: log, stats: &s.stats, sockets: &s.sockets, running: &s.running,
+		onClose: s.release, byID: map[uint64]*conn{}}
+	s.gate = gate{clock: clk, clients: &s.clients}
+	s.tls = encryption{config: cfg, clock: clk, log: log, stats: &s.stats, sockets: &s.sockets, clients: &s.clients,
+		inbox: &s.inbox, established: s.admitSecure, receive: s.receive,
+		active:     cmp.Or(s.opts.Certificates, new(certs.InForce)),
+		handshakes: handshakes{maxComputing: max(1, runtime.NumCPU()/2)}}
+
+	// Commands that wait.
+	s.paused = pauser{clock: clk, ks: ks, clients: &s.clients, specs: &s.specs}
+	s.waits = waits{clock: clk, stats: &s.stats, clients: &s.clients, inbox: &s.inbox, byKey: map[string][]*wait{},
+		isReady: map[string]bool{}}
+	s.watches = watchTable{ks: ks, running: &s.running, byKey: map[string][]*watch{}}
+
+	// The cluster.
+	s.member = member{config: cfg, clock: clk, log: log, ks: ks, clients: &s.clients}
+	s.router = router{config: cfg, clock: clk, clients: &s.clients, member: &s.member, specs: &s.specs}
+	s.acks = replicaAcks{ks: ks, member: &s.member, commits: &s.commits, waits: &s.waits,
+		durable: s.opts.OpenStore != nil}
+
+	// Messages to other clients.
+	s.pushes = outbox{config: cfg, ks: ks, clients: &s.clients, gate: &s.gate, running: &s.running}
+	s.hub = newHub(&s.pushes, ks, &s.member)
+	s.tracked = tracker{config: cfg, ks: ks, clients: &s.clients, pushes: &s.pushes, running: &s.running,
+		keys: map[string]map[uint64]struct{}{}, bcast: map[*conn]struct{}{}}
+	s.monitors = monitors{clock: clk, clients: &s.clients, running: &s.running, busy: &s.busy}
+
+	// Stored state other than keys.
+	s.acl = accounts{config: cfg, clock: clk, log: log, stats: &s.stats, ks: ks, env: &s.env, clients: &s.clients,
+		member: &s.member, running: &s.running, flags: s.opts.Config}
+	s.params = storedParams{config: cfg, log: log, ks: ks, env: &s.env, member: &s.member, acl: &s.acl,
+		carried: s.opts.Settings}
+	s.saving = saving{config: cfg, clock: clk, log: log, ks: ks, env: &s.env, sockets: &s.sockets,
+		rdbFile: s.opts.RDBFile, noSave: s.opts.NoSave, libraries: func() []byte { return s.scripts.DumpLibraries() }}
 }

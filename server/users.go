@@ -1,19 +1,34 @@
 package server
 
 import (
+	"log/slog"
 	"slices"
 	"strings"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine"
 	"github.com/evald/evald/server/acl"
 	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/clock"
+	"github.com/evald/evald/server/internal/stats"
 )
 
 // accounts are the users of the running server.
 type accounts struct {
+	config  *config.Table
+	clock   *clock.Clock
+	log     *slog.Logger
+	stats   *stats.Counters
+	ks      *engine.Keyspace
+	env     *command.Env
+	clients *clients
+	member  *member
+	running *running
+	flags   map[string]string // Options.Config
+
 	users       acl.Users
 	defaultUser *acl.User // the user of a new connection
-	log         acl.Log
+	denials     acl.Log
 
 	lines    []config.Setting // the configuration's "user" lines
 	inFile   map[string]bool  // the users that these lines or the aclfile define
@@ -24,12 +39,12 @@ type accounts struct {
 	refused map[string]error // users whose stored rules were refused: they are off
 }
 
-// aclParser returns a parser of rules for the commands and parameters of this moment.
-func (s *Server) aclParser() acl.Parser {
+// parser returns a parser of rules for the commands and parameters of this moment.
+func (ac *accounts) parser() acl.Parser {
 	return acl.Parser{
-		Table:        s.table,
-		AllChannels:  s.config.ACLPubsubDefault == "allchannels",
-		AllowMissing: s.acl.reading,
+		Table:        ac.env.Table,
+		AllChannels:  ac.config.ACLPubsubDefault == "allchannels",
+		AllowMissing: ac.reading,
 	}
 }
 
@@ -39,7 +54,7 @@ func (c *conn) Allowed(x *command.Ctx) error {
 	if refusal == nil {
 		return nil
 	}
-	c.s.logRefusal(c, x.Mode, refusal.Reason, refusal.Object, c.user.Name)
+	c.s.acl.logRefusal(c, x.Mode, refusal.Reason, refusal.Object, c.user.Name)
 	return refusal.Err()
 }
 
@@ -47,8 +62,8 @@ func (c *conn) Allowed(x *command.Ctx) error {
 func (c *conn) ReadsAllKeys(x *command.Ctx) bool { return c.user.ReadsAllKeys(x.Spec, x.Args) }
 
 // logRefusal adds a refusal to ACL LOG and to the statistics.
-func (s *Server) logRefusal(c *conn, mode command.Mode, reason acl.Reason, object, username string) {
-	s.stats.ACLDenied[reason]++
+func (ac *accounts) logRefusal(c *conn, mode command.Mode, reason acl.Reason, object, username string) {
+	ac.stats.ACLDenied[reason]++
 	context := "toplevel"
 	switch {
 	case mode&command.InScript != 0:
@@ -57,36 +72,36 @@ func (s *Server) logRefusal(c *conn, mode command.Mode, reason acl.Reason, objec
 		context = "multi"
 	}
 	event := acl.Event{Reason: reason, Context: context, Object: object, Username: username}
-	s.acl.log.Add(event, c.describe(), s.clock.Millis, s.config.ACLLogMaxLen)
+	ac.denials.Add(event, c.describe(), ac.clock.Millis, ac.config.ACLLogMaxLen)
 }
 
 // replaceUsers makes these the only users.
-func (s *Server) replaceUsers(users acl.Users) {
+func (ac *accounts) replaceUsers(users acl.Users) {
 	if users["default"] == nil {
-		users["default"] = s.newDefaultUser()
+		users["default"] = ac.newDefaultUser()
 	}
-	for _, u := range s.acl.users.Replace(users) {
-		s.dropUser(u)
+	for _, u := range ac.users.Replace(users) {
+		ac.dropUser(u)
 	}
-	for _, name := range s.acl.users.Names() {
-		s.revokeChannels(s.acl.users[name])
+	for _, name := range ac.users.Names() {
+		ac.revokeChannels(ac.users[name])
 	}
 }
 
 // dropUser closes the connections of a user that is gone.
-func (s *Server) dropUser(u *acl.User) {
-	for _, c := range append([]*conn(nil), s.clients.all...) {
+func (ac *accounts) dropUser(u *acl.User) {
+	for _, c := range append([]*conn(nil), ac.clients.all...) {
 		if c.user == u {
-			if c == s.running.client {
-				s.setUser(c, s.acl.defaultUser, false)
+			if c == ac.running.client {
+				c.setUser(ac.defaultUser, false)
 			}
-			s.kill(c, s.running.client)
+			ac.clients.kill(c, ac.running.client)
 		}
 	}
 }
 
 // revokeChannels closes the connections of u that are subscribed to a channel that u may no longer hear.
-func (s *Server) revokeChannels(u *acl.User) {
+func (ac *accounts) revokeChannels(u *acl.User) {
 	mayHear := func(names map[string]struct{}, arePatterns bool) bool {
 		for name := range names {
 			if !u.MayHear(name, arePatterns) {
@@ -95,12 +110,12 @@ func (s *Server) revokeChannels(u *acl.User) {
 		}
 		return true
 	}
-	for _, c := range append([]*conn(nil), s.clients.all...) {
+	for _, c := range append([]*conn(nil), ac.clients.all...) {
 		if c.user != u || c.subs == nil {
 			continue
 		}
 		if !mayHear(c.subs.channels, false) || !mayHear(c.subs.shards, false) || !mayHear(c.subs.patterns, true) {
-			s.kill(c, s.running.client)
+			ac.clients.kill(c, ac.running.client)
 		}
 	}
 }
@@ -109,12 +124,9 @@ func (s *Server) revokeChannels(u *acl.User) {
 // with the user's rules as the value. A user that a file names has no row.
 const userRows = 'U'
 
-// userSource is the server as the source of these rows.
-type userSource Server
-
-func (u *userSource) Row(name []byte) ([]byte, bool) {
-	found := u.acl.users[string(name[1:])]
-	if found == nil || u.acl.inFile[found.Name] {
+func (ac *accounts) Row(name []byte) ([]byte, bool) {
+	found := ac.users[string(name[1:])]
+	if found == nil || ac.inFile[found.Name] {
 		return nil, false
 	}
 	return []byte(found.Rules()), true
@@ -122,47 +134,46 @@ func (u *userSource) Row(name []byte) ([]byte, bool) {
 
 // LoadRow takes a user. If a rule is refused now, the user is off and has no rights until ACL SETUSER gives
 // it some.
-func (u *userSource) LoadRow(name, value []byte) error {
-	s := (*Server)(u)
-	if s.acl.inFile[string(name[1:])] {
-		s.acl.replaced = append(s.acl.replaced, string(name[1:]))
+func (ac *accounts) LoadRow(name, value []byte) error {
+	if ac.inFile[string(name[1:])] {
+		ac.replaced = append(ac.replaced, string(name[1:]))
 		return nil
 	}
-	if s.config.ACLFile == "" {
-		s.putStored(string(name[1:]), string(value))
+	if ac.config.ACLFile == "" {
+		ac.putStored(string(name[1:]), string(value))
 	}
 	return nil
 }
 
 // putStored gives a user the rules of a row. Their commands may belong to a library that is loaded later.
-func (s *Server) putStored(name, rules string) {
-	parser := s.aclParser()
+func (ac *accounts) putStored(name, rules string) {
+	parser := ac.parser()
 	parser.AllowMissing = true
 	next := parser.NewUser(name)
-	delete(s.acl.refused, name)
+	delete(ac.refused, name)
 	if err := parser.Apply(next, strings.Split(rules, " ")); err != nil {
 		next = parser.NewUser(name)
-		s.acl.refused[name] = err
+		ac.refused[name] = err
 	}
-	s.acl.users.Put(next)
+	ac.users.Put(next)
 }
 
 // SetRow does what ACL SETUSER has done on another node. A file of this node wins over it.
-func (u *userSource) SetRow(name, value []byte) {
-	s, user := (*Server)(u), string(name[1:])
-	if s.config.ACLFile != "" || s.acl.inFile[user] {
-		s.opts.Log.Warn("Ignoring the cluster's change to a user that this node takes from a file", "user", user)
+func (ac *accounts) SetRow(name, value []byte) {
+	user := string(name[1:])
+	if ac.config.ACLFile != "" || ac.inFile[user] {
+		ac.log.Warn("Ignoring the cluster's change to a user that this node takes from a file", "user", user)
 		return
 	}
-	u.update(user, func() { s.putStored(user, string(value)) })
-	s.revokeChannels(s.acl.users[user])
+	ac.update(user, func() { ac.putStored(user, string(value)) })
+	ac.revokeChannels(ac.users[user])
 }
 
 // update applies a replicated change to a user. A node that is still catching up after a start may have accepted
 // credentials that the cluster revoked long ago, so it closes the user's connections when it learns of that.
-func (u *userSource) update(name string, change func()) {
-	user := u.acl.users[name]
-	if user == nil || u.member.store == nil || !u.member.view.Syncing {
+func (ac *accounts) update(name string, change func()) {
+	user := ac.users[name]
+	if user == nil || ac.member.store == nil || !ac.member.view.Syncing {
 		change()
 		return
 	}
@@ -170,17 +181,17 @@ func (u *userSource) update(name string, change func()) {
 	change()
 	removed := func(hash string) bool { return !slices.Contains(user.Passwords(), hash) }
 	if !user.Enabled() || !user.NoPass() && (old.NoPass() || slices.ContainsFunc(old.Passwords(), removed)) {
-		(*Server)(u).dropUser(user)
+		ac.dropUser(user)
 	}
 }
 
 // checkReplicated refuses a change to a user that would reach only the leader of a cluster.
-func (u *userSource) checkReplicated(name string) error {
+func (ac *accounts) checkReplicated(name string) error {
 	switch {
-	case u.member.store == nil:
-	case u.config.ACLFile != "":
+	case ac.member.store == nil:
+	case ac.config.ACLFile != "":
 		return command.Error("ERR users in an aclfile are not replicated: edit the file and run ACL LOAD on every node")
-	case u.acl.inFile[name]:
+	case ac.inFile[name]:
 		return command.Error("ERR users in the configuration file are not replicated: " +
 			"edit or remove the user's line on every node, and restart it")
 	}
@@ -188,27 +199,27 @@ func (u *userSource) checkReplicated(name string) error {
 }
 
 // DropRow does what ACL DELUSER has done on another node.
-func (u *userSource) DropRow(name []byte) {
-	s, user := (*Server)(u), string(name[1:])
-	old := s.acl.users[user]
-	if s.config.ACLFile != "" || s.acl.inFile[user] || old == nil {
+func (ac *accounts) DropRow(name []byte) {
+	user := string(name[1:])
+	old := ac.users[user]
+	if ac.config.ACLFile != "" || ac.inFile[user] || old == nil {
 		return
 	}
-	delete(s.acl.refused, user)
-	if old == s.acl.defaultUser {
-		s.acl.users.Put(s.newDefaultUser())
+	delete(ac.refused, user)
+	if old == ac.defaultUser {
+		ac.users.Put(ac.newDefaultUser())
 		return
 	}
-	delete(s.acl.users, user)
-	s.dropUser(old)
+	delete(ac.users, user)
+	ac.dropUser(old)
 }
 
 // touchUser records that a user is about to change or to go, so that the end of the unit writes or removes
 // its row. A user that a file names is kept there, by CONFIG REWRITE or ACL SAVE.
-func (s *Server) touchUser(name string) {
-	delete(s.acl.refused, name)
-	if s.config.ACLFile == "" && !s.acl.inFile[name] {
-		s.ks.TouchRow(append([]byte{userRows}, name...), nil)
+func (ac *accounts) touchUser(name string) {
+	delete(ac.refused, name)
+	if ac.config.ACLFile == "" && !ac.inFile[name] {
+		ac.ks.TouchRow(append([]byte{userRows}, name...), nil)
 	}
 }
 

@@ -28,7 +28,7 @@ func service(v *Values) []Parameter {
 type fileName struct{ Text }
 
 func (v fileName) Set(text string) error {
-	if strings.ContainsAny(text, `/\`) {
+	if strings.Contains(text, "/") {
 		return Error("dbfilename can't be a path, just a filename")
 	}
 	return v.Text.Set(text)

@@ -1,0 +1,102 @@
+package server
+
+import (
+	"log/slog"
+
+	"github.com/evald/evald/cluster"
+	"github.com/evald/evald/engine"
+	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/clock"
+)
+
+// member is this server's place in its cluster. A server without a ClusterStore has none, and leads.
+type member struct {
+	config  *config.Table
+	clock   *clock.Clock
+	log     *slog.Logger
+	ks      *engine.Keyspace
+	clients *clients
+
+	store ClusterStore  // nil: no cluster
+	view  *cluster.View // as of this turn; never nil in a cluster
+	leads bool          // the keyspace may write, and every turn is proposed to the other nodes; see setLeads
+	following
+	memoryWarning clock.Limiter
+
+	lastLeader uint64           // the newest that was known
+	handover   *handover        // nil: none is under way
+	relays     relays           // of clients that only the leader can serve
+	links      map[uint64]*conn // to the servers of other nodes, for messages; nil while one is being dialled
+}
+
+// joinCluster looks at the cluster for the first time if the store belongs to one.
+func (s *Server) joinCluster() {
+	store, ok := s.store.(ClusterStore)
+	if !ok {
+		s.member.leads = true
+		return
+	}
+	s.member.store, s.member.view, s.member.links = store, store.View(), map[uint64]*conn{}
+	store.Accept(s.acceptNode)
+	s.env.Redirect = s.router.redirect
+	s.setLeads(false)
+}
+
+// InCluster reports whether the server is a node of a cluster, which never changes. Any goroutine may call it.
+func (s *Server) InCluster() bool { return s.member.inCluster() }
+
+func (m *member) inCluster() bool { return m.store != nil }
+
+// refreshView takes the present view of the cluster. The loop does so whenever it reads the clock.
+func (s *Server) refreshView() {
+	if s.member.store == nil {
+		return
+	}
+	if view := s.member.store.View(); view != s.member.view {
+		s.member.view = view
+		s.viewChanged()
+	}
+}
+
+// setLeads says whether this node leads from now on.
+func (s *Server) setLeads(leads bool) {
+	s.member.leads, s.ks.Following, s.env.ReadOnlyReplica = leads, !leads, !leads
+	if leads {
+		s.clock.Lead()
+	}
+	s.viewChanged()
+}
+
+// viewChanged is called when the view has changed, or this node has begun or ceased to lead.
+func (s *Server) viewChanged() {
+	m, leader := &s.member, s.member.view.Leader
+	if leader != 0 && leader != m.lastLeader {
+		s.sentinel.announceMaster(m.view.Node(m.lastLeader), m.leader())
+		m.lastLeader = leader
+		m.relays.endOthers(leader)
+	}
+	if m.leads || leader != 0 && leader != m.view.Self && !m.view.Syncing {
+		s.router.unpark()
+	}
+	if len(s.acks.waiters) > 0 {
+		s.acks.serve()
+	}
+}
+
+// portFor returns the port of a node for clients like c. The nodes are known by their plain ports, if they have any. The port
+// for TLS is as far from it on every node as on this one.
+func (m *member) portFor(c *conn, n *cluster.Node) int {
+	if c.flags&overTLS == 0 || m.config.Port == 0 || m.config.TLS.Port == 0 {
+		return n.Port
+	}
+	return n.Port + m.config.TLS.Port - m.config.Port
+}
+
+// fresh reports whether this follower has heard the leader, and had all committed data, within limit ms.
+func (m *member) fresh(limit int) bool {
+	leader := m.view.Node(m.view.Leader)
+	return leader != nil && !m.view.Syncing && max(leader.Lag, m.view.Stale).Milliseconds() <= int64(limit)
+}
+
+// leader returns the node that leads, or nil.
+func (m *member) leader() *cluster.Node { return m.view.Node(m.view.Leader) }

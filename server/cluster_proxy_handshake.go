@@ -1,0 +1,197 @@
+package server
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"net"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/evald/evald/cluster"
+	"github.com/evald/evald/command"
+)
+
+// Servers of a cluster speak to each other on connections that the store has authenticated (ClusterStore.Dial). The first
+// command says what the connection is for:
+//
+//	CLIENT user db proto name lib-name lib-ver address [TLS]    what follows comes from this client of the other node
+//	MESSAGES node                                               what follows are PUBLISH and SPUBLISH, without replies
+//
+// The other node has authenticated its client. So the client is the same user here, with the rights that this user has here.
+
+// introduction returns the command that introduces a client to another node.
+func introduction(c *conn) [][]byte {
+	var list [][]byte
+	for _, word := range []string{"CLIENT", c.user.Name, strconv.Itoa(c.db.Index()), strconv.Itoa(c.out.Proto()),
+		c.name, c.libName, c.libVer, c.addr} {
+		list = append(list, []byte(word))
+	}
+	if c.flags&overTLS != 0 {
+		list = append(list, []byte("TLS"))
+	}
+	return list
+}
+
+// acceptNode serves a connection that the server of another node has dialled.
+func (s *Server) acceptNode(nc net.Conn) {
+	s.serveStream(nc, func(c *conn) bool {
+		if len(s.clients.all) >= s.config.MaxClients {
+			c.closeSocket()
+			return false
+		}
+		c.flags |= fromNode
+		s.clients.add(c)
+		return true
+	})
+}
+
+// fromNode handles what another server says.
+func (s *Server) fromNode(c *conn, args [][]byte) {
+	switch kind := string(args[0]); {
+	case c.flags&link != 0 && len(args) == 3 && (kind == "PUBLISH" || kind == "SPUBLISH"):
+		s.pushes.immediately(func() {
+			if kind == "PUBLISH" {
+				s.hub.publish(args[1], args[2])
+			} else {
+				s.hub.publishShard(args[1], args[2])
+			}
+		})
+	case c.flags&link == 0 && len(args) == 2 && kind == "MESSAGES":
+		c.flags |= link
+		c.name = string(args[1])
+	case c.flags&link == 0 && (len(args) == 8 || len(args) == 9) && kind == "CLIENT" && s.introduce(c, args):
+		c.flags = c.flags&^fromNode | relayed
+	default:
+		s.clients.close(c)
+	}
+}
+
+// introduce makes c the client that another node describes. It returns false if there is no such user here.
+//
+// c.remote stays the address of the other node, unless the client came from a third machine: a client on the other node's
+// machine must not pass for one on this machine.
+func (s *Server) introduce(c *conn, args [][]byte) bool {
+	u, proto := s.acl.users[string(args[1])], string(args[3])
+	db, err := strconv.Atoi(string(args[2]))
+	if u == nil || err != nil || db < 0 || db >= s.ks.Databases() {
+		return false
+	}
+	c.setUser(u, true)
+	if len(args) == 9 {
+		c.flags |= overTLS
+	}
+	c.db, c.out.RESP3 = s.ks.DB(db), proto == "3"
+	c.name, c.libName, c.libVer, c.addr = string(args[4]), string(args[5]), string(args[6]), string(args[7])
+	if host, _, err := net.SplitHostPort(c.addr); err == nil {
+		if ip := net.ParseIP(host); ip != nil && !ip.IsLoopback() {
+			c.remote = ip
+		}
+	}
+	return true
+}
+
+// askTime is how long the leader may take for a command that a follower passes on.
+const askTime = 10 * time.Second
+
+// askLeader lets the leader run a command for the client, and replies what the leader replies.
+func (s *Server) askLeader(x *command.Ctx, args [][]byte) error {
+	if s.member.leader() == nil {
+		return errClusterDown
+	}
+	view, store := s.member.view, s.member.store
+	question := appendCall(appendCall(nil, introduction(x.Client.(*conn))...), args...)
+	return s.waits.later(x, func(done func([]byte, error)) {
+		go func() {
+			reply, err := s.ask(store, view, question)
+			if err != nil {
+				done(nil, fmt.Errorf("the leader gave no answer: %w", err))
+				return
+			}
+			store.ReadIndex(func(bool) { done(reply, nil) }) // this node has the change, too, when the client hears of it
+		}()
+	})
+}
+
+// ask sends commands to the node that leads and returns the reply of the last one, which must be a line or a string.
+func (s *Server) ask(store ClusterStore, view *cluster.View, question []byte) ([]byte, error) {
+	nc, err := s.dialNode(store, view)
+	if err != nil {
+		return nil, err
+	}
+	defer nc.Close()
+	nc.SetDeadline(time.Now().Add(askTime))
+	if _, err := nc.Write(question); err != nil {
+		return nil, err
+	}
+	r := bufio.NewReader(nc)
+	reply, err := r.ReadBytes('\n')
+	if err != nil || reply[0] != '$' {
+		return reply, err
+	}
+	n, err := strconv.Atoi(strings.TrimSpace(string(reply[1:])))
+	if err != nil || n < 0 {
+		return reply, err
+	}
+	text := make([]byte, n+2)
+	_, err = io.ReadFull(r, text)
+	return append(reply, text...), err
+}
+
+// forward sends a message to the clients of all other nodes, when the running unit is durable.
+func (h *hub) forward(kind string, channel, payload []byte) {
+	m := message{channel: channel, payload: payload}
+	for _, c := range h.member.links {
+		if c != nil {
+			h.pushes.send(c, kind, "", &m)
+		}
+	}
+}
+
+// linkTo reports whether this node has dialled c.
+func (m *member) linkTo(c *conn) bool {
+	for _, l := range m.links {
+		if l == c {
+			return true
+		}
+	}
+	return false
+}
+
+// keepLinks keeps a connection for messages to every other node. The loop calls it ten times a second.
+func (s *Server) keepLinks() {
+	m := &s.member
+	if m.store == nil || s.env.Loading {
+		return
+	}
+	for id, c := range m.links {
+		if c != nil && c.flags&closed != 0 {
+			delete(m.links, id)
+		}
+	}
+	for _, n := range m.view.Nodes {
+		if _, has := m.links[n.ID]; n.ID != m.view.Self && n.Alive && !has {
+			m.links[n.ID] = nil
+			go s.dialLink(m.store, n)
+		}
+	}
+}
+
+// dialLink opens the connection for messages to a node.
+func (s *Server) dialLink(store ClusterStore, n cluster.Node) {
+	nc, err := store.Dial(n.ID)
+	if err != nil {
+		s.inbox.post(func() { delete(s.member.links, n.ID) })
+		return
+	}
+	s.serveStream(nc, func(c *conn) bool {
+		c.flags |= link | fromNode
+		s.clients.add(c)
+		c.name = n.Name()
+		c.out.Buf = appendCall(c.out.Buf, []byte("MESSAGES"), []byte(s.member.name()))
+		s.clients.wrote(c)
+		s.member.links[n.ID] = c
+		return true
+	})
+}

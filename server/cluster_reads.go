@@ -1,0 +1,82 @@
+package server
+
+import "github.com/evald/evald/command"
+
+// How a reply to a read is known to show the newest committed data.
+//
+// The leader holds a lease, for which the store answers. Without one, or with cluster-reads quorum, the replies of a turn
+// wait until a majority has confirmed that this node still leads. That is a commit, possibly one without rows.
+//
+// A follower is a few ms behind. With cluster-reads quorum it asks the leader how far the log is committed, and runs the
+// command when it has all of that. One question serves every command that has arrived before it.
+
+const errConfirm command.Error = "run the command when the leader has said how far the log is committed"
+
+// confirmReads holds back the replies of this turn if it is not certain that this node still leads. It returns true if the
+// turn must be committed for them. It runs after all commands of the turn.
+func (s *Server) confirmReads() bool {
+	m := &s.member
+	if m.store == nil || !m.leads || s.config.ClusterReads == "lease" && m.store.MayRead() {
+		return false
+	}
+	held := false
+	for _, c := range s.clients.dirty {
+		from := max(c.sent, c.settled)
+		if n := len(c.holds); n > 0 {
+			from = max(from, c.holds[n-1].from)
+		}
+		if from < len(c.out.Buf) {
+			s.gate.hold(c, from, s.ks.Turn())
+			held = true
+		}
+	}
+	return held
+}
+
+// readConfirmed returns errConfirm if a follower must ask the leader before it runs the command.
+func (rt *router) readConfirmed(c *conn, x *command.Ctx) error {
+	reads := x.Spec.Flags&command.ReadOnly != 0 || x.Spec.Group == command.GroupScripting || x.Spec == rt.specs.exec
+	if rt.config.ClusterReads != "quorum" || !reads || c.flags&inMulti != 0 && x.Spec != rt.specs.exec {
+		return nil
+	}
+	if c.received-uint64(c.in.Pending()) <= c.confirmed {
+		return nil
+	}
+	return errConfirm
+}
+
+// confirm keeps a command until askIndex has the leader's answer.
+func (rt *router) confirm(c *conn, args [][]byte) {
+	c.postpone(args)
+	rt.asking = append(rt.asking, c)
+}
+
+// askIndex asks the leader for all commands that confirm has kept in this turn.
+func (s *Server) askIndex() {
+	if len(s.router.asking) == 0 {
+		return
+	}
+	list := s.router.asking
+	s.router.asking = nil
+	received := make([]uint64, len(list))
+	for i, c := range list {
+		received[i] = c.received
+	}
+	s.member.store.ReadIndex(func(ok bool) {
+		s.inbox.post(func() {
+			for i, c := range list {
+				switch {
+				case c.flags&isPaused == 0: // gone
+					continue
+				case ok:
+					c.confirmed = received[i]
+				default:
+					c.paused, c.flags = nil, c.flags&^isPaused
+					s.reject(c, nil, errClusterDown.Error())
+					s.clients.wrote(c)
+				}
+				s.clients.resumeLater(c)
+			}
+		})
+	})
+}

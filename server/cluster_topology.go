@@ -1,0 +1,375 @@
+package server
+
+import (
+	"crypto/sha1"
+	"encoding/hex"
+	"fmt"
+	"net"
+	"strings"
+
+	"github.com/evald/evald/cluster"
+	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine"
+)
+
+// What clients ask about the cluster. One node leads, with all slots; the others are its replicas. While no leader is
+// known the last one stays in its place, so that a client always gets a whole map.
+
+// busPort is the distance between a node's port for clients and the one for other nodes.
+const busPort = 10000
+
+// master returns the node that clients are shown as master. While this node copies the data of the others it knows no
+// members, not even itself, and shows one without an address.
+func (m *member) master() *cluster.Node {
+	for _, id := range []uint64{m.view.Leader, m.lastLeader, m.view.Self} {
+		if n := m.view.Node(id); n != nil {
+			return n
+		}
+	}
+	return &cluster.Node{ID: m.view.Self}
+}
+
+// entrance returns the node to which clients shall send their commands. While a new leader is being elected that is this
+// node, which relays them as soon as there is one: libraries may keep the answer for ten seconds. But if this node does not
+// see a majority, the others may well have a leader.
+func (m *member) entrance() *cluster.Node {
+	if self := m.view.Node(m.view.Self); m.leader() == nil && self != nil && m.alive() >= m.quorum() {
+		return self
+	}
+	return m.master()
+}
+
+// alive counts the nodes with a vote that this node hears, itself included.
+func (m *member) alive() (n int) {
+	for i := range m.view.Nodes {
+		if m.view.Nodes[i].Alive && !m.view.Nodes[i].Learner {
+			n++
+		}
+	}
+	return n
+}
+
+// quorum is how many nodes must agree.
+func (m *member) quorum() int {
+	voters := 0
+	for i := range m.view.Nodes {
+		if !m.view.Nodes[i].Learner {
+			voters++
+		}
+	}
+	return voters/2 + 1
+}
+
+// replicas returns the nodes that can serve reads, but for master: those that are alive and have caught up.
+func (m *member) replicas(master *cluster.Node) (list []*cluster.Node) {
+	for i := range m.view.Nodes {
+		if n := &m.view.Nodes[i]; n != master && n.Alive && !n.Learner {
+			list = append(list, n)
+		}
+	}
+	return list
+}
+
+// name is this node's id as clients know it.
+func (m *member) name() string { return (&cluster.Node{ID: m.view.Self}).Name() }
+
+func (m *member) clusterSlots(x *command.Ctx) error {
+	c := x.Client.(*conn)
+	m.provesCluster(c)
+	m, r := m, x.Reply
+	master := m.entrance()
+	replicas := m.replicas(master)
+	if len(m.view.Nodes) == 0 {
+		r.Array(0)
+		return nil
+	}
+	r.Array(1)
+	r.Array(3 + len(replicas))
+	r.Int(0)
+	r.Int(engine.Slots - 1)
+	for _, n := range append([]*cluster.Node{master}, replicas...) {
+		r.Array(4)
+		r.BulkString(n.Host)
+		r.Int(int64(m.portFor(c, n)))
+		r.BulkString(n.Name())
+		r.Map(0)
+	}
+	return nil
+}
+
+func (m *member) clusterShards(x *command.Ctx) error {
+	c := x.Client.(*conn)
+	m.provesCluster(c)
+	m, r := m, x.Reply
+	r.Array(1)
+	r.Map(2)
+	r.BulkString("slots")
+	r.Array(2)
+	r.Int(0)
+	r.Int(engine.Slots - 1)
+	r.BulkString("nodes")
+	r.Array(len(m.view.Nodes))
+	master := m.entrance()
+	for i := range m.view.Nodes {
+		n := &m.view.Nodes[i]
+		role, health := "replica", "online"
+		if n == master {
+			role = "master"
+		}
+		switch {
+		case !n.Alive:
+			health = "fail"
+		case n.Learner:
+			health = "loading"
+		}
+		r.Map(7)
+		for _, field := range [][2]string{{"id", n.Name()}, {"port"}, {"ip", n.Host}, {"endpoint", n.Host}, {"role", role},
+			{"replication-offset"}, {"health", health}} {
+			r.BulkString(field[0])
+			switch field[0] {
+			case "port":
+				r.Int(int64(m.portFor(c, n)))
+			case "replication-offset":
+				r.Int(int64(m.offset(n)))
+			default:
+				r.BulkString(field[1])
+			}
+		}
+	}
+	return nil
+}
+
+// offset is how far a node has the log, as far as this node knows.
+func (m *member) offset(n *cluster.Node) uint64 {
+	if n.ID == m.view.Self {
+		return m.view.Commit
+	}
+	return n.Match
+}
+
+func (m *member) clusterNodes(x *command.Ctx) error {
+	var b strings.Builder
+	for i := range m.view.Nodes {
+		b.WriteString(m.describeNode(x.Client.(*conn), &m.view.Nodes[i]) + "\n")
+	}
+	x.Reply.Verbatim("txt", b.String())
+	return nil
+}
+
+// describeNode returns a node's line of CLUSTER NODES for c.
+func (m *member) describeNode(c *conn, n *cluster.Node) string {
+	master := m.master()
+	flags, of, slots := "slave", master.Name(), ""
+	if n == master {
+		flags, of, slots = "master", "-", fmt.Sprintf(" 0-%d", engine.Slots-1)
+	}
+	if n.ID == m.view.Self {
+		flags = "myself," + flags
+	}
+	link, heard := "connected", m.clock.Millis-n.Lag.Milliseconds()
+	if !n.Alive {
+		flags, link = flags+",fail", "disconnected"
+	}
+	if n.ID == m.view.Self {
+		heard = 0
+	}
+	addr := fmt.Sprintf("%s:%d@%d", n.Host, m.portFor(c, n), n.Port+busPort)
+	if net.ParseIP(n.Host) == nil {
+		addr += "," + n.Host
+	}
+	return fmt.Sprintf("%s %s %s %s 0 %d %d %s%s", n.Name(), addr, flags, of, heard, m.view.Term, link, slots)
+}
+
+func (m *member) clusterInfo(x *command.Ctx) error {
+	m, state, ok := m, "ok", engine.Slots
+	if m.leader() == nil {
+		state, ok = "fail", 0
+	}
+	var b strings.Builder
+	writeFields(&b, "cluster_state", state, "cluster_slots_assigned", engine.Slots, "cluster_slots_ok", ok,
+		"cluster_slots_pfail", engine.Slots-ok, "cluster_slots_fail", 0, "cluster_known_nodes", len(m.view.Nodes), "cluster_size", 1,
+		"cluster_current_epoch", m.view.Term, "cluster_my_epoch", m.view.Term, "cluster_id", m.view.Cluster)
+	x.Reply.Verbatim("txt", b.String())
+	return nil
+}
+
+func (m *member) clusterMyID(x *command.Ctx) error {
+	x.Reply.BulkString(m.name())
+	return nil
+}
+
+// clusterMyShardID replies the same on every node, since there is one shard.
+func (m *member) clusterMyShardID(x *command.Ctx) error {
+	x.Reply.BulkString(m.shardID())
+	return nil
+}
+
+// shardID names the group of nodes that share the data: 40 hex digits made from the cluster's id.
+func (m *member) shardID() string {
+	sum := sha1.Sum([]byte(m.view.Cluster))
+	return hex.EncodeToString(sum[:])
+}
+
+func keySlot(x *command.Ctx) error {
+	x.Reply.Int(int64(engine.Slot(x.Args[2])))
+	return nil
+}
+
+// countKeysInSlot counts the keys of the selected database. It looks at all of them, like KEYS.
+func countKeysInSlot(x *command.Ctx) error {
+	slot, err := x.Int(2)
+	if err != nil {
+		return err
+	}
+	if slot < 0 || slot >= engine.Slots {
+		return command.Error("ERR Invalid slot")
+	}
+	n := 0
+	eachKeyInSlot(x, uint16(slot), func([]byte) bool { n++; return true })
+	x.Reply.Int(int64(n))
+	return nil
+}
+
+// getKeysInSlot replies keys of a slot. CLUSTER GETKEYSINSLOT slot count
+func getKeysInSlot(x *command.Ctx) error {
+	slot, err := x.Int(2)
+	if err != nil {
+		return err
+	}
+	count, err := x.Int(3)
+	if err != nil {
+		return err
+	}
+	if slot < 0 || slot >= engine.Slots || count < 0 {
+		return command.Error("ERR Invalid slot or number of keys")
+	}
+	mark, n := x.Reply.DeferArray(), 0
+	if count > 0 {
+		eachKeyInSlot(x, uint16(slot), func(key []byte) bool {
+			x.Reply.Bulk(key)
+			n++
+			return int64(n) < count
+		})
+	}
+	x.Reply.EndArray(mark, n)
+	return nil
+}
+
+// eachKeyInSlot calls f for the keys of a slot until it returns false.
+func eachKeyInSlot(x *command.Ctx, slot uint16, f func(key []byte) bool) {
+	x.KS.ReadAll()
+	for cursor, more := uint64(0), true; more; {
+		cursor = x.DB.Scan(cursor, func(key []byte, _ engine.Type) {
+			if more && engine.Slot(key) == slot {
+				more = f(key)
+			}
+		})
+		more = more && cursor != 0
+	}
+}
+
+// findNode returns the node that an argument names by its id.
+func (m *member) findNode(name []byte) (*cluster.Node, error) {
+	for i := range m.view.Nodes {
+		if n := &m.view.Nodes[i]; n.Name() == string(name) {
+			return n, nil
+		}
+	}
+	return nil, command.Error("ERR Unknown node " + string(name))
+}
+
+func (m *member) clusterReplicas(x *command.Ctx) error {
+	n, err := m.findNode(x.Args[2])
+	if err != nil {
+		return err
+	}
+	if n != m.master() {
+		return command.Error("ERR The specified node is not a master")
+	}
+	x.Reply.Array(len(m.view.Nodes) - 1)
+	for i := range m.view.Nodes {
+		if r := &m.view.Nodes[i]; r != n {
+			x.Reply.BulkString(m.describeNode(x.Client.(*conn), r))
+		}
+	}
+	return nil
+}
+
+// failureReports replies 1 for a node that does not answer: each node judges by itself.
+func (m *member) failureReports(x *command.Ctx) error {
+	n, err := m.findNode(x.Args[2])
+	if err != nil {
+		return err
+	}
+	if n.Alive {
+		x.Reply.Int(0)
+	} else {
+		x.Reply.Int(1)
+	}
+	return nil
+}
+
+// asking needs no effect: no slot ever moves between nodes.
+func (m *member) asking(x *command.Ctx) error {
+	m.provesCluster(x.Client.(*conn))
+	x.Reply.Status("OK")
+	return nil
+}
+
+func (m *member) readOnly(x *command.Ctx) error {
+	x.Client.(*conn).flags |= readsReplica
+	return m.asking(x)
+}
+
+func (m *member) readWrite(x *command.Ctx) error {
+	x.Client.(*conn).flags &^= readsReplica
+	return m.asking(x)
+}
+
+// clusterLinks lists the connections by which the servers send each other messages.
+func (m *member) clusterLinks(x *command.Ctx) error {
+	var list []*conn
+	for _, c := range m.clients.all {
+		if c.flags&link != 0 {
+			list = append(list, c)
+		}
+	}
+	r := x.Reply
+	r.Array(len(list))
+	for _, c := range list {
+		direction := "from"
+		if m.linkTo(c) {
+			direction = "to"
+		}
+		r.Map(6)
+		r.BulkString("direction")
+		r.BulkString(direction)
+		r.BulkString("node")
+		r.BulkString(c.name)
+		r.BulkString("create-time")
+		r.Int(m.clock.Millis - (m.clock.Uptime - c.created))
+		r.BulkString("events")
+		r.BulkString("r")
+		r.BulkString("send-buffer-allocated")
+		r.Int(int64(cap(c.out.Buf)))
+		r.BulkString("send-buffer-used")
+		r.Int(int64(c.unsent()))
+	}
+	return nil
+}
+
+// mode is what HELLO and INFO call this server.
+func (m *member) mode() string {
+	if m.store != nil {
+		return "cluster"
+	}
+	return "standalone"
+}
+
+func (m *member) infoCluster(b *strings.Builder) {
+	if m.store != nil {
+		b.WriteString("cluster_enabled:1\r\n")
+	} else {
+		b.WriteString("cluster_enabled:0\r\n")
+	}
+}

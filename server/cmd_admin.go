@@ -1,0 +1,184 @@
+package server
+
+import (
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"github.com/evald/evald/command"
+	"github.com/evald/evald/server/internal/help"
+)
+
+// administration declares the commands about the server as a whole, except CONFIG.
+func (s *Server) administration() []command.Spec {
+	const admin = command.Admin | command.NoScript
+	const read = command.Loading | command.Stale
+	return command.Family(command.GroupServer, []command.Spec{
+		s.acl.spec(),
+		s.debugSpec(),
+		{Name: "backup", Arity: 2, Since: "extension", Do: s.backup,
+			Flags:      admin | command.NoAsyncLoading | command.NoMulti | command.Internal,
+			Syntax:     "directory",
+			Summary:    "Writes a copy of the store, a data directory of its own, into a new directory.",
+			Complexity: "O(N) where N is the number of files of the store"},
+		{Name: "bgrewriteaof", Arity: 1, Since: "1.0.0", Do: bgrewriteaof,
+			Flags:      admin | command.NoAsyncLoading,
+			Summary:    "Asynchronously rewrites the append-only file to disk.",
+			Complexity: "O(1)"},
+		{Name: "bgsave", Arity: -1, Since: "1.0.0", Do: s.saving.bgsave,
+			Flags:      admin | command.NoAsyncLoading,
+			Syntax:     "[SCHEDULE]",
+			Summary:    "Asynchronously saves the database(s) to disk.",
+			Complexity: "O(1)"},
+		{Name: "info", Arity: -1, Since: "1.0.0", Do: s.info,
+			Flags: read, Categories: "dangerous",
+			Syntax:     "[section [section ...]]",
+			Summary:    "Returns information and statistics about the server.",
+			Complexity: "O(1)",
+			Tips:       []string{"nondeterministic_output", "request_policy:all_shards", "response_policy:special"}},
+		{Name: "lastsave", Arity: 1, Since: "1.0.0", Do: s.saving.lastsave,
+			Flags: read | command.Fast, Categories: "admin dangerous",
+			Summary:    "Returns the Unix timestamp of the last successful save to disk.",
+			Complexity: "O(1)",
+			Tips:       []string{"nondeterministic_output"}},
+		s.bigkeysSpec(),
+		s.hot.Spec(),
+		s.latency.Spec(),
+		{Name: "lolwut", Arity: -1, Since: "5.0.0", Do: s.lolwut,
+			Flags:      command.ReadOnly | command.Fast,
+			Syntax:     "[VERSION version]",
+			Summary:    "Displays computer art and the server's version.",
+			Complexity: "O(1)"},
+		{Name: "module", Arity: -2, Since: "4.0.0",
+			Summary:    "A container for module commands.",
+			Complexity: "Depends on subcommand.",
+			Sub: []command.Spec{
+				{Name: "list", Arity: 2, Since: "4.0.0", Do: func(x *command.Ctx) error { x.Reply.Array(0); return nil },
+					Flags:      admin,
+					Summary:    "Returns all loaded modules.",
+					Complexity: "O(N) where N is the number of loaded modules.",
+					Tips:       []string{"nondeterministic_output_order"}},
+				help.Spec("module", "5.0.0", "LIST", "    Return a list of loaded modules."),
+			}},
+		{Name: "monitor", Arity: 1, Since: "1.0.0", Do: s.monitors.start,
+			Flags:      admin | read,
+			Summary:    "Listens for all requests received by the server in real-time.",
+			Complexity: "O(1)"},
+		{Name: "replicaof", Arity: 3, Since: "5.0.0", Do: s.replicaof,
+			Flags:      admin | command.Stale | command.NoAsyncLoading,
+			Syntax:     "<host port | NO ONE>",
+			Summary:    "Configures a server as replica of another, or promotes it to a master.",
+			Complexity: "O(1)"},
+		{Name: "role", Arity: 1, Since: "2.8.12", Do: s.member.role,
+			Flags: command.NoScript | read | command.Fast, Categories: "admin dangerous",
+			Summary:    "Returns the replication role.",
+			Complexity: "O(1)"},
+		{Name: "save", Arity: 1, Since: "1.0.0", Do: s.save,
+			Flags:      admin | command.NoAsyncLoading | command.NoMulti,
+			Summary:    "Synchronously saves the database(s) to disk.",
+			Complexity: "O(1)"},
+		{Name: "shutdown", Arity: -1, Since: "1.0.0", Do: s.shutdownCmd,
+			Flags:      admin | read | command.NoMulti | command.AllowBusy,
+			Syntax:     "[NOSAVE | SAVE] [NOW] [FORCE] [ABORT]",
+			Summary:    "Synchronously saves the database(s) to disk and shuts down the Redis server.",
+			Complexity: "O(1)"},
+		{Name: "slaveof", Arity: 3, Since: "1.0.0", Do: s.replicaof,
+			Flags:      admin | command.Stale | command.NoAsyncLoading,
+			Syntax:     "<host port | NO ONE>",
+			Summary:    "Sets a Redis server as a replica of another, or promotes it to being a master.",
+			Complexity: "O(1)"},
+		s.slow.Spec(),
+		{Name: "time", Arity: 1, Since: "2.6.0", Do: timeCmd,
+			Flags:      read | command.Fast,
+			Summary:    "Returns the server time.",
+			Complexity: "O(1)",
+			Tips:       []string{"nondeterministic_output"}},
+		{Name: "wait", Arity: 3, Since: "3.0.0", Do: s.acks.waitCmd,
+			Flags: command.LeaderOnly, Group: command.GroupGeneric, Categories: "-group connection",
+			Syntax: "numreplicas timeout",
+			Summary: "Blocks until the asynchronous replication of all preceding write commands sent by the " +
+				"connection is completed.",
+			Complexity: "O(1)",
+			Tips:       []string{"request_policy:all_shards", "response_policy:agg_min"}},
+		{Name: "waitaof", Arity: 4, Since: "7.2.0", Do: s.acks.waitaof,
+			Flags: command.LeaderOnly, Group: command.GroupGeneric, Categories: "-group connection",
+			Syntax: "numlocal numreplicas timeout",
+			Summary: "Blocks until all of the preceding write commands sent by the connection are written to " +
+				"the append-only file of the master and/or replicas.",
+			Complexity: "O(1)",
+			Tips:       []string{"request_policy:all_shards", "response_policy:agg_min"}},
+	})
+}
+
+func timeCmd(x *command.Ctx) error {
+	us := x.KS.NowMicros()
+	var sec, frac [20]byte
+	x.Reply.Array(2)
+	x.Reply.Bulk(strconv.AppendInt(sec[:0], us/1e6, 10))
+	x.Reply.Bulk(strconv.AppendInt(frac[:0], us%1e6, 10))
+	return nil
+}
+
+// backup copies the store into a new directory on the server's machine. A relative path lies in the data
+// directory. Clients on other machines must give a relative path.
+// BACKUP directory
+func (s *Server) backup(x *command.Ctx) error {
+	dir := string(x.Args[1])
+	c, ok := x.Client.(*conn)
+	switch {
+	case s.store == nil:
+		return command.Error("ERR nothing is durable here: appendonly is no")
+	case dir == "" || strings.Contains(dir, "\x00"):
+		return command.ErrSyntax
+	case filepath.IsAbs(dir) && (!ok || c.remote != nil && !c.remote.IsLoopback()):
+		return command.Error("ERR an absolute path is taken from clients on this machine only")
+	case !filepath.IsAbs(dir) && !filepath.IsLocal(dir):
+		return command.Error("ERR the path leaves the data directory")
+	case !filepath.IsAbs(dir):
+		dir = filepath.Join(s.config.Dir, dir)
+	}
+	s.commitUnit()
+	if err := s.store.Checkpoint(dir); err != nil {
+		return command.Error("ERR " + err.Error())
+	}
+	x.Reply.Status("OK")
+	return nil
+}
+
+func bgrewriteaof(x *command.Ctx) error {
+	x.Reply.Status("Background append only file rewriting started")
+	return nil
+}
+
+func (s *Server) replicaof(x *command.Ctx) error {
+	if s.member.store != nil {
+		return command.Error("ERR REPLICAOF not allowed in cluster mode.")
+	}
+	if x.Is(1, "no") && x.Is(2, "one") {
+		x.Reply.Status("OK")
+		return nil
+	}
+	if n, ok := command.ParseInt(x.Args[2]); !ok || n < 0 || n > 65535 {
+		return command.Error("ERR Invalid master port")
+	}
+	return command.Error("ERR replication is not supported by this server")
+}
+
+func (s *Server) lolwut(x *command.Ctx) error {
+	for i := 2; i < len(x.Args); i++ {
+		if _, err := x.Int(i); err != nil {
+			return err
+		}
+	}
+	const width, height = 40, 10
+	var b strings.Builder
+	for range height {
+		for range width {
+			b.WriteByte(" .:-=+*#"[s.ks.Random()&7])
+		}
+		b.WriteByte('\n')
+	}
+	b.WriteString("\nRedis ver. " + RedisVersion + "\n")
+	x.Reply.Verbatim("txt", b.String())
+	return nil
+}

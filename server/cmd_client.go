@@ -1,0 +1,486 @@
+package server
+
+import (
+	"strings"
+
+	"github.com/evald/evald/command"
+	"github.com/evald/evald/server/acl"
+	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/help"
+)
+
+// client declares CLIENT.
+func (s *Server) client() []command.Spec {
+	const base = command.NoScript | command.Loading | command.Stale
+	const admin = base | command.Admin
+	return command.Family(command.GroupConnection, []command.Spec{
+		{Name: "client", Arity: -2, Since: "2.4.0",
+			Summary:    "A container for client connection commands.",
+			Complexity: "Depends on subcommand.",
+			Sub: []command.Spec{
+				{Name: "caching", Arity: 3, Since: "6.0.0", Do: clientCaching,
+					Flags:      base,
+					Syntax:     "<YES | NO>",
+					Summary:    "Instructs the server whether to track the keys in the next request.",
+					Complexity: "O(1)"},
+				{Name: "getname", Arity: 2, Since: "2.6.9", Do: clientGetName,
+					Flags:      base,
+					Summary:    "Returns the name of the connection.",
+					Complexity: "O(1)"},
+				{Name: "getredir", Arity: 2, Since: "6.0.0", Do: clientGetRedir,
+					Flags: base,
+					Summary: "Returns the client ID to which the connection's tracking notifications are " +
+						"redirected.",
+					Complexity: "O(1)"},
+				{Name: "id", Arity: 2, Since: "5.0.0", Do: clientID,
+					Flags:      base | command.LeaderOnly,
+					Summary:    "Returns the unique client ID of the connection.",
+					Complexity: "O(1)"},
+				{Name: "info", Arity: 2, Since: "6.2.0", Do: clientInfo,
+					Flags:      base,
+					Summary:    "Returns information about the connection.",
+					Complexity: "O(1)",
+					Tips:       []string{"nondeterministic_output"}},
+				{Name: "kill", Arity: -3, Since: "2.4.0", Do: s.clientKill,
+					Flags: admin,
+					Syntax: "<ip:port | <[ID client-id] | [TYPE <NORMAL | MASTER | SLAVE | REPLICA | " +
+						"PUBSUB>] | [USER username] | [ADDR ip:port] | [LADDR ip:port] | [SKIPME <YES | NO>] " +
+						"| [MAXAGE maxage] [...]>>",
+					Summary:    "Terminates open connections.",
+					Complexity: "O(N) where N is the number of client connections"},
+				{Name: "list", Arity: -2, Since: "2.4.0", Do: s.clients.list,
+					Flags:      admin,
+					Syntax:     "[TYPE <NORMAL | MASTER | REPLICA | PUBSUB>] [ID client-id [client-id ...]]",
+					Summary:    "Lists open connections.",
+					Complexity: "O(N) where N is the number of client connections",
+					Tips:       []string{"nondeterministic_output"}},
+				{Name: "no-evict", Arity: 3, Since: "7.0.0", Do: clientNoEvict,
+					Flags:      admin,
+					Syntax:     "<ON | OFF>",
+					Summary:    "Sets the client eviction mode of the connection.",
+					Complexity: "O(1)"},
+				{Name: "no-touch", Arity: 3, Since: "7.2.0", Do: clientNoTouch,
+					Flags:  base,
+					Syntax: "<ON | OFF>",
+					Summary: "Controls whether commands sent by the client affect the LRU/LFU of accessed " +
+						"keys.",
+					Complexity: "O(1)"},
+				{Name: "pause", Arity: -3, Since: "3.0.0", Do: s.paused.clientPause,
+					Flags:      admin,
+					Syntax:     "timeout [WRITE | ALL]",
+					Summary:    "Suspends commands processing.",
+					Complexity: "O(1)"},
+				{Name: "reply", Arity: 3, Since: "3.2.0", Do: clientReply,
+					Flags:      base,
+					Syntax:     "<ON | OFF | SKIP>",
+					Summary:    "Instructs the server whether to reply to commands.",
+					Complexity: "O(1)"},
+				{Name: "setinfo", Arity: 4, Since: "7.2.0", Do: clientSetInfo,
+					Flags:      base,
+					Syntax:     "<LIB-NAME libname | LIB-VER libver>",
+					Summary:    "Sets information specific to the client or connection.",
+					Complexity: "O(1)"},
+				{Name: "setname", Arity: 3, Since: "2.6.9", Do: clientSetName,
+					Flags:      base,
+					Syntax:     "connection-name",
+					Summary:    "Sets the connection name.",
+					Complexity: "O(1)"},
+				{Name: "tracking", Arity: -3, Since: "6.0.0", Do: s.tracked.clientTracking,
+					Flags: base | command.LeaderOnly,
+					Syntax: "<ON | OFF> [REDIRECT client-id] [PREFIX prefix [PREFIX prefix ...]] [BCAST] " +
+						"[OPTIN] [OPTOUT] [NOLOOP]",
+					Summary:    "Controls server-assisted client-side caching for the connection.",
+					Complexity: "O(1). Some options may introduce additional complexity."},
+				{Name: "trackinginfo", Arity: 2, Since: "6.2.0", Do: clientTrackingInfo,
+					Flags: base,
+					Summary: "Returns information about server-assisted client-side caching for the " +
+						"connection.",
+					Complexity: "O(1)"},
+				{Name: "unblock", Arity: -3, Since: "5.0.0", Do: s.waits.clientUnblock,
+					Flags:      admin | command.LeaderOnly,
+					Syntax:     "client-id [TIMEOUT | ERROR]",
+					Summary:    "Unblocks a client blocked by a blocking command from a different connection.",
+					Complexity: "O(log N) where N is the number of client connections"},
+				{Name: "unpause", Arity: 2, Since: "6.2.0", Do: s.paused.clientUnpause,
+					Flags:      admin,
+					Summary:    "Resumes processing commands from paused clients.",
+					Complexity: "O(N) Where N is the number of paused clients"},
+				help.Spec("client", "5.0.0", clientHelp...),
+			}},
+	})
+}
+
+var clientHelp = strings.Split(`CACHING (YES|NO)
+    Enable/disable tracking of the keys for next command in OPTIN/OPTOUT modes.
+GETREDIR
+    Return the client ID we are redirecting to when tracking is enabled.
+GETNAME
+    Return the name of the current connection.
+ID
+    Return the ID of the current connection.
+INFO
+    Return information about the current client connection.
+KILL <ip:port>
+    Kill connection made from <ip:port>.
+KILL <option> <value> [<option> <value> [...]]
+    Kill connections. Options are:
+    * ADDR (<ip:port>|<unixsocket>:0)
+      Kill connections made from the specified address
+    * LADDR (<ip:port>|<unixsocket>:0)
+      Kill connections made to specified local address
+    * TYPE (NORMAL|MASTER|REPLICA|PUBSUB)
+      Kill connections by type.
+    * USER <username>
+      Kill connections authenticated by <username>.
+    * SKIPME (YES|NO)
+      Skip killing current connection (default: yes).
+    * ID <client-id>
+      Kill connections by client id.
+    * MAXAGE <maxage>
+      Kill connections older than the specified age.
+LIST [options ...]
+    Return information about client connections. Options:
+    * TYPE (NORMAL|MASTER|REPLICA|PUBSUB)
+      Return clients of specified type.
+UNPAUSE
+    Stop the current client pause, resuming traffic.
+PAUSE <timeout> [WRITE|ALL]
+    Suspend all, or just write, clients for <timeout> milliseconds.
+REPLY (ON|OFF|SKIP)
+    Control the replies sent to the current connection.
+SETNAME <name>
+    Assign the name <name> to the current connection.
+SETINFO <option> <value>
+    Set client meta attr. Options are:
+    * LIB-NAME: the client lib name.
+    * LIB-VER: the client lib version.
+UNBLOCK <clientid> [TIMEOUT|ERROR]
+    Unblock the specified blocked client.
+TRACKING (ON|OFF) [REDIRECT <id>] [BCAST] [PREFIX <prefix> [...]]
+         [OPTIN] [OPTOUT] [NOLOOP]
+    Control server assisted client side caching.
+TRACKINGINFO
+    Report tracking status for the current connection.
+NO-EVICT (ON|OFF)
+    Protect current client connection from eviction.
+NO-TOUCH (ON|OFF)
+    Will not touch LRU/LFU stats when this mode is on.`, "\n")
+
+func clientID(x *command.Ctx) error {
+	x.Reply.Int(int64(x.Client.ID()))
+	return nil
+}
+
+func clientInfo(x *command.Ctx) error {
+	x.Reply.Verbatim("txt", x.Client.(*conn).describe()+"\n")
+	return nil
+}
+
+func clientGetName(x *command.Ctx) error {
+	if name := x.Client.(*conn).name; name != "" {
+		x.Reply.BulkString(name)
+	} else {
+		x.Reply.Nil()
+	}
+	return nil
+}
+
+func clientSetName(x *command.Ctx) error {
+	name := string(x.Args[2])
+	if err := checkClientName(name); err != nil {
+		return err
+	}
+	x.Client.(*conn).name = name
+	x.Reply.Status("OK")
+	return nil
+}
+
+func clientSetInfo(x *command.Ctx) error {
+	c, value := x.Client.(*conn), string(x.Args[3])
+	switch {
+	case x.Is(2, "lib-name"):
+		if err := checkAttribute(value, "lib-name"); err != nil {
+			return err
+		}
+		c.libName = value
+	case x.Is(2, "lib-ver"):
+		if err := checkAttribute(value, "lib-ver"); err != nil {
+			return err
+		}
+		c.libVer = value
+	case x.Is(2, "traceparent"): // an extension
+		if value != "" && !isTraceparent(value) {
+			return errTraceparent
+		}
+		c.trace = value
+	default:
+		return command.Error("ERR Unrecognized option '" + string(x.Args[2]) + "'")
+	}
+	x.Reply.Status("OK")
+	return nil
+}
+
+func parseClass(b []byte) (class int, err error) {
+	switch strings.ToLower(string(b)) {
+	case "normal":
+		return config.ClassNormal, nil
+	case "slave", "replica":
+		return config.ClassReplica, nil
+	case "pubsub":
+		return config.ClassPubSub, nil
+	case "master":
+		return config.Classes, nil // no client here is a master
+	}
+	return 0, command.Error("ERR Unknown client type '" + string(b) + "'")
+}
+
+// list replies a line per client. CLIENT LIST [TYPE type] [ID id ...]
+func (l *clients) list(x *command.Ctx) error {
+	class := -1
+	var list []*conn
+	switch {
+	case len(x.Args) == 4 && x.Is(2, "type"):
+		var err error
+		if class, err = parseClass(x.Args[3]); err != nil {
+			return err
+		}
+		list = l.all
+	case len(x.Args) > 3 && x.Is(2, "id"):
+		for _, a := range x.Args[3:] {
+			id, ok := command.ParseInt(a)
+			if !ok {
+				return command.Error("ERR Invalid client ID")
+			}
+			if c := l.byID[uint64(id)]; c != nil {
+				list = append(list, c)
+			}
+		}
+	case len(x.Args) == 2:
+		list = l.all
+	default:
+		return command.ErrSyntax
+	}
+	var b strings.Builder
+	for _, c := range list {
+		if class < 0 || c.class() == class {
+			b.WriteString(c.describe())
+			b.WriteByte('\n')
+		}
+	}
+	x.Reply.Verbatim("txt", b.String())
+	return nil
+}
+
+// killFilter holds the conditions of CLIENT KILL. It closes the clients that meet all of them.
+type killFilter struct {
+	id          int64
+	addr, laddr string
+	user        *acl.User
+	class       int
+	maxAge      int64
+	skipMe      bool
+}
+
+// clientKill closes connections. CLIENT KILL addr | filter value ...
+func (s *Server) clientKill(x *command.Ctx) error {
+	me := x.Client.(*conn)
+	if len(x.Args) == 3 {
+		for _, c := range s.clients.all {
+			if c.addr == string(x.Args[2]) {
+				s.clients.kill(c, me)
+				x.Reply.Status("OK")
+				return nil
+			}
+		}
+		return command.Error("ERR No such client")
+	}
+	f, err := s.parseKill(x)
+	if err != nil {
+		return err
+	}
+	killed := 0
+	for _, c := range append([]*conn(nil), s.clients.all...) {
+		if f.matches(c, me, s.clock.Uptime) {
+			s.clients.kill(c, me)
+			killed++
+		}
+	}
+	x.Reply.Int(int64(killed))
+	return nil
+}
+
+func (s *Server) parseKill(x *command.Ctx) (f killFilter, err error) {
+	f = killFilter{class: -1, skipMe: true}
+	for i := 2; i < len(x.Args); i += 2 {
+		if i+1 == len(x.Args) {
+			return f, command.ErrSyntax
+		}
+		v := x.Args[i+1]
+		switch {
+		case x.Is(i, "id"):
+			var ok bool
+			if f.id, ok = command.ParseInt(v); !ok || f.id < 1 {
+				return f, command.Error("ERR client-id should be greater than 0")
+			}
+		case x.Is(i, "maxage"):
+			var ok bool
+			if f.maxAge, ok = command.ParseInt(v); !ok {
+				return f, command.Error("ERR maxage is not an integer or out of range")
+			}
+			if f.maxAge <= 0 {
+				return f, command.Error("ERR maxage should be greater than 0")
+			}
+		case x.Is(i, "type"):
+			if f.class, err = parseClass(v); err != nil {
+				return f, err
+			}
+		case x.Is(i, "addr"):
+			f.addr = string(v)
+		case x.Is(i, "laddr"):
+			f.laddr = string(v)
+		case x.Is(i, "user"):
+			if f.user = s.acl.users[string(v)]; f.user == nil {
+				return f, command.Error("ERR No such user '" + string(v) + "'")
+			}
+		case x.Is(i, "skipme") && x.Is(i+1, "yes"):
+			f.skipMe = true
+		case x.Is(i, "skipme") && x.Is(i+1, "no"):
+			f.skipMe = false
+		default:
+			return f, command.ErrSyntax
+		}
+	}
+	return f, nil
+}
+
+func (f *killFilter) matches(c, me *conn, now int64) bool {
+	return (f.id == 0 || uint64(f.id) == c.id) &&
+		(f.addr == "" || f.addr == c.addr) &&
+		(f.laddr == "" || f.laddr == c.laddr) &&
+		(f.user == nil || f.user == c.user) &&
+		(f.class < 0 || f.class == c.class()) &&
+		(f.maxAge == 0 || (now-c.created)/1000 >= f.maxAge) &&
+		(!f.skipMe || c != me)
+}
+
+func setFlag(x *command.Ctx, flag connFlags) error {
+	c := x.Client.(*conn)
+	switch {
+	case x.Is(2, "on"):
+		c.flags |= flag
+	case x.Is(2, "off"):
+		c.flags &^= flag
+	default:
+		return command.ErrSyntax
+	}
+	x.Reply.Status("OK")
+	return nil
+}
+
+func clientNoEvict(x *command.Ctx) error { return setFlag(x, noEvict) }
+func clientNoTouch(x *command.Ctx) error { return setFlag(x, noTouch) }
+
+func (p *pauser) clientPause(x *command.Ctx) error {
+	all := true
+	if len(x.Args) == 4 {
+		switch {
+		case x.Is(3, "write"):
+			all = false
+		case x.Is(3, "all"):
+		default:
+			return command.Error("ERR CLIENT PAUSE mode must be WRITE or ALL")
+		}
+	} else if len(x.Args) > 4 {
+		return command.SubcommandSyntax(x)
+	}
+	n, ok := command.ParseInt(x.Args[2])
+	if !ok || n > 1<<62 {
+		return command.Error("ERR timeout is not an integer or out of range")
+	}
+	if n < 0 {
+		return command.Error("ERR timeout is negative")
+	}
+	p.pause(p.clock.Uptime+n, all)
+	x.Reply.Status("OK")
+	return nil
+}
+
+func (p *pauser) clientUnpause(x *command.Ctx) error {
+	p.unpause()
+	x.Reply.Status("OK")
+	return nil
+}
+
+// clientReply turns replies on, off, or off for the next command. OFF and SKIP get no reply themselves.
+func clientReply(x *command.Ctx) error {
+	c := x.Client.(*conn)
+	switch {
+	case x.Is(2, "on"):
+		c.flags &^= replyOff | replySkip | replySkipNext
+		x.Reply.Status("OK")
+	case x.Is(2, "off"):
+		c.flags |= replyOff
+	case x.Is(2, "skip"):
+		if c.flags&replyOff == 0 {
+			c.flags |= replySkipNext
+		}
+	default:
+		return command.ErrSyntax
+	}
+	return nil
+}
+
+// dropReply removes the command's reply, which begins at offset from, if CLIENT REPLY has turned it off. It
+// keeps the confirmations of subscriptions.
+func dropReply(c *conn, from int) {
+	spec := c.last
+	confirms := spec != nil && spec.Parent() == nil && spec.Flags&command.PubSub != 0 && spec.Flags&command.NoScript != 0
+	if c.flags&(replyOff|replySkip) != 0 && !confirms && len(c.out.Buf) > from {
+		c.takeBack(from)
+	}
+	c.flags &^= replySkip
+	if c.flags&replySkipNext != 0 {
+		c.flags = c.flags&^replySkipNext | replySkip
+	}
+}
+
+// takeBack removes the output from offset from on.
+func (c *conn) takeBack(from int) {
+	c.out.Buf = c.out.Buf[:from]
+	for n := len(c.holds); n > 0 && c.holds[n-1].from >= from; n-- {
+		c.holds = c.holds[:n-1]
+	}
+}
+
+// clientUnblock ends the wait of a blocked client. CLIENT UNBLOCK id [TIMEOUT | ERROR]
+func (t *waits) clientUnblock(x *command.Ctx) error {
+	fail := false
+	if len(x.Args) > 4 {
+		return command.SubcommandSyntax(x)
+	}
+	if len(x.Args) == 4 {
+		switch {
+		case x.Is(3, "timeout"):
+		case x.Is(3, "error"):
+			fail = true
+		default:
+			return command.Error("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR")
+		}
+	}
+	id, err := x.Int(2)
+	if err != nil {
+		return err
+	}
+	c := t.clients.byID[uint64(id)]
+	if c == nil || c.wait == nil {
+		x.Reply.Int(0)
+		return nil
+	}
+	if fail {
+		t.fail(c.wait, "UNBLOCKED client unblocked via CLIENT UNBLOCK")
+	} else {
+		t.timeOut(c.wait)
+	}
+	x.Reply.Int(1)
+	return nil
+}

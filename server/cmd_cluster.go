@@ -1,0 +1,249 @@
+package server
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/evald/evald/command"
+	"github.com/evald/evald/server/internal/help"
+)
+
+// clustered returns the handler of a command that only a member of a cluster has. Other servers reply as a standalone Redis.
+func (m *member) clustered(do command.Handler) command.Handler {
+	return func(x *command.Ctx) error {
+		if m.store == nil {
+			return command.Error("ERR This instance has cluster support disabled")
+		}
+		return do(x)
+	}
+}
+
+// never returns the handler of a command that makes no sense here, and the reason.
+func (m *member) never(reason string) command.Handler {
+	return m.clustered(func(*command.Ctx) error { return command.Error("ERR " + reason) })
+}
+
+const (
+	slotsFixed  = "every node has all slots: there is nothing to assign"
+	epochsFixed = "the nodes elect their leader by Raft, and need no epochs set by hand"
+)
+
+// Flags of the commands for administrators.
+const (
+	clusterAdmin  = command.Admin | command.Stale
+	clusterChange = clusterAdmin | command.NoAsyncLoading
+)
+
+// clusterCommands declares the CLUSTER commands.
+func (s *Server) clusterCommands() []command.Spec {
+	return command.Family(command.GroupCluster, []command.Spec{
+		{Name: "cluster", Arity: -2, Since: "3.0.0",
+			Summary:    "A container for Redis Cluster commands.",
+			Complexity: "Depends on subcommand.",
+			Sub:        slices.Concat(s.member.clusterQuestions(), s.member.clusterSlotCommands(), s.clusterChanges())},
+		{Name: "asking", Arity: 1, Since: "3.0.0", Do: s.member.clustered(s.member.asking),
+			Flags: command.Fast, Categories: "connection",
+			Summary:    "Signals that a cluster client is following an -ASK redirect.",
+			Complexity: "O(1)"},
+		{Name: "readonly", Arity: 1, Since: "3.0.0", Do: s.member.clustered(s.member.readOnly),
+			Flags: command.Fast | command.Loading | command.Stale, Categories: "connection",
+			Summary:    "Enables read-only queries for a connection to a Redis Cluster replica node.",
+			Complexity: "O(1)"},
+		{Name: "readwrite", Arity: 1, Since: "3.0.0", Do: s.member.clustered(s.member.readWrite),
+			Flags: command.Fast | command.Loading | command.Stale, Categories: "connection",
+			Summary:    "Enables read-write queries for a connection to a Redis Cluster replica node.",
+			Complexity: "O(1)"},
+	})
+}
+
+// clusterQuestions declares what tells of the nodes.
+func (m *member) clusterQuestions() []command.Spec {
+	return []command.Spec{
+		{Name: "info", Arity: 2, Since: "3.0.0", Do: m.clustered(m.clusterInfo),
+			Flags:      command.Stale,
+			Summary:    "Returns information about the state of a node.",
+			Complexity: "O(1)",
+			Tips:       []string{"nondeterministic_output"}},
+		{Name: "nodes", Arity: 2, Since: "3.0.0", Do: m.clustered(m.clusterNodes),
+			Flags:      command.Stale,
+			Summary:    "Returns the cluster configuration for a node.",
+			Complexity: "O(1)",
+			Tips:       []string{"nondeterministic_output"}},
+		{Name: "shards", Arity: 2, Since: "7.0.0", Do: m.clustered(m.clusterShards),
+			Flags:      command.Loading | command.Stale,
+			Summary:    "Returns the mapping of cluster slots to shards.",
+			Complexity: "O(1)",
+			Tips:       []string{"nondeterministic_output"}},
+		{Name: "slots", Arity: 2, Since: "3.0.0", Do: m.clustered(m.clusterSlots),
+			Flags:      command.Loading | command.Stale,
+			Summary:    "Returns the mapping of cluster slots to nodes.",
+			Complexity: "O(1)",
+			Tips:       []string{"nondeterministic_output"}},
+		{Name: "links", Arity: 2, Since: "7.0.0", Do: m.clustered(m.clusterLinks),
+			Flags:      command.Stale,
+			Summary:    "Returns a list of all TCP links to and from peer nodes.",
+			Complexity: "O(1)",
+			Tips:       []string{"nondeterministic_output"}},
+		{Name: "myid", Arity: 2, Since: "3.0.0", Do: m.clustered(m.clusterMyID),
+			Flags:      command.Stale,
+			Summary:    "Returns the ID of a node.",
+			Complexity: "O(1)"},
+		{Name: "myshardid", Arity: 2, Since: "7.2.0", Do: m.clustered(m.clusterMyShardID),
+			Flags:      command.Stale,
+			Summary:    "Returns the shard ID of a node.",
+			Complexity: "O(1)",
+			Tips:       []string{"nondeterministic_output"}},
+		{Name: "replicas", Arity: 3, Since: "5.0.0", Do: m.clustered(m.clusterReplicas),
+			Flags:      clusterAdmin,
+			Syntax:     "node-id",
+			Summary:    "Lists the replica nodes of a master node.",
+			Complexity: "O(1)",
+			Tips:       []string{"nondeterministic_output"}},
+		{Name: "slaves", Arity: 3, Since: "3.0.0", Do: m.clustered(m.clusterReplicas),
+			Flags:      clusterAdmin,
+			Syntax:     "node-id",
+			Summary:    "Lists the replica nodes of a master node.",
+			Complexity: "O(1)",
+			Tips:       []string{"nondeterministic_output"}},
+		{Name: "count-failure-reports", Arity: 3, Since: "3.0.0", Do: m.clustered(m.failureReports),
+			Flags:      clusterAdmin,
+			Syntax:     "node-id",
+			Summary:    "Returns the number of active failure reports active for a node.",
+			Complexity: "O(1)",
+			Tips:       []string{"nondeterministic_output"}},
+		{Name: "help", Arity: 2, Since: "5.0.0", Do: m.clustered(clusterHelp),
+			Flags:      command.Loading | command.Stale,
+			Summary:    "Returns helpful text about the different subcommands.",
+			Complexity: "O(1)"},
+	}
+}
+
+// clusterSlotCommands declares what concerns slots and their keys.
+func (m *member) clusterSlotCommands() []command.Spec {
+	return []command.Spec{
+		{Name: "keyslot", Arity: 3, Since: "3.0.0", Do: m.clustered(keySlot),
+			Flags:      command.Stale,
+			Syntax:     "key",
+			Summary:    "Returns the hash slot for a key.",
+			Complexity: "O(1)"},
+		{Name: "countkeysinslot", Arity: 3, Since: "3.0.0", Do: m.clustered(countKeysInSlot),
+			Flags:      command.Stale,
+			Syntax:     "slot",
+			Summary:    "Returns the number of keys in a hash slot.",
+			Complexity: "O(1)"},
+		{Name: "getkeysinslot", Arity: 4, Since: "3.0.0", Do: m.clustered(getKeysInSlot),
+			Flags:      command.Stale,
+			Syntax:     "slot count",
+			Summary:    "Returns the key names in a hash slot.",
+			Complexity: "O(1)",
+			Tips:       []string{"nondeterministic_output"}},
+		{Name: "addslots", Arity: -3, Since: "3.0.0", Do: m.never(slotsFixed),
+			Flags:      clusterChange,
+			Syntax:     "slot [slot ...]",
+			Summary:    "Assigns new hash slots to a node.",
+			Complexity: "O(1)"},
+		{Name: "addslotsrange", Arity: -4, Since: "7.0.0", Do: m.never(slotsFixed),
+			Flags:      clusterChange,
+			Syntax:     "start-slot end-slot [start-slot end-slot ...]",
+			Summary:    "Assigns new hash slot ranges to a node.",
+			Complexity: "O(1)"},
+		{Name: "delslots", Arity: -3, Since: "3.0.0", Do: m.never(slotsFixed),
+			Flags:      clusterChange,
+			Syntax:     "slot [slot ...]",
+			Summary:    "Sets hash slots as unbound for a node.",
+			Complexity: "O(1)"},
+		{Name: "delslotsrange", Arity: -4, Since: "7.0.0", Do: m.never(slotsFixed),
+			Flags:      clusterChange,
+			Syntax:     "start-slot end-slot [start-slot end-slot ...]",
+			Summary:    "Sets hash slot ranges as unbound for a node.",
+			Complexity: "O(1)"},
+		{Name: "flushslots", Arity: 2, Since: "3.0.0", Do: m.never(slotsFixed),
+			Flags:      clusterChange,
+			Summary:    "Deletes all slots information from a node.",
+			Complexity: "O(1)"},
+		{Name: "setslot", Arity: -4, Since: "3.0.0", Do: m.never(slotsFixed),
+			Flags:      clusterChange,
+			Syntax:     "slot <IMPORTING node-id | MIGRATING node-id | NODE node-id | STABLE>",
+			Summary:    "Binds a hash slot to a node.",
+			Complexity: "O(1)"},
+	}
+}
+
+// clusterChanges declares what changes the nodes, or would in Redis.
+func (s *Server) clusterChanges() []command.Spec {
+	return []command.Spec{
+		{Name: "failover", Arity: -2, Since: "3.0.0", Do: s.member.clustered(s.clusterFailover),
+			Flags:      clusterChange,
+			Syntax:     "[FORCE | TAKEOVER]",
+			Summary:    "Forces a replica to perform a manual failover of its master.",
+			Complexity: "O(1)"},
+		{Name: "forget", Arity: 3, Since: "3.0.0", Do: s.member.clustered(s.clusterForget),
+			Flags:      clusterChange,
+			Syntax:     "node-id",
+			Summary:    "Removes a node from the nodes table.",
+			Complexity: "O(1)"},
+		{Name: "meet", Arity: -4, Since: "3.0.0", Do: s.member.clustered(s.clusterMeet),
+			Flags:      clusterChange,
+			Syntax:     "ip port [cluster-bus-port]",
+			Summary:    "Forces a node to handshake with another node.",
+			Complexity: "O(1)"},
+		{Name: "replicate", Arity: 3, Since: "3.0.0", Do: s.member.never("every node replicates the leader: there is nobody else to choose"),
+			Flags:      clusterChange,
+			Syntax:     "node-id",
+			Summary:    "Configure a node as replica of a master node.",
+			Complexity: "O(1)"},
+		{Name: "reset", Arity: -2, Since: "3.0.0", Do: s.member.never("a node leaves by CLUSTER FORGET, sent to the leader"),
+			Flags:      clusterAdmin | command.NoScript,
+			Syntax:     "[HARD | SOFT]",
+			Summary:    "Resets a node.",
+			Complexity: "O(1)"},
+		{Name: "saveconfig", Arity: 2, Since: "3.0.0", Do: s.member.clustered(func(x *command.Ctx) error { x.Reply.Status("OK"); return nil }),
+			Flags:      clusterChange,
+			Summary:    "Forces a node to save the cluster configuration to disk.",
+			Complexity: "O(1)"},
+		{Name: "bumpepoch", Arity: 2, Since: "3.0.0", Do: s.member.never(epochsFixed),
+			Flags:      clusterChange,
+			Summary:    "Advances the cluster config epoch.",
+			Complexity: "O(1)",
+			Tips:       []string{"nondeterministic_output"}},
+		{Name: "set-config-epoch", Arity: 3, Since: "3.0.0", Do: s.member.never(epochsFixed),
+			Flags:      clusterChange,
+			Syntax:     "config-epoch",
+			Summary:    "Sets the configuration epoch for a new node.",
+			Complexity: "O(1)"},
+	}
+}
+
+var clusterUsage = strings.Split(`COUNTKEYSINSLOT <slot>
+    Return the number of keys in <slot>.
+FAILOVER [FORCE|TAKEOVER]
+    Let this node lead. Sent to the leader: let another node lead.
+FORGET <node-id>
+    Remove a node from the cluster.
+GETKEYSINSLOT <slot> <count>
+    Return key names stored by current node in a slot.
+INFO
+    Return information about the cluster.
+KEYSLOT <key>
+    Return the hash slot for <key>.
+LINKS
+    Return information about all network links between this node and its peers.
+    Output format is an array where each array element is a map containing attributes of a link
+MEET <host> <port>
+    Add a node to the cluster.
+MYID
+    Return the node id.
+MYSHARDID
+    Return the node's shard id.
+NODES
+    Return cluster configuration seen by node. Output format:
+    <id> <ip:port> <flags> <master> <pings> <pongs> <epoch> <link> <slot> ...
+REPLICAS <node-id>
+    Return <node-id> replicas.
+SLOTS
+    Return information about slots range mappings. Each range is made of:
+    start, end, master and replicas IP addresses, ports and ids
+SHARDS
+    Return information about slot range mappings and the nodes associated with them.`, "\n")
+
+func clusterHelp(x *command.Ctx) error { return help.Reply(x.Reply, "cluster", clusterUsage) }

@@ -1,0 +1,207 @@
+package server
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/evald/evald/command"
+)
+
+// transaction holds the commands that MULTI has queued.
+type transaction struct {
+	queued []queued
+	bytes  int
+	flags  command.Flags // of all queued commands: EXEC is refused if one of them would be
+}
+
+type queued struct {
+	spec *command.Spec
+	args [][]byte
+}
+
+func (t *transaction) queue(spec *command.Spec, args [][]byte) {
+	t.queued = append(t.queued, queued{spec, cloneArgs(args)})
+	for _, a := range args {
+		t.bytes += len(a)
+	}
+	t.flags |= spec.CallFlags(args)
+}
+
+// transactions declares MULTI, EXEC, WATCH and their counterparts.
+func (s *Server) transactions() []command.Spec {
+	const base = command.NoScript | command.Loading | command.Stale | command.Fast | command.AllowBusy
+	return command.Family(command.GroupTransactions, []command.Spec{
+		{Name: "discard", Arity: 1, Since: "2.0.0", Do: s.watches.discardCmd,
+			Flags:      base,
+			Summary:    "Discards a transaction.",
+			Complexity: "O(N), when N is the number of queued commands"},
+		{Name: "exec", Arity: 1, Since: "1.2.0", Do: s.exec,
+			Flags:      command.NoScript | command.Loading | command.Stale | command.SkipSlowlog,
+			Summary:    "Executes all commands in a transaction.",
+			Complexity: "Depends on commands in the transaction"},
+		{Name: "multi", Arity: 1, Since: "1.2.0", Do: multi,
+			Flags:      base,
+			Summary:    "Starts a transaction.",
+			Complexity: "O(1)"},
+		{Name: "unwatch", Arity: 1, Since: "2.2.0", Do: s.watches.unwatchCmd,
+			Flags:      base,
+			Summary:    "Forgets about watched keys of a transaction.",
+			Complexity: "O(1)"},
+		{Name: "watch", Arity: -2, Since: "2.2.0", Do: s.watches.watchCmd,
+			Flags: base, Keys: []command.KeySpec{command.From(1, -1, 1, command.RO)},
+			Syntax:     "key [key ...]",
+			Summary:    "Monitors changes to keys to determine the execution of a transaction.",
+			Complexity: "O(1) for every key."},
+	})
+}
+
+// runsInMulti tells whether a command runs at once between MULTI and EXEC instead of being queued.
+func (s *Server) runsInMulti(spec *command.Spec) bool {
+	p := &s.specs
+	return spec == p.exec || spec == p.discard || spec == p.multi || spec == p.watch || spec == p.quit || spec == p.reset
+}
+
+func multi(x *command.Ctx) error {
+	c := x.Client.(*conn)
+	if c.flags&inMulti != 0 {
+		return command.ErrNestedMulti
+	}
+	c.flags |= inMulti
+	x.Reply.Status("OK")
+	return nil
+}
+
+func (t *watchTable) discardCmd(x *command.Ctx) error {
+	c := x.Client.(*conn)
+	if c.flags&inMulti == 0 {
+		return command.Error("ERR DISCARD without MULTI")
+	}
+	t.discard(c)
+	t.unwatch(c)
+	x.Reply.Status("OK")
+	return nil
+}
+
+// discard ends a transaction without running it, and unwatches its keys.
+func (t *watchTable) discard(c *conn) {
+	c.flags &^= inMulti | dirtyCAS | dirtyExec
+	c.tx = transaction{}
+	t.unwatch(c)
+}
+
+// exec runs the queued commands inside the unit that dispatch has begun for EXEC.
+func (s *Server) exec(x *command.Ctx) error {
+	c := x.Client.(*conn)
+	if c.flags&inMulti == 0 {
+		return command.Error("ERR EXEC without MULTI")
+	}
+	s.running.exec = execution{x.Args, c.tx, c.flags, c.watched}
+	if c.tx.scripts() {
+		s.ks.NoteReads()
+	}
+	err := s.runTransaction(c, x)
+	s.running.exec = execution{}
+	return err
+}
+
+// runTransaction ends MULTI and runs its commands, unless a watched key has changed or a command was refused.
+func (s *Server) runTransaction(c *conn, x *command.Ctx) error {
+	queue, flags := c.tx.queued, c.flags
+	expired := s.watches.expired(c)
+	s.watches.discard(c)
+	switch {
+	case flags&dirtyExec != 0:
+		return command.ErrExecAbort
+	case flags&dirtyCAS != 0 || expired:
+		s.ks.SawAll() // the reply tells that a watched key has changed
+		x.Reply.NilArray()
+		return nil
+	}
+	return s.runWhole(c, x, queue)
+}
+
+// execution is the state of a connection before EXEC.
+type execution struct {
+	args    [][]byte // nil: no EXEC is running
+	tx      transaction
+	flags   connFlags
+	watched []*watch
+}
+
+// resumeMulti takes a connection back to where it was before EXEC, which has been undone.
+func (s *Server) resumeMulti(c *conn, e execution) {
+	s.running.exec = execution{}
+	c.tx, c.watched = e.tx, e.watched
+	c.flags |= e.flags & (inMulti | dirtyCAS | dirtyExec)
+	for _, w := range e.watched {
+		s.watches.byKey[w.key] = append(s.watches.byKey[w.key], w)
+		c.names += nameSize(len(w.key))
+	}
+}
+
+// scripts reports whether a script is among the commands.
+func (t *transaction) scripts() bool {
+	return slices.ContainsFunc(t.queued, func(q queued) bool { return q.spec.Group == command.GroupScripting })
+}
+
+// maxHeld bounds the memory that a transaction holds for undo and for messages, as a multiple of max-unit-bytes.
+const maxHeld = 8
+
+// runQueue runs the commands of a transaction and writes their replies. It stops when the transaction
+// becomes too large and, if stop is set, at the first error reply. Then it returns the reason.
+func (s *Server) runQueue(c *conn, x *command.Ctx, queue []queued, stop bool) (failed string) {
+	spec, args := x.Spec, x.Args
+	x.Reply.Array(len(queue))
+	for _, q := range queue {
+		from := len(c.out.Buf)
+		x.Spec, x.Args, x.Mode = q.spec, q.args, command.InMulti
+		err := c.Allowed(x)
+		if err != nil {
+			x.Reply.Error(c.user.Check(q.spec, q.args).Revoked())
+		} else {
+			s.monitors.script(c, q.spec, q.args)
+			err = command.Call(x)
+		}
+		if s.env.MaxUnit > 0 && (err == command.ErrUnitTooLarge ||
+			s.ks.UnitExceeds(s.env.MaxUnit) || s.ks.Held() > maxHeld*s.env.MaxUnit) {
+			failed = "ERR the transaction exceeds max-unit-bytes"
+			break
+		}
+		if reply := c.out.Buf[from:]; stop && len(reply) > 0 && reply[0] == '-' {
+			failed = string(reply[1:bytes.IndexByte(reply, '\r')])
+			break
+		}
+	}
+	x.Spec, x.Args, x.Mode = spec, args, command.FromClient
+	return failed
+}
+
+// runWhole runs the commands of a transaction. If runQueue stops early, runWhole undoes all that they did
+// to the data, and drops their messages and replies.
+func (s *Server) runWhole(c *conn, x *command.Ctx, queue []queued) error {
+	save, mark, db, from := s.ks.Savepoint(), s.pushes.list.len(), c.db, len(c.out.Buf)
+	failed := s.runQueue(c, x, queue, s.config.MultiRollback)
+	if failed == "" {
+		s.ks.Release(save)
+		return nil
+	}
+	s.ks.RollbackTo(save)
+	s.pushes.drop(mark)
+	c.out.Buf, c.db, x.DB = c.out.Buf[:from], db, db
+	return command.Error(execAborted + failed[skipCode(failed):])
+}
+
+// cloneArgs copies arguments out of the connection's buffer.
+func cloneArgs(args [][]byte) [][]byte {
+	n := 0
+	for _, a := range args {
+		n += len(a)
+	}
+	all, out := make([]byte, 0, n), make([][]byte, len(args))
+	for i, a := range args {
+		from := len(all)
+		all = append(all, a...)
+		out[i] = all[from:len(all):len(all)]
+	}
+	return out
+}

@@ -1,0 +1,270 @@
+package server
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"github.com/evald/evald/engine"
+	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/logs"
+)
+
+// This file sets the parameters at start, and puts their changes into effect.
+
+// Parameters reads the configuration, and returns every parameter with its value at start. So a program can act on the
+// values before there is a server. New does not read the configuration again. The line of a user or of a renamed command
+// is no parameter.
+func (o *Options) Parameters() (*config.Table, error) {
+	given, err := o.startSettings()
+	if err != nil {
+		return nil, err
+	}
+	o.read = given
+	t, err := o.table(engine.New(engine.Options{Random: func() uint64 { return 0 }}))
+	if err != nil {
+		return nil, err
+	}
+	for _, v := range given {
+		if v.Name == "user" || v.Name == "rename-command" {
+			continue
+		}
+		if err := t.Give(v); err != nil {
+			return nil, err
+		}
+	}
+	return t, o.settleDir(t)
+}
+
+// table returns every parameter at its default.
+func (o *Options) table(ks *engine.Keyspace) (*config.Table, error) {
+	t := config.New(ks)
+	for _, words := range o.Defaults {
+		if err := t.Default(words[0], words[1:]...); err != nil {
+			return nil, fmt.Errorf("default of %s: %w", words[0], err)
+		}
+	}
+	return t, nil
+}
+
+// IsParameter reports whether there is a parameter of that name.
+func IsParameter(name string) bool {
+	return config.New(engine.New(engine.Options{Random: func() uint64 { return 0 }})).Find(name) != nil
+}
+
+// settleDir makes dir the absolute path of the data directory.
+func (o *Options) settleDir(t *config.Table) (err error) {
+	given := cmp.Or(o.Dir, t.Dir)
+	if t.Dir, err = filepath.Abs(given); err != nil {
+		return fmt.Errorf("data directory %s: %w", given, err)
+	}
+	return nil
+}
+
+// configure makes the keyspace, and gives the parameters their values at start.
+func (s *Server) configure() error {
+	given, err := s.opts.startSettings()
+	if err != nil {
+		return err
+	}
+	s.ks = engine.New(engine.Options{Databases: databases(given), Random: s.opts.Random})
+	if s.config, err = s.opts.table(s.ks); err != nil {
+		return err
+	}
+	s.wire()
+	for name, apply := range s.effects() {
+		s.config.Find(name).Apply = apply
+	}
+	for _, v := range given {
+		set := s.config.Give
+		switch v.Name {
+		case "user":
+			set = s.acl.define
+		case "rename-command":
+			set = s.noteRename
+		}
+		if err := set(v); err != nil {
+			return err
+		}
+	}
+	if err := s.listeners.UseAddr(s.opts.Addr); err != nil {
+		return err
+	}
+	if err := s.opts.settleDir(s.config); err != nil {
+		return err
+	}
+	s.opts.Dir = s.config.Dir // CONFIG SET does not move the data
+	s.noteWithoutEffect()
+	s.config.AppendOnly = s.opts.OpenStore != nil
+	return nil
+}
+
+// noteWithoutEffect says which settings have no meaning here.
+func (s *Server) noteWithoutEffect() {
+	if names := s.config.WithoutEffect(); len(names) > 0 {
+		s.opts.Log.Info("These parameters have no meaning here, docs/config.md says why", "names", strings.Join(names, ", "))
+	}
+	if s.opts.OpenStore != nil && !s.config.AppendOnly {
+		s.opts.Log.Info(`appendonly no: every write is kept on disk all the same. With save "" too, nothing is kept`)
+	}
+}
+
+// startSettings returns what the configuration says, the strongest last.
+func (o *Options) startSettings() (list []config.Setting, err error) {
+	if o.read != nil {
+		return o.read, nil
+	}
+	if o.ConfigFile != "" {
+		if list, err = config.ReadFile(o.ConfigFile); err != nil {
+			return nil, err
+		}
+		if o.ConfigFile, err = filepath.Abs(o.ConfigFile); err != nil {
+			return nil, fmt.Errorf("configuration file: %w", err)
+		}
+	}
+	text, err := config.ReadText(o.ConfigText, "standard input")
+	if err != nil {
+		return nil, err
+	}
+	list = append(list, text...)
+	for _, name := range sortedNames(o.Config) {
+		list = append(list, config.Setting{Name: strings.ToLower(name), Words: []string{o.Config[name]}, Where: config.Option})
+	}
+	for _, words := range o.Arguments {
+		list = append(list, config.Setting{Name: strings.ToLower(words[0]), Words: words[1:], Where: config.Option})
+	}
+	return list, nil
+}
+
+// databases returns how many databases the settings ask for. The keyspace must know it before there is a
+// table of parameters. The table refuses a bad number later.
+func databases(given []config.Setting) int {
+	n := 0
+	for _, v := range given {
+		if v.Name == "databases" && len(v.Words) == 1 {
+			n, _ = strconv.Atoi(v.Words[0])
+		}
+	}
+	if n < 1 || n > 255 {
+		return 16
+	}
+	return n
+}
+
+// effects returns what the server does when a parameter gets a new value, by the parameter's name. Others are
+// read when they are needed.
+func (s *Server) effects() map[string]func() error {
+	effects := map[string]func() error{
+		"cluster-redirect":        s.router.applyRedirect,
+		"port":                    s.listeners.Rebind,
+		"bind":                    s.listeners.Rebind,
+		"maxclients":              s.applyMaxClients,
+		"proto-max-bulk-len":      s.applyMaxBulk,
+		"tracking-table-max-keys": func() error { s.tracked.trim(); return nil },
+		"min-replicas-to-write":   s.applyWriteRefusal,
+		"min-replicas-max-lag":    s.applyWriteRefusal,
+		"requirepass":             s.acl.applyRequirePass,
+		"maxmemory":               s.applyMaxMemory,
+		"maxmemory-policy":        s.applyMaxMemory,
+		"maxmemory-protect":       s.applyMaxMemory,
+		"maxmemory-clients":       func() error { s.nextCron = 0; return nil }, // it evicts clients
+		"busy-reply-threshold":    s.applyScriptLimits,
+		"script-max-runtime":      s.applyScriptLimits,
+		"script-max-memory":       s.applyScriptLimits,
+		"lua-max-script-size":     s.applyScriptLimits,
+		"script-debug-timeout":    s.applyScriptLimits,
+		"script-rollback":         s.applyScriptLimits,
+		"script-concurrency":      s.applyScriptLimits,
+		"function-versions":       s.applyScriptLimits,
+		"trace-slower-than":       s.applyScriptLimits,
+		"max-unit-bytes":          func() error { s.env.MaxUnit = s.config.MaxUnitBytes; return nil },
+		"dir":                     s.applyDir,
+		"appendfsync":             s.applyFsync,
+		"loglevel":                func() error { s.opts.LogLevel.Set(logs.Level(s.config.LogLevel)); return nil },
+		"appendonly":              s.applyAppendOnly,
+		"save":                    s.applySave,
+		"hz":                      func() error { s.config.Hz = min(max(s.config.Hz, 1), 500); return nil },
+		"slowlog-max-len":         func() error { s.slow.Trim(); return nil },
+	}
+	for _, name := range []string{"port", "cert-file", "key-file", "key-file-pass", "client-cert-file", "client-key-file",
+		"client-key-file-pass", "ca-cert-file", "ca-cert-dir", "auth-clients", "protocols", "ciphers", "session-caching",
+		"session-cache-timeout"} {
+		effects["tls-"+name] = s.applyTLS
+	}
+	return effects
+}
+
+// appliesAtStart reports whether a value given at start is put into effect like one of CONFIG SET. loadUsers
+// has done so with requirepass.
+func appliesAtStart(p *config.Parameter) bool {
+	return p.Name != "dir" && p.Name != "requirepass"
+}
+
+// applyAll puts the parameters' start values into effect.
+func (s *Server) applyAll() error {
+	for _, p := range s.config.All() {
+		if !appliesAtStart(p) {
+			continue
+		}
+		if err := p.Apply(); err != nil {
+			return fmt.Errorf("%s: %w", p.Name, err)
+		}
+	}
+	for _, p := range s.config.All() {
+		p.Start = p.Value.String()
+	}
+	return nil
+}
+
+func (s *Server) applyMaxBulk() error {
+	s.env.MaxBulk = s.config.ProtoMaxBulkLen
+	for _, c := range s.clients.all {
+		c.in.MaxBulk = s.config.ProtoMaxBulkLen
+	}
+	return nil
+}
+
+func (s *Server) applyDir() error {
+	if s.opts.Guest {
+		return config.Error("the working directory belongs to the process that the server is a part of")
+	}
+	if err := os.Chdir(s.config.Dir); err != nil {
+		return config.Error(fmt.Sprintf("Can't chdir to directory: %v", err))
+	}
+	if abs, err := filepath.Abs("."); err == nil {
+		s.config.Dir = abs
+	}
+	return nil
+}
+
+func (s *Server) applyFsync() error {
+	if s.store == nil {
+		return nil
+	}
+	return s.store.SetFsync(s.config.AppendFsync)
+}
+
+// applyAppendOnly refuses to change what the start has decided.
+func (s *Server) applyAppendOnly() error {
+	switch durable := s.opts.OpenStore != nil; {
+	case durable == s.config.AppendOnly:
+		return nil
+	case durable:
+		return config.Error(`every write is kept on disk until the server ends. Start it with appendonly no and save "" to keep nothing`)
+	default:
+		return errNothingKept
+	}
+}
+
+const errNothingKept config.Error = "this server keeps nothing on disk. Start it with appendonly yes"
+
+// applySave refuses save points if there is nothing to copy.
+func (s *Server) applySave() error {
+	if s.config.Save != "" && s.opts.OpenStore == nil {
+		return errNothingKept
+	}
+	return nil
+}

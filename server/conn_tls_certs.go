@@ -1,0 +1,163 @@
+package server
+
+import (
+	"cmp"
+	"crypto/x509"
+	"fmt"
+	"log/slog"
+	"strings"
+	"time"
+
+	"github.com/evald/evald/server/acl"
+	"github.com/evald/evald/server/certs"
+	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/clock"
+	"github.com/evald/evald/server/internal/stats"
+)
+
+// encryption is what the server has for TLS. conn_tls.go has the connections, conn_tls_handshake.go how they begin.
+type encryption struct {
+	config      *config.Table
+	clock       *clock.Clock
+	log         *slog.Logger
+	stats       *stats.Counters
+	sockets     *sockets
+	clients     *clients
+	inbox       *inbox
+	established func(*conn) // called when a handshake has succeeded
+	receive     func(*conn) // reads from the connection again
+
+	active                        *certs.InForce
+	handshakes                    handshakes
+	failureWarning, expiryWarning clock.Limiter
+	received                      []byte // read from a socket, still encrypted
+	sealed                        []byte // to be sent; its capacity is used again
+}
+
+// needsCertificates reports whether anything speaks TLS.
+func (e *encryption) needsCertificates() bool {
+	return e.config.TLS.Port != 0 || e.config.TLS.Nodes() || e.config.HTTPPort != 0 && e.config.HTTPTLS
+}
+
+// ReloadCertificates reads the certificate files again, for connections that begin from now on. If one of them is wrong, the
+// log says so, and the old certificates stay in force. Any goroutine may call it.
+func (s *Server) ReloadCertificates() {
+	s.Do(func() {
+		if !s.tls.needsCertificates() {
+			return
+		}
+		if err := s.tls.loadCertificates(); err != nil {
+			s.opts.Log.Error("The old TLS certificates stay in force", "error", err)
+			return
+		}
+		c := s.tls.active.Loaded().Server
+		s.opts.Log.Info("The TLS certificates were read again", "subject", c.Subject.String(), "end", c.NotAfter.Format(time.DateTime))
+	})
+}
+
+// applyTLS reads the certificates again, and moves the port. Open connections go on as they are. If it fails, the old
+// certificates stay in force.
+func (s *Server) applyTLS() error {
+	if s.sockets.poll == nil {
+		return nil // New calls loadCertificates once, when it knows every value
+	}
+	if err := s.tls.loadCertificates(); err != nil {
+		return config.Error("Unable to update TLS configuration: " + err.Error())
+	}
+	return s.listeners.Rebind()
+}
+
+// loadCertificates puts what the parameters name into force.
+func (e *encryption) loadCertificates() error {
+	if !e.needsCertificates() {
+		return nil
+	}
+	loaded, err := e.config.TLS.Load()
+	if err != nil {
+		return err
+	}
+	if e.received == nil {
+		e.received, e.sealed = make([]byte, readSize), make([]byte, 0, sealedSpace)
+	}
+	e.active.Set(loaded)
+	e.expiryWarning = clock.Limiter{}
+	return nil
+}
+
+// firstWord returns the parameter with which an error of loadCertificates begins.
+func firstWord(err error) string {
+	name, _, _ := strings.Cut(err.Error(), " ")
+	return strings.TrimSuffix(name, ":")
+}
+
+// certificateWarnings is how many ms pass between two log lines about a certificate that ends soon.
+const certificateWarnings = 24 * 3600_000
+
+// watchCertificates says so in the log if a certificate ends soon.
+func (e *encryption) watchCertificates() {
+	loaded := e.active.Loaded()
+	if loaded == nil || !e.expiryWarning.Due(e.clock.Uptime, certificateWarnings) {
+		return
+	}
+	if c := loaded.Expiring(time.UnixMilli(e.clock.Millis)); c != nil {
+		e.log.Warn("a TLS certificate ends soon: replace the file, and send the process SIGHUP",
+			"subject", c.Subject.String(), "end", c.NotAfter.Format(time.DateTime))
+	}
+}
+
+// logInByCertificate makes c the user whom its certificate names, if tls-auth-clients-user asks for that.
+func (ac *accounts) logInByCertificate(c *conn) {
+	peer := c.secure.tls.ConnectionState().PeerCertificates
+	if ac.config.TLS.AuthUser == "off" || len(peer) == 0 {
+		return
+	}
+	var names []string
+	if ac.config.TLS.AuthUser == "CN" {
+		names = []string{peer[0].Subject.CommonName}
+	} else {
+		for _, uri := range peer[0].URIs {
+			names = append(names, uri.String())
+		}
+	}
+	for _, name := range names {
+		if u := ac.users[name]; u != nil && u.Enabled() {
+			c.setUser(u, true)
+			return
+		}
+	}
+	ac.logRefusal(c, 0, acl.TLSCert, "", strings.Join(names, " "))
+}
+
+// info writes the names that Valkey has for certificates, and some for connections.
+func (e *encryption) info(b *strings.Builder) {
+	loaded := e.active.Loaded()
+	if loaded == nil {
+		loaded = &certs.Loaded{}
+	}
+	secured := 0
+	for _, c := range e.clients.all {
+		if c.secure.established() {
+			secured++
+		}
+	}
+	writeFields(b, "tls_connected_clients", secured, "tls_handshakes_in_progress", e.handshakes.all.Len(),
+		"tls_failed_handshakes", e.stats.FailedHandshakes)
+	e.writeCertificates(b, "server", loaded.Server)
+	e.writeCertificates(b, "client", cmp.Or(loaded.Client, loaded.Server))
+	e.writeCertificates(b, "ca", loaded.CAs...)
+	writeFields(b, "tls_ca_cert_count", len(loaded.CAs))
+}
+
+// writeCertificates describes the certificate that ends first.
+func (e *encryption) writeCertificates(b *strings.Builder, role string, list ...*x509.Certificate) {
+	serial, left := "none", int64(0)
+	for _, c := range list {
+		if c == nil {
+			continue
+		}
+		if ends := c.NotAfter.Unix() - e.clock.Millis/1000; serial == "none" || ends < left {
+			serial, left = fmt.Sprintf("%X", c.SerialNumber), ends
+		}
+	}
+	writeFields(b, "tls_"+role+"_cert_serial", serial, "tls_"+role+"_cert_expires_in_seconds", left)
+}

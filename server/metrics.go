@@ -1,0 +1,65 @@
+package server
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/evald/evald/command"
+	"github.com/evald/evald/scripting"
+)
+
+// Figures are what a monitoring system reads of a server.
+type Figures struct {
+	Info     string // INFO without the statistics of commands
+	Commands []CommandFigures
+	Scripts  []scripting.Figures // of those that have run for the longest time
+	Memory   []command.MemoryShare
+	Turns    command.Usage // of the command loop: how often, and how long a client may have waited for others
+}
+
+// CommandFigures are the statistics of one command that was called.
+type CommandFigures struct {
+	Name string
+	command.Usage
+}
+
+// Figures returns the present figures. It takes less than a millisecond of the command loop's time. Any goroutine may call
+// it; false means that the server has ended.
+func (s *Server) Figures() (f Figures, ok bool) {
+	ok = s.Do(func() {
+		f.Info = s.infoText(func(_ string, extra bool) bool { return !extra })
+		for _, spec := range s.table.All() {
+			if u := spec.Usage(); u.Calls > 0 || u.Rejected > 0 {
+				f.Commands = append(f.Commands, CommandFigures{spec.FullName(), copyUsage(u)})
+			}
+		}
+		f.Memory = s.memoryShares()
+		f.Scripts, f.Turns = s.scripts.Busiest(), copyUsage(&s.stats.Turns)
+	})
+	return f, ok
+}
+
+func copyUsage(u *command.Usage) command.Usage {
+	c := *u
+	c.Buckets = slices.Clone(u.Buckets)
+	return c
+}
+
+// Trouble returns why clients should use another server now, "" if there is no reason. ok is false if the server has ended.
+func (s *Server) Trouble() (why string, ok bool) {
+	ok = s.Do(func() {
+		m := &s.member
+		switch {
+		case s.env.Loading:
+			why = fmt.Sprintf("loading the data: %d of about %d rows", s.progress.done, s.progress.total)
+		case m.store != nil && m.leader() == nil:
+			why = "the cluster has no leader"
+		case s.diskError != nil:
+			why = "writes are refused: " + strings.TrimPrefix(s.diskError.Error(), "MISCONF ")
+		case m.store != nil && (m.rest || !m.leads && !m.fresh(s.config.ReplicaMaxLag)):
+			why = "this node does not have the cluster's newest data yet"
+		}
+	})
+	return why, ok
+}

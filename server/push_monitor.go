@@ -1,0 +1,108 @@
+package server
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/quote"
+	"github.com/evald/evald/server/internal/clock"
+	"github.com/evald/evald/server/internal/redact"
+)
+
+// monitors are the clients in MONITOR.
+type monitors struct {
+	clock   *clock.Clock
+	clients *clients
+	running *running
+	busy    *busy
+
+	all []*conn // nil if there are none
+}
+
+// start makes the client a monitor: it gets a line for every command that runs.
+func (m *monitors) start(x *command.Ctx) error {
+	c := x.Client.(*conn)
+	if c.flags&monitoring == 0 {
+		c.flags |= monitoring
+		m.all = append(m.all, c)
+	}
+	x.Reply.Status("OK")
+	return nil
+}
+
+// refuseMonitor refuses the commands that use keys or publish messages. In Redis, a monitor counts as a replica.
+func (s *Server) refuseMonitor(c *conn, spec *command.Spec) error {
+	flags := spec.Flags
+	if spec == s.specs.exec {
+		flags |= c.tx.flags
+	}
+	if flags&(command.Write|command.ReadOnly|command.MayReplicate) != 0 {
+		return command.Error("ERR Replica can't interact with the keyspace")
+	}
+	return nil
+}
+
+func (m *monitors) stop(c *conn) {
+	if c.flags&monitoring == 0 {
+		return
+	}
+	c.flags &^= monitoring
+	if i := slices.Index(m.all, c); i >= 0 {
+		m.all = slices.Delete(m.all, i, i+1)
+	}
+	if len(m.all) == 0 {
+		m.all = nil
+	}
+}
+
+// monitorName returns the client's name in the output of MONITOR.
+func (c *conn) monitorName() string {
+	if c.unix {
+		return "unix:" + c.addr[:len(c.addr)-len(":0")]
+	}
+	return c.addr
+}
+
+// script shows the monitors a call of a script before it runs, and so before the commands that it calls.
+func (m *monitors) script(c *conn, spec *command.Spec, args [][]byte) {
+	if m.all != nil && spec.Flags&command.SkipMonitor != 0 && spec.Group == command.GroupScripting {
+		m.feed(c.db, c.monitorName(), spec, args)
+	}
+}
+
+// call shows the monitors a call that has ended.
+func (m *monitors) call(x *command.Ctx) {
+	if x.Spec.Flags&(command.SkipMonitor|command.Admin) != 0 || x.Mode&command.Rerun != 0 {
+		return
+	}
+	switch {
+	case x.Mode&command.InScript != 0:
+		m.feed(x.DB, "lua", x.Spec, x.Args)
+	case m.running.client != nil:
+		m.feed(x.DB, m.running.client.monitorName(), x.Spec, x.Args)
+	}
+}
+
+// feed sends the monitors the line of a command: time, database, client and arguments.
+func (m *monitors) feed(db *engine.DB, from string, spec *command.Spec, args [][]byte) {
+	if r := m.running; m.busy.depth == 0 {
+		if r.told.monitor++; r.told.monitor <= r.toldBefore.monitor {
+			return
+		}
+	}
+	line := fmt.Appendf(nil, "+%d.%06d [%d %s]", m.clock.Micros/1e6, m.clock.Micros%1e6, db.Index(), from)
+	for i, a := range args {
+		line = append(line, ' ')
+		if redact.IsSecret(spec, args, i) {
+			a = []byte(redact.Text)
+		}
+		line = quote.Append(line, a)
+	}
+	line = append(line, '\r', '\n')
+	for _, c := range m.all {
+		c.out.Buf = append(c.out.Buf, line...)
+		m.clients.wrote(c)
+	}
+}

@@ -1,0 +1,355 @@
+package server
+
+import (
+	"sort"
+	"strings"
+
+	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine"
+	"github.com/evald/evald/server/config"
+)
+
+// Clients can cache keys, and are told when they change. In the default mode, the server remembers which
+// keys a client has read. It tells the client once when one of them changes. In broadcast mode, the server
+// remembers nothing. It tells the client of every changed key that has one of the client's prefixes.
+
+// tracking is the state of one tracking client.
+type tracking struct {
+	bcast, optIn, optOut, noLoop bool
+	caching                      bool // CLIENT CACHING was called for the next command
+	broken                       bool // the client that gets the redirected messages is gone
+	redirect                     uint64
+	prefixes                     []string
+}
+
+// tracker has the clients that have read each key. As in Redis, databases are not told apart.
+type tracker struct {
+	config  *config.Table
+	ks      *engine.Keyspace
+	clients *clients
+	pushes  *outbox
+	running *running
+
+	keys  map[string]map[uint64]struct{} // key to ids of clients
+	bcast map[*conn]struct{}
+	count int // of tracking clients
+	refs  []command.KeyRef
+}
+
+// active reports whether a changed key may need an invalidation.
+func (tr *tracker) active() bool { return tr.count > 0 || len(tr.keys) > 0 }
+
+func (tr *tracker) stop(c *conn) {
+	if c.tracking == nil {
+		return
+	}
+	delete(tr.bcast, c)
+	for _, p := range c.tracking.prefixes {
+		c.names -= nameSize(len(p))
+	}
+	c.tracking = nil
+	tr.count--
+}
+
+// clientTracking turns tracking on or off.
+func (tr *tracker) clientTracking(x *command.Ctx) error {
+	c := x.Client.(*conn)
+	next, err := tr.parse(x)
+	if err != nil {
+		return err
+	}
+	switch {
+	case x.Is(2, "on"):
+		if err := checkTracking(c, &next); err != nil {
+			return err
+		}
+		if next.bcast && len(next.prefixes) == 0 && c.tracking == nil {
+			next.prefixes = []string{""}
+		}
+		for _, p := range next.prefixes {
+			c.names += nameSize(len(p))
+		}
+		if c.tracking == nil {
+			tr.count++
+		} else {
+			next.prefixes = append(c.tracking.prefixes, next.prefixes...)
+		}
+		c.tracking = &next
+		if next.bcast {
+			tr.bcast[c] = struct{}{}
+		}
+	case x.Is(2, "off"):
+		tr.stop(c)
+	default:
+		return command.ErrSyntax
+	}
+	x.Reply.Status("OK")
+	return nil
+}
+
+func (tr *tracker) parse(x *command.Ctx) (t tracking, err error) {
+	for i := 3; i < len(x.Args); i++ {
+		more := i+1 < len(x.Args)
+		switch {
+		case x.Is(i, "redirect") && more:
+			if t.redirect != 0 {
+				return t, command.Error("ERR A client can only redirect to a single other client")
+			}
+			i++
+			id, err := x.Int(i)
+			if err != nil {
+				return t, err
+			}
+			if tr.clients.byID[uint64(id)] == nil {
+				return t, command.Error("ERR The client ID you want redirect to does not exist")
+			}
+			t.redirect = uint64(id)
+		case x.Is(i, "bcast"):
+			t.bcast = true
+		case x.Is(i, "optin"):
+			t.optIn = true
+		case x.Is(i, "optout"):
+			t.optOut = true
+		case x.Is(i, "noloop"):
+			t.noLoop = true
+		case x.Is(i, "prefix") && more:
+			i++
+			t.prefixes = append(t.prefixes, string(x.Args[i]))
+		default:
+			return t, command.ErrSyntax
+		}
+	}
+	return t, nil
+}
+
+// checkTracking refuses combinations of options that make no sense.
+func checkTracking(c *conn, t *tracking) error {
+	old := c.tracking
+	switch {
+	case !t.bcast && len(t.prefixes) > 0:
+		return command.Error("ERR PREFIX option requires BCAST mode to be enabled")
+	case old != nil && old.bcast != t.bcast:
+		return command.Error("ERR You can't switch BCAST mode on/off before disabling tracking for this client, " +
+			"and then re-enabling it with a different mode.")
+	case t.bcast && (t.optIn || t.optOut):
+		return command.Error("ERR OPTIN and OPTOUT are not compatible with BCAST")
+	case t.optIn && t.optOut:
+		return command.Error("ERR You can't specify both OPTIN mode and OPTOUT mode")
+	case old != nil && (t.optIn && old.optOut || t.optOut && old.optIn):
+		return command.Error("ERR You can't switch OPTIN/OPTOUT mode before disabling tracking for this client, " +
+			"and then re-enabling it with a different mode.")
+	}
+	overlap := func(a, b string) bool { return strings.HasPrefix(a, b) || strings.HasPrefix(b, a) }
+	for i, p := range t.prefixes {
+		if old != nil {
+			for _, q := range old.prefixes {
+				if overlap(p, q) {
+					return command.Error("ERR Prefix '" + p + "' overlaps with an existing prefix '" + q + "'. " +
+						"Prefixes for a single client must not overlap.")
+				}
+			}
+		}
+		for _, q := range t.prefixes[i+1:] {
+			if overlap(p, q) {
+				return command.Error("ERR Prefix '" + p + "' overlaps with another provided prefix '" + q + "'. " +
+					"Prefixes for a single client must not overlap.")
+			}
+		}
+	}
+	return nil
+}
+
+func clientCaching(x *command.Ctx) error {
+	c := x.Client.(*conn)
+	t := c.tracking
+	if t == nil {
+		return command.Error("ERR CLIENT CACHING can be called only when the client is in tracking mode with " +
+			"OPTIN or OPTOUT mode enabled")
+	}
+	switch {
+	case x.Is(2, "yes"):
+		if !t.optIn {
+			return command.Error("ERR CLIENT CACHING YES is only valid when tracking is enabled in OPTIN mode.")
+		}
+	case x.Is(2, "no"):
+		if !t.optOut {
+			return command.Error("ERR CLIENT CACHING NO is only valid when tracking is enabled in OPTOUT mode.")
+		}
+	default:
+		return command.ErrSyntax
+	}
+	t.caching = true
+	x.Reply.Status("OK")
+	return nil
+}
+
+func clientGetRedir(x *command.Ctx) error {
+	if t := x.Client.(*conn).tracking; t != nil {
+		x.Reply.Int(int64(t.redirect))
+	} else {
+		x.Reply.Int(-1)
+	}
+	return nil
+}
+
+func clientTrackingInfo(x *command.Ctx) error {
+	t, r := x.Client.(*conn).tracking, x.Reply
+	var flags []string
+	redirect := int64(-1)
+	if t == nil {
+		flags, t = []string{"off"}, &tracking{}
+	} else {
+		flags = []string{"on"}
+		redirect = int64(t.redirect)
+		for _, f := range []struct {
+			on   bool
+			name string
+		}{
+			{t.bcast, "bcast"},
+			{t.optIn, "optin"},
+			{t.caching && t.optIn, "caching-yes"},
+			{t.optOut, "optout"},
+			{t.caching && t.optOut, "caching-no"},
+			{t.noLoop, "noloop"},
+			{t.broken, "broken_redirect"},
+		} {
+			if f.on {
+				flags = append(flags, f.name)
+			}
+		}
+	}
+	r.Map(3)
+	r.BulkString("flags")
+	r.Set(len(flags))
+	for _, f := range flags {
+		r.BulkString(f)
+	}
+	r.BulkString("redirect")
+	r.Int(redirect)
+	r.BulkString("prefixes")
+	r.Array(len(t.prefixes))
+	for _, p := range t.prefixes {
+		r.BulkString(p)
+	}
+	return nil
+}
+
+// recordRead records the keys that a tracking client's command has read. It runs when the command has ended.
+// For a script, the keys of the commands that it calls count, not the keys that it was given.
+func (tr *tracker) recordRead(c *conn, x *command.Ctx) {
+	t := c.tracking
+	if t == nil || t.bcast {
+		return
+	}
+	if x.Spec.Flags&command.ReadOnly == 0 || x.Spec.Flags&command.PubSub != 0 || x.Spec.Group == command.GroupScripting {
+		return
+	}
+	if t.optIn && !t.caching || t.optOut && t.caching {
+		return
+	}
+	tr.invalidateTouched() // the client has read what the unit wrote before
+	refs, _ := x.Spec.KeyRefs(tr.refs[:0], x.Args)
+	tr.refs = refs
+	for _, ref := range refs {
+		key := x.Args[ref.Arg]
+		ids := tr.keys[string(key)]
+		if ids == nil {
+			ids = map[uint64]struct{}{}
+			tr.keys[string(key)] = ids
+		}
+		ids[c.id] = struct{}{}
+	}
+	tr.trim()
+}
+
+// forgetCaching ends CLIENT CACHING, which holds for one command (or one transaction).
+func (c *conn) forgetCaching(spec *command.Spec) {
+	if t := c.tracking; t != nil && c.flags&inMulti == 0 && (spec.Parent() == nil || spec.Parent().Name != "client") {
+		t.caching = false
+	}
+}
+
+// invalidateTouched sends invalidations for the keys that the running unit has changed since the last call.
+func (tr *tracker) invalidateTouched() {
+	if !tr.active() {
+		return
+	}
+	tr.running.invalidated = tr.ks.Touched(tr.running.invalidated, func(_ int, key []byte) {
+		if key == nil {
+			tr.invalidateAll()
+		} else {
+			tr.invalidate(key)
+		}
+	})
+}
+
+// invalidate sends an invalidation to the clients that cache key, which the running unit has changed.
+func (tr *tracker) invalidate(key []byte) {
+	if ids := tr.keys[string(key)]; ids != nil {
+		delete(tr.keys, string(key))
+		for _, id := range sortedIDs(ids) {
+			c := tr.clients.byID[id]
+			if c == nil || c.tracking == nil || c.tracking.bcast || c.tracking.noLoop && c == tr.running.client {
+				continue
+			}
+			tr.pushes.invalidate(c, key, "")
+		}
+	}
+	if len(tr.bcast) == 0 {
+		return
+	}
+	for _, c := range tr.clients.all {
+		if _, ok := tr.bcast[c]; !ok || c.tracking.noLoop && c == tr.running.client {
+			continue
+		}
+		for _, p := range c.tracking.prefixes {
+			if strings.HasPrefix(string(key), p) {
+				tr.pushes.invalidate(c, key, p)
+			}
+		}
+	}
+}
+
+func sortedIDs(ids map[uint64]struct{}) []uint64 {
+	list := make([]uint64, 0, len(ids))
+	for id := range ids {
+		list = append(list, id)
+	}
+	sort.Slice(list, func(i, j int) bool { return list[i] < list[j] })
+	return list
+}
+
+// invalidateAll tells every tracking client that a whole database has changed.
+func (tr *tracker) invalidateAll() {
+	clear(tr.keys)
+	for _, c := range tr.clients.all {
+		if c.tracking != nil {
+			tr.pushes.queue(push{c: c, kind: "flush"})
+		}
+	}
+}
+
+func (c *conn) subscribed(channel string) bool {
+	_, ok := c.subs.channels[channel]
+	return ok
+}
+
+// trim forgets keys beyond tracking-table-max-keys. It sends invalidations for them, since their
+// clients will not hear of later changes.
+func (tr *tracker) trim() {
+	limit := tr.config.TrackingMaxKeys
+	if limit == 0 || len(tr.keys) <= limit {
+		return
+	}
+	for key, ids := range tr.keys {
+		if len(tr.keys) <= limit {
+			return
+		}
+		for id := range ids {
+			if c := tr.clients.byID[id]; c != nil && c.tracking != nil && !c.tracking.bcast {
+				tr.pushes.invalidate(c, []byte(key), "")
+			}
+		}
+		delete(tr.keys, key)
+	}
+}

@@ -1,0 +1,301 @@
+package server
+
+import (
+	"slices"
+
+	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine"
+	"github.com/evald/evald/server/poll"
+)
+
+// A script that takes long is preempted from time to time, and the loop makes a turn for the other clients. Such a turn
+// runs all commands, commits, and replies. Only a command that needs a key of the script must wait for its end.
+//
+// How does the loop find out? It runs the command. If the command comes to such a key, the keyspace panics with
+// engine.Conflict before anything of the key is changed. The command is undone and waits.
+
+// preemption is the state of the nested turns, which serve other clients while a script is preempted.
+type preemption struct {
+	levels []*level // the loops' buffers, one for each script that is preempted
+	depth  int      // so many scripts are preempted
+	turned int64    // when the last such turn was, ns
+	served bool     // the last one has served clients, and there was no pause without any since
+	waits  []yielded
+	blocks []*wait // blocking commands whose keys have changed, but that need others of a script
+}
+
+// yielded is a command that waits for the end of a script. args are c.paused, unless something else has ended the wait.
+type yielded struct {
+	c    *conn
+	args [][]byte
+}
+
+func (y yielded) waits() bool { return len(y.c.paused) > 0 && &y.c.paused[0] == &y.args[0] }
+
+// level has what a nested turn needs for itself.
+type level struct {
+	readBuf []byte
+	events  []poll.Event
+	client  *conn  // whose script is preempted
+	output  output // of that client
+	began   int64  // ns
+
+	// The outer turn's:
+	ctx     command.Ctx
+	running running
+	pushes  pushes
+	buf     []byte
+}
+
+// maxNesting is how many turns can run inside each other.
+const maxNesting = 8
+
+// output is what a client is to be sent.
+type output struct {
+	buf     []byte
+	limit   int
+	refused bool
+	sent    int
+	holds   []hold
+	settled int
+}
+
+// swapOutput exchanges the client's output and o. While a command is preempted, messages for its client must not come into
+// the middle of its reply.
+func (c *conn) swapOutput(o *output) {
+	now := output{c.out.Buf, c.out.Limit, c.out.Refused, c.sent, c.holds, c.settled}
+	c.out.Buf, c.out.Limit, c.out.Refused, c.sent, c.holds, c.settled = o.buf, o.limit, o.refused, o.sent, o.holds, o.settled
+	*o = now
+}
+
+// restoreOutput gives the client its own output back, and keeps what has come meanwhile until the reply is complete.
+func (g *gate) restoreOutput(c *conn, o *output) {
+	c.swapOutput(o)
+	if len(o.buf) > 0 {
+		late := *o
+		c.late = &late
+	}
+	*o = output{}
+	if len(c.holds) > 0 {
+		c.acknowledge(g.durable) // what has become durable meanwhile
+	}
+	if len(c.holds) > 0 && c.flags&(holding|closed) == 0 {
+		c.flags |= holding
+		g.held = append(g.held, c)
+	}
+	if len(c.out.Buf) > c.sent {
+		g.clients.wrote(c) // earlier replies, which could not be sent
+	}
+}
+
+// addLate puts the messages that have come during the client's last command behind its reply.
+func (g *gate) addLate(c *conn) {
+	late, at := c.late, len(c.out.Buf)
+	c.late = nil
+	c.out.Buf = append(c.out.Buf, late.buf...)
+	for _, h := range late.holds {
+		g.hold(c, at+h.from, h.seq)
+	}
+}
+
+// idlePreemption is how often, in ns, there is such a turn when no client has sent anything: for timers, and for other
+// goroutines.
+const idlePreemption = 1_000_000
+
+// othersWait reports whether a nested turn has anything to do. It waits for that up to wait ms. If short
+// is set, clients whose last command was long do not count.
+func (s *Server) othersWait(wait int, short bool) bool {
+	s.boundDelay()
+	l := s.nextLevel()
+	if wait > 0 {
+		wait = min(wait, s.timeout(s.clock.Since()))
+	}
+	l.events, _ = s.sockets.poll.Wait(l.events[:0], wait)
+	if len(l.events) == 0 && s.preempt.served && !short {
+		s.yieldCPU() // those who were served last may have had no CPU since
+		l.events, _ = s.sockets.poll.Wait(l.events, 0)
+	}
+	s.preempt.served = false
+	kept := l.events[:0]
+	for _, ev := range l.events {
+		if c := s.clients.at(ev.FD); c == nil || !c.executing() && !(short && c.flags&isSlow != 0) || s.busy.console.of(c) {
+			kept = append(kept, ev)
+		}
+	}
+	l.events = kept
+	if len(kept) > 0 || s.batch.next < s.batch.end || s.store != nil && s.store.Durable() != s.gate.durable {
+		return true
+	}
+	return !short && s.env.Nanotime()-s.preempt.turned > min(idlePreemption, s.scripts.Limits.AsideAfter)
+}
+
+// maxDelay is how long, in ns, others may hold up a command that is preempted, beside the time that it takes itself.
+const maxDelay = 1_000_000_000
+
+// boundDelay undoes the running command, which is long, if others have held up the one that is preempted for too long. It runs
+// again when that one has ended. Else many long commands could hold up the first one for ever.
+func (s *Server) boundDelay() {
+	b := &s.preempt
+	if b.depth == 0 || s.busy.console.of(b.levels[b.depth-1].client) {
+		return
+	}
+	l, now := b.levels[b.depth-1], s.env.Nanotime()
+	away := l.running.away + now - l.began
+	if ran := now - l.running.preemptedAt - away; away > ran+maxDelay {
+		panic(engine.Conflict{})
+	}
+}
+
+func (s *Server) nextLevel() *level {
+	b := &s.preempt
+	if b.depth == len(b.levels) {
+		b.levels = append(b.levels, &level{readBuf: make([]byte, len(s.sockets.readBuf))})
+	}
+	return b.levels[b.depth]
+}
+
+// nestedTurn makes one turn for the other clients. The running script has been preempted.
+func (s *Server) nestedTurn() {
+	l := s.nextLevel()
+	began := s.env.Nanotime()
+	if s.running.preemptedAt == 0 {
+		s.running.preemptedAt = began
+	}
+	l.client, l.ctx, l.running, l.pushes, l.buf = s.running.client, s.ctx, s.running, s.pushes.pushes, s.sockets.readBuf
+	l.client.flags |= isPreempted
+	if late := l.client.late; late != nil { // all messages together must keep the client's limit
+		l.output, l.client.late = *late, nil
+	}
+	l.client.swapOutput(&l.output)
+	l.began = began
+	s.preempt.depth++
+	s.stats.Preemptions++
+	s.running, s.pushes.pushes, s.sockets.readBuf = running{units: l.running.units}, pushes{}, l.readBuf
+
+	s.tick()
+	if m := &s.member; m.store != nil && !(m.view.Elected && m.view.Term == m.term) {
+		s.scripts.Stop() // leadership is lost, and the loop must follow
+	}
+	s.acknowledge()
+	s.takeInbox()
+	s.serveBatch()
+	s.handleAll(l.events)
+	s.waits.expire()
+	s.cron()
+	s.refuseOverdue()
+	s.resume()
+	s.serveBulk()
+	s.expire()
+	s.evict()
+	s.commitTurn()
+	s.endTurn()
+
+	s.gate.restoreOutput(l.client, &l.output)
+	units := s.running.units // counts on: a watch belongs to the unit that has begun it
+	s.ctx, s.running, s.pushes.pushes, s.sockets.readBuf = l.ctx, l.running, l.pushes, l.buf
+	s.running.units = units
+	s.preempt.depth--
+	l.client.flags &^= isPreempted
+	l.client, l.ctx, l.running, l.pushes, l.buf = nil, command.Ctx{}, running{}, pushes{}, nil
+	s.preempt.turned, s.preempt.served = s.env.Nanotime(), len(l.events) > 0
+	s.running.away += s.preempt.turned - began
+	if s.ending.stopped { // what the script has changed is dropped; everything else is committed
+		s.ending.abandoned = true
+		s.scripts.Stop()
+	}
+}
+
+// conflicts undoes a command that needs a key of a script that is preempted, and lets it wait. c and x are nil for a unit of
+// the loop itself.
+//
+// If no script is preempted, the command is itself a long script. It has changed a key that another unit of the same turn
+// has changed too, and can be preempted only if that one is committed first.
+func (s *Server) conflicts(c *conn, x *command.Ctx, db *engine.DB, from int) {
+	if s.busy.depth > 0 { // the open unit belongs to a script
+		c.takeBack(max(from, c.sent))
+		s.reject(c, x.Spec, s.busy.refusal.Error())
+		return
+	}
+	if s.ks.InUnit() {
+		apart := s.ks.UnitApart()
+		s.ks.Rollback()
+		if apart {
+			s.scriptEnded()
+		}
+	}
+	s.scripts.Abort()
+	s.pushes.drop(0)
+	s.env.Mark = 0
+	if c == nil {
+		return
+	}
+	c.db = db
+	c.takeBack(max(from, c.sent))
+	if w := c.wait; w != nil { // it continues waiting
+		s.preempt.blocks = append(s.preempt.blocks, w)
+		return
+	}
+	c.postpone(x.Args)
+	if e := s.running.exec; e.args != nil {
+		s.resumeMulti(c, e)
+		c.postpone(e.args)
+	}
+	now, before := s.running.told, s.running.toldBefore
+	c.told = told{max(now.monitor, before.monitor), max(now.log, before.log)}
+	if s.ks.Apart() {
+		s.stats.WaitedForScript++
+		s.preempt.waits = append(s.preempt.waits, yielded{c, c.paused})
+		return
+	}
+	c.flags |= commitsFirst
+	s.clients.resumeLater(c)
+}
+
+// refuseOverdue replies BUSY to the commands that wait for a script if that takes longer than busy-reply-threshold.
+func (s *Server) refuseOverdue() {
+	if len(s.preempt.waits) == 0 || !s.scripts.Overdue() {
+		return
+	}
+	for _, y := range s.takeYielded() {
+		if !y.waits() {
+			continue // it was on the list twice: CLIENT UNPAUSE has tried it again meanwhile
+		}
+		c := y.c
+		spec, _ := s.table.Resolve(c.paused)
+		c.paused, c.told, c.flags = nil, told{}, c.flags&^(isPaused|waitsSlow)
+		if spec != nil {
+			spec.Usage().Rejected++
+		}
+		from := len(c.out.Buf)
+		s.reject(c, spec, s.scripts.BusyError().Error())
+		dropReply(c, from)
+		s.clients.wrote(c)
+		s.clients.resumeLater(c)
+	}
+}
+
+// takeYielded empties the list of commands that wait for a script, and returns those that still do.
+func (s *Server) takeYielded() []yielded {
+	list := slices.DeleteFunc(s.preempt.waits, func(y yielded) bool { return !y.waits() })
+	s.preempt.waits = nil
+	return list
+}
+
+// scriptEnded lets the commands run that have waited for a script.
+func (s *Server) scriptEnded() {
+	for _, y := range s.takeYielded() {
+		s.clients.resumeLater(y.c)
+	}
+	if s.ks.Apart() { // an outer script may still have their keys
+		return
+	}
+	blocks := s.preempt.blocks
+	s.preempt.blocks = nil
+	for _, w := range blocks {
+		for _, name := range w.keys {
+			if w.c.wait == w {
+				s.waits.changed(int(name[0]), []byte(name[1:]))
+			}
+		}
+	}
+}

@@ -1,0 +1,78 @@
+package server
+
+import (
+	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine"
+	"github.com/evald/evald/scripting"
+)
+
+// A command that walks many elements is preempted like a long script, and the loop makes a turn for the other clients
+// (sched_preempt.go). The keyspace calls yieldPoint now and then from inside such a command, where no change is half done.
+
+// yielding is the state that yieldPoint keeps between its calls within one command.
+type yielding struct {
+	unit  uint64 // the number of its unit
+	next  int64  // when others are looked for, ns
+	whole bool   // it cannot be preempted
+}
+
+// yieldPoint lets other clients be served if the running command has taken long enough.
+func (s *Server) yieldPoint() {
+	if s.scripts.Running() {
+		if s.busy.depth > 0 {
+			return
+		}
+		if s.scripts.RestInCall(); s.ending.stopped {
+			panic(engine.Conflict{}) // nobody will get the reply
+		}
+		return
+	}
+	now, r, after := s.env.Nanotime(), &s.running.yielding, s.scripts.Limits.AsideAfter
+	if r.unit != s.running.units+1 {
+		*r = yielding{unit: s.running.units + 1, next: now + after}
+	}
+	if now < r.next || r.whole || !s.mayPreempt() {
+		return
+	}
+	if s.ending.stopped {
+		panic(engine.Conflict{}) // nobody will get the reply
+	}
+	r.next = now + min(after, scripting.Stretch(0))
+	if !s.othersWait(0, false) {
+		return
+	}
+	c, x := s.running.client, &s.ctx
+	if !s.ks.NotesReads() {
+		s.ks.NoteReads()
+		keys, _ := x.Spec.KeyRefs(nil, x.Args)
+		for _, k := range keys {
+			x.DB.NoteRead(x.Args[k.Arg])
+		}
+	}
+	a, early := s.ks.SetAside(true)
+	switch {
+	case a != nil:
+	case early:
+		r.whole = true
+		return
+	default: // undone, it runs again when the turn so far has been committed
+		panic(engine.Conflict{})
+	}
+	away := s.env.Away
+	s.nestedTurn()
+	s.ks.TakeUp(a)
+	back := s.env.Nanotime()
+	s.env.Away = away + back - now // the pauses of others lie within this one
+	s.env.Mark = 0
+	s.running.yielding = yielding{unit: s.running.units + 1, next: back + min(after, scripting.Stretch(back-now))}
+	if s.ending.stopped || c.flags&closed != 0 && !s.ks.UnitTouched() {
+		panic(engine.Conflict{}) // nobody will get the reply
+	}
+}
+
+// mayPreempt reports whether a client's own command is running. Those inside transactions are not preempted.
+func (s *Server) mayPreempt() bool {
+	x, c := &s.ctx, s.running.client
+	return s.config.ScriptConcurrency && c != nil && x.Client == c && x.Mode == command.FromClient && x.Spec != s.specs.exec &&
+		x.Spec.Flags&command.Admin == 0 && !s.waits.serving && s.busy.depth == 0 && s.preempt.depth < maxNesting
+}

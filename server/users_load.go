@@ -1,0 +1,143 @@
+package server
+
+import (
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/evald/evald/command"
+	"github.com/evald/evald/server/acl"
+	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/listen"
+)
+
+// At a start, users come from the "user" lines of the configuration or from the aclfile. The store has the
+// other users, which ACL SETUSER made. If both know a user, the file wins and the user's row is removed.
+
+// define keeps a "user" line until the command table exists.
+func (a *accounts) define(v config.Setting) error {
+	if len(v.Words) == 1 { // an option is one string
+		v.Words = strings.Fields(v.Words[0])
+	}
+	if len(v.Words) == 0 {
+		return fmt.Errorf("%s: user: missing name", v.Where)
+	}
+	a.lines = append(a.lines, v)
+	return nil
+}
+
+// loadUsers makes the default user and the users that the configuration or the aclfile names.
+func (ac *accounts) loadUsers() error {
+	ac.defaultUser = ac.newDefaultUser()
+	ac.users = acl.Users{"default": ac.defaultUser}
+	ac.inFile, ac.refused, ac.reading = map[string]bool{}, map[string]error{}, true
+	if ac.config.ACLFile == "" {
+		return ac.loadUserLines()
+	}
+	if len(ac.lines) > 0 {
+		return fmt.Errorf(`%s: "user" lines and an aclfile exclude each other`, ac.lines[0].Where)
+	}
+	users, err := ac.readACLFile()
+	if err != nil {
+		return ac.config.Blame("aclfile", err)
+	}
+	for name := range users {
+		ac.inFile[name] = true
+	}
+	ac.replaceUsers(users)
+	return nil
+}
+
+// loadUserLines makes each user from its line alone. Every user starts without rights, the default user too.
+func (ac *accounts) loadUserLines() error {
+	parser := ac.parser()
+	for _, v := range ac.lines {
+		u, words := parser.NewUser(v.Words[0]), v.Words[1:]
+		if ac.inFile[u.Name] {
+			return fmt.Errorf("%s: user %s: another line defines this user", v.Where, u.Name)
+		}
+		if u.Name == "default" {
+			words = append([]string{"reset"}, words...) // as Redis does: ACL LIST shows it
+		}
+		if err := parser.Apply(u, words); err != nil {
+			return fmt.Errorf("%s: user %s: %w", v.Where, u.Name, err)
+		}
+		ac.inFile[u.Name] = true
+		ac.users.Put(u)
+	}
+	return nil
+}
+
+// readACLFile returns the users of the aclfile.
+func (ac *accounts) readACLFile() (acl.Users, error) {
+	text, err := os.ReadFile(ac.config.ACLFile)
+	if err != nil {
+		return nil, command.Error(fmt.Sprintf("Error loading ACLs, opening file '%s': %v", ac.config.ACLFile, listen.Cause(err)))
+	}
+	parser := ac.parser()
+	parser.AllowMissing = true
+	return parser.ParseFile(ac.config.ACLFile, string(text))
+}
+
+// newDefaultUser makes the default user as it is if no file names it. It may do everything and has the
+// password of requirepass.
+func (ac *accounts) newDefaultUser() *acl.User {
+	return ac.parser().NewDefaultUser(ac.config.RequirePass)
+}
+
+// applyRequirePass gives the default user the password of requirepass and no other. If that is empty, the
+// user needs none.
+func (ac *accounts) applyRequirePass() error {
+	ac.defaultUser.SetPassword(ac.config.RequirePass)
+	return nil
+}
+
+// usersLoaded puts the users into effect after the store has been read. Clients that connected meanwhile
+// must give the password.
+func (s *Server) usersLoaded() error {
+	if err := s.acl.startRequirePass(); err != nil {
+		return err
+	}
+	u := s.acl.defaultUser
+	for _, c := range s.clients.all {
+		if c.user == u && !u.Open() {
+			c.setUser(u, false)
+		}
+	}
+	if len(s.acl.replaced) == 0 {
+		return nil
+	}
+	s.ks.Begin(false)
+	for _, name := range s.acl.replaced {
+		s.opts.Log.Info("the configuration wins: what ACL SETUSER had stored of a user is removed", "user", name)
+		s.ks.TouchRow(append([]byte{userRows}, name...), nil)
+	}
+	s.endUnit(nil, 0)
+	s.acl.replaced = nil
+	return nil
+}
+
+// startRequirePass puts the requirepass of this start into effect. It wins over the stored password of the
+// default user. It loses against a file that names this user, as in Redis. If it comes from a flag or
+// variable, it wins over a "user" line too. In a cluster the stored password wins. A stored user without a
+// password does not, unless CONFIG SET removed it: adding requirepass must never leave a node open.
+func (ac *accounts) startRequirePass() error {
+	u, password := ac.defaultUser, ac.config.RequirePass
+	given := ac.flags["requirepass"] != "" && ac.config.ACLFile == ""
+	switch {
+	case password == "" || !ac.config.Find("requirepass").Given:
+	case ac.refused[u.Name] != nil: // the operator can always log in
+		delete(ac.refused, u.Name)
+		*u = *ac.newDefaultUser()
+	case ac.member.inCluster() && !ac.inFile["default"] && (!u.NoPass() || ac.config.Find("requirepass").Stored):
+		if !u.Accepts([]byte(password)) {
+			ac.log.Warn("The cluster's default user overrides this node's configuration; change it with ACL SETUSER",
+				"name", "requirepass")
+		}
+	case given || !ac.inFile["default"]:
+		return ac.applyRequirePass()
+	case u.Open() || !u.Accepts([]byte(password)):
+		ac.log.Warn("requirepass has no effect: the configuration says otherwise what the default user's password is")
+	}
+	return nil
+}
