@@ -30,11 +30,18 @@ func (c *simCluster) fault() {
 			func() { m.clock.wall += int64(w.between(-time.Hour, time.Hour)) },
 			c.transfer, c.transfer,
 			func() { c.wipe(m) }, c.wipeAgain,
-			c.grow,
+			c.grow, m.fillDisk,
 			func() { c.remove(m) },
 		}
 		faults[w.rng.IntN(len(faults))]()
 	})
+}
+
+// fillDisk makes a disk low on space for a while, and full for a part of that time.
+func (m *machine) fillDisk() {
+	d := m.w.between(0, 3*time.Second)
+	m.low, m.full = m.w.now+int64(d), m.w.now+int64(d)/2
+	m.w.note("machine %d is low on disk space for %v", m.number, d)
 }
 
 func (c *simCluster) split() { c.net.split(len(c.numbers)) }

@@ -10,18 +10,19 @@ import (
 
 // machine is a computer with a disk. It runs one process at a time.
 type machine struct {
-	w       *world
-	number  int
-	id      uint64 // of the replica on the disk
-	disk    *simDisk
-	used    bool // there is a log on the disk
-	tables  *tables
-	clock   clock
-	stopped int64 // true time until which the process does not run: SIGSTOP, or the whole machine is suspended
-	stalled int64 // true time until which the disk ends no sync
-	process *process
-	joining bool // the cluster has not given its replica a vote yet
-	leaving bool // the cluster was asked to remove it
+	w         *world
+	number    int
+	id        uint64 // of the replica on the disk
+	disk      *simDisk
+	used      bool // there is a log on the disk
+	tables    *tables
+	clock     clock
+	stopped   int64 // true time until which the process does not run: SIGSTOP, or the whole machine is suspended
+	stalled   int64 // true time until which the disk ends no sync
+	low, full int64 // true times until which the disk is low on space, and full
+	process   *process
+	joining   bool // the cluster has not given its replica a vote yet
+	leaving   bool // the cluster was asked to remove it
 }
 
 // empty gives the machine a new disk, and a new replica that has to join the cluster.

@@ -31,25 +31,25 @@ const (
 	reusedID           bug = "a node that has lost its disk comes back with its old id"
 )
 
-// plants has the bugs, each with the first seed that has found it. Faults of the kind often happen more often in its runs.
+// plants has the bugs, each with a seed that finds it. Faults of the kind often happen more often in its runs.
 var plants = []struct {
 	bug   bug
 	seed  uint64
 	often func(*simCluster)
 }{
-	{replyBeforeCommit, 14, nil},
-	{forgottenVote, 26, (*simCluster).crashAny},
-	{unsyncedLog, 3, (*simCluster).crashAny},
-	{votesAfterRestart, 2, (*simCluster).forget},
-	{leaseFromAnswer, 104, (*simCluster).strand},
-	{leaseInTransfer, 21, (*simCluster).strand},
-	{leaseByOldClock, 179, (*simCluster).strand},
+	{replyBeforeCommit, 4, nil},
+	{forgottenVote, 129, (*simCluster).crashAny},
+	{unsyncedLog, 5, (*simCluster).crashAny},
+	{votesAfterRestart, 451, (*simCluster).forget},
+	{leaseFromAnswer, 386, (*simCluster).strand},
+	{leaseInTransfer, 17, (*simCluster).strand},
+	{leaseByOldClock, 132, (*simCluster).strand},
 	{leadsTooEarly, 8, nil},
 	{skippedElement, 1, nil},
-	{appliedBeforeReady, 4, nil},
-	{appliedAgain, 8, nil},
-	{halfUnit, 41, (*simCluster).crashAny},
-	{unsealedChange, 29, nil},
+	{appliedBeforeReady, 8, nil},
+	{appliedAgain, 11, nil},
+	{halfUnit, 46, (*simCluster).crashAny},
+	{unsealedChange, 296, nil},
 	{reusedID, 11, nil},
 }
 

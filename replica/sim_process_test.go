@@ -96,7 +96,10 @@ func (p *process) tick() {
 			p.w.violation("machine %d: seal the log: %v", p.m.number, err)
 		}
 	}
+	p.core.space.low = p.w.now < p.m.low && !p.w.quiet
+	p.core.setFull(p.w.now < p.m.full && !p.w.quiet)
 	p.core.tick(p.m.now())
+	p.core.probe()
 	p.pump()
 	late := time.Duration(0)
 	if p.w.chance(3) {
