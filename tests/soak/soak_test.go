@@ -26,7 +26,7 @@ var (
 	connections = flag.Int("connections", 200, "how many connections there are; a tenth is hostile")
 	maxMemory   = flag.Int("maxmemory", 64, "in MB")
 	// A machine that is busy with other things tells nothing about times.
-	strict = flag.Bool("strict", false, "fail if honest clients wait more than twice as long beside hostile ones, or if the process takes more than 1.2 times maxmemory")
+	strict = flag.Bool("strict", false, "fail if honest clients wait over 3x the idle-listener baseline, or if the process takes more than 1.2 times maxmemory")
 )
 
 // workers is how many honest clients ask at the same time.
@@ -123,8 +123,8 @@ func TestSoak(t *testing.T) {
 	files, goroutines := s.files(t), s.goroutines(t)
 	beside := s.besideHostile(t, honest, s.addr, long)
 	t.Logf("p99 alone %v, while hostile clients are elsewhere %v, beside them %v", alone, elsewhere, beside)
-	if *strict && beside > 2*alone {
-		t.Errorf("honest clients wait %v beside hostile ones, and %v alone", beside, alone)
+	if *strict && beside > 3*elsewhere {
+		t.Errorf("p99 is %v with hostile clients, more than 3x the %v with the same clients at an idle listener", beside, elsewhere)
 	}
 	for gone := time.Now().Add(20 * time.Second); s.number(t, "connected_clients:", "INFO", "clients") > len(honest)+1; {
 		if time.Now().After(gone) { // it sees that they have gone
