@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/evald/evald/command"
 	"github.com/evald/evald/scripting/lua"
 )
 
@@ -222,5 +223,8 @@ func (r *Runtime) aclCheckCmd(c *lua.Call) int {
 		r.throw(c, "ERR Invalid command passed to redis.acl_check_cmd()")
 	}
 	ctx.Spec = spec
+	if client, ok := ctx.Client.(interface{ Permitted(*command.Ctx) bool }); ok { // a question is no ACL LOG entry
+		return c.Return1(lua.Bool(client.Permitted(&ctx)))
+	}
 	return c.Return1(lua.Bool(ctx.Client.Allowed(&ctx) == nil))
 }

@@ -58,6 +58,9 @@ func (c *conn) Allowed(x *command.Ctx) error {
 	return refusal.Err()
 }
 
+// Permitted is Allowed without logging a refusal, for redis.acl_check_cmd.
+func (c *conn) Permitted(x *command.Ctx) bool { return c.user.Check(x.Spec, x.Args) == nil }
+
 // ReadsAllKeys reports whether the client's user may run this call and read every key.
 func (c *conn) ReadsAllKeys(x *command.Ctx) bool { return c.user.ReadsAllKeys(x.Spec, x.Args) }
 
