@@ -38,6 +38,12 @@ type BoardOptions struct {
 	FirstCome bool  // of equal scores the one reached first ranks first; otherwise the member's bytes decide
 	Cap       int64 // members the board keeps, 0 = any number
 	ExpireAt  time.Time
+
+	// Deprecated: every board takes metadata. With Meta or Dense the Board makes the calls of the first release,
+	// which pass the options each time.
+	Meta bool
+	// Deprecated: set Ranks to Dense.
+	Dense bool
 }
 
 // Board is a leaderboard. Its keys are lb:{group}:name...; boards of one group can be written together and
@@ -55,7 +61,9 @@ func NewBoard(c *Client, group, name string, o BoardOptions) *Board {
 		o.Ranks = Ordinal
 	}
 	b := &Board{c: c, group: group, o: o, keys: []string{tagged("lb", group, name), tagged("lb", group, name, "info")}}
-	if o.Ranks == Dense {
+	if o.legacy() {
+		b.keys = o.legacyKeys(b.keys[0])
+	} else if o.Ranks == Dense {
 		b.keys = append(b.keys, tagged("lb", group, name, "scores"))
 	}
 	return b
@@ -64,6 +72,9 @@ func NewBoard(c *Client, group, name string, o BoardOptions) *Board {
 // Create makes the board or, if it is there, gives it these options. Other calls do that by themselves when there is
 // none, so Create is needed only to change the cap, the expiry or the kind of ranks.
 func (b *Board) Create(ctx context.Context) error {
+	if b.o.legacy() {
+		return nil // each call passes the options
+	}
 	order, ties, expireAt := "desc", "name", int64(0)
 	if b.o.Ascending {
 		order = "asc"
@@ -93,6 +104,9 @@ func onBoards[T any](ctx context.Context, boards []*Board, call func() (T, error
 }
 
 func (b *Board) array(ctx context.Context, n int, name string, args ...any) (*reply, error) {
+	if b.o.legacy() {
+		return b.legacyArray(ctx, n, name, args)
+	}
 	return onBoards(ctx, []*Board{b}, func() (*reply, error) { return b.c.array(ctx, n, name, b.keys, args...) })
 }
 
@@ -101,6 +115,9 @@ func keysOf(boards []*Board) (keys []string, err error) {
 	for i, b := range boards {
 		if b.group != boards[0].group {
 			return nil, fmt.Errorf("call for several boards: board %d has another group than the first", i)
+		}
+		if b.o.legacyShape() != boards[0].o.legacyShape() {
+			return nil, fmt.Errorf("call for several boards: board %d has other options than the first", i)
 		}
 		keys = append(keys, b.keys...)
 	}
@@ -148,11 +165,14 @@ func SubmitAll(ctx context.Context, boards []*Board, member string, score float6
 		return nil, err
 	}
 	args := []any{string(op)}
-	for i := range boards {
+	for i, b := range boards {
+		if b.o.legacy() && b.o.Cap != boards[0].o.Cap {
+			return nil, fmt.Errorf("call for several boards: board %d has another cap than the first", i)
+		}
 		args = append(args, i+1, member, formatScore(score))
 	}
 	r, err := onBoards(ctx, boards, func() (*reply, error) {
-		return boards[0].c.array(ctx, len(boards), "lb_submit_many", keys, args...)
+		return boards[0].c.array(ctx, len(boards), "lb_submit_many", keys, boards[0].o.args("lb_submit_many", args...)...)
 	})
 	if err != nil {
 		return nil, err
@@ -257,7 +277,8 @@ func (b *Board) Percentile(ctx context.Context, score float64) (float64, error) 
 // ScoreAt returns the score at a percentile (0 to 100); ErrNotFound on an empty board.
 func (b *Board) ScoreAt(ctx context.Context, percentile float64) (float64, error) {
 	v, err := onBoards(ctx, []*Board{b}, func() (any, error) {
-		return b.c.Call(ctx, "lb_score_at", b.keys, int64(math.Round(percentile*100)))
+		const name = "lb_score_at"
+		return b.c.Call(ctx, name, b.keysFor(name), b.o.args(name, int64(math.Round(percentile*100)))...)
 	})
 	if err != nil {
 		return 0, err
@@ -272,7 +293,7 @@ func (b *Board) ScoreAt(ctx context.Context, percentile float64) (float64, error
 // Remove removes members with all their data and returns how many there were.
 func (b *Board) Remove(ctx context.Context, members ...string) (int64, error) {
 	return onBoards(ctx, []*Board{b}, func() (int64, error) {
-		return b.c.integer(ctx, "lb_remove", b.keys, anys(members)...)
+		return b.c.integer(ctx, "lb_remove", b.keys, b.o.args("lb_remove", anys(members)...)...)
 	})
 }
 
@@ -300,7 +321,7 @@ func (b *Board) Rollover(ctx context.Context, archive string, expire time.Durati
 func (b *Board) RolloverTop(ctx context.Context, archive string, expire time.Duration, rows int64) (int64, error) {
 	to := NewBoard(b.c, b.group, archive, b.o)
 	r, err := onBoards(ctx, []*Board{b}, func() (*reply, error) {
-		return b.c.array(ctx, 2, "lb_rollover", slices.Concat(b.keys, to.keys), ms(expire), rows)
+		return b.c.array(ctx, 2, "lb_rollover", slices.Concat(b.keys, to.keys), b.o.args("lb_rollover", ms(expire), rows)...)
 	})
 	if err != nil {
 		return 0, err
@@ -335,7 +356,7 @@ func (b *Board) MergeFrom(ctx context.Context, how Merge, weights []float64, sou
 		args = append(args, formatScore(weight))
 	}
 	return onBoards(ctx, append([]*Board{b}, sources...), func() (int64, error) {
-		return b.c.integer(ctx, "lb_merge", keys, args...)
+		return b.c.integer(ctx, "lb_merge", keys, b.o.args("lb_merge", args...)...)
 	})
 }
 

@@ -28,20 +28,19 @@ local bad = needs(order == 'desc' or order == 'asc', 'order must be desc or asc'
 if bad then return bad end
 
 local b = {z = KEYS[1], info = KEYS[2], scores = KEYS[3]}
-local old = redis.call('HMGET', b.info, 'order', 'ranks', 'ties')
+local old = redis.call('HMGET', b.info, 'order', 'ranks', 'ties', 'parts')
+local parts = old[4] or find_parts(b.z, old[1])
+if parts then attach_parts(b, parts) end
 if board_total(b) > 0 then -- a plain sorted set becomes a board as it is
   local dense, first = old[2] == 'dense', old[3] == 'first'
+  if b.counts then dense = ranks == 'dense' end -- these are kept for every kind of ranks
+  if b.stamps and not old[1] then first = true end
   if old[1] and old[1] ~= order or dense ~= (ranks == 'dense') or first ~= (ties == 'first') then
     return redis.error_reply('CONFLICT the board has members and other options: '
-      .. (old[1] and table.concat(old, ' ') or 'it is a plain sorted set'))
+      .. (old[1] and table.concat(old, ' ', 1, 3) or parts and 'its legacy parts are ' .. parts or 'it is a plain sorted set'))
   end
+  if parts and not old[1] and expire_at == 0 then expire_at = math.max(0, redis.call('PEXPIRETIME', b.z)) end
 end
 put_options(b, order, ranks, ties, cap, expire_at)
-for i = 1, #KEYS do
-  if expire_at > 0 then
-    redis.call('PEXPIREAT', KEYS[i], int(expire_at))
-  else
-    redis.call('PERSIST', KEYS[i])
-  end
-end
+expire_board(b, expire_at)
 return old[1] and 0 or 1

@@ -39,9 +39,9 @@ if not plain and total > MAX_BATCH then
   return redis.error_reply('TOOMANY members to merge: ' .. total .. ', at most 1000 unless all boards are plain')
 end
 
-local o = redis.call('HMGET', dest.info, 'order', 'ranks', 'ties', 'cap', 'expire_at')
-redis.call('DEL', unpack(KEYS, 1, size))
-put_options(dest, unpack(o))
+local o = get_options(dest)
+on_keys(dest, 'DEL')
+if o then put_options(dest, unpack(o)) end
 local names, scores, meta = {}, {}, {}
 if plain then
   local args = {}
@@ -73,8 +73,5 @@ else
   end
   total = #names
 end
-if o[5] ~= '0' then
-  redis.call('PEXPIREAT', dest.info, o[5])
-  if total > 0 then expire_board(dest, o[5]) end
-end
+if o and o[5] ~= '0' then expire_board(dest, tonumber(o[5])) end
 return total

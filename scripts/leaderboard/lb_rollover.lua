@@ -25,42 +25,39 @@ bad = needs(#KEYS == 2 * size, 'keys: those of the live board, and as many for t
 if bad then return bad end
 
 local archive = {z = KEYS[size + 1], info = KEYS[size + 2], scores = live.scores and KEYS[6], high = live.high, first = live.first}
+if KEYS.opened or live.parts then archive = legacy_archive(live, KEYS.opened and KEYS.opened[size + 1] or archive) end
 local total, archived = board_total(live), board_total(archive)
-redis.call('HLEN', archive.info)
+if archive.info then redis.call('HLEN', archive.info) end
 if total == 0 then
   return {0, archived}
 end
 if archived > 0 then
   return redis.error_reply('EXISTS the archive is there already')
 end
-local o = redis.call('HMGET', live.info, 'order', 'ranks', 'ties', 'cap', 'expire_at')
+local o = get_options(live)
 if top > 0 and top < total then
   local rows = range(live, 0, top - 1)
   local meta = live.meta and metadata(live, rows)
-  redis.call('DEL', archive.info)
+  on_keys(archive, 'DEL')
   for i = 1, #rows, 2 do -- best first, so that ties keep their order
     local member, text = member_of(live, rows[i]), meta and meta[(i + 1) / 2]
     put(archive, member, score_of_text(rows[i + 1]))
     if text then put_meta(archive, member, text) end
   end
-  redis.call('UNLINK', unpack(KEYS, 1, size))
+  on_keys(live, 'UNLINK')
   total = top
 else
-  for i = 1, size do
-    if redis.call('EXISTS', KEYS[i]) == 1 then
-      redis.call('RENAME', KEYS[i], KEYS[size + i])
+  for _, role in ipairs(ROLES) do
+    if live[role] and redis.call('EXISTS', live[role]) == 1 then
+      redis.call('RENAME', live[role], archive[role])
     end
   end
 end
-put_options(live, unpack(o))
-if o[5] ~= '0' then redis.call('PEXPIREAT', live.info, o[5]) end
 local ends = expire > 0 and now_ms() + expire or 0
-put_options(archive, o[1], o[2], o[3], o[4], ends)
-for i = size + 1, 2 * size do
-  if expire > 0 then
-    redis.call('PEXPIREAT', KEYS[i], int(ends))
-  else
-    redis.call('PERSIST', KEYS[i])
-  end
+if o then
+  put_options(live, unpack(o))
+  if o[5] ~= '0' then redis.call('PEXPIREAT', live.info, o[5]) end
+  put_options(archive, o[1], o[2], o[3], o[4], ends)
 end
+if o or ends > 0 then expire_board(archive, ends) end
 return {1, total}

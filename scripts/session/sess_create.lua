@@ -23,9 +23,7 @@
 local sess, idx, sid = KEYS[1], KEYS[2], ARGV[1]
 local idle, abs = whole(ARGV[2], 1, MAX_MS), whole(ARGV[3], 1, MAX_MS)
 local max, policy = whole(ARGV[4], 0, MAX_BATCH), ARGV[5]
-local bad = needs_text(sid, 'sid')
-  or needs(string.find(sess, sid, 1, true), 'the first key must be the session: it has the sid in it')
-  or needs_ms(idle, 'idle') or needs_ms(abs, 'abs')
+local bad = needs_text(sid, 'sid') or needs_ms(idle, 'idle') or needs_ms(abs, 'abs')
   or needs(max, 'max must be a whole number from 0 to 1000')
   or needs(policy == 'oldest' or policy == 'lru' or policy == 'reject', 'policy must be oldest, lru or reject')
   or needs(#ARGV % 2 == 1 and #ARGV <= 5 + 2 * MAX_BATCH, 'fields: up to 1000 of field value')

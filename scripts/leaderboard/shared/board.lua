@@ -5,30 +5,33 @@
 --                                        sequence number, so that the sorted set itself breaks ties by time
 --   c:<score>                            with dense ranks: how many members have that score
 -- Dense ranks need a third key: scores, a sorted set of the distinct scores.
--- include: shared/args.lua
+-- A board of the first release has further keys, and parts in info names them: see legacy/layout.lua.
+-- include: shared/args.lua legacy/layout.lua
 
 local STAMP = 17 -- length of the sequence number and the colon
 
 -- open_board opens the board whose first key is keys[at]. It returns the board and the number of its keys, or nil and
 -- an error reply. A board that was never made is empty to a reader; same is another board, whose keys it then has.
 local function open_board(keys, at, writes, same)
+  if keys.opened then return keys.opened[at], keys.size end -- a legacy call
   local z, info = keys[at], keys[at + 1]
   if not info then
     return nil, needs(false, 'keys: board info, and scores if its ranks are dense')
   end
-  local o = redis.call('HMGET', info, 'order', 'ranks', 'ties', 'meta')
+  local o = redis.call('HMGET', info, 'order', 'ranks', 'ties', 'meta', 'parts')
   local b = {z = z, info = info, high = o[1] ~= 'asc', ranks = o[2], first = o[3] == 'first', meta = o[4]}
   if not o[1] then
     if writes or redis.call('ZCARD', z) > 0 then
       return nil, redis.error_reply('NOBOARD ' .. z .. ' has no options yet: make the board by lb_create')
     end
-    return b, same and same.scores and 3 or 2
+    return b, same and same.ranks == 'dense' and 3 or 2
   end
+  if o[5] then attach_parts(b, o[5]) end
   if b.ranks ~= 'dense' then
     return b, 2
   end
-  b.scores = keys[at + 2]
-  if not b.scores then
+  b.scores = b.scores or keys[at + 2]
+  if not keys[at + 2] then
     return nil, needs(false, 'keys: the ranks of ' .. z .. ' are dense, so its keys are board info scores')
   end
   return b, 3
@@ -81,7 +84,7 @@ end
 local function find(b, member)
   local name = member
   if b.first then
-    name = redis.call('HGET', b.info, 'f:' .. member)
+    name = redis.call('HGET', b.stamps or b.info, b.stamps and member or 'f:' .. member)
   end
   local score = name and redis.call('ZSCORE', b.z, name)
   if score then
@@ -106,6 +109,7 @@ local function metadata(b, rows)
   for i = 1, #rows, 2 do
     fields[#fields + 1] = 'm:' .. member_of(b, rows[i])
   end
+  if b.old_meta then return legacy_metadata(b, fields) end
   return redis.call('HMGET', b.info, unpack(fields))
 end
 

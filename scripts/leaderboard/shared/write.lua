@@ -1,24 +1,44 @@
 -- Changes of a board that keep its keys in step.
 -- include: leaderboard/shared/board.lua
 
+-- The fields of a board that name its keys. All but the first three are legacy parts.
+local ROLES = {'z', 'info', 'scores', 'old_meta', 'counts', 'stamps'}
+
+-- on_keys runs a command on each key of a board.
+local function on_keys(b, command, ...)
+  for _, role in ipairs(ROLES) do
+    if b[role] then redis.call(command, b[role], ...) end
+  end
+end
+
+-- get_options reads the arguments of put_options. A board that only legacy calls use has none.
+local function get_options(b)
+  return b.info and redis.call('HMGET', b.info, 'order', 'ranks', 'ties', 'cap', 'expire_at')
+end
+
 -- put_options writes the options of a board.
 local function put_options(b, order, ranks, ties, cap, expire_at)
   redis.call('HSET', b.info, 'order', order, 'ranks', ranks, 'ties', ties, 'cap', int(cap), 'expire_at', int(expire_at))
+  if b.parts then redis.call('HSET', b.info, 'parts', b.parts) end
 end
 
--- expire_board gives the board's keys the time to live that its options say.
+-- expire_board sets when the board's keys expire; 0 = never.
 local function expire_board(b, at)
-  redis.call('PEXPIREAT', b.z, int(at))
-  if b.scores then redis.call('PEXPIREAT', b.scores, int(at)) end
+  if at > 0 then
+    on_keys(b, 'PEXPIREAT', int(at))
+  else
+    on_keys(b, 'PERSIST')
+  end
 end
 
 -- count_score notes that one member more (by = 1) or less (by = -1) has the score.
 local function count_score(b, score, by)
   if not b.scores then return end
   local s = show(score)
-  local n = redis.call('HINCRBY', b.info, 'c:' .. s, by)
+  local hash, field = b.counts or b.info, b.counts and s or 'c:' .. s
+  local n = redis.call('HINCRBY', hash, field, by)
   if n <= 0 then
-    redis.call('HDEL', b.info, 'c:' .. s)
+    redis.call('HDEL', hash, field)
     redis.call('ZREM', b.scores, s)
   elseif n == 1 and by == 1 then
     redis.call('ZADD', b.scores, s, s)
@@ -30,20 +50,21 @@ end
 local function put(b, member, score, old, name)
   if old == score then return name end
   if b.first then
-    local seq = redis.call('HINCRBY', b.info, 'seq', 1)
+    local seq = redis.call('HINCRBY', b.stamps or b.info, b.stamps and '' or 'seq', 1)
     if name then redis.call('ZREM', b.z, name) end
     name = string.format('%016.0f:', b.high and MAX_INT - seq or seq) .. member
-    redis.call('HSET', b.info, 'f:' .. member, name)
+    redis.call('HSET', b.stamps or b.info, b.stamps and member or 'f:' .. member, name)
   else
     name = member
   end
   redis.call('ZADD', b.z, show(score), name)
+  count_score(b, score, 1) -- first: a key that becomes empty loses its expiry
   if old then count_score(b, old, -1) end
-  count_score(b, score, 1)
   return name
 end
 
 local function put_meta(b, member, text)
+  if not b.info then return redis.call('HSET', b.old_meta, member, text) end
   redis.call('HSET', b.info, 'm:' .. member, text, 'meta', 1)
 end
 
@@ -59,7 +80,8 @@ local function take_out(b, rows)
     count_score(b, score_of_text(rows[i + 1]), -1)
   end
   if #names > 0 then redis.call('ZREM', b.z, unpack(names)) end
-  if #fields > 0 then redis.call('HDEL', b.info, unpack(fields)) end
+  if #fields > 0 and b.info then redis.call('HDEL', b.info, unpack(fields)) end
+  if #fields > 0 then remove_from_parts(b, members) end
   return members
 end
 
@@ -70,8 +92,8 @@ end
 
 -- limits adds the options that only a submission needs, and the number of members.
 local function limits(b)
-  local o = redis.call('HMGET', b.info, 'cap', 'expire_at')
-  b.cap, b.expire_at, b.total = tonumber(o[1]), tonumber(o[2]), board_total(b)
+  local o = b.info and redis.call('HMGET', b.info, 'cap', 'expire_at') or {0, 0}
+  b.cap, b.expire_at, b.total = b.cap or tonumber(o[1]), tonumber(o[2]), board_total(b)
 end
 
 -- submit applies one score to a board with its limits. op: set, best, worst or incr. It returns applied (bool), the
