@@ -56,7 +56,7 @@ func (a *App) runAsRedis(ctx context.Context, args []string) error {
 			// Tools look for v=, the version of Redis that they may expect.
 			_, err := fmt.Fprintf(a.Out, "Redis server v=%s sha=00000000:0 malloc=go bits=%d build=evald-%s\n",
 				a.RedisVersion, strconv.IntSize, version.Number)
-			if err == nil && filepath.Base(args[0]) == "evald" {
+			if err == nil && strings.HasPrefix(filepath.Base(args[0]), "evald") {
 				err = a.printVersion()
 			}
 			return err

@@ -145,7 +145,8 @@ func (a *App) versionCommand() *cli.Command {
 }
 
 func (a *App) printVersion() error {
-	_, err := fmt.Fprintf(a.Out, "evald %s %s %s/%s\n", version.Number, runtime.Version(), runtime.GOOS, runtime.GOARCH)
+	_, err := fmt.Fprintf(a.Out, "evald %s %s %s/%s commit %s\n",
+		version.Number, runtime.Version(), runtime.GOOS, runtime.GOARCH, version.Commit())
 	return err
 }
 

@@ -1,5 +1,5 @@
 # An image with nothing but the server, which runs without root.
-#   docker build -t evald -f packaging/Dockerfile .
+#   docker build -t evald --build-arg COMMIT=$(git rev-parse --short HEAD) -f packaging/Dockerfile .
 #   docker run -p 6379:6379 -v evald:/data -e EVALD_REQUIREPASS=... evald
 # Clients from outside the container are refused until there is a password.
 FROM golang:1.26 AS build
@@ -8,8 +8,10 @@ COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
 ARG VERSION=
+ARG COMMIT=
 RUN CGO_ENABLED=0 go build -trimpath -buildvcs=false \
-    -ldflags "-s -w ${VERSION:+-X github.com/evald/evald/internal/version.Number=$VERSION}" -o /evald . && mkdir /data
+    -ldflags "-s -w -X github.com/evald/evald/internal/version.commit=$COMMIT \
+    ${VERSION:+-X github.com/evald/evald/internal/version.Number=$VERSION}" -o /evald . && mkdir /data
 
 FROM scratch
 COPY --from=build /evald /evald

@@ -4,10 +4,11 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 export CGO_ENABLED=0 SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)} TZ=UTC LC_ALL=C
-number=$(sed -n 's/^var Number = "\(.*\)"/\1/p' internal/version/version.go)
+number=$(sed -n 's/^const Release = "\(.*\)"/\1/p' internal/version/version.go)
 # A tag v1.2.3 makes the version 1.2.3. Other commits sort by their time: 1.2.3-dev.20270131120000.5f0c1e2 comes before the tag,
 # 1.2.3+20270301120000.c0ffee1 after it.
-moment=$(date -u -d "@$SOURCE_DATE_EPOCH" +%Y%m%d%H%M%S).$(git rev-parse --short=7 HEAD)
+commit=$(git rev-parse --short=7 HEAD)
+moment=$(date -u -d "@$SOURCE_DATE_EPOCH" +%Y%m%d%H%M%S).$commit
 if [ -n "${VERSION:-}" ]; then version=${VERSION#v}
 elif tag=$(git describe --exact-match --tags --match 'v[0-9]*' 2>/dev/null); then version=${tag#v}
 elif git merge-base --is-ancestor "v$number" HEAD 2>/dev/null; then version=$number+$moment
@@ -16,7 +17,8 @@ rm -rf dist && mkdir dist
 work=$(mktemp -d) && trap 'rm -rf "$work"' EXIT
 
 build() { # GOOS GOARCH FILE
-  GOOS=$1 GOARCH=$2 go build -trimpath -buildvcs=false -ldflags "-s -w -X github.com/evald/evald/internal/version.Number=$version" -o "$3" .
+  local package=github.com/evald/evald/internal/version
+  GOOS=$1 GOARCH=$2 go build -trimpath -buildvcs=false -ldflags "-s -w -X $package.Number=$version -X $package.commit=$commit" -o "$3" .
 }
 archive() { # FILE FOLDER: a tar whose bytes depend on nothing but the files
   tar --sort=name --mtime="@$SOURCE_DATE_EPOCH" --owner=0 --group=0 --numeric-owner -C "$(dirname "$2")" -c "$(basename "$2")" | gzip -9n >"$1"
