@@ -27,6 +27,8 @@ type Report struct {
 	Summary  []Summary `json:"summary"`
 	// Speedups are the geometric means of the workloads' speedups, one for each server but the first.
 	Speedups []Speedup `json:"speedups,omitempty"`
+	// Deprecated: use Speedups. This is its only element if there are two servers, otherwise nil.
+	Speedup *Speedup `json:"speedup,omitempty"`
 }
 
 // Speedup says how much faster the first server is than another: 2 is twice as fast. ServerTime is 0 if a
@@ -69,6 +71,8 @@ type Summary struct {
 	Workload string  `json:"workload"`
 	Servers  []Stats `json:"servers"`
 	Ratios   []Stats `json:"ratios,omitempty"`
+	// Deprecated: use Ratios. This is its only element if there are two servers, otherwise nil.
+	Ratio *Stats `json:"ratio,omitempty"`
 }
 
 func newReport(o Options) *Report {
@@ -119,6 +123,7 @@ func (r *Report) summarise() {
 		}
 		r.Speedups = append(r.Speedups, Speedup{geometricMean(rate), geometricMean(time)})
 	}
+	r.fillDeprecated()
 }
 
 // speedup returns how much faster the first server is than the i-th.

@@ -68,6 +68,8 @@ type Block struct {
 	Wait    int64       // ms; 0: for ever
 	OnGone  bool        // also run again when a key is deleted or changes type (XREADGROUP)
 	Timeout func(r Reply)
+	// Deadline is the end in Unix ms, for callers of the first release. It counts if Wait is 0.
+	Deadline int64
 }
 
 // Block parks the caller and returns true. In a script or a transaction nothing waits: there it returns

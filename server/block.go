@@ -58,6 +58,9 @@ func (c *conn) Block(x *command.Ctx, b command.Block) {
 	}
 	w := &wait{c: c, spec: x.Spec, args: cloneArgs(x.Args), db: x.DB, typ: b.Type, onGone: b.OnGone, timeout: b.Timeout,
 		heapIndex: -1}
+	if b.Wait == 0 && b.Deadline != 0 {
+		b.Wait = max(1, b.Deadline-x.KS.Now())
+	}
 	if b.Wait != 0 {
 		w.deadline = s.clock.Uptime + min(b.Wait, math.MaxInt64-s.clock.Uptime)
 	}

@@ -34,6 +34,8 @@ const structure = "below engine"
 func rooms() []room {
 	return []room{
 		{"command", []string{"engine", structure, "github.com/zeebo/xxh3"}},
+		{"engine/command", []string{"command"}},
+		{"engine/xxh3", []string{"github.com/zeebo/xxh3"}},
 		{"engine/", []string{structure}},
 		{"engine", []string{structure}},
 		{"scripting/lua", []string{"scripting/lua/...", "github.com/yuin/gopher-lua/..."}},

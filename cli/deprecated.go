@@ -1,0 +1,10 @@
+package cli
+
+// Names of earlier releases.
+
+import "github.com/evald/evald/internal/version"
+
+// Version is the version of evald.
+//
+// Deprecated: run `evald version`, which also identifies the build.
+const Version = version.Release

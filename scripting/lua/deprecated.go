@@ -1,0 +1,39 @@
+package lua
+
+// Names of earlier releases.
+
+// OptNumber is CheckNumber, or d if the argument is absent or nil.
+//
+// Deprecated: use Has and CheckNumber.
+func (c *Call) OptNumber(i int, d float64) float64 {
+	if !c.Has(i) {
+		return d
+	}
+	return c.CheckNumber(i)
+}
+
+// Exhausted reports, inside Hold, that the budget is overdrawn: Release will stop the run.
+//
+// Deprecated: evald no longer uses it.
+func (s *State) Exhausted() bool {
+	held := int64(s.held) * hold
+	s.bytes -= held
+	over := s.bytes < 0 && !s.fits(0)
+	s.bytes += held
+	return over
+}
+
+// StringMeta returns the metatable of all strings, nil before SetStringMeta.
+//
+// Deprecated: evald no longer uses it.
+func (s *State) StringMeta() *Table { return s.stringMeta }
+
+// Metatable returns the metatable of t, nil if it has none.
+//
+// Deprecated: evald no longer uses it.
+func (t *Table) Metatable() *Table { return t.meta }
+
+// Readonly reports whether writing to t raises an error.
+//
+// Deprecated: evald no longer uses it.
+func (t *Table) Readonly() bool { return t.readonly }
