@@ -96,3 +96,13 @@ bench-tls: build ## GET and SET by TLS against redis-server, pipeline 1 and 16
 	bench/tls.sh ./evald
 bench-durability: build ## writes and scripts under always, everysec and no, 1 to 500 clients, against redis-server
 	bench/durability.sh ./evald
+
+.PHONY: apidiff upgrade compat-record compat-fixture
+apidiff: ## compare the Go API with that of each release by apidiff; needs git history
+	$(GO) test -count=1 -timeout 20m -run TestAPIDiff ./tests/compat -args -history
+upgrade: ## rolling upgrade of three nodes under load, from the last release; needs git history
+	$(GO) test -count=1 -v -timeout 20m -run TestRollingUpgrade ./tests/compat -args -history
+compat-record: ## record what a release promises: make compat-record RELEASE=commit
+	$(GO) test -count=1 -run TestRecordRelease ./tests/compat -args -record $(or $(RELEASE),$(error set RELEASE))
+compat-fixture: ## record the data directory of a new format: make compat-fixture NAME=store-5 (or raft-2) COMMIT=HEAD
+	$(GO) test -count=1 -run TestRecordFixture ./tests/compat -args -record $(or $(COMMIT),HEAD) -fixture $(or $(NAME),$(error set NAME))

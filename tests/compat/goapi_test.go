@@ -1,0 +1,155 @@
+package compat
+
+// The exported Go API: as facts, which need neither history nor a download, and by apidiff.
+
+import (
+	"fmt"
+	"go/importer"
+	"go/token"
+	"go/types"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+const apidiff = "golang.org/x/exp/cmd/apidiff@v0.0.0-20261211212107-2c960c75c82f"
+
+var (
+	private = regexp.MustCompile(`/(internal|tests|examples)(/|$)`)
+	// versions are the constants whose values change with each release.
+	versions = regexp.MustCompile(`\b(scripts\.Version|cli\.Version|server\.RedisVersion)\b`)
+)
+
+func TestAPIDiff(t *testing.T) {
+	if !*history {
+		t.Skip("run by make apidiff")
+	}
+	t.Setenv("GOFLAGS", "-pgo=off -buildvcs=false")
+	export := func(dir string) string {
+		file := filepath.Join(t.TempDir(), "api")
+		run(t, dir, "go", "run", apidiff, "-m", "-w", file, module)
+		return file
+	}
+	current, all := export(root), releases(t)
+	for i, release := range all {
+		report := run(t, root, "go", "run", apidiff, "-m", "-incompatible", export(checkout(t, release)), current)
+		for _, change := range lines(report) {
+			name, what, _ := strings.Cut(change, ": ")
+			switch {
+			case private.MatchString(name):
+			case strings.HasPrefix(what, "value changed") && (versions.MatchString(name) || isProse(what)):
+			case i < len(all)-1 && what != "removed": // where releases contradict, the newest stands
+			default:
+				t.Errorf("since %s: %s", release, change)
+			}
+		}
+	}
+}
+
+// isProse reports whether the first string literal of a text has several words.
+func isProse(text string) bool {
+	parts := strings.Split(text, `"`)
+	return len(parts) > 1 && strings.Contains(parts[1], " ")
+}
+
+func goAPI(t *testing.T, b build, _ facts) facts {
+	var public []string
+	const libraries = `{{if and .GoFiles (ne .Name "main")}}{{.ImportPath}}{{end}}`
+	for _, path := range lines(run(t, b.dir, "go", "list", "-pgo=off", "-f", libraries, "./...")) {
+		if !private.MatchString(path) {
+			public = append(public, path)
+		}
+	}
+	args := append([]string{"list", "-export", "-deps", "-f", "{{.ImportPath}}\t{{.Export}}"}, public...)
+	exports := parseFacts(run(t, b.dir, "go", args...))
+	open := func(path string) (io.ReadCloser, error) { return os.Open(exports[path]) }
+	packages, api := importer.ForCompiler(token.NewFileSet(), "gc", open), facts{}
+	for _, path := range public {
+		pkg, err := packages.Import(path)
+		check(t, err)
+		for _, name := range pkg.Scope().Names() {
+			if token.IsExported(name) {
+				addObject(api, strings.TrimPrefix(path, module+"/")+"."+name, pkg.Scope().Lookup(name))
+			}
+		}
+	}
+	return api
+}
+
+func addObject(api facts, name string, object types.Object) {
+	switch object := object.(type) {
+	case *types.Const:
+		api[name] = "const " + typeText(object.Type())
+		if value := object.Val().ExactString(); !versions.MatchString(name) && !isProse(value) {
+			api[name] += " = " + value
+		}
+	case *types.Var:
+		api[name] = "var " + typeText(object.Type())
+	case *types.Func:
+		api[name] = typeText(object.Type())
+	case *types.TypeName:
+		addType(api, name, object.Type())
+	}
+}
+
+func addType(api facts, name string, typ types.Type) {
+	switch u := typ.Underlying().(type) {
+	case *types.Struct:
+		api[name] = "struct"
+		if types.Comparable(typ) {
+			api[name+" is comparable"] = ""
+		}
+		addFields(api, name, u)
+	case *types.Interface: // an added method breaks its implementations
+		api[name] = "interface"
+		for m := range u.Methods() {
+			api[name] += " " + m.Name()
+		}
+	default:
+		api[name] = "type " + typeText(u)
+	}
+	for _, receiver := range []types.Type{types.NewPointer(typ), typ} {
+		for m := range types.NewMethodSet(receiver).Methods() {
+			if m.Obj().Exported() {
+				api[name+"."+m.Obj().Name()] = typeText(m.Type())
+			}
+		}
+	}
+}
+
+// addFields adds the promoted fields first, because the struct's own hide them.
+func addFields(api facts, name string, s *types.Struct) {
+	for field := range s.Fields() {
+		if inner, ok := field.Type().Underlying().(*types.Struct); ok && field.Embedded() {
+			addFields(api, name, inner)
+		}
+	}
+	for field := range s.Fields() {
+		if field.Exported() {
+			api[name+"."+field.Name()] = "field " + typeText(field.Type())
+		}
+	}
+}
+
+// typeText prints a type without the names of parameters.
+func typeText(typ types.Type) string {
+	sig, ok := typ.(*types.Signature)
+	if !ok {
+		return types.TypeString(typ, (*types.Package).Name)
+	}
+	list := func(tuple *types.Tuple) string {
+		var texts []string
+		for v := range tuple.Variables() {
+			texts = append(texts, typeText(v.Type()))
+		}
+		return strings.Join(texts, ", ")
+	}
+	params := list(sig.Params())
+	if sig.Variadic() {
+		params += "..."
+	}
+	return strings.TrimSuffix(fmt.Sprintf("func(%s) (%s)", params, list(sig.Results())), " ()")
+}

@@ -1,0 +1,130 @@
+package compat
+
+// A rolling upgrade of three nodes from the last release, under load.
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/evald/evald/client"
+	"github.com/evald/evald/internal/testutil/proctest"
+)
+
+func TestRollingUpgrade(t *testing.T) {
+	if !*history {
+		t.Skip("run by make upgrade")
+	}
+	all := releases(t)
+	old, current := buildCommit(t, all[len(all)-1]).bin, proctest.Build(t)
+	for _, signal := range []os.Signal{syscall.SIGTERM, syscall.SIGKILL} {
+		t.Run(signal.String(), func(t *testing.T) { upgrade(t, old, current, signal) })
+	}
+}
+
+func upgrade(t *testing.T, old, current string, signal os.Signal) {
+	installed := filepath.Join(t.TempDir(), "evald")
+	check(t, os.Symlink(old, installed))
+	cluster := proctest.StartCluster(t, installed, 3, "--set", "cluster-secret=the-secret-of-the-upgrade-test")
+	check(t, os.Remove(installed))
+	check(t, os.Symlink(current, installed))
+
+	ctx, stop := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer stop()
+	writers := make([]writer, 6)
+	for i := range writers {
+		writers[i].name = fmt.Sprint("w", i)
+		running.Go(func() { writers[i].run(ctx, t, cluster.Addrs[i%3]) })
+	}
+	// After each step every node is the leader once, so both versions replicate and proxy to each other.
+	rotate := func() {
+		for _, addr := range cluster.Addrs {
+			if leader := cluster.Addrs[cluster.Leader(t)]; leader != addr {
+				run(t, ".", current, "cluster", "failover", "--addr", leader, addr)
+			}
+			for i := range writers {
+				goal := writers[i].acknowledged.Load() + 20
+				await(t, "writes through "+cluster.Addrs[i%3], func() bool { return writers[i].acknowledged.Load() >= goal })
+				writers[i].verify(t, addr)
+			}
+		}
+	}
+	rotate()
+	for _, i := range []int{2, 0, 1} { // the leader, then two followers
+		cluster.Nodes[i].Signal(signal)
+		<-cluster.Nodes[i].Done
+		cluster.Start(t, i)
+		cluster.AwaitWhole(t)
+		rotate()
+	}
+	stop()
+	running.Wait()
+	for i, node := range cluster.Nodes {
+		node.Kill()
+		run(t, ".", current, "check", cluster.Dir(i))
+		cluster.Start(t, i)
+	}
+	cluster.AwaitWhole(t)
+	for i := range writers {
+		writers[i].verify(t, cluster.Addrs[cluster.Leader(t)])
+		t.Logf("%s: %d acknowledged submissions", writers[i].name, writers[i].acknowledged.Load())
+	}
+}
+
+// A writer submits the members 1, 2, 3 ... to its board, each until it is acknowledged, and draws fencing tokens.
+type writer struct {
+	name         string
+	acknowledged atomic.Int64
+}
+
+func (w *writer) run(ctx context.Context, t *testing.T, addr string) {
+	rdb := redis.NewClient(&redis.Options{Addr: addr, MaxRetries: -1})
+	defer rdb.Close()
+	board := client.NewBoard(client.New(rdb, client.Options{}), w.name, "a", client.BoardOptions{FirstCome: true})
+	pace := time.NewTicker(time.Millisecond)
+	defer pace.Stop()
+	for fence := int64(0); ctx.Err() == nil; <-pace.C {
+		n := w.acknowledged.Load() + 1
+		if _, err := board.Submit(ctx, fmt.Sprint(n), float64(n), client.Set, "meta"); err != nil {
+			continue
+		}
+		w.acknowledged.Store(n)
+		keys := []string{fmt.Sprintf("{%s}:lock:%d", w.name, n), "{" + w.name + "}:fence"}
+		if got, err := rdb.FCall(ctx, "lock_acquire", keys, "me", 1000).Int64Slice(); err == nil {
+			if got[1] <= fence {
+				t.Errorf("%s: fence %d after %d", w.name, got[1], fence)
+			}
+			fence = got[1]
+		}
+	}
+}
+
+// verify checks that a node has every acknowledged submission.
+func (w *writer) verify(t *testing.T, addr string) {
+	want := fmt.Sprint(w.acknowledged.Load())
+	if got := dial(t, addr).do("ZCOUNT lb:{" + w.name + "}:a 1 " + want).Text; got != want {
+		t.Fatalf("%s has %s of %s acknowledged submissions of %s", addr, got, want, w.name)
+	}
+}
+
+func await(t *testing.T, what string, done func() bool) {
+	t.Helper()
+	poll, late := time.Tick(10*time.Millisecond), time.After(30*time.Second)
+	for !done() {
+		select {
+		case <-poll:
+		case <-late:
+			t.Fatal("timed out waiting for ", what)
+		}
+	}
+}

@@ -1,0 +1,164 @@
+package compat
+
+// Data directories that earlier commits wrote. testdata/stores/NAME.tar.gz is a directory after kill -9, with rows in
+// Pebble and in the log. NAME.txt has what its writer read from it after a restart.
+
+import (
+	"archive/tar"
+	"bytes"
+	"compress/gzip"
+	"flag"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/evald/evald/internal/testutil/proctest"
+)
+
+var fixtureFlag = flag.String("fixture", "", "with -record: the `name` of the fixture, store-N or raft-N")
+
+// nodeAddr is the address of the node in the Raft fixtures. It is fixed because the Raft log contains it.
+const nodeAddr = "127.0.0.1:11734"
+
+type fixture string
+
+// fixtures names one fixture for each format that the working tree can read, so a new format fails without one.
+func fixtures(t *testing.T) (all []fixture) {
+	for _, f := range []struct{ kind, file, constant string }{
+		{"store", "persistence/store.go", "rowVersion"}, {"raft", "replica/entry.go", "entryVersion"},
+	} {
+		m := regexp.MustCompile(f.constant + ` += (\d+)`).FindStringSubmatch(readFile(t, filepath.Join(root, f.file)))
+		if m == nil {
+			t.Fatalf("%s does not define %s", f.file, f.constant)
+		}
+		newest, _ := strconv.Atoi(m[1])
+		for i := range newest {
+			all = append(all, fixture(fmt.Sprint(f.kind, "-", i+1)))
+		}
+	}
+	return all
+}
+
+func (f fixture) file(suffix string) string { return "testdata/stores/" + string(f) + suffix }
+
+func (f fixture) extract(t *testing.T) string {
+	dir := t.TempDir()
+	run(t, ".", "tar", "xzmf", f.file(".tar.gz"), "-C", dir)
+	return dir
+}
+
+// open starts a server on a directory, at a time after the epoch.
+func (f fixture) open(t *testing.T, bin, dir string, after time.Duration) (*proctest.Process, conn) {
+	addr, args := "127.0.0.1:"+proctest.FreePort(t), []string{"--dir", dir}
+	isNode := strings.HasPrefix(string(f), "raft")
+	if isNode {
+		addr, args = nodeAddr, append(args, "--cluster", nodeAddr, "--set", "sentinel-port=0")
+		ln, err := net.Listen("tcp", addr) // never talk to another server on this port
+		check(t, err)
+		ln.Close()
+	}
+	p := startAt(t, bin, addr, args...)
+	if isNode {
+		(&proctest.Cluster{Addrs: []string{addr}}).Leader(t)
+	}
+	c := dial(t, addr)
+	c.stopClock(after)
+	return p, c
+}
+
+func TestStores(t *testing.T) {
+	bin := proctest.Build(t)
+	for _, f := range fixtures(t) {
+		t.Run(string(f), func(t *testing.T) {
+			want, dir := parseFacts(readFile(t, f.file(".txt"))), f.extract(t)
+			run(t, ".", bin, "check", dir)
+			p, c := f.open(t, bin, dir, time.Hour)
+			c.do("SET upgraded yes")
+			p.Kill()
+			_, c = f.open(t, bin, dir, 2*time.Hour)
+			if c.do("DEL upgraded").Text != "1" {
+				t.Error("a write after the upgrade is lost")
+			}
+			compare(t, want, play(c, recordedScenarios(want)[0], unchanged))
+		})
+	}
+}
+
+func TestRecordFixture(t *testing.T) {
+	if *fixtureFlag == "" {
+		t.Skip("run by make compat-fixture")
+	}
+	f, bin, dir := fixture(*fixtureFlag), buildCommit(t, *record).bin, t.TempDir()
+	blocks := strings.Split(readFile(t, "testdata/stores/workload.txt"), "\n\n")
+	var legacy bool
+	for phase, signal := range []os.Signal{syscall.SIGTERM, syscall.SIGKILL} {
+		p, c := f.open(t, bin, dir, time.Duration(phase)*time.Minute)
+		legacy = c.hasOnlyLegacyCalls()
+		for _, line := range lines(blocks[phase]) {
+			if legacy {
+				line = indexFirst(line)
+			}
+			c.do(line)
+		}
+		for _, kind := range boardKinds() {
+			if !legacy {
+				c.do(kind.create()[0])
+			}
+			for i, member := range [][]string{{"cy", "ann"}, {"di", "bob"}}[phase] {
+				c.do(kind.submit(member, 1+i*(1-phase), "set").form(legacy))
+			}
+		}
+		p.Signal(signal)
+		<-p.Done
+	}
+	writeFile(t, f.file(".tar.gz"), archive(t, dir))
+
+	_, c := f.open(t, bin, dir, 2*time.Hour)
+	reads := append(keyspaceReads(c), lines(blocks[2])...)
+	for _, kind := range boardKinds() {
+		reads = append(reads, kind.top("a").form(legacy))
+	}
+	writeFacts(t, f.file(".txt"), play(c, reads, unchanged))
+}
+
+// keyspaceReads returns the commands that read the value and the expiry of every key.
+func keyspaceReads(c conn) []string {
+	reads := []string{"DBSIZE"}
+	for _, key := range c.do("KEYS *").Elems {
+		read := map[string]string{
+			"string": "GET %s", "hash": "FCALL sorted_hash 1 %s", "list": "LRANGE %s 0 -1", "set": "SORT %s ALPHA",
+			"zset": "ZRANGE %s 0 -1 WITHSCORES", "stream": "XRANGE %s - +",
+		}[c.do("TYPE "+key.Text).Text]
+		reads = append(reads, fmt.Sprintf(read, key.Text), "PEXPIRETIME "+key.Text)
+	}
+	slices.Sort(reads)
+	return reads
+}
+
+// archive packs the files of a data directory, without their times and owners, and without the ballast.
+func archive(t *testing.T, dir string) string {
+	var packed bytes.Buffer
+	compressed := gzip.NewWriter(&packed)
+	w := tar.NewWriter(compressed)
+	check(t, fs.WalkDir(os.DirFS(dir), ".", func(name string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() || d.Name() == "ballast" {
+			return err
+		}
+		data := readFile(t, filepath.Join(dir, name))
+		check(t, w.WriteHeader(&tar.Header{Name: name, Mode: 0o600, Size: int64(len(data))}))
+		_, err = w.Write([]byte(data))
+		return err
+	}))
+	check(t, w.Close())
+	check(t, compressed.Close())
+	return packed.String()
+}
