@@ -27,6 +27,8 @@
 // only reads. After a timeout nobody knows whether the server ran the call, and a limit must not be charged
 // twice. Calls that are safe to repeat say so, and the types of this package repeat those themselves.
 //
+// A call returns at most 50 ms after its context ends, even if the server is silent and go-redis keeps waiting.
+//
 // # Keys
 //
 // Every call's keys share one hash tag, so that everything works in a cluster: lock:{name}, rl:{id}, and so
@@ -83,7 +85,7 @@ func (c *Client) Redis() redis.UniversalClient { return c.rdb }
 // load missing libraries by themselves. Ensure at start finds errors early, and replaces an older version.
 func (c *Client) Ensure(ctx context.Context) error {
 	for _, lib := range scripts.Libraries() {
-		if err := c.ensure(ctx, lib); err != nil {
+		if _, err := interruptible(ctx, func() (any, error) { return nil, c.ensure(ctx, lib) }); err != nil {
 			return err
 		}
 	}
@@ -142,6 +144,22 @@ func (c *Client) Call(ctx context.Context, name string, keys []string, args ...a
 	if !ok {
 		return nil, fmt.Errorf("call %s: no such function in the pattern library", name)
 	}
+	var v any
+	var err error
+	if ctx.Done() == nil {
+		v, err = c.call(ctx, f, lib, keys, args)
+	} else {
+		keys, args := slices.Clone(keys), cloneArgs(args)
+		v, err = interruptible(ctx, func() (any, error) { return c.call(ctx, f, lib, keys, args) })
+	}
+	if err != nil {
+		return nil, fmt.Errorf("call %s: %w", name, err)
+	}
+	return v, nil
+}
+
+// call runs a function, and loads it first if the server lacks it.
+func (c *Client) call(ctx context.Context, f scripts.Function, lib scripts.Library, keys []string, args []any) (any, error) {
 	v, err := c.send(ctx, f, keys, args, false)
 	switch {
 	case err == nil:
@@ -152,10 +170,7 @@ func (c *Client) Call(ctx context.Context, name string, keys []string, args ...a
 			v, err = c.send(ctx, f, keys, args, false)
 		}
 	}
-	if err != nil {
-		return nil, fmt.Errorf("call %s: %w", name, err)
-	}
-	return v, nil
+	return v, err
 }
 
 // send makes one request. eval sends the source instead of its digest.

@@ -11,8 +11,12 @@ import (
 // It returns ErrTaken while the first caller is still running f. It returns ErrConflict if the key was used
 // for another request, which has another fingerprint: a digest of method, path and body. If f fails,
 // nothing is kept and the request may be tried again. So f must return an error only if it had no effect.
+//
+// The key is reserved for the time lock, without renewal: choose it longer than f can take. If that time has passed
+// when the server's reply arrives, f does not run and the error is ErrLost.
 func (c *Client) Idempotent(ctx context.Context, key, fingerprint string, lock, ttl time.Duration, f func(ctx context.Context) (status, body string, err error)) (status, body string, err error) {
 	record, token := []string{tagged("idem", key)}, randomToken()
+	start := time.Now()
 	r, err := c.array(ctx, 4, "idem_begin", record, token, fingerprint, ms(lock))
 	if err != nil {
 		return "", "", err
@@ -36,6 +40,9 @@ func (c *Client) Idempotent(ctx context.Context, key, fingerprint string, lock, 
 			c.Call(ctx, "idem_abort", record, token)
 		}
 	}()
+	if time.Since(start) >= validity(lock) {
+		return "", "", ErrLost
+	}
 	if status, body, err = f(ctx); err != nil {
 		return "", "", err
 	}

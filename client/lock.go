@@ -61,7 +61,8 @@ func randomToken() string {
 }
 
 // Lock is a lock that is held: a mutex, a read or write lock, a permit, a leadership. It renews itself
-// before a third of its TTL has passed. This ends when it is released, reaches its MaxLife, or is lost.
+// before a third of its TTL has passed. This ends when it is released, reaches its MaxLife, or is lost. It counts as
+// lost when no renewal has succeeded for nine tenths of the TTL.
 type Lock struct {
 	token string
 	fence int64
@@ -88,9 +89,16 @@ func (l *Lock) Fence() int64 { return l.fence }
 // after an error. It also works when ctx has ended.
 func (l *Lock) Release(ctx context.Context) error {
 	l.end(context.Canceled)
-	<-l.done
+	if errors.Is(context.Cause(l.ctx), ErrLost) {
+		giveBack(ctx, l.free) // the server may keep it a little longer
+		return ErrLost
+	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
+	select {
+	case <-l.done: // some kinds would be acquired again by a renewal that arrives after the release
+	case <-time.After(time.Second):
+	}
 	held, err := l.free(ctx)
 	if err == nil && !held {
 		err = ErrLost
@@ -98,37 +106,43 @@ func (l *Lock) Release(ctx context.Context) error {
 	return err
 }
 
-// hold returns the handle of an acquired lock, and renews the lock. start is when the request for it began.
-func hold(ctx context.Context, o LockOptions, l *Lock, start time.Time) *Lock {
+// validity is how long a holder relies on a lease, counted from before the request. The margin lets the holder stop
+// before the server gives the lease to another: evald's clock runs up to a tenth fast while it catches up.
+func validity(ttl time.Duration) time.Duration { return ttl - ttl/10 }
+
+// hold ends an attempt that the server has granted, and starts to renew the lock. start is when the request began,
+// and err what was wrong with the reply. A reply that took the lock's whole time gives ErrLost.
+func (l *Lock) hold(ctx context.Context, o LockOptions, start time.Time, err error) (*Lock, time.Duration, error) {
+	if err == nil && time.Since(start) >= validity(o.TTL) {
+		err = ErrLost
+	}
+	if err != nil {
+		giveBack(ctx, l.free)
+		return nil, 0, err
+	}
 	l.ctx, l.end = context.WithCancelCause(context.WithoutCancel(ctx))
 	l.done = make(chan struct{})
 	go l.keep(o, start)
-	return l
+	return l, 0, nil
 }
 
-// keep renews the lock until its context ends. Its time counts from before each request, so that it gives
-// the lock up no later than the server does. A failed renewal is tried again as long as there is time.
+// keep renews the lock until its context ends. A failed renewal is tried again as long as there is time. The expiry
+// has its own timer, so that no request can delay it.
 func (l *Lock) keep(o LockOptions, start time.Time) {
 	defer close(l.done)
-	born, until, pause := start, start.Add(o.TTL), o.renewal()
-	for {
-		timer := time.NewTimer(min(pause, max(0, time.Until(until))))
+	expiry := time.AfterFunc(validity(o.TTL)-time.Since(start), func() { l.end(ErrLost) })
+	defer expiry.Stop()
+	for pause := o.renewal() - time.Since(start); ; {
 		select {
 		case <-l.ctx.Done():
-			timer.Stop()
-			return
-		case <-timer.C:
+		case <-time.After(pause):
 		}
-		if !time.Now().Before(until) {
-			l.end(ErrLost)
+		if l.ctx.Err() != nil || o.MaxLife > 0 && time.Since(start)+o.TTL > o.MaxLife {
+			<-l.ctx.Done()
 			return
-		}
-		if o.MaxLife > 0 && time.Since(born)+o.TTL > o.MaxLife {
-			pause = o.TTL // not renewed any more: wait for the end
-			continue
 		}
 		asked := time.Now()
-		ctx, cancel := context.WithDeadline(l.ctx, until)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(l.ctx), o.TTL/3) // leaves time for another connection
 		held, err := l.renew(ctx)
 		cancel()
 		switch {
@@ -136,9 +150,9 @@ func (l *Lock) keep(o LockOptions, start time.Time) {
 			pause = o.TTL / 20
 		case !held:
 			l.end(ErrLost)
-			return
 		default:
-			until, pause = asked.Add(o.TTL), o.renewal()
+			expiry.Reset(validity(o.TTL) - time.Since(asked))
+			pause = o.renewal() - time.Since(asked)
 		}
 	}
 }

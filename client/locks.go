@@ -84,7 +84,7 @@ func (m *RWMutex) try(ctx context.Context, mode, token string, book time.Duratio
 	if retry := r.ms(); !held {
 		return nil, retry, ErrTaken
 	}
-	return hold(ctx, m.o, l, start), 0, r.err
+	return l.hold(ctx, m.o, start, r.err)
 }
 
 // FairMutex is a mutex whose waiters get it in the order in which they came. A waiter that dies delays the
@@ -132,7 +132,7 @@ func (m *FairMutex) Lock(ctx context.Context) (*Lock, error) {
 		if !ok {
 			return nil, r.ms(), ErrTaken
 		}
-		return hold(ctx, m.o, l, start), 0, r.err
+		return l.hold(ctx, m.o, start, r.err)
 	})
 	if err != nil {
 		giveBack(ctx, func(ctx context.Context) (bool, error) {
@@ -213,7 +213,7 @@ func (s *Semaphore) try(ctx context.Context, weight int64, token string) (*Lock,
 	if next := r.ms(); !ok {
 		return nil, next, ErrTaken
 	}
-	return hold(ctx, s.o, l, start), 0, r.err
+	return l.hold(ctx, s.o, start, r.err)
 }
 
 // ReentrantMutex is a mutex that its owner may take again. The caller names the owner; it is not the goroutine.
@@ -269,7 +269,7 @@ func (m *ReentrantMutex) Lock(ctx context.Context) (*Lock, error) {
 		if ttl := r.ms(); !ok {
 			return nil, ttl, ErrTaken
 		}
-		return hold(ctx, m.o, l, start), 0, r.err
+		return l.hold(ctx, m.o, start, r.err)
 	})
 }
 
@@ -326,6 +326,6 @@ func (e *Election) Campaign(ctx context.Context, observe func(Leader)) (*Lock, e
 				return n == 1, err
 			},
 		}
-		return hold(ctx, e.o, l, start), 0, r.err
+		return l.hold(ctx, e.o, start, r.err)
 	})
 }

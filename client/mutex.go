@@ -53,7 +53,7 @@ func (m *Mutex) try(ctx context.Context, token string) (*Lock, time.Duration, er
 	if !ok {
 		return nil, ttl, ErrTaken
 	}
-	return hold(ctx, m.o, l, start), 0, r.err
+	return l.hold(ctx, m.o, start, r.err)
 }
 
 func (m *Mutex) handle(token string) *Lock {
@@ -80,7 +80,8 @@ func (m *Mutex) Force(ctx context.Context) (l *Lock, previous string, err error)
 		return nil, "", err
 	}
 	l.fence, previous = r.int(), r.str()
-	return hold(ctx, m.o, l, start), previous, r.err
+	l, _, err = l.hold(ctx, m.o, start, r.err)
+	return l, previous, err
 }
 
 // LockState is the state of a lock, as Inspect returns it.
@@ -159,7 +160,7 @@ func (m *MultiMutex) try(ctx context.Context, token string) (*Lock, time.Duratio
 	if ttl := r.ms(); !ok {
 		return nil, ttl, ErrTaken
 	}
-	return hold(ctx, m.o, l, start), 0, r.err
+	return l.hold(ctx, m.o, start, r.err)
 }
 
 // FenceCheck protects a resource. It accepts a fence only if it has seen no higher one for that resource.

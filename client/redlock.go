@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	mathrand "math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 )
@@ -35,9 +36,6 @@ func NewRedlock(clients []*Client, name string, o LockOptions) *Redlock {
 // quorum is a majority.
 func (m *Redlock) quorum() int { return len(m.clients)/2 + 1 }
 
-// drift is the assumed difference of the clocks within a TTL.
-func (m *Redlock) drift() time.Duration { return m.o.TTL/100 + 2*time.Millisecond }
-
 // TryLock takes the lock, or returns ErrTaken. If so many servers failed that no majority is possible, it
 // returns their errors.
 func (m *Redlock) TryLock(ctx context.Context) (*Lock, error) {
@@ -57,9 +55,9 @@ func (m *Redlock) TryLock(ctx context.Context) (*Lock, error) {
 			return n >= m.quorum(), nil
 		},
 	}
-	if valid := m.o.TTL - m.drift() - time.Since(start); got >= m.quorum() && valid > 0 {
-		// All of them surely hold the lock for the TTL less the drift.
-		return hold(ctx, m.o, l, start.Add(-m.drift())), nil
+	if got >= m.quorum() && time.Since(start) < validity(m.o.TTL) {
+		l, _, err := l.hold(ctx, m.o, start, nil)
+		return l, err
 	}
 	m.release(context.WithoutCancel(ctx), token)
 	if len(m.clients)-len(errs) < m.quorum() {
@@ -94,7 +92,6 @@ func (m *Redlock) Do(ctx context.Context, f func(ctx context.Context, l *Lock) e
 // renew extends the lock on a majority. Servers that have lost it by a restart get it again, but only after
 // a majority still had it.
 func (m *Redlock) renew(ctx context.Context, token string) (bool, error) {
-	start := time.Now()
 	var absent []*Client
 	var mu sync.Mutex
 	held, errs := m.ask(ctx, func(ctx context.Context, c *Client) (bool, error) {
@@ -116,11 +113,14 @@ func (m *Redlock) renew(ctx context.Context, token string) (bool, error) {
 		}
 		return false, nil
 	}
-	for _, c := range absent {
-		c.array(ctx, 3, "lock_acquire", []string{m.key}, token, ms(m.o.TTL)) // one that fails is asked again next time
-	}
-	if time.Since(start) > m.o.TTL-m.drift() {
-		return false, nil
+	if len(absent) > 0 {
+		m.ask(ctx, func(ctx context.Context, c *Client) (bool, error) { // one that fails is asked again next time
+			if !slices.Contains(absent, c) {
+				return false, nil
+			}
+			_, err := c.array(ctx, 3, "lock_acquire", []string{m.key}, token, ms(m.o.TTL))
+			return err == nil, err
+		})
 	}
 	return true, nil
 }

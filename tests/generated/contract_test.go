@@ -282,7 +282,7 @@ func TestPackage(t *testing.T) {
 	dir := buildTS(t)
 	for name, start := range servers() {
 		t.Run(name, func(t *testing.T) {
-			cmd := exec.Command("node", "--test", "--test-reporter=spec", "test/")
+			cmd := exec.Command("node", "--test", "--test-concurrency=1", "--test-reporter=spec", "test/")
 			cmd.Dir, cmd.Env = dir, append(os.Environ(), "REDIS_URL=redis://"+start(t))
 			if out, err := cmd.CombinedOutput(); err != nil {
 				t.Errorf("%v\n%s", err, out)

@@ -2,6 +2,12 @@ import { randomBytes } from 'node:crypto';
 import { LostError, TakenError } from './errors.js';
 import type { Lock as Functions } from './functions.js';
 
+/** The part of the TTL that a holder relies on. The margin lets it stop first: evald's clock can run a tenth fast. */
+const VALIDITY = 0.9;
+/** How long, in ms, a request may take when the caller has no time left. */
+const GRACE = 1000;
+const RELEASE_TIMEOUT = 5000;
+
 export interface MutexOptions {
   /** How long the lock stays after its holder has died, in ms: 10,000. */
   ttl?: number;
@@ -41,7 +47,7 @@ export class Mutex {
     const end = performance.now() + timeout;
     for (;;) {
       signal?.throwIfAborted();
-      const got = await this.attempt(token);
+      const got = await this.attempt(token, Math.max(end - performance.now(), GRACE), signal);
       if (got instanceof Lock) return got;
       const left = end - performance.now();
       if (left <= 0) throw new TakenError(`${this.name} is held by another`);
@@ -67,13 +73,18 @@ export class Mutex {
   }
 
   /** One try: the lock, or the ms until the present one frees itself (-1: it does not). */
-  private async attempt(token: string): Promise<Lock | number> {
+  private async attempt(token: string, timeout = Infinity, signal?: AbortSignal): Promise<Lock | number> {
     const { lock, fence, channel } = this.keys;
     const started = performance.now();
     const release = () => this.functions.lockRelease({ lock, channel, token });
     try {
-      const got = await this.functions.lockAcquire({ lock, fence, token, ttl: this.ttl });
+      const valid = this.ttl * VALIDITY;
+      const limit = Math.max(valid, GRACE);
+      const silent = () => new (timeout < limit ? TakenError : LostError)(`${this.name}: the server did not reply in time`);
+      const request = this.functions.lockAcquire({ lock, fence, token, ttl: this.ttl });
+      const got = await within(request, Math.min(timeout, limit), silent, signal);
       if (!got.held) return got.ttl;
+      if (performance.now() - started >= valid) throw new LostError('the lock ran out');
       const extend = () => this.functions.lockExtend({ lock, token, ttl: this.ttl });
       return new Lock(got.fence, this.ttl, started, async () => (await extend()).outcome === 'extended', release);
     } catch (error) {
@@ -87,6 +98,7 @@ export class Mutex {
 export class Lock {
   private readonly ended = new AbortController();
   private timer: NodeJS.Timeout | undefined;
+  private until = 0;
 
   /** @internal */
   constructor(
@@ -100,18 +112,26 @@ export class Lock {
     private readonly extend: () => Promise<boolean>,
     private readonly free: () => Promise<'released' | 'taken' | 'absent'>,
   ) {
-    this.keep(started + ttl, ttl / 3);
+    this.keep(started + ttl * VALIDITY, started + ttl / 3 - performance.now());
   }
 
   /** Ends when the lock is released, or lost: then its reason is a LostError. */
   get signal(): AbortSignal {
+    if (performance.now() >= this.until) this.end(new LostError('the lock ran out')); // busy work holds timers up
     return this.ended.signal;
   }
 
   /** Gives the lock back. Throws LostError if it was not held any more. */
   async release(): Promise<void> {
+    const reason: unknown = this.signal.reason;
+    if (reason instanceof LostError) {
+      await within(this.free(), GRACE, () => reason).catch(() => {}); // the server may keep it a little longer
+      throw reason;
+    }
     this.end(new DOMException('the lock was released', 'AbortError'));
-    if ((await this.free()) !== 'released') throw new LostError('the lock was lost before it was released');
+    const silent = () => new DOMException('the server did not confirm the release', 'TimeoutError');
+    const outcome = await within(this.free(), RELEASE_TIMEOUT, silent);
+    if (outcome !== 'released') throw new LostError('the lock was lost before it was released');
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -120,6 +140,7 @@ export class Lock {
 
   /** Renews the lock after a pause. Its time counts from before each request, so it ends here no later than there. */
   private keep(until: number, wait: number): void {
+    this.until = until;
     const left = until - performance.now();
     this.timer = setTimeout(() => void this.renew(until), Math.max(0, Math.min(wait, left)));
     this.timer.unref();
@@ -133,7 +154,8 @@ export class Lock {
     late.unref();
     try {
       const held = await this.extend();
-      if (!this.ended.signal.aborted) held ? this.keep(asked + this.ttl, this.ttl / 3) : this.end(new LostError('the lock was lost'));
+      if (!held) this.end(new LostError('the lock was lost'));
+      if (!this.signal.aborted) this.keep(asked + this.ttl * VALIDITY, asked + this.ttl / 3 - performance.now());
     } catch {
       if (!this.ended.signal.aborted) this.keep(until, this.ttl / 20);
     } finally {
@@ -145,6 +167,21 @@ export class Lock {
     clearTimeout(this.timer);
     if (!this.ended.signal.aborted) this.ended.abort(reason);
   }
+}
+
+/** Waits for a request, but no longer than ms or the signal allows. By default, clients wait for ever. */
+function within<T>(request: Promise<T>, ms: number, late: () => Error, signal?: AbortSignal): Promise<T> {
+  let timer: NodeJS.Timeout;
+  let stop: () => void;
+  return new Promise<T>((resolve, reject) => {
+    timer = setTimeout(() => reject(late()), Math.min(ms, 2 ** 31 - 1)); // a longer timer would fire at once
+    stop = () => reject(signal!.reason as Error);
+    signal?.addEventListener('abort', stop);
+    request.then(resolve, reject);
+  }).finally(() => {
+    clearTimeout(timer);
+    signal?.removeEventListener('abort', stop);
+  });
 }
 
 /** Waits, and throws the signal's reason if it ends first. */

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextvars
 import inspect
 import threading
 import time
@@ -9,6 +10,8 @@ from collections.abc import Callable
 from concurrent.futures import Future
 from contextlib import suppress
 from typing import Any, TypeVar
+
+import redis
 
 T = TypeVar("T")
 
@@ -27,6 +30,27 @@ def node(client: Any, words: Any) -> dict[str, Any]:
 
 def pause(ms: float) -> None:
     time.sleep(ms / 1000)
+
+
+def within(seconds: float, call: Callable[[], T]) -> T:
+    """Makes a request, and stops waiting for it after that time. The client may have no socket_timeout."""
+    result: Future[T] = Future()
+
+    def work() -> None:
+        try:
+            result.set_result(call())
+        except BaseException as error:
+            result.set_exception(error)
+
+    thread = threading.Thread(target=contextvars.copy_context().run, args=(work,), daemon=True, name="evald request")
+    try:
+        thread.start()
+    except RuntimeError:  # an atexit handler cannot start threads, and may still release a lock
+        return call()
+    thread.join(min(seconds, threading.TIMEOUT_MAX))
+    if not result.done():
+        raise redis.TimeoutError("the server did not reply in time")
+    return result.result()
 
 
 class Flight:

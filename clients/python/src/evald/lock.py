@@ -8,6 +8,8 @@ from types import TracebackType
 
 from redis.exceptions import RedisError
 
+from evald._lease import GRACE, RELEASE_TIMEOUT, VALIDITY
+from evald._tasks import within
 from evald.errors import LostError
 
 
@@ -29,7 +31,8 @@ class Lock:
     ) -> None:
         self.fence = fence
         self._ttl, self._extend, self._free = ttl, extend, free
-        self._until = started + ttl  # counted from before a request, so that it ends here no later than there
+        self._until = started + ttl * VALIDITY  # counted from before the request
+        self._lost = False
         self._ended = threading.Event()
         threading.Thread(target=self._keep, daemon=True, name="evald lock").start()
 
@@ -44,8 +47,13 @@ class Lock:
 
     def release(self) -> None:
         """Gives the lock back. Raises LostError if it was not held any more."""
+        lost = self._lost or not self._ended.is_set() and not self.held
+        self._lost = lost
         self._ended.set()
-        if not self._free():
+        if lost:
+            with suppress(RedisError):  # the server may keep it a little longer
+                within(GRACE, self._free)
+        if lost or not within(RELEASE_TIMEOUT, self._free):
             raise LostError("the lock was lost before it was released")
 
     def __enter__(self) -> Lock:
@@ -63,12 +71,13 @@ class Lock:
         while not self._ended.wait(wait) and self.held:
             asked = time.monotonic()
             try:
-                held = self._extend()
+                held = within(self._ttl / 3, self._extend)
             except Exception:
                 wait = self._ttl / 20
                 continue
             wait = self._ttl / 3
             if not held:
+                self._lost = True
                 self._ended.set()
             elif self.held:
-                self._until = asked + self._ttl
+                self._until = asked + self._ttl * VALIDITY

@@ -7,6 +7,8 @@ import inspect
 from collections.abc import Awaitable, Callable
 from typing import Any, TypeVar
 
+import redis
+
 T = TypeVar("T")
 
 
@@ -25,6 +27,19 @@ async def node(client: Any, words: Any) -> dict[str, Any]:
 
 async def pause(ms: float) -> None:
     await asyncio.sleep(ms / 1000)
+
+
+async def within(seconds: float, call: Callable[[], Awaitable[T]]) -> T:
+    """Makes a request, and stops waiting for it after that time. The client may have no socket_timeout."""
+    task = asyncio.ensure_future(call())
+    task.add_done_callback(_see)
+    try:
+        await asyncio.wait([task], timeout=seconds)
+        if not task.done():
+            raise redis.TimeoutError("the server did not reply in time")
+        return task.result()
+    finally:
+        task.cancel()
 
 
 class Flight:

@@ -11,6 +11,8 @@ from typing import Any
 from redis import VERSION
 from redis.exceptions import RedisError
 
+from evald._lease import GRACE, RELEASE_TIMEOUT, VALIDITY
+from evald.asyncio._tasks import within
 from evald.errors import LostError
 
 
@@ -45,18 +47,24 @@ class Lock:
 
     @property
     def held(self) -> bool:
-        return not self._ended.is_set()
+        return not self._ended.is_set() and time.monotonic() < self._until
 
     def check(self) -> None:
         """Raises LostError if the lock was lost."""
         if self._lost:
             raise LostError(self._lost)
+        if not self._ended.is_set() and not self.held:  # busy work holds the timer up
+            raise LostError("the lock ran out")
 
     async def release(self) -> None:
         """Gives the lock back. Raises LostError if it was not held any more."""
+        lost = self._lost or ("" if self._ended.is_set() or self.held else "the lock ran out")
         self._end()
-        if not await self._free():
-            raise LostError(self._lost or "the lock was lost before it was released")
+        if lost:
+            with suppress(RedisError):  # the server may keep it a little longer
+                await within(GRACE, self._free)
+        if lost or not await within(RELEASE_TIMEOUT, self._free):
+            raise LostError(lost or "the lock was lost before it was released")
 
     async def __aenter__(self) -> Lock:
         self.check()
@@ -83,7 +91,8 @@ class Lock:
 
     def _live(self, since: float) -> None:
         """Counts the lock's time from before a request, so that it ends here no later than there."""
-        left = since + self._ttl - time.monotonic()
+        self._until: float = since + self._ttl * VALIDITY
+        left = self._until - time.monotonic()
         self._timer = asyncio.get_running_loop().call_later(left, self._lose, "the lock ran out")
         if left <= 0:  # the answer took that long
             self._lose("the lock ran out")
@@ -97,13 +106,13 @@ class Lock:
                 return
             asked = time.monotonic()
             try:
-                held = await self._extend()
+                held = await within(self._ttl / 3, self._extend)
             except Exception:
                 wait = self._ttl / 20
                 continue
             if self._ended.is_set():
                 return
-            if not held:
+            if not held or not self.held:
                 return self._lose("the lock was lost")
             self._timer.cancel()
             self._live(asked)

@@ -6,9 +6,10 @@ import secrets
 import time
 from typing import TYPE_CHECKING
 
-from evald.asyncio._tasks import Flight, pause
+from evald._lease import GRACE, VALIDITY
+from evald.asyncio._tasks import Flight, pause, within
 from evald.asyncio.lock import Acquiring, Lock
-from evald.errors import TakenError
+from evald.errors import LostError, TakenError
 from evald.values import Time, ms
 
 if TYPE_CHECKING:
@@ -41,7 +42,7 @@ class Mutex:
         token = secrets.token_hex(16)
         end = math.inf if timeout is None else time.monotonic() * 1000 + ms(timeout)
         while True:
-            got = await self._attempt(token)
+            got = await self._attempt(token, end / 1000 - time.monotonic())
             if isinstance(got, Lock):
                 return got
             left = end - time.monotonic() * 1000
@@ -49,16 +50,21 @@ class Mutex:
                 raise TakenError(f"{self.name} is held by another")
             await pause(min(50 + random.random() * 200, left, math.inf if got < 0 else max(1, got)))
 
-    async def _attempt(self, token: str) -> Lock | int:
+    async def _attempt(self, token: str, timeout: float = math.inf) -> Lock | int:
         """One try: the lock, or the milliseconds until the present one frees itself (-1: it does not)."""
-        started = time.monotonic()
+        started, valid = time.monotonic(), self._ttl / 1000 * VALIDITY
         try:
-            got = await self._functions.lock_acquire(
-                lock=self._lock, fence=f"{self._lock}:fence", token=token, ttl=self._ttl
+            got = await within(
+                max(min(timeout, valid), GRACE),
+                lambda: self._functions.lock_acquire(
+                    lock=self._lock, fence=f"{self._lock}:fence", token=token, ttl=self._ttl
+                ),
             )
+            if got.held and time.monotonic() - started >= valid:
+                raise LostError("the lock ran out")
         except BaseException:
             # The server may have taken it. If this fails, too, the time does it.
-            self._flight.start(lambda: self._release(token))
+            self._flight.start(lambda: within(GRACE, lambda: self._release(token)))
             raise
         if not got.held:
             return got.ttl

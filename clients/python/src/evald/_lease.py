@@ -1,0 +1,9 @@
+"""The times that both kinds of lock share."""
+
+VALIDITY = 0.9
+"""The part of the TTL that a holder relies on. The margin lets it stop first: evald's clock can run a tenth fast."""
+
+GRACE = 1.0
+"""How many seconds a request may take when the caller has no time left."""
+
+RELEASE_TIMEOUT = 5.0

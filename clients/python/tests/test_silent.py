@@ -1,0 +1,111 @@
+"""Leases through a proxy that goes silent, with the default options of redis-py."""
+
+import asyncio
+import secrets
+import socket
+import threading
+import time
+from collections.abc import Iterator
+from contextlib import suppress
+from urllib.parse import urlparse
+
+import pytest
+import redis
+import redis.asyncio
+
+import evald
+import evald.asyncio
+
+
+class Proxy:
+    """Holds all bytes back while `passing` is cleared, and closes no connection."""
+
+    def __init__(self, url: str) -> None:
+        self.passing = threading.Event()
+        self.passing.set()
+        self.listener = socket.create_server(("127.0.0.1", 0))
+        self.url = f"redis://127.0.0.1:{self.listener.getsockname()[1]}"
+        self.rival = evald.Evald(redis.Redis.from_url(url))
+        self._target = urlparse(url)
+        threading.Thread(target=self._accept, daemon=True).start()
+
+    def _accept(self) -> None:
+        with suppress(OSError):
+            while True:
+                near, _ = self.listener.accept()
+                far = socket.create_connection((self._target.hostname, self._target.port))
+                for pair in (near, far), (far, near):
+                    threading.Thread(target=self._copy, args=pair, daemon=True).start()
+
+    def _copy(self, source: socket.socket, to: socket.socket) -> None:
+        with suppress(OSError), to:
+            while data := source.recv(65536):
+                self.passing.wait()
+                to.sendall(data)
+
+
+@pytest.fixture
+def proxy(url: str) -> Iterator[Proxy]:
+    p = Proxy(url)
+    watchdog = threading.Timer(4.5, p.passing.set)  # ends a call that would wait for ever
+    watchdog.start()
+    yield p
+    hung = not watchdog.is_alive()
+    watchdog.cancel()
+    p.passing.set()
+    p.listener.close()
+    assert not hung
+
+
+def test_a_thread_stops_before_the_next_holder(proxy: Proxy) -> None:
+    name = secrets.token_hex(6)
+    mutex = evald.Evald(redis.Redis.from_url(proxy.url)).mutex(name, ttl=500)
+    lock = mutex.acquire()
+    proxy.passing.clear()
+    with proxy.rival.mutex(name).acquire():
+        assert not lock.held
+    with pytest.raises(evald.LostError):
+        lock.release()
+    with pytest.raises(redis.TimeoutError):
+        mutex.acquire(timeout=20)
+
+
+async def test_a_task_stops_before_the_next_holder(proxy: Proxy) -> None:
+    name = secrets.token_hex(6)
+    mutex = evald.asyncio.Evald(redis.asyncio.Redis.from_url(proxy.url)).mutex(name, ttl=500)
+
+    def take_over() -> float:
+        with proxy.rival.mutex(name).acquire():
+            return time.monotonic()
+
+    with pytest.raises(evald.LostError):
+        async with mutex.acquire():
+            proxy.passing.clear()
+            taken = asyncio.get_running_loop().run_in_executor(None, take_over)
+            try:
+                await asyncio.sleep(10)
+            finally:
+                stopped = time.monotonic()
+    assert stopped < await taken
+    with pytest.raises(redis.TimeoutError):
+        await mutex.acquire(timeout=20)
+
+
+async def test_a_task_that_blocks_its_loop_can_tell(proxy: Proxy) -> None:
+    name = secrets.token_hex(6)
+    lock = await evald.asyncio.Evald(redis.asyncio.Redis.from_url(proxy.url)).mutex(name, ttl=500).acquire()
+    with proxy.rival.mutex(name).acquire(), pytest.raises(evald.LostError):
+        lock.check()
+
+
+def test_a_cache_lease_passes_on(proxy: Proxy) -> None:
+    key, cache = secrets.token_hex(6), proxy.rival.cache(ttl=60_000)
+
+    def load() -> str:
+        proxy.passing.clear()
+        cache.get(key, lambda: "new")
+        proxy.passing.set()
+        return "old"
+
+    evald.Evald(redis.Redis.from_url(proxy.url)).cache(ttl=60_000, lease=200).get(key, load)
+    assert cache.get(key, lambda: "missing") == "new"
