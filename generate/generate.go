@@ -29,13 +29,18 @@ type language struct {
 	template string
 	funcs    template.FuncMap
 	tidy     func([]byte) ([]byte, error)
+	names    naming
+	escape   *strings.Replacer // for the text of comments
 }
 
-func languages() map[string]language {
+func languages(libs []Library) map[string]language {
 	return map[string]language{
-		"ts":     {template: "typescript.tmpl", funcs: typescript()},
-		"python": {template: "python.tmpl", funcs: python()},
-		"go":     {template: "go.tmpl", funcs: golang(), tidy: format.Source},
+		"ts": {template: "typescript.tmpl", funcs: typescript(), names: tsNaming(),
+			escape: strings.NewReplacer("*/", "* /", "@ts-", `\@ts-`)},
+		"python": {template: "python.tmpl", funcs: python(libs), names: pyModule(libs).naming(),
+			escape: strings.NewReplacer(`\`, `\\`, `"`, `\"`)},
+		"go": {template: "go.tmpl", funcs: golang(), tidy: format.Source, names: goNaming(),
+			escape: strings.NewReplacer("+build", "+ build")},
 	}
 }
 
@@ -44,9 +49,12 @@ func Languages() []string { return []string{"ts", "python", "go"} }
 
 // Client returns the source of a client for the libraries.
 func Client(name string, libs []Library) ([]byte, error) {
-	l, ok := languages()[name]
+	l, ok := languages(libs)[name]
 	if !ok {
 		return nil, fmt.Errorf("no clients in %q: want one of %s", name, strings.Join(Languages(), ", "))
+	}
+	if err := l.names.check(libs); err != nil {
+		return nil, err
 	}
 	funcs := template.FuncMap{
 		"camel": camel, "pascal": pascal, "comment": comment,
@@ -64,7 +72,7 @@ func Client(name string, libs []Library) ([]byte, error) {
 		return nil, err
 	}
 	var out bytes.Buffer
-	if err := t.Execute(&out, libs); err != nil {
+	if err := t.Execute(&out, escaped(libs, l.escape)); err != nil {
 		return nil, err
 	}
 	if l.tidy == nil {
@@ -117,7 +125,7 @@ func comment(p scripts.Param) string {
 	if p.Default != "" {
 		text += "; default " + p.Default
 	}
-	return strings.ReplaceAll(text, "*/", "* /")
+	return text
 }
 
 // words returns the alternatives of a unit: of a|b, and of 1=a|0=b.

@@ -2,6 +2,7 @@ package generate
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"text/template"
 
@@ -9,7 +10,7 @@ import (
 )
 
 func golang() template.FuncMap {
-	return template.FuncMap{"types": goTypes, "reply": goReply, "read": goRead, "name": goName,
+	return template.FuncMap{"types": goTypes, "reply": goReply, "read": goRead, "name": goName, "class": goClass,
 		"to": func(list string, params []scripts.Param) any {
 			return struct {
 				To     string
@@ -17,6 +18,23 @@ func golang() template.FuncMap {
 			}{list, params}
 		}}
 }
+
+func goNaming() naming {
+	return naming{
+		library: func(name string) []string { return []string{goClass(name), "New" + goClass(name)} },
+		function: func(f scripts.Pattern) (names []string) {
+			for line := range strings.Lines(goTypes(f)) {
+				if strings.HasPrefix(line, "type ") {
+					names = append(names, strings.Fields(line)[1])
+				}
+			}
+			return names
+		},
+		method: goName, input: goName, output: goName, joinsGroups: true,
+	}
+}
+
+func goClass(name string) string { return className(goName(name), "") }
 
 // goName writes a name as Go does: max_until as MaxUntil, id as ID.
 func goName(name string) string {
@@ -44,12 +62,13 @@ func goType(p scripts.Param) string {
 }
 
 // goMember returns the line of a struct for a parameter. What may be absent is a pointer.
-func goMember(p scripts.Param) string {
+func goMember(p scripts.Param, reply bool) string {
 	kind := goType(p)
+	if p.Optional && (reply || !p.Repeated && p.Group == "") { // of repeated arguments it says that there may be none
+		kind = "*" + kind
+	}
 	if p.Repeated {
 		kind = "[]" + kind
-	} else if p.Optional {
-		kind = "*" + kind
 	}
 	text := p.Text
 	if list := words(p.Unit); list != nil {
@@ -62,23 +81,30 @@ func goMember(p scripts.Param) string {
 }
 
 // goStruct returns the type with these members, and that of its rows if they have a group.
-func goStruct(name string, params []scripts.Param) string {
+func goStruct(name string, lists ...[]scripts.Param) string {
 	var rows, own strings.Builder
+	reply := strings.HasSuffix(name, "Reply")
+	params, seen := slices.Concat(lists...), map[string]bool{}
 	for _, p := range params {
-		switch {
-		case p.Group == "":
-			own.WriteString(goMember(p))
-		case rows.Len() == 0:
-			fmt.Fprintf(&own, "%s []%sRow\n", goName(p.Group), name)
-			fmt.Fprintf(&rows, "\n// %sRow is one of %s's %s.\ntype %sRow struct {\n", name, name, goName(p.Group), name)
-			fallthrough
-		default:
-			p.Optional = p.Optional && strings.HasSuffix(name, "Reply") // of arguments it says that there may be no row
-			rows.WriteString(goMember(p))
+		if p.Group == "" {
+			own.WriteString(goMember(p, reply))
 		}
-	}
-	if rows.Len() > 0 {
-		rows.WriteString("}\n")
+		if p.Group == "" || seen[p.Group] {
+			continue
+		}
+		seen[p.Group] = true
+		var row strings.Builder
+		for _, q := range params {
+			if q.Group == p.Group {
+				row.WriteString(goMember(q, reply))
+			}
+		}
+		group, kind := goName(p.Group), name+"Row"
+		if rows.Len() > 0 { // the keys have a group too
+			kind = name + group + "Row"
+		}
+		fmt.Fprintf(&own, "%s []%s\n", group, kind)
+		fmt.Fprintf(&rows, "\n// %s is one of %s's %s.\ntype %s struct {\n%s}\n", kind, name, group, kind, row.String())
 	}
 	return fmt.Sprintf("type %s struct {\n%s}\n%s", name, own.String(), rows.String())
 }
@@ -88,7 +114,7 @@ func goTypes(p scripts.Pattern) string {
 	var b strings.Builder
 	name := goName(p.Name)
 	if len(p.Keys)+len(p.Args) > 0 {
-		fmt.Fprintf(&b, "// %sArgs are the keys and arguments of %s.\n%s\n", name, name, goStruct(name+"Args", append(p.Keys[:len(p.Keys):len(p.Keys)], p.Args...)))
+		fmt.Fprintf(&b, "// %sArgs are the keys and arguments of %s.\n%s\n", name, name, goStruct(name+"Args", p.Keys, p.Args))
 	}
 	if !p.Reply.Single() {
 		fmt.Fprintf(&b, "// %sReply is the reply of %s.\n%s\n", name, name, goStruct(name+"Reply", p.Reply.Values))

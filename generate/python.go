@@ -2,23 +2,70 @@ package generate
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"text/template"
 
 	"github.com/evald/evald/scripts"
 )
 
-func python() template.FuncMap {
-	return template.FuncMap{"signature": pySignature, "tuples": pyTuples, "reply": pyReply, "read": pyReadAll, "list": pyList, "source": pySource}
+func python(libs []Library) template.FuncMap {
+	m := pyModule(libs)
+	return template.FuncMap{"signature": pySignature, "tuples": m.tuples, "reply": m.reply, "read": m.readAll,
+		"list": pyList, "source": pySource, "class": pyClass, "method": pyName}
+}
+
+// pyModule is the libraries of one generated module, whose classes share a namespace.
+type pyModule []Library
+
+func (m pyModule) naming() naming {
+	return naming{
+		library: func(name string) []string { return []string{pyClass(name), "Async" + pyClass(name)} },
+		function: func(f scripts.Pattern) []string {
+			names := []string{"_read_" + f.Name}
+			if !f.Reply.Single() {
+				names = append(names, m.tuple(f.Name))
+			}
+			if hasGroup(f.Reply.Values) {
+				names = append(names, m.tuple(f.Name)+"Row")
+			}
+			return names
+		},
+		method: pyName, input: pyArgument, output: pyName,
+	}
+}
+
+const (
+	pyKeywords = "and as assert async await break class continue def del elif else except finally for from global if " +
+		"import in is lambda nonlocal not or pass raise return try while with yield"
+	// pyReserved are the capitalized names of Python and of the template.
+	pyReserved = "Any Callable False Iterable Literal NamedTuple None Sequence True TypeError TypeVar ValueError"
+)
+
+func pyClass(name string) string { return className(pascal(name), pyReserved) }
+
+// tuple returns the name of the class for a function's reply.
+func (m pyModule) tuple(function string) string {
+	name := pascal(function)
+	if among(name, pyReserved) || slices.ContainsFunc(m, func(l Library) bool { return pyClass(l.Name) == name }) {
+		return name + "Reply"
+	}
+	return name
 }
 
 // pyName avoids Python's keywords.
 func pyName(name string) string {
-	switch name {
-	case "try", "from", "in", "is", "and", "or", "not", "class", "def", "global", "with", "as", "if", "else", "for", "while", "pass", "return":
+	if among(name, pyKeywords) {
 		return name + "_"
 	}
 	return name
+}
+
+func pyArgument(name string) string {
+	if name == "self" {
+		return "self_"
+	}
+	return pyName(name)
 }
 
 func pyType(p scripts.Param) string {
@@ -49,11 +96,11 @@ func pySignature(p scripts.Pattern) string {
 			switch {
 			case q.Group != "":
 			case q.Optional && q.Repeated:
-				fmt.Fprintf(&b, ", %s: %s = ()", pyName(q.Name), kind)
+				fmt.Fprintf(&b, ", %s: %s = ()", pyArgument(q.Name), kind)
 			case q.Optional:
-				fmt.Fprintf(&b, ", %s: %s | None = None", pyName(q.Name), kind)
+				fmt.Fprintf(&b, ", %s: %s | None = None", pyArgument(q.Name), kind)
 			default:
-				fmt.Fprintf(&b, ", %s: %s", pyName(q.Name), kind)
+				fmt.Fprintf(&b, ", %s: %s", pyArgument(q.Name), kind)
 			}
 		}
 		if group := split(list).rest; len(group) > 0 && group[0].Group != "" {
@@ -61,7 +108,7 @@ func pySignature(p scripts.Pattern) string {
 			for _, q := range group {
 				kinds = append(kinds, pyType(q))
 			}
-			fmt.Fprintf(&b, ", %s: Iterable[tuple[%s]]", pyName(group[0].Group), strings.Join(kinds, ", "))
+			fmt.Fprintf(&b, ", %s: Iterable[tuple[%s]]", pyArgument(group[0].Group), strings.Join(kinds, ", "))
 			if group[0].Optional {
 				b.WriteString(" = ()")
 			}
@@ -77,8 +124,8 @@ func pyValue(p scripts.Param) string {
 	return pyType(p)
 }
 
-// pyTuples returns the classes of a reply that is no single value: one for its rows, if it has some, and its own.
-func pyTuples(p scripts.Pattern) string {
+// tuples returns the classes of a reply that is no single value: one for its rows, if it has some, and its own.
+func (m pyModule) tuples(p scripts.Pattern) string {
 	if p.Reply.Single() {
 		return ""
 	}
@@ -87,8 +134,8 @@ func pyTuples(p scripts.Pattern) string {
 		to, kind := &own, pyValue(v)
 		switch {
 		case v.Group != "" && rows.Len() == 0:
-			fmt.Fprintf(&rows, "class %sRow(NamedTuple):\n", pascal(p.Name))
-			fmt.Fprintf(&own, "    %s: list[%sRow]\n", pyName(v.Group), pascal(p.Name))
+			fmt.Fprintf(&rows, "class %sRow(NamedTuple):\n", m.tuple(p.Name))
+			fmt.Fprintf(&own, "    %s: list[%sRow]\n", pyName(v.Group), m.tuple(p.Name))
 			fallthrough
 		case v.Group != "":
 			to = &rows
@@ -103,11 +150,11 @@ func pyTuples(p scripts.Pattern) string {
 	if rows.Len() > 0 {
 		rows.WriteString("\n\n")
 	}
-	return fmt.Sprintf("%sclass %s(NamedTuple):\n%s\n\n", rows.String(), pascal(p.Name), own.String())
+	return fmt.Sprintf("%sclass %s(NamedTuple):\n%s\n\n", rows.String(), m.tuple(p.Name), own.String())
 }
 
-func pyReply(p scripts.Pattern) string {
-	kind := pascal(p.Name)
+func (m pyModule) reply(p scripts.Pattern) string {
+	kind := m.tuple(p.Name)
 	if p.Reply.Single() {
 		kind = pyValue(p.Reply.Values[0])
 	}
@@ -122,28 +169,28 @@ func pyList(params []scripts.Param) string {
 	var words, options []string
 	p := split(params)
 	for _, q := range p.plain {
-		words = append(words, "_text("+pyName(q.Name)+")")
+		words = append(words, "_text("+pyArgument(q.Name)+")")
 	}
 	for _, q := range p.optional {
 		fallback := "None"
 		if q.Default != "" {
 			fallback = `"` + q.Default + `"`
 		}
-		options = append(options, `("`+q.Name+`", `+pyName(q.Name)+", "+fallback+")")
+		options = append(options, `("`+q.Name+`", `+pyArgument(q.Name)+", "+fallback+")")
 	}
 	if len(options) > 0 {
 		words = append(words, "*_up_to("+strings.Join(options, ", ")+")")
 	}
 	if len(p.rest) > 0 && p.rest[0].Group != "" {
-		words = append(words, "*(_text(v) for row in "+pyName(p.rest[0].Group)+" for v in row)")
+		words = append(words, "*(_text(v) for row in "+pyArgument(p.rest[0].Group)+" for v in row)")
 	} else if len(p.rest) > 0 {
-		words = append(words, "*(_text(v) for v in "+pyName(p.rest[0].Name)+")")
+		words = append(words, "*(_text(v) for v in "+pyArgument(p.rest[0].Name)+")")
 	}
 	return "[" + strings.Join(words, ", ") + "]"
 }
 
-// pyReadAll returns the expression that reads a reply from r.
-func pyReadAll(p scripts.Pattern) string {
+// readAll returns the expression that reads a reply from r.
+func (m pyModule) readAll(p scripts.Pattern) string {
 	if p.Reply.Single() {
 		return pyRead(p.Reply.Values[0])
 	}
@@ -156,11 +203,11 @@ func pyReadAll(p scripts.Pattern) string {
 		row = append(row, pyRead(v))
 	}
 	if len(rest) > 0 && rest[0].Group != "" {
-		values = append(values, "r.all(lambda r: "+pascal(p.Name)+"Row("+strings.Join(row, ", ")+"))")
+		values = append(values, "r.all(lambda r: "+m.tuple(p.Name)+"Row("+strings.Join(row, ", ")+"))")
 	} else if len(rest) > 0 {
 		values = append(values, "r.all(lambda r: "+row[0]+")")
 	}
-	return pascal(p.Name) + "(" + strings.Join(values, ", ") + ")"
+	return m.tuple(p.Name) + "(" + strings.Join(values, ", ") + ")"
 }
 
 func pyRead(p scripts.Param) string {
@@ -193,5 +240,5 @@ func pyRead(p scripts.Param) string {
 
 // pySource writes a library's source as a string literal of several lines.
 func pySource(s string) string {
-	return `"""` + strings.NewReplacer(`\`, `\\`, `"""`, `\"\"\"`).Replace(s) + `"""`
+	return `"""` + strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\r", `\r`, "\x00", `\x00`).Replace(s) + `"""`
 }

@@ -11,7 +11,28 @@ import (
 func typescript() template.FuncMap {
 	return template.FuncMap{
 		"input": tsInput, "reply": tsReply, "read": tsRead, "list": tsList, "row": tsRow, "source": tsSource,
+		"class": tsClass, "method": tsMethod,
 	}
+}
+
+func tsNaming() naming {
+	return naming{
+		library:  func(name string) []string { return []string{tsClass(name)} },
+		function: func(scripts.Pattern) []string { return nil },
+		method:   tsMethod, input: camel, output: camel,
+	}
+}
+
+// tsClass avoids the names that the template uses.
+func tsClass(name string) string {
+	return className(pascal(name), "Array Call Infinity JSON Number Object Promise Reader Record String TypeError Value")
+}
+
+func tsMethod(name string) string {
+	if among(camel(name), "call constructor") {
+		return camel(name) + "_"
+	}
+	return camel(name)
 }
 
 // tsType returns the type of one value.

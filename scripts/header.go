@@ -24,7 +24,7 @@ var (
 )
 
 func scriptFlags() []string {
-	return []string{"no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"}
+	return []string{"no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys", "rollback"}
 }
 
 // order returns the names of a header's fields, in their order.

@@ -1,0 +1,136 @@
+package generated
+
+// This file generates clients from random headers with awkward names and texts, and compiles them.
+
+import (
+	"flag"
+	"fmt"
+	"go/ast"
+	"go/importer"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"io"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/evald/evald/generate"
+	"github.com/evald/evald/scripts"
+)
+
+var headerSeed = flag.Uint64("header-seed", 1, "seed of the random headers")
+
+// randomLibrary returns a library of three functions, as the header parser reads it.
+func randomLibrary(t *testing.T, rng *rand.Rand, name string) generate.Library {
+	pick := func(words ...string) string { return words[rng.IntN(len(words))] }
+	word := func() string {
+		return pick(strings.Fields(`self import lambda async await del yield class none true any type func range new delete
+			constructor call text command up_to list str count index reply r o v row a_b a__b a_1 a1 id i_d in in_ shop
+			new_shop async_shop shop_row named_tuple literal err ctx keys args default`)...)
+	}
+	text := func() (s string) {
+		for range 1 + rng.IntN(3) {
+			s += pick(`*/ static { RAN } /*`, `""" + RAN + """`, `"`, `\`, `\N`, `\x`, "`${RAN}`", "'", "*", "/", "a\rRAN",
+				"a\u2028RAN", "\x00", "\ufeff", "\xf6", "größe", "@ts-expect-error ", "+build x", "{{.}}", "%s")
+		}
+		return s
+	}
+	var b strings.Builder
+	params := func(field string, least int, units ...string) {
+		form := "%s"
+		line := func(before, after string) {
+			fmt.Fprintf(&b, "-- @%s %s"+form+" (%s) %s\n", field, before, word()+after, pick(units...), text())
+		}
+		for range least + rng.IntN(2) {
+			form = pick(form, form, "[%s]")
+			line("", "")
+		}
+		switch group := word() + "[]."; rng.IntN(4) {
+		case 0:
+			line("", "...")
+		case 1:
+			line(group, "")
+			line(group, "")
+		}
+	}
+	for range 3 {
+		fmt.Fprintf(&b, "\n-- @name %s\n-- @purpose %s\n", word(), text())
+		params("key", 0, "string", "hash")
+		params("arg", 0, "string", "ms", "bool", "number", "a|b-c")
+		b.WriteString(pick("", "-- @reply nil "+text()+"\n"))
+		params("reply", 1, "string", "s", "bool", "count", "a|b", "1=yes|-1=no")
+		fmt.Fprintf(&b, "-- @error BAD %s\n", text())
+	}
+	functions, _, err := scripts.Describe(b.String())
+	if err != nil && strings.Contains(err.Error(), "second of that name") {
+		return randomLibrary(t, rng, name)
+	} else if err != nil {
+		t.Fatal(err)
+	}
+	return generate.Library{Name: name, Functions: functions, Source: pick("", "return \"`${RAN}\\\"")}
+}
+
+// randomClients writes clients into files with that extension.
+func randomClients(t *testing.T, language, extension string) (paths []string) {
+	dir := t.TempDir()
+	rng := rand.New(rand.NewPCG(*headerSeed, 0))
+	names := strings.Fields("shop 2fa _ _1 call reader promise record string none any named_tuple JSON error shop")
+	for tries := 0; len(paths) < 2*len(names); tries++ {
+		source, err := generate.Client(language, []generate.Library{randomLibrary(t, rng, names[len(paths)%len(names)])})
+		if err != nil && strings.Contains(err.Error(), "would both be named") && tries < 300 {
+			continue
+		} else if err != nil {
+			t.Fatal(err)
+		}
+		path := fmt.Sprintf("%s/f%d.%s", dir, len(paths), extension)
+		if err := os.WriteFile(path, source, 0o644); err != nil {
+			t.Fatal(err)
+		}
+		paths = append(paths, path)
+	}
+	return paths
+}
+
+// RAN is defined nowhere, so text that has become code does not compile.
+func TestRandomHeadersCompile(t *testing.T) {
+	t.Run("go", func(t *testing.T) {
+		files := token.NewFileSet() // the type checker alone: go build takes a second for each client
+		config := types.Config{Importer: importer.ForCompiler(files, "gc", func(path string) (io.ReadCloser, error) {
+			return os.Open(strings.TrimSpace(command(t, ".", nil, "go", "list", "-export", "-f", "{{.Export}}", path)))
+		})}
+		for _, path := range randomClients(t, "go", "go") {
+			file, err := parser.ParseFile(files, path, nil, 0)
+			if err == nil {
+				_, err = config.Check("functions", files, []*ast.File{file}, nil)
+			}
+			if err != nil {
+				t.Error(err)
+			}
+		}
+	})
+	t.Run("ts", func(t *testing.T) {
+		args := []string{filepath.Join(buildTS(t), "node_modules/typescript/bin/tsc"), "--noEmit", "--strict",
+			"--skipLibCheck", "--target", "es2022", "--lib", "es2022"}
+		command(t, t.TempDir(), nil, "node", append(args, randomClients(t, "ts", "ts")...)...)
+	})
+	t.Run("python", func(t *testing.T) {
+		const check = `
+import ast, runpy, sys
+for path in sys.argv[1:]:
+    tree = ast.parse(open(path, "rb").read(), path)
+    for node in ast.walk(tree):
+        assert getattr(node, "id", "") != "RAN", path
+        if isinstance(node, (ast.Module, ast.ClassDef)):
+            names = [n.name for n in node.body if hasattr(n, "name")]
+            names += [n.target.id for n in node.body if isinstance(n, ast.AnnAssign)]
+            names += [a.name for n in node.body if isinstance(n, ast.ImportFrom) for a in n.names]
+            assert len(names) == len(set(names)), names
+    runpy.run_path(path)
+`
+		args := append([]string{"-W", "error", "-c", check}, randomClients(t, "python", "py")...)
+		command(t, ".", nil, pythons(t, "ast")[0], args...)
+	})
+}
