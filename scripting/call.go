@@ -41,8 +41,11 @@ func (r *Runtime) invoke(c *lua.Call) lua.Value {
 		case v.IsString():
 			u.argv = append(u.argv, v.Bytes())
 		case v.IsNumber():
-			from := len(u.text)
-			u.text = double.Append(u.text, v.Number())
+			from, n := len(u.text), v.Number()
+			if n == 0 {
+				n = 0 // Redis passes -0 as 0
+			}
+			u.text = double.Append(u.text, n)
 			u.argv = append(u.argv, u.text[from:len(u.text):len(u.text)])
 		default:
 			return r.fail(textArgType)

@@ -56,9 +56,28 @@ const isText = text => !/[\x00-\x08\x0b-\x1f\x7f]|[\udc80-\udcff](?<![\ud800-\ud
 // pretty indents JSON, and shows everything else as it is.
 function pretty(text) {
   if (/^\s*[[{]/.test(text) && text.length < longest) {
-    try { return JSON.stringify(JSON.parse(text), null, 2); } catch { /* it only looks like JSON */ }
+    try {
+      JSON.parse(text);
+      return show(indent(text));
+    } catch { /* it only looks like JSON */ }
   }
   return show(text);
+}
+
+// indent changes only the white space of valid JSON. Printing the parsed value would round numbers, reorder keys and drop
+// repeated ones.
+function indent(json) {
+  let depth = 0;
+  const newline = () => '\n' + '  '.repeat(Math.min(depth, 40));
+  return json.replace(/"(?:[^"\\]|\\.)*"|\{\s*\}|\[\s*\]|[{}[\],:]|\s+/g, token => {
+    switch (token) {
+      case '{': case '[': depth++; return token + newline();
+      case '}': case ']': depth--; return newline() + token;
+      case ',': return token + newline();
+      case ':': return ': ';
+      default: return token[0] === '"' ? token : token.replace(/\s/g, '');
+    }
+  });
 }
 
 // cell shows a text that cannot be changed.

@@ -6,12 +6,12 @@ import (
 	"strconv"
 )
 
-// Append appends the text of a score, or of a number that a script passes to redis.call. Integers below
-// 2^52 are printed in full. Others get the shortest digits that read back as f, in the layout of Redis 7.2
+// Append appends the text of a score, or of a number that a script passes to redis.call. Integers up to
+// 2^62 are printed in full. Others get the shortest digits that read back as f, in the layout of Redis 7.2
 // and later. Earlier versions print 17 digits.
 func Append(dst []byte, f float64) []byte {
 	switch {
-	case f > -1<<52 && f < 1<<52 && f == math.Trunc(f):
+	case f >= -1<<62 && f <= 1<<62 && f == math.Trunc(f):
 		if f == 0 && math.Signbit(f) {
 			return append(dst, "-0"...)
 		}

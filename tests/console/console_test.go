@@ -64,12 +64,29 @@ func TestConsole(t *testing.T) {
 	browser, bin := newBrowser(t), proctest.Build(t)
 	t.Run("Views", func(t *testing.T) { testViews(t, browser, newSite(t, bin)) })
 	t.Run("Keys", func(t *testing.T) { testKeys(t, browser, newSite(t, bin)) })
+	t.Run("JSON", func(t *testing.T) { testJSON(t, browser, newSite(t, bin)) })
 	t.Run("Library", func(t *testing.T) { testLibrary(t, browser, newSite(t, bin)) })
 	t.Run("FewRights", func(t *testing.T) { testFewRights(t, browser, newSite(t, bin)) })
 	t.Run("HostileData", func(t *testing.T) { testHostileData(t, browser, newSite(t, bin)) })
 	t.Run("Standstill", func(t *testing.T) { testStandstill(t, browser, newSite(t, bin, "--set", "enable-debug-command=yes")) })
 	t.Run("Cluster", func(t *testing.T) { testCluster(t, browser, bin) })
 	t.Run("Restart", func(t *testing.T) { testRestart(t, browser, bin) })
+}
+
+// testJSON checks that indenting a value changes nothing but its white space.
+func testJSON(t *testing.T, browser context.Context, s *site) {
+	s.do(t, `SET j {"id":1234567890123456789,"2":1.10,"1":[1e999,{}],"id":"a\",:{"}`)
+	p := newTab(t, browser)
+	p.open(s.url + "#/keys/0/j")
+	p.sees(`{
+  "id": 1234567890123456789,
+  "2": 1.10,
+  "1": [
+    1e999,
+    {}
+  ],
+  "id": "a\",:{"
+}`)
 }
 
 // testViews goes from view to view by the keyboard, and tries a function.
