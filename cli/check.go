@@ -57,7 +57,7 @@ func (a *App) checkCommand() *cli.Command {
 // holdsStore reports whether a folder is a data directory. A folder of functions may have a folder store too, with Lua files.
 func holdsStore(dir string) bool {
 	names, _ := filepath.Glob(filepath.Join(dir, "store", "*"))
-	return len(names) > 0 && !slices.ContainsFunc(names, func(name string) bool { return filepath.Ext(name) == ".lua" })
+	return len(names) > 0 && !slices.ContainsFunc(names, project.IsLua)
 }
 
 // sourceFile is a Lua file, named as the user can open it.
@@ -72,8 +72,8 @@ func sourcesIn(path string) ([]sourceFile, error) {
 		return nil, err
 	}
 	if !info.IsDir() {
-		source, err := os.ReadFile(path)
-		return []sourceFile{{path, string(source)}}, err
+		source, err := project.ReadSource(path)
+		return []sourceFile{{path, source}}, err
 	}
 	p, err := project.Read(path)
 	if err != nil {
@@ -109,7 +109,10 @@ func (a *App) mistakes(p *project.Project, files []project.File) (list []project
 
 // shown returns a finding as it is printed. The rule's name tells what to write to switch it off.
 func shown(path string, f check.Finding) project.Finding {
-	return project.Finding{File: path, Line: f.Line, Column: f.Column, Text: f.Text + " [" + f.Rule + "]"}
+	if f.Warning {
+		f.Text = "warning: " + f.Text
+	}
+	return project.Finding{File: path, Line: f.Line, Column: f.Column, Text: f.Text + " [" + f.Rule + "]", Warning: f.Warning}
 }
 
 // checkSources prints the mistakes of all files. With redis set, the same files are to run on Redis 7.0.
@@ -122,7 +125,7 @@ func (a *App) checkSources(files []sourceFile, redis, asJSON bool) error {
 	}
 	checker := a.checker(libraries)
 	colour := project.Colour(isTerminal(a.Out))
-	wrong, extensions := 0, 0
+	wrong, warnings, extensions := 0, 0, 0
 	broken := map[string]bool{}
 	for _, file := range files {
 		for _, f := range checker.Source(check.KindOf(file.path, file.source), file.source) {
@@ -130,19 +133,24 @@ func (a *App) checkSources(files []sourceFile, redis, asJSON bool) error {
 				extensions++
 				continue
 			}
-			wrong++
-			broken[file.path] = true
+			if f.Warning {
+				warnings++
+			} else {
+				wrong++
+				broken[file.path] = true
+			}
 			if !asJSON {
 				shown(file.path, f).Write(a.Out, file.source, colour)
 				continue
 			}
 			line, err := json.Marshal(struct {
-				File   string `json:"file"`
-				Line   int    `json:"line"`
-				Column int    `json:"column"`
-				Rule   string `json:"rule"`
-				Text   string `json:"text"`
-			}{file.path, f.Line, f.Column, f.Rule, f.Text})
+				File    string `json:"file"`
+				Line    int    `json:"line"`
+				Column  int    `json:"column"`
+				Rule    string `json:"rule"`
+				Text    string `json:"text"`
+				Warning bool   `json:"warning,omitempty"`
+			}{file.path, f.Line, f.Column, f.Rule, f.Text, f.Warning})
 			if err != nil {
 				return err
 			}
@@ -156,6 +164,9 @@ func (a *App) checkSources(files []sourceFile, redis, asJSON bool) error {
 		return nil
 	}
 	fmt.Fprintf(a.Out, "%s, no mistake\n", number(len(files), "file"))
+	if warnings > 0 {
+		fmt.Fprintln(a.Out, number(warnings, "warning"))
+	}
 	if extensions > 0 {
 		fmt.Fprintf(a.Out, "Redis 7.0 lacks what is used in %s: --redis shows it\n", number(extensions, "place"))
 	}

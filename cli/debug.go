@@ -47,8 +47,8 @@ func (a *App) debugCommand() *cli.Command {
 
 func (a *App) debug(c *cli.Context) error {
 	what, keys := c.Args().First(), c.Args().Tail()
-	source, err := os.ReadFile(what)
-	script := string(source)
+	source, err := project.ReadSource(what)
+	script := source
 	switch {
 	case errors.Is(err, os.ErrNotExist) && !strings.ContainsAny(what, "./\\ "):
 		script = "#!lua function=" + what
@@ -88,7 +88,7 @@ func (a *App) debug(c *cli.Context) error {
 	if c.Context.Err() != nil {
 		return errInterrupted
 	}
-	if err != nil && source == nil && strings.Contains(err.Error(), "Invalid script shebang") {
+	if err != nil && source == "" && strings.Contains(err.Error(), "Invalid script shebang") {
 		return fmt.Errorf("there is no file %s, and Redis debugs no functions, as evald does", what)
 	}
 	return err

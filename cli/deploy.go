@@ -136,6 +136,7 @@ func (a *App) refuseMistakes(p *project.Project, libs []project.File) error {
 	for _, m := range mistakes {
 		r.place(a.Out, m)
 	}
+	mistakes = slices.DeleteFunc(mistakes, func(f project.Finding) bool { return f.Warning })
 	if len(mistakes) > 0 {
 		return fmt.Errorf("nothing has changed: %s, which --unchecked ignores", number(len(mistakes), "mistake"))
 	}

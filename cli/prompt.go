@@ -23,6 +23,7 @@ import (
 	"github.com/evald/evald/cli/line"
 	"github.com/evald/evald/cli/prompt"
 	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/project"
 )
 
 func (a *App) promptCommand() *cli.Command {
@@ -365,7 +366,7 @@ func (a *App) promptArguments(c *cli.Context, args []string) ([]string, error) {
 
 // evalFile returns the command that runs the script in a file. A comma stands between the keys and the other arguments.
 func evalFile(file string, args []string) ([]string, error) {
-	script, err := os.ReadFile(file)
+	script, err := project.ReadSource(file)
 	if err != nil {
 		return nil, fmt.Errorf("--eval: %w", err)
 	}
@@ -373,7 +374,7 @@ func evalFile(file string, args []string) ([]string, error) {
 	if i := slices.Index(args, ","); i >= 0 {
 		keys, rest = args[:i], args[i+1:]
 	}
-	return slices.Concat([]string{"EVAL", string(script), strconv.Itoa(len(keys))}, keys, rest), nil
+	return slices.Concat([]string{"EVAL", script, strconv.Itoa(len(keys))}, keys, rest), nil
 }
 
 // historyFile returns where the history of the prompt is, by redis-cli's variable or in the home directory.

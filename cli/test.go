@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -79,10 +78,10 @@ func (a *App) testRun(c *cli.Context) (*testRun, error) {
 	}
 	if c.NArg() == 1 {
 		t.dir = c.Args().First()
-		if strings.HasSuffix(t.dir, project.TestSuffix) {
+		if project.IsTest(t.dir) {
 			t.dir, t.file = filepath.Split(t.dir)
 			t.dir = filepath.Clean(t.dir)
-		} else if strings.HasSuffix(t.dir, ".lua") {
+		} else if project.IsLua(t.dir) {
 			return nil, fmt.Errorf("%s is no test: these are in files called NAME%s", t.dir, project.TestSuffix)
 		}
 	}
@@ -126,6 +125,9 @@ func (t *testRun) run(ctx context.Context) error {
 	}
 	if len(r.results) == 0 {
 		return exitCode{testsBroken, fmt.Errorf("no test has a name that --run %s matches", t.options.Only)}
+	}
+	if !slices.ContainsFunc(r.results, func(t luatest.Result) bool { return !withoutTests(t) }) {
+		return exitCode{testsBroken, fmt.Errorf("%s has no tests: add test('name', function() ... end)", r.path(tests[0].Path))}
 	}
 	if t.coverage {
 		r.coverage(r.covered)

@@ -45,8 +45,18 @@ func (r *report) print(text string) {
 	fmt.Fprintln(r.w, r.colour.Dim("  | ")+strings.ReplaceAll(text, "\n", "\n    "))
 }
 
+// withoutTests reports whether a result stands for a file that has no tests.
+func withoutTests(t luatest.Result) bool { return t.Line == 0 && t.Name == "" && t.Skipped != "" }
+
 // done prints one result.
 func (r *report) done(t luatest.Result) {
+	if withoutTests(t) {
+		r.endFile()
+		r.results, r.spaced = append(r.results, t), false
+		r.skipped++
+		fmt.Fprintf(r.w, "%s %s  %s\n", r.colour.Yellow("-"), r.path(t.File), t.Skipped)
+		return
+	}
 	if len(r.results) == 0 || r.results[len(r.results)-1].File != t.File {
 		r.endFile()
 		if r.single {

@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/fsnotify/fsnotify"
@@ -48,7 +47,7 @@ func watchFolder(ctx context.Context, dir string, changed func() error) error {
 				}
 				quiet = time.After(settle)
 			}
-			if strings.HasSuffix(e.Name, ".lua") && !e.Has(fsnotify.Chmod) {
+			if project.IsLua(e.Name) && !e.Has(fsnotify.Chmod) {
 				quiet = time.After(settle)
 			}
 		case <-quiet:

@@ -1,15 +1,14 @@
 package evaldtest
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"io/fs"
-	"path"
 
 	"github.com/tidwall/resp"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/project"
 )
 
 // Do runs a command on a connection of its own, to prepare a test or to look at what it has left. The reply is nil, a
@@ -52,16 +51,20 @@ func value(v resp.Value) any {
 // load loads every .lua file of a folder.
 func (s *Server) load(folder fs.FS) error {
 	return fs.WalkDir(folder, ".", func(name string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() || path.Ext(name) != ".lua" {
+		if err != nil || d.IsDir() || !project.IsLua(name) {
 			return err
 		}
-		source, err := fs.ReadFile(folder, name)
+		data, err := fs.ReadFile(folder, name)
 		if err != nil {
 			return err
 		}
-		load := []string{"SCRIPT", "LOAD", string(source)}
-		if first, _, _ := bytes.Cut(source, []byte("\n")); bytes.HasPrefix(first, []byte("#!")) && bytes.Contains(first, []byte(" name=")) {
-			load = []string{"FUNCTION", "LOAD", "REPLACE", string(source)}
+		source, err := project.Decode(name, data)
+		if err != nil {
+			return err
+		}
+		load := []string{"SCRIPT", "LOAD", source}
+		if project.LibraryName(source) != "" {
+			load = []string{"FUNCTION", "LOAD", "REPLACE", source}
 		}
 		if _, err := s.Do(load...); err != nil {
 			return fmt.Errorf("load %s: %w", name, err)

@@ -3,12 +3,17 @@ package project
 // This file shows errors and warnings with the line of source that they are about.
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"regexp"
 	"strconv"
 	"strings"
+	"unicode"
 	"unicode/utf8"
+
+	"github.com/evald/evald/scripting/lua"
+	"github.com/evald/evald/scripting/lua/syntax"
 )
 
 // Finding is something to say about a place in a file.
@@ -92,7 +97,42 @@ func Locate(file, source, message string) (f Finding, function string, ok bool) 
 
 // At makes a finding for a line of a source. The column follows from the text.
 func At(file, source string, line int, text string) Finding {
+	if at, ok := strayByte(source, text); ok {
+		return Finding{File: file, Line: line, Column: at - strings.LastIndexByte(source[:at], '\n'), Text: stray(source[at:])}
+	}
 	return Finding{File: file, Line: line, Column: column(source, line, text), Text: text}
+}
+
+// strayByte returns the offset of the byte outside ASCII that a syntax error quotes. Lua quotes only the first byte of
+// a character.
+func strayByte(source, text string) (at int, ok bool) {
+	n := len(text) - len("x'")
+	if n < 0 || text[n] < utf8.RuneSelf || !strings.HasSuffix(text[:n], "near '") {
+		return 0, false
+	}
+	_, err := syntax.Parse(source, "@source")
+	var e *lua.SyntaxError
+	if !errors.As(err, &e) || e.Offset >= len(source) || source[e.Offset] != text[n] {
+		return 0, false
+	}
+	return e.Offset, true
+}
+
+// stray describes the first character of code.
+func stray(code string) string {
+	const rule = "outside strings and comments, Lua allows only ASCII"
+	r, size := utf8.DecodeRuneInString(code)
+	if size == 1 {
+		return fmt.Sprintf("unexpected byte 0x%02X: %s", code[0], rule)
+	}
+	hint := ""
+	switch {
+	case unicode.IsSpace(r):
+		hint = "; use a plain space"
+	case unicode.Is(unicode.Quotation_Mark, r):
+		hint = "; use a straight quote"
+	}
+	return fmt.Sprintf("unexpected character %#U: %s%s", r, rule, hint)
 }
 
 // column finds the word that an error text quotes in a line: the last one if the parser stopped near it, else the first. If
@@ -103,7 +143,7 @@ func column(source string, line int, text string) int {
 		return 0
 	}
 	code := lines[line-1]
-	if m := quoted.FindStringSubmatch(text); m != nil {
+	if m := quoted.FindStringSubmatch(text); m != nil && utf8.ValidString(m[1]) {
 		found := regexp.MustCompile(`(^|\W)`+regexp.QuoteMeta(m[1])).FindAllStringIndex(code, -1)
 		if len(found) > 0 && strings.HasPrefix(m[0], "near") {
 			found = found[len(found)-1:]

@@ -51,14 +51,18 @@ func Read(dir string) (*Project, error) {
 			return err
 		case d.IsDir() && Skips(d.Name()):
 			return fs.SkipDir
-		case d.IsDir() || path.Ext(name) != ".lua" || strings.HasPrefix(d.Name(), "."):
+		case d.IsDir() || !IsLua(name) || strings.HasPrefix(d.Name(), "."):
 			return nil
 		}
-		source, err := fs.ReadFile(root, name)
+		data, err := fs.ReadFile(root, name)
 		if err != nil {
 			return err
 		}
-		p.add(File{Path: name, Source: string(source)})
+		source, err := Decode(filepath.Join(dir, name), data)
+		if err != nil {
+			return err
+		}
+		p.add(File{Path: name, Source: source})
 		return nil
 	})
 	if err != nil {
@@ -77,10 +81,10 @@ func Skips(folder string) bool {
 }
 
 func (p *Project) add(f File) {
-	f.Name = strings.TrimSuffix(f.Path, ".lua")
+	f.Name = strings.TrimSuffix(f.Path, path.Ext(f.Path))
 	library := LibraryName(f.Source)
 	switch {
-	case strings.HasSuffix(f.Path, TestSuffix):
+	case IsTest(f.Path):
 		p.Tests = append(p.Tests, f)
 	case library != "":
 		f.Name = library
@@ -94,11 +98,11 @@ func (p *Project) add(f File) {
 func LibraryName(source string) string {
 	first, _, _ := strings.Cut(source, "\n")
 	words := strings.Fields(first)
-	if len(words) == 0 || !strings.HasPrefix(words[0], "#!") {
+	if !strings.HasPrefix(first, "#!") {
 		return ""
 	}
 	for _, word := range words[1:] {
-		if name, ok := strings.CutPrefix(word, "name="); ok {
+		if option, name, _ := strings.Cut(strings.TrimLeft(word, `"'`), "="); strings.EqualFold(option, "name") {
 			return strings.Trim(name, `"'`)
 		}
 	}

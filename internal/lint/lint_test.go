@@ -39,7 +39,7 @@ func rooms() []room {
 		{"engine/", []string{structure}},
 		{"engine", []string{structure}},
 		{"scripting/lua", []string{"scripting/lua/...", "github.com/yuin/gopher-lua/..."}},
-		{"scripting/check", []string{"command", "scripting/...", "scripts"}},
+		{"scripting/check", []string{"command", "project", "scripting/...", "scripts"}},
 		{"scripting/types", []string{"command", "scripting/lua/..."}},
 		{"scripting", []string{"engine", "command", structure, "scripting/...", "github.com/yuin/gopher-lua/..."}},
 		{"persistence/wal", []string{"internal/files", "github.com/cockroachdb/pebble/v2/vfs", "github.com/cespare/xxhash/v2"}},
@@ -68,7 +68,7 @@ func rooms() []room {
 		{"scripts", nil},
 		{"generate", []string{"scripts"}},
 		{"project/luatest", []string{"project", "scripting/lua", "client/respclient", "github.com/tidwall/resp"}},
-		{"project", nil},
+		{"project", []string{"scripting/lua/..."}},
 		{"examples", []string{"client/...", "github.com/redis/go-redis/v9/..."}},
 		{"client/respclient", []string{"github.com/tidwall/resp"}},
 		{"client", []string{"client/...", "scripts", "github.com/tidwall/resp", "github.com/redis/go-redis/v9/..."}},
@@ -80,7 +80,7 @@ func rooms() []room {
 			"internal/files", "internal/reply", "internal/version", "project/...", "scripts", "github.com/urfave/cli/v2",
 			"github.com/tidwall/resp", "github.com/rogpeppe/go-internal/diff", "github.com/fsnotify/fsnotify", "golang.org/x/term"}},
 		{"evaldtest/disk", []string{"evaldtest", "persistence", "server"}},
-		{"evaldtest", []string{"server", "server/logs", "client/respclient", "github.com/tidwall/resp"}}, // whoever imports it compiles these
+		{"evaldtest", []string{"project", "server", "server/logs", "client/respclient", "github.com/tidwall/resp"}}, // whoever imports it compiles these
 		{"internal/app", []string{"cli", "internal/files", "internal/version", "cluster", "replica", "replica/peer", "server", "server/...", "metrics", "console",
 			"persistence", "scripting", "engine", "command", "engine/rdb", "scripts", "client/...", "bench", "github.com/urfave/cli/v2"}},
 		{"internal/files", nil},

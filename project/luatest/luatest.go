@@ -134,6 +134,9 @@ func (r *runner) file(f project.File) error {
 		r.options.Done(Result{File: f.Path, Took: time.Since(start), Failure: failure})
 		return r.lost
 	}
+	if len(r.run.tests) == 0 && r.options.Only == nil {
+		r.options.Done(Result{File: f.Path, Skipped: "the file has no tests"})
+	}
 	for _, t := range r.run.tests {
 		if r.options.Only != nil && !r.options.Only.MatchString(t.name) {
 			continue

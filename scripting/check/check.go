@@ -21,6 +21,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/project"
 	"github.com/evald/evald/scripting/lua"
 	"github.com/evald/evald/scripting/lua/syntax"
 	"github.com/evald/evald/scripting/types"
@@ -33,6 +34,8 @@ type Finding struct {
 	Text         string // what is wrong and what to do
 	// Extension marks what is no mistake on evald: the source uses something that Redis 7.0 does not have.
 	Extension bool
+	// Warning marks code that works, but probably not as its author expects. It fails no check or deployment.
+	Warning bool
 }
 
 // extension is the rule whose findings are no mistakes on evald.
@@ -52,6 +55,7 @@ func Rules() map[string]string {
 		"header":      "keys and arguments that the comment above the function does not have",
 		"scan":        "reading all keys of the server in one step",
 		"compare":     "comparisons that are never true",
+		"rollback":    "errors that are returned after a write, which the flag rollback does not undo",
 		extension:     "what Redis 7.0 does not have",
 		"ignore":      "comments that switch off a rule that does not exist",
 	}
@@ -69,11 +73,10 @@ const (
 
 // KindOf tells the kind of a file by its name and first line.
 func KindOf(file, source string) Kind {
-	first, _, _ := strings.Cut(source, "\n")
 	switch {
-	case strings.HasSuffix(file, "_test.lua"):
+	case project.IsTest(file):
 		return Test
-	case strings.HasPrefix(first, "#!") && strings.Contains(first, " name="):
+	case project.LibraryName(source) != "":
 		return Library
 	}
 	return Script
@@ -151,7 +154,7 @@ func (c *Checker) Source(kind Kind, source string) []Finding {
 			place = e.Offset
 			_, text, _ = strings.Cut(strings.TrimPrefix(e.Text, "source:"), ": ")
 		}
-		u.report(place, "syntax", text)
+		u.report(place, "syntax", project.At("", source, u.line(place), text).Text)
 		return u.findings
 	}
 	u.tree = tree
@@ -163,6 +166,7 @@ func (c *Checker) Source(kind Kind, source string) []Finding {
 	u.flow(tree.Main.Body)
 	u.calls()
 	u.comparisons()
+	u.rollbacks()
 	slices.SortStableFunc(u.findings, func(a, b Finding) int { return cmp.Or(a.Line-b.Line, a.Column-b.Column) })
 	return u.findings
 }
@@ -177,7 +181,7 @@ func (u *unit) report(place int, rule, text string) {
 	}
 	if !u.full() {
 		u.findings = append(u.findings, Finding{Line: line, Column: place - u.lines[line-1] + 1, Rule: rule, Text: text,
-			Extension: rule == extension})
+			Extension: rule == extension, Warning: rule == "rollback"})
 	}
 }
 

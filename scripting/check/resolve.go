@@ -107,8 +107,8 @@ func (u *unit) findFunctions() {
 		if len(u.tree.Main.Body) > 0 {
 			start = u.tree.Main.Body[0].Pos()
 		}
-		if _, flags, ok := strings.Cut(first, "flags="); ok && strings.HasPrefix(first, "#!") {
-			f.flags = strings.Split(strings.Fields(flags + " ")[0], ",")
+		if _, flags, ok := strings.Cut(first, "flags="); ok && strings.HasPrefix(first, "#!") && strings.TrimSpace(flags) != "" {
+			f.flags = strings.Split(strings.Fields(flags)[0], ",")
 		}
 		u.readHeader(&f, start)
 		u.functions = append(u.functions, f)

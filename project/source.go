@@ -1,0 +1,112 @@
+package project
+
+// This file turns the bytes of a Lua file into the source that a server accepts. Every tool reads Lua files through it.
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"os"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode/utf16"
+
+	"github.com/evald/evald/scripting/lua/syntax"
+)
+
+// IsLua reports whether a file name ends in .lua, in any case.
+func IsLua(name string) bool { return strings.EqualFold(path.Ext(name), ".lua") }
+
+// IsTest reports whether a file name ends in TestSuffix. Only the extension may have another case.
+func IsTest(name string) bool {
+	return IsLua(name) && strings.HasSuffix(name[:len(name)-len(".lua")]+".lua", TestSuffix)
+}
+
+// ReadSource reads one Lua file and decodes it.
+func ReadSource(name string) (string, error) {
+	data, err := os.ReadFile(name)
+	if err != nil {
+		return "", err
+	}
+	return Decode(name, data)
+}
+
+// Decode returns the source in a file's bytes. It converts UTF-16, drops a byte order mark, and gives libraries and
+// tests LF line ends. A script keeps CRLF, which means the same to Lua, because programs call it by its file's SHA1.
+//
+// A file that is meant as a library but would not load as one is an error, which names the file.
+func Decode(name string, data []byte) (string, error) {
+	source, err := decodeText(data)
+	if err != nil {
+		return "", fmt.Errorf("%s: %w: save it as UTF-8", name, err)
+	}
+	clean := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(source)
+	if IsTest(name) || LibraryName(clean) != "" {
+		return clean, nil
+	}
+	if line := libraryLine(clean); line > 0 {
+		return "", fmt.Errorf("%s:%d: a library must begin with #!lua name=NAME, with nothing before it", name, line)
+	}
+	return source, nil
+}
+
+// decodeText leaves bytes that are not UTF-8 as they are: Lua strings may hold any.
+func decodeText(data []byte) (string, error) {
+	var order binary.ByteOrder
+	switch {
+	case bytes.HasPrefix(data, []byte{0xff, 0xfe}):
+		order = binary.LittleEndian
+	case bytes.HasPrefix(data, []byte{0xfe, 0xff}):
+		order = binary.BigEndian
+	}
+	text := string(data)
+	if order != nil {
+		units := make([]uint16, len(data)/2)
+		for i := range units {
+			units[i] = order.Uint16(data[2*i:])
+		}
+		runes := utf16.Decode(units)
+		if len(data)%2 != 0 || !slices.Equal(utf16.Encode(runes), units) {
+			return "", errors.New("the file is not valid UTF-16")
+		}
+		text = string(runes)
+	}
+	text = strings.TrimLeft(text, "\ufeff")
+	if strings.Contains(text[:min(2, len(text))], "\x00") {
+		return "", errors.New("the file is binary, UTF-32, or UTF-16 without a byte order mark")
+	}
+	return text, nil
+}
+
+var libraryMark = regexp.MustCompile(`(?im)^[^\w\n-]*#.*\bname\b|\b(redis|server)\.(register_function|register_command|export)\b`)
+
+// libraryLine returns the first line with something that only a library has, or 0.
+func libraryLine(source string) int {
+	mark := libraryMark.FindStringIndex(source)
+	if mark == nil {
+		return 0
+	}
+	at := mark[0]
+	if tree, err := syntax.Parse(source, "@source"); err == nil && (at > 0 || source[0] != '#') {
+		at = -1 // the mark may be in a comment or a string
+		syntax.Walk(tree.Main, func(n syntax.Node) bool {
+			switch n.(type) {
+			case *syntax.If: // "if redis.register_function then": a file that works both ways
+				return false
+			case *syntax.Index:
+				code := source[n.Pos():min(n.Pos()+len("server.register_function("), len(source))]
+				if m := libraryMark.FindStringIndex(code); m != nil && m[0] == 0 && at < 0 {
+					at = n.Pos()
+				}
+			}
+			return at < 0
+		})
+	}
+	if at < 0 {
+		return 0
+	}
+	return strings.Count(source[:at], "\n") + 1
+}
