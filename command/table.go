@@ -85,7 +85,7 @@ func (t *Table) Unregister(name string) {
 		panic("command: unregister of " + name)
 	}
 	delete(t.byName, name)
-	t.free = append(t.free, s.id)
+	t.specs[s.id], t.free = nil, append(t.free, s.id)
 	t.epoch++
 }
 
@@ -176,13 +176,7 @@ func (t *Table) All() []*Spec {
 	if len(t.free) == 0 {
 		return t.specs
 	}
-	all := make([]*Spec, 0, len(t.specs))
-	for id, s := range t.specs {
-		if !slices.Contains(t.free, id) {
-			all = append(all, s)
-		}
-	}
-	return all
+	return slices.DeleteFunc(slices.Clone(t.specs), func(s *Spec) bool { return s == nil })
 }
 
 // Size returns one more than the highest id.

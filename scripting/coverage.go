@@ -21,9 +21,9 @@ func (r *Runtime) scriptCoverage(c *command.Ctx) error {
 	case c.Is(2, "off"):
 		r.covering = false
 	case c.Is(2, "report"):
-		c.Reply.Array(len(r.libs.order) + len(r.scripts.bySHA))
-		for _, name := range r.libs.order {
-			replyCoverage(c.Reply, name, r.libs.byName[name].proto)
+		c.Reply.Array(len(r.libs.byName) + len(r.scripts.bySHA))
+		for _, lib := range r.libs.all() {
+			replyCoverage(c.Reply, lib.name, lib.proto)
 		}
 		for _, sha := range slices.Sorted(maps.Keys(r.scripts.bySHA)) {
 			replyCoverage(c.Reply, sha, r.scripts.bySHA[sha].proto)

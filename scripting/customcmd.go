@@ -41,10 +41,8 @@ func (r *Runtime) registerCommand(c *lua.Call) int {
 	case cmd.callback.IsNil():
 		r.throw(c, "ERR redis.register_command must get a callback argument")
 	}
-	for _, other := range r.loading.commands {
-		if other.name == cmd.name {
-			r.throw(c, "ERR Command already exists in the library")
-		}
+	if !r.loading.claim(cmd.name) {
+		r.throw(c, "ERR Command already exists in the library")
 	}
 	cmd.finish(r)
 	r.loading.commands = append(r.loading.commands, cmd)

@@ -168,27 +168,6 @@ func (r *Runtime) function(name []byte) *function {
 	return r.bundle().functions[string(low)]
 }
 
-// setLibraries replaces the loaded libraries. It marks the rows of the changed ones for the store.
-func (r *Runtime) setLibraries(libs *libraries, changed ...string) {
-	old := r.libs
-	r.opt.KS.Stats().Dirty++
-	var rows [][]byte
-	for _, name := range changed {
-		rows = append(rows, append([]byte{libraryRows}, name...))
-		if lib := libs.byName[name]; lib != nil {
-			libs.serve(lib, r.opt.KS.Now())
-		}
-	}
-	libs.trim(r.Limits.Versions)
-	rows = append(rows, changedVersions(old.versions, libs.versions)...)
-	undo := func() { r.useLibraries(old) }
-	for _, row := range rows {
-		r.opt.KS.TouchRow(row, undo)
-		undo = func() {}
-	}
-	r.useLibraries(libs)
-}
-
 // functionLoad loads a library. FUNCTION LOAD [REPLACE] code
 func (r *Runtime) functionLoad(c *command.Ctx) error {
 	replace := false
@@ -198,12 +177,15 @@ func (r *Runtime) functionLoad(c *command.Ctx) error {
 		}
 		replace = true
 	}
-	libs, names, err := r.addLibraries(r.libs, []string{string(c.Args[len(c.Args)-1])}, replace)
+	var names []string
+	err := r.editDurably(func() (_ []string, err error) {
+		names, err = r.addLibraries([]string{string(c.Args[len(c.Args)-1])}, replace)
+		return names, err
+	})
 	if err != nil {
 		return err
 	}
-	r.setLibraries(libs, names...)
-	r.tellLoaded(names[0], libs.byName[names[0]].source)
+	r.tellLoaded(names[0], r.libs.byName[names[0]].source)
 	c.Reply.BulkString(names[0])
 	return nil
 }
@@ -216,7 +198,10 @@ func (r *Runtime) functionDelete(c *command.Ctx) error {
 	if by := r.libs.dependents(name); len(by) > 0 {
 		return errNeeded(name, by)
 	}
-	r.setLibraries(r.libs.without(name), name)
+	_ = r.editDurably(func() ([]string, error) {
+		r.libs.remove(name)
+		return []string{name}, nil
+	})
 	c.Reply.Status("OK")
 	return nil
 }
@@ -228,7 +213,12 @@ func (r *Runtime) functionFlush(c *command.Ctx) error {
 	if len(c.Args) == 3 && !c.Is(2, "sync") && !c.Is(2, "async") {
 		return command.Error("ERR FUNCTION FLUSH only supports SYNC|ASYNC option")
 	}
-	r.setLibraries(newLibraries(), r.libs.order...)
+	_ = r.editDurably(func() ([]string, error) {
+		for name := range r.libs.versions {
+			r.libs.setVersions(name, nil)
+		}
+		return r.libs.removeAll(), nil
+	})
 	c.Reply.Status("OK")
 	return nil
 }
@@ -246,21 +236,12 @@ func (r *Runtime) functionDump(c *command.Ctx) error {
 // DumpLibraries returns the payload of FUNCTION DUMP.
 func (r *Runtime) DumpLibraries() []byte {
 	return new(rdb.Writer).Functions(func(yield func([]byte) bool) {
-		for _, name := range r.libs.order {
-			if lib := r.libs.byName[name]; lib.failed == nil && !yield([]byte(lib.source)) {
+		for _, lib := range r.libs.all() {
+			if lib.failed == nil && !yield([]byte(lib.source)) {
 				return
 			}
 		}
 	})
-}
-
-// LoadLibraries adds all libraries or none. A unit must be open.
-func (r *Runtime) LoadLibraries(sources []string) error {
-	libs, names, err := r.addLibraries(r.libs, sources, false)
-	if err == nil {
-		r.setLibraries(libs, names...)
-	}
-	return err
 }
 
 // functionRestore loads all libraries of a dump, or none. FUNCTION RESTORE payload [FLUSH | APPEND | REPLACE]
@@ -286,24 +267,23 @@ func (r *Runtime) functionRestore(c *command.Ctx) error {
 	case err != nil:
 		return command.Error("ERR failed loading functions")
 	}
-	libs, changed := r.libs, []string(nil)
-	if flush {
-		changed = append(changed, libs.order...)
-		libs = newLibraries()
-		libs.versions = r.libs.versions
-	}
 	sources := make([]string, len(codes))
 	for i, code := range codes {
 		sources[i] = string(code)
 	}
-	libs, names, err := r.addLibraries(libs, sources, replace)
+	err = r.editDurably(func() (changed []string, _ error) {
+		if flush {
+			changed = r.libs.removeAll()
+		}
+		names, err := r.addLibraries(sources, replace)
+		return append(changed, names...), err
+	})
 	var taken errLibraryExists
 	if errors.As(err, &taken) {
 		return command.Error("ERR Library " + string(taken) + " already exists") // sic: without the quotes of FUNCTION LOAD
 	} else if err != nil {
 		return err
 	}
-	r.setLibraries(libs, append(changed, names...)...)
 	c.Reply.Status("OK")
 	return nil
 }
@@ -330,10 +310,7 @@ func (r *Runtime) functionList(c *command.Ctx) error {
 			return command.Error("ERR Unknown argument " + string(c.Args[i]))
 		}
 	}
-	var list []*library
-	for _, name := range r.libs.order {
-		list = append(list, r.libs.byName[name])
-	}
+	list := r.libs.all()
 	if all {
 		list = append(list, r.bundle().libraries...)
 	}
@@ -457,7 +434,7 @@ func (r *Runtime) functionStats(c *command.Ctx) error {
 	c.Reply.BulkString("LUA")
 	c.Reply.Map(2)
 	c.Reply.BulkString("libraries_count")
-	c.Reply.Int(int64(len(r.libs.order)))
+	c.Reply.Int(int64(len(r.libs.byName)))
 	c.Reply.BulkString("functions_count")
 	c.Reply.Int(int64(len(r.libs.functions)))
 	return nil

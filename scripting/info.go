@@ -24,13 +24,15 @@ func (r *Runtime) Info() Info {
 		EvictedScripts: r.scripts.evicted,
 		Libraries:      len(r.libs.byName),
 		Functions:      len(r.libs.functions),
-		Versions:       len(r.libs.versions),
 		Commands:       len(r.libs.commands),
 
 		BundledLibraries: len(r.bundle().libraries), BundledFunctions: len(r.bundle().functions),
 	}
-	for _, v := range r.libs.versions {
-		in.LibraryBytes += int64(len(v.source))
+	for _, list := range r.libs.versions {
+		in.Versions += len(list)
+		for _, v := range list {
+			in.LibraryBytes += int64(len(v.source))
+		}
 	}
 	return in
 }

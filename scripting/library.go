@@ -4,7 +4,6 @@ package scripting
 
 import (
 	"errors"
-	"slices"
 	"strings"
 
 	"github.com/evald/evald/command"
@@ -16,12 +15,24 @@ type library struct {
 	name      string
 	source    string
 	proto     *lua.Proto
-	functions []*function // in the order of registration
+	seq       int             // its place in load order; 0 until it is added
+	names     map[string]bool // of its functions and commands, while its code runs
+	functions []*function     // in the order of registration
 	commands  []*customCommand
 	exports   lua.Value // what redis.require returns; nil: nothing
 	keeps     bool      // its functions may keep their arguments after a run
 	needs     []string  // names of the libraries that it required, missing ones too
 	failed    error     // why a server start set it aside; it has only a name, source and needs
+}
+
+// claim reserves the name of a function or command in a library that is loading. It returns false if the name is taken.
+func (lib *library) claim(name string) bool {
+	if lib.names == nil {
+		lib.names = map[string]bool{}
+	}
+	taken := lib.names[name]
+	lib.names[name] = true
+	return !taken
 }
 
 // function is a registered function. Its name is unique among all libraries, in any case.
@@ -34,63 +45,6 @@ type function struct {
 
 	stats   *stats   // those of the library's version
 	profile *profile // nil: off
-}
-
-// libraries are all loaded libraries. A change makes a new set of them, so that a failed load leaves nothing
-// behind.
-type libraries struct {
-	byName    map[string]*library
-	order     []string             // names, oldest first
-	functions map[string]*function // by lower-case name
-	commands  map[string]*customCommand
-	versions  []*version // in the order in which they became current last
-}
-
-func newLibraries() *libraries {
-	return &libraries{
-		byName:    map[string]*library{},
-		functions: map[string]*function{},
-		commands:  map[string]*customCommand{},
-	}
-}
-
-// put adds a library whose name and function names are free.
-func (l *libraries) put(lib *library) {
-	l.byName[lib.name] = lib
-	l.order = append(l.order, lib.name)
-	for _, f := range lib.functions {
-		l.functions[strings.ToLower(f.name)] = f
-	}
-	for _, c := range lib.commands {
-		l.commands[c.name] = c
-	}
-}
-
-// without returns a copy that lacks the named library.
-func (l *libraries) without(name string) *libraries {
-	c := newLibraries()
-	c.versions = l.versions
-	for _, n := range l.order {
-		if n != name {
-			c.put(l.byName[n])
-		}
-	}
-	return c
-}
-
-// clash returns an error if the name of one of lib's functions or commands is taken.
-func (l *libraries) clash(lib *library) error {
-	for _, f := range lib.functions {
-		if l.functions[strings.ToLower(f.name)] != nil {
-			return command.Error("ERR Function " + f.name + " already exists")
-		}
-	}
-	for _, c := range lib.commands {
-		if l.commands[c.name] != nil {
-			return command.Error("ERR Command " + c.name + " already exists")
-		}
-	}
-	return nil
 }
 
 // errLibraryExists is the error for a library that may not be replaced. Its value is the library's name.
@@ -175,7 +129,7 @@ func (r *Runtime) loadLibrary(libs *libraries, src string, limits loadLimits) (*
 	}
 	r.clearArgGlobals() // functions that other libraries export would see them
 	r.loading, r.resolving = lib, libs
-	defer func() { r.loading, r.resolving = nil, nil }()
+	defer func() { r.loading, r.resolving, lib.names = nil, nil, nil }()
 	r.state.SetBudget(lua.Budget{Memory: limits.memory, OnSlice: func() error {
 		if limits.deadline != 0 && r.opt.Env.Nanotime() > limits.deadline {
 			return errLoadTimeout
@@ -189,7 +143,7 @@ func (r *Runtime) loadLibrary(libs *libraries, src string, limits loadLimits) (*
 		return lib, command.Error("ERR No functions registered")
 	}
 	for _, c := range lib.commands {
-		if r.libs.commands[c.name] == nil && !r.opt.Env.Table.IsFree(c.name) {
+		if r.registered[c.name] == nil && !r.opt.Env.Table.IsFree(c.name) {
 			return lib, command.Error("ERR Command " + c.name + " already exists")
 		}
 	}
@@ -230,98 +184,4 @@ func (r *Runtime) adopt(libs *libraries, lib *library) {
 		r.state.Protect(lib.exports.Table())
 	}
 	lib.keeps = r.state.Adopt(r.loadEnv, roots...)
-}
-
-// addLibraries returns libs with the libraries of these sources added, and their names. With replace, they may take the
-// place of others of the same name. Libraries that require those are loaded anew. Either all load, or the error says
-// which does not.
-func (r *Runtime) addLibraries(libs *libraries, sources []string, replace bool) (*libraries, []string, error) {
-	r.stored = map[string]string{}
-	defer func() { r.stored = nil }()
-	var names []string
-	for _, src := range sources {
-		name, _, err := parseLibrary(src)
-		switch {
-		case err != nil:
-			return nil, nil, err
-		case libs.byName[name] != nil && !replace, r.stored[name] != "":
-			return nil, nil, errLibraryExists(name) // reported even if src does not compile
-		}
-		r.stored[name] = src
-		names = append(names, name)
-	}
-	next, again := libs, []string(nil)
-	for _, name := range names {
-		for _, d := range libs.dependents(name) {
-			if r.stored[d] == "" {
-				r.stored[d] = libs.byName[d].source
-				again = append(again, d)
-			}
-		}
-		next = next.without(name)
-	}
-	for _, name := range again {
-		next = next.without(name)
-	}
-	l := loader{Runtime: r, libs: next, limits: func(name string) loadLimits {
-		if slices.Contains(again, name) || libs.known(name, sources[slices.Index(names, name)]) != nil {
-			return r.limits().accepted()
-		}
-		return r.limits()
-	}}
-	for _, name := range append(names[:len(names):len(names)], again...) {
-		if l.load(name); l.err != nil && slices.Contains(again, l.failed) {
-			return nil, nil, command.Error("ERR Library '" + l.failed + "', which needs a changed one, does not load any more: " +
-				strings.TrimPrefix(l.err.Error(), "ERR "))
-		} else if l.err != nil && len(names) > 1 && l.failed != "" { // Redis does not say which
-			return nil, nil, command.Error("ERR Library '" + l.failed + "': " + strings.TrimPrefix(l.err.Error(), "ERR "))
-		} else if l.err != nil {
-			return nil, nil, l.err
-		}
-	}
-	r.stored = nil
-	for _, name := range names {
-		l.libs = r.retry(l.libs, name)
-	}
-	return l.libs, names, nil
-}
-
-// retry loads the libraries that were set aside because the named one was missing. Then it does the same for
-// each library that it could load.
-func (r *Runtime) retry(libs *libraries, name string) *libraries {
-	for _, n := range libs.order {
-		old := libs.byName[n]
-		if old.failed == nil || !slices.Contains(old.needs, name) {
-			continue
-		}
-		if lib, err := r.loadLibrary(libs, old.source, r.limits().accepted()); err == nil {
-			if next := libs.without(n); next.clash(lib) == nil {
-				next.put(lib)
-				libs = r.retry(next, n)
-			}
-		}
-	}
-	return libs
-}
-
-// useLibraries replaces the loaded libraries, and with them their commands in the command table.
-func (r *Runtime) useLibraries(libs *libraries) {
-	t := r.opt.Env.Table
-	for name, c := range r.libs.commands {
-		if libs.commands[name] != c {
-			t.Unregister(name)
-		}
-	}
-	var added []*command.Spec
-	for name, c := range libs.commands {
-		if r.libs.commands[name] != c {
-			t.Register(&c.spec)
-			added = append(added, &c.spec)
-		}
-	}
-	r.libs = libs
-	libs.count()
-	if len(added) > 0 && r.opt.CommandsAdded != nil {
-		r.opt.CommandsAdded(added)
-	}
 }

@@ -52,10 +52,8 @@ func (r *Runtime) registerFunction(c *lua.Call) int {
 	if !validName(f.name) {
 		r.throw(c, string(errBadName))
 	}
-	for _, other := range r.loading.functions {
-		if other.name == f.name {
-			r.throw(c, "ERR Function already exists in the library")
-		}
+	if !r.loading.claim(f.name) {
+		r.throw(c, "ERR Function already exists in the library")
 	}
 	r.loading.functions = append(r.loading.functions, f)
 	return c.Return0()

@@ -92,55 +92,36 @@ const (
 )
 
 // Loaded loads the stored libraries, once every row has been read.
-func (r *Runtime) Loaded() {
-	libs := newLibraries()
-	libs.versions = r.libs.versions
-	r.loadStored(libs)
-}
+func (r *Runtime) Loaded() { r.Changed() }
 
-// Changed puts the changes into effect that another node has made to libraries, once all their rows have been read. It
-// also loads the libraries anew that need a changed one, and tries those again that were set aside.
+// Changed applies the library rows that have been read since its last call. It also reloads their dependents, and retries
+// the quarantined libraries.
 func (r *Runtime) Changed() {
 	if r.stored == nil {
 		return
 	}
-	libs := r.libs
-	again := func(name string) {
-		if _, ok := r.stored[name]; !ok {
-			r.stored[name] = libs.byName[name].source
+	again := r.libs.dependents(slices.Collect(maps.Keys(r.stored))...)
+	for _, lib := range slices.AppendSeq(again, maps.Keys(r.libs.failed)) {
+		if _, ok := r.stored[lib.name]; !ok {
+			r.stored[lib.name] = lib.source
 		}
 	}
-	for _, name := range slices.Collect(maps.Keys(r.stored)) {
-		for _, dependent := range libs.dependents(name) {
-			again(dependent)
-		}
-	}
-	for _, name := range libs.order {
-		if libs.byName[name].failed != nil {
-			again(name)
-		}
-	}
-	for name, src := range r.stored {
-		if libs = libs.without(name); src == "" {
-			delete(r.stored, name)
-		}
-	}
-	r.loadStored(libs)
-}
-
-// loadStored adds the stored libraries to libs, which are the server's from then on.
-func (r *Runtime) loadStored(libs *libraries) {
 	end := r.opt.Env.Nanotime() + startTimeoutAll*1e6
-	l := loader{Runtime: r, libs: libs, aside: true, limits: func(string) loadLimits {
+	l := loader{Runtime: r, aside: true, limits: func(string) loadLimits {
 		limits := r.limits().accepted()
 		limits.deadline = min(end, r.opt.Env.Nanotime()+startTimeout*1e6)
 		return limits
 	}}
-	for _, name := range slices.Sorted(maps.Keys(r.stored)) {
-		l.load(name)
-	}
-	r.stored = nil
-	r.useLibraries(l.libs)
+	names := slices.Sorted(maps.Keys(r.stored))
+	_ = r.edit(func() error {
+		for _, name := range names {
+			r.libs.remove(name)
+		}
+		for _, name := range names {
+			l.load(name)
+		}
+		return nil
+	})
 }
 
 // SetAside is a stored script or library that the server's start could not load.
@@ -155,10 +136,8 @@ func (r *Runtime) SetAside() (list []SetAside) {
 	add := func(kind, name string, err error) {
 		list = append(list, SetAside{kind, name, strings.TrimPrefix(err.Error(), "ERR ")})
 	}
-	for _, name := range r.libs.order {
-		if lib := r.libs.byName[name]; lib.failed != nil {
-			add("library", name, lib.failed)
-		}
+	for _, lib := range slices.SortedFunc(maps.Keys(r.libs.failed), byLoadOrder) {
+		add("library", lib.name, lib.failed)
 	}
 	for _, sha := range slices.Sorted(maps.Keys(r.scripts.aside)) {
 		add("script", sha, r.scripts.aside[sha])

@@ -79,25 +79,26 @@ type Runtime struct {
 	// AnyCommand lets scripts call commands that are denied to them. DEBUG SET-DISABLE-DENY-SCRIPTS sets it.
 	AnyCommand bool
 
-	opt       Options
-	state     *lua.State
-	scripts   *cache
-	libs      *libraries
-	loading   *library          // being loaded
-	resolving *libraries        // in which redis.require finds others meanwhile
-	stored    map[string]string // sources of libraries by name that are yet to be loaded
-	halted    []string          // libraries whose loading waits for one that they require
-	refs      []command.KeyRef
-	bundled   bundled
-	unread    func() Bundle // gives bundled when something first needs it; nil afterwards
-	loadEnv   *lua.Table    // the globals of a library's own code
-	run       run           // the running script
-	asides    []*asideRun
-	apart     int // so many of asides are in use
-	debug     debugger
-	covering  bool // SCRIPT COVERAGE is on
-	busiest   busiest
-	values    replyStrings
+	opt        Options
+	state      *lua.State
+	scripts    *cache
+	libs       *libraries
+	registered map[string]*customCommand // in the command table; differs from libs.commands during an edit
+	loading    *library                  // being loaded
+	resolving  *libraries                // in which redis.require finds others meanwhile
+	stored     map[string]string         // sources of libraries by name that are yet to be loaded
+	halted     []string                  // libraries whose loading waits for one that they require
+	refs       []command.KeyRef
+	bundled    bundled
+	unread     func() Bundle // gives bundled when something first needs it; nil afterwards
+	loadEnv    *lua.Table    // the globals of a library's own code
+	run        run           // the running script
+	asides     []*asideRun
+	apart      int // so many of asides are in use
+	debug      debugger
+	covering   bool // SCRIPT COVERAGE is on
+	busiest    busiest
+	values     replyStrings
 
 	keys, argv   *lua.Table // of the last run
 	onSlice      func() error
@@ -111,7 +112,8 @@ type Runtime struct {
 
 // New returns a runtime. Commands declares its commands.
 func New(o Options) *Runtime {
-	r := &Runtime{Limits: DefaultLimits(), opt: o, state: lua.New(), scripts: newCache(), libs: newLibraries()}
+	r := &Runtime{Limits: DefaultLimits(), opt: o, state: lua.New(), scripts: newCache(), libs: newLibraries(),
+		registered: map[string]*customCommand{}}
 	r.onSlice, r.onResult = r.slice, r.deliver
 	if o.OnLap != nil {
 		r.onLap = func() func() {

@@ -70,7 +70,7 @@ func (r *Runtime) require(c *lua.Call) int {
 		r.throw(c, "ERR Library '"+name+"' is set aside: "+strings.TrimPrefix(lib.failed.Error(), "ERR "))
 	case lib.exports.IsNil():
 		r.throw(c, "ERR Library '"+name+"' exports nothing")
-	case r.loading != nil && libs.requires(lib, r.loading.name):
+	case r.loading != nil && slices.Contains(libs.dependents(r.loading.name), lib):
 		r.throw(c, "ERR Libraries '"+name+"' and '"+r.loading.name+"' require each other")
 	}
 	needed()
@@ -85,51 +85,7 @@ func (r *Runtime) require(c *lua.Call) int {
 // first.
 var errLater = errors.New("ERR the library is loaded later")
 
-// requires reports whether lib needs the named library, directly or through others.
-func (l *libraries) requires(lib *library, name string) bool {
-	return (&dependentSearch{l, name, map[string]bool{}, nil}).visit(lib.name)
-}
-
-// dependents returns the names of the libraries that need the named one, directly or through others. Each
-// comes after those that it needs.
-func (l *libraries) dependents(name string) []string {
-	d := &dependentSearch{l, name, map[string]bool{}, nil}
-	for _, n := range l.order {
-		d.visit(n)
-	}
-	return d.found
-}
-
-// dependentSearch finds the libraries that need one library. It visits each library once.
-type dependentSearch struct {
-	libs  *libraries
-	of    string
-	seen  map[string]bool // whether the visited library needs it, by name
-	found []string
-}
-
-func (d *dependentSearch) visit(name string) bool {
-	if needs, ok := d.seen[name]; ok {
-		return needs
-	}
-	d.seen[name] = false
-	lib := d.libs.byName[name]
-	if lib == nil || lib.failed != nil {
-		return false
-	}
-	needs := false
-	for _, n := range lib.needs {
-		if d.visit(n) || n == d.of {
-			needs = true
-		}
-	}
-	if d.seen[name] = needs; needs {
-		d.found = append(d.found, name)
-	}
-	return needs
-}
-
 // errNeeded is the refusal to delete a library that others need.
-func errNeeded(name string, by []string) error {
-	return command.Error("ERR Library '" + name + "' is required by '" + by[0] + "'")
+func errNeeded(name string, by []*library) error {
+	return command.Error("ERR Library '" + name + "' is required by '" + by[0].name + "'")
 }

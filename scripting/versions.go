@@ -40,30 +40,26 @@ func (v *version) size() int {
 // version returns the current version of a library, or the last one of a library that was deleted. It returns nil if
 // there is none.
 func (l *libraries) version(name string) *version {
-	for _, v := range slices.Backward(l.versions) {
-		if v.library == name {
-			return v
-		}
-	}
-	return nil
+	return l.newest(name, func(*version) bool { return true })
 }
 
 // numbered returns the version of that number, or nil.
 func (l *libraries) numbered(name string, number int) *version {
-	i := slices.IndexFunc(l.versions, func(v *version) bool { return v.library == name && v.number == number })
-	if i < 0 {
-		return nil
-	}
-	return l.versions[i]
+	return l.newest(name, func(v *version) bool { return v.number == number })
 }
 
 // known returns the version that has this code, or nil.
 func (l *libraries) known(name, source string) *version {
-	i := slices.IndexFunc(l.versions, func(v *version) bool { return v.library == name && v.source == source })
-	if i < 0 {
-		return nil
+	return l.newest(name, func(v *version) bool { return v.source == source })
+}
+
+func (l *libraries) newest(name string, match func(*version) bool) *version {
+	for _, v := range slices.Backward(l.versions[name]) {
+		if match(v) {
+			return v
+		}
 	}
-	return l.versions[i]
+	return nil
 }
 
 // serve makes the present code of a library its current version.
@@ -76,92 +72,90 @@ func (l *libraries) serve(lib *library, now int64) {
 	if last != nil {
 		next.before = last.number
 	}
-	for _, v := range l.versions {
-		if v.library == lib.name {
-			next.number = max(next.number, v.number+1)
-		}
+	for _, v := range l.versions[lib.name] {
+		next.number = max(next.number, v.number+1)
 	}
 	if known := l.known(lib.name, lib.source); known != nil {
 		next = *known
 	}
-	next.since = now
-	if n := len(l.versions); n > 0 {
-		next.since = max(now, l.versions[n-1].since+1)
-	}
+	next.since = max(now, l.since+1)
 	l.keep(&next)
 }
 
-// keep puts a version into the list, in the place of the one with its number.
+func bySince(a, b *version) int { return cmp.Compare(a.since, b.since) }
+
+// keep adds a version, in the place of the one with its number.
 func (l *libraries) keep(v *version) {
 	l.drop(v.library, v.number)
-	at, _ := slices.BinarySearchFunc(l.versions, v.since, func(o *version, since int64) int { return cmp.Compare(o.since, since) })
-	l.versions = slices.Insert(l.versions, at, v)
+	list := append(slices.Clone(l.versions[v.library]), v)
+	slices.SortFunc(list, bySince)
+	l.setVersions(v.library, list)
+	l.since = max(l.since, v.since)
 }
 
-// drop takes a version off the list. The old list stays as it is, for undo.
 func (l *libraries) drop(name string, number int) {
-	l.versions = slices.DeleteFunc(slices.Clone(l.versions), func(v *version) bool {
-		return v.library == name && v.number == number
-	})
+	l.setVersions(name, slices.DeleteFunc(slices.Clone(l.versions[name]), func(v *version) bool { return v.number == number }))
 }
 
-// trim forgets the earlier versions that are too many or too large. Those that were current last stay.
+func (l *libraries) setVersions(name string, list []*version) {
+	remember(l.journal.versions, name, l.versions[name])
+	l.versions[name], l.trimmable[name] = list, true
+	if len(list) == 0 {
+		delete(l.versions, name)
+		delete(l.trimmable, name)
+	}
+}
+
+// trim forgets the earlier versions that are too many or too large. Those that were current last stay. Its cost is bounded
+// by maxVersions and the size of the edit.
 func (l *libraries) trim(most int) {
-	seen, bytes := map[string]int{}, 0
-	var kept []*version
-	for _, v := range slices.Backward(l.versions) {
-		earlier := seen[v.library] > 0 || l.byName[v.library] == nil
-		if earlier {
-			size := v.size()
-			if seen[v.library] > most || most == 0 || bytes+size > maxVersionBytes || len(kept) >= maxVersions {
-				continue
-			}
-			bytes += size
+	var earlier []*version
+	seen := map[string]int{}
+	for name := range l.trimmable {
+		list := l.versions[name]
+		if l.byName[name] != nil && len(list) > 0 {
+			list, seen[name] = list[:len(list)-1], 1
 		}
+		earlier = append(earlier, list...)
+	}
+	l.trimmable = map[string]bool{}
+	slices.SortFunc(earlier, bySince)
+	kept, bytes := 0, 0
+	for _, v := range slices.Backward(earlier) {
+		if seen[v.library] > most || most == 0 || bytes+v.size() > maxVersionBytes || kept >= maxVersions {
+			l.drop(v.library, v.number)
+			continue
+		}
+		l.trimmable[v.library] = true
 		seen[v.library]++
-		kept = append(kept, v)
-	}
-	slices.Reverse(kept)
-	l.versions = kept
-}
-
-// count gives the functions and commands of every library the counters of its current version.
-func (l *libraries) count() {
-	current := make(map[string]*version, len(l.order))
-	for _, v := range l.versions {
-		current[v.library] = v
-	}
-	for _, name := range l.order {
-		lib, v := l.byName[name], current[name]
-		if v == nil {
-			v = &version{stats: map[string]*stats{}}
-		} else if v.source == lib.source {
-			lib.source = v.source // one copy in memory
-		}
-		for _, f := range lib.functions {
-			f.stats = v.counters(f.name)
-		}
-		for _, c := range lib.commands {
-			c.stats = v.counters(c.name)
-		}
+		kept, bytes = kept+1, bytes+v.size()
 	}
 }
 
-// changedVersions returns the rows of the versions that are in only one of two lists.
-func changedVersions(old, now []*version) (rows [][]byte) {
-	seen := make(map[*version]bool, len(old))
-	for _, v := range old {
-		seen[v] = true
+// bindCounters gives the functions and commands of a library the counters of its current version.
+func (l *libraries) bindCounters(lib *library) {
+	v := l.version(lib.name)
+	if v == nil {
+		v = &version{stats: map[string]*stats{}}
+	} else if v.source == lib.source {
+		lib.source = v.source // one copy in memory
 	}
-	for _, v := range now {
-		if !seen[v] {
-			rows = append(rows, v.row())
-		}
-		delete(seen, v)
+	for _, f := range lib.functions {
+		f.stats = v.counters(f.name)
 	}
-	for _, v := range old {
-		if seen[v] {
-			rows = append(rows, v.row())
+	for _, c := range lib.commands {
+		c.stats = v.counters(c.name)
+	}
+}
+
+// changedVersions returns the rows of the versions that the running edit has added or removed.
+func (l *libraries) changedVersions() (rows [][]byte) {
+	for _, name := range slices.Sorted(maps.Keys(l.journal.versions)) {
+		old, now := l.journal.versions[name], l.versions[name]
+		for _, v := range slices.Concat(now, old) {
+			if slices.Contains(old, v) != slices.Contains(now, v) {
+				rows = append(rows, v.row())
+			}
 		}
 	}
 	return rows
@@ -182,12 +176,7 @@ func (r *Runtime) functionVersions(c *command.Ctx) error {
 	if len(c.Args) > 4 || withCode && !c.Is(3, "withcode") {
 		return badSubcommand(c)
 	}
-	var list []*version
-	for _, v := range r.libs.versions {
-		if v.library == name {
-			list = append(list, v)
-		}
-	}
+	list := slices.Clone(r.libs.versions[name])
 	if len(list) == 0 {
 		return errNoLibrary
 	}
@@ -264,11 +253,10 @@ func (r *Runtime) functionRollback(c *command.Ctx) error {
 			return command.Error("ERR Version " + strconv.Itoa(current.before) + " of library '" + name + "' is not kept any more")
 		}
 	}
-	libs, changed, err := r.addLibraries(r.libs, []string{target.source}, true)
+	err := r.editDurably(func() ([]string, error) { return r.addLibraries([]string{target.source}, true) })
 	if err != nil {
 		return err
 	}
-	r.setLibraries(libs, changed...)
 	c.Reply.Int(int64(target.number))
 	return nil
 }
@@ -326,6 +314,9 @@ func (s *versionSource) LoadRow(name, value []byte) error {
 		v.stats = old.stats
 	}
 	s.libs.keep(v)
+	if lib := s.libs.byName[library]; lib != nil && lib.source == source { // its own row came in an earlier unit
+		s.libs.bindCounters(lib)
+	}
 	return nil
 }
 

@@ -141,10 +141,14 @@ func (h *hub) publish(channel, payload []byte) int {
 	if len(h.patterns) == 0 {
 		return n
 	}
-	for _, pattern := range sortedNames(h.patterns) {
-		if !glob.Match([]byte(pattern), channel) {
-			continue
+	matches := make([]string, 0, 8)
+	for pattern := range h.patterns {
+		if glob.Match([]byte(pattern), channel) {
+			matches = append(matches, pattern)
 		}
+	}
+	slices.Sort(matches)
+	for _, pattern := range matches {
 		for _, c := range h.patterns[pattern] {
 			h.pushes.send(c, "pmessage", pattern, &m)
 			n++

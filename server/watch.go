@@ -44,8 +44,12 @@ func (t *watchTable) watchCmd(x *command.Ctx) error {
 
 func (t *watchTable) add(c *conn, key []byte) {
 	t.buf = dbKey(t.buf[:0], c.db.Index(), key)
-	for _, w := range c.watched {
-		if w.key == string(t.buf) {
+	list := t.byKey[string(t.buf)]
+	if len(c.watched) < len(list) { // an existing watch is in both: search the shorter
+		list = c.watched
+	}
+	for _, w := range list {
+		if w.c == c && w.key == string(t.buf) {
 			return
 		}
 	}

@@ -32,8 +32,9 @@ type Linter struct {
 		waiting []loadedSource
 		running bool
 	}
-	since  time.Time // of the goroutine: when the hour began
-	logged int       // and lines in the log since then
+	checker *check.Checker // the goroutine's
+	since   time.Time      // of the goroutine: when the hour began
+	logged  int            // and lines in the log since then
 }
 
 // Check queues a source. It does not block.
@@ -54,7 +55,9 @@ func (r *Linter) Check(name, source string) {
 
 // run checks sources until there are no more.
 func (r *Linter) run() {
-	checker := check.New(r.Commands())
+	if r.checker == nil {
+		r.checker = check.New(r.Commands())
+	}
 	for {
 		r.mu.Lock()
 		if len(r.mu.waiting) == 0 {
@@ -66,12 +69,12 @@ func (r *Linter) run() {
 		next := r.mu.waiting[0]
 		r.mu.waiting = r.mu.waiting[1:]
 		r.mu.Unlock()
-		r.report(next, checker)
+		r.report(next)
 	}
 }
 
 // report writes one line to the log if the source has mistakes that matter when it runs.
-func (r *Linter) report(l loadedSource, checker *check.Checker) {
+func (r *Linter) report(l loadedSource) {
 	defer func() { // an advice must not end the server
 		if e := recover(); e != nil && !r.ended() {
 			r.Log.Error("A loaded script cannot be checked", "script", l.name, "error", e)
@@ -79,7 +82,7 @@ func (r *Linter) report(l loadedSource, checker *check.Checker) {
 	}()
 	var first check.Finding
 	count := 0
-	for _, f := range checker.Source(check.KindOf("", l.source), l.source) {
+	for _, f := range r.checker.Source(check.KindOf("", l.source), l.source) {
 		if f.Extension || f.Rule == "unused" {
 			continue
 		}

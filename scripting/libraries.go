@@ -1,0 +1,233 @@
+package scripting
+
+// The set of loaded libraries. It is edited in place, so an edit costs in proportion to what it changes. A journal of the
+// previous values makes each edit atomic, and lets its unit roll it back.
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/evald/evald/command"
+)
+
+// libraries are all loaded libraries, their indexes and their versions.
+type libraries struct {
+	byName    map[string]*library
+	functions map[string]*function // by lower-case name
+	commands  map[string]*customCommand
+	neededBy  map[string]map[*library]bool // who requires a name, whether or not it is loaded
+	failed    map[*library]bool            // quarantined
+	seq       int                          // of the newest library
+
+	versions  map[string][]*version // by library, the current one last. A list is replaced, never modified
+	trimmable map[string]bool       // libraries that may have earlier versions
+	since     int64                 // the newest version.since
+
+	journal journal // its maps are nil outside an edit
+}
+
+// journal has the previous value of everything that an edit has changed, by library name.
+type journal struct {
+	libraries map[string]*library
+	versions  map[string][]*version
+}
+
+func newLibraries() *libraries {
+	return &libraries{byName: map[string]*library{}, functions: map[string]*function{}, commands: map[string]*customCommand{},
+		neededBy: map[string]map[*library]bool{}, failed: map[*library]bool{},
+		versions: map[string][]*version{}, trimmable: map[string]bool{}}
+}
+
+// remember records the first previous value of name in a map of the journal.
+func remember[V any](journal map[string]V, name string, old V) {
+	if _, ok := journal[name]; !ok && journal != nil {
+		journal[name] = old
+	}
+}
+
+func byLoadOrder(a, b *library) int { return a.seq - b.seq }
+
+// all returns the libraries, oldest first.
+func (l *libraries) all() []*library { return slices.SortedFunc(maps.Values(l.byName), byLoadOrder) }
+
+// put adds a library whose name and function names are free.
+func (l *libraries) put(lib *library) {
+	remember(l.journal.libraries, lib.name, nil)
+	if lib.seq == 0 { // a rollback returns it to its old place
+		l.seq++
+		lib.seq = l.seq
+	}
+	l.byName[lib.name] = lib
+	if lib.failed != nil {
+		l.failed[lib] = true
+	}
+	for _, f := range lib.functions {
+		l.functions[strings.ToLower(f.name)] = f
+	}
+	for _, c := range lib.commands {
+		l.commands[c.name] = c
+	}
+	for _, name := range lib.needs {
+		if l.neededBy[name] == nil {
+			l.neededBy[name] = map[*library]bool{}
+		}
+		l.neededBy[name][lib] = true
+	}
+}
+
+// remove removes the named library, if it exists.
+func (l *libraries) remove(name string) {
+	lib := l.byName[name]
+	if lib == nil {
+		return
+	}
+	remember(l.journal.libraries, name, lib)
+	delete(l.byName, name)
+	delete(l.failed, lib)
+	l.trimmable[name] = true
+	for _, f := range lib.functions {
+		delete(l.functions, strings.ToLower(f.name))
+	}
+	for _, c := range lib.commands {
+		delete(l.commands, c.name)
+	}
+	for _, needed := range lib.needs {
+		delete(l.neededBy[needed], lib)
+		if len(l.neededBy[needed]) == 0 {
+			delete(l.neededBy, needed)
+		}
+	}
+}
+
+// removeAll removes every library and returns the names.
+func (l *libraries) removeAll() []string {
+	names := slices.Sorted(maps.Keys(l.byName))
+	for _, name := range names {
+		l.remove(name)
+	}
+	return names
+}
+
+// clash returns an error if the name of one of lib's functions or commands is taken.
+func (l *libraries) clash(lib *library) error {
+	for _, f := range lib.functions {
+		if l.functions[strings.ToLower(f.name)] != nil {
+			return command.Error("ERR Function " + f.name + " already exists")
+		}
+	}
+	for _, c := range lib.commands {
+		if l.commands[c.name] != nil {
+			return command.Error("ERR Command " + c.name + " already exists")
+		}
+	}
+	return nil
+}
+
+// dependents returns the working libraries that require a named one, directly or through others, oldest first.
+func (l *libraries) dependents(names ...string) []*library {
+	found := map[*library]bool{}
+	for queue := slices.Clone(names); len(queue) > 0; queue = queue[1:] {
+		for lib := range l.neededBy[queue[0]] {
+			if lib.failed == nil && !found[lib] {
+				found[lib] = true
+				queue = append(queue, lib.name)
+			}
+		}
+	}
+	return slices.SortedFunc(maps.Keys(found), byLoadOrder)
+}
+
+// revert restores what a journal has. A second call changes nothing.
+func (l *libraries) revert(j journal) {
+	for name := range j.libraries { // all first: a function may have moved between two of them
+		l.remove(name)
+	}
+	for _, old := range j.libraries {
+		if old != nil {
+			l.put(old)
+		}
+	}
+	for name, old := range j.versions {
+		l.setVersions(name, old)
+	}
+}
+
+// edit runs change, which edits r.libs, and then updates the command table. If change fails or panics, nothing has changed.
+func (r *Runtime) edit(change func() error) error {
+	j, done := journal{map[string]*library{}, map[string][]*version{}}, false
+	r.libs.journal = j
+	defer func() {
+		r.libs.journal, r.stored = journal{}, nil
+		if !done {
+			r.libs.revert(j)
+		}
+	}()
+	if err := change(); err != nil {
+		return err
+	}
+	done = true
+	r.publish(j)
+	return nil
+}
+
+// publish makes the command table and the counters follow an edit.
+func (r *Runtime) publish(j journal) {
+	table := r.opt.Env.Table
+	for _, old := range j.libraries {
+		if old == nil {
+			continue
+		}
+		for _, c := range old.commands {
+			if r.libs.commands[c.name] != c {
+				table.Unregister(c.name)
+				delete(r.registered, c.name)
+			}
+		}
+	}
+	var added []*command.Spec
+	for name := range j.libraries {
+		lib := r.libs.byName[name]
+		if lib == nil {
+			continue
+		}
+		r.libs.bindCounters(lib)
+		for _, c := range lib.commands {
+			if r.registered[c.name] != c {
+				table.Register(&c.spec)
+				r.registered[c.name] = c
+				added = append(added, &c.spec)
+			}
+		}
+	}
+	if len(added) > 0 && r.opt.CommandsAdded != nil {
+		r.opt.CommandsAdded(added)
+	}
+}
+
+// editDurably is edit for a command. change returns the names of the libraries whose source has changed. They get versions,
+// and their rows become part of the open unit. It can raise engine.Conflict.
+func (r *Runtime) editDurably(change func() (changed []string, err error)) error {
+	return r.edit(func() error {
+		changed, err := change()
+		if err != nil {
+			return err
+		}
+		var rows [][]byte
+		for _, name := range changed {
+			rows = append(rows, append([]byte{libraryRows}, name...))
+			if lib := r.libs.byName[name]; lib != nil {
+				r.libs.serve(lib, r.opt.KS.Now())
+			}
+		}
+		r.libs.trim(r.Limits.Versions)
+		j := r.libs.journal
+		undo := func() { _ = r.edit(func() error { r.libs.revert(j); return nil }) }
+		for _, row := range append(rows, r.libs.changedVersions()...) {
+			r.opt.KS.TouchRow(row, undo)
+			undo = func() {}
+		}
+		r.opt.KS.Stats().Dirty++
+		return nil
+	})
+}
