@@ -31,12 +31,13 @@ type applier struct {
 	term     uint64        // of the entry with that number, in a replica
 	asked    uint64        // newest commit that somebody waits for
 	applied  uint64        // newest commit that Pebble has
+	gather   int           // see FitBuffers; 0 before its first call
 	closing  bool
 	ended    bool
 	wrote    bool       // rows came since the last call of rest
 	rested   bool       // the buffers were dropped since rows came
 	applying sync.Mutex // held while rows go to Pebble, and by Checkpoint
-	order    []orderedRow
+	scratch  []rowHead
 	heads    []rowHead
 	sorted   *pebble.Batch
 }
@@ -153,14 +154,23 @@ func (t *Tables) applies() {
 		if t.failed.Load() {
 			return
 		}
-		b.Reset()
 		a.mu.Lock()
+		b, a.sorted = t.recycled(b, a.capacity()), t.recycled(a.sorted, a.capacity())
 		if a.spare, a.applied = b, number; kept.bytes <= largeRows {
 			a.large.old = kept.values
 		}
 		a.mu.Unlock()
 		a.change.Broadcast()
 	}
+}
+
+// recycled returns an empty batch, with the memory of b unless that exceeds capacity.
+func (t *Tables) recycled(b *pebble.Batch, capacity int) *pebble.Batch {
+	if cap(b.Repr()) > capacity {
+		return t.newBatch(2 * maxGather)
+	}
+	b.Reset()
+	return b
 }
 
 // rest is called once a second. When nobody has written since the last call, Pebble gets the rows that have gathered, and then the
@@ -177,8 +187,8 @@ func (t *Tables) rest() {
 		a.asked = a.number
 		a.change.Broadcast()
 	default:
-		n := a.sizes.retained
-		a.pending, a.spare, a.sorted, a.order, a.heads = t.newBatch(n), t.newBatch(n), t.newBatch(n), nil, nil
+		const n = 2 * maxGather // recycled decides
+		a.pending, a.spare, a.sorted, a.scratch, a.heads = t.newBatch(n), t.newBatch(n), t.newBatch(n), nil, nil
 		a.large.old, t.pieces.part = nil, t.newBatch(2*partBytes)
 		a.rested = true
 	}
@@ -186,9 +196,9 @@ func (t *Tables) rest() {
 
 // due reports whether Pebble should get the gathered rows now.
 func (a *applier) due() bool {
-	enough := a.pending.Len() >= a.sizes.apply
+	enough := a.pending.Len() >= max(a.sizes.apply, a.gather*7/8) // a batch doubles its memory when it is full
 	if !a.large.empty() {
-		enough = a.pending.Len() >= a.sizes.retained*7/8 || a.size() >= largeRows
+		enough = a.pending.Len() >= a.capacity()*7/8 || a.size() >= largeRows
 	}
 	return a.number > a.applied && (enough || a.asked > a.applied)
 }

@@ -41,6 +41,27 @@ func sized(memory int64) buffers {
 	}
 }
 
+// maxGather is how many bytes of rows gather for Pebble when memory is plentiful.
+const maxGather = 8 << 20
+
+// FitBuffers sets how many rows gather before Pebble gets them, for data limited to maxMemory bytes, 0 for no limit. In a
+// large batch more rows are versions of one key, and Pebble flushes it without the cost of a memtable. While writes
+// continue, the batches take about gatherCopies times that size. Any goroutine may call it.
+func (t *Tables) FitBuffers(maxMemory int) {
+	size := maxGather
+	for size > firstBatch && (maxMemory > 0 && size > maxMemory/200 || int64(size) > t.opts.LogBytes/8) {
+		size /= 2
+	}
+	t.applier.mu.Lock()
+	defer t.applier.mu.Unlock()
+	t.applier.gather = size
+}
+
+const gatherCopies = 5
+
+// capacity is how much memory an empty batch of the applier keeps. mu is held.
+func (a *applier) capacity() int { return max(a.sizes.retained, a.gather) }
+
 // Memory returns what the buffers take, and what they may take.
 func (t *Tables) Memory() (used, limit int64) {
 	m := t.db.Metrics()
@@ -48,5 +69,5 @@ func (t *Tables) Memory() (used, limit int64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	used = int64(m.MemTable.Size+m.MemTable.ZombieSize) + m.BlockCache.Size + int64(a.size())
-	return used, t.opts.Memory
+	return used, t.opts.Memory + int64(gatherCopies*(a.capacity()-a.sizes.retained))
 }

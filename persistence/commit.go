@@ -190,7 +190,7 @@ func (s *Store) takeBatch() (b *pebble.Batch, seq uint64) {
 func (s *Store) giveBack(b *pebble.Batch, number uint64) {
 	switch {
 	case number == 0:
-	case b.Len() >= s.sizes.apply:
+	case b.Len() >= maxGather:
 		b = s.gatherLarge(b, number)
 	default:
 		s.gather(b, number, 0)

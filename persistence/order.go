@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/binary"
+	"math/bits"
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/batchrepr"
 )
 
 // Rows in the order of their keys. Runs on the applier.
@@ -29,72 +31,130 @@ func (t *Tables) ordered(b *pebble.Batch) *pebble.Batch {
 	if b.Count() < fewRows || b.Len() >= largeBatch { // Pebble sorts a large one itself, without a copy
 		return b
 	}
-	t.applier.order = t.applier.order[:0]
-	t.applier.sorted.Reset()
-	t.eachRow(b, func(r orderedRow) {
+	a, data := &t.applier, b.Repr()
+	a.sorted.Reset()
+	a.heads = slices.Grow(a.heads[:0], int(b.Count()))
+	for at := batchrepr.HeaderLen; at < len(data); {
+		r, next := rowAt(data, at)
 		if r.kind == pebble.InternalKeyKindRangeDelete {
-			t.writeOrdered()
-			t.write(t.applier.sorted, r)
-			return
+			t.writeOrdered(data)
+			t.write(a.sorted, r)
+		} else {
+			a.heads = append(a.heads, rowHead{keyHead(r.key, 0), uint32(at), uint32(len(r.key))})
 		}
-		t.applier.order = append(t.applier.order, r)
-	})
-	t.writeOrdered()
-	return t.applier.sorted
+		at = next
+	}
+	t.writeOrdered(data)
+	return a.sorted
 }
 
-// rowHead is a row's place in order: the first bytes of its key in which the rows differ, and its number.
+// rowAt returns the row at an offset of a batch that Pebble has accepted, and the offset of the next.
+func rowAt(data []byte, at int) (orderedRow, int) {
+	rest := batchrepr.Reader(data[at:])
+	kind, key, value, _, err := rest.Next()
+	if err != nil {
+		panic(err)
+	}
+	return orderedRow{kind, key, value}, len(data) - len(rest)
+}
+
+// rowHead stands for a row while it is sorted, so that most steps need not look at the batch.
 type rowHead struct {
-	head uint64
-	row  uint32
+	head    uint64 // 8 bytes of the key
+	at      uint32 // offset of the row
+	keySize uint32
 }
 
-// writeOrdered moves the rows gathered so far to the sorted batch. Most comparisons are of heads: keys of one batch begin alike.
-func (t *Tables) writeOrdered() {
+// key returns the row's key, which follows its kind and its length as a varint.
+func (h rowHead) key(data []byte) []byte {
+	return data[int(h.at)+1+(bits.Len32(h.keySize|1)+6)/7:][:h.keySize]
+}
+
+// keyHead returns 8 bytes of key from depth on, padded with zeros.
+func keyHead(key []byte, depth int) uint64 {
+	if len(key) >= depth+8 {
+		return binary.BigEndian.Uint64(key[depth:])
+	}
+	var head [8]byte
+	copy(head[:], key[min(depth, len(key)):])
+	return binary.BigEndian.Uint64(head[:])
+}
+
+// writeOrdered moves the rows in heads to the sorted batch, the last version of each.
+func (t *Tables) writeOrdered(data []byte) {
 	a := &t.applier
-	rows := a.order
+	a.scratch = slices.Grow(a.scratch[:0], len(a.heads))
+	t.writeGroup(data, a.heads, 0)
 	a.heads = a.heads[:0]
-	common := commonPrefix(rows)
-	for i, row := range rows {
-		var head [8]byte
-		copy(head[:], row.key[common:])
-		a.heads = append(a.heads, rowHead{binary.BigEndian.Uint64(head[:]), uint32(i)})
-	}
-	slices.SortFunc(a.heads, func(x, y rowHead) int {
-		if c := cmp.Compare(x.head, y.head); c != 0 {
-			return c
-		}
-		if c := bytes.Compare(rows[x.row].key, rows[y.row].key); c != 0 {
-			return c
-		}
-		return cmp.Compare(x.row, y.row)
-	})
-	for i, h := range a.heads {
-		row := rows[h.row]
-		if i+1 < len(a.heads) && h.head == a.heads[i+1].head && bytes.Equal(row.key, rows[a.heads[i+1].row].key) {
-			continue // a later value follows
-		}
-		t.write(a.sorted, row)
-	}
-	clear(a.order)
-	a.order = a.order[:0]
 }
 
-// commonPrefix returns how many bytes all keys begin with.
-func commonPrefix(rows []orderedRow) int {
-	if len(rows) == 0 {
-		return 0
-	}
-	first := rows[0].key
-	n := len(first)
-	for _, row := range rows[1:] {
-		n = min(n, len(row.key))
-		for i := range n {
-			if row.key[i] != first[i] {
-				n = i
-				break
+// writeGroup sorts and writes rows whose keys agree in their first depth bytes. The rows come oldest first, with their
+// heads taken at depth.
+func (t *Tables) writeGroup(data []byte, rows []rowHead, depth int) {
+	sortHeads(rows, t.applier.scratch[:len(rows)])
+	for len(rows) > 0 {
+		n, longest := 1, rows[0].keySize
+		for ; n < len(rows) && rows[n].head == rows[0].head; n++ {
+			longest = max(longest, rows[n].keySize)
+		}
+		same := rows[:n]
+		rows = rows[n:]
+		if n > 1 && int(longest) > depth+8 && depth < maxDepth {
+			for i := range same {
+				same[i].head = keyHead(same[i].key(data), depth+8)
+			}
+			t.writeGroup(data, same, depth+8)
+			continue
+		}
+		slices.SortFunc(same, func(x, y rowHead) int {
+			return cmp.Or(bytes.Compare(x.key(data), y.key(data)), cmp.Compare(x.at, y.at))
+		})
+		for i, h := range same {
+			if i+1 == n || !bytes.Equal(h.key(data), same[i+1].key(data)) {
+				r, _ := rowAt(data, int(h.at))
+				t.write(t.applier.sorted, r)
 			}
 		}
 	}
-	return n
+}
+
+// maxDepth bounds the recursion of writeGroup. Keys that agree further are compared whole.
+const maxDepth = 64
+
+// sortHeads is a stable radix sort by head. It skips the bytes in which all heads agree.
+func sortHeads(rows, scratch []rowHead) {
+	if len(rows) <= 48 {
+		for i, h := range rows {
+			for ; i > 0 && rows[i-1].head > h.head; i-- {
+				rows[i] = rows[i-1]
+			}
+			rows[i] = h
+		}
+		return
+	}
+	var differ uint64
+	for _, h := range rows {
+		differ |= h.head ^ rows[0].head
+	}
+	from, to := rows, scratch
+	for shift := 0; shift < 64; shift += 8 {
+		if byte(differ>>shift) == 0 {
+			continue
+		}
+		var next [256]uint32
+		for _, h := range from {
+			next[byte(h.head>>shift)]++
+		}
+		sum := uint32(0)
+		for b, n := range next {
+			next[b], sum = sum, sum+n
+		}
+		for _, h := range from {
+			b := byte(h.head >> shift)
+			to[next[b]] = h
+			next[b]++
+		}
+		from, to = to, from
+	}
+	copy(rows, from)
 }

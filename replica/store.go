@@ -255,3 +255,10 @@ func (s *Store) Close() error {
 	s.n.store = nil
 	return nil
 }
+
+// FitBuffers passes maxmemory on to the tables; see persistence.Tables.FitBuffers.
+func (s *Store) FitBuffers(maxMemory int) {
+	if t, ok := s.n.tables.(directoryTables); ok {
+		t.FitBuffers(maxMemory)
+	}
+}
