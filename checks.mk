@@ -1,5 +1,5 @@
 # The longer checks: `make help` lists them with the others. Those that compare need redis-server in PATH.
-.PHONY: console console-pictures serial bench-growth bench-scheduler bench-beside clients-cluster bench-cluster chaos cluster reload monkey monkey-race metamorphic example profile bench-patterns patterns-models bench-types diff acl-diff crash crash-clone simulate faults lua-conformance lua-diff lua-bench lua-hostile rollback script-kill script-memory patterns patterns-guide config-page bench-memory bench-recovery bench-durability bench-tls clients
+.PHONY: console console-pictures serial restart-memory bench-growth bench-scheduler bench-beside clients-cluster bench-cluster chaos cluster reload monkey monkey-race metamorphic example profile bench-patterns patterns-models bench-types diff acl-diff crash crash-clone simulate faults lua-conformance lua-diff lua-bench lua-hostile rollback script-kill script-memory patterns patterns-guide config-page bench-memory bench-recovery bench-durability bench-tls clients
 
 .PHONY: dist packages deb-test image-test
 dist: ## build a release in ./dist: static binaries, Debian packages and checksums (PLATFORMS="linux/amd64" for less)
@@ -48,6 +48,8 @@ serial: ## 100,000 histories of scripts and commands beside each other: a serial
 	$(GO) test -count=1 -v -timeout 120m ./tests/beside -args -histories 100000 -planted
 bench-beside: ## how long GET and lock_acquire wait beside 50 clients with long scripts; writes table and picture into docs/
 	$(GO) test -count=1 -v -timeout 20m -run Latency ./tests/beside -args -measure -docs $(CURDIR)/docs
+restart-memory: ## peak RSS stays within 1.3x of maxmemory 450mb through a restart and a Raft snapshot
+	$(GO) test -count=1 -v -timeout 20m -run RestartMemory ./tests/cluster -args -maxmemory 450
 bench-growth: ## CPU time of 2,000 and 20,000 libraries, scripts, users and subscriptions: leader, follower, restart
 	$(GO) test -count=1 -v -timeout 20m -run Growth ./tests/cluster -args -measure
 bench-scheduler: ## GET latency under the loads that the scheduler's rules exist for; BUILDS=/a,/b compares binaries

@@ -138,6 +138,15 @@ func New(o Options) *Keyspace {
 	return ks
 }
 
+// Discard drops all data, so that a remaining reference to the keyspace or a database keeps little memory. Neither may be
+// used afterwards.
+func (ks *Keyspace) Discard() {
+	for _, db := range ks.dbs {
+		*db = DB{}
+	}
+	*ks = Keyspace{}
+}
+
 // DB returns database i.
 func (ks *Keyspace) DB(i int) *DB { return ks.dbs[i] }
 

@@ -160,15 +160,5 @@ func (s *Store) overlay(b *pebble.Batch) error {
 	if err != nil {
 		return err
 	}
-	one := s.db.NewBatch()
-	defer one.Close()
-	for _, r := range found.commits {
-		if err := one.SetRepr(r.Data); err != nil {
-			return err
-		}
-		if err := b.Apply(one, nil); err != nil {
-			return err
-		}
-	}
-	return nil
+	return s.eachCommit(found, func(rows *pebble.Batch, _ uint64) error { return b.Apply(rows, nil) })
 }

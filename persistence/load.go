@@ -4,9 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"math"
 	"runtime"
-	"runtime/debug"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -32,12 +30,6 @@ func (s *Store) Load(ks *engine.Keyspace, progress func(done, total int) error) 
 func (t *Tables) Load(ks *engine.Keyspace, progress func(done, total int) error) (index uint64, err error) {
 	newest, _ := t.Applied()
 	t.applyThrough(newest)
-	// A collection would walk a heap that holds nothing to collect, again and again while it doubles.
-	defer debug.SetGCPercent(debug.SetGCPercent(-1))
-	if limit := debug.SetMemoryLimit(-1); limit == math.MaxInt64 {
-		defer debug.SetMemoryLimit(limit)
-		debug.SetMemoryLimit(memoryLimit())
-	}
 	defer t.compactions.wake()
 	total, tables, err := t.tables()
 	if err != nil {

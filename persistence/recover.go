@@ -16,7 +16,9 @@ import (
 // logContents is what the log has for Pebble.
 type logContents struct {
 	log     *wal.Log     // nil if there is none, or none of today's form
-	commits []wal.Record // that Pebble lacks, in order
+	commits []wal.Record // of a log of the old form that Pebble lacks, in order
+	count   int          // of the commits in log that Pebble lacks; they may not fit in memory together
+	first   uint64       // number of the first of these
 	newest  uint64       // number of the newest commit, in the log or in Pebble
 }
 
@@ -36,8 +38,9 @@ func (s *Store) readLog() (found logContents, err error) {
 		return found, nil
 	}
 	found.log = s.newLog()
-	err = found.log.Recover(found.newest+1, func(r wal.Record) error {
-		found.commits = append(found.commits, r)
+	found.first = found.newest + 1
+	err = found.log.Recover(found.first, func(wal.Record) error {
+		found.count++
 		return nil
 	})
 	var damage wal.Damage
@@ -51,6 +54,26 @@ func (s *Store) readLog() (found logContents, err error) {
 	return found, nil
 }
 
+// eachCommit calls f for the commits that Pebble lacks, in order.
+func (s *Store) eachCommit(found logContents, f func(rows *pebble.Batch, number uint64) error) error {
+	visit := func(r wal.Record) error {
+		var rows pebble.Batch
+		if err := rows.SetRepr(r.Data); err != nil {
+			return err
+		}
+		return f(&rows, r.At.Number)
+	}
+	if found.count > 0 {
+		return s.newLog().Recover(found.first, visit)
+	}
+	for _, r := range found.commits {
+		if err := visit(r); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func (s *Store) damagedLog(damage wal.Damage) error {
 	return fmt.Errorf("%s is damaged, or an incomplete copy of a store: %w, and what was written last is lost with it; "+
 		"put the file back, or restore a backup",
@@ -59,7 +82,7 @@ func (s *Store) damagedLog(damage wal.Damage) error {
 
 // recoverLog gives Pebble, at start, the commits that only the log has, and opens the log for writing.
 func (s *Store) recoverLog(found logContents) error {
-	s.applier.sorted = s.newBatch(s.sizes.retained)
+	s.applier.sorted = s.newBatch(2 * maxGather)
 	if s.version == 3 {
 		if err := s.setVersion(); err != nil {
 			return err
@@ -69,14 +92,14 @@ func (s *Store) recoverLog(found logContents) error {
 		return err
 	}
 	if s.replica && s.isReplica() { // a copy: its log has a commit without rows (writeLog), which is no entry of the cluster
-		found.commits, found.newest = nil, s.applier.applied
+		found.count, found.newest = 0, s.applier.applied
 	}
 	if s.wal.Log == nil { // else finishNew has just made it
 		if found.log == nil && s.version == rowVersion && !s.replica {
 			return fmt.Errorf("the store in %s %w", s.opts.Dir, errInCluster)
 		}
-		if n := len(found.commits); n > 0 || found.newest > s.applier.applied {
-			if err := s.replay(found.commits, found.newest); err != nil {
+		if n := found.count + len(found.commits); n > 0 || found.newest > s.applier.applied {
+			if err := s.replay(found); err != nil {
 				return s.openError(err)
 			}
 			if n > 0 {
@@ -116,22 +139,22 @@ func (s *Store) openLog(found logContents) error {
 }
 
 // replay makes the commits part of Pebble's tables.
-func (s *Store) replay(commits []wal.Record, newest uint64) error {
+func (s *Store) replay(found logContents) error {
 	a := &s.applier
 	a.pending = s.newBatch(s.sizes.retained)
-	one := s.db.NewBatch()
-	defer one.Close()
-	for _, r := range commits {
-		if err := one.SetRepr(r.Data); err != nil {
-			return err
-		}
-		if s.add(one); a.size() >= s.sizes.limit {
-			s.apply(a.pending, a.large.values, r.At.Number, 0)
+	err := s.eachCommit(found, func(rows *pebble.Batch, number uint64) error {
+		s.add(rows)
+		if a.size() >= int(s.opts.Memory/2) {
+			s.apply(a.pending, a.large.values, number, 0)
 			a.pending.Reset()
 			a.large = large{}
 		}
+		return nil
+	})
+	if err != nil {
+		return err
 	}
-	s.apply(a.pending, a.large.values, newest, 0)
+	s.apply(a.pending, a.large.values, found.newest, 0)
 	a.large = large{}
 	return s.db.Flush()
 }

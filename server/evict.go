@@ -16,7 +16,15 @@ func (s *Server) applyMaxMemory() error {
 	s.memory.policy, _ = engine.ParseEvictPolicy(s.config.MaxMemoryPolicy)
 	s.ks.Access().LFU = s.memory.policy.LFU()
 	s.ks.ProtectPrefixes(strings.Fields(s.config.MaxMemoryProtect))
+	s.sizeStore()
 	return nil
+}
+
+// sizeStore lets the store fit its write buffers to maxmemory.
+func (s *Server) sizeStore() {
+	if store, ok := s.store.(interface{ FitBuffers(maxMemory int) }); ok {
+		store.FitBuffers(s.config.MaxMemory)
+	}
 }
 
 // evict deletes keys until the memory is within maxmemory or the time is used up. It returns false if no

@@ -17,7 +17,7 @@ func (s *Server) cron() {
 		s.stopRequested()
 	}
 	calls := stats.TotalCommands(s.table)
-	if s.preempt.depth == 0 && !s.env.Loading { // a running script confines the collector, and a load switches it off
+	if s.preempt.depth == 0 && !s.env.Loading { // a running script confines the collector, and a load has its own pace
 		s.gc.Tick(calls, s.config.MaxMemory)
 	}
 	s.stats.CommandsRate.Sample(s.clock.Uptime, calls)

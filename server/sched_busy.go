@@ -54,6 +54,7 @@ func (s *Server) pollBusy(refusal error, wait int) error {
 // for the data.
 func (s *Server) pollWhileLoading() error {
 	s.tick()
+	s.gc.Loading(s.config.MaxMemory)
 	return s.restrictedTurn(0)
 }
 

@@ -253,6 +253,7 @@ func Run(ctx context.Context, o Options) error {
 			}
 		}
 	}()
+	defer s.ks.Discard() // Made's callee may keep s while the next server loads the same data
 	return s.Serve()
 }
 
@@ -377,6 +378,7 @@ func (s *Server) load() error {
 		return err
 	}
 	s.params.loaded()
+	s.sizeStore()
 	s.params.takeSettings()
 	if err := s.usersLoaded(); err != nil {
 		return err

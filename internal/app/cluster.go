@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"runtime"
+	"runtime/debug"
 	"strconv"
 	"time"
 
@@ -176,8 +176,8 @@ func runReplica(ctx context.Context, transport *peer.Transport, so server.Option
 		}
 	}()
 	for err = server.ErrReload; errors.Is(err, server.ErrReload) && ctx.Err() == nil; {
-		runtime.GC() // frees the keyspace of the server before: nothing is freed while the next one loads
 		err = server.Run(ctx, so)
+		debug.FreeOSMemory() // the old keyspace, before the next one is loaded
 	}
 	if errors.Is(err, server.ErrReload) {
 		err = nil

@@ -1,7 +1,6 @@
 package wal
 
 import (
-	"bytes"
 	"encoding/binary"
 
 	"github.com/cespare/xxhash/v2"
@@ -110,24 +109,4 @@ func (l *Log) parse(b []byte) (r Record, s stamps, ok bool) {
 	r.Kind, r.Group = Kind(b[56]), binary.BigEndian.Uint16(b[58:])
 	r.Data = b[recordHeader:size:size]
 	return r, s, true
-}
-
-// each calls f for every whole record in data, which begins at the given offset of a file. It passes over what a torn or
-// damaged record has left.
-func (l *Log) each(data []byte, file, offset uint32, f func(Record, stamps)) {
-	magic := binary.BigEndian.AppendUint32(nil, recordMagic)
-	for {
-		at := bytes.Index(data, magic)
-		if at < 0 {
-			return
-		}
-		data, offset = data[at:], offset+uint32(at)
-		skip := uint32(1)
-		if r, s, ok := l.parse(data); ok {
-			r.At.file, r.At.offset = file, offset
-			f(r, s)
-			skip = uint32(Size(len(r.Data)))
-		}
-		data, offset = data[skip:], offset+skip
-	}
 }

@@ -1,10 +1,13 @@
 package wal
 
 import (
+	"bytes"
 	"cmp"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 
 	"github.com/evald/evald/internal/files"
@@ -90,7 +93,7 @@ func (l *Log) scan() (runs []run, most stamps, err error) {
 		return nil, most, Damage("its log is missing")
 	}
 	for _, id := range ids {
-		data, err := l.readFile(id, 0, -1)
+		data, err := l.readHead(id)
 		if err != nil {
 			return nil, most, err
 		}
@@ -102,7 +105,7 @@ func (l *Log) scan() (runs []run, most stamps, err error) {
 		}
 		in := &file{id: id}
 		l.files = append(l.files, in)
-		l.each(data[HeadSize:], uint32(id), 0, func(r Record, s stamps) {
+		err = l.stream(id, 0, math.MaxInt64, func(r Record, s stamps) {
 			most.synced, most.first = max(most.synced, s.synced), max(most.first, s.first)
 			n, at := r.At.Number, int64(r.At.offset)
 			if len(runs) == 0 || runs[len(runs)-1].file != in || runs[len(runs)-1].last+1 != n || runs[len(runs)-1].to != at {
@@ -114,6 +117,9 @@ func (l *Log) scan() (runs []run, most stamps, err error) {
 				last.next = int(r.Index)
 			}
 		})
+		if err != nil {
+			return nil, most, err
+		}
 	}
 	return runs, most, nil
 }
@@ -132,16 +138,14 @@ func (l *Log) missingFile(runs []run) error {
 
 // deliver calls f for the records of a run from number first on.
 func (l *Log) deliver(r run, first uint64, f func(Record) error) error {
-	data, err := l.readFile(r.file.id, HeadSize+r.from, r.to-r.from)
-	if err != nil {
-		return err
-	}
-	l.each(data, uint32(r.file.id), uint32(r.from), func(r Record, _ stamps) {
+	var err error
+	read := l.stream(r.file.id, r.from, r.to, func(r Record, _ stamps) {
 		if err == nil && r.At.Number >= first && r.Kind != Next {
+			r.Data = bytes.Clone(r.Data)
 			err = f(r)
 		}
 	})
-	return err
+	return cmp.Or(err, read)
 }
 
 // arrange puts the files in the order of their records. The last is the one that has the newest, or in which the log goes on.
@@ -154,25 +158,58 @@ func (l *Log) arrange(goesOn int) {
 	}
 }
 
-// readFile returns n bytes of a file from an offset on, or all if n is negative.
-func (l *Log) readFile(id int, offset, n int64) ([]byte, error) {
+// readHead returns the head of a file, or as much as there is of it.
+func (l *Log) readHead(id int) ([]byte, error) {
 	f, err := l.o.FS.Open(l.path(id))
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	if n < 0 {
-		info, err := f.Stat()
-		if err != nil {
-			return nil, err
+	return io.ReadAll(io.LimitReader(f, HeadSize))
+}
+
+// stream calls f for every whole record between two offsets of a file, and skips what a torn or corrupt record has left. It
+// holds a window of the file in memory, or one record if that is larger. The record's data are valid during the call.
+func (l *Log) stream(id int, at, end int64, f func(Record, stamps)) error {
+	file, err := l.o.FS.Open(l.path(id))
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	info, err := file.Stat()
+	if err != nil {
+		return err
+	}
+	end = min(end, info.Size()-HeadSize)
+	magic := binary.BigEndian.AppendUint32(nil, recordMagic)
+	var buf, window []byte // window begins at offset at
+	for need := int64(recordHeader); at+need <= end; {
+		if int64(len(window)) < need {
+			n := int(min(max(need, int64(len(l.zeros))), end-at))
+			buf = slices.Grow(buf[:0], n)[:n]
+			if got, err := file.ReadAt(buf, HeadSize+at); got < n {
+				return err
+			}
+			window = buf
 		}
-		n = info.Size()
+		skip := int64(bytes.Index(window, magic))
+		switch size := Size(int(binary.BigEndian.Uint32(window[4:]))); {
+		case skip < 0:
+			skip = int64(len(window) - len(magic) + 1)
+		case skip > 0:
+		case size > int64(len(window)) && at+size <= end:
+			need = size
+			continue
+		default:
+			skip = 1
+			if r, s, ok := l.parse(window); ok {
+				r.At.file, r.At.offset, skip = uint32(id), uint32(at), size
+				f(r, s)
+			}
+		}
+		window, at, need = window[skip:], at+skip, recordHeader
 	}
-	data := make([]byte, n)
-	if _, err := f.ReadAt(data, offset); err != nil && !errors.Is(err, io.EOF) {
-		return nil, err
-	}
-	return data, nil
+	return nil
 }
 
 // Open makes a log that was recovered ready for Append. What a crash has left behind a gap is erased, so that it cannot be

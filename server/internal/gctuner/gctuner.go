@@ -3,6 +3,7 @@
 package gctuner
 
 import (
+	"math"
 	"os"
 	"runtime"
 	"runtime/debug"
@@ -26,11 +27,12 @@ type Tuner struct {
 	idle     int        // housekeeping rounds without commands
 	calls    uint64     // commands so far, to see whether there are any
 
-	given    int64 // GOMEMLIMIT
-	limit    int64 // Go's memory limit now, unless a script is confined
-	confined int   // housekeeping rounds until the limit of confine ends; 0: there is none
-	bound    int64 // bytes of the process beyond which a script waits for a collection
-	total    []metrics.Sample
+	container int64 // the cgroup's memory limit
+	given     int64 // GOMEMLIMIT
+	limit     int64 // Go's memory limit now, unless a script is confined
+	confined  int   // housekeeping rounds until the limit of confine ends; 0: there is none
+	bound     int64 // bytes of the process beyond which a script waits for a collection
+	total     []metrics.Sample
 }
 
 const (
@@ -51,7 +53,10 @@ func New(guest bool) Tuner {
 	g.total = goMetrics("/memory/classes/total:bytes", "/memory/classes/heap/released:bytes", "/memory/classes/heap/free:bytes",
 		"/memory/classes/heap/objects:bytes")
 	g.given = debug.SetMemoryLimit(-1)
-	g.limit = g.given
+	g.limit, g.container = g.given, math.MaxInt64
+	if !g.off {
+		g.container = cgroupLimit(os.DirFS("/"))
+	}
 	return g
 }
 
@@ -104,11 +109,34 @@ func (g *Tuner) Tick(calls uint64, maxMemory int) {
 	live := max(g.samples[0].Value.Uint64(), 1<<20)
 	g.measure(live, uint64(maxMemory))
 	g.release(int64(live), int64(maxMemory))
-	want := int(min(max(g.headroom*100/live, 1), maxPercent))
+	g.pace(g.headroom, live)
+}
+
+// pace lets room bytes of garbage accumulate on top of live bytes.
+func (g *Tuner) pace(room, live uint64) {
+	want := int(min(max(room*100/live, 1), maxPercent))
 	if diff := want - g.percent; diff > g.percent/8 || diff < -g.percent/8 {
 		g.percent = want
 		debug.SetGCPercent(want)
 	}
+}
+
+// Loading replaces Tick while the keyspace is loaded, and must be called after every few MB. Collections are rare while the
+// heap is well below maxmemory and the cgroup's limit. Near these, garbage gets no more room than it has while serving.
+func (g *Tuner) Loading(maxMemory int) {
+	if g.off {
+		return
+	}
+	metrics.Read(g.samples)
+	live := max(int64(g.samples[0].Value.Uint64()), 1<<20)
+	room := max(defaultHeadroom, live/4)
+	if maxMemory > 0 {
+		room = min(int64(maxMemory)-live, max(defaultHeadroom, live))
+	}
+	room = max(min(room, g.container/4*3-live), minHeadroom, live/16)
+	g.pace(uint64(room), uint64(live))
+	g.headroom = minHeadroom
+	g.release(live+live/16, int64(maxMemory))
 }
 
 // release makes Go return free pages to the system. Go alone keeps a tenth of the heap for later, but it keeps the process
@@ -150,6 +178,9 @@ func (g *Tuner) Headroom() int64 { return int64(g.headroom) }
 // as for much.
 func (g *Tuner) measure(live, maxMemory uint64) {
 	most := max(defaultHeadroom, live/8)
+	if container := uint64(g.container) / 4 * 3; live+most > container {
+		most = max(minHeadroom, live/32, container-min(container, live))
+	}
 	if maxMemory == 0 {
 		g.headroom = most
 		return
