@@ -227,7 +227,7 @@ func TestDamage(t *testing.T) {
 	}
 	log := map[string][]byte{}
 	for _, name := range names {
-		if log[name], err = New(testOptions(fs)).readFile(int(name[4]-'0'), 0, -1); err != nil {
+		if log[name], err = readWhole(fs, j.path(int(name[4]-'0'))); err != nil {
 			t.Fatal(err)
 		}
 	}
