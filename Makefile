@@ -2,6 +2,8 @@
 GO ?= go
 # No C compiler is needed, and tests share what a build has compiled. Only the race detector needs cgo.
 export CGO_ENABLED := 0
+# Go does not find the commit of a linked worktree.
+COMMIT_ID = $(shell git describe --always --dirty --exclude "*" 2>/dev/null)
 .PHONY: help run build test race lint fuzz-smoke bench ci
 
 .DEFAULT_GOAL := help
@@ -12,7 +14,7 @@ help: ## list the targets
 run: build ## build and serve on 127.0.0.1:6379, data in ./data
 	./evald serve
 build: ## build ./evald
-	$(GO) build -trimpath -o evald .
+	$(GO) build -trimpath -ldflags "-X github.com/evald/evald/internal/version.commit=$(COMMIT_ID)" -o evald .
 test: ## run every test
 	@echo "There will be a line for each package. On a new machine everything is compiled first: a minute until the first line."
 	$(GO) test -pgo=off -vet=off ./engine/... ./command ./scripting ./...
