@@ -11,14 +11,18 @@ import (
 // legacyForm returns a Lua condition that holds for every legacy call of a function, and the file that defines its
 // forwarder, legacy_NAME. The condition is only a quick filter: the forwarder decides.
 func legacyForm(function string) (condition, file string) {
+	const namesParts = "(ARGV[1] == '-' or string.match(ARGV[1], '^m?d?f?$'))"
 	switch function {
 	case "sess_create":
 		return "KEYS[2] and ARGV[1] and string.sub(KEYS[1], -#ARGV[1]) ~= ARGV[1]", "legacy/session.lua"
 	case "lb_percentile", "lb_score_at":
 		return "#KEYS == 1", "legacy/leaderboard.lua"
-	case "lb_around", "lb_by_score", "lb_merge", "lb_page", "lb_rank", "lb_ranks_for", "lb_remove", "lb_rollover",
-		"lb_submit", "lb_submit_many", "lb_top", "lb_trim":
-		return "ARGV[1] == '-' or ARGV[1] and string.match(ARGV[1], '^m?d?f?$')", "legacy/leaderboard.lua"
+	case "lb_rank", "lb_top", "lb_trim":
+		return "#ARGV >= 4 and " + namesParts, "legacy/leaderboard.lua"
+	case "lb_around", "lb_by_score", "lb_page", "lb_submit":
+		return "#ARGV >= 5 and " + namesParts, "legacy/leaderboard.lua"
+	case "lb_merge", "lb_ranks_for", "lb_remove", "lb_rollover", "lb_submit_many":
+		return "#ARGV >= 2 and " + namesParts, "legacy/leaderboard.lua"
 	}
 	return "", ""
 }
