@@ -22,6 +22,8 @@ type View struct {
 	Stale time.Duration
 	// Syncing is true until the keyspace has caught up with the leader for the first time since it was loaded.
 	Syncing bool
+	// Format is the newest store format that every member is known to read, or 0. Only the leader knows.
+	Format uint64
 }
 
 // A Node is one member of a cluster.

@@ -26,7 +26,7 @@ func (db *DB) dumpEntry(key []byte, e entry) []byte {
 	switch entryKind(e).Type() {
 	case TypeString:
 		var scratch [20]byte
-		text, _ := stringValue(e, scratch[:])
+		text, _ := db.ks.stringValue(e, scratch[:])
 		return w.String(text)
 	case TypeHash:
 		return (&Hash{v}).dump(w)
@@ -134,7 +134,7 @@ func (db *DB) ValueDigest(key []byte, d *ValueSum) bool {
 	switch t {
 	case TypeString:
 		var scratch [20]byte
-		text, _ := stringValue(e, scratch[:])
+		text, _ := db.ks.stringValue(e, scratch[:])
 		d.Mix(text)
 	case TypeList:
 		l := List{v}

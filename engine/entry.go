@@ -44,6 +44,7 @@ const (
 	KindListCompact
 	KindListBig
 	KindStream
+	kindLongString // see longstring.go; Inspect reports it as KindRaw
 	kindCount
 )
 
@@ -67,13 +68,14 @@ func (t Type) String() string {
 }
 
 var kindTypes = [kindCount]Type{TypeString, TypeString, TypeHash, TypeHash, TypeSet, TypeSet, TypeSet, TypeZSet,
-	TypeZSet, TypeList, TypeList, TypeStream}
+	TypeZSet, TypeList, TypeList, TypeStream, TypeString}
 
 // Type returns the data type of values of kind k.
 func (k Kind) Type() Type { return kindTypes[k] }
 
 func (k Kind) big() bool {
-	return k == KindHashBig || k == KindSetBig || k == KindZSetBig || k == KindListBig || k == KindStream
+	return k == KindHashBig || k == KindSetBig || k == KindZSetBig || k == KindListBig || k == KindStream ||
+		k == kindLongString
 }
 
 // Entry flags (meta bits 4-7).

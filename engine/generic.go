@@ -64,6 +64,8 @@ func (db *DB) Unlink(key []byte) bool {
 // or the nodes and groups of a stream.
 func parts(o object) int {
 	switch o := o.(type) {
+	case *longString:
+		return 1
 	case *bigList:
 		return o.l.Chunks()
 	case *bigStream:
@@ -91,7 +93,7 @@ func (db *DB) SetExpire(key []byte, at int64) {
 	if e == nil {
 		panic("engine: SetExpire of an absent key")
 	}
-	db.setExpire(db.change(e), at)
+	db.setExpire(db.change(db.upgrade(key, e)), at)
 	db.ks.stats.Dirty++
 }
 
@@ -114,6 +116,7 @@ func (db *DB) transfer(from []byte, dst *DB, to []byte) {
 	if old := dst.find(to); old != nil {
 		dst.remove(to, old)
 	}
+	e = db.upgrade(from, e)
 	v := entryValue(e)
 	c := dst.blocks.newEntry(entryKind(e), *entryMeta(e)&(flagTTL|flagGrown), to, len(v))
 	copy(entryValue(c), v)
@@ -142,6 +145,11 @@ func (db *DB) Copy(from []byte, dst *DB, to []byte) {
 		dst.remove(to, old)
 	}
 	kind, flags := entryKind(e), *entryMeta(e)&(flagTTL|flagGrown)
+	if kind == KindRaw || kind == kindLongString {
+		v, _ := db.ks.stringValue(e, nil)
+		*entryMeta(dst.setText(to, v, entryExpire(e))) |= flags & flagGrown
+		return
+	}
 	var c entry
 	if kind.big() {
 		obj := db.ks.copyObject(entryObject(e), dst, kind, to)
@@ -312,7 +320,7 @@ func (db *DB) describe(e entry) Info {
 	in := Info{Kind: entryKind(e), Size: int64(entrySize(e)) + 8, Idle: db.ks.idle(e),
 		Freq: db.ks.access.decayed(db.ks, e)}
 	in.Encoding = [...]string{"embstr", "int", "listpack", "hashtable", "intset", "listpack", "hashtable", "listpack", "skiplist",
-		"listpack", "quicklist", "stream"}[in.Kind]
+		"listpack", "quicklist", "stream", "raw"}[in.Kind]
 	if in.Kind == KindRaw && (entryHas(e, flagGrown) || len(entryValue(e)) > embedMax) {
 		in.Encoding = "raw"
 	}
@@ -327,6 +335,9 @@ func (db *DB) describe(e entry) Info {
 		}
 	} else {
 		in.Len = len(entryValue(e))
+	}
+	if in.Kind == kindLongString {
+		in.Kind = KindRaw
 	}
 	return in
 }

@@ -81,6 +81,9 @@ type Keyspace struct {
 	pool    evictPool
 	loose   bool // a database may need compaction
 
+	scopes      uint64 // undo scopes drawn so far
+	pagedFormat bool   // the store has reached PagedFormat
+
 	prefixes prefixSet // of the keys that are never evicted
 
 	// For units that are set aside, see beside.go.
@@ -107,6 +110,8 @@ type Keyspace struct {
 	// Following is set while another node leads, whose rows an Applier brings. Expired keys and fields are hidden until that
 	// node deletes them, and whatever a unit changes concerns this node alone: it has no rows to store.
 	Following bool
+	// KeepFormat keeps a store below PagedFormat from reaching it, because a member of the cluster may not read that.
+	KeepFormat bool
 }
 
 // Stats are counters since start or the last CONFIG RESETSTAT.

@@ -20,6 +20,8 @@ func (ks *Keyspace) newBig(k Kind) object {
 		return newBigSet()
 	case KindListBig:
 		return newBigList()
+	case kindLongString:
+		return &longString{}
 	case KindStream:
 		return &bigStream{ks, stream.New()}
 	}

@@ -99,6 +99,8 @@ func (l *Loader) state(key, value []byte) error {
 			reserve -= n
 			rest = rest[w:]
 		}
+	case formatRow:
+		ks.applyFormat(value)
 	case string(swapRow):
 		return ks.applySwap(value)
 	}
@@ -130,6 +132,11 @@ func (ks *Keyspace) applyState(value []byte) error {
 	ks.objects.next = max(ks.objects.next, next)
 	ks.BeginTurn(int64(binary.BigEndian.Uint64(value)))
 	return nil
+}
+
+// applyFormat takes the value of formatRow, which the store validates.
+func (ks *Keyspace) applyFormat(value []byte) {
+	ks.pagedFormat = len(value) == 1 && value[0] >= PagedFormat
 }
 
 // applySwap exchanges databases until they have the ids in the value of swapRow.

@@ -47,6 +47,7 @@ type objectTable struct {
 	next  uint64 // next id
 	used  int64  // bytes
 
+	strings   stringPool
 	protected map[uint32]struct{} // indexes of the objects of protected keys
 }
 
@@ -87,6 +88,7 @@ func (t *objectTable) add(id uint64, h home, owner uint8, v object) uint32 {
 
 func (t *objectTable) remove(i uint32) {
 	t.used -= t.slots[i].memory()
+	t.strings.put(t.slots[i].v)
 	t.slots[i] = objectSlot{}
 	delete(t.protected, i)
 	t.free = append(t.free, i)
@@ -104,7 +106,10 @@ func (db *DB) newObject(key []byte, v object) uint32 {
 // for undo.
 func (ks *Keyspace) dropObject(i uint32) {
 	o := ks.objects.at(i)
-	ks.record(touch{kind: touchObject, obj: i, id: o.id, had: true, name: ks.save(o.home.rowPrefix(nil, o.id))})
+	var prefix [elementPrefix]byte
+	s, isString := o.v.(*longString)
+	ks.record(touch{kind: touchObject, obj: i, id: o.id, had: true, single: isString && !s.patched,
+		name: ks.save(o.home.rowPrefix(prefix[:0], o.id))})
 	o.gone = true
 	ks.retime(i)
 }

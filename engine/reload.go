@@ -75,7 +75,7 @@ func (ks *Keyspace) appendRows(rows *rowList, db *DB, e entry) {
 func (ks *Keyspace) adopt(fresh *Keyspace) (err error) {
 	for i, db := range ks.dbs {
 		db.dict.All(func(e entry) bool {
-			if !entryKind(e).big() {
+			if k := entryKind(e); !k.big() || k == kindLongString { // a string must remember which rows it has
 				return true
 			}
 			other := fresh.dbs[i].dict.Find(entryKey(e))

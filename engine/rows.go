@@ -12,7 +12,7 @@ import (
 //	'!' name                               state: clock, next object id, database ids (stateRow, swapRow)
 //	"!pin" db u8, key                      the key is never evicted, see protect.go
 //	'k' db u8, slot u16, key               header: kind u8, flags u8, [expiry u64 ms], inline value or home db u8, slot u16, object id u64
-//	'o' db u8, slot u16, object id u64, sub  element: what object.element gives
+//	'o' db u8, slot u16, object id u64, sub  element: what object.element gives; for strings see longstring.go
 //	'A'..'Z' name                          rows of other rooms (functions, scripts, users ...), see RowSource
 //
 // The key of an element row begins with the object's home and id. So DEL, RENAME, MOVE and SWAPDB of a big
@@ -57,7 +57,10 @@ func (ks *Keyspace) RegisterRows(prefix byte, src RowSource) {
 	ks.named[prefix] = src
 }
 
-type rowBuffers struct{ key, end, val []byte }
+type rowBuffers struct {
+	key, end, val []byte
+	written       stringRows
+}
 
 // rowPrefix appends the prefix that all element rows of object id share.
 func (h home) rowPrefix(dst []byte, id uint64) []byte {
@@ -102,6 +105,7 @@ func (ks *Keyspace) UnitExceeds(limit int) bool {
 		return false
 	}
 	var c rowCounter
+	ks.rowBuf.written.reset()
 	ts := &ks.turn.touches
 	for i := ks.unit.first; i < ts.Len(); i++ {
 		ks.encodeTouch(&c, ts.At(i))
@@ -132,9 +136,12 @@ func (ks *Keyspace) EncodeTurn(w RowWriter) uint64 {
 	}
 	seq := ks.turn.seq
 	if w != nil && ks.TurnTouched() {
+		ks.rowBuf.written.reset()
 		ks.encodeRanges(w)
-		for i := range ks.turn.touches.Len() {
-			ks.encodeTouch(w, ks.turn.touches.At(i))
+		ks.encodeTouches(w)
+		if len(ks.rowBuf.written) > 0 && !ks.pagedFormat {
+			ks.pagedFormat = true
+			w.Set([]byte(formatRow), []byte{PagedFormat})
 		}
 		w.Set(stateRow, ks.stateValue())
 	}
@@ -191,6 +198,8 @@ func (ks *Keyspace) encodeRanges(w RowWriter) {
 	for i := range ks.turn.touches.Len() {
 		t := ks.turn.touches.At(i)
 		switch {
+		case t.single:
+			w.Delete(ks.span(t.name))
 		case t.kind == touchRows, t.kind == touchObject && t.had:
 			del(ks.span(t.name))
 		case t.kind == touchFlush:
@@ -199,6 +208,27 @@ func (ks *Keyspace) encodeRanges(w RowWriter) {
 			if !t.had {
 				b.key = append(b.key[:0], rowElement, t.db)
 				del(b.key)
+			}
+		}
+	}
+}
+
+// encodeTouches writes the rows of the turn's touches. A base replaces all bytes of its string, so an Applier needs it
+// after the header and before the pages, whatever the order of the touches.
+func (ks *Keyspace) encodeTouches(w RowWriter) {
+	ts := &ks.turn.touches
+	first := ts.Len() // of the touches that have to wait
+	for i := range ts.Len() {
+		if t := ts.At(i); t.kind < touchBase {
+			ks.encodeTouch(w, t)
+		} else {
+			first = min(first, i)
+		}
+	}
+	for kind := touchBase; kind <= touchPatch; kind++ {
+		for i := first; i < ts.Len(); i++ {
+			if t := ts.At(i); t.kind == kind {
+				ks.encodeTouch(w, t)
 			}
 		}
 	}
@@ -231,6 +261,8 @@ func (ks *Keyspace) encodeTouch(w RowWriter, t *touch) {
 		} else {
 			w.Delete(b.key)
 		}
+	case touchBase, touchPatch:
+		ks.encodeString(w, t)
 	case touchPin:
 		b.key = pinKey(b.key[:0], int(t.db), ks.span(t.name))
 		if ks.byID[t.db].pins.has(ks.span(t.name)) {

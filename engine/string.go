@@ -27,7 +27,7 @@ func (db *DB) String(key, scratch []byte) (v []byte, ok bool, err error) {
 	if e == nil {
 		return nil, false, nil
 	}
-	v, err = stringValue(e, scratch)
+	v, err = db.ks.stringValue(e, scratch)
 	return v, err == nil, err
 }
 
@@ -37,12 +37,14 @@ func (db *DB) StringForUpdate(key, scratch []byte) (v []byte, ok bool, err error
 	if e == nil {
 		return nil, false, nil
 	}
-	v, err = stringValue(e, scratch)
+	v, err = db.ks.stringValue(e, scratch)
 	return v, err == nil, err
 }
 
-func stringValue(e entry, scratch []byte) ([]byte, error) {
+func (ks *Keyspace) stringValue(e entry, scratch []byte) ([]byte, error) {
 	switch entryKind(e) {
+	case kindLongString:
+		return ks.longString(e).b, nil
 	case KindRaw:
 		return entryValue(e), nil
 	case KindInt:
@@ -64,22 +66,31 @@ func (db *DB) SetString(key, val []byte, expire int64) {
 		db.setInt(key, n, expire)
 		return
 	}
-	e := db.overwrite(key, KindRaw, len(val), expire)
-	copy(entryValue(e), val)
+	db.setText(key, val, expire)
 }
 
 // SetRaw replaces the bytes of a string and keeps the expiry. It stores val as text even if it is an
 // integer. Bitmaps and HyperLogLogs use it. The key is made if absent.
 func (db *DB) SetRaw(key, val []byte) {
-	e := db.overwrite(key, KindRaw, len(val), KeepTTL)
-	*entryMeta(e) |= flagGrown
-	copy(entryValue(e), val)
+	if len(val) > maxInlineString {
+		if e := db.find(key); e != nil && entryKind(e) == kindLongString && db.ks.longString(e).length() == len(val) {
+			db.patchDifferences(key, e, val)
+			return
+		}
+	}
+	*entryMeta(db.setText(key, val, KeepTTL)) |= flagGrown
 }
 
 // SetText is SetString that keeps val as text even if it is an integer, as INCRBYFLOAT does.
-func (db *DB) SetText(key, val []byte, expire int64) {
+func (db *DB) SetText(key, val []byte, expire int64) { db.setText(key, val, expire) }
+
+func (db *DB) setText(key, val []byte, expire int64) entry {
+	if db.ks.pages(len(val)) {
+		return db.setLong(key, val, expire)
+	}
 	e := db.overwrite(key, KindRaw, len(val), expire)
 	copy(entryValue(e), val)
+	return e
 }
 
 // SetInt makes key the integer n.
@@ -92,23 +103,41 @@ func (db *DB) setInt(key []byte, n, expire int64) {
 
 // overwrite gives key a value of vlen bytes, which the caller fills. It reuses the entry's block if it can.
 func (db *DB) overwrite(key []byte, kind Kind, vlen int, expire int64) entry {
-	db.ks.stats.Dirty++
-	e := db.find(key)
+	e, expire := db.findOverwritten(key, expire)
 	if e == nil {
 		return db.create(key, kind, vlen, max(expire, 0))
 	}
-	if entryKind(e).big() {
+	return db.reuse(e, kind, vlen, expire)
+}
+
+// findOverwritten returns the entry of a key that is about to become a string, and the expiry to give it. It removes a
+// big collection, and then returns nil as for an absent key.
+func (db *DB) findOverwritten(key []byte, expire int64) (entry, int64) {
+	db.ks.stats.Dirty++
+	e := db.find(key)
+	if e == nil {
+		return nil, expire
+	}
+	if k := entryKind(e); k.big() && k != kindLongString {
 		if expire == KeepTTL {
 			expire = entryExpire(e)
 		}
 		db.remove(key, e)
-		return db.create(key, kind, vlen, expire)
+		return nil, expire
 	}
 	db.ks.access.touch(db.ks, e)
+	return e, expire
+}
+
+// reuse is overwrite for an existing entry. For a big kind the caller sets the object.
+func (db *DB) reuse(e entry, kind Kind, vlen int, expire int64) entry {
 	if db.ks.unit.undo && !entryHas(e, flagOwned) && len(entryValue(e)) > maxSavedBlock {
 		return db.replace(e, kind, vlen, expire)
 	}
 	e = db.change(e)
+	if entryKind(e) == kindLongString {
+		db.ks.dropString(entryObject(e))
+	}
 	*entryMeta(e) &^= flagGrown
 	if expire != KeepTTL && expire != entryExpire(e) {
 		if entryHas(e, flagTTL) != (expire != NoTTL) { // another block: drop the old value, so that it is not copied
@@ -165,12 +194,17 @@ func (db *DB) create(key []byte, kind Kind, vlen int, expire int64) entry {
 func (db *DB) GrowString(key []byte, n, from, to int) []byte {
 	db.ks.stats.Dirty++
 	e := db.find(key)
+	if e != nil {
+		db.ks.access.touch(db.ks, e)
+	}
+	if db.ks.pages(n) || e != nil && entryKind(e) == kindLongString {
+		return db.growLong(key, e, n, from, to)
+	}
 	if e == nil {
 		e = db.create(key, KindRaw, n, NoTTL)
 		*entryMeta(e) |= flagGrown
 		return entryValue(e)
 	}
-	db.ks.access.touch(db.ks, e)
 	e = db.changePart(e, from, to)
 	if entryKind(e) == KindInt {
 		e = db.intToText(e, n)
@@ -222,6 +256,8 @@ func (db *DB) StringInt(key []byte) (n int64, ok bool, err error) {
 	case KindRaw:
 		n, ok = decimal.ParseInt(entryValue(e))
 		return n, ok, nil
+	case kindLongString:
+		return 0, false, nil
 	}
 	return 0, false, ErrWrongType
 }

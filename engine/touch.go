@@ -22,22 +22,25 @@ const (
 	touchShape                     // something beside the value changed, such as an encoding's name: only undo needs it
 	touchNamed                     // a named row that is not a key: function library, script, ACL user ...
 	touchPin                       // a key was pinned, or unpinned (had): its pin row
+	touchBase                      // a long string was written as a whole: its base row
+	touchPatch                     // a part of a long string changed: its pages and length
 )
 
 // A touch records one change. name points into the turn's arena and prev into the unit's, so that recording
 // allocates nothing.
 type touch struct {
-	kind touchKind
-	db   uint8  // id of the database
-	had  bool   // element: it existed before; object, entry: it was removed (not made or changed)
-	mute bool   // entry: its value stays, so WATCH, blocked clients and tracking do not see it
-	part bool   // entry: prev holds the part of a large string that changes, see changePart
-	obj  uint32 // object index
-	id   uint64 // object id; swap: id of the other database
-	name span   // key, element or row name
-	prev span   // element: its previous row value; entry: its previous block, or empty, see old; only under undo
-	old  entry  // entry: the previous one, unless prev has its block, or nil; only under undo
-	undo any    // flush: the database's previous content; named, shape: func() that restores
+	kind   touchKind
+	db     uint8  // id of the database
+	had    bool   // element: it existed before; object, entry: it was removed (not made or changed); patch: prev is set
+	mute   bool   // entry: its value stays, so WATCH, blocked clients and tracking do not see it
+	part   bool   // entry: prev holds the part of a large string that changes, see changePart
+	single bool   // removed object: its only row is the prefix itself, so it needs no range delete
+	obj    uint32 // object index
+	id     uint64 // object id; swap: id of the other database
+	name   span   // key, element or row name
+	prev   span   // element: its previous row value; entry: its previous block, or empty, see old; only under undo
+	old    entry  // entry: the previous one, unless prev has its block, or nil; only under undo
+	undo   any    // flush: the database's previous content; named, shape: func() that restores
 }
 
 type span struct{ from, to uint32 }
@@ -64,6 +67,7 @@ type unit struct {
 	bytes   int    // estimated size of its rows: see UnitExceeds
 	held    int    // bytes of new values, and those given to Hold: see Held
 	objects int64  // bytes of all objects when it began
+	scope   uint64 // see undoScope; 0: not drawn yet
 	notes   bool   // it notes the keys that it reads, and can be set aside
 	readAll bool   // it has read something that depends on all keys
 	aside   *Aside // what is known of it for that, or nil
@@ -168,6 +172,9 @@ func (ks *Keyspace) finishTouches(u *unit) {
 				f.freeObjects(ks)
 			}
 			t.undo = nil
+		case touchBase:
+			ks.objects.strings.put(t.undo)
+			t.undo = nil
 		case touchNamed:
 			ks.gate.wroteNamed(ks.turn.seq)
 			t.undo = nil
@@ -252,6 +259,7 @@ func (ks *Keyspace) replaced(e, c entry) int {
 
 // disown clears the marks of own. The next change of such a block records its previous state again.
 func (ks *Keyspace) disown() {
+	ks.unit.scope = 0
 	for i, e := range ks.owned {
 		*entryMeta(e) &^= flagOwned // a replaced block is not in use: changing it does no harm
 		ks.owned[i] = nil
@@ -306,6 +314,8 @@ func (ks *Keyspace) undoTo(first, arena, events int, dirty uint64) {
 			}
 		case touchFlush:
 			ks.byID[t.db].restoreFlushed(t.undo.(*flushed))
+		case touchBase, touchPatch:
+			ks.undoString(t)
 		case touchPin:
 			ks.byID[t.db].setPin(ks.span(t.name), t.had)
 		case touchSwap:

@@ -103,7 +103,7 @@ func TestHugeBatch(t *testing.T) {
 		db.SetString([]byte("huge"), value, engine.NoTTL)
 		db.SetString([]byte("small"), []byte("value"), engine.NoTTL)
 	})
-	if n := pieceRows(t, s); n != 1+largeBatch/(o.LargeBytes/4)+1 {
+	if n := pieceRows(t, s); n != 1+largeBatch/(o.LargeBytes/4) {
 		t.Errorf("%d rows of pieces", n)
 	}
 	mustClose(t, s)

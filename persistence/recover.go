@@ -95,7 +95,7 @@ func (s *Store) recoverLog(found logContents) error {
 		found.count, found.newest = 0, s.applier.applied
 	}
 	if s.wal.Log == nil { // else finishNew has just made it
-		if found.log == nil && s.version == rowVersion && !s.replica {
+		if found.log == nil && s.version >= replicaVersion && !s.replica {
 			return fmt.Errorf("the store in %s %w", s.opts.Dir, errInCluster)
 		}
 		if n := found.count + len(found.commits); n > 0 || found.newest > s.applier.applied {

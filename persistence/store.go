@@ -89,7 +89,12 @@ func (o *Options) ensureDefaults() {
 
 // Version of the rows and of the log. A store with a higher one was written by a newer program. Up to version 2 the log had
 // another form: see oldlog.go. Up to version 3 there were no pieces: see pieces.go.
-const rowVersion = 4
+// Up to version 4 long strings had no pages: see engine/longstring.go.
+const rowVersion = 5
+
+// replicaVersion is the version to which opening raises the tables of a replica, whose snapshots older members must be
+// able to read. A replicated write of formatRow raises it further.
+const replicaVersion = 4
 
 // Rows of the store itself; the engine ignores rows that begin with '!' and are not its own.
 var (
@@ -154,7 +159,10 @@ func (s *Store) open() error {
 	if err := s.checkFormat(); err != nil {
 		return err
 	}
-	return s.recoverLog(found)
+	if err := s.recoverLog(found); err != nil || s.replica || s.version == rowVersion {
+		return err
+	}
+	return s.setVersion()
 }
 
 // lockDir makes the store's directory, or looks whether it is one, and locks it. exists tells whether there is a store.
@@ -267,7 +275,10 @@ func (s *Store) finishNew() error {
 // setVersion writes the version row, and returns when it is on disk.
 func (s *Store) setVersion() error {
 	s.version = rowVersion
-	if err := errors.Join(s.db.Set(formatRow, []byte{rowVersion}, pebble.NoSync), s.db.Flush()); err != nil {
+	if s.replica {
+		s.version = replicaVersion
+	}
+	if err := errors.Join(s.db.Set(formatRow, []byte{s.version}, pebble.NoSync), s.db.Flush()); err != nil {
 		return s.openError(err)
 	}
 	return nil

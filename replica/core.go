@@ -59,6 +59,7 @@ type core struct {
 
 	staleness staleness
 	space     space
+	formats   map[uint64]formatReport // by node
 
 	marks [60]uint64 // what was committed at the end of each of the last seconds, the newest first
 
@@ -81,7 +82,7 @@ type config struct {
 func newCore(o config) (*core, error) {
 	c := &core{id: o.id, log: o.log, now: o.now, lastTick: o.now, started: o.now, applied: o.applied, readable: o.applied,
 		refuses: electionTicks, heard: map[uint64]int64{}, pulses: map[uint64]int64{}, renewed: true,
-		space: space{reports: map[uint64]spaceReport{}}}
+		space: space{reports: map[uint64]spaceReport{}}, formats: map[uint64]formatReport{}}
 	if err := c.members.read(o.members); err != nil {
 		return nil, err
 	}
@@ -159,6 +160,7 @@ func (c *core) step(now int64, m *raftpb.Message) {
 		}
 	case raftpb.MsgHeartbeatResp:
 		c.space.reports[m.GetFrom()] = spaceReport{term: m.GetTerm(), low: m.GetReject()}
+		c.formats[m.GetFrom()] = formatReport{term: m.GetTerm(), format: m.GetRejectHint()}
 	case raftpb.MsgTimeoutNow:
 		if !c.fit {
 			return
@@ -280,6 +282,9 @@ func (c *core) route(w *work, m *raftpb.Message) {
 	default:
 		if m.GetType() == raftpb.MsgPreVote && !c.fit {
 			return // without a keyspace it would lead, and serve nobody
+		}
+		if m.GetType() == raftpb.MsgHeartbeatResp {
+			m.RejectHint = new(newestFormat)
 		}
 		if m.GetType() == raftpb.MsgHeartbeatResp && c.space.low {
 			m.Reject = new(true)

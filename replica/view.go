@@ -109,6 +109,7 @@ func (c *core) view(start time.Time) *cluster.View {
 	}
 	match := map[uint64]uint64{}
 	if c.state == raft.StateLeader {
+		v.Format = c.commonFormat()
 		for _, p := range c.progress() {
 			match[p.id] = p.match
 		}
@@ -132,6 +133,6 @@ func (c *core) view(start time.Time) *cluster.View {
 
 // same reports whether two views of a node say the same.
 func same(a, b *cluster.View) bool {
-	return a.Leader == b.Leader && a.Elected == b.Elected && a.Term == b.Term && a.Why == b.Why &&
+	return a.Leader == b.Leader && a.Elected == b.Elected && a.Term == b.Term && a.Why == b.Why && a.Format == b.Format &&
 		a.Commit == b.Commit && a.Stale == b.Stale && a.Syncing == b.Syncing && slices.Equal(a.Nodes, b.Nodes)
 }

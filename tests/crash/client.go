@@ -67,7 +67,9 @@ func (c *client) next() *op {
 	n := strconv.Itoa(c.n)
 	one := func(apply func(m *model), args ...string) *op { return &op{[][]string{args}, apply} }
 	key, field := fmt.Sprintf("k%d", c.rng.IntN(30)), fmt.Sprintf("f%d", c.rng.IntN(300))
-	switch c.rng.IntN(21) {
+	switch c.rng.IntN(24) {
+	case 21, 22, 23:
+		return c.long(n)
 	case 15:
 		at := strconv.FormatInt(time.Now().UnixMilli()+1+c.rng.Int64N(60), 10)
 		return one(func(m *model) { m.strings[brief+key] = n; m.expires[brief+key] = at }, "SET", brief+key, n, "PXAT", at)
@@ -166,6 +168,29 @@ func (c *client) group() *op {
 			seen = seen || id == last
 		}
 	}, "XREADGROUP", "GROUP", "g", "me", "COUNT", "2", "STREAMS", "x", ">")
+}
+
+// long makes an op on a string that is stored in pages.
+func (c *client) long(n string) *op {
+	one := func(apply func(m *model), args ...string) *op { return &op{[][]string{args}, apply} }
+	keys, i := [2]string{"slong0", "slong1"}, c.rng.IntN(2)
+	key, other := keys[i], keys[1-i]
+	switch kind := c.rng.IntN(6); {
+	case kind == 0:
+		value := strings.Repeat(n, 5000/len(n))
+		return one(func(m *model) { m.strings[key] = value }, "SET", key, value)
+	case kind == 1:
+		return one(func(m *model) { m.strings[key] += n }, "APPEND", key, n)
+	case kind == 2 && c.model.strings[key] != "":
+		return one(func(m *model) { m.strings[other] = m.strings[key]; m.del(key) }, "RENAME", key, other)
+	}
+	at := c.rng.IntN(20000)
+	return one(func(m *model) {
+		b := make([]byte, max(len(m.strings[key]), at+len(n)))
+		copy(b, m.strings[key])
+		copy(b[at:], n)
+		m.strings[key] = string(b)
+	}, "SETRANGE", key, strconv.Itoa(at), n)
 }
 
 // hugeSize is how many members the set has that comes and goes at once.

@@ -121,7 +121,11 @@ func (m *maker) fcall(n int, failure string) []string {
 func (m *maker) lua(n int) string {
 	var b strings.Builder
 	for range n {
-		switch m.rng.IntN(14) {
+		switch m.rng.IntN(16) {
+		case 6:
+			fmt.Fprintf(&b, "redis.pcall('setrange', '%s', %d, 'paged') ", m.c.Key(), 4000+m.rng.IntN(2000))
+		case 7:
+			fmt.Fprintf(&b, "redis.pcall('set', '%s', string.rep('%d', 4200)) ", m.c.Key(), m.rng.IntN(12))
 		case 0:
 			fmt.Fprintf(&b, "redis.pcall('%s', 'channel', 'from a script') ", m.pick("publish", "spublish"))
 		case 1:

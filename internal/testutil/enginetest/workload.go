@@ -3,6 +3,7 @@
 package enginetest
 
 import (
+	"bytes"
 	"math/rand/v2"
 	"strconv"
 
@@ -123,7 +124,7 @@ func (w *Workload) text() []byte {
 func (w *Workload) op() {
 	ops := [...]func(*engine.DB, []byte){
 		w.setString, w.setString, w.incr, w.grow, w.hash, w.hash, w.hash, w.set, w.set, w.set, w.zset, w.zset, w.zset,
-		w.list, w.list, w.list, w.stream, w.stream,
+		w.list, w.list, w.list, w.stream, w.stream, w.rewrite,
 		w.remove, w.remove, w.expire, w.expire, w.transfer, w.transfer, w.transfer, w.whole,
 	}
 	i, db, key := w.rng.IntN(len(ops)), w.db(), w.key()
@@ -143,7 +144,29 @@ func (w *Workload) when() int64 {
 	return engine.NoTTL
 }
 
-func (w *Workload) setString(db *engine.DB, key []byte) { db.SetString(key, w.text(), w.when()) }
+func (w *Workload) setString(db *engine.DB, key []byte) {
+	v := w.text()
+	if w.rng.IntN(4) == 0 { // around the length at which strings get pages
+		v = append(bytes.Repeat([]byte{byte(w.rng.Uint32())}, 4050+w.rng.IntN(3)*400), v...)
+	}
+	db.SetString(key, v, w.when())
+}
+
+// rewrite changes one string several times: random keys seldom meet the same one twice in a turn.
+func (w *Workload) rewrite(db *engine.DB, key []byte) {
+	ops := [...]func(*engine.DB, []byte){w.setString, w.setString, w.grow, w.grow, w.setRaw, w.expire, w.transfer}
+	for range 4 {
+		ops[w.rng.IntN(len(ops))](db, key)
+	}
+}
+
+func (w *Workload) setRaw(db *engine.DB, key []byte) {
+	if v, _, _ := db.StringForUpdate(key, w.buf); len(v) > 0 {
+		v = bytes.Clone(v)
+		v[w.rng.IntN(len(v))]++
+		db.SetRaw(key, v)
+	}
+}
 
 func (w *Workload) incr(db *engine.DB, key []byte) {
 	if n, ok, err := db.StringInt(key); err == nil && ok {
@@ -160,8 +183,11 @@ func (w *Workload) grow(db *engine.DB, key []byte) {
 	if n == 0 {
 		return
 	}
-	i := w.rng.IntN(n)
-	db.GrowString(key, n, i, i+1)[i] = 'x'
+	if w.rng.IntN(4) == 0 {
+		n += w.rng.IntN(6000)
+	}
+	i, part := w.rng.IntN(n), w.text()
+	copy(db.GrowString(key, n, i, i+len(part))[i:], part)
 }
 
 func (w *Workload) remove(db *engine.DB, key []byte) { db.Delete(key) }

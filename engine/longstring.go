@@ -1,0 +1,376 @@
+package engine
+
+// A long string is an object, so that its name and expiry are stored apart from its bytes. It is contiguous in memory.
+// Its element rows, by sub-key, in the order in which a load applies them:
+//
+//	(empty)       base: the value that was last written as a whole, if there was one
+//	'l'           length u32, if the string has grown since; bytes that no row covers are zero
+//	'p' page u32  a page that has changed since, which overrides the base
+//
+// So SET writes one row and SETBIT one page, and the rows take at most about twice the value. The base is only
+// rewritten while it is the only row: replacing a patched string makes a new object.
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"math"
+)
+
+// PagedFormat is the first store format with long strings.
+const PagedFormat = 5
+
+// formatRow holds the store format, u8. The turn that stores the first long string raises it.
+const formatRow = "!format"
+
+const (
+	maxInlineString = 4096
+	stringPage      = 256 // small, because one insert into a Bloom filter changes many pages
+
+	subLength = 'l'
+	subPage   = 'p'
+	pageRow   = elementPrefix + 5 + stringPage // bytes of a page's row
+)
+
+type longString struct {
+	b       []byte
+	base    int    // length of the base row
+	patched bool   // it may have other rows than the base
+	scope   uint64 // the undo scope in which it was made
+}
+
+// resize sets the length to n. New bytes are zero.
+func (s *longString) resize(n int) {
+	old, size := s.b, sizeClass(n)
+	if n > cap(old) || cap(old) > size+size/4 {
+		s.b = make([]byte, n, size)
+		copy(s.b, old)
+		return
+	}
+	s.b = old[:n]
+	clear(s.b[min(n, len(old)):])
+}
+
+func (s *longString) setBase(val []byte) {
+	if size := sizeClass(len(val)); size != cap(s.b) {
+		s.b = make([]byte, 0, size)
+	}
+	s.b, s.base = append(s.b[:0], val...), len(val)
+}
+
+func (s *longString) putElement(sub, val []byte) error {
+	switch {
+	case len(sub) == 0:
+		s.setBase(val)
+		return nil
+	case len(sub) == 1 && sub[0] == subLength && len(val) == 4:
+		s.resize(max(len(s.b), int(binary.BigEndian.Uint32(val))))
+	case len(sub) == 5 && sub[0] == subPage && len(val) <= stringPage:
+		at := int(binary.BigEndian.Uint32(sub[1:])) * stringPage
+		if at+len(val) > len(s.b) {
+			return errors.New("page beyond the end of a string")
+		}
+		copy(s.b[at:], val)
+	default:
+		return errors.New("bad row of a string")
+	}
+	s.patched = true
+	return nil
+}
+
+// element and elements present the whole value as a base row. Turns are encoded by encodeString.
+func (s *longString) element(dst, sub []byte) ([]byte, bool) {
+	return append(dst, s.b...), len(sub) == 0
+}
+func (s *longString) elements(f func(sub, val []byte) bool) { f(nil, s.b) }
+
+func (s *longString) dropElement([]byte)   {} // rows only go together with the key
+func (s *longString) length() int          { return len(s.b) }
+func (s *longString) memory() int64        { return int64(sizeClass(len(s.b))) + 48 }
+func (s *longString) mustNotBeEmpty() bool { return true }
+
+func (ks *Keyspace) longString(e entry) *longString {
+	return ks.objects.at(entryObject(e)).v.(*longString)
+}
+
+// pages reports whether a string of n bytes is to be stored as a long string.
+func (ks *Keyspace) pages(n int) bool {
+	return n > maxInlineString && !ks.Following && (ks.pagedFormat || !ks.KeepFormat)
+}
+
+// undoScope identifies the part of the running unit since its latest savepoint.
+func (ks *Keyspace) undoScope() uint64 {
+	if ks.unit.scope == 0 {
+		ks.scopes++
+		ks.unit.scope = ks.scopes
+	}
+	return ks.unit.scope
+}
+
+// needsUndo reports whether a rollback would need the present bytes of s.
+func (ks *Keyspace) needsUndo(s *longString) bool { return ks.unit.undo && s.scope != ks.undoScope() }
+
+func (ks *Keyspace) newLongString(base []byte) *longString {
+	s := ks.objects.strings.take(sizeClass(len(base)))
+	s.setBase(base)
+	s.scope = ks.undoScope()
+	return s
+}
+
+// attachString makes s the value of key, which must not hold a big collection.
+func (db *DB) attachString(key []byte, s *longString, expire int64) entry {
+	i := db.newObject(key, s)
+	e := db.find(key)
+	if e == nil {
+		flags := uint32(0)
+		if expire > 0 {
+			flags = flagTTL
+		}
+		e = db.blocks.bigEntry(kindLongString, flags, key, i)
+		if expire > 0 {
+			setEntryExpire(e, expire)
+		}
+		db.insert(e)
+		db.Notify(EventNew, "new", key)
+	} else {
+		e = db.reuse(e, kindLongString, 4, expire)
+		binary.LittleEndian.PutUint32(entryValue(e), i)
+		db.named(e)
+	}
+	if s.base > 0 {
+		db.ks.touchBase(i, s.base, nil)
+	}
+	return e
+}
+
+// touchBase records that object i gets a base of n bytes. old is the *longString that undo puts back, or nil.
+func (ks *Keyspace) touchBase(i uint32, n int, old any) {
+	ks.record(touch{kind: touchBase, obj: i, id: ks.objects.at(i).id, undo: old})
+	ks.unit.bytes += elementPrefix + n
+}
+
+// setLong makes key the long string val, whatever it held before.
+func (db *DB) setLong(key, val []byte, expire int64) entry {
+	ks := db.ks
+	e, expire := db.findOverwritten(key, expire)
+	if e == nil || entryKind(e) != kindLongString || ks.longString(e).patched {
+		return db.attachString(key, ks.newLongString(val), expire)
+	}
+	e = db.change(e)
+	*entryMeta(e) &^= flagGrown
+	if expire != KeepTTL {
+		e = db.setExpire(e, expire)
+	}
+	i, s := entryObject(e), ks.longString(e)
+	before := s.memory()
+	if ks.needsUndo(s) {
+		ks.touchBase(i, len(val), s)
+		ks.unit.held += int(before)
+		s = ks.newLongString(val)
+		ks.objects.at(i).v = s
+	} else {
+		ks.touchBase(i, len(val), nil)
+		s.setBase(val)
+	}
+	ks.objects.used += s.memory() - before
+	return e
+}
+
+// dropString drops the object of a long string whose key gets another value.
+func (ks *Keyspace) dropString(i uint32) {
+	ks.dropObject(i)
+	if s := ks.objects.at(i).v.(*longString); !ks.needsUndo(s) {
+		before := s.memory()
+		s.b = nil
+		ks.objects.used += s.memory() - before
+	}
+}
+
+// upgrade converts e if it is a long value that an older store format has kept inline. It writes the value once more.
+func (db *DB) upgrade(key []byte, e entry) entry {
+	if entryKind(e) != KindRaw || !db.ks.pages(len(entryValue(e))) {
+		return e
+	}
+	grown := *entryMeta(e) & flagGrown
+	e = db.attachString(key, db.ks.newLongString(entryValue(e)), KeepTTL)
+	*entryMeta(e) |= grown
+	return e
+}
+
+// growLong is GrowString for a value that is a long string or becomes one. e may be nil.
+func (db *DB) growLong(key []byte, e entry, n, from, to int) []byte {
+	ks := db.ks
+	switch {
+	case e == nil:
+		e = db.attachString(key, ks.newLongString(nil), NoTTL)
+	case entryKind(e) != kindLongString:
+		old, _ := ks.stringValue(e, nil)
+		e = db.attachString(key, ks.newLongString(old), KeepTTL)
+	case entryHas(e, flagGrown):
+		db.modified(key)
+	default:
+		e = db.change(e)
+	}
+	*entryMeta(e) |= flagGrown
+	return ks.patch(entryObject(e), n, from, to)
+}
+
+// A patchRange is the name of a touchPatch: the bytes that change, and the string's length before.
+type patchRange struct{ from, to, length int }
+
+func (ks *Keyspace) patchRange(t *touch) patchRange {
+	b, le := ks.span(t.name), binary.LittleEndian
+	return patchRange{int(le.Uint32(b)), int(le.Uint32(b[4:])), int(le.Uint32(b[8:]))}
+}
+
+// pages returns the pages first <= p < end that the range overlaps.
+func (r patchRange) pages() (first, end int) {
+	if r.from >= r.to {
+		return 0, 0
+	}
+	return r.from / stringPage, (r.to-1)/stringPage + 1
+}
+
+// patch grows object i to at least n bytes and returns them. The caller changes those from <= j < to.
+func (ks *Keyspace) patch(i uint32, n, from, to int) []byte {
+	o := ks.objects.at(i)
+	s := o.v.(*longString)
+	n = max(n, len(s.b))
+	r := patchRange{from, min(to, n), len(s.b)}
+	var name [12]byte
+	for j, v := range [...]int{r.from, r.to, r.length} {
+		binary.LittleEndian.PutUint32(name[4*j:], uint32(v))
+	}
+	t := touch{kind: touchPatch, obj: i, id: o.id, name: ks.save(name[:]), had: ks.needsUndo(s)}
+	if t.had {
+		t.prev = ks.saveUndo(s.b[min(from, r.length):min(to, r.length)])
+	}
+	ks.record(t)
+	first, end := r.pages()
+	ks.unit.bytes += (end - first) * pageRow
+	s.patched = true
+	if n > r.length {
+		before := s.memory()
+		s.resize(n)
+		ks.objects.used += s.memory() - before
+	}
+	return s.b
+}
+
+// patchDifferences gives the long string e the value val, of the same length, and touches the pages that differ.
+// It always touches the first: a follower caches the cardinality of a HyperLogLog there on its own.
+func (db *DB) patchDifferences(key []byte, e entry, val []byte) {
+	i := entryObject(e)
+	b := db.GrowString(key, len(val), 0, stringPage)
+	copy(b, val[:stringPage])
+	for from := stringPage; from < len(b); from += stringPage {
+		if to := min(from+stringPage, len(b)); !bytes.Equal(b[from:to], val[from:to]) {
+			copy(db.ks.patch(i, 0, from, to)[from:to], val[from:to])
+		}
+	}
+}
+
+// undoString undoes a touchBase or a touchPatch.
+func (ks *Keyspace) undoString(t *touch) {
+	o := ks.objects.at(t.obj)
+	before := o.v.memory()
+	if old, ok := t.undo.(*longString); ok {
+		o.v = old
+	} else if t.had {
+		s, r := o.v.(*longString), ks.patchRange(t)
+		s.resize(r.length)
+		copy(s.b[min(r.from, r.length):], ks.undo[t.prev.from:t.prev.to])
+	}
+	ks.objects.used += o.v.memory() - before
+}
+
+// A stringRow names a row of a long string: a page by its number, baseRow or lengthRow.
+type stringRow struct{ obj, row uint32 }
+
+const (
+	baseRow = math.MaxUint32 - iota
+	lengthRow
+)
+
+// stringRows is the set of rows that one pass over the touches has written.
+type stringRows map[stringRow]struct{}
+
+// add reports whether the row is new.
+func (m stringRows) add(obj, row uint32) bool {
+	n := len(m)
+	m[stringRow{obj, row}] = struct{}{}
+	return len(m) > n
+}
+
+func (m *stringRows) reset() {
+	if *m == nil || len(*m) > 1<<12 { // clearing takes time in proportion to the largest size so far
+		*m = stringRows{}
+	}
+	clear(*m)
+}
+
+// encodeString writes the rows of a touchBase or a touchPatch, unless an earlier touch has written them.
+func (ks *Keyspace) encodeString(w RowWriter, t *touch) {
+	b, o := &ks.rowBuf, ks.objects.at(t.obj)
+	if o.v == nil || o.id != t.id || o.gone {
+		return
+	}
+	s := o.v.(*longString)
+	b.key = o.home.rowPrefix(b.key[:0], o.id)
+	if t.kind == touchBase {
+		if b.written.add(t.obj, baseRow) {
+			w.Set(b.key, s.b[:s.base])
+		}
+		return
+	}
+	r := ks.patchRange(t)
+	if r.length != len(s.b) && b.written.add(t.obj, lengthRow) {
+		b.key, b.val = append(b.key, subLength), binary.BigEndian.AppendUint32(b.val[:0], uint32(len(s.b)))
+		w.Set(b.key, b.val)
+	}
+	for p, end := r.pages(); p < end; p++ {
+		if b.written.add(t.obj, uint32(p)) {
+			b.key = binary.BigEndian.AppendUint32(append(b.key[:elementPrefix], subPage), uint32(p))
+			w.Set(b.key, s.b[p*stringPage:min((p+1)*stringPage, len(s.b))])
+		}
+	}
+}
+
+// stringPool keeps one removed long string of each size, so that overwriting values leaves no garbage.
+type stringPool struct {
+	bySize map[int]*longString
+	bytes  int
+	used   bool // since the last call of rest
+}
+
+func (p *stringPool) take(size int) *longString {
+	s := p.bySize[size]
+	if s == nil {
+		return &longString{}
+	}
+	delete(p.bySize, size)
+	p.bytes, p.used = p.bytes-size, true
+	*s = longString{b: s.b}
+	return s
+}
+
+// put keeps v if it is a long string and there is room.
+func (p *stringPool) put(v any) {
+	s, ok := v.(*longString)
+	if !ok || p.bySize[cap(s.b)] != nil || p.bytes+cap(s.b) > maxSpareLarge {
+		return
+	}
+	if p.bySize == nil {
+		p.bySize = map[int]*longString{}
+	}
+	p.bySize[cap(s.b)] = s
+	p.bytes += cap(s.b)
+}
+
+// rest empties the pool unless it was used since the last call.
+func (p *stringPool) rest() {
+	if !p.used {
+		*p = stringPool{}
+	}
+	p.used = false
+}

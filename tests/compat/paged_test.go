@@ -1,0 +1,80 @@
+package compat
+
+import (
+	"flag"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"testing"
+
+	"github.com/evald/evald/internal/testutil/proctest"
+)
+
+var unpaged = flag.String("unpaged", "", "a `binary` of 9d09ff5; default: built from the git history")
+
+// TestRollingUpgradeToPages checks that a cluster keeps store format 4, with snapshots in both directions, until its
+// last member is upgraded.
+func TestRollingUpgradeToPages(t *testing.T) {
+	if !*history {
+		t.Skip("run by make upgrade")
+	}
+	old, current, installed := *unpaged, proctest.Build(t), filepath.Join(t.TempDir(), "evald")
+	if old == "" {
+		old = buildCommit(t, "9d09ff5").bin
+	}
+	check(t, os.Symlink(old, installed))
+	cluster := proctest.StartCluster(t, installed, 3, "--set", "cluster-secret=the-secret-of-the-upgrade-test")
+	restart := func(i int, bin string, wipe bool) {
+		cluster.Nodes[i].Kill()
+		if wipe {
+			check(t, os.RemoveAll(cluster.Dir(i)))
+			dial(t, cluster.Addrs[cluster.Leader(t)]).do("BLPOP nothing 1.5") // until the leader counts it as down
+		}
+		check(t, os.Remove(installed))
+		check(t, os.Symlink(bin, installed))
+		cluster.Start(t, i)
+		cluster.AwaitWhole(t)
+		await(t, "a read through the node", func() bool { _, err := cluster.Do(i, "STRLEN", "long"); return err == nil })
+	}
+	tail := "x"
+	dial(t, cluster.Addrs[cluster.Leader(t)]).do("SETRANGE long 100000 x")
+	// paged makes node i the leader, and reports whether an APPEND logs little there.
+	paged := func(i int) bool {
+		if leader := cluster.Leader(t); leader != i {
+			run(t, ".", current, "cluster", "failover", "--addr", cluster.Addrs[leader], cluster.Addrs[i])
+		}
+		c := dial(t, cluster.Addrs[i])
+		logged := func() int {
+			c.do("APPEND long y")
+			tail += "y"
+			n, _ := strconv.Atoi(regexp.MustCompile(`commit_bytes:(\d+)`).FindStringSubmatch(c.do("INFO persistence").Text)[1])
+			return n
+		}
+		c.do("BLPOP nothing 0.5") // the leader hears from every member meanwhile
+		before, after := logged(), logged()
+		if got := c.do("GETRANGE long 100000 -1").Text; got != tail {
+			t.Fatalf("node %d has %q, want %q", i, got, tail)
+		}
+		return after-before < 8192
+	}
+	expect := func(want bool, i int, when string) {
+		if paged(i) != want {
+			t.Fatalf("%s: node %d writes pages: %v", when, i, !want)
+		}
+	}
+	expect(false, 2, "before the upgrade")
+	restart(0, current, true)
+	restart(1, current, false)
+	expect(false, 0, "after a snapshot from the old release")
+	cluster.Nodes[2].Kill()
+	expect(false, 0, "while the old member is down")
+	restart(2, old, true)
+	expect(false, 2, "after a snapshot from the new release")
+	restart(2, current, false)
+	expect(true, 0, "after the upgrade")
+	restart(1, current, true)
+	expect(true, 1, "after a snapshot with pages")
+	restart(2, current, false)
+	expect(true, 2, "after a restart")
+}
