@@ -4,7 +4,7 @@ GO ?= go
 export CGO_ENABLED := 0
 # Go does not find the commit of a linked worktree.
 COMMIT_ID = $(shell git describe --always --dirty --exclude "*" 2>/dev/null)
-.PHONY: help run build test race lint fuzz-smoke bench ci
+.PHONY: help run build test race lint lint-scripts cross fuzz-smoke bench ci
 
 .DEFAULT_GOAL := help
 include checks.mk
@@ -15,9 +15,9 @@ run: build ## build and serve on 127.0.0.1:6379, data in ./data
 	./evald serve
 build: ## build ./evald
 	$(GO) build -trimpath -ldflags "-X github.com/evald/evald/internal/version.commit=$(COMMIT_ID)" -o evald .
-test: ## run every test
-	@echo "There will be a line for each package. On a new machine everything is compiled first: a minute until the first line."
-	$(GO) test -pgo=off -vet=off ./engine/... ./command ./scripting ./...
+test: ## run the tests, and list what was skipped
+	@echo "Compiling. On a new machine the first result takes about two minutes."
+	$(GO) run ./internal/testutil/testreport -p 3 -pgo=off -vet=off ./server ./persistence ./tests/... ./...
 race: ## run the tests of what has goroutines under the race detector
 	CGO_ENABLED=1 $(GO) test -race -short -timeout 10m -skip '^TestSimulate' ./server/... ./console ./persistence/... ./replica/... \
 	  ./internal/handoff ./bench/... ./cli/... ./client/...
@@ -26,6 +26,10 @@ lint: ## vet, gofmt, staticcheck and the house rules
 	@out=$$(gofmt -l $$(git ls-files '*.go')); test -z "$$out" || { echo "not gofmt-ed: $$out"; exit 1; }
 	$(GO) run honnef.co/go/tools/cmd/staticcheck@v0.8.2 ./...
 	$(GO) test ./internal/lint
+lint-scripts: ## ESLint, ruff, shellcheck, tsc and mypy on TypeScript, JavaScript, Python and shell files
+	.ci/lint-scripts
+cross: ## compile for macOS
+	GOOS=darwin GOARCH=arm64 $(GO) build -pgo=off -gcflags='all=-N -l' -o /dev/null .
 fuzz-smoke: ## fuzz every fuzz target for 5 seconds
 	@set -e; for pkg in $$($(GO) list ./...); do \
 	  for f in $$($(GO) test -list '^Fuzz' $$pkg | grep '^Fuzz' || true); do \

@@ -37,8 +37,7 @@ func TestManual(t *testing.T) {
 	}
 	for _, shell := range []string{"bash", "zsh"} {
 		if _, err := exec.LookPath(shell); err != nil {
-			t.Logf("no %s here to read its completion", shell)
-			continue
+			t.Skipf("needs %s on PATH to parse its completion", shell)
 		}
 		cmd := exec.Command(shell, "-n")
 		cmd.Stdin = strings.NewReader(run("completion", shell))

@@ -21,7 +21,7 @@ func pollers(t *testing.T, f func(t *testing.T, p *Poller)) {
 		t.Run(p.Name(), func(t *testing.T) {
 			defer p.Close()
 			if uring && !strings.Contains(p.Name(), "io_uring") {
-				t.Skip("this system has no io_uring, or forbids it")
+				t.Skip("not applicable: this system has no io_uring, or forbids it")
 			}
 			f(t, p)
 		})

@@ -43,9 +43,9 @@ def members(owner: str, body: list[ast.stmt], in_class: bool) -> Facts:
         if isinstance(node, (ast.FunctionDef, ast.AsyncFunctionDef)) and public(node.name):
             yield from function(f"{owner}.{node.name}", node)
             for a in ast.walk(node):
-                if isinstance(a, ast.Attribute) and isinstance(a.ctx, ast.Store):
-                    if ast.unparse(a.value) == "self" and public(a.attr):
-                        yield f"{owner}.{a.attr}", "property(self)"
+                assigned = isinstance(a, ast.Attribute) and isinstance(a.ctx, ast.Store)
+                if assigned and ast.unparse(a.value) == "self" and public(a.attr):
+                    yield f"{owner}.{a.attr}", "property(self)"
         elif isinstance(node, ast.ClassDef) and public(node.name):
             yield f"{owner}.{node.name}", "class"
             for base in filter(public, map(ast.unparse, node.bases)):

@@ -15,10 +15,10 @@ func TestNativeGCRA(t *testing.T) {
 			if c.server.name == "evald" || !strings.Contains(err.Error(), "unknown command") {
 				t.Fatal(err)
 			}
-			t.Skip("this server has no GCRA")
+			t.Skip("not applicable: this server has no GCRA")
 		}
 		if c.server.clock == 0 {
-			t.Skip("two calls cannot be at one instant of a clock that runs")
+			t.Skip("not applicable: two calls cannot be at one instant of a clock that runs")
 		}
 		m := newModeler(t, c)
 		seconds := func(ms int64) int64 {

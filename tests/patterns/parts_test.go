@@ -24,7 +24,7 @@ func TestPartsExample(t *testing.T) {
 	steps, _, _ = strings.Cut(steps, "```")
 	eachServer(t, func(t *testing.T, c *caller) {
 		if c.server.name != "evald" {
-			t.Skip("redis.require is an extension of evald")
+			t.Skip("not applicable: redis.require is an extension of evald")
 		}
 		if err := c.rdb.FunctionLoadReplace(ctx, blocks(section, "lua")[0]).Err(); err != nil {
 			t.Fatal(err)

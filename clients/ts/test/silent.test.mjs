@@ -25,7 +25,8 @@ async function proxied(t, connect) {
   const client = await connect(`redis://127.0.0.1:${proxy.address().port}`);
   await client.ping();
   t.after(() => {
-    client.destroy ? client.destroy() : client.disconnect();
+    if (client.destroy) client.destroy();
+    else client.disconnect();
     pairs.flat().forEach((socket) => socket.destroy());
     proxy.close();
   });

@@ -1,0 +1,10 @@
+import js from '@eslint/js';
+import globals from 'globals';
+import ts from 'typescript-eslint';
+
+export default [
+  js.configs.recommended,
+  ...ts.configs.recommended,
+  { ignores: ['console/web/**'], languageOptions: { globals: globals.node } },
+  { files: ['console/web/**'], languageOptions: { globals: globals.browser } },
+];
