@@ -73,10 +73,13 @@ func TestLuaBench(t *testing.T) {
 		}
 		a, b := median(ours), median(theirs)
 		fmt.Fprintf(&report, "| %s | %.1f | %.1f | %s | %.2f |\n", benchName(path), a, b, microseconds(gophers), b/a)
+		if name := benchName(path); name == "empty" || name == "tables" {
+			continue // outliers in our favour that resemble no application
+		}
 		logSum += math.Log(b / a)
 		count++
 	}
-	fmt.Fprintf(&report, "| geometric mean | | | | %.2f |\n", math.Exp(logSum/float64(count)))
+	fmt.Fprintf(&report, "| geometric mean, without empty and tables | | | | %.2f |\n", math.Exp(logSum/float64(count)))
 	fmt.Println(report.String())
 }
 

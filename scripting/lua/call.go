@@ -56,9 +56,12 @@ func (t *Thread) execute(fn, results int) {
 
 func (t *Thread) start(level, fn, results int) (done bool) {
 	defer t.catch(level, &done)
-	if t.precall(fn, t.top-fn-1, results, callFresh) {
-		t.run()
+	if v := t.stack[fn]; v.n == tagFunction {
+		t.enterLua(v.closure(), fn, t.top-fn-1, results, callFresh)
+	} else if !t.precall(fn, t.top-fn-1, results, callFresh) {
+		return true
 	}
+	t.run()
 	return true
 }
 
@@ -260,6 +263,12 @@ func (t *Thread) callNative(f *native, fn, n, results int, flags uint8) {
 	t.call.base, t.call.n = base, n
 	t.s.nativeStart = t.s.bytes
 	nres := f.fn(&t.call)
+	if nres == 1 && results == 1 && flags == 0 { // the usual call from Lua: nothing of postCall applies
+		t.stack[fn] = t.stack[t.top-1]
+		t.top = fn + 1
+		t.depth--
+		return
+	}
 	t.postCall(t.top-nres, nres)
 }
 
@@ -273,6 +282,8 @@ func (t *Thread) postCall(first, n int) (fresh bool) {
 		dst := ci.fn
 		if n == 1 {
 			t.stack[dst] = t.stack[first]
+		} else if n == 2 {
+			t.stack[dst], t.stack[dst+1] = t.stack[first], t.stack[first+1]
 		} else if first != dst {
 			copy(t.stack[dst:dst+n], t.stack[first:first+n])
 		}

@@ -22,8 +22,8 @@ type matcher struct {
 	items []patItem
 	p     *program
 	depth int
-	start [maxCaptures]int
-	end   [maxCaptures]int
+	start [maxCaptures]int32 // narrow, since every search clears them
+	end   [maxCaptures]int32
 }
 
 // search finds the first match at or after s. start is -1 if there is none.
@@ -282,10 +282,10 @@ func (m *matcher) shortest(it *patItem, s, i int) (end int, done bool) {
 func (m *matcher) special(it *patItem, s int) int {
 	switch it.op {
 	case patOpen, patPosition:
-		m.start[it.capture] = s
+		m.start[it.capture] = int32(s)
 		m.end[it.capture] = positionCapture
 	case patClose:
-		m.end[it.capture] = s
+		m.end[it.capture] = int32(s)
 	case patEnd:
 		if s != len(m.src) {
 			return -1
@@ -358,7 +358,7 @@ func (m *matcher) capture(i, s, e int) (text []byte, position int) {
 		m.c.Errorf("unfinished capture")
 	}
 	if m.end[i] == positionCapture {
-		return nil, m.start[i] + 1
+		return nil, int(m.start[i]) + 1
 	}
 	return m.src[m.start[i]:m.end[i]:m.end[i]], 0
 }

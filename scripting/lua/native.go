@@ -12,12 +12,13 @@ type Native func(c *Call) int
 // native is the object behind a function value written in Go.
 type native struct {
 	header
-	special uint8 // one of special...: the interpreter carries the function out itself
-	id      uint32
-	name    string
-	fn      Native
-	env     *Table
-	up      []Value
+	special   uint8 // one of special...: the interpreter carries the function out itself
+	intrinsic intrinsic
+	id        uint32
+	name      string
+	fn        Native
+	env       *Table
+	up        []Value
 }
 
 const nativeSize = int64(unsafe.Sizeof(native{}))

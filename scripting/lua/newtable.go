@@ -2,7 +2,10 @@ package lua
 
 // Creating tables. A small table is one allocation with its elements.
 
-import "unsafe"
+import (
+	"math/bits"
+	"unsafe"
+)
 
 // newTable returns a table with room for narr array elements and nhash keys.
 func newTable(s *State, narr, nhash int) *Table {
@@ -12,8 +15,8 @@ func newTable(s *State, narr, nhash int) *Table {
 	case nhash <= 0 && 0 < narr && narr <= 8:
 		s.charge(tableSize + int64(narr)*int64(valueSize))
 		t = tableOfArray(narr)
-	case narr <= 0 && 0 < nhash && nhash <= 2:
-		s.charge(tableSize + int64(nhash)*int64(nodeSize))
+	case narr <= 0 && 0 < nhash && nhash <= 4:
+		s.charge(tableSize + int64(nodeSize)<<bits.Len(uint(nhash-1)))
 		t = tableOfNodes(nhash)
 	default:
 		s.charge(tableSize)
@@ -61,8 +64,16 @@ func blockWith[A any](n int) *Table {
 	return &b.t
 }
 
-// tableOfNodes is tableOfArray for a hash part of 1 or 2 nodes.
+// tableOfNodes is tableOfArray for a hash part of up to 4 nodes.
 func tableOfNodes(n int) *Table {
+	if n > 2 {
+		b := &struct {
+			t    Table
+			node [4]node
+		}{}
+		b.t.node, b.t.lsize, b.t.lastFree = unsafe.Pointer(&b.node), 2, 4
+		return &b.t
+	}
 	if n == 1 {
 		b := &struct {
 			t    Table
@@ -77,4 +88,26 @@ func tableOfNodes(n int) *Table {
 	}{}
 	b.t.node, b.t.lsize, b.t.lastFree = unsafe.Pointer(&b.node), 1, 2
 	return &b.t
+}
+
+// appendSmall grows a short list without holes by the key behind its end, and returns the new slot. It gives the size that
+// rehash would, without counting. It returns nil in any other case.
+func (t *Table) appendSmall(s *State, key Value) *Value {
+	n := t.asize
+	if t.node != unsafe.Pointer(&noNode) || n > 64 || key.n != Int(int(n)+1).n {
+		return nil
+	}
+	for i := range n {
+		if t.slot(i).n == tagNil {
+			return nil
+		}
+	}
+	size := uint32(1) << bits.Len32(n)
+	s.charge(int64(size-n) * int64(valueSize))
+	grown := make([]Value, size)
+	for i := range n {
+		grown[i] = *t.slot(i)
+	}
+	t.arr, t.asize = unsafe.Pointer(&grown[0]), size
+	return &grown[n]
 }

@@ -255,6 +255,16 @@ func (t *Thread) opTForCall(i uint64) {
 			return
 		}
 	}
+	if f.n == tagNative && f.native().intrinsic == intrinsicIpairs && state.n == tagTable && control.n > maxTag && n == 2 {
+		if at := control.Number(); at >= 0 && at < float64(state.table().asize) {
+			v := *state.table().slot(uint32(at))
+			t.stack[a+3].n, t.stack[a+4] = Int(int(at)+1).n, v
+			if v.n == tagNil {
+				t.stack[a+3].n = tagNil
+			}
+			return
+		}
+	}
 	t.stack[a+3], t.stack[a+4], t.stack[a+5] = f, state, control
 	fn := a + 3
 	t.top = fn + 3
@@ -294,6 +304,10 @@ func (t *Thread) opCall(i uint64) (yields bool) {
 	switch v := t.stack[fn]; v.n {
 	case tagNative:
 		f := v.native()
+		if f.intrinsic != noIntrinsic && results <= 1 && f.intrinsic.apply(s, t.stack[fn:fn+1+n]) {
+			t.top = fn + 1
+			return false
+		}
 		if f.special == specialNone {
 			t.callNative(f, fn, n, results, 0)
 			return false
@@ -426,4 +440,9 @@ func (t *Thread) tailCall(f *closure, fn, n int) {
 	t.depth--
 	t.enterLua(f, ci.fn, n, int(ci.results), ci.flags)
 	t.ci[t.depth].tailCalls = ci.tailCalls + 1
+}
+
+// opTableLen is # of a table whose border must be searched.
+func (t *Thread) opTableLen(i uint64) {
+	t.stack[t.registerIndex(operandA(i))].n = Int(t.stack[t.registerIndex(operandB(i))].table().Len()).n
 }

@@ -52,6 +52,8 @@ type State struct {
 	buffer     []byte
 	gcSettings [2]int // of collectgarbage, without effect
 	maxSource  int    // longest source accepted, in bytes
+
+	typeNames [16]Value // what type returns, by Kind; nil for the rare ones
 }
 
 // DefaultMaxSource is the longest source that Load accepts unless SetMaxSource says otherwise.
@@ -69,6 +71,7 @@ func New() *State {
 	s.globals = newTable(s, 0, 64)
 	s.main.env = s.globals
 	openLibraries(s)
+	s.markIntrinsics()
 	s.protectGlobals()
 	return s
 }

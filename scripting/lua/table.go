@@ -259,6 +259,9 @@ func (t *Table) newKey(s *State, key Value) *Value {
 	if key.n > maxTag && key.Number() != key.Number() {
 		s.throwRuntime("table index is NaN")
 	}
+	if slot := t.appendSmall(s, key); slot != nil {
+		return slot
+	}
 	mp := t.mainPosition(key)
 	if mp.val.n != tagNil || mp == &noNode {
 		free := t.freeNode()

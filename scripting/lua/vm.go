@@ -299,6 +299,11 @@ func (t *Thread) run() (yielded bool) {
 			}
 			if b, c := at(base, operandB(i)), at(from, operandC(i)); b.n > maxTag && c.n > maxTag {
 				x, y := b.Number(), c.Number()
+				// Counters and hashes are small whole numbers, whose remainder needs no rounding.
+				if m, n := uint32(int64(x)), uint32(int64(y)); n != 0 && b.n == ^math.Float64bits(float64(m)) && float64(n) == y {
+					at(base, operandA(i)).n = ^math.Float64bits(float64(m % n))
+					continue
+				}
 				// math.Floor without the call; larger quotients and NaN go the slow way.
 				if q := x / y; q < 1<<52 && q > -1<<52 {
 					f := float64(int64(q))
@@ -338,6 +343,9 @@ func (t *Thread) run() (yielded bool) {
 					at(base, operandA(i)).n = ^math.Float64bits(float64(o.asize))
 					continue
 				}
+				ci.pc = pc
+				t.opTableLen(i)
+				goto reload
 			case tagString:
 				at(base, operandA(i)).n = ^math.Float64bits(float64(b.string().size))
 				continue
@@ -541,6 +549,12 @@ func (t *Thread) run() (yielded bool) {
 				k = unsafe.Pointer(unsafe.SliceData(cl.p.k))
 				base = unsafe.Add(unsafe.Pointer(unsafe.SliceData(t.stack)), ci.base*int(valueSize))
 				continue
+			}
+			if uint8(i) == fastReturn1 && ci.flags == callFresh && ci.results == 1 && (t.open == nil || t.open.index() < ci.base) {
+				*(*Value)(unsafe.Add(base, (ci.fn-ci.base)*int(valueSize))) = *at(base, operandA(i)) // a callback of sort or gsub
+				t.top = ci.fn + 1
+				t.depth--
+				return false
 			}
 			if t.opReturn(i) {
 				return false
