@@ -1,4 +1,4 @@
-// Tests of the generator: its encoder, its reply counter, both of its drivers against a small server, and every workload
+// Tests of the generator: its encoder, both of its drivers against a small server, and every workload
 // against a real redis-server.
 package bench
 
@@ -50,64 +50,6 @@ func TestTemplate(t *testing.T) {
 	if n := testing.AllocsPerRun(100, func() { tmpl.fill(b, 3, &src) }); n != 0 {
 		t.Fatalf("%v allocations a batch", n)
 	}
-}
-
-const replies = "+OK\r\n:12\r\n$-1\r\n$0\r\n\r\n$5\r\na\r\nbc\r\n*-1\r\n*0\r\n*2\r\n*2\r\n:1\r\n$1\r\nx\r\n-ERR in\r\n-ERR one two\r\n*1\r\n*0\r\n-ERR two\r\n+\r\n"
-const replyCount = 12
-
-func TestSkipper(t *testing.T) {
-	// Cut into pieces of every size, as reads may.
-	for size := 1; size <= len(replies); size++ {
-		var s skipper
-		var kept []byte
-		total := 0
-		for rest := []byte(replies); len(rest) > 0; {
-			n := min(size, len(rest))
-			kept = append(kept, rest[:n]...)
-			rest = rest[n:]
-			used, n, err := s.feed(kept)
-			if err != nil {
-				t.Fatal(err)
-			}
-			total += n
-			kept = kept[used:]
-		}
-		if total != replyCount || len(kept) != 0 || s.errors != 2 || s.first != "ERR one two" {
-			t.Fatalf("pieces of %d: %d replies, %q left, %d errors, first %q", size, total, kept, s.errors, s.first)
-		}
-	}
-	for _, bad := range []string{"x\r\n", "\r\n", "+OK\n", "$x\r\n", "$-2\r\n", "*\r\n", "$99999999999\r\n", "%1\r\n"} {
-		if _, _, err := new(skipper).feed([]byte(bad)); err == nil {
-			t.Errorf("%q is taken", bad)
-		}
-	}
-	ok := []byte("$5\r\nhello\r\n*2\r\n:1\r\n:2\r\n")
-	var s skipper
-	if n := testing.AllocsPerRun(100, func() { s.feed(ok) }); n != 0 {
-		t.Fatalf("%v allocations a read", n)
-	}
-}
-
-func FuzzSkipper(f *testing.F) {
-	f.Add([]byte(replies), 7)
-	f.Fuzz(func(t *testing.T, b []byte, cut int) {
-		var whole, parts skipper
-		_, want, wantErr := whole.feed(b)
-		if len(b) > 0 {
-			cut = (cut%len(b) + len(b)) % len(b)
-		} else {
-			cut = 0
-		}
-		used, got, err := parts.feed(b[:cut])
-		if err == nil {
-			var n int
-			_, n, err = parts.feed(b[used:])
-			got += n
-		}
-		if got != want || (err == nil) != (wantErr == nil) || whole.values != parts.values {
-			t.Fatalf("%q cut at %d: %d replies and %v, in one piece %d and %v", b, cut, got, err, want, wantErr)
-		}
-	})
 }
 
 // serve answers each request of each connection with what reply returns for it; "" closes the connection, "stall" never

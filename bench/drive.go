@@ -17,6 +17,7 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/reply"
 )
 
 // readBuffer holds what one read may return.
@@ -81,7 +82,7 @@ func (d *driver) runGoroutines(ctx context.Context) error {
 	for i, conn := range conns {
 		wg.Go(func() {
 			hist := hdrhistogram.New(d.hist.LowestTrackableValue(), d.hist.HighestTrackableValue(), 3)
-			var s skipper
+			var s reply.Counter
 			e := d.serve(conn, &b, d.numbers(i, &b.counter), hist, &s)
 			mu.Lock()
 			defer mu.Unlock()
@@ -102,7 +103,7 @@ func (d *driver) runGoroutines(ctx context.Context) error {
 }
 
 // serve runs batches on one connection until none is left.
-func (d *driver) serve(conn net.Conn, b *batcher, src numbers, hist *hdrhistogram.Histogram, s *skipper) error {
+func (d *driver) serve(conn net.Conn, b *batcher, src numbers, hist *hdrhistogram.Histogram, s *reply.Counter) error {
 	out := append([]byte(nil), d.tmpl.bytes...)
 	in, kept := make([]byte, readBuffer), 0
 	for {
@@ -125,7 +126,7 @@ func (d *driver) serve(conn net.Conn, b *batcher, src numbers, hist *hdrhistogra
 			if err != nil {
 				return d.readError(err)
 			}
-			used, replies, err := s.feed(in[:kept+m])
+			used, replies, err := s.Feed(in[:kept+m])
 			if err != nil {
 				return err
 			}
@@ -164,10 +165,10 @@ func (d *driver) readError(err error) error {
 	return fmt.Errorf("read: %w", err)
 }
 
-// count adds the errors that a connection's skipper has seen.
-func (d *driver) count(s *skipper) {
+// count adds the errors that a connection's counter has seen.
+func (d *driver) count(s *reply.Counter) {
 	if d.errors == 0 {
-		d.problem = s.first
+		d.problem = s.FirstError
 	}
-	d.errors += s.errors
+	d.errors += s.Errors
 }

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/evald/evald/internal/reply"
 )
 
 // conn is one connection of the epoll loop.
@@ -24,7 +26,7 @@ type conn struct {
 	src     numbers
 	waiting int       // replies of this batch that are still to come
 	sent    time.Time // when the batch was sent
-	skipper skipper
+	counter reply.Counter
 	kept    []byte // beginning of a reply's line, cut off by the last read
 }
 
@@ -75,7 +77,7 @@ func (d *driver) run(ctx context.Context) error {
 	d.elapsed = time.Since(start)
 	d.busy = float64(threadTime()-before) / float64(d.elapsed)
 	for _, c := range l.conns {
-		d.count(&c.skipper)
+		d.count(&c.counter)
 	}
 	return d.check()
 }
@@ -208,7 +210,7 @@ func (l *loop) receive(i int, c *conn) (now time.Time, err error) {
 	case n == 0:
 		return now, errors.New("the server closed the connection")
 	}
-	used, replies, err := c.skipper.feed(l.in[:kept+n])
+	used, replies, err := c.counter.Feed(l.in[:kept+n])
 	if err != nil {
 		return now, err
 	}

@@ -321,7 +321,7 @@ func TestReplyMemory(t *testing.T) {
 	reply, answer := "*100000\r\n"+strings.Repeat("$1\r\nx\r\n", 100_000), make([]byte, 0, 1<<20)
 	allocs := testing.AllocsPerRun(3, func() {
 		x := &conn{in: bufio.NewReader(strings.NewReader(reply))}
-		got, err := x.appendReply(answer)
+		got, err := x.appendReply(answer, 0)
 		if err != nil || len(got) != 400_001 {
 			t.Fatalf("%d bytes, %v", len(got), err)
 		}

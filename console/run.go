@@ -7,12 +7,14 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/reply"
 )
 
 // A page is a client of the server. It posts commands, and gets their replies. A string is sent as JSON text whose characters
@@ -153,7 +155,7 @@ func (x *conn) exchange(commands ...[]string) ([]byte, error) {
 		_, err := x.Write(request)
 		sent <- err
 	}()
-	answer, err := x.appendReplies(nil, len(commands))
+	answer, err := x.appendReplies(nil, len(commands), 0)
 	if err != nil {
 		x.Close()
 		<-sent
@@ -166,14 +168,14 @@ func (x *conn) exchange(commands ...[]string) ([]byte, error) {
 const exact = 1<<53 - 1
 
 // appendReplies reads n replies, and writes them as JSON at once: as values they would take twenty times their bytes.
-func (x *conn) appendReplies(out []byte, n int) ([]byte, error) {
+func (x *conn) appendReplies(out []byte, n, depth int) ([]byte, error) {
 	out = append(out, '[')
 	for i := range n {
 		if i > 0 {
 			out = append(out, ',')
 		}
 		var err error
-		if out, err = x.appendReply(out); err != nil {
+		if out, err = x.appendReply(out, depth); err != nil {
 			return nil, err
 		}
 	}
@@ -181,73 +183,50 @@ func (x *conn) appendReplies(out []byte, n int) ([]byte, error) {
 }
 
 // appendReply writes a reply. An error is {"error": text}. Integers too long for JavaScript are strings.
-func (x *conn) appendReply(out []byte) ([]byte, error) {
-	kind, err := x.in.ReadByte()
+func (x *conn) appendReply(out []byte, depth int) ([]byte, error) {
+	h, err := reply.ReadHeader(x.in, maxReply-len(out))
 	switch {
 	case err == io.EOF:
 		return nil, errClosed
-	case err != nil:
-		return nil, err
-	case len(out) > maxReply:
+	case err == reply.ErrLongLine || depth > reply.MaxDepth:
 		return nil, errTooLong
-	case kind == '+':
-		return x.appendLine(out)
-	case kind == '-':
-		out, err = x.appendLine(append(out, `{"error":`...))
-		return append(out, '}'), err
-	}
-	line, _, err := x.in.ReadLine()
-	if err != nil {
-		return nil, err
-	}
-	n, err := strconv.Atoi(string(line))
-	switch {
 	case err != nil:
 		return nil, err
-	case kind == ':' && (n > exact || n < -exact):
-		return strconv.AppendQuote(out, strconv.Itoa(n)), nil
-	case kind == ':':
-		return strconv.AppendInt(out, int64(n), 10), nil
-	case n < 0:
+	case h.Len < 0:
 		return append(out, "null"...), nil
-	case kind == '$':
-		return x.appendBulk(out, n)
 	}
-	return x.appendReplies(out, n)
-}
-
-// appendLine writes the rest of a line as a string.
-func (x *conn) appendLine(out []byte) ([]byte, error) {
-	out = append(out, '"')
-	for more := true; more; {
-		part, isPart, err := x.in.ReadLine()
-		if err != nil {
-			return nil, err
+	text := func(b []byte) error {
+		for chunk := range slices.Chunk(b, 16<<10) {
+			out = appendText(out, chunk)
+			if len(out) > maxReply {
+				return errTooLong
+			}
 		}
-		if out = appendText(out, part); len(out) > maxReply {
-			return nil, errTooLong
-		}
-		more = isPart
+		return nil
 	}
-	return append(out, '"'), nil
-}
-
-// appendBulk writes the next n bytes as a string, and skips the end of the line behind them.
-func (x *conn) appendBulk(out []byte, n int) ([]byte, error) {
-	out = append(out, '"')
-	for n > 0 {
-		if _, err := x.in.Peek(1); err != nil {
-			return nil, err
+	switch h.Kind {
+	case '+':
+		out = append(out, '"')
+		err = text(h.Text)
+		return append(out, '"'), err
+	case '-':
+		out = append(out, `{"error":"`...)
+		err = text(h.Text)
+		return append(out, `"}`...), err
+	case '$':
+		out = append(out, '"')
+		err = reply.StreamBody(x.in, h.Len, text)
+		return append(out, '"'), err
+	case ':':
+		n, err := strconv.ParseInt(string(h.Text), 10, 64)
+		if n > exact || n < -exact {
+			return strconv.AppendQuote(out, string(h.Text)), err
 		}
-		part, _ := x.in.Peek(min(n, x.in.Buffered()))
-		if out = appendText(out, part); len(out) > maxReply {
-			return nil, errTooLong
-		}
-		n -= len(part)
-		x.in.Discard(len(part))
+		return strconv.AppendInt(out, n, 10), err
+	case '*':
+		return x.appendReplies(out, h.Len, depth+1)
 	}
-	_, err := x.in.Discard(2)
-	return append(out, '"'), err
+	return nil, errors.New("the server's reply is not RESP2")
 }
 
 // appendText writes bytes as as many characters of a JSON string.

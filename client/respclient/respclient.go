@@ -13,6 +13,8 @@ import (
 	"strings"
 
 	"github.com/tidwall/resp"
+
+	"github.com/evald/evald/internal/reply"
 )
 
 // Error is an error reply of the server, without the leading dash.
@@ -22,10 +24,9 @@ func (e Error) Error() string { return string(e) }
 
 // Client is one connection. It is not safe for concurrent use, except that Close may be called at any time.
 type Client struct {
-	conn   net.Conn
-	buf    *bufio.Reader
-	values *resp.Reader
-	out    []byte // requests not yet flushed
+	conn net.Conn
+	buf  *bufio.Reader
+	out  []byte // requests not yet flushed
 }
 
 // Network returns the arguments of net.Dial for an address. A path (or unix:path) is a Unix socket,
@@ -62,9 +63,7 @@ func RootCause(err error) error {
 
 // New wraps an open connection; Close closes it.
 func New(conn net.Conn) *Client {
-	buf := bufio.NewReaderSize(conn, 64<<10)
-	// resp.NewReader keeps a buffered reader it is given, so Peek below and the value reader share one buffer.
-	return &Client{conn: conn, buf: buf, values: resp.NewReader(buf)}
+	return &Client{conn: conn, buf: bufio.NewReaderSize(conn, 64<<10)}
 }
 
 // Close closes the connection; a Receive in progress returns an error.
@@ -98,21 +97,13 @@ func (c *Client) Flush() error {
 // Receive reads one reply. An error reply is returned as an Error, beside its value; any other error ends
 // the connection.
 func (c *Client) Receive() (resp.Value, error) {
-	first, err := c.buf.Peek(1)
-	if err != nil {
+	if _, err := c.buf.Peek(1); err != nil {
 		if errors.Is(err, io.EOF) {
 			return resp.Value{}, errors.New("the server closed the connection")
 		}
 		return resp.Value{}, fmt.Errorf("read: %w", RootCause(err))
 	}
-	if !strings.ContainsRune("+-:$*", rune(first[0])) {
-		c.Close() // the rest of the stream cannot be told apart any more
-		return resp.Value{}, fmt.Errorf("reply starts with %q: only RESP2 is read here", first[0])
-	}
-	v, _, err := c.values.ReadValue()
-	if err == nil && !complete(v) {
-		err = errors.New("array of more than 1048576 elements")
-	}
+	v, err := c.read(0)
 	if err != nil {
 		c.Close()
 		return resp.Value{}, fmt.Errorf("read reply: %w", err)
@@ -123,18 +114,51 @@ func (c *Client) Receive() (resp.Value, error) {
 	return v, nil
 }
 
-// complete reports whether the reader filled the value: it gives up on very long arrays with an untyped
-// value and no error.
-func complete(v resp.Value) bool {
-	if v.Type() == 0 {
-		return false
-	}
-	for _, e := range v.Array() {
-		if !complete(e) {
-			return false
+// read builds the resp.Value that this package's API returns.
+func (c *Client) read(depth int) (resp.Value, error) {
+	h, err := reply.ReadHeader(c.buf, reply.MaxLength)
+	switch {
+	case err != nil:
+		return resp.Value{}, reply.Truncated(err)
+	case depth > reply.MaxDepth:
+		return resp.Value{}, reply.ErrDepth
+	case h.Kind == '+' || h.Kind == '-':
+		v := resp.SimpleStringValue(string(h.Text))
+		if h.Kind == '-' {
+			v = resp.ErrorValue(Error(h.Text))
 		}
+		if string(v.Bytes()) != string(h.Text) {
+			return literal(h)
+		}
+		return v, nil
+	case h.Kind == ':':
+		n, err := strconv.ParseInt(string(h.Text), 10, 64)
+		return resp.IntegerValue(int(n)), err
+	case h.Kind == '$' && h.Len < 0:
+		return resp.NullValue(), nil
+	case h.Kind == '$':
+		body, err := reply.ReadBody(c.buf, h.Len)
+		return resp.BytesValue(body), err
+	case h.Kind != '*':
+		return resp.Value{}, fmt.Errorf("value of type %q: only RESP2 is supported", h.Kind)
+	case h.Len < 0:
+		return literal(h)
 	}
-	return true
+	elems := make([]resp.Value, 0, min(h.Len, max(4, 1024>>depth)))
+	for range h.Len {
+		e, err := c.read(depth + 1)
+		if err != nil {
+			return resp.Value{}, err
+		}
+		elems = append(elems, e)
+	}
+	return resp.ArrayValue(elems), nil
+}
+
+// literal builds the values that package resp has no constructor for: a null array, and a line with control characters.
+func literal(h reply.Header) (resp.Value, error) {
+	v, _, err := resp.NewReader(strings.NewReader(string(h.Kind) + string(h.Text) + "\r\n")).ReadValue()
+	return v, err
 }
 
 // Fields returns the fields of a reply that is a map, which RESP2 writes as a flat array of names and values.

@@ -44,8 +44,8 @@ func TestDo(t *testing.T) {
 		{name: "array", reply: "*3\r\n:1\r\n*1\r\n+x\r\n$-1\r\n", want: "[1 [x] ]"},
 		{name: "error", reply: "-ERR no\r\n", want: "ERR no", err: "ERR no"},
 		{name: "RESP3", reply: "%1\r\n+a\r\n:1\r\n", err: "only RESP2"},
-		{name: "RESP3 inside", reply: "*1\r\n,1.5\r\n", err: "unknown first byte"},
-		{name: "too long", reply: "*2000000\r\n", err: "more than 1048576"},
+		{name: "RESP3 inside", reply: "*1\r\n,1.5\r\n", err: "only RESP2"},
+		{name: "truncated array", reply: "*2000000\r\n", err: "unexpected EOF"},
 		{name: "cut off", reply: "$5\r\nab", err: "unexpected EOF"},
 		{name: "closed", reply: "", err: "closed the connection"},
 	}
@@ -63,6 +63,16 @@ func TestDo(t *testing.T) {
 				t.Fatalf("is an error reply: %v, want %v", got, want)
 			}
 		})
+	}
+}
+
+func TestValuesRoundTrip(t *testing.T) {
+	for _, wire := range []string{"*-1\r\n", "$-1\r\n", "*0\r\n", "$0\r\n\r\n", "+a\tb\r\n", "*1\r\n-E a\tb\r\n",
+		"*1048577\r\n" + strings.Repeat(":1\r\n", 1048577)} {
+		v, err := answer(t, 0, wire).Receive()
+		if got, _ := v.MarshalRESP(); err != nil || string(got) != wire {
+			t.Errorf("%.20q: got %.20q, %v", wire, got, err)
+		}
 	}
 }
 

@@ -1,10 +1,9 @@
-// Package reply reads any RESP2 or RESP3 reply, for the command line and for tests. It prints it as text that shows its
-// type, for tests that compare servers.
+// Package reply is the one reader of RESP2 and RESP3 replies. Read builds a Value, which prints with its types;
+// ReadHeader serves callers that build their own representation; Counter only counts.
 package reply
 
 import (
 	"bufio"
-	"errors"
 	"fmt"
 	"io"
 	"strconv"
@@ -23,71 +22,37 @@ type Value struct {
 	Elems []Value
 }
 
-// maxElems limits the length that a reply may announce, so that a broken stream does not exhaust the memory.
-const maxElems = 1 << 24
-
 // Read reads one reply.
-func Read(r *bufio.Reader) (Value, error) {
-	line, err := r.ReadString('\n')
-	if err != nil {
-		return Value{}, err
-	}
-	if len(line) < 3 || line[len(line)-2] != '\r' {
-		return Value{}, fmt.Errorf("reply line %q", line)
-	}
-	v := Value{Kind: line[0], Text: line[1 : len(line)-2]}
-	switch v.Kind {
-	case '+', '-', ':', ',', '#', '(', '_':
-		return v, nil
-	case '$', '=', '!':
-		return readBulk(r, v)
-	case '*', '%', '~', '>', '|':
-		return readAggregate(r, v)
-	}
-	return v, fmt.Errorf("reply begins with %q", line)
-}
+func Read(r *bufio.Reader) (Value, error) { return read(r, 0) }
 
-func readBulk(r *bufio.Reader, v Value) (Value, error) {
-	n, err := strconv.Atoi(v.Text)
-	if err != nil || n > 1<<30 {
-		return v, fmt.Errorf("bulk length %q", v.Text)
+func read(r *bufio.Reader, depth int) (Value, error) {
+	if depth > MaxDepth {
+		return Value{}, ErrDepth
 	}
-	if v.Text = ""; n < 0 {
-		v.Null = true
-		return v, nil
+	h, err := ReadHeader(r, MaxLength)
+	if depth > 0 {
+		err = Truncated(err)
 	}
-	b := make([]byte, n+2)
-	if _, err := io.ReadFull(r, b); err != nil {
+	v := Value{Kind: h.Kind, Null: h.Len < 0}
+	switch {
+	case err != nil || v.Null:
 		return v, err
+	case isBulk(v.Kind):
+		body, err := ReadBody(r, h.Len)
+		v.Text = string(body)
+		return v, err
+	case !v.IsAggregate() && v.Kind != '|':
+		v.Text = string(h.Text)
 	}
-	if b[n] != '\r' || b[n+1] != '\n' {
-		return v, errors.New("bulk without its end")
-	}
-	v.Text = string(b[:n])
-	return v, nil
-}
-
-func readAggregate(r *bufio.Reader, v Value) (Value, error) {
-	n, err := strconv.Atoi(v.Text)
-	if err != nil || n > maxElems {
-		return v, fmt.Errorf("aggregate length %q", v.Text)
-	}
-	if v.Text = ""; n < 0 {
-		v.Null = true
-		return v, nil
-	}
-	if v.Kind == '%' || v.Kind == '|' {
-		n *= 2
-	}
-	for range n {
-		e, err := Read(r)
+	for range h.Len {
+		e, err := read(r, depth+1)
 		if err != nil {
 			return v, err
 		}
 		v.Elems = append(v.Elems, e)
 	}
-	if v.Kind == '|' { // attributes come before the reply that they belong to
-		return Read(r)
+	if v.Kind == '|' { // attributes precede their value
+		return read(r, depth+1)
 	}
 	return v, nil
 }
