@@ -64,7 +64,7 @@ func (a *App) runAsRedis(ctx context.Context, args []string) error {
 			_, err := fmt.Fprintf(a.Out, asRedisUsage, filepath.Base(args[0]))
 			return err
 		case "--test-memory", "--check-system":
-			return fmt.Errorf("%s is not part of evald: test the machine with a tool made for it, such as memtester", rest[0])
+			return fmt.Errorf("%s is not supported: use a dedicated tool such as memtester", rest[0])
 		}
 		if rest[0][:min(1, len(rest[0]))] != "-" {
 			o.ConfigFile, rest = rest[0], rest[1:]
@@ -98,10 +98,10 @@ func parameters(args []string) ([][]string, error) {
 		}
 		words, err := reply.Words(name)
 		if err != nil || len(words) == 0 {
-			return nil, fmt.Errorf("argument %q names no parameter", arg)
+			return nil, fmt.Errorf("argument %q is not a parameter name", arg)
 		}
 		if strings.EqualFold(words[0], "sentinel") {
-			return nil, errors.New("evald is no Sentinel: the nodes of a cluster answer a Sentinel's clients themselves, see docs/cluster.md")
+			return nil, errors.New("Sentinel mode is not supported: cluster nodes answer Sentinel queries, see docs/cluster.md")
 		}
 		complete = len(words) > 1
 		if !complete && strings.EqualFold(words[0], "save") && (i == len(args)-1 || strings.HasPrefix(args[i+1], "--")) {

@@ -18,13 +18,13 @@ import (
 func (a *App) backupCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "backup",
-		Usage: "make a running server write a copy of its store",
-		Description: "The copy is a data directory of its own, made in milliseconds of hard links where the file system has them.\n" +
-			"--keep N removes all but the N newest copies that carry a time in their name, as --to DIR/{time} makes them.",
+		Usage: "back up a running server",
+		Description: "A backup is a complete data directory. It uses hard links where the file system supports them.\n" +
+			"With --to DIR/{time}, --keep N removes all but the N newest timestamped backups.",
 		Flags: append([]cli.Flag{
 			&cli.StringFlag{Name: "addr", Usage: "the server: " + addressForms, Value: defaultAddr},
-			&cli.StringFlag{Name: "to", Usage: "new directory for the copy; {time} stands for the time", Required: true},
-			&cli.IntFlag{Name: "keep", Usage: "keep the `N` newest copies beside it, remove older ones (0: all)"},
+			&cli.StringFlag{Name: "to", Usage: "new directory for the backup; {time} expands to a timestamp", Required: true},
+			&cli.IntFlag{Name: "keep", Usage: "keep only the `N` newest backups in the parent directory (0: all)"},
 		}, accessFlags()...),
 		Action: func(c *cli.Context) error {
 			if err := noArgs(c); err != nil {
@@ -120,13 +120,13 @@ func (a *App) checkStore(dir string) error {
 func (a *App) printReport(dir string, r StoreReport) error {
 	fmt.Fprintf(a.Out, "%d tables, %d rows, %d keys\n", r.Tables, r.Rows, r.Keys)
 	if r.Entries > 0 {
-		fmt.Fprintf(a.Out, "%d entries in the log of the cluster, whose rows are not counted\n", r.Entries)
+		fmt.Fprintf(a.Out, "%d entries in the Raft log, whose rows are not counted\n", r.Entries)
 	}
 	for _, f := range r.Faults {
 		fmt.Fprintln(a.Out, "damaged: "+f)
 	}
 	if len(r.Faults) > 0 {
-		return fmt.Errorf("check: %s is damaged in %d places", dir, len(r.Faults))
+		return fmt.Errorf("check: %s is corrupt in %d places", dir, len(r.Faults))
 	}
 	fmt.Fprintln(a.Out, "intact")
 	return nil

@@ -21,14 +21,14 @@ import (
 func (a *App) checkCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "check",
-		Usage:     "find mistakes in a folder of functions, or damage in a store that no server is using",
+		Usage:     "lint a directory of functions, or verify the store of a stopped server",
 		ArgsUsage: "[DIR | FILE.lua ...]",
-		Description: "Functions and scripts are read, not run: misspelt names, wrong numbers of arguments, commands that do not exist,\n" +
-			"keys that are not declared and more. \"-- check: ignore RULE\" on a line switches a rule off there.\n" +
-			"Of a store every checksum and every row is verified. The exit code is 1 if anything is wrong.",
+		Description: "Lua code is checked statically for undefined names, wrong argument counts, unknown commands,\n" +
+			"undeclared keys and more. \"-- check: ignore RULE\" disables a rule on its line.\n" +
+			"For a store, every checksum and row is verified. The exit code is 1 if a problem is found.",
 		Flags: []cli.Flag{
-			&cli.BoolFlag{Name: "redis", Usage: "functions: what Redis 7.0 does not have is a mistake, too"},
-			&cli.BoolFlag{Name: "json", Usage: "functions: print a JSON object for each mistake"},
+			&cli.BoolFlag{Name: "redis", Usage: "functions: also report features that Redis 7.0 lacks"},
+			&cli.BoolFlag{Name: "json", Usage: "functions: print a JSON object for each problem"},
 		},
 		Action: func(c *cli.Context) error {
 			paths := c.Args().Slice()
@@ -158,17 +158,17 @@ func (a *App) checkSources(files []sourceFile, redis, asJSON bool) error {
 		}
 	}
 	if wrong > 0 {
-		return fmt.Errorf("%s in %d of %s", number(wrong, "mistake"), len(broken), number(len(files), "file"))
+		return fmt.Errorf("%s in %d of %s", number(wrong, "problem"), len(broken), number(len(files), "file"))
 	}
 	if asJSON {
 		return nil
 	}
-	fmt.Fprintf(a.Out, "%s, no mistake\n", number(len(files), "file"))
+	fmt.Fprintf(a.Out, "%s, no problems\n", number(len(files), "file"))
 	if warnings > 0 {
 		fmt.Fprintln(a.Out, number(warnings, "warning"))
 	}
 	if extensions > 0 {
-		fmt.Fprintf(a.Out, "Redis 7.0 lacks what is used in %s: --redis shows it\n", number(extensions, "place"))
+		fmt.Fprintf(a.Out, "Redis 7.0 lacks features used in %s: --redis lists them\n", number(extensions, "place"))
 	}
 	return nil
 }

@@ -115,7 +115,7 @@ func refuseUnknown(c *cli.Context) error {
 	if !c.Args().Present() {
 		return cli.ShowSubcommandHelp(c)
 	}
-	return fmt.Errorf("no command %q, see %s --help", c.Args().First(), strings.TrimSpace(c.Command.HelpName))
+	return fmt.Errorf("unknown command %q, see %s --help", c.Args().First(), strings.TrimSpace(c.Command.HelpName))
 }
 
 // noArgs refuses arguments of a command that takes none.

@@ -24,7 +24,7 @@ func (a *App) clusterCommand() *cli.Command {
 		return &cli.Command{Name: name, Usage: usage, Description: description, ArgsUsage: "HOST:PORT", Flags: flags,
 			Action: func(c *cli.Context) error {
 				if c.NArg() != 1 {
-					return fmt.Errorf("%s takes the address of one node, behind the options", name)
+					return fmt.Errorf("%s takes the address of one node, after the options", name)
 				}
 				node := c.Args().First()
 				if _, _, err := net.SplitHostPort(node); err != nil {
@@ -43,9 +43,9 @@ func (a *App) clusterCommand() *cli.Command {
 	}
 	return &cli.Command{
 		Name:  "cluster",
-		Usage: "show a cluster of servers, or change it",
+		Usage: "inspect or change a cluster",
 		Subcommands: []*cli.Command{
-			{Name: "status", Usage: "say which node leads, since when and why, and how far the others are",
+			{Name: "status", Usage: "show the leader, the last election and each follower's lag",
 				Flags: append([]cli.Flag{&cli.BoolFlag{Name: "check", Usage: "exit with code 1 if the cluster has no leader"}}, flags...),
 				Action: func(c *cli.Context) error {
 					if err := noArgs(c); err != nil {
@@ -57,10 +57,10 @@ func (a *App) clusterCommand() *cli.Command {
 					}
 					return a.clusterStatus(c.Context, e, c.Bool("check"))
 				}},
-			change("add", "take a node in",
-				"The node must already run: evald serve --cluster with the addresses of all nodes, its own too.", addNode),
-			change("remove", "do without a node", "Its process may be stopped afterwards. To join again it needs an empty directory.", removeNode),
-			change("failover", "let a node lead", "Writes wait for some milliseconds. None is lost.", failOver),
+			change("add", "add a node to the cluster",
+				"Start the node first: evald serve --cluster with the addresses of all nodes, including its own.", addNode),
+			change("remove", "remove a node from the cluster", "Stop its process afterwards. To rejoin, it needs an empty data directory.", removeNode),
+			change("failover", "transfer leadership to a node", "Writes pause during the transfer. None is lost.", failOver),
 			a.recoverCommand(),
 		},
 	}
@@ -83,9 +83,9 @@ func (a *App) clusterStatus(ctx context.Context, e endpoint, check bool) error {
 		}
 	}
 	if info["leader"] == "nobody" {
-		fmt.Fprintln(a.Out, "no node leads: "+info["leader_because"])
+		fmt.Fprintln(a.Out, "no leader: "+info["leader_because"])
 	} else {
-		fmt.Fprintf(a.Out, "%s leads%s: %s\n", info["leader"], leadsSince(info["leader_since"], time.Now()), info["leader_because"])
+		fmt.Fprintf(a.Out, "%s is the leader%s: %s\n", info["leader"], leadsSince(info["leader_since"], time.Now()), info["leader_because"])
 	}
 	for i := 0; info[fmt.Sprint("node", i)] != ""; i++ {
 		addr, state, _ := strings.Cut(info[fmt.Sprint("node", i)], " ")

@@ -52,10 +52,10 @@ func loadCopying(path string, s copying) (_ copying, resumed bool, err error) {
 	}
 	old := copying{path: path}
 	if err := json.Unmarshal(text, &old); err != nil || old.From == "" || old.Cursor == "" || old.DB < 0 {
-		return s, false, fmt.Errorf("%s is not the state of an import", path)
+		return s, false, fmt.Errorf("%s is not an import progress file", path)
 	}
 	if old.From != s.From || old.To != s.To || old.Only != s.Only {
-		return s, false, fmt.Errorf("%s belongs to another copy, from %s to %s", path, old.From, old.To)
+		return s, false, fmt.Errorf("%s belongs to another import, from %s to %s", path, old.From, old.To)
 	}
 	return old, true, nil
 }
@@ -98,7 +98,7 @@ func (a *App) importLive(c *cli.Context, o importOptions, bar *progress) error {
 		if src.slots != nil { // keys of any database may have changed shards
 			state.DB = 0
 		}
-		fmt.Fprintf(a.Err, "%s has been restarted: database %d is read from its start again\n", from.addr, state.DB)
+		fmt.Fprintf(a.Err, "%s has restarted: rescanning database %d\n", from.addr, state.DB)
 		state.Shard, state.Cursor = 0, scanStart
 	}
 	state.RunID = src.runID()
@@ -108,7 +108,7 @@ func (a *App) importLive(c *cli.Context, o importOptions, bar *progress) error {
 	if err := a.copyAll(src, t, &state, bar); err != nil {
 		err = t.stopped(c, errors.Join(err, state.save()))
 		if o.resume != "" {
-			err = fmt.Errorf("%w; the same command goes on from there", err)
+			err = fmt.Errorf("%w; run the same command again to resume", err)
 		}
 		return err
 	}

@@ -77,7 +77,7 @@ func (r *report) coverage(c coverage) {
 			fmt.Fprintf(r.w, "%-*s  %s of %d lines\n", width, r.path(file), r.colour.Green(percent), all)
 			continue
 		}
-		fmt.Fprintf(r.w, "%-*s  %s of %d lines  %s\n", width, r.path(file), r.colour.Yellow(percent), all, r.colour.Dim("not reached: "+missed))
+		fmt.Fprintf(r.w, "%-*s  %s of %d lines  %s\n", width, r.path(file), r.colour.Yellow(percent), all, r.colour.Dim("not covered: "+missed))
 	}
 }
 

@@ -25,13 +25,13 @@ import (
 func (a *App) debugCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "debug",
-		Usage:     "step through a script or function, and see its variables",
+		Usage:     "step through a script or function and inspect its variables",
 		ArgsUsage: "FILE|FUNCTION [KEY...] [, ARG...]",
-		Description: "Keys and arguments are parted by a comma between spaces, as with redis-cli --eval. What the script does is undone\n" +
-			"at the end. Debug where nobody else works: other clients wait meanwhile. Redis debugs files, evald functions too.",
+		Description: "Separate keys from arguments with \" , \", as in redis-cli --eval. Writes are rolled back at the end.\n" +
+			"Use a development server: debugging blocks other clients. Debugging a function requires evald.",
 		Flags: append([]cli.Flag{
 			&cli.StringFlag{Name: "addr", Usage: "the server: " + addressForms, Value: defaultAddr},
-			&cli.BoolFlag{Name: "keep", Usage: "keep what the script does"},
+			&cli.BoolFlag{Name: "keep", Usage: "keep the script's writes"},
 		}, accessFlags()...),
 		Action: func(c *cli.Context) error {
 			if c.NArg() == 0 {
@@ -89,7 +89,7 @@ func (a *App) debug(c *cli.Context) error {
 		return errInterrupted
 	}
 	if err != nil && source == "" && strings.Contains(err.Error(), "Invalid script shebang") {
-		return fmt.Errorf("there is no file %s, and Redis debugs no functions, as evald does", what)
+		return fmt.Errorf("no such file %s, and Redis cannot debug functions", what)
 	}
 	return err
 }
@@ -105,10 +105,10 @@ type debugScreen struct {
 	ended    bool
 }
 
-const debugKeys = `Enter  run this line, then stop     c         run on to the next breakpoint or the end
-b N    break at line N (b -N: not)  e CODE    evaluate Lua, such as e #KEYS
-t      how the script got here      r COMMAND run a command of the server
-w      the whole source             q         stop the script and undo what it did
+const debugKeys = `Enter  run this line, then stop     c         continue to the next breakpoint or the end
+b N    break at line N (-N: clear)  e CODE    evaluate Lua, such as e #KEYS
+t      show the stack trace         r COMMAND run a server command
+w      list the whole source        q         abort the script and roll back
 `
 
 func (d *debugScreen) run(script ...string) error {
@@ -123,7 +123,7 @@ func (d *debugScreen) run(script ...string) error {
 	d.stopped(lines)
 	for {
 		if d.terminal {
-			fmt.Fprint(d.Out, project.Colour(true).Dim("Enter: next line  c: go on  e CODE: evaluate  q: stop  ?: more")+"\ndebug> ")
+			fmt.Fprint(d.Out, project.Colour(true).Dim("Enter: next line  c: continue  e CODE: evaluate  q: stop  ?: more")+"\ndebug> ")
 		}
 		if !d.in.Scan() {
 			return d.in.Err()

@@ -23,21 +23,21 @@ import (
 func (a *App) deployCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "deploy",
-		Usage:     "load the function libraries of a folder into a server, all or none",
+		Usage:     "load a directory's function libraries into a server atomically",
 		ArgsUsage: "[DIR]",
-		Description: "The command shows what it changes. Libraries that only the server has stay. Redis 7 takes them as well,\n" +
-			"and a Redis Cluster gets them on every primary: if one of these refuses, the others go back.",
+		Description: "Prints the changes, and keeps libraries that exist only on the server. Also works with Redis 7.\n" +
+			"On a Redis Cluster it deploys to every primary, and rolls back the others if one refuses.",
 		Flags: append([]cli.Flag{
 			&cli.StringFlag{Name: "addr", Aliases: []string{"to"}, Usage: "the server: " + addressForms},
-			&cli.BoolFlag{Name: "back", Usage: "undo the last deployment: its libraries get the code from before"},
-			&cli.BoolFlag{Name: "versions", Usage: "change nothing, list the versions that the server keeps, with their calls, errors and times"},
+			&cli.BoolFlag{Name: "back", Aliases: []string{"rollback"}, Usage: "roll back the last deployment"},
+			&cli.BoolFlag{Name: "versions", Usage: "list the retained versions with their calls, errors and latency, without deploying"},
 			&cli.BoolFlag{Name: "dry-run", Usage: "only show what would change"},
 			&cli.BoolFlag{Name: "diff", Usage: "show every changed line"},
-			&cli.BoolFlag{Name: "unchecked", Usage: "deploy in spite of mistakes that evald check finds"},
+			&cli.BoolFlag{Name: "unchecked", Usage: "deploy even if evald check finds problems"},
 		}, accessFlags()...),
 		Action: func(c *cli.Context) error {
 			if c.NArg() > 1 {
-				return fmt.Errorf("deploy takes one folder, got %q", c.Args().Slice())
+				return fmt.Errorf("deploy takes one directory, got %q", c.Args().Slice())
 			}
 			dir := c.Args().First()
 			if dir == "" {
@@ -60,7 +60,7 @@ func (a *App) deploy(c *cli.Context, dir string) error {
 		return err
 	}
 	if len(p.Libraries) == 0 {
-		return fmt.Errorf("there is no function library in %s: the first line of one is #!lua name=NAME", dir)
+		return fmt.Errorf("no function library in %s: a library starts with #!lua name=NAME", dir)
 	}
 	e, err := a.server(c, "addr")
 	if err != nil {
@@ -138,7 +138,7 @@ func (a *App) refuseMistakes(p *project.Project, libs []project.File) error {
 	}
 	mistakes = slices.DeleteFunc(mistakes, func(f project.Finding) bool { return f.Warning })
 	if len(mistakes) > 0 {
-		return fmt.Errorf("nothing has changed: %s, which --unchecked ignores", number(len(mistakes), "mistake"))
+		return fmt.Errorf("nothing has changed: %s, which --unchecked ignores", number(len(mistakes), "problem"))
 	}
 	return nil
 }
@@ -202,7 +202,7 @@ func explainRefusal(dir string, libs []project.File, primaries []*deployTarget, 
 		}
 	}
 	if strings.Contains(err.Error(), "user_function:") { // Redis does not say which library it means
-		return fmt.Errorf("%w: evald check --redis shows the place", err)
+		return fmt.Errorf("%w: evald check --redis shows the location", err)
 	}
 	return err
 }

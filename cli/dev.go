@@ -27,18 +27,18 @@ import (
 func (a *App) devCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "dev",
-		Usage:     "serve a folder of functions, and take each change when it is saved",
+		Usage:     "serve a directory of functions and reload them on save",
 		ArgsUsage: "[DIR]",
-		Description: "The server keeps its data in memory, and shows here what redis.log says. A file with an error leaves the\n" +
-			"version before in place. After each change the tests that concern it run, on a server of their own.",
+		Description: "The server runs in memory and prints redis.log output. If a file fails to load, its previous version\n" +
+			"stays active. After each change, the affected tests run on a separate server.",
 		Flags: append([]cli.Flag{
 			&cli.StringFlag{Name: "addr", Usage: "listen on `HOST:PORT`", Value: defaultAddr},
-			&cli.StringFlag{Name: "to", Usage: "load the functions into this server instead of an own one: " + addressForms},
-			&cli.BoolFlag{Name: "no-tests", Usage: "run no tests"},
+			&cli.StringFlag{Name: "to", Usage: "load the functions into an existing server: " + addressForms},
+			&cli.BoolFlag{Name: "no-tests", Usage: "do not run tests"},
 		}, accessFlags()...),
 		Action: func(c *cli.Context) error {
 			if c.NArg() > 1 {
-				return errors.New("dev takes one folder, flags come first")
+				return errors.New("dev takes one directory, flags come first")
 			}
 			d := &dev{app: a, dir: ".", tests: !c.Bool("no-tests"), loaded: map[string]string{}}
 			if c.NArg() == 1 {
@@ -120,7 +120,7 @@ func (d *dev) serve(ctx context.Context, addr string) error {
 		return err
 	}
 	d.serving.Store(p)
-	fmt.Fprintf(d.out, "%s serves %s  %s\n\n", d.colour.Bold(addr), d.dir, d.colour.Dim("Ctrl-C ends it"))
+	fmt.Fprintf(d.out, "%s serves %s  %s\n\n", d.colour.Bold(addr), d.dir, d.colour.Dim("Ctrl-C to stop"))
 	return watchFolder(ctx, d.dir, func() error { return d.update(ctx) })
 }
 
@@ -210,7 +210,7 @@ func (d *dev) load(c *respclient.Client, p *project.Project, changed []project.F
 			fmt.Fprintln(d.out)
 			r.place(d.out, *f)
 			if d.names[lib.Name] {
-				fmt.Fprintln(d.out, d.colour.Dim("the version before goes on serving"))
+				fmt.Fprintln(d.out, d.colour.Dim("the previous version stays active"))
 			}
 			continue
 		}
@@ -223,11 +223,11 @@ func (d *dev) load(c *respclient.Client, p *project.Project, changed []project.F
 			continue
 		}
 		if _, err := c.Do("FUNCTION", "DELETE", name); err != nil {
-			d.say("%s %s stays: %s", d.colour.Yellow("-"), name, err)
+			d.say("%s %s not removed: %s", d.colour.Yellow("-"), name, err)
 			continue
 		}
 		delete(d.names, name)
-		d.say("%s %s is gone", d.colour.Yellow("-"), name)
+		d.say("%s %s removed", d.colour.Yellow("-"), name)
 	}
 	return broken, nil
 }

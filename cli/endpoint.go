@@ -39,12 +39,12 @@ const addressForms = "`HOST:PORT`, the path of a Unix socket or redis[s]://[user
 func accessFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Name: "user", Usage: "log in as `USER`, with the password in the variable REDISCLI_AUTH"},
-		&cli.BoolFlag{Name: "tls", Usage: "speak TLS, as with a rediss:// URL"},
-		&cli.StringFlag{Name: "cacert", Usage: "trust the signers in `FILE`, instead of those that this machine trusts"},
-		&cli.StringFlag{Name: "cert", Usage: "show the server the certificate in `FILE`"},
+		&cli.BoolFlag{Name: "tls", Usage: "use TLS, as with a rediss:// URL"},
+		&cli.StringFlag{Name: "cacert", Usage: "use the CA certificates in `FILE` instead of the system's"},
+		&cli.StringFlag{Name: "cert", Usage: "use the client certificate in `FILE`"},
 		&cli.StringFlag{Name: "key", Usage: "`FILE` with the private key of --cert"},
 		&cli.StringFlag{Name: "sni", Usage: "the host `NAME` that the server's certificate must have"},
-		&cli.BoolFlag{Name: "insecure", Usage: "take any certificate: whoever is between can read and change everything"},
+		&cli.BoolFlag{Name: "insecure", Usage: "skip certificate verification (allows man-in-the-middle attacks)"},
 	}
 }
 
@@ -105,7 +105,7 @@ func trustFlags(c *cli.Context) (*tls.Config, error) {
 	}
 	if cert, key := c.String("cert"), c.String("key"); cert != "" || key != "" {
 		if cert == "" || key == "" {
-			return nil, errors.New("--cert and --key belong together")
+			return nil, errors.New("--cert and --key must be used together")
 		}
 		pair, err := tls.LoadX509KeyPair(cert, key)
 		if err != nil {
@@ -123,7 +123,7 @@ func trustFlags(c *cli.Context) (*tls.Config, error) {
 func parseEndpoint(s string) (endpoint, error) {
 	if !strings.Contains(s, "://") {
 		if network, _ := respclient.Network(s); network == "tcp" && strings.Contains(s, "@") {
-			return endpoint{}, errors.New("a login needs a URL: redis://user:password@host:port") // errors would show s
+			return endpoint{}, errors.New("credentials need a URL: redis://user:password@host:port") // errors would show s
 		}
 		return endpoint{addr: s, db: allDatabases}, nil
 	}
@@ -139,7 +139,7 @@ func parseEndpoint(s string) (endpoint, error) {
 	}
 	if path := strings.Trim(u.Path, "/"); path != "" {
 		if e.db, err = strconv.Atoi(path); err != nil || e.db < 0 {
-			return endpoint{}, errors.New("what follows the host in the URL is not the number of a database") // but perhaps a password
+			return endpoint{}, errors.New("the URL's path is not a database number") // but perhaps a password
 		}
 	}
 	return e, nil

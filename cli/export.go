@@ -18,12 +18,12 @@ func (a *App) exportCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "export",
 		Usage: "write the keys of a running server to an RDB file, which Redis loads as its dump.rdb",
-		Description: "Redis 7.0 and later load the file; if hashes with expiring fields are among the keys, Redis 7.4 and later.\n" +
-			"The server is read with SCAN: what changes meanwhile may be in the file or not.\n" +
+		Description: "Requires Redis 7.0 or later to load, or 7.4 if any hash field has a TTL.\n" +
+			"The export uses SCAN and is not a snapshot: concurrent writes may be missed.\n" +
 			"For a node of a Redis Cluster, all primaries are read.",
 		Flags: append([]cli.Flag{
-			&cli.StringFlag{Name: "addr", Usage: "the server: " + addressForms + "; with /N at its end only database N", Value: defaultAddr},
-			&cli.StringFlag{Name: "rdb", Usage: "the `FILE` to write; {time} at its end stands for the time",
+			&cli.StringFlag{Name: "addr", Usage: "the server: " + addressForms + "; append /N to export only database N", Value: defaultAddr},
+			&cli.StringFlag{Name: "rdb", Usage: "the `FILE` to write; a trailing {time} expands to a timestamp",
 				Required: true},
 			&cli.BoolFlag{Name: "replace", Usage: "overwrite the file"},
 		}, accessFlags()...),
@@ -49,7 +49,7 @@ func (a *App) export(c *cli.Context, path string) error {
 		return err
 	}
 	if _, err := os.Stat(path); err == nil && !c.Bool("replace") {
-		return fmt.Errorf("%s exists already (--replace overwrites)", path)
+		return fmt.Errorf("%s already exists (--replace overwrites)", path)
 	}
 	src, err := openDataset(c.Context, e)
 	if err != nil {

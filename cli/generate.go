@@ -19,15 +19,15 @@ import (
 func (a *App) generateCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "generate",
-		Usage:     "write a typed client of the functions in a folder, from the comments above them",
+		Usage:     "generate a typed client from the header comments of a directory's functions",
 		ArgsUsage: strings.Join(generate.Languages(), "|") + " [DIR]",
-		Description: "Without a folder the functions are those of the pattern library. A comment names every key, argument and value\n" +
-			"of the reply; `evald scripts show lock_acquire` has an example.",
-		Flags: []cli.Flag{&cli.StringFlag{Name: "out", Usage: "write to `FILE`, and not to standard output"}},
+		Description: "Without a directory, generates a client for the pattern library. A header declares the keys, arguments\n" +
+			"and reply; `evald scripts show lock_acquire` prints an example.",
+		Flags: []cli.Flag{&cli.StringFlag{Name: "out", Usage: "write to `FILE` instead of standard output"}},
 		Action: func(c *cli.Context) error {
 			args := c.Args().Slice()
 			if len(args) < 1 || len(args) > 2 {
-				return fmt.Errorf("generate takes a language (%s) and a folder", strings.Join(generate.Languages(), ", "))
+				return fmt.Errorf("generate takes a language (%s) and a directory", strings.Join(generate.Languages(), ", "))
 			}
 			libs, err := a.described(args[1:])
 			if err != nil {
@@ -64,7 +64,7 @@ func (a *App) described(dir []string) ([]generate.Library, error) {
 			return nil, fmt.Errorf("%s:%w", file, err)
 		}
 		for _, name := range bare {
-			fmt.Fprintf(a.Err, "%s: %s is left out: there is no comment -- @name %s above it\n", file, name, name)
+			fmt.Fprintf(a.Err, "%s: skipping %s: it has no -- @name %s header\n", file, name, name)
 		}
 		if len(functions) > 0 {
 			libs = append(libs, generate.Library{Name: lib.Name, Functions: functions})

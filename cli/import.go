@@ -18,17 +18,17 @@ func (a *App) importCommand() *cli.Command {
 		Name:      "import",
 		Usage:     "copy an RDB file, or the keys of a running Redis, to a running server",
 		ArgsUsage: "[FILE.rdb]",
-		Description: "Keys come with their expiry, and function libraries with them. A file is checked as a whole before anything is written.\n" +
-			"A running server is read with SCAN: what changes during the copy may be in it or not. Servers are HOST:PORT or\n" +
+		Description: "Copies keys, TTLs and function libraries. A file is fully verified before anything is written.\n" +
+			"A running server is read with SCAN, so concurrent writes may be missed. Servers are HOST:PORT or\n" +
 			"redis[s]://[user:password@]host[:port].",
 		Flags: append([]cli.Flag{
-			&cli.StringFlag{Name: "addr", Aliases: []string{"to"}, Usage: "the server that gets the keys: " + addressForms, Value: defaultAddr},
-			&cli.StringFlag{Name: "from", Usage: "the server to copy from, whose login stands in its URL; with /N at its end only database N"},
+			&cli.StringFlag{Name: "addr", Aliases: []string{"to"}, Usage: "the target server: " + addressForms, Value: defaultAddr},
+			&cli.StringFlag{Name: "from", Usage: "the source server, with any credentials in its URL; append /N to import only database N"},
 			&cli.IntFlag{Name: "db", Usage: "only database `N`, without function libraries", Value: allDatabases,
 				DefaultText: "all"},
 			&cli.BoolFlag{Name: "replace", Usage: "overwrite keys and libraries that exist"},
-			&cli.BoolFlag{Name: "check", Usage: "only verify the file, every value in it too; no server is needed"},
-			&cli.StringFlag{Name: "resume", Usage: "keep in `FILE` how far a copy has come, and go on from there if it exists"},
+			&cli.BoolFlag{Name: "check", Usage: "only verify the file and its values; no server is needed"},
+			&cli.StringFlag{Name: "resume", Usage: "record progress in `FILE`, and resume from it if it exists"},
 		}, accessFlags()...),
 		Action: a.runImport,
 	}
@@ -236,7 +236,7 @@ func (a *App) importFile(c *cli.Context, path string, o importOptions, bar *prog
 	if err := t.finish(err); err != nil {
 		return t.stopped(c, err)
 	}
-	_, err = fmt.Fprintf(a.Out, "%d keys and %d function libraries written, %d expired keys left out\n", t.keys,
+	_, err = fmt.Fprintf(a.Out, "%d keys and %d function libraries written, %d expired keys skipped\n", t.keys,
 		libraries, expired)
 	return err
 }

@@ -184,8 +184,8 @@ func (s *sharedServer) prepare(ctx context.Context) (findings []project.Finding,
 		case len(there.Array()) == 0:
 			s.added = append(s.added, lib.Name)
 		case !strings.Contains(there.String(), lib.Source):
-			return nil, fmt.Errorf("%s has another library %s, which the tests would replace: use a server of their own, or remove it "+
-				"with FUNCTION DELETE %s", s.addr, lib.Name, lib.Name)
+			return nil, fmt.Errorf("%s has another library %s, which the tests would replace: use a dedicated server, or "+
+				"remove it with FUNCTION DELETE %s", s.addr, lib.Name, lib.Name)
 		}
 	}
 	return loadProject(c, &project.Project{Dir: s.project.Dir, Libraries: libraries})

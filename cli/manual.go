@@ -34,10 +34,10 @@ _evald "$@"
 func (a *App) completionCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "completion",
-		Usage:     "print the completion of commands for bash, zsh or fish",
+		Usage:     "print a completion script for bash, zsh or fish",
 		ArgsUsage: "SHELL",
-		Description: "source <(evald completion bash) turns it on in the present shell.\n" +
-			"A package installs it for all.",
+		Description: "source <(evald completion bash) enables completion in the current shell.\n" +
+			"The Debian package installs it system-wide.",
 		Action: func(c *cli.Context) error {
 			if c.NArg() != 1 {
 				return fmt.Errorf("completion takes one shell: bash, zsh or fish")
@@ -52,7 +52,7 @@ func (a *App) completionCommand() *cli.Command {
 			case "fish":
 				text, err = c.App.ToFishCompletion()
 			default:
-				err = fmt.Errorf("no completion for %q: there is one for bash, zsh and fish", shell)
+				err = fmt.Errorf("no completion for %q: use bash, zsh or fish", shell)
 			}
 			if err != nil {
 				return err
@@ -66,7 +66,7 @@ func (a *App) completionCommand() *cli.Command {
 func (a *App) manualCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "manual",
-		Usage: "print the manual page, for man",
+		Usage: "print the man page",
 		Action: func(c *cli.Context) error {
 			if err := noArgs(c); err != nil {
 				return err

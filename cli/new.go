@@ -14,7 +14,7 @@ import (
 func (a *App) newCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "new",
-		Usage:     "make a folder with a function, its tests and a README",
+		Usage:     "create a project with a function, its tests and a README",
 		ArgsUsage: "NAME",
 		Action: func(c *cli.Context) error {
 			if c.NArg() != 1 {

@@ -22,13 +22,13 @@ import (
 func (a *App) profileCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "profile",
-		Usage:     "show which lines of a script or function take the time",
+		Usage:     "profile a script or function line by line",
 		ArgsUsage: "NAME",
-		Description: "NAME is a function, a command of a library or the SHA1 of a script. The command watches its calls for a while,\n" +
-			"by clients that go on as ever, and then prints the source with the time and calls of each line.",
+		Description: "NAME is a function, a custom command or a script's SHA1. Samples live calls, then prints the source\n" +
+			"with the time and call count of each line.",
 		Flags: append([]cli.Flag{
 			&cli.StringFlag{Name: "addr", Usage: "the server: " + addressForms, Value: defaultAddr},
-			&cli.DurationFlag{Name: "for", Usage: "watch for this `TIME`; Ctrl-C ends it earlier", Value: 10 * time.Second},
+			&cli.DurationFlag{Name: "for", Usage: "profile for this `TIME`; Ctrl-C stops early", Value: 10 * time.Second},
 		}, accessFlags()...),
 		Action: func(c *cli.Context) error {
 			if c.NArg() != 1 {
@@ -62,7 +62,7 @@ func (a *App) profile(c *cli.Context, name string) error {
 	if _, err := conn.Do("SCRIPT", "PROFILE", name, "ON"); err != nil {
 		return err
 	}
-	fmt.Fprintf(a.Err, "watching the calls of %s for %v\n", name, c.Duration("for"))
+	fmt.Fprintf(a.Err, "profiling %s for %v\n", name, c.Duration("for"))
 	select {
 	case <-time.After(c.Duration("for")):
 	case <-c.Context.Done():
@@ -89,7 +89,7 @@ func profiledSource(c *respclient.Client, name string) (string, error) {
 	}
 	v, err := c.Do("FUNCTION", "LIST", "WITHCODE", "ALL")
 	if err != nil && strings.Contains(err.Error(), "Unknown argument") {
-		return "", errors.New("the server is a Redis, and only evald profiles")
+		return "", errors.New("profiling requires evald, and the server is Redis")
 	}
 	if err != nil {
 		return "", err
@@ -129,7 +129,7 @@ func writeProfile(w io.Writer, name, source string, report resp.Value) error {
 		l := profiledLine{runs: f["runs"].String(), calls: f["calls"].String()}
 		var err error
 		if l.usec, err = strconv.ParseFloat(f["usec"].String(), 64); err != nil {
-			return fmt.Errorf("the server's report is not understood: %w", err)
+			return fmt.Errorf("cannot parse the server's report: %w", err)
 		}
 		total += l.usec
 		lines[f["line"].Integer()] = l

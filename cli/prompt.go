@@ -29,10 +29,10 @@ import (
 func (a *App) promptCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "cli",
-		Usage:     "send commands to a server: one, from a prompt, or piped in line by line",
+		Usage:     "send commands from the arguments, an interactive prompt or standard input",
 		ArgsUsage: "[COMMAND [ARG...]]",
-		Description: "The options are those of redis-cli, and so are the outputs and exit codes. Options stand before the command.\n" +
-			"At the prompt, help explains it, and the Tab key completes.",
+		Description: "Options, output and exit codes follow redis-cli. Options come before the command.\n" +
+			"At the prompt, type help for help and press Tab to complete.",
 		HideHelp: true, // its -h would stand in the way of the host's
 		Flags:    slices.Concat(serverOptions(), accessFlags(), commandOptions(), reportOptions(), refusedOptions()),
 		Action:   a.runPrompt,
@@ -48,10 +48,10 @@ func serverOptions() []cli.Flag {
 		&cli.StringFlag{Name: "s", Usage: "the `PATH` of the server's Unix socket"},
 		&cli.StringFlag{Name: "a", Aliases: []string{"pass"}, Usage: "log in with `PASSWORD`; REDISCLI_AUTH keeps it out of the shell's history"},
 		&cli.BoolFlag{Name: "askpass", Usage: "ask for the password"},
-		&cli.BoolFlag{Name: "no-auth-warning", Usage: "accepted: there is no warning, because ps does not show the password of -a"},
+		&cli.BoolFlag{Name: "no-auth-warning", Usage: "accepted for compatibility; the password of -a is hidden from ps"},
 		&cli.IntFlag{Name: "n", Usage: "use database `N`"},
-		&cli.BoolFlag{Name: "2", Usage: "speak RESP2 (default, except with --json)"},
-		&cli.BoolFlag{Name: "3", Usage: "speak RESP3: replies have maps, sets and doubles"},
+		&cli.BoolFlag{Name: "2", Usage: "use RESP2 (default, except with --json)"},
+		&cli.BoolFlag{Name: "3", Usage: "use RESP3: replies have maps, sets and doubles"},
 		&cli.BoolFlag{Name: "c", Usage: "follow a cluster's redirections to other nodes"},
 	}
 }
@@ -59,23 +59,23 @@ func serverOptions() []cli.Flag {
 // commandOptions are about the command and its replies.
 func commandOptions() []cli.Flag {
 	return []cli.Flag{
-		&cli.IntFlag{Name: "r", Usage: "send the command `N` times, -1 for ever"},
-		&cli.Float64Flag{Name: "i", Usage: "wait `SECONDS` between two of these, or between two rounds of a report"},
+		&cli.IntFlag{Name: "r", Usage: "send the command `N` times, -1 forever"},
+		&cli.Float64Flag{Name: "i", Usage: "wait `SECONDS` between repetitions or reports"},
 		&cli.BoolFlag{Name: "x", Usage: "take the last argument from standard input"},
-		&cli.StringFlag{Name: "X", Usage: "take the argument that is written `TAG` from standard input"},
-		&cli.BoolFlag{Name: "quoted-input", Usage: `read escapes in the arguments: '"\x00"'`},
+		&cli.StringFlag{Name: "X", Usage: "replace the argument `TAG` with standard input"},
+		&cli.BoolFlag{Name: "quoted-input", Usage: `interpret escapes in the arguments: '"\x00"'`},
 		&cli.StringFlag{Name: "eval", Usage: "run the script in `FILE`; the arguments are its keys, a comma, and its arguments"},
 		&cli.BoolFlag{Name: "ldb", Usage: "debug the script of --eval: it stops at its first line"},
-		&cli.BoolFlag{Name: "ldb-sync-mode", Usage: "the same, but other clients wait and what the script writes stays"},
-		&cli.BoolFlag{Name: "e", Usage: "end with exit code 1 if the server refuses a command"},
-		&cli.BoolFlag{Name: "raw", Usage: "print the bytes of replies (default unless standard output is a terminal)"},
+		&cli.BoolFlag{Name: "ldb-sync-mode", Usage: "like --ldb, but block other clients and keep the script's writes"},
+		&cli.BoolFlag{Name: "e", Usage: "exit with code 1 on an error reply"},
+		&cli.BoolFlag{Name: "raw", Usage: "print raw replies (default unless standard output is a terminal)"},
 		&cli.BoolFlag{Name: "no-raw", Usage: "print replies with their types (default on a terminal)"},
-		&cli.BoolFlag{Name: "csv", Usage: "print replies as lines with commas"},
+		&cli.BoolFlag{Name: "csv", Usage: "print replies as CSV"},
 		&cli.BoolFlag{Name: "json", Usage: "print replies as JSON"},
 		&cli.BoolFlag{Name: "quoted-json", Usage: "print replies as JSON in ASCII, with other bytes as \\xHH"},
 		&cli.StringFlag{Name: "d", Usage: "print `TEXT` between the elements of a raw reply", Value: "\n", DefaultText: "a new line"},
 		&cli.StringFlag{Name: "D", Usage: "print `TEXT` after each raw reply", Value: "\n", DefaultText: "a new line"},
-		&cli.StringFlag{Name: "show-pushes", Usage: "`yes` or no: print messages of RESP3 that no command asked for (default on a terminal)"},
+		&cli.StringFlag{Name: "show-pushes", Usage: "`yes` or no: print RESP3 push messages (default on a terminal)"},
 		&cli.BoolFlag{Name: "help", Usage: "show this help"},
 		&cli.BoolFlag{Name: "version", Aliases: []string{"v"}, Usage: "print the version"},
 	}
@@ -86,16 +86,16 @@ func reportOptions() []cli.Flag {
 	return []cli.Flag{
 		&cli.BoolFlag{Name: "scan", Usage: "list the keys"},
 		&cli.BoolFlag{Name: "bigkeys", Usage: "find the keys with the most elements"},
-		&cli.BoolFlag{Name: "memkeys", Usage: "find the keys that take the most memory"},
-		&cli.StringFlag{Name: "memkeys-samples", Usage: "weigh `N` elements of each key, 0 for all"},
-		&cli.BoolFlag{Name: "hotkeys", Usage: "find the keys with the most accesses, under a maxmemory-policy with lfu"},
+		&cli.BoolFlag{Name: "memkeys", Usage: "find the keys that use the most memory"},
+		&cli.StringFlag{Name: "memkeys-samples", Usage: "sample `N` elements of each key, 0 for all"},
+		&cli.BoolFlag{Name: "hotkeys", Usage: "find the most accessed keys (requires an LFU maxmemory-policy)"},
 		&cli.StringFlag{Name: "pattern", Usage: "visit only the keys that match `PATTERN`"},
-		&cli.StringFlag{Name: "quoted-pattern", Usage: "the same, with escapes: '\"\\x00*\"'"},
+		&cli.StringFlag{Name: "quoted-pattern", Usage: "like --pattern, with escapes: '\"\\x00*\"'"},
 		&cli.BoolFlag{Name: "stat", Usage: "print the server's load each second"},
-		&cli.BoolFlag{Name: "latency", Usage: "measure how long the server takes to answer"},
-		&cli.BoolFlag{Name: "latency-history", Usage: "the same, with a new line every 15 seconds"},
-		&cli.BoolFlag{Name: "pipe", Usage: "send standard input, which has commands in the server's protocol, and count the replies"},
-		&cli.IntFlag{Name: "pipe-timeout", Usage: "wait `SECONDS` for the last of these, 0 for ever", Value: 30},
+		&cli.BoolFlag{Name: "latency", Usage: "measure the server's latency"},
+		&cli.BoolFlag{Name: "latency-history", Usage: "like --latency, with a new line every 15 seconds"},
+		&cli.BoolFlag{Name: "pipe", Usage: "send raw RESP from standard input and count the replies"},
+		&cli.IntFlag{Name: "pipe-timeout", Usage: "wait `SECONDS` for the last reply of --pipe, 0 for no timeout", Value: 30},
 	}
 }
 
@@ -109,11 +109,11 @@ func instead() map[string]string {
 		"functions-rdb":     "use FUNCTION DUMP, or evald export for everything",
 		"lru-test":          "use evald bench",
 		"latency-dist":      "use --latency, or the histograms of LATENCY HISTOGRAM",
-		"intrinsic-latency": "use a tool for the machine, such as cyclictest",
+		"intrinsic-latency": "use a system tool such as cyclictest",
 		"cacertdir":         "put the certificates into one file, for --cacert",
 		"tls-ciphers":       "the server chooses the ciphers",
 		"tls-ciphersuites":  "the server chooses the ciphers",
-		"verbose":           "there is nothing more to tell",
+		"verbose":           "there is no verbose output",
 	}
 }
 
@@ -136,7 +136,7 @@ func (a *App) runPrompt(c *cli.Context) error {
 	}
 	for name, text := range instead() {
 		if c.IsSet(name) {
-			return fmt.Errorf("--%s is not offered: %s", name, text)
+			return fmt.Errorf("--%s is not supported: %s", name, text)
 		}
 	}
 	o, err := a.promptOptions(c)
@@ -274,7 +274,7 @@ func terminal(file int) (line.Terminal, error) {
 func (a *App) promptServer(c *cli.Context) (prompt.Server, error) {
 	if c.IsSet("h") || c.IsSet("p") || c.IsSet("s") {
 		if c.IsSet("addr") {
-			return prompt.Server{}, errors.New("--addr has the host and the port: leave -h, -p and -s out")
+			return prompt.Server{}, errors.New("--addr cannot be combined with -h, -p or -s")
 		}
 		host, port, _ := net.SplitHostPort(defaultAddr)
 		if c.IsSet("h") {
@@ -358,7 +358,7 @@ func (a *App) promptArguments(c *cli.Context, args []string) ([]string, error) {
 	}
 	i := slices.Index(args, tag)
 	if i < 0 {
-		return nil, fmt.Errorf("no argument is %q, for which standard input is to stand", tag)
+		return nil, fmt.Errorf("no argument matches the -X tag %q", tag)
 	}
 	args[i] = string(text)
 	return args, nil

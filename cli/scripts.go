@@ -21,7 +21,7 @@ func (a *App) scriptsCommand() *cli.Command {
 		Subcommands: []*cli.Command{
 			{
 				Name:  "list",
-				Usage: "print name, keys, arguments and purpose of each",
+				Usage: "print each function's name, keys, arguments and purpose",
 				Action: func(c *cli.Context) error {
 					if err := noArgs(c); err != nil {
 						return err

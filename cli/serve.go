@@ -43,8 +43,8 @@ func (a *App) serveCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "serve",
 		Usage: "run the server",
-		Description: "Flags win over EVALD_* variables, these over the configuration file, this over the defaults.\n" +
-			"EVALD_MAXMEMORY_POLICY=noeviction sets the parameter maxmemory-policy; any parameter is set this way.",
+		Description: "Precedence: flags, EVALD_* variables, the configuration file, defaults.\n" +
+			"Every parameter has a variable: EVALD_MAXMEMORY_POLICY=noeviction sets maxmemory-policy.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "addr", Usage: "listen on `HOST:PORT`", Value: defaultAddr,
 				EnvVars: []string{"EVALD_ADDR"}},
@@ -52,11 +52,11 @@ func (a *App) serveCommand() *cli.Command {
 				EnvVars: []string{"EVALD_UNIXSOCKET"}},
 			&cli.StringFlag{Name: "dir", Usage: "keep the data in `DIR`", Value: "./data",
 				EnvVars: []string{"EVALD_DIR"}},
-			&cli.StringFlag{Name: "appendfsync", Usage: "when a write is on disk: always (before its reply), everysec or no", DefaultText: "always",
+			&cli.StringFlag{Name: "appendfsync", Usage: "when to fsync writes: always (before the reply), everysec or no", DefaultText: "always",
 				EnvVars: []string{"EVALD_APPENDFSYNC"}},
-			&cli.StringFlag{Name: "cluster", Usage: "be a node of the cluster with these `ADDRESSES`: a:6379,b:6379,c:6379, the same on all",
+			&cli.StringFlag{Name: "cluster", Usage: "run as a cluster node; `ADDRESSES` is the same on every node: a:6379,b:6379,c:6379",
 				EnvVars: []string{"EVALD_CLUSTER"}},
-			&cli.BoolFlag{Name: "rejoin", Usage: "with --cluster: forget this node's data, and copy them from the others"},
+			&cli.BoolFlag{Name: "rejoin", Usage: "with --cluster: discard this node's data and fetch a snapshot from the cluster"},
 			&cli.BoolFlag{Name: "in-memory", Usage: "keep nothing on disk: everything is lost when the server stops",
 				EnvVars: []string{"EVALD_IN_MEMORY"}},
 			&cli.StringFlag{Name: "config", Usage: "read parameters from `FILE`, in redis.conf syntax",
@@ -146,7 +146,7 @@ func (a *App) serveOptions(c *cli.Context) (ServeOptions, error) {
 			o.Addr = ""
 		}
 		if o.InMemory {
-			return o, errors.New("--cluster and --in-memory exclude each other: a node must not forget what it has told the others")
+			return o, errors.New("--cluster cannot be combined with --in-memory: Raft requires durable storage")
 		}
 	}
 	return o, nil

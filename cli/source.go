@@ -128,7 +128,7 @@ func (s *source) page(cursor string, visit func(RDBEntry) error) (next string, e
 	}
 	reply := v.Array()
 	if len(reply) != 2 {
-		return "", s.wrap(errors.New("SCAN gave no cursor and keys"))
+		return "", s.wrap(errors.New("malformed reply to SCAN"))
 	}
 	keys := reply[1].Array()
 	for _, k := range keys {

@@ -32,18 +32,18 @@ const (
 func (a *App) testCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "test",
-		Usage:     "run the tests of a folder of functions: *_test.lua",
+		Usage:     "run a directory's *_test.lua files",
 		ArgsUsage: "[DIR | FILE_test.lua]",
 		Description: "The tests run on a server inside this process. The exit code is 0 if all pass, 1 if one fails, and 2 if\n" +
-			"they cannot run. docs/functions.md tells how to write them.",
+			"they cannot run. See docs/functions.md.",
 		Flags: append([]cli.Flag{
 			&cli.StringFlag{Name: "run", Usage: "run only the tests whose name matches `REGEXP`"},
-			&cli.BoolFlag{Name: "watch", Usage: "run them again whenever a file is saved"},
-			&cli.BoolFlag{Name: "coverage", Usage: "show which lines no test has reached"},
-			&cli.StringFlag{Name: "lcov", Usage: "write the coverage to `FILE`, for editors and CI"},
-			&cli.StringFlag{Name: "junit", Usage: "write the results to `FILE`, for CI"},
-			&cli.StringFlag{Name: "redis", Usage: "run them on this server, an empty one: " + addressForms},
-			&cli.DurationFlag{Name: "timeout", Usage: "how long one test may take", Value: luatest.DefaultTimeout},
+			&cli.BoolFlag{Name: "watch", Usage: "rerun the tests when a file is saved"},
+			&cli.BoolFlag{Name: "coverage", Usage: "report line coverage"},
+			&cli.StringFlag{Name: "lcov", Usage: "write LCOV coverage to `FILE`"},
+			&cli.StringFlag{Name: "junit", Usage: "write JUnit XML results to `FILE`"},
+			&cli.StringFlag{Name: "redis", Usage: "run the tests on this server, which must be empty: " + addressForms},
+			&cli.DurationFlag{Name: "timeout", Usage: "timeout for each test", Value: luatest.DefaultTimeout},
 		}, accessFlags()...),
 		Action: func(c *cli.Context) error {
 			t, err := a.testRun(c)
@@ -74,7 +74,7 @@ func (a *App) testRun(c *cli.Context) (*testRun, error) {
 	t := &testRun{app: a, dir: ".", coverage: c.Bool("coverage"), lcov: c.String("lcov"), junit: c.String("junit")}
 	t.options.Timeout = c.Duration("timeout")
 	if c.NArg() > 1 {
-		return nil, fmt.Errorf("test takes one folder or file")
+		return nil, fmt.Errorf("test takes one directory or file")
 	}
 	if c.NArg() == 1 {
 		t.dir = c.Args().First()
@@ -82,7 +82,7 @@ func (a *App) testRun(c *cli.Context) (*testRun, error) {
 			t.dir, t.file = filepath.Split(t.dir)
 			t.dir = filepath.Clean(t.dir)
 		} else if project.IsLua(t.dir) {
-			return nil, fmt.Errorf("%s is no test: these are in files called NAME%s", t.dir, project.TestSuffix)
+			return nil, fmt.Errorf("%s is not a test file: the name must end in %s", t.dir, project.TestSuffix)
 		}
 	}
 	if name := c.String("run"); name != "" {
@@ -94,7 +94,7 @@ func (a *App) testRun(c *cli.Context) (*testRun, error) {
 	}
 	if c.String("redis") != "" {
 		if t.coverage || t.lcov != "" {
-			return nil, errors.New("--redis and --coverage exclude each other: only a server of their own tells which lines run")
+			return nil, errors.New("--redis cannot be combined with --coverage: coverage requires the built-in server")
 		}
 		e, err := a.server(c, "redis")
 		if err != nil {
@@ -117,14 +117,14 @@ func (t *testRun) run(ctx context.Context) error {
 		tests = slices.DeleteFunc(slices.Clone(tests), func(f project.File) bool { return f.Path != t.file })
 	}
 	if len(tests) == 0 {
-		return exitCode{testsBroken, fmt.Errorf("no tests in %s: their files are called NAME%s", t.dir, project.TestSuffix)}
+		return exitCode{testsBroken, fmt.Errorf("no tests in %s: test file names end in %s", t.dir, project.TestSuffix)}
 	}
 	r := &report{w: t.app.Out, colour: project.Colour(isTerminal(t.app.Out)), project: p, single: len(tests) == 1}
 	if err := t.on(ctx, p, tests, r); err != nil {
 		return exitCode{testsBroken, err}
 	}
 	if len(r.results) == 0 {
-		return exitCode{testsBroken, fmt.Errorf("no test has a name that --run %s matches", t.options.Only)}
+		return exitCode{testsBroken, fmt.Errorf("no test matches --run %s", t.options.Only)}
 	}
 	if !slices.ContainsFunc(r.results, func(t luatest.Result) bool { return !withoutTests(t) }) {
 		return exitCode{testsBroken, fmt.Errorf("%s has no tests: add test('name', function() ... end)", r.path(tests[0].Path))}
@@ -174,7 +174,7 @@ func (t *testRun) on(ctx context.Context, p *project.Project, tests []project.Fi
 	}
 	if len(findings) > 0 {
 		r.refused(findings)
-		return errors.New("nothing was tested: the server does not take every library")
+		return errors.New("nothing was tested: a library failed to load")
 	}
 	o := t.options
 	o.Tests, o.Done, o.Print = tests, r.done, r.print

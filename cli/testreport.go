@@ -95,7 +95,7 @@ func (r *report) line(t luatest.Result) {
 func (r *report) fail(t luatest.Result) {
 	name := t.Name
 	if name == "" {
-		name = "the file does not run"
+		name = "the file failed to load"
 	}
 	if !r.single {
 		name = t.File + ": " + name

@@ -35,13 +35,13 @@ const editorSettings = `{
 func (a *App) typesCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "types",
-		Usage:     "let editors complete and explain redis.call, cjson and the libraries of a folder of functions",
+		Usage:     "write editor type stubs for redis.call, cjson and a directory's libraries",
 		ArgsUsage: "[DIR]",
-		Description: "It writes descriptions for the Lua language server, which VS Code, Neovim and others use. Call it again after\n" +
-			"a library exports something new.",
+		Description: "The stubs are for the Lua language server, which VS Code, Neovim and others use. Run the command again\n" +
+			"when a library's exports change.",
 		Action: func(c *cli.Context) error {
 			if c.NArg() > 1 {
-				return errors.New("types takes one folder")
+				return errors.New("types takes one directory")
 			}
 			dir := "."
 			if c.NArg() == 1 {
@@ -70,12 +70,12 @@ func (a *App) writeTypes(dir string) error {
 	case errors.Is(err, os.ErrNotExist):
 		err = os.WriteFile(settings, []byte(editorSettings), 0o644)
 	case err == nil && !strings.Contains(string(old), typesFolder):
-		fmt.Fprintf(a.Out, "%s exists already: add \"%s\" to its \"workspace.library\"\n", settings, typesFolder)
+		fmt.Fprintf(a.Out, "%s already exists: add \"%s\" to its \"workspace.library\"\n", settings, typesFolder)
 	}
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(a.Out, "%s written: open the folder in an editor with the Lua language server\n", folder)
+	_, err = fmt.Fprintf(a.Out, "%s written: open the directory in an editor with the Lua language server\n", folder)
 	return err
 }
 

@@ -27,7 +27,7 @@ type libraryVersion struct {
 type functionFigures struct{ name, calls, errors, p50, p99 string }
 
 // errNoVersions says that the server is a Redis.
-var errNoVersions = errors.New("the server keeps no earlier versions, as evald does: deploy the earlier code")
+var errNoVersions = errors.New("the server does not retain library versions: deploy the earlier code")
 
 // versions returns those of a library, the newest first, or none if it has never had it.
 func (s *deployTarget) versions(library string) (list []libraryVersion, err error) {
@@ -115,13 +115,13 @@ func (s *deployTarget) before(libs []project.File, w io.Writer) ([]project.File,
 		case lib.Path == "version 0":
 			fmt.Fprintf(w, "%s was new in the last deployment and stays: FUNCTION DELETE %s removes it\n", lib.Name, lib.Name)
 		case lib.Source == "":
-			return nil, fmt.Errorf("%s of %s is not kept any more", lib.Path, lib.Name)
+			return nil, fmt.Errorf("%s of %s is no longer retained", lib.Path, lib.Name)
 		default:
 			back = append(back, lib)
 		}
 	}
 	if len(back) == 0 {
-		return nil, errors.New("there is nothing to go back to")
+		return nil, errors.New("there is no deployment to roll back")
 	}
 	return back, nil
 }

@@ -73,7 +73,7 @@ type CacheStats struct {
 	Negative         int64 // it was known that there is no such thing
 }
 
-var errNoStats = errors.New("a cache counts only with Group and Sample")
+var errNoStats = errors.New("cache statistics require Group and Sample")
 
 // Stats returns the counts of a cache with Group and Sample. They expire a week after the last one.
 func (c *Cache[T]) Stats(ctx context.Context) (CacheStats, error) {

@@ -52,9 +52,9 @@ import (
 // Errors that callers tell apart by errors.Is. All other errors come from the server or the connection.
 var (
 	// ErrTaken means that somebody else holds the lock, permit or leadership.
-	ErrTaken = errors.New("taken by another")
+	ErrTaken = errors.New("held by another owner")
 	// ErrLost means that the caller does not hold it any more.
-	ErrLost = errors.New("lost: it ran out or was taken away")
+	ErrLost = errors.New("lost: it expired or was revoked")
 	// ErrNotFound means that there is no such thing (session, cache entry, member, job).
 	ErrNotFound = errors.New("not found")
 	// ErrConflict means that the thing was changed since it was read.

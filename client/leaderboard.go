@@ -114,10 +114,10 @@ func (b *Board) array(ctx context.Context, n int, name string, args ...any) (*re
 func keysOf(boards []*Board) (keys []string, err error) {
 	for i, b := range boards {
 		if b.group != boards[0].group {
-			return nil, fmt.Errorf("call for several boards: board %d has another group than the first", i)
+			return nil, fmt.Errorf("call for several boards: board %d has a different group from the first", i)
 		}
 		if b.o.legacyShape() != boards[0].o.legacyShape() {
-			return nil, fmt.Errorf("call for several boards: board %d has other options than the first", i)
+			return nil, fmt.Errorf("call for several boards: board %d has different options from the first", i)
 		}
 		keys = append(keys, b.keys...)
 	}
@@ -167,7 +167,7 @@ func SubmitAll(ctx context.Context, boards []*Board, member string, score float6
 	args := []any{string(op)}
 	for i, b := range boards {
 		if b.o.legacy() && b.o.Cap != boards[0].o.Cap {
-			return nil, fmt.Errorf("call for several boards: board %d has another cap than the first", i)
+			return nil, fmt.Errorf("call for several boards: board %d has a different cap from the first", i)
 		}
 		args = append(args, i+1, member, formatScore(score))
 	}

@@ -125,7 +125,7 @@ func (s *Sessions) Create(ctx context.Context, user string, fields map[string]st
 	case 0:
 		return nil, nil, fmt.Errorf("create a session: the user has %d: %w", limit, ErrTaken)
 	case -1:
-		return nil, nil, fmt.Errorf("create a session: its id is there already: %w", ErrTaken)
+		return nil, nil, fmt.Errorf("create a session: its id already exists: %w", ErrTaken)
 	}
 	sess = &Session{Token: tag + "." + secret, ID: id, Version: r.int(), Fields: fields,
 		TTL: min(s.o.Idle, s.o.Absolute), Deadline: s.o.Absolute, tag: tag}

@@ -46,7 +46,7 @@ func debugCheck(c *Ctx) error {
 	c.KS.ReadAll() // the data of a script that is set aside are not in order
 	faults := c.KS.CheckData()
 	if len(faults) > 0 {
-		return Error(fmt.Sprintf("ERR the data is damaged in %d places: %v", len(faults),
+		return Error(fmt.Sprintf("ERR the data is corrupt in %d places: %v", len(faults),
 			errors.Join(faults[:min(len(faults), 3)]...)))
 	}
 	c.Reply.Status("OK")

@@ -179,14 +179,14 @@ func memoryStats(c *Ctx) error {
 func memoryDoctor(c *Ctx) error {
 	const small = 5 << 20
 	u := usage(c)
-	text := "No memory problem was found in this instance, by what can be seen from the present figures."
+	text := "No memory problem was found in this instance."
 	switch {
 	case u.Used < small:
 		text = "This instance is empty or uses very little memory: there is nothing to diagnose."
 	case float64(u.Peak) > 1.5*float64(u.Used):
-		text = "The peak of memory use was more than 1.5 times the present use: the process may keep more memory than it needs for some time. MEMORY PURGE gives it back."
+		text = "Peak memory use was more than 1.5 times the current use, so the process may hold unused memory for a while. MEMORY PURGE releases it."
 	case u.RSS > 0 && float64(u.RSS) > 2.2*float64(u.Allocated):
-		text = "The process takes more than twice the memory that is allocated: much of it is free and waits to be used again or collected. GOMEMLIMIT or GOGC make the collector run sooner."
+		text = "RSS is more than twice the allocated memory: much of it is free or awaits garbage collection. Set GOMEMLIMIT or GOGC to collect sooner."
 	}
 	c.Reply.Verbatim("txt", text+"\n")
 	return nil

@@ -90,7 +90,7 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
 	h.Set("Cache-Control", "no-store")
 	if !isLocal(r) && r.TLS == nil {
-		http.Error(w, "The console answers other machines only by TLS: set http-tls, or use an SSH tunnel.", http.StatusForbidden)
+		http.Error(w, "Remote access to the console requires TLS: set http-tls, or use an SSH tunnel.", http.StatusForbidden)
 		return
 	}
 	c.handler.ServeHTTP(w, r)

@@ -114,24 +114,24 @@ func (f *findings) store(p *point, now *reading) {
 	for _, slow := range []struct {
 		series int
 		text   string
-	}{{commitTime, "A commit takes %s. Writes wait for it."}, {syncTime, "A sync of the disk takes %s."}} {
+	}{{commitTime, "A commit takes %s. Writes wait for it."}, {syncTime, "An fsync takes %s."}} {
 		if t := p.values[slow.series]; t >= slowCommit {
 			f.since(f.add(slow.series == commitTime, "", slow.text, duration(t)), slow.series, slowCommit)
 			break
 		}
 	}
 	if now.field("rdb_last_bgsave_status") == "err" {
-		f.add(false, "", "The last copy by SAVE or BGSAVE failed. The log says why.")
+		f.add(false, "", "The last SAVE or BGSAVE failed. See the server log.")
 	}
 	if n := now.number("set_aside"); n > 0 {
-		f.add(false, "functions", "%s could not be applied at the start: functions, users or parameters. The log names them.", count(n, "thing"))
+		f.add(false, "functions", "%s quarantined at startup (libraries, users or parameters). See the server log.", count(n, "thing"))
 	}
 }
 
 func (f *findings) memory(p *point, now *reading) {
 	limit, used := now.number("maxmemory"), float64(p.values[memory])
 	if rate := p.values[evicted]; rate > 0 {
-		f.since(f.add(false, "keys", "Keys are evicted, %s a second: the data no longer fit into %s.", number(rate), size(limit)), evicted, 0.01)
+		f.since(f.add(false, "keys", "Keys are evicted at %s per second: the data no longer fits in %s.", number(rate), size(limit)), evicted, 0.01)
 	} else if limit > 0 && used > fullMemory*limit {
 		what := "Keys will be evicted soon."
 		if now.field("maxmemory_policy") == "noeviction" {
@@ -143,7 +143,7 @@ func (f *findings) memory(p *point, now *reading) {
 
 func (f *findings) loop(p *point, costs []cost) {
 	if share := p.values[busy]; share >= busyLoop {
-		text := fmt.Sprintf("The command loop is busy %.0f %% of the time.", 100*min(share, 1))
+		text := fmt.Sprintf("The event loop is busy %.0f %% of the time.", 100*min(share, 1))
 		view := "functions"
 		if i := slices.IndexFunc(costs, func(c cost) bool { return c.Script }); i >= 0 && costs[i].Share > dominant*float64(share) {
 			text += fmt.Sprintf(" %.0f %% of that is %s.", 100*min(1, costs[i].Share/float64(share)), title(costs[i].Name))
@@ -152,7 +152,7 @@ func (f *findings) loop(p *point, costs []cost) {
 		f.since(f.add(share > 0.9, view, "%s", text), busy, busyLoop)
 	}
 	if t := p.values[turnP99]; t >= slowTurn {
-		f.since(f.add(true, "slow", "One client in a hundred waits %s for the commands of others.", duration(t)), turnP99, slowTurn)
+		f.since(f.add(true, "slow", "The p99 wait for other clients' commands is %s.", duration(t)), turnP99, slowTurn)
 	}
 }
 
@@ -161,13 +161,13 @@ func (f *findings) clients(p *point, now *reading) {
 		f.add(n > 0.95*limit, "clients", "%.0f of %.0f connections are in use.", n, limit)
 	}
 	if rate, all := p.values[faults], p.values[ops]; all >= enoughOps && rate > manyErrors*all {
-		f.since(f.add(false, "functions", "%.0f %% of the commands end with an error.", min(100, 100*rate/all)), faults, manyErrors*all)
+		f.since(f.add(false, "functions", "%.0f %% of commands fail.", min(100, 100*rate/all)), faults, manyErrors*all)
 	}
 	if p.values[reads] >= enoughReads && p.values[hits] < fewHits {
-		f.add(false, "keys", "Only %.0f %% of the reads find their key.", 100*p.values[hits])
+		f.add(false, "keys", "The keyspace hit rate is only %.0f %%.", 100*p.values[hits])
 	}
 	if left := now.number("tls_server_cert_expires_in_seconds"); left != 0 && left < certDays*86400 {
-		f.add(left < 86400, "", "The TLS certificate ends in %s.", count(max(0, left/86400), "day"))
+		f.add(left < 86400, "", "The TLS certificate expires in %s.", count(max(0, left/86400), "day"))
 	}
 }
 
@@ -185,10 +185,10 @@ func (f *findings) cluster(p *point, now *reading) {
 		return
 	}
 	if now.field("master_link_status") == "down" {
-		f.add(true, "cluster", "This node does not hear a leader.")
+		f.add(true, "cluster", "This node has no contact with a leader.")
 	}
 	if s := p.values[lag]; s >= silentSecs {
-		f.add(false, "cluster", "A follower has not been heard for %.0f s.", s)
+		f.add(false, "cluster", "A follower has been unreachable for %.0f s.", s)
 	}
 }
 

@@ -78,24 +78,24 @@ func TestFindings(t *testing.T) {
 		{"eviction", func(i int) *reading {
 			return figures(time.Time{}, "maxmemory:1048576", fmt.Sprint("evicted_keys:", i*10))
 		},
-			"Keys are evicted, 5.0 a second: the data no longer fit into 1 MB."},
+			"Keys are evicted at, 5.0 per second: the data no longer fits in 1 MB."},
 		{"full disk", func(int) *reading { return figures(time.Time{}, "store_refusing_writes:1") }, "Writes are refused: the disk is nearly full."},
 		{"errors", func(i int) *reading {
 			return figures(time.Time{}, fmt.Sprint("total_commands_processed:", i*100), "# Errorstats", fmt.Sprint("errorstat_WRONGTYPE:count=", i*30))
-		}, "30 % of the commands end with an error."},
+		}, "30 % of commands fail."},
 		{"refusals by design", func(i int) *reading {
 			r := figures(time.Time{}, fmt.Sprint("total_commands_processed:", i*100), "# Errorstats", fmt.Sprint("errorstat_TWICE:count=", i*30))
 			r.Scripts = []scripting.Figures{{Name: "take", Usage: command.Usage{Calls: uint64(i) * 4, Nanos: uint64(i)}, Errors: map[string]uint64{"TWICE": uint64(i)}}}
 			return r
 		}, ""},
-		{"no leader", func(int) *reading { return figures(time.Time{}, "cluster_enabled:1", "master_link_status:down") }, "This node does not hear a leader."},
+		{"no leader", func(int) *reading { return figures(time.Time{}, "cluster_enabled:1", "master_link_status:down") }, "This node has no contact with a leader."},
 		{"busy", func(i int) *reading {
 			r := figures(time.Time{})
 			slow = command.Usage{Calls: uint64(i), Nanos: uint64(i) * 1.9e9}
 			r.Turns = slow
 			r.Scripts = []scripting.Figures{{Name: "report", Usage: command.Usage{Calls: uint64(i), Nanos: uint64(i) * 1.7e9}}}
 			return r
-		}, "The command loop is busy 95 % of the time. 89 % of that is report."},
+		}, "The event loop is busy 95 % of the time. 89 % of that is report."},
 		{"failing function", func(i int) *reading {
 			r := figures(time.Time{})
 			r.Scripts = []scripting.Figures{{Name: "pay", Usage: command.Usage{Calls: uint64(i) * 4, Nanos: uint64(i)}, Errors: map[string]uint64{"ERR": uint64(i)}}}

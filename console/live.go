@@ -130,7 +130,7 @@ func (c *Console) maySee(w http.ResponseWriter, r *http.Request, s *session) boo
 	case err != nil:
 		fail(w, status(err), err)
 	case isError(reply):
-		fail(w, http.StatusForbidden, errors.New("you may not call INFO, which this view is made of"))
+		fail(w, http.StatusForbidden, errors.New("this view requires permission to run INFO"))
 	default:
 		return true
 	}

@@ -29,7 +29,7 @@ const (
 var (
 	errNoServer   = errors.New("the server is starting")
 	errClosed     = errors.New("the server closed the connection")
-	errTooLong    = errors.New("the replies are too long for a page")
+	errTooLong    = errors.New("the replies are too large to display")
 	errNoDatabase = errors.New("there is no such database, or you may not use it")
 )
 
@@ -100,7 +100,7 @@ func (c *Console) run(w http.ResponseWriter, r *http.Request, s *session) {
 	for _, args := range ask.Commands {
 		for i := range args {
 			if !toBytes(&args[i]) {
-				fail(w, http.StatusBadRequest, errors.New("an argument is not made of bytes"))
+				fail(w, http.StatusBadRequest, errors.New("an argument is not a byte string"))
 				return
 			}
 		}

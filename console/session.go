@@ -179,7 +179,7 @@ func (c *Console) with(v view) http.HandlerFunc {
 func (c *Console) login(w http.ResponseWriter, r *http.Request) {
 	var who struct{ User, Password string }
 	if !strings.HasPrefix(r.Header.Get("Content-Type"), "application/json") {
-		fail(w, http.StatusUnsupportedMediaType, errors.New("the console takes JSON"))
+		fail(w, http.StatusUnsupportedMediaType, errors.New("the console requires JSON"))
 		return
 	}
 	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, 64<<10)).Decode(&who); err != nil {
@@ -201,7 +201,7 @@ func (c *Console) login(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	if !isLocal(r) && (who.User == "" || server.TakesAnyPassword(who.User)) {
-		fail(w, http.StatusUnauthorized, errors.New("log in as a user with a password: this server is on another machine"))
+		fail(w, http.StatusUnauthorized, errors.New("log in as a user with a password: remote access requires one"))
 		return
 	}
 	conn, err := c.connect(r, who.User, who.Password)

@@ -205,7 +205,7 @@ func (a *Applier) named(key, value []byte, set bool) {
 	src := a.ks.named[key[0]]
 	switch {
 	case src == nil:
-		a.fail(key, errors.New("nothing here reads rows with this prefix"))
+		a.fail(key, errors.New("no reader for rows with this prefix"))
 	case set:
 		src.SetRow(key, value)
 	default:

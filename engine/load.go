@@ -70,7 +70,7 @@ func (l *Loader) load(key, value []byte) error {
 	case c >= 'A' && c <= 'Z':
 		src := l.ks.named[c]
 		if src == nil {
-			return errors.New("nothing here reads rows with this prefix")
+			return errors.New("no reader for rows with this prefix")
 		}
 		return src.LoadRow(key, value)
 	}
@@ -142,7 +142,7 @@ func (ks *Keyspace) applyFormat(value []byte) {
 // applySwap exchanges databases until they have the ids in the value of swapRow.
 func (ks *Keyspace) applySwap(value []byte) error {
 	if len(value) != len(ks.dbs) {
-		return errors.New("the store was made with another number of databases")
+		return errors.New("the store was created with a different number of databases")
 	}
 	seen := make([]bool, len(ks.dbs))
 	for _, id := range value {

@@ -38,7 +38,7 @@ func (ks *Keyspace) Reload() error {
 		return err
 	}
 	if fresh.Digest() != ks.Digest() {
-		return errors.New("the rows give another keyspace")
+		return errors.New("the reloaded keyspace differs")
 	}
 	return ks.adopt(fresh)
 }

@@ -161,7 +161,7 @@ func (s *Site) private(next http.Handler) http.Handler {
 		}
 		if subtle.ConstantTimeCompare([]byte(given), []byte(s.o.Password)) == 0 && s.o.Password != "" {
 			w.Header().Set("WWW-Authenticate", `Basic realm="evald"`)
-			http.Error(w, "this page asks for the password in http-password", http.StatusUnauthorized)
+			http.Error(w, "this page requires the password in http-password", http.StatusUnauthorized)
 			return
 		}
 		next.ServeHTTP(w, r)

@@ -200,7 +200,7 @@ func TestHealth(t *testing.T) {
 	go s.Do(func() { close(stopped); <-goOn })
 	<-stopped
 	for _, path := range []string{"/healthz", "/readyz"} {
-		if status, text := site.get(soon, path); status != http.StatusServiceUnavailable || text != "the command loop does not answer\n" {
+		if status, text := site.get(soon, path); status != http.StatusServiceUnavailable || text != "the event loop is not responding\n" {
 			t.Errorf("%s: %d, %s", path, status, text)
 		}
 	}
@@ -218,7 +218,7 @@ func TestHealth(t *testing.T) {
 	}
 	next.Show(s)
 	s.Close()
-	if status, text := next.get(t.Context(), "/readyz"); status != http.StatusServiceUnavailable || text != "the server has ended\n" {
+	if status, text := next.get(t.Context(), "/readyz"); status != http.StatusServiceUnavailable || text != "the server has stopped\n" {
 		t.Errorf("%d, %s", status, text)
 	}
 }

@@ -24,8 +24,8 @@ const maxAge = 200 * time.Millisecond
 
 var (
 	errStarting = errors.New("the server is starting")
-	errEnded    = errors.New("the server has ended")
-	errSilent   = errors.New("the command loop does not answer")
+	errEnded    = errors.New("the server has stopped")
+	errSilent   = errors.New("the event loop is not responding")
 )
 
 func (r *recent[T]) get(ctx context.Context, s *server.Server, ask func(*server.Server) (T, bool)) (answer T, err error) {

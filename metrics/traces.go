@@ -78,10 +78,10 @@ func OpenTraces(o TraceOptions) (*Traces, error) {
 func newTraces(o TraceOptions) (*Traces, error) {
 	u, err := url.Parse(o.Endpoint)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
-		return nil, fmt.Errorf("%q is no URL like http://127.0.0.1:4318", o.Endpoint)
+		return nil, fmt.Errorf("%q is not a URL like http://127.0.0.1:4318", o.Endpoint)
 	}
 	if u.User != nil || u.RawQuery != "" {
-		return nil, errors.New("the URL must not have a password or a query: trace-headers is the place for secrets")
+		return nil, errors.New("the URL must not have a password or a query: put secrets in trace-headers")
 	}
 	if !strings.HasSuffix(u.Path, "/v1/traces") {
 		u = u.JoinPath("v1/traces")
@@ -154,9 +154,9 @@ func (t *Traces) flush(ctx context.Context) {
 		}
 		if (err != nil) != t.cut {
 			if t.cut = err != nil; t.cut {
-				t.log.Warn("Traces do not reach the collector", "error", err)
+				t.log.Warn("Trace export failed", "error", err)
 			} else {
-				t.log.Info("Traces reach the collector again", "lost", t.lost.Load())
+				t.log.Info("Trace export recovered", "lost", t.lost.Load())
 			}
 		}
 		if again {
@@ -284,6 +284,6 @@ func (t *Traces) counters() []prometheus.Collector {
 	counter := func(name, help string, n *atomic.Uint64) prometheus.Collector {
 		return prometheus.NewCounterFunc(prometheus.CounterOpts{Name: "evald_" + name, Help: help}, func() float64 { return float64(n.Load()) })
 	}
-	return []prometheus.Collector{counter("traces_sent_total", "Slow scripts that the collector has taken.", &t.sent),
-		counter("traces_lost_total", "Slow scripts of which the collector does not know.", &t.lost)}
+	return []prometheus.Collector{counter("traces_sent_total", "Spans accepted by the collector.", &t.sent),
+		counter("traces_lost_total", "Spans that were not delivered to the collector.", &t.lost)}
 }

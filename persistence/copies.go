@@ -115,7 +115,7 @@ func (t *Tables) pruneCopies(dir string, keep int) error {
 func (t *Tables) Checkpoint(dir string) error {
 	to := t.fs.PathJoin(dir, "store")
 	if _, err := t.fs.Stat(to); err == nil {
-		return fmt.Errorf("checkpoint: %s exists already", to)
+		return fmt.Errorf("checkpoint: %s already exists", to)
 	}
 	newest, _ := t.Applied()
 	if !t.applyThrough(newest) {

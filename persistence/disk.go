@@ -99,7 +99,7 @@ func (t *Tables) diskFull() {
 		t.opts.Log.Warn("cannot remove the ballast", "error", err)
 		return
 	}
-	t.opts.Log.Warn("the disk is full: ballast given up, writes are refused")
+	t.opts.Log.Warn("the disk is full: ballast released, writes are refused")
 }
 
 // checkDisk looks at the free space and decides whether writes are taken. Runs on the ticking goroutine.
@@ -124,11 +124,11 @@ func (t *Tables) checkDisk() {
 	case free < low:
 		t.applySoon()
 		if !d.refuse.Swap(true) {
-			t.opts.Log.Warn("little disk space is left: writes are refused until there is more", "free_mb", free>>20, "needed_mb", (low+low/4)>>20)
+			t.opts.Log.Warn("low disk space: writes are refused until space is freed", "free_mb", free>>20, "needed_mb", (low+low/4)>>20)
 		}
 	case free >= low+low/4+t.missingBallast():
 		if d.refuse.Load() {
-			t.opts.Log.Info("there is disk space again: writes are taken", "free_mb", free>>20)
+			t.opts.Log.Info("disk space recovered: accepting writes", "free_mb", free>>20)
 		}
 		t.makeBallast()
 		d.refuse.Store(false)
@@ -156,7 +156,7 @@ func (t *Tables) makeBallast() {
 		err = errors.Join(err, f.Sync(), f.Close())
 	}
 	if err != nil {
-		t.opts.Log.Warn("cannot make the ballast", "error", err)
+		t.opts.Log.Warn("cannot create the ballast", "error", err)
 		err = t.fs.Remove(t.ballastName())
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
 			t.opts.Log.Warn("cannot remove the ballast", "error", err)

@@ -63,7 +63,7 @@ func (t *Tables) Load(ks *engine.Keyspace, progress func(done, total int) error)
 }
 
 func (t *Tables) damaged(err error) error {
-	return fmt.Errorf("the store in %s is damaged: %w", t.opts.Dir, err)
+	return fmt.Errorf("the store in %s is corrupt: %w", t.opts.Dir, err)
 }
 
 // A table is where a part of the rows lies, and how much of them.

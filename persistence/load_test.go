@@ -134,7 +134,7 @@ func TestForeignRowsEndTheLoad(t *testing.T) {
 		"unknown kind of value":                       {{"k\x00\x00\x00a", "\xff\x00"}},
 		"bad object id":                               {header("s", engine.KindSetBig, 0, 0)},
 		"the store was made with more databases":      {{"k\xff\x00\x00a", "\x00\x00"}},
-		"nothing here reads rows with this prefix":    {{"Q", "x"}},
+		"no reader for rows with this prefix":         {{"Q", "x"}},
 	} {
 		s := mustOpen(t, testOptions(t, vfs.NewMem()))
 		b := s.Batch()
@@ -146,7 +146,7 @@ func TestForeignRowsEndTheLoad(t *testing.T) {
 			t.Fatal(err)
 		}
 		err := s.Load(enginetest.New(1), nil)
-		if err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "the store in d is damaged") {
+		if err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "the store in d is corrupt") {
 			t.Errorf("want %q, got %v", want, err)
 		}
 		mustClose(t, s)

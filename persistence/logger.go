@@ -22,12 +22,12 @@ func (l logger) Fatalf(format string, args ...any) { l.t.fail(fmt.Sprintf(format
 func (t *Tables) fail(text string) {
 	t.failed.Store(true)
 	t.failing()
-	t.opts.Fatal("evald: stopping so that nothing is lost: " + newlineInError.ReplaceAllString(text, "; "))
+	t.opts.Fatal("evald: stopping to prevent data loss: " + newlineInError.ReplaceAllString(text, "; "))
 	fmt.Fprintln(os.Stderr, "evald: persistence: Fatal returned")
 	os.Exit(1)
 }
 
-const damagedStore = "the store is damaged; restore a backup, or see what is intact with evald check: "
+const damagedStore = "the store is corrupt; restore a backup, or see what is intact with evald check: "
 
 func (t *Tables) listener() *pebble.EventListener {
 	return &pebble.EventListener{
@@ -40,7 +40,7 @@ func (t *Tables) listener() *pebble.EventListener {
 		FlushEnd: func(pebble.FlushInfo) { t.compactions.flushed.Add(1) },
 		WriteStallBegin: func(info pebble.WriteStallBeginInfo) {
 			t.counters.stalls.Add(1)
-			t.opts.Log.Warn("commits wait for the store", "reason", info.Reason)
+			t.opts.Log.Warn("write stall in the store", "reason", info.Reason)
 		},
 	}
 }

@@ -46,7 +46,7 @@ func (s *Store) readOldLog() (found logContents, err error) {
 	for i := range 2 {
 		data, err := s.readFile(fmt.Sprintf("wal.%d", i))
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
-			return found, fmt.Errorf("read the log in %s: %w", s.dir, reason(err))
+			return found, fmt.Errorf("read the WAL in %s: %w", s.dir, reason(err))
 		}
 		if s.newLog().HasHead(i, data) { // a crash came when all was in tables and the new log was made
 			return logContents{newest: next - 1}, nil
@@ -68,7 +68,7 @@ func (s *Store) readOldLog() (found logContents, err error) {
 	// A record beyond a gap: after a power failure the file system may have kept the younger blocks only, of those never synced.
 	for _, r := range all {
 		if r.number > next && r.synced >= next {
-			return found, fmt.Errorf("the store in %s is damaged: commit %d is missing from its log; restore a backup", s.opts.Dir, next)
+			return found, fmt.Errorf("the store in %s is corrupt: commit %d is missing from its WAL; restore a backup", s.opts.Dir, next)
 		}
 	}
 	return found, nil
@@ -84,7 +84,7 @@ func (t *Tables) oldFault(i int, data []byte, exists bool) string {
 	case len(data) < oldHeadSize:
 		return "was emptied"
 	case !bytes.HasPrefix(data, t.oldHead(i)):
-		return "is not of this store"
+		return "belongs to another store"
 	}
 	return ""
 }

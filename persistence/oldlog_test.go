@@ -113,7 +113,7 @@ func TestDamagedStoreOfVersion2(t *testing.T) {
 		if s, err := Open(testOptions(t, fs)); err == nil {
 			t.Errorf("byte %d: opened", at)
 			mustClose(t, s)
-		} else if !strings.Contains(err.Error(), "is damaged") {
+		} else if !strings.Contains(err.Error(), "is corrupt") {
 			t.Errorf("byte %d: %v", at, err)
 		}
 	}

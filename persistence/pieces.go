@@ -97,13 +97,13 @@ func (t *Tables) cut(key, value []byte) []byte {
 	p := &t.pieces
 	p.last++
 	b := p.part
-	t.must("write a piece", b.Set(pieceKey(p.last), key, nil))
+	t.must("write a chunk", b.Set(pieceKey(p.last), key, nil))
 	size := max(t.opts.LargeBytes/4, 1)
 	for i, rest := uint32(0), value; len(rest) > 0; i++ {
 		n := min(size, len(rest))
-		t.must("write a piece", b.Set(binary.BigEndian.AppendUint32(pieceKey(p.last), i), rest[:n], nil))
+		t.must("write a chunk", b.Set(binary.BigEndian.AppendUint32(pieceKey(p.last), i), rest[:n], nil))
 		if rest = rest[n:]; len(rest) == 0 || b.Len() >= partBytes {
-			t.must("write pieces", b.Commit(pebble.NoSync))
+			t.must("write chunks", b.Commit(pebble.NoSync))
 			b.Reset()
 		}
 	}
@@ -146,7 +146,7 @@ func (t *Tables) dropReplaced(b *pebble.Batch) {
 		}
 	})
 	for _, number := range old {
-		t.must("remove pieces", b.DeleteRange(pieceKey(number), pieceKey(number+1), nil))
+		t.must("remove chunks", b.DeleteRange(pieceKey(number), pieceKey(number+1), nil))
 	}
 }
 
@@ -170,7 +170,7 @@ func (t *Tables) whole(rows pebble.Reader, value []byte) ([]byte, error) {
 		return nil, t.openError(err)
 	}
 	if uint64(len(all)) != size {
-		return nil, t.damaged(fmt.Errorf("of a value of %d bytes %d are left", size, len(all)))
+		return nil, t.damaged(fmt.Errorf("a value of %d bytes is truncated to %d", size, len(all)))
 	}
 	return all, nil
 }

@@ -48,7 +48,7 @@ func (s *Store) readLog() (found logContents, err error) {
 		return found, s.damagedLog(damage)
 	}
 	if err != nil {
-		return found, fmt.Errorf("read the log in %s: %w", s.dir, reason(err))
+		return found, fmt.Errorf("read the WAL in %s: %w", s.dir, reason(err))
 	}
 	found.newest = found.log.Newest()
 	return found, nil
@@ -75,8 +75,8 @@ func (s *Store) eachCommit(found logContents, f func(rows *pebble.Batch, number 
 }
 
 func (s *Store) damagedLog(damage wal.Damage) error {
-	return fmt.Errorf("%s is damaged, or an incomplete copy of a store: %w, and what was written last is lost with it; "+
-		"put the file back, or restore a backup",
+	return fmt.Errorf("%s is corrupt, or an incomplete copy of a store: %w, so the latest writes are missing; put the file "+
+		"back, or restore a backup",
 		s.dir, damage)
 }
 
@@ -103,7 +103,7 @@ func (s *Store) recoverLog(found logContents) error {
 				return s.openError(err)
 			}
 			if n > 0 {
-				s.opts.Log.Info("commits were taken from the log", "count", n)
+				s.opts.Log.Info("replayed commits from the WAL", "count", n)
 			}
 		}
 		if err := s.openLog(found); err != nil {
@@ -133,7 +133,7 @@ func (s *Store) openLog(found logContents) error {
 		return nil
 	}
 	if err := errors.Join(found.log.Open(), found.log.Release(found.newest+1)); err != nil {
-		return fmt.Errorf("open the log in %s: %w", s.dir, reason(err))
+		return fmt.Errorf("open the Raft log in %s: %w", s.dir, reason(err))
 	}
 	return nil
 }
@@ -181,7 +181,7 @@ func (t *Tables) readNumber(from pebble.Reader, row []byte) (uint64, error) {
 		return 0, err
 	}
 	if len(v) != 8 {
-		return 0, fmt.Errorf("the store in %s is damaged: bad row %q", t.opts.Dir, row)
+		return 0, fmt.Errorf("the store in %s is corrupt: bad row %q", t.opts.Dir, row)
 	}
 	return binary.BigEndian.Uint64(v), nil
 }

@@ -232,7 +232,7 @@ func (s *Store) checkFormat() error {
 	defer closer.Close()
 	switch {
 	case len(v) != 1 || v[0] == 0:
-		return fmt.Errorf("the store in %s is damaged: bad version row %q", s.opts.Dir, v)
+		return fmt.Errorf("the store in %s is corrupt: bad version row %q", s.opts.Dir, v)
 	case v[0] > rowVersion:
 		return fmt.Errorf("the store in %s %w: its rows have version %d, this program reads up to %d",
 			s.opts.Dir, errNewer, v[0], rowVersion)
@@ -256,7 +256,7 @@ func (s *Store) finishNew() error {
 		return fmt.Errorf("cannot read directory %s: %w", s.dir, reason(err))
 	}
 	if used || written {
-		return fmt.Errorf("the store in %s is damaged: its version row is missing", s.opts.Dir)
+		return fmt.Errorf("the store in %s is corrupt: its version row is missing", s.opts.Dir)
 	}
 	if s.pebble.ReadOnly {
 		return nil

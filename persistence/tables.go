@@ -292,9 +292,9 @@ func (t *Tables) openError(err error) error {
 	case errors.Is(err, syscall.ENOSPC):
 		return fmt.Errorf("cannot open the store in %s: the disk is full; free some space and start again", t.opts.Dir)
 	case incompleteCopy.MatchString(text):
-		return fmt.Errorf("the store in %s is damaged, or an incomplete copy of one: %s", t.opts.Dir, text)
+		return fmt.Errorf("the store in %s is corrupt, or an incomplete copy of one: %s", t.opts.Dir, text)
 	case pebble.IsCorruptionError(err):
-		return fmt.Errorf("the store in %s is damaged: %s; restore a backup, or see what is intact with evald check", t.opts.Dir, text)
+		return fmt.Errorf("the store in %s is corrupt: %s; restore a backup, or see what is intact with evald check", t.opts.Dir, text)
 	}
 	return fmt.Errorf("cannot open the store in %s: %s", t.opts.Dir, text)
 }

@@ -48,7 +48,7 @@ func (s *Store) newLog() *wal.Log {
 func (s *Store) createLog(first uint64) error {
 	s.wal.Log = s.newLog()
 	if err := s.wal.Create(first); err != nil {
-		return fmt.Errorf("make the log in %s: %w", s.dir, reason(err))
+		return fmt.Errorf("create the WAL in %s: %w", s.dir, reason(err))
 	}
 	return nil
 }
@@ -56,7 +56,7 @@ func (s *Store) createLog(first uint64) error {
 // recycle waits until the rows of the commits up to last are in tables. Then their part of the log is free.
 func (s *Store) recycle(last uint64) {
 	if s.Persist(last) {
-		s.must("release the log", s.wal.Release(last+1))
+		s.must("release the WAL", s.wal.Release(last+1))
 	}
 }
 
@@ -64,7 +64,7 @@ func (s *Store) recycle(last uint64) {
 func (w *storeLog) append(s *Store, batch []byte) uint64 {
 	w.slow.Reset(slowSync)
 	number, err := w.Append(wal.Record{Kind: wal.Commit, Data: batch})
-	s.must("write the log", err)
+	s.must("write the WAL", err)
 	w.slow.Stop()
 	return number
 }
@@ -83,7 +83,7 @@ func (w *storeLog) sync(s *Store) {
 	}
 	began := time.Now()
 	w.syncs.Add(1)
-	s.must("sync the log", w.Sync())
+	s.must("sync the WAL", w.Sync())
 	w.syncs.Add(-1)
 	w.took.Store(int64(time.Since(began)))
 	slow.Stop()
@@ -119,7 +119,7 @@ func (s *Store) dropLog() error {
 		}
 	}
 	if err := s.wal.Remove(); err != nil {
-		return fmt.Errorf("remove the log in %s: %w", s.dir, reason(err))
+		return fmt.Errorf("remove the WAL in %s: %w", s.dir, reason(err))
 	}
 	s.wal.Log = nil
 	return nil
@@ -131,5 +131,5 @@ func (t *Tables) isReplica() bool {
 	return term != nil
 }
 
-var errInCluster = errors.New("belongs to a node of a cluster, and a part of it is in the log of that node; " +
-	"start it with --cluster, or make a standalone copy with evald cluster recover")
+var errInCluster = errors.New("belongs to a node of a cluster, and its latest writes are in the Raft log; start it with " +
+	"--cluster, or make a standalone copy with evald cluster recover")

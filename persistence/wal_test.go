@@ -123,7 +123,7 @@ func TestDamagedLogIsRefused(t *testing.T) {
 		if s, err := Open(testOptions(t, damaged)); err == nil {
 			t.Errorf("byte %d: opened", at)
 			mustClose(t, s)
-		} else if !strings.Contains(err.Error(), "is damaged") {
+		} else if !strings.Contains(err.Error(), "is corrupt") {
 			t.Errorf("byte %d: %v", at, err)
 		}
 	}

@@ -23,13 +23,13 @@ var libraryNames = regexp.MustCompile(`^[A-Za-z_]\w*$`)
 func Create(dir string) (files []string, err error) {
 	name := filepath.Base(dir)
 	if !libraryNames.MatchString(name) {
-		return nil, fmt.Errorf("%q cannot be the name of a library: take letters, digits and _", name)
+		return nil, fmt.Errorf("%q is not a valid library name: use letters, digits and _", name)
 	}
 	if err := os.MkdirAll(filepath.Dir(dir), 0o755); err != nil {
 		return nil, err
 	}
 	if err := os.Mkdir(dir, 0o755); errors.Is(err, fs.ErrExist) {
-		return nil, fmt.Errorf("%s is there already", dir)
+		return nil, fmt.Errorf("%s already exists", dir)
 	} else if err != nil {
 		return nil, err
 	}

@@ -46,7 +46,7 @@ func Read(dir string) (*Project, error) {
 	err := fs.WalkDir(root, ".", func(name string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil && name == ".":
-			return fmt.Errorf("there is no folder %s", dir)
+			return fmt.Errorf("there is no directory %s", dir)
 		case err != nil:
 			return err
 		case d.IsDir() && Skips(d.Name()):
@@ -114,7 +114,7 @@ func (p *Project) unique() error {
 	files := map[string]string{}
 	for _, lib := range p.Libraries {
 		if other, ok := files[lib.Name]; ok {
-			return fmt.Errorf("%s and %s are both the library %s", filepath.Join(p.Dir, other), filepath.Join(p.Dir, lib.Path), lib.Name)
+			return fmt.Errorf("%s and %s both define the library %s", filepath.Join(p.Dir, other), filepath.Join(p.Dir, lib.Path), lib.Name)
 		}
 		files[lib.Name] = lib.Path
 	}

@@ -56,11 +56,11 @@ func TestRead(t *testing.T) {
 }
 
 func TestReadRefuses(t *testing.T) {
-	if _, err := project.Read(filepath.Join(t.TempDir(), "nosuch")); err == nil || !strings.HasPrefix(err.Error(), "there is no folder ") {
+	if _, err := project.Read(filepath.Join(t.TempDir(), "nosuch")); err == nil || !strings.HasPrefix(err.Error(), "there is no directory ") {
 		t.Errorf("no folder: %v", err)
 	}
 	twice := folder(t, map[string]string{"a.lua": "#!lua name=x", "b.lua": "#!lua name=x"})
-	if _, err := project.Read(twice); err == nil || !strings.Contains(err.Error(), "are both the library x") {
+	if _, err := project.Read(twice); err == nil || !strings.Contains(err.Error(), "both define the library x") {
 		t.Errorf("a name used twice: %v", err)
 	}
 	circle := folder(t, map[string]string{"a.lua": "#!lua name=a\nredis.require('b')", "b.lua": "#!lua name=b\nredis.require('a')"})

@@ -259,7 +259,7 @@ func TestFailover(t *testing.T) {
 		c.pass(1)
 	}
 	next = c.elect()
-	if why := next.view(time.Time{}).Why; !strings.Contains(why, "host:"+strconv.Itoa(int(old.id))+" was silent for") {
+	if why := next.view(time.Time{}).Why; !strings.Contains(why, "host:"+strconv.Itoa(int(old.id))+" was unreachable for") {
 		t.Errorf("the new leader says why: %s", why)
 	}
 	c.pass(2 * electionTicks)
@@ -353,7 +353,7 @@ func TestTransfer(t *testing.T) {
 	if clean, _ := n.resign(); !clean {
 		t.Error("the old leader must load its keyspace after a transfer")
 	}
-	if why := n.view(time.Time{}).Why; !strings.Contains(why, "it has given the lead away") {
+	if why := n.view(time.Time{}).Why; !strings.Contains(why, "it transferred leadership") {
 		t.Errorf("the old leader says why: %s", why)
 	}
 }

@@ -63,7 +63,7 @@ func (c *core) watchDisk() {
 		return
 	}
 	if c.successor(0) != 0 {
-		c.say("gives the lead away: its disk has not finished a write for %v", waits.Round(time.Millisecond))
+		c.say("transferring leadership: the disk has stalled for %v", waits.Round(time.Millisecond))
 		c.transfer(0, func(error) {})
 		c.moving.began -= drainTicks // the server goes on writing, so there is nothing to wait for
 	}
@@ -103,9 +103,9 @@ func (c *core) setFull(full bool) {
 		return
 	}
 	if c.full = full; full {
-		c.say("the disk is full: if this node follows, it takes no more writes until there is room")
+		c.say("the disk is full: replication to this node pauses until space is freed")
 	} else {
-		c.say("there is room on the disk again")
+		c.say("disk space recovered")
 	}
 }
 

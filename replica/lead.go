@@ -70,11 +70,11 @@ func (c *core) resign() (clean bool, followed uint64) {
 // Giving the lead away.
 
 var (
-	errNotLeader = errors.New("this node does not lead")
-	errLost      = errors.New("this node has lost the lead meanwhile; look whether it was done")
-	errNobody    = errors.New("no other node could take the lead now")
-	errRefused   = errors.New("the node did not take the lead in time")
-	errMoving    = errors.New("the lead is being given away already")
+	errNotLeader = errors.New("this node is not the leader")
+	errLost      = errors.New("leadership lost, outcome unknown: check evald cluster status")
+	errNobody    = errors.New("no other node is ready to become the leader")
+	errRefused   = errors.New("leadership transfer timed out")
+	errMoving    = errors.New("a leadership transfer is already in progress")
 )
 
 // drainTicks is how long a leader waits until its turns are committed before it gives the lead away.

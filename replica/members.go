@@ -60,10 +60,10 @@ func (m *members) read(row []byte) error {
 		return nil
 	}
 	if err := json.Unmarshal(row, m); err != nil {
-		return fmt.Errorf("the store's row of members is damaged: %w", err)
+		return fmt.Errorf("the store's membership row is corrupt: %w", err)
 	}
 	if m.Version != membersVersion {
-		return fmt.Errorf("the store's row of members has format %d, and this program reads format %d: %w", m.Version, membersVersion, errNewer)
+		return fmt.Errorf("the store's membership row has format %d, and this program reads format %d: %w", m.Version, membersVersion, errNewer)
 	}
 	return nil
 }
@@ -121,8 +121,8 @@ func (m *members) update(conf *raftpb.ConfState, add []member) {
 }
 
 var (
-	errChanging   = errors.New("another change of the members is under way; try again")
-	errSelf       = errors.New("this node leads; give the lead to another node first")
+	errChanging   = errors.New("another membership change is in progress; try again")
+	errSelf       = errors.New("this node is the leader; transfer leadership first")
 	errLastVoter  = errors.New("the last node that has the data cannot be removed")
 	errNoSuchNode = errors.New("the cluster has no such node")
 )
@@ -221,15 +221,15 @@ func (c *core) changeMembers(now int64, e *raftpb.Entry) (row []byte, err error)
 	c.now = now
 	cc := &raftpb.ConfChangeV2{}
 	if e.GetType() != raftpb.EntryConfChangeV2 {
-		return nil, fmt.Errorf("log entry %d changes the members in an unknown way: %w", e.GetIndex(), errNewer)
+		return nil, fmt.Errorf("log entry %d has an unknown membership change: %w", e.GetIndex(), errNewer)
 	}
 	if err := proto.Unmarshal(e.GetData(), cc); err != nil {
-		return nil, fmt.Errorf("log entry %d is damaged: %w", e.GetIndex(), err)
+		return nil, fmt.Errorf("log entry %d is corrupt: %w", e.GetIndex(), err)
 	}
 	var add []member
 	if len(cc.GetContext()) > 0 {
 		if err := json.Unmarshal(cc.GetContext(), &add); err != nil {
-			return nil, fmt.Errorf("log entry %d is damaged: %w", e.GetIndex(), err)
+			return nil, fmt.Errorf("log entry %d is corrupt: %w", e.GetIndex(), err)
 		}
 	}
 	c.members.update(c.raw.ApplyConfChange(cc), add)

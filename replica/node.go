@@ -118,7 +118,7 @@ type Transport interface {
 }
 
 // ErrCopied is why a node ends when its store is to be replaced by the copy of another node's.
-var ErrCopied = errors.New("the store is replaced by a copy of another node's")
+var ErrCopied = errors.New("replacing the store with a snapshot from another node")
 
 // Open starts a node.
 func Open(o Options) (*Node, error) {
@@ -373,7 +373,7 @@ func (n *Node) Checkpoint(dir string) (index uint64, err error) {
 // copy takes the place of this node's store by that of another one, and ends the node.
 func (n *Node) copy(from uint64) {
 	if err := n.o.Transport.FetchCopy(from); err != nil {
-		n.o.Events.Warn("copying the store of another node failed", "node", fmt.Sprintf("%016x", from), "error", err)
+		n.o.Events.Warn("snapshot transfer failed", "node", fmt.Sprintf("%016x", from), "error", err)
 		n.copying.Store(false) // it is offered again
 		return
 	}

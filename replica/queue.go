@@ -89,7 +89,7 @@ func (n *Node) writeLog(ms []*raftpb.Message) {
 	if err == nil && sync {
 		err = n.log.Sync()
 	}
-	n.must("write the log", err)
+	n.must("write the WAL", err)
 	n.lock()
 	for _, m := range ms {
 		n.core.finished(n.now(), m)
@@ -162,6 +162,6 @@ func (n *Node) releases() {
 		n.lock()
 		followers := n.core.needed()
 		n.unlock()
-		n.must("release the log", n.log.Release(full, followers))
+		n.must("release the WAL", n.log.Release(full, followers))
 	}
 }

@@ -294,7 +294,7 @@ func (p *process) release() {
 		p.m.tables.persist()
 	}
 	if err := p.log.Release(p.m.tables.persisted.index, min(p.core.needed(), p.server.feed.index)); err != nil {
-		p.w.violation("machine %d: release the log: %v", p.m.number, err)
+		p.w.violation("machine %d: release the WAL: %v", p.m.number, err)
 	}
 }
 

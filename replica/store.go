@@ -156,7 +156,7 @@ func (s *Store) WriteError() error { return s.n.tables.WriteError() }
 // SetFsync refuses policies that the nodes of a cluster cannot keep.
 func (s *Store) SetFsync(policy string) error {
 	if policy != "always" {
-		return errors.New("appendfsync must be always in a cluster: a node that forgets what it has told the others harms them all")
+		return errors.New("appendfsync must be always in a cluster: Raft requires durable writes")
 	}
 	return nil
 }
@@ -179,7 +179,7 @@ func (s *Store) Sync() error {
 	defer n.mu.Unlock()
 	for l := &n.core.lead; l.durable < l.newest; n.changed.Wait() {
 		if expired || !n.core.leads() {
-			return errors.New("sync: the other nodes have not confirmed the last turns")
+			return errors.New("sync: a majority has not acknowledged the latest commits")
 		}
 	}
 	return nil

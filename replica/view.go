@@ -65,30 +65,30 @@ func (c *core) noteLeader() {
 	}
 	switch {
 	case c.leader == n.leader:
-		n.why = "it was elected again"
+		n.why = "it was re-elected"
 	case n.leader == 0:
 		n.why = "no leader was known before"
 	case n.leader == c.id: // noteLoss has said it
 	case n.silent >= leaseTicks*tickEvery:
-		n.why = fmt.Sprintf("%s was silent for %v", c.name(n.leader), n.silent.Round(10*time.Millisecond))
+		n.why = fmt.Sprintf("%s was unreachable for %v", c.name(n.leader), n.silent.Round(10*time.Millisecond))
 	default:
-		n.why = c.name(n.leader) + " has given the lead away, or lost its connections to the majority"
+		n.why = c.name(n.leader) + " transferred leadership or lost its quorum"
 	}
 	n.leader, n.since = c.leader, c.now
-	c.say("%s leads in term %d: %s", c.name(c.leader), c.term, n.why)
+	c.say("%s is the leader in term %d: %s", c.name(c.leader), c.term, n.why)
 }
 
 // noteLoss is called when this node has lost the lead. deposed says that there is a newer term.
 func (c *core) noteLoss(deposed bool) {
 	switch {
 	case c.moving.asked:
-		c.news.why = "it has given the lead away"
+		c.news.why = "it transferred leadership"
 	case deposed:
 		c.news.why = "another node was elected"
 	default:
-		c.news.why = "it has lost its connections to the majority"
+		c.news.why = "it lost its quorum"
 	}
-	c.news.why = c.name(c.id) + " does not lead any more: " + c.news.why
+	c.news.why = c.name(c.id) + " is no longer the leader: " + c.news.why
 	c.say("%s", c.news.why)
 }
 

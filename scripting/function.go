@@ -86,7 +86,7 @@ func (r *Runtime) functionCommands() []command.Spec {
 				{Name: "versions", Arity: -3, Since: "extension", Do: r.functionVersions,
 					Flags:      command.NoScript,
 					Syntax:     "library-name [WITHCODE]",
-					Summary:    "Lists the versions of a library that are kept, with the figures of their functions.",
+					Summary:    "Lists a library's retained versions with per-function statistics.",
 					Complexity: "O(N) where N is the number of functions in these versions"},
 				{Name: "stats", Arity: 2, Since: "7.0.0", Do: r.functionStats,
 					Flags:      command.NoScript | command.AllowBusy,
@@ -491,17 +491,17 @@ RESTORE <PAYLOAD> [FLUSH|APPEND|REPLACE]
     * REPLACE: appends the restored libraries to the existing libraries, On collision, replace the old
       libraries with the new libraries (notice that even on this option there is a chance of failure
       in case of functions name collision with another library).
-Extensions of evald:
+evald extensions:
 KILL FORCE
     Kill the current running function even if it has written, and undo its writes.
 LIST ALL
-    List also the libraries that come with the server, and what each library has besides functions:
+    Also list the bundled libraries, and what each library has besides functions:
     its version, commands, exports, and the libraries that it requires.
 ROLLBACK <LIBRARY NAME> [VERSION]
-    Go back to an earlier version of the library: the one before the current one, or the given one.
-    A deleted library comes back.
+    Roll back to an earlier version of the library: the one before the current one, or the given one.
+    A deleted library is restored.
 VERSIONS <LIBRARY NAME> [WITHCODE]
-    Return the versions of the library that are kept, and the figures of their functions.
+    Return the retained versions of the library, with per-function statistics.
 HELP
     Prints this help.
 `

@@ -94,7 +94,7 @@ func (r *Runtime) addLibraries(sources []string, replace bool) (names []string, 
 		}
 		switch why := strings.TrimPrefix(l.err.Error(), "ERR "); {
 		case l.failed != "" && given[l.failed] == "":
-			return nil, command.Error("ERR Library '" + l.failed + "', which needs a changed one, does not load any more: " + why)
+			return nil, command.Error("ERR Library '" + l.failed + "' depends on a changed library and no longer loads: " + why)
 		case l.failed != "" && len(names) > 1: // Redis does not say which
 			return nil, command.Error("ERR Library '" + l.failed + "': " + why)
 		}

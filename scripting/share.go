@@ -67,7 +67,7 @@ func (r *Runtime) require(c *lua.Call) int {
 		r.throw(c, "ERR Library '"+name+"' not found")
 	case lib.failed != nil:
 		needed()
-		r.throw(c, "ERR Library '"+name+"' is set aside: "+strings.TrimPrefix(lib.failed.Error(), "ERR "))
+		r.throw(c, "ERR Library '"+name+"' is quarantined: "+strings.TrimPrefix(lib.failed.Error(), "ERR "))
 	case lib.exports.IsNil():
 		r.throw(c, "ERR Library '"+name+"' exports nothing")
 	case r.loading != nil && slices.Contains(libs.dependents(r.loading.name), lib):

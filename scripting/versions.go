@@ -250,7 +250,7 @@ func (r *Runtime) functionRollback(c *command.Ctx) error {
 		return command.Error("ERR Library '" + name + "' had no version before " + strconv.Itoa(current.number))
 	default:
 		if target = r.libs.numbered(name, current.before); target == nil {
-			return command.Error("ERR Version " + strconv.Itoa(current.before) + " of library '" + name + "' is not kept any more")
+			return command.Error("ERR Version " + strconv.Itoa(current.before) + " of library '" + name + "' is no longer retained")
 		}
 	}
 	err := r.editDurably(func() ([]string, error) { return r.addLibraries([]string{target.source}, true) })

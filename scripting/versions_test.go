@@ -215,7 +215,7 @@ func TestRestoreIsOneStep(t *testing.T) {
 	a3 := lib("a", "redis.register_function('h', function() return 'a3' end) redis.export{}")
 	c := lib("c", "redis.register_function('i', function() end)")
 	got := w.do("function", "restore", payload(t, c, a3), "replace")
-	if !strings.HasPrefix(got, "-ERR Library 'b', which needs a changed one, does not load any more: ") {
+	if !strings.HasPrefix(got, "-ERR Library 'b' depends on a changed library and no longer loads: ") {
 		t.Errorf("a library that others need: %q", got)
 	}
 	for _, call := range []string{"h", "f"} {

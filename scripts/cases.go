@@ -237,7 +237,7 @@ func parseCall(text string, bench bool, functions map[string]Pattern) (Call, err
 	}
 	f, ok := functions[call.Name]
 	if !ok {
-		return call, fmt.Errorf("%s is no function of the library", call.Name)
+		return call, fmt.Errorf("%s is not a function of the library", call.Name)
 	}
 	if !fits(f.Keys, len(call.Keys)) || !fits(f.Args, len(call.Args)) {
 		return call, fmt.Errorf("%d keys and %d arguments: want %s", len(call.Keys), len(call.Args), f.Usage())

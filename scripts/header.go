@@ -75,7 +75,7 @@ func checkScript(f *file, headers [][]field, shebangFlags []string) error {
 	p := f.patterns[0]
 	f.purpose = p.Purpose
 	if headers[0][0].line != 2 {
-		return fmt.Errorf("%s:%d: the header stands right under the first line", f.name, headers[0][0].line)
+		return fmt.Errorf("%s:%d: the header must directly follow the first line", f.name, headers[0][0].line)
 	}
 	if p.Name+".lua" != f.name {
 		return fmt.Errorf("%s: @name %s differs from the file's name", f.name, p.Name)

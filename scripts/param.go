@@ -108,9 +108,9 @@ func appendParam(params []Param, line string, units []string, choice func(unit s
 	for _, before := range params {
 		switch {
 		case before.Name == p.Name && before.Group == p.Group:
-			return nil, fmt.Errorf("second of that name")
+			return nil, fmt.Errorf("duplicate name")
 		case before.Repeated || before.Group != "" && before.Group != p.Group:
-			return nil, fmt.Errorf("stands after %s, which takes the rest", before)
+			return nil, fmt.Errorf("follows %s, which is variadic", before)
 		}
 	}
 	return append(params, p), nil

@@ -57,7 +57,7 @@ var failureRE = regexp.MustCompile(`^([A-Z]+) (\S.*)$`)
 func parseFailure(line string) (Failure, error) {
 	m := failureRE.FindStringSubmatch(line)
 	if m == nil {
-		return Failure{}, fmt.Errorf("want the error's first word, in capitals, and when it comes")
+		return Failure{}, fmt.Errorf("want an upper-case error code and its condition")
 	}
 	return Failure{Code: m[1], Text: m[2]}, nil
 }

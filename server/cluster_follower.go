@@ -40,7 +40,7 @@ func (s *Server) follow() {
 	if m.view.Elected && !m.rest && m.store.Lead() {
 		m.applier, m.term = nil, m.view.Term
 		s.setLeads(true)
-		s.opts.Log.Info("this node leads the cluster", "why", m.view.Why)
+		s.opts.Log.Info("this node is now the leader", "why", m.view.Why)
 	}
 }
 
@@ -72,7 +72,7 @@ func (s *Server) resign() bool {
 		s.commit() // it comes too late: the store will say that not everything was committed
 	}
 	clean := s.member.store.Resign()
-	s.opts.Log.Info("this node does not lead the cluster any more")
+	s.opts.Log.Info("this node is no longer the leader")
 	for more := clean; more; more = s.gate.more {
 		s.acknowledge()
 	}
@@ -98,7 +98,7 @@ func (s *Server) resign() bool {
 	case s.ending.leaving:
 		s.ending.stopped = true
 	default:
-		s.opts.Log.Warn("the keyspace has changes that were not committed: it is loaded again")
+		s.opts.Log.Warn("reloading the keyspace to discard uncommitted changes")
 		s.ending.err, s.ending.stopped = ErrReload, true
 	}
 	return clean
@@ -117,8 +117,8 @@ const memoryWarnings = 60_000
 // watchLimit warns of the evictions that begin if this node leads.
 func (m *member) watchLimit() {
 	if m.aboveLimit() && m.memoryWarning.Due(m.clock.Uptime, memoryWarnings) {
-		m.log.Warn("The data take more memory here than maxmemory allows. If this node leads, it refuses writes or deletes keys, as "+
-			"maxmemory-policy says. Does it have the same maxmemory as the leader?",
+		m.log.Warn("The data exceeds this node's maxmemory. As leader it would refuse writes or evict keys, according to "+
+			"maxmemory-policy. Use the same maxmemory on every node",
 			"data", m.ks.UsedMemory(), "maxmemory", m.config.MaxMemory)
 	}
 }

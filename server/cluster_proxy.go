@@ -52,7 +52,7 @@ func (s *Server) relay(c *conn, args [][]byte) error {
 	}
 	client, err := takeSocket(c.fd)
 	if err != nil {
-		s.opts.Log.Warn("relay a client to the leader", "error", err)
+		s.opts.Log.Warn("proxy a client to the leader", "error", err)
 		s.clients.close(c)
 		return nil
 	}

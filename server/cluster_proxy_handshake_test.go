@@ -75,7 +75,7 @@ func TestFollowerAsksLeader(t *testing.T) {
 		1: CLUSTER MEET x y => -ERR Invalid TCP base port specified: y
 		1: CLUSTER MEET 127.0.0.1 9999 => OK
 		1: CLUSTER FORGET 0000000000000002000000000000000000000000 => OK
-		1: CLUSTER FORGET 0000000000000001000000000000000000000000 => -ERR this node leads: let another one lead first, by CLUSTER FAILOVER
+		1: CLUSTER FORGET 0000000000000001000000000000000000000000 => -ERR this node is the leader: transfer leadership first with CLUSTER FAILOVER
 		1: MULTI => OK
 		1: CLUSTER MEET 127.0.0.1 9999 => QUEUED
 		1: EXEC => [-ERR CLUSTER|MEET is not allowed in transactions and scripts]

@@ -59,13 +59,13 @@ func (t *sentinel) commands() []command.Spec {
 			Summary: "A container for Sentinel commands.",
 			Sub: []command.Spec{
 				{Name: "ckquorum", Arity: 3, Since: "2.8.4", Do: t.ckquorum,
-					Summary: "Checks whether another node could take the lead."},
+					Summary: "Checks whether another node could become the leader."},
 				{Name: "get-master-addr-by-name", Arity: 3, Since: "2.8.4", Do: t.masterAddr,
-					Summary: "Returns the address of the node that leads."},
+					Summary: "Returns the address of the leader."},
 				{Name: "master", Arity: 3, Since: "2.8.4", Do: t.master,
-					Summary: "Returns the state of the node that leads."},
+					Summary: "Returns the state of the leader."},
 				{Name: "masters", Arity: 2, Since: "2.8.4", Do: t.masters,
-					Summary: "Returns the state of the node that leads, in a list."},
+					Summary: "Returns the state of the leader, in a list."},
 				{Name: "myid", Arity: 2, Since: "2.8.4", Do: t.member.clusterMyID,
 					Summary: "Returns the ID of the node."},
 				{Name: "replicas", Arity: 3, Since: "2.8.4", Do: t.replicas,
@@ -289,7 +289,7 @@ func (s *Server) listenSentinel() error {
 	switch {
 	case err == nil:
 	case s.config.SentinelPort < 0:
-		s.opts.Log.Warn("clients that ask a Sentinel cannot be served", "error", err)
+		s.opts.Log.Warn("cannot serve Sentinel clients", "error", err)
 		return nil
 	default:
 		return err

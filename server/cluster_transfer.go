@@ -44,7 +44,7 @@ func (s *Server) clusterFailover(x *command.Ctx) error {
 	}
 	switch {
 	case m.leads && to == m.view.Self:
-		return command.Error("ERR this node leads already")
+		return command.Error("ERR this node is already the leader")
 	case m.leads:
 		return s.waits.laterOK(x, func(done func(error)) { s.transferLeadership(to, done) })
 	case to == 0:
@@ -56,7 +56,7 @@ func (s *Server) clusterFailover(x *command.Ctx) error {
 // transferLeadership gives the lead to another node. done is called on the loop's goroutine.
 func (s *Server) transferLeadership(to uint64, done func(error)) {
 	if s.member.handover != nil {
-		done(errors.New("the lead is being given away already"))
+		done(errors.New("a leadership transfer is already in progress"))
 		return
 	}
 	s.member.handover = &handover{to: to, done: done, until: s.clock.Uptime + transferTimeout, before: s.paused.paused}
@@ -72,7 +72,7 @@ func (s *Server) advanceTransfer() {
 	case !s.member.leads && s.member.leader() != nil:
 		s.endTransfer(nil)
 	case s.clock.Uptime >= h.until:
-		s.endTransfer(errors.New("no other node has taken the lead in time"))
+		s.endTransfer(errors.New("no other node became the leader in time"))
 	case !h.transferred && !s.ks.TurnTouched() && s.store.Durable() >= s.commits.newest:
 		h.transferred = true
 		s.paused.pause(h.until, true)
@@ -111,9 +111,9 @@ func (s *Server) stepDownAndStop() {
 	start := time.Now()
 	s.transferLeadership(0, func(err error) {
 		if err != nil {
-			s.opts.Log.Warn("the lead was not given away before the end", "error", err)
+			s.opts.Log.Warn("leadership transfer failed before shutdown", "error", err)
 		} else {
-			s.opts.Log.Info("another node has taken the lead", "took", time.Since(start).Round(time.Millisecond))
+			s.opts.Log.Info("leadership transferred", "took", time.Since(start).Round(time.Millisecond))
 		}
 		s.ending.stopped = true
 	})

@@ -47,7 +47,7 @@ func TestHandover(t *testing.T) {
 		for {
 			if got := w.do("CLUSTER FAILOVER"); got == "OK" {
 				break
-			} else if got != "-ERR the lead is being given away already" {
+			} else if got != "-ERR a leadership transfer is already in progress" {
 				t.Fatal(got)
 			}
 		}

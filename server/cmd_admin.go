@@ -19,7 +19,7 @@ func (s *Server) administration() []command.Spec {
 		{Name: "backup", Arity: 2, Since: "extension", Do: s.backup,
 			Flags:      admin | command.NoAsyncLoading | command.NoMulti | command.Internal,
 			Syntax:     "directory",
-			Summary:    "Writes a copy of the store, a data directory of its own, into a new directory.",
+			Summary:    "Writes a checkpoint of the store to a new data directory.",
 			Complexity: "O(N) where N is the number of files of the store"},
 		{Name: "bgrewriteaof", Arity: 1, Since: "1.0.0", Do: bgrewriteaof,
 			Flags:      admin | command.NoAsyncLoading,
@@ -127,13 +127,13 @@ func (s *Server) backup(x *command.Ctx) error {
 	c, ok := x.Client.(*conn)
 	switch {
 	case s.store == nil:
-		return command.Error("ERR nothing is durable here: appendonly is no")
+		return command.Error("ERR persistence is disabled: appendonly is no")
 	case dir == "" || strings.Contains(dir, "\x00"):
 		return command.ErrSyntax
 	case filepath.IsAbs(dir) && (!ok || c.remote != nil && !c.remote.IsLoopback()):
-		return command.Error("ERR an absolute path is taken from clients on this machine only")
+		return command.Error("ERR only local clients may use an absolute path")
 	case !filepath.IsAbs(dir) && !filepath.IsLocal(dir):
-		return command.Error("ERR the path leaves the data directory")
+		return command.Error("ERR the path is outside the data directory")
 	case !filepath.IsAbs(dir):
 		dir = filepath.Join(s.config.Dir, dir)
 	}

@@ -43,7 +43,7 @@ func (s *Server) bigkeysSpec() command.Spec {
 	return command.Spec{Name: "bigkeys", Arity: -1, Since: "8.6.0", Do: s.bigkeys,
 		Flags:      command.Admin | command.NoScript | command.NoMulti | command.Blocking,
 		Syntax:     "[COUNT count] [TYPE type]",
-		Summary:    "Returns the keys that take the most memory. An extension.",
+		Summary:    "Returns the keys that use the most memory. An extension.",
 		Complexity: "O(N) where N is the number of keys. Other commands run meanwhile.",
 		Tips:       []string{"nondeterministic_output"}}
 }
@@ -73,7 +73,7 @@ func (s *Server) bigkeys(x *command.Ctx) error {
 		}
 	}
 	if s.big != nil {
-		return command.Error("ERR another client has asked for BIGKEYS, and waits for the answer")
+		return command.Error("ERR another BIGKEYS scan is in progress")
 	}
 	c := x.Client.(*conn)
 	x.Block(command.Block{Timeout: command.Reply.NilArray})
@@ -90,7 +90,7 @@ func (s *Server) walkKeys() {
 		s.big = nil
 	case b.db < s.ks.Databases():
 		if !s.ownUnit(func() { b.walk(s) }) {
-			s.waits.fail(b.wait, "ERR the walk through the keys has failed: see the log")
+			s.waits.fail(b.wait, "ERR the key scan failed: see the server log")
 		}
 	default:
 		s.rerun(b.wait)

@@ -25,7 +25,7 @@ func (m *member) never(reason string) command.Handler {
 
 const (
 	slotsFixed  = "every node has all slots: there is nothing to assign"
-	epochsFixed = "the nodes elect their leader by Raft, and need no epochs set by hand"
+	epochsFixed = "Raft elects the leader: epochs cannot be set"
 )
 
 // Flags of the commands for administrators.
@@ -187,12 +187,12 @@ func (s *Server) clusterChanges() []command.Spec {
 			Syntax:     "ip port [cluster-bus-port]",
 			Summary:    "Forces a node to handshake with another node.",
 			Complexity: "O(1)"},
-		{Name: "replicate", Arity: 3, Since: "3.0.0", Do: s.member.never("every node replicates the leader: there is nobody else to choose"),
+		{Name: "replicate", Arity: 3, Since: "3.0.0", Do: s.member.never("every follower replicates the leader automatically"),
 			Flags:      clusterChange,
 			Syntax:     "node-id",
 			Summary:    "Configure a node as replica of a master node.",
 			Complexity: "O(1)"},
-		{Name: "reset", Arity: -2, Since: "3.0.0", Do: s.member.never("a node leaves by CLUSTER FORGET, sent to the leader"),
+		{Name: "reset", Arity: -2, Since: "3.0.0", Do: s.member.never("to remove a node, send CLUSTER FORGET to the leader"),
 			Flags:      clusterAdmin | command.NoScript,
 			Syntax:     "[HARD | SOFT]",
 			Summary:    "Resets a node.",
@@ -217,7 +217,7 @@ func (s *Server) clusterChanges() []command.Spec {
 var clusterUsage = strings.Split(`COUNTKEYSINSLOT <slot>
     Return the number of keys in <slot>.
 FAILOVER [FORCE|TAKEOVER]
-    Let this node lead. Sent to the leader: let another node lead.
+    Make this node the leader. On the leader: transfer leadership to another node.
 FORGET <node-id>
     Remove a node from the cluster.
 GETKEYSINSLOT <slot> <count>

@@ -36,7 +36,7 @@ func (s *Server) clusterForget(x *command.Ctx) error {
 		return err
 	}
 	if n.ID == s.member.view.Leader {
-		return command.Error("ERR this node leads: let another one lead first, by CLUSTER FAILOVER")
+		return command.Error("ERR this node is the leader: transfer leadership first with CLUSTER FAILOVER")
 	}
 	return s.changeCluster(x, cluster.Change{Remove: n.ID})
 }

@@ -19,11 +19,11 @@ import (
 const debugHelp = `CHANGE-REPL-ID
     Change the replication IDs of the instance: does nothing here.
 CHECK
-    Verify all data and what is counted of it: an extension, for tests.
+    Verify all data and its accounting: an extension, for tests.
 CLOCK [<unix-microseconds> | EXPIRE | REAL | STEP <microseconds>]
     Show the server's time, or stop it at an instant, for tests; REAL gives the
     system's clocks back. STEP acts as if the system's wall clock had been set
-    forward, or back by a negative number. EXPIRE goes on by a millisecond if a
+    forward, or back by a negative number. EXPIRE advances by a millisecond if a
     time to live ends in the present one, in which the key still exists.
 DIGEST
     Output a hex signature representing the current DB content.
@@ -72,8 +72,8 @@ SET-ACTIVE-EXPIRE <0|1>
     accessed (otherwise the Redis behavior). Setting it to 1 reenables back the
     default.
 SET-ASIDE-AFTER <microseconds>
-    Let others run beside a script or command when it has run for so long: an
-    extension, for tests. With 0, that is whenever it is possible.
+    Preempt a script or command after it has run for this long: an
+    extension, for tests. With 0, preempt at every opportunity.
 SET-DISABLE-DENY-SCRIPTS <0|1>
     Let scripts call the commands that are denied to them, or not.
 SLEEP <seconds>

@@ -105,10 +105,10 @@ func (s *Server) configure() error {
 // noteWithoutEffect says which settings have no meaning here.
 func (s *Server) noteWithoutEffect() {
 	if names := s.config.WithoutEffect(); len(names) > 0 {
-		s.opts.Log.Info("These parameters have no meaning here, docs/config.md says why", "names", strings.Join(names, ", "))
+		s.opts.Log.Info("Ignoring parameters that have no effect in evald, see docs/reference/parameters.md", "names", strings.Join(names, ", "))
 	}
 	if s.opts.OpenStore != nil && !s.config.AppendOnly {
-		s.opts.Log.Info(`appendonly no: every write is kept on disk all the same. With save "" too, nothing is kept`)
+		s.opts.Log.Info(`appendonly no: writes are still persisted. Also set save "" to disable the store`)
 	}
 }
 
@@ -229,7 +229,7 @@ func (s *Server) applyMaxBulk() error {
 
 func (s *Server) applyDir() error {
 	if s.opts.Guest {
-		return config.Error("the working directory belongs to the process that the server is a part of")
+		return config.Error("an embedded server cannot change the working directory")
 	}
 	if err := os.Chdir(s.config.Dir); err != nil {
 		return config.Error(fmt.Sprintf("Can't chdir to directory: %v", err))
@@ -253,7 +253,7 @@ func (s *Server) applyAppendOnly() error {
 	case durable == s.config.AppendOnly:
 		return nil
 	case durable:
-		return config.Error(`every write is kept on disk until the server ends. Start it with appendonly no and save "" to keep nothing`)
+		return config.Error(`persistence cannot be disabled at run time. Restart with appendonly no and save ""`)
 	default:
 		return errNothingKept
 	}

@@ -80,7 +80,7 @@ func TestRenamedCommands(t *testing.T) {
 	for line, want := range map[string]string{
 		"nosuch x": `option: rename-command: there is no command "nosuch"`,
 		"get set":  `option: rename-command: there is a command "set" already`,
-		"a b c":    "option: rename-command: want the name of a command and its new one",
+		"a b c":    "option: rename-command: want a command name and its new name",
 	} {
 		if _, err := New(Options{Addr: "none", Dir: t.TempDir(), Arguments: [][]string{{"rename-command", line}}}); err == nil || err.Error() != want {
 			t.Errorf("%s: got %v, want %s", line, err, want)

@@ -20,7 +20,7 @@ func (s *Server) noteRename(line config.Setting) error {
 		}
 	}
 	if len(line.Words) != 2 {
-		return fmt.Errorf("%s: rename-command: %w", line.Where, errors.New("want the name of a command and its new one"))
+		return fmt.Errorf("%s: rename-command: %w", line.Where, errors.New("want a command name and its new name"))
 	}
 	s.renames = append(s.renames, line)
 	return nil

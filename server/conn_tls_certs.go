@@ -47,11 +47,11 @@ func (s *Server) ReloadCertificates() {
 			return
 		}
 		if err := s.tls.loadCertificates(); err != nil {
-			s.opts.Log.Error("The old TLS certificates stay in force", "error", err)
+			s.opts.Log.Error("TLS reload failed, keeping the current certificates", "error", err)
 			return
 		}
 		c := s.tls.active.Loaded().Server
-		s.opts.Log.Info("The TLS certificates were read again", "subject", c.Subject.String(), "end", c.NotAfter.Format(time.DateTime))
+		s.opts.Log.Info("Reloaded the TLS certificates", "subject", c.Subject.String(), "end", c.NotAfter.Format(time.DateTime))
 	})
 }
 
@@ -100,7 +100,7 @@ func (e *encryption) watchCertificates() {
 		return
 	}
 	if c := loaded.Expiring(time.UnixMilli(e.clock.Millis)); c != nil {
-		e.log.Warn("a TLS certificate ends soon: replace the file, and send the process SIGHUP",
+		e.log.Warn("a TLS certificate expires soon: replace the file, and send the process SIGHUP",
 			"subject", c.Subject.String(), "end", c.NotAfter.Format(time.DateTime))
 	}
 }

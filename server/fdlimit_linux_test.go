@@ -67,7 +67,7 @@ func TestNoDescriptorLeft(t *testing.T) {
 		s.Do(s.listeners.Resume)
 		w.do("PING")
 	}
-	if n := said.count("clients wait to be accepted"); n != 1 {
+	if n := said.count("cannot accept pending connections"); n != 1 {
 		t.Errorf("said %d times", n)
 	}
 	allow()

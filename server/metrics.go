@@ -58,7 +58,7 @@ func (s *Server) Trouble() (why string, ok bool) {
 		case s.diskError != nil:
 			why = "writes are refused: " + strings.TrimPrefix(s.diskError.Error(), "MISCONF ")
 		case m.store != nil && (m.rest || !m.leads && !m.fresh(s.config.ReplicaMaxLag)):
-			why = "this node does not have the cluster's newest data yet"
+			why = "this node is still catching up with the cluster"
 		}
 	})
 	return why, ok

@@ -48,7 +48,7 @@ func (s *Server) contain(c *conn, x *command.Ctx, db *engine.DB, from int, units
 		var err error
 		apart := s.ks.UnitApart()
 		if saw, err = s.ks.Abort(); err != nil {
-			panic(fmt.Sprintf("internal error %d could not be undone: %v", number, err))
+			panic(fmt.Sprintf("internal error %d could not be rolled back: %v", number, err))
 		}
 		if apart {
 			s.scriptEnded()
@@ -193,7 +193,7 @@ const shapeArgs = 16
 // data does not belong in the log.
 func callShape(x *command.Ctx) string {
 	if x == nil {
-		return "the server's own work"
+		return "a background task"
 	}
 	if x.Spec == nil {
 		return "the parsing of a command"

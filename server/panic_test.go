@@ -248,7 +248,7 @@ func TestPanicOfTheLoopsOwnUnits(t *testing.T) {
 	for strings.Contains(c.do("INFO keyspace"), "keys=2") { // and without a look at the key
 	}
 	p.unharmed(t, "expiry", before)
-	if !strings.Contains(p.log.String(), `internal error 1 in="the server's own work"`) {
+	if !strings.Contains(p.log.String(), `internal error 1 in="a background task"`) {
 		t.Errorf("log: %s", p.log)
 	}
 }
@@ -309,7 +309,7 @@ func TestPanicThatStopsTheProcess(t *testing.T) {
 	for name, do := range map[string]command.Handler{
 		"DEBUG PANIC was called": nil,
 		"the undo has a bug":     undoneBy(func(x *command.Ctx) { panic("the undo has a bug") }),
-		"could not be undone: db 0": undoneBy(func(x *command.Ctx) {
+		"could not be rolled back: db 0": undoneBy(func(x *command.Ctx) {
 			v, _, _ := x.DB.String([]byte("k"), nil)
 			header := (*uint32)(unsafe.Add(unsafe.Pointer(&v[0]), -len("k")-16))
 			*header = *header&^15 | uint32(engine.KindSetInts) // what it holds is no set

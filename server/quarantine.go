@@ -32,7 +32,7 @@ func (s *Server) quarantined() []scripting.SetAside {
 // logQuarantined logs this list at the end of a load.
 func (s *Server) logQuarantined() {
 	for _, a := range s.quarantined() {
-		s.opts.Log.Warn("set aside: it stays in the store without effect", "kind", a.Kind, "name", a.Name, "reason", a.Reason)
+		s.opts.Log.Warn("quarantined: kept in the store but inactive", "kind", a.Kind, "name", a.Name, "reason", a.Reason)
 	}
 }
 

@@ -121,7 +121,7 @@ func (sv *saving) schedule() {
 	}
 	for seconds, least := range config.SavePoints(sv.config.Save) {
 		if changes >= uint64(least) && now-sv.lastSave > int64(seconds) {
-			sv.log.Info("A save point is reached", "changes", changes, "seconds", now-sv.lastSave)
+			sv.log.Info("Save point reached", "changes", changes, "seconds", now-sv.lastSave)
 			sv.asked = true
 			return
 		}

@@ -35,7 +35,7 @@ func (ac *accounts) loadUsers() error {
 		return ac.loadUserLines()
 	}
 	if len(ac.lines) > 0 {
-		return fmt.Errorf(`%s: "user" lines and an aclfile exclude each other`, ac.lines[0].Where)
+		return fmt.Errorf(`%s: "user" lines and an aclfile cannot be combined`, ac.lines[0].Where)
 	}
 	users, err := ac.readACLFile()
 	if err != nil {
@@ -109,7 +109,7 @@ func (s *Server) usersLoaded() error {
 	}
 	s.ks.Begin(false)
 	for _, name := range s.acl.replaced {
-		s.opts.Log.Info("the configuration wins: what ACL SETUSER had stored of a user is removed", "user", name)
+		s.opts.Log.Info("the configuration overrides a user stored by ACL SETUSER; removing the stored user", "user", name)
 		s.ks.TouchRow(append([]byte{userRows}, name...), nil)
 	}
 	s.endUnit(nil, 0)
@@ -137,7 +137,7 @@ func (ac *accounts) startRequirePass() error {
 	case given || !ac.inFile["default"]:
 		return ac.applyRequirePass()
 	case u.Open() || !u.Accepts([]byte(password)):
-		ac.log.Warn("requirepass has no effect: the configuration says otherwise what the default user's password is")
+		ac.log.Warn("requirepass has no effect: the configuration defines the default user's password elsewhere")
 	}
 	return nil
 }

@@ -57,7 +57,7 @@ func TestRefusedUserLines(t *testing.T) {
 		"user bob +@nosuch":                        "line 1: user bob: Error in ACL SETUSER modifier '+@nosuch': Unknown command or category name in ACL",
 		"user bob on (~a +get":                     "Unmatched parenthesis",
 		"user":                                     "line 1: user: missing name",
-		"user bob\naclfile /dev/null":              `line 1: "user" lines and an aclfile exclude each other`,
+		"user bob\naclfile /dev/null":              `line 1: "user" lines and an aclfile cannot be combined`,
 	} {
 		o := Options{Addr: "none", Dir: t.TempDir()}
 		configured(t, lines)(&o)

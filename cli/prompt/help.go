@@ -11,17 +11,17 @@ import (
 	"github.com/evald/evald/scripts"
 )
 
-const introduction = `help COMMAND       how a command is called: help set, help config get
-help FUNCTION      the same for a function of the server: help lock_acquire
-help @GROUP        the commands of a group: help @hash
+const introduction = `help COMMAND       shows a command's syntax: help set, help config get
+help FUNCTION      shows a function's signature: help lock_acquire
+help @GROUP        lists a group's commands: help @hash
 5 COMMAND ...      sends a command five times
-auth               asks for the user and the password, which it does not show
-connect HOST PORT  goes to another server, without the login of this one
-clear, exit        clear the screen, leave
+auth               prompts for a user and password, without echo
+connect HOST PORT  switches servers and drops the credentials
+clear, exit        clear the screen, quit
 
 Tab completes commands, functions, options and keys. Ctrl-R searches the
-history. Ctrl-C ends a subscription, MONITOR or a command that waits; twice on
-an empty line it leaves.
+history. Ctrl-C ends a subscription, MONITOR or a blocking command; twice on
+an empty line it quits.
 `
 
 // help explains what the words after help name.

@@ -97,7 +97,7 @@ func (c *client) read(editor *line.Editor) (string, error) {
 			return text, err
 		}
 		if warned = text == ""; warned {
-			fmt.Fprintln(c.Out, "Ctrl-C once more leaves")
+			fmt.Fprintln(c.Out, "press Ctrl-C again to quit")
 		}
 	}
 }
@@ -178,7 +178,7 @@ func (c *client) reconnect(ctx context.Context) bool {
 		return false
 	}
 	if lost {
-		fmt.Fprintln(c.Out, "connected again: the transaction is lost, begin it anew")
+		fmt.Fprintln(c.Out, "reconnected: the transaction was discarded, start it again")
 	}
 	return !lost
 }
@@ -211,7 +211,7 @@ func (c *client) interact(ctx context.Context, args []string) bool {
 	case interrupted:
 		fmt.Fprintln(c.Out)
 		if runsScript(args[0]) {
-			fmt.Fprintln(c.Out, "the script may still run: SCRIPT KILL or FUNCTION KILL ends it")
+			fmt.Fprintln(c.Out, "the script may still be running: SCRIPT KILL or FUNCTION KILL ends it")
 		}
 		if err := c.open(ctx); err != nil {
 			fmt.Fprintln(c.Out, err)

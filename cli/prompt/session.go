@@ -242,7 +242,7 @@ func (s *session) redirect(ctx context.Context, v reply.Value) (told string, aga
 	}
 	s.Addr = addr
 	if err := s.connect(ctx); err != nil {
-		s.warn("cannot follow to the node that has the key: " + err.Error())
+		s.warn("cannot follow the redirect: " + err.Error())
 		s.Addr = here
 		return "", false, s.connect(ctx)
 	}

@@ -15,7 +15,7 @@ func Valid(b []byte) error {
 		return nil
 	}
 	if len(b) < headerSize {
-		return errors.New("compact: header cut short")
+		return errors.New("compact: header truncated")
 	}
 	n := 0
 	for off := headerSize; off < len(b); n++ {
@@ -75,11 +75,11 @@ func checkedSize(p []byte) (int, error) {
 		head = 2
 	}
 	if len(p) < head {
-		return 0, errors.New("cut short")
+		return 0, errors.New("truncated")
 	}
 	size := encodedSize(p, 0)
 	if size+backSize(size) > len(p) {
-		return 0, errors.New("cut short")
+		return 0, errors.New("truncated")
 	}
 	return size, nil
 }

@@ -140,7 +140,7 @@ func Valid(b []byte) error {
 		return fmt.Errorf("intset: width %d", w)
 	}
 	if (len(b)-1)%int(b[0]) != 0 {
-		return errors.New("intset: cut short")
+		return errors.New("intset: truncated")
 	}
 	last := int64(math.MinInt64)
 	for i := range Len(b) {

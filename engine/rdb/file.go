@@ -187,7 +187,7 @@ func (f *FileReader) header() {
 		f.version = f.version*10 + int(c-'0')
 	}
 	if f.version < 1 || f.version > maxVersion {
-		f.err = fmt.Errorf("rdb: the file is of version %d, versions 1 to %d can be read", f.version, maxVersion)
+		f.err = fmt.Errorf("rdb: the file has version %d, supported versions are 1 to %d", f.version, maxVersion)
 	}
 }
 
@@ -214,7 +214,7 @@ func (f *FileReader) end() {
 	}
 	switch err := f.fill(); {
 	case err == nil && f.pos < len(f.buf):
-		f.fail("more follows the end, as in an append-only file that starts with a snapshot")
+		f.fail("trailing data, as in an append-only file with an RDB preamble")
 	case err != nil && err != io.EOF:
 		f.err = err
 	default:
@@ -435,7 +435,7 @@ func (f *FileReader) raw(n uint64) []byte {
 	return f.item[start:]
 }
 
-var errTruncated = errors.New("rdb: the file ends in the middle,")
+var errTruncated = errors.New("rdb: the file is truncated")
 
 // fill reads the next part of the file when buf is used up. It returns io.EOF if there is none.
 func (f *FileReader) fill() error {

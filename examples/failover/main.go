@@ -42,7 +42,7 @@ func count(ctx context.Context, nodes []string, say func(line string)) error {
 	}
 	m := client.NewMutex(c, "failover", client.LockOptions{TTL: 5 * time.Second})
 	err := m.Do(ctx, func(ctx context.Context, l *client.Lock) error {
-		say(fmt.Sprintf("the lock is mine, with fence %d", l.Fence()))
+		say(fmt.Sprintf("lock acquired with fence %d", l.Fence()))
 		longest, next := time.Duration(0), time.Now().Add(time.Second)
 		for {
 			start := time.Now()

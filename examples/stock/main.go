@@ -73,7 +73,7 @@ func answer(w http.ResponseWriter, err error, text string) {
 	case errors.Is(err, client.ErrTaken):
 		http.Error(w, "too few left", http.StatusConflict)
 	case errors.Is(err, client.ErrLost):
-		http.Error(w, "no such reservation: it ran out or was ordered", http.StatusGone)
+		http.Error(w, "no such reservation: it expired or was ordered", http.StatusGone)
 	case err != nil:
 		log.Print(err)
 		http.Error(w, "try again", http.StatusServiceUnavailable)

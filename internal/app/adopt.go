@@ -60,14 +60,14 @@ func adopt(ctx context.Context, so server.Options, start *config.Table) error {
 		return nil
 	}
 	if log := redisLog(so.Dir, start); log != "" {
-		return fmt.Errorf("%s has the data of a redis-server, in a form that evald does not read. Start redis-server with them again, "+
-			"turn its log off by CONFIG SET appendonly no, let SAVE write %s, and move %s away", log, file, log)
+		return fmt.Errorf("%s has Redis data in a format that evald cannot read. Start redis-server on it, run CONFIG SET "+
+			"appendonly no, run SAVE to write %s, and move %s away", log, file, log)
 	}
 	switch info, err := os.Stat(file); {
 	case errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0:
 		return nil
 	case err != nil:
-		return fmt.Errorf("data of a redis-server: %w", err)
+		return fmt.Errorf("Redis data: %w", err)
 	}
 	dir := filepath.Join(so.Dir, unfinished)
 	err := os.RemoveAll(dir)
@@ -75,14 +75,14 @@ func adopt(ctx context.Context, so server.Options, start *config.Table) error {
 		err = os.Mkdir(dir, 0o700) // nobody else reaches the socket in it
 	}
 	if err != nil {
-		return fmt.Errorf("data of a redis-server: %w", err)
+		return fmt.Errorf("Redis data: %w", err)
 	}
-	so.Log.Info("Taking over the data of a redis-server", "file", file)
+	so.Log.Info("Importing Redis data", "file", file)
 	if err := importInto(ctx, dir, file, so, start); err != nil {
-		return fmt.Errorf("the data of a redis-server cannot be taken over: %w. Mend the file or move it away", err)
+		return fmt.Errorf("cannot import the Redis data: %w. Repair the file or move it away", err)
 	}
 	if err := persistence.Move(dir, so.Dir); err != nil {
-		return fmt.Errorf("data of a redis-server: %w", err)
+		return fmt.Errorf("Redis data: %w", err)
 	}
 	return nil
 }
@@ -129,6 +129,6 @@ func importInto(ctx context.Context, dir, file string, so server.Options, start 
 	if code != 0 {
 		return errors.New(text)
 	}
-	so.Log.Info("The data of redis-server are copied", "result", text)
+	so.Log.Info("Imported the Redis data", "result", text)
 	return nil
 }

@@ -120,7 +120,7 @@ func serveWith(ctx context.Context, o cli.ServeOptions, so server.Options, start
 	}
 	err = run(ctx, o, so, start)
 	if err != nil && log.InFile() { // the command line prints it to standard error
-		log.Error("The server ends", "error", err)
+		log.Error("Server exiting", "error", err)
 	}
 	return err
 }
@@ -153,12 +153,12 @@ func run(ctx context.Context, o cli.ServeOptions, so server.Options, start *conf
 	so.Log.Info(fmt.Sprintf("Starting evald %s, PID: %d", version.Number, os.Getpid()), // test libraries wait for the id
 		"redis", server.RedisVersion, "dir", so.Dir, "config", so.ConfigFile)
 	if len(o.Unknown) > 0 {
-		so.Log.Warn("These variables are no parameters, and have no effect", "names", strings.Join(o.Unknown, ", "))
+		so.Log.Warn("Ignoring unknown EVALD_* environment variables", "names", strings.Join(o.Unknown, ", "))
 	}
 	planRDB(o, &so, start)
 	if o.Cluster != "" {
 		if so.OpenStore == nil {
-			return errors.New("a node of a cluster must keep its data: appendonly must be yes")
+			return errors.New("a cluster node requires persistence: appendonly must be yes")
 		}
 		return serveCluster(ctx, o, so)
 	}
@@ -170,7 +170,7 @@ func run(ctx context.Context, o cli.ServeOptions, so server.Options, start *conf
 	err := server.Run(ctx, so)
 	if errors.Is(err, persistence.ErrInUse) && o.AsRedis && !asksForDurability(start) {
 		// Many a redis-server may run in one folder, and test libraries start them so. Which of them has left its data there is chance.
-		so.Log.Warn("Another server keeps its data in this folder, so this one keeps nothing on disk. Give it a dir of its own to change that")
+		so.Log.Warn("Another server owns the data directory, so this one keeps nothing on disk. Set a different dir to enable persistence")
 		so.OpenStore, so.RDBFile, so.NoSave = nil, false, "another server owns the data directory"
 		return server.Run(ctx, so)
 	}

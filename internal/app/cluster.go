@@ -64,7 +64,7 @@ func peerOptions(ctx context.Context, o cli.ServeOptions, so *server.Options) (p
 		return po, err
 	}
 	slow := time.AfterFunc(time.Second, func() {
-		so.Log.Warn("The system looks up which name in --cluster is this machine's, and that takes long. --addr would tell this node's address",
+		so.Log.Warn("Resolving the names in --cluster is slow. Set --addr to identify this node",
 			"names", o.Cluster)
 	})
 	own, err := peer.Own(ctx, list, o.Addr)
@@ -91,7 +91,7 @@ func peerOptions(ctx context.Context, o cli.ServeOptions, so *server.Options) (p
 	po.RefuseLegacy = !start.ClusterLegacyHandshake
 	po.Secret = cmp.Or(start.ClusterSecret, start.RequirePass)
 	if po.Secret == "" && !peer.OnlyLoopback(list) {
-		return po, errors.New("a cluster needs a secret that its nodes know and nobody else: --set cluster-secret=..., the same on all")
+		return po, errors.New("a cluster needs a secret: use the same --set cluster-secret=... on every node")
 	}
 	if start.ClusterSecret == "" && po.Secret != "" {
 		so.Log.Warn("The nodes authenticate each other with the requirepass of their configuration. " +
@@ -171,7 +171,7 @@ func runReplica(ctx context.Context, transport *peer.Transport, so server.Option
 	go func() {
 		select {
 		case <-node.Ended():
-			stop(errors.New("this node cannot go on"))
+			stop(errors.New("this node cannot continue"))
 		case <-ctx.Done():
 		}
 	}()

@@ -58,7 +58,7 @@ func startInBackground(input string) error {
 	case err != nil:
 		return fmt.Errorf("daemonize: %w", err)
 	case len(reason) == 0:
-		return errors.New("daemonize: the server has ended without a word")
+		return errors.New("daemonize: the server exited without a message")
 	case string(reason) != started:
 		return errors.New(string(reason))
 	}
@@ -88,7 +88,7 @@ func (p *service) tell(state server.State) {
 	switch state {
 	case server.Listening:
 		if p.unheard {
-			p.log.Warn("supervised systemd: NOTIFY_SOCKET is not set, so nobody hears when the server is ready")
+			p.log.Warn("supervised systemd: NOTIFY_SOCKET is not set, so readiness cannot be reported")
 		}
 		p.writePID()
 		p.answer(started)

@@ -87,10 +87,10 @@ func Open(o Options) (*Log, error) {
 		_ = l.wal.Close()
 		var damage wal.Damage
 		if errors.As(err, &damage) {
-			return nil, fmt.Errorf("the log in %s is damaged, or of another replica: %w; "+
-				"start with --rejoin, which gives this node a new identity and a copy of the data from the others", o.Dir, err)
+			return nil, fmt.Errorf("the Raft log in %s is corrupt or belongs to another node: %w; start with --rejoin to get a "+
+				"new identity and a snapshot from the cluster", o.Dir, err)
 		}
-		return nil, fmt.Errorf("open the log in %s: %w", o.Dir, err)
+		return nil, fmt.Errorf("open the Raft log in %s: %w", o.Dir, err)
 	}
 	return l, nil
 }
@@ -131,7 +131,7 @@ func (l *Log) open() error {
 // reaches returns an error if entries are missing between the tables and the log.
 func (l *Log) reaches() error {
 	if l.o.Index < l.before.index {
-		return wal.Damage(fmt.Sprintf("the tables end at entry %d, and the log begins behind entry %d", l.o.Index, l.before.index))
+		return wal.Damage(fmt.Sprintf("the tables end at entry %d, and the log begins after entry %d", l.o.Index, l.before.index))
 	}
 	return nil
 }

@@ -60,7 +60,7 @@ func (r *recovery) record(rec wal.Record) error {
 		case rec.Kind == wal.Begin || !r.begun:
 			l.reset(at)
 		case at.index > l.last():
-			return wal.Damage(fmt.Sprintf("the log begins behind entry %d, but entry %d is its last", at.index, l.last()))
+			return wal.Damage(fmt.Sprintf("the log begins after entry %d, but entry %d is its last", at.index, l.last()))
 		case at.index >= l.before.index:
 			l.drop(at.index)
 			l.before = at
@@ -68,7 +68,7 @@ func (r *recovery) record(rec wal.Record) error {
 		r.begun, r.state = true, true
 		return nil
 	}
-	return wal.Damage(fmt.Sprintf("record %d is of kind %d, which this program does not know", rec.At.Number, rec.Kind))
+	return wal.Damage(fmt.Sprintf("record %d has unknown kind %d", rec.At.Number, rec.Kind))
 }
 
 // check judges the whole.

@@ -256,7 +256,7 @@ func (l *Log) readAt(f *file, at Place, n int) (list []Record, err error) {
 		b, next.offset = b[size:], next.offset+uint32(size)
 	}
 	if list == nil {
-		return nil, Damage(fmt.Sprintf("record %d in %s is damaged", at.Number, l.path(f.id)))
+		return nil, Damage(fmt.Sprintf("record %d in %s is corrupt", at.Number, l.path(f.id)))
 	}
 	return list, nil
 }

@@ -101,7 +101,7 @@ func (l *Log) scan() (runs []run, most stamps, err error) {
 			return nil, most, Damage(fmt.Sprintf("wal.%d was emptied", id))
 		}
 		if !l.HasHead(id, data) {
-			return nil, most, Damage(fmt.Sprintf("wal.%d is not of this log", id))
+			return nil, most, Damage(fmt.Sprintf("wal.%d belongs to another log", id))
 		}
 		in := &file{id: id}
 		l.files = append(l.files, in)

@@ -65,7 +65,7 @@ func (r *runner) declare(c *lua.Call) int {
 		c.TypeError(2, "function")
 	}
 	if !r.run.started.IsZero() {
-		c.Errorf("a test cannot have tests in it")
+		c.Errorf("tests cannot be nested")
 	}
 	if slices.ContainsFunc(r.run.tests, func(t testCase) bool { return t.name == name }) {
 		c.Errorf("there are two tests with the name '%s'", name)
@@ -92,7 +92,7 @@ func (r *runner) advanceClock(c *lua.Call) int {
 	r.inTest(c, "clock.advance")
 	ms := c.CheckNumber(1)
 	if ms < 0 || ms > 1e12 || ms != math.Trunc(ms) {
-		c.ArgError(1, "whole milliseconds expected, time never runs back")
+		c.ArgError(1, "expected a non-negative integer number of milliseconds")
 	}
 	r.end(c, r.advance(int64(ms)))
 	return 0
@@ -116,7 +116,7 @@ func (r *runner) user(c *lua.Call) int {
 // looked at an error reply.
 func (r *runner) inTest(c *lua.Call, name string) {
 	if r.run.started.IsZero() {
-		c.Errorf("%s belongs into a test: each begins with an empty server", name)
+		c.Errorf("%s must be called inside a test: each test starts with an empty server", name)
 	}
 	r.settle()
 }
@@ -143,7 +143,7 @@ func words(c *lua.Call, i int) []string {
 		list = append(list, string(b))
 	}
 	if len(list) == 0 {
-		c.Errorf("which command?")
+		c.Errorf("command name expected")
 	}
 	return list
 }
@@ -151,7 +151,7 @@ func words(c *lua.Call, i int) []string {
 // withKeys makes a command of name, keys, arguments. Keys and arguments are a table each, or one string or number.
 func (r *runner) withKeys(c *lua.Call, command, code string) []string {
 	if c.N() > 3 {
-		c.Errorf("too many arguments: several keys or several arguments go into a table, {...}")
+		c.Errorf("too many arguments: pass multiple keys or arguments as a table, {...}")
 	}
 	list := func(i int) (words []string) {
 		v := c.Arg(i)
@@ -181,7 +181,7 @@ func (r *runner) withKeys(c *lua.Call, command, code string) []string {
 // call sends a command and pushes its reply. An error reply becomes a table {err = text}. The test must hand it to expect
 // before it goes on.
 func (r *runner) call(c *lua.Call, s *session, command []string) int {
-	r.inTest(c, "a call of the server")
+	r.inTest(c, "a server call")
 	v, reply, err := s.do(command)
 	r.end(c, err)
 	if reply == nil {

@@ -52,7 +52,7 @@ func (r *runner) expect(c *lua.Call) int {
 
 func (r *runner) equals(c *lua.Call, e *expectation, from int) {
 	if c.N() < from {
-		c.Errorf("equals what?")
+		c.Errorf("equals needs an expected value")
 	}
 	if want := c.Arg(from); !same(c, e.got, want, 0) {
 		r.differ(c, e, "equals", show(want)+otherType(e.got, want))

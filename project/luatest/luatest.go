@@ -174,7 +174,7 @@ func (s skip) Error() string { return string(s) }
 // Error lets a failure end a run, past every pcall.
 func (f *Failure) Error() string { return f.Text }
 
-var errSlow = errors.New("the test takes too long")
+var errSlow = errors.New("the test timed out")
 
 // verdict makes a failure, or the reason for skipping, of how a run has ended. Both are zero if the test has passed.
 func (r *runner) verdict(e *lua.Error) (f *Failure, skipped string) {

@@ -34,7 +34,7 @@ func AdoptCopy(dir string, applied uint64) error {
 		err = os.RemoveAll(filepath.Join(dir, incoming))
 	}
 	if err != nil {
-		return fmt.Errorf("take a copy of the store over: %w", err)
+		return fmt.Errorf("install a snapshot: %w", err)
 	}
 	return FinishCopy(dir)
 }
@@ -43,7 +43,7 @@ func AdoptCopy(dir string, applied uint64) error {
 func FinishCopy(dir string) error {
 	for _, step := range adoption(dir) {
 		if err := step(); err != nil {
-			return fmt.Errorf("take a copy of the store over: %w", err)
+			return fmt.Errorf("install a snapshot: %w", err)
 		}
 	}
 	return nil

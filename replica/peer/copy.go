@@ -64,7 +64,7 @@ func (t *Transport) sendCopy(c *secured, to hello) {
 	}
 	out, err := t.outCopyFor(to.ID, wanted.Copy)
 	if err != nil {
-		t.opts.Logf("make a copy of the store for %s: %v", to.Addr(), err)
+		t.opts.Logf("create a snapshot for %s: %v", to.Addr(), err)
 		return
 	}
 	if out.copied != wanted.Copy {
@@ -74,7 +74,7 @@ func (t *Transport) sendCopy(c *secured, to hello) {
 		err = sendFiles(c, filepath.Join(out.dir, "store"), wanted.Have)
 	}
 	if err != nil {
-		t.log.printf("send a copy of the store to %s: %v", to.Addr(), err)
+		t.log.printf("send a snapshot to %s: %v", to.Addr(), err)
 		return
 	}
 	t.dropOut(to.ID, out)
@@ -119,7 +119,7 @@ func (t *Transport) dropOut(node uint64, out *outCopy) {
 	t.mu.Unlock()
 	out.expire.Stop()
 	if err := os.RemoveAll(out.dir); err != nil {
-		t.opts.Logf("remove a copy that was sent: %v", err)
+		t.opts.Logf("remove a sent snapshot: %v", err)
 	}
 }
 
@@ -184,7 +184,7 @@ func (p *pace) wait(n int64) {
 func (t *Transport) FetchCopy(from uint64) error {
 	l := (*t.links.Load())[from]
 	if l == nil {
-		return fmt.Errorf("node %x is no member", from)
+		return fmt.Errorf("node %x is not a member", from)
 	}
 	ctx, cancel := context.WithCancel(l.ctx)
 	defer cancel()
@@ -194,7 +194,7 @@ func (t *Transport) FetchCopy(from uint64) error {
 	}
 	defer c.Close()
 	start := time.Now()
-	t.opts.Logf("copying the store of %s", address(l.node.Host, l.node.Port))
+	t.opts.Logf("fetching a snapshot from %s", address(l.node.Host, l.node.Port))
 	n, err := receiveCopy(c, filepath.Join(t.opts.Dir, incoming))
 	if err != nil {
 		return fmt.Errorf("after %d MB: %w", n>>20, err)
@@ -259,7 +259,7 @@ func beginCopy(dir string, comes copied) error {
 func receiveFile(c *secured, dir string, file copiedFile) error {
 	path := filepath.Join(dir, file.Name)
 	if filepath.Dir(path) != filepath.Clean(dir) || file.Size < 0 {
-		return fmt.Errorf("a copy has a file named %q of %d bytes", file.Name, file.Size)
+		return fmt.Errorf("a snapshot has a file named %q of %d bytes", file.Name, file.Size)
 	}
 	f, err := os.Create(path + partial)
 	if err != nil {
@@ -276,7 +276,7 @@ func receiveFile(c *secured, dir string, file copiedFile) error {
 		_, err = io.ReadFull(c, sent)
 	}
 	if err == nil && string(sent) != string(sum.Sum(nil)) {
-		err = fmt.Errorf("%s was damaged on its way", file.Name)
+		err = fmt.Errorf("%s was corrupted in transit", file.Name)
 	}
 	if err == nil {
 		err = f.Sync()

@@ -44,8 +44,8 @@ const (
 )
 
 var (
-	errSecret  = refused{"it has another cluster-secret"}
-	errForeign = refused{"it is not a node of evald"}
+	errSecret  = refused{"it has a different cluster-secret"}
+	errForeign = refused{"it is not an evald node"}
 	errLegacy  = refused{"it runs evald 0.1, and cluster-legacy-handshake is off: upgrade it"}
 )
 
@@ -142,7 +142,7 @@ func greet(nc net.Conn, mine, theirs []byte, dialer bool) error {
 		}
 	}
 	if _, err := io.ReadFull(nc, theirs); err != nil {
-		return fmt.Errorf("it does not greet as a node: %w", err)
+		return fmt.Errorf("invalid peer greeting: %w", err)
 	}
 	if string(theirs[:len(magic)]) != magic {
 		return errForeign

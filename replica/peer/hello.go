@@ -123,7 +123,7 @@ func refusal(mine, theirs hello) string {
 		return fmt.Sprintf("%s and %s have the same identity: one data directory is a copy of the other. Empty one of them",
 			theirs.Addr(), mine.Addr())
 	case theirs.To != 0 && theirs.To != mine.ID:
-		return fmt.Sprintf("%s is another node now, with a data directory of its own", mine.Addr())
+		return fmt.Sprintf("%s has a new identity and data directory", mine.Addr())
 	}
 	return ""
 }
@@ -192,7 +192,7 @@ func readFrame(r io.Reader, buf []byte, limit int) ([]byte, error) {
 	}
 	n := int(binary.BigEndian.Uint32(head[:]))
 	if n > limit {
-		return nil, fmt.Errorf("a message of %d bytes, at most %d", n, limit)
+		return nil, fmt.Errorf("a message of %d bytes exceeds the limit of %d", n, limit)
 	}
 	if n > cap(buf) {
 		buf = make([]byte, n)

@@ -55,10 +55,10 @@ func StoredIdentity(dir string) (i Identity, err error) {
 		err = json.Unmarshal(text, &i)
 	}
 	if err != nil {
-		return i, fmt.Errorf("read who this node is: %w", err)
+		return i, fmt.Errorf("read the node identity: %w", err)
 	}
 	if i.Cluster == "" || i.ID == 0 {
-		return i, fmt.Errorf("%s is damaged: empty the directory, and the node joins the cluster again", path)
+		return i, fmt.Errorf("%s is corrupt: empty the directory, and the node joins the cluster again", path)
 	}
 	return i, nil
 }
@@ -70,7 +70,7 @@ func (i Identity) Write(dir string) error {
 		err = files.Replace(filepath.Join(dir, identityFile), func(f *os.File) error { return json.NewEncoder(f).Encode(i) })
 	}
 	if err != nil {
-		return fmt.Errorf("write who this node is: %w", err)
+		return fmt.Errorf("write the node identity: %w", err)
 	}
 	return nil
 }

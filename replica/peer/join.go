@@ -56,7 +56,7 @@ func (t *Transport) Settle(ctx context.Context) error {
 		switch next {
 		case found:
 			self.Cluster, self.Founder = newUUID(), true
-			t.opts.Logf("this node founds cluster %s", self.Cluster)
+			t.opts.Logf("bootstrapping cluster %s", self.Cluster)
 			return t.become(self)
 		case join:
 			self.Cluster = why
@@ -92,7 +92,7 @@ type reason struct {
 func (r *reason) say(why string) {
 	if why != r.last || time.Since(r.said) > sayEvery {
 		r.last, r.said = why, time.Now()
-		r.t.opts.Logf("waiting for a place in the cluster: %s", why)
+		r.t.opts.Logf("waiting to join the cluster: %s", why)
 	}
 }
 
@@ -218,7 +218,7 @@ func decide(self Self, answers []answer, now time.Time) (step, string) {
 	if member.Cluster != "" {
 		if self.Data {
 			return refuse, fmt.Sprintf("this node has data of its own, and %s belongs to a cluster already: start it with an "+
-				"empty --dir, and copy the data with evald import if the cluster needs them", member.addr)
+				"empty --dir, and copy the data with evald import if the cluster needs it", member.addr)
 		}
 		return join, member.Cluster
 	}
@@ -231,9 +231,9 @@ func wrongAddress(self Self, answers []answer) string {
 		switch {
 		case a.err != nil:
 		case a.ID == self.ID:
-			return fmt.Sprintf("%s leads to this node, which is %s", a.addr, self.Addr())
+			return fmt.Sprintf("%s resolves to this node, which is %s", a.addr, self.Addr())
 		case a.Addr() != a.addr:
-			return fmt.Sprintf("at %s answers a node that is called %s: each name must lead to its own node", a.addr, a.Addr())
+			return fmt.Sprintf("the node at %s is named %s: each name must resolve to its own node", a.addr, a.Addr())
 		}
 	}
 	return ""
@@ -254,7 +254,7 @@ func decideFounder(self Self, answers []answer, now time.Time) (step, string) {
 				"they must name the same nodes in the same order",
 				a.addr, strings.Join(a.List, ","), strings.Join(self.List, ","))
 		case gap != "":
-			return wait, gap + ": set it right first"
+			return wait, gap + ": correct it first"
 		case a.Data:
 			data = append(data, a.addr)
 		}
@@ -265,8 +265,8 @@ func decideFounder(self Self, answers []answer, now time.Time) (step, string) {
 		if self.Data {
 			next = refuse
 		}
-		return next, fmt.Sprintf("%s have data, and a cluster can begin with those of one node only: start the others with an "+
-			"empty --dir, and copy their data with evald import afterwards", strings.Join(data, " and "))
+		return next, fmt.Sprintf("%s have data, and only one node can seed a cluster: start the others with an empty --dir, "+
+			"and copy their data with evald import afterwards", strings.Join(data, " and "))
 	case len(missing) > 0:
 		return wait, "no answer from " + strings.Join(missing, ", ")
 	case len(data) == 0:
@@ -275,14 +275,14 @@ func decideFounder(self Self, answers []answer, now time.Time) (step, string) {
 	if data[0] == self.Addr() {
 		return found, ""
 	}
-	return wait, data[0] + " has to found the cluster"
+	return wait, data[0] + " must bootstrap the cluster"
 }
 
 // takeIn makes a node a member, or says why not. It runs at the leader.
 func (t *Transport) takeIn(theirs hello) string {
 	self, r, v := t.self.Load(), t.replica.Load(), t.view()
 	if v == nil || v.Leader != v.Self {
-		return self.Addr() + " does not lead"
+		return self.Addr() + " is not the leader"
 	}
 	if v.Node(theirs.ID) != nil {
 		return ""
@@ -291,13 +291,13 @@ func (t *Transport) takeIn(theirs hello) string {
 	change := cluster.Change{Add: cluster.Node{ID: theirs.ID, Host: theirs.Host, Port: theirs.Port}}
 	switch gap := clockGap(theirs, time.Now()); {
 	case gap != "":
-		return gap + ": set it right first"
+		return gap + ": correct it first"
 	case i >= 0 && v.Nodes[i].Alive:
 		return fmt.Sprintf("another node with the address %s is alive", theirs.Addr())
 	case i >= 0:
 		change.Remove = v.Nodes[i].ID
 	case !slices.Contains(self.List, theirs.Addr()):
-		return fmt.Sprintf("%s is not in the list of %s: evald cluster add %s takes it in", theirs.Addr(), self.Addr(), theirs.Addr())
+		return fmt.Sprintf("%s is not in the member list of %s: run evald cluster add %s", theirs.Addr(), self.Addr(), theirs.Addr())
 	}
 	if id, err := t.Identify(theirs.Host, theirs.Port); err != nil || id != theirs.ID {
 		return fmt.Sprintf("%s reaches another node at %s, or none (%v)", self.Addr(), theirs.Addr(), err)
@@ -322,7 +322,7 @@ func (t *Transport) Identify(host string, port int) (uint64, error) {
 	case theirs.Cluster != "" && theirs.Cluster != self.Cluster:
 		return 0, refusedf("%s belongs to cluster %s, and %s to cluster %s", theirs.Addr(), theirs.Cluster, self.Addr(), self.Cluster)
 	case theirs.Addr() != address(host, port):
-		return 0, refusedf("at %s answers a node that is called %s", address(host, port), theirs.Addr())
+		return 0, refusedf("the node at %s is named %s", address(host, port), theirs.Addr())
 	case theirs.Data:
 		return 0, refusedf("%s has data of its own: start it with an empty --dir", theirs.Addr())
 	}

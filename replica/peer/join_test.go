@@ -49,7 +49,7 @@ func TestDecide(t *testing.T) {
 		{"two clusters", self("a", false), []answer{says("b", belongs("x")), says("c", belongs("y"))}, refuse, "must not name both"},
 		{"another list", self("a", false), []answer{says("b", func(h *hello) { h.List = list[1:] }), says("c", nil)}, wait, "b:1 was started with --cluster b:1,c:1,"},
 		{"a clock hours away", self("a", false), []answer{says("b", nil), says("c", func(h *hello) { h.Now += 3 * 3600e3 })}, wait, "3h0m0s ahead"},
-		{"two names of one node", self("a", false), []answer{says("b", nil), says("c", func(h *hello) { h.ID, h.Host = 'b', "b" })}, wait, "at c:1 answers a node that is called b:1"},
+		{"two names of one node", self("a", false), []answer{says("b", nil), says("c", func(h *hello) { h.ID, h.Host = 'b', "b" })}, wait, "at c:1 is named b:1"},
 		{"a name that leads back", self("a", false), []answer{says("b", func(h *hello) { h.ID, h.Host = 'a', "a" }), says("c", nil)}, wait, "b:1 leads to this node"},
 	} {
 		if got, why := decide(tt.self, tt.answers, now); got != tt.want || !strings.Contains(why, tt.why) {
@@ -135,7 +135,7 @@ func TestTakeIn(t *testing.T) {
 		change func(*Options)
 		want   string
 	}{
-		{"in no list", 2, freePort(t), nil, "evald cluster add"},
+		{"in no list", 2, freePort(t), nil, "run evald cluster add"},
 		{"was a member", 3, freePort(t), func(o *Options) { o.Self.Member = true }, "was removed from the cluster"},
 		{"the address of a dead node", 4, dead.Port, nil, ""},
 		{"the address of a living node", 5, alive.Port, nil, "is alive"},

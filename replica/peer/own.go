@@ -50,13 +50,13 @@ func Own(ctx context.Context, list []string, addr string) (string, error) {
 	switch len(own) {
 	case 0:
 		if unknown != nil {
-			return "", fmt.Errorf("find this machine in --cluster %s: %w. Name this node's address by --addr", strings.Join(list, ","), unknown)
+			return "", fmt.Errorf("find this machine in --cluster %s: %w. Set this node's address with --addr", strings.Join(list, ","), unknown)
 		}
-		return "", fmt.Errorf("no address of --cluster %s leads to this machine: name this node's by --addr", strings.Join(list, ","))
+		return "", fmt.Errorf("no address of --cluster %s resolves to this machine: set this node's address with --addr", strings.Join(list, ","))
 	case 1:
 		return own[0], nil
 	}
-	return "", fmt.Errorf("%s are all addresses of this machine: name this node's by --addr", strings.Join(own, " and "))
+	return "", fmt.Errorf("%s are all addresses of this machine: choose one with --addr", strings.Join(own, " and "))
 }
 
 // isThisMachine reports whether a name or an IP address is one of this machine's. The error says that the system does not

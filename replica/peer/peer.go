@@ -85,7 +85,7 @@ func Listen(o Options) (*Transport, error) {
 		return nil, err
 	}
 	if err := os.RemoveAll(filepath.Join(o.Dir, outgoing)); err != nil {
-		return nil, fmt.Errorf("remove copies that were sent: %w", err)
+		return nil, fmt.Errorf("remove sent snapshots: %w", err)
 	}
 	l, err := net.Listen("tcp", o.Listen)
 	if err != nil {
@@ -116,7 +116,7 @@ func (t *Transport) Self() Self { return *t.self.Load() }
 func (t *Transport) Dial(node uint64) (net.Conn, error) {
 	l := (*t.links.Load())[node]
 	if l == nil {
-		return nil, fmt.Errorf("node %x is no member", node)
+		return nil, fmt.Errorf("node %x is not a member", node)
 	}
 	c, _, err := t.dial(l.ctx, l.node.Host, l.node.Port, wantClients, node)
 	if err != nil {
@@ -174,7 +174,7 @@ func (t *Transport) accept() {
 		case t.ctx.Err() != nil:
 			return
 		case err != nil: // no free file descriptor, most likely
-			t.log.printf("accept a connection of another node: %v", err)
+			t.log.printf("accept a peer connection: %v", err)
 			select {
 			case <-t.ctx.Done():
 			case <-time.After(100 * time.Millisecond):

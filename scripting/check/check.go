@@ -44,20 +44,20 @@ const extension = "redis"
 // Rules returns the name of each rule, with what it finds.
 func Rules() map[string]string {
 	return map[string]string{
-		"syntax":      "what is no Lua",
-		"undefined":   "names that do not exist",
+		"syntax":      "syntax errors",
+		"undefined":   "undefined names",
 		"global":      "assignments to globals, which are read-only",
-		"unused":      "local variables and functions that nothing uses",
+		"unused":      "unused local variables and functions",
 		"arguments":   "calls with too few or too many arguments",
-		"unreachable": "code that never runs",
-		"command":     "commands that do not exist, or are called in a wrong way",
-		"keys":        "keys that are not among those that the caller declares",
-		"header":      "keys and arguments that the comment above the function does not have",
-		"scan":        "reading all keys of the server in one step",
+		"unreachable": "unreachable code",
+		"command":     "unknown or misused commands",
+		"keys":        "undeclared keys",
+		"header":      "keys and arguments missing from the function's header",
+		"scan":        "scans of the whole keyspace",
 		"compare":     "comparisons that are never true",
 		"rollback":    "errors that are returned after a write, which the flag rollback does not undo",
-		extension:     "what Redis 7.0 does not have",
-		"ignore":      "comments that switch off a rule that does not exist",
+		extension:     "features that Redis 7.0 lacks",
+		"ignore":      "ignore comments that name an unknown rule",
 	}
 }
 

@@ -37,10 +37,10 @@ func (u *unit) command(call *syntax.Call, flags []string, repeated bool) {
 	case spec.Flags&command.Write != 0 && spec.FlagsOf == nil && slices.Contains(flags, "no-writes"):
 		u.report(call.Args[0].Pos(), "command", shown+" writes, and the function has the flag no-writes")
 	case shown == "KEYS":
-		u.report(call.Args[0].Pos(), "scan", "KEYS reads the names of all keys of the server at once: keep those that you need in a set")
+		u.report(call.Args[0].Pos(), "scan", "KEYS scans the whole keyspace: track the keys you need in a set")
 	case shown == "SCAN" && repeated:
-		u.report(call.Args[0].Pos(), "scan", "SCAN in a loop reads the names of all keys of the server in one step: let the client call it, "+
-			"or keep those that you need in a set")
+		u.report(call.Args[0].Pos(), "scan", "SCAN in a loop scans the whole keyspace: scan from the client, or track the "+
+			"keys you need in a set")
 	}
 	if spec.Arity > 0 && (n > spec.Arity || n < spec.Arity && !more) || spec.Arity < 0 && n < -spec.Arity && !more {
 		u.report(call.Args[0].Pos(), "command", strings.TrimRight(fmt.Sprintf("%s has a wrong number of arguments: %s %s", shown, shown, spec.Syntax), " "))
@@ -142,7 +142,7 @@ func (u *unit) keys(call *syntax.Call, spec *command.Spec, args [][]byte, n int)
 		case constant:
 			how = "this key is not among %s: let the caller pass it"
 		case argument:
-			how = "this key is made of an argument: let the caller pass it among %s"
+			how = "this key is built from an argument: let the caller pass it among %s"
 		}
 		if written := u.written(key); how != "" && !u.named[written] {
 			u.named[written] = true // once for each key

@@ -46,7 +46,7 @@ func (u *unit) comparison(b *syntax.Binary, x, y syntax.Expr) {
 	switch y := y.(type) {
 	case *syntax.Literal:
 		if call, ok := syntax.Follow(x).(*syntax.Call); ok && y.Text == "nil" && equality && path(call.Func) == "redis.call" {
-			u.report(b.Pos(), "compare", "a reply is never nil: what does not exist gives false, or an empty table")
+			u.report(b.Pos(), "compare", "a reply is never nil: a missing value is false or an empty table")
 		}
 	case *syntax.Number:
 		index, ok := syntax.Follow(x).(*syntax.Index)

@@ -52,10 +52,10 @@ func (u *unit) names() {
 			return
 		}
 		if g.Name == "server" && u.kind != Test {
-			u.extension(g.Pos(), "the name server is that of Valkey and evald: write redis")
+			u.extension(g.Pos(), "the global server exists only in Valkey and evald: use redis")
 		}
 		if u.loading(g) && !types.Loading(g.Name) && u.globals[g.Name] {
-			u.report(g.Pos(), "undefined", "there is no "+g.Name+" while a library is loaded: use it inside of a function")
+			u.report(g.Pos(), "undefined", "there is no "+g.Name+" while a library is loading: use it inside a function")
 			continue
 		}
 		if u.exists(g.Name) || written[g.Name] || seen[g.Name] {
@@ -108,7 +108,7 @@ func (u *unit) undefined(g *syntax.Name) string {
 	}
 	near = append(near, "redis", "KEYS", "ARGV")
 	u.meant[nearest(g.Name, near)] = true
-	return "there is no variable '" + g.Name + "'" + similar(g.Name, near)
+	return "undefined variable '" + g.Name + "'" + similar(g.Name, near)
 }
 
 func (u *unit) line(place int) int {
@@ -122,7 +122,7 @@ func (u *unit) assigned(target syntax.Expr, written map[string]bool) {
 	case *syntax.Name:
 		if t.Var == nil && !written[t.Name] {
 			written[t.Name] = true
-			u.report(t.Pos(), "global", fmt.Sprintf("'%s' is a global, and scripts cannot change globals: write local in front", t.Name))
+			u.report(t.Pos(), "global", fmt.Sprintf("'%s' is a global, and scripts cannot change globals: declare it local", t.Name))
 		}
 	case *syntax.Index:
 		if table, ok := t.X.(*syntax.Name); ok && table.Var == nil && isLibrary(table.Name) {
@@ -155,7 +155,7 @@ func (u *unit) field(index *syntax.Index) {
 	}
 	name := table.Name + "." + key.Value
 	if u.loading(table) && u.fields[name] && table.Name == "redis" && !types.Loading(name) {
-		u.report(index.Pos(), "undefined", "there is no "+name+" while a library is loaded: use it inside of a function")
+		u.report(index.Pos(), "undefined", "there is no "+name+" while a library is loading: use it inside a function")
 		return
 	}
 	if !u.fields[name] {

@@ -33,8 +33,8 @@ type Loaded struct {
 	CAs            []*x509.Certificate
 }
 
-var errNoCA = errors.New("tls-ca-cert-file or tls-ca-cert-dir must name who signs the certificates of clients and nodes, " +
-	"or tls-auth-clients must be no")
+var errNoCA = errors.New("tls-ca-cert-file or tls-ca-cert-dir must name the CA for client and node certificates, or " +
+	"tls-auth-clients must be no")
 
 // Load reads the files. The error names the file that is wrong. node says that the other side of connections may be a node
 // of a cluster, whose certificate is always verified.

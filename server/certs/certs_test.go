@@ -59,7 +59,7 @@ func TestEncryptedKey(t *testing.T) {
 	for _, c := range []struct{ file, pass, want string }{
 		{"aes256-sha256.key", "geheim", ""},
 		{"aes128-sha1.key", "geheim", ""},
-		{"aes256-sha256.key", "wrong", "the password does not fit"},
+		{"aes256-sha256.key", "wrong", "wrong password"},
 		{"aes256-sha256.key", "", "its password is not set"},
 		{"des3.key", "geheim", "not supported: convert"},
 		{"traditional.key", "geheim", "not supported: convert"},

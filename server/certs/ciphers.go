@@ -25,7 +25,7 @@ func Protocols(text string) (lowest, highest uint16, err error) {
 	wanted = slices.Compact(wanted)
 	first, last := wanted[0], wanted[len(wanted)-1]
 	if last-first >= len(wanted) {
-		return 0, 0, fmt.Errorf("%q leaves out a version between two others, which is not possible here", text)
+		return 0, 0, fmt.Errorf("%q skips a version: the range must be contiguous", text)
 	}
 	return uint16(tls.VersionTLS10 + first), uint16(tls.VersionTLS10 + last), nil
 }
@@ -44,7 +44,7 @@ func Ciphers(text string) ([]uint16, error) {
 		case '!', '-':
 			found := suites(word[1:])
 			if len(found) == 0 && !isNeverOffered(word[1:]) {
-				return nil, fmt.Errorf("%s is not understood here: name the ciphers that are allowed", word)
+				return nil, fmt.Errorf("%s is not supported: list the allowed ciphers", word)
 			}
 			excluded = append(excluded, found...)
 		default:
@@ -53,7 +53,7 @@ func Ciphers(text string) ([]uint16, error) {
 	}
 	allowed = slices.DeleteFunc(allowed, func(id uint16) bool { return slices.Contains(excluded, id) })
 	if len(allowed) == 0 {
-		return nil, fmt.Errorf("%q has no cipher that this server knows, such as ECDHE-RSA-AES128-GCM-SHA256", text)
+		return nil, fmt.Errorf("%q has no supported cipher, such as ECDHE-RSA-AES128-GCM-SHA256", text)
 	}
 	return allowed, nil
 }

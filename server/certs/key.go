@@ -17,7 +17,7 @@ import (
 var (
 	errNoKey     = errors.New("there is no private key in PEM format")
 	errLocked    = errors.New("the key is encrypted, and its password is not set")
-	errBadPass   = errors.New("the password does not fit")
+	errBadPass   = errors.New("wrong password")
 	errOldFormat = errors.New("the encryption of the key is not supported: convert the file by openssl pkcs8 -topk8 -v2 aes-256-cbc")
 )
 

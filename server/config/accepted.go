@@ -10,14 +10,14 @@ import (
 func accepted() []Parameter {
 	return slices.Concat(
 		noEffect("The WAL replaces the AOF, and RDB files are always compressed and checksummed.", redisFiles()),
-		noEffect("Go's garbage collector frees memory beside the commands, and moves no values.", allocation()),
-		noEffect("A cluster replicates by itself, see docs/cluster.md.", replication()),
-		noEffect("The option --cluster makes a server a member of a cluster, see docs/cluster.md.", clusterMode()),
-		noEffect("It says how Redis treats its process and its log.", process()),
-		noEffect("One goroutine at a time runs all commands, and takes new connections as they come.", threads()),
-		noEffect("The server does its housekeeping when it is due.", housekeeping()),
-		noEffect("Every shutdown is orderly, and nothing acknowledged is lost by it.", shutdown()),
-		noEffect("This server has no such thing.", others()),
+		noEffect("Go's garbage collector frees memory concurrently and does not move values.", allocation()),
+		noEffect("Clusters replicate with Raft, see docs/cluster.md.", replication()),
+		noEffect("Use --cluster to run a cluster node, see docs/cluster.md.", clusterMode()),
+		noEffect("Specific to Redis's process management and logging.", process()),
+		noEffect("A single event loop runs all commands and accepts connections.", threads()),
+		noEffect("Background tasks are scheduled on demand.", housekeeping()),
+		noEffect("Shutdown always persists acknowledged writes.", shutdown()),
+		noEffect("evald has no equivalent feature.", others()),
 		noEffect("Only Redis's own tests use it.", forTests()),
 	)
 }
@@ -164,7 +164,7 @@ func threads() []Parameter {
 		{Name: "io-threads-do-reads", Default: "no", Value: Bool{new(bool)}, Mode: Immutable},
 		{Name: "max-new-connections-per-cycle", Default: "10", Value: Int{To: new(int), Min: 1, Max: 1000}},
 		{Name: "tcp-backlog", Default: "511", Value: Int{To: new(int), Max: maxInt32}, Mode: Immutable,
-			NoEffect: "The operating system's own limit is in force, net.core.somaxconn on Linux."},
+			NoEffect: "The operating system's limit applies (net.core.somaxconn on Linux)."},
 	}
 }
 

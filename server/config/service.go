@@ -10,17 +10,17 @@ import (
 func service(v *Values) []Parameter {
 	return []Parameter{
 		{Name: "daemonize", Default: "no", Value: Bool{&v.Daemonize}, Mode: Immutable,
-			Summary: "Runs the server in the background. The command returns when clients can connect, or says what went wrong."},
+			Summary: "Runs the server in the background. The command returns when clients can connect, or reports the startup error."},
 		{Name: "pidfile", Default: "", Value: Text{&v.PIDFile}, Mode: Immutable,
-			Summary: "The file that has the process's id while the server runs. A server in the background has /var/run/redis.pid if this is empty."},
+			Summary: "The PID file. With daemonize, defaults to /var/run/redis.pid."},
 		{Name: "supervised", Default: "no", Value: Enum{&v.Supervised, []string{"upstart", "systemd", "auto", "no"}}, Mode: Immutable,
 			Summary: "Tells systemd when the server is ready and when it stops; auto does so if systemd has started it."},
 		{Name: "appendonly", Default: "yes", Value: Bool{&v.AppendOnly},
-			Summary: "Keeps every write on disk, as appendfsync says. With no here and no save points either, which save \"\" says, nothing is kept."},
+			Summary: "Persists every write according to appendfsync. The store is disabled only by no together with save \"\"."},
 		{Name: "dbfilename", PerNode: true, Default: "dump.rdb", Value: fileName{Text{&v.DBFilename}}, Mode: Protected,
 			Summary: "The RDB file in dir that SAVE and BGSAVE write, and that a server without a store loads at startup."},
 		{Name: "save", Default: "", Value: List{&v.Save, checkSavePoints},
-			Summary: "Makes a copy of the data like BGSAVE after so many seconds if there were so many changes; any number of pairs."},
+			Summary: "Pairs of seconds and changes: runs BGSAVE when both thresholds of a pair are reached."},
 	}
 }
 

@@ -6,8 +6,8 @@ func tracing(v *Values) []Parameter {
 		{Name: "trace-endpoint", PerNode: true, Default: "", Value: Text{&v.TraceEndpoint}, Mode: Immutable,
 			Summary: "The OpenTelemetry collector that gets a span for each slow script, such as http://127.0.0.1:4318; empty for none. An extension."},
 		{Name: "trace-headers", PerNode: true, Default: "", Value: Text{&v.TraceHeaders}, Mode: Immutable, Secret: true,
-			Summary: "What the collector asks for, such as Authorization=Bearer secret, separated by commas. CONFIG GET does not show it. An extension."},
+			Summary: "Comma-separated HTTP headers for the collector, such as Authorization=Bearer secret. Hidden from CONFIG GET. An extension."},
 		{Name: "trace-slower-than", Default: "10000", Value: Int{To: &v.TraceSlowerThan},
-			Summary: "Microseconds from which on a script is reported to trace-endpoint; 0 for every script. An extension."},
+			Summary: "The minimum run time in microseconds for a script to be traced; 0 for every script. An extension."},
 	}
 }

@@ -8,14 +8,14 @@ func web(v *Values) []Parameter {
 		{Name: "http-bind", PerNode: true, Default: "127.0.0.1", Value: List{To: &v.HTTPBind}, Mode: Immutable,
 			Summary: "The addresses of the HTTP port; * is every address. An extension."},
 		{Name: "http-hosts", PerNode: true, Default: "", Value: List{To: &v.HTTPHosts}, Mode: Immutable,
-			Summary: "Names by which the HTTP port may be called, besides localhost, this machine's name and IP addresses. An extension."},
+			Summary: "Host names that the HTTP port accepts, besides localhost, this machine's name and IP addresses. An extension."},
 		{Name: "http-password", Default: "", Value: Text{&v.HTTPPassword}, Mode: Immutable,
-			Summary: "What /metrics and the profiles ask for, as password of any user or as bearer token; empty for nothing. An extension."},
+			Summary: "Protects /metrics and the profiles, as a basic-auth password or bearer token; empty for none. An extension."},
 		{Name: "http-tls", Default: "no", Value: Bool{&v.HTTPTLS}, Mode: Immutable,
-			Summary: "Speaks TLS on the HTTP port, with the certificate in tls-cert-file. Clients need none there. An extension."},
+			Summary: "Enables TLS on the HTTP port, using tls-cert-file. Client certificates are not required. An extension."},
 		{Name: "http-pprof", Default: "no", Value: Bool{&v.HTTPProfile}, Mode: Immutable,
 			Summary: "Serves Go's profiles under /debug/pprof/ on the HTTP port. An extension."},
 		{Name: "console", Default: "yes", Value: Enum{&v.Console, []string{"yes", "read-only", "no"}}, Mode: Immutable,
-			Summary: "Serves pages for people under /console/ on the HTTP port; read-only refuses every change from there. An extension."},
+			Summary: "Serves the web console at /console/ on the HTTP port; read-only refuses changes. An extension."},
 	}
 }

@@ -126,10 +126,10 @@ func (l *Log) Reopen() {
 		return
 	}
 	if err := l.out.reopen(); err != nil {
-		l.Warn("the log goes on in the old file", "error", err)
+		l.Warn("cannot reopen the log file, continuing with the old one", "error", err)
 		return
 	}
-	l.Info("the log file was opened anew")
+	l.Info("reopened the log file")
 }
 
 // Close closes the log's file.

@@ -104,7 +104,7 @@ func TestReopen(t *testing.T) {
 		t.Fatal(err)
 	}
 	l.Reopen()
-	has(filepath.Join(moved, "evald.log"), "the log goes on in the old file", "no such file")
+	has(filepath.Join(moved, "evald.log"), "cannot reopen the log file, continuing with the old one", "no such file")
 	if _, err := Open(Options{File: name}, nil); err == nil {
 		t.Error("a log in a folder that does not exist was opened")
 	}

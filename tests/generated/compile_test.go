@@ -65,7 +65,7 @@ func randomLibrary(t *testing.T, rng *rand.Rand, name string) generate.Library {
 		fmt.Fprintf(&b, "-- @error BAD %s\n", text())
 	}
 	functions, _, err := scripts.Describe(b.String())
-	if err != nil && strings.Contains(err.Error(), "second of that name") {
+	if err != nil && strings.Contains(err.Error(), "duplicate name") {
 		return randomLibrary(t, rng, name)
 	} else if err != nil {
 		t.Fatal(err)

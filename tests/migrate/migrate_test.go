@@ -220,7 +220,7 @@ func TestFiles(t *testing.T) {
 	if got := loaded.state(); got != want {
 		t.Fatalf("exported and loaded:\n%.3000s\nwant\n%.3000s", got, want)
 	}
-	if _, errs, ok := run(t, bin, "export", "--rdb", file, "--addr", evald.addr); ok || !strings.Contains(errs, "exists already") {
+	if _, errs, ok := run(t, bin, "export", "--rdb", file, "--addr", evald.addr); ok || !strings.Contains(errs, "already exists") {
 		t.Errorf("export over a file: %s", errs)
 	}
 	if left, _ := filepath.Glob(filepath.Join(filepath.Dir(file), "*.part")); len(left) > 0 {

@@ -113,7 +113,7 @@ func TestSourceDies(t *testing.T) {
 	before := -1
 	for range 2 {
 		r.left.Store(900_000)
-		refused(t, bin, []string{r.addr, "keys were written", "the same command goes on from there"}, args...)
+		refused(t, bin, []string{r.addr, "keys were written", "run the same command again to resume"}, args...)
 		if n := evald.keys(); n <= before {
 			t.Errorf("%d keys, then %d", before, n)
 		} else {
@@ -208,7 +208,7 @@ func TestSourceRestarted(t *testing.T) {
 	if err := os.WriteFile(state, []byte("{}"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	refused(t, bin, []string{"is not the state of an import"}, args...)
+	refused(t, bin, []string{"is not an import progress file"}, args...)
 }
 
 // TestTargetDies cuts the target off, in a copy and in a file.

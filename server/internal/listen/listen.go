@@ -192,7 +192,7 @@ func (ls *Set) Suspend(l *Socket, err error) {
 	ls.poll.Remove(l.FD)
 	l.Suspended = true
 	if ls.warning.Due(ls.Clock.Uptime, fileWarnings) {
-		ls.Log.Warn("clients wait to be accepted", "addr", l.Addr, "error", err)
+		ls.Log.Warn("cannot accept pending connections", "addr", l.Addr, "error", err)
 	}
 }
 

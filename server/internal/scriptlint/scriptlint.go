@@ -99,7 +99,7 @@ func (r *Linter) report(l loadedSource) {
 	if r.logged++; r.logged > maxLogged {
 		return
 	}
-	r.Log.Warn("A loaded script has mistakes, evald check shows all", "script", l.name, "line", first.Line, "text", first.Text,
+	r.Log.Warn("A loaded script has problems, run evald check to list them", "script", l.name, "line", first.Line, "text", first.Text,
 		"mistakes", count)
 }
 

@@ -66,9 +66,9 @@ func (k *HotKeys) Spec() command.Spec {
 				Complexity: "O(1)",
 				Tips:       []string{"request_policy:special"}},
 			help.Spec("hotkeys", "8.6.1", "GET", "    Return the hottest keys of the running or last session.",
-				"RESET", "    Forget the last session.",
+				"RESET", "    Discard the last session.",
 				"START METRICS <count> [CPU] [NET] [COUNT <k>] [DURATION <seconds>] [SAMPLE <ratio>]",
-				"    Begin to watch which keys take the most time (CPU) and the most bytes on the network (NET).",
+				"    Start tracking keys by CPU time (CPU) and network bytes (NET).",
 				"STOP", "    End the session. GET still shows it."),
 		}}
 }
