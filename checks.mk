@@ -18,15 +18,15 @@ clients-cluster: ## go-redis, ioredis and BullMQ against three nodes, whose lead
 	$(GO) test -count=1 -v -timeout 10m -run 'TestCluster$$' ./tests/clients -args -kills 12 -node
 diff: ## 1,000,000 generated commands against a live redis-server
 	$(GO) test -count=1 -timeout 60m ./tests/diff -args -commands 1000000
-acl-diff: ## 200,000 decisions about the rights of generated ACL users, compared with a live redis-server
+acl-diff: ## 200,000 ACL decisions for generated users, compared with a live redis-server
 	$(GO) test -count=1 -v -timeout 60m -run 'SameRights|ForeignKeys' ./tests/diff -args -decisions 200000
 crash: ## kill -9 under load and restart, 1,000 rounds
 	$(GO) test -count=1 -v -timeout 120m ./tests/crash -args -rounds 1000
-monkey: ## clients with random rights send everything for 30 minutes, beside kill -9 and a moving clock
+monkey: ## clients with random permissions send random commands for 30 minutes, with kill -9 and clock changes
 	$(GO) test -count=1 -v -timeout 60m ./tests/monkey -args -minutes 30 -seed 0
 monkey-race: ## the same for 10 minutes against a server with the race detector
 	CGO_ENABLED=1 $(GO) test -count=1 -v -timeout 60m ./tests/monkey -args -minutes 10 -seed 0 -race
-simulate: ## clusters of 3 to 7 nodes in one goroutine each, with every kind of failure: 20,000 seeds
+simulate: ## deterministic simulation of 3 to 7 nodes with fault injection: 20,000 seeds
 	$(GO) test -count=1 -v -timeout 240m -run 'TestSimulate$$' ./replica -args -seeds 20000
 crash-clone: ## crash a store in memory and load what is left, 20,000 times
 	$(GO) test -count=1 -timeout 120m -run 'CrashClone|Released' ./persistence -args -crash-rounds 20000
@@ -34,7 +34,7 @@ reload: ## random SCRIPT, FUNCTION, ACL and CONFIG commands, a crash and a start
 	$(GO) test -count=1 -timeout 120m -run WhatWasAccepted ./server -args -reloads 10000
 metamorphic: ## the same units under other policies, sizes, restarts and compactions: 2,000 seeds, each in three ways
 	$(GO) test -count=1 -timeout 120m -run ConditionsDoNotChange ./persistence -args -seeds 2000
-faults: ## EIO and ENOSPC at every file-system call, 20,000 damaged files, a full disk
+faults: ## EIO and ENOSPC at every file-system call, 20,000 corrupt files, a full disk
 	$(GO) test -count=1 -timeout 120m -run 'Fault|Damage|Disk' ./persistence -args -every-fault -crash-rounds 20000
 lua-conformance: ## recorded answers of Redis's Lua, and Lua 5.1's own test suite
 	$(GO) test -count=1 -v -run 'TestConformance|TestPUC|TestLibrary$$' ./scripting/lua
@@ -44,9 +44,9 @@ lua-bench: ## Lua alone against EVAL on redis-server, and gopher-lua's VM
 	$(GO) test -count=1 -timeout 60m -v -run TestLuaBench ./scripting/lua -args -bench-rounds 5 -bench-gopher
 lua-hostile: ## 400 hostile scripts under limits of memory and steps
 	$(GO) test -count=1 -run TestHostile ./scripting/lua
-serial: ## 100,000 histories of scripts and commands beside each other: a serial order must explain each
+serial: ## 100,000 histories of concurrent scripts and commands: each must be serializable
 	$(GO) test -count=1 -v -timeout 120m ./tests/beside -args -histories 100000 -planted
-bench-beside: ## how long GET and lock_acquire wait beside 50 clients with long scripts; writes table and picture into docs/
+bench-beside: ## GET and lock_acquire latency while 50 clients run slow scripts; updates docs/
 	$(GO) test -count=1 -v -timeout 20m -run Latency ./tests/beside -args -measure -docs $(CURDIR)/docs
 restart-memory: ## peak RSS stays within 1.3x of maxmemory 450mb through a restart and a Raft snapshot
 	$(GO) test -count=1 -v -timeout 20m -run RestartMemory ./tests/cluster -args -maxmemory 450
@@ -54,11 +54,11 @@ bench-growth: ## CPU time of 2,000 and 20,000 libraries, scripts, users and subs
 	$(GO) test -count=1 -v -timeout 20m -run Growth ./tests/cluster -args -measure
 bench-scheduler: ## GET latency under the loads that the scheduler's rules exist for; BUILDS=/a,/b compares binaries
 	$(GO) test -count=1 -v -timeout 60m -run Scheduler ./tests/beside -args -measure -seconds 1 -builds "$(BUILDS)"
-rollback: ## 100,000 random scripts that fail: nothing of them may be left
+rollback: ## 100,000 random scripts that fail: each must roll back completely
 	$(GO) test -count=1 -v -timeout 60m ./tests/rollback -args -rounds 100000
 script-kill: ## hostile scripts are stopped within 20 ms, and others answered within 2
 	$(GO) test -count=1 -v -timeout 20m ./tests/kill -args -strict
-script-memory: ## scripts that hold more than their limit do not grow the process by more than half as much again
+script-memory: ## scripts grow the process by at most 1.5x their memory limit
 	$(GO) test -count=1 -v -timeout 20m ./tests/memory -args -strict
 patterns: build ## the pattern library on evald and on redis-server
 	$(GO) test -count=1 ./scripts ./client
@@ -70,9 +70,9 @@ config-page: ## describe every parameter in docs/config.md
 .PHONY: alerts
 alerts: ## cause the condition of every alert, and see Prometheus fire it; needs prometheus, and root to mount small disks
 	$(GO) test -count=1 -v -run 'TestAlerts$$' ./tests/monitoring -args -alerts
-chaos: ## a cluster of real processes is broken and mended for an hour; what its clients saw must be linearizable
+chaos: ## inject faults into a real cluster for an hour; the history must be linearizable
 	$(GO) test -count=1 -v -timeout 120m ./tests/chaos -args -minutes 60 -seed 0
-bench-cluster: ## three nodes against one and against redis-server with WAIT 1; 50 kills of the leader, and one whose disk stands still: 4 minutes
+bench-cluster: ## three nodes against one and against redis-server with WAIT 1; 50 kills of the leader, and one whose disk stalls: 4 minutes
 	$(GO) test -count=1 -v -timeout 20m -run 'Throughput|Failovers|StalledDisk' ./tests/cluster -args -measure
 cluster: build ## start three nodes of a cluster on this machine, and say how to use them
 	@examples/cluster.sh ./evald
@@ -84,19 +84,19 @@ bench-patterns: build ## server time per call of every function of the pattern l
 	POLICIES=none PATTERNS=all bench/compare.sh ./evald
 bench-types: build ## a read and a write of every type against redis-server, pipeline 1 and 16
 	POLICIES=none bench/compare.sh ./evald --script get,set,hget,hset,lindex,rpush,sismember,sadd,zscore,zadd,xrange,xadd,getbit,setbit,geodist,geosearch,geoadd,pfcount,pfadd
-profile: build ## make default.pgo anew, the profile by which the server is optimized
+profile: build ## regenerate default.pgo for profile-guided optimization
 	bench/profile.sh ./evald
 soak: ## 2,000 connections for an hour at maxmemory, 200 of them hostile: MINUTES=10 is the short form
 	$(GO) test -count=1 -v -timeout 120m ./tests/soak -args -minutes $(or $(MINUTES),60) -connections 2000 -maxmemory 600 -strict
 console: ## the console in Chromium with 10 million keys, and what an open page costs the server
 	$(GO) test -count=1 -v -timeout 30m ./tests/console -args -keys 10000000 -measure
-console-pictures: ## make the pictures in docs/console anew
+console-pictures: ## regenerate the screenshots in docs/console
 	$(GO) test -count=1 -v -run 'TestPictures$$' ./tests/console -args -pictures $(CURDIR)/docs/console
 bench-memory: build ## memory of four shapes of data against redis-server, in memory and on disk
 	bench/memory.sh ./evald
 bench-recovery: build ## start with data on disk, 1M and 10M keys, against redis-server loading its RDB
 	bench/recovery.sh ./evald
-bench-tls: build ## GET and SET by TLS against redis-server, pipeline 1 and 16
+bench-tls: build ## GET and SET over TLS against redis-server, pipeline 1 and 16
 	bench/tls.sh ./evald
 bench-durability: build ## writes and scripts under always, everysec and no, 1 to 500 clients, against redis-server
 	bench/durability.sh ./evald

@@ -123,7 +123,7 @@ func (a *App) printReport(dir string, r StoreReport) error {
 		fmt.Fprintf(a.Out, "%d entries in the Raft log, whose rows are not counted\n", r.Entries)
 	}
 	for _, f := range r.Faults {
-		fmt.Fprintln(a.Out, "damaged: "+f)
+		fmt.Fprintln(a.Out, "corrupt: "+f)
 	}
 	if len(r.Faults) > 0 {
 		return fmt.Errorf("check: %s is corrupt in %d places", dir, len(r.Faults))

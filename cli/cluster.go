@@ -83,9 +83,9 @@ func (a *App) clusterStatus(ctx context.Context, e endpoint, check bool) error {
 		}
 	}
 	if info["leader"] == "nobody" {
-		fmt.Fprintln(a.Out, "no leader: "+info["leader_because"])
+		fmt.Fprintln(a.Out, "no node leads: "+info["leader_because"])
 	} else {
-		fmt.Fprintf(a.Out, "%s is the leader%s: %s\n", info["leader"], leadsSince(info["leader_since"], time.Now()), info["leader_because"])
+		fmt.Fprintf(a.Out, "%s leads%s: %s\n", info["leader"], leadsSince(info["leader_since"], time.Now()), info["leader_because"])
 	}
 	for i := 0; info[fmt.Sprint("node", i)] != ""; i++ {
 		addr, state, _ := strings.Cut(info[fmt.Sprint("node", i)], " ")

@@ -1,4 +1,4 @@
-# An image with nothing but the server, which runs without root.
+# A minimal image that runs the server as a non-root user.
 #   docker build -t evald --build-arg COMMIT=$(git rev-parse --short HEAD) -f packaging/Dockerfile .
 #   docker run -p 6379:6379 -v evald:/data -e EVALD_REQUIREPASS=... evald
 # Clients from outside the container are refused until there is a password.
@@ -16,7 +16,7 @@ RUN CGO_ENABLED=0 go build -trimpath -buildvcs=false \
 FROM scratch
 COPY --from=build /evald /evald
 COPY --from=build --chown=65532:65532 /data /data
-# trace-endpoint and the command line speak TLS to others.
+# CA certificates for trace-endpoint and the command-line tools.
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 USER 65532:65532
 VOLUME /data

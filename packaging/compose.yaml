@@ -18,6 +18,6 @@ services:
     healthcheck:
       test: ["CMD", "/evald", "cli", "-e", "PING"]
       interval: 10s
-      start_period: 10m # the data are loaded
+      start_period: 10m # time to load the data
 volumes:
   data:

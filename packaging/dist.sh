@@ -48,8 +48,8 @@ Priority: optional
 Depends: passwd
 Installed-Size: $(du -sk "$root" | cut -f1)
 Description: Redis-compatible server for running Lua scripts
- It runs the scripts and functions of Redis unchanged, can undo and stop them,
- and loses nothing that it has acknowledged.
+ It runs Redis scripts and functions, with rollback, preemption, durable
+ writes and Raft replication.
 CONTROL
   find "$root" -newermt "@$SOURCE_DATE_EPOCH" -exec touch -hd "@$SOURCE_DATE_EPOCH" {} +
   dpkg-deb --root-owner-group --build "$root" dist >/dev/null

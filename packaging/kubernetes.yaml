@@ -1,4 +1,4 @@
-# Three nodes of a cluster (docs/cluster.md). First the passwords, of the nodes among each other and of the clients:
+# A three-node cluster on three machines (docs/cluster.md). First create the cluster secret and the client password:
 #   kubectl create secret generic evald --from-literal=cluster=... --from-literal=password=...
 apiVersion: v1
 kind: Service
@@ -20,7 +20,7 @@ spec:
   template:
     metadata: {labels: {app: evald}}
     spec:
-      terminationGracePeriodSeconds: 60 # it gives the lead to another node, and finishes what it has acknowledged
+      terminationGracePeriodSeconds: 60 # time to transfer leadership and flush pending writes
       securityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532, seccompProfile: {type: RuntimeDefault}}
       affinity:
         podAntiAffinity: # two pods on one machine would lose the majority together
@@ -43,10 +43,10 @@ spec:
         - {name: EVALD_CLUSTER_SECRET, valueFrom: {secretKeyRef: {name: evald, key: cluster}}}
         - {name: EVALD_REQUIREPASS, valueFrom: {secretKeyRef: {name: evald, key: password}}}
         - {name: REDISCLI_AUTH, valueFrom: {secretKeyRef: {name: evald, key: password}}} # for the probes, and for kubectl exec
-        # Every node serves clients, also one that follows. It is ready when it has loaded its data and knows a leader.
+        # Followers serve clients too. A node is ready when it has loaded its data and knows a leader.
         readinessProbe: {exec: {command: [/evald, cli, -e, GET, probe]}, periodSeconds: 5, timeoutSeconds: 3}
-        # A node without a leader waits for the others: a restart would not help it. So only the port for nodes counts here,
-        # which is open before the one for clients.
+        # A node without a leader waits for the others: a restart would not help it. So this probes only the peer port,
+        # which opens before the client port.
         livenessProbe: {tcpSocket: {port: 16379}, periodSeconds: 10, failureThreshold: 6}
         securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
         volumeMounts: [{name: data, mountPath: /data}]

@@ -136,15 +136,15 @@ func (m *member) condition(n *cluster.Node) string {
 	case n.ID == m.view.Leader:
 		return "leads"
 	case !n.Alive:
-		return fmt.Sprintf("unreachable for %v", n.Lag.Round(time.Second))
+		return fmt.Sprintf("is silent for %v", n.Lag.Round(time.Second))
 	case n.Learner:
-		return "learner, receiving a snapshot"
+		return "copies the data, and has no vote yet"
 	case !m.leads:
 		return "follows"
 	case n.Match >= m.view.Commit:
-		return "follower, up to date"
+		return "follows, and has everything"
 	}
-	return fmt.Sprintf("follower, %d entries behind", m.view.Commit-n.Match)
+	return fmt.Sprintf("follows, and lacks %d entries", m.view.Commit-n.Match)
 }
 
 // copies counts the replicas that have everything the waiter waits for. It returns 0 as long as no majority has it.

@@ -16,7 +16,7 @@ func TestRole(t *testing.T) {
 	`)
 	leader, follower := c.names(c.dial(0).do("INFO replication")), c.names(c.dial(1).do("INFO replication"))
 	for _, line := range []string{"role:master", "connected_slaves:2", "slave1:ip=127.0.0.1,port=PORT2,state=online,offset=1,lag=0",
-		"leader:ADDR0", "leader_because:the test has elected node 0", "node1:ADDR1 follower, up to date"} {
+		"leader:ADDR0", "leader_because:the test has elected node 0", "node1:ADDR1 follows, and has everything"} {
 		if !strings.Contains(leader, line+`\r\n`) {
 			t.Errorf("no line %s in %s", line, leader)
 		}

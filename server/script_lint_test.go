@@ -35,7 +35,7 @@ func TestMistakesAreLogged(t *testing.T) {
 		c.send("PING")
 		c.read()
 	}
-	for text, want := range map[string]int{"has mistakes": 2, "there is no command GTE: did you mean GET?": 1, "undefined variable 'amuont'": 1} {
+	for text, want := range map[string]int{"has problems": 2, "there is no command GTE: did you mean GET?": 1, "undefined variable 'amuont'": 1} {
 		if n := strings.Count(log.String(), text); n != want {
 			t.Errorf("%q stands %d times in the log, want %d:\n%s", text, n, want, log.String())
 		}

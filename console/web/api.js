@@ -25,7 +25,7 @@ export async function request(path, body) {
   try {
     response = await fetch(path, options);
   } catch {
-    throw new Refused(0, 'The server does not answer.');
+    throw new Refused(0, 'The server is not responding.');
   }
   if (response.status === 204) return null;
   const answer = await response.json().catch(() => ({error: response.statusText}));
@@ -78,7 +78,7 @@ function decode(reply) {
   if (Array.isArray(reply)) return reply.map(decode);
   if (reply?.error === undefined) return reply;
   const moved = /^MOVED \d+ (.*)/.exec(reply.error);
-  return new Reply(moved ? `This node only follows. Do it on the console of the leader, ${moved[1]}.` : fromBytes(reply.error));
+  return new Reply(moved ? `This node is a follower. Use the console of the leader, ${moved[1]}.` : fromBytes(reply.error));
 }
 
 // Texts travel as strings of bytes. Here they are text. A byte that is not UTF-8 becomes a lone surrogate, U+DC80 to U+DCFF, and

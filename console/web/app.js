@@ -15,10 +15,10 @@ import * as uses from './uses.js';
 
 // views are in the order of the menu. open(main, parts) shows one, and may return how to close it.
 const views = [
-  {name: 'now', title: 'Now', key: 'n', ...now},
+  {name: 'now', title: 'Overview', key: 'n', ...now},
   {name: 'functions', title: 'Functions', key: 'f', ...functions},
   {name: 'keys', title: 'Keys', key: 'k', ...keys},
-  {name: 'uses', title: 'Uses', key: 'u', ...uses},
+  {name: 'uses', title: 'Patterns', key: 'u', ...uses},
   {name: 'cluster', title: 'Cluster', key: 'c', ...cluster},
   {name: 'slow', title: 'Slow log', key: 's', ...tables.slow},
   {name: 'clients', title: 'Clients', key: 'l', ...tables.clients},
@@ -96,7 +96,7 @@ function ask(text) {
       result.replaceChildren(note(error.message.replace(/^WRONGPASS /, ''), true));
       password.select();
     }
-  }}, h('h1', {}, 'Log in'), h('p', {}, 'You are who you are for redis-cli: an ACL user, with its rights.'),
+  }}, h('h1', {}, 'Log in'), h('p', {}, 'Log in as an ACL user. Its permissions apply in the console.'),
   h('label', {}, 'User', user), h('label', {}, 'Password', password), h('button', {class: 'main'}, 'Log in'), result));
   document.body.append(box);
   box.showModal();
@@ -113,7 +113,7 @@ async function start(text) {
   }
 }
 
-onLogout(() => { if (session.token) { session.token = ''; start('The server does not know you any more: log in again.'); } });
+onLogout(() => { if (session.token) { session.token = ''; start('Your session has expired: log in again.'); } });
 addEventListener('hashchange', open);
 
 // Keys: / filters, g and a letter goes to a view, j and k move between rows, ? explains.

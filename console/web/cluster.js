@@ -4,6 +4,13 @@ import {run, command, session, Reply} from './api.js';
 import {h, attempt, note, toast} from './dom.js';
 import {number, seconds, clock} from './format.js';
 
+// describe words a node's state from INFO, whose values are fixed because programs parse them.
+function describe(state) {
+  return state.replace(/^leads/, 'leader').replace(/^follows/, 'follower').replace('and has everything', 'up to date')
+    .replace(/and lacks (\d+) entries/, '$1 entries behind').replace('is silent', 'unreachable')
+    .replace(/^copies the data.*/, 'learner, receiving a snapshot');
+}
+
 export function open(main) {
   const result = h('div', {}), box = h('div', {});
   main.append(h('h1', {}, 'Cluster'), result, box);
@@ -14,7 +21,7 @@ export function open(main) {
     const info = Object.fromEntries(text.split('\r\n').map(l => [l.slice(0, l.indexOf(':')), l.slice(l.indexOf(':') + 1)]));
     result.replaceChildren();
     if (!info.leader) {
-      return box.replaceChildren(note('This server runs alone. Three of them, each started with the same addresses, keep everything that was acknowledged when a machine is lost: evald serve --cluster a:6379,b:6379,c:6379'));
+      return box.replaceChildren(note('This is a standalone server. For replication and automatic failover, start three nodes with the same addresses: evald serve --cluster a:6379,b:6379,c:6379'));
     }
     const ids = list instanceof Reply ? [] : list.trim().split('\n').map(l => l.split(' ')), followers = {};
     for (let i = 0; info[`slave${i}`]; i++) {
@@ -25,14 +32,14 @@ export function open(main) {
     for (let i = 0; info[`node${i}`]; i++) {
       const [addr, ...state] = info[`node${i}`].split(' '), f = followers[addr], id = ids.find(n => n[1].startsWith(addr + '@'));
       const leads = addr === info.leader;
-      rows.push(h('tr', {}, h('td', {class: 'key'}, addr, id?.[2].includes('myself') && [' ', h('span', {class: 'tag'}, 'this one')], leads && [' ', h('span', {class: 'tag lead'}, 'leads')]),
-        h('td', {}, state.join(' ')), h('td', {class: 'number'}, f ? number(Math.max(0, info.master_repl_offset - f.offset)) : '–'),
+      rows.push(h('tr', {}, h('td', {class: 'key'}, addr, id?.[2].includes('myself') && [' ', h('span', {class: 'tag'}, 'this node')], leads && [' ', h('span', {class: 'tag lead'}, 'leader')]),
+        h('td', {}, describe(state.join(' '))), h('td', {class: 'number'}, f ? number(Math.max(0, info.master_repl_offset - f.offset)) : '–'),
         h('td', {class: 'number'}, f ? seconds(Number(f.lag)) : '–'),
-        h('td', {class: 'number'}, !leads && id && !session.readOnly && h('button', {onclick: () => ask(addr, id[0], info.leader, f && info.master_repl_offset - f.offset)}, 'Let it lead …'))));
+        h('td', {class: 'number'}, !leads && id && !session.readOnly && h('button', {onclick: () => ask(addr, id[0], info.leader, f && info.master_repl_offset - f.offset)}, 'Make leader …'))));
     }
-    box.replaceChildren(h('p', {class: info.leader === 'nobody' ? 'note bad' : 'note'}, info.leader === 'nobody' ? `Nobody leads: ${info.leader_because}`
-      : `${info.leader} leads since ${clock(Date.parse(info.leader_since), true)}, because ${info.leader_because}.`),
-    h('section', {}, h('div', {class: 'scroll'}, h('table', {}, h('thead', {}, h('tr', {}, ['Node', 'State', 'Entries behind', 'Heard', ''].map((t, i) =>
+    box.replaceChildren(h('p', {class: info.leader === 'nobody' ? 'note bad' : 'note'}, info.leader === 'nobody' ? `No leader: ${info.leader_because}`
+      : `${info.leader} has been the leader since ${clock(Date.parse(info.leader_since), true)}, because ${info.leader_because}.`),
+    h('section', {}, h('div', {class: 'scroll'}, h('table', {}, h('thead', {}, h('tr', {}, ['Node', 'State', 'Entries behind', 'Last contact', ''].map((t, i) =>
       h('th', {scope: 'col', class: i > 1 && 'number'}, t)))), h('tbody', {}, rows)))));
   }
 
@@ -41,14 +48,14 @@ export function open(main) {
     const lead = () => attempt(result, async () => {
       const begin = performance.now();
       await command('CLUSTER', 'FAILOVER', 'TO', id);
-      toast(`${addr} leads. It took ${Math.round(performance.now() - begin)} ms.`);
+      toast(`${addr} is the leader. The transfer took ${Math.round(performance.now() - begin)} ms.`);
       await load();
     });
-    const dialog = h('dialog', {onclose: () => { dialog.remove(); if (dialog.returnValue === 'yes') lead(); }}, h('h2', {}, `Let ${addr} lead?`),
-      h('ul', {}, h('li', {}, `Writes wait until it has everything${behind > 0 ? ` (${number(behind)} entries are missing)` : ''} and leads: some milliseconds as a rule, 5 s at most.`),
-        h('li', {}, 'Nothing that was acknowledged is lost. If it does not succeed in time, all stays as it is.'),
-        h('li', {}, `Clients of ${leader} are passed on or told where to go.`)),
-      h('form', {method: 'dialog'}, h('button', {class: 'main', value: 'yes'}, 'Let it lead'), ' ', h('button', {value: 'no'}, 'Cancel')));
+    const dialog = h('dialog', {onclose: () => { dialog.remove(); if (dialog.returnValue === 'yes') lead(); }}, h('h2', {}, `Transfer leadership to ${addr}?`),
+      h('ul', {}, h('li', {}, `Writes pause until it has caught up${behind > 0 ? ` (${number(behind)} entries behind)` : ''} and is elected: usually milliseconds, 5 s at most.`),
+        h('li', {}, 'No acknowledged write is lost. If the transfer times out, the leader stays the same.'),
+        h('li', {}, `Clients of ${leader} are proxied or redirected.`)),
+      h('form', {method: 'dialog'}, h('button', {class: 'main', value: 'yes'}, 'Make leader'), ' ', h('button', {value: 'no'}, 'Cancel')));
     document.body.append(dialog);
     dialog.showModal();
   }

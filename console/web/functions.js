@@ -31,7 +31,7 @@ function all(main) {
     {name: 'p50', title: 'p50', number: true, cell: f => f.calls ? micros(f.p50) : '–'},
     {name: 'p99', title: 'p99', number: true, cell: f => f.calls ? micros(f.p99) : '–'},
     {name: 'errors', title: 'Errors', number: true, cell: f => f.errors ? h('span', {class: 'tag bad'}, number(f.errors)) : '0'},
-    {name: 'used', title: 'Last use', number: true, cell: f => ago(f.used)},
+    {name: 'used', title: 'Last used', number: true, cell: f => ago(f.used)},
   ]});
   const result = h('div', {});
   main.append(h('h1', {}, 'Functions and scripts'), result, list.element);
@@ -67,7 +67,7 @@ function one(main, name) {
   let measuring = false, own = false;
   main.append(h('p', {class: 'path'}, h('a', {href: link('functions')}, 'Functions'), ' / '),
     h('h1', {}, isScript(name) ? 'Script ' + name.slice(0, 12) : name), result, figures,
-    h('div', {class: 'pair'}, h('section', {}, h('h2', {}, 'How long it runs'), histogram), h('section', {}, h('h2', {}, 'Last errors'), errors)),
+    h('div', {class: 'pair'}, h('section', {}, h('h2', {}, 'Run time'), histogram), h('section', {}, h('h2', {}, 'Last errors'), errors)),
     h('div', {class: 'pair wide'}, h('section', {}, h('div', {class: 'tools'}, h('h2', {}, 'Source'), edit, measure), code.element, calls), trial.element));
 
   async function load() {
@@ -76,9 +76,9 @@ function one(main, name) {
     if (stats instanceof Reply) throw stats;
     const s = map(stats[1]);
     const figure = (title, value) => h('div', {}, h('span', {}, title), h('strong', {}, value));
-    figures.replaceChildren(figure('Calls', number(s.calls)), figure('Time in all', micros(s.usec)), figure('Per call', s.calls ? micros(s.usec / s.calls) : '–'),
+    figures.replaceChildren(figure('Calls', number(s.calls)), figure('Total time', micros(s.usec)), figure('Per call', s.calls ? micros(s.usec / s.calls) : '–'),
       figure('Longest', micros(Number(s.max_usec))), figure('Commands per call', s.calls ? number(s.commands / s.calls) : '–'),
-      figure('Memory at most', bytes(s.max_bytes)), figure('Rolled back', number(s.rolled_back)), figure('Last use', ago(s.last_use)));
+      figure('Peak memory', bytes(s.max_bytes)), figure('Rolled back', number(s.rolled_back)), figure('Last used', ago(s.last_use)));
     let before = 0;
     const steps = [];
     for (let i = 0; i + 1 < s.histogram_usec.length; i += 2) {
@@ -91,11 +91,11 @@ function one(main, name) {
       h('li', {}, h('code', {}, show(text)), h('small', {}, ` ${times(counts[text.split(' ')[0]])}, the last ${ago(at)}`)))) : h('p', {class: 'empty'}, 'None.'));
     measuring = !(profile instanceof Reply);
     const {lines: measured = [], measured: runs = 1} = measuring ? map(profile) : {}, lines = measured.map(map);
-    measure.textContent = measuring ? 'Stop measuring lines' : 'Measure each line';
+    measure.textContent = measuring ? 'Stop profiling' : 'Profile lines';
     if (library && !own) {
       const [list] = await run([['FUNCTION', 'LIST', 'LIBRARYNAME', library]]);
       own = list.length > 0;
-      edit.replaceChildren(own ? h('a', {href: link('library', library)}, `Edit ${library}`) : `from ${library}, which comes with evald`);
+      edit.replaceChildren(own ? h('a', {href: link('library', library)}, `Edit ${library}`) : `from ${library}, bundled with evald`);
     }
     if (!(text instanceof Reply)) {
       code.show(text, isScript(name) ? '' : name, lines, runs || 1);
@@ -103,7 +103,7 @@ function one(main, name) {
     }
     const called = {};
     for (const l of lines) for (const [c, n] of Object.entries(map(l.commands))) called[c] = (called[c] ?? 0) + n;
-    calls.replaceChildren(...(Object.keys(called).length ? [h('p', {}, 'Commands of a call: ', Object.entries(called).sort((a, b) => b[1] - a[1])
+    calls.replaceChildren(...(Object.keys(called).length ? [h('p', {}, 'Commands per call: ', Object.entries(called).sort((a, b) => b[1] - a[1])
       .map(([c, n]) => [h('code', {}, c.toUpperCase()), ` ${number(n / (runs || 1))} `]))] : []));
   }
   attempt(result, load);
@@ -113,8 +113,8 @@ function one(main, name) {
 
 // tryIt runs a function or script with arguments: first without leaving a change, then for real.
 function tryIt(name, text) {
-  const keys = h('textarea', {rows: 3, wrap: 'off', spellcheck: 'false', placeholder: 'one key a line'});
-  const args = h('textarea', {rows: 4, wrap: 'off', spellcheck: 'false', placeholder: 'one argument a line'});
+  const keys = h('textarea', {rows: 3, wrap: 'off', spellcheck: 'false', placeholder: 'one key per line'});
+  const args = h('textarea', {rows: 4, wrap: 'off', spellcheck: 'false', placeholder: 'one argument per line'});
   const result = h('div', {'aria-live': 'polite'});
   const lines = field => field.value === '' ? [] : field.value.split('\n');
   const given = () => [lines(keys).length, ...lines(keys), ...lines(args)];
@@ -125,7 +125,7 @@ function tryIt(name, text) {
   })}, 'Run for real');
   const dry = h('button', {class: 'main', onclick: () => attempt(result, async () => {
     const answer = map(await command('SCRIPT', 'EXPLAIN', isScript(name) ? text() : `#!lua function=${name}\n`, ...given()));
-    result.replaceChildren(h('h3', {}, 'It would reply'), reply(answer.result), h('h3', {}, 'It would write'),
+    result.replaceChildren(h('h3', {}, 'Dry-run reply'), reply(answer.result), h('h3', {}, 'Dry-run writes'),
       answer.effects.length ? h('ol', {class: 'commands'}, answer.effects.map(e => h('li', {}, h('code', {}, e.map(show).join(' '))))) : h('p', {class: 'empty'}, 'Nothing.'));
   })}, 'Dry run');
   const purpose = h('p', {class: 'soft'});

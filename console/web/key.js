@@ -8,7 +8,7 @@ import {values} from './values.js';
 
 const undoTime = 60;
 const smallDump = 256 << 10; // bytes: DUMP of more would hold the loop up
-const other = new Error('Somebody else has changed this meanwhile. Refresh to see it.');
+const other = new Error('Another client has changed this value. Refresh to see it.');
 
 export function openKey(main, db, key) {
   const facts = h('div', {class: 'figures'}), value = h('section', {}), result = h('div', {});
@@ -38,7 +38,7 @@ export function openKey(main, db, key) {
   }
 
   // told says what has been done, and offers to undo it.
-  async function told(text, undo, done = 'It is as before.') {
+  async function told(text, undo, done = 'Change undone.') {
     toast(text, {seconds: undoTime, action: undo && 'Undo', run: () => attempt(result, async () => {
       await undo();
       toast(done);
@@ -53,7 +53,7 @@ export function openKey(main, db, key) {
     // As long as the key exists RESTORE fails in any case: the question is why.
     if (size <= smallDump && !(await run([['DUMP', key], ['RESTORE', key, 0, '']], db)).some(r => r?.message?.startsWith('NOPERM'))) {
       const [dump, until] = await all([['DUMP', key], ['PEXPIRETIME', key], ['UNLINK', key]]);
-      return told(text, () => all([['RESTORE', key, Math.max(until, 0), dump, 'ABSTTL']]), 'The key is back.');
+      return told(text, () => all([['RESTORE', key, Math.max(until, 0), dump, 'ABSTTL']]), 'Key restored.');
     }
     // A big one, or one that the user may not restore, only gets another name, and a minute to live. In a cluster both names must have
     // the same slot.
@@ -66,8 +66,8 @@ export function openKey(main, db, key) {
       const [, back] = await all([keep, ['RENAMENX', bin, key]]);
       if (back) return;
       await all([minute]);
-      throw new Error('There is a new key of this name.');
-    }, 'The key is back.');
+      throw new Error('Another key now has this name.');
+    }, 'Key restored.');
   }
 
   async function load() {
@@ -77,10 +77,10 @@ export function openKey(main, db, key) {
     actions.replaceChildren(h('button', {onclick: () => attempt(result, load)}, 'Refresh'));
     if (type === 'none') {
       facts.replaceChildren();
-      return value.replaceChildren(note('There is no such key now.'));
+      return value.replaceChildren(note('The key does not exist.'));
     }
     const figure = (title, text) => h('div', {}, h('span', {}, title), h('strong', {}, text));
-    const lives = figure('Time to live', ttl >= 0 ? seconds(Math.ceil(ttl / 1000)) : 'for ever');
+    const lives = figure('Time to live', ttl >= 0 ? seconds(Math.ceil(ttl / 1000)) : 'no expiry');
     facts.replaceChildren(figure('Type', type), lives, figure('Memory', size instanceof Reply ? '–' : bytes(size)),
       figure('Encoding', encoding instanceof Reply ? '–' : encoding));
     if (!session.readOnly) {
@@ -93,12 +93,12 @@ export function openKey(main, db, key) {
   }
 
   function expiry(ttl) {
-    const field = h('input', {type: 'number', min: 0, value: ttl >= 0 ? Math.ceil(ttl / 1000) : '', placeholder: 'for ever'});
+    const field = h('input', {type: 'number', min: 0, value: ttl >= 0 ? Math.ceil(ttl / 1000) : '', placeholder: 'no expiry'});
     const until = Date.now() + ttl, back = ttl >= 0 ? ['PEXPIREAT', key, until] : ['PERSIST', key];
     const box = h('dialog', {onclose: () => box.remove()}, h('h2', {}, 'Time to live'), h('form', {method: 'dialog', onsubmit: () => attempt(result, () =>
-      field.value === '' ? change('The key lives for ever.', ['PERSIST', key], back)
-        : change(`The key lives for ${seconds(Number(field.value))}.`, ['EXPIRE', key, field.value], Number(field.value) > 0 && back))},
-    h('label', {}, 'Seconds; nothing for ever', field), h('button', {class: 'main'}, 'Set')));
+      field.value === '' ? change('The key no longer expires.', ['PERSIST', key], back)
+        : change(`The key expires in ${seconds(Number(field.value))}.`, ['EXPIRE', key, field.value], Number(field.value) > 0 && back))},
+    h('label', {}, 'Seconds; empty for no expiry', field), h('button', {class: 'main'}, 'Set')));
     document.body.append(box);
     box.showModal();
   }

@@ -15,11 +15,11 @@ export function open(main, [db = '0', ...rest]) {
 }
 
 function browse(main, db) {
-  const search = h('input', {type: 'search', 'aria-label': 'Search keys', placeholder: 'Beginning of a name, or a pattern with *  /',
+  const search = h('input', {type: 'search', 'aria-label': 'Search keys', placeholder: 'Key prefix, or a pattern with *  /',
     value: where().parameters.search ?? '', spellcheck: 'false', autocapitalize: 'off', oninput: () => { clearTimeout(timer); timer = setTimeout(begin, 200); }});
   const databases = h('select', {'aria-label': 'Database', onchange: () => { location.hash = link('keys', databases.value); }});
   const body = h('tbody', {}), state = h('span', {class: 'count', role: 'status'}), result = h('div', {});
-  const on = h('button', {onclick: () => scan()}, 'Search on');
+  const on = h('button', {onclick: () => scan()}, 'Scan more');
   const path = h('p', {class: 'path'});
   let timer = 0, cursor = '0', seen = 0, total = 0, found = new Set(), groups = new Map(), search_ = 0;
 
@@ -112,7 +112,7 @@ function browse(main, db) {
         h('td', {}, typeof type === 'string' ? type : '–'), h('td', {class: 'number'}, ttl >= 0 ? seconds(Math.ceil(ttl / 1000)) : '–'),
         h('td', {class: 'number'}, typeof memory === 'number' ? bytes(memory) : '–'), h('td', {class: 'number'}));
     }));
-    if (!list.length) body.append(h('tr', {}, h('td', {class: 'empty', colspan: 5}, cursor === '0' ? 'No key begins so.' : 'None yet.')));
+    if (!list.length) body.append(h('tr', {}, h('td', {class: 'empty', colspan: 5}, cursor === '0' ? 'No key has this prefix.' : 'None yet.')));
   }
 
   // crumbs lead back to shorter beginnings.

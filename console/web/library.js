@@ -35,7 +35,7 @@ export function open(main, [name]) {
         await command('FUNCTION', 'ROLLBACK', name, v.version);
         toast(`Version ${v.version} is current again.`);
         await read(true);
-      })}, 'Go back to it')]},
+      })}, 'Roll back')]},
   ]});
   main.append(h('p', {class: 'path'}, h('a', {href: link('functions')}, 'Functions'), ' / '), h('h1', {}, name ? `Library ${name}` : 'New library'), result,
     h('section', {}, h('div', {class: 'tools'}, h('h2', {}, 'Source'), state, load), place, mistakes), ...(name ? [h('h2', {class: 'next'}, 'Versions'), list.element] : []));
@@ -49,7 +49,7 @@ export function open(main, [name]) {
       if (text !== write.text()) return;
       write.mark(found.map(f => f.line));
       mistakes.replaceChildren(...(found.length ? found.map(f => h('li', {}, h('button', {class: 'plain', onclick: () => write.go(f.line, f.column)}, `Line ${f.line}`), ' ', f.text,
-        h('small', {}, ` ${f.rule}`))) : [h('li', {class: 'soft'}, 'No mistakes found.')]));
+        h('small', {}, ` ${f.rule}`))) : [h('li', {class: 'soft'}, 'No problems found.')]));
     }), 300);
   }
 
@@ -57,7 +57,7 @@ export function open(main, [name]) {
     const text = write.text(), loaded = await command('FUNCTION', 'LOAD', 'REPLACE', text);
     toast(`${loaded} is loaded.`, {action: name === loaded && current && 'Undo', seconds: 60, run: () => attempt(result, async () => {
       await command('FUNCTION', 'ROLLBACK', loaded);
-      toast('The version before is current again.');
+      toast('Rolled back to the previous version.');
       await read(true);
     })});
     if (loaded !== name) location.hash = link('library', loaded); else await read(false);

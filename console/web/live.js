@@ -37,7 +37,7 @@ function follow() {
           if (e.status !== 403) tell(e.message);
           setTimeout(follow, e.status === 403 ? 60e3 : 1000);
         });
-      } else tell('The server does not answer');
+      } else tell('The server is not responding');
     };
   } else if (!wanted && source) stop();
 }
@@ -49,5 +49,5 @@ document.addEventListener('visibilitychange', follow);
 // The HTTP port answers also while a command holds the loop up. Then there is no news.
 setInterval(() => {
   const silent = Math.round((Date.now() - heard) / 1000);
-  if (source?.readyState === EventSource.OPEN && silent > 6) tell(`The command loop has been busy for ${silent} s`);
+  if (source?.readyState === EventSource.OPEN && silent > 6) tell(`The event loop has been busy for ${silent} s`);
 }, 1000);

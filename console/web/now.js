@@ -10,25 +10,25 @@ import {number, bytes, micros, percent, clock} from './format.js';
 const perSecond = n => n == null ? '–' : number(n) + '/s';
 
 const charts = () => [
-  chart({title: 'Commands', lines: [{name: 'ops'}], format: perSecond, hint: 'All commands, those of scripts too'}),
-  chart({title: 'Wait for the loop', lines: [{name: 'turnP99', label: 'p99'}, {name: 'turnP50', label: 'p50', color: 5}], format: micros,
-    hint: 'How long the commands of others take before it is one’s turn'}),
-  chart({title: 'Loop busy', lines: [{name: 'busy'}], format: percent, limit: 1, hint: 'Share of time in which the command loop works'}),
+  chart({title: 'Commands', lines: [{name: 'ops'}], format: perSecond, hint: 'All commands, including calls from scripts'}),
+  chart({title: 'Event-loop wait', lines: [{name: 'turnP99', label: 'p99'}, {name: 'turnP50', label: 'p50', color: 5}], format: micros,
+    hint: 'Time a client waits for other clients’ commands'}),
+  chart({title: 'Event-loop load', lines: [{name: 'busy'}], format: percent, limit: 1, hint: 'Fraction of time the event loop is busy'}),
   chart({title: 'Commit', lines: [{name: 'commit', label: 'commit'}, {name: 'sync', label: 'sync', color: 2}], format: micros,
-    hint: 'How long it takes until writes are on disk'}),
+    hint: 'Time until writes are durable'}),
   chart({title: 'Memory', stack: true, format: bytes, lines: [{name: 'data', label: 'data'}, {name: 'clientBuffers', label: 'clients', color: 2},
     {name: 'scripts', label: 'scripts', color: 3}, {name: 'undo', label: 'undo', color: 4}, {name: 'garbage', label: 'garbage', color: 5}, {name: 'store', label: 'store', color: 6}]}),
-  chart({title: 'Hit ratio', lines: [{name: 'hits'}], format: percent, limit: 1, hint: 'Share of the reads that find their key'}),
+  chart({title: 'Hit ratio', lines: [{name: 'hits'}], format: percent, limit: 1, hint: 'Fraction of key lookups that hit'}),
   chart({title: 'Connections', lines: [{name: 'clients', label: 'open'}, {name: 'blocked', label: 'waiting', color: 2}], format: number}),
-  chart({title: 'Keys gone', lines: [{name: 'expired', label: 'expired'}, {name: 'evicted', label: 'evicted', color: 2}], format: perSecond}),
-  chart({title: 'Errors replied', lines: [{name: 'errors', label: 'all', color: 5}, {name: 'faults', label: 'faults', color: 2}], format: perSecond,
-    hint: 'Faults are errors that no script made up itself to refuse something'}),
+  chart({title: 'Expired and evicted', lines: [{name: 'expired', label: 'expired'}, {name: 'evicted', label: 'evicted', color: 2}], format: perSecond}),
+  chart({title: 'Error replies', lines: [{name: 'errors', label: 'all', color: 5}, {name: 'faults', label: 'faults', color: 2}], format: perSecond,
+    hint: 'Faults exclude application errors that scripts return'}),
   chart({title: 'Network', lines: [{name: 'received', label: 'in'}, {name: 'sent', label: 'out', color: 3}], format: n => n == null ? '–' : bytes(n) + '/s'}),
 ];
 
 export function open(main) {
-  const findings = h('section', {class: 'findings', 'aria-live': 'polite', 'aria-label': 'What is wrong'}, h('p', {}, 'Looking …'));
-  const list = charts(), lag = chart({title: 'Followers silent for', lines: [{name: 'lag'}], format: s => s == null ? '–' : number(s) + ' s'});
+  const findings = h('section', {class: 'findings', 'aria-live': 'polite', 'aria-label': 'Health'}, h('p', {}, 'Checking …'));
+  const list = charts(), lag = chart({title: 'Follower lag', lines: [{name: 'lag'}], format: s => s == null ? '–' : number(s) + ' s'});
   const scripts = h('tbody', {}), commands = h('tbody', {});
   const spans = [['', '15 minutes'], ['day', '24 hours']].map(([span, title]) =>
     h('button', {'aria-pressed': String((where().parameters.span ?? '') === span), onclick: e => {
@@ -38,8 +38,8 @@ export function open(main) {
     }}, title));
   let hot = null; // a finding about keys
   const grid = h('div', {class: 'charts'}, list.map(c => c.element));
-  main.append(h('h1', {class: 'hidden'}, 'Now'), findings, h('div', {class: 'switch', role: 'group', 'aria-label': 'Span'}, spans), grid,
-    h('div', {class: 'pair'}, costs('Functions and scripts', scripts), costs('Commands, those of scripts too', commands)),
+  main.append(h('h1', {class: 'hidden'}, 'Overview'), findings, h('div', {class: 'switch', role: 'group', 'aria-label': 'Time range'}, spans), grid,
+    h('div', {class: 'pair'}, costs('Functions and scripts', scripts), costs('Commands, including calls from scripts', commands)),
     hotKeys(f => { hot = f; if (latest()) showFindings(findings, latest(), hot); }));
 
   let series = [], points = [], span = '';
@@ -75,8 +75,8 @@ export function open(main) {
 function showFindings(box, {findings, point}, hot) {
   const items = [...findings, ...(hot ? [hot] : [])].map(f => h('li', {class: f.bad ? 'bad' : 'warn'}, h('span', {}, f.text),
     f.since && h('time', {}, f === hot ? ` At ${clock(f.since)}.` : ` Since ${clock(Date.parse(f.since))}.`),
-    f === hot ? h('button', {class: 'plain', onclick: () => document.getElementById('hot').scrollIntoView({behavior: 'smooth'})}, 'Look') : f.view && h('a', {href: link(...f.view.split('/'))}, 'Look')));
-  box.replaceChildren(items.length ? h('ul', {}, items) : h('p', {class: 'good'}, `Nothing is wrong. ${number(point[1])} commands a second.`));
+    f === hot ? h('button', {class: 'plain', onclick: () => document.getElementById('hot').scrollIntoView({behavior: 'smooth'})}, 'Details') : f.view && h('a', {href: link(...f.view.split('/'))}, 'Details')));
+  box.replaceChildren(items.length ? h('ul', {}, items) : h('p', {class: 'good'}, `No problems detected. ${number(point[1])} commands per second.`));
 }
 
 function costs(title, body) {
@@ -111,7 +111,7 @@ function showCosts(body, list, empty) {
 // hotKeys shows which keys take the most time, and tells found in a sentence if it is few. The server watches keys only for as
 // long as it is told to: for some seconds when somebody opens the page, unless it was done lately.
 function hotKeys(found) {
-  const result = h('div', {}, h('p', {class: 'empty'}, 'Nobody has looked yet.')), length = 10, lately = 10 * 60e3;
+  const result = h('div', {}, h('p', {class: 'empty'}, 'Not sampled yet.')), length = 10, lately = 10 * 60e3;
   const state = h('span', {class: 'count'});
   const watch = async () => {
     await command('HOTKEYS', 'START', 'METRICS', 1, 'CPU', 'COUNT', 10, 'DURATION', length, 'SAMPLE', 20).catch(e => {
@@ -119,7 +119,7 @@ function hotKeys(found) {
     });
     button.disabled = true;
     for (let left = length; left >= 0 && button.isConnected; left -= 2) {
-      state.textContent = `Watching for ${left} more seconds`;
+      state.textContent = `Sampling for ${left} more seconds`;
       await new Promise(done => setTimeout(done, 2000));
       await look();
     }
@@ -144,7 +144,7 @@ function hotKeys(found) {
       : `${few + 1} keys take ${percent(sum)} of the time of all commands.`, since: new Date(began), view: 'hot'});
     return Date.now() - began < lately;
   };
-  const button = h('button', {onclick: () => attempt(result, watch)}, 'Watch again');
+  const button = h('button', {onclick: () => attempt(result, watch)}, 'Sample again');
   attempt(result, async () => { if (!await look() && !session.readOnly) await watch(); });
-  return h('section', {id: 'hot'}, h('div', {class: 'tools'}, h('h2', {}, 'Keys that take the most time'), state, button), result);
+  return h('section', {id: 'hot'}, h('div', {class: 'tools'}, h('h2', {}, 'Hot keys'), state, button), result);
 }

@@ -49,7 +49,7 @@ export function source() {
         const t = times[l.line - 1], share = l.usec / total;
         if (!t) continue;
         t.textContent = micros(l.usec / runs);
-        t.title = `${percent(share)} of the time; it ran ${number(l.runs / runs)} times a call` + (l.calls ? `, ${micros(l.call_usec / runs)} of it in commands` : '');
+        t.title = `${percent(share)} of the time; it ran ${number(l.runs / runs)} times per call` + (l.calls ? `, ${micros(l.call_usec / runs)} of it in commands` : '');
         t.className = share > .25 ? 'time hot' : share > .08 ? 'time warm' : 'time';
       }
       body.classList.toggle('measured', lines.length > 0);

@@ -5,7 +5,7 @@ import {where, setParameter} from './route.js';
 
 // table shows rows by columns: {name, title, value, cell, number}. value(row) is what is sorted and searched, cell(row) what is
 // shown. The order and the filter are part of the address, so a link to the page has them. id tells two tables of a page apart.
-export function table({columns, sort, search = 'Filter', empty = 'There is nothing.', more = [], rowClass, id = ''}) {
+export function table({columns, sort, search = 'Filter', empty = 'No entries.', more = [], rowClass, id = ''}) {
   let rows = null;
   const body = h('tbody', {}), count = h('span', {class: 'count'});
   const filter = h('input', {type: 'search', placeholder: search + '  /', 'aria-label': search, value: where().parameters[id + 'filter'] ?? '',
@@ -43,7 +43,7 @@ export function table({columns, sort, search = 'Filter', empty = 'There is nothi
     const shown = found.slice(0, 500);
     body.replaceChildren(...shown.map(r => h('tr', {class: rowClass?.(r)}, columns.map(c =>
       h('td', {class: c.number ? 'number' : c.class}, c.cell ? c.cell(r) : value(c, r) ?? '')))));
-    if (shown.length === 0) body.append(h('tr', {}, h('td', {class: 'empty', colspan: columns.length}, words.length ? 'Nothing fits the filter.' : empty)));
+    if (shown.length === 0) body.append(h('tr', {}, h('td', {class: 'empty', colspan: columns.length}, words.length ? 'Nothing matches the filter.' : empty)));
     count.textContent = found.length === rows.length ? `${rows.length}` : `${found.length} of ${rows.length}`;
     if (found.length > shown.length) count.textContent += `, the first ${shown.length} shown`;
   }

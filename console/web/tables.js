@@ -21,10 +21,10 @@ function view(main, title, list, load, every, intro) {
 
 export const slow = {open(main) {
   const limit = h('p', {class: 'soft'}, '\u00a0');
-  const forget = h('button', {disabled: session.readOnly, onclick: () => command('SLOWLOG', 'RESET').then(v.refresh, e => toast(e.message, {bad: true}))}, 'Empty the log');
+  const forget = h('button', {disabled: session.readOnly, onclick: () => command('SLOWLOG', 'RESET').then(v.refresh, e => toast(e.message, {bad: true}))}, 'Clear the log');
   const list = table({search: 'Filter slow commands', sort: '-at', empty: 'No command was slow.', more: forget, columns: [
     {name: 'at', title: 'When', number: true, cell: e => clock(e.at * 1000, true)},
-    {name: 'took', title: 'Took', number: true, cell: e => micros(e.took)},
+    {name: 'took', title: 'Duration', number: true, cell: e => micros(e.took)},
     {name: 'call', title: 'Command', class: 'value', cell: e => e.name ? [e.call.split(' ')[0], ' ', h('a', {href: link('functions', e.name)}, e.name), e.rest] : e.call},
     {name: 'client', title: 'Client'},
   ]});
@@ -45,7 +45,7 @@ export const clients = {open(main) {
     {name: 'user', title: 'User', cell: c => show(c.user)},
     {name: 'db', title: 'DB', number: true},
     {name: 'cmd', title: 'Last command', value: c => c.cmd?.replace('|', ' ').toUpperCase()},
-    {name: 'age', title: 'Open for', number: true, cell: c => seconds(c.age)},
+    {name: 'age', title: 'Age', number: true, cell: c => seconds(c.age)},
     {name: 'idle', title: 'Idle for', number: true, cell: c => seconds(c.idle)},
     {name: 'memory', title: 'Memory', number: true, cell: c => bytes(c.memory)},
     {name: 'close', title: '', value: () => '', cell: c => !session.readOnly && h('button', {class: 'plain danger', onclick: async () => {
@@ -69,12 +69,12 @@ export const users = {open(main) {
     {name: 'keys', title: 'Keys', class: 'value'},
     {name: 'channels', title: 'Channels', class: 'value'},
   ]});
-  const denied = table({id: 'refused-', search: 'Filter refusals', sort: '-count', empty: 'Nothing was refused.', columns: [
+  const denied = table({id: 'refused-', search: 'Filter denials', sort: '-count', empty: 'No ACL denials.', columns: [
     {name: 'age', title: 'Last', number: true, cell: d => seconds(Math.round(d.age)) + ' ago'},
-    {name: 'count', title: 'Times', number: true, cell: d => number(d.count)},
+    {name: 'count', title: 'Count', number: true, cell: d => number(d.count)},
     {name: 'user', title: 'User'},
-    {name: 'object', title: 'Asked for', class: 'value'},
-    {name: 'reason', title: 'Refused by'},
+    {name: 'object', title: 'Object', class: 'value'},
+    {name: 'reason', title: 'Reason'},
     {name: 'addr', title: 'From'},
   ]});
   const v = view(main, 'Users', list, async () => {
@@ -88,10 +88,10 @@ export const users = {open(main) {
       if (rules[i] instanceof Reply || !rules[i]) return {name, state: '–'};
       const u = map(rules[i]), has = f => u.flags.includes(f);
       const also = u.selectors?.length ? ` and ${u.selectors.length} more rules` : '';
-      return {name, state: has('off') ? 'off' : has('nopass') ? 'no password' : u.passwords.length ? 'password' : 'no way in',
+      return {name, state: has('off') ? 'off' : has('nopass') ? 'no password' : u.passwords.length ? 'password' : 'no password set',
         commands: u.commands + also, keys: show(u.keys) || 'none', channels: show(u.channels) || 'none'};
     });
   }, 10000);
-  main.append(h('h2', {class: 'next'}, 'Refused lately'), denied.element);
+  main.append(h('h2', {class: 'next'}, 'Recent ACL denials'), denied.element);
   return v.close;
 }};

@@ -91,12 +91,12 @@ export const values = {
     const [length, text] = await run([['STRLEN', key], ['GETRANGE', key, 0, longest - 1]], db);
     if (text instanceof Reply) throw text;
     if (text.startsWith('HYLL')) {
-      return box.replaceChildren(h('h2', {}, 'Counter of different elements'), h('p', {}, `About ${number(await one(['PFCOUNT', key], db))} different ones.`));
+      return box.replaceChildren(h('h2', {}, 'HyperLogLog'), h('p', {}, `About ${number(await one(['PFCOUNT', key], db))} distinct elements.`));
     }
     const whole = length <= longest;
     const value = whole ? editable(text, writable, next => change('The value is changed.', ['SET', key, next, 'IFEQ', text, 'KEEPTTL'],
       ['SET', key, text, 'IFEQ', next, 'KEEPTTL'])) : cell(text, 'value text');
-    box.replaceChildren(h('h2', {}, `Text of ${bytes(length)}`), h('table', {}, h('tr', {}, value)), whole ? '' : note(`The first ${bytes(longest)} are shown.`));
+    box.replaceChildren(h('h2', {}, `String of ${bytes(length)}`), h('table', {}, h('tr', {}, value)), whole ? '' : note(`The first ${bytes(longest)} are shown.`));
   },
 
   // A hash with the bookkeeping fields of a session shows these in words.
@@ -122,7 +122,7 @@ export const values = {
 
   async list({db, key, size, box, change, writable}) {
     const length = await one(['LLEN', key], db), count = page(size, length);
-    await pages({box, title: `${number(length)} elements`, heads: [['Place', true], ['Value']], first: 0, read: async from => {
+    await pages({box, title: `${number(length)} elements`, heads: [['Index', true], ['Value']], first: 0, read: async from => {
       const list = await one(['LRANGE', key, from, from + count - 1], db);
       return {next: from + count < length ? from + count : null, rows: list.map((v, i) => h('tr', {}, h('td', {class: 'number'}, from + i),
         editable(v, writable, next => change(`Element ${from + i} is changed.`, ['LSET', key, from + i, next], ['LSET', key, from + i, v],
@@ -143,7 +143,7 @@ export const values = {
     const length = await one(['ZCARD', key], db), count = page(size, length), result = h('div', {});
     const find = h('input', {type: 'search', placeholder: 'Find a member  /', 'aria-label': 'Find a member', onchange: () => attempt(result, async () => {
       const rank = find.value === '' ? 0 : await one(['ZREVRANK', key, find.value], db);
-      if (rank == null) throw new Error('It is not on the board.');
+      if (rank == null) throw new Error('No such member.');
       await board(Math.max(0, rank - 5));
     })});
     const board = first => pages({box, title: `${number(length)} members, the highest score first`, heads: [['Rank', true], ['Member'], ['Score', true], ['']], first,
@@ -163,7 +163,7 @@ export const values = {
     const [length, groups] = await run([['XLEN', key], ['XINFO', 'GROUPS', key]], db), count = page(size, length), result = h('div', {});
     const readers = Array.isArray(groups) ? groups.map(g => Object.fromEntries(Array.from({length: g.length / 2}, (_, i) => [g[2 * i], g[2 * i + 1]]))) : [];
     await pages({box, title: `${number(length)} entries, the newest first`, heads: [['Time'], ['Entry'], ['']], first: '+',
-      more: [readers.map(g => h('span', {class: 'tag'}, `${show(g.name)}: ${number(g.pending)} in work` + (g.lag ? `, ${number(g.lag)} to come` : ''))), result],
+      more: [readers.map(g => h('span', {class: 'tag'}, `${show(g.name)}: ${number(g.pending)} pending` + (g.lag ? `, ${number(g.lag)} undelivered` : ''))), result],
       read: async from => {
         const list = await one(['XREVRANGE', key, from, '-', 'COUNT', count], db);
         return {next: list.length === count ? '(' + list.at(-1)[0] : null, rows: list.map(([id, fields]) => h('tr', {},
@@ -177,7 +177,7 @@ export const values = {
 const when = ms => asTime(ms) ?? ms;
 
 // book says what the fields are in which the pattern library keeps a session's own facts.
-const book = {_c: ['began', when], _a: ['ends at the latest', when], _i: ['may be idle for', ms => seconds(ms / 1000)], _v: ['version', String], _m: ['place in the index', show]};
+const book = {_c: ['began', when], _a: ['absolute expiry', when], _i: ['idle timeout', ms => seconds(ms / 1000)], _v: ['version', String], _m: ['index position', show]};
 
 // asTime shows a score that is a time of this decade as one: locks, sessions and queues have such scores.
 function asTime(score) {

@@ -7,12 +7,12 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
+          summary: "{{ $labels.instance }} is down"
       - alert: EvaldRestarted
         expr: evald_uptime_seconds < 300
         labels: {severity: info}
         annotations:
-          summary: "{{ $labels.instance }} has started a short time ago"
+          summary: "{{ $labels.instance }} restarted recently"
       - alert: EvaldRefusesWrites
         expr: evald_store_refusing_writes == 1
         labels: {severity: critical}
@@ -46,19 +46,19 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "The command loop of {{ $labels.instance }} is busy {{ $value | humanizePercentage }} of the time"
+          summary: "The event loop of {{ $labels.instance }} is busy {{ $value | humanizePercentage }} of the time"
       - alert: EvaldCommitsSlow
         expr: histogram_quantile(0.99, rate(evald_store_commit_duration_seconds_bucket[5m])) > 0.1
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "A commit of {{ $labels.instance }} in a hundred takes {{ $value | humanizeDuration }}"
+          summary: "The p99 commit latency of {{ $labels.instance }} is {{ $value | humanizeDuration }}"
       - alert: EvaldScriptFails
         expr: sum by (instance, script) (rate(evald_script_errors_total[5m])) / sum by (instance, script) (rate(evald_script_duration_seconds_count[5m])) > 0.05
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "More than a run in twenty of script {{ $labels.script }} fails on {{ $labels.instance }}"
+          summary: "Script {{ $labels.script }} has an error rate above 5% on {{ $labels.instance }}"
       - alert: EvaldScriptKilled
         # The series of a script that is killed in its first run starts at 1, which increase() misses.
         expr: increase(evald_script_kills_total[10m]) > 0 or (evald_script_kills_total > 0 unless evald_script_kills_total offset 10m)
@@ -69,12 +69,12 @@ groups:
         expr: increase(evald_internal_errors_total[10m]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has met a bug: its log has the stack"
+          summary: "{{ $labels.instance }} had an internal error: see the stack trace in its log"
       - alert: EvaldSaveFailed
         expr: evald_last_save_ok == 0
         labels: {severity: warning}
         annotations:
-          summary: "The last copy by SAVE or BGSAVE failed on {{ $labels.instance }}"
+          summary: "The last SAVE or BGSAVE failed on {{ $labels.instance }}"
       - alert: EvaldNoLeader
         expr: max by (job) (evald_leader and evald_cluster_enabled == 1) == 0
         for: 30s
@@ -86,7 +86,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "The leader {{ $labels.instance }} has not heard {{ $labels.replica }} for {{ $value | humanizeDuration }}"
+          summary: "The leader {{ $labels.instance }} has not heard from {{ $labels.replica }} for {{ $value | humanizeDuration }}"
       - alert: EvaldFollowerBehind
         expr: evald_replica_lag_seconds > 10 and evald_replica_up == 1
         for: 1m

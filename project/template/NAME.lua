@@ -1,10 +1,10 @@
 #!lua name=NAME
 
--- Takes one from a stock, for somebody who can do so only once in a time.
--- @key stock (string) how many are left
--- @key receipt (string) of that person alone
--- @arg ttl (ms) when the person may come again
--- @reply left (count) how many are left now
+-- Takes one item from the stock, at most once per user within the TTL.
+-- @key stock (string) number of items available
+-- @key receipt (string) marks that this user has taken an item
+-- @arg ttl (ms) time until the user may take another
+-- @reply left (count) items remaining after this call
 local function take(keys, args)
   local stock, receipt = keys[1], keys[2]
   if redis.call('EXISTS', receipt) == 1 then

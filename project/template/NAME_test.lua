@@ -4,13 +4,13 @@ local function take(person)
   return redis.fcall('NAME_take', {'stock', 'receipt:' .. person}, 60000)
 end
 
-test('whoever takes one leaves one less', function()
+test('taking an item decrements the stock', function()
   redis.call('SET', 'stock', 2)
   expect(take('ann')).equals(1)
   expect(take('bob')).equals(0)
 end)
 
-test('nobody takes two within the time', function()
+test('a user cannot take two within the TTL', function()
   redis.call('SET', 'stock', 2)
   expect(take('ann')).equals(1)
   expect(take('ann')).fails('TWICE')

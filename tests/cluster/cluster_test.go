@@ -60,7 +60,7 @@ func TestNodesComeAndGo(t *testing.T) {
 	c.Start(t, wiped)
 	set("third")
 	all("first", "second", "third")
-	if log := c.Nodes[wiped].Log(); !strings.Contains(log, "copying the store") {
+	if log := c.Nodes[wiped].Log(); !strings.Contains(log, "copied ") {
 		t.Errorf("the emptied node has copied nothing:\n%s", log)
 	}
 }

@@ -65,7 +65,7 @@ func testLegacyPeers(t *testing.T, args ...string) {
 	writeEverywhere()
 	logs(1, "using the legacy handshake with "+c.Addrs[0])
 	start(0, *legacy, "--rejoin")
-	logs(0, "copying the store")
+	logs(0, "copied ")
 	proctest.Await(t, "the old node's snapshot", func() bool { got, _ := c.Do(0, "GET", "n"); return got == "3" })
 	writeEverywhere()
 	for i := range c.Addrs {

@@ -94,12 +94,12 @@ func testViews(t *testing.T, browser context.Context, s *site) {
 	s.do(t, "FCALL lock_acquire 1 lock:{a} me 60000", "CONFIG SET slowlog-log-slower-than 0", "EVAL return(1) 0 x")
 	p := newTab(t, browser)
 	p.open(s.url)
-	p.sees("Nothing is wrong", "lock_acquire", "Commands")
+	p.sees("No problems detected", "lock_acquire", "Commands")
 	if paint := p.eval("Math.round(performance.getEntriesByName('first-contentful-paint')[0].startTime)"); true {
 		t.Logf("first paint after %s ms", paint)
 	}
 	p.press("gf")
-	p.sees("Last use", "lock_acquire")
+	p.sees("Last used", "lock_acquire")
 	p.click("lock_acquire")
 	p.sees("Take a mutex", "Last errors")
 	p.click("Keys")
@@ -107,7 +107,7 @@ func testViews(t *testing.T, browser context.Context, s *site) {
 	p.click("Arguments")
 	p.press("you\r5000")
 	p.click("Dry run")
-	p.sees("It would write", "set lock:{b} you PX 5000")
+	p.sees("Dry-run writes", "set lock:{b} you PX 5000")
 	if v, _ := s.client.Do("EXISTS", "lock:{b}"); v.Integer() != 0 {
 		t.Error("the dry run has written")
 	}
@@ -116,10 +116,10 @@ func testViews(t *testing.T, browser context.Context, s *site) {
 	if v, _ := s.client.Do("EXISTS", "lock:{b}"); v.Integer() != 1 {
 		t.Error("the run has not written")
 	}
-	p.click("Measure each line")
+	p.click("Profile lines")
 	p.sees("Stop measuring")
 	p.press("\x1b") // leave the button
-	for _, view := range []struct{ keys, text string }{{"gu", "Free in"}, {"gc", "runs alone"}, {"gs", "lock_acquire"},
+	for _, view := range []struct{ keys, text string }{{"gu", "Expires in"}, {"gc", "runs alone"}, {"gs", "lock_acquire"},
 		{"gl", "evald-console"}, {"ga", "no password"}, {"gn", "15 minutes"}} {
 		p.press(view.keys)
 		p.sees(view.text)
@@ -128,10 +128,10 @@ func testViews(t *testing.T, browser context.Context, s *site) {
 	p.press("gl")
 	p.sees("evald-console")
 	p.press("/nobody")
-	p.sees("Nothing fits the filter")
+	p.sees("Nothing matches the filter")
 	colleague := newTab(t, browser)
 	colleague.open(p.eval("location.href"))
-	colleague.sees("Nothing fits the filter")
+	colleague.sees("Nothing matches the filter")
 }
 
 // testKeys finds a key, changes it and takes the change back.
@@ -158,15 +158,15 @@ func testKeys(t *testing.T, browser context.Context, s *site) {
 	p.sees("apples is changed")
 	get("5", "HGET", "cart:ann", "apples")
 	p.click("Undo")
-	p.sees("It is as before")
+	p.sees("Change undone")
 	get("3", "HGET", "cart:ann", "apples")
 	p.open(s.url + "#/keys/0/note")
 	p.sees("hello", "16 min")
 	p.click("Delete")
-	p.sees("There is no such key now")
+	p.sees("The key does not exist")
 	get("0", "EXISTS", "note")
 	p.click("Undo")
-	p.sees("The key is back", "hello")
+	p.sees("Key restored", "hello")
 	get("hello", "GET", "note")
 	if v, _ := s.client.Do("TTL", "note"); v.Integer() < 900 {
 		t.Errorf("the key is back with a time to live of %d s", v.Integer())
@@ -175,15 +175,15 @@ func testKeys(t *testing.T, browser context.Context, s *site) {
 	s.do(t, "SADD tags red", "EXPIRE tags 1000")
 	p.open(s.url + "#/keys/0/tags")
 	p.click("Delete") // the key's
-	p.sees("There is no such key now")
+	p.sees("The key does not exist")
 	p.click("Undo")
-	p.sees("The key is back", "1 members")
+	p.sees("Key restored", "1 members")
 	p.awaits("document.querySelector('td .danger')")
 	p.do(chromedp.Evaluate[chromedp.Void]("document.querySelector('td .danger').click()"))
 	p.sees("red is deleted")
 	get("0", "EXISTS", "tags")
 	p.click("Undo")
-	p.sees("It is as before", "1 members")
+	p.sees("Change undone", "1 members")
 	if v, _ := s.client.Do("TTL", "tags"); v.Integer() < 900 {
 		t.Errorf("the set is back with a time to live of %d s", v.Integer())
 	}
@@ -205,7 +205,7 @@ func testKeys(t *testing.T, browser context.Context, s *site) {
 	p.open(s.url + "#/keys/0/big")
 	p.sees("The first 64 KB are shown")
 	p.click("Delete")
-	p.sees("There is no such key now")
+	p.sees("The key does not exist")
 	get("0", "EXISTS", "big")
 	p.click("Undo")
 	p.sees("The first 64 KB are shown")
@@ -218,7 +218,7 @@ func testLibrary(t *testing.T, browser context.Context, s *site) {
 	p := newTab(t, browser)
 	p.open(s.url + "#/functions")
 	p.click("New library")
-	p.sees("No mistakes found")
+	p.sees("No problems found")
 	p.click("Source")
 	p.do(chromedp.Evaluate[chromedp.Void]("document.querySelector('.editor textarea').select()"))
 	const source = "#!lua name=greet\rredis.register_function('greet', function() return redis.call('GTE', 'k') end)"
@@ -227,14 +227,14 @@ func testLibrary(t *testing.T, browser context.Context, s *site) {
 	for _, word := range []string{"'one'", "'two'"} {
 		p.do(chromedp.Evaluate[chromedp.Void]("document.querySelector('.editor textarea').select()"))
 		p.press("#!lua name=greet\rredis.register_function('greet', function() return " + word + " end)")
-		p.sees("No mistakes found", "Not loaded yet")
+		p.sees("No problems found", "Not loaded yet")
 		p.click("Load")
 		p.sees("greet is loaded", "This is loaded", "Versions")
 		if v, err := s.client.Do("FCALL", "greet", "0"); err != nil || v.String() != strings.Trim(word, "'") {
 			t.Errorf("greet: %q, %v", v.String(), err)
 		}
 	}
-	p.click("Go back to it")
+	p.click("Roll back")
 	p.sees("Version 1 is current again")
 	if v, _ := s.client.Do("FCALL", "greet", "0"); v.String() != "one" {
 		t.Errorf("after going back greet says %q", v.String())
@@ -275,9 +275,9 @@ func testFewRights(t *testing.T, browser context.Context, s *site) {
 	login("clerk", "secret")
 	p.sees("pear")
 	p.click("Delete")
-	p.sees("There is no such key now")
+	p.sees("The key does not exist")
 	p.click("Undo")
-	p.sees("The key is back", "pear")
+	p.sees("Key restored", "pear")
 }
 
 // testHostileData has markup and scripts wherever a client can put them, and looks at it in every view.
@@ -315,7 +315,7 @@ func testStandstill(t *testing.T, browser context.Context, s *site) {
 	if err := s.client.Flush(); err != nil {
 		t.Fatal(err)
 	}
-	p.sees("The command loop has been busy for", " up ")
+	p.sees("The event loop has been busy for", " up ")
 }
 
 // newCluster starts three nodes, gives them a key of 1 MB, and returns the address of the leader's console.
@@ -342,15 +342,15 @@ func testCluster(t *testing.T, browser context.Context, bin string) {
 	p.open(url + "#/keys/0/big")
 	p.sees("The first 64 KB are shown")
 	p.click("Delete")
-	p.sees("There is no such key now")
+	p.sees("The key does not exist")
 	p.click("Undo")
-	p.sees("The key is back", "The first 64 KB are shown")
+	p.sees("Key restored", "The first 64 KB are shown")
 	p.open(url + "#/cluster")
-	p.sees("this one leads", "has everything")
-	p.click("Let it lead …")
+	p.sees("this node leader", "up to date")
+	p.click("Make leader …")
 	p.sees("Nothing that was acknowledged is lost")
-	p.click("Let it lead")
-	p.sees(" leads. It took ", "follower")
+	p.click("Make leader")
+	p.sees(" is the leader. The transfer took ", "follower")
 	p.press("gk")
 	p.sees("big", "1 MB")
 }
@@ -364,10 +364,10 @@ func testRestart(t *testing.T, browser context.Context, bin string) {
 	p.sees("Text of 1 B")
 	args := []string{"--dir", t.TempDir(), "--set", "http-port=" + s.port}
 	s.Kill()
-	p.sees("The server does not answer")
+	p.sees("The server is not responding")
 	p.click("Refresh")
 	s.start(t, bin, s.Addr, args)
 	p.sees("up ")
 	p.click("Refresh")
-	p.sees("There is no such key now") // it is another directory
+	p.sees("The key does not exist") // it is another directory
 }

@@ -27,7 +27,7 @@ func TestManyKeys(t *testing.T) {
 	}
 	p := newTab(t, browser)
 	p.open(s.url)
-	p.sees("Nothing is wrong")
+	p.sees("No problems detected")
 	p.press("gf")
 	p.sees("script 17")
 	p.press("gk")
@@ -37,7 +37,7 @@ func TestManyKeys(t *testing.T) {
 	p.click("needle:1")
 	p.sees("found")
 	p.press("gu")
-	p.sees("keys were looked at")
+	p.sees("keys were scanned")
 	slow, err := s.client.Do("SLOWLOG", "GET", "1000")
 	if err != nil {
 		t.Fatal(err)
@@ -65,7 +65,7 @@ func TestCost(t *testing.T) {
 	watched, alone := newSite(t, bin, "--in-memory"), newSite(t, bin, "--in-memory", "--set", "console=no")
 	p := newTab(t, browser)
 	p.open(watched.url)
-	p.sees("Nothing is wrong", "From ")
+	p.sees("No problems detected", "From ")
 	p.awaits("!document.querySelector('#hot button').disabled") // it watches keys for some seconds
 	cmd := exec.Command(bin, "bench", "--addr", watched.Addr+","+alone.Addr, "--script", "get,set,lock_release",
 		"--rounds", "9", "--requests", "30000", "--warmup")

@@ -49,7 +49,7 @@ func TestReadable(t *testing.T) {
 	openShop(t, s)
 	p := newTab(t, browser)
 	p.open(s.url)
-	p.sees("Watch again")
+	p.sees("Sample again")
 	for _, view := range []string{"now", "functions", "functions/coupons_take", "library/coupons", "keys",
 		"keys/0/lb%3A%7Bchess%7D", "keys/0/orders", "uses", "cluster", "slow", "clients", "users"} {
 		p.do(chromedp.Evaluate[chromedp.Void](fmt.Sprintf("location.hash = %q", "#/"+view)))

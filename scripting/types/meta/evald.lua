@@ -1,10 +1,10 @@
 ---@meta
 -- What scripts and functions can use on evald, and not on Redis 7.0.
 
----Another name for redis, which Valkey has too.
+---An alias of redis, as in Valkey.
 server = redis
 
----Ends the script with an error, and undoes all that it has written. `pcall` does not catch it.
+---Ends the script with an error, and rolls back its writes. `pcall` does not catch it.
 ---@param message? string begins with an error code: 'EMPTY no coupons left'
 function redis.rollback(message) end
 
@@ -18,27 +18,27 @@ function redis.protect(key) end
 ---@return table
 function redis.require(library) end
 
----Offers a table of functions to other libraries and to scripts, which get it by `redis.require`.
----A library calls it once, while it is loaded.
+---Exports a table of functions, which other libraries and scripts import with `redis.require`.
+---A library calls it once, at load time.
 ---@param exports table
 function redis.export(exports) end
 
 ---@class redis.CommandDescription
----@field name string has a dot in it: 'coupon.redeem'
+---@field name string must contain a dot: 'coupon.redeem'
 ---@field callback fun(keys: string[], args: string[]): any
----@field arity? integer number of arguments with the name; -3 means 3 or more
----@field keys? {first?: integer, last?: integer, step?: integer, numkeys?: integer} where the keys stand
+---@field arity? integer number of arguments, including the name; -3 means 3 or more
+---@field keys? {first?: integer, last?: integer, step?: integer, numkeys?: integer} key positions
 ---@field flags? redis.Flag[]
 ---@field args? string the arguments, for COMMAND DOCS
 ---@field summary? string what it does, for COMMAND DOCS
 
----Makes a command that clients call like any other. A library does it while it is loaded.
+---Registers a command that clients call like any other. Call it at load time.
 ---@param description redis.CommandDescription
 function redis.register_command(description) end
 
 ---@class os
 os = {}
 
----Seconds of processor time, for measuring.
+---CPU time in seconds.
 ---@return number
 function os.clock() end

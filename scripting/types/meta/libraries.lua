@@ -1,5 +1,5 @@
 ---@meta
--- The libraries that Redis 7 and evald have beside those of Lua 5.1.
+-- The libraries that Redis 7 and evald have in addition to those of Lua 5.1.
 
 ---JSON.
 ---@class cjson
@@ -9,17 +9,17 @@ cjson = {}
 ---@type lightuserdata
 cjson.null = nil
 
----Makes JSON of a value. An empty table becomes `{}`.
+---Encodes a value as JSON. An empty table becomes `{}`.
 ---@param value any
 ---@return string
 function cjson.encode(value) end
 
----Makes a value of JSON. It raises an error if the text is no JSON.
+---Decodes JSON. Raises an error on invalid input.
 ---@param json string
 ---@return any
 function cjson.decode(json) end
 
----A copy of the library with settings of its own.
+---Returns a new instance with its own settings.
 ---@return cjson
 function cjson.new() end
 
@@ -29,15 +29,15 @@ function cjson.new() end
 ---@param safe? integer
 function cjson.encode_sparse_array(convert, ratio, safe) end
 
----How deep tables may be nested, 1000 without a setting.
+---Maximum nesting depth when encoding, 1000 by default.
 ---@param depth? integer
 function cjson.encode_max_depth(depth) end
 
----How deep JSON may be nested, 1000 without a setting.
+---Maximum nesting depth when decoding, 1000 by default.
 ---@param depth? integer
 function cjson.decode_max_depth(depth) end
 
----How many digits numbers have, 14 without a setting.
+---Significant digits of encoded numbers, 14 by default.
 ---@param digits? integer
 function cjson.encode_number_precision(digits) end
 
@@ -57,7 +57,7 @@ function cjson.decode_invalid_numbers(allowed) end
 ---@class cmsgpack
 cmsgpack = {}
 
----Packs values one behind the other.
+---Packs values in sequence.
 ---@param ... any
 ---@return string
 function cmsgpack.pack(...) end
@@ -67,23 +67,23 @@ function cmsgpack.pack(...) end
 ---@return any ...
 function cmsgpack.unpack(packed) end
 
----Returns the first value from an offset on. The offset behind it comes first, -1 at the end.
+---Returns the first value at an offset, preceded by the next offset (-1 at the end).
 ---@param packed string
----@param offset? integer 0 without it
+---@param offset? integer 0 by default
 ---@return integer next
 ---@return any value
 function cmsgpack.unpack_one(packed, offset) end
 
----Returns up to limit values from an offset on. The offset behind them comes first, -1 at the end.
+---Returns up to limit values at an offset, preceded by the next offset (-1 at the end).
 ---@param packed string
 ---@param limit integer
----@param offset? integer 0 without it
+---@param offset? integer 0 by default
 ---@return integer next
 ---@return any ...
 function cmsgpack.unpack_limit(packed, limit, offset) end
 
----Binary strings of numbers with fixed sizes. A format has `>` or `<` for the order of the bytes, then for each value
----`b h i l` (`B H I L` without sign, `i4` with 4 bytes), `f`, `d`, `s` for a string that ends with a zero byte, or `c8`.
+---Binary strings of numbers with fixed sizes. A format has `>` or `<` for the byte order, then for each value
+---`b h i l` (`B H I L` unsigned, `i4` with 4 bytes), `f`, `d`, `s` for a string that ends with a zero byte, or `c8`.
 ---@class struct
 struct = {}
 
@@ -92,19 +92,19 @@ struct = {}
 ---@return string
 function struct.pack(format, ...) end
 
----Returns the values, and behind them the position after the last one.
+---Returns the values, followed by the position after the last one.
 ---@param format string
 ---@param data string
----@param position? integer 1 without it
+---@param position? integer 1 by default
 ---@return any ...
 function struct.unpack(format, data, position) end
 
----How many bytes a format takes.
+---The size of a format in bytes.
 ---@param format string
 ---@return integer
 function struct.size(format) end
 
----Operations on the bits of a number, which is taken as 32 bits with a sign.
+---Bitwise operations on signed 32-bit integers.
 ---@class bit
 bit = {}
 
@@ -113,7 +113,7 @@ bit = {}
 function bit.tobit(x) end
 
 ---@param x number
----@param digits? integer 8 without it; negative: in capitals
+---@param digits? integer 8 by default; negative: upper case
 ---@return string
 function bit.tohex(x, digits) end
 
@@ -141,13 +141,13 @@ function bit.bxor(x, ...) end
 ---@return integer
 function bit.lshift(x, n) end
 
----Fills with zeros.
+---Logical right shift.
 ---@param x number
 ---@param n integer
 ---@return integer
 function bit.rshift(x, n) end
 
----Fills with the sign.
+---Arithmetic right shift.
 ---@param x number
 ---@param n integer
 ---@return integer

@@ -50,7 +50,7 @@ function redis.sha1hex(text) end
 ---@param ... string|number
 function redis.log(level, message, ...) end
 
----Chooses the protocol whose replies `redis.call` gives: with 3, HGETALL returns `{map = {...}}`, and nothing is `nil`.
+---Chooses the protocol whose replies `redis.call` gives: with 3, HGETALL returns `{map = {...}}`, and a null reply is `nil`.
 ---@param version 2|3
 function redis.setresp(version) end
 
@@ -88,9 +88,9 @@ function redis.debug(...) end
 ---| 'allow-stale' # it may run on a replica that has lost its master
 ---| 'no-cluster' # it refuses to run in a cluster
 ---| 'allow-cross-slot-keys' # its keys may be in several slots
----| 'rollback' # evald: an error undoes all that it has written
+---| 'rollback' # evald: an error rolls back its writes
 
----Makes a function that clients call with FCALL. A library does it while it is loaded.
+---Registers a function that clients call with FCALL. Call it at load time.
 ---@param name string
 ---@param callback fun(keys: string[], args: string[]): any
 ---@overload fun(description: redis.Function)

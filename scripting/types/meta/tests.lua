@@ -9,24 +9,24 @@ function test(name, body) end
 ---@class Expectation
 local expectation = {}
 
----The value is this one. Tables are compared by what is in them.
+---Asserts equality. Tables are compared deeply.
 ---@param value any
 function expectation.equals(value) end
 
----The value is a string that matches a pattern of Lua.
+---Asserts that the value is a string that matches a Lua pattern.
 ---@param pattern string
 function expectation.matches(pattern) end
 
----The value is a number from least to most.
+---Asserts that the value is a number from least to most.
 ---@param least number
 ---@param most number
 function expectation.between(least, most) end
 
----The value is an error reply, with this text in it.
+---Asserts that the value is an error reply that contains this text.
 ---@param text? string
 function expectation.fails(text) end
 
----Says what a reply must be: `expect(redis.call('GET', 'a')).equals('1')`.
+---Starts an assertion: `expect(redis.call('GET', 'a')).equals('1')`.
 ---@param value any
 ---@return Expectation
 function expect(value) end
@@ -38,7 +38,7 @@ function print(...) end
 ---The server's clock.
 clock = {}
 
----Moves the clock on: TIME and every time to live follow.
+---Advances the clock, which affects TIME and every TTL.
 ---@param ms integer
 function clock.advance(ms) end
 
@@ -54,7 +54,7 @@ function user(rules) end
 ---@return any reply
 function redis.fcall(name, keys, args) end
 
----In tests: runs a script of the folder.
+---In tests: runs a script of the project.
 ---@param file string
 ---@param keys? string|string[]
 ---@param args? string|number|(string|number)[]
