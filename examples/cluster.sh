@@ -33,7 +33,7 @@ Three nodes run on 127.0.0.1, ports 7001, 7002 and 7003. Their logs and data are
   redis-cli -c -p 7002 set k v                      any node will do
   $evald cluster status --addr 127.0.0.1:7001
   $evald cluster failover --addr 127.0.0.1:7001 127.0.0.1:7003
-  kill -9 ${pids%% *}     another node leads within a second
+  kill -9 ${pids%% *}     the others elect a new leader
 Ctrl-C ends them all.
 END
 wait

@@ -263,7 +263,7 @@ func TestFailover(t *testing.T) {
 		t.Errorf("the new leader says why: %s", why)
 	}
 	c.pass(2 * electionTicks)
-	if why := old.view(time.Time{}).Why; !strings.Contains(why, "lost its connections") {
+	if why := old.view(time.Time{}).Why; !strings.Contains(why, "lost its quorum") {
 		t.Errorf("the old leader says why: %s", why)
 	}
 	next.turn(1, "kept")

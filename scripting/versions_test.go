@@ -226,7 +226,7 @@ func TestRestoreIsOneStep(t *testing.T) {
 	if got := w.versions("a") + "; " + w.versions("c"); got != "*2 1; -ERR Library not found" {
 		t.Errorf("versions after the refusal: %s", got)
 	}
-	if got := w.do("function", "rollback", "a"); !strings.HasPrefix(got, "-ERR Library 'b', which needs") {
+	if got := w.do("function", "rollback", "a"); !strings.HasPrefix(got, "-ERR Library 'b' depends on") {
 		t.Errorf("going back to a version that another library cannot use: %q", got)
 	}
 }

@@ -79,7 +79,7 @@ func TestMalformedCases(t *testing.T) {
 		{"no calls", "bench idle\nstock_reserve @s @h @q | cart~ 1 600000\n", "bench idle\n", "18: want calls and"},
 		{"time to retry", "[1 3]", "[1 retry]", "12: only a refused call"},
 		{"another function", "stock_reserve @s @h @q | b", "sem_inspect @s |\n#", "5: the last call is one of sem_inspect"},
-		{"unknown function", "stock_reserve @s @h @q | a 4", "stock @s @h @q | a 4", "3: stock is no function"},
+		{"unknown function", "stock_reserve @s @h @q | a 4", "stock @s @h @q | a 4", "3: stock is not a function"},
 		{"no |", "| a 4", "a 4", "3: "},
 		{"keys", "@s @h @q | a 4", "@s @h | a 4", "3: 2 keys and 3 arguments: want FCALL stock_reserve 3"},
 		{"arguments", "| a 4 60", "| a 4", "3: 3 keys and 2 arguments"},

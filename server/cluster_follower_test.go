@@ -172,7 +172,7 @@ func TestReload(t *testing.T) {
 		t.Error("the keyspace was not loaded again")
 	}
 	c.dial(0).expect("CONFIG GET maxmemory", `["maxmemory" "1293942784"]`)
-	if text := c.nodes[0].log.String(); !strings.Contains(text, "it is loaded again") {
+	if text := c.nodes[0].log.String(); !strings.Contains(text, "reloading the keyspace") {
 		t.Errorf("the log does not say why:\n%s", text)
 	}
 }
@@ -188,7 +188,7 @@ func TestEndBeforeReload(t *testing.T) {
 	s, l := c.running(0), &c.nodes[0].log
 	l.mu.Lock()
 	l.heard = func(line string) {
-		if strings.Contains(line, "it is loaded again") {
+		if strings.Contains(line, "reloading the keyspace") {
 			s.stop("the test")
 		}
 	}
@@ -307,7 +307,7 @@ func TestFollowerAboveLimit(t *testing.T) {
 	follower.untilContains(`above_maxmemory:0\r\n`, "INFO replication", 1)
 	w.args("SET", "large", strings.Repeat("x", 200<<10))
 	follower.untilContains(`above_maxmemory:1\r\n`, "INFO replication", 1)
-	for !strings.Contains(c.nodes[1].log.String(), "more memory here than maxmemory allows") {
+	for !strings.Contains(c.nodes[1].log.String(), "exceeds this node's maxmemory") {
 		follower.expect("PING", "PONG")
 	}
 	c.agree()

@@ -48,7 +48,7 @@ func TestBigKeysBeside(t *testing.T) {
 	asking.send("BIGKEYS COUNT 1")
 	other.awaitCommand(id, "bigkeys")
 	served := 0
-	for strings.HasPrefix(other.do("BIGKEYS TYPE none"), "-ERR another client") {
+	for strings.HasPrefix(other.do("BIGKEYS TYPE none"), "-ERR another BIGKEYS") {
 		served++
 	}
 	if asking.read(); served < 10 {

@@ -258,7 +258,7 @@ func TestTLSReload(t *testing.T) {
 		t.Error("a bad file has changed what was in force")
 	}
 	s.ReloadCertificates() // as SIGHUP does
-	if !strings.Contains(log.String(), "old TLS certificates stay") || !strings.Contains(log.String(), key) || serial() != second {
+	if !strings.Contains(log.String(), "keeping the current certificates") || !strings.Contains(log.String(), key) || serial() != second {
 		t.Errorf("after a reload of a bad file: %s", &log)
 	}
 	a.Issue("server", nil)

@@ -181,9 +181,9 @@ func TestBadFiles(t *testing.T) {
 		{"short", "REDIS", "not an RDB file"},
 		{"newer", string(file(13)), "of version 13, versions 1 to 12"},
 		{"version 0", string(file(0)), "of version 0"},
-		{"header only", "REDIS0010", "ends in the middle, after 9 bytes"},
+		{"header only", "REDIS0010", "is truncated, after 9 bytes"},
 		{"checksum", string(wrong), "checksum of the file is wrong"},
-		{"behind the end", string(file(10)) + "*1\r\n", "byte 18: more follows the end"},
+		{"behind the end", string(file(10)) + "*1\r\n", "byte 18: trailing data"},
 		{"module", string(file(10, "\x07\x01k\x05")), `the value of key "k" belongs to a module`},
 		{"unknown type", string(file(10, "\x63\x01k\x05")), "unknown type or opcode 99"},
 		{"release candidate", string(file(10, "\xf6\x01k")), "release candidate"},
@@ -193,8 +193,8 @@ func TestBadFiles(t *testing.T) {
 		{"packed key", string(file(10, "\x00\xc3\x01\x14\x05")), "a key's name is corrupt"},
 		{"database", string(file(10, "\xfe"+huge)), "number of a database"},
 		{"data of a module", string(file(10, "\xf7\x01\x01\x01\x09")), "data of a module is corrupt"},
-		{"huge string", "REDIS0010\x00\x01k\x80\xf0\x00\x00\x00", "ends in the middle"},
-		{"huge count", "REDIS0010\x02\x01k" + huge, "ends in the middle"},
+		{"huge string", "REDIS0010\x00\x01k\x80\xf0\x00\x00\x00", "is truncated"},
+		{"huge count", "REDIS0010\x02\x01k" + huge, "is truncated"},
 		{"more than is held", "REDIS0010\x00\x01k\x81\x00\xff\xff\xff\xff\xff\xff\xff", "more than 4 GB"},
 	} {
 		before := allocated()

@@ -23,7 +23,7 @@ func TestCount(t *testing.T) {
 		case 5:
 			stop()
 		}
-		if lines == 1 && !strings.HasPrefix(line, "the lock is mine") {
+		if lines == 1 && !strings.HasPrefix(line, "lock acquired") {
 			t.Error("it counts without the lock")
 		}
 	})

@@ -147,7 +147,7 @@ func TestDevTakesChangesAtOnce(t *testing.T) {
 
 	// A broken file is shown, and changes nothing.
 	save("= 1")
-	shown := dev.until("goes on serving")
+	shown := dev.until("stays active")
 	if text := strings.Join(shown[len(shown)-4:], "\n"); !strings.Contains(text, "version.lua:2:54: unexpected symbol near '='") ||
 		!strings.Contains(text, " return = 1 end)") {
 		t.Errorf("shown:\n%s", text)

@@ -272,7 +272,7 @@ func TestDamage(t *testing.T) {
 	}
 	o := testOptions(fs)
 	o.Seed++
-	if _, _, _, err := j.reopen(o); err == nil || !strings.Contains(err.Error(), "not of this log") {
+	if _, _, _, err := j.reopen(o); err == nil || !strings.Contains(err.Error(), "belongs to another log") {
 		t.Errorf("another log's files: %v", err)
 	}
 }

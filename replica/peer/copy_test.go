@@ -145,7 +145,7 @@ func TestDamagedFile(t *testing.T) {
 	}
 	go a.Write([]byte("contents" + "checksum"))
 	dir := t.TempDir()
-	if err := receiveFile(b, dir, copiedFile{Name: "f", Size: 8}); err == nil || !strings.Contains(err.Error(), "damaged") {
+	if err := receiveFile(b, dir, copiedFile{Name: "f", Size: 8}); err == nil || !strings.Contains(err.Error(), "corrupt") {
 		t.Error(err)
 	}
 	if whole := wholeFiles(dir); len(whole) != 0 {

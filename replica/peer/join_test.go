@@ -37,10 +37,10 @@ func TestDecide(t *testing.T) {
 		why     string
 	}{
 		{"all empty, the first", self("a", false), []answer{says("b", nil), says("c", nil)}, found, ""},
-		{"all empty, another", self("b", false), []answer{says("a", nil), says("c", nil)}, wait, "a:1 has to found"},
+		{"all empty, another", self("b", false), []answer{says("a", nil), says("c", nil)}, wait, "a:1 must bootstrap"},
 		{"one is missing", self("a", false), []answer{says("b", nil), silent("c")}, wait, "no answer from c:1 (connection refused)"},
 		{"the only one with data", self("b", true), []answer{says("a", nil), says("c", nil)}, found, ""},
-		{"another one has data", self("a", false), []answer{says("b", hasData), says("c", nil)}, wait, "b:1 has to found"},
+		{"another one has data", self("a", false), []answer{says("b", hasData), says("c", nil)}, wait, "b:1 must bootstrap"},
 		{"one with data misses another", self("b", true), []answer{says("a", nil), silent("c")}, wait, "no answer from c:1"},
 		{"two with data", self("b", true), []answer{says("a", hasData), silent("c")}, refuse, "b:1 and a:1 have data"},
 		{"two others with data", self("c", false), []answer{says("a", hasData), says("b", hasData)}, wait, "a:1 and b:1 have data"},
@@ -50,7 +50,7 @@ func TestDecide(t *testing.T) {
 		{"another list", self("a", false), []answer{says("b", func(h *hello) { h.List = list[1:] }), says("c", nil)}, wait, "b:1 was started with --cluster b:1,c:1,"},
 		{"a clock hours away", self("a", false), []answer{says("b", nil), says("c", func(h *hello) { h.Now += 3 * 3600e3 })}, wait, "3h0m0s ahead"},
 		{"two names of one node", self("a", false), []answer{says("b", nil), says("c", func(h *hello) { h.ID, h.Host = 'b', "b" })}, wait, "at c:1 is named b:1"},
-		{"a name that leads back", self("a", false), []answer{says("b", func(h *hello) { h.ID, h.Host = 'a', "a" }), says("c", nil)}, wait, "b:1 leads to this node"},
+		{"a name that leads back", self("a", false), []answer{says("b", func(h *hello) { h.ID, h.Host = 'a', "a" }), says("c", nil)}, wait, "b:1 resolves to this node"},
 	} {
 		if got, why := decide(tt.self, tt.answers, now); got != tt.want || !strings.Contains(why, tt.why) {
 			t.Errorf("%s: %d, %q; want %d, %q", tt.name, got, why, tt.want, tt.why)

@@ -257,7 +257,7 @@ func TestReconnect(t *testing.T) {
 	arrives(b)
 	b.Close()
 	newNode(t, 3, b.Port, nil)
-	a.log.await(t, "is another node now")
+	a.log.await(t, "has a new identity")
 }
 
 // TestLost makes sure that a full queue is emptied, and that the replica hears of it.
@@ -309,7 +309,7 @@ func TestRefused(t *testing.T) {
 		want   string // in the log of either node
 	}{
 		{"another cluster", func(o *Options) { o.Self.Cluster = "two" }, "belongs to cluster two, and"},
-		{"another secret", func(o *Options) { o.Secret, o.keys = "t", nil }, "another cluster-secret"},
+		{"another secret", func(o *Options) { o.Secret, o.keys = "t", nil }, "different cluster-secret"},
 		{"a copied directory", func(o *Options) { o.Self.ID = 1 }, "same identity"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -98,11 +98,11 @@ func TestStrangers(t *testing.T) {
 		says, want string
 		answered   int
 	}{
-		{"GET / HTTP/1.1\r\nHost: of a web browser\r\n\r\n", "not a node of evald", 0},
-		{"*1\r\n$4\r\nPING\r\n*1\r\n$4\r\nPING\r\n*1\r\n$4\r\nPING\r\n", "not a node of evald", 0},
+		{"GET / HTTP/1.1\r\nHost: of a web browser\r\n\r\n", "not an evald node", 0},
+		{"*1\r\n$4\r\nPING\r\n*1\r\n$4\r\nPING\r\n*1\r\n$4\r\nPING\r\n", "not an evald node", 0},
 		{string(other(0, 0)), "older evald", greetingSize},
 		{string(other(protocol+1, protocol+3)), "newer evald", greetingSize},
-		{string(other(1, 1)) + strings.Repeat("?", proofSize), "another cluster-secret", greetingSize},
+		{string(other(1, 1)) + strings.Repeat("?", proofSize), "different cluster-secret", greetingSize},
 	} {
 		x, y := net.Pipe()
 		answer := make(chan []byte)

@@ -324,7 +324,7 @@ func TestOptions(t *testing.T) {
 	refused(t, bin, []string{"is a directory"}, "import", filepath.Dir(dump), "--to", few.addr)
 	refused(t, bin, []string{"refused"}, "import", dump, "--to", "127.0.0.1:1")
 	refused(t, bin, []string{"URL of the form"}, "import", dump, "--to", "http://x")
-	refused(t, bin, []string{"not the number of a database"}, "import", "--from", "redis://x/y")
+	refused(t, bin, []string{"not a database number"}, "import", "--from", "redis://x/y")
 }
 
 // TestDamaged: a damaged file changes nothing, wherever the damage is.

@@ -125,7 +125,7 @@ func TestSourceDies(t *testing.T) {
 	}
 	r.left.Store(unlimited)
 	other := startEvald(t, bin)
-	refused(t, bin, []string{"belongs to another copy"}, "import", "--from", r.addr, "--to", other.addr, "--resume", state)
+	refused(t, bin, []string{"belongs to another import"}, "import", "--from", r.addr, "--to", other.addr, "--resume", state)
 	out := succeed(t, bin, args...)
 	if redis.do("DEBUG", "DIGEST").String() != evald.do("DEBUG", "DIGEST").String() {
 		t.Errorf("the copies differ: %d keys; %s", evald.keys(), out)
@@ -202,7 +202,7 @@ func TestSourceRestarted(t *testing.T) {
 	}
 	r.left.Store(unlimited)
 	out, errs, ok := run(t, bin, args...)
-	if !ok || !strings.Contains(errs, "has been restarted") || !strings.HasPrefix(out, "50000 ") {
+	if !ok || !strings.Contains(errs, "has restarted") || !strings.HasPrefix(out, "50000 ") {
 		t.Errorf("%s%s", out, errs)
 	}
 	if err := os.WriteFile(state, []byte("{}"), 0o600); err != nil {

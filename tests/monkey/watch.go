@@ -212,7 +212,7 @@ func (w *world) lives(ctx context.Context) {
 func reason(log string) string {
 	lines := strings.Split(strings.TrimSpace(log), "\n")
 	for _, line := range lines {
-		for _, word := range []string{"panic", "internal error", "fatal error", "DATA RACE", "damaged", "evald: "} {
+		for _, word := range []string{"panic", "internal error", "fatal error", "DATA RACE", "corrupt", "evald: "} {
 			if strings.Contains(line, word) {
 				return line
 			}

@@ -285,7 +285,7 @@ func TestInterrupt(t *testing.T) {
 	x.expect("^C\r")
 	x.expect("[2]> ")
 	// One that comes while the terminal changes its mode is lost.
-	for !x.shows("once more leaves", 100*time.Millisecond) {
+	for !x.shows("again to quit", 100*time.Millisecond) {
 		x.press("\x03")
 	}
 	left := make(chan error, 1)
@@ -343,7 +343,7 @@ func TestRestart(t *testing.T) {
 	x.press("multi\r")
 	x.expect("(TX)> ")
 	other.line("client kill type normal", "(integer)")
-	x.line("set k w", "the transaction is lost")
+	x.line("set k w", "the transaction was discarded")
 	x.line("get k", `"v"`)
 }
 

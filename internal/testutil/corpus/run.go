@@ -140,12 +140,12 @@ func (l *Line) text(v reply.Value) string {
 	return v.String()
 }
 
-// withoutExtensions drops from a HELP what Redis does not have: the lines from "Extensions of evald:" to "HELP".
+// withoutExtensions drops from a HELP what Redis does not have: the lines from "evald extensions:" to "HELP".
 func withoutExtensions(v reply.Value) reply.Value {
 	line := func(text string) int {
 		return slices.IndexFunc(v.Elems, func(e reply.Value) bool { return e.Text == text })
 	}
-	if from, to := line("Extensions of evald:"), line("HELP"); from >= 0 && from < to {
+	if from, to := line("evald extensions:"), line("HELP"); from >= 0 && from < to {
 		v.Elems = slices.Delete(slices.Clone(v.Elems), from, to)
 	}
 	return v

@@ -3,13 +3,13 @@
 -- @key stock (string) what is left
 -- @arg amount (integer) how many
 local stok = redis.call('GET', KEYS[1])
-if stock then return stok end --> undefined: there is no variable 'stock': did you mean stok?
-total = 5 --> global: 'total' is a global, and scripts cannot change globals: write local in front
+if stock then return stok end --> undefined: undefined variable 'stock': did you mean stok?
+total = 5 --> global: 'total' is a global, and scripts cannot change globals: declare it local
 if total > 3 then total = 3 end
 function redeem() end --> global: 'redeem' is a global
 string.trim = tostring --> global: the table string is read-only
 local misspelt = 1
-if mispelt then return end --> undefined: there is no variable 'mispelt': did you mean misspelt?
+if mispelt then return end --> undefined: undefined variable 'mispelt': did you mean misspelt?
 local s = string.fromat('%d', 1) --> undefined: there is no string.fromat: did you mean string.format? --> unused: 's' is never used: remove it
 if redis.cal then return 1 end --> undefined: there is no redis.cal: did you mean redis.call?
 
@@ -39,12 +39,12 @@ local call, name = redis.call, 'HGET'
 call(name, KEYS[1]) --> command: HGET has a wrong number of arguments: HGET key field
 call('HEXISTS', 'config', 'x') --> keys: this key is not among KEYS: let the caller pass it
 call('HEXISTS', 'config', 'y')
-call('HEXISTS', 'user:' .. ARGV[1], 'y') --> keys: this key is made of an argument: let the caller pass it among KEYS
+call('HEXISTS', 'user:' .. ARGV[1], 'y') --> keys: this key is built from an argument: let the caller pass it among KEYS
 call('HEXISTS', KEYS[1] .. ':' .. ARGV[1], 'y')
 call('GET', KEYS[2]) --> header: the comment above the function describes 1 of its keys: add -- @key for this one
 if ARGV[2] == 'x' then return end --> header: the comment above the function describes 1 of its arguments: add -- @arg for this one
 
-for _, k in ipairs(call('KEYS', '*')) do call('TYPE', k) end --> scan: KEYS reads the names of all keys
+for _, k in ipairs(call('KEYS', '*')) do call('TYPE', k) end --> scan: KEYS scans the whole keyspace
 local cursor = '0'
 repeat
   local page = call('SCAN', cursor) --> scan: SCAN in a loop
@@ -61,4 +61,4 @@ if stok == ARGV[1] then
 else
   return 2
 end
-call('TYPE', KEYS[1]) --> unreachable: this never runs: the code always ends at line 62
+call('TYPE', KEYS[1]) --> unreachable: unreachable code: execution always ends at line 62
