@@ -147,7 +147,7 @@ func TestLostPieces(t *testing.T) {
 	if err := s.db.Delete(append(pieceKey(1), 0, 0, 0, 3), pebble.NoSync); err != nil {
 		t.Fatal(err)
 	}
-	const want = "the store in d is corrupt: of a value of 3000 bytes 2750 are left"
+	const want = "the store in d is corrupt: a value of 3000 bytes is truncated to 2750"
 	if err := s.Load(enginetest.New(1), nil); err == nil || err.Error() != want {
 		t.Errorf("the load says %v", err)
 	}

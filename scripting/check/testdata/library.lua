@@ -2,7 +2,7 @@
 -- A library: its functions get keys and arguments as parameters.
 local money = redis.require('money') --> redis: Redis 7.0 has no redis.require
 local call = redis.call --> undefined: there is no redis.call while a library is loading: use it inside a function
-local limit = tonumber('5') --> undefined: there is no tonumber while a library is loaded
+local limit = tonumber('5') --> undefined: there is no tonumber while a library is loading
 redis.log(redis.LOG_NOTICE, limit)
 
 local function left(keys) return tonumber(call('GET', keys[1]) or 0) end
