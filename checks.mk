@@ -63,10 +63,10 @@ script-memory: ## scripts grow the process by at most 1.5x their memory limit
 patterns: build ## the pattern library on evald and on redis-server
 	$(GO) test -count=1 ./scripts ./client
 	$(GO) test -count=1 -timeout 60m ./tests/patterns -args -realtime -binary $(CURDIR)/evald
-patterns-guide: ## name and describe every function of the pattern library in docs/patterns.md
-	$(GO) test -count=1 -run 'TestGuide$$' ./scripts -args -write
-config-page: ## describe every parameter in docs/config.md
-	$(GO) test -count=1 -run 'TestPage$$' ./server/config -args -write
+.PHONY: reference
+reference: ## regenerate docs/reference: commands, functions and parameters
+	$(GO) test -pgo=off -count=1 -run TestReferencePage ./scripts ./server ./server/config -args -write
+patterns-guide config-page: reference
 .PHONY: alerts
 alerts: ## cause the condition of every alert, and see Prometheus fire it; needs prometheus, and root to mount small disks
 	$(GO) test -count=1 -v -run 'TestAlerts$$' ./tests/monitoring -args -alerts

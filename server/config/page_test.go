@@ -3,46 +3,25 @@ package config
 import (
 	"flag"
 	"fmt"
-	"os"
 	"strings"
 	"testing"
+
+	"github.com/evald/evald/internal/testutil/docpage"
 )
 
-var write = flag.Bool("write", false, "write the parameters into docs/config.md")
+var write = flag.Bool("write", false, "regenerate docs/reference/parameters.md")
 
-const (
-	pageFile = "../../docs/config.md"
-	pageMark = "## Parameters in force\n"
-)
-
-// TestPage holds that docs/config.md describes every parameter as its declaration does. What stands above the tables is
-// written by hand.
-func TestPage(t *testing.T) {
-	text, err := os.ReadFile(pageFile)
-	if err != nil {
-		t.Fatal(err)
-	}
-	introduction, _, ok := strings.Cut(string(text), pageMark)
-	if !ok {
-		t.Fatalf("the page has no line %q", pageMark)
-	}
-	want := introduction + pageTables(newTable())
-	switch {
-	case want == string(text):
-	case !*write:
-		t.Fatal("docs/config.md differs from the declarations: make config-page brings it up to date")
-	default:
-		if err := os.WriteFile(pageFile, []byte(want), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
+func TestReferencePage(t *testing.T) {
+	const intro = "# Parameter reference\n\n[Configuration](../config.md) explains how to set parameters. " +
+		"An extension is a parameter that Redis lacks.\n\n"
+	docpage.Check(t, "../../docs/reference/parameters.md", intro+pageTables(newTable()), *write)
 }
 
-// pageTables writes three tables: what is in force, what takes few values, what has no meaning.
+// pageTables lists the supported, unsupported and ignored parameters.
 func pageTables(table *Table) string {
-	const head = "| parameter | default | CONFIG SET | what it does |\n|---|---|---|---|\n"
-	inForce, few := pageMark+"\n"+head, "\n## What this server does not do\n\nA start that asks for it ends, and says what to do "+
-		"instead.\n\n| parameter | only | instead |\n|---|---|---|\n"
+	inForce := "## Supported parameters\n\n| parameter | default | CONFIG SET | description |\n|---|---|---|---|\n"
+	few := "\n## Unsupported settings\n\nThe server refuses to start with any other value.\n\n" +
+		"| parameter | accepted values | meaning and alternative |\n|---|---|---|\n"
 	reasons := map[string][]string{}
 	var order []string
 	for _, p := range table.All() {
@@ -64,7 +43,7 @@ func pageTables(table *Table) string {
 			inForce += fmt.Sprintf("| %s | %s | %s | %s |\n", name, code(p.Default), [...]string{Mutable: "yes", Immutable: "no", Protected: "protected"}[p.Mode], p.Summary)
 		}
 	}
-	none := "\n## Without a meaning here\n\nThey are checked, kept and shown. A start names those that are set, in one line.\n"
+	none := "\n## Ignored parameters\n\nThese are validated and reported, but have no effect. Startup logs those that are set.\n"
 	for _, reason := range order {
 		none += "\n**" + reason + "** " + strings.Join(reasons[reason], ", ") + "\n"
 	}

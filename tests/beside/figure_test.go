@@ -24,7 +24,7 @@ func document(t *testing.T, dir string, rows []string, bars []bar) {
 	if !found || !ended {
 		t.Fatalf("%s has no table after %q", page, measured)
 	}
-	text = fmt.Appendf(nil, "%s%s%s, %d processors, %g s each.\n\n%s\n\n%s", before, measured, time.Now().Format(time.DateOnly),
+	text = fmt.Appendf(nil, "%s%s%d cores, %g s each.\n\n%s\n\n%s", before, measured,
 		runtime.NumCPU(), *seconds, strings.Join(rows, "\n"), after)
 	for name, data := range map[string][]byte{page: text, filepath.Join(dir, "beside.svg"): draw(bars)} {
 		if err := os.WriteFile(name, data, 0o644); err != nil {
@@ -81,10 +81,10 @@ func draw(bars []bar) []byte {
 	var out bytes.Buffer
 	fmt.Fprintf(&out, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 900 %d" width="900" height="%d" `+
 		`font-family="system-ui, sans-serif" font-size="14">`+"\n", y+20, y+20)
-	fmt.Fprintln(&out, `<title>How long one GET waits beside 50 clients that run scripts</title>`)
+	fmt.Fprintln(&out, `<title>GET latency while 50 clients run scripts</title>`)
 	fmt.Fprintf(&out, `<rect width="900" height="%d" rx="8" fill="#ffffff"/>`+"\n", y+20)
 	fmt.Fprintln(&out, `<text x="20" y="28" font-size="16" font-weight="600" fill="#1f2933">`+
-		`How long one GET waits beside 50 clients that run scripts</text>`)
+		`GET latency while 50 clients run scripts</text>`)
 	fmt.Fprintln(&out, `<text x="20" y="50" fill="#52606d">median, on a logarithmic scale</text>`)
 	out.Write(rows.Bytes())
 	out.WriteString("</svg>\n")

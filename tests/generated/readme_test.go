@@ -86,7 +86,7 @@ func runExample(t *testing.T, dir string, env []string, language, source string)
 	return command(t, dir, env, pythons(t, "redis")[0], path)
 }
 
-// TestReadme runs the three examples of the first page, which must print the same.
+// TestReadme runs the three examples of docs/clients.md, which must print the same.
 func TestReadme(t *testing.T) {
 	for _, language := range []string{"go", "ts", "python"} {
 		t.Run(language, func(t *testing.T) {
@@ -97,7 +97,7 @@ func TestReadme(t *testing.T) {
 			case "python":
 				env = []string{"PYTHONPATH=" + buildPython(t, pythons(t, "redis")[0]) + "/src"}
 			}
-			got := runExample(t, dir, env, language, blocks(t, "../../README.md", language)[0])
+			got := runExample(t, dir, env, language, blocks(t, "../../docs/clients.md", language)[0])
 			got = strings.NewReplacer("True", "true", "1500.0", "1500", " <nil>", "").Replace(got)
 			if want := "true 2\nonly one at a time, fence 1\n1 ann 1500\n"; got != want {
 				t.Errorf("got\n%s, want\n%s", got, want)

@@ -58,7 +58,10 @@ func TestGuideCommands(t *testing.T) {
 
 // The examples of the reference can be tried one after the other, and all of them again.
 func TestReferenceInOrder(t *testing.T) {
-	_, reference, _ := strings.Cut(readGuide(t), "\n## Reference\n")
+	reference, err := os.ReadFile("../../docs/reference/functions.md")
+	if err != nil {
+		t.Fatal(err)
+	}
 	eachServer(t, func(t *testing.T, c *caller) {
 		for _, lib := range scripts.Libraries() {
 			if err := c.rdb.FunctionLoadReplace(ctx, lib.Source).Err(); err != nil {
@@ -66,7 +69,7 @@ func TestReferenceInOrder(t *testing.T) {
 			}
 		}
 		for range 2 {
-			for _, example := range blocks(reference, "") {
+			for _, example := range blocks(string(reference), "") {
 				for line := range strings.Lines(example) {
 					var command []any
 					for _, word := range strings.Fields(line) {

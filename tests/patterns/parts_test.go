@@ -16,7 +16,7 @@ func TestPartsExample(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, section, found := strings.Cut(string(page), "\n### The pattern library as parts\n")
+	_, section, found := strings.Cut(string(page), "\n### Calling bundled functions\n")
 	if !found {
 		t.Fatal("the section has gone")
 	}
