@@ -127,7 +127,7 @@ func TestConfigurationWins(t *testing.T) {
 	expect(w, "ACL USERS", `["ann" "default"]`) // bob lived in the file
 	w = start("user ann off")
 	expect(w, "AUTH ann x", "-WRONGPASS invalid username-password pair or user is disabled.")
-	if !strings.Contains(logged.String(), "removed user=ann") {
+	if !strings.Contains(logged.String(), "removing the stored user user=ann") {
 		t.Errorf("the log says only %s", logged.String())
 	}
 	w = start("")

@@ -194,7 +194,7 @@ func TestDevTakesChangesAtOnce(t *testing.T) {
 	if err := os.Remove(file); err != nil {
 		t.Fatal(err)
 	}
-	dev.until("version is gone")
+	dev.until("version removed")
 	if _, err := c.Do("FCALL", "version", "0"); err == nil || err.Error() != "ERR Function not found" {
 		t.Errorf("after the file is deleted: %v", err)
 	}

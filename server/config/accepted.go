@@ -17,7 +17,7 @@ func accepted() []Parameter {
 		noEffect("A single event loop runs all commands and accepts connections.", threads()),
 		noEffect("Background tasks are scheduled on demand.", housekeeping()),
 		noEffect("Shutdown always persists acknowledged writes.", shutdown()),
-		noEffect("evald has no equivalent feature.", others()),
+		noEffect("There is no equivalent feature.", others()),
 		noEffect("Only Redis's own tests use it.", forTests()),
 	)
 }
