@@ -32,6 +32,7 @@ type applier struct {
 	asked    uint64        // newest commit that somebody waits for
 	applied  uint64        // newest commit that Pebble has
 	gather   int           // see FitBuffers; 0 before its first call
+	lent     atomic.Bool   // Pebble has kept a batch that was too large for a memtable
 	closing  bool
 	ended    bool
 	wrote    bool       // rows came since the last call of rest
@@ -176,6 +177,19 @@ func (t *Tables) recycled(b *pebble.Batch, capacity int) *pebble.Batch {
 // rest is called once a second. When nobody has written since the last call, Pebble gets the rows that have gathered, and then the
 // memory of the buffers is given back.
 func (t *Tables) rest() {
+	if !t.releaseBuffers() || t.disk.refuse.Load() {
+		return
+	}
+	// Pebble drops a flushed batch from its queue by reslicing, so the batch stays in memory until the queue is reallocated.
+	// Each flush appends to the queue. These are empty or small.
+	t.done.Go(func() { // the caller also syncs the WAL, and must not wait
+		for i := 0; i < 4 && t.Persist(0); i++ {
+		}
+	})
+}
+
+// releaseBuffers does the work of rest on the applier. It reports whether Pebble may still hold a batch.
+func (t *Tables) releaseBuffers() (held bool) {
 	a := &t.applier
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -191,7 +205,9 @@ func (t *Tables) rest() {
 		a.pending, a.spare, a.sorted, a.scratch, a.heads = t.newBatch(n), t.newBatch(n), t.newBatch(n), nil, nil
 		a.large.old, t.pieces.part = nil, t.newBatch(2*partBytes)
 		a.rested = true
+		return a.lent.Swap(false)
 	}
+	return false
 }
 
 // due reports whether Pebble should get the gathered rows now.
@@ -224,6 +240,9 @@ func (t *Tables) apply(b *pebble.Batch, values map[string][]byte, number, term u
 		t.must("apply", b.Set(termRow, binary.BigEndian.AppendUint64(nil, term), nil))
 	}
 	t.must("apply", b.Commit(pebble.NoSync))
+	if b.Empty() {
+		t.applier.lent.Store(true)
+	}
 }
 
 // quitApplying runs when the applier ends, so that nobody goes on waiting for it. A panic inside Pebble ends the process.
