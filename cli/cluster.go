@@ -197,6 +197,9 @@ func nodeID(c *respclient.Client, node string) (string, error) {
 // failOver asks the node itself, as clients of Redis do.
 func failOver(ctx context.Context, e endpoint, node string) error {
 	e.addr = node
+	if info, err := clusterInfo(ctx, e); err == nil && info["role"] == "master" {
+		return nil // the command would make the leader step down
+	}
 	return do(ctx, e, "CLUSTER", "FAILOVER")
 }
 

@@ -34,6 +34,10 @@ func TestRecoverFromOneSurvivor(t *testing.T) {
 	}
 	c.AwaitWhole(t)
 	leader := c.Leader(t)
+	evald(true, "", "cluster", "failover", "--addr", c.Addrs[0], c.Addrs[leader])
+	if c.Leader(t) != leader {
+		t.Fatal("a failover to the leader has moved leadership away")
+	}
 	survivor := (leader + 1) % 3
 	evald(false, "in use", "cluster", "recover", "--from", c.Dir(survivor), "--dir", t.TempDir())
 	for _, p := range c.Nodes {
