@@ -3,10 +3,13 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"net"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -14,6 +17,7 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/reqgen"
 )
 
 // Options say what to run. The zero value of a field stands for its default.
@@ -39,12 +43,81 @@ type Options struct {
 	// Timeout ends the run when a server sends nothing for that long, default 30s.
 	Timeout time.Duration
 	// Progress, if set, is called from time to time, from one goroutine. step names what runs, and done of
-	// total requests are done.
+	// total requests are done. In a closed loop with a Duration, total is an estimate.
 	Progress func(step string, done, total int)
+
+	Calls     []Call    // a weighted mix to measure instead of Workloads; its keys stay on the servers
+	Libraries []Library // loaded before the run, and restored after it
+	// Setup is a Lua script that runs before each round. Teardown runs after the whole run, unless Keep is set.
+	// ARGV holds Keyspace and DataSize.
+	Setup, Teardown string
+	// Rates selects an open loop: each workload runs at each of these requests per second, and latency counts from
+	// a request's intended start.
+	Rates []int
+	// Duration is the length of a round, and overrides Requests. Default: 10s with Rates and without Requests.
+	Duration time.Duration
+	// CountErrors reports error replies in Result.Errors. Otherwise they fail the run.
+	CountErrors bool
+}
+
+const maxRequests = 1_000_000_000
+
+// requestsAt returns the number of requests in a round at a rate, which is 0 for a closed loop.
+func (o *Options) requestsAt(rate int) int {
+	if rate == 0 || o.Duration == 0 {
+		return o.Requests
+	}
+	return max(1, int(math.Round(float64(rate)*o.Duration.Seconds())))
+}
+
+// ensureSchedule validates Rates and Duration. Requests becomes that of the largest round, which cleanup relies on.
+func (o *Options) ensureSchedule() error {
+	if o.Duration < 0 || o.Duration > 24*time.Hour {
+		return fmt.Errorf("duration is %v, want 0 to 24h", o.Duration)
+	}
+	if len(o.Rates) > 0 && o.Duration == 0 && o.Requests == 0 {
+		o.Duration = 10 * time.Second
+	}
+	o.Rates = slices.Compact(slices.Sorted(slices.Values(o.Rates)))
+	for _, rate := range o.Rates {
+		if rate < 1 || rate > maxRequests || o.requestsAt(rate) > maxRequests {
+			return fmt.Errorf("rate is %d, want at least 1, and at most %d requests per round", rate, maxRequests)
+		}
+		o.Requests = o.requestsAt(rate)
+	}
+	return nil
+}
+
+// plan returns the workloads of a run.
+func (o *Options) plan() ([]workload, error) {
+	named := len(o.Workloads)+len(o.Patterns) > 0
+	if len(o.Calls) > 0 {
+		if named {
+			return nil, errors.New("custom calls cannot be combined with built-in workloads or patterns")
+		}
+		load, err := customWorkload(*o)
+		return []workload{load}, err
+	}
+	loads, err := choose(o.Workloads)
+	if len(o.Patterns) > 0 {
+		loads, err = choosePatterns(o.Patterns)
+	}
+	if o.Duration == 0 || len(o.Rates) > 0 {
+		return loads, err
+	}
+	consumes := func(w workload) bool { return w.everyRound }
+	if i := slices.IndexFunc(loads, consumes); i >= 0 && named {
+		return nil, fmt.Errorf("%s needs a known number of requests to prepare its data: add --rate, or use --requests",
+			loads[i].name)
+	}
+	return slices.DeleteFunc(loads, consumes), err
 }
 
 // EnsureDefaults fills in missing values and refuses impossible ones.
 func (o *Options) EnsureDefaults() error {
+	if err := o.ensureSchedule(); err != nil {
+		return err
+	}
 	rounds := 1
 	if len(o.Addrs) > 1 {
 		rounds = 5
@@ -61,7 +134,7 @@ func (o *Options) EnsureDefaults() error {
 	}{
 		{"clients", &o.Clients, clients, 10_000},
 		{"pipeline", &o.Pipeline, pipeline, 10_000},
-		{"requests", &o.Requests, requests, 1_000_000_000},
+		{"requests", &o.Requests, requests, maxRequests},
 		{"rounds", &o.Rounds, rounds, 1000},
 		{"keyspace", &o.Keyspace, 100_000, 1_000_000_000},
 		{"data-size", &o.DataSize, 3, 64 << 20},
@@ -93,10 +166,7 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 	if err := o.EnsureDefaults(); err != nil {
 		return nil, err
 	}
-	loads, err := choose(o.Workloads)
-	if len(o.Patterns) > 0 {
-		loads, err = choosePatterns(o.Patterns)
-	}
+	loads, err := o.plan()
 	if err != nil {
 		return nil, err
 	}
@@ -120,20 +190,25 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 
 func runAll(ctx context.Context, o Options, loads []workload) (*Report, error) {
 	report := newReport(o)
+	rates, first := o.Rates, 0
+	if len(rates) == 0 {
+		rates = []int{0}
+	}
+	if o.Warmup {
+		first = -1
+	}
 	for _, load := range loads {
-		first := 0
-		if o.Warmup {
-			first = -1
-		}
-		for round := first; round < o.Rounds; round++ {
-			for i, addr := range o.Addrs {
-				r, err := measure(ctx, o, load, addr, round, round == first)
-				if err != nil {
-					return nil, fmt.Errorf("%s on %s: %w", load.name, addr, err)
-				}
-				r.Server, r.Round = i, round+1
-				if round >= 0 {
-					report.Results = append(report.Results, r)
+		for _, rate := range rates {
+			for round := first; round < o.Rounds; round++ {
+				for i, addr := range o.Addrs {
+					r, err := measure(ctx, o, load, addr, rate, round, round == first && rate == rates[0])
+					if err != nil {
+						return nil, fmt.Errorf("%s on %s: %w", load.name, addr, cmp.Or(ctx.Err(), err))
+					}
+					r.Server, r.Round = i, round+1
+					if round >= 0 {
+						report.Results = append(report.Results, r)
+					}
 				}
 			}
 		}
@@ -142,23 +217,49 @@ func runAll(ctx context.Context, o Options, loads []workload) (*Report, error) {
 	return report, nil
 }
 
+// roundDriver returns the driver of one round.
+func roundDriver(o Options, addr string, cmd []arg, rate, round int) *driver {
+	d := &driver{
+		addr: addr, open: o.Dial, tmpl: newTemplate(cmd, o.Pipeline), requests: o.Requests, clients: o.Clients,
+		timeout: o.Timeout, rate: rate, tolerant: o.CountErrors, hist: newHistogram(3), lag: newHistogram(2),
+		seed: o.Seed + uint64(max(round, 0))<<32, // the same keys on all servers, others in each round
+	}
+	length := o.Duration
+	if rate > 0 {
+		length = d.due(d.requests)
+		d.cutoff = length + max(length, 5*time.Second) // time to drain a backlog
+	} else if length > 0 {
+		d.requests, d.cutoff = math.MaxInt, length
+	}
+	d.timeline = newTimeline(length)
+	if len(o.Calls) > 1 {
+		for range o.Calls {
+			d.calls = append(d.calls, newHistogram(3))
+		}
+	}
+	return d
+}
+
 // measure sets one workload up on one server and runs one round of it.
-func measure(ctx context.Context, o Options, load workload, addr string, round int, first bool) (Result, error) {
+func measure(ctx context.Context, o Options, load workload, addr string, rate, round int, first bool) (Result, error) {
 	conn, err := o.Dial(ctx, addr)
 	if err != nil {
 		return Result{}, err
 	}
 	c := respclient.New(conn)
 	defer c.Close()
-	step := fmt.Sprintf("%s on %s", load.name, addr)
+	defer context.AfterFunc(ctx, func() { c.Close() })()
+	o.Requests = o.requestsAt(rate)
+	step := fmt.Sprintf("%s on %s", Summary{Workload: load.name, Rate: rate}.Label(), addr)
 	cmd, err := load.prepare(setup{ctx: ctx, c: c, o: o, progress: o.reporter("fill " + step)}, first)
 	if err != nil {
 		return Result{}, err
 	}
-	d := driver{
-		addr: addr, open: o.Dial, tmpl: newTemplate(cmd, o.Pipeline), requests: o.Requests, clients: o.Clients, timeout: o.Timeout,
-		seed: o.Seed + uint64(max(round, 0))<<32, // the same keys on both servers, others in each round
-		hist: hdrhistogram.New(1, int64(time.Hour), 3),
+	d := roundDriver(o, addr, cmd, rate, round)
+	if load.custom {
+		if d.mix, err = compile(o, d.seed); err != nil {
+			return Result{}, err
+		}
 	}
 	stop := d.watch(o.reporter(step))
 	before, err := readUsage(c, cmd[0].text)
@@ -174,7 +275,10 @@ func measure(ctx context.Context, o Options, load workload, addr string, round i
 		return Result{}, err
 	}
 	r := d.result(load.name)
-	r.ServerTime, r.CPU = after.since(before), (after.cpu-before.cpu)/float64(d.requests)
+	r.ServerTime, r.CPU = after.since(before), max(0, after.cpu-before.cpu)/float64(r.Requests)
+	for i, h := range d.calls {
+		r.Detail.Calls = append(r.Detail.Calls, CallLatency{o.Calls[i].label(), latencyOf(h)})
+	}
 	if load.clean != nil {
 		if err := load.clean(setup{ctx: ctx, c: c, o: o, progress: o.reporter("clean " + step)}); err != nil {
 			return Result{}, fmt.Errorf("clean up: %w", err)
@@ -200,6 +304,19 @@ type driver struct {
 	clients  int
 	timeout  time.Duration
 	seed     uint64
+	mix      *reqgen.Mix   // replaces the bytes of tmpl in a custom workload
+	rate     int           // requests per second; 0 for a closed loop
+	cutoff   time.Duration // if set, nothing is sent after it
+	tolerant bool          // error replies do not fail the round
+
+	start    time.Time
+	issued   int                       // requests sent so far
+	counter  atomic.Int64              // see numbers
+	woke     time.Duration             // see pace
+	queued   int                       // requests that waited for a connection
+	lag      *hdrhistogram.Histogram   // delay that the generator itself caused
+	calls    []*hdrhistogram.Histogram // per call, for a mix of several
+	timeline *timeline
 
 	done    atomic.Int64 // replies so far; read by watch
 	hist    *hdrhistogram.Histogram
@@ -211,6 +328,14 @@ type driver struct {
 
 // watch reports progress ten times a second. The returned function ends it with a last report.
 func (d *driver) watch(report func(done, total int)) (stop func()) {
+	begun := time.Now()
+	update := func() {
+		done, total := int(d.done.Load()), d.requests
+		if d.rate == 0 && d.cutoff > 0 {
+			total = max(1, done, int(float64(done)*float64(d.cutoff)/float64(1+time.Since(begun))))
+		}
+		report(done, total)
+	}
 	quit, finished := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(finished)
@@ -219,9 +344,9 @@ func (d *driver) watch(report func(done, total int)) (stop func()) {
 		for {
 			select {
 			case <-tick.C:
-				report(int(d.done.Load()), d.requests)
+				update()
 			case <-quit:
-				report(int(d.done.Load()), d.requests)
+				update()
 				return
 			}
 		}
@@ -231,25 +356,23 @@ func (d *driver) watch(report func(done, total int)) (stop func()) {
 
 // check refuses a round with error replies: a benchmark of errors measures nothing.
 func (d *driver) check() error {
-	if d.errors > 0 {
-		return fmt.Errorf("%d of %d replies are errors, the first: %s", d.errors, d.requests, d.problem)
+	if d.errors > 0 && !d.tolerant {
+		return fmt.Errorf("%d of %d replies are errors, the first: %s", d.errors, d.issued, d.problem)
 	}
 	return nil
 }
 
 func (d *driver) result(workload string) Result {
-	us := func(ns int64) float64 { return float64(ns) / 1e3 }
-	return Result{
-		Workload: workload, Requests: d.requests, Seconds: d.elapsed.Seconds(),
-		Stats: Stats{
-			PerSecond: float64(d.requests) / d.elapsed.Seconds(),
-			P50:       us(d.hist.ValueAtQuantile(50)),
-			P99:       us(d.hist.ValueAtQuantile(99)),
-			P999:      us(d.hist.ValueAtQuantile(99.9)),
-			Max:       us(d.hist.Max()),
-			Busy:      d.busy,
-		},
+	r := Result{Workload: workload, Rate: d.rate, Requests: d.issued, Errors: d.errors, FirstError: d.problem,
+		Seconds: max(d.elapsed, d.due(d.requests)).Seconds()}
+	if d.rate > 0 {
+		r.Unsent, r.Queued, r.Lag = d.abandon(), d.queued, micros(d.lag, 99)
 	}
+	r.Stats = latencyOf(d.hist).stats(r.Seconds)
+	r.PerSecond, r.Busy = float64(d.issued)/r.Seconds, d.busy // unsent requests have a latency, but are no throughput
+	r.GeneratorBound = r.generatorBound()
+	r.Detail = &Detail{Percentiles: percentiles(d.hist), Timeline: d.timeline.intervals()}
+	return r
 }
 
 // errStalled is returned when a server stops answering.
@@ -273,7 +396,7 @@ func choose(names []string) ([]workload, error) {
 			}
 		}
 		if !found {
-			return nil, fmt.Errorf("no workload %q, there are: %s", name, strings.Join(Names(), ", "))
+			return nil, fmt.Errorf("unknown workload %q: use a Lua file or one of %s", name, strings.Join(Names(), ", "))
 		}
 	}
 	return chosen, nil

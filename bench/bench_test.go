@@ -18,7 +18,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/HdrHistogram/hdrhistogram-go"
 	"github.com/tidwall/resp"
 
 	"github.com/evald/evald/client/respclient"
@@ -101,8 +100,8 @@ func serve(t *testing.T, reply func(n int, cmd []resp.Value) string) string {
 var drivers = map[string]func(*driver, context.Context) error{"own": (*driver).run, "goroutines": (*driver).runGoroutines}
 
 func newDriver(addr string, requests, clients, pipeline int) *driver {
-	return &driver{addr: addr, open: dialPlain, requests: requests, clients: clients, timeout: 10 * time.Second, seed: 1,
-		tmpl: newTemplate([]arg{text("ECHO"), {"", inOrder, 0, ""}}, pipeline), hist: hdrhistogram.New(1, int64(time.Hour), 3)}
+	o := Options{Dial: dialPlain, Requests: requests, Clients: clients, Pipeline: pipeline, Timeout: 10 * time.Second}
+	return roundDriver(o, addr, []arg{text("ECHO"), {"", inOrder, 0, ""}}, 0, 0)
 }
 
 func TestDriver(t *testing.T) {
@@ -194,7 +193,7 @@ func TestOptions(t *testing.T) {
 		{Options{}, "no server"},
 		{Options{Addrs: []string{"a"}, Clients: -1}, "clients is -1, want 1 to 10000"},
 		{Options{Addrs: []string{"a"}, Pipeline: 20000}, "pipeline is 20000"},
-		{Options{Addrs: []string{"a"}, Workloads: []string{"gte"}}, `no workload "gte", there are: lock_release, sliding_window,`},
+		{Options{Addrs: []string{"a"}, Workloads: []string{"gte"}}, `unknown workload "gte": use a Lua file or one of lock_release, sliding_window,`},
 	} {
 		if _, err := Run(context.Background(), tt.o); err == nil || !strings.HasPrefix(err.Error(), tt.want) {
 			t.Errorf("%+v: got %v, want %q", tt.o, err, tt.want)
@@ -236,7 +235,7 @@ func TestSummarise(t *testing.T) {
 			"|---|---|---|---|---|---|---|---|---|---|---|\n" +
 			"| get | 0.50 | 2.00 | 4.00x | 0.50 | 1.00x | 20 | 5 | 4.00x | 20 | 1.00x |\n" +
 			"| geometric mean | | | 4.00x | | 1.00x | | | 4.00x | | 1.00x |\n",
-		"The least gain to b: get 4.00x.",
+		"Smallest speedups over b: get 4.00x.",
 	} {
 		if !strings.Contains(patterns.String(), want) {
 			t.Errorf("got\n%s\nwant\n%s", &patterns, want)

@@ -21,6 +21,9 @@ func libraries(ctx context.Context, o Options, loads []workload, addr string) (m
 			sources[f.Library] = ""
 		}
 	}
+	for _, lib := range o.Libraries {
+		sources[lib.Name] = ""
+	}
 	if len(sources) == 0 {
 		return nil, nil
 	}
@@ -62,16 +65,18 @@ func cleanUp(ctx context.Context, o Options, loads []workload, addr string, libr
 			return err
 		}
 	}
+	failed := s.hook("teardown", o.Teardown) // libraries are restored even if it fails
 	for name, source := range libraries {
 		command := []string{"FUNCTION", "LOAD", "REPLACE", source}
 		if source == "" {
 			command = []string{"FUNCTION", "DELETE", name}
 		}
-		if _, err := c.Do(command...); err != nil && !errors.As(err, new(respclient.Error)) { // it may never have been loaded
-			return err
+		_, err := c.Do(command...)
+		if err != nil && (source != "" || !errors.As(err, new(respclient.Error))) { // it may never have been loaded
+			failed = errors.Join(failed, fmt.Errorf("restore library %s: %w", name, err))
 		}
 	}
-	return nil
+	return failed
 }
 
 // remove unlinks the keys that the workload's requests name, which are also those of its fill.

@@ -7,14 +7,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"os"
 	"sync"
-	"sync/atomic"
 	"time"
-
-	"github.com/HdrHistogram/hdrhistogram-go"
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/reply"
@@ -22,23 +18,6 @@ import (
 
 // readBuffer holds what one read may return.
 const readBuffer = 64 << 10
-
-// batcher hands out the requests of a round in batches.
-type batcher struct {
-	left    atomic.Int64
-	counter atomic.Int64 // see numbers
-}
-
-// take reserves up to n requests and returns how many; 0 means the round is over.
-func (b *batcher) take(n int) int {
-	left := b.left.Add(int64(-n))
-	return int(max(0, min(int64(n), left+int64(n))))
-}
-
-// numbers returns the source of numbers for the i-th connection.
-func (d *driver) numbers(i int, counter *atomic.Int64) numbers {
-	return numbers{rng: rand.New(rand.NewPCG(d.seed, uint64(i))), counter: counter}
-}
 
 // dial opens the connections of a round.
 func (d *driver) dial(ctx context.Context) (conns []net.Conn, err error) {
@@ -71,60 +50,77 @@ func (d *driver) runGoroutines(ctx context.Context) error {
 		return err
 	}
 	defer closeAll(conns)
-	stop := context.AfterFunc(ctx, func() { closeAll(conns) })
-	defer stop()
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	defer context.AfterFunc(ctx, func() { closeAll(conns) })()
 
-	var b batcher
-	b.left.Store(int64(d.requests))
-	var mu sync.Mutex // of err, and of the driver's results
+	p := &pool{driver: d}
 	var wg sync.WaitGroup
-	start := time.Now()
+	p.pacing.Lock() // until all buffers exist
 	for i, conn := range conns {
+		b, in := d.newBatch(i), make([]byte, readBuffer)
 		wg.Go(func() {
-			hist := hdrhistogram.New(d.hist.LowestTrackableValue(), d.hist.HighestTrackableValue(), 3)
 			var s reply.Counter
-			e := d.serve(conn, &b, d.numbers(i, &b.counter), hist, &s)
-			mu.Lock()
-			defer mu.Unlock()
-			err = errors.Join(err, e)
-			d.hist.Merge(hist)
+			if err := p.serve(ctx, conn, &b, in, &s); err != nil {
+				fail(err)
+			}
+			p.mu.Lock()
+			defer p.mu.Unlock()
 			d.count(&s)
 		})
 	}
+	d.start = time.Now()
+	p.pacing.Unlock()
 	wg.Wait()
-	d.elapsed = time.Since(start)
-	if ctx.Err() != nil {
-		return ctx.Err()
-	}
-	if err != nil {
+	d.elapsed = time.Since(d.start)
+	if err := context.Cause(ctx); err != nil {
 		return err
 	}
 	return d.check()
 }
 
-// serve runs batches on one connection until none is left.
-func (d *driver) serve(conn net.Conn, b *batcher, src numbers, hist *hdrhistogram.Histogram, s *reply.Counter) error {
-	out := append([]byte(nil), d.tmpl.bytes...)
-	in, kept := make([]byte, readBuffer), 0
-	for {
-		n := b.take(d.tmpl.n)
-		if n == 0 {
+// pool shares a driver among the goroutines of its connections.
+type pool struct {
+	*driver
+	pacing sync.Mutex // held by the connection that sends next; guards issued; taken before mu
+	mu     sync.Mutex // guards the driver's results
+}
+
+// await waits until requests are due and returns them, or nil at the end of the round.
+func (p *pool) await(ctx context.Context, b *batch) []byte {
+	p.pacing.Lock()
+	defer p.pacing.Unlock()
+	if wait := p.due(p.issued) - time.Since(p.start); wait > 0 {
+		select {
+		case <-time.After(wait):
+		case <-ctx.Done():
 			return nil
 		}
-		d.tmpl.fill(out, n, &src)
-		sent := time.Now()
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.issue(b, time.Since(p.start))
+}
+
+// serve runs batches on one connection until none is left.
+func (p *pool) serve(ctx context.Context, conn net.Conn, b *batch, in []byte, s *reply.Counter) error {
+	for kept := 0; ; {
+		out := p.await(ctx, b)
+		if out == nil {
+			return nil
+		}
 		// The deadline is set once a batch. A round would be too long for one deadline, but a batch is not.
-		if err := conn.SetDeadline(sent.Add(d.timeout)); err != nil {
+		if err := conn.SetDeadline(time.Now().Add(p.timeout)); err != nil {
 			return err
 		}
 		// A server may answer before it has read everything. So another goroutine writes, and the two sides
 		// never wait for each other.
 		written := make(chan error, 1)
-		go func() { _, err := conn.Write(d.tmpl.batch(out, n)); written <- err }()
-		for n > 0 {
+		go func() { _, err := conn.Write(out); written <- err }()
+		for b.waiting > 0 {
 			m, err := conn.Read(in[kept:])
 			if err != nil {
-				return d.readError(err)
+				return p.readError(err)
 			}
 			used, replies, err := s.Feed(in[:kept+m])
 			if err != nil {
@@ -133,14 +129,13 @@ func (d *driver) serve(conn net.Conn, b *batcher, src numbers, hist *hdrhistogra
 			if kept, err = keep(in, used, kept+m); err != nil {
 				return err
 			}
-			if replies > n {
+			if replies > b.waiting {
 				return errTooMany
 			}
-			if replies > 0 {
-				hist.RecordValues(int64(time.Since(sent)), int64(replies))
-				n -= replies
-				d.done.Add(int64(replies))
-			}
+			now := time.Since(p.start)
+			p.mu.Lock()
+			p.complete(b, replies, now)
+			p.mu.Unlock()
 		}
 		if err := <-written; err != nil {
 			return err

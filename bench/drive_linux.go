@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"runtime"
 	"syscall"
 	"time"
@@ -19,13 +20,10 @@ import (
 
 // conn is one connection of the epoll loop.
 type conn struct {
-	fd      int
-	out     []byte // copy of the template
+	fd int
+	batch
 	unsent  []byte // rest of the batch that the socket has not taken yet
 	polling bool   // epoll waits for room to send
-	src     numbers
-	waiting int       // replies of this batch that are still to come
-	sent    time.Time // when the batch was sent
 	counter reply.Counter
 	kept    []byte // beginning of a reply's line, cut off by the last read
 }
@@ -33,11 +31,15 @@ type conn struct {
 // loop is one round.
 type loop struct {
 	d     *driver
-	b     batcher
 	ep    int
 	conns []*conn
 	open  int    // connections with replies to come
 	in    []byte // shared by all connections: it stays in the processor's cache
+
+	idle  chan int      // free connections, oldest first; a closed loop bypasses it after the start
+	timer int           // timerfd: epoll's own timeout has only millisecond resolution
+	armed time.Duration // when the timer fires
+	last  time.Duration // when the server last made progress, or had nothing to do
 }
 
 func (d *driver) run(ctx context.Context) error {
@@ -47,15 +49,26 @@ func (d *driver) run(ctx context.Context) error {
 	}
 	defer closeAll(socks)
 	if _, ok := socks[0].(syscall.Conn); !ok {
-		return d.runGoroutines(ctx) // TLS wants to wait for the socket itself
+		closeAll(socks)
+		before, start := cpuTime(unix.RUSAGE_SELF), time.Now()
+		err := d.runGoroutines(ctx) // TLS wants to wait for the socket itself
+		d.busy = float64(cpuTime(unix.RUSAGE_SELF)-before) / float64(time.Since(start)) / float64(runtime.GOMAXPROCS(0))
+		return err
 	}
 	ep, err := unix.EpollCreate1(unix.EPOLL_CLOEXEC)
 	if err != nil {
 		return fmt.Errorf("epoll_create: %w", err)
 	}
 	defer unix.Close(ep)
-	l := &loop{d: d, ep: ep, in: make([]byte, readBuffer)}
-	l.b.left.Store(int64(d.requests))
+	l := &loop{d: d, ep: ep, in: make([]byte, readBuffer), idle: make(chan int, len(socks))}
+	if l.timer, err = unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_CLOEXEC); err != nil {
+		return fmt.Errorf("timerfd_create: %w", err)
+	}
+	defer unix.Close(l.timer)
+	tick := unix.EpollEvent{Events: unix.EPOLLIN | unix.EPOLLET, Fd: -1} // edge-triggered, so it needs no read
+	if err := unix.EpollCtl(ep, unix.EPOLL_CTL_ADD, l.timer, &tick); err != nil {
+		return fmt.Errorf("epoll_ctl: %w", err)
+	}
 	for i, s := range socks {
 		if err := l.add(i, s); err != nil {
 			return err
@@ -69,13 +82,13 @@ func (d *driver) run(ctx context.Context) error {
 	// The thread's own processor time tells how busy this generator was.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	before := threadTime()
-	start := time.Now()
-	if err := l.run(ctx, start); err != nil {
+	before := cpuTime(unix.RUSAGE_THREAD)
+	d.start = time.Now()
+	if err := l.run(ctx); err != nil {
 		return err
 	}
-	d.elapsed = time.Since(start)
-	d.busy = float64(threadTime()-before) / float64(d.elapsed)
+	d.elapsed = time.Since(d.start)
+	d.busy = float64(cpuTime(unix.RUSAGE_THREAD)-before) / float64(max(d.elapsed, d.due(d.requests)))
 	for _, c := range l.conns {
 		d.count(&c.counter)
 	}
@@ -97,9 +110,9 @@ func (l *loop) add(i int, s net.Conn) error {
 	if dupErr != nil {
 		return fmt.Errorf("dup: %w", dupErr)
 	}
-	c := &conn{fd: fd, out: append([]byte(nil), l.d.tmpl.bytes...), src: l.d.numbers(i, &l.b.counter),
-		kept: make([]byte, 0, readBuffer)}
-	l.conns, l.open = append(l.conns, c), l.open+1
+	c := &conn{fd: fd, batch: l.d.newBatch(i), kept: make([]byte, 0, readBuffer)}
+	l.conns = append(l.conns, c)
+	l.idle <- i
 	event := unix.EpollEvent{Events: unix.EPOLLIN, Fd: int32(i)}
 	if err := unix.EpollCtl(l.ep, unix.EPOLL_CTL_ADD, fd, &event); err != nil {
 		return fmt.Errorf("epoll_ctl: %w", err)
@@ -107,24 +120,25 @@ func (l *loop) add(i int, s net.Conn) error {
 	return nil
 }
 
-// threadTime returns the processor time that this thread has used.
-func threadTime() time.Duration {
+// cpuTime returns the CPU time of this thread or process.
+func cpuTime(who int) time.Duration {
 	var u unix.Rusage
-	if err := unix.Getrusage(unix.RUSAGE_THREAD, &u); err != nil {
+	if err := unix.Getrusage(who, &u); err != nil {
 		return 0
 	}
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-func (l *loop) run(ctx context.Context, now time.Time) error {
-	for i, c := range l.conns {
-		if err := l.next(i, c, now); err != nil {
+func (l *loop) run(ctx context.Context) error {
+	events := make([]unix.EpollEvent, 256)
+	for {
+		if err := l.dispatch(); err != nil {
 			return err
 		}
-	}
-	events := make([]unix.EpollEvent, 256)
-	last := now // when something last arrived
-	for l.open > 0 {
+		now := time.Since(l.d.start)
+		if l.open == 0 && l.d.exhausted(now) {
+			return nil
+		}
 		n, err := epollWait(l.ep, events, 100)
 		if err != nil && err != unix.EINTR {
 			return fmt.Errorf("epoll_wait: %w", err)
@@ -132,14 +146,14 @@ func (l *loop) run(ctx context.Context, now time.Time) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		if n <= 0 {
-			if time.Since(last) > l.d.timeout {
-				return errStalled
-			}
-			continue
+		if silent := n == 0 || n == 1 && events[0].Fd < 0; silent && l.open > 0 && now-l.last > l.d.timeout {
+			return errStalled
 		}
 		for _, e := range events[:n] {
 			i := int(e.Fd)
+			if i < 0 {
+				continue // the timer
+			}
 			c := l.conns[i]
 			if e.Events&unix.EPOLLOUT != 0 {
 				if err := l.send(i, c); err != nil {
@@ -147,25 +161,44 @@ func (l *loop) run(ctx context.Context, now time.Time) error {
 				}
 			}
 			if e.Events&^unix.EPOLLOUT != 0 {
-				if last, err = l.receive(i, c); err != nil {
+				if l.last, err = l.receive(i, c); err != nil {
 					return err
 				}
 			}
+		}
+	}
+}
+
+// dispatch sends due requests on idle connections, and sets the timer if one stays idle.
+func (l *loop) dispatch() error {
+	for len(l.idle) > 0 {
+		now, due := time.Since(l.d.start), l.d.due(l.d.issued)
+		if l.d.exhausted(now) || due > now && due == l.armed {
+			break
+		}
+		if due > now {
+			l.armed = due
+			spec := unix.ItimerSpec{Value: unix.NsecToTimespec(int64(due - now))}
+			return os.NewSyscallError("timerfd_settime", unix.TimerfdSettime(l.timer, 0, &spec, nil))
+		}
+		i := <-l.idle
+		if err := l.next(i, l.conns[i], now); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
 // next starts a connection's next batch, if there is one.
-func (l *loop) next(i int, c *conn, now time.Time) error {
-	c.waiting = l.b.take(l.d.tmpl.n)
-	if c.waiting == 0 {
-		l.open--
+func (l *loop) next(i int, c *conn, now time.Duration) error {
+	c.unsent = l.d.issue(&c.batch, now)
+	if c.unsent == nil {
 		return nil
 	}
-	l.d.tmpl.fill(c.out, c.waiting, &c.src)
-	c.sent = now
-	c.unsent = l.d.tmpl.batch(c.out, c.waiting)
+	if l.open == 0 {
+		l.last = now
+	}
+	l.open++
 	return l.send(i, c)
 }
 
@@ -198,10 +231,10 @@ func (l *loop) send(i int, c *conn) error {
 }
 
 // receive reads once, counts the replies and starts the next batch when this one is complete.
-func (l *loop) receive(i int, c *conn) (now time.Time, err error) {
+func (l *loop) receive(i int, c *conn) (now time.Duration, err error) {
 	kept := copy(l.in, c.kept)
 	n, err := read(c.fd, l.in[kept:])
-	now = time.Now()
+	now = time.Since(l.d.start)
 	switch {
 	case err == unix.EAGAIN || err == unix.EINTR:
 		return now, nil
@@ -224,10 +257,13 @@ func (l *loop) receive(i int, c *conn) (now time.Time, err error) {
 	if replies == 0 {
 		return now, nil
 	}
-	l.d.hist.RecordValues(int64(now.Sub(c.sent)), int64(replies))
-	l.d.done.Add(int64(replies))
-	c.waiting -= replies
+	l.d.complete(&c.batch, replies, now)
 	if c.waiting > 0 {
+		return now, nil
+	}
+	l.open--
+	if l.d.rate > 0 {
+		l.idle <- i
 		return now, nil
 	}
 	return now, l.next(i, c, now)

@@ -121,7 +121,7 @@ func choosePatterns(names []string) (chosen []workload, err error) {
 			for _, lib := range scripts.Libraries() {
 				areas = append(areas, lib.Name)
 			}
-			return nil, fmt.Errorf("no pattern %q: want all, an area (%s) or a function, see evald scripts list",
+			return nil, fmt.Errorf("unknown pattern %q: use all, a library (%s) or a function from evald scripts list",
 				name, strings.Join(areas, ", "))
 		}
 	}

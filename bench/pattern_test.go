@@ -112,7 +112,7 @@ func TestPatternsMeetTheirState(t *testing.T) {
 			}
 			return clean(s)
 		}
-		if _, err := measure(context.Background(), o, load, addr, 0, true); err != nil || !asked {
+		if _, err := measure(context.Background(), o, load, addr, 0, 0, true); err != nil || !asked {
 			t.Errorf("%s: %v", want.pattern, err)
 		}
 	}
@@ -125,7 +125,7 @@ func TestChoosePatterns(t *testing.T) {
 			t.Errorf("%s: %d patterns, %v", name, len(loads), err)
 		}
 	}
-	if _, err := choosePatterns([]string{"nosuch"}); err == nil || !strings.HasPrefix(err.Error(), `no pattern "nosuch": want all, an area (lock, `) {
+	if _, err := choosePatterns([]string{"nosuch"}); err == nil || !strings.HasPrefix(err.Error(), `unknown pattern "nosuch": use all, a library (lock, `) {
 		t.Error(err)
 	}
 }

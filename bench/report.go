@@ -29,6 +29,11 @@ type Report struct {
 	Speedups []Speedup `json:"speedups,omitempty"`
 	// Deprecated: use Speedups. This is its only element if there are two servers, otherwise nil.
 	Speedup *Speedup `json:"speedup,omitempty"`
+
+	Rates    []int   `json:"rates,omitempty"`
+	Duration float64 `json:"duration_seconds,omitempty"` // of a round; if set, Requests is 0
+	// Warnings describe error replies, overload and generator bottlenecks. WriteText does not print them.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // Speedup says how much faster the first server is than another: 2 is twice as fast. ServerTime is 0 if a
@@ -39,7 +44,8 @@ type Speedup struct {
 }
 
 // Stats are the figures of one round, or their medians. Latencies are in microseconds. They last from
-// sending a batch of pipelined requests to reading each reply of the batch.
+// sending a batch of pipelined requests to reading each reply of the batch; in an open loop, from the request's
+// intended start.
 type Stats struct {
 	PerSecond float64 `json:"per_second"`
 	P50       float64 `json:"p50_us"`
@@ -63,6 +69,17 @@ type Result struct {
 	Requests int     `json:"requests"`
 	Seconds  float64 `json:"seconds"`
 	Stats
+
+	Errors         int    `json:"errors"` // error replies; they count in Requests and Stats
+	FirstError     string `json:"first_error,omitempty"`
+	GeneratorBound bool   `json:"generator_bound"` // the generator was the bottleneck
+	// These four describe an open loop.
+	Rate   int     `json:"rate,omitempty"`            // target requests per second
+	Queued int     `json:"queued,omitempty"`          // requests that waited for a free connection
+	Unsent int     `json:"unsent,omitempty"`          // requests abandoned under overload
+	Lag    float64 `json:"send_lag_p99_us,omitempty"` // p99 of the delay that the generator caused
+
+	Detail *Detail `json:"detail,omitempty"`
 }
 
 // Summary is one workload. Servers has the median of each figure over the rounds, per server. Ratios has the first
@@ -73,11 +90,70 @@ type Summary struct {
 	Ratios   []Stats `json:"ratios,omitempty"`
 	// Deprecated: use Ratios. This is its only element if there are two servers, otherwise nil.
 	Ratio *Stats `json:"ratio,omitempty"`
+
+	Rate  int       `json:"rate,omitempty"`  // a sweep has one Summary per workload and rate
+	Calls []Summary `json:"calls,omitempty"` // throughput and latency of each call of a mix
+}
+
+// Label names the workload and its target rate, if any.
+func (s Summary) Label() string {
+	if s.Rate == 0 {
+		return s.Workload
+	}
+	return fmt.Sprintf("%s @ %d/s", s.Workload, s.Rate)
+}
+
+// RoundsOf returns the results behind one server's entry in a summary.
+func (r *Report) RoundsOf(s Summary, server int) (rounds []Result) {
+	for _, res := range r.Results {
+		if res.Workload == s.Workload && res.Rate == s.Rate && res.Server == server {
+			rounds = append(rounds, res)
+		}
+	}
+	return rounds
+}
+
+// Settings describes the load in one line.
+func (r *Report) Settings() string {
+	length, loop := fmt.Sprintf("%d requests", r.Requests), "closed"
+	if r.Duration > 0 {
+		length = fmt.Sprintf("%g s", r.Duration)
+	}
+	if len(r.Rates) > 0 {
+		loop = "open"
+	}
+	return fmt.Sprintf("%d clients, pipeline %d, %s per round, median of %d, keyspace %d, %d-byte values, %s loop",
+		r.Clients, r.Pipeline, length, r.Rounds, r.Keyspace, r.DataSize, loop)
+}
+
+// addServer appends the medians of one server's rounds.
+func (s *Summary) addServer(rounds []Result) {
+	median := func(of func(Result) Stats) Stats {
+		var list []Stats
+		for _, r := range rounds {
+			list = append(list, of(r))
+		}
+		return medians(list)
+	}
+	s.Servers = append(s.Servers, median(func(r Result) Stats { return r.Stats }))
+	if len(rounds) == 0 || rounds[0].Detail == nil {
+		return
+	}
+	for i, call := range rounds[0].Detail.Calls {
+		if i == len(s.Calls) {
+			s.Calls = append(s.Calls, Summary{Workload: call.Name})
+		}
+		stats := median(func(r Result) Stats { return r.Detail.Calls[i].stats(r.Seconds) })
+		s.Calls[i].Servers = append(s.Calls[i].Servers, stats)
+	}
 }
 
 func newReport(o Options) *Report {
+	if o.Duration > 0 {
+		o.Requests = 0
+	}
 	return &Report{Addrs: o.Addrs, Clients: o.Clients, Pipeline: o.Pipeline, Requests: o.Requests, Rounds: o.Rounds,
-		Keyspace: o.Keyspace, DataSize: o.DataSize, Patterns: len(o.Patterns) > 0}
+		Keyspace: o.Keyspace, DataSize: o.DataSize, Patterns: len(o.Patterns) > 0, Rates: o.Rates, Duration: o.Duration.Seconds()}
 }
 
 // figures returns the fields of s, so that medians and ratios treat all alike.
@@ -87,22 +163,17 @@ func (s *Stats) figures() []*float64 {
 
 // summarise fills Summary from Results.
 func (r *Report) summarise() {
-	var names []string
 	for _, res := range r.Results {
-		if !slices.Contains(names, res.Workload) {
-			names = append(names, res.Workload)
+		s := Summary{Workload: res.Workload, Rate: res.Rate}
+		if slices.ContainsFunc(r.Summary, func(seen Summary) bool { return seen.Label() == s.Label() }) {
+			continue
 		}
-	}
-	for _, name := range names {
-		s := Summary{Workload: name, Servers: make([]Stats, len(r.Addrs))}
-		for i := range s.Servers {
-			var rounds []Stats
-			for _, res := range r.Results {
-				if res.Workload == name && res.Server == i {
-					rounds = append(rounds, res.Stats)
-				}
+		for i, addr := range r.Addrs {
+			rounds := r.RoundsOf(s, i)
+			s.addServer(rounds)
+			for _, w := range warnings(rounds) {
+				r.Warnings = append(r.Warnings, fmt.Sprintf("%s on %s: %s", s.Label(), addr, w))
 			}
-			s.Servers[i] = medians(rounds)
 		}
 		for _, other := range s.Servers[1:] {
 			ratio := s.Servers[0]
@@ -171,20 +242,24 @@ func (r *Report) WriteJSON(w io.Writer) error {
 
 // WriteText writes the summary as a table.
 func (r *Report) WriteText(w io.Writer) error {
-	if r.Patterns {
+	if r.Patterns && len(r.Rates) == 0 {
 		return r.writePatterns(w)
 	}
-	fmt.Fprintf(w, "%d clients, pipeline %d, %d requests a round, median of %d, keyspace %d, values of %d bytes\n\n",
-		r.Clients, r.Pipeline, r.Requests, r.Rounds, r.Keyspace, r.DataSize)
+	fmt.Fprintf(w, "%s\n\n", r.Settings())
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprintln(t, "workload\tserver\treq/s\tp50 ms\tp99 ms\tp99.9 ms\tmax ms\tcpu us\tgenerator\t")
 	for _, s := range r.Summary {
 		for i, st := range s.Servers {
-			fmt.Fprintf(t, "%s\t%s\t%.0f\t%.3f\t%.3f\t%.3f\t%.3f\t%.2f\t%.0f%%\t\n", s.Workload, r.Addrs[i],
+			fmt.Fprintf(t, "%s\t%s\t%.0f\t%.3f\t%.3f\t%.3f\t%.3f\t%.2f\t%.0f%%\t\n", s.Label(), r.Addrs[i],
 				st.PerSecond, st.P50/1e3, st.P99/1e3, st.P999/1e3, st.Max/1e3, st.CPU, st.Busy*100)
+			for _, call := range s.Calls {
+				st := call.Servers[i]
+				fmt.Fprintf(t, "%s\t\t%.0f\t%.3f\t%.3f\t%.3f\t%.3f\t\t\t\n", call.Workload,
+					st.PerSecond, st.P50/1e3, st.P99/1e3, st.P999/1e3, st.Max/1e3)
+			}
 		}
 		for i, ratio := range s.Ratios {
-			fmt.Fprintf(t, "%s\tratio to %s\t%.2fx\t%.2fx\t%.2fx\t%.2fx\t%.2fx\t%.2fx\t\t\n", s.Workload, r.Addrs[i+1],
+			fmt.Fprintf(t, "%s\tratio to %s\t%.2fx\t%.2fx\t%.2fx\t%.2fx\t%.2fx\t%.2fx\t\t\n", s.Label(), r.Addrs[i+1],
 				ratio.PerSecond, ratio.P50, ratio.P99, ratio.P999, ratio.Max, ratio.CPU)
 		}
 	}
@@ -197,7 +272,7 @@ func (r *Report) WriteText(w io.Writer) error {
 // writePatterns writes the summary of patterns as a Markdown table.
 func (r *Report) writePatterns(w io.Writer) error {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%d clients, pipeline %d, %d calls a round, median of %d; us: the server's own time per call (INFO commandstats)\n\n",
+	fmt.Fprintf(&b, "%d clients, pipeline %d, %d calls per round, median of %d; us: the server's own time per call (INFO commandstats)\n\n",
 		r.Clients, r.Pipeline, r.Requests, r.Rounds)
 	b.WriteString("| function |")
 	for _, figure := range []string{"us", "calls/s"} {
@@ -247,7 +322,7 @@ func (r *Report) writeSpeedups(b *strings.Builder) {
 	for _, s := range r.Speedups {
 		fmt.Fprintf(b, " | %.2fx |", s.PerSecond)
 	}
-	fmt.Fprintf(b, "\n\nThe least gain to %s:", r.Addrs[1])
+	fmt.Fprintf(b, "\n\nSmallest speedups over %s:", r.Addrs[1])
 	slowest := slices.SortedFunc(slices.Values(r.Summary), func(a, b Summary) int {
 		return cmp.Compare(a.speedup(1).ServerTime, b.speedup(1).ServerTime)
 	})

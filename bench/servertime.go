@@ -3,6 +3,7 @@ package bench
 // This file reads a server's own figures: the time of its calls, and the processor time of all it does.
 
 import (
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -17,14 +18,14 @@ type usage struct {
 }
 
 // readUsage reads the row of a command. Commands that a script calls have rows of their own, and count in
-// the script's row, too.
+// the script's row, too. A user without permission for INFO gets zeros.
 func readUsage(c *respclient.Client, command string) (usage, error) {
 	calls, err := c.Do("INFO", "commandstats")
-	if err != nil {
+	if err != nil && !errors.As(err, new(respclient.Error)) {
 		return usage{}, fmt.Errorf("INFO commandstats: %w", err)
 	}
 	cpu, err := c.Do("INFO", "cpu")
-	if err != nil {
+	if err != nil && !errors.As(err, new(respclient.Error)) {
 		return usage{}, fmt.Errorf("INFO cpu: %w", err)
 	}
 	u := parseCalls(calls.String(), command)

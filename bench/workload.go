@@ -21,6 +21,7 @@ type workload struct {
 	script   string // Lua source that it runs; "" for a plain command
 	function string // or the function of the pattern library that it calls
 	evalsha  bool   // the function is called as a script, whatever Options.EvalSHA says
+	custom   bool   // requests come from Options.Calls
 	// command returns the request. For a script or function these are the words after EVALSHA sha or FCALL name.
 	command func(o Options) []arg
 	// fill writes the data that the requests need; nil if they need none.
@@ -49,8 +50,9 @@ func workloads() []workload {
 				return []arg{text("1"), {"bench:lock:", inOrder, 0, ""}, text("0123456789abcdef0123456789abcdef")}
 			},
 			fill: func(s setup) error {
+				ttl := fmt.Sprint(600_000 + 2*s.o.Duration.Milliseconds())
 				return s.each(s.o.Requests, func(i int) []string {
-					return []string{"SET", "bench:lock:" + number(i), "0123456789abcdef0123456789abcdef", "PX", "600000"}
+					return []string{"SET", "bench:lock:" + number(i), "0123456789abcdef0123456789abcdef", "PX", ttl}
 				})
 			}},
 		{name: "sliding_window", function: "rl_sliding_log", evalsha: true, everyRound: true,
@@ -87,6 +89,10 @@ func workloads() []workload {
 			return []arg{text("ZADD"), text("bench:board"), {"", random, o.Keyspace, ""},
 				{"member:", random, o.Keyspace, ""}}
 		}},
+		{name: "two_writes", script: "redis.call('SET', KEYS[1], ARGV[1]) return redis.call('INCR', KEYS[2])",
+			command: func(o Options) []arg {
+				return []arg{text("2"), key(o), {"bench:counter:", random, o.Keyspace, ""}, text(value(o))}
+			}},
 		{name: "return_1", script: "return 1", command: func(o Options) []arg { return []arg{text("0")} }},
 	}, typeWorkloads()...)
 }
@@ -134,16 +140,21 @@ type setup struct {
 
 // prepare brings the server into the state that the workload needs, and returns the request.
 func (w workload) prepare(s setup, first bool) ([]arg, error) {
+	if first {
+		if err := s.loadLibraries(); err != nil {
+			return nil, err
+		}
+	}
 	call, err := w.load(s)
 	if err != nil {
 		return nil, err
 	}
 	if w.fill != nil && (first || w.everyRound) {
 		if err := w.fill(s); err != nil {
-			return nil, fmt.Errorf("set-up: %w", err)
+			return nil, fmt.Errorf("setup: %w", err)
 		}
 	}
-	return append(call, w.command(s.o)...), nil
+	return append(call, w.command(s.o)...), s.hook("setup", s.o.Setup)
 }
 
 // load loads the script or function into the server and returns the words that call it.

@@ -1,13 +1,13 @@
 package cli
 
-// This file has `evald bench`. It turns flags into bench.Options, and prints progress to the terminal and
-// the report to standard output.
+// This file has `evald bench`: its flags, and their translation into bench.Options.
 
 import (
 	"context"
 	"fmt"
-	"io"
 	"net"
+	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -16,131 +16,194 @@ import (
 	"github.com/evald/evald/bench"
 )
 
+const benchHelp = `Measures a Lua script, a function, any command, or built-in workloads:
+
+  evald bench --script limit.lua --keys 'user:%{zipf}' --args '100 60' --rate 5000 --duration 30s
+  evald bench --library shop.lua --function reserve --keys 'item:%{uniform:1000}'
+  evald bench --command '9 GET k:%{zipf}' --command '1 SET k:%{zipf} %{data}' --html report.html
+
+Placeholders: %{uniform:RANGE}, %{zipf:RANGE:EXPONENT}, %{seq:RANGE}, %{data:BYTES}, and %{same}, which
+repeats the request's first number. RANGE is COUNT or MIN..MAX. All parameters are optional.
+
+Use --rate to measure latency: without it, clients wait for replies, which hides stalls.
+Exit status: 0 success, 1 failed run or error replies, 2 threshold exceeded.
+
+Your own workloads leave their keys on the server (see --teardown). Built-in workloads use keys that
+start with "bench:" and delete them afterwards:`
+
 func (a *App) benchCommand() *cli.Command {
+	help := benchHelp
+	for names := range slices.Chunk(bench.Names(), 9) {
+		help += "\n  " + strings.Join(names, " ")
+	}
 	return &cli.Command{
-		Name:  "bench",
-		Usage: "measure a server, or several in turn",
-		Description: "Keys written start with \"bench:\", and are removed in the end. Several servers, separated by commas, are\n" +
-			"measured round by round in turn; a ratio is the first's median over that of another. cpu us is the server's\n" +
-			"processor time for a request, the kernel's work included. Workloads: " +
-			strings.Join(bench.Names(), ", ") + ".\n" +
-			"With --pattern functions of the pattern library are measured instead: 20,000 calls a round by 4 clients with a\n" +
-			"pipeline of 64, unless flags say otherwise.",
-		Flags: append([]cli.Flag{
-			&cli.StringFlag{Name: "addr", Usage: addressForms + ", or several separated by commas", Value: defaultAddr},
-			&cli.StringFlag{Name: "script", Usage: "workloads to run, separated by commas, or all (default: the scripts, get and set)"},
-			&cli.StringFlag{Name: "pattern", Usage: "functions and areas of the pattern library to call, separated by commas, or all"},
-			&cli.BoolFlag{Name: "evalsha", Usage: "call the functions as scripts, by EVALSHA rather than FCALL"},
-			&cli.IntFlag{Name: "clients", Usage: "connections", Value: 50},
-			&cli.IntFlag{Name: "pipeline", Usage: "requests sent at once per connection", Value: 1},
-			&cli.IntFlag{Name: "requests", Usage: "requests per workload and round", Value: 100_000},
-			&cli.IntFlag{Name: "rounds", Usage: "rounds per server (default: 1, with several servers 5)"},
-			&cli.BoolFlag{Name: "warmup", Usage: "run one more round first, unmeasured"},
-			&cli.BoolFlag{Name: "keep", Usage: "leave on the server what was written there"},
-			&cli.BoolFlag{Name: "json", Usage: "print every round and the summary as JSON"},
-			&cli.Uint64Flag{Name: "seed", Usage: "of the random keys", Value: 1},
-			&cli.IntFlag{Name: "keyspace", Usage: "keys, and members of the leaderboard", Value: 100_000},
-			&cli.IntFlag{Name: "data-size", Usage: "bytes of a value", Value: 3},
-		}, accessFlags()...),
-		Action: func(c *cli.Context) error {
-			if err := noArgs(c); err != nil {
-				return err
-			}
-			servers, err := a.servers(c, strings.Split(c.String("addr"), ",")...)
-			if err != nil {
-				return fmt.Errorf("--addr: %w", err)
-			}
-			o := bench.Options{
-				Clients: c.Int("clients"), Pipeline: c.Int("pipeline"),
-				Requests: c.Int("requests"), Rounds: c.Int("rounds"), Warmup: c.Bool("warmup"), Keep: c.Bool("keep"), Seed: c.Uint64("seed"),
-				Keyspace: c.Int("keyspace"), DataSize: c.Int("data-size"), EvalSHA: c.Bool("evalsha"),
-			}
-			dial := map[string]func(context.Context) (net.Conn, error){}
-			for _, e := range servers {
-				if e.user == "" && e.password == "" { // servers that are compared have the same users
-					e.user, e.password, e.fromVariable = servers[0].user, servers[0].password, servers[0].fromVariable
-				}
-				o.Addrs = append(o.Addrs, e.addr)
-				dial[e.addr] = e.open
-			}
-			o.Dial = func(ctx context.Context, addr string) (net.Conn, error) { return dial[addr](ctx) }
-			if s := c.String("pattern"); s != "" {
-				o.Patterns = strings.Split(s, ",")
-				if c.IsSet("script") {
-					return fmt.Errorf("--script and --pattern exclude each other")
-				}
-				// The flags' defaults are those of workloads.
-				for name, value := range map[string]*int{"clients": &o.Clients, "pipeline": &o.Pipeline, "requests": &o.Requests} {
-					if !c.IsSet(name) {
-						*value = 0
-					}
-				}
-			}
-			// For Options 0 means the default. On the command line it is a mistake.
-			for _, name := range []string{"clients", "pipeline", "requests", "rounds", "keyspace", "data-size"} {
-				if c.IsSet(name) && c.Int(name) < 1 {
-					return fmt.Errorf("--%s is %d, want at least 1", name, c.Int(name))
-				}
-			}
-			if s := c.String("script"); s != "" {
-				o.Workloads = strings.Split(s, ",")
-			}
-			if isTerminal(a.Err) {
-				bar := progress{w: a.Err}
-				o.Progress = bar.show
-				defer bar.clear()
-			}
-			report, err := bench.Run(c.Context, o)
-			if c.Context.Err() != nil {
-				return errInterrupted
-			}
-			if err != nil {
-				return err
-			}
-			if c.Bool("json") {
-				return report.WriteJSON(a.Out)
-			}
-			return report.WriteText(a.Out)
-		},
+		Name:        "bench",
+		Usage:       "measure the latency and throughput of scripts, functions and commands",
+		Description: help,
+		Flags:       append(benchFlags(), accessFlags()...),
+		Action:      a.bench,
 	}
 }
 
-// progress draws one line that overwrites itself.
-type progress struct {
-	w     io.Writer
-	step  string
-	start time.Time // of the step
-	drawn time.Time
+func benchFlags() []cli.Flag {
+	return []cli.Flag{
+		&cli.StringFlag{Name: "addr", Usage: addressForms + ", or several separated by commas", Value: defaultAddr},
+		repeatable("script", "Lua `FILE`, or comma-separated built-in workloads, or all (default: three scripts, get, set)"),
+		repeatable("function", "call the function `NAME` with FCALL"),
+		repeatable("keys", "space-separated key `TEMPLATES` for the Lua file or function"),
+		repeatable("args", "space-separated argument `TEMPLATES` for the Lua file or function"),
+		repeatable("command", "send `'[WEIGHT] COMMAND ARG...'`; repeat for a mix; EVAL accepts a .lua file name"),
+		repeatable("library", "load the function library in `FILE` for the run; repeatable"),
+		&cli.StringFlag{Name: "setup", Usage: "run the Lua script in `FILE` before each round"},
+		&cli.StringFlag{Name: "teardown", Usage: "run the Lua script in `FILE` after the run"},
+		&cli.StringFlag{Name: "pattern", Usage: "comma-separated `NAMES` of bundled functions or libraries, or all " +
+			"(defaults to 4 clients, pipeline 64, 20000 requests)"},
+		&cli.BoolFlag{Name: "evalsha", Usage: "call the --pattern functions with EVALSHA instead of FCALL"},
+		repeatable("rate", "open loop at `RATE` requests/s in total; A,B,C or FROM..TO:STEP runs a sweep"),
+		&cli.DurationFlag{Name: "duration", Usage: "`TIME` per round, instead of --requests", DefaultText: "10s with --rate"},
+		&cli.IntFlag{Name: "requests", Usage: "requests per workload and round", Value: 100_000},
+		&cli.IntFlag{Name: "clients", Usage: "number of connections", Value: 50},
+		&cli.IntFlag{Name: "pipeline", Usage: "maximum requests in flight per connection", Value: 1},
+		&cli.IntFlag{Name: "rounds", Usage: "rounds per server", DefaultText: "1, or 5 with several servers"},
+		&cli.BoolFlag{Name: "warmup", Usage: "run an unmeasured round first"},
+		&cli.DurationFlag{Name: "timeout", Usage: "fail if measured requests get no reply for `TIME`", Value: 30 * time.Second},
+		&cli.BoolFlag{Name: "keep", Usage: "leave the benchmark's keys and libraries on the server"},
+		&cli.Uint64Flag{Name: "seed", Usage: "seed for random keys and arguments", Value: 1},
+		&cli.IntFlag{Name: "keyspace", Usage: "number of distinct keys or members", Value: 100_000},
+		&cli.IntFlag{Name: "data-size", Usage: "value size in bytes", Value: 3},
+		&cli.BoolFlag{Name: "json", Usage: "print every round and the summary as JSON"},
+		&cli.StringFlag{Name: "save", Usage: "write the JSON report to `FILE`, for use as a baseline"},
+		&cli.StringFlag{Name: "html", Usage: "write a self-contained HTML report to `FILE`"},
+		&cli.StringFlag{Name: "baseline", Usage: "compare with the JSON report in `FILE`"},
+		repeatable("threshold", "comma-separated `LIMITS`, such as p99=5ms (default with --baseline: "+defaultThresholds+")"),
+		&cli.StringFlag{Name: "max-errors", Usage: "tolerate error replies up to `PERCENT` of a round, such as 0.5%"},
+	}
 }
 
-func (p *progress) show(step string, done, total int) {
-	now := time.Now()
-	if step != p.step {
-		p.step, p.start = step, now
-	} else if now.Sub(p.drawn) < 50*time.Millisecond && done < total {
-		return
-	}
-	p.drawn = now
-	const width = 30
-	full := width
-	if total > 0 {
-		full = width * done / total
-	}
-	rate := ""
-	if s := now.Sub(p.start).Seconds(); s > 0.1 {
-		rate = fmt.Sprintf("%.0f/s", float64(done)/s)
-	}
-	fmt.Fprintf(p.w, "\r\x1b[K%s [%s%s] %d/%d %s", step, strings.Repeat("=", full), strings.Repeat(" ", width-full),
-		done, total, rate)
+// flagValues collects every use of a flag. Unlike cli.StringSlice, it does not split values at commas.
+type flagValues []string
+
+func (v *flagValues) Set(s string) error { *v = append(*v, s); return nil }
+func (v *flagValues) String() string     { return strings.Join(*v, ",") }
+
+func repeatable(name, usage string) cli.Flag {
+	return &cli.GenericFlag{Name: name, Usage: usage, Value: new(flagValues)}
 }
 
-// load shows the progress of loading a store. total 0 means that the load has ended.
-func (p *progress) load(done, total int) {
-	if total == 0 {
-		p.clear()
-		return
+func repeated(c *cli.Context, name string) []string { return *c.Generic(name).(*flagValues) }
+
+func (a *App) bench(c *cli.Context) error {
+	if err := noArgs(c); err != nil {
+		return err
 	}
-	p.show("loading", done, total)
+	o, err := benchOptions(c)
+	if err != nil {
+		return err
+	}
+	if err := a.benchServers(c, &o); err != nil {
+		return fmt.Errorf("--addr: %w", err)
+	}
+	if err := o.EnsureDefaults(); err != nil {
+		return err
+	}
+	output, err := newBenchOutput(c, o)
+	if err != nil {
+		return err
+	}
+	if isTerminal(a.Err) {
+		var bar *progress
+		a, bar = a.withProgress()
+		o.Progress = bar.show
+		defer bar.clear()
+	}
+	report, err := bench.Run(c.Context, o)
+	if c.Context.Err() != nil {
+		return errInterrupted
+	}
+	if report == nil {
+		return err
+	}
+	written := output.write(a, report)
+	if err != nil { // only the cleanup failed
+		return err
+	}
+	return written
 }
 
-func (p *progress) clear() { fmt.Fprint(p.w, "\r\x1b[K") }
+func (a *App) benchServers(c *cli.Context, o *bench.Options) error {
+	servers, err := a.servers(c, strings.Split(c.String("addr"), ",")...)
+	if err != nil {
+		return err
+	}
+	dial := map[string]func(context.Context) (net.Conn, error){}
+	for _, e := range servers {
+		if e.user == "" && e.password == "" { // servers that are compared have the same users
+			e.user, e.password, e.fromVariable = servers[0].user, servers[0].password, servers[0].fromVariable
+		}
+		o.Addrs = append(o.Addrs, e.addr)
+		dial[e.addr] = e.open
+	}
+	o.Dial = func(ctx context.Context, addr string) (net.Conn, error) { return dial[addr](ctx) }
+	return nil
+}
+
+func benchOptions(c *cli.Context) (o bench.Options, err error) {
+	for _, pair := range [][2]string{{"script", "pattern"}, {"function", "pattern"}, {"command", "pattern"},
+		{"script", "command"}, {"function", "command"}, {"requests", "duration"}, {"keep", "teardown"}} {
+		if c.IsSet(pair[0]) && c.IsSet(pair[1]) && c.String(pair[1]) != "" {
+			return o, fmt.Errorf("--%s and --%s are mutually exclusive", pair[0], pair[1])
+		}
+	}
+	o = bench.Options{Warmup: c.Bool("warmup"), Keep: c.Bool("keep"), Seed: c.Uint64("seed"), EvalSHA: c.Bool("evalsha"),
+		Duration: c.Duration("duration"), Timeout: c.Duration("timeout")}
+	// In Options, 0 selects the default. On the command line it is an error.
+	for name, value := range map[string]*int{"clients": &o.Clients, "pipeline": &o.Pipeline, "requests": &o.Requests,
+		"rounds": &o.Rounds, "keyspace": &o.Keyspace, "data-size": &o.DataSize} {
+		if !c.IsSet(name) {
+			continue
+		}
+		*value = c.Int(name)
+		if *value < 1 {
+			return o, fmt.Errorf("--%s is %d, want at least 1", name, *value)
+		}
+	}
+	for _, name := range []string{"duration", "timeout"} {
+		if c.IsSet(name) && c.Duration(name) <= 0 {
+			return o, fmt.Errorf("--%s must be positive", name)
+		}
+	}
+	if c.IsSet("rate") {
+		if o.Rates, err = parseRates(c.String("rate")); err != nil {
+			return o, err
+		}
+	}
+	err = benchWorkload(c, &o)
+	o.CountErrors = len(o.Calls) > 0 || c.IsSet("max-errors")
+	return o, err
+}
+
+// parseRates parses a comma-separated list of RATE and FROM..TO:STEP.
+func parseRates(s string) (rates []int, err error) {
+	number := func(s string) int { // 0 if invalid; a leading zero betrays a thousands separator
+		n, err := strconv.ParseInt(strings.TrimSpace(s), 10, 32)
+		if err != nil || s[0] == '0' {
+			return 0
+		}
+		return int(n)
+	}
+	for item := range strings.SplitSeq(s, ",") {
+		first, rest, sweep := strings.Cut(item, "..")
+		from, to, step := number(first), number(first), 1
+		if sweep {
+			last, by, _ := strings.Cut(rest, ":")
+			to, step = number(last), number(by)
+		}
+		if from < 1 || to < from || step < 1 || (to-from)/step >= 100 {
+			return nil, fmt.Errorf("--rate %q: want positive integers, as RATE, A,B,C or FROM..TO:STEP (up to 100 steps)", s)
+		}
+		for rate := from; rate <= to; rate += step {
+			rates = append(rates, rate)
+		}
+	}
+	return rates, nil
+}

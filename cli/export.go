@@ -58,7 +58,7 @@ func (a *App) export(c *cli.Context, path string) error {
 	defer src.close()
 	x := exporter{src: src, format: a.RDB}
 	if isTerminal(a.Err) {
-		x.bar = &progress{w: a.Err}
+		a, x.bar = a.withProgress()
 		defer x.bar.clear()
 	}
 	if err := files.Replace(path, func(f *os.File) error { return x.write(a.RDB.Write(f), e.db) }); err != nil {

@@ -62,7 +62,7 @@ func (a *App) runImport(c *cli.Context) error {
 	o.to, o.from = servers[0], servers[len(servers)-1]
 	var bar *progress
 	if isTerminal(a.Err) {
-		bar = &progress{w: a.Err}
+		a, bar = a.withProgress()
 		defer bar.clear()
 	}
 	switch {

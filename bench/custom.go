@@ -1,0 +1,111 @@
+package bench
+
+// This file turns the user's own scripts, functions and commands into a workload.
+
+import (
+	"cmp"
+	"crypto/sha1"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/evald/evald/internal/reqgen"
+)
+
+// Call is one request template of a custom workload. docs/benchmark-tool.md describes the placeholders.
+type Call struct {
+	Name   string // in reports; default: the first word of the request
+	Weight int    // relative frequency in the mix, default 1
+	// Script is Lua source to call with EVALSHA. Args then begins with the number of keys.
+	Script string
+	Args   []string // the command and its arguments
+}
+
+// Library is a function library that is loaded for the duration of a run.
+type Library struct{ Name, Source string }
+
+func (c Call) words() []string {
+	if c.Script == "" {
+		return c.Args
+	}
+	return append([]string{"EVALSHA", fmt.Sprintf("%x", sha1.Sum([]byte(c.Script)))}, c.Args...)
+}
+
+func (c Call) label() string { return cmp.Or(c.Name, c.words()[0]) }
+
+// compile validates the calls and returns their generator.
+func compile(o Options, seed uint64) (*reqgen.Mix, error) {
+	mix := reqgen.New(seed, o.Keyspace, o.DataSize)
+	for i, c := range o.Calls {
+		words := c.words()
+		switch {
+		case len(c.Args) == 0:
+			return nil, fmt.Errorf("command %d is empty", i+1)
+		case c.Weight < 0 || c.Weight > 1_000_000:
+			return nil, fmt.Errorf("%s: weight is %d, want 1 to 1000000", c.label(), c.Weight)
+		case changesMode(words):
+			return nil, fmt.Errorf("cannot measure %s: it changes how the connection replies", c.label())
+		}
+		if err := mix.Add(max(c.Weight, 1), words); err != nil {
+			return nil, err
+		}
+	}
+	return mix, nil
+}
+
+// changesMode reports whether a command breaks the rule that each request is executed and gets one reply.
+func changesMode(words []string) bool {
+	name := strings.ToUpper(words[0])
+	return strings.HasSuffix(name, "SUBSCRIBE") ||
+		slices.Contains([]string{"MONITOR", "MULTI", "SYNC", "PSYNC", "QUIT", "RESET"}, name) ||
+		name == "CLIENT" && len(words) > 1 && strings.EqualFold(words[1], "REPLY")
+}
+
+// customWorkload returns the mix of o.Calls. Its command only names the row of INFO commandstats, if there is just one.
+func customWorkload(o Options) (workload, error) {
+	if _, err := compile(o, 0); err != nil {
+		return workload{}, err
+	}
+	name, command := o.Calls[0].label(), o.Calls[0].words()[0]
+	for _, c := range o.Calls[1:] {
+		name = "mix"
+		if !strings.EqualFold(c.words()[0], command) {
+			command = ""
+		}
+	}
+	return workload{name: name, custom: true,
+		command: func(Options) []arg { return []arg{text(command)} },
+		fill: func(s setup) error {
+			for _, c := range o.Calls {
+				if c.Script == "" {
+					continue
+				}
+				if _, err := s.c.Do("SCRIPT", "LOAD", c.Script); err != nil {
+					return fmt.Errorf("load %s: %w", c.label(), err)
+				}
+			}
+			return nil
+		}}, nil
+}
+
+// loadLibraries loads Options.Libraries in order.
+func (s setup) loadLibraries() error {
+	for _, lib := range s.o.Libraries {
+		if _, err := s.c.Do("FUNCTION", "LOAD", "REPLACE", lib.Source); err != nil {
+			return fmt.Errorf("load library %s: %w", lib.Name, err)
+		}
+	}
+	return nil
+}
+
+// hook runs the setup or teardown script, if there is one.
+func (s setup) hook(name, source string) error {
+	if source == "" {
+		return nil
+	}
+	if _, err := s.c.Do("EVAL", source, "0", strconv.Itoa(s.o.Keyspace), strconv.Itoa(s.o.DataSize)); err != nil {
+		return fmt.Errorf("%s script: %w", name, err)
+	}
+	return nil
+}

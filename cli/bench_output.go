@@ -1,0 +1,129 @@
+package cli
+
+// This file writes the reports of `evald bench` and decides its exit status.
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/evald/evald/bench"
+	"github.com/evald/evald/internal/benchreport"
+	"github.com/evald/evald/internal/files"
+)
+
+const defaultThresholds = "throughput=10%,p99=25%"
+
+type benchOutput struct {
+	json       bool
+	save, html string
+	baseline   *bench.Report
+	thresholds []benchreport.Threshold
+	maxErrors  float64 // percent
+}
+
+// newBenchOutput validates the flags before the run, so that a typo does not waste a measurement.
+func newBenchOutput(c *cli.Context, o bench.Options) (b benchOutput, err error) {
+	b = benchOutput{json: c.Bool("json"), save: c.String("save"), html: c.String("html")}
+	number, percent := strings.CutSuffix(cmp.Or(c.String("max-errors"), "0"), "%")
+	b.maxErrors, err = strconv.ParseFloat(number, 64)
+	if err != nil || !(b.maxErrors >= 0 && b.maxErrors <= 100) || !percent && b.maxErrors != 0 {
+		return b, errors.New("--max-errors must be a percentage from 0% to 100%")
+	}
+	limits := c.String("threshold")
+	if c.IsSet("baseline") {
+		if b.baseline, err = benchreport.ReadBaseline(c.String("baseline")); err != nil {
+			return b, fmt.Errorf("--baseline: %w", err)
+		}
+		if err := benchreport.Comparable(b.baseline, o); err != nil {
+			return b, err
+		}
+		if !strings.Contains(limits, "%") {
+			limits += "," + defaultThresholds
+		}
+	}
+	for _, spec := range strings.FieldsFunc(limits, func(r rune) bool { return r == ',' }) {
+		t, err := benchreport.ParseThreshold(spec)
+		if err != nil {
+			return b, fmt.Errorf("--threshold %w", err)
+		}
+		if t.Relative && b.baseline == nil {
+			return b, fmt.Errorf("--threshold %s requires --baseline", spec)
+		}
+		b.thresholds = append(b.thresholds, t)
+	}
+	return b, checkReportPaths(c)
+}
+
+func checkReportPaths(c *cli.Context) error {
+	used := map[string]string{}
+	for _, flag := range []string{"baseline", "save", "html"} {
+		if !c.IsSet(flag) {
+			continue
+		}
+		path, err := filepath.Abs(c.String(flag))
+		if err != nil {
+			return err
+		}
+		if other := used[path]; other != "" {
+			return fmt.Errorf("--%s and --%s name the same file", other, flag)
+		}
+		used[path] = flag
+		if flag == "baseline" {
+			continue
+		}
+		if info, err := os.Lstat(path); err == nil && !info.Mode().IsRegular() {
+			return fmt.Errorf("--%s: %s is not a regular file", flag, path)
+		}
+		probe, err := os.CreateTemp(filepath.Dir(path), ".evald-bench")
+		if err != nil {
+			return fmt.Errorf("--%s: cannot write %s: %w", flag, path, errors.Unwrap(err))
+		}
+		probe.Close()
+		os.Remove(probe.Name())
+	}
+	return nil
+}
+
+// write produces every report, even if a check fails.
+func (b benchOutput) write(a *App, r *bench.Report) error {
+	verdicts, err := benchreport.Check(r, b.baseline, b.thresholds)
+	write, notes := r.WriteText, a.Out
+	if b.json {
+		write, notes = r.WriteJSON, a.Err
+	}
+	err = errors.Join(err, write(a.Out), b.checkErrors(r))
+	for _, warning := range r.Warnings {
+		fmt.Fprintln(notes, "warning:", warning)
+	}
+	for _, v := range verdicts {
+		fmt.Fprintln(notes, v)
+	}
+	if b.save != "" {
+		err = errors.Join(err, files.Replace(b.save, func(f *os.File) error { return r.WriteJSON(f) }))
+	}
+	if b.html != "" {
+		err = errors.Join(err, files.Replace(b.html, func(f *os.File) error { return benchreport.WriteHTML(f, r, verdicts) }))
+	}
+	if err == nil && slices.ContainsFunc(verdicts, func(v benchreport.Verdict) bool { return !v.Passed }) {
+		return exitCode{code: 2, error: errors.New("benchmark threshold exceeded")}
+	}
+	return err
+}
+
+func (b benchOutput) checkErrors(r *bench.Report) error {
+	for _, round := range r.Results {
+		if share := 100 * float64(round.Errors) / float64(round.Requests); share > b.maxErrors {
+			return fmt.Errorf("%s on %s: %.3g%% of the replies are errors (--max-errors is %g%%)",
+				round.Workload, r.Addrs[round.Server], share, b.maxErrors)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,146 @@
+package cli
+
+// This file reads the workload of `evald bench` from its flags and Lua files.
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/evald/evald/bench"
+	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/project"
+)
+
+func benchWorkload(c *cli.Context, o *bench.Options) (err error) {
+	if s := c.String("pattern"); s != "" {
+		o.Patterns = strings.Split(s, ",")
+	}
+	for name, source := range map[string]*string{"setup": &o.Setup, "teardown": &o.Teardown} {
+		if !c.IsSet(name) {
+			continue
+		}
+		if *source, err = benchScript(c.String(name)); err != nil {
+			return fmt.Errorf("--%s: %w", name, err)
+		}
+	}
+	libraries := repeated(c, "library")
+	if c.IsSet("function") { // then --script can only mean the function's library
+		libraries = append(libraries, repeated(c, "script")...)
+	}
+	for _, path := range libraries {
+		source, err := project.ReadSource(path)
+		if err != nil {
+			return err
+		}
+		name := project.LibraryName(source)
+		if name == "" {
+			return fmt.Errorf("%s is not a function library: it must begin with #!lua name=NAME", path)
+		}
+		o.Libraries = append(o.Libraries, bench.Library{Name: name, Source: source})
+	}
+	for _, line := range repeated(c, "command") {
+		call, err := parseBenchCommand(line)
+		if err != nil {
+			return fmt.Errorf("--command %q: %w", line, err)
+		}
+		o.Calls = append(o.Calls, call)
+	}
+	if err := benchTarget(c, o); err != nil {
+		return err
+	}
+	switch {
+	case len(o.Calls) == 0 && len(libraries) > 0:
+		return errors.New("--library requires --function, --command or a Lua file")
+	case len(o.Calls) > 0 && o.EvalSHA:
+		return errors.New("--evalsha applies only to --pattern")
+	}
+	return nil
+}
+
+// benchTarget handles --script and --function, with their --keys and --args.
+func benchTarget(c *cli.Context, o *bench.Options) error {
+	scripts, functions := repeated(c, "script"), repeated(c, "function")
+	if len(functions) == 0 && !slices.ContainsFunc(scripts, namesFile) {
+		if c.IsSet("keys") || c.IsSet("args") {
+			return errors.New("--keys and --args require --script FILE or --function")
+		}
+		if n := len(scripts); n > 0 && scripts[n-1] != "" {
+			o.Workloads = strings.Split(scripts[n-1], ",")
+		}
+		return nil
+	}
+	if len(scripts) > 1 || len(functions) > 1 {
+		return errors.New("to mix scripts or functions, repeat --command with EVAL FILE.lua or FCALL")
+	}
+	if c.IsSet("key") && !c.IsSet("cert") {
+		return errors.New("--key is the TLS private key: use --keys for key templates")
+	}
+	keys, keysErr := reply.Words(strings.Join(repeated(c, "keys"), " "))
+	args, err := reply.Words(strings.Join(repeated(c, "args"), " "))
+	if keysErr != nil || err != nil {
+		return errors.New("unbalanced quotes in --keys or --args")
+	}
+	call := bench.Call{Args: slices.Concat([]string{strconv.Itoa(len(keys))}, keys, args)}
+	if len(functions) > 0 {
+		call.Name, call.Args = functions[0], append([]string{"FCALL", functions[0]}, call.Args...)
+	} else {
+		call.Name = filepath.Base(scripts[0])
+		call.Script, err = benchScript(scripts[0])
+	}
+	o.Calls = append(o.Calls, call)
+	return err
+}
+
+// namesFile reports whether a value of --script is a file. Built-in names take precedence.
+func namesFile(s string) bool {
+	_, err := os.Stat(s)
+	return strings.ContainsAny(s, "./") || err == nil && s != "all" && !slices.Contains(bench.Names(), s)
+}
+
+// parseBenchCommand parses "[WEIGHT] COMMAND ARG...".
+func parseBenchCommand(line string) (call bench.Call, err error) {
+	words, err := reply.Words(line)
+	if err != nil {
+		return call, errors.New("unbalanced quotes")
+	}
+	if len(words) > 0 && strings.IndexAny(words[0], "-.0123456789") == 0 {
+		call.Weight, err = strconv.Atoi(words[0])
+		if err != nil || call.Weight < 1 {
+			return call, errors.New("the weight must be a positive integer")
+		}
+		words = words[1:]
+	}
+	if len(words) == 0 {
+		return call, errors.New("missing command")
+	}
+	call.Name, call.Args = fmt.Sprintf("%.40s", reply.Line(words[:min(2, len(words))])), words
+	if len(words) > 1 && strings.EqualFold(words[0], "EVAL") && project.IsLua(words[1]) {
+		if len(words) == 2 {
+			return call, errors.New("missing number of keys")
+		}
+		call.Name, call.Args = filepath.Base(words[1]), words[2:]
+		call.Script, err = benchScript(words[1])
+	}
+	return call, err
+}
+
+// benchScript reads a file that must be a script.
+func benchScript(path string) (string, error) {
+	source, err := project.ReadSource(path)
+	switch {
+	case err != nil:
+		return "", err
+	case strings.TrimSpace(source) == "":
+		return "", fmt.Errorf("%s is empty", path)
+	case project.LibraryName(source) != "":
+		return "", fmt.Errorf("%s is a function library, not a script: use --library and --function", path)
+	}
+	return source, nil
+}

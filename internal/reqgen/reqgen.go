@@ -1,0 +1,168 @@
+// Package reqgen generates RESP requests from a weighted mix of command templates, for the load generator.
+// docs/benchmark-tool.md describes the placeholders.
+package reqgen
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/evald/evald/client/respclient"
+)
+
+// Mix is a set of templates and their state. It is not safe for concurrent use.
+type Mix struct {
+	keyspace, dataSize int
+	rng                *rand.Rand
+	commands           [][]word
+	weights            []int // cumulative
+	first              int64 // first number of the current request
+	scratch            []byte
+}
+
+// word is one argument: the concatenation of its parts.
+type word []part
+
+// part is literal text, or a number if next is set.
+type part struct {
+	text string
+	next func() int64
+}
+
+// New returns an empty mix. keyspace and dataSize are the defaults of the placeholders.
+func New(seed uint64, keyspace, dataSize int) *Mix {
+	return &Mix{keyspace: keyspace, dataSize: dataSize, rng: rand.New(rand.NewPCG(seed, 0))}
+}
+
+// Add compiles a command. weight must be positive.
+func (m *Mix) Add(weight int, args []string) error {
+	command, numbered := make([]word, len(args)), false
+	for i, arg := range args {
+		for rest := arg; rest != ""; {
+			text, after, found := strings.Cut(rest, "%{")
+			if found && strings.HasSuffix(text, "%") {
+				text, found = text+"{", false
+			}
+			command[i], rest = append(command[i], part{text: text}), after
+			if !found {
+				continue
+			}
+			spec, after, closed := strings.Cut(rest, "}")
+			if !closed {
+				return fmt.Errorf("template %q: missing } (write %%%%{ for a literal %%{)", arg)
+			}
+			p, err := m.placeholder(strings.Split(spec, ":"), numbered)
+			if err != nil {
+				return fmt.Errorf("placeholder %%{%s}: %w", spec, err)
+			}
+			command[i], rest, numbered = append(command[i], p), after, numbered || p.next != nil
+		}
+	}
+	if n := len(m.weights); n > 0 {
+		weight += m.weights[n-1]
+	}
+	m.commands, m.weights = append(m.commands, command), append(m.weights, weight)
+	return nil
+}
+
+// placeholder compiles NAME[:PARAMETER...]. numbered reports whether the command already has a number.
+func (m *Mix) placeholder(spec []string, numbered bool) (p part, err error) {
+	name, params := spec[0], spec[1:]
+	most, known := map[string]int{"uniform": 1, "zipf": 2, "seq": 1, "same": 0, "data": 1}[name]
+	switch {
+	case !known:
+		return p, errors.New("unknown name: use uniform, zipf, seq, same or data")
+	case len(params) > most:
+		return p, errors.New("too many parameters")
+	case name == "same" && !numbered:
+		return p, errors.New("the command has no earlier number to repeat")
+	case name == "same":
+		return part{next: func() int64 { return m.first }}, nil
+	case name == "data":
+		size := m.dataSize
+		if len(params) > 0 {
+			size, err = strconv.Atoi(params[0])
+		}
+		if err != nil || size < 0 || size > 64<<20 {
+			return p, fmt.Errorf("the size must be 0 to %d bytes", 64<<20)
+		}
+		return part{text: strings.Repeat("x", size)}, nil
+	}
+	p.next, err = m.distribution(name, params)
+	return p, err
+}
+
+// maxNumber keeps every number exact in a float64, which Lua and the Zipf sampler use.
+const maxNumber = 1e15
+
+func (m *Mix) distribution(name string, params []string) (next func() int64, err error) {
+	low, count := int64(0), int64(m.keyspace)
+	if name == "seq" {
+		count = maxNumber
+	}
+	if len(params) > 0 && params[0] != "" {
+		if low, count, err = parseRange(params[0]); err != nil {
+			return nil, err
+		}
+	}
+	switch name {
+	case "uniform":
+		return func() int64 { return low + m.rng.Int64N(count) }, nil
+	case "seq":
+		n := int64(-1)
+		return func() int64 { n++; return low + n%count }, nil
+	}
+	exponent := 0.99
+	if len(params) > 1 {
+		exponent, err = strconv.ParseFloat(params[1], 64)
+	}
+	if err != nil || !(exponent > 0 && exponent <= 10) {
+		return nil, errors.New("the exponent must be above 0 and at most 10")
+	}
+	z := newZipf(count, exponent)
+	return func() int64 { return low + z.rank(m.rng) - 1 }, nil
+}
+
+// parseRange parses COUNT or MIN..MAX.
+func parseRange(s string) (low, count int64, err error) {
+	from, to, bounds := strings.Cut(s, "..")
+	if !bounds {
+		from, to = "0", s
+	}
+	low, lowErr := strconv.ParseInt(from, 10, 64)
+	high, highErr := strconv.ParseInt(to, 10, 64)
+	if !bounds {
+		high--
+	}
+	if lowErr != nil || highErr != nil || low > high || low < -maxNumber || high > maxNumber {
+		return 0, 0, errors.New("the range must be a positive COUNT or MIN..MAX, in integers of up to 15 digits")
+	}
+	return low, high - low + 1, nil
+}
+
+// Append appends one request to b and returns the index of its command. It allocates only to grow buffers.
+func (m *Mix) Append(b []byte) ([]byte, int) {
+	index, _ := slices.BinarySearch(m.weights, 1+m.rng.IntN(m.weights[len(m.weights)-1]))
+	b = respclient.AppendArray(b, len(m.commands[index]))
+	numbered := false
+	for _, w := range m.commands[index] {
+		m.scratch = m.scratch[:0]
+		for _, p := range w {
+			if p.next == nil {
+				m.scratch = append(m.scratch, p.text...)
+				continue
+			}
+			n := p.next()
+			if !numbered {
+				m.first, numbered = n, true
+			}
+			m.scratch = strconv.AppendInt(m.scratch, n, 10)
+		}
+		b = append(strconv.AppendInt(append(b, '$'), int64(len(m.scratch)), 10), "\r\n"...)
+		b = append(append(b, m.scratch...), "\r\n"...)
+	}
+	return b, index
+}
