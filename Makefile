@@ -34,7 +34,7 @@ fuzz-smoke: ## fuzz every fuzz target for 5 seconds
 	@set -e; for pkg in $$($(GO) list ./...); do \
 	  for f in $$($(GO) test -list '^Fuzz' $$pkg | grep '^Fuzz' || true); do \
 	    echo "$$pkg $$f"; $(GO) test -run '^$$' -fuzz "^$$f\$$" -fuzztime 5s $$pkg; done; done
-bench: build ## compare with redis-server: scripts, GET, SET, pipeline 1 and 16
+bench: build ## compare with Redis, Valkey and the previous release (paths: REDIS=, VALKEY=, PREVIOUS=)
 	bench/compare.sh ./evald
 ci: ## what CI runs
 	.ci/run

@@ -1,14 +1,23 @@
 #!/usr/bin/env bash
-# Measures evald against redis-server on this machine, in turn, round by round: first both without persistence, then both
-# with every write on disk before its reply (POLICIES=none or always picks one). Valkey is a third server in the run if
-# valkey-server is in PATH, or VALKEY is its path. PATTERNS=all, or areas or functions of the pattern library, measures
-# those instead. Usage: compare.sh EVALD-BINARY [evald bench flags, e.g. --requests 1000000]
+# Compares evald with Redis, Valkey and its previous release, in alternating rounds: first in memory, then with fsync
+# before every reply. Usage: compare.sh EVALD-BINARY [evald bench flags, e.g. --requests 1000000]
+# docs/benchmark-tool.md describes the variables REDIS, VALKEY, PREVIOUS, POLICIES and PATTERNS.
 set -euo pipefail
 evald=$(realpath "$1")
 shift
 . "$(dirname "$0")/../tests/clients/lib.sh"
-command -v redis-server >/dev/null || { echo "needs redis-server to compare with" >&2; exit 1; }
-valkey=${VALKEY:-$(command -v valkey-server || true)}
+redis=${REDIS:-redis-server}
+valkey=${VALKEY:-$(command -v valkey-server || echo none)}
+need() { command -v "$2" >/dev/null || { echo "$2 is not an executable: set $1 to the server's path" >&2; exit 1; }; }
+need REDIS "$redis"
+[ "$valkey" = none ] || need VALKEY "$valkey"
+previous=${PREVIOUS:-$("$(dirname "$0")/previous.sh")}
+[ "$previous" = none ] || need PREVIOUS "$previous"
+
+workloads=(--script 'lock_release,sliding_window,leaderboard_page,get,set,two_writes')
+for flag in "$@"; do
+  case ${flag%%=*} in --script | --function | --command | --pattern) workloads=() ;; esac
+done
 
 tmp=$(mktemp -d)
 pids=()
@@ -21,12 +30,13 @@ trap 'stop; rm -rf "$tmp"' EXIT
 # start NAME COMMAND... runs a server on a port of its own, in a directory of its own, and waits for it. PORT and DIR in
 # the command stand for these.
 start() {
-  local name=$1 port dir
+  local name=$1 binary=$2 port dir
+  [ "$binary" != none ] || return 0
   port=$(free_port) dir=$tmp/$policy-$1
-  shift
+  shift 2
   mkdir "$dir"
   set -- "${@//PORT/$port}"
-  "${@//DIR/$dir}" >"$dir.log" 2>&1 &
+  "$binary" "${@//DIR/$dir}" >"$dir.log" 2>&1 &
   pids+=($!)
   wait_for "$port" "${pids[-1]}" "$dir.log"
   addrs+=${addrs:+,}127.0.0.1:$port
@@ -36,25 +46,27 @@ start() {
 # measure FLAG... runs the generator, and puts the servers' names in place of their addresses.
 measure() { "$evald" bench --addr "$addrs" --warmup "$@" | sed "$names"; }
 
-redis-server --version
-[ -z "$valkey" ] || "$valkey" --version
+"$redis" --version
+[ "$valkey" = none ] || "$valkey" --version
 "$evald" version
-echo "$(nproc) processors, $(awk -F': ' '/model name/{print $2; exit}' /proc/cpuinfo), $(uname -sr), $(date -u +%F)"
+[ "$previous" = none ] || echo "previous: $("$previous" version) ($(basename "$previous"))"
+echo "$(nproc) CPUs, $(awk -F': ' '/model name/{print $2; exit}' /proc/cpuinfo), $(uname -sr), $(date -u +%F)"
 for policy in ${POLICIES:-none always}; do
   stop
   ours=(--in-memory) theirs=(--appendonly no)
   [ "$policy" = none ] || ours=(--dir DIR --appendfsync always) theirs=(--appendonly yes --appendfsync always)
   start evald "$evald" serve --addr 127.0.0.1:PORT "${ours[@]}"
-  for server in redis-server $valkey; do
-    start "$(basename "$server" -server)" "$server" --port PORT --bind 127.0.0.1 --dir DIR --save '' "${theirs[@]}"
-  done
+  theirs+=(--port PORT --bind 127.0.0.1 --dir DIR --save '')
+  start redis "$redis" "${theirs[@]}"
+  start valkey "$valkey" "${theirs[@]}"
+  start previous "$previous" serve --addr 127.0.0.1:PORT "${ours[@]}"
   printf '\npersistence: %s\n\n' "$policy"
   if [ -n "${PATTERNS:-}" ]; then
     measure --pattern "$PATTERNS" "$@" | tr -s ' '
     continue
   fi
   for pipeline in 1 16; do
-    measure --clients 50 --pipeline "$pipeline" "$@"
+    measure --clients 50 --pipeline "$pipeline" "${workloads[@]}" "$@"
     echo
   done
 done
