@@ -86,7 +86,7 @@ func (t *Table) FindDeclared(name []byte) *Spec {
 // Commands returns the commands without subcommands, by name.
 func (t *Table) Commands() []*Spec {
 	var list []*Spec
-	for _, s := range t.specs {
+	for _, s := range t.All() {
 		if s.parent == nil {
 			list = append(list, s)
 		}

@@ -3,6 +3,7 @@ package server
 import (
 	"fmt"
 	"runtime"
+	"strings"
 	"testing"
 )
 
@@ -26,5 +27,9 @@ func TestFunctionLoadIsLinear(t *testing.T) {
 	}
 	if few, many := load(200), load(1800); many > 2*few {
 		t.Errorf("a load allocates %d bytes among 200 libraries, and %d among 2,000", few, many)
+	}
+	w.do("FUNCTION FLUSH")
+	if got := w.do("COMMAND"); !strings.Contains(got, `"get"`) || strings.Contains(got, `"c.1"`) {
+		t.Errorf("COMMAND after the commands were removed: %.100s", got)
 	}
 }
