@@ -95,3 +95,12 @@ func TestLocate(t *testing.T) {
 		}
 	}
 }
+
+func TestNoFileIsSkippedForItsName(t *testing.T) {
+	if _, err := project.Decode("ab_test.lua", []byte("#!lua name=ab\nredis.register_function('f', print)")); err == nil {
+		t.Error("a library passes for a test, and would not be deployed")
+	}
+	if !project.IsTest("X_TEST.LUA") {
+		t.Error("X_TEST.LUA would not run")
+	}
+}

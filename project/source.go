@@ -20,9 +20,10 @@ import (
 // IsLua reports whether a file name ends in .lua, in any case.
 func IsLua(name string) bool { return strings.EqualFold(path.Ext(name), ".lua") }
 
-// IsTest reports whether a file name ends in TestSuffix. Only the extension may have another case.
+// IsTest reports whether a file name ends in TestSuffix. The extension may have any case, or all of it upper case.
 func IsTest(name string) bool {
-	return IsLua(name) && strings.HasSuffix(name[:len(name)-len(".lua")]+".lua", TestSuffix)
+	return IsLua(name) && strings.HasSuffix(name[:len(name)-len(".lua")]+".lua", TestSuffix) ||
+		strings.HasSuffix(name, strings.ToUpper(TestSuffix))
 }
 
 // ReadSource reads one Lua file and decodes it.
@@ -44,6 +45,9 @@ func Decode(name string, data []byte) (string, error) {
 		return "", fmt.Errorf("%s: %w: save it as UTF-8", name, err)
 	}
 	clean := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(source)
+	if _, body, _ := strings.Cut(clean, "\n"); IsTest(name) && LibraryName(clean) != "" && libraryLine(body) > 0 {
+		return "", fmt.Errorf("%s: a library's file name must not end in %s, which marks tests: rename it", name, TestSuffix)
+	}
 	if IsTest(name) || LibraryName(clean) != "" {
 		return clean, nil
 	}
