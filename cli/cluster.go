@@ -196,11 +196,35 @@ func nodeID(c *respclient.Client, node string) (string, error) {
 
 // failOver asks the node itself, as clients of Redis do.
 func failOver(ctx context.Context, e endpoint, node string) error {
+	const limit = 15 * time.Second // the server gives up after 5
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	if c, err := e.dial(ctx); err == nil { // the request itself needs only the target
+		if _, err := nodeID(c, node); err != nil && !isRefusal(err) && !sameCluster(ctx, c, e, node) {
+			return err
+		}
+	}
 	e.addr = node
 	if info, err := clusterInfo(ctx, e); err == nil && info["role"] == "master" {
 		return nil // the command would make the leader step down
 	}
-	return do(ctx, e, "CLUSTER", "FAILOVER")
+	err := do(ctx, e, "CLUSTER", "FAILOVER")
+	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return fmt.Errorf("no reply within %v, outcome unknown: check evald cluster status", limit)
+	}
+	return err
+}
+
+// sameCluster reports whether node, which may be another name for a member's address, is in the cluster of c.
+func sameCluster(ctx context.Context, c *respclient.Client, e endpoint, node string) bool {
+	e.addr = node
+	other, err := e.dial(ctx)
+	if err != nil {
+		return false
+	}
+	id, err := other.Do("CLUSTER", "MYID")
+	members, _ := c.Do("CLUSTER", "NODES")
+	return err == nil && strings.Contains(members.String(), id.String())
 }
 
 // do runs a command on the server at e.

@@ -38,6 +38,7 @@ func TestRecoverFromOneSurvivor(t *testing.T) {
 	if c.Leader(t) != leader {
 		t.Fatal("a failover to the leader has moved leadership away")
 	}
+	evald(false, "no such node", "cluster", "failover", "--addr", c.Addrs[0], proctest.Start(t, bin))
 	survivor := (leader + 1) % 3
 	evald(false, "in use", "cluster", "recover", "--from", c.Dir(survivor), "--dir", t.TempDir())
 	for _, p := range c.Nodes {
