@@ -25,7 +25,7 @@ func (s *Server) administration() []command.Spec {
 			Flags:      admin | command.NoAsyncLoading,
 			Summary:    "Asynchronously rewrites the append-only file to disk.",
 			Complexity: "O(1)"},
-		{Name: "bgsave", Arity: -1, Since: "1.0.0", Do: s.saving.bgsave,
+		{Name: "bgsave", Arity: -1, Since: "1.0.0", Do: s.bgsave,
 			Flags:      admin | command.NoAsyncLoading,
 			Syntax:     "[SCHEDULE]",
 			Summary:    "Asynchronously saves the database(s) to disk.",

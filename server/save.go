@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"sync"
 	"time"
 
 	"github.com/evald/evald/command"
@@ -17,8 +18,8 @@ import (
 	"github.com/evald/evald/server/internal/rdbfile"
 )
 
-// SAVE and BGSAVE make a checkpoint of the store and, with Options.RDBFile, an RDB file. BGSAVE begins at the end of the
-// turn, on a goroutine that uses only the store; the loop learns the result from saving.done. Without a store there is no
+// SAVE and BGSAVE make a checkpoint of the store and, with Options.RDBFile, an RDB file. BGSAVE works in the
+// background, on a goroutine that uses only the store; the loop learns the result from saving.done. Without a store there is no
 // snapshot to read from, so the loop writes the RDB file itself.
 
 // saving is the state of saves. The loop owns it.
@@ -75,26 +76,38 @@ func (sv *saving) refusal() error {
 	return nil
 }
 
-// saveInCommand saves and waits for the result. It raises engine.Conflict if it must wait for a preempted script.
+// saveInCommand saves and waits for the result.
 func (s *Server) saveInCommand() error {
+	s.beginSave()
+	return s.saving.finish(<-s.saving.done)
+}
+
+// beginSave is saving.begin inside a command. It raises engine.Conflict if it must wait for a preempted script.
+func (s *Server) beginSave() <-chan struct{} {
 	if s.store == nil && s.ks.Apart() {
 		panic(engine.Conflict{})
 	}
 	s.saving.wait()
 	s.commitUnit()
-	s.saving.begin()
-	return s.saving.finish(<-s.saving.done)
+	return s.saving.begin()
 }
 
 // bgsave has a copy made beside the loop. BGSAVE [SCHEDULE]
-func (sv *saving) bgsave(x *command.Ctx) error {
+//
+// On a single server it replies once the snapshot exists, as Redis does after its fork, so later writes are not in it.
+func (s *Server) bgsave(x *command.Ctx) error {
+	sv := &s.saving
 	if len(x.Args) > 2 || len(x.Args) == 2 && !x.Is(1, "schedule") {
 		return command.ErrSyntax
 	}
 	if err := sv.refusal(); err != nil {
 		return err
 	}
-	sv.asked = true
+	if _, local := s.store.(rowStore); x.Mode == command.FromClient && (local || s.store == nil && sv.rdbFile) {
+		<-s.beginSave()
+	} else {
+		sv.asked = true
+	}
 	x.Reply.Status("Background saving started")
 	return nil
 }
@@ -146,12 +159,16 @@ func (sv *saving) poll() {
 	}
 }
 
-func (sv *saving) begin() {
+// begin starts a save. The channel is closed when later writes can no longer reach the result.
+func (sv *saving) begin() <-chan struct{} {
 	sv.done, sv.began, sv.tried, sv.dirty = make(chan error, 1), time.Now(), sv.clock.Millis/1000, sv.ks.Stats().Dirty
-	writeRDB := sv.rdbWriter()
+	pinned := make(chan struct{})
+	pin := sync.OnceFunc(func() { close(pinned) })
+	writeRDB := sv.rdbWriter(pin)
 	if sv.store == nil {
 		sv.done <- writeRDB()
-		return
+		pin()
+		return pinned
 	}
 	store, dir, keep, done := sv.store, filepath.Join(sv.config.Dir, saveFolder), sv.config.BackupKeep, sv.done
 	go func() {
@@ -159,9 +176,11 @@ func (sv *saving) begin() {
 		if err == nil {
 			err = writeRDB()
 		}
+		pin()
 		done <- err
 		sv.sockets.wake()
 	}()
+	return pinned
 }
 
 // rowStore is a Store whose rows can be read while it takes commits.
@@ -170,8 +189,8 @@ type rowStore interface {
 }
 
 // rdbWriter returns the function that writes dbfilename, if the server keeps that file. With a store, any goroutine may
-// call it.
-func (sv *saving) rdbWriter() func() error {
+// call it, and it calls pinned once it has its snapshot.
+func (sv *saving) rdbWriter(pinned func()) func() error {
 	renamed := sv.config.DBFilename != sv.config.Find("dbfilename").Start // by CONFIG SET
 	store, readable := sv.store.(rowStore)
 	if !sv.rdbFile && !(renamed && readable) {
@@ -183,7 +202,10 @@ func (sv *saving) rdbWriter() func() error {
 			if !readable {
 				return errors.ErrUnsupported
 			}
-			return store.ReadRows(func(scan engine.RowScanner) error { return engine.RowsToRDB(w, scan, databases) })
+			return store.ReadRows(func(scan engine.RowScanner) error {
+				pinned()
+				return engine.RowsToRDB(w, scan, databases)
+			})
 		}
 	}
 	path, libraries := filepath.Join(sv.config.Dir, sv.config.DBFilename), sv.libraries()

@@ -402,7 +402,7 @@ func (s *Server) closeAll() error {
 	s.gc.Close()
 	s.saving.wait()
 	if s.ending.save { // a failure loses nothing: the store has the data
-		if err := s.saving.rdbWriter()(); err != nil {
+		if err := s.saving.rdbWriter(func() {})(); err != nil {
 			s.opts.Log.Warn("save failed", "error", err)
 		}
 	}

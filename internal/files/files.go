@@ -6,6 +6,9 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
 )
 
 // SyncDir makes the names in dir durable: files that were made, renamed or removed there. open opens a folder: os.Open,
@@ -45,4 +48,20 @@ func Replace(path string, write func(*os.File) error) (err error) {
 		return err
 	}
 	return SyncDir(os.Open, filepath.Dir(path))
+}
+
+// RemoveAbandoned removes the temporary files that processes left when they were killed during a Replace of path.
+func RemoveAbandoned(path string) {
+	entries, _ := os.ReadDir(filepath.Dir(path)) // Replace reports what is wrong with the directory
+	for _, e := range entries {
+		rest, ours := strings.CutPrefix(e.Name(), filepath.Base(path)+".")
+		digits, part := strings.CutSuffix(rest, ".part")
+		pid, err := strconv.Atoi(digits)
+		if !ours || !part || err != nil {
+			continue
+		}
+		if p, err := os.FindProcess(pid); err == nil && errors.Is(p.Signal(syscall.Signal(0)), os.ErrProcessDone) {
+			os.Remove(filepath.Join(filepath.Dir(path), e.Name()))
+		}
+	}
 }

@@ -15,6 +15,7 @@ import (
 
 // Write replaces the file at path atomically. libraries is a FUNCTION DUMP payload, and keys writes the keys.
 func Write(path, redisVersion string, libraries []byte, keys func(*rdb.FileWriter) error) error {
+	files.RemoveAbandoned(path)
 	err := files.Replace(path, func(f *os.File) error {
 		if old, err := os.Stat(path); err == nil { // the operator may have restricted it
 			if err := f.Chmod(old.Mode().Perm()); err != nil {
