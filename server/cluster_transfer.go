@@ -47,6 +47,8 @@ func (s *Server) clusterFailover(x *command.Ctx) error {
 		return command.Error("ERR this node is already the leader")
 	case m.leads:
 		return s.waits.laterOK(x, func(done func(error)) { s.transferLeadership(to, done) })
+	case m.view.Node(m.view.Self) == nil: // this node has not joined yet
+		return errClusterDown
 	case to == 0:
 		to = m.view.Self
 	}

@@ -91,3 +91,12 @@ func TestHandoverWaitsForCommits(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestFailoverToAJoiningNode(t *testing.T) {
+	c := newFakeCluster(t, 3, nil)
+	w := c.dial(1)
+	c.change(func() { c.nodes[1].joins = true })
+	if got := w.do("CLUSTER FAILOVER"); !strings.HasPrefix(got, "-CLUSTERDOWN") {
+		t.Error(got)
+	}
+}
