@@ -111,7 +111,7 @@ func restore(c *Ctx) error {
 	if ttl < 0 {
 		return errInvalidTTL
 	}
-	v, err := rdb.Decode(c.Args[3])
+	v, err := rdb.DecodePacked(c.Args[3])
 	switch {
 	case errors.Is(err, rdb.ErrFooter):
 		return errDumpFooter

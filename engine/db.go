@@ -138,6 +138,9 @@ func (db *DB) detach(e entry) {
 // gone afterwards.
 func (db *DB) remove(key []byte, e entry) {
 	db.touchEntry(key, e, true)
+	if db.ks.unit.undo && !entryHas(e, flagOwned) {
+		db.ks.exemptRemoval(key)
+	}
 	if entryKind(e).big() {
 		db.ks.dropObject(entryObject(e))
 	}

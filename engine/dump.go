@@ -3,6 +3,7 @@ package engine
 import (
 	"encoding/binary"
 	"iter"
+	"slices"
 	"strconv"
 
 	"github.com/evald/evald/engine/intset"
@@ -87,15 +88,21 @@ func (s *Set) ints() iter.Seq[int64] {
 
 // Restore stores v under key, which must be absent. It leaves out hash fields that have expired.
 func (db *DB) Restore(key []byte, v rdb.Value) {
+	expired := func(f rdb.Field) bool { return f.ExpireAt != 0 && f.ExpireAt < db.ks.now }
+	if slices.ContainsFunc(v.Fields, expired) {
+		v.Fields = slices.DeleteFunc(slices.Clone(v.Fields), expired)
+	}
+	if kind, o := db.ks.buildObject(&v); o != nil {
+		db.insertObject(key, kind, o, NoTTL)
+		return
+	}
 	absent := value{db: db, key: key}
 	switch v.Kind {
 	case rdb.String:
 		db.SetString(key, v.String, NoTTL)
 	case rdb.List:
 		l := List{absent}
-		for _, b := range v.Items {
-			l.PushTail(b)
-		}
+		v.EachItem(l.PushTail)
 	case rdb.Set:
 		s := Set{absent}
 		for _, b := range v.Items {
@@ -109,15 +116,10 @@ func (db *DB) Restore(key []byte, v rdb.Value) {
 	case rdb.Hash:
 		h := Hash{absent}
 		for _, f := range v.Fields {
-			if f.ExpireAt != 0 && f.ExpireAt < db.ks.now {
-				continue
-			}
 			if h.Set(f.Name, f.Value); f.ExpireAt != 0 {
 				h.SetExpire(f.Name, f.ExpireAt)
 			}
 		}
-	case rdb.Stream:
-		(&Stream{value: absent}).adopt(v.Stream)
 	}
 }
 

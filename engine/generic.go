@@ -144,49 +144,20 @@ func (db *DB) Copy(from []byte, dst *DB, to []byte) {
 	if old := dst.find(to); old != nil {
 		dst.remove(to, old)
 	}
-	kind, flags := entryKind(e), *entryMeta(e)&(flagTTL|flagGrown)
+	kind, grown := entryKind(e), *entryMeta(e)&flagGrown
 	if kind == KindRaw || kind == kindLongString {
 		v, _ := db.ks.stringValue(e, nil)
-		*entryMeta(dst.setText(to, v, entryExpire(e))) |= flags & flagGrown
+		*entryMeta(dst.setText(to, v, entryExpire(e))) |= grown
 		return
 	}
-	var c entry
 	if kind.big() {
-		obj := db.ks.copyObject(entryObject(e), dst, kind, to)
-		c = dst.blocks.bigEntry(kind, flags, to, obj)
+		expire := entryExpire(e)
+		dst.insertObject(to, kind, db.ks.cloneObject(db.ks.objects.at(entryObject(e)).v), expire)
 	} else {
 		v := entryValue(e)
-		c = dst.blocks.newEntry(kind, flags, to, len(v))
-		copy(entryValue(c), v)
+		copy(entryValue(dst.create(to, kind, len(v), entryExpire(e))), v)
 	}
-	if flags&flagTTL != 0 {
-		setEntryExpire(c, entryExpire(e))
-	}
-	dst.insert(c)
-	dst.Notify(EventNew, "new", to)
 	db.ks.stats.Dirty++
-}
-
-// copyObject makes a new object for key to of dst with the elements of object i.
-func (ks *Keyspace) copyObject(i uint32, dst *DB, kind Kind, to []byte) uint32 {
-	n := dst.newObject(to, ks.newBig(kind))
-	v := ks.objects.at(n).v
-	before := v.memory()
-	ks.objects.at(i).v.elements(func(sub, val []byte) bool {
-		ks.Rest(len(sub) + len(val))
-		ks.touchElement(n, sub)
-		ks.unit.bytes += len(val)
-		if err := v.putElement(sub, val); err != nil {
-			panic("engine: copy of an element: " + err.Error())
-		}
-		return true
-	})
-	if h, ok := v.(*bigHash); ok {
-		h.packed = ks.objects.at(i).v.(*bigHash).packed
-	}
-	ks.objects.used += v.memory() - before
-	ks.retime(n)
-	return n
 }
 
 // Scan calls f for the live keys of one step of a SCAN and returns the next cursor. Cursor 0 begins and

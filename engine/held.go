@@ -24,6 +24,12 @@ func (ks *Keyspace) Held() int {
 	return u.held + int(ks.objects.used-u.objects) + growing(names) + max(growing(len(ks.undo)), 2*u.bytes)
 }
 
+// exemptRemoval takes the touch that removes a key from before the unit out of Held. The data set bounds the number of
+// such touches, and a memory limit must not keep a script from freeing memory.
+func (ks *Keyspace) exemptRemoval(key []byte) {
+	ks.unit.held -= growing(int(unsafe.Sizeof(touch{})) + len(key))
+}
+
 // HeldExactly is Held after an exact count of the rows, which takes as long as encoding them. The running
 // estimate counts a row each time it is written.
 func (ks *Keyspace) HeldExactly() int {

@@ -15,6 +15,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"math"
+
+	"github.com/evald/evald/internal/bigcopy"
 )
 
 // PagedFormat is the first store format with long strings.
@@ -44,7 +46,7 @@ func (s *longString) resize(n int) {
 	old, size := s.b, sizeClass(n)
 	if n > cap(old) || cap(old) > size+size/4 {
 		s.b = make([]byte, n, size)
-		copy(s.b, old)
+		bigcopy.Copy(s.b, old)
 		return
 	}
 	s.b = old[:n]
@@ -55,7 +57,7 @@ func (s *longString) setBase(val []byte) {
 	if size := sizeClass(len(val)); size != cap(s.b) {
 		s.b = make([]byte, 0, size)
 	}
-	s.b, s.base = append(s.b[:0], val...), len(val)
+	s.b, s.base = bigcopy.Append(s.b[:0], val), len(val)
 }
 
 func (s *longString) putElement(sub, val []byte) error {
@@ -122,16 +124,7 @@ func (db *DB) attachString(key []byte, s *longString, expire int64) entry {
 	i := db.newObject(key, s)
 	e := db.find(key)
 	if e == nil {
-		flags := uint32(0)
-		if expire > 0 {
-			flags = flagTTL
-		}
-		e = db.blocks.bigEntry(kindLongString, flags, key, i)
-		if expire > 0 {
-			setEntryExpire(e, expire)
-		}
-		db.insert(e)
-		db.Notify(EventNew, "new", key)
+		e = db.insertBig(key, kindLongString, i, expire)
 	} else {
 		e = db.reuse(e, kindLongString, 4, expire)
 		binary.LittleEndian.PutUint32(entryValue(e), i)

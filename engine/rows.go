@@ -214,18 +214,18 @@ func (ks *Keyspace) encodeRanges(w RowWriter) {
 }
 
 // encodeTouches writes the rows of the turn's touches. A base replaces all bytes of its string, so an Applier needs it
-// after the header and before the pages, whatever the order of the touches.
+// after the header and before the pages, whatever the order of the touches. Whole objects follow their headers too.
 func (ks *Keyspace) encodeTouches(w RowWriter) {
 	ts := &ks.turn.touches
 	first := ts.Len() // of the touches that have to wait
 	for i := range ts.Len() {
-		if t := ts.At(i); t.kind < touchBase {
+		if t := ts.At(i); t.kind < touchWhole {
 			ks.encodeTouch(w, t)
 		} else {
 			first = min(first, i)
 		}
 	}
-	for kind := touchBase; kind <= touchPatch; kind++ {
+	for kind := touchWhole; kind <= touchPatch; kind++ {
 		for i := first; i < ts.Len(); i++ {
 			if t := ts.At(i); t.kind == kind {
 				ks.encodeTouch(w, t)
@@ -261,6 +261,8 @@ func (ks *Keyspace) encodeTouch(w RowWriter, t *touch) {
 		} else {
 			w.Delete(b.key)
 		}
+	case touchWhole:
+		ks.encodeWhole(w, t)
 	case touchBase, touchPatch:
 		ks.encodeString(w, t)
 	case touchPin:

@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"github.com/evald/evald/engine/chunked"
+	"github.com/evald/evald/internal/bigcopy"
 )
 
 // touchKind is the kind of change that a touch records.
@@ -22,6 +23,7 @@ const (
 	touchShape                     // something beside the value changed, such as an encoding's name: only undo needs it
 	touchNamed                     // a named row that is not a key: function library, script, ACL user ...
 	touchPin                       // a key was pinned, or unpinned (had): its pin row
+	touchWhole                     // an object was made with its elements: all their rows
 	touchBase                      // a long string was written as a whole: its base row
 	touchPatch                     // a part of a long string changed: its pages and length
 )
@@ -368,14 +370,14 @@ func (ks *Keyspace) save(b []byte) span {
 	if from+len(b) > math.MaxUint32 {
 		panic("engine: one turn touched more than 4 GiB of names")
 	}
-	ks.turn.arena = append(ks.turn.arena, b...)
+	ks.turn.arena = append(bigcopy.Grow(ks.turn.arena, len(b)), b...)
 	return span{uint32(from), uint32(len(ks.turn.arena))}
 }
 
 // saveUndo copies b into the unit's arena.
 func (ks *Keyspace) saveUndo(b []byte) span {
 	from := len(ks.undo)
-	ks.undo = append(ks.undo, b...)
+	ks.undo = bigcopy.Append(ks.undo, b)
 	return ks.undoFrom(from)
 }
 

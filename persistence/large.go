@@ -4,6 +4,8 @@ import (
 	"bytes"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/evald/evald/internal/bigcopy"
 )
 
 // Large values gather beside the other rows, and longer. One that is written again and again then costs Pebble one row, and not
@@ -33,7 +35,7 @@ func (l *large) set(key, value []byte) {
 		old = l.old[string(key)]
 		delete(l.old, string(key))
 	}
-	l.values[string(key)] = append(old[:0], value...)
+	l.values[string(key)] = bigcopy.Append(old[:0], value)
 }
 
 func (l *large) remove(key string) {
@@ -57,6 +59,9 @@ func (t *Tables) add(b *pebble.Batch) {
 		t.must("gather", a.pending.Apply(b, nil))
 		return
 	}
+	if b.Len() >= largeBatch {
+		t.reserve(b)
+	}
 	t.eachRow(b, func(r orderedRow) {
 		switch {
 		case r.kind == pebble.InternalKeyKindRangeDelete:
@@ -69,6 +74,21 @@ func (t *Tables) add(b *pebble.Batch) {
 		}
 		t.write(a.pending, r)
 	})
+}
+
+// reserve makes room in pending for the small rows of b. Pebble would grow it by copies that cannot be preempted.
+func (t *Tables) reserve(b *pebble.Batch) {
+	a := &t.applier
+	size := a.pending.Len() + b.Len() + firstBatch
+	t.eachRow(b, func(r orderedRow) {
+		if t.isLarge(r) {
+			size -= len(r.value)
+		}
+	})
+	grown := t.db.NewBatchWithSize(size, pebble.WithInitialSizeBytes(firstBatch),
+		pebble.WithMaxRetainedSizeBytes(t.sizes.retained))
+	t.must("gather", grown.Apply(a.pending, nil))
+	a.pending = grown
 }
 
 // hasLarge reports whether b has a value that is kept apart.

@@ -8,6 +8,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/evald/evald/internal/bigcopy"
 )
 
 // This file defines the log entries that carry rows. An entry is a head, and then a batch of rows in Pebble's format:
@@ -57,7 +59,7 @@ func (b *batch) empty() bool { return b.count == 0 }
 // Set, Delete and DeleteRange make batch an engine.RowWriter.
 func (b *batch) Set(key, value []byte) {
 	b.row(pebble.InternalKeyKindSet, key)
-	b.data = append(binary.AppendUvarint(b.data, uint64(len(value))), value...)
+	b.data = bigcopy.Append(binary.AppendUvarint(b.data, uint64(len(value))), value)
 }
 
 func (b *batch) Delete(key []byte) { b.row(pebble.InternalKeyKindDelete, key) }
@@ -69,7 +71,7 @@ func (b *batch) DeleteRange(from, to []byte) {
 
 func (b *batch) row(kind pebble.InternalKeyKind, key []byte) {
 	b.count++
-	b.data = append(b.data, byte(kind))
+	b.data = append(bigcopy.Grow(b.data, len(key)+2*binary.MaxVarintLen64), byte(kind))
 	b.data = append(binary.AppendUvarint(b.data, uint64(len(key))), key...)
 }
 
@@ -125,7 +127,7 @@ func rowCount(e *raftpb.Entry) int {
 
 // reader takes committed entries in order, and puts parts together.
 type reader struct {
-	parts []byte
+	parts [][]byte
 	term  uint64 // of the parts
 }
 
@@ -147,13 +149,16 @@ func (r *reader) next(e *raftpb.Entry) (rows []byte, part bool, err error) {
 		return nil, false, fmt.Errorf("log entry %d is of an unknown kind: %w", e.GetIndex(), errNewer)
 	}
 	if d[1] == kindPart {
-		r.parts, r.term = append(r.parts, d[entryHead:]...), e.GetTerm()
+		r.parts, r.term = append(r.parts, d[entryHead:]), e.GetTerm()
 		return nil, true, nil
 	}
 	if r.parts == nil {
 		return d[entryHead:], false, nil
 	}
-	rows = append(r.parts, d[entryHead:]...)
+	rows = make([]byte, 0, len(r.parts)*len(r.parts[0])+len(d))
+	for _, part := range append(r.parts, d[entryHead:]) {
+		rows = bigcopy.Append(rows, part)
+	}
 	r.parts = nil
 	return rows, false, nil
 }

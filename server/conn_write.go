@@ -3,6 +3,7 @@ package server
 import (
 	"syscall"
 
+	"github.com/evald/evald/internal/bigcopy"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/poll"
 	"github.com/evald/evald/server/resp"
@@ -34,7 +35,7 @@ func (l *clients) flush(c *conn) {
 			l.close(c)
 		}
 	case c.sent > left && c.sent > keepOutput:
-		copy(c.out.Buf, c.out.Buf[c.sent:])
+		bigcopy.Copy(c.out.Buf, c.out.Buf[c.sent:])
 		for i := range c.holds {
 			c.holds[i].from -= c.sent
 		}

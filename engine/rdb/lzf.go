@@ -168,9 +168,10 @@ func decompress(src []byte, size uint64) ([]byte, bool) {
 		if ref < 0 || len(dst)+n > cap(dst) {
 			return nil, false
 		}
-		for ; n > 0; n-- { // the two may overlap
-			dst = append(dst, dst[ref])
-			ref++
+		for n > 0 { // a match that overlaps its copy repeats
+			part := min(n, len(dst)-ref)
+			dst = append(dst, dst[ref:ref+part]...)
+			n -= part
 		}
 	}
 	return dst, uint64(len(dst)) == size

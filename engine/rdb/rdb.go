@@ -98,6 +98,9 @@ type Value struct {
 	Members []Member
 	Fields  []Field
 	Stream  *stream.Stream
+
+	nodes  []listNode // see DecodePacked
+	packed int        // items in nodes
 }
 
 // Member is a sorted set's member; each occurs once and no score is NaN.

@@ -3,8 +3,11 @@ package rdb
 // This file reads payloads, which are untrusted bytes.
 
 import (
+	"bytes"
 	"encoding/binary"
+	"hash/maphash"
 	"math"
+	"math/bits"
 	"strconv"
 
 	"github.com/evald/evald/engine/stream"
@@ -12,6 +15,13 @@ import (
 
 // Decode reads the payload of a value. The error is ErrFooter or ErrFormat.
 func Decode(payload []byte) (Value, error) {
+	v, err := DecodePacked(payload)
+	v.unpack()
+	return v, err
+}
+
+// DecodePacked is Decode, but a list's items may be missing from Items: EachItem visits them. That saves a slice for each.
+func DecodePacked(payload []byte) (Value, error) {
 	b, err := body(payload)
 	if err != nil {
 		return Value{}, err
@@ -181,8 +191,10 @@ func (r *decoder) value(kind byte) Value {
 		return Value{Kind: String, String: r.string()}
 	case typeList:
 		return r.list(r.strings())
-	case typeListQuicklist, typeListQuicklist2:
-		return r.list(r.quicklist(kind == typeListQuicklist2))
+	case typeListQuicklist:
+		return r.list(r.quicklist())
+	case typeListQuicklist2:
+		return r.packedList()
 	case typeListZiplist:
 		return r.list(r.ziplist(r.string()))
 	case typeSet:
@@ -261,33 +273,37 @@ func (r *decoder) unique(n int, name func(int) []byte) {
 		r.fail()
 		return
 	}
-	seen := make(map[string]struct{}, n)
-	for i := range n {
-		seen[string(name(i))] = struct{}{}
-	}
-	if len(seen) != n {
-		r.fail()
+	// An open-addressing table without pointers. A slot has the upper bits of a name's hash, and its number from 1.
+	table, seed := make([]uint64, 1<<bits.Len(uint(n+n/2))), maphash.MakeSeed()
+	mask := uint64(len(table) - 1)
+	var hashes [64]uint64 // computed ahead, so that the cache misses in the table overlap
+	for first := 0; first < n; first += len(hashes) {
+		group := hashes[:min(len(hashes), n-first)]
+		for i := range group {
+			group[i] = maphash.Bytes(seed, name(first+i))
+		}
+		for i, h := range group {
+			at := h & mask
+			for ; table[at] != 0; at = (at + 1) & mask {
+				if table[at]&^mask == h&^mask && bytes.Equal(name(int(table[at]&mask)-1), name(first+i)) {
+					r.fail()
+					return
+				}
+			}
+			table[at] = h&^mask | uint64(first+i+1)
+		}
 	}
 }
 
-// quicklist reads a list's nodes; plain ones hold a single item.
-func (r *decoder) quicklist(listpacks bool) (items [][]byte) {
+// quicklist reads the nodes of a list of ziplists.
+func (r *decoder) quicklist() (items [][]byte) {
 	for n := r.count(1); n > 0 && !r.bad; n-- {
-		container := uint64(nodePacked)
-		if listpacks {
-			container = r.length()
-		}
 		node := r.string()
-		switch {
-		case len(node) == 0 || container != nodePlain && container != nodePacked:
+		if len(node) == 0 {
 			r.fail()
-		case container == nodePlain:
-			items = append(items, node)
-		case listpacks:
-			items = append(items, r.listpack(node)...)
-		default:
-			items = append(items, r.ziplist(node)...)
+			break
 		}
+		items = append(items, r.ziplist(node)...)
 	}
 	return items
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/evald/evald/engine/decimal"
 	"github.com/evald/evald/engine/listpack"
 	"github.com/evald/evald/engine/stream"
+	"github.com/evald/evald/internal/bigcopy"
 )
 
 // DefaultListNode is Redis's list-max-listpack-size.
@@ -74,10 +75,10 @@ func (w *Writer) List(items iter.Seq[[]byte], nodeSize int) []byte {
 		inNode++
 	}
 	flush()
-	nodes = append(nodes, w.buf...)
+	nodes = bigcopy.Append(nodes, w.buf)
 	w.begin(typeListQuicklist2)
 	w.length(uint64(count))
-	w.buf = append(w.buf, nodes...)
+	w.buf = bigcopy.Append(w.buf, nodes)
 	return w.finish()
 }
 
@@ -313,6 +314,7 @@ func (w *Writer) length(n uint64) {
 // string writes s as Redis does: as an integer, compressed, or as it is.
 func (w *Writer) string(s []byte) {
 	const minCompressed, gain = 20, 4
+	w.buf = bigcopy.Grow(w.buf, 64) // for the numbers around a string
 	if len(s) <= 11 {
 		if v, ok := decimal.ParseInt(s); ok && v >= math.MinInt32 && v <= math.MaxInt32 {
 			w.int(int32(v))
@@ -323,7 +325,7 @@ func (w *Writer) string(s []byte) {
 		return
 	}
 	w.length(uint64(len(s)))
-	w.buf = append(w.buf, s...)
+	w.buf = bigcopy.Append(w.buf, s)
 }
 
 func (w *Writer) int(v int32) {
@@ -342,7 +344,7 @@ func (w *Writer) compressed(s []byte, limit int) bool {
 	if w.lzf == nil {
 		w.lzf = new(lzfTable)
 	}
-	packed, ok := w.lzf.compress(w.packed[:0], s, limit)
+	packed, ok := w.lzf.compress(bigcopy.Grow(w.packed[:0], len(s)), s, limit)
 	w.packed = packed
 	if !ok {
 		return false
@@ -350,6 +352,6 @@ func (w *Writer) compressed(s []byte, limit int) bool {
 	w.buf = append(w.buf, encoded<<6|encLZF)
 	w.length(uint64(len(packed)))
 	w.length(uint64(len(s)))
-	w.buf = append(w.buf, packed...)
+	w.buf = bigcopy.Append(w.buf, packed)
 	return true
 }

@@ -59,9 +59,10 @@ func orderOf(score float64) uint64 {
 
 // inOrder sorts by score, and by member where scores are equal. inOrder sorts by score, equal ones by member.
 func inOrder(list []scored) []scored {
+	byScore := func(a, b scored) int { return cmp.Compare(a.order, b.order) }
 	if len(list) < 512 {
-		slices.SortStableFunc(list, func(a, b scored) int { return cmp.Compare(a.order, b.order) })
-	} else {
+		slices.SortStableFunc(list, byScore)
+	} else if !slices.IsSortedFunc(list, byScore) {
 		list = radixSort(list)
 	}
 	for from := 0; from < len(list); {

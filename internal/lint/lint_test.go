@@ -49,7 +49,7 @@ func rooms() []room {
 			"github.com/cockroachdb/pebble/v2/...", "github.com/cespare/xxhash/v2", "golang.org/x/sys/unix"}},
 		{"cluster", nil},
 		{"replica/peer", []string{"cluster", "internal/files", "internal/handoff", "github.com/cespare/xxhash/v2", "go.etcd.io/raft/v3/raftpb", "google.golang.org/protobuf/proto"}},
-		{"replica", []string{"cluster", "engine", "persistence/...", "internal/files", "github.com/cockroachdb/pebble/v2/...",
+		{"replica", []string{"cluster", "internal/bigcopy", "engine", "persistence/...", "internal/files", "github.com/cockroachdb/pebble/v2/...",
 			"go.etcd.io/raft/v3/...", "google.golang.org/protobuf/proto"}},
 		{"server/resp", []string{"command", structure}},
 		{"server/acl", []string{"command", structure}},
@@ -61,7 +61,7 @@ func rooms() []room {
 			"golang.org/x/sys/unix"}},
 		{"server/config", []string{"engine", "engine/glob", "engine/quote", "internal/files", "server/certs", "server/resp"}},
 		{"server/poll", []string{"golang.org/x/sys/unix"}},
-		{"server", []string{"engine/...", "cluster", "command", "scripting", "scripting/check", "persistence", "server/...", "scripts", "internal/handoff", "internal/version", "golang.org/x/sys/unix",
+		{"server", []string{"engine/...", "cluster", "command", "scripting", "scripting/check", "persistence", "server/...", "scripts", "internal/bigcopy", "internal/handoff", "internal/version", "golang.org/x/sys/unix",
 			"github.com/prometheus/client_golang/...", "github.com/prometheus/client_model/..."}},
 		{"console", []string{"internal/reply", "server", "command", "scripting", "scripting/check", "client/respclient", "github.com/tidwall/resp"}},
 		{"metrics", []string{"server", "command", "console", "github.com/prometheus/client_golang/..."}},
@@ -89,6 +89,7 @@ func rooms() []room {
 		{"internal/reqgen", []string{"client/respclient"}},
 		{"internal/files", nil},
 		{"internal/reply", []string{"engine/quote"}},
+		{"internal/bigcopy", nil},
 		{"internal/handoff", nil},
 		{"internal/version", nil},
 		{"internal/testutil/redistest", []string{"client/respclient", "internal/testutil/proctest"}},
@@ -193,7 +194,7 @@ func allowed(imp string, list []string) bool {
 	}
 	return slices.ContainsFunc(list, func(entry string) bool {
 		if entry == structure {
-			return own && strings.HasPrefix(imp, "engine/")
+			return own && (strings.HasPrefix(imp, "engine/") || imp == "internal/bigcopy")
 		}
 		prefix, tree := strings.CutSuffix(entry, "...")
 		return imp == entry || tree && (imp+"/" == prefix || strings.HasPrefix(imp, prefix))

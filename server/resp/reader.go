@@ -7,6 +7,7 @@ import (
 	"bytes"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/internal/bigcopy"
 )
 
 // Limits on what a client may announce. An announced length reserves no memory: buffers grow as bytes arrive.
@@ -103,7 +104,7 @@ func (r *Reader) lent() bool {
 func (r *Reader) Space(n int) []byte {
 	r.Keep()
 	if r.base > 0 && cap(r.buf)-len(r.buf) < n {
-		r.own = r.own[:copy(r.own[:cap(r.own)], r.buf[r.base:])]
+		r.own = r.own[:bigcopy.Copy(r.own[:cap(r.own)], r.buf[r.base:])]
 		r.buf, r.pos, r.base = r.own, r.pos-r.base, 0
 	}
 	if len(r.buf) == 0 {
@@ -115,7 +116,7 @@ func (r *Reader) Space(n int) []byte {
 		if r.bulk > 0 { // the argument that is arriving needs no more
 			size = min(size, whole)
 		}
-		grown := append(r.Spare.take(size, whole), r.buf...)
+		grown := bigcopy.Append(r.Spare.take(size, whole), r.buf)
 		r.Spare.put(r.own)
 		r.buf, r.own = grown, grown
 	}

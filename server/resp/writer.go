@@ -1,11 +1,11 @@
 package resp
 
 import (
-	"slices"
 	"strconv"
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine/double"
+	"github.com/evald/evald/internal/bigcopy"
 )
 
 // Writer writes replies as the client gets them: it implements command.Reply and appends to Buf. The zero
@@ -70,7 +70,7 @@ func (w *Writer) grow(n int) {
 		}
 	}
 	if have > 256<<10 && have < 64<<20 {
-		w.Buf = slices.Grow(w.Buf, have)
+		w.Buf = bigcopy.Grow(w.Buf, have)
 	}
 }
 
@@ -92,7 +92,7 @@ func (w *Writer) Bulk(b []byte) {
 		w.grow(len(b))
 	}
 	w.header('$', len(b))
-	w.Buf = append(w.Buf, b...)
+	w.Buf = bigcopy.Append(w.Buf, b)
 	w.Buf = append(w.Buf, '\r', '\n')
 }
 

@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/rdb"
 )
 
 // Databases is the number of databases in the keyspaces of New.
@@ -210,7 +211,17 @@ func (w *Workload) transfer(db *engine.DB, key []byte) {
 		return
 	}
 	to, dst := w.key(), w.db()
-	switch w.rng.IntN(3) {
+	switch w.rng.IntN(4) {
+	case 3:
+		payload, _ := db.Dump(key)
+		v, err := rdb.DecodePacked(bytes.Clone(payload))
+		if err != nil {
+			w.Fault("a DUMP payload does not decode: " + err.Error())
+		}
+		if v.Kind != rdb.Hash && v.Kind != rdb.Set { // their order differs between two runs of a seed
+			dst.Delete(to)
+			dst.Restore(to, v)
+		}
 	case 0:
 		if string(key) != string(to) {
 			db.Rename(key, to)
@@ -222,6 +233,10 @@ func (w *Workload) transfer(db *engine.DB, key []byte) {
 	case 2:
 		if dst != db || string(key) != string(to) {
 			db.Copy(key, dst, to)
+			var original, copied engine.ValueSum
+			if !db.ValueDigest(key, &original) || !dst.ValueDigest(to, &copied) || original != copied {
+				w.Fault("a copy differs from its original")
+			}
 		}
 	}
 }

@@ -1,0 +1,152 @@
+package engine
+
+// COPY and RESTORE build a big collection outside the keyspace, with its tables in their final size, and then record
+// one touch for all its elements. Undo only has to drop the object.
+
+import (
+	"github.com/evald/evald/engine/dict"
+	"github.com/evald/evald/engine/rdb"
+	"github.com/evald/evald/engine/zset"
+)
+
+// rowOverhead bounds what an element's row takes beyond the element's memory: prefix, list position, a number's digits.
+const rowOverhead = elementPrefix + 8 + 20
+
+// insertObject makes o the value of key, which must be absent.
+func (db *DB) insertObject(key []byte, kind Kind, o object, expire int64) {
+	ks := db.ks
+	i := db.newObject(key, o)
+	db.insertBig(key, kind, i, expire)
+	ks.record(touch{kind: touchWhole, obj: i, id: ks.objects.at(i).id})
+	ks.unit.bytes += int(o.memory()) + o.length()*rowOverhead
+	if s, ok := o.(*bigStream); ok {
+		ks.unit.bytes += s.s.EstimateRows()
+	}
+	ks.retime(i)
+}
+
+// insertBig inserts an entry for object i under key, which must be absent.
+func (db *DB) insertBig(key []byte, kind Kind, i uint32, expire int64) entry {
+	flags := uint32(0)
+	if expire > 0 {
+		flags = flagTTL
+	}
+	e := db.blocks.bigEntry(kind, flags, key, i)
+	if expire > 0 {
+		setEntryExpire(e, expire)
+	}
+	db.insert(e)
+	db.Notify(EventNew, "new", key)
+	return e
+}
+
+// encodeWhole writes every element row of the object of a touchWhole.
+func (ks *Keyspace) encodeWhole(w RowWriter, t *touch) {
+	b, o := &ks.rowBuf, ks.objects.at(t.obj)
+	if o.v == nil || o.id != t.id || o.gone {
+		return
+	}
+	b.key = o.home.rowPrefix(b.key[:0], o.id)
+	o.v.elements(func(sub, val []byte) bool {
+		b.key = append(b.key[:elementPrefix], sub...)
+		w.Set(b.key, val)
+		return true
+	})
+}
+
+// cloneObject returns a copy of a big collection.
+func (ks *Keyspace) cloneObject(o object) object {
+	switch o := o.(type) {
+	case *bigSet:
+		return &bigSet{used: o.used, d: o.d.Clone(func(e dict.Entry) dict.Entry {
+			ks.Rest(len(setMember(e)))
+			return newSetMember(setMember(e))
+		})}
+	case *bigHash:
+		h := &bigHash{used: o.used, packed: o.packed}
+		h.d = o.d.Clone(func(e dict.Entry) dict.Entry {
+			ks.Rest(len(hashValue(e)))
+			at := fieldExpire(e)
+			c := newHashField(hashField(e), hashValue(e), at)
+			if at != 0 {
+				h.times.put(fieldTimer{c}, at)
+			}
+			return c
+		})
+		return h
+	case *bigZSet:
+		b := zset.NewBuilder(o.length())
+		o.z.All(func(member []byte, score float64) bool {
+			ks.Rest(len(member))
+			b.Add(member, score)
+			return true
+		})
+		return &bigZSet{z: b.Finish()}
+	case *bigList:
+		l := newBigList()
+		l.l = o.l.Clone(ks.Rest)
+		l.changed()
+		return l
+	}
+	return &bigStream{ks, o.(*bigStream).s.Clone(ks.Rest)}
+}
+
+// buildObject returns v as a big collection, or nil if the number of its elements does not rule out a small encoding.
+func (ks *Keyspace) buildObject(v *rdb.Value) (Kind, object) {
+	switch l := &ks.Limits; {
+	case v.Kind == rdb.Stream:
+		return KindStream, &bigStream{ks, v.Stream}
+	case v.Kind == rdb.List && v.ItemCount() > l.maxCompactList():
+		list := newBigList()
+		v.EachItem(func(item []byte) {
+			ks.Rest(len(item))
+			list.l.Load(item)
+		})
+		list.changed()
+		return KindListBig, list
+	case v.Kind == rdb.Set && len(v.Items) > max(l.SetMaxIntsetEntries, l.SetMaxListpackEntries):
+		s := newBigSet()
+		s.d.Reserve(len(v.Items))
+		fillInBatches(s, v.Items, func(m []byte) dict.Entry {
+			ks.Rest(len(m))
+			return newSetMember(m)
+		})
+		return KindSetBig, s
+	case v.Kind == rdb.Hash && len(v.Fields) > l.HashMaxListpackEntries:
+		h := newBigHash()
+		h.d.Reserve(len(v.Fields))
+		fillInBatches(h, v.Fields, func(f rdb.Field) dict.Entry {
+			ks.Rest(len(f.Value))
+			return newHashField(f.Name, f.Value, f.ExpireAt)
+		})
+		return KindHashBig, h
+	case v.Kind == rdb.ZSet && len(v.Members) > l.ZSetMaxListpackEntries:
+		b := zset.NewBuilder(len(v.Members))
+		for i := len(v.Members) - 1; i >= 0; i-- { // DUMP writes the highest score first
+			ks.Rest(len(v.Members[i].Name))
+			b.Add(v.Members[i].Name, v.Members[i].Score)
+		}
+		return KindZSetBig, &bigZSet{z: b.Finish()}
+	}
+	return 0, nil
+}
+
+// maxCompactList returns a number of elements that no small list exceeds.
+func (l *Limits) maxCompactList() int {
+	if l.ListMaxListpackSize >= 0 {
+		return max(l.ListMaxListpackSize, 1)
+	}
+	return 2048 << min(-l.ListMaxListpackSize, 5)
+}
+
+// fillInBatches adds elements to a set or a hash while their blocks are still in the CPU's cache.
+func fillInBatches[T any](o bulkObject, elements []T, block func(T) dict.Entry) {
+	batch := make([]dict.Entry, 0, 256)
+	for i, e := range elements {
+		batch = append(batch, block(e))
+		if len(batch) == cap(batch) || i == len(elements)-1 {
+			o.fill(batch)
+			batch = batch[:0]
+		}
+	}
+}
