@@ -58,6 +58,11 @@ rollback: ## 100,000 random scripts that fail: each must roll back completely
 	$(GO) test -count=1 -v -timeout 60m ./tests/rollback -args -rounds 100000
 script-kill: ## hostile scripts are stopped within 20 ms, and others answered within 2
 	$(GO) test -count=1 -v -timeout 20m ./tests/kill -args -strict
+.PHONY: large-values bench-copy
+large-values: ## the default limits accept what Redis accepts, on one server and in a cluster; needs 12 GB of memory
+	$(GO) test -count=1 -v -timeout 30m -run TestDefaults ./tests/scale -args -large
+bench-copy: build ## CPU time of COPY and RESTORE of a million elements: make bench-copy PEER=path/to/redis-server
+	$(GO) test -count=1 -v -timeout 30m -run TestCopyCPU ./tests/scale -args -binary $(CURDIR)/evald -peer $(or $(PEER),redis-server)
 script-memory: ## scripts grow the process by at most 1.5x their memory limit
 	$(GO) test -count=1 -v -timeout 20m ./tests/memory -args -strict
 patterns: build ## the pattern library on evald and on redis-server

@@ -204,7 +204,15 @@ func (a *App) importFile(c *cli.Context, path string, o importOptions, bar *prog
 		return err
 	}
 	defer whole.Close()
-	err = whole.each(func(e RDBEntry) error { return errors.Join(c.Context.Err(), a.checkEntry(path, e)) })
+	var largest dispatch
+	size := 0
+	err = whole.each(func(e RDBEntry) error {
+		wanted := (o.db == allDatabases || o.db == e.DB) && (e.ExpireAt == 0 || e.ExpireAt > time.Now().UnixMilli())
+		if wanted && len(e.Payload) > size {
+			largest, size = dispatch{string(e.Key), e.DB, e.Function}, len(e.Payload)
+		}
+		return errors.Join(c.Context.Err(), a.checkEntry(path, e))
+	})
 	if err != nil {
 		return nothingWritten(c, err)
 	}
@@ -219,6 +227,9 @@ func (a *App) importFile(c *cli.Context, path string, o importOptions, bar *prog
 	}
 	defer conn.Close()
 	t := &target{c: conn, addr: o.to.addr, replace: o.replace}
+	if err := t.checkSize(largest, size); err != nil {
+		return nothingWritten(c, err)
+	}
 	libraries, expired := 0, 0
 	err = f.each(func(e RDBEntry) error {
 		switch {

@@ -50,6 +50,21 @@ const (
 	pipelineBytes    = 512 << 10
 )
 
+// checkSize returns an error if the server's limits rule out a payload of this size. A server that does not show its
+// configuration passes.
+func (t *target) checkSize(what dispatch, size int) error {
+	if size <= pipelineBytes {
+		return nil
+	}
+	for _, name := range []string{"proto-max-bulk-len", "client-query-buffer-limit", "max-unit-bytes"} {
+		v, _ := t.c.Do("CONFIG", "GET", name) // a lost connection fails the next command too
+		if limit := respclient.Fields(v)[name].Integer(); limit > 0 && size > limit {
+			return fmt.Errorf("%s takes %d bytes: raise %s on %s, which is %d", what, size, name, t.addr, limit)
+		}
+	}
+	return nil
+}
+
 // key sends one key.
 func (t *target) key(e RDBEntry) error {
 	if e.DB != t.db {

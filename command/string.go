@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/bigcopy"
 )
 
 // Strings declares the string commands.
@@ -421,8 +422,7 @@ func (c *Ctx) checkLength(old int, n int64) error {
 	switch {
 	case n > int64(c.Env.MaxBulk):
 		return ErrStringTooLong
-	// For a script the string counts three times: as data, and twice as a row.
-	case c.Env.MaxUnit > 0 && n > int64(c.Env.MaxUnit), c.Mode&InScript != 0 && c.Reply.Full(3*(int(n)-old)):
+	case c.Env.MaxUnit > 0 && n > int64(c.Env.MaxUnit), c.Mode&InScript != 0 && c.Reply.Full(int(n)-old):
 		return ErrUnitTooLarge
 	}
 	return nil
@@ -441,7 +441,7 @@ func appendCmd(c *Ctx) error {
 	if !ok {
 		c.DB.SetString(key, tail, engine.NoTTL)
 	} else {
-		copy(c.DB.GrowString(key, n+len(tail), n, n+len(tail))[n:], tail)
+		bigcopy.Copy(c.DB.GrowString(key, n+len(tail), n, n+len(tail))[n:], tail)
 	}
 	c.Notify(engine.EventString, "append", key)
 	c.Reply.Int(int64(n + len(tail)))
@@ -473,7 +473,7 @@ func setrange(c *Ctx) error {
 		return err
 	}
 	n = max(n, offset+int64(len(part)))
-	copy(c.DB.GrowString(key, int(n), int(offset), int(offset)+len(part))[offset:], part)
+	bigcopy.Copy(c.DB.GrowString(key, int(n), int(offset), int(offset)+len(part))[offset:], part)
 	c.Notify(engine.EventString, "setrange", key)
 	c.Reply.Int(n)
 	return nil

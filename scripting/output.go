@@ -80,7 +80,7 @@ func (r *Runtime) countHeld() {
 	n := r.opt.KS.Held() - u.held
 	if n > u.exact && u.maxMemory > 0 {
 		n = r.opt.KS.HeldExactly() - u.held
-		u.exact = min(max(2*n, int(u.maxMemory/2)), int(u.maxMemory))
+		u.exact = (n + int(u.maxMemory)) / 2 // below the limit, which Lua's values count against too
 	}
 	r.state.Outside(int64(n))
 }

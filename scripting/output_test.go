@@ -50,7 +50,7 @@ func TestWhatAScriptHoldsCounts(t *testing.T) {
 		if got := w.do("eval", "redis.call('set', 'b', 'half') "+churn, "0", "100"); !strings.HasPrefix(got, "-"+errMemory) {
 			t.Errorf("10 MB: %q", got)
 		}
-		if want, got := map[bool]string{false: "$4\r\nhalf\r\n", true: "$6\r\nbefore\r\n"}[rollback], w.do("get", "b"); got != want {
+		if got := w.do("get", "b"); got != "$6\r\nbefore\r\n" {
 			t.Errorf("rollback %v left %q", rollback, got)
 		}
 		w.ks.Begin(false)

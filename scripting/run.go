@@ -205,6 +205,7 @@ func (r *Runtime) finish(err *lua.Error) error {
 	r.endMeasurement()
 	var reply error
 	if err != nil {
+		u.undo = u.undo || errors.Is(err.Stop, lua.ErrMemory) // Redis would have run the script to its end
 		u.output.withdraw(r)
 		reply = r.scriptError(err)
 		if r.opt.Failed != nil {

@@ -4,6 +4,8 @@
 package scripting
 
 import (
+	"errors"
+	"fmt"
 	"math"
 
 	"github.com/evald/evald/command"
@@ -69,7 +71,7 @@ type Limits struct {
 // DefaultLimits returns the limits of a new Runtime. A server replaces them with those of its configuration, which by
 // default also lets other commands run beside a long script.
 func DefaultLimits() Limits {
-	return Limits{BusyAfter: 5000, DebugWait: 300_000, MaxMemory: 256 << 20, MaxSource: lua.DefaultMaxSource,
+	return Limits{BusyAfter: 5000, DebugWait: 300_000, MaxMemory: 1 << 30, MaxSource: 64 << 20,
 		AsideAfter: DefaultAside, Versions: 10}
 }
 
@@ -152,6 +154,9 @@ func (r *Runtime) parse(body, chunk string, longest int) (*lua.Proto, error) {
 	r.state.SetMaxSource(longest)
 	defer r.state.SetMaxSource(r.Limits.MaxSource) // for loadstring
 	p, err := r.state.Load(body, chunk)
+	if errors.Is(err, lua.ErrTooLarge) {
+		return nil, fmt.Errorf("%w: it exceeds lua-max-script-size (%d bytes)", err, longest)
+	}
 	if err == nil && r.covering {
 		p.Cover()
 	}

@@ -131,9 +131,9 @@ func scripts(v *Values) []Parameter {
 			Summary: "Milliseconds after which a running script causes BUSY replies and can be killed."},
 		{Name: "script-max-runtime", Default: "0", Value: Int{To: &v.ScriptMaxRuntime},
 			Summary: "Milliseconds after which a script is stopped; 0 for never. An extension."},
-		{Name: "script-max-memory", Default: "256mb", Value: Int{To: &v.ScriptMaxMemory, Unit: Bytes},
+		{Name: "script-max-memory", Default: "1gb", Value: Int{To: &v.ScriptMaxMemory, Unit: Bytes},
 			Summary: "The memory that a script may add to the server's; 0 for any. An extension."},
-		{Name: "lua-max-script-size", Default: "1mb", Value: Int{To: &v.ScriptMaxSource, Min: 1, Unit: Bytes},
+		{Name: "lua-max-script-size", Default: "64mb", Value: Int{To: &v.ScriptMaxSource, Min: 1, Unit: Bytes},
 			Summary: "The longest source of a script or a library. An extension."},
 		{Name: "script-debug-timeout", Default: "300", Value: Int{To: &v.ScriptDebugTimeout, Max: maxInt32},
 			Summary: "Idle timeout of a debug session in seconds; 0 for none. An extension."},
@@ -145,7 +145,7 @@ func scripts(v *Values) []Parameter {
 			Summary: "The number of earlier versions retained per function library; 0 for none. An extension."},
 		{Name: "multi-rollback", Default: "no", Value: Bool{&v.MultiRollback},
 			Summary: "Rolls back a transaction when one of its commands fails. An extension."},
-		{Name: "max-unit-bytes", Default: "64mb", Value: Int{To: &v.MaxUnitBytes, Unit: Bytes},
+		{Name: "max-unit-bytes", Default: "1gb", Value: Int{To: &v.MaxUnitBytes, Unit: Bytes},
 			Summary: "Bytes that one command, script or transaction may write; 0 for any. An extension."},
 	}
 }

@@ -138,7 +138,8 @@ func TestScriptsStayWithinTheirLimit(t *testing.T) {
 		"on disk without rollback": {[]string{"--in-memory=false"}, bound + limit},
 	} {
 		t.Run(name, func(t *testing.T) {
-			addr := proctest.Start(t, bin, append(store.args, "--set", "maxmemory=1gb", "--set", fmt.Sprint("script-max-memory=", limit),
+			addr := proctest.Start(t, bin, append(store.args, "--set", "maxmemory=1gb", "--set", "max-unit-bytes=64mb",
+				"--set", fmt.Sprint("script-max-memory=", limit),
 				"--set", "busy-reply-threshold=5")...)
 			c := dial(t, addr)
 			fill(t, c)
