@@ -47,11 +47,16 @@ func (c *Counter) Feed(b []byte) (used, replies int, err error) {
 			if !c.nested && c.pending == 1 {
 				c.begin(line)
 			}
-			if n >= 0 && isBulk(line[0]) {
+			switch {
+			case n < 0:
+			case !isBulk(line[0]):
+				c.pending += int64(n)
+			case n <= len(b)-used-2 && string(b[used+n:used+n+2]) == "\r\n": // the whole body has arrived
+				used += n + 2
+			default:
 				c.body = int64(n) + 2
 				continue
 			}
-			c.pending += int64(max(n, 0))
 		}
 		c.pending--
 		if c.pending == 0 {
