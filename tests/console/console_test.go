@@ -117,7 +117,7 @@ func testViews(t *testing.T, browser context.Context, s *site) {
 		t.Error("the run has not written")
 	}
 	p.click("Profile lines")
-	p.sees("Stop measuring")
+	p.sees("Stop profiling")
 	p.press("\x1b") // leave the button
 	for _, view := range []struct{ keys, text string }{{"gu", "Expires in"}, {"gc", "runs alone"}, {"gs", "lock_acquire"},
 		{"gl", "evald-console"}, {"ga", "no password"}, {"gn", "15 minutes"}} {
@@ -193,7 +193,7 @@ func testKeys(t *testing.T, browser context.Context, s *site) {
 	s.do(t, "LPOP queue")
 	p.press("!")
 	p.click("Save")
-	p.sees("Somebody else has changed this")
+	p.sees("Another client has changed this")
 	get("b", "LINDEX", "queue", "0")
 	s.do(t, "LPUSH queue a")
 	for key, text := range map[string]string{"board": "the highest score first", "queue": "2 elements", "log": "the newest first"} {
@@ -248,7 +248,7 @@ func testFewRights(t *testing.T, browser context.Context, s *site) {
 		"SET product:1 apple", "SET salary:ann 5", "SET cart:1 pear", "ACL SETUSER default resetpass >strong")
 	p := newTab(t, browser)
 	p.open(s.url + "#/keys/0/product%3A1")
-	p.sees("Log in", "with its rights")
+	p.sees("Log in", "Its permissions apply")
 	login := func(user, password string) {
 		p.do(chromedp.Evaluate[chromedp.Void]("document.querySelector('[name=username]').select()"))
 		p.press(user + "\t")
@@ -268,10 +268,10 @@ func testFewRights(t *testing.T, browser context.Context, s *site) {
 	p.press("gl")
 	p.sees("NOPERM")
 	p.click("Log out")
-	p.sees("with its rights")
+	p.sees("Its permissions apply")
 	// This one may delete, but not RESTORE.
 	p.open(s.url + "#/keys/0/cart%3A1")
-	p.sees("with its rights")
+	p.sees("Its permissions apply")
 	login("clerk", "secret")
 	p.sees("pear")
 	p.click("Delete")
@@ -361,7 +361,7 @@ func testRestart(t *testing.T, browser context.Context, bin string) {
 	s.do(t, "SET k v")
 	p := newTab(t, browser)
 	p.open(s.url + "#/keys/0/k")
-	p.sees("Text of 1 B")
+	p.sees("String of 1 B")
 	args := []string{"--dir", t.TempDir(), "--set", "http-port=" + s.port}
 	s.Kill()
 	p.sees("The server is not responding")

@@ -50,7 +50,7 @@ export class Mutex {
       const got = await this.attempt(token, Math.max(end - performance.now(), GRACE), signal);
       if (got instanceof Lock) return got;
       const left = end - performance.now();
-      if (left <= 0) throw new TakenError(`${this.name} is held by another`);
+      if (left <= 0) throw new TakenError(`${this.name} is held by another owner`);
       await pause(Math.min(50 + Math.random() * 200, left, got < 0 ? Infinity : got), signal);
     }
   }
@@ -84,7 +84,7 @@ export class Mutex {
       const request = this.functions.lockAcquire({ lock, fence, token, ttl: this.ttl });
       const got = await within(request, Math.min(timeout, limit), silent, signal);
       if (!got.held) return got.ttl;
-      if (performance.now() - started >= valid) throw new LostError('the lock ran out');
+      if (performance.now() - started >= valid) throw new LostError('the lock expired');
       const extend = () => this.functions.lockExtend({ lock, token, ttl: this.ttl });
       return new Lock(got.fence, this.ttl, started, async () => (await extend()).outcome === 'extended', release);
     } catch (error) {
@@ -117,7 +117,7 @@ export class Lock {
 
   /** Ends when the lock is released, or lost: then its reason is a LostError. */
   get signal(): AbortSignal {
-    if (performance.now() >= this.until) this.end(new LostError('the lock ran out')); // busy work holds timers up
+    if (performance.now() >= this.until) this.end(new LostError('the lock expired')); // busy work holds timers up
     return this.ended.signal;
   }
 
@@ -148,9 +148,9 @@ export class Lock {
 
   private async renew(until: number): Promise<void> {
     const asked = performance.now();
-    if (asked >= until) return this.end(new LostError('the lock ran out'));
+    if (asked >= until) return this.end(new LostError('the lock expired'));
     // A server that does not answer must not keep the signal from ending in time.
-    const late = setTimeout(() => this.end(new LostError('the lock ran out')), until - asked);
+    const late = setTimeout(() => this.end(new LostError('the lock expired')), until - asked);
     late.unref();
     try {
       const held = await this.extend();

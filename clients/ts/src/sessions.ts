@@ -50,7 +50,7 @@ export class Sessions {
       policy,
       fields: Object.entries(fields).map(([name, value]) => ({ name, value })),
     });
-    if (r.outcome !== 'created') throw new TakenError(`no session was made: ${r.outcome}`);
+    if (r.outcome !== 'created') throw new TakenError(`session not created: ${r.outcome}`);
     return { token: `${tag}.${secret}`, id, version: r.version, fields, ttl: Math.min(idle, absolute), ended: r.ended };
   }
 
@@ -78,7 +78,7 @@ export class Sessions {
       nset: set.length,
       changes: [...set.flat(), String(remove.length), ...remove],
     });
-    if (r.outcome !== 'updated') throw new ConflictError(r.outcome === 'changed' ? 'the session was changed by another' : 'the session has ended');
+    if (r.outcome !== 'updated') throw new ConflictError(r.outcome === 'changed' ? 'the session was changed by another client' : 'the session has ended');
     const fields = { ...session.fields, ...Object.fromEntries(set) };
     for (const name of remove) delete fields[name];
     return { ...session, version: r.version, fields };

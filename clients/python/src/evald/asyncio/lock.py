@@ -54,11 +54,11 @@ class Lock:
         if self._lost:
             raise LostError(self._lost)
         if not self._ended.is_set() and not self.held:  # busy work holds the timer up
-            raise LostError("the lock ran out")
+            raise LostError("the lock expired")
 
     async def release(self) -> None:
         """Gives the lock back. Raises LostError if it was not held any more."""
-        lost = self._lost or ("" if self._ended.is_set() or self.held else "the lock ran out")
+        lost = self._lost or ("" if self._ended.is_set() or self.held else "the lock expired")
         self._end()
         if lost:
             with suppress(RedisError):  # the server may keep it a little longer
@@ -93,9 +93,9 @@ class Lock:
         """Counts the lock's time from before a request, so that it ends here no later than there."""
         self._until: float = since + self._ttl * VALIDITY
         left = self._until - time.monotonic()
-        self._timer = asyncio.get_running_loop().call_later(left, self._lose, "the lock ran out")
+        self._timer = asyncio.get_running_loop().call_later(left, self._lose, "the lock expired")
         if left <= 0:  # the answer took that long
-            self._lose("the lock ran out")
+            self._lose("the lock expired")
 
     async def _keep(self) -> None:
         wait = self._ttl / 3

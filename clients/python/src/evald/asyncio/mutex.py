@@ -47,7 +47,7 @@ class Mutex:
                 return got
             left = end - time.monotonic() * 1000
             if left <= 0:
-                raise TakenError(f"{self.name} is held by another")
+                raise TakenError(f"{self.name} is held by another owner")
             await pause(min(50 + random.random() * 200, left, math.inf if got < 0 else max(1, got)))
 
     async def _attempt(self, token: str, timeout: float = math.inf) -> Lock | int:
@@ -61,7 +61,7 @@ class Mutex:
                 ),
             )
             if got.held and time.monotonic() - started >= valid:
-                raise LostError("the lock ran out")
+                raise LostError("the lock expired")
         except BaseException:
             # The server may have taken it. If this fails, too, the time does it.
             self._flight.start(lambda: within(GRACE, lambda: self._release(token)))

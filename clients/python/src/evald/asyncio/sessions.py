@@ -36,7 +36,7 @@ class Sessions:
             fields=fields.items(),
         )
         if r.outcome != "created":
-            raise TakenError(f"no session was made: {r.outcome}")
+            raise TakenError(f"session not created: {r.outcome}")
         return Session(at.token, at.id, r.version, dict(fields), min(self._idle, self._absolute), tuple(r.ended))
 
     async def get(self, token: str, *, touch: bool = True) -> Session | None:
@@ -70,7 +70,7 @@ class Sessions:
         )
         if r.outcome != "updated":
             raise ConflictError(
-                "the session was changed by another" if r.outcome == "changed" else "the session has ended"
+                "the session was changed by another client" if r.outcome == "changed" else "the session has ended"
             )
         fields = {name: value for name, value in {**session.fields, **put}.items() if name not in remove}
         return session._replace(version=r.version, fields=fields)
