@@ -20,7 +20,7 @@ func ExampleRWMutex() {
 	})
 	fmt.Println(err)
 	// Output:
-	// taken by another
+	// held by another owner
 	// <nil>
 }
 
@@ -93,7 +93,7 @@ func ExampleStock() {
 	fmt.Println(sold, "sold", err)
 	// Output:
 	// 1 left <nil>
-	// taken by another
+	// held by another owner
 	// 2 sold <nil>
 }
 

@@ -119,7 +119,7 @@ func testViews(t *testing.T, browser context.Context, s *site) {
 	p.click("Profile lines")
 	p.sees("Stop profiling")
 	p.press("\x1b") // leave the button
-	for _, view := range []struct{ keys, text string }{{"gu", "Expires in"}, {"gc", "runs alone"}, {"gs", "lock_acquire"},
+	for _, view := range []struct{ keys, text string }{{"gu", "Expires in"}, {"gc", "standalone server"}, {"gs", "lock_acquire"},
 		{"gl", "evald-console"}, {"ga", "no password"}, {"gn", "15 minutes"}} {
 		p.press(view.keys)
 		p.sees(view.text)

@@ -36,7 +36,7 @@ async def test_a_task_is_cancelled(url):
 
 async def test_a_server_that_does_not_answer_keeps_no_lock(url):
     client, name = redis.asyncio.Redis.from_url(url), secrets.token_hex(6)
-    with pytest.raises(evald.LostError, match="the lock ran out"):
+    with pytest.raises(evald.LostError, match="the lock expired"):
         async with evald.asyncio.Evald(client).mutex(name, ttl=300).acquire():
             await client.execute_command("CLIENT PAUSE", 600)
             await asyncio.sleep(10)
