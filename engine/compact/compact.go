@@ -152,7 +152,14 @@ func Find(b []byte, off int, key []byte, skip int) int {
 }
 
 // Append adds s at the end.
-func Append(b, s []byte) []byte { it := itemOf(s); return splice(b, len(b), 0, &it) }
+func Append(b, s []byte) []byte {
+	if n := len(s); n > 0 && n < 64 && s[0] > '9' && len(b) > 0 && len(b)+n+2 <= cap(b) { // a short word that fits
+		addLen(b, 1)
+		return append(append(append(b, 0x80|byte(n)), s...), byte(n+1))
+	}
+	it := itemOf(s)
+	return splice(b, len(b), 0, &it)
+}
 
 // AppendInt adds v at the end.
 func AppendInt(b []byte, v int64) []byte { it := intItem(v); return splice(b, len(b), 0, &it) }

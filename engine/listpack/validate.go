@@ -19,6 +19,15 @@ func Validate(lp []byte) (count int, err error) {
 	end := len(lp) - 1
 	p := headerSize
 	for p < end {
+		n := 1 // most elements are small integers or short strings, with a back length of one byte
+		if lp[p] >= 0x80 {
+			n += int(lp[p] & 0x3F)
+		}
+		if lp[p] < 0xC0 && p+n < end && int(lp[p+n]) == n {
+			p += n + 1
+			count++
+			continue
+		}
 		n, ok := checkedSize(lp[p:end])
 		if !ok || n+backlenSize(n) > end-p {
 			return 0, ErrCorrupt
