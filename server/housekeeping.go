@@ -18,6 +18,7 @@ func (s *Server) cron() {
 	}
 	calls := stats.TotalCommands(s.table)
 	if s.preempt.depth == 0 && !s.env.Loading { // a running script confines the collector, and a load has its own pace
+		s.gc.Clustered = s.member.inCluster()
 		s.gc.Tick(calls, s.config.MaxMemory)
 	}
 	s.stats.CommandsRate.Sample(s.clock.Uptime, calls)

@@ -16,6 +16,10 @@ import (
 // collections then take much of the CPU time, the headroom grows. When the server has nothing to do, all
 // garbage is collected and its pages return to the system. GOGC in the environment switches the rules off.
 type Tuner struct {
+	// Clustered gives a node without maxmemory more headroom. An allocation beyond the headroom makes every goroutine that
+	// allocates wait for the end of the collection, the one that sends Raft heartbeats included.
+	Clustered bool
+
 	guest    bool // Options.Guest: the collector is not the server's to set
 	off      bool
 	percent  int
@@ -38,6 +42,7 @@ type Tuner struct {
 const (
 	tickSeconds     = 0.1
 	defaultHeadroom = 48 << 20
+	clusterHeadroom = 512 << 20 // at most
 	minHeadroom     = 8 << 20
 	maxPercent      = 1200 // percent
 	cpuWindow       = 0.5  // seconds over which the collector's share of the CPU time is measured
@@ -178,6 +183,9 @@ func (g *Tuner) Headroom() int64 { return int64(g.headroom) }
 // as for much.
 func (g *Tuner) measure(live, maxMemory uint64) {
 	most := max(defaultHeadroom, live/8)
+	if g.Clustered && maxMemory == 0 {
+		most = max(most, min(live, clusterHeadroom))
+	}
 	if container := uint64(g.container) / 4 * 3; live+most > container {
 		most = max(minHeadroom, live/32, container-min(container, live))
 	}
