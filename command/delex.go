@@ -16,7 +16,7 @@ func conditionals() []Spec {
 			Flags: Write | Fast, Keys: FirstArg(RW | Delete | VariableFlags),
 			Syntax:     "key [IFEQ value | IFNE value | IFDEQ digest | IFDNE digest]",
 			Summary:    "Conditionally removes the specified key based on value or hash digest comparison.",
-			Complexity: "O(1) for IFEQ/IFNE, O(N) for IFDEQ/IFDNE where N is the length of the string value."},
+			Complexity: "O(1), or O(N) for a value of N bytes if its digest is compared."},
 		{Name: "delifeq", Arity: 3, Since: "9.0.0", Do: delifeq,
 			Flags: Write | Fast, Keys: FirstArg(RM | Delete),
 			Syntax:     "key value",
@@ -25,8 +25,8 @@ func conditionals() []Spec {
 		{Name: "digest", Arity: 2, Since: "8.4.0", Do: digest,
 			Flags: ReadOnly | Fast, Keys: FirstArg(RO | Access),
 			Syntax:     "key",
-			Summary:    "Returns the XXH3 hash of a string value.",
-			Complexity: "O(N) where N is the length of the string value."},
+			Summary:    "Computes the digest of a string, by XXH3.",
+			Complexity: "O(N) for a value of N bytes."},
 	}
 }
 
