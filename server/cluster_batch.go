@@ -70,9 +70,6 @@ func (g *gathering) keeps(now int64, waiting int, idle bool) bool {
 func (s *Server) gathers() bool {
 	g := &s.commits.gathering
 	idle, waiting := g.waits && len(s.sockets.events) == 0, len(s.gate.held)
-	if s.gate.more { // some have not even got their replies
-		idle, waiting = false, 0
-	}
 	if !s.mayGather() {
 		g.waits = false
 		return false

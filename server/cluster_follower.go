@@ -73,7 +73,7 @@ func (s *Server) resign() bool {
 	}
 	clean := s.member.store.Resign()
 	s.opts.Log.Info("this node is no longer the leader")
-	for more := clean; more; more = s.gate.more {
+	if clean {
 		s.acknowledge()
 	}
 	for _, c := range append([]*conn(nil), s.clients.all...) {

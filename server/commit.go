@@ -131,3 +131,11 @@ func (s *Server) commitIfLarge() bool {
 	s.commit()
 	return true
 }
+
+// storeBacklog returns how many bytes of rows wait in the store's memory.
+func (s *Server) storeBacklog() int {
+	if s.commits.queue == nil {
+		return 0
+	}
+	return s.commits.queue.Queued()
+}

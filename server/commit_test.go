@@ -112,65 +112,12 @@ func TestNoInlineSyncBesideReaders(t *testing.T) {
 	}
 }
 
-// TestRepliesGoInBatchesBesideReaders drives the loop's own functions on the test's goroutine, in place of the loop.
-func TestRepliesGoInBatchesBesideReaders(t *testing.T) {
-	m := newMemoryStore()
-	s, err := New(Options{Addr: "none", Dir: t.TempDir(), OpenStore: func(string, string) (Store, error) { return m, nil },
-		Clock: func() int64 { return 1e15 }})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { s.closeAll() })
-	sent := func() {
-		for _, c := range s.clients.dirty {
-			c.flags &^= dirtyOut
-		}
-		s.clients.dirty = s.clients.dirty[:0]
-	}
-	for _, readers := range []bool{false, true} {
-		s.tick()
-		s.nextCron = s.clock.Uptime + cronInterval
-		s.gate.lastRead = s.clock.Uptime - readersGone
-		if readers {
-			s.gate.lastRead = s.clock.Uptime
-		}
-		const n = 2*ackBatch + 1
-		for range n {
-			c := s.newConn(-1)
-			c.in.Feed([]byte("*2\r\n$4\r\nINCR\r\n$1\r\nk\r\n"))
-			s.process(c)
-		}
-		sent()
-		s.commit()
-		<-m.commits
-		m.sync()
-		want := []int{n}
-		if readers {
-			want = []int{ackBatch, ackBatch, 1}
-		}
-		for i, w := range want {
-			sent()
-			s.acknowledge()
-			if len(s.clients.dirty) != w {
-				t.Errorf("readers %v, turn %d: %d replies go, not %d", readers, i, len(s.clients.dirty), w)
-			}
-			if last := i == len(want)-1; last != (s.timeout(0) > 0) {
-				t.Errorf("readers %v, turn %d: the loop would sleep for %d ms", readers, i, s.timeout(0))
-			}
-		}
-		sent()
-		if len(s.gate.held) > 0 {
-			t.Errorf("%d connections are still held", len(s.gate.held))
-		}
-	}
-}
-
-// TestTheEndSendsEveryReply: those of a last turn too that would go in batches.
+// TestTheEndSendsEveryReply: those of a last turn too.
 func TestTheEndSendsEveryReply(t *testing.T) {
 	s, m, _ := startOnDisk(t) // the clock stands: who has read is still there
 	newWire(t, s.Dial()).do("GET other")
 	var writers []*wire
-	for range 3 * ackBatch {
+	for range 24 {
 		w := newWire(t, s.Dial())
 		w.send("INCR k")
 		<-m.commits

@@ -160,7 +160,7 @@ func (c *conn) closeSocket() {
 func (s *Server) release(c *conn) {
 	s.forget(c)
 	if c.flags&isBulk != 0 {
-		s.bulk.drop(c)
+		s.sched.bulk.drop(c)
 	}
 	if c.secure != nil && c.secure.handshake != nil {
 		s.tls.handshakes.abandon(c.secure.handshake)

@@ -73,7 +73,7 @@ func (s *Server) receive(c *conn) {
 	switch {
 	case c.flags&(closed|hungUp) != 0: // by the same event, which said that it could be written to as well
 	case c.large():
-		s.receiveLater(c)
+		s.sched.throttle(c)
 	default:
 		s.receiveNow(c)
 	}
@@ -115,4 +115,28 @@ func (l *clients) received(c *conn, n int, err error) bool {
 	l.stats.BytesIn += uint64(n)
 	c.active = l.clock.Uptime
 	return true
+}
+
+// handleShort handles events until there was another turn beside one of the commands.
+func (s *Server) handleShort(events []poll.Event) {
+	for before := s.stats.Preemptions; len(events) > 0; {
+		n := s.receiveMany(events)
+		s.serveBatch() // first: handle may use the buffer in which the input lies
+		for _, ev := range events[:n] {
+			if s.stats.Preemptions != before {
+				return
+			}
+			s.handle(ev)
+		}
+		events = events[n:]
+	}
+}
+
+// receiveLarge receives more of a large command. If that completes it, it is committed at once, so that the scheduler counts
+// the time of encoding too.
+func (s *Server) receiveLarge(c *conn) {
+	s.receiveNow(c)
+	if s.ks.TurnBytes() >= largeCommand && s.busy.depth == 0 && !s.env.Loading {
+		s.commit()
+	}
 }

@@ -34,7 +34,7 @@ type clients struct {
 	byFD     []*conn
 	lastID   uint64
 	dirty    []*conn // with output to be sent
-	resumed  []*conn // whose buffered commands may run again: see sched_fairness.go
+	resumed  []*conn // whose buffered commands may run again: see sched.go
 	next     int     // the first in resumed that has not been taken from it in this turn
 	closing  []*conn // closed in this turn
 	cronLast int     // the index in all of the client that cronClients has looked at last

@@ -226,3 +226,22 @@ func (l *clients) flushAll() {
 
 // keepOutput is the largest output buffer that a connection keeps when it is empty.
 const keepOutput = 16 << 10
+
+// outputAhead is how much output a client may leave unread before its next command waits. The loop still receives from it,
+// because many clients send everything before they read, and the command runs anyway once input exceeds output. So a
+// client holds little more memory than it has sent, plus one reply.
+const outputAhead = 128 << 10
+
+// lags reports whether c has so much output left that its next command must wait.
+func (c *conn) lags() bool {
+	n := len(c.out.Buf) - c.sent
+	return n > outputAhead && n > c.in.Pending()
+}
+
+// caughtUp lets c continue if it has waited until it has taken replies.
+func (l *clients) caughtUp(c *conn) {
+	if c.flags&isLagging != 0 && !c.lags() {
+		c.flags &^= isLagging
+		l.resumeLater(c)
+	}
+}

@@ -34,8 +34,8 @@ type told struct{ monitor, log int }
 func (s *Server) process(c *conn) {
 	s.env.Mark = 0
 	defer s.containParser(c)
-	used := share{uptime: s.clock.UptimeNanos}
-	for c.flags&stopped == 0 && !s.mustYield(c) {
+	used := quantum{uptime: s.clock.UptimeNanos}
+	for c.flags&stopped == 0 && !s.sched.mustYield(c) {
 		if c.internal != nil && c.in.Pending() == 0 {
 			c.internal.feed(c)
 		}
@@ -53,7 +53,7 @@ func (s *Server) process(c *conn) {
 			break
 		}
 		s.execute(c, args)
-		if s.busy.depth == 0 && (s.commitIfLarge() || used.up(s)) && c.in.Pending() > 0 {
+		if s.busy.depth == 0 && (s.commitIfLarge() || used.up(&s.sched)) && c.in.Pending() > 0 {
 			s.clients.resumeLater(c) // after other clients
 			c.flags |= isSlow
 			break
@@ -307,4 +307,29 @@ func (s *Server) touched(db int, key []byte) {
 	}
 	s.watches.changed(db, key)
 	s.waits.changed(db, key)
+}
+
+// continueClient runs the command of c that had to wait, and those behind it.
+func (s *Server) continueClient(c *conn) {
+	if args := c.paused; args != nil {
+		if c.flags&waitsSlow != 0 && s.scripts.SlowMustWait() {
+			s.preempt.waits = append(s.preempt.waits, yielded{c, args})
+			return
+		}
+		if c.flags&commitsFirst != 0 {
+			s.commit()
+		}
+		c.paused, c.flags = nil, c.flags&^(isPaused|commitsFirst|waitsSlow) // a new pause stops it again
+		s.running.toldBefore, c.told = c.told, told{}
+		s.execute(c, args)
+		s.running.toldBefore = told{}
+	}
+	s.process(c)
+	if c.flags&(hungUp|closed) == hungUp {
+		c.takeBack(c.sent)
+		if c.flags&isResumed == 0 && c.flags&isLagging == 0 {
+			s.clients.close(c)
+		}
+		s.clients.caughtUp(c)
+	}
 }

@@ -15,7 +15,6 @@ type gate struct {
 	enabled bool    // the server has a store
 	durable uint64  // newest durable turn that the loop knows of
 	held    []*conn // the connections with held replies
-	more    bool    // replies of durable turns are left for the next turn of the loop
 
 	acked    int   // so many of the first connections in clients.dirty were acknowledged in this turn
 	lastRead int64 // uptime of the newest turn in which a client got a reply that waits for nothing
@@ -42,10 +41,6 @@ func (g *gate) hold(c *conn, from int, seq uint64) {
 	}
 }
 
-// ackBatch is how many connections are acknowledged in one turn while other clients read. Sending a reply takes longer
-// than running a command, and the readers wait for all replies that are sent before theirs.
-const ackBatch = 8
-
 // acknowledge lets the replies go whose turns have become durable.
 func (s *Server) acknowledge() {
 	g := &s.gate
@@ -53,27 +48,17 @@ func (s *Server) acknowledge() {
 		return
 	}
 	durable := s.store.Durable()
-	if durable == g.durable && !g.more {
+	if durable == g.durable {
 		return
 	}
 	if s.member.store != nil && durable >= s.commits.newest {
 		s.commits.gathering.end(s.clock.Now(), len(g.held))
 	}
-	left := len(g.held)
-	if s.gate.hasReaders() {
-		left = ackBatch
-	}
-	g.durable, g.more = durable, false
+	g.durable = durable
 	s.ks.Committed(durable)
 	kept := g.held[:0]
-	for i, c := range g.held {
-		if left == 0 {
-			g.more = true
-			kept = append(kept, g.held[i:]...)
-			break
-		}
+	for _, c := range g.held {
 		if c.acknowledge(durable) {
-			left--
 			s.clients.wrote(c)
 		}
 		if len(c.holds) > 0 && c.flags&closed == 0 {

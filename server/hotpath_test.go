@@ -29,7 +29,7 @@ func TestHotPathAllocs(t *testing.T) {
 			c.in.Feed(buf)
 			s.process(c)
 			for c.flags&isResumed != 0 { // the machine was busy with something else
-				s.resume()
+				s.sched.resume()
 			}
 			c.out.Buf = c.out.Buf[:0]
 			clear(s.clients.dirty)

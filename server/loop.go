@@ -65,11 +65,11 @@ func (s *Server) turn() bool {
 	s.advanceTransfer()
 	s.acknowledge()
 	s.takeInbox()
-	s.handleAll(s.sockets.events)
+	s.sched.serve(s.sockets.events)
 	s.waits.expire()
 	s.cron()
-	s.resume()
-	s.serveBulk()
+	s.sched.resume()
+	s.sched.serveBulk()
 	s.expire()
 	s.evict()
 	s.walkKeys()
@@ -128,13 +128,13 @@ func (s *Server) timeout(since int64) int {
 	if at := s.ks.NextExpire(); at != 0 && s.ks.ActiveExpire && !s.ks.ExpirePaused && s.member.leads {
 		next = min(next, max(s.clock.Uptime+at+1-s.clock.Millis, s.expireAgain))
 	}
-	if len(s.bulk.list) > 0 {
-		next = min(next, (s.bulk.at()+999_999)/1e6)
+	if len(s.sched.bulk.list) > 0 {
+		next = min(next, (s.sched.bulk.at()+999_999)/1e6)
 	}
 	if s.paused.until != 0 {
 		next = min(next, s.paused.until)
 	}
-	if len(s.clients.resumed) > 0 || s.gate.more || s.big != nil || s.member.rest || s.commits.gathering.waits || s.ks.Compacting() {
+	if len(s.clients.resumed) > 0 || s.big != nil || s.member.rest || s.commits.gathering.waits || s.ks.Compacting() {
 		return 0
 	}
 	if s.ks.TurnTouched() { // gathers has left the turn open

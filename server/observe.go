@@ -38,10 +38,7 @@ func (s *Server) afterCall(x *command.Ctx, nanos int64) {
 		c = s.running.client
 	}
 	if c != nil && x.Mode&(command.InMulti|command.InScript) == 0 {
-		c.noteLong(nanos)
-		if nanos < longCommand && c.flags&isBulk == 0 {
-			s.bulk.others = s.clock.UptimeNanos
-		}
+		s.sched.classify(c, nanos)
 	}
 	if c != nil && c.tracking != nil {
 		s.tracked.recordRead(c, x)

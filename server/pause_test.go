@@ -102,7 +102,7 @@ func TestPauseAtAnyCommand(t *testing.T) {
 			if rng.IntN(3) == 0 {
 				p.tick()
 				p.waits.expire()
-				p.resume()
+				p.sched.resume()
 				p.expire()
 			}
 		}
@@ -113,7 +113,7 @@ func TestPauseAtAnyCommand(t *testing.T) {
 		for len(p.clients.resumed) > 0 || p.paused.until != 0 || len(p.waits.timers) > 0 {
 			p.tick()
 			p.waits.expire()
-			p.resume()
+			p.sched.resume()
 		}
 		for _, c := range clients {
 			if c.flags&stopped != 0 || c.paused != nil {
@@ -131,7 +131,7 @@ func TestPausedCommandComesFirst(t *testing.T) {
 	p.send(writer, "SET k v")
 	p.send(other, "CLIENT UNPAUSE")
 	p.send(writer, "GET k")
-	p.resume()
+	p.sched.resume()
 	if got := p.replies(writer); got != "+OK\r\n$1\r\nv\r\n" {
 		t.Errorf("%q", got)
 	}

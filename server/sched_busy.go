@@ -24,6 +24,7 @@ var errStopped = errors.New("the server is shutting down")
 // cpuYield is how long, in ns, the loop rests after it has served a client from inside a script, unless the client sends
 // something. Without the rest, the script and Go's garbage collector can hold two CPUs for whole time slices of the
 // system, some milliseconds each. A client on the same machine would wait that long before it can read its reply.
+// make script-kill shows it in the longest waits.
 const cpuYield = 50_000
 
 // yieldCPU leaves the CPU to other processes for that long.
@@ -59,9 +60,6 @@ func (s *Server) pollWhileLoading() error {
 }
 
 func (s *Server) restrictedTurn(wait int) error {
-	if s.gate.more {
-		wait = 0
-	}
 	events, err := s.sockets.poll.Wait(s.busy.events[:0], wait)
 	if err != nil {
 		return err
@@ -75,7 +73,7 @@ func (s *Server) restrictedTurn(wait int) error {
 			break // the poller names the others again when the session has ended: they need not be refused
 		}
 	}
-	s.serveBulk()
+	s.sched.serveBulk()
 	s.sendReplies()
 	if s.ending.quit.Load() != nil {
 		s.stopRequested()

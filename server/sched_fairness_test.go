@@ -33,7 +33,7 @@ func TestLongPipelineLetsOthersIn(t *testing.T) {
 		}
 		last = n
 		p.tick()
-		p.resume()
+		p.sched.resume()
 	}
 	if turns < 20 {
 		t.Errorf("%d turns for commands of 50 ms", turns)

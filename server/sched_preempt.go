@@ -19,7 +19,6 @@ type preemption struct {
 	levels []*level // the loops' buffers, one for each script that is preempted
 	depth  int      // so many scripts are preempted
 	turned int64    // when the last such turn was, ns
-	served bool     // the last one has served clients, and there was no pause without any since
 	waits  []yielded
 	blocks []*wait // blocking commands whose keys have changed, but that need others of a script
 }
@@ -111,11 +110,6 @@ func (s *Server) othersWait(wait int, short bool) bool {
 		wait = min(wait, s.timeout(s.clock.Since()))
 	}
 	l.events, _ = s.sockets.poll.Wait(l.events[:0], wait)
-	if len(l.events) == 0 && s.preempt.served && !short {
-		s.yieldCPU() // those who were served last may have had no CPU since
-		l.events, _ = s.sockets.poll.Wait(l.events, 0)
-	}
-	s.preempt.served = false
 	kept := l.events[:0]
 	for _, ev := range l.events {
 		if c := s.clients.at(ev.FD); c == nil || !c.executing() && !(short && c.flags&isSlow != 0) || s.busy.console.of(c) {
@@ -179,12 +173,12 @@ func (s *Server) nestedTurn() {
 	s.acknowledge()
 	s.takeInbox()
 	s.serveBatch()
-	s.handleAll(l.events)
+	s.sched.serve(l.events)
 	s.waits.expire()
 	s.cron()
 	s.refuseOverdue()
-	s.resume()
-	s.serveBulk()
+	s.sched.resume()
+	s.sched.serveBulk()
 	s.expire()
 	s.evict()
 	s.commitTurn()
@@ -197,7 +191,7 @@ func (s *Server) nestedTurn() {
 	s.preempt.depth--
 	l.client.flags &^= isPreempted
 	l.client, l.ctx, l.running, l.pushes, l.buf = nil, command.Ctx{}, running{}, pushes{}, nil
-	s.preempt.turned, s.preempt.served = s.env.Nanotime(), len(l.events) > 0
+	s.preempt.turned = s.env.Nanotime()
 	s.running.away += s.preempt.turned - began
 	if s.ending.stopped { // what the script has changed is dropped; everything else is committed
 		s.ending.abandoned = true

@@ -36,8 +36,8 @@ func TestShortCommandsRunFirst(t *testing.T) {
 			for len(ready) < 2 {
 				ready, _ = s.sockets.poll.Wait(ready[:0], 1000)
 			}
-			s.owed = tt.owed
-			s.handleAll(ready)
+			s.sched.owed = tt.owed
+			s.sched.serve(ready)
 		})
 		long.read()
 		short.read()
@@ -70,7 +70,7 @@ func TestLongCommandsTakeTurns(t *testing.T) {
 				c.flags |= isSlow
 				ready[i].FD = c.fd
 			}
-			s.handleAll(ready)
+			s.sched.serve(ready)
 		}
 	})
 	busy.read()
@@ -84,7 +84,7 @@ func TestShortFirst(t *testing.T) {
 	s := &Server{}
 	s.clients.byFD = []*conn{{flags: isSlow}, {}, nil, {flags: isSlow}, {}, {flags: isSlow}}
 	events := []poll.Event{{FD: 0}, {FD: 1}, {FD: 2}, {FD: 3}, {FD: 9}, {FD: 4}, {FD: 5}} // 2 and 9 are no clients
-	short := s.shortFirst(events)
+	short := s.sched.shortFirst(events)
 	var order []int
 	for _, ev := range events {
 		order = append(order, ev.FD)
@@ -103,7 +103,7 @@ func TestConnectionsAreAcceptedInPortions(t *testing.T) {
 			dialNet(t, s.Addr())
 		}
 		ready, _ := s.sockets.poll.Wait(nil, 1000)
-		s.handleAll(ready)
+		s.sched.serve(ready)
 		if n := len(s.clients.all) - 1; n == 0 || n > maxAccepts {
 			t.Errorf("%d connections were accepted in one turn", n)
 		}

@@ -11,7 +11,6 @@ import "slices"
 const (
 	largeCommand = 256 << 10
 	bulkShare    = 4          // large commands get one part of so many
-	bulkMany     = 100        // or every second one if more clients wait: else there could be ever more of them
 	bulkPressed  = 32         // or one of so many while clients are evicted: the limit keeps them from gathering
 	bulkCalm     = 10_000     // ms after the last eviction until which that holds
 	bulkAhead    = 20_000_000 // ns by which they may begin too early
@@ -23,30 +22,22 @@ const (
 
 // bulk are the clients whose large commands arrive.
 type bulk struct {
-	list   []*conn // the poller does not watch them
-	had    int     // bytes that the first one has sent since it is the first
-	next   int64   // uptime in ns from which on the first one may continue
-	others int64   // uptime in ns at which another client's command ran
-	rest   int64   // uptime in ns until which the store needs rest
-	calm   int64   // uptime in ms from which on clients have not been evicted for long enough
-}
-
-// QueueStore is a Store that tells how many bytes of rows wait in memory.
-type QueueStore interface {
-	Store
-	// Queued returns how many there are. Any goroutine may call it.
-	Queued() int
+	list    []*conn // the poller does not watch them
+	had     int     // bytes that the first one has sent since it is the first
+	next    int64   // uptime in ns from which on the first one may continue
+	others  int64   // uptime in ns at which another client's command ran
+	backoff int64   // uptime in ns until which the store catches up
 }
 
 // large reports whether a large command of c is arriving.
 func (c *conn) large() bool { return c.in.Pending() > 0 && c.in.Expected() >= largeCommand }
 
-// receiveLater puts c on the list.
-func (s *Server) receiveLater(c *conn) {
+// throttle puts c on the list.
+func (sc *scheduler) throttle(c *conn) {
 	if c.flags&isBulk == 0 {
 		c.flags |= isBulk
-		s.bulk.list = append(s.bulk.list, c)
-		s.clients.watchSocket(c)
+		sc.bulk.list = append(sc.bulk.list, c)
+		sc.clients.watchSocket(c)
 	}
 }
 
@@ -61,59 +52,46 @@ func (b *bulk) drop(c *conn) {
 }
 
 // at returns when the first one may continue.
-func (b *bulk) at() int64 { return max(b.rest, min(b.next, b.others+bulkAlone)) }
-
-// share returns of how many parts of the time large commands get one.
-func (b *bulk) share(uptime int64) int64 {
-	switch {
-	case uptime < b.calm:
-		return bulkPressed
-	case len(b.list) > bulkMany:
-		return 2
-	}
-	return bulkShare
-}
+func (b *bulk) at() int64 { return max(b.backoff, min(b.next, b.others+bulkAlone)) }
 
 // serveBulk continues with large commands if it is time.
-func (s *Server) serveBulk() {
-	b := &s.bulk
+func (sc *scheduler) serveBulk() {
+	b := &sc.bulk
 	if len(b.list) == 0 {
 		return
 	}
-	s.clients.evict() // what they have announced may be too much
-	if at := s.clients.lastEviction; at != 0 {
-		b.calm = at + bulkCalm
+	sc.clients.evict() // what they have announced may be too much
+	share := int64(bulkShare)
+	if at := sc.clients.lastEviction; at != 0 && sc.clock.Uptime < at+bulkCalm {
+		share = bulkPressed
 	}
-	for began := s.clock.Now(); len(b.list) > 0; {
-		now := s.clock.Now()
+	for began := sc.clock.Now(); len(b.list) > 0; {
+		now := sc.clock.Now()
 		if now < b.at() || now > began+longCommand {
 			return
 		}
-		if q := s.commits.queue; q != nil && q.Queued() > maxQueued {
-			b.rest = now + 1_000_000
+		if sc.work.storeBacklog() > maxQueued {
+			b.backoff = now + 1_000_000
 			return
 		}
 		c := b.list[0]
 		b.list = slices.Delete(b.list, 0, 1)
-		s.serveLarge(c)
-		if s.ks.TurnBytes() >= largeCommand && s.busy.depth == 0 && !s.env.Loading {
-			s.commit() // now, since the time counts
-		}
-		end := s.clock.Now()
-		b.next = max(b.next, end-bulkAhead) + b.share(s.clock.Uptime)*min(end-now, bulkStep)
+		sc.serveLarge(c)
+		end := sc.clock.Now()
+		b.next = max(b.next, end-bulkAhead) + share*min(end-now, bulkStep)
 	}
 }
 
 // serveLarge receives more of a large command, or runs it.
-func (s *Server) serveLarge(c *conn) {
-	b, before := &s.bulk, c.received
-	s.receiveNow(c)
+func (sc *scheduler) serveLarge(c *conn) {
+	b, before := &sc.bulk, c.received
+	sc.work.receiveLarge(c)
 	b.had += int(c.received - before)
 	switch {
 	case c.flags&closed != 0:
 	case c.received == before || !c.large() || c.flags&isBulk == 0: // the poller tells when there is more
 		c.flags &^= isBulk
-		s.clients.watchSocket(c)
+		sc.clients.watchSocket(c)
 	case b.had < bulkBytes:
 		b.list = slices.Insert(b.list, 0, c)
 		return

@@ -21,7 +21,7 @@ func crowded(s *Server, long time.Duration) (next int64) {
 	s.Do(func() {
 		now := s.clock.Now()
 		next = now + int64(long)
-		s.bulk.others, s.bulk.next = now+int64(time.Hour), next
+		s.sched.bulk.others, s.sched.bulk.next = now+int64(time.Hour), next
 	})
 	return next
 }
@@ -30,7 +30,7 @@ func crowded(s *Server, long time.Duration) (next int64) {
 func awaitLarge(t *testing.T, s *Server, n int) {
 	t.Helper()
 	for waiting, end := 0, time.Now().Add(20*time.Second); waiting < n; {
-		if s.Do(func() { waiting = len(s.bulk.list) }); time.Now().After(end) {
+		if s.Do(func() { waiting = len(s.sched.bulk.list) }); time.Now().After(end) {
 			t.Fatalf("%d of %d large commands wait", waiting, n)
 		}
 	}
@@ -73,7 +73,7 @@ func TestLargeCommandsWait(t *testing.T) {
 		t.Errorf("STRLEN k: %s", got)
 	}
 	s.Do(func() {
-		if s.bulk.next <= next {
+		if s.sched.bulk.next <= next {
 			t.Error("it has used up nothing of its share")
 		}
 	})
@@ -83,7 +83,7 @@ func TestLargeCommandsWait(t *testing.T) {
 func TestLargeCommandsAlone(t *testing.T) {
 	s := startServer(t, func(o *Options) { o.Addr = "127.0.0.1:0" })
 	large := newWire(t, dialNet(t, s.Addr()))
-	s.Do(func() { s.bulk.next = s.clock.Now() + int64(time.Hour) })
+	s.Do(func() { s.sched.bulk.next = s.clock.Now() + int64(time.Hour) })
 	for range 3 {
 		if _, err := large.conn.Write([]byte(largeSet("k", 1<<20))); err != nil {
 			t.Fatal(err)
@@ -110,7 +110,7 @@ func TestLargeCommandsOneAfterTheOther(t *testing.T) {
 		if n := inMemory(s); n > 1 {
 			t.Fatalf("%d large commands are in memory", n)
 		}
-		s.Do(func() { done, s.bulk.next = s.ks.DB(0).Len(), 0 })
+		s.Do(func() { done, s.sched.bulk.next = s.ks.DB(0).Len(), 0 })
 	}
 	for _, c := range clients {
 		if got := c.read(); got != "OK" {
@@ -129,7 +129,7 @@ func TestLargeCommandThatTakesLong(t *testing.T) {
 		t.Fatal(got)
 	}
 	s.Do(func() {
-		if rest := s.bulk.next - s.clock.Now(); rest > bulkShare*bulkStep {
+		if rest := s.sched.bulk.next - s.clock.Now(); rest > bulkShare*bulkStep {
 			t.Errorf("large commands rest for %v", time.Duration(rest))
 		}
 	})
@@ -147,22 +147,10 @@ func TestLargeCommandOfAClientThatIsClosed(t *testing.T) {
 		t.Fatal(got)
 	}
 	s.Do(func() {
-		if len(s.bulk.list) != 0 {
+		if len(s.sched.bulk.list) != 0 {
 			t.Error("it is still on the list")
 		}
 	})
-}
-
-// TestShareOfManyLargeCommands: whoever sends faster than a quarter of the time allows must not fill the server with connections.
-// While clients are evicted, they cannot.
-func TestShareOfManyLargeCommands(t *testing.T) {
-	few, many := bulk{list: make([]*conn, bulkMany)}, bulk{list: make([]*conn, bulkMany+1)}
-	if few.share(0) <= many.share(0) {
-		t.Errorf("one part of %d for few, of %d for many", few.share(0), many.share(0))
-	}
-	if many.calm = 100; many.share(99) <= few.share(99) || many.share(100) > few.share(100) {
-		t.Errorf("one part of %d for many while clients are evicted, of %d afterwards", many.share(99), many.share(100))
-	}
 }
 
 // TestLargeCommandsWhileAScriptIsBusy: they are refused as small ones are, and do not wait for its end.
@@ -196,12 +184,12 @@ func TestLargeCommandOfAClientThatHasGone(t *testing.T) {
 		c.in.Keep()
 		s.clients.resumeLater(c)
 		s.receive(c)
-		if len(s.bulk.list) != 1 {
+		if len(s.sched.bulk.list) != 1 {
 			t.Error("it does not wait")
 		}
 		s.clients.hangUp(c)
-		s.bulk.list = nil
-		s.serveLarge(c)
+		s.sched.bulk.list = nil
+		s.sched.serveLarge(c)
 	})
 }
 

@@ -46,13 +46,12 @@ type Server struct {
 	sockets   sockets // the poller and what it watches
 	listeners listen.Set
 	batch     readBatch
-	owed      int64 // ns that the next turn gives to long commands, see sched_priority.go
-	lastLong  int   // the descriptor of the client that had such a turn last
 	tls       encryption
 	clients   clients
 	inbox     inbox // work that other goroutines leave for the loop
 	running   running
 	busy      busy
+	sched     scheduler
 	preempt   preemption
 	paused    pauser // CLIENT PAUSE
 	ending    ending
@@ -62,7 +61,6 @@ type Server struct {
 	router    router
 	acks      replicaAcks
 	sentinel  *sentinel // nil: the port is closed
-	bulk      bulk      // large commands
 	commits   commits   // how turns become durable
 	gate      gate      // replies that wait for a commit
 	diskError error     // why the store takes no writes, or nil
@@ -407,7 +405,7 @@ func (s *Server) closeAll() error {
 		}
 	}
 	if s.store != nil {
-		for ok := s.store.Sync() == nil; ok; ok = s.gate.more {
+		if s.store.Sync() == nil {
 			s.acknowledge()
 			s.sendReplies()
 		}

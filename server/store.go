@@ -57,3 +57,10 @@ type InlineStore interface {
 	// Only if maySync is true, write may wait for a sync.
 	CommitInline(seq uint64, maySync bool) (write func())
 }
+
+// QueueStore is a Store that tells how many bytes of rows wait in memory.
+type QueueStore interface {
+	Store
+	// Queued returns how many there are. Any goroutine may call it.
+	Queued() int
+}

@@ -9,8 +9,8 @@ import (
 	"github.com/evald/evald/server/internal/stats"
 )
 
-// wire connects the subsystems. None of them knows the Server: each gets what it uses here, so this function is their
-// dependency graph. The configuration and the keyspace must exist.
+// wire connects the subsystems. Each gets here what it uses, and calls back only through the functions or the interface
+// given to it, so this is their dependency graph. The configuration and the keyspace must exist.
 func (s *Server) wire() {
 	cfg, clk, log, ks := s.config, &s.clock, s.opts.Log, s.ks
 	s.slow = stats.SlowLog{Config: cfg, Clock: clk}
@@ -28,7 +28,8 @@ func (s *Server) wire() {
 		active:     cmp.Or(s.opts.Certificates, new(certs.InForce)),
 		handshakes: handshakes{maxComputing: max(1, runtime.NumCPU()/2)}}
 
-	// Commands that wait.
+	// Scheduling, and commands that wait.
+	s.sched = scheduler{work: s, clock: clk, env: &s.env, stats: &s.stats, clients: &s.clients, busy: &s.busy}
 	s.paused = pauser{clock: clk, ks: ks, clients: &s.clients, specs: &s.specs}
 	s.waits = waits{clock: clk, stats: &s.stats, clients: &s.clients, inbox: &s.inbox, byKey: map[string][]*wait{},
 		isReady: map[string]bool{}}

@@ -50,6 +50,7 @@ func TestScheduler(t *testing.T) {
 		{name: "1ms-scripts", clients: 50, pipeline: 1, script: time.Millisecond},
 		{name: "6ms-scripts", clients: 50, pipeline: 1, script: 6 * time.Millisecond},
 		{name: "4MB-writes", clients: 20, pipeline: 1, value: 4 << 20, durable: true},
+		{name: "300KB-writes", clients: 200, pipeline: 1, value: 300 << 10, durable: true},
 		{name: "small-writes", clients: 50, pipeline: 1, value: 16, durable: true},
 	} {
 		if !regexp.MustCompile(*loads).MatchString(l.name) {

@@ -106,7 +106,10 @@ func (s *server) files(t *testing.T) int {
 	if err != nil {
 		t.Skip("the system does not tell which files a process has open: ", err)
 	}
-	return len(list)
+	return len(slices.DeleteFunc(list, func(e os.DirEntry) bool { // the number of tables grows with the data
+		target, _ := os.Readlink(fmt.Sprintf("/proc/%d/fd/%s", s.pid, e.Name()))
+		return strings.HasSuffix(target, ".sst")
+	}))
 }
 
 // TestSoak lets honest clients work alone, and then beside hostile ones.
@@ -131,7 +134,7 @@ func TestSoak(t *testing.T) {
 			t.Fatal("connections of hostile clients are left")
 		}
 	}
-	if n := s.files(t); n > files+20 { // tables of the store come and go
+	if n := s.files(t); n > files+10 { // WAL files come and go
 		t.Errorf("%d files are open, %d were before the hostile clients came", n, files)
 	}
 	if n := s.goroutines(t); n > goroutines+10 {
