@@ -1,6 +1,9 @@
 package server
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 // TestScriptLimitsFollowTheirParameters: CONFIG SET of each alone changes what scripts get.
 func TestScriptLimitsFollowTheirParameters(t *testing.T) {
@@ -15,5 +18,13 @@ func TestScriptLimitsFollowTheirParameters(t *testing.T) {
 		if s.scripts.Limits == before {
 			t.Errorf("%s has no effect", name)
 		}
+	}
+}
+
+func TestOverlongStringRollsBack(t *testing.T) {
+	w := newWire(t, startServer(t, nil).Dial())
+	got := w.do(`EVAL "redis.call('set', 'w', 1) pcall(string.rep, 'x', 2e9)" 0`)
+	if !strings.Contains(got, "script-max-memory") || w.do("EXISTS w") != "0" {
+		t.Errorf("%s, and EXISTS w is %s", got, w.do("EXISTS w"))
 	}
 }

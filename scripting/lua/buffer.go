@@ -3,9 +3,9 @@ package lua
 // A byte buffer for library functions that build strings. It is reused between calls, and charged to the byte
 // budget before it grows.
 
-// maxString is the length in bytes of the longest string that the library makes. It is also that of Redis's
-// longest value.
-const maxString = 512 << 20
+// maxString is the length in bytes of the longest string that the library makes. A longer one stops the run
+// as the memory limit does.
+const maxString = 1<<30 - 1
 
 // buffer collects bytes. A caller may also append to b directly, up to the room that it has asked for.
 type buffer struct {
@@ -37,7 +37,7 @@ func (b *buffer) grow(n int) {
 }
 
 // tooLong raises PUC's error of an allocation that failed.
-func tooLong(c *Call) { c.Throw(c.NewText("not enough memory")) }
+func tooLong(c *Call) { c.s.stop(ErrMemory) }
 
 func (b *buffer) addByte(c byte) {
 	b.room(1)
