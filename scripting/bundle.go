@@ -18,6 +18,8 @@ import (
 type Bundle struct {
 	Scripts   []string
 	Libraries []BundledLibrary
+	// Former maps the SHA1s that scripts had in earlier releases to their present ones.
+	Former map[string]string
 }
 
 // BundledLibrary is a library with its functions.
@@ -38,6 +40,7 @@ type bundled struct {
 	scripts   map[string]*script   // by SHA1
 	functions map[string]*function // by lower-case name
 	libraries []*library
+	former    map[string]string
 }
 
 // SetBundle installs the bundle. Call it once, before the first command. read is called when something first needs the bundle.
@@ -53,7 +56,7 @@ func (r *Runtime) bundle() *bundled {
 func (r *Runtime) readBundle() {
 	b := r.unread()
 	r.unread = nil
-	r.bundled = bundled{scripts: map[string]*script{}, functions: map[string]*function{}}
+	r.bundled = bundled{scripts: map[string]*script{}, functions: map[string]*function{}, former: b.Former}
 	for _, src := range b.Scripts {
 		var sha [2 * sha1.Size]byte
 		shaOf(&sha, []byte(src))
@@ -87,7 +90,11 @@ func (r *Runtime) script(sha []byte) *script {
 		}
 		low[i] = c
 	}
-	return r.bundle().scripts[string(low[:])]
+	b := r.bundle()
+	if s := b.scripts[string(low[:])]; s != nil {
+		return s
+	}
+	return b.scripts[b.former[string(low[:])]]
 }
 
 // openScript compiles a bundled script that runs for the first time.

@@ -2,7 +2,9 @@ package server
 
 import (
 	"context"
+	_ "embed"
 	"log/slog"
+	"strings"
 	"sync"
 
 	"github.com/evald/evald/command"
@@ -44,18 +46,29 @@ func (s *Server) openScripting() {
 	s.scripts.SetBundle(read)
 }
 
+// releasedScripts has a line with SHA1 and name for each bundled script of earlier releases. Programs call these by EVALSHA
+// without ever loading them.
+//
+//go:embed released_scripts.txt
+var releasedScripts string
+
 // bundle returns the pattern library. Each area of it is a function library. Each function is also a
 // script, which clients call by its SHA1.
 func bundle() scripting.Bundle {
-	var b scripting.Bundle
+	b, current := scripting.Bundle{Former: map[string]string{}}, map[string]string{}
 	for _, lib := range scripts.Libraries() {
 		version := scripting.BundledFunction{Name: lib.Name + "_version", Flags: []string{"no-writes"}}
 		l := scripting.BundledLibrary{Source: lib.Exporting(), Functions: []scripting.BundledFunction{version}}
 		for _, f := range lib.Functions {
 			l.Functions = append(l.Functions, scripting.BundledFunction{Name: f.Name, Flags: f.Flags})
 			b.Scripts = append(b.Scripts, f.Script)
+			current[f.Name] = f.SHA1
 		}
 		b.Libraries = append(b.Libraries, l)
+	}
+	for line := range strings.Lines(releasedScripts) {
+		sha, name, _ := strings.Cut(strings.TrimSpace(line), " ")
+		b.Former[sha] = current[name]
 	}
 	return b
 }
