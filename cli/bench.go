@@ -4,6 +4,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -54,8 +55,8 @@ func benchFlags() []cli.Flag {
 		repeatable("args", "space-separated argument `TEMPLATES` for the Lua file or function"),
 		repeatable("command", "send `'[WEIGHT] COMMAND ARG...'`; repeat for a mix; EVAL accepts a .lua file name"),
 		repeatable("library", "load the function library in `FILE` for the run; repeatable"),
-		&cli.StringFlag{Name: "setup", Usage: "run the Lua script in `FILE` before each round"},
-		&cli.StringFlag{Name: "teardown", Usage: "run the Lua script in `FILE` after the run"},
+		repeatable("setup", "run the Lua script in `FILE` before each round"),
+		repeatable("teardown", "run the Lua script in `FILE` after the run"),
 		&cli.StringFlag{Name: "pattern", Usage: "comma-separated `NAMES` of bundled functions or libraries, or all " +
 			"(defaults to 4 clients, pipeline 64, 20000 requests)"},
 		&cli.BoolFlag{Name: "evalsha", Usage: "call the --pattern functions with EVALSHA instead of FCALL"},
@@ -141,7 +142,7 @@ func (a *App) benchServers(c *cli.Context, o *bench.Options) error {
 			e.user, e.password, e.fromVariable = servers[0].user, servers[0].password, servers[0].fromVariable
 		}
 		o.Addrs = append(o.Addrs, e.addr)
-		dial[e.addr] = e.open
+		dial[e.addr] = e.openDatabase
 	}
 	o.Dial = func(ctx context.Context, addr string) (net.Conn, error) { return dial[addr](ctx) }
 	return nil
@@ -153,6 +154,9 @@ func benchOptions(c *cli.Context) (o bench.Options, err error) {
 		if c.IsSet(pair[0]) && c.IsSet(pair[1]) && c.String(pair[1]) != "" {
 			return o, fmt.Errorf("--%s and --%s are mutually exclusive", pair[0], pair[1])
 		}
+	}
+	if len(repeated(c, "setup")) > 1 || len(repeated(c, "teardown")) > 1 {
+		return o, errors.New("--setup and --teardown take one file each")
 	}
 	o = bench.Options{Warmup: c.Bool("warmup"), Keep: c.Bool("keep"), Seed: c.Uint64("seed"), EvalSHA: c.Bool("evalsha"),
 		Duration: c.Duration("duration"), Timeout: c.Duration("timeout")}

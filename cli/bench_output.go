@@ -92,7 +92,7 @@ func checkReportPaths(c *cli.Context) error {
 	return nil
 }
 
-// write produces every report, even if a check fails.
+// write produces the reports, even if a threshold is exceeded.
 func (b benchOutput) write(a *App, r *bench.Report) error {
 	verdicts, err := benchreport.Check(r, b.baseline, b.thresholds)
 	write, notes := r.WriteText, a.Out
@@ -106,7 +106,7 @@ func (b benchOutput) write(a *App, r *bench.Report) error {
 	for _, v := range verdicts {
 		fmt.Fprintln(notes, v)
 	}
-	if b.save != "" {
+	if b.save != "" && b.checkErrors(r) == nil { // timings of error replies are no baseline
 		err = errors.Join(err, files.Replace(b.save, func(f *os.File) error { return r.WriteJSON(f) }))
 	}
 	if b.html != "" {

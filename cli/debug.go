@@ -65,7 +65,7 @@ func (a *App) debug(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	conn, err := e.open(c.Context)
+	conn, err := e.openDatabase(c.Context)
 	if err != nil {
 		return err
 	}

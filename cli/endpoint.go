@@ -169,6 +169,19 @@ func (e endpoint) open(ctx context.Context) (net.Conn, error) {
 	return conn, nil
 }
 
+// openDatabase is open, and selects the database that the URL names.
+func (e endpoint) openDatabase(ctx context.Context) (net.Conn, error) {
+	conn, err := e.open(ctx)
+	if err != nil || e.db <= 0 {
+		return conn, err
+	}
+	if _, err := respclient.New(conn).Do("SELECT", strconv.Itoa(e.db)); err != nil {
+		conn.Close()
+		return nil, fmt.Errorf("select database %d on %s: %w", e.db, e.addr, err)
+	}
+	return conn, nil
+}
+
 // connect returns a connection that is not logged in yet.
 func (e endpoint) connect(ctx context.Context) (net.Conn, error) {
 	network, address := respclient.Network(e.addr)
