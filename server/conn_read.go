@@ -140,3 +140,15 @@ func (s *Server) receiveLarge(c *conn) {
 		s.commit()
 	}
 }
+
+// drain reads what a client that has gone has left in its socket. A failed write can report the disconnect first.
+func (c *conn) drain() {
+	for c.secure == nil && !c.executing() {
+		n, _ := poll.Read(c.fd, c.in.Space(readSize))
+		if n <= 0 {
+			return
+		}
+		c.in.Filled(n)
+		c.received += uint64(n)
+	}
+}

@@ -106,6 +106,7 @@ func (l *clients) hangUp(c *conn) {
 	c.flags = c.flags&^isLagging | hungUp | wantWrite | replyOff // nothing is sent any more
 	if c.fd >= 0 {
 		l.sockets.poll.Remove(c.fd) // it would be ready for ever
+		c.drain()
 	}
 	c.takeBack(c.sent)
 	l.resumeLater(c)
