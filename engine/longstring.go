@@ -367,3 +367,6 @@ func (p *stringPool) rest() {
 	}
 	p.used = false
 }
+
+// Paged reports whether the store has reached PagedFormat.
+func (ks *Keyspace) Paged() bool { return ks.pagedFormat }

@@ -232,6 +232,11 @@ func (s *Server) infoPersistence(b *strings.Builder) {
 		durable = 1
 	}
 	fmt.Fprintf(b, "durable:%d\r\n", durable)
+	paged := 0
+	if s.ks.Paged() {
+		paged = 1
+	}
+	writeFields(b, "paged_strings", paged)
 	s.infoQuarantined(b)
 	if s.store != nil {
 		writeFields(b,
