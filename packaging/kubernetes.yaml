@@ -34,8 +34,8 @@ spec:
         image: your-registry/evald:0.2.0 # packaging/Dockerfile
         args: [serve, --dir, /data, --cluster, "evald-0.evald:6379,evald-1.evald:6379,evald-2.evald:6379"]
         resources: # no CPU limit: throttling delays heartbeats and causes elections
-          requests: {cpu: "1", memory: 2Gi}
-          limits: {memory: 2Gi}
+          requests: {cpu: "1", memory: 3Gi}
+          limits: {memory: 3Gi}
         env:
         - {name: EVALD_MAXMEMORY, value: 1gb} # docs/memory.md says how much more the limit must allow
         # Uncomment unless a pod still runs evald 0.1 (docs/security.md):
