@@ -32,7 +32,7 @@ func hashExpiry() []Spec {
 			Flags: Write | Fast, Keys: FirstArg(RW | Access | Update),
 			Syntax: "key [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT " +
 				"unix-time-milliseconds | PERSIST] FIELDS numfields field [field ...]",
-			Summary: "Reads hash fields, and can change their TTL.",
+			Summary:    "Reads hash fields, and can change their TTL.",
 			Complexity: "O(N) for N fields"},
 		{Name: "hpersist", Arity: -5, Since: "7.4.0", Do: hpersist,
 			Flags: Write | Fast, Keys: FirstArg(RW | Update),
@@ -64,7 +64,7 @@ func hashExpiry() []Spec {
 			Flags: Write | DenyOOM | Fast, Keys: FirstArg(RW | Update),
 			Syntax: "key [FNX | FXX] [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT " +
 				"unix-time-milliseconds | KEEPTTL] FIELDS numfields field value [field value ...]",
-			Summary: "Writes hash fields, with or without a TTL.",
+			Summary:    "Writes hash fields, with or without a TTL.",
 			Complexity: "O(N) for N fields"},
 		{Name: "httl", Arity: -5, Since: "7.4.0", Do: func(c *Ctx) error { return httl(c, true, true) },
 			Flags: ReadOnly | Fast, Keys: FirstArg(RO | Access),

@@ -12,6 +12,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/testutil/enginetest"
 	"github.com/evald/evald/persistence/wal"
 )
@@ -38,8 +39,16 @@ func storeToDamage(t *testing.T) (*vfs.MemFS, [][32]byte, Options) {
 			}
 		}
 	}
-	if err := s.Sync(); err != nil {
-		t.Fatal(err)
+	// The WAL must end with commits that no table has, wherever the workload has left it: a restart with larger files does that.
+	mustClose(t, s)
+	o.LogBytes = 256 << 10
+	s = mustOpen(t, o)
+	for i := range 100 {
+		ks.Begin(false)
+		ks.DB(0).SetString([]byte{'w', byte(i)}, bytes.Repeat([]byte{'v'}, 300), engine.NoTTL)
+		ks.End()
+		waitDurable(s, commitTurn(s, ks))
+		states = append(states, ks.Digest())
 	}
 	clone := fs.CrashClone(vfs.CrashCloneCfg{}) // as a power failure leaves it: with a log to replay
 	mustClose(t, s)

@@ -82,6 +82,7 @@ func TestLongCommandsTakeTurns(t *testing.T) {
 
 func TestShortFirst(t *testing.T) {
 	s := &Server{}
+	s.sched.clients = &s.clients
 	s.clients.byFD = []*conn{{flags: isSlow}, {}, nil, {flags: isSlow}, {}, {flags: isSlow}}
 	events := []poll.Event{{FD: 0}, {FD: 1}, {FD: 2}, {FD: 3}, {FD: 9}, {FD: 4}, {FD: 5}} // 2 and 9 are no clients
 	short := s.sched.shortFirst(events)
