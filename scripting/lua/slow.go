@@ -25,6 +25,10 @@ func (t *Thread) slowSkips() bool {
 	i := p.code[t.currentPC(t.depth)]
 	switch i.op() {
 	case opGetGlobal:
+		if v := ci.cl.env.findConstant(p.k[i.bx()].string()); v.n != tagNil { // so that the next lookup finds it by pointer
+			t.setRegister(i.a(), *v)
+			break
+		}
 		t.setRegister(i.a(), t.index(ci.cl.env.value(), p.k[i.bx()]))
 	case opSetGlobal:
 		t.setIndex(ci.cl.env.value(), p.k[i.bx()], t.stack[base+i.a()], -1)

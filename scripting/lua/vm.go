@@ -113,6 +113,9 @@ func (t *Thread) run() (yielded bool) {
 						*at(base, operandA(i)) = *v
 						continue
 					}
+				} else if o.node == unsafe.Pointer(&noNode) && o.meta == nil { // an optional KEYS[n] or ARGV[n]
+					at(base, operandA(i)).n = tagNil
+					continue
 				}
 			}
 			goto slow
