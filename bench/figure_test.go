@@ -23,7 +23,7 @@ func TestFigures(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, table, found := strings.Cut(string(page), "### Every write on disk before its reply, both\n")
+	_, table, found := strings.Cut(string(page), "### With fsync before every reply\n")
 	table, _, _ = strings.Cut(table, "\n## ")
 	rows := figures.FindAllStringSubmatch(table, -1)
 	if !found || len(rows) < 5 {
@@ -55,7 +55,7 @@ func drawFigures(rows [][]string) []byte {
 <rect width="760" height="%[1]d" rx="8" fill="#ffffff"/>
 `, bottom+36)
 	const ink, grey, light, dark = `fill="#1f2933"`, `fill="#52606d"`, "#8fb8de", "#1f6fb2"
-	text(20, 28, `font-size="16" font-weight="600" `+ink, "Requests per second, redis-server 7.0 = 1, every write on disk before its reply")
+	text(20, 28, `font-size="16" font-weight="600" `+ink, "Requests per second, Redis 8.8 = 1, fsync before every reply")
 	bar(20, 41, 15, light)
 	text(42, 53, grey, "one request at a time")
 	bar(215, 41, 15, dark)

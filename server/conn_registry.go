@@ -37,7 +37,7 @@ type clients struct {
 	resumed  []*conn // whose buffered commands may run again: see sched.go
 	next     int     // the first in resumed that has not been taken from it in this turn
 	closing  []*conn // closed in this turn
-	cronLast int     // the index in all of the client that cronClients has looked at last
+	cronLast int     // the index in all of the client that cron has looked at last
 }
 
 func (l *clients) add(c *conn) {
