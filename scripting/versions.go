@@ -172,16 +172,16 @@ func (v *version) counters(function string) *stats {
 
 // functionVersions lists the kept versions of a library, the newest first. FUNCTION VERSIONS library [WITHCODE]
 func (r *Runtime) functionVersions(c *command.Ctx) error {
-	name, withCode := string(c.Args[2]), len(c.Args) == 4
+	withCode := len(c.Args) == 4
 	if len(c.Args) > 4 || withCode && !c.Is(3, "withcode") {
 		return badSubcommand(c)
 	}
-	list := slices.Clone(r.libs.versions[name])
+	list := slices.Clone(r.libs.versions[string(c.Args[2])])
 	if len(list) == 0 {
 		return errNoLibrary
 	}
 	current := 0
-	if r.libs.byName[name] != nil {
+	if r.libs.byName[string(c.Args[2])] != nil {
 		current = list[len(list)-1].number
 	}
 	slices.SortFunc(list, func(a, b *version) int { return b.number - a.number })

@@ -67,7 +67,7 @@ func adopt(ctx context.Context, so server.Options, start *config.Table) error {
 	case errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0:
 		return nil
 	case err != nil:
-		return fmt.Errorf("Redis data: %w", err)
+		return fmt.Errorf("import the RDB file: %w", err)
 	}
 	dir := filepath.Join(so.Dir, unfinished)
 	err := os.RemoveAll(dir)
@@ -75,14 +75,14 @@ func adopt(ctx context.Context, so server.Options, start *config.Table) error {
 		err = os.Mkdir(dir, 0o700) // nobody else reaches the socket in it
 	}
 	if err != nil {
-		return fmt.Errorf("Redis data: %w", err)
+		return fmt.Errorf("import the RDB file: %w", err)
 	}
 	so.Log.Info("Importing Redis data", "file", file)
 	if err := importInto(ctx, dir, file, so, start); err != nil {
 		return fmt.Errorf("cannot import the Redis data: %w. Repair the file or move it away", err)
 	}
 	if err := persistence.Move(dir, so.Dir); err != nil {
-		return fmt.Errorf("Redis data: %w", err)
+		return fmt.Errorf("import the RDB file: %w", err)
 	}
 	return nil
 }
