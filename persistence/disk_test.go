@@ -165,3 +165,14 @@ func fill(name string) error {
 		}
 	}
 }
+
+func TestReplicaHasBallastFromTheStart(t *testing.T) {
+	tables, err := OpenTables(Options{Dir: t.TempDir(), BallastBytes: 1 << 20, LowDiskBytes: 1 << 20})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer tables.Close()
+	if _, err := tables.fs.Stat(tables.ballastName()); err != nil {
+		t.Error(err)
+	}
+}

@@ -55,6 +55,10 @@ func OpenTables(o Options) (*Tables, error) {
 		return nil, err
 	}
 	t := &s.Tables
+	// A snapshot comes without a ballast, and the node writes before the first check of the disk.
+	if t.opts.SyncEvery > 0 && int64(t.disk.free.Load()) >= t.opts.LowDiskBytes/4*5+t.missingBallast() {
+		t.makeBallast()
+	}
 	t.start(func(int) { t.checkDisk() })
 	return t, nil
 }
