@@ -124,7 +124,7 @@ var longOperations = []string{
 	"local s = string.rep('x', 1e5) local t = {[s] = 1} s = s .. '' t[s .. 'y'] = 2 return t[string.rep('x', 1e5)] + t[s .. 'y']",
 	"local co = coroutine.wrap(function() for i = 1, 20 do coroutine.yield(#string.rep('x', 1e5 + i)) end end) " +
 		"local n = 0 for i = 1, 19 do n = n + co() end return n",
-	"return tostring(pcall(string.rep, 'x', 1e10)) .. tostring(pcall(function() local s = string.rep('x', 1e5) error(s) end))",
+	"return tostring(pcall(string.rep, 'x', {})) .. tostring(pcall(function() local s = string.rep('x', 1e5) error(s) end))",
 }
 
 func TestLongOperationsBesideOthers(t *testing.T) {

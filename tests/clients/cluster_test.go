@@ -75,6 +75,7 @@ func TestCluster(t *testing.T) {
 func count(ctx context.Context, t *testing.T, name string, c redis.UniversalClient) {
 	add := redis.NewScript("return redis.call('INCRBY', KEYS[1], ARGV[1])")
 	key, failures, rounds, last := "{go:"+name+"}", 0, 0, 0
+	moved := 0
 	// again repeats a call until it succeeds. The calls go on when ctx has ended: the last round is finished.
 	again := func(call func(ctx context.Context) error) {
 		for {
@@ -82,7 +83,10 @@ func count(ctx context.Context, t *testing.T, name string, c redis.UniversalClie
 			if err == nil || t.Context().Err() != nil {
 				return
 			}
-			if !passing.MatchString(err.Error()) {
+			// go-redis returns MOVED if the dead leader has used up its retries. That can happen once per failover.
+			if strings.HasPrefix(err.Error(), "MOVED ") && moved <= *kills {
+				moved++
+			} else if !passing.MatchString(err.Error()) {
 				t.Errorf("%s: %v", name, err)
 				return
 			}

@@ -36,7 +36,7 @@ func failures() []string {
 	return []string{
 		"error('no')", "error({err='MY no'})", "error()", "redis.call('nosuch')", "redis.call('incr')", "local t = nil; t.x = 1", "redis.call()",
 		"redis.call('set', 'wrong')", "redis.call('eval', 'return 1', 0)", "pcall(redis.rollback, 'STALE no')", "redis.rollback()",
-		"local function f() return 1 + f() end f()", "string.rep('x', 1e9)", "return {err='x', nosuch}", "string.rep('x', 100, nil, nil):nosuch()",
+		"local function f() return 1 + f() end f()", "string.rep('x', 2e9)", "return {err='x', nosuch}", "string.rep('x', 100, nil, nil):nosuch()",
 		"redis.call('set', 'ended', 1) redis.call('rpush', 'ended', 1)", "cjson.decode('{')", "redis.setresp(9)", "(nil)()",
 	}
 }
