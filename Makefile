@@ -17,7 +17,8 @@ build: ## build ./evald
 	$(GO) build -trimpath -ldflags "-X github.com/evald/evald/internal/version.commit=$(COMMIT_ID)" -o evald .
 test: ## run the tests, and list what was skipped
 	@echo "Compiling. On a new machine the first result takes about two minutes."
-	$(GO) run ./internal/testutil/testreport -count=1 -p 3 -pgo=off -vet=off ./server ./persistence ./tests/... ./...
+	$(GO) run ./internal/testutil/testreport -count=1 -p 3 -pgo=off -vet=off ./tests/generated ./tests/console ./tests/patterns \
+	  ./server ./persistence ./scripting/lua ./tests/... ./...
 race: ## run the tests of what has goroutines under the race detector
 	CGO_ENABLED=1 $(GO) test -race -short -timeout 10m -skip '^TestSimulate' ./server/... ./console ./persistence/... ./replica/... \
 	  ./internal/handoff ./bench/... ./cli/... ./client/...
