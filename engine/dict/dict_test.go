@@ -259,7 +259,7 @@ func TestReserve(t *testing.T) {
 
 func TestTableBytesPerEntry(t *testing.T) {
 	for _, n := range []int{100, 1000, 10_000, 100_000, 150_000} {
-		used, tables := 0, max(1, 5000/n) // a small table is larger or smaller by chance: each has a hash function of its own
+		used, tables := 0, max(1, 200_000/n) // a small table is larger or smaller by chance: each has a hash function of its own
 		for range tables {
 			d := New(8)
 			for i := range n {
