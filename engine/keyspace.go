@@ -81,8 +81,9 @@ type Keyspace struct {
 	pool    evictPool
 	loose   bool // a database may need compaction
 
-	scopes      uint64 // undo scopes drawn so far
-	pagedFormat bool   // the store has reached PagedFormat
+	scopes     uint64 // undo scopes drawn so far
+	format     uint8  // of the store
+	wantFormat uint8  // what the next commit raises format to
 
 	prefixes prefixSet // of the keys that are never evicted
 
@@ -110,7 +111,7 @@ type Keyspace struct {
 	// Following is set while another node leads, whose rows an Applier brings. Expired keys and fields are hidden until that
 	// node deletes them, and whatever a unit changes concerns this node alone: it has no rows to store.
 	Following bool
-	// KeepFormat keeps a store below PagedFormat from reaching it, because a member of the cluster may not read that.
+	// KeepFormat keeps the store at its format, because a member of the cluster may not read NewestFormat.
 	KeepFormat bool
 }
 

@@ -134,11 +134,6 @@ func (ks *Keyspace) applyState(value []byte) error {
 	return nil
 }
 
-// applyFormat takes the value of formatRow, which the store validates.
-func (ks *Keyspace) applyFormat(value []byte) {
-	ks.pagedFormat = len(value) == 1 && value[0] >= PagedFormat
-}
-
 // applySwap exchanges databases until they have the ids in the value of swapRow.
 func (ks *Keyspace) applySwap(value []byte) error {
 	if len(value) != len(ks.dbs) {

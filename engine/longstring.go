@@ -19,12 +19,6 @@ import (
 	"github.com/evald/evald/internal/bigcopy"
 )
 
-// PagedFormat is the first store format with long strings.
-const PagedFormat = 5
-
-// formatRow holds the store format, u8. The turn that stores the first long string raises it.
-const formatRow = "!format"
-
 const (
 	maxInlineString = 4096
 	stringPage      = 256 // small, because one insert into a Bloom filter changes many pages
@@ -97,7 +91,7 @@ func (ks *Keyspace) longString(e entry) *longString {
 
 // pages reports whether a string of n bytes is to be stored as a long string.
 func (ks *Keyspace) pages(n int) bool {
-	return n > maxInlineString && !ks.Following && (ks.pagedFormat || !ks.KeepFormat)
+	return n > maxInlineString && !ks.Following && (ks.Paged() || !ks.KeepFormat)
 }
 
 // undoScope identifies the part of the running unit since its latest savepoint.
@@ -367,6 +361,3 @@ func (p *stringPool) rest() {
 	}
 	p.used = false
 }
-
-// Paged reports whether the store has reached PagedFormat.
-func (ks *Keyspace) Paged() bool { return ks.pagedFormat }

@@ -139,10 +139,7 @@ func (ks *Keyspace) EncodeTurn(w RowWriter) uint64 {
 		ks.rowBuf.written.reset()
 		ks.encodeRanges(w)
 		ks.encodeTouches(w)
-		if len(ks.rowBuf.written) > 0 && !ks.pagedFormat {
-			ks.pagedFormat = true
-			w.Set([]byte(formatRow), []byte{PagedFormat})
-		}
+		ks.encodeFormat(w)
 		w.Set(stateRow, ks.stateValue())
 	}
 	ks.turn.touches.Truncate(0)

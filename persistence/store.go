@@ -90,7 +90,8 @@ func (o *Options) ensureDefaults() {
 // Version of the rows and of the log. A store with a higher one was written by a newer program. Up to version 2 the log had
 // another form: see oldlog.go. Up to version 3 there were no pieces: see pieces.go.
 // Up to version 4 long strings had no pages: see engine/longstring.go.
-const rowVersion = 5
+// docs/upgrade.md lists what later versions added.
+const rowVersion = 6
 
 // replicaVersion is the version to which opening raises the tables of a replica, whose snapshots older members must be
 // able to read. A replicated write of formatRow raises it further.

@@ -70,7 +70,7 @@ func (s *Server) setLeads(leads bool) {
 // viewChanged is called when the view has changed, or this node has begun or ceased to lead.
 func (s *Server) viewChanged() {
 	m, leader := &s.member, s.member.view.Leader
-	s.ks.KeepFormat = m.view.Format < engine.PagedFormat
+	s.ks.KeepFormat = m.view.Format < engine.NewestFormat
 	if leader != 0 && leader != m.lastLeader {
 		s.sentinel.announceMaster(m.view.Node(m.lastLeader), m.leader())
 		m.lastLeader = leader
