@@ -4,7 +4,7 @@ GO ?= go
 export CGO_ENABLED := 0
 # Go does not find the commit of a linked worktree.
 COMMIT_ID = $(shell git describe --always --dirty --exclude "*" 2>/dev/null)
-.PHONY: help run build test race lint lint-scripts cross fuzz-smoke bench ci
+.PHONY: help run build test peers race lint lint-scripts cross fuzz-smoke bench ci
 
 .DEFAULT_GOAL := help
 include checks.mk
@@ -19,6 +19,11 @@ test: ## run the tests, and list what was skipped
 	@echo "Compiling. On a new machine the first result takes about two minutes."
 	$(GO) run ./internal/testutil/testreport -count=1 -p 3 -pgo=off -vet=off ./tests/generated ./tests/console ./tests/patterns \
 	  ./server ./persistence ./scripting/lua ./tests/... ./...
+peers: .peers/redis88 .peers/valkey91 ## install Redis 8.8 and Valkey 9.1 for the tests (needs micromamba)
+.peers/redis88:
+	micromamba create -y -q -p "$(CURDIR)/$@" -c conda-forge redis-server=8.8 >/dev/null
+.peers/valkey91:
+	micromamba create -y -q -p "$(CURDIR)/$@" -c conda-forge valkey-server=9.1 >/dev/null
 race: ## run the tests of what has goroutines under the race detector
 	CGO_ENABLED=1 $(GO) test -race -short -timeout 10m -skip '^TestSimulate' ./server/... ./console ./persistence/... ./replica/... \
 	  ./internal/handoff ./bench/... ./cli/... ./client/...

@@ -16,6 +16,8 @@ import (
 
 // Client is a connection to a redis-server that lives as long as the test.
 type Client struct {
+	Addr string
+
 	tb testing.TB
 	c  *respclient.Client
 }
@@ -26,13 +28,24 @@ type Error string
 // Start runs redis-server with DEBUG enabled and extra command-line arguments.
 func Start(tb testing.TB, args ...string) *Client {
 	tb.Helper()
-	addr := redistest.Start(tb, append(args, "--enable-debug-command", "yes")...)
+	return StartPeer(tb, redistest.Redis70, args...)
+}
+
+// StartPeer is Start for a chosen release of Redis or Valkey.
+func StartPeer(tb testing.TB, peer redistest.Peer, args ...string) *Client {
+	tb.Helper()
+	return Dial(tb, peer.Start(tb, append(args, "--enable-debug-command", "yes")...))
+}
+
+// Dial connects to a running server, which may be evald.
+func Dial(tb testing.TB, addr string) *Client {
+	tb.Helper()
 	c, err := respclient.Dial(context.Background(), addr)
 	if err != nil {
 		tb.Fatal(err)
 	}
 	tb.Cleanup(func() { c.Close() })
-	return &Client{tb, c}
+	return &Client{addr, tb, c}
 }
 
 // Do sends one command and returns its reply: string, int64, nil, Error or []any of these.
