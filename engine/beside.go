@@ -273,7 +273,7 @@ func (ks *Keyspace) partTurn(f *footprint) bool {
 			from := uint32(len(turn.arena))
 			turn.arena = append(turn.arena, ks.span(t.name)...)
 			turn.touches.Append(touch{kind: touchNamed, name: span{from, uint32(len(turn.arena))}})
-			*t = touch{kind: touchShape}
+			*t = touch{kind: touchShape, name: t.name} // the name is for the change feed
 			ks.gate.wroteNamed(ks.turn.seq)
 		}
 	}

@@ -71,7 +71,7 @@ func (db *DB) findWrite(key []byte) entry {
 
 // touchEntry records that key's entry is about to change from old (nil: absent), or to be removed.
 func (db *DB) touchEntry(key []byte, old entry, removed bool) {
-	t := touch{kind: touchEntry, db: uint8(db.id), had: removed, name: db.ks.save(key)}
+	t := touch{kind: touchEntry, db: uint8(db.id), had: removed, made: old == nil, name: db.ks.save(key)}
 	if db.ks.unit.undo && old != nil {
 		t.old = old
 		keepForUndo(old)

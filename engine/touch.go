@@ -34,6 +34,7 @@ type touch struct {
 	kind   touchKind
 	db     uint8  // id of the database
 	had    bool   // element: it existed before; object, entry: it was removed (not made or changed); patch: prev is set
+	made   bool   // entry: the key was absent
 	mute   bool   // entry: its value stays, so WATCH, blocked clients and tracking do not see it
 	part   bool   // entry: prev holds the part of a large string that changes, see changePart
 	single bool   // removed object: its only row is the prefix itself, so it needs no range delete

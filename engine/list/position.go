@@ -18,6 +18,15 @@ func (l *List) AtPos(pos int64) (elem []byte, ok bool) {
 	return l.bytes(compact.Get(c.pack, c.offset(k))), true
 }
 
+// IndexOfPos returns the number of elements before a position, and whether there is one at it.
+func (l *List) IndexOfPos(pos int64) (int, bool) {
+	if l.n == 0 {
+		return 0, false
+	}
+	s, k, found := l.findPos(pos)
+	return l.before(s) + k, found
+}
+
 // findPos returns the place of the element at pos, or the place at which it would be inserted.
 func (l *List) findPos(pos int64) (s, k int, found bool) {
 	if l.n == 0 {
