@@ -1,7 +1,6 @@
 package command
 
 import (
-	"errors"
 	"math"
 
 	"github.com/evald/evald/engine"
@@ -113,10 +112,16 @@ func restore(c *Ctx) error {
 	}
 	v, err := rdb.DecodePacked(c.Args[3])
 	switch {
-	case errors.Is(err, rdb.ErrFooter):
+	case err == rdb.ErrFooter:
 		return errDumpFooter
-	case err != nil:
+	case err == rdb.ErrFormat:
 		return errDumpFormat
+	case err != nil: // too new, or unsupported
+		return Error("ERR " + err.Error())
+	case v.Kind == rdb.Stream && v.Stream.HasReleased():
+		if err := c.KS.RequireNewestFormat(); err != nil {
+			return err
+		}
 	}
 	before := c.KS.Stats().Dirty
 	deleted := o.replace && c.DB.Delete(key)

@@ -45,7 +45,7 @@ func xclaim(c *Ctx) error {
 			continue
 		case !ok:
 			p = stream.Pending{ID: id, Count: 1}
-		case o.minIdle > 0 && c.KS.Now()-p.Time < o.minIdle:
+		case o.minIdle > 0 && c.KS.Now()-p.Time < o.minIdle && p.Consumer != nil:
 			continue
 		}
 		if p.Time = o.time; o.retries >= 0 {
@@ -179,7 +179,7 @@ func xautoclaim(c *Ctx) error {
 			c.KS.Stats().Dirty++
 			deleted = append(deleted, p.ID)
 			count--
-		case minIdle > 0 && c.KS.Now()-p.Time < minIdle:
+		case minIdle > 0 && c.KS.Now()-p.Time < minIdle && p.Consumer != nil:
 		default:
 			claims = append(claims, p)
 			count--

@@ -376,13 +376,17 @@ func pendingRange(c *Ctx, next func(stream.ID) (stream.Pending, bool), start, en
 		}
 		start, more = p.ID.Next()
 		idle := c.KS.Now() - p.Time
-		if minIdle != 0 && idle < minIdle {
+		if minIdle != 0 && idle < minIdle && p.Consumer != nil {
 			continue
 		}
 		c.Reply.Array(4)
 		replyID(c, p.ID)
-		c.Reply.BulkString(p.Consumer.Name)
-		c.Reply.Int(max(idle, 0))
+		c.Reply.BulkString(p.Owner())
+		if p.Consumer == nil {
+			c.Reply.Int(-1)
+		} else {
+			c.Reply.Int(max(idle, 0))
+		}
 		c.Reply.Int(p.Count)
 		n++
 	}

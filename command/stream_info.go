@@ -221,7 +221,7 @@ func xinfoPending(c *Ctx, next func(stream.ID) (stream.Pending, bool), count int
 		if withConsumer {
 			c.Reply.Array(4)
 			replyID(c, p.ID)
-			c.Reply.BulkString(p.Consumer.Name)
+			c.Reply.BulkString(p.Owner())
 		} else {
 			c.Reply.Array(3)
 			replyID(c, p.ID)

@@ -262,6 +262,8 @@ func (r *Runtime) functionRestore(c *command.Ctx) error {
 	}
 	codes, err := rdb.DecodeFunctions(c.Args[2])
 	switch {
+	case errors.As(err, new(rdb.VersionError)):
+		return command.Error("ERR " + err.Error())
 	case errors.Is(err, rdb.ErrFooter):
 		return command.Error("ERR DUMP payload version or checksum are wrong")
 	case err != nil:

@@ -12,20 +12,26 @@ import (
 func (r *Runtime) openLoading() {
 	s := r.state
 	api := s.NewProtected(func(t *lua.Table) {
-		s.SetField(t, "register_function", s.NewNative("register_function", r.registerFunction))
+		r.standardLoadingAPI(t)
 		s.SetField(t, "register_command", s.NewNative("register_command", r.registerCommand))
 		s.SetField(t, "export", s.NewNative("export", r.export))
 		s.SetField(t, "require", s.NewNative("require", r.require))
-		s.SetField(t, "log", s.NewNative("log", r.log))
-		r.setVersions(t)
-		for i, name := range logLevels {
-			s.SetField(t, name, lua.Int(i))
-		}
 	})
 	r.loadEnv = s.NewProtected(func(t *lua.Table) {
 		s.SetField(t, "redis", lua.TableValue(api))
 		s.SetField(t, "server", lua.TableValue(api))
 	})
+}
+
+// standardLoadingAPI adds to t what Redis offers too.
+func (r *Runtime) standardLoadingAPI(t *lua.Table) {
+	s := r.state
+	s.SetField(t, "register_function", s.NewNative("register_function", r.registerFunction))
+	s.SetField(t, "log", s.NewNative("log", r.log))
+	r.setVersions(t)
+	for i, name := range logLevels {
+		s.SetField(t, name, lua.Int(i))
+	}
 }
 
 // registerFunction is redis.register_function(name, callback), or with named arguments

@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"hash/crc64"
 	"io"
+	"strconv"
+	"strings"
 )
 
 // The magic, the opcodes and the types of modules in a file.
@@ -45,10 +47,14 @@ type Entry struct {
 	Freq     int    // access frequency as OBJECT FREQ has it, -1 if not known
 }
 
-// FileReader reads a file of version 1 to 12 from untrusted bytes. It holds one entry at a time. It
+// FileReader reads a file of Redis or Valkey from untrusted bytes. It holds one entry at a time. It
 // allocates in proportion to the bytes that it has read, never to a length that the file announces. It
-// skips auxiliary fields and the data that modules keep beside the keys. It refuses values of modules.
+// skips the auxiliary data of modules. It also returns values that Decode refuses with an UnsupportedError.
 type FileReader struct {
+	// Preamble allows other data to follow, as in an append-only file. After io.EOF it starts at Offset.
+	Preamble bool
+
+	aux     map[string]string
 	src     io.Reader
 	buf     []byte // unread is buf[pos:]
 	pos     int
@@ -64,11 +70,27 @@ type FileReader struct {
 
 // NewFileReader reads a file from its start.
 func NewFileReader(r io.Reader) *FileReader {
-	return &FileReader{src: r, buf: make([]byte, 0, 256<<10), sum: ^uint64(0)}
+	return &FileReader{src: r, buf: make([]byte, 0, 256<<10), sum: ^uint64(0), aux: map[string]string{}}
 }
 
 // Offset returns how many bytes of the file have been read.
 func (f *FileReader) Offset() int64 { return f.base + int64(f.pos) }
+
+// Dialect returns the file's dialect, once Next has been called.
+func (f *FileReader) Dialect() Dialect { return dialectOf(f.version) }
+
+// Aux returns a short auxiliary field that Next has passed, such as repl-stream-db, or "".
+func (f *FileReader) Aux(name string) string { return f.aux[name] }
+
+func (f *FileReader) readAux() {
+	const maxFields, maxBytes = 64, 256
+	f.strings(2)
+	if f.err == nil && len(f.aux) < maxFields && len(f.item) <= maxBytes {
+		d := decoder{rest: f.item[1:]}
+		name := string(d.string())
+		f.aux[name] = string(d.string())
+	}
+}
 
 // Next returns the next entry. After the last one it returns io.EOF if the file's checksum is right.
 func (f *FileReader) Next() (Entry, error) {
@@ -80,7 +102,7 @@ func (f *FileReader) Next() (Entry, error) {
 		f.item = f.item[:0]
 		switch op := f.byte(); op {
 		case opAux:
-			f.skipStrings(2)
+			f.readAux()
 		case opSelectDB:
 			f.selectDB()
 		case opResizeDB:
@@ -96,7 +118,12 @@ func (f *FileReader) Next() (Entry, error) {
 		case opFreq:
 			e.Freq = int(f.byte())
 		case opModuleAux:
-			f.skipModuleAux()
+			f.skipLengths(3) // the module, and when it loads the data
+			f.moduleFields(false)
+		case opKeyMeta:
+			e.DB = f.db
+			f.keyWithMetadata(&e)
+			return e, f.err
 		case opFunction2:
 			f.string() // appended to the opcode, which f.byte has put into the item
 			e.Function, e.Payload = true, f.seal(f.item, writeVersion)
@@ -138,13 +165,17 @@ func (f *FileReader) entry(e *Entry, kind byte) {
 	f.key = append(f.key[:0], key...) // it may alias the item
 	f.item = append(f.item[:0], kind)
 	f.value(kind)
-	e.Key, e.Payload = f.key, f.seal(f.item, typeVersion(kind))
+	e.Key, e.Payload = f.key, f.seal(f.item, f.Dialect().version(kind))
 }
 
 // typeVersion returns the first version that has the type. Every server that can read the value accepts a
 // payload of that version.
 func typeVersion(kind byte) uint16 {
 	switch {
+	case kind >= typeStreamListpacks5:
+		return 14
+	case kind == typeStreamListpacks4:
+		return 13
 	case kind >= typeHashMetadataPre:
 		return 12
 	case kind >= typeSetListpack:
@@ -153,7 +184,7 @@ func typeVersion(kind byte) uint16 {
 		return 10
 	case kind == typeStreamListpacks:
 		return 9
-	case kind == typeZSet2:
+	case kind == typeZSet2, kind == typeModule:
 		return 8
 	case kind == typeListQuicklist:
 		return 7
@@ -175,19 +206,20 @@ func (f *FileReader) header() {
 	if f.err != nil && !errors.Is(f.err, errTruncated) {
 		return
 	}
-	if len(f.item) < len(fileMagic)+4 || string(f.item[:len(fileMagic)]) != fileMagic {
+	digits, redis := strings.CutPrefix(string(f.item), fileMagic)
+	valkey := false
+	if !redis {
+		digits, valkey = strings.CutPrefix(digits, valkeyMagic)
+	}
+	version, err := strconv.ParseUint(digits, 10, 16)
+	f.version = int(version)
+	switch {
+	case f.err != nil || err != nil || !redis && !valkey:
 		f.err = errors.New("rdb: not an RDB file")
-		return
-	}
-	for _, c := range f.item[len(fileMagic):] {
-		if c < '0' || c > '9' {
-			f.err = errors.New("rdb: not an RDB file")
-			return
-		}
-		f.version = f.version*10 + int(c-'0')
-	}
-	if f.version < 1 || f.version > maxVersion {
-		f.err = fmt.Errorf("rdb: the file has version %d, supported versions are 1 to %d", f.version, maxVersion)
+	case redis && version > maxVersion || version > valkeyVersion:
+		f.err = VersionError{f.version}
+	case version == 0 || valkey && version < valkeyVersion:
+		f.err = fmt.Errorf("rdb: the file has version %d, which does not exist", version)
 	}
 }
 
@@ -209,6 +241,9 @@ func (f *FileReader) end() {
 			f.err = errors.New("rdb: the checksum of the file is wrong")
 		}
 	}
+	if f.err == nil && f.Preamble {
+		f.err = io.EOF
+	}
 	if f.err != nil {
 		return
 	}
@@ -224,6 +259,13 @@ func (f *FileReader) end() {
 
 // value reads a value of the type into the item.
 func (f *FileReader) value(kind byte) {
+	if kind >= firstDivergentType && f.Dialect() == Valkey {
+		if kind != typeValkeyHash {
+			f.fail(fmt.Sprintf("unknown type or opcode %d", kind))
+		}
+		f.each(func() { f.strings(2); f.raw(8) })
+		return
+	}
 	switch kind {
 	case typeString, typeHashZipmap, typeListZiplist, typeSetIntset, typeZSetZiplist, typeHashZiplist, typeHashListpack,
 		typeZSetListpack, typeSetListpack, typeHashListpackExPre:
@@ -246,9 +288,14 @@ func (f *FileReader) value(kind byte) {
 		fallthrough
 	case typeHashMetadataPre:
 		f.each(func() { f.length(); f.strings(2) })
-	case typeStreamListpacks, typeStreamListpacks2, typeStreamListpacks3:
+	case typeStreamListpacks, typeStreamListpacks2, typeStreamListpacks3, typeStreamListpacks4, typeStreamListpacks5:
 		f.stream(kind)
-	case typeModulePre, typeModule:
+	case typeArray:
+		f.array()
+	case typeModule:
+		f.length()
+		f.moduleFields(true)
+	case typeModulePre: // its fields have no tags, so its end cannot be found
 		f.fail("the value of key " + shortQuote(f.key) + " belongs to a module")
 	default:
 		f.fail(fmt.Sprintf("unknown type or opcode %d", kind))
@@ -271,12 +318,23 @@ func (f *FileReader) stream(kind byte) {
 		f.each(func() { // consumers
 			f.string()
 			f.raw(8)
-			if kind == typeStreamListpacks3 {
+			if kind >= typeStreamListpacks3 {
 				f.raw(8)
 			}
 			f.each(func() { f.raw(16) })
 		})
+		if kind == typeStreamListpacks5 {
+			f.each(func() { f.raw(16) }) // released entries
+		}
 	})
+	if kind >= typeStreamListpacks4 {
+		f.lengths(2)
+		f.each(func() { // idempotent producers
+			f.string()
+			f.each(func() { f.string(); f.lengths(2) })
+		})
+		f.lengths(2)
+	}
 }
 
 // each reads a count and calls read that many times. If the count is too large, reading stops at the end of
@@ -299,39 +357,10 @@ func (f *FileReader) lengths(n int) {
 	}
 }
 
-// skipStrings and skipLengths read fields that are not needed. The item does not grow.
-func (f *FileReader) skipStrings(n int) {
-	for range n {
-		f.string()
-		f.item = f.item[:0]
-	}
-}
-
+// skipLengths reads fields that are not needed. The item does not grow.
 func (f *FileReader) skipLengths(n int) {
 	f.lengths(n)
 	f.item = f.item[:0]
-}
-
-// skipModuleAux skips the data that a module keeps beside the keys: its identity, then tagged fields up to a 0.
-func (f *FileReader) skipModuleAux() {
-	f.skipLengths(3)
-	for f.err == nil {
-		f.item = f.item[:0]
-		switch f.length() {
-		case 0:
-			return
-		case 1, 2:
-			f.length()
-		case 3:
-			f.raw(4)
-		case 4:
-			f.raw(8)
-		case 5:
-			f.string()
-		default:
-			f.fail("the data of a module is corrupt")
-		}
-	}
 }
 
 // string reads an encoded string into the item.

@@ -13,22 +13,34 @@ import (
 // The file is of version 10, which Redis 7.0 reads, unless a payload needs a later version. The writer
 // keeps its first error.
 type FileWriter struct {
-	dst     io.ReadWriteSeeker
-	w       Writer // its buffer holds the bytes that are not written yet
-	sum     uint64
-	version uint16
-	err     error
+	dst       io.ReadWriteSeeker
+	w         Writer // its buffer holds the bytes that are not written yet
+	converter Writer
+	dialect   Dialect
+	sum       uint64
+	version   uint16
+	err       error
 }
 
-// NewFileWriter starts a file in dst, which must be empty.
-func NewFileWriter(dst io.ReadWriteSeeker) *FileWriter {
-	f := &FileWriter{dst: dst, sum: ^uint64(0), version: writeVersion}
+// NewFileWriter starts a file for Redis in dst, which must be empty.
+func NewFileWriter(dst io.ReadWriteSeeker) *FileWriter { return NewFileWriterFor(dst, Redis) }
+
+// NewFileWriterFor starts a file for servers of a dialect. Key takes payloads of either dialect.
+func NewFileWriterFor(dst io.ReadWriteSeeker, d Dialect) *FileWriter {
+	f := &FileWriter{dst: dst, dialect: d, sum: ^uint64(0), version: writeVersion}
 	f.w.NoCompression = true // keys are short, and payloads come compressed
 	f.header()
 	return f
 }
 
-func (f *FileWriter) header() { f.w.buf = fmt.Appendf(f.w.buf, "%s%04d", fileMagic, f.version) }
+// header has the same length in both dialects, so that rewriteHeader can replace it.
+func (f *FileWriter) header() {
+	if f.version == valkeyVersion {
+		f.w.buf = fmt.Appendf(f.w.buf, "%s%03d", valkeyMagic, f.version)
+	} else {
+		f.w.buf = fmt.Appendf(f.w.buf, "%s%04d", fileMagic, f.version)
+	}
+}
 
 // Aux writes an auxiliary field.
 func (f *FileWriter) Aux(name, value string) {
@@ -59,14 +71,15 @@ func (f *FileWriter) SelectDB(db int, keys, expiring uint64) {
 
 // Key writes a key with DUMP's payload; expireAt is in unix milliseconds, 0 for never.
 func (f *FileWriter) Key(key []byte, expireAt int64, payload []byte) error {
-	b, err := body(payload)
+	payload, err := f.converter.Convert(payload, f.dialect)
 	if err != nil {
 		return err
 	}
-	if len(b) == 0 {
-		return ErrFormat
+	b := payload[:len(payload)-footerSize]
+	if b[0] == opKeyMeta {
+		return UnsupportedError{"a key with module metadata"}
 	}
-	f.version = max(f.version, typeVersion(b[0]))
+	f.version = max(f.version, uint16(PayloadVersion(payload)))
 	if expireAt != 0 {
 		f.w.buf = binary.LittleEndian.AppendUint64(append(f.w.buf, opExpireMillis), uint64(expireAt))
 	}

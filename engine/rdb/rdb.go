@@ -2,9 +2,10 @@
 // libraries, and of the files that hold them.
 //
 // A payload is a type byte, the value, a version (uint16 LE) and a CRC64 of all that. Writer makes payloads
-// of version 10, which Redis 7.0 reads. Only hashes with field expiry need version 12, Redis 7.4.
+// of version 10, which Redis 7.0 reads. Hashes with field expiry need version 12 (Redis 7.4), and streams
+// with released entries version 14 (Redis 8.8). Writer.Convert translates between Redis and Valkey.
 //
-// Decode reads all types up to version 12 from untrusted bytes. It checks everything that it returns. It
+// Decode reads Redis's versions up to 14 and Valkey's 80 from untrusted bytes. It checks all that it returns. It
 // allocates in proportion to the bytes at hand, never to a length that they announce. FileReader and
 // FileWriter pass payloads on without decoding them.
 package rdb
@@ -20,7 +21,8 @@ import (
 const (
 	writeVersion      = 10 // Redis 7.0
 	writeVersionField = 12 // Redis 7.4, for hashes with field expiry
-	maxVersion        = 12
+	maxVersion        = 14 // Redis 8.8
+	maxFieldExpiry    = 1<<48 - 1
 	footerSize        = 10
 )
 
@@ -49,7 +51,11 @@ const (
 	typeHashListpackExPre = 23
 	typeHashMetadata      = 24
 	typeHashListpackEx    = 25
+	typeStreamListpacks4  = 26 // adds idempotent producers
+	typeStreamListpacks5  = 27 // adds released entries
+	typeArray             = 28
 
+	opKeyMeta   = 243 // in Valkey: a slot import
 	opFunction2 = 245
 )
 
@@ -130,9 +136,11 @@ func appendFooter(b []byte, version uint16) []byte {
 // body checks a payload's footer and returns the bytes before it.
 func body(payload []byte) ([]byte, error) {
 	n := len(payload) - footerSize
-	if n < 0 || binary.LittleEndian.Uint16(payload[n:]) > maxVersion ||
-		binary.LittleEndian.Uint64(payload[n+2:]) != checksum(payload[:n+2]) {
+	if n < 0 || binary.LittleEndian.Uint64(payload[n+2:]) != checksum(payload[:n+2]) {
 		return nil, ErrFooter
+	}
+	if v := PayloadVersion(payload); v > maxVersion && v != valkeyVersion {
+		return nil, VersionError{v}
 	}
 	return payload[:n:n], nil
 }

@@ -204,7 +204,7 @@ func render(v Value) string {
 		}
 		fmt.Fprintf(&b, " group %v pending %v last %v read %v", g.Name, g.PendingCount(), g.LastID, read)
 		for p, ok := g.NextPending(stream.ID{}); ok; p, ok = nextPending(p.ID, g.NextPending) {
-			fmt.Fprintf(&b, " %v:%v:%v", p.ID, p.Consumer.Name, p.Count)
+			fmt.Fprintf(&b, " %v:%v:%v", p.ID, p.Owner(), p.Count)
 		}
 	}
 	return b.String()
@@ -408,8 +408,8 @@ func TestFooter(t *testing.T) {
 			t.Errorf("cut to %d bytes: %v", i, err)
 		}
 	}
-	if _, err := Decode(appendFooter([]byte{typeString, 1, 'a'}, 13)); err != ErrFooter {
-		t.Errorf("version 13: %v", err)
+	if _, err := Decode(appendFooter([]byte{typeString, 1, 'a'}, 15)); err != (VersionError{15}) {
+		t.Errorf("version 15: %v", err)
 	}
 	if _, err := Decode(appendFooter(nil, 10)); err != ErrFormat {
 		t.Errorf("empty body: %v", err)

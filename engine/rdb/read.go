@@ -13,7 +13,7 @@ import (
 	"github.com/evald/evald/engine/stream"
 )
 
-// Decode reads the payload of a value. The error is ErrFooter or ErrFormat.
+// Decode reads the payload of a value. The error is ErrFooter, ErrFormat, a VersionError or an UnsupportedError.
 func Decode(payload []byte) (Value, error) {
 	v, err := DecodePacked(payload)
 	v.unpack()
@@ -31,7 +31,15 @@ func DecodePacked(payload []byte) (Value, error) {
 	}
 	// Bytes behind the value are ignored, as in Redis.
 	r := &decoder{rest: b[1:]}
-	v := r.value(b[0])
+	var v Value
+	if b[0] >= firstDivergentType && dialectOf(PayloadVersion(payload)) == Valkey {
+		v = r.valkeyValue(b[0])
+	} else {
+		v = r.value(b[0])
+	}
+	if r.unsupported != "" {
+		return Value{}, UnsupportedError{r.unsupported}
+	}
 	if r.bad {
 		return Value{}, ErrFormat
 	}
@@ -60,6 +68,8 @@ type decoder struct {
 	rest   []byte
 	bad    bool
 	digits []byte // texts of numbers
+
+	unsupported string // see refuse
 }
 
 func (r *decoder) fail() { r.bad, r.rest = true, nil }
@@ -224,8 +234,14 @@ func (r *decoder) value(kind byte) Value {
 			r.uint64() // the earliest expiry, which the fields repeat
 		}
 		return r.hash(r.fieldTriples(r.listpack(r.string())))
-	case typeStreamListpacks, typeStreamListpacks2, typeStreamListpacks3:
+	case typeStreamListpacks, typeStreamListpacks2, typeStreamListpacks3, typeStreamListpacks4, typeStreamListpacks5:
 		return Value{Kind: Stream, Stream: r.stream(kind)}
+	case typeModule:
+		return r.module()
+	case typeArray:
+		return r.refuse("an array")
+	case opKeyMeta:
+		return r.refuse("a key with module metadata")
 	}
 	r.fail()
 	return Value{}
@@ -380,7 +396,7 @@ func (r *decoder) expiringFields(relative bool) []Field {
 
 // expiry checks a time: Redis keeps the expiries of fields in 48 bits.
 func (r *decoder) expiry(at uint64) int64 {
-	if at >= 1<<48 {
+	if at > maxFieldExpiry {
 		r.fail()
 		return 0
 	}

@@ -39,7 +39,21 @@ func (r *decoder) stream(kind byte) *stream.Stream {
 	for n := r.count(4); n > 0 && !r.bad; n-- {
 		r.group(s, kind)
 	}
+	if kind >= typeStreamListpacks4 {
+		r.producers()
+	}
 	return s
+}
+
+// producers reads the state of XADD IDMP. Its settings and counters mean nothing while no producer is tracked.
+func (r *decoder) producers() {
+	r.length() // for how long IDs are remembered
+	r.length() // and how many
+	if r.length() != 0 {
+		r.refuse("a stream with idempotent producers (XADD IDMP)")
+	}
+	r.length() // entries added with an ID
+	r.length() // duplicates
 }
 
 func (r *decoder) group(s *stream.Stream, kind byte) {
@@ -58,6 +72,9 @@ func (r *decoder) group(s *stream.Stream, kind byte) {
 	pending := r.pending()
 	for n := r.count(10); n > 0 && !r.bad; n-- {
 		r.consumer(g, kind, pending)
+	}
+	if kind == typeStreamListpacks5 {
+		r.assign(g, nil, pending)
 	}
 	if len(pending) != 0 { // entries without a consumer
 		r.fail()
@@ -88,9 +105,14 @@ func (r *decoder) consumer(g *stream.Group, kind byte, pending map[stream.ID]str
 		return
 	}
 	c.ActiveTime = c.SeenTime // the best guess for older versions
-	if kind == typeStreamListpacks3 {
+	if kind >= typeStreamListpacks3 {
 		c.ActiveTime = int64(r.uint64())
 	}
+	r.assign(g, c, pending)
+}
+
+// assign reads the IDs of the pending entries of c, or of the released ones if c is nil.
+func (r *decoder) assign(g *stream.Group, c *stream.Consumer, pending map[stream.ID]stream.Pending) {
 	for n := r.count(stream.IDSize); n > 0 && !r.bad; n-- {
 		id := r.rawID()
 		p, ok := pending[id]

@@ -230,7 +230,11 @@ func (w *Writer) HashExpiring(n int, fields iter.Seq[Field]) []byte {
 
 // Stream serialises a stream with its groups.
 func (w *Writer) Stream(s *stream.Stream) []byte {
-	w.begin(typeStreamListpacks2)
+	kind := byte(typeStreamListpacks2)
+	if s.HasReleased() {
+		kind = typeStreamListpacks5
+	}
+	w.begin(kind)
 	w.length(uint64(s.Nodes()))
 	s.EachNode(func(first stream.ID, lp []byte) bool {
 		w.text = first.AppendBinary(w.text[:0])
@@ -246,12 +250,18 @@ func (w *Writer) Stream(s *stream.Stream) []byte {
 	w.length(m.EntriesAdded)
 	w.length(uint64(len(s.Groups())))
 	for _, g := range s.Groups() {
-		w.group(g)
+		w.group(g, kind)
 	}
-	return w.finish()
+	if kind == typeStreamListpacks5 {
+		for _, n := range []uint64{100, 100, 0, 0, 0} { // Redis's defaults for what decoder.producers reads
+			w.length(n)
+		}
+	}
+	w.buf = appendFooter(w.buf, typeVersion(kind))
+	return w.buf
 }
 
-func (w *Writer) group(g *stream.Group) {
+func (w *Writer) group(g *stream.Group, kind byte) {
 	w.string([]byte(g.Name))
 	w.id(g.LastID)
 	w.length(uint64(g.EntriesRead))
@@ -265,12 +275,31 @@ func (w *Writer) group(g *stream.Group) {
 	for _, c := range g.Consumers() {
 		w.string([]byte(c.Name))
 		w.buf = binary.LittleEndian.AppendUint64(w.buf, uint64(c.SeenTime))
+		if kind == typeStreamListpacks5 {
+			w.buf = binary.LittleEndian.AppendUint64(w.buf, uint64(c.ActiveTime))
+		}
 		w.length(uint64(c.PendingCount()))
 		of := func(from stream.ID) (stream.Pending, bool) { return g.NextPendingOf(c, from) }
 		for p, ok := of(stream.ID{}); ok; p, ok = nextPending(p.ID, of) {
 			w.buf = p.ID.AppendBinary(w.buf)
 		}
 	}
+	if kind == typeStreamListpacks5 {
+		w.length(uint64(g.ReleasedCount()))
+		for _, p := range released(g) {
+			w.buf = p.ID.AppendBinary(w.buf)
+		}
+	}
+}
+
+// released returns the pending entries that have no consumer.
+func released(g *stream.Group) (list []stream.Pending) {
+	for p, ok := g.NextPending(stream.ID{}); ok; p, ok = nextPending(p.ID, g.NextPending) {
+		if p.Consumer == nil {
+			list = append(list, p)
+		}
+	}
+	return list
 }
 
 // nextPending asks for the pending entry after id.

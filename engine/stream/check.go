@@ -93,7 +93,7 @@ func (g *Group) check() error {
 	if err := g.pending.check(); err != nil {
 		return err
 	}
-	owned := 0
+	owned := g.released
 	for i, c := range g.consumers {
 		if i > 0 && g.consumers[i-1].Name >= c.Name {
 			return fmt.Errorf("consumer %q follows %q", c.Name, g.consumers[i-1].Name)

@@ -20,6 +20,7 @@ type Group struct {
 	stream    *Stream // it counts the group's bytes
 	pending   list[delivery]
 	consumers []*Consumer // by name
+	released  int         // pending entries without a consumer
 }
 
 // memory returns how many bytes the group takes.
@@ -45,9 +46,9 @@ type delivery struct {
 // Pending is an entry that was delivered and not acknowledged.
 type Pending struct {
 	ID       ID
-	Consumer *Consumer
-	Time     int64 // last delivery, ms
-	Count    int64 // deliveries
+	Consumer *Consumer // nil if XNACK has released the entry; Time is 0 then
+	Time     int64     // last delivery, ms
+	Count    int64     // deliveries
 }
 
 // Groups returns the groups ordered by name. The slice belongs to the stream.
@@ -185,21 +186,56 @@ func (g *Group) NextPendingOf(c *Consumer, from ID) (p Pending, ok bool) {
 // group. It returns the previous entry. It touches the pending entry; its inverse is SetPending(old), or
 // Ack if there was none.
 func (g *Group) SetPending(p Pending) (old Pending, had bool) {
+	if p.Consumer == nil {
+		p.Time = 0
+	}
 	d := delivery{p.Consumer, p.Time, p.Count}
 	x := g.pending.find(p.ID)
 	if x == nil {
 		g.pending.put(p.ID, d)
-		p.Consumer.pending.put(p.ID, struct{}{})
+		g.attach(p)
 		g.stream.held += pendingBytes
 		return Pending{}, false
 	}
 	old = x.pending(&x.v)
 	x.v = d
 	if old.Consumer != p.Consumer {
-		old.Consumer.pending.remove(p.ID)
-		p.Consumer.pending.put(p.ID, struct{}{})
+		g.detach(old)
+		g.attach(p)
 	}
 	return old, true
+}
+
+func (g *Group) attach(p Pending) {
+	if p.Consumer == nil {
+		g.released++
+	} else {
+		p.Consumer.pending.put(p.ID, struct{}{})
+	}
+}
+
+func (g *Group) detach(p Pending) {
+	if p.Consumer == nil {
+		g.released--
+	} else {
+		p.Consumer.pending.remove(p.ID)
+	}
+}
+
+// ReleasedCount returns how many pending entries have no consumer.
+func (g *Group) ReleasedCount() int { return g.released }
+
+// HasReleased reports whether a group has a pending entry without a consumer. Its row needs store format 6.
+func (s *Stream) HasReleased() bool {
+	return slices.ContainsFunc(s.groups, func(g *Group) bool { return g.released > 0 })
+}
+
+// Owner returns the consumer's name, or "" for a released entry.
+func (p Pending) Owner() string {
+	if p.Consumer == nil {
+		return ""
+	}
+	return p.Consumer.Name
 }
 
 // Ack removes the pending entry id and returns it. It touches the pending entry; its inverse is SetPending.
@@ -210,7 +246,7 @@ func (g *Group) Ack(id ID) (old Pending, ok bool) {
 	}
 	old = x.pending(&x.v)
 	g.pending.remove(id)
-	old.Consumer.pending.remove(id)
+	g.detach(old)
 	g.stream.held -= pendingBytes
 	return old, true
 }

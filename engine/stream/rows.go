@@ -18,7 +18,7 @@ const (
 	RowEntry                // ID; names and values
 	RowGroup                // name; LastID, EntriesRead
 	RowConsumer             // group, name; SeenTime, ActiveTime
-	RowPending              // group, ID; time, count, consumer
+	RowPending              // group, ID; time, count, consumer, or only the count if the entry is released
 )
 
 // ErrBadRow says that a row cannot be read.
@@ -87,6 +87,9 @@ func (s *Stream) AppendRow(b, key []byte) (row []byte, ok bool) {
 	p, ok := g.Pending(k.id)
 	if !ok {
 		return b, false
+	}
+	if p.Consumer == nil {
+		return binary.BigEndian.AppendUint64(b, uint64(p.Count)), true
 	}
 	b = binary.BigEndian.AppendUint64(b, uint64(p.Time))
 	b = binary.BigEndian.AppendUint64(b, uint64(p.Count))
@@ -159,6 +162,10 @@ func (s *Stream) Put(key, value []byte, limits Limits) error {
 		return nil
 	}
 	g := s.Group(k.group)
+	if g != nil && k.kind == RowPending && len(value) == 8 {
+		g.SetPending(Pending{ID: k.id, Count: int64(binary.BigEndian.Uint64(value))})
+		return nil
+	}
 	if g == nil || len(value) < 16 || k.kind == RowConsumer && len(value) > 16 {
 		return fmt.Errorf("%w: consumer or pending entry of %d bytes in group %q", ErrBadRow, len(value), k.group)
 	}

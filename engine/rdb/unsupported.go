@@ -1,0 +1,113 @@
+package rdb
+
+// This file has the values that evald cannot hold. FileReader finds their end and returns them like any other value.
+// Decode alone decides what is supported, so that its caller can name the key, and skip it.
+
+// An UnsupportedError says that a value is of a known kind that evald cannot hold. It matches ErrFormat.
+type UnsupportedError struct {
+	What string // such as "an array"
+}
+
+func (e UnsupportedError) Error() string { return e.What + " is not supported" }
+
+// Is makes errors.Is(e, ErrFormat) true.
+func (UnsupportedError) Is(target error) bool { return target == ErrFormat }
+
+// refuse ends decoding with an UnsupportedError, unless the payload has proved corrupt.
+func (r *decoder) refuse(what string) Value {
+	if !r.bad {
+		r.unsupported = what
+	}
+	r.fail()
+	return Value{}
+}
+
+// module reads a module's value. A supported module type gets a case here.
+func (r *decoder) module() Value {
+	switch name, _ := moduleType(r.length()); name {
+	case "AAAAAAAAA": // the identity is missing
+		r.fail()
+		return Value{}
+	case "vectorset":
+		return r.refuse("a vector set")
+	default:
+		return r.refuse("a value of the module type " + name)
+	}
+}
+
+// moduleType splits a module type's identity: nine characters of 6 bits, then 10 bits for the version of its encoding.
+func moduleType(id uint64) (name string, encoding int) {
+	const alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
+	var b [9]byte
+	for i := range b {
+		b[i] = alphabet[id>>(58-6*i)&63]
+	}
+	return string(b[:]), int(id & 1023)
+}
+
+// Tags of the fields that modules write.
+const (
+	moduleEnd = iota
+	moduleSigned
+	moduleUnsigned
+	moduleFloat
+	moduleDouble
+	moduleString
+)
+
+// moduleFields reads tagged fields up to moduleEnd. They stay in the item only if keep is set.
+func (f *FileReader) moduleFields(keep bool) {
+	for f.err == nil {
+		if !keep {
+			f.item = f.item[:0]
+		}
+		switch f.length() {
+		case moduleEnd:
+			return
+		case moduleSigned, moduleUnsigned:
+			f.length()
+		case moduleFloat:
+			f.raw(4)
+		case moduleDouble:
+			f.raw(8)
+		case moduleString:
+			f.string()
+		default:
+			f.fail("the data of a module is corrupt")
+		}
+	}
+}
+
+// array reads an array of Redis 8.8: a count, an optional insert position, and elements with an index and a tag each.
+func (f *FileReader) array() {
+	const text, integer, float, shortText = 0, 1, 2, 3
+	n := f.length()
+	if f.length() != 0 {
+		f.length()
+	}
+	for ; n > 0 && f.err == nil; n-- {
+		f.length()
+		switch f.length() {
+		case text, shortText:
+			f.string()
+		case integer, float:
+			f.raw(8)
+		default:
+			f.fail("the array " + shortQuote(f.key) + " is corrupt")
+		}
+	}
+}
+
+// keyWithMetadata reads what modules have attached to the next key, and that key. As in DUMP, the metadata starts the payload.
+func (f *FileReader) keyWithMetadata(e *Entry) {
+	if f.Dialect() == Valkey {
+		f.fail("Valkey saved this file during a slot import: finish or cancel the import, and save again")
+		return
+	}
+	f.each(func() { f.raw(4); f.moduleFields(true) })
+	metadata := append([]byte(nil), f.item...)
+	f.entry(e, f.byte())
+	if f.err == nil {
+		e.Payload = f.seal(append(metadata, e.Payload[:len(e.Payload)-footerSize]...), uint16(f.version))
+	}
+}

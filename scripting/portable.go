@@ -1,0 +1,73 @@
+package scripting
+
+// This file decides which libraries Redis and Valkey can load. One that they cannot load keeps them from starting.
+// Any goroutine may call it: it uses a Lua state of its own.
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/rdb"
+	"github.com/evald/evald/scripting/lua"
+)
+
+// PortableLibraries removes from a FUNCTION DUMP payload the libraries that servers of the dialect cannot load.
+// leftOut has "name: reason" for each. An extension that a function uses only when it is called is not detected.
+func PortableLibraries(payload []byte, to rdb.Dialect) (portable []byte, leftOut []string, err error) {
+	sources, err := rdb.DecodeFunctions(payload)
+	if err != nil {
+		return nil, nil, err
+	}
+	r := plainRuntime(to)
+	sources = slices.DeleteFunc(sources, func(source []byte) bool {
+		err := r.loadPlain(string(source))
+		if err != nil {
+			name, _, _ := parseLibrary(string(source))
+			leftOut = append(leftOut, name+": "+strings.TrimPrefix(err.Error(), "ERR "))
+		}
+		return err != nil
+	})
+	return new(rdb.Writer).Functions(slices.Values(sources)), leftOut, nil
+}
+
+// plainRuntime returns a runtime that loads libraries without evald's extensions.
+func plainRuntime(d rdb.Dialect) *Runtime {
+	ticks := int64(0) // stands in for the clock, so that the verdict does not depend on the machine's load
+	r := New(Options{
+		KS:      engine.New(engine.Options{Databases: 1, Random: func() uint64 { return 0 }}),
+		Env:     &command.Env{Nanotime: func() int64 { ticks++; return ticks }},
+		Log:     func(int, string) {},
+		Version: "7.4.0",
+	})
+	s := r.state
+	api := lua.TableValue(s.NewProtected(r.standardLoadingAPI))
+	r.loadEnv = s.NewProtected(func(t *lua.Table) {
+		s.SetField(t, "redis", api)
+		if d == rdb.Valkey {
+			s.SetField(t, "server", api)
+		}
+	})
+	return r
+}
+
+func (r *Runtime) loadPlain(source string) error {
+	const maxSlices = 100_000
+	limits := loadLimits{deadline: r.opt.Env.Nanotime() + maxSlices, memory: r.Limits.MaxMemory, source: anySource}
+	lib, err := r.loadLibrary(r.libs, source, limits)
+	if err != nil {
+		if _, name, ok := strings.Cut(err.Error(), "nonexistent global variable "); ok {
+			return errors.New("it uses " + name)
+		}
+		return err
+	}
+	for _, f := range lib.functions {
+		if f.flags&flagRollback != 0 {
+			return fmt.Errorf("%s has the flag 'rollback'", f.name)
+		}
+	}
+	return nil
+}
