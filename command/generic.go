@@ -2,6 +2,7 @@ package command
 
 import (
 	"math"
+	"strings"
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/glob"
@@ -163,7 +164,7 @@ func touch(c *Ctx) error {
 
 func typeCmd(c *Ctx) error {
 	c.DB.Exists(c.Args[1]) // a hit or a miss
-	c.Reply.Status(c.DB.Type(c.Args[1]).String())
+	c.Reply.Status(c.DB.TypeName(c.Args[1], c.DB.Type(c.Args[1])))
 	return nil
 }
 
@@ -450,7 +451,7 @@ func scan(c *Ctx) error {
 	scanReply(c, &o, func(cursor uint64, n *int) (next uint64, seen int) {
 		next = c.DB.Scan(cursor, func(key []byte, t engine.Type) {
 			seen++
-			if (!o.typed || EqualFold([]byte(o.typ), t.String())) && o.wants(key) {
+			if (!o.typed || strings.EqualFold(o.typ, c.DB.TypeName(key, t))) && o.wants(key) {
 				c.Reply.Bulk(key)
 				*n++
 			}

@@ -57,6 +57,8 @@ func (ks *Keyspace) encodeWhole(w RowWriter, t *touch) {
 // cloneObject returns a copy of a big collection.
 func (ks *Keyspace) cloneObject(o object) object {
 	switch o := o.(type) {
+	case *moduleObject:
+		return (&ModuleValue{o: o}).clone()
 	case *bigSet:
 		return &bigSet{used: o.used, d: o.d.Clone(func(e dict.Entry) dict.Entry {
 			ks.Rest(len(setMember(e)))

@@ -236,7 +236,7 @@ func checkObject(k Kind, o object) error {
 	if n < 0 {
 		return errors.New("an element is not found under its name")
 	}
-	if k != KindStream && k != kindLongString && n != o.length() {
+	if k != KindStream && k != kindLongString && k != kindModuleBig && n != o.length() {
 		return fmt.Errorf("%d elements, counted as %d", n, o.length())
 	}
 	return nil

@@ -151,6 +151,9 @@ func (db *DB) ValueDigest(key []byte, d *ValueSum) bool {
 		})
 	case TypeHash:
 		(&Hash{v}).Each(func(f, val []byte) bool { d.XorPair(f, val); return true })
+	case TypeModule:
+		m := db.moduleAt(key, e)
+		m.digest(d)
 	case TypeStream:
 		s := Stream{value: v}
 		for it := s.Data().Range(stream.ID{}, stream.MaxID, false); it.Next(); {
@@ -169,4 +172,5 @@ func (db *DB) ValueDigest(key []byte, d *ValueSum) bool {
 }
 
 // digestTypes are Redis's type numbers.
-var digestTypes = map[Type]uint32{TypeString: 0, TypeList: 1, TypeSet: 2, TypeZSet: 3, TypeHash: 4, TypeStream: 6}
+var digestTypes = map[Type]uint32{TypeString: 0, TypeList: 1, TypeSet: 2, TypeZSet: 3, TypeHash: 4, TypeModule: 5,
+	TypeStream: 6}

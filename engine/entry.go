@@ -45,6 +45,8 @@ const (
 	KindListBig
 	KindStream
 	kindLongString // see longstring.go; Inspect reports it as KindRaw
+	kindModule     // see module.go
+	kindModuleBig
 	kindCount
 )
 
@@ -60,22 +62,23 @@ const (
 	TypeZSet
 	TypeHash
 	TypeStream
+	TypeModule // any type that a module defines: see DB.TypeName
 )
 
 // String returns the name that TYPE replies.
 func (t Type) String() string {
-	return [...]string{"none", "string", "list", "set", "zset", "hash", "stream"}[t]
+	return [...]string{"none", "string", "list", "set", "zset", "hash", "stream", "module"}[t]
 }
 
 var kindTypes = [kindCount]Type{TypeString, TypeString, TypeHash, TypeHash, TypeSet, TypeSet, TypeSet, TypeZSet,
-	TypeZSet, TypeList, TypeList, TypeStream, TypeString}
+	TypeZSet, TypeList, TypeList, TypeStream, TypeString, TypeModule, TypeModule}
 
 // Type returns the data type of values of kind k.
 func (k Kind) Type() Type { return kindTypes[k] }
 
 func (k Kind) big() bool {
 	return k == KindHashBig || k == KindSetBig || k == KindZSetBig || k == KindListBig || k == KindStream ||
-		k == kindLongString
+		k == kindLongString || k == kindModuleBig
 }
 
 // Entry flags (meta bits 4-7).

@@ -64,7 +64,7 @@ func (db *DB) Unlink(key []byte) bool {
 // or the nodes and groups of a stream.
 func parts(o object) int {
 	switch o := o.(type) {
-	case *longString:
+	case *longString, *moduleObject:
 		return 1
 	case *bigList:
 		return o.l.Chunks()
@@ -291,7 +291,7 @@ func (db *DB) describe(e entry) Info {
 	in := Info{Kind: entryKind(e), Size: int64(entrySize(e)) + 8, Idle: db.ks.idle(e),
 		Freq: db.ks.access.decayed(db.ks, e)}
 	in.Encoding = [...]string{"embstr", "int", "listpack", "hashtable", "intset", "listpack", "hashtable", "listpack", "skiplist",
-		"listpack", "quicklist", "stream", "raw"}[in.Kind]
+		"listpack", "quicklist", "stream", "raw", "raw", "raw"}[in.Kind]
 	if in.Kind == KindRaw && (entryHas(e, flagGrown) || len(entryValue(e)) > embedMax) {
 		in.Encoding = "raw"
 	}
@@ -301,6 +301,9 @@ func (db *DB) describe(e entry) Info {
 	if in.Kind.big() {
 		o := db.ks.objects.at(entryObject(e)).v
 		in.Size, in.Len = in.Size+o.memory(), o.length()
+		if m, ok := o.(*moduleObject); ok {
+			in.Len = m.bytes
+		}
 		if l, ok := o.(*bigList); ok {
 			in.Nodes = l.l.Chunks()
 		}

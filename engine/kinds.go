@@ -22,6 +22,8 @@ func (ks *Keyspace) newBig(k Kind) object {
 		return newBigList()
 	case kindLongString:
 		return &longString{}
+	case kindModuleBig:
+		return newModuleObject(nil)
 	case KindStream:
 		return &bigStream{ks, stream.New()}
 	}
@@ -33,6 +35,8 @@ func validInline(k Kind, b []byte) error {
 	switch k {
 	case KindRaw:
 		return nil
+	case kindModule:
+		return validInlineModule(b)
 	case KindInt:
 		if len(b) != intBytes {
 			return errors.New("bad integer")

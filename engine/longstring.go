@@ -271,8 +271,8 @@ func (ks *Keyspace) undoString(t *touch) {
 	ks.objects.used += o.v.memory() - before
 }
 
-// A stringRow names a row of a long string: a page by its number, baseRow or lengthRow.
-type stringRow struct{ obj, row uint32 }
+// A stringRow names a row of a long string or of a module's buffer: a page by its number, baseRow or lengthRow.
+type stringRow struct{ obj, buffer, row uint32 }
 
 const (
 	baseRow = math.MaxUint32 - iota
@@ -283,9 +283,11 @@ const (
 type stringRows map[stringRow]struct{}
 
 // add reports whether the row is new.
-func (m stringRows) add(obj, row uint32) bool {
+func (m stringRows) add(obj, row uint32) bool { return m.insert(stringRow{obj: obj, row: row}) }
+
+func (m stringRows) insert(r stringRow) bool {
 	n := len(m)
-	m[stringRow{obj, row}] = struct{}{}
+	m[r] = struct{}{}
 	return len(m) > n
 }
 

@@ -222,7 +222,7 @@ func (ks *Keyspace) encodeTouches(w RowWriter) {
 			first = min(first, i)
 		}
 	}
-	for kind := touchWhole; kind <= touchPatch; kind++ {
+	for kind := touchWhole; kind <= touchBuffer; kind++ {
 		for i := first; i < ts.Len(); i++ {
 			if t := ts.At(i); t.kind == kind {
 				ks.encodeTouch(w, t)
@@ -262,6 +262,8 @@ func (ks *Keyspace) encodeTouch(w RowWriter, t *touch) {
 		ks.encodeWhole(w, t)
 	case touchBase, touchPatch:
 		ks.encodeString(w, t)
+	case touchBuffer:
+		ks.encodeBuffer(w, t)
 	case touchPin:
 		b.key = pinKey(b.key[:0], int(t.db), ks.span(t.name))
 		if ks.byID[t.db].pins.has(ks.span(t.name)) {

@@ -26,6 +26,7 @@ const (
 	touchWhole                     // an object was made with its elements: all their rows
 	touchBase                      // a long string was written as a whole: its base row
 	touchPatch                     // a part of a long string changed: its pages and length
+	touchBuffer                    // the same for a buffer of a module value
 )
 
 // A touch records one change. name points into the turn's arena and prev into the unit's, so that recording
@@ -159,7 +160,7 @@ func (ks *Keyspace) finishTouches(u *unit) {
 	for i := u.first; i < ks.turn.touches.Len(); i++ {
 		t := ks.turn.touches.At(i)
 		switch t.kind {
-		case touchElement: // there may be a million of them, and nothing is to be done
+		case touchElement, touchBuffer: // there may be a million of them, and nothing is to be done
 		case touchEntry, touchModified, touchAside:
 			ks.gate.wrote(t.db, ks.span(t.name), ks.turn.seq)
 			if u.undone {
@@ -319,6 +320,8 @@ func (ks *Keyspace) undoTo(first, arena, events int, dirty uint64) {
 			ks.byID[t.db].restoreFlushed(t.undo.(*flushed))
 		case touchBase, touchPatch:
 			ks.undoString(t)
+		case touchBuffer:
+			ks.undoBuffer(t)
 		case touchPin:
 			ks.byID[t.db].setPin(ks.span(t.name), t.had)
 		case touchSwap:

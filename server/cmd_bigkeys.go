@@ -25,7 +25,7 @@ type bigKeys struct {
 type bigKey struct {
 	name   string
 	db     int
-	typ    engine.Type
+	typ    string
 	bytes  int64
 	length int
 }
@@ -101,8 +101,8 @@ func (b *bigKeys) walk(s *Server) {
 	for start := s.env.Nanotime(); s.env.Nanotime()-start < walkBudget; {
 		db := s.ks.DB(b.db)
 		b.cursor = db.Scan(b.cursor, func(key []byte, typ engine.Type) {
-			if b.typ == "" || b.typ == typ.String() {
-				b.add(db, key, typ)
+			if name := db.TypeName(key, typ); b.typ == "" || strings.EqualFold(b.typ, name) {
+				b.add(db, key, name)
 			}
 		})
 		if b.cursor == 0 {
@@ -114,7 +114,7 @@ func (b *bigKeys) walk(s *Server) {
 }
 
 // add puts the key in its place, if it is one of the biggest.
-func (b *bigKeys) add(db *engine.DB, key []byte, typ engine.Type) {
+func (b *bigKeys) add(db *engine.DB, key []byte, typ string) {
 	in, ok := db.Inspect(key)
 	if !ok || len(b.found) == b.count && in.Size <= b.found[b.count-1].bytes {
 		return
@@ -136,7 +136,7 @@ func (b *bigKeys) reply(r command.Reply) {
 		r.BulkString("db")
 		r.Int(int64(k.db))
 		r.BulkString("type")
-		r.BulkString(k.typ.String())
+		r.BulkString(k.typ)
 		r.BulkString("bytes")
 		r.Int(k.bytes)
 		r.BulkString("length")

@@ -125,7 +125,7 @@ func (w *Workload) text() []byte {
 func (w *Workload) op() {
 	ops := [...]func(*engine.DB, []byte){
 		w.setString, w.setString, w.incr, w.grow, w.hash, w.hash, w.hash, w.set, w.set, w.set, w.zset, w.zset, w.zset,
-		w.list, w.list, w.list, w.stream, w.stream, w.rewrite,
+		w.list, w.list, w.list, w.stream, w.stream, w.rewrite, w.module, w.module, w.module,
 		w.remove, w.remove, w.expire, w.expire, w.transfer, w.transfer, w.transfer, w.whole,
 	}
 	i, db, key := w.rng.IntN(len(ops)), w.db(), w.key()
@@ -213,6 +213,9 @@ func (w *Workload) transfer(db *engine.DB, key []byte) {
 	to, dst := w.key(), w.db()
 	switch w.rng.IntN(4) {
 	case 3:
+		if db.Type(key) == engine.TypeModule {
+			return
+		}
 		payload, _ := db.Dump(key)
 		v, err := rdb.DecodePacked(bytes.Clone(payload))
 		if err != nil {

@@ -1,0 +1,242 @@
+package engine
+
+// A large module value. Each buffer is contiguous in memory. The element rows, by sub-key:
+//
+//	(empty)           the typeHeader
+//	id u32            length u32 of a buffer that is not empty
+//	id u32, page u32  a page without its trailing zeros; a page of zeros has no row
+//
+// A load meets the rows in this order. putElement refuses a page that comes early, so an Applier retries it.
+
+import (
+	"bytes"
+	"encoding/binary"
+	"maps"
+	"slices"
+
+	"github.com/evald/evald/internal/bigcopy"
+)
+
+const (
+	lengthSub = 4 // bytes of the sub-keys
+	pageSub   = 8
+
+	moduleObjectBytes = 320 // the struct, the header and a small map
+	bufferSlotBytes   = 48  // a buffer's share of the map
+	maxClassedBytes   = 32 << 10
+)
+
+type moduleObject struct {
+	header  typeHeader // nil until its row is applied
+	buffers map[uint32][]byte
+	bytes   int    // sum of the lengths
+	used    int    // sum of bufferMemory
+	scope   uint64 // the undo scope in which a touchWhole covers every change
+}
+
+func newModuleObject(h typeHeader) *moduleObject {
+	return &moduleObject{header: h, buffers: map[uint32][]byte{}}
+}
+
+func bufferMemory(n int) int {
+	switch {
+	case n == 0:
+		return 0
+	case n <= maxClassedBytes:
+		return sizeClass(n) + bufferSlotBytes
+	}
+	return n + bufferSlotBytes
+}
+
+// resize sets a buffer's length. Only a buffer that changes its size gets spare capacity: most large ones never do.
+func (o *moduleObject) resize(id uint32, n int) []byte {
+	old := o.buffers[id]
+	o.bytes += n - len(old)
+	o.used += bufferMemory(n) - bufferMemory(len(old))
+	var b []byte
+	switch size := sizeClass(n); {
+	case n == 0:
+		delete(o.buffers, id)
+		return nil
+	case old == nil && n > maxClassedBytes:
+		b = make([]byte, n)
+	case n > cap(old) || cap(old) > size+size/4:
+		b = make([]byte, n, size)
+		bigcopy.Copy(b, old)
+	default:
+		b = old[:n]
+		clear(b[min(n, len(old)):])
+	}
+	o.buffers[id] = b
+	return b
+}
+
+func (o *moduleObject) fill(id uint32, b []byte) { bigcopy.Copy(o.resize(id, len(b)), b) }
+
+func (o *moduleObject) each(f func(uint32, []byte) bool) {
+	for _, id := range slices.Sorted(maps.Keys(o.buffers)) {
+		if !f(id, o.buffers[id]) {
+			return
+		}
+	}
+}
+
+// page returns the part of a buffer that a page's sub-key names.
+func (o *moduleObject) page(sub []byte) []byte {
+	if o.header == nil {
+		return nil
+	}
+	b, size := o.buffers[binary.BigEndian.Uint32(sub)], o.header.pageSize()
+	from := int(binary.BigEndian.Uint32(sub[lengthSub:])) * size
+	return b[min(from, len(b)):min(from+size, len(b))]
+}
+
+func trimZeros(b []byte) []byte {
+	for len(b) >= 8 && binary.LittleEndian.Uint64(b[len(b)-8:]) == 0 {
+		b = b[:len(b)-8]
+	}
+	return bytes.TrimRight(b, "\x00")
+}
+
+func (o *moduleObject) element(dst, sub []byte) ([]byte, bool) {
+	switch len(sub) {
+	case 0:
+		return append(dst, o.header...), true
+	case lengthSub:
+		n := len(o.buffers[binary.BigEndian.Uint32(sub)])
+		return binary.BigEndian.AppendUint32(dst, uint32(n)), n > 0
+	}
+	page := trimZeros(o.page(sub))
+	return append(dst, page...), len(page) > 0
+}
+
+func (o *moduleObject) putElement(sub, val []byte) error {
+	switch h := typeHeader(val); {
+	case len(sub) == 0 && h.valid() && h.size() == len(h):
+		o.header = bytes.Clone(val)
+	case len(sub) == lengthSub && len(val) == 4 && binary.BigEndian.Uint32(val) <= MaxModuleBuffer:
+		o.resize(binary.BigEndian.Uint32(sub), int(binary.BigEndian.Uint32(val)))
+	case len(sub) == pageSub:
+		page := o.page(sub)
+		if len(val) > len(page) {
+			return errModuleRow
+		}
+		clear(page[copy(page, val):])
+	default:
+		return errModuleRow
+	}
+	return nil
+}
+
+func (o *moduleObject) dropElement(sub []byte) {
+	switch len(sub) {
+	case lengthSub:
+		o.resize(binary.BigEndian.Uint32(sub), 0)
+	case pageSub:
+		clear(o.page(sub))
+	}
+}
+
+func (o *moduleObject) elements(f func(sub, val []byte) bool) {
+	if !f(nil, o.header) {
+		return
+	}
+	var sub [pageSub]byte
+	var length [4]byte
+	size := o.header.pageSize()
+	for id, b := range o.each {
+		binary.BigEndian.PutUint32(sub[:], id)
+		binary.BigEndian.PutUint32(length[:], uint32(len(b)))
+		if !f(sub[:lengthSub], length[:]) {
+			return
+		}
+		for p := 0; p*size < len(b); p++ {
+			binary.BigEndian.PutUint32(sub[lengthSub:], uint32(p))
+			if page := trimZeros(b[p*size : min((p+1)*size, len(b))]); len(page) > 0 && !f(sub[:], page) {
+				return
+			}
+		}
+	}
+}
+
+// length is an upper bound for the number of rows.
+func (o *moduleObject) length() int {
+	if o.header == nil {
+		return 0
+	}
+	return 1 + 2*len(o.buffers) + o.bytes/o.header.pageSize()
+}
+
+func (o *moduleObject) memory() int64        { return int64(o.used) + moduleObjectBytes }
+func (o *moduleObject) mustNotBeEmpty() bool { return true }
+
+// pages returns the pages first <= p < end that the bytes from <= i < to overlap.
+func (o *moduleObject) pages(from, to int) (first, end int) {
+	if from >= to {
+		return 0, 0
+	}
+	shift := o.header[2]
+	return from >> shift, (to-1)>>shift + 1
+}
+
+// touchBuffer records that b[from:to] of a buffer b, and perhaps its length, are about to change. The touch's name is
+// a patchRange followed by the id.
+func (m *ModuleValue) touchBuffer(id uint32, b []byte, from, to int) {
+	if m.v.db == nil {
+		return
+	}
+	ks, le := m.v.db.ks, binary.LittleEndian
+	first, end := m.o.pages(from, to)
+	ks.unit.bytes += (end-first+1)*(elementPrefix+pageSub) + (end-first)*m.o.header.pageSize()
+	if m.o.scope == ks.undoScope() {
+		return
+	}
+	var name [16]byte
+	le.PutUint64(name[:], uint64(from)|uint64(to)<<32)
+	le.PutUint64(name[8:], uint64(len(b))|uint64(id)<<32)
+	i := entryObject(m.v.e)
+	t := touch{kind: touchBuffer, obj: i, id: ks.objects.at(i).id, name: ks.save(name[:])}
+	if ks.unit.undo {
+		t.prev = ks.saveUndo(b[from:to])
+	}
+	ks.record(t)
+}
+
+func (ks *Keyspace) touchedBuffer(t *touch) uint32 {
+	return binary.LittleEndian.Uint32(ks.span(t.name)[12:])
+}
+
+func (ks *Keyspace) undoBuffer(t *touch) {
+	o, r := ks.objects.at(t.obj).v.(*moduleObject), ks.patchRange(t)
+	before := o.memory()
+	copy(o.resize(ks.touchedBuffer(t), r.length)[r.from:], ks.undo[t.prev.from:t.prev.to])
+	ks.objects.used += o.memory() - before
+}
+
+// encodeBuffer writes the rows of a touchBuffer, unless an earlier touch has written them.
+func (ks *Keyspace) encodeBuffer(w RowWriter, t *touch) {
+	b, slot := &ks.rowBuf, ks.objects.at(t.obj)
+	if slot.v == nil || slot.id != t.id || slot.gone {
+		return
+	}
+	o, r, id := slot.v.(*moduleObject), ks.patchRange(t), ks.touchedBuffer(t)
+	write := func(row uint32) {
+		if !b.written.insert(stringRow{t.obj, id, row}) {
+			return
+		}
+		var ok bool
+		if b.val, ok = o.element(b.val[:0], b.key[elementPrefix:]); ok {
+			w.Set(b.key, b.val)
+		} else {
+			w.Delete(b.key)
+		}
+	}
+	b.key = binary.BigEndian.AppendUint32(slot.home.rowPrefix(b.key[:0], slot.id), id)
+	if r.length != len(o.buffers[id]) {
+		write(lengthRow)
+	}
+	for p, end := o.pages(r.from, r.to); p < end; p++ {
+		b.key = binary.BigEndian.AppendUint32(b.key[:elementPrefix+lengthSub], uint32(p))
+		write(uint32(p))
+	}
+}
