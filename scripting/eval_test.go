@@ -162,7 +162,7 @@ func TestEvalshaAllocates(t *testing.T) {
 		{"redis.call('set','k','v') redis.call('hset','h','f','v') return redis.call('exists','k')", ":1\r\n", 0},
 		{"return redis.call('get','k')", "$1\r\nv\r\n", 0},
 		{"return redis.call('set','k','v')", "+OK\r\n", 1},
-		{"return {redis.call('get','k'), string.format('%.0f', 5), 6}", "*3\r\n$1\r\nv\r\n$1\r\n5\r\n:6\r\n", 1},
+		{"return {redis.call('get','k'), string.format('%.0f', 5), 6}", "*3\r\n$1\r\nv\r\n$1\r\n5\r\n:6\r\n", 0},
 		{"return redis.call('hmget','h','f','g')", "*2\r\n$1\r\nv\r\n$-1\r\n", 1},
 	} {
 		sha := w.do("script", "load", c.script)[5:45]

@@ -53,7 +53,7 @@ func (s *State) refill() {
 	s.slicesUsed, s.stepsBefore = 0, 0
 	s.share(s.budget.Memory)
 	s.outside = 0
-	s.shortLeft = shortBlocks
+	s.shortLeft = min(max(int(s.budget.Memory/(64*shortBlock)), minShortBlocks), maxShortBlocks)
 	s.nativeHeld = 0
 	s.nativeStart = s.bytes
 }

@@ -99,7 +99,9 @@ func (t *Thread) resume(co *Thread, args, n int) (results int, ok bool) {
 	}
 	co.top = max(co.top, 1)
 	co.reserve(n + nativeSlots)
-	copy(co.stack[co.top:], t.stack[args:args+n])
+	for i := range n { // usually one or two, for which copy is slower
+		co.stack[co.top+i] = t.stack[args+i]
+	}
 	co.top += n
 	old, held := t.status, s.nativeStart-s.bytes
 	s.nativeHeld += held
@@ -126,7 +128,9 @@ func (t *Thread) resume(co *Thread, args, n int) (results int, ok bool) {
 	// The results are the values above co.first.
 	results = co.top - co.first
 	t.reserve(results + 1)
-	copy(t.stack[t.top:], co.stack[co.first:co.top])
+	for i := range results {
+		t.stack[t.top+i] = co.stack[co.first+i]
+	}
 	t.top += results
 	co.top = co.first
 	return results, true

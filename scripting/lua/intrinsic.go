@@ -89,6 +89,11 @@ func (op intrinsic) apply(s *State, call []Value) bool {
 	case op == intrinsicType && !s.typeNames[call[1].Kind()].IsNil():
 		call[0] = s.typeNames[call[1].Kind()]
 		return true
+	case op == intrinsicToNumber && call[1].n == tagString && call[1].string().size <= longNumber:
+		var ok bool
+		if r, ok = parseNumber(call[1].Bytes()); !ok {
+			return false
+		}
 	case call[1].n <= maxTag:
 		return false
 	case op == intrinsicFloor:

@@ -44,7 +44,8 @@ func (l *library) find(c *Call, find bool) int {
 	}
 	skip := anchor(pat)
 	p := l.pattern(c, patValue, skip)
-	m := matcher{c: c, s: c.s, src: src}
+	var m matcher
+	m.c, m.s, m.src = c, c.s, src
 	start, end := m.search(p, from, skip > 0)
 	if start < 0 {
 		return c.Return1(Nil)
@@ -88,23 +89,27 @@ func (l *library) stringGmatch(c *Call) int {
 // gmatchNext is the iterator of gmatch. Its upvalues are the subject, the pattern, and the place where the
 // search continues. A ^ at the start of the pattern is an ordinary character here.
 func (l *library) gmatchNext(c *Call) int {
-	src := c.Upvalue(1).Bytes()
-	from := int(c.Upvalue(3).Number())
+	up := c.self().up[:3]
+	src, from := up[0].Bytes(), int(up[2].Number())
 	if from > len(src) {
 		return 0
 	}
-	p := l.pattern(c, c.Upvalue(2), 0)
-	m := matcher{c: c, s: c.s, src: src}
+	p := l.pattern(c, up[1], 0)
+	var m matcher
+	m.c, m.s, m.src = c, c.s, src
 	start, end := m.search(p, from, false)
 	if start < 0 {
-		c.SetUpvalue(3, Int(len(src)+1))
+		up[2].n = Int(len(src) + 1).n
 		return 0
 	}
 	next := end
 	if end == start {
 		next++
 	}
-	c.SetUpvalue(3, Int(next))
+	up[2].n = Int(next).n
+	if p.captures == 0 {
+		return c.Return1(l.substring(c, src[start:end]))
+	}
 	return l.pushCaptures(&m, start, end, true)
 }
 
@@ -123,7 +128,8 @@ func (l *library) stringGsub(c *Call) int {
 	}
 	skip := anchor(patValue.Bytes())
 	p := l.pattern(c, patValue, skip)
-	m := matcher{c: c, s: c.s, src: src}
+	var m matcher
+	m.c, m.s, m.src = c, c.s, src
 	out := newBuffer(c)
 	n, s := 0, 0
 	for n < limit {

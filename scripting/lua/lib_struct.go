@@ -30,12 +30,12 @@ type structFormat struct {
 	align  int
 }
 
-func newStructFormat(c *Call) structFormat {
+func (f *structFormat) init(c *Call) {
 	text := c.CheckBytes(1)
 	if i := bytes.IndexByte(text, 0); i >= 0 {
 		text = text[:i]
 	}
-	return structFormat{c: c, text: text, align: 1}
+	f.c, f.text, f.align = c, text, 1
 }
 
 // next returns the next option and its size. The size is 0 for options without data.
@@ -84,7 +84,7 @@ func (f *structFormat) number(otherwise int) int {
 
 // padding returns how many bytes precede an element of that size at pos, for its alignment.
 func (f *structFormat) padding(pos uint64, option byte, size int) uint64 {
-	if size == 0 || option == 'c' {
+	if f.align == 1 || size == 0 || option == 'c' {
 		return 0
 	}
 	n := uint64(min(size, f.align))
@@ -111,7 +111,8 @@ func (f *structFormat) control(option byte) {
 }
 
 func structPack(c *Call) int {
-	f := newStructFormat(c)
+	var f structFormat
+	f.init(c)
 	out := newBuffer(c)
 	arg := 2
 	for total := uint64(0); ; {
@@ -121,7 +122,9 @@ func structPack(c *Call) int {
 		}
 		pad := f.padding(total, option, size)
 		out.room(2 * maxStructInt)
-		out.b = appendRepeated(out.b, 0, int(pad))
+		if pad > 0 {
+			out.b = appendRepeated(out.b, 0, int(pad))
+		}
 		start := len(out.b)
 		switch option {
 		case 'b', 'B', 'h', 'H', 'l', 'L', 'T', 'i', 'I':
@@ -221,6 +224,10 @@ func readStructInt(b []byte, bigEnd, isSigned bool) float64 {
 
 func readStructBits(b []byte, bigEnd bool) uint64 {
 	switch {
+	case len(b) == 4 && bigEnd:
+		return uint64(binary.BigEndian.Uint32(b))
+	case len(b) == 4:
+		return uint64(binary.LittleEndian.Uint32(b))
 	case len(b) == 8 && bigEnd:
 		return binary.BigEndian.Uint64(b)
 	case len(b) == 8:
@@ -238,7 +245,8 @@ func readStructBits(b []byte, bigEnd bool) uint64 {
 }
 
 func structUnpack(c *Call) int {
-	f := newStructFormat(c)
+	var f structFormat
+	f.init(c)
 	data := c.CheckBytes(2)
 	pos := uint64(c.OptInt(3, 1))
 	if pos == 0 {
@@ -254,7 +262,9 @@ func structUnpack(c *Call) int {
 		}
 		pos += f.padding(pos, option, size)
 		checkStructData(c, data, pos, size)
-		stackError(c, 2, "too many results")
+		if c.n+n+2 > maxNativeStack {
+			stackError(c, 2, "too many results")
+		}
 		var item []byte
 		if size > 0 {
 			item = data[pos : pos+uint64(size)]
@@ -312,7 +322,8 @@ func previousSize(c *Call, n int) int {
 }
 
 func structSize(c *Call) int {
-	f := newStructFormat(c)
+	var f structFormat
+	f.init(c)
 	pos := uint64(0)
 	for {
 		option, size, more := f.next()

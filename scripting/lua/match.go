@@ -31,8 +31,12 @@ func (m *matcher) search(p *program, s int, anchored bool) (start, end int) {
 	m.p, m.items = p, p.items
 	for {
 		if p.head >= 0 && !anchored {
-			if s = m.skipTo(&p.items[p.head], s); s < 0 {
+			it := &p.items[p.head]
+			if s = m.skipTo(it, s); s < 0 {
 				return -1, 0
+			}
+			if len(p.items) == 2 && it.rep == '+' && p.items[1].op == patMatch { // a tokenizer such as %w+ or [^,]+
+				return s, s + m.run(it, s)
 			}
 		}
 		if e := m.match(s, 0); e >= 0 {

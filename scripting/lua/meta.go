@@ -346,6 +346,7 @@ func (t *Thread) join(parts []Value) Value {
 			before := len(numbers)
 			numbers = formatNumber(numbers, v.Number())
 			size += len(numbers) - before
+			numbers = append(numbers, 0)
 		}
 	}
 	s := t.s
@@ -355,14 +356,16 @@ func (t *Thread) join(parts []Value) Value {
 	s.steps -= int64(size >> 6)
 	str := s.makeString(size)
 	dst := str.bytes()
-	numbers = numbers[:0]
 	for i := range parts {
 		if v := parts[i]; v.n == tagString {
 			s.copyBytes(dst, v.Bytes())
 			dst = dst[v.string().size:]
 		} else {
-			numbers = formatNumber(numbers[:0], v.Number())
-			dst = dst[copy(dst, numbers):]
+			n := 0
+			for ; numbers[n] != 0; n++ {
+				dst[n] = numbers[n]
+			}
+			dst, numbers = dst[n:], numbers[n+1:]
 		}
 	}
 	return str.value()

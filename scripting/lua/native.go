@@ -368,7 +368,9 @@ func (c *Call) pushCall(fn Value, args []Value) {
 	t := c.t
 	t.reserve(len(args) + 1)
 	t.stack[t.top] = fn
-	copy(t.stack[t.top+1:], args)
+	for i, v := range args {
+		t.stack[t.top+1+i] = v
+	}
 	t.top += len(args) + 1
 }
 

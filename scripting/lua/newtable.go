@@ -104,7 +104,7 @@ func (t *Table) appendSmall(s *State, key Value) *Value {
 	}
 	size := uint32(1) << bits.Len32(n)
 	s.charge(int64(size-n) * int64(valueSize))
-	grown := make([]Value, size)
+	grown := s.arrayFor(t, int(size))
 	for i := range n {
 		grown[i] = *t.slot(i)
 	}

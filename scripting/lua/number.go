@@ -40,7 +40,7 @@ func isFinite(f float64) bool { return f-f == 0 }
 // strtod, with white space allowed around the number, and the text ends at the first NUL byte. Numbers may be
 // decimal, hexadecimal (with fraction and p exponent), inf or nan.
 func parseNumber(b []byte) (float64, bool) {
-	if n := len(b); n > 0 && n <= 15 && isDigits(b) {
+	if n := len(b); n > 0 && n <= 18 && isDigits(b) {
 		return smallUint(b), true
 	}
 	if i := bytes.IndexByte(b, 0); i >= 0 {
@@ -210,7 +210,7 @@ func signed(f float64, negative bool) float64 {
 	return f
 }
 
-// smallUint returns the value of at most 15 digits, which a float64 holds exactly.
+// smallUint returns the value of at most 18 digits. They fit an int64, whose conversion rounds as strtod does.
 func smallUint(b []byte) float64 {
 	var n int64
 	for _, c := range b {

@@ -5,13 +5,14 @@ package lua
 
 import "unsafe"
 
-// reuse holds the first closures, upvalues and long strings that a run of a main function creates. The next run takes them
+// reuse holds the first tables, closures, upvalues and long strings that a run of a main function creates. The next run takes them
 // over, because nothing of a run outlives it. If something may, KeepAlive must be called.
 type reuse struct {
 	on         bool // during Run
 	forgotten  bool // ForgetStrings was called
-	closures   [16]*closure4
-	upvalues   [16]*upvalue
+	closures   [32]*closure4
+	upvalues   [48]*upvalue
+	arena      *arena
 	strings    [8][]byte
 	nc, nu, ns int // how many the run has taken
 }
@@ -93,6 +94,7 @@ func (r *reuse) end() {
 	for _, u := range r.upvalues[:r.nu] {
 		*u = upvalue{}
 	}
+	r.arena.reset()
 	if r.ns > 0 && !r.forgotten {
 		r.strings = [len(r.strings)][]byte{}
 	}

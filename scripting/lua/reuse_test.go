@@ -129,3 +129,41 @@ func TestReusedStrings(t *testing.T) {
 		t.Error("the memory of an error's text is reused")
 	}
 }
+
+func TestReusedTables(t *testing.T) {
+	s := New()
+	const source = `
+		local all, out = {}, ''
+		for i = 1, %d do
+			local t = i %% 2 == 0 and {} or {i, nil, x = i}
+			assert(not getmetatable(t) and not t[2] and not t.k1)
+			for j = 1, i do t[j], t['k' .. j %% 3] = j, i end
+			if i %% 5 == 0 then for j = 1, i do t[j] = nil end t.a, t.b, t.c = 1, 2, 3 t[1] = 0 end
+			all[i] = setmetatable(t, all)
+		end
+		for _, t in ipairs(all) do for k, v in pairs(t) do out = out .. k .. v end end
+		return out`
+	for _, n := range []int{2, 40, 3, 7, 15, 1, 12} {
+		script := fmt.Sprintf(source, n)
+		want := answer(New(), "for i = 1, 100 do local _ = {} end "+script) // beyond the arena
+		if got := answer(s, script); got != want {
+			t.Errorf("%d tables: %s, without reuse %s", n, got, want)
+		}
+		if *s.reuse.arena != (arena{}) {
+			t.Fatal("the arena still refers to something")
+		}
+	}
+}
+
+func TestThrownTableOutlivesItsRun(t *testing.T) {
+	s := New()
+	p, err := s.Load("error({err = 'kept'})", "@test")
+	if err != nil {
+		t.Fatal(err)
+	}
+	thrown := s.Run(p, nil).Value.Table()
+	answer(s, "return #{1, 2}")
+	if v := thrown.GetStr("err"); !v.IsString() || v.Str() != "kept" {
+		t.Error("the thrown table has changed")
+	}
+}

@@ -74,6 +74,9 @@ func (s *State) leave(err **Error) {
 		if s.stopErr != nil {
 			(*err).Value = Nil
 		}
+		if s.errValue.IsTable() {
+			s.reuse.arena = nil // the host reads the table after the run
+		}
 	}
 	s.Reset()
 }

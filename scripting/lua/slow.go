@@ -206,7 +206,7 @@ func (t *Thread) opSelf(i uint64) {
 }
 
 func (t *Thread) opNewTable(i uint64) {
-	o := newTable(t.s, byteFloat(int(operandB(i))), byteFloat(int(operandC(i))))
+	o := t.s.scriptTable(byteFloat(int(operandB(i))), byteFloat(int(operandC(i))))
 	t.stack[t.registerIndex(operandA(i))] = o.value()
 }
 

@@ -388,13 +388,13 @@ func (t *Table) resize(s *State, narr, nhash int) {
 	s.charge(int64(max(narr-int(old.asize), 0)) * int64(valueSize))
 	arr := old.arr
 	if narr != int(old.asize) {
-		arr = unsafe.Pointer(unsafe.SliceData(allot[Value](s, narr)))
+		arr = unsafe.Pointer(unsafe.SliceData(s.arrayFor(t, narr)))
 	}
 	nodes, lsize := unsafe.Pointer(&noNode), uint8(0)
 	if nhash > 0 {
 		lsize = uint8(bits.Len32(uint32(nhash - 1)))
 		s.charge(int64(nodeSize) << lsize)
-		nodes = unsafe.Pointer(unsafe.SliceData(allot[node](s, 1<<lsize)))
+		nodes = unsafe.Pointer(unsafe.SliceData(s.nodesFor(t, 1<<lsize)))
 	}
 	// From here on nothing but draw can end the run.
 	t.arr, t.asize, t.node, t.lsize, t.lastFree = arr, uint32(narr), nodes, lsize, 0

@@ -193,9 +193,12 @@ func (s *State) makeString(n int) *String {
 	s.chargeString(n)
 	size := stringRoom(n)
 	var b []byte
-	if size < leastReused {
+	switch {
+	case size <= maxShort:
+		return stringIn(s.shortRoom(size), n)
+	case size < leastReused:
 		b = allotBytes(s, size)
-	} else {
+	default:
 		b = s.longBytes(size)
 	}
 	clear(b[:stringHeader])
@@ -216,11 +219,12 @@ func stringIn(b []byte, n int) *String {
 
 // The first short strings of a run are cut from blocks, which takes a fifth of the time of an allocation. A
 // block lives as long as any of its strings, so a script could keep many times the memory that it is charged
-// for. That is why a run gets only a few blocks.
+// for. That is why a run's blocks are limited to 1/64 of its memory budget.
 const (
-	maxShort    = 64  // bytes of a short string, header included
-	shortBlock  = 512 // bytes
-	shortBlocks = 16  // of a run
+	maxShort       = 64  // bytes of a short string, header included
+	shortBlock     = 512 // bytes
+	minShortBlocks = 16
+	maxShortBlocks = 2048
 )
 
 // shortRoom returns n zero bytes. n is at most maxShort.
