@@ -150,7 +150,7 @@ func decompress(src []byte, size uint64) ([]byte, bool) {
 			if i+c > len(src) || len(dst)+c > cap(dst) {
 				return nil, false
 			}
-			dst = append(dst, src[i:i+c]...)
+			dst = appendShort(dst, src[i:], c)
 			i += c
 			continue
 		}
@@ -170,9 +170,19 @@ func decompress(src []byte, size uint64) ([]byte, bool) {
 		}
 		for n > 0 { // a match that overlaps its copy repeats
 			part := min(n, len(dst)-ref)
-			dst = append(dst, dst[ref:ref+part]...)
+			dst = appendShort(dst, dst[ref:cap(dst)], part)
 			n -= part
 		}
 	}
 	return dst, uint64(len(dst)) == size
+}
+
+// appendShort appends src[:n], and may overwrite spare capacity of dst: most runs are so short that one move of a fixed size
+// is faster than an exact copy.
+func appendShort(dst, src []byte, n int) []byte {
+	if spare := dst[len(dst):cap(dst)]; n <= 16 && len(src) >= 16 && len(spare) >= 16 {
+		*(*[16]byte)(spare) = [16]byte(src)
+		return dst[:len(dst)+n]
+	}
+	return append(dst, src[:n]...)
 }

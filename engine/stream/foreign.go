@@ -64,6 +64,10 @@ func (r *reader) next() (p int) {
 }
 
 func (r *reader) int() int64 {
+	if !r.bad && r.p < len(r.lp) && r.lp[r.p] < 0x80 { // a 7-bit integer, as flags, counts and most ID deltas are
+		r.p += 2
+		return int64(r.lp[r.p-2])
+	}
 	p := r.next()
 	if r.bad {
 		return 0
