@@ -29,6 +29,7 @@ import (
 
 // Main runs the command line in os.Args and exits.
 func Main() {
+	runtime.MemProfileRate = 0 // its tables cost memory; http-pprof turns it on
 	os.Args = hideSecrets(os.Args)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	app := cli.App{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Environ: os.Environ(), Serve: serve,
@@ -80,6 +81,9 @@ func serveWith(ctx context.Context, o cli.ServeOptions, so server.Options, start
 			return err
 		}
 		defer stop()
+	}
+	if start.HTTPProfile {
+		runtime.MemProfileRate = 512 << 10 // Go's default
 	}
 	durable := !keepsNothing(o, start)
 	if durable || start.Find("dir").Given {
