@@ -34,7 +34,7 @@ type told struct{ monitor, log int }
 func (s *Server) process(c *conn) {
 	s.env.Mark = 0
 	defer s.containParser(c)
-	used := quantum{uptime: s.clock.UptimeNanos}
+	used, prefetched := quantum{uptime: s.clock.UptimeNanos}, 0
 	for c.flags&stopped == 0 && !s.sched.mustYield(c) {
 		if c.internal != nil && c.in.Pending() == 0 {
 			c.internal.feed(c)
@@ -51,6 +51,10 @@ func (s *Server) process(c *conn) {
 		}
 		if args == nil {
 			break
+		}
+		prefetched--
+		if prefetched <= 0 && !s.env.Loading {
+			prefetched = prefetch(c)
 		}
 		s.execute(c, args)
 		if s.busy.depth == 0 && (s.commitIfLarge() || used.up(&s.sched)) && c.in.Pending() > 0 {

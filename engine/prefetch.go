@@ -1,0 +1,12 @@
+package engine
+
+import "github.com/evald/evald/engine/dict"
+
+// PrefetchBatch is the most keys that Prefetch takes.
+const PrefetchBatch = dict.PrefetchBatch
+
+// OutgrowsCache reports whether db has so many keys that lookups often miss the CPU cache.
+func (db *DB) OutgrowsCache() bool { return db.dict.Len() >= 1<<14 }
+
+// Prefetch makes the next lookups of keys faster. It has no other effect, and does not count as a read.
+func (db *DB) Prefetch(keys [][]byte) { db.dict.Prefetch(keys) }

@@ -1,0 +1,13 @@
+package server
+
+import "github.com/evald/evald/engine"
+
+// prefetch warms the CPU cache for the commands that follow in c's pipeline. It returns after how many commands to call it
+// again. The pipelined rows of make bench are slower without it.
+func prefetch(c *conn) int {
+	if c.in.Pending() > 0 && c.db.OutgrowsCache() {
+		var keys [engine.PrefetchBatch][]byte
+		c.db.Prefetch(c.in.PeekKeys(keys[:0]))
+	}
+	return engine.PrefetchBatch
+}
