@@ -108,7 +108,10 @@ func (g *Tuner) Tick(calls uint64, maxMemory int) {
 	if calls != g.calls {
 		g.calls, g.idle = calls, 0
 	} else if g.idle++; g.idle == idleRounds {
-		go debug.FreeOSMemory()
+		go func() {
+			runtime.GC() // a sync.Pool keeps its contents through one collection
+			debug.FreeOSMemory()
+		}()
 	}
 	metrics.Read(g.samples)
 	live := max(g.samples[0].Value.Uint64(), 1<<20)
