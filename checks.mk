@@ -16,7 +16,7 @@ clients: build ## run redis-cli, redis-benchmark, go-redis and ioredis against e
 clients-cluster: ## go-redis, ioredis and BullMQ against three nodes, whose leader dies every 5 seconds for a minute
 	cd tests/clients && npm ci --silent --no-audit --no-fund
 	$(GO) test -count=1 -v -timeout 10m -run 'TestCluster$$' ./tests/clients -args -kills 12 -node
-diff: ## 1,000,000 generated commands against a live redis-server
+diff: ## 1,000,000 generated commands against each of Redis 7.0, Redis 8.8 and Valkey 9.1
 	$(GO) test -count=1 -timeout 60m ./tests/diff -args -commands 1000000
 acl-diff: ## 200,000 ACL decisions for generated users, compared with a live redis-server
 	$(GO) test -count=1 -v -timeout 60m -run 'SameRights|ForeignKeys' ./tests/diff -args -decisions 200000
@@ -38,8 +38,9 @@ faults: ## EIO and ENOSPC at every file-system call, 20,000 corrupt files, a ful
 	$(GO) test -count=1 -timeout 120m -run 'Fault|Damage|Disk' ./persistence -args -every-fault -crash-rounds 20000
 lua-conformance: ## recorded answers of Redis's Lua, and Lua 5.1's own test suite
 	$(GO) test -count=1 -v -run 'TestConformance|TestPUC|TestLibrary$$' ./scripting/lua
-lua-diff: ## 200,000 generated Lua programs here and by EVAL on a live redis-server
-	$(GO) test -count=1 -timeout 120m -run 'Diff$$' ./scripting/lua -args -programs 200000
+lua-diff: ## 200,000 generated Lua programs here and by EVAL on Redis 7.0, Redis 8.8 and Valkey 9.1
+	set -e; for peer in redis70 redis88 valkey91; do \
+	  $(GO) test -count=1 -timeout 120m -run 'Diff$$' ./scripting/lua -args -programs 200000 -peer $$peer; done
 lua-bench: ## Lua alone against EVAL on redis-server, and gopher-lua's VM
 	$(GO) test -count=1 -timeout 60m -v -pgo=$(CURDIR)/default.pgo -run TestLuaBench ./scripting/lua -args -bench-rounds 5 -bench-gopher
 lua-hostile: ## 400 hostile scripts under limits of memory and steps

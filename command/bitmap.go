@@ -32,7 +32,7 @@ func Bitmaps() []Spec {
 			Complexity: "O(1) for each subcommand specified"},
 		{Name: "bitop", Arity: -4, Since: "2.6.0", Do: bitop,
 			Flags: Write | DenyOOM, Keys: []KeySpec{At(2, OW|Update), From(3, -1, 1, RO|Access)},
-			Syntax:     "<AND | OR | XOR | NOT> destkey key [key ...]",
+			Syntax:     "<AND | OR | XOR | NOT | DIFF | DIFF1 | ANDOR | ONE> destkey key [key ...]",
 			Summary:    "Performs bitwise operations on multiple strings, and stores the result.",
 			Complexity: "O(N)"},
 		{Name: "bitpos", Arity: -3, Since: "2.8.7", Do: bitpos,
@@ -222,11 +222,22 @@ func bitop(c *Ctx) error {
 		op = bitops.Xor
 	case c.Is(1, "not"):
 		op = bitops.Not
+	case c.Is(1, "diff"):
+		op = bitops.Diff
+	case c.Is(1, "diff1"):
+		op = bitops.Diff1
+	case c.Is(1, "andor"):
+		op = bitops.AndOr
+	case c.Is(1, "one"):
+		op = bitops.One
 	default:
 		return ErrSyntax
 	}
 	if op == bitops.Not && len(c.Args) != 4 {
 		return Error("ERR BITOP NOT must be called with a single source key.")
+	}
+	if (op == bitops.Diff || op == bitops.Diff1 || op == bitops.AndOr) && len(c.Args) < 5 {
+		return Error("ERR BITOP " + upper(string(c.Args[1])) + " must be called with at least two source keys.")
 	}
 	srcs := make([][]byte, 0, len(c.Args)-3)
 	for _, key := range c.Args[3:] {

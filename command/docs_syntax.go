@@ -231,11 +231,12 @@ func argumentType(w string) string {
 		return "pattern"
 	case "unix-time-seconds", "unix-time-milliseconds":
 		return "unix-time"
-	case "score", "min", "max", "longitude", "latitude", "radius", "width", "height", "timeout", "weight":
+	case "score", "min", "max", "longitude", "latitude", "radius", "width", "height", "timeout", "weight", "float":
 		return "double"
 	case "count", "numkeys", "seconds", "milliseconds", "index", "start", "stop", "end", "offset", "decrement", "increment", "numfields", "cursor",
 		"db", "destination-db", "ttl", "len", "limit", "maxlen", "rank", "bit", "threshold", "min-idle-time", "numreplicas", "numlocal", "client-id",
-		"entries-added", "entries-read", "num-matches", "ms", "port", "bits", "version", "protover", "index1", "index2":
+		"entries-added", "entries-read", "num-matches", "ms", "port", "bits", "version", "protover", "index1", "index2",
+		"numids", "integer":
 		return "integer"
 	}
 	return "string"

@@ -152,6 +152,8 @@ func exists(c *Ctx) error {
 }
 
 func touch(c *Ctx) error {
+	defer func(was bool) { c.KS.NoTouch = was }(c.KS.NoTouch)
+	c.KS.NoTouch = false // CLIENT NO-TOUCH does not apply, in scripts and transactions either
 	n := 0
 	for _, key := range c.Args[1:] {
 		if c.DB.Touch(key) {

@@ -62,7 +62,7 @@ func hashExpiry() []Spec {
 			Tips:       []string{"nondeterministic_output"}},
 		{Name: "hsetex", Arity: -6, Since: "8.0.0", Do: hsetex,
 			Flags: Write | DenyOOM | Fast, Keys: FirstArg(RW | Update),
-			Syntax: "key [FNX | FXX] [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT " +
+			Syntax: "key [NX | XX] [FNX | FXX] [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT " +
 				"unix-time-milliseconds | KEEPTTL] FIELDS numfields field value [field value ...]",
 			Summary:    "Writes hash fields, with or without a TTL.",
 			Complexity: "O(N) for N fields"},
@@ -333,6 +333,7 @@ func hgetex(c *Ctx) error {
 
 // hsetexOptions are the arguments of HSETEX after the key.
 type hsetexOptions struct {
+	nx, xx                  bool // Valkey's conditions on the key
 	fnx, fxx, keep, expires bool
 	at                      int64
 	pairs                   [][]byte
@@ -353,6 +354,10 @@ func parseHsetex(c *Ctx) (o hsetexOptions, err error) {
 			i++
 		case keep:
 			o.keep = true
+		case c.Is(i, "nx") && !o.xx:
+			o.nx = true
+		case c.Is(i, "xx") && !o.nx:
+			o.xx = true
 		case c.Is(i, "fnx"), c.Is(i, "fxx"):
 			if o.fnx || o.fxx {
 				return o, Error("ERR Only one of FXX or FNX arguments can be specified")
@@ -384,6 +389,10 @@ func hsetex(c *Ctx) error {
 	h, err := c.DB.HashForUpdate(c.Args[1])
 	if err != nil {
 		return err
+	}
+	if o.nx && h.Exists() || o.xx && !h.Exists() {
+		c.Reply.Int(0)
+		return nil
 	}
 	for i := 0; i < len(o.pairs) && (o.fnx || o.fxx); i += 2 {
 		if _, ok := h.Get(o.pairs[i], c.scratch[:]); ok != o.fxx {

@@ -19,7 +19,7 @@ const (
 
 // Streams declares the stream commands.
 func Streams() []Spec {
-	return Family(GroupStream, streamLog(), streamReads(), streamGroups(), streamInfo())
+	return Family(GroupStream, streamLog(), streamReads(), streamGroups(), streamInfo(), streamRefs())
 }
 
 func streamLog() []Spec {
@@ -27,8 +27,8 @@ func streamLog() []Spec {
 		{Name: "xadd", Arity: -5, Since: "5.0.0", Do: xadd,
 			Flags: Write | DenyOOM | Fast,
 			Keys:  []KeySpec{At(1, RW|Update).Noted("UPDATE instead of INSERT because of the optional trimming feature")},
-			Syntax: "key [NOMKSTREAM] [<MAXLEN | MINID> [= | ~] threshold [LIMIT count]] <* | id> field " +
-				"value [field value ...]",
+			Syntax: "key [NOMKSTREAM] [KEEPREF | DELREF | ACKED] [<MAXLEN | MINID> [= | ~] threshold [LIMIT count]] " +
+				"<* | id> field value [field value ...]",
 			Summary: "Appends a new message to a stream. Creates the key if it doesn't exist.",
 			Complexity: "O(1) when adding a new entry, O(N) when trimming where N being the number of " +
 				"entries evicted.",
@@ -62,7 +62,7 @@ func streamLog() []Spec {
 			Complexity: "O(1)"},
 		{Name: "xtrim", Arity: -4, Since: "5.0.0", Do: xtrim,
 			Flags: Write, Keys: FirstArg(RW | Delete),
-			Syntax:  "key <MAXLEN | MINID> [= | ~] threshold [LIMIT count]",
+			Syntax:  "key <MAXLEN | MINID> [= | ~] threshold [LIMIT count] [KEEPREF | DELREF | ACKED]",
 			Summary: "Deletes messages from the beginning of a stream.",
 			Complexity: "O(N), with N being the number of evicted entries. Constant times are very small " +
 				"however, since entries are organized in macro nodes containing multiple entries that can be " +
@@ -75,6 +75,7 @@ func streamLog() []Spec {
 type trimming struct {
 	given bool
 	spec  stream.TrimSpec
+	refs  refPolicy
 }
 
 // trimParser reads the options that XADD and XTRIM share.
@@ -86,6 +87,9 @@ type trimParser struct {
 // option reads the option at argument i and returns the index of the next one. It returns i if there is no
 // such option.
 func (t *trimParser) option(c *Ctx, i int) (next int, err error) {
+	if t.refs.parse(c, i) {
+		return i + 1, nil
+	}
 	if i+1 >= len(c.Args) {
 		return i, nil
 	}
@@ -202,6 +206,9 @@ func xadd(c *Ctx) error {
 			noCreate = true
 			continue
 		}
+		if c.Is(i, "idmp") || c.Is(i, "idmpauto") {
+			return Error("ERR idempotent producers (XADD IDMP and IDMPAUTO) are not supported")
+		}
 		var ok bool
 		if n.id, n.seqGiven, ok = stream.ParseNewID(c.Args[i]); !ok {
 			return errStreamID
@@ -242,7 +249,7 @@ func addEntry(c *Ctx, n *newID, pairs [][]byte, noCreate bool, t *trimming) erro
 	}
 	s.Add(id, pairs)
 	s.Finish(engine.EventStream, "xadd", 1)
-	if t.given && s.Trim(t.spec) > 0 {
+	if t.given && t.trim(c, &s) > 0 {
 		c.Notify(engine.EventStream, "xtrim", c.Args[1])
 	}
 	replyID(c, id)
@@ -272,7 +279,7 @@ func xtrim(c *Ctx) error {
 	}
 	n := 0
 	if s.Exists() {
-		if n = s.Trim(t.spec); n > 0 {
+		if n = t.trim(c, &s); n > 0 {
 			s.Finish(engine.EventStream, "xtrim", n)
 		}
 	}
@@ -280,10 +287,10 @@ func xtrim(c *Ctx) error {
 	return nil
 }
 
-// streamIDs reads the arguments from i on as IDs.
-func streamIDs(c *Ctx, i int) ([]stream.ID, error) {
-	ids := make([]stream.ID, 0, len(c.Args)-i)
-	for _, a := range c.Args[i:] {
+// streamIDs reads arguments as IDs.
+func streamIDs(args [][]byte) ([]stream.ID, error) {
+	ids := make([]stream.ID, 0, len(args))
+	for _, a := range args {
 		id, ok := stream.ParseStrictID(a, 0)
 		if !ok {
 			return nil, errStreamID
@@ -302,7 +309,7 @@ func xdel(c *Ctx) error {
 		c.Reply.Int(0)
 		return nil
 	}
-	ids, err := streamIDs(c, 2)
+	ids, err := streamIDs(c.Args[2:])
 	if err != nil {
 		return err
 	}

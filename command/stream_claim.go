@@ -51,7 +51,7 @@ func xclaim(c *Ctx) error {
 		if p.Time = o.time; o.retries >= 0 {
 			p.Count = o.retries
 		} else if !o.justID {
-			p.Count++
+			p.Count = redelivered(p.Count)
 		}
 		p.Consumer = consumer
 		claimed(c, &s, g, p, o.justID)
@@ -196,7 +196,7 @@ func xautoclaim(c *Ctx) error {
 	c.Reply.Array(len(claims))
 	for _, p := range claims {
 		if p.Consumer, p.Time = consumer, c.KS.Now(); !justID {
-			p.Count++
+			p.Count = redelivered(p.Count)
 		}
 		claimed(c, &s, g, p, justID)
 	}

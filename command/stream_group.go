@@ -150,7 +150,7 @@ func xgroupCreate(c *Ctx) error {
 	if !s.Exists() {
 		s.Create()
 	}
-	if !s.CreateGroup(c.Args[3], id, read) {
+	if !s.CreateGroup(c.Args[3], id, s.Data().LimitRead(read)) {
 		return Error("BUSYGROUP Consumer Group name already exists")
 	}
 	s.Finish(engine.EventStream, "xgroup-create", 1)
@@ -200,7 +200,7 @@ func xgroupSetID(c *Ctx) error {
 			return errStreamID
 		}
 	}
-	s.SetGroup(g, id, read)
+	s.SetGroup(g, id, s.Data().LimitRead(read))
 	s.Finish(engine.EventStream, "xgroup-setid", 1)
 	c.Reply.Status("OK")
 	return nil
@@ -264,7 +264,7 @@ func xack(c *Ctx) error {
 		c.Reply.Int(0)
 		return nil
 	}
-	ids, err := streamIDs(c, 3)
+	ids, err := streamIDs(c.Args[3:])
 	if err != nil {
 		return err
 	}

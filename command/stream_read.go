@@ -324,7 +324,7 @@ func (r *reading) history(c *Ctx, s *engine.Stream, after stream.ID) {
 		}
 		if it := c.iterate(data, p.ID, p.ID, false); it.Next() {
 			replyEntry(c, it)
-			p.Time, p.Count = c.KS.Now(), p.Count+1
+			p.Time, p.Count = c.KS.Now(), redelivered(p.Count)
 			s.SetPending(g, p)
 		} else {
 			c.Reply.Array(2)

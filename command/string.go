@@ -9,7 +9,7 @@ import (
 
 // Strings declares the string commands.
 func Strings() []Spec {
-	return Family(GroupString, conditionals(), rateLimits(), lcsSpecs(), stringNumbers(), []Spec{
+	return Family(GroupString, conditionals(), rateLimits(), lcsSpecs(), stringNumbers(), stringsExpiring(), []Spec{
 		{Name: "append", Arity: 3, Since: "2.0.0", Do: appendCmd,
 			Flags: Write | DenyOOM | Fast, Keys: FirstArg(RW | Insert),
 			Syntax:  "key value",

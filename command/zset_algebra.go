@@ -24,7 +24,7 @@ func zsetAlgebra() []Spec {
 				"sets, N is the size of the first set, and K is the size of the result set."},
 		{Name: "zinter", Arity: -3, Since: "6.2.0", Do: func(c *Ctx) error { return algebra(c, setInter) },
 			Flags: ReadOnly, Keys: []KeySpec{Counted(1, RO|Access)},
-			Syntax: "numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX>] " +
+			Syntax: "numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX | COUNT>] " +
 				"[WITHSCORES]",
 			Summary: "Returns the intersect of multiple sorted sets.",
 			Complexity: "O(N*K)+O(M*log(M)) worst case with N being the smallest input sorted set, K being " +
@@ -39,14 +39,14 @@ func zsetAlgebra() []Spec {
 		{Name: "zinterstore", Arity: -4, Since: "2.0.0", Do: func(c *Ctx) error { return algebraStore(c, setInter) },
 			Flags: Write | DenyOOM, Keys: []KeySpec{At(1, OW|Update), Counted(2, RO|Access)},
 			Syntax: "destination numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | " +
-				"MAX>]",
+				"MAX | COUNT>]",
 			Summary: "Stores the intersect of multiple sorted sets in a key.",
 			Complexity: "O(N*K)+O(M*log(M)) worst case with N being the smallest input sorted set, K being " +
 				"the number of input sorted sets and M being the number of elements in the resulting sorted " +
 				"set."},
 		{Name: "zunion", Arity: -3, Since: "6.2.0", Do: func(c *Ctx) error { return algebra(c, setUnion) },
 			Flags: ReadOnly, Keys: []KeySpec{Counted(1, RO|Access)},
-			Syntax: "numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX>] " +
+			Syntax: "numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX | COUNT>] " +
 				"[WITHSCORES]",
 			Summary: "Returns the union of multiple sorted sets.",
 			Complexity: "O(N)+O(M*log(M)) with N being the sum of the sizes of the input sorted sets, and M " +
@@ -54,7 +54,7 @@ func zsetAlgebra() []Spec {
 		{Name: "zunionstore", Arity: -4, Since: "2.0.0", Do: func(c *Ctx) error { return algebraStore(c, setUnion) },
 			Flags: Write | DenyOOM, Keys: []KeySpec{At(1, OW|Update), Counted(2, RO|Access)},
 			Syntax: "destination numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | " +
-				"MAX>]",
+				"MAX | COUNT>]",
 			Summary: "Stores the union of multiple sorted sets in a key.",
 			Complexity: "O(N)+O(M*log(M)) with N being the sum of the sizes of the input sorted sets, and M " +
 				"being the number of elements in the resulting sorted set."},
@@ -75,6 +75,7 @@ type algebraArgs struct {
 	sources []scoredSource
 	weights []float64
 	agg     func(a, b float64) float64
+	count   bool // AGGREGATE COUNT
 	scores  bool
 	limit   int64
 }
@@ -143,8 +144,9 @@ func parseAlgebra(c *Ctx, i int, op setOp, store, card bool) (a algebraArgs, err
 			}
 		case op != setDiff && !card && left >= 1 && c.Is(i, "aggregate"):
 			i++
+			a.count = c.Is(i, "count")
 			switch {
-			case c.Is(i, "sum"):
+			case c.Is(i, "sum"), a.count:
 				a.agg = sumScores
 			case c.Is(i, "min"):
 				a.agg = lesserScore
@@ -200,6 +202,14 @@ func greaterScore(a, b float64) float64 {
 	return a
 }
 
+// operand returns what a score contributes before it is weighted.
+func (a *algebraArgs) operand(score float64) float64 {
+	if a.count {
+		return 1
+	}
+	return score
+}
+
 func weighted(w, s float64) float64 {
 	if p := w * s; !math.IsNaN(p) {
 		return p
@@ -248,7 +258,7 @@ func (a *algebraArgs) union(ks *engine.Keyspace, out *scored) {
 			return -1
 		}
 		a.sources[i].each(func(m []byte, s float64) bool {
-			s = weighted(a.weights[i], s)
+			s = weighted(a.weights[i], a.operand(s))
 			if at := find(m); at >= 0 {
 				score := out.scores.At(at)
 				*score = a.agg(*score, s)
@@ -286,13 +296,13 @@ func (a *algebraArgs) inter(limit int64, f func(m []byte, s float64) bool) {
 	first := order[0]
 	n := int64(0)
 	a.sources[first].each(func(m []byte, s float64) bool {
-		sum := weighted(a.weights[first], s)
+		sum := weighted(a.weights[first], a.operand(s))
 		for _, i := range order[1:] {
 			s, ok := a.sources[i].score(m)
 			if !ok {
 				return true
 			}
-			sum = a.agg(sum, a.weights[i]*s) // sic: only the first product is checked for NaN
+			sum = a.agg(sum, a.weights[i]*a.operand(s)) // sic: only the first product is checked for NaN
 		}
 		n++
 		return f(m, sum) && (limit == 0 || n < limit)

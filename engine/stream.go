@@ -145,6 +145,24 @@ func (s *Stream) trim(spec stream.TrimSpec) (n int) {
 	return n
 }
 
+// TrimFunc is Trim for the entries that allow accepts. allow may change pending entries.
+func (s *Stream) TrimFunc(spec stream.TrimSpec, allow func(stream.ID) bool) int {
+	first := true
+	return s.Data().TrimFunc(spec, func(id stream.ID) bool {
+		s.db.ks.Rest(0)
+		if !allow(id) {
+			return false
+		}
+		if first {
+			s.touchMeta() // see trim
+			first = false
+		}
+		s.touchEntry(id)
+		s.mutate(func(data *stream.Stream) { data.Remove(id) })
+		return true
+	})
+}
+
 // SetMeta replaces the meta data (XSETID).
 func (s *Stream) SetMeta(m stream.Meta) {
 	s.touchMeta()

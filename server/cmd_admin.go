@@ -88,6 +88,7 @@ func (s *Server) administration() []command.Spec {
 			Summary:    "Sets a Redis server as a replica of another, or promotes it to being a master.",
 			Complexity: "O(1)"},
 		s.slow.Spec(),
+		s.slow.CommandLogSpec(),
 		{Name: "time", Arity: 1, Since: "2.6.0", Do: timeCmd,
 			Flags:      read | command.Fast,
 			Summary:    "Returns the server time.",

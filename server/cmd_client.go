@@ -59,6 +59,11 @@ func (s *Server) client() []command.Spec {
 					Syntax:     "<ON | OFF>",
 					Summary:    "Sets the client eviction mode of the connection.",
 					Complexity: "O(1)"},
+				{Name: "capa", Arity: -3, Since: "8.0.0", Do: clientCapa,
+					Flags:      base | command.AllowBusy,
+					Syntax:     "capability [capability ...]",
+					Summary:    "Announces what the client can handle.",
+					Complexity: "O(1)"},
 				{Name: "no-touch", Arity: 3, Since: "7.2.0", Do: clientNoTouch,
 					Flags:  base,
 					Syntax: "<ON | OFF>",
@@ -378,6 +383,13 @@ func setFlag(x *command.Ctx, flag connFlags) error {
 }
 
 func clientNoEvict(x *command.Ctx) error { return setFlag(x, noEvict) }
+
+// clientCapa keeps nothing: Valkey's one capability allows REDIRECT errors, which evald never sends.
+func clientCapa(x *command.Ctx) error {
+	x.Reply.Status("OK")
+	return nil
+}
+
 func clientNoTouch(x *command.Ctx) error { return setFlag(x, noTouch) }
 
 func (p *pauser) clientPause(x *command.Ctx) error {

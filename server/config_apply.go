@@ -2,6 +2,7 @@ package server
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -9,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/server/acl"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/logs"
 )
@@ -19,11 +21,7 @@ import (
 // values before there is a server. New does not read the configuration again. The line of a user or of a renamed command
 // is no parameter.
 func (o *Options) Parameters() (*config.Table, error) {
-	given, err := o.startSettings()
-	if err != nil {
-		return nil, err
-	}
-	o.read = given
+	given, bad := o.startSettings()
 	t, err := o.table(engine.New(engine.Options{Random: func() uint64 { return 0 }}))
 	if err != nil {
 		return nil, err
@@ -32,11 +30,29 @@ func (o *Options) Parameters() (*config.Table, error) {
 		if v.Name == "user" || v.Name == "rename-command" {
 			continue
 		}
-		if err := t.Give(v); err != nil {
-			return nil, err
+		bad = errors.Join(bad, t.Give(v))
+	}
+	if bad != nil {
+		return nil, errors.Join(bad, checkDirectives(given, t))
+	}
+	o.read = given
+	return t, o.settleDir(t)
+}
+
+// checkDirectives returns the errors of the "user" and "rename-command" lines, for a start that fails before New reads them.
+func checkDirectives(given []config.Setting, t *config.Table) (bad error) {
+	s := &Server{table: Commands()}
+	s.env.Table = s.table
+	s.acl = accounts{config: t, env: &s.env, users: acl.Users{}, inFile: map[string]bool{}}
+	for _, v := range given {
+		switch v.Name {
+		case "user":
+			bad = errors.Join(bad, s.acl.define(v))
+		case "rename-command":
+			bad = errors.Join(bad, s.noteRename(v))
 		}
 	}
-	return t, o.settleDir(t)
+	return errors.Join(bad, s.renameCommands(), s.acl.loadUserLines())
 }
 
 // table returns every parameter at its default.
@@ -86,9 +102,10 @@ func (s *Server) configure() error {
 		case "rename-command":
 			set = s.noteRename
 		}
-		if err := set(v); err != nil {
-			return err
-		}
+		err = errors.Join(err, set(v))
+	}
+	if err != nil {
+		return err
 	}
 	if err := s.listeners.UseAddr(s.opts.Addr); err != nil {
 		return err
@@ -117,26 +134,24 @@ func (o *Options) startSettings() (list []config.Setting, err error) {
 	if o.read != nil {
 		return o.read, nil
 	}
+	var bad error
+	add := func(settings []config.Setting, err error) {
+		list, bad = append(list, settings...), errors.Join(bad, err)
+	}
 	if o.ConfigFile != "" {
-		if list, err = config.ReadFile(o.ConfigFile); err != nil {
-			return nil, err
-		}
+		add(config.ReadFile(o.ConfigFile))
 		if o.ConfigFile, err = filepath.Abs(o.ConfigFile); err != nil {
 			return nil, fmt.Errorf("configuration file: %w", err)
 		}
 	}
-	text, err := config.ReadText(o.ConfigText, "standard input")
-	if err != nil {
-		return nil, err
-	}
-	list = append(list, text...)
+	add(config.ReadText(o.ConfigText, "standard input"))
 	for _, name := range sortedNames(o.Config) {
-		list = append(list, config.Setting{Name: strings.ToLower(name), Words: []string{o.Config[name]}, Where: config.Option})
+		add(config.Expand(config.Setting{Name: strings.ToLower(name), Words: []string{o.Config[name]}, Where: config.Option}))
 	}
 	for _, words := range o.Arguments {
-		list = append(list, config.Setting{Name: strings.ToLower(words[0]), Words: words[1:], Where: config.Option})
+		add(config.Expand(config.Setting{Name: strings.ToLower(words[0]), Words: words[1:], Where: config.Option}))
 	}
-	return list, nil
+	return list, bad
 }
 
 // databases returns how many databases the settings ask for. The keyspace must know it before there is a
@@ -187,7 +202,10 @@ func (s *Server) effects() map[string]func() error {
 		"appendonly":              s.applyAppendOnly,
 		"save":                    s.applySave,
 		"hz":                      func() error { s.config.Hz = min(max(s.config.Hz, 1), 500); return nil },
-		"slowlog-max-len":         func() error { s.slow.Trim(); return nil },
+		"slowlog-max-len":         s.slow.TrimAll,
+
+		"commandlog-large-request-max-len": s.slow.TrimAll,
+		"commandlog-large-reply-max-len":   s.slow.TrimAll,
 	}
 	for _, name := range []string{"port", "cert-file", "key-file", "key-file-pass", "client-cert-file", "client-key-file",
 		"client-key-file-pass", "ca-cert-file", "ca-cert-dir", "auth-clients", "protocols", "ciphers", "session-caching",

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/evald/evald/server/acl"
 	"github.com/evald/evald/server/config"
 )
 
@@ -26,13 +27,16 @@ func (s *Server) noteRename(line config.Setting) error {
 	return nil
 }
 
-func (s *Server) renameCommands() error {
+func (s *Server) renameCommands() (bad error) {
 	for _, line := range s.renames {
+		if name := strings.ToLower(line.Words[0]); s.table.IsFree(name) && acl.Absent(name) {
+			continue
+		}
 		if err := s.table.Rename(line.Words[0], line.Words[1]); err != nil {
-			return fmt.Errorf("%s: rename-command: %w", line.Where, err)
+			bad = errors.Join(bad, fmt.Errorf("%s: rename-command: %w", line.Where, err))
 		}
 	}
-	return nil
+	return bad
 }
 
 // renameLines returns the lines of the configuration file that rename commands.

@@ -178,7 +178,7 @@ func (s *Server) runUnit(c *conn, x *command.Ctx, from int) {
 	if s.scripts.Debugging(c.id) {
 		s.commit() // a debug session may last long, and earlier replies must not wait for it
 	}
-	s.ks.NoTouch = c.flags&noTouch != 0 && x.Spec != s.specs.touch
+	s.ks.NoTouch = c.flags&noTouch != 0
 	s.running.replyAt = len(c.out.Buf)
 	s.ks.Begin(true)
 	s.call(c, x, from)

@@ -15,6 +15,13 @@ func (s *Server) afterCall(x *command.Ctx, nanos int64) {
 		}
 		s.slow.Add(x, nanos/1000, addr, name)
 	}
+	if r := &s.running; r.client != nil && x.Mode&command.InScript == 0 && s.busy.depth == 0 {
+		replied := len(r.client.out.Buf) - r.replyAt
+		if x.Mode&command.InMulti != 0 {
+			replied = 0 // it counts for EXEC
+		}
+		s.slow.AddIfLarge(x, replied, r.client.addr, r.client.name)
+	}
 	if s.config.LatencyThreshold > 0 {
 		event := "command"
 		if x.Spec.Flags&command.Fast != 0 {

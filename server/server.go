@@ -5,6 +5,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -78,7 +79,7 @@ type Server struct {
 	gc          gctuner.Tuner
 	stats       stats.Counters
 	saving      saving
-	slow        stats.SlowLog
+	slow        stats.CommandLog
 	hot         stats.HotKeys
 	big         *bigKeys // nil: nobody waits for BIGKEYS
 	latency     stats.Latency
@@ -91,7 +92,7 @@ type Server struct {
 // special are the commands that the server treats differently from all others.
 type special struct {
 	exec, discard, multi, watch, quit, reset, ping *command.Spec
-	touch, flushall, flushdb                       *command.Spec
+	flushall, flushdb                              *command.Spec
 	clientPause, clientUnpause                     *command.Spec
 }
 
@@ -126,10 +127,7 @@ func New(o Options) (*Server, error) {
 	s.findSpecial()
 	s.ctx = command.Ctx{KS: s.ks, Env: &s.env}
 	s.waits.ctx = s.ctx
-	if err := s.renameCommands(); err != nil {
-		return nil, err
-	}
-	if err := s.acl.loadUsers(); err != nil {
+	if err := errors.Join(s.renameCommands(), s.acl.loadUsers()); err != nil {
 		return nil, err
 	}
 	if err := s.applyAll(); err != nil {
@@ -160,7 +158,7 @@ func (s *Server) findSpecial() {
 	find := func(name string) *command.Spec { return s.table.Lookup([]byte(name)) }
 	s.specs = special{
 		exec: find("exec"), discard: find("discard"), multi: find("multi"), watch: find("watch"),
-		quit: find("quit"), reset: find("reset"), ping: find("ping"), touch: find("touch"),
+		quit: find("quit"), reset: find("reset"), ping: find("ping"),
 		flushall: find("flushall"), flushdb: find("flushdb"),
 		clientPause:   s.table.Find([]byte("client|pause")),
 		clientUnpause: s.table.Find([]byte("client|unpause")),

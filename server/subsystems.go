@@ -13,7 +13,7 @@ import (
 // given to it, so this is their dependency graph. The configuration and the keyspace must exist.
 func (s *Server) wire() {
 	cfg, clk, log, ks := s.config, &s.clock, s.opts.Log, s.ks
-	s.slow = stats.SlowLog{Config: cfg, Clock: clk}
+	s.slow = stats.NewCommandLog(cfg, clk)
 	s.latency = stats.Latency{Config: cfg, Clock: clk}
 	s.hot = stats.HotKeys{Clock: clk}
 	s.listeners = listen.Set{Config: cfg, Clock: clk, Log: log}

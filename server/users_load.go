@@ -1,6 +1,7 @@
 package server
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -49,23 +50,23 @@ func (ac *accounts) loadUsers() error {
 }
 
 // loadUserLines makes each user from its line alone. Every user starts without rights, the default user too.
-func (ac *accounts) loadUserLines() error {
+func (ac *accounts) loadUserLines() (bad error) {
 	parser := ac.parser()
 	for _, v := range ac.lines {
 		u, words := parser.NewUser(v.Words[0]), v.Words[1:]
 		if ac.inFile[u.Name] {
-			return fmt.Errorf("%s: user %s: another line defines this user", v.Where, u.Name)
+			bad = errors.Join(bad, fmt.Errorf("%s: user %s: another line defines this user", v.Where, u.Name))
 		}
 		if u.Name == "default" {
 			words = append([]string{"reset"}, words...) // as Redis does: ACL LIST shows it
 		}
 		if err := parser.Apply(u, words); err != nil {
-			return fmt.Errorf("%s: user %s: %w", v.Where, u.Name, err)
+			bad = errors.Join(bad, fmt.Errorf("%s: user %s: %w", v.Where, u.Name, err))
 		}
 		ac.inFile[u.Name] = true
 		ac.users.Put(u)
 	}
-	return nil
+	return bad
 }
 
 // readACLFile returns the users of the aclfile.

@@ -119,6 +119,10 @@ const (
 	Or
 	Xor
 	Not
+	Diff  // in the first string and in no other
+	Diff1 // in another string but not in the first
+	AndOr // in the first string and in another
+	One   // in exactly one string
 )
 
 // Combine returns the combination of the strings. It is as long as the longest of them; shorter ones go on with
@@ -135,6 +139,10 @@ func Combine(dst []byte, op Op, srcs ...[]byte) []byte {
 	if length == 0 {
 		return dst
 	}
+	if op > Not {
+		compare(dst, op, srcs)
+		return dst
+	}
 	clear(dst[copy(dst, srcs[0]):])
 	if op == Not {
 		invert(dst)
@@ -147,6 +155,42 @@ func Combine(dst []byte, op Op, srcs ...[]byte) []byte {
 		}
 	}
 	return dst
+}
+
+// compare computes the operations that depend on where, or how often, a bit is set.
+func compare(dst []byte, op Op, srcs [][]byte) {
+	for at := 0; at < len(dst); at += 8 {
+		first := wordAt(srcs[0], at)
+		var others, repeated, result uint64
+		for _, s := range srcs[1:] {
+			w := wordAt(s, at)
+			repeated |= others & w
+			others |= w
+		}
+		switch op {
+		case Diff:
+			result = first &^ others
+		case Diff1:
+			result = others &^ first
+		case AndOr:
+			result = first & others
+		case One:
+			result = (first ^ others) &^ repeated
+		}
+		var b [8]byte
+		binary.NativeEndian.PutUint64(b[:], result)
+		copy(dst[at:], b[:])
+	}
+}
+
+// wordAt returns 8 bytes of s, with zeros beyond its end.
+func wordAt(s []byte, at int) uint64 {
+	if at+8 <= len(s) {
+		return binary.NativeEndian.Uint64(s[at:])
+	}
+	var b [8]byte
+	copy(b[:], s[min(at, len(s)):])
+	return binary.NativeEndian.Uint64(b[:])
 }
 
 func invert(b []byte) {

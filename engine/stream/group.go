@@ -257,7 +257,7 @@ func (s *Stream) Advance(g *Group, id ID) bool {
 	if !g.LastID.Less(id) {
 		return false
 	}
-	if g.EntriesRead != UnknownRead && !s.tombstonesFrom(id) {
+	if g.EntriesRead != UnknownRead && !g.LastID.Less(s.first) && !s.tombstonesFrom(g.LastID) {
 		g.EntriesRead++
 	} else if s.meta.EntriesAdded > 0 {
 		g.EntriesRead = s.EstimateRead(id)
@@ -269,8 +269,11 @@ func (s *Stream) Advance(g *Group, id ID) bool {
 // Lag returns how many entries g has yet to read. ok is false if deleted entries make the number unknown.
 func (s *Stream) Lag(g *Group) (lag int64, ok bool) {
 	added := int64(s.meta.EntriesAdded)
-	if added == 0 {
+	if added == 0 || s.length == 0 {
 		return 0, true
+	}
+	if g.LastID.Less(s.first) && s.meta.MaxDeletedID.Less(s.first) {
+		return int64(s.length), true // entries that were trimmed unread will not be delivered
 	}
 	if g.EntriesRead != UnknownRead && !s.tombstonesFrom(g.LastID) {
 		return added - g.EntriesRead, true
@@ -296,7 +299,7 @@ func (s *Stream) EstimateRead(id ID) int64 {
 		return 0
 	case s.length == 0 && c <= 0, c == 0:
 		return read(added)
-	case c > 0:
+	case c > 0, !id.IsZero() && id.Less(s.meta.MaxDeletedID):
 		return UnknownRead
 	}
 	if deleted := s.meta.MaxDeletedID; deleted.IsZero() || deleted.Less(s.first) {
@@ -309,5 +312,8 @@ func (s *Stream) EstimateRead(id ID) int64 {
 	}
 	return UnknownRead
 }
+
+// LimitRead returns n, or the number of entries ever added if that is less. A larger count would make the lag negative.
+func (s *Stream) LimitRead(n int64) int64 { return min(n, read(s.meta.EntriesAdded)) }
 
 func read(n uint64) int64 { return int64(min(n, math.MaxInt64)) }

@@ -1,4 +1,4 @@
-// Tests that replay transcripts recorded from redis-server 7.0.15: go test -record writes them anew.
+// Tests that replay transcripts recorded from Redis 7.0 and 8.8: go test -record writes them anew.
 
 package stream
 
@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/internal/testutil/liveredis"
+	"github.com/evald/evald/internal/testutil/redistest"
 	"github.com/evald/evald/internal/testutil/transcript"
 )
 
@@ -139,7 +140,7 @@ func fields(list []any) map[string]any {
 }
 
 func recordTranscript(t *testing.T, w io.Writer, seed uint64) {
-	c := liveredis.Start(t, "--stream-node-max-entries", strconv.Itoa(transcriptLimits))
+	c := liveredis.StartPeer(t, redistest.Redis88, "--stream-node-max-entries", strconv.Itoa(transcriptLimits))
 	r := rand.New(rand.NewPCG(seed, 0))
 	now := 1
 	for range 700 {

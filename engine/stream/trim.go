@@ -65,6 +65,38 @@ func (s *Stream) Trim(spec TrimSpec, visit func(*Iterator)) int {
 	return int(deleted)
 }
 
+// TrimFunc offers the entries that spec would trim to remove, which removes the entry or keeps it, and says which.
+// As in Redis it ignores Approximate, and ends with the first node that spec does not cover as a whole.
+func (s *Stream) TrimFunc(spec TrimSpec, remove func(ID) bool) (removed int) {
+	var ids []ID
+	for i, whole := 0, true; whole && i < len(s.nodes); {
+		n, nodes := &s.nodes[i], len(s.nodes)
+		if spec.Limit > 0 && int64(removed+n.live()) > spec.Limit {
+			break
+		}
+		whole = spec.covers(n.lastID(), s.length-n.live()+1)
+		ids = ids[:0]
+		s.visitNode(i, func(it *Iterator) { ids = append(ids, it.ID()) })
+		for _, id := range ids {
+			if spec.covers(id, s.length) && remove(id) {
+				removed++
+			}
+		}
+		if len(s.nodes) == nodes {
+			i++
+		}
+	}
+	return removed
+}
+
+// covers reports whether the entry id is to be trimmed from a stream of that length.
+func (spec *TrimSpec) covers(id ID, length int) bool {
+	if spec.ByID {
+		return id.Less(spec.MinID)
+	}
+	return uint64(length) > spec.MaxLen
+}
+
 // visitNode shows the live entries of the node i.
 func (s *Stream) visitNode(i int, visit func(*Iterator)) {
 	it := Iterator{s: s, end: MaxID, i: i}

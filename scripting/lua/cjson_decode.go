@@ -91,7 +91,11 @@ func (d *jsonDecoder) value(slots int) Value {
 	case jsonObjectBegin:
 		return d.object(slots)
 	case jsonArrayBegin:
-		return d.array(slots)
+		v := d.array(slots)
+		if d.cfg.markArrays != 0 {
+			v.table().meta = d.l.jsonArray
+		}
+		return v
 	}
 	d.unexpected("value")
 	return Nil

@@ -122,7 +122,9 @@ func (e *jsonEncoder) table(v Value, depth, slots int) {
 		e.c.Errorf("Cannot serialise, excessive nesting (%d)", depth)
 	}
 	t := v.table()
-	if n := e.arrayLength(v); n > 0 {
+	if t.meta != nil && t.meta.GetStr(jsonArrayMark).Truthy() {
+		e.array(t, t.Len(), depth, slots)
+	} else if n := e.arrayLength(v); n > 0 {
 		e.array(t, int(n), depth, slots)
 	} else {
 		e.object(t, depth, slots)

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/internal/testutil/liveredis"
+	"github.com/evald/evald/internal/testutil/redistest"
 )
 
 // diffDriver runs the program in ARGV[1], so that redis compiles and caches one script only.
@@ -21,6 +22,7 @@ return tostring(ok) .. ' ' .. type(r)`
 
 var (
 	diffPrograms = flag.Int("programs", 0, "how many generated programs to compare with redis-server; 0: the tests are skipped")
+	diffPeer     = flag.String("peer", "redis70", "the server to compare with: redis70, redis88 or valkey91")
 	diffSeed     = flag.Uint64("seed", 1, "seed of the generated programs")
 )
 
@@ -28,7 +30,7 @@ func TestLanguageDiff(t *testing.T) {
 	if *diffPrograms == 0 {
 		t.Skip("it takes long: make lua-diff")
 	}
-	redis := liveredis.Start(t)
+	redis := liveredis.StartPeer(t, redistest.Peer{Name: *diffPeer})
 	sha := redis.Do("SCRIPT", "LOAD", diffDriver)
 	r := rand.New(rand.NewPCG(*diffSeed, 2))
 	ours := newDiffer(t)

@@ -9,13 +9,14 @@ import (
 	"testing"
 
 	"github.com/evald/evald/internal/testutil/liveredis"
+	"github.com/evald/evald/internal/testutil/redistest"
 )
 
 func TestLibraryDiff(t *testing.T) {
 	if *diffPrograms == 0 {
 		t.Skip("it takes long: make lua-diff")
 	}
-	redis := liveredis.Start(t)
+	redis := liveredis.StartPeer(t, redistest.Peer{Name: *diffPeer})
 	s := New()
 	g := generator{rand.New(rand.NewPCG(*diffSeed, 1))}
 	kinds := []func() string{g.formatCall, g.patternCall, g.jsonEncode, g.jsonDecode, g.packCall, g.unpackCall, g.structPack, g.structUnpack, g.numbers, g.tableCall, g.stringCall, g.bitCall}

@@ -5,6 +5,8 @@ package lua
 // library is the state that the library functions of one State share. No run can see in it what another one
 // did.
 type library struct {
+	jsonArray *Table // the metatable of cjson.decode_array_with_array_mt
+
 	patterns patternCache
 	random   randomState
 	json     jsonConfig

@@ -18,6 +18,7 @@ type jsonConfig struct {
 	keepBuffer     int // without effect: the buffer is always kept
 	encodeInvalid  int // invalidRefused, invalidAllowed or invalidNull
 	decodeInvalid  int // 0 or 1
+	markArrays     int // 0 or 1
 }
 
 // How encode treats inf and nan.
@@ -35,6 +36,9 @@ func defaultJSONConfig() jsonConfig {
 }
 
 func (l *library) openCjson(s *State) {
+	l.jsonArray = newTable(s, 0, 1)
+	s.SetField(l.jsonArray, jsonArrayMark, Bool(true))
+	s.Protect(l.jsonArray)
 	t := s.Register("cjson", l.cjsonFunctions(&l.json))
 	s.SetField(t, "null", LightUserdata(0))
 	s.SetField(t, "_NAME", s.Intern("cjson"))
@@ -47,6 +51,7 @@ func (l *library) cjsonFunctions(cfg *jsonConfig) []Function {
 	return []Function{
 		{"encode", m.encode},
 		{"decode", m.decode},
+		{"decode_array_with_array_mt", m.decodeArrayWithArrayMT},
 		{"encode_sparse_array", m.encodeSparseArray},
 		{"encode_max_depth", m.encodeMaxDepth},
 		{"decode_max_depth", m.decodeMaxDepth},
@@ -167,5 +172,13 @@ func (m *jsonModule) encodeInvalidNumbers(c *Call) int {
 
 func (m *jsonModule) decodeInvalidNumbers(c *Call) int {
 	enumOption(c, 1, &m.settings(c, 1).decodeInvalid, "off", "on")
+	return 1
+}
+
+// jsonArrayMark is the field of a metatable that makes its table encode as an array, even if it is empty.
+const jsonArrayMark = "__is_cjson_array"
+
+func (m *jsonModule) decodeArrayWithArrayMT(c *Call) int {
+	enumOption(c, 1, &m.settings(c, 1).markArrays, "off", "on")
 	return 1
 }

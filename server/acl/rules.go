@@ -31,6 +31,7 @@ const (
 		"not have any effect. Try 'resetkeys' to start with an empty list of patterns"
 	errAllChans ruleError = "Adding a pattern after the * pattern (or the 'allchannels' flag) is not valid and " +
 		"does not have any effect. Try 'resetchannels' to start with an empty list of channels"
+	errDatabases ruleError = "Permissions per database are not supported. Restrict the user by key patterns instead"
 )
 
 // Space has the characters that no name, pattern or argument may have. In files and in the store, a space
@@ -181,6 +182,9 @@ func (p Parser) selectorRule(sel *Selector, rule string) error {
 		sel.allChannels, sel.channels = true, nil
 	case low == "resetchannels":
 		sel.allChannels, sel.channels = false, nil
+	case low == "alldbs": // Valkey's name for what every user has here
+	case low == "resetdbs" || strings.HasPrefix(low, "db="):
+		return errDatabases
 	case low == "allcommands" || low == "+@all":
 		sel.setAll(true)
 	case low == "nocommands" || low == "-@all":
@@ -199,7 +203,7 @@ func (p Parser) selectorRule(sel *Selector, rule string) error {
 		}
 	case (rule[0] == '+' || rule[0] == '-') && strings.HasPrefix(rule[1:], "@"):
 		category := command.Category(rule[2:])
-		if category == 0 {
+		if category == 0 && !Absent(rule[1:]) {
 			return errCommand
 		}
 		for _, spec := range p.Table.All() {
@@ -257,6 +261,11 @@ func (p Parser) commandRule(sel *Selector, rule string) error {
 		for i := range spec.Sub {
 			sel.set(&spec.Sub[i], on)
 		}
+		sel.addRule(rule)
+		return nil
+	}
+	if Absent(name) {
+		sel.all = sel.all && on
 		sel.addRule(rule)
 		return nil
 	}

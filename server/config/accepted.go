@@ -19,6 +19,7 @@ func accepted() []Parameter {
 		noEffect("Shutdown always persists acknowledged writes.", shutdown()),
 		noEffect("There is no equivalent feature.", others()),
 		noEffect("Only Redis's own tests use it.", forTests()),
+		acceptedNewer(),
 	)
 }
 
@@ -71,7 +72,7 @@ func allocation() []Parameter {
 }
 
 func replication() []Parameter {
-	loads := []string{"disabled", "on-empty-db", "swapdb", "flush-before-load"}
+	loads := []string{"disabled", "on-empty-db", "swapdb", "flush-before-load", "flushdb"}
 	return []Parameter{
 		{Name: "masterauth", Alias: "primaryauth", Default: "", Value: Text{new(string)}},
 		{Name: "masteruser", Alias: "primaryuser", Default: "", Value: Text{new(string)}},
@@ -107,7 +108,8 @@ func clusterMode() []Parameter {
 		{Name: "cluster-announce-client-ipv4", Default: "", Value: Text{new(string)}},
 		{Name: "cluster-announce-client-ipv6", Default: "", Value: Text{new(string)}},
 		{Name: "cluster-blacklist-ttl", Default: "60", Value: Int{To: new(int)}},
-		{Name: "cluster-slot-stats-enabled", Default: "no", Value: Bool{new(bool)}},
+		{Name: "cluster-slot-stats-enabled", Default: "no",
+			Value: List{To: new(string)}},
 		{Name: "cluster-allow-pubsubshard-when-down", Default: "yes", Value: Bool{new(bool)}},
 		{Name: "cluster-allow-reads-when-down", Default: "no", Value: Bool{new(bool)}},
 		{Name: "cluster-allow-replica-migration", Default: "yes", Value: Bool{new(bool)}},
@@ -142,9 +144,9 @@ func process() []Parameter {
 		{Name: "proc-title-template", Default: "{title} {listen-addr} {server-mode}", Value: Text{new(string)}},
 		{Name: "disable-thp", Default: "yes", Value: Bool{new(bool)}, Mode: Immutable},
 		{Name: "oom-score-adj-values", Default: "0 200 800", Value: List{new(string), checkThreeWords}},
-		{Name: "aof_rewrite_cpulist", Default: "", Value: Text{new(string)}, Mode: Immutable},
-		{Name: "bgsave_cpulist", Default: "", Value: Text{new(string)}, Mode: Immutable},
-		{Name: "bio_cpulist", Default: "", Value: Text{new(string)}, Mode: Immutable},
+		{Name: "aof_rewrite_cpulist", Alias: "aof-rewrite-cpulist", Default: "", Value: Text{new(string)}, Mode: Immutable},
+		{Name: "bgsave_cpulist", Alias: "bgsave-cpulist", Default: "", Value: Text{new(string)}, Mode: Immutable},
+		{Name: "bio_cpulist", Alias: "bio-cpulist", Default: "", Value: Text{new(string)}, Mode: Immutable},
 		{Name: "ignore-warnings", Default: "", Value: Text{new(string)}},
 	}
 }
@@ -160,7 +162,7 @@ func threads() []Parameter {
 	return []Parameter{
 		{Name: "events-per-io-thread", Default: "2", Value: Int{To: new(int), Max: maxInt32}},
 		{Name: "prefetch-batch-max-size", Default: "16", Value: Int{To: new(int), Max: 128}},
-		{Name: "io-threads", Default: "1", Value: Int{To: new(int), Min: 1, Max: 128}, Mode: Immutable},
+		{Name: "io-threads", Default: "1", Value: Int{To: new(int), Min: 1, Max: 256}, Mode: Immutable},
 		{Name: "io-threads-do-reads", Default: "no", Value: Bool{new(bool)}, Mode: Immutable},
 		{Name: "max-new-connections-per-cycle", Default: "10", Value: Int{To: new(int), Min: 1, Max: 1000}},
 		{Name: "tcp-backlog", Default: "511", Value: Int{To: new(int), Max: maxInt32}, Mode: Immutable,
@@ -177,9 +179,10 @@ func housekeeping() []Parameter {
 }
 
 func shutdown() []Parameter {
+	flags := []string{"default", "save", "nosave", "now", "force", "safe", "failover"}
 	return []Parameter{
-		{Name: "shutdown-on-sigint", Default: "default", Value: Flags{new(string), []string{"default", "save", "nosave", "now", "force"}}},
-		{Name: "shutdown-on-sigterm", Default: "default", Value: Flags{new(string), []string{"default", "save", "nosave", "now", "force"}}},
+		{Name: "shutdown-on-sigint", Default: "default", Value: Flags{new(string), flags}},
+		{Name: "shutdown-on-sigterm", Default: "default", Value: Flags{new(string), flags}},
 		{Name: "shutdown-timeout", Default: "10", Value: Int{To: new(int), Max: maxInt32}},
 	}
 }
@@ -191,7 +194,7 @@ func others() []Parameter {
 		{Name: "enable-module-command", Default: "no",
 			Value: Enum{new(string), []string{"no", "yes", "local"}}, Mode: Immutable},
 		{Name: "list-compress-depth", Default: "0", Value: Int{To: new(int), Max: maxInt32}},
-		{Name: "lua-enable-insecure-api", Default: "no", Value: Bool{new(bool)}},
+		{Name: "lua-enable-insecure-api", Alias: "lua-enable-deprecated-api", Default: "no", Value: Bool{new(bool)}},
 	}
 }
 

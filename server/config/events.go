@@ -38,7 +38,7 @@ const eventsAll = engine.EventGeneric | engine.EventString | engine.EventList | 
 // Set implements Value.
 func (v Events) Set(text string) error {
 	classes := engine.EventClass(0)
-	known := "A"
+	known := "Aa" // a: arrays, of which there are none
 	if strings.Contains(text, "A") {
 		classes = eventsAll
 	}

@@ -25,7 +25,7 @@ type Setting struct {
 const Option = "option"
 
 // ReadFile returns the lines of a configuration file that set something, with those of
-// the files that it includes.
+// the files that it includes. An error names every bad line, and comes with the good ones.
 func ReadFile(path string) ([]Setting, error) { return readFile(path, nil) }
 
 // readFile reads one file. outer has the files that include it, the outermost first.
@@ -46,7 +46,8 @@ func ReadText(text, source string) ([]Setting, error) { return parse(text, sourc
 // parse reads the lines of source, which the files in within include or are.
 func parse(text, source string, within []string) ([]Setting, error) {
 	var list []Setting
-	for i, line := range strings.Split(text, "\n") {
+	var errs []error
+	for i, line := range strings.Split(strings.TrimPrefix(text, "\ufeff"), "\n") {
 		line = strings.TrimSpace(line)
 		if line == "" || line[0] == '#' {
 			continue
@@ -54,28 +55,28 @@ func parse(text, source string, within []string) ([]Setting, error) {
 		words, ok := resp.SplitWords([]byte(line))
 		where := fmt.Sprintf("%s, line %d", source, i+1)
 		if !ok || len(words) == 0 {
-			return nil, fmt.Errorf("%s: unbalanced quotes", where)
+			errs = append(errs, fmt.Errorf("%s: unbalanced quotes", where))
+			continue
 		}
 		set := Setting{Name: strings.ToLower(string(words[0])), Where: where}
 		for _, w := range words[1:] {
 			set.Words = append(set.Words, string(w))
 		}
-		if set.Name != "include" {
-			list = append(list, set)
-			continue
-		}
-		included, err := include(set, within)
-		if err != nil {
-			return nil, err
-		}
-		list = append(list, included...)
+		expanded, err := include(set, within)
+		list, errs = append(list, expanded...), append(errs, err)
 	}
-	return list, nil
+	return list, errors.Join(errs...)
 }
+
+// Expand returns the settings in the files that an "include" option names. It returns any other option as it is.
+func Expand(option Setting) ([]Setting, error) { return include(option, nil) }
 
 // include reads the files that an "include" line names: one that must be there, or any
 // number that match a pattern.
 func include(line Setting, outer []string) (list []Setting, err error) {
+	if line.Name != "include" {
+		return []Setting{line}, nil
+	}
 	if len(line.Words) != 1 {
 		return nil, fmt.Errorf("%s: include: %w", line.Where, errWords)
 	}
@@ -86,13 +87,13 @@ func include(line Setting, outer []string) (list []Setting, err error) {
 		}
 	}
 	for _, path := range paths {
-		settings, err := readFile(path, outer)
-		if err != nil {
-			return nil, fmt.Errorf("%s: include: %w", line.Where, err)
+		settings, bad := readFile(path, outer)
+		if bad != nil {
+			err = errors.Join(err, fmt.Errorf("%s: include: %w", line.Where, bad))
 		}
 		list = append(list, settings...)
 	}
-	return list, nil
+	return list, err
 }
 
 // Give sets a parameter at start.

@@ -73,7 +73,7 @@ func (v Int) Set(text string) error {
 	}
 	var n int
 	var err error
-	if v.Unit == Plain {
+	if v.Unit == Plain || v.Unit == Bytes && v.Min < 0 && text == "-1" {
 		if n, err = strconv.Atoi(text); err != nil {
 			return Error("argument couldn't be parsed into an integer")
 		}

@@ -11,6 +11,7 @@ import (
 type Values struct {
 	// network
 	Port, MaxClients, Timeout, TCPKeepalive int
+	UnixSocketGroup                         string
 	Bind, UnixSocket, UnixSocketPerm        string
 	ProtectedMode, IOUring                  bool
 	ProtoMaxBulkLen, ClientQueryBufferLimit int
@@ -71,6 +72,10 @@ type Values struct {
 	Dir, AppendFsync   string
 	BackupKeep, Hz     int
 	SlowlogSlowerThan  int // us
+	SlowlogMaxArgs     int
+	SlowlogMaxArgBytes int
+	LargeRequests      LargeLog
+	LargeReplies       LargeLog
 	SlowlogMaxLen      int
 	LatencyThreshold   int // ms
 	LatencyTracking    bool
@@ -99,3 +104,6 @@ func (t *TLS) Load() (*certs.Loaded, error) {
 	}
 	return certs.Load(settings, t.Nodes())
 }
+
+// LargeLog is the threshold and the length of one of the logs of COMMANDLOG.
+type LargeLog struct{ Bytes, MaxLen int }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/internal/testutil/redistest"
 )
 
 // connection is one client connection.
@@ -55,6 +56,7 @@ func (c *connection) read(n int) (list []reply.Value, err error) {
 // pair is the two servers: a real one and ours.
 type pair struct {
 	redis, own string // addresses
+	peer       redistest.Peer
 }
 
 // both is a connection to each server.
@@ -124,7 +126,7 @@ func (p *pair) run(commands [][]string) (*difference, error) {
 			return nil, err
 		}
 		for i, args := range part {
-			if !same(args, a[i], b[i]) {
+			if !samePeer(p.peer, args, a[i], b[i]) {
 				return &difference{from + i, args, a[i].String(), b[i].String()}, nil
 			}
 		}
@@ -132,7 +134,7 @@ func (p *pair) run(commands [][]string) (*difference, error) {
 		if err != nil {
 			return nil, err
 		}
-		if x != y {
+		if x != y && !sameEvents(p.peer, x, y) {
 			x, y = firstDifferent(x, y)
 			return &difference{from + len(part) - 1, part[len(part)-1], "event " + x, "event " + y}, nil
 		}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/internal/testutil/redistest"
 )
 
 // generator makes random commands from the declarations' syntax.
@@ -18,6 +19,7 @@ type generator struct {
 	writes   []*command.Spec // for Commands
 	anything bool            // calls that cannot be compared with a real server too
 	serial   int             // of the newest stream ID
+	peer     redistest.Peer  // the server compared with
 }
 
 func newGenerator(seed uint64) *generator {
@@ -44,6 +46,11 @@ func (g *generator) setup() [][]string {
 		set(name, entries)
 	}
 	set("list-max-listpack-size", g.pick("-2", "4"))
+	if g.peer == redistest.Redis88 {
+		set("stream-node-max-entries", g.pick("3", "100"))
+	} else if g.peer.Valkey {
+		set("stream-node-max-entries", "100")
+	}
 	if g.one(2) {
 		list = append(list, listening)
 	} else {
@@ -67,6 +74,9 @@ func (g *generator) setup() [][]string {
 
 // next returns the commands of one step: mostly one.
 func (g *generator) next() [][]string {
+	if g.peer == redistest.Redis88 && g.one(3) || g.peer.Valkey && g.one(20) {
+		return g.newer()
+	}
 	switch g.rng.IntN(44) {
 	case 0, 1, 2:
 		return [][]string{g.script()}
@@ -86,7 +96,7 @@ func (g *generator) next() [][]string {
 		return [][]string{{"ZADD", "y1", "0", g.member(), "0", g.member()}}
 	case 6, 7, 8:
 		list := g.groups()
-		for !fit(list[0]) {
+		for !fit(list[0]) || !fitPeer(g.peer, list[0]) {
 			list = g.groups()
 		}
 		return list
@@ -143,7 +153,7 @@ func (g *generator) command(specs []*command.Spec) []string {
 		if g.one(10) {
 			args[0] = strings.ToUpper(args[0])
 		}
-		if g.anything && !huge(args) || !g.anything && fit(args) {
+		if g.anything && !huge(args) || !g.anything && fit(args) && fitPeer(g.peer, args) {
 			return args
 		}
 	}
@@ -209,6 +219,10 @@ func (c *call) argument(a *command.Argument) {
 }
 
 func (c *call) value(a *command.Argument) {
+	if a.Name == "numids" {
+		c.args = append(c.args, strconv.Itoa(c.keys)) // argument draws that many
+		return
+	}
 	if a.Name == "numkeys" {
 		c.want = 1 + c.g.rng.IntN(3)
 		c.args = append(c.args, strconv.Itoa(c.want))

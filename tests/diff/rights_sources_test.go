@@ -27,8 +27,8 @@ func (r *rights) startWithFile(t *testing.T) {
 	if err := r.writeFiles(adminLine); err != nil {
 		t.Fatal(err)
 	}
-	r.pair = &pair{redistest.Start(t, "--aclfile", r.files[0], "--enable-debug-command", "yes"),
-		proctest.Start(t, r.bin, "--set", "aclfile="+r.files[1], "--set", "enable-debug-command=yes")}
+	r.pair = &pair{redis: redistest.Start(t, "--aclfile", r.files[0], "--enable-debug-command", "yes"),
+		own: proctest.Start(t, r.bin, "--set", "aclfile="+r.files[1], "--set", "enable-debug-command=yes")}
 }
 
 func (r *rights) writeFiles(text string) error {
@@ -150,6 +150,6 @@ func (r *rights) byConfiguration(t *testing.T, u *users) (said string, names []s
 	if err := own.Ready(20*time.Second, "AUTH", "admin", "admin"); err != nil {
 		return said, nil, err
 	}
-	r.pair = &pair{redistest.Start(t, "--include", file, "--enable-debug-command", "yes"), own.Addr}
+	r.pair = &pair{redis: redistest.Start(t, "--include", file, "--enable-debug-command", "yes"), own: own.Addr}
 	return said, names, nil
 }

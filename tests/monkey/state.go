@@ -170,7 +170,8 @@ func (w *world) leaks() {
 		return
 	}
 	defer c.close()
-	for _, args := range [][]string{{"FLUSHALL"}, {"FUNCTION", "FLUSH"}, {"SCRIPT", "FLUSH"}, {"SLOWLOG", "RESET"}, {"ACL", "LOG", "RESET"}} {
+	for _, args := range [][]string{{"FLUSHALL"}, {"FUNCTION", "FLUSH"}, {"SCRIPT", "FLUSH"}, {"SLOWLOG", "RESET"},
+		{"COMMANDLOG", "RESET", "LARGE-REQUEST"}, {"COMMANDLOG", "RESET", "LARGE-REPLY"}, {"ACL", "LOG", "RESET"}} {
 		if _, err := c.do(args...); err != nil {
 			w.report("%s: %v", args, err)
 			return

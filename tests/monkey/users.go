@@ -55,5 +55,5 @@ func (d *generator) spyRules(login string) []string {
 		rules = append(rules, d.pick("+", "-")+"@"+d.pick(d.categories...))
 	}
 	rules = append(rules, d.pick("~k:*", d.keyRule()))
-	return append(rules, "-monitor", "-slowlog", "-debug", "-function|stats", "-acl|log")
+	return append(rules, "-monitor", "-slowlog", "-commandlog", "-debug", "-function|stats", "-acl|log")
 }

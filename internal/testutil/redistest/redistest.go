@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -51,8 +52,12 @@ func start(tb testing.TB, bin string, args []string) string {
 	ln.Close()
 	_, port, _ := net.SplitHostPort(addr)
 	dir := tb.TempDir()
-	cmd := proctest.Command(bin, append([]string{"--port", port, "--bind", "127.0.0.1", "--dir", dir,
-		"--save", "", "--logfile", filepath.Join(dir, "redis.log")}, args...)...)
+	var file []string // the configuration file must come first
+	if len(args) > 0 && strings.HasSuffix(args[0], ".conf") {
+		file, args = args[:1], args[1:]
+	}
+	cmd := proctest.Command(bin, slices.Concat(file, []string{"--port", port, "--bind", "127.0.0.1", "--dir", dir,
+		"--save", "", "--logfile", filepath.Join(dir, "redis.log")}, args)...)
 	if err := cmd.Start(); err != nil {
 		tb.Fatalf("start redis-server: %v", err)
 	}

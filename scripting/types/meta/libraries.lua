@@ -53,6 +53,10 @@ function cjson.encode_invalid_numbers(allowed) end
 ---@param allowed? boolean
 function cjson.decode_invalid_numbers(allowed) end
 
+---Whether decoded arrays get a metatable, so that an empty one encodes as [] again.
+---@param enabled? boolean
+function cjson.decode_array_with_array_mt(enabled) end
+
 ---MessagePack: shorter than JSON, and safe for binary strings.
 ---@class cmsgpack
 cmsgpack = {}

@@ -90,7 +90,7 @@ func (ls *Set) Open(p *poll.Poller, unixSocket string) error {
 	}
 	ls.boundTo = ls.bindings()
 	if path := cmp.Or(unixSocket, ls.Config.UnixSocket); path != "" {
-		l, err := listenUnix(path, ls.Config.UnixSocketPerm)
+		l, err := listenUnix(path, ls.Config.UnixSocketPerm, ls.Config.UnixSocketGroup)
 		if err != nil {
 			return ls.Config.Blame("unixsocket", err)
 		}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"os/user"
 	"strconv"
 	"syscall"
 
@@ -41,7 +42,7 @@ func listenTCP(addr string) (*Socket, error) {
 
 // listenUnix listens on a Unix socket. It replaces a socket file on which no process answers. perm is the
 // file's mode in octal; with "" or "0" the umask decides.
-func listenUnix(path, perm string) (*Socket, error) {
+func listenUnix(path, perm, group string) (*Socket, error) {
 	if c, err := net.Dial("unix", path); err == nil {
 		c.Close()
 		return nil, fmt.Errorf("listen on %s: the socket is in use by another process", path)
@@ -54,6 +55,9 @@ func listenUnix(path, perm string) (*Socket, error) {
 	}
 	l.(*net.UnixListener).SetUnlinkOnClose(false)
 	defer l.Close()
+	if err := setGroup(path, group); err != nil {
+		return nil, fmt.Errorf("unixsocketgroup: %w", err)
+	}
 	if perm != "" && perm != "0" {
 		mode, err := strconv.ParseUint(perm, 8, 32)
 		if err != nil {
@@ -69,6 +73,21 @@ func listenUnix(path, perm string) (*Socket, error) {
 		ln.Unix = true
 	}
 	return ln, err
+}
+
+func setGroup(path, name string) error {
+	if name == "" {
+		return nil
+	}
+	group, err := user.LookupGroup(name)
+	if err != nil {
+		return err
+	}
+	gid, err := strconv.Atoi(group.Gid)
+	if err != nil {
+		return err
+	}
+	return os.Chown(path, -1, gid)
 }
 
 func newSocket(f *os.File, addr string, err error) (*Socket, error) {

@@ -14,21 +14,16 @@ import (
 type SlowLog struct {
 	Config  *config.Table
 	Clock   *clock.Clock
+	maxLen  *int // in Config
 	entries []slowEntry
 	nextID  int64
 }
 
 type slowEntry struct {
-	id, at, micros int64 // at: unix seconds
+	id, at, micros int64 // at: unix seconds; micros: bytes in the logs of large calls
 	args           []string
 	addr, name     string
 }
-
-// Long commands are recorded in part.
-const (
-	slowMaxArgs = 32
-	slowMaxArg  = 128
-)
 
 // Shorten returns a, or its first limit bytes and how many are left out.
 func Shorten(a []byte, limit int) string {
@@ -42,16 +37,17 @@ func Shorten(a []byte, limit int) string {
 func (l *SlowLog) Add(x *command.Ctx, micros int64, addr, name string) {
 	e := slowEntry{id: l.nextID, at: l.Clock.Micros / 1e6, micros: micros, addr: addr, name: name}
 	l.nextID++
+	maxArgs := l.Config.SlowlogMaxArgs
 	for i, a := range x.Args {
-		if i == slowMaxArgs-1 && len(x.Args) > slowMaxArgs {
-			e.args = append(e.args, fmt.Sprintf("... (%d more arguments)", len(x.Args)-slowMaxArgs+1))
+		if i == maxArgs-1 && len(x.Args) > maxArgs {
+			e.args = append(e.args, fmt.Sprintf("... (%d more arguments)", len(x.Args)-maxArgs+1))
 			break
 		}
 		switch {
 		case redact.IsSecret(x.Spec, x.Args, i):
 			e.args = append(e.args, redact.Text)
 		default:
-			e.args = append(e.args, Shorten(a, slowMaxArg))
+			e.args = append(e.args, Shorten(a, l.Config.SlowlogMaxArgBytes))
 		}
 	}
 	l.entries = append(l.entries, e)
@@ -61,9 +57,9 @@ func (l *SlowLog) Add(x *command.Ctx, micros int64, addr, name string) {
 // Total returns how many calls were ever recorded.
 func (l *SlowLog) Total() int64 { return l.nextID }
 
-// Trim drops the entries beyond slowlog-max-len.
+// Trim drops the entries beyond the maximum length.
 func (l *SlowLog) Trim() {
-	if over := len(l.entries) - l.Config.SlowlogMaxLen; over > 0 {
+	if over := len(l.entries) - *l.maxLen; over > 0 {
 		n := copy(l.entries, l.entries[over:])
 		clear(l.entries[n:])
 		l.entries = l.entries[:n]
@@ -103,11 +99,16 @@ func (l *SlowLog) Spec() command.Spec {
 }
 
 func (l *SlowLog) get(x *command.Ctx) error {
-	count := int64(10)
 	if len(x.Args) > 3 {
 		return command.SubcommandSyntax(x)
 	}
-	if len(x.Args) == 3 {
+	return l.list(x)
+}
+
+// list replies as many entries as argument 2 says.
+func (l *SlowLog) list(x *command.Ctx) error {
+	count := int64(10)
+	if len(x.Args) > 2 {
 		n, ok := command.ParseInt(x.Args[2])
 		if !ok || n < -1 {
 			return command.Error("ERR count should be greater than or equal to -1")

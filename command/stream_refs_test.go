@@ -1,0 +1,31 @@
+package command_test
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+
+	"github.com/evald/evald/internal/testutil/inprocess"
+)
+
+// TestReleasedEntriesNeedNewestFormat: a node of an earlier release cannot read a pending entry without a consumer.
+func TestReleasedEntriesNeedNewestFormat(t *testing.T) {
+	var payload []byte
+	for _, mixedCluster := range []bool{false, true} {
+		s := inprocess.New(func(what string) { t.Error(what) })
+		s.KS.KeepFormat = mixedCluster
+		c := s.NewClient()
+		for _, line := range []string{"XADD s 1 a b", "XGROUP CREATE s g 0", "XNACK s g FAIL IDS 1 1 FORCE"} {
+			c.Do(bytes.Fields([]byte(line)))
+		}
+		want := 2
+		if !mixedCluster {
+			payload, _ = s.KS.DB(0).Dump([]byte("s"))
+			want = 0
+		}
+		c.Do(append(bytes.Fields([]byte("RESTORE copy 0")), payload))
+		if got := string(c.Take()); strings.Count(got, "needs store format") != want || strings.Count(got, "-ERR") != want {
+			t.Errorf("mixed cluster %v: %q", mixedCluster, got)
+		}
+	}
+}

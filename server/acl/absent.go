@@ -1,0 +1,18 @@
+package acl
+
+import (
+	"slices"
+	"strings"
+)
+
+const absent = `@array arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems arlen armget armset
+arnext arop arring arscan arseek arset
+vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr vsim
+xcfgset xidmprecord client|import-source module|load module|loadex module|unload
+sync psync replconf failover
+clusterscan trimslots cluster|cancelslotmigrations cluster|flushslot cluster|getslotmigrations cluster|migrateslots
+cluster|migration cluster|slot-stats cluster|syncslots`
+
+// Absent reports whether Redis 8.8 or Valkey 9.1 has a command or @category of that name and evald has not. Their
+// configurations may name it. No client can run it here, and a rule about it is kept for a release that has it.
+func Absent(name string) bool { return slices.Contains(strings.Fields(absent), strings.ToLower(name)) }

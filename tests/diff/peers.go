@@ -1,0 +1,83 @@
+package diff
+
+// Where one peer differs from the others, beyond what normal.go allows for all.
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/internal/testutil/redistest"
+)
+
+// fitPeer tells whether a call can be compared with the peer.
+func fitPeer(peer redistest.Peer, args []string) bool {
+	line := strings.ToUpper(strings.Join(args, " ")) + " "
+	has := func(words ...string) bool {
+		return slices.ContainsFunc(words, func(w string) bool { return strings.Contains(" "+line, " "+w+" ") })
+	}
+	switch {
+	case peer != redistest.Redis88 && has("KEEPREF", "DELREF", "ACKED", "DIFF", "DIFF1", "ANDOR", "ONE", "AGGREGATE COUNT"):
+		return false
+	case peer == redistest.Redis70:
+		return true
+	case has("ENCODING"): // see samePeer, which cannot look into scripts
+		return false
+	case has("LSET") && len(args) > 2 && len(args[2]) > 9: // they cut the index of a small list to 32 bits
+		return false
+	case peer.Valkey: // it refuses hexadecimal floats and unknown types, and takes a BITCOUNT without an end
+		return !strings.Contains(line, "0X") && !(has("SCAN") && has("TYPE")) && !(has("BITCOUNT") && len(args) == 3)
+	}
+	return true
+}
+
+// samePeer compares the peer's reply a with evald's reply b.
+func samePeer(peer redistest.Peer, args []string, a, b reply.Value) bool {
+	name := strings.ToLower(args[0])
+	if peer.Valkey {
+		a, b = errorCodes(a), errorCodes(b)
+	}
+	switch {
+	case (name == "debug" || name == "object") && peer != redistest.Redis70:
+		return true // their digest prints scores with fewer digits, and their encodings follow their memory layout
+	case name == "xinfo" && peer == redistest.Redis88:
+		a = without(a, "idmp-duration", "idmp-maxsize", "pids-tracked", "iids-tracked", "iids-added", "iids-duplicates")
+	case name == "xinfo" && peer == redistest.Redis70: // it counts deleted and trimmed entries as lag
+		a, b = without(a, "lag", "entries-read"), without(b, "lag", "entries-read")
+	}
+	return same(args, a, b)
+}
+
+// without removes fields from a reply of XINFO.
+func without(v reply.Value, names ...string) reply.Value {
+	all := v.Elems
+	v.Elems = nil
+	for i := 0; i < len(all); i++ {
+		if slices.Contains(names, all[i].Text) {
+			i++
+		} else {
+			v.Elems = append(v.Elems, without(all[i], names...))
+		}
+	}
+	return v
+}
+
+// errorCodes cuts the errors in v to their first word. Valkey has reworded many.
+func errorCodes(v reply.Value) reply.Value {
+	if v.Kind == '-' {
+		v.Text, _, _ = strings.Cut(v.Text, " ")
+	}
+	for i, e := range v.Elems {
+		v.Elems[i] = errorCodes(e)
+	}
+	return v
+}
+
+// sameEvents compares lists of keyspace events that are not identical.
+func sameEvents(peer redistest.Peer, a, b string) bool {
+	if peer.Valkey { // its name for a deletion by an expiry in the past
+		return strings.ReplaceAll(a, "expired", "del") == b
+	}
+	// The MSETEX of Redis 8.8 sends "expire" before "set".
+	return peer == redistest.Redis88 && slices.Equal(slices.Sorted(strings.Lines(a)), slices.Sorted(strings.Lines(b)))
+}
