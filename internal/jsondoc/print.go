@@ -1,0 +1,135 @@
+package jsondoc
+
+// From a value to JSON text.
+
+import (
+	"math"
+	"slices"
+)
+
+// printer writes JSON text. It stops early, with incomplete text, once it is full.
+type printer struct {
+	pacer
+	out                    []byte
+	limit                  int
+	indent, newline, space []byte
+	level                  int
+}
+
+// AppendJSON appends the compact text of a value. It never yields.
+func (v Value) AppendJSON(dst []byte) []byte {
+	p := printer{out: dst, limit: math.MaxInt}
+	p.value(v)
+	return p.out
+}
+
+func (p *printer) full() bool { return len(p.out) > p.limit }
+
+func (p *printer) value(v Value) {
+	switch {
+	case p.full():
+	case v.tag <= tagFloat:
+		p.out = append(p.out, v.b...)
+	case v.tag == tagPlain:
+		p.out = append(append(append(p.out, '"'), v.b...), '"')
+	case v.isContainer():
+		p.container(v)
+	default:
+		p.string(v.Bytes())
+	}
+}
+
+func (p *printer) container(v Value) {
+	c, brackets := v.entries(0), "[]"
+	if c.object {
+		brackets = "{}"
+	}
+	p.open(brackets[0])
+	for !p.full() && c.next() {
+		p.separate(c.pos)
+		if c.object {
+			p.name(c.name)
+		}
+		p.value(c.value)
+		p.yield(len(c.value.b))
+	}
+	p.close(brackets[1], c.pos)
+}
+
+func (p *printer) open(bracket byte) {
+	p.out = append(p.out, bracket)
+	p.level++
+}
+
+// separate begins the entry at a position.
+func (p *printer) separate(pos int) {
+	if pos > 0 {
+		p.out = append(p.out, ',')
+	}
+	if len(p.newline)+len(p.indent) > 0 {
+		p.breakLine()
+	}
+}
+
+func (p *printer) name(name Value) {
+	p.value(name)
+	p.out = append(p.out, ':')
+	if len(p.space) > 0 {
+		p.out = append(p.out, p.space...)
+	}
+}
+
+func (p *printer) close(bracket byte, entries int) {
+	p.level--
+	if entries > 0 {
+		p.separate(0)
+	}
+	p.out = append(p.out, bracket)
+}
+
+func (p *printer) breakLine() {
+	for i, text := 0, p.newline; i <= p.level && !p.full(); i, text = i+1, p.indent {
+		p.out = append(p.out, text...)
+		p.yield(len(text))
+	}
+}
+
+func needsEscape(c byte) bool { return c < ' ' || c == '"' || c == '\\' }
+
+// stringTag returns the tag that prints s fastest.
+func stringTag(s []byte) tag {
+	if len(s) > maxRoot || slices.ContainsFunc(s, needsEscape) {
+		return tagString
+	}
+	return tagPlain
+}
+
+func (p *printer) string(s []byte) {
+	p.out = append(p.out, '"')
+	for len(s) > 0 && !p.full() {
+		n := min(len(s), 4096)
+		p.out, s = appendEscaped(p.out, s[:n]), s[n:]
+		p.yield(n)
+	}
+	p.out = append(p.out, '"')
+}
+
+func appendEscaped(dst, s []byte) []byte {
+	const hex = "0123456789abcdef"
+	done := 0
+	for i, c := range s {
+		if !needsEscape(c) {
+			continue
+		}
+		dst, done = append(dst, s[done:i]...), i+1
+		switch c {
+		case '"', '\\':
+			dst = append(dst, '\\', c)
+		case '\b', '\t', '\n', '\f', '\r':
+			dst = append(dst, '\\', "btn fr"[c-'\b'])
+		default:
+			dst = append(dst, '\\', 'u', '0', '0', hex[c>>4], hex[c&15])
+		}
+	}
+	return append(dst, s[done:]...)
+}
