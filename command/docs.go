@@ -165,6 +165,9 @@ func (s *Spec) info(r Reply) {
 			categories = append(categories, "@"+n)
 		}
 	}
+	for _, n := range s.moduleCategories() {
+		categories = append(categories, "@"+n)
+	}
 	statuses(r, categories)
 	r.Array(len(s.Tips))
 	for _, t := range s.Tips {
@@ -254,10 +257,9 @@ func commandList(c *Ctx) error {
 	case len(c.Args) != 5 || !c.Is(2, "filterby"):
 		return ErrSyntax
 	case c.Is(3, "module"):
-		keep = func(*Spec) bool { return false }
+		keep = func(s *Spec) bool { return s.Module != "" && s.Module == string(c.Args[4]) }
 	case c.Is(3, "aclcat"):
-		category := Category(string(c.Args[4]))
-		keep = func(s *Spec) bool { return s.ACLCategories()&category != 0 }
+		keep = func(s *Spec) bool { return s.InCategory(string(c.Args[4])) }
 	case c.Is(3, "pattern"):
 		keep = func(s *Spec) bool { return glob.MatchFold(c.Args[4], []byte(s.full)) }
 	default:
@@ -346,6 +348,7 @@ func (s *Spec) docs(r Reply) {
 	field("since", s.Since)
 	field("group", string(s.Group))
 	field("complexity", s.Complexity)
+	field("module", s.Module)
 	if args := s.Arguments(); len(args) > 0 {
 		r.BulkString("arguments")
 		writeArguments(r, args)

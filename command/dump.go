@@ -110,7 +110,7 @@ func restore(c *Ctx) error {
 	if ttl < 0 {
 		return errInvalidTTL
 	}
-	v, err := rdb.DecodePacked(c.Args[3])
+	v, err := c.KS.Codecs.Decode(c.Args[3])
 	switch {
 	case err == rdb.ErrFooter:
 		return errDumpFooter
@@ -118,7 +118,7 @@ func restore(c *Ctx) error {
 		return errDumpFormat
 	case err != nil: // too new, or unsupported
 		return Error("ERR " + err.Error())
-	case v.Kind == rdb.Stream && v.Stream.HasReleased():
+	case v.Kind == rdb.Module, v.Kind == rdb.Stream && v.Stream.HasReleased():
 		if err := c.KS.RequireNewestFormat(); err != nil {
 			return err
 		}

@@ -77,6 +77,7 @@ const (
 	GroupConnection   Group = "connection"
 	GroupServer       Group = "server"
 	GroupCluster      Group = "cluster"
+	GroupModule       Group = "module"
 )
 
 // Handler runs one command: parse, look up, validate, mutate, reply. It returns an error only before it has
@@ -91,6 +92,7 @@ type Spec struct {
 	Keys       []KeySpec
 	Group      Group
 	Categories string // extra ACL categories, space-separated, that the flags and group don't imply
+	Module     string // the name of its module, if it has one
 	Since      string
 	Complexity string
 	Summary    string
@@ -108,6 +110,9 @@ type Spec struct {
 	parent *Spec
 	sub    map[string]*Spec
 	usage  Usage
+
+	bundled bool  // it belongs to a module that comes with the server
+	hides   *Spec // the bundled command whose name it has taken
 }
 
 // CallFlags returns the flags of a call with these arguments.

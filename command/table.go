@@ -15,6 +15,8 @@ type Table struct {
 	specs  []*Spec          // by id
 	free   []int            // ids of commands that were unregistered
 	epoch  uint64           // counts Register and Unregister
+
+	modules []Module
 }
 
 // NewTable builds a table from the families. It panics if a declaration cannot be right.
@@ -71,22 +73,36 @@ func (t *Table) add(s, parent *Spec) {
 	}
 }
 
-// Register adds a command of a function library. Its name must be free. Its id may be that of an
+// Register adds a command of a function library. CanRegister must allow its name. Its id may be that of an
 // unregistered command.
 func (t *Table) Register(s *Spec) {
+	s.hides = t.byName[s.Name]
+	if s.hides != nil {
+		t.remove(s.hides)
+	}
 	t.add(s, nil)
 	t.epoch++
 }
 
-// Unregister removes a command that Register added.
+// Unregister removes a command that Register added. A bundled command that it has hidden returns, with a new id.
 func (t *Table) Unregister(name string) {
 	s := t.byName[name]
 	if s == nil || s.sub != nil {
 		panic("command: unregister of " + name)
 	}
-	delete(t.byName, name)
-	t.specs[s.id], t.free = nil, append(t.free, s.id)
+	t.remove(s)
+	if s.hides != nil {
+		t.add(s.hides, nil)
+	}
 	t.epoch++
+}
+
+func (t *Table) remove(s *Spec) {
+	delete(t.byName, s.full)
+	t.specs[s.id], t.free = nil, append(t.free, s.id)
+	for i := range s.Sub {
+		t.remove(&s.Sub[i])
+	}
 }
 
 // Rename gives a command another name, or none if to is empty. That is what callers see. COMMAND, the rules of ACL and the

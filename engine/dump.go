@@ -53,6 +53,9 @@ func (db *DB) dumpEntry(key []byte, e entry) []byte {
 	case TypeList:
 		l := List{v}
 		return w.List(func(f func([]byte) bool) { l.Walk(0, l.Len(), false, f) }, db.ks.Limits.ListMaxListpackSize)
+	case TypeModule:
+		m := db.moduleAt(key, e)
+		return w.Module(db.ks.Codecs.save(&m))
 	default:
 		return w.Stream((&Stream{value: v}).Data())
 	}
@@ -87,6 +90,7 @@ func (s *Set) ints() iter.Seq[int64] {
 }
 
 // Restore stores v under key, which must be absent. It leaves out hash fields that have expired.
+// A module's value must come from ModuleCodecs.Decode, and needs RequireNewestFormat.
 func (db *DB) Restore(key []byte, v rdb.Value) {
 	expired := func(f rdb.Field) bool { return f.ExpireAt != 0 && f.ExpireAt < db.ks.now }
 	if slices.ContainsFunc(v.Fields, expired) {
@@ -98,6 +102,8 @@ func (db *DB) Restore(key []byte, v rdb.Value) {
 	}
 	absent := value{db: db, key: key}
 	switch v.Kind {
+	case rdb.Module:
+		db.SetModule(key, v.Loaded.(*ModuleValue))
 	case rdb.String:
 		db.SetString(key, v.String, NoTTL)
 	case rdb.List:

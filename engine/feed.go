@@ -70,7 +70,7 @@ func (f *Feed) Read(first int) int {
 	var id uint64
 	for i := ks.unit.first + first; i < ks.turn.touches.Len(); i++ {
 		switch t := ks.turn.touches.At(i); t.kind {
-		case touchElement, touchPatch, touchObject, touchWhole, touchBase:
+		case touchElement, touchPatch, touchObject, touchWhole, touchBase, touchBuffer:
 			o := ks.objects.at(t.obj)
 			if o.v == nil || o.id != t.id || o.gone {
 				continue
@@ -197,7 +197,7 @@ func (f *Feed) numberSwaps() {
 // finish completes the record, and reports whether it is a net change.
 func (c *Change) finish() bool {
 	c.e = c.db.dict.Find(c.Key)
-	if c.Whole || !c.Big() {
+	if c.Whole || !c.Big() || c.Type() == TypeModule {
 		c.Whole, c.Elements, c.Ranges = true, c.Elements[:0], c.Ranges[:0]
 		return c.Existed || c.e != nil
 	}

@@ -57,6 +57,7 @@ func DefaultLimits() Limits {
 // Keyspace holds all databases, and the changes of the current turn and unit.
 type Keyspace struct {
 	Limits Limits
+	Codecs ModuleCodecs
 
 	dbs     []*DB // by number
 	byID    []*DB // by id

@@ -38,7 +38,7 @@ const convertBytes = 1 << 20
 
 // RowsToRDB writes the keys in a store's rows to w. It needs no live keyspace, so any goroutine may call it. It holds
 // convertBytes and one value in memory.
-func RowsToRDB(w *rdb.FileWriter, scan RowScanner, databases int) error {
+func RowsToRDB(w *rdb.FileWriter, scan RowScanner, databases int, codecs ModuleCodecs) error {
 	var swap []byte
 	err := scan(swapRow, prefixEnd(nil, swapRow), func(_, value []byte) error {
 		swap = bytes.Clone(value)
@@ -63,6 +63,7 @@ func RowsToRDB(w *rdb.FileWriter, scan RowScanner, databases int) error {
 			}
 		}
 		l, size = New(Options{Databases: databases, Random: func() uint64 { return 0 }}).NewLoader(), 0
+		l.ks.Codecs = codecs
 		if swap == nil {
 			return nil
 		}

@@ -174,6 +174,7 @@ func (r *Runtime) edit(change func() error) error {
 // publish makes the command table and the counters follow an edit.
 func (r *Runtime) publish(j journal) {
 	table := r.opt.Env.Table
+	var added []*command.Spec
 	for _, old := range j.libraries {
 		if old == nil {
 			continue
@@ -182,10 +183,12 @@ func (r *Runtime) publish(j journal) {
 			if r.libs.commands[c.name] != c {
 				table.Unregister(c.name)
 				delete(r.registered, c.name)
+				if bundled := table.Lookup([]byte(c.name)); bundled != nil && r.libs.commands[c.name] == nil {
+					added = append(added, bundled)
+				}
 			}
 		}
 	}
-	var added []*command.Spec
 	for name := range j.libraries {
 		lib := r.libs.byName[name]
 		if lib == nil {

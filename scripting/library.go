@@ -143,7 +143,7 @@ func (r *Runtime) loadLibrary(libs *libraries, src string, limits loadLimits) (*
 		return lib, command.Error("ERR No functions registered")
 	}
 	for _, c := range lib.commands {
-		if r.registered[c.name] == nil && !r.opt.Env.Table.IsFree(c.name) {
+		if r.registered[c.name] == nil && !r.opt.Env.Table.CanRegister(c.name) {
 			return lib, command.Error("ERR Command " + c.name + " already exists")
 		}
 	}

@@ -116,19 +116,20 @@ func (ac *accounts) aclCat(x *command.Ctx) error {
 		return wrongSubcommand(x)
 	}
 	if len(x.Args) == 2 {
-		x.Reply.Array(len(command.CategoryNames))
-		for _, name := range command.CategoryNames {
+		names := ac.env.Table.Categories()
+		x.Reply.Array(len(names))
+		for _, name := range names {
 			x.Reply.BulkString(name)
 		}
 		return nil
 	}
-	category := command.Category(string(x.Args[2]))
-	if category == 0 {
+	category := string(x.Args[2])
+	if !ac.env.Table.HasCategory(category) {
 		return command.Error("ERR Unknown category '" + string(x.Args[2]) + "'")
 	}
 	mark, n := x.Reply.DeferArray(), 0
 	for _, spec := range ac.env.Table.All() {
-		if spec.ACLCategories()&category != 0 {
+		if spec.InCategory(category) {
 			x.Reply.BulkString(spec.FullName())
 			n++
 		}

@@ -53,7 +53,7 @@ func (s *Server) administration() []command.Spec {
 			Summary:    "A container for module commands.",
 			Complexity: "Depends on subcommand.",
 			Sub: []command.Spec{
-				{Name: "list", Arity: 2, Since: "4.0.0", Do: func(x *command.Ctx) error { x.Reply.Array(0); return nil },
+				{Name: "list", Arity: 2, Since: "4.0.0", Do: moduleList,
 					Flags:      admin,
 					Summary:    "Returns all loaded modules.",
 					Complexity: "O(N) where N is the number of loaded modules.",

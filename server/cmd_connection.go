@@ -206,7 +206,7 @@ func (s *Server) hello(x *command.Ctx) error {
 		r.BulkString("replica")
 	}
 	r.BulkString("modules")
-	r.Array(0)
+	x.Env.Table.ReplyModules(r)
 	return nil
 }
 

@@ -27,7 +27,7 @@ var infoSections = []struct {
 	{"stats", false, (*Server).infoStats, "Stats"},
 	{"replication", false, func(s *Server, b *strings.Builder) { s.member.infoReplication(b, s.runID) }, "Replication"},
 	{"cpu", false, (*Server).infoCPU, "CPU"},
-	{"modules", false, func(*Server, *strings.Builder) {}, "Modules"},
+	{"modules", false, infoModules, "Modules"},
 	{"commandstats", true, (*Server).infoCommandStats, "Commandstats"},
 	{"errorstats", false, (*Server).infoErrorStats, "Errorstats"},
 	{"latencystats", true, (*Server).infoLatencyStats, "Latencystats"},

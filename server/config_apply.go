@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -28,6 +29,10 @@ func (o *Options) Parameters() (*config.Table, error) {
 	}
 	for _, v := range given {
 		if v.Name == "user" || v.Name == "rename-command" {
+			continue
+		}
+		if v.Name == "loadmodule" {
+			bad = errors.Join(bad, loadModule(v, t, slog.New(slog.DiscardHandler)))
 			continue
 		}
 		bad = errors.Join(bad, t.Give(v))
@@ -101,6 +106,8 @@ func (s *Server) configure() error {
 			set = s.acl.define
 		case "rename-command":
 			set = s.noteRename
+		case "loadmodule":
+			set = func(v config.Setting) error { return loadModule(v, s.config, s.opts.Log) }
 		}
 		err = errors.Join(err, set(v))
 	}

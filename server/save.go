@@ -196,7 +196,7 @@ func (sv *saving) rdbWriter(pinned func()) func() error {
 	if !sv.rdbFile && !(renamed && readable) {
 		return func() error { return nil }
 	}
-	keys, databases := sv.ks.WriteRDB, sv.ks.Databases()
+	keys, databases, codecs := sv.ks.WriteRDB, sv.ks.Databases(), sv.ks.Codecs
 	if sv.store != nil {
 		keys = func(w *rdb.FileWriter) error {
 			if !readable {
@@ -204,7 +204,7 @@ func (sv *saving) rdbWriter(pinned func()) func() error {
 			}
 			return store.ReadRows(func(scan engine.RowScanner) error {
 				pinned()
-				return engine.RowsToRDB(w, scan, databases)
+				return engine.RowsToRDB(w, scan, databases, codecs)
 			})
 		}
 	}

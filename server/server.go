@@ -124,6 +124,7 @@ func New(o Options) (*Server, error) {
 	s.ks.OnRest = s.yieldPoint
 	s.env.Table = s.commands()
 	s.table = s.env.Table
+	s.ks.Codecs = s.table.Codecs()
 	s.findSpecial()
 	s.ctx = command.Ctx{KS: s.ks, Env: &s.env}
 	s.waits.ctx = s.ctx
@@ -151,7 +152,11 @@ func (s *Server) commands() *command.Table {
 	families := append(command.Families(), s.scripts.Commands(), s.connection(), s.client(), s.transactions(),
 		s.hub.commands(), s.configuration(), s.administration(), s.clusterCommands(),
 		command.Family(command.GroupGeneric, []command.Spec{s.migrateSpec()}), command.Docs())
-	return command.NewTable(families...)
+	table := command.NewTable(families...)
+	for _, m := range s.modules() {
+		table.AddModule(m)
+	}
+	return table
 }
 
 func (s *Server) findSpecial() {

@@ -94,6 +94,7 @@ const (
 	ZSet
 	Hash
 	Stream
+	Module
 )
 
 // Value is a decoded value. Which field is used depends on Kind. Slices may alias the payload.
@@ -104,6 +105,8 @@ type Value struct {
 	Members []Member
 	Fields  []Field
 	Stream  *stream.Stream
+	Module  *ModuleData
+	Loaded  any // Module as the engine holds it: see engine.ModuleCodecs.Decode
 
 	nodes  []listNode // see DecodePacked
 	packed int        // items in nodes

@@ -1,7 +1,7 @@
 package rdb
 
 // This file has the values that evald cannot hold. FileReader finds their end and returns them like any other value.
-// Decode alone decides what is supported, so that its caller can name the key, and skip it.
+// Decoding decides what is supported, so that its caller can name the key, and skip it.
 
 // An UnsupportedError says that a value is of a known kind that evald cannot hold. It matches ErrFormat.
 type UnsupportedError struct {
@@ -22,25 +22,11 @@ func (r *decoder) refuse(what string) Value {
 	return Value{}
 }
 
-// module reads a module's value. A supported module type gets a case here.
-func (r *decoder) module() Value {
-	switch name, _ := moduleType(r.length()); name {
-	case "AAAAAAAAA": // the identity is missing
-		r.fail()
-		return Value{}
-	case "vectorset":
-		return r.refuse("a vector set")
-	default:
-		return r.refuse("a value of the module type " + name)
-	}
-}
-
 // moduleType splits a module type's identity: nine characters of 6 bits, then 10 bits for the version of its encoding.
 func moduleType(id uint64) (name string, encoding int) {
-	const alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
 	var b [9]byte
 	for i := range b {
-		b[i] = alphabet[id>>(58-6*i)&63]
+		b[i] = moduleAlphabet[id>>(58-6*i)&63]
 	}
 	return string(b[:]), int(id & 1023)
 }

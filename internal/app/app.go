@@ -13,11 +13,13 @@ import (
 	"runtime"
 	"runtime/pprof"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 
 	"github.com/evald/evald/cli"
 	"github.com/evald/evald/console"
+	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/internal/version"
 	"github.com/evald/evald/metrics"
@@ -260,11 +262,12 @@ func profile(file string) (stop func(), err error) {
 
 // rdbFormat is Redis's file format for import and export.
 func rdbFormat() cli.RDBFormat {
+	codecs := sync.OnceValue(func() engine.ModuleCodecs { return server.Commands().Codecs() })
 	return cli.RDBFormat{
 		Read:  func(r io.Reader) cli.RDBReader { return rdbReader{rdb.NewFileReader(r)} },
 		Write: func(w io.ReadWriteSeeker) cli.RDBWriter { return rdb.NewFileWriter(w) },
 		CheckValue: func(payload []byte) error {
-			_, err := rdb.Decode(payload)
+			_, err := codecs().Decode(payload)
 			return err
 		},
 		CheckCode: func(payload []byte) error {

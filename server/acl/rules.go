@@ -202,12 +202,16 @@ func (p Parser) selectorRule(sel *Selector, rule string) error {
 			sel.channels = append(sel.channels, rule[1:])
 		}
 	case (rule[0] == '+' || rule[0] == '-') && strings.HasPrefix(rule[1:], "@"):
-		category := command.Category(rule[2:])
-		if category == 0 && !Absent(rule[1:]) {
+		name := strings.TrimPrefix(low[2:], libraryMark)
+		if !p.Table.HasCategory(name) && !Absent(rule[1:]) && !(p.AllowMissing && isMissing(p.Table, low[1:])) {
 			return errCommand
 		}
+		if p.Table.IsLibraryCategory(name) {
+			low = low[:2] + libraryMark + name
+		}
+		sel.all = sel.all && (rule[0] == '+' || command.Category(name) != 0) // a library may add to the category
 		for _, spec := range p.Table.All() {
-			if spec.ACLCategories()&category != 0 {
+			if spec.InCategory(name) {
 				sel.set(spec, rule[0] == '+')
 			}
 		}
@@ -256,6 +260,12 @@ func (sel *Selector) keyRule(rule string) error {
 // commandRule applies +name, -name, +name|sub, -name|sub or +name|firstarg.
 func (p Parser) commandRule(sel *Selector, rule string) error {
 	on, name := rule[0] == '+', rule[1:]
+	bare := strings.TrimPrefix(name, libraryMark)
+	if first, _, _ := strings.Cut(bare, "|"); !strings.Contains(first, ".") {
+		if spec := p.Table.Lookup([]byte(first)); spec != nil && spec.OfLibraryModule() {
+			name, rule = bare, rule[:1]+libraryMark+bare
+		}
+	}
 	if spec := p.Table.FindDeclared([]byte(name)); spec != nil {
 		sel.set(spec, on)
 		for i := range spec.Sub {

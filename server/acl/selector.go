@@ -108,15 +108,23 @@ func (sel *Selector) decide(spec *command.Spec) {
 	}
 	on, firstArgs := sel.others, []string(nil)
 	for _, rule := range sel.rules {
+		if spec.OfLibraryModule() && !strings.Contains(spec.Name, ".") {
+			rule = rule[:1] + strings.TrimPrefix(rule[1:], libraryMark)
+		}
 		name, arg, hasArg := strings.Cut(rule[1:], "|")
 		switch {
-		case name == spec.Name && hasArg:
+		case rule[1:] == spec.FullName(), spec.Parent() != nil && rule[1:] == spec.Parent().Name:
+			on, firstArgs = rule[0] == '+', nil
+		case name == spec.FullName() && hasArg && len(spec.Sub) == 0:
 			firstArgs = append(firstArgs, arg)
-		case name == spec.Name || name[0] == '@' && spec.ACLCategories()&command.Category(name[1:]) != 0:
+		case strings.HasPrefix(name, "@") && spec.InCategory(strings.TrimPrefix(name[1:], libraryMark)):
 			on, firstArgs = rule[0] == '+', nil
 		}
 	}
 	sel.set(spec, on)
+	for i := range spec.Sub {
+		sel.decide(&spec.Sub[i])
+	}
 	if firstArgs != nil {
 		sel.putFirstArgs(spec.ID(), firstArgs)
 	}
@@ -135,8 +143,17 @@ func (u *User) MissingCommands(table *command.Table) []string {
 	return missing
 }
 
+// libraryMark precedes, in a rule, the name of a library's category or of its command without a dot. Users are read
+// before libraries, and the dot tells a name that may come later from a misspelt one.
+const libraryMark = "."
+
 // isMissing reports whether a command rule without its sign names a library's command that is not there.
 func isMissing(table *command.Table, rule string) bool {
 	name, _, _ := strings.Cut(rule, "|")
-	return strings.Contains(name, ".") && table.Lookup([]byte(name)) == nil
+	if category, ok := strings.CutPrefix(name, "@"); ok {
+		category, marked := strings.CutPrefix(category, libraryMark)
+		return marked && !strings.ContainsAny(rule, Space) && !table.HasCategory(category)
+	}
+	return strings.Contains(name, ".") && table.Lookup([]byte(name)) == nil &&
+		table.Lookup([]byte(strings.TrimPrefix(name, libraryMark))) == nil
 }

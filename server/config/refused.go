@@ -49,8 +49,6 @@ func refused() []Parameter {
 // refusedLine returns why a line of redis.conf that is no parameter cannot be obeyed here, or "".
 func refusedLine(name string) string {
 	switch name {
-	case "loadmodule":
-		return "modules are not supported: write custom commands in Lua, see docs/scripting.md"
 	case "sentinel":
 		return "Sentinel mode is not supported: cluster nodes answer Sentinel queries, see docs/cluster.md"
 	}

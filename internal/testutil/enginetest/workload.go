@@ -213,11 +213,8 @@ func (w *Workload) transfer(db *engine.DB, key []byte) {
 	to, dst := w.key(), w.db()
 	switch w.rng.IntN(4) {
 	case 3:
-		if db.Type(key) == engine.TypeModule {
-			return
-		}
 		payload, _ := db.Dump(key)
-		v, err := rdb.DecodePacked(bytes.Clone(payload))
+		v, err := w.KS.Codecs.Decode(bytes.Clone(payload))
 		if err != nil {
 			w.Fault("a DUMP payload does not decode: " + err.Error())
 		}

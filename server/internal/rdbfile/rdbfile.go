@@ -79,7 +79,7 @@ func restore(ks *engine.Keyspace, e rdb.Entry) error {
 	if e.DB >= ks.Databases() {
 		return fmt.Errorf("it is in database %d, but the parameter databases is %d", e.DB, ks.Databases())
 	}
-	v, err := rdb.Decode(e.Payload)
+	v, err := ks.Codecs.Decode(e.Payload)
 	if err != nil {
 		return err
 	}

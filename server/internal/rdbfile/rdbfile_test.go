@@ -58,7 +58,7 @@ func TestRoundTrip(t *testing.T) {
 		ks.End()
 		store.Commit(ks.EncodeTurn(store.Batch()))
 		fromStore := func(w *rdb.FileWriter) error {
-			return store.ReadRows(func(scan engine.RowScanner) error { return engine.RowsToRDB(w, scan, ks.Databases()) })
+			return store.ReadRows(func(scan engine.RowScanner) error { return engine.RowsToRDB(w, scan, ks.Databases(), nil) })
 		}
 		for i, keys := range []func(*rdb.FileWriter) error{ks.WriteRDB, fromStore} {
 			path := filepath.Join(t.TempDir(), "dump.rdb")

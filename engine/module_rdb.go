@@ -1,0 +1,90 @@
+package engine
+
+// DUMP and RESTORE of module values.
+
+import (
+	"fmt"
+	"math"
+
+	"github.com/evald/evald/engine/rdb"
+)
+
+// ModuleCodec converts between the buffers of a type and the fields that its Redis module stores. Background saves
+// call it too, so it must be safe for concurrent use.
+type ModuleCodec struct {
+	// Save must not change m. The fields may alias its buffers. If Save fails, the value is written in evald's own format.
+	Save func(m *ModuleValue) (rdb.ModuleData, error)
+	// Load validates untrusted fields and returns a value made by NewModuleValue.
+	Load func(d rdb.ModuleData) (*ModuleValue, error)
+	// Exclusive refuses the type in evald's own format, so that every restored value has passed Load.
+	Exclusive bool
+}
+
+// ModuleCodecs are codecs by type name. A map in use is replaced, never modified.
+type ModuleCodecs map[string]ModuleCodec
+
+// rawModuleType is evald's own format, for types without a codec: the typeHeader, then the id and bytes of each buffer.
+const rawModuleType = "evald-raw"
+
+func (c ModuleCodecs) save(m *ModuleValue) rdb.ModuleData {
+	h := m.header()
+	if codec, ok := c[string(h.name())]; ok {
+		if d, err := codec.Save(m); err == nil {
+			return d
+		}
+	}
+	d := rdb.ModuleData{Name: rawModuleType, Fields: []rdb.ModuleField{{Tag: rdb.StringField, String: h[:h.size()]}}}
+	for id, b := range m.Buffers() {
+		d.Fields = append(d.Fields, rdb.ModuleField{Tag: rdb.IntField, Int: uint64(id)},
+			rdb.ModuleField{Tag: rdb.StringField, String: b})
+	}
+	return d
+}
+
+// Decode is rdb.DecodePacked for DB.Restore: it also converts a module's value. A type without a codec gives an
+// rdb.UnsupportedError, and a codec's error matches rdb.ErrFormat.
+func (c ModuleCodecs) Decode(payload []byte) (rdb.Value, error) {
+	v, err := rdb.DecodePacked(payload)
+	if err != nil || v.Kind != rdb.Module {
+		return v, err
+	}
+	codec, ok := c[v.Module.Name]
+	if v.Module.Name == rawModuleType {
+		codec.Load = c.loadRaw
+	} else if !ok {
+		return v, rdb.UnsupportedError{What: "a value of the module type " + v.Module.Name}
+	}
+	if v.Loaded, err = codec.Load(*v.Module); err != nil && err != rdb.ErrFormat {
+		err = codecError{v.Module.Name, err}
+	}
+	return v, err
+}
+
+type codecError struct {
+	typeName string
+	err      error
+}
+
+func (e codecError) Error() string {
+	return fmt.Sprintf("Bad data format for %s: %v", e.typeName, e.err)
+}
+func (codecError) Is(target error) bool { return target == rdb.ErrFormat }
+
+func (c ModuleCodecs) loadRaw(d rdb.ModuleData) (*ModuleValue, error) {
+	if d.Version != 0 || len(d.Fields)%2 == 0 || !typeHeader(d.Fields[0].String).valid() {
+		return nil, rdb.ErrFormat
+	}
+	t := typeHeader(d.Fields[0].String).decode()
+	m := NewModuleValue(t)
+	for f := d.Fields[1:]; len(f) > 0; f = f[2:] {
+		if f[0].Tag != rdb.IntField || f[0].Int > math.MaxUint32 || f[1].Tag != rdb.StringField ||
+			len(f[1].String) > MaxModuleBuffer {
+			return nil, rdb.ErrFormat
+		}
+		m.o.fill(uint32(f[0].Int), f[1].String)
+	}
+	if c[t.Name].Exclusive {
+		return nil, fmt.Errorf("a value of type %s must come in that type's format", t.Name)
+	}
+	return m, nil
+}

@@ -1,0 +1,61 @@
+package server
+
+// The modules that come with the server, and the loadmodule lines that ask for them.
+
+import (
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/evald/evald/command"
+	"github.com/evald/evald/server/config"
+)
+
+// modules lists the bundled modules. Commands also calls it, on a zero Server.
+func (s *Server) modules() []command.Module {
+	return []command.Module{}
+}
+
+// loadModule accepts a loadmodule line if a bundled module replaces that file.
+func loadModule(line config.Setting, params *config.Table, log *slog.Logger) error {
+	words := line.Words
+	if len(words) == 1 && line.Where == config.Option {
+		words = strings.Fields(words[0])
+	}
+	if len(words) == 0 {
+		return fmt.Errorf("%s: loadmodule: wrong number of arguments", line.Where)
+	}
+	modules := Commands().Modules()
+	file := strings.ToLower(filepath.Base(words[0]))
+	i := slices.IndexFunc(modules, func(m command.Module) bool {
+		return slices.ContainsFunc(m.Replaces, func(part string) bool { return strings.Contains(file, part) })
+	})
+	if i < 0 {
+		return fmt.Errorf("%s: loadmodule: native modules are not supported, and nothing built in replaces %s: "+
+			"write the module in Lua, see docs/modules.md", line.Where, words[0])
+	}
+	for pair := range slices.Chunk(words[1:], 2) {
+		name := modules[i].Arguments[strings.ToLower(pair[0])]
+		if name == "" {
+			return fmt.Errorf("%s: loadmodule: the built-in module %s has no argument %s", line.Where, modules[i].Name, pair[0])
+		}
+		if err := params.Give(config.Setting{Name: name, Words: pair[1:], Where: line.Where}); err != nil {
+			return err
+		}
+	}
+	log.Info("A built-in module replaces this file, which is not loaded", "module", modules[i].Name, "file", words[0])
+	return nil
+}
+
+func infoModules(s *Server, b *strings.Builder) {
+	for _, m := range s.table.Modules() {
+		fmt.Fprintf(b, "module:name=%s,ver=%d,api=1,filters=0,usedby=[],using=[],options=[]\r\n", m.Name, m.Version)
+	}
+}
+
+func moduleList(x *command.Ctx) error {
+	x.Env.Table.ReplyModules(x.Reply)
+	return nil
+}
