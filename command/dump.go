@@ -128,7 +128,7 @@ func restore(c *Ctx) error {
 	if ttl != 0 && !o.absolute {
 		ttl = min(ttl, math.MaxInt64-c.KS.Now()) + c.KS.Now()
 	}
-	if ttl != 0 && ttl <= c.KS.Now() {
+	if ttl != 0 && c.KS.Passed(ttl) {
 		if deleted {
 			c.Notify(engine.EventGeneric, "del", key)
 		}

@@ -128,7 +128,7 @@ func expire(c *Ctx, seconds, relative bool) error {
 		c.Reply.Int(0)
 		return nil
 	}
-	if n <= c.KS.Now() {
+	if c.KS.Passed(n) {
 		deleteKey(c, key)
 	} else {
 		c.DB.SetExpire(key, n)

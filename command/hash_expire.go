@@ -165,7 +165,7 @@ func hexpire(c *Ctx, seconds, relative bool) error {
 			c.Reply.Int(fieldAbsent)
 		case !cond.allows(old, at):
 			c.Reply.Int(fieldUnchanged)
-		case at <= c.KS.Now():
+		case c.KS.Passed(at):
 			h.Delete(f)
 			deleted++
 			c.Reply.Int(fieldDeleted)
@@ -316,7 +316,7 @@ func hgetex(c *Ctx) error {
 		old, _ := h.Expire(f)
 		switch {
 		case !ok:
-		case expires && at <= c.KS.Now():
+		case expires && c.KS.Passed(at):
 			h.Delete(f)
 			deleted++
 		case expires:
@@ -401,7 +401,7 @@ func hsetex(c *Ctx) error {
 		}
 	}
 	c.Reply.Int(1)
-	if o.expires && o.at <= c.KS.Now() {
+	if o.expires && c.KS.Passed(o.at) {
 		deleted := 0
 		for i := 0; i < len(o.pairs); i += 2 {
 			if h.Delete(o.pairs[i]) {

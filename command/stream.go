@@ -146,6 +146,8 @@ func (t *trimParser) finish(c *Ctx, required bool) error {
 		return Error("ERR syntax error, LIMIT cannot be used without specifying a trimming strategy")
 	case required && !t.given:
 		return Error("ERR syntax error, XTRIM must be called with a trimming strategy")
+	case c.KS.Replaying: // a primary replaces ~ by the exact threshold, but leaves LIMIT in the command
+		t.spec.Limit = 0
 	case t.limited && !t.spec.Approximate:
 		return Error("ERR syntax error, LIMIT cannot be used without the special ~ option")
 	case !t.limited && t.spec.Approximate:
@@ -454,7 +456,7 @@ func xsetid(c *Ctx) error {
 		return ErrNoSuchKey
 	}
 	m := s.Data().Meta()
-	if id.Less(m.MaxDeletedID) {
+	if id.Less(m.MaxDeletedID) && !c.KS.Replaying { // Redis 7.0 allows it
 		return Error("ERR The ID specified in XSETID is smaller than current max_deleted_entry_id")
 	}
 	if last, ok := s.Data().LastEntryID(); ok {

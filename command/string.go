@@ -360,7 +360,7 @@ func getex(c *Ctx) error {
 	}
 	c.Reply.Bulk(v)
 	switch {
-	case at != engine.NoTTL && at <= c.KS.Now():
+	case at != engine.NoTTL && c.KS.Passed(at):
 		deleteKey(c, key)
 	case at != engine.NoTTL:
 		c.DB.SetExpire(key, at)

@@ -274,7 +274,7 @@ func (o *increxOptions) store(c *Ctx, event string, set func(at int64)) {
 	case o.persist && old != 0:
 		at, expiryEvent = engine.NoTTL, "persist"
 	case o.unit == "" || o.enx && old != 0:
-	case o.deadline <= c.KS.Now():
+	case c.KS.Passed(o.deadline):
 		deleteKey(c, key)
 		return
 	default:

@@ -11,7 +11,7 @@ import (
 func (db *DB) find(key []byte) entry {
 	db.ks.read(db, key)
 	e := db.dict.Find(key)
-	if db.ks.Following {
+	if db.ks.passive() {
 		if e != nil && db.over(e) {
 			return nil
 		}

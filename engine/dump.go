@@ -93,7 +93,7 @@ func (s *Set) ints() iter.Seq[int64] {
 // A module's value must come from ModuleCodecs.Decode, and needs RequireNewestFormat.
 func (db *DB) Restore(key []byte, v rdb.Value) {
 	expired := func(f rdb.Field) bool { return f.ExpireAt != 0 && f.ExpireAt < db.ks.now }
-	if slices.ContainsFunc(v.Fields, expired) {
+	if !db.ks.Replaying && slices.ContainsFunc(v.Fields, expired) {
 		v.Fields = slices.DeleteFunc(slices.Clone(v.Fields), expired)
 	}
 	if kind, o := db.ks.buildObject(&v); o != nil {

@@ -182,6 +182,9 @@ func (db *DB) Scan(cursor uint64, f func(key []byte, t Type)) uint64 {
 
 // over reports whether e has expired. A hash has also expired when all its fields have. over removes nothing.
 func (db *DB) over(e entry) bool {
+	if db.ks.Replaying {
+		return false
+	}
 	if entryHas(e, flagTTL) && db.ks.now > entryExpire(e) {
 		return true
 	}
@@ -206,7 +209,7 @@ func (db *DB) RandomKey(dst []byte) ([]byte, bool) {
 		if !db.over(e) {
 			return append(dst, entryKey(e)...), true
 		}
-		if db.ks.ExpirePaused || db.ks.Following {
+		if db.ks.ExpirePaused || db.ks.passive() {
 			if tries > 100 {
 				return append(dst, entryKey(e)...), true
 			}
@@ -225,7 +228,7 @@ func (db *DB) RandomKey(dst []byte) ([]byte, bool) {
 // many. The caller surrounds it with a unit of its own. While active expiry is off or paused, or another node leads, it
 // does nothing.
 func (ks *Keyspace) ExpireDue(max int) int {
-	if !ks.ActiveExpire || ks.ExpirePaused || ks.Following {
+	if !ks.ActiveExpire || ks.ExpirePaused || ks.passive() {
 		return 0
 	}
 	n := 0

@@ -25,7 +25,7 @@ func (h *Hash) Expire(field []byte) (at int64, ok bool) {
 
 // hides reports whether a field of a big hash has expired, but is for another node to remove.
 func (ks *Keyspace) hides(field dict.Entry) bool {
-	return ks.Following && fieldExpires(field) && fieldExpire(field) < ks.now
+	return ks.passive() && !ks.Replaying && fieldExpires(field) && fieldExpire(field) < ks.now
 }
 
 // SetExpire sets the expiry of a field, which must exist, in unix ms. 0 removes it.

@@ -114,6 +114,10 @@ type Keyspace struct {
 	Following bool
 	// KeepFormat keeps the store at its format, because a member of the cluster may not read NewestFormat.
 	KeepFormat bool
+	// Replaying is set while the commands of a Redis primary run. They may arrive late, so nothing has expired for them.
+	Replaying bool
+
+	link, storedLink Link
 }
 
 // Stats are counters since start or the last CONFIG RESETSTAT.

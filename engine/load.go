@@ -99,6 +99,8 @@ func (l *Loader) state(key, value []byte) error {
 			reserve -= n
 			rest = rest[w:]
 		}
+	case linkRow:
+		return ks.applyLink(value)
 	case formatRow:
 		ks.applyFormat(value)
 	case string(swapRow):

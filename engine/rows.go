@@ -11,6 +11,7 @@ import (
 //
 //	'!' name                               state: clock, next object id, database ids (stateRow, swapRow)
 //	"!pin" db u8, key                      the key is never evicted, see protect.go
+//	"!link"                                the position in the stream of a Redis primary, see link.go
 //	'k' db u8, slot u16, key               header: kind u8, flags u8, [expiry u64 ms], inline value or home db u8, slot u16, object id u64
 //	'o' db u8, slot u16, object id u64, sub  element: what object.element gives; for strings see longstring.go
 //	'A'..'Z' name                          rows of other rooms (functions, scripts, users ...), see RowSource
@@ -139,6 +140,7 @@ func (ks *Keyspace) EncodeTurn(w RowWriter) uint64 {
 		ks.rowBuf.written.reset()
 		ks.encodeRanges(w)
 		ks.encodeTouches(w)
+		ks.encodeLink(w)
 		ks.encodeFormat(w)
 		w.Set(stateRow, ks.stateValue())
 	}

@@ -170,7 +170,17 @@ func (s *Store) ReadRows(read func(engine.RowScanner) error) error {
 	if err := s.settle(); err != nil {
 		return err
 	}
-	l := load{t: &s.Tables, rows: s.db.NewSnapshot()}
+	return s.ReadApplied(read)
+}
+
+// ReadApplied calls read with a snapshot of the rows that the tables have been given. Any goroutine may call it.
+func (t *Tables) ReadApplied(read func(engine.RowScanner) error) error {
+	if newest, _ := t.Applied(); !t.applyThrough(newest) {
+		return errors.New("the store is being closed")
+	}
+	t.applier.applying.Lock()
+	l := load{t: t, rows: t.db.NewSnapshot()}
+	t.applier.applying.Unlock()
 	defer l.rows.Close()
 	return read(func(from, to []byte, f func(key, value []byte) error) error {
 		var failed error // of f: eachRow would report it as corruption

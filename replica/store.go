@@ -201,6 +201,20 @@ func (s *Store) Checkpoint(dir string) error {
 	return s.n.tables.Checkpoint(dir)
 }
 
+// ReadCommitted calls read with a snapshot of the rows that has every turn handed over so far. Any goroutine may call it.
+func (s *Store) ReadCommitted(read func(engine.RowScanner) error) error {
+	if err := s.settle(); err != nil {
+		return err
+	}
+	tables, ok := s.n.tables.(interface {
+		ReadApplied(func(engine.RowScanner) error) error
+	})
+	if !ok {
+		return errors.ErrUnsupported
+	}
+	return tables.ReadApplied(read)
+}
+
 // settle returns when the tables have every turn handed over.
 func (s *Store) settle() error {
 	if err := s.Sync(); err != nil {

@@ -149,7 +149,7 @@ func (s *Stream) Put(key, value []byte, limits Limits) error {
 		if len(value) != 2*IDSize+8 {
 			return fmt.Errorf("%w: meta of %d bytes", ErrBadRow, len(value))
 		}
-		s.meta = Meta{DecodeID(value), DecodeID(value[IDSize:]), binary.BigEndian.Uint64(value[2*IDSize:])}
+		s.meta = DecodeMeta(value)
 		return nil
 	case RowEntry:
 		return s.putEntry(k.id, value, limits)
@@ -234,6 +234,17 @@ func (s *Stream) Drop(key []byte) error {
 		g.DeleteConsumer(c)
 	}
 	return nil
+}
+
+// DecodeMeta reads a valid meta row.
+func DecodeMeta(value []byte) Meta {
+	return Meta{DecodeID(value), DecodeID(value[IDSize:]), binary.BigEndian.Uint64(value[2*IDSize:])}
+}
+
+// SplitKey returns the parts that a valid row key of its kind has.
+func SplitKey(key []byte) (group, consumer []byte, id ID) {
+	k, _ := parseKey(key)
+	return k.group, k.consumer, k.id
 }
 
 // rowKey is a row key taken apart.
