@@ -60,7 +60,8 @@ func (s *Server) refreshView() {
 
 // setLeads says whether this node leads from now on.
 func (s *Server) setLeads(leads bool) {
-	s.member.leads, s.ks.Following, s.env.ReadOnlyReplica = leads, !leads, !leads
+	s.member.leads, s.ks.Following = leads, !leads
+	s.repl.leadershipChanged()
 	if leads {
 		s.clock.Lead()
 	}

@@ -142,6 +142,10 @@ func (s *Server) ask(store ClusterStore, view *cluster.View, question []byte) ([
 // forward sends a message to the clients of all other nodes, when the running unit is durable.
 func (h *hub) forward(kind string, channel, payload []byte) {
 	m := message{channel: channel, payload: payload}
+	if h.replicas != nil {
+		h.replicas.queued = 0 // no output limit applies
+		h.pushes.send(h.replicas, kind, "", &m)
+	}
 	for _, c := range h.member.links {
 		if c != nil {
 			h.pushes.send(c, kind, "", &m)

@@ -14,16 +14,11 @@ import (
 
 func (m *member) role(x *command.Ctx) error {
 	m, r := m, x.Reply
-	if m.store == nil || m.leads {
+	if m.leads {
 		r.Array(3)
 		r.BulkString("master")
-		var replicas []*cluster.Node
-		if m.store == nil {
-			r.Int(0)
-		} else {
-			r.Int(int64(m.view.Commit))
-			replicas = m.replicas(m.master())
-		}
+		r.Int(int64(m.view.Commit))
+		replicas := m.replicas(m.master())
 		r.Array(len(replicas))
 		for _, n := range replicas {
 			r.Array(3)
@@ -46,11 +41,8 @@ func (m *member) role(x *command.Ctx) error {
 	return nil
 }
 
-func (m *member) infoReplication(b *strings.Builder, runID string) {
-	id, offset := runID, uint64(0)
-	if m.store != nil {
-		id, offset = m.shardID(), m.view.Commit
-	}
+func (m *member) infoReplication(b *strings.Builder) {
+	id, offset := m.shardID(), m.view.Commit
 	if m.leads {
 		m.infoReplicas(b)
 	} else {
@@ -65,24 +57,17 @@ func (m *member) infoReplication(b *strings.Builder, runID string) {
 		"second_repl_offset", -1, "repl_backlog_active", 0, "repl_backlog_size", 1048576,
 		"repl_backlog_first_byte_offset", 0, "repl_backlog_histlen", 0,
 	)
-	if m.store != nil {
-		m.infoLead(b)
-	}
+	m.infoLead(b)
 }
 
 // infoReplicas writes the leader's lines about its followers.
 func (m *member) infoReplicas(b *strings.Builder) {
-	var replicas []*cluster.Node
-	if m.store != nil {
-		replicas = m.replicas(m.master())
-	}
+	replicas := m.replicas(m.master())
 	writeFields(b, "role", "master", "connected_slaves", len(replicas))
 	for i, n := range replicas {
 		fmt.Fprintf(b, "slave%d:ip=%s,port=%d,state=online,offset=%d,lag=%d\r\n", i, n.Host, n.Port, n.Match, int(lag(n).Seconds()))
 	}
-	if m.store != nil {
-		m.infoFollowers(b)
-	}
+	m.infoFollowers(b)
 }
 
 // infoFollowers writes a line for every other member. Redis's slaveN lines omit those that are down.
@@ -149,6 +134,9 @@ func (m *member) condition(n *cluster.Node) string {
 
 // copies counts the replicas that have everything the waiter waits for. It returns 0 as long as no majority has it.
 func (t *waiter) copies(m *member) (replicas int, local bool) {
+	if t.redis != nil {
+		return t.redis(), false
+	}
 	if t.index == 0 && m.store.Durable() >= t.turn {
 		t.index = max(1, m.store.View().Commit) // in this order: the view is at least as new
 	}
@@ -180,9 +168,6 @@ func replyWaitaof(r command.Reply, replicas int, local bool) {
 
 // goodReplicas counts the replicas that min-replicas-to-write counts.
 func (m *member) goodReplicas() (n int) {
-	if m.store == nil {
-		return 0
-	}
 	limit := time.Duration(m.config.MinReplicasLag) * time.Second
 	for i := range m.view.Nodes {
 		if r := &m.view.Nodes[i]; r.ID != m.view.Self && r.Alive && !r.Learner && lag(r) <= limit {

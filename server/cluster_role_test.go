@@ -12,7 +12,7 @@ func TestRole(t *testing.T) {
 	c.script(`
 		0: ROLE => ["master" 1 [["127.0.0.1" "PORT1" "1"] ["127.0.0.1" "PORT2" "1"]]]
 		1: ROLE => ["slave" "127.0.0.1" PORT0 "connected" 1]
-		1: REPLICAOF NO ONE => -ERR REPLICAOF not allowed in cluster mode.
+		0: REPLICAOF NO ONE => OK
 	`)
 	leader, follower := c.names(c.dial(0).do("INFO replication")), c.names(c.dial(1).do("INFO replication"))
 	for _, line := range []string{"role:master", "connected_slaves:2", "slave1:ip=127.0.0.1,port=PORT2,state=online,offset=1,lag=0",

@@ -13,6 +13,7 @@ type replicaAcks struct {
 	member  *member
 	commits *commits
 	waits   *waits
+	down    *downstream
 	durable bool // the server has a store
 
 	waiters []*waiter
@@ -21,10 +22,11 @@ type replicaAcks struct {
 // waiter is a client in WAIT or WAITAOF.
 type waiter struct {
 	w     *wait
-	turn  uint64 // the newest when the command came
-	index uint64 // log entry that has all turns up to that one, 0: not known yet
-	want  int    // replicas
-	local bool   // this node's disk, too
+	turn  uint64     // the newest when the command came
+	index uint64     // log entry that has all turns up to that one, 0: not known yet
+	want  int        // replicas
+	local bool       // this node's disk, too
+	redis func() int // counts Redis replicas instead, on a single server
 }
 
 // wait replies by reply when enough nodes have all turns so far, or ms have passed.
@@ -65,7 +67,7 @@ func (ra *replicaAcks) serve() {
 	ra.waiters = kept
 }
 
-// waitCmd replies how many replicas have all writes so far. A server without a cluster has none.
+// waitCmd replies how many replicas have all writes so far. A cluster counts only its followers.
 // WAIT numreplicas timeout
 func (ra *replicaAcks) waitCmd(x *command.Ctx) error {
 	if ra.member.store != nil && !ra.member.leads {
@@ -78,12 +80,16 @@ func (ra *replicaAcks) waitCmd(x *command.Ctx) error {
 	if err := checkTimeout(x, 2); err != nil {
 		return err
 	}
+	t := &waiter{want: int(n)}
 	if ra.member.store == nil {
-		x.Reply.Int(0)
-		return nil
+		if ra.down.backlog == nil || ra.ks.Linked() {
+			x.Reply.Int(0)
+			return nil
+		}
+		t.redis = ra.down.awaitAll()
 	}
 	ms, _ := command.ParseInt(x.Args[2])
-	ra.wait(x, &waiter{want: int(n)}, ms, func(r command.Reply, replicas int, _ bool) { r.Int(int64(replicas)) })
+	ra.wait(x, t, ms, func(r command.Reply, replicas int, _ bool) { r.Int(int64(replicas)) })
 	return nil
 }
 

@@ -64,12 +64,7 @@ func (s *Server) administration() []command.Spec {
 			Flags:      admin | read,
 			Summary:    "Listens for all requests received by the server in real-time.",
 			Complexity: "O(1)"},
-		{Name: "replicaof", Arity: 3, Since: "5.0.0", Do: s.replicaof,
-			Flags:      admin | command.Stale | command.NoAsyncLoading,
-			Syntax:     "<host port | NO ONE>",
-			Summary:    "Configures a server as replica of another, or promotes it to a master.",
-			Complexity: "O(1)"},
-		{Name: "role", Arity: 1, Since: "2.8.12", Do: s.member.role,
+		{Name: "role", Arity: 1, Since: "2.8.12", Do: s.repl.role,
 			Flags: command.NoScript | read | command.Fast, Categories: "admin dangerous",
 			Summary:    "Returns the replication role.",
 			Complexity: "O(1)"},
@@ -81,11 +76,6 @@ func (s *Server) administration() []command.Spec {
 			Flags:      admin | read | command.NoMulti | command.AllowBusy,
 			Syntax:     "[NOSAVE | SAVE] [NOW] [FORCE] [ABORT]",
 			Summary:    "Synchronously saves the database(s) to disk and shuts down the Redis server.",
-			Complexity: "O(1)"},
-		{Name: "slaveof", Arity: 3, Since: "1.0.0", Do: s.replicaof,
-			Flags:      admin | command.Stale | command.NoAsyncLoading,
-			Syntax:     "<host port | NO ONE>",
-			Summary:    "Sets a Redis server as a replica of another, or promotes it to being a master.",
 			Complexity: "O(1)"},
 		s.slow.Spec(),
 		s.slow.CommandLogSpec(),
@@ -149,20 +139,6 @@ func (s *Server) backup(x *command.Ctx) error {
 func bgrewriteaof(x *command.Ctx) error {
 	x.Reply.Status("Background append only file rewriting started")
 	return nil
-}
-
-func (s *Server) replicaof(x *command.Ctx) error {
-	if s.member.store != nil {
-		return command.Error("ERR REPLICAOF not allowed in cluster mode.")
-	}
-	if x.Is(1, "no") && x.Is(2, "one") {
-		x.Reply.Status("OK")
-		return nil
-	}
-	if n, ok := command.ParseInt(x.Args[2]); !ok || n < 0 || n > 65535 {
-		return command.Error("ERR Invalid master port")
-	}
-	return command.Error("ERR replication is not supported by this server")
 }
 
 func (s *Server) lolwut(x *command.Ctx) error {

@@ -200,7 +200,7 @@ func (s *Server) hello(x *command.Ctx) error {
 	r.BulkString("mode")
 	r.BulkString(s.member.mode())
 	r.BulkString("role")
-	if s.member.leads {
+	if s.member.leads && (s.member.inCluster() || !s.ks.Linked()) {
 		r.BulkString("master")
 	} else {
 		r.BulkString("replica")

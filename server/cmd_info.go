@@ -25,7 +25,7 @@ var infoSections = []struct {
 	{"memory", false, (*Server).infoMemory, "Memory"},
 	{"persistence", false, (*Server).infoPersistence, "Persistence"},
 	{"stats", false, (*Server).infoStats, "Stats"},
-	{"replication", false, func(s *Server, b *strings.Builder) { s.member.infoReplication(b, s.runID) }, "Replication"},
+	{"replication", false, func(s *Server, b *strings.Builder) { s.repl.info(b, s.runID) }, "Replication"},
 	{"cpu", false, (*Server).infoCPU, "CPU"},
 	{"modules", false, infoModules, "Modules"},
 	{"commandstats", true, (*Server).infoCommandStats, "Commandstats"},
@@ -186,7 +186,7 @@ func (s *Server) infoMemory(b *strings.Builder) {
 
 func (s *Server) infoPersistence(b *strings.Builder) {
 	loading, appendOnly := 0, 0
-	if s.env.Loading {
+	if s.env.Loading || s.repl.loading() {
 		loading = 1
 	}
 	if s.config.AppendOnly {
@@ -259,11 +259,11 @@ func (s *Server) infoStats(b *strings.Builder) {
 	writeFields(b,
 		"total_connections_received", st.Connections, "total_commands_processed", stats.TotalCommands(s.table),
 		"instantaneous_ops_per_sec", int(st.CommandsRate.Mean()+0.5), "total_net_input_bytes", st.BytesIn,
-		"total_net_output_bytes", st.BytesOut, "total_net_repl_input_bytes", 0,
-		"total_net_repl_output_bytes", 0, "instantaneous_input_kbps", st.InRate.Mean()/1024,
+		"total_net_output_bytes", st.BytesOut, "total_net_repl_input_bytes", s.repl.up.stats.Received.Load(),
+		"total_net_repl_output_bytes", s.repl.down.sentBytes, "instantaneous_input_kbps", st.InRate.Mean()/1024,
 		"instantaneous_output_kbps", st.OutRate.Mean()/1024, "instantaneous_input_repl_kbps", 0.0,
-		"instantaneous_output_repl_kbps", 0.0, "rejected_connections", st.RejectedConnections, "sync_full", 0,
-		"sync_partial_ok", 0, "sync_partial_err", 0, "expired_keys", ks.Expired,
+		"instantaneous_output_repl_kbps", 0.0, "rejected_connections", st.RejectedConnections, "sync_full", s.repl.down.fullSyncs,
+		"sync_partial_ok", s.repl.down.partialSyncs, "sync_partial_err", s.repl.down.refusedSyncs, "expired_keys", ks.Expired,
 		"expired_subkeys", ks.ExpiredFields, "expired_stale_perc", 0.0,
 		"expired_time_cap_reached_count", ks.ExpiredTimeCapCount, "expire_cycle_cpu_milliseconds", 0,
 		"evicted_keys", ks.Evicted, "evicted_clients", st.EvictedClients, "total_eviction_exceeded_time", 0,

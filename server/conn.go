@@ -61,6 +61,7 @@ type conn struct {
 	fd       int             // -1: closed, or served by a stream
 	stream   *stream         // nil: polled
 	internal *internalClient // nil: it has a socket or a stream
+	replica  *redisReplica   // nil: it has sent no replication command
 	secure   *secure         // nil: no TLS, or that of a stream
 	unix     bool
 	remote   net.IP // nil for Unix sockets and in-process clients
@@ -159,6 +160,9 @@ func (c *conn) closeSocket() {
 // release removes a connection that is being closed from every subsystem.
 func (s *Server) release(c *conn) {
 	s.forget(c)
+	if c.isReplica() {
+		s.repl.down.forget(c.replica)
+	}
 	if c.flags&isBulk != 0 {
 		s.sched.bulk.drop(c)
 	}

@@ -78,6 +78,7 @@ func (c *conn) flagLetters() string {
 		letter byte
 	}{
 		{c.flags&monitoring != 0, 'O'},
+		{c.isReplica(), 'S'},
 		{c.subs.count() > 0, 'P'},
 		{c.flags&inMulti != 0, 'x'},
 		{c.flags&(isBlocked|isPaused) != 0, 'b'},

@@ -149,6 +149,9 @@ func (l *clients) limitOutput(c *conn) {
 	if len(c.out.Buf) < keepOutput && !c.out.Refused && c.softSince == 0 && c.stream == nil || c.flags&closed != 0 {
 		return
 	}
+	if c.isReplica() { // see downstream.checkLimits
+		return
+	}
 	limit, n := l.config.OutputLimits[c.class()], c.unsent()
 	over := limit.Hard > 0 && n >= limit.Hard || c.out.Refused
 	if limit.Soft > 0 && n >= limit.Soft {
@@ -177,6 +180,9 @@ func (l *clients) outputRoom(c *conn) int {
 
 // class is the client's class for output limits and CLIENT KILL TYPE.
 func (c *conn) class() int {
+	if c.isReplica() {
+		return config.ClassReplica
+	}
 	if c.subs.count() > 0 || c.flags&(monitoring|link) != 0 {
 		return config.ClassPubSub
 	}
@@ -235,7 +241,7 @@ const outputAhead = 128 << 10
 // lags reports whether c has so much output left that its next command must wait.
 func (c *conn) lags() bool {
 	n := len(c.out.Buf) - c.sent
-	return n > outputAhead && n > c.in.Pending()
+	return n > outputAhead && n > c.in.Pending() && !c.isReplica()
 }
 
 // caughtUp lets c continue if it has waited until it has taken replies.

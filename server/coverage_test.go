@@ -38,6 +38,7 @@ func TestSessionsCoverEveryCommand(t *testing.T) {
 	}
 	// What Redis does not have is tested elsewhere.
 	elsewhere := map[string]string{"backup": "testdata/backup.txt", "bigkeys": "bigkeys_test.go",
+		"sync": "tests/replication", "psync": "tests/replication", "replconf": "tests/replication", "failover": "tests/replication",
 		"migrate": "migrate_test.go", "script|coverage": "testdata/functions.txt", "script|explain": "scripting", "script|list": "scripting", "script|profile": "scripting",
 		"script|show": "scripting", "script|stats": "scripting", "function|rollback": "scripting", "function|versions": "scripting",
 		"hotkeys|get": "hotkeys_test.go", "hotkeys|reset": "hotkeys_test.go", "hotkeys|start": "hotkeys_test.go", "hotkeys|stop": "hotkeys_test.go", "hotkeys|help": "hotkeys_test.go"}

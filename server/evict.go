@@ -32,7 +32,8 @@ func (s *Server) sizeStore() {
 // transaction: no key may vanish in the middle of a unit.
 func (s *Server) evict() bool {
 	limit := int64(s.config.MaxMemory)
-	if limit == 0 || s.usedMemory() <= limit || s.env.Loading || s.ks.InUnit() || s.paused.until != 0 || !s.member.leads {
+	if limit == 0 || s.usedMemory() <= limit || s.env.Loading || s.ks.InUnit() || s.paused.until != 0 || !s.member.leads ||
+		s.ks.Linked() {
 		return true
 	}
 	s.clients.evict() // first: no key may go for clients that have more than their share

@@ -109,6 +109,8 @@ func (s *Server) dispatch(c *conn, args [][]byte, from int) {
 		s.fromNode(c, args)
 	case c.flags&asksSentinel != 0:
 		s.sentinel.call(x, c, args)
+	case c.isReplica():
+		s.repl.down.hear(c.replica, args)
 	case s.unknown(c, x):
 	case s.refusedOrRouted(c, x):
 	case s.paused.until != 0 && s.paused.mustWait(c, x):
@@ -244,6 +246,11 @@ func (c *conn) Refuses(x *command.Ctx) error {
 			return err
 		}
 	}
+	if s.ks.Linked() {
+		if err := s.repl.refusal(spec, c.tx.flags); err != nil {
+			return err
+		}
+	}
 	if spec == s.specs.ping && s.diskError != nil {
 		return s.diskError // health checks send PING
 	}
@@ -272,6 +279,9 @@ func (s *Server) endUnit(c *conn, from int) {
 	if (s.waits.count > 0 || len(s.watches.byKey) > 0 || s.tracked.active()) && s.ks.UnitTouched() {
 		s.ks.Touched(0, s.touched)
 		s.tracked.invalidateTouched()
+	}
+	if s.repl.down.backlog != nil || s.repl.up.changed {
+		s.repl.endUnit()
 	}
 	o := s.ks.End()
 	s.running.units++

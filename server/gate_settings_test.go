@@ -55,10 +55,14 @@ func TestUnsavedSettingsAreNotTold(t *testing.T) {
 		}
 		with.Do(func() { done = with.table.Lookup([]byte("lib.tell")) != nil })
 	}
-	lines := []string{"AUTH bob pw", "HELLO 2 AUTH bob pw", "ACL DRYRUN bob GET k", "EVAL 'return redis.sha1hex(1)' 0", "FCALL f 0", "LIB.TELL", "INFO memory"}
+	lines := []string{"AUTH bob pw", "HELLO 2 AUTH bob pw", "ACL DRYRUN bob GET k", "EVAL 'return redis.sha1hex(1)' 0", "FCALL f 0", "LIB.TELL", "INFO memory",
+		"REPLICAOF NO ONE"}
 	for _, spec := range never.table.All() {
 		name := strings.ReplaceAll(spec.FullName(), "|", " ")
 		if slices.Contains(without, spec.FullName()) || spec.Parent() != nil && slices.Contains(without, spec.Parent().FullName()) || spec.Flags&command.Write != 0 {
+			continue
+		}
+		if slices.Contains([]string{"replicaof", "slaveof", "sync", "psync"}, name) { // they would dial the word, or send no reply
 			continue
 		}
 		least := max(spec.Arity, -spec.Arity) - len(strings.Fields(name))

@@ -70,6 +70,7 @@ func (s *Server) turn() bool {
 	s.cron()
 	s.sched.resume()
 	s.sched.serveBulk()
+	s.repl.step()
 	s.expire()
 	s.evict()
 	s.walkKeys()
@@ -83,6 +84,7 @@ func (s *Server) turn() bool {
 // endTurn runs what must follow the commit: saving, and sending replies.
 func (s *Server) endTurn() {
 	s.saving.poll()
+	s.repl.endTurn()
 	s.sendReplies()
 }
 
@@ -103,7 +105,7 @@ func (s *Server) applyWriteRefusal() error {
 		s.diskError = s.store.WriteError()
 	}
 	err := s.diskError
-	if err == nil && s.config.MinReplicas > 0 && s.config.MinReplicasLag > 0 && s.member.goodReplicas() < s.config.MinReplicas {
+	if err == nil && s.config.MinReplicas > 0 && s.config.MinReplicasLag > 0 && s.repl.goodReplicas() < s.config.MinReplicas {
 		err = command.ErrNoReplicas
 	}
 	s.env.RefuseWrites = err
@@ -125,7 +127,7 @@ func (s *Server) timeout(since int64) int {
 	if at := s.waits.nextDeadline(); at != 0 {
 		next = min(next, at)
 	}
-	if at := s.ks.NextExpire(); at != 0 && s.ks.ActiveExpire && !s.ks.ExpirePaused && s.member.leads {
+	if at := s.ks.NextExpire(); at != 0 && s.ks.ActiveExpire && !s.ks.ExpirePaused && s.member.leads && !s.ks.Linked() {
 		next = min(next, max(s.clock.Uptime+at+1-s.clock.Millis, s.expireAgain))
 	}
 	if len(s.sched.bulk.list) > 0 {
@@ -136,6 +138,12 @@ func (s *Server) timeout(since int64) int {
 	}
 	if len(s.clients.resumed) > 0 || s.big != nil || s.member.rest || s.commits.gathering.waits || s.ks.Compacting() {
 		return 0
+	}
+	if s.preempt.depth == 0 && s.repl.up.ready() {
+		return 0
+	}
+	if s.repl.polls() {
+		next = min(next, s.clock.Uptime+1)
 	}
 	if s.ks.TurnTouched() { // gathers has left the turn open
 		next = min(next, s.clock.Uptime+gatherTime.Milliseconds())

@@ -53,6 +53,8 @@ func (s *Server) Trouble() (why string, ok bool) {
 		switch {
 		case s.env.Loading:
 			why = fmt.Sprintf("loading the data: %d of about %d rows", s.progress.done, s.progress.total)
+		case s.repl.loading():
+			why = "the full sync from the primary is incomplete"
 		case m.store != nil && m.leader() == nil:
 			why = "the cluster has no leader"
 		case s.diskError != nil:

@@ -12,6 +12,9 @@ import (
 // hub has the subscribers of each channel and pattern. Messages are collected while a unit runs and
 // delivered when it ends. They follow the publisher's own reply and wait for the same commit.
 type hub struct {
+	// replicas addresses the messages for the replication stream, which so roll back with their unit. nil: no stream.
+	replicas *conn
+
 	pushes *outbox
 	ks     *engine.Keyspace
 	member *member

@@ -61,10 +61,11 @@ type Server struct {
 	member    member // its place in a cluster
 	router    router
 	acks      replicaAcks
-	sentinel  *sentinel // nil: the port is closed
-	commits   commits   // how turns become durable
-	gate      gate      // replies that wait for a commit
-	diskError error     // why the store takes no writes, or nil
+	repl      replicator // from and to Redis
+	sentinel  *sentinel  // nil: the port is closed
+	commits   commits    // how turns become durable
+	gate      gate       // replies that wait for a commit
+	diskError error      // why the store takes no writes, or nil
 
 	hub      hub    // channels and who listens to them
 	pushes   outbox // messages of the running unit
@@ -150,7 +151,7 @@ func Commands() *command.Table { return new(Server).commands() }
 // commands builds the table of every command.
 func (s *Server) commands() *command.Table {
 	families := append(command.Families(), s.scripts.Commands(), s.connection(), s.client(), s.transactions(),
-		s.hub.commands(), s.configuration(), s.administration(), s.clusterCommands(),
+		s.hub.commands(), s.configuration(), s.administration(), s.clusterCommands(), s.repl.commands(),
 		command.Family(command.GroupGeneric, []command.Spec{s.migrateSpec()}), command.Docs())
 	table := command.NewTable(families...)
 	for _, m := range s.modules() {
@@ -269,6 +270,7 @@ func (s *Server) Serve() error {
 	err := s.load()
 	switch err {
 	case nil:
+		s.repl.up.start()
 		s.logReady()
 		s.opts.Told(Ready)
 		err = s.run()
@@ -401,6 +403,7 @@ func (s *Server) load() error {
 func (s *Server) closeAll() error {
 	var err error
 	s.gc.Close()
+	s.repl.close()
 	s.saving.wait()
 	if s.ending.save { // a failure loses nothing: the store has the data
 		if err := s.saving.rdbWriter(func() {})(); err != nil {

@@ -39,7 +39,7 @@ func (s *Server) wire() {
 	s.member = member{config: cfg, clock: clk, log: log, ks: ks, clients: &s.clients}
 	s.router = router{config: cfg, clock: clk, clients: &s.clients, member: &s.member, specs: &s.specs}
 	s.acks = replicaAcks{ks: ks, member: &s.member, commits: &s.commits, waits: &s.waits,
-		durable: s.opts.OpenStore != nil}
+		down: &s.repl.down, durable: s.opts.OpenStore != nil}
 
 	// Messages to other clients.
 	s.pushes = outbox{config: cfg, ks: ks, clients: &s.clients, gate: &s.gate, running: &s.running}
@@ -47,6 +47,16 @@ func (s *Server) wire() {
 	s.tracked = tracker{config: cfg, ks: ks, clients: &s.clients, pushes: &s.pushes, running: &s.running,
 		keys: map[string]map[uint64]struct{}{}, bcast: map[*conn]struct{}{}}
 	s.monitors = monitors{clock: clk, clients: &s.clients, running: &s.running, busy: &s.busy}
+
+	// Replication from and to Redis.
+	repl := &replEnv{config: cfg, clock: clk, log: log, ks: ks, env: &s.env, clients: &s.clients, member: &s.member,
+		gate: &s.gate, commits: &s.commits, waits: &s.waits, wake: s.Wake, commit: s.commit, ownUnit: s.ownUnit}
+	s.repl = replicator{replEnv: repl, paused: &s.paused,
+		down: downstream{replEnv: repl, pushes: &s.pushes, hub: &s.hub, acks: &s.acks, store: &s.store,
+			libraries: func() []byte { return s.scripts.DumpLibraries() }},
+		up: upstream{replEnv: repl, certs: s.tls.active,
+			replay: replayer{replEnv: repl, running: &s.running, pushes: &s.pushes, acl: &s.acl, newConn: s.newConn,
+				usedMemory: s.usedMemory, diskError: &s.diskError}}}
 
 	// Stored state other than keys.
 	s.acl = accounts{config: cfg, clock: clk, log: log, stats: &s.stats, ks: ks, env: &s.env, clients: &s.clients,

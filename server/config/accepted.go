@@ -11,7 +11,7 @@ func accepted() []Parameter {
 	return slices.Concat(
 		noEffect("The WAL replaces the AOF, and RDB files are always compressed and checksummed.", redisFiles()),
 		noEffect("Go's garbage collector frees memory concurrently and does not move values.", allocation()),
-		noEffect("Clusters replicate with Raft, see docs/cluster.md.", replication()),
+		noEffect("A replica is read-only, has priority 0, syncs through a file and stops at any error, see docs/replication.md.", replication()),
 		noEffect("Use --cluster to run a cluster node, see docs/cluster.md.", clusterMode()),
 		noEffect("Specific to Redis's process management and logging.", process()),
 		noEffect("A single event loop runs all commands and accepts connections.", threads()),
@@ -74,31 +74,20 @@ func allocation() []Parameter {
 func replication() []Parameter {
 	loads := []string{"disabled", "on-empty-db", "swapdb", "flush-before-load", "flushdb"}
 	return []Parameter{
-		{Name: "masterauth", Alias: "primaryauth", Default: "", Value: Text{new(string)}},
-		{Name: "masteruser", Alias: "primaryuser", Default: "", Value: Text{new(string)}},
 		{Name: "dual-channel-replication-enabled", Default: "no", Value: Bool{new(bool)}},
 		{Name: "propagation-error-behavior", Default: "ignore",
 			Value: Enum{new(string), []string{"ignore", "panic", "panic-on-replicas"}}},
-		{Name: "repl-backlog-size", Default: "1mb", Value: Int{To: new(int), Min: 1, Unit: Bytes}},
-		{Name: "repl-backlog-ttl", Default: "3600", Value: Int{To: new(int)}},
 		{Name: "repl-disable-tcp-nodelay", Default: "no", Value: Bool{new(bool)}},
 		{Name: "repl-diskless-load", Default: "disabled", Value: Enum{new(string), loads}},
 		{Name: "repl-diskless-sync", Default: "yes", Value: Bool{new(bool)}},
 		{Name: "repl-diskless-sync-delay", Default: "5", Value: Int{To: new(int), Max: maxInt32}},
 		{Name: "repl-diskless-sync-max-replicas", Default: "0", Value: Int{To: new(int), Max: maxInt32}},
-		{Name: "repl-ping-replica-period", Alias: "repl-ping-slave-period", Default: "10",
-			Value: Int{To: new(int), Min: 1, Max: maxInt32}},
-		{Name: "repl-timeout", Default: "60", Value: Int{To: new(int), Min: 1, Max: maxInt32}},
-		{Name: "replica-announce-ip", Alias: "slave-announce-ip", Default: "", Value: Text{new(string)}},
-		{Name: "replica-announce-port", Alias: "slave-announce-port", Default: "0",
-			Value: Int{To: new(int), Max: 65535}},
 		{Name: "replica-announced", Default: "yes", Value: Bool{new(bool)}},
 		{Name: "replica-ignore-disk-write-errors", Default: "no", Value: Bool{new(bool)}},
 		{Name: "replica-ignore-maxmemory", Alias: "slave-ignore-maxmemory", Default: "yes", Value: Bool{new(bool)}},
 		{Name: "replica-lazy-flush", Alias: "slave-lazy-flush", Default: "no", Value: Bool{new(bool)}},
 		{Name: "replica-priority", Alias: "slave-priority", Default: "100", Value: Int{To: new(int), Max: maxInt32}},
 		{Name: "replica-read-only", Alias: "slave-read-only", Default: "yes", Value: Bool{new(bool)}},
-		{Name: "replica-serve-stale-data", Alias: "slave-serve-stale-data", Default: "yes", Value: Bool{new(bool)}},
 	}
 }
 

@@ -68,7 +68,8 @@ func New(ks *engine.Keyspace) *Table {
 	t := &Table{Refused: map[string]error{}, byName: map[string]*Parameter{}}
 	v := &t.Values
 	declared := slices.Concat(network(v), users(v), memory(v, ks), encodings(&ks.Limits), scripts(v),
-		operation(v, ks), service(v), logging(v), web(v), tracing(v), cluster(v), tls(&v.TLS), refused(), accepted())
+		operation(v, ks), service(v), logging(v), web(v), tracing(v), cluster(v), tls(&v.TLS),
+		redisReplication(&v.Replication), refused(), accepted())
 	for _, p := range declared {
 		t.add(&p)
 	}

@@ -40,7 +40,7 @@ func network(v *Values) []Parameter {
 			Summary: "The maximum number of keys tracked for CLIENT TRACKING; 0 for no limit."},
 		{Name: "min-replicas-to-write", Alias: "min-slaves-to-write", Default: "0",
 			Value:   Int{To: &v.MinReplicas, Max: maxInt32},
-			Summary: "Refuses writes while fewer replicas are connected. Only a member of a cluster has any."},
+			Summary: "Refuses writes while fewer replicas are connected: Raft followers in a cluster, else Redis replicas."},
 		{Name: "min-replicas-max-lag", Alias: "min-slaves-max-lag", Default: "10",
 			Value:   Int{To: &v.MinReplicasLag, Max: maxInt32},
 			Summary: "Seconds in which a replica must answer to be counted; 0 turns min-replicas-to-write off."},

@@ -7,10 +7,6 @@ func refused() []Parameter {
 		return Only{value, []string{allowed}, instead}
 	}
 	return []Parameter{
-		{Name: "replicaof", Alias: "slaveof", Default: "", Mode: Immutable,
-			Value: only(List{To: new(string)}, "", "evald cannot replicate from Redis. Copy the keys with evald import, or "+
-				"replicate between evald nodes with --cluster (docs/cluster.md)"),
-			Summary: "Redis replicates another server."},
 		{Name: "cluster-enabled", Default: "no", Mode: Immutable,
 			Value: only(Bool{new(bool)}, "no", "start each node with --cluster and the addresses of all instead "+
 				"(docs/cluster.md). Every node has all keys"),

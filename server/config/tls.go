@@ -42,7 +42,7 @@ func tls(t *TLS) []Parameter {
 		{Name: "tls-cluster", Default: "no", Value: Bool{&t.Cluster}, Mode: Immutable,
 			Summary: "Requires certificates between the nodes of a cluster, and uses TLS for MIGRATE."},
 		{Name: "tls-replication", Default: "no", Value: Bool{&t.Replication}, Mode: Immutable,
-			Summary: "Does the same as tls-cluster: the nodes of a cluster replicate on the same connections."},
+			Summary: "Uses TLS to connect to a primary. It also implies tls-cluster."},
 		{Name: "tls-ciphersuites", Default: "", Value: List{new(string), checkCiphersuites},
 			NoEffect: "All three TLS 1.3 cipher suites are always enabled."},
 		{Name: "tls-dh-params-file", Default: "", Value: Text{new(string)},

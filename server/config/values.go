@@ -18,6 +18,7 @@ type Values struct {
 	OutputLimits                            OutputLimits
 	TrackingMaxKeys                         int
 	MinReplicas, MinReplicasLag             int
+	Replication                             Replication
 
 	// cluster
 	ClusterSecret, ClusterReads, ClusterRedirect string

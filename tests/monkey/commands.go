@@ -246,8 +246,10 @@ func harmful(args []string) bool {
 		words[i] = strings.ToLower(args[i])
 	}
 	switch words[0] {
-	case "shutdown":
+	case "shutdown", "sync", "psync":
 		return true
+	case "replicaof", "slaveof":
+		return words[1] != "no" || words[2] != "one"
 	case "debug":
 		return slices.Contains([]string{"sleep", "panic", "clock", "segfault", "restart", "crash-and-recover", "set-disable-deny-scripts"}, words[1])
 	case "client":

@@ -22,22 +22,26 @@ func Write(path, redisVersion string, libraries []byte, keys func(*rdb.FileWrite
 				return err
 			}
 		}
-		w := rdb.NewFileWriter(f)
-		w.Aux("redis-ver", redisVersion)
-		w.Aux("ctime", strconv.FormatInt(time.Now().Unix(), 10))
-		if err := w.Functions(libraries); err != nil {
-			return err
-		}
-		if err := keys(w); err != nil {
-			return err
-		}
-		_, err := w.Close()
-		return err
+		return Encode(rdb.NewFileWriter(f), redisVersion, libraries, keys)
 	})
 	if err != nil {
 		return fmt.Errorf("write %s: %w", path, err)
 	}
 	return nil
+}
+
+// Encode writes a whole file to w.
+func Encode(w *rdb.FileWriter, redisVersion string, libraries []byte, keys func(*rdb.FileWriter) error) error {
+	w.Aux("redis-ver", redisVersion)
+	w.Aux("ctime", strconv.FormatInt(time.Now().Unix(), 10))
+	if err := w.Functions(libraries); err != nil {
+		return err
+	}
+	if err := keys(w); err != nil {
+		return err
+	}
+	_, err := w.Close()
+	return err
 }
 
 // pollEvery is the number of keys between two calls of Load's poll.

@@ -1,0 +1,348 @@
+package server
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/rdb"
+	"github.com/evald/evald/internal/replication"
+	"github.com/evald/evald/server/config"
+)
+
+// downstream feeds Redis replicas. Each unit is encoded into the backlog when it ends, and sent once it is durable.
+// Replicas never delay a commit: one that falls too far behind is disconnected.
+type downstream struct {
+	*replEnv
+	pushes    *outbox
+	hub       *hub
+	acks      *replicaAcks
+	store     *Store
+	libraries func() []byte // the payload of FUNCTION DUMP
+
+	all       []*redisReplica
+	backlog   *replication.Backlog // nil: nothing is encoded
+	feed      *engine.Feed
+	encoder   *replication.Encoder
+	marks     replication.Watermark
+	behind    bool  // a replica could take more than it was given
+	pinged    int64 // uptime
+	used      int64 // uptime at which there last was a replica
+	writing   *snapshot
+	snapshots sync.WaitGroup
+
+	fullSyncs, partialSyncs, refusedSyncs, dropped, sentBytes, wholeKeys uint64
+}
+
+type replicaStage uint8
+
+const (
+	introducing replicaStage = iota // it has only sent REPLCONF
+	queuedForSync
+	syncing // its snapshot is being written or sent
+	online
+)
+
+// redisReplica is the part of a conn that has sent REPLCONF, SYNC or PSYNC.
+type redisReplica struct {
+	c     *conn
+	stage replicaStage
+
+	host                   string
+	port                   int
+	dialect                rdb.Dialect
+	evald, psync           bool
+	rdbOnly, librariesOnly bool
+
+	snapshot    *snapshot
+	sent, acked int64 // offsets; acked is -1 before the first ACK
+	heard       int64 // uptime of its last sign of life
+	keptAlive   int64 // uptime
+	softSince   int64 // uptime since which it exceeds the soft output limit, or 0
+}
+
+func (c *conn) asReplica() *redisReplica {
+	if c.replica == nil {
+		host, _, _ := net.SplitHostPort(c.addr)
+		c.replica = &redisReplica{c: c, host: host, acked: -1}
+	}
+	return c.replica
+}
+
+// isReplica reports whether the connection's output is a replication stream, in which no reply may appear.
+func (c *conn) isReplica() bool { return c.replica != nil && c.replica.stage != introducing }
+
+func (p *redisReplica) addr() string { return net.JoinHostPort(p.host, strconv.Itoa(p.port)) }
+
+// REPLCONF [option value ...]
+func replconf(x *command.Ctx) error {
+	if len(x.Args)%2 == 0 {
+		return command.ErrSyntax
+	}
+	p := x.Client.(*conn).asReplica()
+	for i := 1; i < len(x.Args); i += 2 {
+		value, valid := string(x.Args[i+1]), true
+		switch strings.ToLower(string(x.Args[i])) {
+		case "listening-port":
+			port, err := strconv.ParseUint(value, 10, 16)
+			p.port, valid = int(port), err == nil
+		case "ip-address":
+			if valid = config.ValidHost(value); valid {
+				p.host = value
+			}
+		case "capa":
+			p.evald = p.evald || value == "evald"
+		case "version": // only Valkey and evald send it
+			if !p.evald {
+				p.dialect = rdb.Valkey
+			}
+		case "rdb-only":
+			p.rdbOnly, valid = value == "1", value == "0" || value == "1"
+		case "rdb-filter-only":
+			valid = value == "functions"
+			p.librariesOnly = valid
+		default:
+			return command.Error(fmt.Sprintf("ERR Unrecognized REPLCONF option: %.64q", x.Args[i]))
+		}
+		if !valid {
+			return command.Error(fmt.Sprintf("ERR invalid value of the REPLCONF option %s", x.Args[i]))
+		}
+	}
+	x.Reply.Status("OK")
+	return nil
+}
+
+// SYNC, and PSYNC replicationid offset [FAILOVER]
+func (r *replicator) syncCmd(x *command.Ctx) (err error) {
+	c, d := x.Client.(*conn), &r.down
+	p, id, next := c.asReplica(), "?", int64(0)
+	if p.psync = len(x.Args) > 1; p.psync {
+		id = string(x.Args[1])
+		if next, err = x.Int(2); err != nil {
+			return err
+		}
+	}
+	switch b := d.backlog; {
+	case len(x.Args) > 4 || len(x.Args) == 4 && !x.Is(3, "failover"):
+		return command.ErrSyntax
+	case !r.member.leads:
+		return errReplFollower
+	case x.Mode != command.FromClient || c.flags&(monitoring|replyOff|replySkip) != 0 || c.subs.count() > 0 || c.tracking != nil:
+		return command.Error("ERR a replica needs a connection of its own")
+	case p.librariesOnly && !p.rdbOnly:
+		return command.Error("ERR rdb-filter-only needs rdb-only")
+	case r.failover != nil || r.takeover.from != nil:
+		return command.Error("NOMASTERLINK Can't SYNC while failing over")
+	case len(x.Args) == 4:
+		return r.beginTakeover(x, id, next-1)
+	case r.env.ReadOnlyReplica && !p.rdbOnly:
+		return command.Error("NOMASTERLINK this server is a replica, and does not pass its stream on")
+	case b != nil && id == b.ID && next > b.Start && next-1 <= d.marks.Durable && !p.rdbOnly:
+		d.resume(x, next-1)
+	default:
+		if id != "?" {
+			d.refusedSyncs++
+		}
+		d.attach(p, queuedForSync)
+	}
+	return nil
+}
+
+func (d *downstream) attach(p *redisReplica, stage replicaStage) {
+	p.stage, p.heard, p.keptAlive = stage, d.clock.Uptime, d.clock.Uptime
+	p.c.flags |= noEvict
+	d.all = append(d.all, p)
+}
+
+// resume accepts a partial sync.
+func (d *downstream) resume(x *command.Ctx, offset int64) {
+	p := x.Client.(*conn).replica
+	p.sent = offset
+	d.attach(p, online)
+	d.partialSyncs++
+	x.Reply.Status("CONTINUE " + d.backlog.ID)
+	d.log.Info("Replica connected", "replica", p.addr(), "sync", "partial", "offset", offset)
+}
+
+// start begins a stream with a new ID, which no earlier run or leader can have used for other data.
+func (d *downstream) start(offset int64) {
+	id := fmt.Sprintf("%016x%016x%08x", d.ks.Random(), d.ks.Random(), uint32(d.ks.Random()))
+	d.backlog, d.marks = &replication.Backlog{ID: id, Start: offset, End: offset}, replication.Watermark{Durable: offset}
+	d.feed, d.encoder, d.pinged = d.ks.NewFeed(), replication.NewEncoder(), d.clock.Uptime
+	d.hub.replicas = &conn{flags: closed}
+}
+
+// reset ends the stream. Clients that only fetch a snapshot stay, unless everyone is set.
+func (d *downstream) reset(why string, everyone bool) {
+	for _, p := range slices.Clone(d.all) {
+		if everyone || !p.rdbOnly {
+			d.log.Info("Disconnecting a replica", "replica", p.addr(), "why", why)
+			d.clients.close(p.c)
+		}
+	}
+	d.backlog, d.feed, d.encoder, d.hub.replicas, d.behind = nil, nil, nil, nil, false
+}
+
+// forget is called when a replica's connection closes.
+func (d *downstream) forget(p *redisReplica) {
+	d.all = slices.DeleteFunc(d.all, func(q *redisReplica) bool { return q == p })
+	d.behind = d.behind && len(d.all) > 0
+	if p.snapshot != nil {
+		p.snapshot.file.Close() // which also stops its writer
+	}
+	d.log.Info("Replica disconnected", "replica", p.addr(), "offset", p.acked)
+}
+
+func (d *downstream) drop(p *redisReplica, why any) {
+	d.dropped++
+	d.log.Warn("Dropping a replica", "replica", p.addr(), "why", why)
+	d.clients.close(p.c)
+}
+
+// libraryRows is the prefix of the rows of function libraries.
+const libraryRows = 'F'
+
+// capture adds the running unit, which is about to end, to the stream.
+func (d *downstream) capture() {
+	if d.ks.Linked() || !d.ks.UnitTouched() && d.pushes.list.len() == 0 {
+		return
+	}
+	d.feed.Read(0)
+	d.wholeKeys += d.encoder.Begin(d.feed)
+	if slices.ContainsFunc(d.feed.Rows, func(name []byte) bool { return name[0] == libraryRows }) {
+		// A replica ends with the largest set that it can load: a larger one fails there without an effect.
+		all := d.libraries()
+		for _, set := range slices.CompactFunc([][]byte{d.portable(all, rdb.Redis), d.portable(all, rdb.Valkey), all}, bytes.Equal) {
+			d.encoder.Add("FUNCTION", []byte("RESTORE"), set, []byte("FLUSH"))
+		}
+	}
+	for i := range d.pushes.list.len() {
+		if m := d.pushes.list.at(i); m.c == d.hub.replicas {
+			d.encoder.Add(m.kind, m.channel, m.payload)
+		}
+	}
+	d.backlog.Append(d.encoder.Finish())
+}
+
+// askAcks makes the replicas acknowledge at once, instead of within a second.
+func (d *downstream) askAcks() { d.backlog.Append(replication.Command("REPLCONF", "GETACK", "*")) }
+
+// awaitAll returns a function that counts the replicas that have all finished units.
+func (d *downstream) awaitAll() func() int {
+	b, offset := d.backlog, d.backlog.End
+	d.askAcks()
+	return func() int {
+		if d.backlog != b {
+			return 0
+		}
+		return d.count(offset, d.config.Replication.Timeout)
+	}
+}
+
+// hear takes a command that a replica sends after PSYNC.
+func (d *downstream) hear(p *redisReplica, args [][]byte) {
+	if len(args) < 3 || !command.EqualFold(args[0], "replconf") || !command.EqualFold(args[1], "ack") {
+		return
+	}
+	if offset, ok := command.ParseInt(args[2]); ok && p.stage == online && offset <= p.sent {
+		p.acked = max(p.acked, offset)
+		d.acks.serve()
+	}
+}
+
+// count returns how many replicas have acknowledged offset, and were heard within the last maxLag seconds.
+func (d *downstream) count(offset int64, maxLag int) (n int) {
+	for _, p := range d.all {
+		if p.acked >= offset && d.silence(p) <= maxLag {
+			n++
+		}
+	}
+	return n
+}
+
+// silence is in seconds. A replica that loads a snapshot sends empty lines.
+func (d *downstream) silence(p *redisReplica) int {
+	return int(d.clock.Uptime-max(p.heard, p.c.active)) / 1000
+}
+
+// replicaWindow is how much output a replica's connection holds. The remainder stays in the backlog or the snapshot.
+const replicaWindow = 512 << 10
+
+// send gives the replicas what has become durable, and trims the backlog.
+func (d *downstream) send() {
+	b, cfg, now := d.backlog, &d.config.Replication, d.clock.Uptime
+	if b != nil {
+		if len(d.all) > 0 && now-d.pinged >= int64(cfg.PingPeriod)*1000 && !d.ks.Linked() {
+			d.pinged = now
+			b.Append(replication.Command("PING"))
+		}
+		d.marks.Add(d.newestTurn(), b.End)
+		d.marks.Advance(d.gate.durable)
+	}
+	d.behind = false
+	keep := d.marks.Durable - int64(cfg.BacklogSize)
+	for _, p := range slices.Backward(d.all) { // serve may remove p
+		d.serve(p)
+		if p.stage >= syncing && !p.rdbOnly {
+			keep, d.used = min(keep, p.sent), now
+		}
+	}
+	if b != nil {
+		b.Trim(keep)
+		if len(d.all) == 0 && cfg.BacklogTTL > 0 && (now-d.used)/1000 >= int64(cfg.BacklogTTL) {
+			d.reset("", false)
+		}
+	}
+}
+
+func (d *downstream) serve(p *redisReplica) {
+	c := p.c
+	before := len(c.out.Buf)
+	var err error
+	if p.stage < online {
+		err = d.sendSnapshot(p)
+	}
+	if p.stage == online && !p.rdbOnly {
+		for p.sent < d.marks.Durable && c.unsent() < replicaWindow {
+			part := d.backlog.Slice(p.sent, d.marks.Durable)
+			c.out.Buf = append(c.out.Buf, part...)
+			p.sent += int64(len(part))
+		}
+		d.behind = d.behind || p.sent < d.marks.Durable && c.flags&wantWrite == 0
+	}
+	if n := len(c.out.Buf) - before; n > 0 {
+		d.sentBytes += uint64(n)
+		d.clients.wrote(c)
+	}
+	if err = cmp.Or(err, d.checkLimits(p)); err != nil {
+		d.drop(p, err)
+	}
+}
+
+func (d *downstream) checkLimits(p *redisReplica) error {
+	acknowledges := p.psync || p.stage < online || p.rdbOnly
+	if acknowledges && d.silence(p) > d.config.Replication.Timeout {
+		return config.Error("it was silent for repl-timeout")
+	}
+	if p.stage < syncing || p.rdbOnly {
+		return nil
+	}
+	limit, lag, now := d.config.OutputLimits[config.ClassReplica], int(d.marks.Durable-p.sent), d.clock.Uptime
+	over := func(limit int) bool { return limit > 0 && lag > max(limit, d.config.Replication.BacklogSize) }
+	if !over(limit.Soft) {
+		p.softSince = 0
+	} else if p.softSince == 0 {
+		p.softSince = now
+	}
+	if over(limit.Hard) || p.softSince != 0 && now-p.softSince > int64(limit.Seconds)*1000 {
+		return config.Error("it lags by more than client-output-buffer-limit")
+	}
+	return nil
+}

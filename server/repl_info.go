@@ -1,0 +1,152 @@
+package server
+
+import (
+	"fmt"
+	"net"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/evald/evald/command"
+	"github.com/evald/evald/internal/replication"
+)
+
+// On a single server, ROLE and Redis's fields of INFO replication describe replication from and to Redis. In a cluster they
+// describe Raft. The fields link_* and feed_* are the same in both.
+
+const noReplicationID = "0000000000000000000000000000000000000000"
+
+func flag01(on bool) int {
+	if on {
+		return 1
+	}
+	return 0
+}
+
+// stream returns the backlog, or an empty one with the given ID.
+func (d *downstream) stream(id string) *replication.Backlog {
+	if d.backlog == nil {
+		return &replication.Backlog{ID: id}
+	}
+	return d.backlog
+}
+
+func (u *upstream) primary() (host string, port int) {
+	host, text, _ := net.SplitHostPort(u.ks.Link().Primary)
+	port, _ = strconv.Atoi(text)
+	return host, port
+}
+
+// silence returns the seconds since the primary last sent something, or -1.
+func (u *upstream) silence() int64 {
+	if at := u.stats.LastReceive.Load(); at != 0 {
+		return max(0, time.Now().UnixMilli()-at) / 1000
+	}
+	return -1
+}
+
+func (u *upstream) syncing() bool {
+	return u.session != nil && !u.streaming && u.session.Phase() != "connecting"
+}
+
+func (r *replicator) role(x *command.Ctx) error {
+	switch out := x.Reply; {
+	case r.member.inCluster():
+		return r.member.role(x)
+	case r.ks.Linked():
+		host, port := r.up.primary()
+		state := "connect"
+		if r.up.streaming {
+			state = "connected"
+		} else if r.up.syncing() {
+			state = "sync"
+		}
+		out.Array(5)
+		out.BulkString("slave")
+		out.BulkString(host)
+		out.Int(int64(port))
+		out.BulkString(state)
+		out.Int(r.ks.Link().Offset)
+	default:
+		out.Array(3)
+		out.BulkString("master")
+		out.Int(r.down.stream("").End)
+		out.Array(len(r.down.all))
+		for _, p := range r.down.all {
+			out.Array(3)
+			out.BulkString(p.host)
+			out.BulkString(strconv.Itoa(p.port))
+			out.BulkString(fmt.Sprint(max(0, p.acked)))
+		}
+	}
+	return nil
+}
+
+func (r *replicator) info(b *strings.Builder, runID string) {
+	d, log := &r.down, r.down.stream(runID)
+	if r.member.inCluster() {
+		r.member.infoReplication(b)
+	} else {
+		r.infoStandalone(b, log)
+	}
+	r.up.info(b)
+	var lag int64
+	for _, p := range d.all {
+		if p.psync && !p.rdbOnly {
+			lag = max(lag, log.End-max(p.acked, log.Start))
+		}
+	}
+	failover := r.failover.state()
+	if r.takeover.from != nil {
+		failover = "taking-over"
+	}
+	writeFields(b, "feed_replicas", len(d.all), "feed_replid", log.ID, "feed_offset", log.End, "feed_lag_bytes", lag,
+		"feed_backlog_bytes", log.End-log.Start, "feed_dropped_replicas", d.dropped, "feed_whole_keys", d.wholeKeys,
+		"feed_failover_state", failover)
+	d.infoReplicas(b, "feed_replica")
+}
+
+func (r *replicator) infoStandalone(b *strings.Builder, log *replication.Backlog) {
+	id, offset := log.ID, log.End
+	if link, u := r.ks.Link(), &r.up; r.ks.Linked() {
+		host, port := u.primary()
+		if offset = link.Offset; link.ID != "" {
+			id = link.ID
+		}
+		writeFields(b, "role", "slave", "master_host", host, "master_port", port,
+			"master_link_status", [...]string{"down", "up"}[flag01(u.streaming)], "master_last_io_seconds_ago", u.silence(),
+			"master_sync_in_progress", flag01(u.syncing()), "slave_read_repl_offset", offset, "slave_repl_offset", offset,
+			"slave_priority", 0, "slave_read_only", 1, "replica_announced", 1) // no Sentinel promotes priority 0
+	} else {
+		writeFields(b, "role", "master")
+	}
+	writeFields(b, "connected_slaves", len(r.down.all))
+	r.down.infoReplicas(b, "slave")
+	active := flag01(r.down.backlog != nil)
+	writeFields(b, "master_failover_state", r.failover.state(), "master_replid", id, "master_replid2", noReplicationID,
+		"master_repl_offset", offset, "second_repl_offset", -1, "repl_backlog_active", active,
+		"repl_backlog_size", r.config.Replication.BacklogSize, "repl_backlog_first_byte_offset", log.Start+int64(active),
+		"repl_backlog_histlen", log.End-log.Start)
+}
+
+func (d *downstream) infoReplicas(b *strings.Builder, prefix string) {
+	for i, p := range d.all {
+		state := [...]string{queuedForSync: "wait_bgsave", syncing: "send_bulk", online: "online"}[p.stage]
+		fmt.Fprintf(b, "%s%d:ip=%s,port=%d,state=%s,offset=%d,lag=%d\r\n", prefix, i, p.host, p.port, state,
+			max(0, p.acked), d.silence(p))
+	}
+}
+
+func (u *upstream) info(b *strings.Builder) {
+	link, reason := u.ks.Link(), ""
+	if u.err != nil {
+		reason = fmt.Sprintf("%.500s", strings.Join(strings.Fields(u.err.Error()), " "))
+	}
+	writeFields(b, "link_state", u.state(), "link_down", flag01(u.ks.Linked() && u.member.leads && !u.streaming),
+		"link_stopped", flag01(u.stopped), "link_offset", link.Offset, "link_last_io_seconds_ago", u.silence(),
+		"link_full_syncs", u.fullSyncs, "link_partial_syncs", u.partialSyncs)
+	if u.ks.Linked() || reason != "" {
+		writeFields(b, "link_primary", link.Primary, "link_replid", link.ID, "link_sync_bytes", u.stats.SyncBytes.Load(),
+			"link_sync_keys", u.stats.SyncKeys.Load(), "link_loaded_keys", u.stats.LoadedKeys.Load(), "link_error", reason)
+	}
+}

@@ -1,0 +1,152 @@
+package server
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/rdb"
+	"github.com/evald/evald/internal/replication"
+	"github.com/evald/evald/scripting"
+	"github.com/evald/evald/server/internal/rdbfile"
+)
+
+// A full sync sends an RDB file that has exactly the units up to the replica's offset. A goroutine writes it from a snapshot
+// of the store, one file at a time. Without a store the loop writes it.
+
+type snapshot struct {
+	file *os.File
+	done atomic.Bool // the writer has set size and err
+	size int64
+	err  error
+	sent int64
+}
+
+// snapshotStore is a Store that can read its rows as of the turns handed over so far, once these are durable.
+type snapshotStore interface {
+	ReadCommitted(read func(engine.RowScanner) error) error
+}
+
+// stepSnapshot begins the next full sync.
+func (d *downstream) stepSnapshot() {
+	i := slices.IndexFunc(d.all, func(p *redisReplica) bool { return p.stage == queuedForSync })
+	if i < 0 || d.writing != nil && !d.writing.done.Load() || d.loading() {
+		return
+	}
+	p := d.all[i]
+	file, err := replication.TempFile(d.config.Dir)
+	if err != nil {
+		d.drop(p, err)
+		return
+	}
+	id := noReplicationID
+	if !p.rdbOnly {
+		if d.backlog == nil {
+			d.start(0)
+		}
+		d.encoder.Reselect()
+		id, p.sent = d.backlog.ID, d.backlog.End
+	}
+	if p.psync {
+		p.c.out.Status(fmt.Sprint("FULLRESYNC ", id, " ", p.sent))
+		d.clients.wrote(p.c)
+	}
+	d.writing = &snapshot{file: file}
+	p.stage, p.snapshot = syncing, d.writing
+	d.fullSyncs++
+	d.log.Info("Replica connected", "replica", p.addr(), "sync", "full", "offset", p.sent)
+	d.commit()
+	d.write(p)
+}
+
+// write returns when later units can no longer reach the file.
+func (d *downstream) write(p *redisReplica) {
+	snap, libraries, databases, codecs := p.snapshot, d.libraries(), d.ks.Databases(), d.ks.Codecs
+	if !p.evald {
+		libraries = d.portable(libraries, p.dialect)
+	}
+	encode := func(keys func(*rdb.FileWriter) error) error {
+		if p.librariesOnly {
+			keys = func(*rdb.FileWriter) error { return nil }
+		}
+		return rdbfile.Encode(rdb.NewFileWriterFor(snap.file, p.dialect), RedisVersion, libraries, keys)
+	}
+	finish := func(err error) {
+		snap.size, snap.err = snap.file.Seek(0, io.SeekEnd)
+		snap.err = cmp.Or(err, snap.err)
+		snap.done.Store(true)
+		d.wake()
+	}
+	var read func(func(engine.RowScanner) error) error
+	switch store := (*d.store).(type) {
+	case nil:
+		finish(encode(d.ks.WriteRDB))
+		return
+	case rowStore:
+		read = store.ReadRows
+	case snapshotStore:
+		read = store.ReadCommitted
+	default:
+		finish(cmp.Or(store.Sync(), encode(d.ks.WriteRDB)))
+		return
+	}
+	pinned := make(chan struct{})
+	pin := sync.OnceFunc(func() { close(pinned) })
+	d.snapshots.Add(1)
+	go func() {
+		defer d.snapshots.Done()
+		defer pin()
+		finish(read(func(scan engine.RowScanner) error {
+			pin()
+			return encode(func(w *rdb.FileWriter) error { return engine.RowsToRDB(w, scan, databases, codecs) })
+		}))
+	}()
+	<-pinned
+}
+
+// sendSnapshot sends the next part of the file, or a sign of life while there is none.
+func (d *downstream) sendSnapshot(p *redisReplica) error {
+	c, snap, now := p.c, p.snapshot, d.clock.Uptime
+	if snap == nil || !snap.done.Load() {
+		if now-p.keptAlive >= 1000 {
+			p.keptAlive, p.heard, c.out.Buf = now, now, append(c.out.Buf, '\n')
+		}
+		return nil
+	}
+	d.behind = d.behind || c.flags&wantWrite == 0
+	if snap.err != nil || c.unsent() >= replicaWindow {
+		return snap.err
+	}
+	if snap.sent == 0 {
+		c.out.Buf = fmt.Appendf(c.out.Buf, "$%d\r\n", snap.size)
+	}
+	from, n := len(c.out.Buf), int(min(replicaWindow, snap.size-snap.sent))
+	c.out.Buf = slices.Grow(c.out.Buf, n)[:from+n]
+	if _, err := snap.file.ReadAt(c.out.Buf[from:], snap.sent); err != nil {
+		return err
+	}
+	snap.sent, p.heard = snap.sent+int64(n), now
+	if snap.sent == snap.size {
+		snap.file.Close()
+		p.stage, p.snapshot = online, nil
+		if p.rdbOnly {
+			c.flags |= closeAfter
+		}
+		d.log.Info("Snapshot sent", "replica", p.addr(), "bytes", snap.size)
+	}
+	return nil
+}
+
+// portable removes the libraries that a dialect cannot load from a payload of FUNCTION DUMP.
+func (d *downstream) portable(payload []byte, to rdb.Dialect) []byte {
+	kept, leftOut, _ := scripting.PortableLibraries(payload, to) // the payload is this server's own
+	if len(leftOut) > 0 {
+		d.log.Warn("Replicas do not get libraries that they cannot load", "replicas", to, "libraries", leftOut)
+	}
+	return kept
+}

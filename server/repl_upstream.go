@@ -1,0 +1,265 @@
+package server
+
+import (
+	"cmp"
+	"errors"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/replication"
+	"github.com/evald/evald/server/certs"
+	"github.com/evald/evald/server/config"
+)
+
+// upstream is the link to a primary. The keyspace stores what must survive a crash; step makes the connection follow that.
+type upstream struct {
+	*replEnv
+	certs  *certs.InForce
+	replay replayer
+
+	configured string // the parameter replicaof as host:port, until it has been obeyed
+	shown      string // the address that the parameter shows
+	changed    bool   // the running unit may have changed the role
+
+	session   *replication.Session
+	streaming bool                  // the session is past its sync
+	marks     replication.Watermark // of the session's offsets
+	retryAt   int64                 // uptime
+	stopped   bool                  // by err, until REPLICAOF, a restart or a new leader
+	err       error                 // why the last session ended
+
+	stats                   replication.Stats
+	fullSyncs, partialSyncs uint64
+}
+
+const (
+	linkRetry    = 500       // ms between failed connections
+	linkBudget   = 1_000_000 // ns per turn
+	linkMaxTurns = 64        // that may wait for their commit
+)
+
+// start takes the role that the store and the configuration give, before any command can write.
+func (u *upstream) start() {
+	u.configured, _ = config.PrimaryAddr(strings.Fields(u.config.Replication.ReplicaOf))
+	u.shown = u.configured
+	if u.configured == "" {
+		u.config.Replication.ReplicaOf, u.config.Find("replicaof").Start = "", "" // it may be "no one"
+	}
+	u.obeyConfiguration()
+	u.showRole()
+}
+
+// obeyConfiguration acts on each value of the parameter replicaof once. Otherwise a restart after a cutover would replace
+// the new primary's data by that of the old one.
+func (u *upstream) obeyConfiguration() {
+	addr := u.configured
+	if addr == "" || !u.member.leads {
+		return
+	}
+	if link := u.ks.Link(); addr == link.Configured || addr == link.Primary {
+		if !u.ks.Linked() || addr != link.Primary {
+			u.log.Warn("Ignoring the parameter replicaof: REPLICAOF or a failover has replaced it", "replicaof", addr)
+		}
+		u.configured = ""
+		u.showRole()
+		return
+	}
+	u.ownUnit(func() {
+		if u.err = u.follow(addr); u.err == nil { // else the next turn tries again
+			link := u.ks.Link()
+			link.Configured, u.configured = addr, ""
+			u.ks.SetLink(link)
+		}
+	})
+}
+
+// follow makes this server a replica, within a unit. One that is a replica already keeps its position, which the new
+// primary may know.
+func (u *upstream) follow(addr string) error {
+	if err := u.ks.RequireNewestFormat(); err != nil {
+		return err
+	}
+	link := u.ks.Link()
+	link.Stage, link.Primary = max(link.Stage, engine.Linked), addr
+	u.change(link)
+	for _, c := range slices.Clone(u.clients.all) {
+		if w := c.wait; w != nil && mayWrite(w.spec, w.args) {
+			u.waits.fail(w, "UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)")
+			c.flags |= closeAfter
+		}
+	}
+	u.log.Info("Replicating from a primary; writes are refused", "primary", addr)
+	return nil
+}
+
+// promote ends the link, within a unit.
+func (u *upstream) promote() {
+	link := u.ks.Link()
+	u.change(engine.Link{Primary: link.Primary, Configured: link.Configured})
+	u.log.Info("Promoted to primary", "old_primary", link.Primary, "offset", link.Offset)
+}
+
+func (u *upstream) change(link engine.Link) {
+	u.disconnect()
+	u.stopped, u.err, u.retryAt = false, nil, 0
+	u.ks.SetLink(link)
+	u.changed = true
+}
+
+// showRole derives from the stored link whether writes are refused, and what CONFIG GET and REWRITE show.
+func (u *upstream) showRole() {
+	u.changed = false
+	u.env.ReadOnlyReplica = !u.member.leads || u.ks.Linked() || u.configured != ""
+	addr := u.configured
+	if u.ks.Linked() {
+		addr = u.ks.Link().Primary
+	}
+	if addr != u.shown {
+		u.shown, u.config.Replication.ReplicaOf = addr, ""
+		if host, port, err := net.SplitHostPort(addr); err == nil {
+			u.config.Replication.ReplicaOf = host + " " + port
+		}
+		u.config.Find("replicaof").Start = u.config.Replication.ReplicaOf // it needs no row of its own
+	}
+}
+
+func (u *upstream) step(wanted bool) {
+	if !wanted {
+		u.disconnect()
+		return
+	}
+	if u.session == nil && !u.stopped && u.clock.Uptime >= u.retryAt {
+		u.connect(false)
+	}
+	for end := u.env.Nanotime() + linkBudget; u.session != nil && len(u.session.Batches) > 0; {
+		if u.marks.Pending() >= linkMaxTurns || u.env.Nanotime() > end {
+			return
+		}
+		session := u.session
+		b := <-session.Batches
+		if err := u.take(b); err != nil {
+			u.fail(err)
+		}
+		session.Recycle(b)
+	}
+}
+
+// ready reports whether step has a batch to apply.
+func (u *upstream) ready() bool {
+	return u.session != nil && len(u.session.Batches) > 0 && u.marks.Pending() < linkMaxTurns
+}
+
+// port is where the primary reaches this server for a failover.
+func (u *upstream) port() int {
+	if u.config.TLS.Replication {
+		return cmp.Or(u.config.Replication.AnnouncePort, u.config.TLS.Port, u.config.Port)
+	}
+	return cmp.Or(u.config.Replication.AnnouncePort, u.config.Port)
+}
+
+// connect starts a session. With failover it asks the other side to become the primary.
+func (u *upstream) connect(failover bool) {
+	cfg, link := &u.config.Replication, u.ks.Link()
+	set := replication.Settings{Addr: link.Primary, User: cfg.User, Password: cfg.Password, AnnounceIP: cfg.AnnounceIP,
+		AnnouncePort: u.port(), Timeout: time.Duration(cfg.Timeout) * time.Second, Dir: u.config.Dir,
+		Databases: u.ks.Databases(), From: replication.Position{ID: link.ID, Offset: link.Offset, DB: link.DB},
+		Codecs: u.ks.Codecs, Failover: failover, Wake: u.wake}
+	if u.config.TLS.Replication {
+		set.TLS = u.certs.Loaded().Dialer
+	}
+	u.session, u.marks = replication.Connect(set, &u.stats), replication.Watermark{}
+}
+
+func (u *upstream) disconnect() {
+	if u.session != nil {
+		u.session.Close()
+		u.session, u.streaming = nil, false
+	}
+}
+
+// take applies a batch, and stores the position that it has reached in the same unit.
+func (u *upstream) take(b *replication.Batch) (err error) {
+	if b.Step == replication.End {
+		return b.Err
+	}
+	ok := u.ownUnit(func() {
+		link := u.ks.Link()
+		if b.Step == replication.BeginLoad {
+			link.DB = 0
+		}
+		err = u.replay.units(b.Units, &link)
+		switch at := b.Position; {
+		case b.Step == replication.BeginLoad && err != nil:
+			return
+		case b.Step == replication.BeginLoad:
+			link.Stage, link.ID, link.Offset = engine.LinkLoading, "", 0
+		case b.Step == replication.EndLoad, b.Step == replication.Resume:
+			link.Stage, link.ID, link.Offset, link.DB = engine.Linked, at.ID, at.Offset, min(at.DB, 255)
+		}
+		u.ks.SetLink(link)
+	})
+	if !ok {
+		return errors.New("internal error, see the log")
+	}
+	link := u.ks.Link()
+	u.marks.Add(u.newestTurn(), link.Offset)
+	if u.ks.TurnBytes() > turnLimit {
+		u.commit()
+	}
+	switch {
+	case err != nil:
+	case b.Step == replication.BeginLoad:
+		u.log.Info("Full sync: replacing the data", "primary", link.Primary, "keys", u.stats.SyncKeys.Load(),
+			"bytes", u.stats.SyncBytes.Load())
+	case b.Step == replication.EndLoad:
+		u.linkUp("full", &u.fullSyncs)
+	case b.Step == replication.Resume:
+		u.linkUp("partial", &u.partialSyncs)
+	}
+	return err
+}
+
+func (u *upstream) linkUp(sync string, count *uint64) {
+	*count++
+	u.streaming, u.err = true, nil
+	link := u.ks.Link()
+	u.log.Info("Replication link is up", "primary", link.Primary, "sync", sync, "offset", link.Offset)
+}
+
+// fail ends the session. Only errors of the network or the handshake are retried: others would repeat.
+func (u *upstream) fail(err error) {
+	link := u.ks.Link()
+	u.stopped = !replication.Transient(err)
+	switch {
+	case u.stopped:
+		u.log.Error("Replication stopped. Remove the cause and repeat REPLICAOF", "primary", link.Primary,
+			"offset", link.Offset, "error", err)
+	case u.err == nil || u.err.Error() != err.Error():
+		u.log.Warn("Replication link is down, reconnecting", "primary", link.Primary, "offset", link.Offset, "error", err)
+	}
+	u.err, u.retryAt = err, u.clock.Uptime+linkRetry
+	if u.streaming {
+		u.retryAt = 0
+	}
+	u.disconnect()
+}
+
+// state is the INFO field link_state.
+func (u *upstream) state() string {
+	switch {
+	case !u.ks.Linked():
+		return "none"
+	case !u.member.leads:
+		return "follower"
+	case u.stopped:
+		return "stopped"
+	case u.streaming:
+		return "up"
+	case u.session != nil:
+		return u.session.Phase()
+	}
+	return "connecting"
+}
