@@ -18,6 +18,12 @@ clients-cluster: ## go-redis, ioredis and BullMQ against three nodes, whose lead
 	$(GO) test -count=1 -v -timeout 10m -run 'TestCluster$$' ./tests/clients -args -kills 12 -node
 diff: ## 1,000,000 generated commands against each of Redis 7.0, Redis 8.8 and Valkey 9.1
 	$(GO) test -count=1 -timeout 60m ./tests/diff -args -commands 1000000
+.PHONY: replication bench-replication
+replication: ## replication, faults and a BullMQ migration against Redis 7.0, Redis 8.8 and Valkey 9.1 (needs make peers)
+	cd tests/clients && npm ci --silent --no-audit --no-fund
+	$(GO) test -pgo=off -count=1 -v -timeout 30m ./tests/replication -args -long -seed $(or $(SEED),1)
+bench-replication: ## replication lag, cutover pauses and CPU cost (EVALD=, and PREVIOUS= to compare: binaries built alike)
+	$(GO) test -pgo=off -count=1 -v -run TestMeasure ./tests/replication -args -measure -binary '$(EVALD)' -previous '$(PREVIOUS)'
 acl-diff: ## 200,000 ACL decisions for generated users, compared with a live redis-server
 	$(GO) test -count=1 -v -timeout 60m -run 'SameRights|ForeignKeys' ./tests/diff -args -decisions 200000
 crash: ## kill -9 under load and restart, 1,000 rounds

@@ -75,6 +75,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The last SAVE or BGSAVE failed on {{ $labels.instance }}"
+      - alert: EvaldLinkDown
+        expr: evald_link_down == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not receive the writes of its primary"
       - alert: EvaldNoLeader
         expr: max by (job) (evald_leader and evald_cluster_enabled == 1) == 0
         for: 30s

@@ -1,0 +1,181 @@
+// Package migrate moves a live dataset between two servers by replication. It keeps no state of its own: each run reads
+// the roles of both servers and continues from there.
+package migrate
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"time"
+
+	"github.com/evald/evald/engine"
+)
+
+// A Migration makes To a replica of From, and optionally exchanges their roles. The way back is one with both swapped.
+type Migration struct {
+	From, To *Server
+	LinkAddr string // of From as To sees it; default: From.Addr
+	Out      io.Writer
+	Codecs   engine.ModuleCodecs // to compare the values of modules
+
+	CheckOnly bool          // stop after the preflight report
+	Replace   bool          // To may lose the data that it has
+	Force     bool          // risks in the preflight report do not stop the migration
+	NoVerify  bool          // skip the comparison of keys
+	Cutover   bool          // exchange the roles
+	MaxPause  time.Duration // of writes, while To catches up
+	Timeout   time.Duration // without progress of the link
+}
+
+func (m *Migration) say(format string, args ...any) { fmt.Fprintf(m.Out, format+"\n", args...) }
+
+func (m *Migration) roles() (from, to role, err error) {
+	if from, err = m.From.role(); err == nil {
+		to, err = m.To.role()
+	}
+	return from, to, err
+}
+
+// Run does whatever is left to do.
+func (m *Migration) Run(ctx context.Context) error {
+	m.LinkAddr = cmp.Or(m.LinkAddr, m.From.Addr)
+	for _, s := range []*Server{m.From, m.To} {
+		_ = s.run("DBSIZE") // from here on a Raft follower proxies the connection to its leader
+	}
+	from, to, err := m.roles()
+	switch {
+	case err != nil:
+		return err
+	case m.Cutover && !m.CheckOnly && (from.primary != "" || from.failingOver):
+		return m.completeCutover(ctx, time.Time{})
+	case from.primary != "" && (to.primary == "" && from.follows(m.To.Addr, to) || !from.up):
+		return fmt.Errorf("%s is a replica of %s. If a cutover was interrupted, run that command again", m.From.Addr, from.primary)
+	}
+	linked := to.follows(m.LinkAddr, from)
+	if err := m.preflight(linked); err != nil || m.CheckOnly {
+		return err
+	}
+	if err := m.copyUsers(); err != nil {
+		return err
+	}
+	if !linked || !to.up {
+		if err := m.link(); err != nil {
+			return err
+		}
+	}
+	if err := m.CatchUp(ctx); err != nil {
+		return err
+	}
+	began := time.Now()
+	if err := m.CatchUp(ctx); err != nil {
+		return err
+	}
+	m.say("in sync: %s replicates %s, lag %d ms", m.To.Addr, m.From.Addr, time.Since(began).Milliseconds())
+	if !m.NoVerify {
+		if err := m.Verify(ctx); err != nil {
+			return err
+		}
+	}
+	if m.Cutover {
+		return m.cutover(ctx)
+	}
+	return nil
+}
+
+// authorize gives replica the login of primary.
+func authorize(replica, primary *Server) error {
+	user, password := primary.User, primary.Password
+	if user == "" && password != "" && refused(primary.run("AUTH", password)) {
+		password = "" // it came from the environment, and this server has none
+	}
+	return replica.run("CONFIG", "SET", "masteruser", user, "masterauth", password)
+}
+
+func (m *Migration) link() error {
+	host, port, err := net.SplitHostPort(m.LinkAddr)
+	if err != nil {
+		return fmt.Errorf("replication needs a TCP address: %w", err)
+	}
+	if err := authorize(m.To, m.From); err != nil {
+		return err
+	}
+	if err := m.To.run("REPLICAOF", host, port); err != nil {
+		return err
+	}
+	m.persist(m.To)
+	return nil
+}
+
+// persist makes a server keep its role and its login over a restart.
+func (m *Migration) persist(s *Server) {
+	if err := s.run("CONFIG", "REWRITE"); err != nil {
+		m.say("warning: update replicaof, masteruser and masterauth in the configuration of %s before it restarts (%v)", s.Addr, err)
+	}
+}
+
+// poll calls done until it returns true or an error, quickly at first.
+func poll(ctx context.Context, done func() (bool, error)) error {
+	for began := time.Now(); ; {
+		if ok, err := done(); ok || err != nil {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(min(time.Millisecond+time.Since(began)/20, 100*time.Millisecond)):
+		}
+	}
+}
+
+// CatchUp waits until To has everything that From has now. It reports progress every second.
+func (m *Migration) CatchUp(ctx context.Context) error {
+	var goal role
+	shown, moved, last := time.Now(), time.Now(), ""
+	return poll(ctx, func() (bool, error) {
+		from, to, err := m.roles()
+		if from.id != goal.id {
+			goal = from
+		}
+		switch {
+		case err != nil:
+			return false, err
+		case to.primary == "":
+			return false, fmt.Errorf("%s is not a replica", m.To.Addr)
+		case to.fields["link_state"] == "stopped":
+			return false, fmt.Errorf("replication has stopped on %s: %s", m.To.Addr, to.fields["link_error"])
+		case to.up && to.id == goal.id && to.offset >= goal.offset:
+			return true, nil
+		}
+		state, syncing := progress(from, to)
+		if at := fmt.Sprint(to.offset); syncing || at != last {
+			moved, last = time.Now(), at
+		}
+		if time.Since(moved) > m.Timeout {
+			return false, errors.New("no progress for " + m.Timeout.String() + ", but the server keeps trying; " + state)
+		}
+		if time.Since(shown) >= time.Second {
+			shown = time.Now()
+			m.say("%s", state)
+		}
+		return false, nil
+	})
+}
+
+func progress(from, to role) (state string, syncing bool) {
+	switch f := to.fields; {
+	case to.up:
+		return fmt.Sprintf("catching up: %d bytes behind", from.offset-to.offset), false
+	case f["link_state"] == "receiving":
+		return fmt.Sprintf("full sync: received %s bytes", f["link_sync_bytes"]), true
+	case f["link_state"] == "checking":
+		return fmt.Sprintf("full sync: checked %s keys", f["link_sync_keys"]), true
+	case f["link_state"] == "loading":
+		return fmt.Sprintf("full sync: loaded %s of %s keys", f["link_loaded_keys"], f["link_sync_keys"]), true
+	case f["master_sync_in_progress"] == "1":
+		return "full sync: in progress", true
+	}
+	return "connecting: " + cmp.Or(to.fields["link_error"], "waiting for the primary"), false
+}

@@ -1,0 +1,148 @@
+package replication
+
+import (
+	"bufio"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/evald/evald/internal/testutil/certtest"
+	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/redistest"
+)
+
+// TestGuide runs the steps of docs/migrate.md while a client writes. A comment quotes a part of its command's output.
+func TestGuide(t *testing.T) {
+	withPeers(t, func(t *testing.T, peer redistest.Peer) {
+		old, own := startPeer(t, peer), startEvald(t)
+		page, err := os.ReadFile("../../docs/migrate.md")
+		check(t, err)
+		steps := regexp.MustCompile(`(?m)^ *((?:evald migrate|redis-cli -u) .*?) +# (.*)$`).FindAllStringSubmatch(string(page), -1)
+		if len(steps) < 5 {
+			t.Fatalf("the page has %d steps", len(steps))
+		}
+		stop := count(t, old, own)
+		programs := map[string]string{"evald": evald(t), "redis-cli": peer.Path(t, "redis-cli")}
+		for _, step := range steps {
+			args := strings.Fields(strings.NewReplacer("$OLD", "redis://"+old.addr, "$NEW", "redis://"+own.addr).Replace(step[1]))
+			if out, err := proctest.Command(programs[args[0]], args[1:]...).CombinedOutput(); err != nil ||
+				!strings.Contains(string(out), step[2]) {
+				t.Fatalf("%s: %v\n%s", step[0], err, out)
+			}
+			old.awaitProgress()
+		}
+		old.expect("INCRBY a 0", stop())
+	}, redistest.Redis70)
+}
+
+func TestRefusals(t *testing.T) {
+	t.Parallel()
+	old, own := startPeer(t, redistest.Redis88, "--databases", "20"), startEvald(t, "--in-memory")
+	refused := func(flags string, reasons ...string) {
+		t.Helper()
+		out, err := runMigrate(t, old.addr, own.addr, strings.Fields(flags)...)
+		for _, reason := range reasons {
+			if err == nil || !strings.Contains(out, reason) {
+				t.Fatalf("want a failure with %q, got %v\n%s", reason, err, out)
+			}
+		}
+	}
+	own.do("SET mine 1")
+	old.do("ARSET list 0 x")
+	old.do("COPY list list DB 19")
+	refused("", "--replace", `key "list" of type array`, `"arset"`, "database 19")
+	own.expect("INCR mine", "2")
+	old.pipeline([][]string{{"SELECT", "19"}, {"FLUSHDB"}, {"SELECT", "0"}})
+	refused("--replace --force", "replication has stopped", `key "list"`)
+	own.expect("GET mine", "2")
+
+	old.do("DEL list")
+	old.do("CONFIG RESETSTAT")
+	for line := range strings.SplitSeq("MSET value 1 ttl 1 missing 1,HSET field a 1,ZADD score 1 a,RPUSH order a b,"+
+		"XADD pending 1 a b,XGROUP CREATE pending g 0,XREADGROUP GROUP g c STREAMS pending >,PFADD hll a,SADD set a", ",") {
+		old.do(line)
+	}
+	mustMigrate(t, old.addr, own.addr, "--cutover")
+	mustMigrate(t, old.addr, own.addr, "--cutover")
+	refused("--replace", "is a replica of")
+	old.do("CONFIG SET replica-read-only no")
+	var keys []string
+	for line := range strings.SplitSeq("SET value 2,EXPIRE ttl 999,DEL missing,SET extra 1,HEXPIRE field 999 FIELDS 1 a,"+
+		"ZADD score 2 a,RPOPLPUSH order order,XACK pending g 1,PFADD hll b,SADD set b", ",") {
+		old.do(line)
+		keys = append(keys, `"`+strings.Fields(line)[1]+`"`)
+	}
+	refused("--back", keys...)
+	own.expect("INCR value", "2")
+}
+
+func TestTLSAndACL(t *testing.T) {
+	withPeers(t, func(t *testing.T, peer redistest.Peer) {
+		ca, oldPort, ownPort := certtest.New(t), proctest.FreePort(t), proctest.FreePort(t)
+		peerArgs, ownArgs := []string{"--tls-port", oldPort}, []string{"--set", "tls-port=" + ownPort}
+		settings := ca.Parameters()
+		settings["tls-replication"] = "yes"
+		for name, value := range settings {
+			peerArgs, ownArgs = append(peerArgs, "--"+name, value), append(ownArgs, "--set", name+"="+value)
+		}
+		old, own := startPeer(t, peer, peerArgs...), startEvald(t, ownArgs...)
+		old.do("ACL SETUSER repl on >copy +psync +replconf")
+		old.do("ACL SETUSER app on >word (~k +get)")
+		old.do("SETRANGE k 0 v")
+		for n, password := range map[*node]string{old: "old-secret", own: "new-secret"} {
+			n.do("CONFIG SET requirepass", password)
+			n.do("AUTH", password)
+		}
+		own.do("CONFIG SET primaryuser repl primaryauth wrong")
+		own.replicaOf("127.0.0.1:" + oldPort)
+		own.awaitInfo("link_error", "WRONGPASS")
+		own.do("CONFIG SET masterauth copy")
+		own.awaitInfo("link_state", "up")
+
+		cert, key := ca.Issue("client", nil)
+		for _, step := range []string{"--cutover", "--back"} {
+			out := mustMigrate(t, "rediss://:old-secret@127.0.0.1:"+oldPort, "rediss://:new-secret@127.0.0.1:"+ownPort, step,
+				"--cacert", ca.CA, "--cert", cert, "--key", key)
+			if strings.Contains(out+own.process.Log(), "-secret") {
+				t.Errorf("a password is shown:\n%s", out)
+			}
+		}
+		own.do("AUTH app word")
+		own.expect("GET k", "v")
+		own.expect("SYNC", "-NOPERM")
+	}, redistest.Redis70)
+}
+
+// The proxy stands for the DNS name that an operator changes after each cutover.
+func TestBullMQ(t *testing.T) {
+	withPeers(t, func(t *testing.T, peer redistest.Peer) {
+		if _, err := os.Stat("../clients/node_modules/bullmq"); err != nil || !*long {
+			t.Skip("needs BullMQ from npm: make replication")
+		}
+		old, own := startPeer(t, peer), startEvald(t)
+		name := startProxy(t, old.addr)
+		cmd := proctest.Command("node", "../clients/migrate.mjs", portOf(name.addr))
+		cmd.Stderr = os.Stderr
+		in, _ := cmd.StdinPipe()
+		out, _ := cmd.StdoutPipe()
+		check(t, cmd.Start())
+		defer cmd.Process.Kill()
+		work := func(n *node) {
+			name.target.Store(n.addr)
+			completed := func() int { return n.do("ZCARD bull:jobs:completed").Integer() }
+			goal := completed() + 1000
+			await(t, "completed jobs", func() bool { return completed() >= goal })
+		}
+		work(old)
+		mustMigrate(t, old.addr, own.addr, "--cutover")
+		work(own)
+		mustMigrate(t, old.addr, own.addr, "--back")
+		work(old)
+		in.Close()
+		result, _ := bufio.NewReader(out).ReadString('\n')
+		t.Log(result)
+		check(t, cmd.Wait())
+		verify(old, own)
+	}, redistest.Redis88)
+}
