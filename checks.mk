@@ -108,6 +108,9 @@ bench-memory: build ## memory of four shapes of data against redis-server, in me
 	bench/memory.sh ./evald
 bench-recovery: build ## start with data on disk, 1M and 10M keys, against redis-server loading its RDB
 	bench/recovery.sh ./evald
+.PHONY: bench-import
+bench-import: build ## import of a million small keys: make bench-import PREVIOUS=path/to/evald
+	$(GO) test -count=1 -v -pgo=off -run TestImportSpeed ./tests/migrate -args -import-builds $(CURDIR)/evald,$(PREVIOUS)
 bench-tls: build ## GET and SET over TLS against redis-server, pipeline 1 and 16
 	bench/tls.sh ./evald
 bench-durability: build ## writes and scripts under always, everysec and no, 1 to 500 clients, against redis-server

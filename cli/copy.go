@@ -102,10 +102,19 @@ func (a *App) importLive(c *cli.Context, o importOptions, bar *progress) error {
 		state.Shard, state.Cursor = 0, scanStart
 	}
 	state.RunID = src.runID()
+	k, send := a.newKeyCheck(o, limitsOf(t.c)), t.key
+	if t.evald || o.skipUnsupported { // another server may have types that evald lacks
+		send = k.sending(t)
+	}
+	if t.evald && !resumed && !c.Bool("single-pass") {
+		if err := k.dataset(src, t, bar); err != nil {
+			return nothingWritten(c, err)
+		}
+	}
 	if err := state.save(); err != nil { // from now on the target may hold keys
 		return nothingWritten(c, err)
 	}
-	if err := a.copyAll(src, t, &state, bar); err != nil {
+	if err := a.copyAll(src, t, send, &state, bar); err != nil {
 		err = t.stopped(c, errors.Join(err, state.save()))
 		if o.resume != "" {
 			err = fmt.Errorf("%w; run the same command again to resume", err)
@@ -117,7 +126,7 @@ func (a *App) importLive(c *cli.Context, o importOptions, bar *progress) error {
 			return err
 		}
 	}
-	_, err = fmt.Fprintf(a.Out, "%d keys written\n", t.keys)
+	_, err = fmt.Fprintf(a.Out, "%d keys written%s\n", t.keys, k.summary())
 	return err
 }
 
@@ -142,7 +151,8 @@ func (a *App) connectBoth(c *cli.Context, from endpoint, o importOptions, resume
 			src.close()
 		}
 	}()
-	switch info, err := serverInfo(out); {
+	info, err := serverInfo(out)
+	switch {
 	case err != nil:
 		return nil, nil, fmt.Errorf("%s: %w", o.to.addr, err)
 	case info["run_id"] != "" && strings.Contains(src.runID(), info["run_id"]):
@@ -156,11 +166,11 @@ func (a *App) connectBoth(c *cli.Context, from endpoint, o importOptions, resume
 		return nil, nil, fmt.Errorf("%s holds %d keys in database %d already (--replace overwrites those of the same name)",
 			o.to.addr, held[0].keys, held[0].number)
 	}
-	return src, &target{c: out, addr: o.to.addr, replace: o.replace || resumed}, nil
+	return src, &target{c: out, addr: o.to.addr, replace: o.replace || resumed, evald: info["evald_version"] != ""}, nil
 }
 
 // copyAll copies everything that is left according to the state. It saves the state from time to time.
-func (a *App) copyAll(src *dataset, t *target, state *copying, bar *progress) error {
+func (a *App) copyAll(src *dataset, t *target, send func(RDBEntry) error, state *copying, bar *progress) error {
 	parts, total, err := src.parts(state.Only)
 	if err != nil {
 		return err
@@ -190,7 +200,7 @@ func (a *App) copyAll(src *dataset, t *target, state *copying, bar *progress) er
 				bar.show("copy", min(done, total), total)
 			}
 		}
-		if err := copyDatabase(src.shards[p.shard], t, state, show); err != nil {
+		if err := copyDatabase(src.shards[p.shard], t, send, state, show); err != nil {
 			return err
 		}
 	}
@@ -202,12 +212,12 @@ func (a *App) copyAll(src *dataset, t *target, state *copying, bar *progress) er
 }
 
 // copyDatabase copies the rest of the state's database.
-func copyDatabase(src *source, t *target, state *copying, show func(done int)) error {
+func copyDatabase(src *source, t *target, send func(RDBEntry) error, state *copying, show func(done int)) error {
 	if err := src.selectDB(state.DB); err != nil {
 		return err
 	}
 	for cursor, done := state.Cursor, state.Keys; ; {
-		next, err := src.page(cursor, func(e RDBEntry) error { done++; return t.key(e) })
+		next, err := src.page(cursor, func(e RDBEntry) error { done++; return send(e) })
 		if err != nil {
 			if t.drain() == nil { // all keys before this page are acknowledged
 				state.Cursor, state.Keys = cursor, done

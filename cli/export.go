@@ -3,28 +3,32 @@ package cli
 // This file has `evald export`, which writes the keys of a running server to an RDB file that Redis loads.
 
 import (
+	"bytes"
 	"fmt"
 	"hash/maphash"
 	"os"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/evald/evald/internal/files"
+	"github.com/evald/evald/internal/reply"
 )
 
 func (a *App) exportCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "export",
-		Usage: "write the keys of a running server to an RDB file, which Redis loads as its dump.rdb",
-		Description: "Requires Redis 7.0 or later to load, or 7.4 if any hash field has a TTL.\n" +
+		Usage: "write the keys of a running server to an RDB file, which Redis or Valkey loads as its dump.rdb",
+		Description: "The file has the lowest RDB version that holds the data, see docs/import.md.\n" +
 			"The export uses SCAN and is not a snapshot: concurrent writes may be missed.\n" +
 			"For a node of a Redis Cluster, all primaries are read.",
 		Flags: append([]cli.Flag{
 			&cli.StringFlag{Name: "addr", Usage: "the server: " + addressForms + "; append /N to export only database N", Value: defaultAddr},
 			&cli.StringFlag{Name: "rdb", Usage: "the `FILE` to write; a trailing {time} expands to a timestamp",
 				Required: true},
+			&cli.StringFlag{Name: "for", Usage: "the `SERVER` that will load it, redis or valkey; leaves out the libraries that it cannot load"},
 			&cli.BoolFlag{Name: "replace", Usage: "overwrite the file"},
 		}, accessFlags()...),
 		Action: func(c *cli.Context) error {
@@ -44,6 +48,12 @@ func (a *App) exportCommand() *cli.Command {
 }
 
 func (a *App) export(c *cli.Context, path string) error {
+	loader, newWriter := strings.ToLower(c.String("for")), a.RDB.Write
+	if loader == "valkey" && a.RDB.WriteValkey != nil {
+		newWriter = a.RDB.WriteValkey
+	} else if loader != "redis" && c.IsSet("for") {
+		return fmt.Errorf("--for is %q, want redis or valkey", loader)
+	}
 	e, err := a.server(c, "addr")
 	if err != nil {
 		return err
@@ -56,17 +66,30 @@ func (a *App) export(c *cli.Context, path string) error {
 		return err
 	}
 	defer src.close()
-	x := exporter{src: src, format: a.RDB}
+	x := exporter{src: src, format: a.RDB, loader: loader}
 	if isTerminal(a.Err) {
 		a, x.bar = a.withProgress()
 		defer x.bar.clear()
 	}
-	if err := files.Replace(path, func(f *os.File) error { return x.write(a.RDB.Write(f), e.db) }); err != nil {
+	if err := files.Replace(path, func(f *os.File) error { return x.write(newWriter(f), e.db) }); err != nil {
 		return err
+	}
+	if x.moduleKey != nil && loader != "" {
+		fmt.Fprintf(a.Err, "warning: the file has values of modules, such as %s; only a server with these modules loads it\n", x.moduleKey)
+	}
+	for _, library := range x.unloadable {
+		if loader == "" {
+			fmt.Fprintf(a.Err, "warning: Redis will not start on this file (use --for redis): library %s\n", reply.Harmless(library))
+		} else {
+			fmt.Fprintf(a.Err, "left out library %s\n", reply.Harmless(library))
+		}
 	}
 	_, err = fmt.Fprintf(a.Out, "%s: %d keys, RDB version %d\n", path, x.keys, x.version)
 	return err
 }
+
+// rdbModuleType starts the payload of a module's value.
+const rdbModuleType = 7
 
 // exporter writes one file.
 type exporter struct {
@@ -75,6 +98,25 @@ type exporter struct {
 	bar     *progress
 	keys    int
 	version int // of the file
+
+	loader     string    // the value of --for
+	unloadable []string  // libraries, with the reason
+	moduleKey  *dispatch // one of the keys that hold a module's value
+}
+
+// functions writes the libraries. Without --for it writes all, since the file may be meant for evald.
+func (x *exporter) functions(w RDBWriter, payload []byte) error {
+	if x.format.PortableCode != nil {
+		portable, unloadable, err := x.format.PortableCode(payload, x.loader == "valkey")
+		if err != nil {
+			return err
+		}
+		x.unloadable = unloadable
+		if x.loader != "" {
+			payload = portable
+		}
+	}
+	return w.Functions(payload)
 }
 
 // write writes the whole file, or one database without the function libraries.
@@ -89,7 +131,7 @@ func (x *exporter) write(w RDBWriter, only int) error {
 			return err
 		}
 		if payload != nil {
-			if err := w.Functions(payload); err != nil {
+			if err := x.functions(w, payload); err != nil {
 				return err
 			}
 		}
@@ -125,7 +167,13 @@ func (x *exporter) database(src *source, w RDBWriter, total int) error {
 				return nil
 			}
 			x.keys++
-			return w.Key(e.Key, e.ExpireAt, e.Payload)
+			if bytes.HasPrefix(e.Payload, []byte{rdbModuleType}) {
+				x.moduleKey = &dispatch{key: string(e.Key), db: e.DB}
+			}
+			if err := w.Key(e.Key, e.ExpireAt, e.Payload); err != nil {
+				return fmt.Errorf("%s: %w", dispatch{key: string(e.Key), db: e.DB}, err)
+			}
+			return nil
 		})
 		if err != nil {
 			return err

@@ -3,22 +3,25 @@ package cli
 // This file has `evald import` of an RDB file. It checks the whole file, and then sends the keys to a server.
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"flag"
 	"fmt"
 	"io"
 	"os"
-	"time"
 
 	"github.com/urfave/cli/v2"
+
+	"github.com/evald/evald/client/respclient"
 )
 
 func (a *App) importCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "import",
-		Usage:     "copy an RDB file, or the keys of a running Redis, to a running server",
-		ArgsUsage: "[FILE.rdb]",
-		Description: "Copies keys, TTLs and function libraries. A file is fully verified before anything is written.\n" +
+		Usage:     "copy an RDB file, an AOF directory, or the keys of a running Redis or Valkey, to a running server",
+		ArgsUsage: "[FILE.rdb | AOF-DIR]",
+		Description: "Copies keys, TTLs and function libraries. Every value is verified before anything is written.\n" +
 			"A running server is read with SCAN, so concurrent writes may be missed. Servers are HOST:PORT or\n" +
 			"redis[s]://[user:password@]host[:port].",
 		Flags: append([]cli.Flag{
@@ -27,7 +30,9 @@ func (a *App) importCommand() *cli.Command {
 			&cli.IntFlag{Name: "db", Usage: "only database `N`, without function libraries", Value: allDatabases,
 				DefaultText: "all"},
 			&cli.BoolFlag{Name: "replace", Usage: "overwrite keys and libraries that exist"},
-			&cli.BoolFlag{Name: "check", Usage: "only verify the file and its values; no server is needed"},
+			&cli.BoolFlag{Name: "check", Usage: "only verify the file and its values; with --to, also against that server's limits"},
+			&cli.BoolFlag{Name: "skip-unsupported", Usage: "leave out and name the keys of unsupported types, such as arrays and vector sets"},
+			&cli.BoolFlag{Name: "single-pass", Usage: "with --from, check each key as it is copied, instead of reading all keys first"},
 			&cli.StringFlag{Name: "resume", Usage: "record progress in `FILE`, and resume from it if it exists"},
 		}, accessFlags()...),
 		Action: a.runImport,
@@ -39,13 +44,16 @@ func (a *App) runImport(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	o := importOptions{replace: c.Bool("replace"), db: c.Int("db"), resume: c.String("resume")}
+	o := importOptions{replace: c.Bool("replace"), db: c.Int("db"), resume: c.String("resume"),
+		skipUnsupported: c.Bool("skip-unsupported")}
 	live := c.IsSet("from")
 	switch {
 	case live && len(args) > 0 || !live && len(args) != 1:
 		return errors.New("import: takes either one RDB file or --from")
 	case live && c.Bool("check"):
 		return errors.New("import: --check is for files")
+	case !live && c.Bool("single-pass"):
+		return errors.New("import: --single-pass is for --from")
 	case !live && o.resume != "":
 		return errors.New("import: --resume is for --from")
 	case c.IsSet("db") && o.db < 0:
@@ -65,12 +73,9 @@ func (a *App) runImport(c *cli.Context) error {
 		a, bar = a.withProgress()
 		defer bar.clear()
 	}
-	switch {
-	case live:
+	if live {
 		err = a.importLive(c, o, bar)
-	case c.Bool("check"):
-		err = a.checkFile(args[0], bar)
-	default:
+	} else {
 		err = a.importFile(c, args[0], o, bar)
 	}
 	if err != nil {
@@ -86,6 +91,8 @@ type importOptions struct {
 	replace bool
 	db      int // the one database to copy, or allDatabases
 	resume  string
+
+	skipUnsupported bool
 }
 
 // argsAndFlags returns the arguments. Unlike urfave it accepts flags after them.
@@ -116,129 +123,111 @@ func argsAndFlags(c *cli.Context) ([]string, error) {
 // rdbFile is an open RDB file with its progress.
 type rdbFile struct {
 	*os.File
-	RDBReader
-	step string
-	size int64 // 0 if it cannot be told
-	bar  *progress
+	path   string // as the user gave it
+	format RDBFormat
+	bar    *progress
 }
 
-func (a *App) openRDB(path, step string, bar *progress) (*rdbFile, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
+// each calls visit for every entry, from the start of the file. If the file is corrupt or incomplete, it returns an
+// error that names the file.
+func (f *rdbFile) each(ctx context.Context, step string, visit func(RDBEntry) error) error {
 	info, err := f.Stat()
-	switch {
-	case err != nil:
-	case info.IsDir():
-		err = fmt.Errorf("%s is a directory", path)
-	case !info.Mode().IsRegular():
-		err = fmt.Errorf("%s is not a regular file: it must be read twice", path)
-	}
 	if err != nil {
-		f.Close()
-		return nil, err
+		return err
 	}
-	return &rdbFile{f, a.RDB.Read(f), step, info.Size(), bar}, nil
-}
-
-// each calls visit for every entry of the file. If the file is damaged or incomplete, it returns an error
-// that names the file.
-func (f *rdbFile) each(visit func(RDBEntry) error) error {
-	for n := 0; ; n++ {
-		e, err := f.Next()
+	r := f.format.Read(io.NewSectionReader(f, 0, info.Size()))
+	for n := 0; ctx.Err() == nil; n++ {
+		e, err := r.Next()
 		if err == io.EOF {
 			return nil
 		}
 		if err != nil {
-			return fmt.Errorf("%s: %w", f.Name(), err)
+			return fmt.Errorf("%s: %w", f.path, err)
 		}
 		if err := visit(e); err != nil {
 			return err
 		}
 		if f.bar != nil && n%1000 == 0 {
-			f.bar.show(f.step, int(f.Offset()>>20), int(f.size>>20))
+			f.bar.show(step, int(r.Offset()>>20), int(info.Size()>>20))
 		}
 	}
+	return errInterrupted
 }
 
-// checkFile reads a file to its end and decodes every value in it.
-func (a *App) checkFile(path string, bar *progress) error {
-	f, err := a.openRDB(path, "check, MB", bar)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	keys, libraries := 0, 0
-	err = f.each(func(e RDBEntry) error {
+// check reads the file to its end and decodes the values that are to be imported.
+func (f *rdbFile) check(ctx context.Context, k *keyCheck) (keys, libraries int, err error) {
+	err = f.each(ctx, "check, MB", func(e RDBEntry) error {
 		if e.Function {
 			libraries++
-		} else {
-			keys++
+			if err := f.format.CheckCode(e.Payload); err != nil {
+				return fmt.Errorf("%s: %s: %w", f.path, dispatch{function: true}, err)
+			}
+			return nil
 		}
-		return a.checkEntry(path, e)
+		keys++
+		if err := k.key(e); err != nil {
+			return fmt.Errorf("%s: %w", f.path, err)
+		}
+		return nil
 	})
-	if err != nil {
-		return err
-	}
-	_, err = fmt.Fprintf(a.Out, "%s is intact: %d keys, %d function libraries\n", path, keys, libraries)
-	return err
-}
-
-// checkEntry decodes an entry's value.
-func (a *App) checkEntry(path string, e RDBEntry) error {
-	check := a.RDB.CheckValue
-	if e.Function {
-		check = a.RDB.CheckCode
-	}
-	if err := check(e.Payload); err != nil {
-		return fmt.Errorf("%s: %s: %w", path, dispatch{string(e.Key), e.DB, e.Function}, err)
-	}
-	return nil
+	return keys, libraries, errors.Join(err, k.verdict())
 }
 
 // importFile reads the file twice. First it checks the file and every value in it, and then it sends them.
 func (a *App) importFile(c *cli.Context, path string, o importOptions, bar *progress) error {
-	whole, err := a.openRDB(path, "check, MB", bar)
-	if err != nil {
-		return err
-	}
-	defer whole.Close()
-	var largest dispatch
-	size := 0
-	err = whole.each(func(e RDBEntry) error {
-		wanted := (o.db == allDatabases || o.db == e.DB) && (e.ExpireAt == 0 || e.ExpireAt > time.Now().UnixMilli())
-		if wanted && len(e.Payload) > size {
-			largest, size = dispatch{string(e.Key), e.DB, e.Function}, len(e.Payload)
+	fail := func(err error) error {
+		if c.Bool("check") {
+			return err
 		}
-		return errors.Join(c.Context.Err(), a.checkEntry(path, e))
-	})
-	if err != nil {
 		return nothingWritten(c, err)
 	}
-	f, err := a.openRDB(path, "import, MB", bar)
+	var limits map[string]string
+	var unreachable error // what is wrong with the file is reported first
+	if !c.Bool("check") || c.IsSet("addr") {
+		var conn *respclient.Client
+		if conn, unreachable = o.to.dial(c.Context); unreachable == nil {
+			limits = limitsOf(conn)
+			conn.Close() // the check may outlast the server's idle timeout
+		}
+	}
+	k := a.newKeyCheck(o, limits)
+	file, err := a.openRDB(c.Context, path, k)
 	if err != nil {
+		return fail(err)
+	}
+	defer file.Close()
+	f := &rdbFile{file, path, a.RDB, bar}
+	keys, libraries, err := f.check(c.Context, k)
+	if err := cmp.Or(err, unreachable); err != nil {
+		return fail(err)
+	}
+	if c.Bool("check") {
+		_, err = fmt.Fprintf(a.Out, "%s is intact: %d keys, %d function libraries%s\n", path, keys, libraries, k.summary())
 		return err
 	}
-	defer f.Close()
-	conn, err := o.to.dial(c.Context)
+	if events, known := limits["notify-keyspace-events"]; events != "" || !known {
+		f.format.String = nil // subscribers get "restore" for every key
+	}
+	return a.sendFile(c, f, k)
+}
+
+// sendFile sends what has passed the check.
+func (a *App) sendFile(c *cli.Context, f *rdbFile, k *keyCheck) error {
+	conn, err := k.to.dial(c.Context)
 	if err != nil {
 		return nothingWritten(c, err)
 	}
 	defer conn.Close()
-	t := &target{c: conn, addr: o.to.addr, replace: o.replace}
-	if err := t.checkSize(largest, size); err != nil {
-		return nothingWritten(c, err)
-	}
+	t := &target{c: conn, addr: k.to.addr, replace: k.replace, stringOf: f.format.String}
 	libraries, expired := 0, 0
-	err = f.each(func(e RDBEntry) error {
+	err = f.each(c.Context, "import, MB", func(e RDBEntry) error {
 		switch {
-		case e.Function && o.db != allDatabases || !e.Function && o.db != allDatabases && o.db != e.DB:
-			return nil
-		case e.Function:
+		case e.Function && k.db == allDatabases:
 			libraries++
 			return t.functions(e.Payload)
-		case e.ExpireAt != 0 && e.ExpireAt <= time.Now().UnixMilli():
+		case e.Function || !k.wantsDB(e.DB) || k.skips(e):
+			return nil
+		case k.expired(e):
 			expired++
 			return nil
 		}
@@ -247,8 +236,8 @@ func (a *App) importFile(c *cli.Context, path string, o importOptions, bar *prog
 	if err := t.finish(err); err != nil {
 		return t.stopped(c, err)
 	}
-	_, err = fmt.Fprintf(a.Out, "%d keys and %d function libraries written, %d expired keys skipped\n", t.keys,
-		libraries, expired)
+	_, err = fmt.Fprintf(a.Out, "%d keys and %d function libraries written, %d expired keys skipped%s\n", t.keys,
+		libraries, expired, k.summary())
 	return err
 }
 

@@ -2,7 +2,10 @@ package cli
 
 // This file has Redis's file format as import and export see it. main passes in the implementation.
 
-import "io"
+import (
+	"context"
+	"io"
+)
 
 // RDBFormat reads and writes RDB files.
 type RDBFormat struct {
@@ -11,6 +14,21 @@ type RDBFormat struct {
 	CheckValue func(payload []byte) error // whether RESTORE would take it
 	CheckCode  func(payload []byte) error // whether FUNCTION RESTORE would, the code itself aside
 	DumpCode   func(sources []string) (payload []byte)
+
+	// The rest is optional.
+
+	// NewCheck returns a CheckValue that also knows the limits of a server with these parameters; nil stands for evald's
+	// defaults. An error that matches errors.ErrUnsupported allows the key to be skipped.
+	NewCheck func(parameters map[string]string) func(RDBEntry) error
+	// String returns the value of a payload if that is a string.
+	String func(payload []byte) ([]byte, bool)
+	// ConvertAOF writes the data of append-only files as an RDB file, and reports the keys that it leaves out.
+	ConvertAOF func(ctx context.Context, path string, dst io.ReadWriteSeeker,
+		unsupported func(db int, key []byte, why error) error) error
+	TempDir     string // for that file; "" is the system's
+	WriteValkey func(io.ReadWriteSeeker) RDBWriter
+	// PortableCode removes the libraries that Redis or Valkey cannot load, and returns "name: reason" for each.
+	PortableCode func(payload []byte, valkey bool) (portable []byte, leftOut []string, err error)
 }
 
 // RDBReader returns the entries of a file, and then io.EOF if the file is complete.

@@ -1,11 +1,11 @@
 package cli
 
-// This file is the target side of import. It sends keys to a server by RESTORE, in pipelines. One pipeline
-// is always on its way.
+// This file is the target side of import. It sends keys to a server by RESTORE, in pipelines.
 
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -17,6 +17,7 @@ type target struct {
 	c       *respclient.Client
 	addr    string
 	replace bool // overwrite what exists
+	evald   bool // known only in a live copy
 
 	db       int        // the selected database
 	waiting  []dispatch // commands queued or sent that have no reply yet
@@ -24,6 +25,9 @@ type target struct {
 	err      error      // the first error
 	broken   bool       // the connection ended: replies are missing
 	keys     int        // acknowledged
+
+	stringOf func(payload []byte) ([]byte, bool) // nil: strings are not batched
+	batch    *stringBatch                        // not queued yet
 }
 
 // dispatch says what a command is about, for error messages.
@@ -31,6 +35,7 @@ type dispatch struct {
 	key      string
 	db       int
 	function bool
+	batch    *stringBatch
 }
 
 func (d dispatch) String() string {
@@ -44,26 +49,14 @@ func (d dispatch) String() string {
 	return fmt.Sprintf("key %q of database %d", d.key, d.db)
 }
 
-// A pipeline is sent when it has this many commands or bytes.
 const (
-	pipelineCommands = 256
+	// A pipeline is sent when it has this many commands or bytes.
+	pipelineCommands = 512
 	pipelineBytes    = 512 << 10
+	// maxInFlight pipelines may await their replies, so that the target keeps working while its disk syncs. The window
+	// grows to this with the keys written, so that few keys follow an early refusal.
+	maxInFlight = 24
 )
-
-// checkSize returns an error if the server's limits rule out a payload of this size. A server that does not show its
-// configuration passes.
-func (t *target) checkSize(what dispatch, size int) error {
-	if size <= pipelineBytes {
-		return nil
-	}
-	for _, name := range []string{"proto-max-bulk-len", "client-query-buffer-limit", "max-unit-bytes"} {
-		v, _ := t.c.Do("CONFIG", "GET", name) // a lost connection fails the next command too
-		if limit := respclient.Fields(v)[name].Integer(); limit > 0 && size > limit {
-			return fmt.Errorf("%s takes %d bytes: raise %s on %s, which is %d", what, size, name, t.addr, limit)
-		}
-	}
-	return nil
-}
 
 // key sends one key.
 func (t *target) key(e RDBEntry) error {
@@ -72,6 +65,16 @@ func (t *target) key(e RDBEntry) error {
 			return err
 		}
 	}
+	if !t.addToBatch(e) {
+		t.queueRestore(e)
+	}
+	if len(t.waiting)-t.onTheWay >= pipelineCommands || t.c.Queued() >= pipelineBytes {
+		t.advance()
+	}
+	return t.err
+}
+
+func (t *target) queueRestore(e RDBEntry) {
 	key := string(e.Key)
 	args := append(make([]string, 0, 8), "RESTORE", key, strconv.FormatInt(e.ExpireAt, 10), string(e.Payload))
 	if e.ExpireAt != 0 {
@@ -88,12 +91,13 @@ func (t *target) key(e RDBEntry) error {
 	}
 	t.c.Send(args...)
 	t.waiting = append(t.waiting, dispatch{key: key, db: e.DB})
-	if len(t.waiting)-t.onTheWay >= pipelineCommands || t.c.Queued() >= pipelineBytes {
-		before := t.onTheWay
-		t.flush()
-		t.receive(before)
-	}
-	return t.err
+}
+
+// advance sends the queued pipeline, and receives the replies that fall out of the window.
+func (t *target) advance() {
+	window := (len(t.waiting) - t.onTheWay) * min(1+t.keys/1024, maxInFlight)
+	t.flush()
+	t.receive(t.onTheWay - window)
 }
 
 // selectDB changes the database when no command is on its way. So no key can land in the previous database
@@ -123,8 +127,11 @@ func (t *target) functions(payload []byte) error {
 
 // drain waits until everything is acknowledged.
 func (t *target) drain() error {
-	t.flush()
-	t.receive(t.onTheWay)
+	t.queueBatch()
+	for more := true; more; more = t.err == nil && len(t.waiting) > 0 { // a refused batch queues its keys again
+		t.flush()
+		t.receive(t.onTheWay)
+	}
 	return t.err
 }
 
@@ -150,11 +157,15 @@ func (t *target) flush() {
 // receive reads n replies. After an error it reads all replies that are on their way, because the commands
 // behind it may have been executed.
 func (t *target) receive(n int) {
+	done := 0
+	defer func() { t.waiting = slices.Delete(t.waiting, 0, done) }()
 	for ; n > 0 && !t.broken; n-- {
-		d := t.waiting[0]
-		t.waiting = t.waiting[1:]
+		d := t.waiting[done]
+		done++
 		t.onTheWay--
-		if _, err := t.c.Receive(); err != nil {
+		if d.batch != nil {
+			t.receiveBatch(d.batch)
+		} else if err := t.c.Discard(); err != nil {
 			t.fail(d.String(), err)
 			n = t.onTheWay + 1
 		} else if !d.function {

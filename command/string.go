@@ -401,11 +401,23 @@ func msetAll(c *Ctx) {
 	}
 }
 
+// prefetchPairs warms the CPU cache for the keys from argument i on, once per batch. See make bench-import.
+func prefetchPairs(c *Ctx, i int) {
+	var keys [engine.PrefetchBatch][]byte
+	if i%(2*len(keys)) == 1 && i+2*len(keys) <= len(c.Args) && c.DB.OutgrowsCache() {
+		for j := range keys {
+			keys[j] = c.Args[i+2*j]
+		}
+		c.DB.Prefetch(keys[:])
+	}
+}
+
 func msetnx(c *Ctx) error {
 	if len(c.Args)%2 == 0 {
 		return WrongArity(c.Spec.Name)
 	}
 	for i := 1; i < len(c.Args); i += 2 {
+		prefetchPairs(c, i)
 		if c.DB.Has(c.Args[i]) {
 			c.Reply.Int(0)
 			return nil

@@ -49,7 +49,7 @@ func (ks *Keyspace) SetLink(l Link) {
 func (ks *Keyspace) Passed(at int64) bool { return at <= ks.now && !(ks.Replaying && at > 0) }
 
 // passive reports whether another server deletes what has expired.
-func (ks *Keyspace) passive() bool { return ks.Following || ks.Linked() }
+func (ks *Keyspace) passive() bool { return ks.Following || ks.Linked() || ks.Replaying }
 
 func (ks *Keyspace) encodeLink(w RowWriter) {
 	l := &ks.link

@@ -9,4 +9,23 @@ const PrefetchBatch = dict.PrefetchBatch
 func (db *DB) OutgrowsCache() bool { return db.dict.Len() >= 1<<14 }
 
 // Prefetch makes the next lookups of keys faster. It has no other effect, and does not count as a read.
-func (db *DB) Prefetch(keys [][]byte) { db.dict.Prefetch(keys) }
+func (db *DB) Prefetch(keys [][]byte) {
+	db.dict.Prefetch(keys)
+	if g := &db.ks.gate; g.last > g.committed {
+		db.prefetchGate(keys)
+	}
+}
+
+// prefetchGate loads what Keyspace.read will look at. The result only keeps the loads in the code.
+//
+//go:noinline
+func (db *DB) prefetchGate(keys [][]byte) (sum uint64) {
+	var places [PrefetchBatch]*uint64
+	for i, key := range keys {
+		places[i] = db.ks.gate.place(uint8(db.id), key)
+	}
+	for _, p := range places[:len(keys)] {
+		sum += *p
+	}
+	return sum
+}

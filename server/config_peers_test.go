@@ -75,6 +75,7 @@ func TestPeerConfiguration(t *testing.T) {
 func TestIncludeOption(t *testing.T) {
 	file := tempConfig(t, `lua-replicate-commands yes
 list-max-ziplist-entries 512
+replicaof no one
 rename-command SYNC ""
 rename-command ARSET ""
 user repl on nopass +psync +replconf

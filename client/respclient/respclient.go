@@ -114,6 +114,17 @@ func (c *Client) Receive() (resp.Value, error) {
 	return v, nil
 }
 
+// Discard is Receive for a caller that wants only the error. It does not allocate for OK.
+func (c *Client) Discard() error {
+	const ok = "+OK\r\n"
+	if b, _ := c.buf.Peek(min(len(ok), c.buf.Buffered())); string(b) == ok {
+		_, err := c.buf.Discard(len(ok))
+		return err
+	}
+	_, err := c.Receive()
+	return err
+}
+
 // read builds the resp.Value that this package's API returns.
 func (c *Client) read(depth int) (resp.Value, error) {
 	h, err := reply.ReadHeader(c.buf, reply.MaxLength)

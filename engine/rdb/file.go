@@ -424,6 +424,11 @@ func (f *FileReader) lengthOrEncoding() (n uint64, special bool) {
 }
 
 func (f *FileReader) byte() byte {
+	if f.pos < len(f.buf) && f.err == nil && len(f.item) < cap(f.item) {
+		c := f.buf[f.pos]
+		f.item, f.pos = append(f.item, c), f.pos+1
+		return c
+	}
 	if b := f.raw(1); b != nil {
 		return b[0]
 	}

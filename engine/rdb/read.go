@@ -46,6 +46,15 @@ func DecodePacked(payload []byte) (Value, error) {
 	return v, nil
 }
 
+// DecodeString returns the value of an intact payload of a string. It does no work for another type.
+func DecodeString(payload []byte) ([]byte, bool) {
+	if len(payload) == 0 || payload[0] != typeString {
+		return nil, false
+	}
+	v, err := DecodePacked(payload)
+	return v.String, err == nil
+}
+
 // DecodeFunctions reads the payload of FUNCTION DUMP and returns the code of each library.
 func DecodeFunctions(payload []byte) (code [][]byte, err error) {
 	b, err := body(payload)

@@ -3,6 +3,8 @@ package rdb
 // This file has the values that evald cannot hold. FileReader finds their end and returns them like any other value.
 // Decoding decides what is supported, so that its caller can name the key, and skip it.
 
+import "errors"
+
 // An UnsupportedError says that a value is of a known kind that evald cannot hold. It matches ErrFormat.
 type UnsupportedError struct {
 	What string // such as "an array"
@@ -10,8 +12,10 @@ type UnsupportedError struct {
 
 func (e UnsupportedError) Error() string { return e.What + " is not supported" }
 
-// Is makes errors.Is(e, ErrFormat) true.
-func (UnsupportedError) Is(target error) bool { return target == ErrFormat }
+// Is makes errors.Is true for ErrFormat and errors.ErrUnsupported.
+func (UnsupportedError) Is(target error) bool {
+	return target == ErrFormat || target == errors.ErrUnsupported
+}
 
 // refuse ends decoding with an UnsupportedError, unless the payload has proved corrupt.
 func (r *decoder) refuse(what string) Value {

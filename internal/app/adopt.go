@@ -52,7 +52,7 @@ func planRDB(o cli.ServeOptions, so *server.Options, start *config.Table) {
 	}
 }
 
-// adopt makes a store of Redis's RDB file if the data directory has none yet. Otherwise a server that takes the place of
+// adopt makes a store of Redis's RDB file or AOF if the data directory has none yet. Otherwise a server that takes the place of
 // redis-server would come up empty. The file stays.
 func adopt(ctx context.Context, so server.Options, start *config.Table) error {
 	file := filepath.Join(so.Dir, start.DBFilename)
@@ -60,11 +60,14 @@ func adopt(ctx context.Context, so server.Options, start *config.Table) error {
 		return nil
 	}
 	if log := redisLog(so.Dir, start); log != "" {
-		return fmt.Errorf("%s has Redis data in a format that evald cannot read. Start redis-server on it, run CONFIG SET "+
-			"appendonly no, run SAVE to write %s, and move %s away", log, file, log)
+		if !start.AppendOnly || !start.Find("appendonly").Given { // Redis would ignore the log, which may be stale
+			return fmt.Errorf("%s has Redis data that would be ignored. Set appendonly yes to load it. If Redis has run "+
+				"CONFIG SET appendonly no since, move it away to load %s", log, file)
+		}
+		file = log
 	}
 	switch info, err := os.Stat(file); {
-	case errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0:
+	case errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0 && !info.IsDir():
 		return nil
 	case err != nil:
 		return fmt.Errorf("import the RDB file: %w", err)
@@ -124,6 +127,7 @@ func importInto(ctx context.Context, dir, file string, so server.Options, start 
 	defer s.Close()
 	var said bytes.Buffer
 	app := cli.App{Out: &said, Err: &said, RDB: rdbFormat()}
+	app.RDB.TempDir = dir
 	code := app.Run(ctx, []string{"evald", "import", "--to", socket, file})
 	text := strings.TrimPrefix(strings.TrimSpace(said.String()), "evald: import: ")
 	if code != 0 {

@@ -21,9 +21,11 @@ import (
 	"github.com/evald/evald/console"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/rdb"
+	"github.com/evald/evald/internal/aof"
 	"github.com/evald/evald/internal/version"
 	"github.com/evald/evald/metrics"
 	"github.com/evald/evald/persistence"
+	"github.com/evald/evald/scripting"
 	"github.com/evald/evald/server"
 	"github.com/evald/evald/server/certs"
 	"github.com/evald/evald/server/config"
@@ -264,8 +266,18 @@ func profile(file string) (stop func(), err error) {
 func rdbFormat() cli.RDBFormat {
 	codecs := sync.OnceValue(func() engine.ModuleCodecs { return server.Commands().Codecs() })
 	return cli.RDBFormat{
-		Read:  func(r io.Reader) cli.RDBReader { return rdbReader{rdb.NewFileReader(r)} },
-		Write: func(w io.ReadWriteSeeker) cli.RDBWriter { return rdb.NewFileWriter(w) },
+		Read:        func(r io.Reader) cli.RDBReader { return rdbReader{rdb.NewFileReader(r)} },
+		Write:       func(w io.ReadWriteSeeker) cli.RDBWriter { return rdb.NewFileWriter(w) },
+		WriteValkey: func(w io.ReadWriteSeeker) cli.RDBWriter { return rdb.NewFileWriterFor(w, rdb.Valkey) },
+		NewCheck:    newImportCheck,
+		String:      rdb.DecodeString,
+		ConvertAOF:  aof.Convert,
+		PortableCode: func(payload []byte, valkey bool) ([]byte, []string, error) {
+			if valkey {
+				return scripting.PortableLibraries(payload, rdb.Valkey)
+			}
+			return scripting.PortableLibraries(payload, rdb.Redis)
+		},
 		CheckValue: func(payload []byte) error {
 			_, err := codecs().Decode(payload)
 			return err

@@ -84,7 +84,7 @@ func rooms() []room {
 		{"evaldtest/disk", []string{"evaldtest", "persistence", "server"}},
 		{"evaldtest", []string{"project", "server", "server/logs", "client/respclient", "github.com/tidwall/resp"}}, // whoever imports it compiles these
 		{"internal/app", []string{"cli", "internal/files", "internal/version", "cluster", "replica", "replica/peer", "server", "server/...", "metrics", "console",
-			"persistence", "scripting", "engine", "command", "engine/rdb", "scripts", "client/...", "bench", "github.com/urfave/cli/v2"}},
+			"internal/aof", "persistence", "scripting", "engine", "command", "engine/rdb", "scripts", "client/...", "bench", "github.com/urfave/cli/v2"}},
 		{"internal/benchreport", []string{"bench", "golang.org/x/text/..."}},
 		{"internal/reqgen", []string{"client/respclient"}},
 		{"internal/jsondoc", []string{"engine/...", "command", "scripting/lua", "github.com/zeebo/xxh3",

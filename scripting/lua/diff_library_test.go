@@ -24,7 +24,7 @@ func TestLibraryDiff(t *testing.T) {
 	for i := range *diffPrograms {
 		script := answerScript(kinds[i%len(kinds)]())
 		want := evalRedis(redis, script)
-		if got := evalText(s, script); got != want {
+		if got := evalText(s, script); !sameAnswer(got, want) {
 			different++
 			t.Errorf("%s\n\tgot  %s\n\twant %s", strings.TrimSuffix(strings.TrimPrefix(script, answerPrefix), answerSuffix), got, want)
 			if different > 40 {

@@ -9,7 +9,6 @@ const absent = `@array arcount ardel ardelrange arget argetrange argrep arinfo a
 arnext arop arring arscan arseek arset
 vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr vsim
 xcfgset xidmprecord client|import-source module|load module|loadex module|unload
-sync psync replconf failover
 clusterscan trimslots cluster|cancelslotmigrations cluster|flushslot cluster|getslotmigrations cluster|migrateslots
 cluster|migration cluster|slot-stats cluster|syncslots`
 

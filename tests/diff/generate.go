@@ -96,7 +96,7 @@ func (g *generator) next() [][]string {
 		return [][]string{{"ZADD", "y1", "0", g.member(), "0", g.member()}}
 	case 6, 7, 8:
 		list := g.groups()
-		for !fit(list[0]) || !fitPeer(g.peer, list[0]) {
+		for !fit(list[0]) || !fitPeer(g.peer, slices.Concat(list...)) {
 			list = g.groups()
 		}
 		return list

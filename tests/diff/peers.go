@@ -23,7 +23,13 @@ func fitPeer(peer redistest.Peer, args []string) bool {
 		return true
 	case has("ENCODING"): // see samePeer, which cannot look into scripts
 		return false
+	case has("SORT", "SORT_RO") && !has("ALPHA"): // they do not take "" for 0
+		return false
 	case has("LSET") && len(args) > 2 && len(args[2]) > 9: // they cut the index of a small list to 32 bits
+		return false
+	case peer.Valkey && (has("ENTRIESREAD") || has("GETEX") && len(args) > 3 || strings.Contains(line, " LIMIT -")):
+		return false // it does not cap the count, checks the time before the key, and takes some negative offsets
+	case peer.Valkey && slices.Contains(args, " 1"): // no float for it
 		return false
 	case peer.Valkey: // it refuses hexadecimal floats and unknown types, and takes a BITCOUNT without an end
 		return !strings.Contains(line, "0X") && !(has("SCAN") && has("TYPE")) && !(has("BITCOUNT") && len(args) == 3)
@@ -42,7 +48,7 @@ func samePeer(peer redistest.Peer, args []string, a, b reply.Value) bool {
 		return true // their digest prints scores with fewer digits, and their encodings follow their memory layout
 	case name == "xinfo" && peer == redistest.Redis88:
 		a = without(a, "idmp-duration", "idmp-maxsize", "pids-tracked", "iids-tracked", "iids-added", "iids-duplicates")
-	case name == "xinfo" && peer == redistest.Redis70: // it counts deleted and trimmed entries as lag
+	case name == "xinfo": // Redis 7.0 and Valkey count trimmed entries as lag
 		a, b = without(a, "lag", "entries-read"), without(b, "lag", "entries-read")
 	}
 	return same(args, a, b)

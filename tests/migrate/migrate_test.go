@@ -181,7 +181,7 @@ func succeed(t testing.TB, bin string, args ...string) string {
 func refused(t testing.TB, bin string, want []string, args ...string) {
 	t.Helper()
 	out, errs, ok := run(t, bin, args...)
-	if ok || strings.Count(errs, "\n") != 1 || !strings.HasPrefix(errs, "evald: import: ") {
+	if ok || strings.Count(errs, "\n") != 1 || !strings.HasPrefix(errs, "evald: "+args[0]+": ") {
 		t.Fatalf("evald %q: %s%s", args, out, errs)
 	}
 	for _, w := range want {

@@ -103,7 +103,7 @@ func TestSourceDies(t *testing.T) {
 	evald := startEvald(t, bin)
 	r := newRelay(t, redis.addr)
 	state := filepath.Join(t.TempDir(), "state")
-	args := []string{"import", "--from", r.addr, "--to", evald.addr, "--resume", state}
+	args := []string{"import", "--from", r.addr, "--to", evald.addr, "--resume", state, "--single-pass"}
 
 	r.left.Store(10)
 	refused(t, bin, []string{r.addr, "nothing was written"}, args...)
@@ -146,7 +146,7 @@ func TestKilled(t *testing.T) {
 	evald := startEvald(t, bin)
 	r := newRelay(t, redis.addr)
 	state := filepath.Join(t.TempDir(), "state")
-	args := []string{"import", "--from", r.addr, "--to", evald.addr, "--resume", state}
+	args := []string{"import", "--from", r.addr, "--to", evald.addr, "--resume", state, "--single-pass"}
 
 	r.hold.Store(true)
 	r.left.Store(2_000_000)
@@ -189,7 +189,7 @@ func TestSourceRestarted(t *testing.T) {
 	evald := startEvald(t, bin)
 	r := newRelay(t, redis.addr)
 	state := filepath.Join(t.TempDir(), "state")
-	args := []string{"import", "--from", r.addr, "--to", evald.addr, "--resume", state}
+	args := []string{"import", "--from", r.addr, "--to", evald.addr, "--resume", state, "--single-pass"}
 	r.left.Store(900_000)
 	refused(t, bin, []string{r.addr}, args...)
 	text, err := os.ReadFile(state)
@@ -230,6 +230,7 @@ func TestTargetDies(t *testing.T) {
 	}
 
 	evald.do("FLUSHALL")
+	evald.do("CONFIG", "SET", "notify-keyspace-events", "Eg") // a reply per key, for the relay to count
 	dump := redis.save()
 	r.left.Store(100_000)
 	refused(t, bin, []string{r.addr, "at least "}, "import", dump, "--to", r.addr)

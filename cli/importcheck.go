@@ -1,0 +1,163 @@
+package cli
+
+// This file has the first pass of an import, which finds the keys that the target cannot take.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/evald/evald/client/respclient"
+)
+
+// keyCheck checks the keys of one import.
+type keyCheck struct {
+	importOptions
+	value       func(RDBEntry) error
+	log         io.Writer
+	now         int64             // unix ms
+	unsupported map[dispatch]bool // the keys to leave out
+	named       []error           // the first of them, unless they may be skipped
+}
+
+// newKeyCheck checks against a server's parameters, or against evald's defaults if they are nil.
+func (a *App) newKeyCheck(o importOptions, parameters map[string]string) *keyCheck {
+	k := &keyCheck{importOptions: o, log: a.Err, now: time.Now().UnixMilli(), unsupported: map[dispatch]bool{},
+		value: func(e RDBEntry) error { return a.RDB.CheckValue(e.Payload) }}
+	if a.RDB.NewCheck != nil {
+		k.value = a.RDB.NewCheck(parameters)
+	}
+	return k
+}
+
+// limitsOf returns the parameters that concern an import. It returns none if the server does not show them.
+func limitsOf(c *respclient.Client) map[string]string {
+	parameters := map[string]string{}
+	for _, pattern := range []string{"*max-*", "client-query-buffer-limit", "notify-keyspace-events"} {
+		v, _ := c.Do("CONFIG", "GET", pattern) // a lost connection fails the next command too
+		for name, value := range respclient.Fields(v) {
+			parameters[name] = value.String()
+		}
+	}
+	return parameters
+}
+
+func (o *importOptions) wantsDB(db int) bool { return o.db == allDatabases || o.db == db }
+
+func (k *keyCheck) expired(e RDBEntry) bool { return e.ExpireAt != 0 && e.ExpireAt <= k.now }
+
+// key returns an error for a value that is corrupt or too large. It notes an unsupported one for verdict.
+func (k *keyCheck) key(e RDBEntry) error {
+	if !k.wantsDB(e.DB) || k.expired(e) {
+		return nil
+	}
+	if err := k.value(e); err != nil {
+		return k.refused(e.DB, e.Key, err)
+	}
+	return nil
+}
+
+func (k *keyCheck) refused(db int, key []byte, why error) error {
+	const mostNamed = 10
+	what := dispatch{key: string(key), db: db}
+	err := fmt.Errorf("%s: %w", what, why)
+	switch {
+	case !errors.Is(why, errors.ErrUnsupported):
+		return err
+	case k.unsupported[what] || !k.wantsDB(db):
+		return nil
+	case k.skipUnsupported:
+		fmt.Fprintln(k.log, "skipping", oneLine(err))
+	case len(k.named) < mostNamed:
+		k.named = append(k.named, err)
+	}
+	k.unsupported[what] = true
+	return nil
+}
+
+// verdict returns an error if there are unsupported keys that may not be skipped.
+func (k *keyCheck) verdict() error {
+	if len(k.named) == 0 {
+		return nil
+	}
+	return fmt.Errorf("%w (evald import --skip-unsupported leaves out such keys: %d in all)",
+		errors.Join(k.named...), len(k.unsupported))
+}
+
+func (k *keyCheck) skips(e RDBEntry) bool {
+	return len(k.unsupported) > 0 && k.unsupported[dispatch{key: string(e.Key), db: e.DB}]
+}
+
+// summary ends the line that reports an import.
+func (k *keyCheck) summary() string {
+	if len(k.unsupported) == 0 {
+		return ""
+	}
+	return fmt.Sprintf(", %d unsupported keys skipped", len(k.unsupported))
+}
+
+// dataset checks every key of a running server.
+func (k *keyCheck) dataset(src *dataset, t *target, bar *progress) error {
+	parts, total, err := src.parts(k.db)
+	if err != nil {
+		return err
+	}
+	done, pinged := 0, time.Now()
+	for _, p := range parts {
+		shard := src.shards[p.shard]
+		if err := shard.selectDB(p.number); err != nil {
+			return err
+		}
+		for cursor, more := scanStart, true; more; more = cursor != scanStart {
+			if cursor, err = shard.page(cursor, func(e RDBEntry) error { done++; return k.key(e) }); err != nil {
+				return err
+			}
+			if time.Since(pinged) > time.Second/2 { // against the idle timeout
+				_, _ = t.c.Do("PING") // a lost connection fails the first write
+				pinged = time.Now()
+			}
+			if bar != nil {
+				bar.show("check", min(done, total), total)
+			}
+		}
+	}
+	return k.verdict()
+}
+
+// sending returns a function that checks a live key again, since it may have changed, and sends it.
+func (k *keyCheck) sending(t *target) func(RDBEntry) error {
+	return func(e RDBEntry) error {
+		if err := errors.Join(k.key(e), k.verdict()); err != nil || k.skips(e) {
+			return err
+		}
+		return t.key(e)
+	}
+}
+
+// openRDB opens an RDB file, or converts append-only files to a temporary one.
+func (a *App) openRDB(ctx context.Context, path string, k *keyCheck) (*os.File, error) {
+	info, err := os.Stat(path)
+	switch ext := filepath.Ext(path); {
+	case err == nil && !info.IsDir() && !info.Mode().IsRegular():
+		return nil, fmt.Errorf("%s is not a regular file: it must be read twice", path)
+	case err != nil || a.RDB.ConvertAOF == nil || !info.IsDir() && ext != ".aof" && ext != ".manifest":
+		return os.Open(path)
+	}
+	f, err := os.CreateTemp(a.RDB.TempDir, "evald-import-")
+	if err != nil {
+		return nil, err
+	}
+	err = os.Remove(f.Name()) // so nothing is left, however the process ends
+	if err == nil {
+		err = a.RDB.ConvertAOF(ctx, path, f, k.refused)
+	}
+	if err != nil {
+		f.Close()
+		return nil, err
+	}
+	return f, nil
+}

@@ -1,0 +1,98 @@
+package app
+
+// This file tells, before an import writes anything, whether the target will take a value.
+
+import (
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/evald/evald/cli"
+	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/rdb"
+	"github.com/evald/evald/server"
+	"github.com/evald/evald/server/config"
+)
+
+// newImportCheck implements cli.RDBFormat.NewCheck.
+func newImportCheck(parameters map[string]string) func(cli.RDBEntry) error {
+	ks := engine.New(engine.Options{Random: func() uint64 { return 0 }})
+	ks.SetClock(time.Now().UnixMicro())
+	ks.Codecs = server.Commands().Codecs()
+	defaults := config.New(ks)
+	for name, value := range parameters {
+		if p := defaults.Find(name); p != nil && encoding.MatchString(name) {
+			_ = p.Value.Set(value) // else the default is the best guess
+		}
+	}
+	names := [...]string{"max-unit-bytes", "proto-max-bulk-len", "client-query-buffer-limit"}
+	var limits [len(names)]int
+	for i, name := range names {
+		value := parameters[name]
+		if parameters == nil {
+			value = defaults.Find(name).Value.String()
+		}
+		limits[i], _ = strconv.Atoi(value) // 0: no limit, or the server does not tell
+	}
+	tooLarge := func(i int) error {
+		if parameters == nil {
+			return fmt.Errorf("it exceeds the default %s of %d; --to checks against a server's limits", names[i], limits[i])
+		}
+		return fmt.Errorf("it is too large: raise %s on the target, which is %d", names[i], limits[i])
+	}
+	return func(e cli.RDBEntry) error {
+		v, err := ks.Codecs.Decode(e.Payload)
+		if err != nil {
+			return err
+		}
+		const options = 64 // bounds the other arguments of RESTORE
+		request := len(e.Key) + len(e.Payload) + options
+		for i, size := range [...]int{request, len(e.Payload), request} {
+			if limits[i] > 0 && size > limits[i] {
+				return tooLarge(i)
+			}
+		}
+		if limits[0] > 0 && rowsBound(&v)+request > limits[0] && restoreExceeds(ks, e, v, limits[0]) {
+			return tooLarge(0)
+		}
+		return nil
+	}
+}
+
+// rowsBound returns more bytes than the rows of v take. It spares most values the trial of restoreExceeds.
+func rowsBound(v *rdb.Value) int {
+	const perRow = 64
+	size := 2 * (len(v.String) + perRow)
+	switch v.Kind {
+	case rdb.String:
+	case rdb.List, rdb.Set:
+		v.EachItem(func(item []byte) { size += len(item) + perRow })
+	case rdb.ZSet:
+		for _, m := range v.Members {
+			size += len(m.Name) + perRow
+		}
+	case rdb.Hash:
+		for _, f := range v.Fields {
+			size += len(f.Name) + len(f.Value) + perRow
+		}
+	default:
+		return 1 << 62
+	}
+	return size
+}
+
+// restoreExceeds restores a value into the empty ks, measures it as the server would, and rolls it back.
+func restoreExceeds(ks *engine.Keyspace, e cli.RDBEntry, v rdb.Value, limit int) bool {
+	db := ks.DB(0)
+	ks.Begin(true)
+	save := ks.Savepoint()
+	db.Restore(e.Key, v)
+	if e.ExpireAt != 0 && db.Has(e.Key) {
+		db.SetExpire(e.Key, e.ExpireAt)
+	}
+	exceeds := ks.UnitExceeds(limit)
+	ks.RollbackTo(save)
+	ks.End()
+	ks.Committed(ks.EncodeTurn(nil))
+	return exceeds
+}

@@ -1,0 +1,195 @@
+package migrate
+
+import (
+	"flag"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/redistest"
+)
+
+// script runs commands that are separated by semicolons, and returns their replies.
+func (s *server) script(lines string) (replies string) {
+	s.t.Helper()
+	for line := range strings.SplitSeq(lines, ";") {
+		replies += fmt.Sprintln(s.do(strings.Fields(line)...))
+	}
+	return replies
+}
+
+// succeeds runs evald and expects every text of want in its output.
+func succeeds(t *testing.T, bin string, want []string, args ...string) {
+	t.Helper()
+	out, err := exec.Command(bin, args...).CombinedOutput()
+	if err != nil || slices.ContainsFunc(want, func(w string) bool { return !strings.Contains(string(out), w) }) {
+		t.Fatalf("%q: %v, want %q in:\n%s", args, err, want, out)
+	}
+}
+
+func TestFormats(t *testing.T) {
+	bin := proctest.Build(t)
+	for _, peer := range redistest.Peers {
+		t.Run(peer.Name, func(t *testing.T) { thereAndBack(t, bin, peer) })
+	}
+	t.Run("unsupported", func(t *testing.T) { unsupportedKeys(t, bin) })
+	t.Run("batches", func(t *testing.T) { refusedBatches(t, bin) })
+	t.Run("expansion", func(t *testing.T) { expandingPayload(t, bin) })
+}
+
+func (s *server) rewriteAOF() {
+	s.do("BGREWRITEAOF")
+	proctest.Await(s.t, "the rewrite", func() bool {
+		return strings.Contains(s.script("INFO persistence"), "aof_rewrite_in_progress:0")
+	})
+}
+
+// thereAndBack imports a peer's data in every way, and starts the peer on an export.
+func thereAndBack(t *testing.T, bin string, peer redistest.Peer) {
+	dir := t.TempDir()
+	src := connect(t, peer.Start(t, "--dir", dir, "--appendonly", "yes", "--appendfsync", "always", "--aof-timestamp-enabled", "yes"))
+	own := startEvald(t, bin)
+	src.do("FUNCTION", "LOAD", fmt.Sprintf(library, "one", "one", "one"))
+	src.script("SET n 5 EX 9999;RPUSH l a b;SADD s a;ZADD z 1.5 a;HSET h a 1 b 2;XADD x 1 a b;XADD x 2 a b;XGROUP CREATE x g 0")
+	src.rewriteAOF()
+	src.do("FUNCTION", "LOAD", fmt.Sprintf(library, "two", "two", "two"))
+	src.script("MULTI;INCR n;LPOP l;EXEC;XREADGROUP GROUP g c STREAMS x >;PFADD p a;PFCOUNT p;SELECT 3;SET k v;SELECT 0")
+	reads := "DBSIZE;GET n;PEXPIRETIME n;LRANGE l 0 -1;SMEMBERS s;ZSCORE z a;HMGET h a b;XRANGE x - +;XPENDING x g;" +
+		"XPENDING x g IDLE 600000 1 1 1;FCALL one 0;FCALL two 0;SELECT 3;GET k;SELECT 0"
+	if peer != redistest.Redis70 {
+		src.script("HEXPIRE h 9999 FIELDS 1 a;MSETEX 1 m v EX 9999")
+		reads += ";HPEXPIRETIME h FIELDS 2 a b;PEXPIRETIME m;XINFO GROUPS x" // Redis 7.0 does not log entries-read
+	}
+	if peer == redistest.Redis88 {
+		src.script("XNACK x g FATAL IDS 1 2;INCREX n EX 8888")
+		reads += ";XPENDING x g 2 2 1"
+	}
+	want := src.script(reads)
+	compare := func(how string, s *server) {
+		if got := s.script(reads); got != want {
+			t.Errorf("%s:\n%s\nwant\n%s", how, got, want)
+		}
+	}
+	load := func(from string) {
+		own.script("FLUSHALL;FUNCTION FLUSH")
+		succeeds(t, bin, nil, "import", "--to", own.addr, from)
+		compare(from, own)
+	}
+	load(filepath.Join(dir, "appendonlydir"))
+	src.script("CONFIG SET aof-use-rdb-preamble no")
+	src.rewriteAOF()
+	heir, err := proctest.Run(bin, "--dir", dir, "--set", "appendonly=yes")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer heir.Kill()
+	if err := heir.Ready(time.Minute); err != nil {
+		t.Fatal(err, heir.Log())
+	}
+	compare("start on the AOF", connect(t, heir.Addr))
+	src.do("SAVE")
+	load(filepath.Join(dir, "dump.rdb"))
+	load("--from=" + src.addr)
+
+	own.do("FUNCTION", "LOAD", "#!lua name=shared\nredis.export{}")
+	own.do("FUNCTION", "LOAD", "#!lua name=user\nlocal r = redis r.require('shared') r.register_function('u', function() end)")
+	own.do("FUNCTION", "LOAD", "#!lua name=undo\nredis.register_function{function_name='r', callback=function() end, flags={'rollback'}}")
+	own.do("FUNCTION", "LOAD", "#!lua name=alias\nserver.register_function('s', function() end)")
+	back := t.TempDir()
+	export := []string{"export", "--addr", own.addr, "--replace", "--rdb", filepath.Join(back, "dump.rdb")}
+	succeeds(t, bin, []string{"Redis will not start"}, export...)
+	succeeds(t, bin, []string{"left out library user: it uses 'require'", "library shared", "library undo"},
+		append(export, "--for", strings.TrimRight(peer.Name, "0123456789"))...)
+	compare("export", connect(t, peer.Start(t, "--dir", back)))
+}
+
+func unsupportedKeys(t *testing.T, bin string) {
+	dir := t.TempDir()
+	src, own := connect(t, redistest.Redis88.Start(t, "--dir", dir, "--appendonly", "yes", "--appendfsync", "always")), startEvald(t, bin)
+	src.script("SET plain v;SELECT 1;ARSET old 0 a;ARSET gone 0 a")
+	src.rewriteAOF()
+	src.script("RENAME old array;SET gone v;VADD vectors VALUES 2 1 2 e;XADD once IDMP p i * a b;XGROUP CREATE once g 0;SAVE")
+	keys := []string{`key "array" of database 1`, `key "vectors"`, `key "once"`}
+	for _, from := range []string{filepath.Join(dir, "dump.rdb"), filepath.Join(dir, "appendonlydir"), "--from=" + src.addr} {
+		refused(t, bin, append(keys, "--skip-unsupported", "nothing was written"), "import", "--to", own.addr, from)
+		if own.do("DBSIZE").Integer() != 0 {
+			t.Fatalf("%s: keys were written", from)
+		}
+		succeeds(t, bin, append(keys, "2 keys", "3 unsupported keys skipped"), "import", "--skip-unsupported", "--to", own.addr, from)
+		own.do("FLUSHALL")
+	}
+	export := []string{"export", "--addr", src.addr, "--rdb", filepath.Join(dir, "out.rdb"), "--for"}
+	refused(t, bin, []string{"of database 1", "is not supported"}, append(export, "valkey")...)
+	succeeds(t, bin, []string{`modules, such as key "vectors"`}, append(export, "redis")...)
+}
+
+// expandingPayload has values whose payload is far below max-unit-bytes, and whose rows are above it.
+func expandingPayload(t *testing.T, bin string) {
+	dir := t.TempDir()
+	src, own := startRedis(t, "--dir", dir), startEvald(t, bin)
+	dump := filepath.Join(dir, "dump.rdb")
+	for _, fill := range []string{"SETRANGE big 150000 x", "RPUSH big" + strings.Repeat(" 1", 8000),
+		"PING" + strings.Repeat(";XADD big * "+strings.Repeat("f", 1000)+" v", 150)} {
+		src.script("FLUSHALL;SELECT 0;SET small v;SELECT 1;" + fill + ";SAVE")
+		own.script("FLUSHALL;CONFIG SET max-unit-bytes 100000")
+		want := []string{`key "big"`, "raise max-unit-bytes"}
+		refused(t, bin, want, "import", "--check", "--to", own.addr, dump)
+		refused(t, bin, append(want, "nothing was written"), "import", "--to", own.addr, dump)
+		refused(t, bin, append(want, "nothing was written"), "import", "--to", own.addr, "--from", src.addr)
+		own.script("CONFIG SET max-unit-bytes 250000")
+		succeeds(t, bin, []string{"2 keys"}, "import", "--to", own.addr, dump)
+	}
+}
+
+// refusedBatches imports strings that the target does not take by MSETNX.
+func refusedBatches(t *testing.T, bin string) {
+	dir := t.TempDir()
+	src, own := startRedis(t, "--dir", dir), startEvald(t, bin)
+	src.script("DEBUG POPULATE 700;SELECT 1;DEBUG POPULATE 10;SAVE")
+	args := []string{"import", "--to", own.addr, filepath.Join(dir, "dump.rdb")}
+	own.script("SET key:5 mine")
+	refused(t, bin, []string{`key "key:5" of database 0: BUSYKEY`}, args...)
+	if got := own.script("GET key:5;INFO commandstats"); !strings.HasPrefix(got, "mine") || !strings.Contains(got, "msetnx") {
+		t.Error(got)
+	}
+	own.script("FLUSHALL;ACL SETUSER default -msetnx")
+	succeeds(t, bin, []string{"710 keys"}, args...)
+	if own.script("DEBUG DIGEST") != src.script("DEBUG DIGEST") {
+		t.Error("the data differ")
+	}
+}
+
+var importBuilds = flag.String("import-builds", "", "the binaries that TestImportSpeed compares, separated by commas")
+
+// TestImportSpeed imports a million small keys. Each binary sends them to a durable server of its own build.
+func TestImportSpeed(t *testing.T) {
+	if *importBuilds == "" {
+		t.Skip("it measures: make bench-import")
+	}
+	const rounds = 5
+	dir := t.TempDir()
+	startRedis(t, "--dir", dir).script("DEBUG POPULATE 1000000 key 16;SAVE;FLUSHDB")
+	builds, times := strings.Split(strings.Trim(*importBuilds, ","), ","), map[string][]time.Duration{}
+	for _, bin := range slices.Repeat(builds, rounds) {
+		p, err := proctest.Run(bin, "--dir", t.TempDir())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := p.Ready(time.Minute); err != nil {
+			t.Fatal(err)
+		}
+		start := time.Now()
+		succeeds(t, bin, []string{"1000000 keys"}, "import", "--to", p.Addr, filepath.Join(dir, "dump.rdb"))
+		times[bin] = append(times[bin], time.Since(start).Round(time.Millisecond))
+		p.Kill()
+	}
+	for _, bin := range builds {
+		slices.Sort(times[bin])
+		t.Logf("%s: median %v of %v", bin, times[bin][rounds/2], times[bin])
+	}
+}
