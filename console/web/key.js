@@ -5,6 +5,7 @@ import {h, attempt, show, toast, note} from './dom.js';
 import {link} from './route.js';
 import {bytes, seconds} from './format.js';
 import {values} from './values.js';
+import {showDocument} from './document.js';
 
 const undoTime = 60;
 const smallDump = 256 << 10; // bytes: DUMP of more would hold the loop up
@@ -31,7 +32,8 @@ export function openKey(main, db, key) {
     const expect = async value => { if (read && await one(read, db) !== value) throw other; };
     await expect(before);
     const until = await one(['PEXPIRETIME', key], db).catch(() => 0);
-    await all([command]);
+    const [, stored] = await all(read && after === undefined ? [command, read] : [command]);
+    after ??= stored;
     // A key that loses its last element loses its time to live, too.
     const again = until > 0 ? [['PEXPIREAT', key, until, 'NX']] : [];
     return told(text, back && (async () => { await expect(after); await all([back, ...again]); }));
@@ -87,7 +89,7 @@ export function openKey(main, db, key) {
       actions.append(h('button', {onclick: () => expiry(ttl)}, 'Time to live …'),
         h('button', {class: 'danger', onclick: () => attempt(result, () => remove(size))}, 'Delete'));
     }
-    const view = values[type];
+    const view = type === 'ReJSON-RL' ? showDocument : values[type];
     if (!view) return value.replaceChildren(note('There is no view for this type.'));
     await view({db, key, size: typeof size === 'number' ? size : 0, box: value, change, writable: !session.readOnly});
   }

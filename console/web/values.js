@@ -12,7 +12,7 @@ const page = (size, length) => Math.max(1, Math.min(100, Math.floor(pageBytes * 
 
 // pages shows rows of a long value with buttons for the next and the previous ones. read(position) returns {rows, next}; a
 // position may be an index or a cursor.
-function pages({box, title, heads, first, read, more}) {
+export function pages({box, title, heads, first, read, more}) {
   const body = h('tbody', {}), result = h('div', {}), before = [];
   let here = first, next = null;
   const back = h('button', {onclick: () => go(before.pop())}, '← Back'), on = h('button', {onclick: () => { before.push(here); go(next); }}, 'More →');
@@ -35,7 +35,7 @@ function pages({box, title, heads, first, read, more}) {
 }
 
 // editable shows a text that can be changed where it stands.
-function editable(text, writable, save) {
+export function editable(text, writable, save) {
   const cell = h('td', {class: 'value'}, h('span', {class: 'text'}, pretty(text)));
   if (!writable || !isText(text) || text.length > longest) return cell;
   const edit = () => {
@@ -66,7 +66,7 @@ function pretty(text) {
 
 // indent changes only the white space of valid JSON. Printing the parsed value would round numbers, reorder keys and drop
 // repeated ones.
-function indent(json) {
+export function indent(json) {
   let depth = 0;
   const newline = () => '\n' + '  '.repeat(Math.min(depth, 40));
   return json.replace(/"(?:[^"\\]|\\.)*"|\{\s*\}|\[\s*\]|[{}[\],:]|\s+/g, token => {

@@ -1,0 +1,80 @@
+// A JSON document. A small value is shown whole, a large one as pages of its children. Values stay text throughout:
+// JSON.parse would round 64-bit integers and reorder members.
+
+import {run, one, Reply} from './api.js';
+import {h, attempt, show, note} from './dom.js';
+import {number, bytes} from './format.js';
+import {pages, editable, indent} from './values.js';
+
+const wholeBytes = 16 << 10;
+const previewBytes = 256;
+const pageRows = 50;
+const maxNames = 10000; // JSON.OBJKEYS has no pages
+
+/**
+ * @typedef {object} KeyView
+ * @property {number} db
+ * @property {string} key
+ * @property {HTMLElement} box keeps the current path while the key is reloaded
+ * @property {boolean} writable
+ * @property {(text: string, command: string[], back: string[], guard: object) => Promise<void>} change
+ */
+
+/** @param {KeyView} view */
+export async function showDocument(view) {
+  const {box} = view, path = box.dataset.path ?? '$', body = h('div', {}), result = h('div', {});
+  const field = h('input', {type: 'search', value: path, 'aria-label': 'JSONPath', onchange: () => open(view, field.value)});
+  box.replaceChildren(h('div', {class: 'tools'}, h('h2', {}, 'JSON document'), field,
+    path !== '$' && h('button', {onclick: () => open(view, '$')}, 'Root')), result, body);
+  await attempt(result, () => showPath(view, path, body));
+}
+
+/** @param {KeyView} view @param {string} path */
+function open(view, path) {
+  view.box.dataset.path = path || '$';
+  return showDocument(view);
+}
+
+/** @param {KeyView} view @param {(string|number)[][]} commands @returns {Promise<any[]>} */
+async function ask(view, commands) {
+  const replies = commands.length ? await run(commands, view.db) : [];
+  for (const reply of replies) if (reply instanceof Reply) throw reply;
+  return replies;
+}
+
+/** @param {KeyView} view @param {string} path @param {HTMLElement} body */
+async function showPath(view, path, body) {
+  const {db, key} = view;
+  if (!/^\$($|[.[])/.test(path)) throw new Error('Enter a JSONPath, such as $.items[0].');
+  const [types, sizes] = await ask(view, [['JSON.TYPE', key, path], ['JSON.DEBUG', 'MEMORY', key, path]]);
+  const size = sizes.reduce((sum, n) => sum + n, 0), single = sizes.length === 1;
+  if (!sizes.length) return body.replaceChildren(note('Nothing matches this path.'));
+  if (size > wholeBytes) {
+    if (single && types[0] !== 'string') return showChildren(view, path, types[0] === 'array', body);
+    return body.replaceChildren(note(`${bytes(size)} is too much to show.`));
+  }
+  const read = ['JSON.GET', key, path], before = await one(read, db), text = single ? before.slice(1, -1) : before;
+  // The server normalizes the new text, so what an undo must find is read back.
+  const save = next => view.change(`${path} is changed.`, ['JSON.SET', key, path, next, 'XX'],
+    ['JSON.SET', key, path, text, 'XX'], {read, before});
+  body.replaceChildren(single ? '' : note(`${number(sizes.length)} matches`),
+    h('table', {}, h('tr', {}, editable(indent(text), view.writable && single, save))));
+}
+
+/** @param {KeyView} view @param {string} path @param {boolean} isArray @param {HTMLElement} box */
+async function showChildren(view, path, isArray, box) {
+  const {db, key} = view, [length] = await one([isArray ? 'JSON.ARRLEN' : 'JSON.OBJLEN', key, path], db);
+  if (!isArray && length > maxNames) return box.replaceChildren(note(`${number(length)} members: enter the path of one.`));
+  const [names] = isArray ? [] : await one(['JSON.OBJKEYS', key, path], db);
+  const read = async from => {
+    const children = Array.from({length: Math.min(pageRows, length - from)}, (_, i) => isArray ? from + i : names[from + i]);
+    const paths = children.map(child => `${path}[${JSON.stringify(child)}]`);
+    const sizes = (await ask(view, paths.map(p => ['JSON.DEBUG', 'MEMORY', key, p]))).map(([size]) => size ?? 0);
+    const texts = await ask(view, paths.map((p, i) => [sizes[i] > previewBytes ? 'JSON.TYPE' : 'JSON.GET', key, p]));
+    return {next: from + pageRows < length ? from + pageRows : null, rows: children.map((child, i) => h('tr', {},
+      h('td', {class: 'key'}, h('button', {class: 'plain', onclick: () => open(view, paths[i])}, show(String(child)) || '""')),
+      h('td', {class: 'value'}, sizes[i] > previewBytes ? `${texts[i]} of ${bytes(sizes[i])}` : show(texts[i]?.slice(1, -1) ?? ''))))};
+  };
+  await pages({box, title: `${number(length)} ${isArray ? 'elements' : 'members'}`, first: 0, read,
+    heads: [[isArray ? 'Index' : 'Member'], ['Value']]});
+}
