@@ -70,6 +70,15 @@ large-values: ## the default limits accept what Redis accepts, on one server and
 	$(GO) test -count=1 -v -timeout 30m -run TestDefaults ./tests/scale -args -large
 bench-copy: build ## CPU time of COPY and RESTORE of a million elements: make bench-copy PEER=path/to/redis-server
 	$(GO) test -count=1 -v -timeout 30m -run TestCopyCPU ./tests/scale -args -binary $(CURDIR)/evald -peer $(or $(PEER),redis-server)
+.PHONY: json-conformance json-model bench-json
+json-conformance: ## SUITES=directory with JSONTestSuite's test_parsing and the JSONPath compliance suite's cts.json
+	$(GO) test -count=1 -v -run Conformance ./internal/jsondoc -args -suites $(abspath $(or $(SUITES),$(error set SUITES)))
+json-model: ## random changes of JSON documents against a naive model: 1,000 seeds
+	$(GO) test -count=1 -timeout 60m -run AgainstModel ./internal/jsondoc -args -seeds 1000
+bench-json: build ## CPU time, memory and WAL bytes of JSON documents: VALKEY=valkey-server MODULE=path/to/libjson.so
+	$(GO) test -count=1 -v -run LogLittle ./internal/jsondoc
+	$(GO) test -count=1 -v -run ValkeyJSON ./tests/documents -args -binary $(CURDIR)/evald \
+	  -valkey $(or $(VALKEY),valkey-server) -module $(abspath $(or $(MODULE),$(error set MODULE)))
 script-memory: ## scripts grow the process by at most 1.5x their memory limit
 	$(GO) test -count=1 -v -timeout 20m ./tests/memory -args -strict
 patterns: build ## the pattern library on evald and on redis-server

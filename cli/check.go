@@ -91,6 +91,9 @@ func sourcesIn(path string) ([]sourceFile, error) {
 func (a *App) checker(libraries []project.File) *check.Checker {
 	c := check.New(a.Commands())
 	c.Exports = types.Exports(required(libraries))
+	for _, file := range libraries {
+		c.AddLibrary(file.Source)
+	}
 	return c
 }
 

@@ -39,6 +39,7 @@ func (r *Runtime) openRedis() {
 	for name, n := range map[string]int{"REPL_NONE": 0, "REPL_AOF": 1, "REPL_SLAVE": 2, "REPL_REPLICA": 2, "REPL_ALL": 3} {
 		s.SetField(t, name, lua.Int(n))
 	}
+	s.SetField(t, "json", lua.TableValue(r.jsonAPI()))
 	r.setVersions(t)
 	s.Protect(t)
 	s.SetGlobal("server", lua.TableValue(t))

@@ -61,6 +61,12 @@ func (r *Runtime) invoke(c *lua.Call) lua.Value {
 	if spec == nil {
 		return r.reject(nil, textUnknown)
 	}
+	return r.execute(c, spec, d)
+}
+
+// execute is the rest of invoke, once the arguments are in run.argv.
+func (r *Runtime) execute(c *lua.Call, spec *command.Spec, d *session) lua.Value {
+	u := &r.run
 	ctx := &u.ctx
 	ctx.Spec, ctx.Args = spec, u.argv
 	if err := command.Check(ctx); err != nil {

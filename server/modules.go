@@ -10,12 +10,15 @@ import (
 	"strings"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/internal/jsondoc"
 	"github.com/evald/evald/server/config"
 )
 
 // modules lists the bundled modules. Commands also calls it, on a zero Server.
 func (s *Server) modules() []command.Module {
-	return []command.Module{}
+	return []command.Module{
+		jsondoc.Module(),
+	}
 }
 
 // loadModule accepts a loadmodule line if a bundled module replaces that file.

@@ -75,7 +75,7 @@ func (c *call) begin(x *command.Ctx) {
 	c.Ctx, c.items, c.finder.work = x, c.items[:0], 0
 	c.direct, _ = x.Reply.(*Direct)
 	c.finder.KS, c.parser.ks, c.editor.ks, c.editor.m = x.KS, x.KS, x.KS, &c.doc
-	c.text = printer{pacer: pacer{x.KS}, out: c.text.out[:0], limit: x.Env.MaxBulk}
+	c.text = printer{pacer: pacer{ks: x.KS}, out: c.text.out[:0], limit: x.Env.MaxBulk}
 }
 
 // end drops the references to the keyspace, and returns the approximate size of the buffers.

@@ -2,10 +2,21 @@ package jsondoc
 
 // The declarations of the JSON.* commands.
 
-import "github.com/evald/evald/command"
+import (
+	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine"
+)
 
-// Commands returns the commands. They share buffers, so they belong to one command loop.
-func Commands() []command.Spec {
+// ModuleName is the name by which clients look for RedisJSON.
+const ModuleName = "ReJSON"
+
+// Module returns the module. Its commands share buffers, so they belong to one command loop.
+func Module() command.Module {
+	return command.Module{Name: ModuleName, Version: 20809, Commands: commands(),
+		Codecs: engine.ModuleCodecs{TypeName: {Save: save, Load: load}}, Replaces: []string{"rejson", "redisjson", "libjson"}}
+}
+
+func commands() []command.Spec {
 	const (
 		read, shrink, grow = command.ReadOnly, command.Write, command.Grows
 		perMatch           = "O(log N) for each match of the path, plus the size of the values read or written"
@@ -29,7 +40,7 @@ func Commands() []command.Spec {
 			command.At(2, command.RO|command.Access)),
 		keys(spec("help", 2, 0, (*call).help, "", "Lists the subcommands.")),
 	}
-	return command.Family("json", []command.Spec{
+	return []command.Spec{
 		spec("json.get", -2, read, (*call).get, "key [INDENT indent] [NEWLINE newline] [SPACE space] [path [path ...]]",
 			"Returns the values at one or more paths as JSON text."),
 		keys(spec("json.mget", -3, read, (*call).mget, "key [key ...] path", "Returns the values at a path in several keys."),
@@ -61,5 +72,5 @@ func Commands() []command.Spec {
 			"Inserts values into JSON arrays before an index."),
 		spec("json.arrpop", -2, shrink, (*call).arrPop, "key [path [index]]", "Removes and returns an element of JSON arrays."),
 		spec("json.arrtrim", 5, shrink, (*call).arrTrim, "key path start stop", "Trims JSON arrays to a range."),
-	})
+	}
 }

@@ -70,7 +70,7 @@ func (f *Finder) spend(n int) bool {
 	if f.work > maxWork {
 		f.err = errWork
 	}
-	pacer{f.KS}.yield(16 * n)
+	pacer{ks: f.KS}.yield(16 * n)
 	return f.err == nil
 }
 

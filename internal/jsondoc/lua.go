@@ -276,3 +276,21 @@ func (r *luaReader) sortNames(names []lua.Value, meta *lua.Table) {
 		return bytes.Compare(a.Bytes(), b.Bytes())
 	})
 }
+
+// ParseInScript is Parse on the script's budget, whose errors it can raise.
+func ParseInScript(c *lua.Call, text []byte) (Value, error) {
+	c.Charge(2 * len(text))
+	return parseValue(pacer{script: c}, text)
+}
+
+// LuaText returns the JSON text as a Lua string. It can raise the errors of the script's budget.
+func (v Value) LuaText(c *lua.Call) lua.Value {
+	for limit := 2*len(v.b) + 16; ; limit *= 3 { // escapes make a text up to six times as long
+		c.Charge(limit)
+		p := printer{pacer: pacer{script: c}, limit: limit}
+		p.value(v)
+		if !p.full() {
+			return c.NewString(p.out)
+		}
+	}
+}

@@ -27,8 +27,10 @@ type parser struct {
 }
 
 // Parse returns the value of a JSON text. An error is a reply that gives the position.
-func Parse(text []byte) (Value, error) {
-	item, err := new(parser).parse(nil, text)
+func Parse(text []byte) (Value, error) { return parseValue(pacer{}, text) }
+
+func parseValue(p pacer, text []byte) (Value, error) {
+	item, err := (&parser{pacer: p}).parse(nil, text)
 	if err != nil {
 		return Value{}, err
 	}

@@ -23,6 +23,16 @@ func (v Value) AppendJSON(dst []byte) []byte {
 	return p.out
 }
 
+// Excerpt returns the text of a value, or its first n bytes and "...".
+func (v Value) Excerpt(n int) []byte {
+	p := printer{limit: n}
+	p.value(v)
+	if p.full() {
+		return append(p.out[:n], "..."...)
+	}
+	return p.out
+}
+
 func (p *printer) full() bool { return len(p.out) > p.limit }
 
 func (p *printer) value(v Value) {

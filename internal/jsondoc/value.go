@@ -14,6 +14,7 @@ import (
 	"strconv"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/scripting/lua"
 )
 
 // TypeName is what TYPE replies for a document.
@@ -275,12 +276,17 @@ func (v Value) depth(p pacer) int {
 	return deepest + 1
 }
 
-// pacer lets the server preempt long work. Without a keyspace it does nothing.
-type pacer struct{ ks *engine.Keyspace }
+// pacer lets the server preempt long work. The zero value does nothing.
+type pacer struct {
+	ks     *engine.Keyspace // inside a command
+	script *lua.Call        // inside a Lua function
+}
 
-// yield accounts for one value of n bytes. It can raise engine.Conflict.
+// yield accounts for one value of n bytes. It can raise engine.Conflict, or stop the script.
 func (p pacer) yield(n int) {
 	if p.ks != nil {
 		p.ks.Rest(n)
+	} else if p.script != nil {
+		p.script.Steps(4 + n/16)
 	}
 }

@@ -5,6 +5,7 @@ package check
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/evald/evald/scripting/lua/syntax"
@@ -35,7 +36,8 @@ func (u *unit) calls() {
 		case call.Method == "" && (name == "redis.call" || name == "redis.pcall") && u.kind != Test:
 			u.command(call, flags, scans[call])
 		default:
-			u.arguments(call, name)
+			u.arguments(call, cmp.Or(name, jsonPath(call.Func)))
+			u.jsonCall(call, slices.Contains(flags, "no-writes"))
 		}
 		return true
 	}

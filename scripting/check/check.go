@@ -94,6 +94,8 @@ type Checker struct {
 	commands *command.Table
 	globals  map[string]bool // of Lua itself
 	fields   map[string]bool // of its tables: string.format
+
+	otherCommands []string // see AddLibrary
 }
 
 // New returns a checker for sources that may call the commands of a table, which nobody changes any more.
@@ -135,6 +137,8 @@ type unit struct {
 	meant     map[string]bool // variables whose names were probably misspelt elsewhere
 	needed    map[*syntax.Function]map[*syntax.Variable]*syntax.Name
 	findings  []Finding
+
+	ownCommands []string // that the source registers
 }
 
 // Source checks one source. The findings are in the order of their places.
@@ -157,7 +161,7 @@ func (c *Checker) Source(kind Kind, source string) []Finding {
 		u.report(place, "syntax", project.At("", source, u.line(place), text).Text)
 		return u.findings
 	}
-	u.tree = tree
+	u.tree, u.ownCommands = tree, registeredCommands(tree)
 	u.readIgnores()
 	u.findMembers()
 	u.findFunctions()

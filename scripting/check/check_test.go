@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/internal/jsondoc"
 	"github.com/evald/evald/scripting"
 	"github.com/evald/evald/scripting/check"
 	"github.com/evald/evald/scripts"
@@ -16,13 +17,15 @@ import (
 // commands is a table like that of the server, whose other commands this package may not see.
 func commands() *command.Table {
 	do := func(*command.Ctx) error { return nil }
-	return command.NewTable(append(command.Families(), (*scripting.Runtime)(nil).Commands(), command.Family(command.GroupPubSub, []command.Spec{
+	table := command.NewTable(append(command.Families(), (*scripting.Runtime)(nil).Commands(), command.Family(command.GroupPubSub, []command.Spec{
 		{Name: "subscribe", Arity: -2, Flags: command.NoScript, Do: do, Since: "2.0.0", Summary: "-"},
 		{Name: "publish", Arity: 3, Do: do, Since: "2.0.0", Summary: "-"},
 		{Name: "spublish", Arity: 3, Do: do, Since: "7.0.0", Summary: "-"},
 		{Name: "time", Arity: 1, Do: do, Since: "2.6.0", Summary: "-"},
 		{Name: "ping", Arity: -1, Do: do, Since: "1.0.0", Summary: "-"},
 	}))...)
+	table.AddModule(jsondoc.Module())
+	return table
 }
 
 // TestFindings checks the files of testdata. Behind "-->" stand the findings of a line: the rule, and the beginning of the

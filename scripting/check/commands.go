@@ -20,7 +20,7 @@ func (u *unit) command(call *syntax.Call, flags []string, repeated bool) {
 		return
 	}
 	name := text(call.Args[0])
-	if name == "" || strings.Contains(name, ".") { // a library or module may add names with a dot
+	if name == "" || u.ofLibrary(name) {
 		return
 	}
 	args := words(call.Args[:n])
@@ -50,6 +50,44 @@ func (u *unit) command(call *syntax.Call, flags []string, repeated bool) {
 		args = append(args, []byte(anything))
 	}
 	u.keys(call, spec, args, n)
+	u.jsonLiterals(spec, call.Args[:n])
+}
+
+// ofLibrary reports whether a command may be a library's. A library can add names with a dot, and replace the commands
+// of bundled modules.
+func (u *unit) ofLibrary(name string) bool {
+	if !strings.Contains(name, ".") {
+		return false
+	}
+	spec := u.commands.Lookup([]byte(name))
+	mayBe := func(registered string) bool { return registered == "" || registered == spec.Name } // "": computed
+	return spec == nil || spec.Module == "" || slices.ContainsFunc(u.ownCommands, mayBe) ||
+		slices.ContainsFunc(u.otherCommands, mayBe)
+}
+
+// AddLibrary tells the checker about the commands of a library that the sources may call. Call it before the first check.
+func (c *Checker) AddLibrary(source string) {
+	if tree, err := syntax.Parse(source, "@source"); err == nil {
+		c.otherCommands = append(c.otherCommands, registeredCommands(tree)...)
+	}
+}
+
+func registeredCommands(tree *syntax.Tree) (names []string) {
+	syntax.Walk(tree.Main, func(n syntax.Node) bool {
+		call, ok := n.(*syntax.Call)
+		if !ok || len(call.Args) != 1 || path(call.Func) != "redis.register_command" {
+			return true
+		}
+		if t, ok := syntax.Follow(call.Args[0]).(*syntax.Table); ok {
+			for _, f := range t.Fields {
+				if f.Key != nil && text(f.Key) == "name" {
+					names = append(names, strings.ToLower(text(f.Value)))
+				}
+			}
+		}
+		return true
+	})
+	return names
 }
 
 // written returns what tells a key from others: its text, or the variable that holds it.

@@ -101,6 +101,9 @@ func (w writeFlow) helper(f *syntax.Function) syntax.Node {
 // writes reports whether a call changes data. Code that reads the reply of SET NX, SADD and the like usually returns
 // its error because nothing was written, so there only commands that always write count.
 func (w writeFlow) writes(call *syntax.Call, replyUnused bool) bool {
+	if spec := w.jsonCommand(call); spec != nil {
+		return spec.Flags&command.Write != 0 && replyUnused
+	}
 	name := path(call.Func)
 	if len(call.Args) == 0 || name != "redis.call" && (name != "redis.pcall" || !replyUnused) {
 		return false

@@ -36,20 +36,28 @@ func Names() map[string]Name { return described() }
 
 var described = sync.OnceValue(func() map[string]Name {
 	names := map[string]Name{}
-	for _, file := range []string{"redis.lua", "evald.lua", "libraries.lua"} {
+	for _, file := range []string{"redis.lua", "evald.lua", "json.lua", "libraries.lua"} {
 		source := text(file)
 		tree := syntax.ParseValid(source)
 		from := 0
 		for _, s := range tree.Main.Body {
 			a := s.(*syntax.Assignment)
 			n := describe(source[from:a.Pos()], a.Values[0])
-			n.Redis = file != "evald.lua"
-			names[syntax.Path(a.Targets[0])] = n
+			n.Redis = file != "evald.lua" && file != "json.lua"
+			names[dotted(a.Targets[0])] = n
 			from = a.Pos()
 		}
 	}
 	return names
 })
+
+// dotted returns the name that a description assigns to, at any depth.
+func dotted(e syntax.Expr) string {
+	if index, ok := e.(*syntax.Index); ok {
+		return dotted(index.X) + "." + index.Key.(*syntax.String).Value
+	}
+	return syntax.Path(e)
+}
 
 func text(file string) string {
 	b, err := files.ReadFile("meta/" + file)

@@ -14,9 +14,13 @@ import (
 // keys are few, so that clients meet.
 const keys = 4
 
+// document is the key that holds a JSON document. Its member v is the value. A set makes it large, and a merge, which
+// stands in for append, changes it in place.
+const document = keys - 1
+
 // A step is one thing that a program does.
 type step struct {
-	op    string // get, set, append, del, count (all keys), spin (take long), fail, or kill a running script
+	op    string // get, set, append, merge, del, count (all keys), spin (take long), fail, or kill a running script
 	key   int
 	value string
 }
@@ -37,6 +41,9 @@ for i = 1, #ARGV, 3 do
     local n = tonumber(value)
     if n % 2 == 0 then while n > 0 do n = n - 1 end
     else ('a'):rep(n ^ 0.5):find('.-.-b') end -- as many steps in one library call
+  elseif op == 'get' and key == 'n' then out[#out + 1] = redis.json.get(key, '$.v') or '-'
+  elseif op == 'set' and key == 'n' then out[#out + 1] = redis.json.set(key, '$', {v = value, pad = ('x'):rep(5000)}) and 'OK'
+  elseif op == 'merge' then out[#out + 1] = redis.json.merge(key, '$', {v = value}) and 'OK'
   elseif op == 'get' then out[#out + 1] = redis.call('GET', key) or '-'
   elseif op == 'set' then out[#out + 1] = redis.call('SET', key, value).ok
   elseif op == 'append' then out[#out + 1] = redis.call('APPEND', key, value)
@@ -64,7 +71,11 @@ func randomProgram(r *rand.Rand, name string) program {
 	}
 	for i := range n {
 		op := []string{"get", "get", "set", "set", "append", "del", "count"}[r.IntN(7)]
-		p.steps = append(p.steps, step{op, r.IntN(keys), name + string(rune('a'+i))})
+		key := r.IntN(keys)
+		if key == document && op == "append" {
+			op = "merge"
+		}
+		p.steps = append(p.steps, step{op, key, name + string(rune('a'+i))})
 		if (p.how == "script" || p.how == "function") && r.IntN(3) == 0 {
 			p.steps = append(p.steps, step{op: "spin", value: strconv.Itoa(r.IntN(longSpin))})
 		}
@@ -103,7 +114,7 @@ func (p program) explains(out string, s state) (bool, state) {
 			if reply = *v; *v == "" {
 				reply = "-"
 			}
-		case "set":
+		case "set", "merge":
 			*v, reply = st.value, "OK"
 		case "append":
 			*v += st.value

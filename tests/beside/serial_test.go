@@ -283,7 +283,15 @@ func (p program) requests() [][]string {
 func name(key int) string { return string(rune('k' + key)) }
 
 func (s step) command() []string {
+	switch {
+	case s.key == document && s.op == "get":
+		return []string{"JSON.RESP", name(s.key), ".v"}
+	case s.key == document && s.op == "set": // enough elements for the command to be preempted
+		return []string{"JSON.SET", name(s.key), "$", `{"v":"` + s.value + `","pad":[` + strings.Repeat(`"0123456789abcd",`, 300) + "0]}"}
+	}
 	switch s.op {
+	case "merge":
+		return []string{"JSON.MERGE", name(s.key), "$", `{"v":"` + s.value + `"}`}
 	case "set", "append":
 		return []string{strings.ToUpper(s.op), name(s.key), s.value}
 	case "count":

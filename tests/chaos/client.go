@@ -105,7 +105,7 @@ func (c *client) next(phase int) operation {
 	case k == register && c.rng.IntN(2) == 0:
 		op.name, op.expect = "cas", c.seen[op.key]
 	default:
-		op.name = []string{"set", "incr", "push", "", "move"}[k]
+		op.name = []string{"set", "incr", "push", "", "move", "push"}[k]
 	}
 	return op
 }
@@ -202,6 +202,11 @@ const (
 	casScript  = "if (redis.call('GET', KEYS[1]) or '') ~= ARGV[1] then return 0 end redis.call('SET', KEYS[1], ARGV[2]) return 1"
 	moveScript = "redis.call('SET', KEYS[1], ARGV[1]) redis.call('SET', KEYS[2], ARGV[1]) return redis.status_reply('OK')"
 	bothScript = "return (redis.call('GET', KEYS[1]) or '') .. ' ' .. (redis.call('GET', KEYS[2]) or '')"
+
+	appendScript = `local padding = {}
+for i = 1, 50 do padding[i] = ('x'):rep(100) end
+redis.json.set(KEYS[1], '$', padding, 'NX')
+return redis.json.arrappend(KEYS[1], '$', ARGV[1]) - 50`
 )
 
 // command returns what is sent for the operation.
@@ -214,6 +219,9 @@ func (op operation) command() []string {
 	case "incr":
 		return []string{"INCR", op.key}
 	case "push":
+		if op.kind == document {
+			return []string{"EVAL", appendScript, "1", op.key, op.value}
+		}
 		return []string{"RPUSH", op.key, op.value}
 	case "move":
 		return []string{"EVAL", moveScript, "2", op.key + "a", op.key + "b", op.value}
@@ -225,6 +233,8 @@ func (op operation) command() []string {
 	switch op.kind {
 	case list:
 		return []string{"LRANGE", op.key, "0", "-1"}
+	case document:
+		return []string{"JSON.RESP", op.key, "$[50:]"}
 	case pair:
 		return []string{"EVAL_RO", bothScript, "2", op.key + "a", op.key + "b"}
 	}

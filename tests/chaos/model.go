@@ -8,7 +8,7 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// The clients work on objects of five kinds. Each object has a key, or a few keys with one hash tag, and its history must be linearizable.
+// The clients work on objects of six kinds. Each object has a key, or a few keys with one hash tag, and its history must be linearizable.
 type kind int
 
 const (
@@ -17,6 +17,7 @@ const (
 	list                 // RPUSH, LRANGE
 	lock                 // the library's lock with a fence: acquire, release
 	pair                 // two keys that a script changes together, and another reads together
+	document             // a list at the end of a large JSON array
 	kinds
 )
 

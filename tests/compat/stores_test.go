@@ -136,7 +136,7 @@ func keyspaceReads(c conn) []string {
 	for _, key := range c.do("KEYS *").Elems {
 		read := map[string]string{
 			"string": "GET %s", "hash": "FCALL sorted_hash 1 %s", "list": "LRANGE %s 0 -1", "set": "SORT %s ALPHA",
-			"zset": "ZRANGE %s 0 -1 WITHSCORES", "stream": "XRANGE %s - +",
+			"zset": "ZRANGE %s 0 -1 WITHSCORES", "stream": "XRANGE %s - +", "ReJSON-RL": "JSON.GET %s",
 		}[c.do("TYPE "+key.Text).Text]
 		reads = append(reads, fmt.Sprintf(read, key.Text), "PEXPIRETIME "+key.Text)
 	}

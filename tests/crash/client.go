@@ -67,7 +67,9 @@ func (c *client) next() *op {
 	n := strconv.Itoa(c.n)
 	one := func(apply func(m *model), args ...string) *op { return &op{[][]string{args}, apply} }
 	key, field := fmt.Sprintf("k%d", c.rng.IntN(30)), fmt.Sprintf("f%d", c.rng.IntN(300))
-	switch c.rng.IntN(24) {
+	switch c.rng.IntN(27) {
+	case 24, 25, 26:
+		return c.document(n)
 	case 21, 22, 23:
 		return c.long(n)
 	case 15:
@@ -387,6 +389,8 @@ func read(conn *respclient.Client, db int) (*model, error) {
 			switch t := do("TYPE", key).String(); t {
 			case "string":
 				m.strings[key] = do("GET", key).String()
+			case "ReJSON-RL":
+				m.strings[key] = do("JSON.GET", key).String()
 			case "hash":
 				pairs(do("HGETALL", key), func(f, v string) {
 					m.hset(key, f, v)

@@ -407,6 +407,9 @@ func (w *world) era(m *maker, rounds int) bool {
 		for range m.rng.IntN(3) {
 			list = append(list, m.c.Next())
 		}
+		if m.rng.IntN(8) == 0 {
+			list = append(list, m.document())
+		}
 		if m.rng.IntN(8) == 0 { // a string that is stored in pages
 			list = append(list, []string{m.pick("SET", "APPEND"), m.c.Key(), strings.Repeat("long", 1100)})
 		}

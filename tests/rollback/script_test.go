@@ -121,7 +121,9 @@ func (m *maker) fcall(n int, failure string) []string {
 func (m *maker) lua(n int) string {
 	var b strings.Builder
 	for range n {
-		switch m.rng.IntN(16) {
+		switch m.rng.IntN(18) {
+		case 16, 17:
+			fmt.Fprintf(&b, "redis.pcall([=[%s]=]) ", strings.Join(m.document(), "]=], [=["))
 		case 6:
 			fmt.Fprintf(&b, "redis.pcall('setrange', '%s', %d, 'paged') ", m.c.Key(), 4000+m.rng.IntN(2000))
 		case 7:

@@ -20,6 +20,13 @@ local add = {
   set = function(i) call('SADD', 'set', i) end,
   z = function(i) call('ZADD', 'z', i, i) end,
   hll = function(i) call('PFADD', 'hll', i) call('PFDEBUG', 'TODENSE', 'hll') end,
+  j = function(i)
+    if i == 1 then call('JSON.SET', 'j', '$', '{"a":[],"o":{},"s":"","n":2,"b":true}') end
+    local text = '"' .. string.rep('x', 100) .. i .. '"'
+    call('JSON.ARRAPPEND', 'j', '$.a', text)
+    call('JSON.STRAPPEND', 'j', '$.s', text)
+    for k = 1, 3 do call('JSON.SET', 'j', '$.o.k' .. k .. i, text) end
+  end,
   x = function(i)
     call('XADD', 'x', i, 'f', i)
     if i == 2 then
@@ -55,6 +62,10 @@ ZADD z 0 new; ZINCRBY z 5 1; ZREM z 1; ZPOPMIN z; ZPOPMAX z; BZPOPMIN z 1; BZPOP
 BZMPOP 1 1 z MIN; ZREMRANGEBYRANK z 0 1; ZREMRANGEBYSCORE z 1 2; ZREMRANGEBYLEX z - [1; ZRANGESTORE new z 0 1
 ZINTERSTORE new 2 z few; ZDIFFSTORE z 1 few; GEOADD z 13 38 new; GEORADIUSBYMEMBER z 1 1 km COUNT 1 STORE new
 GEORADIUS z -180 -85 99 km COUNT 1 STORE new; GEOSEARCHSTORE new z FROMMEMBER 1 BYRADIUS 1 km COUNT 1
+JSON.SET j $.a[30] 1; JSON.MSET j $.n 1; JSON.MERGE j $.o {"k11":1}; JSON.DEL j $.o.k11; JSON.FORGET j $.a[0]
+JSON.CLEAR j $.n; JSON.TOGGLE j $.b; JSON.NUMINCRBY j $.n 1; JSON.NUMMULTBY j $.n 2; JSON.NUMPOWBY j $.n 2
+JSON.STRAPPEND j $.s "v"; JSON.ARRAPPEND j $.a 1; JSON.ARRINSERT j $.a 0 1; JSON.ARRPOP j $.a; JSON.ARRTRIM j $.a 1 -1
+JSON.SET j $ 1; JSON.DEL j; EXPIRE j 99; RENAME j new
 XADD x * f v; XDEL x 5; XTRIM x MINID 3; XSETID x 99999; XACK x g 1; XCLAIM x g d 0 1; XAUTOCLAIM x g d 0 0
 XREADGROUP GROUP g c COUNT 1 STREAMS x >; XGROUP CREATE x new 0; XGROUP CREATECONSUMER x g d
 XGROUP DELCONSUMER x g c; XGROUP DESTROY x g; XGROUP SETID x g 5`
