@@ -37,6 +37,7 @@ func TestNamesAreDescribed(t *testing.T) {
 	}
 	compareNames(t, "evald", strings.Fields(w.do("EVAL", fields, "0")), func(types.Name) bool { return true })
 	text, _ := liveredis.Start(t).Do("EVAL", fields, "0").(string)
+	text += " cjson.decode_array_with_array_mt" // since Redis 8
 	compareNames(t, "redis-server", strings.Fields(text), func(n types.Name) bool { return n.Redis })
 }
 

@@ -89,13 +89,13 @@ func parseManifest(text string) ([]string, error) {
 			continue
 		}
 		words, err := reply.Words(line)
-		fields := map[string]string{}
+		fields, count := map[string]string{}, len(words)
 		for ; len(words) > 1; words = words[2:] {
 			fields[strings.ToLower(words[0])] = words[1]
 		}
 		name := fields["file"]
 		seq, _ := strconv.Atoi(fields["seq"])
-		valid := err == nil && len(words) == 0 && filepath.IsLocal(name) && !slices.Contains(names, name)
+		valid := err == nil && count == 2*len(fields) && filepath.IsLocal(name) && !slices.Contains(names, name)
 		switch kind := fields["type"]; {
 		case valid && kind == "h": // replaced by a rewrite
 		case valid && kind == "b" && !hasBase:

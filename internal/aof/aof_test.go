@@ -74,7 +74,8 @@ func TestManifest(t *testing.T) {
 	if names, err := parseManifest(manifest); !slices.Equal(names, []string{"base", "a b"}) {
 		t.Error(names, err)
 	}
-	for _, line := range []string{"file ../x seq 3 type i", "file x seq 1 type i", "file x seq 3 type b", "file x seq"} {
+	for _, line := range []string{"file ../x seq 3 type i", "file x seq 1 type i", "file x seq 3 type b", "file x seq",
+		"file x seq 3 type i\rfile y seq 4 type i"} {
 		if _, err := parseManifest(manifest + line); err == nil {
 			t.Errorf("%q is accepted", line)
 		}

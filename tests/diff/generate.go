@@ -23,7 +23,7 @@ type generator struct {
 }
 
 func newGenerator(seed uint64) *generator {
-	g := &generator{values: newValues(rand.New(rand.NewPCG(seed, 11))), serial: 1000}
+	g := &generator{values: newValues(rand.New(rand.NewPCG(seed, 11))), serial: 1000, peer: redistest.Redis70}
 	for _, s := range command.NewTable(command.Families()...).All() {
 		if s.Do == nil || leftOut(s) {
 			continue
