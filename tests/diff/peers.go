@@ -29,7 +29,7 @@ func fitPeer(peer redistest.Peer, args []string) bool {
 		return false
 	case peer.Valkey && (has("ENTRIESREAD") || has("GETEX") && len(args) > 3 || strings.Contains(line, " LIMIT -")):
 		return false // it does not cap the count, checks the time before the key, and takes some negative offsets
-	case peer.Valkey && slices.Contains(args, " 1"): // no float for it
+	case peer.Valkey && (slices.Contains(args, " 1") || has("LREM") && has("-9223372036854775808")): // it refuses both
 		return false
 	case peer.Valkey: // it refuses hexadecimal floats and unknown types, and takes a BITCOUNT without an end
 		return !strings.Contains(line, "0X") && !(has("SCAN") && has("TYPE")) && !(has("BITCOUNT") && len(args) == 3)
