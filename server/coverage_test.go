@@ -47,6 +47,7 @@ func TestSessionsCoverEveryCommand(t *testing.T) {
 		_, other := elsewhere[name]
 		switch {
 		case spec.Do == nil:
+		case spec.Module == "ReJSON": // internal/jsondoc has a check like this
 		case !called[name] && !other:
 			t.Errorf("no session calls %s", name)
 		case called[name] && other:

@@ -352,6 +352,6 @@ func (c *call) memory() error {
 func (c *call) help() error {
 	c.Reply.Array(2)
 	c.Reply.BulkString("MEMORY <key> [path] - the encoded size of the values in bytes")
-	c.Reply.BulkString("HELP                - this list")
+	c.Reply.BulkString("HELP - this list")
 	return nil
 }

@@ -50,6 +50,12 @@ func TestReplies(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	for _, spec := range newWorld(t).Table().All() {
+		name := strings.ToUpper(strings.ReplaceAll(spec.FullName(), "|", " "))
+		if spec.Module == ModuleName && !bytes.Contains(text, []byte("\n"+name+" ")) {
+			t.Errorf("no case calls %s", name)
+		}
+	}
 	separator := regexp.MustCompile(`\r\n(\$\d+\r\n)?`)
 	for proto, trial := range map[int]inprocess.Trial{2: inprocess.Panic, 3: inprocess.Savepoint} {
 		w := newWorld(t)
@@ -157,6 +163,7 @@ func hotCommands(t testing.TB) map[string]func() {
 	for name, line := range map[string]string{
 		"set": "JSON.SET|small|$|" + small, "get": "JSON.GET|small|$", "get-path": "JSON.GET|small|$.items[5].name",
 		"set-path": "JSON.SET|small|$.items[5].id|7", "update": "JSON.NUMINCRBY|large|$.items[5000].stock.shop|1",
+		"append": "JSON.ARRAPPEND|large|$.items|1234",
 	} {
 		args := bytes.Split([]byte(line), []byte("|"))
 		calls[name] = func() {

@@ -160,8 +160,12 @@ func (e *editor) splice(v Value, pos, n int, entries []byte) Value {
 	}
 	r := v.ref()
 	entries = e.fitEntries(kind, entries)
-	if n == 1 && len(entries) > 0 && skip(entries, 0, kind.width()) == len(entries) && e.overwrite(r, pos, entries) {
+	switch single := len(entries) > 0 && skip(entries, 0, kind.width()) == len(entries); {
+	case single && n == 1 && e.overwrite(r, pos, entries):
 		return v
+	case single && pos == r.count && e.appendInPlace(r.root, entries):
+		r.count++
+		return e.indexed(r)
 	}
 	links := e.spliceNode(e.alloc(2*linkSize), r.root, kind, pos, n, entries)
 	if len(links) == 0 {
@@ -185,6 +189,24 @@ func (e *editor) overwrite(r ref, pos int, entry []byte) bool {
 	}
 	e.m.Write(id, from, entry)
 	return true
+}
+
+// appendInPlace adds an entry at the end below a node, if it fits into the last leaf.
+func (e *editor) appendInPlace(id uint32, entry []byte) bool {
+	node := e.m.Buffer(id)
+	if node[0] == 0 {
+		fits := len(node)+len(entry) <= 1+maxLeaf
+		if fits {
+			e.extend(id, entry)
+		}
+		return fits
+	}
+	child, count := linkAt(node, len(node)-linkSize)
+	fits := e.appendInPlace(child, entry)
+	if fits {
+		e.putU32(id, len(node)-4, uint32(count+1))
+	}
+	return fits
 }
 
 func (e *editor) drop(ids []uint32) {

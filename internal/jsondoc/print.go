@@ -5,6 +5,8 @@ package jsondoc
 import (
 	"math"
 	"slices"
+
+	"github.com/evald/evald/engine"
 )
 
 // printer writes JSON text. It stops early, with incomplete text, once it is full.
@@ -54,6 +56,10 @@ func (p *printer) container(v Value) {
 	if c.object {
 		brackets = "{}"
 	}
+	if v.tag != tagRef && len(v.b) <= maxRoot && len(p.indent)+len(p.newline)+len(p.space) == 0 {
+		p.compact(v.m, v.tag, v.b)
+		return
+	}
 	p.open(brackets[0])
 	for !p.full() && c.next() {
 		p.separate(c.pos)
@@ -64,6 +70,37 @@ func (p *printer) container(v Value) {
 		p.yield(len(c.value.b))
 	}
 	p.close(brackets[1], c.pos)
+}
+
+// compact prints a small container without white space, faster than with a cursor (BenchmarkCommands/get).
+func (p *printer) compact(m *engine.ModuleValue, t tag, b []byte) {
+	brackets, separator, other := "[]", byte(','), byte(',')
+	if t == tagObject {
+		brackets, separator = "{}", ':'
+	}
+	out := append(p.out, brackets[0])
+	for at := 0; at < len(b); separator, other = other, separator {
+		from, to := header(b, at)
+		switch t := tag(b[at] & 7); t {
+		case tagPlain:
+			out = append(append(append(out, '"'), b[from:to]...), '"', separator)
+		case tagLiteral, tagInteger, tagFloat:
+			out = append(append(out, b[from:to]...), separator)
+		case tagArray, tagObject:
+			p.out = out
+			p.compact(m, t, b[from:to])
+			out = append(p.out, separator)
+		default:
+			p.out = out
+			p.value(Value{m, b[from:to], t})
+			out = append(p.out, separator)
+		}
+		at = to
+	}
+	if len(b) > 0 {
+		out = out[:len(out)-1]
+	}
+	p.out = append(out, brackets[1])
 }
 
 func (p *printer) open(bracket byte) {
