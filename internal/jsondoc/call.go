@@ -78,12 +78,13 @@ func (c *call) begin(x *command.Ctx) {
 	c.text = printer{pacer: pacer{ks: x.KS}, out: c.text.out[:0], limit: x.Env.MaxBulk}
 }
 
-// end drops the references to the keyspace, and returns the approximate size of the buffers.
+// end drops the references to the keyspace and the client, and returns the approximate size of the buffers.
 func (c *call) end() int {
 	clear(c.finder.matches)
-	c.doc, c.finder.root = engine.ModuleValue{}, Value{}
+	clear(c.path.steps)
+	c.doc, c.finder.root, c.direct, c.key, c.path.text = engine.ModuleValue{}, Value{}, nil, nil, nil
 	return max(cap(c.items), cap(c.parser.out)) + cap(c.text.out) + cap(c.editor.node) + 4*cap(c.editor.ids) +
-		64*(cap(c.finder.matches)+len(c.path.text))
+		64*(cap(c.finder.matches)+cap(c.path.steps))
 }
 
 // compile parses the path in argument i, which defaults to the root.

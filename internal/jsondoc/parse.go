@@ -44,6 +44,8 @@ func (p *parser) parse(dst, text []byte) ([]byte, error) {
 	p.tokens.Reset(&p.input, jsontext.AllowDuplicateNames(true))
 	err := p.value(p.tokens.PeekKind(), 0)
 	at := int(p.tokens.InputOffset())
+	p.input = bytes.Buffer{} // do not keep the client's buffer alive
+	p.tokens.Reset(&p.input)
 	if err == nil {
 		tail := bytes.TrimLeft(text[at:], " \t\r\n")
 		if len(tail) == 0 {

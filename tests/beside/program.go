@@ -14,9 +14,9 @@ import (
 // keys are few, so that clients meet.
 const keys = 4
 
-// document is the key that holds a JSON document. Its member v is the value. A set makes it large, and a merge, which
+// documentKey is the key that holds a JSON document. Its member v is the value. A set makes it large, and a merge, which
 // stands in for append, changes it in place.
-const document = keys - 1
+const documentKey = keys - 1
 
 // A step is one thing that a program does.
 type step struct {
@@ -72,7 +72,7 @@ func randomProgram(r *rand.Rand, name string) program {
 	for i := range n {
 		op := []string{"get", "get", "set", "set", "append", "del", "count"}[r.IntN(7)]
 		key := r.IntN(keys)
-		if key == document && op == "append" {
+		if key == documentKey && op == "append" {
 			op = "merge"
 		}
 		p.steps = append(p.steps, step{op, key, name + string(rune('a'+i))})

@@ -284,9 +284,9 @@ func name(key int) string { return string(rune('k' + key)) }
 
 func (s step) command() []string {
 	switch {
-	case s.key == document && s.op == "get":
+	case s.key == documentKey && s.op == "get":
 		return []string{"JSON.RESP", name(s.key), ".v"}
-	case s.key == document && s.op == "set": // enough elements for the command to be preempted
+	case s.key == documentKey && s.op == "set": // enough elements for the command to be preempted
 		return []string{"JSON.SET", name(s.key), "$", `{"v":"` + s.value + `","pad":[` + strings.Repeat(`"0123456789abcd",`, 300) + "0]}"}
 	}
 	switch s.op {

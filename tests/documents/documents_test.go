@@ -114,6 +114,18 @@ func testChecks(c conn) {
 	c.want("OK", "CONFIG", "SET", "proto-max-bulk-len", "1mb", "max-unit-bytes", "1mb")
 	c.want("-proto-max-bulk-len", "JSON.GET", "k", "INDENT", strings.Repeat(" ", 99))
 	c.want("-max-unit-bytes", "JSON.SET", "k", "$[*]", sample)
+	events := dial(c.t, "127.0.0.1:"+regexp.MustCompile(`tcp_port:(\d+)`).FindStringSubmatch(c.do("INFO"))[1])
+	events.do("SUBSCRIBE", "__keyspace@0__:e")
+	c.want("OK", "CONFIG", "SET", "notify-keyspace-events", "Kd")
+	for _, line := range []string{"SET e $ [1]", "DEL e $.none", "MSET e $ 1 e $ {", "ARRPOP e", "FORGET e"} {
+		c.do(strings.Fields("JSON." + line)...)
+	}
+	c.do("PUBLISH", "__keyspace@0__:e", "end")
+	for _, want := range []string{"json.set", "json.arrpop", "json.del", "end"} {
+		if v, err := events.Receive(); err != nil || v.Array()[2].String() != want {
+			c.t.Fatalf("event %v, %v; want %s", v, err, want)
+		}
+	}
 	c.want("OK", "ACL", "SETUSER", "default", "-@all", "+eval", "+@json", "-json.merge", "resetkeys", "%R~k", "~mine")
 	c.lua("1", "return json.set('mine', '$', json.get('k', '[-1]'))")
 	for _, source := range []string{"json.get('other')", "json.set('k', '$', 1)", "json.merge('mine', '$', 1)"} {

@@ -66,6 +66,7 @@ JSON.SET j $.a[30] 1; JSON.MSET j $.n 1; JSON.MERGE j $.o {"k11":1}; JSON.DEL j 
 JSON.CLEAR j $.n; JSON.TOGGLE j $.b; JSON.NUMINCRBY j $.n 1; JSON.NUMMULTBY j $.n 2; JSON.NUMPOWBY j $.n 2
 JSON.STRAPPEND j $.s "v"; JSON.ARRAPPEND j $.a 1; JSON.ARRINSERT j $.a 0 1; JSON.ARRPOP j $.a; JSON.ARRTRIM j $.a 1 -1
 JSON.SET j $ 1; JSON.DEL j; EXPIRE j 99; RENAME j new
+MSETEX 1 s v EX 99; XACKDEL x g IDS 1 1; XDELEX x IDS 1 5; XNACK x g FAIL IDS 1 1
 XADD x * f v; XDEL x 5; XTRIM x MINID 3; XSETID x 99999; XACK x g 1; XCLAIM x g d 0 1; XAUTOCLAIM x g d 0 0
 XREADGROUP GROUP g c COUNT 1 STREAMS x >; XGROUP CREATE x new 0; XGROUP CREATECONSUMER x g d
 XGROUP DELCONSUMER x g c; XGROUP DESTROY x g; XGROUP SETID x g 5`
@@ -74,7 +75,7 @@ XGROUP DELCONSUMER x g c; XGROUP DESTROY x g; XGROUP SETID x g 5`
 var noSmallChange = map[string]string{
 	"store a whole value": "bitop copy restore restore-asking sunionstore zunionstore setnx msetnx pfdebug",
 	"send a whole value":  "migrate delifeq",
-	"work on a number":    "incr incrby incrbyfloat decr decrby gcra cl.throttle",
+	"work on a number":    "incr incrby incrbyfloat decr decrby increx gcra cl.throttle",
 	"change no key":       "function|delete function|flush function|load function|restore function|rollback script|explain",
 }
 

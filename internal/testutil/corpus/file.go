@@ -16,7 +16,8 @@
 // client receives later, and what a subscriber receives.
 //
 // Words with @ in front of a command say how its reply is compared: @sorted (elements in any order), @pairs
-// (pairs in any order), @loose (only the type), @approx=50 (integers may differ by 50), @help (without the lines
+// (pairs in any order), @loose (only the type), @approx=50 (integers may differ by 50),
+// @core (ACL CAT or MODULE LIST without what bundled modules add), @help (without the lines
 // about extensions of evald). @later means that no reply comes now: the next line runs as soon as the server has
 // begun the command.
 //
@@ -67,6 +68,7 @@ type Line struct {
 	Await, Later  bool
 	Sorted, Pairs bool
 	Loose, Help   bool
+	Core          bool
 	Approx        int
 	Args          []string
 }
@@ -168,6 +170,8 @@ func (b *Block) add(text string) error {
 			l.Pairs = true
 		case "@loose":
 			l.Loose = true
+		case "@core":
+			l.Core = true
 		case "@help":
 			l.Help = true
 		case "@later":

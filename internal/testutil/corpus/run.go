@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine/double"
 	"github.com/evald/evald/internal/reply"
 )
@@ -130,6 +131,8 @@ func (l *Line) text(v reply.Value) string {
 		return "(loose " + map[byte]string{'*': "array", '%': "map", '~': "set", '$': "string", ':': "integer", '+': "status", ',': "double"}[v.Kind] + ")"
 	case l.Approx > 0:
 		return fmt.Sprintf("%s +-%d", v, l.Approx)
+	case l.Core:
+		v.Elems = slices.DeleteFunc(slices.Clone(v.Elems), func(e reply.Value) bool { return command.Category(e.Text) == 0 })
 	case l.Help:
 		v = withoutExtensions(v)
 	case l.Sorted:
