@@ -111,6 +111,9 @@ func fieldTime(c *Ctx, i int, seconds, relative bool) (int64, error) {
 	if n < 0 {
 		return 0, errExpireNegative
 	}
+	if c.KS.Replaying && !relative && !seconds { // Valkey allows later times; its RDB files are clamped too
+		return min(n, maxFieldExpire), nil
+	}
 	base := int64(0)
 	if relative {
 		base = c.KS.Now()

@@ -56,7 +56,8 @@ type replicator struct {
 func (r *replicator) step() {
 	r.up.obeyConfiguration()
 	r.stepTakeover()
-	r.up.step(r.member.leads && r.ks.Linked() && r.takeover.from == nil && !r.failover.committing())
+	leads := r.member.leads && r.member.handover == nil // a transfer of leadership waits for the writes to end
+	r.up.step(leads && r.ks.Linked() && r.takeover.from == nil && !r.failover.committing())
 	r.stepFailover()
 	if !r.member.leads { // the leader's rows may have changed the link
 		r.up.showRole()

@@ -161,7 +161,8 @@ func (r *replicator) stepFailover() {
 	case !f.demoted:
 		r.awaitReplica(f)
 	case f.session == nil:
-		if r.gate.durable >= f.turn { // or a restart would make this server a second primary
+		// The demotion must be on disk whatever appendfsync says, or a restart would make this server a second primary.
+		if store := *r.down.store; r.gate.durable >= f.turn && (store == nil || store.Sync() == nil) {
 			r.up.connect(true)
 			f.session, f.deadline = r.up.session, r.clock.Uptime+failoverTimeout
 		}

@@ -83,6 +83,9 @@ func (r *replayer) call(args [][]byte, full bool) error {
 	x.KS, x.Env, x.DB, x.Client, x.Reply = r.ks, r.env, c.db, c, &c.out
 	x.Spec, x.Args, x.Mode = spec, args, command.InMulti
 	err := command.Call(x)
+	if spec.Group == command.GroupScripting { // libraries can add and remove commands
+		clear(r.specs)
+	}
 	if out := c.out.Buf; err == nil && len(out) > 0 && out[0] == '-' {
 		err = errors.New(strings.TrimSpace(string(out[1:])))
 	}

@@ -47,7 +47,7 @@ func (d *downstream) stepSnapshot() {
 	id := noReplicationID
 	if !p.rdbOnly {
 		if d.backlog == nil {
-			d.start(0)
+			d.start(1) // a replica that is still loading acknowledges 0
 		}
 		d.encoder.Reselect()
 		id, p.sent = d.backlog.ID, d.backlog.End

@@ -120,12 +120,15 @@ func (s *Server) commitUnit() {
 	s.ks.Begin(true)
 }
 
+// complete reports whether the keyspace has all its data, so that a save may replace an older one.
+func (sv *saving) complete() bool { return !sv.env.Loading && sv.ks.Link().Stage != engine.LinkLoading }
+
 // saveRetry is how many seconds a save point waits after a save that has failed.
 const saveRetry = 5
 
 // schedule asks for a save if one of the save points is due: so many changes, and so many seconds since the last one.
 func (sv *saving) schedule() {
-	if sv.config.Save == "" || sv.store == nil || sv.done != nil || sv.asked {
+	if sv.config.Save == "" || sv.store == nil || sv.done != nil || sv.asked || !sv.complete() {
 		return
 	}
 	now, changes := sv.clock.Millis/1000, sv.ks.Stats().Dirty-sv.savedDirty

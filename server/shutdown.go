@@ -46,7 +46,7 @@ func (s *Server) shutdownCmd(x *command.Ctx) error {
 	if s.preempt.depth > 0 && !seen["nosave"] {
 		panic(engine.Conflict{}) // it waits for the script
 	}
-	if seen["save"] && s.opts.RDBFile && !s.env.Loading {
+	if seen["save"] && s.opts.RDBFile && s.saving.complete() {
 		if err := s.saveInCommand(); err != nil && !seen["force"] {
 			return command.Error("ERR Errors trying to SHUTDOWN. Check logs.")
 		}
@@ -65,4 +65,4 @@ func (s *Server) stopRequested() {
 }
 
 // savesAtExit reports whether a shutdown writes dbfilename. As in Redis it does so if there are save points.
-func (sv *saving) savesAtExit() bool { return sv.rdbFile && sv.config.Save != "" && !sv.env.Loading }
+func (sv *saving) savesAtExit() bool { return sv.rdbFile && sv.config.Save != "" && sv.complete() }

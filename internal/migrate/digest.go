@@ -13,6 +13,9 @@ import (
 	"github.com/evald/evald/engine/stream"
 )
 
+// latestFieldExpiry is in the year 4199. evald shortens the later times that Valkey allows.
+const latestFieldExpiry = 1<<46 - 1
+
 // digest hashes the content of a DUMP payload, whatever its encoding. It is empty for a key that is absent or has expired.
 func digest(codecs engine.ModuleCodecs, payload []byte, expireAt, now int64) (string, error) {
 	expired := func(at int64) bool { return at > 0 && at <= now }
@@ -51,7 +54,7 @@ func digest(codecs engine.ModuleCodecs, payload []byte, expireAt, now int64) (st
 		slices.SortFunc(live, func(a, b rdb.Field) int { return bytes.Compare(a.Name, b.Name) })
 		for _, f := range live {
 			h.add(f.Name)
-			h.add(f.Value, f.ExpireAt)
+			h.add(f.Value, min(f.ExpireAt, latestFieldExpiry))
 		}
 	case rdb.Stream:
 		h.stream(v.Stream)

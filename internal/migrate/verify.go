@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -147,6 +148,9 @@ func (v *verifier) differing(keys []string, read func([][]string) (from, to []re
 	var list []string
 	now := max(millis(from[2*len(keys)]), millis(to[2*len(keys)])) // what has expired on one side does not count
 	for i, key := range keys {
+		if from[2*i].Integer() == to[2*i].Integer() && bytes.Equal(withoutFooter(from[2*i+1]), withoutFooter(to[2*i+1])) {
+			continue
+		}
 		a, err := digest(v.Codecs, from[2*i+1].Bytes(), int64(from[2*i].Integer()), now)
 		b, failed := digest(v.Codecs, to[2*i+1].Bytes(), int64(to[2*i].Integer()), now)
 		if err := cmp.Or(err, failed); err != nil {
@@ -157,6 +161,12 @@ func (v *verifier) differing(keys []string, read func([][]string) (from, to []re
 		}
 	}
 	return list, nil
+}
+
+// withoutFooter drops the version and the checksum of a payload, which differ between servers.
+func withoutFooter(payload resp.Value) []byte {
+	b := payload.Bytes()
+	return b[:max(0, len(b)-10)]
 }
 
 func (v *verifier) libraries() error {

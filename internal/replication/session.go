@@ -243,7 +243,7 @@ func (s *Session) handshake(r *bufio.Reader) (at Position, full bool, err error)
 		if offset, err := strconv.ParseUint(words[2], 10, 62); err == nil {
 			return Position{ID: words[1], Offset: int64(offset)}, true, nil
 		}
-	case words[0] == "-NOPERM", strings.HasPrefix(line, "-ERR unknown command"):
+	case words[0] == "-NOPERM", strings.HasPrefix(line, "-ERR unknown command"), strings.Contains(line, "replid must match"):
 		s.asked.Store(false)
 	}
 	return at, false, fmt.Errorf("the primary refused PSYNC: %.200q", line)

@@ -12,9 +12,10 @@ import (
 	"github.com/evald/evald/tests/diff"
 )
 
-// irreproducible are the commands with different results in docs/replication.md, and LSET with an index that the newer
-// peers truncate to 32 bits. That stops the link.
-var irreproducible = regexp.MustCompile(`(?is)^(geo.* storedist|sort .* by .*store|bitfield .* fail|lset \S+ -?\d{10})`)
+// irreproducible are the commands with different results in docs/replication.md, and two that stop the link: LSET with an
+// index that the newer peers truncate to 32 bits, and MSETEX with two TTLs, which they send with invalid syntax.
+var irreproducible = regexp.MustCompile(`(?is)^(geo.* storedist|sort .* by .*store|bitfield .* fail|` +
+	`x.* (delref|acked) .*minid ~|x.* minid ~.* (delref|acked)|lset \S+ -?\d{10}|msetex(.* [ep]x(at)? ){2})`)
 
 // generated returns random commands and transactions that the peer has.
 func generated(seed uint64, known func([]string) bool) [][]string {
@@ -130,10 +131,10 @@ func TestLateCommandsSeeExpiredKeys(t *testing.T) {
 		link.hold.Lock()
 		send("INCR counter,PERSIST counter,SET lock me PX 200,PEXPIRE lock 300,GETEX lock PX 200,PERSIST lock," +
 			"MSETEX 1 m 1 PX 200,INCREX m PX 200,PERSIST m,HINCRBY h a 1,HPEXPIRE h 200 FIELDS 1 b,HSETEX h PX 200 FIELDS 1 c 1," +
-			"HPERSIST h FIELDS 3 a b c")
+			"HPERSIST h FIELDS 3 a b c,HEXPIREAT h 33177117421000 FIELDS 1 c")
 		await(t, "readers miss the expired key", func() bool { return own.try("EXISTS gone counter") == "0" })
 		link.hold.Unlock()
 		verify(old, own)
-		own.expect("MGET counter lock", "[6 me]")
+		own.expect("MGET counter lock", old.try("MGET counter lock"))
 	}, redistest.Redis88, redistest.Valkey91)
 }

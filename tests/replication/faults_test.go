@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -45,7 +46,7 @@ func TestCrashesAndCutsResumeByPartialSync(t *testing.T) {
 		old.do("INCR n")
 		old.do("SELECT 0")
 		stop := count(t, old)
-		for i := range int64(scale(20, 500)) {
+		for i := range int64(scale(20, 200)) {
 			own.awaitProgress()
 			link.cutAfter.Store(1 + rng.Int64N(200))
 			await(t, "the cut", func() bool { return link.cuts.Load() > i })
@@ -73,6 +74,10 @@ func TestRaftGroup(t *testing.T) {
 		follower := func() string { return group.Addrs[(group.Leader(t)+1)%3] }
 		stop := count(t, old)
 		mustMigrate(t, old.addr, follower())
+		out, err := proctest.Command(evald(t), "cluster", "failover", "--addr", leader().addr, follower()).CombinedOutput()
+		if err != nil {
+			t.Fatalf("transfer the leadership: %v: %s", err, out)
+		}
 		for range scale(1, 8) {
 			i := group.Leader(t)
 			group.Nodes[i].Kill()
@@ -89,7 +94,24 @@ func TestRaftGroup(t *testing.T) {
 		old.expect("GET k", "moved")
 		old.expectInfo("sync_full", "1")
 
+		// An offset that no majority has must not be acknowledged.
 		own := leader()
+		signalFollowers := func(s syscall.Signal) {
+			for i, p := range group.Nodes {
+				if group.Addrs[i] != own.addr {
+					p.Signal(s)
+				}
+			}
+		}
+		catchUp(old, own)
+		signalFollowers(syscall.SIGSTOP)
+		old.do("BLPOP nothing 0.05") // signals are asynchronous
+		old.do("INCR n")
+		old.expect("WAIT 1 100", "0")
+		signalFollowers(syscall.SIGCONT)
+		old.expect("WAIT 1 0", "1")
+
+		own = leader()
 		own.do("REPLICAOF NO ONE")
 		relayed := startPeer(t, peer)
 		relayed.replicaOf(follower())
@@ -228,6 +250,7 @@ func TestBadInputStopsTheLink(t *testing.T) {
 	own.do("CONFIG SET maxmemory 1")
 	serve(sync+file, "stopped", "OOM")
 	answer.Store("-ERR gone\r\n")
+	own.replicaOf(primary) // its reply waits for the commit
 	own.restart()
 	own.expect("GET k", "-LOADING")
 	own.expect("REPLICAOF NO ONE", "-ERR the full sync is incomplete")

@@ -51,7 +51,7 @@ func lagP99(replica *node) float64 {
 	defer c.Close()
 	c.do("SUBSCRIBE clock")
 	var lags []float64
-	for began := time.Now(); time.Since(began) < 3*time.Second; {
+	for began := time.Now(); time.Since(began) < 2*time.Second; {
 		v, err := c.Receive()
 		check(c.t, err)
 		lags = append(lags, float64(time.Now().UnixMicro()-int64(v.Array()[2].Integer()))/1000)

@@ -78,7 +78,11 @@ func TestSnapshotLoadsInThePeer(t *testing.T) {
 
 func TestBetweenEvaldServers(t *testing.T) {
 	t.Parallel()
-	a, b := startEvald(t), startEvald(t, "--set", "replicaof=no one", "--set", "rename-command=SYNC")
+	file := filepath.Join(t.TempDir(), "redis.conf")
+	check(t, os.WriteFile(file, []byte("replicaof no one\nrename-command SYNC \"\"\nuser r on nopass +psync +replconf\n"), 0o600))
+	a, b := startEvald(t), startEvald(t, "--config", file)
+	a.do(`JSON.SET doc $ {"list":[1]}`)
+	connect(t, b.addr).do("MONITOR")
 	a.do("FUNCTION LOAD", library("extended", "local _ = redis.require"))
 	blocked := connect(t, b.addr)
 	blocked.Send("BLPOP", "q", "0")
@@ -91,7 +95,12 @@ func TestBetweenEvaldServers(t *testing.T) {
 	}
 	b.expect("CONFIG GET replicaof", "[replicaof "+hostPort(a.addr)+"]")
 	a.do("FUNCTION LOAD", library("later", "local _ = redis.require"))
+	a.do("JSON.ARRAPPEND doc $.list 2")
 	mustMigrate(t, a.addr, b.addr, "--cutover")
+	b.expect("JSON.GET doc", `{"list":[1,2]}`)
 	b.expect("INCRBY a 0", stop())
 	b.expectInfo("sync_full", "0")
+	b.restart() // from the rewritten file
+	b.expect("SET k v", "OK")
+	verify(b, a)
 }
