@@ -299,6 +299,9 @@ func (p Parser) commandRule(sel *Selector, rule string) error {
 		return errFirstArg
 	case arg == "" || strings.ContainsAny(arg, Space):
 		return errSyntax
+	case len(spec.Sub) > 0 && p.AllowMissing && spec.Module != "":
+		sel.addRule(rule) // it may be meant for a library's command that hides this one
+		return nil
 	case len(spec.Sub) > 0:
 		return errCommand
 	}

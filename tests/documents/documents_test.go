@@ -141,11 +141,16 @@ func testOwnCommand(t *testing.T, bin string) {
 	dir := t.TempDir()
 	c, p := serve(t, bin, "--dir", dir)
 	c.want("mine", "FUNCTION", "LOAD",
-		"#!lua name=mine\nredis.register_command{name='json.get', callback=function() return 'own' end}")
+		"#!lua name=mine\nredis.register_command{name='json.get', callback=function() return 'own' end}\n"+
+			"redis.register_command{name='json.debug', callback=function() end}")
+	c.want("OK", "ACL", "SETUSER", "app", "+json.get", "+json.debug|mine")
 	c.want("OK", "JSON.SET", "k", "$", sample)
 	p.Kill()
 	c, _ = serve(t, bin, "--dir", dir)
 	c.want("own", "JSON.GET")
+	c.want("OK", "ACL", "DRYRUN", "app", "JSON.GET")
+	c.want("OK", "ACL", "DRYRUN", "app", "JSON.DEBUG", "mine")
+	c.want("-no permissions", "ACL", "DRYRUN", "app", "JSON.DEBUG", "other")
 	c.lua("own", "return redis.call('JSON.GET', 'k')")
 	c.lua("-replaced by a library", "return json.get('k')")
 	c.want("OK", "FUNCTION", "DELETE", "mine")
