@@ -193,6 +193,7 @@ func (r *replicator) replicaof(x *command.Ctx) error {
 		return command.Error("ERR there is no incomplete full sync to discard")
 	case addr == "" && r.loading() && !discard:
 		return command.Error("ERR the full sync is incomplete: wait for it, or delete all keys with REPLICAOF DISCARD SYNC")
+	case addr == "" && link.Primary == "": // it never was a replica
 	case addr == "" && !r.ks.Linked():
 		r.ks.SetLink(link) // the reply waits for another client's promotion to commit
 	case r.ks.Linked() && addr == link.Primary && !r.up.stopped:
