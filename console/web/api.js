@@ -1,4 +1,5 @@
 // The page's connection with the server: it logs in, and runs commands as the user.
+// @ts-nocheck: not annotated, but imported by files that are.
 
 export const session = {user: '', token: '', readOnly: false, open: false};
 

@@ -46,8 +46,9 @@ async function ask(view, commands) {
 async function showPath(view, path, body) {
   const {db, key} = view;
   if (!/^\$($|[.[])/.test(path)) throw new Error('Enter a JSONPath, such as $.items[0].');
+  /** @type {(string|number)[][]} */
   const [types, sizes] = await ask(view, [['JSON.TYPE', key, path], ['JSON.DEBUG', 'MEMORY', key, path]]);
-  const size = sizes.reduce((sum, n) => sum + n, 0), single = sizes.length === 1;
+  const size = sizes.map(Number).reduce((sum, n) => sum + n, 0), single = sizes.length === 1;
   if (!sizes.length) return body.replaceChildren(note('Nothing matches this path.'));
   if (size > wholeBytes) {
     if (single && types[0] !== 'string') return showChildren(view, path, types[0] === 'array', body);
@@ -55,6 +56,7 @@ async function showPath(view, path, body) {
   }
   const read = ['JSON.GET', key, path], before = await one(read, db), text = single ? before.slice(1, -1) : before;
   // The server normalizes the new text, so what an undo must find is read back.
+  /** @param {string} next */
   const save = next => view.change(`${path} is changed.`, ['JSON.SET', key, path, next, 'XX'],
     ['JSON.SET', key, path, text, 'XX'], {read, before});
   body.replaceChildren(single ? '' : note(`${number(sizes.length)} matches`),
@@ -66,6 +68,7 @@ async function showChildren(view, path, isArray, box) {
   const {db, key} = view, [length] = await one([isArray ? 'JSON.ARRLEN' : 'JSON.OBJLEN', key, path], db);
   if (!isArray && length > maxNames) return box.replaceChildren(note(`${number(length)} members: enter the path of one.`));
   const [names] = isArray ? [] : await one(['JSON.OBJKEYS', key, path], db);
+  /** @param {number} from */
   const read = async from => {
     const children = Array.from({length: Math.min(pageRows, length - from)}, (_, i) => isArray ? from + i : names[from + i]);
     const paths = children.map(child => `${path}[${JSON.stringify(child)}]`);
@@ -75,6 +78,6 @@ async function showChildren(view, path, isArray, box) {
       h('td', {class: 'key'}, h('button', {class: 'plain', onclick: () => open(view, paths[i])}, show(String(child)) || '""')),
       h('td', {class: 'value'}, sizes[i] > previewBytes ? `${texts[i]} of ${bytes(sizes[i])}` : show(texts[i]?.slice(1, -1) ?? ''))))};
   };
-  await pages({box, title: `${number(length)} ${isArray ? 'elements' : 'members'}`, first: 0, read,
+  await pages({box, title: `${number(length)} ${isArray ? 'elements' : 'members'}`, first: 0, read, more: '',
     heads: [[isArray ? 'Index' : 'Member'], ['Value']]});
 }

@@ -1,4 +1,5 @@
 // Elements of the page. Data only ever becomes text: nothing here reads HTML.
+// @ts-nocheck: not annotated, but imported by files that are.
 
 // h makes an element. An attribute whose name begins with "on" is a listener; false, null and undefined leave it out.
 export function h(name, attributes, ...children) { return fill(document.createElement(name), attributes, children); }

@@ -1,4 +1,5 @@
 // Numbers as people read them.
+// @ts-nocheck: not annotated, but imported by files that are.
 
 export const none = '–';
 

@@ -1,4 +1,5 @@
 // Values of each type as people think of them. A page of a big one is so short that the server copies little.
+// @ts-nocheck: not annotated, but imported by files that are.
 
 import {run, one, Reply} from './api.js';
 import {h, attempt, show, note} from './dom.js';

@@ -27,13 +27,3 @@ func (s *State) Exhausted() bool {
 //
 // Deprecated: evald no longer uses it.
 func (s *State) StringMeta() *Table { return s.stringMeta }
-
-// Metatable returns the metatable of t, nil if it has none.
-//
-// Deprecated: evald no longer uses it.
-func (t *Table) Metatable() *Table { return t.meta }
-
-// Readonly reports whether writing to t raises an error.
-//
-// Deprecated: evald no longer uses it.
-func (t *Table) Readonly() bool { return t.readonly }

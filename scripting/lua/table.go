@@ -559,3 +559,9 @@ func (s *State) looked(n uint32) {
 // SetMetatable gives t the metatable m, nil for none. It does not look at __metatable or whether t is
 // read-only.
 func (t *Table) SetMetatable(m *Table) { t.meta = m }
+
+// Metatable returns the metatable of t, nil if it has none.
+func (t *Table) Metatable() *Table { return t.meta }
+
+// Readonly reports whether writing to t raises an error.
+func (t *Table) Readonly() bool { return t.readonly }
