@@ -45,13 +45,14 @@ func (s *Spec) Arguments() []Argument {
 	for _, c := range []string{"[", "]", "<", ">", "|"} {
 		text = strings.ReplaceAll(text, c, " "+c+" ")
 	}
-	p := syntaxParser{words: strings.Fields(text), keys: len(s.Keys)}
+	p := syntaxParser{words: strings.Fields(text), keys: len(s.Keys), types: s.ArgTypes}
 	return p.choice("")
 }
 
 type syntaxParser struct {
 	words []string
 	at    int
+	types [][2]string
 	keys  int // number of key specifications
 	next  int // of the next key argument
 }
@@ -210,7 +211,11 @@ func (p *syntaxParser) word(w string) Argument {
 		return Argument{Name: strings.ToLower(w), Type: "pure-token", Token: w, words: []string{w}}
 	}
 	a := Argument{Name: w, Type: argumentType(w), words: []string{w}}
-	if isKeyName(w) && p.next < p.keys {
+	isKey := isKeyName(w)
+	if i := slices.IndexFunc(p.types, func(t [2]string) bool { return t[0] == w }); i >= 0 {
+		a.Type, isKey = p.types[i][1], p.types[i][1] == "key"
+	}
+	if isKey && p.next < p.keys {
 		a.Type, a.KeySpec = "key", p.next
 		p.next++
 	}

@@ -27,6 +27,12 @@ type Module struct {
 	Arguments map[string]string
 }
 
+// ModuleParameter is a parameter of CONFIG that a function library declares.
+type ModuleParameter struct {
+	Name, Default string
+	Check         func(value string) error
+}
+
 // AddModule adds a module with its commands. Its name must be free.
 func (t *Table) AddModule(m Module) {
 	t.modules = append(t.modules, m)

@@ -96,7 +96,8 @@ type Spec struct {
 	Since      string
 	Complexity string
 	Summary    string
-	Syntax     string // arguments after the name, as redis.io prints them
+	Syntax     string      // arguments after the name, as redis.io prints them
+	ArgTypes   [][2]string // names in Syntax with their types in COMMAND DOCS; nil: the names imply the types
 	Tips       []string
 	Do         Handler
 	// FlagsOf, if set, returns the flags of one call, for commands whose refusals depend on the arguments.

@@ -342,6 +342,9 @@ func (m *ModuleValue) promote() {
 	m.o, o.scope = o, db.ks.undoScope()
 }
 
+// Clone returns a copy without a key.
+func (m *ModuleValue) Clone() *ModuleValue { return &ModuleValue{o: m.clone()} }
+
 func (m *ModuleValue) clone() *moduleObject {
 	h := m.header()
 	o := newModuleObject(bytes.Clone(h[:h.size()]))

@@ -26,6 +26,12 @@ type ModuleCodecs map[string]ModuleCodec
 // rawModuleType is evald's own format, for types without a codec: the typeHeader, then the id and bytes of each buffer.
 const rawModuleType = "evald-raw"
 
+// CanHaveCodec reports whether a payload can carry the name of a valid type to its codec.
+func CanHaveCodec(name string) bool {
+	_, err := rdb.Decode(new(rdb.Writer).Module(rdb.ModuleData{Name: name}))
+	return len(name) == rdb.ModuleNameLength && name != rawModuleType && err == nil
+}
+
 func (c ModuleCodecs) save(m *ModuleValue) rdb.ModuleData {
 	h := m.header()
 	if codec, ok := c[string(h.name())]; ok {

@@ -148,6 +148,7 @@ func (r *Runtime) setAside(now int64) {
 // takeUp goes on with the run that was set aside last.
 func (r *Runtime) takeUp() {
 	r.apart--
+	r.modules.resumed++
 	a := r.asides[r.apart]
 	r.state.TakeUp(&a.lua)
 	a.spare, r.run = r.run, a.run

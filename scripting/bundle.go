@@ -44,7 +44,7 @@ type bundled struct {
 }
 
 // SetBundle installs the bundle. Call it once, before the first command. read is called when something first needs the bundle.
-func (r *Runtime) SetBundle(read func() Bundle) { r.unread = read }
+func (r *Runtime) SetBundle(read func() Bundle) { r.unread, r.bundleSource = read, read }
 
 func (r *Runtime) bundle() *bundled {
 	if r.unread != nil {
@@ -142,6 +142,9 @@ func (r *Runtime) openLibrary(b *library, c *lua.Call) error {
 		if own := r.bundle().functions[strings.ToLower(loaded.name)]; own != nil && own.lib == b {
 			own.callback, own.description = loaded.callback, loaded.description
 		}
+	}
+	for i, own := range b.commands {
+		own.callback, own.signature = lib.commands[i].callback, lib.commands[i].signature
 	}
 	b.proto, b.keeps, b.exports = lib.proto, lib.keeps, lib.exports
 	return nil

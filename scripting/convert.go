@@ -53,7 +53,7 @@ func truncate(f float64) int64 {
 // false is null.
 func (r *Runtime) replyBool(out command.Reply, b bool) {
 	switch {
-	case r.run.sink.proto >= 3:
+	case r.run.sink.proto >= 3, r.run.frame != nil:
 		out.Bool(b)
 	case b:
 		out.Int(1)
@@ -68,7 +68,9 @@ func (r *Runtime) replyTable(out command.Reply, t *lua.Table, depth int) {
 	n := &r.values
 	if v := t.Get(n.err); v.IsString() {
 		text := r.replyLine(v)
-		r.countError(text, t.Get(n.ignore).Truthy())
+		if r.run.frame == nil || out == r.run.out { // else a script gets it, and has not failed
+			r.countError(text, t.Get(n.ignore).Truthy())
+		}
 		out.Error(text)
 		return
 	}
@@ -105,7 +107,9 @@ func (r *Runtime) replyTable(out command.Reply, t *lua.Table, depth int) {
 		each(v.Table(), func(k, _ lua.Value) { r.reply(out, k, depth+1) })
 		return
 	}
-	r.replyArray(out, t, depth)
+	if r.run.frame == nil || !r.replyModuleTable(out, t, depth) {
+		r.replyArray(out, t, depth)
+	}
 }
 
 // replyArray replies the elements of a table up to the first nil. It counts them first, because the count

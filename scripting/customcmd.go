@@ -3,9 +3,11 @@ package scripting
 // Commands that function libraries add to the server, an extension.
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/scripting/internal/signature"
 	"github.com/evald/evald/scripting/lua"
 )
 
@@ -14,7 +16,8 @@ import (
 // like any other command.
 type customCommand struct {
 	function
-	spec command.Spec
+	spec      command.Spec
+	signature *signature.Signature // nil unless it is a module's
 }
 
 // registerCommand is redis.register_command. A library calls it while it is loaded.
@@ -183,7 +186,8 @@ func (r *Runtime) callCustom(c *command.Ctx, cmd *customCommand) error {
 
 // customCommand finds a custom command by its name in any case.
 func (r *Runtime) customCommand(name []byte) *customCommand {
-	return r.libs.commands[strings.ToLower(string(name))]
+	low := strings.ToLower(string(name))
+	return cmp.Or(r.libs.commands[low], r.modules.bundled[low])
 }
 
 // splitArgs divides the arguments behind the command's name into keys and others. The argument that counts
@@ -211,29 +215,22 @@ func (r *Runtime) splitArgs(cmd *customCommand, args [][]byte, refs []command.Ke
 func (r *Runtime) callNested(c *command.Ctx, cmd *customCommand, refs []command.KeyRef) error {
 	u := &r.run
 	if u.depth >= maxNested {
-		return command.Error("ERR custom commands call each other too deeply")
+		return errNesting
 	}
 	if cmd.lib.keeps {
 		r.runOnce()
 	}
 	keys, args := r.splitArgs(cmd, c.Args, refs)
-	ctx, argv, text, native, proto, readOnly := u.ctx, u.argv, u.text, u.native, u.sink.proto, u.script.ReadOnly
-	u.argv, u.text = nil, nil
-	u.script.ReadOnly = readOnly || cmd.flags&flagNoWrites != 0
-	u.depth++
-	r.state.Release()
+	frame, firstFrame := u.frame, u.firstFrame // a calling module's keys and reply rules do not apply here
+	u.frame, u.firstFrame = nil, nil
+	defer func() { u.frame, u.firstFrame = frame, firstFrame }()
+	outer := r.enterNested(cmd)
+	native := outer.native
 	r.keepAlive() // the callback may keep values
-	u.sink.reset(r, 2)
 	keyTable, argTable := lua.TableValue(r.fillArgs(nil, keys)), lua.TableValue(r.fillArgs(nil, args))
 	body := native.NewFunction(cmd.name, func(c *lua.Call) int { return c.CallMulti(cmd.callback, keyTable, argTable) })
 	results := native.CallMulti(r.state.Global("xpcall"), body, r.errorHandler)
-	ok, v := native.Pushed(-results).Truthy(), lua.Nil
-	if results > 1 {
-		v = native.Pushed(1 - results)
-	}
-	u.depth--
-	u.ctx, u.argv, u.text, u.native, u.script.ReadOnly = ctx, argv, text, native, readOnly
-	u.sink.reset(r, proto)
+	ok, v := r.leaveNested(&outer, results)
 	if ok {
 		r.reply(&u.sink, v, 0) // before Hold: a long reply must be interruptible
 	}
@@ -243,6 +240,42 @@ func (r *Runtime) callNested(c *command.Ctx, cmd *customCommand, refs []command.
 		return command.Error(oneLine(v.Str()))
 	}
 	return nil
+}
+
+const errNesting command.Error = "ERR custom commands call each other too deeply"
+
+// outerCall is the state of a redis.call whose command is written in Lua.
+type outerCall struct {
+	ctx      command.Ctx
+	argv     [][]byte
+	text     []byte
+	native   *lua.Call
+	proto    int
+	readOnly bool
+}
+
+// enterNested prepares the run for the callback of cmd, and releases the memory limit that redis.call holds.
+func (r *Runtime) enterNested(cmd *customCommand) outerCall {
+	u := &r.run
+	o := outerCall{u.ctx, u.argv, u.text, u.native, u.sink.proto, u.script.ReadOnly}
+	u.argv, u.text = nil, nil
+	u.script.ReadOnly = o.readOnly || cmd.flags&flagNoWrites != 0
+	u.depth++
+	r.state.Release()
+	u.sink.reset(r, 2)
+	return o
+}
+
+// leaveNested restores the outer call, and returns the first two results of the protected call of the callback.
+func (r *Runtime) leaveNested(o *outerCall, results int) (ok bool, v lua.Value) {
+	u := &r.run
+	u.depth--
+	u.ctx, u.argv, u.text, u.native, u.script.ReadOnly = o.ctx, o.argv, o.text, o.native, o.readOnly
+	u.sink.reset(r, o.proto)
+	if results > 1 {
+		v = o.native.Pushed(1 - results)
+	}
+	return o.native.Pushed(-results).Truthy(), v
 }
 
 // errorText is the error handler of nested commands. It turns the thrown value into the text of an error

@@ -18,7 +18,8 @@ type libraries struct {
 	commands  map[string]*customCommand
 	neededBy  map[string]map[*library]bool // who requires a name, whether or not it is loaded
 	failed    map[*library]bool            // quarantined
-	seq       int                          // of the newest library
+	modules   map[*library]bool
+	seq       int // of the newest library
 
 	versions  map[string][]*version // by library, the current one last. A list is replaced, never modified
 	trimmable map[string]bool       // libraries that may have earlier versions
@@ -35,7 +36,7 @@ type journal struct {
 
 func newLibraries() *libraries {
 	return &libraries{byName: map[string]*library{}, functions: map[string]*function{}, commands: map[string]*customCommand{},
-		neededBy: map[string]map[*library]bool{}, failed: map[*library]bool{},
+		neededBy: map[string]map[*library]bool{}, failed: map[*library]bool{}, modules: map[*library]bool{},
 		versions: map[string][]*version{}, trimmable: map[string]bool{}}
 }
 
@@ -59,6 +60,9 @@ func (l *libraries) put(lib *library) {
 		lib.seq = l.seq
 	}
 	l.byName[lib.name] = lib
+	if lib.module != nil {
+		l.modules[lib] = true
+	}
 	if lib.failed != nil {
 		l.failed[lib] = true
 	}
@@ -85,6 +89,7 @@ func (l *libraries) remove(name string) {
 	remember(l.journal.libraries, name, lib)
 	delete(l.byName, name)
 	delete(l.failed, lib)
+	delete(l.modules, lib)
 	l.trimmable[name] = true
 	for _, f := range lib.functions {
 		delete(l.functions, strings.ToLower(f.name))
@@ -111,6 +116,13 @@ func (l *libraries) removeAll() []string {
 
 // clash returns an error if the name of one of lib's functions or commands is taken.
 func (l *libraries) clash(lib *library) error {
+	if lib.module != nil {
+		for other := range l.modules {
+			if err := lib.module.clash(other.module); err != nil {
+				return err
+			}
+		}
+	}
 	for _, f := range lib.functions {
 		if l.functions[strings.ToLower(f.name)] != nil {
 			return command.Error("ERR Function " + f.name + " already exists")
@@ -168,6 +180,7 @@ func (r *Runtime) edit(change func() error) error {
 	}
 	done = true
 	r.publish(j)
+	r.publishModules()
 	return nil
 }
 

@@ -19,6 +19,7 @@ type library struct {
 	names     map[string]bool // of its functions and commands, while its code runs
 	functions []*function     // in the order of registration
 	commands  []*customCommand
+	module    *module   // nil: it is none
 	exports   lua.Value // what redis.require returns; nil: nothing
 	keeps     bool      // its functions may keep their arguments after a run
 	needs     []string  // names of the libraries that it required, missing ones too
@@ -139,11 +140,11 @@ func (r *Runtime) loadLibrary(libs *libraries, src string, limits loadLimits) (*
 	if e := r.state.RunIn(r.loadEnv, lib.proto, func(*lua.Call) { r.adopt(libs, lib) }); e != nil {
 		return lib, command.Error(oneLine("ERR Error registering functions: " + r.errorMessage(e)))
 	}
-	if len(lib.functions) == 0 && len(lib.commands) == 0 && lib.exports.IsNil() {
+	if len(lib.functions) == 0 && len(lib.commands) == 0 && lib.exports.IsNil() && lib.module == nil {
 		return lib, command.Error("ERR No functions registered")
 	}
 	for _, c := range lib.commands {
-		if r.registered[c.name] == nil && !r.opt.Env.Table.CanRegister(c.name) {
+		if libs == r.libs && r.registered[c.name] == nil && !r.opt.Env.Table.CanRegister(c.name) {
 			return lib, command.Error("ERR Command " + c.name + " already exists")
 		}
 	}
@@ -156,6 +157,9 @@ func (r *Runtime) compileLibrary(src string, longest int) (*library, error) {
 	name, body, err := parseLibrary(src)
 	if err != nil {
 		return lib, err
+	}
+	if strings.Contains(body, "register_module") {
+		r.openHandles()
 	}
 	proto, err := r.parse(body, "@user_function", longest)
 	if err != nil {
@@ -174,6 +178,9 @@ func (r *Runtime) adopt(libs *libraries, lib *library) {
 	}
 	for _, c := range lib.commands {
 		roots = append(roots, c.callback)
+	}
+	if lib.module != nil {
+		roots = append(roots, lib.module.callbacks()...)
 	}
 	for _, name := range lib.needs { // lib may have passed functions to them
 		if other := libs.byName[name]; other != nil {

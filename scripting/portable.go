@@ -34,15 +34,25 @@ func PortableLibraries(payload []byte, to rdb.Dialect) (portable []byte, leftOut
 	return new(rdb.Writer).Functions(slices.Values(sources)), leftOut, nil
 }
 
-// plainRuntime returns a runtime that loads libraries without evald's extensions.
-func plainRuntime(d rdb.Dialect) *Runtime {
+// isolatedRuntime returns a runtime without data or commands.
+func isolatedRuntime() *Runtime {
 	ticks := int64(0) // stands in for the clock, so that the verdict does not depend on the machine's load
-	r := New(Options{
+	return New(Options{
 		KS:      engine.New(engine.Options{Databases: 1, Random: func() uint64 { return 0 }}),
-		Env:     &command.Env{Nanotime: func() int64 { ticks++; return ticks }},
+		Env:     &command.Env{Table: command.NewTable(), Nanotime: func() int64 { ticks++; return ticks }},
 		Log:     func(int, string) {},
 		Version: "7.4.0",
 	})
+}
+
+func (r *Runtime) isolatedLimits() loadLimits {
+	const maxSlices = 100_000
+	return loadLimits{deadline: r.opt.Env.Nanotime() + maxSlices, memory: r.Limits.MaxMemory, source: anySource}
+}
+
+// plainRuntime returns a runtime that loads libraries without evald's extensions.
+func plainRuntime(d rdb.Dialect) *Runtime {
+	r := isolatedRuntime()
 	s := r.state
 	api := lua.TableValue(s.NewProtected(r.standardLoadingAPI))
 	r.loadEnv = s.NewProtected(func(t *lua.Table) {
@@ -55,9 +65,7 @@ func plainRuntime(d rdb.Dialect) *Runtime {
 }
 
 func (r *Runtime) loadPlain(source string) error {
-	const maxSlices = 100_000
-	limits := loadLimits{deadline: r.opt.Env.Nanotime() + maxSlices, memory: r.Limits.MaxMemory, source: anySource}
-	lib, err := r.loadLibrary(r.libs, source, limits)
+	lib, err := r.loadLibrary(r.libs, source, r.isolatedLimits())
 	if err != nil {
 		if _, name, ok := strings.Cut(err.Error(), "nonexistent global variable "); ok {
 			return errors.New("it uses " + name)

@@ -14,6 +14,7 @@ func (r *Runtime) openLoading() {
 	api := s.NewProtected(func(t *lua.Table) {
 		r.standardLoadingAPI(t)
 		s.SetField(t, "register_command", s.NewNative("register_command", r.registerCommand))
+		s.SetField(t, "register_module", s.NewNative("register_module", r.registerModule))
 		s.SetField(t, "export", s.NewNative("export", r.export))
 		s.SetField(t, "require", s.NewNative("require", r.require))
 	})

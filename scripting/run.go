@@ -59,6 +59,9 @@ type run struct {
 	stats      *stats // nil: not counted
 	failure    string // the error with which the run ended
 	measured   measurement
+
+	frame      *moduleFrame // of the module command that is running, or nil
+	firstFrame *moduleFrame
 }
 
 // begin starts a run for the call c.
@@ -203,12 +206,19 @@ func (r *Runtime) finish(err *lua.Error) error {
 		r.state.UnhookLines()
 	}
 	r.endMeasurement()
+	chosen := u.frame != nil && err != nil && err.Value.IsTable() // a module's error reply, not a bug
+	if chosen {
+		err.Trace = lua.Trace{}
+	}
+	for u.frame != nil {
+		u.popFrame()
+	}
 	var reply error
 	if err != nil {
 		u.undo = u.undo || errors.Is(err.Stop, lua.ErrMemory) // Redis would have run the script to its end
 		u.output.withdraw(r)
 		reply = r.scriptError(err)
-		if r.opt.Failed != nil {
+		if r.opt.Failed != nil && !chosen {
 			r.opt.Failed(reply)
 		}
 		if v := err.Value; err.Stop == nil && v.IsTable() {

@@ -32,6 +32,12 @@ type Options struct {
 	Unwind func(mark int)
 	// CommandsAdded is called with the commands that a library has added, so that ACL rules know them.
 	CommandsAdded func(specs []*command.Spec)
+	// DeclareParameters is called with the parameters of all libraries when they change, and Parameter returns the value of
+	// one. Both may be nil.
+	DeclareParameters func([]command.ModuleParameter)
+	Parameter         func(name string) string
+	// Fits reports whether maxmemory allows a command to allocate more bytes, total with its earlier ones. It may be nil.
+	Fits func(total, more int64) bool
 	// Loaded is called with each script and library that a client has loaded: its SHA1 or name, and its source. It may be nil.
 	Loaded func(name, source string)
 	// OnLap is called whenever a script has allocated another sixteenth of its memory limit. limit is that
@@ -102,6 +108,10 @@ type Runtime struct {
 	busiest    busiest
 	values     replyStrings
 
+	modules        modules
+	bundleSource   func() Bundle // unread, for other runtimes
+	onModuleResult func(c *lua.Call)
+
 	keys, argv   *lua.Table // of the last run
 	onSlice      func() error
 	onLap        func() func()
@@ -116,7 +126,7 @@ type Runtime struct {
 func New(o Options) *Runtime {
 	r := &Runtime{Limits: DefaultLimits(), opt: o, state: lua.New(), scripts: newCache(), libs: newLibraries(),
 		registered: map[string]*customCommand{}}
-	r.onSlice, r.onResult = r.slice, r.deliver
+	r.onSlice, r.onResult, r.onModuleResult = r.slice, r.deliver, r.deliverModule
 	if o.OnLap != nil {
 		r.onLap = func() func() {
 			r.run.laps++

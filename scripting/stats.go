@@ -37,7 +37,7 @@ const (
 func (r *Runtime) account(c *command.Ctx, nanos int64) {
 	u := &r.run
 	st := u.stats
-	if st == nil {
+	if st == nil || u.active { // a command that a script has called is part of that run
 		return
 	}
 	u.stats = nil

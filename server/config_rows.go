@@ -46,7 +46,7 @@ func (sp *storedParams) logOverride(p *config.Parameter) {
 // LoadRow sets a parameter. Flags, variables and the configuration file take precedence, unless the parameter is
 // replicated. A value that is refused has no effect.
 func (sp *storedParams) LoadRow(name, value []byte) error {
-	p := sp.config.Find(string(name[1:]))
+	p := sp.config.Expect(string(name[1:]))
 	switch {
 	case p == nil || p.Mode == config.Immutable:
 		sp.config.Refused[string(name[1:])] = config.Error("this version has no such parameter")
@@ -71,7 +71,7 @@ func (sp *storedParams) LoadRow(name, value []byte) error {
 // SetRow takes a value that CONFIG SET has given the cluster. The password comes with the row of the default user,
 // except with an aclfile: users have no rows then.
 func (sp *storedParams) SetRow(name, value []byte) {
-	p := sp.config.Find(string(name[1:]))
+	p := sp.config.Expect(string(name[1:]))
 	switch {
 	case p == nil || p.Mode == config.Immutable:
 		sp.config.Refused[string(name[1:])] = config.Error("this version has no such parameter")
@@ -176,7 +176,7 @@ func (sp *storedParams) leaveSettings() {
 func (sp *storedParams) takeSettings() {
 	names, old := sortedNames(sp.carried), map[string]string{}
 	for _, name := range names {
-		p := sp.config.Find(name)
+		p := sp.config.Expect(name)
 		old[name] = p.Value.String()
 		sp.set(p, sp.carried[name])
 	}

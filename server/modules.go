@@ -11,14 +11,24 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/jsondoc"
+	"github.com/evald/evald/internal/modules"
+	"github.com/evald/evald/scripting"
 	"github.com/evald/evald/server/config"
 )
 
 // modules lists the bundled modules. Commands also calls it, on a zero Server.
 func (s *Server) modules() []command.Module {
-	return []command.Module{
+	return []command.Module{redisBloom(s.scripts),
 		jsondoc.Module(),
 	}
+}
+
+func redisBloom(r *scripting.Runtime) command.Module {
+	m := r.BundleModule(modules.Probabilistic()...)
+	m.Replaces = []string{"redisbloom", "rebloom"}
+	m.Arguments = map[string]string{"error_rate": "bf-error-rate", "initial_size": "bf-initial-size",
+		"cf_max_expansions": "cf-max-expansions"}
+	return m
 }
 
 // loadModule accepts a loadmodule line if a bundled module replaces that file.

@@ -26,6 +26,11 @@ func (s *Server) quarantined() []scripting.SetAside {
 	for _, name := range sortedNames(s.config.Refused) {
 		list = append(list, scripting.SetAside{Kind: "parameter", Name: name, Reason: s.config.Refused[name].Error()})
 	}
+	for _, p := range s.config.All() {
+		if err := p.Inactive(); err != nil {
+			list = append(list, scripting.SetAside{Kind: "parameter", Name: p.Name, Reason: err.Error()})
+		}
+	}
 	return list
 }
 

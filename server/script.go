@@ -38,6 +38,15 @@ func (s *Server) openScripting() {
 		Rest:          s.yieldCPU,
 		DebugReady:    s.debugReady,
 		OpenConsole:   s.openConsole,
+
+		DeclareParameters: s.config.Declare,
+		Parameter:         func(name string) string { return s.config.Expect(name).Value.String() },
+		Fits: func(total, more int64) bool {
+			if s.config.MaxMemoryPolicy == "noeviction" {
+				total = s.usedMemory() + more
+			}
+			return s.config.MaxMemory == 0 || total <= int64(s.config.MaxMemory)
+		},
 	})
 	read := sync.OnceValue(bundle)
 	if !s.opts.Guest { // a test may never use it

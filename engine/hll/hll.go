@@ -12,6 +12,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"math/bits"
+
+	"github.com/evald/evald/internal/murmur"
 )
 
 const (
@@ -240,28 +242,8 @@ func setRegister(h []byte, i int, v byte) {
 // pattern hashes an element. It returns the element's register, and the length of its run of zero bits with
 // the closing 1.
 func pattern(element []byte) (index int, count byte) {
-	hash := murmur64A(element, 0xadc83b19)
+	hash := murmur.Sum64A(element, 0xadc83b19)
 	index = int(hash & (registers - 1))
 	hash = hash>>precision | 1<<hashBits
 	return index, byte(bits.TrailingZeros64(hash) + 1)
-}
-
-// murmur64A is Austin Appleby's MurmurHash64A, reading little-endian everywhere.
-func murmur64A(b []byte, seed uint64) uint64 {
-	const m, r = 0xc6a4a7935bd1e995, 47
-	h := seed ^ uint64(len(b))*m
-	for ; len(b) >= 8; b = b[8:] {
-		k := binary.LittleEndian.Uint64(b) * m
-		k ^= k >> r
-		h = (h ^ k*m) * m
-	}
-	if len(b) > 0 {
-		for i, c := range b {
-			h ^= uint64(c) << (8 * i)
-		}
-		h *= m
-	}
-	h ^= h >> r
-	h *= m
-	return h ^ h>>r
 }

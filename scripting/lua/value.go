@@ -293,12 +293,15 @@ func hashOn[T string | []byte](h uint32, b T) uint32 {
 	return h
 }
 
-// userdata is an object of newproxy. It has no data, only a metatable and an environment.
+// userdata is an object of newproxy, which has only a metatable and an environment, or of NewHandle.
 type userdata struct {
 	header
 	id   uint32
 	meta *Table
 	env  *Table
+
+	methods *Table
+	host    any
 }
 
 // toNumber converts as Lua does: a number, or a string that reads as one. Reading a long string draws steps.

@@ -98,7 +98,7 @@ func include(line Setting, outer []string) (list []Setting, err error) {
 
 // Give sets a parameter at start.
 func (t *Table) Give(v Setting) error {
-	p := t.Find(v.Name)
+	p := t.Expect(v.Name)
 	if reason := refusedLine(v.Name); reason != "" {
 		return fmt.Errorf("%s: %s: %s", v.Where, v.Name, reason)
 	}

@@ -1,0 +1,364 @@
+#!lua name=cuckoo
+-- Cuckoo filters (Fan et al., 2014), with the commands, hashes and formats of RedisBloom.
+-- Buffer i is layer i: a power of two of buckets, each with `slots` one-byte fingerprints. 0 marks a free slot.
+
+local module = redis.register_module{name = 'bf', version = 80800, category = 'cuckoo'}
+local check = module.check
+
+local default_capacity = module.parameter{name = 'cf-initial-size', type = 'integer', default = 1024}
+local default_slots = module.parameter{name = 'cf-bucket-size', type = 'integer', default = 2}
+local default_swaps = module.parameter{name = 'cf-max-iterations', type = 'integer', default = 20}
+local default_expansion = module.parameter{name = 'cf-expansion-factor', type = 'integer', default = 1}
+local max_layers = module.parameter{name = 'cf-max-expansions', type = 'integer', default = 32}
+
+local MAX_CAPACITY, MAX_LAYERS, DUMP_HEADER, CHUNK = 2 ^ 30, 65535, '<I8I8I8I8HHH', 2 ^ 22
+local NOT_FOUND, BAD_HEADER = 'ERR not found', 'Invalid header'
+local ADDED, PRESENT, FULL = 1, 0, -1
+
+local function power_of_two(n)
+  local power = math.min(n, 1)
+  while power < n do power = power * 2 end
+  return power
+end
+
+local function within(n, least, most) return n >= least and n <= most end
+
+local function set_header(filter, items, buckets, deletes, layers, slots, swaps, expansion)
+  check(within(items, 0, 2 ^ 50) and within(deletes, 0, 2 ^ 50) and within(slots, 1, 255) and within(swaps, 1, 65535)
+    and buckets >= 1 and buckets == power_of_two(buckets) and within(layers, 1, expansion > 0 and MAX_LAYERS or 1)
+    and within(expansion, 0, 32768) and expansion == power_of_two(expansion), BAD_HEADER)
+  filter.items, filter.buckets, filter.deletes = items, buckets, deletes
+  filter.slots, filter.swaps, filter.expansion = slots, swaps, expansion
+  return layers
+end
+
+local function layer_buckets(filter, i) return filter.buckets * filter.expansion ^ (i - 1) end
+
+local function grow(filter)
+  filter.layers = filter.layers + 1
+  filter:buffer(filter.layers):resize(layer_buckets(filter, filter.layers) * filter.slots)
+end
+
+local Cuckoo = module.type{
+  name = 'MBbloomCF', version = 1, fields = {'items', 'layers', 'slots', 'buckets', 'deletes', 'swaps', 'expansion'},
+  rdb = {
+    version = 4,
+    save = function(f, write)
+      write('iiiiiii', f.layers, f.buckets, f.items, f.deletes, f.slots, f.swaps, f.expansion)
+      for i = 1, f.layers do write('is', layer_buckets(f, i), f:buffer(i)) end
+    end,
+    load = function(filter, read, version)
+      check(version == 4, 'only version 4 is supported')
+      local layers, buckets, items, deletes = read('iiii')
+      filter.layers = set_header(filter, items, buckets, deletes, layers, read('iii'))
+      for i = 1, layers do
+        local n, data = read('is')
+        check(n == layer_buckets(filter, i) and #data == n * filter.slots, 'a sub-filter has the wrong size')
+        filter:buffer(i):set(data)
+      end
+    end,
+  },
+}
+
+local function create(key, capacity, slots, swaps, expansion)
+  local filter = Cuckoo.create(key)
+  set_header(filter, 0, power_of_two(math.max(1, math.floor(capacity / slots))), 0, 1, slots, swaps or default_swaps(),
+    power_of_two(expansion or default_expansion()))
+  grow(filter)
+  return filter
+end
+
+-- Returns an item's fingerprint, and a number that gives its first bucket modulo any layer's size.
+local function hash(item)
+  local high, low = module.murmur64a(item, 0, 0)
+  return module.mod64(high, low, 255) + 1, low
+end
+
+local function alternate(mark, bucket) return bit.bxor(bucket, mark * 0x5bd1e995) % 2 ^ 32 end
+
+-- Returns the offset of the first slot of a bucket that holds `wanted`, or nil.
+local function scan(layer, slots, bucket, wanted)
+  local first = bucket * slots % layer:size()
+  for at = first, first + slots - 1 do
+    if layer:u8(at) == wanted then return at end
+  end
+end
+
+-- Looks for `wanted` in both buckets of a fingerprint: in the newest layer first, or upwards to the layer `below`.
+local function search(filter, wanted, mark, bucket, below)
+  local slots, other = filter.slots, alternate(mark, bucket)
+  for i = below and 1 or filter.layers, below and below - 1 or 1, below and 1 or -1 do
+    local layer = filter:buffer(i)
+    local at = scan(layer, slots, bucket, wanted) or scan(layer, slots, other, wanted)
+    if at then return layer, at end
+  end
+end
+
+local function place(filter, mark, bucket, below)
+  local layer, at = search(filter, 0, mark, bucket, below)
+  if layer then layer:set_u8(at, mark) end
+  return layer ~= nil
+end
+
+-- Makes room in the last layer by moving fingerprints to their other bucket. It writes only if that succeeds.
+local function displace(filter, mark, bucket)
+  local layer, slots, moves = filter:buffer(filter.layers), filter.slots, {}
+  for swap = 0, filter.swaps - 1 do
+    local victim = bucket * slots % layer:size() + swap % slots
+    moves[victim], mark = mark, moves[victim] or layer:u8(victim)
+    bucket = alternate(mark, bucket)
+    local free = scan(layer, slots, bucket, 0)
+    if free then
+      moves[free] = mark
+      for at, moved in pairs(moves) do layer:set_u8(at, moved) end
+      return true
+    end
+  end
+  return false
+end
+
+local function add(filter, item, unique)
+  local mark, bucket = hash(item)
+  if unique and search(filter, mark, mark, bucket) then return PRESENT end
+  if not place(filter, mark, bucket) and not displace(filter, mark, bucket) then
+    if filter.expansion == 0 or filter.layers == MAX_LAYERS then return FULL end
+    grow(filter)
+    place(filter, mark, bucket)
+  end
+  filter.items = filter.items + 1
+  return ADDED
+end
+
+local function contains(filter, item)
+  local mark, bucket = hash(item)
+  return filter ~= nil and search(filter, mark, mark, bucket) ~= nil
+end
+
+-- Moves fingerprints to older layers and drops emptied ones. Unless thorough, it stops at the first that remains.
+local function compact(filter, thorough)
+  for i = filter.layers, 2, -1 do
+    local layer, emptied = filter:buffer(i), true
+    for at = 0, layer:size() - 1 do
+      local mark = layer:u8(at)
+      if mark ~= 0 then
+        if place(filter, mark, math.floor(at / filter.slots), i) then layer:set_u8(at, 0) else emptied = false end
+      end
+    end
+    if emptied and i == filter.layers then
+      layer:resize(0)
+      filter.layers = i - 1
+    elseif not thorough then
+      break
+    end
+  end
+  filter.deletes = 0
+end
+
+local function open_to_add(key, capacity, nocreate)
+  check(not capacity or within(capacity, 2 * default_slots(), MAX_CAPACITY),
+    'Capacity must be in the range [cf-bucket-size * 2, 1073741824]')
+  local filter = Cuckoo.open(key)
+  check(filter or not nocreate, NOT_FOUND)
+  filter = filter or create(key, capacity or default_capacity(), default_slots())
+  check(filter.layers < max_layers(), 'Maximum expansions reached')
+  return filter
+end
+
+local function add_one(key, item, unique)
+  local outcome = add(open_to_add(key), item, unique)
+  check(outcome ~= FULL, 'Filter is full')
+  return outcome == ADDED
+end
+
+local function inserter(unique)
+  return function(key, capacity, nocreate, items)
+    local filter, booleans = open_to_add(key, capacity, nocreate), not unique and module.protocol() == 3
+    for i = 1, #items do
+      items[i] = add(filter, items[i], unique)
+      if booleans then items[i] = items[i] == ADDED end
+    end
+    return items
+  end
+end
+
+module.command{
+  syntax = 'CF.RESERVE key capacity:integer [BUCKETSIZE bucketsize:integer] [MAXITERATIONS maxiterations:integer] ' ..
+    '[EXPANSION expansion:integer]',
+  summary = 'Creates an empty cuckoo filter.',
+  flags = {'fast'},
+  errors = {capacity = 'Bad capacity', bucketsize = "Couldn't parse BUCKETSIZE",
+    maxiterations = "Couldn't parse MAXITERATIONS", expansion = "Couldn't parse EXPANSION"},
+  callback = function(key, capacity, slots, swaps, expansion)
+    slots = slots or default_slots()
+    check(within(swaps or 1, 1, 65535), 'MAXITERATIONS: value must be in the range [1, 65535]')
+    check(within(slots, 1, 255), 'BUCKETSIZE: value must be in the range [1, 255]')
+    check(within(expansion or 0, 0, 32768), 'EXPANSION: value must be in the range [0, 32768]')
+    check(within(capacity, 2 * slots, MAX_CAPACITY), 'Capacity must be in the range [2 * BUCKETSIZE, 1073741824]')
+    check(not Cuckoo.open(key), 'ERR item exists')
+    create(key, capacity, slots, swaps, expansion)
+    return module.OK
+  end,
+}
+
+module.command{
+  syntax = 'CF.ADD key item',
+  summary = 'Adds an item to a cuckoo filter, which is created if needed.',
+  callback = add_one,
+}
+
+module.command{
+  syntax = 'CF.ADDNX key item',
+  summary = 'Adds an item to a cuckoo filter unless it may be there already.',
+  callback = function(key, item) return add_one(key, item, true) end,
+}
+
+module.command{
+  syntax = 'CF.INSERT key [CAPACITY capacity:integer] [NOCREATE] ITEMS item...',
+  summary = 'Adds items to a cuckoo filter, which is created if needed.',
+  errors = {capacity = 'Bad capacity', syntax = 'Unknown argument received'},
+  callback = inserter(false),
+}
+
+module.command{
+  syntax = 'CF.INSERTNX key [CAPACITY capacity:integer] [NOCREATE] ITEMS item...',
+  summary = 'Adds the items that a cuckoo filter does not contain.',
+  errors = {capacity = 'Bad capacity', syntax = 'Unknown argument received'},
+  callback = inserter(true),
+}
+
+module.command{
+  syntax = 'CF.EXISTS key item',
+  summary = 'Returns whether a cuckoo filter may contain an item.',
+  flags = {'no-writes'},
+  callback = function(key, item) return contains(Cuckoo.find(key), item) end,
+}
+
+module.command{
+  syntax = 'CF.MEXISTS key item...',
+  summary = 'Returns for each item whether a cuckoo filter may contain it.',
+  flags = {'no-writes'},
+  callback = function(key, items)
+    local filter = Cuckoo.find(key)
+    for i = 1, #items do items[i] = contains(filter, items[i]) end
+    return items
+  end,
+}
+
+module.command{
+  syntax = 'CF.COUNT key item',
+  summary = 'Returns an upper bound for how often a cuckoo filter contains an item.',
+  flags = {'no-writes'},
+  callback = function(key, item)
+    local filter, count = Cuckoo.find(key), 0
+    local mark, bucket = hash(item)
+    for i = 1, filter and filter.layers or 0 do
+      local layer = filter:buffer(i)
+      for _ = 1, 2 do -- as in RedisBloom, a bucket that is its own alternate counts twice
+        local first = bucket * filter.slots % layer:size()
+        for at = first, first + filter.slots - 1 do
+          if layer:u8(at) == mark then count = count + 1 end
+        end
+        bucket = alternate(mark, bucket)
+      end
+    end
+    return count
+  end,
+}
+
+module.command{
+  syntax = 'CF.DEL key item',
+  summary = 'Removes one occurrence of an item from a cuckoo filter.',
+  flags = {'allow-oom'},
+  callback = function(key, item)
+    local filter = check(Cuckoo.find(key), 'Not found')
+    local mark, bucket = hash(item)
+    local layer, at = search(filter, mark, mark, bucket)
+    if not layer then return false end
+    layer:set_u8(at, 0)
+    filter.items, filter.deletes = math.max(0, filter.items - 1), filter.deletes + 1
+    if filter.layers > 1 and filter.deletes > filter.items * 0.1 then compact(filter) end
+    return true
+  end,
+}
+
+module.command{
+  syntax = 'CF.COMPACT key',
+  summary = 'Moves the items of a cuckoo filter into as few sub-filters as possible.',
+  flags = {'allow-oom'},
+  callback = function(key)
+    compact(check(Cuckoo.find(key), 'Cuckoo filter was not found'), true)
+    return module.OK
+  end,
+}
+
+module.command{
+  syntax = 'CF.INFO key',
+  summary = 'Returns the size and settings of a cuckoo filter.',
+  flags = {'no-writes', 'fast'},
+  callback = function(key)
+    local f, size = check(Cuckoo.open(key), NOT_FOUND), 40 -- the size is counted as in RedisBloom
+    for i = 1, f.layers do size = size + 16 + f:buffer(i):size() end
+    return {ordered = {{ok = 'Size'}, size, {ok = 'Number of buckets'}, f.buckets, {ok = 'Number of filters'}, f.layers,
+      {ok = 'Number of items inserted'}, f.items, {ok = 'Number of items deleted'}, f.deletes,
+      {ok = 'Bucket size'}, f.slots, {ok = 'Expansion rate'}, f.expansion, {ok = 'Max iterations'}, f.swaps}}
+  end,
+}
+
+module.command{
+  syntax = 'CF.DEBUG key',
+  summary = 'Describes a cuckoo filter in one line.',
+  flags = {'no-writes'},
+  callback = function(key)
+    local f = check(Cuckoo.open(key), NOT_FOUND)
+    return string.format('bktsize:%d buckets:%d items:%d deletes:%d filters:%d max_iterations:%d expansion:%d',
+      f.slots, f.buckets, f.items, f.deletes, f.layers, f.swaps, f.expansion)
+  end,
+}
+
+-- Finds an offset in the concatenated layers. An iterator is one more than the offset at which its chunk ends.
+local function locate(filter, offset)
+  for i = 1, offset >= 0 and filter.layers or 0 do
+    local layer = filter:buffer(i)
+    if offset < layer:size() then return layer, offset end
+    offset = offset - layer:size()
+  end
+end
+
+module.command{
+  syntax = 'CF.SCANDUMP key iterator:integer',
+  summary = 'Returns the next chunk of a cuckoo filter, for CF.LOADCHUNK.',
+  flags = {'no-writes'},
+  errors = {iterator = 'Invalid position'},
+  callback = function(key, iterator)
+    check(iterator >= 0, 'Invalid position')
+    local f = check(Cuckoo.open(key), NOT_FOUND)
+    if iterator == 0 and f.items > 0 then
+      return {1, struct.pack(DUMP_HEADER, f.items, f.buckets, f.deletes, f.layers, f.slots, f.swaps, f.expansion)}
+    end
+    local layer, at = locate(f, iterator - 1)
+    if not layer or f.items == 0 then return {0, module.null} end
+    local chunk = layer:read(at, math.min(CHUNK, layer:size() - at))
+    return {iterator + #chunk, chunk}
+  end,
+}
+
+module.command{
+  syntax = 'CF.LOADCHUNK key iterator:integer data',
+  summary = 'Restores a chunk from CF.SCANDUMP.',
+  errors = {iterator = 'Invalid position'},
+  callback = function(key, iterator, data)
+    check(iterator > 0, 'Invalid position')
+    local filter = Cuckoo.open(key)
+    if iterator == 1 then
+      check(not filter, 'ERR item exists')
+      check(#data == struct.size(DUMP_HEADER), BAD_HEADER)
+      filter = Cuckoo.create(key)
+      for _ = 1, set_header(filter, struct.unpack(DUMP_HEADER, data)) do grow(filter) end
+    else
+      local layer, at = locate(check(filter, NOT_FOUND), iterator - 1 - #data)
+      check(layer and at + #data <= layer:size(), "Couldn't load chunk!")
+      layer:write(at, data)
+    end
+    return module.OK
+  end,
+}

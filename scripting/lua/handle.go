@@ -1,0 +1,22 @@
+package lua
+
+// Handles: userdata that stand for objects of the host.
+
+import "unsafe"
+
+// NewHandle returns a userdata for host, charged to the byte budget. v:name() finds a function in methods without
+// asking meta, whose __index should give the same. Both tables must be protected.
+func (s *State) NewHandle(host any, meta, methods *Table) Value {
+	s.charge(int64(unsafe.Sizeof(userdata{})))
+	s.ids++
+	u := &userdata{header: header{kind: tagUserdata}, id: s.ids, meta: meta, env: s.globals, methods: methods, host: host}
+	return Value{unsafe.Pointer(u), tagUserdata}
+}
+
+// Host returns the object that was given to NewHandle, or nil if v is no handle.
+func (v Value) Host() any {
+	if v.n != tagUserdata {
+		return nil
+	}
+	return v.userdata().host
+}

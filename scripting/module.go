@@ -1,0 +1,314 @@
+package scripting
+
+// Modules: what a library declares through redis.register_module while it is loaded. See docs/modules.md.
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine"
+	"github.com/evald/evald/scripting/internal/signature"
+	"github.com/evald/evald/scripting/lua"
+)
+
+// module is the part of a library that redis.register_module has declared. Libraries may share a module's name.
+type module struct {
+	name, category string
+	version        int
+	types          []*dataType
+	parameters     []*parameter
+}
+
+// dataType is a type that a module has declared. Buffer 0 of its values holds the fields, a double each.
+type dataType struct {
+	engine.ModuleType
+	fields              []string
+	upgrade, load, save lua.Value
+	rdbVersion          int
+	codec               engine.ModuleCodec // set when the library is published, if there are callbacks
+}
+
+const (
+	modulePage = 64 // small, because one insert into a filter changes a page for each hash function
+	maxFields  = 256
+)
+
+// declaration reads the named arguments of a function. Its methods raise Lua errors.
+type declaration struct {
+	c    *lua.Call
+	t    *lua.Table
+	what string
+}
+
+// declaration checks that lib is being loaded, and that v is a table with only the given names.
+func (r *Runtime) declaration(c *lua.Call, lib *library, what string, v lua.Value, names ...string) declaration {
+	d := declaration{c, v.Table(), what}
+	d.require(lib != nil && r.loading == lib, "can only be called while the library is loaded")
+	d.require(d.t != nil, "takes a table of named arguments")
+	each(d.t, func(k, _ lua.Value) {
+		if !slices.Contains(names, plainText(k)) {
+			d.require(false, "unknown argument "+plainText(k)+", expected "+strings.Join(names, ", "))
+		}
+	})
+	return d
+}
+
+func (d declaration) require(ok bool, problem string) {
+	if !ok {
+		d.c.Errorf("%s: %s", d.what, problem)
+	}
+}
+
+// get returns an argument of that kind, or nil.
+func (d declaration) get(name string, kind lua.Kind) lua.Value {
+	v := d.t.GetStr(name)
+	d.require(v.IsNil() || v.Kind() == kind, name+" must be a "+kind.String())
+	return v
+}
+
+func (d declaration) text(name string) string {
+	if v := d.get(name, lua.KindString); !v.IsNil() {
+		return v.Str()
+	}
+	return ""
+}
+
+func (d declaration) number(name string, absent float64) float64 {
+	if v := d.get(name, lua.KindNumber); !v.IsNil() {
+		return v.Number()
+	}
+	return absent
+}
+
+func (d declaration) version(most float64) int {
+	n := d.number("version", 1)
+	d.require(n >= 0 && n <= most && n == math.Floor(n), "version must be an integer from 0 to "+lua.FormatNumber(most))
+	return int(n)
+}
+
+// names returns a list of distinct names.
+func (d declaration) names(name string) (list []string) {
+	t := d.get(name, lua.KindTable).Table()
+	if t == nil {
+		return nil
+	}
+	each(t, func(_, _ lua.Value) {
+		v := t.GetInt(len(list) + 1)
+		d.require(v.IsString() && signature.IsName(v.Str()) && !slices.Contains(list, v.Str()) && len(list) < maxFields,
+			name+" must be a list of up to 256 distinct names")
+		list = append(list, v.Str())
+	})
+	return list
+}
+
+const nameRule = " must be a letter followed by letters, digits, '_' and '-'"
+
+// registerModule is redis.register_module{name=, version=, category=}. It returns the module API.
+func (r *Runtime) registerModule(c *lua.Call) int {
+	lib := r.loading
+	d := r.declaration(c, lib, "redis.register_module", c.Arg(1), "name", "version", "category")
+	d.require(lib.module == nil, "a library has only one module")
+	m := &module{name: cmp.Or(d.text("name"), lib.name), category: d.text("category"), version: d.version(math.MaxInt32)}
+	d.require(signature.IsName(m.name), "name"+nameRule)
+	d.require(m.category == "" || signature.IsName(m.category), "category"+nameRule)
+	lib.module = m
+	api := r.natives(append(arithmetic(), []lua.Function{
+		{Name: "type", Fn: func(c *lua.Call) int { return r.declareType(c, lib) }},
+		{Name: "command", Fn: func(c *lua.Call) int { return r.declareCommand(c, lib) }},
+		{Name: "parameter", Fn: func(c *lua.Call) int { return r.declareParameter(c, lib) }},
+		{Name: "check", Fn: r.moduleCheck},
+		{Name: "block", Fn: r.moduleBlock},
+		{Name: "notify", Fn: r.moduleNotify},
+		{Name: "protocol", Fn: func(c *lua.Call) int { return c.Return1(lua.Int(r.commandFrame(c).proto)) }},
+	}...))
+	ok := r.state.NewTable(0, 1)
+	ok.Set(r.state, r.values.ok, r.values.okText)
+	r.state.SetField(api, "OK", lua.TableValue(ok))
+	r.state.SetField(api, "null", lua.LightUserdata(0))
+	r.state.Protect(api)
+	return c.Return1(lua.TableValue(api))
+}
+
+func (r *Runtime) natives(list []lua.Function) *lua.Table {
+	t := r.state.NewTable(0, len(list))
+	for _, f := range list {
+		r.state.SetField(t, f.Name, r.state.NewNative(f.Name, f.Fn))
+	}
+	return t
+}
+
+// declareType is module.type.
+func (r *Runtime) declareType(c *lua.Call, lib *library) int {
+	d := r.declaration(c, lib, "module.type", c.Arg(1), "name", "version", "fields", "upgrade", "rdb")
+	t := &dataType{fields: d.names("fields"), upgrade: d.get("upgrade", lua.KindFunction)}
+	t.ModuleType = engine.ModuleType{Name: d.text("name"), Version: d.version(engine.MaxModuleVersion), PageSize: modulePage}
+	d.require(t.Valid(), "name must have up to 32 letters, digits, '_' and '-', and differ from the built-in types")
+	_, native := r.opt.Env.Table.Codecs()[t.Name] // Go code trusts its buffers
+	d.require((!native || r.modules.bundledTypes[t.Name]) && lib.claim("type "+t.Name), t.Name+" already exists")
+	d.require(!slices.Contains(t.fields, "buffer") && !slices.Contains(t.fields, "delete"),
+		"buffer and delete are methods, and cannot be fields")
+	if v := d.t.GetStr("rdb"); !v.IsNil() {
+		d = r.declaration(c, lib, "module.type: rdb", v, "version", "load", "save")
+		t.load, t.save = d.get("load", lua.KindFunction), d.get("save", lua.KindFunction)
+		t.rdbVersion = d.version(engine.MaxModuleVersion)
+		d.require(!t.load.IsNil() && !t.save.IsNil(), "load and save are required")
+		d.require(engine.CanHaveCodec(t.Name), "the type's name must have exactly 9 characters, and not be reserved")
+	}
+	lib.module.types = append(lib.module.types, t)
+	api := r.natives([]lua.Function{
+		{Name: "open", Fn: func(c *lua.Call) int { return r.openValue(c, t, true) }},
+		{Name: "find", Fn: func(c *lua.Call) int { return r.openValue(c, t, false) }},
+		{Name: "create", Fn: func(c *lua.Call) int { return r.createValue(c, t) }},
+	})
+	r.state.Protect(api)
+	return c.Return1(lua.TableValue(api))
+}
+
+// declareCommand is module.command.
+func (r *Runtime) declareCommand(c *lua.Call, lib *library) int {
+	d := r.declaration(c, lib, "module.command", c.Arg(1), "syntax", "callback", "summary", "flags", "categories", "errors")
+	cmd, err := r.newModuleCommand(lib, d.text("syntax"), d.text("summary"), d.names("flags"), d.names("categories"))
+	if err != nil {
+		d.require(false, err.Error())
+	}
+	cmd.callback = d.get("callback", lua.KindFunction)
+	d.require(!cmd.callback.IsNil(), "callback is required")
+	if errors := d.get("errors", lua.KindTable).Table(); errors != nil {
+		cmd.signature.Errors = map[string]string{}
+		each(errors, func(k, v lua.Value) {
+			name := plainText(k)
+			d.require(v.IsString() && (name == "syntax" || name == "arity" || cmd.signature.Has(name)),
+				"errors."+name+" must be a message for an argument, syntax or arity")
+			cmd.signature.Errors[name] = oneLine(v.Str())
+		})
+	}
+	d.require(lib.claim(cmd.name), cmd.name+" already exists in the library")
+	lib.commands = append(lib.commands, cmd)
+	return 0
+}
+
+// newModuleCommand returns a command without its callback.
+func (r *Runtime) newModuleCommand(lib *library, syntax, summary string, flags, categories []string) (*customCommand, error) {
+	sig, err := signature.Parse(syntax)
+	if err != nil {
+		return nil, command.Error("syntax: " + err.Error())
+	}
+	cmd := &customCommand{function: function{name: sig.Name, lib: lib, flags: flagRollback}, signature: sig}
+	cmd.spec = sig.Spec(slices.Contains(flags, "no-writes"))
+	s := &cmd.spec
+	for _, name := range flags {
+		switch {
+		case name == "fast":
+			s.Flags |= command.Fast
+		case name == "blocking":
+			s.Flags |= command.Blocking
+		case flagNames[name] == 0:
+			return nil, command.Error("unknown flag " + name)
+		}
+		cmd.flags |= flagNames[name]
+	}
+	if cmd.flags&flagNoWrites != 0 {
+		s.Flags |= command.ReadOnly
+	}
+	s.Flags = cmd.flags.ofCall(s.Flags)
+	s.Group, s.Module, s.Since = command.GroupModule, lib.module.name, "extension"
+	s.Summary = cmp.Or(summary, "A command of a module.")
+	s.Categories = strings.ToLower(strings.Join(append(categories, lib.module.category), " "))
+	s.Do = func(c *command.Ctx) error { return r.callModule(c, cmd) }
+	s.After = r.account
+	return cmd, nil
+}
+
+// callbacks returns the functions of the module's types.
+func (m *module) callbacks() (list []lua.Value) {
+	for _, t := range m.types {
+		list = append(list, t.upgrade, t.load, t.save)
+	}
+	return list
+}
+
+// clash returns an error if both modules declare the same type or parameter.
+func (m *module) clash(other *module) error {
+	for _, t := range m.types {
+		if other.dataType(t.Name) != nil {
+			return command.Error("ERR Type " + t.Name + " already exists")
+		}
+	}
+	for _, p := range m.parameters {
+		if slices.ContainsFunc(other.parameters, func(q *parameter) bool { return p.name == q.name }) {
+			return command.Error("ERR Parameter " + p.name + " already exists")
+		}
+	}
+	return nil
+}
+
+func (m *module) dataType(name string) *dataType {
+	if i := slices.IndexFunc(m.types, func(t *dataType) bool { return t.Name == name }); i >= 0 {
+		return m.types[i]
+	}
+	return nil
+}
+
+// modules is a Runtime's state for all modules.
+type modules struct {
+	bundled      map[string]*customCommand
+	bundledTypes map[string]bool
+	published    []*library
+	listed       []string // their entries in MODULE LIST
+	value        class
+	buffer       class
+	resumed      uint64 // counts the ends of preemptions
+}
+
+// publishModules makes MODULE LIST, the codecs and the parameters follow an edit of the libraries.
+func (r *Runtime) publishModules() {
+	ms, table := &r.modules, r.opt.Env.Table
+	libs := slices.SortedFunc(maps.Keys(r.libs.modules), byLoadOrder)
+	if slices.Equal(libs, ms.published) {
+		return
+	}
+	for _, name := range ms.listed {
+		table.RemoveModule(name)
+	}
+	ms.published, ms.listed = libs, nil
+	codecs, parameters := table.Codecs(), []command.ModuleParameter(nil)
+	for _, lib := range libs {
+		m := lib.module
+		if !slices.ContainsFunc(table.Modules(), func(o command.Module) bool { return o.Name == m.name }) {
+			table.AddModule(command.Module{Name: m.name, Version: m.version})
+			ms.listed = append(ms.listed, m.name)
+		}
+		for _, t := range m.types {
+			delete(codecs, t.Name)
+			if t.load.IsNil() {
+				continue
+			}
+			if t.codec.Load == nil {
+				t.codec = newCodec(lib.name, t.Name, r.libs.sources(lib, map[string]string{}), r.bundleSource)
+			}
+			codecs[t.Name] = t.codec
+		}
+		for _, p := range m.parameters {
+			parameters = append(parameters, command.ModuleParameter{Name: p.name, Default: p.initial, Check: p.check})
+		}
+	}
+	r.opt.KS.Codecs = codecs
+	if r.opt.DeclareParameters != nil {
+		r.opt.DeclareParameters(parameters)
+	}
+}
+
+// sources adds the source of lib and of the libraries that it requires to all, by name.
+func (l *libraries) sources(lib *library, all map[string]string) map[string]string {
+	all[lib.name] = lib.source
+	for _, name := range lib.needs {
+		if needed := l.byName[name]; needed != nil && all[name] == "" {
+			l.sources(needed, all)
+		}
+	}
+	return all
+}

@@ -1,0 +1,239 @@
+package scripting
+
+// The methods of a module's buffers. module_value.go has the rule that they follow.
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"math"
+
+	"github.com/evald/evald/engine"
+	"github.com/evald/evald/scripting/internal/signature"
+	"github.com/evald/evald/scripting/lua"
+)
+
+type bufferHandle struct {
+	value *valueHandle
+	id    uint32
+}
+
+// scalar is a type of number in a buffer.
+type scalar struct {
+	name        string
+	size        int
+	float       bool
+	least, most int
+}
+
+const maxProbes = 4096
+
+func (r *Runtime) bufferMethods() []lua.Function {
+	list := []lua.Function{
+		{Name: "size", Fn: func(c *lua.Call) int { return c.Return1(lua.Int(len(r.view(c, checkBuffer(c), 0, 0)))) }},
+		{Name: "resize", Fn: r.bufferResize}, {Name: "read", Fn: r.bufferRead}, {Name: "write", Fn: r.bufferWrite},
+		{Name: "set", Fn: r.bufferSet}, {Name: "find", Fn: r.bufferFind},
+		{Name: "bit", Fn: r.bufferBit}, {Name: "set_bit", Fn: r.bufferSetBit}, {Name: "probe", Fn: r.bufferProbe},
+	}
+	for _, s := range []scalar{
+		{name: "u8", size: 1, most: math.MaxUint8}, {name: "u16", size: 2, most: math.MaxUint16},
+		{name: "u32", size: 4, most: math.MaxUint32}, {name: "i32", size: 4, least: math.MinInt32, most: math.MaxInt32},
+		{name: "u64", size: 8}, {name: "f32", size: 4, float: true}, {name: "f64", size: 8, float: true},
+	} {
+		list = append(list, lua.Function{Name: s.name, Fn: func(c *lua.Call) int { return r.getScalar(c, &s) }},
+			lua.Function{Name: "set_" + s.name, Fn: func(c *lua.Call) int { return r.setScalar(c, &s) }})
+	}
+	return list
+}
+
+func checkBuffer(c *lua.Call) *bufferHandle {
+	b, ok := c.Arg(1).Host().(*bufferHandle)
+	if !ok {
+		c.TypeError(1, "buffer")
+	}
+	return b
+}
+
+// checkInteger returns argument i, which must be a whole number in the range.
+func checkInteger(c *lua.Call, i, least, most int) int {
+	f := c.CheckNumber(i)
+	n := int(f)
+	if float64(n) != f || n < least || n > most {
+		c.ArgError(i, fmt.Sprintf("%s is not an integer from %d to %d", lua.FormatNumber(f), least, most))
+	}
+	return n
+}
+
+func checkOffset(c *lua.Call, i int) int { return checkInteger(c, i, 0, signature.MaxInteger) }
+
+// view returns a buffer from offset at on, where it must have n bytes.
+func (r *Runtime) view(c *lua.Call, b *bufferHandle, at, n int) []byte {
+	buf := r.live(c, b.value).Buffer(b.id)
+	if at+n > len(buf) {
+		c.Errorf("%s", fmt.Sprintf("%d bytes at offset %d are out of range: buffer %d has %d", n, at, b.id, len(buf)))
+	}
+	return buf[at:]
+}
+
+// patch returns n bytes of a buffer for the caller to change.
+func (r *Runtime) patch(c *lua.Call, b *bufferHandle, at, n int) []byte {
+	r.view(c, b, at, n)
+	return r.mutable(c, b.value).Edit(b.id, at, at+n)[at : at+n]
+}
+
+func (r *Runtime) getScalar(c *lua.Call, s *scalar) int {
+	b, le := r.view(c, checkBuffer(c), checkOffset(c, 2), s.size), binary.LittleEndian
+	var n float64
+	switch {
+	case s.float && s.size == 8:
+		n = math.Float64frombits(le.Uint64(b))
+	case s.float:
+		n = float64(math.Float32frombits(le.Uint32(b)))
+	case s.size == 1:
+		n = float64(b[0])
+	case s.size == 2:
+		n = float64(le.Uint16(b))
+	case s.size == 8:
+		return return64(c, le.Uint64(b))
+	case s.least < 0:
+		n = float64(int32(le.Uint32(b)))
+	default:
+		n = float64(le.Uint32(b))
+	}
+	return c.Return1(lua.Number(n))
+}
+
+func (r *Runtime) setScalar(c *lua.Call, s *scalar) int {
+	b, at := checkBuffer(c), checkOffset(c, 2)
+	var bits uint64
+	switch {
+	case s.float && s.size == 8:
+		bits = math.Float64bits(c.CheckNumber(3))
+	case s.float:
+		bits = uint64(math.Float32bits(float32(c.CheckNumber(3))))
+	case s.size == 8:
+		bits = check64(c, 3)
+	default:
+		bits = uint64(checkInteger(c, 3, s.least, s.most))
+	}
+	var raw [8]byte
+	binary.LittleEndian.PutUint64(raw[:], bits)
+	copy(r.patch(c, b, at, s.size), raw[:])
+	r.wrote(c, s.size)
+	return 0
+}
+
+func (r *Runtime) bufferResize(c *lua.Call) int {
+	b := checkBuffer(c)
+	if n := c.CheckNumber(2); n > engine.MaxModuleBuffer {
+		r.throw(c, "ERR cannot allocate "+lua.FormatNumber(n)+" bytes: a buffer must be smaller than 2 GB")
+	}
+	r.wrote(c, r.resize(c, b, checkOffset(c, 2)))
+	return 0
+}
+
+// resize checks the memory limits before it allocates. It returns by how many bytes the size has changed.
+func (r *Runtime) resize(c *lua.Call, b *bufferHandle, n int) int {
+	m, f := r.mutable(c, b.value), r.run.frame
+	more := n - len(m.Buffer(b.id))
+	total := f.grown + int64(more)
+	switch {
+	case more <= 0:
+	case n > engine.MaxModuleBuffer, r.run.maxMemory > 0 && total > r.run.maxMemory:
+		r.throw(c, fmt.Sprintf("ERR cannot allocate %d bytes: that exceeds script-max-memory", total))
+	case more > settleAfter && r.opt.Fits != nil && !r.opt.Fits(total, int64(more)):
+		r.throw(c, fmt.Sprintf("OOM cannot allocate %d bytes: that exceeds maxmemory", total))
+	}
+	f.grown = total
+	m.Resize(b.id, n)
+	return max(more, -more)
+}
+
+func (r *Runtime) bufferRead(c *lua.Call) int {
+	b, at := checkBuffer(c), 0
+	if c.Has(2) {
+		at = checkOffset(c, 2)
+	}
+	n := len(r.view(c, b, at, 0))
+	if c.Has(3) {
+		n = checkOffset(c, 3)
+		r.view(c, b, at, n)
+	}
+	c.Steps(n / bytesPerStep)
+	v, text := c.AllocString(n)
+	copy(text, r.view(c, b, at, n))
+	return c.Return1(v)
+}
+
+func (r *Runtime) bufferWrite(c *lua.Call) int {
+	b, at, text := checkBuffer(c), checkOffset(c, 2), c.CheckBytes(3)
+	r.view(c, b, at, len(text))
+	r.mutable(c, b.value).Write(b.id, at, text)
+	r.wrote(c, len(text))
+	return 0
+}
+
+func (r *Runtime) bufferSet(c *lua.Call) int {
+	b, text := checkBuffer(c), c.CheckBytes(2)
+	changed := r.resize(c, b, len(text))
+	b.value.m.Write(b.id, 0, text)
+	r.wrote(c, max(changed, len(text)))
+	return 0
+}
+
+func (r *Runtime) bufferFind(c *lua.Call) int {
+	b, text, at := checkBuffer(c), c.CheckBytes(2), checkOffset(c, 3)
+	buf := r.view(c, b, at, 0)
+	i := bytes.Index(buf, text)
+	if i < 0 {
+		c.Steps(len(buf) / bytesPerStep)
+		return c.Return1(lua.Nil)
+	}
+	c.Steps((i + len(text)) / bytesPerStep)
+	return c.Return1(lua.Int(at + i))
+}
+
+func (r *Runtime) bufferBit(c *lua.Call) int {
+	b, i := checkBuffer(c), checkOffset(c, 2)
+	return c.Return1(lua.Bool(r.view(c, b, i/8, 1)[0]>>(i%8)&1 != 0))
+}
+
+func (r *Runtime) bufferSetBit(c *lua.Call) int {
+	b, i, on := checkBuffer(c), checkOffset(c, 2), c.CheckKind(3, lua.KindBoolean).Truthy()
+	p := &r.patch(c, b, i/8, 1)[0]
+	*p &^= 1 << (i % 8)
+	if on {
+		*p |= 1 << (i % 8)
+	}
+	r.wrote(c, 1)
+	return 0
+}
+
+// bufferProbe is buffer:probe(n, modulus, a, b, [set]), where a and b are two halves each.
+func (r *Runtime) bufferProbe(c *lua.Call) int {
+	b, n, modulus := checkBuffer(c), checkInteger(c, 2, 0, maxProbes), checkInteger(c, 3, 1, signature.MaxInteger)
+	next, step, set := check64(c, 4), check64(c, 6), c.Arg(8).Truthy()
+	c.Steps(n)
+	buf, changed := r.view(c, b, 0, (modulus+7)/8), 0
+	if set {
+		r.mutable(c, b.value)
+	}
+	for range n {
+		i := next % uint64(modulus)
+		next += step
+		at, mask := int(i/8), byte(1)<<(i%8)
+		if buf[at]&mask != 0 {
+			continue
+		}
+		if !set {
+			return c.Return1(lua.Bool(false))
+		}
+		buf = b.value.m.Edit(b.id, at, at+1)
+		buf[at] |= mask
+		changed++
+	}
+	if changed > 0 {
+		r.wrote(c, changed*modulePage)
+	}
+	return c.Return1(lua.Bool(changed == 0))
+}

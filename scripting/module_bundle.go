@@ -1,0 +1,55 @@
+package scripting
+
+// Lua modules that come with the server. A start compiles none of them: it takes the declarations from the source text,
+// and a library is loaded when one of its commands first runs. TestBundledDeclarations checks that both agree.
+
+import (
+	"strconv"
+	"strings"
+
+	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine"
+)
+
+// BundleModule returns the module that the libraries declare together, for command.Table.AddModule. FUNCTION does not
+// show them. On a nil Runtime, the commands cannot be run.
+func (r *Runtime) BundleModule(sources ...string) command.Module {
+	m := command.Module{Codecs: engine.ModuleCodecs{}}
+	ms := &modules{}
+	if r != nil {
+		ms = &r.modules
+	}
+	if ms.bundled == nil {
+		ms.bundled, ms.bundledTypes = map[string]*customCommand{}, map[string]bool{}
+	}
+	for _, src := range sources {
+		head := between(src, "redis.register_module{", "}")
+		m.Name = between(head, "name = '", "'")
+		m.Version, _ = strconv.Atoi(between(head, "version = ", ","))
+		lib := &library{name: between(src, "name=", "\n"), source: src,
+			module: &module{name: m.Name, category: between(head, "category = '", "'")}}
+		typeName := between(between(src, "module.type{", ","), "name = '", "'")
+		m.Codecs[typeName] = newCodec(lib.name, typeName, map[string]string{lib.name: src}, nil)
+		ms.bundledTypes[typeName] = true
+		for _, text := range strings.Split(src, "\nmodule.command{")[1:] {
+			text, _, _ = strings.Cut(text, "callback =")
+			flags := strings.FieldsFunc(between(text, "flags = {", "}"), func(c rune) bool { return c < '-' })
+			syntax := strings.ReplaceAll(between(text, "syntax = '", "',\n"), "' ..\n    '", "")
+			cmd, err := r.newModuleCommand(lib, syntax, between(text, "summary = '", "',\n"), flags, nil)
+			if err != nil {
+				panic("scripting: bundled module " + lib.name + ": " + err.Error())
+			}
+			cmd.stats = &stats{listed: true} // INFO commandstats covers it
+			lib.commands, m.Commands = append(lib.commands, cmd), append(m.Commands, cmd.spec)
+			ms.bundled[cmd.name] = cmd
+		}
+	}
+	return m
+}
+
+// between returns the text from the first open up to the next end, or "".
+func between(text, open, end string) string {
+	_, text, _ = strings.Cut(text, open)
+	text, _, _ = strings.Cut(text, end)
+	return text
+}

@@ -1,0 +1,44 @@
+package scripting
+
+// Hashes and 64-bit arithmetic for modules. A 64-bit integer is two Lua numbers: its high and its low 32 bits.
+
+import (
+	"math"
+
+	"github.com/zeebo/xxh3"
+
+	"github.com/evald/evald/internal/murmur"
+	"github.com/evald/evald/scripting/internal/signature"
+	"github.com/evald/evald/scripting/lua"
+)
+
+func arithmetic() []lua.Function {
+	return []lua.Function{
+		{Name: "murmur2", Fn: func(c *lua.Call) int {
+			return c.Return1(lua.Int(int(murmur.Sum32(checkHashed(c), uint32(checkInteger(c, 2, 0, math.MaxUint32))))))
+		}},
+		{Name: "murmur64a", Fn: func(c *lua.Call) int { return return64(c, murmur.Sum64A(checkHashed(c), check64(c, 2))) }},
+		{Name: "xxh3", Fn: func(c *lua.Call) int { return return64(c, xxh3.HashSeed(checkHashed(c), check64(c, 2))) }},
+		{Name: "add64", Fn: func(c *lua.Call) int { return return64(c, check64(c, 1)+check64(c, 3)) }},
+		{Name: "mul64", Fn: func(c *lua.Call) int { return return64(c, check64(c, 1)*check64(c, 3)) }},
+		{Name: "xor64", Fn: func(c *lua.Call) int { return return64(c, check64(c, 1)^check64(c, 3)) }},
+		{Name: "mod64", Fn: func(c *lua.Call) int {
+			return c.Return1(lua.Int(int(check64(c, 1) % uint64(checkInteger(c, 3, 1, signature.MaxInteger)))))
+		}},
+	}
+}
+
+func checkHashed(c *lua.Call) []byte {
+	b := c.CheckBytes(1)
+	c.Steps(len(b) / 16)
+	return b
+}
+
+// check64 joins the arguments i and i+1.
+func check64(c *lua.Call, i int) uint64 {
+	return uint64(checkInteger(c, i, 0, math.MaxUint32))<<32 | uint64(checkInteger(c, i+1, 0, math.MaxUint32))
+}
+
+func return64(c *lua.Call, n uint64) int {
+	return c.Return2(lua.Int(int(n>>32)), lua.Int(int(uint32(n))))
+}

@@ -1,0 +1,183 @@
+package scripting
+
+// The RDB callbacks of a module's types. DUMP may run inside a script, and a background save on any goroutine, so the
+// callbacks run in a Runtime of their own, which has the library but no data.
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"strings"
+	"sync"
+
+	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/rdb"
+	"github.com/evald/evald/scripting/internal/signature"
+	"github.com/evald/evald/scripting/lua"
+)
+
+// Nothing can kill a callback, so it has a budget: a base, and more for each byte of its input.
+const (
+	codecSteps, codecStepsPerByte   = 20_000_000, 64
+	codecMemory, codecMemoryPerByte = 256 << 20, 16
+)
+
+var errCodecSteps = errors.New("the RDB callback ran too long")
+
+type luaCodec struct {
+	library, typeName string
+	sources           map[string]string
+	bundle            func() Bundle
+	runtimes          sync.Pool
+}
+
+func newCodec(library, typeName string, sources map[string]string, bundle func() Bundle) engine.ModuleCodec {
+	k := &luaCodec{library: library, typeName: typeName, sources: sources, bundle: bundle}
+	return engine.ModuleCodec{Load: k.load, Save: k.save}
+}
+
+func (k *luaCodec) runtime() (*Runtime, error) {
+	if r, ok := k.runtimes.Get().(*Runtime); ok {
+		return r, nil
+	}
+	r := isolatedRuntime()
+	r.unread, r.stored = k.bundle, maps.Clone(k.sources)
+	l := loader{Runtime: r, limits: func(string) loadLimits { return r.isolatedLimits() }}
+	l.load(k.library)
+	return r, l.err
+}
+
+// run calls body inside a Lua run, with a handle that has a type but no value yet. size is that of the input.
+func (k *luaCodec) run(size int, body func(r *Runtime, c *lua.Call, h *valueHandle)) error {
+	r, err := k.runtime()
+	if err != nil {
+		return err
+	}
+	lib := r.libs.byName[k.library]
+	if lib.module == nil || lib.module.dataType(k.typeName) == nil {
+		return errors.New("the library does not declare the type at every load")
+	}
+	r.run.maxMemory, r.run.once = codecMemory+codecMemoryPerByte*int64(size), lib.keeps
+	r.state.SetBudget(lua.Budget{Memory: r.run.maxMemory, OnSlice: func() error {
+		if r.state.Steps() > codecSteps+codecStepsPerByte*int64(size) {
+			return errCodecSteps
+		}
+		return nil
+	}})
+	f := r.run.pushFrame()
+	failure := r.state.CallFunction(r.state.NewNative("rdb", func(c *lua.Call) int {
+		h := r.newValueHandle(f)
+		h.typ = lib.module.dataType(k.typeName)
+		body(r, c, h)
+		return 0
+	}), nil)
+	r.run.popFrame()
+	if failure != nil {
+		err = errors.New(oneLine(strings.TrimPrefix(r.errorMessage(failure), "ERR ")))
+	}
+	k.runtimes.Put(r)
+	return err
+}
+
+func (k *luaCodec) load(d rdb.ModuleData) (*engine.ModuleValue, error) {
+	size := 0
+	for _, f := range d.Fields {
+		size += 8 + len(f.String)
+	}
+	var m engine.ModuleValue
+	err := k.run(size, func(r *Runtime, c *lua.Call, h *valueHandle) {
+		if d.Version > h.typ.rdbVersion {
+			r.throw(c, fmt.Sprintf("version %d is newer than %d", d.Version, h.typ.rdbVersion))
+		}
+		h.m, h.writable = *engine.NewModuleValue(h.typ.ModuleType), true
+		read := c.NewFunction("read", func(c *lua.Call) int { return r.readFields(c, &d) })
+		c.Call1(h.typ.load, h.self, read, lua.Int(d.Version))
+		if len(d.Fields) > 0 {
+			r.throw(c, "too many fields")
+		}
+		m = h.m
+	})
+	return &m, err
+}
+
+func (k *luaCodec) save(m *engine.ModuleValue) (rdb.ModuleData, error) {
+	d := rdb.ModuleData{Name: k.typeName}
+	err := k.run(valueBytes(m), func(r *Runtime, c *lua.Call, h *valueHandle) {
+		h.m, h.writable, d.Version = *m, false, h.typ.rdbVersion
+		r.upgrade(c, h)
+		held := 0
+		c.Call1(h.typ.save, h.self, c.NewFunction("write", func(c *lua.Call) int {
+			held += r.writeFields(c, &d)
+			r.state.Outside(int64(held))
+			r.state.Settle()
+			return 0
+		}))
+	})
+	return d, err
+}
+
+func fieldTag(c *lua.Call, letter byte) rdb.ModuleTag {
+	i := strings.IndexByte("iqdfs", letter)
+	if i < 0 {
+		c.ArgError(1, "the format has the letters i, q, d, f and s")
+	}
+	return [...]rdb.ModuleTag{rdb.IntField, rdb.IntField, rdb.DoubleField, rdb.FloatField, rdb.StringField}[i]
+}
+
+// readFields is read(format). It consumes the fields of d.
+func (r *Runtime) readFields(c *lua.Call, d *rdb.ModuleData) (results int) {
+	format := c.CheckBytes(1)
+	if !c.CheckStack(2 * len(format)) {
+		c.ArgError(1, "too many fields at once")
+	}
+	for _, letter := range format {
+		if tag := fieldTag(c, letter); len(d.Fields) == 0 || d.Fields[0].Tag != tag {
+			r.throw(c, "a field is missing or has the wrong type")
+		}
+		f := d.Fields[0]
+		d.Fields = d.Fields[1:]
+		switch letter {
+		case 'i':
+			if n := int64(f.Int); n < -signature.MaxInteger || n > signature.MaxInteger {
+				r.throw(c, "an integer is out of range")
+			}
+			results += c.Return1(lua.Int(int(f.Int)))
+		case 'q':
+			results += return64(c, f.Int)
+		case 's':
+			results += c.Return1(c.NewString(f.String))
+		default:
+			results += c.Return1(lua.Number(f.Float))
+		}
+	}
+	return results
+}
+
+// writeFields is write(format, ...). It appends to the fields of d, and returns their memory.
+func (r *Runtime) writeFields(c *lua.Call, d *rdb.ModuleData) (size int) {
+	const fieldMemory = 48
+	arg := 2
+	for _, letter := range c.CheckBytes(1) {
+		f := rdb.ModuleField{Tag: fieldTag(c, letter)}
+		switch b, isBuffer := c.Arg(arg).Host().(*bufferHandle); {
+		case letter == 'i':
+			f.Int = uint64(checkInteger(c, arg, -signature.MaxInteger, signature.MaxInteger))
+		case letter == 'q':
+			f.Int = check64(c, arg)
+			arg++
+		case letter != 's':
+			f.Float = c.CheckNumber(arg)
+		case isBuffer:
+			f.String = r.view(c, b, 0, 0)
+		default:
+			f.String = []byte(c.CheckString(arg))
+		}
+		arg++
+		size += fieldMemory + len(f.String)
+		d.Fields = append(d.Fields, f)
+	}
+	if arg <= c.N() {
+		c.ArgError(arg, "the format has no letter for it")
+	}
+	return size
+}
