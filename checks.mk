@@ -79,6 +79,14 @@ bench-json: build ## CPU time, memory and WAL bytes of JSON documents: VALKEY=va
 	$(GO) test -count=1 -v -run LogLittle ./internal/jsondoc
 	$(GO) test -count=1 -v -run ValkeyJSON ./tests/documents -args -binary $(CURDIR)/evald \
 	  -valkey $(or $(VALKEY),valkey-server) -module $(abspath $(or $(MODULE),$(error set MODULE)))
+.PHONY: goredis-suite redisbloom bench-modules
+goredis-suite: build ## a file of go-redis's own tests: FILE=probabilistic_test.go PASSES=62; SUITE=a compiled suite
+	tests/clients/goredis-suite.sh ./evald $(or $(FILE),probabilistic_test.go) $(or $(PASSES),62)
+redisbloom: ## replies, payloads, files and replication against RedisBloom in Redis 8.8: MODULE=path/to/redisbloom.so
+	$(GO) test -count=1 -v -run RedisBloom ./tests/modules -args -module $(abspath $(or $(MODULE),$(error set MODULE)))
+bench-modules: build ## CPU time, memory and WAL bytes of filters and sketches: MODULE=path/to/redisbloom.so
+	$(GO) test -count=1 -v -run 'Cost|LogsLittle' ./tests/modules -args -binary $(CURDIR)/evald \
+	  -module $(abspath $(or $(MODULE),$(error set MODULE)))
 script-memory: ## scripts grow the process by at most 1.5x their memory limit
 	$(GO) test -count=1 -v -timeout 20m ./tests/memory -args -strict
 patterns: build ## the pattern library on evald and on redis-server

@@ -25,8 +25,8 @@ import (
 func (a *App) debugCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "debug",
-		Usage:     "step through a script or function and inspect its variables",
-		ArgsUsage: "FILE|FUNCTION [KEY...] [, ARG...]",
+		Usage:     "step through a script, function or Lua command and inspect its variables",
+		ArgsUsage: "FILE|FUNCTION [KEY...] [, ARG...] | COMMAND [ARG...]",
 		Description: "Separate keys from arguments with \" , \", as in redis-cli --eval. Writes are rolled back at the end.\n" +
 			"Use a development server: debugging blocks other clients. Debugging a function requires evald.",
 		Flags: append([]cli.Flag{
@@ -50,7 +50,7 @@ func (a *App) debug(c *cli.Context) error {
 	source, err := project.ReadSource(what)
 	script := source
 	switch {
-	case errors.Is(err, os.ErrNotExist) && !strings.ContainsAny(what, "./\\ "):
+	case errors.Is(err, os.ErrNotExist) && !strings.ContainsAny(what, "/\\ ") && !strings.HasSuffix(what, ".lua"):
 		script = "#!lua function=" + what
 	case err != nil:
 		return err

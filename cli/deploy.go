@@ -230,7 +230,7 @@ func (s *deployTarget) report(w io.Writer, libs []project.File, servers int) {
 // functionsIn returns the names of the functions that a library registers, as far as they stand in its source.
 func functionsIn(source string) (names []string) {
 	for _, m := range registered.FindAllStringSubmatch(source, -1) {
-		if !strings.Contains(m[1], ".") { // else it is a command
+		if !strings.HasPrefix(m[0], "name") { // else it names a command, a module or a type
 			names = append(names, m[1])
 		}
 	}

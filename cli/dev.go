@@ -268,6 +268,8 @@ func (d *dev) test(ctx context.Context, p *project.Project, changed []project.Fi
 
 var registered = regexp.MustCompile(`(?:register_function\s*\(\s*|(?:function_)?name\s*=\s*)["']([\w.]+)["']`)
 
+var moduleCommand = regexp.MustCompile(`syntax\s*=\s*["']([\w.-]+)`)
+
 // concerned returns the tests of the changed files: those that name one of their functions, and those that name no function
 // of the project, because nobody knows what these are about. Libraries count as changed if one that they require has.
 func concerned(p *project.Project, changed []project.File) (tests []project.File) {
@@ -281,6 +283,9 @@ func concerned(p *project.Project, changed []project.File) (tests []project.File
 		names[f.Name] = isChanged[f.Name]
 		for _, m := range registered.FindAllStringSubmatch(f.Source, -1) {
 			names[m[1]] = isChanged[f.Name]
+		}
+		for _, m := range moduleCommand.FindAllStringSubmatch(f.Source, -1) {
+			names[strings.ToUpper(m[1])], names[strings.ToLower(m[1])] = isChanged[f.Name], isChanged[f.Name]
 		}
 	}
 	for _, t := range p.Tests {

@@ -18,6 +18,8 @@ import (
 type keyCheck struct {
 	importOptions
 	value       func(RDBEntry) error
+	parameters  map[string]string  // of the target; nil if there is none
+	conn        *respclient.Client // see targetTakes
 	log         io.Writer
 	now         int64             // unix ms
 	unsupported map[dispatch]bool // the keys to leave out
@@ -26,7 +28,7 @@ type keyCheck struct {
 
 // newKeyCheck checks against a server's parameters, or against evald's defaults if they are nil.
 func (a *App) newKeyCheck(o importOptions, parameters map[string]string) *keyCheck {
-	k := &keyCheck{importOptions: o, log: a.Err, now: time.Now().UnixMilli(), unsupported: map[dispatch]bool{},
+	k := &keyCheck{importOptions: o, parameters: parameters, log: a.Err, now: time.Now().UnixMilli(), unsupported: map[dispatch]bool{},
 		value: func(e RDBEntry) error { return a.RDB.CheckValue(e.Payload) }}
 	if a.RDB.NewCheck != nil {
 		k.value = a.RDB.NewCheck(parameters)
@@ -55,10 +57,26 @@ func (k *keyCheck) key(e RDBEntry) error {
 	if !k.wantsDB(e.DB) || k.expired(e) {
 		return nil
 	}
-	if err := k.value(e); err != nil {
+	if err := k.value(e); err != nil && !(errors.Is(err, errors.ErrUnsupported) && k.targetTakes(e)) {
 		return k.refused(e.DB, e.Key, err)
 	}
 	return nil
+}
+
+// targetTakes reports whether a module on the target accepts a value. RESTORE with a past expiry validates, and writes nothing.
+func (k *keyCheck) targetTakes(e RDBEntry) bool {
+	const moduleValue = 7 // the RDB type
+	if k.parameters == nil || e.Payload[0] != moduleValue {
+		return false
+	}
+	if k.conn == nil {
+		var err error
+		if k.conn, err = k.to.dial(context.Background()); err != nil {
+			return false
+		}
+	}
+	_, err := k.conn.Do("RESTORE", string(e.Key)+"\x00check", "1", string(e.Payload), "ABSTTL")
+	return err == nil
 }
 
 func (k *keyCheck) refused(db int, key []byte, why error) error {
@@ -81,6 +99,10 @@ func (k *keyCheck) refused(db int, key []byte, why error) error {
 
 // verdict returns an error if there are unsupported keys that may not be skipped.
 func (k *keyCheck) verdict() error {
+	if k.conn != nil {
+		k.conn.Close()
+		k.conn = nil
+	}
 	if len(k.named) == 0 {
 		return nil
 	}

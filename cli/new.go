@@ -16,12 +16,17 @@ func (a *App) newCommand() *cli.Command {
 		Name:      "new",
 		Usage:     "create a project with a function, its tests and a README",
 		ArgsUsage: "NAME",
+		Flags:     []cli.Flag{&cli.BoolFlag{Name: "module", Usage: "start from a module: a data type with commands"}},
 		Action: func(c *cli.Context) error {
 			if c.NArg() != 1 {
 				return errors.New("new takes one name, such as coupons")
 			}
 			dir := c.Args().First()
-			files, err := project.Create(dir)
+			create := project.Create
+			if c.Bool("module") {
+				create = project.CreateModule
+			}
+			files, err := create(dir)
 			if err != nil {
 				return err
 			}

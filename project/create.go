@@ -13,14 +13,19 @@ import (
 	"strings"
 )
 
-//go:embed template
+//go:embed template module
 var template embed.FS
 
 var libraryNames = regexp.MustCompile(`^[A-Za-z_]\w*$`)
 
 // Create makes a folder with a function, a test and a README, and returns their paths. The folder's name becomes that of the
 // library. An existing folder is refused.
-func Create(dir string) (files []string, err error) {
+func Create(dir string) (files []string, err error) { return create(dir, "template") }
+
+// CreateModule is Create for a module with a data type and commands.
+func CreateModule(dir string) (files []string, err error) { return create(dir, "module") }
+
+func create(dir, from string) (files []string, err error) {
 	name := filepath.Base(dir)
 	if !libraryNames.MatchString(name) {
 		return nil, fmt.Errorf("%q is not a valid library name: use letters, digits and _", name)
@@ -33,12 +38,12 @@ func Create(dir string) (files []string, err error) {
 	} else if err != nil {
 		return nil, err
 	}
-	entries, err := template.ReadDir("template")
+	entries, err := template.ReadDir(from)
 	if err != nil {
 		return nil, err
 	}
 	for _, e := range entries {
-		text, err := template.ReadFile("template/" + e.Name())
+		text, err := template.ReadFile(from + "/" + e.Name())
 		if err != nil {
 			return nil, err
 		}

@@ -85,7 +85,7 @@ func decodeText(data []byte) (string, error) {
 	return text, nil
 }
 
-var libraryMark = regexp.MustCompile(`(?im)^[^\w\n-]*#.*\bname\b|\b(redis|server)\.(register_function|register_command|export)\b`)
+var libraryMark = regexp.MustCompile(`(?im)^[^\w\n-]*#.*\bname\b|\b(redis|server)\.(register_function|register_command|register_module|export)\b`)
 
 // libraryLine returns the first line with something that only a library has, or 0.
 func libraryLine(source string) int {

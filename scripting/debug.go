@@ -106,6 +106,9 @@ func (r *Runtime) Debugging(client uint64) bool {
 func (r *Runtime) debugEval(c *command.Ctx, readOnly bool) error {
 	src := string(c.Args[1])
 	if name := shebangFunction(src); name != "" {
+		if cmd := r.customCommand([]byte(name)); cmd != nil && r.function([]byte(name)) == nil {
+			return r.debugCustom(c, cmd, readOnly)
+		}
 		inner := *c
 		inner.Args = append([][]byte{c.Args[0], []byte(name)}, c.Args[2:]...)
 		inner.Spec = c.Env.Table.Lookup([]byte("fcall"))
@@ -127,6 +130,22 @@ func (r *Runtime) debugEval(c *command.Ctx, readOnly bool) error {
 		}
 		return r.runScript(c, s, readOnly)
 	})
+}
+
+// debugCustom runs a library's command in the debugger. Its arguments are all that follow numkeys.
+func (r *Runtime) debugCustom(c *command.Ctx, cmd *customCommand, readOnly bool) (err error) {
+	inner := *c
+	inner.Args = append([][]byte{[]byte(cmd.name)}, c.Args[3:]...)
+	if inner.Spec, err = c.Env.Table.Resolve(inner.Args); err != nil {
+		return err
+	}
+	if err := command.Check(&inner); err != nil {
+		return err
+	}
+	if err := r.admit(&inner, cmd.flags, readOnly); err != nil {
+		return err
+	}
+	return r.debugRun(c, cmd.lib.source, func() error { return cmd.spec.Do(&inner) })
 }
 
 // debugCall is FCALL in the debugger, an extension. The debugger shows the source of the function's library.

@@ -27,6 +27,7 @@ type module struct {
 type dataType struct {
 	engine.ModuleType
 	fields              []string
+	names               []lua.Value // fields again: the very strings of the library's constants
 	upgrade, load, save lua.Value
 	rdbVersion          int
 	codec               engine.ModuleCodec // set when the library is published, if there are callbacks
@@ -145,6 +146,9 @@ func (r *Runtime) natives(list []lua.Function) *lua.Table {
 func (r *Runtime) declareType(c *lua.Call, lib *library) int {
 	d := r.declaration(c, lib, "module.type", c.Arg(1), "name", "version", "fields", "upgrade", "rdb")
 	t := &dataType{fields: d.names("fields"), upgrade: d.get("upgrade", lua.KindFunction)}
+	for i := range t.fields {
+		t.names = append(t.names, d.t.GetStr("fields").Table().GetInt(i+1))
+	}
 	t.ModuleType = engine.ModuleType{Name: d.text("name"), Version: d.version(engine.MaxModuleVersion), PageSize: modulePage}
 	d.require(t.Valid(), "name must have up to 32 letters, digits, '_' and '-', and differ from the built-in types")
 	_, native := r.opt.Env.Table.Codecs()[t.Name] // Go code trusts its buffers

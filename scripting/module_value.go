@@ -24,6 +24,7 @@ const (
 
 // valueHandle is an opened value. A frame has one for each key, so that all changes go through one engine.ModuleValue.
 type valueHandle struct {
+	r        *Runtime
 	frame    *moduleFrame // nil: expired
 	key      []byte       // nil: the value is a copy, or is being loaded or saved
 	typ      *dataType
@@ -67,7 +68,7 @@ func (r *Runtime) stamp() uint64 { return r.run.calls + r.modules.resumed }
 func (r *Runtime) newValueHandle(f *moduleFrame) *valueHandle {
 	if f.opened == len(f.values) {
 		r.openHandles()
-		h := &valueHandle{}
+		h := &valueHandle{r: r}
 		h.self = r.state.NewHandle(h, r.modules.value.meta, r.modules.value.methods)
 		f.values = append(f.values, h)
 	}
@@ -215,6 +216,18 @@ func fieldAt(b []byte, at int) lua.Value {
 		return lua.Int(0)
 	}
 	return lua.Number(math.Float64frombits(binary.LittleEndian.Uint64(b[at:])))
+}
+
+// Field implements lua.Record.
+func (h *valueHandle) Field(name lua.Value) (lua.Value, bool) {
+	if h.frame == h.r.run.frame && h.stamp == h.r.stamp() && h.m.Exists() {
+		for i, field := range h.typ.names {
+			if lua.Same(field, name) {
+				return fieldAt(h.m.Buffer(0), i*fieldBytes), true
+			}
+		}
+	}
+	return lua.Nil, false
 }
 
 func (r *Runtime) getField(c *lua.Call) int {

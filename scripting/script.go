@@ -128,6 +128,8 @@ func (r *Runtime) scriptShow(c *command.Ctx) error {
 		c.Reply.BulkString(s.source)
 	} else if f := r.function(c.Args[2]); f != nil {
 		c.Reply.BulkString(f.lib.source)
+	} else if cmd := r.customCommand(c.Args[2]); cmd != nil {
+		c.Reply.BulkString(cmd.lib.source)
 	} else {
 		return command.ErrNoScript
 	}

@@ -138,6 +138,11 @@ func (r *Runtime) scriptStats(c *command.Ctx) error {
 		for _, f := range r.libs.functions {
 			all = append(all, named{f.name, f.stats})
 		}
+		for name, cmd := range r.libs.commands {
+			if cmd.signature != nil && r.libs.functions[name] == nil {
+				all = append(all, named{name, cmd.stats})
+			}
+		}
 		for sha, s := range r.bundle().scripts {
 			if s.stats.usage.Calls > 0 && r.scripts.bySHA[sha] == nil {
 				all = append(all, named{sha, &s.stats})

@@ -23,6 +23,9 @@ func (s *Server) modules() []command.Module {
 	}
 }
 
+// Modules returns the bundled modules for a tool that runs commands without a server. Those in Lua run on r.
+func Modules(r *scripting.Runtime) []command.Module { return (&Server{scripts: r}).modules() }
+
 func redisBloom(r *scripting.Runtime) command.Module {
 	m := r.BundleModule(modules.Probabilistic()...)
 	m.Replaces = []string{"redisbloom", "rebloom"}

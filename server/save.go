@@ -227,14 +227,13 @@ func (s *Server) loadRDB() error {
 	}
 	defer f.Close()
 	s.env.Loading, s.progress.start = true, s.clock.Micros
-	libraries, err := rdbfile.Load(f, s.ks, s.pollWhileLoading)
+	err = rdbfile.Load(f, s.ks, func(libraries []string) error {
+		s.ks.Begin(false)
+		defer s.ks.End()
+		return s.scripts.LoadLibraries(libraries)
+	}, s.pollWhileLoading)
 	if err == errStopped {
 		return err
-	}
-	if err == nil {
-		s.ks.Begin(false)
-		err = s.scripts.LoadLibraries(libraries)
-		s.ks.End()
 	}
 	if err != nil {
 		return fmt.Errorf("cannot load %s: %w. Replace the file or move it away", path, err)

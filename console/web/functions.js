@@ -41,6 +41,10 @@ function all(main) {
     const titles = {}, owners = {};
     if (Array.isArray(scripts)) for (const s of scripts.map(map)) titles[s.sha1] = s.name;
     if (Array.isArray(libraries)) for (const l of libraries.map(map)) for (const f of l.functions.map(map)) owners[f.name] = l.library_name;
+    if (Object.keys(map(stats)).some(name => name.includes('.'))) { // ALL compiles the bundled libraries
+      const [parts] = await run([['FUNCTION', 'LIST', 'ALL']]);
+      if (Array.isArray(parts)) for (const l of parts.map(map)) for (const c of l.commands) owners[c] = l.library_name;
+    }
     const rows = Object.entries(map(stats)).map(([name, fields]) => {
       const s = map(fields), errors = map(s.errors);
       return {name, title: isScript(name) ? `${name.slice(0, 8)} ${titles[name] ?? ''}` : name, library: isScript(name) ? 'script' : owners[name] ?? 'evald', own: name in owners,
@@ -99,6 +103,10 @@ function one(main, name) {
     }
     if (!(text instanceof Reply)) {
       code.show(text, isScript(name) ? '' : name, lines, runs || 1);
+      if (/register_(module|command)/.test(text)) {
+        const [docs] = await run([['COMMAND', 'DOCS', name]]);
+        if (docs[1] && (name.includes('.') || map(docs[1]).module)) trial.asCommand();
+      }
       trial.describe(header(text, isScript(name) ? '' : name));
     }
     const called = {};
@@ -118,8 +126,9 @@ function tryIt(name, text) {
   const result = h('div', {'aria-live': 'polite'});
   const lines = field => field.value === '' ? [] : field.value.split('\n');
   const given = () => [lines(keys).length, ...lines(keys), ...lines(args)];
+  let isCommand = false;
   const real = h('button', {disabled: session.readOnly, onclick: () => attempt(result, async () => {
-    const answer = await command(...(isScript(name) ? ['EVALSHA', name] : ['FCALL', name]), ...given());
+    const answer = await command(...(isCommand ? [name, ...lines(args)] : [isScript(name) ? 'EVALSHA' : 'FCALL', name, ...given()]));
     result.replaceChildren(h('h3', {}, 'Reply'), reply(answer));
     toast(`${isScript(name) ? 'The script' : name} has run.`);
   })}, 'Run for real');
@@ -132,6 +141,12 @@ function tryIt(name, text) {
   return {
     element: h('section', {class: 'try'}, h('h2', {}, 'Try it'), purpose, h('label', {}, 'Keys', keys), h('label', {}, 'Arguments', args),
       h('p', {}, dry, ' ', real), result),
+    // asCommand is for a library's command: its keys are among the arguments, and it has no dry run.
+    asCommand() {
+      isCommand = true;
+      keys.parentElement.remove();
+      dry.remove();
+    },
     // describe shows what the comment above the function says of its keys and arguments.
     describe(about) {
       purpose.textContent = about.purpose;

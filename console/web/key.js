@@ -5,6 +5,7 @@ import {h, attempt, show, toast, note} from './dom.js';
 import {link} from './route.js';
 import {bytes, seconds} from './format.js';
 import {values} from './values.js';
+import {showModuleValue} from './module.js';
 import {showDocument} from './document.js';
 
 const undoTime = 60;
@@ -89,9 +90,8 @@ export function openKey(main, db, key) {
       actions.append(h('button', {onclick: () => expiry(ttl)}, 'Time to live …'),
         h('button', {class: 'danger', onclick: () => attempt(result, () => remove(size))}, 'Delete'));
     }
-    const view = type === 'ReJSON-RL' ? showDocument : values[type];
-    if (!view) return value.replaceChildren(note('There is no view for this type.'));
-    await view({db, key, size: typeof size === 'number' ? size : 0, box: value, change, writable: !session.readOnly});
+    const view = type === 'ReJSON-RL' ? showDocument : Object.hasOwn(values, type) ? values[type] : showModuleValue;
+    await view({db, key, type, size: typeof size === 'number' ? size : 0, box: value, change, writable: !session.readOnly});
   }
 
   function expiry(ttl) {

@@ -50,7 +50,7 @@ func newReplayer(ctx context.Context) *replayer {
 	r.scripts = scripting.New(scripting.Options{KS: ks, Env: env, Log: func(int, string) {}, Version: "7.4.0",
 		Mark: func() int { return 0 }, Unwind: func(int) {}, CommandsAdded: func([]*command.Spec) {}})
 	env.Table = command.NewTable(append(command.Families(), r.scripts.Commands())...)
-	for _, m := range server.Commands().Modules() {
+	for _, m := range server.Modules(r.scripts) {
 		env.Table.AddModule(m)
 	}
 	ks.Codecs = env.Table.Codecs()

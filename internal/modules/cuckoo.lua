@@ -203,7 +203,7 @@ module.command{
 module.command{
   syntax = 'CF.ADD key item',
   summary = 'Adds an item to a cuckoo filter, which is created if needed.',
-  callback = add_one,
+  callback = function(key, item) return add_one(key, item, false) end,
 }
 
 module.command{

@@ -165,6 +165,7 @@ func (c *Checker) Source(kind Kind, source string) []Finding {
 	u.readIgnores()
 	u.findMembers()
 	u.findFunctions()
+	u.modules()
 	u.names()
 	u.unused()
 	u.flow(tree.Main.Body)

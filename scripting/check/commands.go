@@ -56,8 +56,8 @@ func (u *unit) command(call *syntax.Call, flags []string, repeated bool) {
 // ofLibrary reports whether a command may be a library's. A library can add names with a dot, and replace the commands
 // of bundled modules.
 func (u *unit) ofLibrary(name string) bool {
-	if !strings.Contains(name, ".") {
-		return false
+	if low := strings.ToLower(name); !strings.Contains(name, ".") {
+		return slices.Contains(u.ownCommands, low) || slices.Contains(u.otherCommands, low)
 	}
 	spec := u.commands.Lookup([]byte(name))
 	mayBe := func(registered string) bool { return registered == "" || registered == spec.Name } // "": computed
@@ -74,6 +74,10 @@ func (c *Checker) AddLibrary(source string) {
 
 func registeredCommands(tree *syntax.Tree) (names []string) {
 	syntax.Walk(tree.Main, func(n syntax.Node) bool {
+		if declared := commandSyntax(n); declared != nil {
+			name, _, _ := strings.Cut(text(declared), " ")
+			names = append(names, strings.ToLower(name))
+		}
 		call, ok := n.(*syntax.Call)
 		if !ok || len(call.Args) != 1 || path(call.Func) != "redis.register_command" {
 			return true

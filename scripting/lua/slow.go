@@ -128,6 +128,11 @@ func (t *Thread) getSlow(i uint64) {
 		}
 		t.stack[ci.base+int(operandA(i)/uint64(valueSize))] = *r
 		return
+	} else if v.n == tagUserdata && uint8(i) == fastGetField && v.userdata().record != nil {
+		if r, ok := v.userdata().record.Field(ci.cl.p.k[operandC(i)/uint64(valueSize)]); ok {
+			t.stack[ci.base+int(operandA(i)/uint64(valueSize))] = r
+			return
+		}
 	}
 	t.slow()
 }
@@ -191,6 +196,8 @@ func (t *Thread) opSelf(i uint64) {
 	o := t.s.stringIndex
 	if v.n == tagTable {
 		o = v.table()
+	} else if v.n == tagUserdata && v.userdata().methods != nil {
+		o = v.userdata().methods
 	} else if v.n != tagString {
 		t.slow()
 		return

@@ -301,6 +301,7 @@ type userdata struct {
 	env  *Table
 
 	methods *Table
+	record  Record // host, if it is one
 	host    any
 }
 

@@ -25,10 +25,21 @@ type Name struct {
 // Loading reports whether the code of a library sees a name while it is loaded. Its functions see all names.
 func Loading(name string) bool {
 	switch name {
-	case "redis", "server", "redis.register_function", "redis.register_command", "redis.export", "redis.require", "redis.log":
+	case "redis", "server", "redis.register_function", "redis.register_command", "redis.register_module",
+		"redis.export", "redis.require", "redis.log":
 		return true
 	}
 	return strings.HasPrefix(name, "redis.LOG_") || strings.HasPrefix(name, "redis.REDIS_VERSION")
+}
+
+// ModuleAPI returns the fields of the table that redis.register_module returns.
+func ModuleAPI() (names []string) {
+	_, class, _ := strings.Cut(text("module.lua"), "---@class redis.Module\n")
+	class, _, _ = strings.Cut(class, "\n\n")
+	for line := range strings.Lines(class) {
+		names = append(names, strings.Fields(line)[1])
+	}
+	return names
 }
 
 // Names returns the described names. The result is shared: read only.

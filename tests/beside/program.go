@@ -18,6 +18,29 @@ const keys = 4
 // stands in for append, changes it in place.
 const documentKey = keys - 1
 
+// cell is the key that holds a value of the module below, in pages. Its commands take long enough to be preempted
+// while they hold a handle.
+const cell = keys - 2
+
+const cellModule = `#!lua name=cell
+local module = redis.register_module{}
+local Cell = module.type{name = 'cell'}
+local function append(cell, text)
+  local b = cell:buffer(1)
+  local old = b:read()
+  b:set('torn')
+  for _ = 1, 300 do end
+  cell:buffer(2):resize(600 * #old)
+  b:set(old .. text)
+  return b:size()
+end
+module.command{syntax = 'CELL.SET key text', callback = function(key, text) append(Cell.create(key), text) return module.OK end}
+module.command{syntax = 'CELL.APPEND key text', callback = function(key, text) return append(Cell.open(key) or Cell.create(key), text) end}
+module.command{syntax = 'CELL.GET key', flags = {'no-writes'}, callback = function(key)
+  local cell = Cell.open(key)
+  return cell and cell:buffer(1):read()
+end}`
+
 // A step is one thing that a program does.
 type step struct {
 	op    string // get, set, append, merge, del, count (all keys), spin (take long), fail, or kill a running script
@@ -37,6 +60,7 @@ type program struct {
 const source = `local out = {}
 for i = 1, #ARGV, 3 do
   local op, key, value = ARGV[i], ARGV[i + 1], ARGV[i + 2]
+  local family = key == 'm' and 'CELL.' or ''
   if op == 'spin' then
     local n = tonumber(value)
     if n % 2 == 0 then while n > 0 do n = n - 1 end
@@ -44,9 +68,9 @@ for i = 1, #ARGV, 3 do
   elseif op == 'get' and key == 'n' then out[#out + 1] = redis.json.get(key, '$.v') or '-'
   elseif op == 'set' and key == 'n' then out[#out + 1] = redis.json.set(key, '$', {v = value, pad = ('x'):rep(5000)}) and 'OK'
   elseif op == 'merge' then out[#out + 1] = redis.json.merge(key, '$', {v = value}) and 'OK'
-  elseif op == 'get' then out[#out + 1] = redis.call('GET', key) or '-'
-  elseif op == 'set' then out[#out + 1] = redis.call('SET', key, value).ok
-  elseif op == 'append' then out[#out + 1] = redis.call('APPEND', key, value)
+  elseif op == 'get' then out[#out + 1] = redis.call(family .. 'GET', key) or '-'
+  elseif op == 'set' then out[#out + 1] = redis.call(family .. 'SET', key, value).ok
+  elseif op == 'append' then out[#out + 1] = redis.call(family .. 'APPEND', key, value)
   elseif op == 'del' then out[#out + 1] = redis.call('DEL', key)
   elseif op == 'count' then out[#out + 1] = redis.call('DBSIZE')
   else error('told to') end

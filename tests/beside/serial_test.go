@@ -103,6 +103,7 @@ func (l *lab) start() {
 	defer c.Close()
 	for _, args := range [][]string{
 		{"FUNCTION", "LOAD", "REPLACE", library},
+		{"FUNCTION", "LOAD", "REPLACE", cellModule},
 		{"DEBUG", "SET-ASIDE-AFTER", "0"},
 		{"CONFIG", "SET", "slowlog-log-slower-than", "0", "slowlog-max-len", "100000"},
 	} {
@@ -284,6 +285,10 @@ func name(key int) string { return string(rune('k' + key)) }
 
 func (s step) command() []string {
 	switch {
+	case s.key == cell && s.op == "get":
+		return []string{"CELL.GET", name(s.key)}
+	case s.key == cell && (s.op == "set" || s.op == "append"):
+		return []string{"CELL." + s.op, name(s.key), s.value}
 	case s.key == documentKey && s.op == "get":
 		return []string{"JSON.RESP", name(s.key), ".v"}
 	case s.key == documentKey && s.op == "set": // enough elements for the command to be preempted

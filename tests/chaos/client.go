@@ -105,7 +105,7 @@ func (c *client) next(phase int) operation {
 	case k == register && c.rng.IntN(2) == 0:
 		op.name, op.expect = "cas", c.seen[op.key]
 	default:
-		op.name = []string{"set", "incr", "push", "", "move", "push"}[k]
+		op.name = []string{"set", "incr", "push", "", "move", "push", "incr"}[k]
 	}
 	return op
 }
@@ -207,6 +207,16 @@ const (
 for i = 1, 50 do padding[i] = ('x'):rep(100) end
 redis.json.set(KEYS[1], '$', padding, 'NX')
 return redis.json.arrappend(KEYS[1], '$', ARGV[1]) - 50`
+
+	countScript = `redis.pcall('CMS.INITBYDIM', KEYS[1], 500, 3)
+redis.pcall('TDIGEST.CREATE', KEYS[3], 'COMPRESSION', 2)
+local n = redis.call('CMS.INCRBY', KEYS[1], 'item', 1)[1]
+redis.call('BF.INSERT', KEYS[2], 'CAPACITY', 4, 'EXPANSION', 16, 'ITEMS', n)
+redis.call('TDIGEST.ADD', KEYS[3], n)
+return n`
+	countedScript = `if redis.call('EXISTS', unpack(KEYS)) == 0 then return '' end
+local n = redis.call('CMS.QUERY', KEYS[1], 'item')[1]
+return redis.call('BF.EXISTS', KEYS[2], n) == 1 and redis.call('TDIGEST.RANK', KEYS[3], 'inf')[1] == n and n or 'torn'`
 )
 
 // command returns what is sent for the operation.
@@ -217,6 +227,9 @@ func (op operation) command() []string {
 	case "cas":
 		return []string{"EVAL", casScript, "1", op.key, op.expect, op.value}
 	case "incr":
+		if op.kind == sketch {
+			return []string{"EVAL", countScript, "3", op.key, op.key + "b", op.key + "t"}
+		}
 		return []string{"INCR", op.key}
 	case "push":
 		if op.kind == document {
@@ -233,6 +246,8 @@ func (op operation) command() []string {
 	switch op.kind {
 	case list:
 		return []string{"LRANGE", op.key, "0", "-1"}
+	case sketch:
+		return []string{"EVAL_RO", countedScript, "3", op.key, op.key + "b", op.key + "t"}
 	case document:
 		return []string{"JSON.RESP", op.key, "$[50:]"}
 	case pair:

@@ -8,7 +8,7 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// The clients work on objects of six kinds. Each object has a key, or a few keys with one hash tag, and its history must be linearizable.
+// The clients work on objects of seven kinds. Each object has a key, or a few keys with one hash tag, and its history must be linearizable.
 type kind int
 
 const (
@@ -18,6 +18,7 @@ const (
 	lock                 // the library's lock with a fence: acquire, release
 	pair                 // two keys that a script changes together, and another reads together
 	document             // a list at the end of a large JSON array
+	sketch               // a counter in a count-min sketch, a Bloom filter and a t-digest, which must agree
 	kinds
 )
 

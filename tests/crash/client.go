@@ -67,7 +67,9 @@ func (c *client) next() *op {
 	n := strconv.Itoa(c.n)
 	one := func(apply func(m *model), args ...string) *op { return &op{[][]string{args}, apply} }
 	key, field := fmt.Sprintf("k%d", c.rng.IntN(30)), fmt.Sprintf("f%d", c.rng.IntN(300))
-	switch c.rng.IntN(27) {
+	switch c.rng.IntN(29) {
+	case 27, 28:
+		return c.sketches()
 	case 24, 25, 26:
 		return c.document(n)
 	case 21, 22, 23:
@@ -389,6 +391,8 @@ func read(conn *respclient.Client, db int) (*model, error) {
 			switch t := do("TYPE", key).String(); t {
 			case "string":
 				m.strings[key] = do("GET", key).String()
+			case "MBbloom--", "MBbloomCF", "CMSk-TYPE", "TopK-TYPE", "TDIS-TYPE":
+				m.strings[key] = do("EVAL_RO", countScript, "1", key).String()
 			case "ReJSON-RL":
 				m.strings[key] = do("JSON.GET", key).String()
 			case "hash":

@@ -33,6 +33,8 @@ func newGenerator(d dice, v *vocabulary, avoid func([]string) bool) *generator {
 func (g *generator) step() [][]string {
 	var list [][]string
 	switch n := g.IntN(100); {
+	case n < 4:
+		list = g.sketch()
 	case n < 44:
 		list = [][]string{g.command()}
 	case n < 58:
@@ -57,6 +59,23 @@ func (g *generator) step() [][]string {
 		list = append(list, []string{g.pick("EXEC", "EXEC", "EXEC", "DISCARD", "RESET")})
 	}
 	return slices.DeleteFunc(list, harmful)
+}
+
+// sketch creates a filter or sketch, which random arguments seldom do, and calls commands of its family on it.
+func (g *generator) sketch() [][]string {
+	create := strings.Fields(g.pick("bf.reserve 0.01 2", "bf.reserve 0.01 5000", "cf.reserve 4", "cf.reserve 5000",
+		"cms.initbydim 200 3", "topk.reserve 3", "tdigest.create compression 1"))
+	family, _, _ := strings.Cut(create[0], ".")
+	key := g.pick("k:"+family, g.key(""))
+	list := [][]string{slices.Insert(create, 1, key)}
+	for _, spec := range slices.Concat(g.groups...) {
+		if strings.HasPrefix(spec.name[0], family+".") && g.one(3) {
+			c := maker{generator: g, spec: spec, out: []string{spec.name[0], key}}
+			c.sequence(spec.args[1:])
+			list = append(list, c.out)
+		}
+	}
+	return list
 }
 
 func (g *generator) pickOf(makers ...func() []string) []string { return makers[g.IntN(len(makers))]() }

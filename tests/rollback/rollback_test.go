@@ -408,7 +408,7 @@ func (w *world) era(m *maker, rounds int) bool {
 			list = append(list, m.c.Next())
 		}
 		if m.rng.IntN(8) == 0 {
-			list = append(list, m.document())
+			list = append(list, m.document(), m.sketch(), m.sketch())
 		}
 		if m.rng.IntN(8) == 0 { // a string that is stored in pages
 			list = append(list, []string{m.pick("SET", "APPEND"), m.c.Key(), strings.Repeat("long", 1100)})

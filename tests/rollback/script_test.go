@@ -121,7 +121,9 @@ func (m *maker) fcall(n int, failure string) []string {
 func (m *maker) lua(n int) string {
 	var b strings.Builder
 	for range n {
-		switch m.rng.IntN(18) {
+		switch m.rng.IntN(20) {
+		case 18, 19:
+			fmt.Fprintf(&b, "redis.pcall('%s') ", strings.Join(m.sketch(), "', '"))
 		case 16, 17:
 			fmt.Fprintf(&b, "redis.pcall([=[%s]=]) ", strings.Join(m.document(), "]=], [=["))
 		case 6:

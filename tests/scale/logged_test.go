@@ -27,6 +27,11 @@ local add = {
     call('JSON.STRAPPEND', 'j', '$.s', text)
     for k = 1, 3 do call('JSON.SET', 'j', '$.o.k' .. k .. i, text) end
   end,
+  bf = function(i) call('BF.INSERT', 'bf', 'CAPACITY', 100 * n, 'ITEMS', i) end,
+  cf = function(i) call('CF.INSERT', 'cf', 'CAPACITY', 100 * n, 'ITEMS', i) end,
+  cms = function(i) redis.pcall('CMS.INITBYDIM', 'cms', 10 * n, 3) call('CMS.INCRBY', 'cms', i, 1) end,
+  top = function(i) redis.pcall('TOPK.RESERVE', 'top', 9, 10 * n, 3, 1) call('TOPK.ADD', 'top', i) end,
+  td = function(i) redis.pcall('TDIGEST.CREATE', 'td', 'COMPRESSION', n) call('TDIGEST.ADD', 'td', i, i, i) end,
   x = function(i)
     call('XADD', 'x', i, 'f', i)
     if i == 2 then
@@ -67,13 +72,18 @@ JSON.CLEAR j $.n; JSON.TOGGLE j $.b; JSON.NUMINCRBY j $.n 1; JSON.NUMMULTBY j $.
 JSON.STRAPPEND j $.s "v"; JSON.ARRAPPEND j $.a 1; JSON.ARRINSERT j $.a 0 1; JSON.ARRPOP j $.a; JSON.ARRTRIM j $.a 1 -1
 JSON.SET j $ 1; JSON.DEL j; EXPIRE j 99; RENAME j new
 MSETEX 1 s v EX 99; XACKDEL x g IDS 1 1; XDELEX x IDS 1 5; XNACK x g FAIL IDS 1 1
+BF.ADD bf new; BF.MADD bf new; BF.INSERT bf ITEMS new; BF.LOADCHUNK bf 9 part; BF.RESERVE new 0.1 999999
+CF.ADD cf new; CF.ADDNX cf new; CF.INSERT cf ITEMS new; CF.INSERTNX cf ITEMS new; CF.DEL cf 1; CF.COMPACT cf
+CF.LOADCHUNK cf 9 part; CF.RESERVE new 999999; CMS.INCRBY cms 1 1; CMS.MERGE cms 1 cms; CMS.INITBYDIM new 99999 2
+CMS.INITBYPROB new 0.0001 0.1; TOPK.ADD top new; TOPK.INCRBY top 1 5; TOPK.RESERVE new 9999
+TDIGEST.ADD td 1; TDIGEST.RESET td; TDIGEST.CREATE new
 XADD x * f v; XDEL x 5; XTRIM x MINID 3; XSETID x 99999; XACK x g 1; XCLAIM x g d 0 1; XAUTOCLAIM x g d 0 0
 XREADGROUP GROUP g c COUNT 1 STREAMS x >; XGROUP CREATE x new 0; XGROUP CREATECONSUMER x g d
 XGROUP DELCONSUMER x g c; XGROUP DESTROY x g; XGROUP SETID x g 5`
 
 // noSmallChange lists the other write commands.
 var noSmallChange = map[string]string{
-	"store a whole value": "bitop copy restore restore-asking sunionstore zunionstore setnx msetnx pfdebug",
+	"store a whole value": "bitop copy restore restore-asking sunionstore zunionstore setnx msetnx pfdebug tdigest.merge",
 	"send a whole value":  "migrate delifeq",
 	"work on a number":    "incr incrby incrbyfloat decr decrby increx gcra cl.throttle",
 	"change no key":       "function|delete function|flush function|load function|restore function|rollback script|explain",

@@ -36,6 +36,11 @@ function redis.export(exports) end
 ---@param description redis.CommandDescription
 function redis.register_command(description) end
 
+---Makes the library a module, and returns the API for its data types and commands. Call it once, at load time.
+---@param description {name?: string, version?: integer, category?: string}
+---@return redis.Module
+function redis.register_module(description) end
+
 ---@class os
 os = {}
 

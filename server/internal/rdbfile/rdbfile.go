@@ -47,33 +47,40 @@ func Encode(w *rdb.FileWriter, redisVersion string, libraries []byte, keys func(
 // pollEvery is the number of keys between two calls of Load's poll.
 const pollEvery = 1024
 
-// Load reads a file into ks, an empty keyspace without a store, and returns the sources of its libraries. It calls poll
+// Load reads a file into ks, an empty keyspace without a store. It calls poll
 // between units so that the caller can answer clients. After an error ks is incomplete and must not be served.
-func Load(r io.Reader, ks *engine.Keyspace, poll func() error) (libraries []string, err error) {
+func Load(r io.Reader, ks *engine.Keyspace, addLibraries func(sources []string) error, poll func() error) error {
+	var libraries []string
 	file := rdb.NewFileReader(r)
 	for n := 1; ; n++ {
 		e, err := file.Next()
+		if len(libraries) > 0 && (err == io.EOF || err == nil && !e.Function) { // keys may need their RDB callbacks
+			if err := addLibraries(libraries); err != nil {
+				return err
+			}
+			libraries = nil
+		}
 		switch {
 		case err == io.EOF:
-			return libraries, nil
+			return nil
 		case err != nil:
-			return nil, err
+			return err
 		case e.Function:
 			sources, err := rdb.DecodeFunctions(e.Payload)
 			if err != nil {
-				return nil, err
+				return err
 			}
 			for _, source := range sources {
 				libraries = append(libraries, string(source))
 			}
 		case e.ExpireAt == 0 || e.ExpireAt >= ks.Now():
 			if err := restore(ks, e); err != nil {
-				return nil, fmt.Errorf("key %.80q: %w", e.Key, err)
+				return fmt.Errorf("key %.80q: %w", e.Key, err)
 			}
 		}
 		if n%pollEvery == 0 {
 			if err := poll(); err != nil {
-				return nil, err
+				return err
 			}
 		}
 	}

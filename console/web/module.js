@@ -1,0 +1,36 @@
+// Values of modules: what the module's INFO command says, and for some types a second query.
+
+import {run, Reply} from './api.js';
+import {h, show, note} from './dom.js';
+
+/** @type {Map<string, string>} */
+const families = new Map([['MBbloom--', 'BF'], ['MBbloomCF', 'CF'], ['CMSk-TYPE', 'CMS'], ['TopK-TYPE', 'TOPK'], ['TDIS-TYPE', 'TDIGEST']]);
+const quantiles = [0, 0.5, 0.9, 0.99, 1], mostRows = 100;
+
+/** @param {string} title @param {any} list names and values in turn, or an error @returns {Node[]} */
+function pairs(title, list) {
+  if (list instanceof Reply) throw list;
+  const rows = [];
+  for (let i = 0; i + 1 < list.length && rows.length < mostRows; i += 2) {
+    rows.push(h('tr', {}, h('th', {scope: 'row'}, show(String(list[i]))), h('td', {class: 'value'}, show(String(list[i + 1] ?? '–')))));
+  }
+  return [h('h2', {}, title), h('table', {class: 'value'}, h('tbody', {}, rows))];
+}
+
+/** @param {{db: number, key: string, type: string, box: HTMLElement}} view @returns {Promise<void>} */
+export async function showModuleValue({db, key, type, box}) {
+  const family = families.get(type) ?? type.toUpperCase(), info = family + '.INFO';
+  /** @param {...(string|number)} args @returns {Promise<any>} */
+  const ask = async (...args) => (await run([args], db))[0];
+  // Opening a page must not write.
+  if (!families.has(type) && !(await ask('COMMAND', 'INFO', info))[0]?.[2].includes('readonly')) {
+    return box.replaceChildren(note(`To show this value, its module needs a read-only command ${info} that replies a map.`));
+  }
+  const parts = pairs(info, await ask(info, key) ?? []);
+  if (family === 'TOPK') parts.push(...pairs('Most frequent', await ask('TOPK.LIST', key, 'WITHCOUNT')));
+  if (family === 'TDIGEST') {
+    const values = await ask('TDIGEST.QUANTILE', key, ...quantiles);
+    parts.push(...pairs('Quantiles', quantiles.flatMap((q, i) => [q, values[i]])));
+  }
+  box.replaceChildren(...parts);
+}

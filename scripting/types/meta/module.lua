@@ -1,0 +1,87 @@
+---@meta
+-- The module API. A 64-bit integer is two unsigned 32-bit halves, the high one first.
+
+---@class redis.Module
+---@field type fun(description: redis.TypeDescription): redis.Type declares a data type
+---@field command fun(description: redis.ModuleCommand) declares a command
+---@field parameter fun(description: redis.Parameter): (fun(): any) declares MODULE.NAME for CONFIG, and returns its getter
+---@field check fun(value: any, message: string): any returns the value, or raises the error if it is nil or false
+---@field block fun(seconds: number) runs the command again when one of its keys changes; 0 waits without a timeout
+---@field notify fun(event: string, key: string) sends a keyspace event
+---@field protocol fun(): integer the caller's RESP version
+---@field OK table the reply OK
+---@field null lightuserdata a null reply that can stand in a list
+---@field murmur2 fun(s: string, seed: integer): integer
+---@field murmur64a fun(s: string, seed_high: integer, seed_low: integer): integer, integer
+---@field xxh3 fun(s: string, seed_high: integer, seed_low: integer): integer, integer
+---@field add64 redis.Operator64
+---@field mul64 redis.Operator64
+---@field xor64 redis.Operator64
+---@field mod64 fun(high: integer, low: integer, modulus: integer): integer
+
+---@alias redis.Operator64 fun(a_high: integer, a_low: integer, b_high: integer, b_low: integer): integer, integer
+
+---@class redis.ModuleCommand
+---@field syntax string such as 'RING.CREATE key [SIZE size:integer]'
+---@field callback fun(...): any receives the arguments in the order of the syntax
+---@field summary? string what it does, for COMMAND DOCS
+---@field flags? (redis.Flag|'fast'|'blocking')[]
+---@field categories? string[] more ACL categories
+---@field errors? table<string, string> error replies by the name of an argument, 'syntax' or 'arity'
+
+---@class redis.Parameter
+---@field name string
+---@field type 'integer'|'number'|'boolean'|'string'
+---@field default number|boolean|string
+---@field min? number
+---@field max? number
+
+---@class redis.TypeDescription
+---@field name string what TYPE replies
+---@field version? integer of the layout
+---@field fields? string[] the names of a value's numbers
+---@field upgrade? fun(value: redis.Value, from: integer) converts a value of an older version
+---@field rdb? redis.RDB
+
+---@class redis.RDB
+---@field version? integer
+---@field save fun(value: redis.Value, write: fun(format: string, ...))
+---@field load fun(value: redis.Value, read: (fun(format: string): ...), version: integer)
+
+---@class redis.Type
+---@field open fun(key: string): redis.Value? raises WRONGTYPE for another type
+---@field find fun(key: string): redis.Value?, boolean? returns nil, true for another type
+---@field create fun(key: string): redis.Value returns an empty value
+
+---@class redis.Value
+---@field buffer fun(self: redis.Value, n: integer): redis.Buffer
+---@field delete fun(self: redis.Value)
+---@field [string] number
+
+---@alias redis.Getter fun(self: redis.Buffer, offset: integer): number
+---@alias redis.Setter fun(self: redis.Buffer, offset: integer, n: number)
+
+---@class redis.Buffer
+---@field size fun(self: redis.Buffer): integer
+---@field resize fun(self: redis.Buffer, bytes: integer)
+---@field read fun(self: redis.Buffer, offset?: integer, length?: integer): string
+---@field write fun(self: redis.Buffer, offset: integer, s: string)
+---@field set fun(self: redis.Buffer, s: string)
+---@field find fun(self: redis.Buffer, s: string, offset: integer): integer?
+---@field bit fun(self: redis.Buffer, i: integer): boolean
+---@field set_bit fun(self: redis.Buffer, i: integer, on: boolean)
+---@field probe fun(self: redis.Buffer, n: integer, modulus: integer, ...: integer|boolean): boolean double hashing
+---@field u64 fun(self: redis.Buffer, offset: integer): integer, integer
+---@field set_u64 fun(self: redis.Buffer, offset: integer, high: integer, low: integer)
+---@field u8 redis.Getter
+---@field set_u8 redis.Setter
+---@field u16 redis.Getter
+---@field set_u16 redis.Setter
+---@field u32 redis.Getter
+---@field set_u32 redis.Setter
+---@field i32 redis.Getter
+---@field set_i32 redis.Setter
+---@field f32 redis.Getter
+---@field set_f32 redis.Setter
+---@field f64 redis.Getter
+---@field set_f64 redis.Setter
