@@ -33,6 +33,10 @@ type Change struct {
 	Quiet    bool      // WATCH does not see it: only consumer groups or a cached cardinality changed
 	Elements []Element // sorted by name; an element may have its old value again
 	Ranges   [][2]int  // of a long string: sorted, disjoint, from <= i < to; they include the last byte if it grew
+	// Commands, unless empty, turn the old value of a module into the new one. See NoteCommand.
+	Commands [][][]byte
+
+	unexplained int // touches of the key that no command accounts for
 
 	db *DB
 	e  entry // nil: removed
@@ -63,14 +67,19 @@ func (f *Feed) Read(first int) int {
 	f.Swaps, f.Flushed, f.Keys, f.Rows = f.Swaps[:0], f.Flushed[:0], f.Keys[:0], f.Rows[:0]
 	clear(f.index)
 	for i := ks.unit.first + first; i < ks.turn.touches.Len(); i++ {
-		f.readKey(ks.turn.touches.At(i))
+		t := ks.turn.touches.At(i)
+		f.readKey(t)
+		if n, ok := t.undo.(*notedCommand); ok {
+			c := f.change(ks.byID[t.db], n.args[1], true)
+			c.Commands, c.unexplained = append(c.Commands, n.args), c.unexplained-n.touches
+		}
 	}
 	// An object's key is only final once all entries are known.
 	var c *Change
 	var id uint64
 	for i := ks.unit.first + first; i < ks.turn.touches.Len(); i++ {
 		switch t := ks.turn.touches.At(i); t.kind {
-		case touchElement, touchPatch, touchObject, touchWhole, touchBase, touchBuffer:
+		case touchElement, touchPatch, touchObject, touchWhole, touchBase:
 			o := ks.objects.at(t.obj)
 			if o.v == nil || o.id != t.id || o.gone {
 				continue
@@ -86,11 +95,34 @@ func (f *Feed) Read(first int) int {
 	return ks.UnitTouches()
 }
 
+type notedCommand struct {
+	args    [][]byte
+	touches int // of its key
+}
+
+// NoteCommand tells feeds that a deterministic command, whose only key is args[1], has made the unit's touches from
+// first on. It keeps args.
+func (db *DB) NoteCommand(args [][]byte, first int) {
+	ks, n := db.ks, &notedCommand{args: args}
+	for i := ks.unit.first + first; i < ks.turn.touches.Len(); i++ {
+		if kind := ks.turn.touches.At(i).kind; kind == touchEntry || kind == touchModified {
+			n.touches++
+		}
+	}
+	if n.touches > 0 {
+		for _, a := range args {
+			ks.Hold(len(a))
+		}
+		ks.record(touch{kind: touchShape, db: uint8(db.id), undo: n})
+	}
+}
+
 func (f *Feed) readKey(t *touch) {
 	ks := f.ks
 	switch t.kind {
 	case touchEntry, touchModified, touchAside:
 		c := f.change(ks.byID[t.db], ks.span(t.name), !t.made)
+		c.unexplained++
 		c.Whole = c.Whole || t.made || t.had
 		c.Header = c.Header || t.kind == touchEntry
 		c.Quiet = c.Quiet && (t.mute || t.kind == touchAside)
@@ -197,6 +229,9 @@ func (f *Feed) numberSwaps() {
 // finish completes the record, and reports whether it is a net change.
 func (c *Change) finish() bool {
 	c.e = c.db.dict.Find(c.Key)
+	if c.Whole || c.unexplained != 0 || !c.Big() {
+		c.Commands = nil
+	}
 	if c.Whole || !c.Big() || c.Type() == TypeModule {
 		c.Whole, c.Elements, c.Ranges = true, c.Elements[:0], c.Ranges[:0]
 		return c.Existed || c.e != nil

@@ -67,7 +67,6 @@ func (r *Runtime) stamp() uint64 { return r.run.calls + r.modules.resumed }
 
 func (r *Runtime) newValueHandle(f *moduleFrame) *valueHandle {
 	if f.opened == len(f.values) {
-		r.openHandles()
 		h := &valueHandle{r: r}
 		h.self = r.state.NewHandle(h, r.modules.value.meta, r.modules.value.methods)
 		f.values = append(f.values, h)

@@ -48,6 +48,7 @@ func TestSessionsCoverEveryCommand(t *testing.T) {
 		switch {
 		case spec.Do == nil:
 		case spec.Module == "ReJSON": // internal/jsondoc has a check like this
+		case spec.Module == "bf": // and so has tests/modules
 		case !called[name] && !other:
 			t.Errorf("no session calls %s", name)
 		case called[name] && other:

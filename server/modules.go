@@ -18,7 +18,7 @@ import (
 
 // modules lists the bundled modules. Commands also calls it, on a zero Server.
 func (s *Server) modules() []command.Module {
-	return []command.Module{redisBloom(s.scripts),
+	return []command.Module{redisBloom(s.scripts, &s.repl.down),
 		jsondoc.Module(),
 	}
 }
@@ -26,12 +26,35 @@ func (s *Server) modules() []command.Module {
 // Modules returns the bundled modules for a tool that runs commands without a server. Those in Lua run on r.
 func Modules(r *scripting.Runtime) []command.Module { return (&Server{scripts: r}).modules() }
 
-func redisBloom(r *scripting.Runtime) command.Module {
+func redisBloom(r *scripting.Runtime, replicas *downstream) command.Module {
 	m := r.BundleModule(modules.Probabilistic()...)
 	m.Replaces = []string{"redisbloom", "rebloom"}
 	m.Arguments = map[string]string{"error_rate": "bf-error-rate", "initial_size": "bf-initial-size",
 		"cf_max_expansions": "cf-max-expansions"}
+	// Replicas get these commands instead of the whole value: they have the same effect there.
+	deterministic := strings.Fields("bf.add bf.madd bf.insert bf.loadchunk cms.incrby " +
+		"cf.add cf.addnx cf.insert cf.insertnx cf.del cf.loadchunk")
+	for i, spec := range m.Commands {
+		if slices.Contains(deterministic, spec.Name) {
+			m.Commands[i].Do = forwarded(spec.Name, spec.Do, replicas)
+		}
+	}
 	return m
+}
+
+func forwarded(name string, do command.Handler, replicas *downstream) command.Handler {
+	return func(x *command.Ctx) error {
+		if replicas.backlog == nil {
+			return do(x)
+		}
+		first, args := x.KS.UnitTouches(), cloneArgs(x.Args)
+		args[0] = []byte(name) // it may be renamed here
+		err := do(x)
+		if err == nil {
+			x.DB.NoteCommand(args, first)
+		}
+		return err
+	}
 }
 
 // loadModule accepts a loadmodule line if a bundled module replaces that file.

@@ -102,11 +102,11 @@ function one(main, name) {
       edit.replaceChildren(own ? h('a', {href: link('library', library)}, `Edit ${library}`) : `from ${library}, bundled with evald`);
     }
     if (!(text instanceof Reply)) {
-      code.show(text, isScript(name) ? '' : name, lines, runs || 1);
       if (/register_(module|command)/.test(text)) {
         const [docs] = await run([['COMMAND', 'DOCS', name]]);
         if (docs[1] && (name.includes('.') || map(docs[1]).module)) trial.asCommand();
       }
+      code.show(text, isScript(name) ? '' : name, lines, runs || 1);
       trial.describe(header(text, isScript(name) ? '' : name));
     }
     const called = {};

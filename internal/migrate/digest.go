@@ -69,6 +69,12 @@ func digest(codecs engine.ModuleCodecs, payload []byte, expireAt, now int64) (st
 				return "", err
 			}
 		}
+		switch f := data.Fields; { // no replica has the same estimates: decay is random, and queries compress a t-digest
+		case data.Name == "TopK-TYPE" && len(f) > 4:
+			data.Fields = f[:4] // k, width, depth, decay
+		case data.Name == "TDIS-TYPE" && len(f) > 7:
+			data.Fields = append(f[:3:3], f[7]) // compression, minimum, maximum, observations
+		}
 		h.add(new(rdb.Writer).Module(data))
 	default:
 		h.add(payload)

@@ -90,7 +90,10 @@ func (e *Encoder) Begin(f *engine.Feed) (wholeKeys uint64) {
 	for i := range f.Keys {
 		c := &f.Keys[i]
 		e.use(c.DB)
-		if before := e.writer; c.Whole || !e.parts(c) {
+		for _, args := range c.Commands {
+			e.Add(string(args[0]), args[1:]...)
+		}
+		if before := e.writer; len(c.Commands) == 0 && (c.Whole || !e.parts(c)) {
 			e.writer = before
 			e.whole(c)
 			if c.Big() && c.Type() != engine.TypeString {

@@ -66,6 +66,7 @@ func TestConsole(t *testing.T) {
 	t.Run("Keys", func(t *testing.T) { testKeys(t, browser, newSite(t, bin)) })
 	t.Run("JSON", func(t *testing.T) { testJSON(t, browser, newSite(t, bin)) })
 	t.Run("Document", func(t *testing.T) { testDocument(t, browser, newSite(t, bin)) })
+	t.Run("Module", func(t *testing.T) { testModule(t, browser, newSite(t, bin)) })
 	t.Run("Library", func(t *testing.T) { testLibrary(t, browser, newSite(t, bin)) })
 	t.Run("FewRights", func(t *testing.T) { testFewRights(t, browser, newSite(t, bin)) })
 	t.Run("HostileData", func(t *testing.T) { testHostileData(t, browser, newSite(t, bin)) })

@@ -1,0 +1,76 @@
+package signature
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"testing"
+
+	"github.com/evald/evald/command"
+)
+
+var calls = [][3]string{
+	{"C key [NX] [EX s:integer]", "c k ex 5 NX", "[{1 1 1} {0 1 0} {3 1 1}]"},
+	{"C key [NX] [EX s:integer]", "c k ex", "ERR wrong number of arguments for 'c' command"},
+	{"C key [NX]", "c k xx", "ERR syntax error"},
+	{"C [n] [NX]", "c nx", "[{0 0 0} {0 1 0}]"},
+	{"C key... timeout", "c a b 0", "[{1 2 1} {3 1 1}]"},
+	{"C (key v)...", "c a 1 b 2", "[{1 2 2} {2 2 2}]"},
+	{"C (key v)... t", "c a 1 b 2", "ERR wrong number of arguments for 'c' command"},
+	{"C key n:count (w s:readkey)... [W x...]", "c d 1 2 w w 3", "[{1 1 1} {2 1 1} {3 1 2} {4 1 2} {6 1 1}]"},
+	{"C n:count key...", "c 0 a", "ERR n must be a positive integer"},
+	{"C FROM key [a b] ITEMS i...", "c from k items x", "[{2 1 1} {0 0 0} {0 0 0} {4 1 1}]"},
+}
+
+func TestMatch(t *testing.T) {
+	for _, c := range calls {
+		s, err := Parse(c[0])
+		if err != nil {
+			t.Fatal(c[0], err)
+		}
+		places, err := s.Match(nil, bytes.Fields([]byte(c[1])))
+		if err != nil && err.Error() != c[2] || err == nil && fmt.Sprint(places) != c[2] {
+			t.Errorf("%q: %v, %v", c, places, err)
+		}
+	}
+	for _, syntax := range []string{"", "C [", "C []", "C a a", "C a:int", "C [NX] key", "C a... b...", "C n:count", "C (a", "C|D"} {
+		if _, err := Parse(syntax); err == nil {
+			t.Errorf("%q is accepted", syntax)
+		}
+	}
+}
+
+// FuzzKeys checks that the callback gets exactly the keys that ACLs have checked.
+func FuzzKeys(f *testing.F) {
+	for _, c := range calls {
+		f.Add(c[0], []byte(c[1]))
+	}
+	f.Fuzz(func(t *testing.T, syntax string, call []byte) {
+		s, err := Parse(syntax)
+		args := bytes.Fields(call)
+		if err != nil || len(args) == 0 {
+			return
+		}
+		spec := s.Spec(false)
+		spec.Arguments()
+		places, err := s.Match(nil, args)
+		if err != nil {
+			return
+		}
+		checked, passed := map[int]bool{}, map[int]bool{}
+		refs, _ := spec.KeyRefs(nil, args)
+		for _, r := range refs {
+			checked[r.Arg] = r.Use&command.RW != 0
+		}
+		for i, p := range places {
+			for j := range p.N {
+				if kind := s.Params[i].Type; kind == Key || kind == ReadKey {
+					passed[p.At+j*p.Step] = kind == Key
+				}
+			}
+		}
+		if err := command.CheckArity(&spec, args); err != nil || !maps.Equal(checked, passed) {
+			t.Errorf("checked %v, passed %v, %v", checked, passed, err)
+		}
+	})
+}

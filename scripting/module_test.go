@@ -1,0 +1,94 @@
+package scripting
+
+import (
+	"bytes"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	sources "github.com/evald/evald/internal/modules"
+	"github.com/evald/evald/scripting/types"
+)
+
+func newModuleWorld(t testing.TB) *world {
+	w := newWorld(t)
+	w.ctx.Env.Table.AddModule(w.r.BundleModule(sources.Probabilistic()...))
+	return w
+}
+
+func TestBundledDeclarations(t *testing.T) {
+	w, n := newModuleWorld(t), 0
+	for _, src := range sources.Probabilistic() {
+		lib, err := w.r.loadLibrary(newLibraries(), src, loadLimits{source: anySource})
+		if err != nil || lib.keeps {
+			t.Fatalf("%s: %v; keeps state in Lua: %v", lib.name, err, lib.keeps)
+		}
+		for _, cmd := range lib.commands {
+			scanned := w.r.modules.bundled[cmd.name]
+			a, b := cmd.spec, scanned.spec
+			a.Do, a.After, b.Do, b.After = nil, nil, nil, nil
+			if !reflect.DeepEqual(a, b) || cmd.flags != scanned.flags || scanned.lib.proto != nil {
+				t.Errorf("declared %+v\nscanned %+v", a, b)
+			}
+			n++
+		}
+	}
+	if n != len(w.r.modules.bundled) {
+		t.Errorf("%d commands, %d scanned", n, len(w.r.modules.bundled))
+	}
+}
+
+func TestModuleAPIIsDescribed(t *testing.T) {
+	w := newWorld(t)
+	w.do("FUNCTION", "LOAD", `#!lua name=m
+		local m = redis.register_module{}
+		redis.register_function('names', function()
+			local list = {}
+			for name in pairs(m) do list[#list + 1] = name end
+			table.sort(list)
+			return {ok = table.concat(list, ' ')}
+		end)`)
+	if got := w.do("FCALL", "names", "0"); got != "+"+strings.Join(slices.Sorted(slices.Values(types.ModuleAPI())), " ")+"\r\n" {
+		t.Error(got)
+	}
+}
+
+// bloomCall returns a function that calls a command with another item each time.
+func bloomCall(t testing.TB, name string) func() {
+	w := newModuleWorld(t)
+	w.do("BF.RESERVE", "k", "0.01", "10000000")
+	args, n := bytes.Fields([]byte(name+" k 0000000000")), int64(0)
+	return func() {
+		n++
+		args[2], w.out.Buf = strconv.AppendInt(args[2][:0], n, 10), w.out.Buf[:0]
+		w.run(args)
+	}
+}
+
+func TestModuleCallsDoNotAllocate(t *testing.T) {
+	for _, name := range []string{"BF.ADD", "BF.EXISTS"} {
+		if n := testing.AllocsPerRun(200, bloomCall(t, name)); n > 0 {
+			t.Errorf("%s: %v allocations", name, n)
+		}
+	}
+}
+
+func BenchmarkBloom(b *testing.B) {
+	for _, name := range []string{"BF.ADD", "BF.EXISTS"} {
+		b.Run(name, func(b *testing.B) {
+			call := bloomCall(b, name)
+			for b.Loop() {
+				call()
+			}
+		})
+	}
+}
+
+// BenchmarkBundleModule measures what the bundled modules add to a start.
+func BenchmarkBundleModule(b *testing.B) {
+	for b.Loop() {
+		(*Runtime)(nil).BundleModule(sources.Probabilistic()...)
+	}
+}

@@ -1,0 +1,208 @@
+package modules
+
+import (
+	_ "embed"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/evald/evald/internal/modules"
+	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/redistest"
+)
+
+//go:embed testdata/lab.lua
+var lab string
+
+// blocks returns the code blocks of a page.
+func blocks(t *testing.T, page string) (list []string) {
+	text, err := os.ReadFile("../../docs/" + page)
+	check(t, err)
+	for _, m := range regexp.MustCompile("(?s)```\\w*\n(.*?)```").FindAllStringSubmatch(string(text), -1) {
+		list = append(list, m[1])
+	}
+	return list
+}
+
+func TestGuides(t *testing.T) {
+	c, guide := serve(t), blocks(t, "modules.md")
+	ring := guide[0]
+	template, err := os.ReadFile("../../project/module/NAME.lua")
+	if strings.ReplaceAll(string(template), "NAME", "ring") != ring || strings.Count(ring, "\n") >= 100 {
+		t.Error("the example must be that of evald new --module, in under 100 lines", err)
+	}
+	c.want("ring", "FUNCTION LOAD", ring)
+	for _, step := range strings.Split(guide[1]+blocks(t, "probabilistic.md")[0], "> ")[1:] {
+		line, want, _ := strings.Cut(strings.TrimSpace(step), "\n")
+		c.send(line)
+		if got := strings.TrimSpace(c.receive().String()); got != want {
+			t.Errorf("%s: %s", line, got)
+		}
+	}
+	second := regexp.MustCompile("local Ring = .*").ReplaceAllLiteralString(ring, guide[2]) +
+		"module.command{syntax = 'SUM key', flags = {'no-writes'}, callback = function(k) return {double = Ring.open(k).sum} end}"
+	c.want("ring", "FUNCTION LOAD REPLACE", second)
+	c.play(`COPY temps read => 1
+		SUM read => 21.5
+		RING.PUSH temps 0 => 2
+		SUM temps => 21.5
+		FUNCTION ROLLBACK ring => ...
+		RING.MEAN read => 21.5
+		RING.MEAN temps => ERR the value has version 2 of type ring...`)
+}
+
+func TestKeysSettingsAndRulesOutliveTheLibrary(t *testing.T) {
+	s, c := serveOnDisk(t)
+	ring := blocks(t, "modules.md")[0]
+	c.want("ring", "FUNCTION LOAD", ring)
+	c.want("lab", "FUNCTION LOAD", lab)
+	c.play(`MODULE LIST => ...[name ring ver 1 ...
+		COMMAND DOCS ring.push => ...module ring...name sample type double...
+		CONFIG SET ring.size 0 => ERR...between 1 and...
+		CONFIG SET ring.other 1 => ERR Unknown option...
+		CONFIG SET ring.size 500 => OK
+		CONFIG REWRITE => OK
+		ACL SETUSER u on nopass ~* +@all -@ring -lab => OK
+		RING.CREATE r => OK
+		RING.PUSH r 7 => 1
+		APPEND r x => WRONGTYPE...
+		BF.ADD r x => WRONGTYPE Operation against a key holding the wrong kind of value
+		FUNCTION DELETE ring => OK`)
+	check(t, s.Restart())
+	c = dial(t, s.Addr())
+	c.want("OK", "RESTORE copy 0", c.do("DUMP r"))
+	c.play(`DEL r => 1
+		SCAN 0 TYPE ring => [0 [copy]]
+		MEMORY USAGE copy => 4...
+		INFO => ...name="ring.size",reason="no library declares it"...`)
+	c.want("ring", "FUNCTION LOAD", ring)
+	c.play(`RING.MEAN copy => 7
+		CONFIG GET ring.* => [ring.size 500]
+		INFO => ...set_aside:0...
+		AUTH u x => OK
+		RING.MEAN copy => NOPERM...
+		LAB k '' => NOPERM...
+		LAB.WAIT k '' => nil`)
+}
+
+func TestBuffersAndReplies(t *testing.T) {
+	c := serve(t)
+	c.want("lab", "FUNCTION LOAD", lab)
+	c.play(`LAB k "b:resize(8) b:set_i32(0, -2) return {b:u8(0), b:u16(0), b:u32(0), b:i32(0)}" => [254 65534 4294967294 -2]
+		LAB k "b:set_f32(4, 0.5) b:set_bit(1, false) b:set_bit(0, true) return {b:f32(4) * 2, b:u8(0), b:bit(1)}" => [1 253 0]
+		LAB k "b:set_u64(0, 2^31 - 1, 2^32 - 1) return {int64 = {b:u64(0)}}" => 9223372036854775807
+		LAB k "b:set('abcabc') return {b:find('b', 2), b:read(4), module.null, {ordered = {'z', 1}}}" => [4 bc nil [z 1]]
+		LAB k "return {module.xor64(1, 2, module.mul64(0, 2^31, module.add64(0, 3, 0, 3)))}" => [2 2]
+		LAB k "return ('%x%x'):format(module.xxh3('', 0, 0))" => 2d06800538d394c2
+		LAB k "redis.call('EXPIRE', key, 99) b:resize(5000) redis.call('LAB', key, 'v.n = 4') return v.n" => 4
+		LAB k "return {T.create(key).n, b:size(), redis.call('PERSIST', key)}" => [0 0 1]
+		LAB k "v:delete() return redis.call('EXISTS', key)" => 0`)
+}
+
+func TestBadUseChangesNothing(t *testing.T) {
+	c := serve(t)
+	c.want("lab", "FUNCTION LOAD", lab)
+	c.want("OK", "CONFIG SET script-max-memory 8mb max-unit-bytes 1mb")
+	for _, size := range []string{"8", "4000"} {
+		c.want("nil", "LAB k", "kept.v, kept.b = v, b b:resize("+size+")")
+		before := c.do("DUMP k")
+		for code, want := range map[string]string{
+			"b:u32(b:size() - 3)": "out of range", "b:set_u8(-1, 0)": "not an integer", "b:u8(0/0)": "not an integer",
+			"b:set_u8(0, 256)": "from 0 to 255", "b:write(b:size(), 'x')": "out of range", "b:read(0, 2^50)": "out of range",
+			"b:probe(1, 2^40, 0, 0, 0, 0)": "out of range", "b.u8(v, 0)": "buffer expected", "v:buffer(0)": "from 1",
+			"v.m = 1": "no field 'm'", "v.n = 'x'": "takes a number", "kept.b:u8(0)": "expired", "return kept.v.n": "expired",
+			"T.open('other')": "not a key", "v:delete() b:size()": "deleted", "redis.call('SET', key, 1) return v.n": "WRONGTYPE",
+			"b:resize(2^40)": "2 GB", "b:resize(2^30)": "script-max-memory", "b:set(('x'):rep(1.1e6))": "max-unit-bytes",
+			"for i = 2, 1e9 do v:buffer(i):resize(99) end": "max-", "module.block(1)": "'blocking'", "module.type{}": "loaded",
+		} {
+			code = "v.n = 9 b:set_u8(0, 1) " + code
+			c.want("..."+want+"...", "LAB k", code)
+			c.want("..."+want+"...", `EVAL "return redis.pcall('LAB', 'k', ARGV[1])" 0`, code)
+		}
+		for _, code := range []string{"v.n = 1", "b:set_u8(0, 1)", "b:resize(0)", "b:set('')", "b:write(0, 'x')", "v:delete()",
+			"b:set_bit(0, true)", "b:probe(1, 8, 0, 0, 0, 0, true)", "T.create(key)", "module.notify('x', key)"} {
+			c.want("...read-only...", "LAB.READ k", code)
+			c.want("...read-only...", "LAB.SOURCE k", code)
+		}
+		if c.do("DUMP k") != before {
+			t.Error("the value has changed")
+		}
+	}
+	c.want("nil", "LAB k 'v.n = 13'")
+	c.want("ERR Bad data format...too long", "RESTORE k 0", c.do("DUMP k"), "REPLACE")
+	c.want("...ReJSON-RL already exists", "FUNCTION LOAD", "#!lua name=j\nredis.register_module{}.type{name = 'ReJSON-RL'}")
+	c.want("...lab-value already exists", "FUNCTION LOAD", "#!lua name=j\nredis.register_module{}.type{name = 'lab-value'}")
+	c.play(`CONFIG SET script-max-memory 1gb maxmemory 50mb => OK
+		BF.RESERVE big 0.01 100000000 => OOM...
+		BF.RESERVE big 1e-300 1000000000 => ERR cannot allocate...
+		CMS.INITBYDIM big 9999999999 9999999999 => ERR cannot allocate...
+		TOPK.RESERVE big 9999999999 => ERR cannot allocate...
+		EVAL_RO "return redis.call('BF.ADD', 'big', 1)" 0 => ERR Write commands...
+		KEYS * => [k]
+		ACL SETUSER u on nopass ~mine %R~shared +@cms => OK
+		AUTH u x => OK
+		CMS.MERGE mine 1 secret => NOPERM...
+		CMS.MERGE shared 1 mine => NOPERM...
+		CMS.MERGE mine 1 shared => CMS: key does not exist`)
+}
+
+func TestBlockingAndEvents(t *testing.T) {
+	c := serve(t)
+	c.want("lab", "FUNCTION LOAD", lab)
+	waiter, listener := dial(t, c.addr), dial(t, c.addr)
+	listener.do("SUBSCRIBE __keyspace@0__:k")
+	c.play(`CONFIG SET notify-keyspace-events Kd => OK
+		LAB.WAIT k "module.notify('undone', key) module.block(0.001)" => nil
+		LAB.WAIT k "module.block(-1)" => ERR timeout is negative
+		EVAL "return redis.call('LAB.WAIT', 'k', 'module.block(0)')" 0 => nil
+		EXISTS k => 0`)
+	waiter.send("LAB.WAIT k", "v.n = v.n - 2 return v.n >= 0 and v.n or module.block(0)")
+	proctest.Await(t, "a blocked client", func() bool { return c.info("blocked_clients") == 1 })
+	c.play(`LAB k "v.n = 1" => nil
+		LAB k "v.n = v.n + 6 module.notify('raised', key)" => nil`)
+	if got := flat(waiter.receive()) + flat(listener.receive()); got != "5[message __keyspace@0__:k raised]" {
+		t.Error(got)
+	}
+}
+
+func TestLibrariesHideBundledCommands(t *testing.T) {
+	c := serve(t)
+	empty := c.do("FUNCTION DUMP")
+	c.want("OK", "ACL SETUSER u on nopass ~* +@all -@bloom")
+	c.want("old", "FUNCTION LOAD", "#!lua name=old\nredis.register_command{name = 'bf.add', callback = function() return 'mine' end}")
+	c.play(`BF.ADD k a => mine
+		EVAL "return redis.call('BF.MADD', 'k', 'a')" 0 => [1]
+		FUNCTION FLUSH => OK
+		BF.ADD k a => 0
+		ACL DRYRUN u BF.ADD k a => ...no permissions...
+		FUNCTION LIST => []`)
+	if c.do("FUNCTION DUMP") != empty {
+		t.Error("FUNCTION DUMP has the bundled modules")
+	}
+	for _, source := range modules.Probabilistic() { // they need no privilege
+		c.want(strings.Fields(source)[1][len("name="):], "FUNCTION LOAD", source)
+	}
+	c.play(`BF.EXISTS k a => 1
+		CONFIG SET bf-initial-size 7 => OK
+		BF.ADD seven a => 1
+		BF.INFO seven CAPACITY => [7]`)
+}
+
+func TestFilesWithALibrarysType(t *testing.T) {
+	bin, dir, from, to := proctest.Build(t), t.TempDir(), serve(t), serve(t)
+	from.want("lab", "FUNCTION LOAD", lab)
+	from.want("nil", "LAB k 'v.n = 5'")
+	tool(t, bin, "export", "--addr", from.addr, "--rdb", dir+"/dump.rdb")
+	to.want("lab", "FUNCTION LOAD", lab)
+	tool(t, bin, "import", "--replace", "--to", to.addr, dir+"/dump.rdb")
+	to.play("KEYS * => [k]\nLAB k 'return v.n' => 5")
+	dial(t, redistest.StartServer(t, bin, "--dir", dir)).want("5", "LAB k 'return v.n'")
+}
+
+func tool(t *testing.T, bin string, args ...string) {
+	t.Helper()
+	if out, err := proctest.Command(bin, args...).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %v\n%s", args, err, out)
+	}
+}
