@@ -227,6 +227,9 @@ func (db *DB) SetModule(key []byte, m *ModuleValue) {
 
 // Buffer returns a buffer for reading.
 func (m *ModuleValue) Buffer(id uint32) []byte {
+	if m.o != nil && int(id) < len(m.o.low) {
+		return slices.Clip(m.o.low[id])
+	}
 	if m.o != nil {
 		return slices.Clip(m.o.buffers[id])
 	}
@@ -291,6 +294,18 @@ func (m *ModuleValue) Edit(id uint32, from, to int) []byte {
 		m.touchBuffer(id, b, from, to)
 	}
 	return b
+}
+
+// SetBits sets bits of a buffer that are 0 now. Bit 0 is the lowest of the first byte.
+func (m *ModuleValue) SetBits(id uint32, positions []uint64) {
+	m.touchKey()
+	b := m.Buffer(id)
+	if m.o != nil && m.v.db != nil {
+		m.touchBits(id, b, positions)
+	}
+	for _, p := range positions {
+		b[p/8] |= 1 << (p % 8)
+	}
 }
 
 // Resize sets a buffer's length, up to MaxModuleBuffer. New bytes are zero. Length 0 deletes the buffer.

@@ -21,7 +21,7 @@ const (
 	lengthSub = 4 // bytes of the sub-keys
 	pageSub   = 8
 
-	moduleObjectBytes = 320 // the struct, the header and a small map
+	moduleObjectBytes = 416 // the struct, the header and a small map
 	bufferSlotBytes   = 48  // a buffer's share of the map
 	maxClassedBytes   = 32 << 10
 )
@@ -29,9 +29,10 @@ const (
 type moduleObject struct {
 	header  typeHeader // nil until its row is applied
 	buffers map[uint32][]byte
-	bytes   int    // sum of the lengths
-	used    int    // sum of bufferMemory
-	scope   uint64 // the undo scope in which a touchWhole covers every change
+	low     [4][]byte // the first buffers again, to spare most accesses the map
+	bytes   int       // sum of the lengths
+	used    int       // sum of bufferMemory
+	scope   uint64    // the undo scope in which a touchWhole covers every change
 }
 
 func newModuleObject(h typeHeader) *moduleObject {
@@ -56,8 +57,6 @@ func (o *moduleObject) resize(id uint32, n int) []byte {
 	var b []byte
 	switch size := sizeClass(n); {
 	case n == 0:
-		delete(o.buffers, id)
-		return nil
 	case old == nil && n > maxClassedBytes:
 		b = make([]byte, n)
 	case n > cap(old) || cap(old) > size+size/4:
@@ -68,6 +67,12 @@ func (o *moduleObject) resize(id uint32, n int) []byte {
 		clear(b[min(n, len(old)):])
 	}
 	o.buffers[id] = b
+	if n == 0 {
+		delete(o.buffers, id)
+	}
+	if int(id) < len(o.low) {
+		o.low[id] = b
+	}
 	return b
 }
 
@@ -202,6 +207,29 @@ func (m *ModuleValue) touchBuffer(id uint32, b []byte, from, to int) {
 	ks.record(t)
 }
 
+// touchBits records that the bits at these positions, which are 0, are about to be set. It is a touchBuffer with an
+// empty range, whose name continues with the positions.
+func (m *ModuleValue) touchBits(id uint32, b []byte, positions []uint64) {
+	ks := m.v.db.ks
+	ks.unit.bytes += len(positions) * (elementPrefix + pageSub + m.o.header.pageSize())
+	if m.o.scope == ks.undoScope() {
+		return
+	}
+	m.touchBuffer(id, b, 0, 0)
+	for _, p := range positions {
+		ks.turn.arena = binary.LittleEndian.AppendUint64(ks.turn.arena, p)
+	}
+	ks.turn.touches.At(ks.turn.touches.Len() - 1).name.to = ks.save(nil).to
+}
+
+// touchedBits calls f for the bits of a touchBits.
+func (ks *Keyspace) touchedBits(t *touch, f func(at int, mask byte)) {
+	for b := ks.span(t.name)[16:]; len(b) > 0; b = b[8:] {
+		p := binary.LittleEndian.Uint64(b)
+		f(int(p/8), 1<<(p%8))
+	}
+}
+
 func (ks *Keyspace) touchedBuffer(t *touch) uint32 {
 	return binary.LittleEndian.Uint32(ks.span(t.name)[12:])
 }
@@ -209,7 +237,9 @@ func (ks *Keyspace) touchedBuffer(t *touch) uint32 {
 func (ks *Keyspace) undoBuffer(t *touch) {
 	o, r := ks.objects.at(t.obj).v.(*moduleObject), ks.patchRange(t)
 	before := o.memory()
-	copy(o.resize(ks.touchedBuffer(t), r.length)[r.from:], ks.undo[t.prev.from:t.prev.to])
+	b := o.resize(ks.touchedBuffer(t), r.length)
+	copy(b[r.from:], ks.undo[t.prev.from:t.prev.to])
+	ks.touchedBits(t, func(at int, mask byte) { b[at] &^= mask })
 	ks.objects.used += o.memory() - before
 }
 
@@ -235,8 +265,12 @@ func (ks *Keyspace) encodeBuffer(w RowWriter, t *touch) {
 	if r.length != len(o.buffers[id]) {
 		write(lengthRow)
 	}
-	for p, end := o.pages(r.from, r.to); p < end; p++ {
-		b.key = binary.BigEndian.AppendUint32(b.key[:elementPrefix+lengthSub], uint32(p))
-		write(uint32(p))
+	writePages := func(from, to int) {
+		for p, end := o.pages(from, to); p < end; p++ {
+			b.key = binary.BigEndian.AppendUint32(b.key[:elementPrefix+lengthSub], uint32(p))
+			write(uint32(p))
+		}
 	}
+	writePages(r.from, r.to)
+	ks.touchedBits(t, func(at int, _ byte) { writePages(at, at+1) })
 }

@@ -56,6 +56,13 @@ func checkBuffer(c *lua.Call) *bufferHandle {
 
 // checkInteger returns argument i, which must be a whole number in the range.
 func checkInteger(c *lua.Call, i, least, most int) int {
+	if n, ok := c.WholeNumber(i); ok && n >= least && n <= most {
+		return n
+	}
+	return convertInteger(c, i, least, most)
+}
+
+func convertInteger(c *lua.Call, i, least, most int) int {
 	f := c.CheckNumber(i)
 	n := int(f)
 	if float64(n) != f || n < least || n > most {
@@ -218,19 +225,23 @@ func (r *Runtime) bufferProbe(c *lua.Call) int {
 	if set {
 		r.mutable(c, b.value)
 	}
-	for range n {
-		i := next % uint64(modulus)
-		next += step
-		at, mask := int(i/8), byte(1)<<(i%8)
-		if buf[at]&mask != 0 {
+	var zeros [8]uint64
+	for ; n > 0; n -= len(zeros) {
+		found := 0
+		for range min(n, len(zeros)) { // without a branch on the bits, so that the cache misses overlap
+			i := next % uint64(modulus)
+			next += step
+			zeros[found] = i
+			found += int(^buf[i/8] >> (i % 8) & 1)
+		}
+		if found == 0 {
 			continue
 		}
 		if !set {
 			return c.Return1(lua.Bool(false))
 		}
-		buf = b.value.m.Edit(b.id, at, at+1)
-		buf[at] |= mask
-		changed++
+		b.value.m.SetBits(b.id, zeros[:found])
+		buf, changed = b.value.m.Buffer(b.id), changed+found
 	}
 	if changed > 0 {
 		r.wrote(c, changed*modulePage)

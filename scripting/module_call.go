@@ -120,7 +120,7 @@ func (r *Runtime) callModule(c *command.Ctx, cmd *customCommand) error {
 	if u.active {
 		return r.callModuleNested(c, cmd)
 	}
-	if err := r.admit(c, cmd.flags, false); err != nil {
+	if err := r.admit(c, cmd.flags, false); err != nil && !c.KS.Replaying {
 		return err
 	}
 	if err := r.openLibrary(cmd.lib, nil); err != nil {
@@ -128,7 +128,8 @@ func (r *Runtime) callModule(c *command.Ctx, cmd *customCommand) error {
 	}
 	r.clearArgGlobals()
 	r.begin(c, cmd.name, scriptLimits{flags: cmd.flags}, false, cmd.stats, cmd.profile)
-	u.function, u.whole = true, c.Mode&command.Rerun != 0 // the loop cannot nest while it serves blocked clients
+	// The loop cannot nest while it serves blocked clients or replays.
+	u.function, u.whole = true, c.Mode&command.Rerun != 0 || c.KS.Replaying
 	if cmd.lib.keeps {
 		r.runOnce()
 	}

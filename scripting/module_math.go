@@ -36,6 +36,10 @@ func checkHashed(c *lua.Call) []byte {
 
 // check64 joins the arguments i and i+1.
 func check64(c *lua.Call, i int) uint64 {
+	high, whole := c.WholeNumber(i)
+	if low, ok := c.WholeNumber(i + 1); ok && whole && uint64(high|low) <= math.MaxUint32 {
+		return uint64(high)<<32 | uint64(low)
+	}
 	return uint64(checkInteger(c, i, 0, math.MaxUint32))<<32 | uint64(checkInteger(c, i+1, 0, math.MaxUint32))
 }
 

@@ -107,6 +107,9 @@ func (r *Runtime) begin(c *command.Ctx, name string, l scriptLimits, readOnly bo
 	u.touches, u.held, u.output = r.opt.KS.UnitTouches(), r.opt.KS.Held(), output{}
 	u.maxRuntime = lower(r.Limits.MaxRuntime, l.maxRuntime)
 	u.maxMemory, u.laps = lower(r.Limits.MaxMemory, l.maxMemory), 0
+	if c.KS.Replaying { // a primary has accepted the command
+		u.maxRuntime, u.maxMemory = 0, 0
+	}
 	u.exact = int(u.maxMemory / 2)
 	budget := lua.Budget{OnSlice: r.onSlice, OnLap: r.onLap, Rest: r.opt.Rest, Memory: u.maxMemory}
 	if r.apart > 0 { // a conflict may end the run half way, and would leave the hooks

@@ -86,7 +86,8 @@ func (r *replayer) call(args [][]byte, full bool) error {
 	if spec.Group == command.GroupScripting { // libraries can add and remove commands
 		clear(r.specs)
 	}
-	if out := c.out.Buf; err == nil && len(out) > 0 && out[0] == '-' {
+	// RedisBloom also sends a BF.ADD that found its filter full. The module returns that error, and raises real failures.
+	if out := c.out.Buf; err == nil && spec.Module != "bf" && len(out) > 0 && out[0] == '-' {
 		err = errors.New(strings.TrimSpace(string(out[1:])))
 	}
 	return err

@@ -111,7 +111,7 @@ local function probe(filter, item, insert)
   return filter:buffer(1 + layers):probe(filter.hashes, filter.bits, a_high, a_low, b_high, b_low, insert)
 end
 
--- Returns whether the item is new, or an error reply.
+-- Returns whether the item is new, or an error reply. That is not raised: earlier items of the command stay.
 local function add(filter, item)
   local items = filter.items
   if items >= filter.full then

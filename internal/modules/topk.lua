@@ -91,11 +91,14 @@ end
 
 -- Each of `tries` lowers another item's count with the probability decay^count. Returns the new count and, if that
 -- is 0, the tries that are left, the successful one included. The gaps between successes are drawn directly.
-local function wear(count, tries, decay)
+local function wear(count, tries, log_decay)
   while true do
-    local miss = 1 - decay ^ count
-    if miss == 1 then return count end
-    if miss > 0 then tries = tries - math.floor(math.log(1 - math.random()) / math.log(miss)) end
+    local miss = 1 - math.exp(count * log_decay)
+    local draw = math.random()
+    if draw < miss then
+      if tries == 1 or miss == 1 then return count end
+      tries = tries - math.floor(math.log(draw) / math.log(miss))
+    end
     if tries < 1 then return count end
     if count == 1 then return 0, tries end
     count, tries = count - 1, tries - 1
@@ -105,11 +108,12 @@ end
 -- Counts an item, and returns the one that it expels from the heap.
 local function add(top, item, increment)
   local buckets, heap, width, mark, highest = top:buffer(BUCKETS), top:buffer(HEAP), top.width, murmur2(item, SEED), 0
+  local log_decay = math.log(top.decay)
   for row = 0, top.depth - 1 do
     local at = (row * width + murmur2(item, row) % width) * 8
     local before, owner = buckets:u64(at)
     local count, gain = before, increment
-    if count > 0 and owner ~= mark then count, gain = wear(count, increment, top.decay) end
+    if count > 0 and owner ~= mark then count, gain = wear(count, increment, log_decay) end
     if gain then
       owner, count = mark, math.min(count + gain, MAX_COUNT)
       highest = math.max(highest, count)

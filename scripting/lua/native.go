@@ -173,6 +173,15 @@ func (c *Call) CheckNumber(i int) float64 {
 // does not fit gives math.MinInt64.
 func (c *Call) CheckInt(i int) int { return int(toInteger(c.CheckNumber(i))) }
 
+// WholeNumber returns argument i if it is a number without a fraction. It is small enough to be inlined.
+func (c *Call) WholeNumber(i int) (int, bool) {
+	if i > c.n {
+		return 0, false
+	}
+	f := c.t.stack[c.base+i-1].Number() // every other type reads as NaN
+	return int(f), float64(int(f)) == f
+}
+
 // CheckInt32 returns argument i as C's int (luaL_checkint: the low 32 bits of CheckInt).
 func (c *Call) CheckInt32(i int) int { return int(int32(toInteger(c.CheckNumber(i)))) }
 

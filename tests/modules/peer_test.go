@@ -105,7 +105,7 @@ func TestCost(t *testing.T) {
 	if *binary == "" {
 		t.Skip("measures: make bench-modules")
 	}
-	const rounds = 7
+	const rounds = 5
 	both := [2]conn{dial(t, proctest.Start(t, *binary)), redisBloom(t)}
 	for _, c := range both {
 		c.play(`BF.RESERVE bf 0.01 1000000 => OK

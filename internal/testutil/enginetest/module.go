@@ -53,6 +53,15 @@ func (w *Workload) changeModule(db *engine.DB, key []byte) {
 		case 4:
 			clear(b[at:])
 			clear(m.Edit(id, at, len(b))[at:])
+		case 5:
+			var zeros []uint64
+			for p := 8 * at; p < 8*len(b); p += 1 + w.rng.IntN(2000) {
+				if b[p/8]>>(p%8)&1 == 0 {
+					zeros = append(zeros, uint64(p))
+					b[p/8] |= 1 << (p % 8)
+				}
+			}
+			m.SetBits(id, zeros)
 		default:
 			m.Write(id, at, text[:copy(b[at:], text)])
 		}
