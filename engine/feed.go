@@ -70,8 +70,8 @@ func (f *Feed) Read(first int) int {
 		t := ks.turn.touches.At(i)
 		f.readKey(t)
 		if n, ok := t.undo.(*notedCommand); ok {
-			c := f.change(ks.byID[t.db], n.args[1], true)
-			c.Commands, c.unexplained = append(c.Commands, n.args), c.unexplained-n.touches
+			c := f.change(ks.byID[t.db], n.commands[0][1], true)
+			c.Commands, c.unexplained = append(c.Commands, n.commands...), c.unexplained-n.touches
 		}
 	}
 	// An object's key is only final once all entries are known.
@@ -96,22 +96,27 @@ func (f *Feed) Read(first int) int {
 }
 
 type notedCommand struct {
-	args    [][]byte
-	touches int // of its key
+	commands [][][]byte
+	touches  int // of its key
 }
 
 // NoteCommand tells feeds that a deterministic command, whose only key is args[1], has made the unit's touches from
 // first on. It keeps args.
-func (db *DB) NoteCommand(args [][]byte, first int) {
-	ks, n := db.ks, &notedCommand{args: args}
+func (db *DB) NoteCommand(args [][]byte, first int) { db.NoteCommands([][][]byte{args}, first) }
+
+// NoteCommands is NoteCommand for one or more commands on the same key.
+func (db *DB) NoteCommands(commands [][][]byte, first int) {
+	ks, n := db.ks, &notedCommand{commands: commands}
 	for i := ks.unit.first + first; i < ks.turn.touches.Len(); i++ {
 		if kind := ks.turn.touches.At(i).kind; kind == touchEntry || kind == touchModified {
 			n.touches++
 		}
 	}
 	if n.touches > 0 {
-		for _, a := range args {
-			ks.Hold(len(a))
+		for _, args := range commands {
+			for _, a := range args {
+				ks.Hold(len(a))
+			}
 		}
 		ks.record(touch{kind: touchShape, db: uint8(db.id), undo: n})
 	}

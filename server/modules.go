@@ -19,7 +19,7 @@ import (
 // modules lists the bundled modules. Commands also calls it, on a zero Server.
 func (s *Server) modules() []command.Module {
 	return []command.Module{redisBloom(s.scripts, &s.repl.down),
-		jsondoc.Module(),
+		jsondoc.ReplicatedModule(func() bool { return s.repl.down.backlog != nil }),
 	}
 }
 

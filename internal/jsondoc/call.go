@@ -33,6 +33,8 @@ type Direct struct {
 // call is the state of one command. A preempted command keeps its own.
 type call struct {
 	*command.Ctx
+	hasReplicas func() bool
+
 	direct *Direct
 	key    []byte
 	doc    engine.ModuleValue
@@ -50,7 +52,10 @@ type call struct {
 
 const noResult = -2
 
-type callPool struct{ idle *call }
+type callPool struct {
+	idle        *call
+	hasReplicas func() bool
+}
 
 // maxIdleBytes bounds the buffers that outlive a command.
 const maxIdleBytes = 128 << 10
@@ -59,7 +64,7 @@ func (p *callPool) handler(do func(*call) error) command.Handler {
 	return func(x *command.Ctx) error {
 		c := p.idle
 		if c == nil {
-			c = new(call)
+			c = &call{hasReplicas: p.hasReplicas}
 		}
 		p.idle = nil
 		c.begin(x)
@@ -228,9 +233,11 @@ func (c *call) order(outermost bool) {
 // apply changes the targets, last and deepest first, so that the locations of the others stay valid.
 func (c *call) apply(outermost bool, change func(match int, old Value) Value) {
 	c.order(outermost)
-	for _, i := range slices.Backward(c.targets) {
-		c.editor.update(c.finder.location(i), func(old Value) Value { return change(i, old) })
-	}
+	c.recordEffects(func() {
+		for _, i := range slices.Backward(c.targets) {
+			c.editor.update(c.finder.location(i), func(old Value) Value { return change(i, old) })
+		}
+	})
 	c.notify(c.Spec.Name)
 }
 

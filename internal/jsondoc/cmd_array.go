@@ -47,7 +47,7 @@ func (c *call) insert(first int, position func(n int) int) error {
 		c.results[i] = n + len(c.Args) - first
 		c.KS.Rest(0)
 	}
-	c.apply(false, func(_ int, old Value) Value { return c.editor.splice(old, position(old.Len()), 0, c.items) })
+	c.apply(false, func(_ int, old Value) Value { return c.editor.insert(old, position(old.Len()), c.items) })
 	c.replyResults()
 	return nil
 }
@@ -116,9 +116,8 @@ func (c *call) arrTrim() error {
 		c.KS.Rest(0)
 	}
 	c.apply(false, func(_ int, old Value) Value {
-		n := old.Len()
-		from, to := kept(n)
-		return c.editor.cut(c.editor.cut(old, to, n-to, nil), 0, from, nil)
+		from, to := kept(old.Len())
+		return c.editor.trim(old, from, to)
 	})
 	c.replyResults()
 	return nil

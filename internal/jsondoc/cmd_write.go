@@ -101,7 +101,7 @@ func (c *call) put(i int, mode putMode) (done bool, err error) {
 			if parent.Kind() == Object {
 				return e.remove(parent, pos)
 			}
-			return e.cut(parent, pos, 1, e.encode(Value{}, v))
+			return e.descend(parent, location{uint32(pos)}, func(old Value) Value { return e.replace(old, v) })
 		})
 	default:
 		c.apply(false, func(_ int, old Value) Value { return e.merge(old, v) })
@@ -140,10 +140,12 @@ func (c *call) addMember(v Value, mode putMode) (done bool, err error) {
 // applyToParents is apply for a change that may remove the targets.
 func (c *call) applyToParents(event string, change func(parent Value, pos int) Value) {
 	c.order(true)
-	for _, i := range slices.Backward(c.targets) {
-		at := c.finder.location(i)
-		c.editor.update(at[:len(at)-1], func(parent Value) Value { return change(parent, int(at[len(at)-1])) })
-	}
+	c.recordEffects(func() {
+		for _, i := range slices.Backward(c.targets) {
+			at := c.finder.location(i)
+			c.editor.update(at[:len(at)-1], func(parent Value) Value { return change(parent, int(at[len(at)-1])) })
+		}
+	})
 	c.notify(event)
 }
 
@@ -171,7 +173,7 @@ func (c *call) clear() error {
 	c.choose(func(v Value) bool { return v.isContainer() && len(v.b) > 0 || v.IsNumber() && v.Float() != 0 })
 	c.apply(true, func(_ int, old Value) Value {
 		if old.IsNumber() {
-			return Value{b: append(c.editor.alloc(1), '0'), tag: tagInteger}
+			return c.editor.replace(old, Value{b: append(c.editor.alloc(1), '0'), tag: tagInteger})
 		}
 		return c.editor.replace(old, container(old.Kind(), nil))
 	})
@@ -192,7 +194,9 @@ func (c *call) toggle() error {
 			c.results[i] = 0
 		}
 	}
-	c.apply(false, func(_ int, old Value) Value { return Value{b: strconv.AppendBool(c.editor.alloc(5), !old.Bool())} })
+	c.apply(false, func(_ int, old Value) Value {
+		return c.editor.replace(old, Value{b: strconv.AppendBool(c.editor.alloc(5), !old.Bool())})
+	})
 	if c.path.legacy {
 		c.Reply.BulkString(strconv.FormatBool(c.lastResult() == 1))
 	} else {
@@ -229,7 +233,7 @@ func (c *call) calculate(op byte) error {
 		}
 		c.KS.Rest(0)
 	}
-	c.apply(false, func(i int, _ Value) Value { return c.matches[i] })
+	c.apply(false, func(i int, old Value) Value { return c.editor.replace(old, c.matches[i]) })
 	switch {
 	case c.direct != nil:
 		c.direct.Receive(c.matches)

@@ -11,17 +11,19 @@ import (
 const ModuleName = "ReJSON"
 
 // Module returns the module. Its commands share buffers, so they belong to one command loop.
-func Module() command.Module {
-	return command.Module{Name: ModuleName, Version: 20809, Commands: commands(),
+func Module() command.Module { return ReplicatedModule(func() bool { return false }) }
+
+// ReplicatedModule is Module for a server that may feed Redis-protocol replicas.
+func ReplicatedModule(hasReplicas func() bool) command.Module {
+	return command.Module{Name: ModuleName, Version: 20809, Commands: commands(&callPool{hasReplicas: hasReplicas}),
 		Codecs: engine.ModuleCodecs{TypeName: {Save: save, Load: load}}, Replaces: []string{"rejson", "redisjson", "libjson"}}
 }
 
-func commands() []command.Spec {
+func commands(pool *callPool) []command.Spec {
 	const (
 		read, shrink, grow = command.ReadOnly, command.Write, command.Grows
 		perMatch           = "O(log N) for each match of the path, plus the size of the values read or written"
 	)
-	pool := new(callPool)
 	spec := func(name string, arity int, flags command.Flags, do func(*call) error, syntax, summary string) command.Spec {
 		use := command.RW | command.Access | command.Update
 		if flags == read {

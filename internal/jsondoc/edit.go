@@ -17,6 +17,7 @@ type editor struct {
 	arena []byte // private copies, until the next update
 	node  []byte
 	ids   []uint32
+	log   *effects // every operation that a command calls notes its effect
 }
 
 const arenaSize = 32 << 10
@@ -140,7 +141,9 @@ func (e *editor) descend(v Value, at location, change func(Value) Value) Value {
 	if v.tag == tagRef {
 		name, old = e.private(name), e.private(old)
 	}
+	e.log.enter(name, pos)
 	child := e.descend(old, at[1:], change)
+	e.log.leave()
 	if child.tag == old.tag && bytes.Equal(child.b, old.b) {
 		return v
 	}
@@ -217,8 +220,9 @@ func (e *editor) drop(ids []uint32) {
 	e.ids = ids[:0]
 }
 
-// replace frees the buffers of old, and returns v.
+// replace frees the buffers of old, and returns v, which must be flat.
 func (e *editor) replace(old, v Value) Value {
+	e.log.note("JSON.SET", nil, v)
 	e.drop(old.appendBuffers(e.pacer, e.ids[:0]))
 	return v
 }
@@ -239,6 +243,7 @@ func (e *editor) cut(v Value, pos, n int, entries []byte) Value {
 
 // remove deletes an entry. In an object the last member takes its place, as in RedisJSON.
 func (e *editor) remove(v Value, pos int) Value {
+	e.log.noteRemove(v, pos)
 	if v.tag == tagRef && v.ref().index != 0 {
 		e.unindex(v, pos)
 	}
@@ -252,6 +257,9 @@ func (e *editor) remove(v Value, pos int) Value {
 
 // add appends a member that the object does not have.
 func (e *editor) add(object Value, name []byte, v Value) Value {
+	e.log.enter(Value{b: name, tag: tagString}, 0)
+	e.log.note("JSON.SET", nil, v)
+	e.log.leave()
 	hadIndex := object.tag == tagRef && object.ref().index != 0
 	object = e.splice(object, object.Len(), 0, e.encode(Value{b: name, tag: stringTag(name)}, v))
 	if hadIndex {
@@ -260,7 +268,22 @@ func (e *editor) add(object Value, name []byte, v Value) Value {
 	return object
 }
 
+func (e *editor) insert(array Value, pos int, entries []byte) Value {
+	e.log.noteInsert(array, pos, entries)
+	return e.splice(array, pos, 0, entries)
+}
+
+// trim keeps the elements from <= i < to.
+func (e *editor) trim(array Value, from, to int) Value {
+	if from == to {
+		return e.replace(array, container(Array, nil))
+	}
+	e.log.note("JSON.ARRTRIM", []int{from, to - 1})
+	return e.cut(e.cut(array, to, array.Len()-to, nil), 0, from, nil)
+}
+
 func (e *editor) appendString(s, tail Value) Value {
+	e.log.note("JSON.STRAPPEND", nil, tail)
 	if s.tag == tagRef {
 		e.extend(s.ref().root, tail.b)
 		return s

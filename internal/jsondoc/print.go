@@ -19,8 +19,10 @@ type printer struct {
 }
 
 // AppendJSON appends the compact text of a value. It never yields.
-func (v Value) AppendJSON(dst []byte) []byte {
-	p := printer{out: dst, limit: math.MaxInt}
+func (v Value) AppendJSON(dst []byte) []byte { return v.appendJSON(pacer{}, dst) }
+
+func (v Value) appendJSON(pace pacer, dst []byte) []byte {
+	p := printer{pacer: pace, out: dst, limit: math.MaxInt}
 	p.value(v)
 	return p.out
 }

@@ -7,6 +7,8 @@ import (
 	"hash"
 	"slices"
 
+	"github.com/go-json-experiment/json/jsontext"
+
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/hll"
 	"github.com/evald/evald/engine/rdb"
@@ -74,6 +76,10 @@ func digest(codecs engine.ModuleCodecs, payload []byte, expireAt, now int64) (st
 			data.Fields = f[:4] // k, width, depth, decay
 		case data.Name == "TDIS-TYPE" && len(f) > 7:
 			data.Fields = append(f[:3:3], f[7]) // compression, minimum, maximum, observations
+		case data.Name == "ReJSON-RL" && len(f) == 1: // implementations order members differently after a deletion
+			if sorted, err := jsontext.AppendFormat(nil, f[0].String, jsontext.ReorderRawObjects(true)); err == nil {
+				f[0].String = sorted
+			}
 		}
 		h.add(new(rdb.Writer).Module(data))
 	default:

@@ -4,6 +4,7 @@ package documents
 import (
 	"os"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -68,6 +69,11 @@ func TestServer(t *testing.T) {
 			test(c)
 		})
 	}
+	t.Run("replica", func(t *testing.T) {
+		primary, _ := serve(t, bin, "--dir", t.TempDir())
+		replica, _ := serve(t, bin, "--dir", t.TempDir())
+		testReplica(primary, replica)
+	})
 	t.Run("own command", func(t *testing.T) { testOwnCommand(t, bin) })
 }
 
@@ -114,7 +120,7 @@ func testChecks(c conn) {
 	c.want("OK", "CONFIG", "SET", "proto-max-bulk-len", "1mb", "max-unit-bytes", "1mb")
 	c.want("-proto-max-bulk-len", "JSON.GET", "k", "INDENT", strings.Repeat(" ", 99))
 	c.want("-max-unit-bytes", "JSON.SET", "k", "$[*]", sample)
-	events := dial(c.t, "127.0.0.1:"+regexp.MustCompile(`tcp_port:(\d+)`).FindStringSubmatch(c.do("INFO"))[1])
+	events := dial(c.t, "127.0.0.1:"+strconv.Itoa(c.info("tcp_port")))
 	events.do("SUBSCRIBE", "__keyspace@0__:e")
 	c.want("OK", "CONFIG", "SET", "notify-keyspace-events", "Kd")
 	for _, line := range []string{"SET e $ [1]", "DEL e $.none", "MSET e $ 1 e $ {", "ARRPOP e", "FORGET e"} {

@@ -27,7 +27,7 @@ func catalog(records int) string {
 	return `{"items":[` + strings.Join(list, ",") + "]}"
 }
 
-// TestAgainstValkeyJSON exchanges DUMP payloads in both directions, and prints CPU time and memory side by side.
+// TestAgainstValkeyJSON exchanges DUMP payloads in both directions, prints CPU time and memory, and replicates.
 func TestAgainstValkeyJSON(t *testing.T) {
 	if *module == "" {
 		t.Skip("needs valkey-json: make bench-json")
@@ -55,6 +55,7 @@ func TestAgainstValkeyJSON(t *testing.T) {
 		slices.Sort(b)
 		t.Logf("%-44.44s evald %5.2f µs, valkey-json %5.2f µs: %.2fx", line, a[3], b[3], a[3]/b[3])
 	}
+	testReplica(ours, theirs)
 }
 
 // cpuPerCall returns the process's CPU time in µs, with pipelines of 16. # becomes each number below 10,000 once.
