@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"strings"
 	"time"
 
 	"github.com/evald/evald/engine"
@@ -43,7 +44,7 @@ func (m *Migration) roles() (from, to role, err error) {
 func (m *Migration) Run(ctx context.Context) error {
 	m.LinkAddr = cmp.Or(m.LinkAddr, m.From.Addr)
 	for _, s := range []*Server{m.From, m.To} {
-		_ = s.run("DBSIZE") // from here on a Raft follower proxies the connection to its leader
+		m.reachLeader(ctx, s)
 	}
 	from, to, err := m.roles()
 	switch {
@@ -83,6 +84,16 @@ func (m *Migration) Run(ctx context.Context) error {
 		return m.cutover(ctx)
 	}
 	return nil
+}
+
+// reachLeader makes a Raft follower proxy the connection to its leader, once it knows one. Server.role reports a failure.
+func (m *Migration) reachLeader(ctx context.Context, s *Server) {
+	ctx, cancel := context.WithTimeout(ctx, m.Timeout)
+	defer cancel()
+	_ = poll(ctx, func() (bool, error) {
+		err := s.run("DBSIZE")
+		return err == nil || !strings.Contains(err.Error(), "CLUSTERDOWN"), nil
+	})
 }
 
 // authorize gives replica the login of primary.

@@ -67,8 +67,9 @@ func TestCrashesAndCutsResumeByPartialSync(t *testing.T) {
 	}, redistest.Redis70)
 }
 
+// It runs alone: the connections of other tests could take the port of a node that is down.
 func TestRaftGroup(t *testing.T) {
-	withPeers(t, func(t *testing.T, peer redistest.Peer) {
+	aloneWithPeers(t, func(t *testing.T, peer redistest.Peer) {
 		old, group := startPeer(t, peer), proctest.StartCluster(t, evald(t), 3)
 		leader := func() *node { return connect(t, group.Addrs[group.Leader(t)]) }
 		follower := func() string { return group.Addrs[(group.Leader(t)+1)%3] }

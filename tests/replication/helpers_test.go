@@ -66,6 +66,10 @@ func scale(short, full int) int {
 // withPeers runs test against the given peers, or against all in the long form.
 func withPeers(t *testing.T, test func(*testing.T, redistest.Peer), peers ...redistest.Peer) {
 	t.Parallel()
+	aloneWithPeers(t, test, peers...)
+}
+
+func aloneWithPeers(t *testing.T, test func(*testing.T, redistest.Peer), peers ...redistest.Peer) {
 	if *long {
 		peers = redistest.Peers
 	}
