@@ -175,8 +175,13 @@ func (r *Runtime) callModuleNested(c *command.Ctx, cmd *customCommand) error {
 	if u.depth >= maxNested {
 		return errNesting
 	}
-	if err := r.openLibrary(cmd.lib, u.native); err != nil {
-		return err
+	if cmd.callback.IsNil() {
+		r.state.Release() // a script can catch a stack overflow in here, and must not keep the hold
+		err := r.openLibrary(cmd.lib, u.native)
+		r.state.Hold()
+		if err != nil {
+			return err
+		}
 	}
 	if cmd.lib.keeps {
 		r.runOnce()

@@ -74,6 +74,9 @@ func (r *Runtime) readParameter(c *lua.Call, p *parameter) lua.Value {
 	if r.opt.Parameter != nil {
 		text = r.opt.Parameter(p.name)
 	}
+	if text == "" && p.kind != "string" { // a blocked command has outlived its library
+		text = p.initial
+	}
 	switch p.kind {
 	case "string":
 		return c.NewText(text)

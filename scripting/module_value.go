@@ -217,16 +217,40 @@ func fieldAt(b []byte, at int) lua.Value {
 	return lua.Number(math.Float64frombits(binary.LittleEndian.Uint64(b[at:])))
 }
 
-// Field implements lua.Record.
-func (h *valueHandle) Field(name lua.Value) (lua.Value, bool) {
+// quickOffset is fieldOffset and live for the common case. It returns -1 in any other.
+func (h *valueHandle) quickOffset(name lua.Value) int {
 	if h.frame == h.r.run.frame && h.stamp == h.r.stamp() && h.m.Exists() {
 		for i, field := range h.typ.names {
 			if lua.Same(field, name) {
-				return fieldAt(h.m.Buffer(0), i*fieldBytes), true
+				return i * fieldBytes
 			}
 		}
 	}
+	return -1
+}
+
+// Field implements lua.Record.
+func (h *valueHandle) Field(name lua.Value) (lua.Value, bool) {
+	if at := h.quickOffset(name); at >= 0 {
+		return fieldAt(h.m.Buffer(0), at), true
+	}
 	return lua.Nil, false
+}
+
+// SetField implements lua.Record. It leaves the run's first write, and the checks of limits, to setField.
+func (h *valueHandle) SetField(name, v lua.Value) bool {
+	at := h.quickOffset(name)
+	if at < 0 || !h.writable || !h.r.run.script.Wrote || !v.IsNumber() || h.frame.unsettled >= settleAfter ||
+		at+fieldBytes > len(h.m.Buffer(0)) {
+		return false
+	}
+	h.store(at, v)
+	h.frame.unsettled += modulePage
+	return true
+}
+
+func (h *valueHandle) store(at int, v lua.Value) {
+	binary.LittleEndian.PutUint64(h.m.Edit(0, at, at+fieldBytes)[at:], math.Float64bits(v.Number()))
 }
 
 func (r *Runtime) getField(c *lua.Call) int {
@@ -248,7 +272,7 @@ func (r *Runtime) setField(c *lua.Call) int {
 	if len(m.Buffer(0)) < at+fieldBytes {
 		m.Resize(0, len(h.typ.fields)*fieldBytes)
 	}
-	binary.LittleEndian.PutUint64(m.Edit(0, at, at+fieldBytes)[at:], math.Float64bits(v.Number()))
+	h.store(at, v)
 	r.wrote(c, fieldBytes)
 	return 0
 }

@@ -43,7 +43,7 @@ func TestNamesAreDescribed(t *testing.T) {
 
 func compareNames(t *testing.T, server string, there []string, has func(types.Name) bool) {
 	// KEYS and ARGV are no tables of functions. The others are there only while a library is loaded.
-	elsewhere := []string{"KEYS", "ARGV", "redis.register_function", "redis.register_command", "redis.export"}
+	elsewhere := []string{"KEYS", "ARGV", "redis.register_function", "redis.register_command", "redis.register_module", "redis.export"}
 	for name, n := range types.Names() {
 		if !slices.Contains(elsewhere, name) && has(n) != slices.Contains(there, name) {
 			t.Errorf("%s has %s: %v, the description says %v", server, name, !has(n), has(n))

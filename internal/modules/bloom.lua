@@ -108,7 +108,7 @@ local function probe(filter, item, insert)
       if filter:buffer(1 + i):probe(records:f64(at), records:f64(at + 8), a_high, a_low, b_high, b_low) then return true end
     end
   end
-  return filter:buffer(1 + layers):probe(filter.hashes, filter.bits, a_high, a_low, b_high, b_low, insert)
+  return (filter:buffer(1 + layers):probe(filter.hashes, filter.bits, a_high, a_low, b_high, b_low, insert))
 end
 
 -- Returns whether the item is new, or an error reply. That is not raised: earlier items of the command stay.

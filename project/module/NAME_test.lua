@@ -8,6 +8,6 @@ test('a full ring drops its oldest sample', function()
 end)
 
 test('an invalid size leaves no key', function()
-  expect(redis.pcall('RING.CREATE', 'temps', 'SIZE', 0)).fails('ERR')
+  expect(redis.call('RING.CREATE', 'temps', 'SIZE', 0)).fails('ERR')
   expect(redis.call('EXISTS', 'temps')).equals(0)
 end)

@@ -4,10 +4,12 @@ package lua
 
 import "unsafe"
 
-// Record is a host object whose fields are read without a call frame, which would cost more than the read.
+// Record is a host object whose fields are accessed without a call frame, which would cost more than the access.
 type Record interface {
 	// Field returns what __index would for a string. It must not raise an error: if it declines, __index runs.
 	Field(name Value) (Value, bool)
+	// SetField is the same for __newindex.
+	SetField(name, v Value) bool
 }
 
 // NewHandle returns a userdata for host, charged to the byte budget. v:name() finds a function in methods without

@@ -142,6 +142,10 @@ func (t *Thread) setSlow(i uint64) {
 	ci := &t.ci[t.depth]
 	v := t.stack[ci.base+int(operandA(i)/uint64(valueSize))]
 	if v.n != tagTable {
+		if v.n == tagUserdata && uint8(i) == fastSetField && v.userdata().record != nil &&
+			v.userdata().record.SetField(ci.cl.p.k[operandB(i)/uint64(valueSize)], t.stack[t.registerIndex(operandC(i))].clean()) {
+			return
+		}
 		t.slow()
 		return
 	}

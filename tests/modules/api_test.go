@@ -105,14 +105,16 @@ func TestBadUseChangesNothing(t *testing.T) {
 	c.want("lab", "FUNCTION LOAD", lab)
 	c.want("OK", "CONFIG SET script-max-memory 8mb max-unit-bytes 1mb")
 	for _, size := range []string{"8", "4000"} {
-		c.want("nil", "LAB k", "kept.v, kept.b = v, b b:resize("+size+")")
+		c.want("nil", "LAB k", "kept.v, kept.b, v.n = v, b, 0 b:resize("+size+")")
 		before := c.do("DUMP k")
 		for code, want := range map[string]string{
 			"b:u32(b:size() - 3)": "out of range", "b:set_u8(-1, 0)": "not an integer", "b:u8(0/0)": "not an integer",
 			"b:set_u8(0, 256)": "from 0 to 255", "b:write(b:size(), 'x')": "out of range", "b:read(0, 2^50)": "out of range",
 			"b:probe(1, 2^40, 0, 0, 0, 0)": "out of range", "b.u8(v, 0)": "buffer expected", "v:buffer(0)": "from 1",
 			"v.m = 1": "no field 'm'", "v.n = 'x'": "takes a number", "kept.b:u8(0)": "expired", "return kept.v.n": "expired",
-			"T.open('other')": "not a key", "v:delete() b:size()": "deleted", "redis.call('SET', key, 1) return v.n": "WRONGTYPE",
+			"return kept.v.size": "expired", "kept.v.size = #key": "expired", "v.size = key": "takes a number",
+			"redis.call('DEL', key) v.size = #key": "deleted",
+			"T.open('other')":                      "not a key", "v:delete() b:size()": "deleted", "redis.call('SET', key, 1) return v.n": "WRONGTYPE",
 			"b:resize(2^40)": "2 GB", "b:resize(2^30)": "script-max-memory", "b:set(('x'):rep(1.1e6))": "max-unit-bytes",
 			"for i = 2, 1e9 do v:buffer(i):resize(99) end": "max-", "module.block(1)": "'blocking'", "module.type{}": "loaded",
 		} {
@@ -125,6 +127,7 @@ func TestBadUseChangesNothing(t *testing.T) {
 			c.want("...read-only...", "LAB.READ k", code)
 			c.want("...read-only...", "LAB.SOURCE k", code)
 		}
+		c.want("...read-only...", "LAB.SOURCE k", "redis.call('DEL', 'other') b:size() v.size = #key")
 		if c.do("DUMP k") != before {
 			t.Error("the value has changed")
 		}
@@ -162,6 +165,15 @@ func TestBlockingAndEvents(t *testing.T) {
 	c.play(`LAB k "v.n = 1" => nil
 		LAB k "v.n = v.n + 6 module.notify('raised', key)" => nil`)
 	if got := flat(waiter.receive()) + flat(listener.receive()); got != "5[message __keyspace@0__:k raised]" {
+		t.Error(got)
+	}
+	c.want("OK", "CONFIG SET busy-reply-threshold 1")
+	waiter.send("LAB.WAIT k", "while v.n == 0 do end module.block(0)")
+	proctest.Await(t, "a blocked client", func() bool { return strings.Contains(c.do("INFO"), "blocked_clients:1") })
+	c.send("DEL k")
+	admin := dial(t, c.addr)
+	proctest.Await(t, "the endless second run", func() bool { return admin.do("FUNCTION KILL") == "OK" })
+	if got := flat(c.receive()) + flat(waiter.receive()); !strings.HasPrefix(got, "1ERR Script killed") {
 		t.Error(got)
 	}
 }

@@ -1,6 +1,7 @@
 #!lua name=lab
 local module = redis.register_module{category = 'lab'}
-local T = module.type{name = 'lab-value', fields = {'n'}, rdb = {
+-- Every chunk shares the string 'size', so that field takes the VM's fast paths.
+local T = module.type{name = 'lab-value', fields = {'n', 'size'}, rdb = {
   save = function(v, write) write('is', v.n, v:buffer(1)) end,
   load = function(v, read)
     v.n = read('i')
