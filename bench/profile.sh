@@ -30,6 +30,8 @@ types=hget,hset,lindex,rpush,sismember,sadd,zscore,zadd,xrange,xadd,getbit,setbi
 record patterns --in-memory -- --pattern all
 record scripts --in-memory -- --pipeline 16 --requests 300000
 record types --in-memory -- --pipeline 16 --script "$types"
+record filters --in-memory --set bf-initial-size=1000000 -- --pipeline 16 --requests 300000 --keyspace 1000000 \
+  --command 'BF.ADD filter %{uniform}' --command 'BF.EXISTS filter %{uniform}'
 record single --in-memory -- --pipeline 1
 record durable --appendfsync always -- --pipeline 16
 go tool pprof -proto "$tmp"/*.prof >"$tmp/default.pgo"
