@@ -107,6 +107,10 @@ type StoreReport struct {
 	Faults             []string  // one line each; none: the store is intact
 	LastWrite          time.Time // of the newest write in the store; zero if there was none
 	Node               bool      // the directory is a cluster node's: its store is incomplete without its Raft log
+
+	// Primary is the server that the store replicates by REPLICAOF, if any. Promote then ends that link in a copy of the store.
+	Primary string
+	Promote func(dir string) error
 }
 
 func (a *App) checkStore(dir string) error {

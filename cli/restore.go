@@ -51,7 +51,12 @@ func (a *App) restore(from, dir string) error {
 		return err
 	}
 	err = installStore(dir, func(scratch string) error {
-		return files.CopyTree(filepath.Join(from, "store"), filepath.Join(scratch, "store"))
+		if err := files.CopyTree(filepath.Join(from, "store"), filepath.Join(scratch, "store")); err != nil || r.Primary == "" {
+			return err
+		}
+		// A resumed link would repeat whatever the backup is meant to undo.
+		fmt.Fprintf(a.Out, "the backup is of a replica of %s; the restored server will be a primary\n", r.Primary)
+		return r.Promote(scratch)
 	})
 	if err != nil {
 		return err

@@ -61,6 +61,12 @@ func (ks *Keyspace) encodeLink(w RowWriter) {
 	w.Set([]byte(linkRow), ks.rowBuf.val)
 }
 
+// EncodePromotion ends the link outside a unit, and writes only the row that says so. It is for a store that no server has open.
+func (ks *Keyspace) EncodePromotion(w RowWriter) {
+	ks.link = Link{Primary: ks.link.Primary, Configured: ks.link.Configured}
+	ks.encodeLink(w)
+}
+
 func (ks *Keyspace) applyLink(v []byte) error {
 	if len(v) < 10 {
 		return errShortRow

@@ -27,16 +27,17 @@ type downstream struct {
 	store     *Store
 	libraries func() []byte // the payload of FUNCTION DUMP
 
-	all       []*redisReplica
-	backlog   *replication.Backlog // nil: nothing is encoded
-	feed      *engine.Feed
-	encoder   *replication.Encoder
-	marks     replication.Watermark
-	behind    bool  // a replica could take more than it was given
-	pinged    int64 // uptime
-	used      int64 // uptime at which there last was a replica
-	writing   *snapshot
-	snapshots sync.WaitGroup
+	all          []*redisReplica
+	backlog      *replication.Backlog // nil: nothing is encoded
+	feed         *engine.Feed
+	encoder      *replication.Encoder
+	marks        replication.Watermark
+	behind       bool  // a replica could take more than it was given
+	pinged       int64 // uptime
+	used         int64 // uptime at which there last was a replica
+	writing      *snapshot
+	snapshots    sync.WaitGroup
+	nextSnapshot int64 // uptime before which none begins
 
 	fullSyncs, partialSyncs, refusedSyncs, dropped, sentBytes, wholeKeys uint64
 }

@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -20,11 +21,12 @@ import (
 // of the store, one file at a time. Without a store the loop writes it.
 
 type snapshot struct {
-	file *os.File
-	done atomic.Bool // the writer has set size and err
-	size int64
-	err  error
-	sent int64
+	file  *os.File
+	done  atomic.Bool // the writer has set size and err
+	size  int64
+	err   error
+	sent  int64
+	began int64 // uptime
 }
 
 // snapshotStore is a Store that can read its rows as of the turns handed over so far, once these are durable.
@@ -35,7 +37,7 @@ type snapshotStore interface {
 // stepSnapshot begins the next full sync.
 func (d *downstream) stepSnapshot() {
 	i := slices.IndexFunc(d.all, func(p *redisReplica) bool { return p.stage == queuedForSync })
-	if i < 0 || d.writing != nil && !d.writing.done.Load() || d.loading() {
+	if i < 0 || d.writing != nil && !d.writing.done.Load() || d.loading() || d.clock.Uptime < d.nextSnapshot {
 		return
 	}
 	p := d.all[i]
@@ -56,7 +58,7 @@ func (d *downstream) stepSnapshot() {
 		p.c.out.Status(fmt.Sprint("FULLRESYNC ", id, " ", p.sent))
 		d.clients.wrote(p.c)
 	}
-	d.writing = &snapshot{file: file}
+	d.writing = &snapshot{file: file, began: d.clock.Uptime}
 	p.stage, p.snapshot = syncing, d.writing
 	d.fullSyncs++
 	d.log.Info("Replica connected", "replica", p.addr(), "sync", "full", "offset", p.sent)
@@ -70,11 +72,15 @@ func (d *downstream) write(p *redisReplica) {
 	if !p.evald {
 		libraries = d.portable(libraries, p.dialect)
 	}
+	file := rdb.NewFileWriterFor(snap.file, p.dialect)
+	if !p.evald && !p.rdbOnly { // Redis drops its data before it finds out that it cannot load a snapshot
+		file.Lacks = strings.Fields(d.config.Replication.ReplicaLacks)
+	}
 	encode := func(keys func(*rdb.FileWriter) error) error {
 		if p.librariesOnly {
 			keys = func(*rdb.FileWriter) error { return nil }
 		}
-		return rdbfile.Encode(rdb.NewFileWriterFor(snap.file, p.dialect), RedisVersion, libraries, keys)
+		return rdbfile.Encode(file, RedisVersion, libraries, keys)
 	}
 	finish := func(err error) {
 		snap.size, snap.err = snap.file.Seek(0, io.SeekEnd)
@@ -119,8 +125,12 @@ func (d *downstream) sendSnapshot(p *redisReplica) error {
 		return nil
 	}
 	d.behind = d.behind || c.flags&wantWrite == 0
-	if snap.err != nil || c.unsent() >= replicaWindow {
-		return snap.err
+	if snap.err != nil {
+		d.nextSnapshot = now + 100 + 10*(now-snap.began) // the replica retries at once, and would keep a core busy
+		return fmt.Errorf("full sync: %w", snap.err)
+	}
+	if c.unsent() >= replicaWindow {
+		return nil
 	}
 	if snap.sent == 0 {
 		c.out.Buf = fmt.Appendf(c.out.Buf, "$%d\r\n", snap.size)

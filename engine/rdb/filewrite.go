@@ -7,12 +7,16 @@ import (
 	"fmt"
 	"hash/crc64"
 	"io"
+	"slices"
 )
 
 // FileWriter writes a file: auxiliary fields, then functions, then databases with their keys, then Close.
 // The file is of version 10, which Redis 7.0 reads, unless a payload needs a later version. The writer
 // keeps its first error.
 type FileWriter struct {
+	// Lacks lists what the reader cannot load: field-ttl, xnack, json, bloom or other-modules. Key refuses such values.
+	Lacks []string
+
 	dst       io.ReadWriteSeeker
 	w         Writer // its buffer holds the bytes that are not written yet
 	converter Writer
@@ -78,6 +82,9 @@ func (f *FileWriter) Key(key []byte, expireAt int64, payload []byte) error {
 	b := payload[:len(payload)-footerSize]
 	if b[0] == opKeyMeta {
 		return UnsupportedError{"a key with module metadata"}
+	}
+	if need := feature(b); need != "" && slices.Contains(f.Lacks, need) {
+		return fmt.Errorf("key %.80q needs %s, which the receiver lacks", key, need)
 	}
 	f.version = max(f.version, uint16(PayloadVersion(payload)))
 	if expireAt != 0 {

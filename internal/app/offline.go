@@ -32,6 +32,9 @@ func check(dir string) (cli.StoreReport, error) {
 	if ks.Now() != 0 {
 		report.LastWrite = time.UnixMilli(ks.Now())
 	}
+	if ks.Linked() {
+		report.Primary, report.Promote = ks.Link().Primary, func(dir string) error { return promote(ks, dir) }
+	}
 	if report.Node, err = persistence.NeedsRaftLog(dir); err != nil {
 		return report, err
 	}
@@ -47,6 +50,20 @@ func check(dir string) (cli.StoreReport, error) {
 		report.Faults = append(report.Faults, raftLogFault+err.Error())
 	}
 	return report, nil
+}
+
+// promote ends the link of the store in dir, from a copy of which ks was loaded.
+func promote(ks *engine.Keyspace, dir string) error {
+	if ks.Link().Stage == engine.LinkLoading {
+		return errors.New("the backup was taken during a full sync and has only a part of the keys")
+	}
+	store, err := persistence.Open(persistence.Options{Dir: dir, BallastBytes: -1})
+	if err != nil {
+		return err
+	}
+	ks.EncodePromotion(store.Batch())
+	store.Commit(1)
+	return errors.Join(store.Sync(), store.Close())
 }
 
 const raftLogFault = "the Raft log: "

@@ -7,6 +7,7 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/evald/evald/internal/replication"
@@ -15,6 +16,9 @@ import (
 // cutover lets From exchange the roles by FAILOVER. That fences it and opens the way back in one step.
 func (m *Migration) cutover(ctx context.Context) error {
 	if err := authorize(m.From, m.To); err != nil {
+		return err
+	}
+	if err := m.protectSource(); err != nil {
 		return err
 	}
 	if err := m.CatchUp(ctx); err != nil {
@@ -29,6 +33,30 @@ func (m *Migration) cutover(ctx context.Context) error {
 		return err
 	}
 	return m.completeCutover(ctx, began)
+}
+
+// protectSource tells an evald target which snapshots would destroy the data of From, once that is its replica.
+func (m *Migration) protectSource() error {
+	from, err := m.From.survey()
+	to, failed := m.To.config()
+	if _, ok := to["repl-replica-lacks"]; !ok || err != nil || from.info["evald_version"] != "" {
+		return cmp.Or(err, failed)
+	}
+	specs, err := m.From.do("COMMAND", "INFO", "hpexpireat", "xnack", "json.set", "cf.add") // valkey-bloom has BF.ADD, but other types
+	if err != nil {
+		return err
+	}
+	var lacks []string
+	for i, feature := range []string{"field-ttl", "xnack", "json", "bloom"} {
+		if i >= len(specs.Array()) || specs.Array()[i].IsNull() {
+			lacks = append(lacks, feature)
+		}
+	}
+	stock := []string{"ReJSON", "bf", "search", "timeseries", "vectorset"}
+	if !slices.ContainsFunc(from.modules, func(name string) bool { return !slices.Contains(stock, name) }) {
+		lacks = append(lacks, "other-modules")
+	}
+	return m.To.run("CONFIG", "SET", "repl-replica-lacks", strings.Join(lacks, " "))
 }
 
 // findReplica returns To's line among the replicas of From, once it is online.

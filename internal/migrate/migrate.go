@@ -27,6 +27,7 @@ type Migration struct {
 	Force     bool          // risks in the preflight report do not stop the migration
 	NoVerify  bool          // skip the comparison of keys
 	Cutover   bool          // exchange the roles
+	Back      bool          // To is the old server, and must be a replica
 	MaxPause  time.Duration // of writes, while To catches up
 	Timeout   time.Duration // without progress of the link
 }
@@ -54,8 +55,11 @@ func (m *Migration) Run(ctx context.Context) error {
 		return m.completeCutover(ctx, time.Time{})
 	case from.primary != "" && (to.primary == "" && from.follows(m.To.Addr, to) || !from.up):
 		return fmt.Errorf("%s is a replica of %s. If a cutover was interrupted, run that command again", m.From.Addr, from.primary)
+	case m.Back && to.primary == "":
+		return fmt.Errorf("there is no cutover to undo: %s is a primary. To overwrite its data with that of %s, "+
+			"exchange --from and --to and use --cutover --replace", m.To.Addr, m.From.Addr)
 	}
-	linked := to.follows(m.LinkAddr, from)
+	linked := to.follows(m.LinkAddr, from) || to.primary != "" && m.From.hasMember(to.primary)
 	if err := m.preflight(linked); err != nil || m.CheckOnly {
 		return err
 	}

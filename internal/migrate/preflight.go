@@ -31,7 +31,13 @@ func (s *Server) survey() (v survey, err error) {
 	}
 	modules, _ := s.do("MODULE", "LIST") // refused while it loads
 	for _, module := range modules.Array() {
-		v.modules = append(v.modules, respclient.Fields(module)["name"].String())
+		switch name := respclient.Fields(module)["name"].String(); name {
+		case "lua": // Valkey's scripting engine
+		case "json":
+			v.modules = append(v.modules, "ReJSON")
+		default:
+			v.modules = append(v.modules, name)
+		}
 	}
 	now, err := s.do("TIME")
 	v.clock = time.Until(time.UnixMilli(millis(now)))
@@ -87,6 +93,9 @@ func (m *Migration) preflight(linked bool) (err error) {
 	if err := cmp.Or(r.checkCommands(), r.checkAccess()); err != nil {
 		return err
 	}
+	if !linked || r.to.info["link_state"] == "stopped" {
+		r.checkMemory()
+	}
 	if !linked {
 		r.checkCapacity()
 		if err := r.checkTypes(); err != nil {
@@ -138,10 +147,14 @@ func (r *report) checkCapacity() {
 	libraries, _ := r.To.do("FUNCTION", "LIST")
 	r.problem(!r.Replace && (to.info.keys() > 0 || len(libraries.Array()) > 0 || to.info["role"] == "slave" ||
 		to.info["link_primary"] != "" || to.info["loading"] == "1"),
-		"the target has keys, libraries or another primary, which the full sync would drop (--replace allows it)")
+		"%s has keys, libraries or another primary, which the full sync would drop (--replace allows it)", r.To.Addr)
 	for _, db := range from.info.databases() {
 		r.problem(int64(db) >= to.config.number("databases"), "the source uses database %d: raise databases on the target", db)
 	}
+}
+
+func (r *report) checkMemory() {
+	from, to := r.from, r.to
 	limit := cmp.Or(to.config.number("maxmemory"), to.info.number("total_system_memory"))
 	size := from.info.number("used_memory_dataset")
 	r.risk(limit > 0 && size > limit, "the source has %d bytes of data, and the target has memory for %d", size, limit)
@@ -155,11 +168,14 @@ func (r *report) checkCommands() error {
 			request = append(request, name)
 		}
 	}
+	leavesEvald := r.from.info["evald_version"] != "" && r.to.info["evald_version"] == ""
+	r.warning(leavesEvald && (slices.Contains(request, "fcall") || slices.Contains(request, "fcall_ro")),
+		"evald's bundled functions are not replicated: if clients call them, run evald scripts load against %s first", r.From.Addr)
 	here, err := r.From.do(request...)
 	there, failed := r.To.do(request...)
 	for i := range min(len(here.Array()), len(there.Array()), len(request)-2) {
 		if spec := here.Array()[i].Array(); len(spec) > 2 && there.Array()[i].IsNull() {
-			const format = "clients have called %q, which the target lacks"
+			const format = "clients have called %q, which the target lacks; if they no longer do, run CONFIG RESETSTAT on the source"
 			writes := slices.Contains(texts(spec[2]), "write")
 			r.risk(writes, format, request[i+2])
 			r.warning(!writes, format, request[i+2])
@@ -173,6 +189,9 @@ func (r *report) checkAccess() error {
 	to, failed := r.To.users()
 	open := func(rules []string) bool { return slices.Contains(rules, "on") && slices.Contains(rules, "nopass") }
 	r.risk(err == nil && !open(from["default"]) && open(to["default"]), "the source needs a login, and the target does not")
+	for _, name := range slices.Sorted(maps.Keys(to)) {
+		r.warning(err == nil && from[name] == nil, "user %q exists only on the target: delete it there if it was revoked", name)
+	}
 	sentinels, _ := r.From.do("PUBSUB", "CHANNELS", "__sentinel__:hello")
 	r.risk(r.Cutover && len(sentinels.Array()) > 0, "a Sentinel watches the source and would undo the cutover: run SENTINEL REMOVE")
 	return cmp.Or(err, failed)
@@ -213,7 +232,8 @@ func (r *report) offer(key, typeName string) error {
 	if err = r.To.run("RESTORE", rand.Text(), "1", payload.String(), "ABSTTL"); !refused(err) {
 		return err
 	}
-	r.risk(true, "the target refuses key %.80q of type %s: %v", key, typeName, err)
+	// A replica cannot be asked. Its link reports a refusal.
+	r.risk(!strings.Contains(err.Error(), "READONLY"), "the target refuses key %.80q of type %s: %v", key, typeName, err)
 	return nil
 }
 

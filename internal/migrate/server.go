@@ -202,3 +202,9 @@ func (s *Server) role() (role, error) {
 func (r role) follows(addr string, other role) bool {
 	return r.primary != "" && (r.primary == addr || r.id == other.id || r.id != "" && r.id == other.fields["master_replid2"])
 }
+
+// hasMember reports whether addr is a node of the server's Raft group.
+func (s *Server) hasMember(addr string) bool {
+	nodes, _ := s.do("CLUSTER", "NODES") // a single server refuses it
+	return strings.Contains(nodes.String(), " "+addr+"@")
+}

@@ -85,7 +85,7 @@ func another(p *Parameter) string {
 			return `a "b" 'c' # \d`
 		}
 		return map[string]string{"save": "3600 1 300 100", "oom-score-adj-values": "1 2 3", "replicaof": "127.0.0.1 0",
-			"tls-protocols": "TLSv1.2", "tls-ciphers": "DEFAULT:!MEDIUM",
+			"tls-protocols": "TLSv1.2", "tls-ciphers": "DEFAULT:!MEDIUM", "repl-replica-lacks": "json xnack",
 			"tls-ciphersuites": "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256"}[p.Name]
 	case Percentiles:
 		return "99.999"

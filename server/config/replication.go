@@ -2,6 +2,7 @@ package config
 
 import (
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -15,6 +16,7 @@ type Replication struct {
 	PingPeriod, Timeout int // seconds
 	AnnounceIP          string
 	AnnouncePort        int
+	ReplicaLacks        string // words for rdb.FileWriter.Lacks
 	ServeStale          bool
 }
 
@@ -35,6 +37,8 @@ func redisReplication(r *Replication) []Parameter {
 			Value: Int{To: &r.PingPeriod, Min: 1, Max: maxInt32}, Summary: "Seconds between heartbeats to Redis replicas."},
 		{Name: "repl-timeout", Default: "60", Value: Int{To: &r.Timeout, Min: 1, Max: maxInt32},
 			Summary: "Seconds of silence that end the connection to a primary or a Redis replica."},
+		{Name: "repl-replica-lacks", Default: "", Value: List{&r.ReplicaLacks, checkFeatures},
+			Summary: "What Redis replicas cannot load: any of " + features + ". A full sync that needs it is refused. An extension."},
 		{Name: "replica-announce-ip", Alias: "slave-announce-ip", Default: "", PerNode: true, Value: Text{&r.AnnounceIP},
 			Summary: "The address at which the primary reaches this server for FAILOVER, if NAT changes it."},
 		{Name: "replica-announce-port", Alias: "slave-announce-port", Default: "0", PerNode: true,
@@ -42,6 +46,17 @@ func redisReplication(r *Replication) []Parameter {
 		{Name: "replica-serve-stale-data", Alias: "slave-serve-stale-data", Default: "yes", Value: Bool{&r.ServeStale},
 			Summary: "With no, reads fail with MASTERDOWN while the link to the primary is down."},
 	}
+}
+
+const features = "field-ttl xnack json bloom other-modules"
+
+func checkFeatures(words []string) error {
+	for _, word := range words {
+		if !slices.Contains(strings.Fields(features), word) {
+			return Error("want any of " + features)
+		}
+	}
+	return nil
 }
 
 // PrimaryAddr returns the host:port that the arguments of REPLICAOF name, or "" for NO ONE.
