@@ -87,6 +87,12 @@ redisbloom: ## replies, payloads, files and replication against RedisBloom in Re
 bench-modules: build ## CPU time, memory and WAL bytes of filters and sketches: MODULE=path/to/redisbloom.so
 	$(GO) test -count=1 -v -run 'Cost|LogsLittle' ./tests/modules -args -binary $(CURDIR)/evald \
 	  -module $(abspath $(or $(MODULE),$(error set MODULE)))
+.PHONY: search-model bench-search
+search-model: ## queries against a full scan under random writes, rollbacks, expiry and crashes: 600 seeds
+	$(GO) test -count=1 -timeout 60m -run AgainstFullScan ./internal/search -args -seeds 600
+bench-search: build ## selective queries at two sizes, and writes without an index: BASELINE=an evald without search
+	$(GO) test -count=1 -v -run SearchCost ./tests/documents -args -binary $(CURDIR)/evald \
+	  -baseline $(abspath $(or $(BASELINE),$(error set BASELINE)))
 script-memory: ## scripts grow the process by at most 1.5x their memory limit
 	$(GO) test -count=1 -v -timeout 20m ./tests/memory -args -strict
 patterns: build ## the pattern library on evald and on redis-server

@@ -126,6 +126,7 @@ func (a *App) importLive(c *cli.Context, o importOptions, bar *progress) error {
 			return err
 		}
 	}
+	a.warnOfIndexes(src)
 	_, err = fmt.Fprintf(a.Out, "%d keys written%s\n", t.keys, k.summary())
 	return err
 }

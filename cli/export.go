@@ -74,6 +74,7 @@ func (a *App) export(c *cli.Context, path string) error {
 	if err := files.Replace(path, func(f *os.File) error { return x.write(newWriter(f), e.db) }); err != nil {
 		return err
 	}
+	a.warnOfIndexes(src)
 	if x.moduleKey != nil && loader != "" {
 		fmt.Fprintf(a.Err, "warning: the file has values of modules, such as %s; only a server with these modules loads it\n", x.moduleKey)
 	}

@@ -126,6 +126,8 @@ type rdbFile struct {
 	path   string // as the user gave it
 	format RDBFormat
 	bar    *progress
+
+	indexes bool // see hadIndexes
 }
 
 // each calls visit for every entry, from the start of the file. If the file is corrupt or incomplete, it returns an
@@ -139,6 +141,7 @@ func (f *rdbFile) each(ctx context.Context, step string, visit func(RDBEntry) er
 	for n := 0; ctx.Err() == nil; n++ {
 		e, err := r.Next()
 		if err == io.EOF {
+			f.indexes = hadIndexes(r)
 			return nil
 		}
 		if err != nil {
@@ -196,10 +199,13 @@ func (a *App) importFile(c *cli.Context, path string, o importOptions, bar *prog
 		return fail(err)
 	}
 	defer file.Close()
-	f := &rdbFile{file, path, a.RDB, bar}
+	f := &rdbFile{File: file, path: path, format: a.RDB, bar: bar}
 	keys, libraries, err := f.check(c.Context, k)
 	if err := cmp.Or(err, unreachable); err != nil {
 		return fail(err)
+	}
+	if f.indexes {
+		fmt.Fprintln(a.Err, indexesNotCopied)
 	}
 	if c.Bool("check") {
 		_, err = fmt.Fprintf(a.Out, "%s is intact: %d keys, %d function libraries%s\n", path, keys, libraries, k.summary())

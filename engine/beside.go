@@ -149,6 +149,9 @@ func (db *DB) avoids(e entry) bool {
 		if _, ok := f.keys[db.ks.keyHash(uint8(db.id), entryKey(e))]; ok || f.all || f.wroteAll {
 			return true
 		}
+		if db.observed() && a.unit.viewsRead&db.ks.observer.Views(entryKey(e)) != 0 {
+			return true
+		}
 	}
 	return false
 }
@@ -222,7 +225,7 @@ func (ks *Keyspace) survey() *footprint {
 // inside says that a command is not over: it may still use values that are not in the table any more.
 func (ks *Keyspace) SetAside(inside bool) (a *Aside, early bool) {
 	u := &ks.unit
-	if !u.active || !u.notes || u.applied {
+	if !u.active || !u.notes || u.applied || u.alone {
 		return nil, true
 	}
 	f := ks.survey()

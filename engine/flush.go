@@ -23,6 +23,9 @@ func (f *flushed) freeObjects(ks *Keyspace) {
 // of its own; once one was moved away, every big key does.
 func (db *DB) Flush() int {
 	ks := db.ks
+	if db.observed() {
+		ks.observer.Flushing()
+	}
 	old := &flushed{dict: db.dict, blocks: db.blocks, ttl: db.ttl, used: db.used}
 	movedOut := false
 	for i := range ks.objects.slots {
@@ -70,7 +73,7 @@ func (db *DB) restoreFlushed(f *flushed) {
 func (ks *Keyspace) FlushAll() int {
 	n := 0
 	for _, db := range ks.dbs {
-		if db.dict.Len() > 0 {
+		if db.dict.Len() > 0 || db.observed() {
 			n += db.Flush()
 		}
 	}

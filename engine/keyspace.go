@@ -86,6 +86,7 @@ type Keyspace struct {
 	format     uint8  // of the store
 	wantFormat uint8  // what the next commit raises format to
 
+	observer Observer  // nil while there is no view
 	prefixes prefixSet // of the keys that are never evicted
 
 	// For units that are set aside, see beside.go.
@@ -176,9 +177,12 @@ func (ks *Keyspace) Random() uint64 { return ks.random() }
 // Stats returns the counters, which the caller may reset.
 func (ks *Keyspace) Stats() *Stats { return &ks.stats }
 
-// UsedMemory returns the bytes of all entries and objects.
+// UsedMemory returns the bytes of all entries, objects and views.
 func (ks *Keyspace) UsedMemory() int64 {
 	n := ks.objects.used + int64(len(ks.hashes.items))*16
+	if ks.observer != nil {
+		n += ks.observer.Memory()
+	}
 	for _, db := range ks.dbs {
 		n += db.used + db.pins.bytes + int64(db.dict.MemUsage()) + int64(len(db.ttl.items))*16
 	}

@@ -74,7 +74,10 @@ type unit struct {
 	scope   uint64 // see undoScope; 0: not drawn yet
 	notes   bool   // it notes the keys that it reads, and can be set aside
 	readAll bool   // it has read something that depends on all keys
+	alone   bool   // see RunAlone
 	aside   *Aside // what is known of it for that, or nil
+
+	viewsRead, viewsChanged ViewSet
 }
 
 // An Outcome tells the loop for which commits a unit's reply must wait.
@@ -287,6 +290,9 @@ func (ks *Keyspace) undoTo(first, arena, events int, dirty uint64) {
 			ks.Meanwhile()
 		}
 		t := ks.turn.touches.At(i)
+		if ks.observer != nil {
+			ks.observe(t, true)
+		}
 		switch t.kind {
 		case touchEntry:
 			if t.part {
@@ -400,6 +406,9 @@ func (ks *Keyspace) record(t touch) {
 	}
 	if len(ks.asides) > 0 {
 		ks.yield(&t)
+	}
+	if ks.observer != nil {
+		ks.observe(&t, false)
 	}
 	if ks.Planted != nil {
 		ks.Planted()

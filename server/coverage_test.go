@@ -49,6 +49,7 @@ func TestSessionsCoverEveryCommand(t *testing.T) {
 		case spec.Do == nil:
 		case spec.Module == "ReJSON": // internal/jsondoc has a check like this
 		case spec.Module == "bf": // and so has tests/modules
+		case spec.Module == "search": // and internal/search
 		case !called[name] && !other:
 			t.Errorf("no session calls %s", name)
 		case called[name] && other:

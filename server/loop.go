@@ -16,6 +16,7 @@ import (
 //	expire and evict, within a budget
 //	hand the turn's rows to the committer
 //	send the replies that wait for no commit
+//	update search indexes, within a budget
 //
 // Clients that are blocked on a key are served right after the command that changes it, as in Redis, and not
 // at the end of the turn.
@@ -78,6 +79,9 @@ func (s *Server) turn() bool {
 		return false
 	}
 	s.endTurn()
+	if s.indexes.Behind() && !s.env.Loading && !s.ending.stopped {
+		s.ownUnit(func() { s.indexes.Step(s.env.Nanotime, s.clock.UptimeNanos+s.clock.Since()-s.turnBegan) })
+	}
 	return true
 }
 
@@ -139,7 +143,7 @@ func (s *Server) timeout(since int64) int {
 	if len(s.clients.resumed) > 0 || s.big != nil || s.member.rest || s.commits.gathering.waits || s.ks.Compacting() {
 		return 0
 	}
-	if s.preempt.depth == 0 && s.repl.up.ready() {
+	if s.preempt.depth == 0 && (s.repl.up.ready() || s.indexes.Behind() && !s.ks.InUnit()) {
 		return 0
 	}
 	if s.repl.polls() {

@@ -20,6 +20,7 @@ import (
 func (s *Server) modules() []command.Module {
 	return []command.Module{redisBloom(s.scripts, &s.repl.down),
 		jsondoc.ReplicatedModule(func() bool { return s.repl.down.backlog != nil }),
+		s.indexes.Module(),
 	}
 }
 

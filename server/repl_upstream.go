@@ -215,6 +215,9 @@ func (u *upstream) take(b *replication.Batch) (err error) {
 		u.log.Info("Full sync: replacing the data", "primary", link.Primary, "keys", u.stats.SyncKeys.Load(),
 			"bytes", u.stats.SyncBytes.Load())
 	case b.Step == replication.EndLoad:
+		if u.stats.SyncIndexes.Load() {
+			u.log.Warn("The full sync did not copy search indexes: create them again with FT.CREATE after the promotion")
+		}
 		u.linkUp("full", &u.fullSyncs)
 	case b.Step == replication.Resume:
 		u.linkUp("partial", &u.partialSyncs)

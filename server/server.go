@@ -15,6 +15,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/search"
 	"github.com/evald/evald/scripting"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/clock"
@@ -74,6 +75,7 @@ type Server struct {
 	waits    waits
 	tracked  tracker
 
+	indexes     search.Catalog
 	acl         accounts
 	params      storedParams
 	memory      memoryUse
@@ -120,6 +122,7 @@ func New(o Options) (*Server, error) {
 	}
 	s.ks.RegisterRows(userRows, &s.acl)
 	s.ks.RegisterRows(paramRows, &s.params)
+	s.indexes.Attach(s.ks)
 	s.gc = gctuner.New(o.Guest)
 	s.openScripting()
 	s.ks.OnRest = s.yieldPoint

@@ -64,6 +64,15 @@ func (c *conn) Permitted(x *command.Ctx) bool { return c.user.Check(x.Spec, x.Ar
 // ReadsAllKeys reports whether the client's user may run this call and read every key.
 func (c *conn) ReadsAllKeys(x *command.Ctx) bool { return c.user.ReadsAllKeys(x.Spec, x.Args) }
 
+// AllowedPrefix returns nil, or a NOPERM error unless the client's user may use every key with the prefix in this call.
+func (c *conn) AllowedPrefix(x *command.Ctx, prefix string, use command.KeyUse) error {
+	if c.user.CoversPrefix(x.Spec, x.Args, prefix, use) {
+		return nil
+	}
+	c.s.acl.logRefusal(c, x.Mode, acl.Key, prefix+"*", c.user.Name)
+	return command.Error("NOPERM User does not have the required permissions for all keys of the index")
+}
+
 // logRefusal adds a refusal to ACL LOG and to the statistics.
 func (ac *accounts) logRefusal(c *conn, mode command.Mode, reason acl.Reason, object, username string) {
 	ac.stats.ACLDenied[reason]++

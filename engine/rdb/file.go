@@ -82,6 +82,12 @@ func (f *FileReader) Dialect() Dialect { return dialectOf(f.version) }
 // Aux returns a short auxiliary field that Next has passed, such as repl-stream-db, or "".
 func (f *FileReader) Aux(name string) string { return f.aux[name] }
 
+// AuxIndexes is an auxiliary field that says that the source had search indexes.
+const AuxIndexes = "evald-had-indexes"
+
+// HadIndexes reports whether Next has passed that field, or skipped the data of RediSearch or valkey-search.
+func (f *FileReader) HadIndexes() bool { return f.aux[AuxIndexes] != "" }
+
 func (f *FileReader) readAux() {
 	const maxFields, maxBytes = 64, 256
 	f.strings(2)
@@ -118,7 +124,10 @@ func (f *FileReader) Next() (Entry, error) {
 		case opFreq:
 			e.Freq = int(f.byte())
 		case opModuleAux:
-			f.skipLengths(3) // the module, and when it loads the data
+			if name, _ := moduleType(f.length()); name == "ft_index0" || name == "Vk-Search" {
+				f.aux[AuxIndexes] = "1"
+			}
+			f.skipLengths(2) // when the module loads the data
 			f.moduleFields(false)
 		case opKeyMeta:
 			e.DB = f.db

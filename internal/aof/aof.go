@@ -41,6 +41,9 @@ func Convert(ctx context.Context, path string, dst io.ReadWriteSeeker, unsupport
 		return err
 	}
 	w := rdb.NewFileWriter(dst)
+	if r.indexes {
+		w.Aux(rdb.AuxIndexes, "1")
+	}
 	err = errors.Join(w.Functions(r.scripts.DumpLibraries()), r.call.KS.WriteRDB(w))
 	if err == nil {
 		_, err = w.Close()

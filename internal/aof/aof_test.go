@@ -30,6 +30,7 @@ func TestBadFiles(t *testing.T) {
 		"ARSET a 0 x;SUNIONSTORE out a": "WRONGTYPE",
 		"NOSUCH k":                      "unknown command",
 		"EVAL return 0":                 "cannot be replayed",
+		"FT._DROPINDEXIFX i DD":         "through a search index",
 		"SELECT 300":                    "out of range",
 	} {
 		err := newReplayer(t.Context()).file(bytes.NewReader(commands(lines)))

@@ -38,6 +38,7 @@ type replayer struct {
 	replies resp.Writer
 	scripts *scripting.Runtime
 	inMulti bool
+	indexes bool // the source had search indexes
 }
 
 func newReplayer(ctx context.Context) *replayer {
@@ -84,6 +85,7 @@ func (r *replayer) load(f *rdb.FileReader) error {
 	for {
 		e, err := f.Next()
 		if err == io.EOF {
+			r.indexes = r.indexes || f.HadIndexes()
 			return nil
 		}
 		if err := errors.Join(err, r.selectDB(int64(e.DB))); err != nil {
@@ -114,6 +116,9 @@ func (r *replayer) replay(args [][]byte) error {
 		}
 		return r.selectDB(n)
 	}
+	if strings.HasPrefix(name, "ft.") && !strings.HasPrefix(name, "ft.sug") { // suggestions are keys
+		return r.skipIndex(name, args)
+	}
 	return r.unit(func() (err error) {
 		c := &r.call
 		c.Args, r.replies.Buf = args, r.replies.Buf[:0]
@@ -132,6 +137,18 @@ func (r *replayer) replay(args [][]byte) error {
 		}
 		return nil
 	})
+}
+
+// skipIndex leaves out a command on search indexes, unless it may have changed keys.
+func (r *replayer) skipIndex(name string, args [][]byte) error {
+	r.indexes = true
+	last := strings.ToUpper(string(args[len(args)-1]))
+	deletes := strings.Contains(name, "dropindex") && len(args) > 2 && last == "DD" ||
+		(name == "ft.drop" || name == "ft._dropifx") && !strings.HasSuffix(last, "KEEPDOCS")
+	if deletes || name == "ft.add" || name == "ft.del" {
+		return errors.New("it changes keys through a search index: run BGREWRITEAOF at the source, or import an RDB file")
+	}
+	return nil
 }
 
 // unknown takes the first argument of a command for arrays, vector sets or a module as an unsupported key.

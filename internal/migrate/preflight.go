@@ -137,6 +137,9 @@ func (r *report) checkSettings() {
 		r.warning(from.config[name] != to.config[name], "%s is %q on the source and %q on the target", name,
 			from.config[name], to.config[name])
 	}
+	indexes, _ := r.From.do("FT._LIST") // unknown without a search module
+	r.warning(len(indexes.Array()) > 0, "search indexes are not copied: create them again with FT.CREATE after the cutover: %q",
+		texts(indexes))
 	for _, name := range from.modules {
 		r.warning(!slices.Contains(to.modules, name), "the target lacks the module %q", name)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/jsondoc"
+	"github.com/evald/evald/internal/search"
 	"github.com/evald/evald/scripting"
 	"github.com/evald/evald/scripting/check"
 	"github.com/evald/evald/scripts"
@@ -25,6 +26,7 @@ func commands() *command.Table {
 		{Name: "ping", Arity: -1, Do: do, Since: "1.0.0", Summary: "-"},
 	}))...)
 	table.AddModule(jsondoc.Module())
+	table.AddModule(new(search.Catalog).Module())
 	return table
 }
 

@@ -51,6 +51,7 @@ func (u *unit) command(call *syntax.Call, flags []string, repeated bool) {
 	}
 	u.keys(call, spec, args, n)
 	u.jsonLiterals(spec, call.Args[:n])
+	u.searchLiterals(spec, call.Args)
 }
 
 // ofLibrary reports whether a command may be a library's. A library can add names with a dot, and replace the commands

@@ -71,6 +71,35 @@ func (u *User) ReadsAllKeys(spec *command.Spec, args [][]byte) bool {
 	})
 }
 
+// CoversPrefix reports whether one selector allows both this call and the use of every key that begins with prefix.
+func (u *User) CoversPrefix(spec *command.Spec, args [][]byte, prefix string, use command.KeyUse) bool {
+	need := needed(use)
+	return slices.ContainsFunc(u.selectors, func(sel *Selector) bool {
+		_, _, ok := sel.check(spec, args)
+		return ok && (sel.allKeys || slices.ContainsFunc(sel.keys, func(p keyPattern) bool {
+			return p.access&need == need && endsInWildcard(p.pattern) && glob.Match([]byte(p.pattern), []byte(prefix))
+		}))
+	})
+}
+
+// endsInWildcard reports whether a pattern ends in a * that is neither escaped nor in brackets.
+func endsInWildcard(pattern string) bool {
+	inSet := false
+	for i := 0; i < len(pattern); i++ {
+		switch c := pattern[i]; {
+		case c == '\\':
+			i++
+		case inSet && c != ']' && strings.HasPrefix(pattern[i+1:], "-"): // a range may end in ]
+			i += 2
+		case c == '[' || c == ']':
+			inSet = c == '['
+		case c == '*' && i == len(pattern)-1:
+			return !inSet
+		}
+	}
+	return false
+}
+
 // MayHear reports whether the user may be subscribed to a channel, or to a pattern.
 func (u *User) MayHear(name string, isPattern bool) bool {
 	return slices.ContainsFunc(u.selectors, func(sel *Selector) bool {

@@ -86,7 +86,9 @@ var noSmallChange = map[string]string{
 	"store a whole value": "bitop copy restore restore-asking sunionstore zunionstore setnx msetnx pfdebug tdigest.merge",
 	"send a whole value":  "migrate delifeq",
 	"work on a number":    "incr incrby incrbyfloat decr decrby increx gcra cl.throttle",
-	"change no key":       "function|delete function|flush function|load function|restore function|rollback script|explain",
+	"store a definition": "ft.create ft._createifnx ft.alter ft._alterifnx ft.dropindex ft._dropindexifx ft.aliasadd " +
+		"ft._aliasaddifnx ft.aliasupdate ft.aliasdel ft._aliasdelifx ft.config|set ft.dictadd ft.dictdel",
+	"change no key": "function|delete function|flush function|load function|restore function|rollback script|explain",
 }
 
 // logged returns the bytes that a command adds to the WAL.

@@ -1,0 +1,132 @@
+package engine
+
+// Views are state outside the engine that derives from the keys of database 0, such as search indexes. A unit that reads
+// a view conflicts with one that changes any key of it, but two writers of different keys do not conflict.
+
+// ViewSet is a set of views. Views that share a bit only cause needless waits.
+type ViewSet uint64
+
+// AllViews contains every view.
+const AllViews = ^ViewSet(0)
+
+// An Observer maintains views. It is told of every change, including undo and an Applier's rows. Except for Flushing, its
+// methods run in the middle of a mutation and must not use the keyspace.
+type Observer interface {
+	// Views returns the views that may contain key.
+	Views(key []byte) ViewSet
+	// Invalidate announces that the running command changes or removes key.
+	Invalidate(key []byte, removed bool)
+	// InvalidateAll announces that all keys are replaced.
+	InvalidateAll()
+	// Flushing precedes Flush and FlushAll, even of an empty database.
+	Flushing()
+	// Contended announces that a writer must wait for a preempted reader of the views.
+	Contended(ViewSet)
+	// Memory returns the bytes to add to UsedMemory.
+	Memory() int64
+}
+
+// Observe sets the observer, or removes it if o is nil.
+func (ks *Keyspace) Observe(o Observer) { ks.observer = o }
+
+// PreemptedViews returns the views that preempted units have read and changed.
+func (ks *Keyspace) PreemptedViews() (read, changed ViewSet) {
+	for _, a := range ks.asides {
+		read, changed = read|a.unit.viewsRead, changed|a.unit.viewsChanged
+	}
+	return read, changed
+}
+
+// ReadViews keeps other units from changing the keys of the views until the running one ends, and holds its reply until
+// earlier writes are durable. It can raise Conflict.
+func (ks *Keyspace) ReadViews(views ViewSet) {
+	if _, changed := ks.PreemptedViews(); changed&views != 0 {
+		panic(Conflict{})
+	}
+	ks.unit.viewsRead |= views
+	ks.SawAll()
+}
+
+// RunAlone raises Conflict while a unit is preempted. Otherwise it keeps the running unit from being preempted, so the
+// named rows that it changes commit or roll back with its keys.
+func (ks *Keyspace) RunAlone() {
+	ks.changeViews(AllViews)
+	if ks.Apart() {
+		panic(Conflict{})
+	}
+	ks.unit.alone = true
+}
+
+// ReplacedViews reports whether the running unit may have defined a view or replaced all its keys.
+func (ks *Keyspace) ReplacedViews() bool { return ks.unit.viewsChanged == AllViews }
+
+// observe reports a touch that is about to be recorded or undone. Only the former can raise Conflict: what a preempted
+// unit has read does not change while a later unit runs.
+func (ks *Keyspace) observe(t *touch, undo bool) {
+	first := uint8(ks.dbs[0].id)
+	switch t.kind {
+	case touchEntry, touchModified:
+		if key := ks.span(t.name); t.db == first && ks.changeViews(ks.observer.Views(key)) {
+			ks.observer.Invalidate(key, t.had && !undo)
+		}
+	case touchFlush, touchSwap:
+		if t.db == first || t.kind == touchSwap && uint8(t.id) == first {
+			ks.changeViews(AllViews)
+			ks.observer.InvalidateAll()
+		}
+	}
+}
+
+func (ks *Keyspace) changeViews(views ViewSet) bool {
+	if read, _ := ks.PreemptedViews(); read&views != 0 {
+		ks.observer.Contended(read & views)
+		panic(Conflict{})
+	}
+	ks.unit.viewsChanged |= views
+	return views != 0
+}
+
+func (db *DB) observed() bool { return db.ks.observer != nil && db.index == 0 }
+
+// Peeked is a key as a view sees it. At most one of Hash and Module exists.
+type Peeked struct {
+	Hash   Hash // it may contain expired fields
+	Module ModuleValue
+	Until  int64 // the next expiry of the key or of a field, in unix ms; 0: none
+	Lapsed bool  // the key or a field has expired, and is not removed yet
+}
+
+// Peek opens a live hash, or a value of the named module type. It removes nothing, and notes neither a read nor an access.
+func (db *DB) Peek(key []byte, moduleType string) (p Peeked) {
+	e := db.dict.Find(key)
+	if e == nil || db.over(e) {
+		return Peeked{Lapsed: e != nil}
+	}
+	expires := func(at int64) {
+		if at != 0 && at < db.ks.now {
+			p.Lapsed = true
+		} else if at != 0 && (p.Until == 0 || at < p.Until) {
+			p.Until = at
+		}
+	}
+	expires(entryExpire(e))
+	if entryKind(e) == KindHashBig {
+		for _, field := range db.ks.objects.at(entryObject(e)).v.(*bigHash).times.items {
+			expires(field.when)
+			if !p.Lapsed { // the heap's first item is the earliest
+				break
+			}
+		}
+	}
+	if entryKind(e).Type() == TypeHash {
+		p.Hash = Hash{value{db: db, key: key, e: e}}
+	} else if m := db.moduleAt(key, e); m.checkType(moduleType) == nil {
+		p.Module = m
+	}
+	return p
+}
+
+// PeekKeys is Scan without side effects. It includes expired keys.
+func (db *DB) PeekKeys(cursor uint64, f func(key []byte)) uint64 {
+	return db.dict.Scan(cursor, func(e entry) { f(entryKey(e)) })
+}

@@ -1,0 +1,168 @@
+package search
+
+// One running command: its permissions, its limits, and its access to an index.
+
+import (
+	"time"
+
+	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine"
+)
+
+const errUnknownIndex command.Error = "Unknown index name"
+
+const (
+	lightStep   = 64      // effort of any step, in bytes read
+	heavyStep   = 2048    // of indexing a document or merging a bitmap
+	checkEffort = 1 << 14 // between two yield points
+	valueSize   = 32      // bytes of a value without its text
+	inlineBuild = 16      // steps of a build that a command does before it waits
+	// The server preempts only so many commands inside each other. Further long queries wait for their turn.
+	maxLongQueries = 4
+	longQuery      = int64(time.Millisecond)
+)
+
+type call struct {
+	args
+	x       *command.Ctx // nil while only syntax is checked
+	cat     *Catalog
+	ix      *index
+	began   int64 // ns, by clock
+	timeout time.Duration
+	effort  int
+	held    int  // bytes of results
+	late    bool // writers were already waiting for the index
+}
+
+func (cat *Catalog) handler(do func(*call)) command.Handler {
+	return func(x *command.Ctx) error {
+		c := &call{x: x, cat: cat, args: make(args, len(x.Args)-1)}
+		for i, arg := range x.Args[1:] {
+			c.args[i] = string(arg)
+		}
+		c.began = c.clock()
+		cat.running++
+		defer func() { cat.running-- }()
+		return try(func() { do(c) })
+	}
+}
+
+// clock stops while the command is preempted.
+func (c *call) clock() int64 { return c.x.Env.Nanotime() - c.x.Env.Away }
+
+// tick counts a step over n bytes. It is a yield point, and can raise a timeout or engine.Conflict.
+func (c *call) tick(n int) {
+	c.effort += n + lightStep
+	if c.effort >= checkEffort {
+		c.yield()
+	}
+}
+
+func (c *call) yield() {
+	c.effort = 0
+	took := c.clock() - c.began
+	if c.timeout > 0 && took > int64(c.timeout) {
+		fail("Timeout limit was reached")
+	}
+	// Without the rule for late queries, overlapping ones would starve writers.
+	if c.repeatable() && (c.late && !c.x.KS.Apart() || took > longQuery && (c.late || c.cat.running > maxLongQueries)) {
+		panic(engine.Conflict{})
+	}
+	c.x.KS.Rest(checkEffort)
+}
+
+// repeatable reports whether Conflict may postpone the unit. A script may have state that cannot be rolled back, and a
+// unit that causes a build would cause it again.
+func (c *call) repeatable() bool {
+	return c.x.Mode&command.InScript == 0 && !c.x.KS.Replaying && !c.x.KS.ReplacedViews()
+}
+
+// hold counts bytes that the command keeps.
+func (c *call) hold(n int) {
+	if c.x != nil {
+		c.afford(n)
+		c.held += n
+	}
+}
+
+// afford checks that n more bytes fit the limit.
+func (c *call) afford(n int) {
+	if c.held+n > c.x.Env.MaxBulk {
+		fail("ERR the query needs more memory than proto-max-bulk-len: narrow it or use LIMIT")
+	}
+	c.tick(n)
+}
+
+// prefixChecker is a command.Client with key permissions.
+type prefixChecker interface {
+	AllowedPrefix(x *command.Ctx, prefix string, use command.KeyUse) error
+}
+
+// authorize requires permission for every key that an index can contain. Filtering the hits instead would leak other
+// keys through scores and statistics.
+func (c *call) authorize(ix *index, use command.KeyUse) {
+	prefixes := ix.prefixes
+	if ix.broken != nil {
+		prefixes = []string{""}
+	}
+	for _, prefix := range prefixes {
+		if client, ok := c.x.Client.(prefixChecker); ok {
+			check(client.AllowedPrefix(c.x, prefix, use))
+		} else if !c.x.Client.ReadsAllKeys(c.x) {
+			fail("NOPERM this client may not read all keys")
+		}
+	}
+}
+
+// lookup reads an index's name or alias, and sets c.ix.
+func (c *call) lookup() {
+	c.ix = c.cat.find(c.next("the index"))
+	if c.ix == nil {
+		check(errUnknownIndex)
+	}
+	c.authorize(c.ix, command.Access)
+}
+
+// open is lookup for a command that needs the schema.
+func (c *call) open() {
+	c.lookup()
+	if c.ix.broken != nil {
+		fail("ERR this release cannot read the definition of the index: upgrade, or drop it (%v)", c.ix.broken)
+	}
+}
+
+// mayAdvance raises Conflict if a preempted unit is reading the index, or has uncommitted changes for it.
+func (c *call) mayAdvance() {
+	if read, changed := c.x.KS.PreemptedViews(); c.ix.behind() && (read|changed)&c.ix.view != 0 {
+		panic(engine.Conflict{})
+	}
+}
+
+// built advances a build by a few steps, which is enough for a small keyspace, and reports whether it is complete.
+func (c *call) built() bool {
+	c.mayAdvance()
+	for i := 0; i < inlineBuild && c.ix.building; i++ {
+		c.ix.advance()
+	}
+	return !c.ix.building
+}
+
+// acquire brings the index up to date, and keeps it and its keys unchanged by others until the unit ends.
+//
+// During a build, Conflict makes the server run the unit again after Step. One that is not repeatable builds the index.
+func (c *call) acquire() {
+	ix, ks := c.ix, c.x.KS
+	if !c.built() && c.repeatable() {
+		panic(engine.Conflict{})
+	}
+	for ix.building {
+		ix.advance()
+		c.tick(heavyStep)
+	}
+	ks.ReadViews(ix.view)
+	c.late = c.cat.contended&ix.view != 0
+	for ix.behind() {
+		ix.advance()
+		c.tick(heavyStep)
+	}
+}

@@ -1,0 +1,151 @@
+package search
+
+// The commands that define indexes and aliases.
+
+import (
+	"strings"
+
+	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/reply"
+)
+
+const (
+	maxIndexes = 1024
+	maxRows    = 100_000
+	maxName    = 1024
+)
+
+const (
+	errIndexExists  command.Error = "Index already exists"
+	errAliasExists  command.Error = "Alias already exists"
+	errUnknownAlias command.Error = "Alias does not exist"
+)
+
+// define makes the handler of a command that replies OK. It tolerates errors with the given prefix, and a primary's
+// commands on definitions that the full sync has left out.
+func define(do func(*call), tolerated command.Error) func(*call) {
+	return func(c *call) {
+		switch err := try(func() { do(c) }); {
+		case err != nil && tolerated != "" && strings.HasPrefix(err.Error(), string(tolerated)):
+		case c.x.KS.Replaying && (err == errUnknownIndex || err == errUnknownAlias):
+		default:
+			check(err)
+		}
+		c.x.Reply.Status("OK")
+	}
+}
+
+func limitName(name string) {
+	if len(name) > maxName {
+		fail("ERR a name is limited to %d bytes", maxName)
+	}
+}
+
+func (c *call) reserve(rows int) {
+	if c.cat.rows.Len()+rows > maxRows {
+		fail("ERR indexes, aliases and dictionary words are limited to %d in total", maxRows)
+	}
+}
+
+func (c *call) store(kind, name, value string) {
+	limitName(name)
+	if c.cat.row(kind+name) == nil {
+		c.reserve(1)
+	}
+	row := c.cat.newRow(kind+name, value)
+	if row.index != nil {
+		check(row.index.broken)
+		c.authorize(row.index, command.Access)
+	}
+	check(c.x.KS.RequireNewestFormat())
+	c.cat.change(kind+name, row)
+}
+
+func (c *call) create() {
+	name := c.next("the index")
+	switch {
+	case c.x.DB.Index() != 0:
+		fail("Cannot create index on db != 0")
+	case c.cat.find(name) != nil:
+		check(errIndexExists)
+	case len(c.cat.indexes) >= maxIndexes:
+		fail("ERR there are already %d indexes", maxIndexes)
+	}
+	c.store(indexRow, name, reply.Line(c.args))
+}
+
+func (c *call) alter() {
+	c.open()
+	c.oneOf("option", "SCHEMA")
+	c.oneOf("option", "ADD")
+	c.store(indexRow, c.ix.name, c.ix.definition+"\n"+reply.Line(c.args))
+}
+
+func (c *call) dropIndex() {
+	name := c.next("the index")
+	deletes := c.accept("DD")
+	if c.accept("_FORCEKEEPDOCS") { // from a primary
+		deletes = false
+	}
+	if c.more() && c.args[0] == "" { // older redis-py sends it in place of DD
+		c.next("")
+	}
+	c.end()
+	c.args = args{name}
+	if deletes {
+		c.deleteDocuments()
+	} else {
+		c.lookup()
+	}
+	for _, alias := range c.cat.names(aliasRow) {
+		if c.cat.find(alias) == c.ix {
+			c.cat.change(aliasRow+alias, nil)
+		}
+	}
+	c.cat.change(indexRow+c.ix.name, nil)
+}
+
+func (c *call) deleteDocuments() {
+	if c.x.KS.Replaying && c.cat.find(c.args[0]) == nil {
+		fail("ERR the keys to delete are unknown, because the full sync did not copy this index")
+	}
+	c.open()
+	c.authorize(c.ix, command.Delete)
+	c.acquire()
+	db := c.x.KS.DB(0)
+	for _, d := range c.ix.docs {
+		if d != nil && db.Delete([]byte(d.key)) {
+			db.Notify(engine.EventGeneric, "del", []byte(d.key))
+			c.tick(heavyStep)
+		}
+	}
+}
+
+func (c *call) aliasAdd() {
+	if c.cat.row(aliasRow+c.args[0]) != nil {
+		check(errAliasExists)
+	}
+	c.aliasUpdate()
+}
+
+func (c *call) aliasUpdate() {
+	alias := c.next("the alias")
+	c.open()
+	if c.cat.row(indexRow+alias) != nil {
+		fail("ERR an index has the name of the alias")
+	}
+	if old := c.cat.find(alias); old != nil {
+		c.authorize(old, command.Access)
+	}
+	c.store(aliasRow, alias, c.ix.name)
+}
+
+func (c *call) aliasDelete() {
+	name := aliasRow + c.args[0]
+	if c.cat.row(name) == nil {
+		check(errUnknownAlias)
+	}
+	c.lookup()
+	c.cat.change(name, nil)
+}

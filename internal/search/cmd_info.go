@@ -1,0 +1,99 @@
+package search
+
+// The commands that describe indexes.
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"slices"
+)
+
+func (c *call) listIndexes() { c.replySet(c.cat.names(indexRow)) }
+
+func (c *call) tagValues() {
+	c.open()
+	f := c.fieldOfKind(c.next("the field"), tagField)
+	c.acquire()
+	tags := &c.ix.terms[f.number]
+	c.x.Reply.Set(tags.Len())
+	tags.Scan(func(tag string, _ *term) bool { return c.reply(tag) })
+}
+
+// info does not wait for a build. node-redis reads the reply by position up to the stop words, so the statistics of
+// structures that only RediSearch has are present, as 0 or nan.
+func (c *call) info() {
+	c.open()
+	ix, done := c.ix, 1.0
+	if c.built() {
+		c.acquire()
+	} else {
+		c.x.KS.ReadViews(ix.view)
+		done = min(0.99, float64(ix.scanned)/float64(1+c.x.KS.DB(0).Len()))
+	}
+	var attributes, statistics []value
+	terms, keyType := 0, "HASH"
+	for i, f := range ix.fields {
+		attributes = append(attributes, f.describe(c.x.Reply.Proto()))
+		statistics = append(statistics, pairs{"identifier", f.identifier, "attribute", f.name,
+			"Index Errors", ix.terms[i].failures.describe()})
+		if f.kind == textField {
+			terms += ix.terms[i].Len()
+		}
+	}
+	if ix.json {
+		keyType = "JSON"
+	}
+	const mb, zero = 1 << 20, double(0)
+	inverted, nan := double(ix.termBytes)+double(ix.records)*recordSize, double(math.NaN())
+	info := pairs{"index_name", ix.name, "index_options", []value{},
+		"index_definition", pairs{"key_type", keyType, "prefixes", listOf(ix.prefixes), "default_score", double(ix.score),
+			"default_language", ix.language},
+		"attributes", attributes, "num_docs", len(ix.byKey), "max_doc_id", len(ix.docs), "num_terms", terms,
+		"num_records", ix.records, "inverted_sz_mb", inverted / mb, "vector_index_sz_mb", zero,
+		"total_inverted_index_blocks", 0, "offset_vectors_sz_mb", zero, "doc_table_size_mb", double(ix.docBytes) / mb,
+		"sortable_values_size_mb", zero, "key_table_size_mb", zero,
+		"records_per_doc_avg", double(ix.records) / double(len(ix.byKey)), "bytes_per_record_avg", inverted / double(ix.records),
+		"offsets_per_term_avg", nan, "offset_bits_per_record_avg", nan,
+		"hash_indexing_failures", ix.failures.count, "indexing", int(truth(ix.building)), "percent_indexed", double(done),
+		"gc_stats", pairs{"bytes_collected", zero, "total_ms_run", zero, "total_cycles", zero, "average_cycle_time_ms", nan},
+		"cursor_stats", pairs{"global_idle", 0, "global_total", 0, "index_capacity", 0, "index_total", 0}}
+	if ix.ownStopwords {
+		info = append(info, "stopwords_list", listOf(slices.Sorted(maps.Keys(ix.stopwords))))
+	}
+	c.reply(append(info, "total_index_memory_sz_mb", double(ix.memory())/mb, "vector_search", "exact",
+		"dialect_stats", pairs{"dialect_1", ix.uses[1], "dialect_2", ix.uses[2], "dialect_3", ix.uses[3], "dialect_4", ix.uses[4]},
+		"Index Errors", ix.failures.describe(), "field statistics", statistics))
+}
+
+func (f failures) describe() pairs {
+	return pairs{"indexing failures", f.count, "last indexing error", cmp.Or(f.lastError, "N/A"),
+		"last indexing error key", cmp.Or(f.lastKey, "N/A")}
+}
+
+func (f *field) describe(proto int) value {
+	p := []value{"identifier", f.identifier, "attribute", f.name, "type", f.kind}
+	switch v := f.vector; f.kind {
+	case textField:
+		p = append(p, "WEIGHT", double(f.weight))
+	case tagField:
+		p = append(p, "SEPARATOR", f.separator)
+	case shapeField:
+		p = append(p, "coord_system", "FLAT")
+	case vectorField:
+		p = append(p, "algorithm", v.algorithm, "data_type", v.element, "dim", v.dimensions, "distance_metric", v.metric)
+		if v.algorithm == "HNSW" {
+			p = append(p, "M", v.edges, "ef_construction", v.construction)
+		}
+	}
+	var flags []value
+	for _, flag := range f.flags() {
+		if *flag.set {
+			flags = append(flags, flag.name)
+		}
+	}
+	if proto == 2 {
+		return append(p, flags...)
+	}
+	return append(pairs(p), "flags", flags)
+}

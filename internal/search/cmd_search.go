@@ -1,0 +1,198 @@
+package search
+
+// FT.SEARCH and FT.EXPLAIN.
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+)
+
+type search struct {
+	*query
+	noContent, withScores, withSortKeys, reverse bool
+
+	sortBy        string
+	offset, limit int
+	returned      []selection
+}
+
+func (c *call) parseSearch() *search {
+	q, text := c.newQuery()
+	s := &search{query: q, limit: 10}
+	var filters []*node
+	for c.more() {
+		switch option := c.keyword(""); option {
+		case "NOCONTENT":
+			s.noContent = true
+		case "WITHSCORES":
+			s.withScores = true
+		case "WITHSORTKEYS":
+			s.withSortKeys = true
+		case "RETURN":
+			s.returned = c.selections(option)
+			s.noContent = s.noContent || s.returned == nil
+		case "SORTBY":
+			s.sortBy, s.reverse = strings.TrimPrefix(c.next(option), "@"), c.descending()
+		case "LIMIT":
+			s.offset, s.limit = c.count(option), c.count(option)
+		case "INKEYS":
+			q.inKeys = c.list(option)
+		case "INFIELDS":
+			q.inFields = setOf(c.list(option), func(name string) string { return c.fieldOfKind(name, textField).name })
+		case "FILTER":
+			filters = append(filters, numericLeaf(c.fieldOfKind(c.next(option), numericField), &c.args))
+		case "GEOFILTER":
+			filters = append(filters, geoLeaf(c.fieldOfKind(c.next(option), geoField), &c.args))
+		default:
+			q.commonOption(option)
+		}
+	}
+	q.parse(c.ix.schema, text)
+	if filters != nil {
+		q.root = newNode(opAnd, append(filters, q.root)...)
+	}
+	if s.sortBy == "" && q.knn != nil {
+		s.sortBy = q.knn.name
+	}
+	return s
+}
+
+func (c *call) fieldOfKind(name, kind string) *field {
+	f := c.ix.field(name)
+	if f == nil || f.kind != kind {
+		fail("ERR the index has no %s field %.64q", kind, name)
+	}
+	return f
+}
+
+func unknownProperty(name string) { fail("Property `%.64s` not loaded nor in schema", name) }
+
+// ranker returns the function that gives a document its sort key.
+func (s *search) ranker() func(*document) hit {
+	f, p := s.ix.field(s.sortBy), s.probeNamed(s.sortBy)
+	switch {
+	case s.sortBy == "":
+		return func(d *document) hit { return hit{document: d, number: -s.score(d)} }
+	case f == nil && p == nil:
+		unknownProperty(s.sortBy)
+	}
+	load := s.loader(s.sortBy, true)
+	return func(d *document) hit {
+		v := load(d)
+		h := hit{document: d, missing: v == nil}
+		h.number, _ = v.(float64)
+		h.text, _ = v.(string)
+		if f != nil && f.sortable && !f.unnormalized {
+			h.text = fold(h.text)
+		}
+		return h
+	}
+}
+
+// content returns the function that loads the fields of a result.
+func (s *search) content() func(*document) pairs {
+	selected := s.returned
+	if selected == nil {
+		for _, p := range s.probes {
+			if p.name != "" {
+				selected = append(selected, selection{p.name, p.name})
+			}
+		}
+		if s.sortBy != "" {
+			selected = append(selected, selection{s.sortBy, s.sortBy})
+		}
+	}
+	loaders := make([]loader, len(selected))
+	for i, field := range selected {
+		loaders[i] = s.loader(field.name, false)
+	}
+	return func(d *document) (fields pairs) {
+		for i, load := range loaders {
+			if v := load(d); v != nil && !fields.has(selected[i].as) {
+				s.hold(valueSize + sizeOf(v))
+				fields = append(fields, selected[i].as, v)
+			}
+		}
+		if s.returned == nil {
+			fields = s.appendContent(fields, d)
+			s.hold(sizeOfAll(fields))
+		}
+		return fields
+	}
+}
+
+func (s *search) sortKey(h hit) value {
+	switch f := s.ix.field(s.sortBy); {
+	case s.sortBy == "" || h.missing:
+		return nil
+	case f == nil || f.kind == numericField:
+		return "#" + strconv.FormatFloat(h.number, 'g', 17, 64)
+	}
+	return "$" + h.text
+}
+
+func (c *call) search() {
+	s := c.parseSearch()
+	rank, content := s.ranker(), s.content()
+	matches, total := s.run()
+	top := s.bestHits(s.offset+s.limit, s.reverse)
+	if s.limit > 0 {
+		for d := range matches {
+			top.add(rank(d))
+		}
+	}
+	var rows []value
+	hits := top.sorted()
+	for _, h := range hits[min(s.offset, len(hits)):] {
+		c.hold(4 * valueSize)
+		row := append(make(pairs, 0, 6), "id", h.key)
+		if s.withScores {
+			row = append(row, "score", double(s.score(h.document)))
+		}
+		if s.withSortKeys {
+			row = append(row, "sortkey", s.sortKey(h))
+		}
+		if !s.noContent {
+			row = append(row, "extra_attributes", content(h.document))
+		}
+		if c.x.Reply.Proto() == 3 {
+			rows = append(rows, append(row, "values", []value{}))
+			continue
+		}
+		for i := 1; i < len(row); i += 2 {
+			rows = append(rows, row[i])
+		}
+	}
+	s.replyResults(total, rows)
+}
+
+func (c *call) explain() {
+	s := c.parseSearch()
+	var b strings.Builder
+	c.explainNode(&b, s.root, "")
+	if s.knn != nil {
+		fmt.Fprintf(&b, "KNN %d @%s (exact)\n", s.k, s.knn.field.name)
+	}
+	c.reply(b.String())
+}
+
+func (c *call) explainNode(b *strings.Builder, n *node, indent string) {
+	b.WriteString(indent + string(n.op))
+	if n.children == nil {
+		for _, f := range n.fields {
+			c.hold(len(f.name))
+			b.WriteString(" @" + f.name)
+		}
+		fmt.Fprintf(b, " {%s}\n", n.source)
+		return
+	}
+	if n.op == opAnd && (n.slop >= 0 || n.inOrder) {
+		fmt.Fprintf(b, " slop=%d inorder=%t", n.slop, n.inOrder)
+	}
+	b.WriteString(" {\n")
+	for _, child := range n.children {
+		c.explainNode(b, child, indent+"  ")
+	}
+	b.WriteString(indent + "}\n")
+}

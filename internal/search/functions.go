@@ -1,0 +1,156 @@
+package search
+
+// The functions of expressions. Times are unix seconds, in UTC.
+
+import (
+	"math"
+	"strings"
+	"time"
+
+	"github.com/evald/evald/engine/geohash"
+)
+
+type function struct {
+	least, most int // arguments
+	do          func([]value) value
+}
+
+// function returns the zero value for an unknown name.
+func (c *call) function(name string) function {
+	if f := numericFunction(name); f != nil {
+		return function{1, 1, func(a []value) value { return f(number(a[0])) }}
+	}
+	return map[string]function{
+		"exists":      {1, 1, nil}, // the compiler has these two
+		"case":        {3, 3, nil},
+		"upper":       {1, 1, func(a []value) value { return strings.ToUpper(toText(a[0])) }},
+		"lower":       {1, 1, func(a []value) value { return fold(toText(a[0])) }},
+		"to_str":      {1, 1, func(a []value) value { return toText(a[0]) }},
+		"strlen":      {1, 1, func(a []value) value { return float64(len(toText(a[0]))) }},
+		"startswith":  {2, 2, func(a []value) value { return truth(strings.HasPrefix(toText(a[0]), toText(a[1]))) }},
+		"contains":    {2, 2, func(a []value) value { return float64(strings.Count(toText(a[0]), toText(a[1]))) }},
+		"substr":      {3, 3, substring},
+		"format":      {1, maxNodes, format},
+		"split":       {1, 3, c.split},
+		"timefmt":     {1, 2, c.formatTime},
+		"geodistance": {2, 4, geoDistance},
+	}[name]
+}
+
+func utc(seconds float64) time.Time { return time.Unix(int64(math.Floor(seconds)), 0).UTC() }
+
+func numericFunction(name string) func(float64) float64 {
+	roundDown := func(x, unit float64) float64 { return math.Floor(x/unit) * unit }
+	const day = 24 * 3600
+	return map[string]func(float64) float64{
+		"abs": math.Abs, "ceil": math.Ceil, "floor": math.Floor, "exp": math.Exp, "log": math.Log, "log2": math.Log2,
+		"sqrt":        math.Sqrt,
+		"to_number":   func(x float64) float64 { return x },
+		"minute":      func(x float64) float64 { return roundDown(x, 60) },
+		"hour":        func(x float64) float64 { return roundDown(x, 3600) },
+		"day":         func(x float64) float64 { return roundDown(x, day) },
+		"month":       func(x float64) float64 { return roundDown(x, day) - day*float64(utc(x).Day()-1) },
+		"year":        func(x float64) float64 { return float64(utc(x).Year()) },
+		"dayofweek":   func(x float64) float64 { return float64(utc(x).Weekday()) },
+		"dayofmonth":  func(x float64) float64 { return float64(utc(x).Day()) },
+		"dayofyear":   func(x float64) float64 { return float64(utc(x).YearDay() - 1) },
+		"monthofyear": func(x float64) float64 { return float64(utc(x).Month() - 1) },
+	}[name]
+}
+
+func optionalText(a []value, i int, otherwise string) string {
+	if i < len(a) {
+		return toText(a[i])
+	}
+	return otherwise
+}
+
+// substring counts a negative offset from the end. A length of -1 reaches the end.
+func substring(a []value) value {
+	s := toText(a[0])
+	position := func(v value, end int) int {
+		n := int(max(min(number(v), math.MaxInt32), math.MinInt32))
+		if n < 0 {
+			n += end
+		}
+		return max(0, min(n, len(s)))
+	}
+	s = s[position(a[1], len(s)):]
+	return s[:position(a[2], len(s)+1)]
+}
+
+// expandVerbs replaces each %x of a format.
+func expandVerbs(format string, verb func(string) string) string {
+	var b strings.Builder
+	for {
+		before, after, found := strings.Cut(format, "%")
+		b.WriteString(before)
+		switch {
+		case !found:
+			return b.String()
+		case after == "":
+			fail("ERR the format ends in %%")
+		case after[0] == '%':
+			b.WriteByte('%')
+		default:
+			b.WriteString(verb(after[:1]))
+		}
+		format = after[1:]
+	}
+}
+
+func format(a []value) value {
+	return expandVerbs(toText(a[0]), func(verb string) string {
+		a = a[1:]
+		switch {
+		case verb != "s":
+			unsupported("format", "%"+verb)
+		case len(a) == 0:
+			fail("ERR too few arguments for the format")
+		case a[0] == nil:
+			return "(null)"
+		}
+		return toText(a[0])
+	})
+}
+
+func (c *call) formatTime(a []value) value {
+	const verbs = "YymdejHIMSpaAbBFTRDzZ"
+	layouts := [len(verbs)]string{"2006", "06", "01", "02", "_2", "002", "15", "03", "04", "05", "PM", "Mon", "Monday",
+		"Jan", "January", time.DateOnly, time.TimeOnly, "15:04", "01/02/06", "-0700", "MST"}
+	t := utc(number(a[0]))
+	return expandVerbs(optionalText(a, 1, "%FT%TZ"), func(verb string) string {
+		i := strings.Index(verbs, verb)
+		if i < 0 {
+			unsupported("time format", "%"+verb)
+		}
+		c.hold(valueSize)
+		return t.Format(layouts[i])
+	})
+}
+
+func (c *call) split(a []value) value {
+	var list []value
+	separators, strip := optionalText(a, 1, ","), optionalText(a, 2, " ")
+	if len(separators)+len(strip) > maxWord {
+		fail("ERR split is limited to %d separators", maxWord)
+	}
+	for part := range strings.FieldsFuncSeq(toText(a[0]), func(r rune) bool { return strings.ContainsRune(separators, r) }) {
+		c.hold(valueSize)
+		if part = strings.Trim(part, strip); part != "" {
+			list = append(list, part)
+		}
+	}
+	return list
+}
+
+// geoDistance returns metres. A position is "longitude,latitude" or two numbers.
+func geoDistance(a []value) value {
+	parts := strings.FieldsFunc(toText(a), isCoordinateSeparator)
+	if len(parts) != 4 {
+		fail("ERR geodistance needs two positions")
+	}
+	return math.Round(100*geohash.Distance(number(parts[0]), number(parts[1]), number(parts[2]), number(parts[3]))) / 100
+}
+
+func isCoordinateSeparator(c rune) bool { return c == ',' || c == ' ' }

@@ -1,0 +1,255 @@
+package search
+
+// Finding the documents of a query. An intersection starts with its most selective clause, and the other clauses only
+// narrow that result. So the cost follows that clause, and not the size of the index.
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+
+	"github.com/RoaringBitmap/roaring/v2"
+)
+
+func (r *termRange) past(s string) bool { return r.to != "" && s >= r.to }
+
+// candidates iterates over the terms that a leaf must look at, and tells whether each matches.
+func (q *query) candidates(n *node) iter.Seq2[*term, bool] {
+	return func(yield func(*term, bool) bool) {
+		more := true
+		visit := func(t *term, accept func(string) bool) bool {
+			if t != nil && more {
+				q.tick(len(t.text))
+				more = yield(t, accept == nil || accept(t.text))
+			}
+			return more
+		}
+		for _, f := range n.fields {
+			dict := &q.ix.terms[f.number]
+			for _, word := range n.words {
+				q.tick(len(word))
+				t, _ := dict.Get(word)
+				visit(t, nil)
+				if n.stemmed && !f.noStem {
+					stem := q.stem.of(word)
+					t, _ = dict.Get(stem)
+					visit(t, nil)
+					for _, t := range dict.stems[stem] {
+						visit(t, nil)
+					}
+				}
+			}
+			for _, r := range n.ranges {
+				dict.Ascend(r.from, func(s string, t *term) bool { return !r.past(s) && visit(t, r.accept) })
+			}
+		}
+	}
+}
+
+// matching iterates over the terms of a leaf. Those of text are kept, for positions and scores.
+func (q *query) matching(n *node) iter.Seq[*term] {
+	return func(yield func(*term) bool) {
+		if n.op == opText {
+			for t := range q.expand(n) {
+				q.tick(0)
+				if !yield(t) {
+					return
+				}
+			}
+			return
+		}
+		for t, ok := range q.candidates(n) {
+			if ok && !yield(t) {
+				return
+			}
+		}
+	}
+}
+
+func (q *query) expand(n *node) map[*term]bool {
+	if n.terms == nil {
+		n.terms = map[*term]bool{}
+		for t, ok := range q.candidates(n) {
+			if ok {
+				q.hold(valueSize)
+				n.terms[t] = true
+			}
+		}
+	}
+	return n.terms
+}
+
+// cost estimates the documents that evaluating n on its own visits. It stops counting at limit.
+func (q *query) cost(n *node, limit int) (sum int) {
+	switch n.op {
+	case opAnd:
+		for _, child := range n.children {
+			limit = q.cost(child, limit)
+		}
+		return limit
+	case opOr:
+		for _, child := range n.children {
+			sum += q.cost(child, limit-sum)
+		}
+		return sum
+	case opText, opTerms:
+		for t := range q.candidates(n) {
+			sum += t.count()
+			if sum >= limit {
+				return limit
+			}
+		}
+		return sum
+	}
+	return limit
+}
+
+// match returns the documents of within that match n. Neither set may be modified.
+func (q *query) match(n *node, within *roaring.Bitmap) *roaring.Bitmap {
+	size := int(within.GetCardinality())
+	q.tick(size / 64)
+	switch n.op {
+	case opAll:
+		return within
+	case opOptional:
+		q.match(n.children[0], within) // for its score
+		return within
+	case opNot:
+		return roaring.AndNot(within, q.match(n.children[0], within))
+	case opOr:
+		union := roaring.New()
+		for _, child := range n.children {
+			union.Or(q.match(child, within))
+		}
+		return union
+	case opAnd:
+		return q.intersect(n, within, size)
+	case opMissing:
+		return q.filter(within, func(d *document) bool { return d.cells[n.fields[0].number] == nil })
+	case opNear:
+		return q.filter(within, func(d *document) bool {
+			distance, ok := q.distance(n.probe, d)
+			return ok && distance <= n.radius
+		})
+	}
+	if n.op == opTerms && n.words == nil && within != q.ix.all && q.cost(n, size+1) > size {
+		return q.filter(within, func(d *document) bool { return q.inRanges(n, d) })
+	}
+	return q.postings(n, within)
+}
+
+func (q *query) inRanges(n *node, d *document) bool {
+	for _, t := range d.cells[n.fields[0].number] {
+		for _, r := range n.ranges {
+			q.tick(len(t.text))
+			if t.text >= r.from && !r.past(t.text) && (r.accept == nil || r.accept(t.text)) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func (q *query) postings(n *node, within *roaring.Bitmap) *roaring.Bitmap {
+	union := roaring.New()
+	for t := range q.matching(n) {
+		for _, id := range t.few {
+			if within == q.ix.all || within.Contains(id) {
+				union.Add(id)
+			}
+		}
+		if t.many != nil {
+			q.tick(heavyStep)
+			union.Or(roaring.And(t.many, within))
+		}
+	}
+	return union
+}
+
+func (q *query) intersect(n *node, within *roaring.Bitmap, size int) *roaring.Bitmap {
+	costs := make(map[*node]int, len(n.children))
+	for limit, found := 32, false; !found; limit *= 4 {
+		for _, child := range n.children {
+			costs[child] = q.cost(child, limit)
+			found = found || costs[child] < limit || limit > size
+		}
+	}
+	byCost := func(a, b *node) int { return cmp.Compare(costs[a], costs[b]) }
+	for _, child := range slices.SortedStableFunc(slices.Values(n.children), byCost) {
+		within = q.match(child, within)
+	}
+	words := slices.DeleteFunc(slices.Clone(n.children), func(c *node) bool { return !c.hasText(false) })
+	if len(words) > 1 && (n.slop >= 0 || n.inOrder) {
+		within = q.filter(within, func(d *document) bool {
+			return slices.ContainsFunc(d.cells, func(cell []*term) bool { return q.near(n, words, cell) })
+		})
+	}
+	if n.hasText(true) {
+		q.hold(int(within.GetSizeInBytes()))
+		n.hits = within
+	}
+	return within
+}
+
+// hasText reports whether words contribute to a match of n.
+func (n *node) hasText(optional bool) bool {
+	return n.op == opText || n.op != opNot && (optional || n.op != opOptional) &&
+		slices.ContainsFunc(n.children, func(c *node) bool { return c.hasText(optional) })
+}
+
+func (n *node) hasTerm(t *term) bool {
+	return n.terms[t] || n.op != opNot && slices.ContainsFunc(n.children, func(c *node) bool { return c.hasTerm(t) })
+}
+
+// near reports whether one value of a field has all the words, with at most n.slop others between them.
+func (q *query) near(n *node, words []*node, cell []*term) bool {
+	var scratch [8]*node
+	for start := range cell {
+		wanted, skipped := append(scratch[:0], words...), 0
+		for i, t := range cell[start:] {
+			q.tick(len(wanted))
+			at := slices.IndexFunc(wanted, func(w *node) bool { return w.hasTerm(t) })
+			if at == 0 || at > 0 && !n.inOrder {
+				wanted = slices.Delete(wanted, at, at+1)
+			} else if i == 0 || t == nil || skipped == n.slop {
+				break
+			} else {
+				skipped++
+			}
+			if len(wanted) == 0 {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func (q *query) documents(set *roaring.Bitmap) iter.Seq[*document] {
+	return func(yield func(*document) bool) {
+		set.Iterate(func(id uint32) bool {
+			q.tick(0)
+			return yield(q.ix.docs[id])
+		})
+	}
+}
+
+func (q *query) filter(set *roaring.Bitmap, keep func(*document) bool) *roaring.Bitmap {
+	kept := roaring.New()
+	for d := range q.documents(set) {
+		if keep(d) {
+			kept.Add(d.id)
+		}
+	}
+	return kept
+}
+
+// distance returns the distance to the document's nearest vector, if it has one.
+func (q *query) distance(p *probe, d *document) (least float64, ok bool) {
+	for _, t := range d.cells[p.field.number] {
+		q.tick(len(t.text))
+		if x := p.distance(t.text); !ok || compareNumbers(x, least) < 0 {
+			least, ok = x, true
+		}
+	}
+	return least, ok
+}

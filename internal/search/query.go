@@ -1,0 +1,263 @@
+package search
+
+// What FT.SEARCH and FT.AGGREGATE share: options, running the query, and loading fields.
+
+import (
+	"iter"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/RoaringBitmap/roaring/v2"
+
+	"github.com/evald/evald/internal/jsondoc"
+)
+
+type query struct {
+	*call
+	dialect, slop, minPrefix       int
+	verbatim, noStopwords, inOrder bool
+	parameters                     map[string]string
+	inFields                       map[string]bool
+	inKeys                         []string
+	stem                           stemmer
+	scorer                         string
+	timeLimit                      time.Duration
+
+	root   *node
+	probes []*probe
+	knn    *probe
+	k      int
+	scored bool
+
+	record record
+	opened *document // in record
+}
+
+// newQuery reads "index query", and returns the query's text: parsing it needs the options.
+func (c *call) newQuery() (*query, string) {
+	c.open()
+	q := &query{call: c, slop: -1, stem: c.ix.stem, scorer: "BM25STD", dialect: c.cat.setting("DEFAULT_DIALECT"),
+		minPrefix: c.cat.setting("MINPREFIX"), timeLimit: time.Duration(c.cat.setting("TIMEOUT")) * time.Millisecond}
+	q.record.finder.KS = c.x.KS
+	return q, c.next("the query")
+}
+
+func (q *query) searches(f *field) bool {
+	return len(q.inFields) == 0 || q.inFields[f.name]
+}
+
+func (q *query) commonOption(option string) {
+	switch option {
+	case "DIALECT":
+		q.dialect = q.integer(option, 1, 4)
+	case "VERBATIM":
+		q.verbatim = true
+	case "NOSTOPWORDS":
+		q.noStopwords = true
+	case "SLOP":
+		q.slop = q.integer(option, -1, math.MaxInt32)
+	case "INORDER":
+		q.inOrder = true
+	case "LANGUAGE":
+		q.stem = stemmerOf(fold(q.next(option)))
+	case "SCORER":
+		q.scorer = q.oneOf(option, "BM25STD", "BM25", "TFIDF", "TFIDF.DOCNORM", "DISMAX", "DOCSCORE")
+	case "TIMEOUT":
+		q.timeLimit = time.Duration(q.integer(option, 0, math.MaxInt32)) * time.Millisecond
+	case "WITHCOUNT", "WITHOUTCOUNT": // the count is always exact
+	case "PARAMS":
+		if q.parameters == nil {
+			q.parameters = map[string]string{}
+		}
+		for list := q.list(option); list.more(); {
+			name := list.next(option)
+			if _, ok := q.parameters[name]; ok {
+				fail("ERR duplicate parameter %.64q", name)
+			}
+			q.parameters[name] = list.next(option)
+		}
+	default:
+		unsupported("option", option)
+	}
+}
+
+// begin acquires the index. The timeout counts from then on.
+func (q *query) begin() {
+	q.acquire()
+	q.ix.uses[q.dialect]++
+	q.began, q.timeout = q.clock(), q.timeLimit
+}
+
+// run returns the matches and their number. Those of a KNN query come nearest first.
+func (q *query) run() (iter.Seq[*document], int) {
+	q.begin()
+	q.scored = q.scorer != "DOCSCORE" && q.root.hasText(true)
+	set := q.ix.all
+	if q.inKeys != nil {
+		set = roaring.New()
+		for _, key := range q.inKeys {
+			if d := q.ix.byKey[key]; d != nil {
+				set.Add(d.id)
+			}
+		}
+	}
+	set = q.match(q.root, set)
+	if q.knn == nil {
+		return q.documents(set), int(set.GetCardinality())
+	}
+	nearest := q.bestHits(q.k, false)
+	for d := range q.documents(set) {
+		if distance, ok := q.distance(q.knn, d); ok {
+			nearest.add(hit{document: d, number: distance})
+		}
+	}
+	var docs []*document
+	for _, h := range nearest.sorted() {
+		docs = append(docs, h.document)
+	}
+	return slices.Values(docs), len(docs)
+}
+
+func (q *query) probeNamed(name string) *probe {
+	for _, p := range q.probes {
+		if p.name == name && name != "" {
+			return p
+		}
+	}
+	return nil
+}
+
+func (q *query) read(d *document) *record {
+	if q.opened != d && !q.record.open(q.ix, d.key) {
+		panic("search: an indexed key does not exist")
+	}
+	q.opened = d
+	return &q.record
+}
+
+// A loader returns one value of a document, or nil.
+type loader func(*document) value
+
+// loader resolves the name of a distance, a schema field, a hash field or a JSON path. With typed, it returns single
+// values for computing with. Otherwise it returns stored text, which from dialect 3 on is an array of all JSON matches.
+func (q *query) loader(name string, typed bool) loader {
+	var from source
+	f, p := q.ix.field(name), q.probeNamed(name)
+	switch {
+	case p != nil:
+		return func(d *document) value {
+			if distance, ok := q.distance(p, d); ok {
+				return distance
+			}
+			return nil
+		}
+	case f != nil && typed && f.hasNumbers():
+		return func(d *document) value {
+			if cell := d.cells[f.number]; len(cell) > 0 {
+				return termNumber(cell[0].text)
+			}
+			return nil
+		}
+	case f != nil:
+		from = f.source
+	case name == "__key":
+		return func(d *document) value { return d.key }
+	case q.ix.json && !strings.HasPrefix(name, "$"):
+		return func(*document) value { return nil }
+	default:
+		from = q.ix.source(name)
+	}
+	numeric := typed && f != nil && f.kind == numericField
+	return func(d *document) (v value) {
+		if r := q.read(d); from.path != nil {
+			v = q.fromJSON(r.find(from.path), typed)
+		} else if s, ok := r.hashField(from.identifier); ok {
+			v = s
+		}
+		q.tick(4*lightStep + sizeOf(v))
+		if numeric {
+			if x, ok := toNumber(v); ok {
+				return x
+			}
+		}
+		return v
+	}
+}
+
+// hasNumbers reports whether documents have the field's numbers in their cells.
+func (f *field) hasNumbers() bool { return f.kind == numericField && (!f.noIndex || f.sortable) }
+
+func (q *query) fromJSON(found []jsondoc.Value, typed bool) value {
+	if len(found) == 0 {
+		return nil
+	}
+	if q.dialect >= 3 && !typed {
+		var b []byte
+		for _, v := range found {
+			b = v.AppendJSON(append(b, ','))
+			q.afford(len(b))
+		}
+		return "[" + string(b[1:]) + "]"
+	}
+	switch v := found[0]; {
+	case v.Kind() == jsondoc.Null:
+		return nil
+	case v.Kind() == jsondoc.Bool:
+		return truth(v.Bool())
+	case v.Kind() == jsondoc.String:
+		return string(v.Bytes())
+	case typed && v.IsNumber() && math.Abs(v.Float()) < 1<<53:
+		return v.Float()
+	default:
+		return string(v.AppendJSON(nil))
+	}
+}
+
+// appendContent appends all fields of a hash, or the text of a JSON document, except for the names that dst has.
+func (q *query) appendContent(dst pairs, d *document) pairs {
+	r, given := q.read(d), dst
+	add := func(name string, v value) {
+		if !given.has(name) {
+			dst = append(dst, name, v)
+		}
+	}
+	if root := &r.Module; q.ix.json {
+		text := string(jsondoc.Root(root).AppendJSON(nil))
+		if q.dialect >= 3 {
+			text = "[" + text + "]"
+		}
+		add("$", text)
+	}
+	r.Hash.Each(func(name, v []byte) bool {
+		if !r.expired(name) {
+			add(string(name), string(v))
+		}
+		return true
+	})
+	return dst
+}
+
+// A selection is an entry of RETURN or LOAD.
+type selection struct{ name, as string }
+
+func (a *args) selections(option string) (all []selection) {
+	for list := a.list(option); list.more(); {
+		name := strings.TrimPrefix(list.next(option), "@")
+		all = append(all, selection{name, list.alias(name)})
+	}
+	if len(all) > maxFields {
+		fail("ERR %s is limited to %d fields", option, maxFields)
+	}
+	return all
+}
+
+// replyResults replies rows, which have the form of the client's protocol.
+func (q *query) replyResults(total int, rows []value) {
+	if q.x.Reply.Proto() == 2 {
+		q.reply(append([]value{total}, rows...))
+		return
+	}
+	q.reply(pairs{"attributes", []value{}, "format", "STRING", "results", rows, "total_results", total, "warning", []value{}})
+}

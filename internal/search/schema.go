@@ -1,0 +1,194 @@
+package search
+
+// Index definitions. They are stored as arguments, so what parses once must parse alike in every later release.
+
+import (
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/evald/evald/internal/jsondoc"
+	"github.com/evald/evald/internal/reply"
+)
+
+const (
+	maxFields     = 1024 // of a schema, a result or a pipeline
+	maxDefinition = 1 << 20
+	maxDimensions = 32768
+)
+
+const (
+	textField    = "TEXT"
+	tagField     = "TAG"
+	numericField = "NUMERIC"
+	geoField     = "GEO"
+	shapeField   = "GEOSHAPE"
+	vectorField  = "VECTOR"
+)
+
+type schema struct {
+	json         bool
+	prefixes     []string
+	language     string
+	stem         stemmer
+	score        float64
+	stopwords    map[string]bool
+	ownStopwords bool
+	fields       []*field
+}
+
+// A source is a hash field or a JSON path.
+type source struct {
+	identifier string
+	path       *jsondoc.Path
+}
+
+type field struct {
+	source
+	name, kind string
+	number     int // position in the schema
+	weight     float64
+	separator  string
+	vector     vectorSpace
+
+	sortable, unnormalized, noStem, noIndex, caseSensitive, suffixes, indexEmpty, indexMissing bool
+}
+
+type fieldFlag struct {
+	name    string
+	set     *bool
+	applies bool
+}
+
+func (f *field) flags() []fieldFlag {
+	words := f.kind == textField || f.kind == tagField
+	return []fieldFlag{
+		{"CASESENSITIVE", &f.caseSensitive, f.kind == tagField}, {"SORTABLE", &f.sortable, true},
+		{"UNF", &f.unnormalized, true}, {"NOSTEM", &f.noStem, f.kind == textField}, {"NOINDEX", &f.noIndex, true},
+		{"WITHSUFFIXTRIE", &f.suffixes, words}, {"INDEXEMPTY", &f.indexEmpty, words}, {"INDEXMISSING", &f.indexMissing, true},
+	}
+}
+
+// parseSchema reads the value of an index's row.
+func parseSchema(definition string) *schema {
+	if len(definition) > maxDefinition {
+		fail("ERR the index definition exceeds %d bytes", maxDefinition)
+	}
+	s := &schema{language: "english", score: 1, stopwords: setOf(strings.Fields(defaultStopwords), fold)}
+	for i, line := range strings.Split(definition, "\n") {
+		words, err := reply.Words(line)
+		check(err)
+		a := args(words)
+		if i == 0 {
+			s.parseOptions(&a)
+		}
+		s.parseField(&a)
+		for a.more() {
+			s.parseField(&a)
+		}
+	}
+	return s
+}
+
+func (s *schema) parseOptions(a *args) {
+	for !a.accept("SCHEMA") {
+		switch option := a.keyword("SCHEMA"); option {
+		case "ON":
+			s.json = a.oneOf("key type", "HASH", "JSON") == "JSON"
+		case "PREFIX":
+			s.prefixes = append(s.prefixes, a.list(option)...)
+		case "LANGUAGE":
+			s.language = fold(a.next(option))
+		case "SCORE":
+			s.score = a.float(option, 1)
+		case "STOPWORDS":
+			s.stopwords, s.ownStopwords = setOf(a.list(option), fold), true
+		case "MAXTEXTFIELDS", "NOHL": // both always hold
+		default:
+			unsupported("index option", option)
+		}
+	}
+	s.stem = stemmerOf(s.language)
+	if len(s.prefixes) > maxFields {
+		fail("ERR an index is limited to %d prefixes", maxFields)
+	}
+	if len(s.prefixes) == 0 {
+		s.prefixes = []string{""}
+	}
+}
+
+func (s *schema) parseField(a *args) {
+	identifier := a.next("SCHEMA")
+	f := &field{name: a.alias(identifier), number: len(s.fields), weight: 1}
+	if !a.more() {
+		fail("ERR %.64q is neither a supported option nor a field with a type", identifier)
+	}
+	f.kind = a.keyword("SCHEMA")
+	switch {
+	case !slices.Contains([]string{textField, tagField, numericField, geoField, shapeField, vectorField}, f.kind):
+		unsupported("field type or option in", identifier+" "+f.kind)
+	case s.field(f.name) != nil:
+		fail("Duplicate field in schema - %.64s", f.name)
+	case len(s.fields) == maxFields:
+		fail("ERR a schema is limited to %d fields", maxFields)
+	case f.kind == shapeField && !a.accept("FLAT"):
+		unsupported("coordinate system", "SPHERICAL")
+	case f.kind == vectorField:
+		f.vector = parseVectorSpace(a)
+	case f.kind == tagField && !s.json:
+		f.separator = ","
+	}
+	f.source = s.source(identifier)
+	for f.parseOption(a) {
+	}
+	f.unnormalized = f.unnormalized || f.sortable && (s.json || f.kind == numericField || f.caseSensitive)
+	s.fields = append(s.fields, f)
+}
+
+func (f *field) parseOption(a *args) bool {
+	switch {
+	case f.kind == textField && a.accept("WEIGHT"):
+		f.weight = a.float("WEIGHT", math.MaxFloat32)
+		return true
+	case f.kind == tagField && a.accept("SEPARATOR"):
+		f.separator = a.next("SEPARATOR")
+		if len(f.separator) != 1 {
+			fail("ERR SEPARATOR needs a single character")
+		}
+		return true
+	}
+	for _, flag := range f.flags() {
+		if flag.applies && a.accept(flag.name) {
+			*flag.set = true
+			return true
+		}
+	}
+	return false
+}
+
+func (s *schema) source(identifier string) source {
+	if !s.json {
+		return source{identifier: identifier}
+	}
+	path, err := jsondoc.Compile(identifier)
+	check(err)
+	return source{identifier, path}
+}
+
+func (s *schema) field(name string) *field {
+	for _, f := range s.fields {
+		if f.name == name {
+			return f
+		}
+	}
+	return nil
+}
+
+func (s *schema) covers(key []byte) bool {
+	for _, p := range s.prefixes {
+		if len(key) >= len(p) && string(key[:len(p)]) == p {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,112 @@
+package search
+
+// Tokenizing, stemming and approximate matching of words.
+
+import (
+	"iter"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/blevesearch/snowballstem"
+	"github.com/blevesearch/snowballstem/dutch"
+	"github.com/blevesearch/snowballstem/english"
+	"github.com/blevesearch/snowballstem/french"
+	"github.com/blevesearch/snowballstem/german"
+	"github.com/blevesearch/snowballstem/italian"
+	"github.com/blevesearch/snowballstem/portuguese"
+	"github.com/blevesearch/snowballstem/russian"
+	"github.com/blevesearch/snowballstem/spanish"
+)
+
+const defaultStopwords = "a an and are as at be but by for if in into is it no not of on or such that the their then " +
+	"there these they this to was will with"
+
+const (
+	minStemmed = 4   // bytes of a word
+	maxWord    = 128 // bytes of a word that is stemmed, or of a fuzzy or wildcard pattern
+)
+
+type stemmer func(*snowballstem.Env) bool
+
+func stemmerOf(language string) stemmer {
+	s := map[string]stemmer{"dutch": dutch.Stem, "english": english.Stem, "french": french.Stem, "german": german.Stem,
+		"italian": italian.Stem, "portuguese": portuguese.Stem, "russian": russian.Stem, "spanish": spanish.Stem}[language]
+	if s == nil {
+		unsupported("LANGUAGE", language)
+	}
+	return s
+}
+
+func (s stemmer) of(word string) string {
+	if len(word) < minStemmed || len(word) > maxWord || isDigit(word[len(word)-1]) || !utf8.ValidString(word) {
+		return word
+	}
+	env := snowballstem.NewEnv(word)
+	s(env)
+	return env.Current()
+}
+
+// fold returns text in lower case, and binary data unchanged.
+func fold(s string) string {
+	if !utf8.ValidString(s) {
+		return s
+	}
+	return strings.ToLower(s)
+}
+
+func isDigit(c byte) bool { return '0' <= c && c <= '9' }
+
+func inWord(c byte) bool {
+	return 'a' <= c|0x20 && c|0x20 <= 'z' || isDigit(c) || c == '_' || c == '\\' || c >= utf8.RuneSelf
+}
+
+// span returns the length of the prefix of s whose bytes are accepted or escaped.
+func span(s string, accept func(byte) bool) int {
+	i := 0
+	for ; i < len(s) && accept(s[i]); i++ {
+		if s[i] == '\\' {
+			i++
+		}
+	}
+	return min(i, len(s))
+}
+
+func unescape(s string) string {
+	if !strings.Contains(s, `\`) {
+		return s
+	}
+	b := make([]byte, 0, len(s))
+	for i := 0; i < len(s); i++ {
+		if s[i] == '\\' && i+1 < len(s) {
+			i++
+		}
+		b = append(b, s[i])
+	}
+	return string(b)
+}
+
+// tokens iterates over the offsets and the normalized words of a text.
+func tokens(s string) iter.Seq2[int, string] {
+	return func(yield func(int, string) bool) {
+		for i := 0; i < len(s); i++ {
+			n := span(s[i:], inWord)
+			if n > 0 && !yield(i, fold(unescape(s[i:i+n]))) {
+				return
+			}
+			i += n
+		}
+	}
+}
+
+// withinEdits reports whether the Levenshtein distance of a and b is at most n, which is small.
+func withinEdits(a, b string, n int) bool {
+	for a != "" && b != "" {
+		_, i := utf8.DecodeRuneInString(a)
+		_, j := utf8.DecodeRuneInString(b)
+		if a[:i] != b[:j] {
+			return n > 0 && (withinEdits(a[i:], b[j:], n-1) || withinEdits(a[i:], b, n-1) || withinEdits(a, b[j:], n-1))
+		}
+		a, b = a[i:], b[j:]
+	}
+	return utf8.RuneCountInString(a)+utf8.RuneCountInString(b) <= n
+}

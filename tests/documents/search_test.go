@@ -1,0 +1,166 @@
+package documents
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/internal/testutil/proctest"
+)
+
+// say is want for a command line.
+func (c conn) say(want, line string) {
+	c.t.Helper()
+	words, err := reply.Words(line)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	c.want(want, words...)
+}
+
+const createIndex = "FT.CREATE i PREFIX 1 k: SCHEMA n NUMERIC t TAG w TEXT"
+
+// populate writes n hashes, a multiple of 1,000.
+func (c conn) populate(n int) {
+	for from := 0; from < n; from += 1000 {
+		c.want("1", "EVAL", `for i = ARGV[1], ARGV[1] + 999 do
+			local group = math.floor(i / 10)
+			redis.call('HSET', 'k:' .. i, 'n', i, 't', 'all,t' .. group, 'w', 'red shoes w' .. group)
+		end return 1`, "0", strconv.Itoa(from))
+	}
+}
+
+func TestSearch(t *testing.T) {
+	bin := proctest.Build(t)
+	for name, test := range map[string]func(conn, *proctest.Process){
+		"guide": testSearchGuide, "permissions": testSearchPermissions, "concurrency": testSearchConcurrency,
+		"copies": func(c conn, p *proctest.Process) { testSearchCopies(c, p, bin) },
+	} {
+		t.Run(name, func(t *testing.T) { test(serve(t, bin, "--dir", t.TempDir(), "--appendfsync", "no")) })
+	}
+	t.Run("failover", func(t *testing.T) { testSearchFailover(t, bin) })
+}
+
+func testSearchGuide(c conn, _ *proctest.Process) {
+	page, err := os.ReadFile("../../docs/json.md")
+	examples := regexp.MustCompile(`(?m)^> (\S+ item.*)\n(.*)`).FindAllStringSubmatch(string(page), -1)
+	if err != nil || len(examples) < 5 {
+		c.t.Fatal("the examples are missing: ", err)
+	}
+	for _, m := range examples {
+		c.say(m[2], m[1])
+	}
+	c.lua("-saw 1", "redis.call('DEL', 'item:1') redis.rollback('ERR saw ' .. redis.call('FT.SEARCH', 'items', '*')[1])")
+	c.lua("-undone", "redis.call('FLUSHALL') redis.rollback('ERR undone')")
+	c.say("[2]", "FT.SEARCH items * LIMIT 0 0")
+}
+
+func testSearchPermissions(admin conn, p *proctest.Process) {
+	admin.say("OK", createIndex)
+	admin.say("OK", "FT.ALIASADD alias i")
+	admin.say("OK", "ACL SETUSER u on >p +@search +eval")
+	c := dial(admin.t, p.Addr)
+	c.say("OK", "AUTH u p")
+	for _, rule := range []string{"~k:", "~k:1*", "~k:?", "%W~k:*", "~other:*", "~k[:*", `~k[:\]*`, "~k[:a-]*", "(~k:* +get)"} {
+		admin.want("OK", "ACL", "SETUSER", "u", "resetkeys", rule)
+		for _, line := range []string{"SEARCH alias *", "AGGREGATE i *", "INFO i", "TAGVALS i t", "SPELLCHECK i x", "DROPINDEX i",
+			"ALIASDEL alias", "ALTER i SCHEMA ADD x TAG", "CREATE all SCHEMA x TAG"} {
+			c.say("-NOPERM", "FT."+line)
+		}
+		c.lua("-NOPERM", "return redis.call('FT.SEARCH', 'i', '*')")
+	}
+	admin.say("OK", "ACL SETUSER u %R~[jk]:* -@admin")
+	c.say("[0]", "FT.SEARCH i *")
+	c.lua("[0]", "return redis.call('FT.SEARCH', 'i', '*')")
+	c.say("-NOPERM", "FT.DROPINDEX i DD")
+	c.say("-NOPERM", "FT.CONFIG SET TIMEOUT 1")
+}
+
+func testSearchConcurrency(c conn, p *proctest.Process) {
+	other := dial(c.t, p.Addr)
+	c.populate(30000)
+	for _, line := range []string{createIndex, "MULTI", "INCR once", "FT.SEARCH i * LIMIT 0 0", "EXEC"} {
+		c.Send(strings.Fields(line)...)
+	}
+	c.Flush()
+	for range 4 {
+		c.Receive()
+	}
+	other.say("1", "DEL k:0") // it overtakes the transaction, which waits for the build
+	if v, err := c.Receive(); v.String() != "[1 [29999]]" {
+		c.t.Errorf("a transaction during the build replied %v, %v", v, err)
+	}
+
+	turns := func() string { return regexp.MustCompile(`turns_beside_scripts:\d+`).FindString(other.do("INFO", "all")) }
+	before := turns()
+	c.Send("FT.AGGREGATE", "i", "*", "TIMEOUT", "0", "APPLY", "split('"+strings.Repeat("a,", 9999)+"')", "AS", "a",
+		"APPLY", "@a", "AS", "b", "GROUPBY", "2", "@a", "@b") // it would run for hours
+	c.Flush()
+	proctest.Await(c.t, "the query is preempted", func() bool { return turns() != before })
+	other.say("2", "INCR once")
+	other.say("[1 k:7]", "FT.SEARCH i @n:[7] NOCONTENT")
+	other.say("1", "CLIENT KILL TYPE normal")
+	other.say("1", "DEL k:7")
+}
+
+func testSearchCopies(c conn, p *proctest.Process, bin string) {
+	c.populate(1000)
+	c.say("OK", createIndex)
+	dir := c.t.TempDir()
+	_, target := serve(c.t, bin, "--in-memory")
+	aof, rdb := filepath.Join(dir, "a.aof"), filepath.Join(dir, "a.rdb")
+	os.WriteFile(aof, []byte("*2\r\n$12\r\nFT.DROPINDEX\r\n$1\r\ni\r\n"), 0o600)
+	// Empty auxiliary data of the module type ft_index0, and no checksum.
+	os.WriteFile(rdb, []byte("REDIS0011\xf7\x81\x7e\xdf\xe2\x9d\xd7\xb1\xd0\x18\x02\x01\x00\xff"+strings.Repeat("\x00", 8)), 0o600)
+	for _, args := range [][]string{
+		{"export", "--addr", p.Addr, "--rdb", dir + "/out.rdb"}, {"import", "--addr", target.Addr, aof}, {"import", "--addr", target.Addr, rdb},
+		{"migrate", "--from", p.Addr, "--to", target.Addr, "--check"}, {"import", "--addr", target.Addr, "--from", p.Addr},
+	} {
+		if out, err := proctest.Command(bin, args...).CombinedOutput(); err != nil || !strings.Contains(string(out), "create them again") {
+			c.t.Errorf("%v: %v: %s", args, err, out)
+		}
+	}
+	if out, err := proctest.Command(bin, "backup", "--addr", p.Addr, "--to", dir+"/backup").CombinedOutput(); err != nil {
+		c.t.Fatalf("%v: %s", err, out)
+	}
+	c, p = serve(c.t, bin, "--dir", dir+"/backup")
+	c.say("1", "DEL k:1")
+	p.Kill()
+	c, _ = serve(c.t, bin, "--dir", dir+"/backup")
+	c.say("[999]", "FT.SEARCH i red LIMIT 0 0")
+}
+
+func testSearchFailover(t *testing.T, bin string) {
+	cluster := proctest.StartCluster(t, bin, 3)
+	cluster.AwaitWhole(t)
+	old := cluster.Leader(t)
+	c := dial(t, cluster.Addrs[old])
+	c.populate(3000)
+	proctest.Await(t, "the index", func() bool { return c.do(strings.Fields(createIndex)...) == "OK" })
+	c.say("OK", "FT.ALIASADD alias i")
+	c.say("OK", "RENAME k:1 k:new")
+	query := []string{"FT.SEARCH", "alias", "@n:[0 2]", "NOCONTENT"}
+	follows := func(node int, want string) {
+		follower := dial(t, cluster.Addrs[node])
+		follower.say("OK", "READONLY")
+		proctest.Await(t, "the follower's index", func() bool { return follower.do(query...) == want })
+	}
+	follows((old+1)%3, "[3 k:0 k:2 k:new]")
+	c.say("0", "HSET k:2 n 9")
+	c.Send("EVAL", "redis.call('HSET', 'k:lost', 'n', 1) redis.call('FT.SEARCH', 'i', 'x') "+
+		"redis.log(redis.LOG_WARNING, 'in' .. 'dexed') while true do end", "0")
+	c.Flush()
+	proctest.Await(t, "the script", func() bool { return strings.Contains(cluster.Nodes[old].Log(), "indexed") })
+	cluster.Nodes[old].Kill()
+
+	c = dial(t, cluster.Addrs[cluster.Leader(t)])
+	c.want("[2 k:0 k:new]", query...)
+	c.say("1", "DEL k:0")
+	cluster.Start(t, old)
+	cluster.AwaitWhole(t)
+	follows(old, "[1 k:new]")
+}
