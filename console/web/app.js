@@ -7,6 +7,7 @@ import {link, where} from './route.js';
 import {seconds} from './format.js';
 import * as now from './now.js';
 import * as functions from './functions.js';
+import * as prompt from './prompt.js';
 import * as keys from './keys.js';
 import * as cluster from './cluster.js';
 import * as library from './library.js';
@@ -23,6 +24,7 @@ const views = [
   {name: 'slow', title: 'Slow log', key: 's', ...tables.slow},
   {name: 'clients', title: 'Clients', key: 'l', ...tables.clients},
   {name: 'users', title: 'Users', key: 'a', ...tables.users},
+  {name: 'prompt', title: 'Prompt', key: 'p', ...prompt},
   {name: 'library', title: 'Functions', within: 'functions', ...library},
 ];
 

@@ -4,6 +4,7 @@ import {run, one, session, Reply} from './api.js';
 import {h, attempt, show, toast, note} from './dom.js';
 import {link} from './route.js';
 import {bytes, seconds} from './format.js';
+import {addButton} from './add.js';
 import {values} from './values.js';
 import {showModuleValue} from './module.js';
 import {showDocument} from './document.js';
@@ -87,7 +88,7 @@ export function openKey(main, db, key) {
     facts.replaceChildren(figure('Type', type), lives, figure('Memory', size instanceof Reply ? '–' : bytes(size)),
       figure('Encoding', encoding instanceof Reply ? '–' : encoding));
     if (!session.readOnly) {
-      actions.append(h('button', {onclick: () => expiry(ttl)}, 'Time to live …'),
+      actions.append(addButton(db, key, type, told), h('button', {onclick: () => expiry(ttl)}, 'Time to live …'),
         h('button', {class: 'danger', onclick: () => attempt(result, () => remove(size))}, 'Delete'));
     }
     const view = type === 'ReJSON-RL' ? showDocument : Object.hasOwn(values, type) ? values[type] : showModuleValue;

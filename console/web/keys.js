@@ -1,9 +1,10 @@
 // Keys: browse them by what their names begin with. SCAN looks at a few at a time, so the server never waits.
 
-import {run, command, map, Reply} from './api.js';
+import {run, command, map, session, Reply} from './api.js';
 import {h, attempt, show} from './dom.js';
 import {link, where, setParameter} from './route.js';
 import {number, bytes, seconds} from './format.js';
+import {addKey} from './add.js';
 import {openKey} from './key.js';
 
 const step = 250;      // keys that one SCAN looks at: far below a millisecond
@@ -20,10 +21,11 @@ function browse(main, db) {
   const databases = h('select', {'aria-label': 'Database', onchange: () => { location.hash = link('keys', databases.value); }});
   const body = h('tbody', {}), state = h('span', {class: 'count', role: 'status'}), result = h('div', {});
   const on = h('button', {onclick: () => scan()}, 'Scan more');
+  const create = !session.readOnly && h('button', {onclick: () => addKey(db)}, 'New key …');
   const path = h('p', {class: 'path'});
   let timer = 0, cursor = '0', seen = 0, total = 0, found = new Set(), groups = new Map(), search_ = 0;
 
-  main.append(h('h1', {}, 'Keys'), h('div', {class: 'table'}, h('div', {class: 'tools'}, search, databases, state, on), path, result,
+  main.append(h('h1', {}, 'Keys'), h('div', {class: 'table'}, h('div', {class: 'tools'}, search, databases, state, on, create), path, result,
     h('div', {class: 'scroll'}, h('table', {class: 'keys'}, h('thead', {}, h('tr', {},
       ['Name', 'Type', 'Time to live', 'Memory', 'Keys'].map((t, i) => h('th', {scope: 'col', class: i > 1 && 'number'}, t)))), body))));
 

@@ -1,4 +1,5 @@
 // Replies of commands, shown as redis-cli does.
+// @ts-nocheck: not annotated, but imported by files that are.
 
 import {Reply} from './api.js';
 import {h, show} from './dom.js';

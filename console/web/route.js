@@ -1,4 +1,5 @@
 // Addresses of views: #/functions/lock_acquire?sort=-calls. Whoever opens one sees the same.
+// @ts-nocheck: not annotated, but imported by files that are.
 
 import {toBytes, fromBytes} from './api.js';
 

@@ -4,6 +4,8 @@
 import {run, one, Reply} from './api.js';
 import {h, attempt, show, note} from './dom.js';
 import {number, clock, bytes, seconds} from './format.js';
+import {decodeMessagePack} from './msgpack.js';
+import {searchable} from './search.js';
 
 const pageBytes = 256 << 10;
 const longest = 64 << 10; // bytes of a string that are shown
@@ -12,25 +14,27 @@ const longest = 64 << 10; // bytes of a string that are shown
 const page = (size, length) => Math.max(1, Math.min(100, Math.floor(pageBytes * length / Math.max(size, 1))));
 
 // pages shows rows of a long value with buttons for the next and the previous ones. read(position) returns {rows, next}; a
-// position may be an index or a cursor.
-export function pages({box, title, heads, first, read, more}) {
+// position may be an index or a cursor. With start, the position of the very first row, the value can be searched.
+export function pages({box, title, heads, start = null, first = start, read, more}) {
   const body = h('tbody', {}), result = h('div', {}), before = [];
-  let here = first, next = null;
+  let here = first, next = null, latest = 0;
+  const search = searchable(read, () => { before.length = 0; go(start); });
   const back = h('button', {onclick: () => go(before.pop())}, '← Back'), on = h('button', {onclick: () => { before.push(here); go(next); }}, 'More →');
   async function go(position) {
     await attempt(result, async () => {
       here = position;
-      const answer = await read(position);
+      const mine = ++latest, answer = await search.read(position);
+      if (mine !== latest) return;
       next = answer.next;
       body.replaceChildren(...answer.rows);
-      if (!answer.rows.length) body.append(h('tr', {}, h('td', {class: 'empty', colspan: heads.length}, 'Nothing here.')));
+      if (!answer.rows.length) body.append(h('tr', {}, h('td', {class: 'empty', colspan: heads.length}, next == null ? 'Nothing here.' : 'Nothing so far.')));
       back.disabled = !before.length;
       on.disabled = next == null;
       buttons.hidden = !before.length && next == null;
     });
   }
   const buttons = h('p', {class: 'pages'}, back, ' ', on);
-  box.replaceChildren(h('div', {class: 'tools'}, h('h2', {}, title), more), result, h('div', {class: 'scroll'}, h('table', {class: 'value'},
+  box.replaceChildren(h('div', {class: 'tools'}, h('h2', {}, title), more, start != null && search.field), result, h('div', {class: 'scroll'}, h('table', {class: 'value'},
     h('thead', {}, h('tr', {}, heads.map(([text, isNumber]) => h('th', {scope: 'col', class: isNumber && 'number'}, text)))), body)), buttons);
   return go(first);
 }
@@ -62,7 +66,16 @@ function pretty(text) {
       return show(indent(text));
     } catch { /* it only looks like JSON */ }
   }
-  return show(text);
+  return unpacked(text);
+}
+
+// unpacked decodes MessagePack, with a button that switches to the raw bytes, and shows everything else as it is.
+function unpacked(text) {
+  const decoded = text.length < longest && decodeMessagePack(text);
+  if (!decoded) return show(text);
+  const forms = [indent(decoded), show(text)], view = h('span', {class: 'packed'}, forms[0]);
+  return h('span', {}, view, h('button', {class: 'plain edit', title: 'Switch between decoded and raw',
+    onclick: () => { view.textContent = forms.reverse()[0]; }}, 'MessagePack'));
 }
 
 // indent changes only the white space of valid JSON. Printing the parsed value would round numbers, reorder keys and drop
@@ -82,7 +95,7 @@ export function indent(json) {
 }
 
 // cell shows a text that cannot be changed.
-const cell = (text, kind) => h('td', {class: kind}, show(text));
+const cell = (text, kind) => h('td', {class: kind}, unpacked(text));
 
 // act is a button at the end of a row.
 const act = (title, result, f) => h('td', {class: 'number'}, h('button', {class: 'plain danger', onclick: () => attempt(result, f)}, title));
@@ -103,7 +116,7 @@ export const values = {
   // A hash with the bookkeeping fields of a session shows these in words.
   async hash({db, key, size, box, change, writable}) {
     const length = await one(['HLEN', key], db), result = h('div', {});
-    await pages({box, title: `${number(length)} fields`, heads: [['Field'], ['Value'], ['']], first: '0', more: result, read: async cursor => {
+    await pages({box, start: '0', title: `${number(length)} fields`, heads: [['Field'], ['Value'], ['']], more: result, read: async cursor => {
       const [next, list] = await one(['HSCAN', key, cursor, 'COUNT', page(size, length)], db), rows = [];
       const isSession = ['_c', '_a', '_i', '_v'].every(f => list.includes(f));
       for (let i = 0; i < list.length; i += 2) {
@@ -123,7 +136,7 @@ export const values = {
 
   async list({db, key, size, box, change, writable}) {
     const length = await one(['LLEN', key], db), count = page(size, length);
-    await pages({box, title: `${number(length)} elements`, heads: [['Index', true], ['Value']], first: 0, read: async from => {
+    await pages({box, start: 0, title: `${number(length)} elements`, heads: [['Index', true], ['Value']], read: async from => {
       const list = await one(['LRANGE', key, from, from + count - 1], db);
       return {next: from + count < length ? from + count : null, rows: list.map((v, i) => h('tr', {}, h('td', {class: 'number'}, from + i),
         editable(v, writable, next => change(`Element ${from + i} is changed.`, ['LSET', key, from + i, next], ['LSET', key, from + i, v],
@@ -133,7 +146,7 @@ export const values = {
 
   async set({db, key, size, box, change, writable}) {
     const length = await one(['SCARD', key], db), result = h('div', {});
-    await pages({box, title: `${number(length)} members`, heads: [['Member'], ['']], first: '0', more: result, read: async cursor => {
+    await pages({box, start: '0', title: `${number(length)} members`, heads: [['Member'], ['']], more: result, read: async cursor => {
       const [next, list] = await one(['SSCAN', key, cursor, 'COUNT', page(size, length)], db);
       return {next: next === '0' ? null : next, rows: list.sort().map(m => h('tr', {}, cell(m, 'key'),
         writable && act('Delete', result, () => change(`${show(m)} is deleted.`, ['SREM', key, m], ['SADD', key, m]))))};
@@ -147,7 +160,7 @@ export const values = {
       if (rank == null) throw new Error('No such member.');
       await board(Math.max(0, rank - 5));
     })});
-    const board = first => pages({box, title: `${number(length)} members, the highest score first`, heads: [['Rank', true], ['Member'], ['Score', true], ['']], first,
+    const board = first => pages({box, start: 0, title: `${number(length)} members, the highest score first`, heads: [['Rank', true], ['Member'], ['Score', true], ['']], first,
       more: [find, result], read: async from => {
         const list = await one(['ZRANGE', key, from, from + count - 1, 'REV', 'WITHSCORES'], db), rows = [];
         for (let i = 0; i < list.length; i += 2) {
@@ -163,13 +176,13 @@ export const values = {
   async stream({db, key, size, box, change, writable}) {
     const [length, groups] = await run([['XLEN', key], ['XINFO', 'GROUPS', key]], db), count = page(size, length), result = h('div', {});
     const readers = Array.isArray(groups) ? groups.map(g => Object.fromEntries(Array.from({length: g.length / 2}, (_, i) => [g[2 * i], g[2 * i + 1]]))) : [];
-    await pages({box, title: `${number(length)} entries, the newest first`, heads: [['Time'], ['Entry'], ['']], first: '+',
+    await pages({box, start: '+', title: `${number(length)} entries, the newest first`, heads: [['Time'], ['Entry'], ['']],
       more: [readers.map(g => h('span', {class: 'tag'}, `${show(g.name)}: ${number(g.pending)} pending` + (g.lag ? `, ${number(g.lag)} undelivered` : ''))), result],
       read: async from => {
         const list = await one(['XREVRANGE', key, from, '-', 'COUNT', count], db);
         return {next: list.length === count ? '(' + list.at(-1)[0] : null, rows: list.map(([id, fields]) => h('tr', {},
           h('td', {title: id}, clock(Number(id.split('-')[0]), true), h('small', {class: 'id'}, ' ' + id)),
-          h('td', {class: 'value'}, fields.map((f, i) => i % 2 ? [show(f), ' '] : h('span', {class: 'soft'}, show(f) + ' '))),
+          h('td', {class: 'value'}, fields.map((f, i) => i % 2 ? [unpacked(f), ' '] : h('span', {class: 'soft'}, show(f) + ' '))),
           writable && act('Delete', result, () => change(`Entry ${id} is deleted.`, ['XDEL', key, id]))))};
       }});
   },
