@@ -4,9 +4,15 @@
 .PHONY: dist packages deb-test image-test
 dist: ## build a release in ./dist: static binaries, Debian packages and checksums (PLATFORMS="linux/amd64" for less)
 	packaging/dist.sh
-packages: build ## build the packages of the clients for npm and pip in ./dist; needs Node, and PYTHON=python3 with build and hatchling
+packages: ## build the packages of the clients for npm and pip in ./dist; needs Node, and PYTHON=python3 with build and hatchling
 	cd clients/ts && npm ci --silent --no-audit --no-fund && mkdir -p ../../dist && npm pack --silent --pack-destination ../../dist
-	cd clients/python && EVALD=$(CURDIR)/evald $(or $(PYTHON),python3) -m build --wheel --no-isolation --skip-dependency-check --outdir ../../dist
+	cd clients/python && $(or $(PYTHON),python3) -m build --wheel --no-isolation --skip-dependency-check --outdir ../../dist
+.PHONY: client-sources install-test
+client-sources: ## regenerate the typed calls in clients/ts and clients/python
+	$(GO) run -pgo=off . generate ts --out clients/ts/src/functions.ts
+	$(GO) run -pgo=off . generate python --out clients/python/src/evald/functions.py
+install-test: ## install the clients of HEAD outside the checkout, from packages and from a git URL
+	$(GO) test -count=1 -v -pgo=off -run 'TestInstall$$' ./tests/generated -args -install
 deb-test: dist ## install, run, upgrade, remove and purge the Debian package in an empty directory tree; needs root
 	packaging/test-deb.sh
 image-test: ## build the container image and run it, alone and as the three nodes of the Kubernetes manifest; needs docker or podman

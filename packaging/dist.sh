@@ -13,7 +13,8 @@ if [ -n "${VERSION:-}" ]; then version=${VERSION#v}
 elif tag=$(git describe --exact-match --tags --match 'v[0-9]*' 2>/dev/null); then version=${tag#v}
 elif git merge-base --is-ancestor "v$number" HEAD 2>/dev/null; then version=$number+$moment
 else version=$number-dev.$moment; fi
-rm -rf dist && mkdir dist
+mkdir -p dist
+rm -f dist/evald-*-*-*.tar.gz dist/evald_*.deb dist/SHA256SUMS # not the output of `make packages`
 work=$(mktemp -d) && trap 'rm -rf "$work"' EXIT
 
 build() { # GOOS GOARCH FILE

@@ -1,14 +1,11 @@
 """Writes the modules that are made from others. A build runs it; `python hatch_build.py` does for work in this folder.
 
-functions.py comes from the headers of the functions, by the program that EVALD names, or by Go. The modules for threads
-come from those in evald/asyncio.
+The modules for threads come from those in evald/asyncio.
 """
 
 from __future__ import annotations
 
-import os
 import re
-import subprocess
 from pathlib import Path
 from typing import Any
 
@@ -27,12 +24,6 @@ WITHOUT_ASYNCIO = [
     (r"\bAsync(?=[A-Z])", ""),
     (r"\bhelpers_asyncio\b", "helpers_threads"),
 ]
-
-
-def write_functions() -> None:
-    evald = os.environ.get("EVALD", "go run .").split()
-    command = [*evald, "generate", "python", "--out", str(package / "functions.py")]
-    subprocess.run(command, cwd=here.parents[1], check=True)
 
 
 def write_synchronous() -> None:
@@ -54,11 +45,8 @@ else:
 
     class BuildHook(BuildHookInterface):  # type: ignore[type-arg,misc]
         def initialize(self, version: str, build_data: dict[str, Any]) -> None:
-            if (here.parents[1] / "go.mod").exists():  # a source distribution has all modules
-                write_functions()
-                write_synchronous()
+            write_synchronous()
 
 
 if __name__ == "__main__":
-    write_functions()
     write_synchronous()

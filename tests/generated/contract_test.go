@@ -2,7 +2,6 @@
 package generated
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -228,16 +227,6 @@ func buildTS(t *testing.T) string {
 	for _, tool := range []string{"node", "npm"} {
 		if _, err := exec.LookPath(tool); err != nil {
 			t.Skip("the client for TypeScript needs ", err)
-		}
-	}
-	source, err := generate.Client("ts", generate.Bundled())
-	if err != nil {
-		t.Fatal(err)
-	}
-	file := filepath.Join(dir, "src/functions.ts")
-	if old, _ := os.ReadFile(file); !bytes.Equal(old, source) {
-		if err := os.WriteFile(file, source, 0o644); err != nil {
-			t.Fatal(err)
 		}
 	}
 	if _, err := os.Stat(filepath.Join(dir, "node_modules/typescript")); err != nil {

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/generate"
 	"github.com/evald/evald/internal/testutil/proctest"
 )
 
@@ -38,13 +37,6 @@ func buildPython(t *testing.T, python string) string {
 	t.Helper()
 	dir, err := filepath.Abs("../../clients/python")
 	if err != nil {
-		t.Fatal(err)
-	}
-	source, err := generate.Client("python", generate.Bundled())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(filepath.Join(dir, "src/evald/functions.py"), source, 0o644); err != nil {
 		t.Fatal(err)
 	}
 	command(t, dir, nil, python, "-c", "import hatch_build; hatch_build.write_synchronous()")
@@ -87,7 +79,7 @@ func TestPythonTypes(t *testing.T) {
 func TestWheel(t *testing.T) {
 	python := pythons(t, "redis, build, hatchling")[0]
 	dir, wheels := buildPython(t, python), t.TempDir()
-	command(t, dir, []string{"EVALD=" + proctest.Build(t)}, python, "-m", "build", "--wheel", "--no-isolation",
+	command(t, dir, nil, python, "-m", "build", "--wheel", "--no-isolation",
 		"--skip-dependency-check", "--outdir", wheels)
 	list, err := filepath.Glob(wheels + "/*.whl")
 	if err != nil || len(list) != 1 {
