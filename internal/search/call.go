@@ -31,6 +31,7 @@ type call struct {
 	timeout time.Duration
 	effort  int
 	held    int  // bytes of results
+	full    bool // the receiver takes no more of the reply
 	late    bool // writers were already waiting for the index
 }
 

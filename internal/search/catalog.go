@@ -153,6 +153,7 @@ func (cat *Catalog) Invalidate(key []byte, removed bool) {
 		}
 		if removed { // at once, so that eviction sees the memory that it frees
 			ix.remove(ix.byKey[string(key)])
+			ix.setExpiry(string(key), 0)
 		}
 		ix.invalidate(key)
 	}

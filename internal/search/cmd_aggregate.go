@@ -53,28 +53,27 @@ func (c *call) aggregate() {
 	for _, stage := range p.stages {
 		stream = stage(stream)
 	}
-	var results []value
+	var results []*row
 	for r := range stream {
-		results = append(results, p.result(r))
+		q.hold(valueSize + sizeOfAll(r.values))
+		results = append(results, r)
 	}
-	q.replyResults(*cmp.Or(p.total, &total), results)
+	q.replyResults(*cmp.Or(p.total, &total), len(results), []string{"extra_attributes"}, func(i int, _ string) {
+		p.replyRow(results[i])
+	})
 }
 
-func (p *pipeline) result(r *row) value {
+func (p *pipeline) replyRow(r *row) {
 	var fields pairs
 	for i, v := range r.values {
 		if v != nil || p.grouped {
 			fields = append(fields, p.columns[i], v)
 		}
 	}
-	if p.loadAll && !p.grouped {
-		fields = p.appendContent(fields, r.doc)
+	if !p.loadAll {
+		r.doc = nil
 	}
-	p.hold(sizeOfAll(fields))
-	if p.x.Reply.Proto() == 3 {
-		return pairs{"extra_attributes", fields, "values", []value{}}
-	}
-	return fields
+	p.replyFields(fields, r.doc)
 }
 
 // parseStep reads an option, and returns the function that adds its stages, if it has any.

@@ -114,9 +114,9 @@ func (c *call) deleteDocuments() {
 	c.authorize(c.ix, command.Delete)
 	c.acquire()
 	db := c.x.KS.DB(0)
-	for _, d := range c.ix.docs {
-		if d != nil && db.Delete([]byte(d.key)) {
-			db.Notify(engine.EventGeneric, "del", []byte(d.key))
+	for key := range c.ix.byKey {
+		if db.Delete([]byte(key)) {
+			db.Notify(engine.EventGeneric, "del", []byte(key))
 			c.tick(heavyStep)
 		}
 	}

@@ -49,7 +49,7 @@ func (c *call) info() {
 	info := pairs{"index_name", ix.name, "index_options", []value{},
 		"index_definition", pairs{"key_type", keyType, "prefixes", listOf(ix.prefixes), "default_score", double(ix.score),
 			"default_language", ix.language},
-		"attributes", attributes, "num_docs", len(ix.byKey), "max_doc_id", len(ix.docs), "num_terms", terms,
+		"attributes", attributes, "num_docs", len(ix.byKey), "max_doc_id", int(ix.docs.last), "num_terms", terms,
 		"num_records", ix.records, "inverted_sz_mb", inverted / mb, "vector_index_sz_mb", zero,
 		"total_inverted_index_blocks", 0, "offset_vectors_sz_mb", zero, "doc_table_size_mb", double(ix.docBytes) / mb,
 		"sortable_values_size_mb", zero, "key_table_size_mb", zero,

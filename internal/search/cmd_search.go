@@ -90,7 +90,7 @@ func (s *search) ranker() func(*document) hit {
 	}
 }
 
-// content returns the function that loads the fields of a result.
+// content returns the function that loads the named fields of a result.
 func (s *search) content() func(*document) pairs {
 	selected := s.returned
 	if selected == nil {
@@ -113,10 +113,6 @@ func (s *search) content() func(*document) pairs {
 				s.hold(valueSize + sizeOf(v))
 				fields = append(fields, selected[i].as, v)
 			}
-		}
-		if s.returned == nil {
-			fields = s.appendContent(fields, d)
-			s.hold(sizeOfAll(fields))
 		}
 		return fields
 	}
@@ -142,29 +138,44 @@ func (c *call) search() {
 			top.add(rank(d))
 		}
 	}
-	var rows []value
 	hits := top.sorted()
-	for _, h := range hits[min(s.offset, len(hits)):] {
-		c.hold(4 * valueSize)
-		row := append(make(pairs, 0, 6), "id", h.key)
-		if s.withScores {
-			row = append(row, "score", double(s.score(h.document)))
-		}
-		if s.withSortKeys {
-			row = append(row, "sortkey", s.sortKey(h))
-		}
-		if !s.noContent {
-			row = append(row, "extra_attributes", content(h.document))
-		}
-		if c.x.Reply.Proto() == 3 {
-			rows = append(rows, append(row, "values", []value{}))
-			continue
-		}
-		for i := 1; i < len(row); i += 2 {
-			rows = append(rows, row[i])
+	s.replyHits(total, hits[min(s.offset, len(hits)):], content)
+}
+
+// replyHits first does what can fail.
+func (s *search) replyHits(total int, hits []hit, content func(*document) pairs) {
+	var scores []float64
+	var loaded []pairs
+	names := append(make([]string, 0, 4), "id")
+	if s.withScores {
+		names = append(names, "score")
+		for _, h := range hits {
+			scores = append(scores, s.score(h.document))
 		}
 	}
-	s.replyResults(total, rows)
+	if s.withSortKeys {
+		names = append(names, "sortkey")
+	}
+	if !s.noContent {
+		names, loaded = append(names, "extra_attributes"), make([]pairs, len(hits))
+		for i, h := range hits {
+			loaded[i] = content(h.document)
+		}
+	}
+	s.replyResults(total, len(hits), names, func(i int, name string) {
+		switch {
+		case name == "id":
+			s.x.Reply.BulkString(hits[i].key)
+		case name == "score":
+			s.x.Reply.Double(scores[i])
+		case name == "sortkey":
+			s.reply(s.sortKey(hits[i]))
+		case s.returned == nil:
+			s.replyFields(loaded[i], hits[i].document)
+		default:
+			s.replyFields(loaded[i], nil)
+		}
+	})
 }
 
 func (c *call) explain() {

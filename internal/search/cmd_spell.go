@@ -95,7 +95,7 @@ func (q *query) suggest(n *node, edits int, included []string) (found []value) {
 			shares[word] = 0
 		}
 	}
-	for t := range q.expand(&node{fields: n.fields, ranges: []termRange{{accept: similar}}}) {
+	for t := range q.matching(&node{fields: n.fields, ranges: []termRange{{accept: similar}}}) {
 		exact := &node{fields: n.fields, words: []string{t.text}}
 		shares[t.text] = double(q.documentFrequency(exact)) / double(len(q.ix.byKey))
 	}

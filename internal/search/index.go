@@ -22,25 +22,27 @@ type index struct {
 	ks               *engine.Keyspace
 	view             engine.ViewSet
 	seed             maphash.Seed
+	record           record // for refresh
 	uses             [5]int // queries by dialect
 }
 
 type content struct {
-	docs      []*document // by id
-	free      []uint32    // unused ids
-	byKey     map[string]*document
-	all       *roaring.Bitmap
-	terms     []dictionary // by field
-	words     int          // in all TEXT fields
-	records   int          // terms of all documents
-	termBytes int
-	docBytes  int
+	docs       slab[document]
+	vocabulary slab[term]
+	byKey      map[string]*document
+	all        *roaring.Bitmap
+	terms      []dictionary // by field
+	words      int          // in all TEXT fields
+	records    int          // terms of all documents
+	termBytes  int
+	docBytes   int
 
 	queue    []string // invalid keys
 	queued   map[string]bool
-	expiring btree.Map[string, *document] // by expiryKey
-	lapsed   map[string]bool              // keys that were indexed without something expired
-	lapsedAt int64                        // the latest time of that
+	until    map[string]int64  // see engine.Peeked; an unfit document has it too, because its unfit field may expire
+	expiring btree.Set[string] // that time, followed by the key
+	lapsed   map[string]bool   // keys that were indexed without something expired
+	lapsedAt int64             // the latest time of that
 	building bool
 	cursor   uint64
 	scanned  int
@@ -55,13 +57,27 @@ type failures struct {
 }
 
 type document struct {
-	key   string
-	cells [][]*term // by field, nil if it is missing. Text is in order, with a nil term between values.
-	sum   uint64    // hash of the indexed values
-	until int64     // see engine.Peeked
-	id    uint32
-	words uint32
+	key string
+	// cells begins with end<<1|present for each field, followed by the ids of its terms. Text is in order, with 0
+	// between values.
+	cells  []uint32
+	sum    uint64 // hash of the indexed values
+	id     uint32
+	words  uint32
+	fields uint32
 }
+
+func (d *document) has(f *field) bool { return d.cells[f.number]&1 != 0 }
+
+func (d *document) cell(f *field) []uint32 {
+	from := d.fields
+	if f.number > 0 {
+		from = d.cells[f.number-1] >> 1
+	}
+	return d.cells[from : d.cells[f.number]>>1]
+}
+
+func (ix *index) text(term uint32) string { return ix.vocabulary.at(term).text }
 
 type dictionary struct {
 	btree.Map[string, *term]
@@ -71,9 +87,11 @@ type dictionary struct {
 
 // A term has the ids of its documents in few or, once there were more than maxFew, in many.
 type term struct {
-	text string
-	few  []uint32
-	many *roaring.Bitmap
+	text  string
+	few   []uint32
+	many  *roaring.Bitmap
+	first [3]uint32 // the initial array of few
+	id    uint32
 }
 
 const maxFew = 64
@@ -81,8 +99,8 @@ const maxFew = 64
 // Estimated bytes, including the share of maps and trees. TestMemory compares them with the heap.
 const (
 	documentSize = 112
-	cellSize     = 24
-	recordSize   = 12
+	cellSize     = 4
+	recordSize   = 8
 	termSize     = 104
 	entrySize    = 64 // in queue, expiring, lapsed or stems
 	fieldSize    = 512
@@ -128,7 +146,7 @@ func newIndex(ks *engine.Keyspace, name, definition string, view engine.ViewSet)
 
 func (ix *index) reset() {
 	ix.content = content{byKey: map[string]*document{}, all: roaring.New(), terms: make([]dictionary, len(ix.fields)),
-		queued: map[string]bool{}, lapsed: map[string]bool{}, building: true}
+		until: map[string]int64{}, queued: map[string]bool{}, lapsed: map[string]bool{}, building: true}
 	for i := range ix.terms {
 		ix.terms[i].stems = map[string][]*term{}
 	}
@@ -136,7 +154,7 @@ func (ix *index) reset() {
 
 func (ix *index) memory() int64 {
 	return int64(ix.termBytes) + int64(ix.docBytes) + int64(ix.records)*recordSize +
-		int64(len(ix.queue)+ix.expiring.Len()+len(ix.lapsed))*entrySize + int64(len(ix.fields)*fieldSize+2*len(ix.definition))
+		int64(len(ix.queue)+2*len(ix.until)+len(ix.lapsed))*entrySize + int64(len(ix.fields)*fieldSize+2*len(ix.definition))
 }
 
 func (ix *index) invalidate(key []byte) {
@@ -148,14 +166,15 @@ func (ix *index) invalidate(key []byte) {
 
 // behind reports whether the content may differ from the keyspace.
 func (ix *index) behind() bool {
-	return ix.building || len(ix.queue) > 0 || ix.firstExpired() != nil || ix.rewound()
+	_, expired := ix.firstExpired()
+	return ix.building || len(ix.queue) > 0 || expired || ix.rewound()
 }
 
-func (ix *index) firstExpired() *document {
-	if _, d, ok := ix.expiring.Min(); ok && d.until < ix.ks.Now() {
-		return d
+func (ix *index) firstExpired() (key string, ok bool) {
+	if s, ok := ix.expiring.Min(); ok && int64(termBits(s[:8])) < ix.ks.Now() {
+		return s[8:], true
 	}
-	return nil
+	return "", false
 }
 
 // rewound reports whether expired data may be live again: a preempted script resumes at its own, earlier time.
@@ -163,14 +182,14 @@ func (ix *index) rewound() bool { return len(ix.lapsed) > 0 && ix.ks.Now() < ix.
 
 // advance does a small part of the work of an index that is behind.
 func (ix *index) advance() {
-	switch d := ix.firstExpired(); {
+	switch key, expired := ix.firstExpired(); {
 	case ix.rewound():
 		for key := range ix.lapsed {
 			ix.invalidate([]byte(key))
 		}
 		ix.lapsed, ix.lapsedAt = map[string]bool{}, 0
-	case d != nil:
-		ix.refresh(d.key)
+	case expired:
+		ix.refresh(key)
 	case len(ix.queue) > 0:
 		last := len(ix.queue) - 1
 		key := ix.queue[last]
@@ -194,7 +213,8 @@ func (ix *index) advance() {
 
 // refresh indexes the current value of a key. As in RediSearch, one unfit value keeps the whole document out.
 func (ix *index) refresh(key string) {
-	var r record
+	r := &ix.record
+	defer r.close()
 	d, exists := ix.byKey[key], r.open(ix, key)
 	delete(ix.lapsed, key)
 	if r.Lapsed {
@@ -202,7 +222,10 @@ func (ix *index) refresh(key string) {
 	}
 	var values [][]string
 	if exists {
-		values = ix.extract(&r)
+		values = ix.extract(r)
+		ix.setExpiry(key, r.Until)
+	} else {
+		ix.setExpiry(key, 0)
 	}
 	if values == nil {
 		ix.remove(d)
@@ -213,7 +236,6 @@ func (ix *index) refresh(key string) {
 		d = ix.add(key, values)
 		d.sum = sum
 	}
-	ix.setExpiry(d, r.Until)
 }
 
 // extract returns the values of each field, or nil after it has noted a failure.
@@ -249,46 +271,45 @@ func (ix *index) sum(values [][]string) (sum uint64) {
 	return sum
 }
 
-func (d *document) expiryKey() string { return bitsTerm(uint64(d.until)) + bitsTerm(uint64(d.id)) }
-
-func (ix *index) setExpiry(d *document, until int64) {
-	if d.until != 0 {
-		ix.expiring.Delete(d.expiryKey())
+func (ix *index) setExpiry(key string, until int64) {
+	old := ix.until[key]
+	if old != until && old != 0 {
+		ix.expiring.Delete(bitsTerm(uint64(old)) + key)
+		delete(ix.until, key)
 	}
-	d.until = until
-	if until != 0 {
-		ix.expiring.Set(d.expiryKey(), d)
+	if old != until && until != 0 {
+		s := bitsTerm(uint64(until)) + key
+		ix.expiring.Insert(s)
+		ix.until[s[8:]] = until
 	}
 }
 
-func (d *document) size() int { return documentSize + len(d.key) + cellSize*len(d.cells) }
+func (d *document) size() int { return documentSize + len(d.key) + cellSize*int(d.fields) }
 
 func (ix *index) add(key string, values [][]string) *document {
-	d := &document{key: key, id: uint32(len(ix.docs)), cells: make([][]*term, len(values))}
-	if last := len(ix.free) - 1; last >= 0 {
-		d.id, ix.free = ix.free[last], ix.free[:last]
-		ix.docs[d.id] = d
-	} else {
-		ix.docs = append(ix.docs, d)
-	}
-	var scratch [64]*term
-	for i, list := range values {
-		cell := scratch[:0]
-		for _, s := range list {
-			cell = ix.addValue(cell, d, ix.fields[i], s)
+	id := ix.docs.allocate()
+	d := ix.docs.at(id)
+	*d = document{key: key, id: id, fields: uint32(len(values))}
+	var scratch [128]uint32
+	cells := append(scratch[:0], make([]uint32, len(values))...)
+	for i, f := range ix.fields {
+		for j, s := range values[i] {
+			if j > 0 && f.kind == textField {
+				cells = append(cells, 0)
+			}
+			cells = ix.addValue(cells, d, f, s)
 		}
-		if list != nil {
-			d.cells[i] = append([]*term{}, cell...)
-			ix.records += len(cell)
-		}
+		cells[i] = uint32(len(cells))<<1 | uint32(truth(values[i] != nil))
 	}
+	d.cells = append(d.cells, cells...)
+	ix.records += len(cells) - len(values)
 	ix.byKey[key] = d
 	ix.all.Add(d.id)
 	ix.words, ix.docBytes = ix.words+int(d.words), ix.docBytes+d.size()
 	return d
 }
 
-func (ix *index) addValue(cell []*term, d *document, f *field, s string) []*term {
+func (ix *index) addValue(cell []uint32, d *document, f *field, s string) []uint32 {
 	switch {
 	case f.noIndex && f.kind != numericField:
 	case f.kind == tagField:
@@ -303,9 +324,6 @@ func (ix *index) addValue(cell []*term, d *document, f *field, s string) []*term
 			}
 		}
 	case f.kind == textField && (s != "" || !f.indexEmpty):
-		if len(cell) > 0 {
-			cell = append(cell, nil)
-		}
 		for _, word := range tokens(s) {
 			if !ix.stopwords[word] {
 				cell = append(cell, ix.post(d, f, word))
@@ -333,11 +351,13 @@ func (ix *index) stemOf(f *field, text string) string {
 }
 
 // post adds a document to a term. Vectors are not looked up, so they stay out of the dictionary.
-func (ix *index) post(d *document, f *field, text string) *term {
+func (ix *index) post(d *document, f *field, text string) uint32 {
 	dict := &ix.terms[f.number]
 	t, ok := dict.Get(text)
 	if !ok {
-		t = &term{text: text}
+		id := ix.vocabulary.allocate()
+		t = ix.vocabulary.at(id)
+		*t = term{text: text, id: id, few: t.first[:0]}
 		ix.termBytes += termSize + len(text)
 		if f.kind != vectorField {
 			t.text = strings.Clone(text)
@@ -349,7 +369,7 @@ func (ix *index) post(d *document, f *field, text string) *term {
 		}
 	}
 	t.add(d.id)
-	return t
+	return t.id
 }
 
 // remove takes out a document, which may be nil.
@@ -357,19 +377,18 @@ func (ix *index) remove(d *document) {
 	if d == nil {
 		return
 	}
-	for i, cell := range d.cells {
-		ix.records -= len(cell)
-		for _, t := range cell {
-			if t != nil && t.remove(d.id) {
-				ix.dropTerm(ix.fields[i], t)
+	for _, f := range ix.fields {
+		for _, id := range d.cell(f) {
+			ix.records--
+			if id != 0 && ix.vocabulary.at(id).remove(d.id) {
+				ix.dropTerm(f, ix.vocabulary.at(id))
 			}
 		}
 	}
-	ix.setExpiry(d, 0)
 	delete(ix.byKey, d.key)
 	ix.all.Remove(d.id)
-	ix.docs[d.id], ix.free = nil, append(ix.free, d.id)
 	ix.words, ix.docBytes = ix.words-int(d.words), ix.docBytes-d.size()
+	ix.docs.release(d.id)
 }
 
 func (ix *index) dropTerm(f *field, t *term) {
@@ -383,4 +402,5 @@ func (ix *index) dropTerm(f *field, t *term) {
 			delete(dict.stems, stem)
 		}
 	}
+	ix.vocabulary.release(t.id)
 }

@@ -50,9 +50,9 @@ func (q *query) candidates(n *node) iter.Seq2[*term, bool] {
 func (q *query) matching(n *node) iter.Seq[*term] {
 	return func(yield func(*term) bool) {
 		if n.op == opText {
-			for t := range q.expand(n) {
+			for id := range q.expand(n) {
 				q.tick(0)
-				if !yield(t) {
+				if !yield(q.ix.vocabulary.at(id)) {
 					return
 				}
 			}
@@ -66,13 +66,13 @@ func (q *query) matching(n *node) iter.Seq[*term] {
 	}
 }
 
-func (q *query) expand(n *node) map[*term]bool {
+func (q *query) expand(n *node) map[uint32]bool {
 	if n.terms == nil {
-		n.terms = map[*term]bool{}
+		n.terms = map[uint32]bool{}
 		for t, ok := range q.candidates(n) {
 			if ok {
 				q.hold(valueSize)
-				n.terms[t] = true
+				n.terms[t.id] = true
 			}
 		}
 	}
@@ -125,7 +125,7 @@ func (q *query) match(n *node, within *roaring.Bitmap) *roaring.Bitmap {
 	case opAnd:
 		return q.intersect(n, within, size)
 	case opMissing:
-		return q.filter(within, func(d *document) bool { return d.cells[n.fields[0].number] == nil })
+		return q.filter(within, func(d *document) bool { return !d.has(n.fields[0]) })
 	case opNear:
 		return q.filter(within, func(d *document) bool {
 			distance, ok := q.distance(n.probe, d)
@@ -135,14 +135,24 @@ func (q *query) match(n *node, within *roaring.Bitmap) *roaring.Bitmap {
 	if n.op == opTerms && n.words == nil && within != q.ix.all && q.cost(n, size+1) > size {
 		return q.filter(within, func(d *document) bool { return q.inRanges(n, d) })
 	}
+	if n.op == opText && size <= maxFew { // cheaper than building bitmaps
+		q.expand(n)
+		return q.filter(within, func(d *document) bool {
+			return slices.ContainsFunc(n.fields, func(f *field) bool {
+				q.tick(8 * len(d.cell(f)))
+				return slices.ContainsFunc(d.cell(f), n.hasTerm)
+			})
+		})
+	}
 	return q.postings(n, within)
 }
 
 func (q *query) inRanges(n *node, d *document) bool {
-	for _, t := range d.cells[n.fields[0].number] {
+	for _, id := range d.cell(n.fields[0]) {
+		text := q.ix.text(id)
 		for _, r := range n.ranges {
-			q.tick(len(t.text))
-			if t.text >= r.from && !r.past(t.text) && (r.accept == nil || r.accept(t.text)) {
+			q.tick(len(text))
+			if text >= r.from && !r.past(text) && (r.accept == nil || r.accept(text)) {
 				return true
 			}
 		}
@@ -160,7 +170,11 @@ func (q *query) postings(n *node, within *roaring.Bitmap) *roaring.Bitmap {
 		}
 		if t.many != nil {
 			q.tick(heavyStep)
-			union.Or(roaring.And(t.many, within))
+			if common := roaring.And(t.many, within); union.IsEmpty() {
+				union = common
+			} else {
+				union.Or(common)
+			}
 		}
 	}
 	return union
@@ -181,7 +195,7 @@ func (q *query) intersect(n *node, within *roaring.Bitmap, size int) *roaring.Bi
 	words := slices.DeleteFunc(slices.Clone(n.children), func(c *node) bool { return !c.hasText(false) })
 	if len(words) > 1 && (n.slop >= 0 || n.inOrder) {
 		within = q.filter(within, func(d *document) bool {
-			return slices.ContainsFunc(d.cells, func(cell []*term) bool { return q.near(n, words, cell) })
+			return slices.ContainsFunc(q.ix.fields, func(f *field) bool { return q.near(n, words, d.cell(f)) })
 		})
 	}
 	if n.hasText(true) {
@@ -197,12 +211,12 @@ func (n *node) hasText(optional bool) bool {
 		slices.ContainsFunc(n.children, func(c *node) bool { return c.hasText(optional) })
 }
 
-func (n *node) hasTerm(t *term) bool {
+func (n *node) hasTerm(t uint32) bool {
 	return n.terms[t] || n.op != opNot && slices.ContainsFunc(n.children, func(c *node) bool { return c.hasTerm(t) })
 }
 
 // near reports whether one value of a field has all the words, with at most n.slop others between them.
-func (q *query) near(n *node, words []*node, cell []*term) bool {
+func (q *query) near(n *node, words []*node, cell []uint32) bool {
 	var scratch [8]*node
 	for start := range cell {
 		wanted, skipped := append(scratch[:0], words...), 0
@@ -211,7 +225,7 @@ func (q *query) near(n *node, words []*node, cell []*term) bool {
 			at := slices.IndexFunc(wanted, func(w *node) bool { return w.hasTerm(t) })
 			if at == 0 || at > 0 && !n.inOrder {
 				wanted = slices.Delete(wanted, at, at+1)
-			} else if i == 0 || t == nil || skipped == n.slop {
+			} else if i == 0 || t == 0 || skipped == n.slop {
 				break
 			} else {
 				skipped++
@@ -228,16 +242,19 @@ func (q *query) documents(set *roaring.Bitmap) iter.Seq[*document] {
 	return func(yield func(*document) bool) {
 		set.Iterate(func(id uint32) bool {
 			q.tick(0)
-			return yield(q.ix.docs[id])
+			return yield(q.ix.docs.at(id))
 		})
 	}
 }
 
 func (q *query) filter(set *roaring.Bitmap, keep func(*document) bool) *roaring.Bitmap {
-	kept := roaring.New()
+	kept := set
 	for d := range q.documents(set) {
-		if keep(d) {
-			kept.Add(d.id)
+		if !keep(d) {
+			if kept == set {
+				kept = set.Clone()
+			}
+			kept.Remove(d.id)
 		}
 	}
 	return kept
@@ -245,9 +262,9 @@ func (q *query) filter(set *roaring.Bitmap, keep func(*document) bool) *roaring.
 
 // distance returns the distance to the document's nearest vector, if it has one.
 func (q *query) distance(p *probe, d *document) (least float64, ok bool) {
-	for _, t := range d.cells[p.field.number] {
-		q.tick(len(t.text))
-		if x := p.distance(t.text); !ok || compareNumbers(x, least) < 0 {
+	for _, id := range d.cell(p.field) {
+		q.tick(4 * len(p.vector))
+		if x := p.distance(q.ix.text(id)); !ok || compareNumbers(x, least) < 0 {
 			least, ok = x, true
 		}
 	}

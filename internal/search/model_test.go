@@ -306,7 +306,7 @@ func (m *model) run(t *testing.T, turns int) {
 	leader.ks.Following = false
 	ix := leader.cat.find("hash")
 	leader.play("FT.DROPINDEX hash DD")
-	if left := ix.termBytes | ix.docBytes | ix.records | ix.words | ix.expiring.Len(); left != 0 || m.hits == 0 {
+	if left := ix.termBytes | ix.docBytes | ix.records | ix.words; left != 0 || m.hits == 0 {
 		t.Errorf("%d hits; the emptied index has %+v", m.hits, ix.content)
 	}
 }

@@ -45,7 +45,7 @@ type node struct {
 	radius float64
 
 	// Set by evaluation.
-	terms map[*term]bool  // of opText
+	terms map[uint32]bool // of opText
 	df    float64         // of opText: documents with any of the terms
 	hits  *roaring.Bitmap // of a scored opAnd
 }

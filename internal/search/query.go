@@ -33,6 +33,7 @@ type query struct {
 
 	record record
 	opened *document // in record
+	buffer []byte
 }
 
 // newQuery reads "index query", and returns the query's text: parsing it needs the options.
@@ -155,8 +156,8 @@ func (q *query) loader(name string, typed bool) loader {
 		}
 	case f != nil && typed && f.hasNumbers():
 		return func(d *document) value {
-			if cell := d.cells[f.number]; len(cell) > 0 {
-				return termNumber(cell[0].text)
+			if cell := d.cell(f); len(cell) > 0 {
+				return termNumber(q.ix.text(cell[0]))
 			}
 			return nil
 		}
@@ -215,28 +216,37 @@ func (q *query) fromJSON(found []jsondoc.Value, typed bool) value {
 	}
 }
 
-// appendContent appends all fields of a hash, or the text of a JSON document, except for the names that dst has.
-func (q *query) appendContent(dst pairs, d *document) pairs {
-	r, given := q.read(d), dst
-	add := func(name string, v value) {
-		if !given.has(name) {
-			dst = append(dst, name, v)
-		}
+// replyFields replies loaded fields. Unless whole is nil, its other hash fields or its JSON text follow.
+func (q *query) replyFields(loaded pairs, whole *document) {
+	if whole == nil {
+		q.reply(loaded)
+		return
 	}
-	if root := &r.Module; q.ix.json {
-		text := string(jsondoc.Root(root).AppendJSON(nil))
+	r, out := q.read(whole), q.x.Reply
+	mark, n := out.DeferMap(), len(loaded)/2
+	for _, v := range loaded {
+		q.reply(v)
+	}
+	add := func(name, v []byte) bool {
+		q.x.KS.Rest(len(v))
+		q.full = q.full || out.Full(len(v))
+		if !q.full && !r.expired(name) && !loaded.has(string(name)) {
+			out.Bulk(name)
+			out.Bulk(v)
+			n++
+		}
+		return !q.full
+	}
+	if q.ix.json {
+		q.buffer = append(jsondoc.Root(&r.Module).AppendJSON(append(q.buffer[:0], "$["...)), ']')
 		if q.dialect >= 3 {
-			text = "[" + text + "]"
+			add(q.buffer[:1], q.buffer[1:])
+		} else {
+			add(q.buffer[:1], q.buffer[2:len(q.buffer)-1])
 		}
-		add("$", text)
 	}
-	r.Hash.Each(func(name, v []byte) bool {
-		if !r.expired(name) {
-			add(string(name), string(v))
-		}
-		return true
-	})
-	return dst
+	r.Hash.Each(add)
+	out.EndMap(mark, n)
 }
 
 // A selection is an entry of RETURN or LOAD.
@@ -253,11 +263,34 @@ func (a *args) selections(option string) (all []selection) {
 	return all
 }
 
-// replyResults replies rows, which have the form of the client's protocol.
-func (q *query) replyResults(total int, rows []value) {
-	if q.x.Reply.Proto() == 2 {
-		q.reply(append([]value{total}, rows...))
-		return
+// replyResults replies n results, each with the named parts. part replies one, and must raise no error.
+func (q *query) replyResults(total, n int, names []string, part func(i int, name string)) {
+	out, resp3 := q.x.Reply, q.x.Reply.Proto() == 3
+	if resp3 {
+		out.Map(5)
+		for _, v := range []value{"attributes", []value{}, "format", "STRING", "total_results", total, "warning", []value{}} {
+			q.reply(v)
+		}
+		out.BulkString("results")
+		out.Array(n)
+	} else {
+		out.Array(1 + n*len(names))
+		out.Int(int64(total))
 	}
-	q.reply(pairs{"attributes", []value{}, "format", "STRING", "results", rows, "total_results", total, "warning", []value{}})
+	for i := 0; i < n && !q.full && !out.Full(0); i++ {
+		q.x.KS.Rest(0)
+		if resp3 {
+			out.Map(len(names) + 1)
+		}
+		for _, name := range names {
+			if resp3 {
+				out.BulkString(name)
+			}
+			part(i, name)
+		}
+		if resp3 {
+			out.BulkString("values")
+			out.Array(0)
+		}
+	}
 }

@@ -33,12 +33,12 @@ func (q *query) score(d *document) float64 {
 
 func (q *query) maxFrequency(d *document) int {
 	most, counts := 1, map[string]int{}
-	for i, cell := range d.cells {
-		for _, t := range cell {
-			if t != nil && q.ix.fields[i].kind == textField {
+	for _, f := range q.ix.fields {
+		for _, id := range d.cell(f) {
+			if id != 0 && f.kind == textField {
 				q.tick(0)
-				counts[t.text]++
-				most = max(most, counts[t.text])
+				counts[q.ix.text(id)]++
+				most = max(most, counts[q.ix.text(id)])
 			}
 		}
 	}
@@ -66,8 +66,8 @@ func (q *query) scoreNode(n *node, d *document) (sum float64) {
 func (q *query) scoreText(n *node, d *document) float64 {
 	tf := 0.0
 	for _, f := range n.fields {
-		q.tick(8 * len(d.cells[f.number]))
-		for _, t := range d.cells[f.number] {
+		q.tick(8 * len(d.cell(f)))
+		for _, t := range d.cell(f) {
 			if n.terms[t] {
 				tf += f.weight
 			}
@@ -89,8 +89,8 @@ func (q *query) scoreText(n *node, d *document) float64 {
 
 func (q *query) documentFrequency(n *node) int {
 	if len(n.terms) == 1 {
-		for t := range n.terms {
-			return t.count()
+		for id := range n.terms {
+			return q.ix.vocabulary.at(id).count()
 		}
 	}
 	return int(q.postings(n, q.ix.all).GetCardinality())
@@ -105,7 +105,8 @@ type hit struct {
 }
 
 func (q *query) bestHits(k int, descending bool) *best[hit] {
-	return &best[hit]{call: q.call, k: k, size: func(h hit) int { return 2*valueSize + len(h.text) },
+	return &best[hit]{call: q.call, k: k, items: make([]hit, 0, min(k, maxFew)),
+		size: func(h hit) int { return 2*valueSize + len(h.text) },
 		compare: func(a, b hit) int {
 			order := cmp.Or(compareNumbers(a.number, b.number), strings.Compare(a.text, b.text))
 			if order = directed(order, a.missing, b.missing, descending); order != 0 {

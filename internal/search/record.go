@@ -31,6 +31,9 @@ func (r *record) open(ix *index, key string) bool {
 	return r.Hash.Exists()
 }
 
+// close drops the references to the keyspace's memory.
+func (r *record) close() { *r = record{key: r.key} }
+
 func (r *record) expired(field []byte) bool {
 	if !r.Lapsed {
 		return false

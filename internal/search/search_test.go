@@ -40,9 +40,19 @@ func TestCommands(t *testing.T) {
 func TestRESP3(t *testing.T) {
 	w := sample(t)
 	w.resp3 = true
-	w.play(`FT.SEARCH h blue RETURN 1 n -> ~results [{id h:2 extra_attributes {n 3} values []}] total_results 1 warning []}
-		FT.AGGREGATE h blue LOAD 1 n -> ~{attributes [] format STRING results [{extra_attributes {n 3} values []}]
+	w.play(`FT.SEARCH h blue RETURN 1 n -> ~total_results 1 warning [] results [{id h:2 extra_attributes {n 3} values []}]}
+		FT.AGGREGATE h blue LOAD 1 n -> ~results [{extra_attributes {n 3} values []}]
 		FT.INFO h -> ~{identifier w attribute w type TEXT WEIGHT 2 flags [SORTABLE]}`)
+}
+
+func TestUnfitFieldExpires(t *testing.T) {
+	w := sample(t)
+	w.play("HSET h:2 n unfit\nHPEXPIRE h:2 1 FIELDS 1 n\nFT.SEARCH h blue -> [0]")
+	w.ks.BeginTurn(w.ks.NowMicros() + 2000)
+	w.play("FT.SEARCH h blue -> ~[1 h:2")
+	if got := flat(w.call("FT.SEARCH", "h", "blue")); strings.Contains(got, "unfit") {
+		t.Errorf("an expired field is returned: %s", got)
+	}
 }
 
 func TestLimits(t *testing.T) {

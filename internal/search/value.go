@@ -157,7 +157,8 @@ func (c *call) reply(v value) bool {
 		elements = v
 	default:
 		text := toText(v)
-		if r.Full(len(text)) {
+		c.full = c.full || r.Full(len(text))
+		if c.full {
 			return false
 		}
 		r.BulkString(text)

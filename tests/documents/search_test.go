@@ -54,6 +54,7 @@ func testSearchGuide(c conn, _ *proctest.Process) {
 	for _, m := range examples {
 		c.say(m[2], m[1])
 	}
+	c.lua("$", "return redis.call('FT.SEARCH', 'items', 'run')[3][1]")
 	c.lua("-saw 1", "redis.call('DEL', 'item:1') redis.rollback('ERR saw ' .. redis.call('FT.SEARCH', 'items', '*')[1])")
 	c.lua("-undone", "redis.call('FLUSHALL') redis.rollback('ERR undone')")
 	c.say("[2]", "FT.SEARCH items * LIMIT 0 0")
@@ -95,7 +96,9 @@ func testSearchConcurrency(c conn, p *proctest.Process) {
 		c.t.Errorf("a transaction during the build replied %v, %v", v, err)
 	}
 
-	turns := func() string { return regexp.MustCompile(`turns_beside_scripts:\d+`).FindString(other.do("INFO", "all")) }
+	turns := func() string {
+		return regexp.MustCompile(`turns_beside_scripts:\d+`).FindString(other.do("INFO", "all"))
+	}
 	before := turns()
 	c.Send("FT.AGGREGATE", "i", "*", "TIMEOUT", "0", "APPLY", "split('"+strings.Repeat("a,", 9999)+"')", "AS", "a",
 		"APPLY", "@a", "AS", "b", "GROUPBY", "2", "@a", "@b") // it would run for hours
