@@ -13,6 +13,7 @@ import (
 
 	"github.com/evald/evald/generate"
 	"github.com/evald/evald/project"
+	"github.com/evald/evald/scripting/check"
 	"github.com/evald/evald/scripts"
 )
 
@@ -59,19 +60,30 @@ func (a *App) described(dir []string) ([]generate.Library, error) {
 	var libs []generate.Library
 	for _, lib := range p.Libraries {
 		file := filepath.Join(dir[0], lib.Path)
-		functions, bare, err := scripts.Describe(lib.Source)
+		headers, bare, err := check.Headers(lib.Source)
 		if err != nil {
 			return nil, fmt.Errorf("%s:%w", file, err)
 		}
+		var functions []scripts.Pattern
+		for _, h := range headers {
+			switch {
+			case len(h.Problems) > 0:
+				return nil, fmt.Errorf("%s:%w", file, h.Problems[0])
+			case len(h.Reply.Values) == 0:
+				bare = append(bare, h.Name)
+			default:
+				functions = append(functions, h.Pattern)
+			}
+		}
 		for _, name := range bare {
-			fmt.Fprintf(a.Err, "%s: skipping %s: it has no -- @name %s header\n", file, name, name)
+			fmt.Fprintf(a.Err, "%s: skipping %s: it has no header with -- @reply NAME (TYPE)\n", file, name)
 		}
 		if len(functions) > 0 {
 			libs = append(libs, generate.Library{Name: lib.Name, Functions: functions})
 		}
 	}
 	if len(libs) == 0 {
-		return nil, errors.New("no function in " + dir[0] + " has a comment with its @name and @reply")
+		return nil, errors.New("no function in " + dir[0] + " has a header with @reply")
 	}
 	return libs, nil
 }

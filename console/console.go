@@ -74,6 +74,7 @@ func (c *Console) routes() http.Handler {
 	mux.HandleFunc("GET /console/session", c.with(c.showSession))
 	mux.HandleFunc("POST /console/run", c.with(c.run))
 	mux.HandleFunc("POST /console/check", c.with(c.check))
+	mux.HandleFunc("POST /console/header", c.with(c.header))
 	mux.HandleFunc("GET /console/history", c.with(c.showHistory))
 	mux.HandleFunc("GET /console/live", c.with(c.live))
 	return http.NewCrossOriginProtection().Handler(mux)

@@ -34,10 +34,12 @@ func goNaming() naming {
 	}
 }
 
-func goClass(name string) string { return className(goName(name), "") }
+func goClass(name string) string { return className(goCase(name), "") }
 
-// goName writes a name as Go does: max_until as MaxUntil, id as ID.
-func goName(name string) string {
+func goName(name string) string { return goCase(identifier(name)) }
+
+// goCase writes a name as Go does: max_until as MaxUntil, id as ID.
+func goCase(name string) string {
 	s := pascal(name)
 	for _, initialism := range []string{"Id", "Ttl", "Sid"} {
 		if rest, ok := strings.CutSuffix(s, initialism); ok {
@@ -139,7 +141,7 @@ func goReply(p scripts.Pattern) string {
 
 // goRead returns the expression that reads a value from r.
 func goRead(p scripts.Param) string {
-	read := map[string]string{"bool": "r.int() == 1", "ms": "r.time(time.Millisecond)", "us": "r.time(time.Microsecond)", "s": "r.time(time.Second)",
+	read := map[string]string{"bool": "r.bool()", "ms": "r.time(time.Millisecond)", "us": "r.time(time.Microsecond)", "s": "r.time(time.Second)",
 		"count": "r.int()", "integer": "r.int()", "number": "r.float()"}[p.Unit]
 	if read == "" {
 		read = "r.text()"

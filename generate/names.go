@@ -24,6 +24,14 @@ func className(name, reserved string) string {
 	return name
 }
 
+// identifier makes a function's name begin with a letter: 2fa becomes fn_2fa.
+func identifier(name string) string {
+	if name == "" || !unicode.IsLetter(rune(name[0])) {
+		return "fn_" + name
+	}
+	return name
+}
+
 // escaped returns a copy of libs whose texts are single printable lines that cannot end a comment or docstring.
 func escaped(libs []Library, escape *strings.Replacer) []Library {
 	text := func(s string) string {
@@ -112,6 +120,9 @@ func (n naming) check(libs []Library) error {
 		}
 		s.declare("", "library "+lib.Name, n.library(lib.Name)...)
 		for _, f := range lib.Functions {
+			if !libraryName.MatchString(f.Name) {
+				return fmt.Errorf("function name %q: use only letters, digits and _", f.Name)
+			}
 			function := lib.Name + "." + f.Name
 			s.declare("", "function "+function, n.function(f)...)
 			s.declare(lib.Name, "function "+function, n.method(f.Name))

@@ -37,7 +37,7 @@ func (m pyModule) naming() naming {
 
 const (
 	pyKeywords = "and as assert async await break class continue def del elif else except finally for from global if " +
-		"import in is lambda nonlocal not or pass raise return try while with yield"
+		"import in is lambda nonlocal not or pass raise return try while with yield False None True"
 	// pyReserved are the capitalized names of Python and of the template.
 	pyReserved = "Any Callable False Iterable Literal NamedTuple None Sequence True TypeError TypeVar ValueError"
 )
@@ -46,7 +46,7 @@ func pyClass(name string) string { return className(pascal(name), pyReserved) }
 
 // tuple returns the name of the class for a function's reply.
 func (m pyModule) tuple(function string) string {
-	name := pascal(function)
+	name := pascal(identifier(function))
 	if among(name, pyReserved) || slices.ContainsFunc(m, func(l Library) bool { return pyClass(l.Name) == name }) {
 		return name + "Reply"
 	}
@@ -58,7 +58,7 @@ func pyName(name string) string {
 	if among(name, pyKeywords) {
 		return name + "_"
 	}
-	return name
+	return identifier(name)
 }
 
 func pyArgument(name string) string {
@@ -224,7 +224,7 @@ func pyRead(p scripts.Param) string {
 		}
 		read = "r.word({" + strings.Join(pairs, ", ") + "})"
 	case p.Unit == "bool":
-		read = "r.integer() == 1"
+		read = "r.boolean()"
 	case p.Unit == "number":
 		read = "r.number()"
 	case pyType(p) == "int":

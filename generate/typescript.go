@@ -29,6 +29,7 @@ func tsClass(name string) string {
 }
 
 func tsMethod(name string) string {
+	name = identifier(name)
 	if among(camel(name), "call constructor") {
 		return camel(name) + "_"
 	}

@@ -19,6 +19,7 @@ type field struct {
 
 var (
 	nameRE     = regexp.MustCompile(`^[a-z][a-z0-9_]*$`)
+	functionRE = regexp.MustCompile(`^\w+$`)
 	versionRE  = regexp.MustCompile(`^[0-9]+\.[0-9]+\.[0-9]+$`)
 	registerRE = regexp.MustCompile(`(?m)^\s*redis\.register_function\s*(?:\(\s*['"]|['"]|\{\s*function_name\s*=\s*['"]|\(\s*\{\s*function_name\s*=\s*['"])([A-Za-z0-9_]+)['"]`)
 )
@@ -167,9 +168,17 @@ func parseLibraryHeader(library string, h []field) (purpose string, err error) {
 	return h[1].value, nil
 }
 
-// parseHeader reads the header of a function of the pattern library, which has every field.
+// parseHeader reads the header of a function of the pattern library, which has every field, in order.
 func parseHeader(h []field) (Pattern, error) {
 	p, seen, err := readHeader(h)
+	for i := 1; i < len(h) && err == nil; i++ {
+		if slices.Index(order(), h[i].name) < slices.Index(order(), h[i-1].name) {
+			err = fmt.Errorf("%d: @%s must come before @%s", h[i].line, h[i].name, h[i-1].name)
+		}
+	}
+	if err == nil && seen["name"] && !nameRE.MatchString(p.Name) {
+		err = fmt.Errorf("%d: @name %s: want lower-case letters, digits and _", h[0].line, p.Name)
+	}
 	for _, name := range order() {
 		if err == nil && !seen[name] && name != "key" && name != "arg" && name != "error" {
 			return p, fmt.Errorf("%d: header without @%s", h[0].line, name)
@@ -180,6 +189,8 @@ func parseHeader(h []field) (Pattern, error) {
 
 // Describe reads the headers in a library of anybody's: those with a @name. Only @name and @reply are required. bare
 // are functions that the library registers without one. Errors start with the line: "12: ...".
+//
+// Describe does not parse Lua. The tools use check.Headers, which does, and so needs no @name.
 func Describe(source string) (list []Pattern, bare []string, err error) {
 	for _, h := range splitHeaders(source) {
 		if !slices.ContainsFunc(h, func(f field) bool { return f.name == "name" }) {
@@ -204,27 +215,14 @@ func Describe(source string) (list []Pattern, bare []string, err error) {
 
 // readHeader reads a header, and returns which fields it has. Errors start with the line: "12: ...".
 func readHeader(h []field) (Pattern, map[string]bool, error) {
-	var p Pattern
-	at := 0 // position in order: fields only move forward
-	seen := map[string]bool{}
-	for _, f := range h {
-		i := slices.Index(order(), f.name)
-		if i < 0 {
-			return p, seen, fmt.Errorf("%d: unknown field @%s", f.line, f.name)
-		}
-		if i < at {
-			return p, seen, fmt.Errorf("%d: @%s must come before @%s", f.line, f.name, order()[at])
-		}
-		if f.value == "" {
-			return p, seen, fmt.Errorf("%d: @%s is empty", f.line, f.name)
-		}
-		at = i
-		seen[f.name] = true
-		if err := p.set(f); err != nil {
-			return p, seen, fmt.Errorf("%d: @%s %s: %w", f.line, f.name, f.value, err)
-		}
+	header, seen := readFields(h), map[string]bool{}
+	if len(header.Problems) > 0 {
+		return Pattern{}, seen, header.Problems[0]
 	}
-	return p, seen, nil
+	for _, f := range h {
+		seen[f.name] = true
+	}
+	return header.Pattern, seen, nil
 }
 
 // set stores one field.
@@ -232,8 +230,8 @@ func (p *Pattern) set(f field) (err error) {
 	switch f.name {
 	case "name":
 		p.Name = f.value
-		if !nameRE.MatchString(p.Name) {
-			return fmt.Errorf("want lower-case letters, digits and _")
+		if !functionRE.MatchString(p.Name) {
+			return fmt.Errorf("want letters, digits and _")
 		}
 	case "purpose":
 		p.Purpose = f.value

@@ -114,7 +114,7 @@ func TestMalformed(t *testing.T) {
 		{"twice", "good.lua", goodScript, "[mode=soft] (soft|hard)", "[ttl] (ms)", "duplicate name"},
 		{"default of what is required", "good.lua", goodScript, "ttl (ms)", "ttl=5 (ms)", "want name (unit) text"},
 		{"reply in words", "good.lua", goodScript, "held (bool)", "1 when held", "want name (unit) text"},
-		{"reply unit", "good.lua", goodScript, "(bool)", "(boolean)", "unknown unit (boolean)"},
+		{"reply unit", "good.lua", goodScript, "(bool)", "(truth)", "unknown unit (truth)"},
 		{"reply twice", "good.lua", goodScript, "state (1=done|-1=lost)", "held (bool)", "duplicate name"},
 		{"nil late", "good.lua", goodScript, "-- @reply nil there is none\n-- @reply held (bool) true: yes", "-- @reply held (bool) true: yes\n-- @reply nil there is none", "nil comes first"},
 		{"after a group", "good.lua", goodScript, "rows[].[score]", "more", "follows rows[].name"},

@@ -77,15 +77,15 @@ func At(params []Param, i int) (p Param, row int, ok bool) {
 }
 
 var (
-	paramRE   = regexp.MustCompile(`^(\S+) \(([^()]+)\) (\S.*)$`)
-	groupRE   = regexp.MustCompile(`^([a-z][a-z0-9_]*)\[\]\.(.*)$`)
-	nameForm  = regexp.MustCompile(`^(\[?)([a-z][a-z0-9_]*)(\.\.\.)?(?:=([a-z0-9]+))?(\]?)$`)
-	choiceRE  = regexp.MustCompile(`^[a-z0-9_-]+(\|[a-z0-9_-]+)+$`)
-	outcomeRE = regexp.MustCompile(`^-?[0-9]+=[a-z_]+(\|-?[0-9]+=[a-z_]+)+$`)
+	paramRE   = regexp.MustCompile(`^(\S+) +\(([^()]+)\)(?: +(.*))?$`)
+	groupRE   = regexp.MustCompile(`^([A-Za-z]\w*)\[\]\.(.*)$`)
+	nameForm  = regexp.MustCompile(`^(\[?)([A-Za-z]\w*)(\.\.\.)?(?:=([\w.:+-]+))?(\]?)$`)
+	choiceRE  = regexp.MustCompile(`^[\w-]+(\|[\w-]+)+$`)
+	outcomeRE = regexp.MustCompile(`^-?[0-9]+=\w+(\|-?[0-9]+=\w+)+$`)
 )
 
 func keyTypes() []string {
-	return []string{"any", "channel", "hash", "list", "set", "stream", "string", "zset"}
+	return []string{"any", "channel", "hash", "json", "list", "set", "stream", "string", "zset"}
 }
 
 func argUnits() []string {
@@ -98,6 +98,9 @@ func appendParam(params []Param, line string, units []string, choice func(unit s
 	p, err := parseParam(line)
 	if err != nil {
 		return nil, err
+	}
+	if unit := map[string]string{"boolean": "bool", "int": "integer", "float": "number"}[p.Unit]; slices.Contains(units, unit) {
+		p.Unit = unit
 	}
 	if !slices.Contains(units, p.Unit) && !choice(p.Unit) {
 		return nil, fmt.Errorf("unknown unit (%s), want one of %v", p.Unit, units)

@@ -52,7 +52,7 @@ func (r *Reply) add(line string) (err error) {
 	return err
 }
 
-var failureRE = regexp.MustCompile(`^([A-Z]+) (\S.*)$`)
+var failureRE = regexp.MustCompile(`^([A-Z][A-Z0-9_]*) +(\S.*)$`)
 
 func parseFailure(line string) (Failure, error) {
 	m := failureRE.FindStringSubmatch(line)

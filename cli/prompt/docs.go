@@ -3,10 +3,12 @@ package prompt
 // This file reads what the server tells of its commands and functions.
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
 	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/scripting/check"
 	"github.com/evald/evald/scripts"
 )
 
@@ -81,14 +83,11 @@ func readFunctions(v reply.Value) map[string]scripts.Pattern {
 			name := about["name"].Text
 			functions[name] = scripts.Pattern{Name: name, Purpose: about["description"].Text, Library: f["library_name"].Text}
 		}
-		described, _, err := scripts.Describe(f["library_code"].Text)
-		if err != nil {
-			continue // evald check tells its author
-		}
-		for _, p := range described {
-			if _, registered := functions[p.Name]; registered {
-				p.Library = f["library_name"].Text
-				functions[p.Name] = p
+		headers, _, _ := check.Headers(f["library_code"].Text) // evald check reports the errors
+		for _, h := range headers {
+			if listed, ok := functions[h.Name]; ok && len(h.Problems) == 0 {
+				h.Library, h.Purpose = listed.Library, cmp.Or(h.Purpose, listed.Purpose)
+				functions[h.Name] = h.Pattern
 			}
 		}
 	}
@@ -107,7 +106,9 @@ func bundled() map[string]scripts.Pattern {
 }
 
 // described reports whether a function has a header, which names its keys and arguments.
-func described(p scripts.Pattern) bool { return len(p.Reply.Values) > 0 || p.Reply.Nil != "" }
+func described(p scripts.Pattern) bool {
+	return len(p.Keys)+len(p.Args)+len(p.Reply.Values) > 0 || p.Reply.Nil != ""
+}
 
 // callArguments returns the keys and arguments of a function.
 func callArguments(p scripts.Pattern) (keys, args []argument) {

@@ -1,11 +1,11 @@
 // Functions and scripts: what each costs, its source with the time of each line, and a place to try it.
 
-import {run, command, map, session, Reply} from './api.js';
+import {run, command, map, request, session, Reply} from './api.js';
 import {h, attempt, show, toast} from './dom.js';
 import {bars} from './chart.js';
 import {link} from './route.js';
 import {table} from './table.js';
-import {source, header} from './source.js';
+import {source} from './source.js';
 import {number, micros, ago, bytes} from './format.js';
 import {reply} from './reply.js';
 
@@ -106,8 +106,9 @@ function one(main, name) {
         const [docs] = await run([['COMMAND', 'DOCS', name]]);
         if (docs[1] && (name.includes('.') || map(docs[1]).module)) trial.asCommand();
       }
+      const changed = text !== code.text();
       code.show(text, isScript(name) ? '' : name, lines, runs || 1);
-      trial.describe(header(text, isScript(name) ? '' : name));
+      if (changed) trial.describe(await request('header', {Source: text, Name: isScript(name) ? '' : name}));
     }
     const called = {};
     for (const l of lines) for (const [c, n] of Object.entries(map(l.commands))) called[c] = (called[c] ?? 0) + n;
@@ -137,10 +138,10 @@ function tryIt(name, text) {
     result.replaceChildren(h('h3', {}, 'Dry-run reply'), reply(answer.result), h('h3', {}, 'Dry-run writes'),
       answer.effects.length ? h('ol', {class: 'commands'}, answer.effects.map(e => h('li', {}, h('code', {}, e.map(show).join(' '))))) : h('p', {class: 'empty'}, 'Nothing.'));
   })}, 'Dry run');
-  const purpose = h('p', {class: 'soft'});
+  const purpose = h('p', {class: 'soft'}), returns = h('p', {class: 'soft'});
   return {
     element: h('section', {class: 'try'}, h('h2', {}, 'Try it'), purpose, h('label', {}, 'Keys', keys), h('label', {}, 'Arguments', args),
-      h('p', {}, dry, ' ', real), result),
+      returns, h('p', {}, dry, ' ', real), result),
     // asCommand is for a library's command: its keys are among the arguments, and it has no dry run.
     asCommand() {
       isCommand = true;
@@ -150,6 +151,7 @@ function tryIt(name, text) {
     // describe shows what the comment above the function says of its keys and arguments.
     describe(about) {
       purpose.textContent = about.purpose;
+      returns.textContent = about.reply.length ? 'Returns ' + about.reply.join('; ') : '';
       if (about.keys.length) keys.placeholder = about.keys.join('\n');
       if (about.args.length) args.placeholder = about.args.join('\n');
       keys.rows = Math.max(2, about.keys.length);

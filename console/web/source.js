@@ -104,14 +104,3 @@ export function editor({text, readOnly, changed, save}) {
     },
   };
 }
-
-// header reads the comment above a function, or at the top of a script: lines such as "-- @key stock (string) what is left".
-export function header(text, name) {
-  const about = {purpose: '', keys: [], args: []}, lines = text.split('\n');
-  for (let i = definition(text, name); i < lines.length && /^(--|#!)/.test(lines[i]); i++) {
-    const [, kind, rest] = /^-- @(purpose|key|arg) (.*)/.exec(lines[i]) ?? [];
-    if (kind === 'purpose') about.purpose = rest;
-    else if (kind) about[kind + 's'].push(rest.replace(/ \((\w+)\)/, ': $1,').slice(0, 60));
-  }
-  return about;
-}

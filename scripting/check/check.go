@@ -44,20 +44,21 @@ const extension = "redis"
 // Rules returns the name of each rule, with what it finds.
 func Rules() map[string]string {
 	return map[string]string{
-		"syntax":      "syntax errors",
-		"undefined":   "undefined names",
-		"global":      "assignments to globals, which are read-only",
-		"unused":      "unused local variables and functions",
-		"arguments":   "calls with too few or too many arguments",
-		"unreachable": "unreachable code",
-		"command":     "unknown or misused commands",
-		"keys":        "undeclared keys",
-		"header":      "keys and arguments missing from the function's header",
-		"scan":        "scans of the whole keyspace",
-		"compare":     "comparisons that are never true",
-		"rollback":    "errors that are returned after a write, which the flag rollback does not undo",
-		extension:     "features that Redis 7.0 lacks",
-		"ignore":      "ignore comments that name an unknown rule",
+		"syntax":        "syntax errors",
+		"undefined":     "undefined names",
+		"global":        "assignments to globals, which are read-only",
+		"unused":        "unused local variables and functions",
+		"arguments":     "calls with too few or too many arguments",
+		"unreachable":   "unreachable code",
+		"command":       "unknown or misused commands",
+		"keys":          "undeclared keys",
+		"header":        "keys and arguments missing from the function's header",
+		"header-syntax": "headers that the other tools cannot read",
+		"scan":          "scans of the whole keyspace",
+		"compare":       "comparisons that are never true",
+		"rollback":      "errors that are returned after a write, which the flag rollback does not undo",
+		extension:       "features that Redis 7.0 lacks",
+		"ignore":        "ignore comments that name an unknown rule",
 	}
 }
 
@@ -141,8 +142,8 @@ type unit struct {
 	ownCommands []string // that the source registers
 }
 
-// Source checks one source. The findings are in the order of their places.
-func (c *Checker) Source(kind Kind, source string) []Finding {
+// parse returns a unit with a tree, or with one finding for the syntax error.
+func (c *Checker) parse(kind Kind, source string) *unit {
 	u := &unit{Checker: c, kind: kind, source: source, lines: []int{0}, params: map[*syntax.Variable]origin{},
 		origins: map[*syntax.Variable]origin{}, members: map[member][]syntax.Expr{}, named: map[any]bool{}, meant: map[string]bool{},
 		needed: map[*syntax.Function]map[*syntax.Variable]*syntax.Name{}}
@@ -159,16 +160,26 @@ func (c *Checker) Source(kind Kind, source string) []Finding {
 			_, text, _ = strings.Cut(strings.TrimPrefix(e.Text, "source:"), ": ")
 		}
 		u.report(place, "syntax", project.At("", source, u.line(place), text).Text)
-		return u.findings
+		return u
 	}
 	u.tree, u.ownCommands = tree, registeredCommands(tree)
+	return u
+}
+
+// Source checks one source. The findings are in the order of their places.
+func (c *Checker) Source(kind Kind, source string) []Finding {
+	u := c.parse(kind, source)
+	if u.tree == nil {
+		return u.findings
+	}
 	u.readIgnores()
 	u.findMembers()
 	u.findFunctions()
+	u.headers()
 	u.modules()
 	u.names()
 	u.unused()
-	u.flow(tree.Main.Body)
+	u.flow(u.tree.Main.Body)
 	u.calls()
 	u.comparisons()
 	u.rollbacks()
@@ -186,7 +197,7 @@ func (u *unit) report(place int, rule, text string) {
 	}
 	if !u.full() {
 		u.findings = append(u.findings, Finding{Line: line, Column: place - u.lines[line-1] + 1, Rule: rule, Text: text,
-			Extension: rule == extension, Warning: rule == "rollback"})
+			Extension: rule == extension, Warning: rule == "rollback" || rule == "header-syntax"})
 	}
 }
 

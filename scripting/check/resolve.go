@@ -7,6 +7,7 @@ import (
 
 	"github.com/evald/evald/scripting/lua/syntax"
 	"github.com/evald/evald/scripting/types"
+	"github.com/evald/evald/scripts"
 )
 
 // path returns the name of the API that an expression stands for, such as redis.call, "" if it is anything else.
@@ -93,9 +94,10 @@ func (u *unit) function(e syntax.Expr) *syntax.Function {
 type registered struct {
 	callback *syntax.Function
 	flags    []string
-	keys     []parameter // that the comment above it describes
-	args     []parameter
-	header   bool // there is such a comment
+	fcall    bool            // it comes from register_function
+	name     string          // "" if it is computed
+	place    int             // of the registration
+	header   *scripts.Header // nil: none
 }
 
 // findFunctions finds what the source registers. A script is one such function, without a name.
@@ -103,14 +105,9 @@ func (u *unit) findFunctions() {
 	if u.kind == Script {
 		first, _, _ := strings.Cut(u.source, "\n")
 		f := registered{callback: u.tree.Main}
-		start := len(u.source)
-		if len(u.tree.Main.Body) > 0 {
-			start = u.tree.Main.Body[0].Pos()
-		}
 		if _, flags, ok := strings.Cut(first, "flags="); ok && strings.HasPrefix(first, "#!") && strings.TrimSpace(flags) != "" {
 			f.flags = strings.Split(strings.Fields(flags)[0], ",")
 		}
-		u.readHeader(&f, start)
 		u.functions = append(u.functions, f)
 		return
 	}
@@ -122,9 +119,9 @@ func (u *unit) findFunctions() {
 		if p := path(call.Func); p != "redis.register_function" && p != "redis.register_command" {
 			return true
 		}
-		var f registered
+		f := registered{place: call.Pos(), fcall: path(call.Func) == "redis.register_function"}
 		if len(call.Args) == 2 {
-			f.callback = u.function(call.Args[1])
+			f.name, f.callback = text(call.Args[0]), u.function(call.Args[1])
 		} else if len(call.Args) == 1 {
 			u.readDescription(&f, call.Args[0])
 		}
@@ -132,9 +129,6 @@ func (u *unit) findFunctions() {
 			for i, v := range f.callback.Params[:min(2, len(f.callback.Params))] {
 				u.params[v] = [...]origin{declared, argument}[i]
 			}
-		}
-		if u.readHeader(&f, call.Pos()); f.callback != nil && !f.header {
-			u.readHeader(&f, f.callback.Pos())
 		}
 		u.functions = append(u.functions, f)
 		return true
@@ -152,6 +146,8 @@ func (u *unit) readDescription(f *registered, e syntax.Expr) {
 			continue
 		}
 		switch text(field.Key) {
+		case "function_name":
+			f.name = text(field.Value)
 		case "callback":
 			f.callback = u.function(field.Value)
 		case "flags":

@@ -29,7 +29,7 @@ func randomLibrary(t *testing.T, rng *rand.Rand, name string) generate.Library {
 	word := func() string {
 		return pick(strings.Fields(`self import lambda async await del yield class none true any type func range new delete
 			constructor call text command up_to list str count index reply r o v row a_b a__b a_1 a1 id i_d in in_ shop
-			new_shop async_shop shop_row named_tuple literal err ctx keys args default`)...)
+			new_shop async_shop shop_row named_tuple literal err ctx keys args default userId UserID None True Self Call`)...)
 	}
 	text := func() (s string) {
 		for range 1 + rng.IntN(3) {
@@ -57,7 +57,7 @@ func randomLibrary(t *testing.T, rng *rand.Rand, name string) generate.Library {
 		}
 	}
 	for range 3 {
-		fmt.Fprintf(&b, "\n-- @name %s\n-- @purpose %s\n", word(), text())
+		fmt.Fprintf(&b, "\n-- @name %s\n-- @purpose %s\n", pick("", "", "_", "2")+word(), text())
 		params("key", 0, "string", "hash")
 		params("arg", 0, "string", "ms", "bool", "number", "a|b-c")
 		b.WriteString(pick("", "-- @reply nil "+text()+"\n"))
