@@ -103,6 +103,9 @@ type debugScreen struct {
 	terminal bool
 	begun    bool // the script has stopped at its first line
 	ended    bool
+	failed   bool   // the script has stopped at an error
+	replied  bool   // it has run to its end
+	title    string // a line above the source, or ""
 }
 
 const debugKeys = `Enter  run this line, then stop     c         continue to the next breakpoint or the end
@@ -117,8 +120,11 @@ func (d *debugScreen) run(script ...string) error {
 		return d.result(lines, err)
 	}
 	d.begun = true
+	if _, err := d.ask("catch"); err != nil { // Redis answers that it has no such command
+		return err
+	}
 	if !d.terminal {
-		fmt.Fprint(d.Out, debugKeys)
+		fmt.Fprint(d.Out, d.title, debugKeys)
 	}
 	d.stopped(lines)
 	for {
@@ -126,6 +132,9 @@ func (d *debugScreen) run(script ...string) error {
 			fmt.Fprint(d.Out, project.Colour(true).Dim("Enter: next line  c: continue  e CODE: evaluate  q: stop  ?: more")+"\ndebug> ")
 		}
 		if !d.in.Scan() {
+			if d.failed {
+				return d.result(d.ask("continue"))
+			}
 			return d.in.Err()
 		}
 		words, err := debugWords(d.in.Text())
@@ -210,9 +219,10 @@ func (d *debugScreen) ask(words ...string) ([]string, error) {
 // stopped shows where the script is.
 func (d *debugScreen) stopped(said []string) {
 	if d.terminal {
-		fmt.Fprint(d.Out, "\x1b[H\x1b[2J")
+		fmt.Fprint(d.Out, "\x1b[H\x1b[2J", d.title)
 	}
 	for _, line := range said {
+		d.failed = d.failed || strings.HasPrefix(line, "* Stopped at ") && strings.Contains(line, "stop reason = error")
 		if !strings.HasPrefix(line, "->") && !strings.Contains(line, "stop reason = step over") {
 			fmt.Fprintln(d.Out, line)
 		}
@@ -252,6 +262,7 @@ func (d *debugScreen) result(lines []string, err error) error {
 	if v.Kind == '-' && !d.begun {
 		return errors.New(v.Text)
 	}
+	d.replied = true
 	fmt.Fprintln(d.Out, "the script has ended. Its reply:")
 	fmt.Fprintln(d.Out, prompt.Typed(v))
 	return nil

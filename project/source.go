@@ -35,6 +35,15 @@ func ReadSource(name string) (string, error) {
 	return Decode(name, data)
 }
 
+// ReadText reads a file that is not Lua, in the encodings that Decode accepts.
+func ReadText(name string) (string, error) {
+	data, err := os.ReadFile(name)
+	if err != nil {
+		return "", err
+	}
+	return decodeText(data)
+}
+
 // Decode returns the source in a file's bytes. It converts UTF-16, drops a byte order mark, and gives libraries and
 // tests LF line ends. A script keeps CRLF, which means the same to Lua, because programs call it by its file's SHA1.
 //

@@ -195,12 +195,14 @@ func (r *Runtime) protect(c *lua.Call) int {
 	if c.N() != 1 || !c.Arg(1).IsString() {
 		r.throw(c, "ERR redis.protect() takes one key")
 	}
-	if !r.run.script.Wrote {
-		return c.Return1(lua.Bool(false))
-	}
-	ok, searched := r.run.ctx.DB.Protect(c.Arg(1).Bytes())
-	c.Steps(searched)
-	return c.Return1(lua.Bool(ok))
+	return c.Return1(r.tapeValue(c, "redis.protect", func() lua.Value {
+		if !r.run.script.Wrote {
+			return lua.Bool(false)
+		}
+		ok, searched := r.run.ctx.DB.Protect(c.Arg(1).Bytes())
+		c.Steps(searched)
+		return lua.Bool(ok)
+	}))
 }
 
 func (r *Runtime) aclCheckCmd(c *lua.Call) int {
@@ -216,16 +218,25 @@ func (r *Runtime) aclCheckCmd(c *lua.Call) int {
 		}
 		ctx.Args = append(ctx.Args, b)
 	}
+	v := r.tapeValue(c, "redis.acl_check_cmd", func() lua.Value { return r.permitted(&ctx) })
+	if v.IsNil() {
+		r.throw(c, "ERR Invalid command passed to redis.acl_check_cmd()")
+	}
+	return c.Return1(v)
+}
+
+// permitted returns whether the client may run ctx.Args, or nil if there is no such command.
+func (r *Runtime) permitted(ctx *command.Ctx) lua.Value {
 	spec, err := r.opt.Env.Table.Resolve(ctx.Args)
 	if err != nil {
 		spec = r.container(ctx.Args)
 	}
 	if spec == nil {
-		r.throw(c, "ERR Invalid command passed to redis.acl_check_cmd()")
+		return lua.Nil
 	}
 	ctx.Spec = spec
 	if client, ok := ctx.Client.(interface{ Permitted(*command.Ctx) bool }); ok { // a question is no ACL LOG entry
-		return c.Return1(lua.Bool(client.Permitted(&ctx)))
+		return lua.Bool(client.Permitted(ctx))
 	}
-	return c.Return1(lua.Bool(ctx.Client.Allowed(&ctx) == nil))
+	return lua.Bool(ctx.Client.Allowed(ctx) == nil)
 }

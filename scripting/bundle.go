@@ -124,7 +124,7 @@ func (r *Runtime) openLibrary(b *library, c *lua.Call) error {
 	if b.proto != nil {
 		return nil
 	}
-r.keepAlive() // the library's closures and tables outlive a script that loads it
+	r.keepAlive() // the library's closures and tables outlive a script that loads it
 	var lib *library
 	var err error
 	if c == nil {

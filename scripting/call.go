@@ -58,6 +58,9 @@ func (r *Runtime) invoke(c *lua.Call) lua.Value {
 		u.sink.unused = !c.Wanted()
 	}
 	spec := r.resolve(c)
+	if r.taping() {
+		return r.executeTaped(c, spec, d)
+	}
 	if spec == nil {
 		return r.reject(nil, textUnknown)
 	}
@@ -77,6 +80,7 @@ func (r *Runtime) execute(c *lua.Call, spec *command.Spec, d *session) lua.Value
 	}
 	u.calls++
 	u.native = c
+	effects := len(u.effects)
 	if u.explain {
 		r.recordEffect(spec, u.argv)
 	}
@@ -94,6 +98,9 @@ func (r *Runtime) execute(c *lua.Call, spec *command.Spec, d *session) lua.Value
 	err := command.Call(ctx) // the reply, or the error, is in the sink
 	r.countHeld()
 	r.state.Release()
+	if err != nil && u.explain && (len(u.effects) == effects+1 || spec.Module != "") {
+		u.effects = u.effects[:effects] // it has changed nothing
+	}
 	if u.sink.full {
 		r.state.Stop(lua.ErrMemory)
 	}

@@ -71,6 +71,9 @@ func (r *Runtime) replyTable(out command.Reply, t *lua.Table, depth int) {
 		if r.run.frame == nil || out == r.run.out { // else a script gets it, and has not failed
 			r.countError(text, t.Get(n.ignore).Truthy())
 		}
+		if depth == 0 && out == r.run.out {
+			r.run.returned = text
+		}
 		out.Error(text)
 		return
 	}

@@ -59,6 +59,7 @@ type session struct {
 	logs        []string // not yet sent
 	maxlen      int      // of a value in the logs, 0: no limit
 	hinted      bool     // the user has been told of maxlen
+	paused      bool     // it is carrying out the user's commands
 	ended       bool
 }
 
@@ -187,13 +188,16 @@ func (r *Runtime) debugRun(c *command.Ctx, src string, run func() error) error {
 	if err != nil {
 		return err
 	}
-	sync := r.debug.modes[c.Client.ID()] == debugSync
+	return r.runSession(console, r.debug.modes[c.Client.ID()] == debugSync, src, run)
+}
+
+func (r *Runtime) runSession(console Console, sync bool, src string, run func() error) error {
 	d := &session{r: r, console: console, sync: sync, step: true, maxlen: defaultMaxlen}
 	if src = strings.TrimRight(src, "\r\n"); src != "" {
 		d.source = strings.Split(src, "\n")
 	}
 	r.debug.session = d
-	err = run()
+	err := run()
 	r.debug.session = nil
 	d.end()
 	console.Close()
@@ -233,6 +237,25 @@ func (d *session) newLine(c *lua.Call) int {
 	default:
 		return 0
 	}
+	d.pause(c, reason)
+	return 0
+}
+
+// atError stops at an error that is about to end the script.
+func (d *session) atError(c *lua.Call, err lua.Value) {
+	for _, f := range c.Frames() {
+		if f.Hooked && !d.ended {
+			d.line = f.Line
+			d.pause(c, "error: "+clip(d.r.thrownText(err), keptErrorText))
+			return
+		}
+	}
+}
+
+// pause waits at d.line until the user resumes the script.
+func (d *session) pause(c *lua.Call, reason string) {
+	d.paused = true
+	defer func() { d.paused = false }()
 	d.step, d.breakpoint, d.late = false, false, false
 	d.log("* Stopped at " + strconv.Itoa(d.line) + ", stop reason = " + reason)
 	d.logSource(d.line)
@@ -241,7 +264,6 @@ func (d *session) newLine(c *lua.Call) int {
 	u := &d.r.run
 	u.started = d.r.opt.Env.Nanotime() // the user's time does not count for the limits
 	u.sliced, d.r.opt.Env.Mark = u.started, 0
-	return 0
 }
 
 // converse carries out the user's commands until one resumes the script.

@@ -45,6 +45,9 @@ func (d *session) do(c *lua.Call, args [][]byte) (goOn bool) {
 		d.eval(c, strings.Join(words[1:], " "))
 	case "inspect": // an extension, for evald debug
 		d.inspect(c, strings.Join(words[1:], " "))
+	case "catch": // an extension: Redis's clients expect an error to end the session
+		d.r.state.HookErrors(d.atError)
+		d.log("The script will stop at an uncaught error.")
 	case "a", "abort":
 		d.r.throw(c, "ERR script aborted for user request")
 	case "p", "print":
@@ -188,6 +191,10 @@ func (d *session) evalWith(c *lua.Call, before, code string, args ...lua.Value) 
 
 // redis runs a command as redis.call does, and logs it.
 func (d *session) redis(c *lua.Call, args [][]byte) {
+	if d.r.playback != nil {
+		d.log("<error> A replay has no data to run commands on.")
+		return
+	}
 	values := make([]lua.Value, len(args))
 	for i, a := range args {
 		values[i] = c.NewString(a)

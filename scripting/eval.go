@@ -52,7 +52,7 @@ func (r *Runtime) Commands() []command.Spec {
 		{Name: "script", Arity: -2, Since: "2.6.0",
 			Summary:    "A container for Lua scripts management commands.",
 			Complexity: "Depends on subcommand.",
-			Sub:        r.scriptSubcommands()},
+			Sub:        append(r.scriptSubcommands(), r.errorLogSubcommands()...)},
 	}, r.functionCommands())
 }
 

@@ -40,9 +40,10 @@ func (r *Runtime) scriptExplain(c *command.Ctx) error {
 	if err != nil {
 		return err
 	}
-	c.Reply.Map(2)
+	mark, fields := c.Reply.DeferMap(), 2
 	c.Reply.BulkString("result")
-	if err := run(); err != nil {
+	err = run()
+	if err != nil {
 		c.Reply.Error(err.Error())
 	}
 	c.Reply.BulkString("effects")
@@ -53,6 +54,12 @@ func (r *Runtime) scriptExplain(c *command.Ctx) error {
 			c.Reply.Bulk(a)
 		}
 	}
+	if err != nil && r.run.undo { // a real call would keep none of the effects
+		c.Reply.BulkString("rolled_back")
+		c.Reply.Bool(true)
+		fields++
+	}
+	c.Reply.EndMap(mark, fields)
 	r.run.explain, r.run.effects = false, nil
 	return nil
 }
@@ -125,6 +132,9 @@ func (r *Runtime) rollback(c *lua.Call) int {
 		msg = withCode(string(b))
 	}
 	r.run.undo = true
+	if r.debug.session != nil {
+		c.CallErrorHook(r.errorTable(msg))
+	}
 	c.State().Stop(command.Error(msg))
 	return 0
 }

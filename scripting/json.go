@@ -62,7 +62,8 @@ func (f jsonFunction) arguments(c *lua.Call) (argv [][]byte, values []jsondoc.Va
 func (f jsonFunction) call(r *Runtime, c *lua.Call) int {
 	argv, values := f.arguments(c)
 	spec := r.opt.Env.Table.Lookup(argv[0])
-	if spec == nil || spec.Module != jsondoc.ModuleName || spec.OfLibraryModule() || !strings.EqualFold(spec.Name, f.command) {
+	builtIn := spec != nil && spec.Module == jsondoc.ModuleName && !spec.OfLibraryModule() && strings.EqualFold(spec.Name, f.command)
+	if !builtIn && (r.playback == nil || !r.taping()) {
 		r.throw(c, "ERR redis.json."+f.name+" needs the built-in "+f.command+", which is renamed or replaced by a library")
 	}
 	u, received := &r.run, false
@@ -73,13 +74,20 @@ func (f jsonFunction) call(r *Runtime, c *lua.Call) int {
 		d.logCall(u.argv)
 	}
 	u.ctx.Reply = &jsondoc.Direct{Reply: &u.sink, Args: values, Receive: func(results []jsondoc.Value) {
+		r.tapeDocuments(results)
 		v := f.convert(r, results)
 		u.sink.result, received = v, true
 	}}
 	defer func() { u.ctx.Reply = &u.sink }()
-	v := r.execute(c, spec, d)
+	var v lua.Value
+	if r.taping() {
+		v = r.executeTaped(c, spec, d)
+	} else {
+		v = r.execute(c, spec, d)
+	}
 	switch {
 	case u.sink.failed:
+		u.ctx.Reply = &u.sink // an error handler may run commands
 		c.Throw(v)
 	case received:
 	case f.first == f.last: // OK or a null

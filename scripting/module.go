@@ -117,7 +117,7 @@ func (r *Runtime) registerModule(c *lua.Call) int {
 	d.require(signature.IsName(m.name), "name"+nameRule)
 	d.require(m.category == "" || signature.IsName(m.category), "category"+nameRule)
 	lib.module = m
-r.openHandles()
+	r.openHandles()
 	api := r.natives(append(arithmetic(), []lua.Function{
 		{Name: "type", Fn: func(c *lua.Call) int { return r.declareType(c, lib) }},
 		{Name: "command", Fn: func(c *lua.Call) int { return r.declareCommand(c, lib) }},

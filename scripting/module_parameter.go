@@ -63,7 +63,9 @@ func (r *Runtime) declareParameter(c *lua.Call, lib *library) int {
 	}
 	d.require(lib.claim("parameter "+p.name), p.name+" already exists")
 	lib.module.parameters = append(lib.module.parameters, p)
-	return c.Return1(c.NewFunction(p.name, func(c *lua.Call) int { return c.Return1(r.readParameter(c, p)) }))
+	return c.Return1(c.NewFunction(p.name, func(c *lua.Call) int {
+		return c.Return1(r.tapeValue(c, rawText(p.name), func() lua.Value { return r.readParameter(c, p) }))
+	}))
 }
 
 func (r *Runtime) readParameter(c *lua.Call, p *parameter) lua.Value {

@@ -91,6 +91,9 @@ func (r *Runtime) lookUp(c *lua.Call, t *dataType) (*valueHandle, error) {
 	} else {
 		m, err = f.db.Module(k.name, t.Name)
 	}
+	if r.taping() {
+		m, err = r.tapeModuleValue(c, k.name, t, m, err)
+	}
 	h := k.value
 	if err == nil {
 		h.key, h.typ, h.m, h.stamp, h.writable = k.name, t, m, r.stamp(), k.writable

@@ -58,6 +58,8 @@ type run struct {
 	bytes      int64
 	stats      *stats // nil: not counted
 	failure    string // the error with which the run ended
+	returned   string // the error that it has returned as its whole reply
+	tape       *tape  // nil: it is neither recorded nor replayed
 	measured   measurement
 
 	frame      *moduleFrame // of the module command that is running, or nil
@@ -96,6 +98,9 @@ func (r *Runtime) begin(c *command.Ctx, name string, l scriptLimits, readOnly bo
 	if d := r.debug.session; d != nil {
 		u.undo, u.stats, p = u.undo || !d.sync, nil, nil
 		u.slice = 1 // see HookLines
+	}
+	if len(r.errors.recorded) > 0 && r.errors.recorded[name] {
+		u.tape = r.newTape()
 	}
 	// Every script that may write runs under undo: SCRIPT KILL FORCE and redis.rollback may need it.
 	if u.saved = !u.script.ReadOnly && !r.withoutUndo; u.saved {
@@ -235,6 +240,11 @@ func (r *Runtime) finish(err *lua.Error) error {
 			r.failed(reply.Error())
 		}
 	}
+	if err != nil || u.returned != "" {
+		r.logFailure(err)
+		u.returned = ""
+	}
+	u.tape = nil
 	if u.saved {
 		d := r.debug.session
 		r.settle(err != nil && u.undo || u.explain || d != nil && !d.sync)

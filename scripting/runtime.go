@@ -24,6 +24,8 @@ type Options struct {
 	// Slow hears of every run that took Limits.SlowAfter or longer: its call, the script's SHA1 or the function's name, the error
 	// or "", and how long it took in ns.
 	Slow func(c *command.Ctx, name, failure string, nanos int64)
+	// Caller describes a client for SCRIPT ERRORS. It may be nil.
+	Caller func(c command.Client) (user, addr, name string)
 	// Version is REDIS_VERSION, Redis's level of compatibility, such as "7.4.2".
 	Version string
 	// Mark returns a position among the effects that a unit has queued outside the keyspace, such as messages
@@ -106,6 +108,8 @@ type Runtime struct {
 	debug      debugger
 	covering   bool // SCRIPT COVERAGE is on
 	busiest    busiest
+	errors     errorLog
+	playback   *tape // nil unless this runtime is a Replay's
 	values     replyStrings
 
 	modules        modules

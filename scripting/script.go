@@ -167,11 +167,14 @@ func scriptHelp(c *command.Ctx) error {
 		"LOAD <script>", "    Load a script into the scripts cache without executing it.",
 		"evald extensions:",
 		"COVERAGE (ON|OFF|REPORT)", "    Record or return line coverage for code loaded from now on.",
+		"ERRORS [<sha1>|<function>] [RESET]", "    Return or clear the log of failed runs.",
 		"EXPLAIN <script>|<sha1>|<function> <numkeys> [<key> ...] [<arg> ...]",
 		"    Run it and roll back. Return its result and the write commands that it called.",
 		"KILL FORCE", "    Kill the currently executing Lua script even if it has written, and undo its writes.",
 		"LIST", "    List the cached scripts with their purposes.",
 		"PROFILE <sha1>|<function> (ON|OFF|REPORT)", "    Measure time and calls of each line, or return them.",
+		"RECORD <sha1>|<function> (ON|OFF|STATUS)", "    Record the inputs of failed runs.",
+		"RECORDING <id>", "    Return the recording of an entry of ERRORS, for evald replay.",
 		"SHOW <sha1>", "    Return the source of a script.",
 		"STATS [<sha1>|<function>] [RESET]", "    Return or reset the statistics of one script or function, or of all.")
 	return nil

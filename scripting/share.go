@@ -35,6 +35,7 @@ func (r *Runtime) require(c *lua.Call) int {
 		r.throw(c, "ERR redis.require takes the name of a library")
 	}
 	name := c.Arg(1).Str()
+	r.tapeRequire(name)
 	libs := r.libs
 	if r.loading != nil {
 		if name == r.loading.name {

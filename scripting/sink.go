@@ -57,10 +57,12 @@ func (s *sink) put(v lua.Value) {
 			if c.n%2 == 1 {
 				c.key = v
 			} else if !c.key.IsNil() {
+				s.r.tapeKey(c.t, c.key)
 				c.t.Set(state, c.key, v)
 			}
 		case inSet:
 			if !v.IsNil() {
+				s.r.tapeKey(c.t, v)
 				c.t.Set(state, v, lua.Bool(true))
 			}
 		}

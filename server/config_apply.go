@@ -198,6 +198,8 @@ func (s *Server) effects() map[string]func() error {
 		"script-max-memory":       s.applyScriptLimits,
 		"lua-max-script-size":     s.applyScriptLimits,
 		"script-debug-timeout":    s.applyScriptLimits,
+		"script-errors-max-len":   s.applyScriptLimits,
+		"script-errors-redact":    s.applyScriptLimits,
 		"script-rollback":         s.applyScriptLimits,
 		"script-concurrency":      s.applyScriptLimits,
 		"function-versions":       s.applyScriptLimits,

@@ -26,6 +26,7 @@ func (s *Server) openScripting() {
 		Version:       RedisVersion,
 		Log:           s.logScript,
 		Failed:        s.opts.ScriptFailed,
+		Caller:        describeCaller,
 		Slow:          s.noteSlowRun,
 		Waiting:       s.othersWait,
 		Beside:        s.nestedTurn,
@@ -110,6 +111,7 @@ func (s *Server) applyScriptLimits() error {
 	l.BusyAfter, l.MaxRuntime, l.MaxMemory = int64(c.BusyThreshold), int64(c.ScriptMaxRuntime), int64(c.ScriptMaxMemory)
 	l.MaxSource, l.Rollback, l.DebugWait = c.ScriptMaxSource, c.ScriptRollback, 1000*int64(c.ScriptDebugTimeout)
 	l.Concurrent, l.Versions = c.ScriptConcurrency, c.FunctionVersions
+	s.scripts.SetErrorLog(c.ScriptErrorsMaxLen, c.ScriptErrorsRedact)
 	if s.opts.SlowRun != nil {
 		l.SlowAfter = max(1, int64(c.TraceSlowerThan)*1000)
 	}

@@ -35,6 +35,13 @@ func (s *Server) noteSlowRun(x *command.Ctx, script, failure string, nanos int64
 	s.opts.SlowRun(r)
 }
 
+func describeCaller(client command.Client) (user, addr, name string) {
+	if c, ok := client.(*conn); ok && c.user != nil {
+		return brief(c.user.Name), c.addr, brief(c.name)
+	}
+	return "", "", ""
+}
+
 // slowRunText is how much of a name is kept. Clients choose names, and runs wait for the collector.
 const slowRunText = 200
 

@@ -8,8 +8,8 @@ import {table} from './table.js';
 import {source} from './source.js';
 import {number, micros, ago, bytes} from './format.js';
 import {reply} from './reply.js';
+import {errorLog} from './errors.js';
 
-const times = n => n === 1 ? 'once' : `${number(n)} times`;
 const isScript = name => /^[0-9a-f]{40}$/.test(name);
 
 export function open(main, [name]) {
@@ -33,8 +33,8 @@ function all(main) {
     {name: 'errors', title: 'Errors', number: true, cell: f => f.errors ? h('span', {class: 'tag bad'}, number(f.errors)) : '0'},
     {name: 'used', title: 'Last used', number: true, cell: f => ago(f.used)},
   ]});
-  const result = h('div', {});
-  main.append(h('h1', {}, 'Functions and scripts'), result, list.element);
+  const result = h('div', {}), log = errorLog();
+  main.append(h('h1', {}, 'Functions and scripts'), result, list.element, h('h2', {class: 'next'}, 'Error log'), log.element);
   const load = () => attempt(result, async () => {
     const [stats, scripts, libraries] = await run([['SCRIPT', 'STATS'], ['SCRIPT', 'LIST'], ['FUNCTION', 'LIST']]);
     if (stats instanceof Reply) throw stats;
@@ -54,6 +54,7 @@ function all(main) {
     total = rows.reduce((sum, r) => sum + r.time, 0) || 1;
     list.show(rows);
     result.replaceChildren();
+    await log.load();
   });
   load();
   const timer = setInterval(() => { if (!document.hidden) load(); }, 5000);
@@ -61,7 +62,7 @@ function all(main) {
 }
 
 function one(main, name) {
-  const result = h('div', {}), figures = h('div', {class: 'figures'}), histogram = h('div', {}), errors = h('div', {}), calls = h('div', {});
+  const result = h('div', {}), figures = h('div', {class: 'figures'}), histogram = h('div', {}), errors = errorLog(name), calls = h('div', {});
   const code = source(), trial = tryIt(name, () => code.text());
   const measure = h('button', {onclick: () => attempt(result, async () => {
     await command('SCRIPT', 'PROFILE', name, measuring ? 'OFF' : 'ON');
@@ -71,14 +72,17 @@ function one(main, name) {
   let measuring = false, own = false;
   main.append(h('p', {class: 'path'}, h('a', {href: link('functions')}, 'Functions'), ' / '),
     h('h1', {}, isScript(name) ? 'Script ' + name.slice(0, 12) : name), result, figures,
-    h('div', {class: 'pair'}, h('section', {}, h('h2', {}, 'Run time'), histogram), h('section', {}, h('h2', {}, 'Last errors'), errors)),
+    h('div', {class: 'pair'}, h('section', {}, h('h2', {}, 'Run time'), histogram), h('section', {}, h('h2', {}, 'Last errors'), errors.element)),
     h('div', {class: 'pair wide'}, h('section', {}, h('div', {class: 'tools'}, h('h2', {}, 'Source'), edit, measure), code.element, calls), trial.element));
 
   async function load() {
     const [stats, text, profile] = await run([['SCRIPT', 'STATS', name], ['SCRIPT', 'SHOW', name], ['SCRIPT', 'PROFILE', name, 'REPORT']]);
     const library = !isScript(name) && /^#!lua\s.*\bname=(\S+)/.exec(text)?.[1];
     if (stats instanceof Reply) throw stats;
-    const s = map(stats[1]);
+    const s = map(stats[1]), changed = !(text instanceof Reply) && text !== code.text();
+    // Both come before the source is shown, so that the page does not move afterwards. A very long source gets no hints.
+    if (changed) await request('header', {Source: text, Name: isScript(name) ? '' : name}).then(trial.describe, () => {});
+    await errors.load(s);
     const figure = (title, value) => h('div', {}, h('span', {}, title), h('strong', {}, value));
     figures.replaceChildren(figure('Calls', number(s.calls)), figure('Total time', micros(s.usec)), figure('Per call', s.calls ? micros(s.usec / s.calls) : '–'),
       figure('Longest', micros(Number(s.max_usec))), figure('Commands per call', s.calls ? number(s.commands / s.calls) : '–'),
@@ -90,9 +94,6 @@ function one(main, name) {
       before = s.histogram_usec[i + 1];
     }
     histogram.replaceChildren(steps.length ? bars(steps) : h('p', {class: 'empty'}, 'It has not run yet.'));
-    const counts = map(s.errors), texts = Object.entries(map(s.last_errors));
-    errors.replaceChildren(texts.length ? h('ul', {class: 'plain'}, texts.map(([text, at]) =>
-      h('li', {}, h('code', {}, show(text)), h('small', {}, ` ${times(counts[text.split(' ')[0]])}, the last ${ago(at)}`)))) : h('p', {class: 'empty'}, 'None.'));
     measuring = !(profile instanceof Reply);
     const {lines: measured = [], measured: runs = 1} = measuring ? map(profile) : {}, lines = measured.map(map);
     measure.textContent = measuring ? 'Stop profiling' : 'Profile lines';
@@ -106,9 +107,7 @@ function one(main, name) {
         const [docs] = await run([['COMMAND', 'DOCS', name]]);
         if (docs[1] && (name.includes('.') || map(docs[1]).module)) trial.asCommand();
       }
-      const changed = text !== code.text();
       code.show(text, isScript(name) ? '' : name, lines, runs || 1);
-      if (changed) trial.describe(await request('header', {Source: text, Name: isScript(name) ? '' : name}));
     }
     const called = {};
     for (const l of lines) for (const [c, n] of Object.entries(map(l.commands))) called[c] = (called[c] ?? 0) + n;
@@ -136,6 +135,7 @@ function tryIt(name, text) {
   const dry = h('button', {class: 'main', onclick: () => attempt(result, async () => {
     const answer = map(await command('SCRIPT', 'EXPLAIN', isScript(name) ? text() : `#!lua function=${name}\n`, ...given()));
     result.replaceChildren(h('h3', {}, 'Dry-run reply'), reply(answer.result), h('h3', {}, 'Dry-run writes'),
+      answer.rolled_back ? h('p', {class: 'empty'}, 'Nothing: the error rolls back all writes.') :
       answer.effects.length ? h('ol', {class: 'commands'}, answer.effects.map(e => h('li', {}, h('code', {}, e.map(show).join(' '))))) : h('p', {class: 'empty'}, 'Nothing.'));
   })}, 'Dry run');
   const purpose = h('p', {class: 'soft'}), returns = h('p', {class: 'soft'});

@@ -31,6 +31,9 @@ func (t *Thread) throw(v Value) {
 		t.callValue(top, 1)
 		v = t.stack[top].clean()
 	}
+	if s.hook != nil && s.hook.onError != nil && t.uncaught() {
+		t.callErrorHook(v)
+	}
 	t.raise(v)
 }
 

@@ -149,7 +149,7 @@ func log10(x float64) float64 {
 }
 
 func (l *library) mathRandom(c *Call) int {
-	r := l.random.float()
+	r := c.input("math.random", l.random.float())
 	switch c.N() {
 	case 0:
 		return c.Return1(Number(r))

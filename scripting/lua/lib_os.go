@@ -12,4 +12,6 @@ func openOS(s *State) {
 }
 
 // osClock returns real time in seconds. Scripts use differences of it.
-func osClock(c *Call) int { return c.Return1(Number(time.Since(clockStart).Seconds())) }
+func osClock(c *Call) int {
+	return c.Return1(Number(c.input("os.clock", time.Since(clockStart).Seconds())))
+}

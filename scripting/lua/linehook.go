@@ -21,6 +21,8 @@ type lineHook struct {
 	lifted *uint64             // the original instruction that is in place now, or nil
 	last   map[*Thread][]int   // the last instruction of every call, by depth
 	inside bool                // the hook is running
+
+	onError func(c *Call, err Value) // see HookErrors
 }
 
 const hookedBits = 0xff // of an instruction: its opcode
@@ -106,7 +108,7 @@ func (t *Thread) runHook() {
 	h.restore()
 	pc, p := t.currentPC(depth), t.ci[depth].cl.p
 	if h.newLine(t, p, pc) && !h.inside {
-		t.callHook(h)
+		t.callHook(h, h.fn)
 	}
 	if t.s.hook == h { // or the hook has unhooked
 		h.lifted = &p.fast[pc]
@@ -135,14 +137,16 @@ func (h *lineHook) newLine(t *Thread, p *Proto, pc int) bool {
 }
 
 // callHook calls the hook. Its registers are above those of the running Lua function.
-func (t *Thread) callHook(h *lineHook) {
+func (t *Thread) callHook(h *lineHook, hook Value) {
 	top, base, n := t.top, t.call.base, t.call.n
 	h.inside = true
 	defer func() { h.inside = false }() // it may end with an error
-	t.top = max(top, t.ci[t.depth].base+int(t.ci[t.depth].cl.p.maxStack))
+	if ci := &t.ci[t.depth]; ci.cl != nil {
+		t.top = max(top, ci.base+int(ci.cl.p.maxStack))
+	}
 	t.reserve(1)
 	fn := t.top
-	t.stack[fn] = h.fn
+	t.stack[fn] = hook
 	t.top++
 	t.callValue(fn, 0)
 	t.top, t.call.base, t.call.n = top, base, n

@@ -54,6 +54,8 @@ type State struct {
 	maxSource  int    // longest source accepted, in bytes
 
 	typeNames [16]Value // what type returns, by Kind; nil for the rare ones
+
+	filter func(c *Call, name string, n float64) float64 // see FilterInputs
 }
 
 // DefaultMaxSource is the longest source that Load accepts unless SetMaxSource says otherwise.
@@ -243,6 +245,8 @@ type Error struct {
 	Trace Trace
 	// Stop is the error of Budget.OnSlice, or ErrMemory, if the run was stopped from outside.
 	Stop error
+
+	stack *[]StackEntry // a pointer keeps Error comparable
 }
 
 // Trace is the place of an error: the innermost Lua code that was running. Line is 0 if there was none.

@@ -158,11 +158,11 @@ func (t *Thread) reset() {
 	if len(t.stack) > maxKeptStack {
 		t.stack = make([]Value, initialStack+stackSlack)
 	}
-	if len(t.ci) > maxKeptStack {
+	if len(t.ci) > maxCallDepth { // with the extra room, the next overflow would be an error in error handling
 		t.ci = make([]callInfo, 4)
 	}
 	t.top, t.depth, t.open, t.handler = 1, 0, nil, -1
 }
 
-// maxKeptStack is how many registers or calls stay allocated between runs.
+// maxKeptStack is how many registers stay allocated between runs.
 const maxKeptStack = 1 << 15

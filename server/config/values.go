@@ -44,6 +44,8 @@ type Values struct {
 	ScriptMaxMemory, ScriptMaxSource int
 	ScriptDebugTimeout               int // s
 	ScriptRollback, MultiRollback    bool
+	ScriptErrorsMaxLen               int
+	ScriptErrorsRedact               bool
 	ScriptConcurrency                bool
 	FunctionVersions                 int
 	MaxUnitBytes                     int

@@ -71,6 +71,7 @@ func TestConsole(t *testing.T) {
 	t.Run("Document", func(t *testing.T) { testDocument(t, browser, newSite(t, bin)) })
 	t.Run("Module", func(t *testing.T) { testModule(t, browser, newSite(t, bin)) })
 	t.Run("Library", func(t *testing.T) { testLibrary(t, browser, newSite(t, bin)) })
+	t.Run("Errors", func(t *testing.T) { testErrors(t, browser, newSite(t, bin)) })
 	t.Run("FewRights", func(t *testing.T) { testFewRights(t, browser, newSite(t, bin)) })
 	t.Run("HostileData", func(t *testing.T) { testHostileData(t, browser, newSite(t, bin)) })
 	t.Run("Standstill", func(t *testing.T) { testStandstill(t, browser, newSite(t, bin, "--set", "enable-debug-command=yes")) })

@@ -1,0 +1,71 @@
+// The error log of scripts and functions.
+
+import {run, command, map, session, Reply} from './api.js';
+import {h, attempt, show} from './dom.js';
+import {link} from './route.js';
+import {number, ago} from './format.js';
+
+/** @param {number} n */
+const times = n => n === 1 ? 'once' : `${number(n)} times`;
+
+/**
+ * errorLog shows the errors of one function, or of all.
+ * @param {string} [name]
+ * @returns {{element: HTMLElement, load: (stats?: Record<string, any>) => Promise<void>}}
+ */
+export function errorLog(name) {
+  const list = h('div', {}), result = h('div', {}), tools = h('p', {}), opened = new Set();
+  let recording = false, shown = '';
+  const label = () => { record.textContent = recording ? 'Stop recording' : 'Record failures'; };
+  const record = h('button', {disabled: session.readOnly, onclick: () => attempt(result, async () => {
+    await command('SCRIPT', 'RECORD', name, recording ? 'OFF' : 'ON');
+    recording = !recording;
+    label();
+  })});
+
+  /** @param {Record<string, any>} [stats] the function's SCRIPT STATS, for users who may not read the log */
+  async function load(stats) {
+    const filter = name && name.toLowerCase() !== 'reset' ? [name] : []; // RESET would clear the log
+    const [log, status] = await run([['SCRIPT', 'ERRORS', ...filter], ...(name ? [['SCRIPT', 'RECORD', name, 'STATUS']] : [])]);
+    recording = status === 1;
+    label();
+    if (typeof status === 'number' && !record.parentElement) tools.append(record);
+    /** @type {Record<string, any>[]} */
+    const all = log instanceof Reply ? [] : log.map(map);
+    const groups = all.filter(g => !name || g.name.toLowerCase() === name.toLowerCase());
+    const items = groups.length ? groups.map(g => group(g, !name, opened)) : byCode(stats);
+    const next = h('div', {}, items.length > 0 && h('ul', {class: 'plain errors'}, items),
+      log instanceof Reply ? h('p', {class: 'soft'}, `The error log is not available: ${show(log.message)}`)
+        : items.length === 0 && h('p', {class: 'empty'}, 'None.'));
+    if (next.textContent !== shown) list.replaceChildren(next); // else the focus and the selection stay
+    shown = next.textContent;
+  }
+  return {element: h('div', {}, list, tools, result), load};
+}
+
+/**
+ * @param {Record<string, any>} g an entry of SCRIPT ERRORS
+ * @param {boolean} named whether to link to the function
+ * @param {Set<number>} opened the ids whose details are open
+ */
+function group(g, named, opened) {
+  /** @type {(title: string, words: string[]) => unknown} */
+  const row = (title, words) => words.length > 0 && [h('dt', {}, title), h('dd', {}, words.map(w => h('div', {}, h('code', {}, show(w)))))];
+  const place = [g.line ? `line ${g.line}` : 'returned', g.version && `version ${g.version}`, times(g.count), `last ${ago(g.last_ms / 1000)}`];
+  return h('li', {}, h('p', {class: 'soft'}, named && [h('a', {href: link('functions', g.name)}, g.name), ', '], place.filter(Boolean).join(', ')),
+    /** @type {any[]} */ (g.messages).map((text, i) => i % 2 === 0 && h('div', {}, h('code', {}, show(text)), h('small', {}, ` ${times(g.messages[i + 1])}`))),
+    h('details', {open: opened.has(g.id), ontoggle: (/** @type {ToggleEvent} */ e) => e.newState === 'open' ? opened.add(g.id) : opened.delete(g.id)}, h('summary', {}, 'Last call'),
+      h('dl', {}, row('Caller', [[g.user, g.addr, g.client, `database ${g.db}`].filter(Boolean).join(', ')]), row('Keys', g.keys),
+        row('Arguments', g.args), row('Stack', g.stack), row('Writes', g.rolled_back ? ['rolled back'] : []),
+        row('Recording', g.recorded ? [`evald replay ${g.id}`] : []))));
+}
+
+/** @param {Record<string, any>} [stats] */
+function byCode(stats) {
+  /** @type {Record<string, any>} */
+  const counts = map(stats?.errors);
+  return Object.entries(map(stats?.last_errors)).map(([text, at]) => {
+    const [code] = text.split(' ');
+    return h('li', {}, h('p', {class: 'soft'}, `Any ${show(code)} error: ${times(counts[code])}. The newest, ${ago(at)}:`), h('code', {}, show(text)));
+  });
+}

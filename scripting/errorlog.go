@@ -1,0 +1,256 @@
+package scripting
+
+// The error log: failed runs, grouped by their place. It lives in memory and belongs to the command loop.
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/evald/evald/scripting/lua"
+)
+
+// What a group keeps is bounded by these and by keptErrorText.
+const (
+	keptWords     = 32 // keys, and as many arguments
+	keptWordBytes = 256
+	keptMessages  = 8
+	redacted      = "(redacted)"
+)
+
+type errorLog struct {
+	limit    int // of groups; 0: off
+	redact   bool
+	groups   []*errorGroup // the one that failed last comes last
+	lastID   int64
+	recorded map[string]bool // by the name of the run
+}
+
+// errorPlace identifies a group.
+type errorPlace struct {
+	line    int // in the function's own source; 0 for a returned error
+	version int // of the library; 0 for scripts and bundled code
+	name    string
+	library string
+	code    string
+}
+
+type errorGroup struct {
+	errorPlace
+	id, count   int64
+	first, last int64          // unix ms
+	messages    []errorMessage // distinct ones, the newest first
+	recording   *recording     // of the last recorded failure, or nil
+
+	// of the last failure
+	user, addr, client string
+	db                 int
+	keys, args, stack  []string
+	rolledBack         bool
+}
+
+type errorMessage struct {
+	text  string
+	count int64
+}
+
+// SetErrorLog sets how many groups SCRIPT ERRORS keeps, and whether it leaves out all data. Both apply to existing groups.
+func (r *Runtime) SetErrorLog(groups int, redact bool) {
+	l := &r.errors
+	l.limit, l.redact = groups, redact
+	l.groups = slices.Delete(l.groups, 0, max(0, len(l.groups)-groups))
+	if redact || groups == 0 {
+		l.recorded = nil
+		for _, g := range l.groups {
+			g.redact()
+		}
+	}
+}
+
+// redact also drops the messages, because they often quote arguments.
+func (g *errorGroup) redact() {
+	for _, words := range [][]string{g.keys, g.args} {
+		for i := range words {
+			words[i] = redacted
+		}
+	}
+	g.messages, g.recording = []errorMessage{{g.code + " " + redacted, g.count}}, nil
+}
+
+// group returns the group of a place, and makes it the newest.
+func (l *errorLog) group(place errorPlace, now int64) *errorGroup {
+	for i, g := range slices.Backward(l.groups) {
+		if g.errorPlace == place {
+			l.groups = append(slices.Delete(l.groups, i, i+1), g)
+			return g
+		}
+	}
+	if len(l.groups) >= l.limit {
+		l.evict(place.name)
+	}
+	l.lastID++
+	place.name, place.library, place.code = strings.Clone(place.name), strings.Clone(place.library), strings.Clone(place.code)
+	g := &errorGroup{errorPlace: place, id: l.lastID, first: now}
+	l.groups = append(l.groups, g)
+	return g
+}
+
+// evict drops the oldest group. A function that fills a quarter of the log loses its own, so it cannot flush the others.
+func (l *errorLog) evict(name string) {
+	own, oldest := 0, 0
+	for i, g := range slices.Backward(l.groups) {
+		if g.name == name {
+			own, oldest = own+1, i
+		}
+	}
+	if own <= l.limit/4 {
+		oldest = 0
+	}
+	l.groups = slices.Delete(l.groups, oldest, oldest+1)
+}
+
+func (g *errorGroup) addMessage(text string) {
+	m := errorMessage{text: clip(text, keptErrorText)}
+	if i := slices.IndexFunc(g.messages, func(old errorMessage) bool { return old.text == m.text }); i >= 0 {
+		m = g.messages[i]
+		g.messages = slices.Delete(g.messages, i, i+1)
+	}
+	m.count++
+	g.messages = slices.Insert(g.messages[:min(len(g.messages), keptMessages-1)], 0, m)
+}
+
+// callee is what a run executes.
+type callee struct {
+	lib        *library // nil for a script
+	script     *script
+	command    bool // its args are all that follow the name, keys included
+	keys, args [][]byte
+}
+
+// callee looks the running code up, so that runs which succeed need not note it.
+func (r *Runtime) callee() (c callee) {
+	u := &r.run
+	name := []byte(u.name)
+	if !u.function {
+		c.script = r.script(name)
+	} else if cmd := r.customCommand(name); cmd != nil && cmd.spec.Name == u.caller.Spec.Name {
+		c.lib, c.command, c.args = cmd.lib, true, u.args[1:]
+		refs, _ := cmd.spec.KeyRefs(nil, u.args)
+		c.keys, _ = r.splitArgs(cmd, u.args, refs)
+		return c
+	} else if f := r.function(name); f != nil && f.stats == u.stats {
+		c.lib = f.lib
+	} else {
+		return c
+	}
+	if len(u.args) > 2 {
+		n, _ := numkeys(u.caller)
+		c.keys, c.args = u.args[3:3+n], u.args[3+n:]
+	}
+	return c
+}
+
+// logFailure adds the run that is ending. err is nil if it has returned its error.
+func (r *Runtime) logFailure(err *lua.Error) {
+	u, l := &r.run, &r.errors
+	message := u.returned
+	if err != nil {
+		message = r.errorMessage(err)
+	}
+	if u.tape != nil {
+		u.tape.outcome = strings.Clone(message)
+	}
+	if l.limit == 0 || u.stats == nil { // nil: a dry run or a debug session
+		return
+	}
+	c, now := r.callee(), r.opt.KS.Now()
+	place := errorPlace{name: u.name, code: errorCode(message)}
+	if c.lib != nil {
+		place.library = c.lib.name
+		if v := r.libs.known(c.lib.name, c.lib.source); v != nil {
+			place.version = v.number
+		}
+	}
+	var stack []string
+	if err != nil {
+		stack, place.line = r.describeStack(c, err.Stack())
+	}
+	g := l.group(place, now)
+	g.count++
+	g.addMessage(message)
+	g.last, g.db, g.stack, g.rolledBack = now, u.caller.DB.Index(), stack, err != nil && u.undo && u.script.Wrote
+	g.keys, g.args = clipWords(c.keys), clipWords(c.args)
+	if r.opt.Caller != nil {
+		g.user, g.addr, g.client = r.opt.Caller(u.caller.Client)
+	}
+	if l.redact {
+		g.redact()
+	} else if u.tape != nil {
+		l.keep(g, r.finishRecording(c))
+	}
+}
+
+// describeStack returns entries such as "shop:12 in pay", and the innermost line of the callee's own source.
+func (r *Runtime) describeStack(c callee, stack []lua.StackEntry) (entries []string, line int) {
+	for _, e := range stack {
+		source := "loadstring" // its chunk name is its text, which may be data
+		switch {
+		case e.Source == "@user_script":
+			source, line = "script", cmp.Or(line, e.Line)
+		case c.lib != nil && c.lib.proto.Contains(e.Proto):
+			source, line = c.lib.name, cmp.Or(line, e.Line)
+		case e.Source == "@user_function":
+			source = r.libraryOf(e.Proto)
+		}
+		entry := fmt.Sprintf("%s:%d", source, e.Line)
+		if e.Name != "" {
+			entry += " in " + e.Name
+		}
+		entries = append(entries, clip(entry, keptWordBytes))
+	}
+	return entries, line
+}
+
+func (r *Runtime) libraryOf(p *lua.Proto) string {
+	for _, lib := range r.bundled.libraries {
+		if lib.proto.Contains(p) {
+			return lib.name
+		}
+	}
+	for _, lib := range r.libs.byName {
+		if lib.proto.Contains(p) {
+			return lib.name
+		}
+	}
+	return "user_function"
+}
+
+// errorCode returns the first word of an error if that looks like a code, and not like data.
+func errorCode(message string) string {
+	const longest = 32
+	code, _, _ := strings.Cut(message, " ")
+	if code == "" || len(code) > longest || strings.Trim(code, "ABCDEFGHIJKLMNOPQRSTUVWXYZ_") != "" {
+		return "ERR"
+	}
+	return code
+}
+
+// clip returns a copy of at most n bytes of a text, and says how many are missing.
+func clip[T string | []byte](text T, n int) string {
+	if len(text) <= n {
+		return string(append(make([]byte, 0, keptErrorText), text...))
+	}
+	return fmt.Sprintf("%s... (%d more bytes)", text[:n], len(text)-n)
+}
+
+func clipWords(words [][]byte) []string {
+	list := make([]string, min(len(words), keptWords))
+	for i := range list {
+		list[i] = clip(words[i], keptWordBytes)
+	}
+	if len(words) > keptWords {
+		list = append(list, fmt.Sprintf("... (%d more)", len(words)-keptWords))
+	}
+	return list
+}

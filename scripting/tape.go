@@ -1,0 +1,269 @@
+package scripting
+
+// The inputs of a run. Each kind has one function here, which records it on a server and plays it back in a replay.
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/jsondoc"
+	"github.com/evald/evald/scripting/lua"
+)
+
+// tape collects the inputs of a recorded run, or has those that a replay has yet to use.
+type tape struct {
+	playing  bool
+	inputs   []input
+	size     int
+	began    int64                      // unix ms
+	required []string                   // libraries
+	inserted map[*lua.Table][]lua.Value // keys of the RESP3 maps and sets of one reply; their order decides that of pairs
+	received []rawText                  // see input.Documents
+	outcome  string                     // the error of the run
+}
+
+var (
+	errTapeEnd     = errors.New("ERR the recording ends here")
+	errTapeInvalid = errors.New("ERR the recording has an invalid value")
+)
+
+func (t *tape) full() bool { return t.size > maxTapeBytes }
+
+// fits counts a value of n bytes, before it is copied.
+func (t *tape) fits(n int) bool {
+	t.size += n + valueOverhead
+	return !t.full()
+}
+
+func (t *tape) add(in input) {
+	if t.fits(len(in.Call)) {
+		t.inputs = append(t.inputs, in)
+	}
+	t.inserted, t.received = nil, nil
+}
+
+// next returns the input for a call, or stops the replay.
+func (t *tape) next(c *lua.Call, call rawText) input {
+	err := errTapeEnd
+	if len(t.inputs) > 0 {
+		in := t.inputs[0]
+		if in.Call == call {
+			t.inputs = t.inputs[1:]
+			return in
+		}
+		err = fmt.Errorf("ERR the replay calls %q where the recording has %q", call, in.Call)
+	}
+	c.CallErrorHook(c.NewText(strings.TrimPrefix(err.Error(), "ERR ")))
+	c.State().Stop(err)
+	return input{}
+}
+
+// newTape returns the tape for a run of a recorded name.
+func (r *Runtime) newTape() *tape {
+	if r.playback != nil || r.run.stats == nil {
+		return r.playback
+	}
+	return &tape{began: r.opt.KS.Now()}
+}
+
+// taping reports whether inputs pass through run.tape now. Those of a nested command do not, because its reply stands for
+// them. Nor do those of code that the debugger evaluates.
+func (r *Runtime) taping() bool {
+	u := &r.run
+	return u.tape != nil && u.depth == 0 && !u.tape.full() && (r.debug.session == nil || !r.debug.session.paused)
+}
+
+// tapeValue records the value that read returns. A replay does not call read.
+func (r *Runtime) tapeValue(c *lua.Call, call rawText, read func() lua.Value) lua.Value {
+	if !r.taping() {
+		return read()
+	}
+	t := r.run.tape
+	if t.playing {
+		return t.next(c, call).Value.restore(r.state)
+	}
+	v := read()
+	t.add(input{Call: call, Value: t.save(v)})
+	return v
+}
+
+func (r *Runtime) tapeNumber(c *lua.Call, name string, n float64) float64 {
+	n, _ = c.ToNumber(r.tapeValue(c, rawText(name), func() lua.Value { return lua.Number(n) }))
+	return n
+}
+
+// executeTaped is execute, which it records or replays. spec is nil for an unknown command.
+func (r *Runtime) executeTaped(c *lua.Call, spec *command.Spec, d *session) lua.Value {
+	u, t := &r.run, r.run.tape
+	call := rawText(strings.Join(clipWords(u.argv), " "))
+	if !t.playing {
+		u.sink.unused = false
+		var v lua.Value
+		if spec == nil {
+			v = r.reject(nil, textUnknown)
+		} else {
+			v = r.execute(c, spec, d)
+		}
+		in := input{Call: call, Failed: u.sink.failed, Documents: t.received}
+		if in.Documents == nil || in.Failed {
+			in.Value, in.Documents = t.save(v), nil
+		}
+		t.add(in)
+		return v
+	}
+	in := t.next(c, call)
+	u.sink.result, u.sink.failed = in.Value.restore(r.state), in.Failed
+	if result := u.sink.result; in.Failed && (!result.IsTable() || !result.Table().Get(r.values.err).IsString()) {
+		r.state.Stop(errTapeInvalid)
+	}
+	if direct, ok := u.ctx.Reply.(*jsondoc.Direct); ok && in.Documents != nil && !in.Failed {
+		results := make([]jsondoc.Value, len(in.Documents))
+		for i, text := range in.Documents {
+			if v, err := jsondoc.Parse([]byte(text)); err == nil {
+				results[i] = v
+			} else if text != "" {
+				r.state.Stop(errTapeInvalid)
+			}
+		}
+		direct.Receive(results)
+	}
+	if d != nil {
+		d.logReply(u.sink.result, in.Failed)
+	}
+	return u.sink.result
+}
+
+// tapeDocuments notes the results of redis.json for executeTaped.
+func (r *Runtime) tapeDocuments(results []jsondoc.Value) {
+	t := r.run.tape
+	if !r.taping() || t.playing {
+		return
+	}
+	t.received = []rawText{}
+	for _, v := range results {
+		var text []byte
+		if v.Exists() {
+			text = v.Excerpt(maxTapeBytes)
+		}
+		if !t.fits(len(text)) {
+			return
+		}
+		t.received = append(t.received, rawText(text))
+	}
+}
+
+// tapeModuleValue records the result of opening a key. A replay creates the value in its own keyspace.
+func (r *Runtime) tapeModuleValue(c *lua.Call, key []byte, typ *dataType, m engine.ModuleValue, err error) (engine.ModuleValue, error) {
+	t, db := r.run.tape, r.run.frame.db
+	in := input{Call: rawText(typ.Name + ".open " + clip(key, keptWordBytes)), Failed: err != nil}
+	if !t.playing {
+		if err == nil && m.Exists() {
+			in.Version, in.Buffers = m.Version(), map[uint32]rawText{}
+			for id, b := range m.Buffers() {
+				if !t.fits(len(b)) {
+					break
+				}
+				in.Buffers[id] = rawText(b)
+			}
+		}
+		t.add(in)
+		return m, err
+	}
+	in = t.next(c, in.Call)
+	if in.Failed {
+		return m, engine.ErrWrongType
+	}
+	db.Delete(key)
+	m, err = db.ModuleForUpdate(key, typ.Name)
+	if err != nil || in.Buffers == nil {
+		return m, err
+	}
+	stored := typ.ModuleType
+	stored.Version = in.Version
+	if !stored.Valid() || m.Create(stored) != nil {
+		r.state.Stop(errTapeInvalid)
+	}
+	for id, b := range in.Buffers {
+		m.Set(id, []byte(b))
+	}
+	return m, nil
+}
+
+// tapeRequire notes a library that the run asks for.
+func (r *Runtime) tapeRequire(name string) {
+	if t := r.run.tape; r.taping() && !t.playing && !slices.Contains(t.required, name) && t.fits(len(name)) {
+		t.required = append(t.required, strings.Clone(name))
+	}
+}
+
+// tapeKey notes that the sink adds a key to a map or set.
+func (r *Runtime) tapeKey(table *lua.Table, key lua.Value) {
+	if t := r.run.tape; r.taping() && t.fits(0) {
+		if t.inserted == nil {
+			t.inserted = map[*lua.Table][]lua.Value{}
+		}
+		t.inserted[table] = append(t.inserted[table], key)
+	}
+}
+
+// save copies a reply, which has no cycle. The copy is incomplete if the tape gets full.
+func (t *tape) save(v lua.Value) (s savedValue) {
+	if !t.fits(0) || v.IsNil() || v.IsString() && !t.fits(len(v.Str())) {
+		return s
+	}
+	s.Type = v.TypeName()
+	switch {
+	case v.IsNumber():
+		s.Text = rawText(strconv.FormatFloat(v.Number(), 'g', -1, 64))
+	case !v.IsTable():
+		s.Text = rawText(strings.Clone(plainText(v)))
+	case t.inserted[v.Table()] != nil:
+		for _, k := range t.inserted[v.Table()] {
+			s.Pairs = append(s.Pairs, t.save(k), t.save(v.Table().Get(k)))
+		}
+	default:
+		for k, e := range pairs(v.Table()) {
+			for k.IsNumber() && len(s.Array) < int(k.Number()) && !t.full() { // with the holes that nulls leave
+				s.Array = append(s.Array, t.save(v.Table().GetInt(len(s.Array)+1)))
+			}
+			if t.full() {
+				break
+			} else if !k.IsNumber() {
+				s.Pairs = append(s.Pairs, t.save(k), t.save(e))
+			}
+		}
+	}
+	return s
+}
+
+// restore makes the Lua value, or stops the replay.
+func (s savedValue) restore(state *lua.State) lua.Value {
+	switch s.Type {
+	case "":
+		return lua.Nil
+	case "string":
+		return state.NewText(string(s.Text))
+	case "boolean":
+		return lua.Bool(s.Text == "true")
+	case "number":
+		if n, err := strconv.ParseFloat(string(s.Text), 64); err == nil {
+			return lua.Number(n)
+		}
+	case "table":
+		t := state.NewTable(len(s.Array), 0)
+		for i, e := range s.Array {
+			t.SetInt(state, i+1, e.restore(state))
+		}
+		for i := 0; i+1 < len(s.Pairs); i += 2 {
+			t.Set(state, s.Pairs[i].restore(state), s.Pairs[i+1].restore(state))
+		}
+		return lua.TableValue(t)
+	}
+	state.Stop(errTapeInvalid)
+	return lua.Nil
+}

@@ -1,0 +1,44 @@
+package console
+
+import (
+	"context"
+	"os"
+	"strings"
+	"testing"
+)
+
+// testErrors shows the scaffold's hints, two errors with one code, and a dry run that is rolled back.
+func testErrors(t *testing.T, browser context.Context, s *site) {
+	scaffold, err := os.ReadFile("../../project/template/NAME.lua")
+	if err == nil {
+		_, err = s.client.Do("FUNCTION", "LOAD", strings.ReplaceAll(string(scaffold), "NAME", "fresh")+`
+redis.register_function('pay', function(keys, args)
+  if args[1] then error('no ' .. args[1]) end
+  redis.call('SET', 'paid', 1)
+  redis.rollback()
+end)`)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := newTab(t, browser)
+	p.open(s.url + "#/functions/fresh_take")
+	p.sees("Returns left: count")
+	p.awaits(`document.querySelector('textarea').placeholder.startsWith('stock: string')`)
+	p.open(s.url + "#/functions/pay")
+	p.awaits(`document.querySelector('h1').textContent === 'pay'`)
+	p.sees("register_function")
+	p.click("Record failures")
+	p.sees("Stop recording")
+	p.click("Dry run")
+	p.sees("Nothing: the error rolls back all writes.")
+	for _, args := range [][]string{{}, {}, {"<b>card"}} {
+		if _, err := s.client.Do(append([]string{"FCALL", "pay", "0"}, args...)...); err == nil {
+			t.Fatal("pay has succeeded")
+		}
+	}
+	p.click("Functions")
+	p.sees("Error log", "no <b>card", "line 23, version 1, once", "Script rolled back", "line 25, version 1, 2 times")
+	p.awaits(`document.querySelector('.errors details').toggleAttribute('open', true)`)
+	p.sees("default, 127.0.0.1:", "fresh:23", "evald replay 2")
+}
