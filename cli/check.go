@@ -29,6 +29,11 @@ func (a *App) checkCommand() *cli.Command {
 		Flags: []cli.Flag{
 			&cli.BoolFlag{Name: "redis", Usage: "functions: also report features that Redis 7.0 lacks"},
 			&cli.BoolFlag{Name: "json", Usage: "functions: print a JSON object for each problem"},
+			&cli.StringSliceFlag{Name: "severity", Usage: "functions: set `RULE=LEVEL`, where LEVEL is error, warning or off"},
+			&cli.BoolFlag{Name: "strict", Usage: "functions: treat warnings as errors"},
+			&cli.BoolFlag{Name: "rules", Usage: "functions: list the rules and their severities"},
+			&cli.StringFlag{Name: "baseline", Usage: "functions: use `FILE` instead of the nearest " + policyName},
+			&cli.BoolFlag{Name: "write-baseline", Usage: "functions: accept the current findings, so that only new ones are reported"},
 		},
 		Action: func(c *cli.Context) error {
 			paths := c.Args().Slice()
@@ -38,20 +43,46 @@ func (a *App) checkCommand() *cli.Command {
 			if len(paths) == 1 && holdsStore(paths[0]) {
 				return a.checkStore(paths[0])
 			}
-			var all []sourceFile
-			for _, path := range paths {
-				files, err := sourcesIn(path)
-				if err != nil {
-					return err
-				}
-				if len(files) == 0 {
-					return fmt.Errorf("%s has neither functions (*.lua) nor a store", path)
-				}
-				all = append(all, files...)
-			}
-			return a.checkSources(all, c.Bool("redis"), c.Bool("json"))
+			return a.checkPaths(c, paths)
 		},
 	}
+}
+
+func (a *App) checkPaths(c *cli.Context, paths []string) error {
+	o := &lintOptions{redis: c.Bool("redis"), asJSON: c.Bool("json"), accept: c.Bool("write-baseline"), strict: c.Bool("strict"),
+		config: c.String("baseline"), overrides: map[string]string{}}
+	for _, list := range c.StringSlice("severity") {
+		for setting := range strings.SplitSeq(list, ",") {
+			rule, level, _ := strings.Cut(setting, "=")
+			o.overrides[rule] = level
+		}
+	}
+	if err := validSeverities(o.overrides); err != nil {
+		return fmt.Errorf("--severity: %w", err)
+	}
+	var all []sourceFile
+	policies := map[string]*lintPolicy{} // by file
+	for _, path := range paths {
+		policy, err := o.policyOf(path)
+		if err != nil {
+			return err
+		}
+		if c.Bool("rules") {
+			policy.listRules(a.Out)
+			return nil
+		}
+		files, err := sourcesIn(path)
+		if err != nil {
+			return err
+		}
+		if len(files) == 0 {
+			return fmt.Errorf("%s has neither functions (*.lua) nor a store", path)
+		}
+		for _, file := range files {
+			all, policies[file.path] = append(all, file), policy
+		}
+	}
+	return a.checkSources(all, policies, o)
 }
 
 // holdsStore reports whether a folder is a data directory. A folder of functions may have a folder store too, with Lua files.
@@ -90,7 +121,7 @@ func sourcesIn(path string) ([]sourceFile, error) {
 // checker returns a checker for files that may require these libraries.
 func (a *App) checker(libraries []project.File) *check.Checker {
 	c := check.New(a.Commands())
-	c.Exports = types.Exports(required(libraries))
+	c.Exports, c.Unlimited = types.Exports(required(libraries)), true
 	for _, file := range libraries {
 		c.AddLibrary(file.Source)
 	}
@@ -99,9 +130,14 @@ func (a *App) checker(libraries []project.File) *check.Checker {
 
 // mistakes checks files of a project. What Redis 7.0 does not have is left out.
 func (a *App) mistakes(p *project.Project, files []project.File) (list []project.Finding) {
+	policy, err := new(lintOptions).policyOf(p.Dir)
+	if err != nil {
+		return []project.Finding{{File: policyName, Text: err.Error()}}
+	}
 	checker := a.checker(p.Libraries)
 	for _, file := range files {
-		for _, f := range checker.Source(check.KindOf(file.Path, file.Source), file.Source) {
+		found := checker.Source(check.KindOf(file.Path, file.Source), file.Source)
+		for _, f := range policy.apply(sourceFile{filepath.Join(p.Dir, file.Path), file.Source}, found, false, false) {
 			if !f.Extension {
 				list = append(list, shown(file.Path, f))
 			}
@@ -118,8 +154,8 @@ func shown(path string, f check.Finding) project.Finding {
 	return project.Finding{File: path, Line: f.Line, Column: f.Column, Text: f.Text + " [" + f.Rule + "]", Warning: f.Warning}
 }
 
-// checkSources prints the mistakes of all files. With redis set, the same files are to run on Redis 7.0.
-func (a *App) checkSources(files []sourceFile, redis, asJSON bool) error {
+// checkSources prints the mistakes of all files. With o.redis set, the same files are to run on Redis 7.0.
+func (a *App) checkSources(files []sourceFile, policies map[string]*lintPolicy, o *lintOptions) error {
 	var libraries []project.File
 	for _, file := range files {
 		if name := project.LibraryName(file.source); name != "" {
@@ -131,8 +167,10 @@ func (a *App) checkSources(files []sourceFile, redis, asJSON bool) error {
 	wrong, warnings, extensions := 0, 0, 0
 	broken := map[string]bool{}
 	for _, file := range files {
-		for _, f := range checker.Source(check.KindOf(file.path, file.source), file.source) {
-			if f.Extension && !redis {
+		found := checker.Source(check.KindOf(file.path, file.source), file.source)
+		for _, f := range policies[file.path].apply(file, found, o.redis, o.accept) {
+			f.Warning = f.Warning && !o.strict
+			if f.Extension && !o.redis {
 				extensions++
 				continue
 			}
@@ -142,7 +180,7 @@ func (a *App) checkSources(files []sourceFile, redis, asJSON bool) error {
 				wrong++
 				broken[file.path] = true
 			}
-			if !asJSON {
+			if !o.asJSON {
 				shown(file.path, f).Write(a.Out, file.source, colour)
 				continue
 			}
@@ -160,10 +198,20 @@ func (a *App) checkSources(files []sourceFile, redis, asJSON bool) error {
 			fmt.Fprintf(a.Out, "%s\n", line)
 		}
 	}
+	if o.accept && wrong > 0 {
+		return errors.New("the baseline is unchanged: fix the syntax errors first")
+	}
+	notes := a.Out
+	if o.asJSON {
+		notes = a.Err
+	}
+	if err := o.finish(notes); err != nil {
+		return err
+	}
 	if wrong > 0 {
 		return fmt.Errorf("%s in %d of %s", number(wrong, "problem"), len(broken), number(len(files), "file"))
 	}
-	if asJSON {
+	if o.asJSON {
 		return nil
 	}
 	fmt.Fprintf(a.Out, "%s, no problems\n", number(len(files), "file"))

@@ -3,6 +3,8 @@ package scripting
 // The first line of a script or library: "#!lua name=value ...".
 
 import (
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -26,6 +28,9 @@ var flagNames = map[string]scriptFlags{
 	"no-writes": flagNoWrites, "allow-oom": flagAllowOOM, "allow-stale": flagAllowStale, "no-cluster": flagNoCluster,
 	"allow-cross-slot-keys": flagCrossSlot, "rollback": flagRollback,
 }
+
+// FlagNames returns the flags that scripts and functions can declare.
+func FlagNames() []string { return slices.Sorted(maps.Keys(flagNames)) }
 
 // header is a parsed first line "#!lua name=value ...".
 type header struct {

@@ -56,10 +56,21 @@ func Rules() map[string]string {
 		"header-syntax": "headers that the other tools cannot read",
 		"scan":          "scans of the whole keyspace",
 		"compare":       "comparisons that are never true",
+		"condition":     "tests of replies that are always true",
+		"index":         "keys and arguments read at an index below 1",
+		"flag":          "unknown flags and shebang options",
 		"rollback":      "errors that are returned after a write, which the flag rollback does not undo",
 		extension:       "features that Redis 7.0 lacks",
 		"ignore":        "ignore comments that name an unknown rule",
 	}
+}
+
+// Severity returns a rule's default severity: "error" or "warning".
+func Severity(rule string) string {
+	if slices.Contains([]string{"rollback", "header-syntax", "condition", "index"}, rule) {
+		return "warning"
+	}
+	return "error"
 }
 
 // Kind says how a source is run. It decides which names exist.
@@ -91,6 +102,8 @@ type Checker struct {
 	// Exports has what libraries export, by their names. Of a library that is not there nothing is known. Set it before the
 	// first check.
 	Exports map[string][]string
+	// Unlimited lists more than 100 findings for a source. A caller that filters them needs that.
+	Unlimited bool
 
 	commands *command.Table
 	globals  map[string]bool // of Lua itself
@@ -181,7 +194,11 @@ func (c *Checker) Source(kind Kind, source string) []Finding {
 	u.unused()
 	u.flow(u.tree.Main.Body)
 	u.calls()
+	u.findAssigned()
 	u.comparisons()
+	u.indexes()
+	u.conditions()
+	u.flags()
 	u.rollbacks()
 	slices.SortStableFunc(u.findings, func(a, b Finding) int { return cmp.Or(a.Line-b.Line, a.Column-b.Column) })
 	return u.findings
@@ -197,12 +214,12 @@ func (u *unit) report(place int, rule, text string) {
 	}
 	if !u.full() {
 		u.findings = append(u.findings, Finding{Line: line, Column: place - u.lines[line-1] + 1, Rule: rule, Text: text,
-			Extension: rule == extension, Warning: rule == "rollback" || rule == "header-syntax"})
+			Extension: rule == extension, Warning: Severity(rule) == "warning"})
 	}
 }
 
 // full reports whether there is no room for another finding.
-func (u *unit) full() bool { return len(u.findings) == maxFindings }
+func (u *unit) full() bool { return !u.Unlimited && len(u.findings) == maxFindings }
 
 // readIgnores reads the comments that switch off rules. Those for the whole file are at line 0.
 func (u *unit) readIgnores() {
@@ -213,6 +230,7 @@ func (u *unit) readIgnores() {
 			continue
 		}
 		line := sort.SearchInts(u.lines, c.Start+1)
+		text, _, _ = strings.Cut(text, " --") // a reason may follow
 		words := strings.FieldsFunc(text, func(r rune) bool { return r == ' ' || r == ',' })
 		switch {
 		case len(words) > 0 && words[0] == "ignore-file":

@@ -10,10 +10,11 @@ import (
 )
 
 func (u *unit) comparisons() {
-	if u.kind == Test || strings.Contains(u.source, "setresp") { // with RESP3 a missing key is nil
+	if u.kind == Test {
 		return
 	}
-	careful := map[syntax.Node]bool{} // comparisons beside which the same value is compared with false
+	resp3 := strings.Contains(u.source, "setresp") // then a missing key is nil
+	careful := map[syntax.Node]bool{}              // comparisons beside which the same value is compared with false
 	syntax.Walk(u.tree.Main, func(n syntax.Node) bool {
 		b, ok := n.(*syntax.Binary)
 		if !ok || careful[b] {
@@ -23,8 +24,8 @@ func (u *unit) comparisons() {
 		case "and", "or":
 			careful[b.X], careful[b.Y] = comparesFalse(b.Y), comparesFalse(b.X)
 		case "==", "~=", "<", "<=", ">", ">=":
-			u.comparison(b, b.X, b.Y)
-			u.comparison(b, b.Y, b.X)
+			u.comparison(b, b.X, b.Y, resp3)
+			u.comparison(b, b.Y, b.X, resp3)
 		}
 		return true
 	})
@@ -40,22 +41,24 @@ func comparesFalse(e syntax.Expr) bool {
 	return ok && l.Text == "false"
 }
 
-// comparison checks x against the constant y.
-func (u *unit) comparison(b *syntax.Binary, x, y syntax.Expr) {
+// comparison checks x against y, if that is nil or a number.
+func (u *unit) comparison(b *syntax.Binary, x, y syntax.Expr, resp3 bool) {
 	equality := b.Op == "==" || b.Op == "~="
 	switch y := y.(type) {
 	case *syntax.Literal:
-		if call, ok := syntax.Follow(x).(*syntax.Call); ok && y.Text == "nil" && equality && path(call.Func) == "redis.call" {
+		if call, ok := syntax.Follow(x).(*syntax.Call); ok && !resp3 && y.Text == "nil" && equality && path(call.Func) == "redis.call" {
 			u.report(b.Pos(), "compare", "a reply is never nil: a missing value is false or an empty table")
 		}
-	case *syntax.Number:
+	default:
 		index, ok := syntax.Follow(x).(*syntax.Index)
-		if !ok || u.element(index.X) == unknown {
+		if !ok || !u.fromCaller(index) || !isNumber(y) {
 			return
 		}
 		what := "is never true"
 		if !equality {
 			what = "fails"
+		} else if b.Op == "~=" {
+			what = "is always true"
 		}
 		u.report(b.Pos(), "compare", fmt.Sprintf("arguments are strings, and this comparison with a number %s: write tonumber(...)", what))
 	}

@@ -46,7 +46,7 @@ func (u *unit) modules() {
 			}
 		}
 		if declared := commandSyntax(n); declared != nil {
-			var f registered
+			f := registered{moreFlags: []string{"fast", "blocking"}}
 			u.readDescription(&f, n.(*syntax.Call).Args[0])
 			u.functions = append(u.functions, f)
 			u.moduleCommand(declared, f.callback)

@@ -98,6 +98,9 @@ type registered struct {
 	name     string          // "" if it is computed
 	place    int             // of the registration
 	header   *scripts.Header // nil: none
+
+	flagValues []syntax.Expr // where flags come from
+	moreFlags  []string      // that only this kind of callback can have
 }
 
 // findFunctions finds what the source registers. A script is one such function, without a name.
@@ -153,6 +156,7 @@ func (u *unit) readDescription(f *registered, e syntax.Expr) {
 		case "flags":
 			if list, ok := syntax.Follow(field.Value).(*syntax.Table); ok {
 				for _, flag := range list.Fields {
+					f.flagValues = append(f.flagValues, flag.Value)
 					f.flags = append(f.flags, strings.ToLower(text(flag.Value)))
 				}
 			}

@@ -10,7 +10,7 @@ redis.register_function{function_name = 'read', flags = {'no-writes'}, callback 
   json.set(keys[1], '$', 'not JSON') --> command: no-writes
   return json.null
 end}
-redis.register_function{function_name = 'write', flags = {'rollback'}, callback = function(keys)
+redis.register_function{function_name = 'write', flags = {'rollback'}, callback = function(keys) --> redis: flag rollback
   redis.json.merge(keys[1], '$', {a = 1})
   return redis.error_reply('ERR no') --> rollback: line 14
 end}

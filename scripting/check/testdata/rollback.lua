@@ -2,7 +2,7 @@
 local function fail(text) return redis.error_reply(text) end
 local function note(key) redis.call('SET', key, 1) end
 
-redis.register_function{function_name = 'pay', flags = {'rollback'}, callback = function(keys, args)
+redis.register_function{function_name = 'pay', flags = {'rollback'}, callback = function(keys, args) --> redis: flag rollback
   if not args[1] then return fail('BADARG amount') end
   if not redis.call('SET', keys[2], 1, 'NX') then return fail('BUSY nothing is written') end
   if args[2] then
