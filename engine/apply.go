@@ -165,7 +165,7 @@ func (a *Applier) Delete(key []byte) {
 func (a *Applier) DeleteRange(from, to []byte) {
 	maps.DeleteFunc(a.waiting, func(row string, _ []byte) bool { return row >= string(from) && row < string(to) })
 	switch {
-	case len(from) == 2 && from[0] == rowHeader && int(from[1]) < len(a.ks.byID):
+	case len(from) == 2 && from[0] == rowHeader && int(from[1]) < len(a.ks.dbs):
 		a.flush(a.ks.byID[from[1]])
 	case len(from) < 2 || from[0] != rowElement:
 		a.fail(from, errors.New("unknown range of rows"))
@@ -251,7 +251,7 @@ func (a *Applier) setHeader(key, value []byte) error {
 
 // dropHeader removes a key if it is there.
 func (a *Applier) dropHeader(key []byte) error {
-	if len(key) < 4 || int(key[1]) >= len(a.ks.byID) {
+	if len(key) < 4 || a.ks.byID[key[1]] == nil {
 		return errShortRow
 	}
 	db, name := a.ks.byID[key[1]], key[4:]

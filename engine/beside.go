@@ -234,7 +234,7 @@ func (ks *Keyspace) SetAside(inside bool) (a *Aside, early bool) {
 		return nil, false
 	}
 	if inside {
-		for _, db := range ks.dbs {
+		for _, db := range ks.stored {
 			db.blocks.keepRetired()
 		}
 	}

@@ -32,6 +32,7 @@ func (ks *Keyspace) CheckData() []error {
 		}
 		c.database(db)
 	}
+	c.database(ks.byID[hiddenID])
 	c.objects()
 	if c.timed != len(ks.hashes.items) {
 		c.fault("%d hashes with fields that expire, %d in the heap", c.timed, len(ks.hashes.items))
@@ -74,8 +75,8 @@ func (c *checker) database(db *DB) {
 	if n != db.dict.Len() {
 		c.fault("db %d: %d keys, counted as %d", db.index, n, db.dict.Len())
 	}
-	if timed != len(db.ttl.items) {
-		c.fault("db %d: %d keys with an expiry, %d in the heap", db.index, timed, len(db.ttl.items))
+	if timed != db.timed() {
+		c.fault("db %d: %d keys with an expiry, %d in the heap", db.index, timed, db.timed())
 	}
 	if in := db.blocks.entries(); in != n {
 		c.fault("db %d: %d keys, and memory for %d", db.index, n, in)
@@ -113,8 +114,8 @@ func (c *checker) entry(db *DB, e entry) {
 		c.fault("%s: not found under its key", name)
 	}
 	if entryHas(e, flagTTL) {
-		if i := entryHeapIndex(e); i >= len(db.ttl.items) || db.ttl.items[i].t.entry() != e ||
-			db.ttl.items[i].when != entryExpire(e) {
+		if i, items := entryHeapIndex(e), db.heap(e).items; i >= len(items) || items[i].t.entry() != e ||
+			items[i].when != entryExpire(e) {
 			c.fault("%s: its place %d in the expiry heap is another's", name, i)
 		}
 	}

@@ -24,7 +24,7 @@ func (ks *Keyspace) Compact() {
 		return
 	}
 	ks.loose = false
-	for _, db := range ks.dbs {
+	for _, db := range ks.stored {
 		if b := db.blocks; b.loose != 0 && len(b.retired) == 0 {
 			db.compact(uint16(b.loose - 1))
 		}
@@ -71,7 +71,7 @@ func (db *DB) relocate(e entry) {
 	*db.dict.FindSlot(entryKey(e)) = c
 	revive(c)
 	if entryHas(c, flagTTL) {
-		db.ttl.items[entryHeapIndex(c)].t = timerOf(c)
+		db.heap(c).items[entryHeapIndex(c)].t = timerOf(c)
 	}
 }
 

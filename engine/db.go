@@ -42,7 +42,9 @@ func (db *DB) expired(e entry) bool {
 // dropExpired removes an entry whose time is over.
 func (db *DB) dropExpired(e entry) {
 	key := db.ks.span(db.ks.save(entryKey(e)))
+	first := db.ks.turn.touches.Len()
 	db.remove(key, e)
+	db.ks.blame(first, ByExpiry)
 	db.ks.stats.Expired++
 	db.Notify(EventExpired, "expired", key)
 }
@@ -107,7 +109,7 @@ func (db *DB) attach(e entry) {
 	revive(e)
 	db.account(e, 1)
 	if entryHas(e, flagTTL) {
-		db.ttl.add(e)
+		db.heap(e).add(e)
 	}
 	db.named(e)
 }
@@ -130,7 +132,7 @@ func (db *DB) detach(e entry) {
 	db.blocks.retire(e)
 	db.account(e, -1)
 	if entryHas(e, flagTTL) {
-		db.ttl.remove(e)
+		db.heap(e).remove(e)
 	}
 }
 
@@ -230,11 +232,11 @@ func (db *DB) swapBlock(e, c entry) {
 	switch had, has := entryHas(e, flagTTL), entryHas(c, flagTTL); {
 	case had && has:
 		setEntryHeapIndex(c, entryHeapIndex(e))
-		db.ttl.moved(c)
+		db.heap(c).moved(c)
 	case had:
-		db.ttl.remove(e)
+		db.heap(e).remove(e)
 	case has:
-		db.ttl.add(c)
+		db.heap(c).add(c)
 	}
 }
 
@@ -260,7 +262,7 @@ func (db *DB) resize(e entry, kind Kind, vlen, keep int) entry {
 func (db *DB) setExpire(e entry, at int64) entry {
 	if entryHas(e, flagTTL) && at != 0 {
 		setEntryExpire(e, at)
-		db.ttl.moved(e)
+		db.heap(e).moved(e)
 		return e
 	}
 	if at == 0 && !entryHas(e, flagTTL) {

@@ -67,7 +67,9 @@ type bulkObject interface {
 }
 
 // NewDecoder returns a decoder for ranges of rows.
-func (l *Loader) NewDecoder() *Decoder { return &Decoder{l: l, memory: make([]blocks, len(l.ks.dbs))} }
+func (l *Loader) NewDecoder() *Decoder {
+	return &Decoder{l: l, memory: make([]blocks, len(l.ks.stored))}
+}
 
 // Decode takes the next row of the range. An error names the row.
 func (d *Decoder) Decode(key, value []byte) error {
@@ -93,7 +95,7 @@ func (d *Decoder) header(key, value []byte) error {
 	if err != nil {
 		return err
 	}
-	b := &d.memory[r.db.index]
+	b := &d.memory[min(r.db.index, len(d.memory)-1)] // the last is for the hidden database
 	b.lent = true
 	d.headers = append(d.headers, header{e: r.entry(b, d.l.access), db: r.db, home: r.home, id: r.id})
 	return nil
@@ -118,7 +120,7 @@ func (ks *Keyspace) parseHeader(key, value []byte) (r headerRow, err error) {
 	if len(key) < 4 || len(value) < 2 {
 		return r, errShortRow
 	}
-	if int(key[1]) >= len(ks.byID) {
+	if ks.byID[key[1]] == nil {
 		return r, errors.New("the store was made with more databases")
 	}
 	r.db, r.key, r.kind = ks.byID[key[1]], key[4:], Kind(value[0])
@@ -135,6 +137,9 @@ func (ks *Keyspace) parseHeader(key, value []byte) (r headerRow, err error) {
 	}
 	if flags&rowGrown != 0 {
 		r.flags |= flagGrown
+	}
+	if r.db.id == hiddenID && !validRecord(&r) {
+		return r, errors.New("bad hidden record")
 	}
 	if !r.kind.big() {
 		r.value = value

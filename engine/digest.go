@@ -17,7 +17,7 @@ func (ks *Keyspace) Digest() (sum [32]byte) {
 		}
 	}
 	field := func(b []byte) { buf = append(binary.AppendUvarint(buf, uint64(len(b))), b...) }
-	for _, db := range ks.dbs {
+	for _, db := range ks.stored {
 		db.dict.All(func(e entry) bool {
 			buf = append(buf[:0], byte(db.index))
 			field(entryKey(e))

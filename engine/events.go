@@ -42,7 +42,7 @@ func (ks *Keyspace) Events() *Events { return &ks.events }
 // Notify adds an event to the running unit if its class is selected. A rollback drops it.
 func (db *DB) Notify(class EventClass, name string, key []byte) {
 	ev := &db.ks.events
-	if ev.Selected&class == 0 {
+	if ev.Selected&class == 0 || db.id == hiddenID {
 		return
 	}
 	ev.list = append(ev.list, Event{class, db.index, name, db.ks.save(key)})

@@ -89,7 +89,9 @@ func (ks *Keyspace) Evict(policy EvictPolicy, samples int, limit int64, max int)
 			gone += ks.objects.at(entryObject(e)).v.memory()
 		}
 		key := ks.span(ks.save(entryKey(e)))
+		first := ks.turn.touches.Len()
 		db.remove(key, e)
+		ks.blame(first, ByEviction)
 		ks.stats.Evicted++
 		db.Notify(EventEvicted, "evicted", key)
 		n++

@@ -126,6 +126,9 @@ func (f *Feed) readKey(t *touch) {
 	ks := f.ks
 	switch t.kind {
 	case touchEntry, touchModified, touchAside:
+		if t.db == hiddenID {
+			return
+		}
 		c := f.change(ks.byID[t.db], ks.span(t.name), !t.made)
 		c.unexplained++
 		c.Whole = c.Whole || t.made || t.had
@@ -220,8 +223,8 @@ func (f *Feed) numberSwaps() {
 	if len(f.Swaps) == 0 {
 		return
 	}
-	numbers := make([]int, len(f.ks.byID))
-	for id, db := range f.ks.byID {
+	numbers := make([]int, len(f.ks.dbs))
+	for id, db := range f.ks.byID[:len(numbers)] {
 		numbers[id] = db.index
 	}
 	for i, ids := range slices.Backward(f.Swaps) {

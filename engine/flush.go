@@ -50,6 +50,7 @@ func (db *DB) Flush() int {
 	n := db.dict.Len()
 	db.empty()
 	db.unpinAll()
+	db.flushQueues()
 	ks.stats.Dirty += uint64(n)
 	return n
 }
@@ -75,6 +76,8 @@ func (ks *Keyspace) FlushAll() int {
 	for _, db := range ks.dbs {
 		if db.dict.Len() > 0 || db.observed() {
 			n += db.Flush()
+		} else {
+			db.flushQueues()
 		}
 	}
 	return n

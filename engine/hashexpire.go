@@ -28,6 +28,16 @@ func (ks *Keyspace) hides(field dict.Entry) bool {
 	return ks.passive() && !ks.Replaying && fieldExpires(field) && fieldExpire(field) < ks.now
 }
 
+// Len is the number of fields that Each visits: hidden ones do not count.
+func (h *Hash) Len() int {
+	n := h.value.Len()
+	if h.Expiring() && h.db.ks.passive() && !h.db.ks.Replaying {
+		_, o := h.object()
+		n -= o.(*bigHash).times.countBefore(h.db.ks.now, 0)
+	}
+	return n
+}
+
 // SetExpire sets the expiry of a field, which must exist, in unix ms. 0 removes it.
 func (h *Hash) SetExpire(field []byte, at int64) {
 	if entryKind(h.e) == KindHashCompact {
@@ -87,8 +97,8 @@ func (db *DB) expireFields(key []byte, e entry, max int) (int, entry) {
 	_, o := h.object()
 	big := o.(*bigHash)
 	var field []byte
-	n := 0
-	for next := big.times.next(); n < max && next != 0 && next < ks.now; next = big.times.next() {
+	n, first := 0, ks.turn.touches.Len()
+	for next := big.times.next(); (n < max || ks.Watched) && next != 0 && next < ks.now; next = big.times.next() {
 		field = append(field[:0], hashField(big.times.items[0].t.e)...)
 		h.Delete(field)
 		n++
@@ -97,6 +107,7 @@ func (db *DB) expireFields(key []byte, e entry, max int) (int, entry) {
 		ks.stats.ExpiredFields += uint64(n)
 		db.Notify(EventHash, "hexpired", key)
 		h.RemoveIfEmpty()
+		ks.blame(first, ByExpiry)
 	}
 	return n, h.e
 }

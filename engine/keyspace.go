@@ -24,7 +24,7 @@ import (
 
 // Options are fixed for a keyspace's life.
 type Options struct {
-	Databases int           // number of databases, default 16
+	Databases int           // number of databases, default 16, at most 255
 	Random    func() uint64 // random source for RANDOMKEY, SPOP, eviction sampling ...
 }
 
@@ -59,8 +59,10 @@ type Keyspace struct {
 	Limits Limits
 	Codecs ModuleCodecs
 
-	dbs     []*DB // by number
-	byID    []*DB // by id
+	dbs     []*DB    // by number
+	stored  []*DB    // dbs and the hidden database
+	byID    [256]*DB // by id
+	queues  queueTable
 	random  func() uint64
 	objects objectTable
 	hashes  timeHeap[hashTimer] // hashes with expiring fields
@@ -117,6 +119,9 @@ type Keyspace struct {
 	KeepFormat bool
 	// Replaying is set while the commands of a Redis primary run. They may arrive late, so nothing has expired for them.
 	Replaying bool
+	// Watched is set while a History reads every unit. The due fields of a hash then expire together, and not while
+	// expiry is paused.
+	Watched bool
 
 	link, storedLink Link
 }
@@ -143,17 +148,14 @@ func New(o Options) *Keyspace {
 	ks := &Keyspace{Limits: DefaultLimits(), random: o.Random, ActiveExpire: true, named: map[byte]RowSource{}}
 	ks.objects.next = 1
 	ks.objects.protected = map[uint32]struct{}{}
-	for i := range o.Databases {
-		ks.dbs = append(ks.dbs, newDB(ks, i))
-		ks.byID = append(ks.byID, ks.dbs[i])
-	}
+	ks.makeDatabases(min(o.Databases, hiddenID))
 	return ks
 }
 
 // Discard drops all data, so that a remaining reference to the keyspace or a database keeps little memory. Neither may be
 // used afterwards.
 func (ks *Keyspace) Discard() {
-	for _, db := range ks.dbs {
+	for _, db := range ks.stored {
 		*db = DB{}
 	}
 	*ks = Keyspace{}
@@ -183,8 +185,12 @@ func (ks *Keyspace) UsedMemory() int64 {
 	if ks.observer != nil {
 		n += ks.observer.Memory()
 	}
-	for _, db := range ks.dbs {
-		n += db.used + db.pins.bytes + int64(db.dict.MemUsage()) + int64(len(db.ttl.items))*16
+	counted := ks.dbs
+	if len(ks.queues.all) > 0 {
+		counted = ks.stored
+	}
+	for _, db := range counted {
+		n += db.used + db.pins.bytes + int64(db.dict.MemUsage()) + int64(db.timed())*16
 	}
 	return n
 }

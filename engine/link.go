@@ -48,8 +48,10 @@ func (ks *Keyspace) SetLink(l Link) {
 // Passed reports whether a command that sets the expiry at, in unix ms, must delete the key or field instead.
 func (ks *Keyspace) Passed(at int64) bool { return at <= ks.now && !(ks.Replaying && at > 0) }
 
-// passive reports whether another server deletes what has expired.
-func (ks *Keyspace) passive() bool { return ks.Following || ks.Linked() || ks.Replaying }
+// passive reports whether another server deletes what has expired, or this one does so later.
+func (ks *Keyspace) passive() bool {
+	return ks.Following || ks.Linked() || ks.Replaying || ks.ExpirePaused && ks.Watched
+}
 
 func (ks *Keyspace) encodeLink(w RowWriter) {
 	l := &ks.link

@@ -91,7 +91,7 @@ func (l *Loader) state(key, value []byte) error {
 		reserve := uint64(maxReserve)
 		for rest, i := value[16:], 0; len(rest) > 0; i++ {
 			n, w := binary.Uvarint(rest)
-			if w <= 0 || i >= len(ks.byID) {
+			if w <= 0 || i >= len(ks.dbs) {
 				return errors.New("bad key counts: was the store made with more databases?")
 			}
 			n = min(n, reserve)
@@ -111,14 +111,13 @@ func (l *Loader) state(key, value []byte) error {
 
 // fitDatabases makes one database for each varint in counts. No key has been loaded yet.
 func (l *Loader) fitDatabases(counts []byte) {
-	ks := l.ks
-	ks.dbs, ks.byID = nil, nil
+	n := 0
 	for _, b := range counts {
-		if b < 0x80 && len(ks.dbs) < 256 { // the last byte of a varint
-			db := newDB(ks, len(ks.dbs))
-			ks.dbs, ks.byID = append(ks.dbs, db), append(ks.byID, db)
+		if b < 0x80 { // the last byte of a varint
+			n++
 		}
 	}
+	l.ks.makeDatabases(min(n, hiddenID))
 	l.decoder = l.NewDecoder()
 }
 
@@ -221,7 +220,7 @@ func (db *DB) attachAll(list []header) {
 			db.blocks.load(e)
 			db.account(e, 1)
 			if entryHas(e, flagTTL) {
-				db.ttl.add(e)
+				db.heap(e).add(e)
 			}
 			db.named(e)
 		}
@@ -232,7 +231,7 @@ func (db *DB) attachAll(list []header) {
 // Finish completes the load and sums up the sizes. Expired keys stay hidden until the first turn removes them.
 func (l *Loader) Finish() error {
 	l.decoder.Close()
-	for _, db := range l.ks.dbs {
+	for _, db := range l.ks.stored {
 		db.blocks.loaded()
 	}
 	l.ks.objects.used = 0

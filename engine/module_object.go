@@ -235,12 +235,17 @@ func (ks *Keyspace) touchedBuffer(t *touch) uint32 {
 }
 
 func (ks *Keyspace) undoBuffer(t *touch) {
-	o, r := ks.objects.at(t.obj).v.(*moduleObject), ks.patchRange(t)
+	o := ks.objects.at(t.obj).v.(*moduleObject)
 	before := o.memory()
+	ks.revertBuffer(o, t)
+	ks.objects.used += o.memory() - before
+}
+
+func (ks *Keyspace) revertBuffer(o *moduleObject, t *touch) {
+	r := ks.patchRange(t)
 	b := o.resize(ks.touchedBuffer(t), r.length)
 	copy(b[r.from:], ks.undo[t.prev.from:t.prev.to])
 	ks.touchedBits(t, func(at int, mask byte) { b[at] &^= mask })
-	ks.objects.used += o.memory() - before
 }
 
 // encodeBuffer writes the rows of a touchBuffer, unless an earlier touch has written them.

@@ -64,7 +64,9 @@ func (t *tally) add(e entry, sign int) {
 	}
 }
 
-func (db *DB) protects(key []byte) bool { return db.ks.prefixes.matches(key) || db.pins.has(key) }
+func (db *DB) protects(key []byte) bool {
+	return db.ks.prefixes.matches(key) && db.id != hiddenID || db.pins.has(key)
+}
 
 // account adds e to the database's memory counts (sign 1) or takes it out of them (sign -1).
 func (db *DB) account(e entry, sign int) {
@@ -200,7 +202,7 @@ func (ks *Keyspace) applyPin(row []byte, pinned bool) error {
 	if !ok {
 		return nil
 	}
-	if len(name) == 0 || int(name[0]) >= len(ks.byID) {
+	if len(name) == 0 || int(name[0]) >= len(ks.dbs) {
 		return errors.New("bad database id: was the store made with more databases?")
 	}
 	ks.byID[name[0]].setPin(name[1:], pinned)

@@ -16,7 +16,7 @@ func (ks *Keyspace) Reload() error {
 		panic(Conflict{}) // the unit that is set aside knows the collections by their places
 	}
 	var rows rowList
-	for _, db := range ks.dbs {
+	for _, db := range ks.stored {
 		db.dict.All(func(e entry) bool {
 			ks.appendRows(&rows, db, e)
 			return true

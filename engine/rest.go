@@ -19,7 +19,7 @@ func (ks *Keyspace) Rest(n int) {
 
 func (ks *Keyspace) rest() {
 	ks.effort = 0
-	if ks.OnRest != nil && ks.unit.active {
+	if ks.OnRest != nil && ks.unit.active && !ks.unit.opened {
 		ks.OnRest()
 	}
 }

@@ -13,6 +13,7 @@ import (
 //	"!pin" db u8, key                      the key is never evicted, see protect.go
 //	"!link"                                the position in the stream of a Redis primary, see link.go
 //	'k' db u8, slot u16, key               header: kind u8, flags u8, [expiry u64 ms], inline value or home db u8, slot u16, object id u64
+//	'k' 255, slot u16, queue, key          a record of the hidden database, see hidden.go
 //	'o' db u8, slot u16, object id u64, sub  element: what object.element gives; for strings see longstring.go
 //	'A'..'Z' name                          rows of other rooms (functions, scripts, users ...), see RowSource
 //
@@ -72,7 +73,11 @@ func (h home) rowPrefix(dst []byte, id uint64) []byte {
 
 func headerKey(dst []byte, db int, key []byte) []byte {
 	dst = append(dst, rowHeader, byte(db))
-	dst = binary.BigEndian.AppendUint16(dst, Slot(key))
+	hashed := key
+	if db == hiddenID {
+		hashed = key[queuePrefixLen(key):]
+	}
+	dst = binary.BigEndian.AppendUint16(dst, Slot(hashed))
 	return append(dst, key...)
 }
 
@@ -164,7 +169,7 @@ func (db *DB) Reclaim() {
 
 // sweep frees the memory of the entries that the turn has removed.
 func (ks *Keyspace) sweep() {
-	for _, db := range ks.dbs {
+	for _, db := range ks.stored {
 		switch {
 		case len(db.blocks.retired) == 0:
 		case len(ks.asides) > 0:
@@ -179,7 +184,7 @@ func (ks *Keyspace) sweep() {
 func (ks *Keyspace) stateValue() []byte {
 	v := binary.BigEndian.AppendUint64(ks.rowBuf.val[:0], uint64(ks.nowUs))
 	v = binary.BigEndian.AppendUint64(v, ks.objects.next)
-	for _, db := range ks.byID {
+	for _, db := range ks.byID[:len(ks.dbs)] {
 		v = binary.AppendUvarint(v, uint64(db.dict.Len()))
 	}
 	ks.rowBuf.val = v

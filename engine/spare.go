@@ -69,7 +69,7 @@ func (s *spare) rest() {
 // DropSpare gives back memory that was kept for writes, unless some of it has been used since the last call.
 func (ks *Keyspace) DropSpare() {
 	ks.objects.strings.rest()
-	for _, db := range ks.dbs {
+	for _, db := range ks.stored {
 		db.blocks.spare.rest()
 	}
 }

@@ -39,6 +39,7 @@ type touch struct {
 	mute   bool   // entry: its value stays, so WATCH, blocked clients and tracking do not see it
 	part   bool   // entry: prev holds the part of a large string that changes, see changePart
 	single bool   // removed object: its only row is the prefix itself, so it needs no range delete
+	cause  Cause  // see blame
 	obj    uint32 // object index
 	id     uint64 // object id; swap: id of the other database
 	name   span   // key, element or row name
@@ -61,6 +62,7 @@ type turn struct {
 type unit struct {
 	active  bool
 	undo    bool
+	opened  bool   // see History.Open
 	undone  bool   // undo was on at some time: blocks carry flagOwned
 	applied bool   // its changes have no rows to store: an Applier makes them, or another node leads
 	first   int    // index of its first touch
@@ -358,7 +360,7 @@ func (ks *Keyspace) Touched(first int, f func(db int, key []byte)) int {
 	for i := ks.unit.first + first; i < ks.turn.touches.Len(); i++ {
 		switch t := ks.turn.touches.At(i); t.kind {
 		case touchEntry, touchModified:
-			if t.mute {
+			if t.mute || t.db == hiddenID {
 				continue
 			}
 			f(ks.byID[t.db].index, ks.span(t.name))

@@ -1,0 +1,175 @@
+package engine
+
+// The hidden database holds records that no command can name, such as timers. They are entries like keys, so undo,
+// conflicts, rows, followers and backups serve them too. They count as used memory, but never expire, are never evicted,
+// and are left out of events, the change feed and RDB files.
+//
+// Every record belongs to a queue, which orders its records by a time. An entry's key is the queue's prefix (class,
+// database, length of the name, name) and then the record's key. Its expiry field holds the time.
+
+const (
+	hiddenID    = 255
+	queueHeader = 3
+
+	// NoDatabase is the DB of a queue that survives FLUSHDB and FLUSHALL.
+	NoDatabase = 255
+)
+
+// A Queue is a set of hidden records. Slices that its methods return are valid until the next change of any queue.
+type Queue struct {
+	Class byte   // chosen by the subsystem that owns the queue
+	DB    int    // flushing this database empties the queue
+	Name  string // at most 255 bytes
+
+	db     *DB
+	prefix string
+	heap   expiryHeap
+}
+
+// A Record is an item of a Queue.
+type Record struct {
+	Key, Value []byte
+	Time       int64 // positive
+}
+
+type queueTable struct {
+	byPrefix map[string]*Queue
+	all      []*Queue
+	last     *Queue
+	key      []byte // scratch
+}
+
+// makeDatabases gives an empty keyspace n databases and the hidden one.
+func (ks *Keyspace) makeDatabases(n int) {
+	hidden := ks.byID[hiddenID]
+	if hidden == nil {
+		hidden = newDB(ks, hiddenID)
+		ks.queues.byPrefix = map[string]*Queue{}
+	}
+	ks.stored, ks.byID = nil, [256]*DB{hiddenID: hidden}
+	for i := range n {
+		ks.byID[i] = newDB(ks, i)
+		ks.stored = append(ks.stored, ks.byID[i])
+	}
+	ks.stored = append(ks.stored, hidden)
+	ks.dbs = ks.stored[:n:n]
+}
+
+// Queue returns a queue, which is empty at first. The pointer stays valid.
+func (ks *Keyspace) Queue(class byte, db int, name string) *Queue {
+	t := &ks.queues
+	t.key = append(append(t.key[:0], class, byte(db), byte(len(name))), name...)
+	return ks.queueOf(t.key)
+}
+
+// Queues returns every queue that was loaded or asked for. The list only grows.
+func (ks *Keyspace) Queues() []*Queue { return ks.queues.all }
+
+func queuePrefixLen(key []byte) int { return queueHeader + int(key[2]) }
+
+func validRecord(r *headerRow) bool {
+	return r.kind == KindRaw && r.expire > 0 && len(r.key) >= queueHeader && len(r.key) >= queuePrefixLen(r.key)
+}
+
+func (ks *Keyspace) queueOf(key []byte) *Queue {
+	t, prefix := &ks.queues, key[:queuePrefixLen(key)]
+	if t.last != nil && t.last.prefix == string(prefix) {
+		return t.last
+	}
+	q := t.byPrefix[string(prefix)]
+	if q == nil {
+		q = &Queue{Class: key[0], DB: int(key[1]), db: ks.byID[hiddenID], prefix: string(prefix)}
+		q.Name = q.prefix[queueHeader:]
+		t.byPrefix[q.prefix], t.all = q, append(t.all, q)
+	}
+	t.last = q
+	return q
+}
+
+// heap returns the heap that orders e by its expiry field.
+func (db *DB) heap(e entry) *expiryHeap {
+	if db.id == hiddenID {
+		return &db.ks.queueOf(entryKey(e)).heap
+	}
+	return &db.ttl
+}
+
+// timed returns the number of entries in the database's heaps.
+func (db *DB) timed() int {
+	if db.id == hiddenID {
+		return db.dict.Len()
+	}
+	return len(db.ttl.items)
+}
+
+func (q *Queue) find(key []byte) (name []byte, e entry) {
+	t := &q.db.ks.queues
+	t.key = append(append(t.key[:0], q.prefix...), key...)
+	q.db.ks.read(q.db, t.key)
+	return t.key, q.db.dict.Find(t.key)
+}
+
+func (q *Queue) record(e entry) Record {
+	return Record{entryKey(e)[len(q.prefix):], entryValue(e), entryExpire(e)}
+}
+
+// Get looks a record up. Like Put and Delete, it can raise Conflict.
+func (q *Queue) Get(key []byte) (Record, bool) {
+	if _, e := q.find(key); e != nil {
+		return q.record(e), true
+	}
+	return Record{}, false
+}
+
+// Put adds or replaces a record, whose value must not lie in a queue. RequireNewestFormat must have succeeded.
+func (q *Queue) Put(r Record) {
+	db := q.db
+	name, e := q.find(r.Key)
+	if e == nil {
+		e = db.create(name, KindRaw, len(r.Value), r.Time)
+	} else {
+		e = db.resize(db.setExpire(db.change(e), r.Time), KindRaw, len(r.Value), 0)
+	}
+	copy(entryValue(e), r.Value)
+	db.Reclaim()
+}
+
+// Delete removes a record and reports whether it was there.
+func (q *Queue) Delete(key []byte) bool {
+	name, e := q.find(key)
+	if e != nil {
+		q.db.remove(name, e)
+	}
+	return e != nil
+}
+
+// Len returns the number of records. Like Next and At, it sees the changes of preempted units.
+func (q *Queue) Len() int { return len(q.heap.items) }
+
+// Next returns the earliest time, 0 if the queue is empty.
+func (q *Queue) Next() int64 { return q.heap.next() }
+
+// At returns record i < Len. The first is the earliest, and the others have no order.
+func (q *Queue) At(i int) Record { return q.record(q.heap.items[i].t.entry()) }
+
+// ScanQueues is DB.Scan for the records of all queues. f must change nothing.
+func (ks *Keyspace) ScanQueues(cursor uint64, f func(*Queue, Record)) uint64 {
+	ks.ReadAll()
+	return ks.byID[hiddenID].dict.Scan(cursor, func(e entry) {
+		q := ks.queueOf(entryKey(e))
+		f(q, q.record(e))
+	})
+}
+
+// flushQueues empties the queues that belong to db.
+func (db *DB) flushQueues() {
+	for _, q := range db.ks.queues.all {
+		if q.DB != db.index {
+			continue
+		}
+		db.ks.ReadAll() // a preempted unit may put back a record that it has removed
+		for q.Len() > 0 {
+			q.Delete(q.At(q.Len() - 1).Key)
+		}
+	}
+}
