@@ -154,3 +154,8 @@ compat-record: ## record what a release promises: make compat-record RELEASE=com
 	$(GO) test -count=1 -run TestRecordRelease ./tests/compat -args -record $(or $(RELEASE),$(error set RELEASE))
 compat-fixture: ## record the data directory of a new format: make compat-fixture NAME=store-5 (or raft-2) COMMIT=HEAD
 	$(GO) test -count=1 -run TestRecordFixture ./tests/compat -args -record $(or $(COMMIT),HEAD) -fixture $(or $(NAME),$(error set NAME))
+.PHONY: triggers bench-triggers
+triggers: ## random writes against the old values of triggers, and an audit that jobs commit exactly once: 500 seeds
+	$(GO) test -count=1 -timeout 60m -run 'OldValues|ExactlyOnce' ./tests/triggers -args -seeds 500
+bench-triggers: build ## speed of triggers and timers against FCALL, and memory of timers; BASELINE=an evald without them
+	$(GO) test -count=1 -v -run Measure ./tests/triggers -args -binary $(CURDIR)/evald -baseline '$(BASELINE)'

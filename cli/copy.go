@@ -167,6 +167,9 @@ func (a *App) connectBoth(c *cli.Context, from endpoint, o importOptions, resume
 		return nil, nil, fmt.Errorf("%s holds %d keys in database %d already (--replace overwrites those of the same name)",
 			o.to.addr, held[0].keys, held[0].number)
 	}
+	if err := muteTriggers(out); err != nil {
+		return nil, nil, fmt.Errorf("%s: %w", o.to.addr, err)
+	}
 	return src, &target{c: out, addr: o.to.addr, replace: o.replace || resumed, evald: info["evald_version"] != ""}, nil
 }
 

@@ -123,6 +123,7 @@ func (a *App) changes(c *cli.Context, p *project.Project, primaries []*deployTar
 	for _, lib := range changed {
 		showChange(a.Out, lib, primaries[0].libraries[lib.Name], c.Bool("diff"))
 	}
+	warnOfOrphans(a.Out, primaries[0].conn, changed)
 	if !c.Bool("back") && !c.Bool("unchecked") {
 		err = a.refuseMistakes(p, changed)
 	}

@@ -75,6 +75,7 @@ func (a *App) export(c *cli.Context, path string) error {
 		return err
 	}
 	a.warnOfIndexes(src)
+	warnOfUnexportedJobs(a.Err, src.shards[0].c)
 	if x.moduleKey != nil && loader != "" {
 		fmt.Fprintf(a.Err, "warning: the file has values of modules, such as %s; only a server with these modules loads it\n", x.moduleKey)
 	}

@@ -224,6 +224,9 @@ func (a *App) sendFile(c *cli.Context, f *rdbFile, k *keyCheck) error {
 		return nothingWritten(c, err)
 	}
 	defer conn.Close()
+	if err := muteTriggers(conn); err != nil {
+		return nothingWritten(c, err)
+	}
 	t := &target{c: conn, addr: k.to.addr, replace: k.replace, stringOf: f.format.String}
 	libraries, expired := 0, 0
 	err = f.each(c.Context, "import, MB", func(e RDBEntry) error {

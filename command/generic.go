@@ -227,6 +227,9 @@ func swapdb(c *Ctx) error {
 	if a < 0 || b < 0 || a >= n || b >= n {
 		return ErrDBIndex
 	}
+	if has := c.Env.HasCallbacks; has != nil && a != b && !c.KS.Replaying && (has(int(a)) || has(int(b))) {
+		return Error("ERR SWAPDB is not allowed for a database with triggers or jobs")
+	}
 	c.KS.Swap(int(a), int(b))
 	c.Reply.Status("OK")
 	return nil

@@ -13,13 +13,13 @@ type allowlist struct{ table *command.Table }
 // stateful commands change the connection, which other requests of the session use too, or its replies are no answers.
 const stateful = " auth hello reset quit select multi exec discard watch unwatch monitor asking readonly readwrite sync psync " +
 	"subscribe unsubscribe psubscribe punsubscribe ssubscribe sunsubscribe client|reply client|tracking client|caching " +
-	"client|setname client|no-evict client|no-touch script|debug "
+	"client|setname client|no-evict client|no-touch client|triggers script|debug "
 
 // looking are the commands that read-only mode allows besides those that read keys. Of SCRIPT EXPLAIN nothing stays.
 const looking = " acl|cat acl|getuser acl|list acl|log acl|users acl|whoami bigkeys client|info client|list cluster|info cluster|nodes " +
 	"cluster|shards cluster|slots command command|count command|docs command|info command|list config|get function|list " +
 	"function|stats function|versions hotkeys|get info lastsave latency|doctor latency|histogram latency|history latency|latest " +
-	"script|errors script|record " +
+	"script|errors script|record trigger|jobs trigger|list " +
 	"memory|doctor memory|stats ping role script|exists script|explain script|list script|profile script|show script|stats slowlog|get slowlog|len time "
 
 // changing are last arguments with which some of these change something after all.
@@ -45,7 +45,7 @@ func (a allowlist) check(args []string, readOnly bool) error {
 	switch {
 	case has(stateful, name):
 		return errors.New("the console cannot send " + strings.ToUpper(name))
-	case !readOnly || looks:
+	case !readOnly || looks, name == "trigger|dead" && len(args) > 3 && strings.EqualFold(args[3], "list"):
 		return nil
 	}
 	return errors.New("the console is read-only: it does not send " + strings.ToUpper(strings.ReplaceAll(name, "|", " ")))

@@ -89,6 +89,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	}
 	c.collectInfo(p, in)
 	c.collectCommands(p, f.Commands)
+	collectTriggers(p, f.Triggers)
 	p.histogram(c.d.turns, &f.Turns)
 	for _, m := range f.Memory {
 		p.gauge(c.d.memory, float64(m.Bytes), m.Name)

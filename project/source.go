@@ -94,7 +94,7 @@ func decodeText(data []byte) (string, error) {
 	return text, nil
 }
 
-var libraryMark = regexp.MustCompile(`(?im)^[^\w\n-]*#.*\bname\b|\b(redis|server)\.(register_function|register_command|register_module|export)\b`)
+var libraryMark = regexp.MustCompile(`(?im)^[^\w\n-]*#.*\bname\b|\b(redis|server)\.(register_(function|command|module|trigger|timer|cron|consumer)|export)\b`)
 
 // libraryLine returns the first line with something that only a library has, or 0.
 func libraryLine(source string) int {

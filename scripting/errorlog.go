@@ -131,6 +131,9 @@ type callee struct {
 // callee looks the running code up, so that runs which succeed need not note it.
 func (r *Runtime) callee() (c callee) {
 	u := &r.run
+	if u.callback != nil {
+		return callee{lib: u.callback.lib, keys: u.args[2:], args: r.callbacks.event.Args}
+	}
 	name := []byte(u.name)
 	if !u.function {
 		c.script = r.script(name)
@@ -179,7 +182,7 @@ func (r *Runtime) logFailure(err *lua.Error) {
 	g := l.group(place, now)
 	g.count++
 	g.addMessage(message)
-	g.last, g.db, g.stack, g.rolledBack = now, u.caller.DB.Index(), stack, err != nil && u.undo && u.script.Wrote
+	g.last, g.db, g.stack, g.rolledBack = now, u.caller.DB.Index(), stack, err != nil && u.undo && u.script.Wrote || u.callback != nil
 	g.keys, g.args = clipWords(c.keys), clipWords(c.args)
 	if r.opt.Caller != nil {
 		g.user, g.addr, g.client = r.opt.Caller(u.caller.Client)

@@ -4,6 +4,7 @@ package scripting
 
 import (
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/internal/trigger"
 	"github.com/evald/evald/scripting/lua"
 )
 
@@ -42,7 +43,7 @@ func (r *Runtime) scriptExplain(c *command.Ctx) error {
 	}
 	mark, fields := c.Reply.DeferMap(), 2
 	c.Reply.BulkString("result")
-	err = run()
+	err = r.dryRun(c, run)
 	if err != nil {
 		c.Reply.Error(err.Error())
 	}
@@ -62,6 +63,25 @@ func (r *Runtime) scriptExplain(c *command.Ctx) error {
 	c.Reply.EndMap(mark, fields)
 	r.run.explain, r.run.effects = false, nil
 	return nil
+}
+
+// dryRun runs a script and the triggers that it fires, and undoes both. A trigger's error replaces the script's result.
+func (r *Runtime) dryRun(c *command.Ctx, run func() error) error {
+	save, first, mark := c.KS.Savepoint(), c.KS.UnitTouches(), 0
+	if r.opt.Mark != nil {
+		mark = r.opt.Mark()
+	}
+	err := run()
+	undo := r.run.undo
+	if result := r.run.output; c.KS.Watched {
+		if refusal := r.opt.Triggers.Fire(first, trigger.DryRun); refusal != nil {
+			result.withdraw(r)
+			err, undo = refusal, true
+		}
+	}
+	r.run.save, r.run.mark, r.run.undo = save, mark, undo
+	r.settle(true)
+	return err
 }
 
 // mayCall returns the error if the client may not do by the named command what it is about to try.

@@ -67,7 +67,7 @@ func (r *Runtime) statsOf(name string) *stats {
 	if s := r.bundle().scripts[name]; s != nil {
 		return &s.stats
 	}
-	if f := r.function([]byte(name)); f != nil {
+	if f := r.measured([]byte(name)); f != nil {
 		return f.stats
 	}
 	return nil

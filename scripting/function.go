@@ -198,10 +198,13 @@ func (r *Runtime) functionDelete(c *command.Ctx) error {
 	if by := r.libs.dependents(name); len(by) > 0 {
 		return errNeeded(name, by)
 	}
-	_ = r.editDurably(func() ([]string, error) {
+	err := r.editDurably(func() ([]string, error) {
 		r.libs.remove(name)
 		return []string{name}, nil
 	})
+	if err != nil {
+		return err
+	}
 	c.Reply.Status("OK")
 	return nil
 }
@@ -213,12 +216,15 @@ func (r *Runtime) functionFlush(c *command.Ctx) error {
 	if len(c.Args) == 3 && !c.Is(2, "sync") && !c.Is(2, "async") {
 		return command.Error("ERR FUNCTION FLUSH only supports SYNC|ASYNC option")
 	}
-	_ = r.editDurably(func() ([]string, error) {
+	err := r.editDurably(func() ([]string, error) {
 		for name := range r.libs.versions {
 			r.libs.setVersions(name, nil)
 		}
 		return r.libs.removeAll(), nil
 	})
+	if err != nil {
+		return err
+	}
 	c.Reply.Status("OK")
 	return nil
 }

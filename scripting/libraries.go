@@ -15,6 +15,7 @@ import (
 type libraries struct {
 	byName    map[string]*library
 	functions map[string]*function // by lower-case name
+	callbacks map[string]*function // likewise
 	commands  map[string]*customCommand
 	neededBy  map[string]map[*library]bool // who requires a name, whether or not it is loaded
 	failed    map[*library]bool            // quarantined
@@ -37,7 +38,7 @@ type journal struct {
 func newLibraries() *libraries {
 	return &libraries{byName: map[string]*library{}, functions: map[string]*function{}, commands: map[string]*customCommand{},
 		neededBy: map[string]map[*library]bool{}, failed: map[*library]bool{}, modules: map[*library]bool{},
-		versions: map[string][]*version{}, trimmable: map[string]bool{}}
+		versions: map[string][]*version{}, trimmable: map[string]bool{}, callbacks: map[string]*function{}}
 }
 
 // remember records the first previous value of name in a map of the journal.
@@ -72,6 +73,9 @@ func (l *libraries) put(lib *library) {
 	for _, c := range lib.commands {
 		l.commands[c.name] = c
 	}
+	for _, cb := range lib.callbacks {
+		l.callbacks[strings.ToLower(cb.name)] = &cb.function
+	}
 	for _, name := range lib.needs {
 		if l.neededBy[name] == nil {
 			l.neededBy[name] = map[*library]bool{}
@@ -96,6 +100,9 @@ func (l *libraries) remove(name string) {
 	}
 	for _, c := range lib.commands {
 		delete(l.commands, c.name)
+	}
+	for _, cb := range lib.callbacks {
+		delete(l.callbacks, strings.ToLower(cb.name))
 	}
 	for _, needed := range lib.needs {
 		delete(l.neededBy[needed], lib)
@@ -124,7 +131,7 @@ func (l *libraries) clash(lib *library) error {
 		}
 	}
 	for _, f := range lib.functions {
-		if l.functions[strings.ToLower(f.name)] != nil {
+		if name := strings.ToLower(f.name); l.functions[name] != nil || l.callbacks[name] != nil {
 			return command.Error("ERR Function " + f.name + " already exists")
 		}
 	}
@@ -133,7 +140,7 @@ func (l *libraries) clash(lib *library) error {
 			return command.Error("ERR Command " + c.name + " already exists")
 		}
 	}
-	return nil
+	return l.callbackClash(lib)
 }
 
 // dependents returns the working libraries that require a named one, directly or through others, oldest first.
@@ -180,6 +187,9 @@ func (r *Runtime) edit(change func() error) error {
 	}
 	done = true
 	r.publish(j)
+	if r.opt.Triggers != nil {
+		r.opt.Triggers.Invalidate()
+	}
 	r.publishModules()
 	return nil
 }
@@ -226,6 +236,9 @@ func (r *Runtime) publish(j journal) {
 func (r *Runtime) editDurably(change func() (changed []string, err error)) error {
 	return r.edit(func() error {
 		changed, err := change()
+		if err == nil && r.opt.Triggers != nil {
+			err = r.opt.Triggers.Deploy(slices.Sorted(maps.Keys(r.libs.journal.libraries)))
+		}
 		if err != nil {
 			return err
 		}

@@ -19,6 +19,8 @@ type library struct {
 	names     map[string]bool // of its functions and commands, while its code runs
 	functions []*function     // in the order of registration
 	commands  []*customCommand
+	callbacks []*callback
+	stateIn   string    // a required library that keeps it from having callbacks
 	module    *module   // nil: it is none
 	exports   lua.Value // what redis.require returns; nil: nothing
 	keeps     bool      // its functions may keep their arguments after a run
@@ -140,7 +142,10 @@ func (r *Runtime) loadLibrary(libs *libraries, src string, limits loadLimits) (*
 	if e := r.state.RunIn(r.loadEnv, lib.proto, func(*lua.Call) { r.adopt(libs, lib) }); e != nil {
 		return lib, command.Error(oneLine("ERR Error registering functions: " + r.errorMessage(e)))
 	}
-	if len(lib.functions) == 0 && len(lib.commands) == 0 && lib.exports.IsNil() && lib.module == nil {
+	if err := lib.checkCallbacks(); err != nil {
+		return lib, err
+	}
+	if len(lib.functions)+len(lib.commands)+len(lib.callbacks) == 0 && lib.exports.IsNil() && lib.module == nil {
 		return lib, command.Error("ERR No functions registered")
 	}
 	for _, c := range lib.commands {
@@ -160,6 +165,9 @@ func (r *Runtime) compileLibrary(src string, longest int) (*library, error) {
 	}
 	if strings.Contains(body, "register_module") {
 		r.openHandles()
+	}
+	if strings.Contains(body, "register_trigger") { // the compiler then shares the names of the methods
+		r.openEvents()
 	}
 	proto, err := r.parse(body, "@user_function", longest)
 	if err != nil {
@@ -181,6 +189,12 @@ func (r *Runtime) adopt(libs *libraries, lib *library) {
 	}
 	if lib.module != nil {
 		roots = append(roots, lib.module.callbacks()...)
+	}
+	for _, cb := range lib.callbacks {
+		roots = append(roots, cb.callback)
+	}
+	if len(lib.callbacks) > 0 {
+		r.freeze(libs, lib, roots)
 	}
 	for _, name := range lib.needs { // lib may have passed functions to them
 		if other := libs.byName[name]; other != nil {

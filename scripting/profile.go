@@ -121,7 +121,7 @@ func (r *Runtime) scriptProfile(c *command.Ctx) error {
 	var slot **profile
 	if s := r.script(c.Args[2]); s != nil {
 		slot = &s.profile
-	} else if f := r.function(c.Args[2]); f != nil {
+	} else if f := r.measured(c.Args[2]); f != nil {
 		slot = &f.profile
 	} else if cmd := r.customCommand(c.Args[2]); cmd != nil {
 		slot = &cmd.profile

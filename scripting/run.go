@@ -61,6 +61,7 @@ type run struct {
 	returned   string // the error that it has returned as its whole reply
 	tape       *tape  // nil: it is neither recorded nor replayed
 	measured   measurement
+	callback   *callback // nil: a client has called it
 
 	frame      *moduleFrame // of the module command that is running, or nil
 	firstFrame *moduleFrame
@@ -247,7 +248,7 @@ func (r *Runtime) finish(err *lua.Error) error {
 	u.tape = nil
 	if u.saved {
 		d := r.debug.session
-		r.settle(err != nil && u.undo || u.explain || d != nil && !d.sync)
+		r.settle(err != nil && u.undo || d != nil && !d.sync)
 	}
 	u.active, u.caller, u.ctx.Client = false, nil, nil // the next run must not have this client's rights
 	return reply

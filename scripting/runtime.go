@@ -10,6 +10,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/trigger"
 	"github.com/evald/evald/scripting/lua"
 )
 
@@ -60,6 +61,10 @@ type Options struct {
 	// WhileBusy is called between the slices of a script that has run for longer than BusyAfter. The server
 	// answers other clients in it, and may call Stop.
 	WhileBusy func()
+	// Triggers runs the callbacks that libraries register. If it is set, CallbackBegins and CallbackEnded hear of each run.
+	Triggers       *trigger.Dispatcher
+	CallbackBegins func(c *command.Ctx)
+	CallbackEnded  func(c *command.Ctx, nanos int64)
 }
 
 // Limits are the settings that CONFIG SET changes.
@@ -111,6 +116,7 @@ type Runtime struct {
 	errors     errorLog
 	playback   *tape // nil unless this runtime is a Replay's
 	values     replyStrings
+	callbacks  callbackRuns
 
 	modules        modules
 	bundleSource   func() Bundle // unread, for other runtimes
@@ -141,6 +147,7 @@ func New(o Options) *Runtime {
 	r.errorHandler = r.state.NewNative("error", r.errorText)
 	r.openRedis()
 	r.openLoading()
+	r.callbacks.init(r)
 	o.KS.RegisterRows(scriptRows, (*scriptSource)(r))
 	o.KS.RegisterRows(libraryRows, (*librarySource)(r))
 	o.KS.RegisterRows(versionRows, (*versionSource)(r))

@@ -126,7 +126,7 @@ func (r *Runtime) scriptFlush(c *command.Ctx) error {
 func (r *Runtime) scriptShow(c *command.Ctx) error {
 	if s := r.script(c.Args[2]); s != nil {
 		c.Reply.BulkString(s.source)
-	} else if f := r.function(c.Args[2]); f != nil {
+	} else if f := r.measured(c.Args[2]); f != nil {
 		c.Reply.BulkString(f.lib.source)
 	} else if cmd := r.customCommand(c.Args[2]); cmd != nil {
 		c.Reply.BulkString(cmd.lib.source)

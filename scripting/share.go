@@ -75,6 +75,7 @@ func (r *Runtime) require(c *lua.Call) int {
 		r.throw(c, "ERR Libraries '"+name+"' and '"+r.loading.name+"' require each other")
 	}
 	needed()
+	r.mayRequire(c, lib)
 	if lib.keeps && r.run.active {
 		r.runOnce()
 	}

@@ -124,7 +124,7 @@ func (r *Runtime) scriptStats(c *command.Ctx) error {
 	if len(args) == 1 {
 		if s := r.script(args[0]); s != nil {
 			all = append(all, named{s.sha, &s.stats})
-		} else if f := r.function(args[0]); f != nil {
+		} else if f := r.measured(args[0]); f != nil {
 			all = append(all, named{f.name, f.stats})
 		} else if cmd := r.customCommand(args[0]); cmd != nil {
 			all = append(all, named{cmd.name, cmd.stats})
@@ -138,6 +138,9 @@ func (r *Runtime) scriptStats(c *command.Ctx) error {
 		for _, f := range r.libs.functions {
 			all = append(all, named{f.name, f.stats})
 		}
+		for _, f := range r.libs.callbacks {
+			all = append(all, named{f.name, f.stats})
+		}
 		for name, cmd := range r.libs.commands {
 			if cmd.signature != nil && r.libs.functions[name] == nil {
 				all = append(all, named{name, cmd.stats})
@@ -149,7 +152,7 @@ func (r *Runtime) scriptStats(c *command.Ctx) error {
 			}
 		}
 		for name, f := range r.bundle().functions {
-			if f.stats.usage.Calls > 0 && r.libs.functions[name] == nil {
+			if f.stats.usage.Calls > 0 && r.libs.functions[name] == nil && r.libs.callbacks[name] == nil {
 				all = append(all, named{f.name, f.stats})
 			}
 		}

@@ -146,6 +146,9 @@ func (l *libraries) bindCounters(lib *library) {
 	for _, c := range lib.commands {
 		c.stats = v.counters(c.name)
 	}
+	for _, cb := range lib.callbacks {
+		cb.stats = v.counters(cb.name)
+	}
 }
 
 // changedVersions returns the rows of the versions that the running edit has added or removed.

@@ -194,6 +194,9 @@ func (s *Server) rerunUnit(w *wait, x *command.Ctx, from int) {
 	s.running.replyAt = from
 	s.ks.Begin(true)
 	command.Call(x)
+	if s.ks.Watched {
+		s.callbacks.fire(w.c, x.Spec, w.c.db)
+	}
 	if !w.again {
 		s.waits.unblock(w.c)
 	}

@@ -20,11 +20,12 @@ const debugHelp = `CHANGE-REPL-ID
     Change the replication IDs of the instance: does nothing here.
 CHECK
     Verify all data and its accounting: an extension, for tests.
-CLOCK [<unix-microseconds> | EXPIRE | REAL | STEP <microseconds>]
+CLOCK [<unix-microseconds> | EXPIRE | NEXT | REAL | STEP <microseconds>]
     Show the server's time, or stop it at an instant, for tests; REAL gives the
     system's clocks back. STEP acts as if the system's wall clock had been set
     forward, or back by a negative number. EXPIRE advances by a millisecond if a
-    time to live ends in the present one, in which the key still exists.
+    time to live ends in the present one, in which the key still exists. NEXT
+    shows when the next job or watched expiry is due, or 0.
 DIGEST
     Output a hex signature representing the current DB content.
 DIGEST-VALUE <key> [<key> ...]
@@ -159,7 +160,7 @@ func (s *Server) debug(x *command.Ctx) error {
 }
 
 // debugClock shows or sets the server's clock. A change takes effect in the next turn.
-// DEBUG CLOCK [us | EXPIRE | REAL | STEP us]
+// DEBUG CLOCK [us | EXPIRE | NEXT | REAL | STEP us]
 func (s *Server) debugClock(x *command.Ctx) error {
 	switch {
 	case len(x.Args) == 2:
@@ -177,6 +178,9 @@ func (s *Server) debugClock(x *command.Ctx) error {
 		if x.KS.NextExpire() == x.KS.Now() {
 			s.clock.Set((x.KS.NowMicros() + 1000) * 1000)
 		}
+	case x.Is(2, "next"):
+		x.Reply.Int(s.callbacks.nextCallback() * 1000)
+		return nil
 	case x.Is(2, "real"):
 		s.clock.Follow(s.opts.Clock)
 	default:

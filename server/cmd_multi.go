@@ -100,7 +100,9 @@ func (s *Server) exec(x *command.Ctx) error {
 		s.ks.NoteReads()
 	}
 	err := s.runTransaction(c, x)
-	s.running.exec = execution{}
+	if !s.ks.Watched { // else a trigger may yet conflict, and EXEC run again
+		s.running.exec = execution{}
+	}
 	return err
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/trigger"
 	"github.com/evald/evald/server/acl"
 	"github.com/evald/evald/server/resp"
 )
@@ -75,6 +76,7 @@ type conn struct {
 	db       *engine.DB
 	user     *acl.User
 	authed   bool
+	triggers trigger.Mode // CLIENT TRIGGERS
 	name     string
 	libName  string
 	libVer   string
@@ -185,6 +187,7 @@ func (s *Server) forget(c *conn) {
 	s.tracked.stop(c)
 	s.monitors.stop(c)
 	s.scripts.ForgetDebug(c.id)
+	c.triggers = 0
 	c.paused, c.told, c.flags = nil, told{}, c.flags&^(isPaused|waitsSlow)
 }
 

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/evald/evald/internal/testutil/corpus"
@@ -51,6 +52,7 @@ func TestSessionsCoverEveryCommand(t *testing.T) {
 		case spec.Module == "ReJSON": // internal/jsondoc has a check like this
 		case spec.Module == "bf": // and so has tests/modules
 		case spec.Module == "search": // and internal/search
+		case strings.Contains(name, "trigger"): // see tests/triggers
 		case !called[name] && !other:
 			t.Errorf("no session calls %s", name)
 		case called[name] && other:

@@ -45,14 +45,24 @@ func (s *Server) evict() bool {
 	}
 	start := s.env.Nanotime()
 	fits, found := false, true
+	least, futile := s.usedMemory(), 0 // triggers may add as much as eviction frees
+	before, evicted := least, s.ks.Stats().Evicted
 	budget := evictBudget * int64(s.config.EvictionTenacity+1) / 11
-	for !fits && found && (s.config.EvictionTenacity == 100 || s.env.Nanotime()-start < budget) {
+	for !fits && found && futile < evictBatch && (s.config.EvictionTenacity == 100 || s.env.Nanotime()-start < budget) {
 		found = s.ownUnit(func() {
 			var n int
-			n, fits = s.ks.Evict(s.memory.policy, s.config.MaxMemorySamples, limit-s.memory.startup-s.clients.memory, evictBatch)
+			n, fits = s.ks.Evict(s.memory.policy, s.config.MaxMemorySamples, limit-s.memory.startup-s.clients.memory,
+				removalBatch(s.ks, evictBatch))
 			found = n > 0 || s.ks.EvictMissed()
 		}) && found
+		if used := s.usedMemory(); s.ks.Watched {
+			fits, futile = used <= limit, futile+1
+			if used < least {
+				least, futile = used, 0
+			}
+		}
 	}
 	s.latency.Record("eviction-cycle", s.env.Nanotime()-start)
-	return fits || found
+	s.memory.stuck = !fits && (!found || s.usedMemory() >= before && s.ks.Stats().Evicted > evicted && s.ks.Watched)
+	return !s.memory.stuck
 }

@@ -9,6 +9,7 @@ import (
 //	execute   called by process for each command that a client has sent
 //	dispatch  finds the command, asks command.Check, then queues, parks or runs it
 //	call      runs its handler by command.Call
+//	fire      runs the triggers of its changes, which may undo it (triggers.go)
 //	endUnit   tells other clients what has changed, and makes the reply wait until it is durable
 
 // running is the command that is being executed, and the unit of work that it belongs to.
@@ -183,7 +184,11 @@ func (s *Server) runUnit(c *conn, x *command.Ctx, from int) {
 	s.ks.NoTouch = c.flags&noTouch != 0
 	s.running.replyAt = len(c.out.Buf)
 	s.ks.Begin(true)
+	db := c.db
 	s.call(c, x, from)
+	if s.ks.Watched {
+		s.callbacks.fire(c, x.Spec, db)
+	}
 	s.endUnit(c, from)
 }
 
@@ -284,6 +289,7 @@ func (s *Server) endUnit(c *conn, from int) {
 		s.repl.endUnit()
 	}
 	o := s.ks.End()
+	s.triggers.Refresh()
 	s.running.units++
 	if s.running.late { // clients that this unit wakes must see the present time
 		s.running.late = false

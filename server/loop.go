@@ -13,7 +13,7 @@ import (
 //	acknowledge the turns that have become durable
 //	read from each ready connection once (conn_read.go), run every complete command (execute.go)
 //	end the waits that have timed out, go on with clients that were stopped
-//	expire and evict, within a budget
+//	expire, run due jobs and evict, each within a budget
 //	hand the turn's rows to the committer
 //	send the replies that wait for no commit
 //	update search indexes, within a budget
@@ -73,6 +73,7 @@ func (s *Server) turn() bool {
 	s.sched.serveBulk()
 	s.repl.step()
 	s.expire()
+	s.triggers.RunDue(jobBudget)
 	s.evict()
 	s.walkKeys()
 	if !s.commitTurn() {
@@ -134,6 +135,9 @@ func (s *Server) timeout(since int64) int {
 	if at := s.ks.NextExpire(); at != 0 && s.ks.ActiveExpire && !s.ks.ExpirePaused && s.member.leads && !s.ks.Linked() {
 		next = min(next, max(s.clock.Uptime+at+1-s.clock.Millis, s.expireAgain))
 	}
+	if at := s.triggers.NextDue(); at != 0 {
+		next = min(next, s.clock.Uptime+at-s.clock.Millis)
+	}
 	if len(s.sched.bulk.list) > 0 {
 		next = min(next, (s.sched.bulk.at()+999_999)/1e6)
 	}
@@ -189,11 +193,12 @@ func (s *Server) expire() {
 	}
 	start := s.env.Nanotime()
 	for s.env.Nanotime()-start < expireBudget {
-		n := 0
-		if !s.ownUnit(func() { n = s.ks.ExpireDue(expireBatch) }) {
+		n, batch := 0, removalBatch(s.ks, expireBatch)
+		if !s.ownUnit(func() { n = s.ks.ExpireDue(batch) }) {
 			s.expireAgain = s.clock.Uptime + expireRest
+			break
 		}
-		if n < expireBatch {
+		if n < batch {
 			break
 		}
 	}

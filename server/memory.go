@@ -11,6 +11,7 @@ import (
 
 // memoryUse has the sizes and rules that maxmemory and INFO need.
 type memoryUse struct {
+	stuck   bool // the last round of eviction could free nothing
 	policy  engine.EvictPolicy
 	startup int64 // bytes of the heap when the server was made
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/internal/trigger"
 	"github.com/evald/evald/scripting"
 )
 
@@ -14,6 +15,7 @@ type Figures struct {
 	Info     string // INFO without the statistics of commands
 	Commands []CommandFigures
 	Scripts  []scripting.Figures // of those that have run for the longest time
+	Triggers []*trigger.Status
 	Memory   []command.MemoryShare
 	Turns    command.Usage // of the command loop: how often, and how long a client may have waited for others
 }
@@ -34,7 +36,7 @@ func (s *Server) Figures() (f Figures, ok bool) {
 				f.Commands = append(f.Commands, CommandFigures{spec.FullName(), copyUsage(u)})
 			}
 		}
-		f.Memory = s.memoryShares()
+		f.Memory, f.Triggers = s.memoryShares(), s.triggers.Statuses()
 		f.Scripts, f.Turns = s.scripts.Busiest(), copyUsage(&s.stats.Turns)
 	})
 	return f, ok

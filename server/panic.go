@@ -8,6 +8,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/trigger"
 )
 
 // A bug in a command must not stop the server. Its panic is caught where the command's unit began. The unit
@@ -72,6 +73,9 @@ func (s *Server) ownUnit(f func()) (ok bool) {
 	defer s.contain(nil, nil, nil, 0, s.running.units)
 	s.ks.Begin(true)
 	f()
+	if s.ks.Watched {
+		_ = s.triggers.Fire(0, trigger.RemovalsOnly)
+	}
 	s.endUnit(nil, 0)
 	return true
 }

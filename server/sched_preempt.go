@@ -180,6 +180,7 @@ func (s *Server) nestedTurn() {
 	s.sched.resume()
 	s.sched.serveBulk()
 	s.expire()
+	s.triggers.RunDue(jobBudget)
 	s.evict()
 	s.commitTurn()
 	s.endTurn()
@@ -277,6 +278,7 @@ func (s *Server) takeYielded() []yielded {
 
 // scriptEnded lets the commands run that have waited for a script.
 func (s *Server) scriptEnded() {
+	s.expireAgain = 0 // a trigger may have needed one of its keys
 	for _, y := range s.takeYielded() {
 		s.clients.resumeLater(y.c)
 	}

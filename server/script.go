@@ -40,6 +40,10 @@ func (s *Server) openScripting() {
 		DebugReady:    s.debugReady,
 		OpenConsole:   s.openConsole,
 
+		Triggers:       &s.triggers,
+		CallbackBegins: s.callbacks.begins,
+		CallbackEnded:  s.callbacks.ended,
+
 		DeclareParameters: s.config.Declare,
 		Parameter:         func(name string) string { return s.config.Expect(name).Value.String() },
 		Fits: func(total, more int64) bool {

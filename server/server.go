@@ -16,6 +16,7 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/search"
+	"github.com/evald/evald/internal/trigger"
 	"github.com/evald/evald/scripting"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/clock"
@@ -67,6 +68,9 @@ type Server struct {
 	commits   commits    // how turns become durable
 	gate      gate       // replies that wait for a commit
 	diskError error      // why the store takes no writes, or nil
+
+	triggers  trigger.Dispatcher
+	callbacks callbackHost
 
 	hub      hub    // channels and who listens to them
 	pushes   outbox // messages of the running unit
@@ -130,6 +134,7 @@ func New(o Options) (*Server, error) {
 	s.table = s.env.Table
 	s.ks.Codecs = s.table.Codecs()
 	s.findSpecial()
+	s.callbacks.connect(s)
 	s.ctx = command.Ctx{KS: s.ks, Env: &s.env}
 	s.waits.ctx = s.ctx
 	if err := errors.Join(s.renameCommands(), s.acl.loadUsers()); err != nil {
@@ -154,7 +159,7 @@ func Commands() *command.Table { return new(Server).commands() }
 // commands builds the table of every command.
 func (s *Server) commands() *command.Table {
 	families := append(command.Families(), s.scripts.Commands(), s.connection(), s.client(), s.transactions(),
-		s.hub.commands(), s.configuration(), s.administration(), s.clusterCommands(), s.repl.commands(),
+		s.hub.commands(), s.configuration(), s.administration(), s.clusterCommands(), s.repl.commands(), s.triggers.Commands(),
 		command.Family(command.GroupGeneric, []command.Spec{s.migrateSpec()}), command.Docs())
 	table := command.NewTable(families...)
 	for _, m := range s.modules() {
@@ -273,6 +278,7 @@ func (s *Server) Serve() error {
 	err := s.load()
 	switch err {
 	case nil:
+		s.triggers.Refresh()
 		s.repl.up.start()
 		s.logReady()
 		s.opts.Told(Ready)

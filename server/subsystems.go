@@ -60,7 +60,7 @@ func (s *Server) wire() {
 
 	// Stored state other than keys.
 	s.acl = accounts{config: cfg, clock: clk, log: log, stats: &s.stats, ks: ks, env: &s.env, clients: &s.clients,
-		member: &s.member, running: &s.running, flags: s.opts.Config}
+		member: &s.member, running: &s.running, flags: s.opts.Config, ownedBy: s.triggers.OwnedBy}
 	s.params = storedParams{config: cfg, log: log, ks: ks, env: &s.env, member: &s.member, acl: &s.acl,
 		carried: s.opts.Settings}
 	s.saving = saving{config: cfg, clock: clk, log: log, ks: ks, env: &s.env, sockets: &s.sockets,

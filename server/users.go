@@ -25,6 +25,7 @@ type accounts struct {
 	member  *member
 	running *running
 	flags   map[string]string // Options.Config
+	ownedBy func(user string) (library string)
 
 	users       acl.Users
 	defaultUser *acl.User // the user of a new connection

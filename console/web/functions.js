@@ -36,11 +36,12 @@ function all(main) {
   const result = h('div', {}), log = errorLog();
   main.append(h('h1', {}, 'Functions and scripts'), result, list.element, h('h2', {class: 'next'}, 'Error log'), log.element);
   const load = () => attempt(result, async () => {
-    const [stats, scripts, libraries] = await run([['SCRIPT', 'STATS'], ['SCRIPT', 'LIST'], ['FUNCTION', 'LIST']]);
+    const [stats, scripts, libraries, callbacks] = await run([['SCRIPT', 'STATS'], ['SCRIPT', 'LIST'], ['FUNCTION', 'LIST'], ['TRIGGER', 'LIST']]);
     if (stats instanceof Reply) throw stats;
     const titles = {}, owners = {};
     if (Array.isArray(scripts)) for (const s of scripts.map(map)) titles[s.sha1] = s.name;
     if (Array.isArray(libraries)) for (const l of libraries.map(map)) for (const f of l.functions.map(map)) owners[f.name] = l.library_name;
+    if (Array.isArray(callbacks)) for (const c of callbacks.map(map)) owners[c.name] ??= c.library;
     if (Object.keys(map(stats)).some(name => name.includes('.'))) { // ALL compiles the bundled libraries
       const [parts] = await run([['FUNCTION', 'LIST', 'ALL']]);
       if (Array.isArray(parts)) for (const l of parts.map(map)) for (const c of l.commands) owners[c] = l.library_name;
@@ -106,6 +107,10 @@ function one(main, name) {
       if (/register_(module|command)/.test(text)) {
         const [docs] = await run([['COMMAND', 'DOCS', name]]);
         if (docs[1] && (name.includes('.') || map(docs[1]).module)) trial.asCommand();
+      }
+      if (/register_(trigger|timer|cron|consumer)/.test(text)) {
+        const [callback] = await run([['TRIGGER', 'LIST', name]]);
+        if (Array.isArray(callback)) trial.element.remove(); // no client can call it
       }
       code.show(text, isScript(name) ? '' : name, lines, runs || 1);
     }

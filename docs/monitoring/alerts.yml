@@ -75,6 +75,17 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The last SAVE or BGSAVE failed on {{ $labels.instance }}"
+      - alert: EvaldJobsLag
+        expr: evald_trigger_lag_seconds > 10 or evald_trigger_lag_entries > 10000
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The jobs of {{ $labels.trigger }} are behind on {{ $labels.instance }}"
+      - alert: EvaldDeadLetters
+        expr: evald_trigger_dead_letters > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.trigger }} has {{ $value }} dead letters on {{ $labels.instance }}"
       - alert: EvaldLinkDown
         expr: evald_link_down == 1
         for: 1m

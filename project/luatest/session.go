@@ -53,7 +53,11 @@ func (r *runner) fresh() error {
 	}
 	_, err := c.Receive()
 	_, err2 := c.Receive()
-	return errors.Join(err, err2)
+	if err := errors.Join(err, err2, r.runJobs(r.time)); err != nil {
+		return err
+	}
+	_, err = c.Do("FLUSHALL") // what cron jobs have written
+	return err
 }
 
 // connect makes sure that there is a connection, with time for a few commands.
@@ -178,17 +182,42 @@ func (r *runner) advance(ms int64) error {
 	}
 	c := r.main.client
 	r.main.conn.SetDeadline(r.run.deadline)
+	end := r.time + ms*1000
+	if err := r.runJobs(end); err != nil {
+		return err
+	}
 	// The turn after a command reads the clock, and removes what has expired. As in Redis a key lives on in the millisecond in
 	// which its time to live is over: the clock goes a millisecond further if there is one, because who waits for as long as a
 	// key lives expects it to be gone.
-	for _, command := range [][]string{{"DEBUG", "CLOCK", strconv.FormatInt(r.time+ms*1000, 10)}, {"PING"}, {"DEBUG", "CLOCK", "EXPIRE"}, {"PING"}} {
+	for _, command := range [][]string{{"DEBUG", "CLOCK", strconv.FormatInt(end, 10)}, {"PING"}, {"DEBUG", "CLOCK", "EXPIRE"}, {"PING"}} {
 		if _, err := c.Do(command...); err != nil {
 			return err
 		}
 	}
 	now, err := c.Do("DEBUG", "CLOCK")
+	if err != nil {
+		return err
+	}
 	r.time = int64(now.Integer())
-	return err
+	return r.runJobs(r.time)
+}
+
+// runJobs moves the clock to each job and watched expiry up to end, and waits for their callbacks.
+func (r *runner) runJobs(end int64) error {
+	for c := r.main.client; ; {
+		v, err := c.Do("DEBUG", "CLOCK", "NEXT")
+		if errors.As(err, new(respclient.Error)) { // an older server
+			return nil
+		}
+		next := int64(v.Integer())
+		if err != nil || next == 0 || next > end {
+			return err
+		}
+		r.time = max(r.time, next)
+		if _, err := c.Do("DEBUG", "CLOCK", strconv.FormatInt(r.time, 10)); err != nil {
+			return err
+		}
+	}
 }
 
 // newUser makes a user with these rules, and returns a session of it.

@@ -147,8 +147,9 @@ type unit struct {
 	params    map[*syntax.Variable]origin // of callbacks: their keys and arguments
 	origins   map[*syntax.Variable]origin
 	members   map[member][]syntax.Expr
-	named     map[any]bool    // keys and extensions that were reported, or need not be
-	meant     map[string]bool // variables whose names were probably misspelt elsewhere
+	named     map[any]bool         // keys and extensions that were reported, or need not be
+	uncalled  map[syntax.Node]bool // see markUncalled
+	meant     map[string]bool      // variables whose names were probably misspelt elsewhere
 	needed    map[*syntax.Function]map[*syntax.Variable]*syntax.Name
 	findings  []Finding
 
@@ -190,6 +191,7 @@ func (c *Checker) Source(kind Kind, source string) []Finding {
 	u.findFunctions()
 	u.headers()
 	u.modules()
+	u.callbacks()
 	u.names()
 	u.unused()
 	u.flow(u.tree.Main.Body)

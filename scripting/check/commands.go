@@ -187,7 +187,7 @@ func (u *unit) keys(call *syntax.Call, spec *command.Spec, args [][]byte, n int)
 		case argument:
 			how = "this key is built from an argument: let the caller pass it among %s"
 		}
-		if written := u.written(key); how != "" && !u.named[written] {
+		if written := u.written(key); how != "" && !u.named[written] && !u.uncalled[call] {
 			u.named[written] = true // once for each key
 			u.report(key.Pos(), "keys", fmt.Sprintf(how, where))
 		}

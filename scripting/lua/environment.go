@@ -33,13 +33,7 @@ func (c *Call) RunIn(env *Table, p *Proto) {
 // anything changeable, such as a table, a coroutine, or a variable that a function assigns to. Changes by
 // setfenv do not count, see keepEnvironment.
 func (s *State) Adopt(env *Table, roots ...Value) (keeps bool) {
-	c := counter{s: s, seen: map[unsafe.Pointer]bool{unsafe.Pointer(s.globals): true}} // no way to env
-	for _, v := range roots {
-		c.object(v.p)
-	}
-	for len(c.todo) > 0 {
-		p := c.todo[len(c.todo)-1]
-		c.todo = c.todo[:len(c.todo)-1]
+	s.reachable(roots, func(p unsafe.Pointer) {
 		switch (*header)(p).kind {
 		case tagFunction:
 			f := (*closure)(p)
@@ -54,10 +48,32 @@ func (s *State) Adopt(env *Table, roots ...Value) (keeps bool) {
 		default:
 			keeps = true
 		}
+	})
+	return keeps
+}
+
+// Freeze makes every table read-only that can be reached from the roots, also through upvalues. It is called like Adopt.
+func (s *State) Freeze(roots ...Value) {
+	s.reachable(roots, func(p unsafe.Pointer) {
+		if (*header)(p).kind == tagTable {
+			(*Table)(p).readonly = true
+		}
+	})
+}
+
+// reachable visits each object, and then what it refers to. It leaves out strings and the globals.
+func (s *State) reachable(roots []Value, visit func(p unsafe.Pointer)) {
+	c := counter{s: s, seen: map[unsafe.Pointer]bool{unsafe.Pointer(s.globals): true}}
+	for _, v := range roots {
+		c.object(v.p)
+	}
+	for len(c.todo) > 0 {
+		p := c.todo[len(c.todo)-1]
+		c.todo = c.todo[:len(c.todo)-1]
+		visit(p)
 		c.walk(p)
 		c.turn()
 	}
-	return keeps
 }
 
 // reach puts the object at p on the list if Adopt has not seen it.

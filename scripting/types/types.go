@@ -26,6 +26,7 @@ type Name struct {
 func Loading(name string) bool {
 	switch name {
 	case "redis", "server", "redis.register_function", "redis.register_command", "redis.register_module",
+		"redis.register_trigger", "redis.register_timer", "redis.register_cron", "redis.register_consumer",
 		"redis.export", "redis.require", "redis.log":
 		return true
 	}
@@ -33,8 +34,13 @@ func Loading(name string) bool {
 }
 
 // ModuleAPI returns the fields of the table that redis.register_module returns.
-func ModuleAPI() (names []string) {
-	_, class, _ := strings.Cut(text("module.lua"), "---@class redis.Module\n")
+func ModuleAPI() []string { return fields("module.lua", "Module") }
+
+// CallbackAPI returns the fields of a class such as TimerOptions or TimerEvent. Optional ones end in "?".
+func CallbackAPI(class string) []string { return fields("triggers.lua", class) }
+
+func fields(file, name string) (names []string) {
+	_, class, _ := strings.Cut(text(file), "---@class redis."+name+"\n")
 	class, _, _ = strings.Cut(class, "\n\n")
 	for line := range strings.Lines(class) {
 		names = append(names, strings.Fields(line)[1])

@@ -133,6 +133,8 @@ func scripts(v *Values) []Parameter {
 			Summary: "Milliseconds after which a running script causes BUSY replies and can be killed."},
 		{Name: "script-max-runtime", Default: "0", Value: Int{To: &v.ScriptMaxRuntime},
 			Summary: "Milliseconds after which a script is stopped; 0 for never. An extension."},
+		{Name: "trigger-max-runtime", Default: "100", Value: Int{To: &v.TriggerMaxRuntime, Min: 1, Max: 60_000},
+			Summary: "Milliseconds after which the callback of a trigger or job fails. An extension."},
 		{Name: "script-max-memory", Default: "1gb", Value: Int{To: &v.ScriptMaxMemory, Unit: Bytes},
 			Summary: "The memory that a script may add to the server's; 0 for any. An extension."},
 		{Name: "lua-max-script-size", Default: "64mb", Value: Int{To: &v.ScriptMaxSource, Min: 1, Unit: Bytes},

@@ -41,6 +41,7 @@ type Values struct {
 
 	// scripts and transactions
 	BusyThreshold, ScriptMaxRuntime  int // ms
+	TriggerMaxRuntime                int // ms
 	ScriptMaxMemory, ScriptMaxSource int
 	ScriptDebugTimeout               int // s
 	ScriptRollback, MultiRollback    bool

@@ -22,6 +22,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"github.com/evald/evald/internal/testutil/ledger"
 	"github.com/evald/evald/internal/testutil/proctest"
 )
 
@@ -82,6 +83,7 @@ func play(t *testing.T) {
 	r.world = &world{start: time.Now(), refused: map[string]int{}}
 	r.boot()
 	r.wait("the cluster does not form", func() error { return whole(r.nodes) })
+	r.wait("the callbacks do not load", func() error { return ledger.Install(r.nodes[0].ask, ledger.Library) })
 	r.world.last = time.Now()
 
 	ctx, stop := context.WithTimeout(context.Background(), time.Duration(*minutes*float64(time.Minute)))
@@ -98,8 +100,22 @@ func play(t *testing.T) {
 			now.Add(1)
 		}
 	})
+	books := ledger.New(*seed)
+	work.Go(func() {
+		for i := 0; ctx.Err() == nil; i++ {
+			visit, leave := context.WithTimeout(ctx, time.Second)
+			books.Work(visit, r.nodes[i%machines].addr, 5*time.Millisecond)
+			leave()
+			rest(ctx, 20*time.Millisecond)
+		}
+	})
 	r.breakThings(ctx)
 	work.Wait()
+	r.wait("callbacks did not commit exactly once", func() error {
+		_, err := r.nodes[0].ask("TRIGGER", "PAUSE", "ledger_beat") // so that the data comes to rest
+		return errors.Join(err, books.Audit(r.nodes[0].ask))
+	})
+	t.Logf("%d timers acknowledged", len(books.Timers))
 	r.wait("the nodes differ at the end", func() error { return equal(r.nodes) })
 	r.check()
 }

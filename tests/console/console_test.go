@@ -69,6 +69,7 @@ func TestConsole(t *testing.T) {
 	t.Run("MessagePack", func(t *testing.T) { testMessagePack(t, browser, newSite(t, bin)) })
 	t.Run("JSON", func(t *testing.T) { testJSON(t, browser, newSite(t, bin)) })
 	t.Run("Document", func(t *testing.T) { testDocument(t, browser, newSite(t, bin)) })
+	t.Run("Triggers", func(t *testing.T) { testTriggers(t, browser, newSite(t, bin)) })
 	t.Run("Module", func(t *testing.T) { testModule(t, browser, newSite(t, bin)) })
 	t.Run("Library", func(t *testing.T) { testLibrary(t, browser, newSite(t, bin)) })
 	t.Run("Errors", func(t *testing.T) { testErrors(t, browser, newSite(t, bin)) })

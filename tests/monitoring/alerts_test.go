@@ -41,6 +41,7 @@ func TestAlerts(t *testing.T) {
 	}
 	t.Run("server", serverAlerts)
 	t.Run("cluster", clusterAlerts)
+	t.Run("jobs", jobAlerts)
 	t.Run("bug", bugAlert)
 }
 
@@ -86,6 +87,20 @@ func serverAlerts(t *testing.T) {
 	p.fires(t, "EvaldDiskFillsUp", func() { os.WriteFile(dir+"/growth", make([]byte, 12<<20), 0o600) }, nil)
 	p.fires(t, "EvaldRefusesWrites", func() { proctest.FillDisk(t, dir) }, nil)
 	p.fires(t, "EvaldSaveFailed", func() { do("BGSAVE") }, nil)
+}
+
+// failingConsumer turns each entry of the stream "failing" into a dead letter.
+const failingConsumer = "#!lua name=failing\n" +
+	"redis.register_consumer{name = 'failing', prefix = 'failing', retries = 0, callback = function() error('no') end}"
+
+func jobAlerts(t *testing.T) {
+	port := proctest.FreePort(t)
+	do := connect(t, proctest.Start(t, proctest.Build(t), "--set", "http-port="+port))
+	do("FUNCTION", "LOAD", failingConsumer)
+	do("TRIGGER", "PAUSE", "failing")
+	p := startPrometheus(t, port)
+	p.fires(t, "EvaldJobsLag", func() { do("XADD", "failing", "*", "f", "v") }, nil)
+	p.fires(t, "EvaldDeadLetters", func() { do("TRIGGER", "RESUME", "failing") }, nil)
 }
 
 func clusterAlerts(t *testing.T) {

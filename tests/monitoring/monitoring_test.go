@@ -38,6 +38,7 @@ func TestMonitoring(t *testing.T) {
 	}
 	defer c.Close()
 	c.Do("EVAL", "redis.call('SET', KEYS[1], 1) return redis.error_reply('MINE x')", "1", "k")
+	c.Do("FUNCTION", "LOAD", failingConsumer)
 	site := "http://127.0.0.1:" + port
 	page := get(t, site+"/metrics")
 	t.Run("Names", func(t *testing.T) { checkNames(t, page) })

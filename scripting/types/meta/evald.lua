@@ -41,6 +41,23 @@ function redis.register_command(description) end
 ---@return redis.Module
 function redis.register_module(description) end
 
+---Registers a callback that runs inside each command that changes a key with a prefix. Call it at load time.
+---@param options redis.TriggerOptions
+function redis.register_trigger(options) end
+
+---Registers a durable timer, and returns the functions that set it. Call it at load time.
+---@param options redis.TimerOptions
+---@return redis.Timer
+function redis.register_timer(options) end
+
+---Registers a callback that runs on a schedule. Call it at load time.
+---@param options redis.CronOptions
+function redis.register_cron(options) end
+
+---Registers a callback that runs once for each new entry of the streams with a prefix. Call it at load time.
+---@param options redis.ConsumerOptions
+function redis.register_consumer(options) end
+
 ---@class os
 os = {}
 

@@ -1,0 +1,262 @@
+package trigger
+
+// The catalog: which registrations exist, who owns them and which are paused. It is stored apart from the libraries, so
+// it is known even if a library no longer loads.
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/evald/evald/command"
+)
+
+// rowPrefix begins the row of a library with registrations. Its name follows, and the value is a libraryRow in JSON.
+const rowPrefix = 'T'
+
+// libraryRow is replaced, never modified.
+type libraryRow struct {
+	Owner   []byte     `json:"owner"`
+	Entries []entryRow `json:"registrations"`
+}
+
+type entryRow struct {
+	Kind   Kind   `json:"kind"`
+	Name   string `json:"name"`
+	DB     int    `json:"db"`
+	Prefix []byte `json:"prefix,omitempty"`
+	Paused bool   `json:"paused,omitempty"`
+}
+
+// catalog is the engine.RowSource of these rows.
+type catalog struct {
+	rows  map[string]*libraryRow
+	stale bool // rows or libraries have changed since the last Refresh
+}
+
+func (c *catalog) Row(name []byte) ([]byte, bool) {
+	row := c.rows[string(name[1:])]
+	b, _ := json.Marshal(row)
+	return b, row != nil
+}
+
+func (c *catalog) LoadRow(name, value []byte) error {
+	row := new(libraryRow)
+	if err := json.Unmarshal(value, row); err != nil {
+		return fmt.Errorf("registrations of a library: %w", err)
+	}
+	c.set(string(name[1:]), row)
+	return nil
+}
+
+func (c *catalog) SetRow(name, value []byte) { _ = c.LoadRow(name, value) }
+func (c *catalog) DropRow(name []byte)       { c.set(string(name[1:]), nil) }
+
+func (c *catalog) set(library string, row *libraryRow) {
+	c.rows[library], c.stale = row, true
+	if row == nil {
+		delete(c.rows, library)
+	}
+}
+
+// store changes a row as part of the running unit.
+func (d *Dispatcher) store(library string, row *libraryRow) {
+	old := d.catalog.rows[library]
+	d.ks.TouchRow(append([]byte{rowPrefix}, library...), func() { d.catalog.set(library, old) })
+	d.catalog.set(library, row)
+}
+
+// Deploy is called when the running unit has loaded, reloaded or removed these libraries. After an error the caller must
+// restore them. It can raise engine.Conflict.
+func (d *Dispatcher) Deploy(libraries []string) error {
+	libraries = slices.DeleteFunc(libraries, func(name string) bool {
+		return d.catalog.rows[name] == nil && len(d.code.Registrations(name)) == 0
+	})
+	if len(libraries) == 0 {
+		return nil
+	}
+	user, permitted := d.host.Deployer()
+	if !permitted {
+		return command.Error("NOPERM library '" + libraries[0] + "' has triggers or jobs: changing it, or a library " +
+			"that it requires, needs the permission to run TRIGGER OWNER")
+	}
+	d.ks.RunAlone()
+	taken, paused := map[string]string{}, map[string]bool{}
+	for library, row := range d.catalog.rows {
+		for _, e := range row.Entries {
+			paused[e.Name] = e.Paused
+			if !slices.Contains(libraries, library) {
+				taken[e.Name] = library
+			}
+		}
+	}
+	rows := make([]*libraryRow, len(libraries))
+	for i, library := range libraries {
+		row := &libraryRow{Owner: cmp.Or(d.catalog.rows[library], &libraryRow{Owner: []byte(user)}).Owner}
+		for _, r := range d.code.Registrations(library) {
+			switch {
+			case taken[r.Name] != "":
+				return r.Refusal("the name " + r.Name + " is taken by library '" + taken[r.Name] + "'")
+			case r.DB >= d.ks.Databases():
+				return r.Refusal("db is out of range")
+			}
+			row.Entries = append(row.Entries, entryRow{r.Kind, r.Name, r.DB, []byte(r.Prefix), paused[r.Name]})
+			rows[i] = row
+		}
+	}
+	if err := d.ks.RequireNewestFormat(); err != nil {
+		return err
+	}
+	for i, library := range libraries {
+		d.store(library, rows[i])
+	}
+	return nil
+}
+
+// Refusal returns the error with which the registration's library is refused.
+func (r *Registration) Refusal(why string) error {
+	return command.Error(fmt.Sprintf("ERR Error registering functions: ERR user_function:%d: redis.register_%s: %s",
+		r.Line, r.Kind, why))
+}
+
+// OwnedBy returns a library that the user owns, or "".
+func (d *Dispatcher) OwnedBy(user string) string {
+	for _, library := range slices.Sorted(maps.Keys(d.catalog.rows)) {
+		if string(d.catalog.rows[library].Owner) == user {
+			return library
+		}
+	}
+	return ""
+}
+
+// Uses reports whether a database has registrations.
+func (d *Dispatcher) Uses(db int) bool {
+	return slices.ContainsFunc(d.all, func(b *binding) bool { return b.DB == db })
+}
+
+// A binding is a registration that is in effect. Call is nil if its library is quarantined.
+type binding struct {
+	Registration
+	*counters
+	library, owner string
+	paused         bool
+}
+
+// counters are kept by name, on this node since its start.
+type counters struct {
+	calls, errors, missed, lost, dropped int64
+	lastError                            string
+}
+
+// Invalidate announces that libraries have changed.
+func (d *Dispatcher) Invalidate() { d.catalog.stale = true }
+
+// Refresh puts changes of the catalog and the libraries into effect. It is called between units.
+func (d *Dispatcher) Refresh() {
+	if d.catalog.stale {
+		d.bind()
+	}
+}
+
+func (d *Dispatcher) bind() {
+	old := d.byName
+	d.catalog.stale, d.byName, d.all = false, map[string]*binding{}, nil
+	for library, row := range d.catalog.rows {
+		loaded := map[string]*Registration{}
+		for _, r := range d.code.Registrations(library) {
+			loaded[r.Name] = r
+		}
+		for _, e := range row.Entries {
+			if e.DB < 0 || e.DB >= d.ks.Databases() {
+				continue
+			}
+			b := &binding{Registration: Registration{Kind: e.Kind, Name: e.Name, DB: e.DB, Prefix: string(e.Prefix)},
+				counters: new(counters), library: library, owner: string(row.Owner), paused: e.Paused}
+			if r := loaded[e.Name]; r != nil && r.Kind == e.Kind && r.DB == e.DB {
+				b.Registration = *r
+			}
+			if before := old[e.Name]; before != nil {
+				b.counters = before.counters
+			}
+			d.byName[e.Name], d.all = b, append(d.all, b)
+		}
+	}
+	slices.SortFunc(d.all, byName)
+	d.prefixes = newPrefixTree(d.ks.Databases(), d.all)
+	d.ks.Watched = len(d.prefixes.groups) > 1
+	d.lanes, d.queuesSeen, d.cronsStale = nil, 0, len(d.all)+len(d.ks.Queues()) > 0
+}
+
+func byName(a, b *binding) int { return strings.Compare(a.Name, b.Name) }
+
+// prefixTree is a radix tree that finds the triggers and consumers of a key.
+type prefixTree struct {
+	roots  []prefixNode // by database
+	groups [][]*binding // sorted by name; the first is empty
+}
+
+type prefixNode struct {
+	label    string // what all prefixes below have in common, after the parent's label
+	group    int    // of the keys that get here
+	firsts   []byte // of the children's labels
+	children []prefixNode
+}
+
+func newPrefixTree(databases int, all []*binding) prefixTree {
+	t := prefixTree{roots: make([]prefixNode, databases), groups: [][]*binding{nil}}
+	for db := range t.roots {
+		list := slices.DeleteFunc(slices.Clone(all), func(b *binding) bool {
+			return b.DB != db || b.Kind != Trigger && b.Kind != Consumer
+		})
+		if len(list) > 0 {
+			slices.SortFunc(list, func(a, b *binding) int { return strings.Compare(a.Prefix, b.Prefix) })
+			t.roots[db] = t.build(list, 0, 0)
+		}
+	}
+	return t
+}
+
+// build returns the node of sorted prefixes that agree in their first from bytes.
+func (t *prefixTree) build(list []*binding, from, group int) prefixNode {
+	first, last, to := list[0].Prefix, list[len(list)-1].Prefix, from
+	for to < len(first) && first[to] == last[to] {
+		to++
+	}
+	take := func(wanted func(prefix string) bool) (head []*binding) {
+		for len(list) > 0 && wanted(list[0].Prefix) {
+			head, list = append(head, list[0]), list[1:]
+		}
+		return head
+	}
+	n := prefixNode{label: first[from:to], group: group}
+	if own := take(func(p string) bool { return len(p) == to }); own != nil {
+		own = append(own, t.groups[group]...)
+		slices.SortFunc(own, byName)
+		n.group, t.groups = len(t.groups), append(t.groups, own)
+	}
+	for len(list) > 0 {
+		c := list[0].Prefix[to]
+		child := t.build(take(func(p string) bool { return p[to] == c }), to, n.group)
+		n.firsts, n.children = append(n.firsts, c), append(n.children, child)
+	}
+	return n
+}
+
+// match returns the group of a key.
+func (t *prefixTree) match(db int, key []byte) (group int) {
+	for n := &t.roots[db]; len(key) >= len(n.label) && string(key[:len(n.label)]) == n.label; {
+		group, key = n.group, key[len(n.label):]
+		if len(key) == 0 {
+			break
+		}
+		i := slices.Index(n.firsts, key[0])
+		if i < 0 {
+			break
+		}
+		n = &n.children[i]
+	}
+	return group
+}

@@ -1,0 +1,313 @@
+package trigger
+
+// Firing triggers at the end of a unit.
+
+import (
+	"slices"
+	"time"
+
+	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine"
+)
+
+// Code is the set of loaded libraries.
+type Code interface {
+	// Registrations returns those of a library; none if it is absent or quarantined.
+	Registrations(library string) []*Registration
+	// Version returns the number of a library's current version.
+	Version(library string) int
+}
+
+// Host is what the dispatcher needs of the server.
+type Host struct {
+	// Client returns a client with the present permissions of a user, valid until the next call; nil if the user is gone.
+	Client func(user string) command.Client
+	// Deployer returns the user of the running command, and whether it may run TRIGGER OWNER.
+	Deployer func() (user string, permitted bool)
+	// Unit runs f as a unit. It returns false if a panic or a conflict has undone it.
+	Unit func(f func()) bool
+	// Writable reports whether writes are neither paused nor refused.
+	Writable func() bool
+	// Mark returns a position among the running unit's messages, and Unwind drops those after it.
+	Mark   func() int
+	Unwind func(mark int)
+	// MaxRuntime returns trigger-max-runtime in ms.
+	MaxRuntime func() int64
+}
+
+// A Dispatcher runs the triggers and jobs of one keyspace.
+type Dispatcher struct {
+	ks   *engine.Keyspace
+	env  *command.Env
+	host Host
+	code Code
+
+	catalog  catalog
+	all      []*binding // sorted by name
+	byName   map[string]*binding
+	prefixes prefixTree
+
+	lanes      []lane
+	queuesSeen int // how many of the engine's queues lanes covers
+	cronsStale bool
+	lastLetter int64  // the newest id of a dead letter
+	job        job    // the running one
+	encoded    []byte // scratch
+
+	// For the running unit. A callback is never preempted, so there is only one.
+	history  *engine.History
+	mode     Mode
+	moves    []move // undo log of WatchedKey.Seen
+	cascade  int64  // ns left for the calls that triggers cause
+	event    Event
+	old, new engine.Version
+}
+
+// A move records that trigger i of a key had seen its history up to a position.
+type move struct {
+	key     *engine.WatchedKey
+	i, from int
+}
+
+// Mode modifies Fire.
+type Mode uint8
+
+// The modes.
+const (
+	RemovalsOnly Mode = 1 << iota // the unit's own writes fire nothing, so it cannot be refused
+	DryRun                        // the caller will undo everything; nothing is counted
+)
+
+// Limits of recursion. Depth alone would not bound triggers that each write many keys.
+const (
+	maxDepth       = 16
+	cascadeRuns    = 10 // times trigger-max-runtime for all calls that triggers cause
+	cascadePerCall = int64(time.Millisecond)
+)
+
+// Init connects a zero Dispatcher, before the keyspace is loaded.
+func (d *Dispatcher) Init(ks *engine.Keyspace, env *command.Env, code Code, host Host) {
+	d.ks, d.env, d.code, d.host = ks, env, code, host
+	d.catalog.rows = map[string]*libraryRow{}
+	d.history = ks.NewHistory()
+	d.history.Watch = d.prefixes.match
+	ks.RegisterRows(rowPrefix, &d.catalog)
+	d.bind()
+}
+
+// MaxRuntime returns how many ms a callback may run.
+func (d *Dispatcher) MaxRuntime() int64 { return d.host.MaxRuntime() }
+
+// leads reports whether this server decides what happens to its data.
+func (d *Dispatcher) leads() bool { return !d.ks.Following && !d.ks.Linked() && !d.env.Loading }
+
+// Fire runs the triggers for the running unit's changes after its first touches. After an error the caller must undo
+// these changes. It can raise engine.Conflict.
+func (d *Dispatcher) Fire(first int, mode Mode) error {
+	if !d.leads() || !d.open(first, mode) {
+		return nil
+	}
+	if mode&RemovalsOnly != 0 {
+		d.env.Mark = 0 // a unit of the loop has not read the clock
+	}
+	err := d.drain(0, 0)
+	if mode&DryRun != 0 {
+		d.history.Close()
+	}
+	return err
+}
+
+// open takes charge of the running unit: later calls of Fire do nothing, so the caller must drain.
+func (d *Dispatcher) open(first int, mode Mode) bool {
+	if !d.history.Open(first) {
+		return false
+	}
+	const maxKept = 1024
+	if cap(d.moves) > maxKept {
+		d.moves = nil
+	}
+	d.mode, d.moves, d.cascade = mode, d.moves[:0], 0
+	return true
+}
+
+// drain fires the triggers for the edits from an index on, then those for their writes, and so on.
+func (d *Dispatcher) drain(from, depth int) error {
+	h := d.history
+	h.Read()
+	for ; from < len(h.Edits); depth++ {
+		for end := len(h.Edits); from < end; from++ {
+			edit := h.Edits[from]
+			k := edit.Key
+			for i, b := range d.watchers(k) {
+				for k.Seen[i] <= edit.At {
+					step, ok := h.Next(k, k.Seen[i])
+					if !ok {
+						break
+					}
+					if err := d.react(b, k, i, step, depth); err != nil {
+						return err
+					}
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// watchers returns the triggers and consumers of a key. k.Seen has a position for each.
+func (d *Dispatcher) watchers(k *engine.WatchedKey) []*binding {
+	list := d.prefixes.groups[k.Group]
+	for len(k.Seen) < len(list) {
+		k.Seen = append(k.Seen, 0)
+	}
+	return list
+}
+
+func (d *Dispatcher) see(k *engine.WatchedKey, i, to int) {
+	d.moves = append(d.moves, move{k, i, k.Seen[i]})
+	k.Seen[i] = to
+}
+
+// describe returns the event of a step, nil if the key was created and removed again.
+func (d *Dispatcher) describe(k *engine.WatchedKey, step engine.Step) *Event {
+	d.old.Set(d.history, k, step.From)
+	d.new.Set(d.history, k, step.To)
+	e := &d.event
+	*e = Event{Key: k.Name, Change: Delete, Old: Value{live: &d.old}, New: Value{live: &d.new}, Attempt: 1}
+	switch had, has := d.old.Type() != engine.TypeNone, d.new.Type() != engine.TypeNone; {
+	case had && has:
+		e.Change = Update
+	case has:
+		e.Change = Create
+	case !had:
+		return nil
+	case step.Cause == engine.ByExpiry:
+		e.Change = Expire
+	case step.Cause == engine.ByEviction:
+		e.Change = Evict
+	}
+	return e
+}
+
+// react tells watcher i of a key about one step.
+func (d *Dispatcher) react(b *binding, k *engine.WatchedKey, i int, step engine.Step, depth int) error {
+	d.see(k, i, step.To)
+	e, refusable := d.describe(k, step), step.Cause == engine.ByCommand
+	switch {
+	case e == nil, b.Ignores[e.Change], refusable && depth == 0 && d.mode&RemovalsOnly != 0:
+	case b.Kind == Consumer:
+		return d.streamChanged(b, e, refusable)
+	case b.paused:
+		d.count(&b.missed, 1)
+	case refusable:
+		return d.notify(b, e, k, i, depth)
+	default:
+		if err := d.try(depth+1, func() error { return d.notify(b, e, k, i, depth) }); err != nil {
+			d.bury(b, d.describe(k, step), err)
+		}
+	}
+	return nil
+}
+
+// notify calls trigger i of a key. What it writes to that key does not fire it again.
+func (d *Dispatcher) notify(b *binding, e *Event, k *engine.WatchedKey, i, depth int) (err error) {
+	h := d.history
+	upToDate := k.Seen[i] == h.Now()
+	switch {
+	case depth == 0:
+		d.cascade += cascadePerCall
+		err = d.call(b, e)
+	case depth >= maxDepth:
+		return d.fail(b, "ERR triggers fire each other more than 16 levels deep")
+	case -d.cascade/1e6 > cascadeRuns*d.MaxRuntime():
+		return d.fail(b, "ERR triggers fire each other for more than 10 times trigger-max-runtime")
+	default:
+		began := d.env.Nanotime()
+		err = d.call(b, e)
+		d.cascade -= d.env.Nanotime() - began
+	}
+	h.Read()
+	if upToDate {
+		d.see(k, i, h.Now())
+	}
+	return err
+}
+
+// call runs a callback as the owner of its library.
+func (d *Dispatcher) call(b *binding, e *Event) error {
+	if b.Call == nil {
+		return d.quarantined(b)
+	}
+	e.Owner, e.DryRun = d.host.Client(b.owner), d.mode&DryRun != 0
+	if e.Owner == nil {
+		return d.fail(b, "ERR the owner of library '"+b.library+"' no longer exists: see TRIGGER OWNER")
+	}
+	err := b.Call(e)
+	d.count(&b.calls, 1)
+	if err != nil {
+		return d.fail(b, err.Error())
+	}
+	return nil
+}
+
+func (d *Dispatcher) quarantined(b *binding) error {
+	return d.fail(b, "ERR library '"+b.library+"' is quarantined: load it again, or use TRIGGER PAUSE")
+}
+
+func (d *Dispatcher) count(counter *int64, n int64) {
+	if d.mode&DryRun == 0 {
+		*counter += n
+	}
+}
+
+// maxErrorText is how many bytes of a callback's error are replied and kept.
+const maxErrorText = 1000
+
+// fail counts a failure and returns its reply, which keeps the error code in front.
+func (d *Dispatcher) fail(b *binding, text string) error {
+	text = text[:min(len(text), maxErrorText)] + " (" + string(b.Kind) + " " + b.Name + ")"
+	if d.mode&DryRun == 0 {
+		b.errors++
+		b.lastError = text
+	}
+	return command.Error(text)
+}
+
+// try runs f and the triggers that it fires, at the given depth. If any of them fails, it undoes them all.
+func (d *Dispatcher) try(depth int, f func() error) error {
+	h := d.history
+	h.Read()
+	save, mark, edits, moves := d.ks.Savepoint(), d.host.Mark(), len(h.Edits), len(d.moves)
+	err := f()
+	if err == nil {
+		err = d.drain(edits, depth)
+	}
+	if err == nil {
+		d.ks.Release(save)
+		return nil
+	}
+	h.RollbackTo(save)
+	d.host.Unwind(mark)
+	for _, m := range slices.Backward(d.moves[moves:]) {
+		m.key.Seen[m.i] = m.from
+	}
+	d.moves = d.moves[:moves]
+	return err
+}
+
+// deliver calls a callback for an event that does not come from the unit's history.
+func (d *Dispatcher) deliver(b *binding, e *Event) error {
+	if k := d.history.Key(d.ks.DB(b.DB), e.Key); k != nil && b.Kind == Trigger {
+		if i := slices.Index(d.watchers(k), b); i >= 0 {
+			d.see(k, i, d.history.Now())
+			return d.notify(b, e, k, i, 0)
+		}
+	}
+	return d.call(b, e)
+}
+
+// expire removes a key if its time is over, and fires the triggers for that. It reports whether the key exists afterwards.
+func (d *Dispatcher) expire(db int, key []byte) bool {
+	_ = d.try(0, func() error { d.ks.DB(db).Has(key); return nil }) // expiry cannot be refused
+	return d.ks.DB(db).Has(key)
+}

@@ -1,0 +1,273 @@
+package trigger
+
+// Storing and running jobs. Each registration has a queue, with one record for each key.
+
+import (
+	"encoding/binary"
+	"time"
+
+	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine"
+)
+
+// The classes of queues.
+const (
+	timerClass    = 't'
+	cronClass     = 'c'
+	consumerClass = 's'
+	letterClass   = 'd'
+)
+
+// kindOf returns the kind of the jobs in a queue, "" if it holds something else.
+func kindOf(q *engine.Queue) Kind {
+	switch q.Class {
+	case timerClass:
+		return Timer
+	case cronClass:
+		return Cron
+	case consumerClass:
+		return Consumer
+	}
+	return ""
+}
+
+func (d *Dispatcher) queue(r *Registration) *engine.Queue {
+	switch r.Kind {
+	case Cron:
+		return d.ks.Queue(cronClass, engine.NoDatabase, r.Name)
+	case Consumer:
+		return d.ks.Queue(consumerClass, r.DB, r.Name)
+	}
+	return d.ks.Queue(timerClass, r.DB, r.Name)
+}
+
+// bindingOf returns the registration that runs the jobs of a queue, nil if it is gone.
+func (d *Dispatcher) bindingOf(q *engine.Queue) *binding {
+	if b := d.byName[q.Name]; b != nil && b.Kind == kindOf(q) && (b.Kind == Cron || b.DB == q.DB) {
+		return b
+	}
+	return nil
+}
+
+// A job is a decoded record. The record's value has varints for failures and at-due, then each argument after its length.
+type job struct {
+	key      []byte
+	at       int64 // of the next attempt, unix ms
+	due      int64
+	failures int
+	args     [][]byte // cron: the schedule; consumer: the ID of the entry that has failed
+
+	buf []byte
+}
+
+// decode copies a record into j.
+func (j *job) decode(r engine.Record) {
+	j.buf = append(append(j.buf[:0], r.Key...), r.Value...)
+	b := j.buf[len(r.Key):]
+	next := func() int64 {
+		v, n := binary.Varint(b)
+		if n <= 0 {
+			n = len(b)
+		}
+		b = b[n:]
+		return v
+	}
+	j.key, j.at, j.args = j.buf[:len(r.Key)], r.Time, j.args[:0]
+	j.failures = int(min(max(next(), 0), MaxRetries))
+	j.due = j.at - next()
+	for len(b) > 0 {
+		n := next()
+		n = min(max(n, 0), int64(len(b)))
+		j.args, b = append(j.args, b[:n]), b[n:]
+	}
+}
+
+// put stores a job. One that is overdue goes behind those that wait, so that it cannot starve them.
+func (d *Dispatcher) put(q *engine.Queue, j job) {
+	at := max(j.at, j.due, d.ks.Now(), 1)
+	b := binary.AppendVarint(binary.AppendVarint(d.encoded[:0], int64(j.failures)), at-j.due)
+	for _, a := range j.args {
+		b = append(binary.AppendVarint(b, int64(len(a))), a...)
+	}
+	d.encoded = b
+	q.Put(engine.Record{Key: j.key, Value: b, Time: at})
+}
+
+// SetTimer sets or replaces the timer of a key, as part of the running unit. due is in unix ms. Like CancelTimer and
+// TimerDue, it can raise engine.Conflict.
+func (d *Dispatcher) SetTimer(r *Registration, key []byte, due int64, args [][]byte) {
+	d.put(d.queue(r), job{key: key, due: due, args: args})
+}
+
+// CancelTimer removes the timer of a key, and reports whether there was one.
+func (d *Dispatcher) CancelTimer(r *Registration, key []byte) bool { return d.queue(r).Delete(key) }
+
+// TimerDue returns when the timer of a key runs next.
+func (d *Dispatcher) TimerDue(r *Registration, key []byte) (int64, bool) {
+	record, ok := d.queue(r).Get(key)
+	return record.Time, ok
+}
+
+// A lane is a queue whose jobs may run.
+type lane struct {
+	q         *engine.Queue
+	b         *binding // nil: the registration is gone
+	notBefore int64    // unix ms
+}
+
+// Delays in ms.
+const (
+	firstBackoff  = 1000
+	maxBackoff    = 3_600_000
+	afterConflict = 10
+	afterPanic    = 1000
+)
+
+// earliest returns the lane that is due first, or nil.
+func (d *Dispatcher) earliest() (first *lane, at int64) {
+	for _, q := range d.ks.Queues()[d.queuesSeen:] {
+		d.queuesSeen++
+		if b := d.bindingOf(q); kindOf(q) != "" && (b == nil || !b.paused && b.Call != nil) {
+			d.lanes = append(d.lanes, lane{q: q, b: b})
+		}
+	}
+	for i := range d.lanes {
+		l := &d.lanes[i]
+		if next := max(l.q.Next(), l.notBefore); l.q.Len() > 0 && (first == nil || next < at) {
+			first, at = l, next
+		}
+	}
+	return first, at
+}
+
+// NextDue returns when RunDue has work, in unix ms; 0 if no job waits or none may run.
+func (d *Dispatcher) NextDue() int64 {
+	if !d.cronsStale && len(d.ks.Queues()) == 0 || !d.leads() || !d.host.Writable() {
+		return 0
+	}
+	if d.cronsStale && !d.ks.Apart() {
+		return d.ks.Now()
+	}
+	_, at := d.earliest()
+	return at
+}
+
+// RunDue runs the jobs that are due, each as a unit, until the budget is used.
+func (d *Dispatcher) RunDue(budget time.Duration) {
+	if at := d.NextDue(); at == 0 || at > d.ks.Now() {
+		return
+	}
+	if d.cronsStale && !d.ks.Apart() {
+		d.cronsStale = false
+		d.host.Unit(d.scheduleCrons)
+	}
+	var l *lane
+	run := func() {
+		record, _ := l.q.Get(l.q.At(0).Key) // a preempted script may have written it
+		d.open(0, 0)
+		_ = d.run(l.b, l.q, record, true)
+	}
+	d.env.Mark = d.env.Nanotime()
+	for end := d.env.Mark + int64(budget); d.env.Mark < end; {
+		var at int64
+		l, at = d.earliest()
+		if l == nil || at > d.ks.Now() {
+			break
+		}
+		began := d.env.Mark
+		switch {
+		case d.host.Unit(run):
+		case d.ks.Apart():
+			l.notBefore = d.ks.Now() + afterConflict
+		default:
+			l.notBefore = d.ks.Now() + afterPanic
+		}
+		if d.env.Mark <= began { // no callback has read the clock
+			d.env.Mark = d.env.Nanotime()
+		}
+	}
+	d.env.Mark = 0
+}
+
+// scheduleCrons gives each cron registration its job, and removes the jobs of former schedules.
+func (d *Dispatcher) scheduleCrons() {
+	j := &d.job
+	for _, q := range d.ks.Queues() {
+		if q.Class != cronClass || q.Len() == 0 {
+			continue
+		}
+		j.decode(q.At(0))
+		if b := d.bindingOf(q); b == nil || b.Call != nil && (string(j.key) != b.Key || !j.about(b.Schedule.Text)) {
+			q.Delete(j.key)
+		}
+	}
+	for _, b := range d.all {
+		if b.Kind == Cron && b.Call != nil && d.queue(&b.Registration).Len() == 0 {
+			d.scheduleCron(b, d.ks.Now())
+		}
+	}
+}
+
+// about reports whether text is the job's only argument.
+func (j *job) about(text string) bool { return len(j.args) == 1 && string(j.args[0]) == text }
+
+func (d *Dispatcher) scheduleCron(b *binding, after int64) {
+	d.put(d.queue(&b.Registration),
+		job{key: []byte(b.Key), due: b.Schedule.after(after), args: [][]byte{[]byte(b.Schedule.Text)}})
+}
+
+// run runs a job within the open unit. If it fails and counts as an attempt, the unit stores a retry or a dead letter.
+func (d *Dispatcher) run(b *binding, q *engine.Queue, record engine.Record, counts bool) error {
+	j, now := &d.job, d.ks.Now()
+	j.decode(record)
+	e := Event{Key: j.key, Due: j.due, Attempt: j.failures + 1}
+	if q.Class == timerClass {
+		e.Args = j.args
+	}
+	switch {
+	case b == nil:
+		d.orphan(q, &e)
+		return nil
+	case b.Kind == Cron:
+		e.Missed = b.Schedule.count(j.due, now)
+	case b.Kind == Consumer && !d.nextEntry(b, j, &e):
+		q.Delete(j.key)
+		return nil
+	}
+	err := d.try(0, func() error {
+		d.complete(b, q, &e)
+		d.event = e
+		return d.call(b, &d.event)
+	})
+	switch {
+	case err == nil || !counts:
+	case e.Attempt > b.Retries:
+		d.complete(b, q, &e)
+		d.bury(b, &e, err)
+	default:
+		j.failures, j.at = e.Attempt, now+min(int64(firstBackoff)<<min(e.Attempt-1, 20), maxBackoff)
+		d.put(q, *j)
+	}
+	return err
+}
+
+// complete removes or advances a job.
+func (d *Dispatcher) complete(b *binding, q *engine.Queue, e *Event) {
+	if b.Kind == Consumer {
+		d.consumed(b, q, e)
+		return
+	}
+	q.Delete(e.Key)
+	if b.Kind == Cron {
+		d.scheduleCron(b, d.ks.Now())
+	}
+}
+
+// orphan removes a job whose registration is gone.
+func (d *Dispatcher) orphan(q *engine.Queue, e *Event) {
+	q.Delete(e.Key)
+	if kind := kindOf(q); kind != Cron {
+		b := &binding{Registration: Registration{Kind: kind, Name: q.Name, DB: q.DB}, counters: new(counters)}
+		d.bury(b, e, command.Error("ERR the "+string(kind)+" "+q.Name+" is no longer registered"))
+	}
+}

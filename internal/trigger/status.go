@@ -1,0 +1,142 @@
+package trigger
+
+// What TRIGGER LIST and the metrics show.
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine"
+)
+
+// Status describes a registration, or the jobs and dead letters of one that was removed.
+type Status struct {
+	Name, Kind, Library, Owner string
+	State                      string // active, paused, quarantined or removed
+	DB                         int64
+	Prefix, Schedule           string
+
+	// On this node, since its start.
+	Calls, Errors int64
+	Missed        int64 // events during a pause
+	Lost          int64 // stream entries that were removed before their turn
+	Dropped       int64 // dead letters beyond the limit
+	LastError     string
+
+	Jobs, DeadLetters int64
+	NextDue           int64 // unix ms; 0: no job
+	LagMillis         int64 // by how much the earliest job is overdue
+	Lag               int64 // stream entries that wait
+}
+
+// maxLagStreams bounds the work of adding up a consumer's lag.
+const maxLagStreams = 10_000
+
+// Statuses describes all registrations, sorted by name. It needs no unit.
+func (d *Dispatcher) Statuses() []*Status {
+	if d.env.Loading {
+		return nil
+	}
+	all := map[string]*Status{}
+	for _, b := range d.all {
+		s := &Status{Name: b.Name, Kind: string(b.Kind), Library: b.library, Owner: b.owner, State: "active",
+			DB: int64(b.DB), Prefix: b.Prefix, Schedule: b.Schedule.Text, Calls: b.calls, Errors: b.errors,
+			Missed: b.missed, Lost: b.lost, Dropped: b.dropped, LastError: b.lastError}
+		if b.paused {
+			s.State = "paused"
+		} else if b.Call == nil {
+			s.State = "quarantined"
+		}
+		all[b.Name] = s
+	}
+	for _, q := range d.ks.Queues() {
+		if !inUse(q) {
+			continue
+		}
+		s := cmp.Or(all[q.Name], &Status{Name: q.Name, State: "removed", DB: int64(q.DB)})
+		all[q.Name], s.Kind = s, cmp.Or(s.Kind, string(kindOf(q)))
+		if q.Class == letterClass {
+			s.DeadLetters += int64(q.Len())
+			continue
+		}
+		s.Jobs += int64(q.Len())
+		s.NextDue = min(q.Next(), cmp.Or(s.NextDue, q.Next()))
+		s.LagMillis = max(0, d.ks.Now()-s.NextDue)
+		if q.Class == consumerClass && q.DB < d.ks.Databases() {
+			s.Lag += d.backlog(q)
+		}
+	}
+	return slices.SortedFunc(maps.Values(all), func(a, b *Status) int { return strings.Compare(a.Name, b.Name) })
+}
+
+// inUse reports whether a queue has jobs or dead letters.
+func inUse(q *engine.Queue) bool { return q.Len() > 0 && (q.Class == letterClass || kindOf(q) != "") }
+
+func (d *Dispatcher) backlog(q *engine.Queue) (entries int64) {
+	for i := range min(q.Len(), maxLagStreams) {
+		if s := d.ks.DB(q.DB).PeekStream(q.At(i).Key); s != nil {
+			if g := s.Group([]byte(q.Name)); g != nil {
+				entries += lag(s, g)
+			}
+		}
+	}
+	return entries
+}
+
+// list is TRIGGER LIST [name].
+func (d *Dispatcher) list(c *command.Ctx) error {
+	if len(c.Args) > 3 {
+		return command.ErrSyntax
+	}
+	d.ks.SawAll()
+	all := d.Statuses()
+	if len(c.Args) == 3 {
+		if err := d.known(c); err != nil {
+			return err
+		}
+		all = slices.DeleteFunc(all, func(s *Status) bool { return s.Name != string(c.Args[2]) })
+	}
+	c.Reply.Array(len(all))
+	for _, s := range all {
+		replyMap(c.Reply, "name", s.Name, "kind", s.Kind, "library", s.Library, "owner", s.Owner, "state", s.State,
+			"db", s.DB, "prefix", s.Prefix, "schedule", s.Schedule, "calls", s.Calls, "errors", s.Errors,
+			"last_error", s.LastError, "missed", s.Missed, "jobs", s.Jobs, "next_due", s.NextDue, "lag_ms", s.LagMillis,
+			"lag", s.Lag, "lost", s.Lost, "dead_letters", s.DeadLetters, "dropped_letters", s.Dropped)
+	}
+	return nil
+}
+
+// replyMap replies names and values in turn.
+func replyMap(out command.Reply, fields ...any) {
+	out.Map(len(fields) / 2)
+	for _, f := range fields {
+		reply(out, f)
+	}
+}
+
+func reply(out command.Reply, v any) {
+	switch v := v.(type) {
+	case string:
+		out.BulkString(v)
+	case []byte:
+		out.Bulk(v)
+	case bool:
+		out.Bool(v)
+	case [][]byte:
+		replyArray(out, v)
+	case []any:
+		replyArray(out, v)
+	default:
+		out.Int(v.(int64))
+	}
+}
+
+func replyArray[T any](out command.Reply, list []T) {
+	out.Array(len(list))
+	for _, v := range list {
+		reply(out, v)
+	}
+}

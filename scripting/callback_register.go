@@ -1,0 +1,187 @@
+package scripting
+
+// redis.register_trigger, register_timer, register_cron and register_consumer. Package trigger decides when they run.
+
+import (
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/evald/evald/internal/trigger"
+	"github.com/evald/evald/scripting/lua"
+)
+
+// callback is a registration with its Lua function. Its name is unique among all functions and callbacks, in any case.
+type callback struct {
+	function
+	trigger.Registration
+	args [3][]byte // what MONITOR and SLOWLOG show: kind, name and key
+}
+
+// maxCallbacks is how many registrations a library can have.
+const maxCallbacks = 1000
+
+func (r *Runtime) openRegistrations(t *lua.Table) {
+	add := func(kind trigger.Kind, options ...string) {
+		name := "register_" + string(kind)
+		options = append([]string{"name", "callback", "db"}, options...)
+		r.state.SetField(t, name, r.state.NewNative(name, func(c *lua.Call) int {
+			return r.registerCallback(r.declaration(c, r.loading, "redis."+name, c.Arg(1), options...), kind)
+		}))
+	}
+	add(trigger.Trigger, "prefix", "on")
+	add(trigger.Timer, "retries")
+	add(trigger.Cron, "schedule", "every", "key", "retries")
+	add(trigger.Consumer, "prefix", "retries", "max_lag")
+}
+
+// integer returns an argument from least to most.
+func (d declaration) integer(name string, absent, least, most int64) int64 {
+	if !d.has(name) {
+		return absent
+	}
+	n := d.number(name, 0)
+	d.require(n >= float64(least) && n <= float64(most) && n == math.Floor(n),
+		name+" must be an integer from "+strconv.FormatInt(least, 10)+" to "+strconv.FormatInt(most, 10))
+	return int64(n)
+}
+
+func (d declaration) has(name string) bool { return !d.t.GetStr(name).IsNil() }
+
+func (r *Runtime) registerCallback(d declaration, kind trigger.Kind) int {
+	lib, name := r.loading, strings.Clone(d.text("name"))
+	cb := &callback{
+		function: function{name: name, lib: lib, callback: d.get("callback", lua.KindFunction)},
+		Registration: trigger.Registration{Kind: kind, Name: name, Line: d.c.Line(),
+			DB:      int(d.integer("db", 0, 0, 254)),
+			Prefix:  strings.Clone(d.text("prefix")),
+			Retries: int(d.integer("retries", trigger.DefaultRetries, 0, trigger.MaxRetries)),
+			MaxLag:  d.integer("max_lag", 0, 1, math.MaxInt32)},
+		args: [3][]byte{[]byte(kind), []byte(name)},
+	}
+	cb.Call = func(e *trigger.Event) error { return r.runEvent(cb, e) }
+	d.require(d.c.N() == 1, "takes one table of named arguments")
+	d.require(validName(name) && len(name) <= trigger.MaxName, "name must have 1 to 100 letters, digits or underscores")
+	d.require(!cb.callback.IsNil(), "callback is required")
+	d.require(len(lib.callbacks) < maxCallbacks, "a library can have at most 1000 registrations")
+	d.require(!slices.ContainsFunc(lib.callbacks, func(o *callback) bool { return strings.EqualFold(o.name, name) }),
+		"the name "+name+" is used twice")
+	lib.callbacks = append(lib.callbacks, cb)
+	switch kind {
+	case trigger.Timer:
+		return d.c.Return1(r.timerHandle(cb))
+	case trigger.Cron:
+		cb.readSchedule(d)
+	default:
+		d.require(d.has("prefix"), "prefix is required; '' matches every key")
+		cb.readChanges(d)
+	}
+	return 0
+}
+
+func (cb *callback) readChanges(d declaration) {
+	const problem = "on must be a list of some of 'create', 'update', 'delete', 'expire' and 'evict'"
+	on := d.get("on", lua.KindTable).Table()
+	if on == nil {
+		return
+	}
+	for c := range trigger.Changes {
+		cb.Ignores[c] = true
+	}
+	d.require(on.Len() > 0, problem)
+	each(on, func(k, v lua.Value) {
+		i := slices.Index(trigger.ChangeNames(), plainText(v))
+		d.require(k.IsNumber() && i >= 0, problem)
+		cb.Ignores[i] = false
+	})
+}
+
+func (cb *callback) readSchedule(d declaration) {
+	d.require(d.has("schedule") != d.has("every"), "either schedule or every is required, not both")
+	cb.Key = cb.name
+	if d.has("key") {
+		cb.Key = strings.Clone(d.text("key"))
+	}
+	if d.has("every") {
+		cb.Schedule = trigger.Every(d.integer("every", 0, 1, 1e12))
+		return
+	}
+	var err error
+	if cb.Schedule, err = trigger.ParseSchedule(d.text("schedule")); err != nil {
+		d.require(false, "invalid schedule: "+err.Error())
+	}
+}
+
+// freeze makes the tables of a library with registrations read-only, because no rollback could undo a change of them. The
+// tables of the libraries that it requires are not its own to freeze.
+func (r *Runtime) freeze(libs *libraries, lib *library, roots []lua.Value) {
+	for _, name := range lib.needs {
+		for _, other := range []*library{libs.byName[name], r.bundledLibrary(name)} {
+			if other != nil && r.state.Adopt(r.loadEnv, other.exports) {
+				lib.stateIn = name
+				return
+			}
+		}
+	}
+	r.state.Freeze(roots...)
+}
+
+// checkCallbacks refuses what cannot be seen before the library's code has ended.
+func (lib *library) checkCallbacks() error {
+	const why = ", which a rollback could not undo: keep it in keys"
+	for _, cb := range lib.callbacks {
+		switch {
+		case lib.stateIn != "":
+			return cb.Refusal("the required library '" + lib.stateIn + "' can keep state in Lua" + why +
+				", and export constant tables")
+		case lib.keeps:
+			return cb.Refusal("the library keeps state in a top-level variable" + why)
+		case slices.ContainsFunc(lib.functions, func(f *function) bool { return strings.EqualFold(f.name, cb.name) }):
+			return cb.Refusal("the name " + cb.name + " is used twice")
+		}
+	}
+	return nil
+}
+
+// callbackClash returns an error if another library has the name of one of lib's callbacks.
+func (l *libraries) callbackClash(lib *library) error {
+	for _, cb := range lib.callbacks {
+		for _, names := range []map[string]*function{l.functions, l.callbacks} {
+			if other := names[strings.ToLower(cb.name)]; other != nil {
+				return cb.Refusal("the name " + cb.name + " is taken by library '" + other.lib.name + "'")
+			}
+		}
+	}
+	return nil
+}
+
+// measured finds a callback or function for statistics and profiles.
+func (r *Runtime) measured(name []byte) *function {
+	if f := r.libs.callbacks[strings.ToLower(string(name))]; f != nil {
+		return f
+	}
+	return r.function(name)
+}
+
+// callbackCode implements trigger.Code.
+type callbackCode Runtime
+
+// Callbacks returns the libraries as the dispatcher in Options.Triggers sees them.
+func (r *Runtime) Callbacks() trigger.Code { return (*callbackCode)(r) }
+
+func (r *callbackCode) Registrations(library string) (list []*trigger.Registration) {
+	if lib := r.libs.byName[library]; lib != nil {
+		for _, cb := range lib.callbacks {
+			list = append(list, &cb.Registration)
+		}
+	}
+	return list
+}
+
+func (r *callbackCode) Version(library string) int {
+	if v := r.libs.version(library); v != nil {
+		return v.number
+	}
+	return 0
+}

@@ -1,0 +1,195 @@
+package scripting
+
+// Running a callback, and the functions of a timer.
+
+import (
+	"errors"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/evald/evald/command"
+	"github.com/evald/evald/internal/trigger"
+	"github.com/evald/evald/scripting/lua"
+)
+
+// callbackRuns is what runs of callbacks reuse. They neither nest nor are preempted.
+type callbackRuns struct {
+	call     command.Ctx // stands in for a client's command
+	event    event
+	handle   lua.Value // of event
+	onResult func(c *lua.Call)
+	returned error // the error reply that the callback has returned
+
+	spec               command.Spec
+	read, set, removal command.Spec // uses of one key. NoAuth makes ACL rules check the key alone
+}
+
+func (cs *callbackRuns) init(r *Runtime) {
+	use := func(flags command.Flags, use command.KeyUse) command.Spec {
+		return command.Spec{Arity: -2, Flags: flags | command.NoAuth, Keys: command.FirstArg(use)}
+	}
+	cs.read = use(command.ReadOnly, command.RO|command.Access)
+	cs.set = use(command.Grows, command.RW|command.Update)
+	cs.removal = use(command.Write, command.RW|command.Update)
+	cs.spec = command.Spec{Name: "callback", Arity: 3, Flags: command.SkipMonitor, Group: command.GroupScripting}
+	cs.call = command.Ctx{KS: r.opt.KS, Env: r.opt.Env, Spec: &cs.spec, Mode: command.InMulti}
+	cs.onResult = func(c *lua.Call) {
+		if t := c.Arg(1).Table(); t != nil && t.Get(r.values.err).IsString() {
+			r.run.returned = strings.Clone(oneLine(withCode(r.thrownText(c.Arg(1)))))
+			cs.returned = command.Error(r.run.returned)
+		}
+		r.state.ForgetStrings()
+	}
+}
+
+var errCallbackRuntime = errors.New("ERR Script exceeded trigger-max-runtime")
+
+// runEvent runs a callback within the open unit. After an error the dispatcher undoes its changes.
+func (r *Runtime) runEvent(cb *callback, e *trigger.Event) error {
+	cs, u, env := &r.callbacks, &r.run, r.opt.Env
+	c := &cs.call
+	cb.args[2] = e.Key
+	c.DB, c.Client, c.Args = c.KS.DB(cb.DB), e.Owner, cb.args[:]
+	st, p := cb.stats, cb.profile
+	if e.DryRun {
+		st, p = nil, nil
+		r.recordEffect(&cs.set, c.Args)
+	}
+	r.opt.CallbackBegins(c)
+	r.openEvents()
+	r.clearArgGlobals()
+	limit := r.opt.Triggers.MaxRuntime()
+	r.begin(c, cb.name, scriptLimits{flags: flagRollback | flagAllowOOM | flagCrossSlot, maxRuntime: limit}, false, st, p)
+	u.function, u.whole, u.explain, u.callback = true, true, e.DryRun, cb
+	u.script.Wrote = true // its cause was admitted, or cannot be refused
+	u.tape = nil          // a recording cannot hold an event
+	r.hook(cb.lib.proto)
+	r.state.Hold()
+	cs.event, cs.returned = event{Event: e, r: r, kind: cb.Kind, key: r.state.NewString(e.Key)}, nil
+	r.state.Lift()
+	failure := r.state.CallFunction(cb.callback, cs.onResult, cs.handle)
+	if failure != nil && failure.Stop == errRuntime && u.maxRuntime == limit {
+		failure.Stop = errCallbackRuntime
+	}
+	err := r.finish(failure)
+	if err == nil && cs.returned != nil {
+		err = cs.returned
+		if st != nil {
+			r.failed(err.Error())
+		}
+	}
+	u.callback = nil
+	env.Mark = env.Nanotime()
+	r.account(c, env.Mark-u.began)
+	r.opt.CallbackEnded(c, env.Mark-u.began)
+	return err
+}
+
+// mayRequire keeps a callback from running code that someone could replace without the permission to deploy it.
+func (r *Runtime) mayRequire(c *lua.Call, lib *library) {
+	cb := r.run.callback
+	if cb != nil && lib != cb.lib && r.libs.byName[lib.name] == lib && !slices.Contains(r.libs.dependents(lib.name), cb.lib) {
+		r.throw(c, "ERR a callback can use library '"+lib.name+"' only if its own library requires it at the top level")
+	}
+}
+
+// checkKey raises an error unless the running script may use a key as spec declares. It leaves the key in run.argv[1].
+func (r *Runtime) checkKey(c *lua.Call, spec *command.Spec, name, key []byte) {
+	u := &r.run
+	u.argv = append(u.argv[:0], name, key)
+	u.ctx.Spec, u.ctx.Args = spec, u.argv
+	if err := command.Check(&u.ctx); err != nil {
+		r.throw(c, err.Error())
+	}
+}
+
+// timer implements the functions that register_timer returns.
+type timer struct {
+	*Runtime
+	reg         *trigger.Registration
+	set, remove []byte // their names in a dry run
+}
+
+func (r *Runtime) timerHandle(cb *callback) lua.Value {
+	t := &timer{r, &cb.Registration, []byte(cb.name + ".at"), []byte(cb.name + ".cancel")}
+	list := []lua.Function{
+		{Name: "after", Fn: func(c *lua.Call) int { return t.schedule(c, r.opt.KS.Now()) }},
+		{Name: "at", Fn: func(c *lua.Call) int { return t.schedule(c, 0) }},
+		{Name: "cancel", Fn: t.cancel},
+		{Name: "due", Fn: t.due},
+	}
+	for i, f := range list {
+		list[i].Fn = func(c *lua.Call) int {
+			if !r.run.active || r.opt.Triggers == nil && !r.taping() {
+				c.Errorf("%s.%s can only be called inside a function, script or callback", cb.name, f.Name)
+			}
+			return c.Return1(r.tapeValue(c, rawText(f.Name), func() lua.Value {
+				f.Fn(c)
+				return c.Pushed(-1)
+			}))
+		}
+	}
+	handle := r.natives(list)
+	r.state.Protect(handle)
+	return lua.TableValue(handle)
+}
+
+// schedule is after and at. It returns the due time.
+func (t *timer) schedule(c *lua.Call, base int64) int {
+	u, key, ms := &t.run, c.CheckBytes(1), math.Ceil(c.CheckNumber(2))
+	if !(ms >= 0 && ms <= float64(trigger.MaxTime-base)) {
+		c.ArgError(2, "time is negative or out of range")
+	}
+	t.checkKey(c, &t.callbacks.set, t.set, key)
+	due, size := base+int64(ms), 0
+	for i := 3; i <= c.N(); i++ {
+		arg := c.CheckBytes(i)
+		u.argv, size = append(u.argv, arg), size+len(arg)
+		if size > trigger.MaxArgs {
+			c.ArgError(i, "the arguments of a timer exceed 64 KB")
+		}
+	}
+	t.opt.Triggers.SetTimer(t.reg, key, due, u.argv[2:])
+	if u.explain {
+		u.argv = slices.Insert(u.argv, 2, []byte(lua.FormatNumber(float64(due))))
+	}
+	t.wrote(c)
+	return c.Return1(lua.Number(float64(due)))
+}
+
+func (t *timer) cancel(c *lua.Call) int {
+	key := c.CheckBytes(1)
+	t.checkKey(c, &t.callbacks.removal, t.remove, key)
+	found := t.opt.Triggers.CancelTimer(t.reg, key)
+	t.wrote(c)
+	return c.Return1(lua.Bool(found))
+}
+
+func (t *timer) due(c *lua.Call) int {
+	key := c.CheckBytes(1)
+	t.checkKey(c, &t.callbacks.read, nil, key)
+	if at, ok := t.opt.Triggers.TimerDue(t.reg, key); ok {
+		return c.Return1(lua.Number(float64(at)))
+	}
+	return c.Return1(lua.Bool(false))
+}
+
+// timerSteps is what a change of a timer costs, in steps of the VM.
+const timerSteps = 50
+
+// wrote applies the limits that follow a write command.
+func (t *timer) wrote(c *lua.Call) {
+	u := &t.run
+	u.script.Wrote = true
+	if u.explain {
+		t.recordEffect(&t.callbacks.set, u.argv)
+	}
+	t.countHeld()
+	t.state.Settle()
+	if limit := t.opt.Env.MaxUnit; limit > 0 && t.opt.KS.UnitExceeds(limit) {
+		u.undo = true
+		t.state.Stop(errUnit)
+	}
+	c.Steps(timerSteps)
+}

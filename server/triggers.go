@@ -1,0 +1,139 @@
+package server
+
+// Where triggers and jobs (internal/trigger) meet connections, users and the loop.
+
+import (
+	"time"
+
+	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/trigger"
+	"github.com/evald/evald/server/acl"
+)
+
+// jobBudget is how long jobs run in one turn.
+const jobBudget = time.Millisecond
+
+// callbackHost is the server as the dispatcher and the callbacks see it.
+type callbackHost struct {
+	s      *Server
+	client *conn         // whose user changes with each callback; it is not among the clients
+	owner  *command.Spec // TRIGGER OWNER
+}
+
+// connect must precede the renaming of commands.
+func (h *callbackHost) connect(s *Server) {
+	h.s, h.owner = s, s.table.Find([]byte("trigger|owner"))
+	s.env.HasCallbacks = s.triggers.Uses
+	s.triggers.Init(s.ks, &s.env, s.scripts.Callbacks(), trigger.Host{
+		Client: h.clientOf, Deployer: h.deployer, Unit: s.ownUnit, Writable: h.writable,
+		Mark: func() int { return s.pushes.list.len() }, Unwind: s.pushes.drop,
+		MaxRuntime: func() int64 { return int64(s.config.TriggerMaxRuntime) },
+	})
+}
+
+func (h *callbackHost) clientOf(name string) command.Client {
+	user := h.s.acl.users[name]
+	if user == nil {
+		return nil
+	}
+	if h.client == nil {
+		h.client = h.s.newConn(-1)
+		h.client.name, h.client.addr, h.client.laddr, h.client.flags = "callback", "callback:0", "callback:0", 0
+	}
+	h.client.setUser(user, true)
+	return h.client
+}
+
+func (h *callbackHost) deployer() (user string, permitted bool) {
+	c := h.s.running.client
+	if c == nil { // an RDB file is being loaded
+		return "default", true
+	}
+	if c.user.Check(h.owner, [][]byte{[]byte("trigger"), []byte("owner")}) != nil {
+		h.s.acl.logRefusal(c, command.FromClient, acl.Command, h.owner.FullName(), c.user.Name)
+		return "", false
+	}
+	return c.user.Name, true
+}
+
+func (h *callbackHost) writable() bool {
+	s := h.s
+	full := s.config.MaxMemory > 0 && s.usedMemory() > int64(s.config.MaxMemory)
+	return s.paused.until == 0 && s.env.RefuseWrites == nil && !s.ending.stopped &&
+		!(full && (s.memory.policy == engine.NoEviction || s.memory.stuck))
+}
+
+func (h *callbackHost) begins(x *command.Ctx) {
+	h.client.db = x.DB
+	h.s.monitors.script(h.client, x.Spec, x.Args)
+}
+
+func (h *callbackHost) ended(x *command.Ctx, nanos int64) {
+	s := h.s
+	s.running.late = s.running.late || nanos >= clockGrain
+	if limit := int64(s.config.SlowlogSlowerThan); limit >= 0 && nanos >= limit*1000 {
+		s.slow.Add(x, nanos/1000, h.client.addr, h.client.name)
+	}
+	if c := s.running.client; c != nil && nanos >= clockGrain {
+		s.sched.classify(c, nanos)
+	}
+}
+
+// fire runs the triggers of a client's unit, which began in db. If one fails, it undoes the unit and replaces the reply.
+func (h *callbackHost) fire(c *conn, spec *command.Spec, db *engine.DB) {
+	s := h.s
+	if s.ks.UnitTouched() {
+		if err := s.triggers.Fire(0, c.triggers); err != nil {
+			s.ks.RollbackTo(s.ks.UnitStart())
+			s.pushes.drop(0)
+			c.db = db
+			c.takeBack(max(s.running.replyAt, c.sent))
+			spec.Usage().Failed++
+			s.reject(c, spec, err.Error())
+		}
+	}
+	if spec == s.specs.exec {
+		s.running.exec = execution{}
+	}
+}
+
+// removalBatch returns how many keys one unit expires or evicts. A callback may be slow, so with triggers the loop looks at
+// its budget after each key.
+func removalBatch(ks *engine.Keyspace, most int) int {
+	if ks.Watched {
+		return 1
+	}
+	return most
+}
+
+// nextCallback returns when the time alone may next make a callback run, in unix ms, or 0.
+func (h *callbackHost) nextCallback() int64 {
+	ks, next := h.s.ks, h.s.triggers.NextDue()
+	expires := ks.Watched && ks.ActiveExpire && !ks.ExpirePaused && !ks.Following && !ks.Linked()
+	if at := ks.NextExpire(); expires && at != 0 && (next == 0 || at < next) {
+		return at + 1
+	}
+	return next
+}
+
+// NextCallback returns when the next job or watched expiry is due, in unix ms, or 0. Tests that move the clock stop there.
+// Any goroutine may call it.
+func (s *Server) NextCallback() (at int64) {
+	s.Do(func() { at = s.callbacks.nextCallback() })
+	return at
+}
+
+// clientTriggers is CLIENT TRIGGERS ON | OFF.
+func clientTriggers(x *command.Ctx) error {
+	switch c := x.Client.(*conn); {
+	case x.Is(2, "on"):
+		c.triggers = 0
+	case x.Is(2, "off"):
+		c.triggers = trigger.RemovalsOnly
+	default:
+		return command.ErrSyntax
+	}
+	x.Reply.Status("OK")
+	return nil
+}

@@ -1,0 +1,35 @@
+package console
+
+import (
+	"context"
+	"testing"
+
+	"github.com/evald/evald/internal/testutil/proctest"
+)
+
+// testTriggers lists a registration, and retries its dead letter.
+func testTriggers(t *testing.T, browser context.Context, s *site) {
+	if _, err := s.client.Do("FUNCTION", "LOAD", "#!lua name=mailer\nredis.register_consumer{name = 'outbox', "+
+		"prefix = 'mail', retries = 0, callback = function(e) redis.call('INCR', 'sent') end}"); err != nil {
+		t.Fatal(err)
+	}
+	s.do(t, "SET sent none")
+	s.do(t, "XADD mail * to <b>ann")
+	proctest.Await(t, "the dead letter", func() bool {
+		v, _ := s.client.Do("TRIGGER", "DEAD", "outbox", "LIST")
+		return len(v.Array()) == 1
+	})
+	p := newTab(t, browser)
+	p.open(s.url + "#/triggers")
+	p.sees("outbox", "consumer", "mailer")
+	p.click("Pause")
+	p.sees("paused")
+	p.click("Show 1")
+	p.sees("<b>ann", "not an integer")
+	s.do(t, "DEL sent")
+	p.click("Retry")
+	p.sees("No dead letters.")
+	if v, err := s.client.Do("GET", "sent"); v.String() != "1" {
+		t.Errorf("sent is %v, %v", v, err)
+	}
+}
