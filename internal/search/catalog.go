@@ -152,7 +152,7 @@ func (cat *Catalog) Invalidate(key []byte, removed bool) {
 			continue
 		}
 		if removed { // at once, so that eviction sees the memory that it frees
-			ix.remove(ix.byKey[string(key)])
+			ix.remove(ix.docs.find(string(key)))
 			ix.setExpiry(string(key), 0)
 		}
 		ix.invalidate(key)

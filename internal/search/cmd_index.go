@@ -114,12 +114,13 @@ func (c *call) deleteDocuments() {
 	c.authorize(c.ix, command.Delete)
 	c.acquire()
 	db := c.x.KS.DB(0)
-	for key := range c.ix.byKey {
-		if db.Delete([]byte(key)) {
-			db.Notify(engine.EventGeneric, "del", []byte(key))
-			c.tick(heavyStep)
+	c.ix.all.Clone().Iterate(func(id uint32) bool {
+		if key := []byte(c.ix.docs.at(id).key); db.Delete(key) {
+			db.Notify(engine.EventGeneric, "del", key)
 		}
-	}
+		c.tick(heavyStep)
+		return true
+	})
 }
 
 func (c *call) aliasAdd() {

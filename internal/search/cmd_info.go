@@ -15,9 +15,9 @@ func (c *call) tagValues() {
 	c.open()
 	f := c.fieldOfKind(c.next("the field"), tagField)
 	c.acquire()
-	tags := &c.ix.terms[f.number]
-	c.x.Reply.Set(tags.Len())
-	tags.Scan(func(tag string, _ *term) bool { return c.reply(tag) })
+	tags := c.ix.terms[f.number]
+	c.x.Reply.Set(tags.tree.Len())
+	tags.ascend("", func(t *term) bool { return c.reply(t.text) })
 }
 
 // info does not wait for a build. node-redis reads the reply by position up to the stop words, so the statistics of
@@ -38,7 +38,7 @@ func (c *call) info() {
 		statistics = append(statistics, pairs{"identifier", f.identifier, "attribute", f.name,
 			"Index Errors", ix.terms[i].failures.describe()})
 		if f.kind == textField {
-			terms += ix.terms[i].Len()
+			terms += ix.terms[i].tree.Len()
 		}
 	}
 	if ix.json {
@@ -49,11 +49,11 @@ func (c *call) info() {
 	info := pairs{"index_name", ix.name, "index_options", []value{},
 		"index_definition", pairs{"key_type", keyType, "prefixes", listOf(ix.prefixes), "default_score", double(ix.score),
 			"default_language", ix.language},
-		"attributes", attributes, "num_docs", len(ix.byKey), "max_doc_id", int(ix.docs.last), "num_terms", terms,
+		"attributes", attributes, "num_docs", ix.docs.count, "max_doc_id", int(ix.docs.last), "num_terms", terms,
 		"num_records", ix.records, "inverted_sz_mb", inverted / mb, "vector_index_sz_mb", zero,
 		"total_inverted_index_blocks", 0, "offset_vectors_sz_mb", zero, "doc_table_size_mb", double(ix.docBytes) / mb,
 		"sortable_values_size_mb", zero, "key_table_size_mb", zero,
-		"records_per_doc_avg", double(ix.records) / double(len(ix.byKey)), "bytes_per_record_avg", inverted / double(ix.records),
+		"records_per_doc_avg", double(ix.records) / double(ix.docs.count), "bytes_per_record_avg", inverted / double(ix.records),
 		"offsets_per_term_avg", nan, "offset_bits_per_record_avg", nan,
 		"hash_indexing_failures", ix.failures.count, "indexing", int(truth(ix.building)), "percent_indexed", double(done),
 		"gc_stats", pairs{"bytes_collected", zero, "total_ms_run", zero, "total_cycles", zero, "average_cycle_time_ms", nan},

@@ -27,13 +27,12 @@ type index struct {
 }
 
 type content struct {
-	docs       slab[document]
+	docs       documentTable
 	vocabulary slab[term]
-	byKey      map[string]*document
 	all        *roaring.Bitmap
-	terms      []dictionary // by field
-	words      int          // in all TEXT fields
-	records    int          // terms of all documents
+	terms      []*dictionary // by field
+	words      int           // in all TEXT fields
+	records    int           // terms of all documents
 	termBytes  int
 	docBytes   int
 
@@ -65,6 +64,7 @@ type document struct {
 	id     uint32
 	words  uint32
 	fields uint32
+	next   uint32 // see documentTable
 }
 
 func (d *document) has(f *field) bool { return d.cells[f.number]&1 != 0 }
@@ -79,12 +79,6 @@ func (d *document) cell(f *field) []uint32 {
 
 func (ix *index) text(term uint32) string { return ix.vocabulary.at(term).text }
 
-type dictionary struct {
-	btree.Map[string, *term]
-	stems    map[string][]*term // the terms that differ from their stem
-	failures failures
-}
-
 // A term has the ids of its documents in few or, once there were more than maxFew, in many.
 type term struct {
 	text  string
@@ -98,10 +92,10 @@ const maxFew = 64
 
 // Estimated bytes, including the share of maps and trees. TestMemory compares them with the heap.
 const (
-	documentSize = 112
+	documentSize = 84
 	cellSize     = 4
 	recordSize   = 8
-	termSize     = 104
+	termSize     = 92
 	entrySize    = 64 // in queue, expiring, lapsed or stems
 	fieldSize    = 512
 )
@@ -145,10 +139,10 @@ func newIndex(ks *engine.Keyspace, name, definition string, view engine.ViewSet)
 }
 
 func (ix *index) reset() {
-	ix.content = content{byKey: map[string]*document{}, all: roaring.New(), terms: make([]dictionary, len(ix.fields)),
+	ix.content = content{docs: documentTable{seed: ix.seed, first: map[uint32]uint32{}}, all: roaring.New(),
 		until: map[string]int64{}, queued: map[string]bool{}, lapsed: map[string]bool{}, building: true}
-	for i := range ix.terms {
-		ix.terms[i].stems = map[string][]*term{}
+	for range ix.fields {
+		ix.terms = append(ix.terms, newDictionary(&ix.vocabulary))
 	}
 }
 
@@ -215,7 +209,7 @@ func (ix *index) advance() {
 func (ix *index) refresh(key string) {
 	r := &ix.record
 	defer r.close()
-	d, exists := ix.byKey[key], r.open(ix, key)
+	d, exists := ix.docs.find(key), r.open(ix, key)
 	delete(ix.lapsed, key)
 	if r.Lapsed {
 		ix.lapsed[key], ix.lapsedAt = true, max(ix.lapsedAt, r.now)
@@ -287,9 +281,8 @@ func (ix *index) setExpiry(key string, until int64) {
 func (d *document) size() int { return documentSize + len(d.key) + cellSize*int(d.fields) }
 
 func (ix *index) add(key string, values [][]string) *document {
-	id := ix.docs.allocate()
-	d := ix.docs.at(id)
-	*d = document{key: key, id: id, fields: uint32(len(values))}
+	d := ix.docs.insert(key)
+	d.fields = uint32(len(values))
 	var scratch [128]uint32
 	cells := append(scratch[:0], make([]uint32, len(values))...)
 	for i, f := range ix.fields {
@@ -303,7 +296,6 @@ func (ix *index) add(key string, values [][]string) *document {
 	}
 	d.cells = append(d.cells, cells...)
 	ix.records += len(cells) - len(values)
-	ix.byKey[key] = d
 	ix.all.Add(d.id)
 	ix.words, ix.docBytes = ix.words+int(d.words), ix.docBytes+d.size()
 	return d
@@ -352,16 +344,16 @@ func (ix *index) stemOf(f *field, text string) string {
 
 // post adds a document to a term. Vectors are not looked up, so they stay out of the dictionary.
 func (ix *index) post(d *document, f *field, text string) uint32 {
-	dict := &ix.terms[f.number]
-	t, ok := dict.Get(text)
-	if !ok {
+	dict := ix.terms[f.number]
+	t := dict.get(text)
+	if t == nil {
 		id := ix.vocabulary.allocate()
 		t = ix.vocabulary.at(id)
 		*t = term{text: text, id: id, few: t.first[:0]}
 		ix.termBytes += termSize + len(text)
 		if f.kind != vectorField {
 			t.text = strings.Clone(text)
-			dict.Set(t.text, t)
+			dict.tree.Set(entryOf(text, id))
 		}
 		if stem := ix.stemOf(f, t.text); stem != text {
 			dict.stems[stem] = append(dict.stems[stem], t)
@@ -385,15 +377,14 @@ func (ix *index) remove(d *document) {
 			}
 		}
 	}
-	delete(ix.byKey, d.key)
 	ix.all.Remove(d.id)
 	ix.words, ix.docBytes = ix.words-int(d.words), ix.docBytes-d.size()
-	ix.docs.release(d.id)
+	ix.docs.delete(d)
 }
 
 func (ix *index) dropTerm(f *field, t *term) {
-	dict := &ix.terms[f.number]
-	dict.Delete(t.text)
+	dict := ix.terms[f.number]
+	dict.tree.Delete(entryOf(t.text, t.id))
 	ix.termBytes -= termSize + len(t.text)
 	if stem := ix.stemOf(f, t.text); stem != t.text {
 		ix.termBytes -= entrySize

@@ -25,22 +25,20 @@ func (q *query) candidates(n *node) iter.Seq2[*term, bool] {
 			return more
 		}
 		for _, f := range n.fields {
-			dict := &q.ix.terms[f.number]
+			dict := q.ix.terms[f.number]
 			for _, word := range n.words {
 				q.tick(len(word))
-				t, _ := dict.Get(word)
-				visit(t, nil)
+				visit(dict.get(word), nil)
 				if n.stemmed && !f.noStem {
 					stem := q.stem.of(word)
-					t, _ = dict.Get(stem)
-					visit(t, nil)
+					visit(dict.get(stem), nil)
 					for _, t := range dict.stems[stem] {
 						visit(t, nil)
 					}
 				}
 			}
 			for _, r := range n.ranges {
-				dict.Ascend(r.from, func(s string, t *term) bool { return !r.past(s) && visit(t, r.accept) })
+				dict.ascend(r.from, func(t *term) bool { return !r.past(t.text) && visit(t, r.accept) })
 			}
 		}
 	}

@@ -99,7 +99,7 @@ func (q *query) run() (iter.Seq[*document], int) {
 	if q.inKeys != nil {
 		set = roaring.New()
 		for _, key := range q.inKeys {
-			if d := q.ix.byKey[key]; d != nil {
+			if d := q.ix.docs.find(key); d != nil {
 				set.Add(d.id)
 			}
 		}

@@ -79,7 +79,7 @@ func (q *query) scoreText(n *node, d *document) float64 {
 	if n.df == 0 {
 		n.df = float64(q.documentFrequency(n))
 	}
-	total := float64(len(q.ix.byKey))
+	total := float64(q.ix.docs.count)
 	if strings.HasPrefix(q.scorer, "TFIDF") {
 		return tf * math.Log2(1+total/n.df)
 	}

@@ -55,6 +55,23 @@ func TestUnfitFieldExpires(t *testing.T) {
 	}
 }
 
+func TestCollidingKeys(t *testing.T) {
+	table, seen := &sample(t).cat.find("h").docs, map[uint32]string{}
+	var keys [2]string
+	for i := 0; keys[0] == ""; i++ {
+		key := fmt.Sprint(i)
+		keys, seen[table.hash(key)] = [2]string{seen[table.hash(key)], key}, key
+	}
+	for gone := range keys {
+		docs := []*document{table.insert(keys[0]), table.insert(keys[1])}
+		table.delete(docs[gone])
+		if table.find(keys[gone]) != nil || table.find(keys[1-gone]) != docs[1-gone] {
+			t.Errorf("deleting key %d of a chain fails", gone)
+		}
+		table.delete(docs[1-gone])
+	}
+}
+
 func TestLimits(t *testing.T) {
 	w := sample(t)
 	for query, want := range map[string]string{
