@@ -53,6 +53,8 @@ func TestUnfitFieldExpires(t *testing.T) {
 	if got := flat(w.call("FT.SEARCH", "h", "blue")); strings.Contains(got, "unfit") {
 		t.Errorf("an expired field is returned: %s", got)
 	}
+	w.ks.SetClock(w.ks.NowMicros() - 2000) // as for a preempted script that resumes
+	w.play("FT.SEARCH h blue -> [0]")
 }
 
 func TestCollidingKeys(t *testing.T) {
