@@ -13,11 +13,12 @@ import (
 const maxRecorded = 1000 // functions
 
 const (
-	errCannotRecord  command.Error = "ERR Recording needs script-errors-redact no, and script-errors-max-len above 0"
-	errManyRecorded  command.Error = "ERR Too many scripts and functions are being recorded"
-	errNoErrorGroup  command.Error = "ERR No such id in SCRIPT ERRORS"
-	errNoRecording   command.Error = "ERR This error has no recording: use SCRIPT RECORD name ON, and wait for the next failure"
-	errRecordingKeys command.Error = "NOPERM A recording contains data, and needs permission to read all keys"
+	errCannotRecord   command.Error = "ERR Recording needs script-errors-redact no, and script-errors-max-len above 0"
+	errRecordCallback command.Error = "ERR Triggers, timers, cron jobs and consumers cannot be recorded"
+	errManyRecorded   command.Error = "ERR Too many scripts and functions are being recorded"
+	errNoErrorGroup   command.Error = "ERR No such id in SCRIPT ERRORS"
+	errNoRecording    command.Error = "ERR This error has no recording: use SCRIPT RECORD name ON, and wait for the next failure"
+	errRecordingKeys  command.Error = "NOPERM A recording contains data, and needs permission to read all keys"
 )
 
 func (r *Runtime) errorLogSubcommands() []command.Spec {
@@ -129,6 +130,9 @@ func (r *Runtime) scriptRecord(c *command.Ctx) error {
 	} else if cmd := r.customCommand(c.Args[2]); cmd != nil {
 		name = cmd.name
 	} else if !l.recorded[name] {
+		if r.measured(c.Args[2]) != nil {
+			return errRecordCallback
+		}
 		return errNoCode
 	}
 	switch {

@@ -78,15 +78,26 @@ func (r *Runtime) taping() bool {
 	return u.tape != nil && u.depth == 0 && !u.tape.full() && (r.debug.session == nil || !r.debug.session.paused)
 }
 
-// tapeValue records the value that read returns. A replay does not call read.
+// tapeValue records the value that read returns or raises. A replay does not call read.
 func (r *Runtime) tapeValue(c *lua.Call, call rawText, read func() lua.Value) lua.Value {
 	if !r.taping() {
 		return read()
 	}
 	t := r.run.tape
 	if t.playing {
-		return t.next(c, call).Value.restore(r.state)
+		in := t.next(c, call)
+		v := in.Value.restore(r.state)
+		if in.Failed {
+			c.Throw(v)
+		}
+		return v
 	}
+	n := len(t.inputs)
+	defer func() {
+		if err, ok := r.state.Throwing(); ok && len(t.inputs) == n { // else a handler of xpcall has read inputs
+			t.add(input{Call: call, Value: t.saveError(r, err), Failed: true})
+		}
+	}()
 	v := read()
 	t.add(input{Call: call, Value: t.save(v)})
 	return v
@@ -209,6 +220,18 @@ func (r *Runtime) tapeKey(table *lua.Table, key lua.Value) {
 		}
 		t.inserted[table] = append(t.inserted[table], key)
 	}
+}
+
+// saveError keeps only the message of a table, because a handler of xpcall may have made one with a cycle.
+func (t *tape) saveError(r *Runtime, err lua.Value) savedValue {
+	if !err.IsTable() {
+		return t.save(err)
+	}
+	s := savedValue{Type: "table"}
+	if text := err.Table().Get(r.values.err); text.IsString() {
+		s.Pairs = []savedValue{t.save(r.values.err), t.save(text)}
+	}
+	return s
 }
 
 // save copies a reply, which has no cycle. The copy is incomplete if the tape gets full.

@@ -78,6 +78,11 @@ func (t *Thread) uncaught() bool {
 	return t == t.s.main
 }
 
+// Throwing returns the error that is unwinding the stack, for a function that a native has deferred.
+func (s *State) Throwing() (err Value, ok bool) {
+	return s.errValue, s.throwing != 0 && s.stopErr == nil
+}
+
 // FilterInputs passes every random number and clock reading through filter, with the name of the Lua function.
 func (s *State) FilterInputs(filter func(c *Call, name string, n float64) float64) { s.filter = filter }
 
