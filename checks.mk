@@ -59,6 +59,7 @@ lua-hostile: ## 400 hostile scripts under limits of memory and steps
 	$(GO) test -count=1 -run TestHostile ./scripting/lua
 serial: ## 100,000 histories of concurrent scripts and commands: each must be serializable
 	$(GO) test -count=1 -v -timeout 120m ./tests/beside -args -histories 100000 -planted
+	$(GO) test -count=1 -v -timeout 60m -run TestSerial ./tests/beside -args -histories 20000 -triggers
 bench-beside: ## GET and lock_acquire latency while 50 clients run slow scripts; updates docs/
 	$(GO) test -count=1 -v -timeout 20m -run Latency ./tests/beside -args -measure -docs $(CURDIR)/docs
 restart-memory: ## peak RSS stays within 1.3x of maxmemory 450mb through a restart and a Raft snapshot

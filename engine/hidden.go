@@ -152,6 +152,39 @@ func (q *Queue) Next() int64 { return q.heap.next() }
 // At returns record i < Len. The first is the earliest, and the others have no order.
 func (q *Queue) At(i int) Record { return q.record(q.heap.items[i].t.entry()) }
 
+// Earliest copies the keys of records with the earliest time into keys, whose buffers it reuses, and returns how many.
+// It prefetches these records, and the keys of the same names. They come deepest first, which is cheapest to delete.
+func (q *Queue) Earliest(keys *[PrefetchBatch][]byte) (n int) {
+	var names [PrefetchBatch][]byte
+	var visit func(i int)
+	items := q.heap.items
+	visit = func(i int) {
+		for child := min(4*i+4, len(items)-1); child > 4*i && n < len(names); child-- {
+			if items[child].when == items[0].when {
+				visit(child)
+			}
+		}
+		if n < len(names) && i < len(items) {
+			names[n] = entryKey(items[i].t.entry())
+			n++
+		}
+	}
+	visit(0)
+	for i, name := range names[:n] {
+		if cap(keys[i]) > maxSpareKey {
+			keys[i] = nil
+		}
+		keys[i] = append(keys[i][:0], name[len(q.prefix):]...)
+	}
+	if dbs := q.db.ks.dbs; n > 1 && q.DB < len(dbs) {
+		q.db.Prefetch(names[:n])
+		if db := dbs[q.DB]; db.OutgrowsCache() {
+			db.Prefetch(keys[:n])
+		}
+	}
+	return n
+}
+
 // ScanQueues is DB.Scan for the records of all queues. f must change nothing.
 func (ks *Keyspace) ScanQueues(cursor uint64, f func(*Queue, Record)) uint64 {
 	ks.ReadAll()

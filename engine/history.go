@@ -81,13 +81,22 @@ func (ks *Keyspace) UnitStart() Savepoint {
 	return Savepoint{touches: u.first, arena: u.arena, events: u.events, dirty: u.dirty, undo: true}
 }
 
-// Open begins to read the running unit after its first touches. Until the unit ends or Close is called, commands are
-// not preempted, and Open does nothing and returns false.
-func (h *History) Open(first int) bool {
-	u := &h.ks.unit
-	if u.opened {
-		return false
+// Pending reports whether the running unit is not open, and has changed a watched key after its first touches.
+func (h *History) Pending(first int) bool {
+	ks := h.ks
+	for at := ks.unit.first + first; at < h.Now() && !ks.unit.opened; at++ {
+		t := ks.turn.touches.At(at)
+		if t.kind <= touchModified && t.db != hiddenID && h.Watch(ks.byID[t.db].index, ks.span(t.name)) != 0 {
+			return true
+		}
 	}
+	return false
+}
+
+// Open begins to read the running unit after its first touches. Until the unit ends or Close is called, commands are
+// not preempted.
+func (h *History) Open(first int) {
+	u := &h.ks.unit
 	u.opened = true
 	if len(h.keys)+len(h.flushes) > 0 {
 		if cap(h.Edits)+cap(h.keys) > maxKeptFeed {
@@ -96,10 +105,9 @@ func (h *History) Open(first int) bool {
 		h.Edits, h.keys, h.flushes, h.byName, h.objects = h.Edits[:0], h.keys[:0], h.flushes[:0], nil, nil
 	}
 	h.first, h.read = u.first+first, u.first+first
-	return true
 }
 
-// Close lets the unit be opened again.
+// Close ends Open within a unit.
 func (h *History) Close() { h.ks.unit.opened = false }
 
 // Now returns the position after the newest change.

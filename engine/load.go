@@ -19,7 +19,7 @@ type Loader struct {
 	objects map[uint64]uint32 // id to index
 	decoder *Decoder          // Load's own
 	access  uint32            // access bits of all keys; fixed, because the owner's clock goes on while decoders work
-	Keys    int               // headers loaded
+	Keys    int               // keys loaded
 	Rows    int               // all rows loaded
 
 	// AnyDatabases gives the keyspace as many databases as the store has, for tools that read no configuration.
@@ -182,6 +182,9 @@ func (l *Loader) Attach(b *Batch) error {
 	var err error
 	for first, i := 0, 0; i < len(b.headers); i++ {
 		h := &b.headers[i]
+		if h.db.id != hiddenID {
+			l.Keys++
+		}
 		if h.id != 0 {
 			if _, twice := l.objects[h.id]; twice {
 				err = errors.Join(err, rowError(entryKey(h.e), fmt.Errorf("object %d belongs to two keys", h.id)))
@@ -193,7 +196,6 @@ func (l *Loader) Attach(b *Batch) error {
 			first = i + 1
 		}
 	}
-	l.Keys += len(b.headers)
 	clear(b.headers)
 	b.headers = b.headers[:0]
 	return err

@@ -43,7 +43,8 @@ func TestNamesAreDescribed(t *testing.T) {
 
 func compareNames(t *testing.T, server string, there []string, has func(types.Name) bool) {
 	// KEYS and ARGV are no tables of functions. The others are there only while a library is loaded.
-	elsewhere := []string{"KEYS", "ARGV", "redis.register_function", "redis.register_command", "redis.register_module", "redis.export"}
+	elsewhere := []string{"KEYS", "ARGV", "redis.register_function", "redis.register_command", "redis.register_module", "redis.export",
+		"redis.register_trigger", "redis.register_timer", "redis.register_cron", "redis.register_consumer"}
 	for name, n := range types.Names() {
 		if !slices.Contains(elsewhere, name) && has(n) != slices.Contains(there, name) {
 			t.Errorf("%s has %s: %v, the description says %v", server, name, !has(n), has(n))

@@ -33,7 +33,10 @@ func (h *callbackHost) connect(s *Server) {
 }
 
 func (h *callbackHost) clientOf(name string) command.Client {
-	user := h.s.acl.users[name]
+	user := h.s.acl.defaultUser
+	if name != user.Name {
+		user = h.s.acl.users[name]
+	}
 	if user == nil {
 		return nil
 	}

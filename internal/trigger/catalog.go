@@ -247,7 +247,12 @@ func (t *prefixTree) build(list []*binding, from, group int) prefixNode {
 
 // match returns the group of a key.
 func (t *prefixTree) match(db int, key []byte) (group int) {
-	for n := &t.roots[db]; len(key) >= len(n.label) && string(key[:len(n.label)]) == n.label; {
+	for n := &t.roots[db]; len(key) >= len(n.label); {
+		for i := range len(n.label) { // labels are short, and most differ early
+			if key[i] != n.label[i] {
+				return group
+			}
+		}
 		group, key = n.group, key[len(n.label):]
 		if len(key) == 0 {
 			break

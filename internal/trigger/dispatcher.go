@@ -50,9 +50,10 @@ type Dispatcher struct {
 	lanes      []lane
 	queuesSeen int // how many of the engine's queues lanes covers
 	cronsStale bool
-	lastLetter int64  // the newest id of a dead letter
-	job        job    // the running one
-	encoded    []byte // scratch
+	batch      [engine.PrefetchBatch][]byte // keys of the jobs that run next
+	lastLetter int64                        // the newest id of a dead letter
+	job        job                          // the running one
+	encoded    []byte                       // scratch
 
 	// For the running unit. A callback is never preempted, so there is only one.
 	history  *engine.History
@@ -104,9 +105,10 @@ func (d *Dispatcher) leads() bool { return !d.ks.Following && !d.ks.Linked() && 
 // Fire runs the triggers for the running unit's changes after its first touches. After an error the caller must undo
 // these changes. It can raise engine.Conflict.
 func (d *Dispatcher) Fire(first int, mode Mode) error {
-	if !d.leads() || !d.open(first, mode) {
+	if !d.history.Pending(first) || !d.leads() {
 		return nil
 	}
+	d.open(first, mode)
 	if mode&RemovalsOnly != 0 {
 		d.env.Mark = 0 // a unit of the loop has not read the clock
 	}
@@ -118,16 +120,13 @@ func (d *Dispatcher) Fire(first int, mode Mode) error {
 }
 
 // open takes charge of the running unit: later calls of Fire do nothing, so the caller must drain.
-func (d *Dispatcher) open(first int, mode Mode) bool {
-	if !d.history.Open(first) {
-		return false
-	}
+func (d *Dispatcher) open(first int, mode Mode) {
+	d.history.Open(first)
 	const maxKept = 1024
 	if cap(d.moves) > maxKept {
 		d.moves = nil
 	}
 	d.mode, d.moves, d.cascade = mode, d.moves[:0], 0
-	return true
 }
 
 // drain fires the triggers for the edits from an index on, then those for their writes, and so on.

@@ -161,19 +161,27 @@ func (d *Dispatcher) RunDue(budget time.Duration) {
 		d.cronsStale = false
 		d.host.Unit(d.scheduleCrons)
 	}
-	var l *lane
-	run := func() {
-		record, _ := l.q.Get(l.q.At(0).Key) // a preempted script may have written it
-		d.open(0, 0)
-		_ = d.run(l.b, l.q, record, true)
-	}
 	d.env.Mark = d.env.Nanotime()
 	for end := d.env.Mark + int64(budget); d.env.Mark < end; {
-		var at int64
-		l, at = d.earliest()
+		l, at := d.earliest()
 		if l == nil || at > d.ks.Now() {
 			break
 		}
+		d.runEarliest(l, end)
+	}
+	d.env.Mark = 0
+}
+
+// runEarliest runs some jobs of a lane that have the same time, until Env.Mark reaches end.
+func (d *Dispatcher) runEarliest(l *lane, end int64) {
+	n, i, at := l.q.Earliest(&d.batch), 0, l.q.Next()
+	run := func() {
+		if record, ok := l.q.Get(d.batch[i]); ok && record.Time == at { // an earlier job may have changed it
+			d.open(0, 0)
+			_ = d.run(l.b, l.q, record, true)
+		}
+	}
+	for ; i < n && d.env.Mark < end; i++ {
 		began := d.env.Mark
 		switch {
 		case d.host.Unit(run):
@@ -186,7 +194,6 @@ func (d *Dispatcher) RunDue(budget time.Duration) {
 			d.env.Mark = d.env.Nanotime()
 		}
 	}
-	d.env.Mark = 0
 }
 
 // scheduleCrons gives each cron registration its job, and removes the jobs of former schedules.

@@ -29,6 +29,7 @@ var (
 	perClient = flag.Int("programs", 3, "programs that each client runs in a history")
 	restarts  = flag.Int("restarts", 25, "kill -9 and a start come after so many histories")
 	patience  = flag.Duration("patience", 10*time.Second, "how long an order is looked for; a start may take twice as long")
+	triggers  = flag.Bool("triggers", false, "run a trigger on every key")
 	evald     = flag.String("evald", "", "the executable; empty: it is built")
 )
 
@@ -111,6 +112,9 @@ func (l *lab) start() {
 			l.t.Fatal(err)
 		}
 	}
+	if *triggers {
+		l.watchEveryKey(c)
+	}
 }
 
 func (l *lab) dial() *respclient.Client {
@@ -131,6 +135,9 @@ func (l *lab) client(id int) *respclient.Client {
 
 // count adds the counters of the process, which end with it.
 func (l *lab) count() {
+	if *triggers {
+		l.checkTrigger()
+	}
 	l.turns += l.counter("turns_beside_scripts")
 	l.waited += l.counter("commands_waited_for_script")
 }
