@@ -114,14 +114,15 @@ func (cb *callback) readSchedule(d declaration) {
 }
 
 // freeze makes the tables of a library with registrations read-only, because no rollback could undo a change of them. The
-// tables of the libraries that it requires are not its own to freeze.
+// tables of the libraries that it requires are not its own to freeze, except for bundled ones, which hold only constants.
 func (r *Runtime) freeze(libs *libraries, lib *library, roots []lua.Value) {
+	for _, bundled := range r.bundled.libraries { // first: a required library may refer to them
+		r.state.Freeze(bundled.exports)
+	}
 	for _, name := range lib.needs {
-		for _, other := range []*library{libs.byName[name], r.bundledLibrary(name)} {
-			if other != nil && r.state.Adopt(r.loadEnv, other.exports) {
-				lib.stateIn = name
-				return
-			}
+		if other := libs.byName[name]; other != nil && r.state.Adopt(r.loadEnv, other.exports) {
+			lib.stateIn = name
+			return
 		}
 	}
 	r.state.Freeze(roots...)

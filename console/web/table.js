@@ -1,4 +1,5 @@
 // Tables that sort by a click on a column's name, and filter by what one types.
+// @ts-nocheck: not annotated, but imported by files that are.
 
 import {h} from './dom.js';
 import {where, setParameter} from './route.js';
