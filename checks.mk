@@ -7,7 +7,9 @@ dist: ## build a release in ./dist: static binaries, Debian packages and checksu
 packages: ## build the packages of the clients for npm and pip in ./dist; needs Node, and PYTHON=python3 with build and hatchling
 	cd clients/ts && npm ci --silent --no-audit --no-fund && mkdir -p ../../dist && npm pack --silent --pack-destination ../../dist
 	cd clients/python && $(or $(PYTHON),python3) -m build --wheel --no-isolation --skip-dependency-check --outdir ../../dist
-.PHONY: client-sources install-test
+.PHONY: client-sources install-test bench-call-ids
+bench-call-ids: build ## throughput of bundled write functions with and without call ids
+	$(GO) test -count=1 -v -pgo=off -run TestCallIDThroughput ./tests/generated -args -measure $(CURDIR)/evald
 client-sources: ## regenerate the typed calls in clients/ts and clients/python
 	$(GO) run -pgo=off . generate ts --out clients/ts/src/functions.ts
 	$(GO) run -pgo=off . generate python --out clients/python/src/evald/functions.py

@@ -23,9 +23,9 @@
 // # What it does on errors
 //
 // If a function is not loaded ("Function not found", NOSCRIPT), it is loaded and called again, because it
-// cannot have run. No other failed call is repeated, by this package or by the connection below it, unless it
-// only reads. After a timeout nobody knows whether the server ran the call, and a limit must not be charged
-// twice. Calls that are safe to repeat say so, and the types of this package repeat those themselves.
+// cannot have run. A write whose reply is lost is retried only with a call id, which makes evald apply it once.
+// If the server takes no ids, or the retries fail too, the call returns [ErrUnknownOutcome]. Calls that are safe
+// to repeat say so, and the types of this package repeat those themselves.
 //
 // A call returns at most 50 ms after its context ends, even if the server is silent and go-redis keeps waiting.
 //
@@ -46,6 +46,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/evald/evald/internal/safecall"
 	"github.com/evald/evald/scripts"
 )
 
@@ -59,6 +60,8 @@ var (
 	ErrNotFound = errors.New("not found")
 	// ErrConflict means that the thing was changed since it was read.
 	ErrConflict = errors.New("changed since it was read")
+	// ErrUnknownOutcome means that the reply to a write was lost: the call ran once or not at all.
+	ErrUnknownOutcome = safecall.ErrUnknownOutcome
 )
 
 // Options are the options of a Client. The zero value is ready for use.
@@ -73,6 +76,8 @@ type Client struct {
 	rdb  redis.UniversalClient
 	opts Options
 	load sync.Mutex // one goroutine loads, the others wait and find it done
+
+	writes safecall.Sender
 }
 
 // New returns a client over rdb. The caller closes rdb.
@@ -132,11 +137,6 @@ func (c *Client) eachPrimary(ctx context.Context, f func(ctx context.Context, no
 	}
 }
 
-// onceCmd is a command that must not be sent twice.
-type onceCmd struct{ *redis.Cmd }
-
-func (onceCmd) NoRetry() bool { return true }
-
 // Call calls a function by its name and returns its reply as go-redis decodes it: int64, string, []any,
 // nil. The typed calls of this package use it.
 func (c *Client) Call(ctx context.Context, name string, keys []string, args ...any) (any, error) {
@@ -164,7 +164,12 @@ func (c *Client) call(ctx context.Context, f scripts.Function, lib scripts.Libra
 	switch {
 	case err == nil:
 	case strings.HasPrefix(err.Error(), "NOSCRIPT"):
-		v, err = c.send(ctx, f, keys, args, true) // EVAL runs it on the node that lacks it, and keeps it there
+		if c.rdb.ScriptLoad(ctx, f.Script).Err() == nil { // EVAL cannot carry a call id
+			v, err = c.send(ctx, f, keys, args, false)
+		}
+		if err != nil && strings.HasPrefix(err.Error(), "NOSCRIPT") {
+			v, err = c.send(ctx, f, keys, args, true) // EVAL runs it on the node that lacks it, and keeps it there
+		}
 	case strings.HasPrefix(err.Error(), "ERR Function not found"):
 		if err = c.ensure(ctx, lib); err == nil {
 			v, err = c.send(ctx, f, keys, args, false)
@@ -191,20 +196,20 @@ func (c *Client) send(ctx context.Context, f scripts.Function, keys []string, ar
 	for _, k := range keys {
 		cmd = append(cmd, k)
 	}
-	request := redis.NewCmd(ctx, append(cmd, args...)...)
+	cmd = append(cmd, args...)
+	var v any
 	var err error
 	if readonly {
+		request := redis.NewCmd(ctx, cmd...)
 		err = c.rdb.Process(ctx, request)
+		v = request.Val()
 	} else {
-		err = c.rdb.Process(ctx, onceCmd{request})
+		v, err = c.writes.Write(ctx, c.rdb, cmd)
 	}
 	if errors.Is(err, redis.Nil) {
 		return nil, nil
 	}
-	if err != nil {
-		return nil, err
-	}
-	return request.Val(), nil
+	return v, err
 }
 
 // reply reads an array reply, position by position. A wrong shape is remembered as an error.

@@ -174,19 +174,16 @@ func TestNoRetryAfterLostReply(t *testing.T) {
 	both(t, func(t *testing.T, c *Client) {
 		ctx, id := t.Context(), name()
 		limit := SlidingLog{Limit: 100, Window: time.Hour}
-		if _, err := NewLimiter(c).Allow(ctx, id, limit); err != nil { // loads it
-			t.Fatal(err)
-		}
 		p := newProxy(t, *server)
 		rdb := redis.NewClient(&redis.Options{Addr: p.addr, MaxRetries: 5, MinRetryBackoff: -1, MaxRetryBackoff: -1})
 		defer rdb.Close()
-		if err := rdb.Ping(ctx).Err(); err != nil {
+		through := NewLimiter(New(rdb, c.opts))
+		if _, err := through.Allow(ctx, id, limit); err != nil { // loads it, and learns whether the server takes ids
 			t.Fatal(err)
 		}
 		p.dropReplies.Store(true)
-		through := NewLimiter(New(rdb, c.opts))
-		if _, err := through.Allow(ctx, id, limit); err == nil {
-			t.Fatal("no error")
+		if _, err := through.Allow(ctx, id, limit); !errors.Is(err, ErrUnknownOutcome) {
+			t.Fatal(err)
 		}
 		// The server may still be running what it was sent.
 		eventually(t, "the call that was sent is counted", func() bool {

@@ -53,6 +53,9 @@ func functionCall(cmd []any) (f scripts.Function, keys, args []string, ok bool) 
 	if len(words) < 3 {
 		return f, nil, nil, false
 	}
+	if words[0] != "EVAL" {
+		words[1], _, _ = strings.Cut(words[1], "@") // the call id
+	}
 	switch strings.ToUpper(words[0]) {
 	case "FCALL", "FCALL_RO":
 		f, _, ok = scripts.LookupFunction(words[1])

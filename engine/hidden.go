@@ -24,6 +24,7 @@ type Queue struct {
 	db     *DB
 	prefix string
 	heap   expiryHeap
+	used   int64 // bytes of its entries
 }
 
 // A Record is an item of a Queue.
@@ -145,6 +146,9 @@ func (q *Queue) Delete(key []byte) bool {
 
 // Len returns the number of records. Like Next and At, it sees the changes of preempted units.
 func (q *Queue) Len() int { return len(q.heap.items) }
+
+// Memory returns the bytes of the records, with an estimate for their places in the table and the heap.
+func (q *Queue) Memory() int64 { return q.used + 32*int64(q.Len()) }
 
 // Next returns the earliest time, 0 if the queue is empty.
 func (q *Queue) Next() int64 { return q.heap.next() }

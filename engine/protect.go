@@ -70,7 +70,11 @@ func (db *DB) protects(key []byte) bool {
 
 // account adds e to the database's memory counts (sign 1) or takes it out of them (sign -1).
 func (db *DB) account(e entry, sign int) {
-	db.used += int64(sign * entrySize(e))
+	size := int64(sign * entrySize(e))
+	db.used += size
+	if db.id == hiddenID {
+		db.ks.queueOf(entryKey(e)).used += size
+	}
 	if db.protects(entryKey(e)) {
 		db.protected.add(e, sign)
 	}

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"text/template"
 
+	"github.com/evald/evald/internal/safecall"
 	"github.com/evald/evald/scripts"
 )
 
@@ -57,7 +58,7 @@ func Client(name string, libs []Library) ([]byte, error) {
 		return nil, err
 	}
 	funcs := template.FuncMap{
-		"camel": camel, "pascal": pascal, "comment": comment,
+		"camel": camel, "pascal": pascal, "comment": comment, "safecall": safecall.Source,
 		"readonly": func(p scripts.Pattern) bool { return slices.Contains(p.Flags, "no-writes") },
 		"plain":    func(list []scripts.Param) []scripts.Param { return split(list).plain },
 		"optional": func(list []scripts.Param) []scripts.Param { return split(list).optional },
@@ -67,7 +68,7 @@ func Client(name string, libs []Library) ([]byte, error) {
 	for name, f := range l.funcs {
 		funcs[name] = f
 	}
-	t, err := template.New(l.template).Funcs(funcs).ParseFS(templates, l.template)
+	t, err := template.New(l.template).Funcs(funcs).ParseFS(templates, strings.Replace(l.template, ".", "*.", 1))
 	if err != nil {
 		return nil, err
 	}

@@ -39,7 +39,8 @@ const (
 	pyKeywords = "and as assert async await break class continue def del elif else except finally for from global if " +
 		"import in is lambda nonlocal not or pass raise return try while with yield False None True"
 	// pyReserved are the capitalized names of Python and of the template.
-	pyReserved = "Any Callable False Iterable Literal NamedTuple None Sequence True TypeError TypeVar ValueError"
+	pyReserved = "Any Callable False Iterable Literal NamedTuple None Sequence True TypeError TypeVar ValueError " +
+		"AsyncEvaldSender EvaldSender Exception RuntimeError UnknownOutcomeError"
 )
 
 func pyClass(name string) string { return className(pascal(name), pyReserved) }

@@ -25,7 +25,8 @@ func tsNaming() naming {
 
 // tsClass avoids the names that the template uses.
 func tsClass(name string) string {
-	return className(pascal(name), "Array Call Infinity JSON Number Object Promise Reader Record String TypeError Value")
+	return className(pascal(name),
+		"Array Call Infinity JSON Number Object Promise Reader Record String TypeError UnknownOutcomeError Value")
 }
 
 func tsMethod(name string) string {

@@ -289,6 +289,7 @@ func (s *Server) infoStats(b *strings.Builder) {
 		"evicted_scripts", s.scripts.Info().EvictedScripts, "internal_errors", s.defects.panics,
 		"turns_beside_scripts", st.Preemptions, "commands_waited_for_script", st.WaitedForScript,
 	)
+	writeFields(b, s.callIDs.Info()...)
 }
 
 func (s *Server) infoCPU(b *strings.Builder) {

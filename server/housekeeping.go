@@ -30,6 +30,7 @@ func (s *Server) cron() {
 	}
 	s.stats.PeakMemory = max(s.stats.PeakMemory, s.usedMemory())
 	s.watchStore()
+	expireCallIDs(s)
 	s.member.watchLimit()
 	s.saving.schedule()
 	s.listeners.Resume()

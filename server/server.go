@@ -15,6 +15,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/callid"
 	"github.com/evald/evald/internal/search"
 	"github.com/evald/evald/internal/trigger"
 	"github.com/evald/evald/scripting"
@@ -32,6 +33,7 @@ type Server struct {
 	config  *config.Table
 	ks      *engine.Keyspace
 	scripts *scripting.Runtime
+	callIDs callid.Table
 
 	table   *command.Table
 	specs   special
@@ -158,7 +160,7 @@ func Commands() *command.Table { return new(Server).commands() }
 
 // commands builds the table of every command.
 func (s *Server) commands() *command.Table {
-	families := append(command.Families(), s.scripts.Commands(), s.connection(), s.client(), s.transactions(),
+	families := append(command.Families(), s.callIDs.Wrap(s.scripts.Commands()), s.connection(), s.client(), s.transactions(),
 		s.hub.commands(), s.configuration(), s.administration(), s.clusterCommands(), s.repl.commands(), s.triggers.Commands(),
 		command.Family(command.GroupGeneric, []command.Spec{s.migrateSpec()}), command.Docs())
 	table := command.NewTable(families...)

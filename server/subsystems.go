@@ -59,6 +59,7 @@ func (s *Server) wire() {
 				usedMemory: s.usedMemory, diskError: &s.diskError}}}
 
 	// Stored state other than keys.
+	s.callIDs = newCallIDs(s)
 	s.acl = accounts{config: cfg, clock: clk, log: log, stats: &s.stats, ks: ks, env: &s.env, clients: &s.clients,
 		member: &s.member, running: &s.running, flags: s.opts.Config, ownedBy: s.triggers.OwnedBy}
 	s.params = storedParams{config: cfg, log: log, ks: ks, env: &s.env, member: &s.member, acl: &s.acl,

@@ -136,7 +136,14 @@ func (sel *Selector) firstArgAllowed(spec *command.Spec, args [][]byte) bool {
 	if spec.Parent() != nil {
 		i = 2
 	}
-	return i < len(args) && slices.ContainsFunc(list, func(a string) bool { return command.EqualFold(args[i], a) })
+	if i >= len(args) {
+		return false
+	}
+	arg := args[i]
+	if at := slices.Index(arg, '@'); at >= 0 && (spec.Name == "fcall" || spec.Name == "evalsha") {
+		arg = arg[:at] // without the call id
+	}
+	return slices.ContainsFunc(list, func(a string) bool { return command.EqualFold(arg, a) })
 }
 
 // needed returns the access to a key that a command needs if it uses the key like this.

@@ -40,6 +40,7 @@ type Values struct {
 	MaxMemoryClients                              int // bytes, or a percentage of MaxMemory as a negative number
 
 	// scripts and transactions
+	CallIDTTL, CallIDMaxMemory       int // s, bytes
 	BusyThreshold, ScriptMaxRuntime  int // ms
 	TriggerMaxRuntime                int // ms
 	ScriptMaxMemory, ScriptMaxSource int

@@ -8,6 +8,9 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/redis/go-redis/v9"
+
+	"github.com/evald/evald/client"
 	"github.com/evald/evald/internal/testutil/proctest"
 )
 
@@ -62,6 +65,13 @@ func TestRollingUpgradeToPages(t *testing.T) {
 		if paged(i) != want {
 			t.Fatalf("%s: node %d writes pages: %v", when, i, !want)
 		}
+		if _, err := cluster.Do(i, "FCALL", "seq_block@id", "1", "ids", "1"); (err == nil) != want {
+			t.Fatalf("%s: a call with an id: %v", when, err)
+		}
+		rdb := redis.NewClient(&redis.Options{Addr: cluster.Addrs[i]})
+		defer rdb.Close()
+		_, err := client.New(rdb, client.Options{}).Call(t.Context(), "seq_block", []string{"ids"}, 1)
+		check(t, err)
 	}
 	expect(false, 2, "before the upgrade")
 	restart(0, current, true)

@@ -59,6 +59,7 @@ func (f fixture) extract(t *testing.T) string {
 // open starts a server on a directory, at a time after the epoch.
 func (f fixture) open(t *testing.T, bin, dir string, after time.Duration) (*proctest.Process, conn) {
 	addr, args := "127.0.0.1:"+proctest.FreePort(t), []string{"--dir", dir}
+	t.Setenv("EVALD_CALL_ID_TTL", "86400") // a variable, because older releases would refuse the flag
 	isNode := strings.HasPrefix(string(f), "raft")
 	if isNode {
 		addr, args = nodeAddr, append(args, "--cluster", nodeAddr, "--set", "sentinel-port=0")

@@ -3,17 +3,10 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
+import { camel, pascal, renamed } from './names.mjs';
 
 const [contracts, client] = process.argv.slice(2);
 const functions = await import(pathToFileURL(client));
-const pascal = (name) => name.replace(/(^|_)([a-z0-9])/g, (_all, _gap, letter) => letter.toUpperCase());
-const camel = (name) => pascal(name).replace(/^./, (letter) => letter.toLowerCase());
-
-/** Names as JavaScript has them, at every depth. */
-const renamed = (v) =>
-  Array.isArray(v) ? v.map(renamed)
-  : v && typeof v === 'object' ? Object.fromEntries(Object.entries(v).map(([name, x]) => [camel(name), renamed(x)]))
-  : v;
 
 /** 1.0 and 1 are one number. */
 const words = (list) => list.map((w) => (w !== '' && Number.isFinite(Number(w)) ? Number(w) : w));

@@ -33,6 +33,8 @@ def main(contracts: str, client: str) -> None:
             got = getattr(getattr(functions, "Async" + name if asynchronous else name)(redis), c["name"])(**params)
             if asynchronous:
                 got = asyncio.run(got)
+            sent[1], _, call_id = sent[1].partition("@")
+            assert bool(call_id) != c["reads"], sent
             assert words(sent) == words(want), (sent, want)
             assert plain(got) == c["decoded"], (c["name"], plain(got), c["decoded"])
     print(len(calls), "calls")
@@ -57,4 +59,5 @@ def plain(value):
     return [plain(v) for v in value] if isinstance(value, list) else value
 
 
-main(*sys.argv[1:])
+if __name__ == "__main__":
+    main(*sys.argv[1:])

@@ -59,7 +59,7 @@ func TestInstall(t *testing.T) {
 	python, repo, stubs := pythons(t, "redis, pip, build, hatchling")[0], t.TempDir(), t.TempDir()
 	command(t, "../..", nil, "git", "clone", "-q", ".", repo)
 	putFile(t, stubs+"/go", "#!/bin/sh\necho 'Go is not installed' >&2; exit 1\n")
-	withoutGo := []string{"PATH=" + stubs + ":" + os.Getenv("PATH")}
+	withoutGo := []string{"PATH=" + stubs + ":" + strings.TrimSpace(command(t, ".", nil, "printenv", "PATH"))}
 	command(t, repo, withoutGo, "make", "packages", "PYTHON="+python)
 	putFile(t, repo+"/dist/evald-0.1.0-linux-amd64.tar.gz", "")
 	command(t, repo, withoutGo, "sh", "-c", "! make dist") // it cleans up before it needs Go

@@ -1,3 +1,5 @@
+export { UnknownOutcomeError } from './functions.js';
+
 /** Somebody else holds it: a lock, or the place of a session. */
 export class TakenError extends Error {
   override name = 'TakenError';

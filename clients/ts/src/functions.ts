@@ -4,13 +4,137 @@
 /** Sends one call of a function, by FCALL or, if it only reads, by FCALL_RO. Returns the reply as clients decode it. */
 export type Call = (name: string, keys: string[], args: string[], reads: boolean) => Promise<unknown>;
 
-/** Makes calls over a client of the package ioredis or redis. */
+/** The reply to a write was lost: the call ran once or not at all. */
+export class UnknownOutcomeError extends globalThis.Error {
+  override name = 'UnknownOutcomeError';
+  readonly code: unknown;
+  constructor(cause: any) {
+    super(`outcome unknown: ${cause?.message ?? cause}`);
+    this.code = cause?.code;
+    Object.assign(this, { cause });
+  }
+}
+
+const host: any = globalThis; // this file compiles without the types of Node or the DOM
+const retryWindow = 10_000; // ms; it ends well before the server may forget an id
+const retryDelays = [20, 80, 320];
+// Errors with which a server turns a call away without running it.
+const idRejected = /^(NOCALLID |ERR Function not found$|NOPERM .*'fcall')/;
+const transient = /^(LOADING|READONLY|CLUSTERDOWN|TRYAGAIN|MASTERDOWN|NOREPLICAS|ERR max number of) /;
+const denied = /^(NOPERM|NOAUTH|WRONGPASS|MISCONF|MOVED|BUSY Redis) /;
+// Errors of the drivers that can follow a request.
+const disconnected = /^(Socket closed unexpectedly|Command aborted due to connection close|(read|write) E[A-Z]+$)/;
+const abandoned = /^(Socket timeout|Command timed out|Connection is closed|Reached the max retries|Disconnects client)/;
+
+/** One write. It is lost once an attempt has gone unanswered, and may be resent until the deadline. */
+type delivery = { lost: boolean; deadline: number };
+
+/** Returns an id that begins with the time: ascending ids are cheaper to store. */
+function callId(): string {
+  const random = () => host.crypto?.randomUUID?.().slice(-10) ?? host.Math.random().toString(36).slice(2, 12);
+  return host.Date.now().toString(36) + random() + random();
+}
+
+function isReply(error: any): boolean {
+  for (let e = error; e; e = Object.getPrototypeOf(e)) {
+    if (/^(ReplyError|ErrorReply)$/.test(e.constructor?.name)) return true;
+  }
+  return false;
+}
+
+/** ioredis resends unanswered commands after reconnecting, and cannot exempt one. A PING takes a forbidden resend's place. */
+async function sendGuarded(client: any, words: string[], d: delivery): Promise<unknown> {
+  let watched = false, unanswered = false, withheld = false;
+  const view = Object.create(client);
+  view.sendCommand = (command: any) => {
+    const encode = command.toWritable;
+    command.toWritable = (socket: unknown) => {
+      if (!watched) { // not earlier: a Cluster installs its own reject, which follows redirections
+        const reject = command.reject;
+        command.reject = (error: unknown) => {
+          if (isReply(error)) unanswered = false;
+          return reject.call(command, error);
+        };
+      }
+      d.lost ||= unanswered;
+      watched = unanswered = true;
+      withheld ||= d.lost && host.Date.now() > d.deadline;
+      return withheld ? '*1\r\n$4\r\nPING\r\n' : encode.call(command, socket);
+    };
+    return client.sendCommand(command);
+  };
+  try {
+    const reply = await view.call(...words);
+    if (withheld) throw new host.Error('the connection closed before the reply');
+    return reply;
+  } catch (error) {
+    d.lost ||= unanswered;
+    throw error;
+  }
+}
+
+function send(client: any, words: string[], d?: delivery): Promise<unknown> {
+  if ('call' in client) {
+    const guard = d && client.sendCommand && client.options && !client.options.enableAutoPipelining;
+    return guard ? sendGuarded(client, words, d) : client.call(...words);
+  }
+  // node-redis queues a command for as long as it reconnects.
+  const signal = d?.lost && host.AbortSignal.timeout(host.Math.max(0, d.deadline - host.Date.now()));
+  const rest = signal ? [words, { signal, abortSignal: signal }] : [words];
+  if ('masters' in client) return client.sendCommand(words[2] === '0' ? undefined : words[3], !d, ...rest);
+  return client.sendCommand(...rest);
+}
+
+/** Sends a write, and resends it after a lost reply only if it has an id. */
+async function deliver(client: unknown, words: string[], hasId: boolean): Promise<unknown> {
+  const d = { lost: false, deadline: hasId ? host.Date.now() + retryWindow : 0 };
+  for (let attempt = 0; ; attempt++) {
+    try {
+      return await send(client, words, d);
+    } catch (error: any) {
+      const is = (...kinds: (typeof denied)[]) => kinds.some((kind) => kind.test(error?.message));
+      if (isReply(error) && !is(idRejected, transient, denied)) throw error; // the function's own result
+      d.lost ||= is(disconnected, abandoned);
+      if (!d.lost) throw error;
+      const delay = retryDelays[attempt];
+      if (!delay || !is(disconnected, transient) || host.Date.now() + delay > d.deadline) {
+        throw new UnknownOutcomeError(error);
+      }
+      await new Promise((resolve) => host.setTimeout(resolve, delay));
+    }
+  }
+}
+
+/** Makes calls over a client of the package ioredis or redis. Writes carry call ids if the server takes them. */
 export function over(
-  client: { call(command: string, ...args: string[]): Promise<unknown> } | { sendCommand(args: string[]): Promise<unknown> },
+  client:
+    | { call(command: string, ...args: string[]): Promise<unknown> }
+    | { sendCommand(args: string[]): Promise<unknown> }
+    | { masters: unknown; sendCommand(key: string | undefined, reads: boolean, args: string[]): Promise<unknown> },
 ): Call {
-  return (name, keys, args, reads) => {
-    const command = [reads ? 'FCALL_RO' : 'FCALL', name, String(keys.length), ...keys, ...args];
-    return 'call' in client ? client.call(command[0]!, ...command.slice(1)) : client.sendCommand(command);
+  let plainUntil = 0, takesIds = false;
+  let trial: Promise<void> | undefined; // a write that may have to be sent again without its id; no call overtakes it
+  return async (name, keys, args, reads) => {
+    const rest = [String(keys.length), ...keys, ...args];
+    while (trial) await trial;
+    if (reads) return send(client, ['FCALL_RO', name, ...rest]);
+    if (host.Date.now() < plainUntil) return deliver(client, ['FCALL', name, ...rest], false);
+    let endTrial = () => {};
+    if (!takesIds) trial = new Promise((resolve) => (endTrial = () => resolve((trial = undefined))));
+    takesIds = true;
+    try {
+      return await deliver(client, ['FCALL', `${name}@${callId()}`, ...rest], true);
+    } catch (rejection: any) {
+      if (!idRejected.test(rejection?.message)) throw rejection;
+      takesIds = false;
+      plainUntil = host.Date.now() + (rejection.message.startsWith('NOCALLID') ? 1000 : 60_000);
+      return deliver(client, ['FCALL', name, ...rest], false).catch((error) => {
+        if (idRejected.test(error?.message)) plainUntil = 0; // the id was not the reason
+        throw error;
+      });
+    } finally {
+      endTrial();
+    }
   };
 }
 
@@ -48,7 +172,10 @@ class Reader {
   }
   private next(): unknown {
     if (!this.more()) throw new TypeError(`the reply is too short: ${JSON.stringify(this.list)}`);
-    return this.list[this.at++];
+    const v = this.list[this.at++];
+    if (v === null || v === undefined) throw new TypeError('the reply has a nil that the header does not declare');
+    if (Array.isArray(v)) throw new TypeError('the reply has an array where the header declares one value');
+    return v;
   }
   nil(): boolean {
     if (this.list[this.at] !== null) return false;
@@ -60,10 +187,12 @@ class Reader {
   }
   number(): number {
     const s = this.text();
-    return s === 'inf' ? Infinity : s === '-inf' ? -Infinity : Number(s);
+    const n = s === 'inf' ? Infinity : s === '-inf' ? -Infinity : Number(s);
+    if (Number.isNaN(n) && !/^-?nan$/i.test(s)) throw new TypeError(`the reply has ${s} where the header declares a number`);
+    return n;
   }
   bool(): boolean {
-    return this.number() === 1;
+    return !this.nil() && this.number() === 1; // Lua's false arrives as nil
   }
   word<T extends Record<string, string>>(words: T): T[keyof T] {
     const n = this.text();

@@ -1,5 +1,5 @@
 /** The connection to the server: over ioredis or redis (node-redis), to one server or to a cluster. */
-import { libraries, type Call } from './functions.js';
+import { libraries, over, UnknownOutcomeError, type Call } from './functions.js';
 
 /** A client of the package ioredis. */
 export interface Ioredis {
@@ -25,13 +25,6 @@ export type RedisClient = Ioredis | NodeRedis | NodeRedisCluster<any>;
 
 type Send = (args: string[]) => Promise<unknown>;
 
-/** Sends a command to the node that has its first key. */
-function sender(client: RedisClient): (key: string | undefined, reads: boolean, args: string[]) => Promise<unknown> {
-  if ('call' in client) return (_key, _reads, args) => client.call(args[0]!, ...args.slice(1));
-  if ('masters' in client) return (key, reads, args) => client.sendCommand(key, reads, args);
-  return (_key, _reads, args) => client.sendCommand(args);
-}
-
 /** Returns a sender for every primary: functions belong to a node. */
 async function primaries(client: RedisClient): Promise<Send[]> {
   if ('call' in client) {
@@ -54,19 +47,18 @@ export async function load(client: RedisClient, names = Object.keys(libraries)):
 
 /** Calls functions, and loads their library if the server lacks it: then the call cannot have run. */
 export function connect(client: RedisClient): Call {
-  const send = sender(client);
+  const send = over(client);
   const loading = new Map<string, Promise<void>>(); // one load at a time; the others wait for it
   return async (name, keys, args, reads) => {
-    const command = [reads ? 'FCALL_RO' : 'FCALL', name, String(keys.length), ...keys, ...args];
     try {
-      return await send(keys[0], reads, command);
+      return await send(name, keys, args, reads);
     } catch (error) {
       const library = Object.keys(libraries).find((l) => libraries[l]!.functions.includes(name));
-      if (!library || !/Function not found/.test(String(error))) throw error;
+      if (!library || error instanceof UnknownOutcomeError || !/Function not found/.test(String(error))) throw error;
       let loaded = loading.get(library);
       if (!loaded) loading.set(library, (loaded = load(client, [library]).finally(() => loading.delete(library))));
       await loaded;
-      return send(keys[0], reads, command);
+      return send(name, keys, args, reads);
     }
   };
 }

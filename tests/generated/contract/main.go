@@ -1,13 +1,14 @@
 //go:build generated
 
 // Contract makes every call of contracts.json by the generated client, without a server: it must send the words that the
-// example has, and return the decoded reply. Usage: contract CONTRACTS
+// example has, and return the decoded reply. Usage: contract CONTRACTS [ADDRESS]. With an address, the calls go there.
 package main
 
 import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log"
 	"os"
@@ -36,16 +37,24 @@ type contract struct {
 type server struct {
 	sent  []any
 	reply any
+	live  bool
 }
 
 func (s *server) DialHook(next redis.DialHook) redis.DialHook { return next }
 func (s *server) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
 	return next
 }
-func (s *server) ProcessHook(redis.ProcessHook) redis.ProcessHook {
-	return func(_ context.Context, cmd redis.Cmder) error {
-		s.sent = cmd.Args()
-		cmd.(*redis.Cmd).SetVal(s.reply)
+func (s *server) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
+	return func(ctx context.Context, cmd redis.Cmder) error {
+		sent := slices.Clone(cmd.Args())
+		if cmd.Name() == "fcall" {
+			sent[1], _, _ = strings.Cut(sent[1].(string), "@")
+		}
+		defer func() { s.sent = sent }() // after the handshake of a new connection
+		if s.live {
+			return next(ctx, cmd)
+		}
+		cmd.(interface{ SetVal(any) }).SetVal(s.reply)
 		if s.reply == nil {
 			cmd.SetErr(redis.Nil)
 		}
@@ -62,7 +71,11 @@ func main() {
 	if err := json.Unmarshal(text, &list); err != nil {
 		log.Fatal(err)
 	}
-	rdb, s := redis.NewClient(&redis.Options{}), new(server)
+	options, s := &redis.Options{}, &server{live: len(os.Args) > 2}
+	if s.live {
+		options.Addr = os.Args[2]
+	}
+	rdb := redis.NewClient(options)
 	rdb.AddHook(s)
 	libraries := map[string]any{
 		"lock": functions.NewLock(rdb), "ratelimit": functions.NewRatelimit(rdb), "leaderboard": functions.NewLeaderboard(rdb),
@@ -96,7 +109,9 @@ func (c contract) check(library reflect.Value, s *server) error {
 		in = append(in, args)
 	}
 	out := call.Call(in)
-	if err, _ := out[1].Interface().(error); err != nil {
+	if err, _ := out[1].Interface().(error); errors.Is(err, functions.ErrUnknownOutcome) && c.Decoded == "unknown outcome" {
+		return nil
+	} else if err != nil {
 		return err
 	}
 	command := "FCALL"

@@ -7,6 +7,7 @@ from evald.board import Board
 from evald.cache import Cache
 from evald.client import Evald
 from evald.errors import ConflictError, LostError, TakenError
+from evald.functions import UnknownOutcomeError
 from evald.limiter import Limiter
 from evald.lock import Lock
 from evald.mutex import Mutex
@@ -51,4 +52,5 @@ __all__ = [
     "Submission",
     "TakenError",
     "TokenBucket",
+    "UnknownOutcomeError",
 ]

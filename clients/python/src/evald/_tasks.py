@@ -21,13 +21,6 @@ def check(client: Any) -> None:
         raise TypeError("evald.Evald takes a redis.Redis; for redis.asyncio there is evald.asyncio.Evald")
 
 
-def node(client: Any, words: Any) -> dict[str, Any]:
-    """Names the node that has a call's first key; else a RedisCluster asks the server for the keys of each call."""
-    if not words[2] or not hasattr(client, "get_node_from_key"):
-        return {}
-    return {"target_nodes": client.get_node_from_key(words[3])}
-
-
 def pause(ms: float) -> None:
     time.sleep(ms / 1000)
 

@@ -4,10 +4,159 @@
 
 from __future__ import annotations
 
+import asyncio
+import re
+import secrets
+import time
 from collections.abc import Callable, Iterable, Sequence
-from typing import Any, Literal, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar
 
 _T = TypeVar("_T")
+
+try:
+    from redis.exceptions import ConnectionError as _ConnectionError, TimeoutError as _TimeoutError
+except ImportError:  # another driver with execute_command
+    if not TYPE_CHECKING:
+        _ConnectionError, _TimeoutError = ConnectionError, TimeoutError
+
+
+class UnknownOutcomeError(_ConnectionError, _TimeoutError):
+    """The reply to a write was lost: the call ran once or not at all."""
+
+
+_RETRY_WINDOW = 10  # seconds; it ends well before the server may forget an id
+# Errors with which a server turns a call away without running it. redis-py replaces some codes by classes.
+_ID_REJECTED = re.compile(r"ResponseError: (NOCALLID |Function not found$)|NoPermissionError: .*'fcall'")
+_TRANSIENT = re.compile(r"(Connection|BusyLoading|ReadOnly|ClusterDown|TryAgain|MasterDown|MasterNotFound)Error")
+_OWN_RESULT = re.compile(r"ResponseError: (?!(MISCONF|NOREPLICAS|WRONGPASS|BUSY Redis) )")
+
+
+def _is(kind: re.Pattern[str], error: Exception) -> bool:
+    return bool(kind.match(f"{type(error).__name__}: {error}"))
+
+
+class _Fcall(str):
+    """The command name of one write. redis-py cannot exempt a command from its retries, but it encodes the name for every
+    attempt, so a forbidden resend can be stopped here."""
+
+    deadline = 0.0  # for resends
+    sends = 0
+    lost = False
+
+    def encode(self, encoding: str = "utf-8", errors: str = "strict") -> bytes:
+        self.sends += 1
+        self.lost = self.lost or self.sends > 1
+        if self.lost and time.monotonic() > self.deadline:
+            raise RuntimeError("the connection failed before the reply")
+        return b"FCALL"
+
+    def retry_delay(self, error: Exception, attempt: int) -> float:
+        """Returns the seconds until the next attempt, or raises the call's error."""
+        sends, self.sends = self.sends, 0
+        if _is(_OWN_RESULT, error) and not _is(_ID_REJECTED, error):
+            raise error
+        self.lost = self.lost or sends > 0 and type(error) in (_ConnectionError, _TimeoutError)
+        delay = 0.02 * 4.0**attempt
+        if not self.lost:
+            if attempt < 3 and type(error).__name__ == "ClusterDownError":
+                return delay
+            raise error
+        if sends > 1 or attempt == 3 or not _is(_TRANSIENT, error) or time.monotonic() + delay > self.deadline:
+            raise UnknownOutcomeError(f"outcome unknown: {error}") from error
+        return delay
+
+
+class EvaldSender:
+    """Sends calls. Writes carry call ids if the server takes them."""
+
+    def __init__(self, client: Any) -> None:
+        self._client = client
+        self._plain_until = 0.0
+
+    def execute_command(self, *words: Any) -> Any:
+        if words[0] != "FCALL":
+            return self._send(*words)
+        now = time.monotonic()
+        if now < self._plain_until:
+            return self._deliver(0, *words[1:])
+        call_id = f"{time.time_ns() >> 20:x}{secrets.token_urlsafe(10)}"  # ascending ids are cheaper to store
+        try:
+            return self._deliver(now + _RETRY_WINDOW, f"{words[1]}@{call_id}", *words[2:])
+        except Exception as error:
+            if not _is(_ID_REJECTED, error):
+                raise
+            self._plain_until = now + (1 if str(error).startswith("NOCALLID") else 60)
+        try:
+            return self._deliver(0, *words[1:])
+        except Exception as error:
+            if _is(_ID_REJECTED, error):  # the id was not the reason
+                self._plain_until = 0
+            raise
+
+    def _deliver(self, deadline: float, *words: Any) -> Any:
+        command, attempt = _Fcall("FCALL"), 0
+        command.deadline = deadline
+        while True:
+            try:
+                return self._send(command, *words)
+            except Exception as error:
+                time.sleep(command.retry_delay(error, attempt))
+            attempt += 1
+
+    def _send(self, command: str, *words: Any) -> Any:
+        client = self._client
+        if not hasattr(type(client), "get_node_from_key"):
+            return client.execute_command(command, *words)
+        # A RedisCluster does not retry on a named node. It does follow redirections, which must not count as resends.
+        node = client.get_node_from_key(words[2] if words[1] else "")
+        return client.execute_command(command.encode().decode(), *words, target_nodes=node)
+
+
+class AsyncEvaldSender:
+    """Sends calls. Writes carry call ids if the server takes them."""
+
+    def __init__(self, client: Any) -> None:
+        self._client = client
+        self._plain_until = 0.0
+
+    async def execute_command(self, *words: Any) -> Any:
+        if words[0] != "FCALL":
+            return await self._send(*words)
+        now = time.monotonic()
+        if now < self._plain_until:
+            return await self._deliver(0, *words[1:])
+        call_id = f"{time.time_ns() >> 20:x}{secrets.token_urlsafe(10)}"  # ascending ids are cheaper to store
+        try:
+            return await self._deliver(now + _RETRY_WINDOW, f"{words[1]}@{call_id}", *words[2:])
+        except Exception as error:
+            if not _is(_ID_REJECTED, error):
+                raise
+            self._plain_until = now + (1 if str(error).startswith("NOCALLID") else 60)
+        try:
+            return await self._deliver(0, *words[1:])
+        except Exception as error:
+            if _is(_ID_REJECTED, error):  # the id was not the reason
+                self._plain_until = 0
+            raise
+
+    async def _deliver(self, deadline: float, *words: Any) -> Any:
+        command, attempt = _Fcall("FCALL"), 0
+        command.deadline = deadline
+        while True:
+            try:
+                return await self._send(command, *words)
+            except Exception as error:
+                await asyncio.sleep(command.retry_delay(error, attempt))
+            attempt += 1
+
+    async def _send(self, command: str, *words: Any) -> Any:
+        client = self._client
+        if not hasattr(type(client), "get_node_from_key"):
+            return await client.execute_command(command, *words)
+        # A RedisCluster does not retry on a named node. It does follow redirections, which must not count as resends.
+        await client.initialize()
+        node = client.get_node_from_key(words[2] if words[1] else "")
+        return await client.execute_command(command.encode().decode(), *words, target_nodes=node)
 
 
 def _text(value: Any) -> bytes:
@@ -40,7 +189,7 @@ class _Reader:
         return self.at < len(self.list)
 
     def nil(self) -> bool:
-        if self.list[self.at] is not None:
+        if not self.more() or self.list[self.at] is not None:
             return False
         self.at += 1
         return True
@@ -48,8 +197,16 @@ class _Reader:
     def next(self) -> Any:
         if not self.more():
             raise ValueError(f"the reply is too short: {self.list!r}")
+        value = self.list[self.at]
         self.at += 1
-        return self.list[self.at - 1]
+        if value is None:
+            raise ValueError("the reply has a nil that the header does not declare")
+        if isinstance(value, (list, dict, set, Exception)):
+            raise ValueError(f"the reply has {value!r} where the header declares one value")
+        return value
+
+    def boolean(self) -> bool:
+        return not self.nil() and self.integer() == 1  # Lua's false arrives as nil
 
     def text(self) -> str:
         value = self.next()
@@ -84,7 +241,7 @@ class BarrierArrive(NamedTuple):
 
 def _read_barrier_arrive(reply: Any) -> BarrierArrive:
     r = _Reader(reply)
-    return BarrierArrive(r.integer() == 1, r.integer())
+    return BarrierArrive(r.boolean(), r.integer())
 
 
 class FairlockAcquire(NamedTuple):
@@ -100,12 +257,12 @@ class FairlockAcquire(NamedTuple):
 
 def _read_fairlock_acquire(reply: Any) -> FairlockAcquire:
     r = _Reader(reply)
-    return FairlockAcquire(r.integer() == 1, r.integer(), r.integer(), r.integer())
+    return FairlockAcquire(r.boolean(), r.integer(), r.integer(), r.integer())
 
 
 def _read_fairlock_cancel(reply: Any) -> bool:
     r = _Reader(reply)
-    return r.integer() == 1
+    return r.boolean()
 
 
 def _read_fairlock_release(reply: Any) -> Literal["released", "taken", "absent"]:
@@ -122,7 +279,7 @@ class FenceCheck(NamedTuple):
 
 def _read_fence_check(reply: Any) -> FenceCheck:
     r = _Reader(reply)
-    return FenceCheck(r.integer() == 1, r.integer())
+    return FenceCheck(r.boolean(), r.integer())
 
 
 class FencedSet(NamedTuple):
@@ -134,7 +291,7 @@ class FencedSet(NamedTuple):
 
 def _read_fenced_set(reply: Any) -> FencedSet:
     r = _Reader(reply)
-    return FencedSet(r.integer() == 1, r.integer())
+    return FencedSet(r.boolean(), r.integer())
 
 
 class LatchDown(NamedTuple):
@@ -146,7 +303,7 @@ class LatchDown(NamedTuple):
 
 def _read_latch_down(reply: Any) -> LatchDown:
     r = _Reader(reply)
-    return LatchDown(r.integer() == 1, r.integer())
+    return LatchDown(r.boolean(), r.integer())
 
 
 class LatchInit(NamedTuple):
@@ -158,7 +315,7 @@ class LatchInit(NamedTuple):
 
 def _read_latch_init(reply: Any) -> LatchInit:
     r = _Reader(reply)
-    return LatchInit(r.integer() == 1, r.integer())
+    return LatchInit(r.boolean(), r.integer())
 
 
 class LatchWait(NamedTuple):
@@ -188,7 +345,7 @@ class LeaderCampaign(NamedTuple):
 
 def _read_leader_campaign(reply: Any) -> LeaderCampaign:
     r = _Reader(reply)
-    return LeaderCampaign(r.integer() == 1, r.integer(), r.text(), r.integer(), r.text())
+    return LeaderCampaign(r.boolean(), r.integer(), r.text(), r.integer(), r.text())
 
 
 def _read_leader_resign(reply: Any) -> Literal["resigned", "taken", "absent"]:
@@ -207,7 +364,7 @@ class LockAcquire(NamedTuple):
 
 def _read_lock_acquire(reply: Any) -> LockAcquire:
     r = _Reader(reply)
-    return LockAcquire(r.integer() == 1, r.integer(), r.integer())
+    return LockAcquire(r.boolean(), r.integer(), r.integer())
 
 
 class LockAcquireMany(NamedTuple):
@@ -221,7 +378,7 @@ class LockAcquireMany(NamedTuple):
 
 def _read_lock_acquire_many(reply: Any) -> LockAcquireMany:
     r = _Reader(reply)
-    return LockAcquireMany(r.integer() == 1, r.integer(), r.integer())
+    return LockAcquireMany(r.boolean(), r.integer(), r.integer())
 
 
 class LockExtend(NamedTuple):
@@ -245,7 +402,7 @@ class LockExtendMany(NamedTuple):
 
 def _read_lock_extend_many(reply: Any) -> LockExtendMany:
     r = _Reader(reply)
-    return LockExtendMany(r.integer() == 1, r.integer())
+    return LockExtendMany(r.boolean(), r.integer())
 
 
 class LockForce(NamedTuple):
@@ -273,7 +430,7 @@ class LockInspect(NamedTuple):
 
 def _read_lock_inspect(reply: Any) -> LockInspect:
     r = _Reader(reply)
-    return LockInspect(r.integer() == 1, r.text(), r.integer(), r.integer())
+    return LockInspect(r.boolean(), r.text(), r.integer(), r.integer())
 
 
 def _read_lock_release(reply: Any) -> Literal["released", "taken", "absent"]:
@@ -304,7 +461,7 @@ class RlockAcquire(NamedTuple):
 
 def _read_rlock_acquire(reply: Any) -> RlockAcquire:
     r = _Reader(reply)
-    return RlockAcquire(r.integer() == 1, r.integer(), r.integer())
+    return RlockAcquire(r.boolean(), r.integer(), r.integer())
 
 
 class RlockExtend(NamedTuple):
@@ -347,7 +504,7 @@ class RwlockRead(NamedTuple):
 
 def _read_rwlock_read(reply: Any) -> RwlockRead:
     r = _Reader(reply)
-    return RwlockRead(r.integer() == 1, r.integer(), r.integer())
+    return RwlockRead(r.boolean(), r.integer(), r.integer())
 
 
 def _read_rwlock_release(reply: Any) -> Literal["released", "lost"]:
@@ -364,7 +521,7 @@ class RwlockWrite(NamedTuple):
 
 def _read_rwlock_write(reply: Any) -> RwlockWrite:
     r = _Reader(reply)
-    return RwlockWrite(r.integer() == 1, r.integer())
+    return RwlockWrite(r.boolean(), r.integer())
 
 
 class SemAcquire(NamedTuple):
@@ -378,7 +535,7 @@ class SemAcquire(NamedTuple):
 
 def _read_sem_acquire(reply: Any) -> SemAcquire:
     r = _Reader(reply)
-    return SemAcquire(r.integer() == 1, r.integer(), r.integer())
+    return SemAcquire(r.boolean(), r.integer(), r.integer())
 
 
 class SemInspect(NamedTuple):
@@ -416,7 +573,7 @@ class Lock:
     """The functions of the library lock, over a redis.Redis."""
 
     def __init__(self, redis: Any) -> None:
-        self._redis = redis
+        self._redis = redis if isinstance(redis, EvaldSender) else EvaldSender(redis)
 
     def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
         return self._redis.execute_command(*_command(name, keys, args, reads))
@@ -562,7 +719,7 @@ class AsyncLock:
     """The functions of the library lock, over a redis.asyncio.Redis. Lock describes them."""
 
     def __init__(self, redis: Any) -> None:
-        self._redis = redis
+        self._redis = redis if isinstance(redis, AsyncEvaldSender) else AsyncEvaldSender(redis)
 
     async def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
         return await self._redis.execute_command(*_command(name, keys, args, reads))
@@ -674,7 +831,7 @@ class RlAtMost(NamedTuple):
 
 def _read_rl_at_most(reply: Any) -> RlAtMost:
     r = _Reader(reply)
-    return RlAtMost(r.integer(), r.integer() == 1, r.integer(), r.integer(), r.integer(), r.integer())
+    return RlAtMost(r.integer(), r.boolean(), r.integer(), r.integer(), r.integer(), r.integer())
 
 
 class RlCancel(NamedTuple):
@@ -688,7 +845,7 @@ class RlCancel(NamedTuple):
 
 def _read_rl_cancel(reply: Any) -> RlCancel:
     r = _Reader(reply)
-    return RlCancel(r.integer() == 1, r.integer(), r.integer())
+    return RlCancel(r.boolean(), r.integer(), r.integer())
 
 
 class RlConcurrency(NamedTuple):
@@ -706,7 +863,7 @@ class RlConcurrency(NamedTuple):
 
 def _read_rl_concurrency(reply: Any) -> RlConcurrency:
     r = _Reader(reply)
-    return RlConcurrency(r.integer() == 1, r.integer(), r.integer(), r.integer(), r.integer())
+    return RlConcurrency(r.boolean(), r.integer(), r.integer(), r.integer(), r.integer())
 
 
 class RlFixed(NamedTuple):
@@ -724,7 +881,7 @@ class RlFixed(NamedTuple):
 
 def _read_rl_fixed(reply: Any) -> RlFixed:
     r = _Reader(reply)
-    return RlFixed(r.integer() == 1, r.integer(), r.integer(), r.integer(), r.integer())
+    return RlFixed(r.boolean(), r.integer(), r.integer(), r.integer(), r.integer())
 
 
 class RlGcra(NamedTuple):
@@ -742,7 +899,7 @@ class RlGcra(NamedTuple):
 
 def _read_rl_gcra(reply: Any) -> RlGcra:
     r = _Reader(reply)
-    return RlGcra(r.integer() == 1, r.integer(), r.integer(), r.integer(), r.integer())
+    return RlGcra(r.boolean(), r.integer(), r.integer(), r.integer(), r.integer())
 
 
 class RlLeaky(NamedTuple):
@@ -756,7 +913,7 @@ class RlLeaky(NamedTuple):
 
 def _read_rl_leaky(reply: Any) -> RlLeaky:
     r = _Reader(reply)
-    return RlLeaky(r.integer() == 1, r.integer(), r.integer())
+    return RlLeaky(r.boolean(), r.integer(), r.integer())
 
 
 class RlMulti(NamedTuple):
@@ -778,7 +935,7 @@ class RlMulti(NamedTuple):
 
 def _read_rl_multi(reply: Any) -> RlMulti:
     r = _Reader(reply)
-    return RlMulti(r.integer() == 1, r.integer(), r.integer() == 1, r.integer(), r.integer(), r.integer(), r.integer())
+    return RlMulti(r.boolean(), r.integer(), r.boolean(), r.integer(), r.integer(), r.integer(), r.integer())
 
 
 class RlPeek(NamedTuple):
@@ -796,7 +953,7 @@ class RlPeek(NamedTuple):
 
 def _read_rl_peek(reply: Any) -> RlPeek:
     r = _Reader(reply)
-    return RlPeek(r.integer() == 1, r.integer(), r.integer(), r.integer(), r.integer())
+    return RlPeek(r.boolean(), r.integer(), r.integer(), r.integer(), r.integer())
 
 
 class RlPenalty(NamedTuple):
@@ -810,7 +967,7 @@ class RlPenalty(NamedTuple):
 
 def _read_rl_penalty(reply: Any) -> RlPenalty:
     r = _Reader(reply)
-    return RlPenalty(r.integer() == 1, r.integer(), r.integer())
+    return RlPenalty(r.boolean(), r.integer(), r.integer())
 
 
 class RlRefund(NamedTuple):
@@ -828,7 +985,7 @@ class RlRefund(NamedTuple):
 
 def _read_rl_refund(reply: Any) -> RlRefund:
     r = _Reader(reply)
-    return RlRefund(r.integer() == 1, r.integer(), r.integer(), r.integer(), r.integer())
+    return RlRefund(r.boolean(), r.integer(), r.integer(), r.integer(), r.integer())
 
 
 class RlReserve(NamedTuple):
@@ -846,7 +1003,7 @@ class RlReserve(NamedTuple):
 
 def _read_rl_reserve(reply: Any) -> RlReserve:
     r = _Reader(reply)
-    return RlReserve(r.integer() == 1, r.integer(), r.integer(), r.integer(), r.integer())
+    return RlReserve(r.boolean(), r.integer(), r.integer(), r.integer(), r.integer())
 
 
 def _read_rl_reset(reply: Any) -> int:
@@ -865,7 +1022,7 @@ class RlSettle(NamedTuple):
 
 def _read_rl_settle(reply: Any) -> RlSettle:
     r = _Reader(reply)
-    return RlSettle(r.integer() == 1, r.integer(), r.integer())
+    return RlSettle(r.boolean(), r.integer(), r.integer())
 
 
 class RlSlidingCounter(NamedTuple):
@@ -883,7 +1040,7 @@ class RlSlidingCounter(NamedTuple):
 
 def _read_rl_sliding_counter(reply: Any) -> RlSlidingCounter:
     r = _Reader(reply)
-    return RlSlidingCounter(r.integer() == 1, r.integer(), r.integer(), r.integer(), r.integer())
+    return RlSlidingCounter(r.boolean(), r.integer(), r.integer(), r.integer(), r.integer())
 
 
 class RlSlidingLog(NamedTuple):
@@ -901,7 +1058,7 @@ class RlSlidingLog(NamedTuple):
 
 def _read_rl_sliding_log(reply: Any) -> RlSlidingLog:
     r = _Reader(reply)
-    return RlSlidingLog(r.integer() == 1, r.integer(), r.integer(), r.integer(), r.integer())
+    return RlSlidingLog(r.boolean(), r.integer(), r.integer(), r.integer(), r.integer())
 
 
 class RlTokenBucket(NamedTuple):
@@ -919,14 +1076,14 @@ class RlTokenBucket(NamedTuple):
 
 def _read_rl_token_bucket(reply: Any) -> RlTokenBucket:
     r = _Reader(reply)
-    return RlTokenBucket(r.integer() == 1, r.integer(), r.integer(), r.integer(), r.integer())
+    return RlTokenBucket(r.boolean(), r.integer(), r.integer(), r.integer(), r.integer())
 
 
 class Ratelimit:
     """The functions of the library ratelimit, over a redis.Redis."""
 
     def __init__(self, redis: Any) -> None:
-        self._redis = redis
+        self._redis = redis if isinstance(redis, EvaldSender) else EvaldSender(redis)
 
     def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
         return self._redis.execute_command(*_command(name, keys, args, reads))
@@ -1002,7 +1159,7 @@ class AsyncRatelimit:
     """The functions of the library ratelimit, over a redis.asyncio.Redis. Ratelimit describes them."""
 
     def __init__(self, redis: Any) -> None:
-        self._redis = redis
+        self._redis = redis if isinstance(redis, AsyncEvaldSender) else AsyncEvaldSender(redis)
 
     async def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
         return await self._redis.execute_command(*_command(name, keys, args, reads))
@@ -1103,7 +1260,7 @@ def _read_lb_by_score(reply: Any) -> LbByScore:
 
 def _read_lb_create(reply: Any) -> bool:
     r = _Reader(reply)
-    return r.integer() == 1
+    return r.boolean()
 
 
 def _read_lb_merge(reply: Any) -> int:
@@ -1193,7 +1350,7 @@ class LbRollover(NamedTuple):
 
 def _read_lb_rollover(reply: Any) -> LbRollover:
     r = _Reader(reply)
-    return LbRollover(r.integer() == 1, r.integer())
+    return LbRollover(r.boolean(), r.integer())
 
 
 def _read_lb_score_at(reply: Any) -> float | None:
@@ -1216,7 +1373,7 @@ class LbSubmit(NamedTuple):
 
 def _read_lb_submit(reply: Any) -> LbSubmit:
     r = _Reader(reply)
-    return LbSubmit(r.integer() == 1, r.number(), r.integer(), r.integer(), r.integer())
+    return LbSubmit(r.boolean(), r.number(), r.integer(), r.integer(), r.integer())
 
 
 class LbSubmitMany(NamedTuple):
@@ -1226,7 +1383,7 @@ class LbSubmitMany(NamedTuple):
 
 def _read_lb_submit_many(reply: Any) -> LbSubmitMany:
     r = _Reader(reply)
-    return LbSubmitMany(r.all(lambda r: r.integer() == 1))
+    return LbSubmitMany(r.all(lambda r: r.boolean()))
 
 
 class LbTopRow(NamedTuple):
@@ -1267,7 +1424,7 @@ class Leaderboard:
     """The functions of the library leaderboard, over a redis.Redis."""
 
     def __init__(self, redis: Any) -> None:
-        self._redis = redis
+        self._redis = redis if isinstance(redis, EvaldSender) else EvaldSender(redis)
 
     def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
         return self._redis.execute_command(*_command(name, keys, args, reads))
@@ -1379,7 +1536,7 @@ class AsyncLeaderboard:
     """The functions of the library leaderboard, over a redis.asyncio.Redis. Leaderboard describes them."""
 
     def __init__(self, redis: Any) -> None:
-        self._redis = redis
+        self._redis = redis if isinstance(redis, AsyncEvaldSender) else AsyncEvaldSender(redis)
 
     async def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
         return await self._redis.execute_command(*_command(name, keys, args, reads))
@@ -1452,7 +1609,7 @@ def _read_sess_create(reply: Any) -> SessCreate:
 
 def _read_sess_destroy(reply: Any) -> bool:
     r = _Reader(reply)
-    return r.integer() == 1
+    return r.boolean()
 
 
 class SessDestroyAll(NamedTuple):
@@ -1474,7 +1631,7 @@ def _read_sess_flash_pop(reply: Any) -> str | None:
 
 def _read_sess_flash_put(reply: Any) -> bool:
     r = _Reader(reply)
-    return r.integer() == 1
+    return r.boolean()
 
 
 class SessGetRow(NamedTuple):
@@ -1530,7 +1687,7 @@ class SessRotate(NamedTuple):
 
 def _read_sess_rotate(reply: Any) -> SessRotate:
     r = _Reader(reply)
-    return SessRotate(r.integer() == 1, r.integer())
+    return SessRotate(r.boolean(), r.integer())
 
 
 class SessTouch(NamedTuple):
@@ -1542,7 +1699,7 @@ class SessTouch(NamedTuple):
 
 def _read_sess_touch(reply: Any) -> SessTouch:
     r = _Reader(reply)
-    return SessTouch(r.integer() == 1, r.integer())
+    return SessTouch(r.boolean(), r.integer())
 
 
 class SessUpdate(NamedTuple):
@@ -1561,7 +1718,7 @@ class Session:
     """The functions of the library session, over a redis.Redis."""
 
     def __init__(self, redis: Any) -> None:
-        self._redis = redis
+        self._redis = redis if isinstance(redis, EvaldSender) else EvaldSender(redis)
 
     def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
         return self._redis.execute_command(*_command(name, keys, args, reads))
@@ -1625,7 +1782,7 @@ class AsyncSession:
     """The functions of the library session, over a redis.asyncio.Redis. Session describes them."""
 
     def __init__(self, redis: Any) -> None:
-        self._redis = redis
+        self._redis = redis if isinstance(redis, AsyncEvaldSender) else AsyncEvaldSender(redis)
 
     async def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
         return await self._redis.execute_command(*_command(name, keys, args, reads))
@@ -1665,7 +1822,7 @@ class AsyncSession:
 
 def _read_cache_abandon(reply: Any) -> bool:
     r = _Reader(reply)
-    return r.integer() == 1
+    return r.boolean()
 
 
 class CacheCas(NamedTuple):
@@ -1677,7 +1834,7 @@ class CacheCas(NamedTuple):
 
 def _read_cache_cas(reply: Any) -> CacheCas:
     r = _Reader(reply)
-    return CacheCas(r.integer() == 1, r.integer())
+    return CacheCas(r.boolean(), r.integer())
 
 
 class CacheFill(NamedTuple):
@@ -1689,7 +1846,7 @@ class CacheFill(NamedTuple):
 
 def _read_cache_fill(reply: Any) -> CacheFill:
     r = _Reader(reply)
-    return CacheFill(r.integer() == 1, r.integer())
+    return CacheFill(r.boolean(), r.integer())
 
 
 class CacheGetOrLease(NamedTuple):
@@ -1707,7 +1864,7 @@ class CacheGetOrLease(NamedTuple):
 
 def _read_cache_get_or_lease(reply: Any) -> CacheGetOrLease:
     r = _Reader(reply)
-    return CacheGetOrLease(r.word({"hit": "hit", "stale": "stale", "miss": "miss", "wait": "wait", "negative": "negative"}), None if r.nil() else r.text(), r.integer() == 1, r.integer(), r.integer())
+    return CacheGetOrLease(r.word({"hit": "hit", "stale": "stale", "miss": "miss", "wait": "wait", "negative": "negative"}), None if r.nil() else r.text(), r.boolean(), r.integer(), r.integer())
 
 
 class CacheGetXfetch(NamedTuple):
@@ -1723,12 +1880,12 @@ class CacheGetXfetch(NamedTuple):
 
 def _read_cache_get_xfetch(reply: Any) -> CacheGetXfetch:
     r = _Reader(reply)
-    return CacheGetXfetch(None if r.nil() else r.text(), r.integer(), r.integer() == 1, r.integer())
+    return CacheGetXfetch(None if r.nil() else r.text(), r.integer(), r.boolean(), r.integer())
 
 
 def _read_cache_invalidate(reply: Any) -> bool:
     r = _Reader(reply)
-    return r.integer() == 1
+    return r.boolean()
 
 
 class CacheMfill(NamedTuple):
@@ -1760,7 +1917,7 @@ class CacheMgetOrLease(NamedTuple):
 
 def _read_cache_mget_or_lease(reply: Any) -> CacheMgetOrLease:
     r = _Reader(reply)
-    return CacheMgetOrLease(r.all(lambda r: CacheMgetOrLeaseRow(r.word({"hit": "hit", "stale": "stale", "miss": "miss", "wait": "wait", "negative": "negative"}), None if r.nil() else r.text(), r.integer() == 1, r.integer(), r.integer())))
+    return CacheMgetOrLease(r.all(lambda r: CacheMgetOrLeaseRow(r.word({"hit": "hit", "stale": "stale", "miss": "miss", "wait": "wait", "negative": "negative"}), None if r.nil() else r.text(), r.boolean(), r.integer(), r.integer())))
 
 
 class CacheSetIfNewer(NamedTuple):
@@ -1772,7 +1929,7 @@ class CacheSetIfNewer(NamedTuple):
 
 def _read_cache_set_if_newer(reply: Any) -> CacheSetIfNewer:
     r = _Reader(reply)
-    return CacheSetIfNewer(r.integer() == 1, r.integer())
+    return CacheSetIfNewer(r.boolean(), r.integer())
 
 
 class CacheStats(NamedTuple):
@@ -1814,7 +1971,7 @@ class CacheTagGet(NamedTuple):
 
 def _read_cache_tag_get(reply: Any) -> CacheTagGet:
     r = _Reader(reply)
-    return CacheTagGet(r.integer() == 1, None if r.nil() else r.text(), r.all(lambda r: r.text()))
+    return CacheTagGet(r.boolean(), None if r.nil() else r.text(), r.all(lambda r: r.text()))
 
 
 class CacheTagSet(NamedTuple):
@@ -1826,7 +1983,7 @@ class CacheTagSet(NamedTuple):
 
 def _read_cache_tag_set(reply: Any) -> CacheTagSet:
     r = _Reader(reply)
-    return CacheTagSet(r.integer() == 1, r.all(lambda r: r.text()))
+    return CacheTagSet(r.boolean(), r.all(lambda r: r.text()))
 
 
 def _read_cache_wb_ack(reply: Any) -> Literal["done", "newer", "absent"]:
@@ -1861,7 +2018,7 @@ class Cache:
     """The functions of the library cache, over a redis.Redis."""
 
     def __init__(self, redis: Any) -> None:
-        self._redis = redis
+        self._redis = redis if isinstance(redis, EvaldSender) else EvaldSender(redis)
 
     def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
         return self._redis.execute_command(*_command(name, keys, args, reads))
@@ -1943,7 +2100,7 @@ class AsyncCache:
     """The functions of the library cache, over a redis.asyncio.Redis. Cache describes them."""
 
     def __init__(self, redis: Any) -> None:
-        self._redis = redis
+        self._redis = redis if isinstance(redis, AsyncEvaldSender) else AsyncEvaldSender(redis)
 
     async def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
         return await self._redis.execute_command(*_command(name, keys, args, reads))
@@ -2003,7 +2160,7 @@ class BloomAdd(NamedTuple):
 
 def _read_bloom_add(reply: Any) -> BloomAdd:
     r = _Reader(reply)
-    return BloomAdd(r.all(lambda r: r.integer() == 1))
+    return BloomAdd(r.all(lambda r: r.boolean()))
 
 
 class BloomCheck(NamedTuple):
@@ -2013,7 +2170,7 @@ class BloomCheck(NamedTuple):
 
 def _read_bloom_check(reply: Any) -> BloomCheck:
     r = _Reader(reply)
-    return BloomCheck(r.all(lambda r: r.integer() == 1))
+    return BloomCheck(r.all(lambda r: r.boolean()))
 
 
 class CounterBounded(NamedTuple):
@@ -2035,7 +2192,7 @@ def _read_counter_decay(reply: Any) -> float:
 
 def _read_dedup_seen(reply: Any) -> bool:
     r = _Reader(reply)
-    return r.integer() == 1
+    return r.boolean()
 
 
 class HotHit(NamedTuple):
@@ -2080,7 +2237,7 @@ def _read_id_snowflake(reply: Any) -> IdSnowflake:
 
 def _read_idem_abort(reply: Any) -> bool:
     r = _Reader(reply)
-    return r.integer() == 1
+    return r.boolean()
 
 
 class IdemBegin(NamedTuple):
@@ -2101,7 +2258,7 @@ def _read_idem_begin(reply: Any) -> IdemBegin:
 
 def _read_idem_complete(reply: Any) -> bool:
     r = _Reader(reply)
-    return r.integer() == 1
+    return r.boolean()
 
 
 class Once(NamedTuple):
@@ -2113,12 +2270,12 @@ class Once(NamedTuple):
 
 def _read_once(reply: Any) -> Once:
     r = _Reader(reply)
-    return Once(r.integer() == 1, r.integer())
+    return Once(r.boolean(), r.integer())
 
 
 def _read_queue_ack(reply: Any) -> bool:
     r = _Reader(reply)
-    return r.integer() == 1
+    return r.boolean()
 
 
 class QueueClaimRow(NamedTuple):
@@ -2148,7 +2305,7 @@ class QueueExtend(NamedTuple):
 
 def _read_queue_extend(reply: Any) -> QueueExtend:
     r = _Reader(reply)
-    return QueueExtend(r.integer() == 1, r.integer())
+    return QueueExtend(r.boolean(), r.integer())
 
 
 class QueueNack(NamedTuple):
@@ -2160,12 +2317,12 @@ class QueueNack(NamedTuple):
 
 def _read_queue_nack(reply: Any) -> QueueNack:
     r = _Reader(reply)
-    return QueueNack(r.integer() == 1, r.integer() == 1)
+    return QueueNack(r.boolean(), r.boolean())
 
 
 def _read_queue_push(reply: Any) -> bool:
     r = _Reader(reply)
-    return r.integer() == 1
+    return r.boolean()
 
 
 class QueueReap(NamedTuple):
@@ -2206,7 +2363,7 @@ class StockCancel(NamedTuple):
 
 def _read_stock_cancel(reply: Any) -> StockCancel:
     r = _Reader(reply)
-    return StockCancel(r.integer() == 1, r.integer())
+    return StockCancel(r.boolean(), r.integer())
 
 
 def _read_stock_commit(reply: Any) -> int:
@@ -2237,14 +2394,14 @@ class StockReserve(NamedTuple):
 
 def _read_stock_reserve(reply: Any) -> StockReserve:
     r = _Reader(reply)
-    return StockReserve(r.integer() == 1, r.integer())
+    return StockReserve(r.boolean(), r.integer())
 
 
 class Util:
     """The functions of the library util, over a redis.Redis."""
 
     def __init__(self, redis: Any) -> None:
-        self._redis = redis
+        self._redis = redis if isinstance(redis, EvaldSender) else EvaldSender(redis)
 
     def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
         return self._redis.execute_command(*_command(name, keys, args, reads))
@@ -2368,7 +2525,7 @@ class AsyncUtil:
     """The functions of the library util, over a redis.asyncio.Redis. Util describes them."""
 
     def __init__(self, redis: Any) -> None:
-        self._redis = redis
+        self._redis = redis if isinstance(redis, AsyncEvaldSender) else AsyncEvaldSender(redis)
 
     async def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
         return await self._redis.execute_command(*_command(name, keys, args, reads))

@@ -17,14 +17,6 @@ def check(client: Any) -> None:
         raise TypeError("evald.asyncio takes a client of redis.asyncio; for redis.Redis there is evald.Evald")
 
 
-async def node(client: Any, words: Any) -> dict[str, Any]:
-    """Names the node that has a call's first key; else a RedisCluster asks the server for the keys of each call."""
-    if not words[2] or not hasattr(client, "get_node_from_key"):
-        return {}
-    await client.initialize()
-    return {"target_nodes": client.get_node_from_key(words[3])}
-
-
 async def pause(ms: float) -> None:
     await asyncio.sleep(ms / 1000)
 

@@ -6,7 +6,7 @@ from typing import Any
 from redis.exceptions import ResponseError
 
 from evald import functions
-from evald.asyncio._tasks import Flight, check, node
+from evald.asyncio._tasks import Flight, check
 from evald.asyncio.board import Board
 from evald.asyncio.cache import Cache
 from evald.asyncio.limiter import Limiter
@@ -79,24 +79,23 @@ class Functions:
         self.util = functions.AsyncUtil(connection)
 
 
-class Connection:
+class Connection(functions.AsyncEvaldSender):
     """Calls functions, and loads their library if the server lacks it: then the call cannot have run."""
 
     def __init__(self, client: Any) -> None:
-        self._client = client
+        super().__init__(client)
         self._loading = Flight()  # one load at a time; the others wait for it
 
     async def execute_command(self, *words: Any) -> Any:
-        target = await node(self._client, words)
         try:
-            return await self._client.execute_command(*words, **target)
+            return await super().execute_command(*words)
         except ResponseError as error:
             library = next((name for name, (names, _) in functions.libraries.items() if words[1] in names), None)
             if library is None or "Function not found" not in str(error):
                 raise
             missing = library
         await self._loading.run(missing, lambda: load(self._client, missing))
-        return await self._client.execute_command(*words, **target)
+        return await super().execute_command(*words)
 
 
 async def load(client: Any, library: str) -> None:

@@ -1,0 +1,113 @@
+package server
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+const loadCallIDs = `FUNCTION LOAD "#!lua name=ids\n` +
+	`local function add(name, flag, after) redis.register_function{function_name=name, flags={flag}, ` +
+	`callback=function(k) return after(redis.call('INCR', k[1])) end} end ` +
+	`add('inc', nil, function(n) return n end) ` +
+	`add('fail', nil, function(n) error('at ' .. n) end) ` +
+	`add('undo', 'rollback', function(n) error('at ' .. n) end) ` +
+	`add('big', nil, function(n) return string.rep('x', 2^20) end) ` +
+	`add('slow', nil, function(n) ` + untilGo + ` return n end) ` +
+	`add('typed', nil, function(n) redis.setresp(3) return {{map={a={double=1.5}}}, true, {ok='fine'}, ` +
+	`{verbatim_string={format='txt', string='v'}}} end) ` +
+	`redis.register_function('late', function(k) ` + untilGo + ` return redis.call('INCR', k[1]) end) ` +
+	`redis.register_function('say', function() return redis.call('PUBLISH', 'news', 'x') end) ` +
+	`redis.register_function('get', function(k) return redis.call('GET', k[1]) end)"`
+
+// steps runs commands separated by ";". After "->" stands a part of the reply; without it, any reply but an error will do.
+func (w *wire) steps(script string) {
+	w.t.Helper()
+	for step := range strings.SplitSeq(script, ";") {
+		line, want, _ := strings.Cut(strings.TrimSpace(step), " -> ")
+		got := w.do(line)
+		if !strings.Contains(got, want) || len(want) == 1 && got != want || want == "" && strings.Contains(got, "ERR") {
+			w.t.Fatalf("%s: got %.3000s", step, got)
+		}
+	}
+}
+
+func TestCallIDs(t *testing.T) {
+	at := func(s int) string { return fmt.Sprintf("DEBUG CLOCK %d000000;", 4_000_000_000+s) }
+	for name, script := range map[string]string{
+		"repeat": `fcall inc@a 1 n -> 1; FCALL inc@A 1 n -> 2; FCALL inc 1 n -> 3; INFO stats -> call_ids_replayed:1`,
+		"mismatch": `FCALL inc@a 1 m -> CALLID; FCALL inc@a 1 n "" -> CALLID; FCALL get@a 1 n -> CALLID; SELECT 1;
+			FCALL inc@a 1 n -> CALLID`,
+		"syntax": `FCALL inc@ 1 n -> 1 to 64; FCALL inc@a@b 1 n -> 1 to 64; FCALL none@b 0 -> Function not found;
+			FCALL inc@` + strings.Repeat("x", 65) + ` 1 n -> 1 to 64`,
+		"error with writes": `FCALL fail@b 1 n -> at 2; FCALL fail@b 1 n -> at 2; INCR n -> 3`,
+		"no effect": `FCALL undo@b 1 n -> at 2; FCALL get@c 1 n; INCR n; FCALL undo@b 1 n -> at 3;
+			FCALL get@c 1 n -> "2"`,
+		"trigger": `FUNCTION LOAD "#!lua name=veto\nredis.register_trigger{name='no', prefix='n', callback=function() ` +
+			`error('veto') end}"; FCALL inc@a 1 n -> 1; FCALL inc@b 1 n -> veto; FCALL inc@b 1 n -> veto;
+			FUNCTION DELETE veto; FCALL inc@b 1 n -> 2`,
+		"large reply": `FCALL big@b 1 n; FCALL big@b 1 n -> already run; INCR n -> 3`,
+		"protocols": `HELLO 3; FCALL inc@a 1 n -> 1; FCALL typed@b 1 n; HELLO 2;
+			FCALL typed@b 1 n -> [["a" "1.5"] 1 fine "v"]; INCR n -> 3`,
+		"multi":     `MULTI; FCALL inc@b 1 n; FCALL inc@a 1 n; FCALL inc@b 1 n; EXEC -> [2 1 2]; FCALL inc@b 1 n -> 2`,
+		"flush":     `FLUSHALL; FUNCTION FLUSH; DEBUG RELOAD; FCALL inc@a 1 n -> 1; DBSIZE -> 0`,
+		"maxmemory": `CONFIG SET maxmemory 100000; FCALL inc@b 1 n -> OOM; FCALL inc@a 1 n -> 1`,
+		"share":     `CONFIG SET maxmemory 1000; FCALL inc@b 1 n -> NOCALLID`,
+		"users": `ACL SETUSER u on nopass ~* +fcall|inc +incr +acl; AUTH u x; FCALL inc@a 1 n -> 2; FCALL inc@a 1 n -> 2;
+			FCALL get@inc 1 n -> NOPERM; ACL SETUSER u resetkeys; FCALL inc@a 1 n -> NOPERM`,
+		"expiry": at(299) + `FCALL inc@a 1 n -> 1;` + at(300) + `FCALL inc@a 1 n -> 2; FCALL inc@a 1 n -> 2`,
+		"bound": `CONFIG SET call-id-max-memory 1;` + at(14) + `FCALL inc@b 1 n -> NOCALLID; FCALL inc@a 1 n -> 1;` +
+			at(15) + `FCALL inc@b 1 n -> 2; INFO stats -> call_ids_evicted:1`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := startServer(t, nil)
+			newWire(t, s.Dial()).steps(at(0) + loadCallIDs + "; FCALL inc@a 1 n -> 1;" + script)
+			c := newWire(t, s.Dial())
+			c.steps(at(600) + "DEBUG CHECK -> OK")
+			c.untilContains("call_ids_bytes:0", "INFO stats", 1)
+		})
+	}
+}
+
+func TestCallIDOfPreemptedCall(t *testing.T) {
+	for _, function := range []string{"slow", "late"} { // late has touched no key when the repeat arrives
+		s := startServer(t, nil)
+		c, first, repeat := newWire(t, s.Dial()), newWire(t, s.Dial()), newWire(t, s.Dial())
+		c.steps(loadCallIDs)
+		first.send("FCALL " + function + "@a 1 n")
+		c.untilContains("duration_ms", "FUNCTION STATS", 1)
+		repeat.send("FCALL " + function + "@a 1 n")
+		c.untilContains("commands_waited_for_script:1", "INFO stats", 1)
+		c.steps("FCALL inc@b 1 other -> 1; SUBSCRIBE go")
+		if got := first.read() + repeat.read(); got != "11" {
+			t.Errorf("%s: the replies are %s", function, got)
+		}
+	}
+}
+
+func TestCallIDWaitsUntilDurable(t *testing.T) {
+	m := newMemoryStore()
+	s := startStored(t, m)
+	first, repeat := newWire(t, s.Dial()), newWire(t, s.Dial())
+	first.send("FCALL seq_block@a 1 n 5")
+	<-m.commits
+	repeat.send("FCALL seq_block@a 1 n 5")
+	repeat.silent(newWire(t, s.Dial()))
+	m.sync()
+	if a, b := first.read(), repeat.read(); a != b {
+		t.Errorf("%s, then %s", a, b)
+	}
+}
+
+func TestCallIDOfMessage(t *testing.T) {
+	s := startServer(t, nil)
+	newWire(t, s.Dial()).do("SUBSCRIBE news")
+	newWire(t, s.Dial()).steps(loadCallIDs + "; FCALL say@a 0; FCALL say@a 0 -> 1; INFO commandstats -> publish:calls=1,")
+}
+
+// The members of a fake cluster announce no store format.
+func TestCallIDNeedsNewestFormat(t *testing.T) {
+	c := newFakeCluster(t, 2, nil)
+	c.elect(0)
+	c.dial(1).steps(loadCallIDs + "; FCALL inc@a 1 n -> NOCALLID call ids need store format 6; FCALL inc 1 n -> 1")
+}
