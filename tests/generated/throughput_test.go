@@ -52,7 +52,10 @@ func TestCallIDThroughput(t *testing.T) {
 				rdb.ConfigSet(ctx, "call-id-max-memory", strconv.Itoa(stat("call_ids_bytes")*5/4))
 				var plain, ids []float64
 				for round := range rounds {
-					rdb.Do(ctx, "DEBUG", "CLOCK", "STEP", 20_000_000)
+					later := time.Now().Add(time.Duration(round+1) * 20 * time.Second) // old ids become evictable
+					if err := rdb.Do(ctx, "DEBUG", "CLOCK", later.UnixMicro()).Err(); err != nil {
+						t.Fatal(err)
+					}
 					plain, ids = append(plain, rate("")), append(ids, rate("@"+string(rune('b'+round))+id))
 				}
 				if stat("call_ids_replayed") > 0 || stat("call_ids_evicted") < (rounds-1)*load.requests {
