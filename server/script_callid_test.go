@@ -77,7 +77,7 @@ func TestCallIDOfPreemptedCall(t *testing.T) {
 		first.send("FCALL " + function + "@a 1 n")
 		c.untilContains("duration_ms", "FUNCTION STATS", 1)
 		repeat.send("FCALL " + function + "@a 1 n")
-		c.untilContains("commands_waited_for_script:1", "INFO stats", 1)
+		repeat.silent(c)
 		c.steps("FCALL inc@b 1 other -> 1; SUBSCRIBE go")
 		if got := first.read() + repeat.read(); got != "11" {
 			t.Errorf("%s: the replies are %s", function, got)

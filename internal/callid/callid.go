@@ -6,9 +6,10 @@ import (
 	"bytes"
 	"encoding/binary"
 
+	"github.com/zeebo/xxh3"
+
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/engine/xxh3"
 )
 
 const (
@@ -168,8 +169,8 @@ func (t *Table) fingerprint(c *command.Ctx) uint64 {
 	sum := uint64(c.DB.Index())
 	for _, arg := range c.Args[1:] {
 		t.scratch = binary.LittleEndian.AppendUint64(t.scratch[:0], sum)
-		t.scratch = binary.LittleEndian.AppendUint64(t.scratch, xxh3.Sum64(arg))
-		sum = xxh3.Sum64(t.scratch)
+		t.scratch = binary.LittleEndian.AppendUint64(t.scratch, xxh3.Hash(arg))
+		sum = xxh3.Hash(t.scratch)
 	}
 	return sum
 }

@@ -104,7 +104,7 @@ func rooms() []room {
 		{"internal/modules", nil},
 		{"internal/reply", []string{"engine/quote"}},
 		{"internal/safecall", []string{"github.com/redis/go-redis/v9"}},
-		{"internal/callid", []string{"command", "engine/...", "internal/reply"}},
+		{"internal/callid", []string{"command", "engine", "internal/reply", "github.com/zeebo/xxh3"}},
 		{"internal/bigcopy", nil},
 		{"internal/handoff", nil},
 		{"internal/version", nil},
