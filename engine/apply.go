@@ -193,6 +193,8 @@ func (a *Applier) state(key, value []byte) error {
 		}
 		a.time = int64(binary.BigEndian.Uint64(value))
 		return nil
+	case ownershipRow:
+		return a.ks.applyOwnership(value)
 	case linkRow:
 		return a.ks.applyLink(value)
 	case formatRow:

@@ -124,6 +124,8 @@ type Keyspace struct {
 	Watched bool
 
 	link, storedLink Link
+
+	ownership, storedOwnership *Ownership
 }
 
 // Stats are counters since start or the last CONFIG RESETSTAT.

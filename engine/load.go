@@ -99,6 +99,8 @@ func (l *Loader) state(key, value []byte) error {
 			reserve -= n
 			rest = rest[w:]
 		}
+	case ownershipRow:
+		return ks.applyOwnership(value)
 	case linkRow:
 		return ks.applyLink(value)
 	case formatRow:

@@ -1,0 +1,47 @@
+package engine
+
+import (
+	"encoding/json"
+
+	"github.com/evald/evald/internal/slots"
+)
+
+// ownershipRow holds Ownership as JSON. A keyspace without it is not a shard.
+const ownershipRow = "!slots"
+
+// Ownership says which slots a shard serves. It commits with the data, so the shard's own log is the authority.
+// A value is never changed: a new one replaces it.
+type Ownership struct {
+	Cluster string // UUID that all shards share
+	Shard   int
+	// Epoch rises with every change of Slots. A shard that gains slots takes a higher one than their previous owner had.
+	Epoch uint64
+	Slots slots.Set
+}
+
+// Ownership returns nil unless the keyspace is a shard.
+func (ks *Keyspace) Ownership() *Ownership { return ks.ownership }
+
+// SetOwnership changes it as part of the running unit. The first call needs RequireNewestFormat.
+func (ks *Keyspace) SetOwnership(o *Ownership) {
+	old := ks.ownership
+	ks.record(touch{kind: touchShape, undo: func() { ks.ownership = old }})
+	ks.ownership = o
+}
+
+func (ks *Keyspace) encodeOwnership(w RowWriter) {
+	if ks.ownership != ks.storedOwnership {
+		value, _ := json.Marshal(ks.ownership) // plain data
+		w.Set([]byte(ownershipRow), value)
+		ks.storedOwnership = ks.ownership
+	}
+}
+
+func (ks *Keyspace) applyOwnership(value []byte) error {
+	o := new(Ownership)
+	if err := json.Unmarshal(value, o); err != nil {
+		return err
+	}
+	ks.ownership, ks.storedOwnership = o, o
+	return nil
+}

@@ -1,0 +1,38 @@
+// Package shard describes a cluster of several shards, and how their processes reach each other.
+package shard
+
+import (
+	"context"
+	"net"
+
+	"github.com/evald/evald/cluster"
+	"github.com/evald/evald/internal/slots"
+)
+
+// A Shard is what the leader of one shard has announced. An unreplicated shard has one node.
+type Shard struct {
+	Number int
+	Term   uint64
+	Leader uint64
+	Nodes  []cluster.Node
+	Epoch  uint64 // of two shards that claim a slot, the one with the higher epoch has it
+	Slots  slots.Set
+}
+
+// A Topology is what one process knows of all shards. It only directs clients, and may be stale. It is never changed: a new
+// one replaces it.
+type Topology struct {
+	Shards []Shard             // by number
+	Owner  [slots.Count]uint16 // a slot that nobody claims stays with its last owner
+}
+
+// A Network connects this process to the others. Its connections are authenticated and encrypted. Any goroutine may use it.
+type Network interface {
+	// Self returns the number of this process's shard.
+	Self() int
+	Topology() *Topology
+	// Dial connects to a service of a node. Node 0 stands for the last known leader, so the service must check that it leads.
+	Dial(ctx context.Context, shard int, node uint64, service string) (net.Conn, error)
+	// Handle sets the function that gets each connection to a service, on a goroutine of its own. nil refuses them.
+	Handle(service string, serve func(from int, c net.Conn))
+}
