@@ -133,7 +133,8 @@ func TestForeignRowsEndTheLoad(t *testing.T) {
 		"row is too short":                            {{"k", "x"}},
 		"unknown kind of value":                       {{"k\x00\x00\x00a", "\xff\x00"}},
 		"bad object id":                               {header("s", engine.KindSetBig, 0, 0)},
-		"the store was made with more databases":      {{"k\xff\x00\x00a", "\x00\x00"}},
+		"the store was made with more databases":      {{"k\xfe\x00\x00a", "\x00\x00"}},
+		"bad hidden record":                           {{"k\xff\x00\x00a", "\x00\x00"}},
 		"no reader for rows with this prefix":         {{"Q", "x"}},
 	} {
 		s := mustOpen(t, testOptions(t, vfs.NewMem()))
