@@ -236,6 +236,9 @@ func (r *Runtime) publish(j journal) {
 func (r *Runtime) editDurably(change func() (changed []string, err error)) error {
 	return r.edit(func() error {
 		changed, err := change()
+		if err == nil && slices.ContainsFunc(changed, func(name string) bool { return r.libs.modules[r.libs.byName[name]] }) {
+			err = r.opt.KS.RequireNewestFormat() // an older node could not load it
+		}
 		if err == nil && r.opt.Triggers != nil {
 			err = r.opt.Triggers.Deploy(slices.Sorted(maps.Keys(r.libs.journal.libraries)))
 		}

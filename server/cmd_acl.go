@@ -182,6 +182,11 @@ func (ac *accounts) aclSetUser(x *command.Ctx) error {
 	if err := parser.Apply(u, words); err != nil {
 		return command.Error("ERR " + err.Error())
 	}
+	if u.HasNewerRules() {
+		if err := ac.ks.RequireNewestFormat(); err != nil {
+			return err
+		}
+	}
 	ac.touchUser(name)
 	ac.users.Put(u)
 	ac.revokeChannels(ac.users[name])

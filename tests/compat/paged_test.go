@@ -68,6 +68,9 @@ func TestRollingUpgradeToPages(t *testing.T) {
 		if _, err := cluster.Do(i, "FCALL", "seq_block@id", "1", "ids", "1"); (err == nil) != want {
 			t.Fatalf("%s: a call with an id: %v", when, err)
 		}
+		if _, err := cluster.Do(i, "ACL", "SETUSER", "u", "-@json"); (err == nil) != want {
+			t.Fatalf("%s: a rule with a new category: %v", when, err)
+		}
 		rdb := redis.NewClient(&redis.Options{Addr: cluster.Addrs[i]})
 		defer rdb.Close()
 		_, err := client.New(rdb, client.Options{}).Call(t.Context(), "seq_block", []string{"ids"}, 1)

@@ -1,0 +1,27 @@
+package acl
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/evald/evald/command"
+)
+
+// newer are the commands without a dot that release 9d09ff5 lacks. tests/compat checks the list.
+const newer = `client|capa client|triggers commandlog failover increx msetex psync replconf script|errors script|record
+script|recording sync trigger xackdel xdelex xnack`
+
+// HasNewerRules reports whether a node of release 9d09ff5 would refuse one of u's rules, and so lock the user out.
+func (u *User) HasNewerRules() bool {
+	return slices.ContainsFunc(u.selectors, func(sel *Selector) bool { return slices.ContainsFunc(sel.rules, isNewer) })
+}
+
+func isNewer(rule string) bool {
+	name, list := rule[1:], strings.Fields(newer)
+	if category, ok := strings.CutPrefix(name, "@"); ok {
+		return category != "all" && command.Category(category) == 0
+	}
+	parent, _, isSub := strings.Cut(name, "|")
+	return Absent(name) || slices.Contains(list, name) || slices.Contains(list, parent) ||
+		isSub && rule[0] == '-' && strings.Contains(parent, ".")
+}

@@ -1,0 +1,27 @@
+package compat
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/evald/evald/server"
+	"github.com/evald/evald/server/acl"
+)
+
+func TestRulesThatOldNodesRefuse(t *testing.T) {
+	known := promises(t, "server", []string{"8449c9f", "9d09ff5"})
+	parser := acl.Parser{Table: server.Commands()}
+	want := map[string]bool{"+@all": false, "-@write": false, "-@json": true, "(+@bloom)": true, "-vadd": true}
+	for _, spec := range parser.Table.All() {
+		name := spec.FullName()
+		_, old := known["command "+name]
+		want["+"+name] = !old && !strings.Contains(name, ".")
+	}
+	for rule, newer := range want {
+		u := parser.NewUser("u")
+		check(t, parser.Apply(u, []string{rule}))
+		if u.HasNewerRules() != newer {
+			t.Errorf("%s: want %v; see server/acl/newer.go", rule, newer)
+		}
+	}
+}
