@@ -29,6 +29,7 @@ func (a *App) exportCommand() *cli.Command {
 			&cli.StringFlag{Name: "rdb", Usage: "the `FILE` to write; a trailing {time} expands to a timestamp",
 				Required: true},
 			&cli.StringFlag{Name: "for", Usage: "the `SERVER` that will load it, redis or valkey; leaves out the libraries that it cannot load"},
+			&cli.BoolFlag{Name: "skip-unsupported", Usage: "with --for: leave out the keys that only evald can load"},
 			&cli.BoolFlag{Name: "replace", Usage: "overwrite the file"},
 		}, accessFlags()...),
 		Action: func(c *cli.Context) error {
@@ -66,7 +67,7 @@ func (a *App) export(c *cli.Context, path string) error {
 		return err
 	}
 	defer src.close()
-	x := exporter{src: src, format: a.RDB, loader: loader}
+	x := exporter{src: src, format: a.RDB, loader: loader, skips: c.Bool("skip-unsupported")}
 	if isTerminal(a.Err) {
 		a, x.bar = a.withProgress()
 		defer x.bar.clear()
@@ -78,6 +79,9 @@ func (a *App) export(c *cli.Context, path string) error {
 	warnOfUnexportedJobs(a.Err, src.shards[0].c)
 	if x.moduleKey != nil && loader != "" {
 		fmt.Fprintf(a.Err, "warning: the file has values of modules, such as %s; only a server with these modules loads it\n", x.moduleKey)
+	}
+	if x.skipped > 0 {
+		fmt.Fprintf(a.Err, "left out %s that only evald can load\n", number(x.skipped, "key"))
 	}
 	for _, library := range x.unloadable {
 		if loader == "" {
@@ -101,7 +105,9 @@ type exporter struct {
 	keys    int
 	version int // of the file
 
-	loader     string    // the value of --for
+	loader     string // the value of --for
+	skips      bool   // --skip-unsupported
+	skipped    int
 	unloadable []string  // libraries, with the reason
 	moduleKey  *dispatch // one of the keys that hold a module's value
 }
@@ -168,10 +174,14 @@ func (x *exporter) database(src *source, w RDBWriter, total int) error {
 			if !seen.add(e.Key) {
 				return nil
 			}
-			x.keys++
 			if bytes.HasPrefix(e.Payload, []byte{rdbModuleType}) {
-				x.moduleKey = &dispatch{key: string(e.Key), db: e.DB}
+				key := dispatch{key: string(e.Key), db: e.DB}
+				if x.loader != "" && x.format.OnlyEvaldReads != nil && x.format.OnlyEvaldReads(e.Payload) {
+					return x.leaveOut(key)
+				}
+				x.moduleKey = &key
 			}
+			x.keys++
 			if err := w.Key(e.Key, e.ExpireAt, e.Payload); err != nil {
 				return fmt.Errorf("%s: %w", dispatch{key: string(e.Key), db: e.DB}, err)
 			}
@@ -188,6 +198,15 @@ func (x *exporter) database(src *source, w RDBWriter, total int) error {
 		}
 		cursor = next
 	}
+}
+
+// leaveOut handles a key that the server named by --for cannot load.
+func (x *exporter) leaveOut(key dispatch) error {
+	if !x.skips {
+		return fmt.Errorf("%s: only evald loads a module type without rdb callbacks (--skip-unsupported leaves such keys out)", key)
+	}
+	x.skipped++
+	return nil
 }
 
 // keySet remembers keys by 128 bits of hash with random seeds. In practice no two keys have the same hash.

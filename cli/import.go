@@ -245,6 +245,7 @@ func (a *App) sendFile(c *cli.Context, f *rdbFile, k *keyCheck) error {
 	if err := t.finish(err); err != nil {
 		return t.stopped(c, err)
 	}
+	warnOfIdleConsumers(a.Err, conn)
 	_, err = fmt.Fprintf(a.Out, "%d keys and %d function libraries written, %d expired keys skipped%s\n", t.keys,
 		libraries, expired, k.summary())
 	return err

@@ -20,6 +20,8 @@ type RDBFormat struct {
 	// NewCheck returns a CheckValue that also knows the limits of a server with these parameters; nil stands for evald's
 	// defaults. An error that matches errors.ErrUnsupported allows the key to be skipped.
 	NewCheck func(parameters map[string]string) func(RDBEntry) error
+	// OnlyEvaldReads reports whether no other server can load a payload.
+	OnlyEvaldReads func(payload []byte) bool
 	// String returns the value of a payload if that is a string.
 	String func(payload []byte) ([]byte, bool)
 	// ConvertAOF writes the data of append-only files as an RDB file, and reports the keys that it leaves out.

@@ -63,3 +63,13 @@ func muteTriggers(c *respclient.Client) error {
 	}
 	return nil
 }
+
+// warnOfIdleConsumers follows an import, whose streams have no jobs.
+func warnOfIdleConsumers(w io.Writer, c *respclient.Client) {
+	for _, r := range registrations(c) {
+		if r["kind"].String() == "consumer" {
+			fmt.Fprintf(w, "warning: imported stream entries wait for the next XADD, or for TRIGGER BACKFILL %s\n",
+				reply.Harmless(r["name"].String()))
+		}
+	}
+}

@@ -3,6 +3,7 @@ package engine
 // DUMP and RESTORE of module values.
 
 import (
+	"bytes"
 	"fmt"
 	"math"
 
@@ -93,4 +94,10 @@ func (c ModuleCodecs) loadRaw(d rdb.ModuleData) (*ModuleValue, error) {
 		return nil, fmt.Errorf("a value of type %s must come in that type's format", t.Name)
 	}
 	return m, nil
+}
+
+// OnlyEvaldReads reports whether a DUMP payload is a module's value in evald's own format.
+func OnlyEvaldReads(payload []byte) bool {
+	const typeAndID = 10
+	return bytes.HasPrefix(payload, new(rdb.Writer).Module(rdb.ModuleData{Name: rawModuleType})[:typeAndID])
 }

@@ -278,6 +278,7 @@ func rdbFormat() cli.RDBFormat {
 			}
 			return scripting.PortableLibraries(payload, rdb.Redis)
 		},
+		OnlyEvaldReads: engine.OnlyEvaldReads,
 		CheckValue: func(payload []byte) error {
 			_, err := codecs().Decode(payload)
 			return err

@@ -212,6 +212,20 @@ func TestFilesWithALibrarysType(t *testing.T) {
 	dial(t, redistest.StartServer(t, bin, "--dir", dir)).want("5", "LAB k 'return v.n'")
 }
 
+func TestExportOfATypeThatRedisLacks(t *testing.T) {
+	bin, c := proctest.Build(t), serve(t)
+	c.want("ring", "FUNCTION LOAD", blocks(t, "modules.md")[0])
+	c.play("RING.CREATE r 2 => OK\nBF.ADD f a => 1")
+	args := []string{"export", "--for", "redis", "--addr", c.addr, "--rdb", t.TempDir() + "/dump.rdb"}
+	if out, err := proctest.Command(bin, args...).CombinedOutput(); err == nil || !strings.Contains(string(out), `"r"`) {
+		t.Errorf("%v: %s", err, out)
+	}
+	out, err := proctest.Command(bin, append(args, "--skip-unsupported")...).CombinedOutput()
+	if err != nil || !strings.Contains(string(out), "left out 1 key ") || !strings.Contains(string(out), ": 1 keys") {
+		t.Errorf("%v: %s", err, out)
+	}
+}
+
 func tool(t *testing.T, bin string, args ...string) {
 	t.Helper()
 	if out, err := proctest.Command(bin, args...).CombinedOutput(); err != nil {
