@@ -77,6 +77,7 @@ type unit struct {
 	notes   bool   // it notes the keys that it reads, and can be set aside
 	readAll bool   // it has read something that depends on all keys
 	alone   bool   // see RunAlone
+	once    bool   // see RunOnce
 	aside   *Aside // what is known of it for that, or nil
 
 	viewsRead, viewsChanged ViewSet

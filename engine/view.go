@@ -57,6 +57,12 @@ func (ks *Keyspace) RunAlone() {
 	ks.unit.alone = true
 }
 
+// RunOnce notes that the running unit cannot be rolled back just to run it later, for example because it has outside effects.
+func (ks *Keyspace) RunOnce() { ks.unit.once = true }
+
+// RunsOnce reports whether the running unit has called RunOnce.
+func (ks *Keyspace) RunsOnce() bool { return ks.unit.once }
+
 // ReplacedViews reports whether the running unit may have defined a view or replaced all its keys.
 func (ks *Keyspace) ReplacedViews() bool { return ks.unit.viewsChanged == AllViews }
 

@@ -187,6 +187,7 @@ func (r *Runtime) runOnce() {
 		panic(engine.Conflict{})
 	}
 	r.run.once = true
+	r.opt.KS.RunOnce()
 }
 
 // longest returns the run that has taken most time so far, running or set aside.

@@ -62,6 +62,7 @@ func (r *Runtime) runEvent(cb *callback, e *trigger.Event) error {
 	limit := r.opt.Triggers.MaxRuntime()
 	r.begin(c, cb.name, scriptLimits{flags: flagRollback | flagAllowOOM | flagCrossSlot, maxRuntime: limit}, false, st, p)
 	u.function, u.whole, u.explain, u.callback = true, true, e.DryRun, cb
+	u.script.Callback = true
 	u.script.Wrote = true // its cause was admitted, or cannot be refused
 	u.tape = nil          // a recording cannot hold an event
 	r.hook(cb.lib.proto)
@@ -86,12 +87,14 @@ func (r *Runtime) runEvent(cb *callback, e *trigger.Event) error {
 	return err
 }
 
-// mayRequire keeps a callback from running code that someone could replace without the permission to deploy it.
-func (r *Runtime) mayRequire(c *lua.Call, lib *library) {
+// mayUse keeps a callback from running code that someone could replace without the permission to deploy it.
+func (r *Runtime) mayUse(lib *library) error {
 	cb := r.run.callback
-	if cb != nil && lib != cb.lib && r.libs.byName[lib.name] == lib && !slices.Contains(r.libs.dependents(lib.name), cb.lib) {
-		r.throw(c, "ERR a callback can use library '"+lib.name+"' only if its own library requires it at the top level")
+	if cb == nil || lib == cb.lib || r.libs.byName[lib.name] != lib || slices.Contains(cb.lib.needs, lib.name) ||
+		slices.Contains(r.libs.dependents(lib.name), cb.lib) {
+		return nil
 	}
+	return command.Error("ERR a callback can use library '" + lib.name + "' only if its own library requires it at the top level")
 }
 
 // checkKey raises an error unless the running script may use a key as spec declares. It leaves the key in run.argv[1].

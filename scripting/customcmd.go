@@ -217,6 +217,9 @@ func (r *Runtime) callNested(c *command.Ctx, cmd *customCommand, refs []command.
 	if u.depth >= maxNested {
 		return errNesting
 	}
+	if err := r.mayUse(cmd.lib); err != nil {
+		return err
+	}
 	if cmd.lib.keeps {
 		r.runOnce()
 	}

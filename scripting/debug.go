@@ -181,6 +181,7 @@ func (r *Runtime) debugRun(c *command.Ctx, src string, run func() error) error {
 	if r.opt.OpenConsole == nil || r.debug.session != nil {
 		return errDebugConnection
 	}
+	r.opt.KS.RunOnce()
 	if r.opt.KS.Apart() { // there is one session at a time, and it begins alone
 		panic(engine.Conflict{})
 	}

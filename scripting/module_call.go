@@ -152,8 +152,12 @@ func (r *Runtime) callModule(c *command.Ctx, cmd *customCommand) error {
 	for _, k := range f.keys {
 		b.Keys = append(b.Keys, k.name)
 	}
-	u.stats, u.explain = nil, true // a dry run: its own writes would wake it again
+	saved := u.saved
+	u.stats, u.saved = nil, false
 	_ = r.finish(nil)
+	if saved {
+		r.settle(true) // its own writes would wake it again
+	}
 	if r.debug.session != nil || !c.Block(b) {
 		c.Reply.Nil()
 	}
@@ -174,6 +178,9 @@ func (r *Runtime) callModuleNested(c *command.Ctx, cmd *customCommand) error {
 	u, ks := &r.run, r.opt.KS
 	if u.depth >= maxNested {
 		return errNesting
+	}
+	if err := r.mayUse(cmd.lib); err != nil {
+		return err
 	}
 	if cmd.callback.IsNil() {
 		r.state.Release() // a script can catch a stack overflow in here, and must not keep the hold

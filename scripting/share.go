@@ -26,7 +26,7 @@ func (r *Runtime) export(c *lua.Call) int {
 	return c.Return0()
 }
 
-// require is redis.require(name). It returns the table that the named library exports.
+// require is redis.require(name). It returns the table that the named library exports, or nil if it has only commands.
 //
 // A library that requires another one depends on it: it is loaded anew when the other is replaced, and the
 // other cannot be deleted before it.
@@ -69,13 +69,15 @@ func (r *Runtime) require(c *lua.Call) int {
 	case lib.failed != nil:
 		needed()
 		r.throw(c, "ERR Library '"+name+"' is quarantined: "+strings.TrimPrefix(lib.failed.Error(), "ERR "))
-	case lib.exports.IsNil():
+	case lib.exports.IsNil() && len(lib.commands) == 0:
 		r.throw(c, "ERR Library '"+name+"' exports nothing")
 	case r.loading != nil && slices.Contains(libs.dependents(r.loading.name), lib):
 		r.throw(c, "ERR Libraries '"+name+"' and '"+r.loading.name+"' require each other")
 	}
 	needed()
-	r.mayRequire(c, lib)
+	if err := r.mayUse(lib); err != nil {
+		r.throw(c, err.Error())
+	}
 	if lib.keeps && r.run.active {
 		r.runOnce()
 	}

@@ -193,6 +193,7 @@ func (s *Server) rerunUnit(w *wait, x *command.Ctx, from int) {
 	defer s.contain(w.c, x, w.c.db, from, s.running.units)
 	s.running.replyAt = from
 	s.ks.Begin(true)
+	s.ks.RunOnce() // only the end of a script would wake it again
 	command.Call(x)
 	if s.ks.Watched {
 		s.callbacks.fire(w.c, x.Spec, w.c.db)

@@ -105,6 +105,7 @@ func (s *Server) migrate(x *command.Ctx) error {
 		x.Reply.Status("NOKEY")
 		return nil
 	}
+	s.ks.RunOnce()
 	if !m.copy && s.ks.Apart() {
 		panic(engine.Conflict{}) // the other server would have taken a key that cannot be deleted here
 	}

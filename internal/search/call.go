@@ -66,16 +66,19 @@ func (c *call) yield() {
 		fail("Timeout limit was reached")
 	}
 	// Without the rule for late queries, overlapping ones would starve writers.
-	if c.repeatable() && (c.late && !c.x.KS.Apart() || took > longQuery && (c.late || c.cat.running > maxLongQueries)) {
+	if c.x.Mode&command.InScript == 0 && c.repeatable() &&
+		(c.late && !c.x.KS.Apart() || took > longQuery && (c.late || c.cat.running > maxLongQueries)) {
 		panic(engine.Conflict{})
 	}
 	c.x.KS.Rest(checkEffort)
 }
 
-// repeatable reports whether Conflict may postpone the unit. A script may have state that cannot be rolled back, and a
-// unit that causes a build would cause it again.
+// repeatable reports whether Conflict may postpone the unit. A script is preempted instead, and a unit that causes
+// a build would cause it again.
 func (c *call) repeatable() bool {
-	return c.x.Mode&command.InScript == 0 && !c.x.KS.Replaying && !c.x.KS.ReplacedViews()
+	x, ks := c.x, c.x.KS
+	return (x.Mode&command.InScript == 0 || x.Script != nil && x.Script.Callback) &&
+		!ks.RunsOnce() && !ks.Replaying && !ks.ReplacedViews()
 }
 
 // hold counts bytes that the command keeps.

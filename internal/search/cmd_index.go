@@ -22,6 +22,9 @@ const (
 	errUnknownAlias command.Error = "Alias does not exist"
 )
 
+// redefine is the permission on an index's prefixes that changing the index or its aliases needs.
+const redefine = command.Access | command.Update
+
 // define makes the handler of a command that replies OK. It tolerates errors with the given prefix, and a primary's
 // commands on definitions that the full sync has left out.
 func define(do func(*call), tolerated command.Error) func(*call) {
@@ -56,7 +59,7 @@ func (c *call) store(kind, name, value string) {
 	row := c.cat.newRow(kind+name, value)
 	if row.index != nil {
 		check(row.index.broken)
-		c.authorize(row.index, command.Access)
+		c.authorize(row.index, redefine)
 	}
 	check(c.x.KS.RequireNewestFormat())
 	c.cat.change(kind+name, row)
@@ -97,6 +100,7 @@ func (c *call) dropIndex() {
 		c.deleteDocuments()
 	} else {
 		c.lookup()
+		c.authorize(c.ix, redefine)
 	}
 	for _, alias := range c.cat.names(aliasRow) {
 		if c.cat.find(alias) == c.ix {
@@ -133,11 +137,12 @@ func (c *call) aliasAdd() {
 func (c *call) aliasUpdate() {
 	alias := c.next("the alias")
 	c.open()
+	c.authorize(c.ix, redefine)
 	if c.cat.row(indexRow+alias) != nil {
 		fail("ERR an index has the name of the alias")
 	}
 	if old := c.cat.find(alias); old != nil {
-		c.authorize(old, command.Access)
+		c.authorize(old, redefine)
 	}
 	c.store(aliasRow, alias, c.ix.name)
 }
@@ -148,5 +153,6 @@ func (c *call) aliasDelete() {
 		check(errUnknownAlias)
 	}
 	c.lookup()
+	c.authorize(c.ix, redefine)
 	c.cat.change(name, nil)
 }

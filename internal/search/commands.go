@@ -26,8 +26,8 @@ func (cat *Catalog) Module() command.Module {
 			Categories: "search", Complexity: complexity, Syntax: syntax, Summary: summary, Do: cat.handler(do)})
 	}
 	add("get", 3, command.ReadOnly, (*call).configGet, "O(1)", "pattern", "Returns search settings.")
-	add("set", 4, command.Write, define((*call).configSet, ""), "O(1)", "name value", "Changes and stores a search setting.")
-	specs[1].Categories += " admin dangerous"
+	add("set", 4, command.Admin|command.NoScript|command.ClusterWide, define((*call).configSet, ""), "O(1)", "name value",
+		"Changes and stores a search setting.")
 	specs = []command.Spec{{Name: "ft.config", Arity: -2, Flags: command.Internal, Since: "8.0.0", Categories: "search",
 		Complexity: "O(1)", Summary: "A container for search settings.", Sub: specs}}
 	// replicated adds the form of the previous command that a RediSearch primary sends.

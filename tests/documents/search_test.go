@@ -77,7 +77,10 @@ func testSearchPermissions(admin conn, p *proctest.Process) {
 	admin.say("OK", "ACL SETUSER u %R~[jk]:* -@admin")
 	c.say("[0]", "FT.SEARCH i *")
 	c.lua("[0]", "return redis.call('FT.SEARCH', 'i', '*')")
-	c.say("-NOPERM", "FT.DROPINDEX i DD")
+	for _, line := range []string{"DROPINDEX i DD", "DROPINDEX i", "ALIASDEL alias", "ALIASADD b i", "ALTER i SCHEMA ADD x TAG"} {
+		c.say("-NOPERM", "FT."+line)
+	}
+	admin.say("OK", "ACL SETUSER u +@write")
 	c.say("-NOPERM", "FT.CONFIG SET TIMEOUT 1")
 }
 
