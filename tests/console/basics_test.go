@@ -43,6 +43,7 @@ func testAddAndSearch(t *testing.T, browser context.Context, s *site) {
 			t.Fatal(err)
 		}
 		fill("Add", c.second, "302 ")
+		p.settled() // the rows arrive after the heading, and can move the field
 		p.click("Search in")
 		p.press("pin" + kb.Enter)
 		p.awaits(`Promise.resolve(document.querySelectorAll('tbody tr').length === 2)`)

@@ -66,7 +66,7 @@ func TestContracts(t *testing.T) {
 				run(t, len(list), "python3", "contract.py", file, generated(t, "python"))
 			})
 			t.Run("go", func(t *testing.T) {
-				run(t, len(list), "go", "run", "-tags", "generated", "-overlay", overlay(t), "./contract", file)
+				run(t, len(list), "go", "run", "-overlay", overlay(t), "contract/main.go", file)
 			})
 		})
 	}

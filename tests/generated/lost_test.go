@@ -142,7 +142,7 @@ func TestLostReply(t *testing.T) {
 	buildTS(t)
 	interpreters, program := pythons(t, "redis"), t.TempDir()+"/contract"
 	buildPython(t, interpreters[0])
-	command(t, ".", nil, "go", "build", "-o", program, "-tags", "generated", "-overlay", overlay(t), "./contract")
+	command(t, ".", nil, "go", "build", "-o", program, "-overlay", overlay(t), "contract/main.go")
 	callers := map[string]caller{"go package": goCaller(client.Options{}), "go generated": programCaller(program),
 		"go scripts": goCaller(client.Options{Scripts: true})}
 	for i, layer := range []string{"package", "generated"} {

@@ -215,7 +215,7 @@ func TestFilesWithALibrarysType(t *testing.T) {
 func TestExportOfATypeThatRedisLacks(t *testing.T) {
 	bin, c := proctest.Build(t), serve(t)
 	c.want("ring", "FUNCTION LOAD", blocks(t, "modules.md")[0])
-	c.play("RING.CREATE r 2 => OK\nBF.ADD f a => 1")
+	c.play("RING.CREATE r SIZE 2 => OK\nBF.ADD f a => 1")
 	args := []string{"export", "--for", "redis", "--addr", c.addr, "--rdb", t.TempDir() + "/dump.rdb"}
 	if out, err := proctest.Command(bin, args...).CombinedOutput(); err == nil || !strings.Contains(string(out), `"r"`) {
 		t.Errorf("%v: %s", err, out)

@@ -1,4 +1,4 @@
-//go:build generated
+//go:build ignore
 
 // Contract makes every call of contracts.json by the generated client, without a server: it must send the words that the
 // example has, and return the decoded reply. Usage: contract CONTRACTS [ADDRESS]. With an address, the calls go there.
