@@ -71,29 +71,38 @@ func Check(o Options, ks *engine.Keyspace) (Report, error) {
 
 // HasData reports whether there is anything that clients have stored in o.Dir: a key, a function, a user. It changes nothing.
 func HasData(o Options) (bool, error) {
+	_, hasData, err := Peek(o, "")
+	return hasData, err
+}
+
+// Peek is HasData, and also returns the value of one row, or nil.
+func Peek(o Options, row string) (value []byte, hasData bool, err error) {
 	o.ReadOnly = true
 	s, err := Open(o)
 	if errors.Is(err, errNoStore) {
-		return false, nil
+		return nil, false, nil
 	}
 	if err != nil {
-		return false, err
+		return nil, false, err
 	}
 	defer s.Close()
 	if err := s.checkFormat(); err != nil {
-		return false, err
+		return nil, false, err
 	}
 	b := s.db.NewIndexedBatch()
 	defer b.Close()
 	if err := s.overlay(b); err != nil {
-		return false, err
+		return nil, false, err
 	}
 	it, err := b.NewIter(nil)
 	if err != nil {
-		return false, err
+		return nil, false, err
 	}
 	defer it.Close()
-	return it.SeekGE([]byte{'!' + 1}), it.Error() // behind the state of the store and the keyspace
+	if it.SeekGE([]byte(row)) && string(it.Key()) == row {
+		value = append(value, it.Value()...)
+	}
+	return value, it.SeekGE([]byte{'!' + 1}), it.Error() // behind the state of the store and the keyspace
 }
 
 // checkTable verifies the checksum of every block of one table.

@@ -17,7 +17,12 @@ type Shard struct {
 	Nodes  []cluster.Node
 	Epoch  uint64 // of two shards that claim a slot, the one with the higher epoch has it
 	Slots  slots.Set
+	// Removed is set for a shard that has left for good. In a Topology it has no nodes, and its number is not used again.
+	Removed bool `json:",omitempty"`
 }
+
+// Node returns the member with an id, or nil.
+func (s *Shard) Node(id uint64) *cluster.Node { return (&cluster.View{Nodes: s.Nodes}).Node(id) }
 
 // A Topology is what one process knows of all shards. It only directs clients, and may be stale. It is never changed: a new
 // one replaces it.

@@ -37,6 +37,7 @@ const (
 	wantCopy     = "copy"
 	wantClients  = "clients"
 	wantToJoin   = "join"
+	wantShard    = "shard"
 )
 
 // refused is an error of a node that says no, or that must be refused.
@@ -91,6 +92,9 @@ func (t *Transport) welcome(c *secured, from string) (hello, error) {
 	var theirs hello
 	if err := errors.Join(c.SetDeadline(time.Now().Add(helloTime)), readJSON(c, &theirs)); err != nil {
 		return theirs, err
+	}
+	if theirs.Want == wantShard {
+		return theirs, t.welcomeShard(c)
 	}
 	mine := t.hello()
 	switch mine.Refusal = refusal(mine, theirs); {

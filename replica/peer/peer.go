@@ -66,6 +66,7 @@ type Transport struct {
 	log        limitedLog
 	replica    atomic.Pointer[Replica]        // nil until Attach
 	clients    atomic.Pointer[func(net.Conn)] // takes relayed clients
+	shards     atomic.Pointer[func(net.Conn)] // takes connections from other shards
 	self       atomic.Pointer[Self]
 	links      atomic.Pointer[map[uint64]*link] // to the other members. Members changes it
 	ctx        context.Context                  // ends with Close
@@ -84,8 +85,10 @@ func Listen(o Options) (*Transport, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := os.RemoveAll(filepath.Join(o.Dir, outgoing)); err != nil {
-		return nil, fmt.Errorf("remove sent snapshots: %w", err)
+	if o.Dir != "" { // an unreplicated shard has no snapshots
+		if err := os.RemoveAll(filepath.Join(o.Dir, outgoing)); err != nil {
+			return nil, fmt.Errorf("remove sent snapshots: %w", err)
+		}
 	}
 	l, err := net.Listen("tcp", o.Listen)
 	if err != nil {
@@ -228,6 +231,9 @@ func (t *Transport) serve(nc net.Conn) bool {
 		t.receive(c, cluster.Node{ID: theirs.ID, Host: theirs.Host, Port: theirs.Port})
 	case wantCopy:
 		t.sendCopy(c, theirs)
+	case wantShard:
+		(*t.shards.Load())(c)
+		return true
 	case wantClients:
 		if f := t.clients.Load(); f != nil {
 			(*f)(c)

@@ -13,7 +13,7 @@ import (
 type salt [16]byte
 
 // maxKeys bounds the cache. Every start of another node adds one key.
-const maxKeys = 256
+const maxKeys = 1024
 
 // keyring holds the keys of the secret. The dialer proves itself first, so it chooses the salt, once per process:
 // a false listener then gains nothing from a precomputed dictionary.

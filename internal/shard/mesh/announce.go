@@ -1,0 +1,166 @@
+package mesh
+
+// A leader keeps a connection to every other process, and writes to it only when its record changes. The connection
+// also shows that the leader is alive; TCP keepalives end it if the machine is gone.
+
+import (
+	"context"
+	"io"
+	"math/rand/v2"
+	"net"
+
+	"github.com/evald/evald/internal/shard"
+	"github.com/evald/evald/internal/shard/topo"
+)
+
+const announceService = "topology"
+
+// Lead announces the durable state of the shard that this process leads.
+func (m *Mesh) Lead(s shard.Shard) {
+	m.update(func() bool { return m.table.Lead(s, m.generation(m.table.Registry)) })
+}
+
+// Resign ends the announcements.
+func (m *Mesh) Resign() { m.update(m.table.Resign) }
+
+// Merge takes what is new in u.
+func (m *Mesh) Merge(u topo.Update) { m.update(func() bool { return m.table.Merge(u) }) }
+
+func (m *Mesh) changes() <-chan struct{} {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.changed
+}
+
+// update runs change under the lock, and publishes the result if it returns true.
+func (m *Mesh) update(change func() bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if !change() {
+		return
+	}
+	t := m.table.Topology()
+	for i := range t.Shards {
+		if n := t.Shards[i].Node(t.Shards[i].Leader); n != nil {
+			n.Alive = m.heard[n.ID] > 0 || n.ID == m.opts.Node.ID
+		}
+	}
+	m.topology.Store(t)
+	close(m.changed)
+	m.changed = make(chan struct{})
+	m.relink()
+	if m.server != nil {
+		m.server.Wake()
+	}
+}
+
+func (m *Mesh) relink() {
+	wanted := map[topo.Peer]bool{}
+	for _, p := range m.table.Audience() {
+		wanted[p] = true
+		if m.links[p] == nil {
+			ctx, cancel := context.WithCancel(m.ctx)
+			m.links[p] = cancel
+			go m.keepLink(ctx, p)
+		}
+	}
+	for p, cancel := range m.links {
+		if !wanted[p] {
+			cancel()
+			delete(m.links, p)
+		}
+	}
+}
+
+func (m *Mesh) keepLink(ctx context.Context, p topo.Peer) {
+	var retry backoff
+	for failures := 0; ctx.Err() == nil; retry.wait(ctx) {
+		c, err := m.dial(ctx, p, announceService)
+		if err == nil {
+			m.announce(ctx, c)
+			retry, failures = 0, 0
+		}
+		failures++
+		if failures == quietRetries && ctx.Err() == nil {
+			m.opts.Log.Warn("Cannot reach a node", "of_shard", p.Shard, "error", err)
+		}
+	}
+}
+
+// quietRetries is how many attempts fail before one is logged. They take about two seconds.
+const quietRetries = 12
+
+func (m *Mesh) announce(ctx context.Context, c net.Conn) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	context.AfterFunc(ctx, func() { c.Close() })
+	var cursor topo.Cursor
+	if receive(c, &cursor) != nil {
+		return
+	}
+	go func() {
+		io.Copy(io.Discard, c)
+		cancel()
+	}()
+	for ctx.Err() == nil {
+		m.mu.Lock()
+		u, due := m.table.Next(&cursor)
+		changed := m.changed
+		m.mu.Unlock()
+		if due && send(c, u) != nil {
+			return
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+	}
+}
+
+func (m *Mesh) listen(node uint64, c net.Conn) {
+	defer c.Close()
+	m.update(func() bool { m.heard[node]++; return true })
+	defer m.update(func() bool { m.heard[node]--; return true })
+	if send(c, topo.Cursor{Registry: m.Registry().Version}) != nil {
+		return
+	}
+	for {
+		var u topo.Update
+		if receive(c, &u) != nil {
+			return
+		}
+		m.Merge(u)
+	}
+}
+
+// Refresh makes the process fetch the table of another one.
+func (m *Mesh) Refresh() {
+	select {
+	case m.stale <- struct{}{}:
+	default:
+	}
+}
+
+// catchUp fetches a table at the start, because shards that are down do not repeat what this process has missed.
+func (m *Mesh) catchUp() {
+	for retry := backoff(0); retry.wait(m.ctx); {
+		var peers []topo.Peer
+		m.Read(func(t *topo.Table) { peers = t.Peers() })
+		if len(peers) == 0 {
+			continue
+		}
+		p := peers[rand.IntN(len(peers))]
+		if p.ID == m.opts.Node.ID {
+			continue
+		}
+		a, err := m.call(m.ctx, p, Request{})
+		if err != nil {
+			continue
+		}
+		m.Merge(a.Known)
+		select {
+		case <-m.stale:
+		case <-m.ctx.Done():
+		}
+	}
+}

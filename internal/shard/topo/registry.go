@@ -1,0 +1,169 @@
+package topo
+
+// The registry of shards, which shard 0 stores in its log.
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/evald/evald/cluster"
+	"github.com/evald/evald/internal/slots"
+)
+
+// A Registry lists all shards there have been. It is never changed: a new one replaces it.
+type Registry struct {
+	Cluster string // as in every shard's ownership row
+	// Incarnation is new in a restored copy of the cluster. Processes of different incarnations refuse each other.
+	Incarnation string
+	Version     uint64
+	Entries     []Entry // by number
+}
+
+// A Place says which supervisors run a shard, and in which of their directories.
+type Place struct {
+	Machines string `json:",omitempty"` // the first address that they had; "" for those of shard 0
+	Index    int
+}
+
+// An Entry describes one shard.
+type Entry struct {
+	Place
+	Group      string       // id of its Raft group or its unreplicated directory; "" until it has enrolled
+	Generation uint64       // rises when another group takes over
+	Seed       cluster.Node // the node that enrolled
+	Slots      slots.Set    // with which an empty store starts,
+	Epoch      uint64       // and their epoch
+	Removed    bool         `json:",omitempty"`
+}
+
+// NewRegistry divides all slots among count shards, with the boundaries that redis-cli --cluster create chooses.
+func NewRegistry(id string, count int) *Registry {
+	r := &Registry{Cluster: id}
+	bound := func(i int) int { return (2*i*slots.Count + count) / (2 * count) }
+	for i := range count {
+		r.Entries = append(r.Entries, Entry{Place: Place{Index: i}, Epoch: 1,
+			Slots: slots.Of(slots.Range{First: bound(i), Last: bound(i+1) - 1})})
+	}
+	return r
+}
+
+// Entry returns the entry of a shard, or nil. r may be nil.
+func (r *Registry) Entry(number int) *Entry {
+	if r == nil || number < 0 || number >= len(r.Entries) {
+		return nil
+	}
+	return &r.Entries[number]
+}
+
+// Find returns the number of a group's shard, or -1. r may be nil.
+func (r *Registry) Find(group string) int {
+	if r == nil || group == "" {
+		return -1
+	}
+	return slices.IndexFunc(r.Entries, func(e Entry) bool { return e.Group == group })
+}
+
+func (r *Registry) next() *Registry {
+	return &Registry{r.Cluster, r.Incarnation, r.Version + 1, slices.Clone(r.Entries)}
+}
+
+// TakeOver makes group shard 0. A new incarnation forgets every address.
+func (r *Registry) TakeOver(group, incarnation string) *Registry {
+	r = r.next()
+	if r.Incarnation != incarnation {
+		r.Incarnation = incarnation
+		for i := range r.Entries {
+			r.Entries[i].Seed = cluster.Node{}
+		}
+	}
+	r.Entries[0].Group = group
+	r.Entries[0].Generation++
+	return r
+}
+
+// Remove marks a shard as removed.
+func (r *Registry) Remove(number int) *Registry {
+	r = r.next()
+	e := &r.Entries[number]
+	*e = Entry{Place: e.Place, Group: e.Group, Removed: true}
+	return r
+}
+
+// A Claim is the ownership row that a store already has.
+type Claim struct {
+	Cluster string
+	Shard   int
+	Epoch   uint64
+}
+
+// An Enrollment asks shard 0 for a shard number.
+type Enrollment struct {
+	Place
+	Group string
+	Node  cluster.Node
+	Claim *Claim // nil: the store is empty
+	Reset int // the shard whose loss the operator accepts, or 0
+}
+
+// Lost returns the refusal of an empty directory in the place of a shard that owns slots.
+func Lost(number int) error {
+	if number == 0 {
+		return fmt.Errorf("the data of shard %d, which holds the catalog, is missing: put it back, or restore a backup", number)
+	}
+	return fmt.Errorf("the data of shard %d is missing: put its directory back, restore a backup, or start once with "+
+		"--reset-shard %[1]d to serve its slots without their keys", number)
+}
+
+// CheckAge refuses a store that lacks a slot move which the shard has announced.
+func (t *Table) CheckAge(number int, epoch uint64) error {
+	if r := t.Record(number); r != nil && r.Epoch > epoch {
+		return fmt.Errorf("this copy of shard %d predates a slot move (epoch %d, not %d): use a newer one, or restore "+
+			"all shards from one backup", number, epoch, r.Epoch)
+	}
+	return nil
+}
+
+// Enroll returns a registry that contains q's group. It is idempotent. running reports whether a shard's leader is
+// connected.
+func (t *Table) Enroll(r *Registry, q Enrollment, running func(number int) bool) (*Registry, error) {
+	if r.Find(q.Group) >= 0 {
+		return r, nil
+	}
+	r = r.next()
+	number := slices.IndexFunc(r.Entries, func(e Entry) bool { return e.Place == q.Place && !e.Removed })
+	if q.Claim != nil {
+		number = q.Claim.Shard
+	} else if number < 0 {
+		number, r.Entries = len(r.Entries), append(r.Entries, Entry{})
+	}
+	e, last := r.Entry(number), t.Record(max(number, 0))
+	switch {
+	case number >= MaxShards:
+		return nil, fmt.Errorf("all %d shard numbers are used", MaxShards)
+	case e == nil || number == 0 || q.Claim != nil && q.Claim.Cluster != r.Cluster:
+		return nil, fmt.Errorf("the directory holds shard %d of another cluster: use an empty one", number)
+	case e.Removed:
+		return nil, fmt.Errorf("shard %d was removed from the cluster: delete its directory", number)
+	case running(number):
+		return nil, fmt.Errorf("shard %d is already running with another directory", number)
+	case q.Claim != nil:
+		if err := t.CheckAge(number, q.Claim.Epoch); err != nil {
+			return nil, err
+		}
+	case e.Group == "":
+	case t.Unclaimed(number).Len() == 0:
+		e.Slots = slots.Set{}
+	case q.Reset != number:
+		return nil, Lost(number)
+	case last == nil || last.Slots != t.Unclaimed(number):
+		return nil, fmt.Errorf("cannot reset shard %d, because its slots are uncertain: restore a backup", number)
+	default:
+		e.Slots = last.Slots
+	}
+	if last != nil {
+		e.Epoch = last.Epoch + 1
+	}
+	e.Place, e.Group, e.Seed = q.Place, q.Group, q.Node
+	e.Generation++
+	return r, nil
+}
