@@ -26,6 +26,9 @@ type ServeOptions struct {
 	InMemory   bool              // keep nothing on disk
 	Cluster    string            // addresses of all nodes, separated by commas; "" for a server of its own
 	Rejoin     bool              // forget the data of this node, and copy them from the others
+	Shards     int               // how many shard processes this machine runs; 0 for an unsharded server
+	Join       string            // address of a node of the sharded cluster that these shards join
+	ResetShard int               // a shard whose directory is lost and that restarts empty; 0 for none
 	CPUProfile string            // write a CPU profile of the whole run to this file, "" for none
 	// Loading, if set, is called during the load at start, when done of about total rows are loaded. total
 	// is 0 when the load has ended.
@@ -36,8 +39,11 @@ type ServeOptions struct {
 // parameter.
 func serveVariables() []string {
 	return []string{"EVALD_ADDR", "EVALD_UNIXSOCKET", "EVALD_DIR", "EVALD_APPENDFSYNC", "EVALD_CONFIG",
-		"EVALD_IN_MEMORY", "EVALD_CPUPROFILE", "EVALD_CLUSTER"}
+		"EVALD_IN_MEMORY", "EVALD_CPUPROFILE", "EVALD_CLUSTER", "EVALD_SHARDS", "EVALD_JOIN"}
 }
+
+// maxShards bounds the processes of one machine.
+const maxShards = 256
 
 func (a *App) serveCommand() *cli.Command {
 	return &cli.Command{
@@ -57,6 +63,12 @@ func (a *App) serveCommand() *cli.Command {
 			&cli.StringFlag{Name: "cluster", Usage: "run as a cluster node; `ADDRESSES` is the same on every node: a:6379,b:6379,c:6379",
 				EnvVars: []string{"EVALD_CLUSTER"}},
 			&cli.BoolFlag{Name: "rejoin", Usage: "with --cluster: discard this node's data and fetch a snapshot from the cluster"},
+			&cli.IntFlag{Name: "shards", Usage: "run `N` shards, each a process, on consecutive ports", DefaultText: "unsharded",
+				EnvVars: []string{"EVALD_SHARDS"}},
+			&cli.StringFlag{Name: "join", Usage: "add this machine's shards to the sharded cluster at `HOST:PORT`",
+				EnvVars: []string{"EVALD_JOIN"}},
+			&cli.IntFlag{Name: "reset-shard", Usage: "if the directory of shard `NUMBER` is lost, serve its slots without their keys",
+				DefaultText: "none"},
 			&cli.BoolFlag{Name: "in-memory", Usage: "keep nothing on disk: everything is lost when the server stops",
 				EnvVars: []string{"EVALD_IN_MEMORY"}},
 			&cli.StringFlag{Name: "config", Usage: "read parameters from `FILE`, in redis.conf syntax",
@@ -138,6 +150,16 @@ func (a *App) serveOptions(c *cli.Context) (ServeOptions, error) {
 		return ""
 	}
 	o.Addr, o.Dir = given("addr", "port", "bind"), given("dir", "dir")
+	o.Shards, o.Join, o.ResetShard = c.Int("shards"), c.String("join"), c.Int("reset-shard")
+	if c.IsSet("shards") && (o.Shards < 1 || o.Shards > maxShards) {
+		return o, fmt.Errorf("--shards is %d, want 1 to %d", o.Shards, maxShards)
+	}
+	if o.Join != "" {
+		o.Shards = max(o.Shards, 1)
+	}
+	if c.IsSet("reset-shard") && (o.ResetShard < 1 || o.Shards == 0) {
+		return o, errors.New("--reset-shard needs --shards, and a shard other than 0")
+	}
 	if o.Rejoin && o.Cluster == "" {
 		return o, errors.New("--rejoin needs --cluster")
 	}

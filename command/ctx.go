@@ -99,6 +99,8 @@ type Env struct {
 	ReadOnlyReplica bool
 	// Redirect returns an error for a call that another node of the cluster must run. nil: there is no cluster.
 	Redirect func(c *Ctx) error
+	// Standalone lets no-cluster scripts run despite Redirect: the server is an unreplicated shard with all slots.
+	Standalone bool
 	// HasCallbacks, if set, reports whether a database has triggers or jobs registered.
 	HasCallbacks func(db int) bool
 	// OutOfMemory says that the memory was over maxmemory when the client's command began, and that no key could be evicted.

@@ -129,7 +129,7 @@ func (r *Runtime) runScript(c *command.Ctx, s *script, readOnly bool) error {
 // admit refuses to start a script or function whose declared flags do not fit the call or the state of the
 // server. A script without a shebang declares nothing: it starts, and each of its calls is checked.
 func (r *Runtime) admit(c *command.Ctx, flags scriptFlags, readOnly bool) error {
-	if flags&flagNoCluster != 0 && r.opt.Env.Redirect != nil {
+	if flags&flagNoCluster != 0 && r.opt.Env.Redirect != nil && !r.opt.Env.Standalone {
 		return errNoCluster
 	}
 	if readOnly && flags&(flagCompat|flagNoWrites) == 0 {

@@ -17,9 +17,10 @@ type member struct {
 	ks      *engine.Keyspace
 	clients *clients
 
-	store ClusterStore  // nil: no cluster
-	view  *cluster.View // as of this turn; never nil in a cluster
-	leads bool          // the keyspace may write, and every turn is proposed to the other nodes; see setLeads
+	store  ClusterStore  // nil: no cluster
+	view   *cluster.View // as of this turn; never nil in a cluster
+	leads  bool          // the keyspace may write, and every turn is proposed to the other nodes; see setLeads
+	shards *shardMember  // nil: unsharded. A shard has a view even without a store
 	following
 	memoryWarning clock.Limiter
 

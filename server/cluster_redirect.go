@@ -247,7 +247,7 @@ func (s *Server) endParking() {
 			kept = append(kept, c)
 		default:
 			c.paused, c.flags = nil, c.flags&^isPaused
-			s.reject(c, nil, errClusterDown.Error())
+			s.reject(c, c.last, errClusterDown.Error())
 			s.clients.wrote(c)
 			s.clients.resumeLater(c)
 		}

@@ -5,14 +5,16 @@ import (
 	"encoding/hex"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 
 	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/slots"
 )
 
-// What clients ask about the cluster. One node leads, with all slots; the others are its replicas. While no leader is
+// What clients ask about the cluster. In each shard one node leads; the others are its replicas. While no leader is
 // known the last one stays in its place, so that a client always gets a whole map.
 
 // busPort is the distance between a node's port for clients and the one for other nodes.
@@ -61,9 +63,13 @@ func (m *member) quorum() int {
 }
 
 // replicas returns the nodes that can serve reads, but for master: those that are alive and have caught up.
-func (m *member) replicas(master *cluster.Node) (list []*cluster.Node) {
-	for i := range m.view.Nodes {
-		if n := &m.view.Nodes[i]; n != master && n.Alive && !n.Learner {
+func (m *member) replicas(master *cluster.Node) []*cluster.Node {
+	return replicasAmong(m.view.Nodes, master)
+}
+
+func replicasAmong(nodes []cluster.Node, master *cluster.Node) (list []*cluster.Node) {
+	for i := range nodes {
+		if n := &nodes[i]; n != master && n.Alive && !n.Learner {
 			list = append(list, n)
 		}
 	}
@@ -76,44 +82,64 @@ func (m *member) name() string { return (&cluster.Node{ID: m.view.Self}).Name() 
 func (m *member) clusterSlots(x *command.Ctx) error {
 	c := x.Client.(*conn)
 	m.provesCluster(c)
-	m, r := m, x.Reply
-	master := m.entrance()
-	replicas := m.replicas(master)
-	if len(m.view.Nodes) == 0 {
-		r.Array(0)
-		return nil
+	type served struct {
+		slots.Range
+		nodes []*cluster.Node
 	}
-	r.Array(1)
-	r.Array(3 + len(replicas))
-	r.Int(0)
-	r.Int(engine.Slots - 1)
-	for _, n := range append([]*cluster.Node{master}, replicas...) {
-		r.Array(4)
-		r.BulkString(n.Host)
-		r.Int(int64(m.portFor(c, n)))
-		r.BulkString(n.Name())
-		r.Map(0)
+	var list []served
+	for _, s := range m.reachable() {
+		if len(s.Nodes) == 0 {
+			continue
+		}
+		nodes := append([]*cluster.Node{s.entrance}, replicasAmong(s.Nodes, s.entrance)...)
+		for _, span := range s.Slots.Ranges() {
+			list = append(list, served{span, nodes})
+		}
+	}
+	slices.SortFunc(list, func(a, b served) int { return a.First - b.First })
+	r := x.Reply
+	r.Array(len(list))
+	for _, span := range list {
+		r.Array(2 + len(span.nodes))
+		r.Int(int64(span.First))
+		r.Int(int64(span.Last))
+		for _, n := range span.nodes {
+			r.Array(4)
+			r.BulkString(m.hostFor(c, n))
+			r.Int(int64(m.portFor(c, n)))
+			r.BulkString(n.Name())
+			r.Map(0)
+		}
 	}
 	return nil
 }
 
 func (m *member) clusterShards(x *command.Ctx) error {
-	c := x.Client.(*conn)
+	c, list := x.Client.(*conn), m.reachable()
 	m.provesCluster(c)
-	m, r := m, x.Reply
-	r.Array(1)
+	x.Reply.Array(len(list))
+	for i := range list {
+		m.replyShard(x.Reply, c, &list[i])
+	}
+	return nil
+}
+
+func (m *member) replyShard(r command.Reply, c *conn, s *shownShard) {
+	ranges := s.Slots.Ranges()
 	r.Map(2)
 	r.BulkString("slots")
-	r.Array(2)
-	r.Int(0)
-	r.Int(engine.Slots - 1)
+	r.Array(2 * len(ranges))
+	for _, span := range ranges {
+		r.Int(int64(span.First))
+		r.Int(int64(span.Last))
+	}
 	r.BulkString("nodes")
-	r.Array(len(m.view.Nodes))
-	master := m.entrance()
-	for i := range m.view.Nodes {
-		n := &m.view.Nodes[i]
+	r.Array(len(s.Nodes))
+	for i := range s.Nodes {
+		n := &s.Nodes[i]
+		host := m.hostFor(c, n)
 		role, health := "replica", "online"
-		if n == master {
+		if n == s.entrance {
 			role = "master"
 		}
 		switch {
@@ -123,7 +149,7 @@ func (m *member) clusterShards(x *command.Ctx) error {
 			health = "loading"
 		}
 		r.Map(7)
-		for _, field := range [][2]string{{"id", n.Name()}, {"port"}, {"ip", n.Host}, {"endpoint", n.Host}, {"role", role},
+		for _, field := range [][2]string{{"id", n.Name()}, {"port"}, {"ip", host}, {"endpoint", host}, {"role", role},
 			{"replication-offset"}, {"health", health}} {
 			r.BulkString(field[0])
 			switch field[0] {
@@ -136,7 +162,6 @@ func (m *member) clusterShards(x *command.Ctx) error {
 			}
 		}
 	}
-	return nil
 }
 
 // offset is how far a node has the log, as far as this node knows.
@@ -149,19 +174,21 @@ func (m *member) offset(n *cluster.Node) uint64 {
 
 func (m *member) clusterNodes(x *command.Ctx) error {
 	var b strings.Builder
-	for i := range m.view.Nodes {
-		b.WriteString(m.describeNode(x.Client.(*conn), &m.view.Nodes[i]) + "\n")
+	for _, s := range m.reachable() {
+		for i := range s.Nodes {
+			b.WriteString(m.describeNode(x.Client.(*conn), &s, &s.Nodes[i]) + "\n")
+		}
 	}
 	x.Reply.Verbatim("txt", b.String())
 	return nil
 }
 
 // describeNode returns a node's line of CLUSTER NODES for c.
-func (m *member) describeNode(c *conn, n *cluster.Node) string {
-	master := m.master()
-	flags, of, slots := "slave", master.Name(), ""
-	if n == master {
-		flags, of, slots = "master", "-", fmt.Sprintf(" 0-%d", engine.Slots-1)
+func (m *member) describeNode(c *conn, s *shownShard, n *cluster.Node) string {
+	flags, of, ranges, host := "slave", s.master.Name(), "", m.hostFor(c, n)
+	if n == s.master {
+		flags, of = "master", "-"
+		ranges = strings.TrimRight(" "+strings.ReplaceAll(s.Slots.String(), ",", " "), " ")
 	}
 	if n.ID == m.view.Self {
 		flags = "myself," + flags
@@ -173,22 +200,36 @@ func (m *member) describeNode(c *conn, n *cluster.Node) string {
 	if n.ID == m.view.Self {
 		heard = 0
 	}
-	addr := fmt.Sprintf("%s:%d@%d", n.Host, m.portFor(c, n), n.Port+busPort)
-	if net.ParseIP(n.Host) == nil {
-		addr += "," + n.Host
+	addr := fmt.Sprintf("%s:%d@%d", host, m.portFor(c, n), n.Port+busPort)
+	if net.ParseIP(host) == nil {
+		addr += "," + host
 	}
-	return fmt.Sprintf("%s %s %s %s 0 %d %d %s%s", n.Name(), addr, flags, of, heard, m.view.Term, link, slots)
+	return fmt.Sprintf("%s %s %s %s 0 %d %d %s%s", n.Name(), addr, flags, of, heard, s.Term+s.Epoch, link, ranges)
 }
 
 func (m *member) clusterInfo(x *command.Ctx) error {
-	m, state, ok := m, "ok", engine.Slots
-	if m.leader() == nil {
-		state, ok = "fail", 0
+	state, id, ok, nodes, size := "ok", m.view.Cluster, 0, 0, 0
+	if m.leader() == nil || m.shards != nil && m.shards.forming() {
+		state = "fail"
+	}
+	if own := m.ks.Ownership(); own != nil {
+		id = own.Cluster
+	}
+	var newest, mine uint64
+	for _, s := range m.reachable() {
+		local := m.shards == nil || s.Number == m.shards.network.Self()
+		if local {
+			mine = s.Term + s.Epoch
+		}
+		if local && m.leader() != nil || !local && s.master.Alive {
+			ok += s.Slots.Len()
+		}
+		nodes, size, newest = nodes+len(s.Nodes), size+min(1, s.Slots.Len()), max(newest, s.Term+s.Epoch)
 	}
 	var b strings.Builder
 	writeFields(&b, "cluster_state", state, "cluster_slots_assigned", engine.Slots, "cluster_slots_ok", ok,
-		"cluster_slots_pfail", engine.Slots-ok, "cluster_slots_fail", 0, "cluster_known_nodes", len(m.view.Nodes), "cluster_size", 1,
-		"cluster_current_epoch", m.view.Term, "cluster_my_epoch", m.view.Term, "cluster_id", m.view.Cluster)
+		"cluster_slots_pfail", engine.Slots-ok, "cluster_slots_fail", 0, "cluster_known_nodes", nodes, "cluster_size", size,
+		"cluster_current_epoch", newest, "cluster_my_epoch", mine, "cluster_id", id)
 	x.Reply.Verbatim("txt", b.String())
 	return nil
 }
@@ -198,7 +239,7 @@ func (m *member) clusterMyID(x *command.Ctx) error {
 	return nil
 }
 
-// clusterMyShardID replies the same on every node, since there is one shard.
+// clusterMyShardID replies the same on every node of a shard.
 func (m *member) clusterMyShardID(x *command.Ctx) error {
 	x.Reply.BulkString(m.shardID())
 	return nil
@@ -275,21 +316,24 @@ func (m *member) findNode(name []byte) (*cluster.Node, error) {
 			return n, nil
 		}
 	}
+	if s, _, err := m.findAnyNode(name); err == nil {
+		return nil, command.Error(fmt.Sprintf("ERR that node is in shard %d: send the command to a node of that shard", s.Number))
+	}
 	return nil, command.Error("ERR Unknown node " + string(name))
 }
 
 func (m *member) clusterReplicas(x *command.Ctx) error {
-	n, err := m.findNode(x.Args[2])
+	s, n, err := m.findAnyNode(x.Args[2])
 	if err != nil {
 		return err
 	}
-	if n != m.master() {
+	if n != s.master {
 		return command.Error("ERR The specified node is not a master")
 	}
-	x.Reply.Array(len(m.view.Nodes) - 1)
-	for i := range m.view.Nodes {
-		if r := &m.view.Nodes[i]; r != n {
-			x.Reply.BulkString(m.describeNode(x.Client.(*conn), r))
+	x.Reply.Array(len(s.Nodes) - 1)
+	for i := range s.Nodes {
+		if r := &s.Nodes[i]; r != n {
+			x.Reply.BulkString(m.describeNode(x.Client.(*conn), s, r))
 		}
 	}
 	return nil
@@ -297,7 +341,7 @@ func (m *member) clusterReplicas(x *command.Ctx) error {
 
 // failureReports replies 1 for a node that does not answer: each node judges by itself.
 func (m *member) failureReports(x *command.Ctx) error {
-	n, err := m.findNode(x.Args[2])
+	_, n, err := m.findAnyNode(x.Args[2])
 	if err != nil {
 		return err
 	}
@@ -309,7 +353,7 @@ func (m *member) failureReports(x *command.Ctx) error {
 	return nil
 }
 
-// asking needs no effect: no slot ever moves between nodes.
+// asking needs no effect: slots move atomically.
 func (m *member) asking(x *command.Ctx) error {
 	m.provesCluster(x.Client.(*conn))
 	x.Reply.Status("OK")
@@ -360,16 +404,19 @@ func (m *member) clusterLinks(x *command.Ctx) error {
 
 // mode is what HELLO and INFO call this server.
 func (m *member) mode() string {
-	if m.store != nil {
+	if m.view != nil {
 		return "cluster"
 	}
 	return "standalone"
 }
 
 func (m *member) infoCluster(b *strings.Builder) {
-	if m.store != nil {
+	if m.view != nil {
 		b.WriteString("cluster_enabled:1\r\n")
 	} else {
 		b.WriteString("cluster_enabled:0\r\n")
+	}
+	if m.shards != nil {
+		m.shards.info(b)
 	}
 }

@@ -11,16 +11,31 @@ import (
 // clustered returns the handler of a command that only a member of a cluster has. Other servers reply as a standalone Redis.
 func (m *member) clustered(do command.Handler) command.Handler {
 	return func(x *command.Ctx) error {
-		if m.store == nil {
+		if m.view == nil {
 			return command.Error("ERR This instance has cluster support disabled")
 		}
 		return do(x)
 	}
 }
 
+// replicated is clustered for the commands that change a Raft group.
+func (m *member) replicated(do command.Handler) command.Handler {
+	return m.clustered(func(x *command.Ctx) error {
+		if m.store == nil {
+			return command.Error("ERR this shard has no replicas: add shards with --join, and remove them with CLUSTER FORGETSHARD")
+		}
+		return do(x)
+	})
+}
+
 // never returns the handler of a command that makes no sense here, and the reason.
 func (m *member) never(reason string) command.Handler {
-	return m.clustered(func(*command.Ctx) error { return command.Error("ERR " + reason) })
+	return m.clustered(func(*command.Ctx) error {
+		if reason == slotsFixed && m.shards != nil {
+			return command.Error("ERR slots move only with their keys: use evald cluster rebalance")
+		}
+		return command.Error("ERR " + reason)
+	})
 }
 
 const (
@@ -40,7 +55,8 @@ func (s *Server) clusterCommands() []command.Spec {
 		{Name: "cluster", Arity: -2, Since: "3.0.0",
 			Summary:    "A container for Redis Cluster commands.",
 			Complexity: "Depends on subcommand.",
-			Sub:        slices.Concat(s.member.clusterQuestions(), s.member.clusterSlotCommands(), s.clusterChanges())},
+			Sub: slices.Concat(s.member.clusterQuestions(), s.member.clusterSlotCommands(), s.clusterChanges(),
+				s.member.shardCommands())},
 		{Name: "asking", Arity: 1, Since: "3.0.0", Do: s.member.clustered(s.member.asking),
 			Flags: command.Fast, Categories: "connection",
 			Summary:    "Signals that a cluster client is following an -ASK redirect.",
@@ -172,17 +188,17 @@ func (m *member) clusterSlotCommands() []command.Spec {
 // clusterChanges declares what changes the nodes, or would in Redis.
 func (s *Server) clusterChanges() []command.Spec {
 	return []command.Spec{
-		{Name: "failover", Arity: -2, Since: "3.0.0", Do: s.member.clustered(s.clusterFailover),
+		{Name: "failover", Arity: -2, Since: "3.0.0", Do: s.member.replicated(s.clusterFailover),
 			Flags:      clusterChange,
 			Syntax:     "[FORCE | TAKEOVER]",
 			Summary:    "Forces a replica to perform a manual failover of its master.",
 			Complexity: "O(1)"},
-		{Name: "forget", Arity: 3, Since: "3.0.0", Do: s.member.clustered(s.clusterForget),
+		{Name: "forget", Arity: 3, Since: "3.0.0", Do: s.member.replicated(s.clusterForget),
 			Flags:      clusterChange,
 			Syntax:     "node-id",
 			Summary:    "Removes a node from the nodes table.",
 			Complexity: "O(1)"},
-		{Name: "meet", Arity: -4, Since: "3.0.0", Do: s.member.clustered(s.clusterMeet),
+		{Name: "meet", Arity: -4, Since: "3.0.0", Do: s.member.replicated(s.clusterMeet),
 			Flags:      clusterChange,
 			Syntax:     "ip port [cluster-bus-port]",
 			Summary:    "Forces a node to handshake with another node.",
@@ -220,6 +236,8 @@ FAILOVER [FORCE|TAKEOVER]
     Make this node the leader. On the leader: transfer leadership to another node.
 FORGET <node-id>
     Remove a node from the cluster.
+FORGETSHARD <number> [FORCE]
+    Remove a shard that has no slots. FORCE: even if it is down.
 GETKEYSINSLOT <slot> <count>
     Return key names stored by current node in a slot.
 INFO
@@ -244,6 +262,8 @@ SLOTS
     Return information about slots range mappings. Each range is made of:
     start, end, master and replicas IP addresses, ports and ids
 SHARDS
-    Return information about slot range mappings and the nodes associated with them.`, "\n")
+    Return information about slot range mappings and the nodes associated with them.
+TOPOLOGY
+    Return the number, nodes and slots of every shard as JSON.`, "\n")
 
 func clusterHelp(x *command.Ctx) error { return help.Reply(x.Reply, "cluster", clusterUsage) }

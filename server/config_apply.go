@@ -95,6 +95,7 @@ func (s *Server) configure() error {
 	if s.config, err = s.opts.table(s.ks); err != nil {
 		return err
 	}
+	s.shards.open(s)
 	s.wire()
 	for name, apply := range s.effects() {
 		s.config.Find(name).Apply = apply

@@ -37,6 +37,7 @@ func (s *Server) cron() {
 	s.tls.endOldHandshakes()
 	s.tls.watchCertificates()
 	s.keepLinks()
+	s.shards.cron()
 	s.endParking()
 	s.clients.cron()
 	if s.clock.Uptime >= s.nextRelease {

@@ -66,6 +66,11 @@ func (s *Server) turn() bool {
 	s.advanceTransfer()
 	s.acknowledge()
 	s.takeInbox()
+	if s.shards.network != nil {
+		if !s.shards.step() {
+			return true
+		}
+	}
 	s.sched.serve(s.sockets.events)
 	s.waits.expire()
 	s.cron()

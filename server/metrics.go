@@ -59,6 +59,8 @@ func (s *Server) Trouble() (why string, ok bool) {
 			why = "the full sync from the primary is incomplete"
 		case m.store != nil && m.leader() == nil:
 			why = "the cluster has no leader"
+		case s.shards.forming():
+			why = "some slots belong to a shard that has not started yet"
 		case s.diskError != nil:
 			why = "writes are refused: " + strings.TrimPrefix(s.diskError.Error(), "MISCONF ")
 		case m.store != nil && (m.rest || !m.leads && !m.fresh(s.config.ReplicaMaxLag)):

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"net"
 
+	"github.com/evald/evald/internal/shard/mesh"
 	"github.com/evald/evald/server/certs"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/logs"
@@ -79,6 +80,12 @@ type Options struct {
 	// Guest says that the process is not the server's alone, but for example a test's. The server then leaves the settings of Go's
 	// garbage collector and the working directory as they are.
 	Guest bool
+
+	// Shard makes the server one shard of several. Only `evald serve --shards` can set it.
+	Shard *mesh.Mesh
+	// SharedValues are the parameters from which each shard of a machine derives its own. CONFIG SET refuses them, and
+	// CONFIG REWRITE writes these values.
+	SharedValues map[string]string
 
 	// Listener, if set, is served besides Addr. Its connections need not be pollable, such as those of TLS.
 	Listener net.Listener

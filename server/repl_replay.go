@@ -21,6 +21,7 @@ type replayer struct {
 	newConn    func(fd int) *conn
 	usedMemory func() int64
 	diskError  *error
+	routes     *slotRouter
 
 	conn  *conn
 	ctx   command.Ctx
@@ -76,6 +77,9 @@ func (r *replayer) call(args [][]byte, full bool) error {
 		return command.ErrOOM
 	}
 	if err := command.CheckArity(spec, args); err != nil {
+		return err
+	}
+	if err := r.routes.replayable(spec, args); err != nil {
 		return err
 	}
 	c, x := r.conn, &r.ctx

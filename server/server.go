@@ -64,6 +64,7 @@ type Server struct {
 	store     Store  // nil: nothing is durable
 	member    member // its place in a cluster
 	router    router
+	shards    shardMember
 	acks      replicaAcks
 	repl      replicator // from and to Redis
 	sentinel  *sentinel  // nil: the port is closed
@@ -207,6 +208,7 @@ func (s *Server) openDir() (err error) {
 		s.initCommits()
 	}
 	s.joinCluster()
+	s.shards.join()
 	if err := s.listeners.Open(s.sockets.poll, s.opts.UnixSocket); err != nil {
 		return err
 	}
@@ -391,6 +393,9 @@ func (s *Server) load() error {
 	if err != nil {
 		return err
 	}
+	if err := s.shards.state.Check(); err != nil {
+		return err
+	}
 	s.params.loaded()
 	s.sizeStore()
 	s.params.takeSettings()
@@ -414,6 +419,7 @@ func (s *Server) load() error {
 func (s *Server) closeAll() error {
 	var err error
 	s.gc.Close()
+	s.shards.close()
 	s.repl.close()
 	s.saving.wait()
 	if s.ending.save { // a failure loses nothing: the store has the data

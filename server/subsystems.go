@@ -56,7 +56,7 @@ func (s *Server) wire() {
 			libraries: func() []byte { return s.scripts.DumpLibraries() }},
 		up: upstream{replEnv: repl, certs: s.tls.active,
 			replay: replayer{replEnv: repl, running: &s.running, pushes: &s.pushes, acl: &s.acl, newConn: s.newConn,
-				usedMemory: s.usedMemory, diskError: &s.diskError}}}
+				usedMemory: s.usedMemory, diskError: &s.diskError, routes: &s.shards.routes}}}
 
 	// Stored state other than keys.
 	s.callIDs = newCallIDs(s)

@@ -22,6 +22,7 @@ import (
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/internal/aof"
+	"github.com/evald/evald/internal/shard/supervise"
 	"github.com/evald/evald/internal/version"
 	"github.com/evald/evald/metrics"
 	"github.com/evald/evald/persistence"
@@ -36,6 +37,9 @@ func Main() {
 	runtime.MemProfileRate = 0 // its tables cost memory; http-pprof turns it on
 	os.Args = hideSecrets(os.Args)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	if len(os.Args) == 3 && os.Args[1] == supervise.Command {
+		os.Exit(serveShard(ctx))
+	}
 	app := cli.App{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Environ: os.Environ(), Serve: serve,
 		IsParameter: server.IsParameter, RedisVersion: server.RedisVersion, Check: check, RDB: rdbFormat(), Local: local,
 		Commands: server.Commands, Recover: recoverNode}
@@ -54,8 +58,7 @@ func local(o cli.LocalOptions) (cli.LocalServer, error) {
 	return s, nil
 }
 
-// serve runs a server until ctx ends, SIGTERM or SIGINT comes, or a client says SHUTDOWN.
-func serve(ctx context.Context, o cli.ServeOptions) error {
+func serverOptions(o cli.ServeOptions) server.Options {
 	so := server.Options{
 		Addr: o.Addr, UnixSocket: o.UnixSocket, Dir: o.Dir, Loading: o.Loading,
 		ConfigFile: o.ConfigFile, ConfigText: o.ConfigText, Config: o.Config, Arguments: o.Arguments,
@@ -63,6 +66,12 @@ func serve(ctx context.Context, o cli.ServeOptions) error {
 	if o.AsRedis {
 		so.Defaults = [][]string{{"appendonly", "no"}, {"bind", "*", "-::*"}}
 	}
+	return so
+}
+
+// serve runs a server until ctx ends, SIGTERM or SIGINT comes, or a client says SHUTDOWN.
+func serve(ctx context.Context, o cli.ServeOptions) error {
+	so := serverOptions(o)
 	start, err := so.Parameters()
 	if err != nil {
 		return err
@@ -72,7 +81,11 @@ func serve(ctx context.Context, o cli.ServeOptions) error {
 	}
 	process := newService(start)
 	so.Dir, so.Told = start.Dir, process.tell
-	err = serveWith(ctx, o, so, start, process)
+	if o.Shards > 0 {
+		err = superviseShards(ctx, o, start, process)
+	} else {
+		err = serveWith(ctx, o, so, start, process)
+	}
 	process.end(err)
 	return err
 }
@@ -110,6 +123,9 @@ func serveWith(ctx context.Context, o cli.ServeOptions, so server.Options, start
 	so.Made = serving.Store
 	so.Certificates = new(certs.InForce)
 	process.log, so.Log, so.LogLevel = log.Logger, log.Logger, &log.Level
+	if process.shard != nil {
+		so.Log = slog.New(shardLog{log.Handler(), process.shard})
+	}
 	if durable {
 		so.OpenStore, so.StoreFiles = openStore(so.Log, start.MaxMemory), persistence.MaxFiles()
 	}
@@ -118,7 +134,7 @@ func serveWith(ctx context.Context, o cli.ServeOptions, so server.Options, start
 		return start.Blame("trace-endpoint", err)
 	}
 	defer traces.Close()
-	if start.HTTPPort != 0 {
+	if start.HTTPPort != 0 && process.shard == nil {
 		site, err := openSite(start, &so, traces)
 		if err != nil {
 			return start.Blame("http-port", err)
@@ -126,9 +142,9 @@ func serveWith(ctx context.Context, o cli.ServeOptions, so server.Options, start
 		defer site.Close()
 		so.Made = func(s *server.Server) { serving.Store(s); site.Show(s) }
 	}
-	err = run(ctx, o, so, start)
+	err = run(ctx, o, so, start, process.shard)
 	if err != nil && log.InFile() { // the command line prints it to standard error
-		log.Error("Server exiting", "error", err)
+		so.Log.Error("Server exiting", "error", err)
 	}
 	return err
 }
@@ -151,8 +167,13 @@ func workIn(dir string, unixSocket *string) (err error) {
 }
 
 // run runs a server of its own, or a node of a cluster.
-func run(ctx context.Context, o cli.ServeOptions, so server.Options, start *config.Table) error {
-	if so.OpenStore != nil && os.Getenv("GOMAXPROCS") == "" {
+func run(ctx context.Context, o cli.ServeOptions, so server.Options, start *config.Table, shard *shardChild) error {
+	if so.OpenStore != nil && shard == nil {
+		if err := refuseSharded(so.Dir); err != nil {
+			return err
+		}
+	}
+	if so.OpenStore != nil && (os.Getenv("GOMAXPROCS") == "" || shard != nil) {
 		// One more than there are processors: else the loop, back from the kernel, waits for one of Go's processors while the store's
 		// goroutines have them, for whole time slices. The system parts the real ones more finely. Without a store Go's collector
 		// would use it, and take the loop's processor from it.
@@ -168,12 +189,15 @@ func run(ctx context.Context, o cli.ServeOptions, so server.Options, start *conf
 		if so.OpenStore == nil {
 			return errors.New("a cluster node requires persistence: appendonly must be yes")
 		}
-		return serveCluster(ctx, o, so)
+		return serveCluster(ctx, o, so, shard)
 	}
-	if so.OpenStore != nil {
+	if so.OpenStore != nil && (shard == nil || shard.isFirst(shard.Index)) {
 		if err := adopt(ctx, so, start); err != nil {
 			return err
 		}
+	}
+	if shard != nil {
+		return shard.serveAlone(ctx, so, start)
 	}
 	err := server.Run(ctx, so)
 	if errors.Is(err, persistence.ErrInUse) && o.AsRedis && !asksForDurability(start) {

@@ -25,7 +25,7 @@ import (
 //	server.Server   clients and keyspace. Another one begins when the keyspace holds what the cluster has not committed
 
 // serveCluster runs a node until ctx ends or a client says SHUTDOWN. so are the options of its servers.
-func serveCluster(ctx context.Context, o cli.ServeOptions, so server.Options) error {
+func serveCluster(ctx context.Context, o cli.ServeOptions, so server.Options, shard *shardChild) error {
 	po, err := peerOptions(ctx, o, &so)
 	if ctx.Err() != nil {
 		return nil // stopped while it found out who this node is
@@ -45,6 +45,12 @@ func serveCluster(ctx context.Context, o cli.ServeOptions, so server.Options) er
 			return nil // stopped while it waited for the others
 		}
 		return err
+	}
+	if shard != nil {
+		if so.Shard, err = shard.openMesh(ctx, transport, transport.Self().Identity, so.Log); err != nil {
+			return err
+		}
+		defer so.Shard.Close()
 	}
 	for {
 		applied, err := runReplica(ctx, transport, so)

@@ -30,6 +30,7 @@ type service struct {
 	unheard bool     // it should hear something, but has not told where
 	starter *os.File // takes why the start has failed. It is closed when the server listens; nil in the foreground
 	log     *slog.Logger
+	shard   *shardChild // nil unless a supervisor has started the process
 }
 
 // startInBackground runs this program again, without a terminal. It returns when that server listens, or why it does not.

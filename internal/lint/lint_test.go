@@ -87,6 +87,7 @@ func rooms() []room {
 		{"evaldtest/disk", []string{"evaldtest", "persistence", "server"}},
 		{"evaldtest", []string{"project", "server", "server/logs", "client/respclient", "github.com/tidwall/resp"}}, // whoever imports it compiles these
 		{"internal/app", []string{"cli", "internal/files", "internal/version", "cluster", "replica", "replica/peer", "server", "server/...", "metrics", "console",
+			"internal/shard/...",
 			"internal/aof", "persistence", "scripting", "engine", "command", "engine/rdb", "scripts", "client/...", "bench", "github.com/urfave/cli/v2"}},
 		{"internal/benchreport", []string{"bench", "golang.org/x/text/..."}},
 		{"internal/reqgen", []string{"client/respclient"}},
@@ -99,6 +100,8 @@ func rooms() []room {
 		{"internal/migrate", []string{"github.com/go-json-experiment/json/jsontext",
 			"engine/...", "internal/replication", "client/respclient", "github.com/tidwall/resp"}},
 		{"internal/replay", []string{"internal/reply", "scripting", "server/resp"}},
+		{"internal/shard/topo", []string{"cluster", "internal/shard", "internal/slots"}},
+		{"internal/shard/mesh", []string{"cluster", "engine", "internal/files", "internal/shard", "internal/shard/topo"}},
 		{"internal/shard", []string{"cluster", "internal/slots"}},
 		{"internal/slots", nil},
 		{"internal/files", nil},

@@ -24,6 +24,18 @@ type Shard struct {
 // Node returns the member with an id, or nil.
 func (s *Shard) Node(id uint64) *cluster.Node { return (&cluster.View{Nodes: s.Nodes}).Node(id) }
 
+// Entrance returns the node to which clients are sent: the leader, or while it is unreachable a follower, which holds
+// their commands during the election. It returns nil if no node is known.
+func (s *Shard) Entrance() *cluster.Node {
+	leader := s.Node(s.Leader)
+	for i := range s.Nodes {
+		if n := &s.Nodes[i]; (leader == nil || !leader.Alive) && n.Alive && !n.Learner {
+			return n
+		}
+	}
+	return leader
+}
+
 // A Topology is what one process knows of all shards. It only directs clients, and may be stale. It is never changed: a new
 // one replaces it.
 type Topology struct {

@@ -105,7 +105,6 @@ func clusterMode() []Parameter {
 		{Name: "cluster-announce-bus-port", Default: "0", Value: Int{To: new(int), Max: 65535}},
 		{Name: "cluster-announce-hostname", Default: "", Value: Text{new(string)}},
 		{Name: "cluster-announce-human-nodename", Default: "", Value: Text{new(string)}},
-		{Name: "cluster-announce-ip", Default: "", Value: Text{new(string)}},
 		{Name: "cluster-announce-port", Default: "0", Value: Int{To: new(int), Max: 65535}},
 		{Name: "cluster-announce-tls-port", Default: "0", Value: Int{To: new(int), Max: 65535}},
 		{Name: "cluster-config-file", Default: "nodes.conf", Value: Text{new(string)}, Mode: Immutable},

@@ -7,6 +7,8 @@ func cluster(v *Values) []Parameter {
 			Summary: "The shared secret with which cluster nodes authenticate each other. Defaults to requirepass."},
 		{Name: "cluster-legacy-handshake", PerNode: true, Default: "yes", Value: Bool{&v.ClusterLegacyHandshake}, Mode: Immutable,
 			Summary: "Allows connections with nodes of evald 0.1, which lack the TLS handshake. Set it to no once all are upgraded."},
+		{Name: "cluster-announce-ip", PerNode: true, Default: "", Value: Text{&v.ClusterAnnounceIP},
+			Summary: "With --shards and without --cluster: the address or name at which clients and other machines reach this one."},
 		{Name: "cluster-reads", Default: "lease", Value: Enum{&v.ClusterReads, []string{"lease", "quorum"}},
 			Summary: "How reads are kept linearizable: by a leader lease, or by a quorum check per batch. quorum also covers " +
 				"follower reads."},

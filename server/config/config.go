@@ -39,6 +39,8 @@ type Parameter struct {
 	Stored bool
 	// Start is the value at start, before the store's.
 	Start string
+	// Rewritten, if set, is what Rewrite writes instead of the value.
+	Rewritten *string
 
 	initial string // Default as Value writes it
 }

@@ -158,7 +158,7 @@ func (t *Table) Rewrite(old string, users []string) []byte {
 	}
 	var added []string
 	for _, p := range t.list {
-		if !written[p] && p.Value.String() != p.initial && p.Name != "dir" {
+		if !written[p] && p.fileValue() != p.initial && p.Name != "dir" {
 			added = append(added, p.line())
 		}
 	}
@@ -172,9 +172,16 @@ func (t *Table) Rewrite(old string, users []string) []byte {
 	return out.Bytes()
 }
 
+func (p *Parameter) fileValue() string {
+	if p.Rewritten != nil {
+		return *p.Rewritten
+	}
+	return p.Value.String()
+}
+
 // line returns the parameter's line in redis.conf.
 func (p *Parameter) line() string {
-	words := []string{p.Value.String()}
+	words := []string{p.fileValue()}
 	if p.takesWords() && words[0] != "" {
 		words = strings.Fields(words[0])
 	}

@@ -9,7 +9,7 @@ func refused() []Parameter {
 	return []Parameter{
 		{Name: "cluster-enabled", Default: "no", Mode: Immutable,
 			Value: only(Bool{new(bool)}, "no", "start each node with --cluster and the addresses of all instead "+
-				"(docs/cluster.md). Every node has all keys"),
+				"(docs/cluster.md). --shards divides the keys"),
 			Summary: "Redis shards the keyspace."},
 		{Name: "oom-score-adj", Default: "no",
 			Value: only(Enum{new(string), []string{"no", "yes", "relative", "absolute"}}, "no", "set it where the process is started, "+

@@ -22,6 +22,7 @@ type Values struct {
 
 	// cluster
 	ClusterSecret, ClusterReads, ClusterRedirect string
+	ClusterAnnounceIP                            string
 	ReplicaMaxLag                                int // ms
 	SentinelMasterNames                          string
 	ClusterLegacyHandshake                       bool

@@ -20,6 +20,7 @@ const controlService = "control"
 type Request struct {
 	Enroll *topo.Enrollment `json:",omitempty"` // to shard 0
 	Remove int              `json:",omitempty"` // to that shard, and then to shard 0
+	Lead   uint64           `json:",omitempty"` // the follower that asks for the leadership
 	Clock  bool             `json:",omitempty"`
 }
 
@@ -149,6 +150,13 @@ func (m *Mesh) Reach(nodes []cluster.Node) error {
 		}
 	}
 	return nil
+}
+
+// AskToLead asks the shard's leader to transfer the leadership to this node.
+func (m *Mesh) AskToLead() {
+	if leader, err := find(m.Topology(), m.number, 0); err == nil {
+		m.call(m.ctx, leader, Request{Lead: m.opts.Node.ID}) // the caller asks again if it still follows
+	}
 }
 
 // Remove removes an empty shard. The shard first commits that it takes no more slots; force skips that if it is down.

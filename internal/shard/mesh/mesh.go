@@ -33,8 +33,8 @@ type Options struct {
 	Seeds     []topo.Peer // addresses at which to enroll; none for shard 0
 	Founder   bool        // this node enrolls its group; the other members wait for that
 	Claim     *topo.Claim
-	Reset     int      // see topo.Enrollment
-	Members   []string // addresses of the shard's Raft group, in the order of --cluster
+	Reset     int  // see topo.Enrollment
+	Preferred bool // this node should lead its Raft group
 	Log       *slog.Logger
 	Fatal     func(error) bool // reports whether a failure to dial a seed is permanent
 	Removed   func()           // called when the shard has been removed from the cluster

@@ -102,7 +102,7 @@ type Enrollment struct {
 	Group string
 	Node  cluster.Node
 	Claim *Claim // nil: the store is empty
-	Reset int // the shard whose loss the operator accepts, or 0
+	Reset int    // the shard whose loss the operator accepts, or 0
 }
 
 // Lost returns the refusal of an empty directory in the place of a shard that owns slots.

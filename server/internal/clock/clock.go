@@ -25,6 +25,11 @@ type Clock struct {
 	Micros, Millis int64 // Nanos in us and ms
 	Uptime         int64 // UptimeNanos in ms
 
+	// Guide, if set, is how many ns the time of shard 0 is ahead of the wall clock. Nanos then approaches that time.
+	Guide *int64
+	// Unobserved says that the shard has no slots, so that no time to live suffers from a fast slew.
+	Unobserved bool
+
 	shared bool  // Nanos is the cluster's time
 	leader int64 // what to add to steady for the leader's time; 0: unknown, or this node leads
 }
@@ -94,10 +99,15 @@ func (c *Clock) Tick(notBefore int64) {
 	c.UptimeNanos += passed
 	c.Nanos = max(c.Nanos, notBefore) + passed
 	ahead, least, most := wall+c.Step-c.Nanos, -passed/slew, passed/slew
+	if c.Guide != nil {
+		ahead = wall + *c.Guide - c.Nanos
+	}
 	switch {
 	case c.leader != 0:
 		ahead = c.leader + steady - c.Nanos
 		most = max(most, ahead)
+	case c.Unobserved && c.Guide != nil:
+		least, most = -passed/2, max(most, ahead)
 	case c.shared:
 		least, most = -passed/sharedSlew, passed/sharedSlew
 	case ahead > leap:

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -222,4 +223,15 @@ func (ls *Set) Close() {
 		l.close()
 	}
 	ls.All = nil
+}
+
+// CloseSentinel closes the sockets of OpenSentinel.
+func (ls *Set) CloseSentinel() {
+	ls.All = slices.DeleteFunc(ls.All, func(l *Socket) bool {
+		if l.Sentinel {
+			ls.poll.Remove(l.FD)
+			l.close()
+		}
+		return l.Sentinel
+	})
 }
