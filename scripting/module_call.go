@@ -204,10 +204,7 @@ func (r *Runtime) callModuleNested(c *command.Ctx, cmd *customCommand) error {
 		mark = r.opt.Mark()
 	}
 	outer := r.enterNested(cmd)
-	f.args = append(f.args, lua.Nil)
-	copy(f.args[1:], f.args)
-	f.args[0] = cmd.callback
-	results := outer.native.CallMulti(r.state.Global("pcall"), f.args...)
+	results := outer.native.CallMulti(r.state.Global("xpcall"), r.moduleBody, r.errorHandler)
 	ok, v := r.leaveNested(&outer, results)
 	if ok && !f.blocked {
 		ks.Release(save)
@@ -223,9 +220,14 @@ func (r *Runtime) callModuleNested(c *command.Ctx, cmd *customCommand) error {
 	u.popFrame()
 	r.state.Hold()
 	if !ok {
-		return command.Error(oneLine(r.thrownText(v)))
+		return command.Error(oneLine(v.Str()))
 	}
 	return nil
+}
+
+func (r *Runtime) callFrame(c *lua.Call) int {
+	f := r.run.frame
+	return c.CallMulti(f.cmd.callback, f.args...)
 }
 
 // replyModuleTable replies the kinds of tables that only modules have, and reports whether t is one.

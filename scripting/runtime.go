@@ -127,6 +127,7 @@ type Runtime struct {
 	onLap        func() func()
 	onResult     func(c *lua.Call)
 	errorHandler lua.Value
+	moduleBody   lua.Value // calls the callback of run.frame
 	callFunction lua.Value // redis.call
 	argsGlobal   bool      // KEYS and ARGV are set
 	withoutUndo  bool      // set by BenchmarkUndo, to compare
@@ -145,6 +146,7 @@ func New(o Options) *Runtime {
 	}
 	r.values.intern(r.state)
 	r.errorHandler = r.state.NewNative("error", r.errorText)
+	r.moduleBody = r.state.NewNative("command", r.callFrame)
 	r.openRedis()
 	r.openLoading()
 	r.callbacks.init(r)

@@ -178,6 +178,14 @@ func TestBlockingAndEvents(t *testing.T) {
 	}
 }
 
+func TestScriptsGetTheSameErrors(t *testing.T) {
+	c := serve(t)
+	c.want("OK", "SET s x")
+	for _, line := range []string{"BF.ADD s a", "BF.RESERVE b 5 5"} {
+		c.want(c.do(line), "EVAL 'return redis.pcall(unpack(ARGV))' 0 "+line)
+	}
+}
+
 func TestLibrariesHideBundledCommands(t *testing.T) {
 	c := serve(t)
 	empty := c.do("FUNCTION DUMP")
