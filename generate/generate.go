@@ -4,6 +4,7 @@ package generate
 
 import (
 	"bytes"
+	"cmp"
 	"embed"
 	"fmt"
 	"go/format"
@@ -119,7 +120,7 @@ func camel(name string) string {
 
 // comment explains a parameter: its unit, if the type does not tell, and its text.
 func comment(p scripts.Param) string {
-	text := p.Text
+	text := cmp.Or(p.Text, p.Name)
 	if p.Unit == "ms" || p.Unit == "us" || p.Unit == "s" {
 		text = p.Unit + ": " + text
 	}

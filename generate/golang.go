@@ -1,6 +1,7 @@
 package generate
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -72,7 +73,7 @@ func goMember(p scripts.Param, reply bool) string {
 	if p.Repeated {
 		kind = "[]" + kind
 	}
-	text := p.Text
+	text := cmp.Or(p.Text, p.Name)
 	if list := words(p.Unit); list != nil {
 		text = strings.Join(list, ", ") + ": " + text
 	}

@@ -102,6 +102,9 @@ func appendParam(params []Param, line string, units []string, choice func(unit s
 	if unit := map[string]string{"boolean": "bool", "int": "integer", "float": "number"}[p.Unit]; slices.Contains(units, unit) {
 		p.Unit = unit
 	}
+	if wire := map[string]string{"true": "1", "false": "0"}[p.Default]; p.Unit == "bool" && wire != "" {
+		p.Default = wire
+	}
 	if !slices.Contains(units, p.Unit) && !choice(p.Unit) {
 		return nil, fmt.Errorf("unknown unit (%s), want one of %v", p.Unit, units)
 	}

@@ -124,6 +124,12 @@ func (u *unit) headers() {
 			}
 		}
 	}
+	for _, f := range u.functions {
+		if f.fcall && f.name != "" && f.header != nil && slices.Contains(f.header.Flags, "no-writes") &&
+			!slices.Contains(f.flags, "no-writes") && !slices.Contains(f.flags, "") {
+			u.report(f.place, "header-syntax", "only the header has the flag no-writes: the server will refuse FCALL_RO")
+		}
+	}
 }
 
 // elements finds keys and arguments beyond those that the comment describes: KEYS[3] if it has two keys.

@@ -51,3 +51,16 @@ func TestHeaders(t *testing.T) {
 		}
 	}
 }
+
+func TestHeaderAgreesWithTheWire(t *testing.T) {
+	for flags, want := range map[string]int{"{}": 1, "{'no-writes'}": 0, "(function() end)()": 0} {
+		source := "#!lua name=x\n-- @arg [on=true] (boolean)\n-- @flags no-writes\n" +
+			"redis.register_function{function_name = 'f', callback = function() end, flags = " + flags + "}"
+		if found := check.New(commands()).Source(check.Library, source); len(found) != want {
+			t.Errorf("flags = %s: %v", flags, found)
+		}
+		if headers, _, _ := check.Headers(source); headers[0].Args[0].Default != "1" {
+			t.Errorf("%+v", headers[0].Args)
+		}
+	}
+}

@@ -93,7 +93,7 @@ func (u *unit) function(e syntax.Expr) *syntax.Function {
 // registered is a function that clients call.
 type registered struct {
 	callback *syntax.Function
-	flags    []string
+	flags    []string        // "" stands for computed ones
 	fcall    bool            // it comes from register_function
 	name     string          // "" if it is computed
 	place    int             // of the registration
@@ -159,6 +159,8 @@ func (u *unit) readDescription(f *registered, e syntax.Expr) {
 					f.flagValues = append(f.flagValues, flag.Value)
 					f.flags = append(f.flags, strings.ToLower(text(flag.Value)))
 				}
+			} else {
+				f.flags = append(f.flags, "")
 			}
 		}
 	}

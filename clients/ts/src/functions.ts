@@ -17,7 +17,7 @@ export class UnknownOutcomeError extends globalThis.Error {
 
 const host: any = globalThis; // this file compiles without the types of Node or the DOM
 const retryWindow = 10_000; // ms; it ends well before the server may forget an id
-const retryDelays = [20, 80, 320];
+const retryDelays = [20, 80, 320, 1000, 1000, 1000];
 // Errors with which a server turns a call away without running it.
 const idRejected = /^(NOCALLID |ERR Function not found$|NOPERM .*'fcall')/;
 const transient = /^(LOADING|READONLY|CLUSTERDOWN|TRYAGAIN|MASTERDOWN|NOREPLICAS|ERR max number of) /;

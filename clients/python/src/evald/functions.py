@@ -25,6 +25,7 @@ class UnknownOutcomeError(_ConnectionError, _TimeoutError):
 
 
 _RETRY_WINDOW = 10  # seconds; it ends well before the server may forget an id
+_RETRIES = 6  # their delays add up to more than a failover
 # Errors with which a server turns a call away without running it. redis-py replaces some codes by classes.
 _ID_REJECTED = re.compile(r"ResponseError: (NOCALLID |Function not found$)|NoPermissionError: .*'fcall'")
 _TRANSIENT = re.compile(r"(Connection|BusyLoading|ReadOnly|ClusterDown|TryAgain|MasterDown|MasterNotFound)Error")
@@ -56,12 +57,12 @@ class _Fcall(str):
         if _is(_OWN_RESULT, error) and not _is(_ID_REJECTED, error):
             raise error
         self.lost = self.lost or sends > 0 and type(error) in (_ConnectionError, _TimeoutError)
-        delay = 0.02 * 4.0**attempt
+        delay = min(0.02 * 4.0**attempt, 1.0)
         if not self.lost:
-            if attempt < 3 and type(error).__name__ == "ClusterDownError":
+            if attempt < _RETRIES and type(error).__name__ == "ClusterDownError":
                 return delay
             raise error
-        if sends > 1 or attempt == 3 or not _is(_TRANSIENT, error) or time.monotonic() + delay > self.deadline:
+        if sends > 1 or attempt == _RETRIES or not _is(_TRANSIENT, error) or time.monotonic() + delay > self.deadline:
             raise UnknownOutcomeError(f"outcome unknown: {error}") from error
         return delay
 
