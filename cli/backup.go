@@ -13,6 +13,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/evald/evald/internal/files"
+	"github.com/evald/evald/internal/shard/backup"
 )
 
 func (a *App) backupCommand() *cli.Command {
@@ -43,10 +44,17 @@ func (a *App) backupCommand() *cli.Command {
 				return err
 			}
 			defer conn.Close()
-			if _, err := conn.Do("BACKUP", to); err != nil {
+			status, err := conn.Do("BACKUP", to)
+			if err != nil {
 				return fmt.Errorf("backup: %w", err)
 			}
 			fmt.Fprintln(a.Out, to)
+			if status.String() != "OK" {
+				fmt.Fprintln(a.Err, status.String())
+				if m, err := backup.Read(to); err == nil {
+					fmt.Fprintln(a.Err, m.Verify(to))
+				}
+			}
 			if n := c.Int("keep"); n > 0 {
 				return prune(c.String("to"), n)
 			}
@@ -87,7 +95,8 @@ func prune(pattern string, keep int) error {
 	}
 	var copies []string
 	for _, e := range entries { // ReadDir sorts by name
-		if at, ok := strings.CutPrefix(e.Name(), prefix); ok && e.IsDir() && files.IsTimed(at) {
+		at, ok := strings.CutPrefix(e.Name(), prefix)
+		if ok && e.IsDir() && files.IsTimed(at) && !backup.Unfinished(filepath.Join(dir, e.Name())) {
 			copies = append(copies, filepath.Join(dir, e.Name()))
 		}
 	}
@@ -108,6 +117,8 @@ type StoreReport struct {
 	LastWrite          time.Time // of the newest write in the store; zero if there was none
 	Node               bool      // the directory is a cluster node's: its store is incomplete without its Raft log
 
+	Shard *ShardReport // nil unless the store is a shard's
+
 	// Primary is the server that the store replicates by REPLICAOF, if any. Promote then ends that link in a copy of the store.
 	Primary string
 	Promote func(dir string) error
@@ -122,6 +133,9 @@ func (a *App) checkStore(dir string) error {
 }
 
 func (a *App) printReport(dir string, r StoreReport) error {
+	if r.Shard != nil {
+		fmt.Fprintf(a.Out, "shard %d, slots [%s]: ", r.Shard.Number, r.Shard.Slots)
+	}
 	fmt.Fprintf(a.Out, "%d tables, %d rows, %d keys\n", r.Tables, r.Rows, r.Keys)
 	if r.Entries > 0 {
 		fmt.Fprintf(a.Out, "%d entries in the Raft log, whose rows are not counted\n", r.Entries)

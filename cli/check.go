@@ -40,8 +40,8 @@ func (a *App) checkCommand() *cli.Command {
 			if len(paths) == 0 {
 				paths = []string{"."}
 			}
-			if len(paths) == 1 && holdsStore(paths[0]) {
-				return a.checkStore(paths[0])
+			if len(paths) == 1 && (holdsStore(paths[0]) || slices.ContainsFunc(shardDirs(paths[0]), holdsStore)) {
+				return a.checkStores(paths[0])
 			}
 			return a.checkPaths(c, paths)
 		},

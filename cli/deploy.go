@@ -82,6 +82,9 @@ func (a *App) deploy(c *cli.Context, dir string) error {
 		return err
 	}
 	if c.Bool("versions") {
+		if len(primaries) > 1 {
+			fmt.Fprintf(a.Err, "the statistics are those of %s, one of %d shards\n", primaries[0].addr, len(primaries))
+		}
 		return primaries[0].listVersions(p.Libraries, a.Out)
 	}
 	changed, err := a.changes(c, p, primaries)

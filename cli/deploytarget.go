@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/tidwall/resp"
@@ -21,7 +22,8 @@ type deployTarget struct {
 	conn      *respclient.Client
 	addr      string
 	libraries map[string]loadedLibrary
-	dump      string // its libraries before
+	dump      string   // its libraries before
+	direct    []string // the command that replaces the transactions: evald's shards share their libraries
 }
 
 type loadedLibrary struct {
@@ -114,7 +116,14 @@ func (a *App) prepare(primaries []*deployTarget, libs []project.File) error {
 		if _, err := s.conn.Do("MULTI"); err != nil {
 			return s.named(err)
 		}
-		if _, err := s.conn.Do("FUNCTION", "RESTORE", payload, "REPLACE"); err != nil {
+		restore := []string{"FUNCTION", "RESTORE", payload, "REPLACE"}
+		_, err := s.conn.Do(restore...)
+		if s == primaries[0] && isRefusal(err) && strings.Contains(err.Error(), "changes all shards") {
+			s.direct = restore
+			_, err = s.conn.Do("DISCARD")
+			return err
+		}
+		if err != nil {
 			return s.named(err)
 		}
 	}
@@ -139,8 +148,13 @@ func (s *deployTarget) do(args ...string) (resp.Value, error) {
 func commit(primaries []*deployTarget) error {
 	for i, s := range primaries {
 		err := s.exec()
-		if err == nil {
+		switch {
+		case err == nil && s.direct != nil:
+			return nil
+		case err == nil:
 			continue
+		case strings.HasPrefix(err.Error(), "UNCONFIRMED "):
+			return changedError{err}
 		}
 		certain := isRefusal(err)
 		if !certain {
@@ -168,6 +182,10 @@ type changedError struct{ error }
 
 // exec runs the transaction of prepare.
 func (s *deployTarget) exec() error {
+	if s.direct != nil {
+		_, err := s.do(s.direct...)
+		return err
+	}
 	v, err := s.do("EXEC")
 	if err != nil {
 		return err

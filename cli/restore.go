@@ -13,6 +13,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/evald/evald/internal/files"
+	"github.com/evald/evald/internal/shard/backup"
 )
 
 func (a *App) restoreCommand() *cli.Command {
@@ -39,6 +40,11 @@ func (a *App) restore(from, dir string) error {
 	if err := requireUnused(dir); err != nil {
 		return err
 	}
+	if m, err := backup.Read(from); err == nil {
+		return a.restoreShards(from, dir, m)
+	} else if !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
 	r, err := a.Check(from)
 	if err != nil {
 		return err
@@ -46,6 +52,9 @@ func (a *App) restore(from, dir string) error {
 	if r.Node {
 		return fmt.Errorf("%s is the directory of a cluster node, not a backup: its newest writes are in the Raft log. "+
 			"Use evald cluster recover --from %[1]s --dir %s", from, dir)
+	}
+	if r.Shard != nil {
+		return errNoManifest(from)
 	}
 	if err := a.printReport(from, r); err != nil {
 		return err
@@ -73,6 +82,9 @@ func requireUnused(dir string) error {
 	}
 	if _, err := os.Stat(filepath.Join(dir, "replica")); err == nil {
 		return fmt.Errorf("%s still belongs to a cluster node: use an empty directory", dir)
+	}
+	if shards := shardDirs(dir); len(shards) > 0 {
+		return fmt.Errorf("%s exists already: use an empty directory", shards[0])
 	}
 	return nil
 }
@@ -115,7 +127,7 @@ func (a *App) recoverCommand() *cli.Command {
 			if err := noArgs(c); err != nil {
 				return err
 			}
-			if err := a.recoverNode(c.String("from"), c.String("dir"), c.Bool("skip-log")); err != nil {
+			if err := a.recoverShards(c.String("from"), c.String("dir"), c.Bool("skip-log")); err != nil {
 				return fmt.Errorf("cluster recover: %w", err)
 			}
 			return nil
@@ -124,9 +136,6 @@ func (a *App) recoverCommand() *cli.Command {
 }
 
 func (a *App) recoverNode(from, dir string, skipLog bool) error {
-	if err := requireUnused(dir); err != nil {
-		return err
-	}
 	var r Recovery
 	var result StoreReport
 	err := installStore(dir, func(scratch string) (err error) {
@@ -152,7 +161,23 @@ func (a *App) recoverNode(from, dir string, skipLog bool) error {
 		fmt.Fprintf(a.Out, "may be extra: the last %d entries were not known to be committed, so clients may have had no reply\n",
 			r.Unconfirmed)
 	}
-	_, err = fmt.Fprintf(a.Out, "next: start one node with --dir %s and the others with empty directories. "+
+	return nil
+}
+
+// recoverShards recovers every store of a node's directory, the first one last.
+func (a *App) recoverShards(from, dir string, skipLog bool) error {
+	if err := requireUnused(dir); err != nil {
+		return err
+	}
+	for _, path := range shardDirs(from) {
+		if err := a.recoverNode(path, filepath.Join(dir, filepath.Base(path)), skipLog); err != nil {
+			return err
+		}
+	}
+	if err := a.recoverNode(from, dir, skipLog); err != nil {
+		return err
+	}
+	_, err := fmt.Fprintf(a.Out, "next: start one node with --dir %s and the others with empty directories. "+
 		"Never start an old node's directory again\n", dir)
 	return err
 }

@@ -56,6 +56,9 @@ func DefaultLimits() Limits {
 
 // Keyspace holds all databases, and the changes of the current turn and unit.
 type Keyspace struct {
+	// OnTouchRow, if set, follows each TouchRow. It may touch other rows.
+	OnTouchRow func(name []byte)
+
 	Limits Limits
 	Codecs ModuleCodecs
 

@@ -60,6 +60,9 @@ func (ks *Keyspace) RegisterRows(prefix byte, src RowSource) {
 	ks.named[prefix] = src
 }
 
+// Rows returns the source that is registered for a prefix, or nil.
+func (ks *Keyspace) Rows(prefix byte) RowSource { return ks.named[prefix] }
+
 type rowBuffers struct {
 	key, end, val []byte
 	written       stringRows

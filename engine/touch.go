@@ -447,4 +447,7 @@ func (ks *Keyspace) touchWith(obj uint32, sub, old []byte, had bool) {
 // undo is nil, the change stands when the unit is undone, and is stored all the same.
 func (ks *Keyspace) TouchRow(name []byte, undo func()) {
 	ks.record(touch{kind: touchNamed, name: ks.save(name), undo: undo})
+	if ks.OnTouchRow != nil {
+		ks.OnTouchRow(name)
+	}
 }

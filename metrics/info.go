@@ -71,6 +71,10 @@ func fields() []field {
 		{info: "rdb_last_bgsave_time_sec", name: "last_save_duration_seconds", help: "Duration of the last save; -1 if none."},
 		{info: "rdb_saves", name: "saves_total", help: "Completed saves."},
 		{info: "set_aside", name: "set_aside", help: "Libraries, users and parameters quarantined at startup."},
+		{info: "catalog_version", name: "catalog_version", help: "Version of the catalog that shards share."},
+		{info: "catalog_lagging_shards", name: "catalog_lagging_shards", help: "On shard 0's leader: shards that have not confirmed it."},
+		{info: "catalog_lag_seconds", name: "catalog_lag_seconds", help: "On other leaders: how long shard 0's answer is overdue."},
+		{info: "pubsub_dropped_bytes", name: "pubsub_dropped_bytes_total", help: "Bytes of messages that other shards have missed."},
 
 		{info: "store_turns", name: "store_turns_total", help: "Commit batches submitted to the store."},
 		{info: "store_commit_bytes", name: "store_commit_bytes_total", help: "Bytes of rows committed."},

@@ -193,7 +193,11 @@ func (r *Runtime) functionLoad(c *command.Ctx) error {
 func (r *Runtime) functionDelete(c *command.Ctx) error {
 	name := string(c.Args[2])
 	if r.libs.byName[name] == nil {
-		return errNoLibrary
+		if !r.distributed() {
+			return errNoLibrary
+		}
+		c.Reply.Status("OK")
+		return nil
 	}
 	if by := r.libs.dependents(name); len(by) > 0 {
 		return errNeeded(name, by)

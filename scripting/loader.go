@@ -65,7 +65,7 @@ func (r *Runtime) addLibraries(sources []string, replace bool) (names []string, 
 		switch {
 		case err != nil:
 			return nil, err
-		case r.libs.byName[name] != nil && !replace, r.stored[name] != "":
+		case r.libs.byName[name] != nil && !replace && !(r.distributed() && r.libs.byName[name].source == src), r.stored[name] != "":
 			return nil, errLibraryExists(name) // reported even if src does not compile
 		}
 		r.stored[name] = src

@@ -150,8 +150,8 @@ func (r *Runtime) touchScript(sha string) {
 	r.opt.KS.TouchRow(append([]byte{scriptRows}, sha...), nil)
 }
 
-// flushScripts forgets every script.
-func (r *Runtime) flushScripts() {
+// FlushScripts forgets every script.
+func (r *Runtime) FlushScripts() {
 	old := r.scripts
 	for _, s := range old.bySHA {
 		if s.lru == nil {
@@ -164,3 +164,23 @@ func (r *Runtime) flushScripts() {
 	r.scripts = newCache()
 	r.scripts.evicted = old.evicted
 }
+
+// RowNames returns the names of the rows of libraries and versions, and optionally those that scripts may have.
+func (r *Runtime) RowNames(scripts bool) (names []string) {
+	for name := range r.libs.byName {
+		names = append(names, string(libraryRows)+name)
+	}
+	for _, list := range r.libs.versions {
+		for _, v := range list {
+			names = append(names, string(v.row()))
+		}
+	}
+	if scripts {
+		for sha := range r.scripts.bySHA {
+			names = append(names, string(scriptRows)+sha)
+		}
+	}
+	return names
+}
+
+func (r *Runtime) distributed() bool { return r.Distributed != nil && r.Distributed() }

@@ -90,6 +90,11 @@ func DefaultLimits() Limits {
 
 // Runtime is the scripting part of one server.
 type Runtime struct {
+	// Distributed, if set, reports whether several primaries share the libraries. Clients then send each change to all of
+	// them, so a repetition must succeed and change nothing.
+	Distributed func() bool
+	OnFlush     func() // if set, follows SCRIPT FLUSH
+
 	Limits Limits
 	// AnyCommand lets scripts call commands that are denied to them. DEBUG SET-DISABLE-DENY-SCRIPTS sets it.
 	AnyCommand bool

@@ -118,7 +118,10 @@ func (r *Runtime) scriptFlush(c *command.Ctx) error {
 	if len(c.Args) > 3 || len(c.Args) == 3 && !c.Is(2, "sync") && !c.Is(2, "async") {
 		return errFlushMode
 	}
-	r.flushScripts()
+	r.FlushScripts()
+	if r.OnFlush != nil {
+		r.OnFlush()
+	}
 	c.Reply.Status("OK")
 	return nil
 }

@@ -248,6 +248,8 @@ func (r *Runtime) functionRollback(c *command.Ctx) error {
 			return command.Error("ERR Version " + strconv.FormatInt(number, 10) + " of library '" + name +
 				"' is not kept, see FUNCTION VERSIONS")
 		}
+	case r.distributed():
+		return command.Error("ERR With several shards, FUNCTION ROLLBACK needs the version, see FUNCTION VERSIONS")
 	case r.libs.byName[name] == nil: // it was deleted
 	case current.before == 0:
 		return command.Error("ERR Library '" + name + "' had no version before " + strconv.Itoa(current.number))

@@ -40,6 +40,9 @@ func (s *Server) follow() {
 	if m.view.Elected && !m.rest && m.store.Lead() {
 		m.applier, m.term = nil, m.view.Term
 		s.setLeads(true)
+		if s.across != nil {
+			s.across.lead()
+		}
 		s.opts.Log.Info("this node is now the leader", "why", m.view.Why)
 	}
 }
@@ -68,6 +71,9 @@ func (s *Server) takeRows() error {
 
 // resign ends this node's lead. It returns false if the keyspace must be loaded again.
 func (s *Server) resign() bool {
+	if s.across != nil {
+		s.across.resign()
+	}
 	if s.ks.TurnTouched() {
 		s.commit() // it comes too late: the store will say that not everything was committed
 	}

@@ -1,16 +1,14 @@
 package server
 
 import (
-	"bufio"
 	"fmt"
-	"io"
 	"net"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/internal/shard/forward"
 )
 
 // Servers of a cluster speak to each other on connections that the store has authenticated (ClusterStore.Dial). The first
@@ -61,6 +59,9 @@ func (s *Server) fromNode(c *conn, args [][]byte) {
 	case c.flags&link == 0 && len(args) == 2 && kind == "MESSAGES":
 		c.flags |= link
 		c.name = string(args[1])
+		if c.forwarded {
+			s.across.replaceLink(c)
+		}
 	case c.flags&link == 0 && (len(args) == 8 || len(args) == 9) && kind == "CLIENT" && s.introduce(c, args):
 		c.flags = c.flags&^fromNode | relayed
 	default:
@@ -114,7 +115,7 @@ func (s *Server) askLeader(x *command.Ctx, args [][]byte) error {
 	})
 }
 
-// ask sends commands to the node that leads and returns the reply of the last one, which must be a line or a string.
+// ask sends commands to the node that leads and returns the reply of the last one.
 func (s *Server) ask(store ClusterStore, view *cluster.View, question []byte) ([]byte, error) {
 	nc, err := s.dialNode(store, view)
 	if err != nil {
@@ -122,21 +123,7 @@ func (s *Server) ask(store ClusterStore, view *cluster.View, question []byte) ([
 	}
 	defer nc.Close()
 	nc.SetDeadline(time.Now().Add(askTime))
-	if _, err := nc.Write(question); err != nil {
-		return nil, err
-	}
-	r := bufio.NewReader(nc)
-	reply, err := r.ReadBytes('\n')
-	if err != nil || reply[0] != '$' {
-		return reply, err
-	}
-	n, err := strconv.Atoi(strings.TrimSpace(string(reply[1:])))
-	if err != nil || n < 0 {
-		return reply, err
-	}
-	text := make([]byte, n+2)
-	_, err = io.ReadFull(r, text)
-	return append(reply, text...), err
+	return forward.Exchange(nc, question)
 }
 
 // forward sends a message to the clients of all other nodes, when the running unit is durable.
@@ -145,6 +132,9 @@ func (h *hub) forward(kind string, channel, payload []byte) {
 	if h.replicas != nil {
 		h.replicas.queued = 0 // no output limit applies
 		h.pushes.send(h.replicas, kind, "", &m)
+	}
+	if h.otherShards != nil && kind == "PUBLISH" {
+		h.pushes.send(h.otherShards(), kind, "", &m)
 	}
 	for _, c := range h.member.links {
 		if c != nil {

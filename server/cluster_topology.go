@@ -418,5 +418,6 @@ func (m *member) infoCluster(b *strings.Builder) {
 	}
 	if m.shards != nil {
 		m.shards.info(b)
+		m.shards.s.across.info(b)
 	}
 }

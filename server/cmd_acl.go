@@ -174,6 +174,10 @@ func (ac *accounts) aclSetUser(x *command.Ctx) error {
 	for _, a := range x.Args[3:] {
 		words = append(words, string(a))
 	}
+	if sum, ok := ac.fingerprint(name, words); ok && sum == ac.lastSet[name] {
+		x.Reply.Status("OK")
+		return nil
+	}
 	parser := ac.parser()
 	u := parser.NewUser(name)
 	if old := ac.users[name]; old != nil {
@@ -189,6 +193,9 @@ func (ac *accounts) aclSetUser(x *command.Ctx) error {
 	}
 	ac.touchUser(name)
 	ac.users.Put(u)
+	if sum, ok := ac.fingerprint(name, words); ok {
+		ac.lastSet[name] = sum
+	}
 	ac.revokeChannels(ac.users[name])
 	x.Reply.Status("OK")
 	return nil

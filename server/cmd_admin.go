@@ -128,6 +128,9 @@ func (s *Server) backup(x *command.Ctx) error {
 	case !filepath.IsAbs(dir):
 		dir = filepath.Join(s.config.Dir, dir)
 	}
+	if s.across != nil && (s.ks.Ownership() != nil || s.across.Distributed()) {
+		return s.across.backUpAll(x, dir)
+	}
 	s.commitUnit()
 	if err := s.store.Checkpoint(dir); err != nil {
 		return command.Error("ERR " + err.Error())

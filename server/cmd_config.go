@@ -107,8 +107,8 @@ func (s *Server) configSet(x *command.Ctx) error {
 	if slices.ContainsFunc(changes, func(c change) bool { return c.Name == "requirepass" }) {
 		s.acl.touchUser("default") // a password outlives a restart, however it was set
 	}
-	if s.member.store != nil {
-		for _, c := range changes {
+	for _, c := range changes {
+		if s.member.store != nil || s.member.replicates(c.Parameter) {
 			s.params.store(c.Parameter)
 		}
 	}
@@ -132,7 +132,7 @@ func (s *Server) changes(x *command.Ctx) ([]change, error) {
 			return nil, errNotSet(name, config.Error("can't set immutable config"))
 		case p.Mode == config.Protected && !s.allowsProtected(x.Client, s.config.EnableProtected):
 			return nil, errNotSet(name, config.Error("can't set protected config"))
-		case p.Name == "requirepass" && s.member.inCluster() && s.acl.inFile["default"]:
+		case p.Name == "requirepass" && s.member.sharesUsers() && s.acl.inFile["default"]:
 			return nil, errNotSet(name, config.Error("a file defines the default user: change the password there, on every node"))
 		case slices.ContainsFunc(list, func(c change) bool { return c.givenName == name }):
 			return nil, errNotSet(name, config.Error("duplicate parameter"))
@@ -202,7 +202,7 @@ func (ac *accounts) userLines() []string {
 	}
 	var lines []string
 	for _, name := range sortedNames(ac.users) {
-		if ac.member.inCluster() && !ac.inFile[name] {
+		if ac.member.sharesUsers() && !ac.inFile[name] {
 			continue // a line would detach this node from later changes to the replicated user
 		}
 		line := "user " + config.Quote(name)

@@ -34,7 +34,17 @@ func (sp *storedParams) Row(name []byte) ([]byte, bool) {
 }
 
 // replicates reports whether all nodes of the cluster share the parameter's stored value.
-func (m *member) replicates(p *config.Parameter) bool { return m.store != nil && !p.PerNode }
+func (m *member) replicates(p *config.Parameter) bool {
+	return m.store != nil && !p.PerNode || m.sharesWithShards(p)
+}
+
+// sharesWithShards reports whether other shards share it. Those on one machine need different ports.
+func (m *member) sharesWithShards(p *config.Parameter) bool {
+	return m.shards != nil && !p.PerNode && p.Name != "tls-port"
+}
+
+// sharesUsers reports whether other processes have the same stored users.
+func (m *member) sharesUsers() bool { return m.store != nil || m.shards != nil }
 
 // logOverride warns if the cluster's value differs from this node's configuration. Values may be secret.
 func (sp *storedParams) logOverride(p *config.Parameter) {

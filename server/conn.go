@@ -57,30 +57,31 @@ const stopped = closeAfter | closed | isBlocked | isPaused
 // conn is the connection of one client. It belongs to the loop. If the poller cannot watch the connection,
 // it has a stream, which the loop shares with the stream's two goroutines.
 type conn struct {
-	s        *Server
-	id       uint64
-	fd       int             // -1: closed, or served by a stream
-	stream   *stream         // nil: polled
-	internal *internalClient // nil: it has a socket or a stream
-	replica  *redisReplica   // nil: it has sent no replication command
-	secure   *secure         // nil: no TLS, or that of a stream
-	unix     bool
-	remote   net.IP // nil for Unix sockets and in-process clients
-	addr     string // host:port of the peer
-	laddr    string
-	flags    connFlags
-	in       resp.Reader
-	out      resp.Writer // everything not yet sent, held replies included
-	sent     int         // bytes of out.Buf that were sent
-	holds    []hold      // replies in out that wait for a commit
-	db       *engine.DB
-	user     *acl.User
-	authed   bool
-	triggers trigger.Mode // CLIENT TRIGGERS
-	name     string
-	libName  string
-	libVer   string
-	trace    string // the traceparent of CLIENT SETINFO
+	s         *Server
+	id        uint64
+	fd        int             // -1: closed, or served by a stream
+	stream    *stream         // nil: polled
+	forwarded bool            // a process of another shard has dialled it
+	internal  *internalClient // nil: it has a socket or a stream
+	replica   *redisReplica   // nil: it has sent no replication command
+	secure    *secure         // nil: no TLS, or that of a stream
+	unix      bool
+	remote    net.IP // nil for Unix sockets and in-process clients
+	addr      string // host:port of the peer
+	laddr     string
+	flags     connFlags
+	in        resp.Reader
+	out       resp.Writer // everything not yet sent, held replies included
+	sent      int         // bytes of out.Buf that were sent
+	holds     []hold      // replies in out that wait for a commit
+	db        *engine.DB
+	user      *acl.User
+	authed    bool
+	triggers  trigger.Mode // CLIENT TRIGGERS
+	name      string
+	libName   string
+	libVer    string
+	trace     string // the traceparent of CLIENT SETINFO
 
 	created   int64 // uptime
 	active    int64 // uptime of the last command

@@ -120,6 +120,8 @@ func (s *Server) dispatch(c *conn, args [][]byte, from int) {
 		c.tx.queue(x.Spec, args)
 		c.out.Status("QUEUED")
 		s.gate.hold(c, from, s.ks.SawNamed())
+	case s.across != nil && len(x.Spec.Keys) == 0:
+		s.across.runUnit(c, x, from)
 	default:
 		s.runUnit(c, x, from)
 	}
@@ -155,6 +157,8 @@ func (s *Server) refusedOrRouted(c *conn, x *command.Ctx) bool {
 		return false
 	case errRelay:
 		err = s.relay(c, x.Args)
+	case errForward:
+		err = s.across.forward(c, x)
 	case errAsk:
 		err = s.askLeader(x, x.Args)
 	}

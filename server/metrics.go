@@ -55,6 +55,8 @@ func (s *Server) Trouble() (why string, ok bool) {
 		switch {
 		case s.env.Loading:
 			why = fmt.Sprintf("loading the data: %d of about %d rows", s.progress.done, s.progress.total)
+		case s.across != nil && !s.across.admitted:
+			why = "the catalog has not arrived from shard 0 yet"
 		case s.repl.loading():
 			why = "the full sync from the primary is incomplete"
 		case m.store != nil && m.leader() == nil:

@@ -18,6 +18,7 @@ type pauser struct {
 	specs   *special
 
 	paused
+	ended uint64 // pauses so far
 }
 
 // paused says how long commands wait.
@@ -64,6 +65,7 @@ func (p *pauser) pause(until int64, all bool) {
 // then, because the commands that they sent afterwards must also run afterwards.
 func (p *pauser) unpause() {
 	p.until, p.all = 0, false
+	p.ended++
 	p.ks.ExpirePaused = false
 	for _, c := range p.clients.all {
 		if c.flags&isPaused != 0 {

@@ -14,6 +14,8 @@ import (
 type hub struct {
 	// replicas addresses the messages for the replication stream, which so roll back with their unit. nil: no stream.
 	replicas *conn
+	// otherShards returns the same for the processes of other shards. It is nil unless this is a shard.
+	otherShards func() *conn
 
 	pushes *outbox
 	ks     *engine.Keyspace

@@ -85,6 +85,8 @@ type Server struct {
 	indexes     search.Catalog
 	acl         accounts
 	params      storedParams
+	catalog     sharedCatalog
+	across      *acrossShards // nil unless this is a shard
 	memory      memoryUse
 	gc          gctuner.Tuner
 	stats       stats.Counters
@@ -129,6 +131,7 @@ func New(o Options) (*Server, error) {
 	}
 	s.ks.RegisterRows(userRows, &s.acl)
 	s.ks.RegisterRows(paramRows, &s.params)
+	s.ks.RegisterRows(catalogRows, &s.catalog)
 	s.indexes.Attach(s.ks)
 	s.gc = gctuner.New(o.Guest)
 	s.openScripting()
@@ -283,6 +286,9 @@ func (s *Server) Serve() error {
 	switch err {
 	case nil:
 		s.triggers.Refresh()
+		if s.across != nil {
+			s.across.step()
+		}
 		s.repl.up.start()
 		s.logReady()
 		s.opts.Told(Ready)
@@ -418,6 +424,9 @@ func (s *Server) load() error {
 // clients that wait for a commit get their replies.
 func (s *Server) closeAll() error {
 	var err error
+	if s.across != nil {
+		s.across.stop()
+	}
 	s.gc.Close()
 	s.shards.close()
 	s.repl.close()

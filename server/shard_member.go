@@ -48,7 +48,7 @@ func (sh *shardMember) join() {
 		return
 	}
 	s, o := sh.s, sh.state.Mesh.Options()
-	s.member.shards, s.env.Redirect = sh, sh.routes.redirect
+	s.member.shards, s.across = sh, newAcrossShards(s, sh.network)
 	if !s.member.inCluster() {
 		self := o.Node
 		self.Alive = true
@@ -89,6 +89,9 @@ func (sh *shardMember) step() bool {
 	if t := sh.network.Topology(); t != sh.topology {
 		sh.topology = t
 		s.router.unpark()
+	}
+	if s.preempt.depth == 0 {
+		s.across.step()
 	}
 	return true
 }

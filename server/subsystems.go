@@ -64,6 +64,7 @@ func (s *Server) wire() {
 		member: &s.member, running: &s.running, flags: s.opts.Config, ownedBy: s.triggers.OwnedBy}
 	s.params = storedParams{config: cfg, log: log, ks: ks, env: &s.env, member: &s.member, acl: &s.acl,
 		carried: s.opts.Settings}
+	s.catalog = sharedCatalog{s: s, rows: map[string][]byte{}}
 	s.saving = saving{config: cfg, clock: clk, log: log, ks: ks, env: &s.env, sockets: &s.sockets,
 		rdbFile: s.opts.RDBFile, noSave: s.opts.NoSave, libraries: func() []byte { return s.scripts.DumpLibraries() }}
 }

@@ -1,6 +1,8 @@
 package server
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
@@ -26,6 +28,9 @@ type accounts struct {
 	running *running
 	flags   map[string]string // Options.Config
 	ownedBy func(user string) (library string)
+
+	distributed func() bool                  // see scripting.Runtime.Distributed; nil unless this is a shard
+	lastSet     map[string][sha256.Size]byte // by user: the last ACL SETUSER with its result, while distributed
 
 	users       acl.Users
 	defaultUser *acl.User // the user of a new connection
@@ -201,7 +206,7 @@ func (ac *accounts) update(name string, change func()) {
 // checkReplicated refuses a change to a user that would reach only the leader of a cluster.
 func (ac *accounts) checkReplicated(name string) error {
 	switch {
-	case ac.member.store == nil:
+	case !ac.member.sharesUsers():
 	case ac.config.ACLFile != "":
 		return command.Error("ERR users in an aclfile are not replicated: edit the file and run ACL LOAD on every node")
 	case ac.inFile[name]:
@@ -209,6 +214,15 @@ func (ac *accounts) checkReplicated(name string) error {
 			"edit or remove the user's line on every node, and restart it")
 	}
 	return nil
+}
+
+// fingerprint identifies an ACL SETUSER together with the user's present rules. Clients repeat that command on every
+// primary, but removing a password or adding a selector is not idempotent.
+func (ac *accounts) fingerprint(name string, words []string) (sum [sha256.Size]byte, ok bool) {
+	if ac.distributed == nil || !ac.distributed() || ac.users[name] == nil {
+		return sum, false
+	}
+	return sha256.Sum256(fmt.Appendf(nil, "%q%s", words, ac.users[name].Rules())), true
 }
 
 // DropRow does what ACL DELUSER has done on another node.
@@ -230,6 +244,7 @@ func (ac *accounts) DropRow(name []byte) {
 // touchUser records that a user is about to change or to go, so that the end of the unit writes or removes
 // its row. A user that a file names is kept there, by CONFIG REWRITE or ACL SAVE.
 func (ac *accounts) touchUser(name string) {
+	delete(ac.lastSet, name)
 	delete(ac.refused, name)
 	if ac.config.ACLFile == "" && !ac.inFile[name] {
 		ac.ks.TouchRow(append([]byte{userRows}, name...), nil)

@@ -130,7 +130,7 @@ func (ac *accounts) startRequirePass() error {
 	case ac.refused[u.Name] != nil: // the operator can always log in
 		delete(ac.refused, u.Name)
 		*u = *ac.newDefaultUser()
-	case ac.member.inCluster() && !ac.inFile["default"] && (!u.NoPass() || ac.config.Find("requirepass").Stored):
+	case ac.member.sharesUsers() && !ac.inFile["default"] && (!u.NoPass() || ac.config.Find("requirepass").Stored):
 		if !u.Accepts([]byte(password)) {
 			ac.log.Warn("The cluster's default user overrides this node's configuration; change it with ACL SETUSER",
 				"name", "requirepass")

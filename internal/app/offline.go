@@ -32,6 +32,9 @@ func check(dir string) (cli.StoreReport, error) {
 	if ks.Now() != 0 {
 		report.LastWrite = time.UnixMilli(ks.Now())
 	}
+	if o := ks.Ownership(); o != nil {
+		report.Shard = &cli.ShardReport{Cluster: o.Cluster, Number: o.Shard, Slots: o.Slots.String()}
+	}
 	if ks.Linked() {
 		report.Primary, report.Promote = ks.Link().Primary, func(dir string) error { return promote(ks, dir) }
 	}

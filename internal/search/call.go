@@ -144,6 +144,7 @@ func (c *call) mayAdvance() {
 
 // built advances a build by a few steps, which is enough for a small keyspace, and reports whether it is complete.
 func (c *call) built() bool {
+	c.requireAllKeys()
 	c.mayAdvance()
 	for i := 0; i < inlineBuild && c.ix.building; i++ {
 		c.ix.advance()

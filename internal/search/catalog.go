@@ -24,6 +24,8 @@ const (
 
 // Catalog holds a keyspace's indexes, aliases, settings and dictionaries. Its commands need Attach.
 type Catalog struct {
+	Placement Placement // nil unless the server is a shard
+
 	ks      *engine.Keyspace
 	rows    btree.Map[string, *catalogRow]
 	bytes   int // of rows
@@ -166,8 +168,11 @@ func (cat *Catalog) InvalidateAll() {
 	}
 }
 
-// Flushing implements engine.Observer. As in RediSearch, a flush drops the definitions too.
+// Flushing implements engine.Observer. As in RediSearch, a flush drops the definitions too, unless other shards use them.
 func (cat *Catalog) Flushing() {
+	if cat.distributed() {
+		return
+	}
 	for _, name := range cat.names("") {
 		if !strings.HasPrefix(name, settingRow) {
 			cat.change(name, nil)

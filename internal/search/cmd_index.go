@@ -32,6 +32,7 @@ func define(do func(*call), tolerated command.Error) func(*call) {
 		switch err := try(func() { do(c) }); {
 		case err != nil && tolerated != "" && strings.HasPrefix(err.Error(), string(tolerated)):
 		case c.x.KS.Replaying && (err == errUnknownIndex || err == errUnknownAlias):
+		case err == errUnknownAlias && c.cat.distributed():
 		default:
 			check(err)
 		}
@@ -60,6 +61,9 @@ func (c *call) store(kind, name, value string) {
 	if row.index != nil {
 		check(row.index.broken)
 		c.authorize(row.index, redefine)
+		if c.cat.distributed() && row.index.slot() == AllSlots {
+			check(ErrUntagged)
+		}
 	}
 	check(c.x.KS.RequireNewestFormat())
 	c.cat.change(kind+name, row)
@@ -70,6 +74,8 @@ func (c *call) create() {
 	switch {
 	case c.x.DB.Index() != 0:
 		fail("Cannot create index on db != 0")
+	case c.repeats(c.cat.find(name), reply.Line(c.args)):
+		return
 	case c.cat.find(name) != nil:
 		check(errIndexExists)
 	case len(c.cat.indexes) >= maxIndexes:
@@ -82,6 +88,9 @@ func (c *call) alter() {
 	c.open()
 	c.oneOf("option", "SCHEMA")
 	c.oneOf("option", "ADD")
+	if c.repeats(c.ix, reply.Line(c.args)) {
+		return
+	}
 	c.store(indexRow, c.ix.name, c.ix.definition+"\n"+reply.Line(c.args))
 }
 
@@ -96,8 +105,14 @@ func (c *call) dropIndex() {
 	}
 	c.end()
 	c.args = args{name}
+	if c.cat.distributed() && c.cat.find(name) == nil {
+		return
+	}
 	if deletes {
 		c.deleteDocuments()
+		if o := c.x.KS.Ownership(); o != nil && o.Shard != 0 {
+			return // the server has shard 0 drop the definition
+		}
 	} else {
 		c.lookup()
 		c.authorize(c.ix, redefine)
@@ -128,7 +143,8 @@ func (c *call) deleteDocuments() {
 }
 
 func (c *call) aliasAdd() {
-	if c.cat.row(aliasRow+c.args[0]) != nil {
+	repeated := c.cat.distributed() && c.cat.find(c.args[0]) == c.cat.find(c.args[1])
+	if c.cat.row(aliasRow+c.args[0]) != nil && !repeated {
 		check(errAliasExists)
 	}
 	c.aliasUpdate()

@@ -62,6 +62,14 @@ func (c *catalog) set(library string, row *libraryRow) {
 	}
 }
 
+// RowNames returns the names of all rows.
+func (d *Dispatcher) RowNames() (names []string) {
+	for library := range d.catalog.rows {
+		names = append(names, string(rowPrefix)+library)
+	}
+	return names
+}
+
 // store changes a row as part of the running unit.
 func (d *Dispatcher) store(library string, row *libraryRow) {
 	old := d.catalog.rows[library]

@@ -1,0 +1,199 @@
+// Package backup takes a consistent backup of all shards, and verifies that one is whole.
+//
+// All leaders pause writes. Only then does each take a checkpoint and resume. So there is an instant at which every shard
+// was in the state that its checkpoint has.
+package backup
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/evald/evald/internal/shard"
+	"github.com/evald/evald/internal/slots"
+)
+
+// Service is the name under which a leader calls Serve.
+const Service = "backup"
+
+const (
+	// PauseTime is how long a leader waits for Checkpoint after Pause.
+	PauseTime      = 2 * time.Second
+	settleTime     = 3 * time.Second
+	checkpointTime = time.Hour // without hard links it copies the store
+)
+
+// A Step is what a leader is asked to do. All but Pause fail unless the pause has lasted.
+type Step int
+
+// The steps, in order.
+const (
+	Pause Step = iota
+	Report
+	Checkpoint // and resume
+	Resume
+)
+
+// A Request is one step of one backup.
+type Request struct {
+	Step Step
+	ID   string
+	Dir  string
+}
+
+// State is a shard after a step.
+type State struct {
+	Cluster   string
+	Shards    int // that it knows of
+	Slots     slots.Set
+	Unsettled bool // a move is in doubt, or it has no catalog yet
+	Error     string
+}
+
+// Shard is a leader. Any goroutine may call it.
+type Shard interface {
+	Do(term context.Context, r Request) (State, error)
+}
+
+// Serve takes part in one backup. Writes resume at once if the coordinator goes away.
+func Serve(term context.Context, c net.Conn, s Shard) {
+	defer c.Close()
+	var r Request
+	c.SetReadDeadline(time.Now().Add(settleTime + 3*PauseTime))
+	for in := json.NewDecoder(c); in.Decode(&r) == nil; {
+		state, err := s.Do(term, r)
+		if err == nil && r.Step == Checkpoint {
+			err = writeFile(r.Dir, partFile, []byte(r.ID))
+		}
+		if err != nil {
+			state.Error = err.Error()
+		}
+		if json.NewEncoder(c).Encode(state) != nil {
+			break
+		}
+	}
+	_, _ = s.Do(term, Request{Step: Resume, ID: r.ID}) // fails if there is nothing to resume
+}
+
+type coordinator struct {
+	id, dir string
+	known   int   // shard numbers in use
+	numbers []int // of the shards that were not removed
+	conns   []net.Conn
+	states  []State
+}
+
+// Take has every leader write its part below the absolute path dir on its own machine, and then writes the manifest here.
+func Take(ctx context.Context, network shard.Network, dir string) (*Manifest, error) {
+	if entries, _ := os.ReadDir(dir); len(entries) > 0 {
+		return nil, fmt.Errorf("%s is not empty", dir)
+	}
+	shards := network.Topology().Shards
+	co := &coordinator{id: rand.Text(), dir: dir, known: len(shards), numbers: []int{0}}
+	for i := 1; i < len(shards); i++ {
+		if !shards[i].Removed {
+			co.numbers = append(co.numbers, i)
+		}
+	}
+	co.conns, co.states = make([]net.Conn, len(co.numbers)), make([]State, len(co.numbers))
+	ctx, hangUp := context.WithCancel(ctx)
+	defer hangUp()
+	dialing, cancel := context.WithTimeout(ctx, PauseTime)
+	defer cancel()
+	err := co.each(func(i int) (err error) {
+		if co.conns[i], err = network.Dial(dialing, co.numbers[i], 0, Service); err == nil {
+			context.AfterFunc(ctx, func() { co.conns[i].Close() })
+		}
+		return err
+	})
+	if err == nil {
+		err = co.run()
+	}
+	if err != nil {
+		return nil, fmt.Errorf("the backup failed: %w", err)
+	}
+	m := &Manifest{Format: 1, ID: co.id, Cluster: co.states[0].Cluster, Time: time.Now().UTC()}
+	for i, state := range co.states {
+		host, _, _ := net.SplitHostPort(co.conns[i].RemoteAddr().String())
+		m.Shards = append(m.Shards, Part{Number: co.numbers[i], Host: host, Path: Dir(dir, i), Slots: state.Slots})
+	}
+	text, _ := json.MarshalIndent(m, "", "  ") // plain data
+	return m, writeFile(dir, ManifestFile, text)
+}
+
+// run pauses again until it finds no handover of slots in flight. None begins during a pause.
+func (co *coordinator) run() error {
+	for end := time.Now().Add(settleTime); ; time.Sleep(20 * time.Millisecond) {
+		for _, step := range []Step{Pause, Report} {
+			if err := co.ask(step, PauseTime); err != nil {
+				return err
+			}
+		}
+		unsettled := co.settled()
+		if unsettled == nil {
+			return cmp.Or(co.ask(Checkpoint, checkpointTime), co.settled())
+		}
+		if err := co.ask(Resume, PauseTime); err != nil || time.Now().After(end) {
+			return cmp.Or(err, unsettled)
+		}
+	}
+}
+
+func (co *coordinator) settled() error {
+	var owned []slots.Set
+	for i, state := range co.states {
+		if state.Unsettled || state.Shards > co.known {
+			return fmt.Errorf("shard %d is waiting for a move or a join", co.numbers[i])
+		}
+		owned = append(owned, state.Slots)
+	}
+	return partition(owned)
+}
+
+func partition(owned []slots.Set) error {
+	all, sum := slots.Set{}, 0
+	for _, set := range owned {
+		all, sum = all.With(set), sum+set.Len()
+	}
+	if sum != slots.Count || all.Len() != slots.Count {
+		return errors.New("not every slot has exactly one owner")
+	}
+	return nil
+}
+
+func (co *coordinator) ask(step Step, limit time.Duration) error {
+	return co.each(func(i int) error {
+		c, state := co.conns[i], &co.states[i]
+		c.SetDeadline(time.Now().Add(limit))
+		*state = State{}
+		if err := json.NewEncoder(c).Encode(Request{step, co.id, Dir(co.dir, i)}); err != nil {
+			return err
+		}
+		if err := json.NewDecoder(c).Decode(state); err != nil || state.Error == "" {
+			return err
+		}
+		return errors.New(state.Error)
+	})
+}
+
+// each runs f for all shards at once, and returns the first error.
+func (co *coordinator) each(f func(i int) error) error {
+	var wg sync.WaitGroup
+	errs := make([]error, len(co.conns))
+	for i := range errs {
+		wg.Go(func() {
+			if err := f(i); err != nil {
+				errs[i] = fmt.Errorf("shard %d: %w", co.numbers[i], err)
+			}
+		})
+	}
+	wg.Wait()
+	return cmp.Or(errs...)
+}

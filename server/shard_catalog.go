@@ -1,0 +1,195 @@
+package server
+
+// The named rows as the catalog that all shards share (internal/shard/catalog).
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/evald/evald/internal/shard/catalog"
+)
+
+// The catalog's own rows. They sort first, so an update flushes the scripts before it adds any.
+const (
+	catalogRows    = 'C'
+	versionRow     = "Cversion" // number and stamp, in decimal
+	scriptFlushRow = "Cflush"   // changes with every SCRIPT FLUSH
+	defaultSeenRow = "Cdefault" // the default user when shard 0's leader began; a flag or file may have changed it
+	defaultUserRow = string(userRows) + "default"
+)
+
+// sharedCatalog implements catalog.State and catalog.Host, and engine.RowSource for its own rows.
+type sharedCatalog struct {
+	s       *Server
+	rows    map[string][]byte
+	version catalog.Version
+	synced  catalog.Version
+	source  *catalog.Source // nil unless this node leads shard 0
+	service catalog.Service
+}
+
+func (sc *sharedCatalog) Row(name []byte) ([]byte, bool) {
+	value, ok := sc.rows[string(name)]
+	return value, ok
+}
+
+func (sc *sharedCatalog) LoadRow(name, value []byte) (err error) {
+	sc.rows[string(name)] = slices.Clone(value)
+	if string(name) == versionRow {
+		_, err = fmt.Sscan(string(value), &sc.version.Number, &sc.version.Stamp)
+	}
+	return err
+}
+
+func (sc *sharedCatalog) SetRow(name, value []byte) { _ = sc.LoadRow(name, value) }
+func (sc *sharedCatalog) DropRow(name []byte)       { delete(sc.rows, string(name)) }
+
+func (sc *sharedCatalog) store(name string, value []byte) {
+	sc.rows[name] = value
+	sc.s.ks.TouchRow([]byte(name), nil)
+}
+
+// Version returns the version of this shard's catalog.
+func (sc *sharedCatalog) Version() catalog.Version { return sc.version }
+
+func (sc *sharedCatalog) SetVersion(v catalog.Version) {
+	sc.version = v
+	sc.store(versionRow, fmt.Append(nil, v.Number, v.Stamp))
+	sc.service.Changed()
+}
+
+// shares reports whether a named row belongs to the catalog.
+func (sc *sharedCatalog) shares(name string) bool {
+	if name[0] == paramRows {
+		p := sc.s.config.Find(name[1:])
+		return p != nil && sc.s.member.sharesWithShards(p)
+	}
+	const prefixes = "FISTUV" // libraries, search, scripts, triggers, users, versions
+	return name == scriptFlushRow || strings.IndexByte(prefixes, name[0]) >= 0
+}
+
+// Names leaves out the scripts of other shards than shard 0: those that were loaded only there stay until a flush.
+func (sc *sharedCatalog) Names() []string {
+	s := sc.s
+	names := slices.Concat(s.scripts.RowNames(sc.source != nil), s.triggers.RowNames(), s.indexes.RowNames())
+	names = slices.AppendSeq(names, maps.Keys(sc.rows))
+	for name := range s.acl.users {
+		names = append(names, string(userRows)+name)
+	}
+	for _, p := range s.config.All() {
+		names = append(names, string(paramRows)+p.Name)
+	}
+	return slices.DeleteFunc(names, func(name string) bool {
+		_, ok := sc.Get(name)
+		return !ok || !sc.shares(name)
+	})
+}
+
+// Get returns the default user even if a file defines it, so that a shard without that file is not open.
+func (sc *sharedCatalog) Get(name string) ([]byte, bool) {
+	switch {
+	case name != defaultUserRow:
+		return sc.s.ks.Rows(name[0]).Row([]byte(name))
+	case sc.source == nil && sc.s.config.ACLFile == "" && !sc.s.acl.inFile["default"]:
+		return nil, false // it must be stored even if the flags of this start give the same
+	}
+	return []byte(sc.s.acl.defaultUser.Rules()), true
+}
+
+func (sc *sharedCatalog) Put(row catalog.Row) {
+	name, rows := []byte(row.Name), sc.s.ks.Rows(row.Name[0])
+	sc.s.ks.TouchRow(name, nil)
+	if row.Deleted {
+		rows.DropRow(name)
+	} else {
+		rows.SetRow(name, row.Value)
+	}
+	if row.Name == scriptFlushRow {
+		sc.s.scripts.FlushScripts()
+	}
+}
+
+// begin starts this node's term as its shard's leader.
+func (sc *sharedCatalog) begin(term context.Context) {
+	s := sc.s
+	if sc.service.Network.Self() == 0 {
+		sc.source, s.ks.OnTouchRow = catalog.NewSource(sc, s.opts.Random), sc.touched
+		if rules := s.acl.defaultUser.Rules(); rules != string(sc.rows[defaultSeenRow]) {
+			s.ownUnit(func() {
+				sc.store(defaultSeenRow, []byte(rules))
+				sc.source.Changed(defaultUserRow)
+			})
+		}
+	}
+	sc.service.Start(term)
+}
+
+func (sc *sharedCatalog) end() { sc.source, sc.s.ks.OnTouchRow = nil, nil }
+
+func (sc *sharedCatalog) touched(name []byte) {
+	if sc.shares(string(name)) {
+		sc.source.Changed(string(name))
+	}
+}
+
+func (sc *sharedCatalog) scriptsFlushed() {
+	if sc.source != nil {
+		sc.store(scriptFlushRow, fmt.Append(nil, sc.version.Stamp))
+	}
+}
+
+// durably runs f as a unit, and waits until the catalog's version is on disk, whatever appendfsync says.
+func (sc *sharedCatalog) durably(term context.Context, f func() error) (version catalog.Version, err error) {
+	s, ran, turn := sc.s, false, uint64(0)
+	ended := s.across.tasks.await(term, func() bool {
+		if !ran {
+			ran, err = true, errors.New("internal error, see the server log")
+			s.ownUnit(func() { err = f() })
+			version, turn = sc.version, s.ks.SawNamed()
+		}
+		switch {
+		case err != nil || s.store == nil || version == sc.synced:
+		case s.gate.durable < turn:
+			s.commit() // an inline commit would not wake the loop
+			return false
+		case s.member.store == nil && s.config.AppendFsync != "always":
+			if err = s.store.Sync(); err == nil {
+				sc.synced = version
+			}
+		}
+		return true
+	})
+	return version, cmp.Or(ended, err)
+}
+
+func (sc *sharedCatalog) Lead(term context.Context, f func(*catalog.Source)) error {
+	_, err := sc.durably(term, func() error {
+		f(sc.source)
+		return nil
+	})
+	return err
+}
+
+func (sc *sharedCatalog) Follow(term context.Context, u *catalog.Update) (catalog.Version, error) {
+	s := sc.s
+	return sc.durably(term, func() error {
+		if u.To == u.From {
+			return nil
+		}
+		if err := cmp.Or(s.diskError, s.ks.RequireNewestFormat()); err != nil {
+			return err
+		}
+		s.ks.RunAlone()
+		u.Apply(sc)
+		s.scripts.Changed()
+		if u.Full && s.acl.defaultUser.NoPass() {
+			return s.acl.startRequirePass()
+		}
+		return nil
+	})
+}

@@ -1,0 +1,59 @@
+package shards
+
+import (
+	"os"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/evald/evald/internal/testutil/proctest"
+)
+
+func TestBackupIsAConsistentCut(t *testing.T) {
+	t.Parallel()
+	bin, dir := proctest.Build(t), filepath.Join(t.TempDir(), "backup")
+	s := proctest.StartShards(t, bin, 2, 1, "--set", "appendfsync=no")
+	first, last, admin := talkTo(t, s.Addr(0, 0)), talkTo(t, s.Addr(1, 0)), talkTo(t, s.Addr(1, 0))
+	admin.want("lib", "FUNCTION LOAD", returning(1))
+	var writing sync.WaitGroup
+	var stop atomic.Bool
+	writing.Go(func() {
+		for !stop.Load() && !t.Failed() {
+			first.want(`^\d`, "INCR b")
+			last.want(`^\d`, "INCR a")
+		}
+	})
+	defer writing.Wait()
+	admin.await(`^\d`, "GET a")
+	wantOutput(t, bin, true, "backup\n$", "backup", "--addr", admin.addr, "--to", dir)
+	stop.Store(true)
+	admin.want("not empty", "BACKUP", dir)
+	wantOutput(t, bin, true, "(?s)shard 0.*shard 1", "check", dir)
+
+	for _, machines := range []int{1, 3} {
+		r := proctest.NewShards(t, bin, 2, machines)
+		wantOutput(t, bin, true, "--shards 2", "restore", "--from", dir, "--dir", r.Dir(0))
+		wantOutput(t, bin, true, "(?s)shard 0.*shard 1", "check", r.Dir(0))
+		for i := range machines {
+			r.Start(t, i)
+		}
+		r.AwaitWhole(t)
+		first, last := talkTo(t, r.LeaderAddr(t, 0)), talkTo(t, r.LeaderAddr(t, 1))
+		b, _ := first.Do("GET", "b")
+		a, err := last.Do("GET", "a")
+		if ahead := b.Integer() - a.Integer(); a.Integer() == 0 || ahead < 0 || ahead > 1 {
+			t.Errorf("b = %v, a = %v, %v", b, a, err)
+		}
+		last.want("^1", "FCALL f 0")
+		last.await("OK", "FUNCTION FLUSH")
+		last.want("^OK$", "BACKUP again")
+	}
+
+	part, to := filepath.Join(t.TempDir(), "part"), t.TempDir()
+	os.Rename(filepath.Join(dir, "shard-1"), part)
+	wantOutput(t, bin, false, "shard 1: copy", "restore", "--from", dir, "--dir", to)
+	wantOutput(t, bin, false, "only a part", "restore", "--from", part, "--dir", to)
+	os.Remove(filepath.Join(dir, "backup.json"))
+	wantOutput(t, bin, false, "unfinished", "check", dir)
+}
