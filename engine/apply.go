@@ -230,6 +230,10 @@ func (a *Applier) setHeader(key, value []byte) error {
 	if e != nil {
 		a.release(db, e)
 	}
+	if e != nil && db.id == hiddenID && (r.flags|*entryMeta(e))&flagPlaced != 0 { // its slot may change
+		db.detach(e)
+		e = nil
+	}
 	var index [4]byte
 	if r.id != 0 {
 		binary.LittleEndian.PutUint32(index[:], a.object(&r))
@@ -361,6 +365,7 @@ func (a *Applier) close() {
 		return
 	}
 	a.ks.objects.used += a.ks.objects.at(a.open.index).v.memory() - a.open.before
+	a.ks.objects.measure(a.open.index)
 	a.ks.retime(a.open.index)
 	a.open = openObject{}
 }

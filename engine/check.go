@@ -55,7 +55,14 @@ func (c *checker) fault(format string, args ...any) {
 func (c *checker) database(db *DB) {
 	n, timed, used := 0, 0, int64(0)
 	var protected tally
+	var foreign, idle int32
 	db.dict.All(func(e entry) bool {
+		if ix := c.ks.shard; ix != nil && ix.idle(db.slotOf(e)) {
+			idle++
+			if !db.owns(e) {
+				foreign++
+			}
+		}
 		n++
 		used += int64(entrySize(e))
 		if entryHas(e, flagTTL) {
@@ -94,6 +101,9 @@ func (c *checker) database(db *DB) {
 	if protected != db.protected {
 		c.fault("db %d: protected entries are %+v, counted as %+v", db.index, protected, db.protected)
 	}
+	if s := &db.slots; foreign != s.foreign.keys || idle != s.idle.keys {
+		c.fault("db %d: %d foreign and %d idle keys, counted as %d and %d", db.index, foreign, idle, s.foreign.keys, s.idle.keys)
+	}
 	if used != db.used {
 		c.fault("db %d: entries take %d bytes, counted as %d", db.index, used, db.used)
 	}
@@ -115,7 +125,7 @@ func (c *checker) entry(db *DB, e entry) {
 	}
 	if entryHas(e, flagTTL) {
 		if i, items := entryHeapIndex(e), db.heap(e).items; i >= len(items) || items[i].t.entry() != e ||
-			items[i].when != entryExpire(e) {
+			items[i].when != entryExpire(e) && !(items[i].when == Never && db.idle(e)) {
 			c.fault("%s: its place %d in the expiry heap is another's", name, i)
 		}
 	}
@@ -152,7 +162,7 @@ func (c *checker) value(db *DB, e entry, name string) error {
 		return errors.New("empty")
 	}
 	if h, ok := o.v.(*bigHash); ok {
-		if err := c.hash(h); err != nil {
+		if err := c.hash(h, db.idle(e)); err != nil {
 			return err
 		}
 	}
@@ -163,13 +173,13 @@ func (c *checker) value(db *DB, e entry, name string) error {
 }
 
 // hash checks the expiry bookkeeping of a hash.
-func (c *checker) hash(h *bigHash) error {
+func (c *checker) hash(h *bigHash, idle bool) error {
 	first := h.times.next()
 	if (first != 0) != (h.timer > 0) {
 		return fmt.Errorf("its first field expires at %d, its place among the hashes is %d", first, h.timer)
 	}
 	if first != 0 && (h.timer > len(c.ks.hashes.items) || c.ks.hashes.items[h.timer-1].t.h != h ||
-		c.ks.hashes.items[h.timer-1].when != first) {
+		c.ks.hashes.items[h.timer-1].when != first && !(idle && c.ks.hashes.items[h.timer-1].when == Never)) {
 		return fmt.Errorf("its place %d among the hashes is another's", h.timer)
 	}
 	if first != 0 {

@@ -124,6 +124,9 @@ func (db *DB) named(e entry) {
 	o.name = append(o.name[:0], entryKey(e)...)
 	db.ks.objects.used += int64(cap(o.name) - before)
 	db.classifyObject(e)
+	if ix := db.ks.shard; ix != nil {
+		ix.placeObject(o)
+	}
 }
 
 // detach takes an entry out of the table and the expiry heap.

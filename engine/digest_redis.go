@@ -34,7 +34,7 @@ func (s *ValueSum) XorPair(name, val []byte) {
 // DataSum returns the digest of all databases, as DEBUG DIGEST.
 func (ks *Keyspace) DataSum() (sum ValueSum) {
 	for i, db := range ks.dbs {
-		if db.dict.Len() == 0 {
+		if db.Len() == 0 {
 			continue
 		}
 		sum.Mix(binary.BigEndian.AppendUint32(nil, uint32(i)))

@@ -41,8 +41,14 @@ func (ks *Keyspace) Events() *Events { return &ks.events }
 
 // Notify adds an event to the running unit if its class is selected. A rollback drops it.
 func (db *DB) Notify(class EventClass, name string, key []byte) {
+	if db.ks.events.Selected&class != 0 {
+		db.notify(class, name, key)
+	}
+}
+
+func (db *DB) notify(class EventClass, name string, key []byte) {
 	ev := &db.ks.events
-	if ev.Selected&class == 0 || db.id == hiddenID {
+	if db.id == hiddenID || db.ks.foreignKey(key) {
 		return
 	}
 	ev.list = append(ev.list, Event{class, db.index, name, db.ks.save(key)})

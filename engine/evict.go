@@ -138,7 +138,8 @@ func (ks *Keyspace) victim(samples int) (*DB, entry) {
 			c := p.candidates[last]
 			p.candidates = p.candidates[:last] // offer uses the key's memory again
 			db := ks.byID[c.db]
-			if e := db.dict.Find(c.key); e != nil && !db.protects(c.key) && (!p.policy.volatile() || entryHas(e, flagTTL)) {
+			if e := db.dict.Find(c.key); e != nil && !db.protects(c.key) && !db.idle(e) &&
+				(!p.policy.volatile() || entryHas(e, flagTTL)) {
 				return db, e
 			}
 		}
@@ -151,9 +152,9 @@ const maxDraws = 256
 // sample returns a random key that the policy may remove. It returns nil if there is none, or if it has drawn only
 // protected keys.
 func (db *DB) sample(policy EvictPolicy) entry {
-	n, protected := db.dict.Len(), db.protected.keys
+	n, protected := db.dict.Len(), db.protected.keys+int(db.slots.idle.evictable)
 	if policy.volatile() {
-		n, protected = len(db.ttl.items), db.protected.volatile
+		n, protected = len(db.ttl.items), db.protected.volatile+int(db.slots.idle.evictableVolatile)
 	}
 	if n == protected {
 		return nil
@@ -165,7 +166,7 @@ func (db *DB) sample(policy EvictPolicy) entry {
 		} else {
 			e = db.dict.Random(db.ks.random)
 		}
-		if protected == 0 || !db.protects(entryKey(e)) {
+		if protected == 0 || !db.protects(entryKey(e)) && !db.idle(e) {
 			return e
 		}
 	}

@@ -236,6 +236,9 @@ func (f *Feed) numberSwaps() {
 
 // finish completes the record, and reports whether it is a net change.
 func (c *Change) finish() bool {
+	if c.db.ks.foreignKey(c.Key) {
+		return false
+	}
 	c.e = c.db.dict.Find(c.Key)
 	if c.Whole || c.unexplained != 0 || !c.Big() {
 		c.Commands = nil

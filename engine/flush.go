@@ -47,7 +47,7 @@ func (db *DB) Flush() int {
 		ks.objects.at(i).gone = true
 		ks.retime(i)
 	}
-	n := db.dict.Len()
+	n := db.Len()
 	db.empty()
 	db.unpinAll()
 	db.flushQueues()
@@ -58,12 +58,20 @@ func (db *DB) Flush() int {
 // empty forgets every entry.
 func (db *DB) empty() {
 	db.dict, db.blocks, db.ttl, db.used = dict.NewWeak(keyOffset), &blocks{}, expiryHeap{}, 0
-	db.protected = tally{}
+	db.protected, db.slots = tally{}, slotCounts{}
 }
 
 func (db *DB) restoreFlushed(f *flushed) {
 	db.dict, db.blocks, db.ttl, db.used = f.dict, f.blocks, f.ttl, f.used
 	db.recountProtected()
+	if db.ks.shard != nil { // its slots may have thawed while the unit was preempted
+		db.dict.All(func(e entry) bool {
+			if entryHas(e, flagTTL) {
+				db.ttl.moved(e)
+			}
+			return true
+		})
+	}
 	for _, i := range f.objects {
 		db.ks.objects.at(i).gone = false
 		db.ks.retime(i)
@@ -101,6 +109,7 @@ func (ks *Keyspace) swap(x, y *DB) {
 	x.blocks, y.blocks = y.blocks, x.blocks
 	x.ttl, y.ttl = y.ttl, x.ttl
 	x.used, y.used = y.used, x.used
+	x.slots, y.slots = y.slots, x.slots
 	x.pins, y.pins = y.pins, x.pins
 	x.protected, y.protected = y.protected, x.protected
 	ks.byID[x.id], ks.byID[y.id] = x, y

@@ -168,11 +168,13 @@ func (db *DB) Scan(cursor uint64, f func(key []byte, t Type)) uint64 {
 	ks.Rest(0)
 	var over []span
 	cursor = db.dict.Scan(cursor, func(e entry) {
-		if db.over(e) {
+		switch {
+		case db.foreign(e):
+		case !db.over(e):
+			f(entryKey(e), entryKind(e).Type())
+		case !db.idle(e):
 			over = append(over, ks.save(entryKey(e)))
-			return
 		}
-		f(entryKey(e), entryKind(e).Type())
 	})
 	for _, s := range over {
 		db.find(ks.span(s))
@@ -189,7 +191,7 @@ func (db *DB) over(e entry) bool {
 		return true
 	}
 	next := db.ks.hashes.next()
-	return next != 0 && next < db.ks.now && entryKind(e) == KindHashBig && db.allFieldsOver(e)
+	return next != 0 && (next < db.ks.now || db.slots.idle.keys > 0) && entryKind(e) == KindHashBig && db.allFieldsOver(e)
 }
 
 // Keys calls f for every live key until it returns false. f must not change the database.
@@ -197,19 +199,19 @@ func (db *DB) Keys(f func(key []byte) bool) {
 	db.ks.ReadAll()
 	db.dict.All(func(e entry) bool {
 		db.ks.Rest(entryKeyLen(e))
-		return db.over(e) || f(entryKey(e))
+		return db.foreign(e) || db.over(e) || f(entryKey(e))
 	})
 }
 
 // RandomKey appends a random live key to dst; false if there is none.
 func (db *DB) RandomKey(dst []byte) ([]byte, bool) {
 	db.ks.ReadAll()
-	for tries := 0; db.dict.Len() > 0; tries++ {
-		e := db.dict.Random(db.ks.random)
+	for tries := 0; db.Len() > 0; tries++ {
+		e := db.randomOwned()
 		if !db.over(e) {
 			return append(dst, entryKey(e)...), true
 		}
-		if db.ks.ExpirePaused || db.ks.passive() {
+		if db.ks.ExpirePaused || db.ks.passive() || db.idle(e) {
 			if tries > 100 {
 				return append(dst, entryKey(e)...), true
 			}
@@ -238,7 +240,11 @@ func (ks *Keyspace) ExpireDue(max int) int {
 			if e == nil || when >= ks.now || len(ks.asides) > 0 && db.avoids(e) {
 				break
 			}
-			db.dropExpired(e)
+			if db.idle(e) {
+				db.park(e)
+			} else {
+				db.dropExpired(e)
+			}
 			n++
 		}
 	}
@@ -252,6 +258,9 @@ func (ks *Keyspace) NextExpire() int64 {
 		if _, when := db.ttl.first(); when != 0 && (next == 0 || when < next) {
 			next = when
 		}
+	}
+	if next == Never {
+		return 0
 	}
 	return next
 }

@@ -126,6 +126,11 @@ func (ks *Keyspace) expireDueFields(max int) (n int) {
 		if len(ks.asides) > 0 && db.avoids(e) {
 			break
 		}
+		if db.idle(e) {
+			db.park(e)
+			n++
+			continue
+		}
 		done, _ := db.expireFields(key, e, max-n)
 		n += done
 	}
@@ -135,7 +140,7 @@ func (ks *Keyspace) expireDueFields(max int) (n int) {
 // FieldExpires returns the number of hashes with expiring fields. It walks those of all databases.
 func (db *DB) FieldExpires() (n int) {
 	for i := range db.ks.hashes.items {
-		if db.ks.objects.at(db.ks.hashes.items[i].t.h.obj).owner == uint8(db.id) {
+		if o := db.ks.objects.at(db.ks.hashes.items[i].t.h.obj); o.owner == uint8(db.id) && !db.ks.foreignKey(o.name) {
 			n++
 		}
 	}

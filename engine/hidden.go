@@ -7,7 +7,13 @@ package engine
 // Every record belongs to a queue, which orders its records by a time. An entry's key is the queue's prefix (class,
 // database, length of the name, name) and then the record's key. Its expiry field holds the time.
 
+import "encoding/binary"
+
 const (
+	// flagPlaced marks a record whose value is followed by its Place, u16.
+	flagPlaced = flagGrown
+	placeBytes = 2
+
 	hiddenID    = 255
 	queueHeader = 3
 
@@ -31,6 +37,33 @@ type Queue struct {
 type Record struct {
 	Key, Value []byte
 	Time       int64 // positive
+	Place      Place
+}
+
+// A Place says with which slot a record moves between shards. The zero value means the slot of the record's own key.
+type Place uint16
+
+// Stays is the Place of a record that never moves.
+const Stays Place = Slots + 1
+
+// With returns the Place of a record that moves with key.
+func With(key []byte) Place { return Place(Slot(key) + 1) }
+
+func splitPlace(value []byte, placed bool) ([]byte, Place) {
+	if n := len(value) - placeBytes; placed && n >= 0 {
+		return value[:n], Place(binary.BigEndian.Uint16(value[n:]))
+	}
+	return value, 0
+}
+
+func recordSlot(name, value []byte, placed bool) int {
+	switch _, place := splitPlace(value, placed); {
+	case place == 0:
+		return int(Slot(name[queuePrefixLen(name):]))
+	case place < Stays:
+		return int(place) - 1
+	}
+	return noSlot
 }
 
 type queueTable struct {
@@ -111,12 +144,13 @@ func (q *Queue) find(key []byte) (name []byte, e entry) {
 }
 
 func (q *Queue) record(e entry) Record {
-	return Record{entryKey(e)[len(q.prefix):], entryValue(e), entryExpire(e)}
+	value, place := splitPlace(entryValue(e), entryHas(e, flagPlaced))
+	return Record{entryKey(e)[len(q.prefix):], value, entryExpire(e), place}
 }
 
-// Get looks a record up. Like Put and Delete, it can raise Conflict.
+// Get looks up a record that is not foreign. Like Put and Delete, it can raise Conflict.
 func (q *Queue) Get(key []byte) (Record, bool) {
-	if _, e := q.find(key); e != nil {
+	if _, e := q.find(key); e != nil && !q.db.foreign(e) {
 		return q.record(e), true
 	}
 	return Record{}, false
@@ -126,9 +160,19 @@ func (q *Queue) Get(key []byte) (Record, bool) {
 func (q *Queue) Put(r Record) {
 	db := q.db
 	name, e := q.find(r.Key)
-	if e == nil {
+	if e != nil && (r.Place != 0 || entryHas(e, flagPlaced)) { // an entry's slot does not change while it is counted
+		db.remove(name, e)
+		e = nil
+	}
+	switch {
+	case r.Place != 0:
+		e = db.blocks.newEntry(KindRaw, flagTTL|flagPlaced, name, len(r.Value)+placeBytes)
+		setEntryExpire(e, r.Time)
+		binary.BigEndian.PutUint16(entryValue(e)[len(r.Value):], uint16(r.Place))
+		db.insert(e)
+	case e == nil:
 		e = db.create(name, KindRaw, len(r.Value), r.Time)
-	} else {
+	default:
 		e = db.resize(db.setExpire(db.change(e), r.Time), KindRaw, len(r.Value), 0)
 	}
 	copy(entryValue(e), r.Value)
@@ -144,7 +188,23 @@ func (q *Queue) Delete(key []byte) bool {
 	return e != nil
 }
 
-// Len returns the number of records. Like Next and At, it sees the changes of preempted units.
+// Park reports whether a record's slot is foreign or frozen. If so, the record is due at Never until that ends.
+func (q *Queue) Park(key []byte) bool {
+	if q.db.slots.idle.keys == 0 {
+		return false
+	}
+	_, e := q.find(key)
+	if e == nil || !q.db.idle(e) {
+		return false
+	}
+	q.db.park(e)
+	return true
+}
+
+// Foreign reports whether record i < Len is in a slot that the shard does not own.
+func (q *Queue) Foreign(i int) bool { return q.db.foreign(q.heap.items[i].t.entry()) }
+
+// Len returns the number of records. Like Next and At, it sees foreign ones, and the changes of preempted units.
 func (q *Queue) Len() int { return len(q.heap.items) }
 
 // Memory returns the bytes of the records, with an estimate for their places in the table and the heap.
@@ -193,8 +253,9 @@ func (q *Queue) Earliest(keys *[PrefetchBatch][]byte) (n int) {
 func (ks *Keyspace) ScanQueues(cursor uint64, f func(*Queue, Record)) uint64 {
 	ks.ReadAll()
 	return ks.byID[hiddenID].dict.Scan(cursor, func(e entry) {
-		q := ks.queueOf(entryKey(e))
-		f(q, q.record(e))
+		if q := ks.queueOf(entryKey(e)); !q.db.foreign(e) {
+			f(q, q.record(e))
+		}
 	})
 }
 

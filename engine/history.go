@@ -86,7 +86,8 @@ func (h *History) Pending(first int) bool {
 	ks := h.ks
 	for at := ks.unit.first + first; at < h.Now() && !ks.unit.opened; at++ {
 		t := ks.turn.touches.At(at)
-		if t.kind <= touchModified && t.db != hiddenID && h.Watch(ks.byID[t.db].index, ks.span(t.name)) != 0 {
+		if t.kind <= touchModified && t.db != hiddenID && h.Watch(ks.byID[t.db].index, ks.span(t.name)) != 0 &&
+			!ks.foreignKey(ks.span(t.name)) {
 			return true
 		}
 	}

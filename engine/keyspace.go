@@ -129,6 +129,7 @@ type Keyspace struct {
 	link, storedLink Link
 
 	ownership, storedOwnership *Ownership
+	shard                      *slotIndex // nil without ownership
 }
 
 // Stats are counters since start or the last CONFIG RESETSTAT.
@@ -212,6 +213,7 @@ type DB struct {
 
 	pins      pinSet
 	protected tally // the entries that are never evicted
+	slots     slotCounts
 }
 
 func newDB(ks *Keyspace, index int) *DB {
@@ -222,10 +224,10 @@ func newDB(ks *Keyspace, index int) *DB {
 func (db *DB) Index() int { return db.index }
 
 // Len returns the number of keys as DBSIZE counts them, with expired keys that are not removed yet.
-func (db *DB) Len() int { return db.dict.Len() }
+func (db *DB) Len() int { return db.dict.Len() - int(db.slots.foreign.keys) }
 
 // Expires returns the number of keys with an expiry.
-func (db *DB) Expires() int { return len(db.ttl.items) }
+func (db *DB) Expires() int { return len(db.ttl.items) - int(db.slots.foreign.volatile) }
 
 // Overhead returns the size of the tables without the entries: of the table of all keys, and of the heap of
 // expiries.
@@ -235,9 +237,11 @@ func (db *DB) Overhead() (main, expires int64) {
 
 // AvgTTL returns the mean time to live in ms over at most 64 keys of the heap, as an estimate for INFO.
 func (db *DB) AvgTTL() int64 {
-	n, sum := min(64, len(db.ttl.items)), int64(0)
-	for _, it := range db.ttl.items[:n] {
-		sum += max(0, it.when-db.ks.now)
+	n, sum := 0, int64(0)
+	for _, it := range db.ttl.items[:min(64, len(db.ttl.items))] {
+		if !db.idle(it.t.entry()) {
+			n, sum = n+1, sum+max(0, it.when-db.ks.now)
+		}
 	}
 	if n == 0 {
 		return 0

@@ -245,6 +245,7 @@ func (l *Loader) Finish() error {
 				return fmt.Errorf("object %d has no elements", o.id)
 			}
 			l.ks.objects.used += o.memory()
+			l.ks.objects.measure(uint32(i))
 			l.ks.retime(uint32(i))
 			if h, ok := o.v.(*bigHash); ok && h.timer > 0 {
 				h.packed = h.fits(&l.ks.Limits)

@@ -29,12 +29,14 @@ type home struct {
 }
 
 type objectSlot struct {
-	id    uint64 // never used twice in a store's life
-	home  home
-	owner uint8  // id of the database that its key is in
-	gone  bool   // removed by the running unit; the index is freed when the unit ends
-	name  []byte // its key
-	v     object // nil: the index is free
+	id      uint64 // never used twice in a store's life
+	home    home
+	owner   uint8  // id of the database that its key is in
+	gone    bool   // removed by the running unit; the index is freed when the unit ends
+	slot    uint16 // in a shard: that of its key
+	counted int64  // in a shard: its bytes in the count of that slot
+	name    []byte // its key
+	v       object // nil: the index is free
 }
 
 // memory is the object's size in bytes, with its name.
@@ -47,6 +49,7 @@ type objectTable struct {
 	next  uint64 // next id
 	used  int64  // bytes
 
+	shard     *slotIndex
 	strings   stringPool
 	protected map[uint32]struct{} // indexes of the objects of protected keys
 }
@@ -88,6 +91,9 @@ func (t *objectTable) add(id uint64, h home, owner uint8, v object) uint32 {
 
 func (t *objectTable) remove(i uint32) {
 	t.used -= t.slots[i].memory()
+	if t.shard != nil {
+		t.shard.countObject(&t.slots[i], 0)
+	}
 	t.strings.put(t.slots[i].v)
 	t.slots[i] = objectSlot{}
 	delete(t.protected, i)

@@ -17,6 +17,18 @@ type Ownership struct {
 	// Epoch rises with every change of Slots. A shard that gains slots takes a higher one than their previous owner had.
 	Epoch uint64
 	Slots slots.Set
+
+	Leftover slots.Set // not owned; their keys are purged unless a move needs them
+	Prepared *Handover // an import that only its source may decide
+	Released *Handover // a committed export that its target has not confirmed
+}
+
+// A Handover is the durable record of a slot move.
+type Handover struct {
+	ID, Token uint64 // chosen by the source and by the target
+	Peer      int    // the other shard
+	Slots     slots.Set
+	Time      int64 // of the release, unix us
 }
 
 // Ownership returns nil unless the keyspace is a shard.
@@ -25,8 +37,8 @@ func (ks *Keyspace) Ownership() *Ownership { return ks.ownership }
 // SetOwnership changes it as part of the running unit. The first call needs RequireNewestFormat.
 func (ks *Keyspace) SetOwnership(o *Ownership) {
 	old := ks.ownership
-	ks.record(touch{kind: touchShape, undo: func() { ks.ownership = old }})
-	ks.ownership = o
+	ks.record(touch{kind: touchShape, undo: func() { ks.useOwnership(old) }})
+	ks.useOwnership(o)
 }
 
 func (ks *Keyspace) encodeOwnership(w RowWriter) {
@@ -42,6 +54,7 @@ func (ks *Keyspace) applyOwnership(value []byte) error {
 	if err := json.Unmarshal(value, o); err != nil {
 		return err
 	}
-	ks.ownership, ks.storedOwnership = o, o
+	ks.useOwnership(o)
+	ks.storedOwnership = o
 	return nil
 }

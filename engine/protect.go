@@ -78,6 +78,9 @@ func (db *DB) account(e entry, sign int) {
 	if db.protects(entryKey(e)) {
 		db.protected.add(e, sign)
 	}
+	if db.ks.shard != nil {
+		db.countSlot(e, sign)
+	}
 }
 
 // classifyObject records whether the object of e, if it has one, belongs to a protected key.
@@ -91,12 +94,15 @@ func (db *DB) classifyObject(e entry) {
 	}
 }
 
-// recountProtected visits every key.
+// recountProtected visits every key. It also renews the counts by slot, which depend on protection.
 func (db *DB) recountProtected() {
-	db.protected = tally{}
+	db.protected, db.slots = tally{}, slotCounts{}
 	db.dict.All(func(e entry) bool {
 		if db.protects(entryKey(e)) {
 			db.protected.add(e, 1)
+		}
+		if db.ks.shard != nil {
+			db.countSlot(e, 1)
 		}
 		db.classifyObject(e)
 		return true

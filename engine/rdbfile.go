@@ -4,8 +4,11 @@ package engine
 
 import (
 	"bytes"
+	"encoding/binary"
+	"encoding/json"
 
 	"github.com/evald/evald/engine/rdb"
+	"github.com/evald/evald/internal/slots"
 )
 
 // WriteRDB writes every live key to w. It notes no access. No unit may be preempted: its writes are not final.
@@ -16,7 +19,7 @@ func (ks *Keyspace) WriteRDB(w *rdb.FileWriter) (err error) {
 		}
 		w.SelectDB(db.index, uint64(db.Len()), uint64(db.Expires()))
 		db.dict.All(func(e entry) bool {
-			if db.over(e) {
+			if db.over(e) || db.foreign(e) {
 				return true
 			}
 			var expire int64
@@ -47,6 +50,13 @@ func RowsToRDB(w *rdb.FileWriter, scan RowScanner, databases int, codecs ModuleC
 	if err != nil {
 		return err
 	}
+	own := Ownership{Slots: slots.All()}
+	err = scan([]byte(ownershipRow), prefixEnd(nil, []byte(ownershipRow)), func(_, value []byte) error {
+		return json.Unmarshal(value, &own)
+	})
+	if err != nil {
+		return err
+	}
 	var l *Loader // of the keys that are decoded and not yet written
 	size := 0
 	load := func(key, value []byte) error {
@@ -70,6 +80,9 @@ func RowsToRDB(w *rdb.FileWriter, scan RowScanner, databases int, codecs ModuleC
 		return l.ks.applySwap(swap)
 	}
 	err = scan([]byte{rowHeader}, []byte{rowHeader + 1}, func(key, value []byte) error {
+		if len(key) >= 4 && !own.Slots.Has(int(binary.BigEndian.Uint16(key[2:])%Slots)) {
+			return nil
+		}
 		if l == nil || size >= convertBytes {
 			if err := flush(); err != nil {
 				return err

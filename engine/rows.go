@@ -78,7 +78,7 @@ func (h home) rowPrefix(dst []byte, id uint64) []byte {
 func headerKey(dst []byte, db int, key []byte) []byte {
 	dst = append(dst, rowHeader, byte(db))
 	hashed := key
-	if db == hiddenID {
+	if db == hiddenID && (key[2] == 0 || key[queueHeader] != '{') { // a queue named by a hash tag keeps its rows together
 		hashed = key[queuePrefixLen(key):]
 	}
 	dst = binary.BigEndian.AppendUint16(dst, Slot(hashed))

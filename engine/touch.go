@@ -139,6 +139,9 @@ func (ks *Keyspace) End() Outcome {
 	o := Outcome{Touched: ks.UnitTouched(), Saw: u.saw}
 	if o.Touched {
 		ks.turn.bytes += u.bytes
+		if ks.shard != nil {
+			ks.endShardUnit()
+		}
 		ks.finishTouches(u)
 	}
 	o.Apart = ks.UnitApart()
@@ -361,7 +364,7 @@ func (ks *Keyspace) Touched(first int, f func(db int, key []byte)) int {
 	for i := ks.unit.first + first; i < ks.turn.touches.Len(); i++ {
 		switch t := ks.turn.touches.At(i); t.kind {
 		case touchEntry, touchModified:
-			if t.mute || t.db == hiddenID {
+			if t.mute || t.db == hiddenID || ks.foreignKey(ks.span(t.name)) {
 				continue
 			}
 			f(ks.byID[t.db].index, ks.span(t.name))

@@ -105,8 +105,11 @@ type Peeked struct {
 // Peek opens a live hash, or a value of the named module type. It removes nothing, and notes neither a read nor an access.
 func (db *DB) Peek(key []byte, moduleType string) (p Peeked) {
 	e := db.dict.Find(key)
-	if e == nil || db.over(e) {
-		return Peeked{Lapsed: e != nil}
+	if e == nil || db.foreign(e) {
+		return p
+	}
+	if db.over(e) {
+		return Peeked{Lapsed: true}
 	}
 	expires := func(at int64) {
 		if at != 0 && at < db.ks.now {

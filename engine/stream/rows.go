@@ -241,6 +241,12 @@ func DecodeMeta(value []byte) Meta {
 	return Meta{DecodeID(value), DecodeID(value[IDSize:]), binary.BigEndian.Uint64(value[2*IDSize:])}
 }
 
+// ValidKey reports whether key is the key of a row.
+func ValidKey(key []byte) bool {
+	_, err := parseKey(key)
+	return err == nil
+}
+
 // SplitKey returns the parts that a valid row key of its kind has.
 func SplitKey(key []byte) (group, consumer []byte, id ID) {
 	k, _ := parseKey(key)

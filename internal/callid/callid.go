@@ -129,6 +129,7 @@ func (t *Table) call(c *command.Ctx, id []byte, do func(*command.Ctx) error) err
 		return err
 	}
 
+	place := placeOf(c.Args)
 	from, touches, messages := len(*out.Buffer()), t.KS.UnitTouches(), t.Messages()
 	err := do(c)
 	if t.KS.UnitTouches() == touches && t.Messages() == messages {
@@ -144,8 +145,16 @@ func (t *Table) call(c *command.Ctx, id []byte, do func(*command.Ctx) error) err
 		t.scratch = append(t.scratch, reply...)
 	}
 	*buf = (*buf)[:end] // command.Call writes the error
-	t.queue().Put(engine.Record{Key: key, Value: t.scratch, Time: max(1, t.KS.Now())})
+	t.queue().Put(engine.Record{Key: key, Value: t.scratch, Time: max(1, t.KS.Now()), Place: place})
 	return err
+}
+
+// placeOf makes a record move with the call's first key, to which a retry is routed. A call without keys has no slot.
+func placeOf(args [][]byte) engine.Place {
+	if n, _ := command.ParseInt(args[2]); n > 0 && len(args) > 3 {
+		return engine.With(args[3])
+	}
+	return engine.Stays
 }
 
 // enter returns the key of a call that begins. If a preempted call has that key, a Conflict makes this one wait for it.
@@ -207,6 +216,9 @@ func (t *Table) Drop() {
 	ttl, _ := t.Limits()
 	for n := 0; n < dropBatch && t.Due(t.KS.Now()); n++ {
 		r := t.queue().At(0)
+		if t.queue().Park(r.Key) {
+			continue
+		}
 		t.queue().Delete(r.Key)
 		if r.Time+ttl > t.KS.Now() {
 			t.evicted++

@@ -60,16 +60,24 @@ func (s Set) Without(t Set) Set {
 	return s
 }
 
-// Ranges returns the maximal ranges of s in order.
-func (s Set) Ranges() (list []Range) {
+// Each iterates over the slots in order.
+func (s *Set) Each(yield func(slot int) bool) {
 	for i, w := range s {
 		for ; w != 0; w &= w - 1 {
-			slot := i*64 + bits.TrailingZeros64(w)
-			if n := len(list) - 1; n >= 0 && list[n].Last == slot-1 {
-				list[n].Last = slot
-			} else {
-				list = append(list, Range{slot, slot})
+			if !yield(i*64 + bits.TrailingZeros64(w)) {
+				return
 			}
+		}
+	}
+}
+
+// Ranges returns the maximal ranges of s in order.
+func (s Set) Ranges() (list []Range) {
+	for slot := range s.Each {
+		if n := len(list) - 1; n >= 0 && list[n].Last == slot-1 {
+			list[n].Last = slot
+		} else {
+			list = append(list, Range{slot, slot})
 		}
 	}
 	return list

@@ -47,13 +47,14 @@ type Dispatcher struct {
 	byName   map[string]*binding
 	prefixes prefixTree
 
-	lanes      []lane
-	queuesSeen int // how many of the engine's queues lanes covers
-	cronsStale bool
-	batch      [engine.PrefetchBatch][]byte // keys of the jobs that run next
-	lastLetter int64                        // the newest id of a dead letter
-	job        job                          // the running one
-	encoded    []byte                       // scratch
+	lanes       []lane
+	queuesSeen  int // how many of the engine's queues lanes covers
+	cronsStale  bool
+	slotChanges uint64                       // that the crons reflect
+	batch       [engine.PrefetchBatch][]byte // keys of the jobs that run next
+	lastLetter  int64                        // the newest id of a dead letter
+	job         job                          // the running one
+	encoded     []byte                       // scratch
 
 	// For the running unit. A callback is never preempted, so there is only one.
 	history  *engine.History

@@ -133,7 +133,7 @@ func (d *Dispatcher) earliest() (first *lane, at int64) {
 	}
 	for i := range d.lanes {
 		l := &d.lanes[i]
-		if next := max(l.q.Next(), l.notBefore); l.q.Len() > 0 && (first == nil || next < at) {
+		if next := max(l.q.Next(), l.notBefore); l.q.Len() > 0 && next != engine.Never && (first == nil || next < at) {
 			first, at = l, next
 		}
 	}
@@ -142,6 +142,9 @@ func (d *Dispatcher) earliest() (first *lane, at int64) {
 
 // NextDue returns when RunDue has work, in unix ms; 0 if no job waits or none may run.
 func (d *Dispatcher) NextDue() int64 {
+	if n := d.ks.SlotChanges(); n != d.slotChanges {
+		d.slotChanges, d.cronsStale = n, true
+	}
 	if !d.cronsStale && len(d.ks.Queues()) == 0 || !d.leads() || !d.host.Writable() {
 		return 0
 	}
@@ -176,6 +179,9 @@ func (d *Dispatcher) RunDue(budget time.Duration) {
 func (d *Dispatcher) runEarliest(l *lane, end int64) {
 	n, i, at := l.q.Earliest(&d.batch), 0, l.q.Next()
 	run := func() {
+		if l.q.Park(d.batch[i]) {
+			return
+		}
 		if record, ok := l.q.Get(d.batch[i]); ok && record.Time == at { // an earlier job may have changed it
 			d.open(0, 0)
 			_ = d.run(l.b, l.q, record, true)
@@ -196,20 +202,25 @@ func (d *Dispatcher) runEarliest(l *lane, end int64) {
 	}
 }
 
-// scheduleCrons gives each cron registration its job, and removes the jobs of former schedules.
+// scheduleCrons gives each cron registration its job, and removes the jobs of former schedules. Among shards, only
+// the one that serves the key does so.
 func (d *Dispatcher) scheduleCrons() {
 	j := &d.job
 	for _, q := range d.ks.Queues() {
-		if q.Class != cronClass || q.Len() == 0 {
-			continue
-		}
-		j.decode(q.At(0))
-		if b := d.bindingOf(q); b == nil || b.Call != nil && (string(j.key) != b.Key || !j.about(b.Schedule.Text)) {
-			q.Delete(j.key)
+		for i := 0; q.Class == cronClass && i < q.Len(); i++ {
+			j.decode(q.At(i))
+			b := d.bindingOf(q)
+			if d.ks.Serves(j.key) && (b == nil || b.Call != nil && (string(j.key) != b.Key || !j.about(b.Schedule.Text))) {
+				q.Delete(j.key)
+				i = -1 // the order has changed
+			}
 		}
 	}
 	for _, b := range d.all {
-		if b.Kind == Cron && b.Call != nil && d.queue(&b.Registration).Len() == 0 {
+		if b.Kind != Cron || b.Call == nil || !d.ks.Serves([]byte(b.Key)) {
+			continue
+		}
+		if _, ok := d.queue(&b.Registration).Get([]byte(b.Key)); !ok {
 			d.scheduleCron(b, d.ks.Now())
 		}
 	}

@@ -16,6 +16,9 @@ import (
 // maxLetters is how many dead letters a registration keeps.
 const maxLetters = 10_000
 
+// letterStride is the distance between the ids of one shard, a power of two.
+const letterStride = 256
+
 type letter struct {
 	Kind     Kind        `json:"kind"`
 	Key      []byte      `json:"key"`
@@ -40,11 +43,14 @@ func (d *Dispatcher) bury(b *binding, e *Event, err error) {
 	at := letterRef{d.ks.Queue(letterClass, b.DB, b.Name), max(d.lastLetter, d.ks.NowMicros())}
 	for taken := true; taken; {
 		at.id++
+		if o := d.ks.Ownership(); o != nil { // letters move, so shards draw different ids
+			at.id += (int64(o.Shard) - at.id) & (letterStride - 1)
+		}
 		_, taken = at.q.Get(at.key())
 	}
 	d.lastLetter = at.id
-	at.q.Put(engine.Record{Key: at.key(), Value: value, Time: at.id})
-	if at.q.Len() > maxLetters {
+	at.q.Put(engine.Record{Key: at.key(), Value: value, Time: at.id, Place: engine.With(e.Key)})
+	if at.q.Len() > maxLetters && !at.q.Park(at.q.At(0).Key) {
 		at.q.Delete(at.q.At(0).Key)
 		d.count(&b.dropped, 1)
 	}
@@ -72,7 +78,9 @@ func (d *Dispatcher) letters(name string) (list []letterRef) {
 	for _, q := range d.ks.Queues() {
 		if q.Class == letterClass && q.Name == name {
 			for i := range q.Len() {
-				list = append(list, letterRef{q, q.At(i).Time})
+				if !q.Foreign(i) {
+					list = append(list, letterRef{q, q.At(i).Time})
+				}
 			}
 		}
 	}

@@ -40,6 +40,8 @@ type Workload struct {
 	MaxUnits, MaxOps int
 	// KeepOthers spares databases above the first ones that the workload uses: there is no FLUSHALL.
 	KeepOthers bool
+	// NoFlush leaves out what changes whole databases.
+	NoFlush bool
 	// Fault is called if something is wrong after a unit was rolled back.
 	Fault func(what string)
 
@@ -129,6 +131,9 @@ func (w *Workload) op() {
 		w.remove, w.remove, w.expire, w.expire, w.transfer, w.transfer, w.transfer, w.whole,
 	}
 	i, db, key := w.rng.IntN(len(ops)), w.db(), w.key()
+	if w.NoFlush && i == len(ops)-1 {
+		return
+	}
 	ops[i](db, key)
 	if i%4 == 0 {
 		db.Protect(key)
