@@ -42,6 +42,10 @@ monkey-race: ## the same for 10 minutes against a server with the race detector
 	CGO_ENABLED=1 $(GO) test -count=1 -v -timeout 60m ./tests/monkey -args -minutes 10 -seed 0 -race
 simulate: ## deterministic simulation of 3 to 7 nodes with fault injection: 20,000 seeds
 	$(GO) test -count=1 -v -timeout 240m -run 'TestSimulate$$' ./replica -args -seeds 20000
+.PHONY: simulate-shards bench-shards
+simulate-shards: ## deterministic simulation of slot moves with fault injection: 10,000 seeds; then 1,000 exports under random writes
+	$(GO) test -count=1 -v -pgo=off -run 'TestSimulate$$' ./internal/shard/move -args -seeds 10000
+	$(GO) test -count=1 -pgo=off -run TestExportUnderWrites ./engine -args -export-seeds 1000
 crash-clone: ## crash a store in memory and load what is left, 20,000 times
 	$(GO) test -count=1 -timeout 120m -run 'CrashClone|Released' ./persistence -args -crash-rounds 20000
 reload: ## random SCRIPT, FUNCTION, ACL and CONFIG commands, a crash and a start: 10,000 times

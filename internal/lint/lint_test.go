@@ -96,6 +96,7 @@ func rooms() []room {
 		{"internal/search", []string{"engine/...", "command", "internal/jsondoc", "internal/reply", "github.com/tidwall/btree",
 			"github.com/RoaringBitmap/roaring/v2", "github.com/blevesearch/snowballstem/...", "github.com/peterstace/simplefeatures/geom"}},
 		{"internal/trigger", []string{"engine/...", "command", "internal/jsondoc", "github.com/robfig/cron/v3"}},
+		{"internal/shard/move", []string{"cluster", "command", "engine", "internal/shard", "internal/slots"}},
 		{"internal/replication", []string{"engine/...", "internal/reply"}},
 		{"internal/migrate", []string{"github.com/go-json-experiment/json/jsontext",
 			"engine/...", "internal/replication", "client/respclient", "github.com/tidwall/resp"}},
