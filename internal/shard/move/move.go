@@ -272,6 +272,27 @@ func (m *Machine) Waits(slot int, writes bool) bool {
 	return m.Prepared() && m.in.Slots.Has(slot)
 }
 
+// A Stage changes whenever commands that wait should try again.
+type Stage struct {
+	out, in   State
+	throttled bool
+	heard     time.Duration // while writers are throttled, so that they do not time out
+}
+
+// Stage returns the present one.
+func (m *Machine) Stage() (s Stage) {
+	if e := m.out; e != nil {
+		s.out, s.throttled = e.State, e.throttled
+		if e.throttled {
+			s.heard = e.heard.Truncate(heartbeat)
+		}
+	}
+	if m.in != nil {
+		s.in = m.in.State
+	}
+	return s
+}
+
 // Prepared reports whether hidden keys may be the only copy of their slots. They must not be flushed then.
 func (m *Machine) Prepared() bool { return m.in != nil && m.in.State == InDoubt }
 
