@@ -63,6 +63,7 @@ func (s *Server) refreshView() {
 func (s *Server) setLeads(leads bool) {
 	s.member.leads, s.ks.Following = leads, !leads
 	s.repl.leadershipChanged()
+	s.moves.close()
 	if leads {
 		s.clock.Lead()
 	}

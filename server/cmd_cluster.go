@@ -56,7 +56,7 @@ func (s *Server) clusterCommands() []command.Spec {
 			Summary:    "A container for Redis Cluster commands.",
 			Complexity: "Depends on subcommand.",
 			Sub: slices.Concat(s.member.clusterQuestions(), s.member.clusterSlotCommands(), s.clusterChanges(),
-				s.member.shardCommands())},
+				s.member.shardCommands(), s.moves.commands(&s.member))},
 		{Name: "asking", Arity: 1, Since: "3.0.0", Do: s.member.clustered(s.member.asking),
 			Flags: command.Fast, Categories: "connection",
 			Summary:    "Signals that a cluster client is following an -ASK redirect.",
@@ -230,7 +230,9 @@ func (s *Server) clusterChanges() []command.Spec {
 	}
 }
 
-var clusterUsage = strings.Split(`COUNTKEYSINSLOT <slot>
+var clusterUsage = strings.Split(`CANCELSLOTMIGRATIONS
+    Cancel the slot moves from this shard that have not committed.
+COUNTKEYSINSLOT <slot>
     Return the number of keys in <slot>.
 FAILOVER [FORCE|TAKEOVER]
     Make this node the leader. On the leader: transfer leadership to another node.
@@ -240,6 +242,8 @@ FORGETSHARD <number> [FORCE]
     Remove a shard that has no slots. FORCE: even if it is down.
 GETKEYSINSLOT <slot> <count>
     Return key names stored by current node in a slot.
+GETSLOTMIGRATIONS
+    List the active and recent slot moves of this shard.
 INFO
     Return information about the cluster.
 KEYSLOT <key>
@@ -249,6 +253,8 @@ LINKS
     Output format is an array where each array element is a map containing attributes of a link
 MEET <host> <port>
     Add a node to the cluster.
+MIGRATESLOTS SLOTSRANGE <start> <end> [<start> <end> ...] NODE <node-id>
+    Move slots to the shard of a node.
 MYID
     Return the node id.
 MYSHARDID
@@ -258,6 +264,8 @@ NODES
     <id> <ip:port> <flags> <master> <pings> <pongs> <epoch> <link> <slot> ...
 REPLICAS <node-id>
     Return <node-id> replicas.
+SLOT-STATS (SLOTSRANGE <start> <end> | ORDERBY (key-count|memory-bytes) [LIMIT <n>] [ASC|DESC])
+    Return the number of keys and bytes per slot.
 SLOTS
     Return information about slots range mappings. Each range is made of:
     start, end, master and replicas IP addresses, ports and ids

@@ -96,6 +96,7 @@ func (s *Server) configure() error {
 		return err
 	}
 	s.shards.open(s)
+	s.moves.open(s)
 	s.wire()
 	for name, apply := range s.effects() {
 		s.config.Find(name).Apply = apply

@@ -37,6 +37,8 @@ func (s *Server) evict() bool {
 		return true
 	}
 	s.clients.evict() // first: no key may go for clients that have more than their share
+	_, foreign := s.ks.Foreign()
+	limit += foreign // no key goes for those of a slot move, which fails instead
 	if s.usedMemory() <= limit {
 		return true
 	}
@@ -64,5 +66,5 @@ func (s *Server) evict() bool {
 	}
 	s.latency.Record("eviction-cycle", s.env.Nanotime()-start)
 	s.memory.stuck = !fits && (!found || s.usedMemory() >= before && s.ks.Stats().Evicted > evicted && s.ks.Watched)
-	return !s.memory.stuck
+	return !s.memory.stuck || s.ks.Frozen()
 }

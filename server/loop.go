@@ -81,6 +81,9 @@ func (s *Server) turn() bool {
 	s.triggers.RunDue(jobBudget)
 	s.evict()
 	s.walkKeys()
+	if s.shards.network != nil {
+		s.moves.step()
+	}
 	if !s.commitTurn() {
 		return false
 	}
@@ -152,10 +155,10 @@ func (s *Server) timeout(since int64) int {
 	if len(s.clients.resumed) > 0 || s.big != nil || s.member.rest || s.commits.gathering.waits || s.ks.Compacting() {
 		return 0
 	}
-	if s.preempt.depth == 0 && (s.repl.up.ready() || s.indexes.Behind() && !s.ks.InUnit()) {
+	if s.preempt.depth == 0 && (s.repl.up.ready() || s.moves.more || s.indexes.Behind() && !s.ks.InUnit()) {
 		return 0
 	}
-	if s.repl.polls() {
+	if s.repl.polls() || s.moves.polls() {
 		next = min(next, s.clock.Uptime+1)
 	}
 	if s.ks.TurnTouched() { // gathers has left the turn open

@@ -182,6 +182,9 @@ func (s *Server) nestedTurn() {
 	s.expire()
 	s.triggers.RunDue(jobBudget)
 	s.evict()
+	if s.shards.network != nil {
+		s.moves.step()
+	}
 	s.commitTurn()
 	s.endTurn()
 

@@ -65,6 +65,7 @@ type Server struct {
 	member    member // its place in a cluster
 	router    router
 	shards    shardMember
+	moves     slotMoves
 	acks      replicaAcks
 	repl      replicator // from and to Redis
 	sentinel  *sentinel  // nil: the port is closed
@@ -428,6 +429,7 @@ func (s *Server) closeAll() error {
 		s.across.stop()
 	}
 	s.gc.Close()
+	s.moves.close()
 	s.shards.close()
 	s.repl.close()
 	s.saving.wait()

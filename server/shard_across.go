@@ -130,14 +130,11 @@ func (a *acrossShards) closed()          { a.publisher = nil }
 func (a *acrossShards) Distributed() bool { return a.network.Self() != 0 || a.s.shards.routes.split() }
 
 // moving reports whether commands on a slot, or on search.AllSlots, must wait for a move.
-func (a *acrossShards) moving(slot int) (wait bool) {
-	switch routes := &a.s.shards.routes; {
-	case slot == search.AllSlots:
-		return routes.anyHeld()
-	case routes.hold != nil:
-		wait, _ = routes.hold(slot)
+func (a *acrossShards) moving(slot int) bool {
+	if slot == search.AllSlots {
+		return a.s.moves.freezes()
 	}
-	return wait
+	return a.s.moves.waits(nil, slot)
 }
 
 // Serves implements search.Placement. The keys of a frozen slot may still be read.

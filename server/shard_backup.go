@@ -34,7 +34,7 @@ func (b *backupPause) Do(term context.Context, r backup.Request) (state backup.S
 		err = b.step(r)
 		o := s.ks.Ownership()
 		state = backup.State{Cluster: o.Cluster, Slots: o.Slots, Shards: len(s.across.network.Topology().Shards),
-			Unsettled: !s.across.admitted}
+			Unsettled: !s.across.admitted || o.Prepared != nil || o.Released != nil}
 		return true
 	})
 	return state, cmp.Or(ended, err)

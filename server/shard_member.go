@@ -35,7 +35,7 @@ func (sh *shardMember) open(s *Server) {
 		return
 	}
 	sh.network = s.opts.Shard
-	sh.routes = slotRouter{router: &s.router, shards: sh, ks: s.ks, env: &s.env}
+	sh.routes = slotRouter{router: &s.router, shards: sh, ks: s.ks, env: &s.env, moves: &s.moves}
 	for name, shared := range s.opts.SharedValues {
 		p := s.config.Find(name)
 		p.Mode, p.Rewritten = config.Immutable, &shared

@@ -27,10 +27,7 @@ type slotRouter struct {
 	shards *shardMember
 	ks     *engine.Keyspace
 	env    *command.Env
-
-	// hold, if set, is asked about every slot that a command or redis.call uses. wait parks the command until
-	// router.unpark, or for parkLimit. owner is the shard to which this one has released the slot, or -1.
-	hold func(slot int) (wait bool, owner int)
+	moves  *slotMoves
 
 	checked *engine.Ownership // for which partial holds
 	partial bool
@@ -66,6 +63,9 @@ func (sr *slotRouter) redirect(x *command.Ctx) error {
 	if !ok || sr.env.Loading {
 		return sr.router.redirect(x)
 	}
+	if err := sr.moves.guard(c, x); err != nil {
+		return err
+	}
 	split := sr.split()
 	sr.env.Standalone = !split && !sr.member.inCluster()
 	slot, broken := sr.classify(c, x)
@@ -77,12 +77,12 @@ func (sr *slotRouter) redirect(x *command.Ctx) error {
 		return broken
 	default:
 		sr.count(x)
-		if broken != errOtherSlot && sr.anyHeld() {
+		if broken != errOtherSlot && sr.moves.freezes() {
 			err = errPark
 		}
 	}
 	if slot >= 0 && err == nil {
-		err = sr.admit(c, slot)
+		err = sr.admit(c, x, slot)
 	}
 	switch {
 	case err == nil && split && sr.member.leads:
@@ -151,21 +151,15 @@ func patternWithin(pattern []byte, slot int) bool {
 }
 
 // admit returns nil if this shard serves slot now.
-func (sr *slotRouter) admit(c *conn, slot int) error {
-	wait, owner := false, -1
-	if sr.hold != nil {
-		wait, owner = sr.hold(slot)
-	}
+func (sr *slotRouter) admit(c *conn, x *command.Ctx, slot int) error {
 	switch {
-	case wait:
+	case sr.moves.waits(x, slot):
 		return errPark
 	case sr.owns(slot):
 		return nil
 	}
 	t := sr.shards.network.Topology()
-	if owner < 0 {
-		owner = int(t.Owner[slot])
-	}
+	owner := int(t.Owner[slot])
 	if self := sr.shards.network.Self(); owner == self && !sr.member.leads {
 		return sr.moved(c, slot)
 	} else if owner == self || owner >= len(t.Shards) {
@@ -176,19 +170,6 @@ func (sr *slotRouter) admit(c *conn, slot int) error {
 		return errPark
 	}
 	return command.Error(fmt.Sprintf("MOVED %d %s:%d", slot, sr.member.hostFor(c, n), sr.member.portFor(c, n)))
-}
-
-// anyHeld reports whether commands of some slot must wait.
-func (sr *slotRouter) anyHeld() bool {
-	if sr.hold == nil || !sr.shards.moving() {
-		return false
-	}
-	for slot := range slots.Count {
-		if wait, _ := sr.hold(slot); wait {
-			return true
-		}
-	}
-	return false
 }
 
 // count counts a unit that crosses slots, once.

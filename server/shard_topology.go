@@ -104,6 +104,7 @@ func (sh *shardMember) info(b *strings.Builder) {
 	}
 	writeFields(b, "shard", sh.network.Self(), "shards", count, "shard_slots", owned, "cross_slot_calls", r.crossCalls,
 		"cross_slot_callbacks", r.crossCallbacks, "cross_slot_last_time", r.crossedAt)
+	writeFields(b, sh.s.moves.info()...)
 }
 
 func (m *member) shardCommands() []command.Spec {

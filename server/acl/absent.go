@@ -9,8 +9,7 @@ const absent = `@array arcount ardel ardelrange arget argetrange argrep arinfo a
 arnext arop arring arscan arseek arset
 vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr vsim
 xcfgset xidmprecord client|import-source module|load module|loadex module|unload
-clusterscan trimslots cluster|cancelslotmigrations cluster|flushslot cluster|getslotmigrations cluster|migrateslots
-cluster|migration cluster|slot-stats cluster|syncslots`
+clusterscan trimslots cluster|flushslot cluster|migration cluster|syncslots`
 
 // Absent reports whether Redis 8.8 or Valkey 9.1 has a command or @category of that name and evald has not. Their
 // configurations may name it. No client can run it here, and a rule about it is kept for a release that has it.

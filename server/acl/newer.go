@@ -10,7 +10,8 @@ import (
 // newer are the commands without a dot that release 9d09ff5 lacks. tests/compat checks the list.
 const newer = `client|capa client|triggers cluster|forgetshard cluster|topology
 commandlog failover increx msetex psync replconf script|errors script|record
-script|recording sync trigger xackdel xdelex xnack`
+script|recording sync trigger xackdel xdelex xnack
+cluster|cancelslotmigrations cluster|getslotmigrations cluster|migrateslots cluster|slot-stats`
 
 // HasNewerRules reports whether a node of release 9d09ff5 would refuse one of u's rules, and so lock the user out.
 func (u *User) HasNewerRules() bool {
