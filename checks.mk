@@ -46,6 +46,8 @@ simulate: ## deterministic simulation of 3 to 7 nodes with fault injection: 20,0
 simulate-shards: ## deterministic simulation of slot moves with fault injection: 10,000 seeds; then 1,000 exports under random writes
 	$(GO) test -count=1 -v -pgo=off -run 'TestSimulate$$' ./internal/shard/move -args -seeds 10000
 	$(GO) test -count=1 -pgo=off -run TestExportUnderWrites ./engine -args -export-seeds 1000
+bench-shards: ## speed and freeze time of slot moves, and two shards against two servers: EVALD=binary; needs make peers
+	$(GO) test -count=1 -v -pgo=off -run TestMeasureShards ./tests/shards -args -bench-shards $(abspath $(or $(EVALD),$(error set EVALD)))
 crash-clone: ## crash a store in memory and load what is left, 20,000 times
 	$(GO) test -count=1 -timeout 120m -run 'CrashClone|Released' ./persistence -args -crash-rounds 20000
 reload: ## random SCRIPT, FUNCTION, ACL and CONFIG commands, a crash and a start: 10,000 times

@@ -82,8 +82,7 @@ func (mv *slotMoves) step() {
 		if mv.held() {
 			mv.machine.Hold()
 		} else {
-			mv.receive()
-			mv.more = mv.machine.Step() || len(mv.links.Arrivals) > 0
+			mv.work()
 		}
 		if mv.holding && mv.machine.Stage() != stage {
 			mv.holding = false
@@ -98,7 +97,19 @@ func (mv *slotMoves) step() {
 	}
 }
 
-// importBudget is how many bytes of records end the receiving in one iteration.
+// work takes one step, and more for half as long as the clients have taken in this iteration.
+func (mv *slotMoves) work() {
+	now := mv.s.clock.Now()
+	for end := now + (now-mv.s.turnBegan)/2; ; {
+		mv.receive()
+		mv.more = mv.machine.Step() || len(mv.links.Arrivals) > 0
+		if !mv.more || mv.s.clock.Now() >= end {
+			return
+		}
+	}
+}
+
+// importBudget is how many bytes of records end the receiving in one step.
 const importBudget = 32 << 10
 
 func (mv *slotMoves) receive() {

@@ -63,6 +63,9 @@ func (d *Dispatcher) Statuses() []*Status {
 			continue
 		}
 		s.Jobs += int64(q.Len())
+		if q.Next() == engine.Never { // their slots are moving
+			continue
+		}
 		s.NextDue = min(q.Next(), cmp.Or(s.NextDue, q.Next()))
 		s.LagMillis = max(0, d.ks.Now()-s.NextDue)
 		if q.Class == consumerClass && q.DB < d.ks.Databases() {

@@ -1,6 +1,6 @@
 package shards
 
-// What clients and operators see of a move. The tag {b} is in slot 3300 of shard 0, and {a} in shard 1.
+// What clients and operators see of a move. The tag {b} is in slot 3300 of shard 0, {c} in another one, and {a} in shard 1.
 
 import (
 	"bufio"
@@ -8,8 +8,12 @@ import (
 	"io"
 	"net"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/tidwall/resp"
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/proctest"
@@ -118,6 +122,30 @@ func TestMoveHandover(t *testing.T) {
 	}
 }
 
+// Scripts that are preempted follow each other without a gap, on another slot and on the moving one.
+func TestMoveBetweenSlowScripts(t *testing.T) {
+	t.Parallel()
+	p := startMovePair(t, proctest.Build(t), 1, "--in-memory")
+	var stop, killing atomic.Bool
+	var writers sync.WaitGroup
+	defer func() { stop.Store(true); writers.Wait() }()
+	const script = "redis.call('INCR', KEYS[1]) for i = 1, 3e6 do end return redis.call('INCR', KEYS[1])"
+	for _, key := range []string{"n{b}", "n{c}"} {
+		writers.Go(func() {
+			w := &moveWriter{movePair: p, killing: &killing}
+			for want, last := 2, false; !last; want += 2 {
+				last = stop.Load()
+				if v, err := w.call([]string{"EVAL", script, "1", key}); err != nil || v.Integer() != want {
+					t.Errorf("%s is %v (%v), want %d", key, v, err, want)
+					return
+				}
+			}
+		})
+	}
+	p.move(0, "3300 3300", "success")
+	p.move(1, "3300 3300", "success")
+}
+
 func TestMoveRefusals(t *testing.T) {
 	t.Parallel()
 	p := startMovePair(t, proctest.Build(t), 1, "--in-memory", "--set", "maxmemory-policy=allkeys-lru")
@@ -147,18 +175,36 @@ func TestMoveRefusals(t *testing.T) {
 	p.want(1, "GETRANGE big{b} 30000000 -1", "^x$")
 }
 
-// stall starts a move, and pauses the source when the target has a part of the keys.
-func (p movePair) stall() {
+func moveField(c *respclient.Client, name string) (n int) {
+	info, _ := c.Do("INFO")
+	_, value, _ := strings.Cut(info.String(), "\n"+name+":")
+	_, _ = fmt.Sscan(value, &n)
+	return n
+}
+
+// stall starts a move, and pauses the source when the target has some keys.
+func (p movePair) stall(keys int) {
 	p.t.Helper()
 	source, target := p.session(0), p.session(1)
-	p.start(0, "3300 3300")
+	source.Send("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", "3300", "3300", "NODE", p.do(1, "CLUSTER MYID").String())
 	for {
-		p.receive(p.send(source, "CLIENT PAUSE 60000 WRITE"), "OK")
-		if info, _ := target.Do("INFO", "cluster"); !strings.Contains(info.String(), "hidden_keys:0") {
+		source.Send("CLIENT", "PAUSE", "60000", "WRITE")
+		p.send(source, "ECHO paused")
+		for v := (resp.Value{}); v.String() != "paused"; {
+			var err error
+			if v, err = source.Receive(); err != nil {
+				p.t.Fatal(err)
+			}
+		}
+		if moveField(target, "slot_hidden_keys") >= keys {
 			return
 		}
-		p.want(0, "INFO cluster", "moves_active:1")
-		p.receive(p.send(source, "CLIENT UNPAUSE"), "OK")
+		if moveField(source, "slot_moves_active") == 0 {
+			p.t.Fatal("the move has ended")
+		}
+		// In one pipeline with the next pause, so that the move takes few steps however slow this client is.
+		source.Send("CLIENT", "UNPAUSE")
+		source.Send("BLPOP", "absent{c}", "0.001")
 	}
 }
 
@@ -174,7 +220,7 @@ func TestMoveInterrupted(t *testing.T) {
 		p.want(0, "CLUSTER GETSLOTMIGRATIONS", `^\[\[[^\]]*`+pattern)
 	}
 
-	p.stall()
+	p.stall(15_000)
 	for line, want := range map[string]string{
 		"DBSIZE": "^1$", "KEYS *": `^\[own.a.\]$`, "SCAN 0 COUNT 1000000": `^\[0 \[own.a.\]\]$`, "RANDOMKEY": "^own",
 		"INFO keyspace": "keys=1,", "CLUSTER COUNTKEYSINSLOT 3300": "^0$", "CLUSTER GETKEYSINSLOT 3300 1": `^\[\]$`,
@@ -182,6 +228,9 @@ func TestMoveInterrupted(t *testing.T) {
 	} {
 		p.want(1, line, want)
 	}
+	p.want(1, "CONFIG SET maxmemory-policy allkeys-lru maxmemory", "OK", fmt.Sprint(moveField(p.session(1), "used_memory")-1<<20))
+	p.want(1, "INCR own{a}", "^2$")
+	p.want(1, "CONFIG SET maxmemory 0", "OK")
 	if rdb, _ := p.replica(1); strings.Contains(rdb, "moving") || !strings.Contains(rdb, "own{a}") {
 		t.Errorf("the snapshot is %.200q", rdb)
 	}
@@ -189,12 +238,12 @@ func TestMoveInterrupted(t *testing.T) {
 	p.want(0, "CLUSTER CANCELSLOTMIGRATIONS", "OK")
 	ends("cancelled")
 
-	p.stall()
+	p.stall(1)
 	p.want(1, "FLUSHALL", "OK")
 	ends("flushed")
 	p.want(0, "DBSIZE", "^60000$")
 
-	p.stall()
+	p.stall(1)
 	flush := p.send(p.session(0), "FLUSHDB")
 	ends("flushed")
 	p.receive(flush, "OK")

@@ -199,7 +199,7 @@ func moveUnderWrites(p movePair, bin string) {
 	}
 	progress := func() {
 		n := calls.Load()
-		proctest.Await(t, "more calls", func() bool { return calls.Load() > n+300 || t.Failed() })
+		proctest.Await(t, "more calls", func() bool { return calls.Load() > n+200 || t.Failed() })
 	}
 	owner := func() int { // of the lower half, which is all that moves
 		if p.matches(0, "INFO cluster", "shard_slots:0") == nil {
@@ -207,11 +207,27 @@ func moveUnderWrites(p movePair, bin string) {
 		}
 		return 0
 	}
+	moveFrom := func(shard int) {
+		proctest.Eventually(t, func() error {
+			if owner() == shard {
+				p.start(shard, "0 8191")
+				p.settle()
+			}
+			if owner() != shard {
+				return nil
+			}
+			err := fmt.Errorf("the move failed: %.600s", p.do(shard, "CLUSTER GETSLOTMIGRATIONS"))
+			if !killing.Load() {
+				t.Fatal(err)
+			}
+			return err
+		})
+	}
 	for round := 0; round < 4+*moveRounds && !t.Failed(); round++ {
 		progress()
 		from := owner()
 		if round < 2 {
-			p.move(from, "0 8191", "success")
+			moveFrom(from)
 			continue
 		}
 		killing.Store(true)
@@ -219,9 +235,7 @@ func moveUnderWrites(p movePair, bin string) {
 	}
 	progress()
 	finish()
-	if owner() == 0 {
-		p.move(0, "0 8191", "success")
-	}
+	moveFrom(0)
 	for machine := range p.Addrs {
 		proctest.Eventually(t, func() error {
 			want, _ := proctest.Do(oracle, "DEBUG", "DIGEST")

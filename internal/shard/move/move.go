@@ -264,10 +264,10 @@ func (m *Machine) purge() {
 	}
 }
 
-// Waits reports whether a command for a slot must wait.
+// Waits reports whether a command for a slot must wait. After the release, routing holds it until the new owner is known.
 func (m *Machine) Waits(slot int, writes bool) bool {
 	if e := m.out; e != nil && e.Slots.Has(slot) {
-		return e.State == Frozen || e.State == Released || writes && e.throttled
+		return e.State == Frozen || e.State == Copying && writes && e.throttled
 	}
 	return m.Prepared() && m.in.Slots.Has(slot)
 }

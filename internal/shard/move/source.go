@@ -28,7 +28,7 @@ const (
 	catchUpBytes = 1 << 30
 
 	maxFreeze     = time.Second
-	maxHeldFreeze = 50 * time.Millisecond // see Hold
+	maxHeldFreeze = 50 * time.Millisecond // see Hold; it doubles with each attempt
 	maxFreezes    = 10
 	offerInterval = 20 * time.Millisecond
 	maxSkew       = 20 * time.Millisecond
@@ -88,7 +88,7 @@ func (m *Machine) Cancel() int {
 func (m *Machine) Hold() {
 	if e := m.out; e != nil {
 		e.throttled = false
-		if e.State == Frozen && m.host.Uptime()-e.frozenAt > maxHeldFreeze {
+		if e.State == Frozen && m.host.Uptime()-e.frozenAt > min(maxHeldFreeze<<(e.freezes-1), maxFreeze) {
 			m.thaw(e, "a slow script or a pause delayed the handover")
 		}
 	}
@@ -194,7 +194,7 @@ func (m *Machine) copy(e *export, now time.Duration) (more bool) {
 		e.frozenAt, e.freezes = now, e.freezes+1
 		m.host.Freeze(&e.Slots)
 		m.enter(e.Status, Frozen, "")
-		return true
+		return m.copy(e, now)
 	case now >= e.resend:
 		m.send(e, Message{Kind: Data})
 	}

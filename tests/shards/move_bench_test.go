@@ -1,0 +1,181 @@
+package shards
+
+import (
+	"flag"
+	"fmt"
+	"os/exec"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/redistest"
+)
+
+var benchShards = flag.String("bench-shards", "", "measure moves and throughput with this `binary`")
+
+func quantile(list []float64, q float64) float64 {
+	slices.Sort(list)
+	return list[int(q*float64(len(list)-1)+0.5)]
+}
+
+// Subtests stop their servers, so that they do not disturb each other.
+func TestMeasureShards(t *testing.T) {
+	if *benchShards == "" {
+		t.Skip("a measurement: make bench-shards")
+	}
+	t.Run("move", measureMove)
+	t.Run("freeze", func(t *testing.T) { measureFreeze(startMovePair(t, *benchShards, 1)) })
+	t.Run("freeze with Raft", func(t *testing.T) { measureFreeze(startMovePair(t, *benchShards, 3)) })
+	t.Run("throughput", measureThroughput)
+}
+
+// fill writes n keys of 100 bytes to the slots from first to last.
+func (p movePair) fill(addr string, n int, first, last uint16) {
+	c, value := p.dial(addr), strings.Repeat("v", 100)
+	for i := 0; n > 0; n -= 1000 {
+		for sent := 0; sent < 1000; i++ {
+			key := "key:" + strconv.Itoa(i)
+			if slot := engine.Slot([]byte(key)); first <= slot && slot <= last {
+				c.Send("SET", key, value)
+				sent++
+			}
+		}
+		_ = c.Flush()
+		for range 1000 {
+			if err := c.Discard(); err != nil {
+				p.t.Fatal(err)
+			}
+		}
+	}
+}
+
+// measureMove moves 512 slots with half of the keys there and back, including the purge. evald syncs every commit; Redis has no persistence.
+func measureMove(t *testing.T) {
+	const keys, rounds = 100_000, 3
+	p := startMovePair(t, *benchShards, 1)
+	var addrs, ids [2]string
+	redis := func(i int, line string) string {
+		text, err := proctest.Do(addrs[i], strings.Fields(line)...)
+		if err != nil {
+			t.Fatal(line, err)
+		}
+		return text
+	}
+	var bus string
+	for i := range addrs {
+		bus = proctest.FreePort(t)
+		addrs[i] = redistest.Redis88.Start(t, "--cluster-enabled", "yes", "--cluster-port", bus, "--dir", t.TempDir())
+		ids[i] = redis(i, "CLUSTER MYID")
+		redis(i, fmt.Sprint("CLUSTER ADDSLOTSRANGE ", 8192*i, 8192*i+8191))
+	}
+	redis(0, "CLUSTER MEET "+strings.Replace(addrs[1], ":", " ", 1)+" "+bus)
+	for i := range addrs {
+		proctest.Await(t, "Redis Cluster", func() bool { return strings.Contains(redis(i, "CLUSTER INFO"), "state:ok") })
+	}
+	p.fill(addrs[0], keys, 0, 1023)
+	p.fill(p.Addr(0, 0), keys, 0, 1023)
+	var ours, theirs []float64
+	for round := range rounds {
+		from, start := round%2, time.Now()
+		n := float64(p.move(from, "0 511", "success")["keys_total"].Integer())
+		ours, start = append(ours, n/time.Since(start).Seconds()), time.Now()
+		out, err := exec.Command(redistest.Redis88.Path(t, "redis-cli"), "--cluster", "reshard", addrs[0], "--cluster-from", ids[from],
+			"--cluster-to", ids[1-from], "--cluster-slots", "512", "--cluster-yes").CombinedOutput()
+		theirs = append(theirs, n/time.Since(start).Seconds())
+		if err != nil {
+			t.Fatalf("%v: %s", err, out[max(0, len(out)-500):])
+		}
+		p.want(0, "DBSIZE", "^"+redis(0, "DBSIZE")+"$")
+	}
+	a, b := quantile(ours, 0.5), quantile(theirs, 0.5)
+	t.Logf("keys/s: evald %.0f, redis-cli --cluster reshard %.0f: %.2fx (target 1x)", a, b, a/b)
+}
+
+// measureFreeze moves 256 slots 100 times while four clients write to one of them.
+func measureFreeze(p movePair) {
+	p.awaitPreferredLeader()
+	p.fill(p.LeaderAddr(p.t, 0), 50_000, 0, 8191)
+	var stop, killing atomic.Bool
+	var slowest atomic.Int64
+	var writers sync.WaitGroup
+	defer func() { stop.Store(true); writers.Wait() }()
+	for range 4 {
+		writers.Go(func() {
+			for w := (&moveWriter{movePair: p, killing: &killing}); !stop.Load(); {
+				start := time.Now()
+				if _, err := w.call([]string{"INCR", "n{b}"}); err != nil {
+					p.t.Error(err)
+					return
+				}
+				for took, old := int64(time.Since(start)), int64(0); took > old && !slowest.CompareAndSwap(old, took); {
+					old = slowest.Load()
+				}
+			}
+		})
+	}
+	var frozen, waited []float64
+	for round := range 100 {
+		frozen = append(frozen, float64(p.move(round%2, "3200 3455", "success")["freeze_us"].Integer())/1e3)
+		waited = append(waited, float64(slowest.Swap(0))/1e6)
+	}
+	p.t.Logf("ms: freeze p50 %.1f, p99 %.1f (target 100); slowest call of a move, with its redirect, p50 %.1f, p99 %.1f",
+		quantile(frozen, 0.5), quantile(frozen, 0.99), quantile(waited, 0.5), quantile(waited, 0.99))
+}
+
+// measureThroughput runs in memory with deep pipelines, where routing weighs most.
+func measureThroughput(t *testing.T) {
+	p := startMovePair(t, *benchShards, 1, "--in-memory")
+	plain := []string{proctest.Start(t, *benchShards), proctest.Start(t, *benchShards)}
+	for _, line := range []string{"SET # value", "GET #", "EVAL return(redis.call('GET',KEYS[1])) 1 #"} {
+		var ratios []float64
+		for range 7 {
+			ratios = append(ratios, p.rate(line, p.Addr(0, 0), p.Addr(1, 0))/p.rate(line, plain...))
+		}
+		t.Logf("%.4s: two shards reach %.2fx of two servers (target 0.9x)", line, quantile(ratios, 0.5))
+	}
+}
+
+// rate returns the calls per second of eight clients per server, with pipelines of 16.
+func (p movePair) rate(line string, addrs ...string) float64 {
+	const pipeline, duration = 16, 400 * time.Millisecond
+	var calls atomic.Int64
+	var clients sync.WaitGroup
+	start := time.Now()
+	for i := range 16 {
+		c, args := p.dial(addrs[i%2]), strings.Fields(line)
+		key, tag := slices.Index(args, "#"), []string{"key:{b}:", "key:{a}:"}[i%2]
+		clients.Go(func() {
+			defer c.Close()
+			for n := i * 1000; time.Since(start) < duration; n += pipeline {
+				for j := range pipeline {
+					args[key] = tag + strconv.Itoa((n+j)%50_000)
+					c.Send(args...)
+				}
+				err := c.Flush()
+				for j := 0; j < pipeline && err == nil; j++ {
+					err = c.Discard()
+				}
+				if err != nil {
+					p.t.Error(err)
+					return
+				}
+				calls.Add(pipeline)
+			}
+		})
+	}
+	clients.Wait()
+	return float64(calls.Load()) / time.Since(start).Seconds()
+}
+
+// awaitPreferredLeader waits for the transfer of leadership that follows a start.
+func (p movePair) awaitPreferredLeader() {
+	proctest.Await(p.t, "the preferred leaders", func() bool {
+		return p.LeaderAddr(p.t, 0) == p.Addr(0, 0) && p.LeaderAddr(p.t, 1) == p.Addr(1, 1%len(p.Addrs))
+	})
+}
