@@ -48,6 +48,11 @@ simulate-shards: ## deterministic simulation of slot moves with fault injection:
 	$(GO) test -count=1 -pgo=off -run TestExportUnderWrites ./engine -args -export-seeds 1000
 bench-shards: ## speed and freeze time of slot moves, and two shards against two servers: EVALD=binary; needs make peers
 	$(GO) test -count=1 -v -pgo=off -run TestMeasureShards ./tests/shards -args -bench-shards $(abspath $(or $(EVALD),$(error set EVALD)))
+.PHONY: topology-traffic shard-topology
+shard-topology: ## sharded clusters of real processes: failover, rolling growth, joins, recovery, running as a service
+	$(GO) test -pgo=off -count=1 -run TestTopology ./tests/shards -args -topology-all
+topology-traffic: ## simulate the announcements of 3 to 100 shards: messages and bytes when idle, per failover and per move
+	$(GO) test -pgo=off -count=1 -v -run TestTraffic ./internal/shard/mesh -args -shards 3,10,30,100
 crash-clone: ## crash a store in memory and load what is left, 20,000 times
 	$(GO) test -count=1 -timeout 120m -run 'CrashClone|Released' ./persistence -args -crash-rounds 20000
 reload: ## random SCRIPT, FUNCTION, ACL and CONFIG commands, a crash and a start: 10,000 times

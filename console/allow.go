@@ -17,7 +17,7 @@ const stateful = " auth hello reset quit select multi exec discard watch unwatch
 
 // looking are the commands that read-only mode allows besides those that read keys. Of SCRIPT EXPLAIN nothing stays.
 const looking = " acl|cat acl|getuser acl|list acl|log acl|users acl|whoami bigkeys client|info client|list cluster|info cluster|nodes " +
-	"cluster|shards cluster|slots command command|count command|docs command|info command|list config|get function|list " +
+	"cluster|shards cluster|slots cluster|topology command command|count command|docs command|info command|list config|get function|list " +
 	"function|stats function|versions hotkeys|get info lastsave latency|doctor latency|histogram latency|history latency|latest " +
 	"script|errors script|record trigger|jobs trigger|list " +
 	"memory|doctor memory|stats ping role script|exists script|explain script|list script|profile script|show script|stats slowlog|get slowlog|len time "

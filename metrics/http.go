@@ -38,6 +38,12 @@ type Options struct {
 	Console  *console.Console // pages for people; nil for none
 	Traces   *Traces          // whose figures are shown; nil for none
 	Log      *slog.Logger
+
+	// With shards, the supervisor sets Shards, which returns a new slice. Each of its processes sets Listener instead of
+	// Port and Bind. They share Token.
+	Shards   func() []Shard
+	Listener net.Listener
+	Token    string
 }
 
 // Site answers over HTTP for a server. In a cluster one server follows another in the same process.
@@ -74,7 +80,14 @@ func Listen(o Options) (*Site, error) {
 	}
 	for _, l := range s.listeners {
 		go s.http.Serve(l)
+		if o.Shards != nil {
+			o.Log.Info("Ready for HTTP requests", "addr", l.Addr())
+			continue
+		}
 		o.Log.Info("Ready for HTTP requests", "addr", l.Addr(), "console", o.Console != nil)
+	}
+	if o.Listener != nil {
+		go s.http.Serve(o.Listener)
 	}
 	return s, nil
 }
@@ -112,6 +125,9 @@ func (s *Site) Close() error {
 }
 
 func (s *Site) handler() http.Handler {
+	if s.o.Shards != nil {
+		return (&front{Site: s}).handler()
+	}
 	all := prometheus.NewRegistry()
 	all.MustRegister(newCollector(s.readFigures), collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
@@ -130,6 +146,9 @@ func (s *Site) handler() http.Handler {
 	if s.o.Console != nil {
 		mux.Handle("/console/", s.o.Console)
 		mux.Handle("GET /{$}", http.RedirectHandler("/console/", http.StatusFound))
+	}
+	if s.o.Listener != nil {
+		return s.supervised(mux)
 	}
 	return s.called(mux)
 }

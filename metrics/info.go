@@ -63,6 +63,10 @@ func fields() []field {
 		{info: "number_of_functions", name: "functions_loaded", help: "Functions of FUNCTION libraries."},
 		{info: "number_of_libraries", name: "libraries_loaded", help: "FUNCTION libraries."},
 
+		{info: "shard_slots", name: "shard_slots", help: "Hash slots that this shard owns."},
+		{info: "cross_slot_calls", name: "cross_slot_calls_total", help: "Calls across slots while one shard owns all."},
+		{info: "cross_slot_callbacks", name: "cross_slot_callbacks_total", help: "Callbacks across slots while one shard owns all."},
+
 		{info: "loading", name: "loading", help: "1 while the server loads its data."},
 		{info: "rdb_changes_since_last_save", name: "changes_since_save", help: "Changes since the last SAVE or BGSAVE."},
 		{info: "rdb_bgsave_in_progress", name: "save_running", help: "1 while a save is in progress."},

@@ -43,6 +43,12 @@ spec:
         - {name: EVALD_CLUSTER_SECRET, valueFrom: {secretKeyRef: {name: evald, key: cluster}}}
         - {name: EVALD_REQUIREPASS, valueFrom: {secretKeyRef: {name: evald, key: password}}}
         - {name: REDISCLI_AUTH, valueFrom: {secretKeyRef: {name: evald, key: password}}} # for the probes, and for kubectl exec
+        # For shards, uncomment the next five lines, delete the other readinessProbe, and multiply the resources by their number.
+        # - {name: EVALD_SHARDS, value: "4"} # on ports 6379 to 6382, which a headless service need not list
+        # - {name: EVALD_HTTP_PORT, value: "9121"}
+        # - {name: EVALD_HTTP_BIND, value: "*"}
+        # - {name: EVALD_HTTP_PASSWORD, valueFrom: {secretKeyRef: {name: evald, key: password}}}
+        # readinessProbe: {httpGet: {path: /readyz, port: 9121}, periodSeconds: 5, timeoutSeconds: 3}
         # Followers serve clients too. A node is ready when it has loaded its data and knows a leader.
         readinessProbe: {exec: {command: [/evald, cli, -e, GET, probe]}, periodSeconds: 5, timeoutSeconds: 3}
         # A node without a leader waits for the others: a restart would not help it. So this probes only the peer port,

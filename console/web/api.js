@@ -79,6 +79,7 @@ function decode(reply) {
   if (Array.isArray(reply)) return reply.map(decode);
   if (reply?.error === undefined) return reply;
   const moved = /^MOVED \d+ (.*)/.exec(reply.error);
+  if (moved && document.getElementById('shards')) return new Reply(`${moved[1]} serves this key. Use the console of that shard's leader.`);
   return new Reply(moved ? `This node is a follower. Use the console of the leader, ${moved[1]}.` : fromBytes(reply.error));
 }
 

@@ -5,6 +5,7 @@ import {h, note} from './dom.js';
 import {listen, onState} from './live.js';
 import {link, where} from './route.js';
 import {seconds} from './format.js';
+import {shard, showShards} from './shards.js';
 import * as now from './now.js';
 import * as functions from './functions.js';
 import * as prompt from './prompt.js';
@@ -45,7 +46,7 @@ function open() {
     if (menu[i].name === (view.within ?? view.name)) a.setAttribute('aria-current', 'page'); else a.removeAttribute('aria-current');
   }
   nav.querySelector('[aria-current]').scrollIntoView({block: 'nearest', inline: 'center'});
-  document.title = [parts[1], view.title, 'evald'].filter(Boolean).join(' · ');
+  document.title = [parts[1], view.title, shard && `shard ${shard}`, 'evald'].filter(Boolean).join(' · ');
   main.className = 'view-' + view.name;
   main.replaceChildren();
   close = view.open(main, parts.slice(1));
@@ -152,4 +153,5 @@ function help() {
   box.showModal();
 }
 
+showShards();
 start();

@@ -3,6 +3,7 @@
 import {run, command, session, Reply} from './api.js';
 import {h, attempt, note, toast} from './dom.js';
 import {number, seconds, clock} from './format.js';
+import {shard, shardTable} from './shards.js';
 
 // describe words a node's state from INFO, whose values are fixed because programs parse them.
 function describe(state) {
@@ -12,15 +13,17 @@ function describe(state) {
 }
 
 export function open(main) {
-  const result = h('div', {}), box = h('div', {});
-  main.append(h('h1', {}, 'Cluster'), result, box);
+  const result = h('div', {}), box = h('div', {}), shards = h('div', {});
+  main.append(h('h1', {}, 'Cluster'), result, box, shards);
 
   async function load() {
     const [text, list] = await run([['INFO', 'replication'], ['CLUSTER', 'NODES']]);
     if (text instanceof Reply) throw text;
     const info = Object.fromEntries(text.split('\r\n').map(l => [l.slice(0, l.indexOf(':')), l.slice(l.indexOf(':') + 1)]));
     result.replaceChildren();
+    if (shard) shards.replaceChildren(await shardTable());
     if (!info.leader) {
+      if (shard) return box.replaceChildren(note('This shard has no replicas.'));
       return box.replaceChildren(note('This is a standalone server. For replication and automatic failover, start three nodes with the same addresses: evald serve --cluster a:6379,b:6379,c:6379'));
     }
     const ids = list instanceof Reply ? [] : list.trim().split('\n').map(l => l.split(' ')), followers = {};

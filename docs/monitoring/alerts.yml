@@ -3,110 +3,110 @@ groups:
   - name: evald
     rules:
       - alert: EvaldDown
-        expr: up{job="evald"} == 0
+        expr: up{job="evald"} == 0 or evald_shard_up == 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} is down"
+          summary: "{{ $labels.instance }}{{ with $labels.shard }} (shard {{ . }}){{ end }} is down"
       - alert: EvaldRestarted
         expr: evald_uptime_seconds < 300
         labels: {severity: info}
         annotations:
-          summary: "{{ $labels.instance }} restarted recently"
+          summary: "{{ $labels.instance }}{{ with $labels.shard }} (shard {{ . }}){{ end }} restarted recently"
       - alert: EvaldRefusesWrites
         expr: evald_store_refusing_writes == 1
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} refuses writes: its disk is full"
+          summary: "{{ $labels.instance }}{{ with $labels.shard }} (shard {{ . }}){{ end }} refuses writes: its disk is full"
       - alert: EvaldDiskFillsUp
         expr: evald_store_disk_free_bytes > 0 and predict_linear(evald_store_disk_free_bytes[6h], 24 * 3600) < 0
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: "The disk of {{ $labels.instance }} will be full within a day"
+          summary: "The disk of {{ $labels.instance }}{{ with $labels.shard }} (shard {{ . }}){{ end }} will be full within a day"
       - alert: EvaldMemoryHigh
         expr: evald_memory_max_bytes > 0 and evald_memory_used_bytes / evald_memory_max_bytes > 0.9
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of maxmemory"
+          summary: "{{ $labels.instance }}{{ with $labels.shard }} (shard {{ . }}){{ end }} uses {{ $value | humanizePercentage }} of maxmemory"
       - alert: EvaldEvicts
         expr: rate(evald_evicted_keys_total[5m]) > 0
         for: 10m
         labels: {severity: info}
         annotations:
-          summary: "{{ $labels.instance }} evicts {{ $value | humanize }} keys per second"
+          summary: "{{ $labels.instance }}{{ with $labels.shard }} (shard {{ . }}){{ end }} evicts {{ $value | humanize }} keys per second"
       - alert: EvaldClientsRefused
         expr: increase(evald_connections_rejected_total[5m]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} refuses connections"
+          summary: "{{ $labels.instance }}{{ with $labels.shard }} (shard {{ . }}){{ end }} refuses connections"
       - alert: EvaldLoopBusy
         expr: rate(evald_loop_turn_duration_seconds_sum[5m]) > 0.9
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "The event loop of {{ $labels.instance }} is busy {{ $value | humanizePercentage }} of the time"
+          summary: "The event loop of {{ $labels.instance }}{{ with $labels.shard }} (shard {{ . }}){{ end }} is busy {{ $value | humanizePercentage }} of the time"
       - alert: EvaldCommitsSlow
         expr: histogram_quantile(0.99, rate(evald_store_commit_duration_seconds_bucket[5m])) > 0.1
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The p99 commit latency of {{ $labels.instance }} is {{ $value | humanizeDuration }}"
+          summary: "The p99 commit latency of {{ $labels.instance }}{{ with $labels.shard }} (shard {{ . }}){{ end }} is {{ $value | humanizeDuration }}"
       - alert: EvaldScriptFails
-        expr: sum by (instance, script) (rate(evald_script_errors_total[5m])) / sum by (instance, script) (rate(evald_script_duration_seconds_count[5m])) > 0.05
+        expr: sum by (instance, shard, script) (rate(evald_script_errors_total[5m])) / sum by (instance, shard, script) (rate(evald_script_duration_seconds_count[5m])) > 0.05
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "Script {{ $labels.script }} has an error rate above 5% on {{ $labels.instance }}"
+          summary: "Script {{ $labels.script }} has an error rate above 5% on {{ $labels.instance }}{{ with $labels.shard }} (shard {{ . }}){{ end }}"
       - alert: EvaldScriptKilled
         # The series of a script that is killed in its first run starts at 1, which increase() misses.
         expr: increase(evald_script_kills_total[10m]) > 0 or (evald_script_kills_total > 0 unless evald_script_kills_total offset 10m)
         labels: {severity: warning}
         annotations:
-          summary: "Script {{ $labels.script }} was killed on {{ $labels.instance }}"
+          summary: "Script {{ $labels.script }} was killed on {{ $labels.instance }}{{ with $labels.shard }} (shard {{ . }}){{ end }}"
       - alert: EvaldInternalError
         expr: increase(evald_internal_errors_total[10m]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} had an internal error: see the stack trace in its log"
+          summary: "{{ $labels.instance }}{{ with $labels.shard }} (shard {{ . }}){{ end }} had an internal error: see the stack trace in its log"
       - alert: EvaldSaveFailed
         expr: evald_last_save_ok == 0
         labels: {severity: warning}
         annotations:
-          summary: "The last SAVE or BGSAVE failed on {{ $labels.instance }}"
+          summary: "The last SAVE or BGSAVE failed on {{ $labels.instance }}{{ with $labels.shard }} (shard {{ . }}){{ end }}"
       - alert: EvaldJobsLag
         expr: evald_trigger_lag_seconds > 10 or evald_trigger_lag_entries > 10000
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "The jobs of {{ $labels.trigger }} are behind on {{ $labels.instance }}"
+          summary: "The jobs of {{ $labels.trigger }} are behind on {{ $labels.instance }}{{ with $labels.shard }} (shard {{ . }}){{ end }}"
       - alert: EvaldDeadLetters
         expr: evald_trigger_dead_letters > 0
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.trigger }} has {{ $value }} dead letters on {{ $labels.instance }}"
+          summary: "{{ $labels.trigger }} has {{ $value }} dead letters on {{ $labels.instance }}{{ with $labels.shard }} (shard {{ . }}){{ end }}"
       - alert: EvaldLinkDown
         expr: evald_link_down == 1
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} does not receive the writes of its primary"
+          summary: "{{ $labels.instance }}{{ with $labels.shard }} (shard {{ . }}){{ end }} does not receive the writes of its primary"
       - alert: EvaldNoLeader
-        expr: max by (job) (evald_leader and evald_cluster_enabled == 1) == 0
+        expr: max by (job, shard) (evald_leader and evald_cluster_enabled == 1) == 0
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "The cluster {{ $labels.job }} has no leader: writes wait or are refused"
+          summary: "The cluster {{ $labels.job }}{{ with $labels.shard }} (shard {{ . }}){{ end }} has no leader: writes wait or are refused"
       - alert: EvaldFollowerSilent
         expr: evald_replica_lag_seconds > 10 and evald_replica_up == 0
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "The leader {{ $labels.instance }} has not heard from {{ $labels.replica }} for {{ $value | humanizeDuration }}"
+          summary: "The leader {{ $labels.instance }}{{ with $labels.shard }} (shard {{ . }}){{ end }} has not heard from {{ $labels.replica }} for {{ $value | humanizeDuration }}"
       - alert: EvaldFollowerBehind
         expr: evald_replica_lag_seconds > 10 and evald_replica_up == 1
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.replica }} is at least {{ $value | humanizeDuration }} behind the leader {{ $labels.instance }}"
+          summary: "{{ $labels.replica }} is at least {{ $value | humanizeDuration }} behind the leader {{ $labels.instance }}{{ with $labels.shard }} (shard {{ . }}){{ end }}"

@@ -134,8 +134,8 @@ func serveWith(ctx context.Context, o cli.ServeOptions, so server.Options, start
 		return start.Blame("trace-endpoint", err)
 	}
 	defer traces.Close()
-	if start.HTTPPort != 0 && process.shard == nil {
-		site, err := openSite(start, &so, traces)
+	if start.HTTPPort != 0 {
+		site, err := openSite(start, &so, traces, process.shard)
 		if err != nil {
 			return start.Blame("http-port", err)
 		}
@@ -229,18 +229,34 @@ func openTraces(start *config.Table, so *server.Options) (*metrics.Traces, error
 	return traces, nil
 }
 
-// openSite opens the HTTP port.
-func openSite(start *config.Table, so *server.Options, traces *metrics.Traces) (*metrics.Site, error) {
+// siteOptions returns where the HTTP port is and who may use it. With http-tls it loads the certificates.
+func siteOptions(start *config.Table, certificates *certs.InForce, log *slog.Logger) (metrics.Options, error) {
 	o := metrics.Options{Port: start.HTTPPort, Bind: strings.Fields(start.HTTPBind), Hosts: strings.Fields(start.HTTPHosts),
-		Password: start.HTTPPassword, Profile: start.HTTPProfile, Traces: traces, Log: so.Log}
+		Password: start.HTTPPassword, Log: log}
 	if start.HTTPTLS {
 		loaded, err := start.TLS.Load() // /healthz answers before there is a server
 		if err != nil {
-			return nil, fmt.Errorf("http-tls: %w", err)
+			return o, fmt.Errorf("http-tls: %w", err)
 		}
-		so.Certificates.Set(loaded)
-		o.TLS = so.Certificates.Site()
+		certificates.Set(loaded)
+		o.TLS = certificates.Site()
 	}
+	return o, nil
+}
+
+// openSite opens the HTTP port. That of a shard is behind the supervisor's.
+func openSite(start *config.Table, so *server.Options, traces *metrics.Traces, shard *shardChild) (_ *metrics.Site, err error) {
+	var o metrics.Options
+	if shard == nil {
+		o, err = siteOptions(start, so.Certificates, so.Log)
+	} else {
+		o.Token, o.Log = shard.Token, so.Log
+		o.Listener, err = supervise.Listener()
+	}
+	if err != nil {
+		return nil, err
+	}
+	o.Profile, o.Traces = start.HTTPProfile, traces
 	if start.Console != "no" {
 		o.Console = console.New(console.Options{ReadOnly: start.Console == "read-only", Log: so.Log})
 	}

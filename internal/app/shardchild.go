@@ -94,6 +94,7 @@ func (c *shardChild) serve(ctx context.Context) error {
 		c.stop(errRemoved)
 		return nil
 	}
+	c.reach(supervise.Down)
 	return serveWith(ctx, o, so, base, &service{shard: c})
 }
 
@@ -226,6 +227,9 @@ func (c *shardChild) prepare(ctx context.Context, o *mesh.Options) (err error) {
 		}
 		return err
 	}
+	if !o.Founder {
+		return nil
+	}
 	if o.Claim, err = c.readClaim(c.Index); err != nil {
 		return err
 	}
@@ -248,11 +252,17 @@ func (c *shardChild) prepare(ctx context.Context, o *mesh.Options) (err error) {
 }
 
 func (c *shardChild) seeds() (list []topo.Peer) {
+	addrs := []string{c.Options.Join}
 	if c.Index > 0 {
-		list = append(list, topo.Peer{Host: c.Host, Port: c.Port})
+		addrs = append(addrs, c.addr(0))
 	}
-	if host, port, err := peer.SplitAddress(c.Options.Join); err == nil {
-		list = append(list, topo.Peer{Host: host, Port: port})
+	if !c.isFirst(c.Index) {
+		addrs = append(addrs, c.Members...)
+	}
+	for _, addr := range addrs {
+		if host, port, err := peer.SplitAddress(addr); err == nil && addr != c.addr(c.Index) {
+			list = append(list, topo.Peer{Host: host, Port: port})
+		}
 	}
 	return list
 }

@@ -33,7 +33,7 @@ type shardPlan struct {
 	Members []string // of --cluster
 	Listen  string   // without --cluster: the host of the peer port,
 	Secret  string   // and its secret
-	Sockets string   // the directory of the children's HTTP sockets
+	Token   string   // of the supervisor's HTTP requests
 }
 
 // superviseShards runs the shards of this machine.
@@ -61,16 +61,32 @@ func superviseShards(ctx context.Context, o cli.ServeOptions, start *config.Tabl
 		return start.Blame("logfile", err)
 	}
 	defer log.Close()
-	defer onHangup(func() { log.Reopen() })()
+	var web shardSite
+	if start.HTTPPort != 0 {
+		if err := web.open(start, o.Shards, log.Logger); err != nil {
+			return start.Blame("http-port", err)
+		}
+		defer web.site.Close()
+	}
+	defer onHangup(func() {
+		log.Reopen()
+		web.reloadCertificates(start, log.Logger)
+	})()
 	process.log = log.Logger
 	log.Info(fmt.Sprintf("Starting evald %s, PID: %d", version.Number, os.Getpid()), "shards", o.Shards)
-	so := supervise.Options{Dir: home, Restart: !plan.Options.InMemory, Log: log.Logger,
+	so := supervise.Options{Count: o.Shards, Listeners: web.listeners, Dir: home, Restart: !plan.Options.InMemory, Log: log.Logger,
 		Stopping: func() { process.tell(server.Stopping) }}
-	for plan.Index = range o.Shards {
-		so.Children = append(so.Children, plan)
+	so.Child = func(index int, served bool) any {
+		p := plan
+		p.Index, p.Token = index, web.token
+		if served { // a restart after a crash must not discard data again
+			p.Options.Rejoin, p.Options.ResetShard = false, 0
+		}
+		return p
 	}
 	next := server.Listening
 	so.Changed = func(all []supervise.Status) {
+		web.show(all)
 		least := slices.MinFunc(all, func(a, b supervise.Status) int { return cmp.Compare(a.Phase, b.Phase) }).Phase
 		for ; next == server.Listening && least >= supervise.Listening || next == server.Ready && least >= supervise.Joining; next++ {
 			process.tell(next)

@@ -67,7 +67,7 @@ func rooms() []room {
 			"internal/jsondoc", "engine/...", "cluster", "command", "scripting", "scripting/check", "persistence", "server/...", "scripts", "internal/bigcopy", "internal/handoff", "internal/version", "golang.org/x/sys/unix",
 			"internal/search", "internal/trigger", "internal/callid", "internal/replication", "github.com/prometheus/client_golang/...", "github.com/prometheus/client_model/..."}},
 		{"console", []string{"internal/reply", "server", "command", "scripting", "scripting/check", "scripts", "client/respclient", "github.com/tidwall/resp"}},
-		{"metrics", []string{"internal/trigger", "server", "command", "console", "github.com/prometheus/client_golang/..."}},
+		{"metrics", []string{"internal/trigger", "server", "command", "console", "github.com/prometheus/..."}},
 		{"scripts", nil},
 		{"generate", []string{"internal/safecall", "scripts"}},
 		{"project/luatest", []string{"project", "scripting/lua", "client/respclient", "github.com/tidwall/resp"}},

@@ -114,6 +114,7 @@ func (m *Mesh) enroll(ctx context.Context) error {
 		}
 	}
 	m.number = m.table.Registry.Find(o.Group)
+	o.Machines = m.table.Registry.Entry(m.number).Machines
 	return m.save()
 }
 

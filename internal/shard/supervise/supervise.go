@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -47,12 +48,14 @@ type Status struct {
 
 // Options say what to run.
 type Options struct {
-	Children []any  // the options of each
-	Dir      string // their working directory
-	Restart  bool   // otherwise the end of one child ends all
-	Log      *slog.Logger
-	Changed  func([]Status) // must not keep the slice
-	Stopping func()
+	Count     int
+	Child     func(index int, served bool) any // returns its options; served: it has been ready before
+	Listeners []*os.File                       // none, or one for each child
+	Dir       string                           // their working directory
+	Restart   bool                             // otherwise the end of one child ends all
+	Log       *slog.Logger
+	Changed   func([]Status) // must not keep the slice
+	Stopping  func()
 }
 
 type child struct {
@@ -83,7 +86,7 @@ func Run(ctx context.Context, o Options) error {
 	if err != nil {
 		return fmt.Errorf("start the shards: %w", err)
 	}
-	n := len(o.Children)
+	n := o.Count
 	s := &supervisor{Options: o, program: program, children: make([]child, n), status: make([]Status, n),
 		events: make(chan func(), n)}
 	hangups := make(chan os.Signal, 1)
@@ -154,6 +157,10 @@ func (s *supervisor) spawn(i int) error {
 	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.ExtraFiles = s.Dir, os.Stdout, os.Stderr, []*os.File{w}
 	// With a single P, the collector and the store would stall the event loop for whole time slices.
 	cmd.Env = append(cmd.Environ(), "GOMAXPROCS="+strconv.Itoa(max(2, runtime.GOMAXPROCS(0)/len(s.children))))
+	if s.Listeners != nil {
+		cmd.ExtraFiles = append(cmd.ExtraFiles, s.Listeners[i])
+	}
+	options := s.Child(i, s.children[i].served)
 	input, err := cmd.StdinPipe()
 	if err == nil {
 		err = cmd.Start()
@@ -165,11 +172,14 @@ func (s *supervisor) spawn(i int) error {
 	s.children[i].process = cmd.Process
 	go func() {
 		defer reports.Close()
-		gob.NewEncoder(input).Encode(s.Children[i]) // if this fails, so does the child
+		gob.NewEncoder(input).Encode(options) // if this fails, so does the child
 		var last Status
 		for d := json.NewDecoder(reports); d.Decode(&last) == nil; {
 			status := last
-			s.events <- func() { s.status[i], s.children[i].served = status, s.children[i].served || status.Phase == Ready }
+			s.events <- func() {
+				status.Shard = max(status.Shard, s.status[i].Shard) // a failed restart may not know it
+				s.status[i], s.children[i].served = status, s.children[i].served || status.Phase == Ready
+			}
 		}
 		err := cmd.Wait()
 		if last.Error != "" {
@@ -191,6 +201,7 @@ func (s *supervisor) ended(i int, err error, failed bool) {
 	err = fmt.Errorf("%s: %w", name, cmp.Or(err, errors.New("stopped by a signal")))
 	switch {
 	case status.Phase == Removed:
+		s.Log.Info("Not running a shard that was removed from the cluster", "shard", status.Shard)
 		return
 	case failed && (s.stopping || !c.served):
 		s.stop(err)
@@ -207,6 +218,13 @@ func (s *supervisor) ended(i int, err error, failed bool) {
 		time.AfterFunc(c.delay, func() { s.events <- func() { s.start(i) } })
 	}
 	status.Phase = Down
+}
+
+// Listener returns the child's element of Options.Listeners.
+func Listener() (net.Listener, error) {
+	f := os.NewFile(4, "listener")
+	defer f.Close()
+	return net.FileListener(f)
 }
 
 // Attach is the child's side. It reads the options, and returns the function that reports to the supervisor.

@@ -1,0 +1,35 @@
+// The bar that says which shard the console shows, with links to the other shards of the machine.
+
+import {command, request} from './api.js';
+import {h} from './dom.js';
+
+/** The number of this page's shard; undefined on an unsharded server. @type {string | undefined} */
+export const shard = /\/shard\/(\d+)\/console\//.exec(location.pathname)?.[1];
+
+/** @returns {Promise<void>} */
+export async function showShards() {
+  if (shard === undefined) return;
+  const bar = h('aside', {id: 'shards', 'aria-label': 'Shards'}, h('strong', {}, `Shard ${shard}`),
+    h('span', {}, 'Keys, clients and statistics are those of this shard only.'));
+  document.querySelector('header')?.after(bar);
+  /** @type {number[]} */
+  const all = await request('shards').catch(() => []);
+  for (const other of all.filter(n => String(n) !== shard)) {
+    const link = h('a', {href: `../../${other}/console/`, onclick: () => { link.hash = location.hash; }}, `Shard ${other}`);
+    bar.append(link);
+  }
+}
+
+/** shardTable lists the shards of all machines. @returns {Promise<HTMLElement>} */
+export async function shardTable() {
+  /** @type {{Number: number, Slots: string, Leader: number, Nodes: {ID: number, Host: string, Port: number, Alive: boolean}[] | null}[]} */
+  const all = JSON.parse(await command('CLUSTER', 'TOPOLOGY'));
+  const rows = all.map(s => {
+    const nodes = s.Nodes ?? [], leader = nodes.find(n => n.ID === s.Leader);
+    const cells = [s.Number, leader ? `${leader.Host}:${leader.Port}` : 'none', `${nodes.filter(n => n.Alive).length} of ${nodes.length}`,
+      s.Slots.replaceAll(',', ', ') || 'none'];
+    return h('tr', {}, cells.map(c => h('td', {}, c)));
+  });
+  return h('section', {}, h('div', {class: 'scroll'}, h('table', {},
+    h('thead', {}, h('tr', {}, ['Shard', 'Leader', 'Nodes up', 'Slots'].map(t => h('th', {scope: 'col'}, t)))), h('tbody', {}, rows))));
+}
