@@ -31,6 +31,9 @@ func (sh *shardMember) open(s *Server) {
 	sh.s, sh.moving, sh.state.Mesh = s, func() bool { return false }, s.opts.Shard
 	sh.state.Host = mesh.Host{KS: s.ks, Unit: s.ownUnit, Turn: sh.turn, Durable: sh.durable,
 		Moving: func() bool { return sh.moving() }}
+	if s.opts.Shard == nil || s.opts.Shard.Options().Replicated {
+		s.config.Find("cluster-announce-ip").NoEffect = "only unreplicated shards announce it"
+	}
 	if s.opts.Shard == nil {
 		return
 	}
@@ -55,6 +58,7 @@ func (sh *shardMember) join() {
 		s.member.view = &cluster.View{Cluster: o.Group, Self: self.ID, Leader: self.ID, Elected: true, Term: o.Starts,
 			Nodes: []cluster.Node{self}}
 	}
+	s.gc.Share(o.Processes)
 	sh.state.Mesh.Attach(sh)
 }
 
@@ -163,6 +167,7 @@ func (sh *shardMember) cron() {
 		links.Refresh() // nothing is announced to a removed shard
 	}
 	if s.sentinel != nil && sh.routes.split() {
+		s.opts.Log.Info("Closing the Sentinel port: several shards own slots")
 		s.sentinel = nil
 		s.listeners.CloseSentinel()
 		for i := len(s.clients.all) - 1; i >= 0; i-- {

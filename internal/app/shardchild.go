@@ -110,7 +110,7 @@ func (c *shardChild) ownOptions(base *config.Table) cli.ServeOptions {
 	}
 	o.Dir, o.Addr, o.UnixSocket, o.CPUProfile = c.dir(i), shifted(o.Addr, i), numbered(o.UnixSocket), numbered(o.CPUProfile)
 	if base.Port != 0 && o.Addr == "" {
-		set("port", base.Port+i)
+		set("port", c.Port+i)
 	}
 	if base.TLS.Port != 0 {
 		set("tls-port", base.TLS.Port+i)
@@ -192,7 +192,7 @@ func (c *shardChild) serveAlone(ctx context.Context, so server.Options, start *c
 func (c *shardChild) openMesh(ctx context.Context, t *peer.Transport, self peer.Identity, log *slog.Logger) (*mesh.Mesh, error) {
 	o := mesh.Options{State: c.state, Transport: t, Seeds: c.seeds(), Founder: self.Founder, Reset: c.Options.ResetShard,
 		Preferred: c.Members != nil && c.Members[c.Index%len(c.Members)] == c.addr(0), Log: log, Fatal: peer.IsWrongSecret,
-		Removed: func() { time.AfterFunc(removalGrace, func() { c.stop(errRemoved) }) }}
+		Processes: c.Options.Shards, Removed: func() { time.AfterFunc(removalGrace, func() { c.stop(errRemoved) }) }}
 	o.Index, o.Group, o.Replicated = c.Index, self.Cluster, c.Members != nil
 	o.Node = cluster.Node{ID: self.ID, Host: c.Host, Port: c.Port + c.Index}
 	o.Starts++
@@ -254,7 +254,7 @@ func (c *shardChild) prepare(ctx context.Context, o *mesh.Options) (err error) {
 func (c *shardChild) seeds() (list []topo.Peer) {
 	addrs := []string{c.Options.Join}
 	if c.Index > 0 {
-		addrs = append(addrs, c.addr(0))
+		addrs[0] = c.addr(0)
 	}
 	if !c.isFirst(c.Index) {
 		addrs = append(addrs, c.Members...)

@@ -103,6 +103,10 @@ func planShards(ctx context.Context, o cli.ServeOptions, start *config.Table) (p
 	if _, err := os.Stat(filepath.Join(start.Dir, start.DBFilename)); err == nil && !o.InMemory && keepsNothing(o, start) {
 		return p, fmt.Errorf("shards without persistence cannot load %s: set appendonly yes, or move it away", start.DBFilename)
 	}
+	if info, err := os.Stat(o.ConfigFile); err == nil &&
+		(!info.Mode().IsRegular() || o.ConfigFile == "/dev/stdin" || strings.HasPrefix(o.ConfigFile, "/dev/fd/")) {
+		return p, errors.New("every shard reads the configuration, so --config must name a regular file")
+	}
 	o.InMemory = keepsNothing(o, start)
 	p = shardPlan{Options: o, Dir: start.Dir, Port: start.AnyPort()}
 	switch {

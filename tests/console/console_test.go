@@ -77,6 +77,7 @@ func TestConsole(t *testing.T) {
 	t.Run("HostileData", func(t *testing.T) { testHostileData(t, browser, newSite(t, bin)) })
 	t.Run("Standstill", func(t *testing.T) { testStandstill(t, browser, newSite(t, bin, "--set", "enable-debug-command=yes")) })
 	t.Run("Cluster", func(t *testing.T) { testCluster(t, browser, bin) })
+	t.Run("Shards", func(t *testing.T) { testShards(t, browser, bin) })
 	t.Run("Restart", func(t *testing.T) { testRestart(t, browser, bin) })
 }
 

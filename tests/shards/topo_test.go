@@ -134,7 +134,7 @@ func (t topoTest) page(c *http.Client, url string, want ...string) {
 func (t topoTest) clusterCheck(addr string) {
 	t.Run("redis-cli", func(t *testing.T) {
 		if _, err := exec.LookPath("redis-cli"); err != nil {
-			t.Skip("redis-cli is not installed")
+			t.Skip("needs redis-cli on PATH")
 		}
 		if out, err := exec.Command("redis-cli", "--cluster", "check", addr).CombinedOutput(); err != nil {
 			t.Errorf("%v\n%s", err, out)
@@ -202,10 +202,12 @@ func (t topoTest) directories() {
 	t.refuses(restored, 0, "start with --shards")
 	restored.Start(t, 0)
 	t.soon(restored.Addr(0, 0), "GET foo => MOVED 12182 "+restored.Addr(1, 0))
-	t.now(restored.Addr(1, 0), "GET foo => kept")
+	t.soon(restored.Addr(1, 0), "GET foo => kept")
 	restored.Nodes[0].Kill() // returns only when the children have closed the log too
 
 	t.must(os.RemoveAll(dir))
+	t.must(os.RemoveAll(filepath.Join(restored.Dir(0), "shard-1")))
+	t.refuses(restored, 1, "--shards must be at least 2")
 	t.refuses(s, 2, "--reset-shard 1")
 	s.Start(t, 0, "--reset-shard", "1")
 	t.soon(b, "EXISTS foo => =0")
@@ -225,7 +227,7 @@ func (t topoTest) growth() {
 	t.now(a, "GET foo => =1", "INFO cluster => calls:0", "MGET foo bar => [1 2]", "EVAL #!lua~flags=no-cluster^return~1 0 => =1",
 		"EVAL #!lua^redis.call('get','b')~return~redis.call('get','bar') 1 foo => =2", "INFO cluster => calls:2",
 		"FUNCTION LOAD #!lua~name=l^redis.register_trigger{name='t',prefix='t:',callback=function()~redis.call('incr','n')~end} => =l",
-		"SET t:1 x => OK", "INFO cluster => callbacks:1", "DEBUG CLOCK STEP 3600000 => =")
+		"SET t:1 x => OK", "INFO cluster => callbacks:1", "DEBUG CLOCK STEP 3600000000 => =")
 
 	joined := proctest.NewShards(t, t.bin, 1, 1, "--join", a)
 	t.refuses(joined, 1, "different cluster-secret", "--set", "cluster-secret=two")
@@ -245,6 +247,7 @@ func (t topoTest) growth() {
 
 func (t topoTest) options() {
 	s := proctest.NewShards(t, t.bin, 2, 1)
+	t.refuses(s, 2, "regular file", "--config", os.DevNull)
 	t.refuses(s, 300, "want 1 to 256")
 	t.refuses(s, 2, "overlaps", "--set", "tls-port="+s.Addr(1, 0)[10:])
 	t.refuses(s, 2, "same primary", "--set", "replicaof=127.0.0.1 "+s.Addr(3, 0)[10:])
@@ -259,7 +262,7 @@ func (t topoTest) service() {
 	t.must(os.MkdirAll(s.Dir(0), 0o755))
 	source := proctest.Start(t, t.bin)
 	t.now(source, "SET foo adopted => OK")
-	t.must(exec.Command(t.bin, "export", "--from", source, file("dump.rdb")).Run())
+	t.must(exec.Command(t.bin, "export", "--addr", source, "--rdb", file("dump.rdb")).Run())
 	conf := fmt.Sprintf("port %s\nbind 127.0.0.1\ndir %s\nunixsocket s\ndaemonize yes\npidfile pid\nlogfile out\naclfile acl\n",
 		s.Addr(0, 0)[10:], s.Dir(0))
 	t.must(os.WriteFile(file("conf"), []byte(conf), 0o600))
@@ -287,9 +290,13 @@ func (t topoTest) replicated() {
 	t.clusterCheck(s.Addr(1, 2))
 	s.Nodes[1].Kill()
 	t.soon(s.Addr(0, 2), "GET foo => MOVED 12182 "+s.LeaderAddr(t, 1))
-	s.Start(t, 1, "--rejoin")
+	sentinel := proctest.FreePort(t)
+	s.Start(t, 1, "--rejoin", "--set", "sentinel-port="+sentinel)
 	t.soon(s.Addr(0, 2), "GET foo => MOVED 12182 "+s.Addr(1, 1))
 	s.AwaitWhole(t)
+	if t.say("127.0.0.1:"+sentinel, "PING => PONG") == nil {
+		t.Error("the Sentinel port is open")
+	}
 	id, err := proctest.Do(s.Addr(1, 1), "CLUSTER", "MYID")
 	t.must(err)
 	s.KillShard(t, s.Addr(1, 1))
@@ -299,12 +306,9 @@ func (t topoTest) replicated() {
 	for _, p := range s.Nodes {
 		p.Kill()
 	}
-	for _, sub := range []string{"", "shard-1"} {
-		out, err := exec.Command(t.bin, "cluster", "recover", "--dir", filepath.Join(recovered.Dir(0), sub),
-			filepath.Join(s.Dir(0), sub)).CombinedOutput()
-		if err != nil {
-			t.Fatalf("%v: %s", err, out)
-		}
+	out, err := exec.Command(t.bin, "cluster", "recover", "--dir", recovered.Dir(0), "--from", s.Dir(0)).CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v: %s", err, out)
 	}
 	for i := range 3 {
 		recovered.Start(t, i)

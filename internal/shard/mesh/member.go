@@ -187,7 +187,8 @@ func (m *Member) establish(view *cluster.View) (err error) {
 			err = topo.Lost(number)
 		}
 	})
-	if err != nil || m.current() || own == nil && number == 0 && !m.allSharded(view) || m.KS.RequireNewestFormat() != nil {
+	behind := number == 0 && m.current() && known != nil && known.Version > m.row.Registry.Version // an older store was put back
+	if err != nil || m.current() && !behind || own == nil && number == 0 && !m.allSharded(view) || m.KS.RequireNewestFormat() != nil {
 		return err
 	}
 	var row Membership

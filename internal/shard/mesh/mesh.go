@@ -34,6 +34,7 @@ type Options struct {
 	Founder   bool        // this node enrolls its group; the other members wait for that
 	Claim     *topo.Claim
 	Reset     int  // see topo.Enrollment
+	Processes int  // of this machine
 	Preferred bool // this node should lead its Raft group
 	Log       *slog.Logger
 	Fatal     func(error) bool // reports whether a failure to dial a seed is permanent

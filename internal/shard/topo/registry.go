@@ -118,7 +118,7 @@ func Lost(number int) error {
 func (t *Table) CheckAge(number int, epoch uint64) error {
 	if r := t.Record(number); r != nil && r.Epoch > epoch {
 		return fmt.Errorf("this copy of shard %d predates a slot move (epoch %d, not %d): use a newer one, or restore "+
-			"all shards from one backup", number, epoch, r.Epoch)
+			"all shards from one backup into an empty directory", number, epoch, r.Epoch)
 	}
 	return nil
 }

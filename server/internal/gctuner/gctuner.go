@@ -65,6 +65,9 @@ func New(guest bool) Tuner {
 	return g
 }
 
+// Share divides the cgroup's memory among processes that load at the same time.
+func (g *Tuner) Share(processes int) { g.container /= int64(max(1, processes)) }
+
 // mapped returns how many bytes the process has from the system.
 func (g *Tuner) mapped() int64 {
 	metrics.Read(g.total)

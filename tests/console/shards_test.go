@@ -1,0 +1,25 @@
+package console
+
+import (
+	"context"
+	"testing"
+
+	"github.com/evald/evald/internal/testutil/proctest"
+)
+
+func testShards(t *testing.T, browser context.Context, bin string) {
+	port := proctest.FreePort(t)
+	s := proctest.StartShards(t, bin, 2, 1, "--in-memory", "--set", "http-port="+port)
+	for i, key := range []string{"{bar}first", "{foo}second"} {
+		if _, err := proctest.Do(s.Addr(i, 0), "SET", key, "1"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	p := newTab(t, browser)
+	p.open("http://127.0.0.1:" + port + "/console/#/keys")
+	p.sees("Shard 0", "this shard only", "{bar}first", "Shard 1")
+	p.open(p.eval(`document.querySelector('#shards a').href`) + "#/keys")
+	p.sees("{foo}second")
+	p.press("gc")
+	p.sees("8192-16383", s.Addr(0, 0), "leader · ")
+}
