@@ -204,7 +204,7 @@ func (l *clients) cron() {
 		l.cronLast = (l.cronLast + 1) % len(l.all)
 		c := l.all[l.cronLast]
 		idle := l.clock.Uptime - c.active
-		listens := c.flags&(isBlocked|monitoring|isPreempted) != 0 || c.subs.count() > 0 || c.internal != nil || c.isReplica()
+		listens := c.flags&(isBlocked|monitoring|isPreempted|link) != 0 || c.subs.count() > 0 || c.internal != nil || c.isReplica()
 		if t := int64(l.config.Timeout); t > 0 && idle > t*1000 && !listens {
 			l.logEvent("closing idle client", c)
 			l.close(c)

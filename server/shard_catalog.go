@@ -117,8 +117,9 @@ func (sc *sharedCatalog) Put(row catalog.Row) {
 // begin starts this node's term as its shard's leader.
 func (sc *sharedCatalog) begin(term context.Context) {
 	s := sc.s
+	s.ks.OnTouchRow = sc.touched
 	if sc.service.Network.Self() == 0 {
-		sc.source, s.ks.OnTouchRow = catalog.NewSource(sc, s.opts.Random), sc.touched
+		sc.source = catalog.NewSource(sc, s.opts.Random)
 		if rules := s.acl.defaultUser.Rules(); rules != string(sc.rows[defaultSeenRow]) {
 			s.ownUnit(func() {
 				sc.store(defaultSeenRow, []byte(rules))
@@ -132,8 +133,14 @@ func (sc *sharedCatalog) begin(term context.Context) {
 func (sc *sharedCatalog) end() { sc.source, sc.s.ks.OnTouchRow = nil, nil }
 
 func (sc *sharedCatalog) touched(name []byte) {
-	if sc.shares(string(name)) {
+	switch {
+	case !sc.shares(string(name)):
+	case sc.source != nil:
 		sc.source.Changed(string(name))
+	case sc.s.ks.Linked() && name[0] != 'S':
+		// Its primary has changed this shard alone. Shard 0 does not know this version, and sends everything.
+		// An update gets here too, but sets its version last.
+		sc.SetVersion(catalog.Version{Number: sc.version.Number})
 	}
 }
 

@@ -86,6 +86,8 @@ func (a *acrossShards) destination(x *command.Ctx) (d destination, err error) {
 			d.slot = slot
 		case d.kind == dropsIndex:
 			d.kind = changesCatalog
+		default:
+			d.kind = runsHere // and fails
 		}
 	}
 	return d, err
@@ -130,6 +132,7 @@ func (a *acrossShards) route(x *command.Ctx) error {
 		return command.ErrLoading
 	case direct && d.slot != search.AllSlots && a.moving(d.slot):
 		return errPark
+	case c.forwarded && d.kind == changesCatalog && !here: // FT.DROPINDEX DD of an index that is gone meanwhile
 	case c.forwarded && !(here && s.member.leads):
 		return command.Error(forward.Misdirected)
 	case d.kind == loadsScript:
@@ -139,19 +142,14 @@ func (a *acrossShards) route(x *command.Ctx) error {
 	case !direct:
 		return nil // a query calls Serves, and a queued job command has a slot like a key
 	case here && (s.member.leads || !a.Distributed() || d.kind == readsIndex && c.flags&readsReplica != 0):
-		return a.mustWait(d)
+		if d.changesCatalog() && a.backup.holds() {
+			return errPark
+		}
+		return nil
 	case s.member.store != nil && !s.member.leads:
 		return s.member.whenSynced(errForward)
 	}
 	return errForward
-}
-
-// mustWait parks a command that runs on this shard.
-func (a *acrossShards) mustWait(d destination) error {
-	if d.changesCatalog() && a.backup.holds() {
-		return errPark
-	}
-	return nil
 }
 
 // forward lets the leader of another shard run the command, as the client's user.
@@ -217,7 +215,8 @@ func (a *acrossShards) runUnit(c *conn, x *command.Ctx, from int) {
 	spec, args, before := x.Spec, x.Args, sc.version
 	s.runUnit(c, x, from)
 	changes := d.changesCatalog() || d.kind == loadsScript || spec == s.specs.exec && sc.version != before
-	if !changes || a.term == nil || c.flags&(closed|closeAfter) != 0 || from < c.sent || len(c.out.Buf) <= from || c.out.Buf[from] == '-' {
+	succeeded := c.sent <= from && from < len(c.out.Buf) && c.out.Buf[from] != '-'
+	if !changes || !succeeded || a.term == nil || c.flags&(closed|closeAfter) != 0 {
 		return
 	}
 	x.Spec, x.Args, x.Mode = spec, args, command.FromClient

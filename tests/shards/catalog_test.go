@@ -179,6 +179,10 @@ redis.register_function('arm', function(keys) return t.after(keys[1], 1000000) e
 	defer first.suspend()()
 	s.KillShard(t, last.addr)
 	last.Receive() // until it has ended
+	proctest.Eventually(t, func() error {
+		_, err := proctest.Do(last.addr, "DBSIZE")
+		return err
+	})
 	last = talkTo(t, last.addr)
 	last.await(`^\d`, "FCALL arm 1 {a}n")
 	last.want("77", "CONFIG GET slowlog-max-len")
@@ -239,4 +243,55 @@ func TestReplicatedCatalogAndMessages(t *testing.T) {
 	s.KillShard(t, s.LeaderAddr(t, 0))
 	publisher.await("OK", "FUNCTION FLUSH")
 	publisher.want("not found", "FCALL f 0")
+}
+
+func TestPrimaryOfOneShardCannotSplitTheCatalog(t *testing.T) {
+	t.Parallel()
+	bin := proctest.Build(t)
+	last := talkTo(t, proctest.StartShards(t, bin, 2, 1).Addr(1, 0))
+	last.want("lib", "FUNCTION LOAD", returning(1))
+	last.want("OK", "REPLICAOF", strings.Split(proctest.Start(t, bin), ":")...)
+	last.await("master_link_status:up", "INFO")
+	last.await("return 1", "FUNCTION LIST WITHCODE")
+	last.want("cannot be paused", "BACKUP copy")
+}
+
+func TestCatalogOfAGrownServer(t *testing.T) {
+	t.Parallel()
+	s := proctest.NewShards(t, proctest.Build(t), 2, 1)
+	s.Count = 0
+	s.Start(t, 0)
+	first := talkTo(t, s.Addr(0, 0))
+	first.await("1", "HSET {a}doc n 1")
+	first.want("OK", "FT.CREATE untagged SCHEMA n NUMERIC")
+	first.want("OK", "FT.CREATE tagged PREFIX 1 {a} SCHEMA n NUMERIC")
+	first.want(returnOneSHA, `SCRIPT LOAD "return 1"`)
+	s.Nodes[0].Kill()
+	s.Count = 2
+	s.Start(t, 0)
+	s.AwaitWhole(t)
+	first, last := talkTo(t, s.Addr(0, 0)), talkTo(t, s.Addr(1, 0))
+	first.want("OK", "MULTI")
+	first.want("QUEUED", "FUNCTION LOAD", returning(1))
+	first.want("lib", "EXEC")
+	last.want("^1", "FCALL f 0")
+	first.want("already exists", "FUNCTION LOAD", returning(1))
+	last.want("^1", "EVALSHA", returnOneSHA, "0")
+	last.want("doc", "FT.SEARCH untagged *")
+	last.want("search_untagged_indexes:1", "INFO")
+
+	id, _ := last.Do("CLUSTER", "MYID")
+	first.want("OK", "CLUSTER MIGRATESLOTS SLOTSRANGE 15000 16000 NODE", id.String())
+	first.want("^OK$", "BACKUP moving")
+	proctest.Eventually(t, func() error {
+		moved := last.try("^1", "EXISTS {a}doc")
+		for range 20 {
+			first.want("doc", "FT.SEARCH tagged *")
+			last.want("doc", "FT.SEARCH tagged *")
+		}
+		return moved
+	})
+	first.want("same hash tag", "FT.SEARCH untagged *")
+	last.want("same hash tag", "FT.INFO untagged")
+	last.want("OK", "FT.DROPINDEX untagged")
 }
