@@ -33,6 +33,9 @@ func serveCluster(ctx context.Context, o cli.ServeOptions, so server.Options, sh
 	if err != nil {
 		return err
 	}
+	if shard != nil {
+		po.Salt = shard.Salt
+	}
 	transport, err := peer.Listen(po)
 	if err != nil {
 		return err

@@ -158,7 +158,7 @@ func (l shardLog) WithAttrs(a []slog.Attr) slog.Handler {
 // serveAlone runs an unreplicated shard.
 func (c *shardChild) serveAlone(ctx context.Context, so server.Options, start *config.Table) error {
 	po := peer.Options{Listen: net.JoinHostPort(c.Listen, strconv.Itoa(c.Port+c.Index+peer.PortOffset)), Secret: c.Secret,
-		RefuseLegacy: true, Logf: func(format string, args ...any) { so.Log.Info(fmt.Sprintf(format, args...)) }}
+		Salt: c.Salt, RefuseLegacy: true, Logf: func(format string, args ...any) { so.Log.Info(fmt.Sprintf(format, args...)) }}
 	if start.TLS.Nodes() && c.Secret == start.ClusterSecret {
 		loaded, err := start.TLS.Load()
 		if err != nil {

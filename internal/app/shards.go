@@ -33,7 +33,8 @@ type shardPlan struct {
 	Members []string // of --cluster
 	Listen  string   // without --cluster: the host of the peer port,
 	Secret  string   // and its secret
-	Token   string   // of the supervisor's HTTP requests
+	Salt    [16]byte
+	Token   string // of the supervisor's HTTP requests
 }
 
 // superviseShards runs the shards of this machine.
@@ -109,6 +110,7 @@ func planShards(ctx context.Context, o cli.ServeOptions, start *config.Table) (p
 	}
 	o.InMemory = keepsNothing(o, start)
 	p = shardPlan{Options: o, Dir: start.Dir, Port: start.AnyPort()}
+	rand.Read(p.Salt[:])
 	switch {
 	case start.Find("replicaof").Value.String() != "":
 		return p, errors.New("replicaof would give all shards the same primary: send REPLICAOF to each shard instead")

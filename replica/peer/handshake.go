@@ -77,7 +77,7 @@ func newHandshaker(o Options) (*handshaker, error) {
 		h.oldest = protocol
 	}
 	if h.keys == nil {
-		h.keys, err = newKeyring(o.Secret)
+		h.keys, err = newKeyring(o.Secret, o.Salt)
 	}
 	return h, err
 }

@@ -105,7 +105,7 @@ func freePort(t *testing.T) int {
 
 // testKey is the key of every test's nodes. It takes long to make.
 var testKey = sync.OnceValue(func() *keyring {
-	key, err := newKeyring("s")
+	key, err := newKeyring("s", salt{})
 	if err != nil {
 		panic(err)
 	}

@@ -54,6 +54,9 @@ type Options struct {
 
 	// RefuseLegacy refuses nodes that only speak peer protocol 1.
 	RefuseLegacy bool
+	// Salt must be random, or zero to have one chosen. The shards of a machine share one, so that a listener derives a
+	// key per machine and not per process.
+	Salt [16]byte
 
 	keys *keyring // of Secret, if a test has them already
 }

@@ -29,9 +29,11 @@ type keyring struct {
 	verified map[salt][]byte
 }
 
-func newKeyring(secret string) (k *keyring, err error) {
-	k = &keyring{secret: secret, deriving: make(chan struct{}, 1)}
-	rand.Read(k.salt[:])
+func newKeyring(secret string, s salt) (k *keyring, err error) {
+	k = &keyring{secret: secret, salt: s, deriving: make(chan struct{}, 1)}
+	if s == (salt{}) {
+		rand.Read(k.salt[:])
+	}
 	k.own, err = k.derive(k.salt[:])
 	k.verified = map[salt][]byte{k.salt: k.own}
 	k.legacy = sync.OnceValues(func() ([]byte, error) { return k.derive([]byte(legacySalt)) })

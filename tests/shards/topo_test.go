@@ -31,6 +31,7 @@ func TestTopology(t *testing.T) {
 	for name, run := range map[string]func(topoTest){
 		"routing": topoTest.routing, "directories": topoTest.directories, "growth": topoTest.growth, "options": topoTest.options,
 		"slow/service": topoTest.service, "slow/replicated": topoTest.replicated, "slow/rolling": topoTest.rolling,
+		"slow/drain": topoTest.drain,
 	} {
 		t.Run(name, func(t *testing.T) {
 			if strings.HasPrefix(name, "slow") && !*topologyAll {
@@ -347,4 +348,20 @@ func (t topoTest) rolling() {
 	t.soon(s.Addrs[1], "CLUSTER FORGETSHARD 2 FORCE => OK")
 	joined.Start(t, 0)
 	t.ends(joined.Nodes[0], "removed from the cluster")
+}
+
+func (t topoTest) drain() {
+	s := proctest.StartShards(t, t.bin, 2, 1)
+	a, b := s.Addr(0, 0), s.Addr(1, 0)
+	id, err := proctest.Do(a, "CLUSTER", "MYID")
+	t.must(err)
+	t.now(a, "FUNCTION LOAD #!lua~name=l^redis.register_trigger{name='t',prefix='b',callback=function()~redis.call('incr','foo')~end} => =l",
+		"SET bar 1 => non local key")
+	t.now(b, "SET foo 1 => OK", "CLUSTER MIGRATESLOTS SLOTSRANGE 8192 16383 NODE "+id+" => OK")
+	t.soon(b, "CLUSTER FORGETSHARD 1 => OK")
+	t.stop(s.Nodes[0])
+	s.Count = 1
+	s.Start(t, 0)
+	t.soon(a, "SET bar 1 => OK")
+	t.now(a, "MGET foo bar => [2 1]", "FUNCTION DELETE l => OK")
 }

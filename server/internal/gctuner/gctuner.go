@@ -65,7 +65,7 @@ func New(guest bool) Tuner {
 	return g
 }
 
-// Share divides the cgroup's memory among processes that load at the same time.
+// Share divides the cgroup's memory evenly among the shard processes in it.
 func (g *Tuner) Share(processes int) { g.container /= int64(max(1, processes)) }
 
 // mapped returns how many bytes the process has from the system.
