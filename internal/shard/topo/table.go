@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
+	"math/bits"
 	"reflect"
 	"slices"
 
@@ -96,16 +97,16 @@ func (t *Table) Version() uint64 {
 }
 
 func (t *Table) assign(set slots.Set, number int) {
-	for _, r := range set.Ranges() {
-		for slot := r.First; slot <= r.Last; slot++ {
-			t.owner[slot] = uint16(number)
+	for i, word := range &set {
+		for ; word != 0; word &= word - 1 {
+			t.owner[64*i+bits.TrailingZeros64(word)] = uint16(number)
 		}
 	}
 }
 
 // shards returns every shard by number. The registry stands in for one that has not announced itself.
 func (t *Table) shards() []shard.Shard {
-	var list []shard.Shard
+	list := make([]shard.Shard, 0, max(len(t.records), len(cmp.Or(t.Registry, &Registry{}).Entries)))
 	for i := 0; i == 0 || i < len(t.records) || t.Registry.Entry(i) != nil; i++ {
 		s, r, e := shard.Shard{Number: i}, t.Record(i), t.Registry.Entry(i)
 		switch {
