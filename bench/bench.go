@@ -18,6 +18,7 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/reqgen"
+	"github.com/evald/evald/internal/shard/remote"
 )
 
 // Options say what to run. The zero value of a field stands for its default.
@@ -58,6 +59,10 @@ type Options struct {
 	Duration time.Duration
 	// CountErrors reports error replies in Result.Errors. Otherwise they fail the run.
 	CountErrors bool
+	// DialShard opens a connection to a node of the cluster that addr, one of Addrs, belongs to. nil stands for Dial.
+	DialShard func(ctx context.Context, addr, node string) (net.Conn, error)
+
+	clusters map[string]*remote.Cluster // those of Addrs that are sharded
 }
 
 const maxRequests = 1_000_000_000
@@ -170,6 +175,9 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := o.findShards(ctx); err != nil {
+		return nil, err
+	}
 	found := map[string]map[string]string{}
 	for _, addr := range o.Addrs {
 		if found[addr], err = libraries(ctx, o, loads, addr); err != nil {
@@ -251,7 +259,8 @@ func measure(ctx context.Context, o Options, load workload, addr string, rate, r
 	defer context.AfterFunc(ctx, func() { c.Close() })()
 	o.Requests = o.requestsAt(rate)
 	step := fmt.Sprintf("%s on %s", Summary{Workload: load.name, Rate: rate}.Label(), addr)
-	cmd, err := load.prepare(setup{ctx: ctx, c: c, o: o, progress: o.reporter("fill " + step)}, first)
+	s := setup{ctx: ctx, c: c, shards: o.clusters[addr], o: o, progress: o.reporter("fill " + step)}
+	cmd, err := load.prepare(s, first)
 	if err != nil {
 		return Result{}, err
 	}
@@ -262,7 +271,7 @@ func measure(ctx context.Context, o Options, load workload, addr string, rate, r
 		}
 	}
 	stop := d.watch(o.reporter(step))
-	before, err := readUsage(c, cmd[0].text)
+	before, err := s.usage(cmd[0].text)
 	if err == nil {
 		err = d.run(ctx)
 	}
@@ -270,7 +279,7 @@ func measure(ctx context.Context, o Options, load workload, addr string, rate, r
 	if err != nil {
 		return Result{}, err
 	}
-	after, err := readUsage(c, cmd[0].text)
+	after, err := s.usage(cmd[0].text)
 	if err != nil {
 		return Result{}, err
 	}

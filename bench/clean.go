@@ -59,7 +59,7 @@ func cleanUp(ctx context.Context, o Options, loads []workload, addr string, libr
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	c := respclient.New(conn)
 	defer c.Close()
-	s := setup{ctx: ctx, c: c, o: o, progress: o.reporter("clean " + addr)}
+	s := setup{ctx: ctx, c: c, shards: o.clusters[addr], o: o, progress: o.reporter("clean " + addr)}
 	for _, load := range loads {
 		if err := load.remove(s); err != nil {
 			return err

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/reqgen"
 )
 
@@ -104,8 +105,10 @@ func (s setup) hook(name, source string) error {
 	if source == "" {
 		return nil
 	}
-	if _, err := s.c.Do("EVAL", source, "0", strconv.Itoa(s.o.Keyspace), strconv.Itoa(s.o.DataSize)); err != nil {
-		return fmt.Errorf("%s script: %w", name, err)
-	}
-	return nil
+	return s.everywhere(func(c *respclient.Client) error {
+		if _, err := c.Do("EVAL", source, "0", strconv.Itoa(s.o.Keyspace), strconv.Itoa(s.o.DataSize)); err != nil {
+			return fmt.Errorf("%s script: %w", name, err)
+		}
+		return nil
+	})
 }

@@ -51,7 +51,7 @@ func (d *driver) run(ctx context.Context) error {
 	if _, ok := socks[0].(syscall.Conn); !ok {
 		closeAll(socks)
 		before, start := cpuTime(unix.RUSAGE_SELF), time.Now()
-		err := d.runGoroutines(ctx) // TLS wants to wait for the socket itself
+		err := d.runGoroutines(ctx) // TLS and the router for shards wait for their sockets themselves
 		d.busy = float64(cpuTime(unix.RUSAGE_SELF)-before) / float64(time.Since(start)) / float64(runtime.GOMAXPROCS(0))
 		return err
 	}

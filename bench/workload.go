@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/shard/remote"
 	"github.com/evald/evald/scripts"
 )
 
@@ -65,14 +66,14 @@ func workloads() []workload {
 			}},
 		{name: "leaderboard_page", function: "lb_page", evalsha: true,
 			command: func(o Options) []arg {
-				return []arg{text("2"), text("bench:board"), text("bench:board:info"), {"", random, o.Keyspace, ""}, text("10")}
+				return []arg{text("2"), text("bench:board"), text(boardInfo(o)), {"", random, o.Keyspace, ""}, text("10")}
 			},
 			fill: func(s setup) error {
 				if err := board(s); err != nil {
 					return err
 				}
 				return s.each(1, func(int) []string { // as lb_create does
-					return []string{"HSET", "bench:board:info", "order", "desc", "ranks", "ordinal", "ties", "name", "cap", "0", "expire_at", "0"}
+					return []string{"HSET", boardInfo(s.o), "order", "desc", "ranks", "ordinal", "ties", "name", "cap", "0", "expire_at", "0"}
 				})
 			}},
 		{name: "get", fill: values, command: func(o Options) []arg { return []arg{text("GET"), key(o)} }},
@@ -91,7 +92,7 @@ func workloads() []workload {
 		}},
 		{name: "two_writes", script: "redis.call('SET', KEYS[1], ARGV[1]) return redis.call('INCR', KEYS[2])",
 			command: func(o Options) []arg {
-				return []arg{text("2"), key(o), {"bench:counter:", random, o.Keyspace, ""}, text(value(o))}
+				return []arg{text("2"), key(o), counterOf(o), text(value(o))}
 			}},
 		{name: "return_1", script: "return 1", command: func(o Options) []arg { return []arg{text("0")} }},
 	}, typeWorkloads()...)
@@ -134,6 +135,7 @@ func board(s setup) error {
 type setup struct {
 	ctx      context.Context
 	c        *respclient.Client
+	shards   *remote.Cluster // nil for one server
 	o        Options
 	progress func(done, total int)
 }
@@ -180,7 +182,11 @@ func (w workload) load(s setup) ([]arg, error) {
 	}
 	// A script that came by EVAL is forgotten in time, and one that came by SCRIPT LOAD never. Functions refuse the call,
 	// for want of arguments.
-	if _, err := s.c.Do("EVAL", source, "0"); err != nil && !errors.As(err, new(respclient.Error)) {
+	if s.shards != nil { // also for shards that get slots during the run
+		if _, err := s.c.Do("SCRIPT", "LOAD", source); err != nil {
+			return nil, fmt.Errorf("SCRIPT LOAD: %w", err)
+		}
+	} else if _, err := s.c.Do("EVAL", source, "0"); err != nil && !errors.As(err, new(respclient.Error)) {
 		return nil, fmt.Errorf("EVAL: %w", err)
 	}
 	return []arg{text("EVALSHA"), text(fmt.Sprintf("%x", sha1.Sum([]byte(source))))}, nil

@@ -136,15 +136,18 @@ func (a *App) benchServers(c *cli.Context, o *bench.Options) error {
 	if err != nil {
 		return err
 	}
-	dial := map[string]func(context.Context) (net.Conn, error){}
+	byAddr := map[string]endpoint{}
 	for _, e := range servers {
 		if e.user == "" && e.password == "" { // servers that are compared have the same users
 			e.user, e.password, e.fromVariable = servers[0].user, servers[0].password, servers[0].fromVariable
 		}
 		o.Addrs = append(o.Addrs, e.addr)
-		dial[e.addr] = e.openDatabase
+		byAddr[e.addr] = e
 	}
-	o.Dial = func(ctx context.Context, addr string) (net.Conn, error) { return dial[addr](ctx) }
+	o.Dial = func(ctx context.Context, addr string) (net.Conn, error) { return byAddr[addr].openDatabase(ctx) }
+	o.DialShard = func(ctx context.Context, addr, node string) (net.Conn, error) {
+		return byAddr[addr].at(node).openDatabase(ctx)
+	}
 	return nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"strconv"
 	"strings"
@@ -45,8 +46,8 @@ func (a *App) clusterCommand() *cli.Command {
 		Name:  "cluster",
 		Usage: "inspect or change a cluster",
 		Subcommands: []*cli.Command{
-			{Name: "status", Usage: "show the leader, the last election and each follower's lag",
-				Flags: append([]cli.Flag{&cli.BoolFlag{Name: "check", Usage: "exit with code 1 if the cluster has no leader"}}, flags...),
+			{Name: "status", Usage: "show the leader, the last election and each follower's lag; or every shard",
+				Flags: append([]cli.Flag{&cli.BoolFlag{Name: "check", Usage: "exit with code 1 if the cluster or a shard has no leader"}}, flags...),
 				Action: func(c *cli.Context) error {
 					if err := noArgs(c); err != nil {
 						return err
@@ -62,6 +63,7 @@ func (a *App) clusterCommand() *cli.Command {
 			change("remove", "remove a node from the cluster", "Stop its process afterwards. To rejoin, it needs an empty data directory.", removeNode),
 			change("failover", "transfer leadership to a node", "Writes pause during the transfer. None is lost.", failOver),
 			a.recoverCommand(),
+			a.rebalanceCommand(flags),
 		},
 	}
 }
@@ -69,6 +71,11 @@ func (a *App) clusterCommand() *cli.Command {
 // clusterStatus prints what the leader says of the cluster, or the node at e if there is no leader that answers.
 // With check, a missing leader is an error.
 func (a *App) clusterStatus(ctx context.Context, e endpoint, check bool) error {
+	if shards, err := e.shardsPromptly(ctx); err != nil {
+		return err
+	} else if shards != nil {
+		return a.shardStatus(ctx, shards, check)
+	}
 	info, err := clusterInfo(ctx, e)
 	if err != nil {
 		return err
@@ -87,14 +94,18 @@ func (a *App) clusterStatus(ctx context.Context, e endpoint, check bool) error {
 	} else {
 		fmt.Fprintf(a.Out, "%s leads%s: %s\n", info["leader"], leadsSince(info["leader_since"], time.Now()), info["leader_because"])
 	}
-	for i := 0; info[fmt.Sprint("node", i)] != ""; i++ {
-		addr, state, _ := strings.Cut(info[fmt.Sprint("node", i)], " ")
-		fmt.Fprintf(a.Out, "  %-24s %s\n", addr, state)
-	}
+	printNodes(a.Out, info)
 	if check && (info["leader"] == "nobody" || info["master_link_status"] == "down") {
 		return errors.New("the cluster has no leader")
 	}
 	return nil
+}
+
+func printNodes(w io.Writer, info map[string]string) {
+	for i := 0; info[fmt.Sprint("node", i)] != ""; i++ {
+		addr, state, _ := strings.Cut(info[fmt.Sprint("node", i)], " ")
+		fmt.Fprintf(w, "  %-24s %s\n", addr, state)
+	}
 }
 
 // awaitLeader waits until the node at e knows who leads, 3 seconds at most.
@@ -229,11 +240,6 @@ func sameCluster(ctx context.Context, c *respclient.Client, e endpoint, node str
 
 // do runs a command on the server at e.
 func do(ctx context.Context, e endpoint, command ...string) error {
-	c, err := e.dial(ctx)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	_, err = c.Do(command...)
+	_, err := e.do(ctx, command...)
 	return err
 }

@@ -12,7 +12,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/files"
+	"github.com/evald/evald/internal/shard/remote"
 )
 
 // copying is the state of a live copy. Everything before Cursor is acknowledged. Keys that were written
@@ -93,9 +95,9 @@ func (a *App) importLive(c *cli.Context, o importOptions, bar *progress) error {
 		return nothingWritten(c, err)
 	}
 	defer src.close()
-	defer t.c.Close()
+	defer t.close()
 	if resumed && state.RunID != src.runID() {
-		if src.slots != nil { // keys of any database may have changed shards
+		if src.slots != nil || src.stamp != "" { // keys of any database may have changed shards
 			state.DB = 0
 		}
 		fmt.Fprintf(a.Err, "%s has restarted: rescanning database %d\n", from.addr, state.DB)
@@ -110,6 +112,9 @@ func (a *App) importLive(c *cli.Context, o importOptions, bar *progress) error {
 		if err := k.dataset(src, t, bar); err != nil {
 			return nothingWritten(c, err)
 		}
+	}
+	if err := t.spread(c.Context, o.to); err != nil {
+		return nothingWritten(c, err)
 	}
 	if err := state.save(); err != nil { // from now on the target may hold keys
 		return nothingWritten(c, err)
@@ -153,20 +158,33 @@ func (a *App) connectBoth(c *cli.Context, from endpoint, o importOptions, resume
 			src.close()
 		}
 	}()
-	info, err := serverInfo(out)
-	switch {
-	case err != nil:
-		return nil, nil, fmt.Errorf("%s: %w", o.to.addr, err)
-	case info["run_id"] != "" && strings.Contains(src.runID(), info["run_id"]):
-		return nil, nil, errors.New("--from and --to are the same server")
+	var info map[string]string
+	admit := func(out *respclient.Client) (err error) {
+		info, err = serverInfo(out)
+		switch {
+		case err != nil:
+			return fmt.Errorf("%s: %w", o.to.addr, err)
+		case info["run_id"] != "" && strings.Contains(src.runID(), info["run_id"]):
+			return errors.New("--from and --to are the same server")
+		}
+		held, err := databases(out, o.db)
+		if err != nil {
+			return fmt.Errorf("%s: %w", o.to.addr, err)
+		}
+		if len(held) > 0 && !o.replace && !resumed {
+			return fmt.Errorf("%s holds %d keys in database %d already (--replace overwrites those of the same name)",
+				o.to.addr, held[0].keys, held[0].number)
+		}
+		return nil
 	}
-	held, err := databases(out, o.db)
+	shards, err := remote.Discover(out, o.to.openNode)
+	if shards != nil {
+		err = shards.Each(c.Context, admit)
+	} else if err == nil {
+		err = admit(out)
+	}
 	if err != nil {
-		return nil, nil, fmt.Errorf("%s: %w", o.to.addr, err)
-	}
-	if len(held) > 0 && !o.replace && !resumed {
-		return nil, nil, fmt.Errorf("%s holds %d keys in database %d already (--replace overwrites those of the same name)",
-			o.to.addr, held[0].keys, held[0].number)
+		return nil, nil, err
 	}
 	if err := muteTriggers(out); err != nil {
 		return nil, nil, fmt.Errorf("%s: %w", o.to.addr, err)

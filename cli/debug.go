@@ -19,6 +19,7 @@ import (
 	"github.com/evald/evald/cli/prompt"
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/internal/shard/remote"
 	"github.com/evald/evald/project"
 )
 
@@ -65,6 +66,21 @@ func (a *App) debug(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
+	call := slices.Concat([]string{"EVAL", script, strconv.Itoa(len(keys))}, keys, args)
+	err = a.debugOn(c, e, call)
+	if _, owner, moved := remote.ParseMoved(fmt.Sprint(err)); moved {
+		err = a.debugOn(c, e.at(owner), call)
+	}
+	if c.Context.Err() != nil {
+		return errInterrupted
+	}
+	if err != nil && source == "" && strings.Contains(err.Error(), "Invalid script shebang") {
+		return fmt.Errorf("no such file %s, and Redis cannot debug functions", what)
+	}
+	return err
+}
+
+func (a *App) debugOn(c *cli.Context, e endpoint, call []string) error {
 	conn, err := e.openDatabase(c.Context)
 	if err != nil {
 		return err
@@ -84,14 +100,7 @@ func (a *App) debug(c *cli.Context) error {
 	} else if v.Kind == '-' {
 		return errors.New(v.Text)
 	}
-	err = d.run(slices.Concat([]string{"EVAL", script, strconv.Itoa(len(keys))}, keys, args)...)
-	if c.Context.Err() != nil {
-		return errInterrupted
-	}
-	if err != nil && source == "" && strings.Contains(err.Error(), "Invalid script shebang") {
-		return fmt.Errorf("no such file %s, and Redis cannot debug functions", what)
-	}
-	return err
+	return d.run(call...)
 }
 
 // debugScreen shows a debug session. After each stop it shows the source around the line and the variables.

@@ -15,9 +15,11 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/tidwall/resp"
 	"github.com/urfave/cli/v2"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/shard/remote"
 )
 
 // endpoint is the address of a server, and how to get in.
@@ -215,4 +217,42 @@ func (e endpoint) logIn(c *respclient.Client) error {
 		return nil // the variable is for other servers, too
 	}
 	return err
+}
+
+// at returns another node of the same cluster.
+func (e endpoint) at(addr string) endpoint {
+	e.addr = addr
+	return e
+}
+
+func (e endpoint) openNode(ctx context.Context, addr string) (net.Conn, error) {
+	return e.at(addr).open(ctx)
+}
+
+// shards returns nil unless the server is a shard of evald.
+func (e endpoint) shards(ctx context.Context) (*remote.Cluster, error) {
+	return remote.Open(ctx, e.addr, e.openNode)
+}
+
+// leaders returns the server or, if it is a shard, the leaders of all shards.
+func (e endpoint) leaders(ctx context.Context) (list []endpoint, err error) {
+	shards, err := e.shards(ctx)
+	if shards == nil {
+		return []endpoint{e}, err
+	}
+	states, err := shards.Survey(ctx)
+	for i := range states {
+		list = append(list, e.at(states[i].Addr))
+	}
+	return list, err
+}
+
+// do runs a command on a connection of its own.
+func (e endpoint) do(ctx context.Context, command ...string) (resp.Value, error) {
+	c, err := e.dial(ctx)
+	if err != nil {
+		return resp.Value{}, err
+	}
+	defer c.Close()
+	return c.Do(command...)
 }

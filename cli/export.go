@@ -23,7 +23,7 @@ func (a *App) exportCommand() *cli.Command {
 		Usage: "write the keys of a running server to an RDB file, which Redis or Valkey loads as its dump.rdb",
 		Description: "The file has the lowest RDB version that holds the data, see docs/import.md.\n" +
 			"The export uses SCAN and is not a snapshot: concurrent writes may be missed.\n" +
-			"For a node of a Redis Cluster, all primaries are read.",
+			"All shards of evald or of a Redis Cluster are read; the export fails if slots move meanwhile.",
 		Flags: append([]cli.Flag{
 			&cli.StringFlag{Name: "addr", Usage: "the server: " + addressForms + "; append /N to export only database N", Value: defaultAddr},
 			&cli.StringFlag{Name: "rdb", Usage: "the `FILE` to write; a trailing {time} expands to a timestamp",
@@ -76,7 +76,9 @@ func (a *App) export(c *cli.Context, path string) error {
 		return err
 	}
 	a.warnOfIndexes(src)
-	warnOfUnexportedJobs(a.Err, src.shards[0].c)
+	for _, s := range src.shards {
+		warnOfUnexportedJobs(a.Err, s.c)
+	}
 	if x.moduleKey != nil && loader != "" {
 		fmt.Fprintf(a.Err, "warning: the file has values of modules, such as %s; only a server with these modules loads it\n", x.moduleKey)
 	}

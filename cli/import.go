@@ -228,6 +228,10 @@ func (a *App) sendFile(c *cli.Context, f *rdbFile, k *keyCheck) error {
 		return nothingWritten(c, err)
 	}
 	t := &target{c: conn, addr: k.to.addr, replace: k.replace, stringOf: f.format.String}
+	defer t.close()
+	if err := t.spread(c.Context, k.to); err != nil {
+		return nothingWritten(c, err)
+	}
 	libraries, expired := 0, 0
 	err = f.each(c.Context, "import, MB", func(e RDBEntry) error {
 		switch {
@@ -245,7 +249,7 @@ func (a *App) sendFile(c *cli.Context, f *rdbFile, k *keyCheck) error {
 	if err := t.finish(err); err != nil {
 		return t.stopped(c, err)
 	}
-	warnOfIdleConsumers(a.Err, conn)
+	warnOfIdleConsumers(a.Err, t.c)
 	_, err = fmt.Fprintf(a.Out, "%d keys and %d function libraries written, %d expired keys skipped%s\n", t.keys,
 		libraries, expired, k.summary())
 	return err

@@ -70,10 +70,13 @@ func (k *keyCheck) targetTakes(e RDBEntry) bool {
 		return false
 	}
 	if k.conn == nil {
-		var err error
-		if k.conn, err = k.to.dial(context.Background()); err != nil {
+		conn, err := k.to.dial(context.Background())
+		if err != nil {
 			return false
 		}
+		t := target{c: conn}
+		_ = t.spread(context.Background(), k.to) // if a shard is down, the import fails later
+		k.conn = t.c
 	}
 	_, err := k.conn.Do("RESTORE", string(e.Key)+"\x00check", "1", string(e.Payload), "ABSTTL")
 	return err == nil

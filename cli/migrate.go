@@ -21,6 +21,7 @@ func (a *App) migrateCommand() *cli.Command {
 		Usage: "move a running Redis or Valkey to evald by replication, and back",
 		Description: "Checks both servers, makes --to a replica of --from, waits until it has caught up and compares every key.\n" +
 			"Replication continues after the command ends. Run it again to resume or to cut over.\n" +
+			"A Redis Cluster needs a target with one shard per primary, and has no way back.\n" +
 			"--user and REDISCLI_AUTH apply to --to; put the login of --from in its URL.",
 		Flags: append([]cli.Flag{
 			&cli.StringFlag{Name: "from", Usage: "the old server: `HOST:PORT` or redis[s]://[user:password@]host[:port]", Required: true},
@@ -75,7 +76,7 @@ func (a *App) migrate(c *cli.Context) error {
 			return err
 		}
 		context.AfterFunc(ctx, func() { conn.Close() })
-		servers[i] = &migrate.Server{Addr: e.addr, Conn: conn, User: e.user, Password: e.password, TLS: e.tls}
+		servers[i] = &migrate.Server{Addr: e.addr, Conn: conn, User: e.user, Password: e.password, TLS: e.tls, Dial: e.openNode}
 	}
 	m.To, m.From, m.Codecs = servers[0], servers[1], a.Commands().Codecs()
 	if c.Bool("back") {

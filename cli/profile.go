@@ -3,6 +3,7 @@ package cli
 // This file has `evald profile`, which prints the source of a script or function with the time that its lines take.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -50,36 +51,56 @@ func (a *App) profile(c *cli.Context, name string) error {
 	// Ctrl-C ends the watching, not the report.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.Context), c.Duration("for")+time.Minute)
 	defer cancel()
-	conn, err := e.dial(ctx)
+	servers, err := e.leaders(ctx)
 	if err != nil {
 		return err
 	}
-	defer conn.Close()
-	source, err := profiledSource(conn, name)
-	if err != nil {
-		return err
+	source, servers, err := startProfile(ctx, servers, name)
+	if err == nil {
+		fmt.Fprintf(a.Err, "profiling %s for %v\n", name, c.Duration("for"))
+		select {
+		case <-time.After(c.Duration("for")):
+		case <-c.Context.Done():
+		}
 	}
-	if _, err := conn.Do("SCRIPT", "PROFILE", name, "ON"); err != nil {
-		return err
-	}
-	fmt.Fprintf(a.Err, "profiling %s for %v\n", name, c.Duration("for"))
-	select {
-	case <-time.After(c.Duration("for")):
-	case <-c.Context.Done():
-	}
-	conn.Close() // the server may have done so, because nothing was said
-	if conn, err = e.dial(ctx); err != nil {
-		return fmt.Errorf("%w. SCRIPT PROFILE %s OFF ends the profile", err, name)
-	}
-	defer conn.Close()
-	report, err := conn.Do("SCRIPT", "PROFILE", name, "REPORT")
-	if _, off := conn.Do("SCRIPT", "PROFILE", name, "OFF"); err == nil {
-		err = off
+	var reports []resp.Value
+	for _, e := range servers {
+		report, failed := e.do(ctx, "SCRIPT", "PROFILE", name, "REPORT")
+		if off := do(ctx, e, "SCRIPT", "PROFILE", name, "OFF"); off != nil {
+			failed = fmt.Errorf("%w. SCRIPT PROFILE %s OFF ends the profile", off, name)
+		}
+		reports, err = append(reports, report), cmp.Or(err, failed)
 	}
 	if err != nil {
 		return err
 	}
-	return writeProfile(a.Out, name, source, report)
+	return writeProfile(a.Out, name, source, reports...)
+}
+
+var errNoSuchCode = errors.New("the server has no function, command or script")
+
+// startProfile returns the servers on which the profile runs, also after an error. Only some shards may have a script.
+func startProfile(ctx context.Context, servers []endpoint, name string) (source string, started []endpoint, err error) {
+	for _, e := range servers {
+		conn, err := e.dial(ctx)
+		if err != nil {
+			return "", started, err
+		}
+		code, err := profiledSource(conn, name)
+		if err == nil {
+			_, err = conn.Do("SCRIPT", "PROFILE", name, "ON")
+		}
+		conn.Close()
+		if err == nil {
+			source, started = code, append(started, e)
+		} else if err != errNoSuchCode {
+			return "", started, err
+		}
+	}
+	if started == nil {
+		err = fmt.Errorf("%w %s", errNoSuchCode, name)
+	}
+	return source, started, err
 }
 
 // profiledSource returns the source in which the lines of the profile are counted.
@@ -104,37 +125,40 @@ func profiledSource(c *respclient.Client, name string) (string, error) {
 			return lib["library_code"].String(), nil
 		}
 	}
-	return "", fmt.Errorf("the server has no function, command or script %s", name)
+	return "", errNoSuchCode
 }
 
 // profiledLine is one line of the report.
 type profiledLine struct {
-	runs, calls string
+	runs, calls int
 	usec        float64
 }
 
 // around is how many lines without time are shown around those that took some.
 const around = 2
 
-func writeProfile(w io.Writer, name, source string, report resp.Value) error {
-	p := respclient.Fields(report)
-	measured := p["measured"].Integer()
+// writeProfile prints the sum of the reports.
+func writeProfile(w io.Writer, name, source string, reports ...resp.Value) error {
+	lines, total, runs, measured := map[int]profiledLine{}, 0.0, 0, 0
+	for _, report := range reports {
+		p := respclient.Fields(report)
+		runs, measured = runs+p["runs"].Integer(), measured+p["measured"].Integer()
+		for _, e := range p["lines"].Array() {
+			f := respclient.Fields(e)
+			usec, err := strconv.ParseFloat(f["usec"].String(), 64)
+			if err != nil {
+				return fmt.Errorf("cannot parse the server's report: %w", err)
+			}
+			total += usec
+			l := lines[f["line"].Integer()]
+			lines[f["line"].Integer()] = profiledLine{l.runs + f["runs"].Integer(), l.calls + f["calls"].Integer(), l.usec + usec}
+		}
+	}
 	if measured == 0 {
 		fmt.Fprintf(w, "%s was not called\n", name)
 		return nil
 	}
-	lines, total := map[int]profiledLine{}, 0.0
-	for _, e := range p["lines"].Array() {
-		f := respclient.Fields(e)
-		l := profiledLine{runs: f["runs"].String(), calls: f["calls"].String()}
-		var err error
-		if l.usec, err = strconv.ParseFloat(f["usec"].String(), 64); err != nil {
-			return fmt.Errorf("cannot parse the server's report: %w", err)
-		}
-		total += l.usec
-		lines[f["line"].Integer()] = l
-	}
-	fmt.Fprintf(w, "%s: %s calls, of which %d were measured: %.1f us each\n\n", name, p["runs"], measured, total/float64(measured))
+	fmt.Fprintf(w, "%s: %d calls, of which %d were measured: %.1f us each\n\n", name, runs, measured, total/float64(measured))
 	fmt.Fprintf(w, "%6s %9s %8s %8s\n", "share", "us/call", "runs", "commands")
 	skipped := false
 	for i, text := range strings.Split(strings.TrimRight(source, "\n"), "\n") {
@@ -162,9 +186,9 @@ func writeProfile(w io.Writer, name, source string, report resp.Value) error {
 	return nil
 }
 
-func blankZero(s string) string {
-	if s == "0" {
+func blankZero(n int) string {
+	if n == 0 {
 		return ""
 	}
-	return s
+	return strconv.Itoa(n)
 }

@@ -26,7 +26,8 @@ func (a *App) replayCommand() *cli.Command {
 		Usage:     "step through a recorded failure of a script, function or Lua command",
 		ArgsUsage: "ID | FUNCTION | FILE.json",
 		Description: "Enable recording with SCRIPT RECORD FUNCTION ON. ID comes from SCRIPT ERRORS; a name selects its newest\n" +
-			"recorded error. The code runs in this process with the recorded replies. A file needs no server.",
+			"recorded error. The code runs in this process with the recorded replies. A file needs no server.\n" +
+			"A name is looked up on all shards, an ID on the one that --addr names.",
 		Flags: append([]cli.Flag{
 			&cli.StringFlag{Name: "addr", Usage: "the server: " + addressForms, Value: defaultAddr},
 			&cli.StringFlag{Name: "save", Usage: "write the recording to the new `FILE` instead of replaying it"},
@@ -86,34 +87,36 @@ func (a *App) readRecording(c *cli.Context, what string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	server, err := e.dial(c.Context)
-	if err != nil {
-		return "", err
-	}
-	defer server.Close()
 	if _, err := strconv.ParseInt(what, 10, 64); err != nil {
-		if what, err = newestRecorded(server, what); err != nil {
+		if e, what, err = newestRecorded(c.Context, e, what); err != nil {
 			return "", err
 		}
 	}
-	v, err := server.Do("SCRIPT", "RECORDING", what)
+	v, err := e.do(c.Context, "SCRIPT", "RECORDING", what)
 	return v.String(), err
 }
 
-// newestRecorded returns the id of a function's newest error that has a recording.
-func newestRecorded(server *respclient.Client, name string) (string, error) {
-	groups, err := server.Do("SCRIPT", "ERRORS") // not by name: a function may be called reset
+// newestRecorded returns the shard and the id of a function's newest error that has a recording.
+func newestRecorded(ctx context.Context, e endpoint, name string) (at endpoint, id string, err error) {
+	servers, err := e.leaders(ctx)
 	if err != nil {
-		return "", err
+		return e, "", err
 	}
-	for _, group := range groups.Array() {
-		g := map[string]string{}
-		for list := group.Array(); len(list) > 1; list = list[2:] {
-			g[list[0].String()] = list[1].String()
+	newest := -1
+	for _, server := range servers {
+		groups, err := server.do(ctx, "SCRIPT", "ERRORS") // not by name: a function may be called reset
+		if err != nil {
+			return e, "", err
 		}
-		if strings.EqualFold(g["name"], name) && g["recorded"] == "1" {
-			return g["id"], nil
+		for _, group := range groups.Array() {
+			g := respclient.Fields(group)
+			if strings.EqualFold(g["name"].String(), name) && g["recorded"].Integer() == 1 && g["last"].Integer() > newest {
+				at, id, newest = server, g["id"].String(), g["last"].Integer()
+			}
 		}
 	}
-	return "", fmt.Errorf("no recorded failure: use SCRIPT RECORD %s ON, and wait for the next one", name)
+	if id == "" {
+		err = fmt.Errorf("no recorded failure: use SCRIPT RECORD %s ON, and wait for the next one", name)
+	}
+	return at, id, err
 }

@@ -1,7 +1,7 @@
 package cli
 
 // This file finds all servers that `evald import --from` and `evald export` must read: one, or every primary of a
-// Redis Cluster.
+// Redis Cluster, or every shard of evald.
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/shard/remote"
 )
 
 const clusterSlots = 16384
@@ -54,7 +55,10 @@ func primaryAddrs(ranges []slotRange) []string {
 // dataset is the set of servers that together hold all keys.
 type dataset struct {
 	shards []*source
-	slots  []slotRange // nil: one server has all keys
+	slots  []slotRange // of a Redis Cluster
+
+	stamp     string // of evald's shards
+	unchanged func() error
 }
 
 // openDataset connects to e or, if e is a node of a Redis Cluster, to all its primaries.
@@ -70,7 +74,7 @@ func openDataset(ctx context.Context, e endpoint) (_ *dataset, err error) {
 	}
 	first := d.shards[0]
 	if !first.sharded {
-		return d, nil
+		return d, d.connectShards(ctx, e)
 	}
 	if d.slots, err = slotMap(first.c, e.addr); err != nil {
 		return nil, fmt.Errorf("%s is a Redis Cluster node, and its primaries cannot be listed: %w", e.addr, err)
@@ -90,6 +94,25 @@ func openDataset(ctx context.Context, e endpoint) (_ *dataset, err error) {
 		}
 	}
 	return d, d.checkStable()
+}
+
+// connectShards replaces the connection to a shard of evald by one to each.
+func (d *dataset) connectShards(ctx context.Context, e endpoint) error {
+	shards, err := remote.Discover(d.shards[0].c, e.openNode)
+	if shards == nil {
+		return err
+	}
+	if d.stamp, err = shards.Stamp(ctx); err != nil {
+		return err
+	}
+	d.unchanged = func() error { return shards.Unchanged(ctx, d.stamp) }
+	d.close()
+	for _, addr := range shards.Owners() {
+		if err := d.connect(ctx, e.at(addr)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (d *dataset) connect(ctx context.Context, e endpoint) error {
@@ -116,6 +139,9 @@ func (d *dataset) close() {
 // checkStable fails if a slot is moving or has moved since openDataset. SCAN misses a key that moves to a primary which it
 // has already read.
 func (d *dataset) checkStable() error {
+	if d.unchanged != nil {
+		return d.unchanged()
+	}
 	if d.slots == nil {
 		return nil
 	}
@@ -129,7 +155,7 @@ func (d *dataset) checkStable() error {
 			return s.wrap(err)
 		}
 		if !slices.Equal(now, d.slots) || strings.Contains(nodes.String(), "->-") || strings.Contains(nodes.String(), "-<-") {
-			return s.wrap(errors.New("slots are moving, so keys could be missed: try again when resharding or failover has finished"))
+			return s.wrap(remote.ErrMoved)
 		}
 	}
 	return nil
@@ -144,7 +170,7 @@ func (d *dataset) runID() string {
 	if d.slots != nil {
 		fmt.Fprint(&id, d.slots)
 	}
-	return id.String()
+	return id.String() + d.stamp
 }
 
 // part is one database of one shard.
@@ -174,7 +200,7 @@ func (d *dataset) functions(format RDBFormat) ([]byte, error) {
 	code := map[string]string{}
 	for _, s := range d.shards {
 		payload, err := s.functions()
-		if err != nil || len(d.shards) == 1 {
+		if err != nil || len(d.shards) == 1 || d.slots == nil {
 			return payload, err
 		}
 		if payload == nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/tidwall/resp"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/shard/remote"
 )
 
 // source reads a server.
@@ -50,7 +51,12 @@ func newSource(c *respclient.Client, addr string) (*source, error) {
 	return nil, s.wrap(err)
 }
 
-func (s *source) wrap(err error) error { return fmt.Errorf("%s: %w", s.addr, err) }
+func (s *source) wrap(err error) error {
+	if _, _, moved := remote.ParseMoved(err.Error()); moved {
+		err = fmt.Errorf("%w: %w", err, remote.ErrMoved)
+	}
+	return fmt.Errorf("%s: %w", s.addr, err)
+}
 
 func isRefusal(err error) bool {
 	var refused respclient.Error
@@ -71,7 +77,7 @@ func serverInfo(c *respclient.Client) (map[string]string, error) {
 	return info, nil
 }
 
-// sharded reports whether INFO server describes a node of a Redis or Valkey cluster. A node of evald has all keys.
+// sharded reports whether INFO server describes a node of a Redis or Valkey cluster.
 func sharded(info map[string]string) bool {
 	return (info["redis_mode"] == "cluster" || info["server_mode"] == "cluster") && info["evald_version"] == ""
 }

@@ -3,13 +3,16 @@ package cli
 // This file is the target side of import. It sends keys to a server by RESTORE, in pipelines.
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/shard/remote"
 )
 
 // target writes to a server. After the first error it writes no more.
@@ -28,6 +31,8 @@ type target struct {
 
 	stringOf func(payload []byte) ([]byte, bool) // nil: strings are not batched
 	batch    *stringBatch                        // not queued yet
+
+	connect func(db int) (net.Conn, error) // to all shards; nil for one server
 }
 
 // dispatch says what a command is about, for error messages.
@@ -106,12 +111,53 @@ func (t *target) selectDB(db int) error {
 	if err := t.drain(); err != nil {
 		return err
 	}
-	if _, err := t.c.Do("SELECT", strconv.Itoa(db)); err != nil {
+	if err := t.use(db); err != nil {
 		t.fail(fmt.Sprintf("database %d", db), err)
 		return t.err
 	}
 	t.db = db
 	return nil
+}
+
+func (t *target) use(db int) error {
+	if t.connect == nil {
+		_, err := t.c.Do("SELECT", strconv.Itoa(db))
+		return err
+	}
+	conn, err := t.connect(db)
+	if err == nil {
+		t.close()
+		t.c = respclient.New(conn)
+	}
+	return err
+}
+
+func (t *target) close() { t.c.Close() }
+
+// spread makes a target that is a shard send each key to its owner.
+func (t *target) spread(ctx context.Context, e endpoint) error {
+	shards, err := remote.Discover(t.c, e.openNode)
+	if shards == nil {
+		return err
+	}
+	t.stringOf = nil // a batch has keys of several slots
+	t.connect = func(db int) (net.Conn, error) {
+		e.db = db
+		return shards.Connect(ctx, e.openMuted)
+	}
+	return t.use(0)
+}
+
+func (e endpoint) openMuted(ctx context.Context, addr string) (net.Conn, error) {
+	conn, err := e.at(addr).openDatabase(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := muteTriggers(respclient.New(conn)); err != nil {
+		conn.Close()
+		return nil, err
+	}
+	return conn, nil
 }
 
 // functions sends FUNCTION DUMP's payload.

@@ -154,6 +154,9 @@ func (t *testRun) on(ctx context.Context, p *project.Project, tests []project.Fi
 	var server luatest.Server
 	var findings []project.Finding
 	if t.redis != nil {
+		if shards, _ := t.redis.shards(ctx); shards != nil { // prepare reports a server that is down
+			return errors.New("--redis needs an unsharded server: tests use keys of any slot")
+		}
 		s := &sharedServer{endpoint: *t.redis, project: p}
 		if findings, err = s.prepare(ctx); err != nil {
 			return err

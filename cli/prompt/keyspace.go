@@ -15,9 +15,9 @@ import (
 // batch is the number of keys that a SCAN looks at. It keeps other clients waiting for less than a millisecond.
 const batch = "500"
 
-// visit calls f with the keys of the keyspace, some at a time. It ends early, without an error, when ctx ends: the reports
+// visitServer calls f with the keys of the keyspace, some at a time. It ends early, without an error, when ctx ends: the reports
 // then have the keys up to there.
-func (c *client) visit(ctx context.Context, f func(keys []string) error) error {
+func (c *client) visitServer(ctx context.Context, f func(keys []string) error) error {
 	pattern := c.Pattern
 	if pattern == "" {
 		pattern = "*"
@@ -96,11 +96,10 @@ const reportTitle = `
 
 // bigKeys finds the biggest key of each type: by elements, or by bytes of memory.
 func (c *client) bigKeys(ctx context.Context, memory bool) error {
-	total, err := c.ask("DBSIZE")
+	all, err := c.countKeys(ctx)
 	if err != nil {
 		return err
 	}
-	all, _ := strconv.ParseInt(total.Text, 10, 64)
 	fmt.Fprintf(c.Out, reportTitle, "biggest")
 	list := classes()
 	var sampled, length int64
@@ -201,11 +200,10 @@ func ratio(n, of int64) float64 {
 // hotKeys finds the keys that the server has counted the most accesses of.
 func (c *client) hotKeys(ctx context.Context) error {
 	const top = 16
-	total, err := c.ask("DBSIZE")
+	all, err := c.countKeys(ctx)
 	if err != nil {
 		return err
 	}
-	all, _ := strconv.ParseInt(total.Text, 10, 64)
 	fmt.Fprintf(c.Out, reportTitle, "hot")
 	type hot struct {
 		key     string

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/internal/shard/remote"
 	"github.com/evald/evald/scripts"
 )
 
@@ -52,9 +53,10 @@ var ErrFailed = errors.New("the command failed")
 type client struct {
 	Options
 	session
-	form      Form       // never FormAuto
-	assistant *assistant // nil unless a person types
-	out       output     // replaces Out then
+	form      Form            // never FormAuto
+	assistant *assistant      // nil unless a person types
+	out       output          // replaces Out then
+	shards    *remote.Cluster // that a report covers; nil for one server
 }
 
 // newClient connects to the server.
@@ -113,7 +115,12 @@ func Run(ctx context.Context, o Options) error {
 	return nil
 }
 
-func (c *client) report(ctx context.Context) error {
+func (c *client) report(ctx context.Context) (err error) {
+	if !strings.HasPrefix(c.Report, "latency") {
+		if c.shards, err = c.findShards(ctx); err != nil {
+			return err
+		}
+	}
 	switch c.Report {
 	case "scan":
 		return c.scan(ctx)
@@ -126,6 +133,9 @@ func (c *client) report(ctx context.Context) error {
 	case "latency", "latency-history":
 		return c.latency(ctx, c.Report == "latency-history")
 	case "pipe":
+		if c.shards != nil {
+			return errors.New("--pipe cannot route to shards: send one command per line without --pipe, or use evald import")
+		}
 		return c.bulk(ctx)
 	}
 	return fmt.Errorf("no report %q", c.Report)
@@ -215,7 +225,8 @@ func (c *client) pipe(ctx context.Context) error {
 	return nil
 }
 
-// run sends a command. With Follow it goes to the node that has the key.
+// run sends a command. It goes to the node that has the key with Follow, and among evald's shards unless that would
+// break a transaction.
 func (c *client) run(ctx context.Context, args []string) (reply.Value, error) {
 	const most = 16 // a cluster that sends a client in circles does not keep it
 	for n := 0; ; n++ {
@@ -223,15 +234,20 @@ func (c *client) run(ctx context.Context, args []string) (reply.Value, error) {
 		if err != nil {
 			return v, err
 		}
+		follow := c.Follow
+		if !follow && !c.inMulti && !c.watches && isError(v) && strings.HasPrefix(v.Text, "MOVED ") {
+			info, _ := c.do("INFO", "cluster")
+			follow = isShard(info.Text)
+		}
 		c.note(args, v)
-		if !c.Follow || n == most {
+		if !follow || n == most {
 			return v, nil
 		}
 		told, again, err := c.redirect(ctx, v)
 		if err != nil || !again {
 			return v, err
 		}
-		if len(c.Args) == 0 {
+		if len(c.Args) == 0 && (c.Follow || c.Terminal != nil) {
 			fmt.Fprintln(c.Out, reply.Harmless(told))
 		}
 	}

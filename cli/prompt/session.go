@@ -38,6 +38,7 @@ type session struct {
 	conn    net.Conn   // nil without a connection
 	in      *bufio.Reader
 	inMulti bool
+	watches bool
 	pushed  func(reply.Value) // gets messages that come between replies
 	warn    func(string)      // gets a problem that does not keep the session from being used
 }
@@ -55,7 +56,7 @@ func (s *session) connect(ctx context.Context) error {
 		return err
 	}
 	s.mu.Lock()
-	s.conn, s.in, s.inMulti = conn, bufio.NewReaderSize(conn, 64<<10), false
+	s.conn, s.in, s.inMulti, s.watches = conn, bufio.NewReaderSize(conn, 64<<10), false, false
 	s.mu.Unlock()
 	if err = ctx.Err(); err == nil { // otherwise close may have come too early
 		err = s.begin()
@@ -203,10 +204,12 @@ func (s *session) note(args []string, v reply.Value) {
 	ok := !isError(v)
 	switch name := strings.ToLower(args[0]); {
 	case name == "exec" || name == "discard":
-		s.inMulti = false
+		s.inMulti, s.watches = false, false
 	case name == "reset" && ok:
 		s.inMulti, s.DB, s.RESP3, s.User, s.Password = false, 0, false, "", ""
 	case !ok || s.inMulti:
+	case name == "watch" || name == "unwatch":
+		s.watches = name == "watch"
 	case name == "multi":
 		s.inMulti = true
 	case name == "select" && len(args) == 2:

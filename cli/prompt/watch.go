@@ -19,11 +19,10 @@ func (c *client) stat(ctx context.Context) error {
 	}
 	var before int64
 	for n := 0; n < c.Repeat || c.Repeat <= 0; n++ {
-		v, err := c.ask("INFO")
+		info, keys, err := c.totals(ctx)
 		if err != nil {
 			return err
 		}
-		info, keys := readInfo(v.Text)
 		number := func(name string) int64 {
 			n, _ := strconv.ParseInt(info[name], 10, 64)
 			return n

@@ -30,6 +30,8 @@ type Migration struct {
 	Back      bool          // To is the old server, and must be a replica
 	MaxPause  time.Duration // of writes, while To catches up
 	Timeout   time.Duration // without progress of the link
+
+	anyShard *Server // takes keys of any slot, if From is a node of a Redis Cluster
 }
 
 func (m *Migration) say(format string, args ...any) { fmt.Fprintf(m.Out, format+"\n", args...) }
@@ -41,8 +43,8 @@ func (m *Migration) roles() (from, to role, err error) {
 	return from, to, err
 }
 
-// Run does whatever is left to do.
-func (m *Migration) Run(ctx context.Context) error {
+// runPair migrates a single server.
+func (m *Migration) runPair(ctx context.Context) error {
 	m.LinkAddr = cmp.Or(m.LinkAddr, m.From.Addr)
 	for _, s := range []*Server{m.From, m.To} {
 		m.reachLeader(ctx, s)
@@ -59,18 +61,33 @@ func (m *Migration) Run(ctx context.Context) error {
 		return fmt.Errorf("there is no cutover to undo: %s is a primary. To overwrite its data with that of %s, "+
 			"exchange --from and --to and use --cutover --replace", m.To.Addr, m.From.Addr)
 	}
-	linked := to.follows(m.LinkAddr, from) || to.primary != "" && m.From.hasMember(to.primary)
+	linked := m.isLinked(from, to)
 	if err := m.preflight(linked); err != nil || m.CheckOnly {
 		return err
 	}
-	if err := m.copyUsers(); err != nil {
+	if err := m.follow(linked && to.up); err != nil {
 		return err
 	}
-	if !linked || !to.up {
-		if err := m.link(); err != nil {
-			return err
-		}
+	if err := m.synchronize(ctx); err != nil || !m.Cutover {
+		return err
 	}
+	return m.cutover(ctx)
+}
+
+func (m *Migration) isLinked(from, to role) bool {
+	return to.follows(m.LinkAddr, from) || to.primary != "" && m.From.hasMember(to.primary)
+}
+
+// follow copies the users, and starts the link unless it is up.
+func (m *Migration) follow(up bool) error {
+	if err := m.copyUsers(); err != nil || up {
+		return err
+	}
+	return m.link()
+}
+
+// synchronize waits for the link, and verifies the data.
+func (m *Migration) synchronize(ctx context.Context) error {
 	if err := m.CatchUp(ctx); err != nil {
 		return err
 	}
@@ -79,15 +96,10 @@ func (m *Migration) Run(ctx context.Context) error {
 		return err
 	}
 	m.say("in sync: %s replicates %s, lag %d ms", m.To.Addr, m.From.Addr, time.Since(began).Milliseconds())
-	if !m.NoVerify {
-		if err := m.Verify(ctx); err != nil {
-			return err
-		}
+	if m.NoVerify {
+		return nil
 	}
-	if m.Cutover {
-		return m.cutover(ctx)
-	}
-	return nil
+	return m.Verify(ctx)
 }
 
 // reachLeader makes a Raft follower proxy the connection to its leader, once it knows one. Server.role reports a failure.

@@ -119,7 +119,6 @@ func (r *report) checkSettings() {
 		n, _ := strconv.Atoi(major)
 		evald := v.info["evald_version"] != ""
 		r.problem(n < 7, "Redis %s is older than 7.0: use evald import --from", v.info["redis_version"])
-		r.problem(!evald && v.info["cluster_enabled"] == "1", "Redis Cluster is not supported: use evald import --from")
 		r.problem(evald && v.info["link_state"] == "", "this release of evald cannot replicate: upgrade it")
 	}
 	const tlsMismatch = "tls-replication is %s on %s, which does not match the URL of %s"
@@ -232,7 +231,7 @@ func (r *report) offer(key, typeName string) error {
 	if err != nil || payload.IsNull() {
 		return err
 	}
-	if err = r.To.run("RESTORE", rand.Text(), "1", payload.String(), "ABSTTL"); !refused(err) {
+	if err = cmp.Or(r.anyShard, r.To).run("RESTORE", rand.Text(), "1", payload.String(), "ABSTTL"); !refused(err) {
 		return err
 	}
 	// A replica cannot be asked. Its link reports a refusal.

@@ -13,6 +13,7 @@ import (
 	"github.com/tidwall/resp"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/shard/remote"
 )
 
 // A Server is Redis, Valkey, evald or an evald cluster.
@@ -21,6 +22,7 @@ type Server struct {
 	Conn           net.Conn // logged in
 	User, Password string   // the other server logs in with these too
 	TLS            bool
+	Dial           remote.Dial // to the other nodes of a Redis Cluster, or to other shards
 
 	client *respclient.Client
 	lost   error // after it, replies no longer match their commands

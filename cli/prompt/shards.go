@@ -1,0 +1,83 @@
+package prompt
+
+// This file makes the reports cover all shards of evald.
+
+import (
+	"context"
+	"net"
+	"strconv"
+
+	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/shard/remote"
+)
+
+// findShards returns nil unless the server is one of several shards.
+func (c *client) findShards(ctx context.Context) (*remote.Cluster, error) {
+	if info, err := c.do("INFO", "cluster"); err != nil || !isError(info) && !isShard(info.Text) {
+		return nil, err
+	}
+	return remote.Open(ctx, c.Addr, func(ctx context.Context, addr string) (net.Conn, error) {
+		s := session{Server: c.session.Server, warn: func(string) {}}
+		s.Addr, s.RESP3 = addr, false
+		err := s.connect(ctx)
+		return s.conn, err
+	})
+}
+
+func isShard(info string) bool {
+	fields, _ := readInfo(info)
+	return remote.Info(fields).Int("shards") > 1
+}
+
+// visit is visitServer for every shard. It fails if slots move meanwhile.
+func (c *client) visit(ctx context.Context, f func(keys []string) error) error {
+	if c.shards == nil {
+		return c.visitServer(ctx, f)
+	}
+	stamp, err := c.shards.Stamp(ctx)
+	if err != nil {
+		return err
+	}
+	for _, c.Addr = range c.shards.Owners() {
+		if err := c.connect(ctx); err != nil {
+			return err
+		}
+		if err := c.visitServer(ctx, f); err != nil || ctx.Err() != nil {
+			return err
+		}
+	}
+	return c.shards.Unchanged(ctx, stamp)
+}
+
+// countKeys returns the size of the selected database.
+func (c *client) countKeys(ctx context.Context) (keys int64, err error) {
+	if c.shards == nil {
+		v, err := c.ask("DBSIZE")
+		keys, _ = strconv.ParseInt(v.Text, 10, 64)
+		return keys, err
+	}
+	err = c.shards.Each(ctx, func(conn *respclient.Client) error {
+		v, err := conn.Do("DBSIZE")
+		keys += int64(v.Integer())
+		return err
+	})
+	return keys, err
+}
+
+// totals returns the fields of INFO, or their sums over all shards, and the number of keys.
+func (c *client) totals(ctx context.Context) (info remote.Info, keys int64, err error) {
+	if c.shards == nil {
+		v, err := c.ask("INFO")
+		info, keys = readInfo(v.Text)
+		return info, keys, err
+	}
+	states, err := c.shards.Survey(context.WithoutCancel(ctx))
+	info = remote.Info{}
+	for _, s := range states {
+		keys += s.Info.Keys()
+		for name := range s.Info {
+			info[name] = strconv.FormatInt(info.Int(name)+s.Info.Int(name), 10)
+		}
+	}
+	return info, keys, err
+}

@@ -1,0 +1,205 @@
+// Package remote is a sharded cluster as the command-line tools see it, through commands that any client may send.
+package remote
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+
+	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/cluster"
+	"github.com/evald/evald/internal/shard"
+	"github.com/evald/evald/internal/slots"
+)
+
+// Dial returns a connection that is logged in.
+type Dial func(ctx context.Context, addr string) (net.Conn, error)
+
+// A Cluster remembers the topology that it has read last. It is safe for concurrent use.
+type Cluster struct {
+	dial   Dial
+	shards atomic.Pointer[[]shard.Shard]
+	owner  [slots.Count]atomic.Pointer[string] // address
+}
+
+func refused(err error) bool { return errors.As(err, new(respclient.Error)) }
+
+// Discover returns the cluster of the server behind conn, or nil if that is not a shard of evald.
+func Discover(conn *respclient.Client, dial Dial) (*Cluster, error) {
+	info, err := ReadInfo(conn, "cluster")
+	if !refused(err) && info["shards"] == "" {
+		return nil, err
+	}
+	list, err := readTopology(conn)
+	if info["shards"] == "" && (refused(err) || len(list) == 1) { // the user may not run INFO
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("the server is a shard, and the others cannot be listed: %w", err)
+	}
+	c := &Cluster{dial: dial}
+	c.learn(list)
+	return c, nil
+}
+
+// Open is Discover on a connection of its own.
+func Open(ctx context.Context, addr string, dial Dial) (c *Cluster, err error) {
+	err = dial.with(ctx, addr, func(conn *respclient.Client) error {
+		c, err = Discover(conn, dial)
+		return err
+	})
+	return c, err
+}
+
+func (dial Dial) with(ctx context.Context, addr string, use func(*respclient.Client) error) error {
+	conn, err := dial(ctx, addr)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	if err = use(respclient.New(conn)); err != nil && ctx.Err() == context.DeadlineExceeded {
+		return fmt.Errorf("%s did not answer in time", addr)
+	}
+	return err
+}
+
+func readTopology(conn *respclient.Client) ([]shard.Shard, error) {
+	v, err := conn.Do("CLUSTER", "TOPOLOGY")
+	if err != nil {
+		return nil, err
+	}
+	return parseTopology(v.Bytes())
+}
+
+func parseTopology(text []byte) (list []shard.Shard, err error) {
+	if err := json.Unmarshal(text, &list); err != nil {
+		return nil, fmt.Errorf("malformed reply to CLUSTER TOPOLOGY: %w", err)
+	}
+	var all slots.Set
+	for i := range list {
+		all = all.With(list[i].Slots)
+	}
+	if all.Len() < slots.Count {
+		return nil, errors.New("CLUSTER TOPOLOGY lacks some slots")
+	}
+	return list, nil
+}
+
+func (c *Cluster) learn(list []shard.Shard) {
+	c.shards.Store(&list)
+	for i := range list {
+		addr := Addr(list[i].Entrance())
+		for _, r := range list[i].Slots.Ranges() {
+			for slot := r.First; slot <= r.Last; slot++ {
+				c.owner[slot].Store(&addr)
+			}
+		}
+	}
+}
+
+// Addr returns the address of a node for clients, or "" for nil.
+func Addr(n *cluster.Node) string {
+	if n == nil {
+		return ""
+	}
+	return net.JoinHostPort(n.Host, strconv.Itoa(n.Port))
+}
+
+// Shards returns the shards in the order of their numbers, which may have gaps.
+func (c *Cluster) Shards() []shard.Shard { return *c.shards.Load() }
+
+// Owners returns the address of each shard that has slots.
+func (c *Cluster) Owners() (addrs []string) {
+	for _, s := range c.Shards() {
+		if s.Slots.Len() > 0 {
+			addrs = append(addrs, Addr(s.Entrance()))
+		}
+	}
+	return addrs
+}
+
+// Each calls use with a new connection to each of Owners, and stops at the first error.
+func (c *Cluster) Each(ctx context.Context, use func(*respclient.Client) error) error {
+	for _, addr := range c.Owners() {
+		if err := c.dial.with(ctx, addr, use); err != nil {
+			return fmt.Errorf("shard at %s: %w", addr, err)
+		}
+	}
+	return nil
+}
+
+// ErrMoved says that a scan of all shards may be incomplete.
+var ErrMoved = errors.New("slots are moving, so keys could be missed: try again when resharding or failover has finished")
+
+// Stamp describes the leaders and their slots. If it is equal before and after a scan of Owners, the scan was complete.
+// It has the epochs, since a slot may move away and back.
+func (c *Cluster) Stamp(ctx context.Context) (stamp string, err error) {
+	var owned int64
+	err = c.Each(ctx, func(conn *respclient.Client) error {
+		s, _, err := readState(conn)
+		owned += s.Info.Int("shard_slots")
+		stamp += fmt.Sprintln(s.Number, s.Term, s.Epoch, s.Info["shard_slots"])
+		return err
+	})
+	if err == nil && owned != slots.Count {
+		err = ErrMoved
+	}
+	return stamp, err
+}
+
+// Unchanged returns an error unless Stamp still returns stamp.
+func (c *Cluster) Unchanged(ctx context.Context, stamp string) error {
+	now, err := c.Stamp(ctx)
+	if err == nil && now != stamp {
+		return ErrMoved
+	}
+	return err
+}
+
+// ParseMoved reads the text of a MOVED error.
+func ParseMoved(text string) (slot int, addr string, ok bool) {
+	_, err := fmt.Sscanf(text, "MOVED %d %s", &slot, &addr)
+	colon := strings.LastIndexByte(addr, ':') // an IPv6 host has no brackets
+	if err != nil || slot < 0 || slot >= slots.Count || colon <= 0 {
+		return 0, "", false
+	}
+	return slot, net.JoinHostPort(addr[:colon], addr[colon+1:]), true
+}
+
+// Info is the fields of INFO.
+type Info map[string]string
+
+// ReadInfo runs INFO.
+func ReadInfo(conn *respclient.Client, sections ...string) (Info, error) {
+	v, err := conn.Do(slices.Concat([]string{"INFO"}, sections)...)
+	info := Info{}
+	for line := range strings.Lines(v.String()) {
+		name, value, _ := strings.Cut(strings.TrimSpace(line), ":")
+		info[name] = value
+	}
+	return info, err
+}
+
+// Int returns 0 for a field that is missing.
+func (info Info) Int(name string) int64 {
+	n, _ := strconv.ParseInt(info[name], 10, 64)
+	return n
+}
+
+// Keys adds up the keys of all databases.
+func (info Info) Keys() (total int64) {
+	for name, value := range info {
+		var db, keys int64
+		if _, err := fmt.Sscanf(name+":"+value, "db%d:keys=%d", &db, &keys); err == nil {
+			total += keys
+		}
+	}
+	return total
+}
