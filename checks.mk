@@ -128,6 +128,14 @@ alerts: ## cause the condition of every alert, and see Prometheus fire it; needs
 	$(GO) test -count=1 -v -run 'TestAlerts$$' ./tests/monitoring -args -alerts
 chaos: ## inject faults into a real cluster for an hour; the history must be linearizable
 	$(GO) test -count=1 -v -timeout 120m ./tests/chaos -args -minutes 60 -seed 0
+.PHONY: chaos-shards clients-shards
+chaos-shards: ## the same for three replicated shards, with continuous moves and catalog changes: MINUTES=20
+	$(GO) test -pgo=off -count=1 -v -timeout 0 -run TestChaos ./tests/chaos -args -shards 3 -minutes $(or $(MINUTES),20) -seed $(or $(SEED),0)
+clients-shards: ## go-redis, ioredis, redis-py and BullMQ through rebalances and drains; our three clients on shards
+	cd tests/clients && npm ci --silent --no-audit --no-fund
+	$(GO) test -pgo=off -count=1 -v -run TestShards ./tests/clients \
+	  -args -python $(or $(PYTHON),$(wildcard $(CURDIR)/clients/python/.venv/bin/python),python3)
+	$(GO) test -pgo=off -count=1 -v -run TestClientsOnShards ./tests/generated -args -shards
 bench-cluster: ## three nodes against one and against redis-server with WAIT 1; 50 kills of the leader, and one whose disk stalls: 4 minutes
 	$(GO) test -count=1 -v -timeout 20m -run 'Throughput|Failovers|StalledDisk' ./tests/cluster -args -measure
 cluster: build ## start three nodes of a cluster on this machine, and say how to use them

@@ -110,8 +110,8 @@ func newestRecorded(ctx context.Context, e endpoint, name string) (at endpoint, 
 		}
 		for _, group := range groups.Array() {
 			g := respclient.Fields(group)
-			if strings.EqualFold(g["name"].String(), name) && g["recorded"].Integer() == 1 && g["last"].Integer() > newest {
-				at, id, newest = server, g["id"].String(), g["last"].Integer()
+			if strings.EqualFold(g["name"].String(), name) && g["recorded"].Integer() == 1 && g["last_ms"].Integer() > newest {
+				at, id, newest = server, g["id"].String(), g["last_ms"].Integer()
 			}
 		}
 	}

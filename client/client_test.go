@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -24,6 +25,8 @@ import (
 
 // server is the server that all tests and examples share. Each test uses names of its own.
 var server = flag.String("server", "", "host:port of the server to test with; default: a redis-server is started")
+
+var shards = flag.String("shards", "", "host:port of a sharded evald, which dial then uses through a cluster client")
 
 func TestMain(m *testing.M) { os.Exit(runAll(m)) }
 
@@ -75,7 +78,7 @@ func runServed(m *testing.M) int {
 
 // dial returns a client of the shared server with a connection pool of its own.
 func dial(tb testing.TB, o Options) *Client {
-	rdb := redis.NewClient(&redis.Options{Addr: *server})
+	rdb := redis.NewUniversalClient(&redis.UniversalOptions{Addrs: []string{cmp.Or(*shards, *server)}, IsClusterMode: *shards != ""})
 	tb.Cleanup(func() { rdb.Close() })
 	rdb.AddHook(contract{tb})
 	return New(rdb, o)

@@ -11,6 +11,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/shard/rebalance"
@@ -145,8 +146,10 @@ func (c *clusterMigration) run(ctx context.Context) error {
 		p.linked = true
 		return p.follow(up)
 	})
-	if err == nil {
-		err = c.each(func(p *pair) error { return p.synchronize(ctx) })
+	for _, step := range []func(*pair, context.Context) error{(*pair).CatchUp, (*pair).awaitCatalog, (*pair).synchronize} {
+		if err == nil {
+			err = c.each(func(p *pair) error { return step(p, ctx) })
+		}
 	}
 	if err = cmp.Or(c.each(c.stable), err); err != nil {
 		return err
@@ -197,6 +200,27 @@ func (c *clusterMigration) connect(ctx context.Context) (err error) {
 	return c.chooseMark()
 }
 
+// libraries returns their code by name.
+func (s *Server) libraries() (map[string]string, error) {
+	list, err := s.do("FUNCTION", "LIST", "WITHCODE")
+	code := map[string]string{}
+	for _, item := range list.Array() {
+		f := respclient.Fields(item)
+		code[f["library_name"].String()] = f["library_code"].String()
+	}
+	return code, err
+}
+
+// awaitCatalog gives the libraries time to arrive from shard 0. Verify reports a lasting difference.
+func (p *pair) awaitCatalog(ctx context.Context) error {
+	began := time.Now()
+	return poll(ctx, func() (bool, error) {
+		from, err := p.From.libraries()
+		to, failed := p.To.libraries()
+		return maps.Equal(from, to) || time.Since(began) > p.Timeout, cmp.Or(err, failed)
+	})
+}
+
 func (p *pair) misplaced() bool { return p.shard.Slots != p.slots }
 
 // stable fails unless a primary still sees the layout that the migration began with.
@@ -220,14 +244,9 @@ func (c *clusterMigration) check() error {
 		if p.linked && p.misplaced() && !c.Replace {
 			return errResharded
 		}
-		list, err := p.From.do("FUNCTION", "LIST", "WITHCODE")
+		code, err := p.From.libraries()
 		if err := cmp.Or(c.stable(p), p.preflight(p.linked), err); err != nil {
 			return err
-		}
-		code := map[string]string{}
-		for _, item := range list.Array() {
-			f := respclient.Fields(item)
-			code[f["library_name"].String()] = f["library_code"].String()
 		}
 		if shared != nil && !maps.Equal(shared, code) {
 			return fmt.Errorf("%s has other libraries than the next primary, and shards share theirs: load the same on all", p.From.Addr)

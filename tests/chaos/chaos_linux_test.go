@@ -31,6 +31,7 @@ var (
 	seed    = flag.Uint64("seed", 1, "of the faults and the clients; 0 is a new seed")
 	evald   = flag.String("evald", "", "the executable; empty: it is built")
 	only    = flag.String("faults", "", "names of faults, separated by commas; empty: all")
+	shards  = flag.Int("shards", 0, "shards on each machine, at least 2; 0: one unsharded group")
 	inside  = flag.Bool("inside", false, "the test runs in namespaces already: it passes this flag to itself")
 )
 
@@ -57,7 +58,7 @@ func TestChaos(t *testing.T) {
 		t.Fatal(err)
 	}
 	cmd := inNamespaces(exec.Command(os.Args[0], "-test.run=^TestChaos$", "-test.v", "-test.timeout=0", "-inside", "-evald", bin, "-faults", *only,
-		fmt.Sprint("-minutes=", *minutes), fmt.Sprint("-seed=", *seed)), os.Getuid(), os.Getgid())
+		fmt.Sprint("-minutes=", *minutes), fmt.Sprint("-seed=", *seed), fmt.Sprint("-shards=", *shards)), os.Getuid(), os.Getgid())
 	out, err := cmd.CombinedOutput()
 	var exit *exec.ExitError
 	if err != nil && !errors.As(err, &exit) {
@@ -71,35 +72,30 @@ func TestChaos(t *testing.T) {
 
 // run is one run of the cluster.
 type run struct {
-	t     *testing.T
-	lab   *lab
-	nodes []*node
-	rng   *rand.Rand
+	t      *testing.T
+	lab    *lab
+	nodes  []*node
+	groups [][]*node // by shard and machine; a shard's process has only an address
+	rng    *rand.Rand
 	*world
 }
 
 func play(t *testing.T) {
 	r := &run{t: t, lab: newLab(t, machines), rng: rand.New(rand.NewPCG(*seed, 0))}
-	r.world = &world{start: time.Now(), refused: map[string]int{}}
+	r.world = &world{start: time.Now(), refused: map[string]int{}, sharded: *shards > 0}
 	r.boot()
-	r.wait("the cluster does not form", func() error { return whole(r.nodes) })
+	r.wait("the cluster does not form", func() error { return r.eachGroup(whole) })
+	if r.sharded {
+		r.playShards()
+		return
+	}
 	r.wait("the callbacks do not load", func() error { return ledger.Install(r.nodes[0].ask, ledger.Library) })
 	r.world.last = time.Now()
 
 	ctx, stop := context.WithTimeout(context.Background(), time.Duration(*minutes*float64(time.Minute)))
 	defer stop()
 	var work sync.WaitGroup
-	var now atomic.Int64
-	for id := range clients {
-		c := newClient(r.world, id, *seed)
-		work.Go(func() { c.run(ctx, func() int { return int(now.Load()) }) })
-	}
-	work.Go(func() {
-		for ctx.Err() == nil {
-			rest(ctx, phase)
-			now.Add(1)
-		}
-	})
+	r.startClients(ctx, &work)
 	books := ledger.New(*seed)
 	work.Go(func() {
 		for i := 0; ctx.Err() == nil; i++ {
@@ -120,6 +116,28 @@ func play(t *testing.T) {
 	r.check()
 }
 
+func (r *run) startClients(ctx context.Context, work *sync.WaitGroup) {
+	var now atomic.Int64
+	for id := range clients {
+		c := newClient(r.world, id, *seed)
+		work.Go(func() { c.run(ctx, func() int { return int(now.Load()) }) })
+	}
+	work.Go(func() {
+		for ctx.Err() == nil {
+			rest(ctx, phase)
+			now.Add(1)
+		}
+	})
+}
+
+// eachGroup checks every Raft group.
+func (r *run) eachGroup(check func([]*node) error) (err error) {
+	for _, group := range r.groups {
+		err = errors.Join(err, check(group))
+	}
+	return err
+}
+
 // boot starts the nodes, each with a network and a disk of its own.
 func (r *run) boot() {
 	var list []string
@@ -131,9 +149,12 @@ func (r *run) boot() {
 		n := &node{index: i, addr: addr, dir: r.t.TempDir()}
 		n.args = []string{"serve", "--addr", addr, "--dir", n.dir, "--cluster", strings.Join(list, ","), "--set", "cluster-secret=chaos",
 			"--set", "protected-mode=no", "--set", "enable-debug-command=yes"}
+		if r.sharded {
+			n.args = append(n.args, fmt.Sprint("--shards=", *shards))
+		}
 		n.start = func(args ...string) *exec.Cmd {
 			cmd := r.lab.command(i, append([]string{*evald}, args...)...)
-			cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+			cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 			return cmd
 		}
 		r.lab.must("mount -t tmpfs -o size=1g none %s", n.dir)
@@ -143,6 +164,15 @@ func (r *run) boot() {
 		}
 		r.t.Cleanup(n.kill)
 		r.nodes = append(r.nodes, n)
+	}
+	r.groups = [][]*node{r.nodes}
+	for shard := 1; shard < *shards; shard++ {
+		var group []*node
+		for i := range machines {
+			group = append(group, &node{index: i, addr: fmt.Sprint(r.lab.host(i), ":", 6379+shard)})
+			r.world.nodes = append(r.world.nodes, group[i].addr)
+		}
+		r.groups = append(r.groups, group)
 	}
 }
 
@@ -174,7 +204,7 @@ func (r *run) dead() {
 
 func (r *run) fail(format string, args ...any) {
 	r.t.Helper()
-	for _, n := range r.nodes {
+	for _, n := range slices.Concat(r.groups...) {
 		r.t.Logf("node %d, %s: %s\n%s", n.index, n.addr, n.describe(), tail(n.log.String(), 60))
 	}
 	r.t.Fatalf(format, args...)
@@ -202,6 +232,9 @@ func (r *run) check() {
 // breakThings causes one fault after the other until ctx ends, and mends each.
 func (r *run) breakThings(ctx context.Context) {
 	faults := r.faults()
+	if r.sharded {
+		r.addShardFaults(faults)
+	}
 	names := slices.Sorted(maps.Keys(faults))
 	if *only != "" {
 		names = strings.Split(*only, ",")
@@ -217,7 +250,7 @@ func (r *run) breakThings(ctx context.Context) {
 		mend()
 		r.lab.heal()
 		r.wait("a node does not come back after "+name, func() error {
-			for _, n := range r.nodes {
+			for _, n := range slices.Concat(r.groups...) {
 				if _, err := n.ask("PING"); err != nil {
 					return err
 				}
@@ -302,7 +335,7 @@ func (r *run) faults() map[string]func(*node) (mend func()) {
 			return nothing
 		},
 		"wipe": func(n *node) func() { // one of three: the two others must have everything
-			r.wait("the cluster is not whole", func() error { return whole(r.nodes) })
+			r.wait("the cluster is not whole", func() error { return r.eachGroup(whole) })
 			n.kill()
 			n.wipe(r.t)
 			return start(n)
@@ -314,7 +347,7 @@ func (r *run) faults() map[string]func(*node) (mend func()) {
 		},
 		"hand over": func(n *node) func() { _, _ = n.ask("CLUSTER", "FAILOVER"); return nothing },
 		"stop": func(n *node) func() {
-			n.signal(syscall.SIGTERM)
+			_ = n.cmd.Process.Signal(syscall.SIGTERM)
 			<-n.done
 			return start(n)
 		},

@@ -41,8 +41,9 @@ func newClient(w *world, id int, seed uint64) *client {
 
 // world is what the clients share.
 type world struct {
-	start time.Time
-	nodes []string // addresses
+	start   time.Time
+	nodes   []string // addresses
+	sharded bool
 
 	mu      sync.Mutex
 	history []porcupine.Operation
@@ -58,9 +59,15 @@ func (w *world) now() int64 { return int64(time.Since(w.start)) }
 func (c *client) run(ctx context.Context, phase func() int) {
 	defer c.close()
 	for ctx.Err() == nil {
+		if c.w.sharded { // leave CPU time to the many processes, and ports for the redirections
+			time.Sleep(5 * time.Millisecond)
+		}
 		op := c.next(phase())
 		began := c.w.now()
 		result, ok := c.try(ctx, op)
+		if c.w.sharded && !ok && c.node != "" { // MOVED
+			result, ok = c.try(ctx, op)
+		}
 		if !ok {
 			continue
 		}
@@ -104,6 +111,8 @@ func (c *client) next(phase int) operation {
 		op.name, op.value = "get", ""
 	case k == register && c.rng.IntN(2) == 0:
 		op.name, op.expect = "cas", c.seen[op.key]
+	case k == register && c.w.sharded && c.rng.IntN(2) == 0: // a move must not bring a deleted key back
+		op.name, op.value = "getdel", ""
 	default:
 		op.name = []string{"set", "incr", "push", "", "move", "push", "incr"}[k]
 	}
@@ -222,6 +231,8 @@ return redis.call('BF.EXISTS', KEYS[2], n) == 1 and redis.call('TDIGEST.RANK', K
 // command returns what is sent for the operation.
 func (op operation) command() []string {
 	switch op.name {
+	case "getdel":
+		return []string{"GETDEL", op.key}
 	case "set":
 		return []string{"SET", op.key, op.value}
 	case "cas":

@@ -25,7 +25,7 @@ const (
 // An operation is what a client asked of an object.
 type operation struct {
 	kind   kind
-	name   string // set, get, cas, incr, push, acquire, release, move
+	name   string // set, get, getdel, cas, incr, push, acquire, release, move
 	key    string
 	value  string // to write
 	expect string // cas: the value that must be there
@@ -69,6 +69,8 @@ func (op operation) apply(state string) (result, next string) {
 	switch op.name {
 	case "get":
 		return state, state
+	case "getdel":
+		return state, ""
 	case "set":
 		return "OK", op.value
 	case "cas":

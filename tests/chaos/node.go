@@ -71,11 +71,16 @@ func (n *node) ended() bool {
 }
 
 func (n *node) kill() {
-	_ = n.cmd.Process.Kill()
+	n.signal(syscall.SIGKILL)
 	<-n.done
 }
 
-func (n *node) signal(s syscall.Signal) { _ = n.cmd.Process.Signal(s) }
+// signal reaches all processes of the machine.
+func (n *node) signal(s syscall.Signal) {
+	if !n.ended() {
+		_ = syscall.Kill(-n.cmd.Process.Pid, s)
+	}
+}
 
 // wipe empties the disk of a node that does not run.
 func (n *node) wipe(t testing.TB) {

@@ -1,6 +1,7 @@
 """The package against a server. hatch_build.py makes the same tests for threads from these."""
 
 import math
+import os
 import secrets
 from datetime import datetime, timedelta, timezone
 
@@ -17,6 +18,8 @@ HOUR = timedelta(hours=1)
 
 @pytest.fixture
 def client(url):
+    if os.environ.get("REDIS_CLUSTER"):
+        return redis.asyncio.RedisCluster.from_url(url)
     return redis.asyncio.Redis.from_url(url)
 
 

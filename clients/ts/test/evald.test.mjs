@@ -3,13 +3,14 @@ import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
 import { after, describe, it } from 'node:test';
 import Redis from 'ioredis';
-import { createClient } from 'redis';
+import { createClient, createCluster } from 'redis';
 import { ConflictError, Evald, LostError, TakenError } from 'evald';
 import { fastifyRateLimit, rateLimit, sessionStore } from 'evald/http';
 
 const url = process.env.REDIS_URL;
-const ioredis = new Redis(url);
-const node = await createClient({ url }).connect();
+const cluster = process.env.REDIS_CLUSTER;
+const ioredis = cluster ? new Redis.Cluster([url]) : new Redis(url);
+const node = await (cluster ? createCluster({ rootNodes: [{ url }] }) : createClient({ url })).connect();
 after(async () => {
   ioredis.disconnect();
   await node.close();

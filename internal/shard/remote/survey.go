@@ -29,7 +29,7 @@ type State struct {
 
 // A Move is an entry of CLUSTER GETSLOTMIGRATIONS.
 type Move struct {
-	Slots, State, Message         string
+	Name, Slots, State, Message   string
 	From, To, Keys, Copied, Bytes int
 }
 
@@ -77,9 +77,9 @@ func readMoves(conn *respclient.Client) (list []Move, err error) {
 	}
 	for _, e := range v.Array() {
 		f := respclient.Fields(e)
-		list = append(list, Move{Slots: f["slot_ranges"].String(), State: f["state"].String(), Message: f["message"].String(),
-			From: f["source_shard"].Integer(), To: f["target_shard"].Integer(), Keys: f["keys_total"].Integer(),
-			Copied: f["keys_copied"].Integer(), Bytes: f["bytes_copied"].Integer()})
+		list = append(list, Move{Name: f["name"].String(), Slots: f["slot_ranges"].String(), State: f["state"].String(),
+			Message: f["message"].String(), From: f["source_shard"].Integer(), To: f["target_shard"].Integer(),
+			Keys: f["keys_total"].Integer(), Copied: f["keys_copied"].Integer(), Bytes: f["bytes_copied"].Integer()})
 	}
 	return list, err
 }

@@ -1,0 +1,107 @@
+package shards
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/redistest"
+)
+
+// redisCluster starts two primaries with uneven slots, and a node without any. The first has the key b, the second a.
+func (t toolTest) redisCluster() (nodes []dialogue) {
+	for i, ranges := range []string{"0 4000 9000 9999", "4001 8999 10000 16383", ""} {
+		bus := proctest.FreePort(t)
+		n := talkTo(t.T, redistest.Redis88.Start(t, "--cluster-enabled", "yes", "--cluster-port", bus, "--repl-diskless-sync-delay", "0"))
+		n.want("OK", fmt.Sprint("CLUSTER SET-CONFIG-EPOCH ", i+1))
+		if ranges != "" {
+			n.want("OK", "CLUSTER ADDSLOTSRANGE "+ranges)
+		}
+		for _, other := range nodes {
+			other.want("OK", "CLUSTER MEET "+strings.Replace(n.addr, ":", " ", 1), bus)
+		}
+		nodes = append(nodes, n)
+	}
+	for _, n := range nodes {
+		n.await("cluster_state:ok", "CLUSTER INFO")
+	}
+	return nodes
+}
+
+func (t toolTest) migrate() {
+	nodes, s, single := t.redisCluster(), t.start(2), proctest.Start(t, t.bin)
+	source, last := t.fill(nodes[0].addr), talkTo(t.T, s.Addr(1, 0))
+	migrate := "migrate --from " + nodes[2].addr + " --to " + last.addr
+	t.run("!--shards 2", "migrate --from "+nodes[0].addr+" --to "+single)
+	t.run("!single server: migrate to an unsharded", "migrate --from "+single+" --to "+t.addr)
+	t.run("!drain the others", "migrate --from "+t.addr+" --to "+single)
+	t.run("!no live way back", migrate+" --back")
+	nodes[0].want("lib", "FUNCTION LOAD", returning(1))
+	t.run("!other libraries", migrate)
+	nodes[1].want("lib", "FUNCTION LOAD", returning(1))
+	nodes[1].want("OK", "ACL SETUSER app on >secret")
+	t.run("preflight passed", migrate+" --check")
+	last.want("shard_slots:8192", "INFO")
+	t.run("all 2 shards are in sync", migrate)
+	t.run("!finish the migration first", "cluster rebalance @")
+
+	for _, change := range [][]string{{"DELETE", "lib"}, {"LOAD", returning(2)}} {
+		nodes[0].want("OK|lib", "FUNCTION", change...)
+		last.await(map[string]string{"DELETE": `^\[\]$`, "LOAD": "return 2"}[change[0]], "FUNCTION LIST WITHCODE")
+		nodes[1].want("OK|lib", "FUNCTION", change...) // the catalog was faster than this link
+	}
+	t.run("all 2 shards are in sync", migrate+" --no-verify")
+
+	id, _ := nodes[1].Do("CLUSTER", "MYID")
+	nodes[0].want("OK", "CLUSTER SETSLOT 1 MIGRATING", id.String())
+	t.run("!is resharding", migrate+" --cutover")
+	for _, i := range []int{1, 0, 2} {
+		nodes[i].want("OK", "CLUSTER SETSLOT 1 NODE", id.String())
+	}
+	t.run("!has been resharded", migrate+" --cutover")
+	t.run("all 2 shards are in sync", migrate+" --replace")
+
+	nodes[2].want("OK", "ACL SETUSER default -config|set")
+	t.run("!NOPERM", migrate+" --cutover --no-verify")
+	nodes[2].want("OK", "ACL SETUSER default +@all")
+	nodes[0].want("OK", "SET b 0")
+	last.want("READONLY", "SET a 0")
+	t.cutOver(source, migrate)
+	nodes[2].want(` 1\d{9}`, "CONFIG GET min-replicas-to-write")
+	t.run("!has fenced the source", migrate+" --replace")
+	t.run("^2\n.*app", "cli @", "FCALL f 1 a", "ACL USERS")
+	t.run("done", "cluster rebalance @")
+	t.run("cutover complete", migrate+" --cutover")
+	t.run("Sampled 1002 keys", "cli @ --bigkeys")
+	t.start(2)
+	t.run("!another target", "migrate --cutover --from "+nodes[0].addr+" --to "+t.addr)
+}
+
+// cutOver interrupts a cutover under load after the fence, and completes it.
+func (t toolTest) cutOver(source *redis.ClusterClient, migrate string) {
+	if t.Failed() {
+		t.FailNow()
+	}
+	var writers sync.WaitGroup
+	var acknowledged [2]int
+	for i, key := range []string{"a", "b"} {
+		writers.Go(func() {
+			for source.Incr(t.Context(), key).Err() == nil {
+				acknowledged[i]++
+			}
+		})
+	}
+	t.run("OK", "cli @ ACL SETUSER default -replicaof")
+	t.run("!cutover is incomplete", migrate+" --cutover --max-pause 10s")
+	t.run("OK", "cli @ ACL SETUSER default +@all")
+	t.run("OK", "cli @ REPLICAOF NO ONE")
+	t.run("cutover complete", migrate+" --cutover")
+	if err := source.Incr(t.Context(), "a").Err(); !strings.HasPrefix(fmt.Sprint(err), "NOREPLICAS") {
+		t.Fatalf("the source is not fenced: %v", err)
+	}
+	writers.Wait()
+	t.run(fmt.Sprintf("^%d\n%d\n$", acknowledged[0]+1, acknowledged[1]+1), "cli @", "INCR a", "INCR b")
+}
