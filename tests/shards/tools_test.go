@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -18,6 +19,7 @@ import (
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/shard/remote"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/scripts"
 )
 
 // toolTest runs the command-line tools against the server at addr.
@@ -30,7 +32,8 @@ func TestTools(t *testing.T) {
 	t.Parallel()
 	bin := proctest.Build(t)
 	for name, test := range map[string]func(toolTest){"rebalance": toolTest.rebalance, "growth": toolTest.growth,
-		"copy": toolTest.copy, "scripts": toolTest.scripts, "bench": toolTest.bench, "migrate": toolTest.migrate} {
+		"copy": toolTest.copy, "scripts": toolTest.scripts, "bench": toolTest.bench, "migrate": toolTest.migrate,
+		"functions": toolTest.functions} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			test(toolTest{T: t, bin: bin})
@@ -232,6 +235,36 @@ func (t toolTest) bench() {
 	for i := range 2 {
 		if errors, _ := proctest.Do(s.Addr(i, 0), "INFO", "errorstats"); strings.Contains(errors, "MOVED") {
 			t.Errorf("requests went to the wrong shard: %s", errors)
+		}
+	}
+}
+
+// functions runs the examples and cases of all bundled functions. tests/patterns checks their replies.
+func (t toolTest) functions() {
+	t.start(2)
+	var lines []string
+	for _, lib := range scripts.Libraries() {
+		for _, f := range lib.Functions {
+			for _, example := range append(slices.Clone(f.Before), f.Example) {
+				lines = append(lines, strings.NewReplacer(` ""`, ` ""`, `"`, "", "{", "{"+f.Name).Replace(example))
+			}
+			for i, c := range slices.Concat(f.Cases().Refused, f.Cases().Repeated) {
+				for _, call := range append(slices.Clone(c.Before), c.Call) {
+					line := fmt.Sprint("FCALL ", call.Name, " ", len(call.Keys))
+					if call.Command() {
+						line = call.Name
+					}
+					line += " " + strings.Join(slices.Concat(call.Keys, call.Args), " ")
+					lines = append(lines, strings.ReplaceAll(line, " @", fmt.Sprintf(" {%s:%d}", f.Name, i)))
+				}
+			}
+		}
+	}
+	replies := strings.Split(strings.TrimSpace(t.run("", "cli @ --csv", lines...)), "\n")
+	failure, ownRefusal := regexp.MustCompile("^(ERROR|Invalid)"), regexp.MustCompile("CONFLICT|OVERFLOW")
+	for i, line := range lines {
+		if failure.MatchString(replies[i]) && !ownRefusal.MatchString(replies[i]) {
+			t.Errorf("%s: %s", line, replies[i])
 		}
 	}
 }
