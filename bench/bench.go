@@ -175,7 +175,7 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := o.findShards(ctx); err != nil {
+	if err := o.findShards(ctx, loads[0]); err != nil {
 		return nil, err
 	}
 	found := map[string]map[string]string{}

@@ -3,15 +3,17 @@ package bench
 // This file adapts a run to evald's shards. Each client then has a connection to every shard, as a cluster client does.
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"net"
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/shard/remote"
 )
 
-// findShards makes Dial route requests by slot for the servers that are sharded.
-func (o *Options) findShards(ctx context.Context) error {
+// findShards makes Dial route requests by slot for the servers that are sharded. Errors name the first workload.
+func (o *Options) findShards(ctx context.Context, first workload) error {
 	direct, clusters := o.Dial, map[string]*remote.Cluster{}
 	dialNode := func(server string) remote.Dial {
 		return func(ctx context.Context, node string) (net.Conn, error) {
@@ -24,7 +26,7 @@ func (o *Options) findShards(ctx context.Context) error {
 	for _, addr := range o.Addrs {
 		c, err := remote.Open(ctx, addr, dialNode(addr))
 		if err != nil {
-			return err
+			return fmt.Errorf("%s on %s: %w", first.name, addr, cmp.Or(ctx.Err(), err))
 		}
 		if c != nil && len(c.Shards()) > 1 {
 			clusters[addr] = c

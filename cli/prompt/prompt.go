@@ -133,7 +133,7 @@ func (c *client) report(ctx context.Context) (err error) {
 	case "latency", "latency-history":
 		return c.latency(ctx, c.Report == "latency-history")
 	case "pipe":
-		if c.shards != nil {
+		if c.shards != nil && len(c.shards.Owners()) > 1 {
 			return errors.New("--pipe cannot route to shards: send one command per line without --pipe, or use evald import")
 		}
 		return c.bulk(ctx)

@@ -98,6 +98,9 @@ func (c *clusterMigration) fencedCutover(ctx context.Context) error {
 		if _, promoted, failed := c.cutoverState(); promoted || failed != nil || f.set(0) != nil {
 			return fmt.Errorf(unfinished, err)
 		}
+		for s := range f {
+			_ = s.run("CONFIG", "REWRITE") // an earlier run may have stored the fence
+		}
 		return fmt.Errorf("the cutover was aborted, and the source still accepts writes: %w", err)
 	}
 	for s := range f {
@@ -120,6 +123,9 @@ func (c *clusterMigration) fencedCutover(ctx context.Context) error {
 func (c *clusterMigration) stopWrites(ctx context.Context, f fence) error {
 	pause := strconv.FormatInt((c.MaxPause + handshakeTime).Milliseconds(), 10)
 	err := c.each(func(p *pair) error {
+		if other := p.shard.Info["link_primary"]; !p.linked && other != "" {
+			return fmt.Errorf("%s follows another server, %s", p.To.Addr, other)
+		}
 		config, err := p.From.config()
 		if err == nil && !p.linked && config.number(fenceParameter) < fenceBase {
 			return fmt.Errorf("%s has lost its fence, and may have writes that evald lacks", p.From.Addr)

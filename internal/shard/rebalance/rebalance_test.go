@@ -118,10 +118,10 @@ func (c *scripted) Survey(context.Context) ([]remote.State, error) {
 
 func (c *scripted) Do(_ context.Context, addr string, args ...string) (v resp.Value, err error) {
 	if args[1] == "SLOT-STATS" {
-		rows := make([]resp.Value, 0, slots.Count)
+		rows, usage := make([]resp.Value, 0, slots.Count), resp.ArrayValue(make([]resp.Value, 4))
 		for slot := range slots.Count {
 			if slot < c.split == (addr == "first") {
-				rows = append(rows, resp.ArrayValue([]resp.Value{resp.IntegerValue(slot), {}}))
+				rows = append(rows, resp.ArrayValue([]resp.Value{resp.IntegerValue(slot), usage}))
 			}
 		}
 		return resp.ArrayValue(rows), nil

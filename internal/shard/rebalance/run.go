@@ -248,15 +248,15 @@ func (j *Job) readLayout(ctx context.Context) (*Layout, error) {
 		}
 		for _, e := range stats.Array() {
 			row := e.Array()
-			if len(row) != 2 || uint(row[0].Integer()) >= slots.Count {
+			if len(row) != 2 || len(row[1].Array()) < 4 || uint(row[0].Integer()) >= slots.Count {
 				return nil, fmt.Errorf("shard %d: malformed reply to CLUSTER SLOT-STATS", s.Number)
 			}
-			slot, f := row[0].Integer(), respclient.Fields(row[1])
+			slot, f := row[0].Integer(), row[1].Array() // key-count n memory-bytes n
 			if seen.Has(slot) || !s.Slots.Has(slot) {
 				return nil, errUnsettled
 			}
 			seen.Add(slot)
-			l.Owner[slot], l.Keys[slot], l.Bytes[slot] = s.Number, int64(f["key-count"].Integer()), int64(f["memory-bytes"].Integer())
+			l.Owner[slot], l.Keys[slot], l.Bytes[slot] = s.Number, int64(f[1].Integer()), int64(f[3].Integer())
 		}
 	}
 	if seen.Len() < slots.Count {
