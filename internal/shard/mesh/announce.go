@@ -5,7 +5,6 @@ package mesh
 
 import (
 	"context"
-	"io"
 	"math/rand/v2"
 	"net"
 
@@ -36,9 +35,27 @@ func (m *Mesh) changes() <-chan struct{} {
 func (m *Mesh) update(change func() bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	version, own := m.table.Version(), m.table.Record(m.number)
 	if !change() {
 		return
 	}
+	if m.table.Version() != version || m.table.Record(m.number) != own {
+		close(m.news)
+		m.news = make(chan struct{})
+	}
+	close(m.changed)
+	m.changed = make(chan struct{})
+	m.relink()
+	m.invalidate()
+}
+
+// Topology implements shard.Network. It is rebuilt on demand, because announcements come in bursts.
+func (m *Mesh) Topology() *shard.Topology {
+	if t := m.topology.Load(); t != nil {
+		return t
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	t := m.table.Topology()
 	for i := range t.Shards {
 		if n := t.Shards[i].Node(t.Shards[i].Leader); n != nil {
@@ -46,17 +63,27 @@ func (m *Mesh) update(change func() bool) {
 		}
 	}
 	m.topology.Store(t)
-	close(m.changed)
-	m.changed = make(chan struct{})
-	m.relink()
+	return t
+}
+
+func (m *Mesh) hear(node uint64, connections int) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.heard[node] += connections
+	m.invalidate()
+}
+
+func (m *Mesh) invalidate() {
+	m.topology.Store(nil)
 	if m.server != nil {
 		m.server.Wake()
 	}
 }
 
 func (m *Mesh) relink() {
-	wanted := map[topo.Peer]bool{}
-	for _, p := range m.table.Audience() {
+	audience := m.table.Audience()
+	wanted := make(map[topo.Peer]bool, len(audience))
+	for _, p := range audience {
 		wanted[p] = true
 		if m.links[p] == nil {
 			ctx, cancel := context.WithCancel(m.ctx)
@@ -99,13 +126,13 @@ func (m *Mesh) announce(ctx context.Context, c net.Conn) {
 		return
 	}
 	go func() {
-		io.Copy(io.Discard, c)
+		c.Read(make([]byte, 1)) // returns when the other end closes
 		cancel()
 	}()
 	for ctx.Err() == nil {
 		m.mu.Lock()
 		u, due := m.table.Next(&cursor)
-		changed := m.changed
+		changed := m.news
 		m.mu.Unlock()
 		if due && send(c, u) != nil {
 			return
@@ -119,8 +146,8 @@ func (m *Mesh) announce(ctx context.Context, c net.Conn) {
 
 func (m *Mesh) listen(node uint64, c net.Conn) {
 	defer c.Close()
-	m.update(func() bool { m.heard[node]++; return true })
-	defer m.update(func() bool { m.heard[node]--; return true })
+	m.hear(node, 1)
+	defer m.hear(node, -1)
 	if send(c, topo.Cursor{Registry: m.Registry().Version}) != nil {
 		return
 	}

@@ -56,6 +56,7 @@ type Mesh struct {
 	mu       sync.Mutex
 	table    topo.Table
 	changed  chan struct{}  // closed and replaced at every change
+	news     chan struct{}  // the same for changes that this process announces
 	heard    map[uint64]int // open announcement connections, by the node that dialled
 	links    map[topo.Peer]context.CancelFunc
 	services map[string]func(from int, c net.Conn)
@@ -65,7 +66,7 @@ type Mesh struct {
 // Open returns once the process has a shard number. Only the first start of a directory needs other processes for that.
 func Open(ctx context.Context, o Options) (*Mesh, error) {
 	m := &Mesh{opts: o, changed: make(chan struct{}), stale: make(chan struct{}, 1), heard: map[uint64]int{},
-		links: map[topo.Peer]context.CancelFunc{}, services: map[string]func(int, net.Conn){}}
+		news: make(chan struct{}), links: map[topo.Peer]context.CancelFunc{}, services: map[string]func(int, net.Conn){}}
 	m.table.Merge(o.Known)
 	if err := m.save(); err != nil { // first, so that a lost reply is followed by the same request
 		return nil, err
@@ -98,9 +99,6 @@ func (m *Mesh) Options() *Options { return &m.opts }
 
 // Self implements shard.Network.
 func (m *Mesh) Self() int { return m.number }
-
-// Topology implements shard.Network.
-func (m *Mesh) Topology() *shard.Topology { return m.topology.Load() }
 
 // Read calls f with the table, which it must not change or keep.
 func (m *Mesh) Read(f func(*topo.Table)) {

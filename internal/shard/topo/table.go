@@ -198,7 +198,8 @@ type Peer struct {
 }
 
 // Peers returns all known processes.
-func (t *Table) Peers() (list []Peer) {
+func (t *Table) Peers() []Peer {
+	list := make([]Peer, 0, 3*len(t.records))
 	for _, s := range t.shards() {
 		for _, n := range s.Nodes {
 			list = append(list, Peer{s.Number, n.ID, n.Host, n.Port})
