@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/evald/evald/internal/testutil/proctest"
 )
@@ -56,4 +57,26 @@ func TestBackupIsAConsistentCut(t *testing.T) {
 	wantOutput(t, bin, false, "only a part", "restore", "--from", part, "--dir", to)
 	os.Remove(filepath.Join(dir, "backup.json"))
 	wantOutput(t, bin, false, "unfinished", "check", dir)
+}
+
+func TestBackupPausesWritesUntilItGivesUp(t *testing.T) {
+	t.Parallel()
+	s := proctest.StartShards(t, proctest.Build(t), 2, 1, "--set", "enable-debug-command=yes", "--set", "appendfsync=no")
+	stalled, writer, admin := talkTo(t, s.Addr(0, 0)), talkTo(t, s.Addr(1, 0)), talkTo(t, s.Addr(1, 0))
+	stalled.Send("DEBUG", "SLEEP", "4")
+	stalled.Flush()
+	var ended atomic.Bool
+	go func() {
+		admin.want("the backup failed: shard 0", "BACKUP copy")
+		ended.Store(true)
+	}()
+	var longest time.Duration
+	for !ended.Load() {
+		began := time.Now()
+		writer.want(`^\d`, "INCR a")
+		longest = max(longest, time.Since(began))
+	}
+	if longest < time.Second {
+		t.Errorf("no write waited for the backup: the longest took %v", longest)
+	}
 }
