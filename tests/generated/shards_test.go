@@ -16,7 +16,8 @@ func TestClientsOnShards(t *testing.T) {
 	addr := proctest.StartShards(t, proctest.Build(t), 3, 1, "--in-memory").Addr(0, 0)
 	env := []string{"REDIS_URL=redis://" + addr, "REDIS_CLUSTER=1"}
 	t.Run("go", func(t *testing.T) {
-		t.Log(command(t, "../../client", nil, "go", "test", "-pgo=off", "-vet=off", "-count=1", "-args", "-shards", addr))
+		const notApplicable = "Silent|LostReply|LostAcquisition" // they need one server behind a proxy, or one without call ids
+		t.Log(command(t, "../../client", nil, "go", "test", "-pgo=off", "-vet=off", "-skip", notApplicable, "-args", "-shards", addr))
 	})
 	t.Run("typescript", func(t *testing.T) { command(t, buildTS(t), env, "node", "--test", "test/evald.test.mjs") })
 	t.Run("python", func(t *testing.T) {
