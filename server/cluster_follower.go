@@ -62,7 +62,9 @@ func (s *Server) takeRows() error {
 	if end := m.applier.End(); err == nil {
 		err = end
 	}
-	if at := m.applier.Time(); at != 0 && m.current && s.clock.Hear(at*1000) {
+	// What a new leader commits may be as old as an outage. A shard must not fall that far behind the others.
+	stale := m.view.Elected && m.shards != nil
+	if at := m.applier.Time(); at != 0 && m.current && !stale && s.clock.Hear(at*1000) {
 		s.ks.SetClock(at)
 	}
 	m.rest, m.current = rest, m.current || !rest

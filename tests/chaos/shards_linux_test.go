@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net"
 	"regexp"
@@ -21,6 +22,7 @@ import (
 	"github.com/tidwall/resp"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/shard/rebalance"
 	"github.com/evald/evald/internal/shard/remote"
 	"github.com/evald/evald/internal/slots"
 	"github.com/evald/evald/internal/testutil/ledger"
@@ -232,6 +234,15 @@ func (s *shardRun) probe(ctx context.Context, rng *rand.Rand) {
 }
 
 func (s *shardRun) audit(books *ledger.Ledger) {
+	s.wait("slots no longer move", func() error {
+		for _, goal := range []rebalance.Goal{rebalance.Even(0), rebalance.Even()} {
+			job := rebalance.Job{Cluster: s.cluster, Goal: goal, Out: io.Discard, Force: true, Timeout: time.Minute}
+			if err := job.Run(s.t.Context()); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
 	s.wait("the shards do not settle", s.settled)
 	do := s.visitor(s.rng)
 	read := map[string]bool{}

@@ -22,6 +22,7 @@ type Request struct {
 	Remove int              `json:",omitempty"` // to that shard, and then to shard 0
 	Lead   uint64           `json:",omitempty"` // the follower that asks for the leadership
 	Clock  bool             `json:",omitempty"`
+	Behind time.Duration    `json:",omitempty"` // how far the sender's time lags shard 0's
 }
 
 type answer struct {
@@ -67,6 +68,9 @@ func (m *Mesh) answer(q Request) (a answer) {
 	case q == Request{}:
 	case server == nil || !leads:
 		a.Retry = true
+	case q.Behind > 0:
+		m.clock.waitFor(q.Behind)
+		return a
 	case q.Clock:
 		return answer{Time: time.Now().UnixNano() + m.clock.own.Load()}
 	default:
@@ -184,18 +188,39 @@ func (m *Mesh) Remove(number int, force bool) error {
 
 // clockOffsets are in ns from this machine's wall clock.
 type clockOffsets struct {
-	own    atomic.Int64
-	wanted atomic.Pointer[int64] // of shard 0; nil: not measured
+	own     atomic.Int64
+	wanted  atomic.Pointer[int64]   // of shard 0; nil: not measured
+	slowest atomic.Pointer[laggard] // on shard 0
+}
+
+// A laggard is a shard whose time is behind. Each failover costs a Raft group some time, and catching up would end locks
+// early. So shard 0, and with it every other shard, slows down instead.
+type laggard struct {
+	offset int64
+	heard  time.Time
+}
+
+func (l *laggard) current() bool { return l != nil && time.Since(l.heard) < 2*clockInterval }
+
+func (c *clockOffsets) waitFor(behind time.Duration) {
+	offset := c.own.Load() - int64(behind)
+	if l := c.slowest.Load(); !l.current() || offset <= l.offset+int64(minBehind) {
+		c.slowest.Store(&laggard{offset, time.Now()})
+	}
 }
 
 const (
 	clockInterval = 2 * time.Second
 	maxRoundTrip  = 20 * time.Millisecond // a sample can be wrong by half of it
+	minBehind     = 5 * time.Millisecond
 )
 
-// Clock takes the offset of the shard's time from the wall clock, and returns that of shard 0's time, or nil.
+// Clock takes the offset of the shard's time from the wall clock, and returns the one to approach, or nil.
 func (m *Mesh) Clock(own int64) *int64 {
 	m.clock.own.Store(own)
+	if l := m.clock.slowest.Load(); l.current() {
+		return &l.offset
+	}
 	return m.clock.wanted.Load()
 }
 
@@ -229,7 +254,10 @@ func (m *Mesh) sampleClock(c net.Conn) bool {
 	}
 	if trip := time.Since(start); trip <= maxRoundTrip {
 		offset := a.Time - start.Add(trip/2).UnixNano()
-		m.clock.wanted.Store(&offset)
+		first := m.clock.wanted.Swap(&offset) == nil // a shard without slots is about to jump
+		if behind := time.Duration(offset-m.clock.own.Load()) - trip/2; behind > minBehind && !first {
+			return exchange(m.ctx, c, Request{Behind: behind}, &a) == nil
+		}
 	}
 	return true
 }

@@ -25,7 +25,7 @@ type Clock struct {
 	Micros, Millis int64 // Nanos in us and ms
 	Uptime         int64 // UptimeNanos in ms
 
-	// Guide, if set, is how many ns the time of shard 0 is ahead of the wall clock. Nanos then approaches that time.
+	// Guide, if set, is how many ns the time of the other shards is ahead of the wall clock. Nanos then approaches that time.
 	Guide *int64
 	// Unobserved says that the shard has no slots, so that no time to live suffers from a fast slew.
 	Unobserved bool
@@ -44,6 +44,8 @@ const (
 	// sharedSlew takes the place of slew in a cluster, whose clocks may differ: a node that begins to lead brings another wall
 	// clock. Nothing leaps then.
 	sharedSlew = 2000
+	// guideNoise is how many ns a Guide may be off.
+	guideNoise = int64(5 * time.Millisecond)
 )
 
 // New returns a clock that follows the system's clocks. If test is not nil, it takes the place of both.
@@ -108,6 +110,7 @@ func (c *Clock) Tick(notBefore int64) {
 		most = max(most, ahead)
 	case c.Unobserved && c.Guide != nil:
 		least, most = -passed/2, max(most, ahead)
+	case c.shared && c.Guide != nil && ahead < -guideNoise: // slowing down ends no time to live early
 	case c.shared:
 		least, most = -passed/sharedSlew, passed/sharedSlew
 	case ahead > leap:
