@@ -14,6 +14,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/shard"
 	"github.com/evald/evald/internal/shard/move"
 	"github.com/evald/evald/internal/slots"
 )
@@ -32,12 +33,13 @@ type slotMoves struct {
 	*engine.Keyspace
 	s *Server
 
-	machine *move.Machine // nil unless this node leads a shard
-	links   *move.Links
-	scan    engine.SlotScan   // of the purge
-	told    *engine.Ownership // that clients have been told of
-	more    bool              // step has more to do
-	holding bool              // a command may be parked for a move
+	machine  *move.Machine // nil unless this node leads a shard
+	links    *move.Links
+	scan     engine.SlotScan   // of the purge
+	told     *engine.Ownership // that clients have been told of
+	topology *shard.Topology   // when parked commands last tried again
+	more     bool              // step has more to do
+	holding  bool              // a command may be parked for a move
 
 	succeeded, failed, bytes int64 // of exports
 	maxFreeze                time.Duration
@@ -84,8 +86,9 @@ func (mv *slotMoves) step() {
 		} else {
 			mv.work()
 		}
-		if mv.holding && mv.machine.Stage() != stage {
-			mv.holding = false
+		t := s.shards.network.Topology() // the target may announce itself while a script is preempted
+		if mv.holding && mv.machine.Stage() != stage || t != mv.topology {
+			mv.holding, mv.topology = false, t
 			s.router.unpark()
 		}
 	}
@@ -221,11 +224,11 @@ func (tr *tracker) invalidateSlots(gone func(key string) bool) {
 	}
 }
 
-func (mv *slotMoves) Uptime() time.Duration          { return time.Duration(mv.s.clock.Now()) }
-func (mv *slotMoves) Random() uint64                 { return rand.Uint64() }
-func (mv *slotMoves) Catalog() uint64                { return mv.s.catalog.version.Number }
-func (mv *slotMoves) Send(shard int, m move.Message) { mv.links.Send(shard, m) }
-func (mv *slotMoves) Durable() uint64                { return mv.s.gate.durable }
+func (mv *slotMoves) Uptime() time.Duration       { return time.Duration(mv.s.clock.Now()) }
+func (mv *slotMoves) Random() uint64              { return rand.Uint64() }
+func (mv *slotMoves) Catalog() uint64             { return mv.s.catalog.version.Number }
+func (mv *slotMoves) Send(to int, m move.Message) { mv.links.Send(to, m) }
+func (mv *slotMoves) Durable() uint64             { return mv.s.gate.durable }
 
 func (mv *slotMoves) Export(set *slots.Set) move.Exporter { return mv.Keyspace.Export(set) }
 

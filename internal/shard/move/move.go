@@ -161,7 +161,7 @@ func New(host Host) *Machine {
 	if o.Prepared != nil {
 		m.in = &imported{Status: m.track(*o.Prepared, false, InDoubt)}
 	}
-	if m.InDoubt() {
+	if m.Active() > 0 {
 		host.Save(o) // a state that has survived kill -9 may still not be synced
 	}
 	return m
@@ -296,9 +296,6 @@ func (m *Machine) Stage() (s Stage) {
 // Prepared reports whether hidden keys may be the only copy of their slots. They must not be flushed then.
 func (m *Machine) Prepared() bool { return m.in != nil && m.in.State == InDoubt }
 
-// InDoubt reports whether this shard and another may disagree on who owns a slot.
-func (m *Machine) InDoubt() bool { return m.Prepared() || m.out != nil && m.out.State == Released }
-
 // Active returns the number of moves that have not ended.
 func (m *Machine) Active() int {
 	n := len(m.queue)
@@ -313,6 +310,3 @@ func (m *Machine) Active() int {
 
 // Idle reports whether Step has nothing to do until a message arrives or a move starts.
 func (m *Machine) Idle() bool { return m.Active() == 0 && len(m.outbox) == 0 && !m.purging }
-
-// History returns the active and the recent moves, oldest first.
-func (m *Machine) History() []*Status { return m.history }
