@@ -254,18 +254,19 @@ func (p movePair) killDuringMove(from, victim int) {
 	c, addr := p.dial(p.LeaderAddr(p.t, from)), p.LeaderAddr(p.t, victim)
 	early := []string{"queued connecting", "queued connecting copying", "queued connecting copying frozen"}[rand.IntN(3)]
 	p.start(from, "0 8191")
-	state := ""
+	state, message := "", ""
 	for strings.Contains(early, state) {
 		v, _ := c.Do("CLUSTER", "GETSLOTMIGRATIONS")
 		if len(v.Array()) == 0 {
 			break
 		}
-		state = respclient.Fields(v.Array()[0])["state"].String()
+		status := respclient.Fields(v.Array()[0])
+		state, message = status["state"].String(), status["message"].String()
 	}
 	watch := p.dial(addr)
 	p.KillShard(p.t, addr)
 	_, _ = watch.Receive() // returns when the process has gone
 	p.settle()
-	p.t.Logf("killed shard %d while the move from %d was %s", victim, from, state)
+	p.t.Logf("killed shard %d while the move from %d was %s %s", victim, from, state, message)
 	p.AwaitWhole(p.t)
 }

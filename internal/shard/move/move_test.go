@@ -26,7 +26,13 @@ func accepted(skew time.Duration) (*node, *Status) {
 
 func TestSkewIsRefused(t *testing.T) {
 	for _, skew := range []time.Duration{-21 * ms, -20 * ms, 20 * ms, 21 * ms} {
-		if _, s := accepted(skew); (s.State == Failed && strings.Contains(s.Message, "clocks")) != (skew.Abs() > 20*ms) {
+		n, s := accepted(skew)
+		if s.State.Final() {
+			t.Errorf("%v: the clocks got no time to converge", skew)
+		}
+		n.now += timeout
+		n.m.Receive(1, &Message{Kind: Accept, ID: s.ID, Token: 1, Echo: n.NowMicros(), Time: n.NowMicros() + skew.Microseconds()})
+		if (s.State == Failed && strings.Contains(s.Message, "clocks")) != (skew.Abs() > 20*ms) {
 			t.Errorf("%v: %s %s", skew, s.State, s.Message)
 		}
 	}

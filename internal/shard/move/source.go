@@ -3,6 +3,7 @@ package move
 // The source's side of a move.
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"time"
@@ -44,6 +45,7 @@ type export struct {
 	asked         uint64        // seq of the last Prepare
 	catalog       uint64        // the target's
 	catalogOK     time.Duration // when that was last new enough
+	skewLimit     time.Duration // until when an offer waits for the clocks
 	throttled     bool
 
 	least    int64 // the smallest rest since the scan
@@ -249,13 +251,21 @@ func (m *Machine) fromTarget(from int, msg *Message) {
 	}
 }
 
-// clocksAgree aborts the move if the target's time lies too far outside the round trip in which it was read.
+// clocksAgree reports whether the target's time lies close enough to the round trip in which it was read. If not, the move
+// waits for a while: clocks converge after a failover.
 func (m *Machine) clocksAgree(e *export, msg *Message) bool {
 	skew := time.Duration(max(msg.Echo-msg.Time, msg.Time-m.host.NowMicros())) * time.Microsecond
-	if skew > maxSkew {
-		m.abort(e, Failed, fmt.Sprintf("the clocks of the shards differ by %v, more than %v", skew.Round(time.Millisecond), maxSkew))
+	if skew <= maxSkew {
+		return true
 	}
-	return skew <= maxSkew
+	e.Message = fmt.Sprintf("the clocks of the shards differ by %v, more than %v", skew.Round(time.Millisecond), maxSkew)
+	e.skewLimit = cmp.Or(e.skewLimit, e.heard+timeout)
+	if e.State == Frozen {
+		m.thaw(e, e.Message)
+	} else if e.heard >= e.skewLimit {
+		m.abort(e, Failed, e.Message)
+	}
+	return false
 }
 
 func (m *Machine) release(e *export, prepared *Message) {
