@@ -146,6 +146,9 @@ func (c *client) try(ctx context.Context, op operation) (result string, ok bool)
 // refuse acts on an error reply: nothing has happened.
 func (c *client) refuse(text string) {
 	words := strings.Fields(text)
+	if words[0] == "ERR" { // this code does not say why
+		words[0] = text
+	}
 	c.w.mu.Lock()
 	c.w.refused[words[0]]++
 	c.w.mu.Unlock()
