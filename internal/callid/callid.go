@@ -32,7 +32,7 @@ const (
 	errNoReply  command.Error = "CALLID this call has already run, but its reply was too large to keep"
 
 	// NOCALLID means that the call did not run, and could without its id.
-	errFull   command.Error = "NOCALLID no memory for call ids: retry later, or raise call-id-max-memory"
+	errFull   command.Error = "NOCALLID no memory for call ids: retry later, or raise call-id-max-memory (at most 5% of maxmemory counts)"
 	errFormat command.Error = "NOCALLID call ids need store format 6: upgrade every cluster node"
 	errState  command.Error = "NOCALLID call ids are not available on a replica or in the debugger"
 )

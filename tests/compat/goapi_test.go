@@ -27,7 +27,7 @@ func TestAPIDiff(t *testing.T) {
 	if !*history {
 		t.Skip("run by make apidiff")
 	}
-	t.Setenv("GOFLAGS", os.Getenv("GOFLAGS")+" -pgo=off -buildvcs=false")
+	t.Setenv("GOFLAGS", strings.TrimSpace(run(t, root, "go", "env", "GOFLAGS"))+" -pgo=off -buildvcs=false")
 	export := func(dir string) string {
 		file := filepath.Join(t.TempDir(), "api")
 		run(t, dir, "go", "run", apidiff, "-m", "-w", file, module)
