@@ -51,7 +51,7 @@ func TestGet(t *testing.T) {
 	t.Setenv("GOPROXY", "file://"+proxy+",file://"+cache+"/cache/download")
 	t.Setenv("GOMODCACHE", t.TempDir())
 	t.Setenv("GONOSUMDB", "*")
-	t.Setenv("GOFLAGS", os.Getenv("GOFLAGS")+" -modcacherw")
+	t.Setenv("GOFLAGS", "-modcacherw")
 	main := "package main\n\nimport _ \"" + module + "/client\"\n\nfunc main() {}\n"
 	if err := os.WriteFile(filepath.Join(app, "main.go"), []byte(main), 0o600); err != nil {
 		t.Fatal(err)
