@@ -29,3 +29,10 @@ return 'agree'`
 		t.Error(got)
 	}
 }
+
+func TestIntrinsicsOverflowTheStackToo(t *testing.T) {
+	const recursion = "\nlocal function r() local k = f(1)\nreturn 1 + r() end return select(2, pcall(r))"
+	if got, want := evalText(New(), "local f = type"+recursion), evalText(New(), "local f = assert"+recursion); got != want {
+		t.Errorf("%s, want %s", got, want)
+	}
+}

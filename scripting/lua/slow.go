@@ -319,7 +319,7 @@ func (t *Thread) opCall(i uint64) (yields bool) {
 	switch v := t.stack[fn]; v.n {
 	case tagNative:
 		f := v.native()
-		if f.intrinsic != noIntrinsic && results <= 1 && f.intrinsic.apply(s, t.stack[fn:fn+1+n]) {
+		if f.intrinsic != noIntrinsic && results <= 1 && t.depth < maxCallDepth-1 && f.intrinsic.apply(s, t.stack[fn:fn+1+n]) {
 			t.top = fn + 1
 			return false
 		}

@@ -3,12 +3,16 @@ package diff
 // Where one peer differs from the others, beyond what normal.go allows for all.
 
 import (
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/internal/testutil/redistest"
 )
+
+var shortTTL = regexp.MustCompile(` [EP]X [1-9]\d{0,4} `)
 
 // fitPeer tells whether a call can be compared with the peer.
 func fitPeer(peer redistest.Peer, args []string) bool {
@@ -29,7 +33,9 @@ func fitPeer(peer redistest.Peer, args []string) bool {
 		return false
 	case peer.Valkey && (has("ENTRIESREAD") || has("GETEX") && len(args) > 3 || strings.Contains(line, " LIMIT -")):
 		return false // it does not cap the count, checks the time before the key, and takes some negative offsets
-	case peer.Valkey && (slices.Contains(args, " 1") || has("LREM") && has("-9223372036854775808")): // it refuses both
+	case peer.Valkey && slices.Contains(args, " 1"), has("LREM") && has("-9223372036854775808"): // they refuse these
+		return false
+	case has("INCREX", "MSETEX") && shortTTL.MatchString(line): // could expire between the two servers
 		return false
 	case peer.Valkey: // it refuses hexadecimal floats and unknown types, and takes a BITCOUNT without an end
 		return !strings.Contains(line, "0X") && !(has("SCAN") && has("TYPE")) && !(has("BITCOUNT") && len(args) == 3)
@@ -46,12 +52,26 @@ func samePeer(peer redistest.Peer, args []string, a, b reply.Value) bool {
 	switch {
 	case (name == "debug" || name == "object") && peer != redistest.Redis70:
 		return true // their digest prints scores with fewer digits, and their encodings follow their memory layout
+	case strings.HasPrefix(name, "geo") && peer == redistest.Redis88:
+		a = roundCoordinates(a)
 	case name == "xinfo" && peer == redistest.Redis88:
 		a = without(a, "idmp-duration", "idmp-maxsize", "pids-tracked", "iids-tracked", "iids-added", "iids-duplicates")
 	case name == "xinfo": // Redis 7.0 and Valkey count trimmed entries as lag
 		a, b = without(a, "lag", "entries-read"), without(b, "lag", "entries-read")
 	}
 	return same(args, a, b)
+}
+
+// roundCoordinates cuts numbers to the 17 decimals of Redis 7. Redis 8.8 prints more for coordinates near zero.
+func roundCoordinates(v reply.Value) reply.Value {
+	_, decimals, _ := strings.Cut(v.Text, ".")
+	if f, err := strconv.ParseFloat(v.Text, 64); err == nil && len(decimals) > 17 {
+		v.Text = strconv.FormatFloat(f, 'f', 17, 64)
+	}
+	for i, e := range v.Elems {
+		v.Elems[i] = roundCoordinates(e)
+	}
+	return v
 }
 
 // without removes fields from a reply of XINFO.
