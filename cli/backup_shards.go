@@ -105,5 +105,8 @@ func (a *App) checkStores(dir string) error {
 	for _, path := range shardDirs(dir) {
 		err = errors.Join(err, a.checkStore(path))
 	}
+	if err == nil && a.CheckShards != nil {
+		return a.CheckShards(dir)
+	}
 	return err
 }

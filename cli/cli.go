@@ -32,6 +32,8 @@ type App struct {
 	RedisVersion string // the version of Redis that the server is compatible with
 	// Check verifies the store in a data directory that no server is using.
 	Check func(dir string) (StoreReport, error)
+	// CheckShards, if set, verifies that a data directory has all its shards, each in its place.
+	CheckShards func(dir string) error
 	// Recover makes the standalone data directory dir from the directory of a stopped cluster node.
 	Recover func(from, dir string, skipLog bool) (Recovery, error)
 	RDB     RDBFormat

@@ -99,7 +99,7 @@ func Peek(o Options, row string) (value []byte, hasData bool, err error) {
 		return nil, false, err
 	}
 	defer it.Close()
-	if it.SeekGE([]byte(row)) && string(it.Key()) == row {
+	if row != "" && it.SeekGE([]byte(row)) && string(it.Key()) == row {
 		value = append(value, it.Value()...)
 	}
 	return value, it.SeekGE([]byte{'!' + 1}), it.Error() // behind the state of the store and the keyspace

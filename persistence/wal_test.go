@@ -223,7 +223,7 @@ func TestLogGoesRound(t *testing.T) {
 	for i := range 1500 {
 		w.Turn()
 		commitTurn(s, ks)
-		if i%40 == 0 {
+		if i%20 == 0 {
 			waitDurable(s, s.last)
 			s.recycle(s.wal.Newest())
 		}

@@ -188,7 +188,12 @@ func (s *Server) hello(x *command.Ctx) error {
 	}
 	c.out.RESP3 = proto == 3
 	r := x.Reply
-	r.Map(7)
+	split := s.across != nil && s.across.Distributed()
+	if split {
+		r.Map(8)
+	} else {
+		r.Map(7)
+	}
 	r.BulkString("server")
 	r.BulkString("redis")
 	r.BulkString("version")
@@ -207,6 +212,10 @@ func (s *Server) hello(x *command.Ctx) error {
 	}
 	r.BulkString("modules")
 	x.Env.Table.ReplyModules(r)
+	if split { // tools learn it here if their user may run neither INFO nor CLUSTER
+		r.BulkString("shard")
+		r.Int(int64(s.shards.network.Self()))
+	}
 	return nil
 }
 

@@ -192,6 +192,10 @@ func (sc *sharedCatalog) Follow(term context.Context, u *catalog.Update) (catalo
 			return err
 		}
 		s.ks.RunAlone()
+		if u.Reverts {
+			s.opts.Log.Error("Shard 0 has returned to an older state, and all shards follow: " +
+				"repeat recent changes to users, libraries and parameters")
+		}
 		u.Apply(sc)
 		s.scripts.Changed()
 		if u.Full && s.acl.defaultUser.NoPass() {

@@ -42,7 +42,7 @@ func Main() {
 	}
 	app := cli.App{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Environ: os.Environ(), Serve: serve,
 		IsParameter: server.IsParameter, RedisVersion: server.RedisVersion, Check: check, RDB: rdbFormat(), Local: local,
-		Commands: server.Commands, Recover: recoverNode}
+		Commands: server.Commands, Recover: recoverNode, CheckShards: checkShards}
 	code := app.Run(ctx, os.Args)
 	stop()
 	os.Exit(code)

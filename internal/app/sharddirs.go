@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -169,4 +170,25 @@ func refuseSharded(dir string) error {
 		return mesh.ErrUnsharded
 	}
 	return nil
+}
+
+// checkShards applies the checks of a start to a stopped machine's directory.
+func checkShards(dir string) error {
+	first, err := mesh.ReadState(dir)
+	if err != nil || first.Number() < 0 || first.Index != 0 {
+		return err
+	}
+	p := &shardPlan{Dir: dir, Host: first.Node.Host, Port: first.Node.Port}
+	p.Options.Shards = math.MaxInt
+	if first.Number() != 0 {
+		p.Options.Join = "another machine"
+	}
+	for _, i := range p.indexes() {
+		state, _ := p.readState(i) // checkDirectories reports errors
+		claim, err := p.readClaim(i)
+		if err == nil && claim != nil && state.Number() >= 0 && claim.Shard != state.Number() {
+			return fmt.Errorf("the store in %s holds shard %d, not shard %d", p.dir(i), claim.Shard, state.Number())
+		}
+	}
+	return p.checkDirectories()
 }

@@ -80,3 +80,24 @@ func TestBackupPausesWritesUntilItGivesUp(t *testing.T) {
 		t.Errorf("no write waited for the backup: the longest took %v", longest)
 	}
 }
+
+func TestCheckFindsMisplacedShards(t *testing.T) {
+	t.Parallel()
+	bin := proctest.Build(t)
+	s := proctest.StartShards(t, bin, 2, 1)
+	proctest.Do(s.Addr(0, 0), "SHUTDOWN")
+	dir, second := s.Dir(0), s.Dir(0)+"/shard-1"
+	proctest.Eventually(t, func() error { return proctest.Command(bin, "check", dir).Run() })
+	swap := func() {
+		os.Rename(dir+"/store", dir+"/other")
+		os.Rename(second+"/store", dir+"/store")
+		os.Rename(dir+"/other", second+"/store")
+	}
+	swap()
+	wantOutput(t, bin, false, "holds shard 0, not shard 1", "check", dir)
+	swap()
+	os.WriteFile(second+"/shard.json", []byte("{"), 0o600)
+	wantOutput(t, bin, false, "shard.json is corrupt", "check", dir)
+	os.RemoveAll(second)
+	wantOutput(t, bin, false, "--reset-shard", "check", dir)
+}

@@ -162,6 +162,8 @@ func (t toolTest) copy() {
 	if n := strings.Count(t.run("", "cli @ --scan"), "\n"); n != 1000 {
 		t.Errorf("--scan lists %d keys", n)
 	}
+	t.run("OK", "cli @ ACL SETUSER reader on >p ~* +@read")
+	t.run("!others cannot be listed", "cli @ --user reader --pass p --scan")
 	t.run("Sampled 4 keys", "cli @ -n 3 --bigkeys")
 	t.run("\n1004 ", "cli @ --stat -r 1 -i 0.01")
 	t.run("!cannot route", "cli @ --pipe")

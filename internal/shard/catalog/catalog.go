@@ -27,6 +27,7 @@ type Row struct {
 type Update struct {
 	From, To Version
 	Full     bool // Rows are the whole catalog
+	Reverts  bool // shard 0 has lost changes that the receiver has
 	Rows     []Row
 }
 
@@ -99,6 +100,7 @@ func (s *Source) advance(past uint64, name string) {
 func (s *Source) Pull(shard int, have Version) Update {
 	at, known := slices.BinarySearchFunc(s.journal, have.Number, func(c change, n uint64) int { return cmp.Compare(c.version.Number, n) })
 	known = known && s.journal[at].version == have && have.Number != 0
+	reverts := !known && have.Stamp != 0 && have.Number >= s.state.Version().Number
 	var names []string
 	if known {
 		s.acked[shard] = max(s.acked[shard], have.Number)
@@ -112,7 +114,7 @@ func (s *Source) Pull(shard int, have Version) Update {
 		}
 	}
 	slices.Sort(names)
-	u := Update{From: have, To: s.state.Version(), Full: !known}
+	u := Update{From: have, To: s.state.Version(), Full: !known, Reverts: reverts}
 	for _, name := range slices.Compact(names) {
 		if name != "" {
 			value, ok := s.state.Get(name)

@@ -239,6 +239,14 @@ func TestSourceRecoveredFromOlderState(t *testing.T) {
 	}
 }
 
+func TestRevertsAreReported(t *testing.T) {
+	for have, want := range map[Version]bool{{}: false, {4, 1}: false, {5, 1}: false, {5, 2}: true, {6, 1}: true} {
+		if u := NewSource(&memory{version: Version{5, 1}}, rand.Uint64).Pull(1, have); u.Reverts != want {
+			t.Errorf("%v: %+v", have, u)
+		}
+	}
+}
+
 func TestSimulateTraffic(t *testing.T) {
 	const size = 10_000
 	t.Log("a catalog of 50 libraries of 10 kB, each with one version; a deploy replaces one")

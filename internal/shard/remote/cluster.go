@@ -37,7 +37,7 @@ func Discover(conn *respclient.Client, dial Dial) (*Cluster, error) {
 		return nil, err
 	}
 	list, err := readTopology(conn)
-	if info["shards"] == "" && (refused(err) || len(list) == 1) { // the user may not run INFO
+	if info["shards"] == "" && (refused(err) && !greetsAsShard(conn) || len(list) == 1) { // the user may not run INFO
 		return nil, nil
 	}
 	if err != nil {
@@ -46,6 +46,13 @@ func Discover(conn *respclient.Client, dial Dial) (*Cluster, error) {
 	c := &Cluster{dial: dial}
 	c.learn(list)
 	return c, nil
+}
+
+// greetsAsShard needs no permission.
+func greetsAsShard(conn *respclient.Client) bool {
+	v, _ := conn.Do("HELLO") // a lost connection fails the next command
+	_, ok := respclient.Fields(v)["shard"]
+	return ok
 }
 
 // Open is Discover on a connection of its own.
