@@ -25,8 +25,8 @@ peers: .peers/redis88 .peers/valkey91 ## install Redis 8.8 and Valkey 9.1 for th
 .peers/valkey91:
 	micromamba create -y -q -p "$(CURDIR)/$@" -c conda-forge valkey-server=9.1 >/dev/null
 race: ## run the tests of what has goroutines under the race detector
-	CGO_ENABLED=1 $(GO) test -race -short -timeout 10m -skip '^TestSimulate' ./server/... ./console ./persistence/... ./replica/... \
-	  ./internal/handoff ./internal/shard/... ./bench/... ./cli/... ./client/...
+	CGO_ENABLED=1 $(GO) test -race -short -vet=off -timeout 10m -skip '^Test(Simulate$(if $(SKIP),|$(SKIP)))' \
+	  ./server/... ./persistence/... ./console ./replica/... ./internal/handoff ./internal/shard/... ./bench/... ./cli/... ./client/...
 lint: ## vet, gofmt, staticcheck and the house rules
 	$(GO) vet -pgo=off ./...
 	@out=$$(gofmt -l $$(git ls-files '*.go')); test -z "$$out" || { echo "not gofmt-ed: $$out"; exit 1; }
