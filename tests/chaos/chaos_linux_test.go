@@ -157,7 +157,7 @@ func (r *run) boot() {
 			cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 			return cmd
 		}
-		r.lab.must("mount -t tmpfs -o size=1g none %s", n.dir)
+		r.lab.must("mount -t tmpfs -o size=%dg none %s", max(1, *shards), n.dir) // each shard has its own Raft log
 		r.t.Cleanup(func() { _ = exec.Command("umount", "-l", n.dir).Run() })
 		if err := n.run(); err != nil {
 			r.t.Fatal(err)
