@@ -23,6 +23,9 @@ func (t *Thread) callValue(fn, results int) {
 	s.nativeHeld += held
 	if v := t.stack[fn]; v.n == tagNative && v.native().special == specialNone {
 		t.callNative(v.native(), fn, t.top-fn-1, results, callFresh)
+	} else if v.n == tagFunction && v.closure().p.leaf { // it cannot start a pcall, so there is no error to catch
+		t.enterLua(v.closure(), fn, t.top-fn-1, results, callFresh)
+		t.run()
 	} else {
 		t.execute(fn, results)
 	}

@@ -3,7 +3,10 @@ package lua
 // Intrinsics: the common cases of small library functions, computed without a call frame, which would cost more than
 // they do. An intrinsic never raises an error or allocates. It declines anything unusual, and the function itself runs.
 
-import "math"
+import (
+	"math"
+	"unsafe"
+)
 
 type intrinsic uint8
 
@@ -48,67 +51,65 @@ func (s *State) markIntrinsics() {
 	}
 }
 
-// apply computes the function in call[0] for the arguments behind it, and replaces call[0] by the one result. It returns
-// false if it declines.
-func (op intrinsic) apply(s *State, call []Value) bool {
-	var r float64
-	switch {
-	case len(call) == 3 && call[1].n > maxTag && call[2].n > maxTag:
-		x, y := call[1].Number(), call[2].Number()
-		r = x
-		switch op {
-		case intrinsicAnd:
-			r = float64(int32(toBits(x) & toBits(y)))
-		case intrinsicOr:
-			r = float64(int32(toBits(x) | toBits(y)))
-		case intrinsicXor:
-			r = float64(int32(toBits(x) ^ toBits(y)))
-		case intrinsicLshift:
-			r = float64(int32(toBits(x) << (toBits(y) & 31)))
-		case intrinsicRshift:
-			r = float64(int32(toBits(x) >> (toBits(y) & 31)))
-		case intrinsicMin: // not Go's min, which treats NaN and -0 differently
-			if y < x {
-				r = y
-			}
-		case intrinsicMax:
-			if y > x {
-				r = y
-			}
-		default:
-			return false
+// opIntrinsic is opCall for the function in register f, which has an intrinsic. The result replaces the function.
+//
+//go:noinline
+func (t *Thread) opIntrinsic(f *Value, i uint64) {
+	fn, n := t.arguments(i)
+	// The registers above the arguments exist (stackSlack), and n says whether they count.
+	a, b := at(unsafe.Pointer(f), uint64(valueSize)), at(unsafe.Pointer(f), 2*uint64(valueSize))
+	x, y := a.Number(), b.Number()
+	one, two := n == 1 && a.n > maxTag, n == 2 && a.n > maxTag && b.n > maxTag
+	ok := two
+	switch f.native().intrinsic {
+	case intrinsicAnd:
+		x = float64(int32(toBits(x) & toBits(y)))
+	case intrinsicOr:
+		x = float64(int32(toBits(x) | toBits(y)))
+	case intrinsicXor:
+		x = float64(int32(toBits(x) ^ toBits(y)))
+	case intrinsicLshift:
+		x = float64(int32(toBits(x) << (toBits(y) & 31)))
+	case intrinsicRshift:
+		x = float64(int32(toBits(x) >> (toBits(y) & 31)))
+	case intrinsicMin: // not Go's min, which treats NaN and -0 differently
+		if y < x {
+			x = y
 		}
-	case op == intrinsicByte && len(call) == 3 && call[1].n == tagString && call[2].n > maxTag:
-		text, at := call[1].Bytes(), call[2].Number()
-		if !(at >= 1 && at <= float64(len(text))) {
-			return false
+	case intrinsicMax:
+		if y > x {
+			x = y
 		}
-		r = float64(text[int(at)-1])
-	case len(call) != 2:
-		return false
-	case op == intrinsicType && !s.typeNames[call[1].Kind()].IsNil():
-		call[0] = s.typeNames[call[1].Kind()]
-		return true
-	case op == intrinsicToNumber && call[1].n == tagString && call[1].string().size <= longNumber:
-		var ok bool
-		if r, ok = parseNumber(call[1].Bytes()); !ok {
-			return false
+	case intrinsicFloor:
+		x, ok = math.Floor(x), one
+	case intrinsicCeil:
+		x, ok = math.Ceil(x), one
+	case intrinsicAbs:
+		x, ok = math.Abs(x), one
+	case intrinsicToBit:
+		x, ok = float64(int32(toBits(x))), one
+	case intrinsicToNumber:
+		ok = one
+		if n == 1 && a.n == tagString && a.string().size <= longNumber {
+			x, ok = parseNumber(a.Bytes())
 		}
-	case call[1].n <= maxTag:
-		return false
-	case op == intrinsicFloor:
-		r = math.Floor(call[1].Number())
-	case op == intrinsicCeil:
-		r = math.Ceil(call[1].Number())
-	case op == intrinsicAbs:
-		r = math.Abs(call[1].Number())
-	case op == intrinsicToBit:
-		r = float64(int32(toBits(call[1].Number())))
-	case op == intrinsicToNumber:
-		r = call[1].Number()
+	case intrinsicByte: // y is NaN unless b is a number
+		ok = n == 2 && a.n == tagString && y >= 1 && y <= float64(a.string().size)
+		if ok {
+			x = float64(a.Bytes()[int(y)-1])
+		}
+	case intrinsicType:
+		if name := t.s.typeNames[a.Kind()]; n == 1 && !name.IsNil() {
+			*f, t.top = name, fn+1
+			return
+		}
+		ok = false
 	default:
-		return false
+		ok = false
 	}
-	call[0].n = Number(r).n
-	return true
+	if !ok {
+		t.opCall(i)
+		return
+	}
+	f.n, t.top = Number(x).n, fn+1
 }

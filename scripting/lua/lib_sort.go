@@ -90,7 +90,12 @@ type sorter struct {
 	less Value // nil for <
 }
 
-func (s *sorter) get(i int) Value { return s.t.GetInt(i) }
+func (s *sorter) get(i int) Value {
+	if uint(i-1) < uint(s.t.asize) {
+		return *s.t.slot(uint32(i - 1))
+	}
+	return s.t.GetInt(i)
+}
 
 func (s *sorter) set(i int, v Value) { s.t.SetInt(s.c.s, i, v) }
 

@@ -347,7 +347,8 @@ func (c *Call) Call2(fn, a, b Value) Value {
 	t := c.t
 	top := t.top
 	t.reserve(3)
-	t.stack[top], t.stack[top+1], t.stack[top+2] = fn, a, b
+	call := t.stack[top : top+3]
+	call[0], call[1], call[2] = fn, a, b
 	t.top = top + 3
 	base, n := c.base, c.n
 	t.callValue(top, 1)

@@ -29,6 +29,7 @@ type Proto struct {
 	maxStack    uint8
 	vararg      uint8 // of vararg...
 	assigns     bool  // it, or a function inside it, assigns to one of its upvalues
+	leaf        bool  // it has no call instruction
 	parent      *Proto
 	main        *closure // of a main function, see mainClosure
 }

@@ -1,10 +1,14 @@
 package lua
 
 // The slow path of the instructions: mixed operands, metamethods, errors, and the long instructions.
+//
+// What the interpreter loop calls is never inlined: profile-guided inlining would make the loop spill its variables.
 
 import "unsafe"
 
 // slow carries out the instruction before the saved pc, whatever its operands are.
+//
+//go:noinline
 func (t *Thread) slow() {
 	if (t.s.hook != nil || t.ci[t.depth].cl.p.marked != nil) && t.atHook() {
 		if !t.uncover() {
@@ -107,6 +111,8 @@ func (t *Thread) registerIndex(off uint64) int {
 
 // getSlow reads a field of a table when the interpreter loop cannot. The key may be a string that is no
 // constant, or the value may be in the hash part. slow does the other cases.
+//
+//go:noinline
 func (t *Thread) getSlow(i uint64) {
 	ci := &t.ci[t.depth]
 	if v := t.stack[ci.base+int(operandB(i)/uint64(valueSize))]; v.n == tagTable {
@@ -138,6 +144,8 @@ func (t *Thread) getSlow(i uint64) {
 }
 
 // setSlow is getSlow for assignments.
+//
+//go:noinline
 func (t *Thread) setSlow(i uint64) {
 	ci := &t.ci[t.depth]
 	v := t.stack[ci.base+int(operandA(i)/uint64(valueSize))]
@@ -194,19 +202,24 @@ func (t *Thread) equal(a, b Value) bool {
 	return RawEqual(a, b)
 }
 
+// methodsOf returns the table in which the lookup of a method of v begins, or nil if that takes a metamethod.
+func (s *State) methodsOf(v *Value) *Table {
+	switch v.n {
+	case tagTable:
+		return v.table()
+	case tagString:
+		return s.stringIndex
+	case tagUserdata:
+		return v.userdata().methods
+	}
+	return nil
+}
+
+//go:noinline
 func (t *Thread) opSelf(i uint64) {
 	ci := &t.ci[t.depth]
 	v := t.stack[ci.base+int(operandB(i)/uint64(valueSize))]
-	o := t.s.stringIndex
-	if v.n == tagTable {
-		o = v.table()
-	} else if v.n == tagUserdata && v.userdata().methods != nil {
-		o = v.userdata().methods
-	} else if v.n != tagString {
-		t.slow()
-		return
-	}
-	r := t.s.field(o, ci.cl.p.k[operandC(i)/uint64(valueSize)].string())
+	r := t.s.field(t.s.methodsOf(&v), ci.cl.p.k[operandC(i)/uint64(valueSize)].string())
 	if r == nil {
 		t.slow()
 		return
@@ -216,11 +229,13 @@ func (t *Thread) opSelf(i uint64) {
 	t.stack[a] = *r
 }
 
+//go:noinline
 func (t *Thread) opNewTable(i uint64) {
 	o := t.s.scriptTable(byteFloat(int(operandB(i))), byteFloat(int(operandC(i))))
 	t.stack[t.registerIndex(operandA(i))] = o.value()
 }
 
+//go:noinline
 func (t *Thread) opConcat(i uint64) {
 	base := t.ci[t.depth].base
 	b, c := base+int(operandB(i)), base+int(operandC(i))
@@ -229,6 +244,8 @@ func (t *Thread) opConcat(i uint64) {
 }
 
 // opForPrep converts the three values of a numeric for to numbers, and jumps to the loop instruction.
+//
+//go:noinline
 func (t *Thread) opForPrep(i uint64) {
 	a := t.registerIndex(operandA(i))
 	t.stack[a] = t.forNumber(t.stack[a], "initial value")
@@ -248,6 +265,8 @@ func (t *Thread) forNumber(v Value, name string) Value {
 }
 
 // opTForCall calls the iterator of a generic for. The results go behind the three values of the loop.
+//
+//go:noinline
 func (t *Thread) opTForCall(i uint64) {
 	s := t.s
 	a := t.registerIndex(operandA(i))
@@ -309,6 +328,8 @@ func (t *Thread) arguments(i uint64) (fn, n int) {
 }
 
 // opCall carries out a call that the loop in run does not. yields reports whether the coroutine yields.
+//
+//go:noinline
 func (t *Thread) opCall(i uint64) (yields bool) {
 	s := t.s
 	if s.steps <= 0 {
@@ -319,10 +340,6 @@ func (t *Thread) opCall(i uint64) (yields bool) {
 	switch v := t.stack[fn]; v.n {
 	case tagNative:
 		f := v.native()
-		if f.intrinsic != noIntrinsic && results <= 1 && t.depth < maxCallDepth-1 && f.intrinsic.apply(s, t.stack[fn:fn+1+n]) {
-			t.top = fn + 1
-			return false
-		}
 		if f.special == specialNone {
 			t.callNative(f, fn, n, results, 0)
 			return false
@@ -341,6 +358,8 @@ func (t *Thread) opCall(i uint64) (yields bool) {
 
 // opTailCall replaces the running function by the one called, if that is a Lua function. It calls anything
 // else as usual, and the return instruction that follows returns the results.
+//
+//go:noinline
 func (t *Thread) opTailCall(i uint64) (yields bool) {
 	s := t.s
 	if s.steps <= 0 {
@@ -361,6 +380,8 @@ func (t *Thread) opTailCall(i uint64) (yields bool) {
 }
 
 // opReturn returns from the running function in every case. fresh reports whether Go code waits for it.
+//
+//go:noinline
 func (t *Thread) opReturn(i uint64) (fresh bool) {
 	ci := &t.ci[t.depth]
 	if t.open != nil {
@@ -381,6 +402,8 @@ func (t *Thread) opReturn(i uint64) (fresh bool) {
 }
 
 // opSetList stores the registers above a table as a batch of its elements. Operand 0 means all up to top.
+//
+//go:noinline
 func (t *Thread) opSetList(i uint64) {
 	ci := &t.ci[t.depth]
 	index := t.registerIndex(operandA(i))
@@ -407,6 +430,8 @@ func (t *Thread) opSetList(i uint64) {
 }
 
 // opClosure creates a closure. The pseudo-instructions behind it name the upvalues.
+//
+//go:noinline
 func (t *Thread) opClosure(i uint64) {
 	ci := &t.ci[t.depth]
 	p := ci.cl.p.protos[operandWide(i)]
@@ -424,6 +449,8 @@ func (t *Thread) opClosure(i uint64) {
 }
 
 // opVararg copies variable arguments to registers. With an operand of 0 it copies all of them.
+//
+//go:noinline
 func (t *Thread) opVararg(i uint64) {
 	ci := &t.ci[t.depth]
 	fixed := int(ci.cl.p.numParams)
@@ -458,6 +485,8 @@ func (t *Thread) tailCall(f *closure, fn, n int) {
 }
 
 // opTableLen is # of a table whose border must be searched.
+//
+//go:noinline
 func (t *Thread) opTableLen(i uint64) {
 	t.stack[t.registerIndex(operandA(i))].n = Int(t.stack[t.registerIndex(operandB(i))].table().Len()).n
 }

@@ -89,10 +89,13 @@ func offset(i int) int { return i * int(valueSize) }
 // specialise makes p.fast from p.code.
 func specialise(p *Proto) {
 	p.fast = make([]uint64, len(p.code)+1) // one more, so that the pointer behind the last one is still inside
+	p.leaf = true
 	for pc := 0; pc < len(p.code); pc++ {
 		i := p.code[pc]
 		p.fast[pc] = p.specialiseOne(pc, i)
 		switch i.op() {
+		case opCall, opTailCall:
+			p.leaf = false
 		case opClosure:
 			for range p.protos[i.bx()].numUpvalues {
 				pc++
@@ -104,6 +107,7 @@ func specialise(p *Proto) {
 				p.fast[pc] = uint64(p.code[pc])
 			}
 		case opTForLoop:
+			p.leaf = false
 			pc++
 			p.fast[pc] = makeFastWide(fastTForTest, 0, offset(i.a()), p.code[pc].sbx())
 		}

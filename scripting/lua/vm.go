@@ -140,12 +140,18 @@ func (t *Thread) run() (yielded bool) {
 				key := at(k, operandB(i)).string()
 				n := o.nodeAt(key.hash & (1<<o.lsize - 1))
 				for n.key.p != unsafe.Pointer(key) {
-					if n.next == 0 {
+					if n.next != 0 {
+						n = n.nextNode()
+						continue
+					}
+					// A new key whose main position has never been used, as in a constructor.
+					if n.key.n != tagNil || n == &noNode || o.meta != nil || o.readonly {
 						goto setSlow
 					}
-					n = n.nextNode()
+					n.key = key.value()
 				}
-				if n.val.n != tagNil && !o.readonly {
+				if (n.val.n != tagNil || o.meta == nil) && !o.readonly {
+					o.absent = 0
 					from := base
 					if uint8(i) == fastSetFieldK {
 						from = k
@@ -192,8 +198,8 @@ func (t *Thread) run() (yielded bool) {
 			t.opNewTable(i)
 			goto reload
 		case fastSelf:
-			if tv := at(base, operandB(i)); tv.n == tagTable {
-				o := tv.table()
+			if o := s.methodsOf(at(base, operandB(i))); o != nil {
+				tv := at(base, operandB(i))
 				key := at(k, operandC(i)).string()
 				n := o.nodeAt(key.hash & (1<<o.lsize - 1))
 				for n.key.p != unsafe.Pointer(key) {
@@ -519,6 +525,10 @@ func (t *Thread) run() (yielded bool) {
 					k = unsafe.Pointer(unsafe.SliceData(p.k))
 					continue
 				}
+			}
+			if ra.n == tagNative && ra.native().intrinsic != noIntrinsic && operandC(i) <= 2 && s.steps > 0 && t.depth < maxCallDepth-1 {
+				t.opIntrinsic(ra, i)
+				goto reload
 			}
 			if t.opCall(i) {
 				return true
