@@ -56,6 +56,10 @@ func (l *large) removeRange(from, to []byte) {
 func (t *Tables) add(b *pebble.Batch) {
 	a := &t.applier
 	if a.large.empty() && b.Len() < t.opts.LargeBytes {
+		// Apply grows a batch by a quarter at a time, and past the capacity that recycled keeps.
+		if size := a.pending.Len() + b.Len(); size > cap(a.pending.Repr()) && size <= a.capacity() {
+			t.growPending(min(2*size, a.capacity()), 2*maxGather)
+		}
 		t.must("gather", a.pending.Apply(b, nil))
 		return
 	}
@@ -85,8 +89,13 @@ func (t *Tables) reserve(b *pebble.Batch) {
 			size -= len(r.value)
 		}
 	})
-	grown := t.db.NewBatchWithSize(size, pebble.WithInitialSizeBytes(firstBatch),
-		pebble.WithMaxRetainedSizeBytes(t.sizes.retained))
+	t.growPending(size, t.sizes.retained)
+}
+
+// growPending moves the pending rows to a batch with a capacity of size bytes, which keeps up to retained bytes when emptied.
+func (t *Tables) growPending(size, retained int) {
+	a := &t.applier
+	grown := t.db.NewBatchWithSize(size, pebble.WithInitialSizeBytes(firstBatch), pebble.WithMaxRetainedSizeBytes(retained))
 	t.must("gather", grown.Apply(a.pending, nil))
 	a.pending = grown
 }

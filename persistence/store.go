@@ -128,7 +128,7 @@ func open(o Options, replica bool) (*Store, error) {
 	o.ensureDefaults()
 	s := &Store{replica: replica}
 	s.opts, s.fs, s.dir, s.stop = o, o.FS, o.FS.PathJoin(o.Dir, "store"), make(chan struct{})
-	s.sizes = sized(o.Memory)
+	s.sizes, s.applier.sizes = sized(o.Memory), &s.sizes
 	s.failing = s.wake
 	s.policy.Store(int32(o.Policy))
 	if err := s.open(); err != nil {

@@ -124,7 +124,7 @@ func (t *Tables) Close() error {
 // start starts the applier, and calls tick once in a period.
 func (t *Tables) start(tick func(n int)) {
 	t.applier.pending, t.applier.spare = t.newBatch(2*maxGather), t.newBatch(2*maxGather)
-	t.applier.change.L, t.applier.sizes = &t.applier.mu, &t.sizes
+	t.applier.change.L = &t.applier.mu
 	t.done.Go(t.applies)
 	if t.opts.SyncEvery > 0 {
 		t.done.Go(func() { t.ticks(tick) })
