@@ -134,8 +134,10 @@ func cNumber(b []byte) []byte {
 	if i := bytes.IndexByte(b, 0); i >= 0 {
 		b = b[:i]
 	}
-	if t := bytes.TrimLeft(b, " \t\n\v\f\r"); len(t) > 0 {
-		return t
+	for i, c := range b {
+		if c != ' ' && (c < '\t' || c > '\r') {
+			return b[i:]
+		}
 	}
 	return b
 }

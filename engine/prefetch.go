@@ -16,6 +16,21 @@ func (db *DB) Prefetch(keys [][]byte) {
 	}
 }
 
+// prefetchTouches prefetches the entries of PrefetchBatch touches from index first on: a large commit batch has pushed them
+// out of the cache again. It covers only the database of the first one.
+func (ks *Keyspace) prefetchTouches(first int) {
+	id := ks.turn.touches.At(first).db
+	if db := ks.byID[id]; db != nil && db.OutgrowsCache() {
+		keys := make([][]byte, 0, PrefetchBatch)
+		for i := first; i < first+PrefetchBatch; i++ {
+			if t := ks.turn.touches.At(i); t.kind == touchEntry && t.db == id {
+				keys = append(keys, ks.span(t.name))
+			}
+		}
+		db.dict.Prefetch(keys)
+	}
+}
+
 // prefetchGate loads what Keyspace.read will look at. The result only keeps the loads in the code.
 //
 //go:noinline

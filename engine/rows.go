@@ -228,6 +228,9 @@ func (ks *Keyspace) encodeTouches(w RowWriter) {
 	ts := &ks.turn.touches
 	first := ts.Len() // of the touches that have to wait
 	for i := range ts.Len() {
+		if i%PrefetchBatch == 0 && i+PrefetchBatch <= ts.Len() {
+			ks.prefetchTouches(i)
+		}
 		if t := ts.At(i); t.kind < touchWhole {
 			ks.encodeTouch(w, t)
 		} else {

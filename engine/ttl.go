@@ -78,16 +78,17 @@ func (h *timeHeap[T]) take(i int) {
 	if i == last {
 		return
 	}
-	h.place(i, moved)
-	h.down(i)
-	h.up(moved.t.index())
+	h.change(i, moved.t, moved.when)
 }
 
 // change replaces the item at index i by t with the given time.
 func (h *timeHeap[T]) change(i int, t T, when int64) {
 	h.items[i] = timeItem[T]{when, t}
-	h.down(i)
-	h.up(t.index())
+	if i > 0 && h.items[(i-1)/4].when > when {
+		h.up(i)
+	} else {
+		h.down(i)
+	}
 }
 
 // next returns the earliest time, 0 if there is none.

@@ -239,7 +239,13 @@ func (z *ZSet) Walk(from, n int, reverse bool, f func(member []byte, score float
 		z.walkCompact(from, n, reverse, f)
 		return
 	}
-	for cur := z.big().Seek(from); n > 0 && cur.Valid(); n-- {
+	cur := z.big().Seek(from)
+	if reverse {
+		cur.Prefetch(-min(n, PrefetchBatch))
+	} else {
+		cur.Prefetch(min(n, PrefetchBatch))
+	}
+	for ; n > 0 && cur.Valid(); n-- {
 		m := cur.Member()
 		z.db.ks.Rest(len(m))
 		if !f(m, cur.Score()) {

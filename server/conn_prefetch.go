@@ -6,8 +6,10 @@ import "github.com/evald/evald/engine"
 // again. The pipelined rows of make bench are slower without it.
 func prefetch(c *conn) int {
 	if c.in.Pending() > 0 && c.db.OutgrowsCache() {
-		var keys [engine.PrefetchBatch][]byte
-		c.db.Prefetch(c.in.PeekKeys(keys[:0]))
+		if keys, commands := c.in.PeekKeys(make([][]byte, 0, engine.PrefetchBatch)); commands > 0 {
+			c.db.Prefetch(keys)
+			return commands
+		}
 	}
 	return engine.PrefetchBatch
 }

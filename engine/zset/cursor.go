@@ -40,6 +40,17 @@ func (c *Cursor) Prev() {
 	}
 }
 
+// Prefetch loads the next n members of the cursor's leaf into the CPU cache, so that their cache misses overlap. A negative n
+// means the preceding ones. The result only keeps the loads in the code.
+//
+//go:noinline
+func (c *Cursor) Prefetch(n int) (sum int) {
+	for _, e := range c.leaf.entries[max(min(c.i, c.i+n+1), 0):min(max(c.i+1, c.i+n), c.leaf.n)] {
+		sum += len(memberOf(e))
+	}
+	return sum
+}
+
 // Member returns the member: a view that stays valid and must not be written to.
 func (c *Cursor) Member() []byte { return memberOf(c.leaf.entries[c.i]) }
 

@@ -1,31 +1,35 @@
 package resp
 
-// PeekKeys guesses the first key of each buffered command, and appends the guesses to dst up to its capacity. It consumes
-// nothing, and stops at anything unusual. The slices are valid as long as those of Next.
-func (r *Reader) PeekKeys(dst [][]byte) [][]byte {
+// PeekKeys guesses the first key of each buffered command, or the first two of a script, and appends the guesses to dst up to
+// its capacity. It also returns the number of commands that it read. It consumes nothing, and stops at anything unusual.
+// The slices are valid as long as those of Next.
+func (r *Reader) PeekKeys(dst [][]byte) (keys [][]byte, commands int) {
 	const maxArgs = 32
 	buf, pos := r.buf, r.pos
-	for r.left == 0 && len(dst) < cap(dst) && pos < len(buf) && buf[pos] == '*' {
+	for r.left == 0 && max(len(dst), commands) < cap(dst) && pos < len(buf) && buf[pos] == '*' {
 		count, next := shortNumber(buf, pos+1)
 		if count > maxArgs {
 			break
 		}
-		var key []byte
-		keyAt := 1
+		first, last := 1, 1
 		for i := range count {
 			size, from := shortNumber(buf, next+1)
 			if next = from + size + 2; next > len(buf) {
-				return dst
+				return dst, commands
 			}
-			if i == 0 && startsScript(buf[from]|0x20, buf[from+1]|0x20) {
-				keyAt = 3
-			} else if i == keyAt {
-				key = buf[from : from+size]
+			switch {
+			case i == 0 && startsScript(buf[from]|0x20, buf[from+1]|0x20):
+				first = 3
+			case i == 2 && first == 3: // the number of keys
+				last = 2 + min(int(buf[from]-'0'), 2)
+			case i >= first && i <= last && len(dst) < cap(dst):
+				dst = append(dst, buf[from:from+size])
 			}
 		}
-		dst, pos = append(dst, key), next
+		pos = next
+		commands++
 	}
-	return dst
+	return dst, commands
 }
 
 // startsScript reports whether a command with these first letters is one of the EVAL and FCALL families.
