@@ -38,7 +38,7 @@ func (d *Dispatcher) group(b *binding, key []byte) (engine.Stream, *stream.Group
 	return s, s.Data().Group([]byte(b.Name))
 }
 
-// follow gives a stream its job, and returns its lag. A new group begins after what the stream had before.
+// follow gives a stream its job, and returns the lag that max_lag limits. A new group begins after what the stream had before.
 func (d *Dispatcher) follow(b *binding, key []byte, before stream.Meta) int64 {
 	s, g := d.group(b, key)
 	if !s.Exists() {
@@ -52,9 +52,16 @@ func (d *Dispatcher) follow(b *binding, key []byte, before stream.Meta) int64 {
 		s.CreateGroup([]byte(b.Name), before.LastID, read)
 		g = s.Data().Group([]byte(b.Name))
 	}
+	behind, added := g.LastID.Less(before.LastID), int64(before.EntriesAdded)
+	if !behind && added > 0 && g.EntriesRead != added { // after XGROUP CREATE or SETID
+		s.SetGroup(g, g.LastID, added)
+	}
 	q := d.queue(&b.Registration)
 	if _, ok := q.Get(key); !ok {
 		d.put(q, job{key: key, due: d.ks.Now()})
+		if behind { // a refusal would undo the job, and the backlog would never shrink
+			return 0
+		}
 	}
 	return lag(s.Data(), g)
 }
