@@ -94,7 +94,7 @@ func takeSocket(fd int) (net.Conn, error) {
 func (c *conn) portable() bool {
 	const begun = inMulti | dirtyCAS | dirtyExec | monitoring | replyOff | replySkip | replySkipNext | wantWrite
 	return c.stream == nil && c.secure.unsent() == 0 && c.flags&begun == 0 && c.subs.count() == 0 &&
-		len(c.watched) == 0 && c.tracking == nil && len(c.holds) == 0
+		len(c.watched) == 0 && c.tracking == nil && len(c.holds) == 0 && c.triggers == 0
 }
 
 func (l *relays) add(r *relay) {

@@ -82,6 +82,21 @@ func TestRelayEnds(t *testing.T) {
 	}
 }
 
+// TestRelayTriggersOff: the new leader would fire triggers, so a former leader closes the client instead of relaying it.
+func TestRelayTriggersOff(t *testing.T) {
+	c := newFakeCluster(t, 2, nil)
+	w := c.dial(0)
+	w.until("OK", "SET k 1")
+	w.until("OK", "CLIENT TRIGGERS OFF")
+	c.agree()
+	c.elect(1)
+	c.dial(1).until("OK", "SET k 2")
+	w.send("SET k 3")
+	if got, err := w.next(); err == nil {
+		t.Fatalf("got %s", got)
+	}
+}
+
 // TestRelayToItself: a node that was about to relay a client to a dead leader serves it when it leads itself.
 func TestRelayToItself(t *testing.T) {
 	c := newFakeCluster(t, 2, nil)
