@@ -129,7 +129,7 @@ func (r *runner) remember(command []string) {
 // note remembers that a command changes more than data: the server itself, or the connection.
 func (r *runner) note(name string) {
 	switch strings.ToUpper(name) {
-	case "ACL", "CONFIG", "DEBUG", "FUNCTION", "SCRIPT", "SHUTDOWN":
+	case "ACL", "CONFIG", "DEBUG", "FUNCTION", "SCRIPT", "SHUTDOWN", "TRIGGER":
 		r.run.changed = true
 	case "AUTH", "CLIENT", "DISCARD", "EXEC", "HELLO", "MONITOR", "MULTI", "PSUBSCRIBE", "QUIT", "RESET", "SELECT", "SSUBSCRIBE",
 		"SUBSCRIBE", "WATCH":

@@ -85,3 +85,15 @@ DEL k
 advance 2s
 log => [delete timer cron]`)
 }
+
+func TestPauseEndsWithItsLuaTest(t *testing.T) {
+	dir := t.TempDir()
+	must(t, os.WriteFile(filepath.Join(dir, "a.lua"), []byte("#!lua name=a\n"+
+		"redis.register_trigger{name = 't', prefix = 'k', callback = function() redis.call('SET', 'fired', 1) end}"), 0o600))
+	must(t, os.WriteFile(filepath.Join(dir, "a_test.lua"), []byte(`
+test('pauses', function() redis.call('TRIGGER', 'PAUSE', 't') end)
+test('fires', function() redis.call('SET', 'k', 1) expect(redis.call('GET', 'fired')).equals('1') end)`), 0o600))
+	if out, err := proctest.Command(proctest.Build(t), "test", dir).CombinedOutput(); err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
