@@ -40,8 +40,10 @@ redis.register_function('seat_pay', function(keys, args)
 end)
 
 -- 2. A login session that expires leaves an audit entry, with what it held.
-redis.register_trigger{name = 'session_expired', prefix = 'session:', on = {'expire'}, callback = function(e)
-  redis.call('XADD', 'audit', 'MAXLEN', '~', 100000, '*', 'session', e.key, 'user', e:old('user') or 'unknown')
+-- session:{ann}:1 goes to audit:{ann}. The common hash tag keeps both on one shard.
+redis.register_trigger{name = 'session_expired', prefix = 'session:{', on = {'expire'}, callback = function(e)
+  local audit = 'audit:' .. e.key:match('{.-}')
+  redis.call('XADD', audit, 'MAXLEN', '~', 1000, '*', 'session', e.key, 'device', e:old('device') or 'unknown')
 end}
 
 -- 3. Each Monday at 00:00 UTC, the leaderboard becomes last week's.
