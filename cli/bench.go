@@ -57,8 +57,8 @@ func benchFlags() []cli.Flag {
 		repeatable("library", "load the function library in `FILE` for the run; repeatable"),
 		repeatable("setup", "run the Lua script in `FILE` before each round"),
 		repeatable("teardown", "run the Lua script in `FILE` after the run"),
-		&cli.StringFlag{Name: "pattern", Usage: "comma-separated `NAMES` of bundled functions or libraries, or all " +
-			"(defaults to 4 clients, pipeline 64, 20000 requests)"},
+		repeatable("pattern", "comma-separated `NAMES` of bundled functions or libraries, or all "+
+			"(defaults to 4 clients, pipeline 64, 20000 requests)"),
 		&cli.BoolFlag{Name: "evalsha", Usage: "call the --pattern functions with EVALSHA instead of FCALL"},
 		repeatable("rate", "open loop at `RATE` requests/s in total; A,B,C or FROM..TO:STEP runs a sweep"),
 		&cli.DurationFlag{Name: "duration", Usage: "`TIME` per round, instead of --requests", DefaultText: "10s with --rate"},

@@ -71,8 +71,8 @@ func benchTarget(c *cli.Context, o *bench.Options) error {
 		if c.IsSet("keys") || c.IsSet("args") {
 			return errors.New("--keys and --args require --script FILE or --function")
 		}
-		if n := len(scripts); n > 0 && scripts[n-1] != "" {
-			o.Workloads = strings.Split(scripts[n-1], ",")
+		if s := c.String("script"); s != "" {
+			o.Workloads = strings.Split(s, ",")
 		}
 		return nil
 	}
