@@ -35,6 +35,19 @@ func (c Call) words() []string {
 
 func (c Call) label() string { return cmp.Or(c.Name, c.words()[0]) }
 
+// Mix lists the weights and names of the calls, sorted. It is empty unless there are several.
+func (o *Options) Mix() string {
+	if len(o.Calls) < 2 {
+		return ""
+	}
+	var calls []string
+	for _, c := range o.Calls {
+		calls = append(calls, fmt.Sprintf("%d %s", max(c.Weight, 1), c.label()))
+	}
+	slices.Sort(calls)
+	return strings.Join(calls, ", ")
+}
+
 // compile validates the calls and returns their generator.
 func compile(o Options, seed uint64) (*reqgen.Mix, error) {
 	mix := reqgen.New(seed, o.Keyspace, o.DataSize)

@@ -30,6 +30,7 @@ type Report struct {
 	// Deprecated: use Speedups. This is its only element if there are two servers, otherwise nil.
 	Speedup *Speedup `json:"speedup,omitempty"`
 
+	Mix      string  `json:"mix,omitempty"` // see Options.Mix
 	Rates    []int   `json:"rates,omitempty"`
 	Duration float64 `json:"duration_seconds,omitempty"` // of a round; if set, Requests is 0
 	// Warnings describe error replies, overload and generator bottlenecks. WriteText does not print them.
@@ -153,7 +154,8 @@ func newReport(o Options) *Report {
 		o.Requests = 0
 	}
 	return &Report{Addrs: o.Addrs, Clients: o.Clients, Pipeline: o.Pipeline, Requests: o.Requests, Rounds: o.Rounds,
-		Keyspace: o.Keyspace, DataSize: o.DataSize, Patterns: len(o.Patterns) > 0, Rates: o.Rates, Duration: o.Duration.Seconds()}
+		Keyspace: o.Keyspace, DataSize: o.DataSize, Patterns: len(o.Patterns) > 0, Rates: o.Rates, Duration: o.Duration.Seconds(),
+		Mix: o.Mix()}
 }
 
 // figures returns the fields of s, so that medians and ratios treat all alike.

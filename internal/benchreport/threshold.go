@@ -85,6 +85,9 @@ func Comparable(baseline *bench.Report, o bench.Options) error {
 	if now := fmt.Sprintf(format, o.Clients, o.Pipeline, o.Keyspace, o.DataSize); now != before {
 		return fmt.Errorf("the baseline used %s, but this run uses %s", before, now)
 	}
+	if now := o.Mix(); now != baseline.Mix && now != "" && baseline.Mix != "" { // otherwise Check compares the names
+		return fmt.Errorf("the baseline used the mix %q, but this run uses %q", baseline.Mix, now)
+	}
 	return nil
 }
 
