@@ -80,7 +80,8 @@ func (a *App) replay(c *cli.Context) error {
 // readRecording reads a file, or asks the server.
 func (a *App) readRecording(c *cli.Context, what string) (string, error) {
 	info, err := os.Stat(what)
-	if !c.IsSet("addr") && (err == nil && !info.IsDir() || strings.HasSuffix(what, ".json")) || strings.Contains(what, "/") {
+	exists, json := err == nil && !info.IsDir(), strings.HasSuffix(what, ".json") // a Lua command's name can end so, too
+	if exists && json || (exists || json) && !c.IsSet("addr") || strings.Contains(what, "/") {
 		return project.ReadText(what)
 	}
 	e, err := a.server(c, "addr")
