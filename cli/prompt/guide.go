@@ -114,12 +114,17 @@ func (g *guide) lookup(words []string) (d *doc, n int) {
 	return nil, 0
 }
 
-// function finds a function by its name.
+// function finds a function as FCALL does: by its name in any case, with or without a call id.
 func (g *guide) function(name string) (scripts.Pattern, bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	p, ok := g.functions[name]
-	return p, ok
+	name, _, _ = strings.Cut(name, "@")
+	for known, p := range g.functions {
+		if strings.EqualFold(known, name) {
+			return p, true
+		}
+	}
+	return scripts.Pattern{}, false
 }
 
 // functionNames returns the names of all functions, as the server has them now.

@@ -46,3 +46,28 @@ func TestNamed(t *testing.T) {
 		}
 	}
 }
+
+// The server ignores the case of a function's name and its call id, and so do the labels.
+func TestNamedFindsFunction(t *testing.T) {
+	list, _, err := scripts.Describe("-- @name timeLeft\n-- @reply left (ms)\n")
+	if err != nil {
+		t.Fatal(err)
+	}
+	interactive := &client{assistant: &assistant{guide: &guide{functions: map[string]scripts.Pattern{"timeLeft": list[0]}}}}
+	for _, tt := range []struct {
+		c          *client
+		name, wire string
+	}{
+		{interactive, "timeLeft@order-17", ":5\r\n"},
+		{interactive, "timeleft", ":5\r\n"},
+		{&client{}, "LOCK_ACQUIRE@1", "*3\r\n:1\r\n:0\r\n:5\r\n"},
+	} {
+		v, err := reply.Read(bufio.NewReader(strings.NewReader(tt.wire)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, _ := tt.c.named([]string{"FCALL", tt.name}, v); !strings.HasSuffix(got, "5 ms") {
+			t.Errorf("%s: got %q", tt.name, got)
+		}
+	}
+}

@@ -302,6 +302,7 @@ func (c *client) named(args []string, v reply.Value) (text string, ok bool) {
 		p, _ := c.assistant.function(args[1])
 		return named(p, v)
 	}
-	f, _, _ := scripts.LookupFunction(args[1])
+	name, _, _ := strings.Cut(args[1], "@") // a call id
+	f, _, _ := scripts.LookupFunction(strings.ToLower(name))
 	return named(f.Pattern, v)
 }
