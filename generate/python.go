@@ -183,9 +183,9 @@ func pyList(params []scripts.Param) string {
 		words = append(words, "*_up_to("+strings.Join(options, ", ")+")")
 	}
 	if len(p.rest) > 0 && p.rest[0].Group != "" {
-		words = append(words, "*(_text(v) for row in "+pyArgument(p.rest[0].Group)+" for v in row)")
+		words = append(words, "*(v for row in "+pyArgument(p.rest[0].Group)+" for v in _texts(row))")
 	} else if len(p.rest) > 0 {
-		words = append(words, "*(_text(v) for v in "+pyArgument(p.rest[0].Name)+")")
+		words = append(words, "*_texts("+pyArgument(p.rest[0].Name)+")")
 	}
 	return "[" + strings.Join(words, ", ") + "]"
 }

@@ -20,17 +20,6 @@ func TestUndeclaredNil(t *testing.T) {
 		t.Fatal(err)
 	}
 	const want = "the reply has a nil that the header does not declare\nfalse\n"
-	write := func(t *testing.T, language, file string, program func(client string) string) string {
-		source, err := generate.Client(language, []generate.Library{{Name: "shop", Functions: functions}})
-		file = filepath.Join(t.TempDir(), file)
-		if err == nil {
-			err = os.WriteFile(file, []byte(program(string(source))), 0o644)
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		return file
-	}
 	expect := func(t *testing.T, program string, args ...string) {
 		if got := command(t, ".", nil, program, args...); got != want {
 			t.Errorf("got %q, want %q", got, want)
@@ -44,7 +33,7 @@ func TestUndeclaredNil(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Run("go", func(t *testing.T) {
-		expect(t, "go", "run", write(t, "go", "main.go", func(client string) string {
+		expect(t, "go", "run", writeProgram(t, functions, "go", "main.go", func(client string) string {
 			return strings.Replace(client, "\npackage functions", "\npackage main", 1) + `
 func main() {
 	shop := NewShop(redis.NewClient(&redis.Options{Addr: "` + server.Addr() + `"}))
@@ -57,7 +46,7 @@ func main() {
 		}))
 	})
 	t.Run("python", func(t *testing.T) {
-		expect(t, pythons(t, "redis")[0], write(t, "python", "main.py", func(client string) string {
+		expect(t, pythons(t, "redis")[0], writeProgram(t, functions, "python", "main.py", func(client string) string {
 			return client + `
 import redis
 shop = Shop(redis.Redis.from_url("redis://` + server.Addr() + `"))
@@ -69,14 +58,67 @@ print(str(shop.has()).lower())`
 		}))
 	})
 	t.Run("ts", func(t *testing.T) {
-		file := write(t, "ts", "main.mts", func(client string) string {
+		file := writeProgram(t, functions, "ts", "main.mts", func(client string) string {
 			return client + `
 const shop = new Shop(async () => null);
 await shop.getUser().catch((e) => console.log(e.message));
 console.log(String(await shop.has()));`
 		})
-		command(t, t.TempDir(), nil, "node", filepath.Join(buildTS(t), "node_modules/typescript/bin/tsc"),
-			"--noCheck", "--target", "es2022", "--module", "nodenext", file)
-		expect(t, "node", strings.TrimSuffix(file, ".mts")+".mjs")
+		expect(t, "node", transpile(t, file))
 	})
+}
+
+// A missing value must not become the key "None" or "undefined", nor a string a list of its characters.
+func TestMistakenArguments(t *testing.T) {
+	functions, _, err := scripts.Describe("-- @name drop\n-- @key names... (string)\n-- @reply n (count)\n\n" +
+		"-- @name put\n-- @key name (hash)\n-- @arg rows[].field (string)\n-- @arg rows[].value (string)\n-- @reply n (count)\n")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Run("python", func(t *testing.T) {
+		got := command(t, ".", nil, pythons(t, "redis")[0], writeProgram(t, functions, "python", "main.py", func(client string) string {
+			return client + `
+Shop._call = lambda *_: 1
+shop = Shop(None)
+for call in [lambda: shop.put(name=None, rows=[]), lambda: shop.drop(names="ab"), lambda: shop.drop(names=b"ab"),
+             lambda: shop.put(name="k", rows={"ab": "c"}), lambda: shop.drop(names=("ab",))]:
+    try:
+        print(call())
+    except TypeError:
+        print("refused")`
+		}))
+		if want := strings.Repeat("refused\n", 4) + "1\n"; got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	})
+	t.Run("ts", func(t *testing.T) {
+		got := command(t, ".", nil, "node", transpile(t, writeProgram(t, functions, "ts", "main.mts", func(client string) string {
+			return client + `
+const shop = new Shop(async () => 1);
+for (const name of [undefined, null, '']) console.log(String(await shop.put({ name, rows: [] }).catch((e) => e.name)));`
+		})))
+		if want := "TypeError\nTypeError\n1\n"; got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	})
+}
+
+// writeProgram writes a program around the generated client of the library shop, and returns its path.
+func writeProgram(t *testing.T, functions []scripts.Pattern, language, file string, program func(client string) string) string {
+	source, err := generate.Client(language, []generate.Library{{Name: "shop", Functions: functions}})
+	file = filepath.Join(t.TempDir(), file)
+	if err == nil {
+		err = os.WriteFile(file, []byte(program(string(source))), 0o644)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return file
+}
+
+// transpile translates an .mts file without checking its types, and returns the path of the result.
+func transpile(t *testing.T, file string) string {
+	command(t, t.TempDir(), nil, "node", filepath.Join(buildTS(t), "node_modules/typescript/bin/tsc"),
+		"--noCheck", "--target", "es2022", "--module", "nodenext", file)
+	return strings.TrimSuffix(file, ".mts") + ".mjs"
 }

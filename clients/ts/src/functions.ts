@@ -141,6 +141,7 @@ export function over(
 type Value = string | number | boolean;
 
 function text(v: Value): string {
+  if (v === undefined || v === null) throw new TypeError(`a required key or argument is ${v}`);
   if (typeof v === 'boolean') return v ? '1' : '0';
   if (typeof v === 'number' && !Number.isFinite(v)) {
     if (Number.isNaN(v)) throw new TypeError('an argument is not a number');

@@ -163,9 +163,17 @@ class AsyncEvaldSender:
 def _text(value: Any) -> bytes:
     if isinstance(value, bytes):
         return value
+    if value is None:
+        raise TypeError("a required key or argument is None")
     if isinstance(value, bool) or isinstance(value, float) and value.is_integer() and abs(value) < 2**53:
         value = int(value)
     return str(value).encode(errors="surrogateescape")
+
+
+def _texts(values: Iterable[Any]) -> list[bytes]:
+    if isinstance(values, (str, bytes)):  # type checkers accept a str as a Sequence[str]
+        raise TypeError("expected a list or tuple of values, not a single string")
+    return [_text(v) for v in values]
 
 
 def _up_to(*optional: tuple[str, Any, str | None]) -> list[Any]:
@@ -635,7 +643,7 @@ class Lock:
 
     def lock_acquire_many(self, *, locks: Sequence[str], token: str, ttl: int) -> LockAcquireMany:
         """Take several mutexes at once, all or none."""
-        return _read_lock_acquire_many(self._call("lock_acquire_many", [*(_text(v) for v in locks)], [_text(token), _text(ttl)], False))
+        return _read_lock_acquire_many(self._call("lock_acquire_many", [*_texts(locks)], [_text(token), _text(ttl)], False))
 
     def lock_extend(self, *, lock: str, token: str, ttl: int, max_until: int | None = None) -> LockExtend:
         """Renew a mutex the caller holds. A lock that was lost stays lost."""
@@ -643,7 +651,7 @@ class Lock:
 
     def lock_extend_many(self, *, locks: Sequence[str], token: str, ttl: int) -> LockExtendMany:
         """Renew several mutexes, if the caller still owns them all."""
-        return _read_lock_extend_many(self._call("lock_extend_many", [*(_text(v) for v in locks)], [_text(token), _text(ttl)], False))
+        return _read_lock_extend_many(self._call("lock_extend_many", [*_texts(locks)], [_text(token), _text(ttl)], False))
 
     def lock_force(self, *, lock: str, fence: str, channel: str | None = None, token: str, ttl: int) -> LockForce:
         """Take a mutex away from whoever holds it. Only the fence protects the resource from the former owner."""
@@ -661,7 +669,7 @@ class Lock:
 
     def lock_release_many(self, *, locks: Sequence[str], token: str) -> LockReleaseMany:
         """Release every one of several mutexes that the caller still owns."""
-        return _read_lock_release_many(self._call("lock_release_many", [*(_text(v) for v in locks)], [_text(token)], False))
+        return _read_lock_release_many(self._call("lock_release_many", [*_texts(locks)], [_text(token)], False))
 
     def rlock_acquire(self, *, lock: str, channel: str | None = None, latch: str | None = None, owner: str, ttl: int, request: str | None = None, latch_ttl: int | None = None) -> RlockAcquire:
         """Take a reentrant lock: its owner may take it again, and must release it as many times."""
@@ -762,13 +770,13 @@ class AsyncLock:
         return _read_lock_acquire(await self._call("lock_acquire", [_text(lock), *_up_to(("fence", fence, None))], [_text(token), _text(ttl)], False))
 
     async def lock_acquire_many(self, *, locks: Sequence[str], token: str, ttl: int) -> LockAcquireMany:
-        return _read_lock_acquire_many(await self._call("lock_acquire_many", [*(_text(v) for v in locks)], [_text(token), _text(ttl)], False))
+        return _read_lock_acquire_many(await self._call("lock_acquire_many", [*_texts(locks)], [_text(token), _text(ttl)], False))
 
     async def lock_extend(self, *, lock: str, token: str, ttl: int, max_until: int | None = None) -> LockExtend:
         return _read_lock_extend(await self._call("lock_extend", [_text(lock)], [_text(token), _text(ttl), *_up_to(("max_until", max_until, None))], False))
 
     async def lock_extend_many(self, *, locks: Sequence[str], token: str, ttl: int) -> LockExtendMany:
-        return _read_lock_extend_many(await self._call("lock_extend_many", [*(_text(v) for v in locks)], [_text(token), _text(ttl)], False))
+        return _read_lock_extend_many(await self._call("lock_extend_many", [*_texts(locks)], [_text(token), _text(ttl)], False))
 
     async def lock_force(self, *, lock: str, fence: str, channel: str | None = None, token: str, ttl: int) -> LockForce:
         return _read_lock_force(await self._call("lock_force", [_text(lock), _text(fence), *_up_to(("channel", channel, None))], [_text(token), _text(ttl)], False))
@@ -780,7 +788,7 @@ class AsyncLock:
         return _read_lock_release(await self._call("lock_release", [_text(lock), *_up_to(("channel", channel, None))], [_text(token)], False))
 
     async def lock_release_many(self, *, locks: Sequence[str], token: str) -> LockReleaseMany:
-        return _read_lock_release_many(await self._call("lock_release_many", [*(_text(v) for v in locks)], [_text(token)], False))
+        return _read_lock_release_many(await self._call("lock_release_many", [*_texts(locks)], [_text(token)], False))
 
     async def rlock_acquire(self, *, lock: str, channel: str | None = None, latch: str | None = None, owner: str, ttl: int, request: str | None = None, latch_ttl: int | None = None) -> RlockAcquire:
         return _read_rlock_acquire(await self._call("rlock_acquire", [_text(lock), *_up_to(("channel", channel, None), ("latch", latch, None))], [_text(owner), _text(ttl), *_up_to(("request", request, None), ("latch_ttl", latch_ttl, None))], False))
@@ -1115,7 +1123,7 @@ class Ratelimit:
 
     def rl_multi(self, *, keys: Sequence[str], limits: Iterable[tuple[Literal["fixed", "sliding_log", "sliding_counter", "token_bucket", "gcra"], int, int, int, int]]) -> RlMulti:
         """Check several limits of any algorithms in one call: all are charged, or none."""
-        return _read_rl_multi(self._call("rl_multi", [*(_text(v) for v in keys)], [*(_text(v) for row in limits for v in row)], False))
+        return _read_rl_multi(self._call("rl_multi", [*_texts(keys)], [*(v for row in limits for v in _texts(row))], False))
 
     def rl_peek(self, *, key: str, algorithm: Literal["fixed", "sliding_log", "sliding_counter", "token_bucket", "gcra"], a: int, b: int, c: int | None = None) -> RlPeek:
         """See the state of a limit of any algorithm without counting."""
@@ -1137,7 +1145,7 @@ class Ratelimit:
         """Forget limits: the next call finds them fresh.
 
         Returns how many there were."""
-        return _read_rl_reset(self._call("rl_reset", [*(_text(v) for v in limits)], [], False))
+        return _read_rl_reset(self._call("rl_reset", [*_texts(limits)], [], False))
 
     def rl_settle(self, *, bucket: str, holds: str, costs: str, id: str, actual: int, capacity: int, refill: int, interval: int) -> RlSettle:
         """End a hold at what was really used: the rest goes back, or the bucket goes into debt."""
@@ -1184,7 +1192,7 @@ class AsyncRatelimit:
         return _read_rl_leaky(await self._call("rl_leaky", [_text(key)], [_text(rate), _text(period), _text(max_delay), _text(cost)], False))
 
     async def rl_multi(self, *, keys: Sequence[str], limits: Iterable[tuple[Literal["fixed", "sliding_log", "sliding_counter", "token_bucket", "gcra"], int, int, int, int]]) -> RlMulti:
-        return _read_rl_multi(await self._call("rl_multi", [*(_text(v) for v in keys)], [*(_text(v) for row in limits for v in row)], False))
+        return _read_rl_multi(await self._call("rl_multi", [*_texts(keys)], [*(v for row in limits for v in _texts(row))], False))
 
     async def rl_peek(self, *, key: str, algorithm: Literal["fixed", "sliding_log", "sliding_counter", "token_bucket", "gcra"], a: int, b: int, c: int | None = None) -> RlPeek:
         return _read_rl_peek(await self._call("rl_peek", [_text(key)], [_text(algorithm), _text(a), _text(b), *_up_to(("c", c, "0"))], True))
@@ -1199,7 +1207,7 @@ class AsyncRatelimit:
         return _read_rl_reserve(await self._call("rl_reserve", [_text(bucket), _text(holds), _text(costs)], [_text(id), _text(estimate), _text(capacity), _text(refill), _text(interval), _text(hold)], False))
 
     async def rl_reset(self, *, limits: Sequence[str]) -> int:
-        return _read_rl_reset(await self._call("rl_reset", [*(_text(v) for v in limits)], [], False))
+        return _read_rl_reset(await self._call("rl_reset", [*_texts(limits)], [], False))
 
     async def rl_settle(self, *, bucket: str, holds: str, costs: str, id: str, actual: int, capacity: int, refill: int, interval: int) -> RlSettle:
         return _read_rl_settle(await self._call("rl_settle", [_text(bucket), _text(holds), _text(costs)], [_text(id), _text(actual), _text(capacity), _text(refill), _text(interval)], False))
@@ -1458,7 +1466,7 @@ class Leaderboard:
         Error TOOMANY: the sources have over 1000 members, and metadata, dense ranks or first-come ties.
 
         Returns of the new board."""
-        return _read_lb_merge(self._call("lb_merge", [*(_text(v) for v in boards)], [_text(aggregate), *(_text(v) for v in weights)], False))
+        return _read_lb_merge(self._call("lb_merge", [*_texts(boards)], [_text(aggregate), *_texts(weights)], False))
 
     def lb_page(self, *, board: str, info: str, scores: str | None = None, offset: int, count: int) -> LbPage:
         """Read one page of a board.
@@ -1482,7 +1490,7 @@ class Leaderboard:
         """Read rank and score of several members, such as a player's friends.
 
         Error NOBOARD: the board was not made by lb_create."""
-        return _read_lb_ranks_for(self._call("lb_ranks_for", [_text(board), _text(info), *_up_to(("scores", scores, None))], [*(_text(v) for v in members)], True))
+        return _read_lb_ranks_for(self._call("lb_ranks_for", [_text(board), _text(info), *_up_to(("scores", scores, None))], [*_texts(members)], True))
 
     def lb_remove(self, *, board: str, info: str, scores: str | None = None, members: Sequence[str]) -> int:
         """Remove members with all that belongs to them.
@@ -1490,7 +1498,7 @@ class Leaderboard:
         Error NOBOARD: the board was not made by lb_create.
 
         Returns how many there were."""
-        return _read_lb_remove(self._call("lb_remove", [_text(board), _text(info), *_up_to(("scores", scores, None))], [*(_text(v) for v in members)], False))
+        return _read_lb_remove(self._call("lb_remove", [_text(board), _text(info), *_up_to(("scores", scores, None))], [*_texts(members)], False))
 
     def lb_rollover(self, *, boards: Sequence[str], expire: int, top: int | None = None) -> LbRollover:
         """End a season: the live board becomes the archive, and the next submission starts a new one.
@@ -1498,7 +1506,7 @@ class Leaderboard:
         Error NOBOARD: the board was not made by lb_create.
 
         Error EXISTS: there are both a live board and an archive of that name."""
-        return _read_lb_rollover(self._call("lb_rollover", [*(_text(v) for v in boards)], [_text(expire), *_up_to(("top", top, "0"))], False))
+        return _read_lb_rollover(self._call("lb_rollover", [*_texts(boards)], [_text(expire), *_up_to(("top", top, "0"))], False))
 
     def lb_score_at(self, *, board: str, info: str, scores: str | None = None, percentile: int) -> float | None:
         """Read the score at a percentile, between two members by linear interpolation.
@@ -1518,7 +1526,7 @@ class Leaderboard:
         """Submit up to 1000 scores at once, to one board or several (a player's daily, weekly and all-time score).
 
         Error NOBOARD: the board was not made by lb_create."""
-        return _read_lb_submit_many(self._call("lb_submit_many", [*(_text(v) for v in boards)], [_text(op), *(_text(v) for row in scores for v in row)], False))
+        return _read_lb_submit_many(self._call("lb_submit_many", [*_texts(boards)], [_text(op), *(v for row in scores for v in _texts(row))], False))
 
     def lb_top(self, *, board: str, info: str, scores: str | None = None, count: int | None = None) -> LbTop:
         """Read the first rows of a board.
@@ -1552,7 +1560,7 @@ class AsyncLeaderboard:
         return _read_lb_create(await self._call("lb_create", [_text(board), _text(info), *_up_to(("scores", scores, None))], [*_up_to(("order", order, "desc"), ("ranks", ranks, "ordinal"), ("ties", ties, "name"), ("cap", cap, "0"), ("expire_at", expire_at, "0"))], False))
 
     async def lb_merge(self, *, boards: Sequence[str], aggregate: Literal["sum", "min", "max"], weights: Sequence[float]) -> int:
-        return _read_lb_merge(await self._call("lb_merge", [*(_text(v) for v in boards)], [_text(aggregate), *(_text(v) for v in weights)], False))
+        return _read_lb_merge(await self._call("lb_merge", [*_texts(boards)], [_text(aggregate), *_texts(weights)], False))
 
     async def lb_page(self, *, board: str, info: str, scores: str | None = None, offset: int, count: int) -> LbPage:
         return _read_lb_page(await self._call("lb_page", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(offset), _text(count)], True))
@@ -1564,13 +1572,13 @@ class AsyncLeaderboard:
         return _read_lb_rank(await self._call("lb_rank", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(member)], True))
 
     async def lb_ranks_for(self, *, board: str, info: str, scores: str | None = None, members: Sequence[str]) -> LbRanksFor:
-        return _read_lb_ranks_for(await self._call("lb_ranks_for", [_text(board), _text(info), *_up_to(("scores", scores, None))], [*(_text(v) for v in members)], True))
+        return _read_lb_ranks_for(await self._call("lb_ranks_for", [_text(board), _text(info), *_up_to(("scores", scores, None))], [*_texts(members)], True))
 
     async def lb_remove(self, *, board: str, info: str, scores: str | None = None, members: Sequence[str]) -> int:
-        return _read_lb_remove(await self._call("lb_remove", [_text(board), _text(info), *_up_to(("scores", scores, None))], [*(_text(v) for v in members)], False))
+        return _read_lb_remove(await self._call("lb_remove", [_text(board), _text(info), *_up_to(("scores", scores, None))], [*_texts(members)], False))
 
     async def lb_rollover(self, *, boards: Sequence[str], expire: int, top: int | None = None) -> LbRollover:
-        return _read_lb_rollover(await self._call("lb_rollover", [*(_text(v) for v in boards)], [_text(expire), *_up_to(("top", top, "0"))], False))
+        return _read_lb_rollover(await self._call("lb_rollover", [*_texts(boards)], [_text(expire), *_up_to(("top", top, "0"))], False))
 
     async def lb_score_at(self, *, board: str, info: str, scores: str | None = None, percentile: int) -> float | None:
         return _read_lb_score_at(await self._call("lb_score_at", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(percentile)], True))
@@ -1579,7 +1587,7 @@ class AsyncLeaderboard:
         return _read_lb_submit(await self._call("lb_submit", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(member), _text(score), *_up_to(("op", op, "best"), ("meta", meta, None))], False))
 
     async def lb_submit_many(self, *, boards: Sequence[str], op: Literal["best", "worst", "set", "incr"], scores: Iterable[tuple[int, str, float]]) -> LbSubmitMany:
-        return _read_lb_submit_many(await self._call("lb_submit_many", [*(_text(v) for v in boards)], [_text(op), *(_text(v) for row in scores for v in row)], False))
+        return _read_lb_submit_many(await self._call("lb_submit_many", [*_texts(boards)], [_text(op), *(v for row in scores for v in _texts(row))], False))
 
     async def lb_top(self, *, board: str, info: str, scores: str | None = None, count: int | None = None) -> LbTop:
         return _read_lb_top(await self._call("lb_top", [_text(board), _text(info), *_up_to(("scores", scores, None))], [*_up_to(("count", count, "10"))], True))
@@ -1732,7 +1740,7 @@ class Session:
 
     def sess_create(self, *, sess: str, idx: str, sid: str, idle: int, abs: int, max: int, policy: Literal["oldest", "lru", "reject"], fields: Iterable[tuple[str, str]] = ()) -> SessCreate:
         """Start a session; beyond the cap of a user, end others or refuse."""
-        return _read_sess_create(self._call("sess_create", [_text(sess), _text(idx)], [_text(sid), _text(idle), _text(abs), _text(max), _text(policy), *(_text(v) for row in fields for v in row)], False))
+        return _read_sess_create(self._call("sess_create", [_text(sess), _text(idx)], [_text(sid), _text(idle), _text(abs), _text(max), _text(policy), *(v for row in fields for v in _texts(row))], False))
 
     def sess_destroy(self, *, sess: str, idx: str) -> bool:
         """End a session.
@@ -1742,7 +1750,7 @@ class Session:
 
     def sess_destroy_all(self, *, idx: str, sessions: Sequence[str] = (), keep: str) -> SessDestroyAll:
         """End all sessions of a user but one, up to 1000 in a call."""
-        return _read_sess_destroy_all(self._call("sess_destroy_all", [_text(idx), *(_text(v) for v in sessions)], [_text(keep)], False))
+        return _read_sess_destroy_all(self._call("sess_destroy_all", [_text(idx), *_texts(sessions)], [_text(keep)], False))
 
     def sess_flash_pop(self, *, sess: str, idx: str | None = None, name: str) -> str | None:
         """Take the value another request left in a session.
@@ -1776,7 +1784,7 @@ class Session:
 
     def sess_update(self, *, sess: str, idx: str | None = None, expected: int, idle: int, nset: int, changes: Sequence[str]) -> SessUpdate:
         """Change fields of a session if nobody else has since it was read. Never brings back one that has ended."""
-        return _read_sess_update(self._call("sess_update", [_text(sess), *_up_to(("idx", idx, None))], [_text(expected), _text(idle), _text(nset), *(_text(v) for v in changes)], False))
+        return _read_sess_update(self._call("sess_update", [_text(sess), *_up_to(("idx", idx, None))], [_text(expected), _text(idle), _text(nset), *_texts(changes)], False))
 
 
 class AsyncSession:
@@ -1792,13 +1800,13 @@ class AsyncSession:
         return _read_sess_count(await self._call("sess_count", [_text(idx)], [], False))
 
     async def sess_create(self, *, sess: str, idx: str, sid: str, idle: int, abs: int, max: int, policy: Literal["oldest", "lru", "reject"], fields: Iterable[tuple[str, str]] = ()) -> SessCreate:
-        return _read_sess_create(await self._call("sess_create", [_text(sess), _text(idx)], [_text(sid), _text(idle), _text(abs), _text(max), _text(policy), *(_text(v) for row in fields for v in row)], False))
+        return _read_sess_create(await self._call("sess_create", [_text(sess), _text(idx)], [_text(sid), _text(idle), _text(abs), _text(max), _text(policy), *(v for row in fields for v in _texts(row))], False))
 
     async def sess_destroy(self, *, sess: str, idx: str) -> bool:
         return _read_sess_destroy(await self._call("sess_destroy", [_text(sess), _text(idx)], [], False))
 
     async def sess_destroy_all(self, *, idx: str, sessions: Sequence[str] = (), keep: str) -> SessDestroyAll:
-        return _read_sess_destroy_all(await self._call("sess_destroy_all", [_text(idx), *(_text(v) for v in sessions)], [_text(keep)], False))
+        return _read_sess_destroy_all(await self._call("sess_destroy_all", [_text(idx), *_texts(sessions)], [_text(keep)], False))
 
     async def sess_flash_pop(self, *, sess: str, idx: str | None = None, name: str) -> str | None:
         return _read_sess_flash_pop(await self._call("sess_flash_pop", [_text(sess), *_up_to(("idx", idx, None))], [_text(name)], False))
@@ -1819,7 +1827,7 @@ class AsyncSession:
         return _read_sess_touch(await self._call("sess_touch", [_text(sess), *_up_to(("idx", idx, None))], [_text(idle)], False))
 
     async def sess_update(self, *, sess: str, idx: str | None = None, expected: int, idle: int, nset: int, changes: Sequence[str]) -> SessUpdate:
-        return _read_sess_update(await self._call("sess_update", [_text(sess), *_up_to(("idx", idx, None))], [_text(expected), _text(idle), _text(nset), *(_text(v) for v in changes)], False))
+        return _read_sess_update(await self._call("sess_update", [_text(sess), *_up_to(("idx", idx, None))], [_text(expected), _text(idle), _text(nset), *_texts(changes)], False))
 
 def _read_cache_abandon(reply: Any) -> bool:
     r = _Reader(reply)
@@ -2054,11 +2062,11 @@ class Cache:
 
     def cache_mfill(self, *, entries: Sequence[str], owner: str, ttl: int, stale: int, delta: int, values: Iterable[tuple[str, bool]]) -> CacheMfill:
         """Store several loaded values, each if the caller still has its lease; one that is lost does not stop the rest."""
-        return _read_cache_mfill(self._call("cache_mfill", [*(_text(v) for v in entries)], [_text(owner), _text(ttl), _text(stale), _text(delta), *(_text(v) for row in values for v in row)], False))
+        return _read_cache_mfill(self._call("cache_mfill", [*_texts(entries)], [_text(owner), _text(ttl), _text(stale), _text(delta), *(v for row in values for v in _texts(row))], False))
 
     def cache_mget_or_lease(self, *, entries: Sequence[str], owner: str, lease: int) -> CacheMgetOrLease:
         """Read several entries as cache_get_or_lease does, each with a lease of its own."""
-        return _read_cache_mget_or_lease(self._call("cache_mget_or_lease", [*(_text(v) for v in entries)], [_text(owner), _text(lease)], False))
+        return _read_cache_mget_or_lease(self._call("cache_mget_or_lease", [*_texts(entries)], [_text(owner), _text(lease)], False))
 
     def cache_set_if_newer(self, *, entry: str, version: int, value: str, ttl: int) -> CacheSetIfNewer:
         """Store a value that has a version of its own (such as a row's), unless a newer one is there."""
@@ -2070,15 +2078,15 @@ class Cache:
 
     def cache_tag_bump(self, *, tags: Sequence[str], keep: int) -> CacheTagBump:
         """Make every entry with one of these tags stale, at once."""
-        return _read_cache_tag_bump(self._call("cache_tag_bump", [*(_text(v) for v in tags)], [_text(keep)], False))
+        return _read_cache_tag_bump(self._call("cache_tag_bump", [*_texts(tags)], [_text(keep)], False))
 
     def cache_tag_get(self, *, entry: str, tags: Sequence[str]) -> CacheTagGet:
         """Read a value that depends on tags: nothing if one of them was bumped since it was stored."""
-        return _read_cache_tag_get(self._call("cache_tag_get", [_text(entry), *(_text(v) for v in tags)], [], True))
+        return _read_cache_tag_get(self._call("cache_tag_get", [_text(entry), *_texts(tags)], [], True))
 
     def cache_tag_set(self, *, entry: str, tags: Sequence[str], value: str, ttl: int, seen: Sequence[str] = ()) -> CacheTagSet:
         """Store a value that depends on tags, unless one of them was bumped since the value was asked for."""
-        return _read_cache_tag_set(self._call("cache_tag_set", [_text(entry), *(_text(v) for v in tags)], [_text(value), _text(ttl), *(_text(v) for v in seen)], False))
+        return _read_cache_tag_set(self._call("cache_tag_set", [_text(entry), *_texts(tags)], [_text(value), _text(ttl), *_texts(seen)], False))
 
     def cache_wb_ack(self, *, values: str, dirty: str, id: str, version: int) -> Literal["done", "newer", "absent"]:
         """Write behind: a value has been written to its place; unless a newer one has come, it waits no more.
@@ -2125,10 +2133,10 @@ class AsyncCache:
         return _read_cache_invalidate(await self._call("cache_invalidate", [_text(entry)], [_text(mode), _text(grace)], False))
 
     async def cache_mfill(self, *, entries: Sequence[str], owner: str, ttl: int, stale: int, delta: int, values: Iterable[tuple[str, bool]]) -> CacheMfill:
-        return _read_cache_mfill(await self._call("cache_mfill", [*(_text(v) for v in entries)], [_text(owner), _text(ttl), _text(stale), _text(delta), *(_text(v) for row in values for v in row)], False))
+        return _read_cache_mfill(await self._call("cache_mfill", [*_texts(entries)], [_text(owner), _text(ttl), _text(stale), _text(delta), *(v for row in values for v in _texts(row))], False))
 
     async def cache_mget_or_lease(self, *, entries: Sequence[str], owner: str, lease: int) -> CacheMgetOrLease:
-        return _read_cache_mget_or_lease(await self._call("cache_mget_or_lease", [*(_text(v) for v in entries)], [_text(owner), _text(lease)], False))
+        return _read_cache_mget_or_lease(await self._call("cache_mget_or_lease", [*_texts(entries)], [_text(owner), _text(lease)], False))
 
     async def cache_set_if_newer(self, *, entry: str, version: int, value: str, ttl: int) -> CacheSetIfNewer:
         return _read_cache_set_if_newer(await self._call("cache_set_if_newer", [_text(entry)], [_text(version), _text(value), _text(ttl)], False))
@@ -2137,13 +2145,13 @@ class AsyncCache:
         return _read_cache_stats(await self._call("cache_stats", [_text(stats)], [], True))
 
     async def cache_tag_bump(self, *, tags: Sequence[str], keep: int) -> CacheTagBump:
-        return _read_cache_tag_bump(await self._call("cache_tag_bump", [*(_text(v) for v in tags)], [_text(keep)], False))
+        return _read_cache_tag_bump(await self._call("cache_tag_bump", [*_texts(tags)], [_text(keep)], False))
 
     async def cache_tag_get(self, *, entry: str, tags: Sequence[str]) -> CacheTagGet:
-        return _read_cache_tag_get(await self._call("cache_tag_get", [_text(entry), *(_text(v) for v in tags)], [], True))
+        return _read_cache_tag_get(await self._call("cache_tag_get", [_text(entry), *_texts(tags)], [], True))
 
     async def cache_tag_set(self, *, entry: str, tags: Sequence[str], value: str, ttl: int, seen: Sequence[str] = ()) -> CacheTagSet:
-        return _read_cache_tag_set(await self._call("cache_tag_set", [_text(entry), *(_text(v) for v in tags)], [_text(value), _text(ttl), *(_text(v) for v in seen)], False))
+        return _read_cache_tag_set(await self._call("cache_tag_set", [_text(entry), *_texts(tags)], [_text(value), _text(ttl), *_texts(seen)], False))
 
     async def cache_wb_ack(self, *, values: str, dirty: str, id: str, version: int) -> Literal["done", "newer", "absent"]:
         return _read_cache_wb_ack(await self._call("cache_wb_ack", [_text(values), _text(dirty)], [_text(id), _text(version)], False))
@@ -2409,11 +2417,11 @@ class Util:
 
     def bloom_add(self, *, current: str, previous: str, bits: int, hashes: int, ttl: int, ids: Sequence[str]) -> BloomAdd:
         """Tell which ids came before within a time, and remember them, in constant space; a few new ids seem known."""
-        return _read_bloom_add(self._call("bloom_add", [_text(current), _text(previous)], [_text(bits), _text(hashes), _text(ttl), *(_text(v) for v in ids)], False))
+        return _read_bloom_add(self._call("bloom_add", [_text(current), _text(previous)], [_text(bits), _text(hashes), _text(ttl), *_texts(ids)], False))
 
     def bloom_check(self, *, current: str, previous: str, bits: int, hashes: int, ids: Sequence[str]) -> BloomCheck:
         """Tell which ids a sliding Bloom filter knows, without adding them."""
-        return _read_bloom_check(self._call("bloom_check", [_text(current), _text(previous)], [_text(bits), _text(hashes), *(_text(v) for v in ids)], True))
+        return _read_bloom_check(self._call("bloom_check", [_text(current), _text(previous)], [_text(bits), _text(hashes), *_texts(ids)], True))
 
     def counter_bounded(self, *, counter: str, by: int, min: int, max: int, ttl: int, saturate: bool) -> CounterBounded:
         """Add to a counter that must stay between two bounds."""
@@ -2532,10 +2540,10 @@ class AsyncUtil:
         return await self._redis.execute_command(*_command(name, keys, args, reads))
 
     async def bloom_add(self, *, current: str, previous: str, bits: int, hashes: int, ttl: int, ids: Sequence[str]) -> BloomAdd:
-        return _read_bloom_add(await self._call("bloom_add", [_text(current), _text(previous)], [_text(bits), _text(hashes), _text(ttl), *(_text(v) for v in ids)], False))
+        return _read_bloom_add(await self._call("bloom_add", [_text(current), _text(previous)], [_text(bits), _text(hashes), _text(ttl), *_texts(ids)], False))
 
     async def bloom_check(self, *, current: str, previous: str, bits: int, hashes: int, ids: Sequence[str]) -> BloomCheck:
-        return _read_bloom_check(await self._call("bloom_check", [_text(current), _text(previous)], [_text(bits), _text(hashes), *(_text(v) for v in ids)], True))
+        return _read_bloom_check(await self._call("bloom_check", [_text(current), _text(previous)], [_text(bits), _text(hashes), *_texts(ids)], True))
 
     async def counter_bounded(self, *, counter: str, by: int, min: int, max: int, ttl: int, saturate: bool) -> CounterBounded:
         return _read_counter_bounded(await self._call("counter_bounded", [_text(counter)], [_text(by), _text(min), _text(max), _text(ttl), _text(saturate)], False))
