@@ -58,6 +58,7 @@ type session struct {
 	breakpoints []int
 	logs        []string // not yet sent
 	maxlen      int      // of a value in the logs, 0: no limit
+	allDigits   bool     // numbers are not cut to Redis's six digits
 	hinted      bool     // the user has been told of maxlen
 	paused      bool     // it is carrying out the user's commands
 	ended       bool

@@ -47,6 +47,7 @@ func (d *session) do(c *lua.Call, args [][]byte) (goOn bool) {
 		d.inspect(c, strings.Join(words[1:], " "))
 	case "catch": // an extension: Redis's clients expect an error to end the session
 		d.r.state.HookErrors(d.atError)
+		d.allDigits = true
 		d.log("The script will stop at an uncaught error.")
 	case "a", "abort":
 		d.r.throw(c, "ERR script aborted for user request")

@@ -161,8 +161,7 @@ func (w *valueWriter) quoted(s string) {
 // maxPrintDepth is how deep nested tables are shown.
 const maxPrintDepth = 10
 
-// value writes a Lua value. Strings are quoted, numbers have six digits, and tables show their keys unless
-// they are arrays.
+// value writes a Lua value. Strings are quoted, and tables show their keys unless they are arrays.
 func (w *valueWriter) value(v lua.Value, depth int) {
 	if depth == maxPrintDepth {
 		w.text("<max recursion level reached! Nested table?>")
@@ -171,6 +170,8 @@ func (w *valueWriter) value(v lua.Value, depth int) {
 	switch {
 	case v.IsString():
 		w.quoted(v.Str())
+	case v.IsNumber() && w.d.allDigits && !math.IsNaN(v.Number()) && !math.IsInf(v.Number(), 0):
+		w.Write(double.Append(nil, v.Number()))
 	case v.IsNumber():
 		w.text(shortNumber(v.Number()))
 	case v.IsNil():
