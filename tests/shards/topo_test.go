@@ -2,6 +2,7 @@
 package shards
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -30,6 +31,7 @@ func TestTopology(t *testing.T) {
 	bin := proctest.Build(t)
 	for name, run := range map[string]func(topoTest){
 		"routing": topoTest.routing, "directories": topoTest.directories, "growth": topoTest.growth, "options": topoTest.options,
+		"copy": topoTest.staleCopy,
 		"slow/service": topoTest.service, "slow/replicated": topoTest.replicated, "slow/rolling": topoTest.rolling,
 		"slow/drain": topoTest.drain,
 	} {
@@ -244,6 +246,39 @@ func (t topoTest) growth() {
 	s.Start(t, 0)
 	t.soon(a, "CLUSTER FORGETSHARD 2 => OK")
 	t.ends(joined.Nodes[0], "removed from the cluster")
+}
+
+// staleCopy starts an old copy of a shard while no other shard can tell it of the move that it lacks.
+func (t topoTest) staleCopy() {
+	first := proctest.StartShards(t, t.bin, 1, 1, "--set", "cluster-secret=one")
+	a := first.Addr(0, 0)
+	joined := proctest.NewShards(t, t.bin, 1, 1, "--set", "cluster-secret=one", "--join", a)
+	b, old, tool := joined.Addr(0, 0), filepath.Join(t.TempDir(), "old"), toolTest{t.T, t.bin, a}
+	joined.Start(t, 0)
+	t.soon(b, "GET foo => MOVED")
+	t.soon(a, "INFO cluster => shards:2")
+	tool.run("done", "cluster rebalance @")
+	t.stop(joined.Nodes[0])
+	t.must(os.CopyFS(old, os.DirFS(joined.Dir(0))))
+	joined.Start(t, 0)
+	t.soon(b, "SET foo 1 => OK")
+	tool.run("done", "cluster rebalance @ --drain 1")
+	t.stop(joined.Nodes[0])
+	t.stop(first.Nodes[0])
+	t.must(os.RemoveAll(joined.Dir(0)))
+	t.must(os.CopyFS(joined.Dir(0), os.DirFS(old)))
+	joined.Start(t, 0)
+	t.soon(b, "EXISTS foo => =0")
+	first.Start(t, 0)
+	proctest.Eventually(t, func() error {
+		if !strings.Contains(joined.Nodes[0].Log(), "predates a slot move") {
+			return errors.New("the copy is still running")
+		}
+		return nil
+	})
+	if t.say(b, "SET foo lost => OK") == nil {
+		t.Error("the copy accepts writes")
+	}
 }
 
 func (t topoTest) options() {

@@ -77,7 +77,7 @@ func (m *Member) Leaving() bool { return m.row != nil && m.row.Leaving }
 var ErrUnsharded = errors.New("the data directory belongs to a sharded cluster: start with --shards")
 
 // Check returns an error if the keyspace is not the one that this process must serve.
-func (m *Member) Check() error {
+func (m *Member) Check() (err error) {
 	own := m.KS.Ownership()
 	switch {
 	case m.row == nil || own == nil:
@@ -90,7 +90,12 @@ func (m *Member) Check() error {
 	if r := m.Mesh.Registry(); r != nil && r.Cluster != own.Cluster {
 		return errors.New("the store belongs to another cluster")
 	}
-	return nil
+	// A copy brings its own old topology, so its age may show only after the start. A Raft node may just lag, and is
+	// checked when it becomes the leader.
+	if !m.Mesh.opts.Replicated {
+		m.Mesh.Read(func(t *topo.Table) { err = t.CheckAge(own.Shard, own.Epoch, own.Slots) })
+	}
+	return err
 }
 
 // Whole reports whether a keyspace without an ownership row has all slots: it is about to become shard 0.
@@ -182,7 +187,7 @@ func (m *Member) establish(view *cluster.View) (err error) {
 	own, number, known := m.KS.Ownership(), m.Mesh.number, m.Mesh.Registry()
 	m.Mesh.Read(func(t *topo.Table) {
 		if own != nil {
-			err = t.CheckAge(number, own.Epoch)
+			err = t.CheckAge(number, own.Epoch, own.Slots)
 		} else if r := t.Record(number); number == 0 && known != nil || r != nil && r.Generation >= m.Mesh.generation(known) {
 			err = topo.Lost(number)
 		}

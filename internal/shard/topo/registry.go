@@ -114,11 +114,13 @@ func Lost(number int) error {
 		"--reset-shard %[1]d to serve its slots without their keys", number)
 }
 
-// CheckAge refuses a store that lacks a slot move which the shard has announced.
-func (t *Table) CheckAge(number int, epoch uint64) error {
-	if r := t.Record(number); r != nil && r.Epoch > epoch {
-		return fmt.Errorf("this copy of shard %d predates a slot move (epoch %d, not %d): use a newer one, or restore "+
-			"all shards from one backup into an empty directory", number, epoch, r.Epoch)
+// CheckAge refuses a store that lacks a slot move which the shard, or the new owner of one of its slots, has announced.
+func (t *Table) CheckAge(number int, epoch uint64, owned slots.Set) error {
+	for _, r := range t.records {
+		if r != nil && r.Epoch > epoch && (r.Number == number || owned.Without(r.Slots) != owned) {
+			return fmt.Errorf("this copy of shard %d predates a slot move (epoch %d, not %d): use a newer one, or restore "+
+				"all shards from one backup into an empty directory", number, epoch, r.Epoch)
+		}
 	}
 	return nil
 }
@@ -147,7 +149,7 @@ func (t *Table) Enroll(r *Registry, q Enrollment, running func(number int) bool)
 	case running(number):
 		return nil, fmt.Errorf("shard %d is already running with another directory", number)
 	case q.Claim != nil:
-		if err := t.CheckAge(number, q.Claim.Epoch); err != nil {
+		if err := t.CheckAge(number, q.Claim.Epoch, slots.Set{}); err != nil {
 			return nil, err
 		}
 	case e.Group == "":
