@@ -64,20 +64,26 @@ func (a *App) rebalance(c *cli.Context) error {
 		return err
 	}
 	if shards == nil {
-		return fmt.Errorf("%s is not sharded: restart it with evald serve --shards N", e.addr)
+		return fmt.Errorf("%s is not sharded: restart it, or every node of its cluster, with evald serve --shards N", e.addr)
 	}
 	job := rebalance.Job{Cluster: shards, Goal: rebalance.Even(drain...), Out: harmlessWriter{a.Out},
 		DryRun: c.Bool("dry-run"), Force: c.Bool("force"), Timeout: c.Duration("timeout")}
 	return job.Run(c.Context)
 }
 
-// shardsPromptly is endpoint.shards with infoTimeout.
+// shardsPromptly is endpoint.shards with infoTimeout. A Raft group is not a shard until it has announced its slots, which
+// it does once every node runs with --shards.
 func (e endpoint) shardsPromptly(ctx context.Context) (*remote.Cluster, error) {
 	ctx, cancel := context.WithTimeout(ctx, infoTimeout)
 	defer cancel()
 	shards, err := e.shards(ctx)
 	if err != nil && ctx.Err() == context.DeadlineExceeded {
 		err = fmt.Errorf("%s did not answer within %v", e.addr, infoTimeout)
+	}
+	if shards != nil {
+		if list := shards.Shards(); len(list) == 1 && list[0].Epoch == 0 && len(list[0].Nodes) > 1 {
+			return nil, nil
+		}
 	}
 	return shards, err
 }

@@ -31,7 +31,7 @@ func TestTopology(t *testing.T) {
 	bin := proctest.Build(t)
 	for name, run := range map[string]func(topoTest){
 		"routing": topoTest.routing, "directories": topoTest.directories, "growth": topoTest.growth, "options": topoTest.options,
-		"copy": topoTest.staleCopy,
+		"copy": topoTest.staleCopy, "half": topoTest.halfGrown,
 		"slow/service": topoTest.service, "slow/replicated": topoTest.replicated, "slow/rolling": topoTest.rolling,
 		"slow/drain": topoTest.drain,
 	} {
@@ -279,6 +279,22 @@ func (t topoTest) staleCopy() {
 	if t.say(b, "SET foo lost => OK") == nil {
 		t.Error("the copy accepts writes")
 	}
+}
+
+// halfGrown is a Raft group of which only a follower has restarted with --shards.
+func (t topoTest) halfGrown() {
+	s := proctest.NewShards(t, t.bin, 0, 3)
+	for i := range 3 {
+		s.Start(t, i)
+	}
+	s.Cluster.AwaitWhole(t)
+	t.stop(s.Nodes[2])
+	s.Count = 1
+	s.Start(t, 2)
+	t.soon(s.Addrs[2], "SET foo 1 => OK")
+	tool := toolTest{t.T, t.bin, s.Addrs[2]}
+	tool.run("leads since.*"+s.Addrs[2]+" +follows", "cluster status @ --check")
+	tool.run("!every node", "cluster rebalance @ --timeout 1s")
 }
 
 func (t topoTest) options() {
