@@ -53,8 +53,8 @@ func planRDB(o cli.ServeOptions, so *server.Options, start *config.Table) {
 }
 
 // adopt makes a store of Redis's RDB file or AOF if the data directory has none yet. Otherwise a server that takes the place of
-// redis-server would come up empty. The file stays.
-func adopt(ctx context.Context, so server.Options, start *config.Table) error {
+// redis-server would come up empty. The file stays. Of shards, only the first can take it; another would overwrite it with SAVE.
+func adopt(ctx context.Context, so server.Options, start *config.Table, first bool) error {
 	file := filepath.Join(so.Dir, start.DBFilename)
 	if persistence.Exists(so.Dir) {
 		return nil
@@ -71,6 +71,8 @@ func adopt(ctx context.Context, so server.Options, start *config.Table) error {
 		return nil
 	case err != nil:
 		return fmt.Errorf("import the RDB file: %w", err)
+	case !first:
+		return fmt.Errorf("only shard 0 loads Redis data: move %s away, and use evald import", file)
 	}
 	dir := filepath.Join(so.Dir, unfinished)
 	err := os.RemoveAll(dir)

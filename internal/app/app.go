@@ -191,8 +191,8 @@ func run(ctx context.Context, o cli.ServeOptions, so server.Options, start *conf
 		}
 		return serveCluster(ctx, o, so, shard)
 	}
-	if so.OpenStore != nil && (shard == nil || shard.isFirst(shard.Index)) {
-		if err := adopt(ctx, so, start); err != nil {
+	if so.OpenStore != nil {
+		if err := adopt(ctx, so, start, shard == nil || shard.isFirst(shard.Index)); err != nil {
 			return err
 		}
 	}

@@ -305,6 +305,9 @@ func (t topoTest) options() {
 	t.refuses(s, 2, "same primary", "--set", "replicaof=127.0.0.1 "+s.Addr(3, 0)[10:])
 	t.refuses(s, 2, "needs a secret", "--join", s.Addr(3, 0))
 	t.refuses(s, 2, "require persistence", "--join", s.Addr(3, 0), "--in-memory")
+	t.must(os.MkdirAll(s.Dir(0), 0o755))
+	t.must(os.WriteFile(filepath.Join(s.Dir(0), "dump.rdb"), []byte("REDIS"), 0o600))
+	t.refuses(s, 1, "only shard 0 loads", "--join", s.Addr(3, 0), "--set", "cluster-secret=one")
 }
 
 func (t topoTest) service() {
