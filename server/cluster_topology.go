@@ -317,9 +317,13 @@ func (m *member) findNode(name []byte) (*cluster.Node, error) {
 		}
 	}
 	if s, _, err := m.findAnyNode(name); err == nil {
-		return nil, command.Error(fmt.Sprintf("ERR that node is in shard %d: send the command to a node of that shard", s.Number))
+		return nil, errNodeInShard(s.Number)
 	}
 	return nil, command.Error("ERR Unknown node " + string(name))
+}
+
+func errNodeInShard(number int) error {
+	return command.Error(fmt.Sprintf("ERR that node is in shard %d: send the command to a node of that shard", number))
 }
 
 func (m *member) clusterReplicas(x *command.Ctx) error {

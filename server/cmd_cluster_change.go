@@ -2,6 +2,7 @@ package server
 
 import (
 	"net"
+	"slices"
 
 	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/command"
@@ -25,6 +26,12 @@ func (s *Server) clusterMeet(x *command.Ctx) error {
 	if len(x.Args) == 5 {
 		if bus, ok := command.ParseInt(x.Args[4]); !ok || bus != n+busPort {
 			return command.Error("ERR Invalid TCP bus port specified: other nodes use the port for clients plus 10000")
+		}
+	}
+	for _, sh := range s.member.reachable() {
+		if sh.Node(s.member.view.Self) == nil &&
+			slices.ContainsFunc(sh.Nodes, func(node cluster.Node) bool { return node.Host == host && node.Port == int(n) }) {
+			return errNodeInShard(sh.Number)
 		}
 	}
 	return s.changeCluster(x, cluster.Change{Add: cluster.Node{Host: host, Port: int(n)}})

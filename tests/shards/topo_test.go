@@ -343,6 +343,7 @@ func (t topoTest) replicated() {
 	t.soon(s.Addr(1, 0), "SET foo kept => OK", "GET bar => MOVED", "MGET foo a => CROSSSLOT") // relayed
 	t.soon(s.Addr(1, 2), "READONLY => OK", "GET foo => kept", "GET bar => MOVED 5061")
 	t.clusterCheck(s.Addr(1, 2))
+	t.now(s.Addr(0, 0), "CLUSTER MEET "+strings.Replace(s.Addr(1, 1), ":", " ", 1)+" => that node is in shard 1")
 	s.Nodes[1].Kill()
 	t.soon(s.Addr(0, 2), "GET foo => MOVED 12182 "+s.LeaderAddr(t, 1))
 	sentinel := proctest.FreePort(t)
