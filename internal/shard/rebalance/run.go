@@ -93,7 +93,6 @@ func (j *Job) check(s *remote.State, plan []*Move) error {
 		}
 	}
 	free := cmp.Or(info.Int("maxmemory"), info.Int("total_system_memory"), 1<<62) - info.Int("used_memory")
-	age := time.UnixMicro(info.Int("server_time_usec")).Sub(time.Unix(info.Int("cross_slot_last_time"), 0))
 	switch {
 	case !involved:
 	case incoming > max(0, free):
@@ -102,15 +101,25 @@ func (j *Job) check(s *remote.State, plan []*Move) error {
 	case info["link_primary"] != "":
 		return fmt.Errorf("shard %d is a replica of %s: finish the migration first", s.Number, info["link_primary"])
 	case j.Force || info.Int("shard_slots") < slots.Count:
-	case info.Int("cross_slot_last_time") > 0 && age < recently:
-		return fmt.Errorf("%s calls and %s callbacks have used keys of several slots, the last %v ago, and would fail on shards: "+
-			"give their keys one hash tag (--force continues)", info["cross_slot_calls"], info["cross_slot_callbacks"],
-			age.Round(time.Second))
-	case info.Int("search_untagged_indexes") > 0:
-		return fmt.Errorf("%s search index(es) have no hash tag in their prefix, and would stop working (--force continues)",
-			info["search_untagged_indexes"])
+	default:
+		return checkSplit(info)
 	}
 	return nil
+}
+
+// checkSplit names everything that a first split would break, because one --force accepts it all.
+func checkSplit(info remote.Info) (err error) {
+	age := time.UnixMicro(info.Int("server_time_usec")).Sub(time.Unix(info.Int("cross_slot_last_time"), 0))
+	if info.Int("cross_slot_last_time") > 0 && age < recently {
+		err = fmt.Errorf("%s calls and %s callbacks have used keys of several slots, the last %v ago, and would fail on shards: "+
+			"give their keys one hash tag (--force continues)", info["cross_slot_calls"], info["cross_slot_callbacks"],
+			age.Round(time.Second))
+	}
+	if n := info.Int("search_untagged_indexes"); n > 0 {
+		err = errors.Join(err,
+			fmt.Errorf("%d search index(es) have no hash tag in their prefix, and would stop working (--force continues)", n))
+	}
+	return err
 }
 
 func (j *Job) execute(ctx context.Context, plan []*Move) error {
