@@ -76,9 +76,7 @@ func (a *App) export(c *cli.Context, path string) error {
 		return err
 	}
 	a.warnOfIndexes(src)
-	for _, s := range src.shards {
-		warnOfUnexportedJobs(a.Err, s.c)
-	}
+	warnOfUnexportedJobs(a.Err, src)
 	if x.moduleKey != nil && loader != "" {
 		fmt.Fprintf(a.Err, "warning: the file has values of modules, such as %s; only a server with these modules loads it\n", x.moduleKey)
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 
@@ -41,13 +42,20 @@ func warnOfOrphans(w io.Writer, c *respclient.Client, changed []project.File) {
 }
 
 // warnOfUnexportedJobs names what an RDB file cannot hold.
-func warnOfUnexportedJobs(w io.Writer, c *respclient.Client) {
-	for _, r := range registrations(c) {
-		jobs, letters := r["jobs"].Integer(), r["dead_letters"].Integer()
-		if letters > 0 || jobs > 0 && r["kind"].String() != "cron" {
-			fmt.Fprintf(w, "warning: the file lacks %s and %s of %s; only a backup has them\n",
-				number(jobs, "waiting job"), number(letters, "dead letter"), reply.Harmless(r["name"].String()))
+func warnOfUnexportedJobs(w io.Writer, src *dataset) {
+	jobs, letters := map[string]int{}, map[string]int{}
+	for _, s := range src.shards {
+		for _, r := range registrations(s.c) {
+			name, n, dead := r["name"].String(), r["jobs"].Integer(), r["dead_letters"].Integer()
+			if dead > 0 || n > 0 && r["kind"].String() != "cron" {
+				jobs[name] += n
+				letters[name] += dead
+			}
 		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(jobs)) {
+		fmt.Fprintf(w, "warning: the file lacks %s and %s of %s; only a backup has them\n",
+			number(jobs[name], "waiting job"), number(letters[name], "dead letter"), reply.Harmless(name))
 	}
 }
 

@@ -194,6 +194,12 @@ func (t toolTest) copy() {
 		}
 	}
 	t.run("1008 keys", "export @ --replace --rdb "+file)
+
+	talkTo(t.T, t.addr).want("timers", "FUNCTION LOAD", "#!lua name=timers\n"+
+		"local t = redis.register_timer{name='later', callback=function() end}\n"+
+		"redis.register_function('arm', function(k) return t.after(k[1], 1e7) end)")
+	t.run("", "cli @ -e", "FCALL arm 1 foo", "FCALL arm 1 bar", "FCALL arm 1 c")
+	t.run("lacks 3 waiting jobs", "export @ --replace --rdb "+file)
 }
 
 func (t toolTest) scripts() {
