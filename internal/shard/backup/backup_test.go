@@ -83,7 +83,7 @@ func TestPartOfAnotherBackup(t *testing.T) {
 		t.Fatal(m, err)
 	}
 	os.WriteFile(filepath.Join(Dir(dir, 1), partFile), []byte("other"), 0o644)
-	if err := m.Verify(dir); err == nil || !strings.Contains(err.Error(), "shard 2: copy") {
+	if err := m.Verify(dir); err == nil || !strings.Contains(err.Error(), "backup: shard 2: copy") {
 		t.Error(err)
 	}
 }

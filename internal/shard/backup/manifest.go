@@ -97,14 +97,15 @@ func Unfinished(dir string) bool {
 
 // Verify returns an error that says what to collect, unless dir has every part of this backup.
 func (m *Manifest) Verify(dir string) error {
-	var missing strings.Builder
+	var missing []string
 	for i, p := range m.Shards {
 		if id, _ := os.ReadFile(filepath.Join(Dir(dir, i), partFile)); string(bytes.TrimSpace(id)) != m.ID {
-			fmt.Fprintf(&missing, "\n  shard %d: copy store and %s from %s on %s into %s", p.Number, partFile, p.Path, p.Host, Dir(dir, i))
+			missing = append(missing,
+				fmt.Sprintf("shard %d: copy store and %s from %s on %s into %s", p.Number, partFile, p.Path, p.Host, Dir(dir, i)))
 		}
 	}
-	if missing.Len() > 0 {
-		return fmt.Errorf("%s lacks parts of this backup:%s", dir, &missing)
+	if missing != nil {
+		return fmt.Errorf("%s lacks parts of this backup: %s", dir, strings.Join(missing, "\n"))
 	}
 	return nil
 }
