@@ -177,7 +177,11 @@ func (a *App) recoverShards(from, dir string, skipLog bool) error {
 	if err := a.recoverNode(from, dir, skipLog); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(a.Out, "next: start one node with --dir %s and the others with empty directories. "+
-		"Never start an old node's directory again\n", dir)
+	shards := ""
+	if n := len(shardDirs(from)); n > 0 {
+		shards = fmt.Sprintf(", all with --shards %d", n+1)
+	}
+	_, err := fmt.Fprintf(a.Out, "next: start one node with --dir %s and the others with empty directories%s. "+
+		"Never start an old node's directory again\n", dir, shards)
 	return err
 }

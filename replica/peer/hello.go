@@ -101,6 +101,9 @@ func (t *Transport) welcome(c *secured, from string) (hello, error) {
 	case mine.Refusal != "":
 	case theirs.Member && t.hasRemoved(theirs.ID):
 		mine.Refusal = theirs.Addr() + " was removed from the cluster: with an empty directory it can join again"
+		if theirs.Cluster != mine.Cluster {
+			mine.Refusal = otherCluster(mine, theirs)
+		}
 	case theirs.Want == wantToJoin:
 		mine.Refusal = t.takeIn(theirs)
 	}
@@ -122,7 +125,7 @@ func refusal(mine, theirs hello) string {
 	case mine.Cluster == "":
 		return mine.Addr() + " does not belong to a cluster yet"
 	case theirs.Cluster != mine.Cluster:
-		return fmt.Sprintf("%s belongs to cluster %s, and %s to cluster %s", theirs.Addr(), theirs.cluster(), mine.Addr(), mine.Cluster)
+		return otherCluster(mine, theirs)
 	case theirs.ID == mine.ID:
 		return fmt.Sprintf("%s and %s have the same identity: one data directory is a copy of the other. Empty one of them",
 			theirs.Addr(), mine.Addr())
@@ -130,6 +133,10 @@ func refusal(mine, theirs hello) string {
 		return fmt.Sprintf("%s has a new identity and data directory", mine.Addr())
 	}
 	return ""
+}
+
+func otherCluster(mine, theirs hello) string {
+	return fmt.Sprintf("%s belongs to cluster %s, and %s to cluster %s", theirs.Addr(), theirs.cluster(), mine.Addr(), mine.Cluster)
 }
 
 // hasRemoved reports whether the cluster that this node leads does without a node that was a member.

@@ -137,6 +137,8 @@ func TestTakeIn(t *testing.T) {
 	}{
 		{"in no list", 2, freePort(t), nil, "run evald cluster add"},
 		{"was a member", 3, freePort(t), func(o *Options) { o.Self.Member = true }, "was removed from the cluster"},
+		{"a member of another cluster", 6, freePort(t), func(o *Options) { o.Self.Member, o.Self.Cluster = true, "other" },
+			"belongs to cluster other"},
 		{"the address of a dead node", 4, dead.Port, nil, ""},
 		{"the address of a living node", 5, alive.Port, nil, "is alive"},
 		{"is a member", 8, alive.Port, nil, ""},

@@ -363,7 +363,7 @@ func (t topoTest) replicated() {
 		p.Kill()
 	}
 	out, err := exec.Command(t.bin, "cluster", "recover", "--dir", recovered.Dir(0), "--from", s.Dir(0)).CombinedOutput()
-	if err != nil {
+	if err != nil || !strings.Contains(string(out), "all with --shards") {
 		t.Fatalf("%v: %s", err, out)
 	}
 	for i := range 3 {
