@@ -44,6 +44,11 @@ func (r *Runtime) openEvents() {
 	cs.handle = s.NewHandle(e, meta, methods)
 }
 
+var _ lua.Record = (*event)(nil)
+
+// SetField leaves the refusal to __newindex.
+func (e *event) SetField(_, _ lua.Value) bool { return false }
+
 // Field implements lua.Record, for the fields that need no memory.
 func (e *event) Field(name lua.Value) (lua.Value, bool) {
 	switch field := name.Str(); {
