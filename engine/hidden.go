@@ -240,10 +240,10 @@ func (q *Queue) Earliest(keys *[PrefetchBatch][]byte) (n int) {
 		}
 		keys[i] = append(keys[i][:0], name[len(q.prefix):]...)
 	}
-	if dbs := q.db.ks.dbs; n > 1 && q.DB < len(dbs) {
+	if n > 1 {
 		q.db.Prefetch(names[:n])
-		if db := dbs[q.DB]; db.OutgrowsCache() {
-			db.Prefetch(keys[:n])
+		if dbs := q.db.ks.dbs; q.DB < len(dbs) && dbs[q.DB].OutgrowsCache() {
+			dbs[q.DB].Prefetch(keys[:n])
 		}
 	}
 	return n

@@ -51,6 +51,7 @@ type Table struct {
 	running                    [][]byte // keys of the calls in progress; those from depth on are spare buffers
 	depth                      int
 	scratch                    []byte
+	oldest                     [engine.PrefetchBatch][]byte // scratch of Drop
 	replayed, evicted, refused uint64
 }
 
@@ -211,17 +212,17 @@ func (t *Table) Due(now int64) bool {
 	return q.Len() > 0 && (now-q.Next() >= ttl || now-q.Next() >= minAge && q.Memory() >= memory)
 }
 
-// Drop deletes a batch of due records in the running unit.
+// Drop deletes a batch of due records in the running unit. Those of one millisecond go together, so that they can be prefetched.
 func (t *Table) Drop() {
 	ttl, _ := t.Limits()
-	for n := 0; n < dropBatch && t.Due(t.KS.Now()); n++ {
-		r := t.queue().At(0)
-		if t.queue().Park(r.Key) {
-			continue
-		}
-		t.queue().Delete(r.Key)
-		if r.Time+ttl > t.KS.Now() {
-			t.evicted++
+	for n := 0; n < dropBatch && t.Due(t.KS.Now()); {
+		q := t.queue()
+		early := q.Next()+ttl > t.KS.Now()
+		for _, key := range t.oldest[:q.Earliest(&t.oldest)] {
+			n++
+			if !q.Park(key) && q.Delete(key) && early {
+				t.evicted++
+			}
 		}
 	}
 }
