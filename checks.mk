@@ -68,7 +68,7 @@ lua-diff: ## 200,000 generated Lua programs here and by EVAL on Redis 7.0, Redis
 	set -e; for peer in redis70 redis88 valkey91; do \
 	  $(GO) test -count=1 -timeout 120m -run 'Diff$$' ./scripting/lua -args -programs 200000 -peer $$peer; done
 lua-bench: ## Lua alone against EVAL on redis-server, and gopher-lua's VM
-	$(GO) test -count=1 -timeout 60m -v -pgo=$(CURDIR)/default.pgo -run TestLuaBench ./scripting/lua -args -bench-rounds 5 -bench-gopher
+	$(GO) test -count=1 -timeout 60m -v -pgo=$(CURDIR)/default.pgo -run TestLuaBench ./scripting/lua -args -bench-rounds 21 -bench-gopher
 lua-hostile: ## 400 hostile scripts under limits of memory and steps
 	$(GO) test -count=1 -run TestHostile ./scripting/lua
 serial: ## 100,000 histories of concurrent scripts and commands: each must be serializable
