@@ -2,6 +2,7 @@ package triggers
 
 import (
 	"flag"
+	"fmt"
 	"math/rand/v2"
 	"os"
 	"regexp"
@@ -49,11 +50,18 @@ func randomWrite(rng *rand.Rand, family int) string {
 	})
 }
 
+// eachSeed uses subtests, so that the server of a seed stops before the next one starts.
+func eachSeed(t *testing.T, f func(t *testing.T, seed uint64)) {
+	for seed := range *seeds {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { f(t, seed) })
+	}
+}
+
 // TestOldValues changes keys through all types and encodings.
 func TestOldValues(t *testing.T) {
 	source, err := os.ReadFile("testdata/mirror.lua")
 	must(t, err)
-	for seed := range *seeds {
+	eachSeed(t, func(t *testing.T, seed uint64) {
 		l, rng := newLab(t, false), rand.New(rand.NewPCG(seed, 1))
 		l.play("CONFIG SET hash-max-listpack-entries 3 set-max-listpack-entries 3 set-max-intset-entries 2 " +
 			"zset-max-listpack-entries 3 list-max-listpack-size 4")
@@ -82,7 +90,7 @@ func TestOldValues(t *testing.T) {
 			}
 			l.server.Advance(time.Millisecond)
 		}
-	}
+	})
 }
 
 func playLedger(t *testing.T, seed uint64, library string) (*lab, *ledger.Ledger) {
@@ -103,13 +111,13 @@ func playLedger(t *testing.T, seed uint64, library string) (*lab, *ledger.Ledger
 }
 
 func TestExactlyOnce(t *testing.T) {
-	for seed := range *seeds {
+	eachSeed(t, func(t *testing.T, seed uint64) {
 		l, books := playLedger(t, seed, ledger.Library)
 		if err := books.Audit(l.conn("").Do); err != nil || len(books.Timers) < 50 {
 			t.Errorf("seed %d, %d timers: %v", seed, len(books.Timers), err)
 		}
 		l.play("DEBUG CHECK => OK")
-	}
+	})
 }
 
 func TestAuditFindsPlantedFaults(t *testing.T) {
