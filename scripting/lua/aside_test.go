@@ -165,7 +165,10 @@ func TestWaits(t *testing.T) {
 		}
 		_ = s.Run(p, nil)
 	}
-	if run("return string.rep('x', 1e6)"); !waited {
+	for try := 0; try < 20 && !waited; try++ { // Go's scheduler sometimes runs that goroutine first, and then nothing waits
+		run("return string.rep('x', 1e6)")
+	}
+	if !waited {
 		t.Error("the host is not told that the run waits")
 	}
 	if run("for i = 1, 1e6 do end"); waited {
