@@ -147,7 +147,7 @@ patterns-models: build ## 100,000 steps of each area's model on evald's controll
 bench-patterns: build ## server time per call of every function of the pattern library against redis-server
 	POLICIES=none PATTERNS=all bench/compare.sh ./evald
 bench-types: build ## a read and a write of every type against redis-server, pipeline 1 and 16
-	POLICIES=none bench/compare.sh ./evald --script get,set,hget,hset,lindex,rpush,sismember,sadd,zscore,zadd,xrange,xadd,getbit,setbit,geodist,geosearch,geoadd,pfcount,pfadd
+	POLICIES=none bench/compare.sh ./evald --requests 40000 --script hget,hset,lindex,rpush,sismember,sadd,zscore,zadd,xrange,xadd,getbit,setbit,geodist,geosearch,geoadd,pfcount,pfadd
 profile: build ## regenerate default.pgo for profile-guided optimization
 	bench/profile.sh ./evald
 soak: ## 2,000 connections for an hour at maxmemory, 200 of them hostile: MINUTES=10 is the short form
