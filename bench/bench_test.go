@@ -130,6 +130,17 @@ func TestDriver(t *testing.T) {
 	}
 }
 
+// One thread cannot run for longer than the round lasts, however short that is.
+func TestGeneratorCPUShare(t *testing.T) {
+	addr := serve(t, func(int, []resp.Value) string { return "+OK\r\n" })
+	for range 50 {
+		d := newDriver(addr, 4, 4, 1)
+		if err := d.run(context.Background()); err != nil || d.busy > 1.05 {
+			t.Fatalf("the generator used %.0f%% of its thread in %v: %v", 100*d.busy, d.elapsed, err)
+		}
+	}
+}
+
 func TestDriverLargeBatch(t *testing.T) {
 	// More than the sockets' buffers hold, both ways at once: neither side may wait for the other for ever.
 	big := strings.Repeat("x", 40_000)

@@ -50,9 +50,10 @@ func (d *driver) run(ctx context.Context) error {
 	defer closeAll(socks)
 	if _, ok := socks[0].(syscall.Conn); !ok {
 		closeAll(socks)
-		before, start := cpuTime(unix.RUSAGE_SELF), time.Now()
+		start, before := time.Now(), cpuTime(unix.CLOCK_PROCESS_CPUTIME_ID)
 		err := d.runGoroutines(ctx) // TLS and the router for shards wait for their sockets themselves
-		d.busy = float64(cpuTime(unix.RUSAGE_SELF)-before) / float64(time.Since(start)) / float64(runtime.GOMAXPROCS(0))
+		used := cpuTime(unix.CLOCK_PROCESS_CPUTIME_ID) - before
+		d.busy = min(1, float64(used)/float64(time.Since(start))/float64(runtime.GOMAXPROCS(0))) // other threads' clocks lag by a tick
 		return err
 	}
 	ep, err := unix.EpollCreate1(unix.EPOLL_CLOEXEC)
@@ -82,13 +83,14 @@ func (d *driver) run(ctx context.Context) error {
 	// The thread's own processor time tells how busy this generator was.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	before := cpuTime(unix.RUSAGE_THREAD)
 	d.start = time.Now()
+	before := cpuTime(unix.CLOCK_THREAD_CPUTIME_ID)
 	if err := l.run(ctx); err != nil {
 		return err
 	}
+	used := cpuTime(unix.CLOCK_THREAD_CPUTIME_ID) - before
 	d.elapsed = time.Since(d.start)
-	d.busy = float64(cpuTime(unix.RUSAGE_THREAD)-before) / float64(max(d.elapsed, d.due(d.requests)))
+	d.busy = float64(used) / float64(max(d.elapsed, d.due(d.requests)))
 	for _, c := range l.conns {
 		d.count(&c.counter)
 	}
@@ -120,13 +122,13 @@ func (l *loop) add(i int, s net.Conn) error {
 	return nil
 }
 
-// cpuTime returns the CPU time of this thread or process.
-func cpuTime(who int) time.Duration {
-	var u unix.Rusage
-	if err := unix.Getrusage(who, &u); err != nil {
+// cpuTime reads the CPU clock of this thread or process. getrusage lags by up to a scheduler tick, which can exceed a short round.
+func cpuTime(clock int32) time.Duration {
+	var t unix.Timespec
+	if err := unix.ClockGettime(clock, &t); err != nil {
 		return 0
 	}
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
+	return time.Duration(t.Nano())
 }
 
 func (l *loop) run(ctx context.Context) error {
