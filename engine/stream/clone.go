@@ -7,7 +7,7 @@ func (s *Stream) Clone(progress func(bytes int)) *Stream {
 	c := &Stream{nodes: make([]node, len(s.nodes)), length: s.length, first: s.first, bytes: s.bytes}
 	for i, n := range s.nodes {
 		progress(len(n.lp))
-		c.nodes[i] = node{n.first, bytes.Clone(n.lp)}
+		c.nodes[i] = node{first: n.first, lp: bytes.Clone(n.lp)}
 	}
 	rest := Stream{meta: s.meta, groups: s.groups}
 	rest.EachRow(func(key, row []byte) bool {

@@ -23,7 +23,7 @@ func (s *Stream) EachNode(f func(first ID, lp []byte) bool) {
 // AddNode appends a node of foreign bytes, which it keeps. It leaves out a node that has only tombstones.
 // The meta data stays.
 func (s *Stream) AddNode(first ID, lp []byte) error {
-	n := node{first, lp}
+	n := node{first: first, lp: lp}
 	firstLive, _, err := n.validate()
 	if err != nil {
 		return err

@@ -21,8 +21,9 @@ const (
 
 // node holds the entries from first on. first stays when the entry that gave it is deleted.
 type node struct {
-	first ID
-	lp    []byte
+	first  ID
+	lp     []byte
+	cursor int // offset of the entry whose row was read last, or 0; every change calls addCounts, which resets it
 }
 
 // entry describes one entry of a node.
@@ -61,6 +62,7 @@ func (n *node) tombstones() int {
 
 // addCounts changes the live and deleted counts. It makes offsets into the node invalid.
 func (n *node) addCounts(live, deleted int) {
+	n.cursor = 0
 	p := listpack.First(n.lp)
 	n.lp = listpack.SetInt(n.lp, p, mustInt(n.lp, p)+int64(live))
 	if deleted != 0 {

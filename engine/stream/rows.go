@@ -66,14 +66,7 @@ func (s *Stream) AppendRow(b, key []byte) (row []byte, ok bool) {
 		b = s.meta.MaxDeletedID.AppendBinary(b)
 		return binary.BigEndian.AppendUint64(b, s.meta.EntriesAdded), true
 	case RowEntry:
-		if k.id.Less(s.first) { // XTRIM asks for each entry that it has removed
-			return b, false
-		}
-		it := s.Range(k.id, k.id, false)
-		if !it.Next() {
-			return b, false
-		}
-		return it.AppendPairs(b), true
+		return s.appendEntryRow(b, k.id)
 	case RowGroup:
 		return binary.BigEndian.AppendUint64(g.LastID.AppendBinary(b), uint64(g.EntriesRead)), true
 	case RowConsumer:
@@ -94,6 +87,27 @@ func (s *Stream) AppendRow(b, key []byte) (row []byte, ok bool) {
 	b = binary.BigEndian.AppendUint64(b, uint64(p.Time))
 	b = binary.BigEndian.AppendUint64(b, uint64(p.Count))
 	return append(b, p.Consumer.Name...), true
+}
+
+// appendEntryRow is AppendRow for an entry. A commit asks for the new entries in order, so the search resumes at the previous
+// one, or starts from the end in the last node. Scanning from the front would take half the time of a pipelined XADD.
+func (s *Stream) appendEntryRow(b []byte, id ID) (row []byte, ok bool) {
+	if id.Less(s.first) || s.length == 0 { // XTRIM asks for each entry that it has removed
+		return b, false
+	}
+	i := s.seek(id)
+	n := &s.nodes[i]
+	resume := n.cursor != 0 && !id.Less(n.entryAt(n.cursor, 0).id)
+	it := Iterator{s: s, start: id, end: id, i: i, rev: !resume && i == len(s.nodes)-1}
+	it.enter()
+	if resume {
+		it.p = n.cursor
+	}
+	if !it.Next() {
+		return b, false
+	}
+	n.cursor = it.e.at
+	return it.AppendPairs(b), true
 }
 
 // EachRow calls f for every row, kind by kind, until it returns false. The bytes are valid during the call.

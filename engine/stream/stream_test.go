@@ -131,6 +131,7 @@ func (e *editor) step() {
 		undo = e.trim()
 	}
 	mustCheck(e.t, e.s)
+	e.compareRows()
 	if undo != nil && e.r.IntN(2) == 0 {
 		after := dump(e.s)
 		rows := rowsOf(e.s)
@@ -144,6 +145,18 @@ func (e *editor) step() {
 			e.t.Fatalf("redone:\n%s\nwant\n%s", got, after)
 		}
 		mustCheck(e.t, e.s)
+	}
+}
+
+// compareRows reads entries' rows in any order, between changes, so that a stale cursor shows.
+func (e *editor) compareRows() {
+	for range 4 {
+		id := e.randomID()
+		i, want := e.index(id)
+		row, ok := e.s.AppendRow(nil, AppendEntryKey(nil, id))
+		if ok != want || ok && !bytes.Equal(row, encodePairs(e.model[i].pairs)) {
+			e.t.Fatalf("row of %v: %q, %v", id, row, ok)
+		}
 	}
 }
 
