@@ -119,10 +119,11 @@ func (s *Stream) trimWithin(i int, spec TrimSpec, visit func(*Iterator)) (delete
 			continue
 		}
 		if visit != nil {
-			it := s.Range(e.id, e.id, false)
-			if it.Next() {
-				visit(&it)
-			}
+			it := Iterator{s: s, end: MaxID, i: i}
+			it.enter()
+			it.p = e.at
+			it.Next()
+			visit(&it)
 		}
 		size := len(n.lp)
 		n.setDeleted(&e, true)
