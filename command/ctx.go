@@ -2,6 +2,7 @@ package command
 
 import (
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/hll"
 	"github.com/evald/evald/engine/stream"
 )
 
@@ -38,7 +39,8 @@ type Ctx struct {
 	Counted bool
 	parked  bool // the handler called Block, and the client waits
 	scratch [64]byte
-	entries stream.Iterator // of the stream command that replies; in here it costs no allocation
+	entries stream.Iterator      // of the stream command that replies; in here it costs no allocation
+	hll     *[hll.DenseSize]byte // see editHLL
 }
 
 // Client is the caller of a command, as far as commands need to know it. It is a connection of the server,

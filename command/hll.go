@@ -48,7 +48,7 @@ const (
 	errCorruptHLL Error = "INVALIDOBJ Corrupted HLL object detected"
 )
 
-// openHLL returns a copy of the HyperLogLog at key, or false if the key is absent.
+// openHLL returns the HyperLogLog at key for reading, or false if the key is absent.
 func openHLL(c *Ctx, key []byte) (h []byte, ok bool, err error) {
 	v, ok, err := c.DB.String(key, c.scratch[:])
 	if err != nil || !ok {
@@ -57,7 +57,18 @@ func openHLL(c *Ctx, key []byte) (h []byte, ok bool, err error) {
 	if !hll.Valid(v) {
 		return nil, false, errNotHLL
 	}
-	return append([]byte(nil), v...), true, nil
+	return v, true, nil
+}
+
+// editHLL returns a copy of h that the running command may change.
+func (c *Ctx) editHLL(h []byte) []byte {
+	if len(h) > hll.DenseSize { // only by SET, or with a large hll-sparse-max-bytes: not worth keeping
+		return bytes.Clone(h)
+	}
+	if c.hll == nil {
+		c.hll = new([hll.DenseSize]byte)
+	}
+	return append(c.hll[:0], h...)
 }
 
 func pfadd(c *Ctx) error {
@@ -67,8 +78,14 @@ func pfadd(c *Ctx) error {
 		return err
 	}
 	changes := 0
-	if !ok {
+	switch {
+	case !ok:
 		h, changes = hll.New(), 1
+	case hll.Dense(h) && hll.Covers(h, c.Args[2:]): // the usual case of a large set
+		replyFlag(c, false)
+		return nil
+	default:
+		h = c.editHLL(h)
 	}
 	for _, e := range c.Args[2:] {
 		var grew bool
@@ -118,6 +135,7 @@ func pfcount(c *Ctx) error {
 		if n, err = hll.Count(h); err != nil {
 			return errCorruptHLL
 		}
+		h = c.editHLL(h)
 		hll.SetCached(h, n)
 		c.DB.SetRaw(c.Args[1], h)
 	}

@@ -29,6 +29,9 @@ const (
 	encSparse = 1
 )
 
+// DenseSize is the length of a dense HyperLogLog.
+const DenseSize = denseSize
+
 // DefaultSparseMax is Redis's hll-sparse-max-bytes.
 const DefaultSparseMax = 3000
 
@@ -60,6 +63,16 @@ func Dense(h []byte) bool { return h[4] == encDense }
 func Add(h, element []byte, sparseMax int) (out []byte, changed bool, err error) {
 	index, count := pattern(element)
 	return set(h, index, count, sparseMax)
+}
+
+// Covers reports whether adding the elements would leave h unchanged. h must be dense.
+func Covers(h []byte, elements [][]byte) bool {
+	for _, e := range elements {
+		if index, count := pattern(e); register(h, index) < count {
+			return false
+		}
+	}
+	return true
 }
 
 func set(h []byte, index int, count byte, sparseMax int) ([]byte, bool, error) {
