@@ -91,12 +91,12 @@ func (e endpoint) shardsPromptly(ctx context.Context) (*remote.Cluster, error) {
 // shardStatus prints every shard. With check, it is an error if one cannot serve.
 func (a *App) shardStatus(ctx context.Context, shards *remote.Cluster, check bool) error {
 	states, trouble := shards.Survey(ctx)
-	if trouble == nil && unowned(states) > 0 { // the survey may have crossed the commit of a move
+	if trouble == nil && checkOwners(states) != nil { // the survey may have crossed the commit of a move
 		time.Sleep(200 * time.Millisecond)
 		states, trouble = shards.Survey(ctx)
 	}
-	if n := unowned(states); trouble == nil && n > 0 {
-		trouble = fmt.Errorf("%d slots have no owner", n)
+	if trouble == nil {
+		trouble = checkOwners(states)
 	}
 	var text, details strings.Builder
 	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
@@ -129,12 +129,20 @@ func (a *App) shardStatus(ctx context.Context, shards *remote.Cluster, check boo
 	return trouble
 }
 
-func unowned(states []remote.State) int64 {
-	n := int64(slots.Count)
+// checkOwners returns an error unless exactly one shard claims each slot.
+func checkOwners(states []remote.State) (err error) {
+	unowned, disputed := slots.All(), slots.Set{}
 	for i := range states {
-		n -= states[i].Info.Int("shard_slots")
+		disputed = disputed.With(states[i].Slots.Without(unowned))
+		unowned = unowned.Without(states[i].Slots)
 	}
-	return n
+	if n := unowned.Len(); n > 0 {
+		err = fmt.Errorf("%d slots have no owner: %.200s", n, unowned)
+	}
+	if n := disputed.Len(); n > 0 {
+		err = errors.Join(err, fmt.Errorf("%d slots have more than one owner: %.200s", n, disputed))
+	}
+	return err
 }
 
 // describeShard lists the slots, the nodes, the moves in flight, and the last move if it has failed.
