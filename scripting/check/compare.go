@@ -50,8 +50,8 @@ func (u *unit) comparison(b *syntax.Binary, x, y syntax.Expr, resp3 bool) {
 			u.report(b.Pos(), "compare", "a reply is never nil: a missing value is false or an empty table")
 		}
 	default:
-		index, ok := syntax.Follow(x).(*syntax.Index)
-		if !ok || !u.fromCaller(index) || !isNumber(y) {
+		subject := u.stringSource(x)
+		if subject == "" || !isNumber(y) {
 			return
 		}
 		what := "is never true"
@@ -60,6 +60,17 @@ func (u *unit) comparison(b *syntax.Binary, x, y syntax.Expr, resp3 bool) {
 		} else if b.Op == "~=" {
 			what = "is always true"
 		}
-		u.report(b.Pos(), "compare", fmt.Sprintf("arguments are strings, and this comparison with a number %s: write tonumber(...)", what))
+		u.report(b.Pos(), "compare", fmt.Sprintf("%s, and this comparison with a number %s: write tonumber(...)", subject, what))
 	}
+}
+
+// stringSource says why e is never a number, or returns "" if it may be one.
+func (u *unit) stringSource(e syntax.Expr) string {
+	if index, ok := syntax.Follow(e).(*syntax.Index); ok && u.fromCaller(index) {
+		return "arguments are strings"
+	}
+	if name := replyOf(e, stringCommands); name != "" {
+		return name + " replies a string"
+	}
+	return ""
 }

@@ -18,6 +18,9 @@ const (
 		"zrevrange zrevrangebyscore "
 )
 
+// These commands never reply a number, in RESP2 or RESP3.
+const stringCommands = " get getdel getex getrange getset hget hincrbyfloat incrbyfloat lindex lmove lpop rpop rpoplpush spop srandmember "
+
 // replyOf returns the command whose reply e is, if it is in the list. Otherwise it returns "".
 func replyOf(e syntax.Expr, list string) string {
 	call, ok := syntax.Follow(e).(*syntax.Call)

@@ -12,5 +12,11 @@ if n > limit then return end --> compare: fails
 if ARGV[1] ~= -1 then return end --> compare: is always true
 if (tonumber(first) or 0) < ARGV[1] then return end --> compare: fails
 if #KEYS + 1 == ARGV[1] then return end --> compare: is never true
+if redis.call('GET', KEYS[1]) == 3 then return end --> compare: GET replies a string
+local stock = redis.call('hget', KEYS[1], 'stock')
+if stock < n then return end --> compare: HGET replies a string
+local count = redis.call('GET', KEYS[1])
+count = tonumber(count) or 0
+if count > n or stock == ARGV[1] or tonumber(stock) > 0 then return end
 if (first or 0) == ARGV[1] or n .. '' == ARGV[1] then return end
 return ARGV[0] -- check: ignore index -- the reason
