@@ -4,6 +4,7 @@ package trigger
 
 import (
 	"encoding/binary"
+	"fmt"
 	"time"
 
 	"github.com/evald/evald/command"
@@ -286,6 +287,6 @@ func (d *Dispatcher) orphan(q *engine.Queue, e *Event) {
 	q.Delete(e.Key)
 	if kind := kindOf(q); kind != Cron {
 		b := &binding{Registration: Registration{Kind: kind, Name: q.Name, DB: q.DB}, counters: new(counters)}
-		d.bury(b, e, command.Error("ERR the "+string(kind)+" "+q.Name+" is no longer registered"))
+		d.bury(b, e, command.Error(fmt.Sprintf("ERR the %s %s is no longer registered for db %d", kind, q.Name, q.DB)))
 	}
 }
