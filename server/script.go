@@ -26,7 +26,7 @@ func (s *Server) openScripting() {
 		Version:       RedisVersion,
 		Log:           s.logScript,
 		Failed:        s.opts.ScriptFailed,
-		Caller:        describeCaller,
+		Caller:        s.describeCaller,
 		Slow:          s.noteSlowRun,
 		Waiting:       s.othersWait,
 		Beside:        s.nestedTurn,

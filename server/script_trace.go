@@ -35,8 +35,13 @@ func (s *Server) noteSlowRun(x *command.Ctx, script, failure string, nanos int64
 	s.opts.SlowRun(r)
 }
 
-func describeCaller(client command.Client) (user, addr, name string) {
-	if c, ok := client.(*conn); ok && c.user != nil {
+// describeCaller names the client of a failed run. For a trigger that is the client whose command fired it.
+func (s *Server) describeCaller(client command.Client) (user, addr, name string) {
+	c, _ := client.(*conn)
+	if c != nil && c == s.callbacks.client && s.running.client != nil {
+		c = s.running.client
+	}
+	if c != nil && c.user != nil {
 		return brief(c.user.Name), c.addr, brief(c.name)
 	}
 	return "", "", ""
