@@ -156,9 +156,6 @@ func (d *Dispatcher) jobs(c *command.Ctx) error {
 			if q.Name == string(c.Args[2]) && kindOf(q) != "" {
 				var j job
 				j.decode(r)
-				if q.Class != timerClass {
-					j.args = nil // internal state
-				}
 				list = append(list, j)
 			}
 		})
