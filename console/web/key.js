@@ -3,6 +3,7 @@
 import {run, one, session, Reply} from './api.js';
 import {h, attempt, show, toast, note} from './dom.js';
 import {link} from './route.js';
+import {prefixLink} from './prefix.js';
 import {bytes, seconds} from './format.js';
 import {addButton} from './add.js';
 import {values} from './values.js';
@@ -18,7 +19,7 @@ export function openKey(main, db, key) {
   const prefix = key.match(/^.*[:/|]/s)?.[0];
   const actions = h('span', {class: 'tools'});
   main.append(h('p', {class: 'path'}, h('a', {href: link('keys', db)}, 'All keys'),
-    prefix && [' ', h('a', {class: 'key', href: link('keys', db) + '?search=' + encodeURIComponent(prefix)}, show(prefix))]),
+    prefix && [' ', h('a', {class: 'key', href: prefixLink(db, prefix)}, show(prefix))]),
     h('div', {class: 'tools'}, h('h1', {class: 'key'}, show(key) || '(empty name)'), actions), result, facts, value);
 
   // all runs commands, and throws the first error among the replies. A SET that finds another value than expected replies null.

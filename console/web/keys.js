@@ -3,6 +3,7 @@
 import {run, command, map, session, Reply} from './api.js';
 import {h, attempt, show} from './dom.js';
 import {link, where, setParameter} from './route.js';
+import {prefixLink, parseSearch} from './prefix.js';
 import {number, bytes, seconds} from './format.js';
 import {addKey} from './add.js';
 import {openKey} from './key.js';
@@ -23,7 +24,7 @@ function browse(main, db) {
   const on = h('button', {onclick: () => scan()}, 'Scan more');
   const create = !session.readOnly && h('button', {onclick: () => addKey(db)}, 'New key …');
   const path = h('p', {class: 'path'});
-  let timer = 0, cursor = '0', seen = 0, total = 0, found = new Set(), groups = new Map(), search_ = 0;
+  let timer = 0, cursor = '0', seen = 0, total = 0, found = new Set(), groups = new Map(), search_ = 0, prefix = '', pattern = '*';
 
   main.append(h('h1', {}, 'Keys'), h('div', {class: 'table'}, h('div', {class: 'tools'}, search, databases, state, on, create), path, result,
     h('div', {class: 'scroll'}, h('table', {class: 'keys'}, h('thead', {}, h('tr', {},
@@ -32,6 +33,7 @@ function browse(main, db) {
   async function begin() {
     search_++;
     setParameter('search', search.value);
+    ({prefix, pattern} = parseSearch(search.value));
     cursor = '0'; seen = 0; found = new Set(); groups = new Map();
     const [size, info] = await run([['DBSIZE'], ['INFO', 'keyspace']], db);
     total = typeof size === 'number' ? size : 0;
@@ -43,23 +45,18 @@ function browse(main, db) {
     await scan();
   }
 
-  const pattern = () => {
-    const text = search.value;
-    return /[*?[]/.test(text) ? text : text.replace(/[\\]/g, '\\$&') + '*';
-  };
-
   // scan looks at keys until there is enough to show.
   function scan() {
     const mine = search_;
     return attempt(result, async () => {
-      const end = seen + budget * (search.value ? 10 : 1);
+      const end = seen + budget * (search.value ? 10 : 1), name = prefix || search.value;
       let drawn = 0, next = 0; // whoever looks for a name sees it before the search ends
       on.disabled = true;
       do {
-        const [reply, exact] = await run([['SCAN', cursor, 'MATCH', pattern(), 'COUNT', step], ...(seen || !search.value ? [] : [['EXISTS', search.value]])], db);
+        const [reply, exact] = await run([['SCAN', cursor, 'MATCH', pattern, 'COUNT', step], ...(seen || !search.value ? [] : [['EXISTS', name]])], db);
         if (mine !== search_) return; // somebody has typed on
         if (reply instanceof Reply) throw reply;
-        if (exact === 1) add(search.value);
+        if (exact === 1) add(name);
         cursor = reply[0];
         seen += step;
         reply[1].forEach(add);
@@ -84,7 +81,7 @@ function browse(main, db) {
   function add(key) {
     if (found.has(key)) return; // SCAN may name a key twice
     found.add(key);
-    const start = /[*?[]/.test(search.value) ? 0 : search.value.length, next = key.slice(start).search(/[:/|]/);
+    const start = prefix.length, next = key.slice(start).search(/[:/|]/);
     const name = next < 0 ? key : key.slice(0, start + next + 1), group = groups.get(name);
     if (group) group.push(key); else groups.set(name, [key]);
   }
@@ -105,7 +102,7 @@ function browse(main, db) {
       if (r.keys) {
         const sizes = facts.splice(0, Math.min(samples, r.keys.length)).filter(n => typeof n === 'number');
         const memory = sizes.length && sizes.reduce((a, b) => a + b, 0) / sizes.length * r.count * share;
-        return h('tr', {}, h('td', {}, h('a', {class: 'key', href: link('keys', db) + '?search=' + encodeURIComponent(r.name)}, show(r.name) + '…')),
+        return h('tr', {}, h('td', {}, h('a', {class: 'key', href: prefixLink(db, r.name)}, show(r.name) + '…')),
           h('td', {colspan: 2}), h('td', {class: 'number'}, memory ? '≈ ' + bytes(memory) : '–'),
           h('td', {class: 'number'}, (share > 1 ? '≈ ' : '') + number(Math.round(r.count * share))));
       }
@@ -119,9 +116,9 @@ function browse(main, db) {
 
   // crumbs lead back to shorter beginnings.
   function crumbs() {
-    const parts = [...search.value.matchAll(/[^:/|]*[:/|]/g)];
+    const parts = [...prefix.matchAll(/[^:/|]*[:/|]/g)];
     path.replaceChildren(h('a', {href: link('keys', db)}, 'All keys'), ...parts.flatMap((m, i) =>
-      [' ', h('a', {class: 'key', href: link('keys', db) + '?search=' + encodeURIComponent(parts.slice(0, i + 1).map(p => p[0]).join(''))}, show(m[0]))]));
+      [' ', h('a', {class: 'key', href: prefixLink(db, parts.slice(0, i + 1).map(p => p[0]).join(''))}, show(m[0]))]));
   }
 
   attempt(result, begin);

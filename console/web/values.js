@@ -104,8 +104,9 @@ export const values = {
   async string({db, key, box, change, writable}) {
     const [length, text] = await run([['STRLEN', key], ['GETRANGE', key, 0, longest - 1]], db);
     if (text instanceof Reply) throw text;
-    if (text.startsWith('HYLL')) {
-      return box.replaceChildren(h('h2', {}, 'HyperLogLog'), h('p', {}, `About ${number(await one(['PFCOUNT', key], db))} distinct elements.`));
+    const distinct = text.startsWith('HYLL') && await one(['PFCOUNT', key], db).catch(() => null); // any string may start so
+    if (typeof distinct === 'number') {
+      return box.replaceChildren(h('h2', {}, 'HyperLogLog'), h('p', {}, `About ${number(distinct)} distinct elements.`));
     }
     const whole = length <= longest;
     const value = whole ? editable(text, writable, next => change('The value is changed.', ['SET', key, next, 'IFEQ', text, 'KEEPTTL'],

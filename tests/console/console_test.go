@@ -312,6 +312,7 @@ func testHostileData(t *testing.T, browser context.Context, s *site) {
 		}
 	}
 	p.click("Clients")
+	testBinaryKeys(t, p, s)
 }
 
 // testStandstill has a command that lets nobody else run: the page says so, and when it is over.
