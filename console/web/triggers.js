@@ -12,6 +12,9 @@ import {number, micros, ago} from './format.js';
 /** @param {string} name @param {string} title @param {(row: Row) => any} cell @param {boolean} [numeric] @returns {object} */
 const column = (name, title, cell, numeric = false) => ({name, title, cell, number: numeric});
 
+/** A column whose long words wrap, so that the buttons stay in view. @type {typeof column} */
+const wrapped = (name, title, cell) => ({...column(name, title, cell), class: 'value'});
+
 /** @param {Action} action @returns {object[]} */
 function registrations(action) {
   return [
@@ -34,9 +37,9 @@ function registrations(action) {
 function letters(action, name) {
   return [
     column('time', 'Failed', l => ago(l.time / 1000), true),
-    column('key', 'Key', l => h('code', {}, show(l.key))),
-    column('event', 'Event', l => show([l.event, l.entry, l.old, l.args, l.fields].flat(3).join(' ').slice(0, 200))),
-    column('error', 'Error', l => show(l.error)),
+    wrapped('key', 'Key', l => show(l.key)),
+    wrapped('event', 'Event', l => show([l.event, l.entry, l.old, l.args, l.fields].flat(3).join(' ').slice(0, 200))),
+    wrapped('error', 'Error', l => show(l.error)),
     column('attempts', 'Attempts', l => number(l.attempts), true),
     column('id', 'Actions', l => [action('Retry', 'DEAD', name, 'RETRY', l.id), ' ', action('Drop', 'DEAD', name, 'DROP', l.id)]),
   ];

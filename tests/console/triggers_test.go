@@ -2,6 +2,7 @@ package console
 
 import (
 	"context"
+	"strings"
 	"testing"
 
 	"github.com/evald/evald/internal/testutil/proctest"
@@ -14,7 +15,7 @@ func testTriggers(t *testing.T, browser context.Context, s *site) {
 		t.Fatal(err)
 	}
 	s.do(t, "SET sent none")
-	s.do(t, "XADD mail * to <b>ann")
+	s.do(t, "XADD mail * to <b>ann"+strings.Repeat("W", 300))
 	proctest.Await(t, "the dead letter", func() bool {
 		v, _ := s.client.Do("TRIGGER", "DEAD", "outbox", "LIST")
 		return len(v.Array()) == 1
@@ -26,6 +27,9 @@ func testTriggers(t *testing.T, browser context.Context, s *site) {
 	p.sees("paused")
 	p.click("Show 1")
 	p.sees("<b>ann", "not an integer")
+	if p.eval("(e => e.scrollWidth > e.clientWidth)(document.querySelector('main .scroll'))") != "false" {
+		t.Error("a long value pushes the buttons out of view")
+	}
 	s.do(t, "DEL sent")
 	p.click("Retry")
 	p.sees("No dead letters.")
