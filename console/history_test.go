@@ -58,6 +58,13 @@ func TestHistory(t *testing.T) {
 }
 
 // TestFindings has a server for each sentence that may stand on top of the page.
+// TestIdleCosts: nil would reach the page as null, and break the overview of an idle server.
+func TestIdleCosts(t *testing.T) {
+	if list := costs(&reading{at: time.Unix(0, 0)}, &reading{at: time.Unix(60, 0)}); list == nil {
+		t.Error("the costs of an idle minute are nil")
+	}
+}
+
 func TestFindings(t *testing.T) {
 	slow := command.Usage{}
 	for _, test := range []struct {

@@ -55,7 +55,7 @@ func costs(a, b *reading) []cost {
 	if seconds == 0 {
 		return []cost{}
 	}
-	var list []cost
+	list := []cost{} // the page needs an array, not null
 	add := func(name string, script bool, was, is *command.Usage, failed uint64) {
 		u := since(was, is)
 		if u.Calls > 0 {
