@@ -236,8 +236,7 @@ func (c *client) run(ctx context.Context, args []string) (reply.Value, error) {
 		}
 		follow := c.Follow
 		if !follow && !c.inMulti && !c.watches && isError(v) && strings.HasPrefix(v.Text, "MOVED ") {
-			info, _ := c.do("INFO", "cluster")
-			follow = isShard(info.Text)
+			follow = c.onShard()
 		}
 		c.note(args, v)
 		if !follow || n == most {

@@ -3,6 +3,7 @@ package prompt
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"io"
 	"net"
@@ -59,6 +60,21 @@ func runAt(t *testing.T, addr string, o Options) string {
 		t.Fatalf("%v, after %s", err, &out)
 	}
 	return out.String()
+}
+
+// TestShardWithoutInfo: a user who may not run INFO follows MOVED among evald's shards, but not in a Redis Cluster.
+func TestShardWithoutInfo(t *testing.T) {
+	owner := serve(t, func() func(string) string { return func(string) string { return "+value" } })
+	for hello, want := range map[string]string{"*2\r\n+shard\r\n:0": "value\n", "*2\r\n+mode\r\n+cluster": "MOVED 5 "} {
+		first := serve(t, func() func(string) string {
+			return func(command string) string {
+				return cmp.Or(map[string]string{"HELLO": hello, "GET k": "-MOVED 5 " + owner}[command], "-NOPERM no permissions")
+			}
+		})
+		if got := runAt(t, first, Options{Args: []string{"GET", "k"}}); !strings.HasPrefix(got, want) {
+			t.Errorf("HELLO replies %q: got %q, want %q", hello, got, want)
+		}
+	}
 }
 
 // TestRedirections: -c goes where the nodes of a cluster send it, also to one that has the key only for those who ask.

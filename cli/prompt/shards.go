@@ -24,6 +24,20 @@ func (c *client) findShards(ctx context.Context) (*remote.Cluster, error) {
 	})
 }
 
+// onShard reports whether the server is one of several shards. HELLO tells a user who may not run INFO.
+func (c *client) onShard() bool {
+	if info, _ := c.do("INFO", "cluster"); !isError(info) {
+		return isShard(info.Text)
+	}
+	hello, _ := c.do("HELLO")
+	for i := 0; i < len(hello.Elems); i += 2 {
+		if hello.Elems[i].Text == "shard" {
+			return true
+		}
+	}
+	return false
+}
+
 func isShard(info string) bool {
 	fields, _ := readInfo(info)
 	return remote.Info(fields).Int("shards") > 1
