@@ -180,18 +180,19 @@ func removeNode(ctx context.Context, e endpoint, node string) error {
 		return err
 	}
 	defer c.Close()
-	id, err := nodeID(c, node)
+	id, _, err := findNode(c, node)
 	if err == nil {
 		_, err = c.Do("CLUSTER", "FORGET", id)
 	}
 	return err
 }
 
-// nodeID returns the id of the node with an address. CLUSTER NODES tells a client with TLS another port, but the same bus port.
-func nodeID(c *respclient.Client, node string) (string, error) {
+// findNode returns the id of a node, and its address for clients like c. CLUSTER NODES tells a client with TLS another port,
+// but the same bus port.
+func findNode(c *respclient.Client, node string) (id, addr string, err error) {
 	reply, err := c.Do("CLUSTER", "NODES")
 	if err != nil {
-		return "", err
+		return "", "", err
 	}
 	host, port, _ := net.SplitHostPort(node)
 	number, _ := strconv.Atoi(port)
@@ -199,10 +200,10 @@ func nodeID(c *respclient.Client, node string) (string, error) {
 		id, rest, _ := strings.Cut(line, " ")
 		addr, bus, _ := strings.Cut(rest, "@")
 		if addr == node || strings.HasPrefix(addr, host+":") && strings.HasPrefix(bus, strconv.Itoa(number+busOffset)) {
-			return id, nil
+			return id, addr, nil
 		}
 	}
-	return "", errors.New("the cluster has no such node")
+	return "", "", errors.New("the cluster has no such node")
 }
 
 // failOver asks the node itself, as clients of Redis do.
@@ -211,7 +212,9 @@ func failOver(ctx context.Context, e endpoint, node string) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	if c, err := e.dial(ctx); err == nil { // the request itself needs only the target
-		if _, err := nodeID(c, node); err != nil && !isRefusal(err) && !sameCluster(ctx, c, e, node) {
+		if _, addr, err := findNode(c, node); err == nil {
+			node = addr
+		} else if !isRefusal(err) && !sameCluster(ctx, c, e, node) {
 			return err
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"net"
+	"os/exec"
 	"strconv"
 	"strings"
 	"testing"
@@ -61,6 +62,13 @@ func TestTLS(t *testing.T) {
 				t.Fatalf("%s client: %d, %v", name, n, err)
 			}
 		}
+	}
+	// failover takes a node by its name in --cluster, which has the plain port.
+	cert, key := a.Issue("operator", nil)
+	out, err := exec.Command(bin, "cluster", "failover", "--addr", "rediss://"+follower, "--cacert", a.CA, "--cert", cert, "--key", key,
+		c.Addrs[c.Leader(t)]).CombinedOutput()
+	if err != nil {
+		t.Errorf("failover over TLS: %v\n%s", err, out)
 	}
 }
 
