@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -82,7 +83,7 @@ func (a *App) clusterStatus(ctx context.Context, e endpoint, check bool) error {
 	}
 	if leader := info["leader"]; leader != "nobody" && leader != e.addr {
 		asked := e
-		e.addr = leader
+		e.addr = clientAddress(ctx, e, leader)
 		if at, err := clusterInfo(ctx, e); err == nil {
 			info = at
 		} else if info, err = clusterInfo(ctx, asked); err != nil { // it may have lost the leader meanwhile
@@ -204,6 +205,19 @@ func findNode(c *respclient.Client, node string) (id, addr string, err error) {
 		}
 	}
 	return "", "", errors.New("the cluster has no such node")
+}
+
+// clientAddress returns the address at which a client like e reaches a node, or node itself if the server at e does not say.
+func clientAddress(ctx context.Context, e endpoint, node string) string {
+	ctx, cancel := context.WithTimeout(ctx, infoTimeout)
+	defer cancel()
+	c, err := e.dial(ctx)
+	if err != nil {
+		return node
+	}
+	defer c.Close()
+	_, addr, _ := findNode(c, node)
+	return cmp.Or(addr, node)
 }
 
 // failOver asks the node itself, as clients of Redis do.

@@ -63,11 +63,17 @@ func TestTLS(t *testing.T) {
 			}
 		}
 	}
-	// failover takes a node by its name in --cluster, which has the plain port.
+	// The tools know a node by its name in --cluster, which has the plain port.
 	cert, key := a.Issue("operator", nil)
-	out, err := exec.Command(bin, "cluster", "failover", "--addr", "rediss://"+follower, "--cacert", a.CA, "--cert", cert, "--key", key,
-		c.Addrs[c.Leader(t)]).CombinedOutput()
-	if err != nil {
+	tool := func(verb string, args ...string) ([]byte, error) {
+		flags := []string{"cluster", verb, "--addr", "rediss://" + follower, "--cacert", a.CA, "--cert", cert, "--key", key}
+		return exec.Command(bin, append(flags, args...)...).CombinedOutput()
+	}
+	proctest.Await(t, "the lag in the status, which only the leader knows", func() bool {
+		out, _ := tool("status")
+		return strings.Contains(string(out), "follows, ")
+	})
+	if out, err := tool("failover", c.Addrs[c.Leader(t)]); err != nil {
 		t.Errorf("failover over TLS: %v\n%s", err, out)
 	}
 }
