@@ -57,7 +57,6 @@ func TestHistory(t *testing.T) {
 	}
 }
 
-// TestFindings has a server for each sentence that may stand on top of the page.
 // TestIdleCosts: nil would reach the page as null, and break the overview of an idle server.
 func TestIdleCosts(t *testing.T) {
 	if list := costs(&reading{at: time.Unix(0, 0)}, &reading{at: time.Unix(60, 0)}); list == nil {
@@ -65,6 +64,7 @@ func TestIdleCosts(t *testing.T) {
 	}
 }
 
+// TestFindings has a server for each sentence that may stand on top of the page.
 func TestFindings(t *testing.T) {
 	slow := command.Usage{}
 	for _, test := range []struct {

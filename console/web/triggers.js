@@ -9,6 +9,9 @@ import {number, micros, ago} from './format.js';
 /** @typedef {Record<string, any>} Row */
 /** @typedef {(title: string, ...args: string[]) => Node | ''} Action a button that sends TRIGGER with these arguments */
 
+/** Dead letters per page. Each may hold 64 KB, and a reply to the console at most 8 MB. */
+const page = 50;
+
 /** @param {string} name @param {string} title @param {(row: Row) => any} cell @param {boolean} [numeric] @returns {object} */
 const column = (name, title, cell, numeric = false) => ({name, title, cell, number: numeric});
 
@@ -46,8 +49,8 @@ function letters(action, name) {
 }
 
 /** @param {HTMLElement} main @param {string[]} parts @returns {() => void} */
-export function open(main, [name]) {
-  const result = h('div', {});
+export function open(main, [name, after = '0']) {
+  const result = h('div', {}), pages = h('p', {class: 'path'});
   /** @type {Action} */
   const action = (title, ...args) => session.readOnly ? '' : h('button', {onclick: () => attempt(result, async () => {
     if (title === 'Drop' && !confirm('Drop this dead letter? It cannot be retried afterwards.')) return;
@@ -58,8 +61,15 @@ export function open(main, [name]) {
   })}, title);
   const list = table(/** @type {any} */ (name ? {columns: letters(action, name), empty: 'No dead letters.'}
     : {columns: registrations(action), empty: 'No library has registered a trigger, timer, cron job or consumer.'}));
-  const load = async () => list.show((await command('TRIGGER', ...name ? ['DEAD', name, 'LIST'] : ['LIST'])).map(map));
-  main.append(h('h1', {}, name ? `Dead letters of ${name}` : 'Triggers and jobs'), result, list.element);
+  const load = async () => {
+    if (!name) return list.show((await command('TRIGGER', 'LIST')).map(map));
+    /** @type {Row[]} */
+    const rows = (await command('TRIGGER', 'DEAD', name, 'LIST', 'AFTER', after, 'COUNT', page + 1)).map(map);
+    list.show(rows.slice(0, page));
+    pages.replaceChildren(after === '0' ? '' : h('a', {href: link('triggers', name)}, 'Oldest'), ' ',
+      rows.length > page ? h('a', {href: link('triggers', name, rows[page - 1].id)}, 'Newer') : '');
+  };
+  main.append(h('h1', {}, name ? `Dead letters of ${name}` : 'Triggers and jobs'), result, list.element, pages);
   attempt(result, load);
   const timer = setInterval(() => { if (!document.hidden && !name) attempt(result, load); }, 5000);
   return () => clearInterval(timer);

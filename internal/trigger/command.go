@@ -26,7 +26,7 @@ func (d *Dispatcher) Commands() []command.Spec {
 			Complexity: "O(1) callbacks for every call"},
 		{Name: "cancel", Arity: 4, Do: d.cancel, Flags: change, Syntax: "name job-key",
 			Summary: "Removes a waiting job.", Complexity: "O(log N) where N is the number of jobs"},
-		{Name: "dead", Arity: -4, Do: d.dead, Flags: alone, Syntax: "name <LIST | RETRY | DROP> [id]",
+		{Name: "dead", Arity: -4, Do: d.dead, Flags: alone, Syntax: "name <LIST | RETRY | DROP> [id | [AFTER id] [COUNT count]]",
 			Summary: "Lists, retries or drops dead letters.", Complexity: "O(N) where N is the number of dead letters"},
 		{Name: "jobs", Arity: 4, Do: d.jobs, Flags: read | command.Admin, Syntax: "name cursor",
 			Summary: "Iterates over waiting jobs.", Complexity: "O(1) for every call"},

@@ -88,24 +88,50 @@ func (d *Dispatcher) letters(name string) (list []letterRef) {
 	return list
 }
 
-// dead is TRIGGER DEAD name LIST | RETRY | DROP [id].
+// chosenLetters returns the letters that a TRIGGER DEAD call selects: one by its id, or those within AFTER and COUNT.
+func (d *Dispatcher) chosenLetters(c *command.Ctx) ([]letterRef, error) {
+	list := d.letters(string(c.Args[2]))
+	if len(c.Args) == 5 {
+		id, err := c.Int(4)
+		if err != nil {
+			return nil, err
+		}
+		list = slices.DeleteFunc(list, func(r letterRef) bool { return r.id != id })
+		if len(list) == 0 {
+			return nil, command.Error("ERR no such dead letter")
+		}
+		return list, nil
+	}
+	count := int64(len(list))
+	for i := 4; i < len(c.Args); i += 2 {
+		if i+1 == len(c.Args) || !c.Is(i, "after") && !c.Is(i, "count") {
+			return nil, command.ErrSyntax
+		}
+		switch n, err := c.Int(i + 1); {
+		case err != nil:
+			return nil, err
+		case c.Is(i, "after"):
+			list = slices.DeleteFunc(list, func(r letterRef) bool { return r.id <= n })
+		case n < 1:
+			return nil, command.Error("ERR COUNT must be at least 1")
+		default:
+			count = n
+		}
+	}
+	return list[:min(count, int64(len(list)))], nil
+}
+
+// dead is TRIGGER DEAD name LIST | RETRY | DROP [id | [AFTER id] [COUNT count]].
 func (d *Dispatcher) dead(c *command.Ctx) error {
-	if len(c.Args) > 5 || !c.Is(3, "list") && !c.Is(3, "retry") && !c.Is(3, "drop") {
+	if !c.Is(3, "list") && !c.Is(3, "retry") && !c.Is(3, "drop") {
 		return command.ErrSyntax
 	}
 	if err := d.known(c); err != nil {
 		return err
 	}
-	list := d.letters(string(c.Args[2]))
-	if len(c.Args) == 5 {
-		id, err := c.Int(4)
-		if err != nil {
-			return err
-		}
-		list = slices.DeleteFunc(list, func(r letterRef) bool { return r.id != id })
-		if len(list) == 0 {
-			return command.Error("ERR no such dead letter")
-		}
+	list, err := d.chosenLetters(c)
+	if err != nil {
+		return err
 	}
 	if c.Is(3, "list") {
 		c.Reply.Array(len(list))

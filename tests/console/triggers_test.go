@@ -2,6 +2,7 @@ package console
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -35,5 +36,22 @@ func testTriggers(t *testing.T, browser context.Context, s *site) {
 	p.sees("No dead letters.")
 	if v, err := s.client.Do("GET", "sent"); v.String() != "1" {
 		t.Errorf("sent is %v, %v", v, err)
+	}
+
+	// One letter more than a page holds.
+	s.do(t, "SET sent none", "TRIGGER RESUME outbox")
+	for i := range 51 {
+		s.do(t, fmt.Sprintf("XADD mail * to user%d.", i))
+	}
+	proctest.Await(t, "the dead letters", func() bool {
+		v, _ := s.client.Do("TRIGGER", "DEAD", "outbox", "LIST")
+		return len(v.Array()) == 51
+	})
+	p.open(s.url + "#/triggers/outbox/0")
+	p.sees("user0.", "user49.")
+	p.click("Newer")
+	p.sees("user50.", "Oldest")
+	if rows := p.eval("document.querySelectorAll('main tbody tr').length"); rows != "1" {
+		t.Errorf("the second page has %s rows", rows)
 	}
 }
