@@ -35,6 +35,19 @@ func TestBundleIsFoundAndStaysInTheBackground(t *testing.T) {
 	}
 }
 
+// Parsing the bundle takes milliseconds, which would count against the runtime limit of the next trigger.
+func TestStatisticsDoNotReadTheBundle(t *testing.T) {
+	w := newWorld(t)
+	w.do("function", "load", "#!lua name=mine\nredis.register_function('one', function() return 1 end)")
+	w.r.SetBundle(func() Bundle {
+		t.Error("the bundle was read")
+		return Bundle{}
+	})
+	if got := w.do("fcall", "one", "0"); got != ":1\r\n" || len(w.r.Busiest()) != 1 {
+		t.Errorf("reply %q, statistics %v", got, w.r.Busiest())
+	}
+}
+
 func TestArgumentsBeyondTheMemoryLimitEndTheRunOnly(t *testing.T) {
 	w := newWorld(t)
 	big := strings.Repeat("x", 200_000)

@@ -64,7 +64,7 @@ func (r *Runtime) statsOf(name string) *stats {
 	if s := r.scripts.bySHA[name]; s != nil { // not by script, which would count as a use
 		return &s.stats
 	}
-	if s := r.bundle().scripts[name]; s != nil {
+	if s := r.bundled.scripts[name]; s != nil { // not by bundle: none of its scripts has run while it is unread
 		return &s.stats
 	}
 	if f := r.measured([]byte(name)); f != nil {
