@@ -2,6 +2,7 @@ package persistence
 
 import (
 	"errors"
+	"math/rand/v2"
 	"os"
 	"sync/atomic"
 	"syscall"
@@ -94,11 +95,9 @@ func TestARealFullDisk(t *testing.T) {
 	s, ks := mustOpen(t, o), enginetest.New(1)
 	s.checkDisk()
 	filler := dir + "/filler"
-	value := make([]byte, 20<<10)
+	value, random := make([]byte, 20<<10), rand.NewChaCha8([32]byte{})
 	write := func(i int) {
-		for j := range value {
-			value[j] = byte(i * j >> 3)
-		}
+		_, _ = random.Read(value) // compressible values would fill the disk only while compactions lag
 		ks.BeginTurn(int64(i))
 		ks.Begin(false)
 		ks.DB(0).SetString([]byte{byte(i), byte(i >> 8)}, value, engine.NoTTL)
