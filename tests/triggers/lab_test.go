@@ -30,13 +30,12 @@ type lab struct {
 
 func newLab(t testing.TB, durable bool) *lab {
 	o := evaldtest.Options{Time: time.Unix(1_800_000_000, 0), Log: slog.New(slog.DiscardHandler),
-		Config: map[string]string{"appendfsync": "no", "enable-debug-command": "yes"}}
+		Config: map[string]string{"appendfsync": "no", "enable-debug-command": "yes",
+			"trigger-max-runtime": "10000"}} // the machine may be busy
 	if durable {
 		o.OpenStore = disk.Open
 	}
-	l := &lab{t, evaldtest.StartWith(t, o), map[string]*respclient.Client{}}
-	l.play("CONFIG SET trigger-max-runtime 10000") // the machine may be busy
-	return l
+	return &lab{t, evaldtest.StartWith(t, o), map[string]*respclient.Client{}}
 }
 
 func must(t testing.TB, err error) {

@@ -117,7 +117,7 @@ func (l *Ledger) Audit(do Do) (err error) {
 	case err != nil:
 		return err
 	case len(faults) > 0:
-		return fmt.Errorf("faults: %v", faults)
+		return fmt.Errorf("faults: %v; dead letters of the index: %v", faults, ask("TRIGGER", "DEAD", "ledger_index", "LIST"))
 	case emitted < l.entries || applied != emitted:
 		return fmt.Errorf("stream entries: %d acknowledged, %d stored, %d applied", l.entries, emitted, applied)
 	}
