@@ -15,14 +15,19 @@ func (u *unit) comparisons() {
 	}
 	resp3 := strings.Contains(u.source, "setresp") // then a missing key is nil
 	careful := map[syntax.Node]bool{}              // comparisons beside which the same value is compared with false
+	chained := map[syntax.Node]bool{}              // inner nodes of a chain of and, or of or
+	redundant := map[syntax.Node]bool{}            // see bothForms
 	syntax.Walk(u.tree.Main, func(n syntax.Node) bool {
 		b, ok := n.(*syntax.Binary)
-		if !ok || careful[b] {
+		if !ok || careful[b] || redundant[b] {
 			return !u.full()
 		}
 		switch b.Op {
 		case "and", "or":
 			careful[b.X], careful[b.Y] = comparesFalse(b.Y), comparesFalse(b.X)
+			if !chained[b] {
+				bothForms(b, chained, redundant)
+			}
 		case "==", "~=", "<", "<=", ">", ">=":
 			u.comparison(b, b.X, b.Y, resp3)
 			u.comparison(b, b.Y, b.X, resp3)
@@ -39,6 +44,47 @@ func comparesFalse(e syntax.Expr) bool {
 	}
 	l, ok := b.Y.(*syntax.Literal)
 	return ok && l.Text == "false"
+}
+
+// bothForms marks x == 1 as redundant in x == '1' or x == 1, and likewise in x ~= '1' and x ~= 1: such a condition is correct.
+func bothForms(chain *syntax.Binary, chained, redundant map[syntax.Node]bool) {
+	type test struct{ subject, value string }
+	op := "=="
+	if chain.Op == "and" {
+		op = "~="
+	}
+	withString, withNumber := map[test]bool{}, map[syntax.Node]test{}
+	syntax.Walk(chain, func(n syntax.Node) bool {
+		b, ok := n.(*syntax.Binary)
+		if ok && b.Op == op && spelling(b.X) != "" {
+			if y, ok := syntax.Follow(b.Y).(*syntax.Number); ok {
+				withNumber[b] = test{spelling(b.X), fmt.Sprint(y.Value)}
+			}
+			withString[test{spelling(b.X), text(b.Y)}] = true
+		}
+		if !ok || b.Op != chain.Op {
+			return false
+		}
+		chained[b] = true
+		return true
+	})
+	for b, t := range withNumber {
+		redundant[b] = withString[t]
+	}
+}
+
+// spelling returns the text of a name, or of a name with a constant index such as ARGV[1]. It is "" for anything else.
+func spelling(e syntax.Expr) string {
+	switch e := e.(type) {
+	case *syntax.Name:
+		return e.Name
+	case *syntax.Index:
+		table, named := e.X.(*syntax.Name)
+		if key, ok := e.Key.(*syntax.Number); ok && named {
+			return fmt.Sprintf("%s[%v]", table.Name, key.Value)
+		}
+	}
+	return ""
 }
 
 // comparison checks x against y, if that is nil or a number.

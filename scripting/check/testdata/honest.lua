@@ -36,5 +36,9 @@ rcall('my.command', 'anything')
 rcall('INCR', 'calls')
 rcall('ZUNIONSTORE', KEYS[1], #KEYS, unpack(KEYS))
 rcall(ARGV[1], 'x')
+local enabled = rcall('HGET', KEYS[1], 'enabled')
+if enabled == '1' or enabled == 'true' or enabled == 1 then return end
+if enabled ~= 0 and enabled ~= '0' then return end
+if ARGV[1] == 1 or ARGV[1] == '1' then return end
 do local x x = 5 if x then rcall('PING') end end
 return {seconds, second, twice(2), either(), varargs(), depth{}, reply, tonumber(ARGV[2]) == 5, #ARGV == 3}
