@@ -6,6 +6,7 @@ import {link} from './route.js';
 import {prefixLink} from './prefix.js';
 import {bytes, seconds} from './format.js';
 import {addButton} from './add.js';
+import {sameSlot} from './shards.js';
 import {values} from './values.js';
 import {showModuleValue} from './module.js';
 import {showDocument} from './document.js';
@@ -63,7 +64,7 @@ export function openKey(main, db, key) {
     // A big one, or one that the user may not restore, only gets another name, and a minute to live. In a cluster both names must have
     // the same slot.
     const end = `:deleted:${Date.now()}`, [near] = await run([['EXISTS', key, key + end]], db);
-    const bin = (near?.message?.startsWith('CROSSSLOT') ? `{${key}}` : key) + end, until = await one(['PEXPIRETIME', key], db);
+    const bin = near?.message?.startsWith('CROSSSLOT') ? sameSlot(key, end) : key + end, until = await one(['PEXPIRETIME', key], db);
     const keep = until > 0 ? ['PEXPIREAT', bin, until] : ['PERSIST', bin], minute = ['PEXPIRE', bin, undoTime * 1000];
     await all([['UNLINK', bin], minute, keep]); // nobody has this name yet: this only tells whether the user may do it
     await all([['RENAMENX', key, bin], minute]);

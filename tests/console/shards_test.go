@@ -22,4 +22,27 @@ func testShards(t *testing.T, browser context.Context, bin string) {
 	p.sees("{foo}second")
 	p.press("gc")
 	p.sees("8192-16383", s.Addr(0, 0), "leader · ")
+
+	// Without RESTORE a deletion renames the key. The new name needs the key's slot, and a prefix that the user may write.
+	const key = "app:é}2"
+	do := func(args ...string) string {
+		t.Helper()
+		v, err := proctest.Do(s.Addr(1, 0), args...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return v
+	}
+	do("SET", key, "kept")
+	do("ACL", "SETUSER", "default", "resetkeys", "~app:*", "-restore")
+	p.press("gk")
+	p.click(key)
+	p.sees("kept")
+	p.click("Delete")
+	p.sees("is deleted", "does not exist")
+	p.click("Undo")
+	p.sees("Key restored")
+	if v := do("GET", key); v != "kept" {
+		t.Errorf("the restored key has the value %q", v)
+	}
 }
