@@ -27,6 +27,9 @@ export function sameSlot(key, suffix) {
   }
 }
 
+/** sameView returns this view's address for another shard, whose dead letters start at their first page. @returns {string} */
+const sameView = () => location.hash.replace(/^(#\/triggers\/[^/?]+)\/[^?]*/, '$1');
+
 /** @returns {Promise<void>} */
 export async function showShards() {
   if (shard === undefined) return;
@@ -36,7 +39,7 @@ export async function showShards() {
   /** @type {number[]} */
   const all = await request('shards').catch(() => []);
   for (const other of all.filter(n => String(n) !== shard)) {
-    const link = h('a', {href: `../../${other}/console/`, onclick: () => { link.hash = location.hash; }}, `Shard ${other}`);
+    const link = h('a', {href: `../../${other}/console/`, onclick: () => { link.hash = sameView(); }}, `Shard ${other}`);
     bar.append(link);
   }
 }

@@ -59,7 +59,7 @@ export function open(main, [name, after = '0']) {
     result.replaceChildren();
     await load();
   })}, title);
-  const list = table(/** @type {any} */ (name ? {columns: letters(action, name), empty: 'No dead letters.'}
+  const list = table(/** @type {any} */ (name ? {columns: letters(action, name), empty: `No ${after === '0' ? '' : 'newer '}dead letters.`}
     : {columns: registrations(action), empty: 'No library has registered a trigger, timer, cron job or consumer.'}));
   const load = async () => {
     if (!name) return list.show((await command('TRIGGER', 'LIST')).map(map));

@@ -45,4 +45,16 @@ func testShards(t *testing.T, browser context.Context, bin string) {
 	if v := do("GET", key); v != "kept" {
 		t.Errorf("the restored key has the value %q", v)
 	}
+
+	// A position among this shard's dead letters would hide the older ones of another shard.
+	linked := p.eval(`(() => {
+		history.replaceState(null, '', '#/triggers/outbox/17');
+		const link = document.querySelector('#shards a');
+		link.addEventListener('click', e => e.preventDefault());
+		link.click();
+		return link.hash;
+	})()`)
+	if linked != "#/triggers/outbox" {
+		t.Errorf("the link to the other shard opens %s", linked)
+	}
 }
