@@ -96,7 +96,7 @@ func (u *unit) comparison(b *syntax.Binary, x, y syntax.Expr, resp3 bool) {
 			u.report(b.Pos(), "compare", "a reply is never nil: a missing value is false or an empty table")
 		}
 	default:
-		subject := u.stringSource(x)
+		subject, rule := u.stringSource(x)
 		if subject == "" || !isNumber(y) {
 			return
 		}
@@ -106,17 +106,18 @@ func (u *unit) comparison(b *syntax.Binary, x, y syntax.Expr, resp3 bool) {
 		} else if b.Op == "~=" {
 			what = "is always true"
 		}
-		u.report(b.Pos(), "compare", fmt.Sprintf("%s, and this comparison with a number %s: write tonumber(...)", subject, what))
+		u.report(b.Pos(), rule, fmt.Sprintf("%s, and this comparison with a number %s: write tonumber(...)", subject, what))
 	}
 }
 
-// stringSource says why e is never a number, or returns "" if it may be one.
-func (u *unit) stringSource(e syntax.Expr) string {
+// stringSource says why e is never a number, or returns "" if it may be one. Replies fall under a rule that only warns, so that
+// a library with such a dead branch still deploys.
+func (u *unit) stringSource(e syntax.Expr) (why, rule string) {
 	if index, ok := syntax.Follow(e).(*syntax.Index); ok && u.fromCaller(index) {
-		return "arguments are strings"
+		return "arguments are strings", "compare"
 	}
 	if name := replyOf(e, stringCommands); name != "" {
-		return name + " replies a string"
+		return name + " replies a string", "condition"
 	}
-	return ""
+	return "", ""
 }
