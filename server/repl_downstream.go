@@ -233,11 +233,13 @@ func (d *downstream) capture() {
 }
 
 // askAcks makes the replicas acknowledge at once, instead of within a second.
-func (d *downstream) askAcks() { d.backlog.Append(replication.Command("REPLCONF", "GETACK", "*")) }
+func (d *downstream) askAcks() {
+	d.backlog.AppendControl(replication.Command("REPLCONF", "GETACK", "*"))
+}
 
 // awaitAll returns a function that counts the replicas that have all finished units.
 func (d *downstream) awaitAll() func() int {
-	b, offset := d.backlog, d.backlog.End
+	b, offset := d.backlog, d.backlog.Written()
 	d.askAcks()
 	return func() int {
 		if d.backlog != b {
@@ -282,7 +284,7 @@ func (d *downstream) send() {
 	if b != nil {
 		if len(d.all) > 0 && now-d.pinged >= int64(cfg.PingPeriod)*1000 && !d.ks.Linked() {
 			d.pinged = now
-			b.Append(replication.Command("PING"))
+			b.AppendControl(replication.Command("PING"))
 		}
 		d.marks.Add(d.newestTurn(), b.End)
 		d.marks.Advance(d.gate.durable)

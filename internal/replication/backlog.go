@@ -9,8 +9,9 @@ type Backlog struct {
 	ID         string
 	Start, End int64 // it has the bytes after offset Start, up to End
 
-	chunks [][]byte // all but the last are full
-	spare  []byte
+	chunks  [][]byte // all but the last are full
+	spare   []byte
+	control int64 // bytes of control commands at the end
 }
 
 // Append adds to the stream.
@@ -22,9 +23,19 @@ func (b *Backlog) Append(p []byte) {
 		last := &b.chunks[len(b.chunks)-1]
 		n := min(len(p), chunkSize-len(*last))
 		*last, p = append(*last, p[:n]...), p[n:]
-		b.End += int64(n)
+		b.End, b.control = b.End+int64(n), 0
 	}
 }
+
+// AppendControl adds a command that changes no data, such as PING.
+func (b *Backlog) AppendControl(p []byte) {
+	control := b.control + int64(len(p))
+	b.Append(p)
+	b.control = control
+}
+
+// Written returns the offset at which a replica has all changes.
+func (b *Backlog) Written() int64 { return b.End - b.control }
 
 // Slice returns the first bytes between two offsets, Start <= from < to <= End.
 func (b *Backlog) Slice(from, to int64) []byte {

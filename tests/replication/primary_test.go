@@ -23,6 +23,7 @@ func TestPrimary(t *testing.T) {
 		verify(own, replica)
 		own.expect("WAIT 1 0", "1")
 		own.expect("WAIT 2 10", "1")
+		own.expect("WAIT 0 0", "1") // replies at once: nothing was written since the acknowledgement
 
 		// Small changes of large values stay small.
 		before, _ := strconv.Atoi(own.info("feed_offset"))
