@@ -25,7 +25,8 @@ func TestNoAllocations(t *testing.T) {
 	}
 	long := strings.Repeat("x", 200)
 	for _, line := range []string{"SET s value", "SET n 10", "HSET h a 1 b two", "HSET bigh a 1 b " + long, "SADD t a b", "SADD i 1 2", "SADD bigt a " + long,
-		"ZADD z 1 a 2 b", "ZADD bigz 1 a 2 " + long, "RPUSH l a b c", "CONFIG SET list-max-listpack-size 2", "RPUSH bigl a b c d", "CONFIG SET list-max-listpack-size -2", "GCRA free 9 1000000 1",
+		"ZADD z 1 a 2 b", "ZADD bigz 1 a 2 " + long, "RPUSH l a b c", "CONFIG SET list-max-listpack-size 2",
+		"RPUSH bigl a b c d", "CONFIG SET list-max-listpack-size -2", "GCRA free 9 1000000 1",
 		"PFADD sparse a", "PFADD dense a", "PFDEBUG TODENSE dense"} {
 		run(words(line))
 	}

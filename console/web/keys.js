@@ -53,7 +53,8 @@ function browse(main, db) {
       let drawn = 0, next = 0; // whoever looks for a name sees it before the search ends
       on.disabled = true;
       do {
-        const [reply, exact] = await run([['SCAN', cursor, 'MATCH', pattern, 'COUNT', step], ...(seen || !search.value ? [] : [['EXISTS', name]])], db);
+        const [reply, exact] = await run([['SCAN', cursor, 'MATCH', pattern, 'COUNT', step],
+          ...(seen || !search.value ? [] : [['EXISTS', name]])], db);
         if (mine !== search_) return; // somebody has typed on
         if (reply instanceof Reply) throw reply;
         if (exact === 1) add(name);

@@ -56,7 +56,8 @@ redis.register_function('ledger_check', function(keys)
     if state == redis.call('HGET', 'l:shadow', key) then
       redis.call('SREM', 'l:suspects', key)
     else
-      expect(not state and redis.call('SADD', 'l:suspects', key) == 1, 'the index differs from the data: ' .. key .. ' is ' .. tostring(state))
+      expect(not state and redis.call('SADD', 'l:suspects', key) == 1,
+        'the index differs from the data: ' .. key .. ' is ' .. tostring(state))
     end
   end
   expect(tonumber(redis.call('GET', 'l:count') or 0) == redis.call('HLEN', 'l:shadow'), 'the counter is wrong')
