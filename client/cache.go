@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -22,6 +23,8 @@ type CacheOptions struct {
 	// Stats can count only with a Group. Sample says that one Get in so many is counted, 0 that none is.
 	Group  string
 	Sample int
+	// Name keeps this cache's entries apart from those of others.
+	Name string
 }
 
 // Cache keeps the values that a loader returns. If several callers ask for a missing entry at once, in any
@@ -52,9 +55,10 @@ func NewCache[T any](c *Client, o CacheOptions) *Cache[T] {
 
 // NewCacheOf returns a cache with an encoding of its own.
 func NewCacheOf[T any](c *Client, o CacheOptions, encode func(T) (string, error), decode func(string) (T, error)) *Cache[T] {
-	if o.Prefix == "" {
-		o.Prefix = "cache"
+	if o.Prefix == "" && o.Name == "" && o.Group == "" {
+		c.unnamed("cache", "CacheOptions.Name")
 	}
+	o.Prefix = namespace(cmp.Or(o.Prefix, "cache"), o.Name)
 	if o.TTL <= 0 {
 		o.TTL = time.Minute
 	}

@@ -33,12 +33,16 @@
 //
 // Every call's keys share one hash tag, so that everything works in a cluster: lock:{name}, rl:{id}, and so
 // on. A name or id must not contain "}".
+//
+// Give each limiter, session store and cache a name: those without one share their keys. [Options].Prefix separates
+// applications.
 package client
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"sync"
@@ -69,6 +73,10 @@ type Options struct {
 	// Scripts calls every function as a script (EVALSHA) instead of by FCALL. It is for users who may not
 	// load functions.
 	Scripts bool
+	// Prefix and a colon are put before every key and channel, so that applications can share a server.
+	Prefix string
+	// Logger receives warnings: slog.Default() if it is nil.
+	Logger *slog.Logger
 }
 
 // Client calls functions of the pattern library. It is safe for use by many goroutines.
@@ -76,12 +84,15 @@ type Client struct {
 	rdb  redis.UniversalClient
 	opts Options
 	load sync.Mutex // one goroutine loads, the others wait and find it done
+	seen *sync.Map  // unnamed instances and logged warnings
 
 	writes safecall.Sender
 }
 
 // New returns a client over rdb. The caller closes rdb.
-func New(rdb redis.UniversalClient, opts Options) *Client { return &Client{rdb: rdb, opts: opts} }
+func New(rdb redis.UniversalClient, opts Options) *Client {
+	return &Client{rdb: rdb, opts: opts, seen: new(sync.Map)}
+}
 
 // Redis returns the connection below.
 func (c *Client) Redis() redis.UniversalClient { return c.rdb }
@@ -138,7 +149,7 @@ func (c *Client) eachPrimary(ctx context.Context, f func(ctx context.Context, no
 }
 
 // Call calls a function by its name and returns its reply as go-redis decodes it: int64, string, []any,
-// nil. The typed calls of this package use it.
+// nil. The keys get the client's Prefix. The typed calls of this package use it.
 func (c *Client) Call(ctx context.Context, name string, keys []string, args ...any) (any, error) {
 	f, lib, ok := scripts.LookupFunction(name)
 	if !ok {
@@ -194,7 +205,7 @@ func (c *Client) send(ctx context.Context, f scripts.Function, keys []string, ar
 	}
 	cmd = append(cmd, len(keys))
 	for _, k := range keys {
-		cmd = append(cmd, k)
+		cmd = append(cmd, c.Key(k))
 	}
 	cmd = append(cmd, args...)
 	var v any

@@ -48,11 +48,11 @@ func (o BoardOptions) legacyKeys(board string) []string {
 }
 
 // keysFor returns the keys for a function. Two legacy calls take only the sorted set.
-func (b *Board) keysFor(function string) []string {
-	if b.o.legacy() && (function == "lb_percentile" || function == "lb_score_at") {
-		return b.keys[:1]
+func (o BoardOptions) keysFor(function string, keys []string) []string {
+	if o.legacy() && (function == "lb_percentile" || function == "lb_score_at") {
+		return keys[:1]
 	}
-	return b.keys
+	return keys
 }
 
 // args adds the options to the arguments of a function if the board makes legacy calls.
@@ -88,7 +88,7 @@ func (o BoardOptions) args(function string, args ...any) []any {
 
 // legacyArray makes a legacy call, and gives rows without metadata today's fourth column.
 func (b *Board) legacyArray(ctx context.Context, n int, function string, args []any) (*reply, error) {
-	r, err := b.c.array(ctx, n, function, b.keysFor(function), b.o.args(function, args...)...)
+	r, err := b.c.array(ctx, n, function, b.o.keysFor(function, b.keys), b.o.args(function, args...)...)
 	if err != nil || b.o.Meta || !slices.Contains([]string{"lb_top", "lb_page", "lb_around", "lb_by_score"}, function) {
 		return r, err
 	}

@@ -54,7 +54,7 @@ func ExampleElection() {
 
 func ExampleLimiter_Reserve() {
 	c, ctx := connect(), context.Background()
-	limiter := client.NewLimiter(c)
+	limiter := client.NewNamedLimiter(c, "api")
 	limiter.Reset(ctx, "example-model")
 	budget := client.TokenBucket{Capacity: 100_000, Refill: 1_000, Interval: time.Minute}
 	res, err := limiter.Reserve(ctx, "example-model", budget, "call-1", 8_000, time.Minute) // an estimate
@@ -71,7 +71,7 @@ func ExampleLimiter_Reserve() {
 
 func ExampleSessionHTTP() {
 	c := connect()
-	sessions := client.SessionHTTP{Sessions: client.NewSessions(c, client.SessionOptions{Max: 5})}
+	sessions := client.SessionHTTP{Sessions: client.NewSessions(c, client.SessionOptions{Name: "shop", Max: 5})}
 	hello := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		s := client.RequestSession(r.Context())
 		s.Put("seen", "yes") // stored, and the cookie sent, before the first byte of the answer

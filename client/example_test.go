@@ -41,7 +41,7 @@ func ExampleMutex_Do() {
 
 func ExampleLimiter_Allow() {
 	c, ctx := connect(), context.Background()
-	limiter := client.NewLimiter(c)
+	limiter := client.NewNamedLimiter(c, "api")
 	limiter.Reset(ctx, "example-user")
 	limit := client.GCRA{Burst: 2, Count: 10, Period: time.Minute} // ten a minute, two at once
 	for range 3 {
@@ -59,7 +59,7 @@ func ExampleLimiter_Allow() {
 
 func ExampleLimiter_AllowAll() {
 	c, ctx := connect(), context.Background()
-	res, index, err := client.NewLimiter(c).AllowAll(ctx, "example-tenant",
+	res, index, err := client.NewNamedLimiter(c, "api").AllowAll(ctx, "example-tenant",
 		client.Named{Name: "burst", Limit: client.GCRA{Burst: 20, Count: 10, Period: time.Second}, Cost: 1},
 		client.Named{Name: "day", Limit: client.FixedWindow{Limit: 5, Window: 24 * time.Hour}, Cost: 1})
 	fmt.Println(res.Allowed, "tightest:", index, err)
@@ -69,7 +69,7 @@ func ExampleLimiter_AllowAll() {
 func ExampleLimitHTTP() {
 	c := connect()
 	limit := client.LimitHTTP{
-		Limiter: client.NewLimiter(c),
+		Limiter: client.NewNamedLimiter(c, "api"),
 		Limit:   client.GCRA{Burst: 20, Count: 10, Period: time.Second},
 	}
 	hello := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { fmt.Fprintln(w, "hello") })
@@ -102,7 +102,7 @@ func ExampleBoard() {
 
 func ExampleSessions() {
 	c, ctx := connect(), context.Background()
-	sessions := client.NewSessions(c, client.SessionOptions{Idle: 30 * time.Minute, Max: 5})
+	sessions := client.NewSessions(c, client.SessionOptions{Name: "shop", Idle: 30 * time.Minute, Max: 5})
 	s, _, err := sessions.Create(ctx, "example-ann", map[string]string{"theme": "dark"})
 	if err != nil {
 		log.Fatal(err)
@@ -120,7 +120,7 @@ func ExampleSessions() {
 func ExampleCache() {
 	c, ctx := connect(), context.Background()
 	type product struct{ Name string }
-	products := client.NewCache[product](c, client.CacheOptions{Prefix: "example-product", TTL: time.Minute})
+	products := client.NewCache[product](c, client.CacheOptions{Name: "products", TTL: time.Minute})
 	load := func(context.Context) (product, error) {
 		fmt.Println("loaded from the database")
 		return product{"chair"}, nil

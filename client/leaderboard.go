@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 )
 
@@ -30,8 +31,8 @@ const (
 	Increment Update = "incr"  // is added to it
 )
 
-// BoardOptions are the options of a leaderboard. The server keeps them with the board. A board that is there with
-// members and another order, other ties, or other dense ranks is refused.
+// BoardOptions are the options of a leaderboard. The server keeps them with the board. If Ascending, Descending or
+// FirstCome contradicts an existing board, calls return ErrConflict. Options that are not set are the existing board's.
 type BoardOptions struct {
 	Ascending bool  // the lowest score is best
 	Ranks     Ranks // Ordinal by default
@@ -44,15 +45,19 @@ type BoardOptions struct {
 	Meta bool
 	// Deprecated: set Ranks to Dense.
 	Dense bool
+
+	// Descending demands that the highest score is best, as it is on a new board by default.
+	Descending bool
 }
 
 // Board is a leaderboard. Its keys are lb:{group}:name...; boards of one group can be written together and
 // merged.
 type Board struct {
-	c     *Client
-	group string
-	keys  []string
-	o     BoardOptions
+	c           *Client
+	group, name string
+	keys        []string
+	o           BoardOptions
+	opened      *atomic.Bool // the board was found under keys, with matching options
 }
 
 // NewBoard returns the board of that name within the group. The first call that writes makes the board.
@@ -60,18 +65,24 @@ func NewBoard(c *Client, group, name string, o BoardOptions) *Board {
 	if o.Ranks == "" {
 		o.Ranks = Ordinal
 	}
-	b := &Board{c: c, group: group, o: o, keys: []string{tagged("lb", group, name), tagged("lb", group, name, "info")}}
-	if o.legacy() {
-		b.keys = o.legacyKeys(b.keys[0])
-	} else if o.Ranks == Dense {
-		b.keys = append(b.keys, tagged("lb", group, name, "scores"))
+	b := &Board{c: c, group: group, name: name, o: o, keys: o.keys(tagged("lb", group, name)), opened: new(atomic.Bool)}
+	if b.ambiguous() {
+		b.keys = o.keys(tagged("lb", group) + "(" + name + ")")
 	}
 	return b
 }
 
 // Create makes the board or, if it is there, gives it these options. Other calls do that by themselves when there is
 // none, so Create is needed only to change the cap, the expiry or the kind of ranks.
-func (b *Board) Create(ctx context.Context) error {
+func (b *Board) Create(ctx context.Context) (err error) {
+	if b.o.Ascending && b.o.Descending {
+		return errBothOrders
+	}
+	if b.ambiguous() {
+		if b, _, err = b.locate(ctx); err != nil {
+			return err
+		}
+	}
 	if b.o.legacy() {
 		return nil // each call passes the options
 	}
@@ -85,14 +96,18 @@ func (b *Board) Create(ctx context.Context) error {
 	if !b.o.ExpireAt.IsZero() {
 		expireAt = b.o.ExpireAt.UnixMilli()
 	}
-	_, err := b.c.Call(ctx, "lb_create", b.keys, order, string(b.o.Ranks), ties, b.o.Cap, expireAt)
+	_, err = b.c.Call(ctx, "lb_create", b.keys, order, string(b.o.Ranks), ties, b.o.Cap, expireAt)
 	return err
 }
 
-// onBoards makes a call. If a board has not been made yet, it makes them all and calls again: the call cannot have run.
-func onBoards[T any](ctx context.Context, boards []*Board, call func() (T, error)) (T, error) {
-	v, err := call()
-	if err == nil || !strings.Contains(err.Error(), ": NOBOARD ") {
+// onBoards makes a call with the keys of the boards. If one has not been made yet, it makes them all and calls again: the
+// call cannot have run.
+func onBoards[T any](ctx context.Context, boards []*Board, call func(keys []string) (T, error)) (v T, err error) {
+	keys, err := keysOf(ctx, boards)
+	if err != nil {
+		return v, err
+	}
+	if v, err = call(keys); err == nil || !strings.Contains(err.Error(), ": NOBOARD ") {
 		return v, err
 	}
 	for _, b := range boards {
@@ -100,24 +115,27 @@ func onBoards[T any](ctx context.Context, boards []*Board, call func() (T, error
 			return v, err
 		}
 	}
-	return call()
+	return call(keys)
 }
 
 func (b *Board) array(ctx context.Context, n int, name string, args ...any) (*reply, error) {
 	if b.o.legacy() {
 		return b.legacyArray(ctx, n, name, args)
 	}
-	return onBoards(ctx, []*Board{b}, func() (*reply, error) { return b.c.array(ctx, n, name, b.keys, args...) })
+	return onBoards(ctx, []*Board{b}, func(keys []string) (*reply, error) { return b.c.array(ctx, n, name, keys, args...) })
 }
 
-// keysOf returns the keys of several boards, which must have one group.
-func keysOf(boards []*Board) (keys []string, err error) {
+// keysOf opens several boards, which must have one group, and returns their keys.
+func keysOf(ctx context.Context, boards []*Board) (keys []string, err error) {
 	for i, b := range boards {
 		if b.group != boards[0].group {
 			return nil, fmt.Errorf("call for several boards: board %d has a different group from the first", i)
 		}
 		if b.o.legacyShape() != boards[0].o.legacyShape() {
 			return nil, fmt.Errorf("call for several boards: board %d has different options from the first", i)
+		}
+		if b, err = b.open(ctx); err != nil {
+			return nil, err
 		}
 		keys = append(keys, b.keys...)
 	}
@@ -160,10 +178,6 @@ func SubmitAll(ctx context.Context, boards []*Board, member string, score float6
 	if len(boards) == 0 {
 		return nil, nil
 	}
-	keys, err := keysOf(boards)
-	if err != nil {
-		return nil, err
-	}
 	args := []any{string(op)}
 	for i, b := range boards {
 		if b.o.legacy() && b.o.Cap != boards[0].o.Cap {
@@ -171,7 +185,7 @@ func SubmitAll(ctx context.Context, boards []*Board, member string, score float6
 		}
 		args = append(args, i+1, member, formatScore(score))
 	}
-	r, err := onBoards(ctx, boards, func() (*reply, error) {
+	r, err := onBoards(ctx, boards, func(keys []string) (*reply, error) {
 		return boards[0].c.array(ctx, len(boards), "lb_submit_many", keys, boards[0].o.args("lb_submit_many", args...)...)
 	})
 	if err != nil {
@@ -276,9 +290,9 @@ func (b *Board) Percentile(ctx context.Context, score float64) (float64, error) 
 
 // ScoreAt returns the score at a percentile (0 to 100); ErrNotFound on an empty board.
 func (b *Board) ScoreAt(ctx context.Context, percentile float64) (float64, error) {
-	v, err := onBoards(ctx, []*Board{b}, func() (any, error) {
+	v, err := onBoards(ctx, []*Board{b}, func(keys []string) (any, error) {
 		const name = "lb_score_at"
-		return b.c.Call(ctx, name, b.keysFor(name), b.o.args(name, int64(math.Round(percentile*100)))...)
+		return b.c.Call(ctx, name, b.o.keysFor(name, keys), b.o.args(name, int64(math.Round(percentile*100)))...)
 	})
 	if err != nil {
 		return 0, err
@@ -292,8 +306,8 @@ func (b *Board) ScoreAt(ctx context.Context, percentile float64) (float64, error
 
 // Remove removes members with all their data and returns how many there were.
 func (b *Board) Remove(ctx context.Context, members ...string) (int64, error) {
-	return onBoards(ctx, []*Board{b}, func() (int64, error) {
-		return b.c.integer(ctx, "lb_remove", b.keys, b.o.args("lb_remove", anys(members)...)...)
+	return onBoards(ctx, []*Board{b}, func(keys []string) (int64, error) {
+		return b.c.integer(ctx, "lb_remove", keys, b.o.args("lb_remove", anys(members)...)...)
 	})
 }
 
@@ -320,8 +334,13 @@ func (b *Board) Rollover(ctx context.Context, archive string, expire time.Durati
 // RolloverTop is Rollover, but the archive keeps only the first rows (up to 1000; 0 = all).
 func (b *Board) RolloverTop(ctx context.Context, archive string, expire time.Duration, rows int64) (int64, error) {
 	to := NewBoard(b.c, b.group, archive, b.o)
-	r, err := onBoards(ctx, []*Board{b}, func() (*reply, error) {
-		return b.c.array(ctx, 2, "lb_rollover", slices.Concat(b.keys, to.keys), b.o.args("lb_rollover", ms(expire), rows)...)
+	to.o.Ascending, to.o.Descending, to.o.FirstCome = false, false, false // it gets the live board's options
+	to, err := to.open(ctx)
+	if err != nil {
+		return 0, err
+	}
+	r, err := onBoards(ctx, []*Board{b}, func(keys []string) (*reply, error) {
+		return b.c.array(ctx, 2, "lb_rollover", slices.Concat(keys, to.keys), b.o.args("lb_rollover", ms(expire), rows)...)
 	})
 	if err != nil {
 		return 0, err
@@ -343,10 +362,6 @@ const (
 // 1 each). MergeFrom returns how many members the board has. If a board has metadata, dense ranks or first-come ties,
 // the sources may have up to 1000 members together.
 func (b *Board) MergeFrom(ctx context.Context, how Merge, weights []float64, sources ...*Board) (int64, error) {
-	keys, err := keysOf(append([]*Board{b}, sources...))
-	if err != nil {
-		return 0, err
-	}
 	args := []any{string(how)}
 	for i := range sources {
 		weight := 1.0
@@ -355,7 +370,7 @@ func (b *Board) MergeFrom(ctx context.Context, how Merge, weights []float64, sou
 		}
 		args = append(args, formatScore(weight))
 	}
-	return onBoards(ctx, append([]*Board{b}, sources...), func() (int64, error) {
+	return onBoards(ctx, append([]*Board{b}, sources...), func(keys []string) (int64, error) {
 		return b.c.integer(ctx, "lb_merge", keys, b.o.args("lb_merge", args...)...)
 	})
 }

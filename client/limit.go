@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -89,11 +90,34 @@ func (r *reply) result() (Result, error) {
 	return res, r.err
 }
 
-// Limiter checks limits. Its keys are rl:{id}. The caller chooses the id: a user, an address, a route.
-type Limiter struct{ c *Client }
+// Limiter checks limits. The caller chooses the id: a user, an address, a route. A limiter keeps one count per id,
+// whichever Limit a call passes, so use a named limiter for each purpose.
+type Limiter struct {
+	c    *Client
+	name string
+	base string // what its keys begin with
+}
 
-// NewLimiter returns a limiter.
-func NewLimiter(c *Client) *Limiter { return &Limiter{c} }
+// NewLimiter returns the limiter without a name, whose keys are rl:{id}. Prefer [NewNamedLimiter].
+func NewLimiter(c *Client) *Limiter { return NewNamedLimiter(c, "") }
+
+// NewNamedLimiter returns a limiter that counts apart from those with other names. Its keys are
+// rl:name:algorithm:{id}, so a change of algorithm starts a new count.
+func NewNamedLimiter(c *Client, name string) *Limiter {
+	if name == "" {
+		c.unnamed("limiter", "NewNamedLimiter")
+	}
+	return &Limiter{c: c, name: name, base: namespace("rl", name)}
+}
+
+// key returns the key of a limit, or one that belongs to it.
+func (l *Limiter) key(limit Limit, id string, parts ...string) string {
+	if l.name == "" {
+		return tagged(l.base, id, parts...)
+	}
+	algorithm, _ := limit.describe()
+	return tagged(l.base+":"+algorithm, id, parts...)
+}
 
 // Allow takes one unit if the limit admits it. A call that is denied costs nothing.
 func (l *Limiter) Allow(ctx context.Context, id string, limit Limit) (Result, error) {
@@ -102,13 +126,13 @@ func (l *Limiter) Allow(ctx context.Context, id string, limit Limit) (Result, er
 
 // AllowN takes n units or none. With n = 0 it only looks.
 func (l *Limiter) AllowN(ctx context.Context, id string, limit Limit, n int64) (Result, error) {
-	return l.take(ctx, []string{tagged("rl", id)}, limit, n)
+	return l.take(ctx, []string{l.key(limit, id)}, limit, n)
 }
 
 // AllowOnce is AllowN for an operation with an id. A repeated call, as after a timeout, charges nothing
 // more. Refund can give the units back.
 func (l *Limiter) AllowOnce(ctx context.Context, id string, limit Limit, n int64, operation string) (Result, error) {
-	return l.take(ctx, []string{tagged("rl", id), tagged("rl", id, "op", operation)}, limit, n)
+	return l.take(ctx, []string{l.key(limit, id), l.key(limit, id, "op", operation)}, limit, n)
 }
 
 func (l *Limiter) take(ctx context.Context, keys []string, limit Limit, n int64) (Result, error) {
@@ -130,7 +154,7 @@ func (l *Limiter) take(ctx context.Context, keys []string, limit Limit, n int64)
 // Refund gives back the units that an operation took by AllowOnce. It does so once, however often it is called.
 func (l *Limiter) Refund(ctx context.Context, id string, limit Limit, operation string) (Result, error) {
 	algorithm, p := limit.describe()
-	r, err := l.c.array(ctx, 5, "rl_refund", []string{tagged("rl", id), tagged("rl", id, "op", operation)},
+	r, err := l.c.array(ctx, 5, "rl_refund", []string{l.key(limit, id), l.key(limit, id, "op", operation)},
 		append([]any{algorithm}, p...)...)
 	if err != nil {
 		return Result{}, err
@@ -141,7 +165,7 @@ func (l *Limiter) Refund(ctx context.Context, id string, limit Limit, operation 
 // Peek reads the state of a limit without taking units. It works on a replica, too.
 func (l *Limiter) Peek(ctx context.Context, id string, limit Limit) (Result, error) {
 	algorithm, p := limit.describe()
-	r, err := l.c.array(ctx, 5, "rl_peek", []string{tagged("rl", id)}, append([]any{algorithm}, p...)...)
+	r, err := l.c.array(ctx, 5, "rl_peek", []string{l.key(limit, id)}, append([]any{algorithm}, p...)...)
 	if err != nil {
 		return Result{}, err
 	}
@@ -150,14 +174,18 @@ func (l *Limiter) Peek(ctx context.Context, id string, limit Limit) (Result, err
 
 // Reset forgets what an id has used.
 func (l *Limiter) Reset(ctx context.Context, id string) error {
-	_, err := l.c.Call(ctx, "rl_reset", []string{tagged("rl", id)})
+	var keys []string
+	for _, limit := range []Limit{FixedWindow{}, SlidingLog{}, SlidingCounter{}, TokenBucket{}, GCRA{}} {
+		keys = append(keys, l.key(limit, id))
+	}
+	_, err := l.c.Call(ctx, "rl_reset", slices.Compact(keys))
 	return err
 }
 
 // AtMost takes as many units as a GCRA limit has now, up to most, and returns how many.
 func (l *Limiter) AtMost(ctx context.Context, id string, limit GCRA, most int64) (int64, Result, error) {
 	_, p := limit.describe()
-	r, err := l.c.array(ctx, 6, "rl_at_most", []string{tagged("rl", id)}, append(p, most)...)
+	r, err := l.c.array(ctx, 6, "rl_at_most", []string{l.key(limit, id)}, append(p, most)...)
 	if err != nil {
 		return 0, Result{}, err
 	}
@@ -180,7 +208,7 @@ func (l *Limiter) AllowAll(ctx context.Context, id string, limits ...Named) (res
 	var args []any
 	for _, n := range limits {
 		algorithm, p := n.Limit.describe()
-		keys = append(keys, tagged("rl", id, n.Name))
+		keys = append(keys, l.key(n.Limit, id, n.Name))
 		args = append(append(append(args, algorithm), p...), n.Cost)
 	}
 	r, err := l.c.array(ctx, 7, "rl_multi", keys, args...)
@@ -196,7 +224,7 @@ func (l *Limiter) AllowAll(ctx context.Context, id string, limits ...Named) (res
 // Delay spaces calls out. It returns how long to wait before running. If that is more than most, allowed is
 // false, and wait is the time after which the call would be accepted.
 func (l *Limiter) Delay(ctx context.Context, id string, rate int64, period, most time.Duration) (wait time.Duration, allowed bool, err error) {
-	r, err := l.c.array(ctx, 3, "rl_leaky", []string{tagged("rl", id, "queue")}, rate, ms(period), ms(most), 1)
+	r, err := l.c.array(ctx, 3, "rl_leaky", []string{tagged(l.base, id, "queue")}, rate, ms(period), ms(most), 1)
 	if err != nil {
 		return 0, false, err
 	}
@@ -224,7 +252,7 @@ type Blocked struct {
 }
 
 func (l *Limiter) penalty(ctx context.Context, id string, limit int64, window, base, most time.Duration, cost int) (Blocked, error) {
-	r, err := l.c.array(ctx, 3, "rl_penalty", []string{tagged("rl", id, "strikes"), tagged("rl", id, "block")}, limit,
+	r, err := l.c.array(ctx, 3, "rl_penalty", []string{tagged(l.base, id, "strikes"), tagged(l.base, id, "block")}, limit,
 		ms(window), ms(base), ms(most), cost)
 	if err != nil {
 		return Blocked{}, err
@@ -235,7 +263,7 @@ func (l *Limiter) penalty(ctx context.Context, id string, limit int64, window, b
 // Reserve takes an estimate from a token bucket before the real use is known. Settle or Cancel ends the
 // hold. If neither comes in time, the units go back to the bucket.
 func (l *Limiter) Reserve(ctx context.Context, id string, bucket TokenBucket, operation string, estimate int64, hold time.Duration) (Result, error) {
-	r, err := l.c.array(ctx, 5, "rl_reserve", reserveKeys(id), operation, estimate, bucket.Capacity, bucket.Refill,
+	r, err := l.c.array(ctx, 5, "rl_reserve", l.reserveKeys(id), operation, estimate, bucket.Capacity, bucket.Refill,
 		ms(bucket.Interval), ms(hold))
 	if err != nil {
 		return Result{}, err
@@ -246,7 +274,7 @@ func (l *Limiter) Reserve(ctx context.Context, id string, bucket TokenBucket, op
 // Settle ends a hold with the units that were really used. It returns ErrNotFound if the hold was ended
 // before, or ran out.
 func (l *Limiter) Settle(ctx context.Context, id string, bucket TokenBucket, operation string, actual int64) (remaining int64, err error) {
-	r, err := l.c.array(ctx, 3, "rl_settle", reserveKeys(id), operation, actual, bucket.Capacity, bucket.Refill,
+	r, err := l.c.array(ctx, 3, "rl_settle", l.reserveKeys(id), operation, actual, bucket.Capacity, bucket.Refill,
 		ms(bucket.Interval))
 	if err != nil {
 		return 0, err
@@ -262,7 +290,7 @@ func (l *Limiter) Settle(ctx context.Context, id string, bucket TokenBucket, ope
 
 // Cancel ends a hold of which nothing was used. It returns ErrNotFound if the hold was ended before, or ran out.
 func (l *Limiter) Cancel(ctx context.Context, id string, bucket TokenBucket, operation string) error {
-	r, err := l.c.array(ctx, 3, "rl_cancel", reserveKeys(id), operation, bucket.Capacity, bucket.Refill,
+	r, err := l.c.array(ctx, 3, "rl_cancel", l.reserveKeys(id), operation, bucket.Capacity, bucket.Refill,
 		ms(bucket.Interval))
 	if err != nil {
 		return err
@@ -276,7 +304,7 @@ func (l *Limiter) Cancel(ctx context.Context, id string, bucket TokenBucket, ope
 // Enter counts a call in progress. An id may have only so many (most) at once. The call ends by Leave, or
 // after the lease if its process dies. To enter the same call again renews its lease.
 func (l *Limiter) Enter(ctx context.Context, id, call string, most int64, lease time.Duration) (Result, error) {
-	r, err := l.c.array(ctx, 5, "rl_concurrency", []string{tagged("rl", id, "calls")}, call, most, ms(lease))
+	r, err := l.c.array(ctx, 5, "rl_concurrency", []string{tagged(l.base, id, "calls")}, call, most, ms(lease))
 	if err != nil {
 		return Result{}, err
 	}
@@ -285,13 +313,14 @@ func (l *Limiter) Enter(ctx context.Context, id, call string, most int64, lease 
 
 // Leave ends a call in progress. It returns ErrLost if its lease had run out.
 func (l *Limiter) Leave(ctx context.Context, id, call string) error {
-	n, err := l.c.integer(ctx, "sem_release", []string{tagged("rl", id, "calls")}, call)
+	n, err := l.c.integer(ctx, "sem_release", []string{tagged(l.base, id, "calls")}, call)
 	if err == nil && n < 0 {
 		err = ErrLost
 	}
 	return err
 }
 
-func reserveKeys(id string) []string {
-	return []string{tagged("rl", id), tagged("rl", id, "holds"), tagged("rl", id, "costs")}
+func (l *Limiter) reserveKeys(id string) []string {
+	key := l.key(TokenBucket{}, id)
+	return []string{key, key + ":holds", key + ":costs"}
 }

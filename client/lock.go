@@ -196,7 +196,7 @@ func (c *Client) wait(ctx context.Context, o LockOptions, wake string, try attem
 func (c *Client) listen(ctx context.Context, channel string, stop <-chan struct{}) <-chan struct{} {
 	out := make(chan struct{}, 1)
 	go func() {
-		sub := c.rdb.SSubscribe(ctx, channel)
+		sub := c.rdb.SSubscribe(ctx, c.Key(channel))
 		defer sub.Close()
 		in := sub.Channel()
 		for {

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"fmt"
 	"net"
 	"net/http"
 	"strconv"
@@ -28,6 +29,7 @@ type LimitHTTP struct {
 
 // Handler wraps next.
 func (m LimitHTTP) Handler(next http.Handler) http.Handler {
+	m.warnIfShared()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		id, cost := remoteHost(r), int64(1)
 		if m.Key != nil {
@@ -62,6 +64,14 @@ func (m LimitHTTP) Handler(next http.Handler) http.Handler {
 		}
 		http.Error(w, http.StatusText(http.StatusTooManyRequests), http.StatusTooManyRequests)
 	})
+}
+
+// warnIfShared warns if other middleware counts in the same keys by another limit.
+func (m LimitHTTP) warnIfShared() {
+	limit := fmt.Sprint(m.Limit.describe())
+	if first, _ := m.Limiter.c.seen.LoadOrStore("middleware "+m.Limiter.key(m.Limit, ""), limit); first != limit {
+		m.Limiter.c.warnOnce("evald: two LimitHTTP with different limits share their keys; give each a name with NewNamedLimiter")
+	}
 }
 
 func remoteHost(r *http.Request) string {

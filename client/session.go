@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -21,6 +22,8 @@ type SessionOptions struct {
 	Max    int64
 	Policy SessionPolicy
 	Grace  time.Duration // the old id of a rotated session finds it for so long: 10 s
+	// Name keeps this store's sessions apart from those of others: it accepts only its own tokens.
+	Name string
 }
 
 // SessionPolicy says what happens when a user has too many sessions.
@@ -42,9 +45,10 @@ type Sessions struct {
 
 // NewSessions returns a session store.
 func NewSessions(c *Client, o SessionOptions) *Sessions {
-	if o.Prefix == "" {
-		o.Prefix = "sess"
+	if o.Prefix == "" && o.Name == "" {
+		c.unnamed("session store", "SessionOptions.Name")
 	}
+	o.Prefix = namespace(cmp.Or(o.Prefix, "sess"), o.Name)
 	if o.Idle <= 0 {
 		o.Idle = 30 * time.Minute
 	}

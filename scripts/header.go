@@ -30,7 +30,7 @@ func scriptFlags() []string {
 
 // order returns the names of a header's fields, in their order.
 func order() []string {
-	return []string{"name", "purpose", "key", "arg", "reply", "error", "complexity", "flags", "since", "example"}
+	return []string{"name", "purpose", "key", "arg", "reply", "error", "change", "complexity", "flags", "since", "example"}
 }
 
 // repeating returns the fields whose second line is a second key, argument and so on. A second line of the others
@@ -180,7 +180,7 @@ func parseHeader(h []field) (Pattern, error) {
 		err = fmt.Errorf("%d: @name %s: want lower-case letters, digits and _", h[0].line, p.Name)
 	}
 	for _, name := range order() {
-		if err == nil && !seen[name] && name != "key" && name != "arg" && name != "error" {
+		if err == nil && !seen[name] && name != "key" && name != "arg" && name != "error" && name != "change" {
 			return p, fmt.Errorf("%d: header without @%s", h[0].line, name)
 		}
 	}
@@ -245,6 +245,8 @@ func (p *Pattern) set(f field) (err error) {
 		var e Failure
 		e, err = parseFailure(f.value)
 		p.Errors = append(p.Errors, e)
+	case "change":
+		p.Change = f.value
 	case "complexity":
 		p.Complexity = f.value
 		if !strings.HasPrefix(f.value, "O(") {

@@ -10,6 +10,9 @@ func (l Library) Reference() string {
 	var b strings.Builder
 	for _, f := range l.Functions {
 		fmt.Fprintf(&b, "**`%s`** %s *%s*\n\n", f.Name, f.Purpose, f.Complexity)
+		if f.Change != "" {
+			fmt.Fprintf(&b, "Changed options: %s\n\n", f.Change)
+		}
 		b.WriteString("| | | |\n|---|---|---|\n")
 		for _, p := range f.Keys {
 			fmt.Fprintf(&b, "| key `%s` | %s | %s |\n", p, p.Unit, cell(p.Text))

@@ -21,6 +21,7 @@
 //	-- @arg ttl (ms) time to live   *?   name (unit) what it is; units: string ms us s count integer number bool, or a|b|c
 //	-- @reply held (bool) true: ...  *   name (unit) what it is: the reply's values, in their order; units: see below
 //	-- @error EXISTS there is one    *?  an error's first word, and when it comes
+//	-- @change A shorter ttl ...      ?  what a call does with state that calls with other options left
 //	-- @complexity O(log N)              and what N is
 //	-- @flags no-writes allow-oom        none, or the flags; must say what the shebang (or register_function) says
 //	-- @since 0.1.0                      version of evald that first shipped it
@@ -92,6 +93,7 @@ type Pattern struct {
 	Args       []Param
 	Reply      Reply
 	Errors     []Failure // besides BADARG and WRONGTYPE
+	Change     string    // what changed options do
 	Complexity string
 	Flags      []string // Redis's script flags; empty means none
 	Since      string

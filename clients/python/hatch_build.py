@@ -27,7 +27,7 @@ WITHOUT_ASYNCIO = [
 
 
 def write_synchronous() -> None:
-    modules = ["board", "cache", "client", "gate", "limiter", "mutex", "sessions"]
+    modules = ["_guard", "board", "cache", "client", "gate", "limiter", "mutex", "sessions"]
     files = {package / f"asyncio/{name}.py": package / f"{name}.py" for name in modules}
     files[here / "tests/test_asyncio.py"] = here / "tests/test_threads.py"
     for source, target in files.items():

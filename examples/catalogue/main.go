@@ -75,8 +75,8 @@ func (d *database) setPrice(id, price int) error {
 }
 
 func handler(c *client.Client, db *database) http.Handler {
-	products := client.NewCache[product](c, client.CacheOptions{Prefix: "product", TTL: time.Minute, Stale: 10 * time.Minute, Negative: 5 * time.Second})
-	pages := client.NewCache[[]product](c, client.CacheOptions{Prefix: "page", TTL: 10 * time.Minute})
+	products := client.NewCache[product](c, client.CacheOptions{Name: "product", TTL: time.Minute, Stale: 10 * time.Minute, Negative: 5 * time.Second})
+	pages := client.NewCache[[]product](c, client.CacheOptions{Name: "page", TTL: 10 * time.Minute})
 	get := func(ctx context.Context, id int) (product, error) {
 		return products.Get(ctx, strconv.Itoa(id), func(context.Context) (product, error) { return db.read(id) })
 	}

@@ -11,11 +11,11 @@ import { Evald } from 'evald';
 import { rateLimit } from 'evald/http';
 
 const evald = new Evald(new Redis(process.env.REDIS_URL ?? 'redis://127.0.0.1:6379'));
-const sessions = evald.sessions({ max: 3 });
+const sessions = evald.sessions({ name: 'players', max: 3 });
 const board = evald.board('quiz', 'today', { ranks: 'competition' });
 
 const app = express();
-app.use(rateLimit(evald.limiter({ count: 10, period: 1000, burst: 20 })));
+app.use(rateLimit(evald.limiter({ name: 'site', count: 10, period: 1000, burst: 20 })));
 
 app.post('/login', async (req, res) => {
   const name = String(req.query.name); // a real login asks for a password, too

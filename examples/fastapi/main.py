@@ -20,11 +20,11 @@ from evald.asgi import RateLimit
 from evald.asyncio import Evald
 
 evald = Evald(redis.asyncio.Redis.from_url(os.environ.get("REDIS_URL", "redis://127.0.0.1:6379")))
-sessions = evald.sessions(max=3)
+sessions = evald.sessions(name="players", max=3)
 board = evald.board("quiz", "today", ranks="competition")
 
 app = FastAPI()
-app.add_middleware(RateLimit, limiter=evald.limiter(GCRA(count=10, period=1000, burst=20)))
+app.add_middleware(RateLimit, limiter=evald.limiter(GCRA(count=10, period=1000, burst=20), name="site"))
 
 
 @app.post("/login")

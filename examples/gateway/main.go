@@ -49,7 +49,7 @@ func handler(c *client.Client) http.Handler {
 
 // limited checks two limits of different algorithms in one call, and then a slot among the requests in flight.
 func limited(c *client.Client, next http.Handler) http.Handler {
-	limiter := client.NewLimiter(c)
+	limiter := client.NewNamedLimiter(c, "gateway")
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		key := r.Header.Get("X-API-Key")
 		if key == "" {

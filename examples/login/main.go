@@ -37,16 +37,16 @@ func main() {
 func passwords(user string) string { return map[string]string{"ann": "secret", "bob": "hunter2"}[user] }
 
 func handler(c *client.Client) http.Handler {
-	sessions := client.NewSessions(c, client.SessionOptions{Prefix: "login", Idle: 30 * time.Minute, Max: 3, Policy: client.EvictOldest})
-	limiter := client.NewLimiter(c)
+	sessions := client.NewSessions(c, client.SessionOptions{Name: "login", Idle: 30 * time.Minute, Max: 3, Policy: client.EvictOldest})
+	limiter := client.NewNamedLimiter(c, "login")
 	// Three strikes in a quarter of an hour, then blocked for a second, two, four ... up to an hour.
 	strike := func(ctx context.Context, user string) (client.Blocked, error) {
-		return limiter.Strike(ctx, "login-"+user, 3, 15*time.Minute, time.Second, time.Hour)
+		return limiter.Strike(ctx, user, 3, 15*time.Minute, time.Second, time.Hour)
 	}
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /login", func(w http.ResponseWriter, r *http.Request) {
 		ctx, user := r.Context(), r.FormValue("user")
-		if b, err := limiter.Blocked(ctx, "login-"+user, 3, 15*time.Minute, time.Second, time.Hour); err != nil || b.Blocked {
+		if b, err := limiter.Blocked(ctx, user, 3, 15*time.Minute, time.Second, time.Hour); err != nil || b.Blocked {
 			w.Header().Set("Retry-After", fmt.Sprint(int64((b.RetryAfter+time.Second-1)/time.Second)))
 			http.Error(w, "too many failed logins", http.StatusTooManyRequests)
 			return

@@ -10,7 +10,7 @@
 -- @arg [cap=0] (count) members the board keeps, 0 = any number; the worst leave, up to 100 in one call
 -- @arg [expire_at=0] (ms) since 1970: when the whole board goes; 0 = never
 -- @reply made (bool) false: it was there, and has these options now
--- @error CONFLICT there are members, and the board has another order, other ties, or only one of both has dense ranks
+-- @error CONFLICT there are members, and the board has another order, other ties, or only one of both has dense ranks; or the key scores is in use
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
@@ -40,6 +40,8 @@ if board_total(b) > 0 then -- a plain sorted set becomes a board as it is
       .. (old[1] and table.concat(old, ' ', 1, 3) or parts and 'its legacy parts are ' .. parts or 'it is a plain sorted set'))
   end
   if parts and not old[1] and expire_at == 0 then expire_at = math.max(0, redis.call('PEXPIRETIME', b.z)) end
+elseif b.scores and redis.call('ZCARD', b.scores) > 0 and old[2] ~= 'dense' then
+  return redis.error_reply('CONFLICT ' .. b.scores .. ' is in use, perhaps by another board')
 end
 put_options(b, order, ranks, ties, cap, expire_at)
 expire_board(b, expire_at)

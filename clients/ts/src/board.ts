@@ -1,3 +1,4 @@
+import { ConflictError } from './errors.js';
 import type { Leaderboard } from './functions.js';
 
 export interface BoardOptions {
@@ -21,69 +22,107 @@ export interface Row {
   meta: string | null;
 }
 
-/** A leaderboard. Boards of one group can be written together. The first score makes the board, with its options. */
+type Keys = { board: string; info: string; scores?: string };
+
+/**
+ * A leaderboard. Boards of one group can be written together. The first score makes the board, with its options. If `order`
+ * or `ties` contradicts an existing board, calls throw ConflictError.
+ */
 export class Board {
   /** @internal */
-  readonly keys: { board: string; info: string; scores?: string };
+  readonly keys: Keys;
+  /** The key that the name gives. If it can also be a key of another board, it is used only by a board that exists there. */
+  private readonly plain: string;
+  /** Nothing is left to check: the board is under `keys`, with matching options. */
+  private opened: boolean;
 
   constructor(
     private readonly functions: Leaderboard,
     group: string,
-    name: string,
+    private readonly name: string,
     private readonly options: BoardOptions = {},
   ) {
-    const board = `lb:{${group}}:${name}`;
-    this.keys = { board, info: `${board}:info`, ...(options.ranks === 'dense' && { scores: `${board}:scores` }) };
+    const ambiguous = /:(info|scores)$/.test(name);
+    this.plain = `lb:{${group}}:${name}`;
+    this.keys = this.keysOf(ambiguous ? `lb:{${group}}(${name})` : this.plain);
+    this.opened = !ambiguous && !options.order && !options.ties;
   }
 
   /** Makes the board or, if it is there, gives it these options. Other calls do it by themselves when there is none. */
   async create(): Promise<void> {
     const { order = 'desc', ranks = 'ordinal', ties = 'name', cap = 0, expireAt } = this.options;
-    await this.functions.lbCreate({ ...this.keys, order, ranks, ties, cap, expireAt: expireAt?.getTime() ?? 0 });
+    const keys = this.keys.board === this.plain ? this.keys : (await this.locate()).keys;
+    await this.functions.lbCreate({ ...keys, order, ranks, ties, cap, expireAt: expireAt?.getTime() ?? 0 });
   }
 
   /** Submits a score; by default only a better one counts. Ranks are null when there is none. */
   async submit(member: string, score: number, { op = 'best', meta }: { op?: 'best' | 'worst' | 'set' | 'incr'; meta?: string } = {}) {
-    const r = await this.made(() => this.functions.lbSubmit({ ...this.keys, member, score, op, ...(meta !== undefined && { meta }) }));
+    const r = await this.made((keys) => this.functions.lbSubmit({ ...keys, member, score, op, ...(meta !== undefined && { meta }) }));
     return { applied: r.applied, score: r.score, rank: place(r.rank), previous: place(r.previous), total: r.total };
   }
 
   /** The first rows. */
   async top(count = 10): Promise<Row[]> {
-    return (await this.made(() => this.functions.lbTop({ ...this.keys, count }))).rows;
+    return (await this.made((keys) => this.functions.lbTop({ ...keys, count }))).rows;
   }
 
   /** Rows from an offset on, and how many members there are. */
   page(offset: number, count: number): Promise<{ total: number; rows: Row[] }> {
-    return this.made(() => this.functions.lbPage({ ...this.keys, offset, count }));
+    return this.made((keys) => this.functions.lbPage({ ...keys, offset, count }));
   }
 
   /** The rows around a member; null if it is not on the board. */
   async around(member: string, before = 5, after = 5): Promise<{ total: number; index: number; rows: Row[] } | null> {
-    const r = await this.made(() => this.functions.lbAround({ ...this.keys, member, before, after }));
+    const r = await this.made((keys) => this.functions.lbAround({ ...keys, member, before, after }));
     return r.index < 0 ? null : r;
   }
 
   /** A member's rank, score and the share of the others that it beats, 0 to 1; null if it is not on the board. */
   async rank(member: string): Promise<{ rank: number; score: number; total: number; beats: number } | null> {
-    const r = await this.made(() => this.functions.lbRank({ ...this.keys, member }));
+    const r = await this.made((keys) => this.functions.lbRank({ ...keys, member }));
     return r.score === null ? null : { rank: r.rank, score: r.score, total: r.total, beats: r.beats / 10_000 };
   }
 
   /** Removes members, and returns how many there were. */
   remove(...members: string[]): Promise<number> {
-    return this.made(() => this.functions.lbRemove({ ...this.keys, members }));
+    return this.made((keys) => this.functions.lbRemove({ ...keys, members }));
   }
 
   /** Makes a call again if the board had to be made first: then it has not run. */
-  private async made<T>(call: () => Promise<T>): Promise<T> {
+  private async made<T>(call: (keys: Keys) => Promise<T>): Promise<T> {
+    const keys = this.opened ? this.keys : await this.open();
     try {
-      return await call();
+      return await call(keys);
     } catch (error) {
       if (!/NOBOARD /.test(String(error))) throw error;
       await this.create();
-      return call();
+      return call(keys);
     }
+  }
+
+  private async open(): Promise<Keys> {
+    const { keys, found } = await this.locate();
+    if (!found?.order) return keys;
+    const { order = found.order, ties = found.ties } = this.options;
+    if (order !== found.order || ties !== found.ties) {
+      throw new ConflictError(`CONFLICT board ${this.name} has order ${found.order} and ties ${found.ties}`);
+    }
+    this.opened = keys === this.keys;
+    return keys;
+  }
+
+  /** The keys under which the board exists or is to be made. */
+  private async locate() {
+    const found = await this.functions.lbInspect({ board: this.keys.board, info: this.keys.info });
+    if (found || this.keys.board === this.plain) return { keys: this.keys, found };
+    const keys = this.keysOf(this.plain);
+    const other = this.plain.endsWith(':scores') && { other: this.plain.replace(/scores$/, 'info') };
+    const plain = await this.functions.lbInspect({ board: keys.board, info: keys.info, ...other });
+    return { keys: plain ? keys : this.keys, found: plain };
+  }
+
+  private keysOf(board: string): Keys {
+    return { board, info: `${board}:info`, ...(this.options.ranks === 'dense' && { scores: `${board}:scores` }) };
   }
 }
 

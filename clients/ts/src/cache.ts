@@ -1,8 +1,11 @@
 import { randomBytes } from 'node:crypto';
 import type { Cache as Functions } from './functions.js';
+import { namespace } from './keys.js';
 import { pause } from './lock.js';
 
 export interface CacheOptions {
+  /** Keeps this cache's entries apart from those of others. */
+  name?: string;
   /** Ms for which a value is fresh: 60,000. */
   ttl?: number;
   /** Ms after that in which it is served while one caller loads it anew: as long as ttl. */
@@ -21,9 +24,9 @@ export class Cache {
 
   constructor(
     private readonly functions: Functions,
-    { ttl = 60_000, stale = ttl, lease = 10_000 }: CacheOptions = {},
+    { name = '', ttl = 60_000, stale = ttl, lease = 10_000 }: CacheOptions = {},
   ) {
-    this.options = { ttl, stale, lease };
+    this.options = { name, ttl, stale, lease };
   }
 
   /**
@@ -40,13 +43,13 @@ export class Cache {
 
   /** Says that the source has changed. `soft` lets the old value be served while it is loaded anew. */
   async invalidate(key: string, { soft = false } = {}): Promise<void> {
-    await this.functions.cacheInvalidate({ entry: entry(key), mode: soft ? 'soft' : 'hard', grace: this.options.lease });
+    await this.functions.cacheInvalidate({ entry: this.entry(key), mode: soft ? 'soft' : 'hard', grace: this.options.lease });
   }
 
   private async ask<T>(key: string, load: () => Promise<T>): Promise<T> {
     const owner = randomBytes(16).toString('hex');
     for (;;) {
-      const r = await this.functions.cacheGetOrLease({ entry: entry(key), owner, lease: this.options.lease }).catch(() => null);
+      const r = await this.functions.cacheGetOrLease({ entry: this.entry(key), owner, lease: this.options.lease }).catch(() => null);
       if (r === null) return load(); // a cache that is down makes a service slower, and does not stop it
       if (r.value !== null) {
         if (r.lease) void this.fill(key, owner, load).catch(() => {}); // the next reader tries again
@@ -65,15 +68,15 @@ export class Cache {
     try {
       value = await load();
     } catch (error) {
-      await this.functions.cacheAbandon({ entry: entry(key), owner }).catch(() => {});
+      await this.functions.cacheAbandon({ entry: this.entry(key), owner }).catch(() => {});
       throw error;
     }
     const negative = value === undefined;
     const ttl = this.options.ttl * (negative ? 0.1 : 1) * (1 - 0.1 * Math.random()); // not all at the same moment
     await this.functions
       .cacheFill({
-        entry: entry(key),
-        channel: `${entry(key)}:filled`,
+        entry: this.entry(key),
+        channel: `${this.entry(key)}:filled`,
         owner,
         value: negative ? '' : JSON.stringify(value),
         ttl: Math.max(1, Math.ceil(ttl)),
@@ -84,6 +87,8 @@ export class Cache {
       .catch(() => {}); // the caller has its value
     return value;
   }
-}
 
-const entry = (key: string) => `cache:{${key}}`;
+  private entry(key: string): string {
+    return `${namespace('cache', this.options.name)}:{${key}}`;
+  }
+}

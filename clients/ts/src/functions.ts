@@ -1674,7 +1674,7 @@ export class Leaderboard {
 
   /**
    * Make a board with its options, or change those of a board that is there.
-   * Error CONFLICT: there are members, and the board has another order, other ties, or only one of both has dense ranks.
+   * Error CONFLICT: there are members, and the board has another order, other ties, or only one of both has dense ranks; or the key scores is in use.
    * @returns false: it was there, and has these options now
    */
   async lbCreate(o: {
@@ -1698,6 +1698,38 @@ export class Leaderboard {
     const reply = await this.call('lb_create', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [...upTo([['order', o.order, 'desc'], ['ranks', o.ranks, 'ordinal'], ['ties', o.ties, 'name'], ['cap', o.cap, '0'], ['expireAt', o.expireAt, '0']])], false);
     const r = new Reader(reply);
     return r.bool();
+  }
+
+  /**
+   * Read the options of a board, or find out that there is none.
+   * Null: there is no such board.
+   */
+  async lbInspect(o: {
+    /** member to score */
+    board: string;
+    /** the board's options, and what else belongs to it, no TTL unless lb_create set one */
+    info: string;
+    /** info of a board whose scores key is named like this board: if its ranks are dense, that key is no board */
+    other?: string;
+  }): Promise<{
+    /** members of the board */
+    total: number;
+    /** nil, like the next two, for a sorted set that lb_create has not adopted */
+    order: 'desc' | 'asc' | null;
+    /** the kind of ranks */
+    ranks: 'ordinal' | 'competition' | 'dense' | null;
+    /** which of equal scores comes first */
+    ties: 'name' | 'first' | null;
+  } | null> {
+    const reply = await this.call('lb_inspect', [text(o.board), text(o.info), ...upTo([['other', o.other]])], [], true);
+    if (reply === null) return null;
+    const r = new Reader(reply);
+    return {
+      total: r.number(),
+      order: r.nil() ? null : r.text() as 'desc' | 'asc',
+      ranks: r.nil() ? null : r.text() as 'ordinal' | 'competition' | 'dense',
+      ties: r.nil() ? null : r.text() as 'name' | 'first',
+    };
   }
 
   /**
@@ -6145,7 +6177,7 @@ redis.register_function{
 `,
   },
   'leaderboard': {
-    functions: ['lb_around', 'lb_by_score', 'lb_create', 'lb_merge', 'lb_page', 'lb_percentile', 'lb_rank', 'lb_ranks_for', 'lb_remove', 'lb_rollover', 'lb_score_at', 'lb_submit', 'lb_submit_many', 'lb_top', 'lb_trim'],
+    functions: ['lb_around', 'lb_by_score', 'lb_create', 'lb_inspect', 'lb_merge', 'lb_page', 'lb_percentile', 'lb_rank', 'lb_ranks_for', 'lb_remove', 'lb_rollover', 'lb_score_at', 'lb_submit', 'lb_submit_many', 'lb_top', 'lb_trim'],
     source: `#!lua name=leaderboard
 -- @library leaderboard
 -- @purpose Boards with ranks of three kinds, exact first-come ties, pages, seasons.
@@ -6834,7 +6866,7 @@ end),
 -- @arg [cap=0] (count) members the board keeps, 0 = any number; the worst leave, up to 100 in one call
 -- @arg [expire_at=0] (ms) since 1970: when the whole board goes; 0 = never
 -- @reply made (bool) false: it was there, and has these options now
--- @error CONFLICT there are members, and the board has another order, other ties, or only one of both has dense ranks
+-- @error CONFLICT there are members, and the board has another order, other ties, or only one of both has dense ranks; or the key scores is in use
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
@@ -6869,10 +6901,43 @@ if board_total(b) > 0 then -- a plain sorted set becomes a board as it is
       .. (old[1] and table.concat(old, ' ', 1, 3) or parts and 'its legacy parts are ' .. parts or 'it is a plain sorted set'))
   end
   if parts and not old[1] and expire_at == 0 then expire_at = math.max(0, redis.call('PEXPIRETIME', b.z)) end
+elseif b.scores and redis.call('ZCARD', b.scores) > 0 and old[2] ~= 'dense' then
+  return redis.error_reply('CONFLICT ' .. b.scores .. ' is in use, perhaps by another board')
 end
 put_options(b, order, ranks, ties, cap, expire_at)
 expire_board(b, expire_at)
 return old[1] and 0 or 1
+end),
+}
+
+-- @name lb_inspect
+-- @purpose Read the options of a board, or find out that there is none.
+-- @key board (zset) member to score
+-- @key info (hash) the board's options, and what else belongs to it, no TTL unless lb_create set one
+-- @key [other] (hash) info of a board whose scores key is named like this board: if its ranks are dense, that key is no board
+-- @reply nil there is no such board
+-- @reply total (count) members of the board
+-- @reply [order] (desc|asc) nil, like the next two, for a sorted set that lb_create has not adopted
+-- @reply [ranks] (ordinal|competition|dense) the kind of ranks
+-- @reply [ties] (name|first) which of equal scores comes first
+-- @complexity O(1)
+-- @flags no-writes
+-- @since 0.3.0
+-- @example FCALL lb_create 2 lb:{chess} lb:{chess}:info desc competition
+-- @example FCALL_RO lb_inspect 2 lb:{chess} lb:{chess}:info
+redis.register_function{
+  function_name = 'lb_inspect',
+  description = "Read the options of a board, or find out that there is none.",
+  flags = {'no-writes'},
+  callback = part('lb_inspect', function(KEYS, ARGV)
+if #KEYS < 2 or #KEYS > 3 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL lb_inspect numkeys board info [other]') end
+
+local o = redis.call('HMGET', KEYS[2], 'order', 'ranks', 'ties')
+if not o[1] then
+  if redis.call('TYPE', KEYS[1]).ok ~= 'zset' then return false end
+  if KEYS[3] and redis.call('HGET', KEYS[3], 'ranks') == 'dense' then return false end
+end
+return {redis.call('ZCARD', KEYS[1]), o[1], o[2], o[3]}
 end),
 }
 

@@ -4,8 +4,16 @@ import { Cache, type CacheOptions } from './cache.js';
 import * as functions from './functions.js';
 import { Limiter, type Limit } from './limiter.js';
 import { Mutex, type MutexOptions } from './lock.js';
+import { Log, type Logger } from './log.js';
 import { connect, load, type RedisClient } from './redis.js';
 import { Sessions, type SessionOptions } from './sessions.js';
+
+export interface EvaldOptions {
+  /** This and a colon are put before every key and channel, also in `functions`, so that applications can share a server. */
+  prefix?: string;
+  /** Receives warnings: `console` by default. */
+  logger?: Logger;
+}
 
 /** The five uses over one client, which the caller closes. */
 export class Evald {
@@ -19,8 +27,17 @@ export class Evald {
     util: functions.Util;
   };
 
-  constructor(private readonly client: RedisClient) {
-    const call = connect(client);
+  /** @internal */
+  readonly log: Log;
+
+  constructor(
+    private readonly client: RedisClient,
+    { prefix = '', logger }: EvaldOptions = {},
+  ) {
+    const send = connect(client);
+    const start = prefix === '' || prefix.endsWith(':') ? prefix : `${prefix}:`;
+    const call: functions.Call = (name, keys, args, reads) => send(name, keys.map((key) => start + key), args, reads);
+    this.log = new Log(logger);
     this.functions = {
       lock: new functions.Lock(call),
       ratelimit: new functions.Ratelimit(call),
@@ -41,6 +58,7 @@ export class Evald {
   }
 
   limiter(limit: Limit): Limiter {
+    this.log.instance('limiter', limit.name);
     return new Limiter(this.functions.ratelimit, limit);
   }
 
@@ -49,10 +67,12 @@ export class Evald {
   }
 
   sessions(options?: SessionOptions): Sessions {
+    this.log.instance('session store', options?.name);
     return new Sessions(this.functions.session, options);
   }
 
   cache(options?: CacheOptions): Cache {
+    this.log.instance('cache', options?.name);
     return new Cache(this.functions.cache, options);
   }
 }
@@ -64,5 +84,6 @@ export type { BoardOptions, Row } from './board.js';
 export type { CacheOptions } from './cache.js';
 export type { Decision, Limit } from './limiter.js';
 export type { MutexOptions, WaitOptions } from './lock.js';
+export type { Logger } from './log.js';
 export type { RedisClient } from './redis.js';
 export type { Session, SessionOptions } from './sessions.js';

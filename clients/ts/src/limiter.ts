@@ -1,17 +1,21 @@
 import type { Ratelimit } from './functions.js';
+import { namespace } from './keys.js';
 
-/** A rate limit. Times are in ms. */
+/**
+ * A rate limit. Times are in ms. Its `name` keeps its counts apart from those of other limiters; all limiters without one
+ * share theirs.
+ */
 export type Limit =
   /** `count` units a period, evenly, with up to `burst` at once. The best default. */
-  | { algorithm?: 'gcra'; count: number; period: number; burst?: number }
+  | { name?: string; algorithm?: 'gcra'; count: number; period: number; burst?: number }
   /** `limit` units a window. The cheapest, but up to twice as many can pass around a window's edge. */
-  | { algorithm: 'fixed'; limit: number; window: number; aligned?: boolean }
+  | { name?: string; algorithm: 'fixed'; limit: number; window: number; aligned?: boolean }
   /** `limit` units (up to 10,000) in any window, exactly, at about 100 bytes a unit. */
-  | { algorithm: 'sliding_log'; limit: number; window: number }
+  | { name?: string; algorithm: 'sliding_log'; limit: number; window: number }
   /** About `limit` units in any window, in constant space. */
-  | { algorithm: 'sliding_counter'; limit: number; window: number }
+  | { name?: string; algorithm: 'sliding_counter'; limit: number; window: number }
   /** Bursts of up to `capacity`, then `refill` units every interval. */
-  | { algorithm: 'token_bucket'; capacity: number; refill: number; interval: number };
+  | { name?: string; algorithm: 'token_bucket'; capacity: number; refill: number; interval: number };
 
 export interface Decision {
   allowed: boolean;
@@ -33,14 +37,20 @@ export class Limiter {
 
   /** Takes units if the limit admits them; a denied call costs nothing. A cost of 0 only looks. */
   async take(id: string, cost = 1): Promise<Decision> {
-    const r = await this.call(`rl:{${id}}`, cost);
+    const r = await this.call(this.key(id), cost);
     const retryAfter = !r.limited ? 0 : r.retryAfter < 0 ? Infinity : r.retryAfter;
     return { allowed: !r.limited, limit: r.limit, remaining: r.remaining, retryAfter, resetAfter: r.resetAfter };
   }
 
   /** Forgets what an id has used. */
   async reset(id: string): Promise<void> {
-    await this.functions.rlReset({ limits: [`rl:{${id}}`] });
+    await this.functions.rlReset({ limits: [this.key(id)] });
+  }
+
+  /** The algorithms store different types, so each has its own key. */
+  private key(id: string): string {
+    const { name, algorithm = 'gcra' } = this.rule;
+    return name ? `${namespace('rl', name)}:${algorithm}:{${id}}` : `rl:{${id}}`;
   }
 
   private call(key: string, cost: number) {

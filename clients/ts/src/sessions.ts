@@ -1,8 +1,11 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { ConflictError, TakenError } from './errors.js';
 import type { Session as Functions } from './functions.js';
+import { namespace } from './keys.js';
 
 export interface SessionOptions {
+  /** Keeps this store's sessions apart from those of others: it accepts only its own tokens. */
+  name?: string;
   /** Ms without use after which a session ends: 30 minutes. */
   idle?: number;
   /** Ms after which it ends in any case: 24 hours. */
@@ -30,9 +33,9 @@ export class Sessions {
 
   constructor(
     private readonly functions: Functions,
-    { idle = 30 * 60_000, absolute = 24 * 3_600_000, max = 0, policy = 'oldest' }: SessionOptions = {},
+    { name = '', idle = 30 * 60_000, absolute = 24 * 3_600_000, max = 0, policy = 'oldest' }: SessionOptions = {},
   ) {
-    this.options = { idle, absolute, max, policy };
+    this.options = { name, idle, absolute, max, policy };
   }
 
   /** Starts a session. Without a user there is no cap. `ended` are the ids of sessions that the cap has ended. */
@@ -42,7 +45,7 @@ export class Sessions {
     const id = digest(secret, 16);
     const { idle, absolute, max, policy } = this.options;
     const r = await this.functions.sessCreate({
-      ...keys(tag, id),
+      ...this.keys(tag, id),
       sid: id,
       idle,
       abs: absolute,
@@ -58,7 +61,7 @@ export class Sessions {
   async get(token: string, { touch = true } = {}): Promise<Session | null> {
     const at = parse(token);
     for (let id = at?.id, tries = 0; at && id && tries < 3; tries++) {
-      const r = await this.functions.sessGet({ ...keys(at.tag, id), touch });
+      const r = await this.functions.sessGet({ ...this.keys(at.tag, id), touch });
       if (r === null) return null;
       const fields = Object.fromEntries(r.fields.map((f) => [f.name, f.value]));
       if (r.version > 0) return { token, id, version: r.version, fields, ttl: r.ttl };
@@ -89,8 +92,9 @@ export class Sessions {
     const { tag } = parse(session.token)!;
     const secret = randomBytes(24).toString('base64url');
     const id = digest(secret, 16);
-    const old = keys(tag, session.id);
-    const r = await this.functions.sessRotate({ old: old.sess, new: keys(tag, id).sess, idx: old.idx, oldSid: session.id, newSid: id, grace: 10_000 });
+    const old = this.keys(tag, session.id);
+    const fresh = this.keys(tag, id).sess;
+    const r = await this.functions.sessRotate({ old: old.sess, new: fresh, idx: old.idx, oldSid: session.id, newSid: id, grace: 10_000 });
     if (!r.rotated) throw new ConflictError('the session has ended');
     return { ...session, token: `${tag}.${secret}`, id, version: r.version };
   }
@@ -98,12 +102,12 @@ export class Sessions {
   /** Ends a session; false if there was none. */
   async destroy(token: string): Promise<boolean> {
     const at = parse(token);
-    return at ? this.functions.sessDestroy(keys(at.tag, at.id)) : false;
+    return at ? this.functions.sessDestroy(this.keys(at.tag, at.id)) : false;
   }
 
   /** Ends all sessions of a user except `keep`, and returns how many. */
   async destroyAll(user: string, keep?: Session): Promise<number> {
-    const { idx } = keys(digest(user, 12), '');
+    const { idx } = this.keys(digest(user, 12), '');
     for (let total = 0; ; ) {
       const { count } = await this.functions.sessDestroyAll({ idx, keep: keep?.id ?? '' });
       total += count;
@@ -113,19 +117,22 @@ export class Sessions {
 
   /** The sessions of a user, the latest to expire first. */
   async list(user: string): Promise<{ id: string; expires: Date; created: Date }[]> {
-    const { sessions } = await this.functions.sessList({ idx: keys(digest(user, 12), '').idx, limit: 1000 });
+    const { sessions } = await this.functions.sessList({ idx: this.keys(digest(user, 12), '').idx, limit: 1000 });
     return sessions.map((s) => ({ id: s.sid, expires: new Date(s.expiresAt), created: new Date(s.created) }));
   }
 
   private keysOf(session: Session) {
     const at = parse(session.token);
     if (!at) throw new TypeError('the session has no valid token');
-    return keys(at.tag, session.id);
+    return this.keys(at.tag, session.id);
+  }
+
+  /** All keys of a user share a slot, which the tag decides. */
+  private keys(tag: string, id: string) {
+    const user = `${namespace('sess', this.options.name)}:{${tag}}`;
+    return { sess: `${user}:${id}`, idx: `${user}:idx` };
   }
 }
-
-/** All keys of a user share a slot, which the tag decides. */
-const keys = (tag: string, id: string) => ({ sess: `sess:{${tag}}:${id}`, idx: `sess:{${tag}}:idx` });
 
 const digest = (text: string, bytes: number) => createHash('sha256').update(text).digest('hex').slice(0, 2 * bytes);
 

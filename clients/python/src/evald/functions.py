@@ -1272,6 +1272,24 @@ def _read_lb_create(reply: Any) -> bool:
     return r.boolean()
 
 
+class LbInspect(NamedTuple):
+    total: int
+    """members of the board"""
+    order: Literal["desc", "asc"] | None
+    """nil, like the next two, for a sorted set that lb_create has not adopted"""
+    ranks: Literal["ordinal", "competition", "dense"] | None
+    """the kind of ranks"""
+    ties: Literal["name", "first"] | None
+    """which of equal scores comes first"""
+
+
+def _read_lb_inspect(reply: Any) -> LbInspect | None:
+    if reply is None:
+        return None
+    r = _Reader(reply)
+    return LbInspect(r.integer(), None if r.nil() else r.word({"desc": "desc", "asc": "asc"}), None if r.nil() else r.word({"ordinal": "ordinal", "competition": "competition", "dense": "dense"}), None if r.nil() else r.word({"name": "name", "first": "first"}))
+
+
 def _read_lb_merge(reply: Any) -> int:
     r = _Reader(reply)
     return r.integer()
@@ -1453,10 +1471,16 @@ class Leaderboard:
     def lb_create(self, *, board: str, info: str, scores: str | None = None, order: Literal["desc", "asc"] | None = None, ranks: Literal["ordinal", "competition", "dense"] | None = None, ties: Literal["name", "first"] | None = None, cap: int | None = None, expire_at: int | None = None) -> bool:
         """Make a board with its options, or change those of a board that is there.
 
-        Error CONFLICT: there are members, and the board has another order, other ties, or only one of both has dense ranks.
+        Error CONFLICT: there are members, and the board has another order, other ties, or only one of both has dense ranks; or the key scores is in use.
 
         Returns false: it was there, and has these options now."""
         return _read_lb_create(self._call("lb_create", [_text(board), _text(info), *_up_to(("scores", scores, None))], [*_up_to(("order", order, "desc"), ("ranks", ranks, "ordinal"), ("ties", ties, "name"), ("cap", cap, "0"), ("expire_at", expire_at, "0"))], False))
+
+    def lb_inspect(self, *, board: str, info: str, other: str | None = None) -> LbInspect | None:
+        """Read the options of a board, or find out that there is none.
+
+        None: there is no such board."""
+        return _read_lb_inspect(self._call("lb_inspect", [_text(board), _text(info), *_up_to(("other", other, None))], [], True))
 
     def lb_merge(self, *, boards: Sequence[str], aggregate: Literal["sum", "min", "max"], weights: Sequence[float]) -> int:
         """Build a board from others, anew; it keeps its own options.
@@ -1558,6 +1582,9 @@ class AsyncLeaderboard:
 
     async def lb_create(self, *, board: str, info: str, scores: str | None = None, order: Literal["desc", "asc"] | None = None, ranks: Literal["ordinal", "competition", "dense"] | None = None, ties: Literal["name", "first"] | None = None, cap: int | None = None, expire_at: int | None = None) -> bool:
         return _read_lb_create(await self._call("lb_create", [_text(board), _text(info), *_up_to(("scores", scores, None))], [*_up_to(("order", order, "desc"), ("ranks", ranks, "ordinal"), ("ties", ties, "name"), ("cap", cap, "0"), ("expire_at", expire_at, "0"))], False))
+
+    async def lb_inspect(self, *, board: str, info: str, other: str | None = None) -> LbInspect | None:
+        return _read_lb_inspect(await self._call("lb_inspect", [_text(board), _text(info), *_up_to(("other", other, None))], [], True))
 
     async def lb_merge(self, *, boards: Sequence[str], aggregate: Literal["sum", "min", "max"], weights: Sequence[float]) -> int:
         return _read_lb_merge(await self._call("lb_merge", [*_texts(boards)], [_text(aggregate), *_texts(weights)], False))
@@ -5367,7 +5394,7 @@ redis.register_function{
 """,
     ),
     "leaderboard": (
-        ("lb_around", "lb_by_score", "lb_create", "lb_merge", "lb_page", "lb_percentile", "lb_rank", "lb_ranks_for", "lb_remove", "lb_rollover", "lb_score_at", "lb_submit", "lb_submit_many", "lb_top", "lb_trim"),
+        ("lb_around", "lb_by_score", "lb_create", "lb_inspect", "lb_merge", "lb_page", "lb_percentile", "lb_rank", "lb_ranks_for", "lb_remove", "lb_rollover", "lb_score_at", "lb_submit", "lb_submit_many", "lb_top", "lb_trim"),
         """#!lua name=leaderboard
 -- @library leaderboard
 -- @purpose Boards with ranks of three kinds, exact first-come ties, pages, seasons.
@@ -6056,7 +6083,7 @@ end),
 -- @arg [cap=0] (count) members the board keeps, 0 = any number; the worst leave, up to 100 in one call
 -- @arg [expire_at=0] (ms) since 1970: when the whole board goes; 0 = never
 -- @reply made (bool) false: it was there, and has these options now
--- @error CONFLICT there are members, and the board has another order, other ties, or only one of both has dense ranks
+-- @error CONFLICT there are members, and the board has another order, other ties, or only one of both has dense ranks; or the key scores is in use
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
@@ -6091,10 +6118,43 @@ if board_total(b) > 0 then -- a plain sorted set becomes a board as it is
       .. (old[1] and table.concat(old, ' ', 1, 3) or parts and 'its legacy parts are ' .. parts or 'it is a plain sorted set'))
   end
   if parts and not old[1] and expire_at == 0 then expire_at = math.max(0, redis.call('PEXPIRETIME', b.z)) end
+elseif b.scores and redis.call('ZCARD', b.scores) > 0 and old[2] ~= 'dense' then
+  return redis.error_reply('CONFLICT ' .. b.scores .. ' is in use, perhaps by another board')
 end
 put_options(b, order, ranks, ties, cap, expire_at)
 expire_board(b, expire_at)
 return old[1] and 0 or 1
+end),
+}
+
+-- @name lb_inspect
+-- @purpose Read the options of a board, or find out that there is none.
+-- @key board (zset) member to score
+-- @key info (hash) the board's options, and what else belongs to it, no TTL unless lb_create set one
+-- @key [other] (hash) info of a board whose scores key is named like this board: if its ranks are dense, that key is no board
+-- @reply nil there is no such board
+-- @reply total (count) members of the board
+-- @reply [order] (desc|asc) nil, like the next two, for a sorted set that lb_create has not adopted
+-- @reply [ranks] (ordinal|competition|dense) the kind of ranks
+-- @reply [ties] (name|first) which of equal scores comes first
+-- @complexity O(1)
+-- @flags no-writes
+-- @since 0.3.0
+-- @example FCALL lb_create 2 lb:{chess} lb:{chess}:info desc competition
+-- @example FCALL_RO lb_inspect 2 lb:{chess} lb:{chess}:info
+redis.register_function{
+  function_name = 'lb_inspect',
+  description = \"Read the options of a board, or find out that there is none.\",
+  flags = {'no-writes'},
+  callback = part('lb_inspect', function(KEYS, ARGV)
+if #KEYS < 2 or #KEYS > 3 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL lb_inspect numkeys board info [other]') end
+
+local o = redis.call('HMGET', KEYS[2], 'order', 'ranks', 'ties')
+if not o[1] then
+  if redis.call('TYPE', KEYS[1]).ok ~= 'zset' then return false end
+  if KEYS[3] and redis.call('HGET', KEYS[3], 'ranks') == 'dense' then return false end
+end
+return {redis.call('ZCARD', KEYS[1]), o[1], o[2], o[3]}
 end),
 }
 

@@ -2,16 +2,23 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
 from datetime import datetime
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING, TypedDict, TypeVar
 
 from redis.exceptions import ResponseError
 
+from evald.errors import ConflictError
 from evald.values import Order, Page, Ranks, Row, Standing, Submission, Ties, Update
 
 if TYPE_CHECKING:
     from evald import functions
 
 T = TypeVar("T")
+
+
+class _Keys(TypedDict):
+    board: str
+    info: str
+    scores: str | None
 
 
 class Board:
@@ -22,31 +29,32 @@ class Board:
         functions: functions.AsyncLeaderboard,
         group: str,
         name: str,
-        order: Order,
+        order: Order | None,
         ranks: Ranks,
-        ties: Ties,
+        ties: Ties | None,
         cap: int,
         expire_at: datetime | None,
     ) -> None:
-        self._functions = functions
-        self._board = f"lb:{{{group}}}:{name}"
-        self._info = f"{self._board}:info"
-        self._scores = f"{self._board}:scores" if ranks == "dense" else None
+        self._functions, self._name = functions, name
         self._order, self._ranks, self._ties, self._cap = order, ranks, ties, cap
         self._expire_at = int(expire_at.timestamp() * 1000) if expire_at else 0
+        # If the plain key can also be a key of another board, it is used only by a board that exists there.
+        ambiguous = name.endswith((":info", ":scores"))
+        self._plain = self._keys_of(f"lb:{{{group}}}:{name}")
+        self._keys = self._keys_of(f"lb:{{{group}}}({name})") if ambiguous else self._plain
+        self._opened = not (ambiguous or order or ties)  # nothing is left to check
 
     async def create(self) -> None:
         """Makes the board or, if it is there, gives it these options.
 
         Other calls do it by themselves when there is none.
         """
+        keys = self._keys if self._keys is self._plain else (await self._locate())[0]
         await self._functions.lb_create(
-            board=self._board,
-            info=self._info,
-            scores=self._scores,
-            order=self._order,
+            **keys,
+            order=self._order or "desc",
             ranks=self._ranks,
-            ties=self._ties,
+            ties=self._ties or "name",
             cap=self._cap,
             expire_at=self._expire_at,
         )
@@ -60,60 +68,64 @@ class Board:
         meta: str | None = None,
     ) -> Submission:
         """Submits a score; by default only a better one counts."""
-        r = await self._made(
-            lambda: self._functions.lb_submit(
-                board=self._board, info=self._info, scores=self._scores, member=member, score=score, op=op, meta=meta
-            )
-        )
+        r = await self._made(lambda keys: self._functions.lb_submit(**keys, member=member, score=score, op=op, meta=meta))
         return Submission(r.applied, r.score, _place(r.rank), _place(r.previous), r.total)
 
     async def top(self, count: int = 10) -> list[Row]:
         """The first rows."""
-        r = await self._made(
-            lambda: self._functions.lb_top(board=self._board, info=self._info, scores=self._scores, count=count)
-        )
+        r = await self._made(lambda keys: self._functions.lb_top(**keys, count=count))
         return [Row(*row) for row in r.rows]
 
     async def page(self, offset: int, count: int) -> Page:
         """Rows from an offset on."""
-        r = await self._made(
-            lambda: self._functions.lb_page(
-                board=self._board, info=self._info, scores=self._scores, offset=offset, count=count
-            )
-        )
+        r = await self._made(lambda keys: self._functions.lb_page(**keys, offset=offset, count=count))
         return Page(r.total, [Row(*row) for row in r.rows])
 
     async def around(self, member: str, before: int = 5, after: int = 5) -> list[Row]:
         """The rows around a member, with its own; none if it is not on the board."""
-        r = await self._made(
-            lambda: self._functions.lb_around(
-                board=self._board, info=self._info, scores=self._scores, member=member, before=before, after=after
-            )
-        )
+        r = await self._made(lambda keys: self._functions.lb_around(**keys, member=member, before=before, after=after))
         return [Row(*row) for row in r.rows]
 
     async def rank(self, member: str) -> Standing | None:
         """A member's place; None if it is not on the board."""
-        r = await self._made(
-            lambda: self._functions.lb_rank(board=self._board, info=self._info, scores=self._scores, member=member)
-        )
+        r = await self._made(lambda keys: self._functions.lb_rank(**keys, member=member))
         return None if r.score is None else Standing(r.rank, r.score, r.total, r.beats / 10_000)
 
     async def remove(self, *members: str) -> int:
         """Removes members, and returns how many there were."""
-        return await self._made(
-            lambda: self._functions.lb_remove(board=self._board, info=self._info, scores=self._scores, members=members)
-        )
+        return await self._made(lambda keys: self._functions.lb_remove(**keys, members=members))
 
-    async def _made(self, call: Callable[[], Awaitable[T]]) -> T:
+    async def _made(self, call: Callable[[_Keys], Awaitable[T]]) -> T:
         """Makes a call again if the board had to be made first: then it has not run."""
+        keys = self._keys if self._opened else await self._open()
         try:
-            return await call()
+            return await call(keys)
         except ResponseError as error:
             if "NOBOARD " not in str(error):
                 raise
         await self.create()
-        return await call()
+        return await call(keys)
+
+    async def _open(self) -> _Keys:
+        keys, found = await self._locate()
+        if found and found.order:
+            if self._order not in (None, found.order) or self._ties not in (None, found.ties):
+                raise ConflictError(f"CONFLICT board {self._name} has order {found.order} and ties {found.ties}")
+            self._opened = keys is self._keys
+        return keys
+
+    async def _locate(self) -> tuple[_Keys, functions.LbInspect | None]:
+        """The keys under which the board exists or is to be made."""
+        found = await self._functions.lb_inspect(board=self._keys["board"], info=self._keys["info"])
+        if found or self._keys is self._plain:
+            return self._keys, found
+        board = self._plain["board"]
+        other = f"{board.removesuffix(':scores')}:info" if board.endswith(":scores") else None
+        found = await self._functions.lb_inspect(board=board, info=self._plain["info"], other=other)
+        return self._plain if found else self._keys, found
+
+    def _keys_of(self, board: str) -> _Keys:
+        return _Keys(board=board, info=f"{board}:info", scores=f"{board}:scores" if self._ranks == "dense" else None)
 
 
 def _place(rank: int) -> int | None:

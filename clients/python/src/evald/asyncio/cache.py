@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, TypeVar, cast
 
 from redis.exceptions import RedisError
 
+from evald._keys import namespace
 from evald.asyncio._tasks import Flight, pause
 from evald.values import Time, ms
 
@@ -27,7 +28,10 @@ class Cache:
     loaded before an invalidation is never stored after it.
     """
 
-    def __init__(self, functions: functions.AsyncCache, ttl: Time, stale: Time, lease: Time) -> None:
+    def __init__(
+        self, functions: functions.AsyncCache, ttl: Time, stale: Time, lease: Time, *, name: str | None = None
+    ) -> None:
+        self._base = namespace("cache", name)
         self._functions = functions
         self._ttl, self._stale, self._lease = ms(ttl), ms(stale), ms(lease)
         self._flight = Flight()
@@ -42,13 +46,15 @@ class Cache:
 
     async def invalidate(self, key: str, *, soft: bool = False) -> None:
         """Says that the source has changed. `soft` lets the old value be served while it is loaded anew."""
-        await self._functions.cache_invalidate(entry=_entry(key), mode="soft" if soft else "hard", grace=self._lease)
+        await self._functions.cache_invalidate(
+            entry=self._entry(key), mode="soft" if soft else "hard", grace=self._lease
+        )
 
     async def _ask(self, key: str, load: Callable[[], Awaitable[T]]) -> T:
         owner = secrets.token_hex(16)
         while True:
             try:
-                r = await self._functions.cache_get_or_lease(entry=_entry(key), owner=owner, lease=self._lease)
+                r = await self._functions.cache_get_or_lease(entry=self._entry(key), owner=owner, lease=self._lease)
             except RedisError:
                 return await load()  # a cache that is down makes a service slower, and does not stop it
             if r.value is not None:
@@ -68,14 +74,14 @@ class Cache:
             value = await load()
             text = json.dumps(value)
         except BaseException:
-            self._flight.start(lambda: self._functions.cache_abandon(entry=_entry(key), owner=owner))
+            self._flight.start(lambda: self._functions.cache_abandon(entry=self._entry(key), owner=owner))
             raise
         negative = value is None
         ttl = self._ttl * (0.1 if negative else 1) * (1 - 0.1 * random.random())  # not all at the same moment
         with suppress(RedisError):  # the caller has its value
             await self._functions.cache_fill(
-                entry=_entry(key),
-                channel=f"{_entry(key)}:filled",
+                entry=self._entry(key),
+                channel=f"{self._entry(key)}:filled",
                 owner=owner,
                 value="" if negative else text,
                 ttl=max(1, math.ceil(ttl)),
@@ -85,6 +91,5 @@ class Cache:
             )
         return value
 
-
-def _entry(key: str) -> str:
-    return f"cache:{{{key}}}"
+    def _entry(self, key: str) -> str:
+        return f"{self._base}:{{{key}}}"

@@ -6,6 +6,7 @@ from typing import Any
 from redis.exceptions import ResponseError
 
 from evald import functions
+from evald._log import Log
 from evald.asyncio._tasks import Flight, check
 from evald.asyncio.board import Board
 from evald.asyncio.cache import Cache
@@ -16,12 +17,17 @@ from evald.values import Limit, Order, Policy, Ranks, RedisClient, Ties, Time
 
 
 class Evald:
-    """The five uses over one client, which the caller closes."""
+    """The five uses over one client, which the caller closes.
 
-    def __init__(self, client: RedisClient) -> None:
+    `prefix` and a colon are put before every key and channel, also in `functions`, so that applications can share a
+    server. Limiters, session stores and caches take a `name`; those of a kind that have none share their keys.
+    """
+
+    def __init__(self, client: RedisClient, *, prefix: str = "") -> None:
         check(client)
         self._client = client
-        self.functions = Functions(Connection(client))
+        self._log = Log()
+        self.functions = Functions(Connection(client, prefix=prefix))
 
     async def load(self) -> None:
         """Loads the functions in place of another version. Calls load what is missing by themselves."""
@@ -32,39 +38,54 @@ class Evald:
         """A lock. It stays for `ttl` after its holder has died."""
         return Mutex(self.functions.lock, name, ttl)
 
-    def limiter(self, limit: Limit) -> Limiter:
-        return Limiter(self.functions.ratelimit, limit)
+    def limiter(self, limit: Limit, *, name: str | None = None) -> Limiter:
+        self._log.instance("limiter", name)
+        return Limiter(self.functions.ratelimit, limit, name=name)
 
     def board(
         self,
         group: str,
         name: str,
         *,
-        order: Order = "desc",
+        order: Order | None = None,
         ranks: Ranks = "ordinal",
-        ties: Ties = "name",
+        ties: Ties | None = None,
         cap: int = 0,
         expire_at: datetime | None = None,
     ) -> Board:
-        """A leaderboard that keeps `cap` members (0: any number) until `expire_at`."""
+        """A leaderboard that keeps `cap` members (0: any number) until `expire_at`.
+
+        Without `order` and `ties` a new board has "desc" and "name", and an existing one its own. If they contradict an
+        existing board, calls raise ConflictError.
+        """
         return Board(self.functions.leaderboard, group, name, order, ranks, ties, cap, expire_at)
 
     def sessions(
-        self, *, idle: Time = 30 * 60_000, absolute: Time = 24 * 3_600_000, max: int = 0, policy: Policy = "oldest"
+        self,
+        *,
+        name: str | None = None,
+        idle: Time = 30 * 60_000,
+        absolute: Time = 24 * 3_600_000,
+        max: int = 0,
+        policy: Policy = "oldest",
     ) -> Sessions:
         """Sessions that end after `idle` without use, and after `absolute` in any case.
 
         Beyond `max` for a user (0: any number) the oldest ends, or the one unused for longest ("lru"), or create raises
         TakenError ("reject").
         """
-        return Sessions(self.functions.session, idle, absolute, max, policy)
+        self._log.instance("session store", name)
+        return Sessions(self.functions.session, idle, absolute, max, policy, name=name)
 
-    def cache(self, *, ttl: Time = 60_000, stale: Time | None = None, lease: Time = 10_000) -> Cache:
+    def cache(
+        self, *, name: str | None = None, ttl: Time = 60_000, stale: Time | None = None, lease: Time = 10_000
+    ) -> Cache:
         """A cache of values that are fresh for `ttl`.
 
         For as long again, or for `stale`, they are served while one caller loads them anew. A load may take `lease`.
         """
-        return Cache(self.functions.cache, ttl, ttl if stale is None else stale, lease)
+        self._log.instance("cache", name)
+        return Cache(self.functions.cache, ttl, ttl if stale is None else stale, lease, name=name)
 
 
 class Functions:
@@ -82,11 +103,16 @@ class Functions:
 class Connection(functions.AsyncEvaldSender):
     """Calls functions, and loads their library if the server lacks it: then the call cannot have run."""
 
-    def __init__(self, client: Any) -> None:
+    def __init__(self, client: Any, *, prefix: str = "") -> None:
         super().__init__(client)
+        self._prefix = prefix if not prefix or prefix.endswith(":") else f"{prefix}:"
         self._loading = Flight()  # one load at a time; the others wait for it
 
     async def execute_command(self, *words: Any) -> Any:
+        if self._prefix:
+            end = 3 + int(words[2])
+            keys = [self._prefix.encode() + k if isinstance(k, bytes) else f"{self._prefix}{k}" for k in words[3:end]]
+            words = (*words[:3], *keys, *words[end:])
         try:
             return await super().execute_command(*words)
         except ResponseError as error:

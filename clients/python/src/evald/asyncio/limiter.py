@@ -3,22 +3,33 @@ from __future__ import annotations
 import math
 from typing import TYPE_CHECKING
 
+from evald._keys import namespace
 from evald.values import Decision, FixedWindow, Limit, SlidingCounter, SlidingLog, TokenBucket, ms
 
 if TYPE_CHECKING:
     from evald import functions
 
+_ALGORITHMS = {
+    FixedWindow: "fixed",
+    SlidingLog: "sliding_log",
+    SlidingCounter: "sliding_counter",
+    TokenBucket: "token_bucket",
+}
+
 
 class Limiter:
     """Checks one limit for any number of callers, each named by an id: a user, an address, a route."""
 
-    def __init__(self, functions: functions.AsyncRatelimit, limit: Limit) -> None:
+    def __init__(self, functions: functions.AsyncRatelimit, limit: Limit, *, name: str | None = None) -> None:
         self._functions = functions
         self._limit = limit
+        # The algorithms store different types, so each has its own key.
+        algorithm = next((word for kind, word in _ALGORITHMS.items() if isinstance(limit, kind)), "gcra")
+        self._base = f"{namespace('rl', name)}:{algorithm}" if name else "rl"
 
     async def take(self, id: str, cost: int = 1) -> Decision:
         """Takes units if the limit admits them; a denied call costs nothing. A cost of 0 only looks."""
-        f, rule, key = self._functions, self._limit, f"rl:{{{id}}}"
+        f, rule, key = self._functions, self._limit, f"{self._base}:{{{id}}}"
         r: (
             functions.RlFixed
             | functions.RlSlidingLog
@@ -43,4 +54,4 @@ class Limiter:
 
     async def reset(self, id: str) -> None:
         """Forgets what an id has used."""
-        await self._functions.rl_reset(limits=[f"rl:{{{id}}}"])
+        await self._functions.rl_reset(limits=[f"{self._base}:{{{id}}}"])

@@ -7,6 +7,7 @@ from datetime import datetime, timezone
 from hashlib import sha256
 from typing import TYPE_CHECKING, NamedTuple
 
+from evald._keys import namespace
 from evald.errors import ConflictError, TakenError
 from evald.values import Device, Policy, Session, Time, ms
 
@@ -17,14 +18,24 @@ if TYPE_CHECKING:
 class Sessions:
     """Stores sessions. They are the same as those of `client.Sessions` in Go and `Sessions` in TypeScript."""
 
-    def __init__(self, functions: functions.AsyncSession, idle: Time, absolute: Time, max: int, policy: Policy) -> None:
+    def __init__(
+        self,
+        functions: functions.AsyncSession,
+        idle: Time,
+        absolute: Time,
+        max: int,
+        policy: Policy,
+        *,
+        name: str | None = None,
+    ) -> None:
+        self._base = namespace("sess", name)
         self._functions = functions
         self._idle, self._absolute, self._max, self._policy = ms(idle), ms(absolute), max, policy
 
     async def create(self, user: str | None, fields: Mapping[str, str] = {}) -> Session:
         """Starts a session. Without a user there is no cap."""
         tag = _digest(user, 12) if user else f"anon-{secrets.token_hex(12)}"
-        at = _Place.new(tag)
+        at = _Place.new(self._base, tag)
         r = await self._functions.sess_create(
             sess=at.sess,
             idx=at.idx,
@@ -41,7 +52,7 @@ class Sessions:
 
     async def get(self, token: str, *, touch: bool = True) -> Session | None:
         """Reads a session, and counts as a use of it if it may `touch` it. None if there is none, or it has ended."""
-        at = _Place.of(token)
+        at = _Place.of(self._base, token)
         for _ in range(3):
             r = at and await self._functions.sess_get(sess=at.sess, idx=at.idx, touch=touch)
             if not at or not r:
@@ -57,7 +68,7 @@ class Sessions:
 
         Raises ConflictError if somebody else has changed it since it was read.
         """
-        at = _Place.named(session)
+        at = _Place.named(self._base, session)
         put = {name: value for name, value in change.items() if value is not None}
         remove = [name for name, value in change.items() if value is None]
         r = await self._functions.sess_update(
@@ -77,8 +88,8 @@ class Sessions:
 
     async def rotate(self, session: Session) -> Session:
         """Gives the session a new token, as is right after a login. The old one finds it for ten more seconds."""
-        old = _Place.named(session)
-        at = _Place.new(old.tag)
+        old = _Place.named(self._base, session)
+        at = _Place.new(self._base, old.tag)
         r = await self._functions.sess_rotate(
             old=old.sess, new=at.sess, idx=at.idx, old_sid=old.id, new_sid=at.id, grace=10_000
         )
@@ -88,12 +99,12 @@ class Sessions:
 
     async def destroy(self, token: str) -> bool:
         """Ends a session; False if there was none."""
-        at = _Place.of(token)
+        at = _Place.of(self._base, token)
         return at is not None and await self._functions.sess_destroy(sess=at.sess, idx=at.idx)
 
     async def destroy_all(self, user: str, keep: Session | None = None) -> int:
         """Ends all sessions of a user except `keep`, and returns how many."""
-        idx = _Place(_digest(user, 12), "").idx
+        idx = _Place(self._base, _digest(user, 12), "").idx
         total = 0
         while True:
             r = await self._functions.sess_destroy_all(idx=idx, keep=keep.id if keep else "")
@@ -103,42 +114,43 @@ class Sessions:
 
     async def list(self, user: str) -> list[Device]:
         """The sessions of a user, the latest to expire first."""
-        r = await self._functions.sess_list(idx=_Place(_digest(user, 12), "").idx, limit=1000)
+        r = await self._functions.sess_list(idx=_Place(self._base, _digest(user, 12), "").idx, limit=1000)
         return [Device(s.sid, _time(s.expires_at), _time(s.created)) for s in r.sessions]
 
 
 class _Place(NamedTuple):
     """Where a session is. All keys of a user share a slot, which the tag decides."""
 
+    base: str
     tag: str
     id: str
     token: str = ""
 
     @classmethod
-    def new(cls, tag: str) -> _Place:
+    def new(cls, base: str, tag: str) -> _Place:
         secret = secrets.token_urlsafe(24)
-        return cls(tag, _digest(secret, 16), f"{tag}.{secret}")
+        return cls(base, tag, _digest(secret, 16), f"{tag}.{secret}")
 
     @classmethod
-    def of(cls, token: str) -> _Place | None:
+    def of(cls, base: str, token: str) -> _Place | None:
         """Reads a token, "tag.secret". Anything else is refused before it becomes part of a key."""
         m = re.fullmatch(r"([\w-]{1,64})\.([\w-]{32,64})", token, re.ASCII)
-        return cls(m[1], _digest(m[2], 16), token) if m else None
+        return cls(base, m[1], _digest(m[2], 16), token) if m else None
 
     @classmethod
-    def named(cls, session: Session) -> _Place:
-        at = cls.of(session.token)
+    def named(cls, base: str, session: Session) -> _Place:
+        at = cls.of(base, session.token)
         if at is None:
             raise ValueError("the session has no valid token")
         return at._replace(id=session.id)
 
     @property
     def sess(self) -> str:
-        return f"sess:{{{self.tag}}}:{self.id}"
+        return f"{self.base}:{{{self.tag}}}:{self.id}"
 
     @property
     def idx(self) -> str:
-        return f"sess:{{{self.tag}}}:idx"
+        return f"{self.base}:{{{self.tag}}}:idx"
 
 
 def _digest(text: str, length: int) -> str:

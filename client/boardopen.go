@@ -1,0 +1,79 @@
+package client
+
+// This file finds the keys of a board, and checks its options against those on the server.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+)
+
+func (o BoardOptions) keys(board string) []string {
+	switch {
+	case o.legacy():
+		return o.legacyKeys(board)
+	case o.Ranks == Dense:
+		return []string{board, board + ":info", board + ":scores"}
+	}
+	return []string{board, board + ":info"}
+}
+
+// ambiguous reports whether lb:{group}:name can also be a key of another board. Such a board is made under
+// lb:{group}(name), but one that exists under the plain key stays there.
+func (b *Board) ambiguous() bool {
+	return !b.o.legacy() && (strings.HasSuffix(b.name, ":info") || strings.HasSuffix(b.name, ":scores"))
+}
+
+// locate returns the board with the keys under which it exists or is to be made, and lb_inspect's reply (nil: there is
+// no such board).
+func (b *Board) locate(ctx context.Context) (*Board, *reply, error) {
+	r, err := b.c.array(ctx, 4, "lb_inspect", b.keys[:2])
+	if errors.Is(err, ErrNotFound) && b.ambiguous() {
+		plain := tagged("lb", b.group, b.name)
+		keys := []string{plain, plain + ":info"}
+		if other, ok := strings.CutSuffix(plain, ":scores"); ok {
+			keys = append(keys, other+":info")
+		}
+		if r, err = b.c.array(ctx, 4, "lb_inspect", keys); err == nil {
+			at := *b
+			at.keys = b.o.keys(plain)
+			return &at, r, nil
+		}
+	}
+	if errors.Is(err, ErrNotFound) {
+		return b, nil, nil
+	}
+	return b, r, err
+}
+
+// open is locate for a call other than Create. It refuses a board that ranks differently from what the options
+// demand. Once it has found the board under its own keys, it makes no more requests.
+func (b *Board) open(ctx context.Context) (*Board, error) {
+	o := b.o
+	if o.Ascending && o.Descending {
+		return nil, errBothOrders
+	}
+	if o.legacy() || b.opened.Load() || !b.ambiguous() && !o.Ascending && !o.Descending && !o.FirstCome {
+		return b, nil
+	}
+	at, r, err := b.locate(ctx)
+	if r == nil {
+		return at, err
+	}
+	r.int()
+	order, _, ties := r.str(), r.str(), r.str()
+	if o.Ascending && order == "desc" || o.Descending && order == "asc" || o.FirstCome && ties == "name" {
+		return nil, boardConflict(fmt.Sprintf("CONFLICT board %s has order %s and ties %s", b.name, order, ties))
+	}
+	b.opened.Store(at == b && order != "")
+	return at, r.err
+}
+
+var errBothOrders = errors.New("a board cannot be both Ascending and Descending")
+
+// boardConflict is an ErrConflict with a text of its own.
+type boardConflict string
+
+func (e boardConflict) Error() string { return string(e) }
+func (boardConflict) Unwrap() error   { return ErrConflict }

@@ -1,0 +1,5 @@
+export default {
+  'connect.cache': (evald, options) => evald.cache(options),
+  'cache.get': (cache, { key, load }) => cache.get(key, async () => load),
+  'cache.invalidate': (cache, { key }) => cache.invalidate(key),
+};

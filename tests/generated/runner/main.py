@@ -1,0 +1,53 @@
+"""The scenario runner for Python: main.py PACKAGE HOST:PORT python|asyncio. scenario_test.go describes the protocol."""
+
+from __future__ import annotations
+
+import asyncio
+import importlib
+import json
+import logging
+import sys
+from pathlib import Path
+from typing import Any
+
+import redis.asyncio
+from shared import ASYNCIO, done
+
+
+class Warnings(logging.Handler):
+    """Keeps what was logged since the last connect."""
+
+    lines: list[str] = []
+
+    def emit(self, record: logging.LogRecord) -> None:
+        self.lines.append(record.getMessage())
+
+
+async def main(directory: str, address: str) -> None:
+    sys.path.insert(0, f"{directory}/src")
+    package = importlib.import_module("evald.asyncio" if ASYNCIO else "evald")
+    client = (redis.asyncio.Redis if ASYNCIO else redis.Redis).from_url(f"redis://{address}")
+    logging.getLogger("evald").addHandler(Warnings())
+
+    def connect(_: None, **options: Any) -> Any:
+        Warnings.lines.clear()
+        return package.Evald(client, **options)
+
+    operations: dict[str, Any] = {"connect": connect, "connect.warnings": lambda _: Warnings.lines}
+    for file in Path(__file__).parent.glob("*.py"):
+        if file.stem not in ("main", "shared"):
+            operations.update(importlib.import_module(file.stem).OPERATIONS)
+
+    objects: dict[str, Any] = {"": None}
+    while line := await asyncio.to_thread(sys.stdin.readline):
+        request = json.loads(line)
+        try:
+            result = await done(operations[request["op"]](objects[request["self"]], **request["args"]))
+            if request["as"]:
+                objects[request["as"]], result = result, None
+        except Exception as error:
+            result = {"error": f"{type(error).__name__}: {error}"}
+        print(json.dumps(result._asdict() if hasattr(result, "_asdict") else result), flush=True)
+
+
+asyncio.run(main(sys.argv[1], sys.argv[2]))

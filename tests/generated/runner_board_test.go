@@ -1,0 +1,33 @@
+package generated
+
+import (
+	"context"
+
+	"github.com/evald/evald/client"
+)
+
+func boardOperations() map[string]operation {
+	type score struct {
+		Member string
+		Score  float64
+	}
+	return map[string]operation{
+		"connect.board": op(func(_ context.Context, a *app, o struct{ Group, Name, Order, Ranks, Ties string }) (any, error) {
+			return client.NewBoard(a.Client, o.Group, o.Name, client.BoardOptions{Ascending: o.Order == "asc",
+				Descending: o.Order == "desc", Ranks: client.Ranks(o.Ranks), FirstCome: o.Ties == "first"}), nil
+		}),
+		"board.create": op(func(ctx context.Context, b *client.Board, _ struct{}) (any, error) { return nil, b.Create(ctx) }),
+		"board.submit": op(func(ctx context.Context, b *client.Board, s score) (any, error) {
+			r, err := b.Submit(ctx, s.Member, s.Score, client.Best, "")
+			return object{"rank": r.Rank, "total": r.Total}, err
+		}),
+		"board.top": op(func(ctx context.Context, b *client.Board, _ struct{}) (any, error) {
+			rows, err := b.Top(ctx, 10)
+			members := []string{}
+			for _, row := range rows {
+				members = append(members, row.Member)
+			}
+			return members, err
+		}),
+	}
+}

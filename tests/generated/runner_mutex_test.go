@@ -1,0 +1,24 @@
+package generated
+
+import (
+	"context"
+
+	"github.com/evald/evald/client"
+)
+
+func mutexOperations() map[string]operation {
+	type options struct{ Name string }
+	return map[string]operation{
+		"connect.mutex": op(func(_ context.Context, a *app, o options) (any, error) {
+			return client.NewMutex(a.Client, o.Name, client.LockOptions{}), nil
+		}),
+		// cycle acquires and releases the lock, and returns its fence.
+		"mutex.cycle": op(func(ctx context.Context, m *client.Mutex, _ struct{}) (any, error) {
+			l, err := m.TryLock(ctx)
+			if err != nil {
+				return nil, err
+			}
+			return l.Fence(), l.Release(ctx)
+		}),
+	}
+}

@@ -1,0 +1,102 @@
+package generated
+
+// This file is the scenario runner for the Go client.
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/evald/evald/client"
+)
+
+// An operation is applied to an object. Its result becomes JSON, unless it is a new object.
+type operation func(ctx context.Context, self any, args json.RawMessage) (any, error)
+
+type object = map[string]any
+
+// op gives an operation the types of its object and arguments.
+func op[Self, Args any](f func(ctx context.Context, self Self, args Args) (any, error)) operation {
+	return func(ctx context.Context, self any, text json.RawMessage) (any, error) {
+		var args Args
+		if err := json.Unmarshal(text, &args); err != nil {
+			return nil, err
+		}
+		return f(ctx, self.(Self), args)
+	}
+}
+
+// millis is a duration in a scenario.
+type millis int64
+
+func (m millis) duration() time.Duration { return time.Duration(m) * time.Millisecond }
+
+// app is the object that connect makes.
+type app struct {
+	*client.Client
+	mu       sync.Mutex
+	warnings []string
+}
+
+func (a *app) Write(line []byte) (int, error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.warnings = append(a.warnings, string(line))
+	return len(line), nil
+}
+
+func goRunner(owner *testing.T, addr string) runner {
+	rdb := redis.NewClient(&redis.Options{Addr: addr})
+	owner.Cleanup(func() { rdb.Close() })
+	operations := map[string]operation{
+		"connect": op(func(_ context.Context, rdb *redis.Client, o struct{ Prefix string }) (any, error) {
+			a := &app{warnings: []string{}}
+			a.Client = client.New(rdb, client.Options{Prefix: o.Prefix, Logger: slog.New(slog.NewTextHandler(a, nil))})
+			return a, nil
+		}),
+		"connect.warnings": op(func(_ context.Context, a *app, _ struct{}) (any, error) {
+			a.mu.Lock()
+			defer a.mu.Unlock()
+			return slices.Clone(a.warnings), nil
+		}),
+	}
+	for _, area := range []map[string]operation{limiterOperations(), boardOperations(), mutexOperations(), sessionOperations(),
+		cacheOperations()} {
+		maps.Copy(operations, area)
+	}
+	objects := map[string]any{"": rdb}
+	return func(t *testing.T, r request) []byte {
+		if operations[r.Op] == nil {
+			t.Fatal("no operation ", r.Op)
+		}
+		result, err := operations[r.Op](t.Context(), objects[r.Self], r.Args)
+		if err != nil {
+			result = object{"error": errorClass(err) + err.Error()}
+		} else if r.As != "" {
+			objects[r.As], result = result, nil
+		}
+		text, err := json.Marshal(result)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return text
+	}
+}
+
+// errorClass returns the name that an error has in the other clients.
+func errorClass(err error) string {
+	for class, kind := range map[string]error{"TakenError": client.ErrTaken, "LostError": client.ErrLost, "ConflictError": client.ErrConflict} {
+		if errors.Is(err, kind) {
+			return class + ": "
+		}
+	}
+	return ""
+}

@@ -1,0 +1,276 @@
+package generated
+
+// This file plays the scenarios in scenarios/*.txt with every client. A file has one area. Its lines are:
+//
+//	== title                          starts a scenario, on an empty server with a running clock
+//	== title (one process)            the same, but it is not played with the clients mixed
+//	app = connect {"prefix": "shop"}  makes a client
+//	login = app.limiter {"name": ...} a method of a client makes an object, whose kind is the method's name
+//	login.take {"id": "7"} => {"allowed": true}
+//	s = shop.create {"user": "ann"}   keeps a result; later JSON can have "$s.token" in it
+//	redis EXISTS rl:{7} => 1          a command of the server
+//	clock 1500                        stops the server's clock, and moves it by so many ms
+//
+// A step passes if its result has the fields after "=>", or without "=>" if it does not fail. An error is the result
+// {"error": "its class and text"}. An expected string that begins with ~ is a regular expression. Comments begin with #.
+//
+// A runner maps the operation KIND.METHOD to its client. Each area has one file of operations per language:
+// runner_AREA_test.go, runner/AREA.mjs and runner/AREA.py. In the mixed run every runner makes each object, and
+// the runners take turns with the other steps.
+
+import (
+	"bufio"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/evald/evald/internal/testutil/proctest"
+)
+
+// request asks a runner to apply Op to the object Self. If As is set, the runner keeps the result under that name.
+type request struct {
+	Op   string          `json:"op"`
+	Self string          `json:"self"`
+	As   string          `json:"as"`
+	Args json.RawMessage `json:"args"`
+}
+
+// A runner answers a request with JSON.
+type runner func(t *testing.T, r request) []byte
+
+func TestScenarios(t *testing.T) {
+	addr := proctest.Start(t, proctest.Build(t), "--set", "enable-debug-command=yes")
+	rdb := redis.NewClient(&redis.Options{Addr: addr, Protocol: 2})
+	defer rdb.Close()
+	names := []string{"go", "ts", "python", "asyncio"}
+	runners := map[string]runner{}
+	for _, name := range names {
+		t.Run(name, func(sub *testing.T) {
+			runners[name] = startRunner(t, sub, name, addr)
+			playFiles(sub, rdb, "scenarios/*.txt", runners[name])
+		})
+	}
+	t.Run("mixed", func(sub *testing.T) {
+		var all []runner
+		for _, name := range names {
+			if runners[name] == nil {
+				runners[name] = startRunner(t, sub, name, addr)
+			}
+			all = append(all, runners[name])
+		}
+		playFiles(sub, rdb, "scenarios/*.txt", all...)
+	})
+}
+
+// startRunner returns a runner that lives as long as owner. t is skipped if the language is missing.
+func startRunner(owner, t *testing.T, name, addr string) runner {
+	switch name {
+	case "go":
+		return goRunner(owner, addr)
+	case "ts":
+		return processRunner(owner, "node", "runner/main.mjs", buildTS(t), addr)
+	}
+	python := pythons(t, "redis")[0]
+	return processRunner(owner, python, "-B", "runner/main.py", buildPython(t, python), addr, name)
+}
+
+// processRunner starts a program that reads requests and writes results, one per line.
+func processRunner(owner *testing.T, program string, args ...string) runner {
+	cmd := proctest.Command(program, args...)
+	cmd.Stderr = os.Stderr
+	in, _ := cmd.StdinPipe()
+	out, _ := cmd.StdoutPipe()
+	if err := cmd.Start(); err != nil {
+		return func(t *testing.T, _ request) []byte { t.Fatal(err); return nil }
+	}
+	owner.Cleanup(func() { cmd.Process.Kill(); cmd.Wait() })
+	results := bufio.NewReader(out)
+	return func(t *testing.T, r request) []byte {
+		hung := time.AfterFunc(time.Minute, func() { cmd.Process.Kill() })
+		defer hung.Stop()
+		line, _ := json.Marshal(r)
+		io.WriteString(in, string(line)+"\n")
+		result, err := results.ReadBytes('\n')
+		if err != nil {
+			t.Fatalf("%s ended or hung in %s: %v", program, line, err)
+		}
+		return result
+	}
+}
+
+func playFiles(t *testing.T, rdb *redis.Client, pattern string, runners ...runner) {
+	files, _ := filepath.Glob(pattern)
+	if len(files) == 0 {
+		t.Fatal("no files match ", pattern)
+	}
+	for _, file := range files {
+		for _, text := range strings.Split("\n"+fileText(t, file), "\n== ")[1:] {
+			lines := strings.Split(text, "\n")
+			if len(runners) > 1 && strings.HasSuffix(lines[0], "(one process)") {
+				continue
+			}
+			t.Run(strings.TrimSuffix(filepath.Base(file), ".txt")+"/"+lines[0], func(t *testing.T) {
+				p := &play{t: t, rdb: rdb, runners: runners, kinds: map[string]string{}, results: map[string]any{}}
+				p.must("DEBUG", "CLOCK", "REAL")
+				p.must("FLUSHALL")
+				for _, line := range lines[1:] {
+					if line != "" && line[0] != '#' {
+						p.step(line)
+					}
+				}
+			})
+		}
+	}
+}
+
+// play is the state of one scenario.
+type play struct {
+	t       *testing.T
+	rdb     *redis.Client
+	runners []runner
+	turn    int
+	kinds   map[string]string // of the objects
+	results map[string]any
+}
+
+var (
+	stepSyntax = regexp.MustCompile(`^(?:(\w+) = )?(?:(\w+)\.)?(\w+)(.*?)(?: => (.*))?$`)
+	reference  = regexp.MustCompile(`"\$[\w.]+"`)
+)
+
+func (p *play) step(line string) {
+	m := stepSyntax.FindStringSubmatch(reference.ReplaceAllStringFunc(line, p.lookup))
+	if m == nil {
+		p.t.Fatalf("bad step: %s", line)
+	}
+	as, self, op, args, want := m[1], m[2], m[3], strings.TrimSpace(m[4]), m[5]
+	var results [][]byte
+	switch {
+	case self == "" && op == "clock":
+		p.moveClock(args)
+	case self == "" && op == "redis":
+		results = append(results, p.command(args))
+	default:
+		results = p.call(request{Op: op, Self: self, As: as, Args: json.RawMessage(args)})
+	}
+	for _, result := range results {
+		got := p.decode(string(result))
+		fields, _ := got.(map[string]any)
+		if want == "" && fields["error"] != nil || want != "" && !matches(p.decode(want), got) {
+			p.t.Fatalf("%s\ngot %s", line, result)
+		}
+		p.results[as] = got
+	}
+}
+
+// call sends a request that makes an object to all runners, and any other to the next one.
+func (p *play) call(r request) (results [][]byte) {
+	runners := p.runners
+	if r.Self == "" || p.kinds[r.Self] == "connect" && r.As != "" {
+		p.kinds[r.As] = r.Op
+	} else {
+		runners, r.As = runners[p.turn%len(runners):][:1], ""
+		p.turn++
+	}
+	if r.Self != "" {
+		r.Op = p.kinds[r.Self] + "." + r.Op
+	}
+	if len(r.Args) == 0 {
+		r.Args = json.RawMessage("{}")
+	}
+	p.decode(string(r.Args))
+	for _, run := range runners {
+		results = append(results, run(p.t, r))
+	}
+	return results
+}
+
+// lookup returns the JSON of a reference such as "$jobs.0.id".
+func (p *play) lookup(reference string) string {
+	var v any = p.results
+	for name := range strings.SplitSeq(strings.Trim(reference, `"$`), ".") {
+		switch parent := v.(type) {
+		case map[string]any:
+			v = parent[name]
+		case []any:
+			i, _ := strconv.Atoi(name)
+			v = parent[i]
+		}
+	}
+	if v == nil {
+		p.t.Fatalf("%s has no value", reference)
+	}
+	text, _ := json.Marshal(v)
+	return string(text)
+}
+
+func (p *play) command(line string) []byte {
+	var words []any
+	for word := range strings.FieldsSeq(line) {
+		words = append(words, strings.Trim(word, `"`))
+	}
+	v, err := p.rdb.Do(p.t.Context(), words...).Result()
+	if err != nil && err != redis.Nil {
+		v = map[string]string{"error": err.Error()}
+	}
+	text, _ := json.Marshal(v)
+	return text
+}
+
+func (p *play) moveClock(ms string) {
+	n, err := strconv.ParseInt(ms, 10, 64)
+	now, timeErr := p.rdb.Time(p.t.Context()).Result()
+	if err != nil || timeErr != nil {
+		p.t.Fatal(err, timeErr)
+	}
+	// A running clock may have passed the new time already.
+	for margin := int64(0); margin < 60_000; margin = 2*margin + 1 {
+		if err = p.rdb.Do(p.t.Context(), "DEBUG", "CLOCK", ((now.UnixMicro()+999)/1000+n+margin)*1000).Err(); err == nil {
+			return
+		}
+	}
+	p.t.Fatal(err)
+}
+
+func (p *play) must(words ...any) {
+	if err := p.rdb.Do(p.t.Context(), words...).Err(); err != nil {
+		p.t.Fatal(words, err)
+	}
+}
+
+func (p *play) decode(text string) (v any) {
+	if err := json.Unmarshal([]byte(text), &v); err != nil {
+		p.t.Fatalf("%s: %v", text, err)
+	}
+	return v
+}
+
+// matches reports whether got has everything that want has. Lists must have the same length.
+func matches(want, got any) bool {
+	switch want := want.(type) {
+	case map[string]any:
+		fields, ok := got.(map[string]any)
+		for name := range want {
+			ok = ok && matches(want[name], fields[name])
+		}
+		return ok && (fields["error"] == nil || want["error"] != nil)
+	case []any:
+		list, ok := got.([]any)
+		return ok && slices.EqualFunc(want, list, matches)
+	case string:
+		if pattern, ok := strings.CutPrefix(want, "~"); ok {
+			return got != nil && regexp.MustCompile(pattern).MatchString(fmt.Sprint(got))
+		}
+	}
+	return want == got
+}
