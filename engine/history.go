@@ -239,10 +239,12 @@ func (h *History) Next(k *WatchedKey, from int) (s Step, ok bool) {
 // fewTouches is the number up to which a linear search beats the index of objects.
 const fewTouches = 64
 
-// ofObject calls f for the changes within an object from a position on, oldest first.
+// ofObject calls f for the changes and notes within an object from a position on, oldest first.
 func (h *History) ofObject(id uint64, from int, f func(at int, t *touch)) {
 	ts := &h.ks.turn.touches
-	within := func(t *touch) bool { return t.kind == touchElement || t.kind >= touchBase }
+	within := func(t *touch) bool {
+		return t.kind == touchElement || t.kind >= touchBase || t.kind == touchShape && t.id != 0
+	}
 	if h.read-from > fewTouches {
 		if h.objects == nil {
 			h.objects, h.listed = map[uint64][]int{}, h.first

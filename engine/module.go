@@ -231,7 +231,7 @@ func (m *ModuleValue) Buffer(id uint32) []byte {
 		return slices.Clip(m.o.low[id])
 	}
 	if m.o != nil {
-		return slices.Clip(m.o.buffers[id])
+		return slices.Clip(m.o.buffer(id))
 	}
 	b := m.v.inline()
 	_, from, to := findInline(b, id)

@@ -33,6 +33,8 @@ type moduleObject struct {
 	bytes   int       // sum of the lengths
 	used    int       // sum of bufferMemory
 	scope   uint64    // the undo scope in which a touchWhole covers every change
+
+	reverted map[uint32][]byte // only in a Version: the buffers that differ from the present ones, which it shares
 }
 
 func newModuleObject(h typeHeader) *moduleObject {
@@ -76,11 +78,22 @@ func (o *moduleObject) resize(id uint32, n int) []byte {
 	return b
 }
 
+func (o *moduleObject) buffer(id uint32) []byte {
+	if o.reverted != nil {
+		if b, ok := o.reverted[id]; ok {
+			return b
+		}
+	}
+	return o.buffers[id]
+}
+
 func (o *moduleObject) fill(id uint32, b []byte) { bigcopy.Copy(o.resize(id, len(b)), b) }
 
 func (o *moduleObject) each(f func(uint32, []byte) bool) {
-	for _, id := range slices.Sorted(maps.Keys(o.buffers)) {
-		if !f(id, o.buffers[id]) {
+	ids := slices.AppendSeq(slices.Collect(maps.Keys(o.buffers)), maps.Keys(o.reverted))
+	slices.Sort(ids)
+	for _, id := range slices.Compact(ids) {
+		if b := o.buffer(id); len(b) > 0 && !f(id, b) {
 			return
 		}
 	}

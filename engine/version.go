@@ -117,7 +117,11 @@ func (v *Version) slot() *objectSlot { return v.h.ks.objects.at(entryObject(v.op
 
 // later returns the changes within the object since the version, newest first.
 func (v *Version) later() (list []*touch) {
-	v.h.ofObject(v.slot().id, v.at, func(_ int, t *touch) { list = append(list, t) })
+	v.h.ofObject(v.slot().id, v.at, func(_ int, t *touch) {
+		if t.kind != touchShape {
+			list = append(list, t)
+		}
+	})
 	slices.Reverse(list)
 	return list
 }
@@ -167,19 +171,52 @@ func (v *Version) Module() *ModuleValue {
 	if len(later) == 0 {
 		return &m
 	}
-	o, copied := *m.o, map[uint32]bool{}
-	o.buffers = maps.Clone(o.buffers)
+	o, copied := newModuleObject(m.o.header), map[uint32]bool{}
 	for _, t := range later {
 		if t.kind != touchBuffer {
 			o.header = ks.undo[t.prev.from:t.prev.to]
 			continue
 		}
 		if id := ks.touchedBuffer(t); !copied[id] {
-			o.buffers[id], copied[id] = bytes.Clone(o.buffers[id]), true
+			o.buffers[id], copied[id] = bytes.Clone(m.o.buffers[id]), true
 		}
-		ks.revertBuffer(&o, t)
+		ks.revertBuffer(o, t)
 	}
-	return &ModuleValue{o: &o}
+	earlier := *m.o
+	earlier.header, earlier.reverted = o.header, make(map[uint32][]byte, len(copied))
+	for id := range copied {
+		earlier.reverted[id] = o.buffers[id]
+		if int(id) < len(earlier.low) {
+			earlier.low[id] = o.buffers[id]
+		}
+	}
+	return &ModuleValue{o: &earlier}
+}
+
+// Note describes the changes that the running command has just made to a large value, for Version.Notes.
+func (m *ModuleValue) Note(note any) {
+	if m.o != nil && m.v.db != nil {
+		ks := m.v.db.ks
+		ks.record(touch{kind: touchShape, id: ks.objects.at(entryObject(m.v.e)).id, undo: note})
+	}
+}
+
+// Notes returns the notes between v and a later version of the same module value. ok is false if the value is not one
+// large object, or if its last change has no note.
+func (v *Version) Notes(later *Version) (notes []any, ok bool) {
+	if v.typ != TypeModule || !v.SameObject(later) {
+		return nil, false
+	}
+	ok = true
+	v.h.ofObject(v.slot().id, v.at, func(at int, t *touch) {
+		if at >= later.at {
+			return
+		}
+		if ok = t.kind == touchShape; ok {
+			notes = append(notes, t.undo)
+		}
+	})
+	return notes, ok
 }
 
 // collection returns the present object, and brings undone up to date.

@@ -25,6 +25,9 @@ type Event struct {
 
 	Owner  command.Client // whose permissions apply
 	DryRun bool
+	Urgent bool // an eviction has caused it, and writers wait for the memory
+
+	CPUTime int64 // ns that the callback has taken; the call sets it
 }
 
 // A Value is the old or new value of a trigger's key. Its methods are those of engine.Version. The zero Value is absent.
@@ -168,27 +171,24 @@ func (e *Event) Changed(work func(bytes int)) (names []string) {
 		slices.Sort(names)
 		return names
 	}
-	unmatched := map[string]string{} // JSON members
 	for _, v := range []Value{e.Old, e.New} {
 		if v.Type().Keyed() {
 			for name := range v.Each {
 				compare(name)
 			}
-		} else if v.IsJSON() && v.JSON().Kind() == jsondoc.Object {
-			for name, member := range v.JSON().Children() {
-				text := string(member.AppendJSON(nil))
-				work(len(text))
-				if unmatched[string(name)] == text {
-					delete(unmatched, string(name))
-				} else {
-					unmatched[string(name)] = text
-				}
-			}
 		}
 	}
-	for name := range unmatched {
-		names = append(names, name)
+	diff := jsondoc.Diff{Work: work}
+	if e.Old.IsJSON() {
+		diff.Old = e.Old.JSON()
 	}
+	if e.New.IsJSON() {
+		diff.New = e.New.JSON()
+	}
+	if e.Old.live != nil && e.New.live != nil {
+		diff.Notes, diff.Noted = e.Old.live.Notes(e.New.live)
+	}
+	names = diff.AppendChanged(names)
 	slices.Sort(names)
 	return slices.Compact(names)
 }
