@@ -1,6 +1,10 @@
 package command
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/evald/evald/engine"
+)
 
 // Script tells Check about the script that calls a command.
 type Script struct {
@@ -10,6 +14,10 @@ type Script struct {
 	AnySlot    bool // the flag allow-cross-slot-keys, or no declaration at all
 	Callback   bool // a trigger or job: it is never preempted
 	Wrote      bool // it has written already, so it may go on, whatever memory and disk say
+	Urgent     bool // a callback that must not wait for work in the background
+
+	// ViewsCaughtUp are the search indexes that a command of the script has brought up to date.
+	ViewsCaughtUp engine.ViewSet
 }
 
 // Check is the one ordered list of reasons to refuse a call. Every call of a client or a script goes

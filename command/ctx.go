@@ -105,6 +105,8 @@ type Env struct {
 	Standalone bool
 	// HasCallbacks, if set, reports whether a database has triggers or jobs registered.
 	HasCallbacks func(db int) bool
+	// Unmetered, if set, runs work that does not count for the run-time limit of the running script.
+	Unmetered func(work func())
 	// OutOfMemory says that the memory was over maxmemory when the client's command began, and that no key could be evicted.
 	OutOfMemory bool
 	// RefuseWrites is the MISCONF or NOREPLICAS error with which writes are refused now, or nil.

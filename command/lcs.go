@@ -53,11 +53,12 @@ func lcsCmd(c *Ctx) error {
 	if (int64(len(a))+1)*(int64(len(b))+1) > maxCells {
 		return Error("ERR Insufficient memory, failed allocating transient memory for LCS")
 	}
+	paced := lcs.Progress(c.KS.Rest)
 	switch {
 	case length:
-		c.Reply.Int(int64(lcs.Length(a, b)))
+		c.Reply.Int(int64(paced.Length(a, b)))
 	case idx:
-		text, matches := lcs.Find(a, b, minLen)
+		text, matches := paced.Find(a, b, minLen)
 		c.Reply.Map(2)
 		c.Reply.BulkString("matches")
 		c.Reply.Array(len(matches))
@@ -80,7 +81,7 @@ func lcsCmd(c *Ctx) error {
 		c.Reply.BulkString("len")
 		c.Reply.Int(int64(len(text)))
 	default:
-		text, _ := lcs.Find(a, b, 0)
+		text, _ := paced.Find(a, b, 0)
 		c.Reply.Bulk(text)
 	}
 	return nil

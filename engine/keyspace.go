@@ -110,6 +110,8 @@ type Keyspace struct {
 	Meanwhile func()
 	// OnRest, if set, is called now and then between two elements of a long loop. It may set the running unit aside.
 	OnRest func()
+	// OnRestInTriggers, if set, replaces OnRest after History.Open. It may panic to abandon a command that is then undone.
+	OnRestInTriggers func()
 	// Planted, if set, is called before a touch is recorded. It may panic: tests plant bugs with it.
 	Planted func()
 	// ExpirePaused hides expired keys instead of removing them, so that reads change nothing (CLIENT

@@ -19,8 +19,12 @@ func (ks *Keyspace) Rest(n int) {
 
 func (ks *Keyspace) rest() {
 	ks.effort = 0
-	if ks.OnRest != nil && ks.unit.active && !ks.unit.opened {
-		ks.OnRest()
+	hook := ks.OnRest
+	if ks.unit.opened {
+		hook = ks.OnRestInTriggers
+	}
+	if hook != nil && ks.unit.active {
+		hook()
 	}
 }
 

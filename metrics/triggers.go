@@ -25,5 +25,6 @@ func collectTriggers(p page, all []*trigger.Status) {
 		gauge("lag_seconds", "Time by which the earliest job is overdue.", float64(s.LagMillis)*milli)
 		gauge("lag_entries", "Stream entries waiting for the consumer.", float64(s.Lag))
 		gauge("dead_letters", "Stored dead letters.", float64(s.DeadLetters))
+		gauge("dead_letter_bytes", "Memory of the stored dead letters.", float64(s.LetterBytes))
 	}
 }

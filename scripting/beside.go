@@ -68,7 +68,7 @@ func (r *Runtime) rest(now int64) bool {
 	if u.slow = u.slow || now-u.started >= DefaultAside; u.slow && !r.state.Waits() {
 		// Go's collector takes its part of this processor's time here, a little each time. It would otherwise take it at once, up to 6 ms,
 		// when Go stops the loop, as it does every 10 ms.
-		runtime.Gosched()
+		r.unmetered(runtime.Gosched)
 	}
 	if u.slow && r.apart == maxAside {
 		panic(engine.Conflict{Slow: true}) // it would stop everybody, so it begins again when the others have ended
@@ -81,6 +81,7 @@ func (r *Runtime) rest(now int64) bool {
 // RestInCall lets other clients be served while redis.call is in a command that walks many elements. The keyspace is at a place
 // where no change is half done.
 func (r *Runtime) RestInCall() {
+	r.stopOvertime()
 	r.run.inCall = true
 	if r.rest(r.opt.Env.Nanotime()) {
 		now := r.opt.Env.Nanotime()
@@ -121,9 +122,11 @@ func (r *Runtime) beside(short bool) bool {
 	default: // undone, it runs again when the turn so far has been committed
 		panic(engine.Conflict{})
 	}
-	r.setAside(r.opt.Env.Nanotime())
-	r.opt.Beside()
-	r.takeUp()
+	r.unmetered(func() {
+		r.setAside(r.opt.Env.Nanotime())
+		r.opt.Beside()
+		r.takeUp()
+	})
 	r.opt.KS.TakeUp(a)
 	return true
 }

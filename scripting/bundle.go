@@ -48,7 +48,7 @@ func (r *Runtime) SetBundle(read func() Bundle) { r.unread, r.bundleSource = rea
 
 func (r *Runtime) bundle() *bundled {
 	if r.unread != nil {
-		r.readBundle()
+		r.unmetered(r.readBundle)
 	}
 	return &r.bundled
 }
@@ -120,10 +120,14 @@ func (r *Runtime) openFunction(f *function) error {
 
 // openLibrary loads a bundled library that is used for the first time. c is the call of redis.require that needs it, or
 // nil if no code is running.
-func (r *Runtime) openLibrary(b *library, c *lua.Call) error {
-	if b.proto != nil {
-		return nil
+func (r *Runtime) openLibrary(b *library, c *lua.Call) (err error) {
+	if b.proto == nil {
+		r.unmetered(func() { err = r.loadBundled(b, c) }) // the first user must not pay for all later ones
 	}
+	return err
+}
+
+func (r *Runtime) loadBundled(b *library, c *lua.Call) error {
 	r.keepAlive() // the library's closures and tables outlive a script that loads it
 	var lib *library
 	var err error

@@ -146,7 +146,7 @@ func (e *event) read(c *lua.Call, v trigger.Value) int {
 		return c.Return1(lua.Bool(false))
 	case v.IsJSON():
 		checkWhole(c, v)
-		return c.Return1(readJSON(c, v.JSON()))
+		return c.Return1(e.readJSON(c, v.JSON()))
 	case c.N() < 2:
 		checkWhole(c, v)
 		return c.Return1(wholeValue(c, v))
@@ -161,13 +161,13 @@ func (e *event) read(c *lua.Call, v trigger.Value) int {
 // readSteps is what reading an element of n bytes costs, in steps of the VM.
 func readSteps(n int) int { return 20 + n/64 }
 
-func readJSON(c *lua.Call, doc jsondoc.Value) lua.Value {
+func (e *event) readJSON(c *lua.Call, doc jsondoc.Value) lua.Value {
 	if c.N() >= 2 {
 		path, err := jsondoc.Compile(c.CheckString(2))
 		if err != nil {
 			c.ArgError(2, err.Error())
 		}
-		found, err := new(jsondoc.Finder).Find(doc, path)
+		found, err := (&jsondoc.Finder{KS: e.r.opt.KS}).Find(doc, path)
 		if err != nil {
 			c.ArgError(2, err.Error())
 		}

@@ -62,7 +62,7 @@ func (r *Runtime) runEvent(cb *callback, e *trigger.Event) error {
 	limit := r.opt.Triggers.MaxRuntime()
 	r.begin(c, cb.name, scriptLimits{flags: flagRollback | flagAllowOOM | flagCrossSlot, maxRuntime: limit}, false, st, p)
 	u.function, u.whole, u.explain, u.callback = true, true, e.DryRun, cb
-	u.script.Callback = true
+	u.script.Callback, u.script.Urgent = true, e.Urgent
 	u.script.Wrote = true // its cause was admitted, or cannot be refused
 	u.tape = nil          // a recording cannot hold an event
 	r.hook(cb.lib.proto)
@@ -82,6 +82,8 @@ func (r *Runtime) runEvent(cb *callback, e *trigger.Event) error {
 	}
 	u.callback = nil
 	env.Mark = env.Nanotime()
+	e.CPUTime = u.meter.Used(env.Mark)
+	u.meter.Stop()
 	r.account(c, env.Mark-u.began)
 	r.opt.CallbackEnded(c, env.Mark-u.began)
 	return err

@@ -262,7 +262,7 @@ func (d *session) pause(c *lua.Call, reason string) {
 	d.log("* Stopped at " + strconv.Itoa(d.line) + ", stop reason = " + reason)
 	d.logSource(d.line)
 	d.flush()
-	d.converse(c)
+	d.r.unmetered(func() { d.converse(c) })
 	u := &d.r.run
 	u.started = d.r.opt.Env.Nanotime() // the user's time does not count for the limits
 	u.sliced, d.r.opt.Env.Mark = u.started, 0

@@ -5,8 +5,10 @@ package scripting
 import (
 	"errors"
 	"strings"
+	"time"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/internal/cputime"
 	"github.com/evald/evald/scripting/lua"
 )
 
@@ -96,27 +98,32 @@ func validName(s string) bool {
 	return s != ""
 }
 
-// loadTimeout is how many ms the code of a library may run while it is loaded.
-const loadTimeout = 500
+// How much CPU time the code of a library may take while it is loaded. One that was accepted before gets more, because
+// this machine may be slower.
+const (
+	loadTimeout   = 500 * time.Millisecond
+	reloadTimeout = 4 * loadTimeout
+)
 
 var errLoadTimeout = errors.New("ERR FUNCTION LOAD timeout")
 
 // loadLimits bound the loading of a library.
 type loadLimits struct {
-	deadline int64 // when its code is stopped, ns; 0: never
-	memory   int64 // bytes that its code may take; 0: any
-	source   int   // longest source, bytes
+	cpu    time.Duration // that its code may take; 0: any
+	steps  int64         // the same in steps of the VM
+	memory int64         // bytes that its code may take; 0: any
+	source int           // longest source, bytes
 }
 
 // limits returns the limits for a new library.
 func (r *Runtime) limits() loadLimits {
-	return loadLimits{r.opt.Env.Nanotime() + loadTimeout*1e6, r.Limits.MaxMemory, r.Limits.MaxSource}
+	return loadLimits{cpu: loadTimeout, memory: r.Limits.MaxMemory, source: r.Limits.MaxSource}
 }
 
 // accepted returns the limits for a library that was accepted earlier. It loads again even if the settings
 // are lower now.
 func (l loadLimits) accepted() loadLimits {
-	l.source = anySource
+	l.cpu, l.source = reloadTimeout, anySource
 	if l.memory != 0 {
 		l.memory = max(l.memory, DefaultLimits().MaxMemory)
 	}
@@ -133,8 +140,11 @@ func (r *Runtime) loadLibrary(libs *libraries, src string, limits loadLimits) (*
 	r.clearArgGlobals() // functions that other libraries export would see them
 	r.loading, r.resolving = lib, libs
 	defer func() { r.loading, r.resolving, lib.names = nil, nil, nil }()
+	var meter cputime.Meter
+	meter.Start(r.opt.Env.Nanotime())
+	defer meter.Stop()
 	r.state.SetBudget(lua.Budget{Memory: limits.memory, OnSlice: func() error {
-		if limits.deadline != 0 && r.opt.Env.Nanotime() > limits.deadline {
+		if limits.cpu > 0 && meter.Exceeds(r.opt.Env.Nanotime(), int64(limits.cpu)) || limits.steps > 0 && r.state.Steps() > limits.steps {
 			return errLoadTimeout
 		}
 		return nil

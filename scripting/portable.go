@@ -36,18 +36,17 @@ func PortableLibraries(payload []byte, to rdb.Dialect) (portable []byte, leftOut
 
 // isolatedRuntime returns a runtime without data or commands.
 func isolatedRuntime() *Runtime {
-	ticks := int64(0) // stands in for the clock, so that the verdict does not depend on the machine's load
 	return New(Options{
 		KS:      engine.New(engine.Options{Databases: 1, Random: func() uint64 { return 0 }}),
-		Env:     &command.Env{Table: command.NewTable(), Nanotime: func() int64 { ticks++; return ticks }},
+		Env:     &command.Env{Table: command.NewTable(), Nanotime: func() int64 { return 0 }},
 		Log:     func(int, string) {},
 		Version: "7.4.0",
 	})
 }
 
+// isolatedLimits counts steps, so that the verdict does not depend on the machine.
 func (r *Runtime) isolatedLimits() loadLimits {
-	const maxSlices = 100_000
-	return loadLimits{deadline: r.opt.Env.Nanotime() + maxSlices, memory: r.Limits.MaxMemory, source: anySource}
+	return loadLimits{steps: 100_000 * lua.DefaultSlice, memory: r.Limits.MaxMemory, source: anySource}
 }
 
 // plainRuntime returns a runtime that loads libraries without evald's extensions.

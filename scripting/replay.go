@@ -69,7 +69,7 @@ func (p *Replay) loadLibraries() error {
 		r.stored[name] = string(source)
 	}
 	l := loader{Runtime: r, limits: func(string) loadLimits {
-		return loadLimits{r.opt.Env.Nanotime() + int64(5*time.Second), r.Limits.MaxMemory, anySource}
+		return loadLimits{cpu: 5 * time.Second, memory: r.Limits.MaxMemory, source: anySource}
 	}}
 	for _, name := range slices.Sorted(maps.Keys(r.stored)) {
 		l.load(name)

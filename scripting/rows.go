@@ -8,6 +8,9 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
+
+	"github.com/evald/evald/internal/cputime"
 )
 
 // scriptRows begins the row of a script that SCRIPT LOAD brought. The SHA1 follows, and the value is the
@@ -84,11 +87,10 @@ func (s *librarySource) SetRow(name, value []byte) { _ = s.LoadRow(name, value) 
 // DropRow keeps an empty source, which no library has.
 func (s *librarySource) DropRow(name []byte) { _ = s.LoadRow(name, nil) }
 
-// How many ms the code of libraries may run at a start: of one library, and of all together. A start is
-// slower than FUNCTION LOAD was.
+// startTimeout is the CPU time of all libraries together at a start. After it, each gets only minTimeout.
 const (
-	startTimeout    = 4 * loadTimeout
-	startTimeoutAll = 30_000
+	startTimeout = 30 * time.Second
+	minTimeout   = time.Millisecond
 )
 
 // Loaded loads the stored libraries, once every row has been read.
@@ -106,10 +108,14 @@ func (r *Runtime) Changed() {
 			r.stored[lib.name] = lib.source
 		}
 	}
-	end := r.opt.Env.Nanotime() + startTimeoutAll*1e6
+	var meter cputime.Meter
+	meter.Start(r.opt.Env.Nanotime())
+	defer meter.Stop()
 	l := loader{Runtime: r, aside: true, limits: func(string) loadLimits {
 		limits := r.limits().accepted()
-		limits.deadline = min(end, r.opt.Env.Nanotime()+startTimeout*1e6)
+		if meter.Exceeds(r.opt.Env.Nanotime(), int64(startTimeout)) {
+			limits.cpu = minTimeout
+		}
 		return limits
 	}}
 	names := slices.Sorted(maps.Keys(r.stored))

@@ -8,6 +8,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/cputime"
 	"github.com/evald/evald/scripting/lua"
 )
 
@@ -49,6 +50,7 @@ type run struct {
 	whole    bool      // it cannot be set aside
 	once     bool      // it cannot be undone and run again
 
+	meter      cputime.Meter
 	maxRuntime int64 // ms
 	maxMemory  int64 // bytes; 0: no limit
 	laps       int   // calls of Options.OnLap
@@ -88,6 +90,7 @@ func (r *Runtime) begin(c *command.Ctx, name string, l scriptLimits, readOnly bo
 		u.started = r.opt.Env.Nanotime()
 	}
 	u.began, u.sliced, u.stepped, u.slice = u.started, u.started, 0, lua.DefaultSlice
+	u.meter.Start(u.started)
 	u.rested, u.pause, u.slow, u.whole, u.once = 0, 0, false, false, false
 	if r.Limits.AsideAfter < DefaultAside {
 		u.slice = eagerSlice
@@ -149,7 +152,7 @@ func (r *Runtime) slice() error {
 	if d := r.debug.session; d != nil && r.Limits.BusyAfter > 0 && ms >= r.Limits.BusyAfter {
 		d.late = true
 	}
-	if limit := u.maxRuntime; limit > 0 && ms >= limit && (u.undo || !u.script.Wrote) {
+	if r.overtime(now) {
 		return errRuntime
 	}
 	took := now - u.sliced
@@ -157,7 +160,7 @@ func (r *Runtime) slice() error {
 		now = r.opt.Env.Nanotime()
 		u.rested = now
 	} else if after := r.Limits.BusyAfter; after > 0 && (now-max(u.started, u.rested))/1e6 >= after && r.opt.WhileBusy != nil {
-		r.opt.WhileBusy()
+		r.unmetered(r.opt.WhileBusy)
 		now = r.opt.Env.Nanotime()
 	}
 	if u.slow {
@@ -215,6 +218,9 @@ func (r *Runtime) finish(err *lua.Error) error {
 		r.state.UnhookLines()
 	}
 	r.endMeasurement()
+	if u.callback == nil { // runEvent has yet to read it
+		u.meter.Stop()
+	}
 	chosen := u.frame != nil && err != nil && err.Value.IsTable() // a module's error reply, not a bug
 	if chosen {
 		err.Trace = lua.Trace{}
@@ -262,6 +268,7 @@ func (r *Runtime) Abort() {
 		r.debug.session = nil
 		d.console.Close()
 	}
+	r.run.meter.Stop()
 	r.run = run{}
 	r.loading, r.resolving = nil, nil
 	r.keys, r.argv = nil, nil

@@ -143,6 +143,7 @@ func New(o Options) *Runtime {
 	r := &Runtime{Limits: DefaultLimits(), opt: o, state: lua.New(), scripts: newCache(), libs: newLibraries(),
 		registered: map[string]*customCommand{}}
 	r.onSlice, r.onResult, r.onModuleResult = r.slice, r.deliver, r.deliverModule
+	o.Env.Unmetered, o.KS.OnRestInTriggers = r.unmetered, r.stopOvertime
 	if o.OnLap != nil {
 		r.onLap = func() func() {
 			r.run.laps++

@@ -290,6 +290,7 @@ func (s *Server) infoStats(b *strings.Builder) {
 		"turns_beside_scripts", st.Preemptions, "commands_waited_for_script", st.WaitedForScript,
 	)
 	writeFields(b, s.callIDs.Info()...)
+	writeFields(b, s.triggers.Info()...)
 }
 
 func (s *Server) infoCPU(b *strings.Builder) {

@@ -217,6 +217,7 @@ func (s *Server) effects() map[string]func() error {
 
 		"commandlog-large-request-max-len": s.slow.TrimAll,
 		"commandlog-large-reply-max-len":   s.slow.TrimAll,
+		"trigger-dead-letter-max-memory":   s.callbacks.applyLetterMemory,
 	}
 	for _, name := range []string{"port", "cert-file", "key-file", "key-file-pass", "client-cert-file", "client-key-file",
 		"client-key-file-pass", "ca-cert-file", "ca-cert-dir", "auth-clients", "protocols", "ciphers", "session-caching",

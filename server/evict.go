@@ -32,8 +32,13 @@ func (s *Server) sizeStore() {
 // transaction: no key may vanish in the middle of a unit.
 func (s *Server) evict() bool {
 	limit := int64(s.config.MaxMemory)
-	if limit == 0 || s.usedMemory() <= limit || s.env.Loading || s.ks.InUnit() || s.paused.until != 0 || !s.member.leads ||
+	full := limit != 0 && s.usedMemory() > limit
+	if !full && !s.triggers.LettersUnchecked() || s.env.Loading || s.ks.InUnit() || s.paused.until != 0 || !s.member.leads ||
 		s.ks.Linked() {
+		return true
+	}
+	s.triggers.TrimLetters() // before any key is evicted for them
+	if !full {
 		return true
 	}
 	s.clients.evict() // first: no key may go for clients that have more than their share
@@ -47,7 +52,7 @@ func (s *Server) evict() bool {
 	}
 	start := s.env.Nanotime()
 	fits, found := false, true
-	least, futile := s.usedMemory(), 0 // triggers may add as much as eviction frees
+	least, futile := s.evictionProgress(), 0 // triggers may add as much as eviction frees
 	before, evicted := least, s.ks.Stats().Evicted
 	budget := evictBudget * int64(s.config.EvictionTenacity+1) / 11
 	for !fits && found && futile < evictBatch && (s.config.EvictionTenacity == 100 || s.env.Nanotime()-start < budget) {
@@ -57,14 +62,18 @@ func (s *Server) evict() bool {
 				removalBatch(s.ks, evictBatch))
 			found = n > 0 || s.ks.EvictMissed()
 		}) && found
-		if used := s.usedMemory(); s.ks.Watched {
-			fits, futile = used <= limit, futile+1
-			if used < least {
+		if s.ks.Watched {
+			s.triggers.TrimLetters()
+			fits, futile = s.usedMemory() <= limit, futile+1
+			if used := s.evictionProgress(); used < least {
 				least, futile = used, 0
 			}
 		}
 	}
 	s.latency.Record("eviction-cycle", s.env.Nanotime()-start)
-	s.memory.stuck = !fits && (!found || s.usedMemory() >= before && s.ks.Stats().Evicted > evicted && s.ks.Watched)
+	s.memory.stuck = !fits && (!found || s.evictionProgress() >= before && s.ks.Stats().Evicted > evicted && s.ks.Watched)
 	return !s.memory.stuck || s.ks.Frozen()
 }
+
+// evictionProgress returns the memory that eviction must lower. It leaves out dead letters, which stop growing at their limit.
+func (s *Server) evictionProgress() int64 { return s.usedMemory() - s.triggers.LetterMemory() }

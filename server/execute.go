@@ -188,6 +188,9 @@ func (s *Server) runUnit(c *conn, x *command.Ctx, from int) {
 	s.ks.NoTouch = c.flags&noTouch != 0
 	s.running.replyAt = len(c.out.Buf)
 	s.ks.Begin(true)
+	if s.ks.Watched {
+		s.ks.NoteReads() // its triggers may take long enough to be preempted
+	}
 	db := c.db
 	s.call(c, x, from)
 	if s.ks.Watched {

@@ -27,13 +27,23 @@ func (s *Server) yieldPoint() {
 		}
 		return
 	}
-	now, r, after := s.env.Nanotime(), &s.running.yielding, s.scripts.Limits.AsideAfter
+	if now := s.env.Nanotime(); s.yieldIsDue(now, s.scripts.Limits.AsideAfter) && s.mayPreempt() {
+		s.preemptUnit(now, s.nestedTurn)
+	}
+}
+
+// yieldIsDue reports whether the running unit should let others in. It does not for the first ns after its first call.
+func (s *Server) yieldIsDue(now, first int64) bool {
+	r := &s.running.yielding
 	if r.unit != s.running.units+1 {
-		*r = yielding{unit: s.running.units + 1, next: now + after}
+		*r = yielding{unit: s.running.units + 1, next: now + first}
 	}
-	if now < r.next || r.whole || !s.mayPreempt() {
-		return
-	}
+	return now >= r.next && !r.whole
+}
+
+// preemptUnit runs turn if other clients wait. No script is running. It can raise engine.Conflict.
+func (s *Server) preemptUnit(now int64, turn func()) {
+	r, after := &s.running.yielding, s.scripts.Limits.AsideAfter
 	if s.ending.stopped {
 		panic(engine.Conflict{}) // nobody will get the reply
 	}
@@ -52,14 +62,14 @@ func (s *Server) yieldPoint() {
 	a, early := s.ks.SetAside(true)
 	switch {
 	case a != nil:
-	case early:
+	case early || s.ks.RunsOnce():
 		r.whole = true
 		return
 	default: // undone, it runs again when the turn so far has been committed
 		panic(engine.Conflict{})
 	}
 	away := s.env.Away
-	s.nestedTurn()
+	turn()
 	s.ks.TakeUp(a)
 	back := s.env.Nanotime()
 	s.env.Away = away + back - now // the pauses of others lie within this one

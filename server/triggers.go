@@ -19,6 +19,9 @@ type callbackHost struct {
 	s      *Server
 	client *conn         // whose user changes with each callback; it is not among the clients
 	owner  *command.Spec // TRIGGER OWNER
+
+	jobClient  *conn // stands in for the client of a job that is preempted
+	preempting bool  // the running job is being preempted
 }
 
 // connect must precede the renaming of commands.
@@ -26,10 +29,84 @@ func (h *callbackHost) connect(s *Server) {
 	h.s, h.owner = s, s.table.Find([]byte("trigger|owner"))
 	s.env.HasCallbacks = s.triggers.Uses
 	s.triggers.Init(s.ks, &s.env, s.scripts.Callbacks(), trigger.Host{
-		Client: h.clientOf, Deployer: h.deployer, Unit: s.ownUnit, Writable: h.writable,
+		Client: h.clientOf, Deployer: h.deployer, Unit: h.unit, Yield: h.yield, Writable: h.writable,
 		Mark: func() int { return s.pushes.list.len() }, Unwind: s.pushes.drop,
-		MaxRuntime: func() int64 { return int64(s.config.TriggerMaxRuntime) },
+		MaxRuntime: func() int64 { return int64(s.config.TriggerMaxRuntime) }, MaxLetterMemory: h.maxLetterMemory,
 	})
+}
+
+// unit runs f, which may be a job, as a unit of the loop.
+func (h *callbackHost) unit(f func()) bool {
+	s := h.s
+	run := func() {
+		h.preempting = false
+		if s.ks.Watched {
+			s.ks.NoteReads()
+		}
+		f()
+	}
+	if s.ownUnit(run) {
+		return true
+	}
+	if !h.preempting || s.ending.stopped || s.ks.Apart() {
+		return false
+	}
+	s.commit() // an earlier unit of the turn has changed one of its keys: see conflicts
+	return s.ownUnit(run)
+}
+
+// triggerDelayFactor multiplies the time after which a command is preempted, for its triggers. Preemption can make a unit
+// run again, which a few milliseconds are not worth.
+const triggerDelayFactor = 8
+
+// yield lets other clients be served between two callbacks of a unit. It returns false if the unit cannot be preempted.
+func (h *callbackHost) yield() bool {
+	s, c := h.s, h.s.running.client
+	if !s.config.ScriptConcurrency || !s.ks.NotesReads() || s.waits.serving || c != nil && c.wait != nil {
+		return false
+	}
+	now := s.env.Mark
+	if now == 0 {
+		now = s.env.Nanotime()
+	}
+	if s.yieldIsDue(now, triggerDelayFactor*s.scripts.Limits.AsideAfter) {
+		h.preempt(now)
+	}
+	return !s.running.yielding.whole
+}
+
+func (h *callbackHost) preempt(now int64) {
+	s := h.s
+	if s.preempt.depth >= maxNesting {
+		panic(engine.Conflict{Slow: true})
+	}
+	if s.running.client == nil {
+		if h.jobClient == nil {
+			h.jobClient = s.newConn(-1)
+		}
+		s.running.client, h.preempting = h.jobClient, true
+		defer func() { s.running.client = nil }()
+	}
+	s.preemptUnit(now, func() { s.triggers.Preempted(s.nestedTurn) })
+	h.preempting = false
+}
+
+// maxLetterMemory leaves most of maxmemory to the keys, because dead letters are not evicted.
+func (h *callbackHost) maxLetterMemory() int64 {
+	s := h.s
+	limit := int64(s.config.TriggerLetterMemory)
+	if forData := int64(s.config.MaxMemory) - s.memory.startup; forData > 0 { // else dropping them all would not help
+		limit = min(limit, forData/20)
+	}
+	return limit
+}
+
+// applyLetterMemory applies a new limit to the stored dead letters. A start does not, so an upgrade drops none while memory lasts.
+func (h *callbackHost) applyLetterMemory() error {
+	if s := h.s; !s.env.Loading && len(s.ks.Queues()) > 0 {
+		s.triggers.CheckLetters()
+	}
+	return nil
 }
 
 func (h *callbackHost) clientOf(name string) command.Client {

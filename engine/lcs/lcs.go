@@ -9,16 +9,25 @@ type Match struct{ AStart, AEnd, BStart, BEnd int }
 func (m Match) Len() int { return m.AEnd - m.AStart + 1 }
 
 // Length returns the length of the longest common subsequence. Time is O(len(a)*len(b)), memory O(len(b)).
-func Length(a, b []byte) int {
+func Length(a, b []byte) int { return Progress(nil).Length(a, b) }
+
+// Progress, unless nil, is told how many pairs of positions were compared since its last call. It may panic.
+type Progress func(pairs int)
+
+// Length is the function Length with reports of its progress.
+func (p Progress) Length(a, b []byte) int {
 	row := make([]int32, len(b)+1)
-	fill(row, a, b, nil)
+	p.fill(row, a, b, nil)
 	return int(row[len(b)])
 }
 
 // fill computes the lengths for all of a and each prefix of b, row by row in place. For every pair of positions
 // whose bytes differ, it notes in up whether dropping a's byte leaves more in common than dropping b's.
-func fill(row []int32, a, b []byte, up *bitTable) {
+func (p Progress) fill(row []int32, a, b []byte, up *bitTable) {
 	for i, c := range a {
+		if p != nil {
+			p(len(b))
+		}
 		diagonal := int32(0) // row[j] of the row before
 		for j, d := range b {
 			above := row[j+1]
@@ -61,9 +70,14 @@ func (t *bitTable) get(i, j int) bool {
 // listed from the strings' ends to their beginnings. Of several equally long subsequences Find takes the
 // one that Redis takes. Memory is one bit per pair of positions.
 func Find(a, b []byte, minLen int64) (text []byte, matches []Match) {
+	return Progress(nil).Find(a, b, minLen)
+}
+
+// Find is the function Find with reports of its progress.
+func (p Progress) Find(a, b []byte, minLen int64) (text []byte, matches []Match) {
 	row := make([]int32, len(b)+1)
 	up := newBitTable(len(a), len(b))
-	fill(row, a, b, up)
+	p.fill(row, a, b, up)
 	text = make([]byte, row[len(b)])
 	var m Match
 	open := false

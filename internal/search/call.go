@@ -29,6 +29,7 @@ type call struct {
 	ix      *index
 	began   int64 // ns, by clock
 	timeout time.Duration
+	work    workTime
 	effort  int
 	held    int  // bytes of results
 	full    bool // the receiver takes no more of the reply
@@ -44,6 +45,7 @@ func (cat *Catalog) handler(do func(*call)) command.Handler {
 		c.began = c.clock()
 		cat.running++
 		defer func() { cat.running-- }()
+		defer c.work.cpu.Stop()
 		return try(func() { do(c) })
 	}
 }
@@ -61,16 +63,15 @@ func (c *call) tick(n int) {
 
 func (c *call) yield() {
 	c.effort = 0
-	took := c.clock() - c.began
-	if c.timeout > 0 && took > int64(c.timeout) {
-		fail("Timeout limit was reached")
-	}
+	now := c.clock()
+	took := now - c.began
+	c.checkTimeout(now)
 	// Without the rule for late queries, overlapping ones would starve writers.
 	if c.x.Mode&command.InScript == 0 && c.repeatable() &&
 		(c.late && !c.x.KS.Apart() || took > longQuery && (c.late || c.cat.running > maxLongQueries)) {
 		panic(engine.Conflict{})
 	}
-	c.x.KS.Rest(checkEffort)
+	c.rest(now)
 }
 
 // repeatable reports whether Conflict may postpone the unit. A script is preempted instead, and a unit that causes
@@ -160,14 +161,13 @@ func (c *call) acquire() {
 	if !c.built() && c.repeatable() {
 		panic(engine.Conflict{})
 	}
-	for ix.building {
-		ix.advance()
-		c.tick(heavyStep)
-	}
+	c.forOthers(func() {
+		for ix.building {
+			ix.advance()
+			c.tick(heavyStep)
+		}
+	})
 	ks.ReadViews(ix.view)
 	c.late = c.cat.contended&ix.view != 0
-	for ix.behind() {
-		ix.advance()
-		c.tick(heavyStep)
-	}
+	c.catchUp()
 }

@@ -34,6 +34,8 @@ type Catalog struct {
 	turn    int // of the index that Step serves next
 	running int // commands; all but one are preempted
 
+	callbackWork int64 // ns that callbacks have spent on backlogs since the last Step
+
 	contended  engine.ViewSet // writers wait for these, so no long query may begin on them
 	graceTurns int            // until that ends
 }
@@ -207,7 +209,7 @@ const (
 // Step builds and updates indexes for a short time. No unit may be preempted. Under a large backlog, the time grows with
 // the ns that the loop's turn took, so that writers do not outrun the indexes and their memory accounting.
 func (cat *Catalog) Step(nanotime func() int64, turn int64) {
-	cat.graceTurns = max(0, cat.graceTurns-1)
+	cat.graceTurns, cat.callbackWork = max(0, cat.graceTurns-1), 0
 	if cat.graceTurns == 0 {
 		cat.contended = 0
 	}

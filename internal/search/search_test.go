@@ -295,3 +295,19 @@ func FuzzCommand(f *testing.F) {
 		}
 	})
 }
+
+func TestTimeoutCountsWork(t *testing.T) {
+	w := sample(t)
+	var now int64
+	w.env.Nanotime = func() int64 { now += 60e9; return now } // the process pauses between any two readings
+	query := func(timeout string, parts int) string {
+		return flat(w.call("FT.AGGREGATE", "h", "*", "TIMEOUT", timeout, "APPLY", "split('"+strings.Repeat("a,", parts)+"')", "AS", "a",
+			"APPLY", "@a", "AS", "b", "GROUPBY", "2", "@a", "@b"))
+	}
+	if got := query("10000", 50); strings.Contains(got, "Timeout") {
+		t.Errorf("a short query: %s", got)
+	}
+	if got := query("1", 2000); !strings.Contains(got, "Timeout") {
+		t.Errorf("a long query: %.100s", got)
+	}
+}

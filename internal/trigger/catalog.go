@@ -155,8 +155,8 @@ type binding struct {
 
 // counters are kept by name, on this node since its start.
 type counters struct {
-	calls, errors, missed, lost, dropped int64
-	lastError                            string
+	calls, errors, missed, lost int64
+	lastError                   string
 }
 
 // Invalidate announces that libraries have changed.
@@ -167,6 +167,7 @@ func (d *Dispatcher) Refresh() {
 	if d.catalog.stale {
 		d.bind()
 	}
+	d.prefixes = d.newest
 }
 
 func (d *Dispatcher) bind() {
@@ -193,8 +194,8 @@ func (d *Dispatcher) bind() {
 		}
 	}
 	slices.SortFunc(d.all, byName)
-	d.prefixes = newPrefixTree(d.ks.Databases(), d.all)
-	d.ks.Watched = len(d.prefixes.groups) > 1
+	tree := newPrefixTree(d.ks.Databases(), d.all)
+	d.newest, d.prefixes, d.ks.Watched = &tree, &tree, len(tree.groups) > 1
 	d.lanes, d.queuesSeen, d.cronsStale = nil, 0, len(d.all)+len(d.ks.Queues()) > 0
 }
 

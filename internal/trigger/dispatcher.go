@@ -28,11 +28,15 @@ type Host struct {
 	Unit func(f func()) bool
 	// Writable reports whether writes are neither paused nor refused.
 	Writable func() bool
+	// Yield is called before each callback. It may preempt the running unit, and returns false if nothing can.
+	Yield func() bool
 	// Mark returns a position among the running unit's messages, and Unwind drops those after it.
 	Mark   func() int
 	Unwind func(mark int)
 	// MaxRuntime returns trigger-max-runtime in ms.
 	MaxRuntime func() int64
+	// MaxLetterMemory returns how many bytes all dead letters together may take.
+	MaxLetterMemory func() int64
 }
 
 // A Dispatcher runs the triggers and jobs of one keyspace.
@@ -42,10 +46,10 @@ type Dispatcher struct {
 	host Host
 	code Code
 
-	catalog  catalog
-	all      []*binding // sorted by name
-	byName   map[string]*binding
-	prefixes prefixTree
+	catalog catalog
+	all     []*binding // sorted by name
+	byName  map[string]*binding
+	newest  *prefixTree
 
 	lanes       []lane
 	queuesSeen  int // how many of the engine's queues lanes covers
@@ -53,11 +57,24 @@ type Dispatcher struct {
 	slotChanges uint64                       // that the crons reflect
 	batch       [engine.PrefetchBatch][]byte // keys of the jobs that run next
 	lastLetter  int64                        // the newest id of a dead letter
-	job         job                          // the running one
+	untrimmed   bool                         // dead letters may exceed their limits
+	dropped     map[string]int64             // dead letters beyond the limits, by the name of their registration
+	inJobs      bool                         // RunDue is running, and perhaps preempted
 	encoded     []byte                       // scratch
 
-	// For the running unit. A callback is never preempted, so there is only one.
+	*firing
+	spare []*firing // for units that run while others are preempted
+}
+
+// firing is the state of one unit. The unit can be preempted between two callbacks.
+type firing struct {
 	history  *engine.History
+	prefixes *prefixTree      // its history refers to the groups, so they do not change while it is preempted
+	job      job              // the running one
+	spent    int64            // ns of CPU time of all callbacks
+	overruns map[*binding]int // expiries and evictions that failed after trigger-max-runtime
+	blocking bool             // the unit cannot be preempted
+	evicting bool             // an eviction has caused the running callback
 	mode     Mode
 	moves    []move // undo log of WatchedKey.Seen
 	cascade  int64  // ns left for the calls that triggers cause
@@ -87,14 +104,34 @@ const (
 	cascadePerCall = int64(time.Millisecond)
 )
 
+// maxOverruns is how often a trigger may exceed its time in a unit that blocks all clients, and is not refused.
+const maxOverruns = 2
+
 // Init connects a zero Dispatcher, before the keyspace is loaded.
 func (d *Dispatcher) Init(ks *engine.Keyspace, env *command.Env, code Code, host Host) {
 	d.ks, d.env, d.code, d.host = ks, env, code, host
-	d.catalog.rows = map[string]*libraryRow{}
-	d.history = ks.NewHistory()
-	d.history.Watch = d.prefixes.match
+	d.catalog.rows, d.dropped = map[string]*libraryRow{}, map[string]int64{}
+	d.firing = d.newFiring()
 	ks.RegisterRows(rowPrefix, &d.catalog)
 	d.bind()
+}
+
+func (d *Dispatcher) newFiring() *firing {
+	f := &firing{history: d.ks.NewHistory()}
+	f.history.Watch = func(db int, key []byte) int { return f.prefixes.match(db, key) }
+	return f
+}
+
+// Preempted runs turn, in which other units may fire triggers while the running one is preempted.
+func (d *Dispatcher) Preempted(turn func()) {
+	if len(d.spare) == 0 {
+		d.spare = append(d.spare, d.newFiring())
+	}
+	own, last := d.firing, len(d.spare)-1
+	d.firing, d.spare = d.spare[last], d.spare[:last]
+	d.prefixes = d.newest
+	turn()
+	d.firing, d.spare = own, append(d.spare, d.firing)
 }
 
 // MaxRuntime returns how many ms a callback may run.
@@ -127,7 +164,7 @@ func (d *Dispatcher) open(first int, mode Mode) {
 	if cap(d.moves) > maxKept {
 		d.moves = nil
 	}
-	d.mode, d.moves, d.cascade = mode, d.moves[:0], 0
+	d.mode, d.moves, d.cascade, d.overruns, d.evicting = mode, d.moves[:0], 0, nil, false
 }
 
 // drain fires the triggers for the edits from an index on, then those for their writes, and so on.
@@ -202,11 +239,30 @@ func (d *Dispatcher) react(b *binding, k *engine.WatchedKey, i int, step engine.
 	case refusable:
 		return d.notify(b, e, k, i, depth)
 	default:
-		if err := d.try(depth+1, func() error { return d.notify(b, e, k, i, depth) }); err != nil {
+		if err := d.removed(b, step.Cause, depth, func() error { return d.notify(b, e, k, i, depth) }); err != nil {
 			d.bury(b, d.describe(k, step), err)
 		}
 	}
 	return nil
+}
+
+// removed runs notify for an expiry or eviction. A failure does not end the unit, so a looping trigger could take its
+// whole time for every key.
+func (d *Dispatcher) removed(b *binding, cause engine.Cause, depth int, notify func() error) error {
+	if d.blocking && d.overruns[b] >= maxOverruns {
+		return d.fail(b, "ERR not run, because it has exceeded trigger-max-runtime twice in a command that blocks all clients")
+	}
+	before, evicting := d.spent, d.evicting
+	d.evicting = evicting || cause == engine.ByEviction
+	err := d.try(depth+1, notify)
+	d.evicting = evicting
+	if err != nil && d.spent-before >= d.MaxRuntime()*int64(time.Millisecond) {
+		if d.overruns == nil {
+			d.overruns = map[*binding]int{}
+		}
+		d.overruns[b]++
+	}
+	return err
 }
 
 // notify calls trigger i of a key. What it writes to that key does not fire it again.
@@ -222,9 +278,8 @@ func (d *Dispatcher) notify(b *binding, e *Event, k *engine.WatchedKey, i, depth
 	case -d.cascade/1e6 > cascadeRuns*d.MaxRuntime():
 		return d.fail(b, "ERR triggers fire each other for more than 10 times trigger-max-runtime")
 	default:
-		began := d.env.Nanotime()
 		err = d.call(b, e)
-		d.cascade -= d.env.Nanotime() - began
+		d.cascade -= e.CPUTime
 	}
 	h.Read()
 	if upToDate {
@@ -238,11 +293,14 @@ func (d *Dispatcher) call(b *binding, e *Event) error {
 	if b.Call == nil {
 		return d.quarantined(b)
 	}
-	e.Owner, e.DryRun = d.host.Client(b.owner), d.mode&DryRun != 0
+	e.DryRun, e.Urgent = d.mode&DryRun != 0, d.evicting
+	d.blocking = e.DryRun || !d.host.Yield() // a dry run is inside its command
+	e.Owner = d.host.Client(b.owner)
 	if e.Owner == nil {
 		return d.fail(b, "ERR the owner of library '"+b.library+"' no longer exists: see TRIGGER OWNER")
 	}
 	err := b.Call(e)
+	d.spent += e.CPUTime
 	d.count(&b.calls, 1)
 	if err != nil {
 		return d.fail(b, err.Error())

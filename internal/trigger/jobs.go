@@ -158,9 +158,10 @@ func (d *Dispatcher) NextDue() int64 {
 
 // RunDue runs the jobs that are due, each as a unit, until the budget is used.
 func (d *Dispatcher) RunDue(budget time.Duration) {
-	if at := d.NextDue(); at == 0 || at > d.ks.Now() {
+	if at := d.NextDue(); at == 0 || at > d.ks.Now() || d.inJobs { // no job overtakes a preempted one
 		return
 	}
+	d.inJobs = true
 	if d.cronsStale && !d.ks.Apart() {
 		d.cronsStale = false
 		d.host.Unit(d.scheduleCrons)
@@ -173,7 +174,7 @@ func (d *Dispatcher) RunDue(budget time.Duration) {
 		}
 		d.runEarliest(l, end)
 	}
-	d.env.Mark = 0
+	d.env.Mark, d.inJobs = 0, false
 }
 
 // runEarliest runs some jobs of a lane that have the same time, until Env.Mark reaches end.

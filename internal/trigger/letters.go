@@ -13,9 +13,6 @@ import (
 	"github.com/evald/evald/engine/stream"
 )
 
-// maxLetters is how many dead letters a registration keeps.
-const maxLetters = 10_000
-
 // letterStride is the distance between the ids of one shard, a power of two.
 const letterStride = 256
 
@@ -35,11 +32,17 @@ type letter struct {
 	Missed   int64       `json:"missed,omitempty"`
 }
 
-// bury stores a dead letter as part of the running unit.
+// bury stores a dead letter as part of the running unit. TrimLetters then makes room for it.
 func (d *Dispatcher) bury(b *binding, e *Event, err error) {
 	value, _ := json.Marshal(letter{Kind: b.Kind, Key: e.Key, Error: err.Error(), Time: d.ks.Now(),
 		Version: d.code.Version(b.library), Attempts: e.Attempt, Change: e.Change, Old: e.Old.save(), New: e.New.save(),
 		Args: e.Args, Entry: e.ID, Due: e.Due, Missed: e.Missed})
+	if int64(len(value)) > d.host.MaxLetterMemory() { // it would push out all others, and then itself
+		if d.mode&DryRun == 0 {
+			d.dropped[b.Name]++
+		}
+		return
+	}
 	at := letterRef{d.ks.Queue(letterClass, b.DB, b.Name), max(d.lastLetter, d.ks.NowMicros())}
 	for taken := true; taken; {
 		at.id++
@@ -50,10 +53,7 @@ func (d *Dispatcher) bury(b *binding, e *Event, err error) {
 	}
 	d.lastLetter = at.id
 	at.q.Put(engine.Record{Key: at.key(), Value: value, Time: at.id, Place: engine.With(e.Key)})
-	if at.q.Len() > maxLetters && !at.q.Park(at.q.At(0).Key) {
-		at.q.Delete(at.q.At(0).Key)
-		d.count(&b.dropped, 1)
-	}
+	d.CheckLetters()
 }
 
 type letterRef struct {

@@ -27,6 +27,7 @@ type Status struct {
 	LastError     string
 
 	Jobs, DeadLetters int64
+	LetterBytes       int64 // memory of the dead letters
 	NextDue           int64 // unix ms; 0: no job
 	LagMillis         int64 // by how much the earliest job is overdue
 	Lag               int64 // stream entries that wait
@@ -44,7 +45,7 @@ func (d *Dispatcher) Statuses() []*Status {
 	for _, b := range d.all {
 		s := &Status{Name: b.Name, Kind: string(b.Kind), Library: b.library, Owner: b.owner, State: "active",
 			DB: int64(b.DB), Prefix: b.Prefix, Schedule: b.Schedule.Text, Calls: b.calls, Errors: b.errors,
-			Missed: b.missed, Lost: b.lost, Dropped: b.dropped, LastError: b.lastError}
+			Missed: b.missed, Lost: b.lost, Dropped: d.dropped[b.Name], LastError: b.lastError}
 		if b.paused {
 			s.State = "paused"
 		} else if b.Call == nil {
@@ -56,10 +57,11 @@ func (d *Dispatcher) Statuses() []*Status {
 		if !inUse(q) {
 			continue
 		}
-		s := cmp.Or(all[q.Name], &Status{Name: q.Name, State: "removed", DB: int64(q.DB)})
+		s := cmp.Or(all[q.Name], &Status{Name: q.Name, State: "removed", DB: int64(q.DB), Dropped: d.dropped[q.Name]})
 		all[q.Name], s.Kind = s, cmp.Or(s.Kind, string(kindOf(q)))
 		if q.Class == letterClass {
 			s.DeadLetters += int64(q.Len())
+			s.LetterBytes += q.Memory()
 			continue
 		}
 		s.Jobs += int64(q.Len())
@@ -107,7 +109,8 @@ func (d *Dispatcher) list(c *command.Ctx) error {
 		replyMap(c.Reply, "name", s.Name, "kind", s.Kind, "library", s.Library, "owner", s.Owner, "state", s.State,
 			"db", s.DB, "prefix", s.Prefix, "schedule", s.Schedule, "calls", s.Calls, "errors", s.Errors,
 			"last_error", s.LastError, "missed", s.Missed, "jobs", s.Jobs, "next_due", s.NextDue, "lag_ms", s.LagMillis,
-			"lag", s.Lag, "lost", s.Lost, "dead_letters", s.DeadLetters, "dropped_letters", s.Dropped)
+			"lag", s.Lag, "lost", s.Lost, "dead_letters", s.DeadLetters, "dropped_letters", s.Dropped,
+			"dead_letter_bytes", s.LetterBytes)
 	}
 	return nil
 }

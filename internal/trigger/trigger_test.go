@@ -20,7 +20,7 @@ func (fakeCode) Version(string) int                             { return 1 }
 func setUp(code fakeCode) (*Dispatcher, func(key []byte) error) {
 	ks, d, client := engine.New(engine.Options{Random: rand.Uint64}), new(Dispatcher), &struct{ command.Client }{}
 	d.Init(ks, &command.Env{}, code, Host{Deployer: func() (string, bool) { return "default", true },
-		Client: func(string) command.Client { return client }})
+		Yield: func() bool { return true }, Client: func(string) command.Client { return client }})
 	return d, func(key []byte) error {
 		d.Refresh()
 		ks.Begin(true)

@@ -44,6 +44,7 @@ type Values struct {
 	CallIDTTL, CallIDMaxMemory       int // s, bytes
 	BusyThreshold, ScriptMaxRuntime  int // ms
 	TriggerMaxRuntime                int // ms
+	TriggerLetterMemory              int // bytes
 	ScriptMaxMemory, ScriptMaxSource int
 	ScriptDebugTimeout               int // s
 	ScriptRollback, MultiRollback    bool

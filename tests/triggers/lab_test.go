@@ -79,8 +79,12 @@ func show(v resp.Value, err error) string {
 	return fmt.Sprint(parts)
 }
 
-// matches compares a reply with a text in which ... stands for anything. An empty text accepts all but an error.
+// matches compares a reply with a text in which ... stands for anything. An empty text accepts all but an error, and
+// a text after ! all that it does not match.
 func matches(got, want string) bool {
+	if rejected, ok := strings.CutPrefix(want, "!"); ok {
+		return matches(got, "") && !matches(got, rejected)
+	}
 	if want == "" {
 		return !strings.HasPrefix(got, "-")
 	}

@@ -1,0 +1,80 @@
+package trigger
+
+// The limits of dead letters: a number for each registration, and bytes for all together.
+
+import "github.com/evald/evald/engine"
+
+// maxLetters is how many dead letters a registration keeps.
+const maxLetters = 10_000
+
+// CheckLetters announces that the dead letters may exceed their limits.
+func (d *Dispatcher) CheckLetters() { d.untrimmed = true }
+
+// LettersUnchecked reports whether TrimLetters may have work.
+func (d *Dispatcher) LettersUnchecked() bool { return d.untrimmed }
+
+// LetterMemory returns the bytes of all dead letters.
+func (d *Dispatcher) LetterMemory() (n int64) {
+	for _, q := range d.ks.Queues() {
+		if q.Class == letterClass {
+			n += q.Memory()
+		}
+	}
+	return n
+}
+
+// excess returns the queue that must drop its oldest letter, or nil. Memory is taken from the largest queue, so that a
+// flood of failures does not push out the few letters of another registration.
+func (d *Dispatcher) excess() *engine.Queue {
+	var largest *engine.Queue
+	for _, q := range d.ks.Queues() {
+		switch {
+		case q.Class != letterClass || q.Len() == 0 || q.Next() == engine.Never: // Never: their slots are moving
+		case q.Len() > maxLetters:
+			return q
+		case largest == nil || q.Memory() > largest.Memory():
+			largest = q
+		}
+	}
+	if largest == nil || d.LetterMemory() <= d.host.MaxLetterMemory() {
+		return nil
+	}
+	return largest
+}
+
+// TrimLetters drops the dead letters beyond the limits, in a unit of its own. Only a leader that may write calls it.
+func (d *Dispatcher) TrimLetters() {
+	d.untrimmed = false
+	if d.excess() == nil {
+		return
+	}
+	dropped := map[string]int64{}
+	done := d.host.Unit(func() {
+		for q := d.excess(); q != nil; q = d.excess() {
+			if key := q.At(0).Key; !q.Park(key) && q.Delete(key) {
+				dropped[q.Name]++
+			}
+		}
+	})
+	if !done {
+		d.untrimmed = true
+		return
+	}
+	for name, n := range dropped {
+		d.dropped[name] += n
+	}
+}
+
+// Info returns names and values for INFO.
+func (d *Dispatcher) Info() []any {
+	var count, dropped int64
+	for _, q := range d.ks.Queues() {
+		if q.Class == letterClass {
+			count += int64(q.Len())
+		}
+	}
+	for _, n := range d.dropped {
+		dropped += n
+	}
+	return []any{"dead_letters", count, "dead_letters_bytes", d.LetterMemory(), "dead_letters_dropped", dropped}
+}

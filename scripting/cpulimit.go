@@ -1,0 +1,34 @@
+package scripting
+
+// The run-time limit of a script or callback. It counts the CPU time of the run's own work, so neither a pause of the
+// process nor work for others can fail it.
+
+import (
+	"math"
+	"time"
+)
+
+// overtime reports whether the run has exceeded its limit and may be stopped.
+func (r *Runtime) overtime(now int64) bool {
+	u := &r.run
+	limit := min(u.maxRuntime, math.MaxInt64/int64(time.Millisecond)) * int64(time.Millisecond)
+	return limit > 0 && u.meter.Exceeds(now, limit) && (u.undo || !u.script.Wrote)
+}
+
+// stopOvertime is called between two elements of a long command, where no change is half done. It raises a Lua error
+// through the command if the run has exceeded its limit.
+func (r *Runtime) stopOvertime() {
+	if r.run.active && r.run.maxRuntime > 0 && r.overtime(r.opt.Env.Nanotime()) {
+		r.opt.Env.Mark = 0
+		r.state.Stop(errRuntime)
+	}
+}
+
+// unmetered runs work that does not count for the limit of the running script, if there is one.
+func (r *Runtime) unmetered(work func()) {
+	if u := &r.run; u.active && u.maxRuntime > 0 {
+		u.meter.Suspend(r.opt.Env.Nanotime())
+		defer func() { u.meter.Resume(r.opt.Env.Nanotime()) }()
+	}
+	work()
+}

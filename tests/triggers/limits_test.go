@@ -1,0 +1,99 @@
+package triggers
+
+import (
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/testutil/proctest"
+)
+
+// TestPausesFailNoCallback stops a real process, for longer than the limit, while it is busy with callbacks.
+func TestPausesFailNoCallback(t *testing.T) {
+	p, err := proctest.Run(proctest.Build(t), "--dir", t.TempDir(), "--appendfsync", "no", "--set", "trigger-max-runtime=50")
+	must(t, err)
+	t.Cleanup(p.Kill)
+	must(t, p.Ready(time.Minute))
+	l := &lab{t: t, conns: map[string]*respclient.Client{"": dial(t, p.Addr)}}
+	l.play(`load a
+  local function work() for i = 1, 2e5 do end end
+  local later = redis.register_timer{name = 'later', retries = 0, callback = work}
+  redis.register_trigger{name = 'first', prefix = 'k', callback = function(e)
+    work() later.after(e.key, 0) redis.call('INCR', 'n')
+  end}
+  redis.register_trigger{name = 'second', prefix = 'n', callback = work}`)
+	const pauses, writes = 8, 20
+	c := l.conn("")
+	for round := range pauses {
+		for i := range writes {
+			c.Send("SET", fmt.Sprint("k", round, "-", i), "v", "PX", "1")
+		}
+		must(t, c.Flush())
+		for i := range writes {
+			if _, err := c.Receive(); err != nil {
+				t.Fatal(err)
+			}
+			if i == 0 {
+				p.Signal(syscall.SIGSTOP)
+				<-time.After(70 * time.Millisecond)
+				p.Signal(syscall.SIGCONT)
+			}
+		}
+	}
+	l.play(fmt.Sprintf("await GET n => %d\nTRIGGER LIST => [[...errors 0 ...] [...errors 0 ...] [...errors 0 ...]]", 2*pauses*writes))
+}
+
+func (l *lab) stat(name string) int {
+	l.t.Helper()
+	m := regexp.MustCompile(`(?m)^` + name + `:(\d+)`).FindStringSubmatch(show(l.conn("").Do("INFO")))
+	if m == nil {
+		l.t.Fatalf("INFO has no %s", name)
+	}
+	n, _ := strconv.Atoi(m[1])
+	return n
+}
+
+const failingEviction = `load a
+  redis.register_trigger{name = 'out', prefix = 'k', on = {'evict', 'expire'}, callback = function(e) e:odl() end}
+`
+
+func TestFailingEvictionTriggerKeepsTheCache(t *testing.T) {
+	for _, size := range []int{100, 10_000} {
+		l := newLab(t, false)
+		l.play(failingEviction + fmt.Sprintf(`EVAL "for i = 1, 800 do redis.call('SET', 'k' .. i, string.rep('x', %d)) end" 0`, size))
+		l.play(fmt.Sprintf("CONFIG SET maxmemory-policy allkeys-lru maxmemory %d", l.stat("used_memory")))
+		for i := range 200 {
+			l.play(fmt.Sprintf("SET knew%d %s", i, strings.Repeat("y", size)))
+		}
+		keys, err := l.conn("").Do("DBSIZE")
+		must(t, err)
+		kept, dropped, evicted := l.stat("dead_letters"), l.stat("dead_letters_dropped"), l.stat("evicted_keys")
+		if keys.Integer() < 600 || kept == 0 || dropped == 0 || kept+dropped != evicted {
+			t.Errorf("values of %d bytes: %d keys are left; of %d evictions, %d have a dead letter and %d are dropped",
+				size, keys.Integer(), evicted, kept, dropped)
+		}
+	}
+}
+
+// TestStoreFullOfDeadLettersRecovers gives a server more dead letters than maxmemory, as a release without their limit may.
+func TestStoreFullOfDeadLettersRecovers(t *testing.T) {
+	bin, dir := proctest.Build(t), t.TempDir()
+	run := func(script string, args ...string) {
+		p, err := proctest.Run(bin, append([]string{"--dir", dir}, args...)...)
+		must(t, err)
+		defer p.Kill()
+		must(t, p.Ready(time.Minute))
+		(&lab{t: t, conns: map[string]*respclient.Client{"": dial(t, p.Addr)}}).play(script)
+	}
+	run(failingEviction + `EVAL "for i = 1, 200 do redis.call('SET', 'k' .. i, string.rep('x', 50000), 'PX', 1) end" 0
+await TRIGGER LIST => ...dead_letters 200 ...
+SET kept 1`)
+	run("TRIGGER LIST => ...dead_letters 200 ...", "--set", "trigger-dead-letter-max-memory=1mb")
+	run("SET new 1 => OK\nGET kept => 1\nTRIGGER LIST => !...dead_letters 0 ...\nDEBUG CHECK => OK",
+		"--set", "maxmemory=10mb", "--set", "maxmemory-policy=allkeys-lru", "--set", "enable-debug-command=yes")
+}
