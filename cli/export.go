@@ -4,6 +4,7 @@ package cli
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"hash/maphash"
 	"os"
@@ -102,8 +103,10 @@ type exporter struct {
 	src     *dataset
 	format  RDBFormat
 	bar     *progress
+	partial bool // it writes one database
 	keys    int
-	version int // of the file
+	version int                        // of the file
+	check   func(payload []byte) error // nil unless the source is evald
 
 	loader     string // the value of --for
 	skips      bool   // --skip-unsupported
@@ -112,8 +115,21 @@ type exporter struct {
 	moduleKey  *dispatch // one of the keys that hold a module's value
 }
 
-// functions writes the libraries. Without --for it writes all, since the file may be meant for evald.
-func (x *exporter) functions(w RDBWriter, payload []byte) error {
+// functions writes the libraries, and prepares the check of the values, for which their RDB callbacks are needed.
+// Without --for it writes all, since the file may be meant for evald. A file of one database has none.
+func (x *exporter) functions(w RDBWriter) error {
+	payload, err := x.src.functions(x.format)
+	if err != nil && !(x.partial && isRefusal(err)) {
+		return err
+	}
+	if x.src.shards[0].evald && x.format.NewLoadCheck != nil {
+		if x.check, err = x.format.NewLoadCheck(payload); err != nil {
+			return fmt.Errorf("the file could not be loaded: %w", err)
+		}
+	}
+	if payload == nil || x.partial {
+		return nil
+	}
 	if x.format.PortableCode != nil {
 		portable, unloadable, err := x.format.PortableCode(payload, x.loader == "valkey")
 		if err != nil {
@@ -133,16 +149,9 @@ func (x *exporter) write(w RDBWriter, only int) error {
 	w.Aux("redis-bits", "64")
 	w.Aux("ctime", strconv.FormatInt(time.Now().Unix(), 10))
 	w.Aux("aof-base", "0")
-	if only == allDatabases {
-		payload, err := x.src.functions(x.format)
-		if err != nil {
-			return err
-		}
-		if payload != nil {
-			if err := x.functions(w, payload); err != nil {
-				return err
-			}
-		}
+	x.partial = only != allDatabases
+	if err := x.functions(w); err != nil {
+		return err
 	}
 	parts, total, err := x.src.parts(only)
 	if err != nil {
@@ -182,7 +191,7 @@ func (x *exporter) database(src *source, w RDBWriter, total int) error {
 				x.moduleKey = &key
 			}
 			x.keys++
-			if err := w.Key(e.Key, e.ExpireAt, e.Payload); err != nil {
+			if err := x.key(w, e); err != nil {
 				return fmt.Errorf("%s: %w", dispatch{key: string(e.Key), db: e.DB}, err)
 			}
 			return nil
@@ -198,6 +207,17 @@ func (x *exporter) database(src *source, w RDBWriter, total int) error {
 		}
 		cursor = next
 	}
+}
+
+// key writes a key, unless evald could not load it again. The user who exports one database may be denied the libraries,
+// so a type that is unknown then passes.
+func (x *exporter) key(w RDBWriter, e RDBEntry) error {
+	if x.check != nil {
+		if err := x.check(e.Payload); err != nil && !(x.partial && errors.Is(err, errors.ErrUnsupported)) {
+			return fmt.Errorf("the file could not be loaded, so repair or delete this key: %w", err)
+		}
+	}
+	return w.Key(e.Key, e.ExpireAt, e.Payload)
 }
 
 // leaveOut handles a key that the server named by --for cannot load.

@@ -20,6 +20,9 @@ type RDBFormat struct {
 	// NewCheck returns a CheckValue that also knows the limits of a server with these parameters; nil stands for evald's
 	// defaults. An error that matches errors.ErrUnsupported allows the key to be skipped.
 	NewCheck func(parameters map[string]string) func(RDBEntry) error
+	// NewLoadCheck returns a CheckValue for a server that has the libraries of a FUNCTION DUMP payload, which may be nil.
+	// It fails if they do not load.
+	NewLoadCheck func(libraries []byte) (func(payload []byte) error, error)
 	// OnlyEvaldReads reports whether no other server can load a payload.
 	OnlyEvaldReads func(payload []byte) bool
 	// String returns the value of a payload if that is a string.

@@ -26,6 +26,7 @@ type source struct {
 	version  string // of Redis, as far as it says so
 	absolute bool   // it knows PEXPIRETIME (Redis 7.0)
 	sharded  bool   // it has only a part of the keys
+	evald    bool
 }
 
 // database is one database in INFO keyspace.
@@ -44,6 +45,7 @@ func newSource(c *respclient.Client, addr string) (*source, error) {
 		return nil, s.wrap(err)
 	}
 	s.runID, s.version, s.sharded = info["run_id"], info["redis_version"], sharded(info)
+	s.evald = info["evald_version"] != ""
 	_, err = c.Do("PEXPIRETIME", "")
 	if s.absolute = err == nil || strings.HasPrefix(err.Error(), "MOVED "); s.absolute || isRefusal(err) {
 		return s, nil

@@ -6,12 +6,14 @@ import (
 	"bytes"
 	"encoding/binary"
 	"encoding/json"
+	"fmt"
 
 	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/internal/slots"
 )
 
 // WriteRDB writes every live key to w. It notes no access. No unit may be preempted: its writes are not final.
+// It fails at a value that could not be loaded again.
 func (ks *Keyspace) WriteRDB(w *rdb.FileWriter) (err error) {
 	for _, db := range ks.dbs {
 		if db.Len() == 0 || err != nil {
@@ -26,7 +28,15 @@ func (ks *Keyspace) WriteRDB(w *rdb.FileWriter) (err error) {
 			if entryHas(e, flagTTL) {
 				expire = entryExpire(e)
 			}
-			err = w.Key(entryKey(e), expire, db.dumpEntry(entryKey(e), e))
+			key := entryKey(e)
+			payload := db.dumpEntry(key, e)
+			if entryKind(e).Type() != TypeString { // any string loads
+				if _, err = ks.Codecs.Decode(payload); err != nil {
+					err = fmt.Errorf("key %.80q of database %d could not be loaded again: %w", key, db.index, err)
+					return false
+				}
+			}
+			err = w.Key(key, expire, payload)
 			return err == nil
 		})
 	}

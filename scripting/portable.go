@@ -6,6 +6,7 @@ package scripting
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -32,6 +33,39 @@ func PortableLibraries(payload []byte, to rdb.Dialect) (portable []byte, leftOut
 		return err != nil
 	})
 	return new(rdb.Writer).Functions(slices.Values(sources)), leftOut, nil
+}
+
+// LibraryCodecs returns the codecs of the types that the libraries of a FUNCTION DUMP payload declare. A type without
+// RDB callbacks has none. bundle gives the libraries that they may require besides each other.
+func LibraryCodecs(payload []byte, bundle func() Bundle) (engine.ModuleCodecs, error) {
+	list, err := rdb.DecodeFunctions(payload)
+	if err != nil {
+		return nil, err
+	}
+	r := isolatedRuntime()
+	r.unread, r.stored = bundle, map[string]string{}
+	for _, source := range list {
+		name, _, err := parseLibrary(string(source))
+		if err != nil {
+			return nil, err
+		}
+		r.stored[name] = string(source)
+	}
+	l := loader{Runtime: r, limits: func(string) loadLimits { return r.isolatedLimits() }}
+	for _, name := range slices.Sorted(maps.Keys(r.stored)) {
+		if l.load(name); l.err != nil {
+			return nil, fmt.Errorf("library %s: %w", l.failed, l.err)
+		}
+	}
+	codecs := engine.ModuleCodecs{}
+	for lib := range r.libs.modules {
+		for _, t := range lib.module.types {
+			if !t.load.IsNil() {
+				codecs[t.Name] = newCodec(lib.name, t.Name, r.libs.sources(lib, map[string]string{}), bundle)
+			}
+		}
+	}
+	return codecs, nil
 }
 
 // isolatedRuntime returns a runtime without data or commands.

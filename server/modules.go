@@ -5,11 +5,13 @@ package server
 import (
 	"fmt"
 	"log/slog"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/jsondoc"
 	"github.com/evald/evald/internal/modules"
 	"github.com/evald/evald/scripting"
@@ -26,6 +28,17 @@ func (s *Server) modules() []command.Module {
 
 // Modules returns the bundled modules for a tool that runs commands without a server. Those in Lua run on r.
 func Modules(r *scripting.Runtime) []command.Module { return (&Server{scripts: r}).modules() }
+
+// Codecs returns the codecs of a server that has loaded the libraries of a FUNCTION DUMP payload, which may be nil.
+func Codecs(libraries []byte) (engine.ModuleCodecs, error) {
+	codecs := Commands().Codecs()
+	if libraries == nil {
+		return codecs, nil
+	}
+	declared, err := scripting.LibraryCodecs(libraries, bundle)
+	maps.Copy(codecs, declared)
+	return codecs, err
+}
 
 func redisBloom(r *scripting.Runtime, replicas *downstream) command.Module {
 	m := r.BundleModule(modules.Probabilistic()...)

@@ -306,12 +306,13 @@ func profile(file string) (stop func(), err error) {
 func rdbFormat() cli.RDBFormat {
 	codecs := sync.OnceValue(func() engine.ModuleCodecs { return server.Commands().Codecs() })
 	return cli.RDBFormat{
-		Read:        func(r io.Reader) cli.RDBReader { return rdbReader{rdb.NewFileReader(r)} },
-		Write:       func(w io.ReadWriteSeeker) cli.RDBWriter { return rdb.NewFileWriter(w) },
-		WriteValkey: func(w io.ReadWriteSeeker) cli.RDBWriter { return rdb.NewFileWriterFor(w, rdb.Valkey) },
-		NewCheck:    newImportCheck,
-		String:      rdb.DecodeString,
-		ConvertAOF:  aof.Convert,
+		Read:         func(r io.Reader) cli.RDBReader { return rdbReader{rdb.NewFileReader(r)} },
+		Write:        func(w io.ReadWriteSeeker) cli.RDBWriter { return rdb.NewFileWriter(w) },
+		WriteValkey:  func(w io.ReadWriteSeeker) cli.RDBWriter { return rdb.NewFileWriterFor(w, rdb.Valkey) },
+		NewCheck:     newImportCheck,
+		NewLoadCheck: newLoadCheck,
+		String:       rdb.DecodeString,
+		ConvertAOF:   aof.Convert,
 		PortableCode: func(payload []byte, valkey bool) ([]byte, []string, error) {
 			if valkey {
 				return scripting.PortableLibraries(payload, rdb.Valkey)

@@ -1,6 +1,6 @@
 package app
 
-// This file tells, before an import writes anything, whether the target will take a value.
+// This file tells, before an import writes anything, whether the target will take a value, and the same for an export.
 
 import (
 	"fmt"
@@ -57,6 +57,15 @@ func newImportCheck(parameters map[string]string) func(cli.RDBEntry) error {
 		}
 		return nil
 	}
+}
+
+// newLoadCheck implements cli.RDBFormat.NewLoadCheck.
+func newLoadCheck(libraries []byte) (func([]byte) error, error) {
+	codecs, err := server.Codecs(libraries)
+	return func(payload []byte) error {
+		_, err := codecs.Decode(payload)
+		return err
+	}, err
 }
 
 // rowsBound returns more bytes than the rows of v take. It spares most values the trial of restoreExceeds.

@@ -13,7 +13,7 @@ local default_expansion = module.parameter{name = 'expansion-factor', type = 'in
 -- those of the last layer, and full is the number of items at which it is full.
 local RECORD, RECORD_SIZE = '<ddddddd', 56 -- hashes, bits, capacity, items, error, bits per item, log2 of bits or 0
 local UNROUNDED, WIDE_HASH, NONSCALING = 1, 4, 8 -- options
-local MAX_CAPACITY, MAX_EXPANSION, MAX_ERROR = 2 ^ 30, 32768, 0.25
+local MAX_CAPACITY, MAX_EXPANSION, MAX_ERROR, MAX_ITEMS = 2 ^ 30, 32768, 0.25, 2 ^ 50 - 1
 local DUMP_HEADER, DUMP_LAYER, CHUNK = '<I8I4I4I4', '<I8I8I8ddI4I8B', 2 ^ 22
 local BAD_DATA, NOT_FOUND, FULL = 'ERR received bad data', 'ERR not found', 'ERR non scaling filter is full'
 
@@ -33,7 +33,7 @@ end
 -- Validates a layer, which may come from a client, and returns its empty bitmap.
 local function append_layer(filter, l, bytes)
   check(l.hashes >= 1 and l.hashes <= 2048 and l.bits >= 1 and l.bits <= bytes * 8 and l.error > 0 and l.error < 1
-    and l.capacity >= 1 and l.capacity < 2 ^ 50 and l.items >= 0 and l.items < 2 ^ 50
+    and l.capacity >= 1 and l.capacity < 2 ^ 50 and l.items >= 0 and l.items <= MAX_ITEMS
     and (l.log2 == 0 or 2 ^ l.log2 == l.bits), BAD_DATA)
   local i = filter.layers + 1
   filter.layers, filter.hashes, filter.bits, filter.full = i, l.hashes, l.bits, filter.items + l.capacity - l.items
@@ -52,7 +52,7 @@ local function grow(filter, capacity, rate)
 end
 
 local function set_header(filter, items, layers, options, expansion)
-  check(items >= 0 and items < 2 ^ 50 and layers >= 1 and options >= 0 and options < 16
+  check(items >= 0 and items <= MAX_ITEMS and layers >= 1 and options >= 0 and options < 16
     and expansion >= (options < NONSCALING and 1 or 0) and expansion < 2 ^ 32, BAD_DATA)
   filter.items, filter.options, filter.expansion = items, options, expansion
 end
@@ -62,7 +62,7 @@ local Bloom = module.type{
   rdb = {
     version = 4,
     save = function(filter, write)
-      write('iiii', filter.items, filter.layers, filter.options, filter.expansion)
+      write('iiii', math.min(filter.items, MAX_ITEMS), filter.layers, filter.options, filter.expansion)
       for i = 1, filter.layers do
         local l = layer(filter, i)
         write('ididiisi', l.capacity, l.error, l.hashes, l.per_item, l.bits, l.log2, l.bitmap, l.items)

@@ -12,6 +12,7 @@ local default_expansion = module.parameter{name = 'cf-expansion-factor', type = 
 local max_layers = module.parameter{name = 'cf-max-expansions', type = 'integer', default = 32}
 
 local MAX_CAPACITY, MAX_LAYERS, DUMP_HEADER, CHUNK = 2 ^ 30, 65535, '<I8I8I8I8HHH', 2 ^ 22
+local MAX_COUNT = 2 ^ 50
 local NOT_FOUND, BAD_HEADER = 'ERR not found', 'Invalid header'
 local ADDED, PRESENT, FULL = 1, 0, -1
 
@@ -24,7 +25,7 @@ end
 local function within(n, least, most) return n >= least and n <= most end
 
 local function set_header(filter, items, buckets, deletes, layers, slots, swaps, expansion)
-  check(within(items, 0, 2 ^ 50) and within(deletes, 0, 2 ^ 50) and within(slots, 1, 255) and within(swaps, 1, 65535)
+  check(within(items, 0, MAX_COUNT) and within(deletes, 0, MAX_COUNT) and within(slots, 1, 255) and within(swaps, 1, 65535)
     and buckets >= 1 and buckets == power_of_two(buckets) and within(layers, 1, expansion > 0 and MAX_LAYERS or 1)
     and within(expansion, 0, 32768) and expansion == power_of_two(expansion), BAD_HEADER)
   filter.items, filter.buckets, filter.deletes = items, buckets, deletes
@@ -44,7 +45,8 @@ local Cuckoo = module.type{
   rdb = {
     version = 4,
     save = function(f, write)
-      write('iiiiiii', f.layers, f.buckets, f.items, f.deletes, f.slots, f.swaps, f.expansion)
+      write('iiiiiii', f.layers, f.buckets, math.min(f.items, MAX_COUNT), math.min(f.deletes, MAX_COUNT),
+        f.slots, f.swaps, f.expansion)
       for i = 1, f.layers do write('is', layer_buckets(f, i), f:buffer(i)) end
     end,
     load = function(filter, read, version)

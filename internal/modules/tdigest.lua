@@ -8,6 +8,7 @@ local check = module.check
 -- merged yet. All are doubles. The field weight is that of the centroids.
 local CENTROIDS, PENDING = 1, 2
 local LARGEST, INFINITY, NAN, MAX_COMPRESSION, MAX_WEIGHT = 1.7976931348623157e308, 1 / 0, 0 / 0, 2 ^ 24, 2 ^ 62
+local RESOLUTION, MAX_COMPRESSIONS = 2 ^ -50, 2 ^ 50 - 1
 local ERR = 'ERR T-Digest: '
 local BAD_COMPRESSION, BAD_KEYWORD = ERR .. 'error parsing compression parameter', ERR .. 'wrong keyword'
 local MISSING, NOT_FINITE = ERR .. 'key does not exist', ERR .. 'val parameter needs to be a finite number'
@@ -43,15 +44,16 @@ local function union(a, b)
   return {means = means, weights = weights, total = a.total + b.total}
 end
 
--- Joins neighbours up to a weight proportional to q(1 - q), so that the tails stay precise.
-local function compress(s, compression)
+-- Joins neighbours up to a weight proportional to q(1 - q), so that the tails stay precise. With a huge total, q rounds
+-- to 1 before the last centroid, so 1 - q has a lower bound.
+local function join(s, compression)
   local means, weights, total, n, before = {s.means[1]}, {s.weights[1]}, s.total, 1, 0
   local scale = compression / (2 * math.pi * total * math.log(total))
   for i = 2, #s.means do
     local mean, weight = s.means[i], s.weights[i]
     local joined = weights[n] + weight
     local from, to, size = before / total, (before + joined) / total, joined * scale
-    if size <= from * (1 - from) and size <= to * (1 - to) then
+    if i < #s.means and size <= from * math.max(1 - from, RESOLUTION) and size <= to * math.max(1 - to, RESOLUTION) then
       means[n], weights[n] = between(means[n], mean, weight, joined), joined
     else
       before, n = before + weights[n], n + 1
@@ -61,19 +63,28 @@ local function compress(s, compression)
   return {means = means, weights = weights, total = total}
 end
 
+-- Returns a summary that leaves room for an observation. One pass of join may not, if the weights span many magnitudes.
+local function fit(digest, s)
+  local compression = digest.compression
+  while #s.means >= capacity(digest) do s, compression = join(s, compression), compression / 2 end
+  return s
+end
+
+local function compress(digest, s) return fit(digest, join(s, digest.compression)) end
+
 -- Returns the summary of all observations. It changes nothing, so that followers can answer queries.
 local function summarize(digest)
   local centroids, buffer = digest:buffer(CENTROIDS), digest:buffer(PENDING)
   local s, values = {means = {}, weights = {}, total = digest.weight}, {}
   for i = 1, merged(digest) do s.means[i], s.weights[i] = centroids:f64(i * 16 - 16), centroids:f64(i * 16 - 8) end
   for i = 1, pending(digest) do values[i] = buffer:f64(i * 8 - 8) end
-  if #values == 0 then return s end
+  if #values == 0 then return fit(digest, s) end -- evald 0.2.0 may have stored too many centroids
   table.sort(values)
-  return compress(union(s, {means = values, weights = {}, total = #values}), digest.compression)
+  return compress(digest, union(s, {means = values, weights = {}, total = #values}))
 end
 
-local function store(digest, s)
-  check(s.total <= MAX_WEIGHT, ERR .. 'overflow detected')
+local function store(digest, s, max_weight)
+  check(s.total <= (max_weight or MAX_WEIGHT), ERR .. 'overflow detected')
   local parts = {}
   for i, mean in ipairs(s.means) do parts[i] = struct.pack('<dd', mean, s.weights[i]) end
   digest:buffer(CENTROIDS):set(table.concat(parts))
@@ -88,15 +99,15 @@ local Digest = module.type{
     save = function(d, write)
       local s = summarize(d)
       write('dddiiiidd', d.compression, d.min, d.max, capacity(d), #s.means, 0,
-        d.compressions + math.min(pending(d), 1), s.total, 0)
+        math.min(d.compressions + math.min(pending(d), 1), MAX_COMPRESSIONS), s.total, 0)
       for _, mean in ipairs(s.means) do write('d', mean) end
       for _, weight in ipairs(s.weights) do write('d', weight) end
     end,
     load = function(digest, read)
       configure(digest, read('d'))
-      local min, max, _, count, unmerged, compressions = read('ddiiiidd')
+      local min, max, _, count, unmerged, compressions, total = read('ddiiiidd')
       local s = {means = {}, weights = {}, total = 0}
-      check(count >= 0 and count <= capacity(digest) and compressions >= 0 and compressions < 2 ^ 50
+      check(count >= 0 and compressions >= 0 and compressions <= MAX_COMPRESSIONS
         and math.abs(min) <= LARGEST and math.abs(max) <= LARGEST, 'invalid header')
       for i = 1, count do
         s.means[i] = math.max(read('d'), s.means[i - 1] or -LARGEST) -- rounding can leave neighbours out of order
@@ -106,11 +117,12 @@ local Digest = module.type{
         s.weights[i] = read('d')
         s.total = s.total + check(s.weights[i] >= 1 and s.weights[i], 'invalid weight')
       end
+      if math.abs(total - s.total) < s.total * 2 ^ -40 then s.total = total end -- they differ only by rounding
       if unmerged ~= 0 then -- RedisBloom neither merges nor writes a lone observation
         check(unmerged == 1 and count == 0, 'unmerged centroids are missing')
         s = {means = {min}, weights = {1}, total = 1}
       end
-      store(digest, s)
+      store(digest, fit(digest, s), 1.5 * MAX_WEIGHT) -- save has added the pending observations
       digest.min, digest.max, digest.compressions = min, max, compressions
     end,
   },
@@ -238,7 +250,7 @@ module.command{
     end
     for i = 1, #sources - 1 do queue[#queue + 1] = union(queue[2 * i - 1], queue[2 * i]) end
     local digest = configure(Digest.create(key), compression or finest)
-    store(digest, compress(queue[#queue], digest.compression))
+    store(digest, compress(digest, queue[#queue]))
     digest.min, digest.max = min, max
     return module.OK
   end,
