@@ -264,7 +264,7 @@ func (w *Writer) Stream(s *stream.Stream) []byte {
 func (w *Writer) group(g *stream.Group, kind byte) {
 	w.string([]byte(g.Name))
 	w.id(g.LastID)
-	w.length(uint64(g.EntriesRead))
+	w.length(uint64(max(g.EntriesRead, stream.UnknownRead))) // evald 0.2.0 may have stored a counter that has overflowed
 	w.length(uint64(g.PendingCount()))
 	for p, ok := g.NextPending(stream.ID{}); ok; p, ok = nextPending(p.ID, g.NextPending) {
 		w.buf = p.ID.AppendBinary(w.buf)

@@ -258,7 +258,7 @@ func (s *Stream) Advance(g *Group, id ID) bool {
 		return false
 	}
 	if g.EntriesRead != UnknownRead && !g.LastID.Less(s.first) && !s.tombstonesFrom(g.LastID) {
-		g.EntriesRead++
+		g.EntriesRead = read(uint64(g.EntriesRead) + 1)
 	} else if s.meta.EntriesAdded > 0 {
 		g.EntriesRead = s.EstimateRead(id)
 	}

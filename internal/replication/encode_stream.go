@@ -84,9 +84,9 @@ func (e *Encoder) groupRow(c *engine.Change, el engine.Element) bool {
 			xgroup("DESTROY", 0)
 		}
 	case kind == stream.RowGroup && el.Had:
-		xgroup("SETID", 3).id(g.LastID).word("ENTRIESREAD").int64(g.EntriesRead)
+		xgroup("SETID", 3).id(g.LastID).word("ENTRIESREAD").int64(max(g.EntriesRead, stream.UnknownRead))
 	case kind == stream.RowGroup:
-		xgroup("CREATE", 3).id(g.LastID).word("ENTRIESREAD").int64(g.EntriesRead)
+		xgroup("CREATE", 3).id(g.LastID).word("ENTRIESREAD").int64(max(g.EntriesRead, stream.UnknownRead))
 	case kind == stream.RowConsumer:
 		if has := g.Consumer(consumer) != nil; has && !el.Had {
 			xgroup("CREATECONSUMER", 1).bytes(consumer)

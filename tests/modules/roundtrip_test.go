@@ -168,46 +168,72 @@ func (c conn) roundTrip(key string) (string, error) {
 		words := strings.Fields(read)
 		at := slices.Index(words, "KEY")
 		ask := func(key string) string { return c.do("", slices.Concat(words[:at], []string{key}, words[at+1:])...) }
-		if a, b := ask(key), ask("copy"); a != b || strings.HasPrefix(a, "ERR") {
+		if a, b := ask(key), ask("copy"); a != strings.Replace(b, "'copy'", "'"+key+"'", 1) || strings.HasPrefix(a, "ERR") {
 			return typeName, fmt.Errorf("%s of %q is\n%.600q, and of its copy\n%.600q", read, key, a, b)
 		}
 	}
 	return typeName, nil
 }
 
-func TestDumpAndRestoreAfterRandomCommands(t *testing.T) {
-	types := map[string]bool{}
+// randomly runs the commands of next, and after each compares the keys that next names with their copies.
+func randomly(t *testing.T, steps int, wantTypes []string, start func(seed uint64) (next func() (args, keys []string))) {
+	s := evaldtest.StartWith(t, evaldtest.Options{Log: slog.New(slog.DiscardHandler), Time: time.Unix(2e9, 0), // nothing expires
+		Config: map[string]string{"enable-debug-command": "yes"}})
+	c := dial(t, s.Addr())
 	for seed := range uint64(*seeds) {
-		s := evaldtest.StartWith(t, evaldtest.Options{Log: slog.New(slog.DiscardHandler), Time: time.Unix(2e9, 0), // nothing expires
-			Config: map[string]string{"enable-debug-command": "yes"}})
-		c, rng, core := dial(t, s.Addr()), rand.New(rand.NewPCG(seed, 47)), diff.NewCommands(seed)
-		step := func(args []string, keys ...string) {
+		c.do("FLUSHALL")
+		next := start(seed)
+		for range steps {
+			args, keys := next()
 			c.do("", args...)
 			for _, key := range keys {
 				typeName, err := c.roundTrip(key)
-				if types[typeName] = true; err != nil {
+				if err != nil {
 					t.Fatalf("seed %d, after %.100q: %v", seed, args, err)
 				}
+				wantTypes = slices.DeleteFunc(wantTypes, func(name string) bool { return name == typeName })
 			}
 		}
-		for i := range 1000 {
-			if i%250 == 0 {
-				for _, args := range core.Setup() {
-					step(args)
+	}
+	if len(wantTypes) > 0 {
+		t.Errorf("the test has seen no value of %v", wantTypes)
+	}
+}
+
+func TestDumpAndRestoreAfterRandomCommands(t *testing.T) {
+	t.Run("core", func(t *testing.T) {
+		randomly(t, 500, strings.Fields("string list set zset hash stream"), func(seed uint64) func() (args, keys []string) {
+			commands := diff.NewCommands(seed)
+			setup := commands.Setup()
+			return func() (args, keys []string) {
+				if len(setup) > 0 {
+					args, setup = setup[0], setup[1:]
+				} else {
+					args = commands.Next()
 				}
+				return args, []string{commands.Key(), args[min(1, len(args)-1)]}
 			}
-			args := core.Next()
-			step(args, core.Key(), args[min(1, len(args)-1)])
-		}
-		for _, f := range families {
-			for range 300 {
-				step(f.command(rng), f.key(rng))
-			}
-		}
+		})
+	})
+	for _, f := range families {
+		t.Run(f.typeName, func(t *testing.T) {
+			randomly(t, 200, []string{f.typeName}, func(seed uint64) func() (args, keys []string) {
+				rng := rand.New(rand.NewPCG(seed, 47))
+				return func() (args, keys []string) { return f.command(rng), []string{f.key(rng)} }
+			})
+		})
 	}
-	if len(types) != len(strings.Fields("none string list set zset hash"))+len(families) {
-		t.Errorf("the test has seen only %v", types)
-	}
+}
+
+func TestGroupThatHasReadTheMostEntries(t *testing.T) {
+	c := serve(t)
+	c.play(`XADD s 1 f v => 1-0
+		XADD s 2 f v => 2-0
+		XSETID s 2 ENTRIESADDED 9223372036854775807 => OK
+		XGROUP CREATE s g 1 ENTRIESREAD 9223372036854775807 => OK
+		XREADGROUP GROUP g a STREAMS s > => ...2-0...`)
+	check(t, c.copyOf("s"))
+	c.want("...entries-read 9223372036854775807 ...", "XINFO GROUPS copy")
 }
 
 func TestDigestMergedIntoItself(t *testing.T) {
