@@ -109,6 +109,8 @@ type Env struct {
 	Unmetered func(work func())
 	// OutOfMemory says that the memory was over maxmemory when the client's command began, and that no key could be evicted.
 	OutOfMemory bool
+	// Fits reports whether maxmemory allows a command to allocate more bytes, total with its earlier ones. It may be nil.
+	Fits func(total, more int64) bool
 	// RefuseWrites is the MISCONF or NOREPLICAS error with which writes are refused now, or nil.
 	RefuseWrites error
 	// MaxUnit is max-unit-bytes, the limit for the rows of a command, a script or a transaction. 0 means no

@@ -43,10 +43,13 @@ const (
 	errBusyKey     Error = "BUSYKEY Target key name already exists."
 	errDumpFooter  Error = "ERR DUMP payload version or checksum are wrong"
 	errDumpFormat  Error = "ERR Bad data format"
+	errDumpSize    Error = "OOM the restored value would exceed maxmemory"
 	errInvalidTTL  Error = "ERR Invalid TTL value, must be >= 0"
 	errInvalidIdle Error = "ERR Invalid IDLETIME value, must be >= 0"
 	errInvalidFreq Error = "ERR Invalid FREQ value, must be >= 0 and <= 255"
 )
+
+const smallValue = 8 << 10 // bytes
 
 func dump(c *Ctx) error {
 	payload, ok := c.DB.Dump(c.Args[1])
@@ -110,8 +113,13 @@ func restore(c *Ctx) error {
 	if ttl < 0 {
 		return errInvalidTTL
 	}
-	v, err := c.KS.Codecs.Decode(c.Args[3])
+	// As for any command, what is not much larger than the request is covered by the check before the call.
+	v, err := c.KS.Codecs.DecodeWithin(c.Args[3], func(bytes int64) bool {
+		return bytes <= int64(2*len(c.Args[3])+smallValue) || c.KS.Replaying || c.Env.Fits == nil || c.Env.Fits(bytes, bytes)
+	})
 	switch {
+	case err == rdb.ErrTooLarge:
+		return errDumpSize
 	case err == rdb.ErrFooter:
 		return errDumpFooter
 	case err == rdb.ErrFormat:

@@ -17,6 +17,9 @@ type ModuleCodec struct {
 	Save func(m *ModuleValue) (rdb.ModuleData, error)
 	// Load validates untrusted fields and returns a value made by NewModuleValue.
 	Load func(d rdb.ModuleData) (*ModuleValue, error)
+	// LoadWithin is optional. It is Load for a type whose values can be much larger than their fields: it fails rather than
+	// let the value grow to a size that fits refuses.
+	LoadWithin func(d rdb.ModuleData, fits func(bytes int64) bool) (*ModuleValue, error)
 	// Exclusive refuses the type in evald's own format, so that every restored value has passed Load.
 	Exclusive bool
 }
@@ -50,8 +53,12 @@ func (c ModuleCodecs) save(m *ModuleValue) rdb.ModuleData {
 
 // Decode is rdb.DecodePacked for DB.Restore: it also converts a module's value. A type without a codec gives an
 // rdb.UnsupportedError, and a codec's error matches rdb.ErrFormat.
-func (c ModuleCodecs) Decode(payload []byte) (rdb.Value, error) {
-	v, err := rdb.DecodePacked(payload)
+func (c ModuleCodecs) Decode(payload []byte) (rdb.Value, error) { return c.DecodeWithin(payload, nil) }
+
+// DecodeWithin is Decode, but fails with rdb.ErrTooLarge if fits refuses the expanded size of the payload, or the size of
+// a module's value. fits may be nil.
+func (c ModuleCodecs) DecodeWithin(payload []byte, fits func(bytes int64) bool) (rdb.Value, error) {
+	v, err := rdb.DecodeWithin(payload, fits)
 	if err != nil || v.Kind != rdb.Module {
 		return v, err
 	}
@@ -61,10 +68,29 @@ func (c ModuleCodecs) Decode(payload []byte) (rdb.Value, error) {
 	} else if !ok {
 		return v, rdb.UnsupportedError{What: "a value of the module type " + v.Module.Name}
 	}
-	if v.Loaded, err = codec.Load(*v.Module); err != nil && err != rdb.ErrFormat {
+	if v.Loaded, err = codec.load(*v.Module, fits); err != nil && err != rdb.ErrFormat && err != rdb.ErrTooLarge {
 		err = codecError{v.Module.Name, err}
 	}
 	return v, err
+}
+
+func (c ModuleCodec) load(d rdb.ModuleData, fits func(bytes int64) bool) (m *ModuleValue, err error) {
+	if fits == nil {
+		return c.Load(d)
+	}
+	refused := false
+	if c.LoadWithin == nil {
+		m, err = c.Load(d)
+	} else {
+		m, err = c.LoadWithin(d, func(bytes int64) bool {
+			refused = refused || !fits(bytes)
+			return !refused
+		})
+	}
+	if refused || err == nil && !fits(m.o.memory()) {
+		return nil, rdb.ErrTooLarge
+	}
+	return m, err
 }
 
 type codecError struct {

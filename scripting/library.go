@@ -140,10 +140,15 @@ func (r *Runtime) loadLibrary(libs *libraries, src string, limits loadLimits) (*
 	r.clearArgGlobals() // functions that other libraries export would see them
 	r.loading, r.resolving = lib, libs
 	defer func() { r.loading, r.resolving, lib.names = nil, nil, nil }()
+	afford := r.afford
+	r.run.starved = false
+	if limits.source == anySource { // a library that was accepted earlier must load
+		afford = nil
+	}
 	var meter cputime.Meter
 	meter.Start(r.opt.Env.Nanotime())
 	defer meter.Stop()
-	r.state.SetBudget(lua.Budget{Memory: limits.memory, OnSlice: func() error {
+	r.state.SetBudget(lua.Budget{Memory: limits.memory, Afford: afford, OnSlice: func() error {
 		if limits.cpu > 0 && meter.Exceeds(r.opt.Env.Nanotime(), int64(limits.cpu)) || limits.steps > 0 && r.state.Steps() > limits.steps {
 			return errLoadTimeout
 		}

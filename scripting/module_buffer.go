@@ -26,7 +26,10 @@ type scalar struct {
 	least, most int
 }
 
-const maxProbes = 4096
+const (
+	maxProbes      = 4096
+	bufferOverhead = 48 // bytes of a buffer that is not empty, besides its content
+)
 
 func (r *Runtime) bufferMethods() []lua.Function {
 	list := []lua.Function{
@@ -142,18 +145,23 @@ func (r *Runtime) bufferResize(c *lua.Call) int {
 // resize checks the memory limits before it allocates. It returns by how many bytes the size has changed.
 func (r *Runtime) resize(c *lua.Call, b *bufferHandle, n int) int {
 	m, f := r.mutable(c, b.value), r.run.frame
-	more := n - len(m.Buffer(b.id))
+	old := len(m.Buffer(b.id))
+	more := n - old + bufferOverhead*(min(n, 1)-min(old, 1))
 	total := f.grown + int64(more)
+	checked := total // a small call is covered by the check before it
+	if f.cmd != nil && f.cmd.flags&flagAllowOOM != 0 {
+		checked = int64(more)
+	}
 	switch {
 	case more <= 0:
 	case n > engine.MaxModuleBuffer, r.run.maxMemory > 0 && total > r.run.maxMemory:
 		r.throw(c, fmt.Sprintf("ERR cannot allocate %d bytes: that exceeds script-max-memory", total))
-	case more > settleAfter && r.opt.Fits != nil && !r.opt.Fits(total, int64(more)):
+	case checked > settleAfter && r.opt.Fits != nil && !r.opt.KS.Replaying && !r.opt.Fits(total, int64(more)):
 		r.throw(c, fmt.Sprintf("OOM cannot allocate %d bytes: that exceeds maxmemory", total))
 	}
 	f.grown = total
 	m.Resize(b.id, n)
-	return max(more, -more)
+	return max(n-old, old-n)
 }
 
 func (r *Runtime) bufferRead(c *lua.Call) int {

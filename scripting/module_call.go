@@ -25,7 +25,7 @@ type moduleFrame struct {
 	values       []*valueHandle // the first opened are in use
 	opened       int
 	unsettled    int   // bytes written since the limits were checked
-	grown        int64 // net bytes added by resizing
+	grown        int64 // net bytes added by resizing, with those of the calling commands and of finished inner ones
 	blocked      bool
 	wait         int64 // ms
 }
@@ -48,6 +48,9 @@ func (u *run) pushFrame() *moduleFrame {
 	}
 	if *next == nil {
 		*next = &moduleFrame{outer: u.frame}
+	}
+	if u.frame != nil {
+		(*next).grown = u.frame.grown
 	}
 	u.frame = *next
 	return u.frame
@@ -208,6 +211,9 @@ func (r *Runtime) callModuleNested(c *command.Ctx, cmd *customCommand) error {
 	ok, v := r.leaveNested(&outer, results)
 	if ok && !f.blocked {
 		ks.Release(save)
+		if f.outer != nil {
+			f.outer.grown = f.grown
+		}
 		r.reply(&u.sink, v, 0)
 	} else {
 		ks.RollbackTo(save)

@@ -33,7 +33,8 @@ type luaCodec struct {
 
 func newCodec(library, typeName string, sources map[string]string, bundle func() Bundle) engine.ModuleCodec {
 	k := &luaCodec{library: library, typeName: typeName, sources: sources, bundle: bundle}
-	return engine.ModuleCodec{Load: k.load, Save: k.save}
+	return engine.ModuleCodec{Save: k.save, LoadWithin: k.load,
+		Load: func(d rdb.ModuleData) (*engine.ModuleValue, error) { return k.load(d, nil) }}
 }
 
 func (k *luaCodec) runtime() (*Runtime, error) {
@@ -72,6 +73,7 @@ func (k *luaCodec) run(size int, body func(r *Runtime, c *lua.Call, h *valueHand
 		return 0
 	}), nil)
 	r.run.popFrame()
+	r.opt.Fits = nil
 	if failure != nil {
 		err = errors.New(oneLine(strings.TrimPrefix(r.errorMessage(failure), "ERR ")))
 	}
@@ -79,7 +81,7 @@ func (k *luaCodec) run(size int, body func(r *Runtime, c *lua.Call, h *valueHand
 	return err
 }
 
-func (k *luaCodec) load(d rdb.ModuleData) (*engine.ModuleValue, error) {
+func (k *luaCodec) load(d rdb.ModuleData, fits func(bytes int64) bool) (*engine.ModuleValue, error) {
 	size := 0
 	for _, f := range d.Fields {
 		size += 8 + len(f.String)
@@ -88,6 +90,9 @@ func (k *luaCodec) load(d rdb.ModuleData) (*engine.ModuleValue, error) {
 	err := k.run(size, func(r *Runtime, c *lua.Call, h *valueHandle) {
 		if d.Version > h.typ.rdbVersion {
 			r.throw(c, fmt.Sprintf("version %d is newer than %d", d.Version, h.typ.rdbVersion))
+		}
+		if fits != nil {
+			r.opt.Fits = func(total, _ int64) bool { return fits(total) }
 		}
 		h.m, h.writable = *engine.NewModuleValue(h.typ.ModuleType), true
 		read := c.NewFunction("read", func(c *lua.Call) int { return r.readFields(c, &d) })

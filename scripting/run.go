@@ -54,6 +54,7 @@ type run struct {
 	maxRuntime int64 // ms
 	maxMemory  int64 // bytes; 0: no limit
 	laps       int   // calls of Options.OnLap
+	starved    bool  // Options.Afford has refused it
 	exact      int   // bytes held outside of Lua up to which an estimate is enough
 	calls      uint64
 	touches    int
@@ -115,12 +116,13 @@ func (r *Runtime) begin(c *command.Ctx, name string, l scriptLimits, readOnly bo
 	}
 	u.touches, u.held, u.output = r.opt.KS.UnitTouches(), r.opt.KS.Held(), output{}
 	u.maxRuntime = lower(r.Limits.MaxRuntime, l.maxRuntime)
-	u.maxMemory, u.laps = lower(r.Limits.MaxMemory, l.maxMemory), 0
+	u.maxMemory, u.laps, u.starved = lower(r.Limits.MaxMemory, l.maxMemory), 0, false
+	afford := r.afford
 	if c.KS.Replaying { // a primary has accepted the command
-		u.maxRuntime, u.maxMemory = 0, 0
+		u.maxRuntime, u.maxMemory, afford = 0, 0, nil
 	}
 	u.exact = int(u.maxMemory / 2)
-	budget := lua.Budget{OnSlice: r.onSlice, OnLap: r.onLap, Rest: r.opt.Rest, Memory: u.maxMemory}
+	budget := lua.Budget{OnSlice: r.onSlice, OnLap: r.onLap, Afford: afford, Rest: r.opt.Rest, Memory: u.maxMemory}
 	if r.apart > 0 { // a conflict may end the run half way, and would leave the hooks
 		p = nil
 	}
@@ -209,6 +211,7 @@ var (
 	errUnit    = errors.New("ERR Script exceeded max-unit-bytes")
 	errOutput  = errors.New("ERR Script exceeded client-output-buffer-limit")
 	errMemory  = "ERR Script exceeded script-max-memory"
+	errStarved = "OOM Script stopped: the server is close to the memory limit of its cgroup or machine"
 )
 
 // finish ends the run. It returns the reply for err, and undoes the run's changes if it must.
@@ -309,6 +312,8 @@ func (r *Runtime) scriptError(e *lua.Error) error {
 // errorMessage returns the text of an error, with its code.
 func (r *Runtime) errorMessage(e *lua.Error) string {
 	switch {
+	case errors.Is(e.Stop, lua.ErrMemory) && r.run.starved:
+		return errStarved
 	case errors.Is(e.Stop, lua.ErrMemory):
 		return errMemory
 	case e.Stop != nil:

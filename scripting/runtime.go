@@ -47,6 +47,8 @@ type Options struct {
 	// limit in bytes, and first says that it is the script's first call. If wait is not nil, the script
 	// pauses until it returns. OnLap may be nil.
 	OnLap func(limit int64, first bool) (wait func())
+	// Afford is lua.Budget.Afford for all scripts. It may be nil.
+	Afford func(bytes int64, again bool) (ok bool, collect func())
 	// Rest leaves the processor to other processes for some 50 us, or less if a client has sent something. It may be nil.
 	Rest func()
 	// DebugReady returns an error if the client may not change its debug mode now. OpenConsole begins a debug
@@ -130,6 +132,7 @@ type Runtime struct {
 	keys, argv   *lua.Table // of the last run
 	onSlice      func() error
 	onLap        func() func()
+	afford       func(int64, bool) (bool, func())
 	onResult     func(c *lua.Call)
 	errorHandler lua.Value
 	moduleBody   lua.Value // calls the callback of run.frame
@@ -148,6 +151,13 @@ func New(o Options) *Runtime {
 		r.onLap = func() func() {
 			r.run.laps++
 			return o.OnLap(r.run.maxMemory, r.run.laps == 1)
+		}
+	}
+	if o.Afford != nil {
+		r.afford = func(bytes int64, again bool) (bool, func()) {
+			ok, collect := o.Afford(bytes, again)
+			r.run.starved = !ok
+			return ok, collect
 		}
 	}
 	r.values.intern(r.state)

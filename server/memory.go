@@ -5,6 +5,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/search"
 	"github.com/evald/evald/server/internal/gctuner"
 	"github.com/evald/evald/server/internal/stats"
 )
@@ -19,6 +20,31 @@ type memoryUse struct {
 // usedMemory returns the bytes that maxmemory limits: the data, the clients' buffers, and what an empty server
 // takes. They are counted, not measured. The process takes more: docs/memory.md says what for.
 func (s *Server) usedMemory() int64 { return s.memory.startup + s.ks.UsedMemory() + s.clients.memory }
+
+// fits implements command.Env.Fits. With an eviction policy, other keys make room afterwards.
+func (s *Server) fits(total, more int64) bool {
+	if s.config.MaxMemory == 0 {
+		return true
+	}
+	if s.memory.policy == engine.NoEviction {
+		total = s.usedMemory() + more
+	}
+	return total <= int64(s.config.MaxMemory)
+}
+
+// indexRoom implements search.Catalog.Room.
+func (s *Server) indexRoom() search.Room {
+	r := search.Room{Limit: int64(s.config.MaxMemory), Follower: !s.member.leads || s.ks.Linked(), Stuck: s.memory.stuck}
+	if r.Limit == 0 {
+		return r
+	}
+	if s.memory.policy != engine.NoEviction && !r.Follower && s.paused.until == 0 {
+		r.Policy = s.config.MaxMemoryPolicy
+	}
+	_, foreign := s.ks.Foreign() // eviction does not make room for the keys of a slot move
+	r.Used = s.usedMemory() - foreign
+	return r
+}
 
 // emptyServer is the most that counts for a server without data. Its heap may hold more: garbage, and in a test what the
 // test itself has.

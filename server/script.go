@@ -36,6 +36,7 @@ func (s *Server) openScripting() {
 		CommandsAdded: s.allowAdded,
 		Loaded:        lint,
 		OnLap:         s.gc.Confine,
+		Afford:        s.gc.Afford,
 		Rest:          s.yieldCPU,
 		DebugReady:    s.debugReady,
 		OpenConsole:   s.openConsole,
@@ -46,12 +47,7 @@ func (s *Server) openScripting() {
 
 		DeclareParameters: s.config.Declare,
 		Parameter:         func(name string) string { return s.config.Expect(name).Value.String() },
-		Fits: func(total, more int64) bool {
-			if s.config.MaxMemoryPolicy == "noeviction" {
-				total = s.usedMemory() + more
-			}
-			return s.config.MaxMemory == 0 || total <= int64(s.config.MaxMemory)
-		},
+		Fits:              s.fits,
 	})
 	read := sync.OnceValue(bundle)
 	if !s.opts.Guest { // a test may never use it

@@ -129,11 +129,13 @@ func New(o Options) (*Server, error) {
 		OnError:   s.stats.CountError,
 		AfterCall: s.afterCall,
 		Memory:    (*memoryReport)(s),
+		Fits:      s.fits,
 	}
 	s.ks.RegisterRows(userRows, &s.acl)
 	s.ks.RegisterRows(paramRows, &s.params)
 	s.ks.RegisterRows(catalogRows, &s.catalog)
 	s.indexes.Attach(s.ks)
+	s.indexes.Room, s.indexes.Log = s.indexRoom, s.opts.Log
 	s.gc = gctuner.New(o.Guest)
 	s.openScripting()
 	s.ks.OnRest = s.yieldPoint

@@ -5,6 +5,7 @@ package rdb
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"hash/maphash"
 	"math"
 	"math/bits"
@@ -21,7 +22,14 @@ func Decode(payload []byte) (Value, error) {
 }
 
 // DecodePacked is Decode, but a list's items may be missing from Items: EachItem visits them. That saves a slice for each.
-func DecodePacked(payload []byte) (Value, error) {
+func DecodePacked(payload []byte) (Value, error) { return DecodeWithin(payload, nil) }
+
+// ErrTooLarge says that a value does not fit the memory that the caller of DecodeWithin allows.
+var ErrTooLarge = errors.New("rdb: the value is too large")
+
+// DecodeWithin is DecodePacked, but before it expands a compressed string it asks fits about the bytes of all so far.
+// fits may be nil.
+func DecodeWithin(payload []byte, fits func(bytes int64) bool) (Value, error) {
 	b, err := body(payload)
 	if err != nil {
 		return Value{}, err
@@ -30,12 +38,15 @@ func DecodePacked(payload []byte) (Value, error) {
 		return Value{}, ErrFormat
 	}
 	// Bytes behind the value are ignored, as in Redis.
-	r := &decoder{rest: b[1:]}
+	r := &decoder{rest: b[1:], fits: fits}
 	var v Value
 	if b[0] >= firstDivergentType && dialectOf(PayloadVersion(payload)) == Valkey {
 		v = r.valkeyValue(b[0])
 	} else {
 		v = r.value(b[0])
+	}
+	if r.tooLarge {
+		return Value{}, ErrTooLarge
 	}
 	if r.unsupported != "" {
 		return Value{}, UnsupportedError{r.unsupported}
@@ -74,6 +85,10 @@ func DecodeFunctions(payload []byte) (code [][]byte, err error) {
 
 // decoder consumes a payload's body. After an error it is bad and returns zero values.
 type decoder struct {
+	fits     func(bytes int64) bool // see DecodeWithin
+	expanded int64
+	tooLarge bool
+
 	rest   []byte
 	bad    bool
 	digits []byte // texts of numbers
@@ -168,7 +183,13 @@ func (r *decoder) string() []byte {
 		}
 	case encLZF:
 		packed, size := r.length(), r.length()
-		text, ok := decompress(r.take(packed), size)
+		source := r.take(packed)
+		if r.expanded += int64(min(size, lzfMaxRatio*uint64(len(source)))); r.fits != nil && !r.bad && !r.fits(r.expanded) {
+			r.tooLarge = true
+			r.fail()
+			return nil
+		}
+		text, ok := decompress(source, size)
 		if r.bad || !ok {
 			r.fail()
 			return nil

@@ -148,9 +148,20 @@ func (c *call) built() bool {
 	c.requireAllKeys()
 	c.mayAdvance()
 	for i := 0; i < inlineBuild && c.ix.building; i++ {
-		c.ix.advance()
+		c.cat.advance(c.ix, true)
 	}
 	return !c.ix.building
+}
+
+// advance does a part of the work of an index that is behind. It is a yield point.
+func (c *call) advance() {
+	if !c.cat.advance(c.ix, true) {
+		if c.repeatable() {
+			panic(engine.Conflict{})
+		}
+		check(errIndexWaits)
+	}
+	c.tick(heavyStep)
 }
 
 // acquire brings the index up to date, and keeps it and its keys unchanged by others until the unit ends.
@@ -163,11 +174,13 @@ func (c *call) acquire() {
 	}
 	c.forOthers(func() {
 		for ix.building {
-			ix.advance()
-			c.tick(heavyStep)
+			c.advance()
 		}
 	})
 	ks.ReadViews(ix.view)
 	c.late = c.cat.contended&ix.view != 0
 	c.catchUp()
+	if ix.stopped != nil {
+		check(errIndexStopped)
+	}
 }

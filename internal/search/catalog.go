@@ -5,6 +5,7 @@
 package search
 
 import (
+	"log/slog"
 	"slices"
 	"strings"
 	"time"
@@ -25,14 +26,18 @@ const (
 // Catalog holds a keyspace's indexes, aliases, settings and dictionaries. Its commands need Attach.
 type Catalog struct {
 	Placement Placement // nil unless the server is a shard
+	// Room and Log serve maxmemory. Without them, indexes grow without a limit.
+	Room func() Room
+	Log  *slog.Logger
 
-	ks      *engine.Keyspace
-	rows    btree.Map[string, *catalogRow]
-	bytes   int // of rows
-	indexes []*index
-	created int // indexes so far; it assigns their views
-	turn    int // of the index that Step serves next
-	running int // commands; all but one are preempted
+	ks       *engine.Keyspace
+	rows     btree.Map[string, *catalogRow]
+	bytes    int // of rows
+	indexes  []*index
+	created  int  // indexes so far; it assigns their views
+	turn     int  // of the index that Step serves next
+	evicting bool // eviction has had a turn since the memory exceeded the limit
+	running  int  // commands; all but one are preempted
 
 	callbackWork int64 // ns that callbacks have spent on backlogs since the last Step
 
@@ -133,7 +138,11 @@ func (cat *Catalog) LoadRow(name, value []byte) error {
 
 // SetRow implements engine.RowSource.
 func (cat *Catalog) SetRow(name, value []byte) {
-	cat.put(string(name), cat.newRow(string(name), string(value)))
+	row := cat.newRow(string(name), string(value))
+	if row.index != nil {
+		row.index.established = true
+	}
+	cat.put(string(name), row)
 }
 
 // DropRow implements engine.RowSource.
@@ -152,7 +161,7 @@ func (cat *Catalog) Views(key []byte) (views engine.ViewSet) {
 // Invalidate implements engine.Observer.
 func (cat *Catalog) Invalidate(key []byte, removed bool) {
 	for _, ix := range cat.indexes {
-		if !ix.covers(key) {
+		if ix.stopped != nil || !ix.covers(key) {
 			continue
 		}
 		if removed { // at once, so that eviction sees the memory that it frees
@@ -197,7 +206,7 @@ func (cat *Catalog) Memory() (n int64) {
 
 // Behind reports whether Step has work.
 func (cat *Catalog) Behind() bool {
-	return cat.graceTurns > 0 || slices.ContainsFunc(cat.indexes, (*index).behind)
+	return cat.graceTurns > 0 || slices.ContainsFunc(cat.indexes, (*index).behind) || cat.resumable() != nil
 }
 
 const (
@@ -213,6 +222,10 @@ func (cat *Catalog) Step(nanotime func() int64, turn int64) {
 	if cat.graceTurns == 0 {
 		cat.contended = 0
 	}
+	if ix := cat.resumable(); ix != nil {
+		cat.Log.Info("Building a search index again: there may be enough memory", "index", ix.name)
+		ix.reset()
+	}
 	budget := stepBudget
 	if slices.ContainsFunc(cat.indexes, func(ix *index) bool { return len(ix.queue) > largeBacklog }) {
 		budget = min(budget+8*turn, maxStepBudget)
@@ -222,8 +235,7 @@ func (cat *Catalog) Step(nanotime func() int64, turn int64) {
 		cat.turn = (cat.turn + 1) % len(cat.indexes)
 		ix := cat.indexes[cat.turn]
 		for ix.behind() {
-			ix.advance()
-			if nanotime() >= end {
+			if !cat.advance(ix, false) || nanotime() >= end {
 				return
 			}
 		}

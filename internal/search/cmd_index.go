@@ -5,6 +5,8 @@ package search
 import (
 	"strings"
 
+	"github.com/RoaringBitmap/roaring/v2"
+
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/reply"
@@ -131,15 +133,37 @@ func (c *call) deleteDocuments() {
 	}
 	c.open()
 	c.authorize(c.ix, command.Delete)
-	c.acquire()
+	var keys []string
+	if err := try(c.acquire); err == errIndexStopped {
+		keys = c.scanDocuments()
+	} else {
+		check(err)
+		for id := range roaring.Values(c.ix.all) {
+			keys = append(keys, c.ix.docs.at(id).key)
+		}
+	}
 	db := c.x.KS.DB(0)
-	c.ix.all.Clone().Iterate(func(id uint32) bool {
-		if key := []byte(c.ix.docs.at(id).key); db.Delete(key) {
+	for _, name := range keys {
+		if key := []byte(name); db.Delete(key) {
 			db.Notify(engine.EventGeneric, "del", key)
 		}
 		c.tick(heavyStep)
-		return true
-	})
+	}
+}
+
+// scanDocuments returns the keys that a stopped index would contain. A key may come twice.
+func (c *call) scanDocuments() (keys []string) {
+	var r record
+	for cursor, more := uint64(0), true; more; more = cursor != 0 {
+		cursor = c.x.KS.DB(0).PeekKeys(cursor, func(key []byte) {
+			if c.ix.covers(key) && r.open(c.ix, string(key)) && c.ix.extract(&r) != nil {
+				keys = append(keys, string(key))
+			}
+			r.close()
+		})
+		c.tick(heavyStep)
+	}
+	return keys
 }
 
 func (c *call) aliasAdd() {

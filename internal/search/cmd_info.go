@@ -25,11 +25,16 @@ func (c *call) tagValues() {
 func (c *call) info() {
 	c.open()
 	ix, done := c.ix, 1.0
-	if c.built() {
-		c.acquire()
-	} else {
+	if !c.built() {
 		c.x.KS.ReadViews(ix.view)
-		done = min(0.99, float64(ix.scanned)/float64(1+c.x.KS.DB(0).Len()))
+	} else if err := try(c.acquire); err != errIndexStopped {
+		check(err)
+	}
+	failed, status := ix.failures, "OK"
+	if ix.stopped != nil {
+		done, failed.lastError, status = ix.stopped.progress, string(errIndexStopped), "OOM failure"
+	} else if ix.building {
+		done = ix.progress()
 	}
 	var attributes, statistics []value
 	terms, keyType := 0, "HASH"
@@ -63,7 +68,7 @@ func (c *call) info() {
 	}
 	c.reply(append(info, "total_index_memory_sz_mb", double(ix.memory())/mb, "vector_search", "exact",
 		"dialect_stats", pairs{"dialect_1", ix.uses[1], "dialect_2", ix.uses[2], "dialect_3", ix.uses[3], "dialect_4", ix.uses[4]},
-		"Index Errors", ix.failures.describe(), "field statistics", statistics))
+		"Index Errors", append(failed.describe(), "background indexing status", status), "field statistics", statistics))
 }
 
 func (f failures) describe() pairs {

@@ -24,6 +24,7 @@ type index struct {
 	seed             maphash.Seed
 	record           record // for refresh
 	uses             [5]int // queries by dialect
+	established      bool   // its build may exceed maxmemory slightly: it was stored or complete, and has not been stopped since
 }
 
 type content struct {
@@ -45,6 +46,10 @@ type content struct {
 	building bool
 	cursor   uint64
 	scanned  int
+
+	stopped *stop // nil unless maxmemory has stopped the build; the content is then empty
+	settled int64 // memory when it was last up to date
+	checked int64 // memory when maxmemory was last checked, or the least since
 
 	failures failures
 }

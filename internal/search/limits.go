@@ -64,8 +64,7 @@ func (c *call) catchUp() {
 	mayWait := s != nil && s.Callback && !s.Urgent && c.repeatable()
 	c.forOthers(func() {
 		for end := c.clock() + maxStepBudget - cat.callbackWork; ix.behind(); {
-			ix.advance()
-			c.tick(heavyStep)
+			c.advance()
 			// A rollback invalidates the unit's own keys again, so they are no reason to wait.
 			if mayWait && len(ix.queue) > c.x.KS.UnitTouches()+largeBacklog && c.clock() > end {
 				cat.callbackWork = maxStepBudget

@@ -22,6 +22,10 @@ type Budget struct {
 	// MinLap. A host can use it to slow down a run that makes much garbage. If wait is not nil, the run
 	// pauses until wait returns, and OnSlice is called meanwhile. OnLap may be nil.
 	OnLap func() (wait func())
+	// Afford is asked, about every MinLap and before a larger allocation, whether the process can take that many more bytes.
+	// If not, it may return a function that frees memory. The run waits for that as for OnLap, and asks once more with again
+	// set. A last refusal stops the run with ErrMemory. Afford may be nil.
+	Afford func(bytes int64, again bool) (ok bool, collect func())
 	// Rest leaves the processor to others for some 50 us. It is called while another goroutine works for the run, such
 	// as one that allocates a big block. It may be nil.
 	Rest func()
@@ -52,7 +56,7 @@ func (s *State) refill() {
 	s.steps = int64(s.budget.Slice)
 	s.slicesUsed, s.stepsBefore = 0, 0
 	s.share(s.budget.Memory)
-	s.outside = 0
+	s.outside, s.lapStart = 0, s.budget.Memory
 	s.shortLeft = min(max(int(s.budget.Memory/(64*shortBlock)), minShortBlocks), maxShortBlocks)
 	s.nativeHeld = 0
 	s.nativeStart = s.bytes
@@ -133,6 +137,9 @@ func (s *State) recount(wanted int64) {
 
 // fits is recount for callers that stop the run themselves. It reports whether the run may go on.
 func (s *State) fits(wanted int64) bool {
+	if s.bytes+s.unopened >= 0 && !s.afford(wanted) {
+		return false
+	}
 	if s.bytes < 0 && s.nextLap() {
 		return true
 	}
@@ -142,17 +149,38 @@ func (s *State) fits(wanted int64) bool {
 	}
 	live := s.countLive() + held + s.nativeHeld + s.outside
 	limit := s.budget.Memory
-	if live > limit-limit/32 {
+	if live > limit-limit/32 || !s.afford(wanted) {
 		return false
 	}
 	s.share(limit - live)
-	s.nativeStart = s.bytes + held
+	s.nativeStart, s.lapStart = s.bytes+held, limit-live
 	return true
 }
 
+// afford reports whether the process has room for wanted bytes and the next lap. Up to two thirds of what the run holds
+// outside of Lua are yet to be allocated: they are the rows of its writes.
+func (s *State) afford(wanted int64) bool {
+	if s.budget.Afford == nil {
+		return true
+	}
+	n := wanted + MinLap + s.outside/3*2
+	ok, collect := s.budget.Afford(n, false)
+	if !ok && collect != nil {
+		aside(s, func() []byte { collect(); return nil })
+		ok, _ = s.budget.Afford(n, true)
+	}
+	return ok
+}
+
+// lap returns the bytes between two calls of OnLap.
+func (s *State) lap() int64 { return max(s.budget.Memory/16, MinLap) }
+
 // share divides the rest of the byte budget into a new lap and what is left for later laps.
 func (s *State) share(left int64) {
-	s.bytes = min(left, max(s.budget.Memory/16, MinLap))
+	s.bytes = min(left, s.lap())
+	if s.budget.Afford != nil {
+		s.bytes = min(left, MinLap)
+	}
 	s.unopened = left - s.bytes
 }
 
@@ -161,10 +189,11 @@ func (s *State) nextLap() bool {
 	if s.unopened == 0 {
 		return false
 	}
-	drawn := s.bytes
-	s.share(s.bytes + s.unopened)
+	drawn, left := s.bytes, s.bytes+s.unopened
+	s.share(left)
 	s.nativeStart += s.bytes - drawn
-	if s.budget.OnLap != nil {
+	if s.budget.OnLap != nil && s.lapStart-left >= s.lap() {
+		s.lapStart = left
 		if wait := s.budget.OnLap(); wait != nil {
 			aside(s, func() []byte { wait(); return nil })
 		}

@@ -11,12 +11,19 @@ type counter struct {
 	epoch uint8
 	total int64
 	turns int
+	depth int // of walks that object has begun
 	todo  []unsafe.Pointer
 	// seen holds the objects that Adopt has visited. It is nil while bytes are counted. Adopt cannot use
 	// marks, because it also visits read-only tables. Counts leave these out, so that their marks may be 255
 	// counts old and look new.
 	seen map[unsafe.Pointer]bool
 }
+
+// A count runs when memory is short, so its list must stay small: beyond longList, objects are walked at once.
+const (
+	longList = 1 << 12
+	maxWalks = 64
+)
 
 // countLive returns the size of all objects that the run can reach. Read-only tables do not count, because
 // they do not belong to the run.
@@ -73,6 +80,12 @@ func (c *counter) object(p unsafe.Pointer) {
 		return
 	}
 	h.mark = c.epoch
+	if len(c.todo) >= longList && c.depth < maxWalks {
+		c.depth++
+		c.walk(p)
+		c.depth--
+		return
+	}
 	c.todo = append(c.todo, p)
 }
 

@@ -17,6 +17,7 @@ type State struct {
 	stepsBefore             int64 // used in slices of another length
 	nativeHeld, nativeStart int64 // for counting what natives allocate, see recount
 	unopened                int64 // bytes left for later laps
+	lapStart                int64 // bytes that were left at the last call of OnLap
 	outside                 int64 // bytes that the host holds for the run
 	budget                  Budget
 

@@ -3,6 +3,7 @@
 package gctuner
 
 import (
+	"io/fs"
 	"math"
 	"os"
 	"runtime"
@@ -19,6 +20,8 @@ type Tuner struct {
 	// Clustered gives a node without maxmemory more headroom. An allocation beyond the headroom makes every goroutine that
 	// allocates wait for the end of the collection, the one that sends Raft heartbeats included.
 	Clustered bool
+	// Root is the file system from which Afford reads the memory of the cgroup and the machine.
+	Root fs.FS
 
 	guest    bool // Options.Guest: the collector is not the server's to set
 	off      bool
@@ -36,6 +39,9 @@ type Tuner struct {
 	limit     int64 // Go's memory limit now, unless a script is confined
 	confined  int   // housekeeping rounds until the limit of confine ends; 0: there is none
 	bound     int64 // bytes of the process beyond which a script waits for a collection
+	base      int64 // bytes of the process when that script was first confined; 0: a collection is awaited
+	grown     int64 // by how much the script has exceeded base
+	ceiling   ceiling
 	total     []metrics.Sample
 }
 
@@ -52,7 +58,7 @@ const (
 
 // New returns a tuner. A guest shares its process, and leaves the collector's settings alone.
 func New(guest bool) Tuner {
-	g := Tuner{guest: guest, off: guest || os.Getenv("GOGC") != "", percent: 100, headroom: defaultHeadroom}
+	g := Tuner{Root: os.DirFS("/"), guest: guest, off: guest || os.Getenv("GOGC") != "", percent: 100, headroom: defaultHeadroom}
 	g.samples = goMetrics("/gc/heap/live:bytes", "/cpu/classes/total:cpu-seconds", "/cpu/classes/gc/total:cpu-seconds",
 		"/cpu/classes/gc/mark/idle:cpu-seconds", "/memory/classes/heap/objects:bytes")
 	g.total = goMetrics("/memory/classes/total:bytes", "/memory/classes/heap/released:bytes", "/memory/classes/heap/free:bytes",
@@ -60,7 +66,7 @@ func New(guest bool) Tuner {
 	g.given = debug.SetMemoryLimit(-1)
 	g.limit, g.container = g.given, math.MaxInt64
 	if !g.off {
-		g.container = cgroupLimit(os.DirFS("/"))
+		g.container = cgroupLimit(g.Root)
 	}
 	return g
 }
@@ -82,11 +88,16 @@ func (g *Tuner) Confine(limit int64, first bool) (wait func()) {
 		return nil
 	}
 	now := g.mapped()
-	if first {
-		g.bound = now + max(limit+limit/8, defaultHeadroom)
-		debug.SetMemoryLimit(min(g.given, g.bound))
-	}
 	g.confined = confinedRounds
+	if much := max(limit/2, defaultHeadroom); first && g.grown > much && now > g.base+much {
+		g.base, g.grown = 0, 0 // the garbage of the last script must not raise the bound of this one
+		return debug.FreeOSMemory
+	}
+	if first || g.base == 0 {
+		g.base, g.grown, g.bound = now, 0, now+max(limit+limit/8, defaultHeadroom)
+		debug.SetMemoryLimit(min(g.given, g.bound, g.ceiling.soft()))
+	}
+	g.grown = max(g.grown, now-g.base)
 	if now > g.bound {
 		return runtime.GC
 	}
@@ -105,6 +116,7 @@ func (g *Tuner) Tick(calls uint64, maxMemory int) {
 	if g.confined > 0 {
 		g.relax()
 	}
+	g.ceiling.tick(g.mapped())
 	if g.off {
 		return
 	}
