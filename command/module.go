@@ -88,9 +88,25 @@ func (t *Table) CanRegister(name string) bool {
 	return t.IsFree(name) || s != nil && s.bundled && s.Name == name
 }
 
-// moduleCategories returns the command's ACL categories that are not among CategoryNames.
+// moduleCategories returns the command's ACL categories that are not among CategoryNames. A library's command also
+// has those of the bundled command that it hides.
 func (s *Spec) moduleCategories() []string {
-	return slices.DeleteFunc(strings.Fields(s.Categories), func(c string) bool { return c[0] == '-' || Category(c) != 0 })
+	list := slices.DeleteFunc(strings.Fields(s.Categories), func(c string) bool { return c[0] == '-' || Category(c) != 0 })
+	if s.hides != nil {
+		for _, name := range s.hides.moduleCategories() {
+			if !slices.Contains(list, name) {
+				list = append(list, name)
+			}
+		}
+	}
+	return list
+}
+
+// HidesCategory reports whether the command hides a bundled one that is in an ACL category, or has a subcommand in it. A rule
+// that denies the category denies this command too.
+func (s *Spec) HidesCategory(name string) bool {
+	return s.hides != nil &&
+		(s.hides.InCategory(name) || slices.ContainsFunc(s.hides.Sub, func(sub Spec) bool { return sub.InCategory(name) }))
 }
 
 // InCategory reports whether the command is in an ACL category, which may be a module's. Case is ignored.

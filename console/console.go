@@ -66,17 +66,26 @@ func (c *Console) Close() {
 	c.sessions.closeAll()
 }
 
+// handlers returns every route by its pattern.
+func (c *Console) handlers() map[string]http.HandlerFunc {
+	return map[string]http.HandlerFunc{
+		"GET /console/":        pages().ServeHTTP,
+		"POST /console/login":  c.login,
+		"POST /console/logout": c.with(c.logout),
+		"GET /console/session": c.with(c.showSession),
+		"POST /console/run":    c.with(c.run),
+		"POST /console/check":  c.with(c.check),
+		"POST /console/header": c.with(c.header),
+		"GET /console/history": c.with(c.showHistory),
+		"GET /console/live":    c.with(c.live),
+	}
+}
+
 func (c *Console) routes() http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("GET /console/", pages())
-	mux.HandleFunc("POST /console/login", c.login)
-	mux.HandleFunc("POST /console/logout", c.with(c.logout))
-	mux.HandleFunc("GET /console/session", c.with(c.showSession))
-	mux.HandleFunc("POST /console/run", c.with(c.run))
-	mux.HandleFunc("POST /console/check", c.with(c.check))
-	mux.HandleFunc("POST /console/header", c.with(c.header))
-	mux.HandleFunc("GET /console/history", c.with(c.showHistory))
-	mux.HandleFunc("GET /console/live", c.with(c.live))
+	for pattern, handler := range c.handlers() {
+		mux.Handle(pattern, handler)
+	}
 	return http.NewCrossOriginProtection().Handler(mux)
 }
 

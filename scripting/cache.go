@@ -21,6 +21,7 @@ type script struct {
 	limits scriptLimits
 	proto  *lua.Proto
 	lru    *list.Element // nil for a script of SCRIPT LOAD, which is never evicted
+	sender string        // the user whose EVAL has added it
 
 	stats   stats
 	profile *profile // nil: off

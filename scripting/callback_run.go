@@ -54,7 +54,7 @@ func (r *Runtime) runEvent(cb *callback, e *trigger.Event) error {
 	st, p := cb.stats, cb.profile
 	if e.DryRun {
 		st, p = nil, nil
-		r.recordEffect(&cs.set, c.Args)
+		r.recordFiring(cb, c.Args)
 	}
 	r.opt.CallbackBegins(c)
 	r.openEvents()
@@ -107,6 +107,7 @@ func (r *Runtime) checkKey(c *lua.Call, spec *command.Spec, name, key []byte) {
 	if err := command.Check(&u.ctx); err != nil {
 		r.throw(c, err.Error())
 	}
+	r.viewer.observe(spec, u.argv)
 }
 
 // timer implements the functions that register_timer returns.

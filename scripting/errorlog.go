@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/evald/evald/command"
+	"github.com/evald/evald/internal/disclose"
 	"github.com/evald/evald/scripting/lua"
 )
 
@@ -16,12 +18,13 @@ const (
 	keptWords     = 32 // keys, and as many arguments
 	keptWordBytes = 256
 	keptMessages  = 8
-	redacted      = "(redacted)"
+	redacted      = disclose.Redacted
 )
 
 type errorLog struct {
 	limit    int // of groups; 0: off
 	redact   bool
+	period   int           // counts the changes of redact
 	groups   []*errorGroup // the one that failed last comes last
 	lastID   int64
 	recorded map[string]bool // by the name of the run
@@ -41,6 +44,7 @@ type errorGroup struct {
 	id, count   int64
 	first, last int64          // unix ms
 	messages    []errorMessage // distinct ones, the newest first
+	sender      string         // the user whose calls all these failures were; "" for several, or for a callback
 	recording   *recording     // of the last recorded failure, or nil
 
 	// of the last failure
@@ -58,6 +62,9 @@ type errorMessage struct {
 // SetErrorLog sets how many groups SCRIPT ERRORS keeps, and whether it leaves out all data. Both apply to existing groups.
 func (r *Runtime) SetErrorLog(groups int, redact bool) {
 	l := &r.errors
+	if redact != l.redact {
+		l.period++
+	}
 	l.limit, l.redact = groups, redact
 	l.groups = slices.Delete(l.groups, 0, max(0, len(l.groups)-groups))
 	if redact || groups == 0 {
@@ -70,11 +77,7 @@ func (r *Runtime) SetErrorLog(groups int, redact bool) {
 
 // redact also drops the messages, because they often quote arguments.
 func (g *errorGroup) redact() {
-	for _, words := range [][]string{g.keys, g.args} {
-		for i := range words {
-			words[i] = redacted
-		}
-	}
+	g.keys, g.args = slices.Repeat([]string{redacted}, len(g.keys)), slices.Repeat([]string{redacted}, len(g.args))
 	g.messages, g.recording = []errorMessage{{g.code + " " + redacted, g.count}}, nil
 }
 
@@ -168,7 +171,7 @@ func (r *Runtime) logFailure(err *lua.Error) {
 		return
 	}
 	c, now := r.callee(), r.opt.KS.Now()
-	place := errorPlace{name: u.name, code: errorCode(message)}
+	place := errorPlace{name: u.name, code: disclose.Code(message)}
 	if c.lib != nil {
 		place.library = c.lib.name
 		if v := r.libs.known(c.lib.name, c.lib.source); v != nil {
@@ -180,6 +183,11 @@ func (r *Runtime) logFailure(err *lua.Error) {
 		stack, place.line = r.describeStack(c, err.Stack())
 	}
 	g := l.group(place, now)
+	if sender := r.sender(u); g.count == 0 {
+		g.sender = sender
+	} else if sender != g.sender {
+		g.sender = ""
+	}
 	g.count++
 	g.addMessage(message)
 	g.last, g.db, g.stack, g.rolledBack = now, u.caller.DB.Index(), stack, err != nil && u.undo && u.script.Wrote || u.callback != nil
@@ -192,6 +200,28 @@ func (r *Runtime) logFailure(err *lua.Error) {
 	} else if u.tape != nil {
 		l.keep(g, r.finishRecording(c))
 	}
+}
+
+// userOf returns the name of the user of a call, or "".
+func (r *Runtime) userOf(c *command.Ctx) (user string) {
+	if r.opt.Caller != nil {
+		user, _, _ = r.opt.Caller(c.Client)
+	}
+	return user
+}
+
+// sender returns the user who has called a run, and who may therefore see its data. A callback has none.
+func (r *Runtime) sender(u *run) string {
+	if u.callback != nil {
+		return ""
+	}
+	return r.userOf(&u.ctx)
+}
+
+// seesDataOf returns a function that reports whether the client may see the arguments and messages of a sender's runs.
+func (r *Runtime) seesDataOf(c *command.Ctx) func(sender string) bool {
+	others, user := disclose.Others(c), r.userOf(c)
+	return func(sender string) bool { return others || sender != "" && sender == user }
 }
 
 // describeStack returns entries such as "shop:12 in pay", and the innermost line of the callee's own source.
@@ -227,16 +257,6 @@ func (r *Runtime) libraryOf(p *lua.Proto) string {
 		}
 	}
 	return "user_function"
-}
-
-// errorCode returns the first word of an error if that looks like a code, and not like data.
-func errorCode(message string) string {
-	const longest = 32
-	code, _, _ := strings.Cut(message, " ")
-	if code == "" || len(code) > longest || strings.Trim(code, "ABCDEFGHIJKLMNOPQRSTUVWXYZ_") != "" {
-		return "ERR"
-	}
-	return code
 }
 
 // clip returns a copy of at most n bytes of a text, and says how many are missing.

@@ -74,10 +74,14 @@ func (r *Runtime) scriptErrors(c *command.Ctx) error {
 		c.Reply.Status("OK")
 		return nil
 	}
-	mark, n := c.Reply.DeferArray(), 0
+	mark, n, sees := c.Reply.DeferArray(), 0, r.seesDataOf(c)
 	for _, g := range slices.Backward(r.errors.groups) {
 		if matches(g) {
-			g.reply(c.Reply)
+			shown := *g
+			if !sees(g.sender) {
+				shown.redact()
+			}
+			shown.reply(c.Reply)
 			n++
 		}
 	}

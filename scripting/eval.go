@@ -72,6 +72,7 @@ func (r *Runtime) eval(c *command.Ctx, readOnly bool) error {
 		if s, err = r.compile(string(sha[:]), c.Args[1], r.Limits.MaxSource); err != nil {
 			return err
 		}
+		s.sender = r.userOf(c)
 		r.scripts.add(s, true)
 	}
 	return r.runScript(c, s, readOnly)

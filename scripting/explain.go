@@ -4,6 +4,7 @@ package scripting
 
 import (
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/internal/disclose"
 	"github.com/evald/evald/internal/trigger"
 	"github.com/evald/evald/scripting/lua"
 )
@@ -11,16 +12,21 @@ import (
 // effect is one write command that a script called.
 type effect struct{ args [][]byte }
 
-// recordEffect keeps a write command that a script is about to call, for the reply of SCRIPT EXPLAIN.
-func (r *Runtime) recordEffect(spec *command.Spec, args [][]byte) {
-	if spec.Flags&(command.Write|command.MayReplicate) == 0 {
-		return
-	}
-	e := effect{}
+func newEffect(args [][]byte) (e effect) {
 	for _, a := range args {
 		e.args = append(e.args, append([]byte(nil), a...))
 	}
-	r.run.effects = append(r.run.effects, e)
+	return e
+}
+
+// recordEffect hears of every command that a dry run is about to call, and keeps the writes for the reply of SCRIPT EXPLAIN.
+func (r *Runtime) recordEffect(spec *command.Spec, args [][]byte) {
+	if !r.viewer.observe(spec, args) {
+		args = [][]byte{args[0], []byte(disclose.Redacted)}
+	}
+	if spec.Flags&(command.Write|command.MayReplicate) != 0 {
+		r.run.effects = append(r.run.effects, newEffect(args))
+	}
 }
 
 // scriptExplain is a dry run: it runs a script or function and undoes all its changes. It replies the result and the write
@@ -74,6 +80,10 @@ func (r *Runtime) dryRun(c *command.Ctx, run func() error) error {
 	err := run()
 	undo := r.run.undo
 	if result := r.run.output; c.KS.Watched {
+		if !c.Client.ReadsAllKeys(c) {
+			r.viewer.call = c
+			defer func() { r.viewer = viewer{} }()
+		}
 		if refusal := r.opt.Triggers.Fire(first, trigger.DryRun); refusal != nil {
 			result.withdraw(r)
 			err, undo = refusal, true

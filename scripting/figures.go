@@ -80,7 +80,7 @@ func (r *Runtime) Busiest() []Figures {
 		if st := r.statsOf(name); st != nil && st.usage.Calls > 0 {
 			f := Figures{Name: name, Usage: st.usage, Errors: map[string]uint64{}, RolledBack: st.rolled, Killed: st.killed}
 			f.Usage.Buckets = slices.Clone(f.Usage.Buckets)
-			for code, e := range st.errors {
+			for code, e := range r.shownErrors(st, func(string) bool { return true }) {
 				f.Errors[code] = e.count
 			}
 			list = append(list, f)

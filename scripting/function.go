@@ -435,7 +435,11 @@ func (r *Runtime) functionStats(c *command.Ctx) error {
 		c.Reply.BulkString(u.name)
 		c.Reply.BulkString("command")
 		c.Reply.Array(len(u.args))
-		for _, a := range u.args {
+		sees := r.seesDataOf(c)(r.sender(u))
+		for i, a := range u.args {
+			if i > 0 && !sees {
+				a = []byte(redacted)
+			}
 			c.Reply.Bulk(a)
 		}
 		c.Reply.BulkString("duration_ms")

@@ -121,6 +121,7 @@ type Runtime struct {
 	covering   bool // SCRIPT COVERAGE is on
 	busiest    busiest
 	errors     errorLog
+	viewer     viewer
 	playback   *tape // nil unless this runtime is a Replay's
 	values     replyStrings
 	callbacks  callbackRuns

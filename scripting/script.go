@@ -127,7 +127,9 @@ func (r *Runtime) scriptFlush(c *command.Ctx) error {
 }
 
 func (r *Runtime) scriptShow(c *command.Ctx) error {
-	if s := r.script(c.Args[2]); s != nil {
+	if s := r.script(c.Args[2]); s != nil && !r.seesSource(c, s) {
+		return command.Error("NOPERM Another user has sent this script with EVAL: showing it needs permission to read all keys")
+	} else if s != nil {
 		c.Reply.BulkString(s.source)
 	} else if f := r.measured(c.Args[2]); f != nil {
 		c.Reply.BulkString(f.lib.source)

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/internal/disclose"
 )
 
 // stats are the counters of one script or function, since it was loaded or SCRIPT STATS RESET.
@@ -68,7 +69,12 @@ func (r *Runtime) account(c *command.Ctx, nanos int64) {
 // failed notes the error with which the run ends.
 func (r *Runtime) failed(msg string) {
 	r.run.failure = msg
-	r.run.stats.failed(msg, r.opt.KS.Now())
+	if r.errors.redact {
+		msg = disclose.Error(msg)
+	}
+	if f := r.run.stats.failed(msg, r.opt.KS.Now()); f != nil {
+		f.sender, f.period = r.sender(&r.run), r.errors.period
+	}
 }
 
 // failure counts the errors of one code that runs ended with.
@@ -76,19 +82,22 @@ type failure struct {
 	count uint64
 	text  string // of the newest
 	at    int64  // when that was, unix ms
+
+	sender string // see Runtime.sender
+	period int    // of the error log; the text of an earlier one is redacted
 }
 
 // keptErrorText is how much of an error's text is kept.
 const keptErrorText = 300
 
-// failed counts an error under its code.
-func (s *stats) failed(msg string, now int64) {
+// failed counts an error under its code. It returns nil if there are too many codes.
+func (s *stats) failed(msg string, now int64) *failure {
 	msg = msg[:min(len(msg), keptErrorText)]
 	code, _, _ := strings.Cut(msg, " ")
 	f := s.errors[code]
 	if f == nil {
 		if len(s.errors) >= maxErrorCodes {
-			return
+			return nil
 		}
 		if s.errors == nil {
 			s.errors = map[string]*failure{}
@@ -101,6 +110,29 @@ func (s *stats) failed(msg string, now int64) {
 	if f.text != msg {
 		f.text = strings.Clone(msg)
 	}
+	return f
+}
+
+// shownErrors returns the errors by code, without the texts that a client may not see. A first word that is not a code is
+// part of the text.
+func (r *Runtime) shownErrors(s *stats, sees func(sender string) bool) map[string]failure {
+	if len(s.errors) == 0 {
+		return nil
+	}
+	shown := map[string]failure{}
+	for _, code := range slices.Sorted(maps.Keys(s.errors)) {
+		f := *s.errors[code]
+		if f.period != r.errors.period || !sees(f.sender) {
+			code, f.text = disclose.Code(code), disclose.Error(f.text)
+		}
+		other := shown[code]
+		if other.at > f.at {
+			f, other = other, f
+		}
+		f.count += other.count
+		shown[code] = f
+	}
+	return shown
 }
 
 // maxErrorCodes is how many error codes are counted. It is limited because scripts can invent codes.
@@ -165,16 +197,17 @@ func (r *Runtime) scriptStats(c *command.Ctx) error {
 		c.Reply.Status("OK")
 		return nil
 	}
+	sees := r.seesDataOf(c)
 	c.Reply.Map(len(all))
 	for _, s := range all {
 		c.KS.Rest(describedEffort)
 		c.Reply.BulkString(s.name)
-		s.reply(c.Reply, len(args) == 1)
+		s.reply(c.Reply, r.shownErrors(s.stats, sees), len(args) == 1)
 	}
 	return nil
 }
 
-func (s *stats) reply(out command.Reply, details bool) {
+func (s *stats) reply(out command.Reply, errors map[string]failure, details bool) {
 	fields := 14
 	if details {
 		fields = 16
@@ -187,10 +220,10 @@ func (s *stats) reply(out command.Reply, details bool) {
 	count("calls", int64(s.usage.Calls))
 	count("usec", int64(s.usage.Nanos/1000))
 	out.BulkString("errors")
-	codes := slices.Sorted(maps.Keys(s.errors))
+	codes := slices.Sorted(maps.Keys(errors))
 	out.Map(len(codes))
 	for _, code := range codes {
-		count(code, int64(s.errors[code].count))
+		count(code, int64(errors[code].count))
 	}
 	count("rolled_back", int64(s.rolled))
 	count("killed", int64(s.killed))
@@ -216,8 +249,8 @@ func (s *stats) reply(out command.Reply, details bool) {
 	out.BulkString("last_errors")
 	out.Map(len(codes))
 	for _, code := range codes {
-		out.BulkString(s.errors[code].text)
-		out.Int(s.errors[code].at / 1000)
+		out.BulkString(errors[code].text)
+		out.Int(errors[code].at / 1000)
 	}
 }
 
@@ -257,7 +290,11 @@ func (r *Runtime) scriptList(c *command.Ctx) error {
 		c.Reply.BulkString("sha1")
 		c.Reply.BulkString(s.sha)
 		c.Reply.BulkString("name")
-		c.Reply.BulkString(s.title())
+		if r.seesSource(c, s) {
+			c.Reply.BulkString(s.title())
+		} else {
+			c.Reply.BulkString(redacted)
+		}
 		c.Reply.BulkString("size")
 		c.Reply.Int(int64(len(s.source)))
 		c.Reply.BulkString("loaded")
@@ -266,6 +303,11 @@ func (r *Runtime) scriptList(c *command.Ctx) error {
 		c.Reply.Int(s.stats.lastUse / 1000)
 	}
 	return nil
+}
+
+// seesSource reports whether the client may see a script. Loaded code is shared, but the text of an EVAL often has data in it.
+func (r *Runtime) seesSource(c *command.Ctx, s *script) bool {
+	return s.lru == nil || c.Client.ReadsAllKeys(c) || s.sender == r.userOf(c)
 }
 
 // title tells people in SCRIPT LIST which script it is. It is the purpose in the script's header, or else the first

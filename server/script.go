@@ -112,6 +112,7 @@ func (s *Server) applyScriptLimits() error {
 	l.MaxSource, l.Rollback, l.DebugWait = c.ScriptMaxSource, c.ScriptRollback, 1000*int64(c.ScriptDebugTimeout)
 	l.Concurrent, l.Versions = c.ScriptConcurrency, c.FunctionVersions
 	s.scripts.SetErrorLog(c.ScriptErrorsMaxLen, c.ScriptErrorsRedact)
+	s.triggers.RedactErrors(c.ScriptErrorsRedact)
 	if s.opts.SlowRun != nil {
 		l.SlowAfter = max(1, int64(c.TraceSlowerThan)*1000)
 	}

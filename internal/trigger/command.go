@@ -168,7 +168,8 @@ func (d *Dispatcher) jobs(c *command.Ctx) error {
 	c.Reply.BulkString(next)
 	c.Reply.Array(len(list))
 	for _, j := range list {
-		replyMap(c.Reply, "key", j.key, "due", j.at, "attempt", int64(j.failures+1), "args", j.args)
+		key, _ := shownKey(c, j.key)
+		replyMap(c.Reply, "key", key, "due", j.at, "attempt", int64(j.failures+1), "args", shownArgs(c, j.args))
 	}
 	return nil
 }
@@ -193,7 +194,7 @@ func (d *Dispatcher) runNow(c *command.Ctx) error {
 		return nil
 	}
 	if err := d.run(b, q, record, false); err != nil {
-		return err
+		return command.Error(shownError(c, err.Error()))
 	}
 	c.Reply.Int(1)
 	return nil
@@ -257,10 +258,11 @@ func (d *Dispatcher) backfill(c *command.Ctx) error {
 		}
 		return nil
 	})
-	if err == nil {
-		reply(c.Reply, []any{next, int64(len(keys))})
+	if err != nil {
+		return command.Error(shownError(c, err.Error()))
 	}
-	return err
+	reply(c.Reply, []any{next, int64(len(keys))})
+	return nil
 }
 
 // adopt treats an existing key as new.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/disclose"
 )
 
 // Code is the set of loaded libraries.
@@ -60,6 +61,7 @@ type Dispatcher struct {
 	untrimmed   bool                         // dead letters may exceed their limits
 	dropped     map[string]int64             // dead letters beyond the limits, by the name of their registration
 	inJobs      bool                         // RunDue is running, and perhaps preempted
+	redact      bool                         // see RedactErrors
 	encoded     []byte                       // scratch
 
 	*firing
@@ -327,6 +329,9 @@ func (d *Dispatcher) fail(b *binding, text string) error {
 	if d.mode&DryRun == 0 {
 		b.errors++
 		b.lastError = text
+		if d.redact {
+			b.lastError = disclose.Error(text)
+		}
 	}
 	return command.Error(text)
 }

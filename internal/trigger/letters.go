@@ -11,6 +11,7 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/stream"
+	"github.com/evald/evald/internal/disclose"
 )
 
 // letterStride is the distance between the ids of one shard, a power of two.
@@ -136,7 +137,7 @@ func (d *Dispatcher) dead(c *command.Ctx) error {
 	if c.Is(3, "list") {
 		c.Reply.Array(len(list))
 		for i := 0; i < len(list) && !c.Reply.Full(0); i++ {
-			list[i].reply(c.Reply)
+			list[i].reply(c)
 		}
 		return nil
 	}
@@ -148,7 +149,7 @@ func (d *Dispatcher) dead(c *command.Ctx) error {
 		if c.Is(3, "drop") {
 			r.q.Delete(r.key())
 		} else if err := d.retry(r); err != nil {
-			return command.Error(err.Error() + ", in dead letter " + itoa(r.id) + " after " + itoa(int64(i)) + " succeeded")
+			return command.Error(shownError(c, err.Error()) + ", in dead letter " + itoa(r.id) + " after " + itoa(int64(i)) + " succeeded")
 		}
 	}
 	c.Reply.Int(int64(len(list)))
@@ -176,8 +177,16 @@ func (d *Dispatcher) retry(r letterRef) error {
 	})
 }
 
-func (r letterRef) reply(out command.Reply) {
+func (r letterRef) reply(c *command.Ctx) {
 	l := r.read()
+	key, readable := shownKey(c, l.Key)
+	if !readable {
+		l.Old = &savedValue{Text: []byte(disclose.Redacted)}
+	}
+	if !readable || l.Kind == Timer {
+		l.Args = shownArgs(c, l.Args)
+	}
+	l.Key, l.Error = key, shownError(c, l.Error)
 	fields := []any{"id", itoa(r.id), "kind", string(l.Kind), "key", l.Key, "error", l.Error, "time", l.Time,
 		"version", int64(l.Version), "attempts", int64(l.Attempts)}
 	switch l.Kind {
@@ -192,7 +201,7 @@ func (r letterRef) reply(out command.Reply) {
 	case Consumer:
 		fields = append(fields, "entry", l.Entry, "fields", l.Args)
 	}
-	replyMap(out, fields...)
+	replyMap(c.Reply, fields...)
 }
 
 // shown returns the value in the shape of GET, LRANGE, SMEMBERS, XRANGE or HGETALL.

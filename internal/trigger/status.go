@@ -10,6 +10,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/disclose"
 )
 
 // Status describes a registration, or the jobs and dead letters of one that was removed.
@@ -77,6 +78,41 @@ func (d *Dispatcher) Statuses() []*Status {
 	return slices.SortedFunc(maps.Values(all), func(a, b *Status) int { return strings.Compare(a.Name, b.Name) })
 }
 
+// RedactErrors sets whether only the code of a registration's last error is kept. It applies to existing ones too.
+func (d *Dispatcher) RedactErrors(on bool) {
+	d.redact = on
+	for _, b := range d.all {
+		if on {
+			b.lastError = disclose.Error(b.lastError)
+		}
+	}
+}
+
+// shownError returns the message of a callback that the client has not fired by its own write. It may quote any key that
+// the owner may read.
+func shownError(c *command.Ctx, message string) string {
+	if c.Client.ReadsAllKeys(c) {
+		return message
+	}
+	return disclose.Error(message)
+}
+
+// shownKey returns the key of a job or dead letter, if the client may read it.
+func shownKey(c *command.Ctx, key []byte) (shown []byte, readable bool) {
+	if len(key) == 0 || disclose.Key(c, key) {
+		return key, true
+	}
+	return []byte(disclose.Redacted), false
+}
+
+// shownArgs returns the arguments of a timer, which another user or a callback may have set.
+func shownArgs(c *command.Ctx, args [][]byte) [][]byte {
+	if c.Client.ReadsAllKeys(c) {
+		return args
+	}
+	return slices.Repeat([][]byte{[]byte(disclose.Redacted)}, len(args))
+}
+
 // inUse reports whether a queue has jobs or dead letters.
 func inUse(q *engine.Queue) bool { return q.Len() > 0 && (q.Class == letterClass || kindOf(q) != "") }
 
@@ -106,6 +142,9 @@ func (d *Dispatcher) list(c *command.Ctx) error {
 	}
 	c.Reply.Array(len(all))
 	for _, s := range all {
+		if !disclose.Others(c) {
+			s.LastError = disclose.Error(s.LastError)
+		}
 		replyMap(c.Reply, "name", s.Name, "kind", s.Kind, "library", s.Library, "owner", s.Owner, "state", s.State,
 			"db", s.DB, "prefix", s.Prefix, "schedule", s.Schedule, "calls", s.Calls, "errors", s.Errors,
 			"last_error", s.LastError, "missed", s.Missed, "jobs", s.Jobs, "next_due", s.NextDue, "lag_ms", s.LagMillis,

@@ -211,7 +211,7 @@ func (p Parser) selectorRule(sel *Selector, rule string) error {
 		}
 		sel.all = sel.all && (rule[0] == '+' || command.Category(name) != 0) // a library may add to the category
 		for _, spec := range p.Table.All() {
-			if spec.InCategory(name) {
+			if matchesCategory(spec, name, rule[0] == '+') {
 				sel.set(spec, rule[0] == '+')
 			}
 		}

@@ -115,9 +115,11 @@ func (sel *Selector) decide(spec *command.Spec) {
 		switch {
 		case rule[1:] == spec.FullName(), spec.Parent() != nil && rule[1:] == spec.Parent().Name:
 			on, firstArgs = rule[0] == '+', nil
+		case name == spec.FullName() && hasArg && len(spec.Sub) == 0 && rule[0] == '-': // it hides a command with subcommands
+			on, firstArgs = false, slices.DeleteFunc(firstArgs, func(a string) bool { return a == arg })
 		case name == spec.FullName() && hasArg && len(spec.Sub) == 0:
 			firstArgs = append(firstArgs, arg)
-		case strings.HasPrefix(name, "@") && spec.InCategory(strings.TrimPrefix(name[1:], libraryMark)):
+		case strings.HasPrefix(name, "@") && matchesCategory(spec, strings.TrimPrefix(name[1:], libraryMark), rule[0] == '+'):
 			on, firstArgs = rule[0] == '+', nil
 		}
 	}
@@ -128,6 +130,11 @@ func (sel *Selector) decide(spec *command.Spec) {
 	if firstArgs != nil {
 		sel.putFirstArgs(spec.ID(), firstArgs)
 	}
+}
+
+// matchesCategory reports whether a rule that allows or denies a category applies to a command.
+func matchesCategory(spec *command.Spec, category string, allows bool) bool {
+	return spec.InCategory(category) || !allows && spec.HidesCategory(category)
 }
 
 // MissingCommands returns the user's rules about commands of function libraries that are not there.

@@ -150,7 +150,7 @@ func scripts(v *Values) []Parameter {
 		{Name: "script-errors-max-len", Default: "128", Value: Int{To: &v.ScriptErrorsMaxLen, Max: 1024},
 			Summary: "The number of entries in SCRIPT ERRORS; 0 disables the log. An extension."},
 		{Name: "script-errors-redact", Default: "no", Value: Bool{&v.ScriptErrorsRedact},
-			Summary: "Keeps keys, arguments, messages and recordings out of SCRIPT ERRORS. An extension."},
+			Summary: "Keeps keys, arguments, messages and recordings out of SCRIPT ERRORS, SCRIPT STATS and TRIGGER LIST. An extension."},
 		{Name: "script-rollback", Default: "no", Value: Bool{&v.ScriptRollback},
 			Summary: "Rolls back a script's writes when it raises an error. An extension."},
 		{Name: "script-concurrency", Default: "yes", Value: Bool{&v.ScriptConcurrency},

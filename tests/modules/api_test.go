@@ -2,6 +2,7 @@ package modules
 
 import (
 	_ "embed"
+	"fmt"
 	"os"
 	"regexp"
 	"strings"
@@ -207,6 +208,35 @@ func TestLibrariesHideBundledCommands(t *testing.T) {
 		CONFIG SET bf-initial-size 7 => OK
 		BF.ADD seven a => 1
 		BF.INFO seven CAPACITY => [7]`)
+}
+
+func TestRulesApplyToCommandsThatHideBundledOnes(t *testing.T) {
+	c := serve(t)
+	rules := []struct{ rules, call, want string }{
+		{"+@all -@bloom", "BF.ADD", "...no permissions..."},
+		{"+@all -@bloom", "BF.EXISTS", "...no permissions..."},
+		{"+@all -@read", "BF.EXISTS", "...no permissions..."},
+		{"+@all -@admin", "FT.CONFIG", "...no permissions..."},
+		{"+@all -@json", "JSON.GET", "...no permissions..."},
+		{"+@bloom", "BF.ADD", "OK"},
+		{"+@all -@bloom +bf.add", "BF.ADD", "OK"},
+		{"+@all -@cuckoo", "BF.ADD", "OK"},
+	}
+	for i, r := range rules {
+		c.want("OK", fmt.Sprint("ACL SETUSER before", i, " ~* ", r.rules))
+	}
+	c.want("OK", "ACL SETUSER subcommand +@all -ft.config|set")
+	c.want("own", "FUNCTION LOAD", `#!lua name=own
+		local function hide(name) redis.register_command{name = name, flags = {'no-writes'}, callback = function() end} end
+		hide('bf.exists') hide('ft.config') hide('json.get')
+		redis.register_module{}.command{syntax = 'BF.ADD key', callback = function() end}`)
+	for i, r := range rules {
+		c.want("OK", fmt.Sprint("ACL SETUSER after", i, " ~* ", r.rules))
+		c.want(r.want, fmt.Sprint("ACL DRYRUN before", i), r.call, "k")
+		c.want(r.want, fmt.Sprint("ACL DRYRUN after", i), r.call, "k")
+	}
+	c.play(`ACL DRYRUN subcommand FT.CONFIG set => ...no permissions...
+		COMMAND INFO bf.add => ...@bloom...`)
 }
 
 func TestFilesWithALibrarysType(t *testing.T) {
