@@ -161,7 +161,7 @@ func (r *Runtime) slice() error {
 	if r.rest(now) {
 		now = r.opt.Env.Nanotime()
 		u.rested = now
-	} else if after := r.Limits.BusyAfter; after > 0 && (now-max(u.started, u.rested))/1e6 >= after && r.opt.WhileBusy != nil {
+	} else if r.busy(now) && r.opt.WhileBusy != nil {
 		r.unmetered(r.opt.WhileBusy)
 		now = r.opt.Env.Nanotime()
 	}

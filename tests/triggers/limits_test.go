@@ -15,7 +15,8 @@ import (
 
 // TestPausesFailNoCallback stops a real process, for longer than the limit, while it is busy with callbacks.
 func TestPausesFailNoCallback(t *testing.T) {
-	p, err := proctest.Run(proctest.Build(t), "--dir", t.TempDir(), "--appendfsync", "no", "--set", "trigger-max-runtime=50")
+	p, err := proctest.Run(proctest.Build(t), "--dir", t.TempDir(), "--appendfsync", "no",
+		"--set", "trigger-max-runtime=50", "--set", "busy-reply-threshold=50")
 	must(t, err)
 	t.Cleanup(p.Kill)
 	must(t, p.Ready(time.Minute))
@@ -28,7 +29,7 @@ func TestPausesFailNoCallback(t *testing.T) {
   end}
   redis.register_trigger{name = 'second', prefix = 'n', callback = work}`)
 	const pauses, writes = 8, 20
-	c := l.conn("")
+	c, other := l.conn(""), dial(t, p.Addr)
 	for round := range pauses {
 		for i := range writes {
 			c.Send("SET", fmt.Sprint("k", round, "-", i), "v", "PX", "1")
@@ -40,8 +41,12 @@ func TestPausesFailNoCallback(t *testing.T) {
 			}
 			if i == 0 {
 				p.Signal(syscall.SIGSTOP)
+				other.Send("GET", "unrelated")
+				must(t, other.Flush())
 				<-time.After(70 * time.Millisecond)
 				p.Signal(syscall.SIGCONT)
+				_, err := other.Receive()
+				must(t, err)
 			}
 		}
 	}
