@@ -59,6 +59,7 @@ type Dispatcher struct {
 	batch       [engine.PrefetchBatch][]byte // keys of the jobs that run next
 	lastLetter  int64                        // the newest id of a dead letter
 	untrimmed   bool                         // dead letters may exceed their limits
+	trimFailed  bool                         // the last TrimLetters was undone
 	dropped     map[string]int64             // dead letters beyond the limits, by the name of their registration
 	inJobs      bool                         // RunDue is running, and perhaps preempted
 	redact      bool                         // see RedactErrors
@@ -106,7 +107,7 @@ const (
 	cascadePerCall = int64(time.Millisecond)
 )
 
-// maxOverruns is how often a trigger may exceed its time in a unit that blocks all clients, and is not refused.
+// maxOverruns is how often a trigger may run out of time for expired keys in one unit that cannot be preempted.
 const maxOverruns = 2
 
 // Init connects a zero Dispatcher, before the keyspace is loaded.

@@ -44,7 +44,10 @@ func (d *Dispatcher) excess() *engine.Queue {
 
 // TrimLetters drops the dead letters beyond the limits, in a unit of its own. Only a leader that may write calls it.
 func (d *Dispatcher) TrimLetters() {
-	d.untrimmed = false
+	if d.trimFailed && d.ks.Apart() { // the preempted unit has the letters, and each attempt may undo thousands
+		return
+	}
+	d.untrimmed, d.trimFailed = false, false
 	if d.excess() == nil {
 		return
 	}
@@ -57,7 +60,7 @@ func (d *Dispatcher) TrimLetters() {
 		}
 	})
 	if !done {
-		d.untrimmed = true
+		d.untrimmed, d.trimFailed = true, true
 		return
 	}
 	for name, n := range dropped {

@@ -73,7 +73,8 @@ func TestFailingEvictionTriggerKeepsTheCache(t *testing.T) {
 		l.play(failingEviction + fmt.Sprintf(`EVAL "for i = 1, 800 do redis.call('SET', 'k' .. i, string.rep('x', %d)) end" 0`, size))
 		l.play(fmt.Sprintf("CONFIG SET maxmemory-policy allkeys-lru maxmemory %d", l.stat("used_memory")))
 		for i := range 200 {
-			l.play(fmt.Sprintf("SET knew%d %s", i, strings.Repeat("y", size)))
+			_, err := l.conn("").Do("SET", fmt.Sprint("knew", i), strings.Repeat("y", size))
+			must(t, err)
 		}
 		keys, err := l.conn("").Do("DBSIZE")
 		must(t, err)

@@ -57,6 +57,9 @@ func eachSeed(t *testing.T, f func(t *testing.T, seed uint64)) {
 	}
 }
 
+// preemptAlways makes the server preempt a unit before each of its callbacks.
+const preemptAlways = "DEBUG SET-ASIDE-AFTER 0"
+
 // TestOldValues changes keys through all types and encodings.
 func TestOldValues(t *testing.T) {
 	source, err := os.ReadFile("testdata/mirror.lua")
@@ -67,6 +70,8 @@ func TestOldValues(t *testing.T) {
 			"zset-max-listpack-entries 3 list-max-listpack-size 4")
 		if seed%2 == 0 {
 			l.play("DEBUG SET-ACTIVE-EXPIRE 0")
+		} else {
+			l.play(preemptAlways)
 		}
 		c := l.conn("")
 		_, err := c.Do("FUNCTION", "LOAD", string(source))
@@ -97,6 +102,9 @@ func playLedger(t *testing.T, seed uint64, library string) (*lab, *ledger.Ledger
 	l, books := newLab(t, true), ledger.New(seed)
 	must(t, ledger.Install(l.conn("").Do, library))
 	for step := 1; step < 1000; step++ {
+		if seed%2 == 1 && step%600 == 1 {
+			l.play(preemptAlways)
+		}
 		must(t, books.Step(l.conn("").Do))
 		switch {
 		case step%600 == 0:
