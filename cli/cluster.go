@@ -107,6 +107,13 @@ func printNodes(w io.Writer, info map[string]string) {
 		addr, state, _ := strings.Cut(info[fmt.Sprint("node", i)], " ")
 		fmt.Fprintf(w, "  %-24s %s\n", addr, state)
 	}
+	ms, _ := strconv.ParseInt(info["clock_offset_ms"], 10, 64)
+	switch offset := time.Duration(ms) * time.Millisecond; {
+	case offset <= -time.Second:
+		fmt.Fprintf(w, "  server time is %v behind the wall clock\n", -offset)
+	case offset >= time.Second:
+		fmt.Fprintf(w, "  server time is %v ahead of the wall clock\n", offset)
+	}
 }
 
 // awaitLeader waits until the node at e knows who leads, 3 seconds at most.
@@ -141,7 +148,7 @@ var errNoCluster = errors.New("the server is not a node of a cluster")
 // infoTimeout keeps a frozen node from blocking a health check.
 const infoTimeout = 5 * time.Second
 
-// clusterInfo returns the lines of INFO replication by their names.
+// clusterInfo returns the lines of INFO server and INFO replication by their names.
 func clusterInfo(ctx context.Context, e endpoint) (_ map[string]string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, infoTimeout)
 	defer cancel()
@@ -155,7 +162,7 @@ func clusterInfo(ctx context.Context, e endpoint) (_ map[string]string, err erro
 		return nil, err
 	}
 	defer c.Close()
-	reply, err := c.Do("INFO", "replication")
+	reply, err := c.Do("INFO", "server", "replication")
 	if err != nil {
 		return nil, err
 	}

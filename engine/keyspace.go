@@ -71,6 +71,7 @@ type Keyspace struct {
 	hashes  timeHeap[hashTimer] // hashes with expiring fields
 	now     int64               // unix ms, frozen during a unit
 	nowUs   int64
+	stamps  timestamps
 	turn    turn
 	unit    unit
 	undo    []byte  // data that undoes the running unit's touches
@@ -120,6 +121,8 @@ type Keyspace struct {
 	// Following is set while another node leads, whose rows an Applier brings. Expired keys and fields are hidden until that
 	// node deletes them, and whatever a unit changes concerns this node alone: it has no rows to store.
 	Following bool
+	// StoresTime lets ShowTime ask for a commit. It is set while turns can be made durable.
+	StoresTime bool
 	// KeepFormat keeps the store at its format, because a member of the cluster may not read NewestFormat.
 	KeepFormat bool
 	// Replaying is set while the commands of a Redis primary run. They may arrive late, so nothing has expired for them.

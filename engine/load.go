@@ -133,7 +133,8 @@ func (ks *Keyspace) applyState(value []byte) error {
 		return errors.New("bad object id")
 	}
 	ks.objects.next = max(ks.objects.next, next)
-	ks.BeginTurn(int64(binary.BigEndian.Uint64(value)))
+	ks.stamps.add(int64(binary.BigEndian.Uint64(value)), 0)
+	ks.BeginTurn(ks.stamps.newest)
 	return nil
 }
 

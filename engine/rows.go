@@ -99,7 +99,7 @@ func prefixEnd(dst, p []byte) []byte {
 }
 
 // TurnTouched reports whether EncodeTurn has anything to write.
-func (ks *Keyspace) TurnTouched() bool { return ks.turn.touches.Len() > 0 }
+func (ks *Keyspace) TurnTouched() bool { return ks.turn.touches.Len() > 0 || ks.turn.timed }
 
 // TurnBytes estimates the size of the turn's rows so far.
 func (ks *Keyspace) TurnBytes() int { return ks.turn.bytes + ks.turn.touches.Len()*16 }
@@ -153,7 +153,9 @@ func (ks *Keyspace) EncodeTurn(w RowWriter) uint64 {
 		ks.encodeOwnership(w)
 		ks.encodeFormat(w)
 		w.Set(stateRow, ks.stateValue())
+		ks.stamps.add(ks.nowUs, seq)
 	}
+	ks.turn.timed = false
 	ks.turn.touches.Truncate(0)
 	if ks.turn.arena = ks.turn.arena[:0]; cap(ks.turn.arena) > maxKeptArena {
 		ks.turn.arena = nil

@@ -55,7 +55,8 @@ type turn struct {
 	seq     uint64 // number of the turn, by which the committer acknowledges it
 	touches chunked.List[touch]
 	arena   []byte
-	bytes   int // estimated size of its units' rows
+	bytes   int  // estimated size of its units' rows
+	timed   bool // it must store its timestamp: see ShowTime
 }
 
 // unit is the running unit: one command, one MULTI or one script.

@@ -27,6 +27,7 @@ const (
 func fields() []field {
 	return []field{
 		{info: "uptime_in_seconds", name: "uptime_seconds", help: "Seconds since the server started."},
+		{info: "clock_offset_ms", unit: milli, name: "clock_offset_seconds", help: "Server time minus this machine's wall clock."},
 
 		{info: "connected_clients", name: "clients_connected", help: "Connected clients."},
 		{info: "maxclients", name: "clients_max", help: "Connection limit (maxclients)."},

@@ -57,6 +57,7 @@ type core struct {
 	pulses  map[uint64]int64 // when its process gave another sign of life
 	news    news
 
+	time      *timekeeper
 	staleness staleness
 	space     space
 	formats   map[uint64]formatReport // by node
@@ -77,12 +78,14 @@ type config struct {
 	applied uint64       // index of the newest entry that the tables have
 	members []byte       // the tables' row of members, nil if there is none yet
 	now     int64
+	wall    int64 // unix ns
 }
 
 func newCore(o config) (*core, error) {
 	c := &core{id: o.id, log: o.log, now: o.now, lastTick: o.now, started: o.now, applied: o.applied, readable: o.applied,
 		refuses: electionTicks, heard: map[uint64]int64{}, pulses: map[uint64]int64{}, renewed: true,
 		space: space{reports: map[uint64]spaceReport{}}, formats: map[uint64]formatReport{}}
+	c.time = &timekeeper{appended: o.now, wall: o.wall - o.now, reports: map[uint64]wallReport{}}
 	if err := c.members.read(o.members); err != nil {
 		return nil, err
 	}
@@ -121,6 +124,7 @@ func (c *core) tick(now int64) {
 		c.marks[0] = c.commit
 	}
 	c.raw.Tick()
+	c.time.compareWalls(now, c.id, c.members.Voters)
 	c.expireReads()
 	if c.state == raft.StateLeader && c.ticks%heartbeatTicks == 0 {
 		c.ask()
@@ -152,6 +156,10 @@ func (c *core) step(now int64, m *raftpb.Message) {
 		return
 	}
 	c.heard[m.GetFrom()] = now
+	c.time.hear(now, m)
+	if c.state == raft.StateLeader && c.lead.term != c.term { // the server is about to lead, perhaps after an outage
+		c.time.compareWalls(now, c.id, c.members.Voters)
+	}
 	switch m.GetType() {
 	case raftpb.MsgVote, raftpb.MsgPreVote:
 		// A leader that gives the lead away has ended its lease before.
@@ -233,6 +241,7 @@ func (c *core) ready() (w work) {
 	c.endAsks(c.answered, true)
 	c.settleProbes()
 	w.messages = append(w.messages, c.out...)
+	c.time.attach(c.now, w.messages)
 	w.calls, w.lines, w.copyFrom = c.calls, c.lines, c.copies
 	if c.renewed {
 		w.members = slices.Clone(c.members.Nodes)

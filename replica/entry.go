@@ -18,7 +18,7 @@ import (
 //	kind     u8   rows, or a part of a batch that goes on in the next entry
 //	origin   u64  the node that proposed it
 //	turn     u64  the last turn whose rows are in the batch, as its server counts
-//	clock    u64  time of the server that proposed it, in unix us
+//	clock    u64  wall clock of the node that proposed it, in unix us
 //
 // Numbers are little-endian, as in Pebble's batch. A batch longer than maxEntry is cut into parts. They are applied together
 // when the last one is committed, so a unit of a client is never half there.
@@ -114,6 +114,14 @@ func ownTurn(e *raftpb.Entry, origin uint64) (turn uint64, own bool) {
 		return 0, true
 	}
 	return binary.LittleEndian.Uint64(d[10:]), true
+}
+
+// entryWall returns the wall clock of the node that proposed e, in unix ns. ok is false if e carries no rows.
+func entryWall(e *raftpb.Entry) (wall int64, ok bool) {
+	if e.GetType() != raftpb.EntryNormal || len(e.GetData()) < entryHead {
+		return 0, false
+	}
+	return int64(binary.LittleEndian.Uint64(e.GetData()[18:])) * 1000, true
 }
 
 // rowCount returns how many rows an entry has, 0 if they are not all in it.

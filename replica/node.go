@@ -135,7 +135,8 @@ func Open(o Options) (*Node, error) {
 	n.changed = sync.NewCond(&n.mu)
 	applied, _ := n.tables.Applied()
 	var err error
-	n.core, err = newCore(config{id: o.ID, log: n.log, applied: applied, members: n.tables.Members(), now: n.now()})
+	n.core, err = newCore(config{id: o.ID, log: n.log, applied: applied, members: n.tables.Members(),
+		now: n.now(), wall: time.Now().UnixNano()})
 	if err != nil {
 		return nil, err
 	}

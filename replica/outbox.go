@@ -111,6 +111,8 @@ func join(a, b *raftpb.Message) *raftpb.Message {
 	if last.GetIndex() != b.GetIndex() || last.GetTerm() != b.GetLogTerm() {
 		return nil
 	}
-	return &raftpb.Message{Type: a.Type, To: a.To, From: a.From, Term: a.Term, Index: a.Index, LogTerm: a.LogTerm,
+	joined := &raftpb.Message{Type: a.Type, To: a.To, From: a.From, Term: a.Term, Index: a.Index, LogTerm: a.LogTerm,
 		Entries: slices.Concat(entries, b.GetEntries()), Commit: b.Commit}
+	joined.ProtoReflect().SetUnknown(b.ProtoReflect().GetUnknown()) // the time sample
+	return joined
 }

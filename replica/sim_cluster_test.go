@@ -26,13 +26,16 @@ type simCluster struct {
 
 	keptLog   int64 // bytes of log for slow followers
 	entrySize int   // bytes; longer entries are cut
-	suspends  bool  // whole machines are suspended, so that their clocks stand. Leases do not bear that: there are none
+	trueWalls bool  // all wall clocks are right
+	times     timeWatch
+	suspends  bool // whole machines are suspended, so that their clocks stand. Leases do not bear that: there are none
 }
 
 func newSimCluster(w *world) *simCluster {
 	c := &simCluster{w: w, keptLog: int64(w.rng.IntN(200 << 10)), entrySize: 1<<10 + w.rng.IntN(20<<10), suspends: w.chance(15)}
 	c.net = network{w: w, deliver: c.deliver}
 	w.simCluster = c
+	c.trueWalls = w.chance(30) && !c.suspends
 	founders := members{Version: membersVersion}
 	size := []int{3, 3, 3, 5}[w.rng.IntN(4)]
 	joining := 0
@@ -63,7 +66,7 @@ func newSimCluster(w *world) *simCluster {
 func (c *simCluster) newMachine() *machine {
 	m := &machine{w: c.w, number: len(c.numbers), id: c.w.unique(), disk: newSimDisk(), tables: &tables{}}
 	drift := 1 + float64(c.w.rng.IntN(91)-45)/1000
-	m.clock = clock{drift: drift, rate: drift, base: c.w.rng.Int64N(1e12)}
+	m.clock = machineClock{drift: drift, rate: drift, base: c.w.rng.Int64N(1e12)}
 	m.clock.wall = 1_700_000_000e9 - m.clock.base + c.w.rng.Int64N(2e9)
 	c.machines, c.numbers = append(c.machines, m), append(c.numbers, m)
 	return m

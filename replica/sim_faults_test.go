@@ -24,7 +24,7 @@ func (c *simCluster) fault() {
 			func() { c.net.weather(w.rng.IntN(30), w.rng.IntN(20), w.rng.IntN(20), 0) },
 			func() { c.net.weather(0, 0, 0, w.between(0, 200*time.Millisecond)) },
 			func() { c.net.weather(0, 0, 0, 0) },
-			c.crashAny, c.crashAny, c.crashAny,
+			c.crashAny, c.crashAny, c.crashAny, c.outage,
 			func() { m.stop(w.between(0, 2*time.Second), c.suspends && w.chance(50)) },
 			func() { m.stall(w.between(0, 3*time.Second)) },
 			func() { m.clock.wall += int64(w.between(-time.Hour, time.Hour)) },

@@ -16,7 +16,7 @@ type machine struct {
 	disk      *simDisk
 	used      bool // there is a log on the disk
 	tables    *tables
-	clock     clock
+	clock     machineClock
 	stopped   int64 // true time until which the process does not run: SIGSTOP, or the whole machine is suspended
 	stalled   int64 // true time until which the disk ends no sync
 	low, full int64 // true times until which the disk is low on space, and full
@@ -58,9 +58,9 @@ func (p *position) clone() position {
 func (t *tables) persist() { t.persisted = t.rows.clone() }
 func (t *tables) crash()   { t.rows = t.persisted.clone() }
 
-// clock is what the processes of a machine see of time. It drifts, and it stands while the machine is suspended. The wall
+// machineClock is what the processes of a machine see of time. It drifts, and it stands while the machine is suspended. The wall
 // clock jumps as well.
-type clock struct {
+type machineClock struct {
 	drift  float64 // seconds of this clock in a true second, while it runs
 	rate   float64 // drift, or 0 while it stands
 	anchor int64   // true time of the last change
@@ -68,23 +68,30 @@ type clock struct {
 	wall   int64   // what the wall clock is ahead of it
 }
 
-func (c *clock) at(now int64) int64 { return c.base + int64(float64(now-c.anchor)*c.rate) }
+func (c *machineClock) at(now int64) int64 { return c.base + int64(float64(now-c.anchor)*c.rate) }
 
-func (c *clock) setRate(now int64, rate float64) {
+func (c *machineClock) setRate(now int64, rate float64) {
 	c.base, c.anchor, c.rate = c.at(now), now, rate
 }
 
 // now is the machine's monotonic clock.
 func (m *machine) now() int64 { return m.clock.at(m.w.now) }
 
-// wallClock is in unix us.
-func (m *machine) wallClock() int64 { return (m.now() + m.clock.wall) / 1000 }
+// wallClock is in unix ns.
+func (m *machine) wallClock() int64 {
+	if m.w.trueWalls {
+		return m.w.trueTime()
+	}
+	return m.now() + m.clock.wall
+}
 
 // stop keeps the process from running for d. If the whole machine is suspended, its clock stands, too.
 func (m *machine) stop(d time.Duration, suspended bool) {
 	m.w.note("machine %d stops for %v, with its clock: %v", m.number, d, suspended)
 	m.stopped = max(m.stopped, m.w.now+int64(d))
+	m.w.times.paused = true
 	if suspended {
+		m.w.noteFreeze(m)
 		m.clock.setRate(m.w.now, 0)
 		m.w.after(d, func() {
 			if m.stopped <= m.w.now {
@@ -114,5 +121,6 @@ func (m *machine) end() {
 		p.server.close()
 		_ = p.log.Close()
 		m.process = nil
+		m.w.noteOutage()
 	}
 }

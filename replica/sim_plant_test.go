@@ -29,6 +29,10 @@ const (
 	halfUnit           bug = "the first part of a large unit counts as applied"
 	unsealedChange     bug = "a change of the members ends before a majority has on disk that it is committed"
 	reusedID           bug = "a node that has lost its disk comes back with its old id"
+	entryIsNow         bug = "a node takes the timestamp of an applied entry for the leader's present time"
+	outageIgnored      bug = "time resumes after an outage where it stopped"
+	ownWallClock       bug = "a new leader takes the time from its wall clock"
+	timeNotStored      bug = "TIME does not wait for a recent timestamp to be durable"
 )
 
 // plants has the bugs, each with a seed that finds it. Faults of the kind often happen more often in its runs.
@@ -51,6 +55,10 @@ var plants = []struct {
 	{halfUnit, 46, (*simCluster).crashAny},
 	{unsealedChange, 296, nil},
 	{reusedID, 11, nil},
+	{entryIsNow, 1, (*simCluster).crashAny},
+	{outageIgnored, 1, (*simCluster).outage},
+	{ownWallClock, 1, nil},
+	{timeNotStored, 1, (*simCluster).outage},
 }
 
 // plan returns the run of a seed with a bug.

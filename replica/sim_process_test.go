@@ -23,12 +23,13 @@ type process struct {
 	late   bool // the outbox holds something back
 	dead   bool
 
-	appends []*raftpb.Message // for the log, in order
-	writing bool
-	applies []*raftpb.Message // for the tables, in order
-	taking  bool
-	reader  reader
-	copying bool
+	appends  []*raftpb.Message // for the log, in order
+	writing  bool
+	applies  []*raftpb.Message // for the tables, in order
+	taking   bool
+	reader   reader
+	copying  bool
+	informed int64 // true time at which a leader sent the newest message that this process has received
 
 	truncated map[uint64]*raftpb.Entry // for the bug appliedAgain
 }
@@ -61,7 +62,7 @@ func (m *machine) start() {
 		})
 	}
 	if err == nil {
-		p.core, err = newCore(config{id: m.id, log: p.log, applied: rows.index, members: rows.members, now: m.now()})
+		p.core, err = newCore(config{id: m.id, log: p.log, applied: rows.index, members: rows.members, now: m.now(), wall: m.wallClock()})
 	}
 	if err != nil {
 		m.w.violation("machine %d cannot start: %v", m.number, err)
@@ -109,6 +110,7 @@ func (p *process) tick() {
 }
 
 func (p *process) receive(m *raftpb.Message) {
+	p.informed = max(p.informed, p.w.times.sent[m])
 	p.core.step(p.m.now(), m)
 	p.pump()
 }
@@ -141,6 +143,7 @@ func (p *process) pump() {
 func (p *process) send(messages []*raftpb.Message) {
 	for _, m := range messages {
 		p.w.watchVotes(m)
+		p.noteSent(m)
 		if to := p.w.byID(m.GetTo()); to != nil {
 			p.w.net.send(p.m.number, to.number, m)
 		}

@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/raft/v3"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/clock"
 	"github.com/evald/evald/internal/testutil/enginetest"
 )
 
@@ -35,6 +36,9 @@ type simServer struct {
 	applier *engine.Applier  // nil while this server leads
 	noise   *enginetest.Workload
 	feed    feed
+	clock   clock.Clock
+	shown   []shownTime // replies of TIME that wait for a turn
+	heard   int64       // for the bug entryIsNow
 	woken   bool
 	queue   []request
 	held    []held
@@ -58,7 +62,9 @@ func (s *simServer) load() {
 	}
 	s.noise = enginetest.NewWorkload(ks, s.rng.Uint64())
 	s.noise.MaxUnits, s.noise.MaxOps, s.noise.KeepOthers = 1, 3, true
-	s.ks, s.feed.index, s.applier = ks, s.p.m.tables.rows.index, ks.NewApplier()
+	s.ks, s.applier = ks, ks.NewApplier()
+	s.feed.start(s.p.log, s.p.m.tables.rows.index)
+	s.startClock()
 	s.p.core.followed(s.feed.index)
 }
 
@@ -86,7 +92,7 @@ func (s *simServer) turn() {
 	if s != s.p.server || !s.takeRole() {
 		return
 	}
-	s.ks.BeginTurn(s.p.m.wallClock())
+	s.tick()
 	began := s.p.m.now()
 	var reads []held
 	for _, r := range s.queue {
@@ -107,9 +113,10 @@ func (s *simServer) turn() {
 		return
 	}
 	if !s.p.w.quiet && !s.p.w.reading && s.rng.IntN(20) == 0 {
-		s.noise.Now = max(s.noise.Now, s.ks.NowMicros())
+		s.noise.Now = 0 // only the clock moves the time
 		s.noise.Turn()
 	}
+	s.showTime(len(reads) > 0)
 	end := func() {
 		s.commit(reads, began)
 		s.acknowledge()
@@ -164,6 +171,7 @@ func (s *simServer) takeRole() bool {
 			return false
 		}
 		s.feed.index, s.applier = followed, s.ks.NewApplier()
+		s.clock.SetLeads(false)
 		s.closeHeld()
 	}
 	if s.leads() {
@@ -179,9 +187,11 @@ func (s *simServer) takeRole() bool {
 		elected, c.lead.term, c.lead.last, s.applier = true, c.term, s.feed.index, nil
 		return true
 	}
-	if elected && c.takeLead(s.feed.index) {
+	if elected && s.mayLead() && c.takeLead(s.feed.index) {
 		s.p.w.note("machine %d: the server leads from entry %d on", s.p.m.number, s.feed.index)
 		s.applier = nil
+		s.clock.SetLeads(true)
+		s.p.w.checkResumed(s)
 	}
 	return true
 }
@@ -205,6 +215,9 @@ func (s *simServer) follow() bool {
 		s.p.w.violation("machine %d: apply entries %d to %d to the keyspace: %v", s.p.m.number, from+1, c.readable, err)
 	}
 	c.followed(s.feed.index)
+	if at := s.applier.Time(); at != 0 && (s.heard == 0 || at*1000-s.p.m.now() > s.heard) {
+		s.heard = at*1000 - s.p.m.now()
+	}
 	s.p.w.compare(s)
 	s.peek()
 	return true
@@ -253,12 +266,13 @@ func (s *simServer) commit(reads []held, began int64) {
 		s.p.w.watchLeases(s.p)
 	}
 	free := lease || len(reads) == 0
+	s.holdTime(free)
 	if free && !s.ks.TurnTouched() {
 		s.ks.EncodeTurn(nil)
 	} else {
 		turn := s.ks.EncodeTurn(s.p.core.begin())
 		s.p.w.remember(s, turn)
-		s.p.core.commitTurn(s.p.m.now(), turn, s.ks.NowMicros())
+		s.p.core.commitTurn(s.p.m.now(), turn, s.p.m.wallClock()/1000)
 		for i := range reads {
 			if !free {
 				reads[i].turn = turn
@@ -283,6 +297,7 @@ func (s *simServer) acknowledge() {
 		}
 	}
 	s.held = kept
+	s.releaseTimes(durable)
 }
 
 // close ends all connections.
@@ -298,5 +313,5 @@ func (s *simServer) closeHeld() {
 	for _, h := range s.held {
 		h.close()
 	}
-	s.held = nil
+	s.held, s.shown = nil, nil
 }

@@ -15,6 +15,7 @@ import (
 type Store struct {
 	n    *Node
 	feed feed
+	term uint64 // in which the server last began to lead
 
 	notify  func()
 	durable atomic.Uint64
@@ -56,7 +57,7 @@ func (s *Store) Load(ks *engine.Keyspace, progress func(done, total int) error) 
 	if err != nil {
 		return err
 	}
-	s.feed.index = index
+	s.feed.start(n.log, index)
 	n.lock()
 	n.core.followed(index)
 	n.core.setFit(true)
@@ -117,14 +118,29 @@ func (s *Store) Follow(w engine.RowWriter) (rest bool, err error) {
 func (s *Store) Lead() bool {
 	s.n.lock()
 	defer s.n.unlock()
+	s.term = s.n.core.term
 	return s.n.core.takeLead(s.feed.index)
+}
+
+// Time estimates the leader's server time, in unix ns. stored is the keyspace's timestamp. If known is false, this node has not
+// heard of any leader's time, and now comes from wall clocks.
+func (s *Store) Time(stored int64) (now int64, known bool) {
+	return s.n.core.time.estimate(s.n.now(), stored, s.feed.wall)
+}
+
+// PublishTime takes the server's time, or 0 if it follows, and its wall clock. It returns the span of times that is neither
+// behind nor ahead of a majority of the wall clocks. All are in unix ns.
+func (s *Store) PublishTime(now, wall int64) (earliest, latest int64) {
+	return s.n.core.time.publish(s.n.now(), s.term, now, wall)
 }
 
 // Resign ends the server's lead.
 func (s *Store) Resign() (clean bool) {
 	s.n.lock()
 	defer s.n.unlock()
-	clean, s.feed.index = s.n.core.resign()
+	clean, followed := s.n.core.resign()
+	s.feed = feed{}
+	s.feed.start(s.n.log, followed)
 	return clean
 }
 

@@ -55,7 +55,7 @@ func (c *core) begin() *batch {
 	return &c.lead.batch
 }
 
-// commitTurn ends a turn. clock is the server's time in unix us. A turn without rows is durable when the others have confirmed
+// commitTurn ends a turn. clock is the wall clock in unix us. A turn without rows is durable when the others have confirmed
 // that this node still leads.
 func (c *core) commitTurn(now int64, turn uint64, clock int64) {
 	c.now = now

@@ -1,7 +1,9 @@
 package server
 
 import (
+	"runtime"
 	"strconv"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -48,4 +50,30 @@ func instant(t *testing.T, w *wire) int64 {
 		t.Fatal(err)
 	}
 	return us
+}
+
+// A process that pauses between reading the clock and reading a command must not count the command's TTL from before the pause.
+func TestPauseBeforeARead(t *testing.T) {
+	var now atomic.Int64
+	now.Store(time.Now().UnixMicro())
+	s, err := New(Options{Addr: "none", Clock: now.Load})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.Start()
+	t.Cleanup(s.Close)
+	w := newWire(t, s.Dial())
+	w.expect("PING", "PONG")
+	s.Do(func() {
+		now.Add(time.Minute.Microseconds())
+		go w.send("SET lock owner EX 10")
+		for arrived := false; !arrived; runtime.Gosched() {
+			s.inbox.mu.Lock()
+			arrived = len(s.inbox.arrivals) > 0
+			s.inbox.mu.Unlock()
+		}
+		s.takeInbox()
+	})
+	w.read()
+	w.expect("PTTL lock", "10000")
 }

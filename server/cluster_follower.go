@@ -20,7 +20,6 @@ import "github.com/evald/evald/engine"
 type following struct {
 	applier *engine.Applier // nil while this node leads
 	rest    bool            // the leader has committed more than the keyspace has
-	current bool            // the keyspace had everything once: rows that come now are new
 	term    uint64          // in which this node has taken the lead
 }
 
@@ -37,7 +36,7 @@ func (s *Server) follow() {
 		s.ending.err, s.ending.stopped = err, true
 		return
 	}
-	if m.view.Elected && !m.rest && m.store.Lead() {
+	if m.view.Elected && !m.rest && s.clock.MayLead(s.ks, engine.TimeWindow) && m.store.Lead() {
 		m.applier, m.term = nil, m.view.Term
 		s.setLeads(true)
 		if s.across != nil {
@@ -46,6 +45,9 @@ func (s *Server) follow() {
 		s.opts.Log.Info("this node is now the leader", "why", m.view.Why)
 	}
 }
+
+// awaitsClock reports whether this node was elected, and may be waiting for its clock to let it lead.
+func (m *member) awaitsClock() bool { return !m.leads && m.view.Elected }
 
 // takeRows puts committed rows into the keyspace.
 func (s *Server) takeRows() error {
@@ -62,12 +64,7 @@ func (s *Server) takeRows() error {
 	if end := m.applier.End(); err == nil {
 		err = end
 	}
-	// What a new leader commits may be as old as an outage. A shard must not fall that far behind the others.
-	stale := m.view.Elected && m.shards != nil
-	if at := m.applier.Time(); at != 0 && m.current && !stale && s.clock.Hear(at*1000) {
-		s.ks.SetClock(at)
-	}
-	m.rest, m.current = rest, m.current || !rest
+	m.rest = rest
 	return err
 }
 

@@ -5,8 +5,8 @@ import (
 
 	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/clock"
 	"github.com/evald/evald/server/config"
-	"github.com/evald/evald/server/internal/clock"
 )
 
 // member is this server's place in its cluster. A server without a ClusterStore has none, and leads.
@@ -39,6 +39,9 @@ func (s *Server) joinCluster() {
 	}
 	s.member.store, s.member.view, s.member.links = store, store.View(), map[uint64]*conn{}
 	store.Accept(s.acceptNode)
+	if group, ok := store.(clock.Group); ok {
+		s.clock.Join(group)
+	}
 	s.env.Redirect = s.router.redirect
 	s.setLeads(false)
 }
@@ -64,9 +67,8 @@ func (s *Server) setLeads(leads bool) {
 	s.member.leads, s.ks.Following = leads, !leads
 	s.repl.leadershipChanged()
 	s.moves.close()
-	if leads {
-		s.clock.Lead()
-	}
+	s.clock.SetLeads(leads)
+	s.applyStoresTime()
 	s.viewChanged()
 }
 

@@ -6,8 +6,8 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/clock"
 	"github.com/evald/evald/server/config"
-	"github.com/evald/evald/server/internal/clock"
 )
 
 // Which node of a cluster runs a command. Only the leader writes. What a client sees elsewhere depends on the client:
@@ -78,6 +78,8 @@ const noSlot = -1
 func (rt *router) redirect(x *command.Ctx) error {
 	c, ok := x.Client.(*conn)
 	switch {
+	case ok && x.Spec == rt.specs.time && x.Script == nil && !rt.clock.Known() && !x.Env.Loading:
+		return errPark // the group's time may be behind this machine's
 	case !ok || c.flags&knowsCluster == 0 && (rt.member.leads || x.Script != nil):
 		return nil
 	case x.Script != nil:

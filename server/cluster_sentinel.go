@@ -8,8 +8,8 @@ import (
 
 	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/internal/clock"
 	"github.com/evald/evald/server/config"
-	"github.com/evald/evald/server/internal/clock"
 )
 
 // Clients that find their server by Sentinel can use a cluster as they are. Every node answers their questions on a port

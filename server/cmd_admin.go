@@ -102,7 +102,7 @@ func (s *Server) administration() []command.Spec {
 }
 
 func timeCmd(x *command.Ctx) error {
-	us := x.KS.NowMicros()
+	us := x.KS.ShowTime()
 	var sec, frac [20]byte
 	x.Reply.Array(2)
 	x.Reply.Bulk(strconv.AppendInt(sec[:0], us/1e6, 10))

@@ -182,7 +182,7 @@ func (s *Server) debugClock(x *command.Ctx) error {
 		x.Reply.Int(s.callbacks.nextCallback() * 1000)
 		return nil
 	case x.Is(2, "real"):
-		s.clock.Follow(s.opts.Clock)
+		s.clock.Use(s.opts.Clock)
 	default:
 		us, err := x.Int(2)
 		if err != nil {

@@ -103,7 +103,7 @@ func (s *Server) infoServer(b *strings.Builder) {
 		"tcp_port", s.config.AnyPort(), "server_time_usec", s.clock.Micros, "uptime_in_seconds", uptime,
 		"uptime_in_days", uptime/86400, "hz", s.config.Hz, "configured_hz", s.config.Hz,
 		"lru_clock", s.clock.Millis/1000&(1<<24-1), "executable", exe, "config_file", s.opts.ConfigFile,
-		"io_threads_active", 0,
+		"io_threads_active", 0, "clock_offset_ms", s.clock.Offset().Milliseconds(),
 	)
 }
 

@@ -44,6 +44,7 @@ func (s *Server) receiveMany(events []poll.Event) int {
 		h.end++
 	}
 	s.sockets.poll.Receive(h.transfers[:h.end])
+	s.tickIfStale()
 	for i, t := range h.transfers[:h.end] {
 		if c := h.conns[i]; c.flags&closed == 0 && s.clients.received(c, t.N, t.Err) {
 			c.in.Feed(t.Buf[:t.N])
@@ -98,6 +99,7 @@ func (s *Server) receiveNow(c *conn) {
 	} else {
 		c.in.Feed(buf[:n])
 	}
+	s.tickIfStale()
 	s.process(c)
 }
 

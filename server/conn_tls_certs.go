@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/evald/evald/internal/clock"
 	"github.com/evald/evald/server/acl"
 	"github.com/evald/evald/server/certs"
 	"github.com/evald/evald/server/config"
-	"github.com/evald/evald/server/internal/clock"
 	"github.com/evald/evald/server/internal/stats"
 )
 

@@ -32,6 +32,8 @@ type fakeCluster struct {
 	leader *fakeNode // nil: none
 	since  time.Time
 	why    string
+	time   int64 // the leader's newest server time
+	timeAt time.Time
 }
 
 // fakeEntry has the rows of one turn of one node.
@@ -57,6 +59,7 @@ type fakeNode struct {
 	accept  func(net.Conn)
 	batch   []func(engine.RowWriter)
 	durable uint64
+	wall    int64
 	applied int           // so much of the log is in the keyspace
 	leads   bool          // Lead has returned true
 	lost    bool          // a turn was handed over that will never be committed
@@ -401,6 +404,26 @@ func (n *fakeNode) Follow(w engine.RowWriter) (rest bool, err error) {
 	}
 	n.c.change(func() { n.applied++ })
 	return true, nil
+}
+
+// Time implements clock.Group.
+func (n *fakeNode) Time(stored int64) (int64, bool) {
+	n.c.mu.Lock()
+	defer n.c.mu.Unlock()
+	if n.c.time == 0 {
+		return n.wall, false
+	}
+	return max(stored, n.c.time+int64(time.Since(n.c.timeAt))), true
+}
+
+// PublishTime implements clock.Group.
+func (n *fakeNode) PublishTime(now, wall int64) (int64, int64) {
+	n.c.mu.Lock()
+	defer n.c.mu.Unlock()
+	if n.wall = wall; now != 0 && n.c.leader == n {
+		n.c.time, n.c.timeAt = now, time.Now()
+	}
+	return wall, wall
 }
 
 // Lead implements ClusterStore.

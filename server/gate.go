@@ -1,6 +1,6 @@
 package server
 
-import "github.com/evald/evald/server/internal/clock"
+import "github.com/evald/evald/internal/clock"
 
 // The reply gate: no client learns of a state that a crash could undo.
 //

@@ -32,6 +32,7 @@ func (s *Server) cron() {
 	s.watchStore()
 	expireCallIDs(s)
 	s.member.watchLimit()
+	s.offsetLog.watch(&s.clock, s.opts.Log)
 	s.saving.schedule()
 	s.listeners.Resume()
 	s.tls.endOldHandshakes()

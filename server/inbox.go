@@ -83,6 +83,9 @@ func (s *Server) takeInbox() {
 	clear(s.inbox.arrivals)
 	s.inbox.arrivals, s.inbox.calls = s.inbox.arrivals[:0], nil
 	s.inbox.mu.Unlock()
+	if len(s.inbox.taken) > 0 {
+		s.tickIfStale()
+	}
 	for _, f := range calls {
 		f()
 	}

@@ -103,11 +103,11 @@ func (s *Server) endTurn() {
 
 // tick reads the clock: once per turn, and after a command that took long.
 func (s *Server) tick() {
-	s.clock.Tick(s.ks.NowMicros() * 1000) // the loaded keyspace may be ahead of the clock
-	s.ks.BeginTurn(s.clock.Micros)
+	s.clock.Tick(s.ks)
 	s.refreshView()
 	s.paused.endPause()
 	s.applyWriteRefusal()
+	s.applyStoresTime()
 }
 
 // applyWriteRefusal sets the error that refuses writes, or nil. Writes are refused when the store cannot
@@ -158,7 +158,7 @@ func (s *Server) timeout(since int64) int {
 	if s.preempt.depth == 0 && (s.repl.up.ready() || s.moves.more || s.indexes.Behind() && !s.ks.InUnit()) {
 		return 0
 	}
-	if s.repl.polls() || s.moves.polls() {
+	if s.repl.polls() || s.moves.polls() || s.member.awaitsClock() {
 		next = min(next, s.clock.Uptime+1)
 	}
 	if s.ks.TurnTouched() { // gathers has left the turn open

@@ -5,8 +5,8 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/clock"
 	"github.com/evald/evald/server/config"
-	"github.com/evald/evald/server/internal/clock"
 )
 
 // Replication from and to Redis. It is independent of Raft: in a cluster the leader holds the connections, and followers

@@ -16,11 +16,11 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/callid"
+	"github.com/evald/evald/internal/clock"
 	"github.com/evald/evald/internal/search"
 	"github.com/evald/evald/internal/trigger"
 	"github.com/evald/evald/scripting"
 	"github.com/evald/evald/server/config"
-	"github.com/evald/evald/server/internal/clock"
 	"github.com/evald/evald/server/internal/gctuner"
 	"github.com/evald/evald/server/internal/listen"
 	"github.com/evald/evald/server/internal/stats"
@@ -98,6 +98,7 @@ type Server struct {
 	latency     stats.Latency
 	defects     defects
 	httpWarning clock.Limiter
+	offsetLog   offsetLog
 	expireAgain int64 // uptime before which the loop expires no keys
 	runID       string
 }
@@ -105,6 +106,7 @@ type Server struct {
 // special are the commands that the server treats differently from all others.
 type special struct {
 	exec, discard, multi, watch, quit, reset, ping *command.Spec
+	time                                           *command.Spec
 	flushall, flushdb                              *command.Spec
 	clientPause, clientUnpause                     *command.Spec
 }
@@ -181,7 +183,7 @@ func (s *Server) findSpecial() {
 	find := func(name string) *command.Spec { return s.table.Lookup([]byte(name)) }
 	s.specs = special{
 		exec: find("exec"), discard: find("discard"), multi: find("multi"), watch: find("watch"),
-		quit: find("quit"), reset: find("reset"), ping: find("ping"),
+		quit: find("quit"), reset: find("reset"), ping: find("ping"), time: find("time"),
 		flushall: find("flushall"), flushdb: find("flushdb"),
 		clientPause:   s.table.Find([]byte("client|pause")),
 		clientUnpause: s.table.Find([]byte("client|unpause")),
@@ -412,6 +414,7 @@ func (s *Server) load() error {
 		return err
 	}
 	s.scripts.Loaded()
+	s.passShownTimes()
 	s.acl.reading, s.env.Loading = false, false
 	s.logQuarantined()
 	keys := 0

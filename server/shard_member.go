@@ -3,7 +3,6 @@ package server
 // Where a server meets the other shards (internal/shard/mesh).
 
 import (
-	"time"
 
 	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/internal/shard"
@@ -161,8 +160,8 @@ func (sh *shardMember) cron() {
 		return
 	}
 	own := s.ks.Ownership()
-	s.clock.Guide = links.Clock(s.clock.Nanos + s.clock.Since() - time.Now().UnixNano())
-	s.clock.Unobserved = own != nil && own.Slots.Len() == 0
+	s.clock.SetGuide(links.Clock(&s.clock))
+	s.clock.Sharded, s.clock.Unobserved = true, own != nil && own.Slots.Len() == 0 && own.Prepared == nil
 	if sh.state.Leaving() {
 		links.Refresh() // nothing is announced to a removed shard
 	}

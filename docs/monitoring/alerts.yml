@@ -92,6 +92,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}{{ with $labels.shard }} (shard {{ . }}){{ end }} does not receive the writes of its primary"
+      - alert: EvaldClockOffset
+        expr: abs(evald_clock_offset_seconds) > 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Server time on {{ $labels.instance }}{{ with $labels.shard }} (shard {{ . }}){{ end }} differs from its wall clock by {{ $value | humanizeDuration }}"
       - alert: EvaldNoLeader
         expr: max by (job, shard) (evald_leader and evald_cluster_enabled == 1) == 0
         for: 30s

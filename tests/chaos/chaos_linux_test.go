@@ -72,11 +72,13 @@ func TestChaos(t *testing.T) {
 
 // run is one run of the cluster.
 type run struct {
-	t      *testing.T
-	lab    *lab
-	nodes  []*node
-	groups [][]*node // by shard and machine; a shard's process has only an address
-	rng    *rand.Rand
+	t       *testing.T
+	lab     *lab
+	nodes   []*node
+	groups  [][]*node // by shard and machine; a shard's process has only an address
+	rng     *rand.Rand
+	leases  leases
+	stepped time.Time // when a wall clock was last set
 	*world
 }
 
@@ -121,6 +123,10 @@ func (r *run) startClients(ctx context.Context, work *sync.WaitGroup) {
 	for id := range clients {
 		c := newClient(r.world, id, *seed)
 		work.Go(func() { c.run(ctx, func() int { return int(now.Load()) }) })
+	}
+	for id := range contenders {
+		c := newClient(r.world, clients+id, *seed)
+		work.Go(func() { r.leases.contend(ctx, c) })
 	}
 	work.Go(func() {
 		for ctx.Err() == nil {
@@ -216,6 +222,10 @@ func (r *run) check() {
 	if r.acked < 10 {
 		r.fail("the clients have hardly done anything")
 	}
+	if err := r.leases.check(); err != nil {
+		r.fail("%v", err)
+	}
+	r.t.Logf("%d locks held until their TTL ended, none by two clients", len(r.leases.held))
 	for _, object := range objects().Partition(r.history) { // one by one: the checker needs much memory
 		if porcupine.CheckOperations(objects(), object) {
 			continue
@@ -287,6 +297,34 @@ func (r *run) some(limit time.Duration) time.Duration {
 	return time.Duration(r.rng.Int64N(int64(limit)))
 }
 
+// longFault is the longest that nodes stay down beyond the usual time of a fault.
+func longFault() time.Duration { return time.Duration(min(*minutes, 1) * float64(15*time.Second)) }
+
+// checkTime waits for each group's leader after an outage. Its time must be right within a second, unless a wall clock was wrong
+// so recently that the correction can still be running.
+func (r *run) checkTime() {
+	for _, group := range r.groups {
+		r.wait("no leader after an outage", func() error {
+			for _, n := range group {
+				if leads, _ := n.leads(); !leads {
+					continue
+				}
+				before := time.Now()
+				v, err := n.ask("TIME")
+				if err != nil {
+					return err
+				}
+				at := time.Unix(int64(v.Array()[0].Integer()), int64(v.Array()[1].Integer())*1000)
+				if off := max(before.Sub(at), time.Until(at)); off > time.Second && time.Since(r.stepped) > 30*time.Second {
+					r.fail("after an outage, TIME on %s is off by %v", n.addr, off)
+				}
+				return nil
+			}
+			return errors.New("no node leads")
+		})
+	}
+}
+
 // faults returns what can be done to a node. Each function returns the one that mends it.
 func (r *run) faults() map[string]func(*node) (mend func()) {
 	start := func(n *node) func() {
@@ -306,6 +344,40 @@ func (r *run) faults() map[string]func(*node) (mend func()) {
 			return func() {
 				for _, n := range r.nodes {
 					start(n)()
+				}
+			}
+		},
+		"outage": func(*node) func() {
+			for _, n := range r.nodes {
+				n.kill()
+			}
+			rest(r.t.Context(), r.some(longFault()))
+			return func() {
+				for _, n := range r.nodes {
+					start(n)()
+				}
+				r.checkTime()
+			}
+		},
+		"lose a majority": func(n *node) func() { // n returns with a write that the survivor may lack
+			other := r.nodes[(n.index+1)%machines]
+			other.kill()
+			rest(r.t.Context(), r.some(time.Second))
+			n.kill()
+			rest(r.t.Context(), r.some(longFault()))
+			return func() {
+				start(n)()
+				r.checkTime()
+				start(other)()
+			}
+		},
+		"pause all": func(*node) func() {
+			for _, n := range r.nodes {
+				n.signal(syscall.SIGSTOP)
+			}
+			return func() {
+				for _, n := range r.nodes {
+					n.signal(syscall.SIGCONT)
 				}
 			}
 		},
@@ -342,8 +414,17 @@ func (r *run) faults() map[string]func(*node) (mend func()) {
 		},
 		"set the clock": func(n *node) func() {
 			step := (r.rng.IntN(7200) - 3600) * 1000
+			if r.rng.IntN(2) == 0 {
+				step *= 1000 // up to an hour
+			}
+			process := n.runID()
 			_, _ = n.ask("DEBUG", "CLOCK", "STEP", fmt.Sprint(step))
-			return nothing
+			r.stepped = time.Now()
+			return func() {
+				if n.runID() == process { // a restart forgets the step
+					_, _ = n.ask("DEBUG", "CLOCK", "STEP", fmt.Sprint(-step))
+				}
+			}
 		},
 		"hand over": func(n *node) func() { _, _ = n.ask("CLUSTER", "FAILOVER"); return nothing },
 		"stop": func(n *node) func() {

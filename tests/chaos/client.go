@@ -254,6 +254,8 @@ func (op operation) command() []string {
 		return []string{"EVAL", moveScript, "2", op.key + "a", op.key + "b", op.value}
 	case "acquire":
 		return []string{"FCALL", "lock_acquire", "2", op.key, op.key + "fence", op.value, "3600000"}
+	case "lease":
+		return []string{"FCALL", "lock_acquire", "2", op.key, op.key + "fence", op.value, op.expect}
 	case "release":
 		return []string{"FCALL", "lock_release", "1", op.key, op.value}
 	}

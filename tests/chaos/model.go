@@ -25,10 +25,10 @@ const (
 // An operation is what a client asked of an object.
 type operation struct {
 	kind   kind
-	name   string // set, get, getdel, cas, incr, push, acquire, release, move
+	name   string // set, get, getdel, cas, incr, push, acquire, release, move, lease
 	key    string
 	value  string // to write
-	expect string // cas: the value that must be there
+	expect string // cas: the value that must be there; lease: the TTL in ms
 }
 
 func (op operation) String() string {

@@ -116,6 +116,14 @@ func (n *node) describe() string {
 	return strings.Join(list, "\n")
 }
 
+// runID identifies the node's present server. It is "" if the node does not answer.
+func (n *node) runID() string {
+	info, _ := n.ask("INFO", "server")
+	_, rest, _ := strings.Cut(info.String(), "run_id:")
+	id, _, _ := strings.Cut(rest, "\r")
+	return id
+}
+
 // leads reports whether the node says that it leads, and how many nodes vote beside it.
 func (n *node) leads() (leads bool, others int) {
 	v, err := n.ask("ROLE")

@@ -75,6 +75,7 @@ func serverAlerts(t *testing.T) {
 	p.fires(t, "EvaldScriptFails", nil, func() { do("EVAL", "error('no')", "0") })
 	p.fires(t, "EvaldScriptKilled", func() { go other("EVAL", "while true do end", "0") }, func() { do("SCRIPT", "KILL") })
 	p.fires(t, "EvaldLoopBusy", nil, func() { do("DEBUG", "SLEEP", "0.1") })
+	p.fires(t, "EvaldClockOffset", func() { do("DEBUG", "CLOCK", "STEP", "60000000") }, nil)
 	p.fires(t, "EvaldLinkDown", func() { do("REPLICAOF", "127.0.0.1", port) }, nil) // its own HTTP port
 	do("REPLICAOF", "NO", "ONE")
 	p.fires(t, "EvaldClientsRefused", func() {

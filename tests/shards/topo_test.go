@@ -230,7 +230,8 @@ func (t topoTest) growth() {
 	t.now(a, "GET foo => =1", "INFO cluster => calls:0", "MGET foo bar => [1 2]", "EVAL #!lua~flags=no-cluster^return~1 0 => =1",
 		"EVAL #!lua^redis.call('get','b')~return~redis.call('get','bar') 1 foo => =2", "INFO cluster => calls:2",
 		"FUNCTION LOAD #!lua~name=l^redis.register_trigger{name='t',prefix='t:',callback=function()~redis.call('incr','n')~end} => =l",
-		"SET t:1 x => OK", "INFO cluster => callbacks:1", "DEBUG CLOCK STEP 3600000000 => =")
+		"SET t:1 x => OK", "INFO cluster => callbacks:1",
+		"DEBUG CLOCK "+strconv.FormatInt(time.Now().Add(time.Hour).UnixMicro(), 10)+" => =OK", "DEBUG CLOCK REAL => =OK")
 
 	joined := proctest.NewShards(t, t.bin, 1, 1, "--join", a)
 	t.refuses(joined, 1, "different cluster-secret", "--set", "cluster-secret=two")

@@ -1,14 +1,12 @@
 package mesh
 
-// Requests between processes: enrollment, removal, and the clock of shard 0.
+// Requests between processes: enrollment, removal, and the time of shard 0 (time.go).
 
 import (
 	"context"
 	"errors"
 	"fmt"
 	"net"
-	"sync/atomic"
-	"time"
 
 	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/internal/shard/topo"
@@ -22,14 +20,14 @@ type Request struct {
 	Remove int              `json:",omitempty"` // to that shard, and then to shard 0
 	Lead   uint64           `json:",omitempty"` // the follower that asks for the leadership
 	Clock  bool             `json:",omitempty"`
-	Behind time.Duration    `json:",omitempty"` // how far the sender's time lags shard 0's
 }
 
 type answer struct {
-	Known   topo.Update `json:",omitzero"`
-	Refusal string      `json:",omitempty"`
-	Retry   bool        `json:",omitempty"`
-	Time    int64       `json:",omitempty"` // unix ns
+	Known     topo.Update `json:",omitzero"`
+	Refusal   string      `json:",omitempty"`
+	Retry     bool        `json:",omitempty"`
+	Time      int64       `json:",omitempty"` // unix ns
+	Remaining int64       `json:",omitempty"` // see clock.Guide
 }
 
 // ErrRetry says that a server cannot decide a request now.
@@ -68,11 +66,8 @@ func (m *Mesh) answer(q Request) (a answer) {
 	case q == Request{}:
 	case server == nil || !leads:
 		a.Retry = true
-	case q.Behind > 0:
-		m.clock.waitFor(q.Behind)
-		return a
 	case q.Clock:
-		return answer{Time: time.Now().UnixNano() + m.clock.own.Load()}
+		return m.tellTime()
 	default:
 		if err := server.Decide(q); err == ErrRetry {
 			a.Retry = true
@@ -184,80 +179,4 @@ func (m *Mesh) Remove(number int, force bool) error {
 		}
 	}
 	return nil
-}
-
-// clockOffsets are in ns from this machine's wall clock.
-type clockOffsets struct {
-	own     atomic.Int64
-	wanted  atomic.Pointer[int64]   // of shard 0; nil: not measured
-	slowest atomic.Pointer[laggard] // on shard 0
-}
-
-// A laggard is a shard whose time is behind. Each failover costs a Raft group some time, and catching up would end locks
-// early. So shard 0, and with it every other shard, slows down instead.
-type laggard struct {
-	offset int64
-	heard  time.Time
-}
-
-func (l *laggard) current() bool { return l != nil && time.Since(l.heard) < 2*clockInterval }
-
-func (c *clockOffsets) waitFor(behind time.Duration) {
-	offset := c.own.Load() - int64(behind)
-	if l := c.slowest.Load(); !l.current() || offset <= l.offset+int64(minBehind) {
-		c.slowest.Store(&laggard{offset, time.Now()})
-	}
-}
-
-const (
-	clockInterval = 2 * time.Second
-	maxRoundTrip  = 20 * time.Millisecond // a sample can be wrong by half of it
-	minBehind     = 5 * time.Millisecond
-)
-
-// Clock takes the offset of the shard's time from the wall clock, and returns the one to approach, or nil.
-func (m *Mesh) Clock(own int64) *int64 {
-	m.clock.own.Store(own)
-	if l := m.clock.slowest.Load(); l.current() {
-		return &l.offset
-	}
-	return m.clock.wanted.Load()
-}
-
-func (m *Mesh) leads() (yes bool) {
-	m.Read(func(t *topo.Table) { yes = t.Leads() })
-	return yes
-}
-
-// followClock samples the time of shard 0 while this process leads.
-func (m *Mesh) followClock() {
-	for retry := backoff(0); retry.wait(m.ctx); {
-		if !m.leads() {
-			continue
-		}
-		c, err := m.Dial(m.ctx, 0, 0, controlService)
-		if err != nil {
-			continue
-		}
-		for m.leads() && m.sampleClock(c) {
-			sleep(m.ctx, clockInterval)
-		}
-		c.Close()
-	}
-}
-
-func (m *Mesh) sampleClock(c net.Conn) bool {
-	var a answer
-	start := time.Now()
-	if m.ctx.Err() != nil || exchange(m.ctx, c, Request{Clock: true}, &a) != nil || a.Retry {
-		return false
-	}
-	if trip := time.Since(start); trip <= maxRoundTrip {
-		offset := a.Time - start.Add(trip/2).UnixNano()
-		first := m.clock.wanted.Swap(&offset) == nil // a shard without slots is about to jump
-		if behind := time.Duration(offset-m.clock.own.Load()) - trip/2; behind > minBehind && !first {
-			return exchange(m.ctx, c, Request{Behind: behind}, &a) == nil
-		}
-	}
-	return true
 }

@@ -51,7 +51,7 @@ type Mesh struct {
 	topology atomic.Pointer[shard.Topology]
 	saving   sync.Mutex
 	stale    chan struct{} // asks for another process's table
-	clock    clockOffsets
+	clock    times
 
 	mu       sync.Mutex
 	table    topo.Table

@@ -16,6 +16,7 @@ import (
 func accepted(skew time.Duration) (*node, *Status) {
 	n := &node{world: &world{rng: rand.New(rand.NewPCG(1, 1)), seen: map[string]int{}}}
 	n.live.own = &engine.Ownership{Slots: slots.Set{3}}
+	n.startClock()
 	n.m = New(n)
 	n.m.Start(slots.Set{1}, 1)
 	n.m.Step()

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/clock"
 	"github.com/evald/evald/internal/slots"
 )
 
@@ -54,12 +55,14 @@ type operation struct {
 type entry struct {
 	state
 	op *operation
+	at time.Duration
 }
 
 type simShard struct {
 	durable        state
-	leader, former *node // either may be nil
-	skew           time.Duration
+	leader, former *node         // either may be nil
+	skew           time.Duration // of its wall clock
+	time           int64         // server time minus true time in ns, when the last leader ended
 }
 
 type packet struct {
@@ -80,12 +83,16 @@ type world struct {
 	unique  int
 
 	// What clients have been told.
-	keys    [simSlots][slotKeys]int
-	time    [simSlots]int64
-	catalog [simSlots]uint64
-	epoch   [simSlots]uint64
-	owner   [simSlots]int
-	fired   map[int]bool
+	keys       [simSlots][slotKeys]int
+	time       [simSlots]int64
+	timeAt     [simSlots]time.Duration // when that time was read
+	releasedAt [simSlots]time.Duration
+	slack      [simSlots]time.Duration // what moves may have added to it since
+	outage     time.Duration           // when a shard last resumed from its wall clock
+	catalog    [simSlots]uint64
+	epoch      [simSlots]uint64
+	owner      [simSlots]int
+	fired      map[int]bool
 
 	seen map[string]int
 	err  error
@@ -109,6 +116,8 @@ type node struct {
 	*world
 	number   int
 	m        *Machine
+	clock    clock.Clock
+	sampled  time.Duration // when it last read the time of shard 0
 	live     state
 	log      []entry // not yet durable
 	synced   uint64
@@ -120,7 +129,7 @@ type node struct {
 
 func (n *node) write(op *operation) {
 	n.NowMicros()
-	n.log = append(n.log, entry{n.live, op})
+	n.log = append(n.log, entry{n.live, op, n.now})
 }
 
 func (n *node) Uptime() time.Duration        { return n.now }
@@ -129,11 +138,6 @@ func (n *node) Ownership() *engine.Ownership { return n.live.own }
 func (n *node) Written() uint64              { return n.synced + uint64(len(n.log)) }
 func (n *node) Freeze(set *slots.Set)        { n.frozen = *set }
 func (n *node) Ended(s *Status)              { n.seen[string(s.State)]++ }
-
-func (n *node) NowMicros() int64 {
-	n.live.time = max(n.live.time, (time.Hour + n.now + n.shards[n.number].skew).Microseconds())
-	return n.live.time
-}
 
 func (n *node) Catalog() uint64 {
 	if n.bug == "catalog ignored" {
@@ -173,6 +177,8 @@ func (n *node) Send(to int, m Message) {
 	switch {
 	case n.bug == "clock ignored" && m.Kind == Commit:
 		m.Time = 0
+	case n.bug == "skew ignored" && m.Echo != 0:
+		m.Time = m.Echo
 	case n.bug == "epoch ignored":
 		m.Epoch = 0
 	}
@@ -338,6 +344,7 @@ func (w *world) acknowledge(e entry) {
 	case e.catalog < w.catalog[slot]:
 		w.failf("catalog version fell in slot %d", slot)
 	}
+	w.checkTTL(slot, e)
 	w.keys[slot], w.time[slot], w.catalog[slot], w.fired[op.fired] = op.after, e.time, e.catalog, op.fired != 0
 }
 
@@ -365,7 +372,7 @@ func (n *node) survives() bool {
 		n.seen["crash while "+string(move.State)]++
 	}
 	n.sync(n.rng.IntN(len(n.log) + 1))
-	s.leader = nil
+	s.leader, s.time = nil, n.NowMicros()*1000-int64(n.now)
 	if n.chance(2) {
 		s.former = n
 	}
@@ -389,7 +396,7 @@ func (w *world) deliver() {
 			n = s.former
 		}
 		if n != nil && n.survives() {
-			n.m.Receive(p.from, &p.Message)
+			n.receive(&p)
 			n.survives()
 		}
 	}
@@ -407,15 +414,15 @@ func (w *world) tick(operator bool) {
 	for i := range w.shards {
 		s := &w.shards[i]
 		if s.leader == nil && w.chance(10) {
-			s.skew = w.delay(maxSkew)
-			if w.fault(5) {
-				s.skew -= w.delay(time.Second)
-			}
 			s.leader = &node{world: w, number: i, live: s.durable}
+			s.leader.startClock()
 			s.leader.m = New(s.leader)
 		}
 		if w.chance(200) {
-			s.former, s.skew = nil, max(s.skew, 0)
+			s.former = nil
+		}
+		if w.fault(1) {
+			s.skew = w.delay(2*time.Second) - time.Second
 		}
 		if s.former != nil {
 			s.former.m.Step()
@@ -428,6 +435,7 @@ func (w *world) tick(operator bool) {
 }
 
 func (n *node) turn(operator bool) {
+	n.followFirst()
 	if n.chance(2) {
 		n.sync(len(n.log) - n.rng.IntN(len(n.log)+1)/2)
 	}
@@ -514,6 +522,7 @@ func simulate(seed int, bug string, seen map[string]int) *world {
 		w.shards[i].former, w.shards[i].skew = nil, 0
 	}
 	w.settle()
+	w.awaitClocks()
 	if w.err == nil { // without faults, a move succeeds
 		to := (w.owner[0] + 1) % simShards
 		w.shards[w.owner[0]].leader.m.Start(slots.Set{1}, to)
@@ -553,6 +562,7 @@ func TestPlantedBugs(t *testing.T) {
 		"message before sync": "owners:", "former leader answers": "owners:", "prepare not stored": "owners:",
 		"leftovers forgotten": "hidden keys", "clock ignored": "time fell", "catalog ignored": "catalog version fell",
 		"epoch ignored": "epoch", "late write missed": "data:", "flush while prepared": "data:",
+		"skew ignored": "TTL", "entry is now": "failover", "outage ignored": "outage", "wall clock at failover": "TTL",
 	} {
 		t.Run(bug, func(t *testing.T) {
 			for seed := range 2000 {

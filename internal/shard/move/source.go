@@ -33,6 +33,8 @@ const (
 	maxFreezes    = 10
 	offerInterval = 20 * time.Millisecond
 	maxSkew       = 20 * time.Millisecond
+	// A slow answer can hide a skew as long as its delay. The target's time may not be further than this after the question's.
+	maxLead = 250 * time.Millisecond
 )
 
 type export struct {
@@ -255,6 +257,9 @@ func (m *Machine) fromTarget(from int, msg *Message) {
 // waits for a while: clocks converge after a failover.
 func (m *Machine) clocksAgree(e *export, msg *Message) bool {
 	skew := time.Duration(max(msg.Echo-msg.Time, msg.Time-m.host.NowMicros())) * time.Microsecond
+	if lead := time.Duration(msg.Time-msg.Echo) * time.Microsecond; lead > maxLead {
+		skew = lead
+	}
 	if skew <= maxSkew {
 		return true
 	}

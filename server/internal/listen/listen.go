@@ -11,8 +11,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/evald/evald/internal/clock"
 	"github.com/evald/evald/server/config"
-	"github.com/evald/evald/server/internal/clock"
 	"github.com/evald/evald/server/poll"
 )
 

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/internal/clock"
 	"github.com/evald/evald/server/config"
-	"github.com/evald/evald/server/internal/clock"
 	"github.com/evald/evald/server/internal/help"
 )
 

@@ -1,0 +1,6 @@
+package clock
+
+import "golang.org/x/sys/unix"
+
+// The first of these clocks counts suspensions, and the second does not.
+const withSleep, withoutSleep = unix.CLOCK_BOOTTIME, unix.CLOCK_MONOTONIC
