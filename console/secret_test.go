@@ -272,7 +272,8 @@ func TestRedactionCoversAllErrorTexts(t *testing.T) {
 		func() { p.want(p.admin, "OK", "CONFIG", "SET", "script-errors-redact", "no") },
 	} {
 		step()
-		for _, line := range []string{"TRIGGER LIST", "SCRIPT ERRORS", "SCRIPT STATS raises", "SCRIPT STATS returns", "SCRIPT STATS strict"} {
+		for _, line := range []string{"TRIGGER LIST", "SCRIPT ERRORS", "SCRIPT STATS raises", "SCRIPT STATS returns",
+			"SCRIPT STATS strict"} {
 			if got := say(p.admin, strings.Fields(line)...); leak(line, got) != "" || !strings.Contains(got, "ERR (redacted)") {
 				t.Errorf("%s: %s", line, got)
 			}
