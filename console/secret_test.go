@@ -46,7 +46,7 @@ redis.register_function('touches', function() redis.call('SET', 'app:1', 'x') en
 // The operator lacks only what docs/security.md lists as reaching beyond key patterns, and what would disturb the test.
 var confined = []string{"ACL SETUSER app on nopass ~app:* &app:* +@all -@admin -@dangerous",
 	"ACL SETUSER operator on nopass ~app:* &app:* +@all -monitor -sync -psync -replconf -debug -backup -acl|setuser " +
-		"-acl|deluser -config|set -client|pause -client|kill -shutdown -replicaof -slaveof -failover -migrate -cluster",
+		"-acl|deluser -config|set -client|pause -client|kill -shutdown -replicaof -slaveof -failover -migrate -cluster -script|errors",
 	"CONFIG SET slowlog-log-slower-than -1"}
 
 type planted struct {
@@ -252,7 +252,7 @@ func TestConfinedUsersSeeTheirOwn(t *testing.T) {
 	p.want(operator, "key app:dead error ERR (redacted)", "TRIGGER", "DEAD", "later", "LIST")
 	say(operator, "EVAL", "error('mine')", "0")
 	sha := say(p.admin, "EVAL", "return redis.sha1hex(ARGV[1])", "0", "error('mine')")
-	for _, name := range []string{"STATS", "ERRORS", "SHOW"} {
+	for _, name := range []string{"STATS", "SHOW"} {
 		p.want(operator, "mine", "SCRIPT", name, sha)
 	}
 

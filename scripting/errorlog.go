@@ -44,7 +44,6 @@ type errorGroup struct {
 	id, count   int64
 	first, last int64          // unix ms
 	messages    []errorMessage // distinct ones, the newest first
-	sender      string         // the user whose calls all these failures were; "" for several, or for a callback
 	recording   *recording     // of the last recorded failure, or nil
 
 	// of the last failure
@@ -77,7 +76,11 @@ func (r *Runtime) SetErrorLog(groups int, redact bool) {
 
 // redact also drops the messages, because they often quote arguments.
 func (g *errorGroup) redact() {
-	g.keys, g.args = slices.Repeat([]string{redacted}, len(g.keys)), slices.Repeat([]string{redacted}, len(g.args))
+	for _, words := range [][]string{g.keys, g.args} {
+		for i := range words {
+			words[i] = redacted
+		}
+	}
 	g.messages, g.recording = []errorMessage{{g.code + " " + redacted, g.count}}, nil
 }
 
@@ -183,11 +186,6 @@ func (r *Runtime) logFailure(err *lua.Error) {
 		stack, place.line = r.describeStack(c, err.Stack())
 	}
 	g := l.group(place, now)
-	if sender := r.sender(u); g.count == 0 {
-		g.sender = sender
-	} else if sender != g.sender {
-		g.sender = ""
-	}
 	g.count++
 	g.addMessage(message)
 	g.last, g.db, g.stack, g.rolledBack = now, u.caller.DB.Index(), stack, err != nil && u.undo && u.script.Wrote || u.callback != nil

@@ -74,14 +74,10 @@ func (r *Runtime) scriptErrors(c *command.Ctx) error {
 		c.Reply.Status("OK")
 		return nil
 	}
-	mark, n, sees := c.Reply.DeferArray(), 0, r.seesDataOf(c)
+	mark, n := c.Reply.DeferArray(), 0
 	for _, g := range slices.Backward(r.errors.groups) {
 		if matches(g) {
-			shown := *g
-			if !sees(g.sender) {
-				shown.redact()
-			}
-			shown.reply(c.Reply)
+			g.reply(c.Reply)
 			n++
 		}
 	}
