@@ -172,6 +172,14 @@ func (s *State) afford(wanted int64) bool {
 	return ok
 }
 
+// affordCopy precedes the allocation of a block that replaces a smaller one. The budget is charged the difference, but the
+// process holds both for a while.
+func (s *State) affordCopy(bytes int64) {
+	if bytes > MinLap && s.held == 0 && !s.afford(bytes) {
+		s.stop(ErrMemory)
+	}
+}
+
 // lap returns the bytes between two calls of OnLap.
 func (s *State) lap() int64 { return max(s.budget.Memory/16, MinLap) }
 

@@ -31,6 +31,7 @@ func (b *buffer) grow(n int) {
 	b.c.Charge(size - b.charged)
 	b.charged = size
 	s := b.c.s
+	s.affordCopy(int64(size))
 	grown := allotBytes(s, size)[:len(b.b)]
 	s.copyBytes(grown, b.b)
 	b.b = grown

@@ -42,3 +42,17 @@ func TestMemoryTruth(t *testing.T) {
 		}
 	}
 }
+
+// The host hears of the whole new block, although the budget is charged only its growth.
+func TestAffordCoversABlockThatGrows(t *testing.T) {
+	for _, code := range []string{
+		"local t = {} for i = 1, 2 ^ 19 + 1 do t[i] = i end",
+		"local s = ('x'):rep(2 ^ 20); local n = 0; ('y'):rep(99):gsub('y', function() n = n + 1 return n < 16 and s or error('stop') end)",
+	} {
+		s := New()
+		s.SetBudget(Budget{Afford: func(bytes int64, _ bool) (bool, func()) { return bytes < 14<<20+MinLap, nil }})
+		if e := s.Run(mustLoad(t, s, code), nil); e == nil || e.Stop != ErrMemory {
+			t.Errorf("%s: %v", code, e)
+		}
+	}
+}

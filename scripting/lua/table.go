@@ -388,6 +388,7 @@ func (t *Table) resize(s *State, narr, nhash int) {
 	s.charge(int64(max(narr-int(old.asize), 0)) * int64(valueSize))
 	arr := old.arr
 	if narr != int(old.asize) {
+		s.affordCopy(int64(narr) * int64(valueSize))
 		arr = unsafe.Pointer(unsafe.SliceData(s.arrayFor(t, narr)))
 	}
 	nodes, lsize := unsafe.Pointer(&noNode), uint8(0)
