@@ -139,7 +139,7 @@ func ExampleCache() {
 func ExampleQueue() {
 	c, ctx := connect(), context.Background()
 	q := client.NewQueue(c, "example-mail")
-	q.Push(ctx, "welcome-ann", "ann@example.org", client.JobOptions{MaxTries: 5})
+	q.Add(ctx, "welcome-ann", "ann@example.org", client.JobOptions{MaxTries: 5})
 	jobs, err := q.Claim(ctx, 10, 30*time.Second)
 	if err != nil {
 		log.Fatal(err)

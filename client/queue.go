@@ -1,7 +1,10 @@
 package client
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"time"
 )
 
@@ -9,7 +12,14 @@ import (
 type Job struct {
 	ID, Payload string
 	Try         int64 // which try this is, from 1
+	Lease       int64 // names this try among all tries of the queue; keep it if you copy a job
 }
+
+// number is how the server knows the try. Without a Lease, a late call can be mistaken for one of a later job with that id.
+func (j Job) number() int64 { return cmp.Or(j.Lease, j.Try) }
+
+// ErrDead means that a job was not added because a dead job has its id. See [Queue.Redrive] and [JobOptions].ReplaceDead.
+var ErrDead = errors.New("a dead job has this id")
 
 // Queue is a queue of jobs. No job is lost, and none is run twice unless a worker is too slow.
 type Queue struct {
@@ -28,15 +38,31 @@ type JobOptions struct {
 	Delay    time.Duration
 	Priority int // 0 (first) to 255
 	MaxTries int // 5 by default
+	// ReplaceDead drops a dead job with the same id, which otherwise blocks the new one.
+	ReplaceDead bool
 }
 
-// Push adds a job. It returns false if a job of that id is in the queue already, so Push can be repeated.
-func (q *Queue) Push(ctx context.Context, id, payload string, o JobOptions) (added bool, err error) {
-	if o.MaxTries == 0 {
-		o.MaxTries = 5
+// Add adds a job. It returns false if a job with that id waits or runs, so Add can be repeated. If a dead job has the
+// id, nothing will run, and the error is ErrDead.
+func (q *Queue) Add(ctx context.Context, id, payload string, o JobOptions) (added bool, err error) {
+	replace := 0
+	if o.ReplaceDead {
+		replace = 1
 	}
-	n, err := q.c.integer(ctx, "queue_push", q.keys, id, ms(o.Delay), o.Priority, o.MaxTries, payload)
+	n, err := q.c.integer(ctx, "queue_add", q.keys, id, ms(o.Delay), o.Priority, cmp.Or(o.MaxTries, 5), payload, replace)
+	if n < 0 {
+		return false, fmt.Errorf("add job %s: %w", id, ErrDead)
+	}
 	return n == 1, err
+}
+
+// Push is Add, but it logs ErrDead instead of returning it. Prefer Add.
+func (q *Queue) Push(ctx context.Context, id, payload string, o JobOptions) (added bool, err error) {
+	if added, err = q.Add(ctx, id, payload, o); errors.Is(err, ErrDead) {
+		q.c.logFailure("evald: Push dropped a job; use Add to handle this", err)
+		return false, nil
+	}
+	return added, err
 }
 
 // Claim takes up to n jobs (1 to 100) for a lease. Before that it puts back the jobs whose lease ran out.
@@ -44,20 +70,20 @@ func (q *Queue) Claim(ctx context.Context, n int, lease time.Duration) ([]Job, e
 	if _, err := q.c.array(ctx, 2, "queue_reap", q.keys, 100); err != nil {
 		return nil, err
 	}
-	r, err := q.c.array(ctx, 0, "queue_claim", q.keys, n, ms(lease))
+	r, err := q.c.array(ctx, 0, "queue_lease", q.keys, n, ms(lease))
 	if err != nil {
 		return nil, err
 	}
 	var jobs []Job
 	for r.more() && r.err == nil {
-		jobs = append(jobs, Job{ID: r.str(), Payload: r.str(), Try: r.int()})
+		jobs = append(jobs, Job{ID: r.str(), Payload: r.str(), Try: r.int(), Lease: r.int()})
 	}
 	return jobs, r.err
 }
 
 // Ack says that a job is done. It returns ErrLost if the job's lease had run out and another worker has it.
 func (q *Queue) Ack(ctx context.Context, j Job) error {
-	n, err := q.c.integer(ctx, "queue_ack", q.keys, j.ID, j.Try)
+	n, err := q.c.integer(ctx, "queue_ack", q.keys, j.ID, j.number())
 	if err == nil && n == 0 {
 		err = ErrLost
 	}
@@ -66,7 +92,7 @@ func (q *Queue) Ack(ctx context.Context, j Job) error {
 
 // Nack says that a job failed. The job is tried again after delay, or is dead if it has no tries left.
 func (q *Queue) Nack(ctx context.Context, j Job, delay time.Duration) (dead bool, err error) {
-	r, err := q.c.array(ctx, 2, "queue_nack", q.keys, j.ID, j.Try, ms(delay))
+	r, err := q.c.array(ctx, 2, "queue_nack", q.keys, j.ID, j.number(), ms(delay))
 	if err != nil {
 		return false, err
 	}
@@ -78,7 +104,7 @@ func (q *Queue) Nack(ctx context.Context, j Job, delay time.Duration) (dead bool
 
 // Extend prolongs the lease of a job.
 func (q *Queue) Extend(ctx context.Context, j Job, lease time.Duration) error {
-	r, err := q.c.array(ctx, 2, "queue_extend", q.keys, j.ID, j.Try, ms(lease))
+	r, err := q.c.array(ctx, 2, "queue_extend", q.keys, j.ID, j.number(), ms(lease))
 	if err == nil && r.int() == 0 {
 		err = ErrLost
 	}

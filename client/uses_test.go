@@ -498,7 +498,7 @@ func TestQueueStockCounters(t *testing.T) {
 			t.Fatal(ok, err)
 		}
 		jobs, err := q.Claim(ctx, 2, time.Minute)
-		if err != nil || len(jobs) != 2 || jobs[0] != (Job{"job2", "p", 1}) {
+		if err != nil || len(jobs) != 2 || jobs[0] != (Job{"job2", "p", 1, jobs[0].Lease}) {
 			t.Fatal(jobs, err)
 		}
 		if err := q.Extend(ctx, jobs[0], time.Hour); err != nil {
@@ -516,7 +516,7 @@ func TestQueueStockCounters(t *testing.T) {
 		if back, err := q.Redrive(ctx, 10, 1); back != 1 || err != nil {
 			t.Fatal(back, err)
 		}
-		if jobs, err = q.Claim(ctx, 1, time.Minute); err != nil || len(jobs) != 1 || jobs[0] != (Job{"job1", "p", 2}) {
+		if jobs, err = q.Claim(ctx, 1, time.Minute); err != nil || len(jobs) != 1 || jobs[0] != (Job{"job1", "p", 2, jobs[0].Lease}) {
 			t.Fatal(jobs, err)
 		}
 

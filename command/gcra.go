@@ -1,14 +1,17 @@
 package command
 
 import (
+	"bytes"
 	"math"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/decimal"
 )
 
 // rateLimits declares the commands that do in one step what the function rl_gcra of the pattern library
 // does. All three keep the same number under the key, as a string: the theoretical arrival time of the next
-// unit in unix us. So they can be used on one key, and Redis's tools can read it.
+// unit in unix us. So they can be used on one key. Only rl_gcra adapts to a changed rule: it notes its rule after
+// the number. The commands skip that note, and drop it when they write.
 func rateLimits() []Spec {
 	return []Spec{
 		{Name: "gcra", Arity: -5, Since: "8.8.0", Do: gcra,
@@ -130,6 +133,9 @@ func take(c *Ctx, period, tokens int64) error {
 	if err != nil {
 		return err
 	}
+	if !ok {
+		arrival, ok = notedArrival(c)
+	}
 	now, most := c.KS.NowMicros(), m.capacity*m.interval
 	// No limit stores a time this far ahead, so the key holds some other number.
 	if !ok || arrival > now+2*maxGCRASecond*1e6 {
@@ -155,6 +161,14 @@ func take(c *Ctx, period, tokens int64) error {
 	c.Reply.Int(retry)
 	c.Reply.Int(ceilDiv(arrival-now, 1e6))
 	return nil
+}
+
+// notedArrival reads the number before the note of rl_gcra, which begins with a zero byte.
+func notedArrival(c *Ctx) (int64, bool) {
+	value, _, _ := c.DB.StringForUpdate(c.Args[1], nil)
+	number, _, noted := bytes.Cut(value, []byte{0})
+	arrival, ok := decimal.ParseInt(number)
+	return arrival, noted && ok
 }
 
 // ceilDiv divides and rounds up; a is not negative, b positive.

@@ -11,6 +11,8 @@
 -- @arg [expire_at=0] (ms) since 1970: when the whole board goes; 0 = never
 -- @reply made (bool) false: it was there, and has these options now
 -- @error CONFLICT there are members, and the board has another order, other ties, or only one of both has dense ranks; or the key scores is in use
+-- @change cap applies from the next score, and expire_at at once. Ordinal and competition ranks can replace each other. Order, ties
+-- @change and dense ranks can change only while the board is empty.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0

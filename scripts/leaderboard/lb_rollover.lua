@@ -8,6 +8,7 @@
 -- @reply members (count) of the archive
 -- @error NOBOARD the board was not made by lb_create
 -- @error EXISTS there are both a live board and an archive of that name
+-- @change The archive gets the options that the board has at this call.
 -- @complexity O(1), with top O(top log top)
 -- @flags none
 -- @since 0.1.0

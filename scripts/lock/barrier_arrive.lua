@@ -8,6 +8,7 @@
 -- @arg ttl (ms) time until the barrier goes, from the first arrival
 -- @reply counted (bool) false: it came before, or all have come
 -- @reply expected (count) how many still are
+-- @change An existing barrier keeps its n and ttl.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0

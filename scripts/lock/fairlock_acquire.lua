@@ -12,6 +12,7 @@
 -- @reply fence (integer) of the holder, 0 = not held
 -- @reply position (count) in the queue, from 1; 0 = held, or not queued
 -- @reply retry (ms) when to ask again
+-- @change A new duration applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(log N) with N waiters
 -- @flags none
 -- @since 0.1.0

@@ -8,6 +8,7 @@
 -- @arg [ttl] (ms) time to live of the value; without it the value stays
 -- @reply written (bool) false: stale
 -- @reply highest (integer) fence seen
+-- @change Each write replaces the ttl of the value.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0

@@ -6,6 +6,7 @@
 -- @arg ttl (ms) time until the latch goes, open or not
 -- @reply made (bool) false: it is there already, and unchanged
 -- @reply expected (count) how many still are
+-- @change An existing latch keeps its n and ttl.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0

@@ -11,6 +11,7 @@
 -- @reply leader (string) its id
 -- @reply ttl (ms) until its leadership ends
 -- @reply meta (string) what it says of itself
+-- @change A new duration applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0

@@ -8,6 +8,7 @@
 -- @reply held (bool) false: another holds it
 -- @reply fence (integer) 0 = not held, or no fence key
 -- @reply ttl (ms) of the lock, whoever holds it; -1 = a key without TTL, which is never stolen
+-- @change A new duration applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0

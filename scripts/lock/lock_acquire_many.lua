@@ -7,6 +7,7 @@
 -- @reply held (bool) false: none was taken
 -- @reply index (count) of the first lock that another holds, from 1; 0 = all are held
 -- @reply ttl (ms) of the locks, or of the one that another holds
+-- @change A new duration applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(n) with n locks
 -- @flags none
 -- @since 0.1.0

@@ -7,6 +7,7 @@
 -- @arg [max_until] (ms) since 1970: the lock is not extended beyond this moment
 -- @reply outcome (1=extended|0=taken|-1=absent) taken: another holds it; absent: it ran out or was released
 -- @reply ttl (ms) new time to live, 0 = lost
+-- @change A new duration applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(1)
 -- @flags allow-oom
 -- @since 0.1.0

@@ -6,6 +6,7 @@
 -- @arg ttl (ms) new time to live; never shortens the present one
 -- @reply extended (bool) false: none was renewed
 -- @reply index (count) of the first lock that is not the caller's, from 1; 0 = all are
+-- @change A new duration applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(n) with n locks
 -- @flags allow-oom
 -- @since 0.1.0

@@ -8,6 +8,7 @@
 -- @arg ttl (ms) time until the lock frees itself
 -- @reply fence (integer) of the new owner
 -- @reply previous (string) owner; "" when it was free, or already the caller's
+-- @change A new duration applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0

@@ -11,6 +11,7 @@
 -- @reply held (bool) false: another holds it
 -- @reply count (count) how often the owner holds it
 -- @reply ttl (ms) of the lock, whoever holds it
+-- @change A new duration applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0

@@ -6,6 +6,7 @@
 -- @arg ttl (ms) new time to live; never shortens the present one
 -- @reply outcome (1=extended|0=taken|-1=absent) taken: another holds it; absent: nobody does
 -- @reply ttl (ms) new time to live, 0 = lost
+-- @change A new duration applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(1)
 -- @flags allow-oom
 -- @since 0.1.0

@@ -8,6 +8,7 @@
 -- @arg [request] (string) id of this request, with a latch
 -- @arg [latch_ttl] (ms) how long the answer is kept, with a latch
 -- @reply due (integer) releases that are still due, 0 = free now, -1 = the caller did not hold it
+-- @change An answer that is kept already keeps its latch_ttl.
 -- @complexity O(1)
 -- @flags allow-oom
 -- @since 0.1.0

@@ -9,6 +9,7 @@
 -- @arg mode (read|write) which lock
 -- @reply outcome (1=extended|-1=lost) lost: the caller does not hold it
 -- @reply ttl (ms) new time to live, 0 = lost
+-- @change A new duration applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(log N) with N readers
 -- @flags allow-oom
 -- @since 0.1.0

@@ -9,6 +9,7 @@
 -- @reply held (bool) false: a writer holds the lock or waits for it. The writer itself may read, and so step down
 -- @reply readers (count) how many there are, 0 = not held
 -- @reply retry (ms) when to ask again
+-- @change A new duration applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(log N) with N readers
 -- @flags none
 -- @since 0.1.0

@@ -10,6 +10,7 @@
 -- @reply held (bool) false: others hold the lock
 -- @reply retry (ms) when to ask again
 -- @error UPGRADE id holds a read lock: two readers that both wait to write would wait for ever
+-- @change A new duration applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(log N) with N readers
 -- @flags none
 -- @since 0.1.0

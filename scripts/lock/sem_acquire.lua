@@ -10,6 +10,7 @@
 -- @reply held (bool) or, when looking, there is a permit
 -- @reply in_use (count) permits
 -- @reply retry (ms) until the same call succeeds if nobody renews or comes first; -1 = weight is more than max
+-- @change A new max applies at once, but revokes no permit. A holder keeps its weight, and its lease is never shortened.
 -- @complexity O(log N) with N holders; with weights O(N) for next_free
 -- @flags none
 -- @since 0.1.0

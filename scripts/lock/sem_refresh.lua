@@ -7,6 +7,7 @@
 -- @arg lease (ms) new time until the permit frees itself; never shortens the present one
 -- @reply outcome (1=extended|-1=lost) lost: the permit ran out or was given back
 -- @reply ttl (ms) new time to live, 0 = lost
+-- @change A new duration applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(log N) with N holders
 -- @flags allow-oom
 -- @since 0.1.0

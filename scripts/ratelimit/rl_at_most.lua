@@ -12,6 +12,7 @@
 -- @reply remaining (count) units
 -- @reply retry_after (ms) until one unit is granted; -1 = some were, or it never can be
 -- @reply reset_after (ms) until nothing counts any more
+-- @change As in rl_gcra.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0

@@ -11,6 +11,7 @@
 -- @reply cancelled (bool) false: the hold ended before, or ran out
 -- @reply returned (count) tokens given back
 -- @reply remaining (count) tokens in the bucket
+-- @change As in rl_reserve.
 -- @complexity O(log N) with N holds
 -- @flags none
 -- @since 0.1.0

@@ -11,6 +11,7 @@
 -- @reply remaining (count) free slots
 -- @reply retry_after (ms) until a slot's lease runs out, -1 = not denied
 -- @reply reset_after (ms) until the last one does
+-- @change A new max applies at once, but ends no call in progress. Slots keep their leases until they are renewed.
 -- @complexity O(log N) with N calls in progress
 -- @flags none
 -- @since 0.1.0

@@ -12,6 +12,8 @@
 -- @reply remaining (count) units
 -- @reply retry_after (ms) until the same call is admitted; -1 = it was, or it never can be
 -- @reply reset_after (ms) until nothing counts any more
+-- @change A new limit applies to the present count. A shorter window applies at once, and leaves the count of the longer one intact.
+-- @change A longer window applies from the next admitted call.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0

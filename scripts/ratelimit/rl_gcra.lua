@@ -1,7 +1,7 @@
 #!lua
 -- @name rl_gcra
 -- @purpose Limit calls evenly (GCRA): count per period, with bursts of up to max_burst + 1; the best default.
--- @key key (string) theoretical arrival time (us)
+-- @key key (string) theoretical arrival time (us), and the rule that wrote it
 -- @key [receipt] (string) named after the operation: charged once, refundable by rl_refund
 -- @arg max_burst (count) calls beyond the first that may come at once, 0 to 999999999
 -- @arg count (count) calls per period
@@ -12,6 +12,8 @@
 -- @reply remaining (count) units
 -- @reply retry_after (ms) until the same call is admitted; -1 = it was, or it never can be
 -- @reply reset_after (ms) until nothing counts any more
+-- @change A new rule takes over the units in use, up to its burst, and drains them at the faster of both rates. While two rules
+-- @change alternate, each keeps its own count, and every admitted call is charged to both.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0

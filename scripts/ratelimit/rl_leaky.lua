@@ -9,11 +9,13 @@
 -- @reply limited (bool) true: denied, as the wait would be too long
 -- @reply delay (ms) until the call may run or, if denied, until the same call is accepted
 -- @reply waiting (count) units before it
+-- @change A faster rate shortens the queue at once, and a slower one applies from its end. While two rates alternate, each keeps its
+-- @change own queue, and every accepted call joins both. max_delay concerns only this call.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
 -- @example FCALL rl_leaky 1 rl:{smtp} 10 1000 5000 1
--- include: shared/args.lua shared/clock.lua ratelimit/shared/reply.lua
+-- include: shared/args.lua shared/clock.lua ratelimit/shared/reply.lua ratelimit/shared/meter.lua
 
 local rate, period = whole(ARGV[1], 1, MAX_LIMIT), whole(ARGV[2], 1, MAX_MS)
 local max_delay, cost = whole(ARGV[3], 0, MAX_MS), whole(ARGV[4], 0, MAX_LIMIT)
@@ -25,15 +27,13 @@ local unit = math.ceil(period * 1000 / rate)
 bad = needs(unit * cost <= MAX_MS * 1000, 'the call would take more than ten years')
 if bad then return bad end
 
-local now = now_us()
-local free = math.max(tonumber(redis.call('GET', KEYS[1])) or now, now)
-local wait = free - now
-local waiting = math.ceil(wait / unit)
+local now, tau = now_us(), max_delay * 1000 + unit * math.max(cost, 1)
+local wait, pace, other = open_meter(KEYS[1], unit, tau, cost, now, false)
+local waiting = math.ceil(wait / pace)
 if wait > max_delay * 1000 then
   return {1, math.ceil((wait - max_delay * 1000) / 1000), waiting}
 end
 if cost > 0 then
-  free = free + unit * cost
-  redis.call('SET', KEYS[1], int(free), 'PX', int(math.ceil((free - now) / 1000)))
+  store_meter(KEYS[1], unit, tau, wait + unit * cost, other, cost, now)
 end
 return {0, math.ceil(wait / 1000), waiting}

@@ -14,6 +14,7 @@
 -- @reply remaining (count) units
 -- @reply retry_after (ms) until it admits the same call; -1 = it does, or never can
 -- @reply reset_after (ms) until nothing counts any more
+-- @change Each limit changes as in its own function. Another algorithm needs another key.
 -- @complexity O(n) with n limits, plus that of the algorithms
 -- @flags none
 -- @since 0.1.0

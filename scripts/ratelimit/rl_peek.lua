@@ -11,6 +11,7 @@
 -- @reply remaining (count) units
 -- @reply retry_after (ms) until one unit is admitted; -1 = it is now
 -- @reply reset_after (ms) until nothing counts any more
+-- @change It shows what a call with these parameters would find.
 -- @complexity O(1), O(log N) for a log of N units
 -- @flags no-writes
 -- @since 0.1.0

@@ -11,11 +11,12 @@
 -- @reply blocked (bool) true: and this call counted no strike
 -- @reply strikes (count) so far
 -- @reply retry_after (ms) until the block ends, -1 = not blocked
+-- @change A lower max shortens the present block. The strikes stay, and the other options apply from the next strike.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
 -- @example FCALL rl_penalty 2 strikes:{ip:10.0.0.1} block:{ip:10.0.0.1} 5 900000 1000 3600000
--- include: shared/args.lua shared/clock.lua ratelimit/shared/reply.lua
+-- include: shared/args.lua shared/clock.lua shared/note.lua ratelimit/shared/reply.lua
 
 local strikes, block = KEYS[1], KEYS[2]
 local limit, window = whole(ARGV[1], 1, MAX_LIMIT), whole(ARGV[2], 1, MAX_MS)
@@ -26,7 +27,13 @@ if bad then return bad end
 
 local now = now_ms()
 local count = tonumber(redis.call('GET', strikes)) or 0
-local ends = tonumber(redis.call('GET', block)) or 0
+local value = redis.call('GET', block)
+local ends, began = tonumber(value) or 0, note_of(value)[1]
+if began then
+  ends = math.min(ends, began + max)
+elseif ends - now > max then -- of an earlier release and a higher max; the next strike blocks again
+  ends = now
+end
 if now < ends then
   return {1, count, ends - now}
 end
@@ -37,7 +44,7 @@ count = count + 1
 local length = 0
 if count >= limit then
   length = math.min(max, base * 2 ^ math.min(count - limit, 40))
-  redis.call('SET', block, int(now + length), 'PX', int(length))
+  redis.call('SET', block, with_note(now + length, now), 'PX', int(length))
 end
 redis.call('SET', strikes, int(count), 'PX', int(window + length))
 if length > 0 then

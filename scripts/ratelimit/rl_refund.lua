@@ -12,6 +12,7 @@
 -- @reply remaining (count) units
 -- @reply retry_after (ms) until one unit is admitted; -1 = it is now
 -- @reply reset_after (ms) until nothing counts any more
+-- @change The units of the receipt go back under the parameters of this call.
 -- @complexity O(1), O(log N + cost) for a log of N units
 -- @flags none
 -- @since 0.1.0

@@ -15,6 +15,7 @@
 -- @reply remaining (count) units
 -- @reply retry_after (ms) until the same call is admitted; -1 = it was, or it never can be
 -- @reply reset_after (ms) until nothing counts any more
+-- @change The bucket changes as in rl_token_bucket. Existing holds keep their tokens and deadlines.
 -- @complexity O(log N) with N holds
 -- @flags none
 -- @since 0.1.0

@@ -12,6 +12,7 @@
 -- @reply settled (bool) false: the hold was settled before, or ran out
 -- @reply returned (integer) tokens given back; negative: taken on top
 -- @reply remaining (integer) tokens in the bucket
+-- @change As in rl_reserve.
 -- @complexity O(log N) with N holds
 -- @flags none
 -- @since 0.1.0

@@ -11,6 +11,8 @@
 -- @reply remaining (count) units
 -- @reply retry_after (ms) until the same call is admitted; -1 = it was, or it never can be
 -- @reply reset_after (ms) until nothing counts any more
+-- @change A new limit applies to the present counts. A new window takes over the units in use, up to its limit. While two windows
+-- @change alternate, each keeps its own counts, and every admitted call is charged to both.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0

@@ -11,6 +11,8 @@
 -- @reply remaining (count) units
 -- @reply retry_after (ms) until the same call is admitted; -1 = it was, or it never can be
 -- @reply reset_after (ms) until nothing counts any more
+-- @change A new rule applies at once to the logged units. A longer window does not see those that a shorter one dropped before.
+-- @change While two windows alternate, the shorter does not lower the count of the longer.
 -- @complexity O(log N + cost) with N units in the log
 -- @flags none
 -- @since 0.1.0

@@ -12,6 +12,8 @@
 -- @reply remaining (count) units
 -- @reply retry_after (ms) until the same call is admitted; -1 = it was, or it never can be
 -- @reply reset_after (ms) until nothing counts any more
+-- @change The tokens stay, up to the new capacity, and the new rate applies from the last refill. Rules that alternate share the
+-- @change bucket, so together they admit at most the larger capacity and the faster rate.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0

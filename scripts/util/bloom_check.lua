@@ -7,6 +7,7 @@
 -- @arg hashes (count) as in bloom_add
 -- @arg ids... (string) 1 or more; ids times hashes at most 1000
 -- @reply known... (bool) of each id; false: surely new
+-- @change It sees a new ttl once bloom_add has been called with it.
 -- @complexity O(n) with n ids times hashes
 -- @flags no-writes
 -- @since 0.1.0

@@ -9,6 +9,7 @@
 -- @arg saturate (bool) true: go as far as the bound; false: all or nothing
 -- @reply value (integer) after the call
 -- @reply added (integer) what was really added
+-- @change New bounds apply at once; outside them, only steps towards them are taken. A new ttl applies to the next counter.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0

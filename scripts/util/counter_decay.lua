@@ -5,6 +5,7 @@
 -- @arg by (number) what to add, may be negative; 0 looks without writing
 -- @arg half_life (ms) time in which the value halves
 -- @reply value (number) after the call
+-- @change A new half_life applies to the whole time since the last write.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0

@@ -5,6 +5,7 @@
 -- @arg id (string) the id
 -- @arg ttl (ms) how long it is remembered, from the first time
 -- @reply new (bool) false: it came before, and nothing was written
+-- @change Each id keeps the ttl that it first came with.
 -- @complexity O(log N) with N ids remembered
 -- @flags none
 -- @since 0.1.0

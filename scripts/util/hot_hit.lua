@@ -9,6 +9,7 @@
 -- @arg ttl (ms) time the sketch lives, from its first hit
 -- @reply count (count) of the item, 0 = not kept
 -- @reply error (count) how much too high it may be
+-- @change A larger size applies at once. A smaller size and a new ttl apply to the next sketch.
 -- @complexity O(log N) with N items kept
 -- @flags none
 -- @since 0.1.0

@@ -9,6 +9,7 @@
 -- @reply retry (ms) with in_flight: when to ask again
 -- @reply status (string) with done: that of the answer
 -- @reply body (string) with done: the answer
+-- @change A new lock applies to new attempts.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0

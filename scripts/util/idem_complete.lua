@@ -7,6 +7,7 @@
 -- @arg body (string) the answer
 -- @arg ttl (ms) time the answer is kept
 -- @reply kept (bool) true, too, if the same attempt kept it before; false: it took too long and lost its turn
+-- @change A new ttl applies to answers that are kept from then on.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0

@@ -6,20 +6,32 @@
 -- @arg [edge=leading] (leading|quiet) leading: those within ttl of a call that ran skip; quiet: every call starts ttl anew
 -- @reply run (bool) false: skip it
 -- @reply wait (ms) until a call may run if there is none before
+-- @change A shorter ttl applies at once, counted from the last run (quiet: the last call). A longer one applies from the next.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
 -- @example FCALL once 1 once:{report} 60000 leading
--- include: shared/args.lua
+-- include: shared/args.lua shared/expiry.lua
 
 local mark, ttl, edge = KEYS[1], whole(ARGV[1], 1, MAX_MS), ARGV[2] or 'leading'
 local bad = needs_ms(ttl, 'ttl')
   or needs(edge == 'leading' or edge == 'quiet', 'edge must be leading or quiet')
 if bad then return bad end
 
-local busy = redis.call('GET', mark)
-if busy and edge == 'leading' then
-  return {0, redis.call('PTTL', mark) + 1}
+-- The mark's value is the TTL that it was given, which tells its age. Earlier releases store 1.
+local value, pttl = redis.call('GET', mark), redis.call('PTTL', mark)
+local left, given = pttl, tonumber(value) or 0
+if pttl >= 0 and not ends_with(ttl, pttl) then
+  if given >= pttl then
+    left = math.min(pttl, ttl - (given - pttl))
+  elseif pttl > ttl then
+    left = -1
+  end
 end
-redis.call('SET', mark, 1, 'PX', int(ttl))
+local busy = left >= 0 or pttl == -1
+if busy and edge == 'leading' then
+  return {0, left + 1}
+end
+local life = int(math.max(ttl, pttl)) -- for callers with a longer ttl
+redis.call('SET', mark, life, 'PX', life)
 return busy and {0, ttl + 1} or {1, 0}

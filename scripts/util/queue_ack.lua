@@ -7,7 +7,7 @@
 -- @key body (hash) payloads, no TTL
 -- @key dead (zset) jobs that failed for good, no TTL
 -- @arg id (string) the job's id
--- @arg try (count) as queue_claim returned it
+-- @arg try (count) the lease from queue_lease, or the try from queue_claim
 -- @reply done (bool) false: the lease was lost, and another has or had the job
 -- @complexity O(log N) with N jobs
 -- @flags allow-oom

@@ -7,10 +7,11 @@
 -- @key body (hash) payloads, no TTL
 -- @key dead (zset) jobs that failed for good, no TTL
 -- @arg id (string) the job's id
--- @arg try (count) as queue_claim returned it
+-- @arg try (count) the lease from queue_lease, or the try from queue_claim
 -- @arg lease (ms) new time until another may have it; never shortens the present one
 -- @reply extended (bool) false: the lease was lost
 -- @reply ttl (ms) of the lease, 0 = lost
+-- @change A new lease applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(log N) with N jobs
 -- @flags allow-oom
 -- @since 0.1.0

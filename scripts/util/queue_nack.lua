@@ -7,10 +7,11 @@
 -- @key body (hash) payloads, no TTL
 -- @key dead (zset) jobs that failed for good, no TTL
 -- @arg id (string) the job's id
--- @arg try (count) as queue_claim returned it
+-- @arg try (count) the lease from queue_lease, or the try from queue_claim
 -- @arg delay (ms) time until the next try
 -- @reply taken (bool) false: the lease was lost
 -- @reply dead (bool) true: it has no tries left
+-- @change The delay concerns only this try.
 -- @complexity O(log N) with N jobs
 -- @flags none
 -- @since 0.1.0

@@ -29,6 +29,7 @@ for i = 1, #lost do
   jobs[i] = tries(q, lost[i])
 end
 for i = 1, #lost do
+  stalled(q, lost[i], jobs[i].made, now)
   dead = dead + retry(q, lost[i], jobs[i], 0, now)
 end
 return {#lost - dead, dead}

@@ -9,6 +9,7 @@
 -- @arg hold (ms) time until they go back
 -- @reply held (bool) false: too few are free
 -- @reply left (integer) units
+-- @change An existing hold keeps its units and deadline.
 -- @complexity O(log N) with N holds
 -- @flags none
 -- @since 0.1.0

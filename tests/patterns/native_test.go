@@ -27,9 +27,14 @@ func TestNativeGCRA(t *testing.T) {
 			}
 			return (ms + 999) / 1000
 		}
+		burst, count, period := 5, 7, 60
 		for range 3000 {
 			m.tick(m.rng.Int64N(3_000_000) * int64(m.rng.IntN(2)))
-			burst, count, period, cost := pick(m, 0, 1, 5, 30), pick(m, 1, 7, 100), pick(m, 1, 3, 60), pick(m, 0, 1, 1, 1, 2, 6, 31)
+			if m.rng.IntN(30) == 0 { // only rl_gcra adapts to a changed rule
+				burst, count, period = pick(m, 0, 1, 5, 30), pick(m, 1, 7, 100), pick(m, 1, 3, 60)
+				c.rdb.Del(ctx, "script:{a}", "native:{a}")
+			}
+			cost := pick(m, 0, 1, 1, 1, 2, 6, 31)
 			script := m.ints("rl_gcra", keys("script:{a}"), burst, count, period*1000, cost)
 			command := []any{"GCRA", "native:{a}", burst, count, fmt.Sprint(period, ".0"), "TOKENS", cost}
 			if m.rng.IntN(2) == 0 {
@@ -43,10 +48,11 @@ func TestNativeGCRA(t *testing.T) {
 			if text(reply) != want {
 				t.Fatalf("%v: %s, rl_gcra says %v", command, text(reply), script)
 			}
-			if a, b := c.rdb.Get(ctx, "script:{a}").Val(), c.rdb.Get(ctx, "native:{a}").Val(); a != b {
+			a, _, _ := strings.Cut(c.rdb.Get(ctx, "script:{a}").Val(), "\x00")
+			if b, _, _ := strings.Cut(c.rdb.Get(ctx, "native:{a}").Val(), "\x00"); a != b {
 				t.Fatalf("%v leaves %s, rl_gcra %s", command, b, a)
 			}
-			if m.rng.IntN(50) == 0 { // the commands go on with what the script left, and the reverse
+			if m.rng.IntN(5) == 0 { // the commands go on with what the script left, and the reverse
 				c.rdb.Rename(ctx, "script:{a}", "swap:{a}")
 				c.rdb.Rename(ctx, "native:{a}", "script:{a}")
 				c.rdb.Rename(ctx, "swap:{a}", "native:{a}")

@@ -256,7 +256,7 @@ func TestBloomMistakes(t *testing.T) {
 		if mistakes > 30 {
 			t.Errorf("%d of 1000 new ids seem known", mistakes)
 		}
-		if size := c.rdb.StrLen(ctx, k[0]).Val(); size > 1250 {
+		if size := c.rdb.StrLen(ctx, k[0]).Val(); size > 1250+12 { // and two times
 			t.Errorf("%d bytes for 10000 bits", size)
 		}
 	})

@@ -1152,7 +1152,7 @@ export class Ratelimit {
    * Limit calls evenly (GCRA): count per period, with bursts of up to max_burst + 1; the best default.
    */
   async rlGcra(o: {
-    /** theoretical arrival time (us) */
+    /** theoretical arrival time (us), and the rule that wrote it */
     key: string;
     /** named after the operation: charged once, refundable by rl_refund */
     receipt?: string;
@@ -3096,12 +3096,45 @@ export class Util {
     dead: string;
     /** the job's id */
     id: string;
-    /** as queue_claim returned it */
+    /** the lease from queue_lease, or the try from queue_claim */
     try: number;
   }): Promise<boolean> {
     const reply = await this.call('queue_ack', [text(o.ready), text(o.delayed), text(o.leased), text(o.body), text(o.dead)], [text(o.id), text(o.try)], false);
     const r = new Reader(reply);
     return r.bool();
+  }
+
+  /**
+   * Add a job to a queue, to run now or later, and tell a duplicate from a job that a dead one blocks.
+   * @returns duplicate: the id waits or runs; dead: a dead job has it, and nothing will run
+   */
+  async queueAdd(o: {
+    /** jobs to run, no TTL: jobs do not vanish */
+    ready: string;
+    /** jobs to run later, no TTL */
+    delayed: string;
+    /** jobs being run, no TTL */
+    leased: string;
+    /** payloads, no TTL */
+    body: string;
+    /** jobs that failed for good, no TTL */
+    dead: string;
+    /** the job's id */
+    id: string;
+    /** ms: time until it is due */
+    delay: number;
+    /** 0 (first) to 255 (last) */
+    prio: number;
+    /** how often it is tried, 1 to 1000 */
+    maxTries: number;
+    /** what the worker gets */
+    payload: string;
+    /** true: a dead job with that id is dropped; default 0 */
+    replaceDead?: boolean;
+  }): Promise<'added' | 'duplicate' | 'dead'> {
+    const reply = await this.call('queue_add', [text(o.ready), text(o.delayed), text(o.leased), text(o.body), text(o.dead)], [text(o.id), text(o.delay), text(o.prio), text(o.maxTries), text(o.payload), ...upTo([['replaceDead', o.replaceDead, '0']])], false);
+    const r = new Reader(reply);
+    return r.word({ '1': 'added', '0': 'duplicate', '-1': 'dead' } as const);
   }
 
   /**
@@ -3128,7 +3161,7 @@ export class Util {
       id: string;
       /** what was pushed */
       payload: string;
-      /** which try this is; the other calls want it */
+      /** which try this is; for a day after a lease of this id ran out, a new job counts on from that try */
       try: number;
     }[];
   }> {
@@ -3155,7 +3188,7 @@ export class Util {
     dead: string;
     /** the job's id */
     id: string;
-    /** as queue_claim returned it */
+    /** the lease from queue_lease, or the try from queue_claim */
     try: number;
     /** ms: new time until another may have it; never shortens the present one */
     lease: number;
@@ -3170,6 +3203,43 @@ export class Util {
     return {
       extended: r.bool(),
       ttl: r.number(),
+    };
+  }
+
+  /**
+   * Take jobs to run, as queue_claim does, each with a lease number that never repeats.
+   */
+  async queueLease(o: {
+    /** jobs to run, no TTL */
+    ready: string;
+    /** jobs to run later, no TTL */
+    delayed: string;
+    /** jobs being run, no TTL */
+    leased: string;
+    /** payloads, no TTL */
+    body: string;
+    /** jobs that failed for good, no TTL */
+    dead: string;
+    /** how many, 1 to 100 */
+    n: number;
+    /** ms: time until another may have them */
+    lease: number;
+  }): Promise<{
+    jobs: {
+      /** the job's id */
+      id: string;
+      /** what was pushed */
+      payload: string;
+      /** which try this is, from 1 */
+      try: number;
+      /** for queue_ack, queue_nack and queue_extend */
+      lease: number;
+    }[];
+  }> {
+    const reply = await this.call('queue_lease', [text(o.ready), text(o.delayed), text(o.leased), text(o.body), text(o.dead)], [text(o.n), text(o.lease)], false);
+    const r = new Reader(reply);
+    return {
+      jobs: r.all((r) => ({ id: r.text(), payload: r.text(), try: r.number(), lease: r.number() })),
     };
   }
 
@@ -3189,7 +3259,7 @@ export class Util {
     dead: string;
     /** the job's id */
     id: string;
-    /** as queue_claim returned it */
+    /** the lease from queue_lease, or the try from queue_claim */
     try: number;
     /** ms: time until the next try */
     delay: number;
@@ -3209,7 +3279,7 @@ export class Util {
 
   /**
    * Add a job to a queue, to run now or later; a job whose id is in the queue already is not added again.
-   * @returns false: it is there already
+   * @returns false: it is there already, perhaps dead; queue_add tells which
    */
   async queuePush(o: {
     /** jobs to run, no TTL: jobs do not vanish */
@@ -3745,6 +3815,7 @@ end
 -- @arg ttl (ms) time until the barrier goes, from the first arrival
 -- @reply counted (bool) false: it came before, or all have come
 -- @reply expected (count) how many still are
+-- @change An existing barrier keeps its n and ttl.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
@@ -3784,6 +3855,7 @@ end),
 -- @reply fence (integer) of the holder, 0 = not held
 -- @reply position (count) in the queue, from 1; 0 = held, or not queued
 -- @reply retry (ms) when to ask again
+-- @change A new duration applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(log N) with N waiters
 -- @flags none
 -- @since 0.1.0
@@ -3964,6 +4036,7 @@ end),
 -- @arg [ttl] (ms) time to live of the value; without it the value stays
 -- @reply written (bool) false: stale
 -- @reply highest (integer) fence seen
+-- @change Each write replaces the ttl of the value.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
@@ -4029,6 +4102,7 @@ end),
 -- @arg ttl (ms) time until the latch goes, open or not
 -- @reply made (bool) false: it is there already, and unchanged
 -- @reply expected (count) how many still are
+-- @change An existing latch keeps its n and ttl.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
@@ -4088,6 +4162,7 @@ end),
 -- @reply leader (string) its id
 -- @reply ttl (ms) until its leadership ends
 -- @reply meta (string) what it says of itself
+-- @change A new duration applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
@@ -4159,6 +4234,7 @@ end),
 -- @reply held (bool) false: another holds it
 -- @reply fence (integer) 0 = not held, or no fence key
 -- @reply ttl (ms) of the lock, whoever holds it; -1 = a key without TTL, which is never stolen
+-- @change A new duration applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
@@ -4198,6 +4274,7 @@ end),
 -- @reply held (bool) false: none was taken
 -- @reply index (count) of the first lock that another holds, from 1; 0 = all are held
 -- @reply ttl (ms) of the locks, or of the one that another holds
+-- @change A new duration applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(n) with n locks
 -- @flags none
 -- @since 0.1.0
@@ -4242,6 +4319,7 @@ end),
 -- @arg [max_until] (ms) since 1970: the lock is not extended beyond this moment
 -- @reply outcome (1=extended|0=taken|-1=absent) taken: another holds it; absent: it ran out or was released
 -- @reply ttl (ms) new time to live, 0 = lost
+-- @change A new duration applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(1)
 -- @flags allow-oom
 -- @since 0.1.0
@@ -4277,6 +4355,7 @@ end),
 -- @arg ttl (ms) new time to live; never shortens the present one
 -- @reply extended (bool) false: none was renewed
 -- @reply index (count) of the first lock that is not the caller's, from 1; 0 = all are
+-- @change A new duration applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(n) with n locks
 -- @flags allow-oom
 -- @since 0.1.0
@@ -4314,6 +4393,7 @@ end),
 -- @arg ttl (ms) time until the lock frees itself
 -- @reply fence (integer) of the new owner
 -- @reply previous (string) owner; "" when it was free, or already the caller's
+-- @change A new duration applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
@@ -4453,6 +4533,7 @@ end),
 -- @reply held (bool) false: another holds it
 -- @reply count (count) how often the owner holds it
 -- @reply ttl (ms) of the lock, whoever holds it
+-- @change A new duration applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
@@ -4493,6 +4574,7 @@ end),
 -- @arg ttl (ms) new time to live; never shortens the present one
 -- @reply outcome (1=extended|0=taken|-1=absent) taken: another holds it; absent: nobody does
 -- @reply ttl (ms) new time to live, 0 = lost
+-- @change A new duration applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(1)
 -- @flags allow-oom
 -- @since 0.1.0
@@ -4525,6 +4607,7 @@ end),
 -- @arg [request] (string) id of this request, with a latch
 -- @arg [latch_ttl] (ms) how long the answer is kept, with a latch
 -- @reply due (integer) releases that are still due, 0 = free now, -1 = the caller did not hold it
+-- @change An answer that is kept already keeps its latch_ttl.
 -- @complexity O(1)
 -- @flags allow-oom
 -- @since 0.1.0
@@ -4572,6 +4655,7 @@ end),
 -- @arg mode (read|write) which lock
 -- @reply outcome (1=extended|-1=lost) lost: the caller does not hold it
 -- @reply ttl (ms) new time to live, 0 = lost
+-- @change A new duration applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(log N) with N readers
 -- @flags allow-oom
 -- @since 0.1.0
@@ -4614,6 +4698,7 @@ end),
 -- @reply held (bool) false: a writer holds the lock or waits for it. The writer itself may read, and so step down
 -- @reply readers (count) how many there are, 0 = not held
 -- @reply retry (ms) when to ask again
+-- @change A new duration applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(log N) with N readers
 -- @flags none
 -- @since 0.1.0
@@ -4694,6 +4779,7 @@ end),
 -- @reply held (bool) false: others hold the lock
 -- @reply retry (ms) when to ask again
 -- @error UPGRADE id holds a read lock: two readers that both wait to write would wait for ever
+-- @change A new duration applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(log N) with N readers
 -- @flags none
 -- @since 0.1.0
@@ -4753,6 +4839,7 @@ end),
 -- @reply held (bool) or, when looking, there is a permit
 -- @reply in_use (count) permits
 -- @reply retry (ms) until the same call succeeds if nobody renews or comes first; -1 = weight is more than max
+-- @change A new max applies at once, but revokes no permit. A holder keeps its weight, and its lease is never shortened.
 -- @complexity O(log N) with N holders; with weights O(N) for next_free
 -- @flags none
 -- @since 0.1.0
@@ -4832,6 +4919,7 @@ end),
 -- @arg lease (ms) new time until the permit frees itself; never shortens the present one
 -- @reply outcome (1=extended|-1=lost) lost: the permit ran out or was given back
 -- @reply ttl (ms) new time to live, 0 = lost
+-- @change A new duration applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(log N) with N holders
 -- @flags allow-oom
 -- @since 0.1.0
@@ -5007,7 +5095,76 @@ local function needs_cost(n)
   return needs(n, 'cost must be a whole number from 0 to 1000000000')
 end
 
--- GCRA, the leaky bucket as a meter: one number, the theoretical arrival time (tat, us) of the next unit.
+-- A stored number can carry a note: more numbers, after a zero byte. Lua's tonumber stops at that byte, so the functions
+-- of earlier releases read the number and ignore the note. If they write the number, the note is gone.
+
+local function with_note(number, ...)
+  return string.format('%.0f', number) .. '\\0' .. string.format(string.rep('%.0f ', select('#', ...)), ...)
+end
+
+-- note_of returns the numbers of a value's note; none if it has no note.
+local function note_of(value)
+  local note, from = {}, value and string.find(value, '\\0', 1, true)
+  if from then
+    for word in string.gmatch(string.sub(value, from + 1), '%d+') do
+      note[#note + 1] = tonumber(word)
+    end
+  end
+  return note
+end
+
+-- The state of rl_gcra and rl_leaky. A meter is the moment (tat, us) at which all units have drained, with its rule: us per
+-- unit, and the most us that it holds (tau). While two rules alternate, each has a meter, and every call is charged to both.
+--
+-- The value is the later tat, which is all that GCRA, CL.THROTTLE and earlier releases read and write. Its note has the us
+-- from the last write to that tat, and the writer's unit and tau. With two meters there follow the writer's tat, then the
+-- other meter's unit, tau and tat, and the moment from which it may be dropped.
+
+-- open_meter returns the us of debt that a rule finds, the us per unit at which it drains, and the other meter, if any.
+-- A meter of any tau fits if same_tau is false.
+local function open_meter(key, unit, tau, cost, now, same_tau)
+  local value = redis.call('GET', key)
+  local tat = tonumber(value) or now
+  if tat <= now then
+    return 0, unit
+  end
+  local n = note_of(value)
+  if not n[3] then
+    if tat - now <= tau then
+      return tat - now, unit
+    end
+    -- Another rule wrote it, and its count is unknown. An empty meter would reset the count, and a full one could not
+    -- drain, because a denied call writes nothing. So this call fits, and fills the meter.
+    return math.max(0, tau - unit * math.max(cost, 1)), unit, {unit = 0, tau = 0, tat = tat, keep = tat}
+  end
+  local last = n[4] or tat
+  if n[2] == unit and (n[3] == tau or not same_tau) then
+    return math.max(0, last - now), unit, n[8] and n[8] > now and {unit = n[5], tau = n[6], tat = n[7], keep = n[8]}
+  end
+  local other = last > now and {unit = n[2], tau = n[3], tat = last, keep = last}
+  if n[5] == unit and (n[6] == tau or not same_tau) then
+    return math.max(0, n[7] - now), unit, other
+  end
+  -- A new rule takes over the units of the last write, as many as it holds. They drain at the faster of both rates.
+  local written, pace = tat - n[1], math.min(unit, n[2])
+  local units = math.min((last - written) / n[2], tau / unit)
+  return math.max(0, written + math.floor(units * pace) - now), pace, other
+end
+
+-- store_meter writes a rule's debt, and charges cost (negative: a refund) to the other meter.
+local function store_meter(key, unit, tau, debt, other, cost, now)
+  if not other then
+    if debt == 0 then return redis.call('DEL', key) end
+    return redis.call('SET', key, with_note(now + debt, debt, unit, tau), 'PX', int(math.ceil(debt / 1000)))
+  end
+  local owed = math.max(0, other.tat - now)
+  owed = math.max(0, math.min(owed + cost * other.unit, math.max(owed, other.tau)))
+  local most = math.max(debt, owed, 1)
+  local value = with_note(now + most, most, unit, tau, now + debt, other.unit, other.tau, now + owed, other.keep)
+  redis.call('SET', key, value, 'PX', int(math.ceil(most / 1000)))
+end
+
+-- GCRA, the leaky bucket as a meter: the theoretical arrival time (tat, us) of the next unit.
 
 local gcra = {}
 
@@ -5023,33 +5180,29 @@ function gcra.parse(max_burst, count, period)
   return p, needs(p[1] * p[2] <= MAX_MS * 1000, 'the burst would take more than ten years to drain')
 end
 
-local function gcra_tat(key, now)
-  local tat = redis.call('GET', key)
-  return math.max(tonumber(tat) or now, now)
-end
-
 function gcra.check(key, p, cost, now)
   local cap, unit = p[1], p[2]
-  local tat, tau = gcra_tat(key, now), cap * unit
-  local new = tat + unit * cost
-  if cost > cap or now < new - tau then
-    local retry = cost > cap and -1 or math.ceil((new - tau - now) / 1000)
-    return limit_reply(cap, math.floor((now - (tat - tau)) / unit), retry, math.ceil((tat - now) / 1000))
+  local debt, pace, other = open_meter(key, unit, cap * unit, cost <= cap and cost or 1, now, true)
+  local room = cap * pace - debt
+  local free = math.floor(room / pace)
+  if cost > cap or cost * pace > room then
+    return limit_reply(cap, free, cost > cap and -1 or math.ceil((cost * pace - room) / 1000), math.ceil(debt / 1000))
   end
-  local reply = limit_reply(cap, math.floor((now - (new - tau)) / unit), nil, math.ceil((new - now) / 1000))
   if cost == 0 then
-    return reply
+    return limit_reply(cap, free, nil, math.ceil(debt / 1000))
   end
-  return reply, function() redis.call('SET', key, int(new), 'PX', int(math.max(1, reply[5]))) end, new
+  if pace ~= unit then debt = math.floor(debt / pace * unit) end
+  debt = debt + cost * unit
+  return limit_reply(cap, free - cost, nil, math.ceil(debt / 1000)), function()
+    store_meter(key, unit, cap * unit, debt, other, cost, now)
+  end, now + debt
 end
 
 function gcra.refund(key, p, cost, _, now)
-  local tat = gcra_tat(key, now) - p[2] * cost
-  if tat <= now then
-    redis.call('DEL', key)
-  else
-    redis.call('SET', key, int(tat), 'PX', int(math.max(1, math.ceil((tat - now) / 1000))))
-  end
+  local unit, tau = p[2], p[1] * p[2]
+  local debt, pace, other = open_meter(key, unit, tau, 1, now, true)
+  if pace ~= unit then debt = math.floor(debt / pace * unit) end
+  store_meter(key, unit, tau, math.max(0, debt - cost * unit), other, -cost, now)
 end
 
 -- Times to live of keys shared by several owners.
@@ -5059,6 +5212,12 @@ local function outlive(key, at)
   if redis.call('PEXPIRETIME', key) < at then
     redis.call('PEXPIREAT', key, int(at))
   end
+end
+
+-- ends_with tells whether a duration is about what is left of an earlier one. Its caller counts down to a fixed moment, such as
+-- midnight, and has not changed an option.
+local function ends_with(duration, left)
+  return math.abs(duration - left) < math.min(duration / 100, 2000)
 end
 
 -- Token bucket: \`refill\` tokens every interval, up to the capacity. A bucket that is not stored is full.
@@ -5072,9 +5231,11 @@ function token_bucket.parse(capacity, refill, interval)
   return p, bad
 end
 
--- bucket_state returns the tokens and the moment (ms) of the last refill, as of now.
+-- bucket_state returns the tokens and the moment (ms) of the last refill, as of now. It sets p.most, the largest capacity
+-- in use: the key must live until that one is full.
 local function bucket_state(key, p, now)
-  local state = redis.call('HMGET', key, 'tokens', 'refilled')
+  local state = redis.call('HMGET', key, 'tokens', 'refilled', 'capacity')
+  p.most = math.max(p[1], tonumber(state[3]) or 0)
   local tokens, at = tonumber(state[1]), tonumber(state[2])
   if not tokens or not at then
     return p[1], now
@@ -5097,11 +5258,11 @@ end
 
 -- bucket_store writes the state; a full bucket need not be kept.
 local function bucket_store(key, p, tokens, at, now)
-  local full = bucket_until(p, tokens, at, p[1], now)
+  local full = math.min(bucket_until(p, tokens, at, p.most, now), now + 2 * MAX_MS)
   if full <= now then
     redis.call('DEL', key)
   else
-    redis.call('HSET', key, 'tokens', int(tokens), 'refilled', int(at))
+    redis.call('HSET', key, 'tokens', int(tokens), 'refilled', int(at), 'capacity', int(p.most))
     redis.call('PEXPIREAT', key, int(full))
   end
 end
@@ -5267,6 +5428,8 @@ local function add_permit(holders, weights, id, weight, now, lease, used)
 end
 
 -- Fixed window: a count and the moment its window ends. From the first call, or aligned to multiples of the window.
+-- The field span is the time from the first call to that end. A rule with a shorter window counts within the longer one, so
+-- that neither resets the other: the field named after its length has the moment it began, and the count then.
 
 local fixed = {}
 
@@ -5277,32 +5440,61 @@ function fixed.parse(limit, window, aligned)
   return p, bad
 end
 
--- window returns the count and the end (ms) of the window that now belongs to, and whether it is a new one.
+local function window_end(p, first)
+  return p[3] == 1 and (math.floor(first / p[2]) + 1) * p[2] or first + p[2]
+end
+
+-- fixed_window returns the rule's count and the end (ms) of its window, nil if none is open. The third value is the stored
+-- window, if that is open.
 local function fixed_window(key, p, now)
-  local state = redis.call('HMGET', key, 'count', 'ends')
-  local count, ends = tonumber(state[1]), tonumber(state[2])
-  if count and ends and now < ends then
-    return count, ends, false
+  local state = redis.call('HMGET', key, 'count', 'ends', 'span')
+  local count, ends, span = tonumber(state[1]), tonumber(state[2]), tonumber(state[3])
+  if not (count and ends and now < ends) then
+    return 0
   end
-  return 0, p[3] == 1 and (math.floor(now / p[2]) + 1) * p[2] or now + p[2], true
+  local stored = {count = count, ends = ends, first = span and ends - span}
+  if span and window_end(p, stored.first) >= ends then
+    return count, ends, stored
+  end
+  local first, base = string.match(redis.call('HGET', key, int(p[2])) or '', '(%d+) (%d+)')
+  first = tonumber(first)
+  if not first and (ends_with(p[2], ends - now) or not span and ends - now <= p[2]) then
+    return count, ends, stored
+  end
+  stored.longer = true
+  if not first or span and first < stored.first then
+    first, base = stored.first, 0
+  end
+  if first and now < window_end(p, first) then
+    return math.max(0, count - base), math.min(ends, window_end(p, first)), stored
+  end
+  return 0, nil, stored
 end
 
 -- check evaluates a call of that cost at now_us: the reply and, if there is something to write, a function that writes
 -- it and a stamp by which refund finds it again.
 function fixed.check(key, p, cost, now_us)
   local now, limit = math.floor(now_us / 1000), p[1]
-  local count, ends, fresh = fixed_window(key, p, now)
-  local reset = fresh and 0 or ends - now
+  local count, open, stored = fixed_window(key, p, now)
+  local reset = open and open - now or 0
   if count + cost > limit then
     return limit_reply(limit, limit - count, cost > limit and -1 or reset, reset)
+  elseif cost == 0 then
+    return limit_reply(limit, limit - count, nil, reset)
   end
-  local reply = limit_reply(limit, limit - count - cost, nil, (fresh and cost == 0) and 0 or ends - now)
-  if cost == 0 then
-    return reply
+  if stored and stored.longer then
+    return limit_reply(limit, limit - count - cost, nil, (open or math.min(stored.ends, window_end(p, now))) - now), function()
+      if not open then redis.call('HSET', key, int(p[2]), int(now) .. ' ' .. int(stored.count)) end
+      redis.call('HSET', key, 'count', int(stored.count + cost))
+    end, stored.ends
   end
-  return reply, function()
-    redis.call('HSET', key, 'count', int(count + cost), 'ends', int(ends))
-    if fresh then
+  local first = not stored and now or stored.first
+  local ends = math.max(first and window_end(p, first) or 0, open or 0)
+  return limit_reply(limit, limit - count - cost, nil, ends - now), function()
+    if ends == open then
+      redis.call('HSET', key, 'count', int(count + cost))
+    else
+      redis.call('HSET', key, 'count', int(count + cost), 'ends', int(ends), 'span', int(ends - first))
       redis.call('PEXPIREAT', key, int(ends))
     end
   end, ends
@@ -5310,9 +5502,9 @@ end
 
 -- refund gives cost back if the window it was taken from is still open.
 function fixed.refund(key, p, cost, stamp, now_us)
-  local count, ends, fresh = fixed_window(key, p, math.floor(now_us / 1000))
-  if not fresh and ends == stamp then
-    redis.call('HSET', key, 'count', int(math.max(0, count - cost)))
+  local _, _, stored = fixed_window(key, p, math.floor(now_us / 1000))
+  if stored and (stamp == stored.ends or stored.first and stamp > stored.first and stamp < stored.ends) then
+    redis.call('HSET', key, 'count', int(math.max(0, stored.count - cost)))
   end
 end
 
@@ -5368,11 +5560,11 @@ function sliding_log.parse(limit, window)
   return p, needs(p[1], 'limit must be a whole number from 1 to 10000') or needs_ms(p[2], 'window')
 end
 
--- drop_old removes up to 1000 of the entries that have left the window; n are within it.
-local function drop_old(key, n)
+-- drop_old removes up to most of the entries that have left the window; n are within it.
+local function drop_old(key, n, most)
   local gone = redis.call('ZCARD', key) - n
   if gone > 0 then
-    redis.call('ZREMRANGEBYRANK', key, 0, math.min(gone, MAX_BATCH) - 1)
+    redis.call('ZREMRANGEBYRANK', key, 0, math.min(gone, most) - 1)
   end
 end
 
@@ -5397,7 +5589,10 @@ function sliding_log.check(key, p, cost, now)
   local first = math.max(now, last + 1) -- two calls in one microsecond are two entries
   reset = math.ceil((first + cost - 1 + window - now) / 1000)
   return limit_reply(limit, limit - n - cost, nil, reset), function()
-    drop_old(key, n)
+    -- The key lives longer if a rule with a longer window wrote it. Then entries are only replaced, to keep that rule's count.
+    local ttl = redis.call('PTTL', key)
+    local longer = ttl > reset * 1.01 + 2 -- by more than rounding
+    drop_old(key, n, longer and cost or MAX_BATCH)
     for from = 0, cost - 1, 500 do
       local entries = {}
       for i = from, math.min(from + 499, cost - 1) do
@@ -5407,7 +5602,7 @@ function sliding_log.check(key, p, cost, now)
       end
       redis.call('ZADD', key, unpack(entries))
     end
-    redis.call('PEXPIRE', key, int(reset + 1))
+    redis.call('PEXPIRE', key, int(longer and ttl or reset + 1))
   end, first
 end
 
@@ -5416,6 +5611,8 @@ function sliding_log.refund(key, p, cost, stamp)
 end
 
 -- Sliding counter: the count of this window and of the one before, which counts less the further this one has come.
+-- A counter also has its window and the moment (at) of its rule's last call. While two windows alternate, the field other
+-- has a second counter, and every call is charged to both.
 
 local sliding_counter = {}
 
@@ -5426,22 +5623,69 @@ function sliding_counter.parse(limit, window)
   return p, bad
 end
 
--- counter_state returns the start of the window (ms), its count and the count of the one before.
-local function counter_state(key, w, now)
-  local start = now - now % w
-  local state = redis.call('HMGET', key, 'start', 'curr', 'prev')
-  local stored, curr, prev = tonumber(state[1]), tonumber(state[2]) or 0, tonumber(state[3]) or 0
-  if stored == start or (stored and stored > start and stored - start <= w) then
-    return stored, curr, prev -- the second case: the clock went back
-  elseif stored == start - w then
-    return start, 0, curr
+-- roll moves a counter to the window of now.
+local function roll(c, now)
+  local start = now - now % c.w
+  if c.start < start or c.start - start > c.w then -- up to one window ahead: the clock went back
+    c.start, c.curr, c.prev = start, 0, c.start == start - c.w and c.curr or 0
   end
-  return start, 0, 0
+  return c
+end
+
+-- stored_counters returns up to two counters.
+local function stored_counters(key, w)
+  local s = redis.call('HMGET', key, 'start', 'curr', 'prev', 'window', 'at', 'other')
+  local c = {start = tonumber(s[1]), curr = tonumber(s[2]) or 0, prev = tonumber(s[3]) or 0, w = tonumber(s[4])}
+  if not c.start then return end
+  c.at = tonumber(s[5]) or c.start
+  if not s[6] then c.at = math.max(c.at, c.start) end -- earlier releases leave it as it is
+  if not c.w then -- earlier releases store no window, but their keys expire after two
+    c.w = whole((redis.call('PEXPIRETIME', key) - c.start) / 2, 1, MAX_MS)
+    if not c.w or c.start % c.w ~= 0 then c.w = w end
+  end
+  if not s[6] then return c end
+  local start, curr, prev, window, at = string.match(s[6], '(%d+) (%d+) (%d+) (%d+) (%d+)')
+  return c, {start = tonumber(start), curr = tonumber(curr), prev = tonumber(prev), w = tonumber(window), at = tonumber(at)}
+end
+
+-- counter_state returns the rule's counter as of now, the list of the counters to store, and whether a second is to be deleted.
+local function counter_state(key, p, now)
+  local w = p[2]
+  local a, b = stored_counters(key, w)
+  local own = a and a.w == w and a or b and b.w == w and b
+  local other = a
+  if own == a or not own and b and b.at > a.at then other = b end
+  if not own then
+    own = {start = 0, curr = 0, prev = 0, w = w}
+    if other then -- a new window takes over what counts now, as if it came with the last call
+      roll(other, now)
+      local count = other.curr + math.floor(other.prev * (other.w - math.max(0, now - other.start)) / other.w)
+      own.start, own.curr = other.at - other.at % w, math.min(count, p[1])
+    end
+  end
+  roll(own, now)
+  if not other or now >= other.at - other.at % other.w + 2 * other.w then
+    return own, {own}, b
+  end
+  roll(other, now)
+  return own, own == a and {own, other} or {other, own}
+end
+
+local function store_counters(key, list, had_two)
+  local a, b = list[1], list[2]
+  redis.call('HSET', key, 'start', int(a.start), 'curr', int(a.curr), 'prev', int(a.prev), 'window', int(a.w), 'at', int(a.at))
+  if b then
+    redis.call('HSET', key, 'other', string.format('%.0f %.0f %.0f %.0f %.0f', b.start, b.curr, b.prev, b.w, b.at))
+  elseif had_two then
+    redis.call('HDEL', key, 'other')
+  end
+  redis.call('PEXPIREAT', key, int(math.max(a.start + 2 * a.w, b and b.start + 2 * b.w or 0)))
 end
 
 function sliding_counter.check(key, p, cost, now_us)
   local limit, w, now = p[1], p[2], math.floor(now_us / 1000)
-  local start, curr, prev = counter_state(key, w, now)
+  local own, list, had_two = counter_state(key, p, now)
+  local start, curr, prev = own.start, own.curr, own.prev
   local e = math.max(0, now - start)
   local weighted = prev * (w - e) + curr * w -- counts times w: whole numbers have no rounding to exploit
   local reset = curr > 0 and 2 * w - e or prev > 0 and w - e or 0
@@ -5461,22 +5705,24 @@ function sliding_counter.check(key, p, cost, now_us)
     return limit_reply(limit, remaining, nil, reset)
   end
   return limit_reply(limit, remaining - cost, nil, 2 * w - e), function()
-    redis.call('HSET', key, 'start', int(start), 'curr', int(curr + cost), 'prev', int(prev))
-    redis.call('PEXPIREAT', key, int(start + 2 * w))
+    own.at = now
+    for i = 1, #list do
+      list[i].curr = list[i].curr + cost
+    end
+    store_counters(key, list, had_two)
   end, start
 end
 
 function sliding_counter.refund(key, p, cost, stamp, now_us)
-  local start, curr, prev = counter_state(key, p[2], math.floor(now_us / 1000))
-  if stamp == start then
-    curr = math.max(0, curr - cost)
-  elseif stamp == start - p[2] then
-    prev = math.max(0, prev - cost)
-  else
-    return
+  local now = math.floor(now_us / 1000)
+  local own, list, had_two = counter_state(key, p, now)
+  if stamp ~= own.start and stamp ~= own.start - own.w then return end
+  own.at = own.at or now
+  for _, c in ipairs(list) do
+    local field = stamp >= c.start and 'curr' or stamp >= c.start - c.w and 'prev'
+    if field then c[field] = math.max(0, c[field] - cost) end
   end
-  redis.call('HSET', key, 'start', int(start), 'curr', int(curr), 'prev', int(prev))
-  redis.call('PEXPIREAT', key, int(start + 2 * p[2]))
+  store_counters(key, list, had_two)
 end
 
 -- The five algorithms by name, for calls that take any of them.
@@ -5535,6 +5781,7 @@ end
 -- @reply remaining (count) units
 -- @reply retry_after (ms) until one unit is granted; -1 = some were, or it never can be
 -- @reply reset_after (ms) until nothing counts any more
+-- @change As in rl_gcra.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
@@ -5572,6 +5819,7 @@ end),
 -- @reply cancelled (bool) false: the hold ended before, or ran out
 -- @reply returned (count) tokens given back
 -- @reply remaining (count) tokens in the bucket
+-- @change As in rl_reserve.
 -- @complexity O(log N) with N holds
 -- @flags none
 -- @since 0.1.0
@@ -5604,6 +5852,7 @@ end),
 -- @reply remaining (count) free slots
 -- @reply retry_after (ms) until a slot's lease runs out, -1 = not denied
 -- @reply reset_after (ms) until the last one does
+-- @change A new max applies at once, but ends no call in progress. Slots keep their leases until they are renewed.
 -- @complexity O(log N) with N calls in progress
 -- @flags none
 -- @since 0.1.0
@@ -5654,6 +5903,8 @@ end),
 -- @reply remaining (count) units
 -- @reply retry_after (ms) until the same call is admitted; -1 = it was, or it never can be
 -- @reply reset_after (ms) until nothing counts any more
+-- @change A new limit applies to the present count. A shorter window applies at once, and leaves the count of the longer one intact.
+-- @change A longer window applies from the next admitted call.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
@@ -5676,7 +5927,7 @@ end),
 
 -- @name rl_gcra
 -- @purpose Limit calls evenly (GCRA): count per period, with bursts of up to max_burst + 1; the best default.
--- @key key (string) theoretical arrival time (us)
+-- @key key (string) theoretical arrival time (us), and the rule that wrote it
 -- @key [receipt] (string) named after the operation: charged once, refundable by rl_refund
 -- @arg max_burst (count) calls beyond the first that may come at once, 0 to 999999999
 -- @arg count (count) calls per period
@@ -5687,6 +5938,8 @@ end),
 -- @reply remaining (count) units
 -- @reply retry_after (ms) until the same call is admitted; -1 = it was, or it never can be
 -- @reply reset_after (ms) until nothing counts any more
+-- @change A new rule takes over the units in use, up to its burst, and drains them at the faster of both rates. While two rules
+-- @change alternate, each keeps its own count, and every admitted call is charged to both.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
@@ -5717,6 +5970,8 @@ end),
 -- @reply limited (bool) true: denied, as the wait would be too long
 -- @reply delay (ms) until the call may run or, if denied, until the same call is accepted
 -- @reply waiting (count) units before it
+-- @change A faster rate shortens the queue at once, and a slower one applies from its end. While two rates alternate, each keeps its
+-- @change own queue, and every accepted call joins both. max_delay concerns only this call.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
@@ -5738,16 +5993,14 @@ local unit = math.ceil(period * 1000 / rate)
 bad = needs(unit * cost <= MAX_MS * 1000, 'the call would take more than ten years')
 if bad then return bad end
 
-local now = now_us()
-local free = math.max(tonumber(redis.call('GET', KEYS[1])) or now, now)
-local wait = free - now
-local waiting = math.ceil(wait / unit)
+local now, tau = now_us(), max_delay * 1000 + unit * math.max(cost, 1)
+local wait, pace, other = open_meter(KEYS[1], unit, tau, cost, now, false)
+local waiting = math.ceil(wait / pace)
 if wait > max_delay * 1000 then
   return {1, math.ceil((wait - max_delay * 1000) / 1000), waiting}
 end
 if cost > 0 then
-  free = free + unit * cost
-  redis.call('SET', KEYS[1], int(free), 'PX', int(math.ceil((free - now) / 1000)))
+  store_meter(KEYS[1], unit, tau, wait + unit * cost, other, cost, now)
 end
 return {0, math.ceil(wait / 1000), waiting}
 end),
@@ -5768,6 +6021,7 @@ end),
 -- @reply remaining (count) units
 -- @reply retry_after (ms) until it admits the same call; -1 = it does, or never can
 -- @reply reset_after (ms) until nothing counts any more
+-- @change Each limit changes as in its own function. Another algorithm needs another key.
 -- @complexity O(n) with n limits, plus that of the algorithms
 -- @flags none
 -- @since 0.1.0
@@ -5834,6 +6088,7 @@ end),
 -- @reply remaining (count) units
 -- @reply retry_after (ms) until one unit is admitted; -1 = it is now
 -- @reply reset_after (ms) until nothing counts any more
+-- @change It shows what a call with these parameters would find.
 -- @complexity O(1), O(log N) for a log of N units
 -- @flags no-writes
 -- @since 0.1.0
@@ -5864,6 +6119,7 @@ end),
 -- @reply blocked (bool) true: and this call counted no strike
 -- @reply strikes (count) so far
 -- @reply retry_after (ms) until the block ends, -1 = not blocked
+-- @change A lower max shortens the present block. The strikes stay, and the other options apply from the next strike.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
@@ -5884,7 +6140,13 @@ if bad then return bad end
 
 local now = now_ms()
 local count = tonumber(redis.call('GET', strikes)) or 0
-local ends = tonumber(redis.call('GET', block)) or 0
+local value = redis.call('GET', block)
+local ends, began = tonumber(value) or 0, note_of(value)[1]
+if began then
+  ends = math.min(ends, began + max)
+elseif ends - now > max then -- of an earlier release and a higher max; the next strike blocks again
+  ends = now
+end
 if now < ends then
   return {1, count, ends - now}
 end
@@ -5895,7 +6157,7 @@ count = count + 1
 local length = 0
 if count >= limit then
   length = math.min(max, base * 2 ^ math.min(count - limit, 40))
-  redis.call('SET', block, int(now + length), 'PX', int(length))
+  redis.call('SET', block, with_note(now + length, now), 'PX', int(length))
 end
 redis.call('SET', strikes, int(count), 'PX', int(window + length))
 if length > 0 then
@@ -5918,6 +6180,7 @@ end),
 -- @reply remaining (count) units
 -- @reply retry_after (ms) until one unit is admitted; -1 = it is now
 -- @reply reset_after (ms) until nothing counts any more
+-- @change The units of the receipt go back under the parameters of this call.
 -- @complexity O(1), O(log N + cost) for a log of N units
 -- @flags none
 -- @since 0.1.0
@@ -5963,6 +6226,7 @@ end),
 -- @reply remaining (count) units
 -- @reply retry_after (ms) until the same call is admitted; -1 = it was, or it never can be
 -- @reply reset_after (ms) until nothing counts any more
+-- @change The bucket changes as in rl_token_bucket. Existing holds keep their tokens and deadlines.
 -- @complexity O(log N) with N holds
 -- @flags none
 -- @since 0.1.0
@@ -6040,6 +6304,7 @@ end),
 -- @reply settled (bool) false: the hold was settled before, or ran out
 -- @reply returned (integer) tokens given back; negative: taken on top
 -- @reply remaining (integer) tokens in the bucket
+-- @change As in rl_reserve.
 -- @complexity O(log N) with N holds
 -- @flags none
 -- @since 0.1.0
@@ -6074,6 +6339,8 @@ end),
 -- @reply remaining (count) units
 -- @reply retry_after (ms) until the same call is admitted; -1 = it was, or it never can be
 -- @reply reset_after (ms) until nothing counts any more
+-- @change A new limit applies to the present counts. A new window takes over the units in use, up to its limit. While two windows
+-- @change alternate, each keeps its own counts, and every admitted call is charged to both.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
@@ -6106,6 +6373,8 @@ end),
 -- @reply remaining (count) units
 -- @reply retry_after (ms) until the same call is admitted; -1 = it was, or it never can be
 -- @reply reset_after (ms) until nothing counts any more
+-- @change A new rule applies at once to the logged units. A longer window does not see those that a shorter one dropped before.
+-- @change While two windows alternate, the shorter does not lower the count of the longer.
 -- @complexity O(log N + cost) with N units in the log
 -- @flags none
 -- @since 0.1.0
@@ -6139,6 +6408,8 @@ end),
 -- @reply remaining (count) units
 -- @reply retry_after (ms) until the same call is admitted; -1 = it was, or it never can be
 -- @reply reset_after (ms) until nothing counts any more
+-- @change The tokens stay, up to the new capacity, and the new rate applies from the last refill. Rules that alternate share the
+-- @change bucket, so together they admit at most the larger capacity and the faster rate.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
@@ -6867,6 +7138,8 @@ end),
 -- @arg [expire_at=0] (ms) since 1970: when the whole board goes; 0 = never
 -- @reply made (bool) false: it was there, and has these options now
 -- @error CONFLICT there are members, and the board has another order, other ties, or only one of both has dense ranks; or the key scores is in use
+-- @change cap applies from the next score, and expire_at at once. Ordinal and competition ranks can replace each other. Order, ties
+-- @change and dense ranks can change only while the board is empty.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
@@ -7244,6 +7517,7 @@ end),
 -- @reply members (count) of the archive
 -- @error NOBOARD the board was not made by lb_create
 -- @error EXISTS there are both a live board and an archive of that name
+-- @change The archive gets the options that the board has at this call.
 -- @complexity O(1), with top O(top log top)
 -- @flags none
 -- @since 0.1.0
@@ -9007,12 +9281,24 @@ redis.register_function{
 `,
   },
   'util': {
-    functions: ['bloom_add', 'bloom_check', 'counter_bounded', 'counter_decay', 'dedup_seen', 'hot_hit', 'hot_top', 'id_snowflake', 'idem_abort', 'idem_begin', 'idem_complete', 'once', 'queue_ack', 'queue_claim', 'queue_extend', 'queue_nack', 'queue_push', 'queue_reap', 'queue_redrive', 'seq_block', 'stock_cancel', 'stock_commit', 'stock_reap', 'stock_reserve'],
+    functions: ['bloom_add', 'bloom_check', 'counter_bounded', 'counter_decay', 'dedup_seen', 'hot_hit', 'hot_top', 'id_snowflake', 'idem_abort', 'idem_begin', 'idem_complete', 'once', 'queue_ack', 'queue_add', 'queue_claim', 'queue_extend', 'queue_lease', 'queue_nack', 'queue_push', 'queue_reap', 'queue_redrive', 'seq_block', 'stock_cancel', 'stock_commit', 'stock_reap', 'stock_reserve'],
     source: `#!lua name=util
 -- @library util
 -- @purpose Idempotency keys, a reliable queue, ids, deduplication, counters, stock reservation.
 -- @since 0.1.0
 
+
+-- The server's clock, read once per call: a client's clock is not to be trusted.
+
+local function now_us()
+  local t = redis.call('TIME')
+  return t[1] * 1000000 + t[2]
+end
+
+local function now_ms()
+  local t = redis.call('TIME')
+  return t[1] * 1000 + math.floor(t[2] / 1000)
+end
 
 -- Reads arguments. All are checked before the first write, because an error does not take writes back.
 
@@ -9055,8 +9341,8 @@ local function int(n)
 end
 
 -- A sliding Bloom filter: two strings of bits. Ids are added to the current one; when that is ttl old it becomes the previous
--- one, which goes when it is twice ttl old. So an id is known for ttl at least and twice ttl at most. The age of the current
--- one is told by its own time to live.
+-- one, which goes when it is twice ttl old. So an id is known for ttl at least and twice ttl at most. After its bits, a string
+-- has two 48-bit times (ms): of its first and of its last id.
 
 local MAX_BITS = 134217728 -- 16 MB
 
@@ -9097,13 +9383,6 @@ local function has(key, list)
   return true
 end
 
--- The server's clock, read once per call: a client's clock is not to be trusted.
-
-local function now_ms()
-  local t = redis.call('TIME')
-  return t[1] * 1000 + math.floor(t[2] / 1000)
-end
-
 -- Times to live of keys shared by several owners.
 
 -- outlive makes key live at least until at (ms since 1970): one owner's short time never cuts another's.
@@ -9113,11 +9392,39 @@ local function outlive(key, at)
   end
 end
 
+-- ends_with tells whether a duration is about what is left of an earlier one. Its caller counts down to a fixed moment, such as
+-- midnight, and has not changed an option.
+local function ends_with(duration, left)
+  return math.abs(duration - left) < math.min(duration / 100, 2000)
+end
+
+-- A stored number can carry a note: more numbers, after a zero byte. Lua's tonumber stops at that byte, so the functions
+-- of earlier releases read the number and ignore the note. If they write the number, the note is gone.
+
+local function with_note(number, ...)
+  return string.format('%.0f', number) .. '\\0' .. string.format(string.rep('%.0f ', select('#', ...)), ...)
+end
+
+-- note_of returns the numbers of a value's note; none if it has no note.
+local function note_of(value)
+  local note, from = {}, value and string.find(value, '\\0', 1, true)
+  if from then
+    for word in string.gmatch(string.sub(value, from + 1), '%d+') do
+      note[#note + 1] = tonumber(word)
+    end
+  end
+  return note
+end
+
 -- A queue of five keys: ready (job to priority and sequence), delayed (job to the moment it is due), leased (job to the
 -- end of its lease), body (a hash: "p:id" payload, "t:id" tries made, "m:id" most tries, "r:id" priority, "seq"), dead
 -- (job to the moment it failed for good). A job is in exactly one of the four sorted sets.
+--
+-- The note of "r:id" has the tries that the job began with and, after queue_lease, a try and its lease number. "lease" is
+-- the last lease number. "s:id" is the last try whose lease ran out, with the moment and its place in the ring "z:place".
 
 local MAX_DEAD = 1000 -- dead jobs kept for inspection
+local MAX_STALLED, STALLED_MS = 1000, 86400000 -- how many expired leases are remembered, and for how long
 
 local function open_queue(keys)
   return {ready = keys[1], delayed = keys[2], leased = keys[3], body = keys[4], dead = keys[5]}
@@ -9160,13 +9467,84 @@ local function retry(q, id, job, delay, now)
   return 0
 end
 
--- holds says whether the caller's try is the one that has the lease: a worker that was too slow has not.
-local function holds(q, id, try)
-  return redis.call('ZSCORE', q.leased, id) and tonumber(redis.call('HGET', q.body, 't:' .. id)) == try
+-- holds says whether the caller has the lease, by its lease number or its try: a worker that was too slow has not.
+local function holds(q, id, number)
+  if not redis.call('ZSCORE', q.leased, id) then return false end
+  local b = redis.call('HMGET', q.body, 't:' .. id, 'r:' .. id)
+  local try, note = tonumber(b[1]), note_of(b[2])
+  return number == try or number == note[3] and note[2] == try
 end
 
 local function needs_try(n)
-  return needs(n, 'try must be the number queue_claim returned')
+  return needs(n, 'try must be the lease that queue_lease returned, or the try that queue_claim returned')
+end
+
+-- stalled remembers that the worker of a try may still be running, so that a later job with that id does not repeat the try.
+local function stalled(q, id, try, now)
+  local place = redis.call('HINCRBY', q.body, 'stalled', 1) % MAX_STALLED
+  local oldest = redis.call('HGET', q.body, 'z:' .. place)
+  if oldest and note_of(redis.call('HGET', q.body, 's:' .. oldest))[2] == place then
+    redis.call('HDEL', q.body, 's:' .. oldest)
+  end
+  redis.call('HSET', q.body, 'z:' .. place, id, 's:' .. id, with_note(try, now, place))
+end
+
+-- push adds a job from the arguments id delay prio max_tries payload. It returns 1 if it did, 0 if the id is in the queue, -1 if
+-- a dead job has it, or an error.
+local function push(keys, args, replace_dead)
+  local id, delay, prio = args[1], whole(args[2], 0, MAX_MS), whole(args[3], 0, 255)
+  local most, payload = whole(args[4], 1, 1000), args[5]
+  local bad = needs_text(id, 'id')
+    or needs(delay, 'delay must be a whole number of milliseconds from 0 to 315360000000')
+    or needs(prio, 'prio must be a whole number from 0 to 255') or needs(most, 'max_tries must be a whole number from 1 to 1000')
+    or needs(payload, 'payload is missing')
+  if bad then return bad end
+
+  local q = open_queue(keys)
+  redis.call('ZCARD', delay > 0 and q.delayed or q.ready)
+  if redis.call('HEXISTS', q.body, 'p:' .. id) == 1 then
+    if not redis.call('ZSCORE', q.dead, id) then return 0 end
+    if not replace_dead then return -1 end
+    redis.call('ZREM', q.dead, id)
+  end
+  local last = redis.call('HGET', q.body, 's:' .. id)
+  local now = (last or delay > 0) and now_ms()
+  local made = last and now - note_of(last)[1] < STALLED_MS and tonumber(last) or 0
+  redis.call('HSET', q.body, 'p:' .. id, payload, 't:' .. id, int(made), 'm:' .. id, int(made + most),
+    'r:' .. id, made > 0 and with_note(prio, made) or int(prio))
+  if delay > 0 then
+    redis.call('ZADD', q.delayed, int(now + delay), id)
+  else
+    enqueue(q, id, prio)
+  end
+  return 1
+end
+
+-- claim leases jobs by the arguments n lease. It returns the id, payload and try of each, or an error.
+local function claim(q, args, now)
+  local n, lease = whole(args[1], 1, 100), whole(args[2], 1, MAX_MS)
+  local bad = needs(n, 'n must be a whole number from 1 to 100') or needs_ms(lease, 'lease')
+  if bad then return bad end
+
+  local due = redis.call('ZRANGEBYSCORE', q.delayed, '-inf', int(now), 'LIMIT', 0, 100)
+  redis.call('ZCARD', q.leased)
+  redis.call('HLEN', q.body)
+  if #due > 0 then
+    redis.call('ZCARD', q.ready)
+  end
+  for i = 1, #due do
+    redis.call('ZREM', q.delayed, due[i])
+    enqueue(q, due[i], tonumber(redis.call('HGET', q.body, 'r:' .. due[i])) or 0)
+  end
+  local jobs, reply = redis.call('ZRANGE', q.ready, 0, int(n - 1)), {}
+  for i = 1, #jobs do
+    local id = jobs[i]
+    redis.call('ZREM', q.ready, id)
+    redis.call('ZADD', q.leased, int(now + lease), id)
+    local try = redis.call('HINCRBY', q.body, 't:' .. id, 1)
+    reply[3 * i - 2], reply[3 * i - 1], reply[3 * i] = id, redis.call('HGET', q.body, 'p:' .. id), try
+  end
+  return reply
 end
 
 -- Stock with reservations: a counter of free units, and holds that give their units back when they run out. The holds
@@ -9226,6 +9604,8 @@ end
 -- @arg ttl (ms) how long an id is remembered, from the first time; at most twice as long
 -- @arg ids... (string) 1 or more; ids times hashes at most 1000
 -- @reply new... (bool) of each id; false: known, and nothing was written for it
+-- @change A shorter ttl applies at once, and a longer one from the next new id. Other bits or hashes need other keys: with these,
+-- @change known ids seem new.
 -- @complexity O(n) with n ids times hashes
 -- @flags none
 -- @since 0.1.0
@@ -9243,9 +9623,28 @@ bad = needs(current ~= previous, 'current and previous must differ')
   or needs(ttl, 'ttl must be a whole number of milliseconds from 1 to 157680000000') or bad
 if bad then return bad end
 
-local old, new, reply = redis.call('STRLEN', previous) > 0, {}, {} -- STRLEN fails on keys of another type, before anything is written
-local there = redis.call('STRLEN', current) > 0
-local turn = there and redis.call('PTTL', current) <= ttl -- the current filter becomes the previous one
+local now, times = now_ms(), math.ceil(f.bits / 8) * 8
+
+-- age shortens a filter's life to what ttl allows. It returns the moment of its first id, nil if there is no filter.
+local function age(key, length)
+  if length == 0 then return nil end
+  local expires = redis.call('PEXPIRETIME', key)
+  local t = length * 8 == times + 96 and redis.call('BITFIELD_RO', key, 'GET', 'u48', int(times), 'GET', 'u48', int(times + 48))
+  if not t then -- earlier releases store no times, but their filters expire after twice ttl
+    t = {math.min(now, expires - 2 * ttl), 0}
+  end
+  local ends = math.max(t[1] + 2 * ttl, t[2] + ttl)
+  if ends < expires then
+    redis.call('PEXPIREAT', key, int(ends))
+    if redis.call('EXISTS', key) == 0 then return nil end
+  end
+  return t[1]
+end
+
+local length = redis.call('STRLEN', current) -- STRLEN fails on keys of another type, before anything is written
+local old, new, reply = age(previous, redis.call('STRLEN', previous)), {}, {}
+local there = age(current, length)
+local turn = there and now >= there + ttl -- the current filter becomes the previous one
 local seen = {}
 for i = 4, #ARGV do
   local id = ARGV[i]
@@ -9272,9 +9671,9 @@ for i = 1, #new do
   end
   redis.call(unpack(cmd))
 end
-if turn or not there then
-  redis.call('PEXPIRE', current, int(2 * ttl))
-end
+local first = not turn and there or now
+redis.call('BITFIELD', current, 'SET', 'u48', int(times), int(first), 'SET', 'u48', int(times + 48), int(now))
+redis.call('PEXPIREAT', current, int(first + 2 * ttl))
 return reply
 end),
 }
@@ -9287,6 +9686,7 @@ end),
 -- @arg hashes (count) as in bloom_add
 -- @arg ids... (string) 1 or more; ids times hashes at most 1000
 -- @reply known... (bool) of each id; false: surely new
+-- @change It sees a new ttl once bloom_add has been called with it.
 -- @complexity O(n) with n ids times hashes
 -- @flags no-writes
 -- @since 0.1.0
@@ -9321,6 +9721,7 @@ end),
 -- @arg saturate (bool) true: go as far as the bound; false: all or nothing
 -- @reply value (integer) after the call
 -- @reply added (integer) what was really added
+-- @change New bounds apply at once; outside them, only steps towards them are taken. A new ttl applies to the next counter.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
@@ -9370,6 +9771,7 @@ end),
 -- @arg by (number) what to add, may be negative; 0 looks without writing
 -- @arg half_life (ms) time in which the value halves
 -- @reply value (number) after the call
+-- @change A new half_life applies to the whole time since the last write.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
@@ -9406,6 +9808,7 @@ end),
 -- @arg id (string) the id
 -- @arg ttl (ms) how long it is remembered, from the first time
 -- @reply new (bool) false: it came before, and nothing was written
+-- @change Each id keeps the ttl that it first came with.
 -- @complexity O(log N) with N ids remembered
 -- @flags none
 -- @since 0.1.0
@@ -9445,6 +9848,7 @@ end),
 -- @arg ttl (ms) time the sketch lives, from its first hit
 -- @reply count (count) of the item, 0 = not kept
 -- @reply error (count) how much too high it may be
+-- @change A larger size applies at once. A smaller size and a new ttl apply to the next sketch.
 -- @complexity O(log N) with N items kept
 -- @flags none
 -- @since 0.1.0
@@ -9619,6 +10023,7 @@ end),
 -- @reply retry (ms) with in_flight: when to ask again
 -- @reply status (string) with done: that of the answer
 -- @reply body (string) with done: the answer
+-- @change A new lock applies to new attempts.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
@@ -9659,6 +10064,7 @@ end),
 -- @arg body (string) the answer
 -- @arg ttl (ms) time the answer is kept
 -- @reply kept (bool) true, too, if the same attempt kept it before; false: it took too long and lost its turn
+-- @change A new ttl applies to answers that are kept from then on.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
@@ -9693,6 +10099,7 @@ end),
 -- @arg [edge=leading] (leading|quiet) leading: those within ttl of a call that ran skip; quiet: every call starts ttl anew
 -- @reply run (bool) false: skip it
 -- @reply wait (ms) until a call may run if there is none before
+-- @change A shorter ttl applies at once, counted from the last run (quiet: the last call). A longer one applies from the next.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
@@ -9709,11 +10116,22 @@ local bad = needs_ms(ttl, 'ttl')
   or needs(edge == 'leading' or edge == 'quiet', 'edge must be leading or quiet')
 if bad then return bad end
 
-local busy = redis.call('GET', mark)
-if busy and edge == 'leading' then
-  return {0, redis.call('PTTL', mark) + 1}
+-- The mark's value is the TTL that it was given, which tells its age. Earlier releases store 1.
+local value, pttl = redis.call('GET', mark), redis.call('PTTL', mark)
+local left, given = pttl, tonumber(value) or 0
+if pttl >= 0 and not ends_with(ttl, pttl) then
+  if given >= pttl then
+    left = math.min(pttl, ttl - (given - pttl))
+  elseif pttl > ttl then
+    left = -1
+  end
 end
-redis.call('SET', mark, 1, 'PX', int(ttl))
+local busy = left >= 0 or pttl == -1
+if busy and edge == 'leading' then
+  return {0, left + 1}
+end
+local life = int(math.max(ttl, pttl)) -- for callers with a longer ttl
+redis.call('SET', mark, life, 'PX', life)
 return busy and {0, ttl + 1} or {1, 0}
 end),
 }
@@ -9726,7 +10144,7 @@ end),
 -- @key body (hash) payloads, no TTL
 -- @key dead (zset) jobs that failed for good, no TTL
 -- @arg id (string) the job's id
--- @arg try (count) as queue_claim returned it
+-- @arg try (count) the lease from queue_lease, or the try from queue_claim
 -- @reply done (bool) false: the lease was lost, and another has or had the job
 -- @complexity O(log N) with N jobs
 -- @flags allow-oom
@@ -9753,6 +10171,37 @@ return 1
 end),
 }
 
+-- @name queue_add
+-- @purpose Add a job to a queue, to run now or later, and tell a duplicate from a job that a dead one blocks.
+-- @key ready (zset) jobs to run, no TTL: jobs do not vanish
+-- @key delayed (zset) jobs to run later, no TTL
+-- @key leased (zset) jobs being run, no TTL
+-- @key body (hash) payloads, no TTL
+-- @key dead (zset) jobs that failed for good, no TTL
+-- @arg id (string) the job's id
+-- @arg delay (ms) time until it is due
+-- @arg prio (count) 0 (first) to 255 (last)
+-- @arg max_tries (count) how often it is tried, 1 to 1000
+-- @arg payload (string) what the worker gets
+-- @arg [replace_dead=0] (bool) true: a dead job with that id is dropped
+-- @reply outcome (1=added|0=duplicate|-1=dead) duplicate: the id waits or runs; dead: a dead job has it, and nothing will run
+-- @change A job that is in the queue keeps its payload and options.
+-- @complexity O(log N) with N jobs
+-- @flags none
+-- @since 0.3.0
+-- @example FCALL queue_add 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x job-1 0 0 5 payload
+redis.register_function{
+  function_name = 'queue_add',
+  description = "Add a job to a queue, to run now or later, and tell a duplicate from a job that a dead one blocks.",
+  flags = {},
+  callback = part('queue_add', function(KEYS, ARGV)
+if #KEYS ~= 5 or #ARGV < 5 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_add 5 ready delayed leased body dead id delay prio max_tries payload [replace_dead]') end
+
+local replace_dead = whole(ARGV[6] or 0, 0, 1)
+return needs(replace_dead, 'replace_dead must be 0 or 1') or push(KEYS, ARGV, replace_dead == 1)
+end),
+}
+
 -- @name queue_claim
 -- @purpose Take jobs to run: those whose time has come join the queue first, then the first n are leased.
 -- @key ready (zset) jobs to run, no TTL
@@ -9764,7 +10213,8 @@ end),
 -- @arg lease (ms) time until another may have them
 -- @reply jobs[].id (string) the job's id
 -- @reply jobs[].payload (string) what was pushed
--- @reply jobs[].try (count) which try this is; the other calls want it
+-- @reply jobs[].try (count) which try this is; for a day after a lease of this id ran out, a new job counts on from that try
+-- @change Jobs that are leased keep their deadlines.
 -- @complexity O(n log N) with N jobs
 -- @flags none
 -- @since 0.1.0
@@ -9776,30 +10226,7 @@ redis.register_function{
   callback = part('queue_claim', function(KEYS, ARGV)
 if #KEYS ~= 5 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_claim 5 ready delayed leased body dead n lease') end
 
-local n, lease = whole(ARGV[1], 1, 100), whole(ARGV[2], 1, MAX_MS)
-local bad = needs(n, 'n must be a whole number from 1 to 100') or needs_ms(lease, 'lease')
-if bad then return bad end
-
-local q, now = open_queue(KEYS), now_ms()
-local due = redis.call('ZRANGEBYSCORE', q.delayed, '-inf', int(now), 'LIMIT', 0, 100)
-redis.call('ZCARD', q.leased)
-redis.call('HLEN', q.body)
-if #due > 0 then
-  redis.call('ZCARD', q.ready)
-end
-for i = 1, #due do
-  redis.call('ZREM', q.delayed, due[i])
-  enqueue(q, due[i], tonumber(redis.call('HGET', q.body, 'r:' .. due[i])) or 0)
-end
-local jobs, reply = redis.call('ZRANGE', q.ready, 0, int(n - 1)), {}
-for i = 1, #jobs do
-  local id = jobs[i]
-  redis.call('ZREM', q.ready, id)
-  redis.call('ZADD', q.leased, int(now + lease), id)
-  local try = redis.call('HINCRBY', q.body, 't:' .. id, 1)
-  reply[3 * i - 2], reply[3 * i - 1], reply[3 * i] = id, redis.call('HGET', q.body, 'p:' .. id), try
-end
-return reply
+return claim(open_queue(KEYS), ARGV, now_ms())
 end),
 }
 
@@ -9811,10 +10238,11 @@ end),
 -- @key body (hash) payloads, no TTL
 -- @key dead (zset) jobs that failed for good, no TTL
 -- @arg id (string) the job's id
--- @arg try (count) as queue_claim returned it
+-- @arg try (count) the lease from queue_lease, or the try from queue_claim
 -- @arg lease (ms) new time until another may have it; never shortens the present one
 -- @reply extended (bool) false: the lease was lost
 -- @reply ttl (ms) of the lease, 0 = lost
+-- @change A new lease applies from this call on. It can lengthen what the same owner holds, but never shortens it.
 -- @complexity O(log N) with N jobs
 -- @flags allow-oom
 -- @since 0.1.0
@@ -9839,6 +10267,49 @@ return {1, redis.call('ZSCORE', q.leased, id) - now}
 end),
 }
 
+-- @name queue_lease
+-- @purpose Take jobs to run, as queue_claim does, each with a lease number that never repeats.
+-- @key ready (zset) jobs to run, no TTL
+-- @key delayed (zset) jobs to run later, no TTL
+-- @key leased (zset) jobs being run, no TTL
+-- @key body (hash) payloads, no TTL
+-- @key dead (zset) jobs that failed for good, no TTL
+-- @arg n (count) how many, 1 to 100
+-- @arg lease (ms) time until another may have them
+-- @reply jobs[].id (string) the job's id
+-- @reply jobs[].payload (string) what was pushed
+-- @reply jobs[].try (count) which try this is, from 1
+-- @reply jobs[].lease (integer) for queue_ack, queue_nack and queue_extend
+-- @change Jobs that are leased keep their deadlines.
+-- @complexity O(n log N) with N jobs
+-- @flags none
+-- @since 0.3.0
+-- @example FCALL queue_lease 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x 10 30000
+redis.register_function{
+  function_name = 'queue_lease',
+  description = "Take jobs to run, as queue_claim does, each with a lease number that never repeats.",
+  flags = {},
+  callback = part('queue_lease', function(KEYS, ARGV)
+if #KEYS ~= 5 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_lease 5 ready delayed leased body dead n lease') end
+
+local q, now = open_queue(KEYS), now_us()
+local jobs, reply = claim(q, ARGV, math.floor(now / 1000)), {}
+if not jobs[1] then return jobs end
+-- The clock keeps the numbers apart from tries, and from those of a queue that was deleted or restored.
+local number = math.max(now, tonumber(redis.call('HGET', q.body, 'lease')) or 0)
+for i = 1, #jobs, 3 do
+  local id, try = jobs[i], jobs[i + 2]
+  local prio = redis.call('HGET', q.body, 'r:' .. id)
+  local began = note_of(prio)[1] or 0
+  number = number + 1
+  redis.call('HSET', q.body, 'r:' .. id, with_note(tonumber(prio) or 0, began, try, number), 'lease', int(number))
+  local n = #reply
+  reply[n + 1], reply[n + 2], reply[n + 3], reply[n + 4] = id, jobs[i + 1], try - began, number
+end
+return reply
+end),
+}
+
 -- @name queue_nack
 -- @purpose Say that a job failed: it is tried again after a delay, or is dead when it has no tries left.
 -- @key ready (zset) jobs to run, no TTL
@@ -9847,10 +10318,11 @@ end),
 -- @key body (hash) payloads, no TTL
 -- @key dead (zset) jobs that failed for good, no TTL
 -- @arg id (string) the job's id
--- @arg try (count) as queue_claim returned it
+-- @arg try (count) the lease from queue_lease, or the try from queue_claim
 -- @arg delay (ms) time until the next try
 -- @reply taken (bool) false: the lease was lost
 -- @reply dead (bool) true: it has no tries left
+-- @change The delay concerns only this try.
 -- @complexity O(log N) with N jobs
 -- @flags none
 -- @since 0.1.0
@@ -9889,7 +10361,8 @@ end),
 -- @arg prio (count) 0 (first) to 255 (last)
 -- @arg max_tries (count) how often it is tried, 1 to 1000
 -- @arg payload (string) what the worker gets
--- @reply added (bool) false: it is there already
+-- @reply added (bool) false: it is there already, perhaps dead; queue_add tells which
+-- @change A job that is in the queue keeps its payload and options.
 -- @complexity O(log N) with N jobs
 -- @flags none
 -- @since 0.1.0
@@ -9901,26 +10374,8 @@ redis.register_function{
   callback = part('queue_push', function(KEYS, ARGV)
 if #KEYS ~= 5 or #ARGV < 5 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_push 5 ready delayed leased body dead id delay prio max_tries payload') end
 
-local id, delay, prio = ARGV[1], whole(ARGV[2], 0, MAX_MS), whole(ARGV[3], 0, 255)
-local most, payload = whole(ARGV[4], 1, 1000), ARGV[5]
-local bad = needs_text(id, 'id')
-  or needs(delay, 'delay must be a whole number of milliseconds from 0 to 315360000000')
-  or needs(prio, 'prio must be a whole number from 0 to 255') or needs(most, 'max_tries must be a whole number from 1 to 1000')
-  or needs(payload, 'payload is missing')
-if bad then return bad end
-
-local q = open_queue(KEYS)
-redis.call('ZCARD', delay > 0 and q.delayed or q.ready)
-if redis.call('HEXISTS', q.body, 'p:' .. id) == 1 then
-  return 0
-end
-redis.call('HSET', q.body, 'p:' .. id, payload, 't:' .. id, 0, 'm:' .. id, int(most), 'r:' .. id, int(prio))
-if delay > 0 then
-  redis.call('ZADD', q.delayed, int(now_ms() + delay), id)
-else
-  enqueue(q, id, prio)
-end
-return 1
+local outcome = push(KEYS, ARGV)
+return outcome == -1 and 0 or outcome
 end),
 }
 
@@ -9959,6 +10414,7 @@ for i = 1, #lost do
   jobs[i] = tries(q, lost[i])
 end
 for i = 1, #lost do
+  stalled(q, lost[i], jobs[i].made, now)
   dead = dead + retry(q, lost[i], jobs[i], 0, now)
 end
 return {#lost - dead, dead}
@@ -10152,6 +10608,7 @@ end),
 -- @arg hold (ms) time until they go back
 -- @reply held (bool) false: too few are free
 -- @reply left (integer) units
+-- @change An existing hold keeps its units and deadline.
 -- @complexity O(log N) with N holds
 -- @flags none
 -- @since 0.1.0

@@ -1,5 +1,5 @@
--- GCRA, the leaky bucket as a meter: one number, the theoretical arrival time (tat, us) of the next unit.
--- include: shared/args.lua ratelimit/shared/reply.lua
+-- GCRA, the leaky bucket as a meter: the theoretical arrival time (tat, us) of the next unit.
+-- include: shared/args.lua ratelimit/shared/reply.lua ratelimit/shared/meter.lua
 
 local gcra = {}
 
@@ -15,31 +15,27 @@ function gcra.parse(max_burst, count, period)
   return p, needs(p[1] * p[2] <= MAX_MS * 1000, 'the burst would take more than ten years to drain')
 end
 
-local function gcra_tat(key, now)
-  local tat = redis.call('GET', key)
-  return math.max(tonumber(tat) or now, now)
-end
-
 function gcra.check(key, p, cost, now)
   local cap, unit = p[1], p[2]
-  local tat, tau = gcra_tat(key, now), cap * unit
-  local new = tat + unit * cost
-  if cost > cap or now < new - tau then
-    local retry = cost > cap and -1 or math.ceil((new - tau - now) / 1000)
-    return limit_reply(cap, math.floor((now - (tat - tau)) / unit), retry, math.ceil((tat - now) / 1000))
+  local debt, pace, other = open_meter(key, unit, cap * unit, cost <= cap and cost or 1, now, true)
+  local room = cap * pace - debt
+  local free = math.floor(room / pace)
+  if cost > cap or cost * pace > room then
+    return limit_reply(cap, free, cost > cap and -1 or math.ceil((cost * pace - room) / 1000), math.ceil(debt / 1000))
   end
-  local reply = limit_reply(cap, math.floor((now - (new - tau)) / unit), nil, math.ceil((new - now) / 1000))
   if cost == 0 then
-    return reply
+    return limit_reply(cap, free, nil, math.ceil(debt / 1000))
   end
-  return reply, function() redis.call('SET', key, int(new), 'PX', int(math.max(1, reply[5]))) end, new
+  if pace ~= unit then debt = math.floor(debt / pace * unit) end
+  debt = debt + cost * unit
+  return limit_reply(cap, free - cost, nil, math.ceil(debt / 1000)), function()
+    store_meter(key, unit, cap * unit, debt, other, cost, now)
+  end, now + debt
 end
 
 function gcra.refund(key, p, cost, _, now)
-  local tat = gcra_tat(key, now) - p[2] * cost
-  if tat <= now then
-    redis.call('DEL', key)
-  else
-    redis.call('SET', key, int(tat), 'PX', int(math.max(1, math.ceil((tat - now) / 1000))))
-  end
+  local unit, tau = p[2], p[1] * p[2]
+  local debt, pace, other = open_meter(key, unit, tau, 1, now, true)
+  if pace ~= unit then debt = math.floor(debt / pace * unit) end
+  store_meter(key, unit, tau, math.max(0, debt - cost * unit), other, -cost, now)
 end

@@ -9,11 +9,11 @@ function sliding_log.parse(limit, window)
   return p, needs(p[1], 'limit must be a whole number from 1 to 10000') or needs_ms(p[2], 'window')
 end
 
--- drop_old removes up to 1000 of the entries that have left the window; n are within it.
-local function drop_old(key, n)
+-- drop_old removes up to most of the entries that have left the window; n are within it.
+local function drop_old(key, n, most)
   local gone = redis.call('ZCARD', key) - n
   if gone > 0 then
-    redis.call('ZREMRANGEBYRANK', key, 0, math.min(gone, MAX_BATCH) - 1)
+    redis.call('ZREMRANGEBYRANK', key, 0, math.min(gone, most) - 1)
   end
 end
 
@@ -38,7 +38,10 @@ function sliding_log.check(key, p, cost, now)
   local first = math.max(now, last + 1) -- two calls in one microsecond are two entries
   reset = math.ceil((first + cost - 1 + window - now) / 1000)
   return limit_reply(limit, limit - n - cost, nil, reset), function()
-    drop_old(key, n)
+    -- The key lives longer if a rule with a longer window wrote it. Then entries are only replaced, to keep that rule's count.
+    local ttl = redis.call('PTTL', key)
+    local longer = ttl > reset * 1.01 + 2 -- by more than rounding
+    drop_old(key, n, longer and cost or MAX_BATCH)
     for from = 0, cost - 1, 500 do
       local entries = {}
       for i = from, math.min(from + 499, cost - 1) do
@@ -48,7 +51,7 @@ function sliding_log.check(key, p, cost, now)
       end
       redis.call('ZADD', key, unpack(entries))
     end
-    redis.call('PEXPIRE', key, int(reset + 1))
+    redis.call('PEXPIRE', key, int(longer and ttl or reset + 1))
   end, first
 end
 

@@ -10,9 +10,11 @@ function token_bucket.parse(capacity, refill, interval)
   return p, bad
 end
 
--- bucket_state returns the tokens and the moment (ms) of the last refill, as of now.
+-- bucket_state returns the tokens and the moment (ms) of the last refill, as of now. It sets p.most, the largest capacity
+-- in use: the key must live until that one is full.
 local function bucket_state(key, p, now)
-  local state = redis.call('HMGET', key, 'tokens', 'refilled')
+  local state = redis.call('HMGET', key, 'tokens', 'refilled', 'capacity')
+  p.most = math.max(p[1], tonumber(state[3]) or 0)
   local tokens, at = tonumber(state[1]), tonumber(state[2])
   if not tokens or not at then
     return p[1], now
@@ -35,11 +37,11 @@ end
 
 -- bucket_store writes the state; a full bucket need not be kept.
 local function bucket_store(key, p, tokens, at, now)
-  local full = bucket_until(p, tokens, at, p[1], now)
+  local full = math.min(bucket_until(p, tokens, at, p.most, now), now + 2 * MAX_MS)
   if full <= now then
     redis.call('DEL', key)
   else
-    redis.call('HSET', key, 'tokens', int(tokens), 'refilled', int(at))
+    redis.call('HSET', key, 'tokens', int(tokens), 'refilled', int(at), 'capacity', int(p.most))
     redis.call('PEXPIREAT', key, int(full))
   end
 end

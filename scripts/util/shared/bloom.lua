@@ -1,6 +1,6 @@
 -- A sliding Bloom filter: two strings of bits. Ids are added to the current one; when that is ttl old it becomes the previous
--- one, which goes when it is twice ttl old. So an id is known for ttl at least and twice ttl at most. The age of the current
--- one is told by its own time to live.
+-- one, which goes when it is twice ttl old. So an id is known for ttl at least and twice ttl at most. After its bits, a string
+-- has two 48-bit times (ms): of its first and of its last id.
 -- include: shared/args.lua
 
 local MAX_BITS = 134217728 -- 16 MB

@@ -1,9 +1,13 @@
 -- A queue of five keys: ready (job to priority and sequence), delayed (job to the moment it is due), leased (job to the
 -- end of its lease), body (a hash: "p:id" payload, "t:id" tries made, "m:id" most tries, "r:id" priority, "seq"), dead
 -- (job to the moment it failed for good). A job is in exactly one of the four sorted sets.
--- include: shared/args.lua shared/clock.lua
+--
+-- The note of "r:id" has the tries that the job began with and, after queue_lease, a try and its lease number. "lease" is
+-- the last lease number. "s:id" is the last try whose lease ran out, with the moment and its place in the ring "z:place".
+-- include: shared/args.lua shared/clock.lua shared/note.lua
 
 local MAX_DEAD = 1000 -- dead jobs kept for inspection
+local MAX_STALLED, STALLED_MS = 1000, 86400000 -- how many expired leases are remembered, and for how long
 
 local function open_queue(keys)
   return {ready = keys[1], delayed = keys[2], leased = keys[3], body = keys[4], dead = keys[5]}
@@ -46,11 +50,82 @@ local function retry(q, id, job, delay, now)
   return 0
 end
 
--- holds says whether the caller's try is the one that has the lease: a worker that was too slow has not.
-local function holds(q, id, try)
-  return redis.call('ZSCORE', q.leased, id) and tonumber(redis.call('HGET', q.body, 't:' .. id)) == try
+-- holds says whether the caller has the lease, by its lease number or its try: a worker that was too slow has not.
+local function holds(q, id, number)
+  if not redis.call('ZSCORE', q.leased, id) then return false end
+  local b = redis.call('HMGET', q.body, 't:' .. id, 'r:' .. id)
+  local try, note = tonumber(b[1]), note_of(b[2])
+  return number == try or number == note[3] and note[2] == try
 end
 
 local function needs_try(n)
-  return needs(n, 'try must be the number queue_claim returned')
+  return needs(n, 'try must be the lease that queue_lease returned, or the try that queue_claim returned')
+end
+
+-- stalled remembers that the worker of a try may still be running, so that a later job with that id does not repeat the try.
+local function stalled(q, id, try, now)
+  local place = redis.call('HINCRBY', q.body, 'stalled', 1) % MAX_STALLED
+  local oldest = redis.call('HGET', q.body, 'z:' .. place)
+  if oldest and note_of(redis.call('HGET', q.body, 's:' .. oldest))[2] == place then
+    redis.call('HDEL', q.body, 's:' .. oldest)
+  end
+  redis.call('HSET', q.body, 'z:' .. place, id, 's:' .. id, with_note(try, now, place))
+end
+
+-- push adds a job from the arguments id delay prio max_tries payload. It returns 1 if it did, 0 if the id is in the queue, -1 if
+-- a dead job has it, or an error.
+local function push(keys, args, replace_dead)
+  local id, delay, prio = args[1], whole(args[2], 0, MAX_MS), whole(args[3], 0, 255)
+  local most, payload = whole(args[4], 1, 1000), args[5]
+  local bad = needs_text(id, 'id')
+    or needs(delay, 'delay must be a whole number of milliseconds from 0 to 315360000000')
+    or needs(prio, 'prio must be a whole number from 0 to 255') or needs(most, 'max_tries must be a whole number from 1 to 1000')
+    or needs(payload, 'payload is missing')
+  if bad then return bad end
+
+  local q = open_queue(keys)
+  redis.call('ZCARD', delay > 0 and q.delayed or q.ready)
+  if redis.call('HEXISTS', q.body, 'p:' .. id) == 1 then
+    if not redis.call('ZSCORE', q.dead, id) then return 0 end
+    if not replace_dead then return -1 end
+    redis.call('ZREM', q.dead, id)
+  end
+  local last = redis.call('HGET', q.body, 's:' .. id)
+  local now = (last or delay > 0) and now_ms()
+  local made = last and now - note_of(last)[1] < STALLED_MS and tonumber(last) or 0
+  redis.call('HSET', q.body, 'p:' .. id, payload, 't:' .. id, int(made), 'm:' .. id, int(made + most),
+    'r:' .. id, made > 0 and with_note(prio, made) or int(prio))
+  if delay > 0 then
+    redis.call('ZADD', q.delayed, int(now + delay), id)
+  else
+    enqueue(q, id, prio)
+  end
+  return 1
+end
+
+-- claim leases jobs by the arguments n lease. It returns the id, payload and try of each, or an error.
+local function claim(q, args, now)
+  local n, lease = whole(args[1], 1, 100), whole(args[2], 1, MAX_MS)
+  local bad = needs(n, 'n must be a whole number from 1 to 100') or needs_ms(lease, 'lease')
+  if bad then return bad end
+
+  local due = redis.call('ZRANGEBYSCORE', q.delayed, '-inf', int(now), 'LIMIT', 0, 100)
+  redis.call('ZCARD', q.leased)
+  redis.call('HLEN', q.body)
+  if #due > 0 then
+    redis.call('ZCARD', q.ready)
+  end
+  for i = 1, #due do
+    redis.call('ZREM', q.delayed, due[i])
+    enqueue(q, due[i], tonumber(redis.call('HGET', q.body, 'r:' .. due[i])) or 0)
+  end
+  local jobs, reply = redis.call('ZRANGE', q.ready, 0, int(n - 1)), {}
+  for i = 1, #jobs do
+    local id = jobs[i]
+    redis.call('ZREM', q.ready, id)
+    redis.call('ZADD', q.leased, int(now + lease), id)
+    local try = redis.call('HINCRBY', q.body, 't:' .. id, 1)
+    reply[3 * i - 2], reply[3 * i - 1], reply[3 * i] = id, redis.call('HGET', q.body, 'p:' .. id), try
+  end
+  return reply
 end

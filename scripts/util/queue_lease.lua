@@ -1,0 +1,36 @@
+#!lua
+-- @name queue_lease
+-- @purpose Take jobs to run, as queue_claim does, each with a lease number that never repeats.
+-- @key ready (zset) jobs to run, no TTL
+-- @key delayed (zset) jobs to run later, no TTL
+-- @key leased (zset) jobs being run, no TTL
+-- @key body (hash) payloads, no TTL
+-- @key dead (zset) jobs that failed for good, no TTL
+-- @arg n (count) how many, 1 to 100
+-- @arg lease (ms) time until another may have them
+-- @reply jobs[].id (string) the job's id
+-- @reply jobs[].payload (string) what was pushed
+-- @reply jobs[].try (count) which try this is, from 1
+-- @reply jobs[].lease (integer) for queue_ack, queue_nack and queue_extend
+-- @change Jobs that are leased keep their deadlines.
+-- @complexity O(n log N) with N jobs
+-- @flags none
+-- @since 0.3.0
+-- @example FCALL queue_lease 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x 10 30000
+-- include: util/shared/queue.lua
+
+local q, now = open_queue(KEYS), now_us()
+local jobs, reply = claim(q, ARGV, math.floor(now / 1000)), {}
+if not jobs[1] then return jobs end
+-- The clock keeps the numbers apart from tries, and from those of a queue that was deleted or restored.
+local number = math.max(now, tonumber(redis.call('HGET', q.body, 'lease')) or 0)
+for i = 1, #jobs, 3 do
+  local id, try = jobs[i], jobs[i + 2]
+  local prio = redis.call('HGET', q.body, 'r:' .. id)
+  local began = note_of(prio)[1] or 0
+  number = number + 1
+  redis.call('HSET', q.body, 'r:' .. id, with_note(tonumber(prio) or 0, began, try, number), 'lease', int(number))
+  local n = #reply
+  reply[n + 1], reply[n + 2], reply[n + 3], reply[n + 4] = id, jobs[i + 1], try - began, number
+end
+return reply
