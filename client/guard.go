@@ -106,7 +106,7 @@ func isOutage(err error) bool {
 		return false
 	}
 	for _, kind := range []error{errNoReply, ErrUnknownOutcome, context.DeadlineExceeded, io.EOF, io.ErrUnexpectedEOF,
-		redis.ErrPoolTimeout, redis.ErrPoolExhausted} {
+		redis.ErrPoolTimeout, redis.ErrPoolExhausted, redis.ErrClosed} {
 		if errors.Is(err, kind) {
 			return true
 		}

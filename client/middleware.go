@@ -1,9 +1,12 @@
 package client
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
+	"net/netip"
 	"strconv"
 	"time"
 )
@@ -17,21 +20,38 @@ import (
 type LimitHTTP struct {
 	Limiter *Limiter
 	Limit   Limit
-	// Key returns who is limited; "" means no limit. By default it is the address of the connection. Behind
-	// a proxy, read the header that the proxy sets, and only that one.
+	// Key returns who is limited; "" means no limit. By default it is the [ClientKey] of the connection's address.
+	// Behind a proxy, pass ClientKey the header that your own proxy sets, and only that one.
 	Key func(r *http.Request) string
 	// Cost of a request: 1 by default.
 	Cost func(r *http.Request) int64
-	// OnError is called when the server of the limits does not answer. It returns true to let the request
-	// pass, as is the default.
+	// OnError is called when the server is unavailable, which is logged, too. It returns true to let the request pass,
+	// as is the default, and false for 503. Any other error is logged, and the request gets 500.
 	OnError func(r *http.Request, err error) bool
+	// Timeout is how long a request waits for the server: 500 ms by default.
+	Timeout time.Duration
 }
 
-// Handler wraps next.
+// Validate returns an error if the middleware cannot work.
+func (m LimitHTTP) Validate() error {
+	switch {
+	case m.Limiter == nil || m.Limit == nil:
+		return errors.New("LimitHTTP needs a Limiter and a Limit")
+	case m.Timeout < 0:
+		return errors.New("LimitHTTP needs a Timeout of 0 or more")
+	}
+	return validate(m.Limit)
+}
+
+// Handler wraps next. It panics if Validate returns an error.
 func (m LimitHTTP) Handler(next http.Handler) http.Handler {
+	if err := m.Validate(); err != nil {
+		panic(err)
+	}
 	m.warnIfShared()
+	guard := m.Limiter.c.newGuard("the rate limit "+m.Limiter.base+" cannot be checked", m.Timeout)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		id, cost := remoteHost(r), int64(1)
+		id, cost := ClientKey(r.RemoteAddr), int64(1)
 		if m.Key != nil {
 			id = m.Key(r)
 		}
@@ -42,12 +62,22 @@ func (m LimitHTTP) Handler(next http.Handler) http.Handler {
 			next.ServeHTTP(w, r)
 			return
 		}
-		res, err := m.Limiter.AllowN(r.Context(), id, m.Limit, cost)
-		if err != nil {
-			if m.OnError != nil && !m.OnError(r, err) {
-				http.Error(w, http.StatusText(http.StatusServiceUnavailable), http.StatusServiceUnavailable)
-				return
-			}
+		var res Result
+		// A caller must not escape the limit by hanging up.
+		err := guard.run(context.WithoutCancel(r.Context()), func(ctx context.Context) (err error) {
+			res, err = m.Limiter.AllowN(ctx, id, m.Limit, cost)
+			return err
+		})
+		switch {
+		case err == nil:
+		case !isOutage(err):
+			m.Limiter.c.logFailure("evald: the rate limit "+m.Limiter.base+" failed, so requests get 500", err)
+			http.Error(w, http.StatusText(http.StatusInternalServerError), http.StatusInternalServerError)
+			return
+		case m.OnError != nil && !m.OnError(r, err):
+			http.Error(w, http.StatusText(http.StatusServiceUnavailable), http.StatusServiceUnavailable)
+			return
+		default:
 			next.ServeHTTP(w, r)
 			return
 		}
@@ -74,12 +104,20 @@ func (m LimitHTTP) warnIfShared() {
 	}
 }
 
-func remoteHost(r *http.Request) string {
-	host, _, err := net.SplitHostPort(r.RemoteAddr)
-	if err != nil {
-		return r.RemoteAddr
+// ClientKey returns the id under which to limit an IP address, which may have a port: an IPv4 address itself, and for
+// IPv6 its /64 network, because one subscriber has all of that. Any other text is returned as it is.
+func ClientKey(address string) string {
+	if host, _, err := net.SplitHostPort(address); err == nil {
+		address = host
 	}
-	return host
+	ip, err := netip.ParseAddr(address)
+	if err != nil {
+		return address
+	}
+	if ip = ip.Unmap(); ip.Is4() {
+		return ip.String()
+	}
+	return netip.PrefixFrom(ip, 64).Masked().String()
 }
 
 func seconds(d time.Duration) string {

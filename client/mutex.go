@@ -11,12 +11,21 @@ type Mutex struct {
 	c                   *Client
 	key, fence, channel string
 	o                   LockOptions
+	unfenced            bool
 }
 
 // NewMutex returns the mutex of that name; no request is made.
 func NewMutex(c *Client, name string, o LockOptions) *Mutex {
 	return &Mutex{c: c, key: tagged("lock", name), fence: tagged("lock", name, "fence"),
 		channel: tagged("lock", name, "free"), o: o.withDefaults()}
+}
+
+// NewUnfencedMutex returns the mutex of NewMutex without its fence, whose counter never expires. Use it for names
+// without bound, such as one per order. Its locks have the fence 0; only Force creates the counter.
+func NewUnfencedMutex(c *Client, name string, o LockOptions) *Mutex {
+	m := NewMutex(c, name, o)
+	m.unfenced = true
+	return m
 }
 
 // TryLock takes the lock, or returns ErrTaken.
@@ -42,7 +51,11 @@ func (m *Mutex) Do(ctx context.Context, f func(ctx context.Context, l *Lock) err
 func (m *Mutex) try(ctx context.Context, token string) (*Lock, time.Duration, error) {
 	start := time.Now()
 	l := m.handle(token)
-	r, err := m.c.array(ctx, 3, "lock_acquire", []string{m.key, m.fence}, token, ms(m.o.TTL))
+	keys := []string{m.key, m.fence}
+	if m.unfenced {
+		keys = keys[:1]
+	}
+	r, err := m.c.array(ctx, 3, "lock_acquire", keys, token, ms(m.o.TTL))
 	if err != nil {
 		giveBack(ctx, l.free)
 		return nil, 0, err

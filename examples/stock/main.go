@@ -61,7 +61,7 @@ func handler(c *client.Client) http.Handler {
 		sku, cart := r.PathValue("sku"), r.PathValue("cart")
 		n, err := client.NewStock(c, sku).Commit(r.Context(), cart)
 		if err == nil {
-			_, err = orders.Push(r.Context(), cart, fmt.Sprint(n, " ", sku), client.JobOptions{})
+			_, err = orders.Add(r.Context(), cart, fmt.Sprint(n, " ", sku), client.JobOptions{})
 		}
 		answer(w, err, fmt.Sprintln("ordered", n))
 	})

@@ -7,9 +7,15 @@ import (
 )
 
 func mutexOperations() map[string]operation {
-	type options struct{ Name string }
+	type options struct {
+		Name  string
+		Fence *bool
+	}
 	return map[string]operation{
 		"connect.mutex": op(func(_ context.Context, a *app, o options) (any, error) {
+			if o.Fence != nil && !*o.Fence {
+				return client.NewUnfencedMutex(a.Client, o.Name, client.LockOptions{}), nil
+			}
 			return client.NewMutex(a.Client, o.Name, client.LockOptions{}), nil
 		}),
 		// cycle acquires and releases the lock, and returns its fence.

@@ -57,7 +57,11 @@ func goRunner(owner *testing.T, addr string) runner {
 	rdb := redis.NewClient(&redis.Options{Addr: addr})
 	owner.Cleanup(func() { rdb.Close() })
 	operations := map[string]operation{
-		"connect": op(func(_ context.Context, rdb *redis.Client, o struct{ Prefix string }) (any, error) {
+		"connect": op(func(_ context.Context, rdb *redis.Client, o struct{ Prefix, Address string }) (any, error) {
+			if o.Address != "" {
+				rdb = redis.NewClient(&redis.Options{Addr: o.Address})
+				owner.Cleanup(func() { rdb.Close() })
+			}
 			a := &app{warnings: []string{}}
 			a.Client = client.New(rdb, client.Options{Prefix: o.Prefix, Logger: slog.New(slog.NewTextHandler(a, nil))})
 			return a, nil
@@ -68,8 +72,8 @@ func goRunner(owner *testing.T, addr string) runner {
 			return slices.Clone(a.warnings), nil
 		}),
 	}
-	for _, area := range []map[string]operation{limiterOperations(), boardOperations(), mutexOperations(), sessionOperations(),
-		cacheOperations()} {
+	for _, area := range []map[string]operation{limiterOperations(), boardOperations(), mutexOperations(), queueOperations(),
+		middlewareOperations(), sessionOperations(), cacheOperations()} {
 		maps.Copy(operations, area)
 	}
 	objects := map[string]any{"": rdb}

@@ -5,6 +5,7 @@ package generated
 //	== title                          starts a scenario, on an empty server with a running clock
 //	== title (one process)            the same, but it is not played with the clients mixed
 //	app = connect {"prefix": "shop"}  makes a client
+//	app = connect {"address": "$down"} makes one for a port that refuses connections; "$silent" accepts and never replies
 //	login = app.limiter {"name": ...} a method of a client makes an object, whose kind is the method's name
 //	login.take {"id": "7"} => {"allowed": true}
 //	s = shop.create {"user": "ann"}   keeps a result; later JSON can have "$s.token" in it
@@ -23,6 +24,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -80,7 +82,7 @@ func startRunner(owner, t *testing.T, name, addr string) runner {
 	case "ts":
 		return processRunner(owner, "node", "runner/main.mjs", buildTS(t), addr)
 	}
-	python := pythons(t, "redis")[0]
+	python := pythons(t, "redis, flask, fastapi, httpx")[0]
 	return processRunner(owner, python, "-B", "runner/main.py", buildPython(t, python), addr, name)
 }
 
@@ -121,6 +123,7 @@ func playFiles(t *testing.T, rdb *redis.Client, pattern string, runners ...runne
 			}
 			t.Run(strings.TrimSuffix(filepath.Base(file), ".txt")+"/"+lines[0], func(t *testing.T) {
 				p := &play{t: t, rdb: rdb, runners: runners, kinds: map[string]string{}, results: map[string]any{}}
+				p.results["down"], p.results["silent"] = "127.0.0.1:"+proctest.FreePort(t), silentServer(t)
 				p.must("DEBUG", "CLOCK", "REAL")
 				p.must("FLUSHALL")
 				for _, line := range lines[1:] {
@@ -131,6 +134,16 @@ func playFiles(t *testing.T, rdb *redis.Client, pattern string, runners ...runne
 			})
 		}
 	}
+}
+
+// silentServer returns the address of a listener that never reads. The kernel completes its connections.
+func silentServer(t *testing.T) string {
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { ln.Close() })
+	return ln.Addr().String()
 }
 
 // play is the state of one scenario.

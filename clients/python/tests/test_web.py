@@ -1,6 +1,8 @@
 """Rate limits in Flask and FastAPI."""
 
 import secrets
+import socket
+import threading
 from datetime import timedelta
 
 import pytest
@@ -30,7 +32,7 @@ def test_flask(url, user):
     flask = pytest.importorskip("flask")
     app = flask.Flask("test")
     app.wsgi_app = evald.wsgi.RateLimit(
-        app.wsgi_app, Evald(redis.Redis.from_url(url)).limiter(LIMIT), key=lambda _: user
+        app.wsgi_app, Evald(redis.Redis.from_url(url)).limiter(LIMIT), key=lambda _: user, timeout=60_000
     )
     app.route("/")(lambda: "hello")
     browser = app.test_client()
@@ -42,7 +44,7 @@ def test_fastapi(url, user):
     testclient = pytest.importorskip("fastapi.testclient")
     app = fastapi.FastAPI()
     limiter = evald.asyncio.Evald(redis.asyncio.Redis.from_url(url)).limiter(LIMIT)
-    app.add_middleware(evald.asgi.RateLimit, limiter=limiter, key=lambda _: user)
+    app.add_middleware(evald.asgi.RateLimit, limiter=limiter, key=lambda _: user, timeout=60_000)
     app.get("/")(lambda: "hello")
     with testclient.TestClient(app) as browser:
         assert [said(browser.get("/")), said(browser.get("/"))] == [(200, "0", None), (429, "0", "3600")]
@@ -65,3 +67,27 @@ def test_a_client_of_the_wrong_kind_is_refused():
         Evald(redis.asyncio.Redis())
     with pytest.raises(TypeError, match=r"evald\.Evald"):
         evald.asyncio.Evald(redis.Redis())
+
+
+def test_a_limiter_of_the_wrong_kind_is_refused():
+    with pytest.raises(TypeError, match=r"evald\.asyncio\.Evald"):
+        evald.asgi.RateLimit(None, Evald(redis.Redis()).limiter(LIMIT))
+    with pytest.raises(TypeError, match=r"evald\.Evald"):
+        evald.wsgi.RateLimit(None, evald.asyncio.Evald(redis.asyncio.Redis()).limiter(LIMIT))
+
+
+def test_a_wrong_password_is_no_outage(url):
+    client = redis.Redis.from_url(url, username="nobody", password="wrong", retry=Retry(NoBackoff(), 0))
+    limiter = Evald(client).limiter(LIMIT)
+    with pytest.raises(redis.RedisError):
+        evald.wsgi.RateLimit(None, limiter, timeout=60_000).decide({"REMOTE_ADDR": "a"})
+
+
+def test_a_silent_server_gets_few_requests(caplog):
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        client = redis.Redis(host="127.0.0.1", port=silent.getsockname()[1])
+        gate = evald.wsgi.RateLimit(None, Evald(client).limiter(LIMIT, name="api"), timeout=10)
+        threads = threading.active_count()
+        assert all(gate.decide({"REMOTE_ADDR": "a"}) == (200, {}) for _ in range(100))
+        assert threading.active_count() - threads < 50
+    assert ["rl:api cannot be checked" in message for message in caplog.messages] == [True]

@@ -2,16 +2,24 @@
  * Rate limits and sessions for web servers: `rateLimit` for Express, `fastifyRateLimit` for Fastify, and `sessionStore` for
  * express-session. Nothing here imports these packages; it fits their types.
  */
+import { isIPv6 } from 'node:net';
+import { Guard, isOutage } from './guard.js';
 import type { Decision, Limiter } from './index.js';
+import { Log } from './log.js';
 
 export { sessionStore, type SessionStore } from './store.js';
 
 export interface RateLimitOptions<Request> {
-  /** Who is limited; undefined means no limit. By default the address of the connection, as the framework tells it. */
+  /** Who is limited; undefined means no limit. By default `clientKey(request.ip)`. */
   key?: (request: Request) => string | undefined;
   /** What a request costs: 1. */
   cost?: (request: Request) => number;
-  /** Called when the limit could not be asked. The request passes, unless this returns false: then it gets 503. */
+  /** How long a request waits for the server, in ms: 500. */
+  timeout?: number;
+  /**
+   * Called when the server is unavailable, which is logged, too. The request passes, unless this returns false: then it gets
+   * 503. Any other error goes to the framework's error handler.
+   */
   onError?: (error: unknown, request: Request) => boolean | void;
 }
 
@@ -33,15 +41,45 @@ export function headers(d: Decision): Record<string, string> {
   };
 }
 
-async function decide<Request extends { ip?: string | undefined }>(limiter: Limiter, o: RateLimitOptions<Request>, request: Request): Promise<Answer> {
-  const id = o.key ? o.key(request) : request.ip;
-  if (id === undefined) return { status: 200, headers: {} };
-  try {
-    const d = await limiter.take(id, o.cost?.(request) ?? 1);
-    return { status: d.allowed ? 200 : 429, headers: headers(d) };
-  } catch (error) {
-    return { status: o.onError?.(error, request) === false ? 503 : 200, headers: {} };
+/**
+ * The id under which to limit an IP address: an IPv4 address itself, and for IPv6 its /64 network, because one subscriber has
+ * all of that. Any other text is returned as it is.
+ */
+export function clientKey(address: string): string {
+  if (!isIPv6(address)) return address;
+  const canonical = new URL(`http://[${address.split('%')[0]}]`).hostname.slice(1, -1);
+  const [head = [], tail = []] = canonical.split('::').map((part) => part.split(':').filter(Boolean));
+  const groups = [...head, ...Array<string>(8 - head.length - tail.length).fill('0'), ...tail];
+  if (groups.slice(0, 6).join(':') === '0:0:0:0:0:ffff') {
+    return groups.slice(6).flatMap((group) => [parseInt(group, 16) >> 8, parseInt(group, 16) & 255]).join('.');
   }
+  return `${groups.slice(0, 4).join(':').replace(/(^|:)0(:0)*$/, '')}::/64`;
+}
+
+/** Returns the function that decides whether a request may pass. */
+function gate<Request extends { ip?: string | undefined }>(limiter: Limiter, o: RateLimitOptions<Request>) {
+  if (typeof limiter?.take !== 'function') throw new TypeError('the middleware takes a limiter: evald.limiter(...)');
+  const { log = new Log(), label = 'rl' } = limiter; // a stand-in has neither
+  const guard = new Guard(log, `the rate limit ${label} cannot be checked`, o.timeout);
+  const address = (request: Request) => {
+    if (request.ip !== undefined) return clientKey(request.ip);
+    // A closed socket has no address, and a caller must not escape the limit by hanging up.
+    if ((request as { socket?: { destroyed?: boolean } }).socket?.destroyed) return 'closed';
+    log.failure('requests pass without a rate limit', 'they have no address; trust your proxy or pass a key');
+    return undefined;
+  };
+  return async (request: Request): Promise<Answer> => {
+    const id = (o.key ?? address)(request);
+    if (id === undefined) return { status: 200, headers: {} };
+    const cost = o.cost?.(request) ?? 1;
+    try {
+      const d = await guard.run(() => limiter.take(id, cost));
+      return { status: d.allowed ? 200 : 429, headers: headers(d) };
+    } catch (error) {
+      if (!isOutage(error)) throw error;
+      return { status: o.onError?.(error, request) === false ? 503 : 200, headers: {} };
+    }
+  };
 }
 
 const words = { 429: 'Too Many Requests', 503: 'Service Unavailable' };
@@ -53,8 +91,14 @@ interface ExpressResponse {
 
 /** Middleware for Express. */
 export function rateLimit<Request extends { ip?: string | undefined }>(limiter: Limiter, options: RateLimitOptions<Request> = {}) {
-  return async (request: Request, response: ExpressResponse, next: () => void): Promise<void> => {
-    const answer = await decide(limiter, options, request);
+  const decide = gate(limiter, options);
+  return async (request: Request, response: ExpressResponse, next: (error?: unknown) => void): Promise<void> => {
+    let answer: Answer;
+    try {
+      answer = await decide(request);
+    } catch (error) {
+      return next(error); // Express 4 does not handle a rejected promise
+    }
     response.set(answer.headers);
     if (answer.status === 200) next();
     else response.status(answer.status).send(words[answer.status]);
@@ -68,8 +112,9 @@ interface FastifyReply {
 
 /** A hook for Fastify: `app.addHook('onRequest', fastifyRateLimit(limiter))`. */
 export function fastifyRateLimit<Request extends { ip?: string | undefined }>(limiter: Limiter, options: RateLimitOptions<Request> = {}) {
+  const decide = gate(limiter, options);
   return async (request: Request, reply: FastifyReply): Promise<unknown> => {
-    const answer = await decide(limiter, options, request);
+    const answer = await decide(request);
     reply.headers(answer.headers);
     return answer.status === 200 ? undefined : reply.code(answer.status).send(words[answer.status]);
   };

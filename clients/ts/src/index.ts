@@ -59,7 +59,7 @@ export class Evald {
 
   limiter(limit: Limit): Limiter {
     this.log.instance('limiter', limit.name);
-    return new Limiter(this.functions.ratelimit, limit);
+    return new Limiter(this.functions.ratelimit, limit, this.log);
   }
 
   board(group: string, name: string, options?: BoardOptions): Board {

@@ -1,5 +1,6 @@
 import type { Ratelimit } from './functions.js';
 import { namespace } from './keys.js';
+import { Log } from './log.js';
 
 /**
  * A rate limit. Times are in ms. Its `name` keeps its counts apart from those of other limiters; all limiters without one
@@ -30,10 +31,21 @@ export interface Decision {
 
 /** Checks one limit for any number of callers, each named by an id: a user, an address, a route. */
 export class Limiter {
+  /** @internal */
+  readonly log: Log;
+  /** @internal */
+  readonly label: string;
+
+  /** Throws RangeError if the rule is invalid. */
   constructor(
     private readonly functions: Ratelimit,
     private readonly rule: Limit,
-  ) {}
+    log = new Log(),
+  ) {
+    validate(rule);
+    this.log = log;
+    this.label = namespace('rl', rule.name);
+  }
 
   /** Takes units if the limit admits them; a denied call costs nothing. A cost of 0 only looks. */
   async take(id: string, cost = 1): Promise<Decision> {
@@ -50,7 +62,7 @@ export class Limiter {
   /** The algorithms store different types, so each has its own key. */
   private key(id: string): string {
     const { name, algorithm = 'gcra' } = this.rule;
-    return name ? `${namespace('rl', name)}:${algorithm}:{${id}}` : `rl:{${id}}`;
+    return name ? `${this.label}:${algorithm}:{${id}}` : `rl:{${id}}`;
   }
 
   private call(key: string, cost: number) {
@@ -68,5 +80,40 @@ export class Limiter {
       default:
         return f.rlGcra({ key, maxBurst: (rule.burst ?? 1) - 1, count: rule.count, period: rule.period, cost });
     }
+  }
+}
+
+const MAX_UNITS = 1e9;
+const MAX_MS = 315_360_000_000; // ten years
+
+/** Checks a rule without a server, by the bounds of the functions. */
+function validate(rule: Limit): void {
+  const within = (name: string, value: number, most: number) => {
+    if (!(value >= 1 && value <= most && value % 1 === 0)) {
+      throw new RangeError(`invalid limit: ${name} must be from 1 to ${most}, without a fraction`);
+    }
+  };
+  switch (rule.algorithm) {
+    case undefined:
+    case 'gcra':
+      within('burst', rule.burst ?? 1, MAX_UNITS);
+      within('period in ms', rule.period, MAX_MS);
+      within('count', rule.count, Math.min(MAX_UNITS, rule.period * 1000));
+      within('the time in us for the burst to drain', (rule.burst ?? 1) * Math.ceil((rule.period * 1000) / rule.count), MAX_MS * 1000);
+      return;
+    case 'token_bucket':
+      within('capacity', rule.capacity, MAX_UNITS);
+      within('refill', rule.refill, MAX_UNITS);
+      within('interval in ms', rule.interval, MAX_MS);
+      return within('the time in ms for the bucket to fill', Math.ceil(rule.capacity / rule.refill) * rule.interval, MAX_MS);
+    case 'fixed':
+    case 'sliding_log':
+    case 'sliding_counter':
+      within('limit', rule.limit, rule.algorithm === 'sliding_log' ? 10_000 : MAX_UNITS);
+      within('window in ms', rule.window, MAX_MS);
+      if (rule.algorithm === 'sliding_counter') within('limit times window', rule.limit * rule.window, 2 ** 50);
+      return;
+    default:
+      throw new RangeError('invalid limit: algorithm must be gcra, fixed, sliding_log, sliding_counter or token_bucket');
   }
 }

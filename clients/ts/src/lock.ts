@@ -11,6 +11,8 @@ const RELEASE_TIMEOUT = 5000;
 export interface MutexOptions {
   /** How long the lock stays after its holder has died, in ms: 10,000. */
   ttl?: number;
+  /** False for names without bound, such as one per order: the counter of a fence never expires. Locks then have fence 0. */
+  fence?: boolean;
 }
 
 export interface WaitOptions {
@@ -23,16 +25,16 @@ export interface WaitOptions {
 /** A lock of one owner at a time. It is the same lock as `client.Mutex` in Go and `Mutex` in Python. */
 export class Mutex {
   private readonly ttl: number;
-  private readonly keys: { lock: string; fence: string; channel: string };
+  private readonly keys: { lock: string; fence?: string; channel: string };
 
   constructor(
     private readonly functions: Functions,
     readonly name: string,
-    { ttl = 10_000 }: MutexOptions = {},
+    { ttl = 10_000, fence = true }: MutexOptions = {},
   ) {
     const lock = `lock:{${name}}`;
     this.ttl = ttl;
-    this.keys = { lock, fence: `${lock}:fence`, channel: `${lock}:free` };
+    this.keys = { lock, ...(fence && { fence: `${lock}:fence` }), channel: `${lock}:free` };
   }
 
   /** Takes the lock, or returns null if another holds it. */
@@ -81,7 +83,7 @@ export class Mutex {
       const valid = this.ttl * VALIDITY;
       const limit = Math.max(valid, GRACE);
       const silent = () => new (timeout < limit ? TakenError : LostError)(`${this.name}: the server did not reply in time`);
-      const request = this.functions.lockAcquire({ lock, fence, token, ttl: this.ttl });
+      const request = this.functions.lockAcquire({ lock, ...(fence && { fence }), token, ttl: this.ttl });
       const got = await within(request, Math.min(timeout, limit), silent, signal);
       if (!got.held) return got.ttl;
       if (performance.now() - started >= valid) throw new LostError('the lock expired');

@@ -159,7 +159,7 @@ describe('web servers', () => {
   it('limits in Express', async () => {
     const express = (await import('express')).default;
     const id = name();
-    const app = express().use(rateLimit(limiter, { key: () => id })).get('/', (_req, res) => void res.send('hello'));
+    const app = express().use(rateLimit(limiter, { key: () => id, timeout: 60_000 })).get('/', (_req, res) => void res.send('hello'));
     const server = app.listen(0, '127.0.0.1');
     await new Promise((resolve) => server.once('listening', resolve));
     assert.deepEqual(await twice(`http://127.0.0.1:${server.address().port}`), [[200, '0', null], [429, '0', '3600']]);
@@ -169,7 +169,7 @@ describe('web servers', () => {
   it('limits in Fastify', async () => {
     const app = (await import('fastify')).default();
     const id = name();
-    app.addHook('onRequest', fastifyRateLimit(limiter, { key: () => id }));
+    app.addHook('onRequest', fastifyRateLimit(limiter, { key: () => id, timeout: 60_000 }));
     app.get('/', async () => 'hello');
     assert.deepEqual(await twice(await app.listen({ host: '127.0.0.1', port: 0 })), [[200, '0', null], [429, '0', '3600']]);
     await app.close();

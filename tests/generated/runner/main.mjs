@@ -6,12 +6,15 @@ import { createInterface } from 'node:readline';
 const [directory, address] = process.argv.slice(2);
 const require = createRequire(`${directory}/package.json`);
 const { Evald } = require('evald');
-const redis = new (require('ioredis').Redis)(`redis://${address}`);
+const dial = (address) => new (require('ioredis').Redis)(`redis://${address}`).on('error', () => {});
+const shared = dial(address);
 
 const operations = {
-  connect(_, options) {
+  connect(_, { address, ...options }) {
+    const redis = address ? dial(address) : shared;
     const warnings = [];
-    return Object.assign(new Evald(redis, { ...options, logger: { warn: (message) => warnings.push(message) } }), { warnings });
+    const logger = { warn: (message) => warnings.push(message) };
+    return Object.assign(new Evald(redis, { ...options, logger }), { warnings, require });
   },
   'connect.warnings': (evald) => evald.warnings,
 };
@@ -31,4 +34,4 @@ for await (const line of createInterface({ input: process.stdin })) {
   }
   console.log(JSON.stringify(result ?? null));
 }
-redis.disconnect();
+process.exit();

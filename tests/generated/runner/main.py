@@ -26,10 +26,10 @@ class Warnings(logging.Handler):
 async def main(directory: str, address: str) -> None:
     sys.path.insert(0, f"{directory}/src")
     package = importlib.import_module("evald.asyncio" if ASYNCIO else "evald")
-    client = (redis.asyncio.Redis if ASYNCIO else redis.Redis).from_url(f"redis://{address}")
     logging.getLogger("evald").addHandler(Warnings())
 
-    def connect(_: None, **options: Any) -> Any:
+    def connect(_: None, address: str = address, **options: Any) -> Any:
+        client = (redis.asyncio.Redis if ASYNCIO else redis.Redis).from_url(f"redis://{address}")
         Warnings.lines.clear()
         return package.Evald(client, **options)
 

@@ -31,8 +31,9 @@ class Log:
                 kind,
             )
 
-    def failure(self, message: str, error: BaseException) -> None:
+    def failure(self, message: str, error: BaseException | str) -> None:
         now = time.monotonic()
         if now - self._failures.get(message, -math.inf) >= INTERVAL:
             self._failures[message] = now
-            logger.warning("evald: %s: %s: %s", message, type(error).__name__, error)
+            reason = error if isinstance(error, str) else f"{type(error).__name__}: {error}"
+            logger.warning("evald: %s: %s", message, reason)

@@ -21,6 +21,11 @@ def check(client: Any) -> None:
         raise TypeError("evald.Evald takes a redis.Redis; for redis.asyncio there is evald.asyncio.Evald")
 
 
+def check_limiter(limiter: Any) -> None:
+    if inspect.iscoroutinefunction(limiter.take):
+        raise TypeError("evald.wsgi takes a limiter of evald.Evald; for one of evald.asyncio there is evald.asgi")
+
+
 def pause(ms: float) -> None:
     time.sleep(ms / 1000)
 

@@ -14,7 +14,7 @@ class RateLimit(Gate):
 
     @staticmethod
     def address(request: Any) -> str | None:
-        """The address of the connection. Behind a proxy, start uvicorn with --proxy-headers."""
+        """The address of the connection. Behind a proxy, name it in uvicorn's --forwarded-allow-ips."""
         client = request.get("client")
         return client[0] if client else None
 

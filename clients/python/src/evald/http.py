@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ipaddress
 import math
 
 from evald.values import Decision
@@ -19,6 +20,18 @@ def headers(decision: Decision) -> dict[str, str]:
     if not decision.allowed and decision.retry_after != math.inf:
         out["Retry-After"] = _seconds(decision.retry_after)
     return out
+
+
+def client_key(address: str) -> str:
+    """The id under which to limit an IP address. Any other text is returned as it is.
+
+    It is an IPv4 address itself, and for IPv6 its /64 network, because one subscriber has all of that.
+    """
+    try:
+        ip = ipaddress.IPv6Address(address)
+    except ValueError:
+        return address
+    return str(ip.ipv4_mapped or ipaddress.IPv6Network((int(ip), 64), strict=False))
 
 
 def _seconds(ms: float) -> str:

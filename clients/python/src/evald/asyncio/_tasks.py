@@ -17,6 +17,11 @@ def check(client: Any) -> None:
         raise TypeError("evald.asyncio takes a client of redis.asyncio; for redis.Redis there is evald.Evald")
 
 
+def check_limiter(limiter: Any) -> None:
+    if not inspect.iscoroutinefunction(limiter.take):
+        raise TypeError("evald.asgi takes a limiter of evald.asyncio.Evald; for one of evald.Evald there is evald.wsgi")
+
+
 async def pause(ms: float) -> None:
     await asyncio.sleep(ms / 1000)
 

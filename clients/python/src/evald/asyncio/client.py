@@ -34,13 +34,18 @@ class Evald:
         for library in functions.libraries:
             await load(self._client, library)
 
-    def mutex(self, name: str, *, ttl: Time = 10_000) -> Mutex:
-        """A lock. It stays for `ttl` after its holder has died."""
-        return Mutex(self.functions.lock, name, ttl)
+    def mutex(self, name: str, *, ttl: Time = 10_000, fence: bool = True) -> Mutex:
+        """A lock. It stays for `ttl` after its holder has died.
+
+        The counter of a fence never expires. For names without bound, such as one per order, pass `fence=False`: locks
+        then have fence 0.
+        """
+        return Mutex(self.functions.lock, name, ttl, fence=fence)
 
     def limiter(self, limit: Limit, *, name: str | None = None) -> Limiter:
+        """A rate limiter. Raises ValueError if the limit is invalid."""
         self._log.instance("limiter", name)
-        return Limiter(self.functions.ratelimit, limit, name=name)
+        return Limiter(self.functions.ratelimit, limit, name=name, log=self._log)
 
     def board(
         self,

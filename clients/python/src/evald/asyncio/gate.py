@@ -3,15 +3,20 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
+from evald._log import Log
+from evald.asyncio._guard import Guard, is_outage
+from evald.asyncio._tasks import check_limiter
 from evald.asyncio.limiter import Limiter
-from evald.http import headers
+from evald.http import client_key, headers
+from evald.values import Time
 
 
 class Gate:
     """Decides whether a request may pass. The middleware for web servers is built on it.
 
-    `key` names who is limited; None means no limit. `cost` is what a request costs. `on_error` is called when the limit
-    could not be asked. The request passes, unless it returns False: then it gets 503.
+    `key` names who is limited; None means no limit. `cost` is what a request costs. `timeout` is how long a
+    request waits for the server. `on_error` is called when the server is unavailable, which is logged, too. The request
+    passes, unless it returns False: then it gets 503. Any other error is raised.
     """
 
     def __init__(
@@ -22,9 +27,13 @@ class Gate:
         key: Callable[[Any], str | None] | None = None,
         cost: Callable[[Any], int] = lambda _: 1,
         on_error: Callable[[Exception, Any], bool | None] = lambda *_: None,
+        timeout: Time = 500,
     ) -> None:
+        check_limiter(limiter)
         self._app, self._limiter, self._cost, self._on_error = app, limiter, cost, on_error
-        self._key = key or self.address
+        self._key = key or self._client
+        self._log: Log = getattr(limiter, "_log", None) or Log()  # a stand-in has none
+        self._guard = Guard(self._log, f"the rate limit {getattr(limiter, '_label', 'rl')} cannot be checked", timeout)
 
     @staticmethod
     def address(request: Any) -> str | None:
@@ -36,8 +45,18 @@ class Gate:
         id = self._key(request)
         if id is None:
             return 200, {}
+        cost = self._cost(request)
         try:
-            decision = await self._limiter.take(id, self._cost(request))
+            decision = await self._guard.run(lambda: self._limiter.take(id, cost))
         except Exception as error:
+            if not is_outage(error):
+                raise
             return 503 if self._on_error(error, request) is False else 200, {}
         return 200 if decision.allowed else 429, headers(decision)
+
+    def _client(self, request: Any) -> str | None:
+        address = self.address(request)
+        if address is None:
+            self._log.failure("requests pass without a rate limit", "they have no address; pass a key")
+            return None
+        return client_key(address)

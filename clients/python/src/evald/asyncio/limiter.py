@@ -4,28 +4,26 @@ import math
 from typing import TYPE_CHECKING
 
 from evald._keys import namespace
+from evald._limits import validate
+from evald._log import Log
 from evald.values import Decision, FixedWindow, Limit, SlidingCounter, SlidingLog, TokenBucket, ms
 
 if TYPE_CHECKING:
     from evald import functions
 
-_ALGORITHMS = {
-    FixedWindow: "fixed",
-    SlidingLog: "sliding_log",
-    SlidingCounter: "sliding_counter",
-    TokenBucket: "token_bucket",
-}
-
 
 class Limiter:
     """Checks one limit for any number of callers, each named by an id: a user, an address, a route."""
 
-    def __init__(self, functions: functions.AsyncRatelimit, limit: Limit, *, name: str | None = None) -> None:
+    def __init__(
+        self, functions: functions.AsyncRatelimit, limit: Limit, *, name: str | None = None, log: Log | None = None
+    ) -> None:
+        algorithm = validate(limit)
+        self._log, self._label = log or Log(), namespace("rl", name)
         self._functions = functions
         self._limit = limit
         # The algorithms store different types, so each has its own key.
-        algorithm = next((word for kind, word in _ALGORITHMS.items() if isinstance(limit, kind)), "gcra")
-        self._base = f"{namespace('rl', name)}:{algorithm}" if name else "rl"
+        self._base = f"{self._label}:{algorithm}" if name else "rl"
 
     async def take(self, id: str, cost: int = 1) -> Decision:
         """Takes units if the limit admits them; a denied call costs nothing. A cost of 0 only looks."""

@@ -19,11 +19,12 @@ if TYPE_CHECKING:
 class Mutex:
     """A lock of one owner at a time. It is the same lock as `client.Mutex` in Go and `Mutex` in TypeScript."""
 
-    def __init__(self, functions: functions.AsyncLock, name: str, ttl: Time) -> None:
+    def __init__(self, functions: functions.AsyncLock, name: str, ttl: Time, *, fence: bool = True) -> None:
         self.name = name
         self._functions = functions
         self._ttl = ms(ttl)
         self._lock = f"lock:{{{name}}}"
+        self._fence = f"{self._lock}:fence" if fence else None
         self._flight = Flight()
 
     async def try_acquire(self) -> Lock | None:
@@ -56,9 +57,7 @@ class Mutex:
         try:
             got = await within(
                 max(min(timeout, valid), GRACE),
-                lambda: self._functions.lock_acquire(
-                    lock=self._lock, fence=f"{self._lock}:fence", token=token, ttl=self._ttl
-                ),
+                lambda: self._functions.lock_acquire(lock=self._lock, fence=self._fence, token=token, ttl=self._ttl),
             )
             if got.held and time.monotonic() - started >= valid:
                 raise LostError("the lock expired")

@@ -1,0 +1,43 @@
+from typing import Any
+
+import fastapi
+import flask
+import httpx
+from limiter import limiter
+from shared import ASYNCIO
+
+import evald.asgi
+import evald.wsgi
+
+
+def middleware(app: Any, rule: dict[str, Any], closed: bool = False, **options: Any) -> Any:
+    options["limiter"] = limiter(app, **rule)
+    if closed:
+        options["on_error"] = lambda *_: False
+    web: Any
+    if ASYNCIO:
+        web = fastapi.FastAPI()
+        web.add_middleware(evald.asgi.RateLimit, **options)
+    else:
+        web = flask.Flask("scenario")
+        web.wsgi_app = evald.wsgi.RateLimit(web.wsgi_app, **options)
+    web.get("/")(lambda: "hello")
+    return web
+
+
+async def request(web: Any, **call: str) -> dict[str, Any]:
+    """An exception that reaches the server is a 500, as it is in uvicorn and gunicorn."""
+    if ASYNCIO:
+        transport = httpx.ASGITransport(web, raise_app_exceptions=False, client=(call["from"], 1234))
+        async with httpx.AsyncClient(transport=transport) as browser:
+            answer = await browser.get("http://scenario/")
+    else:
+        try:
+            answer = web.test_client().get("/", environ_base={"REMOTE_ADDR": call["from"]})
+        except Exception:
+            return {"status": 500}
+    remaining, retry = (answer.headers.get(name, "") for name in ("RateLimit-Remaining", "Retry-After"))
+    return {"status": answer.status_code, "remaining": remaining, "retry": retry}
+
+
+OPERATIONS = {"connect.middleware": middleware, "middleware.request": request}

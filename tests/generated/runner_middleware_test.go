@@ -1,0 +1,34 @@
+package generated
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"net/http/httptest"
+
+	"github.com/evald/evald/client"
+)
+
+func middlewareOperations() map[string]operation {
+	type options struct {
+		Rule    rule
+		Timeout millis
+		Closed  bool // an outage stops requests
+	}
+	return map[string]operation{
+		"connect.middleware": op(func(_ context.Context, a *app, o options) (h any, err error) {
+			m := client.LimitHTTP{Limiter: client.NewNamedLimiter(a.Client, o.Rule.Name), Limit: o.Rule.limit(), Timeout: o.Timeout.duration()}
+			if o.Closed {
+				m.OnError = func(*http.Request, error) bool { return false }
+			}
+			defer func() { err, _ = recover().(error) }()
+			return m.Handler(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})), nil
+		}),
+		"middleware.request": op(func(_ context.Context, h http.Handler, c struct{ From string }) (any, error) {
+			w, r := httptest.NewRecorder(), httptest.NewRequest("GET", "/", nil)
+			r.RemoteAddr = net.JoinHostPort(c.From, "1234")
+			h.ServeHTTP(w, r)
+			return object{"status": w.Code, "remaining": w.Header().Get("RateLimit-Remaining"), "retry": w.Header().Get("Retry-After")}, nil
+		}),
+	}
+}
