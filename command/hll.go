@@ -26,7 +26,7 @@ func HyperLogLogs() []Spec {
 			Complexity: "O(1) with a very small average constant time when called with a single key. O(N) " +
 				"with N being the number of keys, and much bigger constant times, when called with multiple " +
 				"keys."},
-		{Name: "pfdebug", Arity: 3, Since: "2.8.9", Do: pfdebug,
+		{Name: "pfdebug", Arity: 3, Since: "2.8.9", Do: pfdebug, Replication: AlwaysAccepted,
 			Flags: Write | DenyOOM | Admin, Keys: []KeySpec{At(2, RW|Access)},
 			Syntax:     "subcommand key",
 			Summary:    "Internal commands for debugging HyperLogLog values.",

@@ -86,20 +86,22 @@ type Handler func(c *Ctx) error
 
 // Spec declares one command, or one subcommand.
 type Spec struct {
-	Name       string // lower case
-	Arity      int    // number of arguments with the name; negative: at least
-	Flags      Flags
-	Keys       []KeySpec
-	Group      Group
-	Categories string // extra ACL categories, space-separated, that the flags and group don't imply
-	Module     string // the name of its module, if it has one
-	Since      string
-	Complexity string
-	Summary    string
-	Syntax     string      // arguments after the name, as redis.io prints them
-	ArgTypes   [][2]string // names in Syntax with their types in COMMAND DOCS; nil: the names imply the types
-	Tips       []string
-	Do         Handler
+	Name        string // lower case
+	Arity       int    // number of arguments with the name; negative: at least
+	Flags       Flags
+	Keys        []KeySpec
+	Group       Group
+	Categories  string // extra ACL categories, space-separated, that the flags and group don't imply
+	Module      string // the name of its module, if it has one
+	Since       string
+	Complexity  string
+	Summary     string
+	Syntax      string      // arguments after the name, as redis.io prints them
+	ArgTypes    [][2]string // names in Syntax with their types in COMMAND DOCS; nil: the names imply the types
+	Tips        []string
+	Placement   Placement
+	Replication Replication
+	Do          Handler
 	// FlagsOf, if set, returns the flags of one call, for commands whose refusals depend on the arguments.
 	// Their number fits Arity.
 	FlagsOf func(s *Spec, args [][]byte) Flags

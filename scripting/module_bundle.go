@@ -39,6 +39,9 @@ func (r *Runtime) BundleModule(sources ...string) command.Module {
 			if err != nil {
 				panic("scripting: bundled module " + lib.name + ": " + err.Error())
 			}
+			if strings.Contains(text, "-- @replicate verbatim\n") {
+				cmd.spec.Replication = command.Verbatim
+			}
 			cmd.stats = &stats{listed: true} // INFO commandstats covers it
 			lib.commands, m.Commands = append(lib.commands, cmd), append(m.Commands, cmd.spec)
 			ms.bundled[cmd.name] = cmd

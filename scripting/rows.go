@@ -11,11 +11,12 @@ import (
 	"time"
 
 	"github.com/evald/evald/internal/cputime"
+	"github.com/evald/evald/internal/namedrow"
 )
 
 // scriptRows begins the row of a script that SCRIPT LOAD brought. The SHA1 follows, and the value is the
 // source. So EVALSHA finds the script after a restart.
-const scriptRows = 'S'
+const scriptRows = namedrow.Script
 
 // scriptSource is the engine.RowSource of scripts.
 type scriptSource Runtime
@@ -58,7 +59,7 @@ func (s *scriptSource) DropRow(name []byte) {
 }
 
 // libraryRows begins the row of a library. Its name follows, and the value is the source.
-const libraryRows = 'F'
+const libraryRows = namedrow.Library
 
 // librarySource is the engine.RowSource of libraries.
 type librarySource Runtime
@@ -172,19 +173,33 @@ func (r *Runtime) FlushScripts() {
 }
 
 // RowNames returns the names of the rows of libraries and versions, and optionally those that scripts may have.
-func (r *Runtime) RowNames(scripts bool) (names []string) {
-	for name := range r.libs.byName {
+func (r *Runtime) RowNames(scripts bool) []string {
+	names := append((*librarySource)(r).RowNames(), (*versionSource)(r).RowNames()...)
+	if scripts {
+		names = append(names, (*scriptSource)(r).RowNames()...)
+	}
+	return names
+}
+
+func (s *librarySource) RowNames() (names []string) {
+	for name := range s.libs.byName {
 		names = append(names, string(libraryRows)+name)
 	}
-	for _, list := range r.libs.versions {
+	return names
+}
+
+func (s *versionSource) RowNames() (names []string) {
+	for _, list := range s.libs.versions {
 		for _, v := range list {
 			names = append(names, string(v.row()))
 		}
 	}
-	if scripts {
-		for sha := range r.scripts.bySHA {
-			names = append(names, string(scriptRows)+sha)
-		}
+	return names
+}
+
+func (s *scriptSource) RowNames() (names []string) {
+	for sha := range s.scripts.bySHA {
+		names = append(names, string(scriptRows)+sha)
 	}
 	return names
 }

@@ -22,7 +22,7 @@ func (r *Runtime) scriptSubcommands() []command.Spec {
 			Complexity: "O(N) with N being the number of scripts to check (so checking a single script is an " +
 				"O(1) operation).",
 			Tips: []string{"request_policy:all_shards", "response_policy:agg_logical_and"}},
-		{Name: "flush", Arity: -2, Since: "2.6.0", Do: r.scriptFlush,
+		{Name: "flush", Arity: -2, Since: "2.6.0", Do: r.scriptFlush, Placement: command.OnCatalog, Replication: command.AlwaysAccepted,
 			Flags:      command.NoScript | command.ClusterWide,
 			Syntax:     "[ASYNC | SYNC]",
 			Summary:    "Removes all server-side Lua scripts from the script cache.",
@@ -38,7 +38,7 @@ func (r *Runtime) scriptSubcommands() []command.Spec {
 			Summary:    "Terminates a server-side Lua script during execution.",
 			Complexity: "O(1)",
 			Tips:       []string{"request_policy:all_shards", "response_policy:one_succeeded"}},
-		{Name: "load", Arity: 3, Since: "2.6.0", Do: r.scriptLoad,
+		{Name: "load", Arity: 3, Since: "2.6.0", Do: r.scriptLoad, Placement: command.HereThenCatalog, Replication: command.AlwaysAccepted,
 			Flags:      command.NoScript | command.Stale | command.ClusterWide,
 			Syntax:     "script",
 			Summary:    "Loads a server-side Lua script to the script cache.",

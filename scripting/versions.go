@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/internal/namedrow"
 )
 
 // version is code that a library has or had. Loading the same code again makes the same version current again, so
@@ -268,7 +269,7 @@ func (r *Runtime) functionRollback(c *command.Ctx) error {
 
 // versionRows begins the row of a version. The library's name, a slash and the number follow. The value has the fields
 // before, loaded and since, and behind a line end the source.
-const versionRows = 'V'
+const versionRows = namedrow.Version
 
 func (v *version) row() []byte {
 	return []byte(string(versionRows) + v.library + "/" + strconv.Itoa(v.number))

@@ -148,7 +148,7 @@ const crossSlot = -2
 // slotOf returns the slot of a command's keys, noSlot or crossSlot.
 func (rt *router) slotOf(spec *command.Spec, args [][]byte) int {
 	rt.refs, _ = spec.KeyRefs(rt.refs[:0], args)
-	if len(rt.refs) == 0 && rt.member.shards != nil && forwardingOf(spec.FullName()) == followsJob {
+	if len(rt.refs) == 0 && rt.member.shards != nil && spec.Placement == command.WithJob {
 		return int(engine.Slot(args[3]))
 	}
 	slot := noSlot

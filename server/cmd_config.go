@@ -29,7 +29,7 @@ func (s *Server) configuration() []command.Spec {
 					Syntax:     "parameter [parameter ...]",
 					Summary:    "Returns the effective values of configuration parameters.",
 					Complexity: "O(N) when N is the number of configuration parameters provided"},
-				{Name: "set", Arity: -4, Since: "2.0.0", Do: s.configSet,
+				{Name: "set", Arity: -4, Since: "2.0.0", Do: s.configSet, Placement: command.OnCatalogIfShared,
 					Flags:      flags | command.ClusterWide,
 					Syntax:     "parameter value [parameter value ...]",
 					Summary:    "Sets configuration parameters in-flight.",

@@ -41,7 +41,7 @@ func (s *Server) connection() []command.Spec {
 			Flags:      base | command.NoAuth | command.AllowBusy | command.Subscribed,
 			Summary:    "Resets the connection.",
 			Complexity: "O(1)"},
-		{Name: "select", Arity: 2, Since: "1.0.0", Do: s.selectCmd,
+		{Name: "select", Arity: 2, Since: "1.0.0", Do: s.selectCmd, Replication: command.AlwaysAccepted,
 			Flags:      command.Loading | command.Stale | command.Fast,
 			Syntax:     "index",
 			Summary:    "Changes the selected database.",

@@ -18,7 +18,7 @@ import (
 
 func (s *Server) migrateSpec() command.Spec {
 	const use = command.RW | command.Access | command.Delete
-	return command.Spec{Name: "migrate", Arity: -6, Since: "2.6.0", Do: s.migrate,
+	return command.Spec{Name: "migrate", Arity: -6, Since: "2.6.0", Do: s.migrate, Replication: command.NeverAccepted,
 		Flags: command.Write,
 		Keys: []command.KeySpec{command.At(3, use),
 			{Use: use | command.Incomplete, Keyword: "KEYS", From: -2, Options: 6, Last: -1, Step: 1}},

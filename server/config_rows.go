@@ -5,13 +5,14 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/namedrow"
 	"github.com/evald/evald/server/config"
 )
 
 // paramRows is the prefix of the rows of parameters. A row is 'P' and the name, with the value as text.
 // CONFIG REWRITE writes one for each parameter that has another value than at start, if there is no
 // configuration file. In a cluster, CONFIG SET writes one for each replicated parameter that it sets.
-const paramRows = 'P'
+const paramRows = namedrow.Parameter
 
 // storedParams is the engine.RowSource of these rows.
 type storedParams struct {
@@ -193,4 +194,18 @@ func (sp *storedParams) takeSettings() {
 	for _, name := range names {
 		sp.apply(sp.config.Find(name), old[name])
 	}
+}
+
+// RowNames implements namedrow.Lister.
+func (sp *storedParams) RowNames() (names []string) {
+	for _, p := range sp.config.All() {
+		names = append(names, string(paramRows)+p.Name)
+	}
+	return names
+}
+
+// Shares implements namedrow.Chooser.
+func (sp *storedParams) Shares(name string) bool {
+	p := sp.config.Find(name[1:])
+	return p != nil && sp.member.sharesWithShards(p)
 }

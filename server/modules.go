@@ -45,11 +45,8 @@ func redisBloom(r *scripting.Runtime, replicas *downstream) command.Module {
 	m.Replaces = []string{"redisbloom", "rebloom"}
 	m.Arguments = map[string]string{"error_rate": "bf-error-rate", "initial_size": "bf-initial-size",
 		"cf_max_expansions": "cf-max-expansions"}
-	// Replicas get these commands instead of the whole value: they have the same effect there.
-	deterministic := strings.Fields("bf.add bf.madd bf.insert bf.loadchunk cms.incrby " +
-		"cf.add cf.addnx cf.insert cf.insertnx cf.del cf.loadchunk")
 	for i, spec := range m.Commands {
-		if slices.Contains(deterministic, spec.Name) {
+		if spec.Replication == command.Verbatim {
 			m.Commands[i].Do = forwarded(spec.Name, spec.Do, replicas)
 		}
 	}

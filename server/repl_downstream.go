@@ -13,6 +13,7 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/rdb"
+	"github.com/evald/evald/internal/namedrow"
 	"github.com/evald/evald/internal/replication"
 	"github.com/evald/evald/server/config"
 )
@@ -207,9 +208,6 @@ func (d *downstream) drop(p *redisReplica, why any) {
 	d.clients.close(p.c)
 }
 
-// libraryRows is the prefix of the rows of function libraries.
-const libraryRows = 'F'
-
 // capture adds the running unit, which is about to end, to the stream.
 func (d *downstream) capture() {
 	if d.ks.Linked() || !d.ks.UnitTouched() && d.pushes.list.len() == 0 {
@@ -217,7 +215,7 @@ func (d *downstream) capture() {
 	}
 	d.feed.Read(0)
 	d.wholeKeys += d.encoder.Begin(d.feed)
-	if slices.ContainsFunc(d.feed.Rows, func(name []byte) bool { return name[0] == libraryRows }) {
+	if slices.ContainsFunc(d.feed.Rows, func(name []byte) bool { return name[0] == namedrow.Library }) {
 		// A replica ends with the largest set that it can load: a larger one fails there without an effect.
 		all := d.libraries()
 		for _, set := range slices.CompactFunc([][]byte{d.portable(all, rdb.Redis), d.portable(all, rdb.Valkey), all}, bytes.Equal) {

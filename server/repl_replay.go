@@ -111,12 +111,12 @@ func (r *replayer) lookup(args [][]byte) *command.Spec {
 	return spec
 }
 
-// replicable excludes administration, MIGRATE and running scripts: primaries send the effects of these.
+// replicable excludes administration and running scripts: primaries send the effects of these.
 func replicable(spec *command.Spec) bool {
-	switch spec.FullName() {
-	case "select", "script|load", "script|flush", "pfdebug":
+	switch spec.Replication {
+	case command.AlwaysAccepted:
 		return true
-	case "migrate":
+	case command.NeverAccepted:
 		return false
 	}
 	return spec.Do != nil && spec.Flags&(command.Write|command.MayReplicate) != 0 && spec.Flags&command.Admin == 0 &&

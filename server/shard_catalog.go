@@ -9,14 +9,14 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
+	"github.com/evald/evald/internal/namedrow"
 	"github.com/evald/evald/internal/shard/catalog"
 )
 
 // The catalog's own rows. They sort first, so an update flushes the scripts before it adds any.
 const (
-	catalogRows    = 'C'
+	catalogRows    = namedrow.Catalog
 	versionRow     = "Cversion" // number and stamp, in decimal
 	scriptFlushRow = "Cflush"   // changes with every SCRIPT FLUSH
 	defaultSeenRow = "Cdefault" // the default user when shard 0's leader began; a flag or file may have changed it
@@ -63,30 +63,28 @@ func (sc *sharedCatalog) SetVersion(v catalog.Version) {
 	sc.service.Changed()
 }
 
-// shares reports whether a named row belongs to the catalog.
-func (sc *sharedCatalog) shares(name string) bool {
-	if name[0] == paramRows {
-		p := sc.s.config.Find(name[1:])
-		return p != nil && sc.s.member.sharesWithShards(p)
-	}
-	const prefixes = "FISTUV" // libraries, search, scripts, triggers, users, versions
-	return name == scriptFlushRow || strings.IndexByte(prefixes, name[0]) >= 0
+// RowNames implements namedrow.Lister.
+func (sc *sharedCatalog) RowNames() []string { return slices.Collect(maps.Keys(sc.rows)) }
+
+// Shares implements namedrow.Chooser.
+func (sc *sharedCatalog) Shares(name string) bool { return name == scriptFlushRow }
+
+// contains reports whether a named row belongs to the catalog.
+func (sc *sharedCatalog) contains(name string) bool {
+	sharing := namedrow.Of(name).Sharing
+	return sharing != namedrow.PerShard && (sharing != namedrow.Partly || sc.s.ks.Rows(name[0]).(namedrow.Chooser).Shares(name))
 }
 
-// Names leaves out the scripts of other shards than shard 0: those that were loaded only there stay until a flush.
-func (sc *sharedCatalog) Names() []string {
-	s := sc.s
-	names := slices.Concat(s.scripts.RowNames(sc.source != nil), s.triggers.RowNames(), s.indexes.RowNames())
-	names = slices.AppendSeq(names, maps.Keys(sc.rows))
-	for name := range s.acl.users {
-		names = append(names, string(userRows)+name)
-	}
-	for _, p := range s.config.All() {
-		names = append(names, string(paramRows)+p.Name)
+// Names returns the rows of the catalog. It leaves out the cached rows of other shards than shard 0.
+func (sc *sharedCatalog) Names() (names []string) {
+	for _, kind := range namedrow.Kinds() {
+		if kind.Sharing != namedrow.PerShard && (kind.Sharing != namedrow.Cached || sc.source != nil) {
+			names = append(names, sc.s.ks.Rows(kind.Prefix).(namedrow.Lister).RowNames()...)
+		}
 	}
 	return slices.DeleteFunc(names, func(name string) bool {
 		_, ok := sc.Get(name)
-		return !ok || !sc.shares(name)
+		return !ok || !sc.contains(name)
 	})
 }
 
@@ -134,10 +132,10 @@ func (sc *sharedCatalog) end() { sc.source, sc.s.ks.OnTouchRow = nil, nil }
 
 func (sc *sharedCatalog) touched(name []byte) {
 	switch {
-	case !sc.shares(string(name)):
+	case !sc.contains(string(name)):
 	case sc.source != nil:
 		sc.source.Changed(string(name))
-	case sc.s.ks.Linked() && name[0] != 'S':
+	case sc.s.ks.Linked() && namedrow.Of(string(name)).Sharing != namedrow.Cached:
 		// Its primary has changed this shard alone. Shard 0 does not know this version, and sends everything.
 		// An update gets here too, but sets its version last.
 		sc.SetVersion(catalog.Version{Number: sc.version.Number})

@@ -30,86 +30,54 @@ const (
 	leaderSearch   = parkLimit * time.Millisecond
 )
 
-// forwarding says where a command runs.
-type forwarding uint8
-
-const (
-	runsHere       forwarding = iota
-	changesCatalog            // on shard 0
-	setsParameters            // likewise, unless they are per node
-	loadsScript               // here, then on shard 0 if that is up
-	dropsIndex                // with DD where the documents are, then on shard 0
-	readsIndex                // where the documents are
-	followsJob                // where its key is
-)
-
-func forwardingOf(name string) forwarding {
-	switch name {
-	case "function|load", "function|delete", "function|flush", "function|restore", "function|rollback", "script|flush",
-		"acl|setuser", "acl|deluser", "trigger|owner", "trigger|pause", "trigger|resume", "ft.config|set", "ft.create",
-		"ft._createifnx", "ft.alter", "ft._alterifnx", "ft.aliasadd", "ft._aliasaddifnx", "ft.aliasdel", "ft._aliasdelifx",
-		"ft.aliasupdate", "ft.dictadd", "ft.dictdel":
-		return changesCatalog
-	case "config|set":
-		return setsParameters
-	case "script|load":
-		return loadsScript
-	case "ft.dropindex", "ft._dropindexifx":
-		return dropsIndex
-	case "ft.search", "ft.aggregate", "ft.info", "ft.tagvals", "ft.spellcheck":
-		return readsIndex
-	case "trigger|run", "trigger|cancel":
-		return followsJob
-	}
-	return runsHere
-}
-
 // A destination is where one call runs.
 type destination struct {
-	kind forwarding
+	kind command.Placement
 	slot int // whose shard runs it; search.AllSlots: shard 0
 }
 
-func (d destination) changesCatalog() bool { return d.kind == changesCatalog || d.kind == dropsIndex }
+func (d destination) changesCatalog() bool {
+	return d.kind == command.OnCatalog || d.kind == command.WithIndexThenCatalog
+}
 
 func (a *acrossShards) destination(x *command.Ctx) (d destination, err error) {
-	d = destination{forwardingOf(x.Spec.FullName()), search.AllSlots}
+	d = destination{x.Spec.Placement, search.AllSlots}
 	switch d.kind {
-	case setsParameters:
+	case command.OnCatalogIfShared:
 		d.kind, err = a.parameters(x.Args[2:])
-	case followsJob:
+	case command.WithJob:
 		d.slot = int(engine.Slot(x.Args[3]))
-	case readsIndex, dropsIndex:
+	case command.WithIndex, command.WithIndexThenCatalog:
 		slot, ok := a.s.indexes.Slot(string(x.Args[1]))
 		switch {
-		case ok && (d.kind == readsIndex || len(x.Args) > 2 && x.Is(2, "dd")):
+		case ok && (d.kind == command.WithIndex || len(x.Args) > 2 && x.Is(2, "dd")):
 			d.slot = slot
-		case d.kind == dropsIndex:
-			d.kind = changesCatalog
+		case d.kind == command.WithIndexThenCatalog:
+			d.kind = command.OnCatalog
 		default:
-			d.kind = runsHere // and fails
+			d.kind = command.OnAnyShard // and fails
 		}
 	}
 	return d, err
 }
 
-func (a *acrossShards) parameters(pairs [][]byte) (forwarding, error) {
+func (a *acrossShards) parameters(pairs [][]byte) (command.Placement, error) {
 	own, shared := false, false
 	for i := 0; i < len(pairs); i += 2 {
 		p := a.s.config.Find(strings.ToLower(string(pairs[i])))
 		if p == nil {
-			return runsHere, nil // and fails
+			return command.OnAnyShard, nil // and fails
 		}
 		shares := a.s.member.sharesWithShards(p)
 		own, shared = own || !shares, shared || shares
 	}
 	switch {
 	case !shared:
-		return runsHere, nil
+		return command.OnAnyShard, nil
 	case own && a.Distributed():
-		return runsHere, errMixedConfig
+		return command.OnAnyShard, errMixedConfig
 	}
-	return changesCatalog, nil
+	return command.OnCatalog, nil
 }
 
 // route precedes the routing by keys.
@@ -122,7 +90,7 @@ func (a *acrossShards) route(x *command.Ctx) error {
 	}
 	d, err := a.destination(x)
 	c, ok := x.Client.(*conn)
-	if d.kind == runsHere || !ok {
+	if d.kind == command.OnAnyShard || !ok {
 		return err
 	}
 	s, direct := a.s, x.Mode == command.FromClient
@@ -132,16 +100,16 @@ func (a *acrossShards) route(x *command.Ctx) error {
 		return command.ErrLoading
 	case direct && d.slot != search.AllSlots && a.moving(d.slot):
 		return errPark
-	case c.forwarded && d.kind == changesCatalog && !here: // FT.DROPINDEX DD of an index that is gone meanwhile
+	case c.forwarded && d.kind == command.OnCatalog && !here: // FT.DROPINDEX DD of an index that is gone meanwhile
 	case c.forwarded && !(here && s.member.leads):
 		return command.Error(forward.Misdirected)
-	case d.kind == loadsScript:
+	case d.kind == command.HereThenCatalog:
 		return nil
 	case !direct && d.changesCatalog() && a.Distributed():
 		return errCatalogMulti
 	case !direct:
 		return nil // a query calls Serves, and a queued job command has a slot like a key
-	case here && (s.member.leads || !a.Distributed() || d.kind == readsIndex && c.flags&readsReplica != 0):
+	case here && (s.member.leads || !a.Distributed() || d.kind == command.WithIndex && c.flags&readsReplica != 0):
 		if d.changesCatalog() && a.backup.holds() {
 			return errPark
 		}
@@ -165,7 +133,7 @@ func (a *acrossShards) forward(c *conn, x *command.Ctx) error {
 // call returns a function that forwards a command. Any goroutine may call that.
 func (a *acrossShards) call(c *conn, d destination, args [][]byte) func() ([]byte, error) {
 	call := forward.Call{Handshake: string(appendCall(nil, introduction(c)...)), Command: appendCall(nil, args...),
-		ReadOnly: d.kind == readsIndex, Search: leaderSearch,
+		ReadOnly: d.kind == command.WithIndex, Search: leaderSearch,
 		Shard: func() int {
 			if d.slot == search.AllSlots {
 				return 0
@@ -174,9 +142,9 @@ func (a *acrossShards) call(c *conn, d destination, args [][]byte) func() ([]byt
 		}}
 	limit := time.Minute
 	switch d.kind {
-	case loadsScript:
+	case command.HereThenCatalog:
 		call.Search, limit = 0, scriptLoadTime
-	case changesCatalog:
+	case command.OnCatalog:
 		limit = askTime
 	}
 	store, follows := a.s.member.store, !a.s.member.leads
@@ -214,7 +182,7 @@ func (a *acrossShards) runUnit(c *conn, x *command.Ctx, from int) {
 	d, _ := a.destination(x)
 	spec, args, before := x.Spec, x.Args, sc.version
 	s.runUnit(c, x, from)
-	changes := d.changesCatalog() || d.kind == loadsScript || spec == s.specs.exec && sc.version != before
+	changes := d.changesCatalog() || d.kind == command.HereThenCatalog || spec == s.specs.exec && sc.version != before
 	succeeded := c.sent <= from && from < len(c.out.Buf) && c.out.Buf[from] != '-'
 	if !changes || !succeeded || a.term == nil || c.flags&(closed|closeAfter) != 0 {
 		return
@@ -227,7 +195,7 @@ func (a *acrossShards) runUnit(c *conn, x *command.Ctx, from int) {
 	var spread func() ([]byte, error)
 	switch limit := confirmTime; {
 	case sc.source != nil:
-		if d.kind == loadsScript {
+		if d.kind == command.HereThenCatalog {
 			limit = scriptLoadTime
 		}
 		spread = func() ([]byte, error) {
@@ -236,10 +204,10 @@ func (a *acrossShards) runUnit(c *conn, x *command.Ctx, from int) {
 			}
 			return reply, nil
 		}
-	case d.kind == loadsScript:
+	case d.kind == command.HereThenCatalog:
 		spread = a.call(c, d, args)
-	case d.kind == dropsIndex: // its documents are deleted
-		spread = a.call(c, destination{changesCatalog, search.AllSlots}, args[:2])
+	case d.kind == command.WithIndexThenCatalog: // its documents are deleted
+		spread = a.call(c, destination{command.OnCatalog, search.AllSlots}, args[:2])
 	default:
 		return
 	}
@@ -250,7 +218,7 @@ func (a *acrossShards) runUnit(c *conn, x *command.Ctx, from int) {
 			return nil, command.Error("UNCONFIRMED leadership lost, so the outcome of the change is unknown")
 		}
 		answer, err := spread()
-		if d.kind == loadsScript {
+		if d.kind == command.HereThenCatalog {
 			return reply, nil
 		}
 		return answer, err

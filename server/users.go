@@ -10,6 +10,7 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/clock"
+	"github.com/evald/evald/internal/namedrow"
 	"github.com/evald/evald/server/acl"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/stats"
@@ -140,7 +141,7 @@ func (ac *accounts) revokeChannels(u *acl.User) {
 
 // userRows is the prefix of the rows that keep the users of ACL SETUSER over a restart: 'U' and the name,
 // with the user's rules as the value. A user that a file names has no row.
-const userRows = 'U'
+const userRows = namedrow.User
 
 func (ac *accounts) Row(name []byte) ([]byte, bool) {
 	found := ac.users[string(name[1:])]
@@ -258,4 +259,12 @@ func (s *Server) TakesAnyPassword(user string) (any bool) {
 		any = u != nil && u.NoPass()
 	})
 	return any
+}
+
+// RowNames implements namedrow.Lister.
+func (ac *accounts) RowNames() (names []string) {
+	for name := range ac.users {
+		names = append(names, string(userRows)+name)
+	}
+	return names
 }

@@ -13,14 +13,15 @@ import (
 	"github.com/tidwall/btree"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/namedrow"
 )
 
 // The prefixes of stored rows. A name follows.
 const (
-	indexRow   = "Ii" // holds the quoted arguments of FT.CREATE and of each FT.ALTER, one command per line
-	aliasRow   = "Ia" // holds the name of the index
-	settingRow = "Ic" // holds a decimal number
-	wordRow    = "Id" // empty; the name is the decimal length of a dictionary's name, ":", that name and a word
+	indexRow   = string(namedrow.Search) + "i" // holds the quoted arguments of FT.CREATE and of each FT.ALTER, one command per line
+	aliasRow   = string(namedrow.Search) + "a" // holds the name of the index
+	settingRow = string(namedrow.Search) + "c" // holds a decimal number
+	wordRow    = string(namedrow.Search) + "d" // empty; the name is the decimal length of a dictionary's name, ":", that name and a word
 )
 
 // Catalog holds a keyspace's indexes, aliases, settings and dictionaries. Its commands need Attach.
@@ -53,7 +54,7 @@ type catalogRow struct {
 // Attach connects the catalog to a keyspace that is not loaded yet.
 func (cat *Catalog) Attach(ks *engine.Keyspace) {
 	cat.ks = ks
-	ks.RegisterRows(indexRow[0], cat)
+	ks.RegisterRows(namedrow.Search, cat)
 }
 
 func (cat *Catalog) row(name string) *catalogRow {

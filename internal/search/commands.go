@@ -21,11 +21,13 @@ func (cat *Catalog) Module() command.Module {
 		query   = "O(N) for N matches of the most selective clause"
 	)
 	var specs []command.Spec
+	var placement command.Placement // of the commands that are added next
 	add := func(name string, arity int, flags command.Flags, do func(*call), complexity, syntax, summary string) {
 		specs = append(specs, command.Spec{Name: name, Arity: arity, Flags: flags | command.Internal, Since: "8.0.0",
-			Categories: "search", Complexity: complexity, Syntax: syntax, Summary: summary, Do: cat.handler(do)})
+			Categories: "search", Complexity: complexity, Syntax: syntax, Summary: summary, Placement: placement, Do: cat.handler(do)})
 	}
 	add("get", 3, command.ReadOnly, (*call).configGet, "O(1)", "pattern", "Returns search settings.")
+	placement = command.OnCatalog
 	add("set", 4, command.Admin|command.NoScript|command.ClusterWide, define((*call).configSet, ""), "O(1)", "name value",
 		"Changes and stores a search setting.")
 	specs = []command.Spec{{Name: "ft.config", Arity: -2, Flags: command.Internal, Since: "8.0.0", Categories: "search",
@@ -43,19 +45,26 @@ func (cat *Catalog) Module() command.Module {
 	add("ft.alter", -6, command.Grows, define((*call).alter, ""), build, "index SCHEMA ADD "+fields,
 		"Adds fields to an index, and rebuilds it.")
 	replicated("ft._alterifnx", (*call).alter, "Duplicate field")
-	add("ft.dropindex", -2, command.Write, define((*call).dropIndex, ""), "O(1), or O(N) to delete N documents",
-		"index [DD]", "Drops an index, and with DD deletes its documents.")
-	replicated("ft._dropindexifx", (*call).dropIndex, errUnknownIndex)
 	add("ft.aliasadd", 3, command.Grows, define((*call).aliasAdd, ""), "O(1)", "alias index", "Gives an index another name.")
 	replicated("ft._aliasaddifnx", (*call).aliasAdd, errAliasExists)
 	add("ft.aliasdel", 2, command.Write, define((*call).aliasDelete, ""), "O(1)", "alias", "Deletes an alias.")
 	replicated("ft._aliasdelifx", (*call).aliasDelete, errUnknownAlias)
 	add("ft.aliasupdate", 3, command.Grows, define((*call).aliasUpdate, ""), "O(1)", "alias index",
 		"Points a new or existing alias at an index.")
+	const words, perWord = "dictionary word [word ...]", "O(1) for each word"
+	add("ft.dictadd", -3, command.Grows, (*call).dictionaryAdd, perWord, words, "Adds words to a spelling dictionary.")
+	add("ft.dictdel", -3, command.Write, (*call).dictionaryDelete, perWord, words, "Removes words from a spelling dictionary.")
+	placement = command.WithIndexThenCatalog
+	add("ft.dropindex", -2, command.Write, define((*call).dropIndex, ""), "O(1), or O(N) to delete N documents",
+		"index [DD]", "Drops an index, and with DD deletes its documents.")
+	replicated("ft._dropindexifx", (*call).dropIndex, errUnknownIndex)
+	placement = command.OnAnyShard
 	add("ft._list", 1, command.ReadOnly, (*call).listIndexes, "O(N) for N indexes", "", "Lists the indexes.")
+	add("ft.explain", -3, command.ReadOnly, (*call).explain, "O(1)", "index query "+options, "Shows how a query is parsed.")
+	add("ft.dictdump", 2, command.ReadOnly, (*call).dictionaryDump, perWord, "dictionary", "Lists a spelling dictionary.")
+	placement = command.WithIndex
 	add("ft.info", 2, command.ReadOnly, (*call).info, "O(1)", "index", "Returns an index's definition, size and progress.")
 	add("ft.tagvals", 3, command.ReadOnly, (*call).tagValues, "O(N) for N tags", "index field", "Lists the tags of a field.")
-	add("ft.explain", -3, command.ReadOnly, (*call).explain, "O(1)", "index query "+options, "Shows how a query is parsed.")
 	add("ft.search", -3, command.ReadOnly, (*call).search, query, "index query [NOCONTENT] [WITHSCORES] [WITHSORTKEYS] "+
 		"[NOSTOPWORDS] [FILTER field min max] [GEOFILTER field longitude latitude radius unit] [INKEYS count name [name ...]] "+
 		"[INFIELDS count field [field ...]] [RETURN count field [field ...]] [SLOP slop] [INORDER] [LANGUAGE language] "+
@@ -67,10 +76,6 @@ func (cat *Catalog) Module() command.Module {
 	add("ft.spellcheck", -3, command.ReadOnly, (*call).spellCheck, "O(N) for N distinct words",
 		"index query [DISTANCE edits] [TERMS <INCLUDE | EXCLUDE> dictionary] [DIALECT dialect]",
 		"Suggests corrections for the words of a query that match nothing.")
-	const words, perWord = "dictionary word [word ...]", "O(1) for each word"
-	add("ft.dictadd", -3, command.Grows, (*call).dictionaryAdd, perWord, words, "Adds words to a spelling dictionary.")
-	add("ft.dictdel", -3, command.Write, (*call).dictionaryDelete, perWord, words, "Removes words from a spelling dictionary.")
-	add("ft.dictdump", 2, command.ReadOnly, (*call).dictionaryDump, perWord, "dictionary", "Lists a spelling dictionary.")
 	return command.Module{Name: ModuleName, Version: 21020, Commands: specs, Replaces: []string{"redisearch", "libsearch"}}
 }
 

@@ -12,10 +12,11 @@ import (
 	"strings"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/internal/namedrow"
 )
 
 // rowPrefix begins the row of a library with registrations. Its name follows, and the value is a libraryRow in JSON.
-const rowPrefix = 'T'
+const rowPrefix = namedrow.Trigger
 
 // libraryRow is replaced, never modified.
 type libraryRow struct {
@@ -63,8 +64,8 @@ func (c *catalog) set(library string, row *libraryRow) {
 }
 
 // RowNames returns the names of all rows.
-func (d *Dispatcher) RowNames() (names []string) {
-	for library := range d.catalog.rows {
+func (c *catalog) RowNames() (names []string) {
+	for library := range c.rows {
 		names = append(names, string(rowPrefix)+library)
 	}
 	return names

@@ -12,12 +12,13 @@ import (
 
 	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/namedrow"
 	"github.com/evald/evald/internal/shard"
 	"github.com/evald/evald/internal/shard/topo"
 )
 
 // MemberRow is the name of the row that every shard's store has.
-const MemberRow = 'N'
+const MemberRow = namedrow.Member
 
 // Membership is the value of MemberRow. It is never changed: a new one replaces it.
 type Membership struct {
