@@ -202,7 +202,7 @@ func (r *run) wait(what string, f func() error) {
 // dead fails the test if a node has ended by itself.
 func (r *run) dead() {
 	for _, n := range r.nodes {
-		if n.ended() {
+		if n.ended() && !n.killed {
 			r.fail("node %d has ended", n.index)
 		}
 	}

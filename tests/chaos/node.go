@@ -27,9 +27,10 @@ type node struct {
 	args  []string // of evald serve
 	start func(args ...string) *exec.Cmd
 
-	cmd  *exec.Cmd
-	done chan struct{}
-	log  log
+	cmd    *exec.Cmd
+	done   chan struct{}
+	killed bool // by the test
+	log    log
 }
 
 // log keeps the end of what a process writes.
@@ -51,7 +52,7 @@ func (l *log) String() string {
 }
 
 func (n *node) run() error {
-	n.cmd, n.done = n.start(n.args...), make(chan struct{})
+	n.cmd, n.done, n.killed = n.start(n.args...), make(chan struct{}), false
 	n.cmd.Stdout, n.cmd.Stderr = &n.log, &n.log
 	if err := n.cmd.Start(); err != nil {
 		return err
@@ -71,6 +72,7 @@ func (n *node) ended() bool {
 }
 
 func (n *node) kill() {
+	n.killed = !n.ended() || n.killed
 	n.signal(syscall.SIGKILL)
 	<-n.done
 }

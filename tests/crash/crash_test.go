@@ -21,7 +21,7 @@ var rounds = flag.Int("rounds", 9, "how often the server is killed")
 // start runs the server and waits until it has loaded its store.
 func start(t *testing.T, binary, dir, policy string) *proctest.Process {
 	t.Helper()
-	s, err := proctest.Run(binary, "--dir", dir, "--appendfsync", policy, "--set", "trigger-max-runtime=60000") // for busy machines
+	s, err := proctest.Run(binary, "--dir", dir, "--appendfsync", policy)
 	if err != nil {
 		t.Fatal(err)
 	}

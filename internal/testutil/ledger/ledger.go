@@ -38,7 +38,6 @@ func New(seed uint64) *Ledger { return &Ledger{rng: rand.New(rand.NewPCG(seed, 4
 // Install loads Library, or a variant of it, with an owner who has few permissions.
 func Install(do Do, library string) error {
 	for _, args := range [][]string{
-		{"CONFIG", "SET", "trigger-max-runtime", "60000"}, // tests stop processes
 		{"ACL", "SETUSER", "ledger", "+@all", "~l:*"},
 		{"FUNCTION", "LOAD", "REPLACE", library},
 		{"TRIGGER", "OWNER", "ledger", "ledger"},
