@@ -39,15 +39,12 @@ func (s *Server) follow() {
 	if m.view.Elected && !m.rest && s.clock.MayLead(s.ks, engine.TimeWindow) && m.store.Lead() {
 		m.applier, m.term = nil, m.view.Term
 		s.setLeads(true)
-		if s.across != nil {
-			s.across.lead()
+		if s.shards.Enabled() {
+			s.shards.Lead()
 		}
 		s.opts.Log.Info("this node is now the leader", "why", m.view.Why)
 	}
 }
-
-// awaitsClock reports whether this node was elected, and may be waiting for its clock to let it lead.
-func (m *member) awaitsClock() bool { return !m.leads && m.view.Elected }
 
 // takeRows puts committed rows into the keyspace.
 func (s *Server) takeRows() error {
@@ -70,8 +67,8 @@ func (s *Server) takeRows() error {
 
 // resign ends this node's lead. It returns false if the keyspace must be loaded again.
 func (s *Server) resign() bool {
-	if s.across != nil {
-		s.across.resign()
+	if s.shards.Enabled() {
+		s.shards.Resign()
 	}
 	if s.ks.TurnTouched() {
 		s.commit() // it comes too late: the store will say that not everything was committed

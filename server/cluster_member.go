@@ -7,6 +7,7 @@ import (
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/clock"
 	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/sharding"
 )
 
 // member is this server's place in its cluster. A server without a ClusterStore has none, and leads.
@@ -17,10 +18,10 @@ type member struct {
 	ks      *engine.Keyspace
 	clients *clients
 
-	store  ClusterStore  // nil: no cluster
-	view   *cluster.View // as of this turn; never nil in a cluster
-	leads  bool          // the keyspace may write, and every turn is proposed to the other nodes; see setLeads
-	shards *shardMember  // nil: unsharded. A shard has a view even without a store
+	store  ClusterStore    // nil: no cluster
+	view   *cluster.View   // as of this turn; never nil in a cluster
+	leads  bool            // the keyspace may write, and every turn is proposed to the other nodes; see setLeads
+	shards *sharding.Shard // nil: unsharded. A shard has a view even without a store
 	following
 	memoryWarning clock.Limiter
 
@@ -66,7 +67,6 @@ func (s *Server) refreshView() {
 func (s *Server) setLeads(leads bool) {
 	s.member.leads, s.ks.Following = leads, !leads
 	s.repl.leadershipChanged()
-	s.moves.close()
 	s.clock.SetLeads(leads)
 	s.applyStoresTime()
 	s.viewChanged()

@@ -60,7 +60,7 @@ func (s *Server) fromNode(c *conn, args [][]byte) {
 		c.flags |= link
 		c.name = string(args[1])
 		if c.forwarded {
-			s.across.replaceLink(c)
+			s.clients.replaceLink(c)
 		}
 	case c.flags&link == 0 && (len(args) == 8 || len(args) == 9) && kind == "CLIENT" && s.introduce(c, args):
 		c.flags = c.flags&^fromNode | relayed

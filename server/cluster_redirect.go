@@ -8,6 +8,7 @@ import (
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/clock"
 	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/route"
 )
 
 // Which node of a cluster runs a command. Only the leader writes. What a client sees elsewhere depends on the client:
@@ -23,15 +24,13 @@ import (
 // same library, and would get errors. The parameter cluster-redirect decides for all.
 
 const (
-	errCrossSlot   command.Error = "CROSSSLOT Keys in request don't hash to the same slot"
-	errClusterDown command.Error = "CLUSTERDOWN The cluster is down"
-	errNotLocal    command.Error = "ERR Script attempted to access a non local key in a cluster node"
-	errOtherSlot   command.Error = "ERR Script attempted to access keys that do not hash to the same slot"
+	errCrossSlot, errClusterDown = route.ErrCrossSlot, route.ErrClusterDown
+	errNotLocal, errOtherSlot    = route.ErrNotLocal, route.ErrOtherSlot
 
 	// These three never reach a client. dispatch acts on them.
 	errRelay command.Error = "relay the connection to the leader"
 	errAsk   command.Error = "let the leader run the command, and reply what it replies"
-	errPark  command.Error = "run the command again when there is a leader"
+	errPark                = route.ErrPark
 )
 
 // router decides which node runs a command, and holds the commands that wait for a leader.
@@ -71,7 +70,7 @@ func (rt *router) defaultFlags() connFlags {
 }
 
 // noSlot is the slot of a command without keys.
-const noSlot = -1
+const noSlot = route.NoSlot
 
 // redirect returns an error if the command must not run here. command.Check calls it on a server that belongs to a
 // cluster.
@@ -143,7 +142,7 @@ func (rt *router) redirectCall(c *conn, x *command.Ctx) error {
 }
 
 // crossSlot stands for keys of several slots.
-const crossSlot = -2
+const crossSlot = route.CrossSlot
 
 // slotOf returns the slot of a command's keys, noSlot or crossSlot.
 func (rt *router) slotOf(spec *command.Spec, args [][]byte) int {

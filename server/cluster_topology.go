@@ -209,7 +209,7 @@ func (m *member) describeNode(c *conn, s *shownShard, n *cluster.Node) string {
 
 func (m *member) clusterInfo(x *command.Ctx) error {
 	state, id, ok, nodes, size := "ok", m.view.Cluster, 0, 0, 0
-	if m.leader() == nil || m.shards != nil && m.shards.forming() {
+	if m.leader() == nil || m.shards != nil && m.shards.Forming() {
 		state = "fail"
 	}
 	if own := m.ks.Ownership(); own != nil {
@@ -217,7 +217,7 @@ func (m *member) clusterInfo(x *command.Ctx) error {
 	}
 	var newest, mine uint64
 	for _, s := range m.reachable() {
-		local := m.shards == nil || s.Number == m.shards.network.Self()
+		local := m.shards == nil || s.Number == m.shards.Network().Self()
 		if local {
 			mine = s.Term + s.Epoch
 		}
@@ -421,7 +421,6 @@ func (m *member) infoCluster(b *strings.Builder) {
 		b.WriteString("cluster_enabled:0\r\n")
 	}
 	if m.shards != nil {
-		m.shards.info(b)
-		m.shards.s.across.info(b)
+		writeFields(b, m.shards.Info()...)
 	}
 }

@@ -128,8 +128,10 @@ func (s *Server) backup(x *command.Ctx) error {
 	case !filepath.IsAbs(dir):
 		dir = filepath.Join(s.config.Dir, dir)
 	}
-	if s.across != nil && (s.ks.Ownership() != nil || s.across.Distributed()) {
-		return s.across.backUpAll(x, dir)
+	if s.shards.Enabled() {
+		if all, err := s.shards.BackUp(x, dir); all {
+			return err
+		}
 	}
 	s.commitUnit()
 	if err := s.store.Checkpoint(dir); err != nil {

@@ -56,7 +56,7 @@ func (s *Server) clusterCommands() []command.Spec {
 			Summary:    "A container for Redis Cluster commands.",
 			Complexity: "Depends on subcommand.",
 			Sub: slices.Concat(s.member.clusterQuestions(), s.member.clusterSlotCommands(), s.clusterChanges(),
-				s.member.shardCommands(), s.moves.commands(&s.member))},
+				s.member.shardCommands(), s.shards.Commands(s.member.clustered))},
 		{Name: "asking", Arity: 1, Since: "3.0.0", Do: s.member.clustered(s.member.asking),
 			Flags: command.Fast, Categories: "connection",
 			Summary:    "Signals that a cluster client is following an -ASK redirect.",

@@ -188,7 +188,7 @@ func (s *Server) hello(x *command.Ctx) error {
 	}
 	c.out.RESP3 = proto == 3
 	r := x.Reply
-	split := s.across != nil && s.across.Distributed()
+	split := s.shards.Enabled() && s.shards.Distributed()
 	if split {
 		r.Map(8)
 	} else {
@@ -214,7 +214,7 @@ func (s *Server) hello(x *command.Ctx) error {
 	x.Env.Table.ReplyModules(r)
 	if split { // tools learn it here if their user may run neither INFO nor CLUSTER
 		r.BulkString("shard")
-		r.Int(int64(s.shards.network.Self()))
+		r.Int(int64(s.shards.Network().Self()))
 	}
 	return nil
 }

@@ -44,7 +44,7 @@ func (s *Server) initCommits() {
 	s.commits.inline, _ = s.store.(InlineStore)
 	s.commits.queue, _ = s.store.(QueueStore)
 	s.commits.loop.Init(func() {
-		s.endTurn()
+		s.phases.resume()
 		s.turns()
 	})
 }

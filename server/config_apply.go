@@ -95,8 +95,6 @@ func (s *Server) configure() error {
 	if s.config, err = s.opts.table(s.ks); err != nil {
 		return err
 	}
-	s.shards.open(s)
-	s.moves.open(s)
 	s.wire()
 	for name, apply := range s.effects() {
 		s.config.Find(name).Apply = apply

@@ -2,6 +2,7 @@ package server
 
 import (
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/server/internal/route"
 )
 
 // The way of one command, from top to bottom:
@@ -120,8 +121,8 @@ func (s *Server) dispatch(c *conn, args [][]byte, from int) {
 		c.tx.queue(x.Spec, args)
 		c.out.Status("QUEUED")
 		s.gate.hold(c, from, s.ks.SawNamed())
-	case s.across != nil && len(x.Spec.Keys) == 0:
-		s.across.runUnit(c, x, from)
+	case s.shards.Enabled() && len(x.Spec.Keys) == 0:
+		s.runAcrossShards(c, x, from)
 	default:
 		s.runUnit(c, x, from)
 	}
@@ -157,8 +158,8 @@ func (s *Server) refusedOrRouted(c *conn, x *command.Ctx) bool {
 		return false
 	case errRelay:
 		err = s.relay(c, x.Args)
-	case errForward:
-		err = s.across.forward(c, x)
+	case route.ErrForward:
+		err = s.forward(c, x)
 	case errAsk:
 		err = s.askLeader(x, x.Args)
 	}

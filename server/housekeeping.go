@@ -38,7 +38,7 @@ func (s *Server) cron() {
 	s.tls.endOldHandshakes()
 	s.tls.watchCertificates()
 	s.keepLinks()
-	s.shards.cron()
+	s.shards.Cron()
 	s.endParking()
 	s.clients.cron()
 	if s.clock.Uptime >= s.nextRelease {

@@ -7,16 +7,7 @@ import (
 
 // One goroutine at a time runs the loop (commit.go). It owns the keyspace, every connection and every list of
 // the server. It shares only the inbox (conn_stream.go), the output of streams and the store with other goroutines.
-// A turn of the loop is:
-//
-//	wait for sockets, the inbox, the committer, timers
-//	acknowledge the turns that have become durable
-//	read from each ready connection once (conn_read.go), run every complete command (execute.go)
-//	end the waits that have timed out, go on with clients that were stopped
-//	expire, run due jobs and evict, each within a budget
-//	hand the turn's rows to the committer
-//	send the replies that wait for no commit
-//	update search indexes, within a budget
+// One iteration, a turn, waits for the poller and then runs the phases of phases.go.
 //
 // Clients that are blocked on a key are served right after the command that changes it, as in Redis, and not
 // at the end of the turn.
@@ -42,63 +33,17 @@ func (s *Server) turns() {
 		if g := &s.commits.gathering; g.waits {
 			s.sockets.poll.Rest(g.pause, int64(comeBack))
 		}
-		events, err := s.sockets.poll.Wait(s.sockets.events[:0], s.timeout(s.countTurn()))
+		events, err := s.sockets.poll.Wait(s.sockets.events[:0], s.timeout(ordinary, s.countTurn()))
 		if err != nil {
 			s.ending.loop <- err
 			return
 		}
 		s.sockets.events = events
-		if !s.turn() {
+		if s.phases.run(ordinary) == handedOver {
 			return
 		}
 	}
 	s.ending.loop <- nil
-}
-
-// turn handles everything that is ready. It returns false if another goroutine has taken the loop over.
-func (s *Server) turn() bool {
-	s.tick()
-	s.turnBegan = s.clock.UptimeNanos
-	s.ks.Compact()
-	if s.follow(); s.ending.stopped {
-		return true
-	}
-	s.advanceTransfer()
-	s.acknowledge()
-	s.takeInbox()
-	if s.shards.network != nil {
-		if !s.shards.step() {
-			return true
-		}
-	}
-	s.sched.serve(s.sockets.events)
-	s.waits.expire()
-	s.cron()
-	s.sched.resume()
-	s.sched.serveBulk()
-	s.repl.step()
-	s.expire()
-	s.triggers.RunDue(jobBudget)
-	s.evict()
-	s.walkKeys()
-	if s.shards.network != nil {
-		s.moves.step()
-	}
-	if !s.commitTurn() {
-		return false
-	}
-	s.endTurn()
-	if s.indexes.Behind() && !s.env.Loading && !s.ending.stopped {
-		s.ownUnit(func() { s.indexes.Step(s.env.Nanotime, s.clock.UptimeNanos+s.clock.Since()-s.turnBegan) })
-	}
-	return true
-}
-
-// endTurn runs what must follow the commit: saving, and sending replies.
-func (s *Server) endTurn() {
-	s.saving.poll()
-	s.repl.endTurn()
-	s.sendReplies()
 }
 
 // tick reads the clock: once per turn, and after a command that took long.
@@ -134,37 +79,9 @@ func (s *Server) countTurn() (since int64) {
 	return since
 }
 
-// timeout returns how long the poller may wait, in ms. since is how many ns ago the clock was read.
-func (s *Server) timeout(since int64) int {
-	next := s.nextCron
-	if at := s.waits.nextDeadline(); at != 0 {
-		next = min(next, at)
-	}
-	if at := s.ks.NextExpire(); at != 0 && s.ks.ActiveExpire && !s.ks.ExpirePaused && s.member.leads && !s.ks.Linked() {
-		next = min(next, max(s.clock.Uptime+at+1-s.clock.Millis, s.expireAgain))
-	}
-	if at := s.triggers.NextDue(); at != 0 {
-		next = min(next, s.clock.Uptime+at-s.clock.Millis)
-	}
-	if len(s.sched.bulk.list) > 0 {
-		next = min(next, (s.sched.bulk.at()+999_999)/1e6)
-	}
-	if s.paused.until != 0 {
-		next = min(next, s.paused.until)
-	}
-	if len(s.clients.resumed) > 0 || s.big != nil || s.member.rest || s.commits.gathering.waits || s.ks.Compacting() {
-		return 0
-	}
-	if s.preempt.depth == 0 && (s.repl.up.ready() || s.moves.more || s.indexes.Behind() && !s.ks.InUnit()) {
-		return 0
-	}
-	if s.repl.polls() || s.moves.polls() || s.member.awaitsClock() {
-		next = min(next, s.clock.Uptime+1)
-	}
-	if s.ks.TurnTouched() { // gathers has left the turn open
-		next = min(next, s.clock.Uptime+gatherTime.Milliseconds())
-	}
-	return int(min(max(0, next-s.clock.Uptime-since/1e6), cronInterval))
+// timeout returns how long the poller may wait in a turn of that kind, in ms. since is how many ns ago the clock was read.
+func (s *Server) timeout(kind turnKind, since int64) int {
+	return int(min(max(0, s.phases.deadline(kind)-s.clock.Uptime-since/1e6), cronInterval))
 }
 
 func (s *Server) handle(ev poll.Event) {

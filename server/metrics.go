@@ -55,13 +55,13 @@ func (s *Server) Trouble() (why string, ok bool) {
 		switch {
 		case s.env.Loading:
 			why = fmt.Sprintf("loading the data: %d of about %d rows", s.progress.done, s.progress.total)
-		case s.across != nil && !s.across.admitted:
+		case s.shards.Enabled() && !s.shards.Admitted():
 			why = "the catalog has not arrived from shard 0 yet"
 		case s.repl.loading():
 			why = "the full sync from the primary is incomplete"
 		case m.store != nil && m.leader() == nil:
 			why = "the cluster has no leader"
-		case s.shards.forming():
+		case s.shards.Forming():
 			why = "some slots belong to a shard that has not started yet"
 		case s.diskError != nil:
 			why = "writes are refused: " + strings.TrimPrefix(s.diskError.Error(), "MISCONF ")

@@ -353,3 +353,20 @@ func (tr *tracker) trim() {
 		delete(tr.keys, key)
 	}
 }
+
+// invalidateSlots invalidates keys of whose changes this server will not hear. Broadcast clients may have cached any.
+func (tr *tracker) invalidateSlots(gone func(key string) bool) {
+	const maxSearched = 50_000 // more would lengthen the handover
+	if len(tr.keys) > maxSearched {
+		tr.invalidateAll()
+		return
+	}
+	for key := range tr.keys {
+		if gone(key) {
+			tr.invalidate([]byte(key))
+		}
+	}
+	for c := range tr.bcast {
+		tr.pushes.queue(push{c: c, kind: "flush"})
+	}
+}

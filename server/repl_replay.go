@@ -9,6 +9,7 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/replication"
+	"github.com/evald/evald/server/internal/sharding"
 )
 
 // replayer runs a primary's commands. The primary has accepted them, so this server's users, pauses, size limits and
@@ -21,7 +22,7 @@ type replayer struct {
 	newConn    func(fd int) *conn
 	usedMemory func() int64
 	diskError  *error
-	routes     *slotRouter
+	shards     *sharding.Shard
 
 	conn  *conn
 	ctx   command.Ctx
@@ -79,7 +80,7 @@ func (r *replayer) call(args [][]byte, full bool) error {
 	if err := command.CheckArity(spec, args); err != nil {
 		return err
 	}
-	if err := r.routes.replayable(spec, args); err != nil {
+	if err := r.shards.Replayable(spec, args); err != nil {
 		return err
 	}
 	c, x := r.conn, &r.ctx

@@ -65,16 +65,7 @@ func (s *Server) restrictedTurn(wait int) error {
 		return err
 	}
 	s.busy.events = events
-	s.acknowledge()
-	s.takeInbox()
-	s.serveBatch()
-	for i := range events {
-		if s.handleRestricted(events[i]) {
-			break // the poller names the others again when the session has ended: they need not be refused
-		}
-	}
-	s.sched.serveBulk()
-	s.sendReplies()
+	s.phases.run(restricted)
 	if s.ending.quit.Load() != nil {
 		s.stopRequested()
 	}
@@ -82,6 +73,14 @@ func (s *Server) restrictedTurn(wait int) error {
 		return errStopped
 	}
 	return nil
+}
+
+func (s *Server) serveRestricted() {
+	for _, ev := range s.busy.events {
+		if s.handleRestricted(ev) {
+			break // the poller names the others again when the session has ended: they need not be refused
+		}
+	}
 }
 
 // handleRestricted handles an event of a restricted turn. A client whose script is in the debugger has a

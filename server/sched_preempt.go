@@ -107,7 +107,7 @@ func (s *Server) othersWait(wait int, short bool) bool {
 	s.boundDelay()
 	l := s.nextLevel()
 	if wait > 0 {
-		wait = min(wait, s.timeout(s.clock.Since()))
+		wait = min(wait, s.timeout(nested, s.clock.Since()))
 	}
 	l.events, _ = s.sockets.poll.Wait(l.events[:0], wait)
 	kept := l.events[:0]
@@ -166,27 +166,7 @@ func (s *Server) nestedTurn() {
 	s.stats.Preemptions++
 	s.running, s.pushes.pushes, s.sockets.readBuf = running{units: l.running.units}, pushes{}, l.readBuf
 
-	s.tick()
-	if m := &s.member; m.store != nil && !(m.view.Elected && m.view.Term == m.term) {
-		s.scripts.Stop() // leadership is lost, and the loop must follow
-	}
-	s.acknowledge()
-	s.takeInbox()
-	s.serveBatch()
-	s.sched.serve(l.events)
-	s.waits.expire()
-	s.cron()
-	s.refuseOverdue()
-	s.sched.resume()
-	s.sched.serveBulk()
-	s.expire()
-	s.triggers.RunDue(jobBudget)
-	s.evict()
-	if s.shards.network != nil {
-		s.moves.step()
-	}
-	s.commitTurn()
-	s.endTurn()
+	s.phases.run(nested)
 
 	s.gate.restoreOutput(l.client, &l.output)
 	units := s.running.units // counts on: a watch belongs to the unit that has begun it
@@ -199,6 +179,16 @@ func (s *Server) nestedTurn() {
 	s.running.away += s.preempt.turned - began
 	if s.ending.stopped { // what the script has changed is dropped; everything else is committed
 		s.ending.abandoned = true
+		s.scripts.Stop()
+	}
+}
+
+// serveNested handles the events that othersWait has found for this nested turn.
+func (s *Server) serveNested() { s.sched.serve(s.preempt.levels[s.preempt.depth-1].events) }
+
+// stopIfDeposed stops the preempted scripts if leadership is lost, because the loop must follow.
+func (s *Server) stopIfDeposed() {
+	if m := &s.member; m.store != nil && !(m.view.Elected && m.view.Term == m.term) {
 		s.scripts.Stop()
 	}
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/gctuner"
 	"github.com/evald/evald/server/internal/listen"
+	"github.com/evald/evald/server/internal/sharding"
 	"github.com/evald/evald/server/internal/stats"
 	"github.com/evald/evald/server/poll"
 )
@@ -41,6 +42,7 @@ type Server struct {
 	env     command.Env
 	ctx     command.Ctx // of the command that runs for a client
 
+	phases      schedule
 	clock       clock.Clock
 	started     int64 // uptime of the first turn
 	turnBegan   int64 // uptime in ns
@@ -64,8 +66,7 @@ type Server struct {
 	store     Store  // nil: nothing is durable
 	member    member // its place in a cluster
 	router    router
-	shards    shardMember
-	moves     slotMoves
+	shards    sharding.Shard
 	acks      replicaAcks
 	repl      replicator // from and to Redis
 	sentinel  *sentinel  // nil: the port is closed
@@ -86,8 +87,6 @@ type Server struct {
 	indexes     search.Catalog
 	acl         accounts
 	params      storedParams
-	catalog     sharedCatalog
-	across      *acrossShards // nil unless this is a shard
 	memory      memoryUse
 	gc          gctuner.Tuner
 	stats       stats.Counters
@@ -135,7 +134,6 @@ func New(o Options) (*Server, error) {
 	}
 	s.ks.RegisterRows(userRows, &s.acl)
 	s.ks.RegisterRows(paramRows, &s.params)
-	s.ks.RegisterRows(catalogRows, &s.catalog)
 	s.indexes.Attach(s.ks)
 	s.indexes.Room, s.indexes.Log = s.indexRoom, s.opts.Log
 	s.gc = gctuner.New(o.Guest)
@@ -157,6 +155,7 @@ func New(o Options) (*Server, error) {
 	if err := s.tls.loadCertificates(); err != nil {
 		return nil, s.config.Blame(firstWord(err), err)
 	}
+	s.phases = newSchedule(s.declarePhases())
 	if err := s.openDir(); err != nil {
 		return nil, err
 	}
@@ -216,7 +215,7 @@ func (s *Server) openDir() (err error) {
 		s.initCommits()
 	}
 	s.joinCluster()
-	s.shards.join()
+	s.joinShards()
 	if err := s.listeners.Open(s.sockets.poll, s.opts.UnixSocket); err != nil {
 		return err
 	}
@@ -291,8 +290,8 @@ func (s *Server) Serve() error {
 	switch err {
 	case nil:
 		s.triggers.Refresh()
-		if s.across != nil {
-			s.across.step()
+		if s.shards.Enabled() {
+			s.shards.Serve()
 		}
 		s.repl.up.start()
 		s.logReady()
@@ -404,7 +403,7 @@ func (s *Server) load() error {
 	if err != nil {
 		return err
 	}
-	if err := s.shards.state.Check(); err != nil {
+	if err := s.shards.Check(); err != nil {
 		return err
 	}
 	s.params.loaded()
@@ -430,14 +429,7 @@ func (s *Server) load() error {
 // clients that wait for a commit get their replies.
 func (s *Server) closeAll() error {
 	var err error
-	if s.across != nil {
-		s.across.stop()
-	}
-	s.gc.Close()
-	s.moves.close()
-	s.shards.close()
-	s.repl.close()
-	s.saving.wait()
+	s.phases.close()
 	if s.ending.save { // a failure loses nothing: the store has the data
 		if err := s.saving.rdbWriter(func() {})(); err != nil {
 			s.opts.Log.Warn("save failed", "error", err)

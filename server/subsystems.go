@@ -40,6 +40,7 @@ func (s *Server) wire() {
 	s.router = router{config: cfg, clock: clk, clients: &s.clients, member: &s.member, specs: &s.specs}
 	s.acks = replicaAcks{ks: ks, member: &s.member, commits: &s.commits, waits: &s.waits,
 		down: &s.repl.down, durable: s.opts.OpenStore != nil}
+	s.openShards()
 
 	// Messages to other clients.
 	s.pushes = outbox{config: cfg, ks: ks, clients: &s.clients, gate: &s.gate, running: &s.running}
@@ -56,7 +57,7 @@ func (s *Server) wire() {
 			libraries: func() []byte { return s.scripts.DumpLibraries() }},
 		up: upstream{replEnv: repl, certs: s.tls.active,
 			replay: replayer{replEnv: repl, running: &s.running, pushes: &s.pushes, acl: &s.acl, newConn: s.newConn,
-				usedMemory: s.usedMemory, diskError: &s.diskError, routes: &s.shards.routes}}}
+				usedMemory: s.usedMemory, diskError: &s.diskError, shards: &s.shards}}}
 
 	// Stored state other than keys.
 	s.callIDs = newCallIDs(s)
@@ -64,7 +65,6 @@ func (s *Server) wire() {
 		member: &s.member, running: &s.running, flags: s.opts.Config, ownedBy: s.triggers.OwnedBy}
 	s.params = storedParams{config: cfg, log: log, ks: ks, env: &s.env, member: &s.member, acl: &s.acl,
 		carried: s.opts.Settings}
-	s.catalog = sharedCatalog{s: s, rows: map[string][]byte{}}
 	s.saving = saving{config: cfg, clock: clk, log: log, ks: ks, env: &s.env, sockets: &s.sockets,
 		rdbFile: s.opts.RDBFile, noSave: s.opts.NoSave, libraries: func() []byte { return s.scripts.DumpLibraries() }}
 }

@@ -146,7 +146,7 @@ func (h *callbackHost) writable() bool {
 
 func (h *callbackHost) begins(x *command.Ctx) {
 	h.client.db, h.client.slot = x.DB, noSlot
-	if key := x.Args[2]; h.s.shards.network != nil && len(key) > 0 {
+	if key := x.Args[2]; h.s.shards.Enabled() && len(key) > 0 {
 		h.client.slot = int(engine.Slot(key))
 	}
 	h.s.monitors.script(h.client, x.Spec, x.Args)

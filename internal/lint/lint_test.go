@@ -59,6 +59,8 @@ func rooms() []room {
 		{"internal/clock", []string{"golang.org/x/sys/unix"}},
 		{"server/internal/gctuner", nil},
 		{"server/internal/rdbfile", []string{"engine/...", "persistence", "internal/files"}},
+		{"server/internal/sharding", []string{"cluster", "command", "engine", "internal/clock", "internal/namedrow", "internal/search",
+			"internal/shard/...", "internal/slots", "server/config", "server/internal/route"}},
 		{"server/internal", []string{"command", "scripting/check", "server/acl", "server/config", "server/poll", "server/internal/...",
 			"internal/clock", "golang.org/x/sys/unix"}},
 		{"server/config", []string{"command", "engine", "engine/glob", "engine/quote", "internal/files", "server/certs", "server/resp"}},

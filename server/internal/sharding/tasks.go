@@ -1,4 +1,4 @@
-package server
+package sharding
 
 // How goroutines that talk to other shards get work done by the loop of a leader.
 
@@ -12,8 +12,8 @@ var errNotLeading = errors.New("the shard's leader has changed")
 
 // leaderTasks runs functions between the turns' commands, when no script is running or preempted.
 type leaderTasks struct {
-	inbox *inbox
-	list  []leaderTask
+	loop Loop
+	list []leaderTask
 }
 
 type leaderTask struct {
@@ -26,7 +26,7 @@ type leaderTask struct {
 // Any other goroutine may call it.
 func (lt *leaderTasks) await(term context.Context, try func() (done bool)) error {
 	task := leaderTask{term, try, make(chan struct{})}
-	lt.inbox.post(func() { lt.list = append(lt.list, task) })
+	lt.loop.Post(func() { lt.list = append(lt.list, task) })
 	select {
 	case <-task.done:
 		return nil

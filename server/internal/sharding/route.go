@@ -1,7 +1,7 @@
-package server
+package sharding
 
 // Which shard runs a command. The keyspace's ownership row decides; the topology only supplies the address for MOVED.
-// Within the shard, router then chooses the node.
+// Within the shard, the server then chooses the node.
 
 import (
 	"bytes"
@@ -10,6 +10,7 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/slots"
+	"github.com/evald/evald/server/internal/route"
 )
 
 const (
@@ -23,12 +24,9 @@ const (
 
 // slotRouter applies Redis Cluster's rules, unless this shard owns all slots.
 type slotRouter struct {
-	*router
-	shards *shardMember
-	ks     *engine.Keyspace
-	env    *command.Env
-	moves  *slotMoves
+	*Shard
 
+	refs    []command.KeyRef  // scratch
 	checked *engine.Ownership // for which partial holds
 	partial bool
 
@@ -40,9 +38,9 @@ type slotRouter struct {
 
 // split reports whether other shards own slots.
 func (sr *slotRouter) split() bool {
-	own := sr.ks.Ownership()
+	own := sr.host.KS.Ownership()
 	if own == nil {
-		return !sr.shards.state.Whole()
+		return !sr.state.Whole()
 	}
 	if own != sr.checked {
 		sr.checked, sr.partial = own, own.Slots.Len() < slots.Count
@@ -51,73 +49,92 @@ func (sr *slotRouter) split() bool {
 }
 
 func (sr *slotRouter) owns(slot int) bool {
-	if own := sr.ks.Ownership(); own != nil {
+	if own := sr.host.KS.Ownership(); own != nil {
 		return own.Slots.Has(slot)
 	}
-	return sr.shards.state.Whole()
+	return sr.state.Whole()
 }
 
-// redirect takes the place of router.redirect on a shard.
+// Redirect returns an error if a command must not run on this process. It is the shard's command.Env.Redirect.
+func (sh *Shard) Redirect(x *command.Ctx) error {
+	if err := sh.place(x); err != nil {
+		return err
+	}
+	return sh.routes.redirect(x)
+}
+
+func isExec(x *command.Ctx) bool { return x.Spec.FullName() == "exec" }
+
 func (sr *slotRouter) redirect(x *command.Ctx) error {
-	c, ok := x.Client.(*conn)
-	if !ok || sr.env.Loading {
-		return sr.router.redirect(x)
+	c, ok := x.Client.(Client)
+	if !ok || sr.host.Env.Loading {
+		return sr.host.Clients.Route(x)
 	}
 	if err := sr.moves.guard(c, x); err != nil {
 		return err
 	}
 	split := sr.split()
-	sr.env.Standalone = !split && !sr.member.inCluster()
+	sr.host.Env.Standalone = !split && !sr.host.Group.Replicated()
 	slot, broken := sr.classify(c, x)
 	var err error
 	switch {
-	case broken == nil, split && broken == errOtherSlot && x.Script.AnySlot:
+	case broken == nil, split && broken == route.ErrOtherSlot && x.Script.AnySlot:
 	case split && slot >= 0 && !sr.owns(slot): // admit says so
 	case split:
 		return broken
 	default:
 		sr.count(x)
-		if broken != errOtherSlot && sr.moves.freezes() {
-			err = errPark
+		if broken != route.ErrOtherSlot && sr.moves.freezes() {
+			err = route.ErrPark
 		}
 	}
 	if slot >= 0 && err == nil {
 		err = sr.admit(c, x, slot)
 	}
 	switch {
-	case err == nil && split && sr.member.leads:
+	case err == nil && split && sr.host.Group.Leads():
 		return nil
 	case err == nil:
-		return sr.router.redirect(x)
+		return sr.host.Clients.Route(x)
 	case x.Script == nil:
 		return err
 	case slot < 0 || sr.owns(slot):
 		return errSlotMoving
 	}
-	return errNotLocal
+	return route.ErrNotLocal
 }
 
-// classify returns the slot of a call, and the rule of Redis Cluster that it breaks. It keeps c.slot up to date.
-func (sr *slotRouter) classify(c *conn, x *command.Ctx) (slot int, broken error) {
-	if x.Spec == sr.specs.exec {
-		slot = sr.slotOfAll(c.tx.queued)
-		for i := 0; i < len(c.tx.queued) && broken == nil; i++ { // they may have been queued before the first move
-			broken = leavesSlot(c.tx.queued[i].spec, c.tx.queued[i].args, slot)
-		}
+// classify returns the slot of a call, and the rule of Redis Cluster that it breaks. It keeps the client's slot up to date.
+func (sr *slotRouter) classify(c Client, x *command.Ctx) (slot int, broken error) {
+	if isExec(x) {
+		slot, broken = sr.classifyTransaction(c)
 	} else {
-		slot = sr.slotOf(x.Spec, x.Args)
+		slot = sr.host.Clients.SlotOf(x.Spec, x.Args)
 		broken = leavesSlot(x.Spec, x.Args, slot)
 	}
-	if x.Script == nil || c.slot == noSlot && slot >= 0 {
-		c.slot = slot
+	if x.Script == nil || c.Slot() == route.NoSlot && slot >= 0 {
+		c.SetSlot(slot)
 	}
 	switch {
-	case slot == crossSlot && x.Script != nil:
-		broken = errNotLocal
-	case slot == crossSlot:
-		broken = errCrossSlot
-	case broken == nil && slot != noSlot && slot != c.slot:
-		broken = errOtherSlot
+	case slot == route.CrossSlot && x.Script != nil:
+		broken = route.ErrNotLocal
+	case slot == route.CrossSlot:
+		broken = route.ErrCrossSlot
+	case broken == nil && slot != route.NoSlot && slot != c.Slot():
+		broken = route.ErrOtherSlot
+	}
+	return slot, broken
+}
+
+// classifyTransaction checks the queued commands again: they may have been queued before the first move.
+func (sr *slotRouter) classifyTransaction(c Client) (slot int, broken error) {
+	slot = sr.host.Clients.SlotOfTransaction(c)
+	for i := 0; broken == nil; i++ {
+		spec, args := c.Queued(i)
+		if spec == nil {
+			break
+		}
+		broken = leavesSlot(spec, args, slot)
 	}
 	return slot, broken
 }
@@ -151,30 +168,30 @@ func patternWithin(pattern []byte, slot int) bool {
 }
 
 // admit returns nil if this shard serves slot now.
-func (sr *slotRouter) admit(c *conn, x *command.Ctx, slot int) error {
+func (sr *slotRouter) admit(c Client, x *command.Ctx, slot int) error {
 	switch {
 	case sr.moves.waits(x, slot):
-		return errPark
+		return route.ErrPark
 	case sr.owns(slot):
 		return nil
 	}
-	t := sr.shards.network.Topology()
+	t := sr.network.Topology()
 	owner := int(t.Owner[slot])
-	if self := sr.shards.network.Self(); owner == self && !sr.member.leads {
-		return sr.moved(c, slot)
+	if self := sr.network.Self(); owner == self && !sr.host.Group.Leads() {
+		return sr.host.Clients.Moved(c, slot, nil)
 	} else if owner == self || owner >= len(t.Shards) {
-		return errPark // until the owner has announced itself
+		return route.ErrPark // until the owner has announced itself
 	}
 	n := t.Shards[owner].Entrance()
 	if n == nil {
-		return errPark
+		return route.ErrPark
 	}
-	return command.Error(fmt.Sprintf("MOVED %d %s:%d", slot, sr.member.hostFor(c, n), sr.member.portFor(c, n)))
+	return sr.host.Clients.Moved(c, slot, n)
 }
 
 // count counts a unit that crosses slots, once.
 func (sr *slotRouter) count(x *command.Ctx) {
-	unit := sr.shards.s.running.units + 1
+	unit := sr.host.Loop.Units() + 1
 	switch {
 	case sr.crossedIn == unit:
 	case x.Script != nil && x.Script.Callback:
@@ -182,18 +199,19 @@ func (sr *slotRouter) count(x *command.Ctx) {
 	default:
 		sr.crossCalls++
 	}
-	sr.crossedIn, sr.crossedAt = unit, sr.clock.Millis/1000
+	sr.crossedIn, sr.crossedAt = unit, sr.host.Clock.Millis/1000
 }
 
-// replayable refuses a primary's command that names a key of another shard.
-func (sr *slotRouter) replayable(spec *command.Spec, args [][]byte) error {
-	if sr.shards == nil || spec.Flags&command.PubSub != 0 {
+// Replayable refuses a primary's command that names a key of another shard.
+func (sh *Shard) Replayable(spec *command.Spec, args [][]byte) error {
+	sr := &sh.routes
+	if !sh.Enabled() || spec.Flags&command.PubSub != 0 {
 		return nil
 	}
 	sr.refs, _ = spec.KeyRefs(sr.refs[:0], args)
 	for _, r := range sr.refs {
 		if slot := int(engine.Slot(args[r.Arg])); r.Arg != 0 && !sr.owns(slot) {
-			return fmt.Errorf("shard %d does not own slot %d: it must have all slots of its primary", sr.shards.network.Self(), slot)
+			return fmt.Errorf("shard %d does not own slot %d: it must have all slots of its primary", sr.network.Self(), slot)
 		}
 	}
 	return nil

@@ -1,4 +1,4 @@
-package server
+package sharding
 
 // The named rows as the catalog that all shards share (internal/shard/catalog).
 
@@ -16,16 +16,15 @@ import (
 
 // The catalog's own rows. They sort first, so an update flushes the scripts before it adds any.
 const (
-	catalogRows    = namedrow.Catalog
 	versionRow     = "Cversion" // number and stamp, in decimal
 	scriptFlushRow = "Cflush"   // changes with every SCRIPT FLUSH
 	defaultSeenRow = "Cdefault" // the default user when shard 0's leader began; a flag or file may have changed it
-	defaultUserRow = string(userRows) + "default"
+	defaultUserRow = string(namedrow.User) + "default"
 )
 
 // sharedCatalog implements catalog.State and catalog.Host, and engine.RowSource for its own rows.
 type sharedCatalog struct {
-	s       *Server
+	sh      *Shard
 	rows    map[string][]byte
 	version catalog.Version
 	synced  catalog.Version
@@ -51,7 +50,7 @@ func (sc *sharedCatalog) DropRow(name []byte)       { delete(sc.rows, string(nam
 
 func (sc *sharedCatalog) store(name string, value []byte) {
 	sc.rows[name] = value
-	sc.s.ks.TouchRow([]byte(name), nil)
+	sc.sh.host.KS.TouchRow([]byte(name), nil)
 }
 
 // Version returns the version of this shard's catalog.
@@ -72,14 +71,14 @@ func (sc *sharedCatalog) Shares(name string) bool { return name == scriptFlushRo
 // contains reports whether a named row belongs to the catalog.
 func (sc *sharedCatalog) contains(name string) bool {
 	sharing := namedrow.Of(name).Sharing
-	return sharing != namedrow.PerShard && (sharing != namedrow.Partly || sc.s.ks.Rows(name[0]).(namedrow.Chooser).Shares(name))
+	return sharing != namedrow.PerShard && (sharing != namedrow.Partly || sc.sh.host.KS.Rows(name[0]).(namedrow.Chooser).Shares(name))
 }
 
 // Names returns the rows of the catalog. It leaves out the cached rows of other shards than shard 0.
 func (sc *sharedCatalog) Names() (names []string) {
 	for _, kind := range namedrow.Kinds() {
 		if kind.Sharing != namedrow.PerShard && (kind.Sharing != namedrow.Cached || sc.source != nil) {
-			names = append(names, sc.s.ks.Rows(kind.Prefix).(namedrow.Lister).RowNames()...)
+			names = append(names, sc.sh.host.KS.Rows(kind.Prefix).(namedrow.Lister).RowNames()...)
 		}
 	}
 	return slices.DeleteFunc(names, func(name string) bool {
@@ -90,36 +89,37 @@ func (sc *sharedCatalog) Names() (names []string) {
 
 // Get returns the default user even if a file defines it, so that a shard without that file is not open.
 func (sc *sharedCatalog) Get(name string) ([]byte, bool) {
-	switch {
-	case name != defaultUserRow:
-		return sc.s.ks.Rows(name[0]).Row([]byte(name))
-	case sc.source == nil && sc.s.config.ACLFile == "" && !sc.s.acl.inFile["default"]:
+	if name != defaultUserRow {
+		return sc.sh.host.KS.Rows(name[0]).Row([]byte(name))
+	}
+	rules, inFile := sc.sh.host.Shared.DefaultUser()
+	if sc.source == nil && !inFile {
 		return nil, false // it must be stored even if the flags of this start give the same
 	}
-	return []byte(sc.s.acl.defaultUser.Rules()), true
+	return []byte(rules), true
 }
 
 func (sc *sharedCatalog) Put(row catalog.Row) {
-	name, rows := []byte(row.Name), sc.s.ks.Rows(row.Name[0])
-	sc.s.ks.TouchRow(name, nil)
+	name, rows := []byte(row.Name), sc.sh.host.KS.Rows(row.Name[0])
+	sc.sh.host.KS.TouchRow(name, nil)
 	if row.Deleted {
 		rows.DropRow(name)
 	} else {
 		rows.SetRow(name, row.Value)
 	}
 	if row.Name == scriptFlushRow {
-		sc.s.scripts.FlushScripts()
+		sc.sh.host.Shared.FlushScripts()
 	}
 }
 
 // begin starts this node's term as its shard's leader.
 func (sc *sharedCatalog) begin(term context.Context) {
-	s := sc.s
-	s.ks.OnTouchRow = sc.touched
+	h := &sc.sh.host
+	h.KS.OnTouchRow = sc.touched
 	if sc.service.Network.Self() == 0 {
-		sc.source = catalog.NewSource(sc, s.opts.Random)
-		if rules := s.acl.defaultUser.Rules(); rules != string(sc.rows[defaultSeenRow]) {
-			s.ownUnit(func() {
+		sc.source = catalog.NewSource(sc, h.Random)
+		if rules, _ := h.Shared.DefaultUser(); rules != string(sc.rows[defaultSeenRow]) {
+			h.Loop.Unit(func() {
 				sc.store(defaultSeenRow, []byte(rules))
 				sc.source.Changed(defaultUserRow)
 			})
@@ -128,42 +128,43 @@ func (sc *sharedCatalog) begin(term context.Context) {
 	sc.service.Start(term)
 }
 
-func (sc *sharedCatalog) end() { sc.source, sc.s.ks.OnTouchRow = nil, nil }
+func (sc *sharedCatalog) end() { sc.source, sc.sh.host.KS.OnTouchRow = nil, nil }
 
 func (sc *sharedCatalog) touched(name []byte) {
 	switch {
 	case !sc.contains(string(name)):
 	case sc.source != nil:
 		sc.source.Changed(string(name))
-	case sc.s.ks.Linked() && namedrow.Of(string(name)).Sharing != namedrow.Cached:
+	case sc.sh.host.KS.Linked() && namedrow.Of(string(name)).Sharing != namedrow.Cached:
 		// Its primary has changed this shard alone. Shard 0 does not know this version, and sends everything.
 		// An update gets here too, but sets its version last.
 		sc.SetVersion(catalog.Version{Number: sc.version.Number})
 	}
 }
 
-func (sc *sharedCatalog) scriptsFlushed() {
-	if sc.source != nil {
+// ScriptsFlushed tells the other shards of SCRIPT FLUSH.
+func (sh *Shard) ScriptsFlushed() {
+	if sc := &sh.catalog; sc.source != nil {
 		sc.store(scriptFlushRow, fmt.Append(nil, sc.version.Stamp))
 	}
 }
 
 // durably runs f as a unit, and waits until the catalog's version is on disk, whatever appendfsync says.
 func (sc *sharedCatalog) durably(term context.Context, f func() error) (version catalog.Version, err error) {
-	s, ran, turn := sc.s, false, uint64(0)
-	ended := s.across.tasks.await(term, func() bool {
+	h, ran, turn := &sc.sh.host, false, uint64(0)
+	ended := sc.sh.tasks.await(term, func() bool {
 		if !ran {
 			ran, err = true, errors.New("internal error, see the server log")
-			s.ownUnit(func() { err = f() })
-			version, turn = sc.version, s.ks.SawNamed()
+			h.Loop.Unit(func() { err = f() })
+			version, turn = sc.version, h.KS.SawNamed()
 		}
 		switch {
-		case err != nil || s.store == nil || version == sc.synced:
-		case s.gate.durable < turn:
-			s.commit() // an inline commit would not wake the loop
+		case err != nil || !h.Store.Persistent() || version == sc.synced:
+		case h.Store.Durable() < turn:
+			h.Store.Commit() // an inline commit would not wake the loop
 			return false
-		case s.member.store == nil && s.config.AppendFsync != "always":
-			if err = s.store.Sync(); err == nil {
+		default:
+			if err = h.Store.Sync(); err == nil {
 				sc.synced = version
 			}
 		}
@@ -181,24 +182,20 @@ func (sc *sharedCatalog) Lead(term context.Context, f func(*catalog.Source)) err
 }
 
 func (sc *sharedCatalog) Follow(term context.Context, u *catalog.Update) (catalog.Version, error) {
-	s := sc.s
+	h := &sc.sh.host
 	return sc.durably(term, func() error {
 		if u.To == u.From {
 			return nil
 		}
-		if err := cmp.Or(s.diskError, s.ks.RequireNewestFormat()); err != nil {
+		if err := cmp.Or(h.Store.WriteError(), h.KS.RequireNewestFormat()); err != nil {
 			return err
 		}
-		s.ks.RunAlone()
+		h.KS.RunAlone()
 		if u.Reverts {
-			s.opts.Log.Error("Shard 0 has returned to an older state, and all shards follow: " +
+			h.Log.Error("Shard 0 has returned to an older state, and all shards follow: " +
 				"repeat recent changes to users, libraries and parameters")
 		}
 		u.Apply(sc)
-		s.scripts.Changed()
-		if u.Full && s.acl.defaultUser.NoPass() {
-			return s.acl.startRequirePass()
-		}
-		return nil
+		return h.Shared.Updated(u.Full)
 	})
 }

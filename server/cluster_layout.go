@@ -27,7 +27,7 @@ func (m *member) layout() []shownShard {
 	if m.shards == nil {
 		return []shownShard{own}
 	}
-	t, self := m.shards.network.Topology(), m.shards.network.Self()
+	t, self := m.shards.Network().Topology(), m.shards.Network().Self()
 	list := make([]shownShard, len(t.Shards))
 	for i, s := range t.Shards {
 		list[i] = shownShard{s, s.Node(s.Leader), s.Entrance()}
@@ -77,36 +77,6 @@ func (m *member) hostFor(c *conn, n *cluster.Node) string {
 	return n.Host
 }
 
-// forming reports whether some slots belong to a shard that this process has never heard.
-func (sh *shardMember) forming() bool {
-	if sh.network == nil || !sh.routes.split() {
-		return false
-	}
-	var claimed slots.Set
-	unheard := sh.s.ks.Ownership() == nil
-	for _, s := range sh.network.Topology().Shards {
-		claimed, unheard = claimed.With(s.Slots), unheard || s.Term == 0 && !s.Removed
-	}
-	return unheard && claimed.Len() < slots.Count
-}
-
-func (sh *shardMember) info(b *strings.Builder) {
-	owned, count, r := 0, 0, &sh.routes
-	if own := r.ks.Ownership(); own != nil {
-		owned = own.Slots.Len()
-	} else if !r.split() {
-		owned = slots.Count
-	}
-	for _, s := range sh.network.Topology().Shards {
-		if !s.Removed {
-			count++
-		}
-	}
-	writeFields(b, "shard", sh.network.Self(), "shards", count, "shard_slots", owned, "cross_slot_calls", r.crossCalls,
-		"cross_slot_callbacks", r.crossCallbacks, "cross_slot_last_time", r.crossedAt)
-	writeFields(b, sh.s.moves.info()...)
-}
-
 func (m *member) shardCommands() []command.Spec {
 	return []command.Spec{
 		{Name: "topology", Arity: 2, Since: "7.2.0", Do: m.clustered(m.clusterTopology),
@@ -114,11 +84,6 @@ func (m *member) shardCommands() []command.Spec {
 			Summary:    "Returns the number, nodes and slots of every shard as JSON. An extension.",
 			Complexity: "O(N) where N is the number of nodes",
 			Tips:       []string{"nondeterministic_output"}},
-		{Name: "forgetshard", Arity: -3, Since: "7.2.0", Do: m.clustered(m.forgetShard),
-			Flags:      clusterChange | command.NoScript | command.NoMulti,
-			Syntax:     "number [FORCE]",
-			Summary:    "Removes a shard without slots for good. An extension.",
-			Complexity: "O(1)"},
 	}
 }
 
@@ -135,25 +100,4 @@ func (m *member) clusterTopology(x *command.Ctx) error {
 	text, _ := json.Marshal(list) // plain data
 	x.Reply.Bulk(text)
 	return nil
-}
-
-func (m *member) forgetShard(x *command.Ctx) error {
-	number, err := x.Int(2)
-	force := len(x.Args) == 4 && x.Is(3, "force")
-	switch {
-	case err != nil:
-		return err
-	case len(x.Args) > 3 && !force:
-		return command.ErrSyntax
-	case number == 0:
-		return command.Error("ERR shard 0 holds the catalog and cannot be removed")
-	case m.shards == nil || number < 0 || number >= int64(len(m.shards.network.Topology().Shards)):
-		return command.Error("ERR Unknown shard " + string(x.Args[2]))
-	case m.shards.network.Topology().Shards[number].Removed:
-		x.Reply.Status("OK")
-		return nil
-	}
-	return m.shards.s.waits.laterOK(x, func(done func(error)) {
-		go func() { done(m.shards.state.Mesh.Remove(int(number), force)) }()
-	})
 }

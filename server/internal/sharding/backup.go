@@ -1,0 +1,101 @@
+package sharding
+
+// A shard's part in a backup of all shards (internal/shard/backup).
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"path/filepath"
+
+	"github.com/evald/evald/command"
+	"github.com/evald/evald/internal/shard/backup"
+)
+
+// backupPause implements backup.Shard. It pauses writes as CLIENT PAUSE does, which stops expiry, eviction and jobs too.
+type backupPause struct {
+	sh      *Shard
+	id      string // of the backup
+	until   int64  // uptime
+	joined  bool   // a client had paused the server before
+	ended   uint64 // pauses that had ended when it began
+	catalog uint64
+}
+
+// holds reports whether the pause has lasted without a gap. Catalog changes and moves wait meanwhile.
+func (b *backupPause) holds() bool {
+	_, ended := b.sh.host.Clients.Paused()
+	return b.sh.host.Clock.Uptime < b.until && ended == b.ended
+}
+
+func (b *backupPause) Do(term context.Context, r backup.Request) (state backup.State, err error) {
+	sh := b.sh
+	ended := sh.tasks.await(term, func() bool {
+		sh.host.Loop.Tick()
+		err = b.step(r)
+		o := sh.host.KS.Ownership()
+		state = backup.State{Cluster: o.Cluster, Slots: o.Slots, Shards: len(sh.network.Topology().Shards),
+			Unsettled: !sh.admitted || o.Prepared != nil || o.Released != nil}
+		return true
+	})
+	return state, cmp.Or(ended, err)
+}
+
+func (b *backupPause) step(r backup.Request) error {
+	sh, h := b.sh, &b.sh.host
+	switch {
+	case !h.Store.Persistent():
+		return errors.New("persistence is disabled")
+	case h.KS.Linked():
+		return errors.New("it replicates another server, whose writes cannot be paused")
+	case b.holds() && b.id != r.ID:
+		return errors.New("another backup is in progress")
+	case r.Step == backup.Pause:
+		until, ended := h.Clients.Paused()
+		*b = backupPause{sh, r.ID, h.Clock.Uptime + backup.PauseTime.Milliseconds(), until != 0, ended, sh.catalog.version.Number}
+		h.Clients.Pause(b.until)
+	case !b.holds():
+		h.Clients.Unpark()
+		return errors.New("its write pause ended before all shards were ready")
+	case r.Step == backup.Checkpoint:
+		defer b.resume()
+		if sh.catalog.source != nil && sh.catalog.version.Number != b.catalog {
+			return errors.New("the catalog has changed during the pause")
+		}
+		// The checkpoint waits for this write, which a deposed leader cannot commit.
+		h.Loop.Unit(func() { h.KS.TouchRow([]byte(versionRow), nil) })
+		h.Store.Commit()
+		return h.Store.Checkpoint(r.Dir)
+	case r.Step == backup.Resume:
+		b.resume()
+	}
+	return nil
+}
+
+// resume ends the pause, but not one that a client has asked for.
+func (b *backupPause) resume() {
+	clients := b.sh.host.Clients
+	if until, _ := clients.Paused(); !b.joined && until == b.until {
+		clients.Unpause()
+	}
+	b.until = 0
+	clients.Unpark()
+}
+
+// BackUp is BACKUP of all shards. It returns false if this server is the only shard, and should copy its own store.
+func (sh *Shard) BackUp(x *command.Ctx, dir string) (all bool, err error) {
+	if sh.host.KS.Ownership() == nil && !sh.Distributed() {
+		return false, nil
+	}
+	if dir, err = filepath.Abs(dir); err != nil {
+		return true, command.Error("ERR " + err.Error())
+	}
+	return true, sh.host.Clients.Later(x, func() ([]byte, error) {
+		reply := "+OK\r\n"
+		m, err := backup.Take(sh.life, sh.network, dir)
+		if err == nil && m.Verify(dir) != nil {
+			reply = "+OK, in parts on several machines: " + backup.ManifestFile + " lists what to collect\r\n"
+		}
+		return []byte(reply), err
+	})
+}

@@ -1,0 +1,150 @@
+package server
+
+// The only list of the loop's work. CONTRIBUTING.md has the recipe for adding a subsystem.
+
+// declarePhases returns the phases of a turn, in order.
+func (s *Server) declarePhases() []phase {
+	const running, always = ordinary | nested, ordinary | nested | restricted
+	unsharded := !s.shards.Enabled()
+	return []phase{
+		// Time and roles.
+		{in: ordinary, step: s.beginTurn, deadline: func() int64 { return dueIf(s.ks.Compacting()) }},
+		{in: nested, step: s.tick},
+		{in: ordinary, branch: s.takeRole, deadline: s.roleDeadline},
+		{in: nested, step: s.stopIfDeposed},
+		{in: ordinary, step: s.advanceTransfer},
+
+		// Results of other goroutines.
+		{in: always, step: s.acknowledge},
+		{in: always, step: s.takeInbox},
+		{in: ordinary, off: unsharded, branch: func() flow { return proceedIf(s.shards.Step()) }, close: s.shards.Close},
+
+		// Commands. A turn inside a unit first runs the input that the outer turn has already read.
+		{in: nested | restricted, step: s.serveBatch},
+		{in: ordinary, step: func() { s.sched.serve(s.sockets.events) }},
+		{in: nested, step: s.serveNested},
+		{in: restricted, step: s.serveRestricted},
+		{in: running, step: s.waits.expire, deadline: func() int64 { return dueAt(s.waits.nextDeadline()) }},
+		{in: running, step: s.cron, deadline: func() int64 { return s.nextCron }, close: func() { s.gc.Close() }},
+		{in: nested, step: s.refuseOverdue},
+		{in: running, step: s.sched.resume, deadline: s.resumeDeadline},
+		{in: always, step: s.sched.serveBulk, deadline: s.bulkDeadline},
+
+		// Background work, each within a budget.
+		{in: ordinary, step: s.repl.step, deadline: func() int64 { return s.dueSoon(s.repl.up.ready(), s.repl.polls()) },
+			close: s.repl.close},
+		{in: running, step: s.expire, deadline: s.expiryDeadline},
+		{in: running, step: func() { s.triggers.RunDue(jobBudget) }, deadline: s.jobDeadline},
+		{in: running, step: func() { s.evict() }},
+		{in: ordinary, step: s.walkKeys, deadline: func() int64 { return dueIf(s.big != nil) }},
+		{in: running, off: unsharded, step: s.shards.StepMoves, deadline: s.moveDeadline},
+
+		// The commit, and what must follow it.
+		{in: running, commits: true, branch: s.commitPhase, deadline: s.commitDeadline},
+		{in: running, step: s.saving.poll, close: s.saving.wait},
+		{in: running, step: s.repl.endTurn},
+		{in: always, step: s.sendReplies},
+		{in: ordinary, step: s.updateIndexes, deadline: func() int64 { return dueIf(s.indexes.Behind() && !s.ks.InUnit()) }},
+	}
+}
+
+func proceedIf(ok bool) flow {
+	if ok {
+		return proceed
+	}
+	return endTurn
+}
+
+func dueIf(due bool) int64 {
+	if due {
+		return atOnce
+	}
+	return never
+}
+
+// dueAt converts an uptime for which 0 means never.
+func dueAt(uptime int64) int64 {
+	if uptime == 0 {
+		return never
+	}
+	return uptime
+}
+
+// dueSoon is the deadline of a phase that has work now, or that polls every millisecond.
+func (s *Server) dueSoon(now, polls bool) int64 {
+	if polls && !now {
+		return s.clock.Uptime + 1
+	}
+	return dueIf(now)
+}
+
+func (s *Server) beginTurn() {
+	s.tick()
+	s.turnBegan = s.clock.UptimeNanos
+	s.ks.Compact()
+}
+
+func (s *Server) takeRole() flow {
+	s.follow()
+	return proceedIf(!s.ending.stopped)
+}
+
+// roleDeadline polls while an elected node waits for its clock to let it lead.
+func (s *Server) roleDeadline() int64 {
+	m := &s.member
+	return s.dueSoon(m.rest, !m.leads && m.view.Elected)
+}
+
+// resumeDeadline includes the end of CLIENT PAUSE, which resumes its clients.
+func (s *Server) resumeDeadline() int64 {
+	return min(dueIf(len(s.clients.resumed) > 0), dueAt(s.paused.until))
+}
+
+func (s *Server) bulkDeadline() int64 {
+	if len(s.sched.bulk.list) == 0 {
+		return never
+	}
+	return (s.sched.bulk.at() + 999_999) / 1e6
+}
+
+func (s *Server) expiryDeadline() int64 {
+	at := s.ks.NextExpire()
+	if at == 0 || !s.ks.ActiveExpire || s.ks.ExpirePaused || !s.member.leads || s.ks.Linked() {
+		return never
+	}
+	return max(s.clock.Uptime+at+1-s.clock.Millis, s.expireAgain)
+}
+
+func (s *Server) jobDeadline() int64 {
+	if at := s.triggers.NextDue(); at != 0 {
+		return s.clock.Uptime + at - s.clock.Millis
+	}
+	return never
+}
+
+// moveDeadline only polls during a preemption, because a move then waits.
+func (s *Server) moveDeadline() int64 {
+	now, polls := s.shards.MovesNeed()
+	return s.dueSoon(now && s.preempt.depth == 0, polls)
+}
+
+func (s *Server) commitPhase() flow {
+	if !s.commitTurn() {
+		return handedOver
+	}
+	return proceed
+}
+
+func (s *Server) commitDeadline() int64 {
+	if !s.commits.gathering.waits && s.ks.TurnTouched() { // gathers has left the turn open
+		return s.clock.Uptime + gatherTime.Milliseconds()
+	}
+	return dueIf(s.commits.gathering.waits)
+}
+
+// updateIndexes runs after the replies are sent, so that indexing adds nothing to their latency.
+func (s *Server) updateIndexes() {
+	if s.indexes.Behind() && !s.env.Loading && !s.ending.stopped {
+		s.ownUnit(func() { s.indexes.Step(s.env.Nanotime, s.clock.UptimeNanos+s.clock.Since()-s.turnBegan) })
+	}
+}

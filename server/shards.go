@@ -1,0 +1,286 @@
+package server
+
+// The server as the host of its sharding.Shard.
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"net"
+	"slices"
+
+	"github.com/evald/evald/cluster"
+	"github.com/evald/evald/command"
+	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/sharding"
+)
+
+// openShards runs once the keyspace and the configuration exist.
+func (s *Server) openShards() {
+	h := (*shardHost)(s)
+	s.shards.Open(sharding.Host{KS: s.ks, Env: &s.env, Config: s.config, Clock: &s.clock, Log: s.opts.Log, Indexes: &s.indexes,
+		Random: s.opts.Random, Mesh: s.opts.Shard, Loop: h, Store: h, Group: h, Clients: h, Shared: h})
+	if s.opts.Shard == nil || s.opts.Shard.Options().Replicated {
+		s.config.Find("cluster-announce-ip").NoEffect = "only unreplicated shards announce it"
+	}
+	if s.opts.Shard == nil {
+		return
+	}
+	for name, shared := range s.opts.SharedValues {
+		p := s.config.Find(name)
+		p.Mode, p.Rewritten = config.Immutable, &shared
+	}
+}
+
+// joinShards runs after joinCluster, before the store is loaded. An unreplicated shard gets the view of a group of one.
+func (s *Server) joinShards() {
+	sh := &s.shards
+	if !sh.Enabled() {
+		return
+	}
+	o := s.opts.Shard.Options()
+	s.member.shards, s.env.Redirect, s.hub.otherShards = sh, sh.Redirect, (&shardPublisher{s: s}).client
+	s.scripts.Distributed, s.scripts.OnFlush, s.acl.distributed = sh.Distributed, sh.ScriptsFlushed, sh.Distributed
+	s.acl.lastSet = map[string][sha256.Size]byte{}
+	if !s.member.inCluster() {
+		self := o.Node
+		self.Alive = true
+		s.member.view = &cluster.View{Cluster: o.Group, Self: self.ID, Leader: self.ID, Elected: true, Term: o.Starts,
+			Nodes: []cluster.Node{self}}
+	}
+	s.gc.Share(o.Processes)
+	sh.Join(string(appendCall(nil, []byte("MESSAGES"), []byte(s.runID))))
+}
+
+// forward lets the leader of another shard run the command, as the client's user.
+func (s *Server) forward(c *conn, x *command.Ctx) error {
+	if err := c.Refuses(x); err != nil {
+		return err
+	}
+	s.replyLater(c, x, s.shards.Forward(x))
+	return nil
+}
+
+// runAcrossShards runs a command without keys. If that changes the catalog, its reply waits for the other shards.
+func (s *Server) runAcrossShards(c *conn, x *command.Ctx, from int) {
+	call, spec, args := s.shards.Begin(x), x.Spec, x.Args
+	s.runUnit(c, x, from)
+	if succeeded := c.sent <= from && from < len(c.out.Buf) && c.out.Buf[from] != '-'; !succeeded || c.flags&(closed|closeAfter) != 0 {
+		return
+	}
+	turn := uint64(0)
+	if n := len(c.holds); n > 0 {
+		turn = c.holds[n-1].seq
+	}
+	if spread := call.Spread(c.out.Buf[from:], turn); spread != nil {
+		x.Spec, x.Args, x.Mode = spec, args, command.FromClient
+		c.takeBack(from)
+		s.commit()
+		s.replyLater(c, x, spread)
+	}
+}
+
+func (s *Server) replyLater(c *conn, x *command.Ctx, work func() ([]byte, error)) {
+	silent := c.flags&(replyOff|replySkip) != 0
+	_ = (*shardHost)(s).Later(x, func() ([]byte, error) { // fails only in transactions and scripts
+		if reply, err := work(); !silent {
+			return reply, err
+		}
+		return nil, nil
+	})
+}
+
+// replaceLink closes the earlier connections of c's sender, whose messages would now be out of order.
+func (l *clients) replaceLink(c *conn) {
+	for _, old := range slices.Clone(l.all) {
+		if old.forwarded && old.flags&link != 0 && old.name == c.name && old != c {
+			l.close(old)
+		}
+	}
+}
+
+// shardPublisher passes published messages to the other shards. They are the output of an internal client, so that they wait
+// for their commit.
+type shardPublisher struct {
+	s    *Server
+	conn *conn
+}
+
+func (p *shardPublisher) client() *conn {
+	if p.conn == nil {
+		p.conn = p.s.newInternalClient("shard-messages", p.s.acl.defaultUser, p)
+	}
+	p.conn.queued = 0 // the limit of a subscriber does not apply
+	return p.conn
+}
+
+func (p *shardPublisher) replies(b []byte) { p.s.shards.Publish(b) }
+func (p *shardPublisher) closed()          { p.conn = nil }
+
+// shardHost implements the interfaces of sharding.Host, where its methods are described.
+type shardHost Server
+
+func (h *shardHost) server() *Server { return (*Server)(h) }
+
+func (h *shardHost) Unit(f func()) bool    { return h.server().ownUnit(f) }
+func (h *shardHost) Units() uint64         { return h.running.units }
+func (h *shardHost) Preempted() bool       { return h.preempt.depth > 0 }
+func (h *shardHost) Tick()                 { h.server().tick() }
+func (h *shardHost) TurnBegan() int64      { return h.turnBegan }
+func (h *shardHost) Fail(err error)        { h.ending.err, h.ending.stopped = err, true }
+func (h *shardHost) Leaving() bool         { return h.ending.leaving }
+func (h *shardHost) Wake()                 { h.server().Wake() }
+func (h *shardHost) Post(f func())         { h.inbox.post(f) }
+func (h *shardHost) Done() <-chan struct{} { return h.ending.done }
+
+func (h *shardHost) Persistent() bool            { return h.store != nil }
+func (h *shardHost) Commit()                     { h.server().commit() }
+func (h *shardHost) Committed() uint64           { return h.commits.newest }
+func (h *shardHost) Durable() uint64             { return h.gate.durable }
+func (h *shardHost) Checkpoint(dir string) error { return h.store.Checkpoint(dir) }
+func (h *shardHost) WriteError() error           { return h.diskError }
+func (h *shardHost) UsedMemory() int64           { return h.server().usedMemory() }
+
+func (h *shardHost) Sync() error {
+	if h.store == nil || h.member.inCluster() || h.config.AppendFsync == "always" {
+		return nil
+	}
+	err := h.store.Sync()
+	h.server().acknowledge()
+	return err
+}
+
+func (h *shardHost) View() *cluster.View                  { return h.member.view }
+func (h *shardHost) Replicated() bool                     { return h.member.inCluster() }
+func (h *shardHost) Leads() bool                          { return h.member.leads }
+func (h *shardHost) Fresh() bool                          { return h.member.fresh(h.config.ReplicaMaxLag) }
+func (h *shardHost) Transfer(to uint64, done func(error)) { h.server().transferLeadership(to, done) }
+func (h *shardHost) Transferring() bool                   { return h.member.handover != nil }
+func (h *shardHost) FailingOver() bool                    { return h.repl.failover != nil }
+
+func (h *shardHost) CatchUp() func(done func()) {
+	store := h.member.store
+	if h.member.leads {
+		return nil
+	}
+	return func(done func()) { store.ReadIndex(func(bool) { done() }) }
+}
+
+func (h *shardHost) Route(x *command.Ctx) error                   { return h.router.redirect(x) }
+func (h *shardHost) SlotOf(spec *command.Spec, args [][]byte) int { return h.router.slotOf(spec, args) }
+func (h *shardHost) SlotOfTransaction(c sharding.Client) int {
+	return h.router.slotOfAll(c.(*conn).tx.queued)
+}
+func (h *shardHost) Unpark()                             { h.router.unpark() }
+func (h *shardHost) Pause(until int64)                   { h.paused.pause(until, false) }
+func (h *shardHost) Unpause()                            { h.paused.unpause() }
+func (h *shardHost) Paused() (until int64, ended uint64) { return h.paused.until, h.paused.ended }
+
+func (h *shardHost) Moved(client sharding.Client, slot int, to *cluster.Node) error {
+	c := client.(*conn)
+	if to == nil {
+		return h.router.moved(c, slot)
+	}
+	return command.Error(fmt.Sprintf("MOVED %d %s:%d", slot, h.member.hostFor(c, to), h.member.portFor(c, to)))
+}
+
+func (h *shardHost) Later(x *command.Ctx, work func() ([]byte, error)) error {
+	return h.waits.later(x, func(done func([]byte, error)) {
+		go func() { done(work()) }()
+	})
+}
+
+// Accept serves a process that speaks as in cluster_proxy_handshake.go.
+func (h *shardHost) Accept(nc net.Conn) {
+	h.server().serveStream(nc, func(c *conn) bool {
+		c.flags, c.forwarded = c.flags|fromNode, true
+		h.clients.add(c)
+		return true
+	})
+}
+
+// SlotsChanged runs on the leader and on followers.
+func (h *shardHost) SlotsChanged(gone func(key string) bool) {
+	h.repl.down.reset("the shard's slots have changed", false)
+	if gone == nil {
+		return
+	}
+	for _, c := range h.clients.all {
+		if slices.ContainsFunc(c.watched, func(w *watch) bool { return gone(w.key[1:]) }) {
+			c.flags |= dirtyCAS
+		}
+		if w := c.wait; w != nil && slices.ContainsFunc(w.keys, func(name string) bool { return gone(name[1:]) }) {
+			h.waits.remove(c)
+			h.router.park(c, w.args)
+		}
+	}
+	h.Unit(func() {
+		h.ks.SawAll()
+		h.tracked.invalidateSlots(gone)
+	})
+	for channel, subscribers := range h.hub.shards {
+		if !gone(channel) {
+			continue
+		}
+		for _, c := range slices.Clone(subscribers) {
+			h.hub.remove(c, shardSpace, channel)
+			c.confirm("sunsubscribe", []byte(channel), c.subscriptionCount(shardSpace))
+			h.clients.wrote(c)
+		}
+	}
+}
+
+func (h *shardHost) Split() {
+	if h.sentinel == nil {
+		return
+	}
+	h.opts.Log.Info("Closing the Sentinel port: several shards own slots")
+	h.sentinel = nil
+	h.listeners.CloseSentinel()
+	for _, c := range slices.Clone(h.clients.all) {
+		if c.flags&asksSentinel != 0 {
+			h.clients.close(c)
+		}
+	}
+}
+
+func (h *shardHost) SharesParameter(p *config.Parameter) bool { return h.member.sharesWithShards(p) }
+func (h *shardHost) FlushScripts()                            { h.scripts.FlushScripts() }
+
+func (h *shardHost) DefaultUser() (rules string, inFile bool) {
+	return h.acl.defaultUser.Rules(), h.config.ACLFile != "" || h.acl.inFile["default"]
+}
+
+func (h *shardHost) Updated(full bool) error {
+	h.scripts.Changed()
+	if full && h.acl.defaultUser.NoPass() {
+		return h.acl.startRequirePass()
+	}
+	return nil
+}
+
+func (h *shardHost) Admitted() {
+	for _, c := range h.clients.all {
+		if c.user == h.acl.defaultUser {
+			c.setUser(c.user, c.user.Open() && !h.acl.isProtectedFrom(c))
+		}
+	}
+}
+
+// A conn is a sharding.Client.
+var _ sharding.Client = (*conn)(nil)
+
+func (c *conn) Slot() int          { return c.slot }
+func (c *conn) SetSlot(slot int)   { c.slot = slot }
+func (c *conn) Forwarded() bool    { return c.forwarded }
+func (c *conn) ReadsReplica() bool { return c.flags&readsReplica != 0 }
+
+func (c *conn) Queued(i int) (*command.Spec, [][]byte) {
+	if i >= len(c.tx.queued) {
+		return nil, nil
+	}
+	return c.tx.queued[i].spec, c.tx.queued[i].args
+}
+
+func (c *conn) Forwarding(args [][]byte) (handshake string, command []byte) {
+	return string(appendCall(nil, introduction(c)...)), appendCall(nil, args...)
+}
