@@ -17,6 +17,7 @@ import (
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/evaldtest"
+	"github.com/evald/evald/internal/modules"
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
 	"github.com/evald/evald/tests/diff"
@@ -320,4 +321,17 @@ func TestFilesThatCannotBeLoadedAreNotWritten(t *testing.T) {
 		t.Error("the last good file was replaced")
 	}
 	c.play("DEL k => 1\nSAVE => OK")
+}
+
+// The export loads the libraries without a server, to check the values of their types.
+func TestExportWithEveryKindOfLibrary(t *testing.T) {
+	c := serve(t)
+	c.want("lab", "FUNCTION LOAD", lab)
+	c.want("shop", "FUNCTION LOAD", blocks(t, "triggers.md")[0])
+	c.want("all", "FUNCTION LOAD", `#!lua name=all
+		redis.require('lock') redis.require('lab')
+		redis.register_command{name = 'bf.card', callback = function() end}`)
+	c.want("tdigest", "FUNCTION LOAD", modules.Probabilistic()[4])
+	c.play("LAB k 'v.n = 5' => nil\nTDIGEST.CREATE t => OK\nJSON.SET j $ [] => OK\nBF.ADD b x => 1")
+	tool(t, proctest.Build(t), "export", "--addr", c.addr, "--rdb", t.TempDir()+"/dump.rdb")
 }
