@@ -14,7 +14,7 @@ help: ## list the targets
 run: build ## build and serve on 127.0.0.1:6379, data in ./data
 	./evald serve
 build: ## build ./evald
-	$(GO) build -trimpath -ldflags "-X github.com/evald/evald/internal/version.commit=$(COMMIT_ID)" -o evald .
+	$(GO) build -trimpath -ldflags "-X github.com/evald/evald/internal/base/version.commit=$(COMMIT_ID)" -o evald .
 test: ## run the tests, and list what was skipped
 	@echo "Compiling. On a new machine the first result takes about two minutes."
 	$(GO) run ./internal/testutil/testreport -count=1 -p 3 -pgo=off -vet=off ./tests/generated ./tests/console ./tests/patterns \
@@ -26,7 +26,7 @@ peers: .peers/redis88 .peers/valkey91 ## install Redis 8.8 and Valkey 9.1 for th
 	micromamba create -y -q -p "$(CURDIR)/$@" -c conda-forge valkey-server=9.1 >/dev/null
 race: ## run the tests of what has goroutines under the race detector
 	CGO_ENABLED=1 $(GO) test -race -short -vet=off -timeout 10m -skip '^Test(Simulate$(if $(SKIP),|$(SKIP)))' \
-	  ./server/... ./persistence/... ./console ./replica/... ./internal/handoff ./internal/shard/... ./bench/... ./cli/... ./client/...
+	  ./server/... ./persistence/... ./console ./replica/... ./internal/base/handoff ./internal/shard/... ./bench/... ./cli/... ./client/...
 lint: ## vet, gofmt, staticcheck and the house rules
 	$(GO) vet -pgo=off ./...
 	@out=$$(gofmt -l $$(git ls-files '*.go')); test -z "$$out" || { echo "not gofmt-ed: $$out"; exit 1; }

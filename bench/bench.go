@@ -17,8 +17,8 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 
 	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/reqgen"
-	"github.com/evald/evald/internal/shard/remote"
+	"github.com/evald/evald/internal/tool/remote"
+	"github.com/evald/evald/internal/tool/reqgen"
 )
 
 // Options say what to run. The zero value of a field stands for its default.

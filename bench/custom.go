@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/reqgen"
+	"github.com/evald/evald/internal/tool/reqgen"
 )
 
 // Call is one request template of a custom workload. docs/benchmark-tool.md describes the placeholders.

@@ -9,7 +9,7 @@ import (
 	"net"
 
 	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/shard/remote"
+	"github.com/evald/evald/internal/tool/remote"
 )
 
 // findShards makes Dial route requests by slot for the servers that are sharded. Errors name the first workload.

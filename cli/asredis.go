@@ -13,8 +13,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/evald/evald/internal/base/version"
 	"github.com/evald/evald/internal/reply"
-	"github.com/evald/evald/internal/version"
 )
 
 // asRedis reports whether a command line is one of redis-server's. The program is called so, or its first argument is a

@@ -15,8 +15,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/evald/evald/bench"
-	"github.com/evald/evald/internal/benchreport"
-	"github.com/evald/evald/internal/files"
+	"github.com/evald/evald/internal/base/files"
+	"github.com/evald/evald/internal/tool/benchreport"
 )
 
 const defaultThresholds = "throughput=10%,p99=25%"

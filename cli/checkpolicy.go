@@ -15,7 +15,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/evald/evald/internal/files"
+	"github.com/evald/evald/internal/base/files"
 	"github.com/evald/evald/project"
 	"github.com/evald/evald/scripting/check"
 )

@@ -16,8 +16,8 @@ import (
 	"golang.org/x/term"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/internal/base/version"
 	"github.com/evald/evald/internal/reply"
-	"github.com/evald/evald/internal/version"
 )
 
 // App is the environment of one invocation.

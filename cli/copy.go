@@ -13,8 +13,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/files"
-	"github.com/evald/evald/internal/shard/remote"
+	"github.com/evald/evald/internal/base/files"
+	"github.com/evald/evald/internal/tool/remote"
 )
 
 // copying is the state of a live copy. Everything before Cursor is acknowledged. Keys that were written

@@ -19,7 +19,7 @@ import (
 	"github.com/evald/evald/cli/prompt"
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/reply"
-	"github.com/evald/evald/internal/shard/remote"
+	"github.com/evald/evald/internal/tool/remote"
 	"github.com/evald/evald/project"
 )
 

@@ -2,7 +2,7 @@ package cli
 
 // Names of earlier releases.
 
-import "github.com/evald/evald/internal/version"
+import "github.com/evald/evald/internal/base/version"
 
 // Version is the version of evald.
 //

@@ -19,7 +19,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/shard/remote"
+	"github.com/evald/evald/internal/tool/remote"
 )
 
 // endpoint is the address of a server, and how to get in.

@@ -13,9 +13,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/evald/evald/internal/shard/rebalance"
-	"github.com/evald/evald/internal/shard/remote"
 	"github.com/evald/evald/internal/slots"
+	"github.com/evald/evald/internal/tool/rebalance"
+	"github.com/evald/evald/internal/tool/remote"
 )
 
 func (a *App) rebalanceCommand(flags []cli.Flag) *cli.Command {

@@ -14,8 +14,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/replay"
 	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/internal/tool/replay"
 	"github.com/evald/evald/project"
 	"github.com/evald/evald/scripting"
 )

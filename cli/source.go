@@ -14,7 +14,7 @@ import (
 	"github.com/tidwall/resp"
 
 	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/shard/remote"
+	"github.com/evald/evald/internal/tool/remote"
 )
 
 // source reads a server.

@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/shard/remote"
+	"github.com/evald/evald/internal/tool/remote"
 )
 
 // target writes to a server. After the first error it writes no more.

@@ -4,7 +4,7 @@ import (
 	"math"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/bigcopy"
+	"github.com/evald/evald/internal/base/bigcopy"
 )
 
 // Strings declares the string commands.

@@ -14,7 +14,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/evald/evald/internal/bigcopy"
+	"github.com/evald/evald/internal/base/bigcopy"
 )
 
 const (

@@ -10,8 +10,8 @@ COPY . .
 ARG VERSION=
 ARG COMMIT=
 RUN CGO_ENABLED=0 go build -trimpath -buildvcs=false \
-    -ldflags "-s -w -X github.com/evald/evald/internal/version.commit=$COMMIT \
-    ${VERSION:+-X github.com/evald/evald/internal/version.Number=$VERSION}" -o /evald . && mkdir /data
+    -ldflags "-s -w -X github.com/evald/evald/internal/base/version.commit=$COMMIT \
+    ${VERSION:+-X github.com/evald/evald/internal/base/version.Number=$VERSION}" -o /evald . && mkdir /data
 
 FROM scratch
 COPY --from=build /evald /evald

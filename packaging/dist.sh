@@ -4,7 +4,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 export CGO_ENABLED=0 SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)} TZ=UTC LC_ALL=C
-number=$(sed -n 's/^const Release = "\(.*\)"/\1/p' internal/version/version.go)
+number=$(sed -n 's/^const Release = "\(.*\)"/\1/p' internal/base/version/version.go)
 # A tag v1.2.3 makes the version 1.2.3. Other commits sort by their time: 1.2.3-dev.20270131120000.5f0c1e2 comes before the tag,
 # 1.2.3+20270301120000.c0ffee1 after it.
 commit=$(git rev-parse --short=7 HEAD)
@@ -18,7 +18,7 @@ rm -f dist/evald-*-*-*.tar.gz dist/evald_*.deb dist/SHA256SUMS # not the output 
 work=$(mktemp -d) && trap 'rm -rf "$work"' EXIT
 
 build() { # GOOS GOARCH FILE
-  local package=github.com/evald/evald/internal/version
+  local package=github.com/evald/evald/internal/base/version
   GOOS=$1 GOARCH=$2 go build -trimpath -buildvcs=false -ldflags "-s -w -X $package.Number=$version -X $package.commit=$commit" -o "$3" .
 }
 archive() { # FILE FOLDER: a tar whose bytes depend on nothing but the files

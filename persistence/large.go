@@ -5,7 +5,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/evald/evald/internal/bigcopy"
+	"github.com/evald/evald/internal/base/bigcopy"
 )
 
 // Large values gather beside the other rows, and longer. One that is written again and again then costs Pebble one row, and not

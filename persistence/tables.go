@@ -13,7 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/evald/evald/internal/files"
+	"github.com/evald/evald/internal/base/files"
 )
 
 // Tables are the rows in Pebble, and the applier that gives Pebble new ones. A Store has a log above them. The replica of

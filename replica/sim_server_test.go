@@ -8,7 +8,7 @@ import (
 	"go.etcd.io/raft/v3"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/clock"
+	"github.com/evald/evald/internal/base/clock"
 	"github.com/evald/evald/internal/testutil/enginetest"
 )
 

@@ -7,7 +7,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/clock"
+	"github.com/evald/evald/internal/base/clock"
 )
 
 // This file runs the server's real clock on the simulated machines, and checks the guarantees of docs/time.md against true time.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/cputime"
+	"github.com/evald/evald/internal/base/cputime"
 	"github.com/evald/evald/scripting/lua"
 )
 

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/evald/evald/internal/cputime"
-	"github.com/evald/evald/internal/namedrow"
+	"github.com/evald/evald/internal/base/cputime"
+	"github.com/evald/evald/internal/base/namedrow"
 )
 
 // scriptRows begins the row of a script that SCRIPT LOAD brought. The SHA1 follows, and the value is the

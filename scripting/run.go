@@ -8,7 +8,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/cputime"
+	"github.com/evald/evald/internal/base/cputime"
 	"github.com/evald/evald/scripting/lua"
 )
 

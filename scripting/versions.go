@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/namedrow"
+	"github.com/evald/evald/internal/base/namedrow"
 )
 
 // version is code that a library has or had. Loading the same code again makes the same version current again, so

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/version"
+	"github.com/evald/evald/internal/base/version"
 	"github.com/evald/evald/server/acl"
 	"github.com/evald/evald/server/internal/gctuner"
 	"github.com/evald/evald/server/internal/stats"

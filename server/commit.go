@@ -1,6 +1,6 @@
 package server
 
-import "github.com/evald/evald/internal/handoff"
+import "github.com/evald/evald/internal/base/handoff"
 
 // How a turn becomes durable, and which goroutine runs the loop meanwhile.
 //
@@ -26,7 +26,7 @@ import "github.com/evald/evald/internal/handoff"
 //	                            still writes --------------> ends
 //	                                         End: false
 //
-// internal/handoff decides that.
+// internal/base/handoff decides that.
 
 // commits is the state of the loop's commits.
 type commits struct {

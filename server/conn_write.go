@@ -3,7 +3,7 @@ package server
 import (
 	"syscall"
 
-	"github.com/evald/evald/internal/bigcopy"
+	"github.com/evald/evald/internal/base/bigcopy"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/poll"
 	"github.com/evald/evald/server/resp"

@@ -1,6 +1,6 @@
 package server
 
-import "github.com/evald/evald/internal/clock"
+import "github.com/evald/evald/internal/base/clock"
 
 // The reply gate: no client learns of a state that a crash could undo.
 //

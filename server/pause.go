@@ -3,7 +3,7 @@ package server
 import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/clock"
+	"github.com/evald/evald/internal/base/clock"
 )
 
 // During CLIENT PAUSE, commands wait in their connections, and no key expires or is evicted. Only pause,

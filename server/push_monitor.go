@@ -7,7 +7,7 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/quote"
-	"github.com/evald/evald/internal/clock"
+	"github.com/evald/evald/internal/base/clock"
 	"github.com/evald/evald/server/internal/redact"
 )
 

@@ -13,8 +13,8 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/rdb"
-	"github.com/evald/evald/internal/namedrow"
-	"github.com/evald/evald/internal/replication"
+	"github.com/evald/evald/internal/base/namedrow"
+	"github.com/evald/evald/internal/redisrepl"
 	"github.com/evald/evald/server/config"
 )
 
@@ -29,10 +29,10 @@ type downstream struct {
 	libraries func() []byte // the payload of FUNCTION DUMP
 
 	all          []*redisReplica
-	backlog      *replication.Backlog // nil: nothing is encoded
+	backlog      *redisrepl.Backlog // nil: nothing is encoded
 	feed         *engine.Feed
-	encoder      *replication.Encoder
-	marks        replication.Watermark
+	encoder      *redisrepl.Encoder
+	marks        redisrepl.Watermark
 	behind       bool  // a replica could take more than it was given
 	pinged       int64 // uptime
 	used         int64 // uptime at which there last was a replica
@@ -176,8 +176,8 @@ func (d *downstream) resume(x *command.Ctx, offset int64) {
 // start begins a stream with a new ID, which no earlier run or leader can have used for other data.
 func (d *downstream) start(offset int64) {
 	id := fmt.Sprintf("%016x%016x%08x", d.ks.Random(), d.ks.Random(), uint32(d.ks.Random()))
-	d.backlog, d.marks = &replication.Backlog{ID: id, Start: offset, End: offset}, replication.Watermark{Durable: offset}
-	d.feed, d.encoder, d.pinged = d.ks.NewFeed(), replication.NewEncoder(), d.clock.Uptime
+	d.backlog, d.marks = &redisrepl.Backlog{ID: id, Start: offset, End: offset}, redisrepl.Watermark{Durable: offset}
+	d.feed, d.encoder, d.pinged = d.ks.NewFeed(), redisrepl.NewEncoder(), d.clock.Uptime
 	d.hub.replicas = &conn{flags: closed}
 }
 
@@ -232,7 +232,7 @@ func (d *downstream) capture() {
 
 // askAcks makes the replicas acknowledge at once, instead of within a second.
 func (d *downstream) askAcks() {
-	d.backlog.AppendControl(replication.Command("REPLCONF", "GETACK", "*"))
+	d.backlog.AppendControl(redisrepl.Command("REPLCONF", "GETACK", "*"))
 }
 
 // awaitAll returns a function that counts the replicas that have all finished units.
@@ -282,7 +282,7 @@ func (d *downstream) send() {
 	if b != nil {
 		if len(d.all) > 0 && now-d.pinged >= int64(cfg.PingPeriod)*1000 && !d.ks.Linked() {
 			d.pinged = now
-			b.AppendControl(replication.Command("PING"))
+			b.AppendControl(redisrepl.Command("PING"))
 		}
 		d.marks.Add(d.newestTurn(), b.End)
 		d.marks.Advance(d.gate.durable)

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/replication"
+	"github.com/evald/evald/internal/redisrepl"
 	"github.com/evald/evald/server/config"
 )
 
@@ -63,8 +63,8 @@ type failover struct {
 	needed   int64  // offset before it, which is what Redis acknowledges
 
 	demoted bool
-	turn    uint64               // that stores the demotion
-	session *replication.Session // that sends PSYNC FAILOVER, once the demotion is durable
+	turn    uint64             // that stores the demotion
+	session *redisrepl.Session // that sends PSYNC FAILOVER, once the demotion is durable
 }
 
 func (f *failover) committing() bool { return f != nil && f.session == nil }

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/replication"
+	"github.com/evald/evald/internal/redisrepl"
 )
 
 // On a single server, ROLE and Redis's fields of INFO replication describe replication from and to Redis. In a cluster they
@@ -24,9 +24,9 @@ func flag01(on bool) int {
 }
 
 // stream returns the backlog, or an empty one with the given ID.
-func (d *downstream) stream(id string) *replication.Backlog {
+func (d *downstream) stream(id string) *redisrepl.Backlog {
 	if d.backlog == nil {
-		return &replication.Backlog{ID: id}
+		return &redisrepl.Backlog{ID: id}
 	}
 	return d.backlog
 }
@@ -106,7 +106,7 @@ func (r *replicator) info(b *strings.Builder, runID string) {
 	d.infoReplicas(b, "feed_replica")
 }
 
-func (r *replicator) infoStandalone(b *strings.Builder, log *replication.Backlog) {
+func (r *replicator) infoStandalone(b *strings.Builder, log *redisrepl.Backlog) {
 	id, offset := log.ID, log.End
 	if link, u := r.ks.Link(), &r.up; r.ks.Linked() {
 		host, port := u.primary()

@@ -8,7 +8,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/replication"
+	"github.com/evald/evald/internal/redisrepl"
 	"github.com/evald/evald/server/internal/sharding"
 )
 
@@ -30,7 +30,7 @@ type replayer struct {
 }
 
 // units applies units within the running one, and advances link. It rolls back the first that fails, and stops there.
-func (r *replayer) units(units []replication.Unit, link *engine.Link) error {
+func (r *replayer) units(units []redisrepl.Unit, link *engine.Link) error {
 	if len(units) == 0 {
 		return nil
 	}

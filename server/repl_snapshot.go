@@ -12,7 +12,7 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/rdb"
-	"github.com/evald/evald/internal/replication"
+	"github.com/evald/evald/internal/redisrepl"
 	"github.com/evald/evald/scripting"
 	"github.com/evald/evald/server/internal/rdbfile"
 )
@@ -41,7 +41,7 @@ func (d *downstream) stepSnapshot() {
 		return
 	}
 	p := d.all[i]
-	file, err := replication.TempFile(d.config.Dir)
+	file, err := redisrepl.TempFile(d.config.Dir)
 	if err != nil {
 		d.drop(p, err)
 		return

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/replication"
+	"github.com/evald/evald/internal/redisrepl"
 	"github.com/evald/evald/server/certs"
 	"github.com/evald/evald/server/config"
 )
@@ -24,14 +24,14 @@ type upstream struct {
 	shown      string // the address that the parameter shows
 	changed    bool   // the running unit may have changed the role
 
-	session   *replication.Session
-	streaming bool                  // the session is past its sync
-	marks     replication.Watermark // of the session's offsets
-	retryAt   int64                 // uptime
-	stopped   bool                  // by err, until REPLICAOF, a restart or a new leader
-	err       error                 // why the last session ended
+	session   *redisrepl.Session
+	streaming bool                // the session is past its sync
+	marks     redisrepl.Watermark // of the session's offsets
+	retryAt   int64               // uptime
+	stopped   bool                // by err, until REPLICAOF, a restart or a new leader
+	err       error               // why the last session ended
 
-	stats                   replication.Stats
+	stats                   redisrepl.Stats
 	fullSyncs, partialSyncs uint64
 }
 
@@ -163,14 +163,14 @@ func (u *upstream) port() int {
 // connect starts a session. With failover it asks the other side to become the primary.
 func (u *upstream) connect(failover bool) {
 	cfg, link := &u.config.Replication, u.ks.Link()
-	set := replication.Settings{Addr: link.Primary, User: cfg.User, Password: cfg.Password, AnnounceIP: cfg.AnnounceIP,
+	set := redisrepl.Settings{Addr: link.Primary, User: cfg.User, Password: cfg.Password, AnnounceIP: cfg.AnnounceIP,
 		AnnouncePort: u.port(), Timeout: time.Duration(cfg.Timeout) * time.Second, Dir: u.config.Dir,
-		Databases: u.ks.Databases(), From: replication.Position{ID: link.ID, Offset: link.Offset, DB: link.DB},
+		Databases: u.ks.Databases(), From: redisrepl.Position{ID: link.ID, Offset: link.Offset, DB: link.DB},
 		Codecs: u.ks.Codecs, Failover: failover, Wake: u.wake}
 	if u.config.TLS.Replication {
 		set.TLS = u.certs.Loaded().Dialer
 	}
-	u.session, u.marks = replication.Connect(set, &u.stats), replication.Watermark{}
+	u.session, u.marks = redisrepl.Connect(set, &u.stats), redisrepl.Watermark{}
 }
 
 func (u *upstream) disconnect() {
@@ -181,22 +181,22 @@ func (u *upstream) disconnect() {
 }
 
 // take applies a batch, and stores the position that it has reached in the same unit.
-func (u *upstream) take(b *replication.Batch) (err error) {
-	if b.Step == replication.End {
+func (u *upstream) take(b *redisrepl.Batch) (err error) {
+	if b.Step == redisrepl.End {
 		return b.Err
 	}
 	ok := u.ownUnit(func() {
 		link := u.ks.Link()
-		if b.Step == replication.BeginLoad {
+		if b.Step == redisrepl.BeginLoad {
 			link.DB = 0
 		}
 		err = u.replay.units(b.Units, &link)
 		switch at := b.Position; {
-		case b.Step == replication.BeginLoad && err != nil:
+		case b.Step == redisrepl.BeginLoad && err != nil:
 			return
-		case b.Step == replication.BeginLoad:
+		case b.Step == redisrepl.BeginLoad:
 			link.Stage, link.ID, link.Offset = engine.LinkLoading, "", 0
-		case b.Step == replication.EndLoad, b.Step == replication.Resume:
+		case b.Step == redisrepl.EndLoad, b.Step == redisrepl.Resume:
 			link.Stage, link.ID, link.Offset, link.DB = engine.Linked, at.ID, at.Offset, min(at.DB, 255)
 		}
 		u.ks.SetLink(link)
@@ -211,15 +211,15 @@ func (u *upstream) take(b *replication.Batch) (err error) {
 	}
 	switch {
 	case err != nil:
-	case b.Step == replication.BeginLoad:
+	case b.Step == redisrepl.BeginLoad:
 		u.log.Info("Full sync: replacing the data", "primary", link.Primary, "keys", u.stats.SyncKeys.Load(),
 			"bytes", u.stats.SyncBytes.Load())
-	case b.Step == replication.EndLoad:
+	case b.Step == redisrepl.EndLoad:
 		if u.stats.SyncIndexes.Load() {
 			u.log.Warn("The full sync did not copy search indexes: create them again with FT.CREATE after the promotion")
 		}
 		u.linkUp("full", &u.fullSyncs)
-	case b.Step == replication.Resume:
+	case b.Step == redisrepl.Resume:
 		u.linkUp("partial", &u.partialSyncs)
 	}
 	return err
@@ -235,7 +235,7 @@ func (u *upstream) linkUp(sync string, count *uint64) {
 // fail ends the session. Only errors of the network or the handshake are retried: others would repeat.
 func (u *upstream) fail(err error) {
 	link := u.ks.Link()
-	u.stopped = !replication.Transient(err)
+	u.stopped = !redisrepl.Transient(err)
 	switch {
 	case u.stopped:
 		u.log.Error("Replication stopped. Remove the cause and repeat REPLICAOF", "primary", link.Primary,

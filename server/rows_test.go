@@ -3,7 +3,7 @@ package server
 import (
 	"testing"
 
-	"github.com/evald/evald/internal/namedrow"
+	"github.com/evald/evald/internal/base/namedrow"
 )
 
 // The registry of named rows must agree with the sources that a server registers.

@@ -15,8 +15,8 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/base/clock"
 	"github.com/evald/evald/internal/callid"
-	"github.com/evald/evald/internal/clock"
 	"github.com/evald/evald/internal/search"
 	"github.com/evald/evald/internal/trigger"
 	"github.com/evald/evald/scripting"

@@ -9,8 +9,8 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/clock"
-	"github.com/evald/evald/internal/namedrow"
+	"github.com/evald/evald/internal/base/clock"
+	"github.com/evald/evald/internal/base/namedrow"
 	"github.com/evald/evald/server/acl"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/stats"

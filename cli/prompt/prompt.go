@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/internal/reply"
-	"github.com/evald/evald/internal/shard/remote"
+	"github.com/evald/evald/internal/tool/remote"
 	"github.com/evald/evald/scripts"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strconv"
 
 	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/shard/remote"
+	"github.com/evald/evald/internal/tool/remote"
 )
 
 // findShards returns nil unless the server is one of several shards.

@@ -13,7 +13,7 @@ import (
 	"errors"
 	"math/bits"
 
-	"github.com/evald/evald/internal/murmur"
+	"github.com/evald/evald/internal/base/murmur"
 )
 
 const (

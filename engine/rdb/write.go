@@ -11,7 +11,7 @@ import (
 	"github.com/evald/evald/engine/decimal"
 	"github.com/evald/evald/engine/listpack"
 	"github.com/evald/evald/engine/stream"
-	"github.com/evald/evald/internal/bigcopy"
+	"github.com/evald/evald/internal/base/bigcopy"
 )
 
 // DefaultListNode is Redis's list-max-listpack-size.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/evald/evald/cli"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/files"
+	"github.com/evald/evald/internal/base/files"
 	"github.com/evald/evald/persistence"
 	"github.com/evald/evald/replica"
 	"github.com/evald/evald/replica/peer"

@@ -16,8 +16,8 @@ import (
 	"strings"
 
 	"github.com/evald/evald/cli"
+	"github.com/evald/evald/internal/base/version"
 	"github.com/evald/evald/internal/shard/supervise"
-	"github.com/evald/evald/internal/version"
 	"github.com/evald/evald/replica/peer"
 	"github.com/evald/evald/server"
 	"github.com/evald/evald/server/config"

@@ -13,7 +13,7 @@ import (
 	"github.com/tidwall/btree"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/namedrow"
+	"github.com/evald/evald/internal/base/namedrow"
 )
 
 // The prefixes of stored rows. A name follows.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/cputime"
+	"github.com/evald/evald/internal/base/cputime"
 )
 
 // maxStretch is the longest time between two yield points, some 50 us of work apart, that is taken for work.

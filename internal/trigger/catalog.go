@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/namedrow"
+	"github.com/evald/evald/internal/base/namedrow"
 )
 
 // rowPrefix begins the row of a library with registrations. Its name follows, and the value is a libraryRow in JSON.

@@ -8,7 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/evald/evald/internal/files"
+	"github.com/evald/evald/internal/base/files"
 )
 
 // The names under which stores stand in a data directory. A copy that is called nextStore is whole, and will take the

@@ -14,7 +14,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/evald/evald/internal/files"
+	"github.com/evald/evald/internal/base/files"
 )
 
 // Copies of the store, for a node whose log ends too far behind the others'. The sender makes a copy of hard links, which

@@ -10,7 +10,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/evald/evald/internal/files"
+	"github.com/evald/evald/internal/base/files"
 )
 
 // Identity says which member of which cluster a data directory is. It stands in the file "replica" beside the store, and

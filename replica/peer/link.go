@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/evald/evald/cluster"
-	"github.com/evald/evald/internal/handoff"
+	"github.com/evald/evald/internal/base/handoff"
 )
 
 // A link sends the consensus's messages to one other node, over one connection after the other. While there is none, or

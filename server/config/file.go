@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/engine/quote"
-	"github.com/evald/evald/internal/files"
+	"github.com/evald/evald/internal/base/files"
 	"github.com/evald/evald/server/resp"
 )
 

@@ -7,7 +7,7 @@ import (
 	"bytes"
 
 	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/bigcopy"
+	"github.com/evald/evald/internal/base/bigcopy"
 )
 
 // Limits on what a client may announce. An announced length reserves no memory: buffers grow as bytes arrive.

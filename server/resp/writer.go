@@ -5,7 +5,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine/double"
-	"github.com/evald/evald/internal/bigcopy"
+	"github.com/evald/evald/internal/base/bigcopy"
 )
 
 // Writer writes replies as the client gets them: it implements command.Reply and appends to Buf. The zero

@@ -22,10 +22,10 @@ import (
 	"github.com/tidwall/resp"
 
 	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/shard/rebalance"
-	"github.com/evald/evald/internal/shard/remote"
 	"github.com/evald/evald/internal/slots"
 	"github.com/evald/evald/internal/testutil/ledger"
+	"github.com/evald/evald/internal/tool/rebalance"
+	"github.com/evald/evald/internal/tool/remote"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/replication"
+	"github.com/evald/evald/internal/redisrepl"
 	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
@@ -230,7 +230,7 @@ func TestBadInputStopsTheLink(t *testing.T) {
 		own.do("REPLICAOF NO ONE")
 		own.expect("GET k", "old")
 	}
-	command := func(line string) string { return string(replication.Command(strings.Fields(line)...)) }
+	command := func(line string) string { return string(redisrepl.Command(strings.Fields(line)...)) }
 	for bad, reason := range map[string]string{
 		command("NOSUCH k"): "NOSUCH", command("INCR k"): "not an integer", command("SELECT 99"): "out of range",
 		command("CONFIG SET maxmemory 1"): "may not send", command("EVAL return 0"): "may not send",

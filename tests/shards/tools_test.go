@@ -17,8 +17,8 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/shard/remote"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/tool/remote"
 	"github.com/evald/evald/scripts"
 )
 

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/evald/evald/internal/files"
+	"github.com/evald/evald/internal/base/files"
 	"github.com/evald/evald/internal/slots"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/namedrow"
+	"github.com/evald/evald/internal/base/namedrow"
 	"github.com/evald/evald/internal/shard"
 	"github.com/evald/evald/internal/shard/topo"
 )

@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 
 	"github.com/evald/evald/cluster"
-	"github.com/evald/evald/internal/files"
+	"github.com/evald/evald/internal/base/files"
 	"github.com/evald/evald/internal/shard/topo"
 )
 

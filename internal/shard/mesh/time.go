@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/evald/evald/internal/clock"
+	"github.com/evald/evald/internal/base/clock"
 	"github.com/evald/evald/internal/shard/topo"
 )
 

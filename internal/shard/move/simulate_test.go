@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/clock"
+	"github.com/evald/evald/internal/base/clock"
 	"github.com/evald/evald/internal/slots"
 )
 

@@ -6,7 +6,7 @@ package move
 import (
 	"time"
 
-	"github.com/evald/evald/internal/clock"
+	"github.com/evald/evald/internal/base/clock"
 )
 
 // simKeyspace implements clock.Keyspace.

@@ -10,7 +10,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/evald/evald/internal/namedrow"
+	"github.com/evald/evald/internal/base/namedrow"
 	"github.com/evald/evald/internal/shard/catalog"
 )
 

@@ -5,7 +5,7 @@ package sharding
 import (
 	"context"
 
-	"github.com/evald/evald/internal/namedrow"
+	"github.com/evald/evald/internal/base/namedrow"
 	"github.com/evald/evald/internal/shard"
 	"github.com/evald/evald/internal/shard/forward"
 	"github.com/evald/evald/internal/shard/mesh"

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/clock"
+	"github.com/evald/evald/internal/base/clock"
 	"github.com/evald/evald/server/internal/help"
 )
 

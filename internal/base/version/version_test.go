@@ -28,7 +28,7 @@ func TestSameVersionEverywhere(t *testing.T) {
 		"packaging/kubernetes.yaml":     "/evald:",
 		"scripts/library.go":            `const Version = "`,
 	} {
-		text, err := os.ReadFile("../../" + file)
+		text, err := os.ReadFile("../../../" + file)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/evald/evald/internal/replication"
+	"github.com/evald/evald/internal/redisrepl"
 )
 
 // cutover lets From exchange the roles by FAILOVER. That fences it and opens the way back in one step.
@@ -152,7 +152,7 @@ func hasAll(r, old role) bool {
 		return r.offset >= old.offset
 	}
 	// old has taken the ID of r's own stream, which has only the request to confirm the failover.
-	confirm := int64(len(replication.Command("REPLCONF", "GETACK", "*")))
+	confirm := int64(len(redisrepl.Command("REPLCONF", "GETACK", "*")))
 	return r.id == old.fields["master_replid2"] && r.offset >= old.number("second_repl_offset")-1 && r.offset+confirm >= old.offset
 }
 

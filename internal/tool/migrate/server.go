@@ -13,7 +13,7 @@ import (
 	"github.com/tidwall/resp"
 
 	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/shard/remote"
+	"github.com/evald/evald/internal/tool/remote"
 )
 
 // A Server is Redis, Valkey, evald or an evald cluster.

@@ -14,8 +14,8 @@ import (
 
 	"github.com/tidwall/resp"
 
-	"github.com/evald/evald/internal/shard/remote"
 	"github.com/evald/evald/internal/slots"
+	"github.com/evald/evald/internal/tool/remote"
 )
 
 func randomLayout(rng *rand.Rand) (l *Layout, drain []int) {

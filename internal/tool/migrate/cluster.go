@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/shard/rebalance"
-	"github.com/evald/evald/internal/shard/remote"
 	"github.com/evald/evald/internal/slots"
+	"github.com/evald/evald/internal/tool/rebalance"
+	"github.com/evald/evald/internal/tool/remote"
 )
 
 // A sourceNode is a line of CLUSTER NODES.

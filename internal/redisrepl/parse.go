@@ -1,6 +1,6 @@
-// Package replication speaks Redis's replication protocol. A Session is the replica's side of one connection. An Encoder
+// Package redisrepl speaks Redis's replication protocol. A Session is the replica's side of one connection. An Encoder
 // and a Backlog make the stream of a primary. The server decides what is applied, acknowledged and sent.
-package replication
+package redisrepl
 
 import (
 	"bufio"

@@ -15,8 +15,8 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/cluster"
-	"github.com/evald/evald/internal/shard/remote"
 	"github.com/evald/evald/internal/slots"
+	"github.com/evald/evald/internal/tool/remote"
 )
 
 // Cluster is what a Job needs of a remote.Cluster.
