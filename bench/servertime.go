@@ -5,10 +5,10 @@ package bench
 import (
 	"errors"
 	"fmt"
-	"strconv"
 	"strings"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/reply"
 )
 
 // usage is one command's row of INFO commandstats, and INFO cpu. What the server does not report is zero.
@@ -34,36 +34,15 @@ func readUsage(c *respclient.Client, command string) (usage, error) {
 }
 
 // parseCPU adds up "used_cpu_sys:1.5" and "used_cpu_user:0.5", which are seconds.
-func parseCPU(info string) (us float64) {
-	for _, name := range []string{"used_cpu_sys:", "used_cpu_user:"} {
-		_, value, _ := strings.Cut(info, name)
-		value, _, _ = strings.Cut(value, "\r")
-		seconds, _ := strconv.ParseFloat(value, 64) // 0 if it is missing
-		us += seconds * 1e6
-	}
-	return us
+func parseCPU(text string) (us float64) {
+	info := reply.ParseInfo(text)
+	return info.Float("used_cpu_sys")*1e6 + info.Float("used_cpu_user")*1e6
 }
 
 // parseCalls finds "cmdstat_get:calls=3,usec=12,...".
 func parseCalls(info, command string) usage {
-	_, row, ok := strings.Cut(info, "cmdstat_"+strings.ToLower(command)+":")
-	if !ok {
-		return usage{}
-	}
-	row, _, _ = strings.Cut(row, "\r")
-	var u usage
-	for pair := range strings.SplitSeq(row, ",") {
-		name, value, _ := strings.Cut(pair, "=")
-		n, err := strconv.ParseInt(value, 10, 64)
-		switch {
-		case err != nil:
-		case name == "calls":
-			u.calls = n
-		case name == "usec":
-			u.usec = n
-		}
-	}
-	return u
+	row := reply.ParseInfo(info).Parts("cmdstat_" + strings.ToLower(command))
+	return usage{calls: row.Int("calls"), usec: row.Int("usec")}
 }
 
 // since returns the mean time of the calls after before, in microseconds, or 0 if the server has reset its figures.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -14,6 +15,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/internal/tool/remote"
 )
 
 // This file has `evald cluster`, which shows and changes a cluster by the commands that any client may use.
@@ -162,14 +165,9 @@ func clusterInfo(ctx context.Context, e endpoint) (_ map[string]string, err erro
 		return nil, err
 	}
 	defer c.Close()
-	reply, err := c.Do("INFO", "server", "replication")
+	info, err := remote.ReadInfo(c, "server", "replication")
 	if err != nil {
 		return nil, err
-	}
-	info := map[string]string{}
-	for line := range strings.SplitSeq(reply.String(), "\r\n") {
-		name, value, _ := strings.Cut(line, ":")
-		info[name] = value
 	}
 	if info["leader"] == "" {
 		return nil, fmt.Errorf("%s: %w", e.addr, errNoCluster)
@@ -198,17 +196,15 @@ func removeNode(ctx context.Context, e endpoint, node string) error {
 // findNode returns the id of a node, and its address for clients like c. CLUSTER NODES tells a client with TLS another port,
 // but the same bus port.
 func findNode(c *respclient.Client, node string) (id, addr string, err error) {
-	reply, err := c.Do("CLUSTER", "NODES")
+	nodes, err := remote.ReadNodes(c)
 	if err != nil {
 		return "", "", err
 	}
 	host, port, _ := net.SplitHostPort(node)
 	number, _ := strconv.Atoi(port)
-	for line := range strings.SplitSeq(reply.String(), "\n") {
-		id, rest, _ := strings.Cut(line, " ")
-		addr, bus, _ := strings.Cut(rest, "@")
-		if addr == node || strings.HasPrefix(addr, host+":") && strings.HasPrefix(bus, strconv.Itoa(number+busOffset)) {
-			return id, addr, nil
+	for _, n := range nodes {
+		if n.Host == host && (n.Port == number || n.Bus == number+busOffset) {
+			return n.ID, net.JoinHostPort(n.Host, strconv.Itoa(n.Port)), nil
 		}
 	}
 	return "", "", errors.New("the cluster has no such node")
@@ -258,8 +254,8 @@ func sameCluster(ctx context.Context, c *respclient.Client, e endpoint, node str
 		return false
 	}
 	id, err := other.Do("CLUSTER", "MYID")
-	members, _ := c.Do("CLUSTER", "NODES")
-	return err == nil && strings.Contains(members.String(), id.String())
+	members, _ := remote.ReadNodes(c)
+	return err == nil && slices.ContainsFunc(members, func(n reply.Node) bool { return n.ID == id.String() })
 }
 
 // do runs a command on the server at e.

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/internal/tool/remote"
 )
 
@@ -150,11 +151,11 @@ func (d *dataset) checkStable() error {
 		if err != nil {
 			return s.wrap(err)
 		}
-		nodes, err := s.c.Do("CLUSTER", "NODES")
+		nodes, err := remote.ReadNodes(s.c)
 		if err != nil {
 			return s.wrap(err)
 		}
-		if !slices.Equal(now, d.slots) || strings.Contains(nodes.String(), "->-") || strings.Contains(nodes.String(), "-<-") {
+		if !slices.Equal(now, d.slots) || slices.ContainsFunc(nodes, func(n reply.Node) bool { return n.Moving }) {
 			return s.wrap(remote.ErrMoved)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/tidwall/resp"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/internal/tool/remote"
 )
 
@@ -66,18 +67,7 @@ func isRefusal(err error) bool {
 }
 
 // serverInfo returns the fields of INFO server.
-func serverInfo(c *respclient.Client) (map[string]string, error) {
-	v, err := c.Do("INFO", "server")
-	if err != nil {
-		return nil, err
-	}
-	info := map[string]string{}
-	for line := range strings.Lines(v.String()) {
-		name, value, _ := strings.Cut(strings.TrimSpace(line), ":")
-		info[name] = value
-	}
-	return info, nil
-}
+func serverInfo(c *respclient.Client) (reply.Info, error) { return remote.ReadInfo(c, "server") }
 
 // sharded reports whether INFO server describes a node of a Redis or Valkey cluster.
 func sharded(info map[string]string) bool {
@@ -87,16 +77,14 @@ func sharded(info map[string]string) bool {
 // databases returns the databases that have keys, in order. If only is not allDatabases, it returns only
 // that one.
 func databases(c *respclient.Client, only int) ([]database, error) {
-	v, err := c.Do("INFO", "keyspace")
+	info, err := remote.ReadInfo(c, "keyspace")
 	if err != nil {
 		return nil, err
 	}
 	var out []database
-	for line := range strings.Lines(v.String()) {
-		var d database
-		if n, _ := fmt.Sscanf(line, "db%d:keys=%d,expires=%d", &d.number, &d.keys, &d.expiring); n == 3 &&
-			(only == allDatabases || only == d.number) {
-			out = append(out, d)
+	for number, db := range info.Databases() {
+		if only == allDatabases || only == number {
+			out = append(out, database{number: number, keys: int(db.Int("keys")), expiring: int(db.Int("expires"))})
 		}
 	}
 	slices.SortFunc(out, func(a, b database) int { return a.number - b.number })

@@ -120,7 +120,7 @@ func (f *findings) store(p *point, now *reading) {
 			break
 		}
 	}
-	if now.field("rdb_last_bgsave_status") == "err" {
+	if now.info["rdb_last_bgsave_status"] == "err" {
 		f.add(false, "", "The last SAVE or BGSAVE failed. See the server log.")
 	}
 	if n := now.number("set_aside"); n > 0 {
@@ -134,7 +134,7 @@ func (f *findings) memory(p *point, now *reading) {
 		f.since(f.add(false, "keys", "Keys are evicted at %s per second: the data no longer fits in %s.", number(rate), size(limit)), evicted, 0.01)
 	} else if limit > 0 && used > fullMemory*limit {
 		what := "Keys will be evicted soon."
-		if now.field("maxmemory_policy") == "noeviction" {
+		if now.info["maxmemory_policy"] == "noeviction" {
 			what = "Writes will be refused when it is full."
 		}
 		f.add(used >= limit, "keys", "%.0f %% of the memory of %s is used. %s", 100*used/limit, size(limit), what)
@@ -181,10 +181,10 @@ func (f *findings) scripts(costs []cost) {
 }
 
 func (f *findings) cluster(p *point, now *reading) {
-	if now.field("cluster_enabled") != "1" {
+	if now.info["cluster_enabled"] != "1" {
 		return
 	}
-	if now.field("master_link_status") == "down" {
+	if now.info["master_link_status"] == "down" {
 		f.add(true, "cluster", "This node has no contact with a leader.")
 	}
 	if s := p.values[lag]; s >= silentSecs {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/server"
 )
 
@@ -76,22 +77,20 @@ func (p point) MarshalJSON() ([]byte, error) {
 type reading struct {
 	at time.Time
 	server.Figures
+	info reply.Info
+}
+
+func newReading(at time.Time, f server.Figures) *reading {
+	return &reading{at, f, reply.ParseInfo(f.Info)}
 }
 
 // number returns a field of INFO, NaN if there is none.
 func (r *reading) number(name string) float64 {
-	text := r.field(name)
-	n, err := strconv.ParseFloat(text, 64)
+	n, err := strconv.ParseFloat(r.info[name], 64)
 	if err != nil {
 		return math.NaN()
 	}
 	return n
-}
-
-func (r *reading) field(name string) string {
-	_, rest, _ := strings.Cut(r.Info, "\n"+name+":")
-	text, _, _ := strings.Cut(rest, "\r")
-	return text
 }
 
 func (r *reading) share(name string) float64 {
@@ -123,7 +122,7 @@ func between(a, b *reading) point {
 		evicted: rate("evicted_keys"), expired: rate("expired_keys"), errorReplies: rate("total_error_replies"),
 		faults:   max(0, b.faults()-a.faults()) / seconds,
 		received: rate("total_net_input_bytes"), sent: rate("total_net_output_bytes"),
-		lag: b.slowestFollower(), keys: b.keys(),
+		lag: b.slowestFollower(), keys: float64(b.info.Keys()),
 	}
 	p := point{at: b.at}
 	for i := range v {
@@ -144,11 +143,9 @@ func isFault(code string) bool {
 
 // faults returns how many such errors were replied.
 func (r *reading) faults() (n float64) {
-	_, rest, _ := strings.Cut(r.Info, "# Errorstats")
-	for line := range strings.SplitSeq(rest, "\r\n") {
-		code, text, ok := strings.Cut(strings.TrimPrefix(line, "errorstat_"), ":count=")
-		if count, err := strconv.ParseFloat(text, 64); ok && err == nil && isFault(code) {
-			n += count
+	for name := range r.info {
+		if code, ok := strings.CutPrefix(name, "errorstat_"); ok && isFault(code) {
+			n += r.info.Parts(name).Float("count")
 		}
 	}
 	return n
@@ -158,30 +155,14 @@ func (r *reading) faults() (n float64) {
 func (r *reading) slowestFollower() float64 {
 	longest := math.NaN()
 	for i := 0; ; i++ {
-		line := r.field("slave" + strconv.Itoa(i))
-		if line == "" {
+		follower := r.info.Parts("slave" + strconv.Itoa(i))
+		if len(follower) == 0 {
 			return longest
 		}
-		_, rest, _ := strings.Cut(line, "lag=")
-		text, _, _ := strings.Cut(rest, ",")
-		if n, err := strconv.ParseFloat(text, 64); err == nil && !(longest >= n) {
+		if n, err := strconv.ParseFloat(follower["lag"], 64); err == nil && !(longest >= n) {
 			longest = n
 		}
 	}
-}
-
-// keys returns the number of keys in all databases.
-func (r *reading) keys() float64 {
-	total := 0.0
-	_, rest, _ := strings.Cut(r.Info, "# Keyspace")
-	for line := range strings.SplitSeq(rest, "\r\n") {
-		_, text, ok := strings.Cut(line, ":keys=")
-		text, _, _ = strings.Cut(text, ",")
-		if n, err := strconv.ParseFloat(text, 64); ok && err == nil {
-			total += n
-		}
-	}
-	return total
 }
 
 // since returns what has been counted between a and b.
@@ -211,7 +192,7 @@ type ring struct {
 // add takes a reading. If the last one is old enough it returns true: there is a new point.
 func (r *ring) add(now *reading) bool {
 	switch {
-	case r.last == nil || r.last.field("run_id") != now.field("run_id"):
+	case r.last == nil || r.last.info["run_id"] != now.info["run_id"]:
 		r.last = now
 		return false
 	case now.at.Sub(r.last.at) < r.every-shortPoint/4:
@@ -264,7 +245,7 @@ func (h *history) add(now *reading) {
 	if !h.short.add(now) {
 		return
 	}
-	if n := len(h.minute); n > 0 && h.minute[n-1].field("run_id") != now.field("run_id") {
+	if n := len(h.minute); n > 0 && h.minute[n-1].info["run_id"] != now.info["run_id"] {
 		h.minute = nil
 	}
 	if up := time.Duration(now.number("uptime_in_seconds")) * time.Second; len(h.minute) == 0 && up < time.Minute {

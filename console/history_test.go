@@ -14,7 +14,7 @@ import (
 // figures makes a reading of INFO fields, such as "used_memory:5".
 func figures(at time.Time, fields ...string) *reading {
 	info := "# Server\r\nrun_id:a\r\nuptime_in_seconds:5000\r\n" + strings.Join(fields, "\r\n") + "\r\n# Keyspace\r\ndb0:keys=3,expires=0\r\ndb1:keys=4,expires=0\r\n"
-	return &reading{at, server.Figures{Info: info}}
+	return newReading(at, server.Figures{Info: info})
 }
 
 // feed gives a history a minute of readings, each made of its number.
@@ -50,7 +50,7 @@ func TestHistory(t *testing.T) {
 	}
 	// A new server counts from 0: there is no point between the two.
 	next := figures(start.Add(3000*shortPoint), "total_commands_processed:5")
-	next.Info = strings.Replace(next.Info, "run_id:a", "run_id:b", 1)
+	next.info["run_id"] = "b"
 	h.add(next)
 	if got := h.short.all(); got[len(got)-1].at.After(start.Add(2999 * shortPoint)) {
 		t.Error("a point lies between two servers")

@@ -40,7 +40,7 @@ var about = [...]string{"evald_version", "redis_version", "role", "uptime_in_sec
 func (s *snapshot) describe(h *history, now *reading, all []cost) {
 	s.About = map[string]string{}
 	for _, name := range about {
-		s.About[name] = now.field(name)
+		s.About[name] = now.info[name]
 	}
 	s.Findings = find(h, now, all)
 	s.Busiest = all[:min(len(all), maxBusiest)]
@@ -111,7 +111,7 @@ func (c *Console) watch(ctx context.Context) {
 	for {
 		if s := c.server.Load(); s != nil {
 			if f, ok := s.Figures(); ok {
-				c.history.add(&reading{time.Now(), f})
+				c.history.add(newReading(time.Now(), f))
 			}
 		}
 		c.sessions.tidy(time.Now())

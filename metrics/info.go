@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/evald/evald/internal/reply"
 )
 
 // field is a number in INFO, and the metric that shows it.
@@ -170,15 +172,7 @@ var infoWords = map[string]float64{"ok": 1, "err": 0, "up": 1, "down": 0, "maste
 // info is the text of INFO, by field.
 type info map[string]string
 
-func parseInfo(text string) info {
-	in := info{}
-	for line := range strings.SplitSeq(text, "\r\n") {
-		if name, value, ok := strings.Cut(line, ":"); ok {
-			in[name] = value
-		}
-	}
-	return in
-}
+func parseInfo(text string) info { return info(reply.ParseInfo(text)) }
 
 // number returns a field's number, or a word's.
 func (in info) number(name string) (float64, bool) {

@@ -8,19 +8,12 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/nosocket"
 	"github.com/evald/evald/server/resp"
 )
 
 // client is a caller that may do everything.
-type client struct{}
-
-func (client) ID() uint64                        { return 1 }
-func (client) Select(c *command.Ctx, db int)     { c.DB = c.KS.DB(db) }
-func (client) Block(*command.Ctx, command.Block) {}
-func (client) Allowed(*command.Ctx) error        { return nil }
-func (client) Refuses(*command.Ctx) error        { return nil }
-func (client) Authenticated() bool               { return true }
-func (client) ReadsAllKeys(*command.Ctx) bool    { return true }
+type client struct{ nosocket.Client }
 
 // world is a keyspace with all commands and no server around it.
 type world struct {

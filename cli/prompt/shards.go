@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/internal/tool/remote"
 )
 
@@ -39,8 +40,7 @@ func (c *client) onShard() bool {
 }
 
 func isShard(info string) bool {
-	fields, _ := readInfo(info)
-	return remote.Info(fields).Int("shards") > 1
+	return reply.ParseInfo(info).Int("shards") > 1
 }
 
 // visit is visitServer for every shard. It fails if slots move meanwhile.
@@ -79,14 +79,14 @@ func (c *client) countKeys(ctx context.Context) (keys int64, err error) {
 }
 
 // totals returns the fields of INFO, or their sums over all shards, and the number of keys.
-func (c *client) totals(ctx context.Context) (info remote.Info, keys int64, err error) {
+func (c *client) totals(ctx context.Context) (info reply.Info, keys int64, err error) {
 	if c.shards == nil {
 		v, err := c.ask("INFO")
-		info, keys = readInfo(v.Text)
-		return info, keys, err
+		info = reply.ParseInfo(v.Text)
+		return info, info.Keys(), err
 	}
 	states, err := c.shards.Survey(context.WithoutCancel(ctx))
-	info = remote.Info{}
+	info = reply.Info{}
 	for _, s := range states {
 		keys += s.Info.Keys()
 		for name := range s.Info {

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math"
 	"strconv"
-	"strings"
 	"time"
 )
 
@@ -50,21 +49,6 @@ func (c *client) stat(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-// readInfo reads the fields of INFO, and adds up the keys of its databases.
-func readInfo(text string) (fields map[string]string, keys int64) {
-	fields = map[string]string{}
-	for l := range strings.Lines(text) {
-		name, value, _ := strings.Cut(strings.TrimSpace(l), ":")
-		fields[name] = value
-		if count, ok := strings.CutPrefix(value, "keys="); ok && strings.HasPrefix(name, "db") {
-			count, _, _ = strings.Cut(count, ",")
-			n, _ := strconv.ParseInt(count, 10, 64)
-			keys += n
-		}
-	}
-	return fields, keys
 }
 
 func human(bytes int64) string {

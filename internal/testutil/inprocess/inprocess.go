@@ -8,6 +8,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/nosocket"
 	"github.com/evald/evald/internal/testutil/enginetest"
 	"github.com/evald/evald/server/resp"
 )
@@ -93,10 +94,10 @@ func (s *Server) Restart() {
 
 // Client is one connection. Out holds its replies and pushes until the caller takes them.
 type Client struct {
+	nosocket.Client
 	Out resp.Writer
 
 	s        *Server
-	id       uint64
 	ctx      command.Ctx
 	patterns []string // of PSUBSCRIBE
 	wait     *wait
@@ -104,7 +105,7 @@ type Client struct {
 
 // NewClient returns a new connection.
 func (s *Server) NewClient() *Client {
-	c := &Client{s: s, id: uint64(len(s.clients) + 1)}
+	c := &Client{s: s, Client: nosocket.Client{Number: uint64(len(s.clients) + 1)}}
 	c.ctx = command.Ctx{KS: s.KS, DB: s.KS.DB(0), Env: &s.env, Client: c}
 	s.clients = append(s.clients, c)
 	return c
@@ -180,19 +181,3 @@ func (s *Server) end() {
 		w.ready = true // any unit may have made a key ready; trying costs little here
 	}
 }
-
-// ID implements command.Client.
-func (c *Client) ID() uint64 { return c.id }
-
-// Select implements command.Client.
-func (c *Client) Select(x *command.Ctx, db int) { x.DB = c.s.KS.DB(db) }
-
-// Allowed implements command.Client.
-func (c *Client) Allowed(*command.Ctx) error { return nil }
-func (c *Client) Refuses(*command.Ctx) error { return nil }
-
-// ReadsAllKeys implements command.Client.
-func (c *Client) ReadsAllKeys(*command.Ctx) bool { return true }
-
-// Authenticated implements command.Client.
-func (c *Client) Authenticated() bool { return true }

@@ -19,6 +19,7 @@ import (
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/engine/stream"
+	"github.com/evald/evald/internal/nosocket"
 	"github.com/evald/evald/scripting"
 	"github.com/evald/evald/server"
 	"github.com/evald/evald/server/acl"
@@ -55,7 +56,7 @@ func newReplayer(ctx context.Context) *replayer {
 		env.Table.AddModule(m)
 	}
 	ks.Codecs = env.Table.Codecs()
-	r.call = command.Ctx{KS: ks, Env: env, Client: client{}, Reply: &r.replies, Mode: command.InMulti}
+	r.call = command.Ctx{KS: ks, Env: env, Client: nosocket.Client{}, Reply: &r.replies, Mode: command.InMulti}
 	return r
 }
 
@@ -224,14 +225,3 @@ func (r *replayer) dropPlaceholders(report func(db int, key []byte, why error) e
 		return nil
 	})
 }
-
-// client is the caller of the replayed commands. It may do anything, and never waits.
-type client struct{}
-
-func (client) ID() uint64                        { return 0 }
-func (client) Select(*command.Ctx, int)          {}
-func (client) Block(*command.Ctx, command.Block) {}
-func (client) Allowed(*command.Ctx) error        { return nil }
-func (client) Refuses(*command.Ctx) error        { return nil }
-func (client) ReadsAllKeys(*command.Ctx) bool    { return true }
-func (client) Authenticated() bool               { return true }

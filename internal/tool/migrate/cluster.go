@@ -10,10 +10,12 @@ import (
 	"maps"
 	"net"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/internal/slots"
 	"github.com/evald/evald/internal/tool/rebalance"
 	"github.com/evald/evald/internal/tool/remote"
@@ -86,21 +88,18 @@ func (s *Server) clusterNodes() (primaries, others []sourceNode, err error) {
 	if err != nil {
 		return nil, nil, err
 	}
+	nodes, err := reply.ParseNodes(v.String())
+	if err != nil {
+		return nil, nil, fmt.Errorf("%s: %w", s.Addr, err)
+	}
 	asked, _, _ := net.SplitHostPort(s.Addr)
 	var all slots.Set
-	for line := range strings.Lines(v.String()) {
-		words := strings.Fields(line)
-		if len(words) < 8 {
-			return nil, nil, fmt.Errorf("CLUSTER NODES on %s: unexpected reply", s.Addr)
-		}
-		addr, _, _ := strings.Cut(words[1], "@")
-		colon := strings.LastIndexByte(addr, ':')
-		n := sourceNode{addr: net.JoinHostPort(cmp.Or(addr[:max(0, colon)], asked), addr[colon+1:]),
-			failed: slices.Contains(strings.Split(words[2], ","), "fail")}
+	for _, node := range nodes {
+		n := sourceNode{addr: net.JoinHostPort(cmp.Or(node.Host, asked), strconv.Itoa(node.Port)), failed: node.Failed}
 		switch {
-		case n.slots.UnmarshalText([]byte(strings.Join(words[8:], ","))) != nil: // [slot->-node]
+		case node.Moving || n.slots.UnmarshalText([]byte(strings.Join(node.Slots, ","))) != nil:
 			return nil, nil, fmt.Errorf("the source is resharding on %s: wait until that has finished", n.addr)
-		case len(words) == 8:
+		case len(node.Slots) == 0:
 			others = append(others, n)
 		default:
 			primaries, all = append(primaries, n), all.With(n.slots)

@@ -13,6 +13,7 @@ import (
 	"github.com/tidwall/resp"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/internal/tool/remote"
 )
 
@@ -73,27 +74,14 @@ func (s *Server) run(args ...string) error {
 // fields are those of INFO, or parameters.
 type fields map[string]string
 
-func parseFields(text, separator, assign string) fields {
-	f := fields{}
-	for item := range strings.SplitSeq(text, separator) {
-		if name, value, ok := strings.Cut(item, assign); ok {
-			f[name] = value
-		}
-	}
-	return f
-}
-
-func (f fields) number(name string) int64 {
-	n, _ := strconv.ParseInt(f[name], 10, 64)
-	return n
-}
+func (f fields) number(name string) int64 { return reply.Info(f).Int(name) }
 
 // numbered returns the lines such as db0 or slave1, by their number.
 func (f fields) numbered(prefix string) map[int]fields {
 	lines := map[int]fields{}
-	for name, value := range f {
+	for name := range f {
 		if n, err := strconv.Atoi(strings.TrimPrefix(name, prefix)); err == nil {
-			lines[n] = parseFields(value, ",", "=")
+			lines[n] = fields(reply.Info(f).Parts(name))
 		}
 	}
 	return lines
@@ -110,7 +98,7 @@ func (f fields) keys() (n int64) {
 
 func (s *Server) info(section string) (fields, error) {
 	v, err := s.do("INFO", section)
-	return parseFields(v.String(), "\r\n", ":"), err
+	return fields(reply.ParseInfo(v.String())), err
 }
 
 func (s *Server) config() (fields, error) {
@@ -207,6 +195,7 @@ func (r role) follows(addr string, other role) bool {
 
 // hasMember reports whether addr is a node of the server's Raft group.
 func (s *Server) hasMember(addr string) bool {
-	nodes, _ := s.do("CLUSTER", "NODES") // a single server refuses it
-	return strings.Contains(nodes.String(), " "+addr+"@")
+	v, _ := s.do("CLUSTER", "NODES") // a single server refuses it
+	nodes, _ := reply.ParseNodes(v.String())
+	return slices.ContainsFunc(nodes, func(n reply.Node) bool { return net.JoinHostPort(n.Host, strconv.Itoa(n.Port)) == addr })
 }

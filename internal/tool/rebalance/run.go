@@ -15,6 +15,7 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/cluster"
+	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/internal/slots"
 	"github.com/evald/evald/internal/tool/remote"
 )
@@ -108,7 +109,7 @@ func (j *Job) check(s *remote.State, plan []*Move) error {
 }
 
 // checkSplit names everything that a first split would break, because one --force accepts it all.
-func checkSplit(info remote.Info) (err error) {
+func checkSplit(info reply.Info) (err error) {
 	age := time.UnixMicro(info.Int("server_time_usec")).Sub(time.Unix(info.Int("cross_slot_last_time"), 0))
 	if info.Int("cross_slot_last_time") > 0 && age < recently {
 		err = fmt.Errorf("%s calls and %s callbacks have used keys of several slots, the last %v ago, and would fail on shards: "+

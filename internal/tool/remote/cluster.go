@@ -14,6 +14,7 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/cluster"
+	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/internal/shard"
 	"github.com/evald/evald/internal/slots"
 )
@@ -180,33 +181,17 @@ func ParseMoved(text string) (slot int, addr string, ok bool) {
 	return slot, net.JoinHostPort(addr[:colon], addr[colon+1:]), true
 }
 
-// Info is the fields of INFO.
-type Info map[string]string
+// ReadNodes runs CLUSTER NODES.
+func ReadNodes(conn *respclient.Client) ([]reply.Node, error) {
+	v, err := conn.Do("CLUSTER", "NODES")
+	if err != nil {
+		return nil, err
+	}
+	return reply.ParseNodes(v.String())
+}
 
 // ReadInfo runs INFO.
-func ReadInfo(conn *respclient.Client, sections ...string) (Info, error) {
+func ReadInfo(conn *respclient.Client, sections ...string) (reply.Info, error) {
 	v, err := conn.Do(slices.Concat([]string{"INFO"}, sections)...)
-	info := Info{}
-	for line := range strings.Lines(v.String()) {
-		name, value, _ := strings.Cut(strings.TrimSpace(line), ":")
-		info[name] = value
-	}
-	return info, err
-}
-
-// Int returns 0 for a field that is missing.
-func (info Info) Int(name string) int64 {
-	n, _ := strconv.ParseInt(info[name], 10, 64)
-	return n
-}
-
-// Keys adds up the keys of all databases.
-func (info Info) Keys() (total int64) {
-	for name, value := range info {
-		var db, keys int64
-		if _, err := fmt.Sscanf(name+":"+value, "db%d:keys=%d", &db, &keys); err == nil {
-			total += keys
-		}
-	}
-	return total
+	return reply.ParseInfo(v.String()), err
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/cluster"
+	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/internal/shard"
 )
 
@@ -22,7 +23,7 @@ import (
 type State struct {
 	shard.Shard
 	Addr  string // of the leader
-	Info  Info
+	Info  reply.Info
 	Moves []Move // newest first; none if the user may not list them
 	Err   error
 }
