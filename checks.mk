@@ -25,7 +25,7 @@ clients-cluster: ## go-redis, ioredis and BullMQ against three nodes, whose lead
 	cd tests/clients && npm ci --silent --no-audit --no-fund
 	$(GO) test -count=1 -v -timeout 10m -run 'TestCluster$$' ./tests/clients -args -kills 12 -node
 diff: ## 1,000,000 generated commands against each of Redis 7.0, Redis 8.8 and Valkey 9.1
-	$(GO) test -count=1 -timeout 60m ./tests/diff -args -commands 1000000
+	$(GO) test -count=1 -timeout 60m ./tests/diff -args -commands 1000000 -seed 0
 .PHONY: replication bench-replication
 replication: ## replication, faults and a BullMQ migration against Redis 7.0, Redis 8.8 and Valkey 9.1 (needs make peers)
 	cd tests/clients && npm ci --silent --no-audit --no-fund
@@ -72,8 +72,8 @@ lua-bench: ## Lua alone against EVAL on redis-server, and gopher-lua's VM
 lua-hostile: ## 400 hostile scripts under limits of memory and steps
 	$(GO) test -count=1 -run TestHostile ./scripting/lua
 serial: ## 100,000 histories of concurrent scripts and commands: each must be serializable
-	$(GO) test -count=1 -v -timeout 120m ./tests/beside -args -histories 100000 -planted
-	$(GO) test -count=1 -v -timeout 60m -run TestSerial ./tests/beside -args -histories 20000 -triggers
+	$(GO) test -count=1 -v -timeout 120m ./tests/beside -args -histories 100000 -planted -seed 0
+	$(GO) test -count=1 -v -timeout 60m -run TestSerial ./tests/beside -args -histories 20000 -triggers -seed 0
 bench-beside: ## GET and lock_acquire latency while 50 clients run slow scripts; updates docs/
 	$(GO) test -count=1 -v -timeout 20m -run Latency ./tests/beside -args -measure -docs $(CURDIR)/docs
 restart-memory: ## peak RSS stays within 1.3x of maxmemory 450mb through a restart and a Raft snapshot
@@ -83,7 +83,7 @@ bench-growth: ## CPU time of 2,000 and 20,000 libraries, scripts, users and subs
 bench-scheduler: ## GET latency under the loads that the scheduler's rules exist for; BUILDS=/a,/b compares binaries
 	$(GO) test -count=1 -v -timeout 60m -run Scheduler ./tests/beside -args -measure -seconds 1 -builds "$(BUILDS)"
 rollback: ## 100,000 random scripts that fail: each must roll back completely
-	$(GO) test -count=1 -v -timeout 60m ./tests/rollback -args -rounds 100000
+	$(GO) test -count=1 -v -timeout 60m ./tests/rollback -args -rounds 100000 -seed 0
 script-kill: ## hostile scripts are stopped within 20 ms, and others answered within 2
 	$(GO) test -count=1 -v -timeout 20m ./tests/kill -args -strict
 .PHONY: large-values bench-copy
@@ -143,7 +143,7 @@ cluster: build ## start three nodes of a cluster on this machine, and say how to
 example: build ## run an example with a server of its own: make example NAME=login (gateway, stock, board, catalogue, express, fastapi)
 	examples/run.sh ./evald $(or $(NAME),login)
 patterns-models: build ## 100,000 steps of each area's model on evald's controlled clock
-	$(GO) test -count=1 -v -timeout 60m -run TestModel ./tests/patterns -args -steps 100000 -binary $(CURDIR)/evald
+	$(GO) test -count=1 -v -timeout 60m -run TestModel ./tests/patterns -args -steps 100000 -seed 0 -binary $(CURDIR)/evald
 bench-patterns: build ## server time per call of every function of the pattern library against redis-server
 	POLICIES=none PATTERNS=all bench/compare.sh ./evald
 bench-types: build ## a read and a write of every type against redis-server, pipeline 1 and 16

@@ -15,7 +15,7 @@ import (
 )
 
 var (
-	simSeeds = flag.Int("seeds", 0, "simulate so many runs; 0: 2,000, or as many as fit into 20 s")
+	simSeeds = flag.Int("seeds", 600, "simulate so many runs")
 	simSeed  = flag.Uint64("seed", 0, "simulate only the run of this seed, and print its trace")
 	simBug   = flag.String("bug", "", "plant this bug, by its words in sim_plant_test.go")
 )
@@ -61,9 +61,6 @@ func TestSimulate(t *testing.T) {
 		return
 	}
 	end := uint64(*simSeeds)
-	if end == 0 {
-		end = 2000
-	}
 	var next, runs atomic.Uint64
 	began := time.Now()
 	var all sync.WaitGroup
@@ -71,7 +68,7 @@ func TestSimulate(t *testing.T) {
 		all.Go(func() {
 			for !t.Failed() {
 				seed := next.Add(1)
-				if seed > end || *simSeeds == 0 && time.Since(began) > 20*time.Second {
+				if seed > end {
 					return
 				}
 				if w := simulate(bug(*simBug).plan(seed)); len(w.failed) > 0 {

@@ -24,7 +24,7 @@ import (
 
 var (
 	histories = flag.Int("histories", 50, "how many histories are made and checked")
-	seed      = flag.Uint64("seed", 0, "of the programs; 0 is a new seed")
+	seed      = flag.Uint64("seed", 1, "of the programs; 0 is a new seed")
 	clients   = flag.Int("clients", 16, "clients of a history")
 	perClient = flag.Int("programs", 3, "programs that each client runs in a history")
 	restarts  = flag.Int("restarts", 25, "kill -9 and a start come after so many histories")

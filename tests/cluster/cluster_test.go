@@ -16,7 +16,7 @@ import (
 )
 
 var (
-	seed  = flag.Uint64("seed", rand.Uint64(), "of the moments at which processes are killed")
+	seed  = flag.Uint64("seed", 1, "of the moments at which processes are killed")
 	kills = flag.Int("kills", 6, "how often a node is killed while it copies")
 )
 

@@ -52,7 +52,6 @@ func surfaces() map[string]observer {
 }
 
 func TestReleases(t *testing.T) {
-	dependOnSources(t)
 	current := build{root, proctest.Build(t)}
 	for surface, observe := range surfaces() {
 		t.Run(surface, func(t *testing.T) {
@@ -64,17 +63,6 @@ func TestReleases(t *testing.T) {
 			compare(t, want, observe(t, current, want))
 		})
 	}
-}
-
-// dependOnSources lists the source directories, so that any change invalidates a cached test result. go test does
-// not see what subprocesses read.
-func dependOnSources(t *testing.T) {
-	check(t, filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
-		if err == nil && d.IsDir() && path != root && (d.Name()[0] == '.' || d.Name() == "node_modules") {
-			return filepath.SkipDir
-		}
-		return nil // other tests create and remove directories meanwhile
-	}))
 }
 
 func TestRecordRelease(t *testing.T) {

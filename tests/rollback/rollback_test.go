@@ -370,7 +370,7 @@ const eraLen = 150 // rounds with the same beginnings
 
 var (
 	rounds = flag.Int("rounds", 2000, "scripts that TestFailedScriptsLeaveNoTrace runs")
-	seed   = flag.Uint64("seed", 0, "seed of the random commands and scripts; 0: by the clock")
+	seed   = flag.Uint64("seed", 1, "seed of the random commands and scripts; 0: by the clock")
 )
 
 // firstSeed returns the seed of the first era.

@@ -3,9 +3,11 @@ package proctest
 
 import (
 	"net"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 )
@@ -15,6 +17,7 @@ import (
 // The build does without default.pgo, which changes no behaviour but would compile everything a second time.
 func Build(tb testing.TB) string {
 	tb.Helper()
+	dependOnSources(tb)
 	bin := filepath.Join(tb.TempDir(), "evald")
 	cmd := exec.Command("go", "run", "-pgo=off", "-exec", "cp", "github.com/evald/evald", bin)
 	cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0")
@@ -23,6 +26,27 @@ func Build(tb testing.TB) string {
 	}
 	return bin
 }
+
+// dependOnSources makes go test run the calling test again when a source of the executable has changed. Its cache knows the files
+// that a test looks at, but not those that a subprocess reads.
+func dependOnSources(tb testing.TB) {
+	const format = `{{if and .Module .Module.Main}}{{range .GoFiles}}{{$.Dir}}/{{.}}
+{{end}}{{range .SFiles}}{{$.Dir}}/{{.}}
+{{end}}{{range .EmbedFiles}}{{$.Dir}}/{{.}}
+{{end}}{{.Module.GoMod}}
+{{end}}`
+	sources.Do(func() {
+		out, err := exec.Command("go", "list", "-deps", "-f", format, "github.com/evald/evald").Output()
+		if err != nil {
+			tb.Fatalf("list the sources: %v", err)
+		}
+		for file := range strings.Lines(string(out)) {
+			_, _ = os.Stat(strings.TrimSpace(file)) // the call is what counts
+		}
+	})
+}
+
+var sources sync.Once
 
 // Start runs the binary in memory, with extra arguments of `evald serve`, until the test ends and returns
 // its address. A panic in its log fails the test.
