@@ -64,8 +64,8 @@ func peaks() command.Module {
 	}}
 }
 
-// startWith starts a server on the rows of m, after change has added something to it.
-func startWith(t *testing.T, m *memoryStore, change func(*Server)) (*Server, *wire) {
+// startExtended starts a server on the rows of m, after change has added something to it.
+func startExtended(t *testing.T, m *memoryStore, change func(*Server)) (*Server, *wire) {
 	next := newMemoryStore()
 	next.auto, next.load, next.rows = true, m.rows, maps.Clone(m.rows)
 	m.rows = next.rows
@@ -83,7 +83,7 @@ func startWith(t *testing.T, m *memoryStore, change func(*Server)) (*Server, *wi
 
 func TestSubsystemRecipe(t *testing.T) {
 	var b *beacon
-	s, w := startWith(t, newMemoryStore(), func(s *Server) {
+	s, w := startExtended(t, newMemoryStore(), func(s *Server) {
 		b = &beacon{ks: s.ks, now: func() int64 { return s.clock.Uptime }, unit: s.ownUnit}
 		phases := s.declarePhases()
 		commit := slices.IndexFunc(phases, func(p phase) bool { return p.commits })
@@ -103,7 +103,7 @@ func TestSubsystemRecipe(t *testing.T) {
 
 func TestNativeTypeRecipe(t *testing.T) {
 	m, install := newMemoryStore(), func(s *Server) { s.table.AddModule(peaks()) }
-	s, w := startWith(t, m, install)
+	s, w := startExtended(t, m, install)
 	w.expect("PEAK.ADD p 7", "7")
 	w.expect("PEAK.ADD p 5", "7")
 	w.expect("TYPE p", "peak")
@@ -112,7 +112,7 @@ func TestNativeTypeRecipe(t *testing.T) {
 		t.Fatal(got)
 	}
 	s.Close()
-	_, w = startWith(t, m, install)
+	_, w = startExtended(t, m, install)
 	w.expect("PEAK.ADD p 0", "7")
 }
 
