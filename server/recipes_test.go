@@ -60,7 +60,7 @@ func peaks() command.Module {
 	}
 	return command.Module{Name: "peaks", Version: 1, Commands: []command.Spec{
 		{Name: "peak.add", Arity: 3, Do: add, Flags: command.Grows, Keys: command.FirstArg(command.RW | command.Update),
-			Syntax: "key number", Summary: "Raises a peak, and returns it."},
+			Since: "extension", Syntax: "key number", Summary: "Raises a peak, and returns it."},
 	}}
 }
 
