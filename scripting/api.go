@@ -29,10 +29,10 @@ func (r *Runtime) openRedis() {
 		{Name: "require", Fn: r.require},
 		{Name: "rollback", Fn: r.inRun("rollback", (*Runtime).rollback)},
 		{Name: "protect", Fn: r.inRun("protect", (*Runtime).protect)},
-		{Name: "breakpoint", Fn: r.inRun("breakpoint", (*Runtime).breakpoint)},
-		{Name: "debug", Fn: r.inRun("debug", (*Runtime).debugLog)},
+		{Name: "breakpoint", Fn: r.inRun("breakpoint", func(r *Runtime, c *lua.Call) int { return r.debug.breakpoint(c) })},
+		{Name: "debug", Fn: r.inRun("debug", func(r *Runtime, c *lua.Call) int { return r.debug.log(c) })},
 	})
-	r.callFunction = t.GetStr("call")
+	r.debug.callFunction = t.GetStr("call")
 	for i, name := range logLevels {
 		s.SetField(t, name, lua.Int(i))
 	}
@@ -64,14 +64,6 @@ func (r *Runtime) setVersions(t *lua.Table) {
 	fmt.Sscanf(r.opt.Version, "%d.%d.%d", &major, &minor, &patch)
 	r.state.SetField(t, "REDIS_VERSION", r.state.Intern(r.opt.Version))
 	r.state.SetField(t, "REDIS_VERSION_NUM", lua.Int(major<<16|minor<<8|patch))
-}
-
-// throw raises an error table, as Redis does for wrong uses of redis functions. Its text has no position.
-func (r *Runtime) throw(c *lua.Call, msg string) {
-	if d := r.stepping(); d != nil {
-		d.logError(msg)
-	}
-	c.Throw(r.errorTable(msg))
 }
 
 // singleField returns {field = text(argument)}. It returns an error table unless there is exactly one

@@ -143,7 +143,7 @@ func (r *Runtime) setAside(now int64) {
 	a.at, a.keys, a.argv, a.argsGlobal = now, r.keys, r.argv, r.argsGlobal
 	a.globals = [2]lua.Value{r.state.Global("KEYS"), r.state.Global("ARGV")}
 	a.run, r.run = r.run, a.spare
-	a.session, r.debug.session = r.debug.session, nil
+	a.session, r.session = r.session, nil
 	r.keys, r.argv, r.argsGlobal = nil, nil, true
 	r.clearArgGlobals()
 }
@@ -151,12 +151,12 @@ func (r *Runtime) setAside(now int64) {
 // takeUp goes on with the run that was set aside last.
 func (r *Runtime) takeUp() {
 	r.apart--
-	r.modules.resumed++
+	r.resumptions++
 	a := r.asides[r.apart]
 	r.state.TakeUp(&a.lua)
 	a.spare, r.run = r.run, a.run
 	a.run = run{}
-	r.debug.session, a.session = a.session, nil
+	r.session, a.session = a.session, nil
 	r.keys, r.argv, r.argsGlobal = a.keys, a.argv, a.argsGlobal
 	r.state.SetGlobal("KEYS", a.globals[0])
 	r.state.SetGlobal("ARGV", a.globals[1])

@@ -31,7 +31,7 @@ type site struct {
 // whether the reply is an error.
 func (r *Runtime) invoke(c *lua.Call) lua.Value {
 	u := &r.run
-	u.sink.reset(r, u.sink.proto)
+	u.sink.reset(&r.interpreter, u.sink.proto)
 	u.argv, u.text = u.argv[:0], u.text[:0]
 	if c.N() == 0 {
 		return r.fail(textNoArgs)

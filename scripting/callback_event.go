@@ -14,27 +14,27 @@ import (
 
 type event struct {
 	*trigger.Event
-	r        *Runtime
+	cs       *callbacks
 	kind     trigger.Kind
 	key      lua.Value
 	table    lua.Value // args or fields, once they were read
 	readable bool      // the owner may read the key
 }
 
-func (r *Runtime) openEvents() {
-	cs, s := &r.callbacks, r.state
+func (cs *callbacks) openEvents() {
+	s := cs.state
 	if !cs.handle.IsNil() {
 		return
 	}
 	s.Hold()
 	defer s.Lift()
 	e := &cs.event
-	methods := r.natives([]lua.Function{
+	methods := cs.natives([]lua.Function{
 		{Name: "old", Fn: func(c *lua.Call) int { return e.read(c, e.receiver(c).Old) }},
 		{Name: "new", Fn: func(c *lua.Call) int { return e.read(c, e.receiver(c).New) }},
 		{Name: "changed", Fn: e.changed},
 	})
-	meta := r.natives([]lua.Function{
+	meta := cs.natives([]lua.Function{
 		{Name: "__index", Fn: func(c *lua.Call) int { return c.Return1(e.index(c, methods)) }},
 		{Name: "__newindex", Fn: func(c *lua.Call) int { c.Errorf("an event is read-only"); return 0 }},
 	})
@@ -52,11 +52,11 @@ func (e *event) SetField(_, _ lua.Value) bool { return false }
 // Field implements lua.Record, for the fields that need no memory.
 func (e *event) Field(name lua.Value) (lua.Value, bool) {
 	switch field := name.Str(); {
-	case e.r.run.callback == nil:
+	case e.cs.run.callback == nil:
 	case field == "key":
 		return e.key, true
 	case field == "kind" && e.kind == trigger.Trigger:
-		return e.r.state.Intern(e.Change.String()), true
+		return e.cs.state.Intern(e.Change.String()), true
 	case field == "attempt" && e.kind != trigger.Trigger:
 		return lua.Int(e.Attempt), true
 	case field == "due" && (e.kind == trigger.Timer || e.kind == trigger.Cron):
@@ -69,7 +69,7 @@ func (e *event) Field(name lua.Value) (lua.Value, bool) {
 
 func (e *event) index(c *lua.Call, methods *lua.Table) lua.Value {
 	name := c.Arg(2)
-	if !name.IsString() || e.r.run.callback == nil {
+	if !name.IsString() || e.cs.run.callback == nil {
 		return lua.Nil
 	}
 	if v, ok := e.Field(name); ok {
@@ -78,8 +78,8 @@ func (e *event) index(c *lua.Call, methods *lua.Table) lua.Value {
 	switch field := name.Str(); {
 	case field == "args" && e.kind == trigger.Timer:
 		if e.table.IsNil() {
-			e.r.argv = e.r.fillArgs(e.r.argv, e.Args)
-			e.table = lua.TableValue(e.r.argv)
+			e.cs.argv = e.cs.fillArgs(e.cs.argv, e.Args)
+			e.table = lua.TableValue(e.cs.argv)
 			c.State().Settle()
 		}
 		return e.table
@@ -119,14 +119,14 @@ func pairsTable(c *lua.Call, pairs [][]byte) lua.Value {
 
 func (e *event) checkRead(c *lua.Call) {
 	if !e.readable {
-		e.r.checkKey(c, &e.r.callbacks.read, nil, e.Key)
+		e.cs.checkKey(c, &e.cs.read, nil, e.Key)
 		e.readable = true
 	}
 }
 
 // receiver checks the call of a method.
 func (e *event) receiver(c *lua.Call) *event {
-	if self, _ := c.Arg(1).Host().(*event); self != e || e.r.run.callback == nil || e.kind != trigger.Trigger {
+	if self, _ := c.Arg(1).Host().(*event); self != e || e.cs.run.callback == nil || e.kind != trigger.Trigger {
 		c.Errorf("old, new and changed are methods of a trigger's event: call them as in e:old()")
 	}
 	e.checkRead(c)
@@ -167,7 +167,7 @@ func (e *event) readJSON(c *lua.Call, doc jsondoc.Value) lua.Value {
 		if err != nil {
 			c.ArgError(2, err.Error())
 		}
-		found, err := (&jsondoc.Finder{KS: e.r.opt.KS}).Find(doc, path)
+		found, err := (&jsondoc.Finder{KS: e.cs.opt.KS}).Find(doc, path)
 		if err != nil {
 			c.ArgError(2, err.Error())
 		}

@@ -22,12 +22,12 @@ type callback struct {
 // maxCallbacks is how many registrations a library can have.
 const maxCallbacks = 1000
 
-func (r *Runtime) openRegistrations(t *lua.Table) {
+func (cs *callbacks) openRegistrations(t *lua.Table) {
 	add := func(kind trigger.Kind, options ...string) {
 		name := "register_" + string(kind)
 		options = append([]string{"name", "callback", "db"}, options...)
-		r.state.SetField(t, name, r.state.NewNative(name, func(c *lua.Call) int {
-			return r.registerCallback(r.declaration(c, r.loading, "redis."+name, c.Arg(1), options...), kind)
+		cs.state.SetField(t, name, cs.state.NewNative(name, func(c *lua.Call) int {
+			return cs.register(cs.declaration(c, cs.loading, "redis."+name, c.Arg(1), options...), kind)
 		}))
 	}
 	add(trigger.Trigger, "prefix", "on")
@@ -49,8 +49,8 @@ func (d declaration) integer(name string, absent, least, most int64) int64 {
 
 func (d declaration) has(name string) bool { return !d.t.GetStr(name).IsNil() }
 
-func (r *Runtime) registerCallback(d declaration, kind trigger.Kind) int {
-	lib, name := r.loading, strings.Clone(d.text("name"))
+func (cs *callbacks) register(d declaration, kind trigger.Kind) int {
+	lib, name := cs.loading, strings.Clone(d.text("name"))
 	cb := &callback{
 		function: function{name: name, lib: lib, callback: d.get("callback", lua.KindFunction)},
 		Registration: trigger.Registration{Kind: kind, Name: name, Line: d.c.Line(),
@@ -60,7 +60,7 @@ func (r *Runtime) registerCallback(d declaration, kind trigger.Kind) int {
 			MaxLag:  d.integer("max_lag", 0, 1, math.MaxInt32)},
 		args: [3][]byte{[]byte(kind), []byte(name)},
 	}
-	cb.Call = func(e *trigger.Event) error { return r.runEvent(cb, e) }
+	cb.Call = func(e *trigger.Event) error { return cs.runEvent(cb, e) }
 	d.require(d.c.N() == 1, "takes one table of named arguments")
 	d.require(validName(name) && len(name) <= trigger.MaxName, "name must have 1 to 100 letters, digits or underscores")
 	d.require(!cb.callback.IsNil(), "callback is required")
@@ -70,7 +70,7 @@ func (r *Runtime) registerCallback(d declaration, kind trigger.Kind) int {
 	lib.callbacks = append(lib.callbacks, cb)
 	switch kind {
 	case trigger.Timer:
-		return d.c.Return1(r.timerHandle(cb))
+		return d.c.Return1(cs.timerHandle(cb))
 	case trigger.Cron:
 		cb.readSchedule(d)
 	default:
@@ -113,21 +113,6 @@ func (cb *callback) readSchedule(d declaration) {
 	}
 }
 
-// freeze makes the tables of a library with registrations read-only, because no rollback could undo a change of them. The
-// tables of the libraries that it requires are not its own to freeze, except for bundled ones, which hold only constants.
-func (r *Runtime) freeze(libs *libraries, lib *library, roots []lua.Value) {
-	for _, bundled := range r.bundled.libraries { // first: a required library may refer to them
-		r.state.Freeze(bundled.exports)
-	}
-	for _, name := range lib.needs {
-		if other := libs.byName[name]; other != nil && r.state.Adopt(r.loadEnv, other.exports) {
-			lib.stateIn = name
-			return
-		}
-	}
-	r.state.Freeze(roots...)
-}
-
 // checkCallbacks refuses what cannot be seen before the library's code has ended.
 func (lib *library) checkCallbacks() error {
 	const why = ", which a rollback could not undo: keep it in keys"
@@ -157,22 +142,12 @@ func (l *libraries) callbackClash(lib *library) error {
 	return nil
 }
 
-// measured finds a callback or function for statistics and profiles.
-func (r *Runtime) measured(name []byte) *function {
-	if f := r.libs.callbacks[strings.ToLower(string(name))]; f != nil {
-		return f
-	}
-	return r.function(name)
-}
-
-// callbackCode implements trigger.Code.
-type callbackCode Runtime
-
 // Callbacks returns the libraries as the dispatcher in Options.Triggers sees them.
-func (r *Runtime) Callbacks() trigger.Code { return (*callbackCode)(r) }
+func (r *Runtime) Callbacks() trigger.Code { return &r.callbacks }
 
-func (r *callbackCode) Registrations(library string) (list []*trigger.Registration) {
-	if lib := r.libs.byName[library]; lib != nil {
+// Registrations implements trigger.Code.
+func (cs *callbacks) Registrations(library string) (list []*trigger.Registration) {
+	if lib := cs.libs.byName[library]; lib != nil {
 		for _, cb := range lib.callbacks {
 			list = append(list, &cb.Registration)
 		}
@@ -180,8 +155,9 @@ func (r *callbackCode) Registrations(library string) (list []*trigger.Registrati
 	return list
 }
 
-func (r *callbackCode) Version(library string) int {
-	if v := r.libs.version(library); v != nil {
+// Version implements trigger.Code.
+func (cs *callbacks) Version(library string) int {
+	if v := cs.libs.version(library); v != nil {
 		return v.number
 	}
 	return 0

@@ -13,8 +13,14 @@ import (
 	"github.com/evald/evald/scripting/lua"
 )
 
-// callbackRuns is what runs of callbacks reuse. They neither nest nor are preempted.
-type callbackRuns struct {
+// callbacks registers and runs triggers, timers, cron jobs and consumers. Their runs neither nest nor are preempted, so
+// all of them reuse one call and one event.
+type callbacks struct {
+	*interpreter
+	host   callbackHost
+	libs   *libraries
+	viewer *viewer
+
 	call     command.Ctx // stands in for a client's command
 	event    event
 	handle   lua.Value // of event
@@ -25,7 +31,16 @@ type callbackRuns struct {
 	read, set, removal command.Spec // uses of one key. NoAuth makes ACL rules check the key alone
 }
 
-func (cs *callbackRuns) init(r *Runtime) {
+// callbackHost is what a run of a callback needs from the Runtime.
+type callbackHost interface {
+	runner
+	failed(msg string)
+	recordFiring(cb *callback, args [][]byte)
+	recordEffect(spec *command.Spec, args [][]byte)
+}
+
+func (cs *callbacks) init(vm *interpreter, host callbackHost, libs *libraries, v *viewer) {
+	cs.interpreter, cs.host, cs.libs, cs.viewer = vm, host, libs, v
 	use := func(flags command.Flags, use command.KeyUse) command.Spec {
 		return command.Spec{Arity: -2, Flags: flags | command.NoAuth, Keys: command.FirstArg(use)}
 	}
@@ -33,111 +48,111 @@ func (cs *callbackRuns) init(r *Runtime) {
 	cs.set = use(command.Grows, command.RW|command.Update)
 	cs.removal = use(command.Write, command.RW|command.Update)
 	cs.spec = command.Spec{Name: "callback", Arity: 3, Flags: command.SkipMonitor, Group: command.GroupScripting}
-	cs.call = command.Ctx{KS: r.opt.KS, Env: r.opt.Env, Spec: &cs.spec, Mode: command.InMulti}
+	cs.call = command.Ctx{KS: cs.opt.KS, Env: cs.opt.Env, Spec: &cs.spec, Mode: command.InMulti}
 	cs.onResult = func(c *lua.Call) {
-		if t := c.Arg(1).Table(); t != nil && t.Get(r.values.err).IsString() {
-			r.run.returned = strings.Clone(oneLine(withCode(r.thrownText(c.Arg(1)))))
-			cs.returned = command.Error(r.run.returned)
+		if t := c.Arg(1).Table(); t != nil && t.Get(cs.values.err).IsString() {
+			cs.run.returned = strings.Clone(oneLine(withCode(cs.thrownText(c.Arg(1)))))
+			cs.returned = command.Error(cs.run.returned)
 		}
-		r.state.ForgetStrings()
+		cs.state.ForgetStrings()
 	}
 }
 
 var errCallbackRuntime = errors.New("ERR Script exceeded trigger-max-runtime")
 
 // runEvent runs a callback within the open unit. After an error the dispatcher undoes its changes.
-func (r *Runtime) runEvent(cb *callback, e *trigger.Event) error {
-	cs, u, env := &r.callbacks, &r.run, r.opt.Env
+func (cs *callbacks) runEvent(cb *callback, e *trigger.Event) error {
+	u, env := &cs.run, cs.opt.Env
 	c := &cs.call
 	cb.args[2] = e.Key
 	c.DB, c.Client, c.Args = c.KS.DB(cb.DB), e.Owner, cb.args[:]
 	st, p := cb.stats, cb.profile
 	if e.DryRun {
 		st, p = nil, nil
-		r.recordFiring(cb, c.Args)
+		cs.host.recordFiring(cb, c.Args)
 	}
-	r.opt.CallbackBegins(c)
-	r.openEvents()
-	r.clearArgGlobals()
-	limit := r.opt.Triggers.MaxRuntime()
-	r.begin(c, cb.name, scriptLimits{flags: flagRollback | flagAllowOOM | flagCrossSlot, maxRuntime: limit}, false, st, p)
+	cs.opt.CallbackBegins(c)
+	cs.openEvents()
+	cs.clearArgGlobals()
+	limit := cs.opt.Triggers.MaxRuntime()
+	cs.host.begin(c, cb.name, scriptLimits{flags: flagRollback | flagAllowOOM | flagCrossSlot, maxRuntime: limit}, false, st, p)
 	u.function, u.whole, u.explain, u.callback = true, true, e.DryRun, cb
 	u.script.Callback, u.script.Urgent = true, e.Urgent
 	u.script.Wrote = true // its cause was admitted, or cannot be refused
 	u.tape = nil          // a recording cannot hold an event
-	r.hook(cb.lib.proto)
-	r.state.Hold()
-	cs.event, cs.returned = event{Event: e, r: r, kind: cb.Kind, key: r.state.NewString(e.Key)}, nil
-	r.state.Lift()
-	failure := r.state.CallFunction(cb.callback, cs.onResult, cs.handle)
+	cs.host.hook(cb.lib.proto)
+	cs.state.Hold()
+	cs.event, cs.returned = event{Event: e, cs: cs, kind: cb.Kind, key: cs.state.NewString(e.Key)}, nil
+	cs.state.Lift()
+	failure := cs.state.CallFunction(cb.callback, cs.onResult, cs.handle)
 	if failure != nil && failure.Stop == errRuntime && u.maxRuntime == limit {
 		failure.Stop = errCallbackRuntime
 	}
-	err := r.finish(failure)
+	err := cs.host.finish(failure)
 	if err == nil && cs.returned != nil {
 		err = cs.returned
 		if st != nil {
-			r.failed(err.Error())
+			cs.host.failed(err.Error())
 		}
 	}
 	u.callback = nil
 	env.Mark = env.Nanotime()
 	e.CPUTime = u.meter.Used(env.Mark)
 	u.meter.Stop()
-	r.account(c, env.Mark-u.began)
-	r.opt.CallbackEnded(c, env.Mark-u.began)
+	cs.host.account(c, env.Mark-u.began)
+	cs.opt.CallbackEnded(c, env.Mark-u.began)
 	return err
 }
 
-// mayUse keeps a callback from running code that someone could replace without the permission to deploy it.
-func (r *Runtime) mayUse(lib *library) error {
-	cb := r.run.callback
-	if cb == nil || lib == cb.lib || r.libs.byName[lib.name] != lib || slices.Contains(cb.lib.needs, lib.name) ||
-		slices.Contains(r.libs.dependents(lib.name), cb.lib) {
+// mayUse keeps a callback from running code that someone could replace without the permission to deploy it. cb is nil if
+// no callback is running.
+func (l *libraries) mayUse(cb *callback, lib *library) error {
+	if cb == nil || lib == cb.lib || l.byName[lib.name] != lib || slices.Contains(cb.lib.needs, lib.name) ||
+		slices.Contains(l.dependents(lib.name), cb.lib) {
 		return nil
 	}
 	return command.Error("ERR a callback can use library '" + lib.name + "' only if its own library requires it at the top level")
 }
 
 // checkKey raises an error unless the running script may use a key as spec declares. It leaves the key in run.argv[1].
-func (r *Runtime) checkKey(c *lua.Call, spec *command.Spec, name, key []byte) {
-	u := &r.run
+func (cs *callbacks) checkKey(c *lua.Call, spec *command.Spec, name, key []byte) {
+	u := &cs.run
 	u.argv = append(u.argv[:0], name, key)
 	u.ctx.Spec, u.ctx.Args = spec, u.argv
 	if err := command.Check(&u.ctx); err != nil {
-		r.throw(c, err.Error())
+		cs.throw(c, err.Error())
 	}
-	r.viewer.observe(spec, u.argv)
+	cs.viewer.observe(spec, u.argv)
 }
 
 // timer implements the functions that register_timer returns.
 type timer struct {
-	*Runtime
+	*callbacks
 	reg         *trigger.Registration
 	set, remove []byte // their names in a dry run
 }
 
-func (r *Runtime) timerHandle(cb *callback) lua.Value {
-	t := &timer{r, &cb.Registration, []byte(cb.name + ".at"), []byte(cb.name + ".cancel")}
+func (cs *callbacks) timerHandle(cb *callback) lua.Value {
+	t := &timer{cs, &cb.Registration, []byte(cb.name + ".at"), []byte(cb.name + ".cancel")}
 	list := []lua.Function{
-		{Name: "after", Fn: func(c *lua.Call) int { return t.schedule(c, r.opt.KS.Now()) }},
+		{Name: "after", Fn: func(c *lua.Call) int { return t.schedule(c, cs.opt.KS.Now()) }},
 		{Name: "at", Fn: func(c *lua.Call) int { return t.schedule(c, 0) }},
 		{Name: "cancel", Fn: t.cancel},
 		{Name: "due", Fn: t.due},
 	}
 	for i, f := range list {
 		list[i].Fn = func(c *lua.Call) int {
-			if !r.run.active || r.opt.Triggers == nil && !r.taping() {
+			if !cs.run.active || cs.opt.Triggers == nil && !cs.taping() {
 				c.Errorf("%s.%s can only be called inside a function, script or callback", cb.name, f.Name)
 			}
-			return c.Return1(r.tapeValue(c, rawText(f.Name), func() lua.Value {
+			return c.Return1(cs.tapeValue(c, rawText(f.Name), func() lua.Value {
 				f.Fn(c)
 				return c.Pushed(-1)
 			}))
 		}
 	}
-	handle := r.natives(list)
-	r.state.Protect(handle)
+	handle := cs.natives(list)
+	cs.state.Protect(handle)
 	return lua.TableValue(handle)
 }
 
@@ -189,7 +204,7 @@ func (t *timer) wrote(c *lua.Call) {
 	u := &t.run
 	u.script.Wrote = true
 	if u.explain {
-		t.recordEffect(&t.callbacks.set, u.argv)
+		t.host.recordEffect(&t.callbacks.set, u.argv)
 	}
 	t.countHeld()
 	t.state.Settle()

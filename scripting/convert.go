@@ -167,3 +167,22 @@ func (r *Runtime) countPairs(t *lua.Table) int {
 	r.room(0)
 	return n
 }
+
+// replyModuleTable replies the kinds of tables that only modules have, and reports whether t is one.
+func (r *Runtime) replyModuleTable(out command.Reply, t *lua.Table, depth int) bool {
+	if list := t.GetStr("ordered").Table(); list != nil {
+		pairs := (list.Len() + 1) / 2
+		r.room(0)
+		out.Map(pairs)
+		for i := range 2 * pairs {
+			r.reply(out, list.GetInt(i+1), depth+1)
+		}
+		return true
+	}
+	if n := t.GetStr("int64").Table(); n != nil && n.GetInt(1).IsNumber() && n.GetInt(2).IsNumber() {
+		r.room(0)
+		out.Int(truncate(n.GetInt(1).Number())<<32 | truncate(n.GetInt(2).Number())&math.MaxUint32)
+		return true
+	}
+	return false
+}

@@ -25,10 +25,10 @@ func (r *Runtime) stopOvertime() {
 }
 
 // unmetered runs work that does not count for the limit of the running script, if there is one.
-func (r *Runtime) unmetered(work func()) {
-	if u := &r.run; u.active && u.maxRuntime > 0 {
-		u.meter.Suspend(r.opt.Env.Nanotime())
-		defer func() { u.meter.Resume(r.opt.Env.Nanotime()) }()
+func (vm *interpreter) unmetered(work func()) {
+	if u := &vm.run; u.active && u.maxRuntime > 0 {
+		u.meter.Suspend(vm.opt.Env.Nanotime())
+		defer func() { u.meter.Resume(vm.opt.Env.Nanotime()) }()
 	}
 	work()
 }

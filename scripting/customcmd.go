@@ -180,7 +180,7 @@ func (r *Runtime) callCustom(c *command.Ctx, cmd *customCommand) error {
 	r.begin(c, cmd.name, scriptLimits{flags: cmd.flags}, false, cmd.stats, cmd.profile)
 	r.run.function = true
 	r.hook(cmd.lib.proto)
-	keys, args := r.splitArgs(cmd, c.Args, refs)
+	keys, args := cmd.splitArgs(c.Args, refs)
 	return r.runCallback(&cmd.function, keys, args)
 }
 
@@ -192,7 +192,7 @@ func (r *Runtime) customCommand(name []byte) *customCommand {
 
 // splitArgs divides the arguments behind the command's name into keys and others. The argument that counts
 // the keys is in neither list.
-func (r *Runtime) splitArgs(cmd *customCommand, args [][]byte, refs []command.KeyRef) (keys, others [][]byte) {
+func (cmd *customCommand) splitArgs(args [][]byte, refs []command.KeyRef) (keys, others [][]byte) {
 	skip := -1
 	if k := cmd.spec.Keys; len(k) > 0 && k[0].KeyNum {
 		skip = k[0].Index
@@ -217,13 +217,13 @@ func (r *Runtime) callNested(c *command.Ctx, cmd *customCommand, refs []command.
 	if u.depth >= maxNested {
 		return errNesting
 	}
-	if err := r.mayUse(cmd.lib); err != nil {
+	if err := r.libs.mayUse(r.run.callback, cmd.lib); err != nil {
 		return err
 	}
 	if cmd.lib.keeps {
 		r.runOnce()
 	}
-	keys, args := r.splitArgs(cmd, c.Args, refs)
+	keys, args := cmd.splitArgs(c.Args, refs)
 	frame, firstFrame := u.frame, u.firstFrame // a calling module's keys and reply rules do not apply here
 	u.frame, u.firstFrame = nil, nil
 	defer func() { u.frame, u.firstFrame = frame, firstFrame }()
@@ -258,23 +258,23 @@ type outerCall struct {
 }
 
 // enterNested prepares the run for the callback of cmd, and releases the memory limit that redis.call holds.
-func (r *Runtime) enterNested(cmd *customCommand) outerCall {
-	u := &r.run
+func (vm *interpreter) enterNested(cmd *customCommand) outerCall {
+	u := &vm.run
 	o := outerCall{u.ctx, u.argv, u.text, u.native, u.sink.proto, u.script.ReadOnly}
 	u.argv, u.text = nil, nil
 	u.script.ReadOnly = o.readOnly || cmd.flags&flagNoWrites != 0
 	u.depth++
-	r.state.Release()
-	u.sink.reset(r, 2)
+	vm.state.Release()
+	u.sink.reset(vm, 2)
 	return o
 }
 
 // leaveNested restores the outer call, and returns the first two results of the protected call of the callback.
-func (r *Runtime) leaveNested(o *outerCall, results int) (ok bool, v lua.Value) {
-	u := &r.run
+func (vm *interpreter) leaveNested(o *outerCall, results int) (ok bool, v lua.Value) {
+	u := &vm.run
 	u.depth--
 	u.ctx, u.argv, u.text, u.native, u.script.ReadOnly = o.ctx, o.argv, o.text, o.native, o.readOnly
-	u.sink.reset(r, o.proto)
+	u.sink.reset(vm, o.proto)
 	if results > 1 {
 		v = o.native.Pushed(1 - results)
 	}

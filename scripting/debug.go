@@ -39,15 +39,28 @@ const (
 	debugSync           // SYNC: it stays
 )
 
-// debugger is the state of debugging in a Runtime.
+// debugger keeps the debug modes of connections and starts sessions. The current session is interpreter.session.
 type debugger struct {
-	modes   map[uint64]debugMode // by client id; none for debugOff
-	session *session             // nil: none
+	*interpreter
+	host         debugHost
+	limits       *Limits
+	callFunction lua.Value            // redis.call
+	modes        map[uint64]debugMode // by client id; none for debugOff
+}
+
+// debugHost finds and runs the code of a session. Runtime implements it.
+type debugHost interface {
+	function(name []byte) *function
+	customCommand(name []byte) *customCommand
+	compile(sha string, src []byte, longest int) (*script, error)
+	admit(c *command.Ctx, flags scriptFlags, readOnly bool) error
+	runScript(c *command.Ctx, s *script, readOnly bool) error
+	runFunction(c *command.Ctx, readOnly bool) error
 }
 
 // session is one script under the debugger.
 type session struct {
-	r           *Runtime
+	dbg         *debugger
 	console     Console
 	sync        bool
 	source      []string // its lines
@@ -67,7 +80,7 @@ type session struct {
 const defaultMaxlen = 256
 
 // scriptDebug sets the debug mode of the connection. SCRIPT DEBUG YES | SYNC | NO
-func (r *Runtime) scriptDebug(c *command.Ctx) error {
+func (dbg *debugger) scriptDebug(c *command.Ctx) error {
 	mode := debugOff
 	switch {
 	case c.Is(2, "yes"):
@@ -77,17 +90,17 @@ func (r *Runtime) scriptDebug(c *command.Ctx) error {
 	case !c.Is(2, "no"):
 		return errDebugMode
 	}
-	if r.opt.DebugReady != nil {
-		if err := r.opt.DebugReady(c.Client); err != nil {
+	if dbg.opt.DebugReady != nil {
+		if err := dbg.opt.DebugReady(c.Client); err != nil {
 			return err
 		}
 	}
-	r.ForgetDebug(c.Client.ID())
+	delete(dbg.modes, c.Client.ID())
 	if mode != debugOff {
-		if r.debug.modes == nil {
-			r.debug.modes = make(map[uint64]debugMode)
+		if dbg.modes == nil {
+			dbg.modes = make(map[uint64]debugMode)
 		}
-		r.debug.modes[c.Client.ID()] = mode
+		dbg.modes[c.Client.ID()] = mode
 	}
 	c.Reply.Status("OK")
 	return nil
@@ -101,15 +114,15 @@ func (r *Runtime) Debugging(client uint64) bool {
 	return len(r.debug.modes) > 0 && r.debug.modes[client] != debugOff
 }
 
-// debugEval is EVAL in the debugger. It compiles the script for this session alone.
+// eval is EVAL in the debugger. It compiles the script for this session alone.
 //
 // As an extension, a script with the shebang "#!lua function=name" stands for FCALL name. So clients that
 // know only EVAL can debug functions.
-func (r *Runtime) debugEval(c *command.Ctx, readOnly bool) error {
+func (dbg *debugger) eval(c *command.Ctx, readOnly bool) error {
 	src := string(c.Args[1])
 	if name := shebangFunction(src); name != "" {
-		if cmd := r.customCommand([]byte(name)); cmd != nil && r.function([]byte(name)) == nil {
-			return r.debugCustom(c, cmd, readOnly)
+		if cmd := dbg.host.customCommand([]byte(name)); cmd != nil && dbg.host.function([]byte(name)) == nil {
+			return dbg.custom(c, cmd, readOnly)
 		}
 		inner := *c
 		inner.Args = append([][]byte{c.Args[0], []byte(name)}, c.Args[2:]...)
@@ -118,24 +131,24 @@ func (r *Runtime) debugEval(c *command.Ctx, readOnly bool) error {
 			return err
 		}
 		inner.Spec = c.Spec
-		return r.debugCall(&inner, readOnly)
+		return dbg.fcall(&inner, readOnly)
 	}
-	return r.debugRun(c, src, func() error {
+	return dbg.start(c, src, func() error {
 		if _, err := numkeys(c); err != nil {
 			return err
 		}
 		var sha [2 * sha1.Size]byte
 		shaOf(&sha, c.Args[1])
-		s, err := r.compile(string(sha[:]), c.Args[1], r.Limits.MaxSource)
+		s, err := dbg.host.compile(string(sha[:]), c.Args[1], dbg.limits.MaxSource)
 		if err != nil {
 			return err
 		}
-		return r.runScript(c, s, readOnly)
+		return dbg.host.runScript(c, s, readOnly)
 	})
 }
 
-// debugCustom runs a library's command in the debugger. Its arguments are all that follow numkeys.
-func (r *Runtime) debugCustom(c *command.Ctx, cmd *customCommand, readOnly bool) (err error) {
+// custom runs a library's command in the debugger. Its arguments are all that follow numkeys.
+func (dbg *debugger) custom(c *command.Ctx, cmd *customCommand, readOnly bool) (err error) {
 	inner := *c
 	inner.Args = append([][]byte{[]byte(cmd.name)}, c.Args[3:]...)
 	if inner.Spec, err = c.Env.Table.Resolve(inner.Args); err != nil {
@@ -144,19 +157,19 @@ func (r *Runtime) debugCustom(c *command.Ctx, cmd *customCommand, readOnly bool)
 	if err := command.Check(&inner); err != nil {
 		return err
 	}
-	if err := r.admit(&inner, cmd.flags, readOnly); err != nil {
+	if err := dbg.host.admit(&inner, cmd.flags, readOnly); err != nil {
 		return err
 	}
-	return r.debugRun(c, cmd.lib.source, func() error { return cmd.spec.Do(&inner) })
+	return dbg.start(c, cmd.lib.source, func() error { return cmd.spec.Do(&inner) })
 }
 
-// debugCall is FCALL in the debugger, an extension. The debugger shows the source of the function's library.
-func (r *Runtime) debugCall(c *command.Ctx, readOnly bool) error {
+// fcall is FCALL in the debugger, an extension. The debugger shows the source of the function's library.
+func (dbg *debugger) fcall(c *command.Ctx, readOnly bool) error {
 	src := ""
-	if f := r.function(c.Args[1]); f != nil {
+	if f := dbg.host.function(c.Args[1]); f != nil {
 		src = f.lib.source
 	}
-	return r.debugRun(c, src, func() error { return r.runFunction(c, readOnly) })
+	return dbg.start(c, src, func() error { return dbg.host.runFunction(c, readOnly) })
 }
 
 // shebangFunction returns the name in a shebang "#!lua function=name", "" if there is none.
@@ -173,46 +186,37 @@ func shebangFunction(src string) string {
 	return ""
 }
 
-// debugRun runs a script as a session. In every case the client gets the marker of the session's end before
+// start runs a script as a session. In every case the client gets the marker of the session's end before
 // the reply.
-func (r *Runtime) debugRun(c *command.Ctx, src string, run func() error) error {
+func (dbg *debugger) start(c *command.Ctx, src string, run func() error) error {
 	if c.Mode&command.InMulti != 0 {
 		return errDebugMulti
 	}
-	if r.opt.OpenConsole == nil || r.debug.session != nil {
+	if dbg.opt.OpenConsole == nil || dbg.session != nil {
 		return errDebugConnection
 	}
-	r.opt.KS.RunOnce()
-	if r.opt.KS.Apart() { // there is one session at a time, and it begins alone
+	dbg.opt.KS.RunOnce()
+	if dbg.opt.KS.Apart() { // there is one session at a time, and it begins alone
 		panic(engine.Conflict{})
 	}
-	console, err := r.opt.OpenConsole(c.Client)
+	console, err := dbg.opt.OpenConsole(c.Client)
 	if err != nil {
 		return err
 	}
-	return r.runSession(console, r.debug.modes[c.Client.ID()] == debugSync, src, run)
+	return dbg.runSession(console, dbg.modes[c.Client.ID()] == debugSync, src, run)
 }
 
-func (r *Runtime) runSession(console Console, sync bool, src string, run func() error) error {
-	d := &session{r: r, console: console, sync: sync, step: true, maxlen: defaultMaxlen}
+func (dbg *debugger) runSession(console Console, sync bool, src string, run func() error) error {
+	d := &session{dbg: dbg, console: console, sync: sync, step: true, maxlen: defaultMaxlen}
 	if src = strings.TrimRight(src, "\r\n"); src != "" {
 		d.source = strings.Split(src, "\n")
 	}
-	r.debug.session = d
+	dbg.session = d
 	err := run()
-	r.debug.session = nil
+	dbg.session = nil
 	d.end()
 	console.Close()
 	return err
-}
-
-// hook makes the debug session or the profile, if there is one, hear of the lines of p.
-func (r *Runtime) hook(p *lua.Proto) {
-	if d := r.debug.session; d != nil {
-		r.state.HookLines(p, d.newLine)
-	} else if r.run.measured.profile != nil {
-		r.measureLines(p)
-	}
 }
 
 // end sends the remaining log lines and the marker by which clients recognise the end. The reply follows.
@@ -248,7 +252,7 @@ func (d *session) atError(c *lua.Call, err lua.Value) {
 	for _, f := range c.Frames() {
 		if f.Hooked && !d.ended {
 			d.line = f.Line
-			d.pause(c, "error: "+clip(d.r.thrownText(err), keptErrorText))
+			d.pause(c, "error: "+clip(d.dbg.thrownText(err), keptErrorText))
 			return
 		}
 	}
@@ -262,10 +266,10 @@ func (d *session) pause(c *lua.Call, reason string) {
 	d.log("* Stopped at " + strconv.Itoa(d.line) + ", stop reason = " + reason)
 	d.logSource(d.line)
 	d.flush()
-	d.r.unmetered(func() { d.converse(c) })
-	u := &d.r.run
-	u.started = d.r.opt.Env.Nanotime() // the user's time does not count for the limits
-	u.sliced, d.r.opt.Env.Mark = u.started, 0
+	d.dbg.unmetered(func() { d.converse(c) })
+	u := &d.dbg.run
+	u.started = d.dbg.opt.Env.Nanotime() // the user's time does not count for the limits
+	u.sliced, d.dbg.opt.Env.Mark = u.started, 0
 }
 
 // converse carries out the user's commands until one resumes the script.
@@ -282,17 +286,17 @@ func (d *session) converse(c *lua.Call) {
 // next waits for the user's next command. It returns nil if the script is to run on without stops. It does
 // not return if the script is to end.
 func (d *session) next(c *lua.Call) [][]byte {
-	env := d.r.opt.Env
+	env := d.dbg.opt.Env
 	since := env.Nanotime()
 	for {
 		args, err := d.console.Next()
-		switch limit := d.r.Limits.DebugWait; {
-		case d.r.run.killed:
+		switch limit := d.dbg.limits.DebugWait; {
+		case d.dbg.run.killed:
 			c.State().Stop(errKilled)
 		case err == ErrConsoleClosed:
 			return d.leave(c, ErrConsoleClosed)
 		case err != nil:
-			d.r.throw(c, "ERR protocol error")
+			d.dbg.throw(c, "ERR protocol error")
 		case args != nil:
 			return args
 		case limit > 0 && env.Nanotime()-since >= limit*1e6:
@@ -307,7 +311,7 @@ func (d *session) leave(c *lua.Call, err error) [][]byte {
 	if !d.sync {
 		c.State().Stop(err)
 	}
-	d.r.state.UnhookLines()
+	d.dbg.state.UnhookLines()
 	return nil
 }
 
@@ -322,17 +326,17 @@ func (d *session) isBreakpoint(line int) bool {
 }
 
 // breakpoint is redis.breakpoint(). In a session it stops the script at the next line and returns true.
-func (r *Runtime) breakpoint(c *lua.Call) int {
-	d := r.debug.session
+func (dbg *debugger) breakpoint(c *lua.Call) int {
+	d := dbg.session
 	if d != nil {
 		d.breakpoint = true
 	}
 	return c.Return1(lua.Bool(d != nil))
 }
 
-// debugLog is redis.debug(value ...). In a session it logs its arguments.
-func (r *Runtime) debugLog(c *lua.Call) int {
-	d := r.debug.session
+// log is redis.debug(value ...). In a session it logs its arguments.
+func (dbg *debugger) log(c *lua.Call) int {
+	d := dbg.session
 	if d == nil {
 		return 0
 	}

@@ -46,11 +46,11 @@ func (d *session) do(c *lua.Call, args [][]byte) (goOn bool) {
 	case "inspect": // an extension, for evald debug
 		d.inspect(c, strings.Join(words[1:], " "))
 	case "catch": // an extension: Redis's clients expect an error to end the session
-		d.r.state.HookErrors(d.atError)
+		d.dbg.state.HookErrors(d.atError)
 		d.allDigits = true
 		d.log("The script will stop at an uncaught error.")
 	case "a", "abort":
-		d.r.throw(c, "ERR script aborted for user request")
+		d.dbg.throw(c, "ERR script aborted for user request")
 	case "p", "print":
 		if n == 2 {
 			d.printVariable(c, words[1])
@@ -192,7 +192,7 @@ func (d *session) evalWith(c *lua.Call, before, code string, args ...lua.Value) 
 
 // redis runs a command as redis.call does, and logs it.
 func (d *session) redis(c *lua.Call, args [][]byte) {
-	if d.r.playback != nil {
+	if d.dbg.playback != nil {
 		d.log("<error> A replay has no data to run commands on.")
 		return
 	}
@@ -201,7 +201,7 @@ func (d *session) redis(c *lua.Call, args [][]byte) {
 		values[i] = c.NewString(a)
 	}
 	d.step = true
-	c.PCall(d.r.callFunction, values...)
+	c.PCall(d.dbg.callFunction, values...)
 	d.step = false
 }
 
@@ -215,7 +215,7 @@ func (d *session) printVariable(c *lua.Call, name string) {
 			}
 		}
 	}
-	if v := d.r.state.Global(name); (name == "KEYS" || name == "ARGV") && v.IsTable() {
+	if v := d.dbg.state.Global(name); (name == "KEYS" || name == "ARGV") && v.IsTable() {
 		d.logValue("<value> ", v)
 		return
 	}

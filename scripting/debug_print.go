@@ -66,8 +66,8 @@ func (d *session) logValue(prefix string, v lua.Value) {
 }
 
 // stepping returns the session while its user steps through the script, else nil. Commands are logged then.
-func (r *Runtime) stepping() *session {
-	if d := r.debug.session; d != nil && d.step {
+func (vm *interpreter) stepping() *session {
+	if d := vm.session; d != nil && d.step {
 		return d
 	}
 	return nil
@@ -94,7 +94,7 @@ func (d *session) logCall(args [][]byte) {
 // logReply logs the reply of a command. failed says that it is an error.
 func (d *session) logReply(v lua.Value, failed bool) {
 	if failed && v.IsTable() {
-		d.log("<error> -" + v.Table().Get(d.r.values.err).Str())
+		d.log("<error> -" + v.Table().Get(d.dbg.values.err).Str())
 	}
 	w := d.writer()
 	w.text("<reply> ")
@@ -227,7 +227,7 @@ func shortNumber(f float64) string {
 // reply writes the reply of a command as Redis's debugger shows it. v is the Lua value that the reply has
 // become.
 func (w *valueWriter) reply(v lua.Value, depth int) {
-	n := &w.d.r.values
+	n := &w.d.dbg.values
 	switch {
 	case v.IsString():
 		w.quoted(v.Str())
@@ -235,7 +235,7 @@ func (w *valueWriter) reply(v lua.Value, depth int) {
 		w.text(strconv.FormatInt(truncate(v.Number()), 10))
 	case v.IsNil():
 		w.text("(null)")
-	case v.IsBool() && w.d.r.run.sink.proto < 3:
+	case v.IsBool() && w.d.dbg.run.sink.proto < 3:
 		w.text("NULL")
 	case v.IsBool():
 		w.text("#" + strconv.FormatBool(v.Truthy()))

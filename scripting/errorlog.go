@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/disclose"
 	"github.com/evald/evald/scripting/lua"
 )
@@ -21,13 +20,29 @@ const (
 	redacted      = disclose.Redacted
 )
 
+// errorLog records failed runs and implements SCRIPT ERRORS, RECORD and RECORDING.
 type errorLog struct {
+	*interpreter
+	host    errorLogHost
+	libs    *libraries
+	bundled *bundled
+
 	limit    int // of groups; 0: off
 	redact   bool
 	period   int           // counts the changes of redact
 	groups   []*errorGroup // the one that failed last comes last
 	lastID   int64
 	recorded map[string]bool // by the name of the run
+}
+
+// errorLogHost looks up code for the error log. Runtime implements it.
+type errorLogHost interface {
+	callee() callee
+	script(sha []byte) *script
+	function(name []byte) *function
+	customCommand(name []byte) *customCommand
+	measured(name []byte) *function
+	bundledLibrary(name string) *library
 }
 
 // errorPlace identifies a group.
@@ -59,8 +74,9 @@ type errorMessage struct {
 }
 
 // SetErrorLog sets how many groups SCRIPT ERRORS keeps, and whether it leaves out all data. Both apply to existing groups.
-func (r *Runtime) SetErrorLog(groups int, redact bool) {
-	l := &r.errors
+func (r *Runtime) SetErrorLog(groups int, redact bool) { r.errors.configure(groups, redact) }
+
+func (l *errorLog) configure(groups int, redact bool) {
 	if redact != l.redact {
 		l.period++
 	}
@@ -126,46 +142,12 @@ func (g *errorGroup) addMessage(text string) {
 	g.messages = slices.Insert(g.messages[:min(len(g.messages), keptMessages-1)], 0, m)
 }
 
-// callee is what a run executes.
-type callee struct {
-	lib        *library // nil for a script
-	script     *script
-	command    bool // its args are all that follow the name, keys included
-	keys, args [][]byte
-}
-
-// callee looks the running code up, so that runs which succeed need not note it.
-func (r *Runtime) callee() (c callee) {
-	u := &r.run
-	if u.callback != nil {
-		return callee{lib: u.callback.lib, keys: u.args[2:], args: r.callbacks.event.Args}
-	}
-	name := []byte(u.name)
-	if !u.function {
-		c.script = r.script(name)
-	} else if cmd := r.customCommand(name); cmd != nil && cmd.spec.Name == u.caller.Spec.Name {
-		c.lib, c.command, c.args = cmd.lib, true, u.args[1:]
-		refs, _ := cmd.spec.KeyRefs(nil, u.args)
-		c.keys, _ = r.splitArgs(cmd, u.args, refs)
-		return c
-	} else if f := r.function(name); f != nil && f.stats == u.stats {
-		c.lib = f.lib
-	} else {
-		return c
-	}
-	if len(u.args) > 2 {
-		n, _ := numkeys(u.caller)
-		c.keys, c.args = u.args[3:3+n], u.args[3+n:]
-	}
-	return c
-}
-
-// logFailure adds the run that is ending. err is nil if it has returned its error.
-func (r *Runtime) logFailure(err *lua.Error) {
-	u, l := &r.run, &r.errors
+// add records the run that is ending. err is nil if it has returned its error.
+func (l *errorLog) add(err *lua.Error) {
+	u := &l.run
 	message := u.returned
 	if err != nil {
-		message = r.errorMessage(err)
+		message = l.errorMessage(err)
 	}
 	if u.tape != nil {
 		u.tape.outcome = strings.Clone(message)
@@ -173,57 +155,35 @@ func (r *Runtime) logFailure(err *lua.Error) {
 	if l.limit == 0 || u.stats == nil { // nil: a dry run or a debug session
 		return
 	}
-	c, now := r.callee(), r.opt.KS.Now()
+	c, now := l.host.callee(), l.opt.KS.Now()
 	place := errorPlace{name: u.name, code: disclose.Code(message)}
 	if c.lib != nil {
 		place.library = c.lib.name
-		if v := r.libs.known(c.lib.name, c.lib.source); v != nil {
+		if v := l.libs.known(c.lib.name, c.lib.source); v != nil {
 			place.version = v.number
 		}
 	}
 	var stack []string
 	if err != nil {
-		stack, place.line = r.describeStack(c, err.Stack())
+		stack, place.line = l.describeStack(c, err.Stack())
 	}
 	g := l.group(place, now)
 	g.count++
 	g.addMessage(message)
 	g.last, g.db, g.stack, g.rolledBack = now, u.caller.DB.Index(), stack, err != nil && u.undo && u.script.Wrote || u.callback != nil
 	g.keys, g.args = clipWords(c.keys), clipWords(c.args)
-	if r.opt.Caller != nil {
-		g.user, g.addr, g.client = r.opt.Caller(u.caller.Client)
+	if l.opt.Caller != nil {
+		g.user, g.addr, g.client = l.opt.Caller(u.caller.Client)
 	}
 	if l.redact {
 		g.redact()
 	} else if u.tape != nil {
-		l.keep(g, r.finishRecording(c))
+		l.keep(g, l.finishRecording(c))
 	}
-}
-
-// userOf returns the name of the user of a call, or "".
-func (r *Runtime) userOf(c *command.Ctx) (user string) {
-	if r.opt.Caller != nil {
-		user, _, _ = r.opt.Caller(c.Client)
-	}
-	return user
-}
-
-// sender returns the user who has called a run, and who may therefore see its data. A callback has none.
-func (r *Runtime) sender(u *run) string {
-	if u.callback != nil {
-		return ""
-	}
-	return r.userOf(&u.ctx)
-}
-
-// seesDataOf returns a function that reports whether the client may see the arguments and messages of a sender's runs.
-func (r *Runtime) seesDataOf(c *command.Ctx) func(sender string) bool {
-	others, user := disclose.Others(c), r.userOf(c)
-	return func(sender string) bool { return others || sender != "" && sender == user }
 }
 
 // describeStack returns entries such as "shop:12 in pay", and the innermost line of the callee's own source.
-func (r *Runtime) describeStack(c callee, stack []lua.StackEntry) (entries []string, line int) {
+func (l *errorLog) describeStack(c callee, stack []lua.StackEntry) (entries []string, line int) {
 	for _, e := range stack {
 		source := "loadstring" // its chunk name is its text, which may be data
 		switch {
@@ -232,7 +192,7 @@ func (r *Runtime) describeStack(c callee, stack []lua.StackEntry) (entries []str
 		case c.lib != nil && c.lib.proto.Contains(e.Proto):
 			source, line = c.lib.name, cmp.Or(line, e.Line)
 		case e.Source == "@user_function":
-			source = r.libraryOf(e.Proto)
+			source = l.libraryOf(e.Proto)
 		}
 		entry := fmt.Sprintf("%s:%d", source, e.Line)
 		if e.Name != "" {
@@ -243,13 +203,13 @@ func (r *Runtime) describeStack(c callee, stack []lua.StackEntry) (entries []str
 	return entries, line
 }
 
-func (r *Runtime) libraryOf(p *lua.Proto) string {
-	for _, lib := range r.bundled.libraries {
+func (l *errorLog) libraryOf(p *lua.Proto) string {
+	for _, lib := range l.bundled.libraries {
 		if lib.proto.Contains(p) {
 			return lib.name
 		}
 	}
-	for _, lib := range r.libs.byName {
+	for _, lib := range l.libs.byName {
 		if lib.proto.Contains(p) {
 			return lib.name
 		}

@@ -21,20 +21,20 @@ const (
 	errRecordingKeys  command.Error = "NOPERM A recording contains data, and needs permission to read all keys"
 )
 
-func (r *Runtime) errorLogSubcommands() []command.Spec {
+func (l *errorLog) subcommands() []command.Spec {
 	const flags, categories = command.NoScript | command.Admin, "-group" // applications have @scripting
 	return []command.Spec{
-		{Name: "errors", Arity: -2, Since: "extension", Do: adminOnly(r.scriptErrors),
+		{Name: "errors", Arity: -2, Since: "extension", Do: adminOnly(l.scriptErrors),
 			Flags: flags, Categories: categories,
 			Syntax:     "[sha1 | function] [RESET]",
 			Summary:    "Returns or clears the log of failed scripts, functions and Lua commands.",
 			Complexity: "O(N) with N being the length of the log"},
-		{Name: "record", Arity: 4, Since: "extension", Do: adminOnly(r.scriptRecord),
+		{Name: "record", Arity: 4, Since: "extension", Do: adminOnly(l.scriptRecord),
 			Flags: flags, Categories: categories,
 			Syntax:     "<sha1 | function> <ON | OFF | STATUS>",
 			Summary:    "Enables or disables recording the failed runs of a script or function.",
 			Complexity: "O(1)"},
-		{Name: "recording", Arity: 3, Since: "extension", Do: adminOnly(r.scriptRecording),
+		{Name: "recording", Arity: 3, Since: "extension", Do: adminOnly(l.scriptRecording),
 			Flags: flags, Categories: categories,
 			Syntax:     "id",
 			Summary:    "Returns the recording of a failed run, for evald replay.",
@@ -60,7 +60,7 @@ func adminOnly(do command.Handler) command.Handler {
 }
 
 // scriptErrors replies the groups, the newest first. SCRIPT ERRORS [name] [RESET]
-func (r *Runtime) scriptErrors(c *command.Ctx) error {
+func (l *errorLog) scriptErrors(c *command.Ctx) error {
 	names, reset := c.Args[2:], c.Is(len(c.Args)-1, "reset")
 	if reset {
 		names = names[:len(names)-1]
@@ -70,12 +70,12 @@ func (r *Runtime) scriptErrors(c *command.Ctx) error {
 	}
 	matches := func(g *errorGroup) bool { return len(names) == 0 || strings.EqualFold(g.name, string(names[0])) }
 	if reset {
-		r.errors.groups = slices.DeleteFunc(r.errors.groups, matches)
+		l.groups = slices.DeleteFunc(l.groups, matches)
 		c.Reply.Status("OK")
 		return nil
 	}
 	mark, n := c.Reply.DeferArray(), 0
-	for _, g := range slices.Backward(r.errors.groups) {
+	for _, g := range slices.Backward(l.groups) {
 		if matches(g) {
 			g.reply(c.Reply)
 			n++
@@ -121,16 +121,16 @@ func (g *errorGroup) reply(out command.Reply) {
 }
 
 // scriptRecord is SCRIPT RECORD name ON | OFF | STATUS. The switch belongs to the name, so it outlasts a deployment.
-func (r *Runtime) scriptRecord(c *command.Ctx) error {
-	l, name := &r.errors, string(c.Args[2])
-	if s := r.script(c.Args[2]); s != nil {
+func (l *errorLog) scriptRecord(c *command.Ctx) error {
+	name := string(c.Args[2])
+	if s := l.host.script(c.Args[2]); s != nil {
 		name = s.sha
-	} else if f := r.function(c.Args[2]); f != nil {
+	} else if f := l.host.function(c.Args[2]); f != nil {
 		name = f.name
-	} else if cmd := r.customCommand(c.Args[2]); cmd != nil {
+	} else if cmd := l.host.customCommand(c.Args[2]); cmd != nil {
 		name = cmd.name
 	} else if !l.recorded[name] {
-		if r.measured(c.Args[2]) != nil {
+		if l.host.measured(c.Args[2]) != nil {
 			return errRecordCallback
 		}
 		return errNoCode
@@ -150,7 +150,7 @@ func (r *Runtime) scriptRecord(c *command.Ctx) error {
 	default:
 		if l.recorded == nil {
 			l.recorded = map[string]bool{}
-			r.state.FilterInputs(r.tapeNumber)
+			l.state.FilterInputs(l.tapeNumber)
 		}
 		l.recorded[name] = true
 	}
@@ -159,9 +159,9 @@ func (r *Runtime) scriptRecord(c *command.Ctx) error {
 }
 
 // scriptRecording is SCRIPT RECORDING id.
-func (r *Runtime) scriptRecording(c *command.Ctx) error {
+func (l *errorLog) scriptRecording(c *command.Ctx) error {
 	id, err := c.Int(2)
-	i := slices.IndexFunc(r.errors.groups, func(g *errorGroup) bool { return g.id == id })
+	i := slices.IndexFunc(l.groups, func(g *errorGroup) bool { return g.id == id })
 	switch {
 	case err != nil:
 		return err
@@ -169,10 +169,10 @@ func (r *Runtime) scriptRecording(c *command.Ctx) error {
 		return errRecordingKeys
 	case i < 0:
 		return errNoErrorGroup
-	case r.errors.groups[i].recording == nil:
+	case l.groups[i].recording == nil:
 		return errNoRecording
 	}
-	data, err := json.Marshal(r.errors.groups[i].recording)
+	data, err := json.Marshal(l.groups[i].recording)
 	if err != nil {
 		return command.Error("ERR " + err.Error())
 	}

@@ -52,14 +52,14 @@ func (r *Runtime) Commands() []command.Spec {
 		{Name: "script", Arity: -2, Since: "2.6.0",
 			Summary:    "A container for Lua scripts management commands.",
 			Complexity: "Depends on subcommand.",
-			Sub:        append(r.scriptSubcommands(), r.errorLogSubcommands()...)},
+			Sub:        append(r.scriptSubcommands(), r.errors.subcommands()...)},
 	}, r.functionCommands())
 }
 
 // eval runs a script from its source. EVAL script numkeys [key ...] [arg ...]
 func (r *Runtime) eval(c *command.Ctx, readOnly bool) error {
 	if r.Debugging(c.Client.ID()) {
-		return r.debugEval(c, readOnly)
+		return r.debug.eval(c, readOnly)
 	}
 	if _, err := numkeys(c); err != nil {
 		return err
@@ -151,13 +151,6 @@ func (r *Runtime) setArgGlobals(keys, argv [][]byte) {
 	r.state.SetGlobal("ARGV", lua.TableValue(r.argv))
 }
 
-// keepAlive is called when code gets values that it may keep after the run. No later run reuses the tables
-// and closures of this one then.
-func (r *Runtime) keepAlive() {
-	r.keys, r.argv = nil, nil
-	r.state.KeepAlive()
-}
-
 // runCallback runs a function of a library and writes its reply. begin has been called.
 func (r *Runtime) runCallback(f *function, keys, args [][]byte) error {
 	r.keys, r.argv = r.fillArgs(r.keys, keys), r.fillArgs(r.argv, args)
@@ -167,20 +160,4 @@ func (r *Runtime) runCallback(f *function, keys, args [][]byte) error {
 		r.keepAlive()
 	}
 	return r.finish(r.state.CallFunction(f.callback, r.onResult, k, a))
-}
-
-// fillArgs returns a table with the arguments. It reuses old, the table of the last run, if that has the
-// right size.
-func (r *Runtime) fillArgs(old *lua.Table, args [][]byte) *lua.Table {
-	r.state.Hold() // too large arguments stop the run when it has begun, not here
-	t := r.state.ArgTable(old, len(args))
-	for i, a := range args {
-		if !r.state.Room(len(a)) {
-			r.state.Exhaust()
-			break
-		}
-		t.SetInt(r.state, i+1, r.state.NewString(a))
-	}
-	r.state.Lift()
-	return t
 }

@@ -162,7 +162,7 @@ func (r *Runtime) rollback(c *lua.Call) int {
 		msg = withCode(string(b))
 	}
 	r.run.undo = true
-	if r.debug.session != nil {
+	if r.session != nil {
 		c.CallErrorHook(r.errorTable(msg))
 	}
 	c.State().Stop(command.Error(msg))

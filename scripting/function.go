@@ -101,7 +101,7 @@ func (r *Runtime) functionCommands() []command.Spec {
 // fcall runs a function. FCALL function numkeys [key ...] [arg ...]
 func (r *Runtime) fcall(c *command.Ctx, readOnly bool) error {
 	if r.Debugging(c.Client.ID()) {
-		return r.debugCall(c, readOnly)
+		return r.debug.fcall(c, readOnly)
 	}
 	return r.runFunction(c, readOnly)
 }
@@ -141,15 +141,6 @@ func (r *Runtime) runFunction(c *command.Ctx, readOnly bool) error {
 	r.run.function = true
 	r.hook(f.lib.proto)
 	return r.runCallback(f, c.Args[3:3+n], c.Args[3+n:])
-}
-
-// clearArgGlobals removes the globals KEYS and ARGV. Functions get the keys and arguments as parameters.
-func (r *Runtime) clearArgGlobals() {
-	if r.argsGlobal {
-		r.argsGlobal = false
-		r.state.SetGlobal("KEYS", lua.Nil)
-		r.state.SetGlobal("ARGV", lua.Nil)
-	}
 }
 
 // function finds a function by its name in any case. It does not allocate for names of usual length.

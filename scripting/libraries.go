@@ -190,7 +190,7 @@ func (r *Runtime) edit(change func() error) error {
 	if r.opt.Triggers != nil {
 		r.opt.Triggers.Invalidate()
 	}
-	r.publishModules()
+	r.modules.publish(r.bundleSource)
 	return nil
 }
 

@@ -179,10 +179,10 @@ func (r *Runtime) compileLibrary(src string, longest int) (*library, error) {
 		return lib, err
 	}
 	if strings.Contains(body, "register_module") {
-		r.openHandles()
+		r.modules.handles.open()
 	}
 	if strings.Contains(body, "register_trigger") { // the compiler then shares the names of the methods
-		r.openEvents()
+		r.callbacks.openEvents()
 	}
 	proto, err := r.parse(body, "@user_function", longest)
 	if err != nil {
@@ -220,4 +220,19 @@ func (r *Runtime) adopt(libs *libraries, lib *library) {
 		r.state.Protect(lib.exports.Table())
 	}
 	lib.keeps = r.state.Adopt(r.loadEnv, roots...)
+}
+
+// freeze makes the tables of a library with registrations read-only, because no rollback could undo a change of them. The
+// tables of the libraries that it requires are not its own to freeze, except for bundled ones, which hold only constants.
+func (r *Runtime) freeze(libs *libraries, lib *library, roots []lua.Value) {
+	for _, bundled := range r.bundled.libraries { // first: a required library may refer to them
+		r.state.Freeze(bundled.exports)
+	}
+	for _, name := range lib.needs {
+		if other := libs.byName[name]; other != nil && r.state.Adopt(r.loadEnv, other.exports) {
+			lib.stateIn = name
+			return
+		}
+	}
+	r.state.Freeze(roots...)
 }

@@ -15,6 +15,39 @@ import (
 	"github.com/evald/evald/scripting/lua"
 )
 
+// modules implements the module API: declarations here, calls in module_call.go. It belongs to the command loop.
+type modules struct {
+	*interpreter
+	host    moduleHost
+	libs    *libraries
+	handles handles
+
+	bundled      map[string]*customCommand
+	bundledTypes map[string]bool
+	published    []*library
+	listed       []string // their entries in MODULE LIST
+
+	// Made once, so that a call does not allocate.
+	onResult           func(c *lua.Call)
+	body, errorHandler lua.Value // the arguments of xpcall in a nested call
+}
+
+// moduleHost is what a call of a module's command needs from the Runtime.
+type moduleHost interface {
+	runner
+	admit(c *command.Ctx, flags scriptFlags, readOnly bool) error
+	openLibrary(lib *library, c *lua.Call) error
+	runOnce()
+	settle(undo bool)
+	deliver(c *lua.Call)
+	reply(out command.Reply, v lua.Value, depth int)
+}
+
+func (ms *modules) init(vm *interpreter, host moduleHost, libs *libraries, errorHandler lua.Value) {
+	*ms = modules{interpreter: vm, host: host, libs: libs, handles: handles{interpreter: vm},
+		onResult: ms.deliver, body: vm.state.NewNative("command", ms.callFrame), errorHandler: errorHandler}
+}
+
 // module is the part of a library that redis.register_module has declared. Libraries may share a module's name.
 type module struct {
 	name, category string
@@ -46,9 +79,9 @@ type declaration struct {
 }
 
 // declaration checks that lib is being loaded, and that v is a table with only the given names.
-func (r *Runtime) declaration(c *lua.Call, lib *library, what string, v lua.Value, names ...string) declaration {
+func (vm *interpreter) declaration(c *lua.Call, lib *library, what string, v lua.Value, names ...string) declaration {
 	d := declaration{c, v.Table(), what}
-	d.require(lib != nil && r.loading == lib, "can only be called while the library is loaded")
+	d.require(lib != nil && vm.loading == lib, "can only be called while the library is loaded")
 	d.require(d.t != nil, "takes a table of named arguments")
 	each(d.t, func(k, _ lua.Value) {
 		if !slices.Contains(names, plainText(k)) {
@@ -108,75 +141,67 @@ func (d declaration) names(name string) (list []string) {
 
 const nameRule = " must be a letter followed by letters, digits, '_' and '-'"
 
-// registerModule is redis.register_module{name=, version=, category=}. It returns the module API.
-func (r *Runtime) registerModule(c *lua.Call) int {
-	lib := r.loading
-	d := r.declaration(c, lib, "redis.register_module", c.Arg(1), "name", "version", "category")
+// register is redis.register_module{name=, version=, category=}. It returns the module API.
+func (ms *modules) register(c *lua.Call) int {
+	lib := ms.loading
+	d := ms.declaration(c, lib, "redis.register_module", c.Arg(1), "name", "version", "category")
 	d.require(lib.module == nil, "a library has only one module")
 	m := &module{name: cmp.Or(d.text("name"), lib.name), category: d.text("category"), version: d.version(math.MaxInt32)}
 	d.require(signature.IsName(m.name), "name"+nameRule)
 	d.require(m.category == "" || signature.IsName(m.category), "category"+nameRule)
 	lib.module = m
-	r.openHandles()
-	api := r.natives(append(arithmetic(), []lua.Function{
-		{Name: "type", Fn: func(c *lua.Call) int { return r.declareType(c, lib) }},
-		{Name: "command", Fn: func(c *lua.Call) int { return r.declareCommand(c, lib) }},
-		{Name: "parameter", Fn: func(c *lua.Call) int { return r.declareParameter(c, lib) }},
-		{Name: "check", Fn: r.moduleCheck},
-		{Name: "block", Fn: r.moduleBlock},
-		{Name: "notify", Fn: r.moduleNotify},
-		{Name: "protocol", Fn: func(c *lua.Call) int { return c.Return1(lua.Int(r.commandFrame(c).proto)) }},
+	ms.handles.open()
+	api := ms.natives(append(arithmetic(), []lua.Function{
+		{Name: "type", Fn: func(c *lua.Call) int { return ms.declareType(c, lib) }},
+		{Name: "command", Fn: func(c *lua.Call) int { return ms.declareCommand(c, lib) }},
+		{Name: "parameter", Fn: func(c *lua.Call) int { return ms.declareParameter(c, lib) }},
+		{Name: "check", Fn: ms.check},
+		{Name: "block", Fn: ms.block},
+		{Name: "notify", Fn: ms.notify},
+		{Name: "protocol", Fn: func(c *lua.Call) int { return c.Return1(lua.Int(ms.run.commandFrame(c).proto)) }},
 	}...))
-	ok := r.state.NewTable(0, 1)
-	ok.Set(r.state, r.values.ok, r.values.okText)
-	r.state.SetField(api, "OK", lua.TableValue(ok))
-	r.state.SetField(api, "null", lua.LightUserdata(0))
-	r.state.Protect(api)
+	ok := ms.state.NewTable(0, 1)
+	ok.Set(ms.state, ms.values.ok, ms.values.okText)
+	ms.state.SetField(api, "OK", lua.TableValue(ok))
+	ms.state.SetField(api, "null", lua.LightUserdata(0))
+	ms.state.Protect(api)
 	return c.Return1(lua.TableValue(api))
 }
 
-func (r *Runtime) natives(list []lua.Function) *lua.Table {
-	t := r.state.NewTable(0, len(list))
-	for _, f := range list {
-		r.state.SetField(t, f.Name, r.state.NewNative(f.Name, f.Fn))
-	}
-	return t
-}
-
 // declareType is module.type.
-func (r *Runtime) declareType(c *lua.Call, lib *library) int {
-	d := r.declaration(c, lib, "module.type", c.Arg(1), "name", "version", "fields", "upgrade", "rdb")
+func (ms *modules) declareType(c *lua.Call, lib *library) int {
+	d := ms.declaration(c, lib, "module.type", c.Arg(1), "name", "version", "fields", "upgrade", "rdb")
 	t := &dataType{fields: d.names("fields"), upgrade: d.get("upgrade", lua.KindFunction)}
 	for i := range t.fields {
 		t.names = append(t.names, d.t.GetStr("fields").Table().GetInt(i+1))
 	}
 	t.ModuleType = engine.ModuleType{Name: d.text("name"), Version: d.version(engine.MaxModuleVersion), PageSize: modulePage}
 	d.require(t.Valid(), "name must have up to 32 letters, digits, '_' and '-', and differ from the built-in types")
-	_, native := r.opt.Env.Table.Codecs()[t.Name] // Go code trusts its buffers
-	d.require((!native || r.modules.bundledTypes[t.Name]) && lib.claim("type "+t.Name), t.Name+" already exists")
+	_, native := ms.opt.Env.Table.Codecs()[t.Name] // Go code trusts its buffers
+	d.require((!native || ms.bundledTypes[t.Name]) && lib.claim("type "+t.Name), t.Name+" already exists")
 	d.require(!slices.Contains(t.fields, "buffer") && !slices.Contains(t.fields, "delete"),
 		"buffer and delete are methods, and cannot be fields")
 	if v := d.t.GetStr("rdb"); !v.IsNil() {
-		d = r.declaration(c, lib, "module.type: rdb", v, "version", "load", "save")
+		d = ms.declaration(c, lib, "module.type: rdb", v, "version", "load", "save")
 		t.load, t.save = d.get("load", lua.KindFunction), d.get("save", lua.KindFunction)
 		t.rdbVersion = d.version(engine.MaxModuleVersion)
 		d.require(!t.load.IsNil() && !t.save.IsNil(), "load and save are required")
 		d.require(engine.CanHaveCodec(t.Name), "the type's name must have exactly 9 characters, and not be reserved")
 	}
 	lib.module.types = append(lib.module.types, t)
-	api := r.natives([]lua.Function{
-		{Name: "open", Fn: func(c *lua.Call) int { return r.openValue(c, t, true) }},
-		{Name: "find", Fn: func(c *lua.Call) int { return r.openValue(c, t, false) }},
-		{Name: "create", Fn: func(c *lua.Call) int { return r.createValue(c, t) }},
+	api := ms.natives([]lua.Function{
+		{Name: "open", Fn: func(c *lua.Call) int { return ms.handles.openValue(c, t, true) }},
+		{Name: "find", Fn: func(c *lua.Call) int { return ms.handles.openValue(c, t, false) }},
+		{Name: "create", Fn: func(c *lua.Call) int { return ms.handles.createValue(c, t) }},
 	})
-	r.state.Protect(api)
+	ms.state.Protect(api)
 	return c.Return1(lua.TableValue(api))
 }
 
 // declareCommand is module.command.
-func (r *Runtime) declareCommand(c *lua.Call, lib *library) int {
-	d := r.declaration(c, lib, "module.command", c.Arg(1), "syntax", "callback", "summary", "flags", "categories", "errors")
-	cmd, err := r.newModuleCommand(lib, d.text("syntax"), d.text("summary"), d.names("flags"), d.names("categories"))
+func (ms *modules) declareCommand(c *lua.Call, lib *library) int {
+	d := ms.declaration(c, lib, "module.command", c.Arg(1), "syntax", "callback", "summary", "flags", "categories", "errors")
+	cmd, err := ms.newCommand(lib, d.text("syntax"), d.text("summary"), d.names("flags"), d.names("categories"))
 	if err != nil {
 		d.require(false, err.Error())
 	}
@@ -196,8 +221,8 @@ func (r *Runtime) declareCommand(c *lua.Call, lib *library) int {
 	return 0
 }
 
-// newModuleCommand returns a command without its callback.
-func (r *Runtime) newModuleCommand(lib *library, syntax, summary string, flags, categories []string) (*customCommand, error) {
+// newCommand returns a command without its callback.
+func (ms *modules) newCommand(lib *library, syntax, summary string, flags, categories []string) (*customCommand, error) {
 	sig, err := signature.Parse(syntax)
 	if err != nil {
 		return nil, command.Error("syntax: " + err.Error())
@@ -223,8 +248,8 @@ func (r *Runtime) newModuleCommand(lib *library, syntax, summary string, flags, 
 	s.Group, s.Module, s.Since = command.GroupModule, lib.module.name, "extension"
 	s.Summary = cmp.Or(summary, "A command of a module.")
 	s.Categories = strings.ToLower(strings.Join(append(categories, lib.module.category), " "))
-	s.Do = func(c *command.Ctx) error { return r.callModule(c, cmd) }
-	s.After = r.account
+	s.Do = func(c *command.Ctx) error { return ms.call(c, cmd) }
+	s.After = ms.host.account
 	return cmd, nil
 }
 
@@ -258,21 +283,11 @@ func (m *module) dataType(name string) *dataType {
 	return nil
 }
 
-// modules is a Runtime's state for all modules.
-type modules struct {
-	bundled      map[string]*customCommand
-	bundledTypes map[string]bool
-	published    []*library
-	listed       []string // their entries in MODULE LIST
-	value        class
-	buffer       class
-	resumed      uint64 // counts the ends of preemptions
-}
-
-// publishModules makes MODULE LIST, the codecs and the parameters follow an edit of the libraries.
-func (r *Runtime) publishModules() {
-	ms, table := &r.modules, r.opt.Env.Table
-	libs := slices.SortedFunc(maps.Keys(r.libs.modules), byLoadOrder)
+// publish makes MODULE LIST, the codecs and the parameters follow an edit of the libraries. bundle gives the
+// libraries that RDB callbacks may require.
+func (ms *modules) publish(bundle func() Bundle) {
+	table := ms.opt.Env.Table
+	libs := slices.SortedFunc(maps.Keys(ms.libs.modules), byLoadOrder)
 	if slices.Equal(libs, ms.published) {
 		return
 	}
@@ -293,7 +308,7 @@ func (r *Runtime) publishModules() {
 				continue
 			}
 			if t.codec.Load == nil {
-				t.codec = newCodec(lib.name, t.Name, r.libs.sources(lib, map[string]string{}), r.bundleSource)
+				t.codec = newCodec(lib.name, t.Name, ms.libs.sources(lib, map[string]string{}), bundle)
 			}
 			codecs[t.Name] = t.codec
 		}
@@ -301,9 +316,9 @@ func (r *Runtime) publishModules() {
 			parameters = append(parameters, command.ModuleParameter{Name: p.name, Default: p.initial, Check: p.check})
 		}
 	}
-	r.opt.KS.Codecs = codecs
-	if r.opt.DeclareParameters != nil {
-		r.opt.DeclareParameters(parameters)
+	ms.opt.KS.Codecs = codecs
+	if ms.opt.DeclareParameters != nil {
+		ms.opt.DeclareParameters(parameters)
 	}
 }
 

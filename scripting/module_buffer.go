@@ -31,20 +31,20 @@ const (
 	bufferOverhead = 48 // bytes of a buffer that is not empty, besides its content
 )
 
-func (r *Runtime) bufferMethods() []lua.Function {
+func (hs *handles) bufferMethods() []lua.Function {
 	list := []lua.Function{
-		{Name: "size", Fn: func(c *lua.Call) int { return c.Return1(lua.Int(len(r.view(c, checkBuffer(c), 0, 0)))) }},
-		{Name: "resize", Fn: r.bufferResize}, {Name: "read", Fn: r.bufferRead}, {Name: "write", Fn: r.bufferWrite},
-		{Name: "set", Fn: r.bufferSet}, {Name: "find", Fn: r.bufferFind},
-		{Name: "bit", Fn: r.bufferBit}, {Name: "set_bit", Fn: r.bufferSetBit}, {Name: "probe", Fn: r.bufferProbe},
+		{Name: "size", Fn: func(c *lua.Call) int { return c.Return1(lua.Int(len(hs.view(c, checkBuffer(c), 0, 0)))) }},
+		{Name: "resize", Fn: hs.bufferResize}, {Name: "read", Fn: hs.bufferRead}, {Name: "write", Fn: hs.bufferWrite},
+		{Name: "set", Fn: hs.bufferSet}, {Name: "find", Fn: hs.bufferFind},
+		{Name: "bit", Fn: hs.bufferBit}, {Name: "set_bit", Fn: hs.bufferSetBit}, {Name: "probe", Fn: hs.bufferProbe},
 	}
 	for _, s := range []scalar{
 		{name: "u8", size: 1, most: math.MaxUint8}, {name: "u16", size: 2, most: math.MaxUint16},
 		{name: "u32", size: 4, most: math.MaxUint32}, {name: "i32", size: 4, least: math.MinInt32, most: math.MaxInt32},
 		{name: "u64", size: 8}, {name: "f32", size: 4, float: true}, {name: "f64", size: 8, float: true},
 	} {
-		list = append(list, lua.Function{Name: s.name, Fn: func(c *lua.Call) int { return r.getScalar(c, &s) }},
-			lua.Function{Name: "set_" + s.name, Fn: func(c *lua.Call) int { return r.setScalar(c, &s) }})
+		list = append(list, lua.Function{Name: s.name, Fn: func(c *lua.Call) int { return hs.getScalar(c, &s) }},
+			lua.Function{Name: "set_" + s.name, Fn: func(c *lua.Call) int { return hs.setScalar(c, &s) }})
 	}
 	return list
 }
@@ -77,8 +77,8 @@ func convertInteger(c *lua.Call, i, least, most int) int {
 func checkOffset(c *lua.Call, i int) int { return checkInteger(c, i, 0, signature.MaxInteger) }
 
 // view returns a buffer from offset at on, where it must have n bytes.
-func (r *Runtime) view(c *lua.Call, b *bufferHandle, at, n int) []byte {
-	buf := r.live(c, b.value).Buffer(b.id)
+func (hs *handles) view(c *lua.Call, b *bufferHandle, at, n int) []byte {
+	buf := hs.live(c, b.value).Buffer(b.id)
 	if at+n > len(buf) {
 		c.Errorf("%s", fmt.Sprintf("%d bytes at offset %d are out of range: buffer %d has %d", n, at, b.id, len(buf)))
 	}
@@ -86,13 +86,13 @@ func (r *Runtime) view(c *lua.Call, b *bufferHandle, at, n int) []byte {
 }
 
 // patch returns n bytes of a buffer for the caller to change.
-func (r *Runtime) patch(c *lua.Call, b *bufferHandle, at, n int) []byte {
-	r.view(c, b, at, n)
-	return r.mutable(c, b.value).Edit(b.id, at, at+n)[at : at+n]
+func (hs *handles) patch(c *lua.Call, b *bufferHandle, at, n int) []byte {
+	hs.view(c, b, at, n)
+	return hs.mutable(c, b.value).Edit(b.id, at, at+n)[at : at+n]
 }
 
-func (r *Runtime) getScalar(c *lua.Call, s *scalar) int {
-	b, le := r.view(c, checkBuffer(c), checkOffset(c, 2), s.size), binary.LittleEndian
+func (hs *handles) getScalar(c *lua.Call, s *scalar) int {
+	b, le := hs.view(c, checkBuffer(c), checkOffset(c, 2), s.size), binary.LittleEndian
 	var n float64
 	switch {
 	case s.float && s.size == 8:
@@ -113,7 +113,7 @@ func (r *Runtime) getScalar(c *lua.Call, s *scalar) int {
 	return c.Return1(lua.Number(n))
 }
 
-func (r *Runtime) setScalar(c *lua.Call, s *scalar) int {
+func (hs *handles) setScalar(c *lua.Call, s *scalar) int {
 	b, at := checkBuffer(c), checkOffset(c, 2)
 	var bits uint64
 	switch {
@@ -128,23 +128,23 @@ func (r *Runtime) setScalar(c *lua.Call, s *scalar) int {
 	}
 	var raw [8]byte
 	binary.LittleEndian.PutUint64(raw[:], bits)
-	copy(r.patch(c, b, at, s.size), raw[:])
-	r.wrote(c, s.size)
+	copy(hs.patch(c, b, at, s.size), raw[:])
+	hs.wrote(c, s.size)
 	return 0
 }
 
-func (r *Runtime) bufferResize(c *lua.Call) int {
+func (hs *handles) bufferResize(c *lua.Call) int {
 	b := checkBuffer(c)
 	if n := c.CheckNumber(2); n > engine.MaxModuleBuffer {
-		r.throw(c, "ERR cannot allocate "+lua.FormatNumber(n)+" bytes: a buffer must be smaller than 2 GB")
+		hs.throw(c, "ERR cannot allocate "+lua.FormatNumber(n)+" bytes: a buffer must be smaller than 2 GB")
 	}
-	r.wrote(c, r.resize(c, b, checkOffset(c, 2)))
+	hs.wrote(c, hs.resize(c, b, checkOffset(c, 2)))
 	return 0
 }
 
 // resize checks the memory limits before it allocates. It returns by how many bytes the size has changed.
-func (r *Runtime) resize(c *lua.Call, b *bufferHandle, n int) int {
-	m, f := r.mutable(c, b.value), r.run.frame
+func (hs *handles) resize(c *lua.Call, b *bufferHandle, n int) int {
+	m, f := hs.mutable(c, b.value), hs.run.frame
 	old := len(m.Buffer(b.id))
 	more := n - old + bufferOverhead*(min(n, 1)-min(old, 1))
 	total := f.grown + int64(more)
@@ -154,51 +154,51 @@ func (r *Runtime) resize(c *lua.Call, b *bufferHandle, n int) int {
 	}
 	switch {
 	case more <= 0:
-	case n > engine.MaxModuleBuffer, r.run.maxMemory > 0 && total > r.run.maxMemory:
-		r.throw(c, fmt.Sprintf("ERR cannot allocate %d bytes: that exceeds script-max-memory", total))
-	case checked > settleAfter && r.opt.Fits != nil && !r.opt.KS.Replaying && !r.opt.Fits(total, int64(more)):
-		r.throw(c, fmt.Sprintf("OOM cannot allocate %d bytes: that exceeds maxmemory", total))
+	case n > engine.MaxModuleBuffer, hs.run.maxMemory > 0 && total > hs.run.maxMemory:
+		hs.throw(c, fmt.Sprintf("ERR cannot allocate %d bytes: that exceeds script-max-memory", total))
+	case checked > settleAfter && hs.opt.Fits != nil && !hs.opt.KS.Replaying && !hs.opt.Fits(total, int64(more)):
+		hs.throw(c, fmt.Sprintf("OOM cannot allocate %d bytes: that exceeds maxmemory", total))
 	}
 	f.grown = total
 	m.Resize(b.id, n)
 	return max(n-old, old-n)
 }
 
-func (r *Runtime) bufferRead(c *lua.Call) int {
+func (hs *handles) bufferRead(c *lua.Call) int {
 	b, at := checkBuffer(c), 0
 	if c.Has(2) {
 		at = checkOffset(c, 2)
 	}
-	n := len(r.view(c, b, at, 0))
+	n := len(hs.view(c, b, at, 0))
 	if c.Has(3) {
 		n = checkOffset(c, 3)
-		r.view(c, b, at, n)
+		hs.view(c, b, at, n)
 	}
 	c.Steps(n / bytesPerStep)
 	v, text := c.AllocString(n)
-	copy(text, r.view(c, b, at, n))
+	copy(text, hs.view(c, b, at, n))
 	return c.Return1(v)
 }
 
-func (r *Runtime) bufferWrite(c *lua.Call) int {
+func (hs *handles) bufferWrite(c *lua.Call) int {
 	b, at, text := checkBuffer(c), checkOffset(c, 2), c.CheckBytes(3)
-	r.view(c, b, at, len(text))
-	r.mutable(c, b.value).Write(b.id, at, text)
-	r.wrote(c, len(text))
+	hs.view(c, b, at, len(text))
+	hs.mutable(c, b.value).Write(b.id, at, text)
+	hs.wrote(c, len(text))
 	return 0
 }
 
-func (r *Runtime) bufferSet(c *lua.Call) int {
+func (hs *handles) bufferSet(c *lua.Call) int {
 	b, text := checkBuffer(c), c.CheckBytes(2)
-	changed := r.resize(c, b, len(text))
+	changed := hs.resize(c, b, len(text))
 	b.value.m.Write(b.id, 0, text)
-	r.wrote(c, max(changed, len(text)))
+	hs.wrote(c, max(changed, len(text)))
 	return 0
 }
 
-func (r *Runtime) bufferFind(c *lua.Call) int {
+func (hs *handles) bufferFind(c *lua.Call) int {
 	b, text, at := checkBuffer(c), c.CheckBytes(2), checkOffset(c, 3)
-	buf := r.view(c, b, at, 0)
+	buf := hs.view(c, b, at, 0)
 	i := bytes.Index(buf, text)
 	if i < 0 {
 		c.Steps(len(buf) / bytesPerStep)
@@ -208,30 +208,30 @@ func (r *Runtime) bufferFind(c *lua.Call) int {
 	return c.Return1(lua.Int(at + i))
 }
 
-func (r *Runtime) bufferBit(c *lua.Call) int {
+func (hs *handles) bufferBit(c *lua.Call) int {
 	b, i := checkBuffer(c), checkOffset(c, 2)
-	return c.Return1(lua.Bool(r.view(c, b, i/8, 1)[0]>>(i%8)&1 != 0))
+	return c.Return1(lua.Bool(hs.view(c, b, i/8, 1)[0]>>(i%8)&1 != 0))
 }
 
-func (r *Runtime) bufferSetBit(c *lua.Call) int {
+func (hs *handles) bufferSetBit(c *lua.Call) int {
 	b, i, on := checkBuffer(c), checkOffset(c, 2), c.CheckKind(3, lua.KindBoolean).Truthy()
-	p := &r.patch(c, b, i/8, 1)[0]
+	p := &hs.patch(c, b, i/8, 1)[0]
 	*p &^= 1 << (i % 8)
 	if on {
 		*p |= 1 << (i % 8)
 	}
-	r.wrote(c, 1)
+	hs.wrote(c, 1)
 	return 0
 }
 
 // bufferProbe is buffer:probe(n, modulus, a, b, [set]), where a and b are two halves each.
-func (r *Runtime) bufferProbe(c *lua.Call) int {
+func (hs *handles) bufferProbe(c *lua.Call) int {
 	b, n, modulus := checkBuffer(c), checkInteger(c, 2, 0, maxProbes), checkInteger(c, 3, 1, signature.MaxInteger)
 	next, step, set := check64(c, 4), check64(c, 6), c.Arg(8).Truthy()
 	c.Steps(n)
-	buf, changed := r.view(c, b, 0, (modulus+7)/8), 0
+	buf, changed := hs.view(c, b, 0, (modulus+7)/8), 0
 	if set {
-		r.mutable(c, b.value)
+		hs.mutable(c, b.value)
 	}
 	var zeros [8]uint64
 	for ; n > 0; n -= len(zeros) {
@@ -252,7 +252,7 @@ func (r *Runtime) bufferProbe(c *lua.Call) int {
 		buf, changed = b.value.m.Buffer(b.id), changed+found
 	}
 	if changed > 0 {
-		r.wrote(c, changed*modulePage)
+		hs.wrote(c, changed*modulePage)
 	}
 	return c.Return1(lua.Bool(changed == 0))
 }

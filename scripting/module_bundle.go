@@ -14,11 +14,14 @@ import (
 // BundleModule returns the module that the libraries declare together, for command.Table.AddModule. FUNCTION does not
 // show them. On a nil Runtime, the commands cannot be run.
 func (r *Runtime) BundleModule(sources ...string) command.Module {
-	m := command.Module{Codecs: engine.ModuleCodecs{}}
-	ms := &modules{}
-	if r != nil {
-		ms = &r.modules
+	if r == nil {
+		return (&modules{host: r}).bundle(sources)
 	}
+	return r.modules.bundle(sources)
+}
+
+func (ms *modules) bundle(sources []string) command.Module {
+	m := command.Module{Codecs: engine.ModuleCodecs{}}
 	if ms.bundled == nil {
 		ms.bundled, ms.bundledTypes = map[string]*customCommand{}, map[string]bool{}
 	}
@@ -35,7 +38,7 @@ func (r *Runtime) BundleModule(sources ...string) command.Module {
 			text, _, _ = strings.Cut(text, "callback =")
 			flags := strings.FieldsFunc(between(text, "flags = {", "}"), func(c rune) bool { return c < '-' })
 			syntax := strings.ReplaceAll(between(text, "syntax = '", "',\n"), "' ..\n    '", "")
-			cmd, err := r.newModuleCommand(lib, syntax, between(text, "summary = '", "',\n"), flags, nil)
+			cmd, err := ms.newCommand(lib, syntax, between(text, "summary = '", "',\n"), flags, nil)
 			if err != nil {
 				panic("scripting: bundled module " + lib.name + ": " + err.Error())
 			}

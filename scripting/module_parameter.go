@@ -41,8 +41,8 @@ func (p *parameter) check(text string) error {
 	return nil
 }
 
-func (r *Runtime) declareParameter(c *lua.Call, lib *library) int {
-	d := r.declaration(c, lib, "module.parameter", c.Arg(1), "name", "type", "default", "min", "max")
+func (ms *modules) declareParameter(c *lua.Call, lib *library) int {
+	d := ms.declaration(c, lib, "module.parameter", c.Arg(1), "name", "type", "default", "min", "max")
 	p := &parameter{name: strings.ToLower(lib.module.name + "." + d.text("name")), kind: d.text("type"),
 		min: d.number("min", math.Inf(-1)), max: d.number("max", math.Inf(1))}
 	d.require(signature.IsName(d.text("name")), "name"+nameRule)
@@ -64,17 +64,17 @@ func (r *Runtime) declareParameter(c *lua.Call, lib *library) int {
 	d.require(lib.claim("parameter "+p.name), p.name+" already exists")
 	lib.module.parameters = append(lib.module.parameters, p)
 	return c.Return1(c.NewFunction(p.name, func(c *lua.Call) int {
-		return c.Return1(r.tapeValue(c, rawText(p.name), func() lua.Value { return r.readParameter(c, p) }))
+		return c.Return1(ms.tapeValue(c, rawText(p.name), func() lua.Value { return ms.readParameter(c, p) }))
 	}))
 }
 
-func (r *Runtime) readParameter(c *lua.Call, p *parameter) lua.Value {
-	if r.loading != nil {
+func (ms *modules) readParameter(c *lua.Call, p *parameter) lua.Value {
+	if ms.loading != nil {
 		c.Errorf("a parameter cannot be read while a library is loaded")
 	}
 	text := p.initial
-	if r.opt.Parameter != nil {
-		text = r.opt.Parameter(p.name)
+	if ms.opt.Parameter != nil {
+		text = ms.opt.Parameter(p.name)
 	}
 	if text == "" && p.kind != "string" { // a blocked command has outlived its library
 		text = p.initial

@@ -49,7 +49,7 @@ func (k *luaCodec) runtime() (*Runtime, error) {
 }
 
 // run calls body inside a Lua run, with a handle that has a type but no value yet. size is that of the input.
-func (k *luaCodec) run(size int, body func(r *Runtime, c *lua.Call, h *valueHandle)) error {
+func (k *luaCodec) run(size int, body func(hs *handles, c *lua.Call, h *valueHandle)) error {
 	r, err := k.runtime()
 	if err != nil {
 		return err
@@ -67,9 +67,9 @@ func (k *luaCodec) run(size int, body func(r *Runtime, c *lua.Call, h *valueHand
 	}})
 	f := r.run.pushFrame()
 	failure := r.state.CallFunction(r.state.NewNative("rdb", func(c *lua.Call) int {
-		h := r.newValueHandle(f)
+		h := r.modules.handles.newValueHandle(f)
 		h.typ = lib.module.dataType(k.typeName)
-		body(r, c, h)
+		body(&r.modules.handles, c, h)
 		return 0
 	}), nil)
 	r.run.popFrame()
@@ -87,18 +87,18 @@ func (k *luaCodec) load(d rdb.ModuleData, fits func(bytes int64) bool) (*engine.
 		size += 8 + len(f.String)
 	}
 	var m engine.ModuleValue
-	err := k.run(size, func(r *Runtime, c *lua.Call, h *valueHandle) {
+	err := k.run(size, func(hs *handles, c *lua.Call, h *valueHandle) {
 		if d.Version > h.typ.rdbVersion {
-			r.throw(c, fmt.Sprintf("version %d is newer than %d", d.Version, h.typ.rdbVersion))
+			hs.throw(c, fmt.Sprintf("version %d is newer than %d", d.Version, h.typ.rdbVersion))
 		}
 		if fits != nil {
-			r.opt.Fits = func(total, _ int64) bool { return fits(total) }
+			hs.opt.Fits = func(total, _ int64) bool { return fits(total) }
 		}
 		h.m, h.writable = *engine.NewModuleValue(h.typ.ModuleType), true
-		read := c.NewFunction("read", func(c *lua.Call) int { return r.readFields(c, &d) })
+		read := c.NewFunction("read", func(c *lua.Call) int { return hs.readFields(c, &d) })
 		c.Call1(h.typ.load, h.self, read, lua.Int(d.Version))
 		if len(d.Fields) > 0 {
-			r.throw(c, "too many fields")
+			hs.throw(c, "too many fields")
 		}
 		m = h.m
 	})
@@ -107,14 +107,14 @@ func (k *luaCodec) load(d rdb.ModuleData, fits func(bytes int64) bool) (*engine.
 
 func (k *luaCodec) save(m *engine.ModuleValue) (rdb.ModuleData, error) {
 	d := rdb.ModuleData{Name: k.typeName}
-	err := k.run(valueBytes(m), func(r *Runtime, c *lua.Call, h *valueHandle) {
+	err := k.run(valueBytes(m), func(hs *handles, c *lua.Call, h *valueHandle) {
 		h.m, h.writable, d.Version = *m, false, h.typ.rdbVersion
-		r.upgrade(c, h)
+		hs.upgrade(c, h)
 		held := 0
 		c.Call1(h.typ.save, h.self, c.NewFunction("write", func(c *lua.Call) int {
-			held += r.writeFields(c, &d)
-			r.state.Outside(int64(held))
-			r.state.Settle()
+			held += hs.writeFields(c, &d)
+			hs.state.Outside(int64(held))
+			hs.state.Settle()
 			return 0
 		}))
 	})
@@ -130,21 +130,21 @@ func fieldTag(c *lua.Call, letter byte) rdb.ModuleTag {
 }
 
 // readFields is read(format). It consumes the fields of d.
-func (r *Runtime) readFields(c *lua.Call, d *rdb.ModuleData) (results int) {
+func (hs *handles) readFields(c *lua.Call, d *rdb.ModuleData) (results int) {
 	format := c.CheckBytes(1)
 	if !c.CheckStack(2 * len(format)) {
 		c.ArgError(1, "too many fields at once")
 	}
 	for _, letter := range format {
 		if tag := fieldTag(c, letter); len(d.Fields) == 0 || d.Fields[0].Tag != tag {
-			r.throw(c, "a field is missing or has the wrong type")
+			hs.throw(c, "a field is missing or has the wrong type")
 		}
 		f := d.Fields[0]
 		d.Fields = d.Fields[1:]
 		switch letter {
 		case 'i':
 			if n := int64(f.Int); n < -signature.MaxInteger || n > signature.MaxInteger {
-				r.throw(c, "an integer is out of range")
+				hs.throw(c, "an integer is out of range")
 			}
 			results += c.Return1(lua.Int(int(f.Int)))
 		case 'q':
@@ -159,7 +159,7 @@ func (r *Runtime) readFields(c *lua.Call, d *rdb.ModuleData) (results int) {
 }
 
 // writeFields is write(format, ...). It appends to the fields of d, and returns their memory.
-func (r *Runtime) writeFields(c *lua.Call, d *rdb.ModuleData) (size int) {
+func (hs *handles) writeFields(c *lua.Call, d *rdb.ModuleData) (size int) {
 	const fieldMemory = 48
 	arg := 2
 	for _, letter := range c.CheckBytes(1) {
@@ -173,7 +173,7 @@ func (r *Runtime) writeFields(c *lua.Call, d *rdb.ModuleData) (size int) {
 		case letter != 's':
 			f.Float = c.CheckNumber(arg)
 		case isBuffer:
-			f.String = r.view(c, b, 0, 0)
+			f.String = hs.view(c, b, 0, 0)
 		default:
 			f.String = []byte(c.CheckString(arg))
 		}

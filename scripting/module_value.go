@@ -24,24 +24,31 @@ const (
 
 // valueHandle is an opened value. A frame has one for each key, so that all changes go through one engine.ModuleValue.
 type valueHandle struct {
-	r        *Runtime
+	vm       *interpreter
 	frame    *moduleFrame // nil: expired
 	key      []byte       // nil: the value is a copy, or is being loaded or saved
 	typ      *dataType
 	m        engine.ModuleValue
-	stamp    uint64 // Runtime.stamp when m was looked up
+	stamp    uint64 // interpreter.stamp when m was looked up
 	writable bool
 	self     lua.Value
 	buffers  []lua.Value // handles by id, of the low ones
 }
 
+// handles implements the Lua objects for module values and their buffers. It needs nothing but the interpreter, so it
+// also serves RDB callbacks, which run outside of any command.
+type handles struct {
+	*interpreter
+	value, buffer class
+}
+
 // class has the tables that the handles of one kind share.
 type class struct{ meta, methods *lua.Table }
 
-// openHandles makes the classes. It precedes the compilation of a module, whose method names are then interned.
-func (r *Runtime) openHandles() {
-	ms, s := &r.modules, r.state
-	if ms.value.meta != nil {
+// open makes the classes. It precedes the compilation of a module, whose method names are then interned.
+func (hs *handles) open() {
+	s := hs.state
+	if hs.value.meta != nil {
 		return
 	}
 	s.Hold()
@@ -49,13 +56,13 @@ func (r *Runtime) openHandles() {
 	for _, f := range append(arithmetic(), lua.Function{Name: "open"}, lua.Function{Name: "check"}) {
 		s.Intern(f.Name)
 	}
-	ms.value = class{
-		meta:    r.natives([]lua.Function{{Name: "__index", Fn: r.getField}, {Name: "__newindex", Fn: r.setField}}),
-		methods: r.natives([]lua.Function{{Name: "buffer", Fn: r.valueBuffer}, {Name: "delete", Fn: r.deleteValue}}),
+	hs.value = class{
+		meta:    hs.natives([]lua.Function{{Name: "__index", Fn: hs.getField}, {Name: "__newindex", Fn: hs.setField}}),
+		methods: hs.natives([]lua.Function{{Name: "buffer", Fn: hs.valueBuffer}, {Name: "delete", Fn: hs.deleteValue}}),
 	}
-	ms.buffer = class{meta: r.natives(nil), methods: r.natives(r.bufferMethods())}
-	s.SetField(ms.buffer.meta, "__index", lua.TableValue(ms.buffer.methods))
-	for _, k := range []class{ms.value, ms.buffer} {
+	hs.buffer = class{meta: hs.natives(nil), methods: hs.natives(hs.bufferMethods())}
+	s.SetField(hs.buffer.meta, "__index", lua.TableValue(hs.buffer.methods))
+	for _, k := range []class{hs.value, hs.buffer} {
 		s.SetField(k.meta, "__metatable", lua.Bool(false))
 		s.Protect(k.meta)
 		s.Protect(k.methods)
@@ -63,12 +70,12 @@ func (r *Runtime) openHandles() {
 }
 
 // stamp changes whenever something other than a frame's handles may have changed or moved a key.
-func (r *Runtime) stamp() uint64 { return r.run.calls + r.modules.resumed }
+func (vm *interpreter) stamp() uint64 { return vm.run.calls + vm.resumptions }
 
-func (r *Runtime) newValueHandle(f *moduleFrame) *valueHandle {
+func (hs *handles) newValueHandle(f *moduleFrame) *valueHandle {
 	if f.opened == len(f.values) {
-		h := &valueHandle{r: r}
-		h.self = r.state.NewHandle(h, r.modules.value.meta, r.modules.value.methods)
+		h := &valueHandle{vm: hs.interpreter}
+		h.self = hs.state.NewHandle(h, hs.value.meta, hs.value.methods)
 		f.values = append(f.values, h)
 	}
 	h := f.values[f.opened]
@@ -78,11 +85,11 @@ func (r *Runtime) newValueHandle(f *moduleFrame) *valueHandle {
 }
 
 // lookUp opens the key in argument 1. The error is engine.ErrWrongType.
-func (r *Runtime) lookUp(c *lua.Call, t *dataType) (*valueHandle, error) {
-	f := r.commandFrame(c)
+func (hs *handles) lookUp(c *lua.Call, t *dataType) (*valueHandle, error) {
+	f := hs.run.commandFrame(c)
 	k := f.declared(c, 1)
 	if k.value == nil {
-		k.value = r.newValueHandle(f)
+		k.value = hs.newValueHandle(f)
 	}
 	var m engine.ModuleValue
 	var err error
@@ -91,39 +98,39 @@ func (r *Runtime) lookUp(c *lua.Call, t *dataType) (*valueHandle, error) {
 	} else {
 		m, err = f.db.Module(k.name, t.Name)
 	}
-	if r.taping() {
-		m, err = r.tapeModuleValue(c, k.name, t, m, err)
+	if hs.taping() {
+		m, err = hs.tapeModuleValue(c, k.name, t, m, err)
 	}
 	h := k.value
 	if err == nil {
-		h.key, h.typ, h.m, h.stamp, h.writable = k.name, t, m, r.stamp(), k.writable
+		h.key, h.typ, h.m, h.stamp, h.writable = k.name, t, m, hs.stamp(), k.writable
 	}
 	return h, err
 }
 
 // openValue is Type.open(key) if strict is set, else Type.find(key).
-func (r *Runtime) openValue(c *lua.Call, t *dataType, strict bool) int {
-	h, err := r.lookUp(c, t)
+func (hs *handles) openValue(c *lua.Call, t *dataType, strict bool) int {
+	h, err := hs.lookUp(c, t)
 	switch {
 	case err != nil && strict:
-		r.throw(c, err.Error())
+		hs.throw(c, err.Error())
 	case err != nil:
 		return c.Return2(lua.Nil, lua.Bool(true))
 	case !h.m.Exists():
 		return c.Return1(lua.Nil)
 	}
-	r.upgrade(c, h)
+	hs.upgrade(c, h)
 	return c.Return1(h.self)
 }
 
 // upgrade converts a value of an older version: in place if it may be written, else in a copy.
-func (r *Runtime) upgrade(c *lua.Call, h *valueHandle) {
+func (hs *handles) upgrade(c *lua.Call, h *valueHandle) {
 	t, from, writable := h.typ, h.m.Version(), h.writable
 	if from == t.Version {
 		return
 	}
 	if from > t.Version || t.upgrade.IsNil() {
-		r.throw(c, fmt.Sprintf("ERR the value has version %d of type %s, which the library cannot convert to its version %d",
+		hs.throw(c, fmt.Sprintf("ERR the value has version %d of type %s, which the library cannot convert to its version %d",
 			from, t.Name, t.Version))
 	}
 	if !writable {
@@ -133,13 +140,13 @@ func (r *Runtime) upgrade(c *lua.Call, h *valueHandle) {
 		c.Steps(size / bytesPerStep)
 	}
 	// The module must not catch a failure and keep a half-converted value.
-	n := c.CallMulti(r.state.Global("pcall"), t.upgrade, h.self, lua.Int(from))
+	n := c.CallMulti(hs.state.Global("pcall"), t.upgrade, h.self, lua.Int(from))
 	if !c.Pushed(-n).Truthy() {
-		r.run.undo = true
-		r.state.Stop(command.Error(r.thrownText(c.Pushed(1 - n))))
+		hs.run.undo = true
+		hs.state.Stop(command.Error(hs.thrownText(c.Pushed(1 - n))))
 	}
 	c.Pop(n)
-	r.mutable(c, h).SetVersion(t.Version)
+	hs.mutable(c, h).SetVersion(t.Version)
 	h.writable = writable
 }
 
@@ -151,8 +158,8 @@ func valueBytes(m *engine.ModuleValue) (n int) {
 }
 
 // createValue is Type.create(key).
-func (r *Runtime) createValue(c *lua.Call, t *dataType) int {
-	h, err := r.lookUp(c, t)
+func (hs *handles) createValue(c *lua.Call, t *dataType) int {
+	h, err := hs.lookUp(c, t)
 	if err == nil && !h.writable {
 		c.Errorf(textReadOnlyKey)
 	}
@@ -160,23 +167,23 @@ func (r *Runtime) createValue(c *lua.Call, t *dataType) int {
 		err = h.m.Create(t.ModuleType)
 	}
 	if err != nil {
-		r.throw(c, err.Error())
+		hs.throw(c, err.Error())
 	}
-	r.run.script.Wrote = true
-	r.wrote(c, 0)
+	hs.run.script.Wrote = true
+	hs.wrote(c, 0)
 	return c.Return1(h.self)
 }
 
 // live returns the value of a handle for reading, or raises an error.
-func (r *Runtime) live(c *lua.Call, h *valueHandle) *engine.ModuleValue {
-	if h.frame == nil || h.frame != r.run.frame {
+func (hs *handles) live(c *lua.Call, h *valueHandle) *engine.ModuleValue {
+	if h.frame == nil || h.frame != hs.run.frame {
 		c.Errorf("the handle has expired: it is valid only in the call that opened it")
 	}
-	if h.stamp != r.stamp() && h.key != nil {
+	if h.stamp != hs.stamp() && h.key != nil {
 		if err := h.m.Refresh(h.typ.Name); err != nil {
-			r.throw(c, err.Error())
+			hs.throw(c, err.Error())
 		}
-		h.stamp = r.stamp()
+		h.stamp = hs.stamp()
 	}
 	if !h.m.Exists() {
 		c.Errorf("the handle's key was deleted")
@@ -185,13 +192,13 @@ func (r *Runtime) live(c *lua.Call, h *valueHandle) *engine.ModuleValue {
 }
 
 // mutable is live for a change.
-func (r *Runtime) mutable(c *lua.Call, h *valueHandle) *engine.ModuleValue {
-	m := r.live(c, h)
+func (hs *handles) mutable(c *lua.Call, h *valueHandle) *engine.ModuleValue {
+	m := hs.live(c, h)
 	if !h.writable {
 		c.Errorf(textReadOnlyKey)
 	}
 	if h.key != nil {
-		r.run.script.Wrote = true
+		hs.run.script.Wrote = true
 	}
 	return m
 }
@@ -222,7 +229,7 @@ func fieldAt(b []byte, at int) lua.Value {
 
 // quickOffset is fieldOffset and live for the common case. It returns -1 in any other.
 func (h *valueHandle) quickOffset(name lua.Value) int {
-	if h.frame == h.r.run.frame && h.stamp == h.r.stamp() && h.m.Exists() {
+	if h.frame == h.vm.run.frame && h.stamp == h.vm.stamp() && h.m.Exists() {
 		for i, field := range h.typ.names {
 			if lua.Same(field, name) {
 				return i * fieldBytes
@@ -243,7 +250,7 @@ func (h *valueHandle) Field(name lua.Value) (lua.Value, bool) {
 // SetField implements lua.Record. It leaves the run's first write, and the checks of limits, to setField.
 func (h *valueHandle) SetField(name, v lua.Value) bool {
 	at := h.quickOffset(name)
-	if at < 0 || !h.writable || !h.r.run.script.Wrote || !v.IsNumber() || h.frame.unsettled >= settleAfter ||
+	if at < 0 || !h.writable || !h.vm.run.script.Wrote || !v.IsNumber() || h.frame.unsettled >= settleAfter ||
 		at+fieldBytes > len(h.m.Buffer(0)) {
 		return false
 	}
@@ -256,37 +263,37 @@ func (h *valueHandle) store(at int, v lua.Value) {
 	binary.LittleEndian.PutUint64(h.m.Edit(0, at, at+fieldBytes)[at:], math.Float64bits(v.Number()))
 }
 
-func (r *Runtime) getField(c *lua.Call) int {
-	if method := r.modules.value.methods.Get(c.Arg(2)); !method.IsNil() {
+func (hs *handles) getField(c *lua.Call) int {
+	if method := hs.value.methods.Get(c.Arg(2)); !method.IsNil() {
 		return c.Return1(method)
 	}
 	h := checkValue(c)
 	at := h.fieldOffset(c)
-	return c.Return1(fieldAt(r.live(c, h).Buffer(0), at))
+	return c.Return1(fieldAt(hs.live(c, h).Buffer(0), at))
 }
 
-func (r *Runtime) setField(c *lua.Call) int {
+func (hs *handles) setField(c *lua.Call) int {
 	h := checkValue(c)
 	at, v := h.fieldOffset(c), c.Arg(3)
 	if !v.IsNumber() {
 		c.Errorf("field '%s' takes a number, not %s", c.CheckString(2), v.TypeName())
 	}
-	m := r.mutable(c, h)
+	m := hs.mutable(c, h)
 	if len(m.Buffer(0)) < at+fieldBytes {
 		m.Resize(0, len(h.typ.fields)*fieldBytes)
 	}
 	h.store(at, v)
-	r.wrote(c, fieldBytes)
+	hs.wrote(c, fieldBytes)
 	return 0
 }
 
 // valueBuffer is value:buffer(n).
-func (r *Runtime) valueBuffer(c *lua.Call) int {
+func (hs *handles) valueBuffer(c *lua.Call) int {
 	h, id := checkValue(c), checkInteger(c, 2, 1, math.MaxUint32)
 	if id < len(h.buffers) && !h.buffers[id].IsNil() {
 		return c.Return1(h.buffers[id])
 	}
-	v := r.state.NewHandle(&bufferHandle{h, uint32(id)}, r.modules.buffer.meta, r.modules.buffer.methods)
+	v := hs.state.NewHandle(&bufferHandle{h, uint32(id)}, hs.buffer.meta, hs.buffer.methods)
 	if id < maxKeptHandles {
 		h.buffers = append(h.buffers, make([]lua.Value, max(0, id+1-len(h.buffers)))...)
 		h.buffers[id] = v
@@ -295,15 +302,42 @@ func (r *Runtime) valueBuffer(c *lua.Call) int {
 }
 
 // deleteValue is value:delete().
-func (r *Runtime) deleteValue(c *lua.Call) int {
+func (hs *handles) deleteValue(c *lua.Call) int {
 	h := checkValue(c)
-	r.mutable(c, h)
+	hs.mutable(c, h)
 	if h.key == nil {
 		c.Errorf("the value has no key")
 	}
 	h.frame.db.Delete(h.key)
 	h.frame.db.Notify(engine.EventGeneric, "del", h.key)
 	_ = h.m.Refresh(h.typ.Name) // an absent key has no wrong type
-	r.wrote(c, 0)
+	hs.wrote(c, 0)
 	return 0
+}
+
+// settleAfter is how many bytes a command may write between two checks of its limits.
+const settleAfter = 8 << 10
+
+// wrote accounts for a change of n bytes. It may stop or preempt the run, so a native calls it last.
+func (hs *handles) wrote(c *lua.Call, n int) {
+	f := hs.run.frame
+	f.unsettled += n + modulePage
+	if f.unsettled < settleAfter {
+		return
+	}
+	if f.cmd != nil {
+		hs.checkUnit(f)
+		hs.countHeld()
+		hs.state.Settle()
+	}
+	f.unsettled = 0
+	c.Steps(n / bytesPerStep)
+}
+
+// checkUnit stops a run that has exceeded max-unit-bytes.
+func (hs *handles) checkUnit(f *moduleFrame) {
+	if limit := hs.opt.Env.MaxUnit; limit > 0 && f.unsettled > 0 && hs.opt.KS.UnitExceeds(limit) {
+		hs.run.undo = true
+		hs.state.Stop(errUnit)
+	}
 }

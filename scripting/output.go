@@ -25,7 +25,7 @@ const (
 
 // deliver writes the first result of a script as the reply.
 func (r *Runtime) deliver(c *lua.Call) {
-	if d := r.debug.session; d != nil {
+	if d := r.session; d != nil {
 		d.end()
 	}
 	o := &r.run.output
@@ -75,14 +75,14 @@ func (r *Runtime) hold(n int) {
 
 // countHeld charges the byte budget for the memory that the run holds outside of Lua: new data, undo,
 // messages and the reply.
-func (r *Runtime) countHeld() {
-	u := &r.run
-	n := r.opt.KS.Held() - u.held
+func (vm *interpreter) countHeld() {
+	u := &vm.run
+	n := vm.opt.KS.Held() - u.held
 	if n > u.exact && u.maxMemory > 0 {
-		n = r.opt.KS.HeldExactly() - u.held
+		n = vm.opt.KS.HeldExactly() - u.held
 		u.exact = (n + int(u.maxMemory)) / 2 // below the limit, which Lua's values count against too
 	}
-	r.state.Outside(int64(n))
+	vm.state.Outside(int64(n))
 }
 
 // withdraw removes the part of the reply that has been written.

@@ -69,21 +69,21 @@ type savedValue struct {
 }
 
 // finishRecording returns the recording of the run that has failed, or nil if it is too large or its code is gone.
-func (r *Runtime) finishRecording(c callee) *recording {
-	u, t := &r.run, r.run.tape
+func (l *errorLog) finishRecording(c callee) *recording {
+	u, t := &l.run, l.run.tape
 	rec := &recording{Format: recordingFormat, Name: u.name, Command: c.command, Time: t.began, Error: rawText(t.outcome),
-		Version: r.opt.Version, Proto: u.out.Proto(), Inputs: t.inputs, Truncated: t.full(),
+		Version: l.opt.Version, Proto: u.out.Proto(), Inputs: t.inputs, Truncated: t.full(),
 		Libraries: map[string]rawText{}, Bundled: map[string]rawText{}, size: min(t.size, maxTapeBytes) + len(t.outcome)}
 	switch {
 	case c.lib != nil:
-		r.recordLibrary(rec, rec.Libraries, c.lib)
+		l.recordLibrary(rec, rec.Libraries, c.lib)
 	case c.script != nil:
 		rec.Script = rawText(c.script.source)
 		rec.size += len(rec.Script)
 	default:
 		return nil
 	}
-	r.recordRequired(rec, t.required)
+	l.recordRequired(rec, t.required)
 	texts := func(words [][]byte) (list []rawText) {
 		for _, w := range words {
 			rec.size += len(w) + valueOverhead
@@ -100,21 +100,21 @@ func (r *Runtime) finishRecording(c callee) *recording {
 	return rec
 }
 
-func (r *Runtime) recordLibrary(rec *recording, into map[string]rawText, lib *library) {
+func (l *errorLog) recordLibrary(rec *recording, into map[string]rawText, lib *library) {
 	if into[lib.name] == "" {
 		into[lib.name] = rawText(lib.source)
 		rec.size += len(lib.source)
-		r.recordRequired(rec, lib.needs)
+		l.recordRequired(rec, lib.needs)
 	}
 }
 
-func (r *Runtime) recordRequired(rec *recording, names []string) {
+func (l *errorLog) recordRequired(rec *recording, names []string) {
 	for _, name := range names {
-		own, bundled := r.libs.byName[name], r.bundledLibrary(name)
+		own, bundled := l.libs.byName[name], l.host.bundledLibrary(name)
 		if own != nil && own.failed == nil && (bundled == nil || !own.exports.IsNil()) {
-			r.recordLibrary(rec, rec.Libraries, own)
+			l.recordLibrary(rec, rec.Libraries, own)
 		} else if bundled != nil {
-			r.recordLibrary(rec, rec.Bundled, bundled)
+			l.recordLibrary(rec, rec.Bundled, bundled)
 		}
 	}
 }

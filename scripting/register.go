@@ -13,9 +13,9 @@ func (r *Runtime) openLoading() {
 	s := r.state
 	api := s.NewProtected(func(t *lua.Table) {
 		r.standardLoadingAPI(t)
-		r.openRegistrations(t)
+		r.callbacks.openRegistrations(t)
 		s.SetField(t, "register_command", s.NewNative("register_command", r.registerCommand))
-		s.SetField(t, "register_module", s.NewNative("register_module", r.registerModule))
+		s.SetField(t, "register_module", s.NewNative("register_module", r.modules.register))
 		s.SetField(t, "export", s.NewNative("export", r.export))
 		s.SetField(t, "require", s.NewNative("require", r.require))
 	})

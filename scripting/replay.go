@@ -110,7 +110,7 @@ func (p *Replay) Run(console Console, out command.Reply) error {
 	p.call.Reply = out
 	r.opt.KS.BeginTurn(p.Time.UnixMicro())
 	r.opt.KS.Begin(false)
-	if err := r.runSession(console, false, p.source, func() error { return p.do(&p.call) }); err != nil {
+	if err := r.debug.runSession(console, false, p.source, func() error { return p.do(&p.call) }); err != nil {
 		out.Error(err.Error())
 	}
 	switch {

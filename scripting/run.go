@@ -86,7 +86,7 @@ func (r *Runtime) begin(c *command.Ctx, name string, l scriptLimits, readOnly bo
 	x := &u.ctx
 	x.KS, x.Env, x.DB, x.Client, x.Mode, x.Reply = c.KS, c.Env, c.DB, c.Client, c.Mode|command.InScript, &u.sink
 	x.Script = &u.script
-	u.sink.reset(r, 2)
+	u.sink.reset(&r.interpreter, 2)
 	if u.started = r.opt.Env.Mark; u.started == 0 {
 		u.started = r.opt.Env.Nanotime()
 	}
@@ -100,7 +100,7 @@ func (r *Runtime) begin(c *command.Ctx, name string, l scriptLimits, readOnly bo
 		r.opt.KS.NoteReads()
 	}
 	u.undo = r.Limits.Rollback || l.flags&flagRollback != 0
-	if d := r.debug.session; d != nil {
+	if d := r.session; d != nil {
 		u.undo, u.stats, p = u.undo || !d.sync, nil, nil
 		u.slice = 1 // see HookLines
 	}
@@ -151,7 +151,7 @@ func (r *Runtime) slice() error {
 		u.measured.pass(r.state.CurrentLine(), now)
 	}
 	ms := (now - u.started) / 1e6
-	if d := r.debug.session; d != nil && r.Limits.BusyAfter > 0 && ms >= r.Limits.BusyAfter {
+	if d := r.session; d != nil && r.Limits.BusyAfter > 0 && ms >= r.Limits.BusyAfter {
 		d.late = true
 	}
 	if r.overtime(now) {
@@ -196,7 +196,7 @@ func (r *Runtime) pace(took, steps int64) {
 		n = max(fewSteps, int(int64(n)*longSlice/2/took))
 	case n > manySteps:
 		n = manySteps
-	case r.debug.session != nil: // its slices are one step
+	case r.session != nil: // its slices are one step
 	case took < shortSlice && steps >= int64(n) && 2*n <= manySteps && u.measured.profile == nil:
 		n *= 2
 	}
@@ -217,7 +217,7 @@ var (
 // finish ends the run. It returns the reply for err, and undoes the run's changes if it must.
 func (r *Runtime) finish(err *lua.Error) error {
 	u := &r.run
-	if r.debug.session != nil {
+	if r.session != nil {
 		r.state.UnhookLines()
 	}
 	r.endMeasurement()
@@ -251,12 +251,12 @@ func (r *Runtime) finish(err *lua.Error) error {
 		}
 	}
 	if err != nil || u.returned != "" {
-		r.logFailure(err)
+		r.errors.add(err)
 		u.returned = ""
 	}
 	u.tape = nil
 	if u.saved {
-		d := r.debug.session
+		d := r.session
 		r.settle(err != nil && u.undo || d != nil && !d.sync)
 	}
 	u.active, u.caller, u.ctx.Client = false, nil, nil // the next run must not have this client's rights
@@ -267,8 +267,8 @@ func (r *Runtime) finish(err *lua.Error) error {
 func (r *Runtime) Abort() {
 	r.state.UnhookLines()
 	r.state.Reset()
-	if d := r.debug.session; d != nil {
-		r.debug.session = nil
+	if d := r.session; d != nil {
+		r.session = nil
 		d.console.Close()
 	}
 	r.run.meter.Stop()
@@ -309,31 +309,6 @@ func (r *Runtime) scriptError(e *lua.Error) error {
 	return command.Error(oneLine(msg))
 }
 
-// errorMessage returns the text of an error, with its code.
-func (r *Runtime) errorMessage(e *lua.Error) string {
-	switch {
-	case errors.Is(e.Stop, lua.ErrMemory) && r.run.starved:
-		return errStarved
-	case errors.Is(e.Stop, lua.ErrMemory):
-		return errMemory
-	case e.Stop != nil:
-		return e.Stop.Error()
-	}
-	return r.thrownText(e.Value)
-}
-
-// thrownText returns the error reply for a thrown value. That is the field err of a table, or ERR and the
-// text of another value.
-func (r *Runtime) thrownText(v lua.Value) string {
-	if v.IsTable() {
-		if f := v.Table().Get(r.values.err); f.IsString() {
-			return cut(f.Str())
-		}
-		return "ERR unknown error" // sic: Redis 7 dies here
-	}
-	return "ERR " + cut(plainText(v))
-}
-
 // maxErrorText is how many bytes of a thrown error its reply has. The reply takes several copies of them.
 const maxErrorText = 1 << 20
 
@@ -368,4 +343,47 @@ func oneLine(s string) string {
 		}
 	}
 	return s
+}
+
+// hook makes the debug session or the profile, if there is one, hear of the lines of p.
+func (r *Runtime) hook(p *lua.Proto) {
+	if d := r.session; d != nil {
+		r.state.HookLines(p, d.newLine)
+	} else if r.run.measured.profile != nil {
+		r.measureLines(p)
+	}
+}
+
+// callee is what a run executes.
+type callee struct {
+	lib        *library // nil for a script
+	script     *script
+	command    bool // its args are all that follow the name, keys included
+	keys, args [][]byte
+}
+
+// callee looks the running code up, so that runs which succeed need not note it.
+func (r *Runtime) callee() (c callee) {
+	u := &r.run
+	if u.callback != nil {
+		return callee{lib: u.callback.lib, keys: u.args[2:], args: r.callbacks.event.Args}
+	}
+	name := []byte(u.name)
+	if !u.function {
+		c.script = r.script(name)
+	} else if cmd := r.customCommand(name); cmd != nil && cmd.spec.Name == u.caller.Spec.Name {
+		c.lib, c.command, c.args = cmd.lib, true, u.args[1:]
+		refs, _ := cmd.spec.KeyRefs(nil, u.args)
+		c.keys, _ = cmd.splitArgs(u.args, refs)
+		return c
+	} else if f := r.function(name); f != nil && f.stats == u.stats {
+		c.lib = f.lib
+	} else {
+		return c
+	}
+	if len(u.args) > 2 {
+		n, _ := numkeys(u.caller)
+		c.keys, c.args = u.args[3:3+n], u.args[3+n:]
+	}
+	return c
 }

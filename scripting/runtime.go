@@ -101,52 +101,42 @@ type Runtime struct {
 	// AnyCommand lets scripts call commands that are denied to them. DEBUG SET-DISABLE-DENY-SCRIPTS sets it.
 	AnyCommand bool
 
-	opt        Options
-	state      *lua.State
-	scripts    *cache
-	libs       *libraries
-	registered map[string]*customCommand // in the command table; differs from libs.commands during an edit
-	loading    *library                  // being loaded
-	resolving  *libraries                // in which redis.require finds others meanwhile
-	stored     map[string]string         // sources of libraries by name that are yet to be loaded
-	halted     []string                  // libraries whose loading waits for one that they require
-	refs       []command.KeyRef
-	bundled    bundled
-	unread     func() Bundle // gives bundled when something first needs it; nil afterwards
-	loadEnv    *lua.Table    // the globals of a library's own code
-	run        run           // the running script
-	asides     []*asideRun
-	apart      int // so many of asides are in use
-	debug      debugger
-	covering   bool // SCRIPT COVERAGE is on
-	busiest    busiest
-	errors     errorLog
-	viewer     viewer
-	playback   *tape // nil unless this runtime is a Replay's
-	values     replyStrings
-	callbacks  callbackRuns
+	interpreter
+	modules   modules
+	callbacks callbacks
+	debug     debugger
+	errors    errorLog
 
-	modules        modules
-	bundleSource   func() Bundle // unread, for other runtimes
-	onModuleResult func(c *lua.Call)
+	scripts      *cache
+	libs         *libraries                // never replaced: the parts above keep the pointer
+	registered   map[string]*customCommand // in the command table; differs from libs.commands during an edit
+	resolving    *libraries                // in which redis.require finds others while a library is loading
+	stored       map[string]string         // sources of libraries by name that are yet to be loaded
+	halted       []string                  // libraries whose loading waits for one that they require
+	refs         []command.KeyRef
+	bundled      bundled
+	unread       func() Bundle // gives bundled when something first needs it; nil afterwards
+	bundleSource func() Bundle // unread, for other runtimes
+	loadEnv      *lua.Table    // the globals of a library's own code
+	asides       []*asideRun
+	apart        int  // so many of asides are in use
+	covering     bool // SCRIPT COVERAGE is on
+	busiest      busiest
+	viewer       viewer
 
-	keys, argv   *lua.Table // of the last run
 	onSlice      func() error
 	onLap        func() func()
 	afford       func(int64, bool) (bool, func())
 	onResult     func(c *lua.Call)
 	errorHandler lua.Value
-	moduleBody   lua.Value // calls the callback of run.frame
-	callFunction lua.Value // redis.call
-	argsGlobal   bool      // KEYS and ARGV are set
-	withoutUndo  bool      // set by BenchmarkUndo, to compare
+	withoutUndo  bool // set by BenchmarkUndo, to compare
 }
 
 // New returns a runtime. Commands declares its commands.
 func New(o Options) *Runtime {
-	r := &Runtime{Limits: DefaultLimits(), opt: o, state: lua.New(), scripts: newCache(), libs: newLibraries(),
+	r := &Runtime{Limits: DefaultLimits(), interpreter: interpreter{opt: o, state: lua.New()}, scripts: newCache(), libs: newLibraries(),
 		registered: map[string]*customCommand{}}
-	r.onSlice, r.onResult, r.onModuleResult = r.slice, r.deliver, r.deliverModule
+	r.onSlice, r.onResult = r.slice, r.deliver
 	o.Env.Unmetered, o.KS.OnRestInTriggers = r.unmetered, r.stopOvertime
 	if o.OnLap != nil {
 		r.onLap = func() func() {
@@ -163,10 +153,13 @@ func New(o Options) *Runtime {
 	}
 	r.values.intern(r.state)
 	r.errorHandler = r.state.NewNative("error", r.errorText)
-	r.moduleBody = r.state.NewNative("command", r.callFrame)
+	vm := &r.interpreter
+	r.modules.init(vm, r, r.libs, r.errorHandler)
+	r.callbacks.init(vm, r, r.libs, &r.viewer)
+	r.debug = debugger{interpreter: vm, host: r, limits: &r.Limits}
+	r.errors = errorLog{interpreter: vm, host: r, libs: r.libs, bundled: &r.bundled}
 	r.openRedis()
 	r.openLoading()
-	r.callbacks.init(r)
 	o.KS.RegisterRows(scriptRows, (*scriptSource)(r))
 	o.KS.RegisterRows(libraryRows, (*librarySource)(r))
 	o.KS.RegisterRows(versionRows, (*versionSource)(r))

@@ -10,7 +10,7 @@ import (
 
 func (r *Runtime) scriptSubcommands() []command.Spec {
 	return []command.Spec{
-		{Name: "debug", Arity: 3, Since: "3.2.0", Do: r.scriptDebug,
+		{Name: "debug", Arity: 3, Since: "3.2.0", Do: r.debug.scriptDebug,
 			Flags:      command.NoScript,
 			Syntax:     "<YES | SYNC | NO>",
 			Summary:    "Sets the debug mode of server-side Lua scripts.",

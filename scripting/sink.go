@@ -12,7 +12,7 @@ import (
 // sink is the command.Reply of redis.call. It builds Lua values directly, without going through RESP. The
 // values are those that Redis makes of a RESP2 reply or, after redis.setresp(3), of a RESP3 reply.
 type sink struct {
-	r      *Runtime
+	vm     *interpreter
 	proto  int
 	result lua.Value
 	open   []container
@@ -37,8 +37,8 @@ const (
 	inSet
 )
 
-func (s *sink) reset(r *Runtime, proto int) {
-	s.r, s.proto, s.result, s.open, s.failed, s.unused, s.full = r, proto, lua.Nil, s.open[:0], false, false, false
+func (s *sink) reset(vm *interpreter, proto int) {
+	s.vm, s.proto, s.result, s.open, s.failed, s.unused, s.full = vm, proto, lua.Nil, s.open[:0], false, false, false
 }
 
 // put adds a complete value to the innermost container.
@@ -50,19 +50,19 @@ func (s *sink) put(v lua.Value) {
 		}
 		c := &s.open[len(s.open)-1]
 		c.n++
-		switch state := s.r.state; c.kind {
+		switch state := s.vm.state; c.kind {
 		case inArray:
 			c.t.SetInt(state, c.n, v)
 		case inMap:
 			if c.n%2 == 1 {
 				c.key = v
 			} else if !c.key.IsNil() {
-				s.r.tapeKey(c.t, c.key)
+				s.vm.tapeKey(c.t, c.key)
 				c.t.Set(state, c.key, v)
 			}
 		case inSet:
 			if !v.IsNil() {
-				s.r.tapeKey(c.t, v)
+				s.vm.tapeKey(c.t, v)
 				c.t.Set(state, v, lua.Bool(true))
 			}
 		}
@@ -81,17 +81,17 @@ func (s *sink) close() lua.Value {
 	v := lua.TableValue(c.t)
 	switch c.kind {
 	case inMap:
-		return s.wrap(s.r.values.mapField, v)
+		return s.wrap(s.vm.values.mapField, v)
 	case inSet:
-		return s.wrap(s.r.values.set, v)
+		return s.wrap(s.vm.values.set, v)
 	}
 	return v
 }
 
 // wrap returns {field = v}.
 func (s *sink) wrap(field, v lua.Value) lua.Value {
-	t := s.r.state.NewTable(0, 1)
-	t.Set(s.r.state, field, v)
+	t := s.vm.state.NewTable(0, 1)
+	t.Set(s.vm.state, field, v)
 	return lua.TableValue(t)
 }
 
@@ -99,9 +99,9 @@ func (s *sink) begin(kind uint8, values int) {
 	n := max(values, 0)
 	c := container{kind: kind, left: values}
 	if kind == inArray {
-		c.t = s.r.state.NewTable(min(n, 1<<20), 0)
+		c.t = s.vm.state.NewTable(min(n, 1<<20), 0)
 	} else {
-		c.t = s.r.state.NewTable(0, 0) // it grows like Redis's table, so that pairs has the same order
+		c.t = s.vm.state.NewTable(0, 0) // it grows like Redis's table, so that pairs has the same order
 	}
 	s.open = append(s.open, c)
 	if values == 0 {
@@ -114,20 +114,20 @@ func (s *sink) Int(n int64) { s.put(lua.Number(float64(n))) }
 
 func (s *sink) Bulk(b []byte) {
 	if s.room(len(b)) {
-		s.put(s.r.state.NewString(b))
+		s.put(s.vm.state.NewString(b))
 	}
 }
 
 func (s *sink) BulkString(b string) {
 	if s.room(len(b)) {
-		s.put(s.r.state.NewText(b))
+		s.put(s.vm.state.NewText(b))
 	}
 }
 
 // room reports whether a string of n bytes fits the memory limit. If not, the rest of the reply is dropped:
 // the run will be stopped.
 func (s *sink) room(n int) bool {
-	s.full = s.full || !s.r.state.Room(n)
+	s.full = s.full || !s.vm.state.Room(n)
 	return !s.full
 }
 
@@ -135,15 +135,15 @@ func (s *sink) Status(b string) {
 	switch {
 	case s.unused && len(s.open) == 0:
 	case b == "OK":
-		s.put(s.wrap(s.r.values.ok, s.r.values.okText))
+		s.put(s.wrap(s.vm.values.ok, s.vm.values.okText))
 	default:
-		s.put(s.wrap(s.r.values.ok, s.r.state.NewText(b)))
+		s.put(s.wrap(s.vm.values.ok, s.vm.state.NewText(b)))
 	}
 }
 
 func (s *sink) Error(msg string) {
 	s.failed = len(s.open) == 0
-	s.put(s.r.countedError(msg))
+	s.put(s.vm.countedError(msg))
 }
 
 func (s *sink) Nil() {
@@ -157,7 +157,7 @@ func (s *sink) NilArray() { s.Nil() }
 
 func (s *sink) Double(f float64) {
 	if s.proto >= 3 {
-		s.put(s.wrap(s.r.values.double, lua.Number(f)))
+		s.put(s.wrap(s.vm.values.double, lua.Number(f)))
 		return
 	}
 	s.Bulk(double.Append(s.buf[:0], f))
@@ -172,7 +172,7 @@ func (s *sink) Position(f float64) {
 		return
 	}
 	f, _ = strconv.ParseFloat(string(b), 64)
-	s.put(s.wrap(s.r.values.double, lua.Number(f)))
+	s.put(s.wrap(s.vm.values.double, lua.Number(f)))
 }
 
 func (s *sink) Full(n int) bool { return !s.room(n) }
@@ -190,7 +190,7 @@ func (s *sink) Bool(b bool) {
 
 func (s *sink) BigNumber(n string) {
 	if s.proto >= 3 {
-		s.put(s.wrap(s.r.values.bigNumber, s.r.state.NewText(n)))
+		s.put(s.wrap(s.vm.values.bigNumber, s.vm.state.NewText(n)))
 		return
 	}
 	s.BulkString(n)
@@ -201,11 +201,11 @@ func (s *sink) Verbatim(format, text string) {
 		s.BulkString(text)
 		return
 	}
-	st := s.r.state
+	st := s.vm.state
 	t := st.NewTable(0, 2)
-	t.Set(st, s.r.values.format, st.NewText(format))
-	t.Set(st, s.r.values.str, st.NewText(text))
-	s.put(s.wrap(s.r.values.verbatim, lua.TableValue(t)))
+	t.Set(st, s.vm.values.format, st.NewText(format))
+	t.Set(st, s.vm.values.str, st.NewText(text))
+	s.put(s.wrap(s.vm.values.verbatim, lua.TableValue(t)))
 }
 
 func (s *sink) Array(n int) { s.begin(inArray, n) }
@@ -255,20 +255,3 @@ func (s *sink) DeferSet() int {
 func (s *sink) EndArray(_, _ int) { s.put(s.close()) }
 func (s *sink) EndMap(_, _ int)   { s.put(s.close()) }
 func (s *sink) EndSet(_, _ int)   { s.put(s.close()) }
-
-// countedError returns the error table of a failed command. Its second field says that errorstats has the
-// error already.
-func (r *Runtime) countedError(msg string) lua.Value {
-	t := r.state.NewTable(0, 2)
-	t.Set(r.state, r.values.err, r.state.NewText(msg))
-	t.Set(r.state, r.values.ignore, lua.Bool(true))
-	return lua.TableValue(t)
-}
-
-// errorTable returns the error table for a wrong use of a redis function. errorstats counts it when it
-// becomes a reply.
-func (r *Runtime) errorTable(msg string) lua.Value {
-	t := r.state.NewTable(0, 1)
-	t.Set(r.state, r.values.err, r.state.NewText(msg))
-	return lua.TableValue(t)
-}

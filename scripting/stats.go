@@ -327,3 +327,33 @@ func (s *script) title() string {
 	}
 	return ""
 }
+
+// measured finds a callback or function for statistics and profiles.
+func (r *Runtime) measured(name []byte) *function {
+	if f := r.libs.callbacks[strings.ToLower(string(name))]; f != nil {
+		return f
+	}
+	return r.function(name)
+}
+
+// userOf returns the name of the user of a call, or "".
+func (r *Runtime) userOf(c *command.Ctx) (user string) {
+	if r.opt.Caller != nil {
+		user, _, _ = r.opt.Caller(c.Client)
+	}
+	return user
+}
+
+// sender returns the user who has called a run, and who may therefore see its data. A callback has none.
+func (r *Runtime) sender(u *run) string {
+	if u.callback != nil {
+		return ""
+	}
+	return r.userOf(&u.ctx)
+}
+
+// seesDataOf returns a function that reports whether the client may see the arguments and messages of a sender's runs.
+func (r *Runtime) seesDataOf(c *command.Ctx) func(sender string) bool {
+	others, user := disclose.Others(c), r.userOf(c)
+	return func(sender string) bool { return others || sender != "" && sender == user }
+}

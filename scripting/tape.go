@@ -64,29 +64,29 @@ func (t *tape) next(c *lua.Call, call rawText) input {
 }
 
 // newTape returns the tape for a run of a recorded name.
-func (r *Runtime) newTape() *tape {
-	if r.playback != nil || r.run.stats == nil {
-		return r.playback
+func (vm *interpreter) newTape() *tape {
+	if vm.playback != nil || vm.run.stats == nil {
+		return vm.playback
 	}
-	return &tape{began: r.opt.KS.Now()}
+	return &tape{began: vm.opt.KS.Now()}
 }
 
 // taping reports whether inputs pass through run.tape now. Those of a nested command do not, because its reply stands for
 // them. Nor do those of code that the debugger evaluates.
-func (r *Runtime) taping() bool {
-	u := &r.run
-	return u.tape != nil && u.depth == 0 && !u.tape.full() && (r.debug.session == nil || !r.debug.session.paused)
+func (vm *interpreter) taping() bool {
+	u := &vm.run
+	return u.tape != nil && u.depth == 0 && !u.tape.full() && (vm.session == nil || !vm.session.paused)
 }
 
 // tapeValue records the value that read returns or raises. A replay does not call read.
-func (r *Runtime) tapeValue(c *lua.Call, call rawText, read func() lua.Value) lua.Value {
-	if !r.taping() {
+func (vm *interpreter) tapeValue(c *lua.Call, call rawText, read func() lua.Value) lua.Value {
+	if !vm.taping() {
 		return read()
 	}
-	t := r.run.tape
+	t := vm.run.tape
 	if t.playing {
 		in := t.next(c, call)
-		v := in.Value.restore(r.state)
+		v := in.Value.restore(vm.state)
 		if in.Failed {
 			c.Throw(v)
 		}
@@ -94,8 +94,8 @@ func (r *Runtime) tapeValue(c *lua.Call, call rawText, read func() lua.Value) lu
 	}
 	n := len(t.inputs)
 	defer func() {
-		if err, ok := r.state.Throwing(); ok && len(t.inputs) == n { // else a handler of xpcall has read inputs
-			t.add(input{Call: call, Value: t.saveError(r, err), Failed: true})
+		if err, ok := vm.state.Throwing(); ok && len(t.inputs) == n { // else a handler of xpcall has read inputs
+			t.add(input{Call: call, Value: t.saveError(vm, err), Failed: true})
 		}
 	}()
 	v := read()
@@ -103,8 +103,8 @@ func (r *Runtime) tapeValue(c *lua.Call, call rawText, read func() lua.Value) lu
 	return v
 }
 
-func (r *Runtime) tapeNumber(c *lua.Call, name string, n float64) float64 {
-	n, _ = c.ToNumber(r.tapeValue(c, rawText(name), func() lua.Value { return lua.Number(n) }))
+func (vm *interpreter) tapeNumber(c *lua.Call, name string, n float64) float64 {
+	n, _ = c.ToNumber(vm.tapeValue(c, rawText(name), func() lua.Value { return lua.Number(n) }))
 	return n
 }
 
@@ -150,9 +150,9 @@ func (r *Runtime) executeTaped(c *lua.Call, spec *command.Spec, d *session) lua.
 }
 
 // tapeDocuments notes the results of redis.json for executeTaped.
-func (r *Runtime) tapeDocuments(results []jsondoc.Value) {
-	t := r.run.tape
-	if !r.taping() || t.playing {
+func (vm *interpreter) tapeDocuments(results []jsondoc.Value) {
+	t := vm.run.tape
+	if !vm.taping() || t.playing {
 		return
 	}
 	t.received = []rawText{}
@@ -169,8 +169,9 @@ func (r *Runtime) tapeDocuments(results []jsondoc.Value) {
 }
 
 // tapeModuleValue records the result of opening a key. A replay creates the value in its own keyspace.
-func (r *Runtime) tapeModuleValue(c *lua.Call, key []byte, typ *dataType, m engine.ModuleValue, err error) (engine.ModuleValue, error) {
-	t, db := r.run.tape, r.run.frame.db
+func (vm *interpreter) tapeModuleValue(c *lua.Call, key []byte, typ *dataType, m engine.ModuleValue,
+	err error) (engine.ModuleValue, error) {
+	t, db := vm.run.tape, vm.run.frame.db
 	in := input{Call: rawText(typ.Name + ".open " + clip(key, keptWordBytes)), Failed: err != nil}
 	if !t.playing {
 		if err == nil && m.Exists() {
@@ -197,7 +198,7 @@ func (r *Runtime) tapeModuleValue(c *lua.Call, key []byte, typ *dataType, m engi
 	stored := typ.ModuleType
 	stored.Version = in.Version
 	if !stored.Valid() || m.Create(stored) != nil {
-		r.state.Stop(errTapeInvalid)
+		vm.state.Stop(errTapeInvalid)
 	}
 	for id, b := range in.Buffers {
 		m.Set(id, []byte(b))
@@ -206,15 +207,15 @@ func (r *Runtime) tapeModuleValue(c *lua.Call, key []byte, typ *dataType, m engi
 }
 
 // tapeRequire notes a library that the run asks for.
-func (r *Runtime) tapeRequire(name string) {
-	if t := r.run.tape; r.taping() && !t.playing && !slices.Contains(t.required, name) && t.fits(len(name)) {
+func (vm *interpreter) tapeRequire(name string) {
+	if t := vm.run.tape; vm.taping() && !t.playing && !slices.Contains(t.required, name) && t.fits(len(name)) {
 		t.required = append(t.required, strings.Clone(name))
 	}
 }
 
 // tapeKey notes that the sink adds a key to a map or set.
-func (r *Runtime) tapeKey(table *lua.Table, key lua.Value) {
-	if t := r.run.tape; r.taping() && t.fits(0) {
+func (vm *interpreter) tapeKey(table *lua.Table, key lua.Value) {
+	if t := vm.run.tape; vm.taping() && t.fits(0) {
 		if t.inserted == nil {
 			t.inserted = map[*lua.Table][]lua.Value{}
 		}
@@ -223,13 +224,13 @@ func (r *Runtime) tapeKey(table *lua.Table, key lua.Value) {
 }
 
 // saveError keeps only the message of a table, because a handler of xpcall may have made one with a cycle.
-func (t *tape) saveError(r *Runtime, err lua.Value) savedValue {
+func (t *tape) saveError(vm *interpreter, err lua.Value) savedValue {
 	if !err.IsTable() {
 		return t.save(err)
 	}
 	s := savedValue{Type: "table"}
-	if text := err.Table().Get(r.values.err); text.IsString() {
-		s.Pairs = []savedValue{t.save(r.values.err), t.save(text)}
+	if text := err.Table().Get(vm.values.err); text.IsString() {
+		s.Pairs = []savedValue{t.save(vm.values.err), t.save(text)}
 	}
 	return s
 }

@@ -1,0 +1,126 @@
+package scripting
+
+// The layer that the parts of a Runtime share. It belongs to the command loop.
+
+import (
+	"errors"
+
+	"github.com/evald/evald/command"
+	"github.com/evald/evald/scripting/lua"
+)
+
+// interpreter is the Lua state and the code that is running in it. It cannot look up, start or finish a script. Modules,
+// callbacks, the debugger and the error log embed a pointer to it, and each declares what else it needs as a host interface.
+type interpreter struct {
+	opt    Options
+	state  *lua.State
+	values replyStrings
+
+	// Preemption saves and restores these.
+	run        run        // the running script
+	session    *session   // the debug session of the run, or nil
+	keys, argv *lua.Table // of the last run
+	argsGlobal bool       // KEYS and ARGV are set
+
+	resumptions uint64   // counts the ends of preemptions
+	loading     *library // the library whose top-level code is running, or nil
+	playback    *tape    // nil unless this is the interpreter of a Replay
+}
+
+// runner starts and finishes the runs of module commands and callbacks. Runtime implements it.
+type runner interface {
+	begin(c *command.Ctx, name string, l scriptLimits, readOnly bool, st *stats, p *profile)
+	hook(p *lua.Proto)
+	finish(err *lua.Error) error
+	account(c *command.Ctx, nanos int64)
+}
+
+func (vm *interpreter) natives(list []lua.Function) *lua.Table {
+	t := vm.state.NewTable(0, len(list))
+	for _, f := range list {
+		vm.state.SetField(t, f.Name, vm.state.NewNative(f.Name, f.Fn))
+	}
+	return t
+}
+
+// throw raises an error table, as Redis does for wrong uses of redis functions. Its text has no position.
+func (vm *interpreter) throw(c *lua.Call, msg string) {
+	if d := vm.stepping(); d != nil {
+		d.logError(msg)
+	}
+	c.Throw(vm.errorTable(msg))
+}
+
+// errorTable returns the error table for a wrong use of a redis function. errorstats counts it when it
+// becomes a reply.
+func (vm *interpreter) errorTable(msg string) lua.Value {
+	t := vm.state.NewTable(0, 1)
+	t.Set(vm.state, vm.values.err, vm.state.NewText(msg))
+	return lua.TableValue(t)
+}
+
+// countedError returns the error table of a failed command. Its second field says that errorstats has the
+// error already.
+func (vm *interpreter) countedError(msg string) lua.Value {
+	t := vm.state.NewTable(0, 2)
+	t.Set(vm.state, vm.values.err, vm.state.NewText(msg))
+	t.Set(vm.state, vm.values.ignore, lua.Bool(true))
+	return lua.TableValue(t)
+}
+
+// errorMessage returns the text of an error, with its code.
+func (vm *interpreter) errorMessage(e *lua.Error) string {
+	switch {
+	case errors.Is(e.Stop, lua.ErrMemory) && vm.run.starved:
+		return errStarved
+	case errors.Is(e.Stop, lua.ErrMemory):
+		return errMemory
+	case e.Stop != nil:
+		return e.Stop.Error()
+	}
+	return vm.thrownText(e.Value)
+}
+
+// thrownText returns the error reply for a thrown value. That is the field err of a table, or ERR and the
+// text of another value.
+func (vm *interpreter) thrownText(v lua.Value) string {
+	if v.IsTable() {
+		if f := v.Table().Get(vm.values.err); f.IsString() {
+			return cut(f.Str())
+		}
+		return "ERR unknown error" // sic: Redis 7 dies here
+	}
+	return "ERR " + cut(plainText(v))
+}
+
+// fillArgs returns a table with the arguments. It reuses old, the table of the last run, if that has the
+// right size.
+func (vm *interpreter) fillArgs(old *lua.Table, args [][]byte) *lua.Table {
+	vm.state.Hold() // too large arguments stop the run when it has begun, not here
+	t := vm.state.ArgTable(old, len(args))
+	for i, a := range args {
+		if !vm.state.Room(len(a)) {
+			vm.state.Exhaust()
+			break
+		}
+		t.SetInt(vm.state, i+1, vm.state.NewString(a))
+	}
+	vm.state.Lift()
+	return t
+}
+
+// clearArgGlobals removes the globals KEYS and ARGV. Functions get the keys and arguments as parameters.
+func (vm *interpreter) clearArgGlobals() {
+	if vm.argsGlobal {
+		vm.argsGlobal = false
+		vm.state.SetGlobal("KEYS", lua.Nil)
+		vm.state.SetGlobal("ARGV", lua.Nil)
+	}
+}
+
+// keepAlive is called when code gets values that it may keep after the run. No later run reuses the tables
+// and closures of this one then.
+func (vm *interpreter) keepAlive() {
+	vm.keys, vm.argv = nil, nil
+	vm.state.KeepAlive()
+}
