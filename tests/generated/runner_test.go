@@ -66,6 +66,7 @@ func goRunner(owner *testing.T, addr string) runner {
 			a.Client = client.New(rdb, client.Options{Prefix: o.Prefix, Logger: slog.New(slog.NewTextHandler(a, nil))})
 			return a, nil
 		}),
+		"connect.load": op(func(ctx context.Context, a *app, _ struct{}) (any, error) { return nil, a.Ensure(ctx) }),
 		"connect.warnings": op(func(_ context.Context, a *app, _ struct{}) (any, error) {
 			a.mu.Lock()
 			defer a.mu.Unlock()
@@ -97,7 +98,8 @@ func goRunner(owner *testing.T, addr string) runner {
 
 // errorClass returns the name that an error has in the other clients.
 func errorClass(err error) string {
-	for class, kind := range map[string]error{"TakenError": client.ErrTaken, "LostError": client.ErrLost, "ConflictError": client.ErrConflict} {
+	classes := map[string]error{"TakenError": client.ErrTaken, "LostError": client.ErrLost, "ConflictError": client.ErrConflict}
+	for class, kind := range classes {
 		if errors.Is(err, kind) {
 			return class + ": "
 		}

@@ -16,6 +16,7 @@ const operations = {
     const logger = { warn: (message) => warnings.push(message) };
     return Object.assign(new Evald(redis, { ...options, logger }), { warnings, require });
   },
+  'connect.load': (evald) => evald.load(),
   'connect.warnings': (evald) => evald.warnings,
 };
 for (const file of readdirSync(new URL('.', import.meta.url))) {

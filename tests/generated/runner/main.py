@@ -33,7 +33,11 @@ async def main(directory: str, address: str) -> None:
         Warnings.lines.clear()
         return package.Evald(client, **options)
 
-    operations: dict[str, Any] = {"connect": connect, "connect.warnings": lambda _: Warnings.lines}
+    operations: dict[str, Any] = {
+        "connect": connect,
+        "connect.load": lambda app: app.load(),
+        "connect.warnings": lambda _: Warnings.lines,
+    }
     for file in Path(__file__).parent.glob("*.py"):
         if file.stem not in ("main", "shared"):
             operations.update(importlib.import_module(file.stem).OPERATIONS)
