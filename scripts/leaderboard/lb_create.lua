@@ -10,7 +10,7 @@
 -- @arg [cap=0] (count) members the board keeps, 0 = any number; the worst leave, up to 100 in one call
 -- @arg [expire_at=0] (ms) since 1970: when the whole board goes; 0 = never
 -- @reply made (bool) false: it was there, and has these options now
--- @error CONFLICT there are members, and the board has another order, other ties, or only one of both has dense ranks; or the key scores is in use
+-- @error CONFLICT a board with members would get another order, other ties, or gain or lose dense ranks; or scores is in use
 -- @change cap applies from the next score, and expire_at at once. Ordinal and competition ranks can replace each other. Order, ties
 -- @change and dense ranks can change only while the board is empty.
 -- @complexity O(1)

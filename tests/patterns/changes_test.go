@@ -194,8 +194,12 @@ func TestChangedOptionsAfterRelease(t *testing.T) {
 		c.want("[0 3 1 -1 1000]", "rl_fixed", keys("f"), 3, 1000, 1)
 		c.call("rl_sliding_counter", keys("c"), 3, 1000, 1)
 		c.want("[1 0]", "once", keys("o"), 1000)
-		for want, reply := range map[string]any{"[0 10 9 ": old("rl_gcra", keys("g"), 9, 10, day, 0), "[1 3 0 ": old("rl_fixed", keys("f"), 3, day, 1),
-			"[1 3 0": old("rl_sliding_counter", keys("c"), 3, day, 1), "[0 ": old("once", keys("o"), day)} {
+		for want, reply := range map[string]any{
+			"[0 10 9 ": old("rl_gcra", keys("g"), 9, 10, day, 0),
+			"[1 3 0 ":  old("rl_fixed", keys("f"), 3, day, 1),
+			"[1 3 0":   old("rl_sliding_counter", keys("c"), 3, day, 1),
+			"[0 ":      old("once", keys("o"), day),
+		} {
 			if !strings.HasPrefix(text(reply), want) {
 				t.Errorf("0.2.0 finds %s, want %s...", text(reply), want)
 			}

@@ -137,6 +137,11 @@ func TestModelLeaderboard(t *testing.T) {
 		return func() {
 			if m.rng.IntN(300) == 0 {
 				fresh()
+			} else if m.rng.IntN(50) == 0 {
+				if most = pick(m, 0, 12, 25); mode != "dense" {
+					mode = pick(m, "ordinal", "competition")
+				}
+				m.check(m.call("lb_create", k, map[bool]string{true: "desc", false: "asc"}[b.desc], mode, "first", most), "0", "lb_create")
 			}
 			member := fmt.Sprint("m", m.rng.IntN(30))
 			n := len(b.rows)

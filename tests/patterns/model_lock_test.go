@@ -123,7 +123,7 @@ func TestModelSemaphore(t *testing.T) {
 	models(t, func(m *modeler) func() {
 		var permits []lease
 		k := keys("sem:{m}", "sem:{m}:w")
-		const most = 6
+		most := int64(6)
 		live := func(ms int64) (used int64) {
 			permits = slices.DeleteFunc(permits, func(p lease) bool { return p.until <= ms })
 			for _, p := range permits {
@@ -133,6 +133,9 @@ func TestModelSemaphore(t *testing.T) {
 		}
 		return func() {
 			m.sometimes(8, 10)
+			if m.rng.IntN(20) == 0 {
+				most = m.rng.Int64N(8) + 1
+			}
 			id, weight, ttl := fmt.Sprint("h", m.rng.IntN(6)), m.rng.Int64N(8), m.rng.Int64N(14)+1
 			find := func() int { return slices.IndexFunc(permits, func(p lease) bool { return p.owner == id }) }
 			switch m.rng.IntN(4) {

@@ -1674,7 +1674,7 @@ export class Leaderboard {
 
   /**
    * Make a board with its options, or change those of a board that is there.
-   * Error CONFLICT: there are members, and the board has another order, other ties, or only one of both has dense ranks; or the key scores is in use.
+   * Error CONFLICT: a board with members would get another order, other ties, or gain or lose dense ranks; or scores is in use.
    * @returns false: it was there, and has these options now
    */
   async lbCreate(o: {
@@ -5124,6 +5124,13 @@ end
 -- A meter of any tau fits if same_tau is false.
 local function open_meter(key, unit, tau, cost, now, same_tau)
   local value = redis.call('GET', key)
+  if not value then
+    return 0, unit
+  end
+  local only, its_unit, its_tau = string.match(value, '^(%d+)%z%d+ (%d+) (%d+) $')
+  if only and its_unit + 0 == unit and its_tau + 0 == tau then -- the usual case, without the cost of note_of
+    return math.max(0, only - now), unit
+  end
   local tat = tonumber(value) or now
   if tat <= now then
     return 0, unit
@@ -5155,7 +5162,8 @@ end
 local function store_meter(key, unit, tau, debt, other, cost, now)
   if not other then
     if debt == 0 then return redis.call('DEL', key) end
-    return redis.call('SET', key, with_note(now + debt, debt, unit, tau), 'PX', int(math.ceil(debt / 1000)))
+    local value = string.format('%.0f\\0%.0f %.0f %.0f ', now + debt, debt, unit, tau) -- with_note, but faster
+    return redis.call('SET', key, value, 'PX', int(math.ceil(debt / 1000)))
   end
   local owed = math.max(0, other.tat - now)
   owed = math.max(0, math.min(owed + cost * other.unit, math.max(owed, other.tau)))
@@ -5632,9 +5640,12 @@ local function roll(c, now)
   return c
 end
 
--- stored_counters returns up to two counters.
-local function stored_counters(key, w)
-  local s = redis.call('HMGET', key, 'start', 'curr', 'prev', 'window', 'at', 'other')
+local function counter_fields(key)
+  return redis.call('HMGET', key, 'start', 'curr', 'prev', 'window', 'at', 'other')
+end
+
+-- stored_counters returns up to two counters from the fields s.
+local function stored_counters(key, s, w)
   local c = {start = tonumber(s[1]), curr = tonumber(s[2]) or 0, prev = tonumber(s[3]) or 0, w = tonumber(s[4])}
   if not c.start then return end
   c.at = tonumber(s[5]) or c.start
@@ -5649,9 +5660,9 @@ local function stored_counters(key, w)
 end
 
 -- counter_state returns the rule's counter as of now, the list of the counters to store, and whether a second is to be deleted.
-local function counter_state(key, p, now)
+local function counter_state(key, s, p, now)
   local w = p[2]
-  local a, b = stored_counters(key, w)
+  local a, b = stored_counters(key, s, w)
   local own = a and a.w == w and a or b and b.w == w and b
   local other = a
   if own == a or not own and b and b.at > a.at then other = b end
@@ -5684,8 +5695,12 @@ end
 
 function sliding_counter.check(key, p, cost, now_us)
   local limit, w, now = p[1], p[2], math.floor(now_us / 1000)
-  local own, list, had_two = counter_state(key, p, now)
-  local start, curr, prev = own.start, own.curr, own.prev
+  local s = counter_fields(key)
+  local start, curr, prev, own, list, had_two = tonumber(s[1]), tonumber(s[2]), tonumber(s[3])
+  if start ~= now - now % w or tonumber(s[4]) ~= w or s[6] then -- else the usual case: one counter, in its window
+    own, list, had_two = counter_state(key, s, p, now)
+    start, curr, prev = own.start, own.curr, own.prev
+  end
   local e = math.max(0, now - start)
   local weighted = prev * (w - e) + curr * w -- counts times w: whole numbers have no rounding to exploit
   local reset = curr > 0 and 2 * w - e or prev > 0 and w - e or 0
@@ -5705,6 +5720,7 @@ function sliding_counter.check(key, p, cost, now_us)
     return limit_reply(limit, remaining, nil, reset)
   end
   return limit_reply(limit, remaining - cost, nil, 2 * w - e), function()
+    if not own then return redis.call('HSET', key, 'curr', int(curr + cost), 'at', int(now)) end
     own.at = now
     for i = 1, #list do
       list[i].curr = list[i].curr + cost
@@ -5715,7 +5731,7 @@ end
 
 function sliding_counter.refund(key, p, cost, stamp, now_us)
   local now = math.floor(now_us / 1000)
-  local own, list, had_two = counter_state(key, p, now)
+  local own, list, had_two = counter_state(key, counter_fields(key), p, now)
   if stamp ~= own.start and stamp ~= own.start - own.w then return end
   own.at = own.at or now
   for _, c in ipairs(list) do
@@ -7137,7 +7153,7 @@ end),
 -- @arg [cap=0] (count) members the board keeps, 0 = any number; the worst leave, up to 100 in one call
 -- @arg [expire_at=0] (ms) since 1970: when the whole board goes; 0 = never
 -- @reply made (bool) false: it was there, and has these options now
--- @error CONFLICT there are members, and the board has another order, other ties, or only one of both has dense ranks; or the key scores is in use
+-- @error CONFLICT a board with members would get another order, other ties, or gain or lose dense ranks; or scores is in use
 -- @change cap applies from the next score, and expire_at at once. Ordinal and competition ranks can replace each other. Order, ties
 -- @change and dense ranks can change only while the board is empty.
 -- @complexity O(1)

@@ -10,6 +10,13 @@
 -- A meter of any tau fits if same_tau is false.
 local function open_meter(key, unit, tau, cost, now, same_tau)
   local value = redis.call('GET', key)
+  if not value then
+    return 0, unit
+  end
+  local only, its_unit, its_tau = string.match(value, '^(%d+)%z%d+ (%d+) (%d+) $')
+  if only and its_unit + 0 == unit and its_tau + 0 == tau then -- the usual case, without the cost of note_of
+    return math.max(0, only - now), unit
+  end
   local tat = tonumber(value) or now
   if tat <= now then
     return 0, unit
@@ -41,7 +48,8 @@ end
 local function store_meter(key, unit, tau, debt, other, cost, now)
   if not other then
     if debt == 0 then return redis.call('DEL', key) end
-    return redis.call('SET', key, with_note(now + debt, debt, unit, tau), 'PX', int(math.ceil(debt / 1000)))
+    local value = string.format('%.0f\0%.0f %.0f %.0f ', now + debt, debt, unit, tau) -- with_note, but faster
+    return redis.call('SET', key, value, 'PX', int(math.ceil(debt / 1000)))
   end
   local owed = math.max(0, other.tat - now)
   owed = math.max(0, math.min(owed + cost * other.unit, math.max(owed, other.tau)))

@@ -21,9 +21,12 @@ local function roll(c, now)
   return c
 end
 
--- stored_counters returns up to two counters.
-local function stored_counters(key, w)
-  local s = redis.call('HMGET', key, 'start', 'curr', 'prev', 'window', 'at', 'other')
+local function counter_fields(key)
+  return redis.call('HMGET', key, 'start', 'curr', 'prev', 'window', 'at', 'other')
+end
+
+-- stored_counters returns up to two counters from the fields s.
+local function stored_counters(key, s, w)
   local c = {start = tonumber(s[1]), curr = tonumber(s[2]) or 0, prev = tonumber(s[3]) or 0, w = tonumber(s[4])}
   if not c.start then return end
   c.at = tonumber(s[5]) or c.start
@@ -38,9 +41,9 @@ local function stored_counters(key, w)
 end
 
 -- counter_state returns the rule's counter as of now, the list of the counters to store, and whether a second is to be deleted.
-local function counter_state(key, p, now)
+local function counter_state(key, s, p, now)
   local w = p[2]
-  local a, b = stored_counters(key, w)
+  local a, b = stored_counters(key, s, w)
   local own = a and a.w == w and a or b and b.w == w and b
   local other = a
   if own == a or not own and b and b.at > a.at then other = b end
@@ -73,8 +76,12 @@ end
 
 function sliding_counter.check(key, p, cost, now_us)
   local limit, w, now = p[1], p[2], math.floor(now_us / 1000)
-  local own, list, had_two = counter_state(key, p, now)
-  local start, curr, prev = own.start, own.curr, own.prev
+  local s = counter_fields(key)
+  local start, curr, prev, own, list, had_two = tonumber(s[1]), tonumber(s[2]), tonumber(s[3])
+  if start ~= now - now % w or tonumber(s[4]) ~= w or s[6] then -- else the usual case: one counter, in its window
+    own, list, had_two = counter_state(key, s, p, now)
+    start, curr, prev = own.start, own.curr, own.prev
+  end
   local e = math.max(0, now - start)
   local weighted = prev * (w - e) + curr * w -- counts times w: whole numbers have no rounding to exploit
   local reset = curr > 0 and 2 * w - e or prev > 0 and w - e or 0
@@ -94,6 +101,7 @@ function sliding_counter.check(key, p, cost, now_us)
     return limit_reply(limit, remaining, nil, reset)
   end
   return limit_reply(limit, remaining - cost, nil, 2 * w - e), function()
+    if not own then return redis.call('HSET', key, 'curr', int(curr + cost), 'at', int(now)) end
     own.at = now
     for i = 1, #list do
       list[i].curr = list[i].curr + cost
@@ -104,7 +112,7 @@ end
 
 function sliding_counter.refund(key, p, cost, stamp, now_us)
   local now = math.floor(now_us / 1000)
-  local own, list, had_two = counter_state(key, p, now)
+  local own, list, had_two = counter_state(key, counter_fields(key), p, now)
   if stamp ~= own.start and stamp ~= own.start - own.w then return end
   own.at = own.at or now
   for _, c in ipairs(list) do
