@@ -7,7 +7,8 @@
 -- include: shared/args.lua shared/clock.lua shared/note.lua
 
 local MAX_DEAD = 1000 -- dead jobs kept for inspection
-local MAX_STALLED, STALLED_MS = 1000, 86400000 -- how many expired leases are remembered, and for how long
+local MAX_STALLED = 1000 -- expired leases that are remembered
+local STALLED_MS = 86400000 -- for so long
 
 local function open_queue(keys)
   return {ready = keys[1], delayed = keys[2], leased = keys[3], body = keys[4], dead = keys[5]}

@@ -8628,7 +8628,8 @@ end
 -- the last lease number. \"s:id\" is the last try whose lease ran out, with the moment and its place in the ring \"z:place\".
 
 local MAX_DEAD = 1000 -- dead jobs kept for inspection
-local MAX_STALLED, STALLED_MS = 1000, 86400000 -- how many expired leases are remembered, and for how long
+local MAX_STALLED = 1000 -- expired leases that are remembered
+local STALLED_MS = 86400000 -- for so long
 
 local function open_queue(keys)
   return {ready = keys[1], delayed = keys[2], leased = keys[3], body = keys[4], dead = keys[5]}
