@@ -4,10 +4,8 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	mathrand "math/rand/v2"
-	"sync"
 	"time"
 )
 
@@ -17,7 +15,7 @@ type CacheOptions struct {
 	TTL      time.Duration // a value is fresh for so long: 1 min
 	Stale    time.Duration // then it may be served for so long while it is loaded anew: as long as TTL
 	Negative time.Duration // "not found" is kept for so long: a tenth of TTL
-	Lease    time.Duration // a load may take so long: 10 s
+	Lease    time.Duration // others take over a load so long after its process died: 10 s
 	Jitter   float64       // share of TTL that is random, so that entries do not expire together: 0.1; negative: none
 	// Group keeps all entries in one cluster slot, named after it. By default each key decides its own slot.
 	// Stats can count only with a Group. Sample says that one Get in so many is counted, 0 that none is.
@@ -25,25 +23,23 @@ type CacheOptions struct {
 	Sample int
 	// Name keeps this cache's entries apart from those of others.
 	Name string
+	// Timeout is how long one request waits for the server: 500 ms. Then reads call the loader, and writes fail.
+	Timeout time.Duration
 }
 
 // Cache keeps the values that a loader returns. If several callers ask for a missing entry at once, in any
 // process, one of them loads it. The others wait for it, or get the stale value. A value that was loaded
 // before an invalidation is never stored after it.
+//
+// A load renews its lease for up to six times Lease, and at least a minute. Hits and misses both return a decoded copy.
 type Cache[T any] struct {
-	c      *Client
-	o      CacheOptions
-	encode func(T) (string, error)
-	decode func(string) (T, error)
-	mu     sync.Mutex
-	flight map[string]*flight[T]
-}
-
-// flight is a load in this process. Other callers that ask for the same key wait for it.
-type flight[T any] struct {
-	done  chan struct{}
-	value T
-	err   error
+	c       *Client
+	o       CacheOptions
+	given   CacheOptions // without defaults, for WithTTL
+	encode  func(T) (string, error)
+	decode  func(string) (T, error)
+	guard   *guard
+	flights *flights
 }
 
 // NewCache returns a cache of values kept as JSON.
@@ -59,56 +55,63 @@ func NewCacheOf[T any](c *Client, o CacheOptions, encode func(T) (string, error)
 		c.unnamed("cache", "CacheOptions.Name")
 	}
 	o.Prefix = namespace(cmp.Or(o.Prefix, "cache"), o.Name)
-	if o.TTL <= 0 {
-		o.TTL = time.Minute
-	}
-	if o.Stale <= 0 {
-		o.Stale = o.TTL
-	}
-	if o.Negative <= 0 {
-		o.Negative = max(o.TTL/10, time.Millisecond)
-	}
 	if o.Lease <= 0 {
 		o.Lease = 10 * time.Second
 	}
 	if o.Jitter == 0 {
 		o.Jitter = 0.1
 	}
-	return &Cache[T]{c: c, o: o, encode: encode, decode: decode, flight: map[string]*flight[T]{}}
+	if o.TTL <= 0 {
+		o.TTL = time.Minute
+	}
+	cache := &Cache[T]{c: c, given: o, encode: encode, decode: decode, flights: &flights{running: map[string]*flight{}},
+		guard: c.newGuard("the cache "+o.Prefix+" is unavailable, so values are loaded", o.Timeout)}
+	return cache.WithTTL(o.TTL)
+}
+
+// WithTTL returns the same cache with another TTL for the values that it stores: cache.WithTTL(time.Hour).Get(...).
+// Stale and Negative follow it unless the options set them. A ttl of 0 or less is that of the options.
+func (c *Cache[T]) WithTTL(ttl time.Duration) *Cache[T] {
+	view := *c
+	view.o = c.given
+	if ttl > 0 {
+		view.o.TTL = ttl
+	}
+	if view.o.Stale <= 0 {
+		view.o.Stale = view.o.TTL
+	}
+	if view.o.Negative <= 0 {
+		view.o.Negative = max(view.o.TTL/10, time.Millisecond)
+	}
+	return &view
 }
 
 // Get returns the value of key, and loads it if need be. A loader returns ErrNotFound if there is no such
 // thing, and this is kept, too. Other errors are not kept, and the next caller tries again. If the server
-// does not answer, Get loads: a cache that is down makes a service slower but does not stop it.
-func (c *Cache[T]) Get(ctx context.Context, key string, load func(ctx context.Context) (T, error)) (T, error) {
-	c.mu.Lock()
-	f, under := c.flight[key]
-	if !under {
-		f = &flight[T]{done: make(chan struct{})}
-		c.flight[key] = f
-	}
-	c.mu.Unlock()
-	if under {
+// does not answer, Get logs that and loads: a cache that is down makes a service slower but does not stop it.
+func (c *Cache[T]) Get(ctx context.Context, key string, load func(ctx context.Context) (T, error)) (v T, err error) {
+	asked := c.flights.tick()
+	for {
+		f, first := c.flights.join(key)
+		if first {
+			defer f.release(nil) // if load panics
+			var found outcome
+			v, found = c.get(ctx, f, load)
+			f.release(&found)
+			return v, found.err
+		}
 		select {
-		case <-f.done:
-			if !errors.Is(f.err, context.Canceled) && !errors.Is(f.err, context.DeadlineExceeded) {
-				return f.value, f.err
-			}
-			return c.Get(ctx, key, load) // the caller that loaded gave up; this one goes on
 		case <-ctx.Done():
-			var zero T
-			return zero, ctx.Err()
+			return v, ctx.Err()
+		case <-f.released:
+		}
+		if found := f.outcome; found.serves(asked) {
+			if found.err != nil {
+				return v, found.err
+			}
+			return c.decode(found.text)
 		}
 	}
-	defer func() {
-		c.mu.Lock()
-		delete(c.flight, key)
-		c.mu.Unlock()
-		close(f.done)
-	}()
-	f.err = context.Canceled // stands if load panics
-	f.value, f.err = c.get(ctx, key, load)
-	return f.value, f.err
 }
 
 func (c *Cache[T]) key(key string) string {
@@ -120,113 +123,180 @@ func (c *Cache[T]) key(key string) string {
 
 func (c *Cache[T]) channel(key string) string { return c.key(key) + ":filled" }
 
+// ask calls a function that the cache can do without, and logs its failure.
+func (c *Cache[T]) ask(ctx context.Context, n int, name string, keys []string, args ...any) (*reply, error) {
+	r, err := c.call(ctx, c.guard, n, name, keys, args)
+	if err != nil && ctx.Err() == nil && !isOutage(err) {
+		c.c.logFailure("evald: the cache "+c.o.Prefix+" failed, so values are loaded", err)
+	}
+	return r, err
+}
+
+// require calls a function whose failure goes to the caller. Its guard is new, so that the request is always sent.
+func (c *Cache[T]) require(ctx context.Context, n int, name string, keys []string, args ...any) (*reply, error) {
+	return c.call(ctx, c.c.newGuard("the cache "+c.o.Prefix+" is unavailable", c.o.Timeout), n, name, keys, args)
+}
+
+// call returns a reply of at least n values, or with n = 0 none.
+func (c *Cache[T]) call(ctx context.Context, g *guard, n int, name string, keys []string, args []any) (r *reply, err error) {
+	err = g.run(ctx, func(ctx context.Context) error {
+		if n > 0 {
+			r, err = c.c.array(ctx, n, name, keys, args...)
+		} else {
+			_, err = c.c.Call(ctx, name, keys, args...)
+		}
+		return err
+	})
+	return r, err
+}
+
 // get asks the server until there is a value or the lease to load one.
-func (c *Cache[T]) get(ctx context.Context, key string, load func(ctx context.Context) (T, error)) (T, error) {
+func (c *Cache[T]) get(ctx context.Context, f *flight, load func(ctx context.Context) (T, error)) (T, outcome) {
 	var zero T
 	var woken <-chan struct{}
-	owner := randomToken()
+	key, owner := f.key, randomToken()
 	keys, args := []string{c.key(key)}, []any{owner, ms(c.o.Lease)}
 	if c.o.Group != "" && c.o.Sample > 0 {
 		keys, args = append(keys, c.stats()), append(args, c.o.Sample)
 	}
 	for {
-		r, err := c.c.array(ctx, 5, "cache_get_or_lease", keys, args...)
+		sent := c.flights.tick()
+		r, err := c.ask(ctx, 5, "cache_get_or_lease", keys, args...)
 		if err != nil {
+			go c.abandon(ctx, keys[:1], owner) // the request may have taken the lease
 			if ctx.Err() != nil {
-				return zero, ctx.Err()
+				return zero, outcome{err: ctx.Err()}
 			}
-			return load(ctx)
+			return c.load(ctx, key, load)
 		}
-		state, value, lease, wait := r.str(), r.str(), r.int() == 1, r.ms()
+		state := r.str()
+		text, cached := r.next().(string)
+		lease, wait := r.int() == 1, r.ms()
 		switch {
 		case r.err != nil:
-			return zero, r.err
+			return zero, outcome{err: r.err}
 		case state == "negative":
-			return zero, ErrNotFound
-		case state == "hit" || state == "stale":
-			v, err := c.decode(value)
-			if err != nil {
+			return zero, outcome{err: ErrNotFound, current: sent}
+		case cached:
+			v, err := c.decode(text)
+			if err == nil {
 				if lease {
-					return c.fill(ctx, key, owner, load)
+					go c.refresh(ctx, key, owner, load)
 				}
-				return load(ctx) // an entry of another version of the program
+				return v, outcome{text: text, current: sent}
 			}
-			if lease {
-				go c.refresh(ctx, key, owner, load)
+			c.undecodable(err)
+			if !lease {
+				return c.load(ctx, key, load)
 			}
-			return v, nil
-		case lease:
-			return c.fill(ctx, key, owner, load)
+		}
+		if lease {
+			return c.fill(ctx, key, owner, load, func() { f.release(nil) })
 		}
 		if woken == nil {
 			stop := make(chan struct{})
 			defer close(stop)
 			woken = c.c.listen(ctx, c.channel(key), stop)
 		}
-		timer := time.NewTimer(max(time.Millisecond, min(wait, 20*time.Millisecond+time.Duration(mathrand.Int64N(int64(30*time.Millisecond))))))
 		select {
 		case <-ctx.Done():
-			timer.Stop()
-			return zero, ctx.Err()
-		case <-timer.C:
+			return zero, outcome{err: ctx.Err()}
+		case <-time.After(max(time.Millisecond, min(wait, 20*time.Millisecond+mathrand.N(30*time.Millisecond)))):
 		case <-woken:
-			timer.Stop()
 		}
 	}
+}
+
+// undecodable logs an entry that another version of the program may have stored.
+func (c *Cache[T]) undecodable(err error) {
+	c.c.logFailure("evald: the cache "+c.o.Prefix+" cannot decode an entry, so its value is loaded", err)
+}
+
+// load calls the loader.
+func (c *Cache[T]) load(ctx context.Context, key string, load func(ctx context.Context) (T, error)) (T, outcome) {
+	found := outcome{current: c.flights.tick()}
+	v, err := load(ctx)
+	if err == nil {
+		v, found.text, err = c.roundTrip(key, v)
+	}
+	found.err = err
+	return v, found
+}
+
+// roundTrip returns a value as a hit would, and its encoding.
+func (c *Cache[T]) roundTrip(key string, v T) (T, string, error) {
+	text, err := c.encode(v)
+	if err != nil {
+		return v, "", fmt.Errorf("encode %s for the cache: %w", key, err)
+	}
+	if v, err = c.decode(text); err != nil {
+		return v, "", fmt.Errorf("decode %s as the cache encoded it: %w", key, err)
+	}
+	return v, text, nil
 }
 
 // refresh loads a value in the background after the stale one was served.
 func (c *Cache[T]) refresh(ctx context.Context, key, owner string, load func(ctx context.Context) (T, error)) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.o.Lease)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.longestLoad())
 	defer cancel()
-	c.fill(ctx, key, owner, load) // an error leaves the stale value; the next reader tries again
+	if _, found := c.fill(ctx, key, owner, load, func() {}); found.failed() { // the next reader tries again
+		c.c.logFailure("evald: the cache "+c.o.Prefix+" could not refresh a value, so it serves the stale one", found.err)
+	}
 }
 
-// fill loads a value and stores it, or gives the lease back.
-func (c *Cache[T]) fill(ctx context.Context, key, owner string, load func(ctx context.Context) (T, error)) (v T, err error) {
-	stored := false
+// fill loads a value and stores it, or gives the lease back. It calls lost if the lease ends during the load.
+func (c *Cache[T]) fill(ctx context.Context, key, owner string, load func(ctx context.Context) (T, error), lost func()) (T, outcome) {
+	entry, answered := []string{c.key(key)}, false
+	stop := c.renew(ctx, entry, owner, lost)
 	defer func() { // also when load panics
-		if !stored {
-			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
-			defer cancel()
-			c.c.Call(ctx, "cache_abandon", []string{c.key(key)}, owner)
+		stop()
+		if !answered {
+			c.abandon(ctx, entry, owner)
 		}
 	}()
 	start := time.Now()
-	v, err = load(ctx)
-	negative, ttl, text := 0, c.o.TTL, ""
-	switch {
-	case errors.Is(err, ErrNotFound):
-		negative, ttl = 1, c.o.Negative
-	case err != nil:
-		return v, err
-	default:
-		if text, err = c.encode(v); err != nil {
-			return v, fmt.Errorf("encode %s for the cache: %w", key, err)
-		}
+	v, found := c.load(ctx, key, load)
+	if found.failed() {
+		return v, found
 	}
-	if c.o.Jitter > 0 {
-		ttl -= time.Duration(float64(ttl) * c.o.Jitter * mathrand.Float64())
+	negative, ttl, stale := 0, c.o.TTL, c.o.Stale
+	if found.err != nil {
+		negative, ttl, stale = 1, c.o.Negative, 0
 	}
-	stale := c.o.Stale
-	if negative == 1 {
-		stale = 0
-	}
+	sent := c.flights.tick()
 	// An error does not matter to the caller: the value was loaded after the caller asked.
-	_, fillErr := c.c.array(ctx, 2, "cache_fill", []string{c.key(key), c.channel(key)}, owner, text, max(1, ms(ttl)),
-		ms(stale), negative, ms(time.Since(start)))
-	stored = fillErr == nil
-	return v, err
+	r, err := c.ask(ctx, 2, "cache_fill", append(entry, c.channel(key)), owner, found.text, c.jittered(ttl), ms(stale), negative,
+		ms(time.Since(start)))
+	if answered = err == nil; answered && r.int() == 1 {
+		found.current = sent
+	}
+	return v, found
+}
+
+func (c *Cache[T]) jittered(ttl time.Duration) int64 {
+	return max(1, ms(ttl-time.Duration(float64(ttl)*max(0, c.o.Jitter)*mathrand.Float64())))
+}
+
+// Set stores a value. A load in progress is not stored.
+func (c *Cache[T]) Set(ctx context.Context, key string, v T) error {
+	_, text, err := c.roundTrip(key, v)
+	if err != nil {
+		return err
+	}
+	defer c.flights.forget(key)
+	_, err = c.require(ctx, 0, "cache_set", []string{c.key(key), c.channel(key)}, text, c.jittered(c.o.TTL), ms(c.o.Stale), 0)
+	return err
 }
 
 // Invalidate says that the source has changed. A load in progress is not stored, and the next Get loads
-// anew. With soft the old value may be served meanwhile.
+// again. With soft the old value may be served meanwhile.
 func (c *Cache[T]) Invalidate(ctx context.Context, key string, soft bool) error {
 	mode := "hard"
 	if soft {
 		mode = "soft"
 	}
-	_, err := c.c.Call(ctx, "cache_invalidate", []string{c.key(key)}, mode, ms(c.o.Lease))
+	defer c.flights.forget(key)
+	_, err := c.require(ctx, 0, "cache_invalidate", []string{c.key(key)}, mode, ms(c.o.Lease))
 	return err
 }
 
@@ -237,32 +307,29 @@ func (c *Cache[T]) Tagged(ctx context.Context, group, key string, tags []string,
 	for _, t := range tags {
 		keys = append(keys, tagged(c.o.Prefix, group, "tag", t))
 	}
-	r, err := c.c.array(ctx, 2+len(tags), "cache_tag_get", keys)
-	if err != nil {
-		if ctx.Err() != nil {
-			var zero T
-			return zero, ctx.Err()
+	r, err := c.ask(ctx, 2+len(tags), "cache_tag_get", keys)
+	if err != nil && ctx.Err() != nil {
+		var zero T
+		return zero, ctx.Err()
+	}
+	if err == nil {
+		if hit, text := r.int() == 1, r.str(); hit {
+			v, err := c.decode(text)
+			if err == nil {
+				return v, nil
+			}
+			c.undecodable(err)
 		}
-		return load(ctx)
 	}
-	found, text := r.int() == 1, r.str()
-	if found {
-		if v, err := c.decode(text); err == nil {
-			return v, nil
-		}
+	v, found := c.load(ctx, key, load)
+	if err != nil || found.err != nil {
+		return v, found.err
 	}
-	v, err := load(ctx)
-	if err != nil {
-		return v, err
-	}
-	if text, err = c.encode(v); err != nil {
-		return v, fmt.Errorf("encode %s for the cache: %w", key, err)
-	}
-	args := []any{text, ms(c.o.TTL)}
+	args := []any{found.text, ms(c.o.TTL)}
 	for range tags {
 		args = append(args, r.str())
 	}
-	c.c.Call(ctx, "cache_tag_set", keys, args...) // not stored: loaded again next time
+	c.ask(ctx, 0, "cache_tag_set", keys, args...) // not stored: loaded again next time
 	return v, r.err
 }
 
@@ -272,6 +339,6 @@ func (c *Cache[T]) Bump(ctx context.Context, group string, tags ...string) error
 	for _, t := range tags {
 		keys = append(keys, tagged(c.o.Prefix, group, "tag", t))
 	}
-	_, err := c.c.Call(ctx, "cache_tag_bump", keys, ms(c.o.TTL+c.o.Lease))
+	_, err := c.require(ctx, 0, "cache_tag_bump", keys, ms(c.o.TTL+c.longestLoad()))
 	return err
 }

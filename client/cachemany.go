@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"errors"
-	"fmt"
 	mathrand "math/rand/v2"
 	"time"
 )
@@ -20,10 +19,14 @@ func (c *Cache[T]) GetMany(ctx context.Context, group string, keys []string, loa
 	for {
 		leased, waiting, err := c.lookMany(ctx, group, keys, owner, found)
 		if err != nil {
+			go c.abandon(ctx, c.entries(group, keys), owner) // the request may have taken leases
 			if ctx.Err() != nil {
 				return nil, ctx.Err()
 			}
-			return load(ctx, keys)
+			if _, err := c.loadMany(ctx, keys, found, load); err != nil {
+				return nil, err
+			}
+			return found, nil
 		}
 		if len(leased) > 0 {
 			if err := c.fillMany(ctx, group, leased, owner, found, load); err != nil {
@@ -56,12 +59,14 @@ func (c *Cache[T]) lookMany(ctx context.Context, group string, keys []string, ow
 	if len(keys) == 0 {
 		return nil, nil, nil
 	}
-	r, err := c.c.array(ctx, 5*len(keys), "cache_mget_or_lease", c.entries(group, keys), owner, ms(c.o.Lease))
+	r, err := c.ask(ctx, 5*len(keys), "cache_mget_or_lease", c.entries(group, keys), owner, ms(c.o.Lease))
 	if err != nil {
 		return nil, nil, err
 	}
 	for _, key := range keys {
-		state, text, lease := r.str(), r.str(), r.int() == 1
+		state := r.str()
+		text, cached := r.next().(string)
+		lease := r.int() == 1
 		r.ms()  // until the lease of another runs out
 		r.int() // version
 		if r.err != nil {
@@ -70,12 +75,15 @@ func (c *Cache[T]) lookMany(ctx context.Context, group string, keys []string, ow
 		switch {
 		case lease:
 			leased = append(leased, key)
-		case state == "wait":
+		case state == "negative":
+		case !cached:
 			waiting = append(waiting, key)
-		case state != "negative":
+		default:
 			v, err := c.decode(text)
 			if err != nil {
-				return nil, nil, fmt.Errorf("decode %s from the cache: %w", key, err)
+				c.undecodable(err)
+				leased = append(leased, key) // loaded, though not stored
+				continue
 			}
 			found[key] = v
 		}
@@ -83,37 +91,48 @@ func (c *Cache[T]) lookMany(ctx context.Context, group string, keys []string, ow
 	return leased, waiting, nil
 }
 
+// loadMany loads keys and puts their values into found. It returns the encodings.
+func (c *Cache[T]) loadMany(ctx context.Context, keys []string, found map[string]T,
+	load func(ctx context.Context, keys []string) (map[string]T, error)) (map[string]string, error) {
+	values, err := load(ctx, keys)
+	if err != nil && !errors.Is(err, ErrNotFound) {
+		return nil, err
+	}
+	texts := make(map[string]string, len(values))
+	for _, key := range keys {
+		if v, ok := values[key]; ok {
+			if found[key], texts[key], err = c.roundTrip(key, v); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return texts, nil
+}
+
 // fillMany loads keys, stores them, and puts them into found.
 func (c *Cache[T]) fillMany(ctx context.Context, group string, keys []string, owner string, found map[string]T, load func(ctx context.Context, keys []string) (map[string]T, error)) error {
 	entries, stored := c.entries(group, keys), false
+	stop := c.renew(ctx, entries, owner, func() {})
 	defer func() { // also when load panics
+		stop()
 		if !stored {
-			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
-			defer cancel()
-			for _, e := range entries {
-				c.c.Call(ctx, "cache_abandon", []string{e}, owner)
-			}
+			c.abandon(ctx, entries, owner)
 		}
 	}()
 	start := time.Now()
-	values, err := load(ctx, keys)
-	if err != nil && !errors.Is(err, ErrNotFound) {
+	texts, err := c.loadMany(ctx, keys, found, load)
+	if err != nil {
 		return err
 	}
 	// Values and missing keys have different TTLs, so there are two calls.
 	var here, gone []string
 	var hereArgs, goneArgs []any
 	for i, key := range keys {
-		v, ok := values[key]
+		text, ok := texts[key]
 		if !ok {
 			gone, goneArgs = append(gone, entries[i]), append(goneArgs, "", 1)
 			continue
 		}
-		text, err := c.encode(v)
-		if err != nil {
-			return fmt.Errorf("encode %s for the cache: %w", key, err)
-		}
-		found[key] = v
 		here, hereArgs = append(here, entries[i]), append(hereArgs, text, 0)
 	}
 	took := ms(time.Since(start))
@@ -121,7 +140,7 @@ func (c *Cache[T]) fillMany(ctx context.Context, group string, keys []string, ow
 		if len(entries) == 0 {
 			return true
 		}
-		_, err := c.c.Call(ctx, "cache_mfill", entries, append([]any{owner, ms(ttl), ms(stale), took}, args...)...)
+		_, err := c.ask(ctx, 0, "cache_mfill", entries, append([]any{owner, ms(ttl), ms(stale), took}, args...)...)
 		return err == nil
 	}
 	ok := fill(here, c.o.TTL, c.o.Stale, hereArgs)
@@ -132,7 +151,7 @@ func (c *Cache[T]) fillMany(ctx context.Context, group string, keys []string, ow
 // InvalidateMany says that keys of a group have changed, as Invalidate does.
 func (c *Cache[T]) InvalidateMany(ctx context.Context, group string, keys ...string) error {
 	for _, e := range c.entries(group, keys) {
-		if _, err := c.c.Call(ctx, "cache_invalidate", []string{e}, "hard", ms(c.o.Lease)); err != nil {
+		if _, err := c.require(ctx, 0, "cache_invalidate", []string{e}, "hard", ms(c.o.Lease)); err != nil {
 			return err
 		}
 	}

@@ -15,7 +15,7 @@ func (c *Cache[T]) SetIfNewer(ctx context.Context, key string, version int64, v 
 	if err != nil {
 		return false, err
 	}
-	r, err := c.c.array(ctx, 2, "cache_set_if_newer", []string{c.key(key)}, version, text, ms(c.o.TTL))
+	r, err := c.require(ctx, 2, "cache_set_if_newer", []string{c.key(key)}, version, text, ms(c.o.TTL))
 	return err == nil && r.int() == 1, err
 }
 
@@ -33,7 +33,7 @@ func (c *Cache[T]) CompareAndSet(ctx context.Context, key string, version int64,
 	if err != nil {
 		return 0, err
 	}
-	r, err := c.c.array(ctx, 2, "cache_cas", []string{c.key(key)}, version, text, ms(c.o.TTL))
+	r, err := c.require(ctx, 2, "cache_cas", []string{c.key(key)}, version, text, ms(c.o.TTL))
 	if err != nil {
 		return 0, err
 	}
@@ -51,7 +51,7 @@ func (c *Cache[T]) Early(ctx context.Context, key string, beta float64) (v T, re
 }
 
 func (c *Cache[T]) look(ctx context.Context, key string, beta float64) (v T, refresh bool, version int64, err error) {
-	r, err := c.c.array(ctx, 4, "cache_get_xfetch", []string{c.key(key)}, strconv.FormatFloat(beta, 'g', -1, 64))
+	r, err := c.require(ctx, 4, "cache_get_xfetch", []string{c.key(key)}, strconv.FormatFloat(beta, 'g', -1, 64))
 	if err != nil {
 		return v, false, 0, err
 	}
@@ -80,7 +80,7 @@ func (c *Cache[T]) Stats(ctx context.Context) (CacheStats, error) {
 	if c.o.Group == "" || c.o.Sample <= 0 {
 		return CacheStats{}, errNoStats
 	}
-	r, err := c.c.array(ctx, 5, "cache_stats", []string{c.stats()})
+	r, err := c.require(ctx, 5, "cache_stats", []string{c.stats()})
 	if err != nil {
 		return CacheStats{}, err
 	}

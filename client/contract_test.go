@@ -143,7 +143,8 @@ func checkCoverage(code int) int {
 	}
 	for _, lib := range scripts.Libraries() {
 		for _, f := range lib.Functions {
-			superseded := f.Name == "queue_push" || f.Name == "queue_claim" // by queue_add and queue_lease
+			// By queue_add, queue_lease and sess_read.
+			superseded := f.Name == "queue_push" || f.Name == "queue_claim" || f.Name == "sess_get"
 			if _, ok := called.Load(f.Name); !ok && !superseded {
 				fmt.Fprintf(os.Stderr, "no typed call of %s was made\n", f.Name)
 				code = 1

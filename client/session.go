@@ -8,11 +8,13 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"fmt"
+	"maps"
 	"strings"
 	"time"
 )
 
 // SessionOptions are the options of a session store. A field that is zero has the value named beside it.
+// A shorter Idle or Absolute applies to an existing session when it is next read. Longer ones apply to new sessions.
 type SessionOptions struct {
 	Prefix   string        // of the keys: "sess"
 	Idle     time.Duration // a session ends after so long without use: 30 min
@@ -109,19 +111,31 @@ func parseToken(token string) (tag, id string, err error) {
 	return tag, digest(secret, 16), nil
 }
 
+// anonymous reports whether the session was created without a user.
+func (sess *Session) anonymous() bool { return strings.HasPrefix(sess.tag, "anon-") }
+
 // Create starts a session of a user. "" is a user who is not logged in, for whom there is no cap. evicted
-// are the ids of the sessions that the cap has ended.
+// are the ids of the sessions that the cap has ended. If the request has a session already, use Login.
 func (s *Sessions) Create(ctx context.Context, user string, fields map[string]string) (sess *Session, evicted []string, err error) {
+	return s.create(ctx, user, fields, nil)
+}
+
+// create starts a session. If replaced is not nil, the same call ends that session of the user.
+func (s *Sessions) create(ctx context.Context, user string, fields map[string]string, replaced *Session) (*Session, []string, error) {
 	tag, secret := userTag(user), newSecret()
 	id, limit := digest(secret, 16), s.o.Max
 	if user == "" {
 		limit = 0
 	}
+	function, keys := "sess_create", s.keys(tag, id)
 	args := []any{id, ms(s.o.Idle), ms(s.o.Absolute), limit, string(s.o.Policy)}
+	if replaced != nil {
+		function, keys, args = "sess_replace", append(keys, s.key(tag, replaced.ID)), append(args, ms(s.o.Grace))
+	}
 	for k, v := range fields {
 		args = append(args, k, v)
 	}
-	r, err := s.c.array(ctx, 2, "sess_create", s.keys(tag, id), args...)
+	r, err := s.c.array(ctx, 2, function, keys, args...)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -131,9 +145,11 @@ func (s *Sessions) Create(ctx context.Context, user string, fields map[string]st
 	case -1:
 		return nil, nil, fmt.Errorf("create a session: its id already exists: %w", ErrTaken)
 	}
-	sess = &Session{Token: tag + "." + secret, ID: id, Version: r.int(), Fields: fields,
+	sess := &Session{Token: tag + "." + secret, ID: id, Version: r.int(), Fields: map[string]string{},
 		TTL: min(s.o.Idle, s.o.Absolute), Deadline: s.o.Absolute, tag: tag}
+	maps.Copy(sess.Fields, fields)
 	r.int()
+	var evicted []string
 	for r.more() {
 		evicted = append(evicted, r.str())
 	}
@@ -150,13 +166,24 @@ func (s *Sessions) Peek(ctx context.Context, token string) (*Session, error) {
 	return s.get(ctx, token, 0)
 }
 
+// errSuperseded is an ErrNotFound: a login replaced the token a moment ago, so its holder is about to get a new one.
+var errSuperseded = fmt.Errorf("%w", ErrNotFound)
+
 func (s *Sessions) get(ctx context.Context, token string, touch int) (*Session, error) {
+	sess, err := s.find(ctx, token, touch)
+	if err == errSuperseded {
+		err = ErrNotFound // callers may compare with ==
+	}
+	return sess, err
+}
+
+func (s *Sessions) find(ctx context.Context, token string, touch int) (*Session, error) {
 	tag, id, err := parseToken(token)
 	if err != nil {
 		return nil, err
 	}
 	for range 3 { // a session that was rotated a moment ago is found by its old token
-		r, err := s.c.array(ctx, 2, "sess_get", s.keys(tag, id), touch)
+		r, err := s.c.array(ctx, 2, "sess_read", s.keys(tag, id), touch, ms(s.o.Idle), ms(s.o.Absolute))
 		if err != nil {
 			return nil, err
 		}
@@ -168,7 +195,9 @@ func (s *Sessions) get(ctx context.Context, token string, touch int) (*Session, 
 			sess.Fields[name] = r.str()
 		}
 		if sess.Version == 0 {
-			id, token = sess.Fields["_to"], ""
+			if id, token = sess.Fields["_to"], ""; id == "-" {
+				return nil, errSuperseded
+			}
 			continue
 		}
 		return sess, r.err
@@ -176,14 +205,17 @@ func (s *Sessions) get(ctx context.Context, token string, touch int) (*Session, 
 	return nil, ErrNotFound
 }
 
-// Touch counts as a use of a session without reading it, and returns how long it lasts now. If idle > 0, that
-// is its idle time from now on. Touch returns ErrNotFound if the session has ended, and never brings it back.
+// Touch counts as a use of a session, and returns how long it lasts now. If idle > 0, that is its idle time from
+// now on, whatever the store's Idle is. Touch returns ErrNotFound if the session has ended, and never brings it back.
 func (s *Sessions) Touch(ctx context.Context, token string, idle time.Duration) (time.Duration, error) {
-	tag, id, err := parseToken(token)
+	sess, err := s.Get(ctx, token) // applies the store's durations
 	if err != nil {
 		return 0, err
 	}
-	r, err := s.c.array(ctx, 2, "sess_touch", s.keys(tag, id), ms(idle))
+	if idle == 0 {
+		return sess.TTL, nil
+	}
+	r, err := s.c.array(ctx, 2, "sess_touch", s.keys(sess.tag, sess.ID), ms(idle))
 	if err != nil {
 		return 0, err
 	}
@@ -215,21 +247,28 @@ func (s *Sessions) Update(ctx context.Context, sess *Session, set map[string]str
 		return fmt.Errorf("update session of version %d: %w", sess.Version, ErrConflict)
 	}
 	sess.Version = r.int()
-	for k, v := range set {
-		sess.Fields[k] = v
-	}
+	maps.Copy(sess.Fields, set)
 	for _, k := range remove {
 		delete(sess.Fields, k)
 	}
 	return r.err
 }
 
-// Rotate gives the session a new token, as is right after a login. The old token finds it for the grace time.
+// Rotate gives the session a new token. It is not for a login or any other gain of permissions, because the old
+// token of a user's session finds it for the grace time: use Login. Rotate returns ErrNotFound if the session has
+// ended, or was found by an old token.
 func (s *Sessions) Rotate(ctx context.Context, sess *Session) error {
+	if sess.Token == "" {
+		return ErrNotFound
+	}
+	grace := s.o.Grace
+	if sess.anonymous() {
+		grace = 0 // an attacker may have planted the token
+	}
 	secret := newSecret()
 	id := digest(secret, 16)
 	r, err := s.c.array(ctx, 2, "sess_rotate", []string{s.key(sess.tag, sess.ID), s.key(sess.tag, id),
-		s.index(sess.tag)}, sess.ID, id, ms(s.o.Grace))
+		s.index(sess.tag)}, sess.ID, id, ms(grace))
 	if err != nil {
 		return err
 	}
@@ -240,14 +279,30 @@ func (s *Sessions) Rotate(ctx context.Context, sess *Session) error {
 	return r.err
 }
 
-// Login turns an anonymous session into one of the user. It makes a new session with the same fields in the
-// user's slot, and ends the old one. So the token changes, as it must.
+// Login starts a session of the user under a new token, and ends sess (nil = none) at once. The fields of sess are
+// carried over if it is anonymous or the same user's. If the cap refuses the login, sess stays.
 func (s *Sessions) Login(ctx context.Context, sess *Session, user string) (*Session, []string, error) {
-	fresh, evicted, err := s.Create(ctx, user, sess.Fields)
-	if err != nil {
-		return nil, nil, err
+	return s.login(ctx, sess, user, sess.fieldsFor(user))
+}
+
+// fieldsFor returns a copy of the fields that a login of the user may inherit.
+func (sess *Session) fieldsFor(user string) map[string]string {
+	fields := map[string]string{}
+	if sess != nil && (sess.anonymous() || sess.tag == userTag(user)) {
+		maps.Copy(fields, sess.Fields)
 	}
-	return fresh, evicted, s.Destroy(ctx, sess)
+	return fields
+}
+
+func (s *Sessions) login(ctx context.Context, old *Session, user string, fields map[string]string) (*Session, []string, error) {
+	if old == nil || old.tag == userTag(user) {
+		return s.create(ctx, user, fields, old)
+	}
+	fresh, evicted, err := s.create(ctx, user, fields, nil)
+	if err == nil { // the old session is in another slot
+		_, err = s.c.Call(ctx, "sess_retire", s.keys(old.tag, old.ID), ms(s.o.Grace))
+	}
+	return fresh, evicted, err
 }
 
 // Destroy ends a session. It is no error if the session has ended already.

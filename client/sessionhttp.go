@@ -1,10 +1,14 @@
 package client
 
 import (
+	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"maps"
+	"net"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 )
@@ -21,7 +25,12 @@ type SessionHTTP struct {
 	SameSite http.SameSite
 	// OnError is called when a session could not be read or stored. By default the request fails with 503.
 	OnError func(w http.ResponseWriter, r *http.Request, err error)
+	// Timeout is how long reading, storing, Login and Logout each wait for the server: 2 s by default. An outage is logged.
+	Timeout time.Duration
 }
+
+// sessionTimeout is longer than defaultTimeout, because a request cannot do without its session.
+const sessionTimeout = 2 * time.Second
 
 func (h SessionHTTP) cookieName() string {
 	switch {
@@ -36,15 +45,15 @@ func (h SessionHTTP) cookieName() string {
 // Handler wraps next. Within it, RequestSession returns the session. Changes are stored before the first
 // byte of the answer. A session that is never written to is not stored at all.
 func (h SessionHTTP) Handler(next http.Handler) http.Handler {
+	guard := h.Sessions.c.newGuard("the session store "+h.Sessions.o.Prefix+" is unavailable", cmp.Or(h.Timeout, sessionTimeout))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		rs := &HTTPSession{h: h, set: map[string]string{}, removed: map[string]bool{}}
+		rs := &HTTPSession{h: h, guard: guard, set: map[string]string{}, removed: map[string]bool{}}
+		// A cookie that names no session is not deleted: the browser may have a newer one by the time of the answer.
 		if cookie, err := r.Cookie(h.cookieName()); err == nil {
-			sess, err := h.Sessions.Get(r.Context(), cookie.Value)
-			if err != nil && !errors.Is(err, ErrNotFound) {
+			if err := rs.load(r.Context(), cookie.Value); err != nil {
 				h.fail(w, r, err)
 				return
 			}
-			rs.sess, rs.stale = sess, sess == nil
 		}
 		sw := &sessionWriter{ResponseWriter: w, r: r, rs: rs}
 		next.ServeHTTP(sw, r.WithContext(context.WithValue(r.Context(), sessionKey{}, rs)))
@@ -73,7 +82,16 @@ func (h SessionHTTP) cookie(w http.ResponseWriter, value string, life time.Durat
 	}
 	http.SetCookie(w, c)
 	w.Header().Add("Cache-Control", `no-cache="Set-Cookie"`)
-	w.Header().Add("Vary", "Cookie")
+}
+
+// varyByCookie keeps shared caches from serving one user's answer to another.
+func varyByCookie(header http.Header) {
+	for name := range strings.SplitSeq(strings.Join(header.Values("Vary"), ","), ",") {
+		if strings.EqualFold(strings.TrimSpace(name), "Cookie") {
+			return
+		}
+	}
+	header.Add("Vary", "Cookie")
 }
 
 type sessionKey struct{}
@@ -87,13 +105,29 @@ func RequestSession(ctx context.Context) *HTTPSession {
 // HTTPSession is a request's session. It is safe for use by the goroutines of one request.
 type HTTPSession struct {
 	h       SessionHTTP
+	guard   *guard
 	mu      sync.Mutex
 	sess    *Session // nil: none yet
-	stale   bool     // the request's cookie names no session any more
+	late    bool     // a login has just replaced the request's cookie
 	set     map[string]string
 	removed map[string]bool
 	fresh   bool // the cookie must be sent
 	ended   bool
+}
+
+func (rs *HTTPSession) load(ctx context.Context, token string) error {
+	if _, _, err := parseToken(token); err != nil {
+		return nil // the guard would take this for a reply
+	}
+	err := rs.guard.run(ctx, func(ctx context.Context) (err error) {
+		rs.sess, err = rs.h.Sessions.find(ctx, token, 1)
+		return err
+	})
+	if errors.Is(err, ErrNotFound) {
+		rs.late = err == errSuperseded
+		return nil
+	}
+	return err
 }
 
 // Get returns a field, "" if it is not set.
@@ -125,26 +159,23 @@ func (rs *HTTPSession) Remove(name string) {
 	rs.removed[name] = true
 }
 
-// Login makes the session one of the user, under a new token. Fields that were put before stay.
+// Login starts a session of the user under a new token, and ends the old one at once. It keeps the fields that this
+// request has put, and the others if the old session is anonymous or the same user's. Call it before writing the answer.
 func (rs *HTTPSession) Login(ctx context.Context, user string) error {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
-	fields := map[string]string{}
-	if rs.sess != nil {
-		maps.Copy(fields, rs.sess.Fields)
-	}
+	fields := rs.sess.fieldsFor(user)
 	for name := range rs.removed {
 		delete(fields, name)
 	}
 	maps.Copy(fields, rs.set)
-	fresh, _, err := rs.h.Sessions.Create(ctx, user, fields)
+	var fresh *Session
+	err := rs.guard.run(ctx, func(ctx context.Context) (err error) {
+		fresh, _, err = rs.h.Sessions.login(ctx, rs.sess, user, fields)
+		return err
+	})
 	if err != nil {
 		return err
-	}
-	if old := rs.sess; old != nil {
-		if err := rs.h.Sessions.Destroy(ctx, old); err != nil {
-			return err
-		}
 	}
 	rs.sess, rs.fresh, rs.ended = fresh, true, false
 	clear(rs.set)
@@ -162,7 +193,7 @@ func (rs *HTTPSession) Logout(ctx context.Context) error {
 	if rs.sess == nil {
 		return nil
 	}
-	err := rs.h.Sessions.Destroy(ctx, rs.sess)
+	err := rs.guard.run(ctx, func(ctx context.Context) error { return rs.h.Sessions.Destroy(ctx, rs.sess) })
 	rs.sess = nil
 	return err
 }
@@ -176,12 +207,14 @@ func (rs *HTTPSession) store(ctx context.Context) error {
 		return nil
 	}
 	if rs.sess == nil {
-		if len(rs.set) == 0 {
+		if len(rs.set) == 0 || rs.late { // a new cookie would replace that of the login
 			return nil
 		}
-		sess, _, err := rs.h.Sessions.Create(ctx, "", maps.Clone(rs.set))
-		rs.sess, rs.fresh = sess, err == nil
-		return err
+		return rs.guard.run(ctx, func(ctx context.Context) (err error) {
+			rs.sess, _, err = rs.h.Sessions.Create(ctx, "", rs.set)
+			rs.fresh = err == nil
+			return err
+		})
 	}
 	var remove []string
 	for name := range rs.removed {
@@ -189,9 +222,9 @@ func (rs *HTTPSession) store(ctx context.Context) error {
 	}
 	latest := *rs.sess
 	latest.Version = -1
-	err := rs.h.Sessions.Update(ctx, &latest, rs.set, remove...)
-	if errors.Is(err, ErrNotFound) { // logged out by another request
-		rs.sess, rs.ended = nil, true
+	err := rs.guard.run(ctx, func(ctx context.Context) error { return rs.h.Sessions.Update(ctx, &latest, rs.set, remove...) })
+	if errors.Is(err, ErrNotFound) { // another request has logged in or out, and sends the cookie
+		rs.sess = nil
 		return nil
 	}
 	return err
@@ -217,8 +250,19 @@ func (w *sessionWriter) FlushError() error {
 	return http.NewResponseController(w.ResponseWriter).Flush()
 }
 
+// Flush implements http.Flusher.
+func (w *sessionWriter) Flush() { w.FlushError() }
+
+// Hijack implements http.Hijacker. It stores the session first, and returns http.ErrNotSupported with HTTP/2.
+func (w *sessionWriter) Hijack() (net.Conn, *bufio.ReadWriter, error) {
+	if !w.commit() {
+		return nil, nil, http.ErrAbortHandler
+	}
+	return http.NewResponseController(w.ResponseWriter).Hijack()
+}
+
 func (w *sessionWriter) WriteHeader(code int) {
-	if code >= 200 && !w.commit() {
+	if (code >= 200 || code == http.StatusSwitchingProtocols) && !w.commit() {
 		return
 	}
 	w.ResponseWriter.WriteHeader(code)
@@ -237,6 +281,7 @@ func (w *sessionWriter) commit() bool {
 		return !w.failed
 	}
 	w.done = true
+	varyByCookie(w.Header())
 	if err := w.rs.store(w.r.Context()); err != nil {
 		w.failed = true
 		w.rs.h.fail(w.ResponseWriter, w.r, err)
@@ -247,7 +292,7 @@ func (w *sessionWriter) commit() bool {
 	switch {
 	case w.rs.fresh && w.rs.sess != nil:
 		w.rs.h.cookie(w.ResponseWriter, w.rs.sess.Token, w.rs.sess.Deadline)
-	case w.rs.ended || w.rs.stale:
+	case w.rs.ended:
 		w.rs.h.cookie(w.ResponseWriter, "", 0)
 	}
 	return true

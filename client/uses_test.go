@@ -260,7 +260,7 @@ func TestSessions(t *testing.T) {
 func TestSessionHTTP(t *testing.T) {
 	c := dial(t, Options{})
 	user := name()
-	h := SessionHTTP{Sessions: NewSessions(c, SessionOptions{})}
+	h := SessionHTTP{Sessions: NewSessions(c, SessionOptions{}), Timeout: time.Minute}
 	mux := http.NewServeMux()
 	mux.HandleFunc("/read", func(w http.ResponseWriter, r *http.Request) {
 		s := RequestSession(r.Context())
@@ -338,7 +338,7 @@ func TestSessionHTTP(t *testing.T) {
 // A session that cannot be stored is an error and no half of an answer; one that is flushed early has its cookie.
 func TestSessionHTTPWriter(t *testing.T) {
 	c := dial(t, Options{})
-	h := SessionHTTP{Sessions: NewSessions(c, SessionOptions{})}
+	h := SessionHTTP{Sessions: NewSessions(c, SessionOptions{}), Timeout: time.Minute}
 	serve := func(f http.HandlerFunc) *httptest.ResponseRecorder {
 		w := httptest.NewRecorder()
 		h.Handler(f).ServeHTTP(w, httptest.NewRequest("GET", "/", nil))
@@ -370,7 +370,8 @@ func TestCache(t *testing.T) {
 	both(t, func(t *testing.T, c *Client) {
 		ctx, key := t.Context(), name()
 		// Two caches on one server are as two processes.
-		caches := []*Cache[string]{NewCache[string](c, CacheOptions{}), NewCache[string](c, CacheOptions{})}
+		caches := []*Cache[string]{NewCache[string](c, CacheOptions{Timeout: time.Minute}),
+			NewCache[string](c, CacheOptions{Timeout: time.Minute})}
 		var loads atomic.Int64
 		load := func(ctx context.Context) (string, error) {
 			loads.Add(1)
@@ -575,7 +576,8 @@ func TestQueueStockCounters(t *testing.T) {
 func TestCacheGetMany(t *testing.T) {
 	both(t, func(t *testing.T, c *Client) {
 		ctx, group := t.Context(), name()
-		caches := []*Cache[int]{NewCache[int](c, CacheOptions{}), NewCache[int](c, CacheOptions{})}
+		caches := []*Cache[int]{NewCache[int](c, CacheOptions{Timeout: time.Minute}),
+			NewCache[int](c, CacheOptions{Timeout: time.Minute})}
 		var asked atomic.Int64
 		load := func(ctx context.Context, keys []string) (map[string]int, error) {
 			asked.Add(int64(len(keys)))

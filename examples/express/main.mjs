@@ -17,15 +17,17 @@ const board = evald.board('quiz', 'today', { ranks: 'competition' });
 const app = express();
 app.use(rateLimit(evald.limiter({ name: 'site', count: 10, period: 1000, burst: 20 })));
 
+/** Returns the session of a request, or null. */
+const sessionOf = (req) => sessions.get(/(?:^|; )session=([^;]*)/.exec(req.headers.cookie)?.[1] ?? '');
+
 app.post('/login', async (req, res) => {
   const name = String(req.query.name); // a real login asks for a password, too
-  const { token } = await sessions.create(name, { name });
+  const { token } = await sessions.login(await sessionOf(req), name, { name });
   res.cookie('session', token, { httpOnly: true, sameSite: 'strict' }).json({ name });
 });
 
 app.post('/answer', async (req, res) => {
-  const token = /(?:^|; )session=([^;]*)/.exec(req.headers.cookie)?.[1];
-  const session = token && (await sessions.get(token));
+  const session = await sessionOf(req);
   if (!session) return void res.status(401).json({ error: 'log in first' });
   const { score, rank, total } = await board.submit(session.fields.name, Number(req.query.points), { op: 'incr' });
   res.json({ score, rank, total });

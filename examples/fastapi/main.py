@@ -28,9 +28,10 @@ app.add_middleware(RateLimit, limiter=evald.limiter(GCRA(count=10, period=1000, 
 
 
 @app.post("/login")
-async def login(name: str, response: Response) -> dict[str, Any]:
-    session = await sessions.create(name, {"name": name})  # a real login asks for a password, too
-    response.set_cookie("session", session.token, httponly=True, samesite="strict")
+async def login(name: str, response: Response, session: str = Cookie("")) -> dict[str, Any]:
+    previous = await sessions.get(session)
+    player = await sessions.login(previous, name, {"name": name})  # a real login asks for a password, too
+    response.set_cookie("session", player.token, httponly=True, samesite="strict")
     return {"name": name}
 
 

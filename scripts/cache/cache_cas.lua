@@ -7,6 +7,7 @@
 -- @arg ttl (ms) time the value is fresh, and kept
 -- @reply stored (bool) false: the entry has another version
 -- @reply version (integer) the new one, or the one that is there; 0 = no entry
+-- @change A new ttl applies to this value. Other entries keep theirs.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0

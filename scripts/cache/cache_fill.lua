@@ -11,6 +11,7 @@
 -- @arg delta (ms) how long the value took to make, for cache_get_xfetch; 0 = not known
 -- @reply stored (bool) false: the lease was lost
 -- @reply version (integer) the new one, or the one that is there
+-- @change New times apply to the values that this call stores. Other entries keep theirs.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0

@@ -11,6 +11,7 @@
 -- @reply lease (bool) true: load the value and call cache_fill
 -- @reply wait (ms) until the present lease runs out, 0 = there is none
 -- @reply version (integer) of the entry
+-- @change A new lease applies to the leases that this call takes. Running leases and stored values keep their times.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0

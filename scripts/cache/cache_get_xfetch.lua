@@ -8,6 +8,7 @@
 -- @reply fresh (ms) until it is stale, 0 = stale or missing
 -- @reply refresh (bool) true: load it anew
 -- @reply version (integer) of the entry
+-- @change A new beta applies at once: it is not stored.
 -- @complexity O(1)
 -- @flags no-writes
 -- @since 0.1.0

@@ -5,6 +5,7 @@
 -- @arg mode (hard|soft) hard: the value is gone; soft: it may be served while it is loaded anew
 -- @arg grace (ms) hard: how long the entry's version is remembered, at least the longest lease
 -- @reply invalidated (bool) false: there was nothing
+-- @change A new grace replaces that of an earlier invalidation. Soft after hard does not bring the value back.
 -- @complexity O(1)
 -- @flags allow-oom
 -- @since 0.1.0

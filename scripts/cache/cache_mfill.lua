@@ -9,6 +9,7 @@
 -- @arg values[].value (string) the value, one for each entry
 -- @arg values[].negative (bool) true: there is no such thing; value is ignored
 -- @reply versions... (integer) stored for each entry, 0 = its lease was lost
+-- @change New times apply to the values that this call stores. Other entries keep theirs.
 -- @complexity O(n) with n entries
 -- @flags none
 -- @since 0.1.0

@@ -9,6 +9,7 @@
 -- @reply entries[].lease (bool) true: load the value and call cache_mfill
 -- @reply entries[].wait (ms) until the present lease runs out, 0 = there is none
 -- @reply entries[].version (integer) of the entry
+-- @change A new lease applies to the leases that this call takes. Running leases and stored values keep their times.
 -- @complexity O(n) with n entries
 -- @flags none
 -- @since 0.1.0

@@ -7,6 +7,7 @@
 -- @arg ttl (ms) time the value is fresh, and kept
 -- @reply stored (bool) true, too, if this version is there already; false: there is a newer one
 -- @reply version (integer) the one that is there now
+-- @change A new ttl applies from the next newer version.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0

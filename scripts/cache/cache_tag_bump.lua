@@ -4,6 +4,7 @@
 -- @key tags... (string) 1 to 1000 tags
 -- @arg keep (ms) time the new generation is kept: the longest that loading a value takes
 -- @reply generations... (string) the new one of each tag
+-- @change A longer keep applies at once. A shorter one never shortens a tag's life.
 -- @complexity O(t) with t tags
 -- @flags none
 -- @since 0.1.0

@@ -6,6 +6,7 @@
 -- @reply found (bool) false: it is missing, or a tag was bumped
 -- @reply [value] (string) the value
 -- @reply generations... (string) of the tags, for cache_tag_set
+-- @change An entry that was stored with another number of tags is not found.
 -- @complexity O(t) with t tags
 -- @flags no-writes
 -- @since 0.1.0

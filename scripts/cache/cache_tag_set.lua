@@ -8,6 +8,7 @@
 -- @arg [seen...] (string) generations as cache_tag_get returned them on the miss; without them nothing is checked
 -- @reply stored (bool) false: a tag was bumped
 -- @reply generations... (string) of the tags
+-- @change A new ttl applies to this entry, and never shortens a tag's. An entry with other tags is replaced.
 -- @complexity O(t) with t tags
 -- @flags none
 -- @since 0.1.0

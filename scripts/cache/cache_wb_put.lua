@@ -7,6 +7,7 @@
 -- @arg value (string) the value; it replaces one that is not yet written
 -- @arg delay (ms) time until it is due, in which further values replace it; a value that waits keeps its moment
 -- @reply version (integer) of the value
+-- @change A new delay applies to ids that are not waiting. The others keep their moment.
 -- @complexity O(log N) with N values that wait
 -- @flags none
 -- @since 0.1.0

@@ -8,6 +8,7 @@
 -- @reply values[].id (string) names the value
 -- @reply values[].value (string) the value
 -- @reply values[].version (integer) for cache_wb_ack
+-- @change A new lease applies to the values that this call takes. Running leases keep theirs.
 -- @complexity O(n log N) with N values that wait
 -- @flags none
 -- @since 0.1.0

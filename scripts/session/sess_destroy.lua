@@ -13,9 +13,5 @@
 local sess, idx = KEYS[1], KEYS[2]
 
 local s = open_session(sess, idx, now_ms())
-local member = redis.call('HGET', sess, '_m')
-if member then
-  redis.call('ZREM', idx, member)
-end
-redis.call('DEL', sess)
+end_session(sess, idx, 0)
 return s and 1 or 0

@@ -11,6 +11,7 @@
 -- @reply deadline (ms) until it ends in any case
 -- @reply fields[].name (string) of a field
 -- @reply fields[].value (string) its value
+-- @change The session keeps its own durations. To apply shorter ones, use sess_read.
 -- @complexity O(f) with f fields
 -- @flags none
 -- @since 0.1.0
@@ -22,20 +23,4 @@ local bad = needs(touch, 'touch must be 0 or 1')
 if bad then return bad end
 
 local now = now_ms()
-local s = open_session(sess, idx, now)
-if not s then
-  local to = redis.call('HGET', sess, '_to')
-  return to and {0, 0, 0, 0, '_to', to} or false
-end
-local all, expires = redis.call('HGETALL', sess), s.expires
-if touch == 1 then
-  expires = touch_session(sess, idx, s, now)
-end
-local reply, n = {s.version, expires - now, s.idle, s.deadline - now}, 4
-for i = 1, #all, 2 do
-  if string.sub(all[i], 1, 1) ~= '_' then
-    reply[n + 1], reply[n + 2] = all[i], all[i + 1]
-    n = n + 2
-  end
-end
-return reply
+return session_reply(sess, idx, open_session(sess, idx, now), touch, now)

@@ -1,6 +1,6 @@
 #!lua
 -- @name sess_rotate
--- @purpose Give a session a new id (as after a login), keeping its data, version, age and deadlines.
+-- @purpose Give a session a new id, keeping its data, version, age and deadlines. Not for a login: see sess_retire.
 -- @key old (hash) the session under its old id
 -- @key new (hash) its key under the new id
 -- @key idx (zset) the user's index
@@ -9,6 +9,7 @@
 -- @arg [grace=0] (ms) how long sess_get on the old id tells the new one, for requests under way; 0 = not at all
 -- @reply rotated (bool) false: there is no such session, or the new id is taken. A repeated call gets the first answer again
 -- @reply version (integer) 0 = not rotated
+-- @change A new grace applies to this rotation. Earlier ones keep theirs.
 -- @complexity O(log N) with N sessions of the user
 -- @flags none
 -- @since 0.1.0
@@ -19,7 +20,7 @@ local old, new, idx, old_sid, new_sid = KEYS[1], KEYS[2], KEYS[3], ARGV[1], ARGV
 local grace = whole(ARGV[3] or 0, 0, MAX_MS)
 local bad = needs(old ~= new, 'old and new must differ')
   or needs_text(old_sid, 'old_sid') or needs_text(new_sid, 'new_sid')
-  or needs(grace, 'grace must be a whole number of milliseconds from 0 to 315360000000')
+  or needs_grace(grace)
 if bad then return bad end
 
 local now = now_ms()

@@ -6,6 +6,7 @@
 -- @arg idle (ms) new idle time; 0 keeps the present one
 -- @reply touched (bool) false: there is no such session
 -- @reply ttl (ms) until it ends without use
+-- @change Another idle, shorter or longer, replaces the session's from now on, and sess_read does not shorten it.
 -- @complexity O(log N) with N sessions of the user
 -- @flags none
 -- @since 0.1.0
@@ -23,6 +24,6 @@ if not s then
 end
 if idle > 0 and idle ~= s.idle then
   s.idle = idle
-  redis.call('HSET', sess, '_i', int(idle))
+  redis.call('HSET', sess, '_i', int(idle), '_k', 1)
 end
 return {1, touch_session(sess, idx, s, now) - now}

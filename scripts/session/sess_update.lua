@@ -9,6 +9,7 @@
 -- @arg changes... (string) field and value of each to set, then the number of fields to delete, then their names
 -- @reply outcome (1=updated|0=changed|-1=absent) changed: by another since it was read; absent: there is no such session
 -- @reply version (integer) the new one, or the one that is there
+-- @change Another idle, shorter or longer, replaces the session's from now on.
 -- @complexity O(f) with f fields named
 -- @flags none
 -- @since 0.1.0

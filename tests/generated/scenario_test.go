@@ -10,6 +10,7 @@ package generated
 //	login.take {"id": "7"} => {"allowed": true}
 //	s = shop.create {"user": "ann"}   keeps a result; later JSON can have "$s.token" in it
 //	redis EXISTS rl:{7} => 1          a command of the server
+//	eventually redis GET k => "v"     repeats a command until it has that result
 //	clock 1500                        stops the server's clock, and moves it by so many ms
 //
 // A step passes if its result has the fields after "=>", or without "=>" if it does not fail. An error is the result
@@ -171,6 +172,8 @@ func (p *play) step(line string) {
 	switch {
 	case self == "" && op == "clock":
 		p.moveClock(args)
+	case self == "" && op == "eventually":
+		results = append(results, p.await(strings.TrimPrefix(args, "redis "), want))
 	case self == "" && op == "redis":
 		results = append(results, p.command(args))
 	default:
@@ -238,6 +241,15 @@ func (p *play) command(line string) []byte {
 	}
 	text, _ := json.Marshal(v)
 	return text
+}
+
+// await returns the first result of a command that matches, or the last one after a minute.
+func (p *play) await(command, want string) []byte {
+	for start := time.Now(); ; <-time.After(2 * time.Millisecond) {
+		if result := p.command(command); matches(p.decode(want), p.decode(string(result))) || time.Since(start) > time.Minute {
+			return result
+		}
+	}
 }
 
 func (p *play) moveClock(ms string) {

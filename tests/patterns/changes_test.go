@@ -73,7 +73,7 @@ func TestSmallerBucketKeepsTheKey(t *testing.T) {
 func TestHeadersStateChanges(t *testing.T) {
 	for _, f := range allFunctions() {
 		duration := slices.ContainsFunc(f.Args, func(p scripts.Param) bool { return p.Unit == "ms" })
-		if duration && f.Change == "" && f.Library != "session" && f.Library != "cache" {
+		if duration && f.Change == "" {
 			t.Errorf("%s takes a duration, but has no @change", f.Name)
 		}
 	}
@@ -119,7 +119,7 @@ func TestStalledTriesAreForgotten(t *testing.T) {
 
 // release loads the libraries of 0.2.0 beside today's, and returns a function that calls them.
 func (c *caller) release() func(name string, keys []string, args ...any) any {
-	for _, library := range []string{"ratelimit", "leaderboard", "util"} {
+	for _, library := range []string{"ratelimit", "leaderboard", "util", "session", "cache"} {
 		source, err := exec.Command("gzip", "-dc", "testdata/0.2.0/"+library+".lua.gz").Output() // from evald scripts show
 		if err != nil {
 			c.t.Fatal(err)

@@ -1,7 +1,9 @@
 """The package against a server. hatch_build.py makes the same tests for threads from these."""
 
+import contextvars
 import math
 import os
+import pickle
 import secrets
 from datetime import datetime, timedelta, timezone
 
@@ -152,7 +154,7 @@ async def test_sessions(evald):
 
 
 async def test_one_of_many_loads(evald):
-    caches = [evald.cache(), evald.cache(), evald.cache()]  # as in three processes
+    caches = [evald.cache(timeout=HOUR) for _ in range(3)]  # as in three processes
     key, loads = name(), []
 
     async def load():
@@ -166,7 +168,7 @@ async def test_one_of_many_loads(evald):
 
 
 async def test_a_cache_keeps_that_there_is_nothing(evald):
-    cache, key, loads = evald.cache(), name(), []
+    cache, key, loads = evald.cache(timeout=HOUR), name(), []
 
     async def nothing():
         loads.append(1)
@@ -176,7 +178,7 @@ async def test_a_cache_keeps_that_there_is_nothing(evald):
 
 
 async def test_a_load_that_fails_keeps_nobody_waiting(evald):
-    cache, key = evald.cache(), name()
+    cache, key = evald.cache(timeout=HOUR), name()
 
     async def fail():
         raise ZeroDivisionError
@@ -187,6 +189,33 @@ async def test_a_load_that_fails_keeps_nobody_waiting(evald):
     with pytest.raises(ZeroDivisionError):
         await cache.get(key, fail)
     assert await cache.get(key, load) == 7
+
+
+async def test_a_refresh_has_the_context_of_its_caller(evald):
+    cache, key, tenant = evald.cache(timeout=HOUR), name(), contextvars.ContextVar("tenant", default="default")
+
+    async def load():
+        return f"rows of {tenant.get()}"
+
+    tenant.set("acme")
+    await cache.set(key, "old")
+    await cache.invalidate(key, soft=True)
+    for _ in range(10_000):
+        if (value := await cache.get(key, load)) != "old":
+            break
+        await pause(5)
+    assert value == "rows of acme"
+
+
+async def test_a_serializer_may_return_bytes(evald):
+    cache, key, value = evald.cache(serializer=pickle, timeout=HOUR), name(), {1: (b"\xff", HOUR)}
+
+    async def load():
+        loads.append(1)
+        return value
+
+    loads = []
+    assert [await cache.get(key, load), await cache.get(key, load), loads] == [value, value, [1]]
 
 
 async def test_a_cache_without_a_server_loads():

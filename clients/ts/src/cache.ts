@@ -1,17 +1,51 @@
 import { randomBytes } from 'node:crypto';
 import type { Cache as Functions } from './functions.js';
+import { Guard, isOutage } from './guard.js';
 import { namespace } from './keys.js';
 import { pause } from './lock.js';
+import { Log } from './log.js';
+
+/** Converts values to text and back. `JSON`, superjson and devalue fit. */
+export interface Serializer {
+  stringify(value: unknown): string;
+  parse(text: string): unknown;
+}
 
 export interface CacheOptions {
   /** Keeps this cache's entries apart from those of others. */
   name?: string;
   /** Ms for which a value is fresh: 60,000. */
   ttl?: number;
-  /** Ms after that in which it is served while one caller loads it anew: as long as ttl. */
+  /** Ms after that in which it is served while one caller reloads it: as long as ttl. */
   stale?: number;
-  /** Ms that a load may take: 10,000. */
+  /** Ms after which others take over the load of a process that died: 10,000. A load renews it for six times that, or a minute. */
   lease?: number;
+  /** `JSON` by default. */
+  serializer?: Serializer;
+  /** Ms that one request waits for the server: 500. Then `get` loads, and `set` and `invalidate` throw. */
+  timeout?: number;
+}
+
+/** The result of a lookup. */
+interface Found {
+  value: unknown;
+  /** Null: there is no such thing. */
+  text: string | null;
+  /** When the value was last known to be current. A caller that asked later may have seen an invalidation, by any process. */
+  current: number;
+}
+
+/** One lookup, which the callers that want the same key share. Without a result they must start again. */
+interface Flight {
+  released: Promise<Found | undefined>;
+  release(result?: Promise<Found>): void;
+}
+
+interface Load {
+  entry: string;
+  owner: string;
+  ttl: number;
+  load: () => Promise<unknown>;
 }
 
 /**
@@ -19,76 +53,194 @@ export interface CacheOptions {
  * the others wait. A value that was loaded before an invalidation is never stored after it.
  */
 export class Cache {
-  private readonly flight = new Map<string, Promise<unknown>>();
-  private readonly options: Required<CacheOptions>;
+  private readonly flights = new Map<string, Flight>();
+  /** Logical: it orders calls and requests. */
+  private clock = 0;
+  private readonly base: string;
+  private readonly ttl: number;
+  private readonly lease: number;
+  private readonly serializer: Serializer;
+  private readonly guard: Guard;
 
   constructor(
     private readonly functions: Functions,
-    { name = '', ttl = 60_000, stale = ttl, lease = 10_000 }: CacheOptions = {},
+    private readonly options: CacheOptions = {},
+    private readonly log = new Log(),
   ) {
-    this.options = { name, ttl, stale, lease };
+    this.base = namespace('cache', options.name);
+    this.ttl = options.ttl ?? 60_000;
+    this.lease = options.lease ?? 10_000;
+    this.serializer = options.serializer ?? JSON;
+    this.guard = new Guard(log, `the cache ${this.base} is unavailable, so values are loaded`, options.timeout);
   }
 
   /**
-   * Returns the value of a key, and loads it if need be. Values are kept as JSON. A loader returns undefined if there is
-   * no such thing, and that is kept, too, for a tenth of the time. If the server does not answer, get loads.
+   * Returns the value of a key, and loads it if need be. Hits and misses both return a deserialized copy: with JSON, a Date
+   * is a string in both. A loader returns undefined if there is no such thing, and that is kept, too, for a tenth of the
+   * time. `ttl` applies if this call stores the value. If the server does not answer, get logs that and loads.
    */
-  async get<T>(key: string, load: () => Promise<T>): Promise<T> {
-    const under = this.flight.get(key) as Promise<T> | undefined;
-    if (under) return under;
-    const value = this.ask(key, load).finally(() => this.flight.delete(key));
-    this.flight.set(key, value);
-    return value;
+  async get<T>(key: string, load: () => Promise<T>, { ttl }: { ttl?: number } = {}): Promise<T> {
+    const job = { entry: this.entry(key), ttl: this.checked(ttl), load };
+    const asked = ++this.clock;
+    for (let running; (running = this.flights.get(key)); ) {
+      const found = await running.released;
+      if (found && found.current > asked) return this.decode(found.text) as T;
+    }
+    const flight = this.start(key);
+    const result = this.look({ ...job, owner: randomBytes(16).toString('hex') }, flight);
+    try {
+      return (await result).value as T;
+    } finally {
+      flight.release(result);
+    }
   }
 
-  /** Says that the source has changed. `soft` lets the old value be served while it is loaded anew. */
+  /** Stores a value; undefined says that there is no such thing. A load in progress is not stored. */
+  async set(key: string, value: unknown, { ttl }: { ttl?: number } = {}): Promise<void> {
+    const stored = this.stored(this.entry(key), this.encode(value), this.checked(ttl));
+    await this.change(key, () => this.functions.cacheSet(stored));
+  }
+
+  /** Says that the source has changed. `soft` lets the old value be served while it is reloaded. */
   async invalidate(key: string, { soft = false } = {}): Promise<void> {
-    await this.functions.cacheInvalidate({ entry: this.entry(key), mode: soft ? 'soft' : 'hard', grace: this.options.lease });
+    const mode = soft ? 'soft' : 'hard';
+    await this.change(key, () => this.functions.cacheInvalidate({ entry: this.entry(key), mode, grace: this.lease }));
   }
 
-  private async ask<T>(key: string, load: () => Promise<T>): Promise<T> {
-    const owner = randomBytes(16).toString('hex');
+  /** Makes a request whose failure goes to the caller. Its guard is new, so that it is always sent. */
+  private async change(key: string, request: () => Promise<unknown>): Promise<void> {
+    try {
+      await new Guard(this.log, `the cache ${this.base} is unavailable`, this.options.timeout).run(request);
+    } finally {
+      this.flights.get(key)?.release();
+    }
+  }
+
+  /** Makes a request that the cache can do without. A failure is logged, and gives null. */
+  private async ask<T>(request: () => Promise<T>): Promise<T | null> {
+    try {
+      return await this.guard.run(request);
+    } catch (error) {
+      if (!isOutage(error)) this.log.failure(`the cache ${this.base} failed, so values are loaded`, error);
+      return null;
+    }
+  }
+
+  private start(key: string): Flight {
+    let resolve: Flight['release'];
+    const flight: Flight = {
+      released: new Promise((settle) => (resolve = settle)),
+      release: (result) => {
+        if (this.flights.get(key) === flight) this.flights.delete(key);
+        resolve(result);
+      },
+    };
+    flight.released.catch(() => {}); // there may be no waiter
+    this.flights.set(key, flight);
+    return flight;
+  }
+
+  /** Asks the server until there is a value or the lease to load one. */
+  private async look(job: Load, flight: Flight): Promise<Found> {
+    const { entry, owner } = job;
     for (;;) {
-      const r = await this.functions.cacheGetOrLease({ entry: this.entry(key), owner, lease: this.options.lease }).catch(() => null);
-      if (r === null) return load(); // a cache that is down makes a service slower, and does not stop it
-      if (r.value !== null) {
-        if (r.lease) void this.fill(key, owner, load).catch(() => {}); // the next reader tries again
-        return JSON.parse(r.value) as T;
+      const current = ++this.clock;
+      const r = await this.ask(() => this.functions.cacheGetOrLease({ entry, owner, lease: this.lease }));
+      if (r === null) {
+        void this.abandon(job); // the request may still take the lease
+        return this.load(job);
       }
-      if (r.state === 'negative') return undefined as T;
-      if (r.lease) return this.fill(key, owner, load);
+      if (r.value !== null || r.state === 'negative') {
+        try {
+          const value = this.decode(r.value);
+          if (r.lease) this.refresh(job);
+          return { value, text: r.value, current };
+        } catch (error) {
+          this.log.failure(`the cache ${this.base} cannot decode an entry, so its value is loaded`, error);
+          if (!r.lease) return this.load(job);
+        }
+      }
+      if (r.lease) return this.fill(job, flight);
       await pause(Math.min(r.wait, 20 + Math.random() * 30));
     }
   }
 
+  private async load({ load }: Load): Promise<Found> {
+    const current = ++this.clock;
+    const text = this.encode(await load());
+    return { value: this.decode(text), text, current };
+  }
+
+  private refresh(job: Load): void {
+    this.fill(job).catch((error: unknown) => {
+      this.log.failure(`the cache ${this.base} could not refresh a value, so it serves the stale one`, error);
+    });
+  }
+
   /** Loads a value and stores it, or gives the lease back. */
-  private async fill<T>(key: string, owner: string, load: () => Promise<T>): Promise<T> {
+  private async fill(job: Load, flight?: Flight): Promise<Found> {
     const started = performance.now();
-    let value: T;
+    const stop = this.renew(job, flight);
+    let found: Found;
     try {
-      value = await load();
+      found = await this.load(job).finally(stop);
     } catch (error) {
-      await this.functions.cacheAbandon({ entry: this.entry(key), owner }).catch(() => {});
+      await this.abandon(job);
       throw error;
     }
-    const negative = value === undefined;
-    const ttl = this.options.ttl * (negative ? 0.1 : 1) * (1 - 0.1 * Math.random()); // not all at the same moment
-    await this.functions
-      .cacheFill({
-        entry: this.entry(key),
-        channel: `${this.entry(key)}:filled`,
-        owner,
-        value: negative ? '' : JSON.stringify(value),
-        ttl: Math.max(1, Math.ceil(ttl)),
-        stale: negative ? 0 : this.options.stale,
-        negative,
-        delta: Math.ceil(performance.now() - started),
-      })
-      .catch(() => {}); // the caller has its value
-    return value;
+    const current = ++this.clock;
+    const fill = { ...this.stored(job.entry, found.text, job.ttl), owner: job.owner, delta: Math.ceil(performance.now() - started) };
+    const r = await this.ask(() => this.functions.cacheFill(fill));
+    if (r === null) void this.abandon(job);
+    return r?.stored ? { ...found, current } : found;
+  }
+
+  /** Extends the lease until the result is called. It gives up in the end, so that a loader that hangs does not block its key. */
+  private renew({ entry, owner }: Load, flight?: Flight): () => void {
+    const end = performance.now() + Math.max(6 * this.lease, 60_000);
+    let stopped = false;
+    const extend = async () => {
+      const renewed = await this.ask(() => this.functions.cacheRenew({ entries: [entry], owner, lease: this.lease }));
+      if (stopped) return;
+      if (renewed === 0 || performance.now() > end) flight?.release();
+      else timer.refresh();
+    };
+    const timer = setTimeout(() => void extend(), Math.min(this.lease / 3, 1000)).unref();
+    return () => {
+      stopped = true;
+      clearTimeout(timer);
+    };
+  }
+
+  private abandon({ entry, owner }: Load): Promise<unknown> {
+    return this.ask(() => this.functions.cacheAbandon({ entry, owner }));
+  }
+
+  /** The arguments that cache_fill and cache_set share. */
+  private stored(entry: string, text: string | null, ttl: number) {
+    const negative = text === null;
+    const fresh = ttl * (negative ? 0.1 : 1) * (1 - 0.1 * Math.random()); // not all at the same moment
+    const stale = negative ? 0 : Math.ceil(this.options.stale ?? ttl);
+    return { entry, channel: `${entry}:filled`, value: text ?? '', ttl: Math.max(1, Math.ceil(fresh)), stale, negative };
+  }
+
+  private checked(ttl: number | undefined): number {
+    if (ttl !== undefined && !(ttl > 0 && ttl <= 315_360_000_000)) throw new RangeError('ttl must be above 0 ms, and at most ten years');
+    return ttl ?? this.ttl;
+  }
+
+  private encode(value: unknown): string | null {
+    if (value === undefined) return null;
+    const text: unknown = this.serializer.stringify(value);
+    if (typeof text !== 'string') throw new TypeError(`the serializer returned no string for this ${typeof value}`);
+    return text;
+  }
+
+  private decode(text: string | null): unknown {
+    return text === null ? undefined : this.serializer.parse(text);
   }
 
   private entry(key: string): string {
-    return `${namespace('cache', this.options.name)}:{${key}}`;
+    return `${this.base}:{${key}}`;
   }
 }

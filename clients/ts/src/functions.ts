@@ -2283,7 +2283,115 @@ export class Session {
   }
 
   /**
-   * Give a session a new id (as after a login), keeping its data, version, age and deadlines.
+   * Read a session as sess_get does, after applying the caller's current durations to it.
+   * Null: there is no such session.
+   */
+  async sessRead(o: {
+    /** the session */
+    sess: string;
+    /** the user's index */
+    idx: string;
+    /** true: this is a use of the session */
+    touch: boolean;
+    /** ms: the longest time without use, unless sess_touch gave the session another */
+    idle: number;
+    /** ms: the longest time since it was created */
+    abs: number;
+  }): Promise<{
+    /** for sess_update; 0 = rotated a moment ago, and the only field, _to, has the new sid */
+    version: number;
+    /** ms: until it ends without use */
+    ttl: number;
+    /** ms: its idle time */
+    idle: number;
+    /** ms: until it ends in any case */
+    deadline: number;
+    fields: {
+      /** of a field */
+      name: string;
+      /** its value */
+      value: string;
+    }[];
+  } | null> {
+    const reply = await this.call('sess_read', [text(o.sess), text(o.idx)], [text(o.touch), text(o.idle), text(o.abs)], false);
+    if (reply === null) return null;
+    const r = new Reader(reply);
+    return {
+      version: r.number(),
+      ttl: r.number(),
+      idle: r.number(),
+      deadline: r.number(),
+      fields: r.all((r) => ({ name: r.text(), value: r.text() })),
+    };
+  }
+
+  /**
+   * Start a session and end another of the same user, whose place under the cap it takes: a repeated login.
+   */
+  async sessReplace(o: {
+    /** the session; its key has the sid in it, which the client draws at random */
+    sess: string;
+    /** the user's index */
+    idx: string;
+    /** the session to end; it stays if the call is refused */
+    old: string;
+    /** the session's id */
+    sid: string;
+    /** ms: time without use after which it ends */
+    idle: number;
+    /** ms: time after which it ends in any case */
+    abs: number;
+    /** sessions the user may have, 1 to 1000; 0 = any number */
+    max: number;
+    /** whom the cap ends: the oldest; the one that expires first; nobody */
+    policy: 'oldest' | 'lru' | 'reject';
+    /** ms: as in sess_retire */
+    grace: number;
+    fields?: readonly {
+      /** of a field; up to 1000, and names that start with _ are reserved */
+      name: string;
+      /** its value */
+      value: string;
+    }[];
+  }): Promise<{
+    /** limit: the cap refuses; exists: the sid is taken */
+    outcome: 'created' | 'limit' | 'exists';
+    /** 1, or 0 when there is no new session */
+    version: number;
+    /** ms: since 1970 */
+    expiresAt: number;
+    /** ids of the sessions that the cap ended */
+    ended: string[];
+  }> {
+    const reply = await this.call('sess_replace', [text(o.sess), text(o.idx), text(o.old)], [text(o.sid), text(o.idle), text(o.abs), text(o.max), text(o.policy), text(o.grace), ...(o.fields ?? []).flatMap((row) => [text(row.name), text(row.value)])], false);
+    const r = new Reader(reply);
+    return {
+      outcome: r.word({ '1': 'created', '0': 'limit', '-1': 'exists' } as const),
+      version: r.number(),
+      expiresAt: r.number(),
+      ended: r.all((r) => r.text()),
+    };
+  }
+
+  /**
+   * End the session from before a login, and mark its id so that a late request does not replace the new cookie.
+   * @returns false: there was none
+   */
+  async sessRetire(o: {
+    /** the session */
+    sess: string;
+    /** its index */
+    idx: string;
+    /** ms: how long sess_get on its id replies with the _to "-", which names no session; 0 = not at all */
+    grace: number;
+  }): Promise<boolean> {
+    const reply = await this.call('sess_retire', [text(o.sess), text(o.idx)], [text(o.grace)], false);
+    const r = new Reader(reply);
+    return r.bool();
+  }
+
+  /**
+   * Give a session a new id, keeping its data, version, age and deadlines. Not for a login: see sess_retire.
    */
   async sessRotate(o: {
     /** the session under its old id */
@@ -2590,6 +2698,46 @@ export class Cache {
     return {
       entries: r.all((r) => ({ state: r.text() as 'hit' | 'stale' | 'miss' | 'wait' | 'negative', value: r.nil() ? null : r.text(), lease: r.bool(), wait: r.number(), version: r.number() })),
     };
+  }
+
+  /**
+   * Extend the leases of a load that is still running, so that no other caller starts the same load.
+   * @returns leases that the caller still has; the others were revoked or taken over
+   */
+  async cacheRenew(o: {
+    /** 1 to 1000 entries */
+    entries: readonly string[];
+    /** as in cache_get_or_lease */
+    owner: string;
+    /** ms: time from now that the caller may take to fill */
+    lease: number;
+  }): Promise<number> {
+    const reply = await this.call('cache_renew', [...o.entries.map(text)], [text(o.owner), text(o.lease)], false);
+    const r = new Reader(reply);
+    return r.number();
+  }
+
+  /**
+   * Store a value without a lease. A load that began before cannot fill the entry any more.
+   * @returns the new one
+   */
+  async cacheSet(o: {
+    /** the entry */
+    entry: string;
+    /** waiters listen here; the message is the version */
+    channel?: string;
+    /** the value */
+    value: string;
+    /** ms: time the value is fresh */
+    ttl: number;
+    /** ms: time after that during which it may be served while it is reloaded */
+    stale: number;
+    /** true: there is no such thing; value is ignored */
+    negative: boolean;
+  }): Promise<number> {
+    const reply = await this.call('cache_set', [text(o.entry), ...upTo([['channel', o.channel]])], [text(o.value), text(o.ttl), text(o.stale), text(o.negative)], false);
+    const r = new Reader(reply);
+    return r.number();
   }
 
   /**
@@ -7849,7 +7997,7 @@ redis.register_function{
 `,
   },
   'session': {
-    functions: ['sess_count', 'sess_create', 'sess_destroy', 'sess_destroy_all', 'sess_flash_pop', 'sess_flash_put', 'sess_get', 'sess_list', 'sess_rotate', 'sess_touch', 'sess_update'],
+    functions: ['sess_count', 'sess_create', 'sess_destroy', 'sess_destroy_all', 'sess_flash_pop', 'sess_flash_put', 'sess_get', 'sess_list', 'sess_read', 'sess_replace', 'sess_retire', 'sess_rotate', 'sess_touch', 'sess_update'],
     source: `#!lua name=session
 -- @library session
 -- @purpose Sessions with absolute and idle expiry, a cap per user, compare-and-set, rotation.
@@ -7920,7 +8068,9 @@ end
 
 -- A session is a hash: the caller's fields, and some of its own that start with "_":
 --   _c created (ms), _a absolute deadline (ms), _i idle time (ms), _v version, _m its member in the index,
---   _r the id it had before a rotation, _f:name a flash value. An alias left by a rotation has only _to, the new id.
+--   _r the id it had before a rotation, _f:name a flash value, _k 1 if sess_touch chose its idle time,
+--   _t its last use (ms) if the deadline cut the idle time short.
+-- An alias left by a rotation has only _to, the new id. One left by a login has the id "-", which no session has.
 -- The index of a user is a sorted set of "created:sid" to the moment the session expires. A session that is not in the
 -- index it is looked up with is dead: that is how one call ends sessions whose keys it does not name.
 
@@ -7954,6 +8104,9 @@ end
 -- touch_session starts the idle time anew, within the absolute deadline, and returns the new expiry.
 local function touch_session(sess, idx, s, now)
   local expires = math.min(now + s.idle, s.deadline)
+  if expires < now + s.idle then
+    redis.call('HSET', sess, '_t', int(now))
+  end
   redis.call('PEXPIREAT', sess, int(expires))
   if idx then
     redis.call('ZADD', idx, int(expires), s.member)
@@ -7976,6 +8129,93 @@ local function needs_fields(args, from, to, step)
     local bad = needs(args[i] ~= '' and string.sub(args[i], 1, 1) ~= '_', 'a field must not be empty or start with _')
     if bad then return bad end
   end
+end
+
+local function needs_grace(n)
+  return needs(n, 'grace must be a whole number of milliseconds from 0 to 315360000000')
+end
+
+-- end_session deletes a session. For grace ms its id is an alias of no session.
+local function end_session(sess, idx, grace)
+  local member = redis.call('HGET', sess, '_m')
+  if member then
+    redis.call('ZREM', idx, member)
+  end
+  redis.call('DEL', sess)
+  if grace > 0 then
+    redis.call('HSET', sess, '_to', '-')
+    redis.call('PEXPIRE', sess, int(grace))
+  end
+end
+
+-- session_reply is the reply of sess_get for the session s, which may be nil.
+local function session_reply(sess, idx, s, touch, now)
+  if not s then
+    local to = redis.call('HGET', sess, '_to')
+    return to and {0, 0, 0, 0, '_to', to} or false
+  end
+  local all, expires = redis.call('HGETALL', sess), s.expires
+  if touch == 1 then
+    expires = touch_session(sess, idx, s, now)
+  end
+  local reply, n = {s.version, expires - now, s.idle, s.deadline - now}, 4
+  for i = 1, #all, 2 do
+    if string.sub(all[i], 1, 1) ~= '_' then
+      reply[n + 1], reply[n + 2] = all[i], all[i + 1]
+      n = n + 2
+    end
+  end
+  return reply
+end
+
+-- The body of sess_create and sess_replace.
+
+-- create_session starts a session whose fields begin at args[first]. It ends the session keys[3], if there is such a key.
+local function create_session(keys, args, first, grace)
+  local sess, idx, old, sid = keys[1], keys[2], keys[3], args[1]
+  local idle, abs = whole(args[2], 1, MAX_MS), whole(args[3], 1, MAX_MS)
+  local max, policy = whole(args[4], 0, MAX_BATCH), args[5]
+  local bad = needs_text(sid, 'sid') or needs_ms(idle, 'idle') or needs_ms(abs, 'abs')
+    or needs(max, 'max must be a whole number from 0 to 1000')
+    or needs(policy == 'oldest' or policy == 'lru' or policy == 'reject', 'policy must be oldest, lru or reject')
+    or needs((#args - first) % 2 == 1 and #args < first + 2 * MAX_BATCH, 'fields: up to 1000 of field value')
+    or needs_fields(args, first, #args, 2)
+  if bad then return bad end
+
+  local now = now_ms()
+  local there = open_session(sess, idx, now)
+  if there and there.version == 1 and sid_of(there.member) == sid then
+    return {1, 1, there.expires}
+  elseif redis.call('EXISTS', sess) == 1 then
+    return {-1, 0, 0}
+  end
+  local reply = {1, 1, 0}
+  local live = redis.call('ZCOUNT', idx, '(' .. int(now), '+inf')
+  if old and open_session(old, idx, now) then
+    live = live - 1
+  end
+  local full = max > 0 and live >= max
+  if full and policy == 'reject' then
+    return {0, 0, 0}
+  end
+  if old then
+    end_session(old, idx, grace)
+  end
+  if full then
+    local victims = redis.call('ZRANGEBYSCORE', idx, '(' .. int(now), '+inf', 'LIMIT', 0, MAX_BATCH)
+    if policy == 'oldest' then
+      table.sort(victims) -- a member starts with the time the session was created
+    end
+    for i = 1, math.min(live - max + 1, #victims) do
+      redis.call('ZREM', idx, victims[i])
+      reply[i + 3] = sid_of(victims[i])
+    end
+  end
+  prune_index(idx, now)
+  local s = {idle = idle, deadline = now + abs, member = index_member(now, sid)}
+  redis.call('HSET', sess, '_c', int(now), '_a', int(s.deadline), '_i', int(idle), '_v', 1, '_m', s.member, unpack(args, first))
+  reply[3] = touch_session(sess, idx, s, now)
+  return reply
 end
 
 -- The first release took the index before the session, and gave the reason of a refusal as a word.
@@ -8044,6 +8284,7 @@ end),
 -- @reply version (integer) 1, or 0 when there is no new session
 -- @reply expires_at (ms) since 1970
 -- @reply ended... (string) ids of the sessions that the cap ended
+-- @change A lower max applies at once. New durations apply to this session; sess_read applies shorter ones to the others.
 -- @complexity O(log N + fields) with N sessions of the user, O(N) under policy oldest
 -- @flags none
 -- @since 0.1.0
@@ -8056,43 +8297,7 @@ redis.register_function{
 local function current(KEYS, ARGV)
 if #KEYS ~= 2 or #ARGV < 5 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL sess_create 2 sess idx sid idle abs max policy [name value ...]') end
 
-local sess, idx, sid = KEYS[1], KEYS[2], ARGV[1]
-local idle, abs = whole(ARGV[2], 1, MAX_MS), whole(ARGV[3], 1, MAX_MS)
-local max, policy = whole(ARGV[4], 0, MAX_BATCH), ARGV[5]
-local bad = needs_text(sid, 'sid') or needs_ms(idle, 'idle') or needs_ms(abs, 'abs')
-  or needs(max, 'max must be a whole number from 0 to 1000')
-  or needs(policy == 'oldest' or policy == 'lru' or policy == 'reject', 'policy must be oldest, lru or reject')
-  or needs(#ARGV % 2 == 1 and #ARGV <= 5 + 2 * MAX_BATCH, 'fields: up to 1000 of field value')
-  or needs_fields(ARGV, 6, #ARGV, 2)
-if bad then return bad end
-
-local now = now_ms()
-local there = open_session(sess, idx, now)
-if there and there.version == 1 and sid_of(there.member) == sid then
-  return {1, 1, there.expires}
-elseif redis.call('EXISTS', sess) == 1 then
-  return {-1, 0, 0}
-end
-local reply = {1, 1, 0}
-local live = redis.call('ZCOUNT', idx, '(' .. int(now), '+inf')
-if max > 0 and live >= max then
-  if policy == 'reject' then
-    return {0, 0, 0}
-  end
-  local victims = redis.call('ZRANGEBYSCORE', idx, '(' .. int(now), '+inf', 'LIMIT', 0, MAX_BATCH)
-  if policy == 'oldest' then
-    table.sort(victims) -- a member starts with the time the session was created
-  end
-  for i = 1, math.min(live - max + 1, #victims) do
-    redis.call('ZREM', idx, victims[i])
-    reply[i + 3] = sid_of(victims[i])
-  end
-end
-prune_index(idx, now)
-local s = {idle = idle, deadline = now + abs, member = index_member(now, sid)}
-redis.call('HSET', sess, '_c', int(now), '_a', int(s.deadline), '_i', int(idle), '_v', 1, '_m', s.member, unpack(ARGV, 6))
-reply[3] = touch_session(sess, idx, s, now)
-return reply
+return create_session(KEYS, ARGV, 6)
 end
 if not (KEYS[2] and ARGV[1] and string.sub(KEYS[1], -#ARGV[1]) ~= ARGV[1]) then return current(KEYS, ARGV) end
 return legacy_sess_create(current, KEYS, ARGV)
@@ -8118,11 +8323,7 @@ if #KEYS ~= 2 then return redis.error_reply('BADARG wrong number of arguments, u
 local sess, idx = KEYS[1], KEYS[2]
 
 local s = open_session(sess, idx, now_ms())
-local member = redis.call('HGET', sess, '_m')
-if member then
-  redis.call('ZREM', idx, member)
-end
-redis.call('DEL', sess)
+end_session(sess, idx, 0)
 return s and 1 or 0
 end),
 }
@@ -8249,6 +8450,7 @@ end),
 -- @reply deadline (ms) until it ends in any case
 -- @reply fields[].name (string) of a field
 -- @reply fields[].value (string) its value
+-- @change The session keeps its own durations. To apply shorter ones, use sess_read.
 -- @complexity O(f) with f fields
 -- @flags none
 -- @since 0.1.0
@@ -8265,23 +8467,7 @@ local bad = needs(touch, 'touch must be 0 or 1')
 if bad then return bad end
 
 local now = now_ms()
-local s = open_session(sess, idx, now)
-if not s then
-  local to = redis.call('HGET', sess, '_to')
-  return to and {0, 0, 0, 0, '_to', to} or false
-end
-local all, expires = redis.call('HGETALL', sess), s.expires
-if touch == 1 then
-  expires = touch_session(sess, idx, s, now)
-end
-local reply, n = {s.version, expires - now, s.idle, s.deadline - now}, 4
-for i = 1, #all, 2 do
-  if string.sub(all[i], 1, 1) ~= '_' then
-    reply[n + 1], reply[n + 2] = all[i], all[i + 1]
-    n = n + 2
-  end
-end
-return reply
+return session_reply(sess, idx, open_session(sess, idx, now), touch, now)
 end),
 }
 
@@ -8318,8 +8504,128 @@ return reply
 end),
 }
 
+-- @name sess_read
+-- @purpose Read a session as sess_get does, after applying the caller's current durations to it.
+-- @key sess (hash) the session
+-- @key idx (zset) the user's index
+-- @arg touch (bool) true: this is a use of the session
+-- @arg idle (ms) the longest time without use, unless sess_touch gave the session another
+-- @arg abs (ms) the longest time since it was created
+-- @reply nil there is no such session
+-- @reply version (integer) for sess_update; 0 = rotated a moment ago, and the only field, _to, has the new sid
+-- @reply ttl (ms) until it ends without use
+-- @reply idle (ms) its idle time
+-- @reply deadline (ms) until it ends in any case
+-- @reply fields[].name (string) of a field
+-- @reply fields[].value (string) its value
+-- @change A shorter idle counts from the last use and a shorter abs from creation; both are stored, and may end the
+-- @change session. Longer ones change nothing. Until a session is read, it is listed and counted by its old durations.
+-- @complexity O(f) with f fields
+-- @flags none
+-- @since 0.3.0
+-- @example FCALL sess_read 2 sess:{u7}:9c1f sess:{u7}:idx 1 1800000 86400000
+redis.register_function{
+  function_name = 'sess_read',
+  description = "Read a session as sess_get does, after applying the caller's current durations to it.",
+  flags = {},
+  callback = part('sess_read', function(KEYS, ARGV)
+if #KEYS ~= 2 or #ARGV < 3 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL sess_read 2 sess idx touch idle abs') end
+
+local sess, idx, touch = KEYS[1], KEYS[2], whole(ARGV[1], 0, 1)
+local idle, abs = whole(ARGV[2], 1, MAX_MS), whole(ARGV[3], 1, MAX_MS)
+local bad = needs(touch, 'touch must be 0 or 1') or needs_ms(idle, 'idle') or needs_ms(abs, 'abs')
+if bad then return bad end
+
+local now = now_ms()
+local s = open_session(sess, idx, now)
+if s and (idle < s.idle or s.created + abs < s.deadline) then
+  local f = redis.call('HMGET', sess, '_k', '_t')
+  -- Release 0.2.0 writes no _t. This is then the earliest time at which the last use can have been.
+  local used = math.max(s.expires - s.idle, tonumber(f[2]) or s.created)
+  idle = f[1] and s.idle or math.min(idle, s.idle)
+  if idle < s.idle or s.created + abs < s.deadline then
+    s.idle, s.deadline = idle, math.min(s.deadline, s.created + abs)
+    if math.min(used + idle, s.deadline) <= now then
+      end_session(sess, idx, 0)
+      return false
+    end
+    redis.call('HSET', sess, '_i', int(idle), '_a', int(s.deadline))
+    s.expires = touch_session(sess, idx, s, used)
+  end
+end
+return session_reply(sess, idx, s, touch, now)
+end),
+}
+
+-- @name sess_replace
+-- @purpose Start a session and end another of the same user, whose place under the cap it takes: a repeated login.
+-- @key sess (hash) the session; its key has the sid in it, which the client draws at random
+-- @key idx (zset) the user's index
+-- @key old (hash) the session to end; it stays if the call is refused
+-- @arg sid (string) the session's id
+-- @arg idle (ms) time without use after which it ends
+-- @arg abs (ms) time after which it ends in any case
+-- @arg max (count) sessions the user may have, 1 to 1000; 0 = any number
+-- @arg policy (oldest|lru|reject) whom the cap ends: the oldest; the one that expires first; nobody
+-- @arg grace (ms) as in sess_retire
+-- @arg fields[].[name] (string) of a field; up to 1000, and names that start with _ are reserved
+-- @arg fields[].[value] (string) its value
+-- @reply outcome (1=created|0=limit|-1=exists) limit: the cap refuses; exists: the sid is taken
+-- @reply version (integer) 1, or 0 when there is no new session
+-- @reply expires_at (ms) since 1970
+-- @reply ended... (string) ids of the sessions that the cap ended
+-- @change A lower max applies at once. New durations apply to this session; sess_read applies shorter ones to the others.
+-- @complexity O(log N + fields) with N sessions of the user, O(N) under policy oldest
+-- @flags none
+-- @since 0.3.0
+-- @example FCALL sess_replace 3 sess:{u7}:2b44 sess:{u7}:idx sess:{u7}:9c1f 2b44 1800000 86400000 5 oldest 10000 name Ann
+redis.register_function{
+  function_name = 'sess_replace',
+  description = "Start a session and end another of the same user, whose place under the cap it takes: a repeated login.",
+  flags = {},
+  callback = part('sess_replace', function(KEYS, ARGV)
+if #KEYS ~= 3 or #ARGV < 6 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL sess_replace 3 sess idx old sid idle abs max policy grace [name value ...]') end
+
+local grace = whole(ARGV[6], 0, MAX_MS)
+local bad = needs(KEYS[1] ~= KEYS[3], 'sess and old must differ') or needs_grace(grace)
+if bad then return bad end
+
+return create_session(KEYS, ARGV, 7, grace)
+end),
+}
+
+-- @name sess_retire
+-- @purpose End the session from before a login, and mark its id so that a late request does not replace the new cookie.
+-- @key sess (hash) the session
+-- @key idx (zset) its index
+-- @arg grace (ms) how long sess_get on its id replies with the _to "-", which names no session; 0 = not at all
+-- @reply ended (bool) false: there was none
+-- @change A new grace applies to this session. Those retired before keep theirs.
+-- @complexity O(log N + f) with N sessions of the user and f fields
+-- @flags allow-oom
+-- @since 0.3.0
+-- @example FCALL sess_retire 2 sess:{anon-5e}:9c1f sess:{anon-5e}:idx 10000
+redis.register_function{
+  function_name = 'sess_retire',
+  description = "End the session from before a login, and mark its id so that a late request does not replace the new cookie.",
+  flags = {'allow-oom'},
+  callback = part('sess_retire', function(KEYS, ARGV)
+if #KEYS ~= 2 or #ARGV < 1 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL sess_retire 2 sess idx grace') end
+
+local sess, idx, grace = KEYS[1], KEYS[2], whole(ARGV[1], 0, MAX_MS)
+local bad = needs_grace(grace)
+if bad then return bad end
+
+if not open_session(sess, idx, now_ms()) then
+  return 0
+end
+end_session(sess, idx, grace)
+return 1
+end),
+}
+
 -- @name sess_rotate
--- @purpose Give a session a new id (as after a login), keeping its data, version, age and deadlines.
+-- @purpose Give a session a new id, keeping its data, version, age and deadlines. Not for a login: see sess_retire.
 -- @key old (hash) the session under its old id
 -- @key new (hash) its key under the new id
 -- @key idx (zset) the user's index
@@ -8328,13 +8634,14 @@ end),
 -- @arg [grace=0] (ms) how long sess_get on the old id tells the new one, for requests under way; 0 = not at all
 -- @reply rotated (bool) false: there is no such session, or the new id is taken. A repeated call gets the first answer again
 -- @reply version (integer) 0 = not rotated
+-- @change A new grace applies to this rotation. Earlier ones keep theirs.
 -- @complexity O(log N) with N sessions of the user
 -- @flags none
 -- @since 0.1.0
 -- @example FCALL sess_rotate 3 sess:{u7}:9c1f sess:{u7}:2b44 sess:{u7}:idx 9c1f 2b44 5000
 redis.register_function{
   function_name = 'sess_rotate',
-  description = "Give a session a new id (as after a login), keeping its data, version, age and deadlines.",
+  description = "Give a session a new id, keeping its data, version, age and deadlines. Not for a login: see sess_retire.",
   flags = {},
   callback = part('sess_rotate', function(KEYS, ARGV)
 if #KEYS ~= 3 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL sess_rotate 3 old new idx old_sid new_sid [grace]') end
@@ -8343,7 +8650,7 @@ local old, new, idx, old_sid, new_sid = KEYS[1], KEYS[2], KEYS[3], ARGV[1], ARGV
 local grace = whole(ARGV[3] or 0, 0, MAX_MS)
 local bad = needs(old ~= new, 'old and new must differ')
   or needs_text(old_sid, 'old_sid') or needs_text(new_sid, 'new_sid')
-  or needs(grace, 'grace must be a whole number of milliseconds from 0 to 315360000000')
+  or needs_grace(grace)
 if bad then return bad end
 
 local now = now_ms()
@@ -8374,6 +8681,7 @@ end),
 -- @arg idle (ms) new idle time; 0 keeps the present one
 -- @reply touched (bool) false: there is no such session
 -- @reply ttl (ms) until it ends without use
+-- @change Another idle, shorter or longer, replaces the session's from now on, and sess_read does not shorten it.
 -- @complexity O(log N) with N sessions of the user
 -- @flags none
 -- @since 0.1.0
@@ -8396,7 +8704,7 @@ if not s then
 end
 if idle > 0 and idle ~= s.idle then
   s.idle = idle
-  redis.call('HSET', sess, '_i', int(idle))
+  redis.call('HSET', sess, '_i', int(idle), '_k', 1)
 end
 return {1, touch_session(sess, idx, s, now) - now}
 end),
@@ -8412,6 +8720,7 @@ end),
 -- @arg changes... (string) field and value of each to set, then the number of fields to delete, then their names
 -- @reply outcome (1=updated|0=changed|-1=absent) changed: by another since it was read; absent: there is no such session
 -- @reply version (integer) the new one, or the one that is there
+-- @change Another idle, shorter or longer, replaces the session's from now on.
 -- @complexity O(f) with f fields named
 -- @flags none
 -- @since 0.1.0
@@ -8471,7 +8780,7 @@ redis.register_function{
 `,
   },
   'cache': {
-    functions: ['cache_abandon', 'cache_cas', 'cache_fill', 'cache_get_or_lease', 'cache_get_xfetch', 'cache_invalidate', 'cache_mfill', 'cache_mget_or_lease', 'cache_set_if_newer', 'cache_stats', 'cache_tag_bump', 'cache_tag_get', 'cache_tag_set', 'cache_wb_ack', 'cache_wb_put', 'cache_wb_take'],
+    functions: ['cache_abandon', 'cache_cas', 'cache_fill', 'cache_get_or_lease', 'cache_get_xfetch', 'cache_invalidate', 'cache_mfill', 'cache_mget_or_lease', 'cache_renew', 'cache_set', 'cache_set_if_newer', 'cache_stats', 'cache_tag_bump', 'cache_tag_get', 'cache_tag_set', 'cache_wb_ack', 'cache_wb_put', 'cache_wb_take'],
     source: `#!lua name=cache
 -- @library cache
 -- @purpose Cache entries filled under a lease, stale-while-revalidate, tags, versions.
@@ -8728,6 +9037,7 @@ end),
 -- @arg ttl (ms) time the value is fresh, and kept
 -- @reply stored (bool) false: the entry has another version
 -- @reply version (integer) the new one, or the one that is there; 0 = no entry
+-- @change A new ttl applies to this value. Other entries keep theirs.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
@@ -8769,6 +9079,7 @@ end),
 -- @arg delta (ms) how long the value took to make, for cache_get_xfetch; 0 = not known
 -- @reply stored (bool) false: the lease was lost
 -- @reply version (integer) the new one, or the one that is there
+-- @change New times apply to the values that this call stores. Other entries keep theirs.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
@@ -8806,6 +9117,7 @@ end),
 -- @reply lease (bool) true: load the value and call cache_fill
 -- @reply wait (ms) until the present lease runs out, 0 = there is none
 -- @reply version (integer) of the entry
+-- @change A new lease applies to the leases that this call takes. Running leases and stored values keep their times.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
@@ -8845,6 +9157,7 @@ end),
 -- @reply fresh (ms) until it is stale, 0 = stale or missing
 -- @reply refresh (bool) true: load it anew
 -- @reply version (integer) of the entry
+-- @change A new beta applies at once: it is not stored.
 -- @complexity O(1)
 -- @flags no-writes
 -- @since 0.1.0
@@ -8878,6 +9191,7 @@ end),
 -- @arg mode (hard|soft) hard: the value is gone; soft: it may be served while it is loaded anew
 -- @arg grace (ms) hard: how long the entry's version is remembered, at least the longest lease
 -- @reply invalidated (bool) false: there was nothing
+-- @change A new grace replaces that of an earlier invalidation. Soft after hard does not bring the value back.
 -- @complexity O(1)
 -- @flags allow-oom
 -- @since 0.1.0
@@ -8920,6 +9234,7 @@ end),
 -- @arg values[].value (string) the value, one for each entry
 -- @arg values[].negative (bool) true: there is no such thing; value is ignored
 -- @reply versions... (integer) stored for each entry, 0 = its lease was lost
+-- @change New times apply to the values that this call stores. Other entries keep theirs.
 -- @complexity O(n) with n entries
 -- @flags none
 -- @since 0.1.0
@@ -8963,6 +9278,7 @@ end),
 -- @reply entries[].lease (bool) true: load the value and call cache_mfill
 -- @reply entries[].wait (ms) until the present lease runs out, 0 = there is none
 -- @reply entries[].version (integer) of the entry
+-- @change A new lease applies to the leases that this call takes. Running leases and stored values keep their times.
 -- @complexity O(n) with n entries
 -- @flags none
 -- @since 0.1.0
@@ -8993,6 +9309,77 @@ return reply
 end),
 }
 
+-- @name cache_renew
+-- @purpose Extend the leases of a load that is still running, so that no other caller starts the same load.
+-- @key entries... (hash) 1 to 1000 entries
+-- @arg owner (string) as in cache_get_or_lease
+-- @arg lease (ms) time from now that the caller may take to fill
+-- @reply renewed (count) leases that the caller still has; the others were revoked or taken over
+-- @change A new lease, shorter or longer, replaces the running one.
+-- @complexity O(n) with n entries
+-- @flags allow-oom
+-- @since 0.3.0
+-- @example FCALL cache_renew 1 cache:{p17} load-1 5000
+redis.register_function{
+  function_name = 'cache_renew',
+  description = "Extend the leases of a load that is still running, so that no other caller starts the same load.",
+  flags = {'allow-oom'},
+  callback = part('cache_renew', function(KEYS, ARGV)
+if #KEYS < 1 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL cache_renew numkeys entries... owner lease') end
+
+local owner, lease = ARGV[1], whole(ARGV[2], 1, MAX_MS)
+local bad = needs_keys(KEYS, 1, MAX_BATCH, '1 to 1000 entries') or needs_text(owner, 'owner') or needs_ms(lease, 'lease')
+if bad then return bad end
+
+local held = {}
+for i = 1, #KEYS do -- all, before anything is written
+  if redis.call('HGET', KEYS[i], 'o') == owner then
+    held[#held + 1] = KEYS[i]
+  end
+end
+local until_ms = now_ms() + lease
+for i = 1, #held do
+  redis.call('HSET', held[i], 'l', int(until_ms))
+  outlive(held[i], until_ms)
+end
+return #held
+end),
+}
+
+-- @name cache_set
+-- @purpose Store a value without a lease. A load that began before cannot fill the entry any more.
+-- @key entry (hash) the entry
+-- @key [channel] (channel) waiters listen here; the message is the version
+-- @arg value (string) the value
+-- @arg ttl (ms) time the value is fresh
+-- @arg stale (ms) time after that during which it may be served while it is reloaded
+-- @arg negative (bool) true: there is no such thing; value is ignored
+-- @reply version (integer) the new one
+-- @change New times apply to the values that this call stores. Other entries keep theirs.
+-- @complexity O(1)
+-- @flags none
+-- @since 0.3.0
+-- @example FCALL cache_set 1 cache:{p17} value 60000 30000 0
+redis.register_function{
+  function_name = 'cache_set',
+  description = "Store a value without a lease. A load that began before cannot fill the entry any more.",
+  flags = {},
+  callback = part('cache_set', function(KEYS, ARGV)
+if #KEYS < 1 or #KEYS > 2 or #ARGV < 4 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL cache_set numkeys entry [channel] value ttl stale negative') end
+
+local value, ttl, stale, negative = ARGV[1], whole(ARGV[2], 1, MAX_MS), whole(ARGV[3], 0, MAX_MS), whole(ARGV[4], 0, 1)
+local bad = needs(value, 'value is missing') or needs_ms(ttl, 'ttl') or needs_stale(stale)
+  or needs(negative, 'negative must be 0 or 1')
+if bad then return bad end
+
+local e = read_filler(KEYS[1])
+e[1] = '' -- takes the lease, as an owner that no caller can be
+local version = fill(KEYS[1], e, '', value, ttl, stale, negative, 0, now_us())[2]
+wake(KEYS[2], int(version))
+return version
+end),
+}
+
 -- @name cache_set_if_newer
 -- @purpose Store a value that has a version of its own (such as a row's), unless a newer one is there.
 -- @key entry (hash) the entry; its versions are the caller's, so do not mix with cache_fill
@@ -9001,6 +9388,7 @@ end),
 -- @arg ttl (ms) time the value is fresh, and kept
 -- @reply stored (bool) true, too, if this version is there already; false: there is a newer one
 -- @reply version (integer) the one that is there now
+-- @change A new ttl applies from the next newer version.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
@@ -9061,6 +9449,7 @@ end),
 -- @key tags... (string) 1 to 1000 tags
 -- @arg keep (ms) time the new generation is kept: the longest that loading a value takes
 -- @reply generations... (string) the new one of each tag
+-- @change A longer keep applies at once. A shorter one never shortens a tag's life.
 -- @complexity O(t) with t tags
 -- @flags none
 -- @since 0.1.0
@@ -9095,6 +9484,7 @@ end),
 -- @reply found (bool) false: it is missing, or a tag was bumped
 -- @reply [value] (string) the value
 -- @reply generations... (string) of the tags, for cache_tag_set
+-- @change An entry that was stored with another number of tags is not found.
 -- @complexity O(t) with t tags
 -- @flags no-writes
 -- @since 0.1.0
@@ -9134,6 +9524,7 @@ end),
 -- @arg [seen...] (string) generations as cache_tag_get returned them on the miss; without them nothing is checked
 -- @reply stored (bool) false: a tag was bumped
 -- @reply generations... (string) of the tags
+-- @change A new ttl applies to this entry, and never shortens a tag's. An entry with other tags is replaced.
 -- @complexity O(t) with t tags
 -- @flags none
 -- @since 0.1.0
@@ -9219,6 +9610,7 @@ end),
 -- @arg value (string) the value; it replaces one that is not yet written
 -- @arg delay (ms) time until it is due, in which further values replace it; a value that waits keeps its moment
 -- @reply version (integer) of the value
+-- @change A new delay applies to ids that are not waiting. The others keep their moment.
 -- @complexity O(log N) with N values that wait
 -- @flags none
 -- @since 0.1.0
@@ -9252,6 +9644,7 @@ end),
 -- @reply values[].id (string) names the value
 -- @reply values[].value (string) the value
 -- @reply values[].version (integer) for cache_wb_ack
+-- @change A new lease applies to the values that this call takes. Running leases keep theirs.
 -- @complexity O(n log N) with N values that wait
 -- @flags none
 -- @since 0.1.0

@@ -73,7 +73,7 @@ export class Evald {
 
   cache(options?: CacheOptions): Cache {
     this.log.instance('cache', options?.name);
-    return new Cache(this.functions.cache, options);
+    return new Cache(this.functions.cache, options, this.log);
   }
 }
 
@@ -81,7 +81,7 @@ export { Board, Cache, Limiter, Mutex, Sessions, functions };
 export { Lock } from './lock.js';
 export * from './errors.js';
 export type { BoardOptions, Row } from './board.js';
-export type { CacheOptions } from './cache.js';
+export type { CacheOptions, Serializer } from './cache.js';
 export type { Decision, Limit } from './limiter.js';
 export type { MutexOptions, WaitOptions } from './lock.js';
 export type { Logger } from './log.js';

@@ -3,6 +3,7 @@ import { ConflictError, TakenError } from './errors.js';
 import type { Session as Functions } from './functions.js';
 import { namespace } from './keys.js';
 
+/** A shorter `idle` or `absolute` applies to an existing session when it is next read. Longer ones apply to new sessions. */
 export interface SessionOptions {
   /** Keeps this store's sessions apart from those of others: it accepts only its own tokens. */
   name?: string;
@@ -27,6 +28,9 @@ export interface Session {
   ttl: number;
 }
 
+/** Ms for which a replaced token is still recognized. */
+const GRACE = 10_000;
+
 /** Stores sessions. They are the same as those of `client.Sessions` in Go and `Sessions` in Python. */
 export class Sessions {
   private readonly options: Required<SessionOptions>;
@@ -40,11 +44,34 @@ export class Sessions {
 
   /** Starts a session. Without a user there is no cap. `ended` are the ids of sessions that the cap has ended. */
   async create(user: string | null, fields: Record<string, string> = {}): Promise<Session & { ended: string[] }> {
+    return this.start(user, fields);
+  }
+
+  /**
+   * Starts a session of the user under a new token, and ends the request's `previous` session at once. The fields of that
+   * one are carried over if it is anonymous or the same user's, and `fields` are added. If the cap refuses, it stays.
+   */
+  async login(
+    previous: Session | null | undefined,
+    user: string,
+    fields: Record<string, string> = {},
+  ): Promise<Session & { ended: string[] }> {
+    if (!user) throw new TypeError('login needs a user');
+    if (!previous) return this.start(user, fields);
+    const old = this.keysOf(previous);
+    if (previous.token.startsWith(`${digest(user, 12)}.`)) return this.start(user, { ...previous.fields, ...fields }, old.sess);
+    const session = await this.start(user, anonymous(previous) ? { ...previous.fields, ...fields } : fields);
+    await this.functions.sessRetire({ ...old, grace: GRACE }); // it is in another slot
+    return session;
+  }
+
+  /** Starts a session. The same call ends the user's session with the key `old`. */
+  private async start(user: string | null, fields: Record<string, string>, old?: string): Promise<Session & { ended: string[] }> {
     const tag = user ? digest(user, 12) : `anon-${randomBytes(12).toString('hex')}`;
     const secret = randomBytes(24).toString('base64url');
     const id = digest(secret, 16);
     const { idle, absolute, max, policy } = this.options;
-    const r = await this.functions.sessCreate({
+    const call = {
       ...this.keys(tag, id),
       sid: id,
       idle,
@@ -52,7 +79,8 @@ export class Sessions {
       max: user ? max : 0,
       policy,
       fields: Object.entries(fields).map(([name, value]) => ({ name, value })),
-    });
+    };
+    const r = await (old ? this.functions.sessReplace({ ...call, old, grace: GRACE }) : this.functions.sessCreate(call));
     if (r.outcome !== 'created') throw new TakenError(`session not created: ${r.outcome}`);
     return { token: `${tag}.${secret}`, id, version: r.version, fields, ttl: Math.min(idle, absolute), ended: r.ended };
   }
@@ -61,7 +89,7 @@ export class Sessions {
   async get(token: string, { touch = true } = {}): Promise<Session | null> {
     const at = parse(token);
     for (let id = at?.id, tries = 0; at && id && tries < 3; tries++) {
-      const r = await this.functions.sessGet({ ...this.keys(at.tag, id), touch });
+      const r = await this.functions.sessRead({ ...this.keys(at.tag, id), touch, idle: this.options.idle, abs: this.options.absolute });
       if (r === null) return null;
       const fields = Object.fromEntries(r.fields.map((f) => [f.name, f.value]));
       if (r.version > 0) return { token, id, version: r.version, fields, ttl: r.ttl };
@@ -87,22 +115,27 @@ export class Sessions {
     return { ...session, version: r.version, fields };
   }
 
-  /** Gives the session a new token, as is right after a login. The old one finds it for ten more seconds. */
+  /**
+   * Gives the session a new token. It is not for a login or any other gain of permissions, because the old token of a user's
+   * session finds it for ten more seconds: use `login`. A session that was found by an old token cannot be rotated.
+   */
   async rotate(session: Session): Promise<Session> {
-    const { tag } = parse(session.token)!;
+    const { tag, id: presented } = parse(session.token)!;
+    if (presented !== session.id) throw new ConflictError('the session was rotated by another client');
+    const grace = anonymous(session) ? 0 : GRACE; // an attacker may have planted the token
     const secret = randomBytes(24).toString('base64url');
     const id = digest(secret, 16);
     const old = this.keys(tag, session.id);
     const fresh = this.keys(tag, id).sess;
-    const r = await this.functions.sessRotate({ old: old.sess, new: fresh, idx: old.idx, oldSid: session.id, newSid: id, grace: 10_000 });
+    const r = await this.functions.sessRotate({ old: old.sess, new: fresh, idx: old.idx, oldSid: session.id, newSid: id, grace });
     if (!r.rotated) throw new ConflictError('the session has ended');
     return { ...session, token: `${tag}.${secret}`, id, version: r.version };
   }
 
   /** Ends a session; false if there was none. */
   async destroy(token: string): Promise<boolean> {
-    const at = parse(token);
-    return at ? this.functions.sessDestroy(this.keys(at.tag, at.id)) : false;
+    const session = await this.get(token, { touch: false }); // the token may be from before a rotation
+    return session ? this.functions.sessDestroy(this.keysOf(session)) : false;
   }
 
   /** Ends all sessions of a user except `keep`, and returns how many. */
@@ -133,6 +166,8 @@ export class Sessions {
     return { sess: `${user}:${id}`, idx: `${user}:idx` };
   }
 }
+
+const anonymous = (session: Session) => session.token.startsWith('anon-');
 
 const digest = (text: string, bytes: number) => createHash('sha256').update(text).digest('hex').slice(0, 2 * bytes);
 

@@ -122,7 +122,7 @@ for (const [client, evald] of Object.entries({ ioredis: new Evald(ioredis), redi
     });
 
     it('caches: one of many loads', async () => {
-      const caches = [evald.cache(), evald.cache(), evald.cache()]; // as in three processes
+      const caches = [1, 2, 3].map(() => evald.cache({ timeout: 60_000 })); // as in three processes
       const key = name();
       let loads = 0;
       const load = async () => {

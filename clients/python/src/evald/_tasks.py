@@ -51,6 +51,14 @@ def within(seconds: float, call: Callable[[], T]) -> T:
     return result.result()
 
 
+Event = threading.Event
+
+
+def happens(event: Event, ms: float) -> bool:
+    """Waits for an event, at most for that time."""
+    return event.wait(ms / 1000)
+
+
 class Flight:
     """Callers that want the same thing at once share one call."""
 
@@ -74,10 +82,10 @@ class Flight:
         return mine.result()
 
     def start(self, call: Callable[[], object]) -> None:
-        """Runs a call that nobody waits for. Its errors are not told."""
+        """Runs a call that nobody waits for, with the caller's context variables. Its errors are not told."""
 
         def work() -> None:
             with suppress(Exception):
                 call()
 
-        threading.Thread(target=work, daemon=True).start()
+        threading.Thread(target=contextvars.copy_context().run, args=(work,), daemon=True).start()

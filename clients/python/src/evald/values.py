@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from dataclasses import dataclass
 from datetime import datetime, timedelta
-from typing import Literal, NamedTuple, Protocol, Union
+from typing import Any, Literal, NamedTuple, Protocol, Union
 
 Time = Union[float, timedelta]
 """Milliseconds, or a timedelta."""
@@ -139,6 +139,14 @@ class Device(NamedTuple):
     id: str
     expires: datetime
     created: datetime
+
+
+class Serializer(Protocol):
+    """Converts the values of a cache to text or bytes and back. The modules json, orjson and pickle fit."""
+
+    def dumps(self, value: Any, /) -> str | bytes: ...
+
+    def loads(self, data: Any, /) -> Any: ...
 
 
 class RedisClient(Protocol):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import inspect
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
 from typing import Any, TypeVar
 
 import redis
@@ -37,6 +38,16 @@ async def within(seconds: float, call: Callable[[], Awaitable[T]]) -> T:
         return task.result()
     finally:
         task.cancel()
+
+
+Event = asyncio.Event
+
+
+async def happens(event: Event, ms: float) -> bool:
+    """Waits for an event, at most for that time."""
+    with suppress(asyncio.TimeoutError):
+        await asyncio.wait_for(event.wait(), ms / 1000)
+    return event.is_set()
 
 
 class Flight:

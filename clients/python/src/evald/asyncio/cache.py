@@ -1,95 +1,234 @@
 from __future__ import annotations
 
+import base64
+import itertools
 import json
 import math
 import random
 import secrets
 import time
 from collections.abc import Awaitable, Callable
-from contextlib import suppress
-from typing import TYPE_CHECKING, TypeVar, cast
-
-from redis.exceptions import RedisError
+from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar, cast
 
 from evald._keys import namespace
-from evald.asyncio._tasks import Flight, pause
-from evald.values import Time, ms
+from evald._log import Log
+from evald.asyncio._guard import Guard, is_outage
+from evald.asyncio._tasks import Event, Flight, happens, pause
+from evald.values import Serializer, Time, ms
 
 if TYPE_CHECKING:
     from evald import functions
 
 T = TypeVar("T")
 
+_BYTES = "\0base64:"
+"""Begins an entry whose serializer returned bytes."""
+
+
+class _Found(NamedTuple):
+    value: Any
+    text: str | None
+    """None: there is no such thing."""
+    current: int
+    """When the value was last known to be current. A later caller may have seen an invalidation, by any process."""
+
+
+class _Lookup:
+    """Callers that want the same key share one lookup. If it is released without a result, they start again."""
+
+    def __init__(self, entry: str, ttl: int, load: Callable[[], Awaitable[Any]]) -> None:
+        self.entry, self.ttl, self.load = entry, ttl, load
+        self.owner = secrets.token_hex(16)
+        self.released = Event()
+        self.result: _Found | Exception | None = None
+
 
 class Cache:
     """Keeps the values that a loader returns.
 
     If many ask for a missing one at once, in any process, one of them loads it and the others wait. A value that was
-    loaded before an invalidation is never stored after it.
+    loaded before an invalidation is never stored after it. A load renews its lease for up to six times the lease, and
+    at least a minute.
     """
 
     def __init__(
-        self, functions: functions.AsyncCache, ttl: Time, stale: Time, lease: Time, *, name: str | None = None
+        self,
+        functions: functions.AsyncCache,
+        ttl: Time,
+        stale: Time | None,
+        lease: Time,
+        *,
+        name: str | None = None,
+        serializer: Serializer | None = None,
+        timeout: Time = 500,
+        log: Log | None = None,
     ) -> None:
         self._base = namespace("cache", name)
         self._functions = functions
-        self._ttl, self._stale, self._lease = ms(ttl), ms(stale), ms(lease)
+        self._ttl, self._stale, self._lease = ms(ttl), stale, ms(lease)
+        self._serializer: Serializer = serializer or json
+        self._log, self._timeout = log or Log(), timeout
+        self._guard = Guard(self._log, f"the cache {self._base} is unavailable, so values are loaded", timeout)
         self._flight = Flight()
+        self._lookups: dict[str, _Lookup] = {}
+        self._clock = itertools.count()  # logical: it orders calls and requests
 
-    async def get(self, key: str, load: Callable[[], Awaitable[T]]) -> T:
-        """Returns the value of a key, and loads it if need be. Values are kept as JSON.
+    async def get(self, key: str, load: Callable[[], Awaitable[T]], *, ttl: Time | None = None) -> T:
+        """Returns the value of a key, and loads it if need be. `ttl` applies if this call stores the value.
 
-        A loader returns None if there is no such thing, and that is kept, too, for a tenth of the time. If the server
-        does not answer, get loads.
+        Hits and misses both return a deserialized copy: with JSON, a tuple is a list in both. A loader returns None if
+        there is no such thing, and that is kept, too, for a tenth of the time. If the server does not answer, get logs
+        that and loads.
         """
-        return await self._flight.run(key, lambda: self._ask(key, load))
+        mine = _Lookup(self._entry(key), self._checked(ttl), load)
+        asked = next(self._clock)
+        while (running := self._lookups.setdefault(mine.entry, mine)) is not mine:
+            await running.released.wait()
+            if isinstance(running.result, Exception):
+                raise running.result
+            if running.result and running.result.current > asked:
+                return cast(T, self._decode(running.result.text))
+        found = await self._flight.run(mine.owner, lambda: self._lead(mine))  # it continues if this caller gives up
+        return cast(T, found.value)
+
+    async def set(self, key: str, value: object, *, ttl: Time | None = None) -> None:
+        """Stores a value; None says that there is no such thing. A load in progress is not stored."""
+        stored = self._stored(self._entry(key), self._encode(value), self._checked(ttl))
+        await self._change(key, lambda: self._functions.cache_set(**stored))
 
     async def invalidate(self, key: str, *, soft: bool = False) -> None:
-        """Says that the source has changed. `soft` lets the old value be served while it is loaded anew."""
-        await self._functions.cache_invalidate(
-            entry=self._entry(key), mode="soft" if soft else "hard", grace=self._lease
-        )
+        """Says that the source has changed. `soft` lets the old value be served while it is reloaded."""
+        entry, invalidate = self._entry(key), self._functions.cache_invalidate
+        await self._change(key, lambda: invalidate(entry=entry, mode="soft" if soft else "hard", grace=self._lease))
 
-    async def _ask(self, key: str, load: Callable[[], Awaitable[T]]) -> T:
-        owner = secrets.token_hex(16)
+    async def _change(self, key: str, request: Callable[[], Awaitable[object]]) -> None:
+        """Makes a request whose failure goes to the caller. Its guard is new, so that it is always sent."""
+        try:
+            await Guard(self._log, f"the cache {self._base} is unavailable", self._timeout).run(request)
+        finally:
+            if running := self._lookups.get(self._entry(key)):
+                self._release(running)
+
+    async def _ask(self, request: Callable[[], Awaitable[T]]) -> T | None:
+        """Makes a request that the cache can do without. A failure is logged, and gives None."""
+        try:
+            return await self._guard.run(request)
+        except Exception as error:
+            if not is_outage(error):
+                self._log.failure(f"the cache {self._base} failed, so values are loaded", error)
+            return None
+
+    def _release(self, lookup: _Lookup) -> None:
+        if self._lookups.get(lookup.entry) is lookup:
+            self._lookups.pop(lookup.entry, None)  # at worst a newer one, which then just gets no more waiters
+        lookup.released.set()
+
+    async def _lead(self, lookup: _Lookup) -> _Found:
+        try:
+            found = lookup.result = await self._look(lookup)
+            return found
+        except Exception as error:
+            lookup.result = error
+            raise
+        finally:
+            self._release(lookup)
+
+    async def _look(self, lookup: _Lookup) -> _Found:
+        """Asks the server until there is a value or the lease to load one."""
+        read = self._functions.cache_get_or_lease
         while True:
-            try:
-                r = await self._functions.cache_get_or_lease(entry=self._entry(key), owner=owner, lease=self._lease)
-            except RedisError:
-                return await load()  # a cache that is down makes a service slower, and does not stop it
-            if r.value is not None:
-                if r.lease:
-                    self._flight.start(lambda: self._fill(key, owner, load))
-                return cast(T, json.loads(r.value))
-            if r.state == "negative":
-                return cast(T, None)
+            sent = next(self._clock)
+            r = await self._ask(lambda: read(entry=lookup.entry, owner=lookup.owner, lease=self._lease))
+            if r is None:
+                self._flight.start(lambda: self._abandon(lookup))  # the request may have taken the lease
+                return await self._load(lookup)
+            if r.value is not None or r.state == "negative":
+                try:
+                    value = self._decode(r.value)
+                except Exception as error:
+                    self._log.failure(f"the cache {self._base} cannot decode an entry, so its value is loaded", error)
+                    if not r.lease:
+                        return await self._load(lookup)
+                else:
+                    if r.lease:
+                        self._flight.start(lambda: self._refresh(lookup))
+                    return _Found(value, r.value, sent)
             if r.lease:
-                return await self._fill(key, owner, load)
+                return await self._fill(lookup)
             await pause(min(r.wait, 20 + random.random() * 30))
 
-    async def _fill(self, key: str, owner: str, load: Callable[[], Awaitable[T]]) -> T:
-        """Loads a value and stores it, or gives the lease back."""
-        started = time.monotonic()
+    async def _load(self, lookup: _Lookup) -> _Found:
+        started = next(self._clock)
+        text = self._encode(await lookup.load())
+        return _Found(self._decode(text), text, started)
+
+    async def _refresh(self, lookup: _Lookup) -> None:
         try:
-            value = await load()
-            text = json.dumps(value)
-        except BaseException:
-            self._flight.start(lambda: self._functions.cache_abandon(entry=self._entry(key), owner=owner))
+            await self._fill(lookup)
+        except Exception as error:
+            self._log.failure(f"the cache {self._base} could not refresh a value, so it serves the stale one", error)
+
+    async def _fill(self, lookup: _Lookup) -> _Found:
+        """Loads a value and stores it, or gives the lease back."""
+        started, loaded = time.monotonic(), Event()
+        self._flight.start(lambda: self._renew(lookup, loaded))
+        try:
+            found = await self._load(lookup)
+        except Exception:
+            await self._abandon(lookup)
             raise
-        negative = value is None
-        ttl = self._ttl * (0.1 if negative else 1) * (1 - 0.1 * random.random())  # not all at the same moment
-        with suppress(RedisError):  # the caller has its value
-            await self._functions.cache_fill(
-                entry=self._entry(key),
-                channel=f"{self._entry(key)}:filled",
-                owner=owner,
-                value="" if negative else text,
-                ttl=max(1, math.ceil(ttl)),
-                stale=0 if negative else self._stale,
-                negative=negative,
-                delta=math.ceil((time.monotonic() - started) * 1000),
-            )
-        return value
+        except BaseException:  # cancelled or interrupted: there is no time to wait
+            self._flight.start(lambda: self._abandon(lookup))
+            raise
+        finally:
+            loaded.set()
+        stored = self._stored(lookup.entry, found.text, lookup.ttl)
+        sent, delta = next(self._clock), math.ceil((time.monotonic() - started) * 1000)
+        r = await self._ask(lambda: self._functions.cache_fill(**stored, owner=lookup.owner, delta=delta))
+        if r is None:
+            self._flight.start(lambda: self._abandon(lookup))
+        return found._replace(current=sent) if r and r.stored else found
+
+    async def _renew(self, lookup: _Lookup, loaded: Event) -> None:
+        """Extends the lease. It gives up in the end, so that a loader that hangs does not block its key."""
+        end, renew = time.monotonic() + max(6 * self._lease / 1000, 60), self._functions.cache_renew
+        while not await happens(loaded, min(self._lease / 3, 1000)):
+            renewed = await self._ask(lambda: renew(entries=[lookup.entry], owner=lookup.owner, lease=self._lease))
+            if renewed == 0 or time.monotonic() > end:
+                self._release(lookup)
+                return
+
+    async def _abandon(self, lookup: _Lookup) -> None:
+        await self._ask(lambda: self._functions.cache_abandon(entry=lookup.entry, owner=lookup.owner))
+
+    def _stored(self, entry: str, text: str | None, ttl: int) -> dict[str, Any]:
+        """The arguments that cache_fill and cache_set share."""
+        negative = text is None
+        fresh = ttl * (0.1 if negative else 1) * (1 - 0.1 * random.random())  # not all at the same moment
+        return {
+            "entry": entry,
+            "channel": f"{entry}:filled",
+            "value": text or "",
+            "ttl": max(1, math.ceil(fresh)),
+            "stale": 0 if negative else ms(ttl if self._stale is None else self._stale),
+            "negative": negative,
+        }
+
+    def _checked(self, ttl: Time | None) -> int:
+        if ttl is not None and not 0 < ms(ttl) <= 315_360_000_000:
+            raise ValueError("ttl must be above 0 ms, and at most ten years")
+        return self._ttl if ttl is None else ms(ttl)
+
+    def _encode(self, value: object) -> str | None:
+        if value is None:
+            return None
+        data = self._serializer.dumps(value)
+        return data if isinstance(data, str) else _BYTES + base64.b64encode(data).decode()
+
+    def _decode(self, text: str | None) -> Any:
+        if text is None:
+            return None
+        return self._serializer.loads(base64.b64decode(text[len(_BYTES) :]) if text.startswith(_BYTES) else text)
 
     def _entry(self, key: str) -> str:
         return f"{self._base}:{{{key}}}"

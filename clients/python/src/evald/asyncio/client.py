@@ -13,7 +13,7 @@ from evald.asyncio.cache import Cache
 from evald.asyncio.limiter import Limiter
 from evald.asyncio.mutex import Mutex
 from evald.asyncio.sessions import Sessions
-from evald.values import Limit, Order, Policy, Ranks, RedisClient, Ties, Time
+from evald.values import Limit, Order, Policy, Ranks, RedisClient, Serializer, Ties, Time
 
 
 class Evald:
@@ -77,20 +77,30 @@ class Evald:
         """Sessions that end after `idle` without use, and after `absolute` in any case.
 
         Beyond `max` for a user (0: any number) the oldest ends, or the one unused for longest ("lru"), or create raises
-        TakenError ("reject").
+        TakenError ("reject"). Shorter durations apply to an existing session when it is next read.
         """
         self._log.instance("session store", name)
         return Sessions(self.functions.session, idle, absolute, max, policy, name=name)
 
     def cache(
-        self, *, name: str | None = None, ttl: Time = 60_000, stale: Time | None = None, lease: Time = 10_000
+        self,
+        *,
+        name: str | None = None,
+        ttl: Time = 60_000,
+        stale: Time | None = None,
+        lease: Time = 10_000,
+        serializer: Serializer | None = None,
+        timeout: Time = 500,
     ) -> Cache:
-        """A cache of values that are fresh for `ttl`.
+        """A cache of values that are fresh for `ttl`, kept as JSON or by `serializer`.
 
-        For as long again, or for `stale`, they are served while one caller loads them anew. A load may take `lease`.
+        For as long again, or for `stale`, they are served while one caller reloads them. Others take over the load of a
+        process that died after `lease`. One request waits `timeout` for the server.
         """
         self._log.instance("cache", name)
-        return Cache(self.functions.cache, ttl, ttl if stale is None else stale, lease, name=name)
+        return Cache(
+            self.functions.cache, ttl, stale, lease, name=name, serializer=serializer, timeout=timeout, log=self._log
+        )
 
 
 class Functions:

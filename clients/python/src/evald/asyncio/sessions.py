@@ -4,6 +4,7 @@ import re
 import secrets
 from collections.abc import Mapping
 from datetime import datetime, timezone
+from functools import partial
 from hashlib import sha256
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -13,6 +14,9 @@ from evald.values import Device, Policy, Session, Time, ms
 
 if TYPE_CHECKING:
     from evald import functions
+
+_GRACE = 10_000
+"""Milliseconds for which a replaced token is still recognized."""
 
 
 class Sessions:
@@ -34,9 +38,32 @@ class Sessions:
 
     async def create(self, user: str | None, fields: Mapping[str, str] = {}) -> Session:
         """Starts a session. Without a user there is no cap."""
+        return await self._start(user, fields)
+
+    async def login(self, previous: Session | None, user: str, fields: Mapping[str, str] = {}) -> Session:
+        """Starts a session of the user under a new token, and ends the request's `previous` session at once.
+
+        The fields of that one are carried over if it is anonymous or the same user's, and `fields` are added. If the
+        cap refuses, it stays.
+        """
+        if not user:
+            raise ValueError("login needs a user")
+        if previous is None:
+            return await self._start(user, fields)
+        old = _Place.named(self._base, previous)
+        if old.tag == _digest(user, 12):
+            return await self._start(user, {**previous.fields, **fields}, old)
+        session = await self._start(user, {**previous.fields, **fields} if old.anonymous else fields)
+        await self._functions.sess_retire(sess=old.sess, idx=old.idx, grace=_GRACE)  # it is in another slot
+        return session
+
+    async def _start(self, user: str | None, fields: Mapping[str, str], old: _Place | None = None) -> Session:
+        """Starts a session. The same call ends the user's session `old`."""
         tag = _digest(user, 12) if user else f"anon-{secrets.token_hex(12)}"
         at = _Place.new(self._base, tag)
-        r = await self._functions.sess_create(
+        functions = self._functions
+        start = partial(functions.sess_replace, old=old.sess, grace=_GRACE) if old else functions.sess_create
+        r = await start(
             sess=at.sess,
             idx=at.idx,
             sid=at.id,
@@ -54,7 +81,9 @@ class Sessions:
         """Reads a session, and counts as a use of it if it may `touch` it. None if there is none, or it has ended."""
         at = _Place.of(self._base, token)
         for _ in range(3):
-            r = at and await self._functions.sess_get(sess=at.sess, idx=at.idx, touch=touch)
+            r = at and await self._functions.sess_read(
+                sess=at.sess, idx=at.idx, touch=touch, idle=self._idle, abs=self._absolute
+            )
             if not at or not r:
                 return None
             fields = {name: value for name, value in r.fields}
@@ -87,11 +116,18 @@ class Sessions:
         return session._replace(version=r.version, fields=fields)
 
     async def rotate(self, session: Session) -> Session:
-        """Gives the session a new token, as is right after a login. The old one finds it for ten more seconds."""
+        """Gives the session a new token. A session that was found by an old token cannot be rotated.
+
+        It is not for a login or any other gain of permissions, because the old token of a user's session finds it for
+        ten more seconds: use `login`.
+        """
         old = _Place.named(self._base, session)
+        if old != _Place.of(self._base, session.token):
+            raise ConflictError("the session was rotated by another client")
+        grace = 0 if old.anonymous else _GRACE  # an attacker may have planted the token
         at = _Place.new(self._base, old.tag)
         r = await self._functions.sess_rotate(
-            old=old.sess, new=at.sess, idx=at.idx, old_sid=old.id, new_sid=at.id, grace=10_000
+            old=old.sess, new=at.sess, idx=at.idx, old_sid=old.id, new_sid=at.id, grace=grace
         )
         if not r.rotated:
             raise ConflictError("the session has ended")
@@ -99,8 +135,11 @@ class Sessions:
 
     async def destroy(self, token: str) -> bool:
         """Ends a session; False if there was none."""
-        at = _Place.of(self._base, token)
-        return at is not None and await self._functions.sess_destroy(sess=at.sess, idx=at.idx)
+        session = await self.get(token, touch=False)  # the token may be from before a rotation
+        if session is None:
+            return False
+        at = _Place.named(self._base, session)
+        return await self._functions.sess_destroy(sess=at.sess, idx=at.idx)
 
     async def destroy_all(self, user: str, keep: Session | None = None) -> int:
         """Ends all sessions of a user except `keep`, and returns how many."""
@@ -143,6 +182,10 @@ class _Place(NamedTuple):
         if at is None:
             raise ValueError("the session has no valid token")
         return at._replace(id=session.id)
+
+    @property
+    def anonymous(self) -> bool:
+        return self.tag.startswith("anon-")
 
     @property
     def sess(self) -> str:

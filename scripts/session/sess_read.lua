@@ -1,0 +1,46 @@
+#!lua
+-- @name sess_read
+-- @purpose Read a session as sess_get does, after applying the caller's current durations to it.
+-- @key sess (hash) the session
+-- @key idx (zset) the user's index
+-- @arg touch (bool) true: this is a use of the session
+-- @arg idle (ms) the longest time without use, unless sess_touch gave the session another
+-- @arg abs (ms) the longest time since it was created
+-- @reply nil there is no such session
+-- @reply version (integer) for sess_update; 0 = rotated a moment ago, and the only field, _to, has the new sid
+-- @reply ttl (ms) until it ends without use
+-- @reply idle (ms) its idle time
+-- @reply deadline (ms) until it ends in any case
+-- @reply fields[].name (string) of a field
+-- @reply fields[].value (string) its value
+-- @change A shorter idle counts from the last use and a shorter abs from creation; both are stored, and may end the
+-- @change session. Longer ones change nothing. Until a session is read, it is listed and counted by its old durations.
+-- @complexity O(f) with f fields
+-- @flags none
+-- @since 0.3.0
+-- @example FCALL sess_read 2 sess:{u7}:9c1f sess:{u7}:idx 1 1800000 86400000
+-- include: session/shared/session.lua
+
+local sess, idx, touch = KEYS[1], KEYS[2], whole(ARGV[1], 0, 1)
+local idle, abs = whole(ARGV[2], 1, MAX_MS), whole(ARGV[3], 1, MAX_MS)
+local bad = needs(touch, 'touch must be 0 or 1') or needs_ms(idle, 'idle') or needs_ms(abs, 'abs')
+if bad then return bad end
+
+local now = now_ms()
+local s = open_session(sess, idx, now)
+if s and (idle < s.idle or s.created + abs < s.deadline) then
+  local f = redis.call('HMGET', sess, '_k', '_t')
+  -- Release 0.2.0 writes no _t. This is then the earliest time at which the last use can have been.
+  local used = math.max(s.expires - s.idle, tonumber(f[2]) or s.created)
+  idle = f[1] and s.idle or math.min(idle, s.idle)
+  if idle < s.idle or s.created + abs < s.deadline then
+    s.idle, s.deadline = idle, math.min(s.deadline, s.created + abs)
+    if math.min(used + idle, s.deadline) <= now then
+      end_session(sess, idx, 0)
+      return false
+    end
+    redis.call('HSET', sess, '_i', int(idle), '_a', int(s.deadline))
+    s.expires = touch_session(sess, idx, s, used)
+  end
+end
+return session_reply(sess, idx, s, touch, now)
