@@ -26,13 +26,14 @@ import (
 func main() {
 	server := flag.String("redis", "127.0.0.1:6379", "address of evald or Redis 7")
 	addr := flag.String("addr", "127.0.0.1:8085", "address to listen on")
+	timeout := flag.Duration("timeout", 500*time.Millisecond, "time to wait for the cache before reading the database")
 	flag.Parse()
 	c := client.New(redis.NewClient(&redis.Options{Addr: *server}), client.Options{})
 	if err := c.Ensure(context.Background()); err != nil {
 		log.Fatal(err)
 	}
 	log.Printf("listening on http://%s", *addr)
-	log.Fatal(http.ListenAndServe(*addr, handler(c, newDatabase())))
+	log.Fatal(http.ListenAndServe(*addr, handler(c, newDatabase(), *timeout)))
 }
 
 type product struct {
@@ -74,9 +75,10 @@ func (d *database) setPrice(id, price int) error {
 	return nil
 }
 
-func handler(c *client.Client, db *database) http.Handler {
-	products := client.NewCache[product](c, client.CacheOptions{Name: "product", TTL: time.Minute, Stale: 10 * time.Minute, Negative: 5 * time.Second})
-	pages := client.NewCache[[]product](c, client.CacheOptions{Name: "page", TTL: 10 * time.Minute})
+func handler(c *client.Client, db *database, timeout time.Duration) http.Handler {
+	products := client.NewCache[product](c, client.CacheOptions{Name: "product", TTL: time.Minute, Stale: 10 * time.Minute,
+		Negative: 5 * time.Second, Timeout: timeout})
+	pages := client.NewCache[[]product](c, client.CacheOptions{Name: "page", TTL: 10 * time.Minute, Timeout: timeout})
 	get := func(ctx context.Context, id int) (product, error) {
 		return products.Get(ctx, strconv.Itoa(id), func(context.Context) (product, error) { return db.read(id) })
 	}

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/evald/evald/client"
 	"github.com/evald/evald/internal/testutil/exampletest"
@@ -11,7 +12,7 @@ import (
 
 func TestCatalogue(t *testing.T) {
 	db := newDatabase()
-	srv, _ := exampletest.Serve(t, func(c *client.Client) http.Handler { return handler(c, db) })
+	srv, _ := exampletest.Serve(t, func(c *client.Client) http.Handler { return handler(c, db, time.Minute) })
 	get := func(path string, code int, want string) {
 		if got, body := exampletest.Request(t, http.DefaultClient, "GET", srv.URL+path, ""); got != code || body != want {
 			t.Errorf("%s: %d %s, want %d %s", path, got, body, code, want)
