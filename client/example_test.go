@@ -120,7 +120,7 @@ func ExampleSessions() {
 func ExampleCache() {
 	c, ctx := connect(), context.Background()
 	type product struct{ Name string }
-	products := client.NewCache[product](c, client.CacheOptions{Name: "products", TTL: time.Minute})
+	products := client.NewCache[product](c, client.CacheOptions{Name: "products", TTL: time.Minute, Timeout: 5 * time.Second})
 	load := func(context.Context) (product, error) {
 		fmt.Println("loaded from the database")
 		return product{"chair"}, nil
