@@ -22,6 +22,9 @@ func anyKeys(use command.KeyUse) []command.KeySpec {
 
 // Commands declares the scripting commands of this runtime.
 func (r *Runtime) Commands() []command.Spec {
+	if r == nil { // a table for looking commands up; its handlers are bound to fields of r
+		r = &Runtime{}
+	}
 	const run = command.NoScript | command.SkipMonitor | command.NoMandatoryKeys | command.Stale
 	const rw, ro = command.RW | command.Access | command.Update, command.RO | command.Access
 	return command.Family(command.GroupScripting, []command.Spec{
