@@ -118,7 +118,7 @@ func genericKeys() []Spec {
 func del(c *Ctx) error {
 	n := 0
 	for _, key := range c.Args[1:] {
-		c.KS.Rest(0)
+		c.KS.YieldPoint(0)
 		if deleteKey(c, key) {
 			n++
 		}
@@ -130,7 +130,7 @@ func del(c *Ctx) error {
 func unlink(c *Ctx) error {
 	n := 0
 	for _, key := range c.Args[1:] {
-		c.KS.Rest(0)
+		c.KS.YieldPoint(0)
 		if c.DB.Unlink(key) {
 			c.Notify(engine.EventGeneric, "del", key)
 			n++
@@ -340,9 +340,9 @@ func copyCmd(c *Ctx) error {
 		return ErrUnitTooLarge // the caller finds and undoes a copy that is only a little too large
 	}
 	if c.Mode == FromClient && dst != c.DB {
-		c.KS.NoteReads() // the arguments do not tell that the key is in another database
-		c.DB.NoteRead(from)
-		dst.NoteRead(to)
+		c.KS.TrackReads() // the arguments do not tell that the key is in another database
+		c.DB.TrackRead(from)
+		dst.TrackRead(to)
 	}
 	c.DB.Copy(from, dst, to)
 	dst.Notify(engine.EventGeneric, "copy_to", to)
@@ -420,7 +420,7 @@ func scanReply(c *Ctx, o *scanOptions, step func(cursor uint64, n *int) (next ui
 	c.Reply = &buf
 	n, seen, cursor := 0, 0, o.cursor
 	for tries := 0; ; tries++ {
-		c.KS.Rest(0)
+		c.KS.YieldPoint(0)
 		next, more := step(cursor, &n)
 		seen += more
 		if cursor = next; cursor == 0 || seen >= o.count || tries > o.count*10 {
@@ -432,7 +432,7 @@ func scanReply(c *Ctx, o *scanOptions, step func(cursor uint64, n *int) (next ui
 	out.BulkString(formatUint(cursor))
 	out.Array(n)
 	for _, b := range buf.items {
-		c.KS.Rest(len(b))
+		c.KS.YieldPoint(len(b))
 		out.Bulk(b)
 	}
 }

@@ -241,7 +241,7 @@ func (q *geoQuery) search(c *Ctx, z *engine.ZSet) (hits []geoHit) {
 	}
 	if q.sorted {
 		slices.SortStableFunc(hits, func(a, b geoHit) int {
-			c.KS.Rest(0)
+			c.KS.YieldPoint(0)
 			d := 0
 			if a.distance < b.distance {
 				d = -1

@@ -460,7 +460,7 @@ func repeat(c *Ctx, n int64, f func()) {
 		if c.Reply.Full(0) {
 			return
 		}
-		c.KS.Rest(0)
+		c.KS.YieldPoint(0)
 		f()
 	}
 }

@@ -53,7 +53,7 @@ func lcsCmd(c *Ctx) error {
 	if (int64(len(a))+1)*(int64(len(b))+1) > maxCells {
 		return Error("ERR Insufficient memory, failed allocating transient memory for LCS")
 	}
-	paced := lcs.Progress(c.KS.Rest)
+	paced := lcs.Progress(c.KS.YieldPoint)
 	switch {
 	case length:
 		c.Reply.Int(int64(paced.Length(a, b)))

@@ -118,7 +118,7 @@ func sortCmd(c *Ctx) error {
 		return err
 	}
 	if c.Mode == FromClient && (o.by != nil || o.get != nil) {
-		c.KS.NoteReads() // the names of these keys come from the data
+		c.KS.TrackReads() // the names of these keys come from the data
 	}
 	items, isSet, err := sortSource(c, &o)
 	if err != nil {
@@ -133,7 +133,7 @@ func sortCmd(c *Ctx) error {
 			return err
 		}
 		slices.SortStableFunc(items, func(a, b sortItem) int {
-			c.KS.Rest(0)
+			c.KS.YieldPoint(0)
 			return o.compare(a, b)
 		})
 	}
@@ -189,7 +189,7 @@ func sortSource(c *Ctx, o *sortArgs) (items []sortItem, isSet bool, err error) {
 // weigh looks up the value by which each element is compared.
 func (o *sortArgs) weigh(c *Ctx, items []sortItem) error {
 	for i := range items {
-		c.KS.Rest(0)
+		c.KS.YieldPoint(0)
 		it := &items[i]
 		w, ok := it.elem, true
 		if o.by != nil {
@@ -301,7 +301,7 @@ func (o *sortArgs) each(c *Ctx, items []sortItem, f func(v []byte) error) error 
 			if c.Reply.Full(0) {
 				return nil
 			}
-			c.KS.Rest(0)
+			c.KS.YieldPoint(0)
 			v, ok := lookupPattern(c, pattern, it.elem)
 			if ok && v == nil {
 				v = []byte{}

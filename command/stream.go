@@ -396,7 +396,7 @@ func xrange(c *Ctx, rev bool) error {
 func replyRange(c *Ctx, s *stream.Stream, start, end stream.ID, rev bool, count int64) {
 	mark, n := c.Reply.DeferArray(), 0
 	for it := c.iterate(s, start, end, rev); int64(n) < count && it.Next(); n++ {
-		c.KS.Rest(0)
+		c.KS.YieldPoint(0)
 		replyEntry(c, it)
 	}
 	c.Reply.EndArray(mark, n)

@@ -60,7 +60,7 @@ func (p refPolicy) prepare(c *Ctx, s *engine.Stream, id stream.ID) bool {
 		return true
 	}
 	for _, g := range s.Data().Groups() {
-		c.KS.Rest(0)
+		c.KS.YieldPoint(0)
 		if p == dropRefs {
 			if s.Ack(g, id) {
 				c.KS.Stats().Dirty++

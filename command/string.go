@@ -379,7 +379,7 @@ func mget(c *Ctx) error {
 	for _, key := range c.Args[1:] {
 		v, ok, err := c.DB.String(key, c.scratch[:])
 		bulkOrNil(c, v, ok && err == nil)
-		c.KS.Rest(len(v))
+		c.KS.YieldPoint(len(v))
 	}
 	return nil
 }
@@ -397,7 +397,7 @@ func msetAll(c *Ctx) {
 	for i := 1; i < len(c.Args); i += 2 {
 		c.DB.SetString(c.Args[i], c.Args[i+1], engine.NoTTL)
 		c.Notify(engine.EventString, "set", c.Args[i])
-		c.KS.Rest(len(c.Args[i+1]))
+		c.KS.YieldPoint(len(c.Args[i+1]))
 	}
 }
 

@@ -58,7 +58,7 @@ func msetex(c *Ctx) error {
 	}
 	for i := 2; i < end; i += 2 {
 		store(c, c.Args[i], c.Args[i+1], at)
-		c.KS.Rest(len(c.Args[i+1]))
+		c.KS.YieldPoint(len(c.Args[i+1]))
 	}
 	c.Reply.Int(1)
 	return nil

@@ -366,7 +366,7 @@ func (w *pairWriter) length(n int) int {
 }
 
 func (w *pairWriter) pair(m []byte, s float64) bool {
-	w.c.KS.Rest(0)
+	w.c.KS.YieldPoint(0)
 	if w.scores && w.c.Reply.Proto() >= 3 {
 		w.c.Reply.Array(2)
 	}

@@ -239,7 +239,7 @@ func (a *algebraArgs) union(ks *engine.Keyspace, out *scored) {
 		if index == nil && before*a.sources[i].len() > maxLookedThrough {
 			index = make(map[string]int, min(before+a.sources[i].len(), roomAtOnce))
 			for at := range before {
-				ks.Rest(0)
+				ks.YieldPoint(0)
 				index[string(*out.members.At(at))] = at
 			}
 		}
@@ -327,7 +327,7 @@ func (s *scored) sort(ks *engine.Keyspace) {
 		index[i] = i
 	}
 	slices.SortFunc(index, func(x, y int) int {
-		ks.Rest(0)
+		ks.YieldPoint(0)
 		switch a, b := *s.scores.At(x), *s.scores.At(y); {
 		case a < b:
 			return -1
@@ -338,7 +338,7 @@ func (s *scored) sort(ks *engine.Keyspace) {
 	})
 	var out scored
 	for _, i := range index {
-		ks.Rest(0)
+		ks.YieldPoint(0)
 		out.members.Append(*s.members.At(i))
 		out.scores.Append(*s.scores.At(i))
 	}

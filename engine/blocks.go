@@ -81,11 +81,11 @@ func blockSize(n int) int {
 
 // The second word of an entry says where it lies and whether it is on the list of retired entries.
 const (
-	blockPlace   = 1<<16 - 1 // in 8 bytes from the begin of its page; 0: it is large
-	blockListed  = 1 << 16   // on the list
-	blockRetired = 1 << 17   // not yet in the table, or no longer. Undo may bring it back
-	blockKept    = 1 << 18   // undo refers to it
-	blockAside   = 1 << 19   // undo of a unit that is set aside refers to it
+	blockPlace     = 1<<16 - 1 // in 8 bytes from the begin of its page; 0: it is large
+	blockListed    = 1 << 16   // on the list
+	blockRetired   = 1 << 17   // not yet in the table, or no longer. Undo may bring it back
+	blockKept      = 1 << 18   // undo refers to it
+	blockSuspended = 1 << 19   // undo of a suspended unit refers to it
 )
 
 func entryBlockWord(e entry) *uint32 { return word(e, 4) }
@@ -181,7 +181,7 @@ func (b *blocks) reclaim() {
 		switch w := entryBlockWord(e); {
 		case *w&blockRetired == 0:
 			*w &^= blockListed
-		case *w&(blockKept|blockAside) != 0:
+		case *w&(blockKept|blockSuspended) != 0:
 			kept = append(kept, e)
 		default:
 			b.free(e)
@@ -191,22 +191,22 @@ func (b *blocks) reclaim() {
 	b.retired, b.kept = kept, len(kept)
 }
 
-// keepRetired keeps all retired entries for the running unit, which is about to be set aside.
+// keepRetired keeps all retired entries for the running unit, which is about to be suspended.
 func (b *blocks) keepRetired() {
 	for _, e := range b.retired[b.kept:] {
-		*entryBlockWord(e) |= blockAside
+		*entryBlockWord(e) |= blockSuspended
 	}
 	b.kept = len(b.retired)
 }
 
-// sweepBeside frees the memory of all retired entries that no unit that is set aside may bring back.
-func (b *blocks) sweepBeside() {
+// sweepUnreferenced frees the memory of all retired entries that no suspended unit may bring back.
+func (b *blocks) sweepUnreferenced() {
 	kept := b.retired[:0]
 	for _, e := range b.retired {
 		switch w := entryBlockWord(e); {
 		case *w&blockRetired == 0:
 			*w &^= blockListed | blockKept
-		case *w&blockAside != 0:
+		case *w&blockSuspended != 0:
 			kept = append(kept, e)
 		default:
 			b.free(e)
@@ -221,7 +221,7 @@ func (b *blocks) sweep() {
 	for i, e := range b.retired {
 		b.retired[i] = nil
 		w := entryBlockWord(e)
-		if *w &^= blockListed | blockKept | blockAside; *w&blockRetired != 0 {
+		if *w &^= blockListed | blockKept | blockSuspended; *w&blockRetired != 0 {
 			b.free(e)
 		}
 	}

@@ -61,13 +61,13 @@ func (ks *Keyspace) cloneObject(o object) object {
 		return (&ModuleValue{o: o}).clone()
 	case *bigSet:
 		return &bigSet{used: o.used, d: o.d.Clone(func(e dict.Entry) dict.Entry {
-			ks.Rest(len(setMember(e)))
+			ks.YieldPoint(len(setMember(e)))
 			return newSetMember(setMember(e))
 		})}
 	case *bigHash:
 		h := &bigHash{used: o.used, packed: o.packed}
 		h.d = o.d.Clone(func(e dict.Entry) dict.Entry {
-			ks.Rest(len(hashValue(e)))
+			ks.YieldPoint(len(hashValue(e)))
 			at := fieldExpire(e)
 			c := newHashField(hashField(e), hashValue(e), at)
 			if at != 0 {
@@ -79,18 +79,18 @@ func (ks *Keyspace) cloneObject(o object) object {
 	case *bigZSet:
 		b := zset.NewBuilder(o.length())
 		o.z.All(func(member []byte, score float64) bool {
-			ks.Rest(len(member))
+			ks.YieldPoint(len(member))
 			b.Add(member, score)
 			return true
 		})
 		return &bigZSet{z: b.Finish()}
 	case *bigList:
 		l := newBigList()
-		l.l = o.l.Clone(ks.Rest)
+		l.l = o.l.Clone(ks.YieldPoint)
 		l.changed()
 		return l
 	}
-	return &bigStream{ks, o.(*bigStream).s.Clone(ks.Rest)}
+	return &bigStream{ks, o.(*bigStream).s.Clone(ks.YieldPoint)}
 }
 
 // buildObject returns v as a big collection, or nil if the number of its elements does not rule out a small encoding.
@@ -101,7 +101,7 @@ func (ks *Keyspace) buildObject(v *rdb.Value) (Kind, object) {
 	case v.Kind == rdb.List && v.ItemCount() > l.maxCompactList():
 		list := newBigList()
 		v.EachItem(func(item []byte) {
-			ks.Rest(len(item))
+			ks.YieldPoint(len(item))
 			list.l.Load(item)
 		})
 		list.changed()
@@ -110,7 +110,7 @@ func (ks *Keyspace) buildObject(v *rdb.Value) (Kind, object) {
 		s := newBigSet()
 		s.d.Reserve(len(v.Items))
 		fillInBatches(s, v.Items, func(m []byte) dict.Entry {
-			ks.Rest(len(m))
+			ks.YieldPoint(len(m))
 			return newSetMember(m)
 		})
 		return KindSetBig, s
@@ -118,14 +118,14 @@ func (ks *Keyspace) buildObject(v *rdb.Value) (Kind, object) {
 		h := newBigHash()
 		h.d.Reserve(len(v.Fields))
 		fillInBatches(h, v.Fields, func(f rdb.Field) dict.Entry {
-			ks.Rest(len(f.Value))
+			ks.YieldPoint(len(f.Value))
 			return newHashField(f.Name, f.Value, f.ExpireAt)
 		})
 		return KindHashBig, h
 	case v.Kind == rdb.ZSet && len(v.Members) > l.ZSetMaxListpackEntries:
 		b := zset.NewBuilder(len(v.Members))
 		for i := len(v.Members) - 1; i >= 0; i-- { // DUMP writes the highest score first
-			ks.Rest(len(v.Members[i].Name))
+			ks.YieldPoint(len(v.Members[i].Name))
 			b.Add(v.Members[i].Name, v.Members[i].Score)
 		}
 		return KindZSetBig, &bigZSet{z: b.Finish()}

@@ -15,7 +15,7 @@ func (b *blocks) loosen(class uint16) {
 
 // Compacting reports whether Compact has something to do.
 func (ks *Keyspace) Compacting() bool {
-	return ks.loose && len(ks.asides) == 0 && !ks.InUnit() && !ks.TurnTouched()
+	return ks.loose && len(ks.suspended) == 0 && !ks.InUnit() && !ks.TurnTouched()
 }
 
 // Compact does a step of the compaction if there is need for it. It must be called between two turns.

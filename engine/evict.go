@@ -81,7 +81,7 @@ func (ks *Keyspace) Evict(policy EvictPolicy, samples int, limit int64, max int)
 		if e == nil {
 			return n, false
 		}
-		if len(ks.asides) > 0 && db.avoids(e) {
+		if len(ks.suspended) > 0 && db.usedBySuspended(e) {
 			avoided++
 			continue
 		}
@@ -99,7 +99,7 @@ func (ks *Keyspace) Evict(policy EvictPolicy, samples int, limit int64, max int)
 	return n, true
 }
 
-// maxAvoided is how often Evict finds a key of a unit that is set aside before it gives up.
+// maxAvoided is how often Evict finds a key of a suspended unit before it gives up.
 const maxAvoided = 100
 
 // goneMemory returns the size of the objects that the running unit has removed. They are freed when it ends.

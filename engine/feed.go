@@ -140,7 +140,7 @@ func (f *Feed) readKey(t *touch) {
 		f.keep(func(c *Change) bool { return c.db != db })
 	case touchSwap:
 		f.Swaps = append(f.Swaps, [2]int{int(t.db), int(t.id)})
-	case touchNamed, touchShape: // see partTurn for the latter
+	case touchNamed, touchShape: // see detach for the latter
 		if name := ks.span(t.name); len(name) > 0 {
 			f.Rows = append(f.Rows, name)
 		}

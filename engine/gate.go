@@ -56,8 +56,8 @@ func (ks *Keyspace) SawNamed() uint64 {
 
 // read notes that the unit looked at key.
 func (ks *Keyspace) read(db *DB, key []byte) {
-	if ks.attentive {
-		ks.heed(uint8(db.id), key)
+	if ks.checksReads {
+		ks.checkRead(uint8(db.id), key)
 	}
 	g := &ks.gate
 	if g.last <= g.committed {
@@ -71,13 +71,13 @@ func (ks *Keyspace) read(db *DB, key []byte) {
 // ReadAll notes that the unit read something that depends on all keys.
 func (ks *Keyspace) ReadAll() {
 	ks.unit.readAll = true
-	if ks.attentive {
-		ks.heedAll()
+	if ks.checksReads {
+		ks.checkReadAll()
 	}
 	ks.SawAll()
 }
 
-// SawAll notes that the reply tells something of all units that have ended. It says nothing of those that are set aside, and
+// SawAll notes that the reply tells something of all units that have ended. It says nothing of those that are suspended, and
 // so does not wait for them.
 func (ks *Keyspace) SawAll() {
 	if g := &ks.gate; g.last > g.committed {

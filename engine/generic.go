@@ -165,7 +165,7 @@ func (db *DB) Copy(from []byte, dst *DB, to []byte) {
 func (db *DB) Scan(cursor uint64, f func(key []byte, t Type)) uint64 {
 	ks := db.ks
 	ks.ReadAll()
-	ks.Rest(0)
+	ks.YieldPoint(0)
 	var over []span
 	cursor = db.dict.Scan(cursor, func(e entry) {
 		switch {
@@ -198,7 +198,7 @@ func (db *DB) over(e entry) bool {
 func (db *DB) Keys(f func(key []byte) bool) {
 	db.ks.ReadAll()
 	db.dict.All(func(e entry) bool {
-		db.ks.Rest(entryKeyLen(e))
+		db.ks.YieldPoint(entryKeyLen(e))
 		return db.foreign(e) || db.over(e) || f(entryKey(e))
 	})
 }
@@ -237,7 +237,7 @@ func (ks *Keyspace) ExpireDue(max int) int {
 	for _, db := range ks.dbs {
 		for n < max {
 			e, when := db.ttl.first()
-			if e == nil || when >= ks.now || len(ks.asides) > 0 && db.avoids(e) {
+			if e == nil || when >= ks.now || len(ks.suspended) > 0 && db.usedBySuspended(e) {
 				break
 			}
 			if db.idle(e) {

@@ -233,7 +233,7 @@ func (h *Hash) Each(f func(field, val []byte) bool) {
 	_, o := h.object()
 	o.(*bigHash).d.All(func(e dict.Entry) bool {
 		field, val := hashField(e), hashValue(e)
-		h.db.ks.Rest(len(field) + len(val))
+		h.db.ks.YieldPoint(len(field) + len(val))
 		return h.db.ks.hides(e) || f(field, val)
 	})
 }

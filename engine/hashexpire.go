@@ -123,7 +123,7 @@ func (ks *Keyspace) expireDueFields(max int) (n int) {
 		db := ks.byID[o.owner]
 		key := ks.span(ks.save(o.name))
 		e := db.dict.Find(key)
-		if len(ks.asides) > 0 && db.avoids(e) {
+		if len(ks.suspended) > 0 && db.usedBySuspended(e) {
 			break
 		}
 		if db.idle(e) {

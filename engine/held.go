@@ -18,8 +18,8 @@ func (ks *Keyspace) Held() int {
 		len(ks.owned)*int(unsafe.Sizeof(entry(nil)))
 	// The undo data is gone when the rows are encoded, so only the larger of the two counts. The rows count
 	// twice: they are copied on their way to the disk.
-	if u.aside != nil {
-		names += len(u.aside.footprint.keys) * footprintBytes
+	if u.suspension != nil {
+		names += len(u.suspension.sets.keys) * setKeyBytes
 	}
 	return u.held + int(ks.objects.used-u.objects) + growing(names) + max(growing(len(ks.undo)), 2*u.bytes)
 }

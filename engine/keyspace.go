@@ -95,23 +95,23 @@ type Keyspace struct {
 	observer Observer  // nil while there is no view
 	prefixes prefixSet // of the keys that are never evicted
 
-	// For units that are set aside, see beside.go.
-	asides    []*Aside // the last one is the one to go on with next
-	reads     []uint64 // hashes of the keys that the running unit has read, if it notes them
-	attentive bool     // the running unit notes its reads, or units are set aside
-	hashSeed  maphash.Seed
-	effort    int // since the last call of OnRest
+	// Preemption: see conflict.go.
+	suspended   []*Suspended // a stack: the last one resumes first
+	reads       []uint64     // key hashes that are yet to be added to the read set of the running unit
+	checksReads bool         // the running unit has a read set, or a unit is suspended
+	hashSeed    maphash.Seed
+	effort      int // since the last call of OnRest
 
 	// NoTouch keeps reads from updating access clocks (CLIENT NO-TOUCH). The loop sets it for each command.
 	NoTouch bool
 	// ActiveExpire removes expired keys when they are due. Without it they stay until a lookup meets them
 	// (DEBUG SET-ACTIVE-EXPIRE).
 	ActiveExpire bool
-	// Meanwhile, if set, is called from time to time during a long undo. It must not look at the keyspace.
+	// Meanwhile, if set, is the yield hook of a long rollback. The data is inconsistent then, so it must not use the keyspace.
 	Meanwhile func()
-	// OnRest, if set, is called now and then between two elements of a long loop. It may set the running unit aside.
+	// OnRest, if set, is the yield hook: YieldPoint calls it every 10 to 50 us. It may suspend the running unit.
 	OnRest func()
-	// OnRestInTriggers, if set, replaces OnRest after History.Open. It may panic to abandon a command that is then undone.
+	// OnRestInTriggers, if set, is the yield hook after History.Open. It may panic to abandon a command, which is then rolled back.
 	OnRestInTriggers func()
 	// Planted, if set, is called before a touch is recorded. It may panic: tests plant bugs with it.
 	Planted func()

@@ -269,7 +269,7 @@ func (l *List) Walk(from, n int, reverse bool, f func(elem []byte) bool) {
 	}
 	cur := l.big().Seek(from)
 	for ; n > 0 && cur.Valid(); n-- {
-		l.db.ks.Rest(0)
+		l.db.ks.YieldPoint(0)
 		elem := cur.Bytes()
 		l.db.ks.effort += len(elem)
 		if !f(elem) {

@@ -12,8 +12,8 @@ import (
 // object ids and the touches of the running turn stay. An error means that the rows do not restore the data
 // from which they were made.
 func (ks *Keyspace) Reload() error {
-	if ks.Apart() {
-		panic(Conflict{}) // the unit that is set aside knows the collections by their places
+	if ks.HasSuspended() {
+		panic(Conflict{}) // the suspended unit knows the collections by their places
 	}
 	var rows rowList
 	for _, db := range ks.stored {

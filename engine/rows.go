@@ -179,8 +179,8 @@ func (ks *Keyspace) sweep() {
 	for _, db := range ks.stored {
 		switch {
 		case len(db.blocks.retired) == 0:
-		case len(ks.asides) > 0:
-			db.blocks.sweepBeside()
+		case len(ks.suspended) > 0:
+			db.blocks.sweepUnreferenced()
 		default:
 			db.blocks.sweep()
 		}

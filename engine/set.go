@@ -159,7 +159,7 @@ func (s *Set) Each(f func(m []byte) bool) {
 	default:
 		s.big().d.All(func(e dict.Entry) bool {
 			m := setMember(e)
-			ks.Rest(len(m))
+			ks.YieldPoint(len(m))
 			return f(m)
 		})
 	}

@@ -109,7 +109,7 @@ func (s *Stream) Delete(id stream.ID) bool {
 	return true
 }
 
-// trimAtOnce is how many entries are removed between two rests.
+// trimAtOnce is how many entries are removed between two yield points.
 const trimAtOnce = 1000
 
 // Trim removes entries from the front and returns how many.
@@ -122,7 +122,7 @@ func (s *Stream) Trim(spec stream.TrimSpec) (n int) {
 			break
 		}
 		n += removed
-		s.db.ks.Rest(removed * elementEffort)
+		s.db.ks.YieldPoint(removed * elementEffort)
 	}
 	return n + s.trim(spec)
 }
@@ -149,7 +149,7 @@ func (s *Stream) trim(spec stream.TrimSpec) (n int) {
 func (s *Stream) TrimFunc(spec stream.TrimSpec, allow func(stream.ID) bool) int {
 	first := true
 	return s.Data().TrimFunc(spec, func(id stream.ID) bool {
-		s.db.ks.Rest(0)
+		s.db.ks.YieldPoint(0)
 		if !allow(id) {
 			return false
 		}

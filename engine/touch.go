@@ -61,25 +61,25 @@ type turn struct {
 
 // unit is the running unit: one command, one MULTI or one script.
 type unit struct {
-	active  bool
-	undo    bool
-	opened  bool   // see History.Open
-	undone  bool   // undo was on at some time: blocks carry flagOwned
-	applied bool   // its changes have no rows to store: an Applier makes them, or another node leads
-	first   int    // index of its first touch
-	arena   int    // length of the arena when it began
-	events  int    // length of the event list when it began
-	dirty   uint64 // stats.Dirty when it began
-	saw     uint64 // newest turn, not yet durable, whose writes it read
-	bytes   int    // estimated size of its rows: see UnitExceeds
-	held    int    // bytes of new values, and those given to Hold: see Held
-	objects int64  // bytes of all objects when it began
-	scope   uint64 // see undoScope; 0: not drawn yet
-	notes   bool   // it notes the keys that it reads, and can be set aside
-	readAll bool   // it has read something that depends on all keys
-	alone   bool   // see RunAlone
-	once    bool   // see RunOnce
-	aside   *Aside // what is known of it for that, or nil
+	active      bool
+	undo        bool
+	opened      bool       // see History.Open
+	undone      bool       // undo was on at some time: blocks carry flagOwned
+	applied     bool       // its changes have no rows to store: an Applier makes them, or another node leads
+	first       int        // index of its first touch
+	arena       int        // length of the arena when it began
+	events      int        // length of the event list when it began
+	dirty       uint64     // stats.Dirty when it began
+	saw         uint64     // newest turn, not yet durable, whose writes it read
+	bytes       int        // estimated size of its rows: see UnitExceeds
+	held        int        // bytes of new values, and those given to Hold: see Held
+	objects     int64      // bytes of all objects when it began
+	scope       uint64     // see undoScope; 0: not drawn yet
+	tracksReads bool       // it has a read set, and can be suspended
+	readAll     bool       // it has read something that depends on all keys
+	alone       bool       // see RunAlone
+	once        bool       // see RunOnce
+	suspension  *Suspended // its read and write sets and saved state, or nil
 
 	viewsRead, viewsChanged ViewSet
 }
@@ -88,7 +88,7 @@ type unit struct {
 type Outcome struct {
 	Touched bool   // it changed something: its reply waits for this turn's commit
 	Saw     uint64 // newest uncommitted turn that it read from, 0 for none: its reply waits for that commit
-	Apart   bool   // it was set aside in between: others may wait for its keys
+	Apart   bool   // it was suspended at least once: other units may be waiting for its keys
 }
 
 // BeginTurn sets the time, in unix us, for the units that follow. The time never runs back: an earlier
@@ -145,9 +145,9 @@ func (ks *Keyspace) End() Outcome {
 		}
 		ks.finishTouches(u)
 	}
-	o.Apart = ks.UnitApart()
+	o.Apart = ks.UnitWasSuspended()
 	ks.endUndo()
-	ks.endNotes()
+	ks.endTracking()
 	u.active = false
 	return o
 }
@@ -208,7 +208,7 @@ func (ks *Keyspace) Rollback() {
 	ks.undoTo(u.first, u.arena, u.events, u.dirty)
 	ks.stats.RolledBack++
 	ks.endUndo()
-	ks.endNotes()
+	ks.endTracking()
 	u.active = false
 }
 
@@ -286,14 +286,14 @@ func (ks *Keyspace) disown() {
 // maxKeptOwned is the length up to which a list of owned blocks is kept for reuse.
 const maxKeptOwned = 1 << 16
 
-// meanwhileTouches is the number of touches that are undone between two calls of Meanwhile: some 100 us.
-const meanwhileTouches = 256
+// undoYieldTouches is the number of touches that are undone between two calls of Meanwhile: some 100 us.
+const undoYieldTouches = 256
 
 // undoTo undoes the touches from index first on, newest first.
 func (ks *Keyspace) undoTo(first, arena, events int, dirty uint64) {
 	var stand [][]byte // named rows whose changes cannot be undone
 	for i := ks.turn.touches.Len() - 1; i >= first; i-- {
-		if i%meanwhileTouches == 0 && ks.Meanwhile != nil {
+		if i%undoYieldTouches == 0 && ks.Meanwhile != nil {
 			ks.Meanwhile()
 		}
 		t := ks.turn.touches.At(i)
@@ -348,8 +348,8 @@ func (ks *Keyspace) undoTo(first, arena, events int, dirty uint64) {
 		}
 	}
 	ks.turn.touches.Truncate(first)
-	if a := ks.unit.aside; a != nil {
-		a.footprint.noted = min(a.footprint.noted, first-ks.unit.first)
+	if a := ks.unit.suspension; a != nil {
+		a.sets.noted = min(a.sets.noted, first-ks.unit.first)
 	}
 	ks.turn.arena = ks.turn.arena[:arena]
 	ks.events.list = ks.events.list[:events]
@@ -411,8 +411,8 @@ func (ks *Keyspace) record(t touch) {
 	if !ks.unit.active {
 		panic("engine: mutation outside a unit")
 	}
-	if len(ks.asides) > 0 {
-		ks.yield(&t)
+	if len(ks.suspended) > 0 {
+		ks.checkWrite(&t)
 	}
 	if ks.observer != nil {
 		ks.observe(&t, false)

@@ -83,7 +83,7 @@ func (v *value) touch(sub []byte) {
 // grew ends a change of o, whose size was before.
 func (v *value) grew(o object, before int64) {
 	v.db.ks.objects.used += o.memory() - before
-	v.db.ks.Rest(0)
+	v.db.ks.YieldPoint(0)
 }
 
 // promote makes the key refer to the new object o of kind k, and touches every element of o. The key may be

@@ -31,7 +31,7 @@ func (ks *Keyspace) Observe(o Observer) { ks.observer = o }
 
 // PreemptedViews returns the views that preempted units have read and changed.
 func (ks *Keyspace) PreemptedViews() (read, changed ViewSet) {
-	for _, a := range ks.asides {
+	for _, a := range ks.suspended {
 		read, changed = read|a.unit.viewsRead, changed|a.unit.viewsChanged
 	}
 	return read, changed
@@ -51,7 +51,7 @@ func (ks *Keyspace) ReadViews(views ViewSet) {
 // named rows that it changes commit or roll back with its keys.
 func (ks *Keyspace) RunAlone() {
 	ks.changeViews(AllViews)
-	if ks.Apart() {
+	if ks.HasSuspended() {
 		panic(Conflict{})
 	}
 	ks.unit.alone = true

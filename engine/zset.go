@@ -247,7 +247,7 @@ func (z *ZSet) Walk(from, n int, reverse bool, f func(member []byte, score float
 	}
 	for ; n > 0 && cur.Valid(); n-- {
 		m := cur.Member()
-		z.db.ks.Rest(len(m))
+		z.db.ks.YieldPoint(len(m))
 		if !f(m, cur.Score()) {
 			return
 		}

@@ -93,7 +93,7 @@ func (r *Runtime) execute(c *lua.Call, spec *command.Spec, d *session) lua.Value
 	if u.measured.profile != nil {
 		before = r.opt.Env.Nanotime()
 	}
-	rested := u.rested
+	yielded := u.yielded
 	r.state.Hold()           // the memory limit must not stop a command half way
 	err := command.Call(ctx) // the reply, or the error, is in the sink
 	r.countHeld()
@@ -114,7 +114,7 @@ func (r *Runtime) execute(c *lua.Call, spec *command.Spec, d *session) lua.Value
 	if u.measured.profile != nil {
 		r.profileCall(spec, before)
 	}
-	if u.rested != rested || r.opt.Env.Mark != 0 && r.opt.Env.Mark-u.sliced > longCalls {
+	if u.yielded != yielded || r.opt.Env.Mark != 0 && r.opt.Env.Mark-u.sliced > longCalls {
 		mark, v, away := r.opt.Env.Mark, u.sink.result, r.opt.Env.Away
 		c.EndSlice()
 		if r.opt.Env.Away == away { // else the next call begins later

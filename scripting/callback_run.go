@@ -76,7 +76,7 @@ func (cs *callbacks) runEvent(cb *callback, e *trigger.Event) error {
 	cs.clearArgGlobals()
 	limit := cs.opt.Triggers.MaxRuntime()
 	cs.host.begin(c, cb.name, scriptLimits{flags: flagRollback | flagAllowOOM | flagCrossSlot, maxRuntime: limit}, false, st, p)
-	u.function, u.whole, u.explain, u.callback = true, true, e.DryRun, cb
+	u.function, u.nonPreemptible, u.explain, u.callback = true, true, e.DryRun, cb
 	u.script.Callback, u.script.Urgent = true, e.Urgent
 	u.script.Wrote = true // its cause was admitted, or cannot be refused
 	u.tape = nil          // a recording cannot hold an event

@@ -36,7 +36,7 @@ func (vm *interpreter) unmetered(work func()) {
 // busy reports whether other clients are to get BUSY. A callback, which cannot be preempted, must have worked that long.
 func (r *Runtime) busy(now int64) bool {
 	u, after := &r.run, r.Limits.BusyAfter
-	if after <= 0 || (now-max(u.started, u.rested))/1e6 < after {
+	if after <= 0 || (now-max(u.started, u.yielded))/1e6 < after {
 		return false
 	}
 	return u.callback == nil || u.maxRuntime == 0 || u.meter.Used(now)/1e6 >= after

@@ -196,7 +196,7 @@ func (dbg *debugger) start(c *command.Ctx, src string, run func() error) error {
 		return errDebugConnection
 	}
 	dbg.opt.KS.RunOnce()
-	if dbg.opt.KS.Apart() { // there is one session at a time, and it begins alone
+	if dbg.opt.KS.HasSuspended() { // there is one session at a time, and it begins alone
 		panic(engine.Conflict{})
 	}
 	console, err := dbg.opt.OpenConsole(c.Client)

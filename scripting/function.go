@@ -329,7 +329,7 @@ func (r *Runtime) functionList(c *command.Ctx) error {
 	}
 	c.Reply.Array(len(list))
 	for _, lib := range list {
-		c.KS.Rest(describedEffort)
+		c.KS.YieldPoint(describedEffort)
 		fields := 3
 		if withCode {
 			fields++

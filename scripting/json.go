@@ -110,7 +110,7 @@ func firstNumber(t *lua.Table) lua.Value {
 // convert runs inside the command, where exceeding the memory limit must not raise an error.
 func (f jsonFunction) convert(r *Runtime, results []jsondoc.Value) lua.Value {
 	w := jsondoc.LuaWriter{State: r.state, Continue: func(n int) bool {
-		r.opt.KS.Rest(n)
+		r.opt.KS.YieldPoint(n)
 		return r.run.sink.room(n)
 	}}
 	if f.all {

@@ -132,7 +132,7 @@ func (ms *modules) call(c *command.Ctx, cmd *customCommand) error {
 	ms.clearArgGlobals()
 	ms.host.begin(c, cmd.name, scriptLimits{flags: cmd.flags}, false, cmd.stats, cmd.profile)
 	// The loop cannot nest while it serves blocked clients or replays.
-	u.function, u.whole = true, c.Mode&command.Rerun != 0 || c.KS.Replaying
+	u.function, u.nonPreemptible = true, c.Mode&command.Rerun != 0 || c.KS.Replaying
 	if cmd.lib.keeps {
 		ms.host.runOnce()
 	}

@@ -26,10 +26,10 @@ type run struct {
 	argv     [][]byte
 	text     []byte // of the numbers in argv
 	killed   bool
-	started  int64 // ns; the time that it was set aside does not count
+	started  int64 // ns; moves forward by the time of each suspension
 	began    int64 // ns, by the clock
-	rested   int64 // when others could be served beside it, ns; 0: never
-	pause    int64 // how long others were served then, ns; 0: nobody waited
+	yielded  int64 // when it last offered to serve other clients, ns; 0: never
+	pause    int64 // how long others were served then, ns; 0: no client was waiting
 	sliced   int64 // when the last slice ended, ns
 	stepped  int64 // steps at the last slice's end
 	slice    int   // steps of a slice
@@ -44,11 +44,12 @@ type run struct {
 	explain  bool // SCRIPT EXPLAIN: a dry run that collects effects
 	effects  []effect
 	native   *lua.Call // the redis.call under way
-	inCall   bool      // its command is at a place of rest
+	inCall   bool      // its command is at a yield point
 	depth    int       // of custom commands that call each other
 	slow     bool      // it has run for Limits.AsideAfter
-	whole    bool      // it cannot be set aside
 	once     bool      // it cannot be undone and run again
+
+	nonPreemptible bool
 
 	meter      cputime.Meter
 	maxRuntime int64 // ms
@@ -72,7 +73,7 @@ type run struct {
 
 // begin starts a run for the call c.
 func (r *Runtime) begin(c *command.Ctx, name string, l scriptLimits, readOnly bool, st *stats, p *profile) {
-	r.mayRunBeside(st)
+	r.deferIfSlow(st)
 	u := &r.run
 	u.active, u.name, u.flags, u.function, u.explain = true, name, l.flags, false, false
 	u.script = command.Script{
@@ -92,12 +93,12 @@ func (r *Runtime) begin(c *command.Ctx, name string, l scriptLimits, readOnly bo
 	}
 	u.began, u.sliced, u.stepped, u.slice = u.started, u.started, 0, lua.DefaultSlice
 	u.meter.Start(u.started)
-	u.rested, u.pause, u.slow, u.whole, u.once = 0, 0, false, false, false
-	if r.Limits.AsideAfter < DefaultAside {
+	u.yielded, u.pause, u.slow, u.nonPreemptible, u.once = 0, 0, false, false, false
+	if r.Limits.AsideAfter < DefaultPreemptAfter {
 		u.slice = eagerSlice
 	}
 	if r.Limits.Concurrent && c.Mode&command.InMulti == 0 {
-		r.opt.KS.NoteReads()
+		r.opt.KS.TrackReads()
 	}
 	u.undo = r.Limits.Rollback || l.flags&flagRollback != 0
 	if d := r.session; d != nil {
@@ -123,7 +124,7 @@ func (r *Runtime) begin(c *command.Ctx, name string, l scriptLimits, readOnly bo
 	}
 	u.exact = int(u.maxMemory / 2)
 	budget := lua.Budget{OnSlice: r.onSlice, OnLap: r.onLap, Afford: afford, Rest: r.opt.Rest, Memory: u.maxMemory}
-	if r.apart > 0 { // a conflict may end the run half way, and would leave the hooks
+	if r.numSuspended > 0 { // a conflict may end the run half way, and would leave the hooks
 		p = nil
 	}
 	if u.measured = p.measure(u.began); u.measured.profile != nil {
@@ -158,9 +159,9 @@ func (r *Runtime) slice() error {
 		return errRuntime
 	}
 	took := now - u.sliced
-	if r.rest(now) {
+	if r.maybePreempt(now) {
 		now = r.opt.Env.Nanotime()
-		u.rested = now
+		u.yielded = now
 	} else if r.busy(now) && r.opt.WhileBusy != nil {
 		r.unmetered(r.opt.WhileBusy)
 		now = r.opt.Env.Nanotime()

@@ -1,6 +1,6 @@
 // Package scripting runs Lua scripts and functions. It has the commands EVAL, SCRIPT, FUNCTION and FCALL with
 // their relatives, and the redis API that scripts call. Everything runs on the command loop. A long script is
-// set aside now and then, and others run meanwhile (beside.go).
+// preempted, so that other clients are served (preempt.go).
 package scripting
 
 import (
@@ -49,14 +49,14 @@ type Options struct {
 	OnLap func(limit int64, first bool) (wait func())
 	// Afford is lua.Budget.Afford for all scripts. It may be nil.
 	Afford func(bytes int64, again bool) (ok bool, collect func())
-	// Rest leaves the processor to other processes for some 50 us, or less if a client has sent something. It may be nil.
+	// Rest yields the CPU to other processes for about 50 us, or less if a client has sent something. It may be nil.
 	Rest func()
 	// DebugReady returns an error if the client may not change its debug mode now. OpenConsole begins a debug
 	// session with the client whose command is running. Both may be nil.
 	DebugReady  func(c command.Client) error
 	OpenConsole func(c command.Client) (Console, error)
 	// Waiting reports whether there is anything to do for other clients, and waits for that up to wait ms. If short is set,
-	// only those count whose commands are short. Beside does it while the running script is set aside. Both may be nil: then
+	// only those count whose commands are short. Beside serves them while the running script is suspended. Both may be nil: then
 	// every script runs alone.
 	Waiting func(wait int, short bool) bool
 	Beside  func()
@@ -79,15 +79,15 @@ type Limits struct {
 	SlowAfter  int64 // a run that takes so many ns is slow; 0: none is
 	Rollback   bool  // script-rollback: an error undoes every script, asked for or not
 	Versions   int   // function-versions: earlier versions that are kept of each library
-	Concurrent bool  // script-concurrency: other commands run beside a long script
-	AsideAfter int64 // a script is set aside when it has run for so many ns; only tests change it
+	Concurrent bool  // script-concurrency: a long script can be preempted
+	AsideAfter int64 // a script is preempted after this many ns; only tests change it
 }
 
 // DefaultLimits returns the limits of a new Runtime. A server replaces them with those of its configuration, which by
-// default also lets other commands run beside a long script.
+// default also allows preemption.
 func DefaultLimits() Limits {
 	return Limits{BusyAfter: 5000, DebugWait: 300_000, MaxMemory: 1 << 30, MaxSource: 64 << 20,
-		AsideAfter: DefaultAside, Versions: 10}
+		AsideAfter: DefaultPreemptAfter, Versions: 10}
 }
 
 // Runtime is the scripting part of one server.
@@ -118,8 +118,8 @@ type Runtime struct {
 	unread       func() Bundle // gives bundled when something first needs it; nil afterwards
 	bundleSource func() Bundle // unread, for other runtimes
 	loadEnv      *lua.Table    // the globals of a library's own code
-	asides       []*asideRun
-	apart        int  // so many of asides are in use
+	suspended    []*suspendedRun
+	numSuspended int  // how many of suspended are in use
 	covering     bool // SCRIPT COVERAGE is on
 	busiest      busiest
 	viewer       viewer
@@ -232,7 +232,7 @@ func (r *Runtime) kill(function, force bool) error {
 // WhileBusy when it shuts down, and drops the unit.
 func (r *Runtime) Stop() {
 	r.run.killed = true
-	for _, a := range r.asides[:r.apart] {
+	for _, a := range r.suspended[:r.numSuspended] {
 		a.run.killed = true
 	}
 }

@@ -25,7 +25,7 @@ type stats struct {
 	rolled   uint64 // runs undone
 	killed   uint64
 	listed   bool // it is among the busiest, or can never be
-	slow     int8 // rises with runs that took DefaultAside, and falls with others
+	slow     int8 // rises with runs that took DefaultPreemptAfter, and falls with others
 }
 
 // A run that took long counts twice. So a script is slow if a third of its runs are. One run may have been held up by chance.
@@ -200,7 +200,7 @@ func (r *Runtime) scriptStats(c *command.Ctx) error {
 	sees := r.seesDataOf(c)
 	c.Reply.Map(len(all))
 	for _, s := range all {
-		c.KS.Rest(describedEffort)
+		c.KS.YieldPoint(describedEffort)
 		c.Reply.BulkString(s.name)
 		s.reply(c.Reply, r.shownErrors(s.stats, sees), len(args) == 1)
 	}
@@ -277,7 +277,7 @@ func (s *stats) replyShort(out command.Reply) {
 // percentile returns the run time, in ns, that this percentage of the runs did not exceed.
 func (s *stats) percentile(percent float64) int64 { return min(s.usage.Percentile(percent), s.max) }
 
-// describedEffort is what it costs to describe a script, in the bytes that Keyspace.Rest counts.
+// describedEffort is what it costs to describe a script, in the bytes that Keyspace.YieldPoint counts.
 const describedEffort = 2 << 10
 
 // scriptList describes the cached scripts. SCRIPT LIST
@@ -285,7 +285,7 @@ func (r *Runtime) scriptList(c *command.Ctx) error {
 	scripts := slices.SortedFunc(maps.Values(r.scripts.bySHA), func(a, b *script) int { return strings.Compare(a.sha, b.sha) })
 	c.Reply.Array(len(scripts))
 	for _, s := range scripts {
-		c.KS.Rest(describedEffort)
+		c.KS.YieldPoint(describedEffort)
 		c.Reply.Map(5)
 		c.Reply.BulkString("sha1")
 		c.Reply.BulkString(s.sha)

@@ -139,7 +139,7 @@ func (s *Server) debug(x *command.Ctx) error {
 		r.Status("OK")
 	case name == "set-aside-after" && n == 3:
 		us, err := x.Int(2)
-		if err != nil || us < 0 || us > scripting.DefaultAside/1000 {
+		if err != nil || us < 0 || us > scripting.DefaultPreemptAfter/1000 {
 			return command.ErrOutOfRange
 		}
 		s.scripts.Limits.AsideAfter = us * 1000

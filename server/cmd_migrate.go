@@ -106,7 +106,7 @@ func (s *Server) migrate(x *command.Ctx) error {
 		return nil
 	}
 	s.ks.RunOnce()
-	if !m.copy && s.ks.Apart() {
+	if !m.copy && s.ks.HasSuspended() {
 		panic(engine.Conflict{}) // the other server would have taken a key that cannot be deleted here
 	}
 	t, err := m.connect(s)

@@ -97,7 +97,7 @@ func (s *Server) exec(x *command.Ctx) error {
 	}
 	s.running.exec = execution{x.Args, c.tx, c.flags, c.watched}
 	if c.tx.scripts() {
-		s.ks.NoteReads()
+		s.ks.TrackReads()
 	}
 	err := s.runTransaction(c, x)
 	if !s.ks.Watched { // else a trigger may yet conflict, and EXEC run again

@@ -190,7 +190,7 @@ func (s *Server) runUnit(c *conn, x *command.Ctx, from int) {
 	s.running.replyAt = len(c.out.Buf)
 	s.ks.Begin(true)
 	if s.ks.Watched {
-		s.ks.NoteReads() // its triggers may take long enough to be preempted
+		s.ks.TrackReads() // its triggers may take long enough to be preempted
 	}
 	db := c.db
 	s.call(c, x, from)

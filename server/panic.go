@@ -47,7 +47,7 @@ func (s *Server) contain(c *conn, x *command.Ctx, db *engine.DB, from int, units
 	case s.busy.depth > 0: // a command beside a busy script, whose unit goes on
 	case s.ks.InUnit():
 		var err error
-		apart := s.ks.UnitApart()
+		apart := s.ks.UnitWasSuspended()
 		if saw, err = s.ks.Abort(); err != nil {
 			panic(fmt.Sprintf("internal error %d could not be rolled back: %v", number, err))
 		}

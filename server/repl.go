@@ -200,7 +200,7 @@ func (r *replicator) replicaof(x *command.Ctx) error {
 		r.ks.SetLink(link)
 		x.Reply.Status("OK Already connected to specified master")
 		return nil
-	case r.ks.Apart(): // a preempted script must end in the role in which it began
+	case r.ks.HasSuspended(): // a preempted script must end in the role in which it began
 		panic(engine.Conflict{})
 	case addr == "":
 		if discard {

@@ -84,7 +84,7 @@ func (s *Server) saveInCommand() error {
 
 // beginSave is saving.begin inside a command. It raises engine.Conflict if it must wait for a preempted script.
 func (s *Server) beginSave() <-chan struct{} {
-	if s.store == nil && s.ks.Apart() {
+	if s.store == nil && s.ks.HasSuspended() {
 		panic(engine.Conflict{})
 	}
 	s.saving.wait()
@@ -147,7 +147,7 @@ func (sv *saving) schedule() {
 // poll begins the save that was asked for, and takes the result of one that has ended. It runs when the store has the
 // turn.
 func (sv *saving) poll() {
-	if sv.asked && (sv.store != nil || !sv.ks.Apart()) {
+	if sv.asked && (sv.store != nil || !sv.ks.HasSuspended()) {
 		sv.asked = false
 		sv.begin()
 	}

@@ -205,7 +205,7 @@ func (s *Server) conflicts(c *conn, x *command.Ctx, db *engine.DB, from int) {
 		return
 	}
 	if s.ks.InUnit() {
-		apart := s.ks.UnitApart()
+		apart := s.ks.UnitWasSuspended()
 		s.ks.Rollback()
 		if apart {
 			s.scriptEnded()
@@ -230,7 +230,7 @@ func (s *Server) conflicts(c *conn, x *command.Ctx, db *engine.DB, from int) {
 	}
 	now, before := s.running.told, s.running.toldBefore
 	c.told = told{max(now.monitor, before.monitor), max(now.log, before.log)}
-	if s.ks.Apart() {
+	if s.ks.HasSuspended() {
 		s.stats.WaitedForScript++
 		s.preempt.waits = append(s.preempt.waits, yielded{c, c.paused})
 		return
@@ -275,7 +275,7 @@ func (s *Server) scriptEnded() {
 	for _, y := range s.takeYielded() {
 		s.clients.resumeLater(y.c)
 	}
-	if s.ks.Apart() { // an outer script may still have their keys
+	if s.ks.HasSuspended() { // an outer script may still have their keys
 		return
 	}
 	blocks := s.preempt.blocks

@@ -406,7 +406,7 @@ func TestSlowScriptThatWaitsIsRefusedOnce(t *testing.T) {
 	c.send(`EVAL "` + untilGo + `return 2" 0`)
 	other := newWire(t, s.Dial())
 	for apart := false; !apart; {
-		s.Do(func() { apart = s.ks.Apart() })
+		s.Do(func() { apart = s.ks.HasSuspended() })
 	}
 	waiting.send(known)
 	other.untilContains("blocked_clients:1", "INFO clients", 1)

@@ -22,7 +22,7 @@ func (s *Server) yieldPoint() {
 		if s.busy.depth > 0 {
 			return
 		}
-		if s.scripts.RestInCall(); s.ending.stopped {
+		if s.scripts.YieldInCall(); s.ending.stopped {
 			panic(engine.Conflict{}) // nobody will get the reply
 		}
 		return
@@ -47,22 +47,22 @@ func (s *Server) preemptUnit(now int64, turn func()) {
 	if s.ending.stopped {
 		panic(engine.Conflict{}) // nobody will get the reply
 	}
-	r.next = now + min(after, scripting.Stretch(0))
+	r.next = now + min(after, scripting.Quantum(0))
 	if !s.othersWait(0, false) {
 		return
 	}
 	c, x := s.running.client, &s.ctx
-	if !s.ks.NotesReads() {
-		s.ks.NoteReads()
+	if !s.ks.TracksReads() {
+		s.ks.TrackReads()
 		keys, _ := x.Spec.KeyRefs(nil, x.Args)
 		for _, k := range keys {
-			x.DB.NoteRead(x.Args[k.Arg])
+			x.DB.TrackRead(x.Args[k.Arg])
 		}
 	}
-	a, early := s.ks.SetAside(true)
+	a, final := s.ks.Suspend(true)
 	switch {
 	case a != nil:
-	case early || s.ks.RunsOnce():
+	case final || s.ks.RunsOnce():
 		r.whole = true
 		return
 	default: // undone, it runs again when the turn so far has been committed
@@ -70,11 +70,11 @@ func (s *Server) preemptUnit(now int64, turn func()) {
 	}
 	away := s.env.Away
 	turn()
-	s.ks.TakeUp(a)
+	s.ks.Resume(a)
 	back := s.env.Nanotime()
 	s.env.Away = away + back - now // the pauses of others lie within this one
 	s.env.Mark = 0
-	s.running.yielding = yielding{unit: s.running.units + 1, next: back + min(after, scripting.Stretch(back-now))}
+	s.running.yielding = yielding{unit: s.running.units + 1, next: back + min(after, scripting.Quantum(back-now))}
 	if s.ending.stopped || c.flags&closed != 0 && !s.ks.UnitTouched() {
 		panic(engine.Conflict{}) // nobody will get the reply
 	}

@@ -79,7 +79,7 @@ func (o *console) Next() ([][]byte, error) {
 	if o.c.flags&closed != 0 {
 		return nil, scripting.ErrConsoleClosed
 	}
-	if !o.s.scripts.RestInSession(consoleWait) {
+	if !o.s.scripts.YieldInSession(consoleWait) {
 		o.s.serveBusy(consoleWait)
 	}
 	if o.c.flags&closed == 0 {

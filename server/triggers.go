@@ -41,14 +41,14 @@ func (h *callbackHost) unit(f func()) bool {
 	run := func() {
 		h.preempting = false
 		if s.ks.Watched {
-			s.ks.NoteReads()
+			s.ks.TrackReads()
 		}
 		f()
 	}
 	if s.ownUnit(run) {
 		return true
 	}
-	if !h.preempting || s.ending.stopped || s.ks.Apart() {
+	if !h.preempting || s.ending.stopped || s.ks.HasSuspended() {
 		return false
 	}
 	s.commit() // an earlier unit of the turn has changed one of its keys: see conflicts
@@ -62,7 +62,7 @@ const triggerDelayFactor = 8
 // yield lets other clients be served between two callbacks of a unit. It returns false if the unit cannot be preempted.
 func (h *callbackHost) yield() bool {
 	s, c := h.s, h.s.running.client
-	if !s.config.ScriptConcurrency || !s.ks.NotesReads() || s.waits.serving || c != nil && c.wait != nil {
+	if !s.config.ScriptConcurrency || !s.ks.TracksReads() || s.waits.serving || c != nil && c.wait != nil {
 		return false
 	}
 	now := s.env.Mark

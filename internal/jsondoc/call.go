@@ -174,7 +174,7 @@ func (c *call) choose(test func(Value) bool) {
 		if test(v) {
 			c.targets = append(c.targets, i)
 		}
-		c.KS.Rest(0)
+		c.KS.YieldPoint(0)
 	}
 }
 
@@ -214,7 +214,7 @@ func (c *call) order(outermost bool) {
 	}
 	at := c.finder.location
 	slices.SortFunc(c.targets, func(a, b int) int {
-		c.KS.Rest(0)
+		c.KS.YieldPoint(0)
 		return slices.Compare(at(a), at(b))
 	})
 	kept := c.targets[:1]
@@ -269,7 +269,7 @@ func (c *call) replyResults() {
 		} else {
 			c.Reply.Int(int64(n))
 		}
-		c.KS.Rest(0)
+		c.KS.YieldPoint(0)
 	}
 }
 
@@ -282,7 +282,7 @@ func (c *call) replyTexts(ends []int) {
 		} else {
 			c.Reply.Bulk(c.text.out[from:end])
 		}
-		c.KS.Rest(end - from)
+		c.KS.YieldPoint(end - from)
 		from = end
 	}
 }

@@ -45,7 +45,7 @@ func (c *call) insert(first int, position func(n int) int) error {
 			return errBounds
 		}
 		c.results[i] = n + len(c.Args) - first
-		c.KS.Rest(0)
+		c.KS.YieldPoint(0)
 	}
 	c.apply(false, func(_ int, old Value) Value { return c.editor.insert(old, position(old.Len()), c.items) })
 	c.replyResults()
@@ -70,7 +70,7 @@ func (c *call) arrPop() error {
 		if v.Kind() == Array {
 			_, popped[i] = v.entry(position(v))
 		}
-		c.KS.Rest(0)
+		c.KS.YieldPoint(0)
 	}
 	if c.path.legacy {
 		popped = popped[c.targets[len(c.targets)-1]:][:1]
@@ -113,7 +113,7 @@ func (c *call) arrTrim() error {
 	for _, i := range c.targets {
 		from, to := kept(c.matches[i].Len())
 		c.results[i] = to - from
-		c.KS.Rest(0)
+		c.KS.YieldPoint(0)
 	}
 	c.apply(false, func(_ int, old Value) Value {
 		from, to := kept(old.Len())

@@ -121,7 +121,7 @@ func (c *call) printMatches(legacy bool) {
 		} else {
 			c.text.out = append(c.text.out, "null"...)
 		}
-		c.KS.Rest(len(v.b))
+		c.KS.YieldPoint(len(v.b))
 	}
 	c.text.close(']', len(c.matches))
 }
@@ -145,7 +145,7 @@ func (c *call) mget() error {
 			return errTooLong
 		}
 		ends = append(ends, len(c.text.out))
-		c.KS.Rest(0)
+		c.KS.YieldPoint(0)
 	}
 	c.Reply.Array(len(ends))
 	c.replyTexts(ends)
@@ -163,7 +163,7 @@ func (c *call) replyEach(reply func(Value)) {
 		c.Reply.Array(len(c.matches))
 		for _, v := range c.matches {
 			reply(v)
-			c.KS.Rest(len(v.b))
+			c.KS.YieldPoint(len(v.b))
 		}
 	}
 }
@@ -212,7 +212,7 @@ func (c *call) objKeys() error {
 				return
 			}
 			c.Reply.Bulk(name)
-			c.KS.Rest(len(name))
+			c.KS.YieldPoint(len(name))
 		}
 	})
 }
@@ -264,7 +264,7 @@ func (c *call) replyValue(v Value) {
 				r.Bulk(e.name.b)
 			}
 			c.replyValue(e.value)
-			c.KS.Rest(len(e.value.b))
+			c.KS.YieldPoint(len(e.value.b))
 		}
 	}
 }

@@ -231,7 +231,7 @@ func (c *call) calculate(op byte) error {
 			last, _ = cutItem(nil, c.items[start:])
 			c.matches[i] = last
 		}
-		c.KS.Rest(0)
+		c.KS.YieldPoint(0)
 	}
 	c.apply(false, func(i int, old Value) Value { return c.editor.replace(old, c.matches[i]) })
 	switch {

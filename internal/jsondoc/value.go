@@ -285,7 +285,7 @@ type pacer struct {
 // yield accounts for one value of n bytes. It can raise engine.Conflict, or stop the script.
 func (p pacer) yield(n int) {
 	if p.ks != nil {
-		p.ks.Rest(n)
+		p.ks.YieldPoint(n)
 	} else if p.script != nil {
 		p.script.Steps(4 + n/16)
 	}

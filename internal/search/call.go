@@ -68,7 +68,7 @@ func (c *call) yield() {
 	c.checkTimeout(now)
 	// Without the rule for late queries, overlapping ones would starve writers.
 	if c.x.Mode&command.InScript == 0 && c.repeatable() &&
-		(c.late && !c.x.KS.Apart() || took > longQuery && (c.late || c.cat.running > maxLongQueries)) {
+		(c.late && !c.x.KS.HasSuspended() || took > longQuery && (c.late || c.cat.running > maxLongQueries)) {
 		panic(engine.Conflict{})
 	}
 	c.rest(now)

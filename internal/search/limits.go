@@ -44,7 +44,7 @@ func (c *call) rest(now int64) {
 		c.work.cpu.Suspend(now)
 		defer c.work.cpu.Resume(now)
 	}
-	c.x.KS.Rest(checkEffort)
+	c.x.KS.YieldPoint(checkEffort)
 }
 
 // forOthers runs indexing that a script has not caused, outside its run-time limit. After the script's first query of an

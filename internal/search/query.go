@@ -228,7 +228,7 @@ func (q *query) replyFields(loaded pairs, whole *document) {
 		q.reply(v)
 	}
 	add := func(name, v []byte) bool {
-		q.x.KS.Rest(len(v))
+		q.x.KS.YieldPoint(len(v))
 		q.full = q.full || out.Full(len(v))
 		if !q.full && !r.expired(name) && !loaded.has(string(name)) {
 			out.Bulk(name)
@@ -278,7 +278,7 @@ func (q *query) replyResults(total, n int, names []string, part func(i int, name
 		out.Int(int64(total))
 	}
 	for i := 0; i < n && !q.full && !out.Full(0); i++ {
-		q.x.KS.Rest(0)
+		q.x.KS.YieldPoint(0)
 		if resp3 {
 			out.Map(len(names) + 1)
 		}

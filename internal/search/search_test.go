@@ -133,21 +133,21 @@ func TestPreemption(t *testing.T) {
 	} {
 		w := sample(t)
 		w.ks.Begin(true)
-		w.ks.NoteReads()
+		w.ks.TrackReads()
 		w.play(c.preempted)
-		unit, _ := w.ks.SetAside(false)
+		unit, _ := w.ks.Suspend(false)
 		if w.conflicts(c.other) != c.waits {
 			t.Errorf("%+v does not hold", c)
 		}
-		w.ks.TakeUp(unit)
+		w.ks.Resume(unit)
 		w.ks.Rollback()
 		w.play(query + " -> [0]")
 	}
 	w := sample(t)
 	w.ks.Begin(true)
-	w.ks.NoteReads()
+	w.ks.TrackReads()
 	w.play("FLUSHALL")
-	if unit, _ := w.ks.SetAside(false); unit != nil {
+	if unit, _ := w.ks.Suspend(false); unit != nil {
 		t.Error("an uncommitted drop of an index could be stored")
 	}
 }
@@ -158,11 +158,11 @@ func TestWritersDoNotStarve(t *testing.T) {
 	w.play(buildIndex)
 	w.mode = command.FromClient
 	w.ks.Begin(true)
-	w.ks.NoteReads()
+	w.ks.TrackReads()
 	w.play("FT.SEARCH i red")
-	unit, _ := w.ks.SetAside(false)
+	unit, _ := w.ks.Suspend(false)
 	w.conflicts("DEL k:1")
-	w.ks.TakeUp(unit)
+	w.ks.Resume(unit)
 	w.ks.End()
 	for turn, waits := range []bool{true, true, false} {
 		if w.conflicts("FT.SEARCH i red") != waits || w.conflicts("FT.SEARCH i @n:[1]") {

@@ -162,7 +162,7 @@ func (c *call) reply(v value) bool {
 			return false
 		}
 		r.BulkString(text)
-		c.x.KS.Rest(len(text))
+		c.x.KS.YieldPoint(len(text))
 	}
 	for _, element := range elements {
 		if !c.reply(element) {

@@ -149,7 +149,7 @@ func (d *Dispatcher) NextDue() int64 {
 	if !d.cronsStale && len(d.ks.Queues()) == 0 || !d.leads() || !d.host.Writable() {
 		return 0
 	}
-	if d.cronsStale && !d.ks.Apart() {
+	if d.cronsStale && !d.ks.HasSuspended() {
 		return d.ks.Now()
 	}
 	_, at := d.earliest()
@@ -162,7 +162,7 @@ func (d *Dispatcher) RunDue(budget time.Duration) {
 		return
 	}
 	d.inJobs = true
-	if d.cronsStale && !d.ks.Apart() {
+	if d.cronsStale && !d.ks.HasSuspended() {
 		d.cronsStale = false
 		d.host.Unit(d.scheduleCrons)
 	}
@@ -193,7 +193,7 @@ func (d *Dispatcher) runEarliest(l *lane, end int64) {
 		began := d.env.Mark
 		switch {
 		case d.host.Unit(run):
-		case d.ks.Apart():
+		case d.ks.HasSuspended():
 			l.notBefore = d.ks.Now() + afterConflict
 		default:
 			l.notBefore = d.ks.Now() + afterPanic

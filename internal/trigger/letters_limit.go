@@ -44,7 +44,7 @@ func (d *Dispatcher) excess() *engine.Queue {
 
 // TrimLetters drops the dead letters beyond the limits, in a unit of its own. Only a leader that may write calls it.
 func (d *Dispatcher) TrimLetters() {
-	if d.trimFailed && d.ks.Apart() { // the preempted unit has the letters, and each attempt may undo thousands
+	if d.trimFailed && d.ks.HasSuspended() { // the preempted unit has the letters, and each attempt may undo thousands
 		return
 	}
 	d.untrimmed, d.trimFailed = false, false

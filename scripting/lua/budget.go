@@ -69,7 +69,7 @@ func (s *State) sliceUsed() {
 	}
 }
 
-// sliceEnds is sliceUsed between two instructions, where the run may be set aside.
+// sliceEnds is sliceUsed between two instructions, where the run may be suspended.
 func (s *State) sliceEnds() {
 	s.between = true
 	s.sliceUsed()

@@ -27,3 +27,23 @@ func (s *State) Exhausted() bool {
 //
 // Deprecated: evald no longer uses it.
 func (s *State) StringMeta() *Table { return s.stringMeta }
+
+// Aside is a suspended run.
+//
+// Deprecated: use Suspended.
+type Aside = Suspended
+
+// CanSetAside reports whether the running script may be suspended.
+//
+// Deprecated: use CanSuspend.
+func (s *State) CanSetAside(held bool) bool { return s.CanSuspend(held) }
+
+// SetAside suspends the running script.
+//
+// Deprecated: use Suspend.
+func (s *State) SetAside(a *Aside) { s.Suspend(a) }
+
+// TakeUp continues a suspended script.
+//
+// Deprecated: use Resume.
+func (s *State) TakeUp(a *Aside) { s.Resume(a) }

@@ -292,7 +292,7 @@ func (c *Call) NewFunction(name string, fn Native, upvalues ...Value) Value {
 }
 
 // Steps draws n steps from the step budget. Every loop in a native must call it if a script decides how long
-// the loop is. The run may be set aside then, so the native must keep nothing in places that other runs use.
+// the loop is. The run may be suspended then, so the native must keep nothing in places that other runs use.
 func (c *Call) Steps(n int) {
 	c.s.steps -= int64(n)
 	if c.s.steps <= 0 {

@@ -35,7 +35,7 @@ type State struct {
 	begun    bool  // BeginRun was called
 	running  bool  // a run is under way
 	waits    bool  // see Waits
-	between  bool  // OnSlice is called where the run may be set aside
+	between  bool  // OnSlice is called where the run may be suspended
 	held     int   // calls of Hold without their Release
 	stopErr  error // why the run is being stopped
 

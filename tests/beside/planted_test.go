@@ -18,13 +18,13 @@ var plant = flag.Bool("planted", false, "build servers with a bug each, and see 
 type bug struct{ name, file, right, wrong string }
 
 var bugs = []bug{
-	{"a read of what a paused script has written", "engine/beside.go",
+	{"a read of what a paused script has written", "engine/conflict.go",
 		"f.wroteAll || f.keys[h] {", "f.wroteAll {"},
-	{"a write of what a paused script has read", "engine/beside.go",
+	{"a write of what a paused script has read", "engine/conflict.go",
 		"if _, ok := f.keys[ks.keyHash(t.db, ks.span(t.name))]; ok {", "if f.keys[ks.keyHash(t.db, ks.span(t.name))] {"},
-	{"the number of keys, to which a paused script has added", "engine/beside.go",
-		"if a.footprint.wrote || a.footprint.wroteAll {", "if a.footprint.wroteAll {"},
-	{"a row of an unfinished script is committed", "engine/beside.go",
+	{"the number of keys, to which a paused script has added", "engine/conflict.go",
+		"if a.sets.wrote || a.sets.wroteAll {", "if a.sets.wroteAll {"},
+	{"a row of an unfinished script is committed", "engine/conflict.go",
 		"slices.Clone(ks.turn.arena[:u.arena])}\n\tfor i := range u.first {",
 		"slices.Clone(ks.turn.arena)}\n\tfor i := range ks.turn.touches.Len() {"},
 }

@@ -25,22 +25,22 @@ func (w *world) pauses(script string) (times []int64, short []bool) {
 	return times, short
 }
 
-// TestScriptsRestForShortCommandsFirst: others are looked for now and then, and at first only short ones.
-func TestScriptsRestForShortCommandsFirst(t *testing.T) {
+// TestScriptsYieldToShortCommandsFirst: others are looked for now and then, and at first only short ones.
+func TestScriptsYieldToShortCommandsFirst(t *testing.T) {
 	times, short := newWorld(t).pauses("")
-	if len(times) < 5 || times[0] >= DefaultAside {
+	if len(times) < 5 || times[0] >= DefaultPreemptAfter {
 		t.Fatalf("others were looked for at %v ns", times)
 	}
 	last := int64(0)
 	for i, at := range times {
-		least := int64(longStretch)
-		if last < DefaultAside {
-			least = firstStretch
+		least := int64(longQuantum)
+		if last < DefaultPreemptAfter {
+			least = firstQuantum
 		}
 		if at-last < least {
 			t.Errorf("others were looked for at %d ns, and again at %d", last, at)
 		}
-		if short[i] != (at < DefaultAside) {
+		if short[i] != (at < DefaultPreemptAfter) {
 			t.Errorf("at %d ns: for short commands only: %v", at, short[i])
 		}
 		last = at
@@ -55,7 +55,7 @@ func TestClientsThatWereServedWaitLess(t *testing.T) {
 		least := int64(1 << 60)
 		w.ctx.Env.Nanotime = func() int64 { now += 500; return now }
 		w.r.opt.Waiting = func(int, bool) bool {
-			if now-w.r.run.started > DefaultAside+longStretch {
+			if now-w.r.run.started > DefaultPreemptAfter+longQuantum {
 				least, most = min(least, now-last), max(most, now-last)
 			}
 			last = now
@@ -86,10 +86,10 @@ func TestKillWhileOthersAreServedInACall(t *testing.T) {
 	}
 	w.r.Limits.Concurrent = true
 	w.ctx.Env.Table = command.NewTable(w.r.Commands(), []command.Spec{{Name: "walk", Arity: 1, Since: "1.0.0", Group: command.GroupGeneric,
-		Complexity: "O(1)", Summary: "Rests.", Do: func(*command.Ctx) error {
+		Complexity: "O(1)", Summary: "Yields.", Do: func(*command.Ctx) error {
 			calls++
 			now += 50_000
-			w.r.RestInCall()
+			w.r.YieldInCall()
 			return nil
 		}}})
 	if out := w.do("EVAL", "for i = 1, 1e5 do redis.call('WALK') end", "0"); !strings.Contains(out, "killed") {
@@ -101,7 +101,7 @@ func TestKillWhileOthersAreServedInACall(t *testing.T) {
 }
 
 // TestShortScriptsAreNotRunAgain: a script has changed a key that the turn has changed before, so that it must run again if it is
-// to be set aside. That does not happen as long as it may end soon.
+// to be suspended. That does not happen as long as it may end soon.
 func TestShortScriptsAreNotRunAgain(t *testing.T) {
 	w := newWorld(t)
 	w.ks.Begin(false)
@@ -115,7 +115,7 @@ func TestShortScriptsAreNotRunAgain(t *testing.T) {
 		if _, conflict := recover().(engine.Conflict); !conflict {
 			t.Error("the script was not to run again")
 		}
-		if ran := w.ctx.Env.Nanotime() - w.r.run.started; ran < DefaultAside {
+		if ran := w.ctx.Env.Nanotime() - w.r.run.started; ran < DefaultPreemptAfter {
 			t.Errorf("the script was to run again after %d ns", ran)
 		}
 	}()

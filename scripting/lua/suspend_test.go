@@ -1,4 +1,4 @@
-// Tests of runs that are set aside: whatever runs beside a run must change nothing in it.
+// Tests of suspended runs: the runs during a suspension must change nothing in them.
 package lua
 
 import (
@@ -10,17 +10,17 @@ import (
 	"testing"
 )
 
-// interrupter sets runs aside wherever OnSlice is called, at random, and runs other scripts beside them.
+// interrupter suspends runs wherever OnSlice is called, at random, and runs other scripts in between.
 type interrupter struct {
-	t       *testing.T
-	s       *State
-	rnd     *rand.Rand
-	scripts []*Proto
-	answers []string // of the scripts when they run alone
-	slices  []int    // calls of OnSlice in each
-	asides  [2]Aside // of runs that are set aside, one beside the other
-	running []int    // the scripts that are under way
-	inside  int      // how often a run was set aside inside a library call or an instruction
+	t         *testing.T
+	s         *State
+	rnd       *rand.Rand
+	scripts   []*Proto
+	answers   []string     // of the scripts when they run alone
+	slices    []int        // calls of OnSlice in each
+	suspended [2]Suspended // one inside the suspension of the other
+	running   []int        // the scripts that are under way
+	inside    int          // how often a run was suspended inside a library call or an instruction
 }
 
 func newInterrupter(t *testing.T) *interrupter {
@@ -46,37 +46,37 @@ func (r *interrupter) answer(p *Proto) string {
 	return text
 }
 
-// run runs a script, with others beside it.
+// run runs a script, which others preempt.
 func (r *interrupter) run(i int) {
 	r.running = append(r.running, i)
 	r.s.SetBudget(Budget{Slice: 1, OnSlice: r.slice})
 	if got := r.answer(r.scripts[i]); got != r.answers[i] {
-		r.t.Errorf("script %d beside %v\n\tgot  %.1000s\n\twant %.1000s", i, r.running, got, r.answers[i])
+		r.t.Errorf("script %d among %v\n\tgot  %.1000s\n\twant %.1000s", i, r.running, got, r.answers[i])
 	}
 	r.running = r.running[:len(r.running)-1]
 }
 
-// slice sets the running script aside some three times while it runs.
+// slice suspends the running script about three times while it runs.
 func (r *interrupter) slice() error {
 	depth, i := len(r.running)-1, r.running[len(r.running)-1]
-	if depth == len(r.asides) || r.rnd.Intn(r.slices[i]) >= 3 || !r.s.CanSetAside(false) {
+	if depth == len(r.suspended) || r.rnd.Intn(r.slices[i]) >= 3 || !r.s.CanSuspend(false) {
 		return nil
 	}
 	if !r.s.between {
 		r.inside++
 	}
-	a := &r.asides[depth]
-	r.s.SetAside(a)
-	if beside := r.rnd.Intn(len(r.scripts)); r.rnd.Intn(2) == 0 {
-		r.run(beside)
+	a := &r.suspended[depth]
+	r.s.Suspend(a)
+	if other := r.rnd.Intn(len(r.scripts)); r.rnd.Intn(2) == 0 {
+		r.run(other)
 	} else {
 		r.run(i) // the same script uses the same caches
 	}
-	r.s.TakeUp(a)
+	r.s.Resume(a)
 	return nil
 }
 
-func TestLibraryBesideOthers(t *testing.T) {
+func TestLibraryWithPreemption(t *testing.T) {
 	files, err := filepath.Glob("testdata/lib/*.txt")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no golden files: %v", err)
@@ -92,7 +92,7 @@ func TestLibraryBesideOthers(t *testing.T) {
 			r.run(i)
 		}
 		if r.inside == 0 {
-			t.Errorf("%s: no run was set aside inside a call", path)
+			t.Errorf("%s: no run was suspended inside a call", path)
 		}
 	}
 }
@@ -127,7 +127,7 @@ var longOperations = []string{
 	"return tostring(pcall(string.rep, 'x', {})) .. tostring(pcall(function() local s = string.rep('x', 1e5) error(s) end))",
 }
 
-func TestLongOperationsBesideOthers(t *testing.T) {
+func TestLongOperationsWithPreemption(t *testing.T) {
 	r := newInterrupter(t)
 	for _, script := range longOperations {
 		r.add(script)
@@ -138,7 +138,7 @@ func TestLongOperationsBesideOthers(t *testing.T) {
 		}
 	}
 	if r.inside < 100 {
-		t.Errorf("runs were set aside %d times inside a call", r.inside)
+		t.Errorf("runs were suspended %d times inside a call", r.inside)
 	}
 	for i, answer := range r.answers {
 		if strings.HasPrefix(answer, "FAIL") {

@@ -1,12 +1,11 @@
 package lua
 
-// A run that takes long can be set aside, so that others run in the same State meanwhile.
+// A long run can be suspended, so that other runs use the same State. Suspended runs resume in reverse order.
 
-// Aside is a run that is set aside. The host keeps it for the next time, because it also has the stack on which the runs
-// beside it work.
-type Aside struct {
+// Suspended is a suspended run. The host reuses it, because it also holds the stack for the runs during the suspension.
+type Suspended struct {
 	state State
-	spare struct { // of the runs beside it
+	spare struct { // for the runs during the suspension
 		main  *Thread
 		reuse reuse
 	}
@@ -21,23 +20,23 @@ type Aside struct {
 	}
 }
 
-// CanSetAside reports whether the running script may be set aside. That is so wherever OnSlice is called, also inside library
-// calls, unless the run has changed something that other runs would see. With a line hook it is so only between two
-// instructions, and in EndSlice. held says that the host has called Hold, and is at a place where nothing is half done.
-func (s *State) CanSetAside(held bool) bool {
+// CanSuspend reports whether the running script may be suspended. It may be wherever OnSlice is called, also inside library
+// calls, unless the run has changed something that other runs would see. With a line hook, it may be only between two
+// instructions and in EndSlice. held says that the host has called Hold, and is at a yield point.
+func (s *State) CanSuspend(held bool) bool {
 	return (s.between || s.hook == nil) && s.running && s.envs == nil && s.loading == nil && (held || s.held == 0)
 }
 
-// Between calls f while the run may be set aside, as at the end of a slice. Only the hook of HookLines may call it.
+// Between calls f while the run may be suspended, as at the end of a slice. Only the hook of HookLines may call it.
 func (s *State) Between(f func()) {
 	s.between = true
 	f()
 	s.between = false
 }
 
-// SetAside sets the running script aside. Until TakeUp, the State is as if no script were running. Only OnSlice may call
-// it, or the host inside Hold, and only if CanSetAside allows it.
-func (s *State) SetAside(a *Aside) {
+// Suspend suspends the running script. Until Resume, the State behaves as if no script were running. Only OnSlice may call
+// it, or the host inside Hold, and only if CanSuspend allows it.
+func (s *State) Suspend(a *Suspended) {
 	a.state = *s
 	if s.hook != nil {
 		s.hook.lift()
@@ -65,10 +64,10 @@ func (s *State) SetAside(a *Aside) {
 	l.numbers, l.values, l.deepest = nil, nil, 0
 }
 
-// TakeUp goes on with a script that was set aside. No other script may be running.
-func (s *State) TakeUp(a *Aside) {
+// Resume continues a suspended script. No other script may be running.
+func (s *State) Resume(a *Suspended) {
 	if s.running {
-		panic("lua: TakeUp inside a run")
+		panic("lua: Resume inside a run")
 	}
 	a.spare.main, a.spare.reuse = s.main, s.reuse
 	ids, epoch, maxSource := s.ids, s.epoch, s.maxSource
