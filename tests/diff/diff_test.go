@@ -13,13 +13,24 @@ import (
 )
 
 var (
-	commands = flag.Int("commands", shortRun, "how many commands to compare")
-	seed     = flag.Uint64("seed", 0, "of the first round; 0: by the clock")
+	commands = flag.Int("commands", 5000, "how many commands to compare")
+	seed     = flag.Uint64("seed", 1, "of the first round; 0: by the clock")
 	binary   = flag.String("binary", "", "evald to run; default: it is built")
 	rounds   = flag.Int("differences", 20, "stop after so many differing rounds")
 )
 
-const shortRun = 5000
+func firstSeed() uint64 {
+	if *seed == 0 {
+		return uint64(time.Now().UnixNano())
+	}
+	return *seed
+}
+
+// rareSeeds are rounds that reach a difference from Redis 8.8 which short runs miss. Every run includes them.
+var rareSeeds = []uint64{
+	1798246677928129441, // coordinates near zero in the reply of a script: see roundCoordinates
+	1798246745630062006, // entries added to a node that has only deleted ones: see sameStream
+}
 
 // roundLen is how many commands a round has before the servers are emptied.
 const roundLen = 600
@@ -34,18 +45,17 @@ func TestSameReplies(t *testing.T) {
 		t.Run(peer.Name, func(t *testing.T) {
 			p := &pair{redis: peer.Start(t, "--enable-debug-command", "yes"), own: own, peer: peer}
 			p.rounds(t)
+			if peer == redistest.Redis88 {
+				for _, seed := range rareSeeds {
+					p.round(t, seed)
+				}
+			}
 		})
 	}
 }
 
 func (p *pair) rounds(t *testing.T) {
-	first := *seed
-	if first == 0 && p.peer != redistest.Redis70 && *commands <= shortRun {
-		first = 1 // a rare quirk of a peer must not fail make test
-	}
-	if first == 0 {
-		first = uint64(time.Now().UnixNano())
-	}
+	first := firstSeed()
 	t.Logf("%d commands, seeds from %d", *commands, first)
 	failed := 0
 	for n := uint64(0); int(n)*roundLen < *commands && failed < *rounds; n++ {

@@ -173,10 +173,11 @@ func same(args []string, a, b reply.Value) bool {
 	return false
 }
 
-// sameStream compares replies of XINFO STREAM: Redis keeps a node of which XTRIM MINID has deleted every entry, if the node ended with
-// deleted ones, and so may have more keys and nodes.
+// sameStream compares replies of XINFO STREAM. If a node ends with deleted entries, and trimming by MINID deletes the others, Redis
+// keeps the node and evald frees it. Redis then has more keys and nodes. If it adds entries to that node, all later nodes begin at
+// other entries than in evald, so it may also have fewer. That takes a deletion, which max-deleted-entry-id shows.
 func sameStream(a, b []reply.Value) bool {
-	const keys, nodes = 3, 5 // the places of radix-tree-keys and radix-tree-nodes
+	const keys, nodes, deleted = 3, 5, 9 // the places of radix-tree-keys, radix-tree-nodes and max-deleted-entry-id
 	for i := range a {
 		if !equal(a[i], b[i]) && i != keys && i != nodes {
 			return false
@@ -184,7 +185,7 @@ func sameStream(a, b []reply.Value) bool {
 	}
 	x, err1 := strconv.Atoi(a[keys].Text)
 	y, err2 := strconv.Atoi(b[keys].Text)
-	return err1 == nil && err2 == nil && x > y
+	return err1 == nil && err2 == nil && (x > y || a[deleted].Text != "0-0")
 }
 
 // equal compares replies element by element.

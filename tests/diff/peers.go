@@ -54,6 +54,9 @@ func samePeer(peer redistest.Peer, args []string, a, b reply.Value) bool {
 		return true // their digest prints scores with fewer digits, and their encodings follow their memory layout
 	case strings.HasPrefix(name, "geo") && peer == redistest.Redis88:
 		a = roundCoordinates(a)
+	case (name == "eval" || name == "exec") && peer == redistest.Redis88:
+		// They may contain geo commands. Both sides are rounded, because their other numbers may have more decimals too.
+		a, b = roundCoordinates(a), roundCoordinates(b)
 	case name == "xinfo" && peer == redistest.Redis88:
 		a = without(a, "idmp-duration", "idmp-maxsize", "pids-tracked", "iids-tracked", "iids-added", "iids-duplicates")
 	case name == "xinfo": // Redis 7.0 and Valkey count trimmed entries as lag

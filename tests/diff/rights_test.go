@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/reply"
@@ -39,10 +38,7 @@ func TestSameRights(t *testing.T) {
 	}
 	r.startWithFile(t)
 	r.findCommands(t)
-	first := *seed
-	if first == 0 {
-		first = uint64(time.Now().UnixNano())
-	}
+	first := firstSeed()
 	t.Logf("%d decisions, seeds from %d", *decisions, first)
 	next := *decisions / 10
 	for n := first; r.decided < *decisions && r.failed < *rounds; n++ {

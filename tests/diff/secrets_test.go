@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine/glob"
@@ -19,10 +18,7 @@ import (
 
 // TestForeignKeysStaySecret runs a user's random commands on both.
 func TestForeignKeysStaySecret(t *testing.T) {
-	first := *seed
-	if first == 0 {
-		first = uint64(time.Now().UnixNano())
-	}
+	first := firstSeed()
 	t.Logf("%d calls, seeds from %d", *decisions, first)
 	s := newSecrets(t)
 	for n := 0; n*callsInSecret < *decisions; n++ {
