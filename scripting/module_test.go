@@ -102,3 +102,12 @@ func TestModulesWaitForTheUpgrade(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+// Tools list the commands without a server.
+func TestNilRuntimeDeclaresCommands(t *testing.T) {
+	var none *Runtime
+	r, bundled := newWorld(t).r, sources.Probabilistic()
+	if len(none.Commands()) != len(r.Commands()) || len(none.BundleModule(bundled...).Commands) != len(r.BundleModule(bundled...).Commands) {
+		t.Error("a nil Runtime declares other commands")
+	}
+}
