@@ -31,7 +31,7 @@ spec:
             podAffinityTerm: {topologyKey: topology.kubernetes.io/zone, labelSelector: {matchLabels: {app: evald}}}
       containers:
       - name: evald
-        image: your-registry/evald:0.2.0 # packaging/Dockerfile
+        image: your-registry/evald:0.3.0 # packaging/Dockerfile
         args: [serve, --dir, /data, --cluster, "evald-0.evald:6379,evald-1.evald:6379,evald-2.evald:6379"]
         resources: # no CPU limit: throttling delays heartbeats and causes elections
           requests: {cpu: "1", memory: 3Gi}

@@ -5153,7 +5153,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.2.0'
+    return '0.3.0'
   end,
 }
 `,
@@ -6606,7 +6606,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.2.0'
+    return '0.3.0'
   end,
 }
 `,
@@ -7991,7 +7991,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.2.0'
+    return '0.3.0'
   end,
 }
 `,
@@ -8774,7 +8774,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.2.0'
+    return '0.3.0'
   end,
 }
 `,
@@ -9684,7 +9684,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.2.0'
+    return '0.3.0'
   end,
 }
 `,
@@ -11067,7 +11067,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.2.0'
+    return '0.3.0'
   end,
 }
 `,

@@ -4293,7 +4293,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.2.0'
+    return '0.3.0'
   end,
 }
 """,
@@ -5746,7 +5746,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.2.0'
+    return '0.3.0'
   end,
 }
 """,
@@ -7131,7 +7131,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.2.0'
+    return '0.3.0'
   end,
 }
 """,
@@ -7914,7 +7914,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.2.0'
+    return '0.3.0'
   end,
 }
 """,
@@ -8824,7 +8824,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.2.0'
+    return '0.3.0'
   end,
 }
 """,
@@ -10207,7 +10207,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.2.0'
+    return '0.3.0'
   end,
 }
 """,
