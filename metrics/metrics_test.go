@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -69,8 +70,9 @@ func do(t *testing.T, s *server.Server, commands ...[]string) {
 // TestFieldsExist holds that the server writes every field of INFO that a metric is made of.
 func TestFieldsExist(t *testing.T) {
 	files, _ := filepath.Glob("../server/*.go")
+	shards, _ := filepath.Glob("../server/internal/sharding/*.go")
 	source := ""
-	for _, name := range append(files, "../persistence/metrics.go") {
+	for _, name := range slices.Concat(files, shards, []string{"../persistence/metrics.go"}) {
 		text, err := os.ReadFile(name)
 		if err != nil {
 			t.Fatal(err)

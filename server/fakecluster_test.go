@@ -339,11 +339,11 @@ func (n *fakeNode) Commit(seq uint64) {
 			n.c.t.Errorf("node %d commits turn %d and does not lead", n.id, seq)
 		}
 		n.c.open = append(n.c.open, fakeEntry{n, seq, rows})
+		select { // before the commit, whose reply lets the test continue
+		case n.c.proposed <- struct{}{}:
+		default:
+		}
 	})
-	select {
-	case n.c.proposed <- struct{}{}:
-	default:
-	}
 }
 
 // Durable implements Store.

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/cluster"
+	"github.com/evald/evald/internal/base/clock"
 	"github.com/evald/evald/internal/shard"
 	"github.com/evald/evald/internal/shard/topo"
 	"github.com/evald/evald/internal/slots"
@@ -96,6 +97,11 @@ func (sim *simulation) open(t *testing.T, r *topo.Registry, number int, node clu
 		t.Fatal(err)
 	}
 	m.Attach(e)
+	m.running.Go(func() { // as the server's housekeeping does
+		for c := clock.New(nil); m.ctx.Err() == nil; sleep(m.ctx, 100*time.Millisecond) {
+			m.Clock(&c)
+		}
+	})
 	t.Cleanup(func() { m.Close() })
 	return m
 }
