@@ -4,27 +4,34 @@ GO ?= go
 export CGO_ENABLED := 0
 # Go does not find the commit of a linked worktree.
 COMMIT_ID = $(shell git describe --always --dirty --exclude "*" 2>/dev/null)
-.PHONY: help run build test peers race lint lint-scripts cross fuzz-smoke bench ci
+.PHONY: help checks benchmarks run build test test-all peers race lint lint-scripts cross fuzz-smoke bench ci
 
 .DEFAULT_GOAL := help
 include checks.mk
 
-help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "%-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+# A comment "## text" puts a target into make help. "## [checks/group] text" puts it into make checks, and likewise for benchmarks.
+help:
+	@awk -F ':.*## ' '/^[a-z-]+:.*## [^[]/{printf "%-10s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@printf '\nmake checks and make benchmarks list the other targets.\n'
+checks benchmarks:
+	@sed -nE 's|^([a-z-]+):.*## \[$@/([a-z]+)\] |\2 \1 |p' $(MAKEFILE_LIST) | sort | \
+	  awk '$$1 != group {group = $$1; printf "%s%s:\n", (NR > 1 ? "\n" : ""), group} {name = $$2; $$1 = $$2 = ""; printf "  %-17s%s\n", name, $$0}'
 run: build ## build and serve on 127.0.0.1:6379, data in ./data
 	./evald serve
 build: ## build ./evald
 	$(GO) build -trimpath -ldflags "-X github.com/evald/evald/internal/base/version.commit=$(COMMIT_ID)" -o evald .
-test: ## run the tests, and list what was skipped
+# tests/slow.txt divides the tests between these two.
+test: ## run the quick tests, which need only Go; unchanged packages come from Go's cache
 	@echo "Compiling. On a new machine the first result takes about two minutes."
-	$(GO) run ./internal/testutil/testreport -count=1 -p 3 -pgo=off -vet=off ./tests/generated ./tests/console ./tests/patterns \
-	  ./server ./persistence ./scripting/lua ./tests/... ./...
+	$(GO) run -pgo=off ./internal/testutil/testreport quick -p 3 -pgo=off -vet=off
+test-all: test ## also run the tests with browsers, other languages, Redis and clusters of processes
+	$(GO) run -pgo=off ./internal/testutil/testreport slow -count=1 -p 3 -pgo=off -vet=off
 peers: .peers/redis88 .peers/valkey91 ## install Redis 8.8 and Valkey 9.1 for the tests (needs micromamba)
 .peers/redis88:
 	micromamba create -y -q -p "$(CURDIR)/$@" -c conda-forge redis-server=8.8 >/dev/null
 .peers/valkey91:
 	micromamba create -y -q -p "$(CURDIR)/$@" -c conda-forge valkey-server=9.1 >/dev/null
-race: ## run the tests of what has goroutines under the race detector
+race: ## [checks/static] run the tests of what has goroutines under the race detector
 	CGO_ENABLED=1 $(GO) test -race -short -vet=off -timeout 10m -skip '^Test(Simulate$(if $(SKIP),|$(SKIP)))' \
 	  ./server/... ./persistence/... ./console ./replica/... ./internal/base/handoff ./internal/shard/... ./bench/... ./cli/... ./client/...
 lint: ## vet, gofmt, staticcheck and the house rules
@@ -32,11 +39,11 @@ lint: ## vet, gofmt, staticcheck and the house rules
 	@out=$$(gofmt -l $$(git ls-files '*.go')); test -z "$$out" || { echo "not gofmt-ed: $$out"; exit 1; }
 	$(GO) run honnef.co/go/tools/cmd/staticcheck@v0.8.2 ./...
 	$(GO) test ./internal/lint
-lint-scripts: ## ESLint, ruff, shellcheck, tsc and mypy on TypeScript, JavaScript, Python and shell files
+lint-scripts: ## [checks/static] ESLint, ruff, shellcheck, tsc and mypy on TypeScript, JavaScript, Python and shell files
 	.ci/lint-scripts
-cross: ## compile for macOS
+cross: ## [checks/static] compile for macOS
 	GOOS=darwin GOARCH=arm64 $(GO) build -pgo=off -gcflags='all=-N -l' -o /dev/null .
-fuzz-smoke: ## fuzz every fuzz target for 5 seconds
+fuzz-smoke: ## [checks/static] fuzz every fuzz target for 5 seconds
 	@set -e; for pkg in $$($(GO) list ./...); do \
 	  for f in $$($(GO) test -list '^Fuzz' $$pkg | grep '^Fuzz' || true); do \
 	    echo "$$pkg $$f"; $(GO) test -run '^$$' -fuzz "^$$f\$$" -fuzztime 5s $$pkg; done; done

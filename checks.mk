@@ -1,122 +1,122 @@
-# The longer checks: `make help` lists them with the others. Those that compare need redis-server in PATH.
+# The longer checks and the benchmarks: `make checks` and `make benchmarks` list them. Those that compare need redis-server in PATH.
 .PHONY: console console-pictures serial restart-memory bench-growth bench-scheduler bench-beside clients-cluster bench-cluster chaos cluster reload monkey monkey-race metamorphic example profile bench-patterns patterns-models bench-types diff acl-diff crash crash-clone simulate faults lua-conformance lua-diff lua-bench lua-hostile rollback script-kill script-memory patterns patterns-guide config-page bench-memory bench-recovery bench-durability bench-tls clients
 
 .PHONY: dist packages deb-test image-test
-dist: ## build a release in ./dist: static binaries, Debian packages and checksums (PLATFORMS="linux/amd64" for less)
+dist: ## [checks/release] build a release in ./dist: static binaries, Debian packages and checksums (PLATFORMS="linux/amd64" for less)
 	packaging/dist.sh
-packages: ## build the packages of the clients for npm and pip in ./dist; needs Node, and PYTHON=python3 with build and hatchling
+packages: ## [checks/release] build the packages of the clients for npm and pip in ./dist; needs Node, and PYTHON=python3 with build and hatchling
 	cd clients/ts && npm ci --silent --no-audit --no-fund && mkdir -p ../../dist && npm pack --silent --pack-destination ../../dist
 	cd clients/python && $(or $(PYTHON),python3) -m build --wheel --no-isolation --skip-dependency-check --outdir ../../dist
 .PHONY: client-sources install-test bench-call-ids
-bench-call-ids: build ## throughput of bundled write functions with and without call ids
+bench-call-ids: build ## [benchmarks/scripts] throughput of bundled write functions with and without call ids
 	$(GO) test -count=1 -v -pgo=off -run TestCallIDThroughput ./tests/generated -args -measure $(CURDIR)/evald
-client-sources: ## regenerate the typed calls in clients/ts and clients/python
+client-sources: ## [checks/generate] regenerate the typed calls in clients/ts and clients/python
 	$(GO) run -pgo=off . generate ts --out clients/ts/src/functions.ts
 	$(GO) run -pgo=off . generate python --out clients/python/src/evald/functions.py
-install-test: ## install the clients of HEAD outside the checkout, from packages and from a git URL
+install-test: ## [checks/release] install the clients of HEAD outside the checkout, from packages and from a git URL
 	$(GO) test -count=1 -v -pgo=off -run 'TestInstall$$' ./tests/generated -args -install
-deb-test: dist ## install, run, upgrade, remove and purge the Debian package in an empty directory tree; needs root
+deb-test: dist ## [checks/release] install, run, upgrade, remove and purge the Debian package in an empty directory tree; needs root
 	packaging/test-deb.sh
-image-test: ## build the container image and run it, alone and as the three nodes of the Kubernetes manifest; needs docker or podman
+image-test: ## [checks/release] build the container image and run it, alone and as the three nodes of the Kubernetes manifest; needs docker or podman
 	packaging/test-image.sh
-clients: build ## run redis-cli, redis-benchmark, go-redis and ioredis against evald
+clients: build ## [checks/peers] run redis-cli, redis-benchmark, go-redis and ioredis against evald
 	tests/clients/run.sh ./evald
-clients-cluster: ## go-redis, ioredis and BullMQ against three nodes, whose leader dies every 5 seconds for a minute
+clients-cluster: ## [checks/cluster] go-redis, ioredis and BullMQ against three nodes, whose leader dies every 5 seconds for a minute
 	cd tests/clients && npm ci --silent --no-audit --no-fund
 	$(GO) test -count=1 -v -timeout 10m -run 'TestCluster$$' ./tests/clients -args -kills 12 -node
-diff: ## 1,000,000 generated commands against each of Redis 7.0, Redis 8.8 and Valkey 9.1
+diff: ## [checks/peers] 1,000,000 generated commands against each of Redis 7.0, Redis 8.8 and Valkey 9.1
 	$(GO) test -count=1 -timeout 60m ./tests/diff -args -commands 1000000 -seed 0
 .PHONY: replication bench-replication
-replication: ## replication, faults and a BullMQ migration against Redis 7.0, Redis 8.8 and Valkey 9.1 (needs make peers)
+replication: ## [checks/peers] replication, faults and a BullMQ migration against Redis 7.0, Redis 8.8 and Valkey 9.1 (needs make peers)
 	cd tests/clients && npm ci --silent --no-audit --no-fund
 	$(GO) test -pgo=off -count=1 -v -timeout 30m ./tests/replication -args -long -seed $(or $(SEED),1)
-bench-replication: ## replication lag, cutover pauses and CPU cost (EVALD=, and PREVIOUS= to compare: binaries built alike)
+bench-replication: ## [benchmarks/cluster] replication lag, cutover pauses and CPU cost (EVALD=, and PREVIOUS= to compare: binaries built alike)
 	$(GO) test -pgo=off -count=1 -v -run TestMeasure ./tests/replication -args -measure -binary '$(EVALD)' -previous '$(PREVIOUS)'
-acl-diff: ## 200,000 ACL decisions for generated users, compared with a live redis-server
+acl-diff: ## [checks/peers] 200,000 ACL decisions for generated users, compared with a live redis-server
 	$(GO) test -count=1 -v -timeout 60m -run 'SameRights|ForeignKeys' ./tests/diff -args -decisions 200000
-crash: ## kill -9 under load and restart, 1,000 rounds
+crash: ## [checks/durability] kill -9 under load and restart, 1,000 rounds
 	$(GO) test -count=1 -v -timeout 120m ./tests/crash -args -rounds 1000
-monkey: ## clients with random permissions send random commands for 30 minutes, with kill -9 and clock changes
+monkey: ## [checks/robustness] clients with random permissions send random commands for 30 minutes, with kill -9 and clock changes
 	$(GO) test -count=1 -v -timeout 60m ./tests/monkey -args -minutes 30 -seed 0
-monkey-race: ## the same for 10 minutes against a server with the race detector
+monkey-race: ## [checks/robustness] the same for 10 minutes against a server with the race detector
 	CGO_ENABLED=1 $(GO) test -count=1 -v -timeout 60m ./tests/monkey -args -minutes 10 -seed 0 -race
-simulate: ## deterministic simulation of 3 to 7 nodes with fault injection: 20,000 seeds
+simulate: ## [checks/cluster] deterministic simulation of 3 to 7 nodes with fault injection: 20,000 seeds
 	$(GO) test -count=1 -v -timeout 240m -run 'TestSimulate$$' ./replica -args -seeds 20000
 .PHONY: simulate-shards bench-shards
-simulate-shards: ## deterministic simulation of slot moves and the catalog with fault injection: 10,000 seeds; then 1,000 exports under random writes
+simulate-shards: ## [checks/cluster] deterministic simulation of slot moves and the catalog with fault injection: 10,000 seeds; then 1,000 exports under random writes
 	$(GO) test -count=1 -v -pgo=off -run 'TestSimulate$$' ./internal/shard/move -args -seeds 10000
 	$(GO) test -count=1 -v -pgo=off -run TestSimulate ./internal/shard/catalog -args -seeds 10000
 	$(GO) test -count=1 -pgo=off -run TestExportUnderWrites ./engine -args -export-seeds 1000
-bench-shards: ## speed and freeze time of slot moves, and two shards against two servers: EVALD=binary; needs make peers
+bench-shards: ## [benchmarks/cluster] speed and freeze time of slot moves, and two shards against two servers: EVALD=binary; needs make peers
 	$(GO) test -count=1 -v -pgo=off -run TestMeasureShards ./tests/shards -args -bench-shards $(abspath $(or $(EVALD),$(error set EVALD)))
 .PHONY: topology-traffic shard-topology
-shard-topology: ## sharded clusters of real processes: failover, rolling growth, joins, recovery, running as a service
+shard-topology: ## [checks/cluster] sharded clusters of real processes: failover, rolling growth, joins, recovery, running as a service
 	$(GO) test -pgo=off -count=1 -run TestTopology ./tests/shards -args -topology-all
-topology-traffic: ## simulate the announcements of 3 to 100 shards: messages and bytes when idle, per failover and per move
+topology-traffic: ## [checks/cluster] simulate the announcements of 3 to 100 shards: messages and bytes when idle, per failover and per move
 	$(GO) test -pgo=off -count=1 -v -run TestTraffic ./internal/shard/mesh -args -shards 3,10,30,100
-crash-clone: ## crash a store in memory and load what is left, 20,000 times
+crash-clone: ## [checks/durability] crash a store in memory and load what is left, 20,000 times
 	$(GO) test -count=1 -timeout 120m -run 'CrashClone|Released' ./persistence -args -crash-rounds 20000
-reload: ## random SCRIPT, FUNCTION, ACL and CONFIG commands, a crash and a start: 10,000 times
+reload: ## [checks/durability] random SCRIPT, FUNCTION, ACL and CONFIG commands, a crash and a start: 10,000 times
 	$(GO) test -count=1 -timeout 120m -run WhatWasAccepted ./server -args -reloads 10000
-metamorphic: ## the same units under other policies, sizes, restarts and compactions: 2,000 seeds, each in three ways
+metamorphic: ## [checks/durability] the same units under other policies, sizes, restarts and compactions: 2,000 seeds, each in three ways
 	$(GO) test -count=1 -timeout 120m -run ConditionsDoNotChange ./persistence -args -seeds 2000
-faults: ## EIO and ENOSPC at every file-system call, 20,000 corrupt files, a full disk
+faults: ## [checks/durability] EIO and ENOSPC at every file-system call, 20,000 corrupt files, a full disk
 	$(GO) test -count=1 -timeout 120m -run 'Fault|Damage|Disk' ./persistence -args -every-fault -crash-rounds 20000
-lua-conformance: ## recorded answers of Redis's Lua, and Lua 5.1's own test suite
+lua-conformance: ## [checks/scripting] recorded answers of Redis's Lua, and Lua 5.1's own test suite
 	$(GO) test -count=1 -v -run 'TestConformance|TestPUC|TestLibrary$$' ./scripting/lua
-lua-diff: ## 200,000 generated Lua programs here and by EVAL on Redis 7.0, Redis 8.8 and Valkey 9.1
+lua-diff: ## [checks/scripting] 200,000 generated Lua programs here and by EVAL on Redis 7.0, Redis 8.8 and Valkey 9.1
 	set -e; for peer in redis70 redis88 valkey91; do \
 	  $(GO) test -count=1 -timeout 120m -run 'Diff$$' ./scripting/lua -args -programs 200000 -peer $$peer; done
-lua-bench: ## Lua alone against EVAL on redis-server, and gopher-lua's VM
+lua-bench: ## [benchmarks/scripts] Lua alone against EVAL on redis-server, and gopher-lua's VM
 	$(GO) test -count=1 -timeout 60m -v -pgo=$(CURDIR)/default.pgo -run TestLuaBench ./scripting/lua -args -bench-rounds 21 -bench-gopher
-lua-hostile: ## 400 hostile scripts under limits of memory and steps
+lua-hostile: ## [checks/scripting] 400 hostile scripts under limits of memory and steps
 	$(GO) test -count=1 -run TestHostile ./scripting/lua
-serial: ## 100,000 histories of concurrent scripts and commands: each must be serializable
+serial: ## [checks/scripting] 100,000 histories of concurrent scripts and commands: each must be serializable
 	$(GO) test -count=1 -v -timeout 120m ./tests/beside -args -histories 100000 -planted -seed 0
 	$(GO) test -count=1 -v -timeout 60m -run TestSerial ./tests/beside -args -histories 20000 -triggers -seed 0
-bench-beside: ## GET and lock_acquire latency while 50 clients run slow scripts; updates docs/
+bench-beside: ## [benchmarks/scripts] GET and lock_acquire latency while 50 clients run slow scripts; updates docs/
 	$(GO) test -count=1 -v -timeout 20m -run Latency ./tests/beside -args -measure -docs $(CURDIR)/docs
-restart-memory: ## peak RSS stays within 1.3x of maxmemory 450mb through a restart and a Raft snapshot
+restart-memory: ## [checks/durability] peak RSS stays within 1.3x of maxmemory 450mb through a restart and a Raft snapshot
 	$(GO) test -count=1 -v -timeout 20m -run RestartMemory ./tests/cluster -args -maxmemory 450
-bench-growth: ## CPU time of 2,000 and 20,000 libraries, scripts, users and subscriptions: leader, follower, restart
+bench-growth: ## [benchmarks/storage] CPU time of 2,000 and 20,000 libraries, scripts, users and subscriptions: leader, follower, restart
 	$(GO) test -count=1 -v -timeout 20m -run Growth ./tests/cluster -args -measure
-bench-scheduler: ## GET latency under the loads that the scheduler's rules exist for; BUILDS=/a,/b compares binaries
+bench-scheduler: ## [benchmarks/scripts] GET latency under the loads that the scheduler's rules exist for; BUILDS=/a,/b compares binaries
 	$(GO) test -count=1 -v -timeout 60m -run Scheduler ./tests/beside -args -measure -seconds 1 -builds "$(BUILDS)"
-rollback: ## 100,000 random scripts that fail: each must roll back completely
+rollback: ## [checks/scripting] 100,000 random scripts that fail: each must roll back completely
 	$(GO) test -count=1 -v -timeout 60m ./tests/rollback -args -rounds 100000 -seed 0
-script-kill: ## hostile scripts are stopped within 20 ms, and others answered within 2
+script-kill: ## [checks/scripting] hostile scripts are stopped within 20 ms, and others answered within 2
 	$(GO) test -count=1 -v -timeout 20m ./tests/kill -args -strict
 .PHONY: large-values bench-copy
-large-values: ## the default limits accept what Redis accepts, on one server and in a cluster; needs 12 GB of memory
+large-values: ## [checks/durability] the default limits accept what Redis accepts, on one server and in a cluster; needs 12 GB of memory
 	$(GO) test -count=1 -v -timeout 30m -run TestDefaults ./tests/scale -args -large
-bench-copy: build ## CPU time of COPY and RESTORE of a million elements: make bench-copy PEER=path/to/redis-server
+bench-copy: build ## [benchmarks/commands] CPU time of COPY and RESTORE of a million elements: make bench-copy PEER=path/to/redis-server
 	$(GO) test -count=1 -v -timeout 30m -run TestCopyCPU ./tests/scale -args -binary $(CURDIR)/evald -peer $(or $(PEER),redis-server)
 .PHONY: json-conformance json-model bench-json
-json-conformance: ## SUITES=directory with JSONTestSuite's test_parsing and the JSONPath compliance suite's cts.json
+json-conformance: ## [checks/features] SUITES=directory with JSONTestSuite's test_parsing and the JSONPath compliance suite's cts.json
 	$(GO) test -count=1 -v -run Conformance ./internal/jsondoc -args -suites $(abspath $(or $(SUITES),$(error set SUITES)))
-json-model: ## random changes of JSON documents against a naive model: 1,000 seeds
+json-model: ## [checks/features] random changes of JSON documents against a naive model: 1,000 seeds
 	$(GO) test -count=1 -timeout 60m -run AgainstModel ./internal/jsondoc -args -seeds 1000
-bench-json: build ## CPU time, memory and WAL bytes of JSON documents: VALKEY=valkey-server MODULE=path/to/libjson.so
+bench-json: build ## [benchmarks/commands] CPU time, memory and WAL bytes of JSON documents: VALKEY=valkey-server MODULE=path/to/libjson.so
 	$(GO) test -count=1 -v -run LogLittle ./internal/jsondoc
 	$(GO) test -count=1 -v -run ValkeyJSON ./tests/documents -args -binary $(CURDIR)/evald \
 	  -valkey $(or $(VALKEY),valkey-server) -module $(abspath $(or $(MODULE),$(error set MODULE)))
 .PHONY: goredis-suite redisbloom bench-modules
-goredis-suite: build ## a file of go-redis's own tests: FILE=probabilistic_test.go PASSES=62; SUITE=a compiled suite
+goredis-suite: build ## [checks/peers] a file of go-redis's own tests: FILE=probabilistic_test.go PASSES=62; SUITE=a compiled suite
 	tests/clients/goredis-suite.sh ./evald $(or $(FILE),probabilistic_test.go) $(or $(PASSES),62)
-redisbloom: ## replies, payloads, files and replication against RedisBloom in Redis 8.8: MODULE=path/to/redisbloom.so
+redisbloom: ## [checks/peers] replies, payloads, files and replication against RedisBloom in Redis 8.8: MODULE=path/to/redisbloom.so
 	$(GO) test -count=1 -v -run RedisBloom ./tests/modules -args -module $(abspath $(or $(MODULE),$(error set MODULE)))
-bench-modules: build ## CPU time, memory and WAL bytes of filters and sketches: MODULE=path/to/redisbloom.so
+bench-modules: build ## [benchmarks/commands] CPU time, memory and WAL bytes of filters and sketches: MODULE=path/to/redisbloom.so
 	$(GO) test -count=1 -v -run 'Cost|LogsLittle' ./tests/modules -args -binary $(CURDIR)/evald \
 	  -module $(abspath $(or $(MODULE),$(error set MODULE)))
 .PHONY: search-model bench-search
-search-model: ## queries against a full scan under random writes, rollbacks, expiry and crashes: 600 seeds
+search-model: ## [checks/features] queries against a full scan under random writes, rollbacks, expiry and crashes: 600 seeds
 	$(GO) test -count=1 -timeout 60m -run AgainstFullScan ./internal/search -args -seeds 600
-bench-search: build ## selective queries at two sizes, and writes without an index: BASELINE=an evald without search
+bench-search: build ## [benchmarks/commands] selective queries at two sizes, and writes without an index: BASELINE=an evald without search
 	$(GO) test -count=1 -v -run SearchCost ./tests/documents -args -binary $(CURDIR)/evald \
 	  -baseline $(abspath $(or $(BASELINE),$(error set BASELINE)))
-script-memory: ## scripts grow the process by at most 1.5x their memory limit
+script-memory: ## [checks/scripting] scripts grow the process by at most 1.5x their memory limit
 	$(GO) test -count=1 -v -timeout 20m ./tests/memory -args -strict
-patterns: build ## the pattern library on evald and on redis-server
+patterns: build ## [checks/features] the pattern library on evald and on redis-server
 	$(GO) test -count=1 ./scripts ./client
 	$(GO) test -count=1 -timeout 60m ./tests/patterns -args -realtime -binary $(CURDIR)/evald
 .PHONY: reference
@@ -124,61 +124,61 @@ reference: ## regenerate docs/reference: commands, functions and parameters
 	$(GO) test -pgo=off -count=1 -run TestReferencePage ./scripts ./server ./server/config -args -write
 patterns-guide config-page: reference
 .PHONY: alerts
-alerts: ## cause the condition of every alert, and see Prometheus fire it; needs prometheus, and root to mount small disks
+alerts: ## [checks/features] cause the condition of every alert, and see Prometheus fire it; needs prometheus, and root to mount small disks
 	$(GO) test -count=1 -v -run 'TestAlerts$$' ./tests/monitoring -args -alerts
-chaos: ## inject faults into a real cluster for an hour; the history must be linearizable
+chaos: ## [checks/cluster] inject faults into a real cluster for an hour; the history must be linearizable
 	$(GO) test -count=1 -v -timeout 120m ./tests/chaos -args -minutes 60 -seed 0
 .PHONY: chaos-shards clients-shards
-chaos-shards: ## the same for three replicated shards, with continuous moves and catalog changes: MINUTES=20
+chaos-shards: ## [checks/cluster] the same for three replicated shards, with continuous moves and catalog changes: MINUTES=20
 	$(GO) test -pgo=off -count=1 -v -timeout 0 -run TestChaos ./tests/chaos -args -shards 3 -minutes $(or $(MINUTES),20) -seed $(or $(SEED),0)
-clients-shards: ## go-redis, ioredis, redis-py and BullMQ through rebalances and drains; our three clients on shards
+clients-shards: ## [checks/cluster] go-redis, ioredis, redis-py and BullMQ through rebalances and drains; our three clients on shards
 	cd tests/clients && npm ci --silent --no-audit --no-fund
 	$(GO) test -pgo=off -count=1 -v -run TestShards ./tests/clients \
 	  -args -python $(or $(PYTHON),$(wildcard $(CURDIR)/clients/python/.venv/bin/python),python3)
 	$(GO) test -pgo=off -count=1 -v -run TestClientsOnShards ./tests/generated -args -shards
-bench-cluster: ## three nodes against one and against redis-server with WAIT 1; 50 kills of the leader, and one whose disk stalls: 4 minutes
+bench-cluster: ## [benchmarks/cluster] three nodes against one and against redis-server with WAIT 1; 50 kills of the leader, and one whose disk stalls: 4 minutes
 	$(GO) test -count=1 -v -timeout 20m -run 'Throughput|Failovers|StalledDisk' ./tests/cluster -args -measure
 cluster: build ## start three nodes of a cluster on this machine, and say how to use them
 	@examples/cluster.sh ./evald
-example: build ## run an example with a server of its own: make example NAME=login (gateway, stock, board, catalogue, express, fastapi)
+example: build ## [checks/generate] run an example with a server of its own: make example NAME=login (gateway, stock, board, catalogue, express, fastapi)
 	examples/run.sh ./evald $(or $(NAME),login)
-patterns-models: build ## 100,000 steps of each area's model on evald's controlled clock
+patterns-models: build ## [checks/features] 100,000 steps of each area's model on evald's controlled clock
 	$(GO) test -count=1 -v -timeout 60m -run TestModel ./tests/patterns -args -steps 100000 -seed 0 -binary $(CURDIR)/evald
-bench-patterns: build ## server time per call of every function of the pattern library against redis-server
+bench-patterns: build ## [benchmarks/scripts] server time per call of every function of the pattern library against redis-server
 	POLICIES=none PATTERNS=all bench/compare.sh ./evald
-bench-types: build ## a read and a write of every type against redis-server, pipeline 1 and 16
+bench-types: build ## [benchmarks/commands] a read and a write of every type against redis-server, pipeline 1 and 16
 	POLICIES=none bench/compare.sh ./evald --requests 40000 --script hget,hset,lindex,rpush,sismember,sadd,zscore,zadd,xrange,xadd,getbit,setbit,geodist,geosearch,geoadd,pfcount,pfadd
-profile: build ## regenerate default.pgo for profile-guided optimization
+profile: build ## [checks/generate] regenerate default.pgo for profile-guided optimization
 	bench/profile.sh ./evald
-soak: ## 2,000 connections for an hour at maxmemory, 200 of them hostile: MINUTES=10 is the short form
+soak: ## [checks/robustness] 2,000 connections for an hour at maxmemory, 200 of them hostile: MINUTES=10 is the short form
 	$(GO) test -count=1 -v -timeout 120m ./tests/soak -args -minutes $(or $(MINUTES),60) -connections 2000 -maxmemory 600 -strict
-console: ## the console in Chromium with 10 million keys, and what an open page costs the server
+console: ## [checks/features] the console in Chromium with 10 million keys, and what an open page costs the server
 	$(GO) test -count=1 -v -timeout 30m ./tests/console -args -keys 10000000 -measure
-console-pictures: ## regenerate the screenshots in docs/console
+console-pictures: ## [checks/generate] regenerate the screenshots in docs/console
 	$(GO) test -count=1 -v -run 'TestPictures$$' ./tests/console -args -pictures $(CURDIR)/docs/console
-bench-memory: build ## memory of four shapes of data against redis-server, in memory and on disk
+bench-memory: build ## [benchmarks/storage] memory of four shapes of data against redis-server, in memory and on disk
 	bench/memory.sh ./evald
-bench-recovery: build ## start with data on disk, 1M and 10M keys, against redis-server loading its RDB
+bench-recovery: build ## [benchmarks/storage] start with data on disk, 1M and 10M keys, against redis-server loading its RDB
 	bench/recovery.sh ./evald
 .PHONY: bench-import
-bench-import: build ## import of a million small keys: make bench-import PREVIOUS=path/to/evald
+bench-import: build ## [benchmarks/storage] import of a million small keys: make bench-import PREVIOUS=path/to/evald
 	$(GO) test -count=1 -v -pgo=off -run TestImportSpeed ./tests/migrate -args -import-builds $(CURDIR)/evald,$(PREVIOUS)
-bench-tls: build ## GET and SET over TLS against redis-server, pipeline 1 and 16
+bench-tls: build ## [benchmarks/commands] GET and SET over TLS against redis-server, pipeline 1 and 16
 	bench/tls.sh ./evald
-bench-durability: build ## writes and scripts under always, everysec and no, 1 to 500 clients, against redis-server
+bench-durability: build ## [benchmarks/storage] writes and scripts under always, everysec and no, 1 to 500 clients, against redis-server
 	bench/durability.sh ./evald
 
 .PHONY: apidiff upgrade compat-record compat-fixture
-apidiff: ## compare the Go API with that of each release by apidiff; needs git history
+apidiff: ## [checks/release] compare the Go API with that of each release by apidiff; needs git history
 	$(GO) test -count=1 -timeout 20m -run TestAPIDiff ./tests/compat -args -history
-upgrade: ## rolling upgrade of three nodes under load, from the last release; needs git history
+upgrade: ## [checks/release] rolling upgrade of three nodes under load, from the last release; needs git history
 	$(GO) test -count=1 -v -timeout 20m -run TestRollingUpgrade ./tests/compat -args -history
-compat-record: ## record what a release promises: make compat-record RELEASE=commit
+compat-record: ## [checks/release] record what a release promises: make compat-record RELEASE=commit
 	$(GO) test -count=1 -run TestRecordRelease ./tests/compat -args -record $(or $(RELEASE),$(error set RELEASE))
-compat-fixture: ## record the data directory of a new format: make compat-fixture NAME=store-5 (or raft-2) COMMIT=HEAD
+compat-fixture: ## [checks/release] record the data directory of a new format: make compat-fixture NAME=store-5 (or raft-2) COMMIT=HEAD
 	$(GO) test -count=1 -run TestRecordFixture ./tests/compat -args -record $(or $(COMMIT),HEAD) -fixture $(or $(NAME),$(error set NAME))
 .PHONY: triggers bench-triggers
-triggers: ## random writes against the old values of triggers, and an audit that jobs commit exactly once: 500 seeds
+triggers: ## [checks/scripting] random writes against the old values of triggers, and an audit that jobs commit exactly once: 500 seeds
 	$(GO) test -count=1 -timeout 60m -run 'OldValues|ExactlyOnce' ./tests/triggers -args -seeds 500
-bench-triggers: build ## speed of triggers and timers against FCALL, and memory of timers; BASELINE=an evald without them
+bench-triggers: build ## [benchmarks/scripts] speed of triggers and timers against FCALL, and memory of timers; BASELINE=an evald without them
 	$(GO) test -count=1 -v -run Measure ./tests/triggers -args -binary $(CURDIR)/evald -baseline '$(BASELINE)'

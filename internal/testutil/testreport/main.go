@@ -1,5 +1,6 @@
-// Testreport runs go test with its arguments. It prints a line per package and the output of what failed, and ends with what
-// was skipped and why. With CI=true, a test that was skipped for a missing dependency fails the run.
+// Testreport runs the quick or the slow tests of the module, from its root: testreport quick|slow [flags of go test]. It prints a
+// line per package and the output of what failed, and ends with what was skipped and why. With CI=true, a test that was skipped
+// for a missing dependency fails the run.
 package main
 
 import (
@@ -17,19 +18,43 @@ import (
 )
 
 func main() {
-	cmd := exec.Command("go", append([]string{"test", "-json"}, os.Args[1:]...)...)
-	cmd.Stderr = os.Stderr
-	events, err := cmd.StdoutPipe()
-	if err == nil {
-		err = cmd.Start()
-	}
-	if err == nil {
-		err = errors.Join(report(os.Stdout, events, os.Getenv("CI") == "true"), cmd.Wait())
-	}
-	if err != nil {
+	if err := run(os.Args[1:]); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
+}
+
+func run(args []string) error {
+	if len(args) == 0 || args[0] != "quick" && args[0] != "slow" {
+		return errors.New("usage: testreport quick|slow [flags of go test]")
+	}
+	all, err := findTests(".")
+	if err != nil {
+		return err
+	}
+	list, err := os.ReadFile(slowList)
+	if err != nil {
+		return err
+	}
+	runs, err := plan(all, string(list), args[0] == "slow")
+	if err != nil {
+		return err
+	}
+	events, sink := io.Pipe()
+	failures := make(chan error, 1)
+	go func() {
+		var failed error
+		for _, selection := range runs {
+			cmd := exec.Command("go", slices.Concat([]string{"test", "-json"}, args[1:], selection)...)
+			cmd.Stdout, cmd.Stderr = sink, os.Stderr
+			failed = errors.Join(failed, cmd.Run())
+		}
+		failures <- failed
+		sink.Close()
+	}()
+	err = report(os.Stdout, events, os.Getenv("CI") == "true")
+	events.Close() // a report that ends early must not block the tests
+	return errors.Join(err, <-failures)
 }
 
 var (
