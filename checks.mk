@@ -33,7 +33,7 @@ replication: ## [checks/peers] replication, faults and a BullMQ migration agains
 bench-replication: ## [benchmarks/cluster] replication lag, cutover pauses and CPU cost (EVALD=, and PREVIOUS= to compare: binaries built alike)
 	$(GO) test -pgo=off -count=1 -v -run TestMeasure ./tests/replication -args -measure -binary '$(EVALD)' -previous '$(PREVIOUS)'
 acl-diff: ## [checks/peers] 200,000 ACL decisions for generated users, compared with a live redis-server
-	$(GO) test -count=1 -v -timeout 60m -run 'SameRights|ForeignKeys' ./tests/diff -args -decisions 200000
+	$(GO) test -count=1 -v -timeout 60m -run 'SameRights|ForeignKeys' ./tests/diff -args -decisions 200000 -seed 0
 crash: ## [checks/durability] kill -9 under load and restart, 1,000 rounds
 	$(GO) test -count=1 -v -timeout 120m ./tests/crash -args -rounds 1000
 monkey: ## [checks/robustness] clients with random permissions send random commands for 30 minutes, with kill -9 and clock changes
