@@ -34,9 +34,10 @@ type stop struct {
 const checkGrowth = 8 << 10
 
 // limit returns the used memory at which a build stops. A full server is slightly above maxmemory, and must still get
-// its indexes back after a restart, as must its followers.
-func (r Room) limit(ix *index) int64 {
-	if ix.established || r.Follower {
+// its indexes back after a restart, as must its followers. Once an index has been stopped, they do not all fit anyway, and
+// keeping one more is not worth refusing writes.
+func (cat *Catalog) limit(r Room, ix *index) int64 {
+	if r.Follower || ix.established && cat.Stopped() == 0 {
 		return r.Limit + r.Limit/16
 	}
 	return r.Limit
@@ -93,7 +94,7 @@ func (cat *Catalog) costliest(room Room) (victim *index, runaway bool) {
 		switch {
 		case cost < checkGrowth:
 			continue
-		case ix.building && room.Used > room.limit(ix):
+		case ix.building && room.Used > cat.limit(room, ix):
 			cost /= max(ix.progress(), 1e-9)
 		case len(ix.queue) == 0 || !runaway:
 			continue
@@ -140,7 +141,7 @@ func (cat *Catalog) resumable() *index {
 		if room.Limit <= s.Limit { // used memory fluctuates
 			needed += room.Limit / 64
 		}
-		if room.Limit == 0 || room.Policy != "" && room.Policy != s.Policy || room.limit(ix)-room.Used > needed {
+		if room.Limit == 0 || room.Policy != "" && room.Policy != s.Policy || cat.limit(room, ix)-room.Used > needed {
 			return ix
 		}
 	}

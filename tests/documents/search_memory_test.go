@@ -29,7 +29,7 @@ func (c conn) createTagIndexes(n int) {
 	}
 }
 
-// awaitIndexes waits until so many of the first n tag indexes answer, and the others are stopped.
+// awaitIndexes waits until so many of the first n tag indexes answer, and the others are stopped. -1 is any number.
 func (c conn) awaitIndexes(t *testing.T, answering, n int) (stopped []string) {
 	t.Helper()
 	proctest.Await(t, fmt.Sprintf("%d complete indexes", answering), func() bool {
@@ -43,7 +43,7 @@ func (c conn) awaitIndexes(t *testing.T, answering, n int) (stopped []string) {
 				return false
 			}
 		}
-		return len(stopped) == n-answering && c.number("search_stopped_indexes") == len(stopped)
+		return (answering < 0 || len(stopped) == n-answering) && c.number("search_stopped_indexes") == len(stopped)
 	})
 	return stopped
 }
@@ -89,6 +89,20 @@ func TestIndexBuildsStopAtMaxMemory(t *testing.T) {
 	c.peakBelow(t, 22)
 	c.say("OK", "FT.DROPINDEX "+name+" DD")
 	c.say("0", "DBSIZE")
+}
+
+func TestRestartWithStoppedIndexesStaysWritable(t *testing.T) {
+	bin, args := proctest.Build(t), []string{"--dir", t.TempDir(), "--set", "maxmemory=12mb"}
+	c, p := serve(t, bin, args...)
+	c.do("EVAL", fillTagged, "0", "1", "300")
+	c.say("OK", "CONFIG SET maxmemory 0")
+	c.createTagIndexes(60)
+	p.Kill()
+	c, _ = serve(t, bin, args...)
+	if stopped := c.awaitIndexes(t, -1, 60); len(stopped) == 0 || len(stopped) == 60 {
+		t.Fatalf("%d indexes are stopped", len(stopped))
+	}
+	c.say("OK", "SET k v")
 }
 
 func TestIndexBuildsAndEviction(t *testing.T) {
