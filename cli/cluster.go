@@ -113,9 +113,9 @@ func printNodes(w io.Writer, info map[string]string) {
 	ms, _ := strconv.ParseInt(info["clock_offset_ms"], 10, 64)
 	switch offset := time.Duration(ms) * time.Millisecond; {
 	case offset <= -time.Second:
-		fmt.Fprintf(w, "  server time is %v behind the wall clock\n", -offset)
+		fmt.Fprintf(w, "  server time is %v behind the leader's wall clock\n", -offset)
 	case offset >= time.Second:
-		fmt.Fprintf(w, "  server time is %v ahead of the wall clock\n", offset)
+		fmt.Fprintf(w, "  server time is %v ahead of the leader's wall clock\n", offset)
 	}
 }
 

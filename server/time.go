@@ -13,7 +13,7 @@ import (
 // tickIfStale is called after input has been read. If the process has paused since the last tick, the input may be newer than
 // the clock, and a TTL that it sets would end early by the length of the pause.
 func (s *Server) tickIfStale() {
-	if s.clock.Since() > clockGrain {
+	if s.busy.depth == 0 && s.clock.Since() > clockGrain { // a busy script keeps its instant
 		s.tick()
 	}
 }

@@ -34,8 +34,11 @@ const (
 )
 
 // probeLibrary replies its version. It fails if a call runs twice while its id must be kept, or if a slot's time falls.
+// It keeps state in Lua, so that a later call cannot overtake a preempted one, which keeps its earlier time.
 const probeLibrary = `#!lua name=probe
+local calls = 0
 redis.register_function('probe', function(keys)
+  calls = calls + 1
   local t = redis.call('TIME')
   local now = t[1] * 1000 + math.floor(t[2] / 1000)
   local last, first = redis.call('SET', keys[1], now, 'GET'), redis.call('SET', keys[2], now, 'NX', 'GET', 'PX', 15000)

@@ -170,3 +170,17 @@ func TestShardWithoutSlotsJumpsOnlyForward(t *testing.T) {
 		}
 	}
 }
+
+func TestNewShardStartsAtTheTimeOfShardZero(t *testing.T) {
+	for _, replicated := range []bool{false, true} {
+		m := newMachine()
+		m.pass(0)
+		if replicated {
+			m.Join(&group{m: m})
+		}
+		m.StartFrom(Guide{Time: epoch - int64(time.Hour)}, &m.keyspace)
+		if !m.MayLead(&m.keyspace, 100_000) || m.Offset() != -time.Hour || m.now != m.Micros {
+			t.Errorf("replicated %v: the shard starts with offset %v", replicated, m.Offset())
+		}
+	}
+}

@@ -53,6 +53,9 @@ func (c *Clock) followGroup(ks Keyspace) {
 	// The estimate comes first. If the process pauses between the two readings, the pause is lost and not counted twice.
 	now, known := c.group.Time(ks.Timestamp() * 1000)
 	c.measure()
+	if !known && c.lag > 0 {
+		now = max(now-c.lag, ks.Timestamp()*1000)
+	}
 	if c.waits = c.Nanos - now; c.waits <= 0 || c.waits > maxWait || !c.known {
 		c.set(now)
 		c.waits = 0

@@ -29,6 +29,7 @@ type shard struct {
 	Unobserved bool
 
 	guide *Guide // as of the newest tick
+	lag   int64  // ns by which a new shard starts behind the wall clock
 }
 
 // Guide returns the present time for other shards to follow.
@@ -41,6 +42,16 @@ func (c *Clock) Guide() Guide {
 func (c *Clock) SetGuide(g *Guide) {
 	if c.guide = nil; g != nil {
 		c.guide = &Guide{g.Time - c.Since(), g.Remaining}
+	}
+}
+
+// StartFrom lets a new shard begin at the present time of shard 0, if that is behind. From its wall clock it would take the shard
+// hours to slow down that far, and no slot could move to it meanwhile. It must be called before any client is served.
+func (c *Clock) StartFrom(g Guide, ks Keyspace) {
+	c.measure()
+	if c.lag = max(0, c.wall-g.Time); c.lag > 0 {
+		c.set(g.Time)
+		ks.SetClock(c.Micros)
 	}
 }
 

@@ -75,6 +75,10 @@ func (m *Mesh) answer(q Request) (a answer) {
 			a.Refusal = err.Error()
 		}
 	}
+	if q.Enroll != nil {
+		now := m.tellTime()
+		a.Time, a.Remaining = now.Time, now.Remaining
+	}
 	m.Read(func(t *topo.Table) { a.Known = t.Snapshot() })
 	return a
 }
@@ -106,6 +110,7 @@ func (m *Mesh) enroll(ctx context.Context) error {
 			return fmt.Errorf("join %w", err)
 		case err == nil:
 			m.table.Merge(a.Known)
+			m.clock.enrolled(a)
 		case !retry.wait(ctx):
 			return ctx.Err()
 		case i%quietRetries == quietRetries-1:

@@ -37,7 +37,19 @@ func (r *reading) now(lifetime time.Duration) *clock.Guide {
 }
 
 // times are the newest readings of this shard and of shard 0.
-type times struct{ own, first atomic.Pointer[reading] }
+type times struct {
+	own, first atomic.Pointer[reading]
+	start      atomic.Pointer[reading] // from the answer that enrolled this shard
+}
+
+func (t *times) enrolled(a answer) {
+	if a.Time != 0 {
+		t.start.Store(&reading{clock.Guide{Time: a.Time, Remaining: a.Remaining}, time.Now()})
+	}
+}
+
+// StartTime returns the time of shard 0 to the first server of a process that has just enrolled its shard, and otherwise nil.
+func (m *Mesh) StartTime() *clock.Guide { return m.clock.start.Swap(nil).now(time.Hour) }
 
 // Clock reads the server's clock, on the loop's goroutine. It returns the time of shard 0, or nil if there is none to follow.
 func (m *Mesh) Clock(c *clock.Clock) *clock.Guide {

@@ -67,6 +67,9 @@ func (sh *Shard) Join(handshake string) {
 	sh.forwarder.Network, sh.messages.Network, sh.messages.Handshake = sh.network, sh.network, handshake
 	sh.catalog.service.Network, sh.catalog.service.Host = sh.network, &sh.catalog
 	sh.host.Indexes.Placement, sh.host.Clock.Sharded = sh, true
+	if g := sh.host.Mesh.StartTime(); g != nil {
+		sh.host.Clock.StartFrom(*g, sh.host.KS)
+	}
 	sh.host.Mesh.Attach(sh)
 }
 
