@@ -48,13 +48,14 @@ func (b *Board) locate(ctx context.Context) (*Board, *reply, error) {
 }
 
 // open is locate for a call other than Create. It refuses a board that ranks differently from what the options
-// demand. Once it has found the board under its own keys, it makes no more requests.
+// demand, and checks that every time: the board can be evicted or expire, and be made again with other options.
 func (b *Board) open(ctx context.Context) (*Board, error) {
 	o := b.o
 	if o.Ascending && o.Descending {
 		return nil, errBothOrders
 	}
-	if o.legacy() || b.opened.Load() || !b.ambiguous() && !o.Ascending && !o.Descending && !o.FirstCome {
+	stated := o.Ascending || o.Descending || o.FirstCome
+	if o.legacy() || !stated && (b.opened.Load() || !b.ambiguous()) {
 		return b, nil
 	}
 	at, r, err := b.locate(ctx)

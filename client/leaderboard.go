@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -57,7 +58,7 @@ type Board struct {
 	group, name string
 	keys        []string
 	o           BoardOptions
-	opened      *atomic.Bool // the board was found under keys, with matching options
+	opened      *atomic.Bool // the board was found under keys
 }
 
 // NewBoard returns the board of that name within the group. The first call that writes makes the board.
@@ -78,17 +79,22 @@ func (b *Board) Create(ctx context.Context) (err error) {
 	if b.o.Ascending && b.o.Descending {
 		return errBothOrders
 	}
-	if b.ambiguous() {
-		if b, _, err = b.locate(ctx); err != nil {
-			return err
-		}
-	}
 	if b.o.legacy() {
 		return nil // each call passes the options
 	}
+	b, found, err := b.locate(ctx)
+	if err != nil {
+		return err
+	}
 	order, ties, expireAt := "desc", "name", int64(0)
+	if found != nil {
+		found.int()
+		order, _, ties = cmp.Or(found.str(), order), found.str(), cmp.Or(found.str(), ties)
+	}
 	if b.o.Ascending {
 		order = "asc"
+	} else if b.o.Descending {
+		order = "desc"
 	}
 	if b.o.FirstCome {
 		ties = "first"
@@ -107,7 +113,11 @@ func onBoards[T any](ctx context.Context, boards []*Board, call func(keys []stri
 	if err != nil {
 		return v, err
 	}
-	if v, err = call(keys); err == nil || !strings.Contains(err.Error(), ": NOBOARD ") {
+	v, err = call(keys)
+	if err != nil && strings.Contains(err.Error(), ": BADARG keys: the ranks of ") {
+		return v, boardConflict("CONFLICT the board and its options disagree on dense ranks: " + err.Error())
+	}
+	if err == nil || !strings.Contains(err.Error(), ": NOBOARD ") {
 		return v, err
 	}
 	for _, b := range boards {

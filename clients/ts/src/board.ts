@@ -33,7 +33,7 @@ export class Board {
   readonly keys: Keys;
   /** The key that the name gives. If it can also be a key of another board, it is used only by a board that exists there. */
   private readonly plain: string;
-  /** Nothing is left to check: the board is under `keys`, with matching options. */
+  /** Nothing is left to check: the board is under `keys`, and neither order nor ties are stated. */
   private opened: boolean;
 
   constructor(
@@ -50,8 +50,8 @@ export class Board {
 
   /** Makes the board or, if it is there, gives it these options. Other calls do it by themselves when there is none. */
   async create(): Promise<void> {
-    const { order = 'desc', ranks = 'ordinal', ties = 'name', cap = 0, expireAt } = this.options;
-    const keys = this.keys.board === this.plain ? this.keys : (await this.locate()).keys;
+    const { keys, found } = await this.locate();
+    const { order = found?.order ?? 'desc', ranks = 'ordinal', ties = found?.ties ?? 'name', cap = 0, expireAt } = this.options;
     await this.functions.lbCreate({ ...keys, order, ranks, ties, cap, expireAt: expireAt?.getTime() ?? 0 });
   }
 
@@ -94,6 +94,9 @@ export class Board {
     try {
       return await call(keys);
     } catch (error) {
+      if (/BADARG keys: the ranks of /.test(String(error))) {
+        throw new ConflictError(`CONFLICT board ${this.name} has ${keys.scores ? 'no dense' : 'dense'} ranks`);
+      }
       if (!/NOBOARD /.test(String(error))) throw error;
       await this.create();
       return call(keys);
@@ -107,7 +110,8 @@ export class Board {
     if (order !== found.order || ties !== found.ties) {
       throw new ConflictError(`CONFLICT board ${this.name} has order ${found.order} and ties ${found.ties}`);
     }
-    this.opened = keys === this.keys;
+    // The board can be evicted or expire, and be made again with other options.
+    this.opened = keys === this.keys && !this.options.order && !this.options.ties;
     return keys;
   }
 

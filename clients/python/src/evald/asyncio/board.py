@@ -47,14 +47,14 @@ class Board:
     async def create(self) -> None:
         """Makes the board or, if it is there, gives it these options.
 
-        Other calls do it by themselves when there is none.
+        Other calls do it by themselves when there is none. An order or ties that are not stated stay the board's own.
         """
-        keys = self._keys if self._keys is self._plain else (await self._locate())[0]
+        keys, found = await self._locate()
         await self._functions.lb_create(
             **keys,
-            order=self._order or "desc",
+            order=self._order or (found.order if found else None) or "desc",
             ranks=self._ranks,
-            ties=self._ties or "name",
+            ties=self._ties or (found.ties if found else None) or "name",
             cap=self._cap,
             expire_at=self._expire_at,
         )
@@ -101,6 +101,9 @@ class Board:
         try:
             return await call(keys)
         except ResponseError as error:
+            if "BADARG keys: the ranks of " in str(error):
+                have = "no dense" if self._ranks == "dense" else "dense"
+                raise ConflictError(f"CONFLICT board {self._name} has {have} ranks") from error
             if "NOBOARD " not in str(error):
                 raise
         await self.create()
@@ -111,7 +114,8 @@ class Board:
         if found and found.order:
             if self._order not in (None, found.order) or self._ties not in (None, found.ties):
                 raise ConflictError(f"CONFLICT board {self._name} has order {found.order} and ties {found.ties}")
-            self._opened = keys is self._keys
+            # The board can be evicted or expire, and be made again with other options.
+            self._opened = keys is self._keys and not (self._order or self._ties)
         return keys
 
     async def _locate(self) -> tuple[_Keys, functions.LbInspect | None]:
