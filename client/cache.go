@@ -277,14 +277,19 @@ func (c *Cache[T]) jittered(ttl time.Duration) int64 {
 	return max(1, ms(ttl-time.Duration(float64(ttl)*max(0, c.o.Jitter)*mathrand.Float64())))
 }
 
-// Set stores a value. A load in progress is not stored.
+// Set stores a value. A load in progress is not stored. It stores under a lease, so that a request that arrives after
+// Set has failed cannot replace a later value or invalidation.
 func (c *Cache[T]) Set(ctx context.Context, key string, v T) error {
 	_, text, err := c.roundTrip(key, v)
 	if err != nil {
 		return err
 	}
 	defer c.flights.forget(key)
-	_, err = c.require(ctx, 0, "cache_set", []string{c.key(key), c.channel(key)}, text, c.jittered(c.o.TTL), ms(c.o.Stale), 0)
+	keys, owner := []string{c.key(key), c.channel(key)}, randomToken()
+	if _, err = c.require(ctx, 0, "cache_take_lease", keys[:1], owner, ms(2*min(c.o.Lease/2, c.guard.timeout))); err != nil {
+		return err
+	}
+	_, err = c.require(ctx, 0, "cache_fill", keys, owner, text, c.jittered(c.o.TTL), ms(c.o.Stale), 0, 0)
 	return err
 }
 

@@ -176,3 +176,28 @@ func TestSilentCallsEndWithContext(t *testing.T) {
 		cancel()
 	}
 }
+
+func TestLateSetKeepsLaterValue(t *testing.T) {
+	direct, ctx, key := dial(t, Options{}), t.Context(), name()
+	c, requests, _ := dialSilent(t, *server)
+	cache := NewCache[string](direct, CacheOptions{Name: "late", Timeout: time.Minute})
+	if err := NewCache[string](c, CacheOptions{Name: "late", Timeout: time.Minute}).Set(ctx, name(), "connects"); err != nil {
+		t.Fatal(err)
+	}
+	open := requests.shut(t)
+	if NewCache[string](c, CacheOptions{Name: "late", Timeout: 200 * time.Millisecond}).Set(ctx, key, "old") == nil {
+		t.Fatal("Set succeeded without a reply")
+	}
+	if err := cache.Set(ctx, key, "new"); err != nil {
+		t.Fatal(err)
+	}
+	version := func() string { return direct.rdb.HGet(ctx, cache.key(key), "g").Val() }
+	before := version()
+	open()
+	for start := time.Now(); version() == before && time.Since(start) < 5*time.Second; { // it arrives, if it was sent in time
+		<-time.After(2 * time.Millisecond)
+	}
+	if v, err := cache.Get(ctx, key, func(context.Context) (string, error) { return "new", nil }); v != "new" {
+		t.Fatal(v, err)
+	}
+}

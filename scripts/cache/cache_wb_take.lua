@@ -24,7 +24,13 @@ redis.call('HLEN', KEYS[1]) -- fails on a key of another type, before anything i
 local due = redis.call('ZRANGEBYSCORE', KEYS[2], '-inf', int(now), 'LIMIT', 0, int(n))
 for i = 1, #due do
   local v = redis.call('HMGET', KEYS[1], 'v:' .. due[i], 'g:' .. due[i])
-  redis.call('ZADD', KEYS[2], int(now + lease), due[i])
-  reply[3 * i - 2], reply[3 * i - 1], reply[3 * i] = due[i], v[1], tonumber(v[2])
+  if v[1] then
+    local at = #reply
+    redis.call('ZADD', KEYS[2], int(now + lease), due[i])
+    reply[at + 1], reply[at + 2], reply[at + 3] = due[i], v[1], tonumber(v[2])
+  else
+    redis.call('ZREM', KEYS[2], due[i])
+    redis.log(redis.LOG_WARNING, 'dropped an id without a value: ' .. KEYS[1] .. ' was evicted or deleted')
+  end
 end
 return reply

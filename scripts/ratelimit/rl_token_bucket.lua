@@ -12,8 +12,8 @@
 -- @reply remaining (count) units
 -- @reply retry_after (ms) until the same call is admitted; -1 = it was, or it never can be
 -- @reply reset_after (ms) until nothing counts any more
--- @change The tokens stay, up to the new capacity, and the new rate applies from the last refill. Rules that alternate share the
--- @change bucket, so together they admit at most the larger capacity and the faster rate.
+-- @change A new rule takes over the tokens that were used, up to its capacity, and its rate applies from the last refill. Two rules
+-- @change that alternate each keep their own tokens, and every admitted call counts for both.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0

@@ -10,7 +10,7 @@
 -- @arg lease (ms) time until another may have them
 -- @reply jobs[].id (string) the job's id
 -- @reply jobs[].payload (string) what was pushed
--- @reply jobs[].try (count) which try this is; for a day after a lease of this id ran out, a new job counts on from that try
+-- @reply jobs[].try (count) which try this is; for a day after a lease of this id ran out, a new job counts on from the last try
 -- @change Jobs that are leased keep their deadlines.
 -- @complexity O(n log N) with N jobs
 -- @flags none

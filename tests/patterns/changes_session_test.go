@@ -65,8 +65,9 @@ func TestCacheBesideRelease(t *testing.T) {
 	each(t, func(t *testing.T, c *caller) {
 		old, entry := c.release(), keys("c:{a}")
 		old("cache_get_or_lease", entry, "a", day)
-		c.call("cache_set", entry, "set", day, 0, 0)
+		c.call("cache_take_lease", entry, "setter", day)
 		c.wantOld("[0 ", old("cache_fill", entry, "a", "outdated", day, 0, 0, 0))
+		c.call("cache_fill", entry, "setter", "set", day, 0, 0, 0)
 		c.wantOld("[hit set 0 ", old("cache_get_or_lease", entry, "a", day))
 		old("cache_invalidate", entry, "hard", day)
 		old("cache_get_or_lease", entry, "b", 1)
@@ -75,5 +76,12 @@ func TestCacheBesideRelease(t *testing.T) {
 		c.wantOld("[wait ", old("cache_get_or_lease", entry, "c", day))
 		old("cache_invalidate", entry, "hard", day)
 		c.want("0", "cache_renew", entry, "b", day)
+
+		c.call("cache_take_lease", entry, "setter", day)
+		c.call("cache_fill", entry, "setter", "set", day, 0, 0, 0)
+		c.call("cache_take_lease", entry, "d", day)
+		c.wantOld("[wait nil ", old("cache_get_or_lease", entry, "e", day))
+		old("cache_invalidate", entry, "hard", day)
+		c.wantOld("[0 ", c.call("cache_fill", entry, "d", "late", day, 0, 0, 0))
 	})
 }

@@ -70,6 +70,23 @@ func TestSmallerBucketKeepsTheKey(t *testing.T) {
 	})
 }
 
+func TestAlternatingBuckets(t *testing.T) {
+	stopped(t, func(t *testing.T, c *caller) {
+		take := func(key string, units int64) int64 {
+			return 1 - c.ints("rl_token_bucket", keys(key), units, units, 3_600_000, 1)[0]
+		}
+		for key, rules := range map[string][2]int64{"loose first": {100, 3}, "tight first": {3, 100}} {
+			admitted := map[int64]int64{}
+			for i := range 240 {
+				admitted[rules[i%2]] += take(key, rules[i%2])
+			}
+			if admitted[3] > 2 || admitted[3]+admitted[100] != 100 {
+				t.Errorf("%s: admitted %v, want 100 in all", key, admitted)
+			}
+		}
+	})
+}
+
 func TestHeadersStateChanges(t *testing.T) {
 	for _, f := range allFunctions() {
 		duration := slices.ContainsFunc(f.Args, func(p scripts.Param) bool { return p.Unit == "ms" })
@@ -95,11 +112,41 @@ func TestLateAckByTry(t *testing.T) {
 	each(t, func(t *testing.T, c *caller) {
 		c.stall("sync-7")
 		c.want("1", "queue_push", queueKeys, "sync-7", 0, 0, 2, "p")
-		c.want("[sync-7 p 2]", "queue_claim", queueKeys, 1, day)
+		c.want("[sync-7 p 3]", "queue_claim", queueKeys, 1, day)
+		c.want("0", "queue_ack", queueKeys, "sync-7", 2)
 		c.want("0", "queue_ack", queueKeys, "sync-7", 1)
 		c.want("[0 0]", "queue_nack", queueKeys, "sync-7", 1, 0)
 		c.want("[0 0]", "queue_extend", queueKeys, "sync-7", 1, day)
-		c.want("[1 0]", "queue_nack", queueKeys, "sync-7", 2, 0) // it still has two tries
+		c.want("[1 0]", "queue_nack", queueKeys, "sync-7", 3, 0) // it still has two tries
+		c.want("[sync-7 p 4]", "queue_claim", queueKeys, 1, day)
+		c.want("[1 1]", "queue_nack", queueKeys, "sync-7", 4, 0)
+		c.want("1", "queue_add", queueKeys, "sync-7", 0, 0, 2, "p", 1)
+		c.want("[sync-7 p 5]", "queue_claim", queueKeys, 1, day)
+	})
+}
+
+func TestEvictedPayloads(t *testing.T) {
+	each(t, func(t *testing.T, c *caller) {
+		for _, id := range []string{"running", "a", "b", "c"} {
+			c.call("queue_add", queueKeys, id, 0, 0, 2, "p")
+		}
+		c.call("queue_lease", queueKeys, 1, 1)
+		c.rdb.Del(ctx, queueKeys[3])
+		c.pass(2)
+		c.want("[0 1]", "queue_reap", queueKeys, 1)
+		c.call("queue_add", queueKeys, "healthy", 0, 1, 2, "p")
+		if got := text(c.call("queue_lease", queueKeys, 2, day)); !matches("[healthy p 1 *]", got) {
+			t.Errorf("leased %s", got)
+		}
+		if n := c.rdb.Exists(ctx, queueKeys[0], queueKeys[4]).Val(); n != 0 {
+			t.Error("jobs without a payload are still ready or dead")
+		}
+
+		behind := keys("wb:{a}", "wb:{a}:dirty")
+		c.call("cache_wb_put", behind, "a", "v", 0)
+		c.rdb.Del(ctx, behind[0])
+		c.call("cache_wb_put", behind, "b", "v", 0)
+		c.want("[b v 1]", "cache_wb_take", behind, 2, day)
 	})
 }
 

@@ -98,15 +98,49 @@ func stepChanged(m *modeler, algorithm string, r, other *changingRule) {
 	now := m.now()
 	r.admitted = append(r.admitted, now)
 	window, most := r.window, 2*r.units
-	switch algorithm {
-	case "token_bucket": // shared
-		window, most = min(r.window, other.window), 2*max(r.units, other.units)
-	case "fixed": // a shorter window also ends with the longer one
+	if algorithm == "fixed" { // a shorter window also ends with the longer one
 		most = 3 * r.units
 	}
 	if n := r.since(now - window*1000); n > most {
 		m.t.Fatalf("%v beside %v has admitted %d", r.args(algorithm), other.args(algorithm), n)
 	}
+}
+
+// Two buckets with random options alternate. Each behaves as it would alone, if it also paid for the other's calls.
+func TestModelChangedBuckets(t *testing.T) {
+	models(t, func(m *modeler) func() {
+		var buckets [2]*bucketModel
+		key, steps := keys("rl:{m}"), 0
+		return func() {
+			i, first := m.rng.IntN(2), steps%50 == 0
+			if first {
+				m.rdb.Del(ctx, key...)
+				for j := range buckets {
+					n := 2 + int64(j) + 2*m.rng.Int64N(10)
+					buckets[j] = &bucketModel{capacity: n, refill: m.rng.Int64N(n) + 1, interval: pick[int64](m, 30, 70, day), tokens: n}
+				}
+			}
+			if steps%50 < 2 { // both rules become known
+				i = steps % 2
+			} else if m.sometimes(4, 40); m.rdb.Exists(ctx, key...).Val() == 0 {
+				steps = 0
+				return
+			}
+			steps++
+			b := buckets[i]
+			got, now := m.timed("rl_token_bucket", key, b.capacity, b.refill, b.interval, 1)
+			limited := int64(1)
+			if b.allowed(now, 1) {
+				limited = 0
+				for _, charged := range buckets {
+					if charged.allowed(now, 1) {
+						charged.take(now, 1)
+					}
+				}
+			}
+			m.check(got.([]any)[:3], fmt.Sprint([]int64{limited, b.capacity, b.left(now)}), *buckets[0], *buckets[1])
+		}
+	})
 }
 
 // once runs exactly when the ttl of this call has passed since the last run, or the longest ttl that ran has.

@@ -57,8 +57,9 @@ func TestModelCache(t *testing.T) {
 			case 8:
 				source++
 				value, ttl, stale := fmt.Sprint("v", source), m.rng.Int64N(15)+1, m.rng.Int64N(10)
-				got, now := m.timed("cache_set", k, value, ttl, stale, 0)
-				last, loads["stored"] = got.(int64), value
+				m.call("cache_take_lease", k, "setter", day)
+				got, now := m.timed("cache_fill", k, "setter", value, ttl, stale, 0, 0)
+				last, loads["stored"] = got.([]any)[1].(int64), value
 				*e = entry{version: last, value: value, fresh: now/1000 + ttl, gone: now/1000 + ttl + stale}
 			case 0, 1, 2:
 				lease := m.rng.Int64N(15) + 1

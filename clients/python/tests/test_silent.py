@@ -109,3 +109,19 @@ def test_a_cache_lease_passes_on(proxy: Proxy) -> None:
 
     evald.Evald(redis.Redis.from_url(proxy.url)).cache(ttl=60_000, lease=200).get(key, load)
     assert cache.get(key, lambda: "missing") == "new"
+
+
+def test_a_set_that_timed_out_does_not_replace_a_later_value(proxy: Proxy, url: str) -> None:
+    key, cache = secrets.token_hex(6), proxy.rival.cache(name="late", timeout=4000)
+    direct, client = redis.Redis.from_url(url), evald.Evald(redis.Redis.from_url(proxy.url))
+    client.cache(name="late", timeout=4000).set(key, "first")
+    proxy.passing.clear()
+    with pytest.raises(redis.TimeoutError):
+        client.cache(name="late", timeout=200).set(key, "old")
+    cache.set(key, "new")
+    version = direct.hget(f"cache:late:{{{key}}}", "g")
+    proxy.passing.set()
+    end = time.monotonic() + 1  # it arrives, if it was sent in time
+    while direct.hget(f"cache:late:{{{key}}}", "g") == version and time.monotonic() < end:
+        time.sleep(0.002)
+    assert cache.get(key, lambda: "new") == "new"

@@ -95,10 +95,16 @@ export class Cache {
     }
   }
 
-  /** Stores a value; undefined says that there is no such thing. A load in progress is not stored. */
+  /**
+   * Stores a value; undefined says that there is no such thing. A load in progress is not stored. It stores under a lease, so
+   * that a request that arrives after set has failed cannot replace a later value or invalidation.
+   */
   async set(key: string, value: unknown, { ttl }: { ttl?: number } = {}): Promise<void> {
     const stored = this.stored(this.entry(key), this.encode(value), this.checked(ttl));
-    await this.change(key, () => this.functions.cacheSet(stored));
+    const owner = randomBytes(16).toString('hex');
+    const lease = Math.ceil(Math.min(this.lease, 2 * this.guard.timeout));
+    await this.change(key, () => this.functions.cacheTakeLease({ entry: stored.entry, owner, lease }));
+    await this.change(key, () => this.functions.cacheFill({ ...stored, owner, delta: 0 }));
   }
 
   /** Says that the source has changed. `soft` lets the old value be served while it is reloaded. */
@@ -216,7 +222,7 @@ export class Cache {
     return this.ask(() => this.functions.cacheAbandon({ entry, owner }));
   }
 
-  /** The arguments that cache_fill and cache_set share. */
+  /** The arguments of cache_fill that describe the value. */
   private stored(entry: string, text: string | null, ttl: number) {
     const negative = text === null;
     const fresh = ttl * (negative ? 0.1 : 1) * (1 - 0.1 * Math.random()); // not all at the same moment

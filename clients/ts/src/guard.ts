@@ -37,7 +37,7 @@ export class Guard {
   constructor(
     private readonly log: Log,
     private readonly message: string,
-    private readonly timeout = DEFAULT_TIMEOUT,
+    readonly timeout = DEFAULT_TIMEOUT,
   ) {
     if (!(timeout > 0)) throw new RangeError('timeout must be a positive number of milliseconds');
   }

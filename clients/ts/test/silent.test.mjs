@@ -65,6 +65,18 @@ describe('a silent server', { concurrency: true, timeout: 20_000 }, () => {
       await assert.rejects(mutex.acquire({ timeout: 20 }), TakenError);
     });
 
+    it(`${client}: a set that timed out does not replace a later value`, async (t) => {
+      const { evald, silence, resume } = await proxied(t, connect);
+      const key = randomUUID();
+      const cache = direct.cache({ timeout: 10_000 });
+      await evald.cache({ timeout: 10_000 }).set(key, 'first');
+      silence();
+      await assert.rejects(evald.cache({ timeout: 50 }).set(key, 'old'), { name: 'TimeoutError' });
+      await cache.set(key, 'new');
+      resume();
+      assert.equal(await evald.cache({ timeout: 10_000 }).get(key, async () => 'new'), 'new'); // on the same connection, so after it
+    });
+
     it(`${client}: a cache lease passes on, and the late value is refused`, async (t) => {
       const { evald, silence, resume } = await proxied(t, connect);
       const key = randomUUID();

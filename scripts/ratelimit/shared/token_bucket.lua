@@ -1,5 +1,7 @@
 -- Token bucket: `refill` tokens every interval, up to the capacity. A bucket that is not stored is full.
--- include: shared/args.lua ratelimit/shared/reply.lua
+-- The note of the field refilled has the rule that wrote last. If another rule wrote before it, the note continues with that rule,
+-- its used tokens and its last refill, so that two rules that alternate each keep their count.
+-- include: shared/args.lua shared/note.lua ratelimit/shared/reply.lua
 
 local token_bucket = {}
 
@@ -10,21 +12,40 @@ function token_bucket.parse(capacity, refill, interval)
   return p, bad
 end
 
--- bucket_state returns the tokens and the moment (ms) of the last refill, as of now. It sets p.most, the largest capacity
--- in use: the key must live until that one is full.
-local function bucket_state(key, p, now)
-  local state = redis.call('HMGET', key, 'tokens', 'refilled', 'capacity')
-  p.most = math.max(p[1], tonumber(state[3]) or 0)
-  local tokens, at = tonumber(state[1]), tonumber(state[2])
-  if not tokens or not at then
-    return p[1], now
-  end
+-- refilled returns what a bucket that held tokens at the refill `at` holds now, and the moment (ms) of its last refill.
+local function refilled(p, tokens, at, now)
   local refills = math.max(0, math.floor((now - at) / p[3]))
   tokens, at = math.min(p[1], tokens + refills * p[2]), at + refills * p[3]
-  if tokens == p[1] then
-    at = math.max(now, at)
+  return tokens, tokens == p[1] and math.max(now, at) or at
+end
+
+local function same_bucket(a, b)
+  return a[1] == b[1] and a[2] == b[2] and a[3] == b[3]
+end
+
+-- bucket_state returns the tokens and the moment (ms) of the last refill, as of now. For bucket_store it sets p.had to those
+-- tokens, and p.other to the other rule in use, with its tokens and last refill.
+local function bucket_state(key, p, now)
+  local state = redis.call('HMGET', key, 'tokens', 'refilled')
+  local tokens, at, n = tonumber(state[1]), tonumber(state[2]), note_of(state[2])
+  p.other = nil
+  if not tokens or not at then
+    tokens, at = p[1], now
+  elseif n[3] then
+    local second = n[8] and {n[4], n[5], n[6], n[4] - n[7], n[8]}
+    if same_bucket(p, n) then
+      p.other = second
+    else
+      p.other = {n[1], n[2], n[3], tokens, at}
+      if second and same_bucket(p, second) then
+        tokens, at = second[4], second[5]
+      else -- a new rule takes over what was used
+        tokens = math.max(p[1] - (n[1] - tokens), math.min(0, tokens))
+      end
+    end
   end
-  return tokens, at
+  p.had, at = refilled(p, tokens, at, now)
+  return p.had, at
 end
 
 -- bucket_until returns the moment (ms) the bucket holds `tokens`, given its state; never before now.
@@ -35,14 +56,20 @@ local function bucket_until(p, have, at, tokens, now)
   return at + math.ceil((tokens - have) / p[2]) * p[3]
 end
 
--- bucket_store writes the state; a full bucket need not be kept.
+-- bucket_store writes the state, and charges the other rule the same. Full buckets need not be kept.
 local function bucket_store(key, p, tokens, at, now)
-  local full = math.min(bucket_until(p, tokens, at, p.most, now), now + 2 * MAX_MS)
+  local full, o, noted = bucket_until(p, tokens, at, p[1], now), p.other, nil
+  if o then
+    local left, since = refilled(o, o[4], o[5], now)
+    left = math.min(o[1], math.max(left + tokens - p.had, math.min(0, left, tokens)))
+    full = math.max(full, bucket_until(o, left, since, o[1], now))
+    noted = with_note(at, p[1], p[2], p[3], o[1], o[2], o[3], o[1] - left, since)
+  end
   if full <= now then
     redis.call('DEL', key)
   else
-    redis.call('HSET', key, 'tokens', int(tokens), 'refilled', int(at), 'capacity', int(p.most))
-    redis.call('PEXPIREAT', key, int(full))
+    redis.call('HSET', key, 'tokens', int(tokens), 'refilled', noted or with_note(at, p[1], p[2], p[3]))
+    redis.call('PEXPIREAT', key, int(math.min(full, now + 2 * MAX_MS)))
   end
 end
 

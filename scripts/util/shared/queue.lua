@@ -3,10 +3,11 @@
 -- (job to the moment it failed for good). A job is in exactly one of the four sorted sets.
 --
 -- The note of "r:id" has the tries that the job began with and, after queue_lease, a try and its lease number. "lease" is
--- the last lease number. "s:id" is the last try whose lease ran out, with the moment and its place in the ring "z:place".
+-- the last lease number. "s:id" is the last try of an id whose lease ran out, with that moment and its place in the ring "z:place".
 -- include: shared/args.lua shared/clock.lua shared/note.lua
 
 local MAX_DEAD = 1000 -- dead jobs kept for inspection
+local MAX_DROPPED = 700 -- jobs without a payload after which a claim stops looking
 local MAX_STALLED = 1000 -- expired leases that are remembered
 local STALLED_MS = 86400000 -- for so long
 
@@ -22,7 +23,12 @@ local function enqueue(q, id, prio)
   redis.call('ZADD', q.ready, int(prio * 17592186044416 + seq), id) -- 2^44 jobs of each of 256 priorities
 end
 
+-- forget drops a job. If a lease of its id ran out, the next job with that id counts on from this one's last try.
 local function forget(q, id)
+  local b = redis.call('HMGET', q.body, 's:' .. id, 't:' .. id)
+  if b[1] and b[2] then
+    redis.call('HSET', q.body, 's:' .. id, with_note(tonumber(b[2]), unpack(note_of(b[1]))))
+  end
   redis.call('HDEL', q.body, 'p:' .. id, 't:' .. id, 'm:' .. id, 'r:' .. id)
 end
 
@@ -35,7 +41,9 @@ end
 -- retry ends a lease: the job is due again after delay, or dead when it has no tries left. Returns 1 if it is dead.
 local function retry(q, id, job, delay, now)
   redis.call('ZREM', q.leased, id)
-  if job.made >= job.most then
+  if job.most == 0 then -- body was evicted: there is nothing to inspect or to run again
+    return 1
+  elseif job.made >= job.most then
     redis.call('ZADD', q.dead, int(now), id)
     local over = redis.call('ZRANGE', q.dead, 0, -MAX_DEAD - 1)
     if over[1] then
@@ -90,6 +98,7 @@ local function push(keys, args, replace_dead)
     if not redis.call('ZSCORE', q.dead, id) then return 0 end
     if not replace_dead then return -1 end
     redis.call('ZREM', q.dead, id)
+    forget(q, id)
   end
   local last = redis.call('HGET', q.body, 's:' .. id)
   local now = (last or delay > 0) and now_ms()
@@ -120,13 +129,23 @@ local function claim(q, args, now)
     redis.call('ZREM', q.delayed, due[i])
     enqueue(q, due[i], tonumber(redis.call('HGET', q.body, 'r:' .. due[i])) or 0)
   end
-  local jobs, reply = redis.call('ZRANGE', q.ready, 0, int(n - 1)), {}
-  for i = 1, #jobs do
-    local id = jobs[i]
-    redis.call('ZREM', q.ready, id)
-    redis.call('ZADD', q.leased, int(now + lease), id)
-    local try = redis.call('HINCRBY', q.body, 't:' .. id, 1)
-    reply[3 * i - 2], reply[3 * i - 1], reply[3 * i] = id, redis.call('HGET', q.body, 'p:' .. id), try
+  local reply, dropped = {}, 0
+  repeat
+    local jobs, before = redis.call('ZRANGE', q.ready, 0, int(n - #reply / 3 - 1)), dropped
+    for i = 1, #jobs do
+      local id, at = jobs[i], #reply
+      local payload = redis.call('HGET', q.body, 'p:' .. id)
+      redis.call('ZREM', q.ready, id)
+      if payload then
+        redis.call('ZADD', q.leased, int(now + lease), id)
+        reply[at + 1], reply[at + 2], reply[at + 3] = id, payload, redis.call('HINCRBY', q.body, 't:' .. id, 1)
+      else -- body was evicted
+        dropped = dropped + 1
+      end
+    end
+  until dropped == before or dropped >= MAX_DROPPED
+  if dropped > 0 then
+    redis.log(redis.LOG_WARNING, 'dropped ' .. int(dropped) .. ' jobs without a payload: ' .. q.body .. ' was evicted or deleted')
   end
   return reply
 end

@@ -2033,11 +2033,6 @@ def _read_cache_renew(reply: Any) -> int:
     return r.integer()
 
 
-def _read_cache_set(reply: Any) -> int:
-    r = _Reader(reply)
-    return r.integer()
-
-
 class CacheSetIfNewer(NamedTuple):
     stored: bool
     """true, too, if this version is there already; false: there is a newer one"""
@@ -2102,6 +2097,11 @@ class CacheTagSet(NamedTuple):
 def _read_cache_tag_set(reply: Any) -> CacheTagSet:
     r = _Reader(reply)
     return CacheTagSet(r.boolean(), r.all(lambda r: r.text()))
+
+
+def _read_cache_take_lease(reply: Any) -> int:
+    r = _Reader(reply)
+    return r.integer()
 
 
 def _read_cache_wb_ack(reply: Any) -> Literal["done", "newer", "absent"]:
@@ -2183,12 +2183,6 @@ class Cache:
         Returns leases that the caller still has; the others were revoked or taken over."""
         return _read_cache_renew(self._call("cache_renew", [*_texts(entries)], [_text(owner), _text(lease)], False))
 
-    def cache_set(self, *, entry: str, channel: str | None = None, value: str, ttl: int, stale: int, negative: bool) -> int:
-        """Store a value without a lease. A load that began before cannot fill the entry any more.
-
-        Returns the new one."""
-        return _read_cache_set(self._call("cache_set", [_text(entry), *_up_to(("channel", channel, None))], [_text(value), _text(ttl), _text(stale), _text(negative)], False))
-
     def cache_set_if_newer(self, *, entry: str, version: int, value: str, ttl: int) -> CacheSetIfNewer:
         """Store a value that has a version of its own (such as a row's), unless a newer one is there."""
         return _read_cache_set_if_newer(self._call("cache_set_if_newer", [_text(entry)], [_text(version), _text(value), _text(ttl)], False))
@@ -2208,6 +2202,12 @@ class Cache:
     def cache_tag_set(self, *, entry: str, tags: Sequence[str], value: str, ttl: int, seen: Sequence[str] = ()) -> CacheTagSet:
         """Store a value that depends on tags, unless one of them was bumped since the value was asked for."""
         return _read_cache_tag_set(self._call("cache_tag_set", [_text(entry), *_texts(tags)], [_text(value), _text(ttl), *_texts(seen)], False))
+
+    def cache_take_lease(self, *, entry: str, owner: str, lease: int) -> int:
+        """Drop the value and take the lease from any holder, to store a value by cache_fill.
+
+        Returns the new one."""
+        return _read_cache_take_lease(self._call("cache_take_lease", [_text(entry)], [_text(owner), _text(lease)], False))
 
     def cache_wb_ack(self, *, values: str, dirty: str, id: str, version: int) -> Literal["done", "newer", "absent"]:
         """Write behind: a value has been written to its place; unless a newer one has come, it waits no more.
@@ -2262,9 +2262,6 @@ class AsyncCache:
     async def cache_renew(self, *, entries: Sequence[str], owner: str, lease: int) -> int:
         return _read_cache_renew(await self._call("cache_renew", [*_texts(entries)], [_text(owner), _text(lease)], False))
 
-    async def cache_set(self, *, entry: str, channel: str | None = None, value: str, ttl: int, stale: int, negative: bool) -> int:
-        return _read_cache_set(await self._call("cache_set", [_text(entry), *_up_to(("channel", channel, None))], [_text(value), _text(ttl), _text(stale), _text(negative)], False))
-
     async def cache_set_if_newer(self, *, entry: str, version: int, value: str, ttl: int) -> CacheSetIfNewer:
         return _read_cache_set_if_newer(await self._call("cache_set_if_newer", [_text(entry)], [_text(version), _text(value), _text(ttl)], False))
 
@@ -2279,6 +2276,9 @@ class AsyncCache:
 
     async def cache_tag_set(self, *, entry: str, tags: Sequence[str], value: str, ttl: int, seen: Sequence[str] = ()) -> CacheTagSet:
         return _read_cache_tag_set(await self._call("cache_tag_set", [_text(entry), *_texts(tags)], [_text(value), _text(ttl), *_texts(seen)], False))
+
+    async def cache_take_lease(self, *, entry: str, owner: str, lease: int) -> int:
+        return _read_cache_take_lease(await self._call("cache_take_lease", [_text(entry)], [_text(owner), _text(lease)], False))
 
     async def cache_wb_ack(self, *, values: str, dirty: str, id: str, version: int) -> Literal["done", "newer", "absent"]:
         return _read_cache_wb_ack(await self._call("cache_wb_ack", [_text(values), _text(dirty)], [_text(id), _text(version)], False))
@@ -2425,7 +2425,7 @@ class QueueClaimRow(NamedTuple):
     payload: str
     """what was pushed"""
     try_: int
-    """which try this is; for a day after a lease of this id ran out, a new job counts on from that try"""
+    """which try this is; for a day after a lease of this id ran out, a new job counts on from the last try"""
 
 
 class QueueClaim(NamedTuple):
@@ -4517,6 +4517,8 @@ local function ends_with(duration, left)
 end
 
 -- Token bucket: `refill` tokens every interval, up to the capacity. A bucket that is not stored is full.
+-- The note of the field refilled has the rule that wrote last. If another rule wrote before it, the note continues with that rule,
+-- its used tokens and its last refill, so that two rules that alternate each keep their count.
 
 local token_bucket = {}
 
@@ -4527,21 +4529,40 @@ function token_bucket.parse(capacity, refill, interval)
   return p, bad
 end
 
--- bucket_state returns the tokens and the moment (ms) of the last refill, as of now. It sets p.most, the largest capacity
--- in use: the key must live until that one is full.
-local function bucket_state(key, p, now)
-  local state = redis.call('HMGET', key, 'tokens', 'refilled', 'capacity')
-  p.most = math.max(p[1], tonumber(state[3]) or 0)
-  local tokens, at = tonumber(state[1]), tonumber(state[2])
-  if not tokens or not at then
-    return p[1], now
-  end
+-- refilled returns what a bucket that held tokens at the refill `at` holds now, and the moment (ms) of its last refill.
+local function refilled(p, tokens, at, now)
   local refills = math.max(0, math.floor((now - at) / p[3]))
   tokens, at = math.min(p[1], tokens + refills * p[2]), at + refills * p[3]
-  if tokens == p[1] then
-    at = math.max(now, at)
+  return tokens, tokens == p[1] and math.max(now, at) or at
+end
+
+local function same_bucket(a, b)
+  return a[1] == b[1] and a[2] == b[2] and a[3] == b[3]
+end
+
+-- bucket_state returns the tokens and the moment (ms) of the last refill, as of now. For bucket_store it sets p.had to those
+-- tokens, and p.other to the other rule in use, with its tokens and last refill.
+local function bucket_state(key, p, now)
+  local state = redis.call('HMGET', key, 'tokens', 'refilled')
+  local tokens, at, n = tonumber(state[1]), tonumber(state[2]), note_of(state[2])
+  p.other = nil
+  if not tokens or not at then
+    tokens, at = p[1], now
+  elseif n[3] then
+    local second = n[8] and {n[4], n[5], n[6], n[4] - n[7], n[8]}
+    if same_bucket(p, n) then
+      p.other = second
+    else
+      p.other = {n[1], n[2], n[3], tokens, at}
+      if second and same_bucket(p, second) then
+        tokens, at = second[4], second[5]
+      else -- a new rule takes over what was used
+        tokens = math.max(p[1] - (n[1] - tokens), math.min(0, tokens))
+      end
+    end
   end
-  return tokens, at
+  p.had, at = refilled(p, tokens, at, now)
+  return p.had, at
 end
 
 -- bucket_until returns the moment (ms) the bucket holds `tokens`, given its state; never before now.
@@ -4552,14 +4573,20 @@ local function bucket_until(p, have, at, tokens, now)
   return at + math.ceil((tokens - have) / p[2]) * p[3]
 end
 
--- bucket_store writes the state; a full bucket need not be kept.
+-- bucket_store writes the state, and charges the other rule the same. Full buckets need not be kept.
 local function bucket_store(key, p, tokens, at, now)
-  local full = math.min(bucket_until(p, tokens, at, p.most, now), now + 2 * MAX_MS)
+  local full, o, noted = bucket_until(p, tokens, at, p[1], now), p.other, nil
+  if o then
+    local left, since = refilled(o, o[4], o[5], now)
+    left = math.min(o[1], math.max(left + tokens - p.had, math.min(0, left, tokens)))
+    full = math.max(full, bucket_until(o, left, since, o[1], now))
+    noted = with_note(at, p[1], p[2], p[3], o[1], o[2], o[3], o[1] - left, since)
+  end
   if full <= now then
     redis.call('DEL', key)
   else
-    redis.call('HSET', key, 'tokens', int(tokens), 'refilled', int(at), 'capacity', int(p.most))
-    redis.call('PEXPIREAT', key, int(full))
+    redis.call('HSET', key, 'tokens', int(tokens), 'refilled', noted or with_note(at, p[1], p[2], p[3]))
+    redis.call('PEXPIREAT', key, int(math.min(full, now + 2 * MAX_MS)))
   end
 end
 
@@ -5712,8 +5739,8 @@ end),
 -- @reply remaining (count) units
 -- @reply retry_after (ms) until the same call is admitted; -1 = it was, or it never can be
 -- @reply reset_after (ms) until nothing counts any more
--- @change The tokens stay, up to the new capacity, and the new rate applies from the last refill. Rules that alternate share the
--- @change bucket, so together they admit at most the larger capacity and the faster rate.
+-- @change A new rule takes over the tokens that were used, up to its capacity, and its rate applies from the last refill. Two rules
+-- @change that alternate each keep their own tokens, and every admitted call counts for both.
 -- @complexity O(1)
 -- @flags none
 -- @since 0.1.0
@@ -7920,7 +7947,7 @@ redis.register_function{
 """,
     ),
     "cache": (
-        ("cache_abandon", "cache_cas", "cache_fill", "cache_get_or_lease", "cache_get_xfetch", "cache_invalidate", "cache_mfill", "cache_mget_or_lease", "cache_renew", "cache_set", "cache_set_if_newer", "cache_stats", "cache_tag_bump", "cache_tag_get", "cache_tag_set", "cache_wb_ack", "cache_wb_put", "cache_wb_take"),
+        ("cache_abandon", "cache_cas", "cache_fill", "cache_get_or_lease", "cache_get_xfetch", "cache_invalidate", "cache_mfill", "cache_mget_or_lease", "cache_renew", "cache_set_if_newer", "cache_stats", "cache_tag_bump", "cache_tag_get", "cache_tag_set", "cache_take_lease", "cache_wb_ack", "cache_wb_put", "cache_wb_take"),
         """#!lua name=cache
 -- @library cache
 -- @purpose Cache entries filled under a lease, stale-while-revalidate, tags, versions.
@@ -8486,40 +8513,6 @@ return #held
 end),
 }
 
--- @name cache_set
--- @purpose Store a value without a lease. A load that began before cannot fill the entry any more.
--- @key entry (hash) the entry
--- @key [channel] (channel) waiters listen here; the message is the version
--- @arg value (string) the value
--- @arg ttl (ms) time the value is fresh
--- @arg stale (ms) time after that during which it may be served while it is reloaded
--- @arg negative (bool) true: there is no such thing; value is ignored
--- @reply version (integer) the new one
--- @change New times apply to the values that this call stores. Other entries keep theirs.
--- @complexity O(1)
--- @flags none
--- @since 0.3.0
--- @example FCALL cache_set 1 cache:{p17} value 60000 30000 0
-redis.register_function{
-  function_name = 'cache_set',
-  description = \"Store a value without a lease. A load that began before cannot fill the entry any more.\",
-  flags = {},
-  callback = part('cache_set', function(KEYS, ARGV)
-if #KEYS < 1 or #KEYS > 2 or #ARGV < 4 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL cache_set numkeys entry [channel] value ttl stale negative') end
-
-local value, ttl, stale, negative = ARGV[1], whole(ARGV[2], 1, MAX_MS), whole(ARGV[3], 0, MAX_MS), whole(ARGV[4], 0, 1)
-local bad = needs(value, 'value is missing') or needs_ms(ttl, 'ttl') or needs_stale(stale)
-  or needs(negative, 'negative must be 0 or 1')
-if bad then return bad end
-
-local e = read_filler(KEYS[1])
-e[1] = '' -- takes the lease, as an owner that no caller can be
-local version = fill(KEYS[1], e, '', value, ttl, stale, negative, 0, now_us())[2]
-wake(KEYS[2], int(version))
-return version
-end),
-}
-
 -- @name cache_set_if_newer
 -- @purpose Store a value that has a version of its own (such as a row's), unless a newer one is there.
 -- @key entry (hash) the entry; its versions are the caller's, so do not mix with cache_fill
@@ -8706,6 +8699,37 @@ return {1, unpack(gens)}
 end),
 }
 
+-- @name cache_take_lease
+-- @purpose Drop the value and take the lease from any holder, to store a value by cache_fill.
+-- @key entry (hash) the entry
+-- @arg owner (string) names the caller: random, new for every value
+-- @arg lease (ms) time for which readers wait for cache_fill
+-- @reply version (integer) the new one
+-- @change A new lease replaces the running one.
+-- @complexity O(1)
+-- @flags none
+-- @since 0.3.0
+-- @example FCALL cache_take_lease 1 cache:{p17} set-1 1000
+redis.register_function{
+  function_name = 'cache_take_lease',
+  description = \"Drop the value and take the lease from any holder, to store a value by cache_fill.\",
+  flags = {},
+  callback = part('cache_take_lease', function(KEYS, ARGV)
+if #KEYS ~= 1 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL cache_take_lease 1 entry owner lease') end
+
+local entry, owner, lease = KEYS[1], ARGV[1], whole(ARGV[2], 1, MAX_MS)
+local bad = needs_text(owner, 'owner') or needs_ms(lease, 'lease')
+if bad then return bad end
+
+local now = now_us()
+local version, until_ms = next_version(redis.call('HGET', entry, 'g'), now), math.floor(now / 1000) + lease
+redis.call('HSET', entry, 'g', int(version), 'f', 0, 'o', owner, 'l', int(until_ms))
+redis.call('HDEL', entry, 'v', 'n', 'w', 'd')
+outlive(entry, until_ms)
+return version
+end),
+}
+
 -- @name cache_wb_ack
 -- @purpose Write behind: a value has been written to its place; unless a newer one has come, it waits no more.
 -- @key values (hash) id to value and version, no TTL
@@ -8805,8 +8829,14 @@ redis.call('HLEN', KEYS[1]) -- fails on a key of another type, before anything i
 local due = redis.call('ZRANGEBYSCORE', KEYS[2], '-inf', int(now), 'LIMIT', 0, int(n))
 for i = 1, #due do
   local v = redis.call('HMGET', KEYS[1], 'v:' .. due[i], 'g:' .. due[i])
-  redis.call('ZADD', KEYS[2], int(now + lease), due[i])
-  reply[3 * i - 2], reply[3 * i - 1], reply[3 * i] = due[i], v[1], tonumber(v[2])
+  if v[1] then
+    local at = #reply
+    redis.call('ZADD', KEYS[2], int(now + lease), due[i])
+    reply[at + 1], reply[at + 2], reply[at + 3] = due[i], v[1], tonumber(v[2])
+  else
+    redis.call('ZREM', KEYS[2], due[i])
+    redis.log(redis.LOG_WARNING, 'dropped an id without a value: ' .. KEYS[1] .. ' was evicted or deleted')
+  end
 end
 return reply
 end),
@@ -8970,9 +9000,10 @@ end
 -- (job to the moment it failed for good). A job is in exactly one of the four sorted sets.
 --
 -- The note of \"r:id\" has the tries that the job began with and, after queue_lease, a try and its lease number. \"lease\" is
--- the last lease number. \"s:id\" is the last try whose lease ran out, with the moment and its place in the ring \"z:place\".
+-- the last lease number. \"s:id\" is the last try of an id whose lease ran out, with that moment and its place in the ring \"z:place\".
 
 local MAX_DEAD = 1000 -- dead jobs kept for inspection
+local MAX_DROPPED = 700 -- jobs without a payload after which a claim stops looking
 local MAX_STALLED = 1000 -- expired leases that are remembered
 local STALLED_MS = 86400000 -- for so long
 
@@ -8988,7 +9019,12 @@ local function enqueue(q, id, prio)
   redis.call('ZADD', q.ready, int(prio * 17592186044416 + seq), id) -- 2^44 jobs of each of 256 priorities
 end
 
+-- forget drops a job. If a lease of its id ran out, the next job with that id counts on from this one's last try.
 local function forget(q, id)
+  local b = redis.call('HMGET', q.body, 's:' .. id, 't:' .. id)
+  if b[1] and b[2] then
+    redis.call('HSET', q.body, 's:' .. id, with_note(tonumber(b[2]), unpack(note_of(b[1]))))
+  end
   redis.call('HDEL', q.body, 'p:' .. id, 't:' .. id, 'm:' .. id, 'r:' .. id)
 end
 
@@ -9001,7 +9037,9 @@ end
 -- retry ends a lease: the job is due again after delay, or dead when it has no tries left. Returns 1 if it is dead.
 local function retry(q, id, job, delay, now)
   redis.call('ZREM', q.leased, id)
-  if job.made >= job.most then
+  if job.most == 0 then -- body was evicted: there is nothing to inspect or to run again
+    return 1
+  elseif job.made >= job.most then
     redis.call('ZADD', q.dead, int(now), id)
     local over = redis.call('ZRANGE', q.dead, 0, -MAX_DEAD - 1)
     if over[1] then
@@ -9056,6 +9094,7 @@ local function push(keys, args, replace_dead)
     if not redis.call('ZSCORE', q.dead, id) then return 0 end
     if not replace_dead then return -1 end
     redis.call('ZREM', q.dead, id)
+    forget(q, id)
   end
   local last = redis.call('HGET', q.body, 's:' .. id)
   local now = (last or delay > 0) and now_ms()
@@ -9086,13 +9125,23 @@ local function claim(q, args, now)
     redis.call('ZREM', q.delayed, due[i])
     enqueue(q, due[i], tonumber(redis.call('HGET', q.body, 'r:' .. due[i])) or 0)
   end
-  local jobs, reply = redis.call('ZRANGE', q.ready, 0, int(n - 1)), {}
-  for i = 1, #jobs do
-    local id = jobs[i]
-    redis.call('ZREM', q.ready, id)
-    redis.call('ZADD', q.leased, int(now + lease), id)
-    local try = redis.call('HINCRBY', q.body, 't:' .. id, 1)
-    reply[3 * i - 2], reply[3 * i - 1], reply[3 * i] = id, redis.call('HGET', q.body, 'p:' .. id), try
+  local reply, dropped = {}, 0
+  repeat
+    local jobs, before = redis.call('ZRANGE', q.ready, 0, int(n - #reply / 3 - 1)), dropped
+    for i = 1, #jobs do
+      local id, at = jobs[i], #reply
+      local payload = redis.call('HGET', q.body, 'p:' .. id)
+      redis.call('ZREM', q.ready, id)
+      if payload then
+        redis.call('ZADD', q.leased, int(now + lease), id)
+        reply[at + 1], reply[at + 2], reply[at + 3] = id, payload, redis.call('HINCRBY', q.body, 't:' .. id, 1)
+      else -- body was evicted
+        dropped = dropped + 1
+      end
+    end
+  until dropped == before or dropped >= MAX_DROPPED
+  if dropped > 0 then
+    redis.log(redis.LOG_WARNING, 'dropped ' .. int(dropped) .. ' jobs without a payload: ' .. q.body .. ' was evicted or deleted')
   end
   return reply
 end
@@ -9763,7 +9812,7 @@ end),
 -- @arg lease (ms) time until another may have them
 -- @reply jobs[].id (string) the job's id
 -- @reply jobs[].payload (string) what was pushed
--- @reply jobs[].try (count) which try this is; for a day after a lease of this id ran out, a new job counts on from that try
+-- @reply jobs[].try (count) which try this is; for a day after a lease of this id ran out, a new job counts on from the last try
 -- @change Jobs that are leased keep their deadlines.
 -- @complexity O(n log N) with N jobs
 -- @flags none

@@ -92,9 +92,15 @@ class Cache:
         return cast(T, found.value)
 
     async def set(self, key: str, value: object, *, ttl: Time | None = None) -> None:
-        """Stores a value; None says that there is no such thing. A load in progress is not stored."""
+        """Stores a value; None says that there is no such thing. A load in progress is not stored.
+
+        It stores under a lease, so that a request that arrives after set has failed cannot replace a later value or
+        invalidation.
+        """
         stored = self._stored(self._entry(key), self._encode(value), self._checked(ttl))
-        await self._change(key, lambda: self._functions.cache_set(**stored))
+        entry, owner, lease = self._entry(key), secrets.token_hex(16), min(self._lease, 2 * ms(self._timeout))
+        await self._change(key, lambda: self._functions.cache_take_lease(entry=entry, owner=owner, lease=lease))
+        await self._change(key, lambda: self._functions.cache_fill(**stored, owner=owner, delta=0))
 
     async def invalidate(self, key: str, *, soft: bool = False) -> None:
         """Says that the source has changed. `soft` lets the old value be served while it is reloaded."""
@@ -202,7 +208,7 @@ class Cache:
         await self._ask(lambda: self._functions.cache_abandon(entry=lookup.entry, owner=lookup.owner))
 
     def _stored(self, entry: str, text: str | None, ttl: int) -> dict[str, Any]:
-        """The arguments that cache_fill and cache_set share."""
+        """The arguments of cache_fill that describe the value."""
         negative = text is None
         fresh = ttl * (0.1 if negative else 1) * (1 - 0.1 * random.random())  # not all at the same moment
         return {
