@@ -76,8 +76,8 @@ const (
 // The sample travels in a field that raftpb.Message does not declare, and that older releases skip. It holds four little-endian
 // 64-bit numbers: the sample's term, time and age, and the sender's wall clock.
 const (
-	timeField protowire.Number = 1000
-	timeBytes                  = 32
+	timeField = protowire.Number(1000)
+	timeBytes = 32
 )
 
 // attach adds the sample to messages.
