@@ -70,7 +70,7 @@ func (w *world) hangs(what string) {
 // loopAt names the function in which the loop was when the server wrote its goroutines, or in which it panicked.
 func loopAt(log string) string {
 	for stack := range strings.SplitSeq(log, "\n\n") {
-		if !strings.Contains(stack, "\npanic(") && !strings.Contains(stack, "server.(*Server).turn(") {
+		if !strings.Contains(stack, "\npanic(") && !strings.Contains(stack, "server.(*Server).turns(") {
 			continue
 		}
 		_, after, _ := strings.Cut(stack, "\npanic(")
