@@ -26,7 +26,7 @@ func (a *App) rebalanceCommand(flags []cli.Flag) *cli.Command {
 		Flags: append([]cli.Flag{
 			&cli.BoolFlag{Name: "dry-run", Usage: "check and print the plan, and move nothing"},
 			repeatable("drain", "move all slots off these comma-separated `SHARDS`"),
-			&cli.BoolFlag{Name: "force", Usage: "split a server despite calls across slots or indexes without a hash tag"},
+			&cli.BoolFlag{Name: "force", Usage: "move slots despite calls across slots, indexes without a hash tag, or a Redis replica"},
 			&cli.DurationFlag{Name: "timeout", Value: time.Minute, Usage: "give up after this `TIME` without progress"},
 		}, flags...),
 		Action: func(c *cli.Context) error {

@@ -79,7 +79,7 @@ func (j *Job) prepare(ctx context.Context) ([]*Move, error) {
 		return nil, err
 	}
 	for i := range j.states {
-		err = errors.Join(err, j.check(&j.states[i], plan))
+		err = errors.Join(err, j.check(&j.states[i], plan), j.checkReplicas(&j.states[i], plan))
 	}
 	return plan, err
 }
