@@ -174,7 +174,7 @@ func (a *App) openRDB(ctx context.Context, path string, k *keyCheck) (*os.File, 
 	}
 	f, err := os.CreateTemp(a.RDB.TempDir, "evald-import-")
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("create a temporary file (set TMPDIR to a writable directory): %w", err)
 	}
 	err = os.Remove(f.Name()) // so nothing is left, however the process ends
 	if err == nil {

@@ -20,6 +20,8 @@ COPY --from=build --chown=65532:65532 /data /data
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 USER 65532:65532
 VOLUME /data
+# For the import of append-only files. The root file system may be read-only, and temporary files are unlinked at once.
+ENV TMPDIR=/data
 EXPOSE 6379
 STOPSIGNAL SIGTERM
 ENTRYPOINT ["/evald"]

@@ -32,11 +32,14 @@ spec:
       containers:
       - name: evald
         image: your-registry/evald:0.3.0 # packaging/Dockerfile
-        args: [serve, --dir, /data, --cluster, "evald-0.evald:6379,evald-1.evald:6379,evald-2.evald:6379"]
+        # Clients get these names in redirects and from Sentinel, so they must resolve from every namespace.
+        # A volume belongs to its node's name: for an existing cluster, keep the list that it was created with.
+        args: [serve, --dir, /data, --cluster, "evald-0.evald.$(NS).svc:6379,evald-1.evald.$(NS).svc:6379,evald-2.evald.$(NS).svc:6379"]
         resources: # no CPU limit: throttling delays heartbeats and causes elections
           requests: {cpu: "1", memory: 3Gi}
           limits: {memory: 3Gi}
         env:
+        - {name: NS, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
         - {name: EVALD_MAXMEMORY, value: 1gb} # docs/memory.md says how much more the limit must allow
         # Uncomment unless a pod still runs evald 0.1 (docs/security.md):
         # - {name: EVALD_CLUSTER_LEGACY_HANDSHAKE, value: "no"}

@@ -5,7 +5,9 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 engine=${ENGINE:-$(command -v docker || command -v podman || { echo "this needs docker or podman" >&2; exit 1; })}
 name=evald-test-$$
+aof=$(mktemp)
 cleanup() {
+  rm -f "$aof"
   "$engine" rm -fv $name $name-{0,1,2} || true
   "$engine" volume rm $name $name-{0,1,2} || true
   "$engine" network rm $name || true
@@ -27,6 +29,9 @@ run $name $name
 check "it starts" wait_for ask $name PING
 check "it runs a script" test "$(ask $name EVAL "return redis.call('SET', KEYS[1], 'kept')" 1 k)" = OK
 check "it wants the password" grep -q NOAUTH <<<"$("$engine" exec -e REDISCLI_AUTH= $name /evald cli PING 2>&1)"
+printf '*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1\r\n1\r\n' >"$aof"
+chmod a+r "$aof"
+check "it reads an append-only file" "$engine" run --rm --read-only -v "$aof:/in.aof:ro,z" $name import /in.aof --check
 "$engine" stop $name >/dev/null
 check "it stops when it is told to" test "$(code $name)" = 0
 "$engine" rm $name >/dev/null
@@ -36,9 +41,9 @@ check "another container finds the data" test "$(ask $name GET k)" = kept
 ask $name SHUTDOWN >/dev/null || true
 check "SHUTDOWN ends it" test "$("$engine" wait $name)" = 0
 
-list() { sed -n "s/.*$1: \[\([^]]*\)\].*/\1/p" packaging/kubernetes.yaml | sed 's/, / /g; s/"//g'; }
+list() { sed -n "s/.*$1: \[\([^]]*\)\].*/\1/p" packaging/kubernetes.yaml | sed 's/, / /g; s/"//g; s/$(NS)/test/g'; }
 node() { # shellcheck disable=SC2046
-  run "$name-$1" --network $name --hostname "evald-$1" --network-alias "evald-$1.evald" -e EVALD_CLUSTER_SECRET=secret $name $(list args)
+  run "$name-$1" --network $name --hostname "evald-$1" --network-alias "evald-$1.evald.test.svc" -e EVALD_CLUSTER_SECRET=secret $name $(list args)
 }
 ready() { # shellcheck disable=SC2046
   "$engine" exec "$name-$1" $(list command)

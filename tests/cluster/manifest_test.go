@@ -1,13 +1,24 @@
 package cluster
 
 import (
+	"fmt"
 	"os"
 	"regexp"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/evald/evald/server"
 )
+
+// The image has no /tmp, and its root is read-only under packaging/compose.yaml and the manifest.
+func TestImageHasTemporaryDirectory(t *testing.T) {
+	text, err := os.ReadFile("../../packaging/Dockerfile")
+	m := regexp.MustCompile(`(?m)^ENV TMPDIR=(\S+)$`).FindSubmatch(text)
+	if m == nil || !strings.Contains(string(text), "\nVOLUME "+string(m[1])+"\n") {
+		t.Errorf("TMPDIR must be a volume: %q, %v", m, err)
+	}
+}
 
 // TestManifest checks that the pods run on separate machines, and that their memory follows docs/memory.md.
 func TestManifest(t *testing.T) {
@@ -25,6 +36,12 @@ func TestManifest(t *testing.T) {
 	apart := find(`podAntiAffinity:.*\s+required\w+:\s+- {topologyKey: kubernetes.io/hostname, .*matchLabels: {(.*?)}`)
 	if labels := find(`metadata: {labels: {(.*?)}`); apart != labels {
 		t.Errorf("the anti-affinity selects %s, but the pods have %s", apart, labels)
+	}
+	namespace, service := find(`name: (\w+), valueFrom: {fieldRef: {fieldPath: metadata.namespace}`), find(`serviceName: (\S+)`)
+	for i, addr := range strings.Split(find(`--cluster, "(.*?)"`), ",") {
+		if want := fmt.Sprintf("evald-%d.%s.$(%s).svc:6379", i, service, namespace); addr != want {
+			t.Errorf("a pod announces %s, but other namespaces know it as %s", addr, want)
+		}
 	}
 	o := server.Options{Config: map[string]string{"maxmemory": find(`EVALD_MAXMEMORY, value: (\w+)`)}}
 	c, err := o.Parameters()
