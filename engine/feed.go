@@ -16,6 +16,7 @@ type Feed struct {
 	Flushed []int    // databases, numbered as after the swaps
 	Keys    []Change // in the order of their first change; changes before a flush are left out
 	Rows    [][]byte // named rows, see TouchRow; a name may repeat
+	Records [][]byte // hidden records, see AppendRecord; a name may repeat
 
 	ks    *Keyspace
 	index map[uint64]int // key hash to position in Keys; empty while there are few
@@ -61,10 +62,10 @@ func (ks *Keyspace) NewFeed() *Feed { return &Feed{ks: ks, index: map[uint64]int
 // A unit without undo reports every key as Whole. The units of an Applier cannot be read.
 func (f *Feed) Read(first int) int {
 	ks := f.ks
-	if cap(f.Keys) > maxKeptFeed {
+	if cap(f.Keys) > maxKeptFeed || cap(f.Records) > maxKeptFeed {
 		*f = *ks.NewFeed()
 	}
-	f.Swaps, f.Flushed, f.Keys, f.Rows = f.Swaps[:0], f.Flushed[:0], f.Keys[:0], f.Rows[:0]
+	f.Swaps, f.Flushed, f.Keys, f.Rows, f.Records = f.Swaps[:0], f.Flushed[:0], f.Keys[:0], f.Rows[:0], f.Records[:0]
 	clear(f.index)
 	for i := ks.unit.first + first; i < ks.turn.touches.Len(); i++ {
 		t := ks.turn.touches.At(i)
@@ -127,6 +128,9 @@ func (f *Feed) readKey(t *touch) {
 	switch t.kind {
 	case touchEntry, touchModified, touchAside:
 		if t.db == hiddenID {
+			if name, n := ks.span(t.name), len(f.Records); n == 0 || !bytes.Equal(f.Records[n-1], name) {
+				f.Records = append(f.Records, name)
+			}
 			return
 		}
 		c := f.change(ks.byID[t.db], ks.span(t.name), !t.made)

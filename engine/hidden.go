@@ -2,7 +2,7 @@ package engine
 
 // The hidden database holds records that no command can name, such as timers. They are entries like keys, so undo,
 // conflicts, rows, followers and backups serve them too. They count as used memory, but never expire, are never evicted,
-// and are left out of events, the change feed and RDB files.
+// and are left out of events and of RDB files. hidden_copy.go passes them to replicas.
 //
 // Every record belongs to a queue, which orders its records by a time. An entry's key is the queue's prefix (class,
 // database, length of the name, name) and then the record's key. Its expiry field holds the time.
@@ -262,12 +262,8 @@ func (ks *Keyspace) ScanQueues(cursor uint64, f func(*Queue, Record)) uint64 {
 // flushQueues empties the queues that belong to db.
 func (db *DB) flushQueues() {
 	for _, q := range db.ks.queues.all {
-		if q.DB != db.index {
-			continue
-		}
-		db.ks.ReadAll() // a preempted unit may put back a record that it has removed
-		for q.Len() > 0 {
-			q.Delete(q.At(q.Len() - 1).Key)
+		if q.DB == db.index {
+			q.Clear()
 		}
 	}
 }

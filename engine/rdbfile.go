@@ -14,7 +14,15 @@ import (
 
 // WriteRDB writes every live key to w. It notes no access. No unit may be preempted: its writes are not final.
 // It fails at a value that could not be loaded again.
-func (ks *Keyspace) WriteRDB(w *rdb.FileWriter) (err error) {
+func (ks *Keyspace) WriteRDB(w *rdb.FileWriter) error {
+	owned := slots.All()
+	if ks.shard != nil {
+		owned = ks.shard.owned
+	}
+	return ks.writeRDB(w, &owned)
+}
+
+func (ks *Keyspace) writeRDB(w *rdb.FileWriter, owned *slots.Set) (err error) {
 	for _, db := range ks.dbs {
 		if db.Len() == 0 || err != nil {
 			continue
@@ -40,7 +48,10 @@ func (ks *Keyspace) WriteRDB(w *rdb.FileWriter) (err error) {
 			return err == nil
 		})
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return ks.writeRecords(w, owned)
 }
 
 // RowScanner calls f for the rows from <= row < to of one snapshot of a store, in order. f may call the scanner again.
@@ -78,7 +89,7 @@ func RowsToRDB(w *rdb.FileWriter, scan RowScanner, databases int, codecs ModuleC
 			if err := l.Finish(); err != nil {
 				return err
 			}
-			if err := l.ks.WriteRDB(w); err != nil {
+			if err := l.ks.writeRDB(w, &own.Slots); err != nil {
 				return err
 			}
 		}
@@ -90,7 +101,8 @@ func RowsToRDB(w *rdb.FileWriter, scan RowScanner, databases int, codecs ModuleC
 		return l.ks.applySwap(swap)
 	}
 	err = scan([]byte{rowHeader}, []byte{rowHeader + 1}, func(key, value []byte) error {
-		if len(key) >= 4 && !own.Slots.Has(int(binary.BigEndian.Uint16(key[2:])%Slots)) {
+		// The slot in the row of a hidden record is not always the one with which it moves.
+		if len(key) >= 4 && key[1] != hiddenID && !own.Slots.Has(int(binary.BigEndian.Uint16(key[2:])%Slots)) {
 			return nil
 		}
 		if l == nil || size >= convertBytes {

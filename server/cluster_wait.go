@@ -86,7 +86,7 @@ func (ra *replicaAcks) waitCmd(x *command.Ctx) error {
 			x.Reply.Int(0)
 			return nil
 		}
-		t.redis = ra.down.awaitAll()
+		t.redis = ra.down.awaitAll(false)
 	}
 	ms, _ := command.ParseInt(x.Args[2])
 	ra.wait(x, t, ms, func(r command.Reply, replicas int, _ bool) { r.Int(int64(replicas)) })
@@ -114,17 +114,29 @@ func (ra *replicaAcks) waitaof(x *command.Ctx) error {
 	if local > 0 && !ra.durable {
 		return command.Error("ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled.")
 	}
+	ms, _ := command.ParseInt(x.Args[3])
 	if ra.member.store == nil {
-		x.KS.SawAll()
-		replyWaitaof(x.Reply, 0, local > 0)
+		ra.waitaofSingle(x, int(n), local > 0, ms)
 		return nil
 	}
 	if !ra.member.leads {
 		return command.Error(strings.Replace(string(errWaitReplica), "WAIT", "WAITAOF", 1))
 	}
-	ms, _ := command.ParseInt(x.Args[3])
 	ra.wait(x, &waiter{want: int(n), local: local > 0}, ms, replyWaitaof)
 	return nil
+}
+
+// waitaofSingle counts the replicas by REPLICAOF that report their fsync, as Redis does since 7.2 with appendonly.
+func (ra *replicaAcks) waitaofSingle(x *command.Ctx, want int, local bool, ms int64) {
+	x.KS.SawAll()
+	if ra.down.backlog == nil || ra.ks.Linked() {
+		replyWaitaof(x.Reply, 0, local)
+		return
+	}
+	t := &waiter{want: want, redis: ra.down.awaitAll(true)}
+	ra.wait(x, t, ms, func(r command.Reply, replicas int, _ bool) {
+		replyWaitaof(r, replicas, local && (t.w == nil || ra.down.gate.durable >= t.turn))
+	})
 }
 
 func checkTimeout(x *command.Ctx, i int) error {

@@ -93,7 +93,7 @@ func (r *replicator) endUnit() {
 // endTurn passes on what has become durable.
 func (r *replicator) endTurn() {
 	if u := &r.up; u.marks.Advance(r.gate.durable) && u.session != nil {
-		u.session.Ack(u.marks.Durable)
+		u.session.Ack(u.marks.Durable, r.gate.enabled && r.config.AppendFsync == "always")
 	}
 	if len(r.down.all) > 0 || r.down.backlog != nil {
 		r.down.send()

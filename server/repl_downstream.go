@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"math"
 	"net"
 	"slices"
 	"strconv"
@@ -33,6 +34,7 @@ type downstream struct {
 	feed         *engine.Feed
 	encoder      *redisrepl.Encoder
 	marks        redisrepl.Watermark
+	recordsFrom  int64 // offset after which the stream has the hidden records; noRecords until a replica asks for them
 	behind       bool  // a replica could take more than it was given
 	pinged       int64 // uptime
 	used         int64 // uptime at which there last was a replica
@@ -42,6 +44,8 @@ type downstream struct {
 
 	fullSyncs, partialSyncs, refusedSyncs, dropped, sentBytes, wholeKeys uint64
 }
+
+const noRecords = math.MaxInt64
 
 type replicaStage uint8
 
@@ -62,9 +66,11 @@ type redisReplica struct {
 	dialect                rdb.Dialect
 	evald, psync           bool
 	rdbOnly, librariesOnly bool
+	records                bool // it wants jobs, dead letters and call ids
 
 	snapshot    *snapshot
 	sent, acked int64 // offsets; acked is -1 before the first ACK
+	synced      int64 // offset that is on its disk; -1 before the first FACK
 	heard       int64 // uptime of its last sign of life
 	keptAlive   int64 // uptime
 	softSince   int64 // uptime since which it exceeds the soft output limit, or 0
@@ -73,7 +79,7 @@ type redisReplica struct {
 func (c *conn) asReplica() *redisReplica {
 	if c.replica == nil {
 		host, _, _ := net.SplitHostPort(c.addr)
-		c.replica = &redisReplica{c: c, host: host, acked: -1}
+		c.replica = &redisReplica{c: c, host: host, acked: -1, synced: -1}
 	}
 	return c.replica
 }
@@ -105,6 +111,9 @@ func replconf(x *command.Ctx) error {
 			if !p.evald {
 				p.dialect = rdb.Valkey
 			}
+		case redisrepl.RecordsOption:
+			valid = value == "1"
+			p.records = valid
 		case "rdb-only":
 			p.rdbOnly, valid = value == "1", value == "0" || value == "1"
 		case "rdb-filter-only":
@@ -146,7 +155,7 @@ func (r *replicator) syncCmd(x *command.Ctx) (err error) {
 		return r.beginTakeover(x, id, next-1)
 	case r.env.ReadOnlyReplica && !p.rdbOnly:
 		return command.Error("NOMASTERLINK this server is a replica, and does not pass its stream on")
-	case b != nil && id == b.ID && next > b.Start && next-1 <= d.marks.Durable && !p.rdbOnly:
+	case b != nil && id == b.ID && next > b.Start && next-1 <= d.marks.Durable && !p.rdbOnly && (!p.records || next > d.recordsFrom):
 		d.resume(x, next-1)
 	default:
 		if id != "?" {
@@ -178,7 +187,14 @@ func (d *downstream) start(offset int64) {
 	id := fmt.Sprintf("%016x%016x%08x", d.ks.Random(), d.ks.Random(), uint32(d.ks.Random()))
 	d.backlog, d.marks = &redisrepl.Backlog{ID: id, Start: offset, End: offset}, redisrepl.Watermark{Durable: offset}
 	d.feed, d.encoder, d.pinged = d.ks.NewFeed(), redisrepl.NewEncoder(), d.clock.Uptime
-	d.hub.replicas = &conn{flags: closed}
+	d.hub.replicas, d.recordsFrom = &conn{flags: closed}, noRecords
+}
+
+// carryRecords is called for a replica that begins at the end of the stream.
+func (d *downstream) carryRecords(p *redisReplica) {
+	if p.records {
+		d.recordsFrom = min(d.recordsFrom, d.backlog.End)
+	}
 }
 
 // reset ends the stream. Clients that only fetch a snapshot stay, unless everyone is set.
@@ -222,6 +238,9 @@ func (d *downstream) capture() {
 			d.encoder.Add("FUNCTION", []byte("RESTORE"), set, []byte("FLUSH"))
 		}
 	}
+	if d.recordsFrom != noRecords {
+		d.encoder.AddRecords(d.feed)
+	}
 	for i := range d.pushes.list.len() {
 		if m := d.pushes.list.at(i); m.c == d.hub.replicas {
 			d.encoder.Add(m.kind, m.channel, m.payload)
@@ -235,15 +254,22 @@ func (d *downstream) askAcks() {
 	d.backlog.AppendControl(redisrepl.Command("REPLCONF", "GETACK", "*"))
 }
 
-// awaitAll returns a function that counts the replicas that have all finished units.
-func (d *downstream) awaitAll() func() int {
+// awaitAll returns a function that counts the replicas that have all finished units: with synced, on their disks.
+func (d *downstream) awaitAll(synced bool) func() int {
 	b, offset := d.backlog, d.backlog.Written()
 	d.askAcks()
 	return func() int {
 		if d.backlog != b {
 			return 0
 		}
-		return d.count(offset, d.config.Replication.Timeout)
+		if !synced {
+			return d.count(offset, d.config.Replication.Timeout)
+		}
+		n := 0
+		for _, p := range d.all {
+			n += flag01(p.synced >= offset)
+		}
+		return n
 	}
 }
 
@@ -254,6 +280,11 @@ func (d *downstream) hear(p *redisReplica, args [][]byte) {
 	}
 	if offset, ok := command.ParseInt(args[2]); ok && p.stage == online && offset <= p.sent {
 		p.acked = max(p.acked, offset)
+		if len(args) >= 5 && command.EqualFold(args[3], "fack") {
+			if synced, ok := command.ParseInt(args[4]); ok {
+				p.synced = max(p.synced, min(synced, offset))
+			}
+		}
 		d.acks.serve()
 	}
 }

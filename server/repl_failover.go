@@ -34,6 +34,7 @@ func (r *replicator) beginTakeover(x *command.Ctx, id string, offset int64) erro
 	r.up.disconnect()
 	r.down.reset("a failover begins", false)
 	r.down.start(offset)
+	r.down.carryRecords(x.Client.(*conn).replica)
 	r.down.resume(x, offset)
 	r.down.askAcks()
 	r.takeover = takeover{x.Client.(*conn).replica, r.clock.Uptime + failoverTimeout}

@@ -144,7 +144,8 @@ func (u *upstream) info(b *strings.Builder) {
 	}
 	writeFields(b, "link_state", u.state(), "link_down", flag01(u.ks.Linked() && u.member.leads && !u.streaming),
 		"link_stopped", flag01(u.stopped), "link_offset", link.Offset, "link_last_io_seconds_ago", u.silence(),
-		"link_full_syncs", u.fullSyncs, "link_partial_syncs", u.partialSyncs)
+		"link_full_syncs", u.fullSyncs, "link_partial_syncs", u.partialSyncs,
+		"link_carries_jobs", flag01(u.streaming && u.session.Records()))
 	if u.ks.Linked() || reason != "" {
 		writeFields(b, "link_primary", link.Primary, "link_replid", link.ID, "link_sync_bytes", u.stats.SyncBytes.Load(),
 			"link_sync_keys", u.stats.SyncKeys.Load(), "link_loaded_keys", u.stats.LoadedKeys.Load(), "link_error", reason)

@@ -68,6 +68,12 @@ func (r *replayer) units(units []redisrepl.Unit, link *engine.Link) error {
 }
 
 func (r *replayer) call(args [][]byte, full bool) error {
+	if name, body, ok := redisrepl.Record(args); ok {
+		if full && len(body) > 0 {
+			return command.ErrOOM
+		}
+		return r.ks.SetRecord(name, body)
+	}
 	spec := r.lookup(args)
 	switch {
 	case spec == nil:

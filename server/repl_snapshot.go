@@ -52,6 +52,7 @@ func (d *downstream) stepSnapshot() {
 			d.start(1) // a replica that is still loading acknowledges 0
 		}
 		d.encoder.Reselect()
+		d.carryRecords(p)
 		id, p.sent = d.backlog.ID, d.backlog.End
 	}
 	if p.psync {
@@ -73,6 +74,7 @@ func (d *downstream) write(p *redisReplica) {
 		libraries = d.portable(libraries, p.dialect)
 	}
 	file := rdb.NewFileWriterFor(snap.file, p.dialect)
+	file.Records = p.records && !p.rdbOnly
 	if !p.evald && !p.rdbOnly { // Redis drops its data before it finds out that it cannot load a snapshot
 		file.Lacks = strings.Fields(d.config.Replication.ReplicaLacks)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/redisrepl"
+	"github.com/evald/evald/internal/trigger"
 	"github.com/evald/evald/server/certs"
 	"github.com/evald/evald/server/config"
 )
@@ -17,8 +18,9 @@ import (
 // upstream is the link to a primary. The keyspace stores what must survive a crash; step makes the connection follow that.
 type upstream struct {
 	*replEnv
-	certs  *certs.InForce
-	replay replayer
+	certs    *certs.InForce
+	replay   replayer
+	triggers *trigger.Dispatcher
 
 	configured string // the parameter replicaof as host:port, until it has been obeyed
 	shown      string // the address that the parameter shows
@@ -196,8 +198,12 @@ func (u *upstream) take(b *redisrepl.Batch) (err error) {
 			return
 		case b.Step == redisrepl.BeginLoad:
 			link.Stage, link.ID, link.Offset = engine.LinkLoading, "", 0
+			u.dropRecords(true)
 		case b.Step == redisrepl.EndLoad, b.Step == redisrepl.Resume:
 			link.Stage, link.ID, link.Offset, link.DB = engine.Linked, at.ID, at.Offset, min(at.DB, 255)
+			if !u.session.Records() {
+				u.dropRecords(false)
+			}
 		}
 		u.ks.SetLink(link)
 	})
@@ -223,6 +229,23 @@ func (u *upstream) take(b *redisrepl.Batch) (err error) {
 		u.linkUp("partial", &u.partialSyncs)
 	}
 	return err
+}
+
+// dropRecords deletes the jobs and call ids that no primary keeps current, within a unit. After a later promotion they
+// would run for keys that have moved on. A demotion calls it only once the link is up, because a failover can still be
+// aborted until then. Dead letters never run by themselves, so they stay unless all data is replaced.
+func (u *upstream) dropRecords(letters bool) {
+	dropped := 0
+	for _, q := range u.ks.Queues() {
+		if letters || !trigger.HoldsLetters(q) {
+			dropped += q.Len()
+			q.Clear()
+		}
+	}
+	if dropped > 0 {
+		u.triggers.Invalidate() // a promotion schedules the cron jobs again
+		u.log.Info("Dropped this server's own jobs and call ids", "count", dropped)
+	}
 }
 
 func (u *upstream) linkUp(sync string, count *uint64) {

@@ -55,7 +55,7 @@ func (s *Server) wire() {
 	s.repl = replicator{replEnv: repl, paused: &s.paused,
 		down: downstream{replEnv: repl, pushes: &s.pushes, hub: &s.hub, acks: &s.acks, store: &s.store,
 			libraries: func() []byte { return s.scripts.DumpLibraries() }},
-		up: upstream{replEnv: repl, certs: s.tls.active,
+		up: upstream{replEnv: repl, certs: s.tls.active, triggers: &s.triggers,
 			replay: replayer{replEnv: repl, running: &s.running, pushes: &s.pushes, acl: &s.acl, newConn: s.newConn,
 				usedMemory: s.usedMemory, diskError: &s.diskError, shards: &s.shards}}}
 

@@ -16,6 +16,8 @@ import (
 type FileWriter struct {
 	// Lacks lists what the reader cannot load: field-ttl, xnack, json, bloom or other-modules. Key refuses such values.
 	Lacks []string
+	// Records asks the engine for its hidden records too. Only an evald replica can read such a file.
+	Records bool
 
 	dst       io.ReadWriteSeeker
 	w         Writer // its buffer holds the bytes that are not written yet

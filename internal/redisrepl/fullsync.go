@@ -106,6 +106,10 @@ func (s *Session) check(file *os.File, at *Position) (libraries []byte, err erro
 			sources = append(sources, list...)
 			return err
 		}
+		if s.isRecord(e) {
+			_, err := recordBody(e)
+			return err
+		}
 		s.stats.SyncKeys.Add(1)
 		if e.DB >= s.set.Databases {
 			return fmt.Errorf("key %.80q is in database %d, but the parameter databases is %d", e.Key, e.DB, s.set.Databases)
@@ -126,8 +130,15 @@ func (s *Session) check(file *os.File, at *Position) (libraries []byte, err erro
 func (s *Session) load(file *os.File) error {
 	b, db := s.newBatch(Load), -1
 	_, err := s.eachEntry(file, func(e rdb.Entry) error {
+		if len(b.text) >= batchBytes {
+			s.deliver(b)
+			b = s.newBatch(Load)
+		}
 		if e.Function {
 			return nil
+		}
+		if s.isRecord(e) {
+			return b.addRecord(e)
 		}
 		var number, hint [20]byte
 		if e.DB != db {
@@ -143,10 +154,6 @@ func (s *Session) load(file *os.File) error {
 		}
 		b.add(args...)
 		s.stats.LoadedKeys.Add(1)
-		if len(b.text) >= batchBytes {
-			s.deliver(b)
-			b = s.newBatch(Load)
-		}
 		return nil
 	})
 	s.deliver(b)

@@ -49,6 +49,8 @@ type Batch struct {
 	text     []byte
 	args     [][]byte
 	commands [][][]byte
+
+	records bool // the stream's records are kept
 }
 
 // batchBytes is the size from which a batch takes no further unit. It bounds how long readers wait for the loop.
@@ -79,6 +81,7 @@ func (b *Batch) readUnit(r *bufio.Reader) error {
 			return err
 		}
 		size += n
+		_, _, record := Record(args)
 		switch multi, exec := is(args[0], "multi"), is(args[0], "exec"); {
 		case multi && open:
 			return errors.New("nested MULTI")
@@ -86,7 +89,7 @@ func (b *Batch) readUnit(r *bufio.Reader) error {
 			return errors.New("EXEC without MULTI")
 		case multi || exec:
 			open = multi
-		case !is(args[0], "ping") && !is(args[0], "replconf"): // GETACK needs no action: every offset is acknowledged
+		case record && b.records, !is(args[0], "ping") && !is(args[0], "replconf"): // GETACK needs no action: every offset is acknowledged
 			b.commands = append(b.commands, args)
 		}
 	}

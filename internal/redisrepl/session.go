@@ -58,7 +58,9 @@ type Session struct {
 	pool     sync.Pool
 	phase    atomic.Value
 	asked    atomic.Bool
+	records  bool
 	durable  atomic.Int64
+	synced   atomic.Int64
 	advanced chan struct{}
 }
 
@@ -90,9 +92,12 @@ func (s *Session) Phase() string { return s.phase.Load().(string) }
 // Withdraw keeps the session from sending PSYNC. It returns false if the other side may have executed it already.
 func (s *Session) Withdraw() bool { return !s.asked.Swap(true) }
 
-// Ack tells the primary that everything up to offset is durable.
-func (s *Session) Ack(offset int64) {
+// Ack tells the primary that everything up to offset is committed. With synced it is also on disk, which WAITAOF asks for.
+func (s *Session) Ack(offset int64, synced bool) {
 	s.durable.Store(offset)
+	if synced {
+		s.synced.Store(offset)
+	}
 	select {
 	case s.advanced <- struct{}{}:
 	default:
@@ -108,7 +113,7 @@ func (s *Session) Recycle(b *Batch) {
 
 func (s *Session) newBatch(step Step) *Batch {
 	b := s.pool.Get().(*Batch)
-	*b = Batch{Step: step, Units: b.Units[:0], text: b.text[:0], args: b.args[:0], commands: b.commands[:0]}
+	*b = Batch{Step: step, Units: b.Units[:0], text: b.text[:0], args: b.args[:0], commands: b.commands[:0], records: s.records}
 	return b
 }
 
@@ -200,6 +205,7 @@ func (s *Session) introduce(r *bufio.Reader) error {
 		{"REPLCONF", "ip-address", set.AnnounceIP},
 		{"REPLCONF", "capa", "eof", "capa", "psync2", "capa", "evald"},
 		{"REPLCONF", "version", "9.0.0"}, // or Valkey cannot send expiring fields; Redis refuses the option
+		{"REPLCONF", RecordsOption, "1"},
 	} {
 		if args[2] == "" {
 			continue
@@ -211,6 +217,7 @@ func (s *Session) introduce(r *bufio.Reader) error {
 		if i == 0 && line != "+OK" { // it would refuse the acknowledgements too
 			return fmt.Errorf("the primary refused REPLCONF: %.200q", line)
 		}
+		s.records = args[1] == RecordsOption && line == "+OK"
 	}
 	return nil
 }
@@ -261,7 +268,15 @@ const ackInterval = 100 * time.Millisecond
 func (s *Session) acknowledge() {
 	tick := time.NewTicker(ackInterval)
 	defer tick.Stop()
-	for s.send("REPLCONF", "ACK", strconv.FormatInt(s.durable.Load(), 10)) == nil {
+	for {
+		synced := s.synced.Load() // first, so that it does not exceed the other offset
+		args := []string{"REPLCONF", "ACK", strconv.FormatInt(s.durable.Load(), 10)}
+		if synced > 0 {
+			args = append(args, "FACK", strconv.FormatInt(synced, 10))
+		}
+		if s.send(args...) != nil {
+			return
+		}
 		select {
 		case <-tick.C:
 		case <-s.advanced:

@@ -33,6 +33,9 @@ type letter struct {
 	Missed   int64       `json:"missed,omitempty"`
 }
 
+// HoldsLetters reports whether a queue is one of dead letters.
+func HoldsLetters(q *engine.Queue) bool { return q.Class == letterClass }
+
 // bury stores a dead letter as part of the running unit. TrimLetters then makes room for it.
 func (d *Dispatcher) bury(b *binding, e *Event, err error) {
 	value, _ := json.Marshal(letter{Kind: b.Kind, Key: e.Key, Error: err.Error(), Time: d.ks.Now(),
