@@ -118,7 +118,7 @@ func rooms() []room {
 		{"internal/shard/move", []string{"cluster", "command", "engine", "internal/shard", "internal/slots"}},
 		{"internal/redisrepl", []string{"engine/...", "internal/reply"}},
 		{"internal/tool/migrate", []string{"internal/reply", "github.com/go-json-experiment/json/jsontext",
-			"internal/tool/remote", "internal/tool/rebalance", "internal/slots",
+			"internal/tool/remote", "internal/tool/rebalance", "internal/slots", "scripting",
 			"engine/...", "internal/redisrepl", "client/respclient", "github.com/tidwall/resp"}},
 		{"internal/tool/replay", []string{"internal/reply", "scripting", "server/resp"}},
 		{"internal/tool/remote", []string{"client/respclient", "cluster", "engine", "internal/reply", "internal/shard", "internal/slots",

@@ -96,6 +96,7 @@ type node struct {
 	addr string
 
 	process *proctest.Process // of a single evald
+	program string
 	args    []string
 }
 
@@ -123,8 +124,10 @@ func startPeer(t *testing.T, peer redistest.Peer, args ...string) *node {
 		"--hz", "50", "--logfile", log}, args...)...))
 }
 
-func startEvald(t *testing.T, args ...string) *node {
-	n := &node{t: t, addr: "127.0.0.1:" + proctest.FreePort(t), args: append([]string{"--dir", t.TempDir()}, args...)}
+func startEvald(t *testing.T, args ...string) *node { return startProgram(t, evald(t), args...) }
+
+func startProgram(t *testing.T, program string, args ...string) *node {
+	n := &node{t: t, program: program, addr: "127.0.0.1:" + proctest.FreePort(t), args: append([]string{"--dir", t.TempDir()}, args...)}
 	n.restart()
 	t.Cleanup(func() {
 		n.process.Kill()
@@ -141,7 +144,7 @@ func (n *node) restart() {
 		n.process.Kill()
 	}
 	var err error
-	n.process, err = proctest.RunAt(evald(n.t), n.addr, n.args...)
+	n.process, err = proctest.RunAt(n.program, n.addr, n.args...)
 	check(n.t, err)
 	check(n.t, n.process.Ready(20*time.Second))
 	n.Client = respclient.New(dial(n.t, n.addr))

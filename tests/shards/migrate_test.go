@@ -2,6 +2,7 @@ package shards
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"sync"
 
@@ -69,7 +70,21 @@ func (t toolTest) migrate() {
 	nodes[2].want("OK", "ACL SETUSER default +@all")
 	nodes[0].want("OK", "SET b 0")
 	last.want("READONLY", "SET a 0")
+	var waiting []dialogue
+	for i, args := range [][]string{{"XREAD", "BLOCK", "0", "STREAMS", "{b}x", "$"}, {"BLPOP", "{a}q", "0"}, {"SUBSCRIBE", "news"}} {
+		c := talkTo(t.T, nodes[i].addr)
+		c.Send(args...)
+		c.Flush()
+		nodes[i].await("flags=[bP] ", "CLIENT LIST")
+		waiting = append(waiting, c)
+	}
+	waiting[2].Receive()
 	t.cutOver(source, migrate)
+	for i, c := range waiting {
+		if list, _ := nodes[i].Do("CLIENT", "LIST"); regexp.MustCompile("flags=[bP] ").MatchString(list.String()) {
+			t.Fatalf("a client still waits on %s:\n%s", c.addr, list)
+		}
+	}
 	nodes[2].want(` 1\d{9}`, "CONFIG GET min-replicas-to-write")
 	t.run("!has fenced the source", migrate+" --replace")
 	t.run("^2\n.*app", "cli @", "FCALL f 1 a", "ACL USERS")
@@ -94,7 +109,7 @@ func (t toolTest) cutOver(source *redis.ClusterClient, migrate string) {
 			}
 		})
 	}
-	t.run("OK", "cli @ ACL SETUSER default -replicaof")
+	t.run("OK", "cli @ ACL SETUSER default -replicaof +replicaof|evald-preflight")
 	t.run("!cutover is incomplete", migrate+" --cutover --max-pause 10s")
 	t.run("OK", "cli @ ACL SETUSER default +@all")
 	t.run("OK", "cli @ REPLICAOF NO ONE")

@@ -132,7 +132,7 @@ func (c *clusterMigration) run(ctx context.Context) error {
 	case fenced && (!c.Cutover || c.CheckOnly):
 		return errors.New("a cutover has fenced the source: run the command with --cutover to make sure that it is complete")
 	case promoted || fenced && !slices.ContainsFunc(c.pairs, (*pair).misplaced):
-		return c.fencedCutover(ctx)
+		return c.finish(ctx)
 	}
 	if err := c.check(); err != nil || c.CheckOnly {
 		return err
@@ -151,13 +151,32 @@ func (c *clusterMigration) run(ctx context.Context) error {
 		}
 	}
 	if err = cmp.Or(c.each(c.stable), err); err != nil {
+		for _, p := range c.pairs {
+			err = p.abandon(err)
+		}
 		return err
 	}
 	c.say("all %d shards are in sync", len(c.pairs))
+	return c.finish(ctx)
+}
+
+// finish cuts over if that is asked for, and names what has not moved.
+func (c *clusterMigration) finish(ctx context.Context) error {
 	if c.Cutover {
-		return c.fencedCutover(ctx)
+		if err := c.fencedCutover(ctx); err != nil {
+			return err
+		}
 	}
-	return nil
+	var left []omission
+	err := c.each(func(p *pair) error {
+		list, err := p.omissions(true, false)
+		left = append(left, list...)
+		return err
+	})
+	if err == nil {
+		c.conclude(left)
+	}
+	return err
 }
 
 func (c *clusterMigration) connect(ctx context.Context) (err error) {

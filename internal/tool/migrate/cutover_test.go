@@ -52,6 +52,10 @@ var resumeCases = []struct {
 	{"link is up", false, (*lab).linked, "", nil},
 	{"link is down", false, func(l *lab) { l.to.follow(sourceAddr, "down") }, "", []string{loginTarget, linkTarget}},
 	{"link stalls", true, func(l *lab) { l.linked(); l.to.info["master_repl_offset"] = "99" }, "no progress", nil},
+	{"link never comes up", false, func(l *lab) {
+		l.to.replies["REPLICAOF 127"], l.to.info["master_link_down_since_seconds"], l.to.info["master_sync_in_progress"] = "+OK\r\n", "-1", "0"
+		l.to.on["REPLICAOF 127"] = func() { l.to.follow(sourceAddr, "down") }
+	}, "accepts writes again", []string{loginTarget, linkTarget, promote}},
 	{"after a cutover", false, (*lab).exchanged, "run that command again", nil},
 	{"back without a cutover", true, func(l *lab) { l.Back = true }, "no cutover to undo", nil},
 	{"cutover at once", true, func(*lab) {}, "", []string{loginTarget, linkTarget, loginSource, failover}},

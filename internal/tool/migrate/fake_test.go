@@ -28,6 +28,7 @@ type fake struct {
 	addr         string
 	info, config fields
 	replies      map[string]string // in RESP, by the beginning of a command
+	refusals     map[string]string // errors of probes, by command
 	on           map[string]func() // effects, likewise
 	changes      *[]string         // the commands that change a server; the fakes of a test share the list
 	out          bytes.Buffer
@@ -36,10 +37,11 @@ type fake struct {
 // newFake returns an empty Redis primary that passes the preflight without a warning.
 func newFake(addr string, changes *[]string) *fake {
 	_, port, _ := net.SplitHostPort(addr)
-	return &fake{addr: addr, changes: changes, on: map[string]func(){},
+	return &fake{addr: addr, changes: changes, refusals: map[string]string{}, on: map[string]func(){},
 		info: fields{"redis_version": "7.2.0", "run_id": addr, "role": "master", "master_replid": addr, "master_repl_offset": "100",
 			"master_failover_state": "no-failover"},
-		config:  fields{"port": port, "databases": "16", "repl-backlog-size": "67108864", "min-replicas-max-lag": "10", fenceParameter: "0"},
+		config: fields{"port": port, "databases": "16", "repl-backlog-size": "67108864", "min-replicas-max-lag": "10", fenceParameter: "0",
+			"maxmemory-policy": "noeviction"},
 		replies: map[string]string{"ACL LIST": array("user default on nopass ~* +@all"), "SCAN": "*2\r\n" + bulk("0") + array()}}
 }
 
@@ -76,6 +78,9 @@ func (f *fake) Write(b []byte) (int, error) {
 func (f *fake) answer(args []string) string {
 	line := strings.Join(args, " ")
 	is := func(prefix string) bool { return strings.HasPrefix(line, prefix) }
+	if strings.HasSuffix(line, invalidWord) { // a probe
+		return cmp.Or(f.refusals[args[0]], "-ERR syntax error at '"+invalidWord+"'") + "\r\n"
+	}
 	if slices.ContainsFunc([]string{"REPLICAOF", "FAILOVER", "CONFIG SET", "ACL SETUSER", "CLIENT PAUSE"}, is) {
 		*f.changes = append(*f.changes, map[string]string{sourceAddr: "source", targetAddr: "target"}[f.addr]+" "+strings.TrimSpace(line))
 	}

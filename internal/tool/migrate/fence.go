@@ -10,7 +10,9 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -116,7 +118,42 @@ func (c *clusterMigration) fencedCutover(ctx context.Context) error {
 		c.persist(p.To)
 	}
 	c.say("cutover complete: point the clients at %s. The source refuses writes, and does not follow evald", c.To.Addr)
+	n, err := f.disconnect()
+	if err != nil {
+		return fmt.Errorf("blocked and subscribed clients may still wait on the source: %w. Run the command again", err)
+	}
+	c.say("disconnected %d blocked, subscribed or caching client(s) from the source. "+
+		"If they reconnect to it, run this command again once they are configured for evald", n)
 	return nil
+}
+
+// disconnect closes the clients that wait for a write, which the source will never have again: those that are blocked,
+// subscribed, or that cache values until they are invalidated.
+func (f fence) disconnect() (n int, err error) {
+	for s := range f {
+		_ = s.run("CLIENT", "UNPAUSE") // paused writers look blocked, and are to get their error instead
+		list, failed := s.do("CLIENT", "LIST")
+		var kills [][]string
+		for line := range strings.Lines(list.String()) {
+			client := fields{}
+			for _, word := range strings.Fields(line) {
+				name, value, _ := strings.Cut(word, "=")
+				client[name] = cmp.Or(client[name], value)
+			}
+			if strings.ContainsAny(client["flags"], "bPt") && !strings.ContainsAny(client["flags"], "MS") {
+				kills = append(kills, []string{"CLIENT", "KILL", "ID", client["id"]})
+			}
+		}
+		err = errors.Join(err, failed)
+		for page := range slices.Chunk(kills, pageKeys) {
+			replies, failed := s.pipeline(page)
+			for _, killed := range replies {
+				n += killed.Integer()
+			}
+			err = errors.Join(err, failed)
+		}
+	}
+	return n, err
 }
 
 // stopWrites fences the source and waits for the links. The pause spares clients any error if the cutover is aborted.

@@ -32,6 +32,7 @@ type Migration struct {
 	Timeout   time.Duration // without progress of the link
 
 	anyShard *Server // takes keys of any slot, if From is a node of a Redis Cluster
+	demoted  bool    // this run has turned To from a primary into a replica
 }
 
 func (m *Migration) say(format string, args ...any) { fmt.Fprintf(m.Out, format+"\n", args...) }
@@ -54,7 +55,7 @@ func (m *Migration) runPair(ctx context.Context) error {
 	case err != nil:
 		return err
 	case m.Cutover && !m.CheckOnly && (from.primary != "" || from.failingOver):
-		return m.completeCutover(ctx, time.Time{})
+		return m.resumeCutover(ctx)
 	case from.primary != "" && (to.primary == "" && from.follows(m.To.Addr, to) || !from.up):
 		return fmt.Errorf("%s is a replica of %s. If a cutover was interrupted, run that command again", m.From.Addr, from.primary)
 	case m.Back && to.primary == "":
@@ -68,10 +69,45 @@ func (m *Migration) runPair(ctx context.Context) error {
 	if err := m.follow(linked && to.up); err != nil {
 		return err
 	}
-	if err := m.synchronize(ctx); err != nil || !m.Cutover {
+	if err := m.synchronize(ctx); err != nil {
+		return m.abandon(err)
+	}
+	left, err := m.omissions(true, true) // before the source drops its jobs
+	if err == nil && m.Cutover {
+		err = m.cutover(ctx)
+	}
+	if err == nil {
+		m.conclude(left)
+	}
+	return err
+}
+
+func (m *Migration) resumeCutover(ctx context.Context) error {
+	if err := m.completeCutover(ctx, time.Time{}); err != nil {
 		return err
 	}
-	return m.cutover(ctx)
+	left, err := m.omissions(true, false)
+	if err != nil {
+		return fmt.Errorf("the cutover is complete, but what it has not moved is unknown: %w", err)
+	}
+	m.conclude(left)
+	return nil
+}
+
+// abandon is called after a failure. If this run has made To a replica and no data has arrived, To becomes a primary again.
+// The error says which role it has.
+func (m *Migration) abandon(cause error) error {
+	to, err := m.To.role()
+	if err != nil || to.primary == "" {
+		return cause
+	}
+	untouched := to.fields["link_state"] == "connecting" && to.id == "" ||
+		to.fields["link_state"] == "" && to.fields["master_link_down_since_seconds"] == "-1" && to.fields["master_sync_in_progress"] == "0"
+	if m.demoted && untouched && m.To.run("REPLICAOF", "NO", "ONE") == nil { // evald refuses it after a part of a full sync
+		m.persist(m.To)
+		return fmt.Errorf("%w. The link never came up, so %s accepts writes again", cause, m.To.Addr)
+	}
+	return fmt.Errorf("%w. %s stays a read-only replica: run the command again, or send it REPLICAOF NO ONE", cause, m.To.Addr)
 }
 
 func (m *Migration) isLinked(from, to role) bool {
@@ -96,8 +132,8 @@ func (m *Migration) synchronize(ctx context.Context) error {
 		return err
 	}
 	m.say("in sync: %s replicates %s, lag %d ms", m.To.Addr, m.From.Addr, time.Since(began).Milliseconds())
-	if m.NoVerify {
-		return nil
+	if err := m.copyCallbacks(); err != nil || m.NoVerify {
+		return err
 	}
 	return m.Verify(ctx)
 }
@@ -129,9 +165,14 @@ func (m *Migration) link() error {
 	if err := authorize(m.To, m.From); err != nil {
 		return err
 	}
-	if err := m.To.run("REPLICAOF", host, port); err != nil {
+	to, err := m.To.role()
+	if err == nil {
+		err = m.To.run("REPLICAOF", host, port)
+	}
+	if err != nil {
 		return err
 	}
+	m.demoted = to.primary == ""
 	m.persist(m.To)
 	return nil
 }
@@ -181,7 +222,7 @@ func (m *Migration) CatchUp(ctx context.Context) error {
 			moved, last = time.Now(), at
 		}
 		if time.Since(moved) > m.Timeout {
-			return false, errors.New("no progress for " + m.Timeout.String() + ", but the server keeps trying; " + state)
+			return false, errors.New("no progress for " + m.Timeout.String() + "; " + state)
 		}
 		if time.Since(shown) >= time.Second {
 			shown = time.Now()

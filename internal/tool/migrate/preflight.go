@@ -44,6 +44,16 @@ func (s *Server) survey() (v survey, err error) {
 	return v, err
 }
 
+func (v survey) isEvald() bool     { return v.info["evald_version"] != "" }
+func (v survey) carriesJobs() bool { return v.info["link_carries_jobs"] != "" }
+
+// major returns the first number of the Redis version.
+func (v survey) major() int {
+	text, _, _ := strings.Cut(v.info["redis_version"], ".")
+	n, _ := strconv.Atoi(text)
+	return n
+}
+
 func (v survey) String() string {
 	name := "Redis " + v.info["redis_version"]
 	if version := v.info["evald_version"]; version != "" {
@@ -90,8 +100,14 @@ func (m *Migration) preflight(linked bool) (err error) {
 	}
 	m.say("source %s: %v\ntarget %s: %v", m.From.Addr, r.from, m.To.Addr, r.to)
 	r.checkSettings()
-	if err := cmp.Or(r.checkCommands(), r.checkAccess()); err != nil {
+	if err := cmp.Or(r.checkCommands(), r.checkAccess(), r.checkUsers()); err != nil {
 		return err
+	}
+	if r.from.major() >= 7 && r.to.major() >= 7 { // an older Redis answers a bad PSYNC with a full sync
+		up := r.to.info["link_state"] == "up" || r.to.info["link_state"] == "" && r.to.info["master_link_status"] == "up"
+		if err := cmp.Or(r.checkPermissions(linked && up), r.checkOmissions(linked)); err != nil {
+			return err
+		}
 	}
 	if !linked || r.to.info["link_state"] == "stopped" {
 		r.checkMemory()
@@ -109,17 +125,26 @@ func (m *Migration) preflight(linked bool) (err error) {
 	return nil
 }
 
+func (r *report) checkOmissions(linked bool) error {
+	list, err := r.omissions(linked, true)
+	for _, o := range list {
+		r.risk(o.risky, "not moved: %s", o.text)
+		r.warning(!o.risky, "not moved: %s", o.text)
+	}
+	if r.CheckOnly {
+		r.say(neverMoved)
+	}
+	return err
+}
+
 const advisedBacklog = 64 << 20
 
 func (r *report) checkSettings() {
 	from, to := r.from, r.to
 	r.problem(from.info["run_id"] == to.info["run_id"], "source and target are the same server")
 	for _, v := range []survey{from, to} {
-		major, _, _ := strings.Cut(v.info["redis_version"], ".")
-		n, _ := strconv.Atoi(major)
-		evald := v.info["evald_version"] != ""
-		r.problem(n < 7, "Redis %s is older than 7.0: use evald import --from", v.info["redis_version"])
-		r.problem(evald && v.info["link_state"] == "", "this release of evald cannot replicate: upgrade it")
+		r.problem(v.major() < 7, "Redis %s is older than 7.0: use evald import --from", v.info["redis_version"])
+		r.problem(v.isEvald() && v.info["link_state"] == "", "this release of evald cannot replicate: upgrade it")
 	}
 	const tlsMismatch = "tls-replication is %s on %s, which does not match the URL of %s"
 	tls := func(v survey) string { return cmp.Or(v.config["tls-replication"], "no") }
@@ -132,16 +157,6 @@ func (r *report) checkSettings() {
 		from.config["repl-backlog-size"])
 	skew := (from.clock - to.clock).Abs().Round(time.Millisecond)
 	r.risk(skew > time.Second, "the clocks differ by %v, so keys would expire that much earlier or later", skew)
-	for _, name := range []string{"maxmemory-policy", "notify-keyspace-events"} {
-		r.warning(from.config[name] != to.config[name], "%s is %q on the source and %q on the target", name,
-			from.config[name], to.config[name])
-	}
-	indexes, _ := r.From.do("FT._LIST") // unknown without a search module
-	r.warning(len(indexes.Array()) > 0, "search indexes are not copied: create them again with FT.CREATE after the cutover: %q",
-		texts(indexes))
-	for _, name := range from.modules {
-		r.warning(!slices.Contains(to.modules, name), "the target lacks the module %q", name)
-	}
 }
 
 func (r *report) checkCapacity() {
@@ -170,9 +185,6 @@ func (r *report) checkCommands() error {
 			request = append(request, name)
 		}
 	}
-	leavesEvald := r.from.info["evald_version"] != "" && r.to.info["evald_version"] == ""
-	r.warning(leavesEvald && (slices.Contains(request, "fcall") || slices.Contains(request, "fcall_ro")),
-		"evald's bundled functions are not replicated: if clients call them, run evald scripts load against %s first", r.From.Addr)
 	here, err := r.From.do(request...)
 	there, failed := r.To.do(request...)
 	for i := range min(len(here.Array()), len(there.Array()), len(request)-2) {
@@ -261,9 +273,6 @@ func (m *Migration) copyUsers() error {
 	copied := false
 	for _, name := range slices.Sorted(maps.Keys(from)) {
 		if to[name] != nil {
-			if !slices.Equal(significant(from[name]), significant(to[name])) {
-				m.say("warning: user %q has other rules or passwords on the target, and keeps them", name)
-			}
 			continue
 		}
 		if err := m.To.run(append([]string{"ACL", "SETUSER", name}, from[name]...)...); err != nil {

@@ -36,6 +36,27 @@ func moduleKey(restored string) func(*lab) {
 	}
 }
 
+// newUser gives the source a user. refusal is the target's reply to its rules.
+func newUser(refusal string) func(*lab) {
+	return func(l *lab) {
+		l.from.replies["ACL LIST"], l.to.refusals["ACL"] = array("user default on nopass ~* +@all", "user app on db=1"), refusal
+	}
+}
+
+var twoTimers = "*1\r\n" + array("name", "remind", "kind", "timer", "jobs", "2")
+
+// timers gives the source waiting jobs, and says which sides can carry them.
+func timers(from, to bool) func(*lab) {
+	return func(l *lab) {
+		l.from.replies["TRIGGER LIST"] = twoTimers
+		for f, carries := range map[*fake]bool{l.from: from, l.to: to} {
+			if carries {
+				f.info["link_carries_jobs"] = "0"
+			}
+		}
+	}
+}
+
 var preflightCases = []struct {
 	name    string
 	prepare func(l *lab)
@@ -76,6 +97,20 @@ var preflightCases = []struct {
 	{"small backlog", func(l *lab) { l.from.config["repl-backlog-size"] = "1048576" }, warning, "repl-backlog-size"},
 	{"other eviction policy", func(l *lab) { l.from.config["maxmemory-policy"] = "allkeys-lru" }, warning, "maxmemory-policy"},
 	{"search index", func(l *lab) { l.from.replies["FT._LIST"] = array("idx") }, warning, "FT.CREATE"},
+	{"PSYNC is forbidden", func(l *lab) { l.from.refusals["PSYNC"] = "-NOPERM no" }, problem, "forbids PSYNC"},
+	{"PSYNC is forbidden, link is up", func(l *lab) { l.from.refusals["PSYNC"] = "-NOPERM no"; l.linked() }, silent, ""},
+	{"no FAILOVER", func(l *lab) { l.from.refusals["FAILOVER"] = "-ERR unknown command" }, risk, "forbids FAILOVER"},
+	{"no FAILOVER, cutover", func(l *lab) { l.from.refusals["FAILOVER"], l.Cutover = "-NOPERM", true }, problem, "forbids FAILOVER"},
+	{"target forbids PSYNC", func(l *lab) { l.to.refusals["PSYNC"] = "-NOPERM no" }, risk, "7002 forbids PSYNC"},
+	{"new user", newUser(""), silent, ""},
+	{"unsupported user", newUser("-ERR Error in ACL SETUSER modifier 'db=1'"), problem, `user "app" cannot be copied`},
+	{"other rules", func(l *lab) { l.from.replies["ACL LIST"] = array("user default on nopass db=0") }, warning, "other rules"},
+	{"cached scripts", func(l *lab) { l.from.info["number_of_cached_scripts"] = "1" }, warning, "NOSCRIPT"},
+	{"timers between new evalds", timers(true, true), silent, ""},
+	{"timers to an old evald", timers(true, false), risk, "2 waiting job(s)"},
+	{"timers from an old evald", timers(false, true), risk, "2 waiting job(s)"},
+	{"stale timers", func(l *lab) { l.linked(); l.to.replies["TRIGGER LIST"] = twoTimers }, risk, "would run them"},
+	{"call ids", func(l *lab) { l.from.info["call_ids"] = "3" }, warning, "3 call id(s)"},
 	{"missing module", func(l *lab) { l.from.replies["MODULE"] = "*1\r\n" + array("name", "json") }, warning, `"ReJSON"`},
 }
 
@@ -93,7 +128,8 @@ func TestPreflightVerdicts(t *testing.T) {
 					c.prepare(l)
 					l.expect(t, l.Run(t.Context()), failure, nil)
 					findings := slices.DeleteFunc(strings.Split(l.output.String(), "\n"), func(line string) bool {
-						return !strings.HasPrefix(line, "warning: ") && !strings.HasPrefix(line, "problem: ")
+						return !strings.HasPrefix(line, "warning: ") && !strings.HasPrefix(line, "problem: ") ||
+							c.name == "open target" && strings.Contains(line, "other rules")
 					})
 					if len(findings) != min(int(c.verdict), 1) ||
 						c.verdict != silent && !(strings.HasPrefix(findings[0], label) && strings.Contains(findings[0], c.text)) {

@@ -50,6 +50,9 @@ func (m *Migration) Verify(ctx context.Context) error {
 	if err := v.libraries(); err != nil {
 		return err
 	}
+	if err := v.jobs(ctx); err != nil {
+		return err
+	}
 	m.say("verified %d keys", v.keys)
 	return nil
 }
