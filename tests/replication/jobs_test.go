@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
 )
 
@@ -108,6 +109,28 @@ func TestJobsMoveBetweenEvalds(t *testing.T) {
 			verify(a, b)
 		})
 	}
+}
+
+// Timers fire all the time while the data moves to a Raft group and back. Each must fire once.
+func TestJobsFireOnceAcrossCutovers(t *testing.T) {
+	t.Parallel()
+	const timers = 3000
+	single, group := startEvald(t), proctest.StartCluster(t, evald(t), 3)
+	follower := group.Addrs[(group.Leader(t)+1)%3]
+	single.do("FUNCTION LOAD", shop)
+	var calls [][]string
+	for i := range timers {
+		calls = append(calls, strings.Fields(fmt.Sprint("FCALL set@", i, " 1 k", i, " ", i, " x")))
+	}
+	single.pipeline(calls)
+	for _, step := range []string{"--cutover", "--back", "--cutover", "--back"} {
+		mustMigrate(t, single.addr, follower, step, "--max-pause", "10s")
+		t.Log(step, single.try("LLEN fired"))
+	}
+	single.pipeline(calls) // retries
+	await(t, "the last timer", func() bool { return len(single.jobs("remind")) == 0 })
+	single.expect("LLEN fired", fmt.Sprint(timers))
+	single.expectInfo("call_ids_replayed", fmt.Sprint(timers))
 }
 
 // A Redis shares the stream with an evald, and must ignore the records in it. Once it is the primary, nothing keeps them current.

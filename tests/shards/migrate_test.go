@@ -120,3 +120,27 @@ func (t toolTest) cutOver(source *redis.ClusterClient, migrate string) {
 	writers.Wait()
 	t.run(fmt.Sprintf("^%d\n%d\n$", acknowledged[0]+1, acknowledged[1]+1), "cli @", "INCR a", "INCR b")
 }
+
+// wayBack rebalances after a cutover from a single Redis. Then an evald follows one shard, and gets that shard's call ids.
+func (t toolTest) wayBack() {
+	s := proctest.StartShards(t, t.bin, 2, 1)
+	t.addr = s.Addr(0, 0)
+	old, first := talkTo(t.T, redistest.Redis70.Start(t, "--repl-diskless-sync-delay", "0")), talkTo(t.T, t.addr)
+	t.run("done", "cluster rebalance @ --drain 1")
+	old.want("OK", "MSET a 1 b 1")
+	t.run("cutover complete", "migrate --cutover --from "+old.addr+" --to "+t.addr)
+	first.want("lib", "FUNCTION LOAD", "#!lua name=lib\nredis.register_function('add', function(k) return redis.call('INCR', k[1]) end)")
+	for _, key := range []string{"a", "b"} {
+		first.want("2", "FCALL add@"+key+" 1 "+key)
+	}
+	t.run("!is a replica of shard 0.*nothing was moved", "cluster rebalance @")
+	old.want("2", "DBSIZE")
+	t.run("done", "cluster rebalance @ --force")
+
+	for shard := range 2 {
+		replica := talkTo(t.T, proctest.Start(t, t.bin))
+		replica.want("OK", "REPLICAOF "+strings.Replace(s.Addr(shard, 0), ":", " ", 1))
+		replica.await("link_carries_jobs:1", "INFO")
+		replica.want("call_ids:1\r", "INFO")
+	}
+}

@@ -33,7 +33,7 @@ func TestTools(t *testing.T) {
 	bin := proctest.Build(t)
 	for name, test := range map[string]func(toolTest){"rebalance": toolTest.rebalance, "growth": toolTest.growth,
 		"copy": toolTest.copy, "scripts": toolTest.scripts, "bench": toolTest.bench, "migrate": toolTest.migrate,
-		"functions": toolTest.functions} {
+		"functions": toolTest.functions, "way back": toolTest.wayBack} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			test(toolTest{T: t, bin: bin})
