@@ -137,6 +137,7 @@ func rooms() []room {
 		{"internal/base/namedrow", nil},
 		{"internal/base/files", nil},
 		{"internal/base/murmur", nil},
+		{"internal/base/kernel", []string{"golang.org/x/sys/cpu"}},
 		{"internal/modules", nil},
 		{"internal/reply", []string{"engine/quote"}},
 		{"internal/safecall", []string{"github.com/redis/go-redis/v9"}},
