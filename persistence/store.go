@@ -43,6 +43,7 @@ type Options struct {
 	LoadBlockSize int           // bytes of rows handed from reader to loader at once; default 256 KiB
 
 	WillLoad bool // Load comes next: Pebble compacts nothing before it has ended
+	Tap      Tap  // if set, gets every commit of a Store
 
 	// Log takes events worth knowing. Default: discarded.
 	Log *slog.Logger
@@ -158,6 +159,9 @@ func (s *Store) open() error {
 		return err
 	}
 	if err := s.checkFormat(); err != nil {
+		return err
+	}
+	if err := s.openTap(found); err != nil {
 		return err
 	}
 	if err := s.recoverLog(found); err != nil || s.replica || s.version == rowVersion {

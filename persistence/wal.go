@@ -66,6 +66,9 @@ func (w *storeLog) append(s *Store, batch []byte) uint64 {
 	number, err := w.Append(wal.Record{Kind: wal.Commit, Data: batch})
 	s.must("write the WAL", err)
 	w.slow.Stop()
+	if tap := s.opts.Tap; tap != nil {
+		tap.Add(number, batch)
+	}
 	return number
 }
 

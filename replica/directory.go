@@ -78,6 +78,11 @@ func (d *Directory) open(t directoryTables, o Options) (*Node, error) {
 		t.Apply(index, term, nil, row)
 		t.Persist(index)
 	}
+	if o.Tap != nil {
+		if err := t.BeginTap(o.Tap); err != nil {
+			return nil, errors.Join(err, log.Close())
+		}
+	}
 	t.log = log
 	o.ID, o.Log, o.Tables = d.Self.ID, log, t
 	n, err := Open(o)

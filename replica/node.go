@@ -72,6 +72,8 @@ type Options struct {
 	Log       Log
 	Tables    Tables
 	Transport Transport
+	// Tap, if set, gets every committed entry. Only OpenDirectory can begin it.
+	Tap persistence.Tap
 	// Events takes what is worth knowing. Default: discarded.
 	Events *slog.Logger
 	// Fatal ends the process after an error of the disk, for nothing may be acknowledged after it. It must not return.

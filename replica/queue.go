@@ -130,6 +130,9 @@ func (n *Node) takeEntry(e *raftpb.Entry) bool {
 	}
 	if !part {
 		n.tables.Apply(e.GetIndex(), e.GetTerm(), rows, members)
+		if n.o.Tap != nil {
+			n.o.Tap.Add(e.GetIndex(), rows)
+		}
 	}
 	return true
 }

@@ -1,0 +1,174 @@
+package persistence
+
+// What continuous archiving (internal/archive) needs of a store: its commits as they happen, and a way to repeat them.
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/batchrepr"
+
+	"github.com/evald/evald/engine"
+)
+
+// Format is the store format that this program writes, and the newest that it reads.
+const Format = rowVersion
+
+// timeRow ends the rows of every turn. Its value begins with the server time, u64.
+const timeRow = "!state"
+
+// A Position identifies a state of a store.
+type Position struct {
+	Number uint64 // of the newest commit; in a replica, the index of the newest entry
+	Time   int64  // server time of the newest commit with rows, in unix us; 0 if there was none
+}
+
+// A Tap receives every commit of a store, in order. It is called on the commit path, so it must not block.
+type Tap interface {
+	// Begin says where the following commits start. origin is the same in all copies and replicas of a store.
+	Begin(at Position, origin uint64)
+	// Add takes a commit. Numbers rise, but may skip. rows may be empty, and are valid only during the call.
+	Add(number uint64, rows []byte)
+}
+
+// BeginTap tells tap the position of the tables, which must not be taking commits.
+func (t *Tables) BeginTap(tap Tap) error {
+	if number, _ := t.Applied(); !t.applyThrough(number) {
+		return errors.New("the store is being closed")
+	}
+	at, err := t.position()
+	tap.Begin(at, t.salt)
+	return err
+}
+
+func (t *Tables) position() (at Position, err error) {
+	if at.Number, err = t.readNumber(t.db, commitRow); err != nil {
+		return at, err
+	}
+	row, err := t.Row([]byte(timeRow))
+	if len(row) >= 8 {
+		at.Time = int64(binary.BigEndian.Uint64(row))
+	}
+	return at, err
+}
+
+// openTap runs before the WAL is replayed. The tap gets its commits too, since a crash may have kept them from the archive.
+func (s *Store) openTap(found logContents) error {
+	tap := s.opts.Tap
+	if tap == nil {
+		return nil
+	}
+	at, err := s.position()
+	if err != nil {
+		return err
+	}
+	tap.Begin(at, s.salt)
+	return s.eachCommit(found, func(rows *pebble.Batch, number uint64) error {
+		tap.Add(number, rows.Repr())
+		return nil
+	})
+}
+
+// CheckpointPosition returns the position of the checkpoint in dir, and changes none of its data.
+func CheckpointPosition(dir string) (Position, error) {
+	s, err := Open(Options{Dir: dir, ReadOnly: true})
+	if err != nil {
+		return Position{}, err
+	}
+	defer s.Close()
+	if err := s.readNumbers(); err != nil {
+		return Position{}, err
+	}
+	return s.position()
+}
+
+// WriteRows gives w the rows of a commit that a Tap has received.
+func WriteRows(w engine.RowWriter, rows []byte) error {
+	for r := batchrepr.Read(rows); ; {
+		kind, key, value, ok, err := r.Next()
+		if err != nil || !ok {
+			return err
+		}
+		switch kind {
+		case pebble.InternalKeyKindSet:
+			w.Set(key, value)
+		case pebble.InternalKeyKindDelete:
+			w.Delete(key)
+		case pebble.InternalKeyKindRangeDelete:
+			w.DeleteRange(key, value)
+		default:
+			return fmt.Errorf("a commit has a row of the unknown kind %d", kind)
+		}
+	}
+}
+
+// HasRows reports whether a commit changes anything.
+func HasRows(rows []byte) bool { return !batchrepr.IsEmpty(rows) }
+
+// LastValue returns the value that a commit gives a row, or nil.
+func LastValue(rows []byte, row string) (last []byte) {
+	for r := batchrepr.Read(rows); ; {
+		kind, key, value, ok, err := r.Next()
+		if err != nil || !ok {
+			return last
+		}
+		if kind == pebble.InternalKeyKindSet && string(key) == row {
+			last = value
+		}
+	}
+}
+
+// CommitTime returns the server time of a commit in unix us, or 0 if it has no rows.
+func CommitTime(rows []byte) int64 {
+	if value := LastValue(rows, timeRow); len(value) >= 8 {
+		return int64(binary.BigEndian.Uint64(value))
+	}
+	return 0
+}
+
+// ReadStopped calls read with the rows of the store in dir, which no server may be using, and changes nothing. It refuses
+// a store whose newest commits are only in its WAL or Raft log.
+func ReadStopped(dir string, read func(engine.RowScanner) error) error {
+	s, err := Open(Options{Dir: dir, ReadOnly: true})
+	if err != nil {
+		return err
+	}
+	defer s.Close()
+	if err := s.checkFormat(); err != nil {
+		return err
+	}
+	found, err := s.readLog()
+	if err != nil {
+		return err
+	}
+	incomplete := fmt.Errorf("the newest writes of %s are only in its WAL or Raft log: use a backup or a restored directory", dir)
+	if s.needsRaftLog() {
+		return incomplete
+	}
+	err = s.eachCommit(found, func(rows *pebble.Batch, _ uint64) error {
+		if !rows.Empty() {
+			return incomplete
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	l := load{t: &s.Tables, rows: s.db.NewSnapshot()}
+	defer l.rows.Close()
+	return read(func(from, to []byte, f func(key, value []byte) error) error {
+		var failed error // of f: eachRow would report it as corruption
+		err := l.eachRow(engine.Section{From: from, To: to}, func(key, value []byte) error {
+			if failed = f(key, value); failed != nil {
+				return errQuit
+			}
+			return nil
+		})
+		if failed != nil {
+			return failed
+		}
+		return err
+	})
+}
