@@ -26,14 +26,17 @@ test: ## run the quick tests, which need only Go; unchanged packages come from G
 	$(GO) run -pgo=off ./internal/testutil/testreport quick -p 3 -pgo=off -vet=off
 test-all: test ## also run the tests with browsers, other languages, Redis and clusters of processes
 	$(GO) run -pgo=off ./internal/testutil/testreport slow -count=1 -p 3 -pgo=off -vet=off
-peers: .peers/redis88 .peers/valkey91 ## install Redis 8.8 and Valkey 9.1 for the tests (needs micromamba)
+peers: .peers/redis88 .peers/valkey91 .peers/seaweedfs ## install Redis 8.8, Valkey 9.1 and an S3 server for the tests (needs micromamba)
 .peers/redis88:
 	micromamba create -y -q -p "$(CURDIR)/$@" -c conda-forge redis-server=8.8 >/dev/null
 .peers/valkey91:
 	micromamba create -y -q -p "$(CURDIR)/$@" -c conda-forge valkey-server=9.1 >/dev/null
+.peers/seaweedfs:
+	micromamba create -y -q -p "$(CURDIR)/$@" -c conda-forge seaweedfs=4.18 >/dev/null
 race: ## [checks/static] run the tests of what has goroutines under the race detector
 	CGO_ENABLED=1 $(GO) test -race -short -vet=off -timeout 10m -skip '^Test(Simulate$(if $(SKIP),|$(SKIP)))' \
-	  ./server/... ./persistence/... ./console ./replica/... ./internal/base/handoff ./internal/shard/... ./bench/... ./cli/... ./client/...
+	  ./server/... ./persistence/... ./console ./replica/... ./internal/base/handoff ./internal/shard/... ./internal/archive/... \
+	  ./bench/... ./cli/... ./client/...
 lint: ## vet, gofmt, staticcheck and the house rules
 	$(GO) vet -pgo=off ./...
 	@out=$$(gofmt -l $$(git ls-files '*.go')); test -z "$$out" || { echo "not gofmt-ed: $$out"; exit 1; }

@@ -182,3 +182,10 @@ triggers: ## [checks/scripting] random writes against the old values of triggers
 	$(GO) test -count=1 -timeout 60m -run 'OldValues|ExactlyOnce' ./tests/triggers -args -seeds 500
 bench-triggers: build ## [benchmarks/scripts] speed of triggers and timers against FCALL, and memory of timers; BASELINE=an evald without them
 	$(GO) test -count=1 -v -run Measure ./tests/triggers -args -binary $(CURDIR)/evald -baseline '$(BASELINE)'
+.PHONY: archive bench-archive
+archive: ## [checks/durability] restore to random instants under writes, kills, failovers and slot moves, against a ledger: ROUNDS=40
+	$(GO) test -pgo=off -count=1 -run TestSimulate ./internal/archive -args -seeds 300
+	$(GO) test -pgo=off -count=1 -run TestCut ./internal/tool/pitr -args -seeds 5000
+	$(GO) test -pgo=off -count=1 -v -timeout 60m -run TestLedger ./tests/archive -args -rounds $(or $(ROUNDS),40) -seed $(or $(SEED),0)
+bench-archive: build ## [benchmarks/storage] lag of the archive, throughput with and without it, and speed of a restore; needs make peers
+	$(GO) test -pgo=off -count=1 -v -run TestMeasure ./tests/archive -args -binary $(CURDIR)/evald

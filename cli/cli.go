@@ -37,6 +37,8 @@ type App struct {
 	// Recover makes the standalone data directory dir from the directory of a stopped cluster node.
 	Recover func(from, dir string, skipLog bool) (Recovery, error)
 	RDB     RDBFormat
+	// ReadConfig, if set, returns the parameters in a server's configuration file.
+	ReadConfig func(file string) (map[string]string, error)
 	// Commands returns every command that functions may call.
 	Commands func() *command.Table
 	// Local starts a server in this process.

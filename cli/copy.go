@@ -22,7 +22,9 @@ import (
 type copying struct {
 	From      string `json:"from"`
 	To        string `json:"to"`
-	Only      int    `json:"only"`   // the one database asked for, or allDatabases
+	Only      int    `json:"only"` // the one database asked for, or allDatabases
+	Match     string `json:"match,omitempty"`
+	Missing   bool   `json:"missing,omitempty"`
 	RunID     string `json:"run_id"` // of the source: another run has other cursors
 	Functions bool   `json:"functions"`
 	DB        int    `json:"db"`
@@ -56,7 +58,7 @@ func loadCopying(path string, s copying) (_ copying, resumed bool, err error) {
 	if err := json.Unmarshal(text, &old); err != nil || old.From == "" || old.Cursor == "" || old.DB < 0 {
 		return s, false, fmt.Errorf("%s is not an import progress file", path)
 	}
-	if old.From != s.From || old.To != s.To || old.Only != s.Only {
+	if old.From != s.From || old.To != s.To || old.Only != s.Only || old.Match != s.Match || old.Missing != s.Missing {
 		return s, false, fmt.Errorf("%s belongs to another import, from %s to %s", path, old.From, old.To)
 	}
 	return old, true, nil
@@ -86,7 +88,7 @@ func (a *App) importLive(c *cli.Context, o importOptions, bar *progress) error {
 		}
 		o.db = from.db
 	}
-	state, resumed, err := loadCopying(o.resume, copying{From: from.addr, To: o.to.addr, Only: o.db})
+	state, resumed, err := loadCopying(o.resume, copying{From: from.addr, To: o.to.addr, Only: o.db, Match: o.match, Missing: o.missing})
 	if err != nil {
 		return err
 	}
@@ -108,6 +110,15 @@ func (a *App) importLive(c *cli.Context, o importOptions, bar *progress) error {
 	if t.evald || o.skipUnsupported { // another server may have types that evald lacks
 		send = k.sending(t)
 	}
+	if sendAny := send; o.match != "" {
+		send = func(e RDBEntry) error {
+			if !o.wants(e.DB, e.Key) {
+				return nil
+			}
+			return sendAny(e)
+		}
+	}
+	state.Functions = state.Functions || !o.wantsLibraries()
 	if t.evald && !resumed && !c.Bool("single-pass") {
 		if err := k.dataset(src, t, bar); err != nil {
 			return nothingWritten(c, err)
@@ -133,7 +144,7 @@ func (a *App) importLive(c *cli.Context, o importOptions, bar *progress) error {
 	}
 	a.warnOfIndexes(src)
 	warnOfIdleConsumers(a.Err, t.c)
-	_, err = fmt.Fprintf(a.Out, "%d keys written%s\n", t.keys, k.summary())
+	_, err = fmt.Fprintf(a.Out, "%d keys written%s\n", t.keys, t.summary()+k.summary())
 	return err
 }
 
@@ -171,7 +182,7 @@ func (a *App) connectBoth(c *cli.Context, from endpoint, o importOptions, resume
 		if err != nil {
 			return fmt.Errorf("%s: %w", o.to.addr, err)
 		}
-		if len(held) > 0 && !o.replace && !resumed {
+		if len(held) > 0 && !o.replace && !o.missing && !resumed {
 			return fmt.Errorf("%s holds %d keys in database %d already (--replace overwrites those of the same name)",
 				o.to.addr, held[0].keys, held[0].number)
 		}
@@ -189,7 +200,8 @@ func (a *App) connectBoth(c *cli.Context, from endpoint, o importOptions, resume
 	if err := muteTriggers(out); err != nil {
 		return nil, nil, fmt.Errorf("%s: %w", o.to.addr, err)
 	}
-	return src, &target{c: out, addr: o.to.addr, replace: o.replace || resumed, evald: info["evald_version"] != ""}, nil
+	return src, &target{c: out, addr: o.to.addr, replace: o.replace || resumed, missing: o.missing,
+		evald: info["evald_version"] != ""}, nil
 }
 
 // copyAll copies everything that is left according to the state. It saves the state from time to time.

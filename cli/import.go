@@ -19,8 +19,8 @@ import (
 func (a *App) importCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "import",
-		Usage:     "copy an RDB file, an AOF directory, or the keys of a running Redis or Valkey, to a running server",
-		ArgsUsage: "[FILE.rdb | AOF-DIR]",
+		Usage:     "copy an RDB file, an AOF directory, a restored directory, or the keys of a running server, to a running server",
+		ArgsUsage: "[FILE.rdb | AOF-DIR | DATA-DIR]",
 		Description: "Copies keys, TTLs and function libraries. Every value is verified before anything is written.\n" +
 			"A running server is read with SCAN, so concurrent writes may be missed. Servers are HOST:PORT or\n" +
 			"redis[s]://[user:password@]host[:port].",
@@ -30,6 +30,8 @@ func (a *App) importCommand() *cli.Command {
 			&cli.IntFlag{Name: "db", Usage: "only database `N`, without function libraries", Value: allDatabases,
 				DefaultText: "all"},
 			&cli.BoolFlag{Name: "replace", Usage: "overwrite keys and libraries that exist"},
+			&cli.BoolFlag{Name: "missing", Usage: "only the keys that the target lacks, without function libraries"},
+			&cli.StringFlag{Name: "match", Usage: "only the keys that match a glob `PATTERN`, without function libraries"},
 			&cli.BoolFlag{Name: "check", Usage: "only verify the file and its values; with --to, also against that server's limits"},
 			&cli.BoolFlag{Name: "skip-unsupported", Usage: "leave out and name the keys of unsupported types, such as arrays and vector sets"},
 			&cli.BoolFlag{Name: "single-pass", Usage: "with --from, check each key as it is copied, instead of reading all keys first"},
@@ -45,7 +47,7 @@ func (a *App) runImport(c *cli.Context) error {
 		return err
 	}
 	o := importOptions{replace: c.Bool("replace"), db: c.Int("db"), resume: c.String("resume"),
-		skipUnsupported: c.Bool("skip-unsupported")}
+		skipUnsupported: c.Bool("skip-unsupported"), missing: c.Bool("missing"), match: c.String("match")}
 	live := c.IsSet("from")
 	switch {
 	case live && len(args) > 0 || !live && len(args) != 1:
@@ -56,6 +58,10 @@ func (a *App) runImport(c *cli.Context) error {
 		return errors.New("import: --single-pass is for --from")
 	case !live && o.resume != "":
 		return errors.New("import: --resume is for --from")
+	case o.missing && o.replace:
+		return errors.New("import: takes either --missing or --replace")
+	case c.IsSet("match") && o.match == "":
+		return errors.New("import: --match is empty")
 	case c.IsSet("db") && o.db < 0:
 		return fmt.Errorf("import: --db is %d, want at least 0", o.db)
 	}
@@ -91,6 +97,8 @@ type importOptions struct {
 	replace bool
 	db      int // the one database to copy, or allDatabases
 	resume  string
+	missing bool   // keys that exist stay as they are
+	match   string // glob pattern of the keys to copy; "" for all
 
 	skipUnsupported bool
 }
@@ -227,7 +235,10 @@ func (a *App) sendFile(c *cli.Context, f *rdbFile, k *keyCheck) error {
 	if err := muteTriggers(conn); err != nil {
 		return nothingWritten(c, err)
 	}
-	t := &target{c: conn, addr: k.to.addr, replace: k.replace, stringOf: f.format.String}
+	t := &target{c: conn, addr: k.to.addr, replace: k.replace, missing: k.missing, stringOf: f.format.String}
+	if k.missing {
+		t.stringOf = nil // one key that exists would refuse the batch
+	}
 	defer t.close()
 	if err := t.spread(c.Context, k.to); err != nil {
 		return nothingWritten(c, err)
@@ -235,10 +246,10 @@ func (a *App) sendFile(c *cli.Context, f *rdbFile, k *keyCheck) error {
 	libraries, expired := 0, 0
 	err = f.each(c.Context, "import, MB", func(e RDBEntry) error {
 		switch {
-		case e.Function && k.db == allDatabases:
+		case e.Function && k.wantsLibraries():
 			libraries++
 			return t.functions(e.Payload)
-		case e.Function || !k.wantsDB(e.DB) || k.skips(e):
+		case e.Function || !k.wants(e.DB, e.Key) || k.skips(e):
 			return nil
 		case k.expired(e):
 			expired++
@@ -251,7 +262,7 @@ func (a *App) sendFile(c *cli.Context, f *rdbFile, k *keyCheck) error {
 	}
 	warnOfIdleConsumers(a.Err, t.c)
 	_, err = fmt.Fprintf(a.Out, "%d keys and %d function libraries written, %d expired keys skipped%s\n", t.keys,
-		libraries, expired, k.summary())
+		libraries, expired, t.summary()+k.summary())
 	return err
 }
 

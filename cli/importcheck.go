@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/engine/glob"
 )
 
 // keyCheck checks the keys of one import.
@@ -48,13 +49,19 @@ func limitsOf(c *respclient.Client) map[string]string {
 	return parameters
 }
 
-func (o *importOptions) wantsDB(db int) bool { return o.db == allDatabases || o.db == db }
+func (o *importOptions) wants(db int, key []byte) bool {
+	return (o.db == allDatabases || o.db == db) && (o.match == "" || glob.Match([]byte(o.match), key))
+}
+
+func (o *importOptions) wantsLibraries() bool {
+	return o.db == allDatabases && o.match == "" && !o.missing
+}
 
 func (k *keyCheck) expired(e RDBEntry) bool { return e.ExpireAt != 0 && e.ExpireAt <= k.now }
 
 // key returns an error for a value that is corrupt or too large. It notes an unsupported one for verdict.
 func (k *keyCheck) key(e RDBEntry) error {
-	if !k.wantsDB(e.DB) || k.expired(e) {
+	if !k.wants(e.DB, e.Key) || k.expired(e) {
 		return nil
 	}
 	if err := k.value(e); err != nil && !(errors.Is(err, errors.ErrUnsupported) && k.targetTakes(e)) {
@@ -89,7 +96,7 @@ func (k *keyCheck) refused(db int, key []byte, why error) error {
 	switch {
 	case !errors.Is(why, errors.ErrUnsupported):
 		return err
-	case k.unsupported[what] || !k.wantsDB(db):
+	case k.unsupported[what] || !k.wants(db, key):
 		return nil
 	case k.skipUnsupported:
 		fmt.Fprintln(k.log, "skipping", oneLine(err))
@@ -163,7 +170,7 @@ func (k *keyCheck) sending(t *target) func(RDBEntry) error {
 	}
 }
 
-// openRDB opens an RDB file, or converts append-only files to a temporary one.
+// openRDB opens an RDB file, or converts append-only files or a data directory to a temporary one.
 func (a *App) openRDB(ctx context.Context, path string, k *keyCheck) (*os.File, error) {
 	info, err := os.Stat(path)
 	switch ext := filepath.Ext(path); {
@@ -177,7 +184,9 @@ func (a *App) openRDB(ctx context.Context, path string, k *keyCheck) (*os.File, 
 		return nil, fmt.Errorf("create a temporary file (set TMPDIR to a writable directory): %w", err)
 	}
 	err = os.Remove(f.Name()) // so nothing is left, however the process ends
-	if err == nil {
+	if stores := storesOf(path); err == nil && stores != nil && a.RDB.ConvertStores != nil {
+		err = a.convertStores(ctx, stores, f, k)
+	} else if err == nil {
 		err = a.RDB.ConvertAOF(ctx, path, f, k.refused)
 	}
 	if err != nil {
@@ -185,4 +194,12 @@ func (a *App) openRDB(ctx context.Context, path string, k *keyCheck) (*os.File, 
 		return nil, err
 	}
 	return f, nil
+}
+
+// convertStores writes the keys of a data directory as an RDB file.
+func (a *App) convertStores(ctx context.Context, stores []string, f *os.File, k *keyCheck) error {
+	if k.wantsLibraries() {
+		return errors.New("only keys can be imported from a data directory: add --missing, --match or --db")
+	}
+	return a.RDB.ConvertStores(ctx, stores, f)
 }

@@ -32,6 +32,8 @@ type RDBFormat struct {
 		unsupported func(db int, key []byte, why error) error) error
 	TempDir     string // for that file; "" is the system's
 	WriteValkey func(io.ReadWriteSeeker) RDBWriter
+	// ConvertStores writes the keys of stopped stores as an RDB file.
+	ConvertStores func(ctx context.Context, dirs []string, dst io.ReadWriteSeeker) error
 	// PortableCode removes the libraries that Redis or Valkey cannot load, and returns "name: reason" for each.
 	PortableCode func(payload []byte, valkey bool) (portable []byte, leftOut []string, err error)
 }

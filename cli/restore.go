@@ -19,16 +19,16 @@ import (
 func (a *App) restoreCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "restore",
-		Usage: "verify a backup and create a data directory from it",
-		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "from", Usage: "the backup `DIR`", Required: true},
+		Usage: "create a data directory from a backup, or from an archive as of any instant",
+		Flags: append([]cli.Flag{
+			&cli.StringFlag{Name: "from", Usage: "the backup `DIR`, or the archive: file:///path or s3://bucket/prefix", Required: true},
 			&cli.StringFlag{Name: "dir", Usage: "the data `DIR` to create; it must not contain a store", Value: "./data"},
-		},
+		}, archiveFlags()...),
 		Action: func(c *cli.Context) error {
 			if err := noArgs(c); err != nil {
 				return err
 			}
-			if err := a.restore(c.String("from"), c.String("dir")); err != nil {
+			if err := a.restoreFrom(c); err != nil {
 				return fmt.Errorf("restore: %w", err)
 			}
 			return nil

@@ -20,6 +20,7 @@ type target struct {
 	c       *respclient.Client
 	addr    string
 	replace bool // overwrite what exists
+	missing bool // leave what exists; it wins over replace
 	evald   bool // known only in a live copy
 
 	db       int        // the selected database
@@ -28,6 +29,7 @@ type target struct {
 	err      error      // the first error
 	broken   bool       // the connection ended: replies are missing
 	keys     int        // acknowledged
+	existing int        // keys that missing has left
 
 	stringOf func(payload []byte) ([]byte, bool) // nil: strings are not batched
 	batch    *stringBatch                        // not queued yet
@@ -91,7 +93,7 @@ func (t *target) queueRestore(e RDBEntry) {
 	case e.Freq >= 0:
 		args = append(args, "FREQ", strconv.Itoa(e.Freq))
 	}
-	if t.replace {
+	if t.replace && !t.missing {
 		args = append(args, "REPLACE")
 	}
 	t.c.Send(args...)
@@ -100,7 +102,7 @@ func (t *target) queueRestore(e RDBEntry) {
 
 // advance sends the queued pipeline, and receives the replies that fall out of the window.
 func (t *target) advance() {
-	window := (len(t.waiting) - t.onTheWay) * min(1+t.keys/1024, maxInFlight)
+	window := (len(t.waiting) - t.onTheWay) * min(1+(t.keys+t.existing)/1024, maxInFlight)
 	t.flush()
 	t.receive(t.onTheWay - window)
 }
@@ -211,7 +213,9 @@ func (t *target) receive(n int) {
 		t.onTheWay--
 		if d.batch != nil {
 			t.receiveBatch(d.batch)
-		} else if err := t.c.Discard(); err != nil {
+		} else if err := t.c.Discard(); t.missing && isRefusal(err) && strings.HasPrefix(err.Error(), "BUSYKEY") {
+			t.existing++
+		} else if err != nil {
 			t.fail(d.String(), err)
 			n = t.onTheWay + 1
 		} else if !d.function {
@@ -243,4 +247,12 @@ func (t *target) written() string {
 		return fmt.Sprintf("at least %d keys were written", t.keys)
 	}
 	return fmt.Sprintf("%d keys were written", t.keys)
+}
+
+// summary is a part of the line that reports an import.
+func (t *target) summary() string {
+	if !t.missing {
+		return ""
+	}
+	return fmt.Sprintf(", %d existing keys left unchanged", t.existing)
 }

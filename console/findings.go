@@ -35,6 +35,7 @@ const (
 	certDays     = 30
 	dominant     = 0.5 // share of the busy time
 	failingShare = 0.05
+	archiveLag   = 10_000 // ms
 )
 
 // find returns what is wrong, the worst first.
@@ -42,6 +43,7 @@ func find(h *history, now *reading, costs []cost) []finding {
 	p := h.typical()
 	f := findings{h: h, list: []finding{}}
 	f.store(p, now)
+	f.archive(now)
 	f.memory(p, now)
 	f.loop(p, costs)
 	f.clients(p, now)
@@ -125,6 +127,21 @@ func (f *findings) store(p *point, now *reading) {
 	}
 	if n := now.number("set_aside"); n > 0 {
 		f.add(false, "functions", "%s quarantined at startup (libraries, users or parameters). See the server log.", count(n, "thing"))
+	}
+}
+
+func (f *findings) archive(now *reading) {
+	cause := ""
+	if now.info["archive_status"] == "err" {
+		cause = " " + now.info["archive_last_error"]
+	}
+	if lag := now.number("archive_lag_ms"); lag >= archiveLag {
+		f.add(false, "", "The archive is %.0f s behind: newer writes cannot be restored.%s", lag/1000, cause)
+	} else if cause != "" {
+		f.add(false, "", "Archiving fails:%s", cause)
+	}
+	if at := time.Unix(int64(now.number("archive_last_gap_time")), 0); time.Since(at) < 24*time.Hour {
+		f.add(false, "", "The archive has a gap. evald restore --list shows which times cannot be restored.").Since = &at
 	}
 }
 

@@ -100,6 +100,17 @@ func fields() []field {
 		{info: "store_read_amplification", name: "store_read_amplification", help: "Read amplification of the store."},
 		{info: "store_log_bytes", name: "store_log_bytes", help: "WAL size."},
 
+		{info: "archive_enabled", name: "archive_enabled", help: "1 if archive-url is set."},
+		{info: "archive_active", name: "archive_active", help: "1 if this node writes the archive."},
+		{info: "archive_status", name: "archive_ok", help: "0 if the last attempt to write or prune the archive failed."},
+		{info: "archive_lag_ms", unit: milli, name: "archive_lag_seconds", help: "Age of the newest restorable instant; 0 on a follower."},
+		{info: "archive_gaps", name: "archive_gaps_total", help: "Gaps that this process has found or left in the archive."},
+		{info: "archive_last_gap_time", name: "archive_last_gap_timestamp_seconds", help: "When it found the last one; 0 for never."},
+		{info: "archive_last_checkpoint_time", name: "archive_last_checkpoint_timestamp_seconds", help: "Newest archived checkpoint."},
+		{info: "archive_buffer_bytes", name: "archive_buffer_bytes", help: "Memory of the commits kept for the archive."},
+		{info: "archive_uploaded_bytes", name: "archive_uploaded_bytes_total", help: "Bytes written to the archive."},
+		{info: "archive_errors", name: "archive_errors_total", help: "Failed attempts to write or prune the archive."},
+
 		{info: "total_connections_received", name: "connections_total", help: "Connections accepted."},
 		{info: "rejected_connections", name: "connections_rejected_total", help: "Connections refused: maxclients or protected mode."},
 		{info: "total_commands_processed", name: "commands_processed_total", help: "Commands processed, including calls from scripts."},

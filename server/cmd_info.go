@@ -239,6 +239,7 @@ func (s *Server) infoPersistence(b *strings.Builder) {
 	}
 	writeFields(b, "paged_strings", paged)
 	s.infoQuarantined(b)
+	s.archive.info(b)
 	if s.store != nil {
 		writeFields(b,
 			"durable_turn", s.gate.durable, "current_turn", s.ks.Turn(), "held_clients", len(s.gate.held),

@@ -206,6 +206,7 @@ func (s *Server) effects() map[string]func() error {
 		"trace-slower-than":       s.applyScriptLimits,
 		"max-unit-bytes":          func() error { s.env.MaxUnit = s.config.MaxUnitBytes; return nil },
 		"dir":                     s.applyDir,
+		"archive-url":             s.applyArchiveURL,
 		"appendfsync":             s.applyFsync,
 		"loglevel":                func() error { s.opts.LogLevel.Set(logs.Level(s.config.LogLevel)); return nil },
 		"appendonly":              s.applyAppendOnly,

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"net"
 
+	"github.com/evald/evald/internal/archive/host"
 	"github.com/evald/evald/internal/shard/mesh"
 	"github.com/evald/evald/server/certs"
 	"github.com/evald/evald/server/config"
@@ -86,6 +87,9 @@ type Options struct {
 	// SharedValues are the parameters from which each shard of a machine derives its own. CONFIG SET refuses them, and
 	// CONFIG REWRITE writes these values.
 	SharedValues map[string]string
+
+	// Archive, if set, archives the commits of the store. Only `evald serve` can set it.
+	Archive host.Archiver
 
 	// Listener, if set, is served besides Addr. Its connections need not be pollable, such as those of TLS.
 	Listener net.Listener

@@ -38,6 +38,7 @@ func (s *Server) declarePhases() []phase {
 		{in: running, step: func() { s.evict() }},
 		{in: ordinary, step: s.walkKeys, deadline: func() int64 { return dueIf(s.big != nil) }},
 		{in: running, off: unsharded, step: s.shards.StepMoves, deadline: s.moveDeadline},
+		s.archive.phase(),
 
 		// The commit, and what must follow it.
 		{in: running, commits: true, branch: s.commitPhase, deadline: s.commitDeadline},

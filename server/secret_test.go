@@ -14,11 +14,13 @@ func TestSecretsAreNowhere(t *testing.T) {
 	s := startServer(t, func(o *Options) {
 		o.Log = logs.New(&logged)
 		o.Config["slowlog-log-slower-than"], o.Config["slowlog-max-len"], o.Config["latency-monitor-threshold"] = "0", "1000", "1"
+		o.Config["archive-s3-access-key"], o.Config["archive-s3-secret-key"] = "s3cret", "s3cret"
 		o.Config["trace-headers"] = "Authorization=s3cret"
 	})
 	monitor, w := newWire(t, s.Dial()), newWire(t, s.Dial())
 	monitor.do("MONITOR")
 	lines := []string{
+		"CONFIG SET archive-s3-access-key s3cret", "CONFIG SET archive-s3-secret-key s3cret",
 		"AUTH s3cret", "AUTH default s3cret", "AUTH nobody s3cret", "AUTH a b s3cret",
 		"HELLO 2 AUTH default s3cret", "HELLO 2 SETNAME x AUTH default s3cret", "HELLO 2 AUTH s3cret", "HELLO 2 nosuch AUTH default s3cret",
 		"ACL SETUSER bob on >s3cret", "ACL SETUSER bob <s3cret", "ACL SETUSER bob nosuch >s3cret",

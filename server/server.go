@@ -91,6 +91,7 @@ type Server struct {
 	gc          gctuner.Tuner
 	stats       stats.Counters
 	saving      saving
+	archive     archiving
 	slow        stats.CommandLog
 	hot         stats.HotKeys
 	big         *bigKeys // nil: nobody waits for BIGKEYS
@@ -143,6 +144,7 @@ func New(o Options) (*Server, error) {
 	s.table = s.env.Table
 	s.ks.Codecs = s.table.Codecs()
 	s.findSpecial()
+	s.archive.watch(s.table)
 	s.callbacks.connect(s)
 	s.ctx = command.Ctx{KS: s.ks, Env: &s.env}
 	s.waits.ctx = s.ctx

@@ -98,6 +98,17 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Server time on {{ $labels.instance }}{{ with $labels.shard }} (shard {{ . }}){{ end }} differs from its wall clock by {{ $value | humanizeDuration }}"
+      - alert: EvaldArchiveBehind
+        expr: evald_archive_lag_seconds > 10 or evald_archive_ok == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}{{ with $labels.shard }} (shard {{ . }}){{ end }} fails to archive, or is behind: recent writes may not be restorable"
+      - alert: EvaldArchiveGap
+        expr: time() - evald_archive_last_gap_timestamp_seconds < 3600
+        labels: {severity: warning}
+        annotations:
+          summary: "The archive of {{ $labels.instance }}{{ with $labels.shard }} (shard {{ . }}){{ end }} has a gap, whose instants cannot be restored"
       - alert: EvaldNoLeader
         expr: max by (job, shard) (evald_leader and evald_cluster_enabled == 1) == 0
         for: 30s

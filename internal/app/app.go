@@ -24,6 +24,7 @@ import (
 	"github.com/evald/evald/internal/base/version"
 	"github.com/evald/evald/internal/shard/supervise"
 	"github.com/evald/evald/internal/tool/aof"
+	"github.com/evald/evald/internal/tool/pitr"
 	"github.com/evald/evald/metrics"
 	"github.com/evald/evald/persistence"
 	"github.com/evald/evald/scripting"
@@ -42,7 +43,7 @@ func Main() {
 	}
 	app := cli.App{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Environ: os.Environ(), Serve: serve,
 		IsParameter: server.IsParameter, RedisVersion: server.RedisVersion, Check: check, RDB: rdbFormat(), Local: local,
-		Commands: server.Commands, Recover: recoverNode, CheckShards: checkShards}
+		Commands: server.Commands, Recover: recoverNode, CheckShards: checkShards, ReadConfig: readConfig}
 	code := app.Run(ctx, os.Args)
 	stop()
 	os.Exit(code)
@@ -126,8 +127,16 @@ func serveWith(ctx context.Context, o cli.ServeOptions, so server.Options, start
 	if process.shard != nil {
 		so.Log = slog.New(shardLog{log.Handler(), process.shard})
 	}
+	archiver, err := openArchive(start, durable, so.Log)
+	if err != nil {
+		return start.Blame("archive-url", err)
+	}
+	if archiver != nil {
+		so.Archive = archiver
+		defer archiver.Close()
+	}
 	if durable {
-		so.OpenStore, so.StoreFiles = openStore(so.Log, start.MaxMemory), persistence.MaxFiles()
+		so.OpenStore, so.StoreFiles = openStore(so.Log, start.MaxMemory, tapOf(&so)), persistence.MaxFiles()
 	}
 	traces, err := openTraces(start, &so)
 	if err != nil {
@@ -212,7 +221,7 @@ func run(ctx context.Context, o cli.ServeOptions, so server.Options, start *conf
 // asksForDurability reports whether a redis-server command line says anything about keeping data.
 func asksForDurability(start *config.Table) bool {
 	return start.AppendOnly || start.Save != "" || start.Find("dir").Given || start.Find("dbfilename").Given ||
-		start.Find("appendfsync").Given
+		start.Find("appendfsync").Given || start.Archive.URL != ""
 }
 
 // openTraces begins to send slow scripts to the collector that the parameters name, if they name one.
@@ -270,7 +279,7 @@ func keepsNothing(o cli.ServeOptions, start *config.Table) bool {
 }
 
 // openStore returns how a server opens its store. A small maxmemory gives the store small buffers.
-func openStore(log *slog.Logger, maxMemory int) func(dir, fsync string) (server.Store, error) {
+func openStore(log *slog.Logger, maxMemory int, tap persistence.Tap) func(dir, fsync string) (server.Store, error) {
 	return func(dir, fsync string) (server.Store, error) {
 		policy, err := persistence.ParsePolicy(fsync)
 		if err != nil {
@@ -278,7 +287,7 @@ func openStore(log *slog.Logger, maxMemory int) func(dir, fsync string) (server.
 		}
 		// A nil *Store in the interface would not be nil: errors return it apart.
 		store, err := persistence.Open(persistence.Options{Dir: dir, Policy: policy, Memory: persistence.MemoryFor(maxMemory),
-			WillLoad: true, Log: log})
+			WillLoad: true, Log: log, Tap: tap})
 		if err != nil {
 			return nil, err
 		}
@@ -313,6 +322,9 @@ func rdbFormat() cli.RDBFormat {
 		NewLoadCheck: newLoadCheck,
 		String:       rdb.DecodeString,
 		ConvertAOF:   aof.Convert,
+		ConvertStores: func(ctx context.Context, dirs []string, dst io.ReadWriteSeeker) error {
+			return pitr.WriteRDB(ctx, dirs, dst, codecs())
+		},
 		PortableCode: func(payload []byte, valkey bool) ([]byte, []string, error) {
 			if valkey {
 				return scripting.PortableLibraries(payload, rdb.Valkey)

@@ -150,7 +150,7 @@ func runReplica(ctx context.Context, transport *peer.Transport, so server.Option
 	self := transport.Self()
 	node, err := replica.OpenDirectory(replica.Directory{Path: so.Dir, Founder: self.Founder, Member: self.Member,
 		Self: cluster.Node{ID: self.ID, Host: self.Host, Port: self.Port}},
-		replica.Options{Cluster: self.Cluster, Transport: transport, Events: so.Log})
+		replica.Options{Cluster: self.Cluster, Transport: transport, Events: so.Log, Tap: tapOf(&so)})
 	if err != nil {
 		return 0, err
 	}

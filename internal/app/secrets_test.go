@@ -11,6 +11,7 @@ func TestHideSecrets(t *testing.T) {
 		"--requirepass pw":                   "--requirepass **",
 		"--set requirepass=pw":               "--set requirepass=**",
 		"--set=requirepass=pw":               "--set=requirepass=**",
+		"--archive-s3-secret-key pw":         "--archive-s3-secret-key **",
 		"--trace-headers a=pw":               "--trace-headers ****",
 		"--set http-password=pw":             "--set http-password=**",
 		"--Tls-Key-File-Pass pw --port 1":    "--Tls-Key-File-Pass ** --port 1",

@@ -71,6 +71,8 @@ type Values struct {
 	HTTPTLS                           bool
 	Console                           string
 
+	Archive Archive
+
 	// traces
 	TraceEndpoint, TraceHeaders string
 	TraceSlowerThan             int // us

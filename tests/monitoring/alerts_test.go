@@ -42,6 +42,7 @@ func TestAlerts(t *testing.T) {
 	t.Run("server", serverAlerts)
 	t.Run("cluster", clusterAlerts)
 	t.Run("jobs", jobAlerts)
+	t.Run("archive", archiveAlerts)
 	t.Run("bug", bugAlert)
 }
 
@@ -102,6 +103,21 @@ func jobAlerts(t *testing.T) {
 	p := startPrometheus(t, port)
 	p.fires(t, "EvaldJobsLag", func() { do("XADD", "failing", "*", "f", "v") }, nil)
 	p.fires(t, "EvaldDeadLetters", func() { do("TRIGGER", "RESUME", "failing") }, nil)
+}
+
+func archiveAlerts(t *testing.T) {
+	port, archive := proctest.FreePort(t), t.TempDir()+"/archive"
+	s, err := proctest.Run(proctest.Build(t), "--dir", t.TempDir(), "--set", "http-port="+port, "--set", "archive-url=file://"+archive,
+		"--set", "archive-buffer-size=1mb")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(s.Kill)
+	p := startPrometheus(t, port)
+	proctest.Await(t, "a checkpoint", func() bool { return strings.Contains(s.Log(), "Archived a checkpoint") })
+	do := connect(t, s.Addr)
+	p.fires(t, "EvaldArchiveBehind", func() { os.Rename(archive, archive+".away") }, nil)
+	p.fires(t, "EvaldArchiveGap", nil, func() { do("SET", "k", strings.Repeat("x", 500_000)) })
 }
 
 func clusterAlerts(t *testing.T) {

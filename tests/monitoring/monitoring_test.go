@@ -24,7 +24,8 @@ var onlySome = []string{"evald_replica_lag_seconds", "evald_replica_up", "evald_
 // TestMonitoring runs one server for all of its parts.
 func TestMonitoring(t *testing.T) {
 	port := proctest.FreePort(t)
-	p, err := proctest.Run(proctest.Build(t), "--dir", t.TempDir(), "--set", "http-port="+port, "--set", "trace-endpoint=http://127.0.0.1:1")
+	p, err := proctest.Run(proctest.Build(t), "--dir", t.TempDir(), "--set", "http-port="+port, "--set", "trace-endpoint=http://127.0.0.1:1",
+		"--set", "archive-url=file://"+t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}

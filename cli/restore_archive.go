@@ -1,0 +1,226 @@
+package cli
+
+// This file has `evald restore` from an archive.
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"text/tabwriter"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/evald/evald/internal/archive/bucket"
+	"github.com/evald/evald/internal/archive/host"
+	"github.com/evald/evald/internal/base/files"
+	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/internal/shard/backup"
+	"github.com/evald/evald/internal/tool/pitr"
+)
+
+func archiveFlags() []cli.Flag {
+	return []cli.Flag{
+		&cli.StringFlag{Name: "until", Usage: "restore the commits before `TIME`, such as 2026-03-01T12:00:00Z", DefaultText: "the newest"},
+		&cli.BoolFlag{Name: "list", Usage: "only list the restorable times, and the flushes and library changes"},
+		&cli.StringFlag{Name: "history", Usage: "the history `ID`, if the archive has several for that time"},
+		&cli.StringFlag{Name: "s3-endpoint", Usage: "the `URL` of the S3 server", DefaultText: "$EVALD_ARCHIVE_S3_ENDPOINT"},
+		&cli.StringFlag{Name: "s3-region", Usage: "the bucket's `REGION`", DefaultText: "$EVALD_ARCHIVE_S3_REGION"},
+		&cli.StringFlag{Name: "config", Usage: "take the archive-s3 parameters from the server's configuration `FILE`"},
+	}
+}
+
+// restoreFrom runs `evald restore`.
+func (a *App) restoreFrom(c *cli.Context) error {
+	if bucket.IsURL(c.String("from")) {
+		err := a.restoreArchive(c)
+		if err != nil && c.Context.Err() != nil {
+			return errInterrupted
+		}
+		return err
+	}
+	for _, f := range archiveFlags() {
+		if name := f.Names()[0]; c.IsSet(name) {
+			return fmt.Errorf("--%s is for an archive: --from must be like file:///path or s3://bucket/prefix", name)
+		}
+	}
+	return a.restore(c.String("from"), c.String("dir"))
+}
+
+func (a *App) openBucket(c *cli.Context) (bucket.Bucket, error) {
+	inFile, set := map[string]string{}, map[string]string{}
+	if c.IsSet("config") {
+		if a.ReadConfig == nil {
+			return nil, errors.New("--config is not supported by this program")
+		}
+		var err error
+		if inFile, err = a.ReadConfig(c.String("config")); err != nil {
+			return nil, err
+		}
+	}
+	if a.IsParameter != nil {
+		set, _ = a.environment(nil)
+	}
+	value := func(name string) string { return cmp.Or(set["archive-s3-"+name], inFile["archive-s3-"+name]) }
+	b, err := bucket.Open(bucket.Options{URL: c.String("from"), Endpoint: cmp.Or(c.String("s3-endpoint"), value("endpoint")),
+		Region: cmp.Or(c.String("s3-region"), value("region")), AccessKey: value("access-key"), SecretKey: value("secret-key")})
+	if errors.Is(err, bucket.ErrIncomplete) {
+		err = fmt.Errorf("%w: use --config, or variables like EVALD_ARCHIVE_S3_SECRET_KEY", err)
+	}
+	return b, err
+}
+
+func (a *App) restoreArchive(c *cli.Context) error {
+	o, dir := pitr.Options{Until: pitr.Newest}, c.String("dir")
+	if c.IsSet("until") {
+		t, err := time.Parse(time.RFC3339Nano, c.String("until"))
+		if err != nil {
+			return fmt.Errorf("--until %q is not an RFC 3339 time with a zone, such as 2026-03-01T12:00:00Z", c.String("until"))
+		}
+		o.Until = t.UnixMicro()
+	}
+	var err error
+	if o.Bucket, err = a.openBucket(c); err != nil {
+		return err
+	}
+	if err := requireUnused(dir); err != nil && !c.Bool("list") {
+		return err
+	}
+	histories, err := pitr.Read(c.Context, o.Bucket, c.String("history"))
+	if err != nil {
+		return err
+	}
+	if c.Bool("list") {
+		return a.listArchive(c.Context, o.Bucket, histories)
+	}
+	if o.History, o.Until, err = pitr.Choose(histories, o.Until); err != nil {
+		return err
+	}
+	a.printHistory(o.History)
+	if lead := time.Duration(o.History.Reported()-o.Until) * time.Microsecond; !c.IsSet("until") && lead > 5*time.Second {
+		fmt.Fprintf(a.Out, "one shard's archive ends %v before another's: the later writes are not restored\n", lead.Round(time.Second))
+	}
+	return a.restoreInstant(c.Context, o, dir)
+}
+
+func (a *App) restoreInstant(ctx context.Context, o pitr.Options, dir string) error {
+	o.Progress = logProgress(a.Err)
+	if isTerminal(a.Err) {
+		var bar *progress
+		a, bar = a.withProgress()
+		defer bar.clear()
+		o.Progress = func(step string, done, total int64) { bar.show(step, int(done), int(total)) }
+	}
+	o.Warn = func(err error) { fmt.Fprintln(a.Err, "warning: "+oneLine(err)) }
+	var r pitr.Result
+	err := installStore(dir, func(scratch string) (err error) {
+		o.Dir = scratch
+		if r, err = pitr.Restore(ctx, o); err != nil {
+			return err
+		}
+		for i := range r.Stores {
+			if err := cmp.Or(ctx.Err(), a.verifyRestored(backup.Dir(scratch, i))); err != nil {
+				return err
+			}
+		}
+		for i := 1; i < r.Stores; i++ { // shard 0 comes last
+			if err := os.Rename(backup.Dir(scratch, i), backup.Dir(dir, i)); err != nil {
+				return err
+			}
+		}
+		return files.SyncDir(os.Open, dir)
+	})
+	if err != nil {
+		return err
+	}
+	if r.Instant != o.Until {
+		fmt.Fprintf(a.Out, "slots were changing hands at that time, so the restore ends %v earlier\n",
+			time.Duration(o.Until-r.Instant)*time.Microsecond)
+	}
+	start := ""
+	if o.History.Shards() > 0 {
+		start = fmt.Sprintf("; start it with --shards %d", r.Stores)
+	}
+	_, err = fmt.Fprintf(a.Out, "restored the state at %s to %s (%d commits replayed)%s\n",
+		host.FormatTime(r.Instant), dir, r.Commits, start)
+	return err
+}
+
+// verifyRestored decodes every row of a new store, and ends its replication from a primary.
+func (a *App) verifyRestored(dir string) error {
+	r, err := a.Check(dir)
+	if err == nil {
+		err = a.printReport(dir, r)
+	}
+	if err != nil || r.Primary == "" {
+		return err
+	}
+	fmt.Fprintf(a.Out, "the server was a replica of %s then; the restored server will be a primary\n", r.Primary)
+	return r.Promote(dir)
+}
+
+// logProgress prints a line every few seconds, for output that is not a terminal.
+func logProgress(w io.Writer) func(step string, done, total int64) {
+	shown := time.Now()
+	return func(step string, done, total int64) {
+		if done == total || time.Since(shown) > 5*time.Second {
+			shown = time.Now()
+			fmt.Fprintf(w, "%s: %d/%d\n", step, done, total)
+		}
+	}
+}
+
+func (a *App) printHistory(h *pitr.History) {
+	shards := ""
+	if h.Shards() > 0 {
+		shards = fmt.Sprintf(", %d shards", h.Shards())
+	}
+	fmt.Fprintf(a.Out, "history %s, begun on %s%s\n", reply.Harmless(h.ID), reply.Harmless(h.Host), shards)
+	for i, s := range h.Spans {
+		fmt.Fprintf(a.Out, "  restorable  %s to %s\n", host.FormatTime(s.From), host.FormatTime(s.To))
+		if i+1 < len(h.Spans) || s.To < h.End {
+			fmt.Fprintln(a.Out, "  gap")
+		}
+	}
+	if len(h.Spans) == 0 {
+		fmt.Fprintln(a.Out, "  not restorable: it has no complete checkpoint")
+	}
+	for _, number := range h.Missing {
+		fmt.Fprintf(a.Out, "  shard %d has archived nothing, so no time at which it owned slots is restorable\n", number)
+	}
+}
+
+func (a *App) listArchive(ctx context.Context, b bucket.Bucket, histories []*pitr.History) error {
+	for _, h := range histories {
+		a.printHistory(h)
+		events, err := h.Events(ctx, b)
+		if err != nil {
+			return err
+		}
+		table := tabwriter.NewWriter(a.Out, 0, 0, 2, ' ', 0)
+		for _, e := range events {
+			where := fmt.Sprint("db=", e.DB)
+			if e.Shard != host.Unsharded {
+				where += fmt.Sprint(" shard=", e.Shard)
+			}
+			fmt.Fprintf(table, "  %s\t%q\t%s user=%q client=%s name=%q\n", host.FormatTime(e.Time), e.Command, where, e.User,
+				reply.Harmless(e.Client), e.Name)
+		}
+		if err := table.Flush(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// storesOf returns the stores of a restored directory or a backup, or nil if path is neither.
+func storesOf(path string) []string {
+	if info, err := os.Stat(filepath.Join(path, "store")); err != nil || !info.IsDir() {
+		return nil
+	}
+	return append([]string{path}, shardDirs(path)...)
+}

@@ -1,0 +1,84 @@
+package archive
+
+import (
+	"context"
+	"flag"
+	"regexp"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+)
+
+var (
+	binary  = flag.String("binary", "", "the evald that TestMeasure measures")
+	seconds = flag.Int("seconds", 3, "of each load in TestMeasure")
+)
+
+// TestMeasure prints the lag, the throughput and the restore speed under a saturating load. Rounds alternate between the servers.
+func TestMeasure(t *testing.T) {
+	if *binary == "" {
+		t.Skip("runs only with -args -binary")
+	}
+	endpoint := "http://" + startS3(t)
+	const rounds = 3
+	for _, pipeline := range []string{"1", "16"} {
+		s3, file := s3Settings(endpoint, pipeline), "file://"+t.TempDir()
+		setups := []struct {
+			name, url string
+			settings  []string
+		}{{"off", "", nil}, {"file", file, []string{"archive-url=" + file}}, {"s3", "s3://backups/" + pipeline, s3}}
+		rates, lags, addrs := make([][]float64, len(setups)), make([]int64, len(setups)), make([]string, len(setups))
+		var stops []func()
+		for i, s := range setups {
+			p := serve(t, *binary, t.TempDir(), s.settings...)
+			if addrs[i], stops = p.Addr, append(stops, p.Kill); s.url != "" {
+				archived(t, p.Addr)
+			}
+		}
+		for range rounds {
+			for i := range setups {
+				rate, lag := load(t, addrs[i], pipeline)
+				rates[i], lags[i] = append(rates[i], rate), max(lags[i], lag)
+			}
+		}
+		median := func(i int) float64 { return slices.Sorted(slices.Values(rates[i]))[rounds/2] }
+		t.Logf("pipeline %2s  off   %7.0f SET/s", pipeline, median(0))
+		for i := 1; i < len(setups); i++ {
+			archived(t, addrs[i])
+			gaps, began := info(addrs[i])["archive_gaps"], time.Now()
+			evald(t, *binary, "restored", "restore", "--from", setups[i].url, "--config", writeConfig(t, s3), "--dir", t.TempDir())
+			t.Logf("pipeline %2s  %-4s  %7.0f SET/s = %.2fx (target 0.9x), largest lag %d ms (2000), %s gaps, "+
+				"restore %.1fx as fast as the writes (1x)", pipeline, setups[i].name,
+				median(i), median(i)/median(0), lags[i], gaps, float64(rounds**seconds)/time.Since(began).Seconds())
+		}
+		for _, stop := range stops {
+			stop()
+		}
+	}
+}
+
+// load returns the writes a second, and the largest lag meanwhile in ms.
+func load(t *testing.T, addr, pipeline string) (rate float64, lag int64) {
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	largest := make(chan int64, 1)
+	go func() {
+		poll, most := time.NewTicker(50*time.Millisecond), int64(0)
+		defer poll.Stop()
+		for ; ctx.Err() == nil; <-poll.C {
+			most = max(most, int64(info(addr).Int("archive_lag_ms")))
+		}
+		largest <- most
+	}()
+	sets := func() float64 {
+		v, _, _ := call(addr, "INFO", "commandstats")
+		n, _ := strconv.ParseFloat(append(regexp.MustCompile(`cmdstat_set:calls=(\d+)`).FindStringSubmatch(v.String()), "", "0")[1], 64)
+		return n
+	}
+	before := sets()
+	evald(t, *binary, "", "bench", "--addr", addr, "--command", "SET k:%{uniform:100000} %{data:100}", "--pipeline", pipeline,
+		"--duration", strconv.Itoa(*seconds)+"s")
+	stop()
+	return (sets() - before) / float64(*seconds), <-largest
+}

@@ -1,0 +1,158 @@
+package archive
+
+import (
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/testutil/proctest"
+)
+
+const library = `#!lua name=shop
+local remind = redis.register_timer{name = 'remind', callback = function(e) redis.call('SET', e.key, 'fired') end}
+redis.register_function('order', function(keys) remind.after(keys[1], 3600000) return redis.call('INCR', keys[1]) end)
+redis.register_function('due', function(keys) return remind.due(keys[1]) end)`
+
+func snapshot(root string) map[string]string {
+	files := map[string]string{}
+	filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
+		if data, err := os.ReadFile(path); err == nil {
+			files[path] = string(data)
+		}
+		return nil
+	})
+	return files
+}
+
+// TestUndoAFlush follows docs/archive.md.
+func TestUndoAFlush(t *testing.T) {
+	t.Parallel()
+	bin, root, dir := proctest.Build(t), t.TempDir(), t.TempDir()
+	url := "file://" + root
+	live := serve(t, bin, dir, "archive-url="+url, "enable-protected-configs=yes")
+	want(t, live.Addr, "immutable", "CONFIG", "SET", "archive-url", "file://"+t.TempDir())
+	want(t, live.Addr, "immutable", "CONFIG", "SET", "archive-retention", "1")
+	archived(t, live.Addr)
+	want(t, live.Addr, "OK", "ACL", "SETUSER", "ann", "on", ">pw", "~*", "+@all")
+	want(t, live.Addr, "shop", "FUNCTION", "LOAD", library)
+	want(t, live.Addr, "ERR", "FUNCTION", "LOAD", "#!lua name=broken\n(")
+	want(t, live.Addr, "^1$", "FCALL", "order@id-1", "1", "order:1")
+	want(t, live.Addr, "OK", "MSET", "user:1", "old", "user:2", "old", "other", "old")
+	want(t, live.Addr, "OK", "SET", "user:3", "old", "EX", "3600")
+	want(t, live.Addr, "5000", "EVAL", "for i = 1, 5000 do redis.call('HSET', KEYS[1], i, i) end return 5000", "1", "user:big")
+	want(t, live.Addr, "1", "BF.ADD", "user:filter", "x")
+	want(t, live.Addr, "OK", "SWAPDB", "1", "2")
+	ann, err := respclient.Dial(t.Context(), live.Addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer ann.Close()
+	ann.Do("AUTH", "ann", "pw")
+	ann.Do("CLIENT", "SETNAME", "deploy")
+	ann.Do("FLUSHALL")
+	ann.Do("FUNCTION", "FLUSH")
+	ann.Do("EVAL", "return redis.call('FLUSHDB')", "0")
+	want(t, live.Addr, "OK", "SET", "user:1", "new")
+	archived(t, live.Addr)
+
+	list := evald(t, bin, `(?s)restorable.*name=shop.*SWAPDB 1 2.*FLUSHALL.*FUNCTION FLUSH.*FLUSHDB" +db=0 user="ann"`,
+		"restore", "--from", url, "--list")
+	flush := regexp.MustCompile(`(\S+) +"FLUSHALL" +db=0 user="ann" client=127.0.0.1:\d+ name="deploy"`).FindStringSubmatch(list)
+	if flush == nil || strings.Contains(list, "broken") || !regexp.MustCompile(`FLUSHALL.*ann.*`+flush[1]).MatchString(live.Log()) {
+		t.Fatalf("%s\n%s", list, live.Log())
+	}
+	restored := t.TempDir()
+	evald(t, bin, "(?s)checkpoint.*commits.*7 keys.*restored the state at "+flush[1],
+		"restore", "--from", url, "--until", flush[1], "--dir", restored)
+	evald(t, bin, "evald: .*holds a store", "restore", "--from", url, "--dir", restored)
+
+	evald(t, bin, "evald: .*add --missing", "import", restored, "--to", live.Addr)
+	evald(t, bin, "^4 keys and 0 function libraries.* 1 existing", "import", restored, "--to", live.Addr, "--missing", "--match", "user:*")
+	want(t, live.Addr, `^\[new old old \]$`, "MGET", "user:1", "user:2", "user:3", "other")
+	want(t, live.Addr, `^3[56]\d\d$`, "TTL", "user:3")
+	want(t, live.Addr, "5000", "HLEN", "user:big")
+	want(t, live.Addr, "1", "BF.EXISTS", "user:filter", "x")
+
+	// The restored server has the same configuration as the original.
+	shutDown(live)
+	before := snapshot(root)
+	second := serve(t, bin, restored, "archive-url="+url)
+	want(t, second.Addr, "^1$", "FCALL", "order@id-1", "1", "order:1")
+	want(t, second.Addr, `^\d{13}$`, "FCALL", "due", "1", "order:1")
+	want(t, second.Addr, "OK", "AUTH", "ann", "pw")
+	want(t, second.Addr, "^2$", "FCALL", "order", "1", "order:1")
+	archived(t, second.Addr)
+	after := snapshot(root)
+	maps.DeleteFunc(after, func(name, _ string) bool { return before[name] == "" })
+	if !maps.Equal(before, after) {
+		t.Error("the restored server has changed the history that it came from")
+	}
+	evald(t, bin, "7 keys", "restore", "--from", url, "--dir", t.TempDir())
+	evald(t, bin, "7 keys", "restore", "--from", url, "--until", flush[1], "--dir", t.TempDir())
+
+	// Both run, as in a drill.
+	live = serve(t, bin, dir, "archive-url="+url)
+	archived(t, live.Addr)
+	both := archived(t, second.Addr)
+	archived(t, live.Addr)
+	evald(t, bin, "evald: .*several histories", "restore", "--from", url, "--until", both, "--dir", t.TempDir())
+	evald(t, bin, "5 keys", "restore", "--from", url, "--history", info(live.Addr)["archive_history"], "--dir", t.TempDir())
+	evald(t, bin, "^1 keys written, 0 existing", "import", "--from", second.Addr, "--to", live.Addr, "--missing", "--match", "oth*")
+	evald(t, bin, "^1 keys written, 6 existing", "import", "--from", second.Addr, "--to", live.Addr, "--missing")
+	want(t, live.Addr, "new", "GET", "user:1")
+
+	empty := serve(t, bin, t.TempDir(), "archive-url="+url)
+	proctest.Await(t, "a refusal", func() bool { return strings.HasPrefix(info(empty.Addr)["archive_last_error"], "foreign archive") })
+}
+
+func TestRefusals(t *testing.T) {
+	t.Parallel()
+	bin, root, dir, to := proctest.Build(t), t.TempDir(), t.TempDir(), t.TempDir()
+	url := "file://" + root
+	restore := func(pattern string, args ...string) {
+		t.Helper()
+		evald(t, bin, pattern, append([]string{"restore", "--from", url, "--dir", to}, args...)...)
+	}
+	serveWith := func(pattern string, args ...string) {
+		t.Helper()
+		evald(t, bin, pattern, append([]string{"serve", "--addr", "127.0.0.1:" + proctest.FreePort(t), "--dir", dir}, args...)...)
+	}
+	restore("evald: .*foreign archive")
+	serveWith("evald: .*outside the data directory", "--set", "archive-url=file://"+dir+"/archive")
+	serveWith("evald: .*nothing to archive", "--in-memory", "--set", "archive-url="+url)
+	serveWith("evald: .*archive-s3-endpoint", "--set", "archive-url=s3://bucket")
+
+	p := serve(t, bin, dir, "archive-url="+url)
+	var instants []string
+	for i := range 3 {
+		instants = append(instants, archived(t, p.Addr))
+		want(t, p.Addr, "OK", "SET", fmt.Sprint(i), "v")
+	}
+	shutDown(p)
+	evald(t, bin, "3 keys", "restore", "--from", url, "--dir", t.TempDir()) // the shutdown has archived the last one
+	restore("evald: .*outside the restorable range.* between", "--until", "2001-01-01T00:00:00Z")
+	restore("evald: .*outside the restorable range", "--until", "2201-01-01T00:00:00+02:00")
+	restore("evald: .*RFC 3339", "--until", "yesterday")
+	restore("evald: .*no history", "--history", "x")
+	evald(t, bin, "evald: .*--until is for an archive", "restore", "--from", dir, "--dir", to, "--until", instants[0])
+
+	segments, _ := filepath.Glob(root + "/data/*/commits/*")
+	middle := segments[len(segments)-2]
+	data, _ := os.ReadFile(middle)
+	data[len(data)-10] ^= 1
+	os.WriteFile(middle, data, 0o600)
+	restore("evald: .*corrupt archive.*" + filepath.Base(middle) + ".*checksum")
+	os.Remove(middle)
+	restore("evald: .*gap in the archive.*use --until")
+	restore("gap", "--list")
+	if left, _ := os.ReadDir(to); len(left) > 0 {
+		t.Errorf("a refused restore has left %v", left)
+	}
+	restore(" 0 keys", "--until", instants[0])
+}
