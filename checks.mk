@@ -91,6 +91,13 @@ large-values: ## [checks/durability] the default limits accept what Redis accept
 	$(GO) test -count=1 -v -timeout 30m -run TestDefaults ./tests/scale -args -large
 bench-copy: build ## [benchmarks/commands] CPU time of COPY and RESTORE of a million elements: make bench-copy PEER=path/to/redis-server
 	$(GO) test -count=1 -v -timeout 30m -run TestCopyCPU ./tests/scale -args -binary $(CURDIR)/evald -peer $(or $(PEER),redis-server)
+.PHONY: bench-sweep bench-disk-bytes
+bench-sweep: build ## [benchmarks/commands] CPU time of every data command against Redis 8.8 and Valkey 9.1: CASES= SIZES= MODES= PEERS= TIME=
+	$(GO) test -count=1 -v -pgo=off -timeout 60m -run TestSweep ./tests/sweep -args -binary $(CURDIR)/evald \
+	  $(if $(CASES),-cases '$(CASES)') $(if $(SIZES),-sizes $(SIZES)) $(if $(MODES),-modes $(MODES)) \
+	  $(if $(PEERS),-peers $(PEERS)) $(if $(TIME),-time $(TIME))
+bench-disk-bytes: build ## [benchmarks/storage] bytes written to disk by a script that updates a million session hashes: PEERS=
+	$(GO) test -count=1 -v -pgo=off -timeout 30m -run TestDiskBytes ./tests/sweep -args -binary $(CURDIR)/evald $(if $(PEERS),-peers $(PEERS))
 .PHONY: json-conformance json-model bench-json
 json-conformance: ## [checks/features] SUITES=directory with JSONTestSuite's test_parsing and the JSONPath compliance suite's cts.json
 	$(GO) test -count=1 -v -run Conformance ./internal/jsondoc -args -suites $(abspath $(or $(SUITES),$(error set SUITES)))

@@ -1,0 +1,198 @@
+package sweep
+
+// The servers under measurement.
+
+import (
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/tidwall/resp"
+
+	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/redistest"
+)
+
+type subject struct {
+	t       *testing.T
+	name    string
+	c       *respclient.Client
+	durable bool
+	evald   bool
+	// flushCost is the CPU time of a flush of one key. A server that runs for long does not pay it for each row.
+	flushCost time.Duration
+}
+
+func connect(t *testing.T, name, addr string) *subject {
+	c, err := respclient.Dial(t.Context(), addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { c.Close() })
+	s := &subject{t: t, name: name, c: c}
+	for _, source := range scripts {
+		s.do("SCRIPT", "LOAD", source)
+	}
+	s.do("FUNCTION", "LOAD", library)
+	return s
+}
+
+// startAll starts evald and then the peers that -peers names.
+func startAll(t *testing.T, durable bool) []*subject {
+	all := []*subject{startEvald(t, "evald", *binary, durable, *profile)}
+	for name := range strings.SplitSeq(*peers, ",") {
+		switch i := slices.IndexFunc(redistest.Peers, func(p redistest.Peer) bool { return p.Name == name }); {
+		case i >= 0:
+			aof := map[bool]string{false: "no", true: "yes"}[durable]
+			all = append(all, connect(t, name, redistest.Peers[i].Start(t, "--appendonly", aof, "--appendfsync", "everysec")))
+		case strings.Contains(name, "/"):
+			all = append(all, startEvald(t, "other", name, durable, ""))
+		case name != "none":
+			t.Fatalf("unknown peer %q: want redis70, redis88, valkey91, the path of another evald, or none", name)
+		}
+	}
+	for _, s := range all {
+		s.durable = durable
+		var costs []time.Duration
+		for range 5 {
+			before := s.cpu()
+			costs = append(costs, s.flush()-before)
+		}
+		s.flushCost = slices.Min(costs)
+	}
+	return all
+}
+
+func startEvald(t *testing.T, name, bin string, durable bool, profile string) *subject {
+	args := []string{"--in-memory"}
+	if durable {
+		args = []string{"--dir", t.TempDir(), "--appendfsync", "everysec"}
+	}
+	if profile != "" {
+		args = append(args, "--cpuprofile", profile)
+	}
+	p, err := proctest.Run(bin, args...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { p.Signal(syscall.SIGTERM); <-p.Done })
+	if err := p.Ready(30 * time.Second); err != nil {
+		t.Fatal(err)
+	}
+	s := connect(t, name, p.Addr)
+	s.evald = true
+	return s
+}
+
+func (s *subject) do(words ...string) resp.Value {
+	v, err := s.c.Do(words...)
+	if err != nil {
+		s.t.Fatalf("%s: %.60q: %v", s.name, words[:min(len(words), 8)], err)
+	}
+	return v
+}
+
+func (s *subject) info(section string) map[string]float64 {
+	fields := map[string]float64{}
+	for line := range strings.Lines(s.do("INFO", section).String()) {
+		name, value, _ := strings.Cut(strings.TrimSpace(line), ":")
+		fields[name], _ = strconv.ParseFloat(value, 64)
+	}
+	return fields
+}
+
+// cpu returns the time that all threads have used, and the child processes that have ended.
+func (s *subject) cpu() time.Duration {
+	f := s.info("cpu")
+	return time.Duration(1e9 * (f["used_cpu_sys"] + f["used_cpu_user"] + f["used_cpu_sys_children"] + f["used_cpu_user_children"]))
+}
+
+// flush completes the work that writes have left behind, and returns the CPU time used so far. evald moves all rows to
+// Pebble's tables. A peer syncs its AOF and finishes a rewrite that it has begun, but is not made to begin one.
+func (s *subject) flush() time.Duration {
+	if !s.durable {
+		return s.cpu()
+	}
+	if s.evald {
+		s.do("INCR", "flushes")
+		s.do("SAVE")
+	} else {
+		s.do("CONFIG", "SET", "appendfsync", "always")
+		s.do("INCR", "flushes")
+		s.do("CONFIG", "SET", "appendfsync", "everysec")
+	}
+	poll := time.NewTicker(2 * time.Millisecond)
+	defer poll.Stop()
+	for last := s.cpu(); ; {
+		<-poll.C
+		rewriting := !s.evald && s.info("persistence")["aof_rewrite_in_progress"] != 0
+		now := s.cpu()
+		if !rewriting && now-last < 500*time.Microsecond { // no compaction is running
+			return now
+		}
+		last = now
+	}
+}
+
+// receive sends what is queued and reads n replies. It returns the first error reply.
+func (s *subject) receive(n int) (refused error) {
+	if err := s.c.Flush(); err != nil {
+		s.t.Fatalf("%s: %v", s.name, err)
+	}
+	for range n {
+		if err := s.c.Discard(); err != nil && !errors.As(err, new(respclient.Error)) {
+			s.t.Fatalf("%s: %v", s.name, err)
+		} else if refused == nil {
+			refused = err
+		}
+	}
+	return refused
+}
+
+// prepare replaces the server's data with the row's.
+func (s *subject) prepare(r row) *generator {
+	g := newGenerator(r)
+	s.do("FLUSHALL", "SYNC")
+	queued := 0
+	drain := func() {
+		if err := s.receive(queued); err != nil {
+			s.t.Fatalf("%s: data for %s: %v", s.name, r.name, err)
+		}
+		queued = 0
+	}
+	for _, fixture := range g.fixtures {
+		for k := range g.keys {
+			g.fill(fixture, k, func(words ...string) {
+				s.c.Send(words...)
+				if queued++; s.c.Queued() > batchBytes {
+					drain()
+				}
+			})
+		}
+		drain()
+		for k := range g.keys {
+			if slices.Contains(r.commands[0], "$dump:"+fixture) {
+				g.payloads = append(g.payloads, s.do("DUMP", fixture+":"+strconv.Itoa(k)).String())
+			}
+		}
+	}
+	return g
+}
+
+const batchBytes = 256 << 10
+
+// batch pipelines up to depth calls, and returns their number.
+func (s *subject) batch(r row, g *generator, depth int) (calls int, refused error) {
+	for ; calls < depth && s.c.Queued() < batchBytes; calls++ {
+		g.nextCall()
+		for _, words := range r.commands {
+			s.c.Send(g.words(words)...)
+		}
+	}
+	return calls, s.receive(calls * len(r.commands))
+}
