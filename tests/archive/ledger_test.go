@@ -21,7 +21,7 @@ import (
 )
 
 var (
-	rounds = flag.Int("rounds", 3, "how many faults TestLedger injects, and at how many random instants it restores")
+	rounds = flag.Int("rounds", 3, "of TestLedger, each with a fault and a random instant, and of TestMeasure")
 	seed   = flag.Uint64("seed", 1, "of the faults and the instants; 0 takes a new one")
 )
 
@@ -232,8 +232,17 @@ func raftGroup(t *testing.T, bin string, args []string) deployment {
 	return deployment{c.Addrs, func() []string { return []string{c.Addrs[c.Leader(t)]} }, func(round int, _ *rand.Rand, _ *account) []int64 {
 		leader := c.Leader(t)
 		last := serverTime(t, c.Addrs[leader])
-		if round%3 == 2 {
+		switch round % 4 {
+		case 1:
 			shutDown(c.Nodes[leader])
+		case 2: // the whole group
+			var all sync.WaitGroup
+			for _, n := range c.Nodes {
+				all.Go(func() { shutDown(n) })
+			}
+			all.Wait()
+			c.Start(t, (leader+1)%3)
+			c.Start(t, (leader+2)%3)
 		}
 		c.Nodes[leader].Kill()
 		archivedBy(t, func() string { return c.Addrs[c.Leader(t)] })

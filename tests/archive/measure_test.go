@@ -21,7 +21,7 @@ func TestMeasure(t *testing.T) {
 		t.Skip("runs only with -args -binary")
 	}
 	endpoint := "http://" + startS3(t)
-	const rounds = 3
+	rounds := *rounds
 	for _, pipeline := range []string{"1", "16"} {
 		s3, file := s3Settings(endpoint, pipeline), "file://"+t.TempDir()
 		setups := []struct {
@@ -50,7 +50,7 @@ func TestMeasure(t *testing.T) {
 			evald(t, *binary, "restored", "restore", "--from", setups[i].url, "--config", writeConfig(t, s3), "--dir", t.TempDir())
 			t.Logf("pipeline %2s  %-4s  %7.0f SET/s = %.2fx (target 0.9x), largest lag %d ms (2000), %s gaps, "+
 				"restore %.1fx as fast as the writes (1x)", pipeline, setups[i].name,
-				median(i), median(i)/median(0), lags[i], gaps, float64(rounds**seconds)/time.Since(began).Seconds())
+				median(i), median(i)/median(0), lags[i], gaps, float64(rounds*(*seconds))/time.Since(began).Seconds())
 		}
 		for _, stop := range stops {
 			stop()

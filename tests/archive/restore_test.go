@@ -156,3 +156,31 @@ func TestRefusals(t *testing.T) {
 	}
 	restore(" 0 keys", "--until", instants[0])
 }
+
+func TestDamagedCheckpointFallsBackToAnOlderOne(t *testing.T) {
+	t.Parallel()
+	bin, root := proctest.Build(t), t.TempDir()
+	p := serve(t, bin, t.TempDir(), "archive-url=file://"+root, "archive-checkpoint-interval=1")
+	archived(t, p.Addr)
+	want(t, p.Addr, "OK", "SET", "k", "v")
+	proctest.Await(t, "a second checkpoint", func() bool { return strings.Count(p.Log(), "Archived a checkpoint") >= 2 })
+	shutDown(p)
+	parts, _ := filepath.Glob(root + "/data/*/parts/*")
+	os.Remove(parts[len(parts)-1])
+	evald(t, bin, "(?s)using another checkpoint.*is missing.* 1 keys", "restore", "--from", "file://"+root, "--dir", t.TempDir())
+}
+
+// TestFormat1 restores an archive of format 1 with rows of store format 6, which every later release must read.
+func TestFormat1(t *testing.T) {
+	t.Parallel()
+	bin, dir := proctest.Build(t), t.TempDir()
+	root, _ := filepath.Abs("testdata/format-1")
+	evald(t, bin, " 1 keys", "restore", "--from", "file://"+root, "--dir", t.TempDir())
+	list := evald(t, bin, "FLUSHALL", "restore", "--from", "file://"+root, "--list")
+	until := regexp.MustCompile(`(\S+) +"FLUSHALL"`).FindStringSubmatch(list)[1]
+	evald(t, bin, " 2 keys", "restore", "--from", "file://"+root, "--until", until, "--dir", dir)
+	p := serve(t, bin, dir)
+	want(t, p.Addr, "^hello$", "GET", "greeting")
+	want(t, p.Addr, "^600$", "HGET", "big", "600")
+	want(t, p.Addr, "^1$", "FCALL", "one", "0")
+}
