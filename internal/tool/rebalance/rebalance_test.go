@@ -104,11 +104,18 @@ type scripted struct {
 	fates []string
 	moves []remote.Move
 	upAt  time.Time
+	began time.Time // the last move
 }
 
 func (c *scripted) Survey(context.Context) ([]remote.State, error) {
 	if time.Now().Before(c.upAt) {
 		return nil, errors.New("no leader")
+	}
+	if len(c.moves) > 0 && c.moves[0].State == "connecting" { // it waits for the clocks, and fails after 10 s
+		c.moves = []remote.Move{{State: "connecting", Message: "the clocks differ by " + time.Since(c.began).String()}}
+		if time.Since(c.began) > 10*time.Second {
+			c.moves[0].State = "failed"
+		}
 	}
 	list := []remote.State{{Addr: "first", Moves: c.moves}, {Addr: "second"}}
 	list[0].Slots = slots.Of(slots.Range{Last: c.split - 1})
@@ -126,6 +133,7 @@ func (c *scripted) Do(_ context.Context, addr string, args ...string) (v resp.Va
 		}
 		return resp.ArrayValue(rows), nil
 	}
+	c.began = time.Now()
 	switch fate := c.fates[0]; fate {
 	case "unanswered":
 		c.split, _ = strconv.Atoi(args[3])
@@ -139,6 +147,18 @@ func (c *scripted) Do(_ context.Context, addr string, args ...string) (v resp.Va
 	}
 	c.fates = c.fates[min(1, len(c.fates)-1):]
 	return v, err
+}
+
+func TestRefusedMovesAreNoProgress(t *testing.T) {
+	for _, limit := range []time.Duration{3 * time.Second, 25 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			c, began := &scripted{split: slots.Count, fates: []string{"connecting"}}, time.Now()
+			err := (&Job{Cluster: c, Goal: Even(), Out: io.Discard, Timeout: limit}).Run(t.Context())
+			if took := time.Since(began); err == nil || !strings.Contains(err.Error(), "clocks") || took < limit || took > limit+time.Second {
+				t.Errorf("--timeout %v: %v after %v", limit, err, took)
+			}
+		})
+	}
 }
 
 func TestOnlyTheWholeJobSucceeds(t *testing.T) {

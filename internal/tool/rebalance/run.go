@@ -35,7 +35,8 @@ type Job struct {
 	Force   bool          // split a server whose clients seem to need all keys in one place
 	Timeout time.Duration // without progress
 
-	states []remote.State
+	states     []remote.State
+	progressed time.Time // when data was last copied, or slots arrived
 }
 
 const (
@@ -47,6 +48,7 @@ var errUnsettled = errors.New("some slots are between two shards")
 
 // Run returns nil only if it has seen the goal reached with no move in flight, or after a dry run.
 func (j *Job) Run(ctx context.Context) error {
+	j.progressed = time.Now()
 	plan, err := j.prepare(ctx)
 	if err != nil {
 		return fmt.Errorf("%w; nothing was moved", err)
@@ -125,6 +127,7 @@ func checkSplit(info reply.Info) (err error) {
 
 func (j *Job) execute(ctx context.Context, plan []*Move) error {
 	total := sum(plan).Slots.Len()
+	j.progressed = time.Now()
 	for least, failures := total, 0; len(plan) > 0; {
 		moves := wave(plan)
 		var cause, err error
@@ -140,13 +143,16 @@ func (j *Job) execute(ctx context.Context, plan []*Move) error {
 			return err
 		}
 		if left := sum(plan).Slots.Len(); left < least {
-			least, failures = left, 0
+			least, failures, j.progressed = left, 0, time.Now()
 			continue
 		}
 		cause = cmp.Or(cause, j.failure(moves))
 		failures++
 		if failures == maxAttempts || errors.Is(cause, errCancelled) {
 			return cause
+		}
+		if time.Since(j.progressed) > j.Timeout {
+			return fmt.Errorf("no progress for %v: %w", j.Timeout, cause)
 		}
 		fmt.Fprintf(j.Out, "retrying: %v\n", cause)
 		sleep(ctx, min(100*time.Millisecond<<failures, j.Timeout/maxAttempts))
@@ -205,11 +211,13 @@ func sleep(ctx context.Context, d time.Duration) {
 // replan waits until every shard has a leader and no move is in flight, and returns the moves that are left.
 func (j *Job) replan(ctx context.Context) ([]*Move, error) {
 	began := time.Now()
-	progressed, shown := began, began
-	for last := []remote.Move(nil); ; sleep(ctx, min(5*time.Millisecond+time.Since(began)/10, time.Second/2)) {
+	shown := began
+	for copied := map[string]int{}; ; sleep(ctx, min(5*time.Millisecond+time.Since(began)/10, time.Second/2)) {
 		l, active, err := j.observe(ctx)
-		if !slices.Equal(active, last) {
-			progressed, last = time.Now(), active
+		for _, m := range active { // a new attempt or another message is no progress
+			if m.Bytes > copied[m.Name] {
+				j.progressed, copied[m.Name] = time.Now(), m.Bytes
+			}
 		}
 		switch {
 		case ctx.Err() != nil:
@@ -222,7 +230,7 @@ func (j *Job) replan(ctx context.Context) ([]*Move, error) {
 			return Plan(l, want), nil
 		case denied(err):
 			return nil, err
-		case time.Since(progressed) > j.Timeout:
+		case time.Since(j.progressed) > j.Timeout:
 			return nil, fmt.Errorf("no progress for %v: %w", j.Timeout, err)
 		case time.Since(shown) >= 2*time.Second:
 			shown = time.Now()
