@@ -331,6 +331,19 @@ func (ks *Keyspace) SlotUsage(slot int) (u SlotUsage) {
 	return u
 }
 
+// SlotLen returns how many keys of the database are in a slot, or 0 for a foreign slot. Only a shard keeps these counts.
+func (db *DB) SlotLen(slot int) (n int, counted bool) {
+	ix := db.ks.shard
+	if ix == nil {
+		return 0, false
+	}
+	db.ks.ReadAll()
+	if db.slots.bySlot != nil && ix.owned.Has(slot) {
+		n = int(db.slots.bySlot[slot].keys)
+	}
+	return n, true
+}
+
 // Usage is SlotUsage for a set.
 func (ks *Keyspace) Usage(set *slots.Set) (u SlotUsage) {
 	for slot := range set.Each {

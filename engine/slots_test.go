@@ -224,3 +224,25 @@ func FuzzImport(f *testing.F) {
 		}
 	})
 }
+
+func TestSlotLen(t *testing.T) {
+	ks, slot := engine.New(engine.Options{Random: func() uint64 { return 0 }}), int(engine.Slot([]byte("a")))
+	check := func(db, want int, wantCounted bool) {
+		t.Helper()
+		if n, counted := ks.DB(db).SlotLen(slot); n != want || counted != wantCounted {
+			t.Errorf("database %d: %d, %v; want %d, %v", db, n, counted, want, wantCounted)
+		}
+	}
+	ks.BeginTurn(1)
+	ks.Begin(false)
+	defer ks.End()
+	for _, key := range []string{"a", "{a}1", "b"} {
+		ks.DB(1).SetInt([]byte(key), 1, engine.NoTTL)
+	}
+	check(1, 0, false)
+	ks.SetOwnership(&engine.Ownership{Slots: slots.All()})
+	check(0, 0, true)
+	check(1, 2, true)
+	ks.SetOwnership(&engine.Ownership{})
+	check(1, 0, true)
+}

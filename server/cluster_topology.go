@@ -148,13 +148,19 @@ func (m *member) replyShard(r command.Reply, c *conn, s *shownShard) {
 		case n.Learner:
 			health = "loading"
 		}
-		r.Map(7)
-		for _, field := range [][2]string{{"id", n.Name()}, {"port"}, {"ip", host}, {"endpoint", host}, {"role", role},
-			{"replication-offset"}, {"health", health}} {
+		fields := [][2]string{{"id", n.Name()}, {"port"}, {"ip", host}, {"endpoint", host}, {"role", role},
+			{"replication-offset"}, {"health", health}}
+		if m.config.TLS.Port != 0 {
+			fields = slices.Insert(fields, 2, [2]string{"tls-port"})
+		}
+		r.Map(len(fields))
+		for _, field := range fields {
 			r.BulkString(field[0])
 			switch field[0] {
 			case "port":
 				r.Int(int64(m.portFor(c, n)))
+			case "tls-port":
+				r.Int(int64(m.tlsPort(n)))
 			case "replication-offset":
 				r.Int(int64(m.offset(n)))
 			default:
@@ -256,7 +262,8 @@ func keySlot(x *command.Ctx) error {
 	return nil
 }
 
-// countKeysInSlot counts the keys of the selected database. It looks at all of them, like KEYS.
+// countKeysInSlot counts the keys of the selected database. A shard keeps the counts; an unsharded Raft group looks at
+// all keys, like KEYS.
 func countKeysInSlot(x *command.Ctx) error {
 	slot, err := x.Int(2)
 	if err != nil {
@@ -265,8 +272,10 @@ func countKeysInSlot(x *command.Ctx) error {
 	if slot < 0 || slot >= engine.Slots {
 		return command.Error("ERR Invalid slot")
 	}
-	n := 0
-	eachKeyInSlot(x, uint16(slot), func([]byte) bool { n++; return true })
+	n, counted := x.DB.SlotLen(int(slot))
+	if !counted {
+		eachKeyInSlot(x, uint16(slot), func([]byte) bool { n++; return true })
+	}
 	x.Reply.Int(int64(n))
 	return nil
 }

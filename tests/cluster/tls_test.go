@@ -63,6 +63,14 @@ func TestTLS(t *testing.T) {
 			}
 		}
 	}
+	shards, err := c.Do(0, "CLUSTER", "SHARDS")
+	for i, addr := range addrs {
+		_, plain, _ := net.SplitHostPort(c.Addrs[i])
+		_, secure, _ := net.SplitHostPort(addr)
+		if want := "port " + plain + " tls-port " + secure; !strings.Contains(shards, want) {
+			t.Errorf("CLUSTER SHARDS lacks %q: %s %v", want, shards, err)
+		}
+	}
 	// The tools know a node by its name in --cluster, which has the plain port.
 	cert, key := a.Issue("operator", nil)
 	tool := func(verb string, args ...string) ([]byte, error) {
