@@ -43,8 +43,8 @@ monkey-race: ## [checks/robustness] the same for 10 minutes against a server wit
 simulate: ## [checks/cluster] deterministic simulation of 3 to 7 nodes with fault injection: 20,000 seeds
 	$(GO) test -count=1 -v -timeout 240m -run 'TestSimulate$$' ./replica -args -seeds 20000
 .PHONY: simulate-shards bench-shards
-simulate-shards: ## [checks/cluster] deterministic simulation of slot moves and the catalog with fault injection: 10,000 seeds; then 1,000 exports under random writes
-	$(GO) test -count=1 -v -pgo=off -run 'TestSimulate$$' ./internal/shard/move -args -seeds 10000
+simulate-shards: ## [checks/cluster] deterministic simulation of slot moves, recovery from loss and the catalog with fault injection: 10,000 seeds; then 1,000 exports under random writes
+	$(GO) test -count=1 -v -pgo=off -run 'TestSimulate(Loss)?$$' ./internal/shard/move -args -seeds 10000
 	$(GO) test -count=1 -v -pgo=off -run TestSimulate ./internal/shard/catalog -args -seeds 10000
 	$(GO) test -count=1 -pgo=off -run TestExportUnderWrites ./engine -args -export-seeds 1000
 bench-shards: ## [benchmarks/cluster] speed and freeze time of slot moves, and two shards against two servers: EVALD=binary; needs make peers

@@ -26,6 +26,7 @@ func (a *App) backupCommand() *cli.Command {
 			&cli.StringFlag{Name: "addr", Usage: "the server: " + addressForms, Value: defaultAddr},
 			&cli.StringFlag{Name: "to", Usage: "new directory for the backup; {time} expands to a timestamp", Required: true},
 			&cli.IntFlag{Name: "keep", Usage: "keep only the `N` newest backups in the parent directory (0: all)"},
+			&cli.BoolFlag{Name: "partial", Usage: "leave out the shards that are down, and name their slots"},
 		}, accessFlags()...),
 		Action: func(c *cli.Context) error {
 			if err := noArgs(c); err != nil {
@@ -44,14 +45,18 @@ func (a *App) backupCommand() *cli.Command {
 				return err
 			}
 			defer conn.Close()
-			status, err := conn.Do("BACKUP", to)
+			args := []string{"BACKUP", to}
+			if c.Bool("partial") {
+				args = append(args, "PARTIAL")
+			}
+			status, err := conn.Do(args...)
 			if err != nil {
 				return fmt.Errorf("backup: %w", err)
 			}
 			fmt.Fprintln(a.Out, to)
 			if status.String() != "OK" {
 				fmt.Fprintln(a.Err, status.String())
-				if m, err := backup.Read(to); err == nil {
+				if m, err := backup.Read(to); err == nil && m.Verify(to) != nil {
 					fmt.Fprintln(a.Err, m.Verify(to))
 				}
 			}
@@ -82,7 +87,7 @@ func expandTime(path string, now time.Time) string {
 }
 
 // prune removes the oldest copies until keep are left. It looks only at copies whose names pattern, which
-// ends in {time}, has made.
+// ends in {time}, has made. Partial backups are counted separately, so that they never displace a complete one.
 func prune(pattern string, keep int) error {
 	dir, base := filepath.Split(pattern)
 	prefix, ok := strings.CutSuffix(base, timeMark)
@@ -93,18 +98,24 @@ func prune(pattern string, keep int) error {
 	if err != nil {
 		return fmt.Errorf("backup: %w", err)
 	}
-	var copies []string
+	var complete, partial []string
 	for _, e := range entries { // ReadDir sorts by name
-		at, ok := strings.CutPrefix(e.Name(), prefix)
-		if ok && e.IsDir() && files.IsTimed(at) && !backup.Unfinished(filepath.Join(dir, e.Name())) {
-			copies = append(copies, filepath.Join(dir, e.Name()))
+		path := filepath.Join(dir, e.Name())
+		if at, ok := strings.CutPrefix(e.Name(), prefix); !ok || !e.IsDir() || !files.IsTimed(at) || backup.Unfinished(path) {
+			continue
+		}
+		if m, err := backup.Read(path); err == nil && m.Missing != nil {
+			partial = append(partial, path)
+		} else {
+			complete = append(complete, path)
 		}
 	}
-	for len(copies) > keep {
-		if err := os.RemoveAll(copies[0]); err != nil {
-			return fmt.Errorf("backup: %w", err)
+	for _, copies := range [][]string{complete, partial} {
+		for _, path := range copies[:max(0, len(copies)-keep)] {
+			if err := os.RemoveAll(path); err != nil {
+				return fmt.Errorf("backup: %w", err)
+			}
 		}
-		copies = copies[1:]
 	}
 	return nil
 }

@@ -25,7 +25,7 @@ type ShardReport struct {
 
 func errNoManifest(dir string) error {
 	return fmt.Errorf("%s has data of a shard, but no %s: it is an unfinished backup or only a part of a cluster. "+
-		"Use a whole set that evald backup has made", dir, backup.ManifestFile)
+		"Use a whole set that evald backup has made, or evald cluster recover", dir, backup.ManifestFile)
 }
 
 // checkBackup verifies that dir has exactly the stores that the manifest lists.
@@ -46,11 +46,18 @@ func (a *App) checkBackup(dir string, m *backup.Manifest) error {
 			return err
 		}
 	}
+	if m.Missing != nil {
+		fmt.Fprintf(a.Out, "partial backup: it lacks %v\n", m.Missing)
+	}
 	return nil
 }
 
 // restoreShards copies all stores before it installs any, and installs shard 0 last.
 func (a *App) restoreShards(from, dir string, m *backup.Manifest) error {
+	if m.Missing != nil {
+		return fmt.Errorf("%s is a partial backup, which lacks %v. evald cluster recover --from %[1]s --dir %[3]s starts a cluster "+
+			"without their keys; add --from with an older backup to take them from there", from, m.Missing, dir)
+	}
 	if err := a.checkBackup(from, m); err != nil {
 		return err
 	}

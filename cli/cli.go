@@ -36,7 +36,9 @@ type App struct {
 	CheckShards func(dir string) error
 	// Recover makes the standalone data directory dir from the directory of a stopped cluster node.
 	Recover func(from, dir string, skipLog bool) (Recovery, error)
-	RDB     RDBFormat
+	// RecoverShards, if set, is `evald cluster recover` for shards.
+	RecoverShards func(context.Context, ShardRecovery) error
+	RDB           RDBFormat
 	// ReadConfig, if set, returns the parameters in a server's configuration file.
 	ReadConfig func(file string) (map[string]string, error)
 	// Commands returns every command that functions may call.

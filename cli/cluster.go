@@ -51,7 +51,8 @@ func (a *App) clusterCommand() *cli.Command {
 		Usage: "inspect or change a cluster",
 		Subcommands: []*cli.Command{
 			{Name: "status", Usage: "show the leader, the last election and each follower's lag; or every shard",
-				Flags: append([]cli.Flag{&cli.BoolFlag{Name: "check", Usage: "exit with code 1 if the cluster or a shard has no leader"}}, flags...),
+				Flags: append([]cli.Flag{&cli.BoolFlag{Name: "check",
+					Usage: "exit with code 1 unless every slot has one reachable owner and all nodes belong to one cluster"}}, flags...),
 				Action: func(c *cli.Context) error {
 					if err := noArgs(c); err != nil {
 						return err
@@ -73,12 +74,12 @@ func (a *App) clusterCommand() *cli.Command {
 }
 
 // clusterStatus prints what the leader says of the cluster, or the node at e if there is no leader that answers.
-// With check, a missing leader is an error.
+// With check, a missing leader or a node of another cluster is an error.
 func (a *App) clusterStatus(ctx context.Context, e endpoint, check bool) error {
 	if shards, err := e.shardsPromptly(ctx); err != nil {
 		return err
 	} else if shards != nil {
-		return a.shardStatus(ctx, shards, check)
+		return a.shardStatus(ctx, e, shards, check)
 	}
 	info, err := clusterInfo(ctx, e)
 	if err != nil {
@@ -94,21 +95,39 @@ func (a *App) clusterStatus(ctx context.Context, e endpoint, check bool) error {
 		}
 	}
 	if info["leader"] == "nobody" {
-		fmt.Fprintln(a.Out, "no node leads: "+info["leader_because"])
+		fmt.Fprintln(a.Out, a.worded("no node leads")+": "+info["leader_because"])
 	} else {
-		fmt.Fprintf(a.Out, "%s leads%s: %s\n", info["leader"], leadsSince(info["leader_since"], time.Now()), info["leader_because"])
+		fmt.Fprintf(a.Out, "%s %s%s: %s\n", info["leader"], a.worded("leads"), leadsSince(info["leader_since"], time.Now()),
+			info["leader_because"])
 	}
-	printNodes(a.Out, info)
-	if check && (info["leader"] == "nobody" || info["master_link_status"] == "down") {
+	a.printNodes(a.Out, info)
+	if !check {
+		return nil
+	}
+	if info["leader"] == "nobody" || info["master_link_status"] == "down" {
 		return errors.New("the cluster has no leader")
 	}
-	return nil
+	return remote.Dial(e.openNode).CheckMembers(ctx, e.addr)
 }
 
-func printNodes(w io.Writer, info map[string]string) {
+// worded puts a state into Raft's terms for a person. A script gets the words that it has been written to match.
+func (a *App) worded(state string) string {
+	if !isTerminal(a.Out) {
+		return state
+	}
+	return standardTerms(state)
+}
+
+func standardTerms(state string) string {
+	return strings.NewReplacer("no node leads", "no leader", "leads", "leader", "follows, and has everything", "follower, up to date",
+		"follows, and lacks", "follower, behind by", "follows", "follower", "is silent for", "unreachable for",
+		"copies the data, and has no vote yet", "learner, catching up").Replace(state)
+}
+
+func (a *App) printNodes(w io.Writer, info map[string]string) {
 	for i := 0; info[fmt.Sprint("node", i)] != ""; i++ {
 		addr, state, _ := strings.Cut(info[fmt.Sprint("node", i)], " ")
-		fmt.Fprintf(w, "  %-24s %s\n", addr, state)
+		fmt.Fprintf(w, "  %-24s %s\n", addr, a.worded(state))
 	}
 	ms, _ := strconv.ParseInt(info["clock_offset_ms"], 10, 64)
 	switch offset := time.Duration(ms) * time.Millisecond; {

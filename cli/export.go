@@ -32,6 +32,7 @@ func (a *App) exportCommand() *cli.Command {
 			&cli.StringFlag{Name: "for", Usage: "the `SERVER` that will load it, redis or valkey; leaves out the libraries that it cannot load"},
 			&cli.BoolFlag{Name: "skip-unsupported", Usage: "with --for: leave out the keys that only evald can load"},
 			&cli.BoolFlag{Name: "replace", Usage: "overwrite the file"},
+			&cli.BoolFlag{Name: "partial", Usage: "leave out the shards that are down, and name their slots"},
 		}, accessFlags()...),
 		Action: func(c *cli.Context) error {
 			if err := noArgs(c); err != nil {
@@ -63,7 +64,10 @@ func (a *App) export(c *cli.Context, path string) error {
 	if _, err := os.Stat(path); err == nil && !c.Bool("replace") {
 		return fmt.Errorf("%s already exists (--replace overwrites)", path)
 	}
-	src, err := openDataset(c.Context, e)
+	src, err := (&dataset{partial: c.Bool("partial")}).open(c.Context, e)
+	if errors.As(err, new(shardsUnavailable)) && !c.Bool("partial") {
+		return fmt.Errorf("%w (--partial leaves out the shards that are down)", err)
+	}
 	if err != nil {
 		return err
 	}
@@ -90,6 +94,9 @@ func (a *App) export(c *cli.Context, path string) error {
 		} else {
 			fmt.Fprintf(a.Err, "left out library %s\n", reply.Harmless(library))
 		}
+	}
+	if n := src.missing.Len(); n > 0 {
+		fmt.Fprintf(a.Err, "PARTIAL export, which lacks the keys of %d slots [%v]\n", n, src.missing)
 	}
 	_, err = fmt.Fprintf(a.Out, "%s: %d keys, RDB version %d\n", path, x.keys, x.version)
 	return err
@@ -149,6 +156,9 @@ func (x *exporter) write(w RDBWriter, only int) error {
 	w.Aux("redis-bits", "64")
 	w.Aux("ctime", strconv.FormatInt(time.Now().Unix(), 10))
 	w.Aux("aof-base", "0")
+	if x.src.missing.Len() > 0 {
+		w.Aux("evald-missing-slots", x.src.missing.String())
+	}
 	x.partial = only != allDatabases
 	if err := x.functions(w); err != nil {
 		return err

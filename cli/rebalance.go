@@ -88,8 +88,8 @@ func (e endpoint) shardsPromptly(ctx context.Context) (*remote.Cluster, error) {
 	return shards, err
 }
 
-// shardStatus prints every shard. With check, it is an error if one cannot serve.
-func (a *App) shardStatus(ctx context.Context, shards *remote.Cluster, check bool) error {
+// shardStatus prints every shard. With check, it is an error unless all are of one cluster and serve every slot once.
+func (a *App) shardStatus(ctx context.Context, e endpoint, shards *remote.Cluster, check bool) error {
 	states, trouble := shards.Survey(ctx)
 	if trouble == nil && checkOwners(states) != nil { // the survey may have crossed the commit of a move
 		time.Sleep(200 * time.Millisecond)
@@ -98,6 +98,7 @@ func (a *App) shardStatus(ctx context.Context, shards *remote.Cluster, check boo
 	if trouble == nil {
 		trouble = checkOwners(states)
 	}
+	trouble = errors.Join(trouble, remote.Dial(e.openNode).CheckMembers(ctx, e.addr))
 	var text, details strings.Builder
 	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "shard\tslots\tkeys\tmemory\tleader\tcatalog lag")
@@ -118,7 +119,7 @@ func (a *App) shardStatus(ctx context.Context, shards *remote.Cluster, check boo
 			trouble = errors.Join(trouble, fmt.Errorf("shard %d is loading", s.Number))
 		}
 		fmt.Fprintf(table, "%d\t%s\t%d\t%s\t%s\t%s\n", s.Number, s.Info["shard_slots"], s.Info.Keys(), memory, s.Addr, lag)
-		describeShard(&details, s)
+		a.describeShard(&details, s)
 	}
 	table.Flush()
 	if trouble != nil && !check {
@@ -133,11 +134,14 @@ func (a *App) shardStatus(ctx context.Context, shards *remote.Cluster, check boo
 func checkOwners(states []remote.State) (err error) {
 	unowned, disputed := slots.All(), slots.Set{}
 	for i := range states {
-		disputed = disputed.With(states[i].Slots.Without(unowned))
-		unowned = unowned.Without(states[i].Slots)
+		s := &states[i]
+		disputed, unowned = disputed.With(s.Owned().Without(unowned)), unowned.Without(s.Owned())
+		if n := s.Info.Int("shard_slots"); s.Local == nil && s.Info != nil && n != int64(s.Slots.Len()) {
+			err = errors.Join(err, fmt.Errorf("shard %d owns %d slots, but clients are sent to it for %d", s.Number, n, s.Slots.Len()))
+		}
 	}
 	if n := unowned.Len(); n > 0 {
-		err = fmt.Errorf("%d slots have no owner: %.200s", n, unowned)
+		err = errors.Join(err, fmt.Errorf("%d slots have no owner: %.200s", n, unowned))
 	}
 	if n := disputed.Len(); n > 0 {
 		err = errors.Join(err, fmt.Errorf("%d slots have more than one owner: %.200s", n, disputed))
@@ -146,9 +150,9 @@ func checkOwners(states []remote.State) (err error) {
 }
 
 // describeShard lists the slots, the nodes, the moves in flight, and the last move if it has failed.
-func describeShard(b *strings.Builder, s *remote.State) {
-	fmt.Fprintf(b, "shard %d: slots %v\n", s.Number, s.Slots.Ranges())
-	printNodes(b, s.Info)
+func (a *App) describeShard(b *strings.Builder, s *remote.State) {
+	fmt.Fprintf(b, "shard %d: slots %v\n", s.Number, s.Owned().Ranges())
+	a.printNodes(b, s.Info)
 	for i, m := range s.Moves {
 		if m.Active() || i == 0 && m.State == "failed" {
 			fmt.Fprintf(b, "  move of %v\n", m)

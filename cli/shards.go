@@ -13,6 +13,7 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/internal/slots"
 	"github.com/evald/evald/internal/tool/remote"
 )
 
@@ -60,11 +61,14 @@ type dataset struct {
 
 	stamp     string // of evald's shards
 	unchanged func() error
+	partial   bool      // shards that are down are left out,
+	missing   slots.Set // and these are their slots
 }
 
 // openDataset connects to e or, if e is a node of a Redis Cluster, to all its primaries.
-func openDataset(ctx context.Context, e endpoint) (_ *dataset, err error) {
-	d := &dataset{}
+func openDataset(ctx context.Context, e endpoint) (*dataset, error) { return new(dataset).open(ctx, e) }
+
+func (d *dataset) open(ctx context.Context, e endpoint) (_ *dataset, err error) {
 	defer func() {
 		if err != nil {
 			d.close()
@@ -76,6 +80,9 @@ func openDataset(ctx context.Context, e endpoint) (_ *dataset, err error) {
 	first := d.shards[0]
 	if !first.sharded {
 		return d, d.connectShards(ctx, e)
+	}
+	if d.partial {
+		return nil, errors.New("--partial is for the shards of evald, not for a Redis Cluster")
 	}
 	if d.slots, err = slotMap(first.c, e.addr); err != nil {
 		return nil, fmt.Errorf("%s is a Redis Cluster node, and its primaries cannot be listed: %w", e.addr, err)
@@ -97,18 +104,36 @@ func openDataset(ctx context.Context, e endpoint) (_ *dataset, err error) {
 	return d, d.checkStable()
 }
 
+// shardsUnavailable says that not all shards of evald can be read.
+type shardsUnavailable struct{ error }
+
+func (e shardsUnavailable) Unwrap() error { return e.error }
+
 // connectShards replaces the connection to a shard of evald by one to each.
 func (d *dataset) connectShards(ctx context.Context, e endpoint) error {
 	shards, err := remote.Discover(d.shards[0].c, e.openNode)
 	if shards == nil {
 		return err
 	}
-	if d.stamp, err = shards.Stamp(ctx); err != nil {
-		return err
+	addrs := shards.Owners()
+	if d.partial {
+		addrs, d.missing, d.stamp, err = shards.Available(ctx)
+		d.unchanged = func() error {
+			_, _, now, err := shards.Available(ctx)
+			if err == nil && now != d.stamp {
+				return remote.ErrMoved
+			}
+			return err
+		}
+	} else {
+		d.stamp, err = shards.Stamp(ctx)
+		d.unchanged = func() error { return shards.Unchanged(ctx, d.stamp) }
 	}
-	d.unchanged = func() error { return shards.Unchanged(ctx, d.stamp) }
+	if err != nil {
+		return shardsUnavailable{err}
+	}
 	d.close()
-	for _, addr := range shards.Owners() {
+	for _, addr := range addrs {
 		if err := d.connect(ctx, e.at(addr)); err != nil {
 			return err
 		}

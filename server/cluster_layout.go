@@ -91,6 +91,9 @@ func (m *member) shardCommands() []command.Spec {
 func (m *member) clusterTopology(x *command.Ctx) error {
 	c, list := x.Client.(*conn), m.layout()
 	for i := range list {
+		if m.shards != nil && list[i].Number == m.shards.Network().Self() {
+			list[i].Local = m.shards.Local()
+		}
 		list[i].Nodes = slices.Clone(list[i].Nodes)
 		for j := range list[i].Nodes {
 			n := &list[i].Nodes[j]

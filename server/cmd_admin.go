@@ -16,9 +16,9 @@ func (s *Server) administration() []command.Spec {
 	return command.Family(command.GroupServer, []command.Spec{
 		s.acl.spec(),
 		s.debugSpec(),
-		{Name: "backup", Arity: 2, Since: "extension", Do: s.backup,
+		{Name: "backup", Arity: -2, Since: "extension", Do: s.backup,
 			Flags:      admin | command.NoAsyncLoading | command.NoMulti | command.Internal,
-			Syntax:     "directory",
+			Syntax:     "directory [PARTIAL]",
 			Summary:    "Writes a checkpoint of the store to a new data directory.",
 			Complexity: "O(N) where N is the number of files of the store"},
 		{Name: "bgrewriteaof", Arity: 1, Since: "1.0.0", Do: bgrewriteaof,
@@ -112,11 +112,14 @@ func timeCmd(x *command.Ctx) error {
 
 // backup copies the store into a new directory on the server's machine. A relative path lies in the data
 // directory. Clients on other machines must give a relative path.
-// BACKUP directory
+// BACKUP directory [PARTIAL]
 func (s *Server) backup(x *command.Ctx) error {
 	dir := string(x.Args[1])
 	c, ok := x.Client.(*conn)
+	partial := len(x.Args) == 3 && x.Is(2, "partial")
 	switch {
+	case len(x.Args) > 2 && !partial:
+		return command.Error("ERR wrong number of arguments for 'backup' command")
 	case s.store == nil:
 		return command.Error("ERR persistence is disabled: appendonly is no")
 	case dir == "" || strings.Contains(dir, "\x00"):
@@ -129,7 +132,7 @@ func (s *Server) backup(x *command.Ctx) error {
 		dir = filepath.Join(s.config.Dir, dir)
 	}
 	if s.shards.Enabled() {
-		if all, err := s.shards.BackUp(x, dir); all {
+		if all, err := s.shards.BackUp(x, dir, partial); all {
 			return err
 		}
 	}

@@ -230,7 +230,9 @@ func (s *Server) clusterChanges() []command.Spec {
 	}
 }
 
-var clusterUsage = strings.Split(`CANCELSLOTMIGRATIONS
+var clusterUsage = strings.Split(`ASSIGN <assignment>
+    Set this shard's slots. Used by evald cluster recover.
+CANCELSLOTMIGRATIONS
     Cancel the slot moves from this shard that have not committed.
 COUNTKEYSINSLOT <slot>
     Return the number of keys in <slot>.
@@ -246,6 +248,8 @@ GETSLOTMIGRATIONS
     List the active and recent slot moves of this shard.
 INFO
     Return information about the cluster.
+INSPECT [CATALOG]
+    Return this shard's state as JSON. Used by evald cluster recover.
 KEYSLOT <key>
     Return the hash slot for <key>.
 LINKS

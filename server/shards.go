@@ -150,7 +150,6 @@ func (h *shardHost) Sync() error {
 }
 
 func (h *shardHost) View() *cluster.View                  { return h.member.view }
-func (h *shardHost) Replicated() bool                     { return h.member.inCluster() }
 func (h *shardHost) Leads() bool                          { return h.member.leads }
 func (h *shardHost) Fresh() bool                          { return h.member.fresh(h.config.ReplicaMaxLag) }
 func (h *shardHost) Transfer(to uint64, done func(error)) { h.server().transferLeadership(to, done) }

@@ -3,19 +3,24 @@ package app
 // This file verifies and recovers data directories that no server is using.
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/evald/evald/cli"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/files"
+	"github.com/evald/evald/internal/tool/salvage"
 	"github.com/evald/evald/persistence"
 	"github.com/evald/evald/replica"
 	"github.com/evald/evald/replica/peer"
+	"github.com/evald/evald/server"
 )
 
 // check verifies a store, and the Raft log if dir is a node's. Rows of functions, scripts and users are read but not run.
@@ -69,7 +74,10 @@ func promote(ks *engine.Keyspace, dir string) error {
 	return errors.Join(store.Sync(), store.Close())
 }
 
-const raftLogFault = "the Raft log: "
+const (
+	raftLogFault = "the Raft log: "
+	nodeScratch  = "node" // where recoverNode copies the node's directory
+)
 
 // recoverNode makes a standalone store in dir from a copy of a node's directory. The caller removes the rest of dir.
 func recoverNode(from, dir string, skipLog bool) (none cli.Recovery, err error) {
@@ -88,7 +96,7 @@ func recoverNode(from, dir string, skipLog bool) (none cli.Recovery, err error) 
 			return none, fmt.Errorf("cannot read %s. --skip-log recovers the older state without it", fault)
 		}
 	}
-	scratch := filepath.Join(dir, "node")
+	scratch := filepath.Join(dir, nodeScratch)
 	var self peer.Identity
 	if !skipLog {
 		if self, err = peer.StoredIdentity(from); err != nil {
@@ -103,6 +111,28 @@ func recoverNode(from, dir string, skipLog bool) (none cli.Recovery, err error) 
 	}
 	r, err := replica.Recover(scratch, self.ID, dir)
 	return cli.Recovery(r), err
+}
+
+// recoverShards is `evald cluster recover` for shards.
+func recoverShards(ctx context.Context, r cli.ShardRecovery) error {
+	if r.Addr == "" && !slices.ContainsFunc(r.From, salvage.Sharded) {
+		return cli.ErrNotSharded
+	}
+	parameters, err := new(server.Options).Parameters()
+	if err != nil {
+		return err
+	}
+	job := salvage.Job{From: r.From, Addr: r.Addr, Dial: r.Dial, Dir: r.Dir, Out: r.Out, Confirm: r.Confirm}
+	job.Replay = func(from, dir string) (salvage.Position, error) {
+		at, err := recoverNode(from, dir, r.SkipLog)
+		err = errors.Join(err, os.RemoveAll(filepath.Join(dir, nodeScratch)))
+		return salvage.Position{Term: at.Term, Index: at.Index, Unconfirmed: at.Unconfirmed}, err
+	}
+	job.SharesParameter = func(name string) bool {
+		p := parameters.Find(name)
+		return p != nil && !p.PerNode && name != "tls-port"
+	}
+	return job.Run(ctx)
 }
 
 // anyRow accepts every row that is not a key.

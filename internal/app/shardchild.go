@@ -206,10 +206,16 @@ func (c *shardChild) openMesh(ctx context.Context, t *peer.Transport, self peer.
 		}
 	}
 	m, err := mesh.Open(ctx, o)
-	if err == nil {
-		c.number.Store(int64(m.Self()))
+	if err != nil {
+		return nil, err
 	}
-	return m, err
+	c.number.Store(int64(m.Self()))
+	if o.Dir != "" { // the state file has its content now, and a copy of the directory must not contact this cluster
+		if err := mesh.WriteRecovered(o.Dir, nil); err != nil {
+			return nil, errors.Join(err, m.Close())
+		}
+	}
+	return m, nil
 }
 
 // removalGrace is how long a removed shard still answers, so that the reply to CLUSTER FORGETSHARD arrives.
@@ -222,9 +228,14 @@ func (c *shardChild) prepare(ctx context.Context, o *mesh.Options) (err error) {
 	}
 	if c.isFirst(c.Index) { // if only shard 0 was restored, it stays in the cluster of the other directories
 		known, err := c.known()
-		if err == nil {
-			o.Known = known.Snapshot()
+		if err != nil {
+			return err
 		}
+		if o.Known = known.Snapshot(); known.Registry != nil || !o.Founder || c.Private {
+			return nil
+		}
+		claim, err := c.readClaim(0)
+		o.Probation = claim != nil || !persistence.Exists(c.Dir) // and not an unsharded server that gets shards
 		return err
 	}
 	if !o.Founder {

@@ -81,6 +81,11 @@ func (p *shardPlan) readClaim(index int) (claim *topo.Claim, err error) {
 // known merges what the directories remember of the cluster.
 func (p *shardPlan) known() (*topo.Table, error) {
 	t := new(topo.Table)
+	recovered, err := mesh.ReadRecovered(p.Dir)
+	if err != nil {
+		return nil, err
+	}
+	t.Merge(recovered)
 	for _, i := range p.indexes() {
 		s, err := p.readState(i)
 		if err != nil {

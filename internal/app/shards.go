@@ -33,6 +33,7 @@ type shardPlan struct {
 	Members []string // of --cluster
 	Listen  string   // without --cluster: the host of the peer port,
 	Secret  string   // and its secret
+	Private bool     // that secret is random, so no other machine can connect
 	Salt    [16]byte
 	Token   string // of the supervisor's HTTP requests
 }
@@ -167,7 +168,7 @@ func (p *shardPlan) locate(start *config.Table) error {
 		return errors.New("--join needs a secret: use the same --set cluster-secret=... on every machine")
 	}
 	if p.Secret == "" || p.Options.InMemory {
-		p.Secret = rand.Text()
+		p.Secret, p.Private = rand.Text(), true
 		return nil
 	}
 	for i, host := range hosts {

@@ -19,6 +19,15 @@ type Shard struct {
 	Slots  slots.Set
 	// Removed is set for a shard that has left for good. In a Topology it has no nodes, and its number is not used again.
 	Removed bool `json:",omitempty"`
+	// Local is set only in the reply to CLUSTER TOPOLOGY, for the shard of the process that replies.
+	Local *Local `json:",omitempty"`
+}
+
+// Local is what a process knows of itself, and not from announcements.
+type Local struct {
+	Incarnation string    // equal in all processes of one cluster, and different in a restored copy; "" while it forms
+	Owned       slots.Set // by its store. Shard.Slots also has those that it owned last, and that no shard claims
+	Stranger    string    `json:",omitempty"` // a node of another cluster that expects one of its shards at this address
 }
 
 // Node returns the member with an id, or nil.

@@ -11,7 +11,8 @@ import (
 const newer = `client|capa client|triggers cluster|forgetshard cluster|topology
 commandlog failover increx msetex psync replconf script|errors script|record
 script|recording sync trigger xackdel xdelex xnack
-cluster|cancelslotmigrations cluster|getslotmigrations cluster|migrateslots cluster|slot-stats`
+cluster|cancelslotmigrations cluster|getslotmigrations cluster|migrateslots cluster|slot-stats
+cluster|assign cluster|inspect`
 
 // HasNewerRules reports whether a node of release 9d09ff5 would refuse one of u's rules, and so lock the user out.
 func (u *User) HasNewerRules() bool {

@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -53,7 +54,8 @@ type State struct {
 	Cluster   string
 	Shards    int // that it knows of
 	Slots     slots.Set
-	Unsettled bool // a move is in doubt, or it has no catalog yet
+	Unsettled bool  // a move is in doubt, or it has no catalog yet
+	WaitsFor  []int // the shards that can settle it
 	Error     string
 }
 
@@ -86,12 +88,14 @@ type coordinator struct {
 	id, dir string
 	known   int   // shard numbers in use
 	numbers []int // of the shards that were not removed
+	absent  []int // of those that a partial backup leaves out
 	conns   []net.Conn
 	states  []State
 }
 
 // Take has every leader write its part below the absolute path dir on its own machine, and then writes the manifest here.
-func Take(ctx context.Context, network shard.Network, dir string) (*Manifest, error) {
+// With partial, it leaves out the shards that have no reachable leader.
+func Take(ctx context.Context, network shard.Network, dir string, partial bool) (*Manifest, error) {
 	if entries, _ := os.ReadDir(dir); len(entries) > 0 {
 		return nil, fmt.Errorf("%s is not empty", dir)
 	}
@@ -109,26 +113,45 @@ func Take(ctx context.Context, network shard.Network, dir string) (*Manifest, er
 	defer cancel()
 	err := co.each(func(i int) (err error) {
 		if co.conns[i], err = network.Dial(dialing, co.numbers[i], 0, Service); err == nil {
-			context.AfterFunc(ctx, func() { co.conns[i].Close() })
+			c := co.conns[i]
+			context.AfterFunc(ctx, func() { c.Close() })
 		}
 		return err
 	})
-	if err == nil {
+	if err != nil && !partial {
+		return nil, fmt.Errorf("the backup failed: %w (evald backup --partial leaves out the shards that are down)", err)
+	}
+	if co.dropAbsent(); len(co.conns) > 0 {
 		err = co.run()
 	}
 	if err != nil {
 		return nil, fmt.Errorf("the backup failed: %w", err)
 	}
 	m := &Manifest{Format: 1, ID: co.id, Cluster: co.states[0].Cluster, Time: time.Now().UTC()}
+	if co.absent != nil {
+		m.Format, m.Missing = partialFormat, &Missing{Shards: co.absent, Slots: slots.All()}
+	}
 	for i, state := range co.states {
 		host, _, _ := net.SplitHostPort(co.conns[i].RemoteAddr().String())
 		m.Shards = append(m.Shards, Part{Number: co.numbers[i], Host: host, Path: Dir(dir, i), Slots: state.Slots})
+		if m.Missing != nil {
+			m.Missing.Slots = m.Missing.Slots.Without(state.Slots)
+		}
 	}
 	text, _ := json.MarshalIndent(m, "", "  ") // plain data
 	return m, writeFile(dir, ManifestFile, text)
 }
 
-// run pauses again until it finds no handover of slots in flight. None begins during a pause.
+func (co *coordinator) dropAbsent() {
+	for i := len(co.conns) - 1; i >= 0; i-- {
+		if co.conns[i] == nil {
+			co.absent = slices.Insert(co.absent, 0, co.numbers[i])
+			co.numbers, co.conns, co.states = slices.Delete(co.numbers, i, i+1), slices.Delete(co.conns, i, i+1), co.states[1:]
+		}
+	}
+}
+
+// run pauses again until it finds no handover of slots in flight, except with an absent shard. None begins during a pause.
 func (co *coordinator) run() error {
 	for end := time.Now().Add(settleTime); ; time.Sleep(20 * time.Millisecond) {
 		for _, step := range []Step{Pause, Report} {
@@ -149,10 +172,18 @@ func (co *coordinator) run() error {
 func (co *coordinator) settled() error {
 	var owned []slots.Set
 	for i, state := range co.states {
-		if state.Unsettled || state.Shards > co.known {
+		stuck := state.WaitsFor != nil && !slices.ContainsFunc(state.WaitsFor, func(n int) bool { return !slices.Contains(co.absent, n) })
+		if state.Unsettled && !stuck || state.Shards > co.known {
 			return fmt.Errorf("shard %d is waiting for a move or a join", co.numbers[i])
 		}
 		owned = append(owned, state.Slots)
+	}
+	if co.absent != nil {
+		rest := slots.All()
+		for _, set := range owned {
+			rest = rest.Without(set)
+		}
+		owned = append(owned, rest)
 	}
 	return partition(owned)
 }

@@ -60,7 +60,7 @@ func (l *leader) Do(_ context.Context, r Request) (s State, err error) {
 func TestFailureLeavesNoManifestAndResumes(t *testing.T) {
 	for step := range Resume {
 		dir, l := t.TempDir(), &leaders{failAt: step}
-		if _, err := Take(t.Context(), l, dir); err == nil || !strings.Contains(err.Error(), "shard 2: new leader") {
+		if _, err := Take(t.Context(), l, dir, false); err == nil || !strings.Contains(err.Error(), "shard 2: new leader") {
 			t.Errorf("step %d: %v", step, err)
 		}
 		l.serving.Wait()
@@ -75,7 +75,7 @@ func TestFailureLeavesNoManifestAndResumes(t *testing.T) {
 
 func TestPartOfAnotherBackup(t *testing.T) {
 	dir := t.TempDir()
-	if _, err := Take(t.Context(), &leaders{failAt: Resume}, dir); err != nil {
+	if _, err := Take(t.Context(), &leaders{failAt: Resume}, dir, false); err != nil {
 		t.Fatal(err)
 	}
 	m, err := Read(dir)

@@ -20,15 +20,28 @@ const (
 	// ManifestFile is written last.
 	ManifestFile = "backup.json"
 	partFile     = "backup.id" // next to each store
+
+	partialFormat = 2 // of a manifest with Missing
 )
 
-// A Manifest describes a complete backup.
+// A Manifest describes a finished backup.
 type Manifest struct {
 	Format  int       `json:"format"`
 	ID      string    `json:"id"`
 	Cluster string    `json:"cluster"`
 	Time    time.Time `json:"time"`
 	Shards  []Part    `json:"shards"`
+	Missing *Missing  `json:"missing,omitempty"` // nil unless it is partial
+}
+
+// Missing is what a partial backup lacks.
+type Missing struct {
+	Shards []int     `json:"shards"`
+	Slots  slots.Set `json:"slots"`
+}
+
+func (m *Missing) String() string {
+	return fmt.Sprintf("shards %v with %d slots [%v]", m.Shards, m.Slots.Len(), m.Slots)
 }
 
 // A Part says where a shard has written its checkpoint.
@@ -68,12 +81,15 @@ func Read(dir string) (*Manifest, error) {
 	if err := json.Unmarshal(bytes.TrimPrefix(text, []byte("\ufeff")), m); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	if m.Format != 1 || m.ID == "" {
+	if m.Format != 1 && m.Format != partialFormat || m.ID == "" {
 		return nil, fmt.Errorf("%s is not a backup manifest that this release reads", path)
 	}
 	var owned []slots.Set
 	for _, p := range m.Shards {
 		owned = append(owned, p.Slots)
+	}
+	if m.Missing != nil {
+		owned = append(owned, m.Missing.Slots)
 	}
 	if err := partition(owned); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)

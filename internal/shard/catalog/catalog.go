@@ -7,6 +7,7 @@ package catalog
 import (
 	"bytes"
 	"cmp"
+	"fmt"
 	"slices"
 )
 
@@ -14,6 +15,17 @@ import (
 type Version struct {
 	Number uint64
 	Stamp  uint64 // random: a shard 0 that was recovered from an older state uses numbers again
+}
+
+// VersionRow is the named row that has a shard's Version: its number and stamp, in decimal.
+const VersionRow = "Cversion"
+
+// ParseVersion reads the value of VersionRow. It returns the zero Version for anything else.
+func ParseVersion(value []byte) (v Version) {
+	if _, err := fmt.Sscan(string(value), &v.Number, &v.Stamp); err != nil {
+		return Version{}
+	}
+	return v
 }
 
 // A Row is the new state of a named row.

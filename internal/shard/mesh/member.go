@@ -81,6 +81,8 @@ var ErrUnsharded = errors.New("the data directory belongs to a sharded cluster: 
 func (m *Member) Check() (err error) {
 	own := m.KS.Ownership()
 	switch {
+	case m.Mesh != nil && m.Mesh.contested() != nil:
+		return m.Mesh.contested()
 	case m.row == nil || own == nil:
 		return nil
 	case m.Mesh == nil:

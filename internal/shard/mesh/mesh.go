@@ -11,6 +11,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -34,6 +35,7 @@ type Options struct {
 	Founder   bool        // this node enrolls its group; the other members wait for that
 	Claim     *topo.Claim
 	Reset     int  // see topo.Enrollment
+	Probation bool // this start creates a cluster, at an address that another one may still use
 	Processes int  // of this machine
 	Preferred bool // this node should lead its Raft group
 	Log       *slog.Logger
@@ -61,6 +63,7 @@ type Mesh struct {
 	links    map[topo.Peer]context.CancelFunc
 	services map[string]func(from int, c net.Conn)
 	server   Server
+	stranger stranger
 }
 
 // Open returns once the process has a shard number. Only the first start of a directory needs other processes for that.
@@ -68,6 +71,11 @@ func Open(ctx context.Context, o Options) (*Mesh, error) {
 	m := &Mesh{opts: o, changed: make(chan struct{}), stale: make(chan struct{}, 1), heard: map[uint64]int{},
 		news: make(chan struct{}), links: map[topo.Peer]context.CancelFunc{}, services: map[string]func(int, net.Conn){}}
 	m.table.Merge(o.Known)
+	if o.Probation || o.Contested {
+		if err := m.listenForStrangers(ctx); err != nil {
+			return nil, err
+		}
+	}
 	if err := m.save(); err != nil { // first, so that a lost reply is followed by the same request
 		return nil, err
 	}
@@ -146,6 +154,18 @@ type header struct {
 	Shard       int
 	Generation  uint64
 	Node, To    uint64 // To is 0 for any node
+	Cluster     string // release 0.2 sends neither this
+	Addr        string // nor its address for clients
+}
+
+func readHeader(c net.Conn) (h header, err error) {
+	c.SetDeadline(time.Now().Add(callTimeout))
+	err = receive(c, &h)
+	if h.Addr == "" {
+		host, _, _ := net.SplitHostPort(c.RemoteAddr().String())
+		h.Addr = net.JoinHostPort(host, "PORT")
+	}
+	return h, err
 }
 
 const (
@@ -161,9 +181,10 @@ func (m *Mesh) dial(ctx context.Context, p topo.Peer, service string) (net.Conn,
 	if err != nil {
 		return nil, fmt.Errorf("%s:%d: %w", p.Host, p.Port, err)
 	}
-	h := header{Service: service, Shard: m.number, Node: m.opts.Node.ID, To: p.ID}
+	h := header{Service: service, Shard: m.number, Node: m.opts.Node.ID, To: p.ID,
+		Addr: net.JoinHostPort(m.opts.Node.Host, strconv.Itoa(m.opts.Node.Port))}
 	if r := m.Registry(); r != nil {
-		h.Incarnation, h.Generation = r.Incarnation, m.generation(r)
+		h.Cluster, h.Incarnation, h.Generation = r.Cluster, r.Incarnation, m.generation(r)
 	}
 	var refusal string
 	if err = exchange(ctx, c, h, &refusal); err == nil && refusal == "" {
@@ -185,9 +206,8 @@ func (m *Mesh) generation(r *topo.Registry) uint64 {
 }
 
 func (m *Mesh) accept(c net.Conn) {
-	var h header
-	c.SetDeadline(time.Now().Add(callTimeout))
-	if receive(c, &h) != nil {
+	h, err := readHeader(c)
+	if err != nil {
 		c.Close()
 		return
 	}
@@ -205,6 +225,9 @@ func (m *Mesh) admit(h header) (serve func(int, net.Conn), refusal string) {
 	defer m.mu.Unlock()
 	r := m.table.Registry
 	switch e := r.Entry(h.Shard); {
+	case r != nil && h.fromStranger(m.opts.Node.ID, r):
+		m.noteStranger(&h, r)
+		return nil, "a node of another cluster has this address now: see evald cluster recover"
 	case h.To != 0 && h.To != m.opts.Node.ID:
 		return nil, "another node has this address now"
 	case r != nil && h.Incarnation != "" && h.Incarnation != r.Incarnation:

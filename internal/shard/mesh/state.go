@@ -26,6 +26,7 @@ type State struct {
 	Node       cluster.Node
 	Starts     uint64 // the term of an unreplicated shard
 	Divide     int    // shard 0 was created empty, and divides the slots among this many shards
+	Contested  bool   `json:",omitempty"` // it has stopped for another cluster, so the next start listens for that one
 	Known      topo.Update
 }
 
@@ -48,6 +49,34 @@ func ReadState(dir string) (s State, err error) {
 	return s, nil
 }
 
+// RecoveredFile is in the directory of a rebuilt shard 0 until its first start. It has the topology of the running shards.
+const RecoveredFile = "recovered.json"
+
+// WriteRecovered writes the RecoveredFile, or removes it if u is nil.
+func WriteRecovered(dir string, u *topo.Update) error {
+	path := filepath.Join(dir, RecoveredFile)
+	if u != nil {
+		return files.Replace(path, func(f *os.File) error { return json.NewEncoder(f).Encode(u) })
+	}
+	if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+// ReadRecovered returns the zero Update if dir has no RecoveredFile.
+func ReadRecovered(dir string) (u topo.Update, err error) {
+	path := filepath.Join(dir, RecoveredFile)
+	text, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return u, nil
+	}
+	if err == nil && json.Unmarshal(text, &u) != nil {
+		err = fmt.Errorf("%s is corrupt: repeat evald cluster recover", path)
+	}
+	return u, err
+}
+
 func (m *Mesh) save() error {
 	if m.opts.Dir == "" {
 		return nil
@@ -56,6 +85,7 @@ func (m *Mesh) save() error {
 	defer m.saving.Unlock()
 	s, path := m.opts.State, filepath.Join(m.opts.Dir, StateFile)
 	m.Read(func(t *topo.Table) { s.Known = t.Snapshot() })
+	s.Contested = m.contested() != nil
 	err := os.MkdirAll(m.opts.Dir, 0o755)
 	if err == nil {
 		files.RemoveAbandoned(path)

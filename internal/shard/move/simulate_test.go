@@ -43,6 +43,9 @@ type state struct {
 	keys    [simSlots][slotKeys]int
 	catalog uint64
 	time    int64
+
+	// The number of each key's last write, in true order; and those numbers when an import was last prepared.
+	writes, prepared [simSlots][slotKeys]int
 }
 
 // An operation is what a client did to a slot. It takes effect, and is acknowledged, when its entry is durable.
@@ -63,6 +66,8 @@ type simShard struct {
 	leader, former *node         // either may be nil
 	skew           time.Duration // of its wall clock
 	time           int64         // server time minus true time in ns, when the last leader ended
+	past           []state       // the durable ones
+	gone           bool          // for good
 }
 
 type packet struct {
@@ -79,7 +84,7 @@ type world struct {
 	shards  [simShards]simShard
 	packets []packet
 	arrival [simShards][simShards]time.Duration // of the last packet of a connection
-	payload [][3]int                            // slot, key and value; a record is an index
+	payload [][4]int                            // slot, key, value and write; a record is an index
 	unique  int
 
 	// What clients have been told.
@@ -93,6 +98,8 @@ type world struct {
 	epoch      [simSlots]uint64
 	owner      [simSlots]int
 	fired      map[int]bool
+
+	acknowledged map[int]bool // by the numbers in state.writes
 
 	seen map[string]int
 	err  error
@@ -161,6 +168,9 @@ func (n *node) Save(o *engine.Ownership) {
 		o.Prepared = nil
 	case n.bug == "leftovers forgotten":
 		o.Leftover = slots.Set{}
+	}
+	if o.Prepared != n.live.own.Prepared {
+		n.live.prepared = n.live.writes
 	}
 	n.live.own = o
 	n.write(nil)
@@ -243,7 +253,7 @@ func (x *simExporter) Next(int) (records []byte) {
 		if n := x.n; len(*list) > 0 {
 			slot, key := (*list)[0][0], (*list)[0][1]
 			records, *list = append(records, byte(len(n.payload)>>8), byte(len(n.payload))), (*list)[1:]
-			n.payload = append(n.payload, [3]int{slot, key, n.live.keys[slot][key]})
+			n.payload = append(n.payload, [4]int{slot, key, n.live.keys[slot][key], n.live.writes[slot][key]})
 		}
 	}
 	return records
@@ -265,7 +275,7 @@ func (im simImporter) Apply(records []byte) error {
 	}
 	for ; len(records) > 0; records = records[2:] {
 		r := im.n.payload[int(records[0])<<8|int(records[1])]
-		im.n.live.keys[r[0]][r[1]] = r[2]
+		im.n.live.keys[r[0]][r[1]], im.n.live.writes[r[0]][r[1]] = r[2], r[3]
 		im.n.write(nil)
 	}
 	return nil
@@ -291,7 +301,9 @@ func (n *node) serve(slot int) {
 	default:
 		keys[key] = n.unique
 	}
-	op.after = *keys
+	if op.after = *keys; op.after != op.before {
+		n.live.writes[slot][key] = n.unique
+	}
 	n.write(op)
 	if x := n.exporter; x != nil && x.set.Has(slot) && op.after != op.before && !(waits && n.bug == "late write missed") {
 		x.changed = append(x.changed, [2]int{slot, key})
@@ -305,7 +317,8 @@ func (n *node) flush() {
 	n.flushes++
 	for slot, before := range n.live.keys {
 		n.live.keys[slot] = [slotKeys]int{}
-		if n.live.own.Slots.Has(slot) {
+		if n.unique++; n.live.own.Slots.Has(slot) {
+			n.live.writes[slot] = [slotKeys]int{n.unique, n.unique, n.unique}
 			n.write(&operation{slot: slot, before: before})
 		}
 	}
@@ -316,6 +329,7 @@ func (n *node) flush() {
 func (n *node) sync(count int) {
 	for _, e := range n.log[:count] {
 		n.shards[n.number].durable = e.state
+		n.shards[n.number].remember()
 		if e.op != nil {
 			n.acknowledge(e)
 		}
@@ -345,6 +359,9 @@ func (w *world) acknowledge(e entry) {
 		w.failf("catalog version fell in slot %d", slot)
 	}
 	w.checkTTL(slot, e)
+	for _, write := range e.writes[slot] {
+		w.acknowledged[write] = true
+	}
 	w.keys[slot], w.time[slot], w.catalog[slot], w.fired[op.fired] = op.after, e.time, e.catalog, op.fired != 0
 }
 
@@ -413,7 +430,7 @@ func (w *world) tick(operator bool) {
 	w.deliver()
 	for i := range w.shards {
 		s := &w.shards[i]
-		if s.leader == nil && w.chance(10) {
+		if s.leader == nil && !s.gone && w.chance(10) {
 			s.leader = &node{world: w, number: i, live: s.durable}
 			s.leader.startClock()
 			s.leader.m = New(s.leader)
@@ -483,6 +500,9 @@ func (w *world) unsettled() string {
 	}
 	for i := range w.shards {
 		s := &w.shards[i]
+		if s.gone {
+			continue
+		}
 		if o := s.durable.own; s.leader == nil || !s.leader.m.Idle() || s.leader.frozen[0]|o.Leftover[0] != 0 ||
 			o.Prepared != nil || o.Released != nil {
 			return "a move has not ended"
@@ -504,8 +524,8 @@ func (w *world) settle() {
 	}
 }
 
-func simulate(seed int, bug string, seen map[string]int) *world {
-	w := &world{rng: rand.New(rand.NewPCG(uint64(seed), 0)), bug: bug, fired: map[int]bool{}, seen: seen}
+func newWorld(seed int, bug string, seen map[string]int) *world {
+	w := &world{rng: rand.New(rand.NewPCG(uint64(seed), 0)), bug: bug, fired: map[int]bool{}, acknowledged: map[int]bool{}, seen: seen}
 	w.faults = []int{0, 1, 3, 10}[w.rng.IntN(4)]
 	for i := range w.shards {
 		w.shards[i].durable.own = &engine.Ownership{Shard: i}
@@ -514,24 +534,41 @@ func simulate(seed int, bug string, seen map[string]int) *world {
 		w.owner[slot] = slot % simShards
 		w.shards[slot%simShards].durable.own.Slots.Add(slot)
 	}
+	for i := range w.shards {
+		w.shards[i].remember()
+	}
+	return w
+}
+
+func simulate(seed int, bug string, seen map[string]int) *world {
+	w := newWorld(seed, bug, seen)
 	for i := 0; i < 1000 && w.err == nil; i++ {
 		w.tick(true)
 	}
+	w.calm()
+	w.finish()
+	return w
+}
+
+// calm ends the faults.
+func (w *world) calm() {
 	w.faults = 0
 	for i := range w.shards {
 		w.shards[i].former, w.shards[i].skew = nil, 0
 	}
+}
+
+// finish checks that the cluster becomes healthy.
+func (w *world) finish() {
 	w.settle()
 	w.awaitClocks()
-	if w.err == nil { // without faults, a move succeeds
-		to := (w.owner[0] + 1) % simShards
+	if to := (w.owner[0] + 1) % simShards; w.err == nil && !w.shards[to].gone { // without faults, a move succeeds
 		w.shards[w.owner[0]].leader.m.Start(slots.Set{1}, to)
 		w.settle()
 		if w.owner[0] != to {
 			w.failf("the last move failed")
 		}
 	}
-	return w
 }
 
 func TestSimulate(t *testing.T) {

@@ -103,7 +103,9 @@ func (w *world) awaitClocks() {
 	for end := w.now + time.Minute; w.err == nil; w.tick(false) {
 		worst := time.Duration(0)
 		for i := range w.shards {
-			worst = max(worst, w.shards[i].leader.clock.Offset().Abs())
+			if !w.shards[i].gone {
+				worst = max(worst, w.shards[i].leader.clock.Offset().Abs())
+			}
 		}
 		if worst < maxSkew/4 {
 			return

@@ -117,6 +117,7 @@ func (m *Machine) take(in *imported, msg *Message) error {
 		return err
 	}
 	h := in.Handover
+	h.Time = msg.Time // by which a recovery compares this copy with the source's
 	m.save(func(o *engine.Ownership) { o.Prepared = &h })
 	in.Keys, in.KeysCopied = msg.Usage.Keys, msg.Usage.Keys
 	m.enter(in.Status, InDoubt, "")

@@ -108,18 +108,19 @@ type Enrollment struct {
 // Lost returns the refusal of an empty directory in the place of a shard that owns slots.
 func Lost(number int) error {
 	if number == 0 {
-		return fmt.Errorf("the data of shard %d, which holds the catalog, is missing: put it back, or restore a backup", number)
+		return fmt.Errorf("the data of shard %d, which holds the catalog, is missing: put it back, or rebuild it with "+
+			"evald cluster recover", number)
 	}
-	return fmt.Errorf("the data of shard %d is missing: put its directory back, restore a backup, or start once with "+
-		"--reset-shard %[1]d to serve its slots without their keys", number)
+	return fmt.Errorf("the data of shard %d is missing: put its directory back, rebuild it with evald cluster recover, or start "+
+		"once with --reset-shard %[1]d to serve its slots without their keys", number)
 }
 
 // CheckAge refuses a store that lacks a slot move which the shard, or the new owner of one of its slots, has announced.
 func (t *Table) CheckAge(number int, epoch uint64, owned slots.Set) error {
 	for _, r := range t.records {
 		if r != nil && r.Epoch > epoch && (r.Number == number || owned.Without(r.Slots) != owned) {
-			return fmt.Errorf("this copy of shard %d predates a slot move (epoch %d, not %d): use a newer one, or restore "+
-				"all shards from one backup into an empty directory", number, epoch, r.Epoch)
+			return fmt.Errorf("this copy of shard %d predates a slot move (epoch %d, not %d): use a newer one, or pass it to "+
+				"evald cluster recover --from", number, epoch, r.Epoch)
 		}
 	}
 	return nil
@@ -133,10 +134,19 @@ func (t *Table) Enroll(r *Registry, q Enrollment, running func(number int) bool)
 	}
 	r = r.next()
 	number := slices.IndexFunc(r.Entries, func(e Entry) bool { return e.Place == q.Place && !e.Removed })
-	if q.Claim != nil {
+	switch reset := r.Entry(q.Reset); {
+	case q.Claim != nil:
 		number = q.Claim.Shard
-	} else if number < 0 {
+	case number >= 0:
+	case q.Reset == 0:
 		number, r.Entries = len(r.Entries), append(r.Entries, Entry{})
+	case reset == nil:
+		return nil, fmt.Errorf("--reset-shard: the cluster has no shard %d", q.Reset)
+	case reset.Machines == q.Machines:
+		return nil, fmt.Errorf("--reset-shard %d replaces one shard, and this directory would add another: use evald cluster recover "+
+			"to replace several, or drop the flag to add one", q.Reset)
+	default: // a replacement with a new address
+		number = q.Reset
 	}
 	e, last := r.Entry(number), t.Record(max(number, 0))
 	switch {
@@ -158,7 +168,7 @@ func (t *Table) Enroll(r *Registry, q Enrollment, running func(number int) bool)
 	case q.Reset != number:
 		return nil, Lost(number)
 	case last == nil || last.Slots != t.Unclaimed(number):
-		return nil, fmt.Errorf("cannot reset shard %d, because its slots are uncertain: restore a backup", number)
+		return nil, fmt.Errorf("cannot reset shard %d, because its slots are uncertain: use evald cluster recover", number)
 	default:
 		e.Slots = last.Slots
 	}

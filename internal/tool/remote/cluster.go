@@ -58,14 +58,15 @@ func greetsAsShard(conn *respclient.Client) bool {
 
 // Open is Discover on a connection of its own.
 func Open(ctx context.Context, addr string, dial Dial) (c *Cluster, err error) {
-	err = dial.with(ctx, addr, func(conn *respclient.Client) error {
+	err = dial.With(ctx, addr, func(conn *respclient.Client) error {
 		c, err = Discover(conn, dial)
 		return err
 	})
 	return c, err
 }
 
-func (dial Dial) with(ctx context.Context, addr string, use func(*respclient.Client) error) error {
+// With calls use with a new connection, which closes when ctx ends.
+func (dial Dial) With(ctx context.Context, addr string, use func(*respclient.Client) error) error {
 	conn, err := dial(ctx, addr)
 	if err != nil {
 		return err
@@ -136,7 +137,7 @@ func (c *Cluster) Owners() (addrs []string) {
 // Each calls use with a new connection to each of Owners, and stops at the first error.
 func (c *Cluster) Each(ctx context.Context, use func(*respclient.Client) error) error {
 	for _, addr := range c.Owners() {
-		if err := c.dial.with(ctx, addr, use); err != nil {
+		if err := c.dial.With(ctx, addr, use); err != nil {
 			return fmt.Errorf("shard at %s: %w", addr, err)
 		}
 	}
@@ -160,6 +161,25 @@ func (c *Cluster) Stamp(ctx context.Context) (stamp string, err error) {
 		err = ErrMoved
 	}
 	return stamp, err
+}
+
+// Available returns the leaders that own slots, the slots that none of them has, and a stamp as Stamp does.
+func (c *Cluster) Available(ctx context.Context) (addrs []string, missing slots.Set, stamp string, err error) {
+	states, _ := c.Survey(ctx) // each state has its own error
+	missing = slots.All()
+	for i := range states {
+		switch s := &states[i]; {
+		case refused(s.Err):
+			return nil, missing, "", fmt.Errorf("shard %d: %w", s.Number, s.Err)
+		case s.Err == nil && s.Info["loading"] != "1" && s.Owned().Len() > 0:
+			addrs, missing = append(addrs, s.Addr), missing.Without(s.Owned())
+			stamp += fmt.Sprintln(s.Number, s.Term, s.Epoch, s.Owned())
+		}
+	}
+	if addrs == nil {
+		err = errors.New("no shard that owns slots is available")
+	}
+	return addrs, missing, stamp, err
 }
 
 // Unchanged returns an error unless Stamp still returns stamp.

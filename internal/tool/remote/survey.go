@@ -17,6 +17,7 @@ import (
 	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/internal/shard"
+	"github.com/evald/evald/internal/slots"
 )
 
 // A State is one shard. If Err is set, it has only what other shards know.
@@ -26,6 +27,14 @@ type State struct {
 	Info  reply.Info
 	Moves []Move // newest first; none if the user may not list them
 	Err   error
+}
+
+// Owned returns the slots that the shard's store has. For a leader of release 0.2, these are the slots to which it directs clients.
+func (s *State) Owned() slots.Set {
+	if s.Local == nil {
+		return s.Slots
+	}
+	return s.Local.Owned
 }
 
 // A Move is an entry of CLUSTER GETSLOTMIGRATIONS.
@@ -131,7 +140,7 @@ func (c *Cluster) findLeader(ctx context.Context, sh *shard.Shard) (s State, vie
 func (c *Cluster) ask(ctx context.Context, addr string, use func(*respclient.Client) error) error {
 	ctx, cancel := context.WithTimeout(ctx, replyTimeout)
 	defer cancel()
-	return c.dial.with(ctx, addr, use)
+	return c.dial.With(ctx, addr, use)
 }
 
 // Do runs one quick command on a node.

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/shard/backup"
 )
 
@@ -36,6 +37,14 @@ func (b *backupPause) Do(term context.Context, r backup.Request) (state backup.S
 		o := sh.host.KS.Ownership()
 		state = backup.State{Cluster: o.Cluster, Slots: o.Slots, Shards: len(sh.network.Topology().Shards),
 			Unsettled: !sh.admitted || o.Prepared != nil || o.Released != nil}
+		for _, h := range []*engine.Handover{o.Prepared, o.Released} {
+			if h != nil {
+				state.WaitsFor = append(state.WaitsFor, h.Peer)
+			}
+		}
+		if !sh.admitted {
+			state.WaitsFor = append(state.WaitsFor, 0)
+		}
 		return true
 	})
 	return state, cmp.Or(ended, err)
@@ -83,7 +92,7 @@ func (b *backupPause) resume() {
 }
 
 // BackUp is BACKUP of all shards. It returns false if this server is the only shard, and should copy its own store.
-func (sh *Shard) BackUp(x *command.Ctx, dir string) (all bool, err error) {
+func (sh *Shard) BackUp(x *command.Ctx, dir string, partial bool) (all bool, err error) {
 	if sh.host.KS.Ownership() == nil && !sh.Distributed() {
 		return false, nil
 	}
@@ -91,11 +100,17 @@ func (sh *Shard) BackUp(x *command.Ctx, dir string) (all bool, err error) {
 		return true, command.Error("ERR " + err.Error())
 	}
 	return true, sh.host.Clients.Later(x, func() ([]byte, error) {
-		reply := "+OK\r\n"
-		m, err := backup.Take(sh.life, sh.network, dir)
-		if err == nil && m.Verify(dir) != nil {
-			reply = "+OK, in parts on several machines: " + backup.ManifestFile + " lists what to collect\r\n"
+		m, err := backup.Take(sh.life, sh.network, dir, partial)
+		if err != nil {
+			return nil, err
 		}
-		return []byte(reply), err
+		reply := "+OK"
+		if m.Missing != nil {
+			reply = "+PARTIAL backup, which lacks " + m.Missing.String()
+		}
+		if m.Verify(dir) != nil {
+			reply += ", in parts on several machines: " + backup.ManifestFile + " lists what to collect"
+		}
+		return []byte(reply + "\r\n"), nil
 	})
 }

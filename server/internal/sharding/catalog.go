@@ -16,7 +16,7 @@ import (
 
 // The catalog's own rows. They sort first, so an update flushes the scripts before it adds any.
 const (
-	versionRow     = "Cversion" // number and stamp, in decimal
+	versionRow     = catalog.VersionRow
 	scriptFlushRow = "Cflush"   // changes with every SCRIPT FLUSH
 	defaultSeenRow = "Cdefault" // the default user when shard 0's leader began; a flag or file may have changed it
 	defaultUserRow = string(namedrow.User) + "default"

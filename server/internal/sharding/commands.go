@@ -1,6 +1,6 @@
 package sharding
 
-// The CLUSTER subcommands that move slots and remove shards.
+// The CLUSTER subcommands that move slots, and remove and recover shards.
 
 import (
 	"github.com/evald/evald/command"
@@ -37,6 +37,17 @@ func (sh *Shard) Commands(clustered func(command.Handler) command.Handler) []com
 			Syntax:     "number [FORCE]",
 			Summary:    "Removes a shard without slots for good. An extension.",
 			Complexity: "O(1)"},
+		{Name: "inspect", Arity: -2, Since: "7.2.0", Do: clustered(sh.inspect),
+			Flags:      read | command.NoMulti,
+			Syntax:     "[CATALOG]",
+			Summary:    "Returns this shard's state as JSON, for evald cluster recover. An extension.",
+			Complexity: "O(N) where N is the number of slots, plus the size of the catalog",
+			Tips:       []string{"nondeterministic_output"}},
+		{Name: "assign", Arity: 3, Since: "7.2.0", Do: sharded(mv.assign),
+			Flags:      change,
+			Syntax:     "assignment",
+			Summary:    "Sets this shard's slots, as planned by evald cluster recover. An extension.",
+			Complexity: "O(N) where N is the number of slots"},
 		{Name: "migrateslots", Arity: -4, Since: "7.2.0", Do: sharded(mv.migrate),
 			Flags:      change,
 			Syntax:     "SLOTSRANGE start-slot end-slot [start-slot end-slot ...] NODE node-id",

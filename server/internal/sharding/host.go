@@ -77,7 +77,6 @@ type Store interface {
 // Group is the shard's Raft group. An unreplicated shard is the leader of a group of one.
 type Group interface {
 	View() *cluster.View
-	Replicated() bool
 	Leads() bool
 	// Fresh reports whether this follower has caught up with its leader.
 	Fresh() bool

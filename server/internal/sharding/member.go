@@ -54,6 +54,8 @@ func (sh *Shard) Open(h Host) {
 // Enabled reports whether the server is a shard.
 func (sh *Shard) Enabled() bool { return sh.network != nil }
 
+func (sh *Shard) replicated() bool { return sh.host.Mesh.Options().Replicated }
+
 // Network returns the connections to the other shards.
 func (sh *Shard) Network() shard.Network { return sh.network }
 
@@ -138,7 +140,7 @@ func (sh *Shard) Decide(q mesh.Request) error {
 			done(mesh.ErrRetry)
 		case q.Lead == 0:
 			sh.state.Decide(q, done)
-		case !h.Group.Replicated() || sh.moves.active() || sh.paused():
+		case !sh.replicated() || sh.moves.active() || sh.paused():
 			done(mesh.ErrRetry)
 		default:
 			h.Group.Transfer(q.Lead, done)

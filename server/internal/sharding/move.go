@@ -161,7 +161,7 @@ func (mv *slotMoves) guard(c Client, x *command.Ctx) error {
 			return nil
 		}
 		switch name := spec.FullName(); {
-		case name == "replicaof" || name == "slaveof" || name == "failover" && !mv.sh.host.Group.Replicated():
+		case name == "replicaof" || name == "slaveof" || name == "failover" && !mv.sh.replicated():
 			return errMoveLink
 		case own.Prepared == nil || !flushes(name, args):
 		case x.Script != nil:

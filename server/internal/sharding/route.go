@@ -74,7 +74,7 @@ func (sr *slotRouter) redirect(x *command.Ctx) error {
 		return err
 	}
 	split := sr.split()
-	sr.host.Env.Standalone = !split && !sr.host.Group.Replicated()
+	sr.host.Env.Standalone = !split && !sr.replicated()
 	slot, broken := sr.classify(c, x)
 	var err error
 	switch {

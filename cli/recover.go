@@ -1,0 +1,169 @@
+package cli
+
+// This file has `evald cluster recover`.
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+)
+
+// Recovery describes the store that App.Recover has made.
+type Recovery struct {
+	Term, Index uint64 // of the newest Raft entry in it
+	Replayed    uint64 // entries taken from the Raft log
+	Unconfirmed uint64 // those among them that the node did not know to be committed
+}
+
+// ShardRecovery is the argument of App.RecoverShards.
+type ShardRecovery struct {
+	From    []string
+	Dir     string // "" removes the lost shards
+	SkipLog bool
+	Addr    string // of a running node, or ""
+	Dial    func(ctx context.Context, addr string) (net.Conn, error)
+	Out     io.Writer
+	// Confirm returns nil to apply the printed plan. routine says that it involves no running shard and gives up no slot.
+	Confirm func(routine bool) error
+}
+
+// ErrNotSharded is what App.RecoverShards returns, before any output, for the directory of an unsharded node.
+var ErrNotSharded = errors.New("not the directory of a shard")
+
+var errDryRun = errors.New("dry run")
+
+func (a *App) recoverCommand() *cli.Command {
+	return &cli.Command{
+		Name:  "recover",
+		Usage: "bring a cluster back into service from the nodes, directories and backups that survive",
+		Description: "Use it when a majority of the nodes, or a whole shard, is lost for good. It does not change the --from directories.\n" +
+			"For shards it prints a plan with what may be lost, and asks before it applies that. See docs/recovery.md.",
+		Flags: append([]cli.Flag{
+			repeatable("from", "the data `DIR` of a stopped survivor; for shards also a backup, and repeatable"),
+			&cli.StringFlag{Name: "addr", Usage: "a node of any shard that still runs: " + addressForms},
+			&cli.StringFlag{Name: "dir", Usage: "the data `DIR` to create; without it, the running shards take over from the lost ones"},
+			&cli.BoolFlag{Name: "skip-log", Usage: "ignore a corrupt or missing Raft log, and lose the writes that only it has"},
+			&cli.BoolFlag{Name: "dry-run", Usage: "with shards: print the plan, and change nothing"},
+			&cli.BoolFlag{Name: "yes", Usage: "apply the plan without asking"},
+		}, accessFlags()...),
+		Action: func(c *cli.Context) error {
+			if err := noArgs(c); err != nil {
+				return err
+			}
+			err := a.recover(c)
+			if err != nil && c.Context.Err() != nil {
+				err = errInterrupted
+			}
+			if err != nil {
+				return fmt.Errorf("cluster recover: %w", err)
+			}
+			return nil
+		},
+	}
+}
+
+func (a *App) recover(c *cli.Context) error {
+	r := ShardRecovery{From: repeated(c, "from"), Dir: c.String("dir"), SkipLog: c.Bool("skip-log"), Out: harmlessWriter{a.Out}}
+	switch {
+	case len(r.From) == 0 && c.String("addr") == "":
+		return errors.New("name what survives: --from for a directory or a backup, --addr for a running shard")
+	case len(r.From) > 0 && r.Dir == "":
+		return errors.New("--from needs --dir, the data directory to create")
+	case r.Dir != "":
+		if err := requireUnused(r.Dir); err != nil {
+			return err
+		}
+	}
+	if c.String("addr") != "" {
+		e, err := a.server(c, "addr")
+		if err != nil {
+			return err
+		}
+		r.Addr, r.Dial = e.addr, e.openNode
+	}
+	r.Confirm = func(routine bool) error {
+		switch {
+		case c.Bool("dry-run"):
+			return errDryRun
+		case c.Bool("yes"), routine && len(r.From) == 1: // scripts written for release 0.2 expect no question
+			return nil
+		}
+		return a.confirmPlan(c.Context)
+	}
+	err := ErrNotSharded
+	if a.RecoverShards != nil {
+		err = a.RecoverShards(c.Context, r)
+	}
+	switch {
+	case errors.Is(err, errDryRun):
+		_, err = fmt.Fprintln(a.Out, "dry run: nothing was changed")
+	case !errors.Is(err, ErrNotSharded):
+	case len(r.From) != 1 || r.Addr != "" || c.Bool("dry-run"):
+		err = errors.New("--addr, --dry-run and a second --from are for shards. Recover an unsharded cluster from one stopped node")
+	default:
+		err = a.recoverNode(r.From[0], r.Dir, r.SkipLog)
+	}
+	return err
+}
+
+func (a *App) confirmPlan(ctx context.Context) error {
+	answer := make(chan string, 1)
+	fmt.Fprint(a.Out, "Apply this plan? Type yes: ")
+	go func() {
+		line := ""
+		if a.In != nil {
+			line, _ = bufio.NewReader(a.In).ReadString('\n') // no answer is a refusal
+		}
+		answer <- line
+	}()
+	select {
+	case <-ctx.Done():
+		return errInterrupted
+	case line := <-answer:
+		if !isTerminal(a.In) {
+			fmt.Fprintln(a.Out)
+		}
+		if !strings.EqualFold(strings.TrimSpace(line), "yes") {
+			return errors.New("not confirmed, so nothing was changed (--yes confirms)")
+		}
+		return nil
+	}
+}
+
+func (a *App) recoverNode(from, dir string, skipLog bool) error {
+	var r Recovery
+	var result StoreReport
+	err := installStore(dir, func(scratch string) (err error) {
+		if r, err = a.Recover(from, scratch, skipLog); err != nil {
+			return err
+		}
+		if result, err = a.Check(scratch); err != nil || len(result.Faults) == 0 {
+			return err
+		}
+		return a.printReport(from, result)
+	})
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(a.Out, "recovered %d keys to %s\nposition: term %d, index %d (%d entries replayed from the Raft log)\n",
+		result.Keys, dir, r.Term, r.Index, r.Replayed)
+	missing := "all writes; this node has recorded none"
+	if !result.LastWrite.IsZero() {
+		missing = "writes acknowledged after " + result.LastWrite.UTC().Format(time.RFC3339Nano) + ", the newest one recovered"
+	}
+	fmt.Fprintf(a.Out, "may be missing: %s. Lock fences issued by such writes will be issued again\n", missing)
+	if r.Unconfirmed > 0 {
+		fmt.Fprintf(a.Out, "may be extra: the last %d entries were not known to be committed, so clients may have had no reply\n",
+			r.Unconfirmed)
+	}
+	_, err = fmt.Fprintf(a.Out, "next: start one node with --dir %s and the others with empty directories. "+
+		"Never start an old node's directory again\n", dir)
+	return err
+}

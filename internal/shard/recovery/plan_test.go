@@ -1,0 +1,58 @@
+package recovery
+
+// The simulation in package move checks which keys a plan saves. These are the cases that it does not produce.
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/shard/topo"
+	"github.com/evald/evald/internal/slots"
+)
+
+func TestPlans(t *testing.T) {
+	low, high := slots.Of(slots.Range{Last: 8191}), slots.Of(slots.Range{First: 8192, Last: 16383})
+	of := func(name string, number int, epoch uint64, set slots.Set, c Copy) *Copy {
+		c.Name, c.Running, c.Shard, c.Epoch, c.Slots = name, strings.HasPrefix(name, "live"), number, epoch, set
+		return &c
+	}
+	first, second := of("live0", 0, 1, low, Copy{}), of("live1", 1, 1, high, Copy{})
+	for name, c := range map[string]struct {
+		copies []*Copy
+		change func(*topo.Registry)
+		want   string
+	}{
+		"the term counts before the time": {want: "1:8192-16383<elected", copies: []*Copy{first,
+			of("deposed", 1, 1, high, Copy{Group: "g", Term: 2, Index: 9, Time: 9}),
+			of("elected", 1, 1, high, Copy{Group: "g", Term: 3, Index: 8, Time: 8})}},
+		"an outdated copy has been started": {want: "1:8192-16383<owner", copies: []*Copy{
+			of("stale", 0, 1, slots.All(), Copy{Time: 9}), of("owner", 1, 3, high, Copy{Time: 5})}},
+		"a directory takes nothing from a running shard": {want: "0:0-8191<live0", copies: []*Copy{first,
+			of("future", 1, 9, slots.All(), Copy{Time: 9})}},
+		"a removed shard only gives keys": {want: "0:0-8191<old 0:8192-16383<removed", change: func(r *topo.Registry) { *r = *r.Remove(1) },
+			copies: []*Copy{of("old", 0, 1, low, Copy{}), of("removed", 1, 1, high, Copy{})}},
+		"no store is rebuilt": {want: "only old has slot 8192", copies: []*Copy{first, of("live1", 1, 2, slots.Set{}, Copy{}),
+			of("old", 1, 1, high, Copy{})}},
+		"two leaders": {want: "both run shard 1", copies: []*Copy{first, second, of("live2", 1, 1, high, Copy{})}},
+		"one machine": {want: "shares its machines", copies: []*Copy{second}, change: func(r *topo.Registry) { r.Entries[1].Machines = "" }},
+		"another cluster": {want: "x belongs to another cluster", copies: []*Copy{first,
+			of("x", 1, 1, high, Copy{Ownership: engine.Ownership{Cluster: "other"}})}},
+	} {
+		r := topo.NewRegistry("", 2).TakeOver("g", "i")
+		if r.Entries[1].Machines = "b"; c.change != nil {
+			c.change(r)
+		}
+		plan, err := New(c.copies, &topo.Table{Registry: r}, true)
+		got := fmt.Sprint(err)
+		for i := 0; err == nil && i < len(plan.Shards); i++ {
+			for _, p := range plan.Shards[i].Pieces {
+				got += fmt.Sprintf(" %d:%v<%s", plan.Shards[i].Shard, p.Slots, p.Whole.Name)
+			}
+		}
+		if !strings.Contains(got, c.want) {
+			t.Errorf("%s: %s, want %s", name, got, c.want)
+		}
+	}
+}

@@ -1,0 +1,97 @@
+package salvage
+
+// The plan as the operator reads it.
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/evald/evald/internal/shard/recovery"
+	"github.com/evald/evald/internal/slots"
+	"github.com/evald/evald/internal/tool/remote"
+)
+
+func instant(micros int64) string {
+	return time.UnixMicro(micros).UTC().Format("2006-01-02T15:04:05.000Z")
+}
+
+func describeSlots(set slots.Set) string { return fmt.Sprintf("%d slots [%v]", set.Len(), set) }
+
+func names(copies []*recovery.Copy) string {
+	var list []string
+	for _, c := range copies {
+		list = append(list, c.Name)
+	}
+	return strings.Join(list, ", ")
+}
+
+func (j *Job) print(plan *recovery.Plan) {
+	fmt.Fprintln(j.Out, "plan:")
+	unseen, rewinds := false, false
+	for i := range plan.Shards {
+		s := &plan.Shards[i]
+		fmt.Fprintf(j.Out, "  shard %d: %s\n", s.Shard, j.describeAction(s))
+		for _, p := range s.Pieces {
+			current := p.Owned && p.Whole.Running
+			if !current {
+				fmt.Fprintf(j.Out, "    %s\n", describePiece(&p))
+			}
+			rewinds = rewinds || !current
+		}
+		if s.Action == recovery.Assign && s.Base.Slots.Without(s.Slots).Len() > 0 {
+			fmt.Fprintf(j.Out, "    DELETED: its keys in %s, which a newer owner serves too\n", describeSlots(s.Base.Slots.Without(s.Slots)))
+		}
+		if st := j.stores[s.Base]; st != nil && st.unconfirmed > 0 {
+			fmt.Fprintf(j.Out, "    may be extra: the last %d entries were not known to be committed, so clients may have had no reply\n",
+				st.unconfirmed)
+		}
+		unseen = unseen || s.Action != recovery.Keep && s.Action != recovery.Assign && (s.Base == nil || s.Base.Backup)
+	}
+	if c := plan.Catalog; c != nil {
+		fmt.Fprintf(j.Out, "  users, libraries and parameters: catalog version %d from %s\n", c.Catalog, c.Name)
+	}
+	if rewinds {
+		fmt.Fprintln(j.Out, "Lock fences issued by missing writes will be issued again: raise them before clients connect.")
+	}
+	if unseen && j.Addr == "" {
+		fmt.Fprintln(j.Out, "No running shard was asked. If one still runs, or can be started, add --addr with its address to keep it.")
+	} else if unseen {
+		fmt.Fprintln(j.Out, "If a lost shard can come back with its disk, wait for it instead: that loses nothing.")
+	}
+}
+
+func (j *Job) describeAction(s *recovery.Shard) string {
+	last := ""
+	if r := j.known.Record(s.Shard); r != nil && r.Node(r.Leader) != nil {
+		last = " (last at " + remote.Addr(r.Node(r.Leader)) + ")"
+	}
+	switch {
+	case s.Action == recovery.Keep:
+		return fmt.Sprintf("runs at %s, and keeps its %d slots", s.Base.Name, s.Slots.Len())
+	case s.Action == recovery.Assign:
+		return fmt.Sprintf("runs at %s with %d slots, and will have %d", s.Base.Name, s.Base.Slots.Len(), s.Slots.Len())
+	case s.Action == recovery.Remove:
+		return "lost" + last + ", and will be removed; --dir would rebuild it"
+	case s.Base == nil:
+		return fmt.Sprintf("lost%s, and will be rebuilt with %d slots", last, s.Slots.Len())
+	case s.Base.Group != "":
+		return fmt.Sprintf("will be rebuilt with %d slots from %s (term %d, index %d)", s.Slots.Len(), s.Base.Name, s.Base.Term, s.Base.Index)
+	}
+	return fmt.Sprintf("will be rebuilt with %d slots from %s", s.Slots.Len(), s.Base.Name)
+}
+
+func describePiece(p *recovery.Piece) string {
+	switch {
+	case p.Whole == nil && p.Fragments == nil:
+		return "LOST: all keys in " + describeSlots(p.Slots) + ", of which no copy was found"
+	case p.Whole == nil:
+		return "INCOMPLETE: " + describeSlots(p.Slots) + " get only what an interrupted move has left in " + names(p.Fragments) +
+			"; keys may be missing, and large values cut short"
+	}
+	text := fmt.Sprintf("%s from %s; may be missing: writes acknowledged after %s", describeSlots(p.Slots), p.Whole.Name, instant(p.Time))
+	if p.Fragments != nil {
+		text += "; keys that it lacks are added from an interrupted move in " + names(p.Fragments)
+	}
+	return text
+}

@@ -1,0 +1,173 @@
+// Package salvage is `evald cluster recover` for shards. It examines directories and running shards, has package recovery make a
+// plan, and carries that out: it writes a store for each shard that does not run, and tells the running ones their slots.
+//
+// It never changes the directories that it reads. The new stores appear only after the running shards have changed, so an
+// interrupted run can simply be repeated.
+package salvage
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/evald/evald/internal/base/files"
+	"github.com/evald/evald/internal/shard/backup"
+	"github.com/evald/evald/internal/shard/mesh"
+	"github.com/evald/evald/internal/shard/recovery"
+	"github.com/evald/evald/internal/shard/topo"
+	"github.com/evald/evald/internal/tool/remote"
+)
+
+// A Job is one recovery.
+type Job struct {
+	From []string // data directories and backups
+	Addr string   // of any running node, or ""
+	Dial remote.Dial
+	Dir  string // for the rebuilt shards; "" removes the lost shards instead
+	Out  io.Writer
+
+	// Confirm returns nil to apply the plan that has been printed. routine says that no running shard is involved, and that every
+	// shard and every slot has a whole copy.
+	Confirm func(routine bool) error
+	// Replay makes a standalone store in dir from the directory of a Raft node.
+	Replay func(from, dir string) (Position, error)
+	// SharesParameter reports whether a stored parameter belongs to the catalog.
+	SharesParameter func(name string) bool
+
+	stores  map[*recovery.Copy]*store
+	running *survey
+	known   topo.Table
+}
+
+// A Position is how far a Raft node's log went.
+type Position struct{ Term, Index, Unconfirmed uint64 }
+
+func (j *Job) scratch(name ...string) string {
+	return filepath.Join(j.Dir, "recover.part", filepath.Join(name...))
+}
+
+// Run returns nil once the whole plan is applied.
+func (j *Job) Run(ctx context.Context) (err error) {
+	if j.Dir != "" {
+		if _, err := os.Stat(filepath.Join(j.Dir, mesh.StateFile)); err == nil {
+			return fmt.Errorf("%s still belongs to a shard: use an empty directory", j.Dir)
+		}
+		if err := os.RemoveAll(j.scratch()); err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, os.RemoveAll(j.scratch())) }()
+	}
+	plan, err := j.plan(ctx)
+	if err != nil {
+		return err
+	}
+	j.print(plan)
+	if !slices.ContainsFunc(plan.Shards, func(s recovery.Shard) bool { return s.Action != recovery.Keep }) {
+		fmt.Fprintln(j.Out, "nothing to recover: every shard runs, and every slot has one owner")
+		return nil
+	}
+	if err := j.Confirm(j.routine(plan)); err != nil {
+		return err
+	}
+	return j.apply(ctx, plan)
+}
+
+func (j *Job) plan(ctx context.Context) (*recovery.Plan, error) {
+	stored, err := j.examineAll(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for attempt := 0; ; attempt++ {
+		if j.running, err = j.survey(ctx); err != nil {
+			return nil, err
+		}
+		j.mergeTopologies(stored)
+		plan, err := recovery.New(slices.Concat(j.running.copies(), stored), &j.known, j.Dir != "")
+		if !errors.Is(err, recovery.ErrMoving) || attempt == maxAttempts || !pause(ctx) {
+			return plan, err
+		}
+	}
+}
+
+// mergeTopologies keeps what the newest incarnation knew. A backup may stem from an earlier one, whose versions are unrelated.
+func (j *Job) mergeTopologies(stored []*recovery.Copy) {
+	var updates []topo.Update
+	for _, n := range j.running.nodes {
+		updates = append(updates, n.Known)
+	}
+	stored = slices.Clone(stored)
+	slices.SortStableFunc(stored, func(a, b *recovery.Copy) int { return cmp.Compare(b.Time, a.Time) })
+	for _, c := range stored {
+		updates = append(updates, j.stores[c].known...)
+	}
+	j.known = topo.Table{}
+	for _, u := range updates {
+		if r := j.known.Registry; u.Registry != nil && (r == nil || r.Incarnation == u.Registry.Incarnation) {
+			j.known.Merge(u)
+		}
+	}
+}
+
+func (j *Job) routine(plan *recovery.Plan) bool {
+	return j.Addr == "" && !slices.ContainsFunc(plan.Shards, func(s recovery.Shard) bool {
+		return s.Base == nil || slices.ContainsFunc(s.Pieces, func(p recovery.Piece) bool { return p.Whole == nil })
+	})
+}
+
+func (j *Job) apply(ctx context.Context, plan *recovery.Plan) error {
+	var rebuilt []int
+	for i := range plan.Shards {
+		if s := &plan.Shards[i]; s.Action == recovery.Rebuild {
+			keys, err := j.rebuild(ctx, plan, s, backup.Dir(j.scratch("new"), len(rebuilt)))
+			if err != nil {
+				return fmt.Errorf("rebuild shard %d: %w; nothing was changed", s.Shard, err)
+			}
+			fmt.Fprintf(j.Out, "shard %d: recovered %d keys to %s\n", s.Shard, keys, backup.Dir(j.Dir, len(rebuilt)))
+			rebuilt = append(rebuilt, s.Shard)
+		}
+	}
+	if err := j.changeRunning(ctx, plan); err != nil {
+		return fmt.Errorf("incomplete: %w. Run the command again", err)
+	}
+	if len(rebuilt) == 0 {
+		fmt.Fprintln(j.Out, "next: run evald cluster status --check. Never start a lost shard's directory again")
+		return nil
+	}
+	if err := j.install(rebuilt); err != nil {
+		return fmt.Errorf("incomplete: %w. Empty %s, and run the command again", err, j.Dir)
+	}
+	join := ""
+	if rebuilt[0] != 0 {
+		join = " --join " + j.running.leader(0).addr
+	}
+	fmt.Fprintf(j.Out, "next: start with --dir %s --shards %d%s, and run evald cluster status --check\n"+
+		"      with --cluster, start the other machines with empty directories, all with --shards %[2]d%[3]s\n"+
+		"      never start an old directory of these shards again\n", j.Dir, len(rebuilt), join)
+	return nil
+}
+
+// install moves the new stores into place, the first one last.
+func (j *Job) install(rebuilt []int) error {
+	for i := 1; i < len(rebuilt); i++ {
+		if err := os.Rename(backup.Dir(j.scratch("new"), i), backup.Dir(j.Dir, i)); err != nil {
+			return err
+		}
+	}
+	var known *topo.Update // without running shards, the result is a separate cluster, like a restored backup
+	if rebuilt[0] == 0 && j.Addr != "" {
+		known = new(topo.Update)
+		*known = j.known.Snapshot()
+	}
+	if err := errors.Join(mesh.WriteRecovered(j.Dir, known), files.SyncDir(os.Open, j.Dir)); err != nil {
+		return err
+	}
+	if err := os.Rename(j.scratch("new", "store"), filepath.Join(j.Dir, "store")); err != nil {
+		return err
+	}
+	return files.SyncDir(os.Open, j.Dir)
+}

@@ -1,0 +1,224 @@
+// Package recovery runs every row of the table in docs/recovery.md on real processes.
+package recovery
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/tool/remote"
+)
+
+// rows has the drills of each situation, by the text of the table's first column.
+var rows = map[string]map[string]func(drill){
+	"crash or power failure":                                         {"crash": drill.crash},
+	"a minority of nodes is lost":                                    {"minority": drill.minority},
+	"data was deleted by mistake, or a single server's disk is lost": {"restore": drill.restore},
+	"a majority of nodes is lost for good":                           {"majority": drill.majority},
+	"all machines of a sharded cluster are lost":                     {"restore-shards": drill.restoreShards},
+	"a shard is down, and you need a backup or an export":            {"partial": drill.partial},
+	"the machine of shard 0 is lost or wiped": {"first": drill.firstWiped,
+		"first-unnoticed": drill.firstWipedUnnoticed, "first-backup": drill.firstFromBackup},
+	"another shard is lost, and there is a replacement":  {"replace": drill.replace, "source-lost": drill.sourceLost},
+	"another shard is lost, and there is no replacement": {"target-lost": drill.targetLost},
+	"a shard is lost, and its keys are expendable":       {"reset": drill.reset},
+	"a majority of the machines of replicated shards is lost": {"source-lagged": drill.sourceLagged,
+		"target-lagged": drill.targetLagged},
+	"a shard refuses to start because it predates a slot move": {"outdated": drill.outdated},
+}
+
+// elsewhere has the rows whose tests on real processes are in another package: a file, and the test in it.
+var elsewhere = map[string][2]string{
+	"you need the state of a chosen instant": {"../archive/restore_test.go", "TestUndoAFlush"},
+}
+
+func TestEveryRowHasADrill(t *testing.T) {
+	page, err := os.ReadFile("../../docs/recovery.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, table, _ := strings.Cut(string(page), "| situation | use |\n|---|---|\n")
+	table, _, _ = strings.Cut(table, "\n\n")
+	unlisted := maps.Clone(rows)
+	for line := range strings.Lines(table) {
+		situation := strings.TrimSpace(strings.Split(line, "|")[1])
+		if other, ok := elsewhere[situation]; ok {
+			if source, err := os.ReadFile(other[0]); !strings.Contains(string(source), "\nfunc "+other[1]+"(") {
+				t.Errorf("the row %q has lost its test %s: %v", situation, other[1], err)
+			}
+		} else if len(rows[situation]) == 0 {
+			t.Errorf("no test for the row %q", situation)
+		}
+		delete(unlisted, situation)
+	}
+	for situation := range unlisted {
+		t.Errorf("the table has no row %q", situation)
+	}
+}
+
+func TestDrills(t *testing.T) {
+	bin := proctest.Build(t)
+	var running sync.WaitGroup
+	turns := make(chan struct{}, 4) // they mostly wait, so more than t.Parallel would allow on a small machine
+	for _, drills := range rows {
+		for name, run := range drills {
+			running.Go(func() {
+				turns <- struct{}{}
+				defer func() { <-turns }()
+				t.Run(name, func(t *testing.T) { run(drill{t, bin}) })
+			})
+		}
+	}
+	running.Wait()
+}
+
+type drill struct {
+	*testing.T
+	bin string
+}
+
+func (d drill) must(err error) {
+	d.Helper()
+	if err != nil {
+		d.Fatal(err)
+	}
+}
+
+// try runs evald with input on its standard input. A pattern that starts with ! expects a failure.
+func (d drill) try(input, pattern string, args ...string) error {
+	pattern, fails := strings.CutPrefix(pattern, "!")
+	cmd := proctest.Command(d.bin, args...)
+	cmd.Stdin = strings.NewReader(input)
+	out, err := cmd.CombinedOutput()
+	if fails != (err != nil) || !regexp.MustCompile("(?s)"+pattern).Match(out) {
+		return fmt.Errorf("evald %s: %v, want %s in\n%s", strings.Join(args, " "), err, pattern, out)
+	}
+	if slices.Contains(args, "recover") {
+		d.Logf("evald %s\n%s", strings.Join(args, " "), out)
+	}
+	return nil
+}
+
+func (d drill) evald(pattern string, args ...string) {
+	d.Helper()
+	d.must(d.try("", pattern, args...))
+}
+
+// recover runs `evald cluster recover`, and answers its question with yes.
+func (d drill) recover(pattern string, args ...string) {
+	d.Helper()
+	d.must(d.try("yes\n", pattern, append([]string{"cluster", "recover"}, args...)...))
+}
+
+func (d drill) status(pattern, addr string) {
+	d.Helper()
+	proctest.Eventually(d, func() error { return d.try("", pattern, "cluster", "status", "--check", "--addr", addr) })
+}
+
+// call runs a command, and follows a redirect. It returns the reply or the error as text.
+func call(addr string, args ...string) string {
+	reply, err := proctest.Do(addr, args...)
+	if err == nil {
+		return reply
+	}
+	if _, to, ok := remote.ParseMoved(strings.TrimPrefix(err.Error(), addr+": ")); ok {
+		if reply, err = proctest.Do(to, args...); err == nil {
+			return reply
+		}
+	}
+	return "error: " + err.Error()
+}
+
+// await repeats a command until its reply matches.
+func (d drill) await(pattern, addr string, args ...string) {
+	d.Helper()
+	proctest.Eventually(d, func() error {
+		if got := call(addr, args...); !regexp.MustCompile(pattern).MatchString(got) {
+			return fmt.Errorf("%s: %q: got %.300q, want %s", addr, args, got, pattern)
+		}
+		return nil
+	})
+}
+
+// as runs a command as a user.
+func as(addr, user string, args ...string) string {
+	c, err := respclient.Dial(context.Background(), addr)
+	if err != nil {
+		return err.Error()
+	}
+	defer c.Close()
+	if _, err := c.Do("AUTH", user, "pw"); err != nil {
+		return err.Error()
+	}
+	v, err := c.Do(args...)
+	if err != nil {
+		return err.Error()
+	}
+	return v.String()
+}
+
+// There is a key in each quarter of the slots, in this order. Each has a large hash beside it.
+var keys = [4]string{"b", "c", "d", "a"} // slots 3300, 7365, 11298 and 15495
+
+const (
+	write = `for i = 1, 2000 do redis.call('HSET', KEYS[2], i, ARGV[1] .. string.rep('x', 100)) end
+return redis.call('SET', KEYS[1], ARGV[1], 'EX', 3600)`
+	read = `local v = redis.call('GET', KEYS[1]) or '-'
+local whole = v == '-' and redis.call('EXISTS', KEYS[2]) == 0 or
+  redis.call('TTL', KEYS[1]) > 3000 and redis.call('HLEN', KEYS[2]) == 2000 and redis.call('HGET', KEYS[2], 2000):sub(1, 1) == v
+return whole and v or 'damaged'`
+)
+
+// fill gives all keys a value of one character.
+func (d drill) fill(addr, value string) {
+	d.Helper()
+	for _, key := range keys {
+		d.await("^OK$", addr, "EVAL", write, "2", key, "{"+key+"}big", value)
+	}
+}
+
+// holds checks the value of each key, where - stands for none, and that each takes a write.
+func (d drill) holds(addr, values string) {
+	d.Helper()
+	for i, key := range keys {
+		d.await("^OK$", addr, "SET", "{"+key+"}new", "1")
+		if got := call(addr, "EVAL", read, "2", key, "{"+key+"}big"); got != values[i:i+1] {
+			d.Fatalf("key %s is %s, want %c", key, got, values[i])
+		}
+	}
+}
+
+func (d drill) backup(addr string) string {
+	d.Helper()
+	dir := filepath.Join(d.TempDir(), "backup")
+	d.evald("", "backup", "--addr", addr, "--to", dir)
+	return dir
+}
+
+// lose ends a machine, and moves its directory away. It returns the new place.
+func (d drill) lose(c *proctest.Cluster, machine int) string {
+	d.Helper()
+	c.Nodes[machine].Kill()
+	old := filepath.Join(d.TempDir(), "old")
+	d.must(os.Rename(c.Dir(machine), old))
+	return old
+}
+
+func (d drill) logs(p *proctest.Process, want string) {
+	d.Helper()
+	proctest.Eventually(d, func() error {
+		if !strings.Contains(p.Log(), want) {
+			return fmt.Errorf("the log of %s lacks %q", p.Addr, want)
+		}
+		return nil
+	})
+}
