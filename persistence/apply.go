@@ -1,50 +1,52 @@
 package persistence
 
+// The applier is a goroutine that flushes the write buffer: when it is full, when the WAL needs a file back, and for a reader
+// of the tables. Commits continue into a second buffer, and wait only if the disk falls far behind.
+
 import (
-	"encoding/binary"
+	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
-
-	"github.com/cockroachdb/pebble/v2"
+	"syscall"
 )
 
-// The applier gives Pebble the rows of commits that are in the log. It is a goroutine. Nobody who waits for a commit waits
-// for it, unless Pebble falls far behind.
-//
-// It lets the rows of many commits gather first. Then many of them are versions of one row, and only the last is needed.
-// And once sorted, they lie nearer to each other in Pebble's memtable, which is quicker.
-
-// largeBatch is a size that only one unit alone reaches. The rows of such a batch are never copied.
-const largeBatch = 24 << 20
-
-// applier has the rows of commits that are in the log but not yet in Pebble.
+// applier has the rows of commits that are in the WAL but not yet in Pebble.
 type applier struct {
-	sizes    *buffers
 	mu       sync.Mutex
 	change   sync.Cond
-	pending  *pebble.Batch
-	large    large         // follows pending
-	spare    *pebble.Batch // changes places with pending; nil while Pebble reads it
-	waiting  atomic.Int64  // bytes of pending and large
-	number   uint64        // newest commit in pending
-	term     uint64        // of the entry with that number, in a replica
-	asked    uint64        // newest commit that somebody waits for
-	applied  uint64        // newest commit that Pebble has
-	gather   int           // see FitBuffers; 0 before its first call
-	lent     atomic.Bool   // Pebble has kept a batch that was too large for a memtable
+	active   *writeBuffer
+	spare    *writeBuffer // changes places with active; nil during a flush
+	pool     pagePool
+	flushing int    // bytes of the buffer that is being flushed
+	logged   int64  // bytes that the WAL has got since the last flush began
+	maxLog   int64  // commits wait while it has got more during that flush
+	capacity int    // size at which the active buffer is flushed: see FitBuffers
+	number   uint64 // newest commit in active
+	term     uint64 // of the entry with that number, in a replica
+	asked    uint64 // newest commit that a caller waits for
+	applied  uint64 // newest commit that Pebble has
 	closing  bool
 	ended    bool
-	wrote    bool       // rows came since the last call of rest
-	rested   bool       // the buffers were dropped since rows came
-	applying sync.Mutex // held while rows go to Pebble, and by Checkpoint
-	scratch  []rowHead
-	heads    []rowHead
-	sorted   *pebble.Batch
+	wrote    bool // rows came since the last call of rest
+
+	held    atomic.Int64 // bytes of both buffers and the pool
+	waiting atomic.Int64 // bytes that arrived while a flush was due or running
+	full    atomic.Bool  // gather would block
+
+	applying sync.Mutex // held during a flush, and by Checkpoint
+	heads    []rowHead  // the memory of the last sort
 }
 
-// gather adds the rows of a commit to pending. It blocks while Pebble is too far behind. The term is 0 in a single server.
-func (t *Tables) gather(b *pebble.Batch, number, term uint64) {
+// reset gives the applier empty buffers, and drops the memory of the old ones.
+func (a *applier) reset() {
+	a.pool, a.heads = pagePool{}, nil
+	a.active, a.spare = &writeBuffer{pool: &a.pool}, &writeBuffer{pool: &a.pool}
+}
+
+// gather adds the rows of a commit to the write buffer. It blocks while Pebble is too far behind. The term is 0 in a single
+// server. logged is the commit's size in the WAL. If the batch has largeBatch bytes, the caller must not change it again.
+func (t *Tables) gather(batch []byte, logged int, number, term uint64) {
 	a := &t.applier
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -54,62 +56,41 @@ func (t *Tables) gather(b *pebble.Batch, number, term uint64) {
 			a.change.Wait()
 		}
 	}
-	t.add(b)
-	a.gathered(number, term, !b.Empty())
-}
-
-// gathered says that pending has the rows of all commits up to number, and whether the newest has any. mu is held.
-func (a *applier) gathered(number, term uint64, rows bool) {
-	a.waiting.Store(int64(a.size()))
-	a.number, a.term, a.wrote = number, term, a.wrote || rows
+	t.must("buffer a commit", a.active.add(batch, len(batch) >= largeBatch))
+	a.number, a.term, a.wrote = number, term, a.wrote || len(batch) > emptyBatch
+	a.logged += int64(logged)
+	a.measure()
 	if a.due() {
 		a.change.Broadcast()
 	}
 }
 
-// gatherLarge is gather for a batch with which the applier may begin at once. If it can, it takes the batch itself instead
-// of a copy of the rows.
-// It returns the batch that the caller has in its place.
-func (t *Tables) gatherLarge(b *pebble.Batch, number uint64) *pebble.Batch {
-	if b.Len() < largeBatch && t.hasLarge(b) {
-		t.gather(b, number, 0)
-		return b
+// backlog returns how many bytes have arrived since a flush became due.
+func (a *applier) backlog() int {
+	if a.spare == nil {
+		return a.active.size
 	}
-	a := &t.applier
-	a.mu.Lock()
-	if b.Len() >= largeBatch {
-		a.asked = max(a.asked, a.number)
-		a.change.Broadcast()
-		for !a.empty() && !a.ended {
-			a.change.Wait()
-		}
-	}
-	if !a.empty() {
-		a.mu.Unlock()
-		t.gather(b, number, 0)
-		return b
-	}
-	defer a.mu.Unlock()
-	b, a.pending = a.pending, b
-	a.gathered(number, 0, true)
-	return b
+	return max(a.active.size-a.capacity, 0)
 }
 
-// size returns how many bytes of rows have gathered.
-func (a *applier) size() int { return a.pending.Len() + a.large.bytes }
-
-func (a *applier) empty() bool { return a.pending.Empty() && a.large.empty() }
-
-func (a *applier) over() bool { return a.size() > a.sizes.limit }
-
-// full reports whether gather would block.
-func (a *applier) full() bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.over()
+// measure updates what other goroutines read without the mutex.
+func (a *applier) measure() {
+	a.held.Store(int64(a.active.size + a.flushing + len(a.pool.free)*pageSize))
+	a.waiting.Store(int64(a.backlog()))
+	a.full.Store(a.over())
 }
 
-// applyThrough returns true when Pebble has commit number, and false if it will never get it.
+// over reports whether commits must wait for the flush: to bound memory, and to bound the WAL when only a few rows change.
+func (a *applier) over() bool {
+	return a.backlog() > maxBacklog || a.spare == nil && a.logged > a.maxLog
+}
+
+// due reports whether the active buffer should be flushed now.
+func (a *applier) due() bool {
+	return a.number > a.applied && (a.active.size >= a.capacity || a.asked > a.applied)
+}
+
+// applyThrough returns true when Pebble has commit number on disk, and false if it will never get it.
 func (t *Tables) applyThrough(number uint64) bool {
 	a := &t.applier
 	a.mu.Lock()
@@ -124,7 +105,7 @@ func (t *Tables) applyThrough(number uint64) bool {
 	return a.applied >= number
 }
 
-// applySoon makes the applier begin at once. On a full disk the gathered rows may be the deletions that make room.
+// applySoon makes the applier begin at once. On a full disk the buffered rows may be the deletions that free space.
 func (t *Tables) applySoon() {
 	a := &t.applier
 	a.mu.Lock()
@@ -146,106 +127,53 @@ func (t *Tables) applies() {
 			}
 			a.change.Wait()
 		}
-		b, kept, number, term := a.pending, a.large, a.number, a.term
-		a.pending, a.spare, a.large = a.spare, nil, large{}
-		a.waiting.Store(0)
+		w, number := a.active, a.number
+		w.stamp(number, a.term)
+		a.active, a.spare, a.flushing, a.logged = a.spare, nil, w.size, 0
+		a.measure()
 		a.mu.Unlock()
+		a.change.Broadcast()
 
-		t.apply(b, kept.values, number, term)
-		if t.failed.Load() {
+		err := t.flush(w)
+		if errors.Is(err, syscall.ENOSPC) { // the store is closing, and the WAL keeps the rows
+			return
+		}
+		if t.must("flush", err); t.failed.Load() {
 			return
 		}
 		a.mu.Lock()
-		b, a.sorted = t.recycled(b, a.capacity()), t.recycled(a.sorted, a.capacity())
-		if a.spare, a.applied = b, number; kept.bytes <= largeRows {
-			a.large.old = kept.values
+		w.reset(a.capacity)
+		a.spare, a.flushing, a.applied = w, 0, number
+		if 16*cap(a.heads) > a.capacity {
+			a.heads = nil
 		}
+		a.measure()
 		a.mu.Unlock()
 		a.change.Broadcast()
 	}
 }
 
-// recycled returns an empty batch, with the memory of b unless that exceeds capacity.
-func (t *Tables) recycled(b *pebble.Batch, capacity int) *pebble.Batch {
-	if cap(b.Repr()) > capacity {
-		return t.newBatch(2 * maxGather)
-	}
-	b.Reset()
-	return b
-}
-
-// rest is called once a second. When nobody has written since the last call, Pebble gets the rows that have gathered, and then the
-// memory of the buffers is given back.
+// rest is called once a second. After a second without writes it returns the buffers' memory. A few rows stay in the active
+// buffer, or a trickle of writes would make a table each.
 func (t *Tables) rest() {
-	if !t.releaseBuffers() || t.disk.refuse.Load() {
-		return
-	}
-	// Pebble drops a flushed batch from its queue by reslicing, so the batch stays in memory until the queue is reallocated.
-	// Each flush appends to the queue. These are empty or small.
-	t.done.Go(func() { // the caller also syncs the WAL, and must not wait
-		for i := 0; i < 4 && t.Persist(0); i++ {
-		}
-	})
-}
-
-// releaseBuffers does the work of rest on the applier. It reports whether Pebble may still hold a batch.
-func (t *Tables) releaseBuffers() (held bool) {
 	a := &t.applier
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	switch {
-	case a.wrote:
-		a.wrote, a.rested = false, false
-	case a.rested || a.spare == nil:
-	case a.number > a.applied:
+	case a.wrote || a.spare == nil:
+		a.wrote = false
+	case int64(a.active.size) > t.opts.Memory/4:
 		a.asked = a.number
 		a.change.Broadcast()
+	case a.active.size == 0:
+		a.reset()
 	default:
-		const n = 2 * maxGather // recycled decides
-		a.pending, a.spare, a.sorted, a.scratch, a.heads = t.newBatch(n), t.newBatch(n), t.newBatch(n), nil, nil
-		a.large.old, t.pieces.part = nil, t.newBatch(2*partBytes)
-		a.rested = true
-		return a.lent.Swap(false)
+		a.pool, a.heads, *a.spare = pagePool{}, nil, writeBuffer{pool: &a.pool}
 	}
-	return false
+	a.measure()
 }
 
-// due reports whether Pebble should get the gathered rows now.
-func (a *applier) due() bool {
-	enough := a.pending.Len() >= max(a.sizes.apply, a.gather*7/8) // a batch doubles its memory when it is full
-	if !a.large.empty() {
-		enough = a.pending.Len() >= a.capacity()*7/8 || a.size() >= largeRows
-	}
-	return a.number > a.applied && (enough || a.asked > a.applied)
-}
-
-// apply gives Pebble the rows of b and then the large values, all at once, and the number of the newest commit among them.
-func (t *Tables) apply(b *pebble.Batch, values map[string][]byte, number, term uint64) {
-	t.applier.applying.Lock()
-	defer t.applier.applying.Unlock()
-	b = t.ordered(b)
-	last := t.pieces.last
-	if b.Len() >= largeBatch && t.hasLarge(b) {
-		b = t.cutLarge(b)
-		defer b.Close()
-	}
-	for key, value := range values {
-		t.must("apply", b.Set([]byte(key), t.cut([]byte(key), value), nil))
-	}
-	if len(t.pieces.of) > 0 || t.pieces.last > last {
-		t.dropReplaced(b)
-	}
-	t.must("apply", b.Set(commitRow, binary.BigEndian.AppendUint64(nil, number), nil))
-	if term > 0 {
-		t.must("apply", b.Set(termRow, binary.BigEndian.AppendUint64(nil, term), nil))
-	}
-	t.must("apply", b.Commit(pebble.NoSync))
-	if b.Empty() {
-		t.applier.lent.Store(true)
-	}
-}
-
-// quitApplying runs when the applier ends, so that nobody goes on waiting for it. A panic inside Pebble ends the process.
+// quitApplying runs when the applier ends, so that no caller keeps waiting for it. A panic inside Pebble ends the process.
 func (t *Tables) quitApplying() {
 	a := &t.applier
 	p := recover()
@@ -258,7 +186,7 @@ func (t *Tables) quitApplying() {
 	}
 }
 
-// endApplying ends the applier. If all is true, Pebble gets the gathered rows first. It runs when the committer has ended.
+// endApplying ends the applier. If all is true, it flushes the buffered rows first. It runs when the committer has ended.
 func (t *Tables) endApplying(all bool) {
 	a := &t.applier
 	a.mu.Lock()

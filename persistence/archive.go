@@ -54,21 +54,22 @@ func (t *Tables) position() (at Position, err error) {
 	return at, err
 }
 
-// openTap runs before the WAL is replayed. The tap gets its commits too, since a crash may have kept them from the archive.
-func (s *Store) openTap(found logContents) error {
-	tap := s.opts.Tap
-	if tap == nil {
+// openTap runs before the WAL is replayed. The replay gives the tap its commits, since a crash may have kept them from the archive.
+func (s *Store) openTap() error {
+	if s.opts.Tap == nil {
 		return nil
 	}
 	at, err := s.position()
-	if err != nil {
-		return err
+	if err == nil {
+		s.opts.Tap.Begin(at, s.salt)
 	}
-	tap.Begin(at, s.salt)
-	return s.eachCommit(found, func(rows *pebble.Batch, number uint64) error {
-		tap.Add(number, rows.Repr())
-		return nil
-	})
+	return err
+}
+
+func (s *Store) tap(number uint64, batch []byte) {
+	if s.opts.Tap != nil {
+		s.opts.Tap.Add(number, batch)
+	}
 }
 
 // CheckpointPosition returns the position of the checkpoint in dir, and changes none of its data.
@@ -147,8 +148,8 @@ func ReadStopped(dir string, read func(engine.RowScanner) error) error {
 	if s.needsRaftLog() {
 		return incomplete
 	}
-	err = s.eachCommit(found, func(rows *pebble.Batch, _ uint64) error {
-		if !rows.Empty() {
+	err = s.eachCommit(found, func([]byte) ([]byte, error) { return nil, incomplete }, func(batch []byte, _ uint64) error {
+		if HasRows(batch) {
 			return incomplete
 		}
 		return nil
@@ -156,19 +157,5 @@ func ReadStopped(dir string, read func(engine.RowScanner) error) error {
 	if err != nil {
 		return err
 	}
-	l := load{t: &s.Tables, rows: s.db.NewSnapshot()}
-	defer l.rows.Close()
-	return read(func(from, to []byte, f func(key, value []byte) error) error {
-		var failed error // of f: eachRow would report it as corruption
-		err := l.eachRow(engine.Section{From: from, To: to}, func(key, value []byte) error {
-			if failed = f(key, value); failed != nil {
-				return errQuit
-			}
-			return nil
-		})
-		if failed != nil {
-			return failed
-		}
-		return err
-	})
+	return s.readSnapshot(s.db.NewSnapshot(), read)
 }

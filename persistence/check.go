@@ -169,5 +169,12 @@ func (s *Store) overlay(b *pebble.Batch) error {
 	if err != nil {
 		return err
 	}
-	return s.eachCommit(found, func(rows *pebble.Batch, _ uint64) error { return b.Apply(rows, nil) })
+	base := func(key []byte) ([]byte, error) { return s.readRow(b, key) }
+	return s.eachCommit(found, base, func(batch []byte, _ uint64) error {
+		var rows pebble.Batch
+		if err := rows.SetRepr(batch); err != nil {
+			return err
+		}
+		return b.Apply(&rows, nil)
+	})
 }

@@ -13,8 +13,8 @@ import (
 
 // The way of a turn's rows through the store:
 //
-//	             Commit            committer            applier
-//	Batch: rows --------> batch ----------------> log ------------> Pebble
+//	             Commit            committer                             applier
+//	Batch: rows --------> batch ----------------> log --> write buffer ---------> Pebble
 //	                                               |
 //	                                               +--> Durable, Notify: the turn may be acknowledged
 //
@@ -46,6 +46,9 @@ type queue struct {
 	}
 
 	rows    rows
+	deltas  deltas
+	logged  int       // size of the newest commit in the WAL
+	large   time.Time // when a batch was last larger than what batches keep in any case
 	durable atomic.Uint64
 	notify  func()
 	run     sync.WaitGroup
@@ -53,7 +56,7 @@ type queue struct {
 
 func (s *Store) start() {
 	s.work.L, s.room.L, s.advanced.L = &s.mu, &s.mu, &s.mu
-	s.growing, s.spare = s.newBatch(s.sizes.grown), s.newBatch(s.sizes.grown)
+	s.growing, s.spare = s.newBatch(), s.newBatch()
 	s.inline.write = s.commitInline
 	s.notify = func() {}
 	s.wal.slow = time.AfterFunc(time.Hour, func() { s.slowLog("write") })
@@ -175,7 +178,7 @@ func (s *Store) quick(maySync bool) bool {
 	if Policy(s.policy.Load()) == Always && !(maySync && s.wal.syncsWithin(inlineSync)) {
 		return false
 	}
-	return s.growing.Len() <= inlineBytes && s.wal.fits(s.growing.Len()) && !s.applier.full()
+	return s.growing.Len() <= inlineBytes && s.wal.fits(s.growing.Len()) && !s.applier.full.Load()
 }
 
 // takeBatch takes the rows of the turns up to seq, to commit them. No other commit begins before giveBack. mu is held.
@@ -188,14 +191,10 @@ func (s *Store) takeBatch() (b *pebble.Batch, seq uint64) {
 
 // giveBack ends a commit: it hands the rows to the applier, and the batch becomes the spare.
 func (s *Store) giveBack(b *pebble.Batch, number uint64) {
-	switch {
-	case number == 0:
-	case b.Len() >= maxGather:
-		b = s.gatherLarge(b, number)
-	default:
-		s.gather(b, number, 0)
+	if number > 0 {
+		s.gather(b.Repr(), s.logged, number, 0)
 	}
-	b.Reset()
+	b = s.recycled(b)
 	s.mu.Lock()
 	s.spare = b
 	more := s.closing || s.last != s.durable.Load()
@@ -204,6 +203,31 @@ func (s *Store) giveBack(b *pebble.Batch, number uint64) {
 		s.work.Signal()
 	}
 	s.advanced.Broadcast()
+}
+
+// newBatch returns an empty batch. The write buffer may keep one of largeBatch bytes, so Reset must not reuse that.
+func (s *Store) newBatch() *pebble.Batch {
+	return s.db.NewBatch(pebble.WithInitialSizeBytes(firstBatch), pebble.WithMaxRetainedSizeBytes(largeBatch-1))
+}
+
+// recycled returns an empty batch. It keeps a large one only while large commits continue. No other commit is running.
+func (s *Store) recycled(b *pebble.Batch) *pebble.Batch {
+	switch keep := int(s.opts.Memory / 8); {
+	case b.Len() > keep/2:
+		s.large = time.Now()
+	case cap(b.Repr()) > keep && time.Since(s.large) > time.Second:
+		s.deltas = deltas{}
+		return s.newBatch()
+	}
+	b.Reset()
+	return b
+}
+
+// walRecord returns what the WAL gets for a batch.
+func (s *Store) walRecord(b *pebble.Batch) []byte {
+	s.applier.mu.Lock()
+	defer s.applier.mu.Unlock()
+	return s.deltas.encode(b.Repr(), s.applier.active)
 }
 
 // commits is the committer.
@@ -245,7 +269,9 @@ func (s *Store) next() (b *pebble.Batch, seq uint64, ok bool) {
 func (s *Store) commit(b *pebble.Batch, seq uint64) (number uint64) {
 	began := time.Now()
 	if !b.Empty() {
-		number = s.wal.append(s, b.Repr())
+		record := s.walRecord(b)
+		number, s.logged = s.wal.append(s, record), len(record)
+		s.tap(number, b.Repr())
 		if Policy(s.policy.Load()) == Always {
 			s.wal.sync(s)
 		}
@@ -329,12 +355,13 @@ func (s *Store) seal() {
 		return
 	}
 	b, _ := s.takeBatch()
-	s.growing, s.rows.b, s.inline.batch = s.newBatch(s.sizes.grown), nil, nil // the old ones keep much memory
+	s.growing, s.rows.b, s.inline.batch, s.deltas = s.newBatch(), nil, nil, deltas{} // the old ones keep much memory
 	s.mu.Unlock()
 	w.sealed = w.append(s, b.Repr())
+	s.tap(w.sealed, b.Repr())
 	w.Rest()
 	w.sync(s)
-	s.giveBack(s.newBatch(s.sizes.grown), w.sealed)
+	s.giveBack(s.newBatch(), w.sealed)
 }
 
 // finish commits and syncs the turns that are left, gives their rows to Pebble, and ends the store's goroutines.

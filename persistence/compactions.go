@@ -23,7 +23,7 @@ type compactions struct {
 	ended   bool
 	turn    sync.Mutex // held while Pebble is offered to compact
 
-	flushed atomic.Int64  // memtables that were written to tables
+	flushed atomic.Int64  // write buffers that were written to tables
 	hurry   chan struct{} // closed when the store ends
 	lowDisk *atomic.Bool  // compactions may make room
 }
@@ -37,7 +37,7 @@ const (
 // compaction is one that is under way.
 type compaction struct {
 	*compactions
-	began  int64     // how many memtables had been flushed then
+	began  int64     // how many flushes there had been then
 	rested time.Time // until when
 }
 

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2"
+
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/files"
 	"github.com/evald/evald/persistence/wal"
@@ -124,9 +126,6 @@ func (t *Tables) Checkpoint(dir string) error {
 	if err := t.fs.MkdirAll(dir, 0o755); err != nil {
 		return fmt.Errorf("checkpoint: %w", err)
 	}
-	if err := t.db.Flush(); err != nil {
-		return fmt.Errorf("checkpoint: %w", err)
-	}
 	t.applier.applying.Lock()
 	defer t.applier.applying.Unlock()
 	if err := t.copyTo(to, newest); err != nil {
@@ -179,9 +178,15 @@ func (t *Tables) ReadApplied(read func(engine.RowScanner) error) error {
 		return errors.New("the store is being closed")
 	}
 	t.applier.applying.Lock()
-	l := load{t: t, rows: t.db.NewSnapshot()}
+	rows := t.db.NewSnapshot()
 	t.applier.applying.Unlock()
-	defer l.rows.Close()
+	return t.readSnapshot(rows, read)
+}
+
+// readSnapshot calls read with a scanner of rows, and closes them.
+func (t *Tables) readSnapshot(rows *pebble.Snapshot, read func(engine.RowScanner) error) error {
+	defer rows.Close()
+	l := load{t: t, rows: rows}
 	return read(func(from, to []byte, f func(key, value []byte) error) error {
 		var failed error // of f: eachRow would report it as corruption
 		err := l.eachRow(engine.Section{From: from, To: to}, func(key, value []byte) error {

@@ -82,7 +82,7 @@ func TestIncompleteCopiesAreRefused(t *testing.T) {
 		commitTurn(s, ks)
 		if i%20 == 0 {
 			s.applyThrough(s.wal.Newest())
-			if err := s.db.Flush(); err != nil {
+			if err := s.settle(); err != nil {
 				t.Fatal(err)
 			}
 		}

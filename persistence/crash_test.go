@@ -100,7 +100,7 @@ func (r *crashRun) turn() {
 		r.synced(func() { _ = r.store.Sync() })
 	case 3:
 		if r.rng.IntN(5) == 0 {
-			_, _ = r.store.db.AsyncFlush()
+			r.store.applySoon()
 		}
 	}
 }

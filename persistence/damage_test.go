@@ -34,7 +34,7 @@ func storeToDamage(t *testing.T) (*vfs.MemFS, [][32]byte, Options) {
 		}
 		states = append(states, ks.Digest())
 		if i == 200 || i == 400 {
-			if err := s.db.Flush(); err != nil {
+			if err := s.settle(); err != nil {
 				t.Fatal(err)
 			}
 		}

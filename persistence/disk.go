@@ -39,12 +39,11 @@ func (t *Tables) WriteError() error {
 func (t *Tables) Full() bool { return t.disk.full.Load() }
 
 const (
-	stopMemTables = 4        // memtables that may wait to be written to tables; with more, commits wait
-	maxWaiting    = 64 << 20 // if they are small, as many may wait as have so many bytes
-	maxTables     = 18       // a compaction writes the whole next level anew, and only a start reads tables: so many cost little
-	maxLogFile    = 64 << 20
-	minLogFile    = 256 << 10
-	maxLowDisk    = 1 << 30
+	lowDiskUnits = 4  // of a write buffer's size: what flushes and the WAL may need after writes are refused
+	maxTables    = 18 // a compaction writes the whole next level anew, and only a start reads tables: so many cost little
+	maxLogFile   = 64 << 20
+	minLogFile   = 256 << 10
+	maxLowDisk   = 1 << 30
 )
 
 // size chooses the sizes that depend on the disk's. It runs once, before Pebble is opened.
@@ -58,7 +57,7 @@ func (d *disk) size(t *Tables) {
 		if !d.unknown {
 			unit = max(minLogFile, min(maxLogFile, int64(usage.TotalBytes/32)))
 		}
-		o.MemTableSize = min(unit, t.sizes.memTable)
+		o.MemTableSize = unit
 	}
 	d.tables = maxTables
 	if !d.unknown {
@@ -68,7 +67,7 @@ func (d *disk) size(t *Tables) {
 		o.LogBytes = unit
 	}
 	if o.LowDiskBytes == 0 {
-		o.LowDiskBytes = max(stopMemTables*unit, min(int64(usage.TotalBytes/20), maxLowDisk))
+		o.LowDiskBytes = max(lowDiskUnits*unit, min(int64(usage.TotalBytes/20), maxLowDisk))
 	}
 	if o.BallastBytes == 0 {
 		o.BallastBytes = unit

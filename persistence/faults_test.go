@@ -116,12 +116,7 @@ func (f *faultRun) trace() error {
 			atomic.StoreUint64(&f.floor, seq)
 		}
 		if i%100 == 99 {
-			if done, err := s.db.AsyncFlush(); err == nil {
-				select {
-				case <-done:
-				case <-f.end:
-				}
-			}
+			s.applyThrough(s.wal.Newest())
 		}
 	}
 	return s.Close()

@@ -72,8 +72,8 @@ type table struct {
 	size  uint64
 }
 
-// tables returns the tables in the order of their first rows, and how many rows they say they have. Rows that are only in memtables
-// are not counted.
+// tables returns the tables in the order of their first rows, and how many rows they say they have. Rows that are only in the write
+// buffer are not counted.
 func (t *Tables) tables() (rows int, list []table, err error) {
 	levels, err := t.db.SSTables(pebble.WithProperties())
 	if err != nil {

@@ -37,7 +37,6 @@ func (t *Tables) listener() *pebble.EventListener {
 				t.fail(damagedStore + info.String())
 			}
 		},
-		FlushEnd: func(pebble.FlushInfo) { t.compactions.flushed.Add(1) },
 		WriteStallBegin: func(info pebble.WriteStallBeginInfo) {
 			t.counters.stalls.Add(1)
 			t.opts.Log.Warn("write stall in the store", "reason", info.Reason)

@@ -43,9 +43,7 @@ func metamorphicRun(t *testing.T, seed uint64, dice *rand.Rand) [32]byte {
 				t.Fatal(err)
 			}
 		case happens(flushes):
-			if _, err := s.db.AsyncFlush(); err != nil {
-				t.Fatal(err)
-			}
+			s.applySoon()
 		case happens(compactions):
 			if err := s.db.Compact(context.Background(), []byte{0}, []byte{0xff}, dice.IntN(2) == 0); err != nil {
 				t.Fatal(err)

@@ -84,7 +84,8 @@ func (t *Tables) Metrics() Metrics {
 	return Metrics{
 		Stalls: t.counters.stalls.Load(), SlowDisk: t.counters.slowDisk.Load(),
 		DiskFree: t.disk.free.Load(), Refusing: t.disk.refuse.Load(), DiskBytes: p.DiskSpaceUsage(),
-		MemTables: p.MemTable.Count, MemTableBytes: p.MemTable.Size, Flushes: p.Flush.Count, Compactions: p.Compact.Count,
+		MemTables: p.MemTable.Count, MemTableBytes: p.MemTable.Size + uint64(t.applier.held.Load()),
+		Flushes: p.Flush.Count + t.compactions.flushed.Load(), Compactions: p.Compact.Count,
 		CompactionDebt: p.Compact.EstimatedDebt, L0Sublevels: p.Levels[0].Sublevels, ReadAmplification: p.ReadAmp(),
 	}
 }

@@ -15,8 +15,8 @@ import (
 //	'~' number u64             the key of the row
 //	'~' number u64, piece u32  a part of the value
 //
-// Pebble gets the pieces first, and then the references together with the other rows of the commits, all at once. So a crash may leave
-// pieces without a reference, which the next start removes, but never a reference without its pieces.
+// Pebble gets the pieces and their references in one flush. In a store of format 4 to 6, a crash may have left pieces without a
+// reference, which the next start removes.
 //
 // A reference is the mark, the number u64 and the size u64. The mark is random, so that no value of a client can look like one.
 
@@ -30,10 +30,7 @@ type pieces struct {
 	mark []byte
 	of   map[string]uint64 // number by the key of the row
 	last uint64            // number
-	part *pebble.Batch     // pieces on their way to Pebble
 }
-
-const partBytes = 512 << 10 // of pieces that Pebble is given at once
 
 func pieceKey(number uint64) []byte { return binary.BigEndian.AppendUint64([]byte{pieceRow}, number) }
 
@@ -49,10 +46,10 @@ func (p *pieces) number(reference []byte) uint64 {
 // openPieces makes a mark if there is none, finds the values in pieces, and removes pieces that a crash has left.
 func (t *Tables) openPieces() error {
 	p := &t.pieces
-	p.of, p.part = map[string]uint64{}, t.newBatch(2*partBytes)
+	p.of = map[string]uint64{}
 	if p.mark == nil {
 		p.mark = newSalt()
-		if err := t.db.Set(markRow, p.mark, pebble.NoSync); err != nil {
+		if err := errors.Join(t.db.Set(markRow, p.mark, pebble.NoSync), t.db.Flush()); err != nil {
 			return t.openError(err)
 		}
 	}
@@ -92,61 +89,18 @@ func (t *Tables) findPieces(key []byte) error {
 	return t.db.DeleteRange(pieceKey(p.last), pieceKey(p.last+1), pebble.NoSync)
 }
 
-// cut gives Pebble the pieces of a value, and returns a reference to them.
-func (t *Tables) cut(key, value []byte) []byte {
-	p := &t.pieces
-	p.last++
-	b := p.part
-	t.must("write a chunk", b.Set(pieceKey(p.last), key, nil))
-	size := max(t.opts.LargeBytes/4, 1)
-	for i, rest := uint32(0), value; len(rest) > 0; i++ {
-		n := min(size, len(rest))
-		t.must("write a chunk", b.Set(binary.BigEndian.AppendUint32(pieceKey(p.last), i), rest[:n], nil))
-		if rest = rest[n:]; len(rest) == 0 || b.Len() >= partBytes {
-			t.must("write chunks", b.Commit(pebble.NoSync))
-			b.Reset()
-		}
-	}
-	reference := append(bytes.Clone(p.mark), u64(p.last)...)
-	return binary.BigEndian.AppendUint64(reference, uint64(len(value)))
+// reference returns what takes the place of a value in pieces.
+func (p *pieces) reference(number uint64, size int) []byte {
+	return binary.BigEndian.AppendUint64(append(bytes.Clone(p.mark), u64(number)...), uint64(size))
 }
 
-// cutLarge returns a batch with references in the place of b's large values.
-func (t *Tables) cutLarge(b *pebble.Batch) *pebble.Batch {
-	out := t.db.NewBatch()
-	t.eachRow(b, func(r orderedRow) {
-		if t.isLarge(r) {
-			r.value = t.cut(r.key, r.value)
-		}
-		t.write(out, r)
-	})
-	return out
-}
-
-// dropReplaced adds to b the removal of the pieces to which nothing refers when Pebble has its rows, and notes the new references.
-func (t *Tables) dropReplaced(b *pebble.Batch) {
-	p := &t.pieces
-	var old []uint64
-	t.eachRow(b, func(r orderedRow) {
-		if r.kind == pebble.InternalKeyKindRangeDelete {
-			for key, number := range p.of {
-				if k := []byte(key); bytes.Compare(k, r.key) >= 0 && bytes.Compare(k, r.value) < 0 {
-					old = append(old, number)
-					delete(p.of, key)
-				}
-			}
-			return
-		}
-		if number, ok := p.of[string(r.key)]; ok {
-			old = append(old, number)
-			delete(p.of, string(r.key))
-		}
-		if r.kind == pebble.InternalKeyKindSet && p.isReference(r.value) {
-			p.of[string(r.key)] = p.number(r.value)
-		}
-	})
-	for _, number := range old {
-		t.must("remove chunks", b.DeleteRange(pieceKey(number), pieceKey(number+1), nil))
+// eachPiece calls f for the rows that hold a value in pieces of the given size.
+func eachPiece(number uint64, key, value []byte, size int, f func(key, value []byte)) {
+	f(pieceKey(number), key)
+	for i := uint32(0); len(value) > 0; i++ {
+		n := min(size, len(value))
+		f(binary.BigEndian.AppendUint32(pieceKey(number), i), value[:n])
+		value = value[n:]
 	}
 }
 

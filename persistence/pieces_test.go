@@ -2,6 +2,7 @@ package persistence
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -114,14 +115,18 @@ func TestHugeBatch(t *testing.T) {
 	}
 }
 
-// TestPiecesWithoutReference: a crash has come when Pebble had the pieces, and not yet the row that refers to them.
+// TestPiecesWithoutReference: in an older format, a crash has come when Pebble had the pieces, and not yet the row that refers to them.
 func TestPiecesWithoutReference(t *testing.T) {
 	o := pieceOptions(t)
 	s, ks := mustOpen(t, o), enginetest.New(1)
 	change(s, ks, func(db *engine.DB) { db.SetString([]byte("a"), make([]byte, 3000), engine.NoTTL) })
 	want := pieceRows(t, s)
-	s.cut([]byte("k\x00\x00\x00b"), make([]byte, 3000))
-	s.cut([]byte("k\x00\x00\x00a"), make([]byte, 3000))
+	for i, key := range []string{"k\x00\x00\x00b", "k\x00\x00\x00a"} {
+		eachPiece(uint64(2+i), []byte(key), make([]byte, 3000), 250, func(k, v []byte) { _ = s.db.Set(k, v, pebble.NoSync) })
+	}
+	if err := s.db.Flush(); err != nil {
+		t.Fatal(err)
+	}
 	if pieceRows(t, s) <= want {
 		t.Fatal("there are no pieces")
 	}
@@ -144,7 +149,7 @@ func TestLostPieces(t *testing.T) {
 	if n := pieceRows(t, s); n != 1+12 {
 		t.Fatalf("%d rows of pieces", n)
 	}
-	if err := s.db.Delete(append(pieceKey(1), 0, 0, 0, 3), pebble.NoSync); err != nil {
+	if err := errors.Join(s.db.Delete(append(pieceKey(1), 0, 0, 0, 3), pebble.NoSync), s.db.Flush()); err != nil {
 		t.Fatal(err)
 	}
 	const want = "the store in d is corrupt: a value of 3000 bytes is truncated to 2750"
@@ -170,7 +175,7 @@ func TestStoreWithoutPieces(t *testing.T) {
 	b := s.db.NewBatch()
 	_ = b.Set(formatRow, []byte{3}, nil)
 	_ = b.Delete(markRow, nil)
-	if err := b.Commit(pebble.NoSync); err != nil {
+	if err := errors.Join(b.Commit(pebble.NoSync), s.db.Flush()); err != nil {
 		t.Fatal(err)
 	}
 	mustClose(t, s)

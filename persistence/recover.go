@@ -54,14 +54,18 @@ func (s *Store) readLog() (found logContents, err error) {
 	return found, nil
 }
 
-// eachCommit calls f for the commits that Pebble lacks, in order.
-func (s *Store) eachCommit(found logContents, f func(rows *pebble.Batch, number uint64) error) error {
+// eachCommit calls f for the commits that Pebble lacks, in order. base returns a row's value as the commits so far have left it.
+func (s *Store) eachCommit(found logContents, base func(key []byte) ([]byte, error), f func(batch []byte, number uint64) error) error {
+	var d deltas
 	visit := func(r wal.Record) error {
-		var rows pebble.Batch
-		if err := rows.SetRepr(r.Data); err != nil {
+		if len(r.Data) < emptyBatch {
+			return pebble.ErrInvalidBatch
+		}
+		batch, err := d.decode(r.Data, base)
+		if err != nil {
 			return err
 		}
-		return f(&rows, r.At.Number)
+		return f(batch, r.At.Number)
 	}
 	if found.count > 0 {
 		return s.newLog().Recover(found.first, visit)
@@ -82,7 +86,6 @@ func (s *Store) damagedLog(damage wal.Damage) error {
 
 // recoverLog gives Pebble, at start, the commits that only the log has, and opens the log for writing.
 func (s *Store) recoverLog(found logContents) error {
-	s.applier.sorted = s.newBatch(2 * maxGather)
 	if s.version == 3 {
 		if err := s.setVersion(); err != nil {
 			return err
@@ -140,23 +143,29 @@ func (s *Store) openLog(found logContents) error {
 
 // replay makes the commits part of Pebble's tables.
 func (s *Store) replay(found logContents) error {
-	a := &s.applier
-	a.pending = s.newBatch(s.sizes.retained)
-	err := s.eachCommit(found, func(rows *pebble.Batch, number uint64) error {
-		s.add(rows)
-		if a.size() >= int(s.opts.Memory/2) {
-			s.apply(a.pending, a.large.values, number, 0)
-			a.pending.Reset()
-			a.large = large{}
+	defer s.applier.reset()
+	w := s.applier.active
+	base := func(key []byte) ([]byte, error) {
+		if r := w.find(key); r != nil {
+			value, _ := w.value(r)
+			return value, nil
 		}
-		return nil
+		return s.Row(key)
+	}
+	err := s.eachCommit(found, base, func(batch []byte, number uint64) error {
+		s.tap(number, batch)
+		if err := w.add(batch, false); err != nil || int64(w.size) < min(s.opts.MemTableSize, 4*s.opts.Memory) {
+			return err
+		}
+		defer w.reset(w.size)
+		w.stamp(number, 0)
+		return s.flush(w)
 	})
 	if err != nil {
 		return err
 	}
-	s.apply(a.pending, a.large.values, found.newest, 0)
-	a.large = large{}
-	return s.db.Flush()
+	w.stamp(found.newest, 0)
+	return s.flush(w)
 }
 
 // readNumbers reads the log's salt, the mark of pieces and the number of the newest commit that Pebble has.

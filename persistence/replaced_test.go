@@ -23,7 +23,7 @@ func storeOf(t *testing.T, seed uint64, turns int) (*vfs.MemFS, [32]byte) {
 		commitTurn(s, ks)
 		if i == 100 {
 			s.applyThrough(s.wal.Newest())
-			if err := s.db.Flush(); err != nil {
+			if err := s.settle(); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -32,14 +32,14 @@ type Options struct {
 	Policy Policy // default: Always
 
 	Memory        int64         // bytes that the buffers may take together; default DefaultMemory
-	MemTableSize  int64         // bytes; default: a quarter of Memory, less on a small disk
+	MemTableSize  int64         // largest size of the write buffer; default 64 MiB, less on a small disk
 	LogBytes      int64         // size at which the log goes on in its other file; default 64 MiB, less on a small disk
 	QueueBytes    int           // rows that may wait for a commit before Batch blocks; default 16 MiB
 	LowDiskBytes  int64         // free space below which writes are to be refused; default: four log files, or 5% of the disk up to 1 GiB
 	BallastBytes  int64         // size of the file that is given up when the disk is full; default one log file, negative: none
 	SyncEvery     time.Duration // period of everysec's sync and of the disk check; default 1 s, negative: only when a test asks
 	ReadOnly      bool          // for Check: nothing is written
-	LargeBytes    int           // size of the values that are kept apart from the others; default 256 KiB
+	LargeBytes    int           // size of the values that are stored in pieces; default 256 KiB
 	LoadBlockSize int           // bytes of rows handed from reader to loader at once; default 256 KiB
 
 	WillLoad bool // Load comes next: Pebble compacts nothing before it has ended
@@ -63,7 +63,7 @@ func (o *Options) ensureDefaults() {
 		o.Memory = DefaultMemory
 	}
 	if o.QueueBytes == 0 {
-		o.QueueBytes = sized(o.Memory).queue
+		o.QueueBytes = maxQueue
 	}
 	if o.SyncEvery == 0 {
 		o.SyncEvery = time.Second
@@ -92,7 +92,7 @@ func (o *Options) ensureDefaults() {
 // another form: see oldlog.go. Up to version 3 there were no pieces: see pieces.go.
 // Up to version 4 long strings had no pages: see engine/longstring.go.
 // docs/upgrade.md lists what later versions added.
-const rowVersion = 6
+const rowVersion = 7
 
 // replicaVersion is the version to which opening raises the tables of a replica, whose snapshots older members must be
 // able to read. A replicated write of formatRow raises it further.
@@ -129,7 +129,7 @@ func open(o Options, replica bool) (*Store, error) {
 	o.ensureDefaults()
 	s := &Store{replica: replica}
 	s.opts, s.fs, s.dir, s.stop = o, o.FS, o.FS.PathJoin(o.Dir, "store"), make(chan struct{})
-	s.sizes, s.applier.sizes = sized(o.Memory), &s.sizes
+	s.applier.reset()
 	s.failing = s.wake
 	s.policy.Store(int32(o.Policy))
 	if err := s.open(); err != nil {
@@ -146,6 +146,7 @@ func (s *Store) open() error {
 		return err
 	}
 	s.disk.size(&s.Tables)
+	s.applier.capacity, s.applier.maxLog = int(min(s.opts.MemTableSize, s.opts.Memory/2)), 2*s.opts.LogBytes
 	if s.opts.ReadOnly {
 		return s.openPebble(true)
 	}
@@ -161,7 +162,7 @@ func (s *Store) open() error {
 	if err := s.checkFormat(); err != nil {
 		return err
 	}
-	if err := s.openTap(found); err != nil {
+	if err := s.openTap(); err != nil {
 		return err
 	}
 	if err := s.recoverLog(found); err != nil || s.replica || s.version == rowVersion {

@@ -371,6 +371,7 @@ func TestRefusals(t *testing.T) {
 	o = disk()
 	s = mustOpen(t, o)
 	s.db.Set(formatRow, []byte{rowVersion + 1}, pebble.NoSync)
+	s.db.Flush()
 	mustClose(t, s)
 	expect(o, "written by a newer version of evald")
 
@@ -457,36 +458,31 @@ func TestLockOfAnotherUser(t *testing.T) {
 	}
 }
 
-// TestRest: three seconds after the last rows the store has given them to Pebble, and keeps no buffer that has grown.
+// TestRest: three seconds after the last rows the store has flushed them, and keeps no buffer that has grown. A few rows stay buffered.
 func TestRest(t *testing.T) {
-	s, ks := mustOpen(t, testOptions(t, vfs.NewMem())), enginetest.New(1)
-	defer mustClose(t, s)
-	for i := range 8 { // each batch has been used
-		ks.BeginTurn(int64(i))
-		ks.Begin(false)
-		ks.DB(0).SetString([]byte{byte(i)}, make([]byte, 10_000), engine.NoTTL)
-		ks.End()
-		waitDurable(s, commitTurn(s, ks))
-	}
-	buffers := func() []*pebble.Batch {
-		s.applier.mu.Lock()
-		defer s.applier.mu.Unlock()
-		return []*pebble.Batch{s.growing, s.spare, s.applier.pending, s.applier.spare}
-	}
-	old := buffers()
-	for i := range 3 {
-		s.tick(i)
-		s.rest()
-		if s.applier.asked > 0 {
+	for _, size := range []int{10, 400_000} {
+		o := testOptions(t, vfs.NewMem())
+		o.MemTableSize = 64 << 20
+		s, ks := mustOpen(t, o), enginetest.New(1)
+		for i := range 8 { // each batch has been used
+			change(s, ks, func(db *engine.DB) { db.SetString([]byte{byte(i)}, make([]byte, size), engine.NoTTL) })
+			waitDurable(s, s.last)
+		}
+		if err := s.Sync(); err != nil {
+			t.Fatal(err)
+		}
+		old := []*pebble.Batch{s.growing, s.spare}
+		for i := range 4 {
+			s.tick(i)
+			s.rest()
 			s.applyThrough(s.applier.asked)
 		}
-	}
-	for _, b := range buffers() {
-		if slices.Contains(old, b) {
-			t.Error("a buffer is still there")
+		if slices.Contains(old, s.growing) || slices.Contains(old, s.spare) {
+			t.Errorf("values of %d bytes: a batch is still there", size)
 		}
-	}
-	if newest := s.wal.Newest(); s.applier.applied != newest {
-		t.Errorf("Pebble has commit %d of %d", s.applier.applied, newest)
+		if held, flushed := s.applier.held.Load(), s.applier.applied > 0; held > 4096 || flushed != (size > 10) {
+			t.Errorf("values of %d bytes: the buffers hold %d bytes, flushed: %v", size, held, flushed)
+		}
+		mustClose(t, s)
 	}
 }

@@ -29,7 +29,6 @@ type Tables struct {
 	pebble      *pebble.Options
 	cache       *pebble.Cache
 	compactions compactions
-	sizes       buffers
 	health      interface{ Close() error }
 
 	applier  applier // apply.go: from the log to Pebble
@@ -75,29 +74,16 @@ func (t *Tables) Applied() (index, term uint64) {
 }
 
 // Apply gives the tables the rows of a committed entry, which may be none. Entries come in order. It blocks while Pebble is
-// too far behind.
+// too far behind. The tables may keep the batch, so the caller must not change it.
 func (t *Tables) Apply(index, term uint64, batch []byte) {
-	var b pebble.Batch // not one of the database's: those write to their memory when they are closed
-	if len(batch) > 0 {
-		t.must("apply an entry", b.SetRepr(batch))
+	if len(batch) > 0 && len(batch) < emptyBatch {
+		t.must("apply an entry", pebble.ErrInvalidBatch)
 	}
-	t.gather(&b, index, term)
+	t.gather(batch, len(batch), index, term)
 }
 
 // Persist waits until the tables have the rows of all entries up to index on disk. It returns false if they are being closed.
-func (t *Tables) Persist(index uint64) bool {
-	if !t.applyThrough(index) {
-		return false
-	}
-	flushed, err := t.db.AsyncFlush()
-	t.must("flush", err)
-	select {
-	case <-t.stop: // the log keeps the rows
-		return false
-	case <-flushed:
-		return true
-	}
-}
+func (t *Tables) Persist(index uint64) bool { return t.applyThrough(index) }
 
 // Row returns a row of the store's own, as the newest entry in Pebble left it, nil if there is none.
 func (t *Tables) Row(key []byte) ([]byte, error) { return t.readRow(t.db, key) }
@@ -123,17 +109,11 @@ func (t *Tables) Close() error {
 
 // start starts the applier, and calls tick once in a period.
 func (t *Tables) start(tick func(n int)) {
-	t.applier.pending, t.applier.spare = t.newBatch(2*maxGather), t.newBatch(2*maxGather)
 	t.applier.change.L = &t.applier.mu
 	t.done.Go(t.applies)
 	if t.opts.SyncEvery > 0 {
 		t.done.Go(func() { t.ticks(tick) })
 	}
-}
-
-// newBatch returns a batch that keeps so many bytes for the next rows when it is empty.
-func (t *Tables) newBatch(retained int) *pebble.Batch {
-	return t.db.NewBatch(pebble.WithInitialSizeBytes(firstBatch), pebble.WithMaxRetainedSizeBytes(retained))
 }
 
 func (t *Tables) ticks(tick func(n int)) {
@@ -157,9 +137,6 @@ func (t *Tables) finish() {
 	all := !t.disk.refuse.Load() && !t.failed.Load()
 	t.endApplying(all)
 	t.done.Wait()
-	if all && !t.failed.Load() {
-		t.must("flush", t.db.Flush()) // the next start reads tables, which is quicker than replaying the log
-	}
 }
 
 func (t *Tables) openPebble(readOnly bool) error {
@@ -325,25 +302,26 @@ func (t *Tables) pebbleOptions(readOnly bool) *pebble.Options {
 		t.opts.Log.Warn("disk is slow", "waits", info.String())
 	})
 	t.health = health
-	t.cache = pebble.NewCache(t.sizes.cache)
+	t.cache = pebble.NewCache(t.opts.Memory / 20) // only a start and compactions read blocks, each once
 	o := &pebble.Options{
 		FS: watched, Lock: t.lock, Comparer: comparer, Cache: t.cache, ReadOnly: readOnly,
 		FormatMajorVersion: pebble.FormatNewest, // the default would be the oldest, without the checks of torn and damaged logs
 		Logger:             logger{t},
 		EventListener:      t.listener(),
 
-		DisableWAL:                  true, // wal.go
-		MemTableSize:                uint64(t.opts.MemTableSize),
-		MemTableStopWritesThreshold: max(stopMemTables, int(maxWaiting/t.opts.MemTableSize)),
-		L0CompactionThreshold:       t.disk.tables,
-		L0StopWritesThreshold:       1000,
-		TargetFileSizes:             [7]int64{8 << 20}, // 2 MB would be many open files
-		LBaseMaxBytes:               max(64<<20, t.opts.MemTableSize),
-		MaxOpenFiles:                MaxFiles(),
-		BytesPerSync:                512 << 10,
-		CompactionConcurrencyRange:  func() (int, int) { return 1, 2 },
+		DisableWAL:                 true, // wal.go
+		MemTableSize:               memTableBytes,
+		L0CompactionThreshold:      t.disk.tables,
+		L0StopWritesThreshold:      1000,
+		TargetFileSizes:            [7]int64{tableBytes}, // 2 MB would be many open files
+		LBaseMaxBytes:              max(64<<20, 2*t.opts.MemTableSize),
+		MaxOpenFiles:               MaxFiles(),
+		BytesPerSync:               512 << 10,
+		CompactionConcurrencyRange: func() (int, int) { return 1, 2 },
 	}
-	if !readOnly { // it serves one database
+	o.Levels[0].BlockSize = 32 << 10                                      // rows are never looked up, and large blocks take less CPU time per row
+	o.Experimental.DisableIngestAsFlushable = func() bool { return true } // that needs Pebble's WAL
+	if !readOnly {                                                        // it serves one database
 		t.compactions.resting, t.compactions.hurry, t.compactions.lowDisk = t.opts.WillLoad, t.stop, &t.disk.refuse
 		o.Experimental.CompactionScheduler = &t.compactions
 	}

@@ -15,7 +15,7 @@ import (
 // tables. Pebble's own log is off.
 //
 // Pebble gets the rows later (apply.go). A row that is written again and again costs some bytes of log each time, but
-// only one entry in Pebble's memtable.
+// only one entry in the write buffer.
 //
 // Commits are numbered. Pebble keeps the number of the newest commit that it has, so a start replays only later ones.
 
@@ -66,9 +66,6 @@ func (w *storeLog) append(s *Store, batch []byte) uint64 {
 	number, err := w.Append(wal.Record{Kind: wal.Commit, Data: batch})
 	s.must("write the WAL", err)
 	w.slow.Stop()
-	if tap := s.opts.Tap; tap != nil {
-		tap.Add(number, batch)
-	}
 	return number
 }
 

@@ -1,0 +1,316 @@
+package persistence
+
+// The write buffer holds the newest version of every row that has changed since the last flush. A row that changes again
+// is overwritten in place, so Pebble gets it once per flush. The applier's mutex guards the active buffer; a buffer that is
+// being flushed belongs to the applier.
+
+import (
+	"bytes"
+	"encoding/binary"
+	"math"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/batchrepr"
+	"github.com/zeebo/xxh3"
+
+	"github.com/evald/evald/internal/base/bigcopy"
+)
+
+const (
+	pageBits = 16            // of a reference, for the offset in its page
+	pageSize = 8 << pageBits // records are aligned to 8 bytes
+	maxPaged = pageSize / 4  // longer values have an allocation of their own
+
+	// indexBytes is what a row costs besides its record: its share of the index, and of the sort.
+	indexBytes = 48
+	// largeBatch is a size that only one unit alone reaches. The long values of such a batch are never copied.
+	largeBatch = 24 << 20
+)
+
+// A record is a row in a page, and the rest of that page. Four u32 precede the key and the room for the value:
+//
+//	ranges    how many range deletes preceded the row
+//	key       length
+//	value     length, or valueDeleted, or valueOutside: then the room holds an index into writeBuffer.outside
+//	room      length
+type record []byte
+
+const (
+	recordHeader = 16
+	valueDeleted = math.MaxUint32
+	valueOutside = math.MaxUint32 - 1
+)
+
+func (r record) field(i int) uint32       { return binary.LittleEndian.Uint32(r[4*i:]) }
+func (r record) setField(i int, v uint32) { binary.LittleEndian.PutUint32(r[4*i:], v) }
+func (r record) ranges() int              { return int(r.field(0)) }
+func (r record) key() []byte              { return r[recordHeader:][:r.field(1)] }
+func (r record) length() uint32           { return r.field(2) }
+func (r record) room() []byte             { return r[recordHeader+int(r.field(1)):][:r.field(3)] }
+
+// keyRange is the rows from <= key < to.
+type keyRange struct{ from, to []byte }
+
+type outsideValue struct {
+	b        []byte
+	borrowed bool // it lies in a batch, and must not be overwritten
+}
+
+type writeBuffer struct {
+	index   []uint64 // open addressing: hash u32, reference u32; 0 is free
+	rows    int
+	pages   [][]byte
+	used    int // bytes of the last page
+	outside []outsideValue
+	size    int // bytes of memory
+	pool    *pagePool
+
+	// Range deletes are resolved by the flush. A row is dead if a range covers it whose index is at least its record's count.
+	ranges    []keyRange
+	lastRange [256]int // by the first byte of a key: len(ranges) after the newest range that may cover it
+}
+
+// pagePool keeps the pages of flushed buffers.
+type pagePool struct{ free [][]byte }
+
+func (p *pagePool) take() []byte {
+	n := len(p.free)
+	if n == 0 {
+		return make([]byte, pageSize)
+	}
+	page := p.free[n-1]
+	p.free[n-1], p.free = nil, p.free[:n-1]
+	return page
+}
+
+func (w *writeBuffer) record(ref uint32) record {
+	return w.pages[ref>>pageBits][ref%(1<<pageBits)*8:]
+}
+
+// rowHash is never 0, so a used slot is not either.
+func rowHash(key []byte) uint32 { return uint32(xxh3.Hash(key)) | 1<<31 }
+
+// slot returns the key's place in the index, which is free if the buffer lacks the key.
+func (w *writeBuffer) slot(key []byte, hash uint32) *uint64 {
+	for i, mask := int(hash), len(w.index)-1; ; i++ {
+		s := &w.index[i&mask]
+		if *s == 0 || uint32(*s>>32) == hash && bytes.Equal(w.record(uint32(*s)).key(), key) {
+			return s
+		}
+	}
+}
+
+// reserve keeps the index at most three quarters full after n more rows.
+func (w *writeBuffer) reserve(n int) {
+	if 4*(w.rows+n) <= 3*len(w.index) {
+		return
+	}
+	old := w.index
+	w.index = make([]uint64, max(2*len(old), 1024))
+	for _, s := range old {
+		if s == 0 {
+			continue
+		}
+		i, mask := int(s>>32), len(w.index)-1
+		for w.index[i&mask] != 0 {
+			i++
+		}
+		w.index[i&mask] = s
+	}
+}
+
+// batchRow is a row of a batch: views into it.
+type batchRow struct {
+	kind       pebble.InternalKeyKind
+	key, value []byte
+	hash       uint32
+}
+
+// add takes the rows of a batch. With borrow, the caller never changes the batch again.
+func (w *writeBuffer) add(batch []byte, borrow bool) error {
+	var group [16]batchRow
+	for rows := batchrepr.Read(batch); len(rows) > 0; {
+		n := 0
+		for ; n < len(group) && len(rows) > 0; n++ {
+			kind, key, value, _, err := rows.Next()
+			if err != nil {
+				return err
+			}
+			group[n] = batchRow{kind, key, value, rowHash(key)}
+		}
+		w.reserve(n)
+		w.prefetch(group[:n])
+		for i := range n {
+			switch r := &group[i]; r.kind {
+			case pebble.InternalKeyKindSet, pebble.InternalKeyKindDelete:
+				w.put(r, borrow)
+			case pebble.InternalKeyKindRangeDelete:
+				w.deleteRange(r.key, r.value)
+			default:
+				return pebble.ErrInvalidBatch
+			}
+		}
+	}
+	return nil
+}
+
+// prefetch overlaps the cache misses of several lookups. The result only keeps the loads in the code.
+//
+//go:noinline
+func (w *writeBuffer) prefetch(rows []batchRow) (sum byte) {
+	var slots [16]uint64
+	for i := range rows {
+		slots[i] = w.index[int(rows[i].hash)&(len(w.index)-1)]
+	}
+	for i := range rows {
+		if uint32(slots[i]>>32) == rows[i].hash {
+			sum += w.record(uint32(slots[i]))[recordHeader-1]
+		}
+	}
+	return sum
+}
+
+func (w *writeBuffer) put(row *batchRow, borrow bool) {
+	need := len(row.value)
+	if need > maxPaged {
+		need = 4
+	}
+	var r record
+	outside := -1
+	s := w.slot(row.key, row.hash)
+	if *s == 0 {
+		w.rows++
+		w.size += indexBytes
+	} else if r = w.record(uint32(*s)); r.length() == valueOutside {
+		outside = int(binary.LittleEndian.Uint32(r.room()))
+	}
+	if r == nil || len(r.room()) < need {
+		if r != nil {
+			need += need / 4 // a value that has grown will probably grow again
+		}
+		ref := w.allocate(row.key, need)
+		*s, r = uint64(row.hash)<<32|uint64(ref), w.record(ref)
+	}
+	r.setField(0, uint32(len(w.ranges)))
+	if len(row.value) > maxPaged {
+		r.setField(2, valueOutside)
+		binary.LittleEndian.PutUint32(r.room(), uint32(w.setOutside(outside, row.value, borrow)))
+		return
+	}
+	if outside >= 0 {
+		w.size -= cap(w.outside[outside].b)
+		w.outside[outside] = outsideValue{}
+	}
+	r.setField(2, uint32(copy(r.room(), row.value)))
+	if row.kind == pebble.InternalKeyKindDelete {
+		r.setField(2, valueDeleted)
+	}
+}
+
+// setOutside stores a long value at index i, or at a new one if i is negative, and returns the index.
+func (w *writeBuffer) setOutside(i int, value []byte, borrow bool) int {
+	if i < 0 {
+		i, w.outside = len(w.outside), append(w.outside, outsideValue{})
+		w.size += indexBytes
+	}
+	o := &w.outside[i]
+	w.size -= cap(o.b)
+	switch {
+	case borrow:
+		*o = outsideValue{value[:len(value):len(value)], true}
+	case o.borrowed:
+		*o = outsideValue{b: bigcopy.Append(nil, value)}
+	default:
+		o.b = bigcopy.Append(o.b[:0], value)
+	}
+	w.size += cap(o.b)
+	return i
+}
+
+// allocate makes a record with at least so much room.
+func (w *writeBuffer) allocate(key []byte, room int) (ref uint32) {
+	size := (recordHeader + len(key) + room + 7) &^ 7
+	if len(w.pages) == 0 || w.used+size > pageSize {
+		if len(w.pages) > 0 {
+			w.size += max(pageSize-w.used, 0)
+		}
+		if size > pageSize { // a long key
+			w.pages = append(w.pages, make([]byte, size))
+		} else {
+			w.pages = append(w.pages, w.pool.take())
+		}
+		w.used = 0
+	}
+	ref = uint32(len(w.pages)-1)<<pageBits | uint32(w.used/8)
+	w.used, w.size = w.used+size, w.size+size
+	r := w.record(ref)
+	r.setField(1, uint32(len(key)))
+	r.setField(3, uint32(size-recordHeader-len(key)))
+	bigcopy.Copy(r.key(), key)
+	return ref
+}
+
+func (w *writeBuffer) deleteRange(from, to []byte) {
+	if bytes.Compare(from, to) >= 0 {
+		return
+	}
+	both := append(append(make([]byte, 0, len(from)+len(to)), from...), to...)
+	w.ranges = append(w.ranges, keyRange{both[:len(from):len(from)], both[len(from):]})
+	w.size += len(both) + 2*indexBytes
+	for c := int(firstByte(from)); c <= int(firstByte(to)); c++ {
+		w.lastRange[c] = len(w.ranges)
+	}
+}
+
+func firstByte(key []byte) byte {
+	if len(key) == 0 {
+		return 0
+	}
+	return key[0]
+}
+
+// value returns the value of a record, and false if the row is deleted.
+func (w *writeBuffer) value(r record) ([]byte, bool) {
+	switch n := r.length(); n {
+	case valueDeleted:
+		return nil, false
+	case valueOutside:
+		return w.outside[binary.LittleEndian.Uint32(r.room())].b, true
+	default:
+		return r.room()[:n], true
+	}
+}
+
+// find returns the record of a key, or nil. A range delete may cover it.
+func (w *writeBuffer) find(key []byte) record {
+	if w.rows == 0 {
+		return nil
+	}
+	if s := w.slot(key, rowHash(key)); *s != 0 {
+		return w.record(uint32(*s))
+	}
+	return nil
+}
+
+// current returns a row's value if the buffer has it and no range delete may have removed it since.
+func (w *writeBuffer) current(key []byte) ([]byte, bool) {
+	r := w.find(key)
+	if r == nil || r.ranges() < w.lastRange[firstByte(key)] {
+		return nil, false
+	}
+	return w.value(r)
+}
+
+// reset empties the buffer. The pool gets its pages, until it has keep bytes.
+func (w *writeBuffer) reset(keep int) {
+	for _, page := range w.pages {
+		if len(page) == pageSize && len(w.pool.free)*pageSize < keep {
+			w.pool.free = append(w.pool.free, page)
+		}
+	}
+	if len(w.index) > 8*w.rows || 8*len(w.index) > keep {
+		w.index = nil
+	}
+	clear(w.index)
+	*w = writeBuffer{index: w.index, pool: w.pool}
+}
