@@ -131,7 +131,7 @@ func (a *Applier) Set(key, value []byte) {
 		return
 	}
 	switch c := key[0]; {
-	case c == rowElement:
+	case c == rowElement, c == rowChunk:
 		a.setElement(key, value)
 	case c == rowHeader:
 		a.fail(key, a.setHeader(key, value))
@@ -167,7 +167,11 @@ func (a *Applier) DeleteRange(from, to []byte) {
 	switch {
 	case len(from) == 2 && from[0] == rowHeader && int(from[1]) < len(a.ks.dbs):
 		a.flush(a.ks.byID[from[1]])
-	case len(from) < 2 || from[0] != rowElement:
+	case len(from) == elementPrefix && from[0] == rowChunk:
+		if o := a.openFor(from); o != nil {
+			o.rows, o.unchunked = elementRows, nil
+		}
+	case len(from) < 2 || !ofObject(from):
 		a.fail(from, errors.New("unknown range of rows"))
 	}
 }
@@ -321,6 +325,11 @@ func (a *Applier) putElement(key, value []byte) bool {
 		return false
 	}
 	sub := key[elementPrefix:]
+	if key[0] == rowChunk { // a tombstone comes with the removal of the element's row
+		o.rows = chunkRows
+		a.fail(key, readChunkRow(o.v, sub, value, o.v.putElement, func([]byte) {}))
+		return true
+	}
 	if err := o.v.putElement(sub, value); err != nil {
 		return false
 	}

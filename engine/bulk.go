@@ -43,7 +43,7 @@ func (db *DB) insertBig(key []byte, kind Kind, i uint32, expire int64) entry {
 // encodeWhole writes every element row of the object of a touchWhole.
 func (ks *Keyspace) encodeWhole(w RowWriter, t *touch) {
 	b, o := &ks.rowBuf, ks.objects.at(t.obj)
-	if o.v == nil || o.id != t.id || o.gone {
+	if o.v == nil || o.id != t.id || o.gone || o.rows == chunksDue {
 		return
 	}
 	b.key = o.home.rowPrefix(b.key[:0], o.id)

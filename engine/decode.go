@@ -24,7 +24,8 @@ func Sections() []Section {
 	return []Section{
 		{To: []byte{rowHeader}},
 		{From: []byte{rowHeader}, To: []byte{rowHeader + 1}, Parallel: true},
-		{From: []byte{rowHeader + 1}, To: []byte{rowElement}},
+		{From: []byte{rowHeader + 1}, To: []byte{rowChunk}},
+		{From: []byte{rowChunk}, To: []byte{rowChunk + 1}, Parallel: true},
 		{From: []byte{rowElement}, To: []byte{rowElement + 1}, Parallel: true},
 		{From: []byte{rowElement + 1}},
 	}
@@ -33,10 +34,13 @@ func Sections() []Section {
 // elementPrefix is the length of the prefix that all element rows of one object share.
 const elementPrefix = 12
 
+// ofObject reports whether a row holds elements.
+func ofObject(key []byte) bool { return len(key) > 0 && (key[0] == rowElement || key[0] == rowChunk) }
+
 // Cut returns the place at or before the row key where a parallel section may be split between two
 // Decoders. It never splits an object.
 func Cut(key []byte) []byte {
-	if len(key) > elementPrefix && key[0] == rowElement {
+	if len(key) > elementPrefix && ofObject(key) {
 		return key[:elementPrefix]
 	}
 	return key
@@ -52,6 +56,7 @@ type Decoder struct {
 
 	id     uint64 // of the object whose elements are being read
 	place  home
+	prefix byte         // rowChunk or rowElement
 	obj    object       // nil: none
 	bulk   bulkObject   // obj, if it takes all its elements at once
 	blocks []dict.Entry // elements gathered for bulk
@@ -81,7 +86,7 @@ func (d *Decoder) Decode(key, value []byte) error {
 
 func (d *Decoder) decode(key, value []byte) error {
 	d.Rows++
-	if len(key) > 0 && key[0] == rowElement {
+	if ofObject(key) {
 		return d.element(key, value)
 	}
 	return d.header(key, value)
@@ -171,12 +176,21 @@ func (d *Decoder) element(key, value []byte) error {
 		return errShortRow
 	}
 	id, place := binary.BigEndian.Uint64(key[4:]), home{key[1], binary.BigEndian.Uint16(key[2:])}
-	if id != d.id || place != d.place || d.obj == nil {
-		if err := d.beginObject(id, place); err != nil {
+	if id != d.id || place != d.place || key[0] != d.prefix || d.obj == nil {
+		if err := d.beginObject(id, place, key[0]); err != nil {
 			return err
 		}
 	}
-	sub := key[elementPrefix:]
+	if key[0] == rowElement {
+		return d.put(key[elementPrefix:], value)
+	}
+	return readChunkRow(d.obj, key[elementPrefix:], value, d.put, func(sub []byte) {
+		d.fill()
+		d.obj.dropElement(sub)
+	})
+}
+
+func (d *Decoder) put(sub, value []byte) error {
 	if d.bulk == nil {
 		return d.obj.putElement(sub, value)
 	}
@@ -187,7 +201,7 @@ func (d *Decoder) element(key, value []byte) error {
 	return err
 }
 
-func (d *Decoder) beginObject(id uint64, place home) error {
+func (d *Decoder) beginObject(id uint64, place home, prefix byte) error {
 	d.endObject()
 	i, ok := d.l.objects[id]
 	if !ok {
@@ -198,17 +212,28 @@ func (d *Decoder) beginObject(id uint64, place home) error {
 	if o.home != place {
 		return fmt.Errorf("element of object %d in the place of another", id)
 	}
-	d.id, d.place, d.obj = id, place, o.v
-	d.bulk, _ = o.v.(bulkObject)
+	d.id, d.place, d.prefix, d.obj = id, place, prefix, o.v
+	if prefix == rowChunk {
+		o.rows = chunkRows
+	}
+	_, byScore := o.v.(*bigZSet) // the order of its chunks, which fill does not take
+	if o.v.length() == 0 && !(byScore && prefix == rowChunk) {
+		d.bulk, _ = o.v.(bulkObject)
+	}
 	return nil
 }
 
-// endObject gives the object the elements gathered for it.
-func (d *Decoder) endObject() {
+// fill gives the object the elements gathered for it. It takes further ones singly.
+func (d *Decoder) fill() {
 	if d.bulk != nil && len(d.blocks) > 0 {
 		d.bulk.fill(d.blocks)
 		clear(d.blocks)
 		d.blocks = d.blocks[:0]
 	}
-	d.id, d.obj, d.bulk = 0, nil, nil
+	d.bulk = nil
+}
+
+func (d *Decoder) endObject() {
+	d.fill()
+	d.id, d.obj = 0, nil
 }

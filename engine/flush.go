@@ -40,6 +40,7 @@ func (db *DB) Flush() int {
 	for _, i := range old.objects {
 		if o := ks.objects.at(i); movedOut || o.home.db != uint8(db.id) {
 			ks.record(touch{kind: touchRows, name: ks.save(o.home.rowPrefix(nil, o.id))})
+			ks.dropChunks(o)
 		}
 	}
 	ks.record(touch{kind: touchFlush, db: uint8(db.id), had: movedOut, undo: old})

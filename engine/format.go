@@ -7,8 +7,12 @@ import "errors"
 const (
 	// PagedFormat is the first store format with long strings.
 	PagedFormat = 5
-	// NewestFormat is the newest store format that this program reads.
+	// NewestFormat is the store format of 0.2.0, which introduced modules, triggers and shards. See LatestFormat.
 	NewestFormat = 6
+	// ChunkedFormat is the first store format with collections in chunks.
+	ChunkedFormat = 7
+	// LatestFormat is the newest store format that this program reads.
+	LatestFormat = 7
 )
 
 // formatRow holds the store format, u8.
@@ -17,12 +21,21 @@ const formatRow = "!format"
 // ErrOldFormat refuses a write that some member of the cluster might not be able to apply.
 var ErrOldFormat = errors.New("ERR this needs store format 6: upgrade every cluster node, and retry when all of them are up")
 
-// RequireNewestFormat must succeed before a unit stores rows that NewestFormat introduced. The next commit raises the format.
-func (ks *Keyspace) RequireNewestFormat() error {
-	if ks.format < NewestFormat && ks.KeepFormat {
+var errNeedsLatest = errors.New("ERR this needs store format 7: upgrade every cluster node, and retry when all of them are up")
+
+// RequireNewestFormat is RequireFormat for NewestFormat.
+func (ks *Keyspace) RequireNewestFormat() error { return ks.RequireFormat(NewestFormat) }
+
+// RequireFormat must succeed before a unit stores rows that the format introduced. The next commit raises the format.
+func (ks *Keyspace) RequireFormat(format byte) error {
+	switch {
+	case ks.format >= format:
+	case format <= NewestFormat && ks.KeepFormat:
 		return ErrOldFormat
+	case format > NewestFormat && (ks.KeepFormat || ks.KeepOlderFormat):
+		return errNeedsLatest
 	}
-	ks.wantFormat = NewestFormat
+	ks.wantFormat = max(ks.wantFormat, format)
 	return nil
 }
 

@@ -125,6 +125,10 @@ type Keyspace struct {
 	StoresTime bool
 	// KeepFormat keeps the store at its format, because a member of the cluster may not read NewestFormat.
 	KeepFormat bool
+	// KeepOlderFormat keeps the store below LatestFormat, because a member of the cluster may not read that.
+	KeepOlderFormat bool
+	// MinChunked is the length from which a new collection is stored in chunks. Tests lower it.
+	MinChunked int
 	// Replaying is set while the commands of a Redis primary run. They may arrive late, so nothing has expired for them.
 	Replaying bool
 	// Watched is set while a History reads every unit. The due fields of a hash then expire together, and not while
@@ -156,7 +160,7 @@ func New(o Options) *Keyspace {
 	if o.Random == nil {
 		panic("engine: Options.Random is required")
 	}
-	ks := &Keyspace{Limits: DefaultLimits(), random: o.Random, ActiveExpire: true, named: map[byte]RowSource{}}
+	ks := &Keyspace{Limits: DefaultLimits(), random: o.Random, ActiveExpire: true, MinChunked: 128, named: map[byte]RowSource{}}
 	ks.objects.next = 1
 	ks.objects.protected = map[uint32]struct{}{}
 	ks.makeDatabases(min(o.Databases, hiddenID))

@@ -57,7 +57,7 @@ func (l *Loader) Load(key, value []byte) error {
 func rowError(key []byte, err error) error { return fmt.Errorf("row %.80q: %w", key, err) }
 
 func (l *Loader) load(key, value []byte) error {
-	if len(key) > 0 && (key[0] == rowHeader || key[0] == rowElement) {
+	if len(key) > 0 && (key[0] == rowHeader || ofObject(key)) {
 		return l.decoder.decode(key, value)
 	}
 	l.Rows++

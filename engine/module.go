@@ -210,7 +210,7 @@ func (m *ModuleValue) Create(t ModuleType) error {
 // SetModule stores m, which comes from NewModuleValue and must not be used again, under key, which must be absent.
 // RequireNewestFormat must have succeeded.
 func (db *DB) SetModule(key []byte, m *ModuleValue) {
-	db.ks.wantFormat = NewestFormat
+	db.ks.wantFormat = max(db.ks.wantFormat, NewestFormat)
 	db.ks.stats.Dirty++
 	if limit := m.o.header.maxInline(); m.o.bytes <= limit {
 		b := append(db.ks.scratch[:0], m.o.header...)

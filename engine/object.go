@@ -37,7 +37,20 @@ type objectSlot struct {
 	counted int64  // in a shard: its bytes in the count of that slot
 	name    []byte // its key
 	v       object // nil: the index is free
+
+	rows       rowLayout
+	minChunked uint32         // length from which chunks pay, for an object that will probably keep growing
+	unchunked  *elementCursor // how far its chunks are copied to element rows, or nil
 }
+
+// rowLayout says how an object is stored: see chunks.go.
+type rowLayout uint8
+
+const (
+	elementRows rowLayout = iota
+	chunksDue             // only while its turn is encoded
+	chunkRows
+)
 
 // memory is the object's size in bytes, with its name.
 func (o *objectSlot) memory() int64 { return o.v.memory() + int64(cap(o.name)) }
@@ -116,6 +129,7 @@ func (ks *Keyspace) dropObject(i uint32) {
 	s, isString := o.v.(*longString)
 	ks.record(touch{kind: touchObject, obj: i, id: o.id, had: true, single: isString && !s.patched,
 		name: ks.save(o.home.rowPrefix(prefix[:0], o.id))})
+	ks.dropChunks(o)
 	o.gone = true
 	ks.retime(i)
 }

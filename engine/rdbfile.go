@@ -115,7 +115,12 @@ func RowsToRDB(w *rdb.FileWriter, scan RowScanner, databases int, codecs ModuleC
 		}
 		h, _ := l.ks.parseHeader(key, value) // load has accepted it
 		prefix := h.home.rowPrefix(nil, h.id)
-		return scan(prefix, prefixEnd(nil, prefix), load)
+		for _, prefix[0] = range []byte{rowChunk, rowElement} {
+			if err := scan(prefix, prefixEnd(nil, prefix), load); err != nil {
+				return err
+			}
+		}
+		return nil
 	})
 	if err != nil {
 		return err

@@ -95,7 +95,7 @@ func (ks *Keyspace) adopt(fresh *Keyspace) (err error) {
 			if s, ok := v.(*bigStream); ok {
 				s.ks = ks
 			}
-			o.v = v
+			o.v, o.unchunked = v, nil
 			ks.retime(at)
 			return true
 		})

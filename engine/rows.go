@@ -15,6 +15,7 @@ import (
 //	"!slots"                               the slots of a shard, see ownership.go
 //	'k' db u8, slot u16, key               header: kind u8, flags u8, [expiry u64 ms], inline value or home db u8, slot u16, object id u64
 //	'k' 255, slot u16, queue, key          a record of the hidden database, see hidden.go
+//	'n' db u8, slot u16, object id u64, sub  many elements at once, or the removal of one of them: see chunks.go
 //	'o' db u8, slot u16, object id u64, sub  element: what object.element gives; for strings see longstring.go
 //	'A'..'Z' name                          rows of other rooms (functions, scripts, users ...), see RowSource
 //
@@ -23,6 +24,7 @@ import (
 const (
 	rowState   = '!'
 	rowHeader  = 'k'
+	rowChunk   = 'n'
 	rowElement = 'o'
 
 	rowTTL   = 1 // header flags
@@ -66,6 +68,8 @@ func (ks *Keyspace) Rows(prefix byte) RowSource { return ks.named[prefix] }
 type rowBuffers struct {
 	key, end, val []byte
 	written       stringRows
+	chunked       []uint32 // objects that this turn stores in chunks
+	tombstones    []uint32 // the object of each tombstone of this turn
 }
 
 // rowPrefix appends the prefix that all element rows of object id share.
@@ -147,8 +151,10 @@ func (ks *Keyspace) EncodeTurn(w RowWriter) uint64 {
 	seq := ks.turn.seq
 	if w != nil && ks.TurnTouched() {
 		ks.rowBuf.written.reset()
+		ks.rowBuf.tombstones = ks.rowBuf.tombstones[:0]
 		ks.encodeRanges(w)
 		ks.encodeTouches(w)
+		ks.encodeChunks(w)
 		ks.encodeLink(w)
 		ks.encodeOwnership(w)
 		ks.encodeFormat(w)
@@ -199,7 +205,7 @@ func (ks *Keyspace) stateValue() []byte {
 }
 
 // encodeRanges writes the turn's range deletes. They go first, because rows that were set after a flush
-// must survive it. The rows of a removed object are never set again, since its id is unique.
+// must survive it. The rows of a removed object are never set again, since its id is unique. It also chooses how new objects are stored.
 func (ks *Keyspace) encodeRanges(w RowWriter) {
 	b := &ks.rowBuf
 	del := func(prefix []byte) {
@@ -211,13 +217,19 @@ func (ks *Keyspace) encodeRanges(w RowWriter) {
 		switch {
 		case t.single:
 			w.Delete(ks.span(t.name))
-		case t.kind == touchRows, t.kind == touchObject && t.had:
+		case t.kind == touchRows, t.kind == touchChunks, t.kind == touchObject && t.had:
 			del(ks.span(t.name))
+		case t.kind == touchObject:
+			ks.chooseChunks(t)
 		case t.kind == touchFlush:
 			b.key = append(b.key[:0], rowHeader, t.db)
 			del(b.key)
 			if !t.had {
 				b.key = append(b.key[:0], rowElement, t.db)
+				del(b.key)
+			}
+			if !t.had && ks.format >= ChunkedFormat {
+				b.key = append(b.key[:0], rowChunk, t.db)
 				del(b.key)
 			}
 		}
@@ -265,15 +277,18 @@ func (ks *Keyspace) encodeTouch(w RowWriter, t *touch) {
 		}
 	case touchElement:
 		o := ks.objects.at(t.obj)
-		if o.v == nil || o.id != t.id || o.gone {
+		if o.v == nil || o.id != t.id || o.gone || o.rows == chunksDue {
 			return
 		}
 		var ok bool
 		b.key = append(o.home.rowPrefix(b.key[:0], o.id), ks.span(t.name)...)
 		if b.val, ok = o.v.element(b.val[:0], ks.span(t.name)); ok {
 			w.Set(b.key, b.val)
-		} else {
-			w.Delete(b.key)
+			return
+		}
+		w.Delete(b.key)
+		if o.rows == chunkRows {
+			ks.encodeTombstone(w, t.obj, ks.span(t.name))
 		}
 	case touchWhole:
 		ks.encodeWhole(w, t)

@@ -19,7 +19,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/evald/evald/engine/dict"
 	"github.com/evald/evald/engine/stream"
 	"github.com/evald/evald/internal/slots"
 )
@@ -75,11 +74,10 @@ type objectCopy struct {
 	changed map[string]struct{} // sub-keys
 	left    int64               // 0: complete or abandoned
 
-	cursor  uint64    // of a table; the next list position, offset or page
-	buffers []uint32  // of a module value, that are left
-	next    stream.ID // the next entry, or pending entry
-	groups  []string  // whose pending entries are left
-	pending bool      // all entries of the stream are sent
+	elementCursor          // also the next offset, page or pending entry
+	buffers       []uint32 // of a module value, that are left
+	groups        []string // whose pending entries are left
+	pending       bool     // all entries of the stream are sent
 }
 
 // Export begins to export slots of a shard. There is one export at a time.
@@ -389,45 +387,15 @@ func (x *Exporter) copyChunk(c *objectCopy, o object) bool {
 		}
 		c.cursor += uint64(len(part))
 		return int(c.cursor) == len(o.b)
-	case *bigList:
-		i, _ := o.l.IndexOfPos(subPos(binary.BigEndian.AppendUint64(sub[:0], c.cursor)))
-		for cur := o.l.Seek(i); cur.Valid(); cur.Next() {
-			c.cursor = posBits(cur.Pos())
-			if x.full() {
-				return false
-			}
-			x.put(binary.BigEndian.AppendUint64(sub[:0], c.cursor), cur.Bytes())
-		}
-		return true
 	}
-	for {
-		switch o := o.(type) {
-		case *bigHash:
-			c.cursor = o.d.Scan(c.cursor, func(e dict.Entry) {
-				x.row = appendHashRow(x.row[:0], e)
-				x.put(hashField(e), x.row)
-			})
-		case *bigSet:
-			c.cursor = o.d.Scan(c.cursor, func(e dict.Entry) { x.put(setMember(e), nil) })
-		case *bigZSet:
-			c.cursor = o.z.Scan(c.cursor, func(member []byte, _ float64) { x.element(o, member) })
-		}
-		if c.cursor == 0 || x.full() {
-			return c.cursor == 0
-		}
-	}
+	return c.advance(o, &x.row, x.put, x.full)
 }
 
 func (x *Exporter) copyStream(c *objectCopy, o *bigStream) bool {
 	var sub []byte
 	if !c.pending {
-		for it := o.s.Range(c.next, stream.MaxID, false); it.Next(); {
-			c.next = it.ID()
-			if x.full() {
-				return false
-			}
-			sub, x.row = stream.AppendEntryKey(sub[:0], c.next), it.AppendPairs(x.row[:0])
-			x.put(sub, x.row)
+		if !c.advance(o, &x.row, x.put, x.full) {
+			return false
 		}
 		c.pending, c.next = true, stream.ID{}
 	}

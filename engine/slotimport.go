@@ -122,7 +122,9 @@ func (im *Importer) record(r *recordReader, h *headerRow, flags byte) error {
 	}
 	if e == nil {
 		if h.kind.big() {
-			h.value = binary.LittleEndian.AppendUint32(nil, db.newObject(h.key, im.ks.newBig(h.kind)))
+			i := db.newObject(h.key, im.ks.newBig(h.kind))
+			im.ks.objects.at(i).minChunked = math.MaxUint32 // this turn may have only its first part
+			h.value = binary.LittleEndian.AppendUint32(nil, i)
 		}
 		e = h.entry(db.blocks, 0)
 		db.insert(e)

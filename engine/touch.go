@@ -18,6 +18,7 @@ const (
 	touchElement                   // one element of an object: its element row
 	touchObject                    // an object was made (undo drops it) or removed (its element rows go)
 	touchRows                      // all rows with a prefix are deleted: elements of a removed object
+	touchChunks                    // the chunks of a removed object are deleted
 	touchFlush                     // a whole database was emptied
 	touchSwap                      // two databases changed places
 	touchShape                     // something beside the value changed, such as an encoding's name: only undo needs it

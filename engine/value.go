@@ -91,6 +91,7 @@ func (v *value) grew(o object, before int64) {
 func (v *value) promote(k Kind, o object) {
 	db := v.db
 	i := db.newObject(v.key, o)
+	db.ks.objects.at(i).minChunked = uint32(2 * o.length())
 	if v.e == nil {
 		v.e = db.blocks.bigEntry(k, 0, v.key, i)
 		db.insert(v.e)

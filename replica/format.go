@@ -3,7 +3,7 @@ package replica
 import "github.com/evald/evald/engine"
 
 // newestFormat is the newest store format that this program reads.
-const newestFormat uint64 = engine.NewestFormat
+const newestFormat uint64 = engine.LatestFormat
 
 // A formatReport is a follower's newestFormat. It travels in the RejectHint field of heartbeat responses, which the
 // Raft library neither sets nor reads. Releases up to store format 4 leave it 0.

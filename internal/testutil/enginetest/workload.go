@@ -18,6 +18,7 @@ const Databases = 4
 func New(seed uint64) *engine.Keyspace {
 	ks := engine.New(engine.Options{Databases: Databases, Random: rand.New(rand.NewPCG(seed, 1)).Uint64})
 	LowLimits(&ks.Limits)
+	ks.MinChunked = 3
 	ks.ProtectPrefixes([]string{"key:1"})
 	return ks
 }
