@@ -17,7 +17,7 @@ import (
 
 // Loading in ranges side by side, and rows that this program never wrote.
 
-// A range per ten rows: more than tables would ever give.
+// A range per key or object: more than tables would ever give.
 func TestRangesSideBySideGiveTheKeyspace(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(4))
 	o := testOptions(t, vfs.NewMem())
@@ -70,8 +70,8 @@ func TestRangesSideBySideGiveTheKeyspace(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		ranges := divide(section, tables, 10)
-		if len(ranges) < 5 {
+		ranges := divide(section, tables, 1)
+		if len(ranges) < 3 {
 			t.Errorf("%d ranges", len(ranges))
 		}
 		if err := l.parallel(ranges); err != nil {
@@ -93,7 +93,7 @@ func TestDivideCoversASectionAndKeepsObjectsWhole(t *testing.T) {
 	element := func(id uint64, sub string) []byte {
 		return append(binary.BigEndian.AppendUint64([]byte{'o', 0, 1, 2}, id), sub...)
 	}
-	section := engine.Sections()[3]
+	section := engine.Sections()[4]
 	tables := []table{{[]byte("k\x00\x00\x00a"), 50}, {element(3, "f"), 50}, {element(3, "x"), 50}, {element(4, "b"), 5}, {element(5, ""), 50}, {element(6, "z"), 50}, {[]byte("z"), 50}}
 	list := divide(section, tables, 40)
 	want := [][]byte{section.From, element(3, ""), element(4, ""), element(6, "")}

@@ -9,9 +9,9 @@ import (
 	"encoding/binary"
 	"math"
 
+	"github.com/cespare/xxhash/v2"
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/batchrepr"
-	"github.com/zeebo/xxh3"
 
 	"github.com/evald/evald/internal/base/bigcopy"
 )
@@ -88,7 +88,7 @@ func (w *writeBuffer) record(ref uint32) record {
 }
 
 // rowHash is never 0, so a used slot is not either.
-func rowHash(key []byte) uint32 { return uint32(xxh3.Hash(key)) | 1<<31 }
+func rowHash(key []byte) uint32 { return uint32(xxhash.Sum64(key)) | 1<<31 }
 
 // slot returns the key's place in the index, which is free if the buffer lacks the key.
 func (w *writeBuffer) slot(key []byte, hash uint32) *uint64 {
