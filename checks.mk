@@ -195,4 +195,4 @@ archive: ## [checks/durability] restore to random instants under writes, kills, 
 	$(GO) test -pgo=off -count=1 -run TestCut ./internal/tool/pitr -args -seeds 5000
 	$(GO) test -pgo=off -count=1 -v -timeout 60m -run TestLedger ./tests/archive -args -rounds $(or $(ROUNDS),40) -seed $(or $(SEED),0)
 bench-archive: build ## [benchmarks/storage] lag of the archive, throughput with and without it, and speed of a restore; needs make peers
-	$(GO) test -pgo=off -count=1 -v -run TestMeasure ./tests/archive -args -binary $(CURDIR)/evald
+	$(GO) test -pgo=off -count=1 -v -run TestMeasure ./tests/archive -args -rounds 3 -binary $(CURDIR)/evald

@@ -3,8 +3,11 @@ package archive
 
 import (
 	"context"
+	"flag"
+	"os"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -15,6 +18,33 @@ import (
 	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/internal/testutil/proctest"
 )
+
+// TestMain runs more tests at once than there are cores, because they mostly wait for the archive's next second.
+func TestMain(m *testing.M) {
+	flag.Set("test.parallel", "6") // the command line is parsed later, and wins
+	m.Run()
+	os.RemoveAll(built.dir)
+}
+
+var built struct {
+	sync.Mutex
+	dir string
+}
+
+// build builds evald once for all tests.
+func build(t *testing.T) string {
+	built.Lock()
+	defer built.Unlock()
+	if built.dir == "" {
+		bin := proctest.Build(t)
+		dir, err := os.MkdirTemp("", "evald-archive-test")
+		if err != nil || os.Link(bin, dir+"/evald") != nil {
+			return bin
+		}
+		built.dir = dir
+	}
+	return built.dir + "/evald"
+}
 
 func serve(t *testing.T, bin, dir string, settings ...string) *proctest.Process {
 	t.Helper()

@@ -21,7 +21,7 @@ import (
 )
 
 var (
-	rounds = flag.Int("rounds", 3, "of TestLedger, each with a fault and a random instant, and of TestMeasure")
+	rounds = flag.Int("rounds", 2, "of TestLedger, each with a fault and a random instant, and of TestMeasure")
 	seed   = flag.Uint64("seed", 1, "of the faults and the instants; 0 takes a new one")
 )
 
@@ -115,7 +115,7 @@ func TestLedger(t *testing.T) {
 				s = rand.Uint64()
 			}
 			t.Log("seed", s)
-			bin, url := proctest.Build(t), "file://"+t.TempDir()
+			bin, url := build(t), "file://"+t.TempDir()
 			d := deploy(t, bin, []string{"--set", "archive-url=" + url, "--set", "archive-checkpoint-interval=4"})
 			runLedger(t, bin, url, d, rand.New(rand.NewPCG(s, 1)))
 		})

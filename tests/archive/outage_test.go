@@ -18,7 +18,7 @@ func TestSilentArchiveStopsNeitherWritesNorShutdown(t *testing.T) {
 	}
 	defer silent.Close()
 	dir := t.TempDir()
-	p := serve(t, proctest.Build(t), dir, append(s3Settings("http://"+silent.Addr().String(), ""), "archive-buffer-size=1mb")...)
+	p := serve(t, build(t), dir, append(s3Settings("http://"+silent.Addr().String(), ""), "archive-buffer-size=1mb")...)
 	for range 50 {
 		want(t, p.Addr, "OK", "SET", "k", strings.Repeat("x", 100_000))
 	}
@@ -36,7 +36,7 @@ func TestArchiveLeavesRoomForTheStore(t *testing.T) {
 	t.Parallel()
 	disk, value := t.TempDir(), make([]byte, 50_000)
 	proctest.SmallDisk(t, disk)
-	p := serve(t, proctest.Build(t), disk+"/data", "archive-url=file://"+disk+"/archive", "archive-buffer-size=4mb")
+	p := serve(t, build(t), disk+"/data", "archive-url=file://"+disk+"/archive", "archive-buffer-size=4mb")
 	archived(t, p.Addr)
 	write := func() {
 		for range 4 {

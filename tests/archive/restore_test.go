@@ -33,7 +33,7 @@ func snapshot(root string) map[string]string {
 // TestUndoAFlush follows docs/archive.md.
 func TestUndoAFlush(t *testing.T) {
 	t.Parallel()
-	bin, root, dir := proctest.Build(t), t.TempDir(), t.TempDir()
+	bin, root, dir := build(t), t.TempDir(), t.TempDir()
 	url := "file://" + root
 	live := serve(t, bin, dir, "archive-url="+url, "enable-protected-configs=yes")
 	want(t, live.Addr, "immutable", "CONFIG", "SET", "archive-url", "file://"+t.TempDir())
@@ -113,7 +113,7 @@ func TestUndoAFlush(t *testing.T) {
 
 func TestRefusals(t *testing.T) {
 	t.Parallel()
-	bin, root, dir, to := proctest.Build(t), t.TempDir(), t.TempDir(), t.TempDir()
+	bin, root, dir, to := build(t), t.TempDir(), t.TempDir(), t.TempDir()
 	url := "file://" + root
 	restore := func(pattern string, args ...string) {
 		t.Helper()
@@ -159,7 +159,7 @@ func TestRefusals(t *testing.T) {
 
 func TestDamagedCheckpointFallsBackToAnOlderOne(t *testing.T) {
 	t.Parallel()
-	bin, root := proctest.Build(t), t.TempDir()
+	bin, root := build(t), t.TempDir()
 	p := serve(t, bin, t.TempDir(), "archive-url=file://"+root, "archive-checkpoint-interval=1")
 	archived(t, p.Addr)
 	want(t, p.Addr, "OK", "SET", "k", "v")
@@ -173,7 +173,7 @@ func TestDamagedCheckpointFallsBackToAnOlderOne(t *testing.T) {
 // TestFormat1 restores an archive of format 1 with rows of store format 6, which every later release must read.
 func TestFormat1(t *testing.T) {
 	t.Parallel()
-	bin, dir := proctest.Build(t), t.TempDir()
+	bin, dir := build(t), t.TempDir()
 	root, _ := filepath.Abs("testdata/format-1")
 	evald(t, bin, " 1 keys", "restore", "--from", "file://"+root, "--dir", t.TempDir())
 	list := evald(t, bin, "FLUSHALL", "restore", "--from", "file://"+root, "--list")

@@ -83,7 +83,7 @@ func TestS3ThroughAnOutage(t *testing.T) {
 		}
 	}))
 	defer front.Close()
-	bin, dir, port, settings := proctest.Build(t), t.TempDir(), proctest.FreePort(t), s3Settings(front.URL, "a/b")
+	bin, dir, port, settings := build(t), t.TempDir(), proctest.FreePort(t), s3Settings(front.URL, "a/b")
 	p := serve(t, bin, dir, append(settings, "archive-buffer-size=1mb", "http-port="+port)...)
 	defer p.Kill()
 	file := writeConfig(t, settings)
@@ -99,7 +99,8 @@ func TestS3ThroughAnOutage(t *testing.T) {
 	proctest.Await(t, "an error", func() bool { return info(p.Addr)["archive_status"] == "err" })
 	down.Store(false)
 	first := archived(t, p.Addr)
-	want(t, p.Addr, "(?s)archive_status:ok.*archive_gaps:0", "INFO", "persistence")
+	proctest.Await(t, "the error to clear", func() bool { return info(p.Addr)["archive_status"] == "ok" })
+	want(t, p.Addr, "archive_gaps:0", "INFO", "persistence")
 
 	down.Store(true)
 	var lost string

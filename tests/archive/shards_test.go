@@ -40,7 +40,7 @@ func releaseTime(t *testing.T, url string, shard int) (at int64) {
 
 func TestShardsJoinAndLeave(t *testing.T) {
 	t.Parallel()
-	bin, root := proctest.Build(t), t.TempDir()
+	bin, root := build(t), t.TempDir()
 	url := "file://" + root
 	s := proctest.StartShards(t, bin, 1, 1, "--set", "archive-url="+url)
 	first := s.Addrs[0]
