@@ -24,17 +24,35 @@ const (
 
 // schedule is a writer's state of checkpoints and pruning.
 type schedule struct {
-	newest  *Checkpoint
-	taken   int64 // when that was
-	pruned  time.Time
-	retry   time.Time // no checkpoint begins before
-	backoff time.Duration
+	newest *Checkpoint
+	taken  int64 // when that was
+
+	checkpoints, prunes pace
 
 	running chan outcome // nil: no goroutine
 	cancel  context.CancelFunc
 }
 
+// pace says when a task may run next.
+type pace struct {
+	next    time.Time
+	backoff time.Duration
+}
+
+func (p *pace) ready() bool { return !time.Now().Before(p.next) }
+
+// ran lets the task rest. After a failure it is retried, each time later.
+func (p *pace) ran(failed bool, rest time.Duration) {
+	if p.backoff = min(max(2*p.backoff, time.Second), maxBackoff); failed {
+		rest = p.backoff
+	} else {
+		p.backoff = 0
+	}
+	p.next = time.Now().Add(rest)
+}
+
 type outcome struct {
+	task       task
 	checkpoint *Checkpoint
 	taken      int64
 	failed     bool
@@ -46,47 +64,41 @@ func (w *writer) maintain(m mark) {
 		return
 	}
 	due := !w.covered() || m.time-w.taken >= w.CheckpointEvery.Microseconds() && w.head.Last.Time != w.newest.Time
-	due = due && time.Now().After(w.retry)
-	if !due && (!w.covered() || w.Retention == 0 || time.Since(w.pruned) < min(pruneEvery, w.CheckpointEvery)) {
+	prune := w.covered() && w.Retention != 0 && w.prunes.ready() // first, so that frequent checkpoints cannot starve it
+	if !prune && !(due && w.checkpoints.ready()) {
 		return
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	result, stream := make(chan outcome, 1), w.stream
 	w.running, w.cancel = result, cancel
-	if !due {
-		w.pruned = time.Now()
-	}
 	go func() {
-		var o outcome
-		if due {
-			o = w.checkpoint(ctx, stream, m.time)
+		if prune {
+			err := w.prune(ctx, stream, m.time)
+			w.finished(ctx, pruning, err)
+			result <- outcome{task: pruning, failed: err != nil}
 		} else {
-			w.finished(ctx, pruning, w.prune(ctx, stream, m.time))
+			result <- w.checkpoint(ctx, stream, m.time)
 		}
-		result <- o
 		w.hurry()
 	}()
 }
 
 // collect takes the outcome of the goroutine, if it has ended.
-func (w *writer) collect(m mark) {
+func (w *writer) collect() {
 	select {
 	case o := <-w.running:
 		w.cancel()
 		w.running = nil
-		if o.checkpoint != nil {
-			w.newest, w.taken, w.pruned = o.checkpoint, o.taken, time.Time{}
+		if o.task == pruning {
+			w.prunes.ran(o.failed, min(pruneEvery, w.CheckpointEvery))
+			return
+		}
+		if !o.failed {
+			w.newest, w.taken, w.prunes.next = o.checkpoint, o.taken, time.Time{}
 			w.update(func(s *host.Status) { s.LastCheckpoint = o.taken })
 			w.publish()
 		}
-		// A checkpoint that a gap has overtaken counts as a failure: the archive is too slow for the load.
-		if o.failed || o.checkpoint != nil && !w.covered() {
-			w.backoff = min(max(2*w.backoff, time.Second), maxBackoff)
-			w.retry = time.Now().Add(w.backoff)
-		} else if o.checkpoint != nil {
-			w.backoff = 0
-			w.retry = time.Time{}
-		}
+		w.checkpoints.ran(o.failed || !w.covered(), 0) // if a gap has overtaken it, the archive is too slow for the load
 	default:
 	}
 }
@@ -115,10 +127,10 @@ func (w *writer) checkpoint(ctx context.Context, s Stream, now int64) outcome {
 		err = w.upload(ctx, s, c, filepath.Join(dir, "store"), now)
 	}
 	if w.finished(ctx, writingCheckpoint, err); err != nil {
-		return outcome{failed: true}
+		return outcome{task: writingCheckpoint, failed: true}
 	}
 	w.Log.Info("Archived a checkpoint", "history", s.History, "took", time.Since(began).Round(time.Millisecond))
-	return outcome{checkpoint: &c, taken: now}
+	return outcome{task: writingCheckpoint, checkpoint: &c, taken: now}
 }
 
 func (a *Archiver) link(dir string) error {

@@ -32,6 +32,7 @@ type memory struct {
 	mu         sync.Mutex
 	objects    map[string][]byte
 	down, mute bool
+	noList     bool
 	replaced   []string
 }
 
@@ -67,7 +68,7 @@ func (m *memory) Get(_ context.Context, name string) ([]byte, error) {
 func (m *memory) List(_ context.Context, dir, after string) (names []string, _ error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.down {
+	if m.down || m.noList {
 		return nil, errDown
 	}
 	for _, name := range slices.Sorted(maps.Keys(m.objects)) {
@@ -155,7 +156,10 @@ func (n *node) step() (err error) {
 			return err
 		}
 	}
-	n.w.retry, n.w.pruned = time.Time{}, time.Time{}
+	n.w.collect()
+	for _, p := range []*pace{&n.w.checkpoints, &n.w.prunes} { // their rests count real time
+		p.next = p.next.Add(-time.Second)
+	}
 	err = n.w.step(n.Context(), p, m)
 	if n.w.running != nil {
 		n.w.running <- <-n.w.running
@@ -166,6 +170,9 @@ func (n *node) step() (err error) {
 func (n *node) settle() {
 	n.bucket.down, n.bucket.mute = false, false
 	for range 3 {
+		if n.w != nil {
+			n.w.checkpoints.next = time.Time{}
+		}
 		n.must(n.step())
 	}
 }
@@ -340,7 +347,7 @@ func TestRetention(t *testing.T) {
 	}
 	run(120)
 	c := n.contents()[0]
-	if first := c.Reach()[0]; first.From > *n.now-50*second || first.From < *n.now-75*second || first.To != *n.now {
+	if first := c.Reach()[0]; first.From > *n.now-50*second || first.From < *n.now-95*second || first.To != *n.now {
 		t.Errorf("restorable: %v at %d", first, *n.now)
 	}
 	parts, _ := n.bucket.List(t.Context(), c.path(partsDir), "")
@@ -354,7 +361,7 @@ func TestRetention(t *testing.T) {
 	dir := t.TempDir()
 	n.must(files.CopyTree(filepath.Join(n.Dir, "store"), filepath.Join(dir, "store")))
 	n.start(dir)
-	n.Retention, n.CheckpointEvery = time.Second, time.Hour
+	n.Retention, n.CheckpointEvery = time.Second, 10*time.Second
 	run(45)
 	if list := n.contents(); len(list) != 2 || !slices.Equal(list[0].Reach(), c.Reach()) {
 		t.Fatal("the original history has changed")
@@ -364,6 +371,20 @@ func TestRetention(t *testing.T) {
 		if strings.Contains(name, c.Name) {
 			t.Fatalf("%s was not pruned", name)
 		}
+	}
+}
+
+func TestFailedPruningIsRetriedSoon(t *testing.T) {
+	n := newNode(t)
+	n.Retention, n.CheckpointEvery = time.Hour, time.Hour
+	n.must(n.step())
+	n.bucket.noList = true
+	if n.must(n.step()); n.Status(0).Error == "" {
+		t.Fatal("the failure is not shown")
+	}
+	n.bucket.noList = false
+	if n.settle(); n.Status(0).Error != "" {
+		t.Error("the failure is still shown")
 	}
 }
 

@@ -126,7 +126,7 @@ func (w *writer) putJSON(ctx context.Context, name string, v any) error {
 
 // step runs once a second, and sooner under load.
 func (w *writer) step(ctx context.Context, p host.Progress, m mark) error {
-	w.collect(m)
+	w.collect()
 	if err := w.flush(ctx, p, m); err != nil {
 		return err
 	}

@@ -21,7 +21,7 @@ import (
 
 // TestMain runs more tests at once than there are cores, because they mostly wait for the archive's next second.
 func TestMain(m *testing.M) {
-	flag.Set("test.parallel", "6") // the command line is parsed later, and wins
+	flag.Set("test.parallel", "4") // the command line is parsed later, and wins
 	m.Run()
 	os.RemoveAll(built.dir)
 }
