@@ -40,6 +40,8 @@ func TestNoAllocations(t *testing.T) {
 		"GCRA free 999999 1000000 1", "GCRA free 0 1 60 TOKENS 2", "CL.THROTTLE free 0 1 60 0",
 		"PFADD sparse a", "PFADD dense a", "PFCOUNT sparse", "PFCOUNT dense",
 		"LINDEX l 1", "LINDEX bigl 1", "LLEN l", "LRANGE l 0 -1", "LRANGE bigl 0 -1", "LSET l 0 z", "LPOS l b",
+		"SORT_RO i DESC LIMIT 0 1", "SORT_RO bigl ALPHA", "BITOP XOR bits s n", "PFCOUNT sparse dense",
+		"INCRBYFLOAT float 0.25", "HINCRBYFLOAT h float 0.25",
 	} {
 		args := words(line)
 		run(args)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/bitops"
+	"github.com/evald/evald/engine/decimal"
 )
 
 const bitfieldNotes = "This command allows both access and modification of the key"
@@ -239,21 +240,22 @@ func bitop(c *Ctx) error {
 	if (op == bitops.Diff || op == bitops.Diff1 || op == bitops.AndOr) && len(c.Args) < 5 {
 		return Error("ERR BITOP " + upper(string(c.Args[1])) + " must be called with at least two source keys.")
 	}
-	srcs := make([][]byte, 0, len(c.Args)-3)
+	memory := c.items()
+	defer c.release(memory)
+	srcs, length := make([][]byte, 0, 8), 0
 	for _, key := range c.Args[3:] {
-		v, _, err := c.DB.String(key, make([]byte, 20))
+		v, _, err := c.DB.String(key, memory.room(decimal.MaxLen))
 		if err != nil {
 			return err
 		}
-		srcs = append(srcs, v)
+		srcs, length = append(srcs, v), max(length, len(v))
 	}
-	out := bitops.Combine(nil, op, srcs...)
+	out := bitops.Combine(memory.room(length), op, srcs...)
 	dst := c.Args[2]
 	if len(out) == 0 {
 		deleteKey(c, dst)
 	} else {
-		c.DB.Discard(dst) // drops the expiry, as SET does
-		c.DB.SetRaw(dst, out)
+		c.DB.ReplaceRaw(dst, out)
 		c.Notify(engine.EventString, "set", dst)
 	}
 	c.Reply.Int(int64(len(out)))

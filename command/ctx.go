@@ -124,6 +124,8 @@ type Env struct {
 	OnError func(msg string)
 	// AfterCall, if set, is called after every finished call with its duration in ns, for SLOWLOG and LATENCY.
 	AfterCall func(c *Ctx, nanos int64)
+
+	spareItems *items // see Ctx.items
 }
 
 // Notify sends a keyspace event about key in the selected database.

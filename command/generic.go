@@ -2,6 +2,7 @@ package command
 
 import (
 	"math"
+	"strconv"
 	"strings"
 
 	"github.com/evald/evald/engine"
@@ -415,9 +416,10 @@ func (o *scanOptions) wants(b []byte) bool { return o.match == nil || glob.Match
 func scanReply(c *Ctx, o *scanOptions, step func(cursor uint64, n *int) (next uint64, seen int)) {
 	// The cursor stands before the elements in the reply, but it is known only after them. So the elements
 	// are gathered first.
-	var buf gather
+	buf := c.items()
+	defer c.release(buf)
 	out := c.Reply
-	c.Reply = &buf
+	c.Reply = buf
 	n, seen, cursor := 0, 0, o.cursor
 	for tries := 0; ; tries++ {
 		c.KS.YieldPoint(0)
@@ -429,9 +431,10 @@ func scanReply(c *Ctx, o *scanOptions, step func(cursor uint64, n *int) (next ui
 	}
 	c.Reply = out
 	out.Array(2)
-	out.BulkString(formatUint(cursor))
+	out.Bulk(strconv.AppendUint(c.scratch[:0], cursor, 10))
 	out.Array(n)
-	for _, b := range buf.items {
+	for i := range buf.len() {
+		b := buf.member(i)
 		c.KS.YieldPoint(len(b))
 		out.Bulk(b)
 	}

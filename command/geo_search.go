@@ -1,11 +1,10 @@
 package command
 
 import (
-	"math"
-	"slices"
-
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/chunked"
 	"github.com/evald/evald/engine/geohash"
+	"github.com/evald/evald/engine/order"
 )
 
 // geoQuery is a parsed GEORADIUS or GEOSEARCH.
@@ -19,13 +18,6 @@ type geoQuery struct {
 	fromMember, fromLonLat        bool
 	byRadius, byBox               bool
 	missingMember                 bool
-}
-
-// geoHit is one member inside the area.
-type geoHit struct {
-	member   []byte
-	score    float64
-	distance float64 // metres
 }
 
 const errGeoMember Error = "ERR could not decode requested zset member"
@@ -210,57 +202,64 @@ func (q *geoQuery) run(c *Ctx, z *engine.ZSet, event string) error {
 	if q.count > 0 && !q.sorted && !q.any {
 		q.sorted = true
 	}
-	hits := q.search(c, z)
+	hits := c.items()
+	defer c.release(hits)
+	n := q.search(z, hits)
 	if q.store != nil {
-		q.storeHits(c, hits, event)
+		q.storeHits(c, hits, n, event)
 		return nil
 	}
-	c.Reply.Array(len(hits))
-	for _, h := range hits {
-		q.replyHit(c, h)
+	c.Reply.Array(n)
+	for i := range n {
+		member, score := hits.at(i)
+		c.KS.YieldPoint(len(member))
+		q.replyHit(c, member, score)
 	}
 	return nil
 }
 
-func (q *geoQuery) search(c *Ctx, z *engine.ZSet) (hits []geoHit) {
+// search adds the members in the area to hits, with their scores. It returns how many of them are the result.
+func (q *geoQuery) search(z *engine.ZSet, hits *items) (n int) {
 	if q.missingMember || !z.Exists() {
-		return nil
+		return 0
 	}
+	var distances chunked.List[float64]
 	ranges := q.shape.Search()
 	for _, r := range ranges.All() {
 		from, to := z.CountBelow(float64(r.Min), false), z.CountBelow(float64(r.Max), false)
 		z.Walk(from, to-from, false, func(m []byte, s float64) bool {
-			if _, _, d, ok := q.shape.Match(geohash.Bits(s)); ok {
-				hits = append(hits, geoHit{append([]byte(nil), m...), s, d})
+			if d, ok := q.shape.Within(geohash.Bits(s)); ok {
+				if hits.add(m, s); q.sorted {
+					distances.Append(d)
+				}
 			}
-			return !q.any || int64(len(hits)) < q.count
+			return !q.any || int64(hits.len()) < q.count
 		})
-		if q.any && int64(len(hits)) >= q.count {
+		if q.any && int64(hits.len()) >= q.count {
 			break
 		}
 	}
+	if n = hits.len(); q.count > 0 {
+		n = int(min(int64(n), q.count))
+	}
 	if q.sorted {
-		slices.SortStableFunc(hits, func(a, b geoHit) int {
-			c.KS.YieldPoint(0)
-			d := 0
-			if a.distance < b.distance {
-				d = -1
-			} else if a.distance > b.distance {
-				d = 1
-			}
+		hits.sort(0, n, func(i int) uint64 {
 			if q.descending {
-				return -d
+				return order.OfFloat(-*distances.At(i))
 			}
-			return d
-		})
+			return order.OfFloat(*distances.At(i))
+		}, nil)
 	}
-	if q.count > 0 {
-		hits = hits[:min(int64(len(hits)), min(q.count, math.MaxInt32))]
-	}
-	return hits
+	return n
 }
 
-func (q *geoQuery) replyHit(c *Ctx, h geoHit) {
+// distance returns the distance of a hit, in the query's unit.
+func (q *geoQuery) distance(score float64) float64 {
+	longitude, latitude := geohash.Decode(geohash.Bits(score))
+	return geohash.Distance(q.shape.Longitude, q.shape.Latitude, longitude, latitude) / q.shape.Unit
+}
+
+func (q *geoQuery) replyHit(c *Ctx, member []byte, score float64) {
 	n := 1
 	for _, with := range []bool{q.withDist, q.withHash, q.withCoord} {
 		if with {
@@ -270,27 +269,32 @@ func (q *geoQuery) replyHit(c *Ctx, h geoHit) {
 	if n > 1 {
 		c.Reply.Array(n)
 	}
-	c.Reply.Bulk(h.member)
+	c.Reply.Bulk(member)
 	if q.withDist {
-		c.Reply.Bulk(geohash.AppendDistance(c.scratch[:0], h.distance/q.shape.Unit))
+		c.Reply.Bulk(geohash.AppendDistance(c.scratch[:0], q.distance(score)))
 	}
 	if q.withHash {
-		c.Reply.Int(int64(geohash.Bits(h.score)))
+		c.Reply.Int(int64(geohash.Bits(score)))
 	}
 	if q.withCoord {
-		coordinates(c, geohash.Bits(h.score))
+		coordinates(c, geohash.Bits(score))
 	}
 }
 
-func (q *geoQuery) storeHits(c *Ctx, hits []geoHit, event string) {
-	var s scored
-	for _, h := range hits {
-		score := h.score // unchanged: any sorted set may be searched
+// storeHits stores the first n hits. In a huge area a member can be among them twice, which the reply counts.
+func (q *geoQuery) storeHits(c *Ctx, hits *items, n int, event string) {
+	s := c.items()
+	defer c.release(s)
+	s.reserve(n)
+	for i := range n {
+		member, score := hits.at(i) // unchanged: any sorted set may be searched
+		c.KS.YieldPoint(len(member))
 		if q.storeDist {
-			score = h.distance / q.shape.Unit
+			score = q.distance(score)
 		}
-		s.members.Append(h.member)
-		s.scores.Append(score)
+		it, _ := s.find(member)
+		it.score = score
 	}
-	storeScored(c, q.store, &s, event, s.members.Len())
+	storeScored(c, q.store, s, event, n)
+	c.Reply.Int(int64(n))
 }

@@ -276,7 +276,7 @@ func hincrby(c *Ctx) error {
 }
 
 func hincrbyfloat(c *Ctx) error {
-	if _, inf, ok := parseLongDouble(c.Args[3]); !ok {
+	if inf, ok := checkLongDouble(c.Args[3]); !ok {
 		return ErrNotFloat
 	} else if inf {
 		return Error("ERR value is NaN or Infinity")
@@ -288,10 +288,10 @@ func hincrbyfloat(c *Ctx) error {
 	v, ok := h.Get(c.Args[2], c.scratch[:])
 	if !ok {
 		v = zero
-	} else if _, _, ok := parseLongDouble(v); !ok {
+	} else if _, ok := checkLongDouble(v); !ok {
 		return Error("ERR hash value is not a float")
 	}
-	sum, err := addLongDouble(v, c.Args[3])
+	sum, err := addLongDouble(c.scratch[:], v, c.Args[3])
 	if err != nil {
 		return err
 	}

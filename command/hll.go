@@ -163,9 +163,10 @@ func pfmerge(c *Ctx) error {
 	if err != nil {
 		return err
 	}
-	if h = bytes.Clone(h); !ok {
+	if !ok {
 		h = hll.New()
 	}
+	h = c.editHLL(h)
 	if dense {
 		if h, err = hll.ToDense(h); err != nil {
 			return errCorruptHLL

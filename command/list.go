@@ -179,10 +179,17 @@ func pop(c *Ctx, head bool) error {
 func popMany(c *Ctx, l *engine.List, head bool, count int64) {
 	n := int(min(count, int64(l.Len())))
 	c.Reply.Array(n)
-	buf := c.scratch[:0]
-	for range n {
-		buf, _ = l.Pop(head, buf[:0])
-		c.Reply.Bulk(buf)
+	reply := func(elem []byte) bool { c.Reply.Bulk(elem); return true }
+	for left := n; left > 0; {
+		step := min(left, 256) // Trim has no yield point inside
+		if head {
+			l.Walk(0, step, false, reply)
+			l.Trim(step, l.Len())
+		} else {
+			l.Walk(l.Len()-1, step, true, reply)
+			l.Trim(0, l.Len()-step)
+		}
+		left -= step
 	}
 	l.Finish(engine.EventList, popEvent(head), n)
 }
@@ -420,20 +427,17 @@ func lposReply(c *Ctx, l *engine.List, rank, count, maxlen int64) (found int) {
 	if maxlen == 0 {
 		maxlen = math.MaxInt64
 	}
-	i, step := 0, 1
+	from := 0
 	if reverse {
-		i, step = n-1, -1
+		from = n - 1
 	}
-	l.Walk(i, int(min(int64(n), maxlen)), reverse, func(e []byte) bool {
-		if bytes.Equal(e, c.Args[2]) {
-			if skip > 0 {
-				skip--
-			} else {
-				c.Reply.Int(int64(i))
-				found++
-			}
+	l.Matches(c.Args[2], from, int(min(int64(n), maxlen)), reverse, func(i int) bool {
+		if skip > 0 {
+			skip--
+		} else {
+			c.Reply.Int(int64(i))
+			found++
 		}
-		i += step
 		return int64(found) < want
 	})
 	return found

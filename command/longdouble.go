@@ -11,8 +11,26 @@ const longDoubleBits = 64
 // maxLongDouble is the length from which on Redis refuses a text as a number.
 const maxLongDouble = 5 * 1024
 
-// addLongDouble returns the text of a+b. It fails if one of them is not a finite float, or if the sum is not.
-func addLongDouble(a, b []byte) ([]byte, error) {
+// addLongDouble returns the text of a+b, perhaps in scratch, where a may lie too. It fails if one of them is not a finite
+// float, or if the sum is not.
+func addLongDouble(scratch, a, b []byte) ([]byte, error) {
+	if x, ok := parseFixed(a); ok {
+		if y, ok := parseFixed(b); ok {
+			return x.add(y).appendRounded(scratch[:0]), nil
+		}
+	}
+	return addBigFloats(a, b)
+}
+
+// checkLongDouble is parseLongDouble without the number.
+func checkLongDouble(b []byte) (inf, ok bool) {
+	if _, ok = parseFixed(b); !ok {
+		_, inf, ok = parseLongDouble(b)
+	}
+	return inf, ok
+}
+
+func addBigFloats(a, b []byte) ([]byte, error) {
 	x, infX, ok := parseLongDouble(a)
 	if !ok {
 		return nil, ErrNotFloat

@@ -1,11 +1,9 @@
 package command
 
 import (
-	"bytes"
 	"slices"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/engine/chunked"
 )
 
 func setAlgebra() []Spec {
@@ -66,22 +64,22 @@ func openSets(c *Ctx, keys [][]byte) ([]engine.Set, error) {
 	return sets, nil
 }
 
-// combine calls f for every member of the union, intersection or difference, until f returns false.
+// union adds every member of the sets to out, once.
+func union(sets []engine.Set, out *items) {
+	largest := 0
+	for i := range sets {
+		largest = max(largest, sets[i].Len())
+	}
+	out.reserve(largest)
+	for i := range sets {
+		sets[i].Each(func(m []byte) bool { out.find(m); return true })
+	}
+}
+
+// combine calls f for every member of the intersection or difference, until f returns false. It may reorder the sets.
 func combine(sets []engine.Set, op setOp, f func(m []byte) bool) {
 	switch op {
-	case setUnion:
-		seen := map[string]struct{}{}
-		for i := range sets {
-			sets[i].Each(func(m []byte) bool {
-				if _, ok := seen[string(m)]; ok {
-					return true
-				}
-				seen[string(m)] = struct{}{}
-				return f(m)
-			})
-		}
 	case setInter:
-		sets = slices.Clone(sets)
 		slices.SortStableFunc(sets, func(a, b engine.Set) int { return a.Len() - b.Len() })
 		sets[0].Each(func(m []byte) bool {
 			for i := range sets[1:] {
@@ -108,6 +106,17 @@ func combineReply(c *Ctx, op setOp) error {
 	if err != nil {
 		return err
 	}
+	if op == setUnion {
+		out := c.items()
+		defer c.release(out)
+		union(sets, out)
+		c.Reply.Set(out.len())
+		for i := range out.len() {
+			c.KS.YieldPoint(len(out.member(i)))
+			c.Reply.Bulk(out.member(i))
+		}
+		return nil
+	}
 	mark, n := c.Reply.DeferSet(), 0
 	combine(sets, op, func(m []byte) bool { c.Reply.Bulk(m); n++; return true })
 	c.Reply.EndSet(mark, n)
@@ -119,24 +128,23 @@ func combineStore(c *Ctx, op setOp) error {
 	if err != nil {
 		return err
 	}
-	var members chunked.List[[]byte]
-	combine(sets, op, func(m []byte) bool { members.Append(bytes.Clone(m)); return true })
+	members := c.items()
+	defer c.release(members)
+	if op == setUnion {
+		union(sets, members)
+	} else {
+		combine(sets, op, func(m []byte) bool { return members.add(m, 0) })
+	}
 	key := c.Args[1]
-	if members.Len() == 0 {
+	if members.len() == 0 {
 		deleteKey(c, key)
 		c.Reply.Int(0)
 		return nil
 	}
 	c.DB.Discard(key)
-	s, err := c.DB.SetForUpdate(key)
-	if err != nil {
-		panic("command: a deleted key has a type")
-	}
-	for i := range members.Len() {
-		s.Add(*members.At(i))
-	}
+	s := c.DB.StoreSet(key, members.len(), members.member)
 	s.Finish(engine.EventSet, c.Spec.Name, 1)
-	c.Reply.Int(int64(members.Len()))
+	c.Reply.Int(int64(members.len()))
 	return nil
 }
 

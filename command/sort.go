@@ -2,10 +2,10 @@ package command
 
 import (
 	"bytes"
-	"slices"
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/chunked"
+	"github.com/evald/evald/engine/order"
 )
 
 const (
@@ -52,6 +52,7 @@ type sortArgs struct {
 	by                  []byte
 	get                 [][]byte
 	store               []byte
+	key                 []byte // lookup's buffer
 }
 
 // The keys that BY and GET name depend on the elements. So a user's key patterns cannot tell whether they
@@ -101,15 +102,8 @@ func parseSort(c *Ctx) (o sortArgs, err error) {
 	return o, nil
 }
 
-// sortItemBytes is the size of a sortItem.
+// sortItemBytes is the memory that an element takes beyond its bytes.
 const sortItemBytes = 56
-
-// sortItem is an element with the value by which it is compared.
-type sortItem struct {
-	elem   []byte
-	weight []byte // alpha; nil: the key named by BY is missing
-	score  float64
-}
 
 // sortCmd is SORT and SORT_RO.
 func sortCmd(c *Ctx) error {
@@ -120,7 +114,9 @@ func sortCmd(c *Ctx) error {
 	if c.Mode == FromClient && (o.by != nil || o.get != nil) {
 		c.KS.TrackReads() // the names of these keys come from the data
 	}
-	items, isSet, err := sortSource(c, &o)
+	s := c.items()
+	defer c.release(s)
+	isSet, err := sortSource(c, &o, s)
 	if err != nil {
 		return err
 	}
@@ -128,36 +124,30 @@ func sortCmd(c *Ctx) error {
 	if o.noSort && isSet && (o.store != nil || c.Mode&InScript != 0) {
 		o.noSort, o.alpha, o.by = false, true, nil
 	}
-	if !o.noSort {
-		if err := o.weigh(c, items); err != nil {
+	from, to := 0, s.len()
+	if o.limited {
+		from, to = o.window(s.len())
+	}
+	switch {
+	case o.noSort:
+	case o.alpha:
+		o.sortText(c, s, from, to)
+	default:
+		if err := o.sortNumbers(c, s, from, to); err != nil {
 			return err
 		}
-		slices.SortStableFunc(items, func(a, b sortItem) int {
-			c.KS.YieldPoint(0)
-			return o.compare(a, b)
-		})
 	}
-	if o.limited {
-		from, to := o.window(len(items))
-		items = items[from:to]
-	}
-	return o.reply(c, items)
+	return o.reply(c, s, from, to)
 }
 
-// sortSource returns copies of the elements. Those of a sorted set come in its order, from the end under DESC.
-func sortSource(c *Ctx, o *sortArgs) (items []sortItem, isSet bool, err error) {
+// sortSource adds the elements to out. Those of a sorted set come in its order, from the end under DESC.
+func sortSource(c *Ctx, o *sortArgs, out *items) (isSet bool, err error) {
 	size := 0
-	expect := func(n int) { // a list of very many items takes long to grow
-		if c.Mode&InScript == 0 || !c.Reply.Full(n*sortItemBytes) {
-			items = make([]sortItem, 0, n)
-		}
-	}
 	keep := func(b []byte) bool {
 		if size += len(b) + sortItemBytes; c.Mode&InScript != 0 && c.Reply.Full(size) {
 			return false
 		}
-		items = append(items, sortItem{elem: append([]byte{}, b...)})
-		return true
+		return out.add(b, 0)
 	}
 	key := c.Args[1]
 	switch c.DB.Type(key) {
@@ -165,78 +155,92 @@ func sortSource(c *Ctx, o *sortArgs) (items []sortItem, isSet bool, err error) {
 		c.DB.Exists(key) // counts the miss
 	case engine.TypeList:
 		l, _ := c.DB.List(key)
-		expect(l.Len())
 		l.Walk(0, l.Len(), false, keep)
 	case engine.TypeSet:
 		s, _ := c.DB.Set(key)
-		expect(s.Len())
 		s.Each(keep)
 		isSet = true
 	case engine.TypeZSet:
 		z, _ := c.DB.ZSet(key)
-		expect(z.Len())
 		from := 0
 		if o.desc && o.noSort {
 			from = z.Len() - 1
 		}
 		z.Walk(from, z.Len(), o.desc && o.noSort, func(m []byte, _ float64) bool { return keep(m) })
 	default:
-		return nil, false, ErrWrongType
+		return false, ErrWrongType
 	}
-	return items, isSet, nil
+	return isSet, nil
 }
 
-// weigh looks up the value by which each element is compared.
-func (o *sortArgs) weigh(c *Ctx, items []sortItem) error {
-	for i := range items {
+// sortNumbers sorts equal numbers by element, so that the order is unique.
+func (o *sortArgs) sortNumbers(c *Ctx, s *items, from, to int) error {
+	for i := range s.len() {
 		c.KS.YieldPoint(0)
-		it := &items[i]
-		w, ok := it.elem, true
+		it := s.list.At(i)
+		w := it.member
 		if o.by != nil {
-			w, ok = lookupPattern(c, o.by, it.elem)
+			w, _ = o.lookup(c, o.by, w)
 		}
-		switch {
-		case !ok:
-		case o.alpha:
-			it.weight = w
-			if w == nil {
-				it.weight = []byte{}
-			}
-		default:
+		var valid bool
+		if it.score, valid = ParseFloat(w); !valid {
 			w = cNumber(w)
-			f, valid := ParseFloat(w)
-			if !valid && len(w) > 0 {
+			if it.score, valid = ParseFloat(w); !valid && len(w) > 0 {
 				return Error("ERR One or more scores can't be converted into double")
 			}
-			it.score = f
 		}
 	}
+	o.sort(s, from, to, func(i int) uint64 { return order.OfFloat(s.list.At(i).score) }, s.compareMembers)
 	return nil
 }
 
-func (o *sortArgs) compare(a, b sortItem) int {
-	d := 0
-	switch {
-	case !o.alpha && a.score != b.score:
-		if d = 1; a.score < b.score {
-			d = -1
+// sortText sorts by bytes. Elements for which BY names no value come first.
+func (o *sortArgs) sortText(c *Ctx, s *items, from, to int) {
+	var weights chunked.List[[]byte] // of BY; nil: missing
+	weight := func(i int) []byte {
+		if o.by != nil {
+			return *weights.At(i)
 		}
-	case !o.alpha:
-		d = bytes.Compare(a.elem, b.elem) // equal scores: by element, so that the order is unique
-	case o.by != nil && (a.weight == nil || b.weight == nil):
-		switch {
-		case a.weight == nil && b.weight != nil:
-			d = -1
-		case a.weight != nil:
-			d = 1
-		}
-	default:
-		d = bytes.Compare(a.weight, b.weight)
+		return s.list.At(i).member
 	}
+	var prefix []byte // of all weights
+	for i := range s.len() {
+		c.KS.YieldPoint(len(prefix))
+		if o.by != nil {
+			w, ok := o.lookup(c, o.by, s.member(i))
+			if weights.Append(nil); ok {
+				*weights.At(i) = s.keep(w)
+			}
+		}
+		if w := weight(i); i == 0 {
+			prefix = w
+		} else if !bytes.HasPrefix(w, prefix) {
+			n := 0
+			for n < len(w) && w[n] == prefix[n] {
+				n++
+			}
+			prefix = prefix[:n]
+		}
+	}
+	o.sort(s, from, to, func(i int) uint64 { return order.OfBytes(weight(i)[len(prefix):]) }, func(i, j int) int {
+		switch a, b := weight(i), weight(j); {
+		case a == nil && b != nil:
+			return -1
+		case a != nil && b == nil:
+			return 1
+		default:
+			return bytes.Compare(a, b)
+		}
+	})
+}
+
+// sort is items.sort in the direction that was asked for. Elements that compare equal keep their order in both.
+func (o *sortArgs) sort(s *items, from, to int, key func(i int) uint64, tie func(i, j int) int) {
 	if o.desc {
-		return -d
+		s.sort(from, to, func(i int) uint64 { return ^key(i) }, func(i, j int) int { return tie(j, i) })
+		return
 	}
-	return d
+	s.sort(from, to, key, tie)
 }
 
 func (o *sortArgs) window(n int) (from, to int) {
@@ -253,60 +257,61 @@ func (o *sortArgs) window(n int) (from, to int) {
 }
 
 // reply replies or stores the elements, or the values that the GET patterns name for them.
-func (o *sortArgs) reply(c *Ctx, items []sortItem) error {
-	if len(o.get) == 0 {
-		o.get = [][]byte{[]byte("#")}
-	}
+func (o *sortArgs) reply(c *Ctx, s *items, from, to int) error {
 	if o.store == nil {
-		c.Reply.Array(len(items) * len(o.get))
-		return o.each(c, items, func(v []byte) error {
-			bulkOrNil(c, v, v != nil)
+		c.Reply.Array((to - from) * max(len(o.get), 1))
+		return o.each(c, s, from, to, func(v []byte, ok bool) error {
+			bulkOrNil(c, v, ok)
 			return nil
 		})
 	}
-	var out chunked.List[[]byte] // nil: null
+	var values chunked.List[[]byte] // of GET
 	size := 0
-	if err := o.each(c, items, func(v []byte) error {
+	if err := o.each(c, s, from, to, func(v []byte, _ bool) error {
 		if size += len(v); c.Env.MaxUnit > 0 && size > c.Env.MaxUnit {
 			return ErrUnitTooLarge
 		}
-		out.Append(v)
+		if o.get != nil {
+			values.Append(s.keep(v))
+		}
 		return nil
 	}); err != nil {
 		return err
 	}
-	if out.Len() == 0 {
+	n, value := to-from, func(i int) []byte { return s.member(from + i) }
+	if o.get != nil {
+		n, value = values.Len(), func(i int) []byte { return *values.At(i) }
+	}
+	if n == 0 {
 		deleteKey(c, o.store)
 		c.Reply.Int(0)
 		return nil
 	}
 	c.DB.Discard(o.store)
-	l, err := c.DB.ListForUpdate(o.store)
-	if err != nil {
-		panic("command: a deleted key has a type")
-	}
-	for i := range out.Len() {
-		l.PushTail(*out.At(i))
-	}
-	l.Finish(engine.EventList, "sortstore", out.Len())
-	c.Reply.Int(int64(out.Len()))
+	l := c.DB.StoreList(o.store, func(add func([]byte)) {
+		for i := range n {
+			add(value(i))
+		}
+	})
+	l.Finish(engine.EventList, "sortstore", n)
+	c.Reply.Int(int64(n))
 	return nil
 }
 
-// each calls f for the value that every pattern names for every item, nil for null. It stops when the reply
-// takes no more or f returns an error.
-func (o *sortArgs) each(c *Ctx, items []sortItem, f func(v []byte) error) error {
-	for _, it := range items {
-		for _, pattern := range o.get {
+// each calls f for every element, or for the value that every GET pattern names for it; ok is false for null. It stops
+// when the reply takes no more or f returns an error.
+func (o *sortArgs) each(c *Ctx, s *items, from, to int, f func(v []byte, ok bool) error) error {
+	for i := from; i < to; i++ {
+		for j := range max(len(o.get), 1) {
 			if c.Reply.Full(0) {
 				return nil
 			}
 			c.KS.YieldPoint(0)
-			v, ok := lookupPattern(c, pattern, it.elem)
-			if ok && v == nil {
-				v = []byte{}
+			v, ok := s.member(i), true
+			if o.get != nil {
+				v, ok = o.lookup(c, o.get[j], v)
 			}
-			if err := f(v); err != nil {
+			if err := f(v, ok); err != nil {
 				return err
 			}
 		}
@@ -314,9 +319,9 @@ func (o *sortArgs) each(c *Ctx, items []sortItem, f func(v []byte) error) error 
 	return nil
 }
 
-// lookupPattern returns a copy of the value that a BY or GET pattern names for an element. "#" is the element
-// itself, "key*" is a string, and "key*->field" is a field of a hash. ok is false if there is no such value.
-func lookupPattern(c *Ctx, pattern, elem []byte) (v []byte, ok bool) {
+// lookup returns the value that a BY or GET pattern names for an element. "#" is the element itself, "key*" is a string,
+// and "key*->field" is a field of a hash. ok is false if there is no such value. v is valid until the next yield point.
+func (o *sortArgs) lookup(c *Ctx, pattern, elem []byte) (v []byte, ok bool) {
 	if string(pattern) == "#" {
 		return elem, true
 	}
@@ -329,16 +334,14 @@ func lookupPattern(c *Ctx, pattern, elem []byte) (v []byte, ok bool) {
 		field = pattern[star+1+arrow+2:]
 		pattern = pattern[:star+1+arrow]
 	}
-	key := append(append(append([]byte(nil), pattern[:star]...), elem...), pattern[star+1:]...)
-	var scratch [20]byte
+	o.key = append(append(append(o.key[:0], pattern[:star]...), elem...), pattern[star+1:]...)
 	if field == nil {
-		b, ok, err := c.DB.String(key, scratch[:])
-		return append([]byte(nil), b...), ok && err == nil
+		v, ok, _ = c.DB.String(o.key, c.scratch[:])
+		return v, ok
 	}
-	h, err := c.DB.Hash(key)
+	h, err := c.DB.Hash(o.key)
 	if err != nil {
 		return nil, false
 	}
-	b, ok := h.Get(field, scratch[:])
-	return append([]byte(nil), b...), ok
+	return h.Get(field, c.scratch[:])
 }

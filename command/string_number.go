@@ -90,7 +90,7 @@ func incrbyfloat(c *Ctx) error {
 	if !ok {
 		v = zero
 	}
-	sum, err := addLongDouble(v, c.Args[2])
+	sum, err := addLongDouble(c.scratch[:], v, c.Args[2])
 	if err != nil {
 		return err
 	}

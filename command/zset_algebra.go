@@ -1,7 +1,6 @@
 package command
 
 import (
-	"bytes"
 	"math"
 	"slices"
 
@@ -121,6 +120,7 @@ func parseAlgebra(c *Ctx, i int, op setOp, store, card bool) (a algebraArgs, err
 	if n > int64(len(c.Args)-i-1) {
 		return a, ErrSyntax
 	}
+	a.sources, a.weights = make([]scoredSource, 0, n), make([]float64, 0, n)
 	for _, key := range c.Args[i+1 : i+1+int(n)] {
 		src, err := openSource(c, key)
 		if err != nil {
@@ -217,67 +217,33 @@ func weighted(w, s float64) float64 {
 	return 0
 }
 
-// compute returns the result in score order.
-func (a *algebraArgs) compute(ks *engine.Keyspace, op setOp) scored {
-	var out scored
+// compute adds the result to out, in no order.
+func (a *algebraArgs) compute(op setOp, out *items) {
 	switch op {
 	case setUnion:
-		a.union(ks, &out)
+		a.union(out)
 	case setInter:
 		a.inter(0, out.add)
 	case setDiff:
-		a.diff(&out)
+		a.diff(out)
 	}
-	out.sort(ks)
-	return out
 }
 
-func (a *algebraArgs) union(ks *engine.Keyspace, out *scored) {
-	var index map[string]int // of out's members; nil while they are few enough to look through
-	for _, i := range a.bySize() {
-		before := out.members.Len() // the members of one source differ, so a match is older
-		if index == nil && before*a.sources[i].len() > maxLookedThrough {
-			index = make(map[string]int, min(before+a.sources[i].len(), roomAtOnce))
-			for at := range before {
-				ks.YieldPoint(0)
-				index[string(*out.members.At(at))] = at
-			}
-		}
-		find := func(m []byte) int {
-			if index == nil {
-				for at := range before {
-					if bytes.Equal(*out.members.At(at), m) {
-						return at
-					}
-				}
-				return -1
-			}
-			if at, ok := index[string(m)]; ok {
-				return at
-			}
-			return -1
-		}
+func (a *algebraArgs) union(out *items) {
+	order := a.bySize()
+	out.reserve(a.sources[order[len(order)-1]].len())
+	for _, i := range order {
 		a.sources[i].each(func(m []byte, s float64) bool {
 			s = weighted(a.weights[i], a.operand(s))
-			if at := find(m); at >= 0 {
-				score := out.scores.At(at)
-				*score = a.agg(*score, s)
-				return true
+			it, added := out.find(m)
+			if !added {
+				s = a.agg(it.score, s)
 			}
-			if index != nil {
-				index[string(m)] = out.members.Len()
-			}
-			return out.add(m, s)
+			it.score = s
+			return true
 		})
 	}
 }
-
-// roomAtOnce is the most room that a map gets before it is filled: making it must not take long.
-const roomAtOnce = 1 << 14
-
-// maxLookedThrough is the number of comparisons of members up to which no map is made, because it would
-// cost more.
-const maxLookedThrough = 256
 
 // bySize returns the sources' indexes, the smallest source first. The order of additions shows in the last
 // digits.
@@ -309,7 +275,7 @@ func (a *algebraArgs) inter(limit int64, f func(m []byte, s float64) bool) {
 	})
 }
 
-func (a *algebraArgs) diff(out *scored) {
+func (a *algebraArgs) diff(out *items) {
 	a.sources[0].each(func(m []byte, s float64) bool {
 		for i := range a.sources[1:] {
 			if _, ok := a.sources[i+1].score(m); ok {
@@ -320,41 +286,19 @@ func (a *algebraArgs) diff(out *scored) {
 	})
 }
 
-// sort orders by score, then member.
-func (s *scored) sort(ks *engine.Keyspace) {
-	index := make([]int, s.members.Len())
-	for i := range index {
-		index[i] = i
-	}
-	slices.SortFunc(index, func(x, y int) int {
-		ks.YieldPoint(0)
-		switch a, b := *s.scores.At(x), *s.scores.At(y); {
-		case a < b:
-			return -1
-		case a > b:
-			return 1
-		}
-		return bytes.Compare(*s.members.At(x), *s.members.At(y))
-	})
-	var out scored
-	for _, i := range index {
-		ks.YieldPoint(0)
-		out.members.Append(*s.members.At(i))
-		out.scores.Append(*s.scores.At(i))
-	}
-	*s = out
-}
-
 func algebra(c *Ctx, op setOp) error {
 	a, err := parseAlgebra(c, 1, op, false, false)
 	if err != nil {
 		return err
 	}
-	out := a.compute(c.KS, op)
+	out := c.items()
+	defer c.release(out)
+	a.compute(op, out)
+	out.sortByScore()
 	w := pairWriter{c: c, scores: a.scores}
-	w.begin(out.members.Len())
-	for i := range out.members.Len() {
-		w.pair(*out.members.At(i), *out.scores.At(i))
+	w.begin(out.len())
+	for i := range out.len() {
+		w.pair(out.at(i))
 	}
 	return nil
 }
@@ -364,8 +308,11 @@ func algebraStore(c *Ctx, op setOp) error {
 	if err != nil {
 		return err
 	}
-	out := a.compute(c.KS, op)
-	storeScored(c, c.Args[1], &out, c.Spec.Name, 1)
+	out := c.items()
+	defer c.release(out)
+	a.compute(op, out)
+	storeScored(c, c.Args[1], out, c.Spec.Name, 1)
+	c.Reply.Int(int64(out.len()))
 	return nil
 }
 

@@ -54,7 +54,7 @@ func zsetPops() []Spec {
 }
 
 // popScored moves up to count members from the low or high end to out, and sends the events.
-func popScored(z *engine.ZSet, count int, highest bool, out *scored) {
+func popScored(z *engine.ZSet, count int, highest bool, out *items) {
 	n := z.Len()
 	count = min(count, n)
 	if count == 0 {
@@ -87,27 +87,29 @@ func zpop(c *Ctx) error {
 	if err != nil {
 		return err
 	}
-	var out scored
-	popScored(&z, int(min(count, math.MaxInt32)), c.Spec.Name == "zpopmax", &out)
+	out := c.items()
+	defer c.release(out)
+	popScored(&z, int(min(count, math.MaxInt32)), c.Spec.Name == "zpopmax", out)
 	if len(c.Args) == 3 {
-		replyScored(c, &out)
+		replyScored(c, out)
 		return nil
 	}
 	// Without a count even RESP3 gets the pair flat.
-	c.Reply.Array(2 * out.members.Len())
-	for i := range out.members.Len() {
-		c.Reply.Bulk(*out.members.At(i))
-		c.Reply.Double(*out.scores.At(i))
+	c.Reply.Array(2 * out.len())
+	for i := range out.len() {
+		member, score := out.at(i)
+		c.Reply.Bulk(member)
+		c.Reply.Double(score)
 	}
 	return nil
 }
 
 // replyScored replies members with scores: flat in RESP2, pairs in RESP3.
-func replyScored(c *Ctx, s *scored) {
+func replyScored(c *Ctx, s *items) {
 	w := pairWriter{c: c, scores: true}
-	w.begin(s.members.Len())
-	for i := range s.members.Len() {
-		w.pair(*s.members.At(i), *s.scores.At(i))
+	w.begin(s.len())
+	for i := range s.len() {
+		w.pair(s.at(i))
 	}
 }
 
@@ -154,12 +156,14 @@ func bzpop(c *Ctx) error {
 		if !z.Exists() {
 			continue
 		}
-		var out scored
-		popScored(&z, 1, c.Spec.Name == "bzpopmax", &out)
+		out := c.items()
+		defer c.release(out)
+		popScored(&z, 1, c.Spec.Name == "bzpopmax", out)
 		c.Reply.Array(3)
 		c.Reply.Bulk(key)
-		c.Reply.Bulk(*out.members.At(0))
-		c.Reply.Double(*out.scores.At(0))
+		member, score := out.at(0)
+		c.Reply.Bulk(member)
+		c.Reply.Double(score)
 		return nil
 	}
 	waitFor(c, c.Args[1:last], engine.TypeZSet, wait, Reply.NilArray)
@@ -253,15 +257,17 @@ func zmpopFirst(c *Ctx, m *mpopArgs) (done bool, err error) {
 		if !z.Exists() {
 			continue
 		}
-		var out scored
-		popScored(&z, int(min(m.count, math.MaxInt32)), !m.first, &out)
+		out := c.items()
+		defer c.release(out)
+		popScored(&z, int(min(m.count, math.MaxInt32)), !m.first, out)
 		c.Reply.Array(2)
 		c.Reply.Bulk(key)
-		c.Reply.Array(out.members.Len())
-		for i := range out.members.Len() {
+		c.Reply.Array(out.len())
+		for i := range out.len() {
 			c.Reply.Array(2)
-			c.Reply.Bulk(*out.members.At(i))
-			c.Reply.Double(*out.scores.At(i))
+			member, score := out.at(i)
+			c.Reply.Bulk(member)
+			c.Reply.Double(score)
 		}
 		return true, nil
 	}

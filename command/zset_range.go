@@ -4,7 +4,6 @@ import (
 	"bytes"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/engine/chunked"
 )
 
 func zsetRanges() []Spec {
@@ -396,11 +395,13 @@ func zrangestore(c *Ctx) error {
 		return err
 	}
 	start, n := q.walk(&z)
-	var members scored
+	members := c.items()
+	defer c.release(members)
 	if n > 0 {
 		z.Walk(start, n, q.rev, members.add)
 	}
-	storeScored(c, c.Args[1], &members, "zrangestore", 1)
+	storeScored(c, c.Args[1], members, "zrangestore", 1)
+	c.Reply.Int(int64(members.len()))
 	return nil
 }
 
@@ -425,54 +426,15 @@ func removeRange(c *Ctx, kind rangeKind, event string) error {
 	return nil
 }
 
-// scored is a list of members with scores, copied out of the keyspace.
-type scored struct {
-	members chunked.List[[]byte]
-	scores  chunked.List[float64]
-	block   []byte // holds the newest members; older ones may be in earlier blocks
-}
-
-// maxMemberBlock bounds a block of members.
-const maxMemberBlock = 64 << 10
-
-func (s *scored) add(m []byte, score float64) bool {
-	if cap(s.block)-len(s.block) < len(m) { // members stay in the block that they are in
-		s.block = make([]byte, 0, max(len(m), 64, min(2*cap(s.block), maxMemberBlock)))
-	}
-	at := len(s.block)
-	s.block = append(s.block, m...)
-	s.members.Append(s.block[at:len(s.block):len(s.block)])
-	s.scores.Append(score)
-	return true
-}
-
-// storeScored makes key a sorted set of the members, or removes it if there are none. It replies their
-// number. changes is how many changes this counts as.
-func storeScored(c *Ctx, key []byte, s *scored, event string, changes int) {
-	n := s.members.Len()
-	if n == 0 {
+// storeScored makes key a sorted set of the members, or removes it if there are none.
+// changes is how many changes this counts as.
+func storeScored(c *Ctx, key []byte, s *items, event string, changes int) {
+	if s.len() == 0 {
 		deleteKey(c, key)
-		c.Reply.Int(0)
 		return
 	}
+	s.sortByScore()
 	c.DB.Discard(key)
-	z, err := c.DB.ZSetForUpdate(key)
-	if err != nil {
-		panic("command: a deleted key has a type")
-	}
-	longest := 0
-	for i := range n {
-		longest = max(longest, len(*s.members.At(i)))
-	}
-	if z.StaysSmall(n, longest) {
-		s.sort(c.KS)
-		z.Fill(s.members.Slice(0), s.scores.Slice(0))
-	} else {
-		z.Expect(n, longest)
-		for i := range n {
-			z.Set(*s.members.At(i), *s.scores.At(i))
-		}
-	}
+	z := c.DB.StoreZSet(key, s.len(), s.at)
 	z.Finish(engine.EventZSet, event, changes)
-	c.Reply.Int(int64(n))
 }

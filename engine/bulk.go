@@ -1,7 +1,7 @@
 package engine
 
-// COPY and RESTORE build a big collection outside the keyspace, with its tables in their final size, and then record
-// one touch for all its elements. Undo only has to drop the object.
+// COPY, RESTORE and store.go build a big collection outside the keyspace, with its tables in their final size, and then
+// record one touch for all its elements. Undo only has to drop the object.
 
 import (
 	"github.com/evald/evald/engine/dict"
@@ -14,15 +14,22 @@ const rowOverhead = elementPrefix + 8 + 20
 
 // insertObject makes o the value of key, which must be absent.
 func (db *DB) insertObject(key []byte, kind Kind, o object, expire int64) {
+	bytes := int(o.memory()) + o.length()*rowOverhead
+	if s, ok := o.(*bigStream); ok {
+		bytes += s.s.EstimateRows()
+	}
+	db.insertSized(key, kind, o, expire, bytes)
+}
+
+// insertSized is insertObject for a caller that knows the bytes of the element rows.
+func (db *DB) insertSized(key []byte, kind Kind, o object, expire int64, bytes int) entry {
 	ks := db.ks
 	i := db.newObject(key, o)
-	db.insertBig(key, kind, i, expire)
+	e := db.insertBig(key, kind, i, expire)
 	ks.record(touch{kind: touchWhole, obj: i, id: ks.objects.at(i).id})
-	ks.unit.bytes += int(o.memory()) + o.length()*rowOverhead
-	if s, ok := o.(*bigStream); ok {
-		ks.unit.bytes += s.s.EstimateRows()
-	}
+	ks.unit.bytes += bytes
 	ks.retime(i)
+	return e
 }
 
 // insertBig inserts an entry for object i under key, which must be absent.
@@ -93,27 +100,12 @@ func (ks *Keyspace) cloneObject(o object) object {
 	return &bigStream{ks, o.(*bigStream).s.Clone(ks.YieldPoint)}
 }
 
-// buildObject returns v as a big collection, or nil if the number of its elements does not rule out a small encoding.
+// buildObject returns a stream, a hash or a sorted set as a big collection, or nil if the number of its elements does not
+// rule out a small encoding.
 func (ks *Keyspace) buildObject(v *rdb.Value) (Kind, object) {
 	switch l := &ks.Limits; {
 	case v.Kind == rdb.Stream:
 		return KindStream, &bigStream{ks, v.Stream}
-	case v.Kind == rdb.List && v.ItemCount() > l.maxCompactList():
-		list := newBigList()
-		v.EachItem(func(item []byte) {
-			ks.YieldPoint(len(item))
-			list.l.Load(item)
-		})
-		list.changed()
-		return KindListBig, list
-	case v.Kind == rdb.Set && len(v.Items) > max(l.SetMaxIntsetEntries, l.SetMaxListpackEntries):
-		s := newBigSet()
-		s.d.Reserve(len(v.Items))
-		fillInBatches(s, v.Items, func(m []byte) dict.Entry {
-			ks.YieldPoint(len(m))
-			return newSetMember(m)
-		})
-		return KindSetBig, s
 	case v.Kind == rdb.Hash && len(v.Fields) > l.HashMaxListpackEntries:
 		h := newBigHash()
 		h.d.Reserve(len(v.Fields))
@@ -131,14 +123,6 @@ func (ks *Keyspace) buildObject(v *rdb.Value) (Kind, object) {
 		return KindZSetBig, &bigZSet{z: b.Finish()}
 	}
 	return 0, nil
-}
-
-// maxCompactList returns a number of elements that no small list exceeds.
-func (l *Limits) maxCompactList() int {
-	if l.ListMaxListpackSize >= 0 {
-		return max(l.ListMaxListpackSize, 1)
-	}
-	return 2048 << min(-l.ListMaxListpackSize, 5)
 }
 
 // fillInBatches adds elements to a set or a hash while their blocks are still in the CPU's cache.

@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"bytes"
+	"cmp"
 	"encoding/binary"
 	"iter"
 	"slices"
@@ -107,20 +109,25 @@ func (db *DB) Restore(key []byte, v rdb.Value) {
 	case rdb.String:
 		db.SetString(key, v.String, NoTTL)
 	case rdb.List:
-		l := List{absent}
-		v.EachItem(l.PushTail)
+		db.StoreList(key, v.EachItem)
 	case rdb.Set:
-		s := Set{absent}
-		for _, b := range v.Items {
-			s.Add(b)
-		}
+		db.StoreSet(key, len(v.Items), func(i int) []byte { return v.Items[i] })
 	case rdb.ZSet:
 		z := ZSet{absent}
+		inOrder := slices.IsSortedFunc(v.Members, func(a, b rdb.Member) int {
+			return cmp.Or(cmp.Compare(a.Score, b.Score), bytes.Compare(a.Name, b.Name))
+		})
+		if inOrder && z.storeSmall(len(v.Members), func(i int) ([]byte, float64) { return v.Members[i].Name, v.Members[i].Score }) {
+			return
+		}
 		for _, m := range v.Members {
 			z.Set(m.Name, m.Score)
 		}
 	case rdb.Hash:
 		h := Hash{absent}
+		if h.storeSmall(v.Fields) {
+			return
+		}
 		for _, f := range v.Fields {
 			if h.Set(f.Name, f.Value); f.ExpireAt != 0 {
 				h.SetExpire(f.Name, f.ExpireAt)

@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"github.com/evald/evald/engine/compact"
+	"github.com/evald/evald/engine/decimal"
 	"github.com/evald/evald/engine/list"
 )
 
@@ -36,15 +37,18 @@ func (l *List) big() *list.List {
 
 // fits reports whether a small list stays small with n more elements of extra bytes in all.
 func (l *List) fits(n, extra int) bool {
-	limit := l.db.ks.Limits.ListMaxListpackSize
-	if limit >= 0 {
-		return l.Len()+n <= max(limit, 1)
-	}
-	size := 0
 	if l.e != nil {
-		size = len(l.inline())
+		extra += len(l.inline())
 	}
-	return size+extra+n <= 2048<<min(-limit, 5)
+	return l.db.ks.Limits.listFits(l.Len()+n, extra+n)
+}
+
+// listFits reports whether a list of n elements and so many bytes is small.
+func (l *Limits) listFits(n, bytes int) bool {
+	if l.ListMaxListpackSize >= 0 {
+		return n <= max(l.ListMaxListpackSize, 1)
+	}
+	return bytes <= 2048<<min(-l.ListMaxListpackSize, 5)
 }
 
 // room makes the list big if it cannot stay small with elem added.
@@ -273,6 +277,42 @@ func (l *List) Walk(from, n int, reverse bool, f func(elem []byte) bool) {
 		elem := cur.Bytes()
 		l.db.ks.effort += len(elem)
 		if !f(elem) {
+			return
+		}
+		if reverse {
+			cur.Prev()
+		} else {
+			cur.Next()
+		}
+	}
+}
+
+// Matches is Walk for the elements that equal elem: it calls f with their indexes.
+func (l *List) Matches(elem []byte, from, n int, reverse bool, f func(i int) bool) {
+	if l.e == nil || from < 0 || from >= l.Len() {
+		return
+	}
+	number, isInt := decimal.ParseInt(elem)
+	equal := func(e compact.Elem) bool {
+		return e.IsInt() == isInt && (isInt && e.Int() == number || !isInt && string(e.Bytes()) == string(elem))
+	}
+	if l.small() {
+		b := l.inline()
+		for off := compact.Index(b, from); off >= 0 && n > 0; n-- {
+			if equal(compact.Get(b, off)) && !f(from) {
+				return
+			}
+			if reverse {
+				off, from = compact.Prev(b, off), from-1
+			} else {
+				off, from = compact.Next(b, off), from+1
+			}
+		}
+		return
+	}
+	for cur := l.big().Seek(from); n > 0 && cur.Valid(); n-- {
+		l.db.ks.YieldPoint(len(elem))
+		if equal(cur.Elem()) && !f(cur.Index()) {
 			return
 		}
 		if reverse {

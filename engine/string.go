@@ -81,6 +81,9 @@ func (db *DB) SetRaw(key, val []byte) {
 	*entryMeta(db.setText(key, val, KeepTTL)) |= flagGrown
 }
 
+// ReplaceRaw is SetRaw for a new value: the key may hold any type, and loses its expiry.
+func (db *DB) ReplaceRaw(key, val []byte) { *entryMeta(db.setText(key, val, NoTTL)) |= flagGrown }
+
 // SetText is SetString that keeps val as text even if it is an integer, as INCRBYFLOAT does.
 func (db *DB) SetText(key, val []byte, expire int64) { db.setText(key, val, expire) }
 

@@ -3,25 +3,15 @@
 package bitops
 
 import (
+	"bytes"
 	"encoding/binary"
 	"math/bits"
+
+	"github.com/evald/evald/internal/base/kernel"
 )
 
 // Count returns the number of bits set.
-func Count(b []byte) int64 {
-	var n int
-	for ; len(b) >= 32; b = b[32:] {
-		n += bits.OnesCount64(binary.NativeEndian.Uint64(b)) + bits.OnesCount64(binary.NativeEndian.Uint64(b[8:])) +
-			bits.OnesCount64(binary.NativeEndian.Uint64(b[16:])) + bits.OnesCount64(binary.NativeEndian.Uint64(b[24:]))
-	}
-	for ; len(b) >= 8; b = b[8:] {
-		n += bits.OnesCount64(binary.NativeEndian.Uint64(b))
-	}
-	for _, c := range b {
-		n += bits.OnesCount8(c)
-	}
-	return int64(n)
-}
+func Count(b []byte) int64 { return int64(kernel.PopCount(b)) }
 
 // CountRange returns the number of bits set from start to end, both included (BITCOUNT). Positions are in
 // bytes, or in bits if inBits is set. Negative positions count from the end.
@@ -92,7 +82,11 @@ func find(b []byte, bit byte, from, to int64) int64 {
 	if c := (b[i] ^ byte(flip)) & (0xFF >> (from & 7)); c != 0 {
 		result = i<<3 + int64(bits.LeadingZeros8(c))
 	} else {
-		for i++; i+8 <= last+1; i += 8 {
+		const run = 256 // a run equals itself one byte on if all its bytes are the same
+		for i++; i+run <= last && b[i] == byte(flip) && bytes.Equal(b[i:i+run], b[i+1:i+1+run]); {
+			i += run
+		}
+		for ; i+8 <= last+1; i += 8 {
 			if w := binary.BigEndian.Uint64(b[i:]) ^ flip; w != 0 {
 				result = i<<3 + int64(bits.LeadingZeros64(w))
 				break
@@ -136,94 +130,66 @@ func Combine(dst []byte, op Op, srcs ...[]byte) []byte {
 		dst = make([]byte, length)
 	}
 	dst = dst[:length]
-	if length == 0 {
-		return dst
-	}
-	if op > Not {
-		compare(dst, op, srcs)
-		return dst
-	}
-	clear(dst[copy(dst, srcs[0]):])
-	if op == Not {
-		invert(dst)
-		return dst
-	}
-	for _, s := range srcs[1:] {
-		apply(dst, s, op)
-		if op == And {
-			clear(dst[len(s):])
-		}
+	var padded [3][block]byte
+	for at := 0; at < length; at += block {
+		combine(dst[at:min(at+block, length)], op, srcs, at, &padded)
 	}
 	return dst
 }
 
-// compare computes the operations that depend on where, or how often, a bit is set.
-func compare(dst []byte, op Op, srcs [][]byte) {
-	for at := 0; at < len(dst); at += 8 {
-		first := wordAt(srcs[0], at)
-		var others, repeated, result uint64
+// block is how many bytes are combined at once. They stay in the CPU's first cache from one string to the next.
+const block = 2048
+
+// combine computes the block dst, which begins at the offset at.
+func combine(dst []byte, op Op, srcs [][]byte, at int, spare *[3][block]byte) {
+	part := func(s, buf []byte) []byte {
+		if at+len(dst) <= len(s) {
+			return s[at : at+len(dst)]
+		}
+		clear(buf[copy(buf, s[min(at, len(s)):]):len(dst)])
+		return buf[:len(dst)]
+	}
+	// fold combines strings with f. The result is dst, or the part of the only string.
+	fold := func(f Op, srcs [][]byte) []byte {
+		if len(srcs) == 0 {
+			return part(nil, dst)
+		}
+		result := part(srcs[0], dst)
 		for _, s := range srcs[1:] {
-			w := wordAt(s, at)
-			repeated |= others & w
-			others |= w
+			switch s := part(s, spare[0][:]); f {
+			case And:
+				kernel.And(dst, result, s)
+			case Or:
+				kernel.Or(dst, result, s)
+			default:
+				kernel.Xor(dst, result, s)
+			}
+			result = dst
 		}
-		switch op {
-		case Diff:
-			result = first &^ others
-		case Diff1:
-			result = others &^ first
-		case AndOr:
-			result = first & others
-		case One:
-			result = (first ^ others) &^ repeated
+		return result
+	}
+	switch op {
+	case And, Or, Xor:
+		copy(dst, fold(op, srcs))
+	case Not:
+		kernel.Not(dst, part(srcs[0], dst))
+	case Diff:
+		kernel.AndNot(dst, part(srcs[0], spare[1][:]), fold(Or, srcs[1:]))
+	case Diff1:
+		kernel.AndNot(dst, fold(Or, srcs[1:]), part(srcs[0], spare[1][:]))
+	case AndOr:
+		kernel.And(dst, part(srcs[0], spare[1][:]), fold(Or, srcs[1:]))
+	case One:
+		// dst has the bits that were set an odd number of times so far, and repeated those that were set more than once.
+		repeated, both := part(nil, spare[1][:]), spare[2][:len(dst)]
+		odd := part(srcs[0], dst)
+		for _, s := range srcs[1:] {
+			s = part(s, spare[0][:])
+			kernel.And(both, odd, s)
+			kernel.Or(repeated, repeated, both)
+			kernel.Xor(dst, odd, s)
+			odd = dst
 		}
-		var b [8]byte
-		binary.NativeEndian.PutUint64(b[:], result)
-		copy(dst[at:], b[:])
-	}
-}
-
-// wordAt returns 8 bytes of s, with zeros beyond its end.
-func wordAt(s []byte, at int) uint64 {
-	if at+8 <= len(s) {
-		return binary.NativeEndian.Uint64(s[at:])
-	}
-	var b [8]byte
-	copy(b[:], s[min(at, len(s)):])
-	return binary.NativeEndian.Uint64(b[:])
-}
-
-func invert(b []byte) {
-	for ; len(b) >= 8; b = b[8:] {
-		binary.NativeEndian.PutUint64(b, ^binary.NativeEndian.Uint64(b))
-	}
-	for i := range b {
-		b[i] = ^b[i]
-	}
-}
-
-// apply combines s into the first len(s) bytes of dst.
-func apply(dst, s []byte, op Op) {
-	for ; len(s) >= 8; dst, s = dst[8:], s[8:] {
-		x, y := binary.NativeEndian.Uint64(dst), binary.NativeEndian.Uint64(s)
-		switch op {
-		case And:
-			x &= y
-		case Or:
-			x |= y
-		case Xor:
-			x ^= y
-		}
-		binary.NativeEndian.PutUint64(dst, x)
-	}
-	for i, c := range s {
-		switch op {
-		case And:
-			dst[i] &= c
-		case Or:
-			dst[i] |= c
-		case Xor:
-			dst[i] ^= c
-		}
+		kernel.AndNot(dst, odd, repeated)
 	}
 }

@@ -202,45 +202,53 @@ func TestKernelsAgainstBits(t *testing.T) {
 	}
 }
 
-func TestCombineAgainstBytes(t *testing.T) {
+func TestPosInLongRuns(t *testing.T) {
+	for bit := range byte(2) {
+		for at := int64(0); at < 8*800; at += 3 {
+			b := bytes.Repeat([]byte{bit - 1}, 800)
+			b[at/8] ^= 0x80 >> (at % 8)
+			if got, before := Pos(b, bit, 0, 0, false, true), Pos(b, bit, 0, at-1, true, true); got != at || before != -1 && at > 0 {
+				t.Fatalf("bit %d at %d is found at %d, and in the range before it at %d", bit, at, got, before)
+			}
+		}
+	}
+}
+
+func TestCombineAgainstBits(t *testing.T) {
 	r := rand.New(rand.NewPCG(10, 10))
-	for range 2000 {
+	for round := range 1000 {
+		op := Op(round % 8)
 		srcs := make([][]byte, 1+r.IntN(5))
+		if op == Not {
+			srcs = srcs[:1]
+		}
 		length := 0
 		for i := range srcs {
 			srcs[i] = randomString(r)
+			if r.IntN(8) == 0 {
+				srcs[i] = bytes.Repeat(srcs[i], r.IntN(block/8))
+			}
 			length = max(length, len(srcs[i]))
 		}
-		for _, op := range []Op{And, Or, Xor, Not} {
-			in := srcs
-			if op == Not {
-				in = srcs[:1]
-				length = len(in[0])
-			}
-			want := make([]byte, length)
-			for i := range want {
-				for k, s := range in {
-					var c byte
-					if i < len(s) {
-						c = s[i]
-					}
-					switch {
-					case op == Not:
-						c = ^c
-					case k > 0 && op == And:
-						c &= want[i]
-					case k > 0 && op == Or:
-						c |= want[i]
-					case k > 0 && op == Xor:
-						c ^= want[i]
-					}
-					want[i] = c
+		want := make([]byte, length)
+		for at := range int64(8 * length) {
+			first, others := false, 0
+			for k, s := range srcs {
+				if set := at/8 < int64(len(s)) && bitAt(s, at) == 1; k == 0 {
+					first = set
+				} else if set {
+					others++
 				}
 			}
-			dirty := bytes.Repeat([]byte{0xAA}, r.IntN(60))
-			if got := Combine(dirty, op, in...); !bytes.Equal(got, want) {
-				t.Fatalf("op %d of %x: %x, want %x", op, in, got, want)
+			if [...]bool{And: first && others == len(srcs)-1, Or: first || others > 0, Xor: first != (others%2 == 1), Not: !first,
+				Diff: first && others == 0, Diff1: !first && others > 0, AndOr: first && others > 0,
+				One: first && others == 0 || !first && others == 1}[op] {
+				want[at/8] |= 0x80 >> (at % 8)
 			}
+		}
+		dirty := bytes.Repeat([]byte{0xAA}, r.IntN(2*length+1))
+		if got := Combine(dirty, op, srcs...); !bytes.Equal(got, want) {
+			t.Fatalf("round %d: op %d of %d strings gives %x, want %x", round, op, len(srcs), got, want)
 		}
 	}
 }

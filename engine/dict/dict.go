@@ -243,6 +243,9 @@ func (d *Dict) Reserve(n int) {
 		}
 		return
 	}
+	if len(d.pages) == 0 && want > 1 {
+		d.pages = append(d.pages, page{buckets: d.make(int(min(want, pageSize)))[:0]})
+	}
 	for d.n < want {
 		d.addBucket()
 	}

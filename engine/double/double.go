@@ -3,6 +3,7 @@ package double
 
 import (
 	"math"
+	"math/bits"
 	"strconv"
 )
 
@@ -28,7 +29,7 @@ func Append(dst []byte, f float64) []byte {
 
 // AppendFixed appends f with up to 17 decimals, without zeros at the end.
 func AppendFixed(dst []byte, f float64) []byte {
-	b := strconv.AppendFloat(dst, f, 'f', 17, 64)
+	b := appendDecimals(dst, f)
 	for b[len(b)-1] == '0' {
 		b = b[:len(b)-1]
 	}
@@ -36,6 +37,28 @@ func AppendFixed(dst []byte, f float64) []byte {
 		b = b[:len(b)-1]
 	}
 	return b
+}
+
+// appendDecimals appends f with 17 decimals. strconv needs long division for so many digits, which coordinates do not.
+func appendDecimals(dst []byte, f float64) []byte {
+	abs := math.Abs(f)
+	if !(abs >= 1.0/(1<<11) && abs < 1<<52) {
+		return strconv.AppendFloat(dst, f, 'f', 17, 64)
+	}
+	const scale = 100_000_000_000_000_000
+	whole := math.Floor(abs)
+	decimals, rest := bits.Mul64(uint64((abs-whole)*(1<<63))<<1, scale) // exact: the last bit of abs is at least 2^-63
+	if rest > 1<<63 || rest == 1<<63 && decimals&1 == 1 {
+		decimals++ // never to scale: the fraction is at most 1 - 2^-53
+	}
+	if f < 0 {
+		dst = append(dst, '-')
+	}
+	dst = strconv.AppendInt(dst, int64(whole), 10)
+	point := len(dst)
+	dst = strconv.AppendUint(dst, scale+decimals, 10)
+	dst[point] = '.'
+	return dst
 }
 
 // appendShortest prints the shortest digits that read back as f. It prints them in full if that adds fewer

@@ -2,6 +2,8 @@ package double
 
 import (
 	"math"
+	"math/rand/v2"
+	"strconv"
 	"testing"
 )
 
@@ -25,5 +27,18 @@ func TestAppendAllocatesNothing(t *testing.T) {
 	buf := make([]byte, 0, 64)
 	if n := testing.AllocsPerRun(100, func() { Append(buf, 0.1234567); Append(buf, 12) }); n != 0 {
 		t.Errorf("%g allocations", n)
+	}
+}
+
+func TestDecimalsAgreeWithStrconv(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 2))
+	for range 50000 {
+		f := math.Ldexp(r.NormFloat64(), r.IntN(80)-20)
+		if r.IntN(2) == 0 {
+			f = float64(r.IntN(1<<26)-1<<25) / (1 << 18) // half of these are ties
+		}
+		if got, want := appendDecimals(nil, f), strconv.FormatFloat(f, 'f', 17, 64); string(got) != want {
+			t.Fatalf("%s, want %s", got, want)
+		}
 	}
 }

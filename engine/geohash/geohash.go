@@ -111,10 +111,10 @@ func gather(x uint64) uint32 {
 type area struct{ longitude, latitude span }
 
 func (h hash) area() area {
-	scale := float64(uint64(1) << h.step)
+	cell := math.Float64frombits(uint64(1023-h.step) << 52) // 2^-step
 	side := func(s span, i uint32) span {
 		width := s.max - s.min
-		return span{s.min + float64(float64(i)/scale*width), s.min + float64(float64(i+1)/scale*width)}
+		return span{s.min + float64(float64(i)*cell*width), s.min + float64(float64(i+1)*cell*width)}
 	}
 	return area{side(longitudes, gather(h.bits>>1)), side(latitudes, gather(h.bits))}
 }

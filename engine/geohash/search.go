@@ -31,15 +31,32 @@ func (r *Ranges) All() []Range { return r.list[:r.n] }
 // from the centre in metres.
 func (s *Shape) Match(bits uint64) (longitude, latitude, distance float64, ok bool) {
 	longitude, latitude = Decode(bits)
-	if s.Box {
-		if Distance(longitude, latitude, s.Longitude, latitude) > s.Width*s.Unit/2 ||
-			Distance(longitude, latitude, longitude, s.Latitude) > s.Height*s.Unit/2 {
-			return 0, 0, 0, false
-		}
-		return longitude, latitude, Distance(s.Longitude, s.Latitude, longitude, latitude), true
+	if _, ok = s.Within(bits); !ok && s.Box {
+		return 0, 0, 0, false
 	}
-	distance = Distance(s.Longitude, s.Latitude, longitude, latitude)
-	return longitude, latitude, distance, distance <= s.Radius*s.Unit
+	return longitude, latitude, Distance(s.Longitude, s.Latitude, longitude, latitude), ok
+}
+
+// Within is Match without the position. The distance is valid only if ok.
+func (s *Shape) Within(bits uint64) (distance float64, ok bool) {
+	longitude, latitude := Decode(bits)
+	// The distance along the meridian needs no trigonometry, and decides all but the cases that rounding could.
+	const margin = 1e-6
+	north := math.Abs(latitude-s.Latitude) * (radian * earthRadius)
+	if !s.Box {
+		if north*(1-margin)-margin > s.Radius*s.Unit {
+			return 0, false
+		}
+		distance = Distance(s.Longitude, s.Latitude, longitude, latitude)
+		return distance, distance <= s.Radius*s.Unit
+	}
+	height := s.Height * s.Unit / 2
+	if north*(1-margin)-margin > height ||
+		north*(1+margin)+margin > height && Distance(longitude, latitude, longitude, s.Latitude) > height ||
+		Distance(longitude, latitude, s.Longitude, latitude) > s.Width*s.Unit/2 {
+		return 0, false
+	}
+	return Distance(s.Longitude, s.Latitude, longitude, latitude), true
 }
 
 // bounds returns the rectangle of degrees around the area. A degree of longitude is shortest at the edge

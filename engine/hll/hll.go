@@ -13,6 +13,7 @@ import (
 	"errors"
 	"math/bits"
 
+	"github.com/evald/evald/internal/base/kernel"
 	"github.com/evald/evald/internal/base/murmur"
 )
 
@@ -103,26 +104,24 @@ func Invalidate(h []byte) { h[15] |= 0x80 }
 func Count(h []byte) (uint64, error) {
 	var histogram [regMax + 1]int
 	if Dense(h) {
-		var parts [4][regMax + 1]int // separate, so that equal registers do not wait for each other
-		for b := h[headerSize:denseSize]; len(b) >= 3; b = b[3:] {
-			w := four(b)
-			parts[0][w&regMax]++
-			parts[1][w>>6&regMax]++
-			parts[2][w>>12&regMax]++
-			parts[3][w>>18&regMax]++
-		}
-		for v := range histogram {
-			histogram[v] = parts[0][v] + parts[1][v] + parts[2][v] + parts[3][v]
-		}
-		return estimate(&histogram), nil
+		var u Union
+		kernel.MergeRegisters(u.max[:], h[headerSize:denseSize])
+		return u.Count(), nil
 	}
 	total := 0
-	ok := eachRun(h, func(value byte, n int) bool {
-		total += n
-		histogram[value] += n
-		return true
-	})
-	if !ok || total != registers {
+	for p := headerSize; p < len(h); p++ {
+		op := h[p]
+		run := int(op&runMask(op)) + 1
+		if isLongZeros(op) {
+			if p++; p == len(h) {
+				return 0, ErrCorrupt
+			}
+			run = int(op&0x3F)<<8 + int(h[p]) + 1
+		}
+		total += run
+		histogram[valueOf(op)] += run
+	}
+	if total != registers {
 		return 0, ErrCorrupt
 	}
 	return estimate(&histogram), nil
@@ -167,14 +166,7 @@ type Union struct {
 func (u *Union) Add(h []byte) error {
 	if Dense(h) {
 		u.dense = true
-		b := h[headerSize:denseSize]
-		for m := u.max[:]; len(m) >= 4 && len(b) >= 3; m, b = m[4:], b[3:] {
-			w := four(b)
-			m[0] = max(m[0], byte(w&regMax))
-			m[1] = max(m[1], byte(w>>6&regMax))
-			m[2] = max(m[2], byte(w>>12&regMax))
-			m[3] = max(m[3], byte(w>>18&regMax))
-		}
+		kernel.MergeRegisters(u.max[:], h[headerSize:denseSize])
 		return nil
 	}
 	index := 0
@@ -201,9 +193,7 @@ func (u *Union) Add(h []byte) error {
 // Count estimates the number of distinct elements in the union.
 func (u *Union) Count() uint64 {
 	var histogram [regMax + 1]int
-	for _, v := range u.max {
-		histogram[v]++
-	}
+	kernel.CountRegisters(&histogram, u.max[:])
 	return estimate(&histogram)
 }
 
@@ -219,20 +209,23 @@ func (u *Union) Store(h []byte, sparseMax int) ([]byte, error) {
 			return h, err
 		}
 	}
-	for i, v := range u.max {
-		if v == 0 {
-			continue
+	for i := 0; i < registers && !Dense(h); i++ {
+		if i%8 == 0 && binary.NativeEndian.Uint64(u.max[i:]) == 0 {
+			i += 7
+		} else if v := u.max[i]; v != 0 {
+			if h, _, err = setSparse(h, i, v, sparseMax); err != nil {
+				return h, err
+			}
 		}
-		if h, _, err = set(h, i, v, sparseMax); err != nil {
-			return h, err
-		}
+	}
+	if Dense(h) {
+		merged := u.max
+		kernel.MergeRegisters(merged[:], h[headerSize:denseSize])
+		kernel.PackRegisters(h[headerSize:denseSize], merged[:])
 	}
 	Invalidate(h)
 	return h, nil
 }
-
-// four reads the four dense registers in the first three bytes of b, the first one lowest.
-func four(b []byte) uint32 { return uint32(b[0]) | uint32(b[1])<<8 | uint32(b[2])<<16 }
 
 // register reads the dense register i, which may straddle two bytes.
 func register(h []byte, i int) byte {

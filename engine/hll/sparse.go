@@ -23,6 +23,11 @@ const (
 func isValue(op byte) bool     { return op&valueFlag != 0 }
 func isLongZeros(op byte) bool { return op&0xC0 == longZerosFlag }
 
+// valueOf returns the register value of an opcode, and runMask the bits of a one-byte opcode that hold its run length.
+// They do not branch, because zeros and values alternate unpredictably.
+func valueOf(op byte) byte { return (op>>2&0x1F + 1) & byte(int8(op)>>7) }
+func runMask(op byte) byte { return 0x3F &^ (0x3C & byte(int8(op)>>7)) }
+
 func valueOp(v byte, run int) byte { return valueFlag | (v-1)<<2 | byte(run-1) }
 
 // appendZeros appends the opcode for n zeros, 1 to 16384.
@@ -91,16 +96,13 @@ func setSparse(h []byte, index int, count byte, sparseMax int) (out []byte, chan
 		if p >= len(h) {
 			return h, false, ErrCorrupt
 		}
-		op, size, run := h[p], 1, 0
-		switch {
-		case op < longZerosFlag:
-			run = int(op) + 1
-		case op >= valueFlag:
-			run = int(op&3) + 1
-		case p+1 < len(h):
+		op, size := h[p], 1
+		run := int(op&runMask(op)) + 1
+		if isLongZeros(op) {
+			if p+1 == len(h) {
+				return h, false, ErrCorrupt
+			}
 			size, run = 2, int(op&0x3F)<<8+int(h[p+1])+1
-		default:
-			return h, false, ErrCorrupt
 		}
 		if index < first+run {
 			break

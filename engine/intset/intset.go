@@ -100,6 +100,17 @@ func Add(b []byte, v int64) ([]byte, bool) {
 	return b, true
 }
 
+// Make returns the set of ascending values, at least one. It uses buf's memory if that suffices.
+func Make(buf []byte, values []int64) []byte {
+	width := max(widthOf(values[0]), widthOf(values[len(values)-1]))
+	b := grow(buf[:0], 1+len(values)*width)
+	b[0] = byte(width)
+	for i, v := range values {
+		put(b, i, v)
+	}
+	return b
+}
+
 // Remove takes v out and reports whether it was there.
 func Remove(b []byte, v int64) ([]byte, bool) {
 	i, found := Find(b, v)

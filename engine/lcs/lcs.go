@@ -1,6 +1,11 @@
 // Package lcs finds the longest common subsequence of two strings, and where its parts lie.
 package lcs
 
+import (
+	"math/bits"
+	"slices"
+)
+
 // Match is a run of bytes that both strings share: from AStart to AEnd in the first and from BStart to BEnd
 // in the second, ends included.
 type Match struct{ AStart, AEnd, BStart, BEnd int }
@@ -8,7 +13,7 @@ type Match struct{ AStart, AEnd, BStart, BEnd int }
 // Len returns the match's number of bytes.
 func (m Match) Len() int { return m.AEnd - m.AStart + 1 }
 
-// Length returns the length of the longest common subsequence. Time is O(len(a)*len(b)), memory O(len(b)).
+// Length returns the length of the longest common subsequence. Time is O(len(a)*len(b)), memory O(min(len(a), len(b))).
 func Length(a, b []byte) int { return Progress(nil).Length(a, b) }
 
 // Progress, unless nil, is told how many pairs of positions were compared since its last call. It may panic.
@@ -16,33 +21,68 @@ type Progress func(pairs int)
 
 // Length is the function Length with reports of its progress.
 func (p Progress) Length(a, b []byte) int {
-	row := make([]int32, len(b)+1)
-	p.fill(row, a, b, nil)
-	return int(row[len(b)])
+	if len(b) > len(a) {
+		a, b = b, a
+	}
+	return p.fill(a, b, nil)
 }
 
-// fill computes the lengths for all of a and each prefix of b, row by row in place. For every pair of positions
-// whose bytes differ, it notes in up whether dropping a's byte leaves more in common than dropping b's.
-func (p Progress) fill(row []int32, a, b []byte, up *bitTable) {
+// fill returns the length for a and b. It computes the table of lengths 64 columns at a time, as in Crochemore and
+// others, "A fast and practical bit-vector algorithm for the longest common subsequence problem". Bit j of a row is 0 if
+// b[j] adds to the length. If up is not nil, fill notes these positions there: where the bytes differ, dropping a's byte
+// then leaves more in common than dropping b's.
+func (p Progress) fill(a, b []byte, up *bitTable) (length int) {
+	words := (len(b) + 63) / 64
+	places, numbers := p.places(a, b, words)
+	row := make([]uint64, words)
+	for w := range row {
+		row[w] = ^uint64(0)
+	}
 	for i, c := range a {
-		if p != nil {
-			p(len(b))
-		}
-		diagonal := int32(0) // row[j] of the row before
-		for j, d := range b {
-			above := row[j+1]
-			switch left := row[j]; {
-			case c == d:
-				row[j+1] = diagonal + 1
-			case above > left:
-				if up != nil {
-					up.set(i, j)
-				}
-			default:
-				row[j+1] = left
+		p.report(len(b))
+		var carry, sum uint64
+		for w, equal := range places[int(numbers[c])*words:][:words] {
+			sum, carry = bits.Add64(row[w], row[w]&equal, carry)
+			row[w] = sum | row[w]&^equal
+			if up != nil {
+				up.set(i, w*64, ^row[w])
 			}
-			diagonal = above
 		}
+	}
+	for _, w := range row {
+		length += bits.OnesCount64(^w)
+	}
+	return length
+}
+
+// places numbers the different bytes of a. For each, it returns a row of bits that says where it occurs in b.
+func (p Progress) places(a, b []byte, words int) (rows []uint64, numbers [256]uint8) {
+	var inA [256]bool
+	count := 0
+	for part := range slices.Chunk(a, 4096) {
+		p.report(len(part))
+		for _, c := range part {
+			if !inA[c] {
+				inA[c], numbers[c] = true, uint8(count)
+				count++
+			}
+		}
+	}
+	rows = make([]uint64, count*words)
+	for j, c := range b {
+		if j%4096 == 4095 {
+			p.report(4096)
+		}
+		if inA[c] {
+			rows[int(numbers[c])*words+j/64] |= 1 << (j % 64)
+		}
+	}
+	return rows, numbers
+}
+
+func (p Progress) report(pairs int) {
+	if p != nil {
+		p(pairs)
 	}
 }
 
@@ -53,12 +93,14 @@ type bitTable struct {
 }
 
 func newBitTable(height, width int) *bitTable {
-	return &bitTable{make([]uint64, (height*width+63)/64), width}
+	return &bitTable{make([]uint64, height*width/64+2), width}
 }
 
-func (t *bitTable) set(i, j int) {
+// set sets the bits of row i from j on that are set in word.
+func (t *bitTable) set(i, j int, word uint64) {
 	p := i*t.width + j
-	t.bits[p>>6] |= 1 << (p & 63)
+	t.bits[p>>6] |= word << (p & 63)
+	t.bits[p>>6+1] |= word >> (64 - p&63)
 }
 
 func (t *bitTable) get(i, j int) bool {
@@ -68,17 +110,15 @@ func (t *bitTable) get(i, j int) bool {
 
 // Find returns a longest common subsequence and its matches of at least minLen bytes. The matches are
 // listed from the strings' ends to their beginnings. Of several equally long subsequences Find takes the
-// one that Redis takes. Memory is one bit per pair of positions.
+// one that Redis takes. Memory is at most two bits per pair of positions.
 func Find(a, b []byte, minLen int64) (text []byte, matches []Match) {
 	return Progress(nil).Find(a, b, minLen)
 }
 
 // Find is the function Find with reports of its progress.
 func (p Progress) Find(a, b []byte, minLen int64) (text []byte, matches []Match) {
-	row := make([]int32, len(b)+1)
 	up := newBitTable(len(a), len(b))
-	p.fill(row, a, b, up)
-	text = make([]byte, row[len(b)])
+	text = make([]byte, p.fill(a, b, up))
 	var m Match
 	open := false
 	emit := func() {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -98,6 +99,48 @@ func naive(a, b []byte) int {
 		}
 	}
 	return table[len(a)][len(b)]
+}
+
+// Strings of several words must give the subsequence that a walk through the whole table gives.
+func TestAgainstTable(t *testing.T) {
+	r := rand.New(rand.NewPCG(3, 4))
+	for round := range 400 {
+		a, b, letters := make([]byte, r.IntN(300)), make([]byte, r.IntN(300)), 1<<r.IntN(9)
+		for _, s := range [][]byte{a, b} {
+			for i := range s {
+				s[i] = byte(r.IntN(letters))
+			}
+		}
+		table := new([301][301]int16)
+		for i := range a {
+			for j := range b {
+				if table[i+1][j+1] = max(table[i][j+1], table[i+1][j]); a[i] == b[j] {
+					table[i+1][j+1] = table[i][j] + 1
+				}
+			}
+		}
+		var want []byte
+		var ends [][2]int // of the runs
+		for i, j, open := len(a), len(b), false; i > 0 && j > 0; {
+			switch was := open; {
+			case a[i-1] == b[j-1]:
+				want, i, j, open = append(want, a[i-1]), i-1, j-1, true
+				if !was {
+					ends = append(ends, [2]int{i, j})
+				}
+			case table[i-1][j] > table[i][j-1]:
+				i, open = i-1, false
+			default:
+				j, open = j-1, false
+			}
+		}
+		slices.Reverse(want)
+		got, matches := Find(a, b, 0)
+		if !bytes.Equal(got, want) || Length(a, b) != len(want) ||
+			!slices.EqualFunc(matches, ends, func(m Match, end [2]int) bool { return end == [2]int{m.AEnd, m.BEnd} }) {
+			t.Fatalf("round %d: %x and %x have %x in common, want %x", round, a, b, got, want)
+		}
+	}
 }
 
 func BenchmarkLength(b *testing.B) {

@@ -11,6 +11,7 @@ import (
 	"math/bits"
 	"strconv"
 
+	"github.com/evald/evald/engine/decimal"
 	"github.com/evald/evald/engine/stream"
 )
 
@@ -217,6 +218,9 @@ func (r *decoder) oldDouble() float64 {
 }
 
 func (r *decoder) parseScore(text []byte) float64 {
+	if n, ok := decimal.ParseInt(text); ok {
+		return float64(n)
+	}
 	f, err := strconv.ParseFloat(string(text), 64)
 	if err != nil {
 		r.fail()

@@ -7,6 +7,7 @@ type Builder struct {
 	z     *ZSet
 	list  []scored
 	batch []dict.Entry // not yet in the dict
+	mixed bool         // list is not in order
 }
 
 // NewBuilder returns a builder with room for n members.
@@ -24,12 +25,20 @@ func (b *Builder) Add(member []byte, score float64) {
 	}
 	e := NewEntry(member, score)
 	b.z.entries += blockSize(len(member))
-	b.list, b.batch = append(b.list, scored{orderOf(score), e}), append(b.batch, e)
+	next := scored{orderOf(score), e}
+	if len(b.list) > 0 && !b.mixed {
+		last := b.list[len(b.list)-1]
+		b.mixed = last.order > next.order || last.order == next.order && string(memberOf(last.e)) > string(member)
+	}
+	b.list, b.batch = append(b.list, next), append(b.batch, e)
 }
 
 // Finish returns the set. The builder must not be used afterwards.
 func (b *Builder) Finish() *ZSet {
 	b.z.dict.InsertAll(b.batch)
-	b.z.tree.build(inOrder(b.list))
+	if b.mixed {
+		b.list = inOrder(b.list)
+	}
+	b.z.tree.build(b.list)
 	return b.z
 }

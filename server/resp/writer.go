@@ -43,9 +43,7 @@ func (w *Writer) header(c byte, n int) {
 		w.Buf = append(w.Buf, c, byte('0'+n), '\r', '\n')
 		return
 	}
-	w.Buf = append(w.Buf, c)
-	w.Buf = strconv.AppendInt(w.Buf, int64(n), 10)
-	w.Buf = append(w.Buf, '\r', '\n')
+	w.Buf = append(strconv.AppendInt(append(w.Buf, c), int64(n), 10), '\r', '\n')
 }
 
 func (w *Writer) line(c byte, s string) {
@@ -86,6 +84,18 @@ func (w *Writer) Release() {
 // Bulk writes a string.
 func (w *Writer) Bulk(b []byte) {
 	if len(w.Buf)+len(b) > w.Limit && w.Full(len(b)) {
+		return
+	}
+	if n, at := len(b), len(w.Buf); n < 100 && cap(w.Buf)-at >= n+7 { // the elements of collections
+		out := w.Buf[at : at+n+7]
+		out[0], out[1] = '$', byte('0'+n/10)
+		if n >= 10 {
+			out, at = out[1:], at+1
+		}
+		out[1], out[2], out[3] = byte('0'+n%10), '\r', '\n'
+		copy(out[4:], b)
+		out[4+n], out[5+n] = '\r', '\n'
+		w.Buf = w.Buf[:at+n+6]
 		return
 	}
 	if cap(w.Buf)-len(w.Buf) < len(b) {

@@ -1,17 +1,5 @@
 package command
 
-import "strconv"
-
-// gather is a Reply that keeps bulk strings. It serves commands whose reply begins with something that is
-// known only at its end.
-type gather struct {
-	discard
-	items [][]byte
-}
-
-func (g *gather) Bulk(b []byte)       { g.items = append(g.items, append([]byte(nil), b...)) }
-func (g *gather) BulkString(s string) { g.items = append(g.items, []byte(s)) }
-
 // discard is a Reply that drops everything.
 type discard struct{}
 
@@ -42,5 +30,3 @@ func (discard) DeferMap() int           { return 0 }
 func (discard) EndMap(int, int)         {}
 func (discard) DeferSet() int           { return 0 }
 func (discard) EndSet(int, int)         {}
-
-func formatUint(n uint64) string { return strconv.FormatUint(n, 10) }
