@@ -107,42 +107,52 @@ func measure(all []*subject, r row) []float64 {
 		}
 		before := s.cpu()
 		calls, _ := s.batch(r, g, 4)
-		depth = min(depth, max(4, calls*int(4*time.Millisecond)/int(max(s.cpu()-before, 1))))
+		depth = min(depth, max(2, calls*int(2*time.Millisecond)/int(max(s.cpu()-before, 1))))
 		generators[i] = g
 	}
 	limit := *duration
 	if r.size.name == ownSize {
 		limit *= 30
 	}
-	costs := make([]float64, len(all))
+	costs, calls, before := make([]float64, len(all)), make([]int, len(all)), make([]time.Duration, len(all))
 	for i, s := range all {
-		if generators[i] != nil {
-			costs[i] = s.cost(r, generators[i], depth, limit)
+		s.run(r, generators[i], depth, 0) // buffers grow to their size
+		s.flush()
+	}
+	for i, s := range all {
+		before[i] = s.cpu()
+	}
+	const turns = 8 // the speed of a machine drifts
+	for range turns {
+		for i, s := range all {
+			calls[i] += s.run(r, generators[i], depth, limit/turns)
+		}
+	}
+	used := make([]time.Duration, len(all))
+	for i, s := range all {
+		used[i] = s.cpu() - before[i]
+	}
+	for i, s := range all {
+		if s.durable && r.mayWrite() {
+			used[i] = max(used[i], s.flush()-before[i]-s.flushCost)
+		}
+		if calls[i] > 0 {
+			costs[i] = used[i].Seconds() * 1e6 / float64(calls[i])
 		}
 	}
 	return costs
 }
 
-// cost returns the microseconds of CPU time per call.
-func (s *subject) cost(r row, g *generator, depth int, limit time.Duration) float64 {
-	run := func(limit time.Duration) (calls int) {
-		for start := time.Now(); calls == 0 || time.Since(start) < limit; {
-			n, err := s.batch(r, g, depth)
-			if err != nil {
-				s.t.Fatalf("%s: %s, %s: %v", s.name, r.name, r.size.name, err)
-			}
-			calls += n
+// run sends at least one batch, unless g is nil, and returns the number of calls.
+func (s *subject) run(r row, g *generator, depth int, limit time.Duration) (calls int) {
+	for start := time.Now(); g != nil && (calls == 0 || time.Since(start) < limit); {
+		n, err := s.batch(r, g, depth)
+		if err != nil {
+			s.t.Fatalf("%s: %s, %s: %v", s.name, r.name, r.size.name, err)
 		}
-		return calls
+		calls += n
 	}
-	run(0) // buffers grow to their size
-	before := s.flush()
-	calls := run(limit)
-	used := s.cpu() - before
-	if s.durable && r.mayWrite() {
-		used = max(used, s.flush()-before-s.flushCost)
-	}
-	return used.Seconds() * 1e6 / float64(calls)
+	return calls
 }
 
 func report(names []string, results []result) {
