@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Compares evald with Redis, Valkey and its previous release, in alternating rounds: first in memory, then with fsync
 # before every reply. Usage: compare.sh EVALD-BINARY [evald bench flags, e.g. --requests 1000000]
-# docs/benchmark-tool.md describes the variables REDIS, VALKEY, PREVIOUS, POLICIES and PATTERNS.
+# docs/benchmark-tool.md describes the variables REDIS, VALKEY, PREVIOUS, POLICIES, PATTERNS and MIXES.
 set -euo pipefail
 evald=$(realpath "$1")
 shift
@@ -16,8 +16,12 @@ previous=${PREVIOUS:-$("$(dirname "$0")/previous.sh")}
 
 workloads=(--script 'lock_release,sliding_window,leaderboard_page,get,set,two_writes')
 for flag in "$@"; do
-  case ${flag%%=*} in --script | --function | --command | --pattern) workloads=() ;; esac
+  case ${flag%%=*} in --script | --function | --command | --pattern) workloads=() MIXES=${MIXES:-none} ;; esac
 done
+mixes=$(realpath "$(dirname "$0")/mixes")
+chosen=${MIXES:-sessions pages queue feeds}
+[ "$chosen" != none ] || chosen=''
+for mix in $chosen; do [ -f "$mixes/$mix.mix" ] || { echo "MIXES: there is no $mixes/$mix.mix" >&2; exit 1; }; done
 
 tmp=$(mktemp -d)
 pids=()
@@ -67,6 +71,12 @@ for policy in ${POLICIES:-none always}; do
   fi
   for pipeline in 1 16; do
     measure --clients 50 --pipeline "$pipeline" "${workloads[@]}" "$@"
+    echo
+  done
+  for mix in $chosen; do
+    echo "mix: $mix"
+    mapfile -t flags < <(grep -v '^#' "$mixes/$mix.mix")
+    (cd "$mixes" && measure --clients 50 "$@" "${flags[@]}" --teardown flush.lua)
     echo
   done
 done

@@ -23,8 +23,8 @@ const benchHelp = `Measures a Lua script, a function, any command, or built-in w
   evald bench --library shop.lua --function reserve --keys 'item:%{uniform:1000}'
   evald bench --command '9 GET k:%{zipf}' --command '1 SET k:%{zipf} %{data}' --html report.html
 
-Placeholders: %{uniform:RANGE}, %{zipf:RANGE:EXPONENT}, %{seq:RANGE}, %{data:BYTES}, and %{same}, which
-repeats the request's first number. RANGE is COUNT or MIN..MAX. All parameters are optional.
+Placeholders: %{uniform:RANGE}, %{zipf:RANGE:EXPONENT}, %{seq:RANGE}, %{data:BYTES}, %{random:BYTES}, and %{same},
+which repeats the request's first number. RANGE is COUNT or MIN..MAX. All parameters are optional.
 
 Use --rate to measure latency: without it, clients wait for replies, which hides stalls.
 Exit status: 0 success, 1 failed run or error replies, 2 threshold exceeded.

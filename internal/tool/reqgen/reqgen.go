@@ -3,6 +3,7 @@
 package reqgen
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -26,10 +27,11 @@ type Mix struct {
 // word is one argument: the concatenation of its parts.
 type word []part
 
-// part is literal text, or a number if next is set.
+// part is literal text, a number if next is set, or so many random bytes.
 type part struct {
-	text string
-	next func() int64
+	text   string
+	next   func() int64
+	random int
 }
 
 // New returns an empty mix. keyspace and dataSize are the defaults of the placeholders.
@@ -71,23 +73,26 @@ func (m *Mix) Add(weight int, args []string) error {
 // placeholder compiles NAME[:PARAMETER...]. numbered reports whether the command already has a number.
 func (m *Mix) placeholder(spec []string, numbered bool) (p part, err error) {
 	name, params := spec[0], spec[1:]
-	most, known := map[string]int{"uniform": 1, "zipf": 2, "seq": 1, "same": 0, "data": 1}[name]
+	most, known := map[string]int{"uniform": 1, "zipf": 2, "seq": 1, "same": 0, "data": 1, "random": 1}[name]
 	switch {
 	case !known:
-		return p, errors.New("unknown name: use uniform, zipf, seq, same or data")
+		return p, errors.New("unknown name: use uniform, zipf, seq, same, data or random")
 	case len(params) > most:
 		return p, errors.New("too many parameters")
 	case name == "same" && !numbered:
 		return p, errors.New("the command has no earlier number to repeat")
 	case name == "same":
 		return part{next: func() int64 { return m.first }}, nil
-	case name == "data":
+	case name == "data" || name == "random":
 		size := m.dataSize
 		if len(params) > 0 {
 			size, err = strconv.Atoi(params[0])
 		}
 		if err != nil || size < 0 || size > 64<<20 {
 			return p, fmt.Errorf("the size must be 0 to %d bytes", 64<<20)
+		}
+		if name == "random" {
+			return part{random: size}, nil
 		}
 		return part{text: strings.Repeat("x", size)}, nil
 	}
@@ -152,7 +157,7 @@ func (m *Mix) Append(b []byte) ([]byte, int) {
 		m.scratch = m.scratch[:0]
 		for _, p := range w {
 			if p.next == nil {
-				m.scratch = append(m.scratch, p.text...)
+				m.scratch = m.appendRandom(append(m.scratch, p.text...), p.random)
 				continue
 			}
 			n := p.next()
@@ -165,4 +170,13 @@ func (m *Mix) Append(b []byte) ([]byte, int) {
 		b = append(append(b, m.scratch...), "\r\n"...)
 	}
 	return b, index
+}
+
+// appendRandom appends n letters from a to p.
+func (m *Mix) appendRandom(b []byte, n int) []byte {
+	end := len(b) + n
+	for len(b) < end {
+		b = binary.LittleEndian.AppendUint64(b, m.rng.Uint64()&0x0f0f0f0f0f0f0f0f+0x6161616161616161)
+	}
+	return b[:end]
 }

@@ -2,6 +2,7 @@ package reqgen
 
 import (
 	"math"
+	"regexp"
 	"testing"
 
 	"github.com/evald/evald/client/respclient"
@@ -23,7 +24,7 @@ func TestTemplates(t *testing.T) {
 	if n := testing.AllocsPerRun(100, func() { m.Append(b[:0]) }); n != 0 {
 		t.Errorf("%v allocations", n)
 	}
-	for _, bad := range []string{"%{", "%{x}", "%{same}", "%{seq:0}", "%{seq:2..1}", "%{seq:1:1}", "%{zipf:5:NaN}", "%{data:-1}"} {
+	for _, bad := range []string{"%{", "%{x}", "%{same}", "%{seq:0}", "%{seq:2..1}", "%{seq:1:1}", "%{zipf:5:NaN}", "%{data:-1}", "%{random:x}"} {
 		if m.Add(1, []string{bad}) == nil {
 			t.Errorf("%s was accepted", bad)
 		}
@@ -69,4 +70,16 @@ func FuzzTemplate(f *testing.F) {
 			t.Fatalf("%q: %v", b, err)
 		}
 	})
+}
+
+func TestRandomValuesDiffer(t *testing.T) {
+	m := New(1, 1, 3)
+	if err := m.Add(1, []string{"<%{random:21}%{random}>"}); err != nil {
+		t.Fatal(err)
+	}
+	first, _ := m.Append(nil)
+	second, _ := m.Append(nil)
+	if want := regexp.MustCompile(`^\*1\r\n\$26\r\n<[a-p]{24}>\r\n$`); !want.Match(first) || string(first) == string(second) {
+		t.Errorf("requests are %q and %q", first, second)
+	}
 }
