@@ -243,12 +243,7 @@ func (q *geoQuery) search(z *engine.ZSet, hits *items) (n int) {
 		n = int(min(int64(n), q.count))
 	}
 	if q.sorted {
-		hits.sort(0, n, func(i int) uint64 {
-			if q.descending {
-				return order.OfFloat(-*distances.At(i))
-			}
-			return order.OfFloat(*distances.At(i))
-		}, nil)
+		hits.sort(0, n, q.descending, func(i int) uint64 { return order.OfFloat(*distances.At(i)) }, nil)
 	}
 	return n
 }

@@ -142,9 +142,9 @@ func (s *items) reserve(n int) {
 	}
 }
 
-// sort orders the items by key, then by tie, then as they were added. Only the places from <= i < to are then valid.
-// The functions get places in the list, and tie may be nil.
-func (s *items) sort(from, to int, key func(i int) uint64, tie func(i, j int) int) {
+// sort orders the items by key and then by text, which may be nil. Equal items stay as they were added, in both directions.
+// Only the places from <= i < to are then valid. The functions get places in the list.
+func (s *items) sort(from, to int, descending bool, key func(i int) uint64, text func(i int) []byte) {
 	n := s.len()
 	if cap(s.keys) < 2*n {
 		s.keys = make([]order.Key, 2*n)
@@ -153,20 +153,20 @@ func (s *items) sort(from, to int, key func(i int) uint64, tie func(i, j int) in
 	for i := range keys {
 		s.ks.YieldPoint(0)
 		keys[i] = order.Key{Order: key(i), Index: i}
+		if descending {
+			keys[i].Order = ^keys[i].Order
+		}
 		ascending = ascending && (i == 0 || keys[i-1].Order < keys[i].Order)
 	}
 	if !ascending {
-		sorter := order.Sorter{Tie: tie, Progress: s.ks.YieldPoint}
+		sorter := order.Sorter{Text: text, Descending: descending, Progress: s.ks.YieldPoint}
 		sorter.Sort(keys, s.keys[n:2*n], from, to)
 	}
 	s.sorted = keys
 }
 
 // sortByScore puts the items in the order of a sorted set.
-func (s *items) sortByScore() {
-	s.sort(0, s.len(), func(i int) uint64 { return order.OfFloat(s.list.At(i).score) }, s.compareMembers)
-}
+func (s *items) sortByScore() { s.sort(0, s.len(), false, s.scoreOrder, s.text) }
 
-func (s *items) compareMembers(i, j int) int {
-	return bytes.Compare(s.list.At(i).member, s.list.At(j).member)
-}
+func (s *items) scoreOrder(i int) uint64 { return order.OfFloat(s.list.At(i).score) }
+func (s *items) text(i int) []byte       { return s.list.At(i).member }

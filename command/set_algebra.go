@@ -78,27 +78,10 @@ func union(sets []engine.Set, out *items) {
 
 // combine calls f for every member of the intersection or difference, until f returns false. It may reorder the sets.
 func combine(sets []engine.Set, op setOp, f func(m []byte) bool) {
-	switch op {
-	case setInter:
+	if op == setInter {
 		slices.SortStableFunc(sets, func(a, b engine.Set) int { return a.Len() - b.Len() })
-		sets[0].Each(func(m []byte) bool {
-			for i := range sets[1:] {
-				if !sets[i+1].Has(m) {
-					return true
-				}
-			}
-			return f(m)
-		})
-	case setDiff:
-		sets[0].Each(func(m []byte) bool {
-			for i := range sets[1:] {
-				if sets[i+1].Has(m) {
-					return true
-				}
-			}
-			return f(m)
-		})
 	}
+	sets[0].Filter(sets[1:], op == setInter, f)
 }
 
 func combineReply(c *Ctx, op setOp) error {

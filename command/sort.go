@@ -5,7 +5,6 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/chunked"
-	"github.com/evald/evald/engine/order"
 )
 
 const (
@@ -190,57 +189,27 @@ func (o *sortArgs) sortNumbers(c *Ctx, s *items, from, to int) error {
 			}
 		}
 	}
-	o.sort(s, from, to, func(i int) uint64 { return order.OfFloat(s.list.At(i).score) }, s.compareMembers)
+	s.sort(from, to, o.desc, s.scoreOrder, s.text)
 	return nil
 }
 
 // sortText sorts by bytes. Elements for which BY names no value come first.
 func (o *sortArgs) sortText(c *Ctx, s *items, from, to int) {
-	var weights chunked.List[[]byte] // of BY; nil: missing
-	weight := func(i int) []byte {
-		if o.by != nil {
-			return *weights.At(i)
-		}
-		return s.list.At(i).member
-	}
-	var prefix []byte // of all weights
-	for i := range s.len() {
-		c.KS.YieldPoint(len(prefix))
-		if o.by != nil {
-			w, ok := o.lookup(c, o.by, s.member(i))
-			if weights.Append(nil); ok {
-				*weights.At(i) = s.keep(w)
-			}
-		}
-		if w := weight(i); i == 0 {
-			prefix = w
-		} else if !bytes.HasPrefix(w, prefix) {
-			n := 0
-			for n < len(w) && w[n] == prefix[n] {
-				n++
-			}
-			prefix = prefix[:n]
-		}
-	}
-	o.sort(s, from, to, func(i int) uint64 { return order.OfBytes(weight(i)[len(prefix):]) }, func(i, j int) int {
-		switch a, b := weight(i), weight(j); {
-		case a == nil && b != nil:
-			return -1
-		case a != nil && b == nil:
-			return 1
-		default:
-			return bytes.Compare(a, b)
-		}
-	})
-}
-
-// sort is items.sort in the direction that was asked for. Elements that compare equal keep their order in both.
-func (o *sortArgs) sort(s *items, from, to int, key func(i int) uint64, tie func(i, j int) int) {
-	if o.desc {
-		s.sort(from, to, func(i int) uint64 { return ^key(i) }, func(i, j int) int { return tie(j, i) })
+	if o.by == nil {
+		s.sort(from, to, o.desc, func(int) uint64 { return 0 }, s.text)
 		return
 	}
-	s.sort(from, to, key, tie)
+	var weights chunked.List[[]byte]
+	for i := range s.len() {
+		c.KS.YieldPoint(0)
+		it := s.list.At(i)
+		w, ok := o.lookup(c, o.by, it.member)
+		if ok {
+			it.score = 1
+		}
+		weights.Append(s.keep(w))
+	}
+	s.sort(from, to, o.desc, s.scoreOrder, func(i int) []byte { return *weights.At(i) })
 }
 
 func (o *sortArgs) window(n int) (from, to int) {

@@ -325,19 +325,18 @@ func (ks *Keyspace) encodeString(w RowWriter, t *touch) {
 	}
 }
 
-// stringPool keeps one removed long string of each size, so that overwriting values leaves no garbage.
+// stringPool keeps removed long strings, so that overwriting values leaves no garbage.
 type stringPool struct {
-	bySize map[int]*longString
+	bySize map[int][]*longString
 	bytes  int
 	used   bool // since the last call of rest
 }
 
 func (p *stringPool) take(size int) *longString {
-	s := p.bySize[size]
+	s := popSpare(p.bySize, size)
 	if s == nil {
 		return &longString{}
 	}
-	delete(p.bySize, size)
 	p.bytes, p.used = p.bytes-size, true
 	*s = longString{b: s.b}
 	return s
@@ -346,13 +345,13 @@ func (p *stringPool) take(size int) *longString {
 // put keeps v if it is a long string and there is room.
 func (p *stringPool) put(v any) {
 	s, ok := v.(*longString)
-	if !ok || p.bySize[cap(s.b)] != nil || p.bytes+cap(s.b) > maxSpareLarge {
+	if !ok || len(p.bySize[cap(s.b)]) == maxSpareAlike || p.bytes+cap(s.b) > maxSpareLarge {
 		return
 	}
 	if p.bySize == nil {
-		p.bySize = map[int]*longString{}
+		p.bySize = map[int][]*longString{}
 	}
-	p.bySize[cap(s.b)] = s
+	p.bySize[cap(s.b)] = append(p.bySize[cap(s.b)], s)
 	p.bytes += cap(s.b)
 }
 

@@ -165,6 +165,40 @@ func (s *Set) Each(f func(m []byte) bool) {
 	}
 }
 
+// Filter is Each for the members that all the others have or, if in is false, that none of them has.
+func (s *Set) Filter(others []Set, in bool, f func(m []byte) bool) {
+	isInts := func(s *Set) bool { return s.e != nil && entryKind(s.e) == KindSetInts }
+	ints := isInts(s)
+	for i := range others {
+		ints = ints && isInts(&others[i])
+	}
+	if !ints {
+		s.Each(func(m []byte) bool {
+			for i := range others {
+				if others[i].Has(m) != in {
+					return true
+				}
+			}
+			return f(m)
+		})
+		return
+	}
+	buf, _ := s.db.ks.enterWalk()
+	defer s.db.ks.leaveWalk()
+members:
+	for at := range intset.Len(s.inline()) {
+		v := intset.At(s.inline(), at)
+		for i := range others {
+			if _, has := intset.Find(others[i].inline(), v); has != in {
+				continue members
+			}
+		}
+		if !f(strconv.AppendInt(buf[:0], v, 10)) {
+			return
+		}
+	}
+}
+
 // Random calls f with a random member; the set must not be empty.
 func (s *Set) Random(f func(m []byte)) {
 	rnd := s.db.ks.random

@@ -6,14 +6,15 @@ import "unsafe"
 // time: Go's collector finds it late, and new memory costs more than used one.
 type spare struct {
 	pages []*page
-	large map[int]entry // by size
-	bytes int           // of large
-	used  bool          // since the last call of rest
+	large map[int][]entry // by size
+	bytes int             // of large
+	used  bool            // since the last call of rest
 }
 
 const (
 	maxSparePages = 64
 	maxSpareLarge = 8 << 20 // bytes
+	maxSpareAlike = 64      // of one size: a pipeline frees its blocks together
 )
 
 // takePage returns zeroed memory for a page, or nil.
@@ -36,25 +37,34 @@ func (s *spare) putPages(pages []*page) {
 
 // takeLarge returns zeroed memory of so many bytes for a large entry, or nil.
 func (s *spare) takeLarge(size int) entry {
-	e := s.large[size]
+	e := popSpare(s.large, size)
 	if e != nil {
 		s.used = true
 		s.bytes -= size
-		delete(s.large, size)
 		clear(unsafe.Slice((*byte)(unsafe.Add(e, -largeBytes)), size))
 	}
 	return e
 }
 
+// popSpare removes and returns the newest of a size, or the zero value.
+func popSpare[T any](bySize map[int][]T, size int) (v T) {
+	if list := bySize[size]; len(list) > 0 {
+		last := len(list) - 1
+		v, list[last] = list[last], v
+		bySize[size] = list[:last]
+	}
+	return v
+}
+
 func (s *spare) putLarge(e entry) {
 	size := int(*largeSize(e)) * 8
-	if s.large[size] != nil || s.bytes+size > maxSpareLarge {
+	if len(s.large[size]) == maxSpareAlike || s.bytes+size > maxSpareLarge {
 		return
 	}
 	if s.large == nil {
-		s.large = make(map[int]entry)
+		s.large = make(map[int][]entry)
 	}
-	s.large[size] = e
+	s.large[size] = append(s.large[size], e)
 	s.bytes += size
 }
 

@@ -100,11 +100,15 @@ func (s *Stream) Add(id stream.ID, pairs [][]byte) {
 
 // Delete removes an entry and reports whether it was there.
 func (s *Stream) Delete(id stream.ID) bool {
-	if !s.Data().Has(id) {
+	it := s.Data().Range(id, id, false)
+	if !it.Next() {
 		return false
 	}
 	s.touchMeta()
-	s.touchEntry(id)
+	var key [1 + stream.IDSize]byte
+	var pairs [256]byte
+	i, _ := s.object()
+	s.db.ks.touchWith(i, stream.AppendEntryKey(key[:0], id), it.AppendPairs(pairs[:0]), true)
 	s.mutate(func(data *stream.Stream) { data.Delete(id) })
 	return true
 }

@@ -181,12 +181,15 @@ func combine(dst []byte, op Op, srcs [][]byte, at int, spare *[3][block]byte) {
 		kernel.And(dst, part(srcs[0], spare[1][:]), fold(Or, srcs[1:]))
 	case One:
 		// dst has the bits that were set an odd number of times so far, and repeated those that were set more than once.
-		repeated, both := part(nil, spare[1][:]), spare[2][:len(dst)]
+		repeated, both := spare[1][:len(dst)], spare[2][:len(dst)]
 		odd := part(srcs[0], dst)
-		for _, s := range srcs[1:] {
-			s = part(s, spare[0][:])
-			kernel.And(both, odd, s)
-			kernel.Or(repeated, repeated, both)
+		for i, s := range srcs[1:] {
+			if s = part(s, spare[0][:]); i == 0 {
+				kernel.And(repeated, odd, s)
+			} else {
+				kernel.And(both, odd, s)
+				kernel.Or(repeated, repeated, both)
+			}
 			kernel.Xor(dst, odd, s)
 			odd = dst
 		}

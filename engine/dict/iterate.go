@@ -41,9 +41,9 @@ func (d *Dict) All(fn func(Entry) bool) {
 // walk calls fn for every entry of the chain; it reports false if fn did.
 func (d *Dict) walk(b *bucket, fn func(Entry) bool) bool {
 	for {
-		for i := range slotsPerBucket {
+		for m := b.occupied(); m != 0; m &= m - 1 {
 			// Looked at anew each time: fn may have changed the bucket.
-			if b.tag(i) != 0 && !fn(b.slots[i]) {
+			if i := slotOf(m); b.tag(i) != 0 && !fn(b.slots[i]) {
 				return false
 			}
 		}

@@ -24,28 +24,28 @@ func OfFloat(f float64) uint64 {
 	return b | sign
 }
 
-// OfBytes returns an integer that orders like the first eight bytes of b. Strings for which it is equal may still differ.
-func OfBytes(b []byte) uint64 {
-	var first [8]byte
-	copy(first[:], b)
-	return binary.BigEndian.Uint64(first[:])
-}
-
-// A Sorter sorts keys by Order, then by Tie, then by Index.
+// A Sorter sorts keys by Order, then by Text, then by Index.
 type Sorter struct {
-	// Tie compares two items of equal Order. It may be nil.
-	Tie func(i, j int) int
-	// Progress is told about the work done, in bytes moved. It may panic.
+	// Text returns the bytes of an item. It may be nil.
+	Text func(index int) []byte
+	// Descending reverses the order of texts.
+	Descending bool
+	// Progress is told about the work done, in bytes. It may panic.
 	Progress func(bytes int)
 }
 
 const (
-	few   = 20   // keys that are sorted by insertion
-	piece = 1024 // keys between two reports of progress
+	few      = 20   // keys that are sorted by insertion
+	piece    = 1024 // keys between two reports of progress
+	textStep = 7    // bytes of a text that fit an order
 )
 
-// Sort puts into keys[from:to] what a complete sort would. The other keys are left in no order. spare must be as long as keys.
-func (s *Sorter) Sort(keys, spare []Key, from, to int) {
+// Sort puts into keys[from:to] the indexes that a complete sort would. The keys must come in the order of their indexes, and
+// their orders are overwritten. spare must be as long as keys.
+func (s *Sorter) Sort(keys, spare []Key, from, to int) { s.sort(keys, spare, from, to, 0) }
+
+// sort sorts keys whose orders have accounted for the first depth bytes of their texts.
+func (s *Sorter) sort(keys, spare []Key, from, to, depth int) {
 	if from >= len(keys) || to <= max(from, 0) {
 		return
 	}
@@ -54,12 +54,12 @@ func (s *Sorter) Sort(keys, spare []Key, from, to int) {
 		return
 	}
 	lo, hi := s.bounds(keys)
-	if lo == hi {
-		slices.SortFunc(keys, func(a, b Key) int {
-			s.Progress(0)
-			return s.tie(a, b)
-		})
-		return
+	for ; lo == hi; depth += textStep {
+		if s.Text == nil || len(s.Text(keys[0].Index)) <= depth && depth > 0 {
+			return // they are equal, and every pass is stable
+		}
+		s.orderByText(keys, depth)
+		lo, hi = s.bounds(keys)
 	}
 	// Each pass splits the range of orders into at least 32 parts, and there are about as many parts as keys.
 	width := min(bits.Len(uint(len(keys))), 8)
@@ -91,9 +91,22 @@ func (s *Sorter) Sort(keys, spare []Key, from, to int) {
 	at = 0
 	for _, end := range ends {
 		if end-at > 1 {
-			s.Sort(keys[at:end], spare[at:end], from-at, to-at)
+			s.sort(keys[at:end], spare[at:end], from-at, to-at, depth)
 		}
 		at = end
+	}
+}
+
+// orderByText makes orders of the next bytes of the texts, followed by their number, which is one more if the text continues.
+func (s *Sorter) orderByText(keys []Key, depth int) {
+	for i := range keys {
+		s.Progress(0)
+		var b [textStep + 1]byte
+		n := copy(b[:], s.Text(keys[i].Index)[depth:])
+		b[textStep] = byte(n)
+		if keys[i].Order = binary.BigEndian.Uint64(b[:]); s.Descending {
+			keys[i].Order = ^keys[i].Order
+		}
 	}
 }
 
@@ -111,19 +124,21 @@ func (s *Sorter) bounds(keys []Key) (lo, hi uint64) {
 func (s *Sorter) insert(keys []Key) {
 	for i := 1; i < len(keys); i++ {
 		k, j := keys[i], i
-		for ; j > 0 && (k.Order < keys[j-1].Order || k.Order == keys[j-1].Order && s.tie(k, keys[j-1]) < 0); j-- {
+		for ; j > 0 && (k.Order < keys[j-1].Order || k.Order == keys[j-1].Order && s.precedes(k, keys[j-1])); j-- {
 			keys[j] = keys[j-1]
 		}
 		keys[j] = k
 	}
 }
 
-func (s *Sorter) tie(a, b Key) int {
-	if s.Tie != nil {
-		s.Progress(0)
-		if d := s.Tie(a.Index, b.Index); d != 0 {
-			return d
-		}
+// precedes compares the texts of two keys of equal order.
+func (s *Sorter) precedes(a, b Key) bool {
+	if s.Text == nil {
+		return false
 	}
-	return a.Index - b.Index
+	if s.Descending {
+		a, b = b, a
+	}
+	s.Progress(0)
+	return string(s.Text(a.Index)) < string(s.Text(b.Index))
 }

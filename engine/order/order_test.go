@@ -1,6 +1,7 @@
 package order
 
 import (
+	"bytes"
 	"cmp"
 	"math"
 	"math/rand/v2"
@@ -20,13 +21,22 @@ func TestAgainstStableSort(t *testing.T) {
 	}
 	for round := range 1000 {
 		n := r.IntN(1 << r.IntN(13))
-		scores, names, want, keys := make([]float64, n), make([]int, n), make([]int, n), make([]Key, n)
+		scores, names, want, keys := make([]float64, n), make([][]byte, n), make([]int, n), make([]Key, n)
 		for i := range n {
-			scores[i], names[i], want[i] = sources[round%len(sources)](), r.IntN(4), i
+			scores[i], names[i], want[i] = sources[round%len(sources)](), make([]byte, round%23), i
+			for range r.IntN(1 + round%17) {
+				names[i] = append(names[i], byte(r.IntN(8)/7*255))
+			}
 			keys[i] = Key{OfFloat(scores[i]), i}
 		}
-		s := Sorter{Tie: func(i, j int) int { return names[i] - names[j] }, Progress: func(int) {}}
-		slices.SortStableFunc(want, func(i, j int) int { return cmp.Or(cmp.Compare(scores[i], scores[j]), s.Tie(i, j)) })
+		s := Sorter{Text: func(i int) []byte { return names[i] }, Descending: round%3 == 0, Progress: func(int) {}}
+		slices.SortStableFunc(want, func(i, j int) int {
+			byText := bytes.Compare(names[i], names[j])
+			if s.Descending {
+				byText = -byText
+			}
+			return cmp.Or(cmp.Compare(scores[i], scores[j]), byText)
+		})
 		from, to := 0, n
 		if round%2 == 0 {
 			from = r.IntN(n + 1)

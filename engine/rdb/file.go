@@ -7,7 +7,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc64"
 	"io"
 	"strconv"
 	"strings"
@@ -59,7 +58,7 @@ type FileReader struct {
 	buf     []byte // unread is buf[pos:]
 	pos     int
 	summed  int    // sum includes buf[:summed]
-	sum     uint64 // checksum in the standard library's form
+	sum     uint64 // the checksum so far
 	base    int64  // place of buf[0] in the file
 	version int
 	db      int
@@ -70,7 +69,7 @@ type FileReader struct {
 
 // NewFileReader reads a file from its start.
 func NewFileReader(r io.Reader) *FileReader {
-	return &FileReader{src: r, buf: make([]byte, 0, 256<<10), sum: ^uint64(0), aux: map[string]string{}}
+	return &FileReader{src: r, buf: make([]byte, 0, 256<<10), aux: map[string]string{}}
 }
 
 // Offset returns how many bytes of the file have been read.
@@ -245,7 +244,7 @@ func (f *FileReader) selectDB() {
 func (f *FileReader) end() {
 	if f.version >= 5 {
 		f.addSum()
-		sum := ^f.sum
+		sum := f.sum
 		if stored := f.little(8); f.err == nil && stored != 0 && stored != sum {
 			f.err = errors.New("rdb: the checksum of the file is wrong")
 		}
@@ -501,7 +500,7 @@ func (f *FileReader) fill() error {
 
 // addSum adds to the checksum the bytes that have been read since its last call.
 func (f *FileReader) addSum() {
-	f.sum = crc64.Update(f.sum, crcTable, f.buf[f.summed:f.pos])
+	f.sum = crc.Update(f.sum, f.buf[f.summed:f.pos])
 	f.summed = f.pos
 }
 

@@ -5,7 +5,6 @@ package rdb
 import (
 	"encoding/binary"
 	"fmt"
-	"hash/crc64"
 	"io"
 	"slices"
 )
@@ -33,7 +32,7 @@ func NewFileWriter(dst io.ReadWriteSeeker) *FileWriter { return NewFileWriterFor
 
 // NewFileWriterFor starts a file for servers of a dialect. Key takes payloads of either dialect.
 func NewFileWriterFor(dst io.ReadWriteSeeker, d Dialect) *FileWriter {
-	f := &FileWriter{dst: dst, dialect: d, sum: ^uint64(0), version: writeVersion}
+	f := &FileWriter{dst: dst, dialect: d, version: writeVersion}
 	f.w.NoCompression = true // keys are short, and payloads come compressed
 	f.header()
 	return f
@@ -112,7 +111,7 @@ func (f *FileWriter) Close() (version int, err error) {
 			return 0, fmt.Errorf("rdb: write the version: %w", err)
 		}
 	}
-	f.w.buf = binary.LittleEndian.AppendUint64(f.w.buf, ^f.sum)
+	f.w.buf = binary.LittleEndian.AppendUint64(f.w.buf, f.sum)
 	return int(f.version), f.flush()
 }
 
@@ -121,14 +120,14 @@ func (f *FileWriter) rewriteHeader() error {
 	if _, err := f.dst.Seek(0, io.SeekStart); err != nil {
 		return err
 	}
-	f.sum = ^uint64(0)
+	f.sum = 0
 	f.header()
 	if err := f.flush(); err != nil {
 		return err
 	}
 	for buf := make([]byte, 256<<10); ; {
 		n, err := f.dst.Read(buf)
-		f.sum = crc64.Update(f.sum, crcTable, buf[:n])
+		f.sum = crc.Update(f.sum, buf[:n])
 		if err == io.EOF {
 			return nil // at the end, where the checksum must be written
 		}
@@ -143,7 +142,7 @@ func (f *FileWriter) flush() error {
 	if f.err != nil {
 		return f.err
 	}
-	f.sum = crc64.Update(f.sum, crcTable, f.w.buf)
+	f.sum = crc.Update(f.sum, f.w.buf)
 	if _, err := f.dst.Write(f.w.buf); err != nil {
 		f.err = fmt.Errorf("rdb: write: %w", err)
 	}

@@ -13,9 +13,9 @@ package rdb
 import (
 	"encoding/binary"
 	"errors"
-	"hash/crc64"
 
 	"github.com/evald/evald/engine/stream"
+	"github.com/evald/evald/internal/base/kernel"
 )
 
 const (
@@ -124,34 +124,10 @@ type Field struct {
 	ExpireAt    int64
 }
 
-// crcTable has the polynomial of Jones, reflected as hash/crc64 expects it.
-var crcTable = crc64.MakeTable(0x95ac9329ac4bc9b5)
+// crc has the polynomial of Jones.
+var crc = kernel.NewCRC64(0x95ac9329ac4bc9b5)
 
-// crcSlices[k] is crcTable for a byte that k more bytes follow. hash/crc64 builds these anew in every long call, and
-// does without them in a short one.
-var crcSlices = func() (t [8]crc64.Table) {
-	t[0] = *crcTable
-	for k := 1; k < len(t); k++ {
-		for i, c := range t[k-1] {
-			t[k][i] = t[0][byte(c)] ^ c>>8
-		}
-	}
-	return t
-}()
-
-// checksum is Redis's crc64: without the inversions that the standard library adds.
-func checksum(b []byte) (c uint64) {
-	t := &crcSlices
-	for ; len(b) >= 8; b = b[8:] {
-		c ^= binary.LittleEndian.Uint64(b)
-		c = t[7][byte(c)] ^ t[6][byte(c>>8)] ^ t[5][byte(c>>16)] ^ t[4][byte(c>>24)] ^
-			t[3][byte(c>>32)] ^ t[2][byte(c>>40)] ^ t[1][byte(c>>48)] ^ t[0][c>>56]
-	}
-	for _, x := range b {
-		c = t[0][byte(c)^x] ^ c>>8
-	}
-	return c
-}
+func checksum(b []byte) uint64 { return crc.Update(0, b) }
 
 // appendFooter appends the version and the checksum.
 func appendFooter(b []byte, version uint16) []byte {

@@ -37,6 +37,7 @@ func rooms() []room {
 		{"engine/command", []string{"command"}},
 		{"engine/xxh3", []string{"github.com/zeebo/xxh3"}},
 		{"engine/hll", []string{"internal/base/murmur", "internal/base/kernel"}},
+		{"engine/rdb", []string{structure, "internal/base/kernel"}},
 		{"engine/bitops", []string{"internal/base/kernel"}},
 		{"engine/", []string{structure}},
 		{"engine", []string{structure, "internal/slots"}},

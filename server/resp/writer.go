@@ -20,6 +20,8 @@ type Writer struct {
 	// Refused is set when a string was left out, or when Full has returned true. The reply
 	// in Buf is then incomplete.
 	Refused bool
+
+	expected int // the length of the buffer that was released last
 }
 
 // DefaultLimit is how long a reply can be for a client whose class has no limit.
@@ -59,7 +61,9 @@ func (w *Writer) Int(n int64) { w.header(':', int(n)) }
 // three times as often. A huge one must save memory.
 func (w *Writer) grow(n int) {
 	have := len(w.Buf)
-	if size := have + n + frame; size > keepBuffer {
+	size := max(have+n+frame, w.expected) // a client's pipelines tend to be alike
+	w.expected = 0
+	if size > keepBuffer {
 		if b := w.Spare.reuse(size, size); b != nil {
 			b = append(b, w.Buf...)
 			w.Spare.put(w.Buf)
@@ -67,8 +71,8 @@ func (w *Writer) grow(n int) {
 			return
 		}
 	}
-	if have > 256<<10 && have < 64<<20 {
-		w.Buf = bigcopy.Grow(w.Buf, have)
+	if have > 4<<10 && have < 64<<20 {
+		w.Buf = bigcopy.Grow(w.Buf, max(have, n+frame))
 	}
 }
 
@@ -78,7 +82,7 @@ const frame = 24
 // Release gives the empty buffer of a long reply to others.
 func (w *Writer) Release() {
 	w.Spare.put(w.Buf)
-	w.Buf = nil
+	w.Buf, w.expected = nil, len(w.Buf)
 }
 
 // Bulk writes a string.
@@ -98,7 +102,7 @@ func (w *Writer) Bulk(b []byte) {
 		w.Buf = w.Buf[:at+n+6]
 		return
 	}
-	if cap(w.Buf)-len(w.Buf) < len(b) {
+	if cap(w.Buf)-len(w.Buf) < len(b)+frame {
 		w.grow(len(b))
 	}
 	w.header('$', len(b))

@@ -1,5 +1,5 @@
 // Package kernel holds the inner loops over long byte strings: bitwise operations, population count, HyperLogLog
-// registers, reductions and distances. It uses AVX2 where the CPU has it. Any goroutine may call it, and nothing allocates.
+// registers, reductions, distances and CRC-64. It uses AVX2 where the CPU has it. Any goroutine may call it, and no loop allocates.
 //
 // Numbers are little-endian and need no alignment. Bytes after the last whole number are ignored. Operands whose lengths
 // do not match cause a panic.

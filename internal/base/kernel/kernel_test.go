@@ -3,6 +3,7 @@ package kernel
 import (
 	"bytes"
 	"encoding/binary"
+	"hash/crc64"
 	"math"
 	"math/bits"
 	"math/rand/v2"
@@ -214,6 +215,22 @@ func TestMinMaxFloat(t *testing.T) {
 		versions(func() {
 			if lo, hi := MinMaxFloat64(a); math.Float64bits(lo) != math.Float64bits(wantLo) || math.Float64bits(hi) != math.Float64bits(wantHi) {
 				t.Fatalf("MinMaxFloat64 of %d bytes = %v, %v, want %v, %v", n, lo, hi, wantLo, wantHi)
+			}
+		})
+	})
+}
+
+func TestCRC64(t *testing.T) {
+	ecma, table := NewCRC64(crc64.ECMA), crc64.MakeTable(crc64.ECMA)
+	if got := NewCRC64(0x95ac9329ac4bc9b5).Update(0, []byte("123456789")); got != 0xe9c6d914c4b8d9ca {
+		t.Errorf("the check value of Redis's CRC is %x", got)
+	}
+	shapes(func(r *rand.Rand, n, offset int) {
+		b, before := filled(n, offset, r.Uint64), r.Uint64()
+		want := ^crc64.Update(^before, table, b)
+		versions(func() {
+			if got := ecma.Update(before, b); got != want {
+				t.Fatalf("CRC of %d bytes = %x, want %x", n, got, want)
 			}
 		})
 	})

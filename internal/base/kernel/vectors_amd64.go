@@ -120,3 +120,17 @@ func countVectors(histogram *[64]int, registers []byte) {
 		}
 	}
 }
+
+// foldAVX2 reduces b to 64 bytes that have the same checksum.
+//
+//go:noescape
+func foldAVX2(folded *[64]byte, crc uint64, b []byte, powers *[2]uint64)
+
+func (c *CRC64) updateVectors(crc uint64, b []byte) uint64 {
+	if !cpu.X86.HasAVX2 || !cpu.X86.HasPCLMULQDQ {
+		return c.updatePortable(crc, b)
+	}
+	var folded [64]byte
+	foldAVX2(&folded, crc, b, &c.powers)
+	return c.updatePortable(0, folded[:])
+}

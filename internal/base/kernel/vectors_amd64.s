@@ -406,3 +406,40 @@ loop:
 	MOVQ   AX, ret+24(FP)
 	VZEROUPPER
 	RET
+
+#define FOLDCRC(offset, x) \
+	VPCLMULQDQ $0x00, X4, x, X5; \
+	VPCLMULQDQ $0x11, X4, x, x; \
+	VPXOR      offset(SI), X5, X5; \
+	VPXOR      X5, x, x
+
+// func foldAVX2(folded *[64]byte, crc uint64, b []byte, powers *[2]uint64)
+TEXT ·foldAVX2(SB), NOSPLIT, $0-48
+	MOVQ    folded+0(FP), DI
+	MOVQ    crc+8(FP), AX
+	MOVQ    b_base+16(FP), SI
+	MOVQ    b_len+24(FP), CX
+	MOVQ    powers+40(FP), BX
+	VMOVDQU (BX), X4
+	VMOVQ   AX, X0
+	VPXOR   (SI), X0, X0
+	VMOVDQU 16(SI), X1
+	VMOVDQU 32(SI), X2
+	VMOVDQU 48(SI), X3
+	JMP     next
+
+loop:
+	FOLDCRC(0, X0)
+	FOLDCRC(16, X1)
+	FOLDCRC(32, X2)
+	FOLDCRC(48, X3)
+
+next:
+	ADDQ    $64, SI
+	SUBQ    $64, CX
+	JA      loop
+	VMOVDQU X0, (DI)
+	VMOVDQU X1, 16(DI)
+	VMOVDQU X2, 32(DI)
+	VMOVDQU X3, 48(DI)
+	RET

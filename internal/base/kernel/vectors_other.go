@@ -27,3 +27,5 @@ func sumIntVectors(a []byte) int64 { return sumIntPortable(a) }
 func minMaxIntVectors(a []byte, lo, hi int64) (newLo, newHi int64) {
 	return minMaxIntPortable(a, lo, hi)
 }
+
+func (c *CRC64) updateVectors(crc uint64, b []byte) uint64 { return c.updatePortable(crc, b) }
