@@ -40,6 +40,7 @@ func (r *Runtime) openRedis() {
 		s.SetField(t, name, lua.Int(n))
 	}
 	s.SetField(t, "json", lua.TableValue(r.jsonAPI()))
+	s.SetField(t, "int64", lua.TableValue(r.int64API()))
 	r.setVersions(t)
 	s.Protect(t)
 	s.SetGlobal("server", lua.TableValue(t))

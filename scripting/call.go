@@ -3,6 +3,8 @@ package scripting
 // redis.call and redis.pcall: running a command for a script.
 
 import (
+	"strconv"
+
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine/double"
 	"github.com/evald/evald/scripting/lua"
@@ -10,7 +12,7 @@ import (
 
 // call is redis.call: it runs a command and throws its error.
 func (r *Runtime) call(c *lua.Call) int {
-	v := r.invoke(c)
+	v := r.invoke(c, false)
 	if r.run.sink.failed {
 		c.Throw(v)
 	}
@@ -18,7 +20,7 @@ func (r *Runtime) call(c *lua.Call) int {
 }
 
 // pcall is redis.pcall. It returns an error as a table.
-func (r *Runtime) pcall(c *lua.Call) int { return c.Return1(r.invoke(c)) }
+func (r *Runtime) pcall(c *lua.Call) int { return c.Return1(r.invoke(c, false)) }
 
 // site is the cache of one call instruction: the command that its first argument names.
 type site struct {
@@ -28,10 +30,11 @@ type site struct {
 }
 
 // invoke runs the command that the arguments give and returns its reply as a Lua value. sink.failed says
-// whether the reply is an error.
-func (r *Runtime) invoke(c *lua.Call) lua.Value {
+// whether the reply is an error. exact makes its integers int64 values.
+func (r *Runtime) invoke(c *lua.Call, exact bool) lua.Value {
 	u := &r.run
 	u.sink.reset(&r.interpreter, u.sink.proto)
+	u.sink.exact = exact
 	u.argv, u.text = u.argv[:0], u.text[:0]
 	if c.N() == 0 {
 		return r.fail(textNoArgs)
@@ -46,6 +49,10 @@ func (r *Runtime) invoke(c *lua.Call) lua.Value {
 				n = 0 // Redis passes -0 as 0
 			}
 			u.text = double.Append(u.text, n)
+			u.argv = append(u.argv, u.text[from:len(u.text):len(u.text)])
+		case v.IsInt64():
+			from := len(u.text)
+			u.text = strconv.AppendInt(u.text, v.Int64(), 10)
 			u.argv = append(u.argv, u.text[from:len(u.text):len(u.text)])
 		default:
 			return r.fail(textArgType)

@@ -33,6 +33,8 @@ func (r *Runtime) replySimple(out command.Reply, v lua.Value) {
 	switch {
 	case v.IsNumber():
 		out.Int(truncate(v.Number()))
+	case v.IsInt64():
+		out.Int(v.Int64())
 	case v.IsBool():
 		r.replyBool(out, v.Truthy())
 	default:

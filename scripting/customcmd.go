@@ -255,12 +255,13 @@ type outerCall struct {
 	native   *lua.Call
 	proto    int
 	readOnly bool
+	exact    bool
 }
 
 // enterNested prepares the run for the callback of cmd, and releases the memory limit that redis.call holds.
 func (vm *interpreter) enterNested(cmd *customCommand) outerCall {
 	u := &vm.run
-	o := outerCall{u.ctx, u.argv, u.text, u.native, u.sink.proto, u.script.ReadOnly}
+	o := outerCall{u.ctx, u.argv, u.text, u.native, u.sink.proto, u.script.ReadOnly, u.sink.exact}
 	u.argv, u.text = nil, nil
 	u.script.ReadOnly = o.readOnly || cmd.flags&flagNoWrites != 0
 	u.depth++
@@ -275,6 +276,7 @@ func (vm *interpreter) leaveNested(o *outerCall, results int) (ok bool, v lua.Va
 	u.depth--
 	u.ctx, u.argv, u.text, u.native, u.script.ReadOnly = o.ctx, o.argv, o.text, o.native, o.readOnly
 	u.sink.reset(vm, o.proto)
+	u.sink.exact = o.exact
 	if results > 1 {
 		v = o.native.Pushed(1 - results)
 	}

@@ -174,6 +174,8 @@ func (w *valueWriter) value(v lua.Value, depth int) {
 		w.Write(double.Append(nil, v.Number()))
 	case v.IsNumber():
 		w.text(shortNumber(v.Number()))
+	case v.IsInt64():
+		w.text(plainText(v))
 	case v.IsNil():
 		w.text("nil")
 	case v.IsBool():

@@ -141,6 +141,7 @@ func TestReplay(t *testing.T) {
 		{"error(redis.call('my.cmd') .. math.random() .. os.clock())", 1, ""},
 		{"redis.call('SET', 'k', 1) error(cjson.encode{redis.protect('k'), redis.acl_check_cmd('GET', 'k')})", 1, ""},
 		{"redis.pcall('NOPE') pcall(redis.call, 'GET') redis.call('INCR', 'h')", 1, ""},
+		{"error(redis.int64.call('INCRBY', 'n', '4000000000000000001') + 1)", 1, ""},
 		{"redis.require('other').fail()", 1, ""},
 		{"redis.rollback('NO ' .. redis.call('INCR', 'n'))", 1, ""},
 		{"coroutine.wrap(function() error(redis.call('INCR', 'n')) end)()", 1, ""},

@@ -37,6 +37,7 @@ func (hs *handles) bufferMethods() []lua.Function {
 		{Name: "resize", Fn: hs.bufferResize}, {Name: "read", Fn: hs.bufferRead}, {Name: "write", Fn: hs.bufferWrite},
 		{Name: "set", Fn: hs.bufferSet}, {Name: "find", Fn: hs.bufferFind},
 		{Name: "bit", Fn: hs.bufferBit}, {Name: "set_bit", Fn: hs.bufferSetBit}, {Name: "probe", Fn: hs.bufferProbe},
+		{Name: "i64", Fn: hs.bufferInt64}, {Name: "set_i64", Fn: hs.bufferSetInt64},
 	}
 	for _, s := range []scalar{
 		{name: "u8", size: 1, most: math.MaxUint8}, {name: "u16", size: 2, most: math.MaxUint16},
@@ -130,6 +131,17 @@ func (hs *handles) setScalar(c *lua.Call, s *scalar) int {
 	binary.LittleEndian.PutUint64(raw[:], bits)
 	copy(hs.patch(c, b, at, s.size), raw[:])
 	hs.wrote(c, s.size)
+	return 0
+}
+
+func (hs *handles) bufferInt64(c *lua.Call) int {
+	return c.Return1(hs.state.NewInt64(int64(binary.LittleEndian.Uint64(hs.view(c, checkBuffer(c), checkOffset(c, 2), 8)))))
+}
+
+func (hs *handles) bufferSetInt64(c *lua.Call) int {
+	b, at, n := checkBuffer(c), checkOffset(c, 2), c.CheckInt64(3)
+	binary.LittleEndian.PutUint64(hs.patch(c, b, at, 8), uint64(n))
+	hs.wrote(c, 8)
 	return 0
 }
 

@@ -23,6 +23,7 @@ for _, name in ipairs{'redis', 'server', 'os', 'cjson', 'cmsgpack', 'struct', 'b
   end
 end
 for k in pairs(rawget(redis, 'json') or {}) do out[#out + 1] = 'redis.json.' .. k end
+for k in pairs(rawget(redis, 'int64') or {}) do out[#out + 1] = 'redis.int64.' .. k end
 return table.concat(out, ' ')`
 
 // TestNamesAreDescribed compares the descriptions for editors with the tables that scripts really find, here and on Redis.

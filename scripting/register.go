@@ -16,6 +16,7 @@ func (r *Runtime) openLoading() {
 		r.callbacks.openRegistrations(t)
 		s.SetField(t, "register_command", s.NewNative("register_command", r.registerCommand))
 		s.SetField(t, "register_module", s.NewNative("register_module", r.modules.register))
+		s.SetField(t, "int64", s.Global("redis").Table().GetStr("int64"))
 		s.SetField(t, "export", s.NewNative("export", r.export))
 		s.SetField(t, "require", s.NewNative("require", r.require))
 	})

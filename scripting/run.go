@@ -322,6 +322,8 @@ func plainText(v lua.Value) string {
 		return v.Str()
 	case v.IsNumber():
 		return lua.FormatNumber(v.Number())
+	case v.IsInt64():
+		return strconv.FormatInt(v.Int64(), 10)
 	case v.IsBool() && v.Truthy():
 		return "true"
 	case v.IsBool():

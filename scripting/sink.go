@@ -18,6 +18,7 @@ type sink struct {
 	open   []container
 	failed bool // the reply is an error
 	unused bool // the script ignores the reply unless it is an error
+	exact  bool // integers become int64 values
 	full   bool // a value did not fit the memory limit: the run must be stopped
 	buf    [64]byte
 }
@@ -39,6 +40,7 @@ const (
 
 func (s *sink) reset(vm *interpreter, proto int) {
 	s.vm, s.proto, s.result, s.open, s.failed, s.unused, s.full = vm, proto, lua.Nil, s.open[:0], false, false, false
+	s.exact = false
 }
 
 // put adds a complete value to the innermost container.
@@ -109,8 +111,15 @@ func (s *sink) begin(kind uint8, values int) {
 	}
 }
 
-func (s *sink) Proto() int  { return s.proto }
-func (s *sink) Int(n int64) { s.put(lua.Number(float64(n))) }
+func (s *sink) Proto() int { return s.proto }
+
+func (s *sink) Int(n int64) {
+	if s.exact {
+		s.put(s.vm.state.NewInt64(n))
+	} else {
+		s.put(lua.Number(float64(n)))
+	}
+}
 
 func (s *sink) Bulk(b []byte) {
 	if s.room(len(b)) {

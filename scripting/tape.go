@@ -278,6 +278,10 @@ func (s savedValue) restore(state *lua.State) lua.Value {
 		if n, err := strconv.ParseFloat(string(s.Text), 64); err == nil {
 			return lua.Number(n)
 		}
+	case "int64":
+		if n, err := strconv.ParseInt(string(s.Text), 10, 64); err == nil {
+			return state.NewInt64(n)
+		}
 	case "table":
 		t := state.NewTable(len(s.Array), 0)
 		for i, e := range s.Array {

@@ -170,6 +170,8 @@ func (r *luaReader) value(v lua.Value, depth int) error {
 		r.out = appendItem(r.out, stringTag(s), s)
 	case v.IsNumber():
 		return r.number(v.Number())
+	case v.IsInt64():
+		r.out = appendInt(r.out, v.Int64())
 	case v.IsTable():
 		return r.table(v.Table(), depth+1)
 	case v.IsBool() && v.Truthy():

@@ -191,6 +191,8 @@ func write(b *strings.Builder, v lua.Value, depth int) {
 		} else {
 			b.WriteString(lua.FormatNumber(n))
 		}
+	case v.IsInt64():
+		b.WriteString(strconv.FormatInt(v.Int64(), 10))
 	case v.IsString():
 		b.WriteString(quote(v.Str()))
 	case !v.IsTable():

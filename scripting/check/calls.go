@@ -31,12 +31,12 @@ func (u *unit) calls() {
 		if !ok || u.full() {
 			return !u.full()
 		}
-		name := path(call.Func)
+		name := cmp.Or(path(call.Func), innerPath(call.Func))
 		switch {
-		case call.Method == "" && (name == "redis.call" || name == "redis.pcall") && u.kind != Test:
+		case call.Method == "" && runsCommand(name) && u.kind != Test:
 			u.command(call, flags, scans[call])
 		default:
-			u.arguments(call, cmp.Or(name, jsonPath(call.Func)))
+			u.arguments(call, name)
 			u.jsonCall(call, slices.Contains(flags, "no-writes"))
 		}
 		return true
@@ -218,4 +218,8 @@ func mayEnd(s syntax.Stat) (found bool) {
 		return !found
 	})
 	return found
+}
+
+func runsCommand(name string) bool {
+	return name == "redis.call" || name == "redis.pcall" || name == "redis.int64.call" || name == "redis.int64.pcall"
 }

@@ -13,25 +13,25 @@ import (
 
 const jsonTable = "redis.json"
 
-// jsonPath returns the name of a field of redis.json, or "".
-func jsonPath(e syntax.Expr) string {
+// innerPath returns the name of a field of a table inside redis, such as redis.json.get, or "".
+func innerPath(e syntax.Expr) string {
 	if index, ok := syntax.Follow(e).(*syntax.Index); ok {
 		key, isText := index.Key.(*syntax.String)
-		if table := syntax.Path(index.X); isText && (table == jsonTable || table == "server.json") {
-			return jsonTable + "." + key.Value
+		if table := path(index.X); isText && (table == jsonTable || table == "redis.int64") {
+			return table + "." + key.Value
 		}
 	}
 	return ""
 }
 
-func (u *unit) jsonField(index *syntax.Index) {
-	name := jsonPath(index)
+func (u *unit) innerField(index *syntax.Index) {
+	name := innerPath(index)
 	if name == "" || u.fields[name] || u.kind == Test {
 		return
 	}
 	var fields []string
 	for field := range types.Names() {
-		if strings.HasPrefix(field, jsonTable+".") {
+		if strings.HasPrefix(field, path(index.X)+".") {
 			fields = append(fields, field)
 		}
 	}
@@ -40,8 +40,8 @@ func (u *unit) jsonField(index *syntax.Index) {
 
 // jsonCommand returns the command behind a call of a function of redis.json, or nil.
 func (u *unit) jsonCommand(call *syntax.Call) *command.Spec {
-	name := jsonPath(call.Func)
-	if !u.fields[name] || u.kind == Test {
+	name := innerPath(call.Func)
+	if !u.fields[name] || !strings.HasPrefix(name, jsonTable) || u.kind == Test {
 		return nil
 	}
 	return u.commands.Lookup([]byte(strings.NewReplacer("redis.", "", "query", "get").Replace(name)))
@@ -54,7 +54,7 @@ func (u *unit) jsonCall(call *syntax.Call, noWrites bool) {
 		return
 	}
 	if noWrites && spec.Flags&command.Write != 0 {
-		u.report(call.Pos(), "command", jsonPath(call.Func)+" writes, and the function has the flag no-writes")
+		u.report(call.Pos(), "command", innerPath(call.Func)+" writes, and the function has the flag no-writes")
 	}
 	named := *call
 	named.Args = append([]syntax.Expr{call.Func}, call.Args...)

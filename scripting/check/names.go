@@ -43,7 +43,7 @@ func (u *unit) names() {
 		case *syntax.Index:
 			if !assigned[n] {
 				u.field(n)
-				u.jsonField(n)
+				u.innerField(n)
 			}
 		}
 		return !u.full()

@@ -105,6 +105,9 @@ func (w writeFlow) writes(call *syntax.Call, replyUnused bool) bool {
 		return spec.Flags&command.Write != 0 && replyUnused
 	}
 	name := path(call.Func)
+	if inner := innerPath(call.Func); runsCommand(inner) {
+		name = "redis." + strings.TrimPrefix(inner, "redis.int64.")
+	}
 	if len(call.Args) == 0 || name != "redis.call" && (name != "redis.pcall" || !replyUnused) {
 		return false
 	}

@@ -74,6 +74,8 @@ func (b *buffer) addValue(v Value) bool {
 		b.add(v.Bytes())
 	case v.IsNumber():
 		b.addNumber(v.Number())
+	case v.IsInt64():
+		b.add(b.c.s.int64Text(v).Bytes())
 	default:
 		return false
 	}

@@ -47,6 +47,8 @@ func (e *jsonEncoder) value(v Value, depth, slots int) {
 		e.text(v.Bytes())
 	case KindNumber:
 		e.number(v)
+	case KindInt64:
+		e.out.addValue(v)
 	case KindBoolean:
 		if v.Truthy() {
 			e.out.addText("true")

@@ -78,7 +78,7 @@ func (s *State) reachable(roots []Value, visit func(p unsafe.Pointer)) {
 
 // reach puts the object at p on the list if Adopt has not seen it.
 func (c *counter) reach(p unsafe.Pointer) {
-	if kind := (*header)(p).kind; !c.seen[p] && kind != 0 && kind != tagString {
+	if kind := (*header)(p).kind; !c.seen[p] && kind != 0 && kind != tagString && kind != tagInt64 {
 		c.seen[p] = true
 		c.todo = append(c.todo, p)
 	}

@@ -208,6 +208,9 @@ func baseToNumber(c *Call) int {
 		if f, ok := c.t.toNumber(v); ok {
 			return c.Return1(Number(f))
 		}
+		if v.n == tagInt64 {
+			return c.Return1(Number(float64(v.Int64())))
+		}
 		return c.Return1(Nil)
 	}
 	text := c.CheckBytes(1)

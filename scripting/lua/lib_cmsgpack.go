@@ -41,6 +41,8 @@ func packValue(out *buffer, v Value, level int) {
 		packString(out, v.Bytes())
 	case KindNumber:
 		packNumber(out, v.Number())
+	case KindInt64:
+		packInt(out, v.Int64())
 	case KindBoolean:
 		if v.Truthy() {
 			out.b = append(out.b, 0xc3)

@@ -216,12 +216,21 @@ func integerItem(c *Call, format []byte) (i int64, ok bool) {
 
 func formatArg(c *Call, out *buffer, spec *formatSpec, arg int) {
 	out.room(maxFormatItem)
+	v := c.Arg(arg)
 	switch spec.verb {
 	case 'c':
 		out.b = spec.appendChar(out.b, byte(toInt32(c.CheckNumber(arg))))
 	case 'd', 'i':
+		if v.n == tagInt64 {
+			out.b = spec.appendInt(out.b, v.Int64())
+			break
+		}
 		out.b = spec.appendInt(out.b, toInteger(c.CheckNumber(arg)))
 	case 'o', 'u', 'x', 'X':
+		if v.n == tagInt64 {
+			out.b = spec.appendUint(out.b, uint64(v.Int64()))
+			break
+		}
 		out.b = spec.appendUint(out.b, toUint64(c.CheckNumber(arg)))
 	case 'e', 'E', 'f', 'g', 'G':
 		out.b = spec.appendFloat(out.b, c.CheckNumber(arg))

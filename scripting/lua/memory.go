@@ -80,6 +80,10 @@ func (c *counter) object(p unsafe.Pointer) {
 		return
 	}
 	h.mark = c.epoch
+	if h.kind == tagInt64 {
+		c.total += int64(boxedSize)
+		return
+	}
 	if len(c.todo) >= longList && c.depth < maxWalks {
 		c.depth++
 		c.walk(p)

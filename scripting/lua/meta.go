@@ -65,6 +65,8 @@ func (s *State) metatable(v Value) *Table {
 		return s.stringMeta
 	case tagUserdata:
 		return v.userdata().meta
+	case tagInt64:
+		return s.int64Meta
 	}
 	return nil
 }
@@ -182,6 +184,9 @@ func (t *Thread) arith(e int, a, b Value, slotA, slotB int) Value {
 	if h.n == tagNil {
 		h = t.s.metamethod(b, e)
 	}
+	if h.n == tagNil && (a.n == tagInt64 || b.n == tagInt64) {
+		return t.arithInt64(e, a, b)
+	}
 	if h.n == tagNil {
 		if !okA {
 			t.typeError(a, slotA, "perform arithmetic on")
@@ -242,6 +247,9 @@ func (t *Thread) lessThan(a, b Value) bool {
 	if a.n == tagString && b.n == tagString {
 		return t.s.compareBytes(a.Bytes(), b.Bytes()) < 0
 	}
+	if order, ok := compareExact(a, b); ok {
+		return order < 0
+	}
 	if r, ok := t.orderMeta(a, b, eventLt); ok {
 		return r
 	}
@@ -256,6 +264,9 @@ func (t *Thread) lessEqual(a, b Value) bool {
 	}
 	if a.n == tagString && b.n == tagString {
 		return t.s.compareBytes(a.Bytes(), b.Bytes()) <= 0
+	}
+	if order, ok := compareExact(a, b); ok {
+		return order <= 0
 	}
 	if r, ok := t.orderMeta(a, b, eventLe); ok {
 		return r
@@ -299,6 +310,10 @@ func (t *Thread) concat(end, n int) {
 		a, b := &t.stack[end-2], &t.stack[end-1]
 		done := 2
 		switch {
+		case a.n == tagInt64 && (isText(*b) || b.n == tagInt64):
+			*a, done = t.s.int64Text(*a), 1
+		case b.n == tagInt64 && isText(*a):
+			*b, done = t.s.int64Text(*b), 1
 		case !isText(*a) || !isText(*b):
 			h := t.s.metamethod(*a, eventConcat)
 			if h.n == tagNil {
@@ -328,7 +343,7 @@ func isText(v Value) bool { return v.n == tagString || v.n > maxTag }
 
 func (t *Thread) concatError(end int) {
 	slot := end - 2
-	if isText(t.stack[slot]) {
+	if isText(t.stack[slot]) || t.stack[slot].n == tagInt64 {
 		slot = end - 1
 	}
 	t.typeError(t.stack[slot], slot, "concatenate")
@@ -391,6 +406,8 @@ func (t *Thread) tostring(v Value) Value {
 		return t.s.Intern("true")
 	case tagString:
 		return v
+	case tagInt64:
+		return t.s.int64Text(v)
 	}
 	if v.n > maxTag {
 		return t.s.numberText(v.Number())

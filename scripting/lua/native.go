@@ -2,7 +2,10 @@ package lua
 
 // Functions written in Go: arguments, results, checks with PUC Lua's error texts, and calls back into Lua.
 
-import "unsafe"
+import (
+	"strconv"
+	"unsafe"
+)
 
 // Native is a Lua function written in Go. It reads its arguments from c, pushes its results in order and
 // returns their number. The methods of Call raise errors by a panic, so a Native never has to pass one on. c
@@ -154,7 +157,7 @@ func (c *Call) CheckAny(i int) Value {
 	return c.Arg(i)
 }
 
-// CheckNumber returns argument i, a number or a string that reads as one.
+// CheckNumber returns argument i, a number, a string that reads as one, or an int64 of up to 2^53.
 func (c *Call) CheckNumber(i int) float64 {
 	if i <= c.n {
 		v := c.t.stack[c.base+i-1]
@@ -163,6 +166,9 @@ func (c *Call) CheckNumber(i int) float64 {
 		}
 		if f, ok := c.t.toNumber(v); ok {
 			return f
+		}
+		if v.n == tagInt64 && -maxExact <= v.Int64() && v.Int64() <= maxExact {
+			return float64(v.Int64())
 		}
 	}
 	c.TypeError(i, "number")
@@ -214,6 +220,11 @@ func (c *Call) CheckStringValue(i int) Value {
 			c.t.stack[c.base+i-1] = v
 			return v
 		}
+		if slot.n == tagInt64 {
+			v := c.s.int64Text(*slot)
+			c.t.stack[c.base+i-1] = v
+			return v
+		}
 	}
 	c.TypeError(i, "string")
 	return Nil
@@ -259,6 +270,9 @@ func (c *Call) ToBytes(v Value) (b []byte, ok bool) {
 	}
 	if v.n > maxTag {
 		return formatNumber(nil, v.Number()), true
+	}
+	if v.n == tagInt64 {
+		return strconv.AppendInt(nil, v.Int64(), 10), true
 	}
 	return nil, false
 }

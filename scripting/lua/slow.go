@@ -211,6 +211,8 @@ func (s *State) methodsOf(v *Value) *Table {
 		return s.stringIndex
 	case tagUserdata:
 		return v.userdata().methods
+	case tagInt64:
+		return s.int64Methods
 	}
 	return nil
 }

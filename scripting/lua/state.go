@@ -54,6 +54,8 @@ type State struct {
 	gcSettings [2]int // of collectgarbage, without effect
 	maxSource  int    // longest source accepted, in bytes
 
+	int64Meta, int64Methods *Table // nil before OpenInt64
+
 	typeNames [16]Value // what type returns, by Kind; nil for the rare ones
 
 	filter func(c *Call, name string, n float64) float64 // see FilterInputs

@@ -86,6 +86,8 @@ func (t *Table) mainPosition(key Value) *node {
 		return t.stringPosition(key.string())
 	case key.n <= tagTrue:
 		return t.nodeAt(uint32(key.n-tagFalse) & (1<<t.lsize - 1))
+	case key.n == tagInt64:
+		return t.numberPosition(float64(key.Int64()))
 	}
 	return t.modPosition(objectID(key))
 }
@@ -103,6 +105,8 @@ func (t *Table) find(key Value) *Value {
 		return t.findFloat(f)
 	case key.n == tagNil:
 		return &noValue
+	case key.n == tagInt64:
+		return t.findInt64(key)
 	}
 	n := t.mainPosition(key)
 	for {
@@ -129,7 +133,7 @@ func (t *Table) findInt(i int64) *Value {
 func (t *Table) findFloat(f float64) *Value {
 	n := t.numberPosition(f)
 	for {
-		if n.key.n > maxTag && n.key.Number() == f {
+		if n.key.n > maxTag && n.key.Number() == f || n.key.n == tagInt64 && compareToNumber(n.key.Int64(), f) == 0 {
 			return &n.val
 		}
 		if n.next == 0 {
@@ -259,6 +263,7 @@ func (t *Table) newKey(s *State, key Value) *Value {
 	if key.n > maxTag && key.Number() != key.Number() {
 		s.throwRuntime("table index is NaN")
 	}
+	key = plainKey(key)
 	if slot := t.appendSmall(s, key); slot != nil {
 		return slot
 	}
@@ -511,7 +516,7 @@ func (t *Table) position(key Value) (uint32, bool) {
 	if key.n == tagNil {
 		return 0, true
 	}
-	if key.n > maxTag {
+	if key = plainKey(key); key.n > maxTag {
 		if f := key.Number(); f >= 1 && f <= float64(t.asize) && f == math.Trunc(f) {
 			return uint32(f), true
 		}

@@ -34,6 +34,7 @@ const (
 	tagNative   // a function in Go
 	tagUserdata
 	tagThread
+	tagInt64
 	maxTag = 15
 )
 
@@ -57,14 +58,15 @@ const (
 	KindFunction
 	KindUserdata
 	KindThread
+	KindInt64
 )
 
-var kindNames = [...]string{"nil", "boolean", "userdata", "number", "string", "table", "function", "userdata", "thread"}
+var kindNames = [...]string{"nil", "boolean", "userdata", "number", "string", "table", "function", "userdata", "thread", "int64"}
 
 var tagKinds = [maxTag + 1]Kind{
 	tagNil: KindNil, tagFalse: KindBoolean, tagTrue: KindBoolean, tagLight: KindLightUserdata,
 	tagString: KindString, tagTable: KindTable,
-	tagFunction: KindFunction, tagNative: KindFunction, tagUserdata: KindUserdata, tagThread: KindThread,
+	tagFunction: KindFunction, tagNative: KindFunction, tagUserdata: KindUserdata, tagThread: KindThread, tagInt64: KindInt64,
 }
 
 func (k Kind) String() string { return kindNames[k] }
@@ -149,6 +151,9 @@ func (v Value) thread() *Thread     { return (*Thread)(v.p) }
 
 // RawEqual is Lua's == without metamethods.
 func RawEqual(a, b Value) bool {
+	if a.n == tagInt64 || b.n == tagInt64 {
+		return equalExact(a, b)
+	}
 	if a.n > maxTag || b.n > maxTag {
 		return a.n > maxTag && b.n > maxTag && a.Number() == b.Number()
 	}

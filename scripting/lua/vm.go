@@ -378,8 +378,10 @@ func (t *Thread) run() (yielded bool) {
 			b, c := at(base, operandA(i)), at(base, operandB(i))
 			var equal bool
 			switch {
-			case b.n > maxTag:
-				equal = c.n > maxTag && b.Number() == c.Number()
+			case b.n > maxTag && c.n > maxTag:
+				equal = b.Number() == c.Number()
+			case b.n == tagInt64 || c.n == tagInt64:
+				goto slow
 			case b.n != c.n:
 			case b.n <= tagTrue || b.p == c.p:
 				equal = true
@@ -403,6 +405,9 @@ func (t *Thread) run() (yielded bool) {
 			case b.n > maxTag:
 				equal = c.n > maxTag && b.Number() == c.Number()
 			case b.n != c.n:
+				if b.n == tagInt64 {
+					goto slow
+				}
 			case b.n != tagString || b.p == c.p:
 				equal = true
 			case b.string().size == c.string().size:

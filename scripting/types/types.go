@@ -27,7 +27,7 @@ func Loading(name string) bool {
 	switch name {
 	case "redis", "server", "redis.register_function", "redis.register_command", "redis.register_module",
 		"redis.register_trigger", "redis.register_timer", "redis.register_cron", "redis.register_consumer",
-		"redis.export", "redis.require", "redis.log":
+		"redis.export", "redis.require", "redis.log", "redis.int64":
 		return true
 	}
 	return strings.HasPrefix(name, "redis.LOG_") || strings.HasPrefix(name, "redis.REDIS_VERSION")
@@ -53,14 +53,14 @@ func Names() map[string]Name { return described() }
 
 var described = sync.OnceValue(func() map[string]Name {
 	names := map[string]Name{}
-	for _, file := range []string{"redis.lua", "evald.lua", "json.lua", "libraries.lua"} {
+	for _, file := range []string{"redis.lua", "evald.lua", "json.lua", "int64.lua", "libraries.lua"} {
 		source := text(file)
 		tree := syntax.ParseValid(source)
 		from := 0
 		for _, s := range tree.Main.Body {
 			a := s.(*syntax.Assignment)
 			n := describe(source[from:a.Pos()], a.Values[0])
-			n.Redis = file != "evald.lua" && file != "json.lua"
+			n.Redis = file == "redis.lua" || file == "libraries.lua"
 			names[dotted(a.Targets[0])] = n
 			from = a.Pos()
 		}

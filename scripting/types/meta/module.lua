@@ -73,6 +73,8 @@
 ---@field probe fun(self: redis.Buffer, n: integer, modulus: integer, ...: integer|boolean): boolean double hashing
 ---@field u64 fun(self: redis.Buffer, offset: integer): integer, integer
 ---@field set_u64 fun(self: redis.Buffer, offset: integer, high: integer, low: integer)
+---@field i64 fun(self: redis.Buffer, offset: integer): redis.Int64
+---@field set_i64 fun(self: redis.Buffer, offset: integer, n: redis.Integer)
 ---@field u8 redis.Getter
 ---@field set_u8 redis.Setter
 ---@field u16 redis.Getter
