@@ -22,7 +22,7 @@ var (
 	sizeNames = flag.String("sizes", "small,medium,large,own", "the sizes to measure")
 	modes     = flag.String("modes", "memory,durable", "without persistence, and with appendfsync everysec")
 	peers     = flag.String("peers", "redis88,valkey91", "also redis70, the path of another evald, or none; the first sorts the rows")
-	duration  = flag.Duration("time", 20*time.Millisecond, "for each row and server; a case with a size of its own gets 30 times as long")
+	duration  = flag.Duration("time", 20*time.Millisecond, "for each row and server; see timeFor")
 	profile   = flag.String("profile", "", "write evald's CPU profile of the last mode to this file")
 	sessions  = flag.Int("sessions", 1_000_000, "the number of hashes in TestDiskBytes")
 )
@@ -63,6 +63,9 @@ func TestSweep(t *testing.T) {
 			names = names[:0]
 			for _, s := range all {
 				names = append(names, s.name)
+			}
+			for start := time.Now(); time.Since(start) < time.Second; { // a new server has background work, and a cold heap
+				measure(all, rows[0])
 			}
 			for _, r := range rows {
 				results = append(results, result{r, mode, measure(all, r)})
@@ -110,10 +113,6 @@ func measure(all []*subject, r row) []float64 {
 		depth = min(depth, max(2, calls*int(2*time.Millisecond)/int(max(s.cpu()-before, 1))))
 		generators[i] = g
 	}
-	limit := *duration
-	if r.size.name == ownSize {
-		limit *= 30
-	}
 	costs, calls, before := make([]float64, len(all)), make([]int, len(all)), make([]time.Duration, len(all))
 	for i, s := range all {
 		s.run(r, generators[i], depth, 0) // buffers grow to their size
@@ -125,7 +124,7 @@ func measure(all []*subject, r row) []float64 {
 	const turns = 8 // the speed of a machine drifts
 	for range turns {
 		for i, s := range all {
-			calls[i] += s.run(r, generators[i], depth, limit/turns)
+			calls[i] += s.run(r, generators[i], depth, s.timeFor(r)/turns)
 		}
 	}
 	used := make([]time.Duration, len(all))
@@ -141,6 +140,18 @@ func measure(all []*subject, r row) []float64 {
 		}
 	}
 	return costs
+}
+
+// timeFor returns how long the server runs a row. evald's final flush would outweigh a short run of writes, and in service
+// it comes only once per WAL file. So evald gets more time for them, and still flushes more often than it would.
+func (s *subject) timeFor(r row) time.Duration {
+	switch {
+	case r.size.name == ownSize:
+		return 30 * *duration
+	case s.durable && s.evald && r.mayWrite():
+		return 10 * *duration
+	}
+	return *duration
 }
 
 // run sends at least one batch, unless g is nil, and returns the number of calls.
