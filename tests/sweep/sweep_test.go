@@ -64,7 +64,7 @@ func TestSweep(t *testing.T) {
 			for _, s := range all {
 				names = append(names, s.name)
 			}
-			for start := time.Now(); time.Since(start) < time.Second; { // a new server has background work, and a cold heap
+			for start := time.Now(); time.Since(start) < 2*time.Second; { // a new server has background work, and a cold heap
 				measure(all, rows[0])
 			}
 			for _, r := range rows {
