@@ -126,7 +126,11 @@ func restore(c *Ctx) error {
 		return errDumpFormat
 	case err != nil: // too new, or unsupported
 		return Error("ERR " + err.Error())
-	case v.Kind == rdb.Module, v.Kind == rdb.Stream && v.Stream.HasReleased():
+	case v.Kind == rdb.Module:
+		if err := c.KS.RequireFormatOf(&v); err != nil {
+			return err
+		}
+	case v.Kind == rdb.Stream && v.Stream.HasReleased():
 		if err := c.KS.RequireNewestFormat(); err != nil {
 			return err
 		}

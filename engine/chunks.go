@@ -151,17 +151,14 @@ func readChunkRow(o object, sub, value []byte, put func(sub, val []byte) error, 
 		return errBadChunk
 	}
 	for len(value) > 0 {
-		var fields [2][]byte
-		for i := range fields {
-			n, w := binary.Uvarint(value)
-			if w <= 0 || n > uint64(len(value)-w) {
-				return errBadChunk
-			}
-			fields[i], value = value[w:][:n], value[w+int(n):]
+		sub, val, rest, ok := packedMap(value).next()
+		if !ok {
+			return errBadChunk
 		}
-		if err := put(fields[0], fields[1]); err != nil {
+		if err := put(sub, val); err != nil {
 			return err
 		}
+		value = rest
 	}
 	return nil
 }

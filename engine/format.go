@@ -2,14 +2,18 @@ package engine
 
 // The store format. A cluster reaches a format with the first write that needs it, and only if all members read it.
 
-import "errors"
+import (
+	"errors"
+
+	"github.com/evald/evald/engine/rdb"
+)
 
 const (
 	// PagedFormat is the first store format with long strings.
 	PagedFormat = 5
 	// NewestFormat is the store format of 0.2.0, which introduced modules, triggers and shards. See LatestFormat.
 	NewestFormat = 6
-	// ChunkedFormat is the first store format with collections in chunks.
+	// ChunkedFormat is the first store format with collections in chunks, and with maps and terms in module values.
 	ChunkedFormat = 7
 	// LatestFormat is the newest store format that this program reads.
 	LatestFormat = 7
@@ -37,6 +41,11 @@ func (ks *Keyspace) RequireFormat(format byte) error {
 	}
 	ks.wantFormat = max(ks.wantFormat, format)
 	return nil
+}
+
+// RequireFormatOf must succeed before DB.Restore stores a module's value.
+func (ks *Keyspace) RequireFormatOf(v *rdb.Value) error {
+	return ks.RequireFormat(v.Loaded.(*ModuleValue).Format())
 }
 
 // Paged reports whether the store has reached PagedFormat.

@@ -113,6 +113,9 @@ func (db *DB) transfer(from []byte, dst *DB, to []byte) {
 	if e == nil {
 		panic("engine: transfer of an absent key")
 	}
+	if entryKind(e).big() {
+		db.ks.addsTerms(db.ks.objects.at(entryObject(e)).v)
+	}
 	if old := dst.find(to); old != nil {
 		dst.remove(to, old)
 	}

@@ -1,7 +1,7 @@
 package engine
 
 // Module values: the data types that Lua libraries and Go packages define. The engine knows such a value only as a
-// type and numbered byte buffers, so undo, recovery and followers need none of the module's code.
+// type, numbered byte buffers and numbered maps (module_map.go), so undo, recovery and followers need none of the module's code.
 //
 // A small value is inline: its type, then for each buffer in ascending order the id and length as uvarints, and the
 // bytes. A value that outgrows this becomes a moduleObject and stays one.
@@ -79,11 +79,11 @@ func validInlineModule(b []byte) error {
 	b = b[typeHeader(b).size():]
 	for next := uint64(0); len(b) > 0; {
 		id, i := binary.Uvarint(b)
-		if i <= 0 || id < next || id > math.MaxUint32 {
+		if i <= 0 || id < next || id == mapRecord+termsMap || id > mapRecord+math.MaxUint32 {
 			return errModuleRow
 		}
 		n, j := binary.Uvarint(b[i:])
-		if j <= 0 || n == 0 || n > uint64(len(b)-i-j) {
+		if j <= 0 || n == 0 || n > uint64(len(b)-i-j) || id >= mapRecord && !packedMap(b[i+j:][:n]).valid() {
 			return errModuleRow
 		}
 		b, next = b[i+j+int(n):], id+1
@@ -92,20 +92,43 @@ func validInlineModule(b []byte) error {
 }
 
 // inlineRecord decodes the record at b[at:], whose buffer is b[from:to].
-func inlineRecord(b []byte, at int) (id uint32, from, to int) {
-	number, i := binary.Uvarint(b[at:])
+func inlineRecord(b []byte, at int) (id uint64, from, to int) {
+	id, i := binary.Uvarint(b[at:])
 	n, j := binary.Uvarint(b[at+i:])
-	return uint32(number), at + i + j, at + i + j + int(n)
+	return id, at + i + j, at + i + j + int(n)
 }
 
-func appendInlinePrefix(dst []byte, id uint32, n int) []byte {
-	return binary.AppendUvarint(binary.AppendUvarint(dst, uint64(id)), uint64(n))
+// inlineRecords iterates over the buffers and maps of an inline value.
+func inlineRecords(b []byte) iter.Seq2[uint64, []byte] {
+	return func(f func(uint64, []byte) bool) {
+		for at := typeHeader(b).size(); at < len(b); {
+			id, from, to := inlineRecord(b, at)
+			if !f(id, b[from:to:to]) {
+				return
+			}
+			at = to
+		}
+	}
+}
+
+// inlineFormat returns the store format that a valid inline value needs.
+func inlineFormat(b []byte) byte {
+	for id := range inlineRecords(b) {
+		if id >= mapRecord {
+			return ChunkedFormat
+		}
+	}
+	return NewestFormat
+}
+
+func appendInlinePrefix(dst []byte, id uint64, n int) []byte {
+	return binary.AppendUvarint(binary.AppendUvarint(dst, id), uint64(n))
 }
 
 // findInline returns the record b[at:to] of a buffer b[from:to]. If there is none, all three are where it belongs.
-func findInline(b []byte, id uint32) (at, from, to int) {
+func findInline(b []byte, id uint64) (at, from, to int) {
 	for at = typeHeader(b).size(); at < len(b); at = to {
-		var found uint32
+		var found uint64
 		if found, from, to = inlineRecord(b, at); found == id {
 			return at, from, to
 		} else if found > id {
@@ -208,14 +231,17 @@ func (m *ModuleValue) Create(t ModuleType) error {
 }
 
 // SetModule stores m, which comes from NewModuleValue and must not be used again, under key, which must be absent.
-// RequireNewestFormat must have succeeded.
+// RequireFormat must have succeeded for m.Format().
 func (db *DB) SetModule(key []byte, m *ModuleValue) {
-	db.ks.wantFormat = max(db.ks.wantFormat, NewestFormat)
+	db.ks.wantFormat = max(db.ks.wantFormat, m.Format())
 	db.ks.stats.Dirty++
-	if limit := m.o.header.maxInline(); m.o.bytes <= limit {
+	if limit := m.o.header.maxInline(); m.o.bytes <= limit && m.o.maps[termsMap] == nil {
 		b := append(db.ks.scratch[:0], m.o.header...)
 		for id, buf := range m.Buffers() {
-			b = append(appendInlinePrefix(b, id, len(buf)), buf...)
+			b = append(appendInlinePrefix(b, uint64(id), len(buf)), buf...)
+		}
+		for id, x := range m.Maps() {
+			x.pack(math.MaxInt, func(p packedMap) { b = append(appendInlinePrefix(b, mapRecord+uint64(id), len(p)), p...) })
 		}
 		if len(b) <= limit {
 			(&value{db: db, key: key}).setInline(kindModule, b)
@@ -223,6 +249,17 @@ func (db *DB) SetModule(key []byte, m *ModuleValue) {
 		}
 	}
 	db.insertObject(key, kindModuleBig, m.o, NoTTL)
+}
+
+// Format returns the store format that the value needs.
+func (m *ModuleValue) Format() byte {
+	switch {
+	case m.o == nil:
+		return inlineFormat(m.v.inline())
+	case m.o.entries > 0:
+		return ChunkedFormat
+	}
+	return NewestFormat
 }
 
 // Buffer returns a buffer for reading.
@@ -234,7 +271,7 @@ func (m *ModuleValue) Buffer(id uint32) []byte {
 		return slices.Clip(m.o.buffer(id))
 	}
 	b := m.v.inline()
-	_, from, to := findInline(b, id)
+	_, from, to := findInline(b, uint64(id))
 	return b[from:to:to]
 }
 
@@ -245,12 +282,10 @@ func (m *ModuleValue) Buffers() iter.Seq2[uint32, []byte] {
 	}
 	b := m.v.inline()
 	return func(f func(uint32, []byte) bool) {
-		for at := typeHeader(b).size(); at < len(b); {
-			id, from, to := inlineRecord(b, at)
-			if !f(id, b[from:to:to]) {
+		for id, buffer := range inlineRecords(b) {
+			if id >= mapRecord || !f(uint32(id), buffer) {
 				return
 			}
-			at = to
 		}
 	}
 }
@@ -331,10 +366,10 @@ func (m *ModuleValue) Resize(id uint32, n int) {
 // resizeInline returns false if the result would be too large.
 func (m *ModuleValue) resizeInline(id uint32, n int) bool {
 	old := m.v.inline()
-	at, from, to := findInline(old, id)
+	at, from, to := findInline(old, uint64(id))
 	b := append(m.v.db.ks.scratch[:0], old[:at]...)
 	if n > 0 {
-		b = appendInlinePrefix(b, id, n)
+		b = appendInlinePrefix(b, uint64(id), n)
 	}
 	if len(b)+n+len(old)-to > typeHeader(old).maxInline() {
 		return false
@@ -366,6 +401,7 @@ func (m *ModuleValue) clone() *moduleObject {
 	for id, b := range m.Buffers() {
 		o.fill(id, b)
 	}
+	o.copyMaps(m)
 	return o
 }
 
@@ -403,5 +439,12 @@ func (m *ModuleValue) digest(d *ValueSum) {
 	for id, b := range m.Buffers() {
 		d.Mix(binary.BigEndian.AppendUint32(nil, id))
 		d.Mix(b)
+	}
+	for id, x := range m.Maps() {
+		x.Walk(0, false, func(key, value []byte) bool {
+			d.Mix(appendEntrySub(nil, id, key))
+			d.Mix(value)
+			return true
+		})
 	}
 }

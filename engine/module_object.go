@@ -5,6 +5,7 @@ package engine
 //	(empty)           the typeHeader
 //	id u32            length u32 of a buffer that is not empty
 //	id u32, page u32  a page without its trailing zeros; a page of zeros has no row
+//	id u32, "entry", key  an entry of a map: see module_map.go
 //
 // A load meets the rows in this order. putElement refuses a page that comes early, so an Applier retries it.
 
@@ -14,6 +15,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/evald/evald/engine/omap"
 	"github.com/evald/evald/internal/base/bigcopy"
 )
 
@@ -21,7 +23,7 @@ const (
 	lengthSub = 4 // bytes of the sub-keys
 	pageSub   = 8
 
-	moduleObjectBytes = 416 // the struct, the header and a small map
+	moduleObjectBytes = 464 // the struct, the header and a small map
 	bufferSlotBytes   = 48  // a buffer's share of the map
 	maxClassedBytes   = 32 << 10
 )
@@ -30,11 +32,17 @@ type moduleObject struct {
 	header  typeHeader // nil until its row is applied
 	buffers map[uint32][]byte
 	low     [4][]byte // the first buffers again, to spare most accesses the map
-	bytes   int       // sum of the lengths
-	used    int       // sum of bufferMemory
+	bytes   int       // sum of the lengths of buffers and entries
+	used    int       // memory of the buffers and maps
 	scope   uint64    // the undo scope in which a touchWhole covers every change
 
-	reverted map[uint32][]byte // only in a Version: the buffers that differ from the present ones, which it shares
+	maps    map[uint32]*omap.Map
+	entries int        // of all maps
+	index   *termIndex // that has its terms, or nil
+	slot    uint32     // its name there
+
+	revertMaps func() map[uint32]*omap.Map // only in a Version: makes its maps, at their first use
+	reverted   map[uint32][]byte           // only in a Version: the buffers that differ from the present ones, which it shares
 }
 
 func newModuleObject(h typeHeader) *moduleObject {
@@ -124,6 +132,11 @@ func (o *moduleObject) element(dst, sub []byte) ([]byte, bool) {
 		n := len(o.buffers[binary.BigEndian.Uint32(sub)])
 		return binary.BigEndian.AppendUint32(dst, uint32(n)), n > 0
 	}
+	if len(sub) >= entrySub {
+		id, key := splitEntrySub(sub)
+		value, found := o.maps[id].Get(key)
+		return bigcopy.Append(dst, value), found
+	}
 	page := trimZeros(o.page(sub))
 	return append(dst, page...), len(page) > 0
 }
@@ -140,6 +153,9 @@ func (o *moduleObject) putElement(sub, val []byte) error {
 			return errModuleRow
 		}
 		clear(page[copy(page, val):])
+	case isEntrySub(sub) && len(val) <= MaxMapValue:
+		id, key := splitEntrySub(sub)
+		o.changeEntry(id, key, val, true)
 	default:
 		return errModuleRow
 	}
@@ -152,6 +168,11 @@ func (o *moduleObject) dropElement(sub []byte) {
 		o.resize(binary.BigEndian.Uint32(sub), 0)
 	case pageSub:
 		clear(o.page(sub))
+	default:
+		if isEntrySub(sub) {
+			id, key := splitEntrySub(sub)
+			o.changeEntry(id, key, nil, false)
+		}
 	}
 }
 
@@ -175,6 +196,7 @@ func (o *moduleObject) elements(f func(sub, val []byte) bool) {
 			}
 		}
 	}
+	o.entriesFrom(nil, f)
 }
 
 // length is an upper bound for the number of rows.
@@ -182,7 +204,7 @@ func (o *moduleObject) length() int {
 	if o.header == nil {
 		return 0
 	}
-	return 1 + 2*len(o.buffers) + o.bytes/o.header.pageSize()
+	return 1 + 2*len(o.buffers) + o.entries + o.bytes/o.header.pageSize()
 }
 
 func (o *moduleObject) memory() int64        { return int64(o.used) + moduleObjectBytes }

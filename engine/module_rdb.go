@@ -28,6 +28,7 @@ type ModuleCodec struct {
 type ModuleCodecs map[string]ModuleCodec
 
 // rawModuleType is evald's own format, for types without a codec: the typeHeader, then the id and bytes of each buffer.
+// Each map follows as one or more records like those of an inline value.
 const rawModuleType = "evald-raw"
 
 // CanHaveCodec reports whether a payload can carry the name of a valid type to its codec.
@@ -47,6 +48,12 @@ func (c ModuleCodecs) save(m *ModuleValue) rdb.ModuleData {
 	for id, b := range m.Buffers() {
 		d.Fields = append(d.Fields, rdb.ModuleField{Tag: rdb.IntField, Int: uint64(id)},
 			rdb.ModuleField{Tag: rdb.StringField, String: b})
+	}
+	for id, x := range m.Maps() {
+		x.pack(1<<20, func(p packedMap) {
+			d.Fields = append(d.Fields, rdb.ModuleField{Tag: rdb.IntField, Int: mapRecord + uint64(id)},
+				rdb.ModuleField{Tag: rdb.StringField, String: p})
+		})
 	}
 	return d
 }
@@ -110,11 +117,18 @@ func (c ModuleCodecs) loadRaw(d rdb.ModuleData) (*ModuleValue, error) {
 	t := typeHeader(d.Fields[0].String).decode()
 	m := NewModuleValue(t)
 	for f := d.Fields[1:]; len(f) > 0; f = f[2:] {
-		if f[0].Tag != rdb.IntField || f[0].Int > math.MaxUint32 || f[1].Tag != rdb.StringField ||
+		if f[0].Tag != rdb.IntField || f[0].Int > mapRecord+math.MaxUint32 || f[1].Tag != rdb.StringField ||
 			len(f[1].String) > MaxModuleBuffer {
 			return nil, rdb.ErrFormat
 		}
-		m.o.fill(uint32(f[0].Int), f[1].String)
+		switch id, b := f[0].Int, f[1].String; {
+		case id < mapRecord:
+			m.o.fill(uint32(id), b)
+		case packedMap(b).valid():
+			m.o.unpack(uint32(id), b)
+		default:
+			return nil, rdb.ErrFormat
+		}
 	}
 	if c[t.Name].Exclusive {
 		return nil, fmt.Errorf("a value of type %s must come in that type's format", t.Name)

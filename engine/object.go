@@ -64,6 +64,7 @@ type objectTable struct {
 
 	shard     *slotIndex
 	strings   stringPool
+	terms     termIndex
 	protected map[uint32]struct{} // indexes of the objects of protected keys
 }
 
@@ -92,6 +93,7 @@ func (t *objectTable) nextFree() uint32 {
 
 func (t *objectTable) add(id uint64, h home, owner uint8, v object) uint32 {
 	t.used += v.memory()
+	t.terms.attach(v, t.nextFree(), true)
 	if n := len(t.free); n > 0 {
 		i := t.free[n-1]
 		t.free = t.free[:n-1]
@@ -107,6 +109,7 @@ func (t *objectTable) remove(i uint32) {
 	if t.shard != nil {
 		t.shard.countObject(&t.slots[i], 0)
 	}
+	t.terms.attach(t.slots[i].v, i, false)
 	t.strings.put(t.slots[i].v)
 	t.slots[i] = objectSlot{}
 	delete(t.protected, i)
@@ -116,6 +119,7 @@ func (t *objectTable) remove(i uint32) {
 // newObject registers v as the value of a key of db, and records it.
 func (db *DB) newObject(key []byte, v object) uint32 {
 	ks := db.ks
+	ks.addsTerms(v)
 	id := ks.objects.newID()
 	ks.record(touch{kind: touchObject, obj: ks.objects.nextFree(), id: id})
 	return ks.objects.add(id, home{uint8(db.id), Slot(key)}, uint8(db.id), v)

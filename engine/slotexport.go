@@ -76,6 +76,7 @@ type objectCopy struct {
 
 	elementCursor          // also the next offset, page or pending entry
 	buffers       []uint32 // of a module value, that are left
+	entry         []byte   // sub-key of the next entry of a module value's maps
 	groups        []string // whose pending entries are left
 	pending       bool     // all entries of the stream are sent
 }
@@ -435,5 +436,12 @@ func (x *Exporter) copyModule(c *objectCopy, o *moduleObject) bool {
 			}
 		}
 	}
-	return true
+	return o.entriesFrom(c.entry, func(sub, val []byte) bool {
+		if x.full() {
+			c.entry = bytes.Clone(sub)
+			return false
+		}
+		x.put(sub, val)
+		return true
+	})
 }

@@ -104,6 +104,9 @@ func (im *Importer) record(r *recordReader, h *headerRow, flags byte) error {
 		return nil
 	}
 	access, err := im.header(r, h, flags)
+	if err == nil && h.kind == kindModule {
+		err = im.ks.RequireFormat(inlineFormat(h.value))
+	}
 	switch {
 	case err != nil:
 		return err
@@ -214,7 +217,7 @@ func validSub(o object, sub []byte) bool {
 	case *bigList:
 		return len(sub) == 8
 	case *moduleObject:
-		return len(sub) == 0 || len(sub) == lengthSub || len(sub) == pageSub
+		return len(sub) == 0 || len(sub) == lengthSub || len(sub) == pageSub || isEntrySub(sub)
 	case *bigStream:
 		return stream.ValidKey(sub)
 	}
@@ -223,6 +226,11 @@ func validSub(o object, sub []byte) bool {
 
 func (im *Importer) putElement(i uint32, op byte, sub, val []byte) (err error) {
 	ks, o := im.ks, im.ks.objects.at(i).v
+	if _, ok := o.(*moduleObject); ok && isEntrySub(sub) {
+		if err := ks.RequireFormat(ChunkedFormat); err != nil {
+			return err
+		}
+	}
 	before := o.memory()
 	ks.touchElement(i, sub)
 	if op == opPut {

@@ -10,6 +10,7 @@ import (
 	"unsafe"
 
 	"github.com/evald/evald/engine/double"
+	"github.com/evald/evald/engine/omap"
 	"github.com/evald/evald/engine/stream"
 )
 
@@ -161,7 +162,7 @@ func (v *Version) Text() []byte {
 	return text
 }
 
-// Module returns a module value, for reading. It copies only the buffers that have changed since.
+// Module returns a module value, for reading. It copies only the buffers and maps that have changed since.
 func (v *Version) Module() *ModuleValue {
 	ks, m := v.h.ks, v.key.db.moduleAt(v.key.Name, v.open().e)
 	if m.o == nil {
@@ -172,7 +173,12 @@ func (v *Version) Module() *ModuleValue {
 		return &m
 	}
 	o, copied := newModuleObject(m.o.header), map[uint32]bool{}
+	var entries []*touch
 	for _, t := range later {
+		if t.kind == touchElement && t.name.to > t.name.from {
+			entries = append(entries, t)
+			continue
+		}
 		if t.kind != touchBuffer {
 			o.header = ks.undo[t.prev.from:t.prev.to]
 			continue
@@ -183,6 +189,9 @@ func (v *Version) Module() *ModuleValue {
 		ks.revertBuffer(o, t)
 	}
 	earlier := *m.o
+	if len(entries) > 0 {
+		earlier.revertMaps = func() map[uint32]*omap.Map { return ks.revertedMaps(m.o, entries) }
+	}
 	earlier.header, earlier.reverted = o.header, make(map[uint32][]byte, len(copied))
 	for id := range copied {
 		earlier.reverted[id] = o.buffers[id]

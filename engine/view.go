@@ -85,7 +85,9 @@ func (ks *Keyspace) observe(t *touch, undo bool) {
 
 func (ks *Keyspace) changeViews(views ViewSet) bool {
 	if read, _ := ks.PreemptedViews(); read&views != 0 {
-		ks.observer.Contended(read & views)
+		if ks.observer != nil {
+			ks.observer.Contended(read & views)
+		}
 		panic(Conflict{})
 	}
 	ks.unit.viewsChanged |= views

@@ -5,6 +5,7 @@ package enginetest
 import (
 	"bytes"
 	"maps"
+	"slices"
 
 	"github.com/evald/evald/engine"
 )
@@ -12,10 +13,12 @@ import (
 // module changes one value several times, with a savepoint or a transfer in between.
 func (w *Workload) module(db *engine.DB, key []byte) {
 	w.changeModule(db, key)
+	w.changeMaps(db, key)
 	switch w.rng.IntN(4) {
 	case 0:
 		sp, before := w.KS.Savepoint(), w.KS.Digest()
 		w.changeModule(db, key)
+		w.changeMaps(db, key)
 		w.KS.RollbackTo(sp)
 		if w.KS.Digest() != before {
 			w.Fault("a change of a module value was not rolled back")
@@ -24,6 +27,55 @@ func (w *Workload) module(db *engine.DB, key []byte) {
 		w.transfer(db, key)
 	}
 	w.changeModule(db, key)
+}
+
+// changeMaps changes the entries or the terms of a value that exists.
+func (w *Workload) changeMaps(db *engine.DB, key []byte) {
+	m, err := db.ModuleForUpdate(key, "workload")
+	if err != nil || !m.Exists() || w.KS.RequireFormat(engine.ChunkedFormat) != nil {
+		return
+	}
+	if w.rng.IntN(5) == 0 {
+		terms := [][]byte{w.text(), w.text()}[:w.rng.IntN(3)]
+		_ = m.SetTerms(terms)
+		for _, term := range terms {
+			found, _ := db.FindByTerms(engine.TermQuery{Type: "workload", All: [][]engine.Term{{{Text: term}}}})
+			if !slices.ContainsFunc(found, func(k []byte) bool { return bytes.Equal(k, key) }) {
+				w.Fault("a value is not found by its term")
+			}
+		}
+		return
+	}
+	x, model := m.Map(1+w.rng.Uint32N(2)), map[string]string{}
+	x.Walk(x.Len()-1, true, func(k, v []byte) bool {
+		model[string(k)] = string(v)
+		return true
+	})
+	for range w.rng.IntN(6) {
+		k := []byte("abc")[:w.rng.IntN(4)]
+		if w.rng.IntN(2) == 0 {
+			k = w.text()
+		}
+		_, had := model[string(k)]
+		var changed bool
+		if w.rng.IntN(3) == 0 {
+			changed = x.Delete(k) == had
+			delete(model, string(k))
+		} else {
+			v := bytes.Repeat(w.text(), w.rng.IntN(12))
+			added, _ := x.Set(k, v)
+			changed, model[string(k)] = added != had, string(v)
+		}
+		if !changed {
+			w.Fault("a map is wrong about an existing key")
+		}
+	}
+	for rank, k := range slices.Sorted(maps.Keys(model)) {
+		v, _ := x.Get([]byte(k))
+		if got, found := x.Rank([]byte(k)); !found || got != rank || string(v) != model[k] || x.Len() != len(model) {
+			w.Fault("a map differs from its model")
+		}
+	}
 }
 
 func (w *Workload) changeModule(db *engine.DB, key []byte) {

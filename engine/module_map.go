@@ -1,0 +1,380 @@
+package engine
+
+// The ordered maps of a module value. Since ChunkedFormat. Like buffers they are numbered, and empty at first.
+//
+// In an inline value, map n is the record with the id mapRecord+n. It holds the entries in order, each as its key and its
+// value after their lengths as varints. In a moduleObject, each entry is an element row with the sub-key
+//
+//	n u32, "entry", key
+
+import (
+	"bytes"
+	"encoding/binary"
+	"iter"
+	"maps"
+	"slices"
+
+	"github.com/evald/evald/engine/omap"
+)
+
+const (
+	// MaxMapKey is the length limit of a key in a module value's map.
+	MaxMapKey = 64 << 10
+	// MaxMapValue is the length limit of a value in it.
+	MaxMapValue = 512 << 20
+
+	mapRecord = 1 << 32
+	entryMark = "entry"
+	entrySub  = lengthSub + len(entryMark) // bytes of an entry's sub-key before its key; more than a page's
+)
+
+func appendEntrySub(dst []byte, id uint32, key []byte) []byte {
+	return append(append(binary.BigEndian.AppendUint32(dst, id), entryMark...), key...)
+}
+
+func isEntrySub(sub []byte) bool {
+	return len(sub) >= entrySub && len(sub)-entrySub <= MaxMapKey && string(sub[lengthSub:entrySub]) == entryMark
+}
+
+func splitEntrySub(sub []byte) (id uint32, key []byte) {
+	return binary.BigEndian.Uint32(sub), sub[entrySub:]
+}
+
+// packedMap is the record of an inline map.
+type packedMap []byte
+
+// next splits off the first entry. ok is false if there is none, or it is cut short.
+func (p packedMap) next() (key, value []byte, rest packedMap, ok bool) {
+	var fields [2][]byte
+	for i := range fields {
+		n, w := binary.Uvarint(p)
+		if w <= 0 || n > uint64(len(p)-w) {
+			return nil, nil, nil, false
+		}
+		fields[i], p = p[w:][:n:n], p[w+int(n):]
+	}
+	return fields[0], fields[1], p, true
+}
+
+func (p packedMap) valid() bool {
+	var last []byte
+	for first := true; len(p) > 0; first = false {
+		key, value, rest, ok := p.next()
+		if !ok || len(key) > MaxMapKey || len(value) > MaxMapValue || !first && bytes.Compare(last, key) >= 0 {
+			return false
+		}
+		last, p = key, rest
+	}
+	return true
+}
+
+// seek returns the rank of key, and its entry p[from:to]. If it is absent, both are where it belongs.
+func (p packedMap) seek(key []byte) (rank, from, to int) {
+	for rest := p; len(rest) > 0; rank++ {
+		k, _, after, _ := rest.next()
+		if c := bytes.Compare(k, key); c == 0 {
+			return rank, from, len(p) - len(after)
+		} else if c > 0 {
+			break
+		}
+		rest, from = after, len(p)-len(after)
+	}
+	return rank, from, from
+}
+
+// A ModuleMap is one map of an opened value. It is valid as long as the ModuleValue, and so are the rules for its slices.
+type ModuleMap struct {
+	m  *ModuleValue
+	id uint32
+}
+
+// Map returns map id, which must not be 0: that one holds the value's terms.
+func (m *ModuleValue) Map(id uint32) ModuleMap { return ModuleMap{m, id} }
+
+// Maps iterates over the maps that are not empty, by ascending id. Map 0 has the terms as its keys, and must only be read.
+func (m *ModuleValue) Maps() iter.Seq2[uint32, ModuleMap] {
+	var ids []uint32
+	if m.o != nil {
+		ids = slices.Sorted(maps.Keys(m.o.allMaps()))
+	} else {
+		for id := range inlineRecords(m.v.inline()) {
+			if id >= mapRecord {
+				ids = append(ids, uint32(id))
+			}
+		}
+	}
+	return func(f func(uint32, ModuleMap) bool) {
+		for _, id := range ids {
+			if !f(id, m.Map(id)) {
+				return
+			}
+		}
+	}
+}
+
+func (x ModuleMap) tree() *omap.Map { return x.m.o.allMaps()[x.id] }
+
+func (x ModuleMap) packed() packedMap {
+	b := x.m.v.inline()
+	_, from, to := findInline(b, mapRecord+uint64(x.id))
+	return b[from:to]
+}
+
+// Len returns the number of entries.
+func (x ModuleMap) Len() (n int) {
+	if x.m.o != nil {
+		return x.tree().Len()
+	}
+	for p := x.packed(); len(p) > 0; n++ {
+		_, _, p, _ = p.next()
+	}
+	return n
+}
+
+// Bytes returns about the summed lengths of the keys and values.
+func (x ModuleMap) Bytes() int {
+	if x.m.o != nil {
+		return x.tree().Bytes()
+	}
+	return len(x.packed())
+}
+
+// Get returns the value of key.
+func (x ModuleMap) Get(key []byte) (value []byte, found bool) {
+	if x.m.o != nil {
+		return x.tree().Get(key)
+	}
+	p := x.packed()
+	_, from, to := p.seek(key)
+	_, value, _, found = p[from:to].next()
+	return value, found
+}
+
+// Rank returns how many keys are below key, and whether it exists.
+func (x ModuleMap) Rank(key []byte) (rank int, found bool) {
+	if x.m.o != nil {
+		return x.tree().Rank(key)
+	}
+	rank, from, to := x.packed().seek(key)
+	return rank, from < to
+}
+
+// Walk calls f for the entries from a rank on, upwards or downwards, until it returns false. f must not change the value.
+func (x ModuleMap) Walk(rank int, down bool, f func(key, value []byte) bool) {
+	if x.m.o != nil {
+		x.tree().Walk(rank, down, f)
+		return
+	}
+	var room [64]uint16
+	p, starts := x.packed(), room[:0]
+	for rest := p; len(rest) > 0; _, _, rest, _ = rest.next() {
+		starts = append(starts, uint16(len(p)-len(rest)))
+	}
+	for rank >= 0 && rank < len(starts) {
+		if key, value, _, _ := p[starts[rank]:].next(); !f(key, value) {
+			return
+		}
+		if rank++; down {
+			rank -= 2
+		}
+	}
+}
+
+// Set stores copies of key and value, which must be within the limits and must not lie in this module value. It reports
+// whether the key is new. It fails, before any change, only if the store's format has no maps yet.
+func (x ModuleMap) Set(key, value []byte) (added bool, err error) {
+	if db := x.m.v.db; db != nil {
+		if err := db.ks.RequireFormat(ChunkedFormat); err != nil {
+			return false, err
+		}
+	}
+	return x.change(key, value, true), nil
+}
+
+// Delete removes key, which must not lie in this module value, and reports whether it existed.
+func (x ModuleMap) Delete(key []byte) bool {
+	_, found := x.Get(key)
+	if found {
+		x.change(key, nil, false)
+	}
+	return found
+}
+
+func (x ModuleMap) change(key, value []byte, set bool) (added bool) {
+	m := x.m
+	m.touchKey()
+	if m.o == nil {
+		if added, fits := x.changeInline(key, value, set); fits {
+			return added
+		}
+		m.promote()
+	}
+	db, before := m.v.db, m.o.memory()
+	if db != nil {
+		db.ks.unit.bytes += len(value)
+		if m.o.scope != db.ks.undoScope() {
+			db.ks.scratch = appendEntrySub(db.ks.scratch[:0], x.id, key)
+			db.ks.touchElement(entryObject(m.v.e), db.ks.scratch)
+		} else {
+			db.ks.unit.bytes += elementPrefix + entrySub + len(key)
+		}
+	}
+	added = m.o.changeEntry(x.id, key, value, set)
+	if db != nil {
+		db.ks.objects.used += m.o.memory() - before
+	}
+	return added
+}
+
+// changeInline changes nothing if the result would be too large.
+func (x ModuleMap) changeInline(key, value []byte, set bool) (added, fits bool) {
+	old, id := x.m.v.inline(), mapRecord+uint64(x.id)
+	at, start, end := findInline(old, id)
+	_, from, to := packedMap(old[start:end]).seek(key)
+	size := end - start - (to - from)
+	if set {
+		size += fieldSize(key) + fieldSize(value)
+	}
+	b := append(x.m.v.db.ks.scratch[:0], old[:at]...)
+	if size > 0 {
+		b = appendInlinePrefix(b, id, size)
+	}
+	if len(b)+size+len(old)-end > typeHeader(old).maxInline() {
+		return false, false
+	}
+	if b = append(b, old[start:start+from]...); set {
+		b = appendField(appendField(b, key), value)
+	}
+	x.m.v.setInline(kindModule, append(b, old[start+to:]...))
+	return from == to, true
+}
+
+func fieldSize(b []byte) int {
+	var prefix [binary.MaxVarintLen64]byte
+	return binary.PutUvarint(prefix[:], uint64(len(b))) + len(b)
+}
+
+// pack calls f with the entries as packedMaps of about limit bytes each.
+func (x ModuleMap) pack(limit int, f func(packedMap)) {
+	var p []byte
+	x.Walk(0, false, func(key, value []byte) bool {
+		if p = appendField(appendField(p, key), value); len(p) >= limit {
+			f(p)
+			p = nil
+		}
+		return true
+	})
+	if len(p) > 0 {
+		f(p)
+	}
+}
+
+// allMaps returns the maps that are not empty.
+func (o *moduleObject) allMaps() map[uint32]*omap.Map {
+	if o.revertMaps != nil {
+		o.maps, o.revertMaps = o.revertMaps(), nil
+	}
+	return o.maps
+}
+
+// changeEntry sets or deletes an entry, and reports whether it has added one.
+func (o *moduleObject) changeEntry(id uint32, key, value []byte, set bool) (added bool) {
+	t := o.maps[id]
+	if t == nil {
+		if o.maps == nil {
+			o.maps = map[uint32]*omap.Map{}
+		}
+		t = &omap.Map{}
+		o.maps[id] = t
+	}
+	o.countMap(id, t, -1)
+	if set {
+		added = t.Set(key, value)
+	} else {
+		t.Delete(key)
+	}
+	if o.countMap(id, t, 1); t.Len() == 0 {
+		delete(o.maps, id)
+	}
+	if id == termsMap && o.index != nil {
+		o.index.change(key, o.slot, set)
+	}
+	return added
+}
+
+// countMap adds a map to the object's sums, or with a sign of -1 subtracts it.
+func (o *moduleObject) countMap(id uint32, t *omap.Map, sign int) {
+	o.entries, o.bytes, o.used = o.entries+sign*t.Len(), o.bytes+sign*t.Bytes(), o.used+sign*t.Memory()
+	if id == termsMap {
+		o.used += sign * (t.Bytes()*9/8 + termBytes*t.Len())
+	}
+}
+
+// copyMaps gives o, which has none, the maps of m.
+func (o *moduleObject) copyMaps(m *ModuleValue) {
+	for id, x := range m.Maps() {
+		if m.o == nil {
+			o.unpack(id, x.packed())
+			continue
+		}
+		if o.maps == nil {
+			o.maps = map[uint32]*omap.Map{}
+		}
+		o.maps[id] = x.tree().Clone()
+		o.countMap(id, o.maps[id], 1)
+	}
+}
+
+// unpack adds the entries of a valid record.
+func (o *moduleObject) unpack(id uint32, p packedMap) {
+	for key, value, rest, ok := p.next(); ok; key, value, rest, ok = rest.next() {
+		o.changeEntry(id, key, value, true)
+	}
+}
+
+// entriesFrom calls f with the row of every entry whose sub-key is not below from, in order, until it returns false.
+func (o *moduleObject) entriesFrom(from []byte, f func(sub, val []byte) bool) (done bool) {
+	var firstID uint32
+	var firstKey, sub []byte
+	if from != nil {
+		firstID, firstKey = splitEntrySub(from)
+	}
+	done = true
+	for _, id := range slices.Sorted(maps.Keys(o.maps)) {
+		rank := 0
+		if id < firstID || !done {
+			continue
+		} else if id == firstID {
+			rank, _ = o.maps[id].Rank(firstKey)
+		}
+		o.maps[id].Walk(rank, false, func(key, value []byte) bool {
+			sub = appendEntrySub(sub[:0], id, key)
+			done = f(sub, value)
+			return done
+		})
+	}
+	return done
+}
+
+// revertedMaps returns the maps of o as they were before the touches, which are those of entries, newest first.
+func (ks *Keyspace) revertedMaps(o *moduleObject, touches []*touch) map[uint32]*omap.Map {
+	earlier, copied := &moduleObject{maps: maps.Clone(o.maps)}, map[uint32]bool{}
+	for _, t := range touches {
+		id, key := splitEntrySub(ks.span(t.name))
+		if !copied[id] && o.maps[id] != nil {
+			earlier.maps[id] = o.maps[id].Clone()
+		}
+		copied[id] = true
+		earlier.changeEntry(id, key, ks.undo[t.prev.from:t.prev.to], t.had)
+	}
+	return earlier.maps
+}
+
+func (o *moduleObject) check() error {
+	for _, t := range o.maps {
+		if err := t.Check(); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,95 @@
+package omap
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"runtime"
+	"slices"
+	"testing"
+)
+
+// TestAgainstModel grows maps to three levels and empties them again.
+func TestAgainstModel(t *testing.T) {
+	for seed := range uint64(6) {
+		rng, m, model := rand.New(rand.NewPCG(seed, 1)), &Map{}, map[string][]byte{}
+		valueSize := []int{10, 700, 3000}[seed%3]
+		const keys, steps = 6000, 24000
+		for step := range steps {
+			key := fmt.Sprintf("%0*d", 1+200*(rng.IntN(50)/49), rng.IntN(keys))
+			if seed >= 3 && step < keys {
+				key = fmt.Sprintf("%04d", step)
+			}
+			if step == 0 {
+				key = ""
+			}
+			_, had := model[key]
+			if rng.IntN(steps) > step {
+				model[key] = bytes.Repeat([]byte{byte(step)}, rng.IntN(valueSize))
+				if m.Set([]byte(key), model[key]) == had {
+					t.Fatalf("seed %d, step %d: Set is wrong about an existing key", seed, step)
+				}
+			} else if delete(model, key); m.Delete([]byte(key)) != had {
+				t.Fatalf("seed %d, step %d: Delete is wrong about an existing key", seed, step)
+			}
+			if step%4000 == 0 {
+				m = m.Clone()
+				compare(t, m, model, rng)
+			}
+		}
+		for key := range model {
+			m.Delete([]byte(key))
+			if delete(model, key); len(model)%500 == 0 {
+				compare(t, m, model, rng)
+			}
+		}
+		if m.root.children != nil || m.Memory() != 0 {
+			t.Errorf("seed %d: an empty map keeps nodes", seed)
+		}
+	}
+}
+
+func compare(t *testing.T, m *Map, model map[string][]byte, rng *rand.Rand) {
+	t.Helper()
+	if err := m.Check(); err != nil || m.Len() != len(model) {
+		t.Fatalf("%d entries, want %d: %v", m.Len(), len(model), err)
+	}
+	keys := slices.Sorted(maps.Keys(model))
+	probe := fmt.Sprint(rng.IntN(6000))
+	want, exists := slices.BinarySearch(keys, probe)
+	if rank, found := m.Rank([]byte(probe)); rank != want || found != exists {
+		t.Fatalf("rank of %q: %d, %v; want %d, %v", probe, rank, found, want, exists)
+	}
+	for step, end := range map[int]int{1: len(keys), -1: -1} {
+		at := min(want, len(keys)-1)
+		m.Walk(at, step < 0, func(key, value []byte) bool {
+			if got, _ := m.Get(key); string(key) != keys[at] || !bytes.Equal(value, model[keys[at]]) || !bytes.Equal(got, value) {
+				t.Fatalf("rank %d has %q, want %q with its value", at, key, keys[at])
+			}
+			at += step
+			return true
+		})
+		if at != end && len(keys) > 0 {
+			t.Fatalf("the walk ends at %d, want %d", at, end)
+		}
+	}
+}
+
+func TestMemoryEstimate(t *testing.T) {
+	heap := func() float64 {
+		var s runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&s)
+		return float64(s.HeapAlloc)
+	}
+	for _, size := range []int{8, 100, 4000} {
+		before, m, value := heap(), &Map{}, make([]byte, size)
+		for i := range 4 << 20 / (size + 24) {
+			m.Set(fmt.Appendf(nil, "%016x", uint64(i)*0x9e3779b97f4a7c15), value)
+		}
+		if ratio := (heap() - before) / float64(m.Memory()); ratio < 0.85 || ratio > 1.15 {
+			t.Errorf("values of %d bytes take %.2f times the estimate", size, ratio)
+		}
+	}
+}
