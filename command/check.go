@@ -61,7 +61,7 @@ func Check(c *Ctx) error {
 
 // checkScript is the list for redis.call.
 func checkScript(c *Ctx) error {
-	s, env, script := c.Spec, c.Env, c.Script
+	s, script := c.Spec, c.Script
 	if CheckArity(s, c.Args) != nil {
 		return ErrScriptArity
 	}
@@ -71,6 +71,12 @@ func checkScript(c *Ctx) error {
 	if err := c.Client.Allowed(c); err != nil {
 		return scriptDenied(err)
 	}
+	return CheckPermitted(c)
+}
+
+// CheckPermitted is the rest of Check for a script's call that the client's user may make.
+func CheckPermitted(c *Ctx) error {
+	s, env, script := c.Spec, c.Env, c.Script
 	if env.Redirect != nil {
 		if err := env.Redirect(c); err != nil {
 			return err

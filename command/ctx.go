@@ -101,6 +101,8 @@ type Env struct {
 	ReadOnlyReplica bool
 	// Redirect returns an error for a call that another node of the cluster must run. nil: there is no cluster.
 	Redirect func(c *Ctx) error
+	// Split reports whether other shards have some of the keys. nil: this is no shard.
+	Split func() bool
 	// Standalone lets no-cluster scripts run despite Redirect: the server is an unreplicated shard with all slots.
 	Standalone bool
 	// HasCallbacks, if set, reports whether a database has triggers or jobs registered.

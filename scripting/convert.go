@@ -55,7 +55,7 @@ func truncate(f float64) int64 {
 // false is null.
 func (r *Runtime) replyBool(out command.Reply, b bool) {
 	switch {
-	case r.run.sink.proto >= 3, r.run.frame != nil:
+	case r.run.sink.proto >= 3, r.run.inModuleCommand():
 		out.Bool(b)
 	case b:
 		out.Int(1)
@@ -70,7 +70,7 @@ func (r *Runtime) replyTable(out command.Reply, t *lua.Table, depth int) {
 	n := &r.values
 	if v := t.Get(n.err); v.IsString() {
 		text := r.replyLine(v)
-		if r.run.frame == nil || out == r.run.out { // else a script gets it, and has not failed
+		if !r.run.inModuleCommand() || out == r.run.out { // else a script gets it, and has not failed
 			r.countError(text, t.Get(n.ignore).Truthy())
 		}
 		if depth == 0 && out == r.run.out {
@@ -112,7 +112,7 @@ func (r *Runtime) replyTable(out command.Reply, t *lua.Table, depth int) {
 		each(v.Table(), func(k, _ lua.Value) { r.reply(out, k, depth+1) })
 		return
 	}
-	if r.run.frame == nil || !r.replyModuleTable(out, t, depth) {
+	if !r.run.inModuleCommand() || !r.replyModuleTable(out, t, depth) {
 		r.replyArray(out, t, depth)
 	}
 }

@@ -226,7 +226,12 @@ func (r *Runtime) callNested(c *command.Ctx, cmd *customCommand, refs []command.
 	keys, args := cmd.splitArgs(c.Args, refs)
 	frame, firstFrame := u.frame, u.firstFrame // a calling module's keys and reply rules do not apply here
 	u.frame, u.firstFrame = nil, nil
-	defer func() { u.frame, u.firstFrame = frame, firstFrame }()
+	defer func() {
+		for u.frame != nil {
+			u.popFrame()
+		}
+		u.frame, u.firstFrame = frame, firstFrame
+	}()
 	outer := r.enterNested(cmd)
 	native := outer.native
 	r.keepAlive() // the callback may keep values

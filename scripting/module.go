@@ -38,13 +38,14 @@ type moduleHost interface {
 	admit(c *command.Ctx, flags scriptFlags, readOnly bool) error
 	openLibrary(lib *library, c *lua.Call) error
 	runOnce()
+	recordEffect(spec *command.Spec, args [][]byte)
 	settle(undo bool)
 	deliver(c *lua.Call)
 	reply(out command.Reply, v lua.Value, depth int)
 }
 
 func (ms *modules) init(vm *interpreter, host moduleHost, libs *libraries, errorHandler lua.Value) {
-	*ms = modules{interpreter: vm, host: host, libs: libs, handles: handles{interpreter: vm},
+	*ms = modules{interpreter: vm, host: host, libs: libs, handles: handles{interpreter: vm, explainAccess: host.recordEffect},
 		onResult: ms.deliver, body: vm.state.NewNative("command", ms.callFrame), errorHandler: errorHandler}
 }
 
@@ -56,11 +57,12 @@ type module struct {
 	parameters     []*parameter
 }
 
-// dataType is a type that a module has declared. Buffer 0 of its values holds the fields, a double each.
+// dataType is a type that a module has declared.
 type dataType struct {
 	engine.ModuleType
 	fields              []string
-	names               []lua.Value // fields again: the very strings of the library's constants
+	fieldTypes          []fieldType
+	names               []lua.Value // fields again: the very strings of the library's constants, or nil for one with a type
 	upgrade, load, save lua.Value
 	rdbVersion          int
 	codec               engine.ModuleCodec // set when the library is published, if there are callbacks
@@ -156,6 +158,8 @@ func (ms *modules) register(c *lua.Call) int {
 		{Name: "command", Fn: func(c *lua.Call) int { return ms.declareCommand(c, lib) }},
 		{Name: "parameter", Fn: func(c *lua.Call) int { return ms.declareParameter(c, lib) }},
 		{Name: "check", Fn: ms.check},
+		{Name: "key", Fn: encodeTuple},
+		{Name: "unkey", Fn: decodeTuple},
 		{Name: "block", Fn: ms.block},
 		{Name: "notify", Fn: ms.notify},
 		{Name: "protocol", Fn: func(c *lua.Call) int { return c.Return1(lua.Int(ms.run.commandFrame(c).proto)) }},
@@ -171,16 +175,12 @@ func (ms *modules) register(c *lua.Call) int {
 // declareType is module.type.
 func (ms *modules) declareType(c *lua.Call, lib *library) int {
 	d := ms.declaration(c, lib, "module.type", c.Arg(1), "name", "version", "fields", "upgrade", "rdb")
-	t := &dataType{fields: d.names("fields"), upgrade: d.get("upgrade", lua.KindFunction)}
-	for i := range t.fields {
-		t.names = append(t.names, d.t.GetStr("fields").Table().GetInt(i+1))
-	}
+	t := &dataType{upgrade: d.get("upgrade", lua.KindFunction)}
+	t.declareFields(d)
 	t.ModuleType = engine.ModuleType{Name: d.text("name"), Version: d.version(engine.MaxModuleVersion), PageSize: modulePage}
 	d.require(t.Valid(), "name must have up to 32 letters, digits, '_' and '-', and differ from the built-in types")
 	_, native := ms.opt.Env.Table.Codecs()[t.Name] // Go code trusts its buffers
 	d.require((!native || ms.bundledTypes[t.Name]) && lib.claim("type "+t.Name), t.Name+" already exists")
-	d.require(!slices.Contains(t.fields, "buffer") && !slices.Contains(t.fields, "delete"),
-		"buffer and delete are methods, and cannot be fields")
 	if v := d.t.GetStr("rdb"); !v.IsNil() {
 		d = ms.declaration(c, lib, "module.type: rdb", v, "version", "load", "save")
 		t.load, t.save = d.get("load", lua.KindFunction), d.get("save", lua.KindFunction)
@@ -193,6 +193,7 @@ func (ms *modules) declareType(c *lua.Call, lib *library) int {
 		{Name: "open", Fn: func(c *lua.Call) int { return ms.handles.openValue(c, t, true) }},
 		{Name: "find", Fn: func(c *lua.Call) int { return ms.handles.openValue(c, t, false) }},
 		{Name: "create", Fn: func(c *lua.Call) int { return ms.handles.createValue(c, t) }},
+		{Name: "search", Fn: func(c *lua.Call) int { return ms.handles.search(c, t) }},
 	})
 	ms.state.Protect(api)
 	return c.Return1(lua.TableValue(api))

@@ -156,22 +156,12 @@ func (hs *handles) bufferResize(c *lua.Call) int {
 
 // resize checks the memory limits before it allocates. It returns by how many bytes the size has changed.
 func (hs *handles) resize(c *lua.Call, b *bufferHandle, n int) int {
-	m, f := hs.mutable(c, b.value), hs.run.frame
+	m := hs.mutable(c, b.value)
 	old := len(m.Buffer(b.id))
-	more := n - old + bufferOverhead*(min(n, 1)-min(old, 1))
-	total := f.grown + int64(more)
-	checked := total // a small call is covered by the check before it
-	if f.cmd != nil && f.cmd.flags&flagAllowOOM != 0 {
-		checked = int64(more)
+	if n > engine.MaxModuleBuffer {
+		hs.throw(c, fmt.Sprintf("ERR cannot allocate %d bytes: a buffer must be smaller than 2 GB", n))
 	}
-	switch {
-	case more <= 0:
-	case n > engine.MaxModuleBuffer, hs.run.maxMemory > 0 && total > hs.run.maxMemory:
-		hs.throw(c, fmt.Sprintf("ERR cannot allocate %d bytes: that exceeds script-max-memory", total))
-	case checked > settleAfter && hs.opt.Fits != nil && !hs.opt.KS.Replaying && !hs.opt.Fits(total, int64(more)):
-		hs.throw(c, fmt.Sprintf("OOM cannot allocate %d bytes: that exceeds maxmemory", total))
-	}
-	f.grown = total
+	hs.grow(c, n-old+bufferOverhead*(min(n, 1)-min(old, 1)))
 	m.Resize(b.id, n)
 	return max(n-old, old-n)
 }

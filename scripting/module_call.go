@@ -3,7 +3,6 @@ package scripting
 // One call of a module's command, from a client or from a script.
 
 import (
-	"bytes"
 	"math"
 	"strings"
 
@@ -13,28 +12,26 @@ import (
 	"github.com/evald/evald/scripting/lua"
 )
 
-// moduleFrame is the state of one call of a module's command or RDB callback. Frames and their handles are reused.
+// moduleFrame is the state of one call of a module's command or RDB callback, or of a function that opens values.
+// Frames and their handles are reused.
 type moduleFrame struct {
 	outer, inner *moduleFrame
-	cmd          *customCommand // nil in an RDB callback
-	db           *engine.DB
+	cmd          *customCommand // nil in an RDB callback and with inScript
+	inScript     bool           // it belongs to a function, trigger or job
+	scattered    bool           // every shard runs this call, and the replies are merged
+	spec         *command.Spec  // with argv, the call whose permissions apply; nil in a trigger or job
+	argv         [][]byte
 	proto        int
 	places       []signature.Place
 	args         []lua.Value
-	keys         []declaredKey
+	keys         []frameKey // those that the syntax declares
+	undeclared   map[keyInDB]*frameKey
 	values       []*valueHandle // the first opened are in use
 	opened       int
 	unsettled    int   // bytes written since the limits were checked
 	grown        int64 // net bytes added by resizing, with those of the calling commands and of finished inner ones
 	blocked      bool
 	wait         int64 // ms
-}
-
-// declaredKey is a key that command.Check has allowed for this call.
-type declaredKey struct {
-	name     []byte
-	writable bool
-	value    *valueHandle
 }
 
 // maxKeptHandles bounds what a frame keeps for the next call.
@@ -60,20 +57,21 @@ func (u *run) pushFrame() *moduleFrame {
 func (u *run) popFrame() {
 	f := u.frame
 	for _, h := range f.values[:f.opened] {
-		h.frame, h.key, h.m = nil, nil, engine.ModuleValue{}
+		h.frame, h.key, h.opened, h.m = nil, nil, nil, engine.ModuleValue{}
 	}
 	clear(f.args)
 	clear(f.keys)
-	if u.once || len(f.keys) > maxKeptHandles {
+	if u.once || len(f.keys)+len(f.undeclared) > maxKeptHandles {
 		f.values, f.keys = nil, nil
 	}
 	f.args, f.keys, f.opened, f.unsettled, f.grown, f.blocked = f.args[:0], f.keys[:0], 0, 0, 0, false
+	f.cmd, f.inScript, f.scattered, f.spec, f.argv, f.undeclared = nil, false, false, nil, nil, nil
 	u.frame = f.outer
 }
 
 // bind converts the arguments of a call for the callback. The memory limit must be held. The error is a reply.
 func (ms *modules) bind(f *moduleFrame, c *command.Ctx, cmd *customCommand) (err error) {
-	f.cmd, f.db, f.proto = cmd, c.DB, c.Reply.Proto()
+	f.cmd, f.spec, f.argv, f.proto = cmd, c.Spec, c.Args, c.Reply.Proto()
 	if f.places, err = cmd.signature.Match(f.places, c.Args); err != nil {
 		return err
 	}
@@ -109,7 +107,7 @@ func (ms *modules) bindOne(f *moduleFrame, p *signature.Param, arg []byte) (lua.
 		n, err := f.cmd.signature.Number(p, arg)
 		return lua.Number(n), err
 	case signature.Key, signature.ReadKey:
-		f.keys = append(f.keys, declaredKey{name: arg, writable: p.Type == signature.Key && f.cmd.flags&flagNoWrites == 0})
+		f.keys = append(f.keys, frameKey{name: arg, db: ms.run.ctx.DB, writable: p.Type == signature.Key && f.cmd.flags&flagNoWrites == 0})
 	}
 	if !ms.state.Room(len(arg)) {
 		return lua.Nil, command.Error(errMemory)
@@ -236,6 +234,9 @@ func (ms *modules) callFrame(c *lua.Call) int {
 	return c.CallMulti(f.cmd.callback, f.args...)
 }
 
+// inModuleCommand reports whether the innermost running code is a module's command.
+func (u *run) inModuleCommand() bool { return u.frame != nil && !u.frame.inScript }
+
 // commandFrame returns the frame of the running module command, or raises an error.
 func (u *run) commandFrame(c *lua.Call) *moduleFrame {
 	f := u.frame
@@ -243,21 +244,6 @@ func (u *run) commandFrame(c *lua.Call) *moduleFrame {
 		c.Errorf("this function can only be called inside a module's command")
 	}
 	return f
-}
-
-// declared returns the command's key that argument i names. Of a key that was given twice, it prefers a writable use.
-func (f *moduleFrame) declared(c *lua.Call, i int) (found *declaredKey) {
-	name := c.CheckBytes(i)
-	c.Steps(len(f.keys) / 4)
-	for j := range f.keys {
-		if k := &f.keys[j]; bytes.Equal(k.name, name) && (found == nil || k.writable) {
-			found = k
-		}
-	}
-	if found == nil {
-		c.ArgError(i, "not a key that the command's syntax declares")
-	}
-	return found
 }
 
 // check is module.check(value, message).
@@ -285,14 +271,12 @@ func (ms *modules) block(c *lua.Call) int {
 
 // notify is module.notify(event, key).
 func (ms *modules) notify(c *lua.Call) int {
-	f := ms.run.commandFrame(c)
-	event, key := c.CheckString(1), f.declared(c, 2)
-	if !key.writable {
-		c.Errorf(textReadOnlyKey)
-	}
+	f := ms.handles.keyFrame(c)
+	event, key := c.CheckString(1), ms.handles.key(c, f, 2)
+	ms.handles.requireWritableKey(c, f, key)
 	if ms.opt.KS.Events().Selected&engine.EventModule != 0 {
 		ms.opt.KS.Hold(len(event))
-		f.db.Notify(engine.EventModule, strings.Clone(event), key.name)
+		key.db.Notify(engine.EventModule, strings.Clone(event), key.name)
 		ms.handles.wrote(c, len(event)+len(key.name))
 	}
 	return 0

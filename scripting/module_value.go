@@ -6,10 +6,8 @@ package scripting
 // arguments and allocates first, then calls live, and then uses the value without a break.
 
 import (
-	"encoding/binary"
 	"fmt"
 	"math"
-	"slices"
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
@@ -24,22 +22,25 @@ const (
 
 // valueHandle is an opened value. A frame has one for each key, so that all changes go through one engine.ModuleValue.
 type valueHandle struct {
-	vm       *interpreter
-	frame    *moduleFrame // nil: expired
-	key      []byte       // nil: the value is a copy, or is being loaded or saved
-	typ      *dataType
-	m        engine.ModuleValue
-	stamp    uint64 // interpreter.stamp when m was looked up
-	writable bool
-	self     lua.Value
-	buffers  []lua.Value // handles by id, of the low ones
+	vm            *interpreter
+	frame         *moduleFrame // nil: expired
+	key           []byte       // nil: the value is a copy, or is being loaded or saved
+	opened        *frameKey    // of key
+	typ           *dataType
+	m             engine.ModuleValue
+	stamp         uint64 // interpreter.stamp when m was looked up
+	writable      bool
+	self          lua.Value
+	buffers, maps []lua.Value // handles by id, of the low ones
 }
 
 // handles implements the Lua objects for module values and their buffers. It needs nothing but the interpreter, so it
 // also serves RDB callbacks, which run outside of any command.
 type handles struct {
 	*interpreter
-	value, buffer class
+	value, buffer, entries class
+	access                 *valueAccess
+	explainAccess          func(spec *command.Spec, args [][]byte) // tells SCRIPT EXPLAIN of a use of an undeclared key
 }
 
 // class has the tables that the handles of one kind share.
@@ -57,12 +58,15 @@ func (hs *handles) open() {
 		s.Intern(f.Name)
 	}
 	hs.value = class{
-		meta:    hs.natives([]lua.Function{{Name: "__index", Fn: hs.getField}, {Name: "__newindex", Fn: hs.setField}}),
-		methods: hs.natives([]lua.Function{{Name: "buffer", Fn: hs.valueBuffer}, {Name: "delete", Fn: hs.deleteValue}}),
+		meta: hs.natives([]lua.Function{{Name: "__index", Fn: hs.getField}, {Name: "__newindex", Fn: hs.setField}}),
+		methods: hs.natives([]lua.Function{{Name: "buffer", Fn: hs.valueBuffer}, {Name: "delete", Fn: hs.deleteValue},
+			{Name: "map", Fn: hs.valueMap}, {Name: "terms", Fn: hs.terms}, {Name: "set_terms", Fn: hs.setTerms}}),
 	}
 	hs.buffer = class{meta: hs.natives(nil), methods: hs.natives(hs.bufferMethods())}
 	s.SetField(hs.buffer.meta, "__index", lua.TableValue(hs.buffer.methods))
-	for _, k := range []class{hs.value, hs.buffer} {
+	hs.entries, hs.access = class{meta: hs.natives(nil), methods: hs.natives(hs.mapMethods())}, newValueAccess()
+	s.SetField(hs.entries.meta, "__index", lua.TableValue(hs.entries.methods))
+	for _, k := range []class{hs.value, hs.buffer, hs.entries} {
 		s.SetField(k.meta, "__metatable", lua.Bool(false))
 		s.Protect(k.meta)
 		s.Protect(k.methods)
@@ -86,24 +90,24 @@ func (hs *handles) newValueHandle(f *moduleFrame) *valueHandle {
 
 // lookUp opens the key in argument 1. The error is engine.ErrWrongType.
 func (hs *handles) lookUp(c *lua.Call, t *dataType) (*valueHandle, error) {
-	f := hs.run.commandFrame(c)
-	k := f.declared(c, 1)
+	f := hs.keyFrame(c)
+	k := hs.key(c, f, 1)
 	if k.value == nil {
 		k.value = hs.newValueHandle(f)
 	}
 	var m engine.ModuleValue
 	var err error
 	if k.writable {
-		m, err = f.db.ModuleForUpdate(k.name, t.Name)
+		m, err = k.db.ModuleForUpdate(k.name, t.Name)
 	} else {
-		m, err = f.db.Module(k.name, t.Name)
+		m, err = k.db.Module(k.name, t.Name)
 	}
 	if hs.taping() {
-		m, err = hs.tapeModuleValue(c, k.name, t, m, err)
+		m, err = hs.tapeModuleValue(c, k, t, m, err)
 	}
 	h := k.value
 	if err == nil {
-		h.key, h.typ, h.m, h.stamp, h.writable = k.name, t, m, hs.stamp(), k.writable
+		h.key, h.opened, h.typ, h.m, h.stamp, h.writable = k.name, k, t, m, hs.stamp(), k.writable
 	}
 	return h, err
 }
@@ -133,8 +137,11 @@ func (hs *handles) upgrade(c *lua.Call, h *valueHandle) {
 		hs.throw(c, fmt.Sprintf("ERR the value has version %d of type %s, which the library cannot convert to its version %d",
 			from, t.Name, t.Version))
 	}
+	if !writable && h.key != nil && hs.makeWritable(c, h.frame, h.opened, false) == "" {
+		h.writable, writable = true, true
+	}
 	if !writable {
-		h.m, h.key, h.writable = *h.m.Clone(), nil, true
+		h.m, h.key, h.writable = *hs.live(c, h).Clone(), nil, true
 		size := valueBytes(&h.m)
 		c.Charge(size)
 		c.Steps(size / bytesPerStep)
@@ -154,16 +161,17 @@ func valueBytes(m *engine.ModuleValue) (n int) {
 	for _, b := range m.Buffers() {
 		n += len(b)
 	}
+	for _, x := range m.Maps() {
+		n += x.Bytes() + x.Len()*entryOverhead
+	}
 	return n
 }
 
 // createValue is Type.create(key).
 func (hs *handles) createValue(c *lua.Call, t *dataType) int {
 	h, err := hs.lookUp(c, t)
-	if err == nil && !h.writable {
-		c.Errorf(textReadOnlyKey)
-	}
 	if err == nil {
+		hs.requireWritable(c, h)
 		err = h.m.Create(t.ModuleType)
 	}
 	if err != nil {
@@ -195,12 +203,31 @@ func (hs *handles) live(c *lua.Call, h *valueHandle) *engine.ModuleValue {
 func (hs *handles) mutable(c *lua.Call, h *valueHandle) *engine.ModuleValue {
 	m := hs.live(c, h)
 	if !h.writable {
-		c.Errorf(textReadOnlyKey)
+		hs.requireWritable(c, h)
 	}
 	if h.key != nil {
 		hs.run.script.Wrote = true
 	}
 	return m
+}
+
+// requireWritable raises an error unless the handle's key may be changed.
+func (hs *handles) requireWritable(c *lua.Call, h *valueHandle) {
+	if h.key == nil {
+		c.Errorf(textReadOnlyKey)
+	}
+	hs.requireWritableKey(c, h.frame, h.opened)
+	h.writable = true
+}
+
+func (hs *handles) requireWritableKey(c *lua.Call, f *moduleFrame, k *frameKey) {
+	switch refusal := hs.makeWritable(c, f, k, true); refusal {
+	case "":
+	case textReadOnlyKey:
+		c.Errorf(textReadOnlyKey)
+	default:
+		hs.throw(c, refusal)
+	}
 }
 
 func checkValue(c *lua.Call) *valueHandle {
@@ -211,94 +238,25 @@ func checkValue(c *lua.Call) *valueHandle {
 	return h
 }
 
-// fieldOffset returns where the field that argument 2 names lies in buffer 0.
-func (h *valueHandle) fieldOffset(c *lua.Call) int {
-	i := slices.Index(h.typ.fields, c.CheckString(2))
-	if i < 0 {
-		c.Errorf("type %s has no field '%s'", h.typ.Name, c.CheckString(2))
-	}
-	return i * fieldBytes
-}
-
-func fieldAt(b []byte, at int) lua.Value {
-	if at+fieldBytes > len(b) {
-		return lua.Int(0)
-	}
-	return lua.Number(math.Float64frombits(binary.LittleEndian.Uint64(b[at:])))
-}
-
-// quickOffset is fieldOffset and live for the common case. It returns -1 in any other.
-func (h *valueHandle) quickOffset(name lua.Value) int {
-	if h.frame == h.vm.run.frame && h.stamp == h.vm.stamp() && h.m.Exists() {
-		for i, field := range h.typ.names {
-			if lua.Same(field, name) {
-				return i * fieldBytes
-			}
-		}
-	}
-	return -1
-}
-
-// Field implements lua.Record.
-func (h *valueHandle) Field(name lua.Value) (lua.Value, bool) {
-	if at := h.quickOffset(name); at >= 0 {
-		return fieldAt(h.m.Buffer(0), at), true
-	}
-	return lua.Nil, false
-}
-
-// SetField implements lua.Record. It leaves the run's first write, and the checks of limits, to setField.
-func (h *valueHandle) SetField(name, v lua.Value) bool {
-	at := h.quickOffset(name)
-	if at < 0 || !h.writable || !h.vm.run.script.Wrote || !v.IsNumber() || h.frame.unsettled >= settleAfter ||
-		at+fieldBytes > len(h.m.Buffer(0)) {
-		return false
-	}
-	h.store(at, v)
-	h.frame.unsettled += modulePage
-	return true
-}
-
-func (h *valueHandle) store(at int, v lua.Value) {
-	binary.LittleEndian.PutUint64(h.m.Edit(0, at, at+fieldBytes)[at:], math.Float64bits(v.Number()))
-}
-
-func (hs *handles) getField(c *lua.Call) int {
-	if method := hs.value.methods.Get(c.Arg(2)); !method.IsNil() {
-		return c.Return1(method)
-	}
-	h := checkValue(c)
-	at := h.fieldOffset(c)
-	return c.Return1(fieldAt(hs.live(c, h).Buffer(0), at))
-}
-
-func (hs *handles) setField(c *lua.Call) int {
-	h := checkValue(c)
-	at, v := h.fieldOffset(c), c.Arg(3)
-	if !v.IsNumber() {
-		c.Errorf("field '%s' takes a number, not %s", c.CheckString(2), v.TypeName())
-	}
-	m := hs.mutable(c, h)
-	if len(m.Buffer(0)) < at+fieldBytes {
-		m.Resize(0, len(h.typ.fields)*fieldBytes)
-	}
-	h.store(at, v)
-	hs.wrote(c, fieldBytes)
-	return 0
-}
-
 // valueBuffer is value:buffer(n).
 func (hs *handles) valueBuffer(c *lua.Call) int {
 	h, id := checkValue(c), checkInteger(c, 2, 1, math.MaxUint32)
-	if id < len(h.buffers) && !h.buffers[id].IsNil() {
-		return c.Return1(h.buffers[id])
+	return c.Return1(keptHandle(&h.buffers, id, func() lua.Value {
+		return hs.state.NewHandle(&bufferHandle{h, uint32(id)}, hs.buffer.meta, hs.buffer.methods)
+	}))
+}
+
+// keptHandle returns the handle with that id from a list, to which it adds those with low ids.
+func keptHandle(list *[]lua.Value, id int, create func() lua.Value) lua.Value {
+	if id < len(*list) && !(*list)[id].IsNil() {
+		return (*list)[id]
 	}
-	v := hs.state.NewHandle(&bufferHandle{h, uint32(id)}, hs.buffer.meta, hs.buffer.methods)
+	v := create()
 	if id < maxKeptHandles {
-		h.buffers = append(h.buffers, make([]lua.Value, max(0, id+1-len(h.buffers)))...)
-		h.buffers[id] = v
+		*list = append(*list, make([]lua.Value, max(0, id+1-len(*list)))...)
+		(*list)[id] = v
 	}
-	return c.Return1(v)
+	return v
 }
 
 // deleteValue is value:delete().
@@ -308,11 +266,29 @@ func (hs *handles) deleteValue(c *lua.Call) int {
 	if h.key == nil {
 		c.Errorf("the value has no key")
 	}
-	h.frame.db.Delete(h.key)
-	h.frame.db.Notify(engine.EventGeneric, "del", h.key)
+	h.opened.db.Delete(h.key)
+	h.opened.db.Notify(engine.EventGeneric, "del", h.key)
 	_ = h.m.Refresh(h.typ.Name) // an absent key has no wrong type
 	hs.wrote(c, 0)
 	return 0
+}
+
+// grow checks the memory limits before a value grows by so many bytes, which may be negative.
+func (hs *handles) grow(c *lua.Call, more int) {
+	f := hs.run.frame
+	total := f.grown + int64(more)
+	checked := total // a small call is covered by the check before it
+	if f.cmd != nil && f.cmd.flags&flagAllowOOM != 0 || f.inScript && hs.run.flags&flagAllowOOM != 0 {
+		checked = int64(more)
+	}
+	switch {
+	case more <= 0:
+	case hs.run.maxMemory > 0 && total > hs.run.maxMemory:
+		hs.throw(c, fmt.Sprintf("ERR cannot allocate %d bytes: that exceeds script-max-memory", total))
+	case checked > settleAfter && hs.opt.Fits != nil && !hs.opt.KS.Replaying && !hs.opt.Fits(total, int64(more)):
+		hs.throw(c, fmt.Sprintf("OOM cannot allocate %d bytes: that exceeds maxmemory", total))
+	}
+	f.grown = total
 }
 
 // settleAfter is how many bytes a command may write between two checks of its limits.
@@ -325,7 +301,7 @@ func (hs *handles) wrote(c *lua.Call, n int) {
 	if f.unsettled < settleAfter {
 		return
 	}
-	if f.cmd != nil {
+	if f.cmd != nil || f.inScript {
 		hs.checkUnit(f)
 		hs.countHeld()
 		hs.state.Settle()

@@ -56,8 +56,9 @@ type input struct {
 
 	Documents []rawText `json:"documents,omitzero"` // the results of redis.json; "" for a missing one
 
-	Version int                `json:"version,omitempty"` // of a module's value
-	Buffers map[uint32]rawText `json:"buffers,omitzero"`  // nil: there is no value
+	Version int                  `json:"version,omitempty"` // of a module's value
+	Buffers map[uint32]rawText   `json:"buffers,omitzero"`  // nil: there is no value
+	Maps    map[uint32][]rawText `json:"maps,omitzero"`     // keys and values in turns
 }
 
 // savedValue is a Lua value. The zero value is nil.

@@ -225,7 +225,7 @@ func (r *Runtime) finish(err *lua.Error) error {
 	if u.callback == nil { // runEvent has yet to read it
 		u.meter.Stop()
 	}
-	chosen := u.frame != nil && err != nil && err.Value.IsTable() // a module's error reply, not a bug
+	chosen := u.inModuleCommand() && err != nil && err.Value.IsTable() // a module's error reply, not a bug
 	if chosen {
 		err.Trace = lua.Trace{}
 	}

@@ -169,9 +169,9 @@ func (vm *interpreter) tapeDocuments(results []jsondoc.Value) {
 }
 
 // tapeModuleValue records the result of opening a key. A replay creates the value in its own keyspace.
-func (vm *interpreter) tapeModuleValue(c *lua.Call, key []byte, typ *dataType, m engine.ModuleValue,
+func (vm *interpreter) tapeModuleValue(c *lua.Call, k *frameKey, typ *dataType, m engine.ModuleValue,
 	err error) (engine.ModuleValue, error) {
-	t, db := vm.run.tape, vm.run.frame.db
+	t, db, key := vm.run.tape, k.db, k.name
 	in := input{Call: rawText(typ.Name + ".open " + clip(key, keptWordBytes)), Failed: err != nil}
 	if !t.playing {
 		if err == nil && m.Exists() {
@@ -182,6 +182,7 @@ func (vm *interpreter) tapeModuleValue(c *lua.Call, key []byte, typ *dataType, m
 				}
 				in.Buffers[id] = rawText(b)
 			}
+			in.Maps = t.saveMaps(&m)
 		}
 		t.add(in)
 		return m, err
@@ -203,7 +204,41 @@ func (vm *interpreter) tapeModuleValue(c *lua.Call, key []byte, typ *dataType, m
 	for id, b := range in.Buffers {
 		m.Set(id, []byte(b))
 	}
+	for id, entries := range in.Maps {
+		if !restoreMap(&m, id, entries) {
+			vm.state.Stop(errTapeInvalid)
+		}
+	}
 	return m, nil
+}
+
+// saveMaps returns the keys and values of each map in turns. It is incomplete if the tape gets full.
+func (t *tape) saveMaps(m *engine.ModuleValue) (all map[uint32][]rawText) {
+	for id, x := range m.Maps() {
+		if all == nil {
+			all = map[uint32][]rawText{}
+		}
+		x.Walk(0, false, func(key, value []byte) bool {
+			fits := t.fits(len(key) + len(value))
+			if fits {
+				all[id] = append(all[id], rawText(key), rawText(value))
+			}
+			return fits
+		})
+	}
+	return all
+}
+
+func restoreMap(m *engine.ModuleValue, id uint32, entries []rawText) (ok bool) {
+	var terms [][]byte
+	for ; len(entries) >= 2 && len(entries[0]) <= engine.MaxMapKey; entries = entries[2:] {
+		if id == 0 {
+			terms = append(terms, []byte(entries[0]))
+		} else if _, err := m.Map(id).Set([]byte(entries[0]), []byte(entries[1])); err != nil {
+			return false
+		}
+	}
+	return len(entries) == 0 && (id != 0 || m.SetTerms(terms) == nil)
 }
 
 // tapeRequire notes a library that the run asks for.

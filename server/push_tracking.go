@@ -262,6 +262,9 @@ func (tr *tracker) recordRead(c *conn, x *command.Ctx) {
 	tr.trim()
 }
 
+// TrackRead notes a key that a module has opened without declaring it.
+func (c *conn) TrackRead(x *command.Ctx) { c.s.tracked.recordRead(c, x) }
+
 // forgetCaching ends CLIENT CACHING, which holds for one command (or one transaction).
 func (c *conn) forgetCaching(spec *command.Spec) {
 	if t := c.tracking; t != nil && c.flags&inMulti == 0 && (spec.Parent() == nil || spec.Parent().Name != "client") {

@@ -39,6 +39,7 @@ func (s *Server) joinShards() {
 	}
 	o := s.opts.Shard.Options()
 	s.member.shards, s.env.Redirect, s.hub.otherShards = sh, sh.Redirect, (&shardPublisher{s: s}).client
+	s.env.Split = sh.Distributed
 	s.scripts.Distributed, s.scripts.OnFlush, s.acl.distributed = sh.Distributed, sh.ScriptsFlushed, sh.Distributed
 	s.acl.lastSet = map[string][sha256.Size]byte{}
 	if !s.member.inCluster() {

@@ -80,6 +80,18 @@ func (c *conn) AllowedPrefix(x *command.Ctx, prefix string, use command.KeyUse) 
 	return command.Error("NOPERM User does not have the required permissions for all keys of the index")
 }
 
+// MayUseKey is acl.User.MayUseKey for the client's user.
+func (c *conn) MayUseKey(spec *command.Spec, args [][]byte, key []byte, use command.KeyUse) bool {
+	return c.user.MayUseKey(spec, args, key, use)
+}
+
+// RefuseKey logs and returns the refusal of a key that a module has opened.
+func (c *conn) RefuseKey(x *command.Ctx, key []byte) error {
+	refusal := c.user.RefusalOfKey(key)
+	c.s.acl.logRefusal(c, x.Mode, acl.Key, refusal.Object, c.user.Name)
+	return refusal.Err()
+}
+
 // logRefusal adds a refusal to ACL LOG and to the statistics.
 func (ac *accounts) logRefusal(c *conn, mode command.Mode, reason acl.Reason, object, username string) {
 	ac.stats.ACLDenied[reason]++

@@ -71,6 +71,23 @@ func (u *User) ReadsAllKeys(spec *command.Spec, args [][]byte) bool {
 	})
 }
 
+// MayUseKey reports whether one selector allows both this call and the use of a key that it does not name. A nil spec is any call.
+func (u *User) MayUseKey(spec *command.Spec, args [][]byte, key []byte, use command.KeyUse) bool {
+	return slices.ContainsFunc(u.selectors, func(sel *Selector) bool {
+		if !sel.allKeys && !sel.keyAllowed(key, use) {
+			return false
+		}
+		if spec == nil {
+			return true
+		}
+		_, _, ok := sel.check(spec, args)
+		return ok
+	})
+}
+
+// RefusalOfKey returns the refusal for a key that MayUseKey has denied.
+func (u *User) RefusalOfKey(key []byte) *Refusal { return &Refusal{Key, string(key), u.Name} }
+
 // CoversPrefix reports whether one selector allows both this call and the use of every key that begins with prefix.
 func (u *User) CoversPrefix(spec *command.Spec, args [][]byte, prefix string, use command.KeyUse) bool {
 	need := needed(use)

@@ -33,14 +33,7 @@ func TestGuides(t *testing.T) {
 	if strings.ReplaceAll(string(template), "NAME", "ring") != ring || strings.Count(ring, "\n") >= 100 {
 		t.Error("the example must be that of evald new --module, in under 100 lines", err)
 	}
-	c.want("ring", "FUNCTION LOAD", ring)
-	for _, step := range strings.Split(guide[1]+blocks(t, "probabilistic.md")[0], "> ")[1:] {
-		line, want, _ := strings.Cut(strings.TrimSpace(step), "\n")
-		c.send(line)
-		if got := strings.TrimSpace(c.receive().String()); got != want {
-			t.Errorf("%s: %s", line, got)
-		}
-	}
+	playGuide(c, []string{ring, guide[1] + blocks(t, "probabilistic.md")[0]})
 	second := regexp.MustCompile("local Ring = .*").ReplaceAllLiteralString(ring, guide[2]) +
 		"module.command{syntax = 'SUM key', flags = {'no-writes'}, callback = function(k) return {double = Ring.open(k).sum} end}"
 	c.want("ring", "FUNCTION LOAD REPLACE", second)

@@ -6,6 +6,8 @@
 ---@field command fun(description: redis.ModuleCommand) declares a command
 ---@field parameter fun(description: redis.Parameter): (fun(): any) declares MODULE.NAME for CONFIG, and returns its getter
 ---@field check fun(value: any, message: string): any returns the value, or raises the error if it is nil or false
+---@field key fun(...: number|string): string encodes a tuple as a map's key that sorts as the tuple does
+---@field unkey fun(key: string): ... decodes the result of module.key
 ---@field block fun(seconds: number) runs the command again when one of its keys changes; 0 waits without a timeout
 ---@field notify fun(event: string, key: string) sends a keyspace event
 ---@field protocol fun(): integer the caller's RESP version
@@ -39,7 +41,7 @@
 ---@class redis.TypeDescription
 ---@field name string what TYPE replies
 ---@field version? integer of the layout
----@field fields? string[] the names of a value's numbers
+---@field fields? string[] names, each with an optional type: 'count', 'label:string', 'id:int64'
 ---@field upgrade? fun(value: redis.Value, from: integer) converts a value of an older version
 ---@field rdb? redis.RDB
 
@@ -52,11 +54,33 @@
 ---@field open fun(key: string): redis.Value? raises WRONGTYPE for another type
 ---@field find fun(key: string): redis.Value?, boolean? returns nil, true for another type
 ---@field create fun(key: string): redis.Value returns an empty value
+---@field search fun(query: redis.TermQuery): string[] returns the keys of the matching values that the caller may read, in order
+
+---@alias redis.Term string|{prefix: string}
+
+---@class redis.TermQuery
+---@field all? (redis.Term|redis.Term[])[] a value has each term, and one term of each list
+---@field any? redis.Term[] it has at least one
+---@field none? redis.Term[] it has none
 
 ---@class redis.Value
 ---@field buffer fun(self: redis.Value, n: integer): redis.Buffer
 ---@field delete fun(self: redis.Value)
----@field [string] number
+---@field map fun(self: redis.Value, n: integer): redis.Map
+---@field terms fun(self: redis.Value): string[]
+---@field set_terms fun(self: redis.Value, terms: string[]) replaces the terms by which Type.search finds the value
+---@field [string] any
+
+---@class redis.Map
+---@field get fun(self: redis.Map, key: string): string?
+---@field set fun(self: redis.Map, key: string, value: string): boolean whether the key is new
+---@field delete fun(self: redis.Map, key: string): boolean whether the key existed
+---@field count fun(self: redis.Map, from?: string, to?: string): integer
+---@field rank fun(self: redis.Map, key: string): integer, boolean the rank that the key has or would have, and whether it exists
+---@field at fun(self: redis.Map, rank: integer): string?, string? the key and value at a rank; -1 is the last
+---@field range fun(self: redis.Map, from?: string, to?: string, limit?: integer, reverse?: boolean): string[], string[]
+---@field slice fun(self: redis.Map, first: integer, last: integer, reverse?: boolean): string[], string[]
+---@field delete_range fun(self: redis.Map, from?: string, to?: string, limit?: integer): integer
 
 ---@alias redis.Getter fun(self: redis.Buffer, offset: integer): number
 ---@alias redis.Setter fun(self: redis.Buffer, offset: integer, n: number)

@@ -1,0 +1,133 @@
+package scripting
+
+// The fields of a module's values. Field i has the 8 bytes at offset 8*i of buffer 0. The text of a string field is an
+// entry of the map stringFields instead, under the byte i.
+
+import (
+	"encoding/binary"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/evald/evald/scripting/internal/signature"
+	"github.com/evald/evald/scripting/lua"
+)
+
+type fieldType uint8
+
+const (
+	numberField fieldType = iota
+	stringField
+)
+
+// declareFields reads the fields of module.type: names, each with an optional type after a colon.
+func (t *dataType) declareFields(d declaration) {
+	list := d.get("fields", lua.KindTable).Table()
+	if list == nil {
+		return
+	}
+	each(list, func(_, _ lua.Value) {
+		v := list.GetInt(len(t.fields) + 1)
+		name, typeName, typed := strings.Cut(plainText(v), ":")
+		d.require(v.IsString() && signature.IsName(name) && !slices.Contains(t.fields, name) && len(t.fields) < maxFields,
+			"fields must be a list of up to 256 distinct names")
+		typ := numberField
+		if typed {
+			i := slices.Index([]string{"number", "string"}, typeName)
+			d.require(i >= 0, "field "+name+" must have the type number, string or int64")
+			typ, v = fieldType(i), lua.Nil
+		}
+		t.fields, t.fieldTypes, t.names = append(t.fields, name), append(t.fieldTypes, typ), append(t.names, v)
+	})
+	d.require(!slices.Contains(t.fields, "buffer") && !slices.Contains(t.fields, "delete"),
+		"buffer and delete are methods, and cannot be fields")
+}
+
+// fieldOffset returns where the field that argument 2 names lies in buffer 0.
+func (h *valueHandle) fieldOffset(c *lua.Call) int {
+	i := slices.Index(h.typ.fields, c.CheckString(2))
+	if i < 0 {
+		c.Errorf("type %s has no field '%s'", h.typ.Name, c.CheckString(2))
+	}
+	return i * fieldBytes
+}
+
+func fieldAt(b []byte, at int) lua.Value {
+	if at+fieldBytes > len(b) {
+		return lua.Int(0)
+	}
+	return lua.Number(math.Float64frombits(binary.LittleEndian.Uint64(b[at:])))
+}
+
+// quickOffset is fieldOffset and live for the common case. It returns -1 in any other.
+func (h *valueHandle) quickOffset(name lua.Value) int {
+	if h.frame == h.vm.run.frame && h.stamp == h.vm.stamp() && h.m.Exists() {
+		for i, field := range h.typ.names {
+			if lua.Same(field, name) {
+				return i * fieldBytes
+			}
+		}
+	}
+	return -1
+}
+
+// Field implements lua.Record.
+func (h *valueHandle) Field(name lua.Value) (lua.Value, bool) {
+	if at := h.quickOffset(name); at >= 0 {
+		return fieldAt(h.m.Buffer(0), at), true
+	}
+	return lua.Nil, false
+}
+
+// SetField implements lua.Record. It leaves the run's first write, and the checks of limits, to setField.
+func (h *valueHandle) SetField(name, v lua.Value) bool {
+	at := h.quickOffset(name)
+	if at < 0 || !h.writable || !h.vm.run.script.Wrote || !v.IsNumber() || h.frame.unsettled >= settleAfter ||
+		at+fieldBytes > len(h.m.Buffer(0)) {
+		return false
+	}
+	h.store(at, v)
+	h.frame.unsettled += modulePage
+	return true
+}
+
+func (h *valueHandle) store(at int, v lua.Value) {
+	binary.LittleEndian.PutUint64(h.m.Edit(0, at, at+fieldBytes)[at:], math.Float64bits(v.Number()))
+}
+
+func (hs *handles) getField(c *lua.Call) int {
+	h := checkValue(c)
+	if method := hs.value.methods.Get(c.Arg(2)); !method.IsNil() && !slices.Contains(h.typ.fields, c.Arg(2).Str()) {
+		return c.Return1(method)
+	}
+	at := h.fieldOffset(c)
+	if h.typ.fieldTypes[at/fieldBytes] == stringField {
+		if text := hs.entry(c, &mapHandle{h, stringFields}, []byte{byte(at / fieldBytes)}); !text.IsNil() {
+			return c.Return1(text)
+		}
+		return c.Return1(c.NewText(""))
+	}
+	return c.Return1(fieldAt(hs.live(c, h).Buffer(0), at))
+}
+
+func (hs *handles) setField(c *lua.Call) int {
+	h := checkValue(c)
+	at, v := h.fieldOffset(c), c.Arg(3)
+	if h.typ.fieldTypes[at/fieldBytes] == stringField {
+		if !v.IsString() {
+			c.Errorf("field '%s' takes a string, not %s", c.CheckString(2), v.TypeName())
+		}
+		hs.setEntry(c, &mapHandle{h, stringFields}, []byte{byte(at / fieldBytes)}, v.Bytes())
+		return 0
+	}
+	if !v.IsNumber() {
+		c.Errorf("field '%s' takes a number, not %s", c.CheckString(2), v.TypeName())
+	}
+	m := hs.mutable(c, h)
+	if len(m.Buffer(0)) < at+fieldBytes {
+		m.Resize(0, len(h.typ.fields)*fieldBytes)
+	}
+	h.store(at, v)
+	hs.wrote(c, fieldBytes)
+	return 0
+}

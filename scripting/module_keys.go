@@ -1,0 +1,147 @@
+package scripting
+
+// Which keys a module's code may open. command.Check has allowed those that a command's syntax declares. Any other key is
+// checked when it is opened, and again before its first change, as if redis.call had named it.
+
+import (
+	"bytes"
+
+	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine"
+	"github.com/evald/evald/scripting/lua"
+)
+
+// frameKey is a key that a frame may read.
+type frameKey struct {
+	name       []byte
+	db         *engine.DB
+	writable   bool
+	undeclared bool // it may become writable
+	value      *valueHandle
+}
+
+type keyInDB struct {
+	db   *engine.DB
+	name string
+}
+
+// openedKeyBytes is what an undeclared key and its handle take besides the name.
+const openedKeyBytes = 400
+
+// keyClient is a command.Client with key permissions and client tracking.
+type keyClient interface {
+	// MayUseKey reports whether one selector of the user allows both the call and this use of the key. A nil spec is any call.
+	MayUseKey(spec *command.Spec, args [][]byte, key []byte, use command.KeyUse) bool
+	// RefuseKey logs and returns the refusal of a key.
+	RefuseKey(x *command.Ctx, key []byte) error
+	// TrackRead notes a read for client tracking.
+	TrackRead(x *command.Ctx)
+}
+
+// valueAccess are the calls that stand for opening and changing an undeclared key. They are in no command table.
+type valueAccess struct{ read, write command.Spec }
+
+func newValueAccess() *valueAccess {
+	return &valueAccess{
+		read:  command.Spec{Name: "open-value", Arity: 2, Flags: command.ReadOnly, Keys: command.FirstArg(command.RO | command.Access)},
+		write: command.Spec{Name: "change-value", Arity: 2, Flags: command.Grows, Keys: command.FirstArg(command.RW | command.Update)},
+	}
+}
+
+// keyFrame returns the frame in which keys are opened. A function, trigger or job gets one at its first use.
+func (hs *handles) keyFrame(c *lua.Call) *moduleFrame {
+	u := &hs.run
+	if u.frame == nil && u.active && hs.loading == nil {
+		f := u.pushFrame()
+		if f.inScript = true; u.callback == nil {
+			f.spec, f.argv = u.caller.Spec, u.caller.Args
+		}
+	}
+	if u.frame == nil || u.frame.cmd == nil && !u.frame.inScript {
+		c.Errorf("keys can only be opened by a command, function, trigger or timer")
+	}
+	return u.frame
+}
+
+// key returns the key that argument i names, or raises an error. Of a key that was declared twice, it prefers a writable use.
+func (hs *handles) key(c *lua.Call, f *moduleFrame, i int) (found *frameKey) {
+	name := c.CheckBytes(i)
+	c.Steps(len(f.keys) / 4)
+	for j := range f.keys {
+		if k := &f.keys[j]; bytes.Equal(k.name, name) && (found == nil || k.writable) {
+			found = k
+		}
+	}
+	if found != nil {
+		return found
+	}
+	db := hs.run.ctx.DB
+	if found = f.undeclared[keyInDB{db, string(name)}]; found != nil {
+		return found
+	}
+	c.Charge(openedKeyBytes + 2*len(name))
+	c.Steps(8)
+	found = &frameKey{name: bytes.Clone(name), db: db, undeclared: true}
+	if refusal := hs.admit(c, f, found, &hs.access.read, true); refusal != "" {
+		hs.throw(c, refusal)
+	}
+	if f.undeclared == nil {
+		f.undeclared = map[keyInDB]*frameKey{}
+	}
+	f.undeclared[keyInDB{db, string(name)}] = found
+	return found
+}
+
+// makeWritable returns why a key may not be changed, or "". With log, ACL LOG gets a refusal.
+func (hs *handles) makeWritable(c *lua.Call, f *moduleFrame, k *frameKey, log bool) (refusal string) {
+	switch {
+	case k.writable:
+	case !k.undeclared:
+		return textReadOnlyKey
+	default:
+		refusal = hs.admit(c, f, k, &hs.access.write, log)
+		k.writable = refusal == ""
+	}
+	return refusal
+}
+
+// admit returns the error with which redis.call would refuse this access, or "".
+func (hs *handles) admit(c *lua.Call, f *moduleFrame, k *frameKey, access *command.Spec, log bool) string {
+	if !hs.taping() {
+		return hs.checkAccess(f, k, access, log)
+	}
+	hs.state.Hold()
+	defer hs.state.Release()
+	return hs.tapeValue(c, rawText(access.Name+" "+clip(k.name, keptWordBytes)), func() lua.Value {
+		return c.NewText(hs.checkAccess(f, k, access, log))
+	}).Str()
+}
+
+func (hs *handles) checkAccess(f *moduleFrame, k *frameKey, access *command.Spec, log bool) string {
+	x := hs.run.ctx
+	x.Spec, x.Args, x.DB = access, [][]byte{[]byte(access.Name), k.name}, k.db
+	client, known := x.Client.(keyClient)
+	if !hs.mayUse(f, k.name, access.Keys[0].Use) {
+		if known && log {
+			return client.RefuseKey(&x, k.name).Error()
+		}
+		return "NOPERM No permissions to access a key"
+	}
+	if err := command.CheckPermitted(&x); err != nil {
+		return err.Error()
+	}
+	if known {
+		client.TrackRead(&x)
+	}
+	if hs.run.explain {
+		hs.explainAccess(access, x.Args)
+	}
+	return ""
+}
+
+func (hs *handles) mayUse(f *moduleFrame, key []byte, use command.KeyUse) bool {
+	if client, ok := hs.run.ctx.Client.(keyClient); ok {
+		return client.MayUseKey(f.spec, f.argv, key, use)
+	}
+	return hs.run.ctx.Client.ReadsAllKeys(hs.run.caller)
+}

@@ -1,0 +1,259 @@
+package scripting
+
+// The methods of a value's ordered maps. module_value.go has the rule that they follow.
+
+import (
+	"bytes"
+	"math"
+
+	"github.com/evald/evald/engine"
+	"github.com/evald/evald/scripting/internal/signature"
+	"github.com/evald/evald/scripting/lua"
+)
+
+type mapHandle struct {
+	value *valueHandle
+	id    uint32
+}
+
+const (
+	stringFields  = math.MaxUint32 // the map that holds the fields of type string
+	entryOverhead = 16             // bytes of an entry besides its key and value
+	entryBatch    = 256            // entries that are read or removed without a break
+)
+
+func (hs *handles) mapMethods() []lua.Function {
+	return []lua.Function{
+		{Name: "get", Fn: func(c *lua.Call) int { return c.Return1(hs.entry(c, checkMap(c), checkMapKey(c, 2))) }},
+		{Name: "set", Fn: hs.mapSet}, {Name: "delete", Fn: hs.mapDelete}, {Name: "count", Fn: hs.mapCount},
+		{Name: "rank", Fn: hs.mapRank}, {Name: "at", Fn: hs.mapAt}, {Name: "range", Fn: hs.mapRange},
+		{Name: "slice", Fn: hs.mapSlice}, {Name: "delete_range", Fn: hs.mapDeleteRange},
+	}
+}
+
+// valueMap is value:map(n).
+func (hs *handles) valueMap(c *lua.Call) int {
+	h, id := checkValue(c), checkInteger(c, 2, 1, stringFields-1)
+	return c.Return1(keptHandle(&h.maps, id, func() lua.Value {
+		return hs.state.NewHandle(&mapHandle{h, uint32(id)}, hs.entries.meta, hs.entries.methods)
+	}))
+}
+
+func checkMap(c *lua.Call) *mapHandle {
+	m, ok := c.Arg(1).Host().(*mapHandle)
+	if !ok {
+		c.TypeError(1, "map")
+	}
+	return m
+}
+
+// checkMapKey refuses a number: as text it would sort 10 before 9.
+func checkMapKey(c *lua.Call, i int) []byte {
+	v := c.Arg(i)
+	if !v.IsString() {
+		c.ArgError(i, "a key must be a string, not "+v.TypeName()+"; module.key encodes numbers")
+	}
+	if len(v.Bytes()) > engine.MaxMapKey {
+		c.ArgError(i, "a key has at most 64 KB")
+	}
+	return v.Bytes()
+}
+
+func (hs *handles) liveMap(c *lua.Call, m *mapHandle) engine.ModuleMap {
+	return hs.live(c, m.value).Map(m.id)
+}
+
+// heldString copies b while the memory limit is held, so that b cannot move.
+func (hs *handles) heldString(c *lua.Call, b []byte) lua.Value {
+	if !hs.state.Room(len(b)) {
+		hs.state.Stop(lua.ErrMemory)
+	}
+	return c.NewString(b)
+}
+
+// entry returns the value of a key, or nil.
+func (hs *handles) entry(c *lua.Call, m *mapHandle, key []byte) lua.Value {
+	b, found := hs.liveMap(c, m).Get(key)
+	if !found {
+		return lua.Nil
+	}
+	hs.state.Hold()
+	v := hs.heldString(c, b)
+	hs.state.Release()
+	c.Steps(len(b) / bytesPerStep)
+	return v
+}
+
+// mapSet is map:set(key, value).
+func (hs *handles) mapSet(c *lua.Call) int {
+	m, key := checkMap(c), checkMapKey(c, 2)
+	return c.Return1(lua.Bool(hs.setEntry(c, m, key, c.CheckKind(3, lua.KindString).Bytes())))
+}
+
+func (hs *handles) setEntry(c *lua.Call, m *mapHandle, key, value []byte) bool {
+	if len(value) > engine.MaxMapValue {
+		hs.throw(c, "ERR a value in a map has at most 512 MB")
+	}
+	x := hs.mutable(c, m.value).Map(m.id)
+	size := len(key) + len(value) + entryOverhead
+	if old, found := x.Get(key); !found {
+		hs.grow(c, size)
+	} else if bytes.Equal(old, value) {
+		return false
+	} else {
+		hs.grow(c, len(value)-len(old))
+	}
+	added, err := x.Set(key, value)
+	if err != nil {
+		hs.throw(c, err.Error())
+	}
+	hs.wrote(c, size)
+	return added
+}
+
+// mapDelete is map:delete(key).
+func (hs *handles) mapDelete(c *lua.Call) int {
+	m, key := checkMap(c), checkMapKey(c, 2)
+	x := hs.mutable(c, m.value).Map(m.id)
+	old, found := x.Get(key)
+	if found {
+		size := len(key) + len(old) + entryOverhead
+		hs.grow(c, -size)
+		x.Delete(key)
+		hs.wrote(c, size)
+	}
+	return c.Return1(lua.Bool(found))
+}
+
+// bounds returns the ranks from <= i < to of the keys between arguments 2 and 3, both included. nil is an open end.
+func (hs *handles) bounds(c *lua.Call, m *mapHandle) (from, to int) {
+	x := hs.liveMap(c, m)
+	if to = x.Len(); c.Has(2) {
+		from, _ = x.Rank(checkMapKey(c, 2))
+	}
+	if c.Has(3) {
+		var found bool
+		if to, found = x.Rank(checkMapKey(c, 3)); found {
+			to++
+		}
+	}
+	return from, max(from, to)
+}
+
+func optLimit(c *lua.Call, i int) int {
+	if !c.Has(i) {
+		return math.MaxInt
+	}
+	return checkOffset(c, i)
+}
+
+// mapCount is map:count([from, to]).
+func (hs *handles) mapCount(c *lua.Call) int {
+	from, to := hs.bounds(c, checkMap(c))
+	return c.Return1(lua.Int(to - from))
+}
+
+// mapRank is map:rank(key).
+func (hs *handles) mapRank(c *lua.Call) int {
+	m, key := checkMap(c), checkMapKey(c, 2)
+	rank, found := hs.liveMap(c, m).Rank(key)
+	return c.Return2(lua.Int(rank+1), lua.Bool(found))
+}
+
+func checkRank(c *lua.Call, i int) int {
+	return checkInteger(c, i, -signature.MaxInteger, signature.MaxInteger)
+}
+
+// fromStart converts a rank of Lua, which counts from 1 or back from -1, to one from 0.
+func fromStart(rank, n int) int {
+	if rank < 0 {
+		return n + rank
+	}
+	return rank - 1
+}
+
+// mapAt is map:at(rank).
+func (hs *handles) mapAt(c *lua.Call) int {
+	m, rank := checkMap(c), checkRank(c, 2)
+	x, key, value := hs.liveMap(c, m), lua.Nil, lua.Nil
+	size := 0
+	hs.state.Hold()
+	x.Walk(fromStart(rank, x.Len()), false, func(k, v []byte) bool {
+		key, value, size = hs.heldString(c, k), hs.heldString(c, v), len(v)
+		return false
+	})
+	hs.state.Release()
+	c.Steps(size / bytesPerStep)
+	return c.Return2(key, value)
+}
+
+// mapRange is map:range([from, to, limit, reverse]).
+func (hs *handles) mapRange(c *lua.Call) int {
+	m, limit, reverse := checkMap(c), optLimit(c, 4), c.Arg(5).Truthy()
+	from, to := hs.bounds(c, m)
+	n := min(to-from, limit)
+	if reverse {
+		from = to - 1
+	}
+	return c.Return2(hs.collect(c, m, from, n, reverse, true))
+}
+
+// mapSlice is map:slice(first, last[, reverse]).
+func (hs *handles) mapSlice(c *lua.Call) int {
+	m, first, last, reverse := checkMap(c), checkRank(c, 2), checkRank(c, 3), c.Arg(4).Truthy()
+	n := hs.liveMap(c, m).Len()
+	first, last = max(fromStart(first, n), 0), min(fromStart(last, n), n-1)
+	if reverse {
+		return c.Return2(hs.collect(c, m, n-1-first, last-first+1, true, true))
+	}
+	return c.Return2(hs.collect(c, m, first, last-first+1, false, true))
+}
+
+// collect returns the keys, and perhaps the values, of up to n entries from a rank on.
+func (hs *handles) collect(c *lua.Call, m *mapHandle, rank, n int, down, withValues bool) (lua.Value, lua.Value) {
+	n = max(min(n, hs.liveMap(c, m).Len()), 0)
+	keys, values := c.NewTable(min(n, entryBatch), 0), c.NewTable(min(n, entryBatch), 0)
+	c.Push(lua.TableValue(keys)) // they count as live memory
+	c.Push(lua.TableValue(values))
+	for done := 0; done < n; {
+		x, size, start := hs.liveMap(c, m), 0, rank+done
+		if down {
+			start = rank - done
+		}
+		hs.state.Hold()
+		x.Walk(start, down, func(k, v []byte) bool {
+			done++
+			keys.SetInt(hs.state, done, hs.heldString(c, k))
+			if withValues {
+				values.SetInt(hs.state, done, hs.heldString(c, v))
+			}
+			size += len(k) + len(v) + 2*bytesPerStep
+			return done < n && size < 2*bytesPerStep*entryBatch
+		})
+		hs.state.Release()
+		c.Steps(size / bytesPerStep)
+	}
+	c.Pop(2)
+	return lua.TableValue(keys), lua.TableValue(values)
+}
+
+// mapDeleteRange is map:delete_range([from, to, limit]).
+func (hs *handles) mapDeleteRange(c *lua.Call) int {
+	m, limit := checkMap(c), optLimit(c, 4)
+	hs.mutable(c, m.value)
+	from, to := hs.bounds(c, m)
+	n := min(to-from, limit)
+	var key []byte
+	for range n {
+		x, size := hs.mutable(c, m.value).Map(m.id), 0
+		x.Walk(from, false, func(k, v []byte) bool {
+			key, size = append(key[:0], k...), len(k)+len(v)+entryOverhead
+			return false
+		})
+		hs.grow(c, -size)
+		x.Delete(key)
+		hs.wrote(c, size)
+		c.Steps(8)
+	}
+	return c.Return1(lua.Int(n))
+}

@@ -1,0 +1,106 @@
+package scripting
+
+// module.key and module.unkey: tuples as strings whose bytes sort as the tuples do. Modules store these strings, so the
+// encoding never changes. Each element is a tag and its bytes:
+//
+//	0x10  a number: its 8 bytes, big-endian, with the sign bit flipped, or all bits if it is negative
+//	0x20  a 64-bit integer: 8 bytes, big-endian, with the sign bit flipped
+//	0x30  a string, with 0xff after each zero byte, then a zero byte
+
+import (
+	"bytes"
+	"encoding/binary"
+	"math"
+
+	"github.com/evald/evald/engine"
+	"github.com/evald/evald/scripting/lua"
+)
+
+const (
+	tupleNumber = 0x10
+	tupleInt64  = 0x20
+	tupleString = 0x30
+
+	signBit = 1 << 63
+)
+
+// encodeTuple is module.key(...).
+func encodeTuple(c *lua.Call) int {
+	var room [128]byte
+	b := room[:0]
+	for i := 1; i <= c.N(); i++ {
+		switch v := c.Arg(i); {
+		case v.IsNumber() && !math.IsNaN(v.Number()):
+			bits := math.Float64bits(v.Number())
+			if v.Number() < 0 {
+				bits = ^bits
+			} else {
+				bits |= signBit
+			}
+			b = binary.BigEndian.AppendUint64(append(b, tupleNumber), bits)
+		case v.IsString() && len(v.Bytes()) <= engine.MaxMapKey:
+			b = append(b, tupleString)
+			for _, char := range v.Bytes() {
+				if b = append(b, char); char == 0 {
+					b = append(b, 0xff)
+				}
+			}
+			b = append(b, 0)
+		default:
+			c.ArgError(i, "a key consists of numbers other than NaN, 64-bit integers and strings of at most 64 KB")
+		}
+		if len(b) > engine.MaxMapKey {
+			c.ArgError(i, "a key has at most 64 KB")
+		}
+	}
+	c.Steps(len(b) / 16)
+	v, out := c.AllocString(len(b))
+	copy(out, b)
+	return c.Return1(v)
+}
+
+// decodeTuple is module.unkey(key).
+func decodeTuple(c *lua.Call) (n int) {
+	b := checkMapKey(c, 1)
+	c.Steps(len(b) / 16)
+	for ; len(b) > 0; n++ {
+		if !c.CheckStack(1) {
+			c.ArgError(1, "too many elements")
+		}
+		tag := b[0]
+		switch b = b[1:]; {
+		case tag == tupleNumber && len(b) >= 8:
+			bits := binary.BigEndian.Uint64(b)
+			if bits&signBit == 0 {
+				bits = ^bits
+			} else {
+				bits &^= signBit
+			}
+			c.Push(lua.Number(math.Float64frombits(bits)))
+			b = b[8:]
+		case tag == tupleString:
+			var text []byte
+			text, b = cutTupleString(c, b)
+			c.Push(c.NewString(text))
+		default:
+			c.ArgError(1, "not a result of module.key")
+		}
+	}
+	return n
+}
+
+func cutTupleString(c *lua.Call, b []byte) (text, rest []byte) {
+	for {
+		i := bytes.IndexByte(b, 0)
+		switch {
+		case i < 0:
+			c.ArgError(1, "not a result of module.key")
+		case i+1 < len(b) && b[i+1] == 0xff:
+			text, b = append(text, b[:i+1]...), b[i+2:]
+		case text == nil:
+			return b[:i], b[i+1:]
+		default:
+			return append(text, b[:i]...), b[i+1:]
+		}
+	}
+}
