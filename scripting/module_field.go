@@ -18,6 +18,7 @@ type fieldType uint8
 const (
 	numberField fieldType = iota
 	stringField
+	int64Field
 )
 
 // declareFields reads the fields of module.type: names, each with an optional type after a colon.
@@ -33,7 +34,7 @@ func (t *dataType) declareFields(d declaration) {
 			"fields must be a list of up to 256 distinct names")
 		typ := numberField
 		if typed {
-			i := slices.Index([]string{"number", "string"}, typeName)
+			i := slices.Index([]string{"number", "string", "int64"}, typeName)
 			d.require(i >= 0, "field "+name+" must have the type number, string or int64")
 			typ, v = fieldType(i), lua.Nil
 		}
@@ -52,12 +53,14 @@ func (h *valueHandle) fieldOffset(c *lua.Call) int {
 	return i * fieldBytes
 }
 
-func fieldAt(b []byte, at int) lua.Value {
+func fieldBits(b []byte, at int) uint64 {
 	if at+fieldBytes > len(b) {
-		return lua.Int(0)
+		return 0
 	}
-	return lua.Number(math.Float64frombits(binary.LittleEndian.Uint64(b[at:])))
+	return binary.LittleEndian.Uint64(b[at:])
 }
+
+func fieldAt(b []byte, at int) lua.Value { return lua.Number(math.Float64frombits(fieldBits(b, at))) }
 
 // quickOffset is fieldOffset and live for the common case. It returns -1 in any other.
 func (h *valueHandle) quickOffset(name lua.Value) int {
@@ -86,13 +89,13 @@ func (h *valueHandle) SetField(name, v lua.Value) bool {
 		at+fieldBytes > len(h.m.Buffer(0)) {
 		return false
 	}
-	h.store(at, v)
+	h.store(at, math.Float64bits(v.Number()))
 	h.frame.unsettled += modulePage
 	return true
 }
 
-func (h *valueHandle) store(at int, v lua.Value) {
-	binary.LittleEndian.PutUint64(h.m.Edit(0, at, at+fieldBytes)[at:], math.Float64bits(v.Number()))
+func (h *valueHandle) store(at int, bits uint64) {
+	binary.LittleEndian.PutUint64(h.m.Edit(0, at, at+fieldBytes)[at:], bits)
 }
 
 func (hs *handles) getField(c *lua.Call) int {
@@ -107,7 +110,11 @@ func (hs *handles) getField(c *lua.Call) int {
 		}
 		return c.Return1(c.NewText(""))
 	}
-	return c.Return1(fieldAt(hs.live(c, h).Buffer(0), at))
+	b := hs.live(c, h).Buffer(0)
+	if h.typ.fieldTypes[at/fieldBytes] == int64Field {
+		return c.Return1(hs.state.NewInt64(int64(fieldBits(b, at))))
+	}
+	return c.Return1(fieldAt(b, at))
 }
 
 func (hs *handles) setField(c *lua.Call) int {
@@ -120,14 +127,25 @@ func (hs *handles) setField(c *lua.Call) int {
 		hs.setEntry(c, &mapHandle{h, stringFields}, []byte{byte(at / fieldBytes)}, v.Bytes())
 		return 0
 	}
-	if !v.IsNumber() {
+	var bits uint64
+	switch {
+	case h.typ.fieldTypes[at/fieldBytes] == int64Field:
+		n, ok := v.ToInt64()
+		if bits = uint64(n); !ok {
+			c.Errorf("field '%s' takes an int64, or a whole number up to 2^53", c.CheckString(2))
+		}
+	case v.IsNumber():
+		bits = math.Float64bits(v.Number())
+	case v.IsInt64():
+		bits = math.Float64bits(c.CheckNumber(3))
+	default:
 		c.Errorf("field '%s' takes a number, not %s", c.CheckString(2), v.TypeName())
 	}
 	m := hs.mutable(c, h)
 	if len(m.Buffer(0)) < at+fieldBytes {
 		m.Resize(0, len(h.typ.fields)*fieldBytes)
 	}
-	h.store(at, v)
+	h.store(at, bits)
 	hs.wrote(c, fieldBytes)
 	return 0
 }

@@ -38,6 +38,8 @@ func encodeTuple(c *lua.Call) int {
 				bits |= signBit
 			}
 			b = binary.BigEndian.AppendUint64(append(b, tupleNumber), bits)
+		case v.IsInt64():
+			b = binary.BigEndian.AppendUint64(append(b, tupleInt64), uint64(v.Int64())^signBit)
 		case v.IsString() && len(v.Bytes()) <= engine.MaxMapKey:
 			b = append(b, tupleString)
 			for _, char := range v.Bytes() {
@@ -77,6 +79,9 @@ func decodeTuple(c *lua.Call) (n int) {
 				bits &^= signBit
 			}
 			c.Push(lua.Number(math.Float64frombits(bits)))
+			b = b[8:]
+		case tag == tupleInt64 && len(b) >= 8:
+			c.Push(c.State().NewInt64(int64(binary.BigEndian.Uint64(b) ^ signBit)))
 			b = b[8:]
 		case tag == tupleString:
 			var text []byte

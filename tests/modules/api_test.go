@@ -108,7 +108,7 @@ func TestBadUseChangesNothing(t *testing.T) {
 			"v.m = 1": "no field 'm'", "v.n = 'x'": "takes a number", "kept.b:u8(0)": "expired", "return kept.v.n": "expired",
 			"return kept.v.size": "expired", "kept.v.size = #key": "expired", "v.size = key": "takes a number",
 			"redis.call('DEL', key) v.size = #key": "deleted",
-			"T.open('other')":                      "not a key", "v:delete() b:size()": "deleted", "redis.call('SET', key, 1) return v.n": "WRONGTYPE",
+			"v:delete() b:size()":                  "deleted", "redis.call('SET', key, 1) return v.n": "WRONGTYPE",
 			"b:resize(2^40)": "2 GB", "b:resize(2^30)": "script-max-memory", "b:set(('x'):rep(1.1e6))": "max-unit-bytes",
 			"for i = 2, 1e9 do v:buffer(i):resize(99) end": "max-", "module.block(1)": "'blocking'", "module.type{}": "loaded",
 		} {

@@ -41,7 +41,7 @@ func TestGuideOfMaps(t *testing.T) {
 func mapLab(pieces map[string]string) string {
 	code := `#!lua name=maplab
 		local module = redis.register_module{}
-		local T = module.type{name = 'maplab', fields = {'n', 'label:string', 'map'}}
+		local T = module.type{name = 'maplab', fields = {'n', 'label:string', 'map', 'id:int64'}}
 		local function add(name, f)
 			local function run(key) return f(T.open(key) or T.create(key), key) end
 			module.command{syntax = 'M.' .. name .. ' key', callback = run}
@@ -81,6 +81,9 @@ func TestMapMethods(t *testing.T) {
 			"[1 2 3 4 5 6 7 8]"},
 		"fields": {"local empty = v.label v.label, v.n, v.map = 'text', 4, 5 return {empty, v.label, v.n, v.map, m:count()}",
 			"[ text 4 5 0]"},
+		"id": {"v.id = redis.int64.max v.id = v.id - 1 return {v.id, module.unkey(k(-v.id)), k(-v.id) < k(v.id)}",
+			"[9223372036854775806 -9223372036854775806 1]"},
+		"badid": {"v.id = 0.5", "ERR ...field 'id' takes an int64..."},
 		"terms": {"v:set_terms{'b', 'a', 'b'} return {v:terms(), T.search{any = {'a', 'x'}}, T.search{none = {{prefix = 'b'}}}}",
 			"[[a b] [terms] []]"},
 		"number":   {"m:set('kept', '') m:set(1, 'x')", "ERR ...a key must be a string, not number; module.key encodes numbers..."},

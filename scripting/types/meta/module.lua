@@ -6,7 +6,7 @@
 ---@field command fun(description: redis.ModuleCommand) declares a command
 ---@field parameter fun(description: redis.Parameter): (fun(): any) declares MODULE.NAME for CONFIG, and returns its getter
 ---@field check fun(value: any, message: string): any returns the value, or raises the error if it is nil or false
----@field key fun(...: number|string): string encodes a tuple as a map's key that sorts as the tuple does
+---@field key fun(...: any): string encodes a tuple as a map's key that sorts as the tuple does
 ---@field unkey fun(key: string): ... decodes the result of module.key
 ---@field block fun(seconds: number) runs the command again when one of its keys changes; 0 waits without a timeout
 ---@field notify fun(event: string, key: string) sends a keyspace event
