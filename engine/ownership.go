@@ -28,7 +28,7 @@ type Handover struct {
 	ID, Token uint64 // chosen by the source and by the target
 	Peer      int    // the other shard
 	Slots     slots.Set
-	Time      int64 // of the release or, in Prepared, of the source's request; unix us
+	Time      int64 // of the release or, in Prepared, of the source's last write; unix us
 }
 
 // Ownership returns nil unless the keyspace is a shard.

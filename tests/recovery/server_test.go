@@ -40,6 +40,7 @@ func (d drill) minority() {
 	d.status("!belongs to another cluster", c.Addrs[0])
 	stranger.Kill()
 
+	d.await(c.Addrs[2]+" is silent", c.Addrs[c.Leader(d)], "INFO", "replication")
 	c.Start(d, 2)
 	c.AwaitWhole(d)
 	d.evald("", "cluster", "failover", "--addr", c.Addrs[0], c.Addrs[2])

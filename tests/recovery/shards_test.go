@@ -98,8 +98,7 @@ func (d drill) restoreShards() {
 	d.evald("--shards 2", "restore", "--from", backup, "--dir", p.first.Dir(0))
 	p.first.Count = 2
 	p.first.Start(d, 0)
-	<-p.first.Nodes[0].Done
-	d.logs(p.first.Nodes[0], "stop all its nodes")
+	d.refuses(p.first.Nodes[0], "stop all its nodes")
 	p.joined.Nodes[0].Kill()
 	p.first.Start(d, 0)
 	d.healthy(p.a, p.first.Addr(1, 0), "1111")
@@ -157,8 +156,7 @@ func (d drill) firstWiped() {
 
 	old := d.lose(p.first.Cluster, 0)
 	p.first.Start(d, 0)
-	<-p.first.Nodes[0].Done
-	d.logs(p.first.Nodes[0], "evald cluster recover --addr "+p.b)
+	d.refuses(p.first.Nodes[0], "evald cluster recover --addr "+p.b)
 	d.status("!shard 0 is unavailable", p.b)
 
 	dir := p.first.Dir(0)
@@ -220,6 +218,25 @@ func (d drill) firstFromBackup() {
 	d.healthy(a, p.b, "1221")
 }
 
+// firstPassword forgets the password on the replacement. The joined shard has had it from shard 0's flags.
+func (d drill) firstPassword() {
+	first, a := d.replacement("--set", "requirepass=pw")
+	joined, b := d.replacement("--join", a)
+	first.Start(d, 0)
+	joined.Start(d, 0)
+	login := "redis://:pw@" + b
+	d.status(`\n1 `, login)
+	backup := d.backup(login)
+	d.lose(first.Cluster, 0)
+	next, c := d.replacement()
+	d.recover("!cannot be examined.*NOAUTH", "--addr", b, "--from", backup, "--dir", next.Dir(0))
+	d.recover("", "--addr", login, "--from", backup, "--dir", next.Dir(0))
+	next.Start(d, 0)
+	d.status("", login)
+	d.await("NOAUTH", b, "PING")
+	d.await("NOAUTH", c, "PING")
+}
+
 func (d drill) replace() {
 	p := d.pair()
 	backup := d.backup(p.a)
@@ -268,8 +285,7 @@ func (d drill) reset() {
 	d.lose(p.joined.Cluster, 0)
 	next, b := d.replacement("--join", p.a)
 	next.Start(d, 0, "--reset-shard", "5")
-	<-next.Nodes[0].Done
-	d.logs(next.Nodes[0], "no shard 5")
+	d.refuses(next.Nodes[0], "no shard 5")
 	next.Start(d, 0, "--reset-shard", "1")
 	d.await("shard:1\r\nshards:2", b, "INFO", "cluster")
 	d.healthy(p.a, b, "11--")

@@ -26,7 +26,7 @@ var rows = map[string]map[string]func(drill){
 	"a majority of nodes is lost for good":                           {"majority": drill.majority},
 	"all machines of a sharded cluster are lost":                     {"restore-shards": drill.restoreShards},
 	"a shard is down, and you need a backup or an export":            {"partial": drill.partial},
-	"the machine of shard 0 is lost or wiped": {"first": drill.firstWiped,
+	"the machine of shard 0 is lost or wiped": {"first": drill.firstWiped, "first-password": drill.firstPassword,
 		"first-unnoticed": drill.firstWipedUnnoticed, "first-backup": drill.firstFromBackup},
 	"another shard is lost, and there is a replacement":  {"replace": drill.replace, "source-lost": drill.sourceLost},
 	"another shard is lost, and there is no replacement": {"target-lost": drill.targetLost},
@@ -211,6 +211,13 @@ func (d drill) lose(c *proctest.Cluster, machine int) string {
 	old := filepath.Join(d.TempDir(), "old")
 	d.must(os.Rename(c.Dir(machine), old))
 	return old
+}
+
+// refuses waits until a process has ended with a message.
+func (d drill) refuses(p *proctest.Process, want string) {
+	d.Helper()
+	d.logs(p, want)
+	<-p.Done
 }
 
 func (d drill) logs(p *proctest.Process, want string) {

@@ -48,6 +48,7 @@ type Message struct {
 	Seq       uint64
 	Time      int64 // the sender's server time, or that of the release, in unix us
 	Echo      int64 // the Time of the message that this one answers
+	LastWrite int64 `json:",omitempty"` // in Prepare: the source's; 0 from release 0.2
 	Catalog   uint64
 	Epoch     uint64
 	Slots     *slots.Set
@@ -60,6 +61,7 @@ type Message struct {
 type Host interface {
 	Uptime() time.Duration
 	NowMicros() int64 // server time
+	LastWrite() int64 // the server time of the newest write, which a copy of the store has as its timestamp
 	Random() uint64
 	Catalog() uint64 // version
 	// Send must not block.

@@ -196,6 +196,10 @@ func (l *loss) apply(plan *recovery.Plan) {
 // verify compares each key with every copy of it that has survived.
 func (l *loss) verify() {
 	for slot, owner := range l.owner {
+		if l.misdated(slot) {
+			l.seen["misdated"]++
+			continue
+		}
 		got, onlyBackup := &l.shards[owner].durable, true
 		for _, s := range l.survivors {
 			writes, kind := s.whole(slot)
@@ -215,6 +219,15 @@ func (l *loss) verify() {
 			l.verifyFragments(slot, got)
 		}
 	}
+}
+
+// misdated reports the exception that docs/recovery.md states: a prepared copy has the time of a write that its source never
+// committed, because a deposed leader made it or an outage lost it, and the source's later writes have earlier times.
+func (l *loss) misdated(slot int) bool {
+	return slices.ContainsFunc(l.survivors, func(s survivor) bool {
+		h := s.own.Prepared
+		return h != nil && h.Slots.Has(slot) && slices.Contains(l.shards[h.Peer].misdated, h.Time)
+	})
 }
 
 // whole returns the last write of each key if the copy has all of a slot, and in which way it has them.

@@ -68,6 +68,8 @@ type simShard struct {
 	time           int64         // server time minus true time in ns, when the last leader ended
 	past           []state       // the durable ones
 	gone           bool          // for good
+	misdated       []int64       // times in Prepare that are not of its history: see loss.misdated
+	told           []int64       // all times in Prepare
 }
 
 type packet struct {
@@ -146,6 +148,13 @@ func (n *node) Written() uint64              { return n.synced + uint64(len(n.lo
 func (n *node) Freeze(set *slots.Set)        { n.frozen = *set }
 func (n *node) Ended(s *Status)              { n.seen[string(s.State)]++ }
 
+func (n *node) LastWrite() int64 {
+	if len(n.log) > 0 {
+		return n.log[len(n.log)-1].time
+	}
+	return n.shards[n.number].durable.time
+}
+
 func (n *node) Catalog() uint64 {
 	if n.bug == "catalog ignored" {
 		return 0
@@ -191,6 +200,12 @@ func (n *node) Send(to int, m Message) {
 		m.Time = m.Echo
 	case n.bug == "epoch ignored":
 		m.Epoch = 0
+	}
+	if s := &n.shards[n.number]; m.Kind == Prepare {
+		s.told = append(s.told, m.LastWrite)
+		if s.leader != n && len(n.log) > 0 {
+			s.misdated = append(s.misdated, m.LastWrite)
+		}
 	}
 	last := &n.arrival[n.number][to]
 	*last = max(*last, n.now+n.delay(3*ms))

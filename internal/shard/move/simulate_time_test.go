@@ -52,6 +52,11 @@ func (n *node) startClock() {
 		return
 	}
 	n.outage = n.now
+	for _, told := range n.shards[n.number].told {
+		if s := &n.shards[n.number]; n.clock.Micros < told {
+			s.misdated = append(s.misdated, told)
+		}
+	}
 	if behind := time.Duration(n.wall() - n.clock.Nanos); behind > time.Second {
 		n.failf("outage: shard %d resumes %v behind its wall clock", n.number, behind)
 	}

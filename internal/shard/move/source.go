@@ -187,7 +187,7 @@ func (m *Machine) copy(e *export, now time.Duration) (more bool) {
 		m.thaw(e, "the target did not prepare within 1 s")
 	case e.State == Frozen:
 		if drained(p) && (e.asked == 0 || e.asked != e.seq) {
-			m.send(e, Message{Kind: Prepare, Usage: m.host.Usage(&e.Slots)})
+			m.send(e, Message{Kind: Prepare, Usage: m.host.Usage(&e.Slots), LastWrite: m.host.LastWrite()})
 			e.asked = e.seq
 		}
 	case now-e.catalogOK > timeout:

@@ -117,7 +117,8 @@ func (m *Machine) take(in *imported, msg *Message) error {
 		return err
 	}
 	h := in.Handover
-	h.Time = msg.Time // by which a recovery compares this copy with the source's
+	// A recovery compares this with the timestamp of a copy of the source. After an outage that may be before msg.Time again.
+	h.Time = cmp.Or(msg.LastWrite, msg.Time)
 	m.save(func(o *engine.Ownership) { o.Prepared = &h })
 	in.Keys, in.KeysCopied = msg.Usage.Keys, msg.Usage.Keys
 	m.enter(in.Status, InDoubt, "")

@@ -302,7 +302,9 @@ func (p *planner) finish(known *topo.Table) {
 	var epoch uint64
 	for _, c := range p.copies {
 		epoch, p.Time = max(epoch, c.Epoch), max(p.Time, c.Time)
-		if p.does(0, Rebuild) && (p.Catalog == nil || c.Catalog > p.Catalog.Catalog) {
+		// Only the other shards store a password that shard 0 had from a flag. A running one must not lose it.
+		if p.does(0, Rebuild) && (p.Catalog == nil || cmp.Or(cmp.Compare(c.Catalog, p.Catalog.Catalog),
+			compareBools(c.Running, p.Catalog.Running)) > 0) {
 			p.Catalog = c
 		}
 	}

@@ -185,6 +185,13 @@ func (mv *slotMoves) Durable() uint64             { return mv.sh.host.Store.Dura
 
 func (mv *slotMoves) Export(set *slots.Set) move.Exporter { return mv.Keyspace.Export(set) }
 
+func (mv *slotMoves) LastWrite() int64 {
+	if mv.TurnTouched() {
+		return mv.NowMicros()
+	}
+	return mv.Timestamp()
+}
+
 func (mv *slotMoves) Written() uint64 {
 	if !mv.sh.host.Store.Persistent() {
 		return 0
