@@ -70,13 +70,13 @@ func TestDrills(t *testing.T) {
 	var running sync.WaitGroup
 	turns := make(chan struct{}, 4) // they mostly wait, so more than t.Parallel would allow on a small machine
 	for _, drills := range rows {
-		for name, run := range drills {
-			running.Go(func() {
-				turns <- struct{}{}
-				defer func() { <-turns }()
+		running.Go(func() { // a row's drills run in sequence: two replicated clusters at once can stall the disk
+			turns <- struct{}{}
+			defer func() { <-turns }()
+			for name, run := range drills {
 				t.Run(name, func(t *testing.T) { run(drill{t, bin}) })
-			})
-		}
+			}
+		})
 	}
 	running.Wait()
 }
