@@ -1,6 +1,7 @@
 package command
 
 import (
+	"math/big"
 	"math/rand/v2"
 	"strconv"
 	"testing"
@@ -36,8 +37,13 @@ func TestFixedAgreesWithBigFloat(t *testing.T) {
 		if string(got) != string(want) || err != wantErr {
 			t.Fatalf("%s + %s = %s, %v; want %s, %v", a, b, got, err, want, wantErr)
 		}
-		if _, ok := parseFixed(b); ok {
+		if x, ok := parseFixed(b); ok {
 			fast++
+			units := new(big.Int).Lsh(big.NewInt(int64(x.hi)), 64)
+			units.Add(units, new(big.Int).SetUint64(x.lo))
+			if f, _, ok := parseLongDouble(b); !ok || f.SetMantExp(f, 80).Cmp(new(big.Float).SetInt(units)) != 0 {
+				t.Fatalf("%s is read as %v units, want %v", b, units, f)
+			}
 		}
 		last = got
 	}
