@@ -14,18 +14,23 @@ type Spare struct {
 // maxSpare is how many bytes of buffers are kept. Each may have its share.
 const maxSpare = 16 << 20
 
+// minSpare is the size up to which a connection keeps its own output buffer.
+const minSpare = 16 << 10
+
 // take returns an empty buffer with room for at least n bytes. It has not much more than whole: a client is held responsible for
 // the size of its buffer.
 func (s *Spare) take(n, whole int) []byte {
-	if b := s.reuse(n, whole); b != nil {
-		return b
+	if n > keepBuffer {
+		if b := s.reuse(n, whole); b != nil {
+			return b
+		}
 	}
 	return make([]byte, 0, n)
 }
 
 // reuse is take, but it returns nil if no spare buffer fits.
 func (s *Spare) reuse(n, whole int) []byte {
-	if s == nil || n <= keepBuffer {
+	if s == nil {
 		return nil
 	}
 	i := slices.IndexFunc(s.bufs, func(b []byte) bool { return cap(b) >= n })
@@ -39,7 +44,7 @@ func (s *Spare) reuse(n, whole int) []byte {
 
 // put leaves b, which nobody uses any more, to others.
 func (s *Spare) put(b []byte) {
-	if s == nil || cap(b) <= keepBuffer || cap(b) > maxSpare/(1+s.More) {
+	if s == nil || cap(b) <= minSpare || cap(b) > maxSpare/(1+s.More) {
 		return
 	}
 	i := slices.IndexFunc(s.bufs, func(other []byte) bool { return cap(other) >= cap(b) })

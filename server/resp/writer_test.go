@@ -105,3 +105,18 @@ func TestWritersShareBuffers(t *testing.T) {
 		t.Errorf("a long reply allocates %v times", n)
 	}
 }
+
+// A connection releases a long buffer after each batch. The next batch must get it back, however many replies fill it.
+func TestLongRepliesReuseTheirBuffer(t *testing.T) {
+	for _, c := range []struct{ replies, size int }{{1, 20 << 10}, {30, 1 << 10}, {100, 1 << 10}, {1, 1 << 20}} {
+		w, value := Writer{Spare: &Spare{}}, make([]byte, c.size)
+		if n := testing.AllocsPerRun(20, func() {
+			for range c.replies {
+				w.Bulk(value)
+			}
+			w.Release()
+		}); n != 0 {
+			t.Errorf("%d replies of %d bytes: %v allocations", c.replies, c.size, n)
+		}
+	}
+}
