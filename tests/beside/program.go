@@ -19,7 +19,7 @@ const keys = 4
 const documentKey = keys - 1
 
 // cell is the key that holds a value of the module below, in pages. Its commands take long enough to be preempted
-// while they hold a handle.
+// while they hold a handle. A map has the text too, and a read finds the key by a term.
 const cell = keys - 2
 
 const cellModule = `#!lua name=cell
@@ -29,16 +29,21 @@ local function append(cell, text)
   local b = cell:buffer(1)
   local old = b:read()
   b:set('torn')
+  cell:set_terms{}
+  cell:map(1):set(old .. text, '')
   for _ = 1, 300 do end
   cell:buffer(2):resize(600 * #old)
   b:set(old .. text)
+  cell:set_terms{'cell'}
   return b:size()
 end
 module.command{syntax = 'CELL.SET key text', callback = function(key, text) append(Cell.create(key), text) return module.OK end}
 module.command{syntax = 'CELL.APPEND key text', callback = function(key, text) return append(Cell.open(key) or Cell.create(key), text) end}
 module.command{syntax = 'CELL.GET key', flags = {'no-writes'}, callback = function(key)
+  if #Cell.search{all = {'cell'}} == 0 then return nil end
   local cell = Cell.open(key)
-  return cell and cell:buffer(1):read()
+  local text = cell:buffer(1):read()
+  return cell:map(1):at(-1) == text and text or 'torn'
 end}`
 
 // A step is one thing that a program does.

@@ -91,7 +91,10 @@ func play(t *testing.T) {
 		r.playShards()
 		return
 	}
-	r.wait("the callbacks do not load", func() error { return ledger.Install(r.nodes[0].ask, ledger.Library) })
+	r.wait("the callbacks do not load", func() error {
+		_, err := r.nodes[0].ask("FUNCTION", "LOAD", "REPLACE", ledger.Shelf)
+		return errors.Join(err, ledger.Install(r.nodes[0].ask, ledger.Library))
+	})
 	r.world.last = time.Now()
 
 	ctx, stop := context.WithTimeout(context.Background(), time.Duration(*minutes*float64(time.Minute)))

@@ -225,10 +225,12 @@ redis.pcall('TDIGEST.CREATE', KEYS[3], 'COMPRESSION', 2)
 local n = redis.call('CMS.INCRBY', KEYS[1], 'item', 1)[1]
 redis.call('BF.INSERT', KEYS[2], 'CAPACITY', 4, 'EXPANSION', 16, 'ITEMS', n)
 redis.call('TDIGEST.ADD', KEYS[3], n)
+redis.call('SHELF.ADD', KEYS[4])
 return n`
 	countedScript = `if redis.call('EXISTS', unpack(KEYS)) == 0 then return '' end
 local n = redis.call('CMS.QUERY', KEYS[1], 'item')[1]
-return redis.call('BF.EXISTS', KEYS[2], n) == 1 and redis.call('TDIGEST.RANK', KEYS[3], 'inf')[1] == n and n or 'torn'`
+return redis.call('BF.EXISTS', KEYS[2], n) == 1 and redis.call('TDIGEST.RANK', KEYS[3], 'inf')[1] == n and
+  redis.call('SHELF.COUNT', KEYS[4]) == n and n or 'torn'`
 )
 
 // command returns what is sent for the operation.
@@ -242,7 +244,7 @@ func (op operation) command() []string {
 		return []string{"EVAL", casScript, "1", op.key, op.expect, op.value}
 	case "incr":
 		if op.kind == sketch {
-			return []string{"EVAL", countScript, "3", op.key, op.key + "b", op.key + "t"}
+			return []string{"EVAL", countScript, "4", op.key, op.key + "b", op.key + "t", op.key + "s"}
 		}
 		return []string{"INCR", op.key}
 	case "push":
@@ -263,7 +265,7 @@ func (op operation) command() []string {
 	case list:
 		return []string{"LRANGE", op.key, "0", "-1"}
 	case sketch:
-		return []string{"EVAL_RO", countedScript, "3", op.key, op.key + "b", op.key + "t"}
+		return []string{"EVAL_RO", countedScript, "4", op.key, op.key + "b", op.key + "t", op.key + "s"}
 	case document:
 		return []string{"JSON.RESP", op.key, "$[50:]"}
 	case pair:

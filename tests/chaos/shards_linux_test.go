@@ -99,8 +99,9 @@ func (s *shardRun) fill() {
 			return err
 		}
 		_, err = do("FUNCTION", "LOAD", "REPLACE", fmt.Sprintf(probeLibrary, 0))
+		_, shelf := do("FUNCTION", "LOAD", "REPLACE", ledger.Shelf)
 		library := strings.Replace(ledger.Library, "every = 20,", "every = 20, key = 'l:beat',", 1)
-		return errors.Join(err, ledger.Install(tagged(do), library), s.ballast("OK", "SET", "x"))
+		return errors.Join(err, shelf, ledger.Install(tagged(do), library), s.ballast("OK", "SET", "x"))
 	})
 }
 

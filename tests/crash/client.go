@@ -391,7 +391,7 @@ func read(conn *respclient.Client, db int) (*model, error) {
 			switch t := do("TYPE", key).String(); t {
 			case "string":
 				m.strings[key] = do("GET", key).String()
-			case "MBbloom--", "MBbloomCF", "CMSk-TYPE", "TopK-TYPE", "TDIS-TYPE":
+			case "MBbloom--", "MBbloomCF", "CMSk-TYPE", "TopK-TYPE", "TDIS-TYPE", "shelf":
 				m.strings[key] = do("EVAL_RO", countScript, "1", key).String()
 			case "ReJSON-RL":
 				m.strings[key] = do("JSON.GET", key).String()

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/testutil/ledger"
 	"github.com/evald/evald/internal/testutil/proctest"
 )
 
@@ -27,6 +28,9 @@ func start(t *testing.T, binary, dir, policy string) *proctest.Process {
 	}
 	t.Cleanup(s.Kill)
 	if err := s.Ready(time.Minute); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := proctest.Do(s.Addr, "FUNCTION", "LOAD", "REPLACE", ledger.Shelf); err != nil {
 		t.Fatal(err)
 	}
 	return s

@@ -16,6 +16,7 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/internal/testutil/ledger"
 	"github.com/evald/evald/server"
 	"github.com/evald/evald/tests/diff"
 )
@@ -150,8 +151,10 @@ func newWorld(t *testing.T) *world {
 	w.caller, w.killer, w.watcher, w.ear = dial(t, w.s), dial(t, w.s), dial(t, w.s), dial(t, w.s)
 	w.open()
 	w.caller.do("DEBUG", "SET-ACTIVE-EXPIRE", "0")
-	if v := w.caller.do("FUNCTION", "LOAD", library); v.Kind == '-' {
-		t.Fatal(v)
+	for _, source := range []string{library, ledger.Shelf} {
+		if v := w.caller.do("FUNCTION", "LOAD", source); v.Kind == '-' {
+			t.Fatal(v)
+		}
 	}
 	w.ear.do("HELLO", "3")
 	w.ear.do("CLIENT", "TRACKING", "ON", "BCAST")
