@@ -164,6 +164,9 @@ func (ms *modules) register(c *lua.Call) int {
 		{Name: "notify", Fn: ms.notify},
 		{Name: "protocol", Fn: func(c *lua.Call) int { return c.Return1(lua.Int(ms.run.commandFrame(c).proto)) }},
 	}...))
+	for _, f := range ms.handles.arrayFunctions() {
+		ms.state.SetField(api, f.Name, ms.state.NewNative(f.Name, f.Fn))
+	}
 	ok := ms.state.NewTable(0, 1)
 	ok.Set(ms.state, ms.values.ok, ms.values.okText)
 	ms.state.SetField(api, "OK", lua.TableValue(ok))

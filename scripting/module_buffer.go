@@ -13,9 +13,14 @@ import (
 	"github.com/evald/evald/scripting/lua"
 )
 
+// bufferHandle is a buffer of a value, or one outside of any: a scratch buffer or the bytes of a string.
 type bufferHandle struct {
-	value *valueHandle
+	value *valueHandle // nil: see bytes
 	id    uint32
+
+	self     lua.Value
+	bytes    []byte
+	constant bool // it is a string
 }
 
 // scalar is a type of number in a buffer.
@@ -37,6 +42,9 @@ func (hs *handles) bufferMethods() []lua.Function {
 		{Name: "resize", Fn: hs.bufferResize}, {Name: "read", Fn: hs.bufferRead}, {Name: "write", Fn: hs.bufferWrite},
 		{Name: "set", Fn: hs.bufferSet}, {Name: "find", Fn: hs.bufferFind},
 		{Name: "bit", Fn: hs.bufferBit}, {Name: "set_bit", Fn: hs.bufferSetBit}, {Name: "probe", Fn: hs.bufferProbe},
+		{Name: "array", Fn: hs.bufferArray}, {Name: "move", Fn: hs.bufferMove},
+		{Name: "bits", Fn: hs.bufferBits}, {Name: "set_bits", Fn: hs.bufferSetBits},
+		{Name: "count_bits", Fn: hs.bufferCountBits}, {Name: "next_bit", Fn: hs.bufferNextBit},
 		{Name: "i64", Fn: hs.bufferInt64}, {Name: "set_i64", Fn: hs.bufferSetInt64},
 	}
 	for _, s := range []scalar{
@@ -79,16 +87,70 @@ func checkOffset(c *lua.Call, i int) int { return checkInteger(c, i, 0, signatur
 
 // view returns a buffer from offset at on, where it must have n bytes.
 func (hs *handles) view(c *lua.Call, b *bufferHandle, at, n int) []byte {
-	buf := hs.live(c, b.value).Buffer(b.id)
+	buf := b.bytes
+	if b.value != nil {
+		buf = hs.live(c, b.value).Buffer(b.id)
+	}
 	if at+n > len(buf) {
-		c.Errorf("%s", fmt.Sprintf("%d bytes at offset %d are out of range: buffer %d has %d", n, at, b.id, len(buf)))
+		name := "the buffer"
+		if b.value != nil {
+			name = fmt.Sprint("buffer ", b.id)
+		}
+		c.Errorf("%s", fmt.Sprintf("%d bytes at offset %d are out of range: %s has %d", n, at, name, len(buf)))
 	}
 	return buf[at:]
 }
 
+func (hs *handles) checkWritable(c *lua.Call, b *bufferHandle) {
+	if b.value != nil {
+		hs.mutable(c, b.value)
+	} else if b.constant {
+		c.Errorf("the view of a string is read-only")
+	}
+}
+
+// changed is wrote for any kind of buffer.
+func (hs *handles) changed(c *lua.Call, b *bufferHandle, n int) {
+	if b.value != nil {
+		hs.wrote(c, n)
+	} else {
+		c.Steps(n / bytesPerStep)
+	}
+}
+
+// Peek implements lua.Memory.
+func (b *bufferHandle) Peek() []byte {
+	h := b.value
+	if h == nil {
+		return b.bytes
+	}
+	if h.frame != h.vm.run.frame || h.stamp != h.vm.stamp() || !h.m.Exists() {
+		return nil
+	}
+	return h.m.Buffer(b.id)
+}
+
+// Poke implements lua.Memory. It leaves the run's first write, and the checks of limits, to the natives.
+func (b *bufferHandle) Poke(at, n int) []byte {
+	h := b.value
+	switch {
+	case at+n > len(b.Peek()), b.constant:
+		return nil
+	case h == nil:
+		return b.bytes[at : at+n]
+	case !h.writable || !h.vm.run.script.Wrote || h.frame.unsettled >= settleAfter:
+		return nil
+	}
+	h.frame.unsettled += modulePage
+	return h.m.Edit(b.id, at, at+n)[at : at+n]
+}
+
 // patch returns n bytes of a buffer for the caller to change.
 func (hs *handles) patch(c *lua.Call, b *bufferHandle, at, n int) []byte {
-	hs.view(c, b, at, n)
+	if buf := hs.view(c, b, at, n); b.value == nil {
+		hs.checkWritable(c, b)
+		return buf[:n]
+	}
 	return hs.mutable(c, b.value).Edit(b.id, at, at+n)[at : at+n]
 }
 
@@ -130,7 +192,7 @@ func (hs *handles) setScalar(c *lua.Call, s *scalar) int {
 	var raw [8]byte
 	binary.LittleEndian.PutUint64(raw[:], bits)
 	copy(hs.patch(c, b, at, s.size), raw[:])
-	hs.wrote(c, s.size)
+	hs.changed(c, b, s.size)
 	return 0
 }
 
@@ -141,7 +203,7 @@ func (hs *handles) bufferInt64(c *lua.Call) int {
 func (hs *handles) bufferSetInt64(c *lua.Call) int {
 	b, at, n := checkBuffer(c), checkOffset(c, 2), c.CheckInt64(3)
 	binary.LittleEndian.PutUint64(hs.patch(c, b, at, 8), uint64(n))
-	hs.wrote(c, 8)
+	hs.changed(c, b, 8)
 	return 0
 }
 
@@ -150,12 +212,17 @@ func (hs *handles) bufferResize(c *lua.Call) int {
 	if n := c.CheckNumber(2); n > engine.MaxModuleBuffer {
 		hs.throw(c, "ERR cannot allocate "+lua.FormatNumber(n)+" bytes: a buffer must be smaller than 2 GB")
 	}
-	hs.wrote(c, hs.resize(c, b, checkOffset(c, 2)))
+	hs.changed(c, b, hs.resize(c, b, checkOffset(c, 2)))
 	return 0
 }
 
 // resize checks the memory limits before it allocates. It returns by how many bytes the size has changed.
 func (hs *handles) resize(c *lua.Call, b *bufferHandle, n int) int {
+	if b.value == nil {
+		hs.checkWritable(c, b)
+		b.resizeScratch(c, n)
+		return 0
+	}
 	m := hs.mutable(c, b.value)
 	old := len(m.Buffer(b.id))
 	if n > engine.MaxModuleBuffer {
@@ -185,16 +252,24 @@ func (hs *handles) bufferRead(c *lua.Call) int {
 func (hs *handles) bufferWrite(c *lua.Call) int {
 	b, at, text := checkBuffer(c), checkOffset(c, 2), c.CheckBytes(3)
 	hs.view(c, b, at, len(text))
-	hs.mutable(c, b.value).Write(b.id, at, text)
-	hs.wrote(c, len(text))
+	hs.write(c, b, at, text)
+	hs.changed(c, b, len(text))
 	return 0
+}
+
+func (hs *handles) write(c *lua.Call, b *bufferHandle, at int, text []byte) {
+	if b.value == nil {
+		copy(hs.patch(c, b, at, len(text)), text)
+	} else {
+		hs.mutable(c, b.value).Write(b.id, at, text)
+	}
 }
 
 func (hs *handles) bufferSet(c *lua.Call) int {
 	b, text := checkBuffer(c), c.CheckBytes(2)
 	changed := hs.resize(c, b, len(text))
-	b.value.m.Write(b.id, 0, text)
-	hs.wrote(c, max(changed, len(text)))
+	hs.write(c, b, 0, text)
+	hs.changed(c, b, max(changed, len(text)))
 	return 0
 }
 
@@ -222,7 +297,7 @@ func (hs *handles) bufferSetBit(c *lua.Call) int {
 	if on {
 		*p |= 1 << (i % 8)
 	}
-	hs.wrote(c, 1)
+	hs.changed(c, b, 1)
 	return 0
 }
 
@@ -233,7 +308,7 @@ func (hs *handles) bufferProbe(c *lua.Call) int {
 	c.Steps(n)
 	buf, changed := hs.view(c, b, 0, (modulus+7)/8), 0
 	if set {
-		hs.mutable(c, b.value)
+		hs.checkWritable(c, b)
 	}
 	var zeros [8]uint64
 	for ; n > 0; n -= len(zeros) {
@@ -250,11 +325,17 @@ func (hs *handles) bufferProbe(c *lua.Call) int {
 		if !set {
 			return c.Return1(lua.Bool(false))
 		}
+		if changed += found; b.value == nil {
+			for _, i := range zeros[:found] {
+				buf[i/8] |= 1 << (i % 8)
+			}
+			continue
+		}
 		b.value.m.SetBits(b.id, zeros[:found])
-		buf, changed = b.value.m.Buffer(b.id), changed+found
+		buf = b.value.m.Buffer(b.id)
 	}
 	if changed > 0 {
-		hs.wrote(c, changed*modulePage)
+		hs.changed(c, b, changed*modulePage)
 	}
 	return c.Return1(lua.Bool(changed == 0))
 }

@@ -172,6 +172,8 @@ func (hs *handles) writeFields(c *lua.Call, d *rdb.ModuleData) (size int) {
 			arg++
 		case letter != 's':
 			f.Float = c.CheckNumber(arg)
+		case isBuffer && b.value == nil: // Lua may change it again
+			f.String = append([]byte(nil), b.bytes...)
 		case isBuffer:
 			f.String = hs.view(c, b, 0, 0)
 		default:

@@ -38,6 +38,9 @@ type valueHandle struct {
 // also serves RDB callbacks, which run outside of any command.
 type handles struct {
 	*interpreter
+	work  *workspace
+	array class
+
 	value, buffer, entries class
 	access                 *valueAccess
 	explainAccess          func(spec *command.Spec, args [][]byte) // tells SCRIPT EXPLAIN of a use of an undeclared key
@@ -66,7 +69,8 @@ func (hs *handles) open() {
 	s.SetField(hs.buffer.meta, "__index", lua.TableValue(hs.buffer.methods))
 	hs.entries, hs.access = class{meta: hs.natives(nil), methods: hs.natives(hs.mapMethods())}, newValueAccess()
 	s.SetField(hs.entries.meta, "__index", lua.TableValue(hs.entries.methods))
-	for _, k := range []class{hs.value, hs.buffer, hs.entries} {
+	hs.openArrays()
+	for _, k := range []class{hs.array, hs.value, hs.buffer, hs.entries} {
 		s.SetField(k.meta, "__metatable", lua.Bool(false))
 		s.Protect(k.meta)
 		s.Protect(k.methods)
@@ -242,7 +246,7 @@ func checkValue(c *lua.Call) *valueHandle {
 func (hs *handles) valueBuffer(c *lua.Call) int {
 	h, id := checkValue(c), checkInteger(c, 2, 1, math.MaxUint32)
 	return c.Return1(keptHandle(&h.buffers, id, func() lua.Value {
-		return hs.state.NewHandle(&bufferHandle{h, uint32(id)}, hs.buffer.meta, hs.buffer.methods)
+		return hs.state.NewHandle(&bufferHandle{value: h, id: uint32(id)}, hs.buffer.meta, hs.buffer.methods)
 	}))
 }
 

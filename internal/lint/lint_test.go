@@ -45,7 +45,7 @@ func rooms() []room {
 		{"scripting/check", []string{"internal/trigger", "internal/search", "internal/jsondoc", "command", "project",
 			"scripting/...", "scripts"}},
 		{"scripting/types", []string{"command", "scripting/lua/..."}},
-		{"scripting", []string{"internal/base/namedrow", "internal/trigger", "internal/disclose", "internal/base/cputime",
+		{"scripting", []string{"internal/base/kernel", "internal/base/namedrow", "internal/trigger", "internal/disclose", "internal/base/cputime",
 			"internal/base/murmur", "github.com/zeebo/xxh3",
 			"internal/jsondoc", "engine", "command", structure, "scripting/...", "github.com/yuin/gopher-lua/..."}},
 		{"persistence/wal", []string{"internal/base/files", "github.com/cockroachdb/pebble/v2/vfs", "github.com/cespare/xxhash/v2"}},

@@ -12,13 +12,39 @@ type Record interface {
 	SetField(name, v Value) bool
 }
 
+// Sequence is Record for whole numbers as keys.
+type Sequence interface {
+	Element(i int) (Value, bool)
+	SetElement(i int, v Value) bool
+}
+
+// Memory is a host object with bytes, which the functions of MarkAccessor reach without a call frame. Its methods must not raise
+// an error: if they return nil, the function itself runs.
+type Memory interface {
+	// Peek returns all bytes for reading.
+	Peek() []byte
+	// Poke returns n bytes for the caller to change at once.
+	Poke(at, n int) []byte
+}
+
+// handleSize is about what a handle takes, with its host.
+const handleSize = int64(unsafe.Sizeof(userdata{})) + 64
+
+// Keep makes the handle v hold another value, which then counts for the byte budget as long as v can be reached.
+func (v Value) Keep(other Value) { v.userdata().kept = other.clean().p }
+
+// Allocate returns n zero values, and lets the host run meanwhile if they are many. The caller charges for them.
+func Allocate[T any](c *Call, n int) []T { return allot[T](c.s, n) }
+
 // NewHandle returns a userdata for host, charged to the byte budget. v:name() finds a function in methods without
 // asking meta, whose __index should give the same. Both tables must be protected.
 func (s *State) NewHandle(host any, meta, methods *Table) Value {
-	s.charge(int64(unsafe.Sizeof(userdata{})))
+	s.charge(handleSize)
 	s.ids++
 	u := &userdata{header: header{kind: tagUserdata}, id: s.ids, meta: meta, env: s.globals, methods: methods, host: host}
 	u.record, _ = host.(Record)
+	u.memory, _ = host.(Memory)
+	u.sequence, _ = host.(Sequence)
 	return Value{unsafe.Pointer(u), tagUserdata}
 }
 

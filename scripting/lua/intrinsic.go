@@ -1,9 +1,10 @@
 package lua
 
 // Intrinsics: the common cases of small library functions, computed without a call frame, which would cost more than
-// they do. An intrinsic never raises an error or allocates. It declines anything unusual, and the function itself runs.
+// they do. An intrinsic never raises an error or draws memory. It declines anything unusual, and the function itself runs.
 
 import (
+	"encoding/binary"
 	"math"
 	"unsafe"
 )
@@ -30,7 +31,75 @@ const (
 	intrinsicByte
 	intrinsicType
 	intrinsicIpairs
+	// Of a Memory and an offset, in the order of accessorNames. The same order follows for setting.
+	intrinsicU8
+	intrinsicU16
+	intrinsicU32
+	intrinsicI32
+	intrinsicF32
+	intrinsicF64
+	intrinsicSet
 )
+
+var (
+	accessorNames = [...]string{"u8", "u16", "u32", "i32", "f32", "f64"}
+	accessorSizes = [...]int{1, 2, 4, 4, 4, 8}
+)
+
+// MarkAccessors declares what the natives u8, u16, u32, i32, f32 and f64 in methods do for a Memory: m:u8(offset) reads a
+// little-endian number, and m:set_u8(offset, n) writes one that fits.
+func MarkAccessors(methods *Table) {
+	for i, name := range accessorNames {
+		methods.GetStr(name).native().intrinsic = intrinsicU8 + intrinsic(i)
+		methods.GetStr("set_" + name).native().intrinsic = intrinsicSet + intrinsic(i)
+	}
+}
+
+// peek is an accessor that reads.
+func peek(op intrinsic, b []byte, at int) (float64, bool) {
+	if at > len(b)-accessorSizes[op-intrinsicU8] {
+		return 0, false
+	}
+	switch b = b[at:]; op {
+	case intrinsicU8:
+		return float64(b[0]), true
+	case intrinsicU16:
+		return float64(binary.LittleEndian.Uint16(b)), true
+	case intrinsicU32:
+		return float64(binary.LittleEndian.Uint32(b)), true
+	case intrinsicI32:
+		return float64(int32(binary.LittleEndian.Uint32(b))), true
+	case intrinsicF32:
+		return float64(math.Float32frombits(binary.LittleEndian.Uint32(b))), true
+	}
+	return math.Float64frombits(binary.LittleEndian.Uint64(b)), true
+}
+
+// poke is an accessor that writes. op is the one that reads the same type.
+func poke(op intrinsic, m Memory, at int, x float64) bool {
+	size, bits := accessorSizes[op-intrinsicU8], uint64(int64(x))
+	switch {
+	case op == intrinsicF64:
+		bits = math.Float64bits(x)
+	case op == intrinsicF32:
+		bits = uint64(math.Float32bits(float32(x)))
+	case op == intrinsicI32 && float64(int32(bits)) != x, op != intrinsicI32 && float64(bits&(1<<(8*size)-1)) != x:
+		return false
+	}
+	switch b := m.Poke(at, size); len(b) {
+	case 0:
+		return false
+	case 1:
+		b[0] = byte(bits)
+	case 2:
+		binary.LittleEndian.PutUint16(b, uint16(bits))
+	case 4:
+		binary.LittleEndian.PutUint32(b, uint32(bits))
+	default:
+		binary.LittleEndian.PutUint64(b, bits)
+	}
+	return true
+}
 
 // markIntrinsics marks the function values, so that aliases are as fast as the original names.
 func (s *State) markIntrinsics() {
@@ -104,7 +173,23 @@ func (t *Thread) opIntrinsic(f *Value, i uint64) {
 			return
 		}
 		ok = false
+	case intrinsicIpairs:
+		ok = false
 	default:
+		op, offset := f.native().intrinsic, int(uint32(int64(y)))
+		if ok = n >= 2 && a.n == tagUserdata && a.userdata().memory != nil && float64(offset) == y; !ok {
+			break
+		}
+		if op < intrinsicSet {
+			x, ok = peek(op, a.userdata().memory.Peek(), offset)
+			break
+		}
+		if n == 3 && operandC(i) == 1 { // a statement
+			if v := t.stack[fn+3]; v.n > maxTag && poke(op-intrinsicSet+intrinsicU8, a.userdata().memory, offset, v.Number()) {
+				t.top = fn
+				return
+			}
+		}
 		ok = false
 	}
 	if !ok {

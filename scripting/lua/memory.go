@@ -132,6 +132,10 @@ func (c *counter) walk(p unsafe.Pointer) {
 		u := (*userdata)(p)
 		c.table(u.meta)
 		c.table(u.env)
+		if u.host != nil {
+			c.total += handleSize
+			c.object(u.kept)
+		}
 	case tagThread:
 		c.thread((*Thread)(p))
 	}

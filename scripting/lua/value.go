@@ -305,9 +305,12 @@ type userdata struct {
 	meta *Table
 	env  *Table
 
-	methods *Table
-	record  Record // host, if it is one
-	host    any
+	methods  *Table
+	record   Record // host, if it is one; likewise the next two
+	memory   Memory
+	sequence Sequence
+	host     any
+	kept     unsafe.Pointer // see Keep
 }
 
 // toNumber converts as Lua does: a number, or a string that reads as one. Reading a long string draws steps.

@@ -13,6 +13,9 @@
 ---@field protocol fun(): integer the caller's RESP version
 ---@field OK table the reply OK
 ---@field null lightuserdata a null reply that can stand in a list
+---@field buffer fun(size_or_string: integer|string): redis.Buffer a scratch buffer of zeros, or a read-only view of a string
+---@field array fun(type: redis.ElementType, from: integer|string|number[]): redis.Array a scratch array, or a view of a string
+---@field unpack fun(type: redis.ElementType, s: string, offset?: integer): redis.Array, integer a packed column, and its end
 ---@field murmur2 fun(s: string, seed: integer): integer
 ---@field murmur64a fun(s: string, seed_high: integer, seed_low: integer): integer, integer
 ---@field xxh3 fun(s: string, seed_high: integer, seed_low: integer): integer, integer
@@ -82,6 +85,34 @@
 ---@field slice fun(self: redis.Map, first: integer, last: integer, reverse?: boolean): string[], string[]
 ---@field delete_range fun(self: redis.Map, from?: string, to?: string, limit?: integer): integer
 
+---@alias redis.ElementType 'u8'|'u16'|'u32'|'i32'|'i64'|'f32'|'f64'
+---@alias redis.Element number|redis.Int64
+---@alias redis.Reduction fun(self: redis.Array, first?: integer, last?: integer): redis.Element?
+---@alias redis.Product fun(self: redis.Array, other: redis.Array, first?: integer, last?: integer): number
+---@alias redis.Combination fun(self: redis.Array, other: redis.Array): redis.Array
+
+---@class redis.Array
+---@field slice fun(self: redis.Array, first?: integer, last?: integer): redis.Array a view of the same bytes
+---@field list fun(self: redis.Array, first?: integer, last?: integer): redis.Element[]
+---@field bytes fun(self: redis.Array, first?: integer, last?: integer): string
+---@field pack fun(self: redis.Array, codec: 'delta'|'xor', first?: integer, last?: integer): string
+---@field search fun(self: redis.Array, x: redis.Element, first?: integer, last?: integer): integer, boolean the first that is >= x
+---@field sum redis.Reduction
+---@field min redis.Reduction
+---@field max redis.Reduction
+---@field dot redis.Product
+---@field squared_distance redis.Product
+---@field fill fun(self: redis.Array, x: redis.Element): redis.Array
+---@field copy redis.Combination sets the elements to those of the other array
+---@field sort fun(self: redis.Array, follower?: redis.Array): redis.Array
+---@field add fun(self: redis.Array, other: redis.Array|redis.Element, weight?: redis.Element, overflow?: 'error'|'saturate'): redis.Array
+---@field accumulate fun(self: redis.Array): redis.Array replaces each element by the sum up to it
+---@field band redis.Combination
+---@field bor redis.Combination
+---@field bxor redis.Combination
+---@field bandnot redis.Combination
+---@field [integer] redis.Element
+
 ---@alias redis.Getter fun(self: redis.Buffer, offset: integer): number
 ---@alias redis.Setter fun(self: redis.Buffer, offset: integer, n: number)
 
@@ -95,6 +126,12 @@
 ---@field bit fun(self: redis.Buffer, i: integer): boolean
 ---@field set_bit fun(self: redis.Buffer, i: integer, on: boolean)
 ---@field probe fun(self: redis.Buffer, n: integer, modulus: integer, ...: integer|boolean): boolean double hashing
+---@field array fun(self: redis.Buffer, type: redis.ElementType, offset?: integer, count?: integer, stride?: integer): redis.Array
+---@field move fun(self: redis.Buffer, to: integer, from: integer, length: integer)
+---@field bits fun(self: redis.Buffer, from: integer, width: integer): integer|redis.Int64 an int64 if the width is above 53
+---@field set_bits fun(self: redis.Buffer, from: integer, width: integer, x: redis.Integer)
+---@field count_bits fun(self: redis.Buffer, from?: integer, count?: integer): integer
+---@field next_bit fun(self: redis.Buffer, from: integer, on?: boolean): integer?
 ---@field u64 fun(self: redis.Buffer, offset: integer): integer, integer
 ---@field set_u64 fun(self: redis.Buffer, offset: integer, high: integer, low: integer)
 ---@field i64 fun(self: redis.Buffer, offset: integer): redis.Int64

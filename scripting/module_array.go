@@ -1,0 +1,345 @@
+package scripting
+
+// Arrays: typed views of a buffer, and how operations walk them. module_bulk.go has the operations.
+//
+// An operation takes one chunk at a time and then draws steps, so that it can be preempted or stopped. It keeps neither a
+// value's bytes nor the contents of the workspace from one chunk to the next: see module_value.go.
+
+import (
+	"bytes"
+	"fmt"
+	"math"
+
+	"github.com/evald/evald/engine"
+	"github.com/evald/evald/scripting/internal/array"
+	"github.com/evald/evald/scripting/internal/signature"
+	"github.com/evald/evald/scripting/lua"
+)
+
+const (
+	chunkBytes   = 16 << 10
+	chunkWords   = 1024
+	wordsPerStep = 4
+)
+
+// arrayHandle is an array. It does not follow a buffer that grows, and is checked against the buffer at every use.
+type arrayHandle struct {
+	array.Layout
+	buffer *bufferHandle
+	offset int
+}
+
+// workspace holds the chunks of the running operation.
+type workspace struct {
+	words [2 * chunkWords]array.Word
+	bytes [chunkBytes]byte
+}
+
+func (hs *handles) openArrays() {
+	hs.work = new(workspace)
+	lua.MarkAccessors(hs.buffer.methods)
+	hs.array = class{
+		meta: hs.natives([]lua.Function{{Name: "__index", Fn: hs.getElement}, {Name: "__newindex", Fn: hs.setElement},
+			{Name: "__len", Fn: func(c *lua.Call) int { return c.Return1(lua.Int(hs.checkArray(c, 1).Len)) }}}),
+		methods: hs.natives(hs.arrayMethods()),
+	}
+}
+
+// arrayFunctions returns the functions of the module API that make buffers and arrays.
+func (hs *handles) arrayFunctions() []lua.Function {
+	return []lua.Function{
+		{Name: "buffer", Fn: func(c *lua.Call) int { return c.Return1(hs.looseBuffer(c, 1, 1).self) }},
+		{Name: "array", Fn: hs.looseArray}, {Name: "unpack", Fn: hs.unpack},
+	}
+}
+
+// looseBuffer returns a buffer outside of any value for argument i: a string, or the number of elements of that size.
+func (hs *handles) looseBuffer(c *lua.Call, i, size int) *bufferHandle {
+	v := c.Arg(i)
+	if !v.IsString() {
+		return hs.newScratch(c, size*checkInteger(c, i, 0, engine.MaxModuleBuffer/size))
+	}
+	b := hs.newScratch(c, 0)
+	b.bytes, b.constant = v.Bytes(), true
+	b.self.Keep(v)
+	return b
+}
+
+func (hs *handles) newScratch(c *lua.Call, n int) *bufferHandle {
+	b := &bufferHandle{}
+	b.self = hs.state.NewHandle(b, hs.buffer.meta, hs.buffer.methods)
+	b.resizeScratch(c, n)
+	return b
+}
+
+// resizeScratch keeps the bytes in a string that Lua never sees, so that they count for the memory limit while they are reachable.
+func (b *bufferHandle) resizeScratch(c *lua.Call, n int) {
+	old, grown, v := len(b.bytes), b.bytes, lua.Nil
+	if n > cap(grown) {
+		v, grown = c.AllocString(max(n, min(old+old/2, engine.MaxModuleBuffer)))
+		c.State().AppendBytes(grown[:0], b.bytes)
+	}
+	for at := old; at < n; at += chunkBytes {
+		clear(grown[at:min(at+chunkBytes, n)])
+		c.Steps(min(chunkBytes, n-at) / bytesPerStep)
+	}
+	if b.bytes = grown[:n]; !v.IsNil() {
+		b.self.Keep(v)
+	}
+}
+
+func (hs *handles) newArray(a arrayHandle) lua.Value {
+	v := hs.state.NewHandle(&a, hs.array.meta, hs.array.methods)
+	v.Keep(a.buffer.self)
+	return v
+}
+
+func denseArray(b *bufferHandle, t array.Type, offset, n int) arrayHandle {
+	return arrayHandle{array.Layout{Type: t, Len: n, Stride: t.Size()}, b, offset}
+}
+
+func checkType(c *lua.Call, i int) array.Type {
+	t, ok := array.ParseType(c.CheckString(i))
+	if !ok {
+		c.ArgError(i, "the type must be u8, u16, u32, i32, i64, f32 or f64")
+	}
+	return t
+}
+
+// looseArray is module.array(type, count | list | string).
+func (hs *handles) looseArray(c *lua.Call) int {
+	t, list := checkType(c, 1), c.Arg(2).Table()
+	if list == nil {
+		b := hs.looseBuffer(c, 2, t.Size())
+		if len(b.bytes)%t.Size() != 0 {
+			c.ArgError(2, fmt.Sprintf("%d bytes are not a whole number of %s", len(b.bytes), t))
+		}
+		return c.Return1(hs.newArray(denseArray(b, t, 0, len(b.bytes)/t.Size())))
+	}
+	n := list.Len()
+	b := hs.newScratch(c, n*t.Size())
+	for i := range n {
+		w, ok := toWord(list.GetInt(i+1), t)
+		if !ok {
+			c.ArgError(2, misfit(i, t))
+		}
+		t.Put(b.bytes[i*t.Size():], w)
+		c.Steps(1)
+	}
+	return c.Return1(hs.newArray(denseArray(b, t, 0, n)))
+}
+
+func misfit(i int, t array.Type) string {
+	return fmt.Sprintf("element %d does not fit the type %s", i+1, t)
+}
+
+// bufferArray is buffer:array(type, [offset, count, stride]).
+func (hs *handles) bufferArray(c *lua.Call) int {
+	a := denseArray(checkBuffer(c), checkType(c, 2), optInteger(c, 3, 0, 0, engine.MaxModuleBuffer), 0)
+	a.Stride = optInteger(c, 5, a.Stride, a.Stride, engine.MaxModuleBuffer)
+	if c.Has(4) {
+		a.Len = checkInteger(c, 4, 0, engine.MaxModuleBuffer)
+	} else if left := len(hs.view(c, a.buffer, 0, 0)) - a.offset; left >= a.Type.Size() {
+		a.Len = (left-a.Type.Size())/a.Stride + 1
+	} else if left <= -a.Stride { // else it is a column of no records
+		hs.view(c, a.buffer, a.offset, 0)
+	}
+	hs.elements(c, a)
+	return c.Return1(hs.newArray(a))
+}
+
+func optInteger(c *lua.Call, i, absent, least, most int) int {
+	if !c.Has(i) {
+		return absent
+	}
+	return checkInteger(c, i, least, most)
+}
+
+// checkArray returns argument i, after checking that all of it still exists.
+func (hs *handles) checkArray(c *lua.Call, i int) arrayHandle {
+	a, ok := c.Arg(i).Host().(*arrayHandle)
+	if !ok {
+		c.TypeError(i, "array")
+	}
+	hs.elements(c, *a)
+	return *a
+}
+
+// checkTarget is checkArray for an array that is to be changed.
+func (hs *handles) checkTarget(c *lua.Call, i int) arrayHandle {
+	a := hs.checkArray(c, i)
+	hs.checkWritable(c, a.buffer)
+	return a
+}
+
+// checkRange returns the part of argument 1 that the optional arguments i and i+1 name, and the index of its start from 0.
+func (hs *handles) checkRange(c *lua.Call, i int) (arrayHandle, int) {
+	a := hs.checkArray(c, 1)
+	from := optInteger(c, i, 1, 1, a.Len+1) - 1
+	return a.part(from, optInteger(c, i+1, a.Len, from, a.Len)-from), from
+}
+
+func (a arrayHandle) part(from, n int) arrayHandle {
+	a.offset, a.Len = a.offset+from*a.Stride, n
+	return a
+}
+
+// chunk returns how many elements an operation takes at a time.
+func (a arrayHandle) chunk() int {
+	if a.Stride <= chunkBytes/chunkWords {
+		return chunkWords
+	}
+	return max(1, chunkBytes/a.Stride)
+}
+
+// chunks calls f for consecutive parts of n elements, and draws steps after each.
+func chunks(c *lua.Call, n, size int, f func(from, n int)) {
+	for from := 0; from < n; from += size {
+		f(from, min(size, n-from))
+		c.Steps(min(size, n-from, chunkWords)/wordsPerStep + 1)
+	}
+}
+
+// elements returns the elements of a where they lie now.
+func (hs *handles) elements(c *lua.Call, a arrayHandle) array.View {
+	if a.Len == 0 {
+		a.offset = 0
+	}
+	n := a.Span()
+	return array.View{Layout: a.Layout, Bytes: hs.view(c, a.buffer, a.offset, n)[:n]}
+}
+
+// rewrite lets f change a chunk. A value gets and logs only the pages that differ afterwards. f must not draw steps or memory.
+func (hs *handles) rewrite(c *lua.Call, a arrayHandle, f func(array.View)) {
+	v := hs.elements(c, a)
+	if a.buffer.value == nil {
+		f(v)
+		return
+	}
+	old := v.Bytes
+	v.Bytes = append(hs.work.bytes[:0], old...)
+	f(v)
+	if !bytes.Equal(old, v.Bytes) {
+		hs.mutable(c, a.buffer.value).Write(a.buffer.id, a.offset, v.Bytes)
+		hs.wrote(c, len(v.Bytes))
+	}
+}
+
+// overlaps reports whether two arrays share a byte. Two columns of the same records do not.
+func (a arrayHandle) overlaps(b arrayHandle) bool {
+	same := a.buffer == b.buffer || a.buffer.value != nil && a.buffer.value == b.buffer.value && a.buffer.id == b.buffer.id
+	if !same || a.Len == 0 || b.Len == 0 || a.offset+a.Span() <= b.offset || b.offset+b.Span() <= a.offset {
+		return false
+	}
+	gap := ((b.offset-a.offset)%a.Stride + a.Stride) % a.Stride
+	return a.Stride != b.Stride || gap < a.Type.Size() || gap+b.Type.Size() > a.Stride
+}
+
+// toWord converts a number or an int64 to an element.
+func toWord(v lua.Value, t array.Type) (array.Word, bool) {
+	if v.IsNumber() {
+		return t.FromNumber(v.Number())
+	}
+	if !v.IsInt64() {
+		return 0, false
+	}
+	w := [1]array.Word{array.Word(v.Int64())}
+	ok := array.Convert(w[:], array.I64, t) < 0
+	return w[0], ok
+}
+
+func checkWord(c *lua.Call, i int, t array.Type) array.Word {
+	w, ok := toWord(c.Arg(i), t)
+	if v := c.Arg(i); !ok && (v.IsNumber() || v.IsInt64()) {
+		c.ArgError(i, plainText(v)+" does not fit the type "+t.String())
+	} else if !ok {
+		c.TypeError(i, "number")
+	}
+	return w
+}
+
+// fromWord returns an element for Lua. It allocates for I64.
+func (hs *handles) fromWord(w array.Word, t array.Type) lua.Value {
+	if t == array.I64 {
+		return hs.state.NewInt64(int64(w))
+	}
+	return lua.Number(t.Number(w))
+}
+
+// checkElement returns the element of argument 1 that argument 2 names.
+func (hs *handles) checkElement(c *lua.Call) arrayHandle {
+	a := hs.checkArray(c, 1)
+	i, ok := c.Arg(2).ToInt64()
+	if c.Arg(2).IsString() {
+		c.Errorf("an array has no '%s'", c.Arg(2).Str())
+	} else if !ok || i < 1 || i > int64(a.Len) {
+		c.Errorf("index %s is out of range: the array has %d elements", plainText(c.Arg(2)), a.Len)
+	}
+	return a.part(int(i)-1, 1)
+}
+
+func (hs *handles) getElement(c *lua.Call) int {
+	if method := hs.array.methods.Get(c.Arg(2)); !method.IsNil() {
+		return c.Return1(method)
+	}
+	a := hs.checkElement(c)
+	return c.Return1(hs.fromWord(hs.elements(c, a).At(0), a.Type))
+}
+
+func (hs *handles) setElement(c *lua.Call) int {
+	a := hs.checkElement(c)
+	w, ok := toWord(c.Arg(3), a.Type)
+	if !ok {
+		c.Errorf("an element of the type %s cannot hold the %s %s", a.Type.String(), c.Arg(3).TypeName(), cut(plainText(c.Arg(3))))
+	}
+	a.Type.Put(hs.patch(c, a.buffer, a.offset, a.Type.Size()), w)
+	hs.changed(c, a.buffer, a.Type.Size())
+	return 0
+}
+
+// Element implements lua.Sequence.
+func (a *arrayHandle) Element(i int) (lua.Value, bool) {
+	b, at := a.buffer.Peek(), a.offset+(i-1)*a.Stride
+	if i < 1 || i > a.Len || a.Type == array.I64 || a.offset+a.Span() > len(b) {
+		return lua.Nil, false
+	}
+	return lua.Number(a.Type.Number(a.Type.Get(b[at:]))), true
+}
+
+// SetElement implements lua.Sequence.
+func (a *arrayHandle) SetElement(i int, v lua.Value) bool {
+	w, ok := toWord(v, a.Type)
+	if !ok || i < 1 || i > a.Len || a.offset+a.Span() > len(a.buffer.Peek()) {
+		return false
+	}
+	b := a.buffer.Poke(a.offset+(i-1)*a.Stride, a.Type.Size())
+	if b != nil {
+		a.Type.Put(b, w)
+	}
+	return b != nil
+}
+
+// exactInteger returns n as a number if that is exact, else as an int64.
+func (hs *handles) exactInteger(n int64) lua.Value {
+	if n < -signature.MaxInteger || n > signature.MaxInteger {
+		return hs.state.NewInt64(n)
+	}
+	return lua.Int(int(n))
+}
+
+// searchWord returns the least word that is not less than argument i. ok is false if there is none.
+func searchWord(c *lua.Call, i int, t array.Type) (w array.Word, ok bool) {
+	v := c.Arg(i)
+	if !v.IsNumber() {
+		return checkWord(c, i, t.Wide()), true
+	}
+	switch f := v.Number(); {
+	case f != f:
+		c.ArgError(i, "cannot search for NaN")
+	case t.Float():
+		return array.FloatWord(f), true
+	case f < 0x1p63:
+		return array.Word(int64(math.Ceil(max(f, -0x1p63)))), true
+	}
+	return 0, false
+}

@@ -1,0 +1,412 @@
+package scripting
+
+// The bulk operations on arrays and buffers. module_array.go has the rule that they follow.
+
+import (
+	"fmt"
+
+	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/base/kernel"
+	"github.com/evald/evald/scripting/internal/array"
+	"github.com/evald/evald/scripting/lua"
+)
+
+const textOverlap = "the arrays overlap"
+
+func (hs *handles) arrayMethods() []lua.Function {
+	return []lua.Function{
+		{Name: "slice", Fn: func(c *lua.Call) int { a, _ := hs.checkRange(c, 2); return c.Return1(hs.newArray(a)) }},
+		{Name: "list", Fn: hs.arrayList}, {Name: "bytes", Fn: hs.arrayBytes}, {Name: "pack", Fn: hs.arrayPack},
+		{Name: "fill", Fn: hs.arrayFill}, {Name: "copy", Fn: hs.arrayCopy}, {Name: "sort", Fn: hs.arraySort},
+		{Name: "add", Fn: hs.arrayAdd}, {Name: "accumulate", Fn: hs.arrayAccumulate},
+		{Name: "search", Fn: hs.arraySearch}, {Name: "sum", Fn: hs.arraySum},
+		{Name: "min", Fn: func(c *lua.Call) int { return hs.arrayExtreme(c, false) }},
+		{Name: "max", Fn: func(c *lua.Call) int { return hs.arrayExtreme(c, true) }},
+		{Name: "dot", Fn: func(c *lua.Call) int { return hs.arrayDot(c, false) }},
+		{Name: "squared_distance", Fn: func(c *lua.Call) int { return hs.arrayDot(c, true) }},
+		{Name: "band", Fn: hs.bitwise(kernel.And)}, {Name: "bor", Fn: hs.bitwise(kernel.Or)},
+		{Name: "bxor", Fn: hs.bitwise(kernel.Xor)}, {Name: "bandnot", Fn: hs.bitwise(kernel.AndNot)},
+	}
+}
+
+// checkOperand returns argument 2, an array of a's length.
+func (hs *handles) checkOperand(c *lua.Call, a arrayHandle) arrayHandle {
+	b := hs.checkArray(c, 2)
+	if b.Len != a.Len {
+		c.ArgError(2, fmt.Sprintf("it has %d elements instead of %d", b.Len, a.Len))
+	}
+	return b
+}
+
+// checkApart refuses operands that share bytes, unless they are the same elements.
+func checkApart(c *lua.Call, a, b arrayHandle) {
+	if a.overlaps(b) && (a.offset != b.offset || a.Layout != b.Layout) {
+		c.ArgError(2, textOverlap)
+	}
+}
+
+// load reads a chunk of a, which is argument i, into work as words of type t.
+func (hs *handles) load(c *lua.Call, i int, a arrayHandle, from, n int, t array.Type, work []array.Word) []array.Word {
+	w := hs.elements(c, a.part(from, n)).Load(work)
+	if bad := array.Convert(w, a.Type, t); bad >= 0 {
+		c.ArgError(i, misfit(from+bad, t))
+	}
+	return w
+}
+
+// assign sets a to the words that compute returns for each chunk. If compute may raise an error, all chunks are computed once
+// before the first is stored.
+func (hs *handles) assign(c *lua.Call, a arrayHandle, size int, mayFail bool, compute func(from, n int) []array.Word) {
+	if mayFail && a.Len > size {
+		chunks(c, a.Len, size, func(from, n int) { compute(from, n) })
+	}
+	chunks(c, a.Len, size, func(from, n int) {
+		w := compute(from, n)
+		hs.rewrite(c, a.part(from, n), func(v array.View) { v.Store(w) })
+	})
+}
+
+func repeated(work []array.Word, w array.Word) []array.Word {
+	for i := range work {
+		work[i] = w
+	}
+	return work
+}
+
+func (hs *handles) arrayFill(c *lua.Call) int {
+	a := hs.checkTarget(c, 1)
+	w := checkWord(c, 2, a.Type)
+	hs.assign(c, a, a.chunk(), false, func(_, n int) []array.Word { return repeated(hs.work.words[:n], w) })
+	return c.Return1(c.Arg(1))
+}
+
+func (hs *handles) arrayCopy(c *lua.Call) int {
+	a := hs.checkTarget(c, 1)
+	if b := hs.checkOperand(c, a); a.Layout == b.Layout {
+		hs.move(c, a, b)
+	} else {
+		checkApart(c, a, b)
+		hs.assign(c, a, a.chunk(), a.Type != b.Type, func(from, n int) []array.Word {
+			return hs.load(c, 2, b, from, n, a.Type, hs.work.words[:])
+		})
+	}
+	return c.Return1(c.Arg(1))
+}
+
+// move copies between arrays of the same layout, which may overlap.
+func (hs *handles) move(c *lua.Call, a, b arrayHandle) {
+	size := a.chunk()
+	if a.Dense() {
+		size = chunkBytes / a.Stride
+	}
+	chunks(c, a.Len, size, func(from, n int) {
+		if a.offset > b.offset {
+			from = a.Len - from - n
+		}
+		source := hs.elements(c, b.part(from, n))
+		hs.rewrite(c, a.part(from, n), func(v array.View) {
+			if v.Dense() {
+				copy(v.Bytes, source.Bytes)
+			} else {
+				v.Store(source.Load(hs.work.words[:]))
+			}
+		})
+	})
+}
+
+// bufferMove is buffer:move(to, from, length).
+func (hs *handles) bufferMove(c *lua.Call) int {
+	b, to, from, n := checkBuffer(c), checkOffset(c, 2), checkOffset(c, 3), checkOffset(c, 4)
+	hs.view(c, b, max(to, from), n)
+	hs.checkWritable(c, b)
+	hs.move(c, denseArray(b, array.U8, to, n), denseArray(b, array.U8, from, n))
+	return 0
+}
+
+// arrayAdd is a:add(b, [weight, overflow]), where b is an array or a number.
+func (hs *handles) arrayAdd(c *lua.Call) int {
+	a := hs.checkTarget(c, 1)
+	wide, overflow := a.Type.Wide(), c.OptString(4, "error")
+	var b arrayHandle
+	var term array.Word
+	if c.Arg(2).Host() == nil {
+		term = checkWord(c, 2, wide)
+	} else {
+		b = hs.checkOperand(c, a)
+		checkApart(c, a, b)
+	}
+	weight, _ := wide.FromNumber(1)
+	if c.Has(3) {
+		weight = checkWord(c, 3, wide)
+	}
+	if overflow != "error" && overflow != "saturate" {
+		c.ArgError(4, "overflow must be 'error' or 'saturate'")
+	}
+	mayFail := !a.Type.Float() && (overflow == "error" || b.Type.Float()) || a.Type.Float() && b.Type == array.I64
+	hs.assign(c, a, a.chunk(), mayFail, func(from, n int) []array.Word {
+		sums, terms := hs.elements(c, a.part(from, n)).Load(hs.work.words[:]), hs.work.words[n:2*n]
+		if b.buffer == nil {
+			repeated(terms, term)
+		} else {
+			hs.load(c, 2, b, from, n, wide, terms)
+		}
+		checkOverflow(c, from, array.Add(a.Type, sums, terms, weight, overflow == "saturate"), a.Type)
+		return sums
+	})
+	return c.Return1(c.Arg(1))
+}
+
+func checkOverflow(c *lua.Call, from, bad int, t array.Type) {
+	if bad >= 0 {
+		c.Errorf("overflow: %s", misfit(from+bad, t))
+	}
+}
+
+func (hs *handles) arrayAccumulate(c *lua.Call) int {
+	a := hs.checkTarget(c, 1)
+	var total array.Word
+	hs.assign(c, a, a.chunk(), !a.Type.Float(), func(from, n int) []array.Word {
+		if from == 0 {
+			total = 0
+		}
+		w, bad := hs.elements(c, a.part(from, n)).Load(hs.work.words[:]), 0
+		total, bad = array.Accumulate(a.Type, w, total)
+		checkOverflow(c, from, bad, a.Type)
+		return w
+	})
+	return c.Return1(c.Arg(1))
+}
+
+func (hs *handles) bitwise(op func(dst, a, b []byte)) lua.Native {
+	return func(c *lua.Call) int {
+		a := hs.checkTarget(c, 1)
+		b := hs.checkOperand(c, a)
+		if a.Layout != b.Layout || a.Type.Float() || !a.Dense() {
+			c.ArgError(2, "both arrays must have the same integer type, and no gaps")
+		}
+		checkApart(c, a, b)
+		chunks(c, a.Len, chunkBytes/a.Stride, func(from, n int) {
+			operand := hs.elements(c, b.part(from, n))
+			hs.rewrite(c, a.part(from, n), func(v array.View) { op(v.Bytes, v.Bytes, operand.Bytes) })
+		})
+		return c.Return1(c.Arg(1))
+	}
+}
+
+// arraySort is a:sort([b]). It sorts a copy, and then stores that.
+func (hs *handles) arraySort(c *lua.Call) int {
+	const bytesPerPair = 16
+	a := hs.checkTarget(c, 1)
+	var b arrayHandle
+	if c.Has(2) {
+		b = hs.checkOperand(c, a)
+		if hs.checkWritable(c, b.buffer); a.overlaps(b) {
+			c.ArgError(2, textOverlap)
+		}
+	}
+	c.Charge(2 * bytesPerPair * a.Len)
+	pairs := lua.Allocate[array.Pair](c, 2*a.Len)
+	chunks(c, a.Len, chunkWords, func(from, n int) {
+		for i, w := range hs.elements(c, a.part(from, n)).Load(hs.work.words[:]) {
+			pairs[from+i].Key = a.Type.SortKey(w)
+		}
+	})
+	chunks(c, b.Len, chunkWords, func(from, n int) {
+		for i, w := range hs.elements(c, b.part(from, n)).Load(hs.work.words[:]) {
+			pairs[from+i].Value = w
+		}
+	})
+	pairs = array.Sort(pairs[:a.Len], pairs[a.Len:], func(moves int) { c.Steps(moves / 2) })
+	hs.assign(c, a, a.chunk(), false, func(from, n int) []array.Word {
+		for i, p := range pairs[from : from+n] {
+			hs.work.words[i] = a.Type.FromSortKey(p.Key)
+		}
+		return hs.work.words[:n]
+	})
+	hs.assign(c, b, b.chunk(), false, func(from, n int) []array.Word {
+		for i, p := range pairs[from : from+n] {
+			hs.work.words[i] = p.Value
+		}
+		return hs.work.words[:n]
+	})
+	c.Charge(-2 * bytesPerPair * a.Len)
+	return c.Return1(c.Arg(1))
+}
+
+// arraySearch is a:search(x, [first, last]).
+func (hs *handles) arraySearch(c *lua.Call) int {
+	a, from := hs.checkRange(c, 3)
+	i, found := a.Len, false
+	if w, ok := searchWord(c, 2, a.Type); ok {
+		v := hs.elements(c, a)
+		i = v.Search(w)
+		if x := c.Arg(2); i < a.Len && (x.IsInt64() || a.Type.Number(w) == x.Number()) { // else it was rounded up
+			found = v.At(i) == w || a.Type.Float() && v.At(i).Float() == w.Float()
+		}
+	}
+	c.Steps(4)
+	return c.Return2(lua.Int(from+i+1), lua.Bool(found))
+}
+
+func (hs *handles) arraySum(c *lua.Call) int {
+	a, _ := hs.checkRange(c, 2)
+	var sum array.Word
+	chunks(c, a.Len, chunkWords, func(from, n int) {
+		var ok bool
+		if sum, ok = hs.elements(c, a.part(from, n)).Sum(sum, hs.work.words[:]); !ok {
+			c.Errorf("overflow: the sum does not fit the type i64")
+		}
+	})
+	if a.Type.Float() || a.Type == array.I64 {
+		return c.Return1(hs.fromWord(sum, a.Type))
+	}
+	return c.Return1(hs.exactInteger(int64(sum)))
+}
+
+func (hs *handles) arrayExtreme(c *lua.Call, largest bool) int {
+	a, _ := hs.checkRange(c, 2)
+	var best array.Word
+	found := false
+	chunks(c, a.Len, chunkWords, func(from, n int) {
+		switch least, most, ok := hs.elements(c, a.part(from, n)).Extremes(hs.work.words[:]); {
+		case ok && largest && (!found || a.Type.Less(best, most)):
+			best, found = most, true
+		case ok && !largest && (!found || a.Type.Less(least, best)):
+			best, found = least, true
+		}
+	})
+	if !found {
+		return c.Return1(lua.Nil)
+	}
+	return c.Return1(hs.fromWord(best, a.Type))
+}
+
+// arrayDot is a:dot(b, [first, last]) or a:squared_distance(b, [first, last]). The range is that of a.
+func (hs *handles) arrayDot(c *lua.Call, distance bool) int {
+	a, _ := hs.checkRange(c, 3)
+	b, sum := hs.checkOperand(c, a), 0.0
+	chunks(c, a.Len, chunkWords, func(from, n int) {
+		sum += array.Dot(hs.elements(c, a.part(from, n)), hs.elements(c, b.part(from, n)), distance, hs.work.words[:])
+	})
+	return c.Return1(lua.Number(sum))
+}
+
+func (hs *handles) arrayList(c *lua.Call) int {
+	a, _ := hs.checkRange(c, 2)
+	list := c.NewTable(a.Len, 0)
+	var words [64]array.Word // not the workspace: making an int64 may preempt the run
+	chunks(c, a.Len, len(words), func(from, n int) {
+		for i, w := range hs.elements(c, a.part(from, n)).Load(words[:]) {
+			list.SetInt(hs.state, from+i+1, hs.fromWord(w, a.Type))
+		}
+		c.Steps(n)
+	})
+	return c.Return1(lua.TableValue(list))
+}
+
+func (hs *handles) arrayBytes(c *lua.Call) int {
+	a, _ := hs.checkRange(c, 2)
+	v, text := c.AllocString(a.Len * a.Type.Size())
+	out := denseArray(&bufferHandle{bytes: text}, a.Type, 0, a.Len)
+	if a.Dense() {
+		hs.move(c, out, a)
+	} else {
+		hs.assign(c, out, chunkWords, false, func(from, n int) []array.Word { return hs.load(c, 1, a, from, n, a.Type, hs.work.words[:]) })
+	}
+	return c.Return1(v)
+}
+
+// arrayPack is a:pack(codec, [first, last]).
+func (hs *handles) arrayPack(c *lua.Call) int {
+	a, _ := hs.checkRange(c, 3)
+	codec := array.Delta
+	if name := c.CheckString(2); name == "xor" {
+		codec = array.XOR
+	} else if name != "delta" {
+		c.ArgError(2, "the codec must be 'delta' or 'xor'")
+	}
+	p, charged := array.NewPacker(c.TakeBuffer(), codec, a.Len), 0
+	chunks(c, a.Len, chunkWords, func(from, n int) {
+		if need := len(p.Out) + (n+2)*array.MaxCodeBytes; need > cap(p.Out) {
+			c.Charge(2*need - charged)
+			p.Out, charged = hs.state.GrowBytes(p.Out, 2*need), 2*need
+		}
+		p.Add(hs.load(c, 1, a, from, n, codec.Type(), hs.work.words[:]))
+		c.Steps(n)
+	})
+	v := c.NewString(p.Finish())
+	c.Charge(-charged)
+	c.GiveBuffer(p.Out)
+	return c.Return1(v)
+}
+
+// unpack is module.unpack(type, s, [offset]).
+func (hs *handles) unpack(c *lua.Call) int {
+	const corrupt = "not a packed column, or a corrupt one"
+	t, text := checkType(c, 1), c.CheckBytes(2)
+	at := optInteger(c, 3, 0, 0, len(text))
+	u, ok := array.NewUnpacker(text[at:])
+	if !ok || u.Len > engine.MaxModuleBuffer/t.Size() {
+		c.ArgError(2, corrupt)
+	}
+	a := denseArray(hs.newScratch(c, u.Len*t.Size()), t, 0, u.Len)
+	hs.assign(c, a, chunkWords, false, func(from, n int) []array.Word {
+		w := hs.work.words[:n]
+		if !u.Next(w) {
+			c.ArgError(2, corrupt)
+		}
+		if bad := array.Convert(w, u.Codec.Type(), t); bad >= 0 {
+			c.ArgError(2, misfit(from+bad, t))
+		}
+		return w
+	})
+	return c.Return2(hs.newArray(a), lua.Int(at+u.Size()))
+}
+
+// bufferCountBits is buffer:count_bits([from, count]).
+func (hs *handles) bufferCountBits(c *lua.Call) int {
+	b := checkBuffer(c)
+	size := 8 * len(hs.view(c, b, 0, 0))
+	at, count := optInteger(c, 2, 0, 0, size), 0
+	chunks(c, optInteger(c, 3, size-at, 0, size-at), 8*chunkBytes, func(from, n int) {
+		count += array.CountBits(hs.view(c, b, 0, size/8), at+from, at+from+n)
+	})
+	return c.Return1(lua.Int(count))
+}
+
+// bufferNextBit is buffer:next_bit(from, [on]).
+func (hs *handles) bufferNextBit(c *lua.Call) int {
+	b, on := checkBuffer(c), !c.Has(3) || c.CheckKind(3, lua.KindBoolean).Truthy()
+	size := 8 * len(hs.view(c, b, 0, 0))
+	for at := checkInteger(c, 2, 0, size); at < size; {
+		end := min(size, at+8*chunkBytes)
+		i := array.NextBit(hs.view(c, b, 0, size/8), at, end, on)
+		c.Steps((i - at) / 256)
+		if at = i; i < end {
+			return c.Return1(lua.Int(i))
+		}
+	}
+	return c.Return1(lua.Nil)
+}
+
+// bufferBits is buffer:bits(from, width).
+func (hs *handles) bufferBits(c *lua.Call) int {
+	b, at, width := checkBuffer(c), checkOffset(c, 2), checkInteger(c, 3, 0, 64)
+	x := array.Bits(hs.view(c, b, at/8, (at%8+width+7)/8), at%8, width)
+	if width > 53 {
+		return c.Return1(hs.state.NewInt64(int64(x)))
+	}
+	return c.Return1(lua.Int(int(x)))
+}
+
+// bufferSetBits is buffer:set_bits(from, width, x).
+func (hs *handles) bufferSetBits(c *lua.Call) int {
+	b, at, width, x := checkBuffer(c), checkOffset(c, 2), checkInteger(c, 3, 0, 64), uint64(c.CheckInt64(4))
+	if x>>width != 0 {
+		c.ArgError(4, fmt.Sprintf("%d does not fit %d unsigned bits", int64(x), width))
+	}
+	n := (at%8 + width + 7) / 8
+	array.SetBits(hs.patch(c, b, at/8, n), at%8, width, x)
+	hs.changed(c, b, n)
+	return 0
+}
