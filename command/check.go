@@ -12,6 +12,7 @@ type Script struct {
 	AllowOOM   bool // the flag allow-oom, or there was memory when the script began
 	AnyCommand bool // DEBUG SET-DISABLE-DENY-SCRIPTS
 	AnySlot    bool // the flag allow-cross-slot-keys, or no declaration at all
+	AllShards  bool // it runs on every shard, so keys of any slot are what it expects
 	Callback   bool // a trigger or job: it is never preempted
 	Wrote      bool // it has written already, so it may go on, whatever memory and disk say
 	Urgent     bool // a callback that must not wait for work in the background

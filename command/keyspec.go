@@ -74,7 +74,9 @@ type KeyRef struct {
 // KeyRefs appends the keys among args (args[0] is the name) to dst. ok is false if the arguments do not fit
 // the specification.
 func (s *Spec) KeyRefs(dst []KeyRef, args [][]byte) (refs []KeyRef, ok bool) {
-	ok = true
+	if s.FindKeys != nil {
+		return s.FindKeys(dst, args), true
+	}
 	for i := range s.Keys {
 		if dst, ok = s.Keys[i].refs(dst, args); !ok {
 			return dst, false

@@ -21,6 +21,8 @@ const (
 	WithIndexThenCatalog
 	// WithJob runs on the shard that owns the slot of the job key, the third argument.
 	WithJob
+	// OnAllShards reads the keys of every shard. The node where the client is connected merges their replies.
+	OnAllShards
 )
 
 // Replication says how a command takes part in replication from and to Redis. Raft replicates rows, and ignores it.

@@ -80,6 +80,9 @@ func (t *Table) Register(s *Spec) {
 	if s.hides != nil {
 		t.remove(s.hides)
 	}
+	for i := range s.Sub {
+		s.Sub[i].hides = s.hides
+	}
 	t.add(s, nil)
 	t.epoch++
 }
@@ -87,7 +90,7 @@ func (t *Table) Register(s *Spec) {
 // Unregister removes a command that Register added. A bundled command that it has hidden returns, with a new id.
 func (t *Table) Unregister(name string) {
 	s := t.byName[name]
-	if s == nil || s.sub != nil {
+	if s == nil {
 		panic("command: unregister of " + name)
 	}
 	t.remove(s)

@@ -149,7 +149,7 @@ func (r *Runtime) loadBundled(b *library, c *lua.Call) error {
 		}
 	}
 	for i, own := range b.commands {
-		own.callback, own.signature = lib.commands[i].callback, lib.commands[i].signature
+		own.callback, own.merge, own.signature = lib.commands[i].callback, lib.commands[i].merge, lib.commands[i].signature
 	}
 	b.proto, b.keeps, b.exports = lib.proto, lib.keeps, lib.exports
 	return nil

@@ -12,7 +12,7 @@ import (
 
 // call is redis.call: it runs a command and throws its error.
 func (r *Runtime) call(c *lua.Call) int {
-	v := r.invoke(c, false)
+	v := r.invoke(c, redisForm)
 	if r.run.sink.failed {
 		c.Throw(v)
 	}
@@ -20,7 +20,7 @@ func (r *Runtime) call(c *lua.Call) int {
 }
 
 // pcall is redis.pcall. It returns an error as a table.
-func (r *Runtime) pcall(c *lua.Call) int { return c.Return1(r.invoke(c, false)) }
+func (r *Runtime) pcall(c *lua.Call) int { return c.Return1(r.invoke(c, redisForm)) }
 
 // site is the cache of one call instruction: the command that its first argument names.
 type site struct {
@@ -30,11 +30,11 @@ type site struct {
 }
 
 // invoke runs the command that the arguments give and returns its reply as a Lua value. sink.failed says
-// whether the reply is an error. exact makes its integers int64 values.
-func (r *Runtime) invoke(c *lua.Call, exact bool) lua.Value {
+// whether the reply is an error.
+func (r *Runtime) invoke(c *lua.Call, form replyForm) lua.Value {
 	u := &r.run
 	u.sink.reset(&r.interpreter, u.sink.proto)
-	u.sink.exact = exact
+	u.sink.form = form
 	u.argv, u.text = u.argv[:0], u.text[:0]
 	if c.N() == 0 {
 		return r.fail(textNoArgs)

@@ -186,5 +186,21 @@ func (r *Runtime) replyModuleTable(out command.Reply, t *lua.Table, depth int) b
 		out.Int(truncate(n.GetInt(1).Number())<<32 | truncate(n.GetInt(2).Number())&math.MaxUint32)
 		return true
 	}
+	if !t.GetInt(1).IsNil() {
+		return false
+	}
+	if list := t.GetStr("ordered_set").Table(); list != nil {
+		r.room(0)
+		out.Set(list.Len())
+		for i := range list.Len() {
+			r.reply(out, list.GetInt(i+1), depth+1)
+		}
+		return true
+	}
+	if t.GetStr("null_array").Truthy() {
+		r.room(0)
+		out.NilArray()
+		return true
+	}
 	return false
 }

@@ -4,6 +4,7 @@ package scripting
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/evald/evald/command"
@@ -18,7 +19,11 @@ type customCommand struct {
 	function
 	spec      command.Spec
 	signature *signature.Signature // nil unless it is a module's
+	merge     lua.Value            // nil unless it runs on all shards
 }
+
+// isSub reports whether it is a subcommand, which is in the command table as a part of its container.
+func (cmd *customCommand) isSub() bool { return strings.Contains(cmd.name, "|") }
 
 // registerCommand is redis.register_command. A library calls it while it is loaded.
 func (r *Runtime) registerCommand(c *lua.Call) int {
@@ -187,7 +192,10 @@ func (r *Runtime) callCustom(c *command.Ctx, cmd *customCommand) error {
 // customCommand finds a custom command by its name in any case.
 func (r *Runtime) customCommand(name []byte) *customCommand {
 	low := strings.ToLower(string(name))
-	return cmp.Or(r.libs.commands[low], r.modules.bundled[low])
+	if cmd := cmp.Or(r.libs.commands[low], r.modules.bundled[low]); cmd != nil && cmd.spec.Sub == nil {
+		return cmd
+	}
+	return nil
 }
 
 // splitArgs divides the arguments behind the command's name into keys and others. The argument that counts
@@ -198,6 +206,7 @@ func (cmd *customCommand) splitArgs(args [][]byte, refs []command.KeyRef) (keys,
 		skip = k[0].Index
 	}
 	next := 0
+	slices.SortFunc(refs, func(a, b command.KeyRef) int { return a.Arg - b.Arg })
 	for i := 1; i < len(args); i++ {
 		switch {
 		case next < len(refs) && refs[next].Arg == i:
@@ -260,13 +269,13 @@ type outerCall struct {
 	native   *lua.Call
 	proto    int
 	readOnly bool
-	exact    bool
+	form     replyForm
 }
 
 // enterNested prepares the run for the callback of cmd, and releases the memory limit that redis.call holds.
 func (vm *interpreter) enterNested(cmd *customCommand) outerCall {
 	u := &vm.run
-	o := outerCall{u.ctx, u.argv, u.text, u.native, u.sink.proto, u.script.ReadOnly, u.sink.exact}
+	o := outerCall{u.ctx, u.argv, u.text, u.native, u.sink.proto, u.script.ReadOnly, u.sink.form}
 	u.argv, u.text = nil, nil
 	u.script.ReadOnly = o.readOnly || cmd.flags&flagNoWrites != 0
 	u.depth++
@@ -281,7 +290,7 @@ func (vm *interpreter) leaveNested(o *outerCall, results int) (ok bool, v lua.Va
 	u.depth--
 	u.ctx, u.argv, u.text, u.native, u.script.ReadOnly = o.ctx, o.argv, o.text, o.native, o.readOnly
 	u.sink.reset(vm, o.proto)
-	u.sink.exact = o.exact
+	u.sink.form = o.form
 	if results > 1 {
 		v = o.native.Pushed(1 - results)
 	}

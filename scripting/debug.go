@@ -6,6 +6,7 @@ package scripting
 // unless the mode is SYNC. While it waits for its user, other clients get BUSY.
 
 import (
+	"bytes"
 	"crypto/sha1"
 	"strconv"
 	"strings"
@@ -150,7 +151,7 @@ func (dbg *debugger) eval(c *command.Ctx, readOnly bool) error {
 // custom runs a library's command in the debugger. Its arguments are all that follow numkeys.
 func (dbg *debugger) custom(c *command.Ctx, cmd *customCommand, readOnly bool) (err error) {
 	inner := *c
-	inner.Args = append([][]byte{[]byte(cmd.name)}, c.Args[3:]...)
+	inner.Args = append(bytes.Split([]byte(cmd.name), []byte("|")), c.Args[3:]...)
 	if inner.Spec, err = c.Env.Table.Resolve(inner.Args); err != nil {
 		return err
 	}

@@ -203,7 +203,7 @@ func (r *Runtime) publish(j journal) {
 			continue
 		}
 		for _, c := range old.commands {
-			if r.libs.commands[c.name] != c {
+			if r.libs.commands[c.name] != c && !c.isSub() {
 				table.Unregister(c.name)
 				delete(r.registered, c.name)
 				if bundled := table.Lookup([]byte(c.name)); bundled != nil && r.libs.commands[c.name] == nil {
@@ -219,7 +219,7 @@ func (r *Runtime) publish(j journal) {
 		}
 		r.libs.bindCounters(lib)
 		for _, c := range lib.commands {
-			if r.registered[c.name] != c {
+			if r.registered[c.name] != c && !c.isSub() {
 				table.Register(&c.spec)
 				r.registered[c.name] = c
 				added = append(added, &c.spec)
@@ -236,8 +236,10 @@ func (r *Runtime) publish(j journal) {
 func (r *Runtime) editDurably(change func() (changed []string, err error)) error {
 	return r.edit(func() error {
 		changed, err := change()
-		if err == nil && slices.ContainsFunc(changed, func(name string) bool { return r.libs.modules[r.libs.byName[name]] }) {
-			err = r.opt.KS.RequireNewestFormat() // an older node could not load it
+		for _, name := range changed {
+			if lib := r.libs.byName[name]; err == nil && r.libs.modules[lib] {
+				err = r.opt.KS.RequireFormat(lib.module.format()) // an older node could not load it
+			}
 		}
 		if err == nil && r.opt.Triggers != nil {
 			err = r.opt.Triggers.Deploy(slices.Sorted(maps.Keys(r.libs.journal.libraries)))

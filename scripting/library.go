@@ -200,7 +200,7 @@ func (r *Runtime) adopt(libs *libraries, lib *library) {
 		roots = append(roots, f.callback)
 	}
 	for _, c := range lib.commands {
-		roots = append(roots, c.callback)
+		roots = append(roots, c.callback, c.merge)
 	}
 	if lib.module != nil {
 		roots = append(roots, lib.module.callbacks()...)

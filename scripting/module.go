@@ -41,6 +41,7 @@ type moduleHost interface {
 	recordEffect(spec *command.Spec, args [][]byte)
 	settle(undo bool)
 	deliver(c *lua.Call)
+	invoke(c *lua.Call, form replyForm) lua.Value
 	reply(out command.Reply, v lua.Value, depth int)
 }
 
@@ -55,6 +56,15 @@ type module struct {
 	version        int
 	types          []*dataType
 	parameters     []*parameter
+	extended       bool // evald 0.2 refuses one of its declarations
+}
+
+// format returns the store format of the oldest release that can load the module.
+func (m *module) format() byte {
+	if m.extended {
+		return engine.ChunkedFormat
+	}
+	return engine.NewestFormat
 }
 
 // dataType is a type that a module has declared.
@@ -160,6 +170,7 @@ func (ms *modules) register(c *lua.Call) int {
 		{Name: "check", Fn: ms.check},
 		{Name: "key", Fn: encodeTuple},
 		{Name: "unkey", Fn: decodeTuple},
+		{Name: "forward", Fn: ms.forward},
 		{Name: "block", Fn: ms.block},
 		{Name: "notify", Fn: ms.notify},
 		{Name: "protocol", Fn: func(c *lua.Call) int { return c.Return1(lua.Int(ms.run.commandFrame(c).proto)) }},
@@ -180,6 +191,7 @@ func (ms *modules) declareType(c *lua.Call, lib *library) int {
 	d := ms.declaration(c, lib, "module.type", c.Arg(1), "name", "version", "fields", "upgrade", "rdb")
 	t := &dataType{upgrade: d.get("upgrade", lua.KindFunction)}
 	t.declareFields(d)
+	lib.module.extended = lib.module.extended || slices.ContainsFunc(t.fieldTypes, func(f fieldType) bool { return f != numberField })
 	t.ModuleType = engine.ModuleType{Name: d.text("name"), Version: d.version(engine.MaxModuleVersion), PageSize: modulePage}
 	d.require(t.Valid(), "name must have up to 32 letters, digits, '_' and '-', and differ from the built-in types")
 	_, native := ms.opt.Env.Table.Codecs()[t.Name] // Go code trusts its buffers
@@ -204,7 +216,7 @@ func (ms *modules) declareType(c *lua.Call, lib *library) int {
 
 // declareCommand is module.command.
 func (ms *modules) declareCommand(c *lua.Call, lib *library) int {
-	d := ms.declaration(c, lib, "module.command", c.Arg(1), "syntax", "callback", "summary", "flags", "categories", "errors")
+	d := ms.declaration(c, lib, "module.command", c.Arg(1), "syntax", "callback", "summary", "flags", "categories", "errors", "merge")
 	cmd, err := ms.newCommand(lib, d.text("syntax"), d.text("summary"), d.names("flags"), d.names("categories"))
 	if err != nil {
 		d.require(false, err.Error())
@@ -220,9 +232,36 @@ func (ms *modules) declareCommand(c *lua.Call, lib *library) int {
 			cmd.signature.Errors[name] = oneLine(v.Str())
 		})
 	}
-	d.require(lib.claim(cmd.name), cmd.name+" already exists in the library")
-	lib.commands = append(lib.commands, cmd)
+	if cmd.merge = d.get("merge", lua.KindFunction); !cmd.merge.IsNil() {
+		d.require(len(cmd.spec.Keys) == 0 && cmd.flags&flagNoWrites != 0 && cmd.spec.Flags&command.Blocking == 0,
+			"merge needs a command that has no keys, has the flag 'no-writes', and does not block")
+		cmd.spec.Placement = command.OnAllShards
+	}
+	lib.module.extended = lib.module.extended || cmd.signature.Extended || !cmd.merge.IsNil()
+	d.require(lib.addCommand(cmd), cmd.name+" already exists in the library")
 	return 0
+}
+
+// addCommand adds a module's command, and the container of a subcommand. It returns false if a name is taken.
+func (lib *library) addCommand(cmd *customCommand) bool {
+	if !lib.claim(cmd.name) {
+		return false
+	}
+	lib.commands = append(lib.commands, cmd)
+	name, _, isSub := strings.Cut(cmd.name, "|")
+	if !isSub {
+		return true
+	}
+	if lib.claim(name) {
+		lib.commands = append(lib.commands, &customCommand{function: function{name: name, lib: lib}, spec: command.Spec{
+			Name: name, Arity: -2, Group: command.GroupModule, Module: lib.module.name, Since: "extension",
+			Summary: "A container for commands of a module.", Categories: strings.ToLower(lib.module.category), Sub: []command.Spec{}}})
+	}
+	i := slices.IndexFunc(lib.commands, func(c *customCommand) bool { return c.name == name && c.spec.Sub != nil })
+	if i >= 0 {
+		lib.commands[i].spec.Sub = append(lib.commands[i].spec.Sub, cmd.spec)
+	}
+	return i >= 0
 }
 
 // newCommand returns a command without its callback.

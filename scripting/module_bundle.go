@@ -35,6 +35,7 @@ func (ms *modules) bundle(sources []string) command.Module {
 		m.Codecs[typeName] = newCodec(lib.name, typeName, map[string]string{lib.name: src}, nil)
 		ms.bundledTypes[typeName] = true
 		for _, text := range strings.Split(src, "\nmodule.command{")[1:] {
+			declaration, _, _ := strings.Cut(text, "\n}\n")
 			text, _, _ = strings.Cut(text, "callback =")
 			flags := strings.FieldsFunc(between(text, "flags = {", "}"), func(c rune) bool { return c < '-' })
 			syntax := strings.ReplaceAll(between(text, "syntax = '", "',\n"), "' ..\n    '", "")
@@ -45,9 +46,17 @@ func (ms *modules) bundle(sources []string) command.Module {
 			if strings.Contains(text, "-- @replicate verbatim\n") {
 				cmd.spec.Replication = command.Verbatim
 			}
+			if strings.Contains(declaration, "\n  merge = ") {
+				cmd.spec.Placement = command.OnAllShards
+			}
 			cmd.stats = &stats{listed: true} // INFO commandstats covers it
-			lib.commands, m.Commands = append(lib.commands, cmd), append(m.Commands, cmd.spec)
+			lib.addCommand(cmd)
 			ms.bundled[cmd.name] = cmd
+		}
+		for _, cmd := range lib.commands {
+			if !cmd.isSub() {
+				m.Commands = append(m.Commands, cmd.spec)
+			}
 		}
 	}
 	return m

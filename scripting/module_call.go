@@ -8,6 +8,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/scripting/internal/signature"
 	"github.com/evald/evald/scripting/lua"
 )
@@ -19,6 +20,7 @@ type moduleFrame struct {
 	cmd          *customCommand // nil in an RDB callback and with inScript
 	inScript     bool           // it belongs to a function, trigger or job
 	scattered    bool           // every shard runs this call, and the replies are merged
+	parts        []reply.Value  // those replies, if only their merge remains
 	spec         *command.Spec  // with argv, the call whose permissions apply; nil in a trigger or job
 	argv         [][]byte
 	proto        int
@@ -66,7 +68,7 @@ func (u *run) popFrame() {
 	}
 	f.args, f.keys, f.opened, f.unsettled, f.grown, f.blocked = f.args[:0], f.keys[:0], 0, 0, 0, false
 	f.cmd, f.inScript, f.scattered, f.spec, f.argv, f.undeclared = nil, false, false, nil, nil, nil
-	u.frame = f.outer
+	f.parts, u.frame = nil, f.outer
 }
 
 // bind converts the arguments of a call for the callback. The memory limit must be held. The error is a reply.
@@ -75,7 +77,12 @@ func (ms *modules) bind(f *moduleFrame, c *command.Ctx, cmd *customCommand) (err
 	if f.places, err = cmd.signature.Match(f.places, c.Args); err != nil {
 		return err
 	}
-	for i, place := range f.places {
+	if !cmd.merge.IsNil() {
+		if err := ms.prepareMerge(f, c); err != nil {
+			return err
+		}
+	}
+	for i, place := range f.places[:len(cmd.signature.Params)] {
 		p, v := &cmd.signature.Params[i], lua.Nil
 		switch {
 		case p.Type == signature.Count:
@@ -85,9 +92,13 @@ func (ms *modules) bind(f *moduleFrame, c *command.Ctx, cmd *customCommand) (err
 		case place.N == 0:
 		case p.List:
 			list := ms.state.NewTable(place.N, 0)
-			for j := 0; j < place.N && err == nil; j++ {
-				v, err = ms.bindOne(f, p, c.Args[place.At+j*place.Step])
-				list.SetInt(ms.state, j+1, v)
+			j := 0
+			for at := range cmd.signature.Args(f.places, i) {
+				if v, err = ms.bindOne(f, p, c.Args[at]); err != nil {
+					break
+				}
+				j++
+				list.SetInt(ms.state, j, v)
 			}
 			v = lua.TableValue(list)
 		default:
@@ -106,6 +117,12 @@ func (ms *modules) bindOne(f *moduleFrame, p *signature.Param, arg []byte) (lua.
 	case signature.Integer, signature.Number:
 		n, err := f.cmd.signature.Number(p, arg)
 		return lua.Number(n), err
+	case signature.Int64:
+		n, err := f.cmd.signature.Int64(p, arg)
+		return ms.state.NewInt64(n), err
+	case signature.Enum, signature.Choice:
+		word, err := f.cmd.signature.Word(p, arg)
+		return ms.state.NewText(word), err
 	case signature.Key, signature.ReadKey:
 		f.keys = append(f.keys, frameKey{name: arg, db: ms.run.ctx.DB, writable: p.Type == signature.Key && f.cmd.flags&flagNoWrites == 0})
 	}
@@ -145,7 +162,13 @@ func (ms *modules) call(c *command.Ctx, cmd *customCommand) error {
 		return err
 	}
 	ms.host.hook(cmd.lib.proto)
-	failure := ms.state.CallFunction(cmd.callback, ms.onResult, f.args...)
+	callback := cmd.callback
+	if u.script.AllShards = !cmd.merge.IsNil(); u.script.AllShards {
+		if u.script.AnySlot = true; !f.scattered {
+			callback = ms.body
+		}
+	}
+	failure := ms.state.CallFunction(callback, ms.onResult, f.args...)
 	if failure != nil || !f.blocked {
 		return ms.host.finish(failure)
 	}
@@ -231,6 +254,9 @@ func (ms *modules) callNested(c *command.Ctx, cmd *customCommand) error {
 
 func (ms *modules) callFrame(c *lua.Call) int {
 	f := ms.run.frame
+	if !f.cmd.merge.IsNil() {
+		return ms.callMerged(c, f)
+	}
 	return c.CallMulti(f.cmd.callback, f.args...)
 }
 

@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/evald/evald/engine/double"
+	"github.com/evald/evald/scripting/internal/signature"
 	"github.com/evald/evald/scripting/lua"
 )
 
@@ -18,10 +19,19 @@ type sink struct {
 	open   []container
 	failed bool // the reply is an error
 	unused bool // the script ignores the reply unless it is an error
-	exact  bool // integers become int64 values
+	form   replyForm
 	full   bool // a value did not fit the memory limit: the run must be stopped
 	buf    [64]byte
 }
+
+// replyForm says which Lua values a reply becomes.
+type replyForm uint8
+
+const (
+	redisForm  replyForm = iota
+	int64Form            // integers are int64 values
+	moduleForm           // values from which a module's command makes the same reply again
+)
 
 // container is an array, map or set that still misses values.
 type container struct {
@@ -36,11 +46,13 @@ const (
 	inArray uint8 = iota
 	inMap
 	inSet
+	inOrderedMap
+	inOrderedSet
 )
 
 func (s *sink) reset(vm *interpreter, proto int) {
 	s.vm, s.proto, s.result, s.open, s.failed, s.unused, s.full = vm, proto, lua.Nil, s.open[:0], false, false, false
-	s.exact = false
+	s.form = redisForm
 }
 
 // put adds a complete value to the innermost container.
@@ -53,7 +65,7 @@ func (s *sink) put(v lua.Value) {
 		c := &s.open[len(s.open)-1]
 		c.n++
 		switch state := s.vm.state; c.kind {
-		case inArray:
+		case inArray, inOrderedMap, inOrderedSet:
 			c.t.SetInt(state, c.n, v)
 		case inMap:
 			if c.n%2 == 1 {
@@ -86,6 +98,10 @@ func (s *sink) close() lua.Value {
 		return s.wrap(s.vm.values.mapField, v)
 	case inSet:
 		return s.wrap(s.vm.values.set, v)
+	case inOrderedMap:
+		return s.wrap(s.vm.state.NewText("ordered"), v)
+	case inOrderedSet:
+		return s.wrap(s.vm.state.NewText("ordered_set"), v)
 	}
 	return v
 }
@@ -99,8 +115,11 @@ func (s *sink) wrap(field, v lua.Value) lua.Value {
 
 func (s *sink) begin(kind uint8, values int) {
 	n := max(values, 0)
+	if s.form == moduleForm && kind != inArray {
+		kind += inOrderedMap - inMap
+	}
 	c := container{kind: kind, left: values}
-	if kind == inArray {
+	if kind != inMap && kind != inSet {
 		c.t = s.vm.state.NewTable(min(n, 1<<20), 0)
 	} else {
 		c.t = s.vm.state.NewTable(0, 0) // it grows like Redis's table, so that pairs has the same order
@@ -114,7 +133,7 @@ func (s *sink) begin(kind uint8, values int) {
 func (s *sink) Proto() int { return s.proto }
 
 func (s *sink) Int(n int64) {
-	if s.exact {
+	if s.form == int64Form || s.form == moduleForm && (n > signature.MaxInteger || n < -signature.MaxInteger) {
 		s.put(s.vm.state.NewInt64(n))
 	} else {
 		s.put(lua.Number(float64(n)))
@@ -156,13 +175,22 @@ func (s *sink) Error(msg string) {
 }
 
 func (s *sink) Nil() {
-	if s.proto >= 3 {
+	if s.form == moduleForm {
+		s.put(lua.LightUserdata(0))
+	} else if s.proto >= 3 {
 		s.put(lua.Nil)
 	} else {
 		s.put(lua.Bool(false))
 	}
 }
-func (s *sink) NilArray() { s.Nil() }
+
+func (s *sink) NilArray() {
+	if s.form == moduleForm && s.proto < 3 {
+		s.put(s.wrap(s.vm.state.NewText("null_array"), lua.Bool(true)))
+	} else {
+		s.Nil()
+	}
+}
 
 func (s *sink) Double(f float64) {
 	if s.proto >= 3 {

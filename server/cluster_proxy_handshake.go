@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/evald/evald/cluster"
@@ -84,6 +85,10 @@ func (s *Server) introduce(c *conn, args [][]byte) bool {
 		c.flags |= overTLS
 	}
 	c.db, c.out.RESP3 = s.ks.DB(db), proto == "3"
+	if version, ok := strings.CutPrefix(proto, partProtocol); ok {
+		c.merging.proto, _ = strconv.Atoi(version)
+		c.out.RESP3 = true
+	}
 	c.name, c.libName, c.libVer, c.addr = string(args[4]), string(args[5]), string(args[6]), string(args[7])
 	if host, _, err := net.SplitHostPort(c.addr); err == nil {
 		if ip := net.ParseIP(host); ip != nil && !ip.IsLoopback() {

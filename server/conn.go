@@ -59,9 +59,10 @@ const stopped = closeAfter | closed | isBlocked | isPaused
 type conn struct {
 	s         *Server
 	id        uint64
-	fd        int             // -1: closed, or served by a stream
-	stream    *stream         // nil: polled
-	forwarded bool            // a process of another shard has dialled it
+	fd        int     // -1: closed, or served by a stream
+	stream    *stream // nil: polled
+	forwarded bool    // a process of another shard has dialled it
+	merging   merging
 	internal  *internalClient // nil: it has a socket or a stream
 	replica   *redisReplica   // nil: it has sent no replication command
 	secure    *secure         // nil: no TLS, or that of a stream

@@ -81,6 +81,9 @@ func (s *Server) execute(c *conn, args [][]byte) {
 	s.running.client = c
 	s.dispatch(c, args, from)
 	s.running.client = outer
+	if c.merging.parts != nil && c.flags&isPaused == 0 {
+		c.merging.parts = nil
+	}
 	if c.stream != nil && c.stream.late != nil {
 		s.inbox.arrived(arrival{c, c.stream.late})
 		c.stream.late = nil
@@ -121,6 +124,8 @@ func (s *Server) dispatch(c *conn, args [][]byte, from int) {
 		c.tx.queue(x.Spec, args)
 		c.out.Status("QUEUED")
 		s.gate.hold(c, from, s.ks.SawNamed())
+	case c.merging.proto != 0:
+		s.runPart(c, x, from)
 	case s.shards.Enabled() && len(x.Spec.Keys) == 0:
 		s.runAcrossShards(c, x, from)
 	default:

@@ -57,7 +57,11 @@ func (s *Server) forward(c *conn, x *command.Ctx) error {
 	if err := c.Refuses(x); err != nil {
 		return err
 	}
-	s.replyLater(c, x, s.shards.Forward(x))
+	if x.Spec.Placement == command.OnAllShards {
+		s.scatter(c, x)
+	} else {
+		s.replyLater(c, x, s.shards.Forward(x))
+	}
 	return nil
 }
 
@@ -272,6 +276,7 @@ var _ sharding.Client = (*conn)(nil)
 func (c *conn) Slot() int          { return c.slot }
 func (c *conn) SetSlot(slot int)   { c.slot = slot }
 func (c *conn) Forwarded() bool    { return c.forwarded }
+func (c *conn) HasParts() bool     { return c.merging.parts != nil }
 func (c *conn) ReadsReplica() bool { return c.flags&readsReplica != 0 }
 
 func (c *conn) Queued(i int) (*command.Spec, [][]byte) {

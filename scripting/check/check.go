@@ -61,13 +61,14 @@ func Rules() map[string]string {
 		"flag":          "unknown flags and shebang options",
 		"rollback":      "errors that are returned after a write, which the flag rollback does not undo",
 		extension:       "features that Redis 7.0 lacks",
+		"forward":       "replies of redis.call that a module's command returns, which changes them",
 		"ignore":        "ignore comments that name an unknown rule",
 	}
 }
 
 // Severity returns a rule's default severity: "error" or "warning".
 func Severity(rule string) string {
-	if slices.Contains([]string{"rollback", "header-syntax", "condition", "index"}, rule) {
+	if slices.Contains([]string{"rollback", "header-syntax", "condition", "index", "forward"}, rule) {
 		return "warning"
 	}
 	return "error"

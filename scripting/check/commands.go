@@ -77,6 +77,7 @@ func registeredCommands(tree *syntax.Tree) (names []string) {
 	syntax.Walk(tree.Main, func(n syntax.Node) bool {
 		if declared := commandSyntax(n); declared != nil {
 			name, _, _ := strings.Cut(text(declared), " ")
+			name, _, _ = strings.Cut(name, "|")
 			names = append(names, strings.ToLower(name))
 		}
 		call, ok := n.(*syntax.Call)

@@ -50,6 +50,7 @@ func (u *unit) modules() {
 			u.readDescription(&f, n.(*syntax.Call).Args[0])
 			u.functions = append(u.functions, f)
 			u.moduleCommand(declared, f.callback)
+			u.returnedCalls(f.callback)
 		}
 		return true
 	})
@@ -69,4 +70,22 @@ func (u *unit) moduleCommand(declared syntax.Expr, callback *syntax.Function) {
 		u.report(declared.Pos(), "arguments",
 			fmt.Sprintf("the syntax has no argument for the callback's parameter '%s'", callback.Params[passed].Name))
 	}
+}
+
+// returnedCalls reports the replies of redis.call that a command's callback returns as they are.
+func (u *unit) returnedCalls(callback *syntax.Function) {
+	if callback == nil {
+		return
+	}
+	syntax.Walk(callback, func(n syntax.Node) bool {
+		if r, ok := n.(*syntax.Return); ok && len(r.Values) > 0 {
+			value := r.Values[0]
+			if call, ok := value.(*syntax.Call); ok && (path(call.Func) == "redis.call" || path(call.Func) == "redis.pcall") {
+				u.report(value.Pos(), "forward", "returning "+path(call.Func)+" turns a null into 0, and loses the order of maps and "+
+					"the precision of 64-bit integers: use module.forward")
+			}
+		}
+		f, isFunction := n.(*syntax.Function)
+		return !isFunction || f == callback
+	})
 }

@@ -1,6 +1,7 @@
 package acl
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -108,7 +109,7 @@ func (sel *Selector) decide(spec *command.Spec) {
 	}
 	on, firstArgs := sel.others, []string(nil)
 	for _, rule := range sel.rules {
-		if spec.OfLibraryModule() && !strings.Contains(spec.Name, ".") {
+		if root := cmp.Or(spec.Parent(), spec); root.OfLibraryModule() && !strings.Contains(root.Name, ".") {
 			rule = rule[:1] + strings.TrimPrefix(rule[1:], libraryMark)
 		}
 		name, arg, hasArg := strings.Cut(rule[1:], "|")

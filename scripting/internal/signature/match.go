@@ -2,83 +2,166 @@ package signature
 
 // Matching a call against a signature. It does not allocate unless it fails.
 
-import "github.com/evald/evald/command"
+import (
+	"iter"
+	"strings"
+
+	"github.com/evald/evald/command"
+)
 
 // MaxInteger is the magnitude up to which a Lua number holds every integer.
 const MaxInteger = 1 << 53
 
 // Place says which arguments a parameter has: N of them, Step apart, from At on. N is 0 if it was left out.
+//
+// In a repeated option Step is 0. Each argument then has a Place after those of the parameters, with the parameter's index as N.
 type Place struct{ At, N, Step int }
 
-// Match returns the Place of each parameter in args, whose first is the command's name. It reuses dst. The error is a reply.
-func (s *Signature) Match(dst []Place, args [][]byte) ([]Place, error) {
-	dst = append(dst[:0], make([]Place, len(s.Params))...)
-	at := 1
-	for i := 0; i < len(s.clauses); {
-		c, end := s.choose(i, args, at)
-		if c == nil || !c.option() {
-			i = end
-		}
-		if c == nil {
-			continue
-		}
-		if c.token != "" {
-			if at < len(args) && !command.EqualFold(args[at], c.token) {
-				return dst, s.fail("syntax", command.ErrSyntax)
+// Args iterates over the indexes of the arguments of parameter i.
+func (s *Signature) Args(places []Place, i int) iter.Seq[int] {
+	return func(yield func(int) bool) {
+		p := places[i]
+		for j := 0; p.Step > 0 && j < p.N; j++ {
+			if !yield(p.At + j*p.Step) {
+				return
 			}
-			at++
 		}
-		n := 1
-		if c.counted {
-			count, ok := command.ParseInt(args[at-1])
-			if name := s.Params[c.first-1].Name; !ok || count < 1 {
-				return dst, s.fail(name, command.Error("ERR "+name+" must be a positive integer"))
+		for j := len(s.Params); p.Step == 0 && j < len(places); j++ {
+			if places[j].N == i && !yield(places[j].At) {
+				return
 			}
-			n = int(min(count, int64(len(args))))
-		} else if c.list {
-			n = (len(args) - at - s.least(end) + c.width - 1) / c.width
 		}
-		if n < 1 || at+n*c.width > len(args) {
-			return dst, s.fail("arity", command.WrongArity(s.Name))
-		}
-		for j := range c.width {
-			dst[c.first+j] = Place{at + j, n, c.width}
-		}
-		if c.optional && c.width == 0 {
-			dst[c.first].N = 1
-		}
-		at += n * c.width
 	}
-	if at < len(args) {
-		return dst, s.fail("syntax", command.ErrSyntax)
-	}
-	return dst, nil
 }
 
-// choose returns the clause that args[at] begins, or nil. The candidates are those from i up to end: one clause, or
-// adjacent options.
-func (s *Signature) choose(i int, args [][]byte, at int) (found *clause, end int) {
-	c := &s.clauses[i]
-	if !c.optional {
-		return c, i + 1
+// Match returns the Place of each parameter in args, which begin with the command's name. It reuses dst. The error is a reply.
+func (s *Signature) Match(dst []Place, args [][]byte) ([]Place, error) {
+	m := matcher{s, args, s.words, append(dst[:0], make([]Place, len(s.Params))...)}
+	err := m.sequence(s.nodes)
+	if err == nil && m.at < len(args) {
+		err = m.syntaxError()
 	}
-	if c.token == "" {
-		if len(args)-at <= s.least(i+1) {
-			return nil, i + 1
+	return m.places, err
+}
+
+type matcher struct {
+	s      *Signature
+	args   [][]byte
+	at     int
+	places []Place
+}
+
+func (m *matcher) syntaxError() error { return m.s.fail("syntax", command.ErrSyntax) }
+func (m *matcher) arityError() error  { return m.s.fail("arity", command.WrongArity(m.s.Name)) }
+
+// find returns the index of argument at among words, or -1.
+func (m *matcher) find(words []string, at int) int {
+	for i := 0; i < len(words) && at < len(m.args); i++ {
+		if command.EqualFold(m.args[at], words[i]) {
+			return i
 		}
-		if i+1 < len(s.clauses) && s.clauses[i+1].option() {
-			if option, _ := s.choose(i+1, args, at); option != nil {
-				return nil, i + 1
+	}
+	return -1
+}
+
+func (m *matcher) sequence(list []node) (err error) {
+	for i := 0; i < len(list) && err == nil; i++ {
+		switch n := &list[i]; {
+		case n.width > 0:
+			err = m.values(n)
+		case n.option():
+			err, i = m.options(list[i:n.end]), n.end-1
+		case n.optional:
+			if len(m.args)-m.at > n.after && m.find(n.stops, m.at) < 0 {
+				err = m.group(n)
+			}
+		case m.at >= len(m.args):
+			err = m.arityError()
+		case m.find(n.starts, m.at) < 0:
+			err = m.syntaxError()
+		case n.token != "":
+			m.at++
+		default:
+			err = m.group(n)
+		}
+	}
+	return err
+}
+
+// options matches adjacent options, in any order.
+func (m *matcher) options(list []node) error {
+	for i := len(list) - 1; i >= 0 && m.at < len(m.args); i-- {
+		if m.find(list[i].starts, m.at) >= 0 {
+			if err := m.group(&list[i]); err != nil {
+				return err
+			}
+			i = len(list)
+		}
+	}
+	return nil
+}
+
+func (m *matcher) group(n *node) error {
+	chosen := 0
+	if len(n.alternatives) > 1 {
+		chosen = m.find(n.starts, m.at)
+		if earlier := m.places[n.first]; earlier.N > 0 && m.find(n.starts, earlier.At) != chosen {
+			return m.syntaxError()
+		}
+		m.places[n.first] = Place{m.at, 1, 1}
+	} else if n.first >= 0 {
+		m.places[n.first].N = 1
+	}
+	return m.sequence(n.alternatives[chosen])
+}
+
+func (m *matcher) values(n *node) error {
+	count := 1
+	if n.counted {
+		given, ok := command.ParseInt(m.args[m.at-1])
+		if name := m.s.Params[n.first-1].Name; !ok || given < 1 {
+			return m.s.fail(name, command.Error("ERR "+name+" must be a positive integer"))
+		}
+		count = int(min(given, int64(len(m.args))))
+	} else if n.list {
+		count = (len(m.args) - m.at - n.after + n.width - 1) / n.width
+		for i := 0; n.stops != nil && i < count; i++ {
+			if m.find(n.stops, m.at+i*n.width) >= 0 {
+				count = i
 			}
 		}
-		return c, i + 1
 	}
-	for end = i; end < len(s.clauses) && s.clauses[end].option(); end++ {
-		if at < len(args) && command.EqualFold(args[at], s.clauses[end].token) {
-			found = &s.clauses[end]
+	if count < 1 || m.at+count*n.width > len(m.args) {
+		return m.arityError()
+	}
+	for j := range n.width {
+		if n.repeated {
+			m.places[n.first+j].N++
+			m.places = append(m.places, Place{At: m.at + j, N: n.first + j})
+		} else {
+			m.places[n.first+j] = Place{m.at + j, count, n.width}
 		}
 	}
-	return found, end
+	m.at += count * n.width
+	return nil
+}
+
+// Word returns the argument of an Enum or Choice parameter as the syntax spells it. The error is a reply.
+func (s *Signature) Word(p *Param, arg []byte) (string, error) {
+	for _, w := range p.Words {
+		if command.EqualFold(arg, w) {
+			return w, nil
+		}
+	}
+	return "", s.fail(p.Name, command.Error("ERR "+p.Name+" must be one of "+strings.Join(p.Words, ", ")))
+}
+
+// Int64 converts the argument of an Int64 parameter. The error is a reply.
+func (s *Signature) Int64(p *Param, arg []byte) (int64, error) {
+	if n, ok := command.ParseInt(arg); ok {
+		return n, nil
+	}
+	return 0, s.fail(p.Name, command.Error("ERR "+p.Name+" is not an integer or out of range"))
 }
 
 // Number converts the argument of an Integer or Number parameter. The error is a reply.

@@ -20,6 +20,19 @@ var calls = [][3]string{
 	{"C key n:count (w s:readkey)... [W x...]", "c d 1 2 w w 3", "[{1 1 1} {2 1 1} {3 1 2} {4 1 2} {6 1 1}]"},
 	{"C n:count key...", "c 0 a", "ERR n must be a positive integer"},
 	{"C FROM key [a b] ITEMS i...", "c from k items x", "[{2 1 1} {0 0 0} {0 0 0} {4 1 1}]"},
+	{"C [NX|XX]", "c xx", "[{1 1 1}]"},
+	{"C [NX|XX]", "c xx nx", "ERR syntax error"},
+	{"C <EX s:integer|KEEP> v", "c ex 1 v", "[{1 1 1} {2 1 1} {3 1 1}]"},
+	{"C <EX s:integer|KEEP> v", "c px 1 v", "ERR syntax error"},
+	{"C [TAG a b:key]... [NX]", "c tag 1 2 nx tag 3 4", "[{0 2 0} {0 2 0} {0 1 0} {2 0 0} {3 1 0} {6 0 0} {7 1 0}]"},
+	{"C [[ALIGN a] AGG f:MIN|MAX [EMPTY]] [N n]", "c n 1 align 0 agg min empty", "[{4 1 1} {6 1 1} {0 1 0} {2 1 1}]"},
+	{"C [[ALIGN a] AGG f [EMPTY]]", "c empty", "ERR syntax error"},
+	{"C [NX] [BY t...] [ALL | SOME l...] FILTER f... [GROUP g REDUCE r]", "c by 1 2 nx some a filter x nx group g reduce r",
+		"[{0 1 0} {2 2 1} {5 1 1} {6 1 1} {8 2 1} {11 1 1} {13 1 1}]"},
+	{"C [NX] [LABELS (l v)...]", "c labels a b nx c", "[{0 0 0} {2 2 2} {3 2 2}]"},
+	{"C key... [NX] t", "c a b nx 0", "[{1 2 1} {0 1 0} {4 1 1}]"},
+	{"C [AS n] [STORE to:key] [key]", "c as store store a b", "[{2 1 1} {4 1 1} {5 1 1}]"},
+	{"C|ADD key n:int64", "c add k 1", "[{2 1 1} {3 1 1}]"},
 }
 
 func TestMatch(t *testing.T) {
@@ -33,7 +46,8 @@ func TestMatch(t *testing.T) {
 			t.Errorf("%q: %v, %v", c, places, err)
 		}
 	}
-	for _, syntax := range []string{"", "C [", "C []", "C a a", "C a:int", "C [NX] key", "C a... b...", "C n:count", "C (a", "C|D"} {
+	for _, syntax := range []string{"", "C [", "C []", "C a a", "C a:int", "C a... b...", "C n:count", "C (a", "C|",
+		"C [A|a]", "C [A|A]", "C <A>", "C a... [b]", "C a... [NX] b...", "C [A b...]...", "C a:X|", "C [A>"} {
 		if _, err := Parse(syntax); err == nil {
 			t.Errorf("%q is accepted", syntax)
 		}
@@ -62,10 +76,10 @@ func FuzzKeys(f *testing.F) {
 		for _, r := range refs {
 			checked[r.Arg] = r.Use&command.RW != 0
 		}
-		for i, p := range places {
-			for j := range p.N {
+		for i := range s.Params {
+			for at := range s.Args(places, i) {
 				if kind := s.Params[i].Type; kind == Key || kind == ReadKey {
-					passed[p.At+j*p.Step] = kind == Key
+					passed[at] = kind == Key
 				}
 			}
 		}

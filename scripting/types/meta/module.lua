@@ -8,6 +8,7 @@
 ---@field check fun(value: any, message: string): any returns the value, or raises the error if it is nil or false
 ---@field key fun(...: any): string encodes a tuple as a map's key that sorts as the tuple does
 ---@field unkey fun(key: string): ... decodes the result of module.key
+---@field forward fun(command: string, ...: any): any like redis.call, but a callback can return the result as the exact reply
 ---@field block fun(seconds: number) runs the command again when one of its keys changes; 0 waits without a timeout
 ---@field notify fun(event: string, key: string) sends a keyspace event
 ---@field protocol fun(): integer the caller's RESP version
@@ -29,6 +30,7 @@
 ---@class redis.ModuleCommand
 ---@field syntax string such as 'RING.CREATE key [SIZE size:integer]'
 ---@field callback fun(...): any receives the arguments in the order of the syntax
+---@field merge? fun(parts: any[], ...): any makes the reply from what the callback has returned on each shard
 ---@field summary? string what it does, for COMMAND DOCS
 ---@field flags? (redis.Flag|'fast'|'blocking')[]
 ---@field categories? string[] more ACL categories

@@ -94,6 +94,9 @@ func (sh *Shard) place(x *command.Ctx) error {
 	if d.kind == command.OnAnyShard || !ok {
 		return err
 	}
+	if d.kind == command.OnAllShards {
+		return sh.placeOnAllShards(c, x)
+	}
 	group, direct := sh.host.Group, x.Mode == command.FromClient
 	here := d.slot == search.AllSlots && sh.network.Self() == 0 || d.slot != search.AllSlots && sh.routes.owns(d.slot)
 	switch {

@@ -125,6 +125,8 @@ type Client interface {
 	Queued(i int) (spec *command.Spec, args [][]byte)
 	// Forwarded reports whether the connection comes from another shard.
 	Forwarded() bool
+	// HasParts reports whether the replies of all shards to its command have arrived, so that only their merge remains.
+	HasParts() bool
 	// ReadsReplica reports whether the client has sent READONLY.
 	ReadsReplica() bool
 	// Forwarding encodes a command for another shard, with the handshake that makes it run as this client.

@@ -57,6 +57,11 @@ func (sr *slotRouter) owns(slot int) bool {
 
 // Redirect returns an error if a command must not run on this process. It is the shard's command.Env.Redirect.
 func (sh *Shard) Redirect(x *command.Ctx) error {
+	if x.Spec.Placement == command.OnAllShards {
+		if c, ok := x.Client.(Client); ok && c.HasParts() {
+			return nil
+		}
+	}
 	if err := sh.place(x); err != nil {
 		return err
 	}
@@ -78,7 +83,7 @@ func (sr *slotRouter) redirect(x *command.Ctx) error {
 	slot, broken := sr.classify(c, x)
 	var err error
 	switch {
-	case broken == nil, split && broken == route.ErrOtherSlot && x.Script.AnySlot:
+	case broken == nil, broken == route.ErrOtherSlot && (split && x.Script.AnySlot || x.Script.AllShards):
 	case split && slot >= 0 && !sr.owns(slot): // admit says so
 	case split:
 		return broken

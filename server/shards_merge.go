@@ -1,0 +1,62 @@
+package server
+
+// A command that reads all shards runs three times: its client waits, each shard computes a part, and then the client's node
+// merges the parts. sharding/scatter.go collects them.
+
+import (
+	"slices"
+	"strconv"
+
+	"github.com/evald/evald/command"
+	"github.com/evald/evald/internal/reply"
+)
+
+// partProtocol precedes the caller's RESP version in the handshake of a connection that asks for parts. Those are in RESP3.
+const partProtocol = "part"
+
+// merging is a connection's state in such a command.
+type merging struct {
+	proto int           // of the original caller, if another shard has dialled to ask for parts; else 0
+	parts []reply.Value // for the command that is about to run again
+}
+
+// Merging tells the handler which step to run.
+func (c *conn) Merging() (proto int, parts []reply.Value) { return c.merging.proto, c.merging.parts }
+
+// scatter blocks the client until the parts have arrived, and then runs its command again.
+func (s *Server) scatter(c *conn, x *command.Ctx) {
+	if c.flags&(replyOff|replySkip) != 0 {
+		return
+	}
+	words := introduction(c)
+	words[3] = []byte(partProtocol + strconv.Itoa(c.out.Proto()))
+	handshake, encoded, args := string(appendCall(nil, words...)), appendCall(nil, x.Args...), cloneArgs(x.Args)
+	c.Block(x, command.Block{Timeout: command.Reply.Nil})
+	w := c.wait
+	w.anyLead = true
+	go func() {
+		parts, err := s.shards.Gather(handshake, encoded)
+		s.inbox.post(func() {
+			switch {
+			case c.wait != w: // gone
+			case err != nil:
+				s.waits.fail(w, errorText(err))
+			default:
+				s.waits.unblock(c)
+				c.merging.parts = parts
+				c.postpone(args)
+			}
+		})
+	}()
+}
+
+// runPart computes this shard's part. No slot moves meanwhile.
+func (s *Server) runPart(c *conn, x *command.Ctx, from int) {
+	merged := x.Spec.Placement == command.OnAllShards
+	s.runUnit(c, x, from)
+	if merged && c.sent <= from && from < len(c.out.Buf) {
+		c.out.Buf = slices.Insert(c.out.Buf, from, s.shards.PartHeader()...)
+	} else {
+		s.clients.close(c) // the other shard asks again
+	}
+}
