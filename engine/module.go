@@ -146,6 +146,12 @@ func findInline(b []byte, id uint64) (at, from, to int) {
 type ModuleValue struct {
 	v value
 	o *moduleObject // nil: inline or absent
+
+	// edited is the range that Edit has touched last. Further changes in it need no touch while the undo scope lasts.
+	edited struct {
+		scope        uint64
+		id, from, to uint32
+	}
 }
 
 // NewModuleValue returns an empty value without a key, to be filled and passed to SetModule. t must be valid.
@@ -325,8 +331,15 @@ func (m *ModuleValue) SetVersion(version int) {
 func (m *ModuleValue) Edit(id uint32, from, to int) []byte {
 	m.touchKey()
 	b := m.Buffer(id)
-	if m.o != nil {
+	if m.o == nil || m.v.db == nil {
+		return b
+	}
+	if e, scope := &m.edited, m.v.db.ks.undoScope(); e.scope != scope || e.id != id || from < int(e.from) || to > int(e.to) {
+		if from < to { // neighbours are often changed next, and lie in the same pages
+			from, to = from&^(minModulePage-1), min((to+minModulePage-1)&^(minModulePage-1), len(b))
+		}
 		m.touchBuffer(id, b, from, to)
+		e.scope, e.id, e.from, e.to = scope, id, uint32(from), uint32(to)
 	}
 	return b
 }

@@ -178,6 +178,7 @@ func (ms *modules) register(c *lua.Call) int {
 	for _, f := range ms.handles.arrayFunctions() {
 		ms.state.SetField(api, f.Name, ms.state.NewNative(f.Name, f.Fn))
 	}
+	setFunctionShortcuts(api)
 	ok := ms.state.NewTable(0, 1)
 	ok.Set(ms.state, ms.values.ok, ms.values.okText)
 	ms.state.SetField(api, "OK", lua.TableValue(ok))

@@ -37,7 +37,6 @@ type workspace struct {
 
 func (hs *handles) openArrays() {
 	hs.work = new(workspace)
-	lua.MarkAccessors(hs.buffer.methods)
 	hs.array = class{
 		meta: hs.natives([]lua.Function{{Name: "__index", Fn: hs.getElement}, {Name: "__newindex", Fn: hs.setElement},
 			{Name: "__len", Fn: func(c *lua.Call) int { return c.Return1(lua.Int(hs.checkArray(c, 1).Len)) }}}),
@@ -155,14 +154,24 @@ func optInteger(c *lua.Call, i, absent, least, most int) int {
 	return checkInteger(c, i, least, most)
 }
 
-// checkArray returns argument i, after checking that all of it still exists.
-func (hs *handles) checkArray(c *lua.Call, i int) arrayHandle {
+// checkView returns argument i, and sets v to all its elements.
+func (hs *handles) checkView(c *lua.Call, i int, v *array.View) *arrayHandle {
 	a, ok := c.Arg(i).Host().(*arrayHandle)
 	if !ok {
 		c.TypeError(i, "array")
 	}
-	hs.elements(c, *a)
-	return *a
+	v.Layout = a.Layout
+	if n := a.Span(); n == 0 {
+		v.Bytes = hs.view(c, a.buffer, 0, 0)[:0]
+	} else {
+		v.Bytes = hs.view(c, a.buffer, a.offset, n)[:n]
+	}
+	return a
+}
+
+// checkArray returns argument i, after checking that all of it still exists.
+func (hs *handles) checkArray(c *lua.Call, i int) arrayHandle {
+	return *hs.checkView(c, i, &array.View{})
 }
 
 // checkTarget is checkArray for an array that is to be changed.
@@ -172,11 +181,45 @@ func (hs *handles) checkTarget(c *lua.Call, i int) arrayHandle {
 	return a
 }
 
-// checkRange returns the part of argument 1 that the optional arguments i and i+1 name, and the index of its start from 0.
-func (hs *handles) checkRange(c *lua.Call, i int) (arrayHandle, int) {
-	a := hs.checkArray(c, 1)
-	from := optInteger(c, i, 1, 1, a.Len+1) - 1
-	return a.part(from, optInteger(c, i+1, a.Len, from, a.Len)-from), from
+// selection is a range of an array that an operation reads. A short one is looked up only once.
+type selection struct {
+	array.View // the current chunk; at first, everything
+	a          *arrayHandle
+	first, end int // elements of a, from 0
+	at         int // where the next chunk begins
+}
+
+// selectRange sets s to the part of argument 1 that the optional arguments i and i+1 name.
+func (hs *handles) selectRange(c *lua.Call, i int, s *selection) {
+	if a, ok := c.Arg(1).Host().(*arrayHandle); ok {
+		s.first = optInteger(c, i, 1, 1, a.Len+1) - 1 // before the bytes are looked up: converting a string may draw steps
+		s.end = optInteger(c, i+1, a.Len, s.first, a.Len)
+	}
+	s.a, s.at = hs.checkView(c, 1, &s.View), s.first
+	s.Len = s.end - s.first
+	s.Bytes = s.Bytes[min(s.first*s.Stride, len(s.Bytes)):][:s.Span()]
+}
+
+// next draws steps for the last chunk of s, and moves on to the next. It returns false at the end.
+func (hs *handles) next(c *lua.Call, s *selection) bool {
+	if s.at > s.first {
+		c.Steps(s.Len/wordsPerStep + 1)
+	}
+	if s.at == s.end {
+		return false
+	}
+	if s.end-s.first > chunkWords {
+		s.View = hs.elements(c, s.a.part(s.at, min(chunkWords, s.end-s.at)))
+	}
+	s.at += s.Len
+	return true
+}
+
+// checkRange is selectRange for operations that walk the range themselves.
+func (hs *handles) checkRange(c *lua.Call, i int) arrayHandle {
+	var s selection
+	hs.selectRange(c, i, &s)
+	return s.a.part(s.first, s.Len)
 }
 
 func (a arrayHandle) part(from, n int) arrayHandle {
@@ -207,6 +250,12 @@ func (hs *handles) elements(c *lua.Call, a arrayHandle) array.View {
 	}
 	n := a.Span()
 	return array.View{Layout: a.Layout, Bytes: hs.view(c, a.buffer, a.offset, n)[:n]}
+}
+
+// words reads a chunk into the start of work.
+func (hs *handles) words(c *lua.Call, a arrayHandle, work []array.Word) []array.Word {
+	v := hs.elements(c, a)
+	return v.Load(work)
 }
 
 // rewrite lets f change a chunk. A value gets and logs only the pages that differ afterwards. f must not draw steps or memory.
@@ -283,7 +332,7 @@ func (hs *handles) getElement(c *lua.Call) int {
 		return c.Return1(method)
 	}
 	a := hs.checkElement(c)
-	return c.Return1(hs.fromWord(hs.elements(c, a).At(0), a.Type))
+	return c.Return1(hs.fromWord(a.Type.Get(hs.elements(c, a).Bytes), a.Type))
 }
 
 func (hs *handles) setElement(c *lua.Call) int {

@@ -130,7 +130,7 @@ func (b *bufferHandle) Peek() []byte {
 	return h.m.Buffer(b.id)
 }
 
-// Poke implements lua.Memory. It leaves the run's first write, and the checks of limits, to the natives.
+// Poke implements lua.Memory. It leaves the checks of limits to the natives.
 func (b *bufferHandle) Poke(at, n int) []byte {
 	h := b.value
 	switch {
@@ -138,10 +138,10 @@ func (b *bufferHandle) Poke(at, n int) []byte {
 		return nil
 	case h == nil:
 		return b.bytes[at : at+n]
-	case !h.writable || !h.vm.run.script.Wrote || h.frame.unsettled >= settleAfter:
+	case !h.writable || h.frame.unsettled >= settleAfter:
 		return nil
 	}
-	h.frame.unsettled += modulePage
+	h.wroteQuickly()
 	return h.m.Edit(b.id, at, at+n)[at : at+n]
 }
 

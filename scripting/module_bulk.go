@@ -15,7 +15,7 @@ const textOverlap = "the arrays overlap"
 
 func (hs *handles) arrayMethods() []lua.Function {
 	return []lua.Function{
-		{Name: "slice", Fn: func(c *lua.Call) int { a, _ := hs.checkRange(c, 2); return c.Return1(hs.newArray(a)) }},
+		{Name: "slice", Fn: func(c *lua.Call) int { return c.Return1(hs.newArray(hs.checkRange(c, 2))) }},
 		{Name: "list", Fn: hs.arrayList}, {Name: "bytes", Fn: hs.arrayBytes}, {Name: "pack", Fn: hs.arrayPack},
 		{Name: "fill", Fn: hs.arrayFill}, {Name: "copy", Fn: hs.arrayCopy}, {Name: "sort", Fn: hs.arraySort},
 		{Name: "add", Fn: hs.arrayAdd}, {Name: "accumulate", Fn: hs.arrayAccumulate},
@@ -32,10 +32,14 @@ func (hs *handles) arrayMethods() []lua.Function {
 // checkOperand returns argument 2, an array of a's length.
 func (hs *handles) checkOperand(c *lua.Call, a arrayHandle) arrayHandle {
 	b := hs.checkArray(c, 2)
-	if b.Len != a.Len {
-		c.ArgError(2, fmt.Sprintf("it has %d elements instead of %d", b.Len, a.Len))
-	}
+	checkLength(c, b.Len, a.Len)
 	return b
+}
+
+func checkLength(c *lua.Call, n, want int) {
+	if n != want {
+		c.ArgError(2, fmt.Sprintf("it has %d elements instead of %d", n, want))
+	}
 }
 
 // checkApart refuses operands that share bytes, unless they are the same elements.
@@ -47,7 +51,7 @@ func checkApart(c *lua.Call, a, b arrayHandle) {
 
 // load reads a chunk of a, which is argument i, into work as words of type t.
 func (hs *handles) load(c *lua.Call, i int, a arrayHandle, from, n int, t array.Type, work []array.Word) []array.Word {
-	w := hs.elements(c, a.part(from, n)).Load(work)
+	w := hs.words(c, a.part(from, n), work)
 	if bad := array.Convert(w, a.Type, t); bad >= 0 {
 		c.ArgError(i, misfit(from+bad, t))
 	}
@@ -144,7 +148,7 @@ func (hs *handles) arrayAdd(c *lua.Call) int {
 	}
 	mayFail := !a.Type.Float() && (overflow == "error" || b.Type.Float()) || a.Type.Float() && b.Type == array.I64
 	hs.assign(c, a, a.chunk(), mayFail, func(from, n int) []array.Word {
-		sums, terms := hs.elements(c, a.part(from, n)).Load(hs.work.words[:]), hs.work.words[n:2*n]
+		sums, terms := hs.words(c, a.part(from, n), hs.work.words[:]), hs.work.words[n:2*n]
 		if b.buffer == nil {
 			repeated(terms, term)
 		} else {
@@ -169,7 +173,7 @@ func (hs *handles) arrayAccumulate(c *lua.Call) int {
 		if from == 0 {
 			total = 0
 		}
-		w, bad := hs.elements(c, a.part(from, n)).Load(hs.work.words[:]), 0
+		w, bad := hs.words(c, a.part(from, n), hs.work.words[:]), 0
 		total, bad = array.Accumulate(a.Type, w, total)
 		checkOverflow(c, from, bad, a.Type)
 		return w
@@ -207,12 +211,12 @@ func (hs *handles) arraySort(c *lua.Call) int {
 	c.Charge(2 * bytesPerPair * a.Len)
 	pairs := lua.Allocate[array.Pair](c, 2*a.Len)
 	chunks(c, a.Len, chunkWords, func(from, n int) {
-		for i, w := range hs.elements(c, a.part(from, n)).Load(hs.work.words[:]) {
+		for i, w := range hs.words(c, a.part(from, n), hs.work.words[:]) {
 			pairs[from+i].Key = a.Type.SortKey(w)
 		}
 	})
 	chunks(c, b.Len, chunkWords, func(from, n int) {
-		for i, w := range hs.elements(c, b.part(from, n)).Load(hs.work.words[:]) {
+		for i, w := range hs.words(c, b.part(from, n), hs.work.words[:]) {
 			pairs[from+i].Value = w
 		}
 	})
@@ -235,68 +239,73 @@ func (hs *handles) arraySort(c *lua.Call) int {
 
 // arraySearch is a:search(x, [first, last]).
 func (hs *handles) arraySearch(c *lua.Call) int {
-	a, from := hs.checkRange(c, 3)
-	i, found := a.Len, false
-	if w, ok := searchWord(c, 2, a.Type); ok {
-		v := hs.elements(c, a)
-		i = v.Search(w)
-		if x := c.Arg(2); i < a.Len && (x.IsInt64() || a.Type.Number(w) == x.Number()) { // else it was rounded up
-			found = v.At(i) == w || a.Type.Float() && v.At(i).Float() == w.Float()
+	var s selection
+	hs.selectRange(c, 3, &s)
+	i, found := s.Len, false
+	if w, ok := searchWord(c, 2, s.Type); ok {
+		i = s.Search(w)
+		if x := c.Arg(2); i < s.Len && (x.IsInt64() || s.Type.Number(w) == x.Number()) { // else it was rounded up
+			found = s.At(i) == w || s.Type.Float() && s.At(i).Float() == w.Float()
 		}
 	}
 	c.Steps(4)
-	return c.Return2(lua.Int(from+i+1), lua.Bool(found))
+	return c.Return2(lua.Int(s.first+i+1), lua.Bool(found))
 }
 
 func (hs *handles) arraySum(c *lua.Call) int {
-	a, _ := hs.checkRange(c, 2)
+	var s selection
 	var sum array.Word
-	chunks(c, a.Len, chunkWords, func(from, n int) {
+	for hs.selectRange(c, 2, &s); hs.next(c, &s); {
 		var ok bool
-		if sum, ok = hs.elements(c, a.part(from, n)).Sum(sum, hs.work.words[:]); !ok {
+		if sum, ok = s.Sum(sum, hs.work.words[:]); !ok {
 			c.Errorf("overflow: the sum does not fit the type i64")
 		}
-	})
-	if a.Type.Float() || a.Type == array.I64 {
-		return c.Return1(hs.fromWord(sum, a.Type))
+	}
+	if s.Type.Float() || s.Type == array.I64 {
+		return c.Return1(hs.fromWord(sum, s.Type))
 	}
 	return c.Return1(hs.exactInteger(int64(sum)))
 }
 
 func (hs *handles) arrayExtreme(c *lua.Call, largest bool) int {
-	a, _ := hs.checkRange(c, 2)
+	var s selection
 	var best array.Word
 	found := false
-	chunks(c, a.Len, chunkWords, func(from, n int) {
-		switch least, most, ok := hs.elements(c, a.part(from, n)).Extremes(hs.work.words[:]); {
-		case ok && largest && (!found || a.Type.Less(best, most)):
+	for hs.selectRange(c, 2, &s); hs.next(c, &s); {
+		switch least, most, ok := s.Extremes(hs.work.words[:]); {
+		case ok && largest && (!found || s.Type.Less(best, most)):
 			best, found = most, true
-		case ok && !largest && (!found || a.Type.Less(least, best)):
+		case ok && !largest && (!found || s.Type.Less(least, best)):
 			best, found = least, true
 		}
-	})
+	}
 	if !found {
 		return c.Return1(lua.Nil)
 	}
-	return c.Return1(hs.fromWord(best, a.Type))
+	return c.Return1(hs.fromWord(best, s.Type))
 }
 
 // arrayDot is a:dot(b, [first, last]) or a:squared_distance(b, [first, last]). The range is that of a.
 func (hs *handles) arrayDot(c *lua.Call, distance bool) int {
-	a, _ := hs.checkRange(c, 3)
-	b, sum := hs.checkOperand(c, a), 0.0
-	chunks(c, a.Len, chunkWords, func(from, n int) {
-		sum += array.Dot(hs.elements(c, a.part(from, n)), hs.elements(c, b.part(from, n)), distance, hs.work.words[:])
-	})
+	var s selection
+	var other array.View
+	hs.selectRange(c, 3, &s)
+	b, sum := hs.checkView(c, 2, &other), 0.0
+	for checkLength(c, b.Len, s.Len); hs.next(c, &s); {
+		if s.Len < b.Len {
+			other = hs.elements(c, b.part(s.at-s.first-s.Len, s.Len))
+		}
+		sum += array.Dot(&s.View, &other, distance, hs.work.words[:])
+	}
 	return c.Return1(lua.Number(sum))
 }
 
 func (hs *handles) arrayList(c *lua.Call) int {
-	a, _ := hs.checkRange(c, 2)
+	a := hs.checkRange(c, 2)
 	list := c.NewTable(a.Len, 0)
 	var words [64]array.Word // not the workspace: making an int64 may preempt the run
 	chunks(c, a.Len, len(words), func(from, n int) {
-		for i, w := range hs.elements(c, a.part(from, n)).Load(words[:]) {
+		for i, w := range hs.words(c, a.part(from, n), words[:]) {
 			list.SetInt(hs.state, from+i+1, hs.fromWord(w, a.Type))
 		}
 		c.Steps(n)
@@ -305,7 +314,7 @@ func (hs *handles) arrayList(c *lua.Call) int {
 }
 
 func (hs *handles) arrayBytes(c *lua.Call) int {
-	a, _ := hs.checkRange(c, 2)
+	a := hs.checkRange(c, 2)
 	v, text := c.AllocString(a.Len * a.Type.Size())
 	out := denseArray(&bufferHandle{bytes: text}, a.Type, 0, a.Len)
 	if a.Dense() {
@@ -318,7 +327,7 @@ func (hs *handles) arrayBytes(c *lua.Call) int {
 
 // arrayPack is a:pack(codec, [first, last]).
 func (hs *handles) arrayPack(c *lua.Call) int {
-	a, _ := hs.checkRange(c, 3)
+	a := hs.checkRange(c, 3)
 	codec := array.Delta
 	if name := c.CheckString(2); name == "xor" {
 		codec = array.XOR

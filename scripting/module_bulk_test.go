@@ -63,27 +63,32 @@ func TestBulkAgainstLoops(t *testing.T) {
 
 func TestBulkBadInput(t *testing.T) {
 	for code, want := range map[string]string{
-		"b:array('u24')":                   "the type must be",
-		"b:array('u32', 4, 5000)":          "20000 bytes at offset 4 are out of range: buffer 1 has 20000",
-		"b:array('u32', 30000)":            "out of range",
-		"b:array('u32', 0, 2, 3)":          "3 is not an integer from 4",
-		"return a[0]":                      "index 0 is out of range: the array has 5000 elements",
-		"local i = 5001 a[i] = 1":          "index 5001 is out of range",
-		"local i = 1 a[i] = -1":            "cannot hold the number -1",
-		"b:set_u8(0, 256)":                 "256 is not an integer from 0 to 255",
-		"b:set_i32(0, 2^31)":               "is not an integer from",
-		"b:set_u16(0, 0.5)":                "is not an integer from",
-		"b:set_f64(19993, 1)":              "out of range",
-		"b:f64(19993)":                     "out of range",
-		"b:u8(-1)":                         "is not an integer from",
-		"return a.summ":                    "an array has no 'summ'",
-		"a:sum(3, 1)":                      "1 is not an integer from 2 to 5000",
-		"a:fill(0.5)":                      "0.5 does not fit the type u32",
-		"a:add(1)":                         "overflow: element 5000 does not fit the type u32",
-		"a:add(a, 1, 'wrap')":              "overflow must be",
-		"a:accumulate()":                   "overflow: element 5000",
-		"a:slice(2):add(a:slice(1, 4999))": "the arrays overlap",
-		"a:sort(a)":                        "the arrays overlap",
+		"b:array('u24')":                  "the type must be",
+		"b:array('u32', 4, 5000)":         "20000 bytes at offset 4 are out of range: buffer 1 has 20000",
+		"b:array('u32', 30000)":           "out of range",
+		"b:array('u32', 0, 2, 3)":         "3 is not an integer from 4",
+		"return a[0]":                     "index 0 is out of range: the array has 5000 elements",
+		"local i = 5001 a[i] = 1":         "index 5001 is out of range",
+		"local i = 1 a[i] = -1":           "cannot hold the number -1",
+		"b:set_u8(0, 256)":                "256 is not an integer from 0 to 255",
+		"b:set_i32(0, 2^31)":              "is not an integer from",
+		"b:set_u16(0, 0.5)":               "is not an integer from",
+		"b:set_f64(19993, 1)":             "out of range",
+		"b:f64(19993)":                    "out of range",
+		"v:buffer(1.5)":                   "1.5 is not an integer",
+		"module.murmur2('a', 2^32)":       "is not an integer",
+		"module.check(false, 'MY error')": "MY error",
+		"b:u8(-1)":                        "is not an integer from",
+		"return a.summ":                   "an array has no 'summ'",
+		"a:sum(3, 1)":                     "1 is not an integer from 2 to 5000",
+		"a:fill(0.5)":                     "0.5 does not fit the type u32",
+		"a:add(1)":                        "overflow: element 5000 does not fit the type u32",
+		"a:add(2^40, 2^24)":               "overflow: element 1 ",
+		"module.array('i64', {-1}):add(redis.int64.min)":              "overflow: element 1 ",
+		"a:add(a, 1, 'wrap')":                                         "overflow must be",
+		"a:accumulate()":                                              "overflow: element 5000",
+		"a:slice(2):add(a:slice(1, 4999))":                            "the arrays overlap",
+		"a:sort(a)":                                                   "the arrays overlap",
 		"a:sort(module.array('u8', ('x'):rep(5000)))":                 "read-only",
 		"a:copy(module.array('u32', 1))":                              "it has 1 elements instead of 5000",
 		"a:bor(module.array('i32', 5000))":                            "the same integer type",
@@ -124,6 +129,22 @@ func TestArraysFollowTheirHandle(t *testing.T) {
 		if got := w.do([]string{"B.READ", "B.RUN"}[i/4], "k", fmt.Sprint(i+1)); !strings.Contains(got, want) {
 			t.Errorf("%d: got %q, want %q", i+1, got, want)
 		}
+	}
+}
+
+// Neighbouring writes share one undo record, which must not outlive a savepoint.
+func TestSmallWritesAreUndone(t *testing.T) {
+	w := bulkWorld(t, `if not n then b:resize(4096) v.x = 0 return end
+		if n == 3 then return {v.x, b:u8(1), b:u8(63), b:u8(64), b:u8(200), v:buffer(2):u8(200)} end
+		v:buffer(2):resize(256)
+		v.x = n b:set_u8(1, n) b:set_u16(63, n * 257) b:set_u8(200, n) v:buffer(2):set_u8(200, n)
+		module.check(n ~= 2, 'ERR undo')
+		redis.pcall('B.RUN', key, 2)`)
+	w.do("B.RUN", "k")
+	w.do("B.RUN", "k", "1")
+	w.do("B.RUN", "k", "2")
+	if got := w.do("B.RUN", "k", "3"); got != "*6\r\n"+strings.Repeat(":1\r\n", 6) {
+		t.Errorf("%q", got)
 	}
 }
 

@@ -82,16 +82,24 @@ func (h *valueHandle) Field(name lua.Value) (lua.Value, bool) {
 	return lua.Nil, false
 }
 
-// SetField implements lua.Record. It leaves the run's first write, and the checks of limits, to setField.
+// SetField implements lua.Record. It leaves the checks of limits to setField.
 func (h *valueHandle) SetField(name, v lua.Value) bool {
 	at := h.quickOffset(name)
-	if at < 0 || !h.writable || !h.vm.run.script.Wrote || !v.IsNumber() || h.frame.unsettled >= settleAfter ||
+	if at < 0 || !h.writable || !v.IsNumber() || h.frame.unsettled >= settleAfter ||
 		at+fieldBytes > len(h.m.Buffer(0)) {
 		return false
 	}
 	h.store(at, math.Float64bits(v.Number()))
-	h.frame.unsettled += modulePage
+	h.wroteQuickly()
 	return true
+}
+
+// wroteQuickly accounts for a small change that the VM has made without a native.
+func (h *valueHandle) wroteQuickly() {
+	h.frame.unsettled += modulePage
+	if h.key != nil {
+		h.vm.run.script.Wrote = true
+	}
 }
 
 func (h *valueHandle) store(at int, bits uint64) {

@@ -70,6 +70,7 @@ func (hs *handles) open() {
 	hs.entries, hs.access = class{meta: hs.natives(nil), methods: hs.natives(hs.mapMethods())}, newValueAccess()
 	s.SetField(hs.entries.meta, "__index", lua.TableValue(hs.entries.methods))
 	hs.openArrays()
+	hs.setMethodShortcuts()
 	for _, k := range []class{hs.array, hs.value, hs.buffer, hs.entries} {
 		s.SetField(k.meta, "__metatable", lua.Bool(false))
 		s.Protect(k.meta)

@@ -55,3 +55,40 @@ func (v Value) Host() any {
 	}
 	return v.userdata().host
 }
+
+// getHandle is getSlow for a userdata. base and k are the registers and constants of the running function.
+//
+//go:noinline
+func (t *Thread) getHandle(i uint64, base, k unsafe.Pointer) {
+	u, r, ok := at(base, operandB(i)).userdata(), Nil, false
+	if uint8(i) == fastGetField {
+		if u.record != nil {
+			r, ok = u.record.Field(*at(k, operandC(i)))
+		}
+	} else if f := at(base, operandC(i)).Number(); u.sequence != nil && float64(int(f)) == f { // other types read as NaN
+		r, ok = u.sequence.Element(int(f))
+	}
+	if !ok {
+		t.slow()
+		return
+	}
+	*at(base, operandA(i)) = r
+}
+
+// setHandle is setSlow for a userdata.
+//
+//go:noinline
+func (t *Thread) setHandle(i uint64, base, k unsafe.Pointer) {
+	u, from, ok := at(base, operandA(i)).userdata(), base, false
+	if uint8(i) == fastSetFieldK || uint8(i) == fastSetIndexK {
+		from = k
+	}
+	if x := at(from, operandC(i)).clean(); uint8(i) == fastSetField || uint8(i) == fastSetFieldK {
+		ok = u.record != nil && u.record.SetField(*at(k, operandB(i)), x)
+	} else if f := at(base, operandB(i)).Number(); u.sequence != nil && float64(int(f)) == f {
+		ok = u.sequence.SetElement(int(f), x)
+	}
+	if !ok {
+		t.slow()
+	}
+}

@@ -31,6 +31,7 @@ const (
 	intrinsicByte
 	intrinsicType
 	intrinsicIpairs
+	intrinsicShortcut
 	// Of a Memory and an offset, in the order of accessorNames. The same order follows for setting.
 	intrinsicU8
 	intrinsicU16
@@ -53,6 +54,15 @@ func MarkAccessors(methods *Table) {
 		methods.GetStr(name).native().intrinsic = intrinsicU8 + intrinsic(i)
 		methods.GetStr("set_" + name).native().intrinsic = intrinsicSet + intrinsic(i)
 	}
+}
+
+// Shortcut is an intrinsic of the host. It gets the first two of n arguments, of which those beyond n have any value, and returns
+// the only result. Like every intrinsic, it may decline but must not raise an error or draw on the budget.
+type Shortcut func(n int, a, b Value) (result Value, ok bool)
+
+// SetShortcut gives the native v a shortcut.
+func (v Value) SetShortcut(f Shortcut) {
+	v.native().intrinsic, v.native().shortcut = intrinsicShortcut, f
 }
 
 // peek is an accessor that reads.
@@ -170,6 +180,12 @@ func (t *Thread) opIntrinsic(f *Value, i uint64) {
 	case intrinsicType:
 		if name := t.s.typeNames[a.Kind()]; n == 1 && !name.IsNil() {
 			*f, t.top = name, fn+1
+			return
+		}
+		ok = false
+	case intrinsicShortcut:
+		if r, ok := f.native().shortcut(n, *a, *b); ok {
+			*f, t.top = r, fn+1
 			return
 		}
 		ok = false

@@ -20,6 +20,7 @@ type native struct {
 	id        uint32
 	name      string
 	fn        Native
+	shortcut  Shortcut
 	env       *Table
 	up        []Value
 }

@@ -134,38 +134,8 @@ func (t *Thread) getSlow(i uint64) {
 		}
 		t.stack[ci.base+int(operandA(i)/uint64(valueSize))] = *r
 		return
-	} else if v.n == tagUserdata && uint8(i) == fastGetField && v.userdata().record != nil {
-		if r, ok := v.userdata().record.Field(ci.cl.p.k[operandC(i)/uint64(valueSize)]); ok {
-			t.stack[ci.base+int(operandA(i)/uint64(valueSize))] = r
-			return
-		}
-	} else if v.n == tagUserdata && uint8(i) == fastGetIndex && v.userdata().sequence != nil {
-		if f := t.stack[ci.base+int(operandC(i)/uint64(valueSize))].Number(); float64(int(f)) == f { // other types read as NaN
-			if r, ok := v.userdata().sequence.Element(int(f)); ok {
-				t.stack[ci.base+int(operandA(i)/uint64(valueSize))] = r
-				return
-			}
-		}
 	}
 	t.slow()
-}
-
-// setHandle is setSlow for a handle. It returns false if __newindex must run.
-func (t *Thread) setHandle(u *userdata, i uint64) bool {
-	ci := &t.ci[t.depth]
-	keys, values := t.stack[ci.base:], t.stack[ci.base:]
-	if uint8(i) == fastSetField || uint8(i) == fastSetFieldK {
-		keys = ci.cl.p.k
-	}
-	if uint8(i) == fastSetFieldK || uint8(i) == fastSetIndexK {
-		values = ci.cl.p.k
-	}
-	key, x := keys[operandB(i)/uint64(valueSize)], values[operandC(i)/uint64(valueSize)].clean()
-	if key.n == tagString {
-		return u.record != nil && u.record.SetField(key, x)
-	}
-	f := key.Number()
-	return u.sequence != nil && float64(int(f)) == f && u.sequence.SetElement(int(f), x)
 }
 
 // setSlow is getSlow for assignments.
@@ -175,9 +145,7 @@ func (t *Thread) setSlow(i uint64) {
 	ci := &t.ci[t.depth]
 	v := t.stack[ci.base+int(operandA(i)/uint64(valueSize))]
 	if v.n != tagTable {
-		if v.n != tagUserdata || !t.setHandle(v.userdata(), i) {
-			t.slow()
-		}
+		t.slow()
 		return
 	}
 	o := v.table()

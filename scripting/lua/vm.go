@@ -646,11 +646,19 @@ func (t *Thread) run() (yielded bool) {
 		goto reload
 	getSlow:
 		ci.pc = pc
-		t.getSlow(i)
+		if at(base, operandB(i)).n == tagUserdata {
+			t.getHandle(i, base, k)
+		} else {
+			t.getSlow(i)
+		}
 		goto reload
 	setSlow:
 		ci.pc = pc
-		t.setSlow(i)
+		if at(base, operandA(i)).n == tagUserdata {
+			t.setHandle(i, base, k)
+		} else {
+			t.setSlow(i)
+		}
 		goto reload
 	slice:
 		ci.pc = pc

@@ -112,10 +112,10 @@ type Layout struct {
 }
 
 // Dense reports whether there are no gaps between the elements.
-func (l Layout) Dense() bool { return l.Stride == l.Type.Size() }
+func (l *Layout) Dense() bool { return l.Stride == l.Type.Size() }
 
 // Span returns the bytes from the start of the first element to the end of the last.
-func (l Layout) Span() int {
+func (l *Layout) Span() int {
 	if l.Len == 0 {
 		return 0
 	}
@@ -129,10 +129,10 @@ type View struct {
 }
 
 // At returns element i, counted from 0.
-func (v View) At(i int) Word { return v.Type.Get(v.Bytes[i*v.Stride:]) }
+func (v *View) At(i int) Word { return v.Type.Get(v.Bytes[i*v.Stride:]) }
 
 // Load reads the elements into the start of w, and returns that part.
-func (v View) Load(w []Word) []Word {
+func (v *View) Load(w []Word) []Word {
 	w = w[:v.Len]
 	switch b, stride := v.Bytes, v.Stride; v.Type {
 	case I64, F64:
@@ -140,7 +140,12 @@ func (v View) Load(w []Word) []Word {
 			w[i] = Word(binary.LittleEndian.Uint64(b[i*stride : i*stride+8]))
 		}
 	case U32:
-		for i := range w {
+		i := 0
+		for ; stride == 4 && len(b) >= 16 && i+4 <= len(w); i, b = i+4, b[16:] { // counters
+			x, y, four := Word(binary.LittleEndian.Uint64(b)), Word(binary.LittleEndian.Uint64(b[8:])), (*[4]Word)(w[i:])
+			four[0], four[1], four[2], four[3] = x&math.MaxUint32, x>>32, y&math.MaxUint32, y>>32
+		}
+		for w, i := w[i:], 0; i < len(w); i++ {
 			w[i] = Word(binary.LittleEndian.Uint32(b[i*stride : i*stride+4]))
 		}
 	default:
@@ -152,7 +157,7 @@ func (v View) Load(w []Word) []Word {
 }
 
 // Store writes w to the first elements.
-func (v View) Store(w []Word) {
+func (v *View) Store(w []Word) {
 	switch b, stride := v.Bytes, v.Stride; v.Type {
 	case I64, F64:
 		for i, x := range w {
@@ -219,7 +224,11 @@ func Add(t Type, a, b []Word, weight Word, saturate bool) int {
 		return -1
 	}
 	least, most := types[t].least, types[t].most
-	for i := range a {
+	i := 0
+	if t != I64 && weight+1<<30 < 1<<31 {
+		i = addSmall(a, b, weight, Word(least), Word(most-least))
+	}
+	for ; i < len(a); i++ {
 		n, ok := mulAdd(int64(a[i]), int64(b[i]), int64(weight))
 		if !ok || n < least || n > most {
 			if !saturate {
@@ -230,6 +239,20 @@ func Add(t Type, a, b []Word, weight Word, saturate bool) int {
 		a[i] = Word(n)
 	}
 	return -1
+}
+
+// addSmall is Add as long as nothing comes near an overflow. It returns how many words it has done.
+//
+//go:noinline
+func addSmall(a, b []Word, weight, least, width Word) int {
+	for i, y := range b[:len(a)] {
+		n := a[i] + y*weight
+		if y+1<<32 >= 1<<33 || n-least > width {
+			return i
+		}
+		a[i] = n
+	}
+	return len(a)
 }
 
 // Accumulate replaces each word of type t by the sum up to it, which starts at total. It returns the last sum, and the index of
@@ -262,7 +285,7 @@ func (t Type) Wide() Type {
 }
 
 // Sum adds the elements to total. ok is false if integers overflow. It overwrites work, as the following functions do.
-func (v View) Sum(total Word, work []Word) (sum Word, ok bool) {
+func (v *View) Sum(total Word, work []Word) (sum Word, ok bool) {
 	if v.Type == F64 && v.Dense() {
 		return FloatWord(total.Float() + kernel.SumFloat64(v.Bytes)), true
 	}
@@ -271,7 +294,7 @@ func (v View) Sum(total Word, work []Word) (sum Word, ok bool) {
 }
 
 // Extremes returns the smallest and the largest element. It ignores NaNs; ok is false if nothing is left.
-func (v View) Extremes(work []Word) (least, most Word, ok bool) {
+func (v *View) Extremes(work []Word) (least, most Word, ok bool) {
 	if !v.Type.Float() {
 		lo, hi := int64(math.MaxInt64), int64(math.MinInt64)
 		if v.Type == I64 && v.Dense() {
@@ -305,8 +328,15 @@ func (t Type) Less(x, y Word) bool {
 }
 
 // Search returns the index of the first element of a sorted array that is not less than x, or Len.
-func (v View) Search(x Word) int {
+func (v *View) Search(x Word) int {
 	from, to := 0, v.Len
+	for v.Type == F64 && from < to { // without a branch on the elements, which the CPU could not predict
+		mid, less := (from+to)>>1, 0
+		if Word(binary.LittleEndian.Uint64(v.Bytes[mid*v.Stride:])).Float() < x.Float() {
+			less = 1
+		}
+		from, to = from+(mid+1-from)&-less, mid+(to-mid)&-less
+	}
 	for from < to {
 		if mid := (from + to) / 2; v.Type.Less(v.At(mid), x) {
 			from = mid + 1
@@ -319,7 +349,7 @@ func (v View) Search(x Word) int {
 
 // Dot returns the dot product of two arrays of the same length, or with distance the square of their Euclidean distance. Two
 // dense arrays of F32 are multiplied and added in that precision. work has room for both arrays.
-func Dot(a, b View, distance bool, work []Word) (sum float64) {
+func Dot(a, b *View, distance bool, work []Word) (sum float64) {
 	if a.Type == b.Type && a.Type.Float() && a.Dense() && b.Dense() {
 		switch {
 		case a.Type == F32 && distance:

@@ -179,7 +179,10 @@ func (u *Unpacker) nextXORs(words []Word) bool {
 			if u.width == 0 || u.shift+u.width > 64 {
 				return false
 			}
-			last ^= Word(Bits(u.in, at, u.width) << (u.shift & 63))
+			if x = peek(u.in, at); u.width > 57 {
+				x |= peek(u.in, at+32) << 32
+			}
+			last ^= Word(x << (-u.width & 63) >> (-u.width & 63) << (u.shift & 63))
 			at += u.width
 		}
 		words[i] = last
