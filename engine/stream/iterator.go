@@ -71,7 +71,6 @@ func (it *Iterator) Next() bool {
 			continue
 		}
 		switch {
-		case it.e.deleted():
 		case it.e.id.Less(it.start):
 			if it.rev {
 				return it.finish()
@@ -80,6 +79,7 @@ func (it *Iterator) Next() bool {
 			if !it.rev {
 				return it.finish()
 			}
+		case it.e.deleted():
 		default:
 			it.left, it.body, it.name = it.e.fields, it.e.body, it.masterName
 			return true
