@@ -42,6 +42,7 @@ type handles struct {
 	array class
 
 	value, buffer, entries class
+	memos                  memos
 	access                 *valueAccess
 	explainAccess          func(spec *command.Spec, args [][]byte) // tells SCRIPT EXPLAIN of a use of an undeclared key
 }
@@ -63,7 +64,7 @@ func (hs *handles) open() {
 	hs.value = class{
 		meta: hs.natives([]lua.Function{{Name: "__index", Fn: hs.getField}, {Name: "__newindex", Fn: hs.setField}}),
 		methods: hs.natives([]lua.Function{{Name: "buffer", Fn: hs.valueBuffer}, {Name: "delete", Fn: hs.deleteValue},
-			{Name: "map", Fn: hs.valueMap}, {Name: "terms", Fn: hs.terms}, {Name: "set_terms", Fn: hs.setTerms}}),
+			{Name: "map", Fn: hs.valueMap}, {Name: "memo", Fn: hs.memo}, {Name: "terms", Fn: hs.terms}, {Name: "set_terms", Fn: hs.setTerms}}),
 	}
 	hs.buffer = class{meta: hs.natives(nil), methods: hs.natives(hs.bufferMethods())}
 	s.SetField(hs.buffer.meta, "__index", lua.TableValue(hs.buffer.methods))

@@ -250,6 +250,14 @@ func TestPatternStories(t *testing.T) {
 	}
 }
 
+func TestExampleModules(t *testing.T) {
+	for _, args := range [][]string{{"test"}, {"check", "--strict"}} {
+		if out, err := exec.Command("evald", append(args, "../../examples/modules")...).CombinedOutput(); err != nil {
+			t.Errorf("%v\n%s", err, out)
+		}
+	}
+}
+
 // slowTest is a test that has taken so long that its line names the time.
 var slowTest = regexp.MustCompile(`(?m)^( *✓ .*)  T$`)
 

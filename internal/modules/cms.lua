@@ -5,7 +5,7 @@
 local module = redis.register_module{name = 'bf', version = 80800, category = 'cms'}
 local check, murmur2 = module.check, module.murmur2
 
-local MAX_COUNT, MERGE_BLOCK = 2 ^ 32 - 1, 1024
+local MAX_COUNT, MERGE_BLOCK = 2 ^ 32 - 1, 8192
 
 local Sketch = module.type{
   name = 'CMSk-TYPE', version = 1, fields = {'width', 'depth', 'high', 'low'},
@@ -40,7 +40,8 @@ local function count(sketch, item, increment)
   local counters, width, lowest = sketch:buffer(1), sketch.width, MAX_COUNT
   for row = 0, sketch.depth - 1 do
     local at = (row * width + murmur2(item, row) % width) * 4
-    local n = math.min(counters:u32(at) + increment, MAX_COUNT)
+    local n = counters:u32(at) + increment
+    if n > MAX_COUNT then n = MAX_COUNT end
     if increment > 0 then counters:set_u32(at, n) end
     if n < lowest then lowest = n end
   end
@@ -75,11 +76,16 @@ module.command{
   errors = {increment = 'CMS: Cannot parse number'},
   callback = function(key, items, increments)
     local sketch = open(key)
-    for i, increment in ipairs(increments) do
+    for i = 1, #items do
+      local increment = increments[i]
       check(increment >= 0, 'CMS: Number cannot be negative')
       local n = count(sketch, items[i], increment)
       items[i] = n < MAX_COUNT and n or {err = 'CMS: INCRBY overflow'}
-      sketch.high, sketch.low = module.add64(sketch.high, sketch.low, halves(increment))
+      if sketch.low + increment <= MAX_COUNT then
+        sketch.low = sketch.low + increment
+      else
+        sketch.high, sketch.low = module.add64(sketch.high, sketch.low, halves(increment))
+      end
     end
     return items
   end,
@@ -96,15 +102,14 @@ module.command{
   end,
 }
 
--- Writes the weighted sums of n counters from an offset on. One write of a block needs less undo than many small ones.
+-- Writes the weighted sums of n counters from an offset on. The target may be one of the buffers.
 local function merge_block(target, buffers, weights, offset, n)
-  local sums = {}
-  for j = 1, n do
-    local sum = 0
-    for i = 1, #buffers do sum = sum + buffers[i]:u32(offset + (j - 1) * 4) * (weights and weights[i] or 1) end
-    sums[j] = check(sum >= 0 and sum <= MAX_COUNT and sum, 'CMS: MERGE overflow')
+  local sums = module.array('i64', n)
+  for i, buffer in ipairs(buffers) do
+    check(pcall(sums.add, sums, buffer:array('u32', offset, n), weights and weights[i] or 1), 'CMS: MERGE overflow')
   end
-  target:write(offset, struct.pack('<' .. string.rep('I4', n), unpack(sums)))
+  check(sums:min() >= 0 and sums:max() <= MAX_COUNT, 'CMS: MERGE overflow')
+  target:array('u32', offset, n):copy(sums)
 end
 
 module.command{

@@ -12,7 +12,7 @@ local default_expansion = module.parameter{name = 'cf-expansion-factor', type = 
 local max_layers = module.parameter{name = 'cf-max-expansions', type = 'integer', default = 32}
 
 local MAX_CAPACITY, MAX_LAYERS, DUMP_HEADER, CHUNK = 2 ^ 30, 65535, '<I8I8I8I8HHH', 2 ^ 22
-local MAX_COUNT = 2 ^ 50
+local MAX_COUNT, COMPACT_STEP = 2 ^ 50, 2048
 local NOT_FOUND, BAD_HEADER = 'ERR not found', 'Invalid header'
 local ADDED, PRESENT, FULL = 1, 0, -1
 
@@ -41,7 +41,8 @@ local function grow(filter)
 end
 
 local Cuckoo = module.type{
-  name = 'MBbloomCF', version = 1, fields = {'items', 'layers', 'slots', 'buckets', 'deletes', 'swaps', 'expansion'},
+  name = 'MBbloomCF', version = 1, fields = {'items', 'layers', 'slots', 'buckets', 'deletes', 'swaps', 'expansion',
+    'draining'},
   rdb = {
     version = 4,
     save = function(f, write)
@@ -136,24 +137,32 @@ local function contains(filter, item)
   return filter ~= nil and search(filter, mark, mark, bucket) ~= nil
 end
 
--- Moves fingerprints to older layers and drops emptied ones. Unless thorough, it stops at the first that remains.
-local function compact(filter, thorough)
-  for i = filter.layers, 2, -1 do
-    local layer, emptied = filter:buffer(i), true
-    for at = 0, layer:size() - 1 do
-      local mark = layer:u8(at)
-      if mark ~= 0 then
-        if place(filter, mark, math.floor(at / filter.slots), i) then layer:set_u8(at, 0) else emptied = false end
-      end
-    end
-    if emptied and i == filter.layers then
-      layer:resize(0)
-      filter.layers = i - 1
-    elseif not thorough then
-      break
-    end
+-- Moves the fingerprints in the slots from <= at < to of layer i to older layers, where there is room.
+local function drain(filter, i, from, to)
+  local layer, slots = filter:buffer(i), filter.slots
+  for at = from, to - 1 do
+    local mark = layer:u8(at)
+    if mark ~= 0 and place(filter, mark, math.floor(at / slots), i) then layer:set_u8(at, 0) end
   end
-  filter.deletes = 0
+end
+
+-- Drains the newest layers, and drops each that ends up empty, until one does not. It works on at most `budget` slots. The
+-- field draining is then one more than the slot at which the next call continues. A dropped layer's buffer shrinks in steps too.
+local function compact(filter, budget)
+  while true do
+    local dropped = filter:buffer(filter.layers + 1)
+    if dropped:size() > 0 then dropped:resize(math.max(0, dropped:size() - 64 * budget)) end
+    if dropped:size() > 0 then return end
+    if filter.layers == 1 then break end
+    local layer, from = filter:buffer(filter.layers), math.max(filter.draining - 1, 0)
+    local to = math.min(layer:size(), from + budget)
+    drain(filter, filter.layers, from, to)
+    budget, filter.draining = budget - math.max(to - from, 0), to + 1
+    if to < layer:size() then return end
+    if layer:next_bit(0) then break end
+    filter.layers, filter.draining, budget = filter.layers - 1, 1, math.max(budget, 16)
+  end
+  filter.draining = 0
 end
 
 local function open_to_add(key, capacity, nocreate)
@@ -283,7 +292,9 @@ module.command{
     if not layer then return false end
     layer:set_u8(at, 0)
     filter.items, filter.deletes = math.max(0, filter.items - 1), filter.deletes + 1
-    if filter.layers > 1 and filter.deletes > filter.items * 0.1 then compact(filter) end
+    local due = filter.layers > 1 and filter.deletes > filter.items * 0.1
+    if due then filter.deletes = 0 end
+    if due or filter.draining > 0 then compact(filter, COMPACT_STEP) end
     return true
   end,
 }
@@ -293,7 +304,10 @@ module.command{
   summary = 'Moves the items of a cuckoo filter into as few sub-filters as possible.',
   flags = {'allow-oom'},
   callback = function(key)
-    compact(check(Cuckoo.find(key), 'Cuckoo filter was not found'), true)
+    local filter = check(Cuckoo.find(key), 'Cuckoo filter was not found')
+    filter.deletes, filter.draining = 0, 0
+    compact(filter, MAX_COUNT)
+    for i = filter.layers - 1, 2, -1 do drain(filter, i, 0, filter:buffer(i):size()) end
     return module.OK
   end,
 }

@@ -38,7 +38,7 @@ local function union(a, b)
     if not right[j] or left[i] and left[i] <= right[j] then
       means[n], weights[n], i = left[i], a.weights[i], i + 1
     else
-      means[n], weights[n], j = right[j], b.weights[j] or 1, j + 1
+      means[n], weights[n], j = right[j], b.weights[j], j + 1
     end
   end
   return {means = means, weights = weights, total = a.total + b.total}
@@ -49,11 +49,13 @@ end
 local function join(s, compression)
   local means, weights, total, n, before = {s.means[1]}, {s.weights[1]}, s.total, 1, 0
   local scale = compression / (2 * math.pi * total * math.log(total))
-  for i = 2, #s.means do
-    local mean, weight = s.means[i], s.weights[i]
+  local old_means, old_weights, count = s.means, s.weights, #s.means
+  for i = 2, count do
+    local mean, weight = old_means[i], old_weights[i]
     local joined = weights[n] + weight
     local from, to, size = before / total, (before + joined) / total, joined * scale
-    if i < #s.means and size <= from * math.max(1 - from, RESOLUTION) and size <= to * math.max(1 - to, RESOLUTION) then
+    if i < count and size <= from * (from < 1 - RESOLUTION and 1 - from or RESOLUTION)
+      and size <= to * (to < 1 - RESOLUTION and 1 - to or RESOLUTION) then
       means[n], weights[n] = between(means[n], mean, weight, joined), joined
     else
       before, n = before + weights[n], n + 1
@@ -74,20 +76,28 @@ local function compress(digest, s) return fit(digest, join(s, digest.compression
 
 -- Returns the summary of all observations. It changes nothing, so that followers can answer queries.
 local function summarize(digest)
-  local centroids, buffer = digest:buffer(CENTROIDS), digest:buffer(PENDING)
-  local s, values = {means = {}, weights = {}, total = digest.weight}, {}
-  for i = 1, merged(digest) do s.means[i], s.weights[i] = centroids:f64(i * 16 - 16), centroids:f64(i * 16 - 8) end
-  for i = 1, pending(digest) do values[i] = buffer:f64(i * 8 - 8) end
-  if #values == 0 then return fit(digest, s) end -- evald 0.2.0 may have stored too many centroids
-  table.sort(values)
-  return compress(digest, union(s, {means = values, weights = {}, total = #values}))
+  local centroids, n, more = digest:buffer(CENTROIDS), merged(digest), pending(digest)
+  local means, weights = module.array('f64', n + more), module.array('f64', n + more):fill(1)
+  if n > 0 then
+    means:slice(1, n):copy(centroids:array('f64', 0, n, 16))
+    weights:slice(1, n):copy(centroids:array('f64', 8, n, 16))
+  end
+  if more > 0 then
+    means:slice(n + 1):copy(digest:buffer(PENDING):array('f64'))
+    means:sort(weights)
+  end
+  local s = {means = means:list(), weights = weights:list(), total = digest.weight + more}
+  return more > 0 and compress(digest, s) or fit(digest, s) -- evald 0.2.0 may have stored too many centroids
 end
 
 local function store(digest, s, max_weight)
   check(s.total <= (max_weight or MAX_WEIGHT), ERR .. 'overflow detected')
-  local parts = {}
-  for i, mean in ipairs(s.means) do parts[i] = struct.pack('<dd', mean, s.weights[i]) end
-  digest:buffer(CENTROIDS):set(table.concat(parts))
+  local centroids, n = digest:buffer(CENTROIDS), #s.means
+  centroids:resize(16 * n)
+  if n > 0 then
+    centroids:array('f64', 0, n, 16):copy(module.array('f64', s.means))
+    centroids:array('f64', 8, n, 16):copy(module.array('f64', s.weights))
+  end
   digest:buffer(PENDING):resize(0)
   digest.weight, digest.compressions = s.total, digest.compressions + 1
 end
@@ -130,25 +140,29 @@ local Digest = module.type{
 
 local function open(key) return check(Digest.open(key), MISSING) end
 
--- Returns the distribution as the corners of a line: ascending ranks and their values. A single observation spans one
--- rank, and a larger centroid is a point in the middle of its ranks.
-local function curve(digest, s)
-  local ranks, values, n, before = {0}, {digest.min}, 1, 0
+-- Returns the distribution as the corners of a line, each with 3 doubles: a rank, its value, and the weight of the centroids
+-- before it. Centroid i has the corners 2i and 2i + 1. A single observation spans one rank, and a larger centroid is a
+-- point in the middle of its ranks. The last corner has the total in place of that weight.
+local function curve(digest)
+  local s, corners, n, before = summarize(digest), {0, digest.min, 0}, 3, 0
   for i, weight in ipairs(s.weights) do
-    local inset = weight > 1 and weight / 2 or 0
-    ranks[n + 1], ranks[n + 2] = before + inset, before + weight - inset
-    values[n + 1], values[n + 2] = s.means[i], s.means[i]
-    n, before = n + 2, before + weight
+    local inset, mean = weight > 1 and weight / 2 or 0, s.means[i]
+    corners[n + 1], corners[n + 2], corners[n + 3] = before + inset, mean, before
+    corners[n + 4], corners[n + 5], corners[n + 6] = before + weight - inset, mean, before + weight
+    n, before = n + 6, before + weight
   end
-  ranks[n + 1], values[n + 1] = before, digest.max
-  return ranks, values
+  corners[n + 1], corners[n + 2], corners[n + 3] = before, digest.max, s.total
+  return module.array('f64', corners):bytes()
 end
+
+local CORNER, VALUE, BEFORE = 24, 8, 16
 
 local function value_at(s, rank)
   if rank < 1 then return s.min end
-  local ranks = s.ranks
-  for i = 2, #ranks do
-    if rank < ranks[i] then return between(s.values[i - 1], s.values[i], rank - ranks[i - 1], ranks[i] - ranks[i - 1]) end
+  local line = s.line
+  for at = (line:array('f64', 0, nil, CORNER):search(rank) - 1) * CORNER, line:size() - CORNER, CORNER do
+    local from, to = line:f64(at - CORNER), line:f64(at)
+    if rank < to then return between(line:f64(at - CORNER + VALUE), line:f64(at + VALUE), rank - from, to - from) end
   end
   return s.max
 end
@@ -156,22 +170,25 @@ end
 -- The number of smaller observations plus half of the equal ones.
 local function rank_of(s, value)
   if value < s.min then return 0 elseif value > s.max then return s.total end
-  local smaller, equal, corner = 0, 0, 1
-  for i, mean in ipairs(s.means) do
-    if mean > value then break end
-    if mean == value then equal = equal + s.weights[i] else smaller, corner = smaller + s.weights[i], 2 * i + 1 end
+  local line = s.line
+  local last = line:size() - CORNER
+  local at = (line:array('f64', VALUE, nil, CORNER):search(value, 2, last / CORNER) - 1) * CORNER
+  local beyond = at
+  while beyond < last and line:f64(beyond + VALUE) == value do beyond = beyond + 2 * CORNER end
+  if beyond > at then
+    local smaller = line:f64(at + BEFORE)
+    return smaller + (line:f64(beyond - CORNER + BEFORE) - smaller) / 2
   end
-  if equal > 0 then return smaller + equal / 2 end
-  local from, to = s.values[corner] / 2, s.values[corner + 1] / 2
-  return between(s.ranks[corner], s.ranks[corner + 1], value / 2 - from, to - from)
+  local from, to = line:f64(at - CORNER + VALUE) / 2, line:f64(at + VALUE) / 2
+  return between(line:f64(at - CORNER), line:f64(at), value / 2 - from, to - from)
 end
 
--- Makes the callback of a command that answers each of its arguments from the summary.
+-- Makes the callback of a command that answers each of its arguments from the curve.
 local function query(answer)
   return function(key, arguments)
     local digest = open(key)
-    local s = summarize(digest)
-    s.min, s.max, s.ranks, s.values = digest.min, digest.max, curve(digest, s)
+    local line = module.buffer(digest:memo(curve))
+    local s = {line = line, min = digest.min, max = digest.max, total = line:f64(line:size() - 8)}
     for i = 1, #arguments do arguments[i] = answer(s, arguments[i]) end
     return arguments
   end
@@ -219,9 +236,10 @@ module.command{
   callback = function(key, values)
     local digest = open(key)
     local buffer = digest:buffer(PENDING)
-    for _, value in ipairs(values) do
-      check(math.abs(value) <= LARGEST, NOT_FINITE)
-      if merged(digest) + pending(digest) >= capacity(digest) - 1 then store(digest, summarize(digest)) end
+    for i = 1, #values do
+      local value = values[i]
+      if value - value ~= 0 then check(false, NOT_FINITE) end
+      if merged(digest) + buffer:size() / 8 >= capacity(digest) - 1 then store(digest, summarize(digest)) end
       if value < digest.min then digest.min = value end
       if value > digest.max then digest.max = value end
       local at = buffer:size()

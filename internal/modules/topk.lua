@@ -91,9 +91,9 @@ end
 
 -- Each of `tries` lowers another item's count with the probability decay^count. Returns the new count and, if that
 -- is 0, the tries that are left, the successful one included. The gaps between successes are drawn directly.
-local function wear(count, tries, log_decay)
+local function wear(count, tries, decay)
   while true do
-    local miss = 1 - math.exp(count * log_decay)
+    local miss = 1 - decay ^ count
     local draw = math.random()
     if draw < miss then
       if tries == 1 or miss == 1 then return count end
@@ -101,6 +101,7 @@ local function wear(count, tries, log_decay)
     end
     if tries < 1 then return count end
     if count == 1 then return 0, tries end
+    if tries == 1 then return count - 1 end
     count, tries = count - 1, tries - 1
   end
 end
@@ -108,17 +109,18 @@ end
 -- Counts an item, and returns the one that it expels from the heap.
 local function add(top, item, increment)
   local buckets, heap, width, mark, highest = top:buffer(BUCKETS), top:buffer(HEAP), top.width, murmur2(item, SEED), 0
-  local log_decay = math.log(top.decay)
   for row = 0, top.depth - 1 do
     local at = (row * width + murmur2(item, row) % width) * 8
-    local before, owner = buckets:u64(at)
-    local count, gain = before, increment
-    if count > 0 and owner ~= mark then count, gain = wear(count, increment, log_decay) end
+    local before = buckets:u32(at + COUNT)
+    local count, gain, foreign = before, increment, buckets:u32(at) ~= mark
+    if count > 0 and foreign then count, gain = wear(count, increment, top.decay) end
     if gain then
-      owner, count = mark, math.min(count + gain, MAX_COUNT)
-      highest = math.max(highest, count)
+      count = count + gain
+      if count > MAX_COUNT then count = MAX_COUNT end
+      if count > highest then highest = count end
+      if foreign then buckets:set_u32(at, mark) end
     end
-    if gain or count ~= before then buckets:set_u64(at, count, owner) end
+    if count ~= before then buckets:set_u32(at + COUNT, count) end
   end
   if highest < heap:u32(COUNT) then return module.null end
   local at, expelled = find(top, item, mark), nil

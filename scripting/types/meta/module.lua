@@ -72,6 +72,7 @@
 ---@field buffer fun(self: redis.Value, n: integer): redis.Buffer
 ---@field delete fun(self: redis.Value)
 ---@field map fun(self: redis.Value, n: integer): redis.Map
+---@field memo fun(self: redis.Value, f: fun(value: redis.Value): string): string the result of f, which is reused while the value is the same
 ---@field terms fun(self: redis.Value): string[]
 ---@field set_terms fun(self: redis.Value, terms: string[]) replaces the terms by which Type.search finds the value
 ---@field [string] any
