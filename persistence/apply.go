@@ -33,6 +33,7 @@ type applier struct {
 	held    atomic.Int64 // bytes of both buffers and the pool
 	waiting atomic.Int64 // bytes that arrived while a flush was due or running
 	full    atomic.Bool  // gather would block
+	urgent  atomic.Int32 // callers that wait for a flush, other than to free the WAL
 
 	applying sync.Mutex // held during a flush, and by Checkpoint
 	heads    []rowHead  // the memory of the last sort
@@ -92,6 +93,13 @@ func (a *applier) due() bool {
 
 // applyThrough returns true when Pebble has commit number on disk, and false if it will never get it.
 func (t *Tables) applyThrough(number uint64) bool {
+	t.applier.urgent.Add(1)
+	defer t.applier.urgent.Add(-1)
+	return t.Persist(number)
+}
+
+// Persist waits until the tables have the rows of all entries up to number on disk. It returns false if they are being closed.
+func (t *Tables) Persist(number uint64) bool {
 	a := &t.applier
 	a.mu.Lock()
 	defer a.mu.Unlock()

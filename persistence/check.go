@@ -169,12 +169,20 @@ func (s *Store) overlay(b *pebble.Batch) error {
 	if err != nil {
 		return err
 	}
-	base := func(key []byte) ([]byte, error) { return s.readRow(b, key) }
-	return s.eachCommit(found, base, func(batch []byte, _ uint64) error {
-		var rows pebble.Batch
-		if err := rows.SetRepr(batch); err != nil {
-			return err
+	w := &writeBuffer{pool: &pagePool{}}
+	if err := s.eachCommit(found, s.baseIn(w), func(batch []byte, _ uint64) error { return w.add(batch, false) }); err != nil {
+		return err
+	}
+	for _, r := range w.ranges {
+		err = errors.Join(err, b.DeleteRange(r.from, r.to, nil))
+	}
+	rows, _ := w.sorted(nil)
+	w.eachLive(rows, newCoverage(w.ranges), func(r record) {
+		if value, set := w.value(r); set {
+			err = errors.Join(err, b.Set(r.key(), value, nil))
+		} else {
+			err = errors.Join(err, b.Delete(r.key(), nil))
 		}
-		return b.Apply(&rows, nil)
 	})
+	return err
 }

@@ -21,6 +21,9 @@ import (
 // tableBytes is how many bytes of rows a table gets, before compression.
 const tableBytes = 8 << 20
 
+// flushStep is how long a flush works between two pauses.
+const flushStep = 500 * time.Microsecond
+
 // stamp adds the number of the newest commit in the buffer, and its term in a replica.
 func (w *writeBuffer) stamp(number, term uint64) {
 	w.reserve(2)
@@ -55,7 +58,7 @@ func (t *Tables) flush(w *writeBuffer) error {
 func (t *Tables) ingest(w *writeBuffer, rows []rowHead) error {
 	p := &t.pieces
 	cover := newCoverage(w.ranges)
-	out := tableWriter{t: t, ranges: cover.union()}
+	out := tableWriter{t: t, ranges: cover.union(), rested: time.Now()}
 	var replaced []string // keys whose pieces go
 	for key := range p.of {
 		if w.find([]byte(key)) != nil || covers(out.ranges, []byte(key)) {
@@ -63,19 +66,14 @@ func (t *Tables) ingest(w *writeBuffer, rows []rowHead) error {
 		}
 	}
 	var large []record
-	for _, h := range rows {
-		r := w.record(h.ref)
-		key := r.key()
+	w.eachLive(rows, cover, func(r record) {
 		value, set := w.value(r)
-		switch newest := cover.newest(key); {
-		case newest >= r.ranges(), newest >= 0 && !set:
-		case set && len(value) >= t.opts.LargeBytes && key[0] != '!':
+		if len(value) >= t.opts.LargeBytes && r.key()[0] != '!' {
 			large = append(large, r)
-			out.add(key, p.reference(p.last+uint64(len(large)), len(value)), true)
-		default:
-			out.add(key, value, set)
+			value = p.reference(p.last+uint64(len(large)), len(value))
 		}
-	}
+		out.add(r.key(), value, set)
+	})
 	slices.SortFunc(replaced, func(a, b string) int { return int(int64(p.of[a] - p.of[b])) })
 	for _, key := range replaced {
 		out.ranges = append(out.ranges, keyRange{pieceKey(p.of[key]), pieceKey(p.of[key] + 1)})
@@ -96,6 +94,16 @@ func (t *Tables) ingest(w *writeBuffer, rows []rowHead) error {
 	}
 	t.compactions.flushed.Add(1)
 	return nil
+}
+
+// eachLive calls f for those of the sorted rows that the range deletes leave to be written.
+func (w *writeBuffer) eachLive(rows []rowHead, cover *coverage, f func(record)) {
+	for _, h := range rows {
+		r := w.record(h.ref)
+		if newest := cover.newest(r.key()); newest < 0 || newest < r.ranges() && r.length() != valueDeleted {
+			f(r)
+		}
+	}
 }
 
 // coverage finds the range deletes that cover each of an ascending sequence of keys.
@@ -158,9 +166,27 @@ type tableWriter struct {
 	size   int
 	paths  []string
 	err    error // the first
+
+	rows   int
+	rested time.Time
+}
+
+// pace makes a flush sleep for about as long as it has worked, so that the loop finds a free CPU. It does not while a caller
+// waits for the flush, or new rows pile up behind it.
+func (w *tableWriter) pace() {
+	a := &w.t.applier
+	if worked := time.Since(w.rested); worked >= flushStep {
+		if a.urgent.Load() == 0 && a.waiting.Load() < maxBacklog/8 && w.t.opened.Load() {
+			time.Sleep(min(worked, 2*flushStep))
+		}
+		w.rested = time.Now()
+	}
 }
 
 func (w *tableWriter) add(key, value []byte, set bool) {
+	if w.rows++; w.rows%64 == 0 {
+		w.pace()
+	}
 	if w.size >= tableBytes {
 		w.end(key)
 	}

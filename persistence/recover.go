@@ -145,16 +145,10 @@ func (s *Store) openLog(found logContents) error {
 func (s *Store) replay(found logContents) error {
 	defer s.applier.reset()
 	w := s.applier.active
-	base := func(key []byte) ([]byte, error) {
-		if r := w.find(key); r != nil {
-			value, _ := w.value(r)
-			return value, nil
-		}
-		return s.Row(key)
-	}
-	err := s.eachCommit(found, base, func(batch []byte, number uint64) error {
+	err := s.eachCommit(found, s.baseIn(w), func(batch []byte, number uint64) error {
 		s.tap(number, batch)
-		if err := w.add(batch, false); err != nil || int64(w.size) < min(s.opts.MemTableSize, 4*s.opts.Memory) {
+		// The rows normally fit, as they did in the two buffers before the crash. After a flush, deltas need slow lookups.
+		if err := w.add(batch, false); err != nil || int64(w.size) < 2*s.opts.MemTableSize {
 			return err
 		}
 		defer w.reset(w.size)
@@ -166,6 +160,17 @@ func (s *Store) replay(found logContents) error {
 	}
 	w.stamp(found.newest, 0)
 	return s.flush(w)
+}
+
+// baseIn returns the lookup of a delta's base for commits that are being added to w. No range delete covers a base.
+func (s *Store) baseIn(w *writeBuffer) func(key []byte) ([]byte, error) {
+	return func(key []byte) ([]byte, error) {
+		if r := w.find(key); r != nil {
+			value, _ := w.value(r)
+			return value, nil
+		}
+		return s.Row(key)
+	}
 }
 
 // readNumbers reads the log's salt, the mark of pieces and the number of the newest commit that Pebble has.

@@ -82,9 +82,6 @@ func (t *Tables) Apply(index, term uint64, batch []byte) {
 	t.gather(batch, len(batch), index, term)
 }
 
-// Persist waits until the tables have the rows of all entries up to index on disk. It returns false if they are being closed.
-func (t *Tables) Persist(index uint64) bool { return t.applyThrough(index) }
-
 // Row returns a row of the store's own, as the newest entry in Pebble left it, nil if there is none.
 func (t *Tables) Row(key []byte) ([]byte, error) { return t.readRow(t.db, key) }
 
