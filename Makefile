@@ -53,7 +53,7 @@ fuzz-smoke: ## [checks/static] fuzz every fuzz target for 5 seconds
 bench: build ## compare with Redis, Valkey and the previous release (paths: REDIS=, VALKEY=, PREVIOUS=)
 	bench/compare.sh ./evald --rounds 11 --requests 50000
 # These compare with the servers of `make peers` if they are installed.
-bench bench-types bench-patterns bench-memory bench-recovery bench-copy bench-tls bench-durability bench-beside bench-cluster lua-bench: \
+bench bench-latency bench-types bench-patterns bench-memory bench-recovery bench-copy bench-tls bench-durability bench-beside bench-cluster lua-bench: \
   export PATH := $(CURDIR)/.peers/redis88/bin:$(CURDIR)/.peers/valkey91/bin:$(PATH)
 ci: ## what CI runs
 	.ci/run
