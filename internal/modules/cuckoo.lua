@@ -12,7 +12,7 @@ local default_expansion = module.parameter{name = 'cf-expansion-factor', type = 
 local max_layers = module.parameter{name = 'cf-max-expansions', type = 'integer', default = 32}
 
 local MAX_CAPACITY, MAX_LAYERS, DUMP_HEADER, CHUNK = 2 ^ 30, 65535, '<I8I8I8I8HHH', 2 ^ 22
-local MAX_COUNT, COMPACT_STEP = 2 ^ 50, 2048
+local MAX_COUNT, COMPACT_STEP, RELEASE_STEP, STRETCH = 2 ^ 50, 2048, 2 ^ 17, 4096
 local NOT_FOUND, BAD_HEADER = 'ERR not found', 'Invalid header'
 local ADDED, PRESENT, FULL = 1, 0, -1
 
@@ -137,32 +137,51 @@ local function contains(filter, item)
   return filter ~= nil and search(filter, mark, mark, bucket) ~= nil
 end
 
--- Moves the fingerprints in the slots from <= at < to of layer i to older layers, where there is room.
-local function drain(filter, i, from, to)
+-- Moves the fingerprints of layer i, from slot `at` on, to older layers where there is room. Each costs 1 of the budget, and
+-- so does a stretch of free slots. Returns the slot at which the budget ended, or nil, and what is left of it.
+local function drain(filter, i, at, budget)
   local layer, slots = filter:buffer(i), filter.slots
-  for at = from, to - 1 do
-    local mark = layer:u8(at)
-    if mark ~= 0 and place(filter, mark, math.floor(at / slots), i) then layer:set_u8(at, 0) end
+  while at < layer:size() do
+    if budget <= 0 then return at, 0 end
+    local mark, stretch = layer:u8(at), math.min(STRETCH, layer:size() - at)
+    if mark ~= 0 then
+      if place(filter, mark, math.floor(at / slots), i) then layer:set_u8(at, 0) end
+      at, budget = at + 1, budget - 1
+    elseif layer:count_bits(8 * at, 8 * stretch) == 0 then
+      at, budget = at + stretch, budget - 1
+    else
+      at = math.floor(layer:next_bit(8 * at) / 8)
+    end
   end
+  return nil, budget
 end
 
--- Drains the newest layers, and drops each that ends up empty, until one does not. It works on at most `budget` slots. The
--- field draining is then one more than the slot at which the next call continues. A dropped layer's buffer shrinks in steps too.
+-- Drains the newest layers, and drops each that ends up empty, until one does not. If the budget ends first, the field
+-- draining is one more than the slot at which the next call continues.
 local function compact(filter, budget)
-  while true do
-    local dropped = filter:buffer(filter.layers + 1)
-    if dropped:size() > 0 then dropped:resize(math.max(0, dropped:size() - 64 * budget)) end
-    if dropped:size() > 0 then return end
-    if filter.layers == 1 then break end
-    local layer, from = filter:buffer(filter.layers), math.max(filter.draining - 1, 0)
-    local to = math.min(layer:size(), from + budget)
-    drain(filter, filter.layers, from, to)
-    budget, filter.draining = budget - math.max(to - from, 0), to + 1
-    if to < layer:size() then return end
-    if layer:next_bit(0) then break end
-    filter.layers, filter.draining, budget = filter.layers - 1, 1, math.max(budget, 16)
+  local at = math.max(filter.draining - 1, 0)
+  while filter.layers > 1 do
+    at, budget = drain(filter, filter.layers, at, budget)
+    if at then
+      filter.draining = at + 1
+      return
+    end
+    if filter:buffer(filter.layers):next_bit(0) then break end
+    filter.layers, at = filter.layers - 1, 0
   end
   filter.draining = 0
+end
+
+-- Frees up to so many bytes of the dropped layers. The highest goes first, so the others remain consecutive.
+local function release(filter, bytes)
+  local last = filter.layers
+  while filter:buffer(last + 1):size() > 0 do last = last + 1 end
+  for i = last, filter.layers + 1, -1 do
+    local size = filter:buffer(i):size()
+    filter:buffer(i):resize(math.max(0, size - bytes))
+    bytes = bytes - size
+    if bytes <= 0 then return end
+  end
 end
 
 local function open_to_add(key, capacity, nocreate)
@@ -295,6 +314,7 @@ module.command{
     local due = filter.layers > 1 and filter.deletes > filter.items * 0.1
     if due then filter.deletes = 0 end
     if due or filter.draining > 0 then compact(filter, COMPACT_STEP) end
+    release(filter, RELEASE_STEP)
     return true
   end,
 }
@@ -307,7 +327,8 @@ module.command{
     local filter = check(Cuckoo.find(key), 'Cuckoo filter was not found')
     filter.deletes, filter.draining = 0, 0
     compact(filter, MAX_COUNT)
-    for i = filter.layers - 1, 2, -1 do drain(filter, i, 0, filter:buffer(i):size()) end
+    for i = filter.layers - 1, 2, -1 do drain(filter, i, 0, MAX_COUNT) end
+    release(filter, MAX_COUNT)
     return module.OK
   end,
 }
