@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -229,6 +230,21 @@ func (s *deployTarget) report(w io.Writer, libs []project.File, servers int) {
 		where = strconv.Itoa(servers) + " primaries"
 	}
 	fmt.Fprintf(w, "deployed to %s: %s\n", where, strings.Join(words, ", "))
+	s.warnOfUnreadable(w, libs)
+}
+
+// warnOfUnreadable names the types of modules that a rollback has left with values of a newer version.
+func (s *deployTarget) warnOfUnreadable(w io.Writer, libs []project.File) {
+	text, _ := s.conn.Do("INFO", "modules") // the user may lack the permission
+	info := reply.ParseInfo(text.String())
+	for _, field := range slices.Sorted(maps.Keys(info)) {
+		name, isType := strings.CutPrefix(field, "type_")
+		t := info.Parts(field)
+		if isType && t.Int("unreadable_version") > 0 && slices.ContainsFunc(libs, func(f project.File) bool { return f.Name == t["library"] }) {
+			fmt.Fprintf(w, "warning: type %s is back at version %d, so commands fail on its values of version %d\n",
+				reply.Harmless(name), t.Int("version"), t.Int("unreadable_version"))
+		}
+	}
 }
 
 // functionsIn returns the names of the functions that a library registers, as far as they stand in its source.

@@ -113,8 +113,12 @@ func restore(c *Ctx) error {
 	if ttl < 0 {
 		return errInvalidTTL
 	}
+	codecs := c.KS.Codecs
+	if c.KS.Replaying {
+		codecs = codecs.ForPrimary(c.Args[3])
+	}
 	// As for any command, what is not much larger than the request is covered by the check before the call.
-	v, err := c.KS.Codecs.DecodeWithin(c.Args[3], func(bytes int64) bool {
+	v, err := codecs.DecodeWithin(c.Args[3], func(bytes int64) bool {
 		return bytes <= int64(2*len(c.Args[3])+smallValue) || c.KS.Replaying || c.Env.Fits == nil || c.Env.Fits(bytes, bytes)
 	})
 	switch {

@@ -37,7 +37,13 @@ type Change struct {
 	// Commands, unless empty, turn the old value of a module into the new one. See NoteCommand.
 	Commands [][][]byte
 
-	unexplained int // touches of the key that no command accounts for
+	// Covered is set if the Commands of one key account for several keys, including this one. See NoteEffects.
+	Covered bool
+
+	made          bool // it was created, perhaps after a removal
+	patchable     bool // moduleTouches has all changes of a module's value
+	moduleTouches []*touch
+	unexplained   int // touches of the key that no command accounts for
 
 	db *DB
 	e  entry // nil: removed
@@ -67,20 +73,27 @@ func (f *Feed) Read(first int) int {
 	}
 	f.Swaps, f.Flushed, f.Keys, f.Rows, f.Records = f.Swaps[:0], f.Flushed[:0], f.Keys[:0], f.Rows[:0], f.Records[:0]
 	clear(f.index)
+	var notes []*touch
+	joint := false
 	for i := ks.unit.first + first; i < ks.turn.touches.Len(); i++ {
 		t := ks.turn.touches.At(i)
 		f.readKey(t)
 		if n, ok := t.undo.(*notedCommand); ok {
-			c := f.change(ks.byID[t.db], n.commands[0][1], true)
-			c.Commands, c.unexplained = append(c.Commands, n.commands...), c.unexplained-n.touches
+			if notes, joint = append(notes, t), joint || n.touched != nil; n.touched == nil {
+				c := f.change(ks.byID[t.db], n.key, true)
+				c.Commands, c.unexplained = append(c.Commands, n.commands...), c.unexplained-n.touches
+			}
 		}
+	}
+	if joint {
+		f.joinNotes(notes)
 	}
 	// An object's key is only final once all entries are known.
 	var c *Change
 	var id uint64
 	for i := ks.unit.first + first; i < ks.turn.touches.Len(); i++ {
 		switch t := ks.turn.touches.At(i); t.kind {
-		case touchElement, touchPatch, touchObject, touchWhole, touchBase:
+		case touchElement, touchPatch, touchObject, touchWhole, touchBase, touchBuffer:
 			o := ks.objects.at(t.obj)
 			if o.v == nil || o.id != t.id || o.gone {
 				continue
@@ -98,7 +111,9 @@ func (f *Feed) Read(first int) int {
 
 type notedCommand struct {
 	commands [][][]byte
-	touches  int // of its key
+	key      []byte
+	touches  int      // of key
+	touched  [][]byte // instead of key, if there are several: the key of each touch
 }
 
 // NoteCommand tells feeds that a deterministic command, whose only key is args[1], has made the unit's touches from
@@ -107,20 +122,24 @@ func (db *DB) NoteCommand(args [][]byte, first int) { db.NoteCommands([][][]byte
 
 // NoteCommands is NoteCommand for one or more commands on the same key.
 func (db *DB) NoteCommands(commands [][][]byte, first int) {
-	ks, n := db.ks, &notedCommand{commands: commands}
+	ks, n := db.ks, &notedCommand{commands: commands, key: commands[0][1]}
 	for i := ks.unit.first + first; i < ks.turn.touches.Len(); i++ {
 		if kind := ks.turn.touches.At(i).kind; kind == touchEntry || kind == touchModified {
 			n.touches++
 		}
 	}
 	if n.touches > 0 {
-		for _, args := range commands {
-			for _, a := range args {
-				ks.Hold(len(a))
-			}
-		}
-		ks.record(touch{kind: touchShape, db: uint8(db.id), undo: n})
+		db.note(n)
 	}
+}
+
+func (db *DB) note(n *notedCommand) {
+	for _, args := range n.commands {
+		for _, a := range args {
+			db.ks.Hold(len(a))
+		}
+	}
+	db.ks.record(touch{kind: touchShape, db: uint8(db.id), undo: n})
 }
 
 func (f *Feed) readKey(t *touch) {
@@ -135,7 +154,7 @@ func (f *Feed) readKey(t *touch) {
 		}
 		c := f.change(ks.byID[t.db], ks.span(t.name), !t.made)
 		c.unexplained++
-		c.Whole = c.Whole || t.made || t.had
+		c.Whole, c.made = c.Whole || t.made || t.had, c.made || t.made
 		c.Header = c.Header || t.kind == touchEntry
 		c.Quiet = c.Quiet && (t.mute || t.kind == touchAside)
 	case touchFlush:
@@ -154,6 +173,8 @@ func (f *Feed) readKey(t *touch) {
 func (c *Change) readObject(t *touch) {
 	switch ks := c.db.ks; {
 	case c.Whole:
+	case t.kind == touchBuffer, t.kind == touchElement && isModule(ks.objects.at(t.obj).v):
+		c.moduleTouches = append(c.moduleTouches, t)
 	case t.kind == touchElement:
 		c.Elements = append(c.Elements, Element{ks.span(t.name), t.had, ks.undo[t.prev.from:t.prev.to]})
 	case t.kind == touchPatch:
@@ -167,6 +188,11 @@ func (c *Change) readObject(t *touch) {
 	default:
 		c.Whole = true
 	}
+}
+
+func isModule(o object) bool {
+	_, ok := o.(*moduleObject)
+	return ok
 }
 
 // change finds or adds the record of a key.
@@ -188,11 +214,11 @@ func (f *Feed) change(db *DB, key []byte, existed bool) *Change {
 	}
 	f.Keys = slices.Grow(f.Keys, 1)[:len(f.Keys)+1]
 	c := &f.Keys[len(f.Keys)-1]
-	if cap(c.Elements)+cap(c.Ranges) > maxKeptFeed {
-		c.Elements, c.Ranges = nil, nil
+	if cap(c.Elements)+cap(c.Ranges)+cap(c.moduleTouches) > maxKeptFeed {
+		c.Elements, c.Ranges, c.moduleTouches = nil, nil, nil
 	}
 	*c = Change{DB: db.index, Key: key, Existed: existed, Whole: !f.ks.unit.undo, Quiet: true,
-		Elements: c.Elements[:0], Ranges: c.Ranges[:0], db: db}
+		Elements: c.Elements[:0], Ranges: c.Ranges[:0], moduleTouches: c.moduleTouches[:0], db: db}
 	return c
 }
 
@@ -244,8 +270,11 @@ func (c *Change) finish() bool {
 		return false
 	}
 	c.e = c.db.dict.Find(c.Key)
-	if c.Whole || c.unexplained != 0 || !c.Big() {
+	if !c.Covered && (c.Whole || c.unexplained != 0 || !c.Big()) {
 		c.Commands = nil
+	}
+	if c.patchable = !c.Whole && c.Big() && c.Type() == TypeModule; c.patchable {
+		c.Header = c.Header || entryHas(c.e, flagOwned)
 	}
 	if c.Whole || !c.Big() || c.Type() == TypeModule {
 		c.Whole, c.Elements, c.Ranges = true, c.Elements[:0], c.Ranges[:0]

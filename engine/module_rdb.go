@@ -5,6 +5,7 @@ package engine
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"math"
 
 	"github.com/evald/evald/engine/rdb"
@@ -22,10 +23,27 @@ type ModuleCodec struct {
 	LoadWithin func(d rdb.ModuleData, fits func(bytes int64) bool) (*ModuleValue, error)
 	// Exclusive refuses the type in evald's own format, so that every restored value has passed Load.
 	Exclusive bool
+	// Scripted says that only Lua code interprets the buffers, so that wrong bytes cannot harm the server.
+	Scripted bool
 }
 
 // ModuleCodecs are codecs by type name. A map in use is replaced, never modified.
 type ModuleCodecs map[string]ModuleCodec
+
+// Native returns the codecs that are not Scripted. With only these, the values of Lua modules keep their exact bytes.
+func (c ModuleCodecs) Native() ModuleCodecs {
+	native := maps.Clone(c)
+	maps.DeleteFunc(native, func(_ string, codec ModuleCodec) bool { return codec.Scripted })
+	return native
+}
+
+// ForPrimary returns the codecs for a payload that this server's primary has sent.
+func (c ModuleCodecs) ForPrimary(payload []byte) ModuleCodecs {
+	if OnlyEvaldReads(payload) {
+		return c.Native()
+	}
+	return c
+}
 
 // rawModuleType is evald's own format, for types without a codec: the typeHeader, then the id and bytes of each buffer.
 // Each map follows as one or more records like those of an inline value.
@@ -138,6 +156,8 @@ func (c ModuleCodecs) loadRaw(d rdb.ModuleData) (*ModuleValue, error) {
 
 // OnlyEvaldReads reports whether a DUMP payload is a module's value in evald's own format.
 func OnlyEvaldReads(payload []byte) bool {
-	const typeAndID = 10
-	return bytes.HasPrefix(payload, new(rdb.Writer).Module(rdb.ModuleData{Name: rawModuleType})[:typeAndID])
+	return bytes.HasPrefix(payload, rawPrefix)
 }
+
+// rawPrefix is the RDB type and the module's id.
+var rawPrefix = new(rdb.Writer).Module(rdb.ModuleData{Name: rawModuleType})[:10]

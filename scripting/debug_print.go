@@ -182,6 +182,7 @@ func (w *valueWriter) value(v lua.Value, depth int) {
 		w.text(strconv.FormatBool(v.Truthy()))
 	case v.IsTable():
 		w.table(v.Table(), depth+1)
+	case w.handle(v):
 	default:
 		name := v.TypeName()
 		if v.IsLightUserdata() {

@@ -244,6 +244,9 @@ func (r *Runtime) editDurably(change func() (changed []string, err error)) error
 		if err == nil && r.opt.Triggers != nil {
 			err = r.opt.Triggers.Deploy(slices.Sorted(maps.Keys(r.libs.journal.libraries)))
 		}
+		if err == nil {
+			err = r.modules.checkLayouts()
+		}
 		if err != nil {
 			return err
 		}

@@ -21,6 +21,7 @@ type modules struct {
 	host    moduleHost
 	libs    *libraries
 	handles handles
+	layouts layoutSource
 
 	bundled      map[string]*customCommand
 	bundledTypes map[string]bool
@@ -47,7 +48,7 @@ type moduleHost interface {
 
 func (ms *modules) init(vm *interpreter, host moduleHost, libs *libraries, errorHandler lua.Value) {
 	*ms = modules{interpreter: vm, host: host, libs: libs, handles: handles{interpreter: vm, explainAccess: host.recordEffect},
-		onResult: ms.deliver, body: vm.state.NewNative("command", ms.callFrame), errorHandler: errorHandler}
+		layouts: layoutSource{}, onResult: ms.deliver, body: vm.state.NewNative("command", ms.callFrame), errorHandler: errorHandler}
 }
 
 // module is the part of a library that redis.register_module has declared. Libraries may share a module's name.
@@ -76,6 +77,8 @@ type dataType struct {
 	upgrade, load, save lua.Value
 	rdbVersion          int
 	codec               engine.ModuleCodec // set when the library is published, if there are callbacks
+	conversion          conversion
+	unreadable          int // see TypeInfo
 }
 
 const (
@@ -171,6 +174,7 @@ func (ms *modules) register(c *lua.Call) int {
 		{Name: "key", Fn: encodeTuple},
 		{Name: "unkey", Fn: decodeTuple},
 		{Name: "forward", Fn: ms.forward},
+		{Name: "replicate", Fn: ms.replicate},
 		{Name: "block", Fn: ms.block},
 		{Name: "notify", Fn: ms.notify},
 		{Name: "protocol", Fn: func(c *lua.Call) int { return c.Return1(lua.Int(ms.run.commandFrame(c).proto)) }},
@@ -238,7 +242,8 @@ func (ms *modules) declareCommand(c *lua.Call, lib *library) int {
 			"merge needs a command that has no keys, has the flag 'no-writes', and does not block")
 		cmd.spec.Placement = command.OnAllShards
 	}
-	lib.module.extended = lib.module.extended || cmd.signature.Extended || !cmd.merge.IsNil()
+	lib.module.extended = lib.module.extended || cmd.signature.Extended || !cmd.merge.IsNil() ||
+		cmd.spec.Replication == command.Verbatim
 	d.require(lib.addCommand(cmd), cmd.name+" already exists in the library")
 	return 0
 }
@@ -278,6 +283,8 @@ func (ms *modules) newCommand(lib *library, syntax, summary string, flags, categ
 		switch {
 		case name == "fast":
 			s.Flags |= command.Fast
+		case name == "verbatim":
+			s.Replication = command.Verbatim
 		case name == "blocking":
 			s.Flags |= command.Blocking
 		case flagNames[name] == 0:
@@ -292,7 +299,7 @@ func (ms *modules) newCommand(lib *library, syntax, summary string, flags, categ
 	s.Group, s.Module, s.Since = command.GroupModule, lib.module.name, "extension"
 	s.Summary = cmp.Or(summary, "A command of a module.")
 	s.Categories = strings.ToLower(strings.Join(append(categories, lib.module.category), " "))
-	s.Do = func(c *command.Ctx) error { return ms.call(c, cmd) }
+	s.Do = func(c *command.Ctx) error { return ms.callReplicated(c, cmd) }
 	s.After = ms.host.account
 	return cmd, nil
 }

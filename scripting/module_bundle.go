@@ -43,9 +43,6 @@ func (ms *modules) bundle(sources []string) command.Module {
 			if err != nil {
 				panic("scripting: bundled module " + lib.name + ": " + err.Error())
 			}
-			if strings.Contains(text, "-- @replicate verbatim\n") {
-				cmd.spec.Replication = command.Verbatim
-			}
 			if strings.Contains(declaration, "\n  merge = ") {
 				cmd.spec.Placement = command.OnAllShards
 			}

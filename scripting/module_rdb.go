@@ -33,7 +33,7 @@ type luaCodec struct {
 
 func newCodec(library, typeName string, sources map[string]string, bundle func() Bundle) engine.ModuleCodec {
 	k := &luaCodec{library: library, typeName: typeName, sources: sources, bundle: bundle}
-	return engine.ModuleCodec{Save: k.save, LoadWithin: k.load,
+	return engine.ModuleCodec{Save: k.save, LoadWithin: k.load, Scripted: true,
 		Load: func(d rdb.ModuleData) (*engine.ModuleValue, error) { return k.load(d, nil) }}
 }
 

@@ -28,8 +28,7 @@ func TestBundledDeclarations(t *testing.T) {
 		for _, cmd := range lib.commands {
 			scanned := w.r.modules.bundled[cmd.name]
 			a, b := cmd.spec, scanned.spec
-			a.Do, a.After, b.Do, b.After = nil, nil, nil, nil
-			a.Replication = b.Replication // a comment declares it, which only the scan reads
+			a.Do, a.After, a.FindKeys, b.Do, b.After, b.FindKeys = nil, nil, nil, nil, nil, nil
 			if !reflect.DeepEqual(a, b) || cmd.flags != scanned.flags || scanned.lib.proto != nil {
 				t.Errorf("declared %+v\nscanned %+v", a, b)
 			}

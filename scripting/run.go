@@ -69,6 +69,7 @@ type run struct {
 
 	frame      *moduleFrame // of the module command that is running, or nil
 	firstFrame *moduleFrame
+	named      *[][][]byte // by module.replicate in that command; nil if no replica needs them
 }
 
 // begin starts a run for the call c.

@@ -20,6 +20,8 @@ type Options struct {
 	Env *command.Env
 	// Log writes a redis.log message to the server's log; level is 0 (debug) to 3 (warning).
 	Log func(level int, msg string)
+	// ReplicatesCommands, if set, reports whether a replica needs the commands that modules name for their changes.
+	ReplicatesCommands func() bool
 	// Failed, if set, hears of every run that ends with an error which the code did not return itself.
 	Failed func(err error)
 	// Slow hears of every run that took Limits.SlowAfter or longer: its call, the script's SHA1 or the function's name, the error
@@ -163,6 +165,7 @@ func New(o Options) *Runtime {
 	o.KS.RegisterRows(scriptRows, (*scriptSource)(r))
 	o.KS.RegisterRows(libraryRows, (*librarySource)(r))
 	o.KS.RegisterRows(versionRows, (*versionSource)(r))
+	o.KS.RegisterRows(layoutRows, r.modules.layouts)
 	return r
 }
 

@@ -20,7 +20,7 @@ import (
 
 // modules lists the bundled modules. Commands also calls it, on a zero Server.
 func (s *Server) modules() []command.Module {
-	return []command.Module{redisBloom(s.scripts, &s.repl.down),
+	return []command.Module{redisBloom(s.scripts),
 		jsondoc.ReplicatedModule(func() bool { return s.repl.down.backlog != nil }),
 		s.indexes.Module(),
 	}
@@ -40,32 +40,12 @@ func Codecs(libraries []byte) (engine.ModuleCodecs, error) {
 	return codecs, err
 }
 
-func redisBloom(r *scripting.Runtime, replicas *downstream) command.Module {
+func redisBloom(r *scripting.Runtime) command.Module {
 	m := r.BundleModule(modules.Probabilistic()...)
 	m.Replaces = []string{"redisbloom", "rebloom"}
 	m.Arguments = map[string]string{"error_rate": "bf-error-rate", "initial_size": "bf-initial-size",
 		"cf_max_expansions": "cf-max-expansions"}
-	for i, spec := range m.Commands {
-		if spec.Replication == command.Verbatim {
-			m.Commands[i].Do = forwarded(spec.Name, spec.Do, replicas)
-		}
-	}
 	return m
-}
-
-func forwarded(name string, do command.Handler, replicas *downstream) command.Handler {
-	return func(x *command.Ctx) error {
-		if replicas.backlog == nil {
-			return do(x)
-		}
-		first, args := x.KS.UnitTouches(), cloneArgs(x.Args)
-		args[0] = []byte(name) // it may be renamed here
-		err := do(x)
-		if err == nil {
-			x.DB.NoteCommand(args, first)
-		}
-		return err
-	}
 }
 
 // loadModule accepts a loadmodule line if a bundled module replaces that file.
@@ -103,9 +83,42 @@ func infoModules(s *Server, b *strings.Builder) {
 	for _, m := range s.table.Modules() {
 		fmt.Fprintf(b, "module:name=%s,ver=%d,api=1,filters=0,usedby=[],using=[],options=[]\r\n", m.Name, m.Version)
 	}
+	for _, t := range s.scripts.Types() {
+		if t.Conversion == "running" && !s.mayConvert() {
+			t.Conversion = "waiting"
+		}
+		fmt.Fprintf(b, "type_%s:library=%s,version=%d,unreadable_version=%d,conversion=%s,scanned=%d,converted=%d,failed=%d\r\n",
+			t.Name, t.Library, t.Version, t.Unreadable, t.Conversion, t.Scanned, t.Converted, t.Failed)
+		if t.LastError != "" { // clients split at commas if there is an equals sign
+			fmt.Fprintf(b, "conversion_error_%s:%s\r\n", t.Name, strings.ReplaceAll(t.LastError, ",", ";"))
+		}
+	}
 }
 
 func moduleList(x *command.Ctx) error {
 	x.Env.Table.ReplyModules(x.Reply)
 	return nil
+}
+
+// convertBudget is how long, in ns, one iteration converts the values of modules. It finishes the value that it has begun.
+const convertBudget = 250_000
+
+// mayConvert reports whether this node may write on its own account now.
+func (s *Server) mayConvert() bool {
+	return s.member.leads && s.member.handover == nil && !s.env.Loading && !s.ks.Linked() && !s.env.ReadOnlyReplica &&
+		s.env.RefuseWrites == nil && s.paused.until == 0 && !s.ending.stopped && !s.ending.leaving && !s.shards.Moving() &&
+		(s.config.MaxMemory == 0 || s.usedMemory() <= int64(s.config.MaxMemory))
+}
+
+func (s *Server) converts() bool { return s.scripts.Converting() && s.mayConvert() }
+
+// convertValues brings stored values to the version of their type.
+func (s *Server) convertValues() {
+	if !s.converts() {
+		return
+	}
+	s.ks.NoTouch = true
+	for end := s.env.Nanotime() + convertBudget; s.ownUnit(s.scripts.Convert) && s.scripts.Converting() && s.env.Nanotime() < end; {
+	}
+	s.ks.NoTouch = false
 }

@@ -37,6 +37,7 @@ func (s *Server) declarePhases() []phase {
 		{in: running, step: func() { s.triggers.RunDue(jobBudget) }, deadline: s.jobDeadline},
 		{in: running, step: func() { s.evict() }},
 		{in: ordinary, step: s.walkKeys, deadline: func() int64 { return dueIf(s.big != nil) }},
+		{in: ordinary, step: s.convertValues, deadline: func() int64 { return dueIf(!s.ks.InUnit() && s.converts()) }},
 		{in: running, off: unsharded, step: s.shards.StepMoves, deadline: s.moveDeadline},
 		s.archive.phase(),
 

@@ -35,6 +35,7 @@ type downstream struct {
 	encoder      *redisrepl.Encoder
 	marks        redisrepl.Watermark
 	recordsFrom  int64 // offset after which the stream has the hidden records; noRecords until a replica asks for them
+	patchesUntil int64 // offset up to which the stream may have patches, once encoder.Patches has ended
 	behind       bool  // a replica could take more than it was given
 	pinged       int64 // uptime
 	used         int64 // uptime at which there last was a replica
@@ -66,6 +67,7 @@ type redisReplica struct {
 	dialect                rdb.Dialect
 	evald, psync           bool
 	rdbOnly, librariesOnly bool
+	patches                bool // it has redisrepl.PatchCapability
 	records                bool // it wants jobs, dead letters and call ids
 
 	snapshot    *snapshot
@@ -107,6 +109,7 @@ func replconf(x *command.Ctx) error {
 			}
 		case "capa":
 			p.evald = p.evald || value == "evald"
+			p.patches = p.patches || value == redisrepl.PatchCapability
 		case "version": // only Valkey and evald send it
 			if !p.evald {
 				p.dialect = rdb.Valkey
@@ -155,7 +158,7 @@ func (r *replicator) syncCmd(x *command.Ctx) (err error) {
 		return r.beginTakeover(x, id, next-1)
 	case r.env.ReadOnlyReplica && !p.rdbOnly:
 		return command.Error("NOMASTERLINK this server is a replica, and does not pass its stream on")
-	case b != nil && id == b.ID && next > b.Start && next-1 <= d.marks.Durable && !p.rdbOnly && (!p.records || next > d.recordsFrom):
+	case b != nil && id == b.ID && next > b.Start && next-1 <= d.marks.Durable && !p.rdbOnly && d.suits(p, next):
 		d.resume(x, next-1)
 	default:
 		if id != "?" {
@@ -165,6 +168,28 @@ func (r *replicator) syncCmd(x *command.Ctx) (err error) {
 	}
 	return nil
 }
+
+// suits reports whether the stream has the form that a replica needs, from offset next on.
+func (d *downstream) suits(p *redisReplica, next int64) bool {
+	return (!p.records || next > d.recordsFrom) && (p.patches || !d.encoder.Patches && next > d.patchesUntil)
+}
+
+// join prepares the stream for a replica that begins a full sync. All replicas share the stream, so the first one that takes
+// no patches ends them for good: from then on the others get values whose bytes may differ from this server's.
+func (d *downstream) join(p *redisReplica) {
+	if d.backlog == nil || p.patches && !d.encoder.Patches && len(d.all) == 1 {
+		d.start(1) // a replica that is still loading acknowledges 0
+		d.encoder.Patches = p.patches
+	}
+	if d.encoder.Patches && !p.patches {
+		d.encoder.Patches, d.patchesUntil = false, d.backlog.End
+	}
+	d.encoder.Reselect()
+	d.carryRecords(p)
+}
+
+// needsCommands reports whether the stream takes the commands that Lua modules name for their changes.
+func (d *downstream) needsCommands() bool { return d.backlog != nil && !d.encoder.Patches }
 
 func (d *downstream) attach(p *redisReplica, stage replicaStage) {
 	p.stage, p.heard, p.keptAlive = stage, d.clock.Uptime, d.clock.Uptime
@@ -187,7 +212,7 @@ func (d *downstream) start(offset int64) {
 	id := fmt.Sprintf("%016x%016x%08x", d.ks.Random(), d.ks.Random(), uint32(d.ks.Random()))
 	d.backlog, d.marks = &redisrepl.Backlog{ID: id, Start: offset, End: offset}, redisrepl.Watermark{Durable: offset}
 	d.feed, d.encoder, d.pinged = d.ks.NewFeed(), redisrepl.NewEncoder(), d.clock.Uptime
-	d.hub.replicas, d.recordsFrom = &conn{flags: closed}, noRecords
+	d.hub.replicas, d.recordsFrom, d.patchesUntil = &conn{flags: closed}, noRecords, 0
 }
 
 // carryRecords is called for a replica that begins at the end of the stream.

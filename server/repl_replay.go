@@ -67,12 +67,24 @@ func (r *replayer) units(units []redisrepl.Unit, link *engine.Link) error {
 	return nil
 }
 
+// patchSpec names the key of a patch. It is in no command table.
+var patchSpec = command.Spec{Keys: command.FirstArg(command.RW | command.Update)}
+
 func (r *replayer) call(args [][]byte, full bool) error {
 	if name, body, ok := redisrepl.Record(args); ok {
 		if full && len(body) > 0 {
 			return command.ErrOOM
 		}
 		return r.ks.SetRecord(name, body)
+	}
+	if key, patch, ok := redisrepl.Patch(args); ok {
+		if full {
+			return command.ErrOOM
+		}
+		if err := r.shards.Replayable(&patchSpec, args); err != nil {
+			return err
+		}
+		return r.conn.db.ApplyPatch(key, patch)
 	}
 	spec := r.lookup(args)
 	switch {

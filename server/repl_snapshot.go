@@ -48,11 +48,7 @@ func (d *downstream) stepSnapshot() {
 	}
 	id := noReplicationID
 	if !p.rdbOnly {
-		if d.backlog == nil {
-			d.start(1) // a replica that is still loading acknowledges 0
-		}
-		d.encoder.Reselect()
-		d.carryRecords(p)
+		d.join(p)
 		id, p.sent = d.backlog.ID, d.backlog.End
 	}
 	if p.psync {
@@ -69,6 +65,10 @@ func (d *downstream) stepSnapshot() {
 
 // write returns when later units can no longer reach the file.
 func (d *downstream) write(p *redisReplica) {
+	if !p.rdbOnly && d.encoder.Patches {
+		defer func(all engine.ModuleCodecs) { d.ks.Codecs = all }(d.ks.Codecs)
+		d.ks.Codecs = d.ks.Codecs.Native()
+	}
 	snap, libraries, databases, codecs := p.snapshot, d.libraries(), d.ks.Databases(), d.ks.Codecs
 	if !p.evald {
 		libraries = d.portable(libraries, p.dialect)

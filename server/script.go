@@ -45,9 +45,10 @@ func (s *Server) openScripting() {
 		CallbackBegins: s.callbacks.begins,
 		CallbackEnded:  s.callbacks.ended,
 
-		DeclareParameters: s.config.Declare,
-		Parameter:         func(name string) string { return s.config.Expect(name).Value.String() },
-		Fits:              s.fits,
+		ReplicatesCommands: s.repl.down.needsCommands,
+		DeclareParameters:  s.config.Declare,
+		Parameter:          func(name string) string { return s.config.Expect(name).Value.String() },
+		Fits:               s.fits,
 	})
 	read := sync.OnceValue(bundle)
 	if !s.opts.Guest { // a test may never use it

@@ -157,14 +157,14 @@ module.command{
 module.command{
   syntax = 'BF.ADD key item',
   summary = 'Adds an item to a Bloom filter, which is created if needed.',
-  -- @replicate verbatim
+  flags = {'verbatim'},
   callback = function(key, item) return add(Bloom.open(key) or create(key), item) end,
 }
 
 module.command{
   syntax = 'BF.MADD key item...',
   summary = 'Adds items to a Bloom filter, which is created if needed.',
-  -- @replicate verbatim
+  flags = {'verbatim'},
   callback = function(key, items) return add_all(Bloom.open(key) or create(key), items) end,
 }
 
@@ -172,7 +172,7 @@ module.command{
   syntax = 'BF.INSERT key [CAPACITY capacity:integer] [ERROR error:number] [EXPANSION expansion:integer] ' ..
     '[NOCREATE] [NONSCALING] ITEMS item...',
   summary = 'Adds items to a Bloom filter, which is created with these options if needed.',
-  -- @replicate verbatim
+  flags = {'verbatim'},
   errors = {capacity = 'Bad capacity', error = 'Bad error rate', expansion = 'Bad expansion',
     syntax = 'Unknown argument received'},
   callback = function(key, capacity, rate, expansion, nocreate, nonscaling, items)
@@ -299,7 +299,7 @@ end
 module.command{
   syntax = 'BF.LOADCHUNK key iterator:integer data',
   summary = 'Restores a chunk from BF.SCANDUMP.',
-  -- @replicate verbatim
+  flags = {'verbatim'},
   errors = {iterator = 'ERR Second argument must be numeric'},
   callback = function(key, iterator, data)
     local filter = Bloom.open(key)

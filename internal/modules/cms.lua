@@ -72,7 +72,7 @@ module.command{
 module.command{
   syntax = 'CMS.INCRBY key (item increment:integer)...',
   summary = 'Increases the counts of items in a count-min sketch.',
-  -- @replicate verbatim
+  flags = {'verbatim'},
   errors = {increment = 'CMS: Cannot parse number'},
   callback = function(key, items, increments)
     local sketch = open(key)

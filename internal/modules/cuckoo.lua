@@ -233,21 +233,21 @@ module.command{
 module.command{
   syntax = 'CF.ADD key item',
   summary = 'Adds an item to a cuckoo filter, which is created if needed.',
-  -- @replicate verbatim
+  flags = {'verbatim'},
   callback = function(key, item) return add_one(key, item, false) end,
 }
 
 module.command{
   syntax = 'CF.ADDNX key item',
   summary = 'Adds an item to a cuckoo filter unless it may be there already.',
-  -- @replicate verbatim
+  flags = {'verbatim'},
   callback = function(key, item) return add_one(key, item, true) end,
 }
 
 module.command{
   syntax = 'CF.INSERT key [CAPACITY capacity:integer] [NOCREATE] ITEMS item...',
   summary = 'Adds items to a cuckoo filter, which is created if needed.',
-  -- @replicate verbatim
+  flags = {'verbatim'},
   errors = {capacity = 'Bad capacity', syntax = 'Unknown argument received'},
   callback = inserter(false),
 }
@@ -255,7 +255,7 @@ module.command{
 module.command{
   syntax = 'CF.INSERTNX key [CAPACITY capacity:integer] [NOCREATE] ITEMS item...',
   summary = 'Adds the items that a cuckoo filter does not contain.',
-  -- @replicate verbatim
+  flags = {'verbatim'},
   errors = {capacity = 'Bad capacity', syntax = 'Unknown argument received'},
   callback = inserter(true),
 }
@@ -302,8 +302,7 @@ module.command{
 module.command{
   syntax = 'CF.DEL key item',
   summary = 'Removes one occurrence of an item from a cuckoo filter.',
-  flags = {'allow-oom'},
-  -- @replicate verbatim
+  flags = {'verbatim', 'allow-oom'},
   callback = function(key, item)
     local filter = check(Cuckoo.find(key), 'Not found')
     local mark, bucket = hash(item)
@@ -387,7 +386,7 @@ module.command{
 module.command{
   syntax = 'CF.LOADCHUNK key iterator:integer data',
   summary = 'Restores a chunk from CF.SCANDUMP.',
-  -- @replicate verbatim
+  flags = {'verbatim'},
   errors = {iterator = 'Invalid position'},
   callback = function(key, iterator, data)
     check(iterator > 0, 'Invalid position')

@@ -55,6 +55,9 @@ func Command(args ...string) []byte {
 
 // An Encoder encodes one unit at a time: Begin, Add for commands that change no key, and Finish.
 type Encoder struct {
+	// Patches is set while every replica has PatchCapability, and exactly the primary's bytes of the values of Lua modules.
+	Patches bool
+
 	writer
 	selected  int    // by the finished units; -1: unknown
 	db        int    // by this one
@@ -90,10 +93,16 @@ func (e *Encoder) Begin(f *engine.Feed) (wholeKeys uint64) {
 	for i := range f.Keys {
 		c := &f.Keys[i]
 		e.use(c.DB)
+		if e.Patches && c.Scripted() {
+			if !e.patch(c) && c.Big() {
+				wholeKeys++
+			}
+			continue
+		}
 		for _, args := range c.Commands {
 			e.Add(string(args[0]), args[1:]...)
 		}
-		if before := e.writer; len(c.Commands) == 0 && (c.Whole || !e.parts(c)) {
+		if before := e.writer; len(c.Commands) == 0 && !c.Covered && (c.Whole || !e.parts(c)) {
 			e.writer = before
 			e.whole(c)
 			if c.Big() && c.Type() != engine.TypeString {

@@ -203,7 +203,7 @@ func (s *Session) introduce(r *bufio.Reader) error {
 	for i, args := range [][]string{
 		{"REPLCONF", "listening-port", strconv.Itoa(set.AnnouncePort)},
 		{"REPLCONF", "ip-address", set.AnnounceIP},
-		{"REPLCONF", "capa", "eof", "capa", "psync2", "capa", "evald"},
+		{"REPLCONF", "capa", "eof", "capa", "psync2", "capa", "evald", "capa", PatchCapability},
 		{"REPLCONF", "version", "9.0.0"}, // or Valkey cannot send expiring fields; Redis refuses the option
 		{"REPLCONF", RecordsOption, "1"},
 	} {

@@ -192,6 +192,7 @@ func (c *Checker) Source(kind Kind, source string) []Finding {
 	u.findFunctions()
 	u.headers()
 	u.modules()
+	u.handles()
 	u.callbacks()
 	u.names()
 	u.unused()

@@ -46,7 +46,7 @@ func (u *unit) modules() {
 			}
 		}
 		if declared := commandSyntax(n); declared != nil {
-			f := registered{moreFlags: []string{"fast", "blocking"}}
+			f := registered{moreFlags: []string{"fast", "blocking", "verbatim"}}
 			u.readDescription(&f, n.(*syntax.Call).Args[0])
 			u.functions = append(u.functions, f)
 			u.moduleCommand(declared, f.callback)
@@ -77,15 +77,21 @@ func (u *unit) returnedCalls(callback *syntax.Function) {
 	if callback == nil {
 		return
 	}
-	syntax.Walk(callback, func(n syntax.Node) bool {
-		if r, ok := n.(*syntax.Return); ok && len(r.Values) > 0 {
-			value := r.Values[0]
-			if call, ok := value.(*syntax.Call); ok && (path(call.Func) == "redis.call" || path(call.Func) == "redis.pcall") {
-				u.report(value.Pos(), "forward", "returning "+path(call.Func)+" turns a null into 0, and loses the order of maps and "+
-					"the precision of 64-bit integers: use module.forward")
-			}
+	eachReturned(callback, func(value syntax.Expr) {
+		if call, ok := value.(*syntax.Call); ok && (path(call.Func) == "redis.call" || path(call.Func) == "redis.pcall") {
+			u.report(value.Pos(), "forward", "returning "+path(call.Func)+" turns a null into 0, and loses the order of maps and "+
+				"the precision of 64-bit integers: use module.forward")
 		}
-		f, isFunction := n.(*syntax.Function)
-		return !isFunction || f == callback
+	})
+}
+
+// eachReturned calls use with the first value of each return statement of f.
+func eachReturned(f *syntax.Function, use func(value syntax.Expr)) {
+	syntax.Walk(f, func(n syntax.Node) bool {
+		if r, ok := n.(*syntax.Return); ok && len(r.Values) > 0 {
+			use(r.Values[0])
+		}
+		inner, isFunction := n.(*syntax.Function)
+		return !isFunction || inner == f
 	})
 }

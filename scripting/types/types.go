@@ -5,6 +5,8 @@ package types
 
 import (
 	"embed"
+	"regexp"
+	"slices"
 	"strings"
 	"sync"
 
@@ -35,6 +37,25 @@ func Loading(name string) bool {
 
 // ModuleAPI returns the fields of the table that redis.register_module returns.
 func ModuleAPI() []string { return fields("module.lua", "Module") }
+
+// ModuleClass returns the methods of a module's class, such as Buffer.
+func ModuleClass(class string) []string {
+	return slices.DeleteFunc(fields("module.lua", class), func(name string) bool { return name[0] == '[' })
+}
+
+var moduleResult = regexp.MustCompile(`\): redis\.(Value|Buffer|Map|Array)([?, ]|$)`)
+
+// ModuleResult returns the class that a method of a module's class returns, or "".
+func ModuleResult(class, method string) string {
+	_, lines, _ := strings.Cut(text("module.lua"), "---@class redis."+class+"\n")
+	lines, _, _ = strings.Cut(lines, "\n\n")
+	_, line, _ := strings.Cut(lines, "---@field "+method+" ")
+	line, _, _ = strings.Cut(line, "\n")
+	if m := moduleResult.FindStringSubmatch(line); m != nil {
+		return m[1]
+	}
+	return ""
+}
 
 // CallbackAPI returns the fields of a class such as TimerOptions or TimerEvent. Optional ones end in "?".
 func CallbackAPI(class string) []string { return fields("triggers.lua", class) }

@@ -9,6 +9,7 @@ const (
 	Catalog   = 'C'
 	Library   = 'F'
 	Search    = 'I'
+	Layout    = 'L'
 	Member    = 'N'
 	Parameter = 'P'
 	Script    = 'S'
@@ -43,6 +44,7 @@ func Kinds() []Kind {
 		{Catalog, "server/internal/sharding", Partly}, // the catalog's own version
 		{Library, "scripting", Shared},                // the active source of each function library
 		{Search, "internal/search", Shared},           // indexes, aliases, settings and dictionaries
+		{Layout, "scripting", PerShard},               // earlier fields of modules' types; shard 0 checks deployments
 		{Member, "internal/shard/mesh", PerShard},     // a shard's place in its cluster
 		{Parameter, "server", Partly},                 // what CONFIG SET has stored
 		{Script, "scripting", Cached},                 // what SCRIPT LOAD has stored

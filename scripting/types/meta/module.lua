@@ -9,6 +9,7 @@
 ---@field key fun(...: any): string encodes a tuple as a map's key that sorts as the tuple does
 ---@field unkey fun(key: string): ... decodes the result of module.key
 ---@field forward fun(command: string, ...: any): any like redis.call, but a callback can return the result as the exact reply
+---@field replicate fun(command: string, ...: any) names a command that repeats the changes of this call on a Redis replica
 ---@field block fun(seconds: number) runs the command again when one of its keys changes; 0 waits without a timeout
 ---@field notify fun(event: string, key: string) sends a keyspace event
 ---@field protocol fun(): integer the caller's RESP version
@@ -32,7 +33,7 @@
 ---@field callback fun(...): any receives the arguments in the order of the syntax
 ---@field merge? fun(parts: any[], ...): any makes the reply from what the callback has returned on each shard
 ---@field summary? string what it does, for COMMAND DOCS
----@field flags? (redis.Flag|'fast'|'blocking')[]
+---@field flags? (redis.Flag|'fast'|'blocking'|'verbatim')[]
 ---@field categories? string[] more ACL categories
 ---@field errors? table<string, string> error replies by the name of an argument, 'syntax' or 'arity'
 

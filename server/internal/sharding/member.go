@@ -13,7 +13,7 @@ import (
 )
 
 // A Shard is a server's place among the shards. Every server has one, because any store may hold a shard's rows. Unless Enabled,
-// only Open, Check, Commands, Cron, Forming and Replayable may be called.
+// only Open, Check, Commands, Cron, Forming, Moving and Replayable may be called.
 type Shard struct {
 	host    Host
 	network shard.Network // nil: the server is not a shard

@@ -69,6 +69,9 @@ func (mv *slotMoves) leads() bool {
 // held reports whether moves must not read or write now. A backup relies on the pause.
 func (mv *slotMoves) held() bool { return mv.sh.host.Loop.Preempted() || mv.sh.paused() }
 
+// Moving reports whether a move involves this shard.
+func (sh *Shard) Moving() bool { return sh.moves.active() }
+
 // MovesNeed says when the slot moves need their next step: at once, or within a millisecond.
 func (sh *Shard) MovesNeed() (now, soon bool) { return sh.moves.more, sh.moves.polls() }
 

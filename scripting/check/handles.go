@@ -1,0 +1,184 @@
+package check
+
+// Misspelt fields and methods of a module's values, buffers, maps and arrays.
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/evald/evald/scripting/lua/syntax"
+	"github.com/evald/evald/scripting/types"
+)
+
+// handle is what an expression is known to be: a class of the stubs, or "".
+type handle struct {
+	class    string
+	declared *syntax.Table // of a Type or Value: the argument of module.type
+}
+
+// handleFinder follows handles through constants, and into and out of the functions of the source.
+type handleFinder struct {
+	*unit
+	arguments map[*syntax.Variable][]syntax.Expr // what calls pass for a parameter
+	known     map[syntax.Node]handle
+	given     map[*syntax.Variable]handle // parameters of a type's callbacks
+}
+
+func (u *unit) handles() {
+	h := handleFinder{u, map[*syntax.Variable][]syntax.Expr{}, map[syntax.Node]handle{}, map[*syntax.Variable]handle{}}
+	isModule := false
+	syntax.Walk(u.tree.Main, func(n syntax.Node) bool {
+		if call, ok := n.(*syntax.Call); ok && call.Method == "" {
+			isModule = isModule || path(call.Func) == "redis.register_module"
+			h.noteArguments(call)
+		}
+		return true
+	})
+	if !isModule {
+		return
+	}
+	syntax.Walk(u.tree.Main, func(n syntax.Node) bool {
+		switch n := n.(type) {
+		case *syntax.Index:
+			h.checkName(n, h.of(n.X), text(n.Key), false)
+		case *syntax.Call:
+			h.checkName(n, h.of(n.Func), n.Method, true)
+		}
+		return true
+	})
+}
+
+func tableField(e syntax.Expr, name string) syntax.Expr {
+	if t, ok := syntax.Follow(e).(*syntax.Table); ok {
+		for _, f := range t.Fields {
+			if f.Key != nil && text(f.Key) == name {
+				return f.Value
+			}
+		}
+	}
+	return nil
+}
+
+func (h handleFinder) noteArguments(call *syntax.Call) {
+	if f := h.function(call.Func); f != nil {
+		for i := range min(len(f.Params), len(call.Args)) {
+			h.arguments[f.Params[i]] = append(h.arguments[f.Params[i]], call.Args[i])
+		}
+	}
+	if t := declaredType(call); t != nil {
+		rdb := tableField(t, "rdb")
+		for _, callback := range []syntax.Expr{tableField(t, "upgrade"), tableField(rdb, "load"), tableField(rdb, "save")} {
+			if f := h.function(callback); f != nil && len(f.Params) > 0 {
+				h.given[f.Params[0]] = handle{"Value", t}
+			}
+		}
+	}
+}
+
+func declaredType(call *syntax.Call) (t *syntax.Table) {
+	if len(call.Args) == 1 && moduleField(call.Func) == "type" {
+		t, _ = syntax.Follow(call.Args[0]).(*syntax.Table)
+	}
+	return t
+}
+
+func (h handleFinder) of(e syntax.Expr) handle {
+	e = syntax.Follow(e)
+	found, ok := h.known[e]
+	if ok {
+		return found
+	}
+	h.known[e] = handle{} // ends a recursion
+	switch e := e.(type) {
+	case *syntax.Name:
+		if found, ok = h.given[e.Var]; !e.Var.Constant() {
+			found = handle{}
+		} else if !ok {
+			found = h.common(h.arguments[e.Var])
+		}
+	case *syntax.Binary:
+		if e.Op == "or" {
+			found = h.common([]syntax.Expr{e.X, e.Y})
+		} else if e.Op == "and" {
+			found = h.of(e.Y)
+		}
+	case *syntax.Call:
+		found = h.result(e)
+	}
+	h.known[e] = found
+	return found
+}
+
+// common returns what all expressions are, apart from nil and false.
+func (h handleFinder) common(list []syntax.Expr) (found handle) {
+	for _, e := range list {
+		if literal, ok := e.(*syntax.Literal); ok && literal.Text != "..." {
+			continue
+		}
+		next := h.of(e)
+		if next.class == "" || found.class != "" && next != found {
+			return handle{}
+		}
+		found = next
+	}
+	return found
+}
+
+func (h handleFinder) result(call *syntax.Call) handle {
+	if call.Method != "" {
+		return handle{class: types.ModuleResult(h.of(call.Func).class, call.Method)}
+	}
+	if t := declaredType(call); t != nil {
+		return handle{"Type", t}
+	}
+	if name := moduleField(call.Func); name == "check" && len(call.Args) > 0 {
+		return h.of(call.Args[0])
+	} else if name != "" {
+		return handle{class: types.ModuleResult("Module", name)}
+	}
+	if index, ok := syntax.Follow(call.Func).(*syntax.Index); ok && h.of(index.X).class == "Type" {
+		return handle{types.ModuleResult("Type", text(index.Key)), h.of(index.X).declared}
+	}
+	var results []syntax.Expr
+	if f := h.function(call.Func); f != nil {
+		eachReturned(f, func(value syntax.Expr) { results = append(results, value) })
+	}
+	return h.common(results)
+}
+
+// fieldNames returns the fields of a type, and false unless they are all literals.
+func fieldNames(declared *syntax.Table) (names []string, ok bool) {
+	fields := tableField(declared, "fields")
+	list, ok := syntax.Follow(fields).(*syntax.Table)
+	if !ok {
+		return nil, fields == nil
+	}
+	if name, named := fields.(*syntax.Name); named && name.Var != nil && len(name.Var.Reads) > 1 { // it may be extended
+		return nil, false
+	}
+	for _, f := range list.Fields {
+		name, _, _ := strings.Cut(text(f.Value), ":")
+		names = append(names, name)
+	}
+	return names, !slices.Contains(names, "")
+}
+
+func (h handleFinder) checkName(at syntax.Node, owner handle, name string, method bool) {
+	if name == "" || owner.class == "" {
+		return
+	}
+	names, what, kind := types.ModuleClass(owner.class), "this "+strings.ToLower(owner.class), "method"
+	if owner.class == "Value" && !method {
+		if owner.declared == nil {
+			return
+		}
+		fields, known := fieldNames(owner.declared)
+		if !known {
+			return
+		}
+		names, kind = append(names, fields...), "field"
+	}
+	if !slices.Contains(names, name) {
+		h.report(at.Pos(), "undefined", what+" has no "+kind+" '"+name+"'"+similar(name, names))
+	}
+}

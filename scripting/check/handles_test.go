@@ -1,0 +1,43 @@
+package check_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/evald/evald/scripting/check"
+)
+
+func TestModuleHandles(t *testing.T) {
+	const head = `#!lua name=m
+local module = redis.register_module{}
+local T = module.type{name = 't', fields = {'count', 'label:string'}}
+local function open(key) return module.check(T.open(key), 'ERR none') end
+module.command{syntax = 'M.A key', callback = function(key)
+`
+	c := check.New(commands())
+	for body, want := range map[string]string{
+		"local v = T.open(key) or T.create(key) v.cuont = 1":            "no field 'cuont': did you mean count?",
+		"local function f(v) return v.lable end return f(open(key))":    "no field 'lable'",
+		"return open(key):bufer(1)":                                     "no method 'bufer'",
+		"local b = open(key):buffer(1) b:set_u33(0, 1)":                 "this buffer has no method 'set_u33'",
+		"return open(key):map(1):gett('a')":                             "this map has no method 'gett'",
+		"return open(key):buffer(1):array('f64'):slice(1):summ()":       "this array has no method 'summ'",
+		"return module.array('f64', 3):summ()":                          "no method 'summ'",
+		"return T.opne(key)":                                            "no method 'opne'",
+		"return redis.call('GET', key)":                                 "use module.forward",
+		"local v = open(key) return {v.count, v.label:upper(), v[key]}": "",
+		"local function f(v) return v.x end return f(open(key)), f({})": "",
+		"return open(key):buffer(1):read():upper()":                     "",
+		"return open(key):buffer(1):array('f64'):list().n":              "",
+	} {
+		got := ""
+		for _, f := range c.Source(check.Library, head + body + " end}\nopen('')") {
+			if !f.Extension {
+				got += f.Text
+			}
+		}
+		if !strings.Contains(got, want) || want == "" && got != "" {
+			t.Errorf("%s: got %q, want %q", body, got, want)
+		}
+	}
+}
