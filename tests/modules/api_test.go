@@ -40,10 +40,46 @@ func TestGuides(t *testing.T) {
 	c.play(`COPY temps read => 1
 		SUM read => 21.5
 		RING.PUSH temps 0 => 2
-		SUM temps => 21.5
-		FUNCTION ROLLBACK ring => ...
-		RING.MEAN read => 21.5
-		RING.MEAN temps => ERR the value has version 2 of type ring...`)
+		SUM temps => 21.5`)
+	proctest.Await(t, "the conversion", func() bool { return strings.Contains(c.do("INFO modules"), "conversion=done") })
+	c.play(`FUNCTION ROLLBACK ring => ...
+		INFO modules => ...type_ring:library=ring,version=1,unreadable_version=2...
+		RING.MEAN read => ERR the value has version 2 of type ring...
+		FUNCTION ROLLBACK ring 2 => 2
+		RING.MEAN read => 21.5`)
+}
+
+func TestLayoutOutlivesTheLibrary(t *testing.T) {
+	s, c := serveOnDisk(t)
+	ring := blocks(t, "modules.md")[0]
+	c.want("ring", "FUNCTION LOAD", ring)
+	c.play("RING.CREATE r => OK\nFUNCTION FLUSH => OK")
+	check(t, s.Restart())
+	c = dial(t, s.Addr())
+	c.want("ERR Type ring would misread...", "FUNCTION LOAD", strings.Replace(ring, "'size', 'first'", "'first', 'size'", 1))
+	c.want("ring", "FUNCTION LOAD", ring)
+}
+
+func TestSubcommandsAndOptionalKeys(t *testing.T) {
+	c := serve(t)
+	const box = `#!lua name=box
+		local module = redis.register_module{category = 'box'}
+		local function ok() return module.OK end
+		module.command{syntax = 'BOX|PUT key [NX|XX] [AS name] [STORE to:key] [TAG a b:int64]...', callback = ok}
+		module.command{syntax = 'BOX|GET key by:MIN|MAX', flags = {'no-writes'}, callback = ok}`
+	c.want("box", "FUNCTION LOAD", box)
+	c.play(`COMMAND GETKEYS BOX PUT k AS store STORE to => [k to]
+		COMMAND INFO box|get => [[box|get 4 ...
+		COMMAND DOCS box|put => ...type oneof...token NX...name to type key...key_spec_index 1...token TAG...multiple_token...
+		ACL SETUSER u on nopass ~k +@all -box|get => OK
+		ACL SETUSER v on nopass ~k +@all -box => OK`)
+	c.want("box", "FUNCTION LOAD REPLACE", box+" ")
+	c.play(`AUTH u x => OK
+		BOX PUT k AS store => OK
+		BOX PUT k STORE other => NOPERM...
+		BOX GET k min => NOPERM...
+		AUTH v x => OK
+		BOX PUT k => NOPERM...`)
 }
 
 func TestKeysSettingsAndRulesOutliveTheLibrary(t *testing.T) {

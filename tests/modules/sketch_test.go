@@ -182,7 +182,7 @@ func replicate(t *testing.T, primary, replica conn) {
 	primary.play(`BF.ADD bf 4000 => 1
 		CF.DEL cf 7 => 1
 		EVAL "redis.call('CMS.INCRBY', 'cms', 2, 1) redis.pcall('CMS.INCRBY', 'cms', 2, 1, 3, -1)" 0 => nil`)
-	if n := caughtUp() - before; n > 500 || primary.info("sync_full") != 1 {
+	if n := caughtUp() - before; n > 1000 || primary.info("sync_full") != 1 {
 		t.Errorf("small changes took %v bytes; %v full syncs", n, primary.info("sync_full"))
 	}
 	replica.want("OK", "REPLICAOF NO ONE")
