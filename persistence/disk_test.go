@@ -135,6 +135,12 @@ func TestARealFullDisk(t *testing.T) {
 		ks.End()
 		waitDurable(s, commitTurn(s, ks))
 		s.applyThrough(s.wal.Newest()) // as the tick does while the disk is low
+		if refusals > 1 {              // Pebble avoids the tables of a failed compaction for 30 s. Waiting for that once is enough
+			mustClose(t, s)
+			s = mustOpen(t, o)
+			ks = mustLoad(t, s)
+			s.checkDisk()
+		}
 		if err := s.db.Compact(t.Context(), []byte{0}, []byte{0xff}, false); err != nil {
 			t.Fatal(err)
 		}
