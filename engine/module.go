@@ -154,6 +154,9 @@ type ModuleValue struct {
 	}
 }
 
+// Key returns the key that was opened, or nil for a value without one.
+func (m *ModuleValue) Key() []byte { return m.v.key }
+
 // NewModuleValue returns an empty value without a key, to be filled and passed to SetModule. t must be valid.
 func NewModuleValue(t ModuleType) *ModuleValue {
 	return &ModuleValue{o: newModuleObject(t.appendHeader(nil))}

@@ -76,6 +76,7 @@ type dataType struct {
 	names               []lua.Value // fields again: the very strings of the library's constants, or nil for one with a type
 	upgrade, load, save lua.Value
 	rdbVersion          int
+	rdbNewest           int                // the highest version that load takes
 	codec               engine.ModuleCodec // set when the library is published, if there are callbacks
 	conversion          conversion
 	unreadable          int // see TypeInfo
@@ -177,6 +178,7 @@ func (ms *modules) register(c *lua.Call) int {
 		{Name: "replicate", Fn: ms.replicate},
 		{Name: "block", Fn: ms.block},
 		{Name: "notify", Fn: ms.notify},
+		{Name: "now", Fn: ms.now},
 		{Name: "protocol", Fn: func(c *lua.Call) int { return c.Return1(lua.Int(ms.run.commandFrame(c).proto)) }},
 	}...))
 	for _, f := range ms.handles.arrayFunctions() {
@@ -202,9 +204,12 @@ func (ms *modules) declareType(c *lua.Call, lib *library) int {
 	_, native := ms.opt.Env.Table.Codecs()[t.Name] // Go code trusts its buffers
 	d.require((!native || ms.bundledTypes[t.Name]) && lib.claim("type "+t.Name), t.Name+" already exists")
 	if v := d.t.GetStr("rdb"); !v.IsNil() {
-		d = ms.declaration(c, lib, "module.type: rdb", v, "version", "load", "save")
+		d = ms.declaration(c, lib, "module.type: rdb", v, "version", "newest", "load", "save")
 		t.load, t.save = d.get("load", lua.KindFunction), d.get("save", lua.KindFunction)
 		t.rdbVersion = d.version(engine.MaxModuleVersion)
+		newest := d.number("newest", float64(t.rdbVersion))
+		d.require(newest >= float64(t.rdbVersion) && newest <= engine.MaxModuleVersion, "newest must be a version, and not below version")
+		t.rdbNewest = int(newest)
 		d.require(!t.load.IsNil() && !t.save.IsNil(), "load and save are required")
 		d.require(engine.CanHaveCodec(t.Name), "the type's name must have exactly 9 characters, and not be reserved")
 	}

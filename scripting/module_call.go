@@ -295,6 +295,12 @@ func (ms *modules) block(c *lua.Call) int {
 	return 0
 }
 
+// now is module.now(). Unlike TIME, it needs no permission.
+func (ms *modules) now(c *lua.Call) int {
+	ms.handles.keyFrame(c)
+	return c.Return1(ms.tapeValue(c, rawText("module.now"), func() lua.Value { return lua.Int(int(ms.opt.KS.ShowTime() / 1000)) }))
+}
+
 // notify is module.notify(event, key).
 func (ms *modules) notify(c *lua.Call) int {
 	f := ms.handles.keyFrame(c)

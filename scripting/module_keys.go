@@ -66,16 +66,27 @@ func (hs *handles) keyFrame(c *lua.Call) *moduleFrame {
 // key returns the key that argument i names, or raises an error. Of a key that was declared twice, it prefers a writable use.
 func (hs *handles) key(c *lua.Call, f *moduleFrame, i int) (found *frameKey) {
 	name := c.CheckBytes(i)
-	c.Steps(len(f.keys) / 4)
-	for j := range f.keys {
-		if k := &f.keys[j]; bytes.Equal(k.name, name) && (found == nil || k.writable) {
-			found = k
+	db := hs.run.ctx.DB
+	if len(f.keys) <= maxKeptHandles {
+		c.Steps(len(f.keys) / 4)
+		for j := range f.keys {
+			if k := &f.keys[j]; bytes.Equal(k.name, name) && (found == nil || k.writable) {
+				found = k
+			}
 		}
+	} else if f.undeclared == nil { // a scan for each of many keys would take quadratic time
+		f.undeclared = make(map[keyInDB]*frameKey, len(f.keys))
+		for j := range f.keys {
+			k := &f.keys[j]
+			if at := (keyInDB{db, string(k.name)}); k.writable || f.undeclared[at] == nil {
+				f.undeclared[at] = k
+			}
+		}
+		c.Steps(4 * len(f.keys))
 	}
 	if found != nil {
 		return found
 	}
-	db := hs.run.ctx.DB
 	if found = f.undeclared[keyInDB{db, string(name)}]; found != nil {
 		return found
 	}

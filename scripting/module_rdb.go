@@ -16,9 +16,10 @@ import (
 	"github.com/evald/evald/scripting/lua"
 )
 
-// Nothing can kill a callback, so it has a budget: a base, and more for each byte of its input.
+// Nothing can kill a callback, so it has a budget: a base, and more for each byte of its input. A byte may hold several
+// compressed elements.
 const (
-	codecSteps, codecStepsPerByte   = 20_000_000, 64
+	codecSteps, codecStepsPerByte   = 20_000_000, 512
 	codecMemory, codecMemoryPerByte = 256 << 20, 16
 )
 
@@ -88,8 +89,8 @@ func (k *luaCodec) load(d rdb.ModuleData, fits func(bytes int64) bool) (*engine.
 	}
 	var m engine.ModuleValue
 	err := k.run(size, func(hs *handles, c *lua.Call, h *valueHandle) {
-		if d.Version > h.typ.rdbVersion {
-			hs.throw(c, fmt.Sprintf("version %d is newer than %d", d.Version, h.typ.rdbVersion))
+		if d.Version > h.typ.rdbNewest {
+			hs.throw(c, fmt.Sprintf("version %d is newer than %d", d.Version, h.typ.rdbNewest))
 		}
 		if fits != nil {
 			hs.opt.Fits = func(total, _ int64) bool { return fits(total) }
@@ -112,7 +113,7 @@ func (k *luaCodec) save(m *engine.ModuleValue) (rdb.ModuleData, error) {
 		hs.upgrade(c, h)
 		held := 0
 		c.Call1(h.typ.save, h.self, c.NewFunction("write", func(c *lua.Call) int {
-			held += hs.writeFields(c, &d)
+			held += hs.writeFields(c, &d, m.Key())
 			hs.state.Outside(int64(held))
 			hs.state.Settle()
 			return 0
@@ -159,10 +160,15 @@ func (hs *handles) readFields(c *lua.Call, d *rdb.ModuleData) (results int) {
 }
 
 // writeFields is write(format, ...). It appends to the fields of d, and returns their memory.
-func (hs *handles) writeFields(c *lua.Call, d *rdb.ModuleData) (size int) {
+func (hs *handles) writeFields(c *lua.Call, d *rdb.ModuleData, key []byte) (size int) {
 	const fieldMemory = 48
 	arg := 2
 	for _, letter := range c.CheckBytes(1) {
+		if letter == 'k' {
+			size += fieldMemory + len(key)
+			d.Fields = append(d.Fields, rdb.ModuleField{Tag: rdb.StringField, String: key})
+			continue
+		}
 		f := rdb.ModuleField{Tag: fieldTag(c, letter)}
 		switch b, isBuffer := c.Arg(arg).Host().(*bufferHandle); {
 		case letter == 'i':

@@ -12,6 +12,7 @@
 ---@field replicate fun(command: string, ...: any) names a command that repeats the changes of this call on a Redis replica
 ---@field block fun(seconds: number) runs the command again when one of its keys changes; 0 waits without a timeout
 ---@field notify fun(event: string, key: string) sends a keyspace event
+---@field now fun(): integer the server's Unix time in milliseconds
 ---@field protocol fun(): integer the caller's RESP version
 ---@field OK table the reply OK
 ---@field null lightuserdata a null reply that can stand in a list
@@ -53,6 +54,7 @@
 
 ---@class redis.RDB
 ---@field version? integer
+---@field newest? integer the highest version that load takes, if above the one that save writes
 ---@field save fun(value: redis.Value, write: fun(format: string, ...))
 ---@field load fun(value: redis.Value, read: (fun(format: string): ...), version: integer)
 
