@@ -115,6 +115,12 @@ redisbloom: ## [checks/peers] replies, payloads, files and replication against R
 bench-modules: build ## [benchmarks/commands] CPU time, memory and WAL bytes of filters and sketches: MODULE=path/to/redisbloom.so
 	$(GO) test -count=1 -v -run 'Cost|LogsLittle' ./tests/modules -args -binary $(CURDIR)/evald \
 	  -module $(abspath $(or $(MODULE),$(error set MODULE)))
+.PHONY: redistimeseries bench-timeseries
+redistimeseries: ## [checks/peers] replies, payloads, files and replication against RedisTimeSeries 1.12: MODULE=path/to/redistimeseries.so
+	$(GO) test -count=1 -v -run RedisTimeSeries ./tests/modules -args -timeseries $(abspath $(or $(MODULE),$(error set MODULE)))
+bench-timeseries: build ## [benchmarks/commands] CPU time and memory of time series: MODULE=path/to/redistimeseries.so
+	$(GO) test -count=1 -v -run SeriesCost ./tests/modules -args -binary $(CURDIR)/evald \
+	  -timeseries $(abspath $(or $(MODULE),$(error set MODULE)))
 .PHONY: search-model bench-search
 search-model: ## [checks/features] queries against a full scan under random writes, rollbacks, expiry and crashes: 600 seeds
 	$(GO) test -count=1 -timeout 60m -run AgainstFullScan ./internal/search -args -seeds 600

@@ -15,12 +15,13 @@ import (
 func newModuleWorld(t testing.TB) *world {
 	w := newWorld(t)
 	w.ctx.Env.Table.AddModule(w.r.BundleModule(sources.Probabilistic()...))
+	w.ctx.Env.Table.AddModule(w.r.BundleModule(sources.TimeSeries()))
 	return w
 }
 
 func TestBundledDeclarations(t *testing.T) {
 	w, n := newModuleWorld(t), 0
-	for _, src := range sources.Probabilistic() {
+	for _, src := range append(sources.Probabilistic(), sources.TimeSeries()) {
 		lib, err := w.r.loadLibrary(newLibraries(), src, loadLimits{source: anySource})
 		if err != nil || lib.keeps {
 			t.Fatalf("%s: %v; keeps state in Lua: %v", lib.name, err, lib.keeps)
@@ -90,6 +91,7 @@ func BenchmarkBloom(b *testing.B) {
 func BenchmarkBundleModule(b *testing.B) {
 	for b.Loop() {
 		(*Runtime)(nil).BundleModule(sources.Probabilistic()...)
+		(*Runtime)(nil).BundleModule(sources.TimeSeries())
 	}
 }
 

@@ -53,7 +53,7 @@ func TestSessionsCoverEveryCommand(t *testing.T) {
 		switch {
 		case spec.Do == nil:
 		case spec.Module == "ReJSON": // internal/jsondoc has a check like this
-		case spec.Module == "bf": // and so has tests/modules
+		case spec.Module == "bf", spec.Module == "timeseries": // and so has tests/modules
 		case spec.Module == "search": // and internal/search
 		case strings.Contains(name, "trigger"): // see tests/triggers
 		case !called[name] && !other:

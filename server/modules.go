@@ -22,7 +22,7 @@ import (
 func (s *Server) modules() []command.Module {
 	return []command.Module{redisBloom(s.scripts),
 		jsondoc.ReplicatedModule(func() bool { return s.repl.down.backlog != nil }),
-		s.indexes.Module(),
+		s.indexes.Module(), redisTimeSeries(s.scripts),
 	}
 }
 
@@ -45,6 +45,16 @@ func redisBloom(r *scripting.Runtime) command.Module {
 	m.Replaces = []string{"redisbloom", "rebloom"}
 	m.Arguments = map[string]string{"error_rate": "bf-error-rate", "initial_size": "bf-initial-size",
 		"cf_max_expansions": "cf-max-expansions"}
+	return m
+}
+
+func redisTimeSeries(r *scripting.Runtime) command.Module {
+	m := r.BundleModule(modules.TimeSeries())
+	m.Replaces, m.Arguments = []string{"redistimeseries"}, map[string]string{}
+	for _, name := range strings.Fields(`retention_policy duplicate_policy compaction_policy chunk_size_bytes encoding
+		ignore_max_time_diff ignore_max_val_diff`) {
+		m.Arguments[name] = "ts-" + strings.ReplaceAll(name, "_", "-")
+	}
 	return m
 }
 

@@ -9,6 +9,7 @@ import {addButton} from './add.js';
 import {sameSlot} from './shards.js';
 import {values} from './values.js';
 import {showModuleValue} from './module.js';
+import {showSeries} from './series.js';
 import {showDocument} from './document.js';
 
 const undoTime = 60;
@@ -93,7 +94,8 @@ export function openKey(main, db, key) {
       actions.append(addButton(db, key, type, told), h('button', {onclick: () => expiry(ttl)}, 'Time to live …'),
         h('button', {class: 'danger', onclick: () => attempt(result, () => remove(size))}, 'Delete'));
     }
-    const view = type === 'ReJSON-RL' ? showDocument : Object.hasOwn(values, type) ? values[type] : showModuleValue;
+    const view = type === 'ReJSON-RL' ? showDocument : type === 'TSDB-TYPE' ? showSeries
+      : Object.hasOwn(values, type) ? values[type] : showModuleValue;
     await view({db, key, type, size: typeof size === 'number' ? size : 0, box: value, change, writable: !session.readOnly});
   }
 

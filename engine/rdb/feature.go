@@ -14,6 +14,8 @@ func feature(value []byte) string {
 			return "json"
 		case "MBbloom--", "MBbloomCF", "CMSk-TYPE", "TopK-TYPE", "TDIS-TYPE":
 			return "bloom"
+		case "TSDB-TYPE":
+			return "timeseries"
 		}
 		return "other-modules"
 	}

@@ -71,7 +71,7 @@ func New(ks *engine.Keyspace) *Table {
 	v := &t.Values
 	declared := slices.Concat(network(v), users(v), memory(v, ks), encodings(&ks.Limits), scripts(v),
 		operation(v, ks), service(v), logging(v), web(v), tracing(v), cluster(v), tls(&v.TLS),
-		redisReplication(&v.Replication), probabilistic(), archiving(&v.Archive),
+		redisReplication(&v.Replication), probabilistic(), timeSeries(), archiving(&v.Archive),
 		refused(), accepted())
 	for _, p := range declared {
 		t.add(&p)

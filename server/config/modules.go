@@ -5,6 +5,8 @@ package config
 
 import (
 	"cmp"
+	"math"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -28,6 +30,66 @@ func probabilistic() []Parameter {
 		declare("cf-expansion-factor", "1", between(0, 1<<15), "The default growth factor of a cuckoo filter; 0: it does not grow."),
 		declare("cf-max-expansions", "32", between(1, 1<<16), "The number of sub-filters at which a cuckoo filter refuses inserts."),
 	}
+}
+
+// timeSeries declares the parameters of the bundled module timeseries under RedisTimeSeries's names.
+func timeSeries() []Parameter {
+	declare := func(name, initial string, v Value, summary string) Parameter {
+		return Parameter{Name: "ts-" + name, Alias: "timeseries." + name, Default: initial, Value: v, Summary: summary}
+	}
+	span := func() Value { return Int{To: new(int), Max: math.MaxInt} }
+	oneOf := func(words string) Value { return Enum{To: new(string), Words: strings.Fields(words)} }
+	return []Parameter{
+		declare("retention-policy", "0", span(), "The default retention of a new time series in milliseconds; 0: forever."),
+		declare("duplicate-policy", "block", oneOf("block first last min max sum"), "The duplicate policy of time series that have none."),
+		declare("chunk-size-bytes", "4096", &checkedText{check: checkChunkSize}, "The default size of a time series' chunks."),
+		declare("encoding", "compressed", oneOf("compressed uncompressed"), "The default encoding of a new time series."),
+		declare("ignore-max-time-diff", "0", span(), "The default for the first argument of IGNORE in a new time series."),
+		declare("ignore-max-val-diff", "0", &checkedText{check: checkDifference}, "The default for the second argument of IGNORE."),
+		declare("compaction-policy", "", &checkedText{check: checkCompactionPolicy},
+			"Rules for a time series that its first sample creates, such as avg:1h:30d;max:1d:0."),
+	}
+}
+
+// checkedText is a text that a function allows.
+type checkedText struct {
+	text  string
+	check func(string) error
+}
+
+func (v *checkedText) Set(text string) error {
+	err := v.check(text)
+	if err == nil {
+		v.text = text
+	}
+	return err
+}
+
+func (v *checkedText) String() string { return v.text }
+
+func checkChunkSize(text string) error {
+	if n, err := strconv.Atoi(text); err != nil || n < 48 || n > 1<<20 || n%8 != 0 {
+		return Error("argument must be a multiple of 8 between 48 and 1048576")
+	}
+	return nil
+}
+
+func checkDifference(text string) error {
+	if f, err := strconv.ParseFloat(text, 64); err != nil || !(f >= 0) {
+		return Error("argument must be a number that is not negative")
+	}
+	return nil
+}
+
+func checkCompactionPolicy(text string) error {
+	const span = `[1-9]\d{0,9}[msMhd]`
+	for rule := range strings.FieldsFuncSeq(text, func(c rune) bool { return c == ';' }) {
+		valid := `^(?i:min|max|sum|avg|count|first|last|range|twa|(std|var)\.[ps]):` + span + `:(0[msMhd]?|` + span + `)(:` + span + `)?$`
+		if !regexp.MustCompile(valid).MatchString(rule) {
+			return Error("a rule must be aggregator:bucket:retention[:align], with the units m (ms), s, M (minutes), h and d")
+		}
+	}
+	return nil
 }
 
 type probability float64

@@ -12,7 +12,18 @@ if [ -z "${SUITE:-}" ]; then
   (cd "$dir" && go mod init suite && go get -t "$package@$version" && go test -vet=off -c -o suite $package)
 fi
 
-"$evald" serve --in-memory --dir "$dir" --addr 127.0.0.1:0 >"$dir/log" 2>&1 &
+# These tests flush port 6379, so they get a network of their own, in which that port is the new server.
+port=0
+if [ "$file" = timeseries_commands_test.go ]; then
+  if [ "${4:-}" != isolated ]; then
+    SUITE=$SUITE unshare --map-root-user --net "$0" "$evald" "$file" "$want" isolated
+    exit
+  fi
+  ip link set lo up
+  port=6379
+fi
+
+"$evald" serve --in-memory --dir "$dir" --addr 127.0.0.1:$port >"$dir/log" 2>&1 &
 pid=$!
 for _ in $(seq 100); do
   addr=$(grep -Eo -m1 '127\.0\.0\.1:[1-9][0-9]*' "$dir/log") && break

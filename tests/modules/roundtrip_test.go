@@ -38,6 +38,7 @@ var pools = map[string][]string{
 	"%p":    strings.Fields("0.5 0.25 0.01 0.001 0.999 1e-30"),
 	"%f":    strings.Fields("0 -0 1 2 0.1 -3.5 1e15 5e-324 1e308 -1e308 1.7976931348623157e308 -1.7976931348623157e308"),
 	"%id":   strings.Fields("0-0 0-1 1-0 2-0 3-0 3-1 5-0 9-0 18446744073709551615-0 18446744073709551615-18446744073709551615"),
+	"%agg":  aggregators,
 	"%who":  {"a", "b", ""},
 	"%path": strings.Fields("$ $ $.a $.b $.a.a $..a $.* $..* $[0] $[-1] $.a[0] $[*]"),
 	"%json": {"null", "true", "-0", "-0.0", "1", "0.1", "1e308", "5e-324", "18446744073709551615", "-9223372036854775808", `""`,
@@ -75,6 +76,15 @@ var families = []family{
 		TDIGEST.MERGE KEY 4 KEY KEY KEY KEY COMPRESSION %n
 		TDIGEST.MERGE KEY 2 KEY KEY COMPRESSION %n OVERRIDE`,
 		[]string{"TDIGEST.QUANTILE KEY 0 0.01 0.5 0.99 1", "TDIGEST.REVRANK KEY -1e308 0 1", "TDIGEST.MIN KEY", "TDIGEST.MAX KEY"}},
+	{"TSDB-TYPE", `TS.CREATE KEY CHUNK_SIZE 48 DUPLICATE_POLICY SUM LABELS %who %item
+		TS.ADD KEY %item %f ON_DUPLICATE LAST ENCODING UNCOMPRESSED CHUNK_SIZE 56
+		TS.ADD KEY %int %f CHUNK_SIZE 64
+		TS.MADD KEY %item %f KEY %item %p KEY %item %n
+		TS.INCRBY KEY %f TIMESTAMP %item
+		TS.ALTER KEY RETENTION %int IGNORE %int %f
+		TS.DEL KEY %item %int
+		TS.CREATERULE KEY KEY AGGREGATION %agg %int %n
+		TS.DELETERULE KEY KEY`, []string{"TS.RANGE KEY - +", "TS.GET KEY"}},
 	{"ReJSON-RL", `JSON.SET KEY %path %json
 		JSON.SET KEY %path %json
 		JSON.MERGE KEY %path %json
@@ -161,7 +171,9 @@ func (c conn) roundTrip(key string) (string, error) {
 	c.do("PERSIST", key)
 	reads := []string{"DEBUG DIGEST-VALUE KEY"}
 	if i := slices.IndexFunc(families, func(f family) bool { return f.typeName == typeName }); i >= 0 {
-		reads = append([]string{"DUMP KEY"}, families[i].reads...)
+		if reads = families[i].reads; typeName != "TSDB-TYPE" { // its payload has the key's name
+			reads = append([]string{"DUMP KEY"}, reads...)
+		}
 	} else if typeName == "hash" {
 		reads = append(reads, "HPEXPIRETIME KEY FIELDS 3 a b c")
 	}

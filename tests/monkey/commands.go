@@ -64,7 +64,7 @@ func (g *generator) step() [][]string {
 // sketch creates a filter or sketch, which random arguments seldom do, and calls commands of its family on it.
 func (g *generator) sketch() [][]string {
 	create := strings.Fields(g.pick("bf.reserve 0.01 2", "bf.reserve 0.01 5000", "cf.reserve 4", "cf.reserve 5000",
-		"cms.initbydim 200 3", "topk.reserve 3", "tdigest.create compression 1"))
+		"cms.initbydim 200 3", "topk.reserve 3", "tdigest.create compression 1", "ts.create chunk_size 48 labels a b"))
 	family, _, _ := strings.Cut(create[0], ".")
 	key := g.pick("k:"+family, g.key(""))
 	list := [][]string{slices.Insert(create, 1, key)}

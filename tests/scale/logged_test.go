@@ -32,6 +32,8 @@ local add = {
   cms = function(i) redis.pcall('CMS.INITBYDIM', 'cms', 10 * n, 3) call('CMS.INCRBY', 'cms', i, 1) end,
   top = function(i) redis.pcall('TOPK.RESERVE', 'top', 9, 10 * n, 3, 1) call('TOPK.ADD', 'top', i) end,
   td = function(i) redis.pcall('TDIGEST.CREATE', 'td', 'COMPRESSION', n) call('TDIGEST.ADD', 'td', i, i, i) end,
+  ts = function(i) for k = 1, 3 do call('TS.ADD', 'ts', 10 * i + k, i / k, 'CHUNK_SIZE', 128) end end,
+  ts2 = function(i) if i == 1 then call('TS.CREATE', 'ts2') end end,
   x = function(i)
     call('XADD', 'x', i, 'f', i)
     if i == 2 then
@@ -77,6 +79,8 @@ CF.ADD cf new; CF.ADDNX cf new; CF.INSERT cf ITEMS new; CF.INSERTNX cf ITEMS new
 CF.LOADCHUNK cf 9 part; CF.RESERVE new 999999; CMS.INCRBY cms 1 1; CMS.MERGE cms 1 cms; CMS.INITBYDIM new 99999 2
 CMS.INITBYPROB new 0.0001 0.1; TOPK.ADD top new; TOPK.INCRBY top 1 5; TOPK.RESERVE new 9999
 TDIGEST.ADD td 1; TDIGEST.RESET td; TDIGEST.CREATE new
+TS.ADD ts * 1; TS.ADD ts 25 1; TS.MADD ts * 1; TS.INCRBY ts 1; TS.DECRBY ts 1; TS.DEL ts 11 12; TS.CREATE new
+TS.ALTER ts LABELS a b; TS.CREATERULE ts ts2 AGGREGATION avg 9
 XADD x * f v; XDEL x 5; XTRIM x MINID 3; XSETID x 99999; XACK x g 1; XCLAIM x g d 0 1; XAUTOCLAIM x g d 0 0
 XREADGROUP GROUP g c COUNT 1 STREAMS x >; XGROUP CREATE x new 0; XGROUP CREATECONSUMER x g d
 XGROUP DELCONSUMER x g c; XGROUP DESTROY x g; XGROUP SETID x g 5`
@@ -87,7 +91,7 @@ var noSmallChange = map[string]string{
 	"send a whole value":  "migrate delifeq",
 	"work on a number":    "incr incrby incrbyfloat decr decrby increx gcra cl.throttle",
 	"store a definition": "ft.create ft._createifnx ft.alter ft._alterifnx ft.dropindex ft._dropindexifx ft.aliasadd " +
-		"ft._aliasaddifnx ft.aliasupdate ft.aliasdel ft._aliasdelifx ft.config|set ft.dictadd ft.dictdel",
+		"ft._aliasaddifnx ft.aliasupdate ft.aliasdel ft._aliasdelifx ft.config|set ft.dictadd ft.dictdel ts.deleterule",
 	"change no key": "function|delete function|flush function|load function|restore function|rollback script|explain",
 }
 

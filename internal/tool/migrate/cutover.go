@@ -42,12 +42,12 @@ func (m *Migration) protectSource() error {
 	if _, ok := to["repl-replica-lacks"]; !ok || err != nil || from.info["evald_version"] != "" {
 		return cmp.Or(err, failed)
 	}
-	specs, err := m.From.do("COMMAND", "INFO", "hpexpireat", "xnack", "json.set", "cf.add") // valkey-bloom has BF.ADD, but other types
+	specs, err := m.From.do("COMMAND", "INFO", "hpexpireat", "xnack", "json.set", "cf.add", "ts.add") // valkey-bloom has only BF.ADD
 	if err != nil {
 		return err
 	}
 	var lacks []string
-	for i, feature := range []string{"field-ttl", "xnack", "json", "bloom"} {
+	for i, feature := range []string{"field-ttl", "xnack", "json", "bloom", "timeseries"} {
 		if i >= len(specs.Array()) || specs.Array()[i].IsNull() {
 			lacks = append(lacks, feature)
 		}

@@ -31,7 +31,7 @@ func calledCommand(calls, flag string) func(*lab) {
 func moduleKey(restored string) func(*lab) {
 	return func(l *lab) {
 		l.from.info["db0"] = "keys=1"
-		l.from.replies["SCAN"], l.from.replies["TYPE"], l.from.replies["DUMP"] = "*2\r\n"+bulk("0")+array("k"), bulk("TSDB-TYPE"), bulk("x")
+		l.from.replies["SCAN"], l.from.replies["TYPE"], l.from.replies["DUMP"] = "*2\r\n"+bulk("0")+array("k"), bulk("graphdata"), bulk("x")
 		l.to.replies["RESTORE"] = restored + "\r\n"
 	}
 }
@@ -92,7 +92,7 @@ var preflightCases = []struct {
 	{"missing read command", calledCommand("3", "readonly"), warning, `"x.y"`},
 	{"missing unused command", calledCommand("0", "write"), silent, ""},
 	{"known type", moduleKey("+OK"), silent, ""},
-	{"unknown type", moduleKey("-ERR Bad data format"), risk, "of type TSDB-TYPE"},
+	{"unknown type", moduleKey("-ERR Bad data format"), risk, "of type graphdata"},
 	{"type, target is read-only", moduleKey("-READONLY replica"), silent, ""},
 	{"small backlog", func(l *lab) { l.from.config["repl-backlog-size"] = "1048576" }, warning, "repl-backlog-size"},
 	{"other eviction policy", func(l *lab) { l.from.config["maxmemory-policy"] = "allkeys-lru" }, warning, "maxmemory-policy"},

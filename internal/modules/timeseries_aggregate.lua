@@ -1,0 +1,251 @@
+-- Aggregation. A bucket is a table that sums up samples, which it gets in the order of time:
+-- start and last are its bounds, n counts the samples, and t1, v1 and t2, v2 are the first and the latest.
+-- sum is scaled by `scale` once it has overflowed. area lies under the line through the samples, from the time `since` on.
+
+local MIN, MAX, SUM, AVG, COUNT, FIRST, LAST, RANGE, STD_P, STD_S, VAR_P, VAR_S, TWA = 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13
+local AGGREGATORS = 'min max sum avg count first last range std.p std.s var.p var.s twa'
+local MAX_EMPTY, SMALL = 1000000, 2 ^ -64
+
+-- Returns the place of a word in a list with spaces, in any case.
+local function place_of(word, list)
+  local n = 0
+  word = word:lower()
+  for known in list:gmatch('%S+') do
+    n = n + 1
+    if known == word then return n end
+  end
+end
+
+local function word_at(n, list) return list:match(('%S+ '):rep(n - 1) .. '(%S+)') end
+
+local function bucket_bounds(time, duration, align)
+  local offset = (time - align) % duration
+  return later(time - offset, ZERO), plus(time, duration - offset - 1)
+end
+
+local function new_bucket(start, last)
+  return {start = start, last = last, n = 0, sum = 0, scale = 1, squares = 0, min = math.huge, max = -math.huge}
+end
+
+local function include(b, kind, time, value)
+  if b.n == 0 then
+    b.t1, b.v1, b.since, b.area = time, value, time, 0
+  elseif kind == TWA then
+    b.area = b.area + (b.v2 + value) * tonumber(time - b.t2) / 2
+  end
+  if kind == AVG and b.scale == 1 and math.abs(b.sum + value) == math.huge then b.sum, b.scale = b.sum * SMALL, SMALL end
+  b.n, b.sum, b.squares, b.t2, b.v2 = b.n + 1, b.sum + value * b.scale, b.squares + value * value, time, value
+  if value < b.min then b.min = value end
+  if value > b.max then b.max = value end
+end
+
+-- Includes a run, and computes only what the aggregator needs.
+local function include_run(b, kind, times, values, i, j)
+  if kind == MIN or kind == MAX or kind == RANGE then
+    if kind ~= MAX then b.min = math.min(b.min, values:min(i, j) or b.min) end
+    if kind ~= MIN then b.max = math.max(b.max, values:max(i, j) or b.max) end
+  elseif kind == FIRST or kind == LAST then
+    b.v1, b.v2 = b.v1 or values[i], values[j]
+  elseif kind ~= COUNT then
+    local sum = kind ~= TWA and b.scale == 1 and b.sum + values:sum(i, j)
+    if not sum or sum - sum ~= 0 then -- the order matters, or the sum is not finite
+      for k = i, j do include(b, kind, times[k], values[k]) end
+      return
+    end
+    b.sum = sum
+    if kind >= STD_P then b.squares = b.squares + values:dot(values:slice(i, j), i, j) end
+  end
+  b.n = b.n + j - i + 1
+end
+
+local function interpolate(time, t1, v1, t2, v2) return v1 + tonumber(time - t1) * (v2 - v1) / tonumber(t2 - t1) end
+
+-- Extends a bucket's area back to a time, along the line from an earlier sample, if there is one.
+local function reach_back(b, to, time, value)
+  if not time then return end
+  b.area, b.since = b.area + (interpolate(to, time, value, b.t1, b.v1) + b.v1) * tonumber(b.t1 - to) / 2, to
+end
+
+-- Returns a bucket's aggregate. A time-weighted average extends up to `to`, along the line to a later sample, if there is one.
+local function aggregate(b, kind, to, time, value)
+  local n = b.n
+  if kind == AVG then return b.sum / n / b.scale end
+  if kind == MIN then return b.min end
+  if kind == MAX then return b.max end
+  if kind == SUM then return b.sum end
+  if kind == COUNT then return n end
+  if kind == FIRST then return b.v1 end
+  if kind == LAST then return b.v2 end
+  if kind == RANGE then return b.max - b.min end
+  if kind == TWA then
+    local area, stop = b.area, time and to or b.t2
+    if time then area = area + (b.v2 + interpolate(to, b.t2, b.v2, time, value)) * tonumber(to - b.t2) / 2 end
+    return stop == b.since and b.v2 or area / tonumber(stop - b.since)
+  end
+  local spread = b.squares - b.sum * b.sum / n
+  local variance = (n == 1 or spread < 0) and 0 or spread / ((kind == STD_S or kind == VAR_S) and n - 1 or n)
+  return kind <= STD_S and math.sqrt(variance) or variance
+end
+
+-- A query has from, to and count, and may have: reverse; min and max of values; the sorted list `only` of times;
+-- and kind, duration, align, shift and empty for aggregation. `extra` is a time and a value after those of the series.
+
+local function visit_lists(visit, times, values)
+  return #times > 0 and visit(module.array('i64', times), module.array('f64', values), 1, #times)
+end
+
+-- Returns a visitor that passes on the samples that the query's filters allow.
+local function filtered(q, min, max, visit)
+  return function(times, values, i, j)
+    local kept_times, kept_values, n = {}, {}, 0
+    for k = i, j do
+      local value = values[k]
+      if (not min or value >= min and value <= max) and (not q.only or select(2, q.only:search(times[k]))) then
+        n = n + 1
+        kept_times[n], kept_values[n] = times[k], value
+      end
+    end
+    return visit_lists(visit, kept_times, kept_values)
+  end
+end
+
+-- each_run for only the listed times. It decodes no chunk that lies between them.
+local function each_listed(s, only, from, to, visit)
+  local found_times, found_values, rank, times, values = {}, {}, nil, nil, nil
+  local first, last = within(only, later(from, horizon(s)), to)
+  for k = first, last do
+    local at = run_at(s, only[k])
+    if at ~= rank then rank, times, values = at, get_run(s, at) end
+    local i, found = times:search(only[k])
+    if found then found_times[#found_times + 1], found_values[#found_values + 1] = only[k], values[i] end
+  end
+  return visit_lists(visit, found_times, found_values)
+end
+
+local function each_match(s, q, extra, from, reverse, visit)
+  local min, max = q.min, q.max
+  if not min and q.kind and s.has_nan == 1 then min, max = -math.huge, math.huge end
+  if min or q.only then visit = filtered(q, min, max, visit) end
+  local function visit_extra() return extra and extra[1] >= from and visit_lists(visit, {extra[1]}, {extra[2]}) end
+  if reverse and visit_extra() then return end
+  if q.only and each_listed(s, q.only, from, q.to, visit) or not q.only and each_run(s, from, q.to, reverse, visit) then return end
+  if not reverse then visit_extra() end
+end
+
+local function raw_samples(s, q, extra)
+  local samples, n, count = {}, 0, q.count
+  each_match(s, q, extra, q.from, q.reverse, function(times, values, i, j)
+    if q.reverse then i = math.max(i, j - (count - n) + 1) else j = math.min(j, i + (count - n) - 1) end
+    times, values = times:list(i, j), values:list(i, j)
+    for k = q.reverse and #times or 1, q.reverse and 1 or #times, q.reverse and -1 or 1 do
+      n = n + 1
+      samples[n] = {times[k], {double = values[k]}}
+    end
+    return n == count
+  end)
+  return samples
+end
+
+-- Returns the time from which on a reverse query finds one more bucket than it needs.
+local function reverse_start(s, q, extra)
+  local from, needed = nil, q.count + 1
+  each_match(s, q, extra, q.from, true, function(times, _, i, j)
+    while true do
+      if from then j = times:search(from, i, j) - 1 end
+      if j < i or needed == 0 then return needed == 0 end
+      from, needed = bucket_bounds(times[j], q.duration, q.align), needed - 1
+    end
+  end)
+  return needed == 0 and later(from, q.from) or q.from
+end
+
+-- Returns the buckets that have samples, oldest first. One more than the query's count gives the last its neighbor.
+local function fill_buckets(s, q, extra)
+  local buckets, b, kind, duration, align = {}, nil, q.kind, q.duration, q.align
+  local from = q.reverse and q.count < math.huge and reverse_start(s, q, extra) or q.from
+  each_match(s, q, extra, from, false, function(times, values, i, j)
+    while i <= j do
+      local time = times[i]
+      if not b or time > b.last then
+        if #buckets > q.count then return true end
+        b = new_bucket(bucket_bounds(time, duration, align))
+        buckets[#buckets + 1] = b
+      end
+      local stop, found = times:search(b.last, i, j)
+      if found then stop = stop + 1 end
+      include_run(b, kind, times, values, i, stop - 1)
+      i = stop
+    end
+  end)
+  return buckets
+end
+
+local function weighted_average(s, q, buckets, k)
+  local b, before, after = buckets[k], buckets[k - 1], buckets[k + 1]
+  local from, to = later(b.start, q.from), earlier(plus(b.last, 1), q.to)
+  if before then reach_back(b, from, before.t2, before.v2) else reach_back(b, from, neighbor(s, from)) end
+  if after then return aggregate(b, TWA, to, after.t1, after.v1) end
+  return aggregate(b, TWA, to, neighbor(s, earlier(b.last, q.to), true))
+end
+
+-- Appends the empty buckets between two others. Only a time-weighted average has any at the ends, where one of them is nil.
+local function add_empty(s, q, samples, before, after)
+  local kind, duration, align = q.kind, q.duration, q.align
+  if not (before and after) and kind ~= TWA or before and before.last >= q.to or after and after.start <= q.from then return end
+  local from, to = before and before.last + 1 or q.from, after and after.start - 1 or q.to
+  if from > to or #samples >= q.count then return end
+  local value, t1, v1, t2, v2 = (kind == SUM or kind == COUNT) and 0 or kind == LAST and before.v2 or NAN
+  if kind == TWA then
+    t1, v1 = neighbor(s, from)
+    t2, v2 = neighbor(s, from - 1, true)
+    if not (t1 and t2) then return end
+  end
+  local n = tonumber((to - (to - align) % duration) / duration - (from - (from - align) % duration) / duration) + 1
+  n = math.min(n, q.count - #samples)
+  q.empties = q.empties + n
+  check(q.empties <= MAX_EMPTY, 'ERR TSDB: more than 1000000 empty buckets: use COUNT, a shorter range or a longer bucket')
+  local time = q.reverse and to or from
+  for _ = 1, n do
+    local start, last = bucket_bounds(time, duration, align)
+    time = q.reverse and start - 1 or plus(last, 1)
+    if kind == TWA then
+      value = (interpolate(later(start, q.from), t1, v1, t2, v2) + interpolate(earlier(plus(last, 1), q.to), t1, v1, t2, v2)) / 2
+    end
+    samples[#samples + 1] = {plus(start, q.shift), {double = value}}
+  end
+end
+
+-- Returns the reply to a query: pairs of a time and a value.
+local function run_query(s, q, extra)
+  if not q.kind then return raw_samples(s, q, extra) end
+  local buckets, samples, kind, shift = fill_buckets(s, q, extra), {}, q.kind, q.shift
+  for step = 0, #buckets do
+    local k = q.reverse and #buckets - step or step + 1
+    local gap = q.reverse and k or k - 1
+    if q.empty then add_empty(s, q, samples, buckets[gap], buckets[gap + 1]) end
+    local b = buckets[k]
+    if not b or #samples >= q.count then break end
+    local value = kind == TWA and weighted_average(s, q, buckets, k) or aggregate(b, kind)
+    samples[#samples + 1] = {shift == 0 and b.start or plus(b.start, shift), {double = value}}
+  end
+  return samples
+end
+
+-- Combines the replies of several series by time. NaN, as of an empty bucket, is left out.
+local function reduce(q, lists)
+  local buckets, times, samples = {}, {}, {}
+  for _, list in ipairs(lists) do
+    for _, sample in ipairs(list) do
+      local time, value = sample[1], sample[2].double
+      if not buckets[time] then buckets[time], times[#times + 1] = new_bucket(), time end
+      if value == value then include(buckets[time], q.reducer, time, value) end
+    end
+  end
+  times = module.array('i64', times):sort()
+  for k = 1, math.min(#times, q.count) do
+    local time = times[q.reverse and #times + 1 - k or k]
+    local b = buckets[time]
+    samples[k] = {time, {double = b.n > 0 and aggregate(b, q.reducer) or NAN}}
+  end
+  return samples
+end

@@ -1,0 +1,208 @@
+-- Labels, compaction rules, and the addition of a sample.
+--
+-- A rule is a record in buffer 2 of its source, with the bucket that is still open. Both of its series hold a link: their two
+-- names when it was last written. A link is also an index term, which finds a series that has been renamed since. Of several
+-- holders, as after COPY, the one with the link's name counts. A rule has ended when one of its sides has no holder.
+
+local RULE, SOURCE, DESTINATION = 128, 1, 2
+local MAX_LABELS, MAX_RULES = 2048, 1024
+local BLOCK, KEEP_LAST, KEEP_FIRST, KEEP_MIN, KEEP_MAX = 1, 2, 3, 4, 5
+local POLICIES = 'block last first min max sum'
+
+local default_policy = module.parameter{name = 'duplicate-policy', type = 'string', default = 'block'}
+
+local function unpack_list(packed) return packed == '' and {} or cmsgpack.unpack(packed) end
+local function pack_list(list) return #list == 0 and '' or cmsgpack.pack(list) end
+
+local function link_term(side, link) return module.key(side, link[SOURCE], link[DESTINATION]) end
+
+-- The field labels lists names and values in turn, links has a link for each rule, and origin that to the series' source.
+local function index(s)
+  local labels, terms = unpack_list(s.labels), {}
+  for i = 1, #labels, 2 do terms[#terms + 1] = module.key(labels[i], labels[i + 1]) end
+  for _, link in ipairs(unpack_list(s.links)) do terms[#terms + 1] = link_term(SOURCE, link) end
+  if s.origin ~= '' then terms[#terms + 1] = link_term(DESTINATION, unpack_list(s.origin)) end
+  s:set_terms(terms)
+end
+
+-- Returns the number of the rule that has a link, or for a destination 1, if the series holds it.
+local function holds(s, side, link)
+  for i, own in ipairs(side == SOURCE and unpack_list(s.links) or {unpack_list(s.origin)}) do
+    if own[SOURCE] == link[SOURCE] and own[DESTINATION] == link[DESTINATION] then return i end
+  end
+end
+
+local function holder(side, link)
+  local s = Series.find(link[side])
+  if s and holds(s, side, link) then return link[side], s end
+  local searched, keys = pcall(Series.search, {all = {link_term(side, link)}}) -- one shard of several cannot search
+  if searched and keys[1] then return keys[1], Series.open(keys[1]) end
+end
+
+-- Returns the key and the series at the other side of a link of `key`, unless the rule has ended.
+local function partner(key, side, link)
+  if link[side] and (link[side] == key or holder(side, link) == key) then return holder(SOURCE + DESTINATION - side, link) end
+end
+
+local function get_rule(s, i)
+  local r, at = s:buffer(2), (i - 1) * RULE
+  return {kind = r:f64(at), duration = r:i64(at + 8), align = r:i64(at + 16)},
+    {start = r:i64(at + 24), last = r:i64(at + 32), t2 = r:i64(at + 40), since = r:i64(at + 48), n = r:f64(at + 56),
+      sum = r:f64(at + 64), scale = r:f64(at + 72), squares = r:f64(at + 80), min = r:f64(at + 88), max = r:f64(at + 96),
+      v1 = r:f64(at + 104), v2 = r:f64(at + 112), area = r:f64(at + 120)}
+end
+
+local function set_open_bucket(s, i, b)
+  local r, at = s:buffer(2), (i - 1) * RULE
+  r:set_i64(at + 24, b.start)
+  r:set_i64(at + 32, b.last)
+  r:set_i64(at + 40, b.t2 or 0)
+  r:set_i64(at + 48, b.since or 0)
+  r:write(at + 56, struct.pack('<ddddddddd', b.n, b.sum, b.scale, b.squares, b.min, b.max, b.v1 or 0, b.v2 or 0, b.area or 0))
+end
+
+local function add_rule(s, link, rule, b)
+  local r, at, links = s:buffer(2), s.rules * RULE, unpack_list(s.links)
+  check(s.rules < MAX_RULES, 'ERR TSDB: a series has at most 1024 rules')
+  r:resize(at + RULE)
+  r:set_f64(at, rule.kind)
+  r:set_i64(at + 8, rule.duration)
+  r:set_i64(at + 16, rule.align)
+  links[#links + 1] = link
+  s.rules, s.links = #links, pack_list(links)
+  set_open_bucket(s, #links, b or new_bucket(-1, -1))
+end
+
+local function drop_rule(s, i)
+  local r, links = s:buffer(2), unpack_list(s.links)
+  r:move((i - 1) * RULE, i * RULE, r:size() - i * RULE)
+  r:resize(r:size() - RULE)
+  table.remove(links, i)
+  s.rules, s.links = #links, pack_list(links)
+  index(s)
+end
+
+local function connect(source_key, source, key, destination, rule)
+  add_rule(source, {source_key, key}, rule)
+  destination.origin = pack_list{source_key, key}
+  index(source)
+  index(destination)
+end
+
+-- Returns the key and the series that rule i writes to, and updates its link. It drops a rule that has ended.
+local function destination_of(key, s, i)
+  local links = unpack_list(s.links)
+  local name, destination = partner(key, SOURCE, links[i])
+  if not name then return drop_rule(s, i) end
+  if links[i][SOURCE] ~= key or links[i][DESTINATION] ~= name then
+    links[i] = {key, name}
+    s.links, destination.origin = pack_list(links), pack_list(links[i])
+    index(s)
+    index(destination)
+  end
+  return name, destination
+end
+
+-- Returns the time and value of the open bucket of the rule that writes to a series, as a list.
+local function open_sample(key, s)
+  local link = unpack_list(s.origin)
+  local _, source = partner(key, DESTINATION, link)
+  if not source then return end
+  local rule, b = get_rule(source, holds(source, SOURCE, link))
+  if b.n > 0 then return {b.start, aggregate(b, rule.kind)} end
+end
+
+local function replace(_, new) return new end
+
+local function write_bucket(destination, time, value)
+  local last = newest(destination)
+  if not last or time > last then
+    append(destination, time, value)
+  elseif time >= horizon(destination) then
+    upsert(destination, time, value, replace)
+  end
+end
+
+-- Gives rule i a sample that is newer than all others.
+local function advance_rule(key, s, i, time, value)
+  local rule, b = get_rule(s, i)
+  local closed = time > b.last and b
+  if closed and b.n > 0 then
+    local name, destination = destination_of(key, s, i)
+    if not name then return end
+    write_bucket(destination, b.start, aggregate(b, rule.kind, b.last + 1, time, value))
+    module.notify('ts.add:dest', name)
+  end
+  if closed then b = new_bucket(bucket_bounds(time, rule.duration, rule.align)) end
+  include(b, rule.kind, time, value)
+  if closed and closed.n > 0 and rule.kind == TWA then reach_back(b, b.start, closed.t2, closed.v2) end
+  set_open_bucket(s, i, b)
+end
+
+-- Computes the bucket around a time from the stored samples: the open one into the rule, any other into its destination.
+local function recompute(s, i, rule, destination, time)
+  local b = new_bucket(bucket_bounds(time, rule.duration, rule.align))
+  each_match(s, {to = b.last, kind = rule.kind}, nil, b.start, false, function(...) include_run(b, rule.kind, ...) end)
+  if b.n > 0 and rule.kind == TWA then reach_back(b, b.start, neighbor(s, b.start)) end
+  if b.last >= newest(s) then
+    set_open_bucket(s, i, b)
+  elseif b.n > 0 and rule.kind == TWA then
+    write_bucket(destination, b.start, aggregate(b, TWA, b.last + 1, neighbor(s, b.last, true)))
+  elseif b.n > 0 then
+    write_bucket(destination, b.start, aggregate(b, rule.kind))
+  end
+end
+
+-- Brings rule i up to date after a range was removed. The bucket of the newest sample is open again.
+local function retract_rule(key, s, i, from, to)
+  local _, destination = destination_of(key, s, i)
+  if not destination then return end
+  local rule, open = get_rule(s, i)
+  local last, start = newest(s), bucket_bounds(from, rule.duration, rule.align)
+  remove(destination, start, to)
+  if not last then return set_open_bucket(s, i, new_bucket(-1, -1)) end
+  if last < open.start then
+    local reopened = bucket_bounds(last, rule.duration, rule.align)
+    remove(destination, reopened, reopened)
+  end
+  if start <= last then recompute(s, i, rule, destination, from) end
+  recompute(s, i, rule, destination, earlier(to, last))
+end
+
+local function resolver(policy)
+  return function(old, new)
+    if policy == BLOCK then return nil end
+    if policy == KEEP_LAST or old ~= old then return new end
+    if policy == KEEP_FIRST then return old end
+    if policy == KEEP_MIN then return math.min(old, new) end
+    if policy == KEEP_MAX then return math.max(old, new) end
+    return old + new
+  end
+end
+
+-- Adds a sample under a duplicate policy, or the series' own. Returns the time for the reply, or nil and an error.
+local function add_sample(key, s, time, value, policy)
+  local last, last_value = newest(s)
+  local late = last and time <= last
+  if late or last and s.ignores == 1 then
+    if time < horizon(s) then return nil, 'ERR TSDB: Timestamp is older than retention' end
+    policy = policy or s.policy > 0 and s.policy or place_of(default_policy(), POLICIES)
+    if policy == KEEP_LAST and time >= last and time - last <= s.ignore_time and math.abs(value - last_value) <= s.ignore_value
+      and s.origin == '' then
+      return last
+    end
+  end
+  if not late then
+    append(s, time, value)
+    for i = s.rules, 1, -1 do advance_rule(key, s, i, time, value) end
+    return time
+  end
+  if not upsert(s, time, value, resolver(policy)) then
+    return nil, 'ERR TSDB: Error at upsert, update is not supported when DUPLICATE_POLICY is set to BLOCK mode'
+  end
+  for i = s.rules, 1, -1 do
+    local _, destination = destination_of(key, s, i)
+    if destination then recompute(s, i, get_rule(s, i), destination, time) end
+  end
+  return time
+end

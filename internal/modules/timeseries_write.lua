@@ -1,0 +1,288 @@
+-- The commands that write. As in RedisTimeSeries, whose replication stream they must accept, an option is found by its
+-- name anywhere, other words are ignored, and LABELS takes all that follows. Clients do send options after the labels.
+
+local default_retention = module.parameter{name = 'retention-policy', type = 'string', default = '0'}
+local default_chunk_size = module.parameter{name = 'chunk-size-bytes', type = 'integer', default = 4096}
+local default_encoding = module.parameter{name = 'encoding', type = 'string', default = 'compressed'}
+local default_ignore_time = module.parameter{name = 'ignore-max-time-diff', type = 'string', default = '0'}
+local default_ignore_value = module.parameter{name = 'ignore-max-val-diff', type = 'number', default = 0}
+local default_rules = module.parameter{name = 'compaction-policy', type = 'string', default = ''}
+
+local NO_KEY, NOT_A_SERIES = 'ERR TSDB: the key does not exist', 'ERR TSDB: the key is not a TSDB key'
+local BAD_VALUE, BAD_TIME = 'ERR TSDB: invalid value', 'ERR TSDB: invalid timestamp'
+local NEGATIVE_TIME = 'ERR TSDB: invalid timestamp, must be a nonnegative integer'
+local parse_sample_time, notify, replicate = int64.parse, module.notify, module.replicate
+
+local function open(key) return check(Series.open(key), NO_KEY) end
+
+-- Takes only what Redis takes, because a replica gets these words as they are.
+local function parse(text)
+  local n = text and int64.parse(text)
+  return n and tostring(n) == text and n or nil
+end
+
+local function parse_time(text)
+  local time = parse(text)
+  return time and time >= 0 and time or nil
+end
+
+local function parse_number(text)
+  local x = text and not text:find('[%sxX]') and tonumber(text)
+  return x == x and x or nil
+end
+
+local function parse_policy(words, at)
+  return at and check(place_of(check(words[at + 1], "ERR TSDB: Couldn't parse DUPLICATE_POLICY"), POLICIES),
+    'ERR TSDB: Unknown DUPLICATE_POLICY')
+end
+
+local function parse_aggregation(name, duration)
+  duration = check(parse(duration), "ERR TSDB: Couldn't parse AGGREGATION")
+  local kind = check(place_of(name, AGGREGATORS), 'ERR TSDB: Unknown aggregation type')
+  check(duration > 0, 'ERR TSDB: bucketDuration must be greater than zero')
+  return kind, duration
+end
+
+-- Returns where each word first occurs, by its upper case.
+local function positions(words)
+  local at = {}
+  for i = #words, 1, -1 do at[words[i]:upper()] = i end
+  return at
+end
+
+-- Applies the options of TS.CREATE that are given. Only a new series takes an encoding.
+local function configure(s, words, new)
+  local at = positions(words)
+  if at.LABELS then
+    local labels = {}
+    for i = at.LABELS + 1, #words - 1, 2 do
+      check(words[i] ~= '' and words[i + 1]:find('^[^(),]+$'), "ERR TSDB: Couldn't parse LABELS")
+      labels[#labels + 1], labels[#labels + 2] = words[i], words[i + 1]
+    end
+    check(#labels <= 2 * MAX_LABELS, 'ERR TSDB: a series has at most 2048 labels')
+    s.labels = pack_list(labels)
+    index(s)
+  end
+  if at.RETENTION then s.retention = check(parse_time(words[at.RETENTION + 1]), "ERR TSDB: Couldn't parse RETENTION") end
+  if at.CHUNK_SIZE then
+    local size = check(parse(words[at.CHUNK_SIZE + 1]), "ERR TSDB: Couldn't parse CHUNK_SIZE")
+    check(size >= 48 and size <= 2 ^ 20 and size % 8 == 0,
+      'ERR TSDB: CHUNK_SIZE value must be a multiple of 8 in the range [48 .. 1048576]')
+    s.chunk_size = size
+  end
+  local encoding = at.ENCODING and (words[at.ENCODING + 1] or '') or at.COMPRESSED and 'compressed' or at.UNCOMPRESSED and 'uncompressed'
+  if encoding then
+    local compressed = check(place_of(encoding, 'uncompressed compressed'), 'ERR TSDB: unknown ENCODING parameter') - 1
+    if new then s.compressed = compressed end
+  end
+  if at.DUPLICATE_POLICY then s.policy = parse_policy(words, at.DUPLICATE_POLICY) end
+  if at.IGNORE then
+    local time, value = parse(words[at.IGNORE + 1]), parse_number(words[at.IGNORE + 2])
+    check(time and value, "ERR TSDB: Couldn't parse IGNORE")
+    check(time >= 0 and value >= 0, 'ERR TSDB: IGNORE arguments cannot be negative')
+    set_ignore(s, time, value)
+  end
+end
+
+local function create(key, words)
+  local s = Series.create(key)
+  s.retention, s.chunk_size, s.compressed = parse(default_retention()), default_chunk_size(), default_encoding() == 'compressed' and 1 or 0
+  set_ignore(s, parse(default_ignore_time()), default_ignore_value())
+  if words then configure(s, words, true) end
+  return s
+end
+
+local function parse_span(text)
+  local n, unit = text:match('^(%d+)(%a?)$')
+  return int64.new(n) * (({s = 1000, M = 60000, h = 3600000, d = 86400000})[unit] or 1)
+end
+
+-- Creates a series for its first sample, with a destination for each rule of ts-compaction-policy whose name is free.
+local function create_for_sample(key, words)
+  local s = create(key, words)
+  for name, duration, retention, align in default_rules():gmatch('([^:;]+):(%w+):(%w+):?(%w*)') do
+    local rule = {kind = place_of(name, AGGREGATORS), duration = parse_span(duration), align = align ~= '' and parse_span(align) or ZERO}
+    local target = key .. '_' .. name:upper() .. '_' .. rule.duration .. (rule.align > 0 and '_' .. rule.align or '')
+    local taken, other = Series.find(target)
+    if not taken and not other then
+      local destination, labels = create(target), unpack_list(s.labels)
+      for _, text in ipairs{'aggregation', name:upper(), 'time_bucket', tostring(rule.duration)} do labels[#labels + 1] = text end
+      check(#labels <= 2 * MAX_LABELS, 'ERR TSDB: a series has at most 2048 labels')
+      destination.labels, destination.retention = pack_list(labels), parse_span(retention)
+      set_ignore(destination, 0, 0)
+      connect(key, s, target, destination, rule)
+    end
+  end
+  return s
+end
+
+local function now() return int64.new(module.now()) end
+
+module.command{
+  syntax = 'TS.CREATE key [option...]',
+  summary = 'Creates a time series. Options: RETENTION ms, ENCODING, CHUNK_SIZE bytes, DUPLICATE_POLICY, IGNORE ms value, LABELS.',
+  flags = {'verbatim'},
+  callback = function(key, words)
+    local s, other = Series.find(key)
+    check(not s and not other, 'ERR TSDB: key already exists')
+    create(key, words)
+    notify('ts.create', key)
+    return module.OK
+  end,
+}
+
+module.command{
+  syntax = 'TS.ALTER key [option...]',
+  summary = 'Changes the options of a time series. Options: RETENTION ms, CHUNK_SIZE bytes, DUPLICATE_POLICY, IGNORE ms value, LABELS.',
+  flags = {'verbatim'},
+  callback = function(key, words)
+    configure(open(key), words or {})
+    notify('ts.alter', key)
+    return module.OK
+  end,
+}
+
+module.command{
+  syntax = 'TS.ADD key timestamp value:number [option...]',
+  summary = 'Adds a sample to a time series; the timestamp * is now. Options: ON_DUPLICATE, and for a new series those of TS.CREATE.',
+  errors = {value = BAD_VALUE},
+  callback = function(key, text, value, words)
+    local time = text == '*' and now() or parse_sample_time(text)
+    if value - value ~= 0 then check(false, BAD_VALUE) end
+    if not time or time < 0 then check(false, time and NEGATIVE_TIME or BAD_TIME) end
+    local s, other = Series.find(key)
+    if other then check(false, NOT_A_SERIES) end
+    local policy = s and words and parse_policy(words, positions(words).ON_DUPLICATE)
+    local reply, refusal = add_sample(key, s or create_for_sample(key, words), time, value, policy)
+    if not reply then check(false, refusal) end
+    if words then replicate('TS.ADD', key, time, value, unpack(words)) else replicate('TS.ADD', key, time, value) end
+    notify('ts.add', key)
+    return reply
+  end,
+}
+
+module.command{
+  syntax = 'TS.MADD (key timestamp value)...',
+  summary = 'Adds samples to existing time series, and replies with a timestamp or an error for each.',
+  callback = function(keys, texts, values)
+    local replies, clock = {}, nil
+    for i, key in ipairs(keys) do
+      if texts[i] == '*' then clock = clock or now() end
+      local s, time, value = Series.find(key), texts[i] == '*' and clock or parse(texts[i]), parse_number(values[i])
+      local refusal = (not value or value - value ~= 0) and BAD_VALUE or not time and BAD_TIME or time < 0 and NEGATIVE_TIME
+        or not s and NOT_A_SERIES
+      if not refusal then replies[i], refusal = add_sample(key, s, time, value) end
+      if refusal then
+        replies[i] = {err = refusal}
+      else
+        replicate('TS.MADD', key, time, value)
+        notify('ts.add', key)
+      end
+    end
+    return replies
+  end,
+}
+
+local function increase(event, key, amount, words)
+  local s = Series.open(key) or create_for_sample(key, words)
+  local at = words and positions(words).TIMESTAMP
+  local time = (not at or words[at + 1] == '*') and now() or check(parse_time(words[at + 1]), BAD_TIME)
+  local last, value = newest(s)
+  check(not last or time >= last, 'TSDB: timestamp must be equal to or higher than the maximum existing timestamp')
+  value = (value or 0) + amount
+  check(value == value, 'ERR TSDB: invalid increase/decrease value')
+  local reply = add_sample(key, s, time, value, KEEP_LAST)
+  replicate('TS.INCRBY', key, amount, 'TIMESTAMP', time, unpack(words or {}))
+  notify(event, key)
+  return reply
+end
+
+module.command{
+  syntax = 'TS.INCRBY key addend:number [option...]',
+  summary = 'Adds a sample that is greater than the latest by an amount. Options: TIMESTAMP, and for a new series those of TS.CREATE.',
+  errors = {addend = 'ERR TSDB: invalid increase/decrease value'},
+  callback = function(key, amount, words) return increase('ts.incrby', key, amount, words) end,
+}
+
+module.command{
+  syntax = 'TS.DECRBY key subtrahend:number [option...]',
+  summary = 'Adds a sample that is less than the latest by an amount. Options: TIMESTAMP, and for a new series those of TS.CREATE.',
+  errors = {subtrahend = 'ERR TSDB: invalid increase/decrease value'},
+  callback = function(key, amount, words) return increase('ts.decrby', key, -amount, words) end,
+}
+
+local function parse_range(from, to)
+  return from == '-' and ZERO or check(parse_time(from), 'ERR TSDB: wrong fromTimestamp'),
+    to == '+' and FOREVER or check(parse_time(to), 'ERR TSDB: wrong toTimestamp')
+end
+
+module.command{
+  syntax = 'TS.DEL key from to',
+  summary = 'Removes the samples of a time series between two timestamps, and updates its compactions.',
+  flags = {'allow-oom', 'verbatim'},
+  callback = function(key, from, to)
+    from, to = parse_range(from, to)
+    local s = open(key)
+    local oldest, last = horizon(s), newest(s)
+    for i = s.rules, 1, -1 do
+      local rule = get_rule(s, i)
+      check(bucket_bounds(from, rule.duration, rule.align) >= oldest or not destination_of(key, s, i), 'ERR TSDB: When a series has ' ..
+        'compactions, deleting samples or compaction buckets beyond the series retention period is not possible')
+    end
+    remove(s, from, earlier(to, oldest - 1))
+    local removed = remove(s, later(from, oldest), to)
+    if last and from <= earlier(to, last) then
+      for i = s.rules, 1, -1 do retract_rule(key, s, i, from, earlier(to, last)) end
+    end
+    notify('ts.del', key)
+    return removed
+  end,
+}
+
+-- Opens a series, and forgets its rules that have ended.
+local function open_linked(key)
+  local s = open(key)
+  for i = s.rules, 1, -1 do destination_of(key, s, i) end
+  if s.origin ~= '' and not partner(key, DESTINATION, unpack_list(s.origin)) then
+    s.origin = ''
+    index(s)
+  end
+  return s
+end
+
+module.command{
+  syntax = 'TS.CREATERULE source:key destination:key AGGREGATION aggregator bucket [align]',
+  summary = 'Creates a compaction rule, which writes an aggregate of each bucket of one time series to another.',
+  flags = {'verbatim'},
+  callback = function(source_key, key, name, duration, align)
+    local rule = {}
+    rule.kind, rule.duration = parse_aggregation(name, duration)
+    rule.align = check(parse_time(align or '0'), "ERR TSDB: Couldn't parse alignTimestamp")
+    check(source_key ~= key, 'ERR TSDB: the source key and destination key should be different')
+    local source = open_linked(source_key)
+    check(source.origin == '', 'ERR TSDB: the source key already has a source rule')
+    local destination = open_linked(key)
+    check(destination.rules == 0, 'ERR TSDB: the destination key already has a dst rule')
+    check(destination.origin == '', 'ERR TSDB: the destination key already has a src rule')
+    connect(source_key, source, key, destination, rule)
+    notify('ts.createrule:src', source_key)
+    notify('ts.createrule:dest', key)
+    return module.OK
+  end,
+}
+
+module.command{
+  syntax = 'TS.DELETERULE source:key destination:key',
+  summary = 'Deletes a compaction rule. The destination keeps its samples.',
+  flags = {'allow-oom', 'verbatim'},
+  callback = function(source_key, key)
+    local source = open_linked(source_key)
+    drop_rule(source, check(holds(source, SOURCE, {source_key, key}), 'ERR TSDB: compaction rule does not exist'))
+    local destination = open(key)
+    destination.origin = ''
+    index(destination)
+    notify('ts.deleterule:src', source_key)
+    notify('ts.deleterule:dest', key)
+    return module.OK
+  end,
+}

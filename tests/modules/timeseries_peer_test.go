@@ -1,0 +1,179 @@
+package modules
+
+import (
+	"encoding/base64"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/redistest"
+)
+
+var (
+	seriesModule = flag.String("timeseries", "", "the `path` of redistimeseries.so, version 1.12")
+	recordSeries = flag.Bool("record-timeseries", false, "rewrite testdata/timeseries from RedisTimeSeries")
+)
+
+// redisTimeSeries starts a Redis whose DUMP includes rules, as its files do.
+func redisTimeSeries(t *testing.T, args ...string) conn {
+	if *seriesModule == "" {
+		t.Skip("needs RedisTimeSeries: make redistimeseries")
+	}
+	return dial(t, redistest.Redis88.Start(t, append(args, "--loadmodule", *seriesModule, "DEUBG_FORCE_RULE_DUMP", "enable")...))
+}
+
+func TestRedisTimeSeriesGivesTheRecordedReplies(t *testing.T) {
+	theirs, recorded := redisTimeSeries(t), readText(t, seriesReplies)
+	replies := theirs.answers(recorded)
+	if !*recordSeries {
+		if replies != recorded {
+			t.Error("the replies differ: record them with -record-timeseries")
+		}
+		return
+	}
+	check(t, os.WriteFile(seriesReplies, []byte(replies), 0o644))
+	theirs.do("FLUSHALL")
+	keys, payloads := theirs.createSeries(), ""
+	theirs.addSamples(0, 75)
+	for _, key := range keys {
+		payloads += key + " " + base64.StdEncoding.EncodeToString([]byte(theirs.do("DUMP", key))) + "\n"
+	}
+	check(t, os.WriteFile(seriesPayloads, []byte(payloads), 0o644))
+}
+
+// The replication link sends commands, so both sides must derive the same compactions from them.
+func TestRedisTimeSeriesHasTheSameState(t *testing.T) {
+	theirs, ours := redisTimeSeries(t), serve(t)
+	both := func(words ...any) {
+		line := strings.TrimSpace(fmt.Sprintln(words...))
+		if a, b := ours.shape(line), theirs.shape(line); a != b {
+			t.Fatalf("%s\n got %.400s\nwant %.400s", line, a, b)
+		}
+	}
+	for seed := range uint64(5 * *seeds) {
+		r, last := rand.New(rand.NewPCG(seed, 52)), 0
+		for _, c := range []conn{ours, theirs} {
+			c.do("FLUSHALL")
+			c.createSeries()
+		}
+		for range 1000 {
+			switch n, value := r.IntN(100), float64(r.IntN(80)-40)/4; {
+			case n < 2 && last > 900: // RedisTimeSeries may reopen the wrong bucket after the newest is deleted
+				from := 200 + r.IntN(last-700)
+				both("TS.DEL raw", from, from+r.IntN(250))
+			case n < 10:
+				both("TS.ADD raw", r.IntN(last+1), value, "ON_DUPLICATE", strings.Fields("BLOCK FIRST LAST MIN MAX SUM")[r.IntN(6)])
+			case n < 15:
+				both("TS.INCRBY raw", value, "TIMESTAMP", last)
+			case n < 50:
+				q := randomQuery(r, last+9, aggregators)
+				// In reverse, RedisTimeSeries 1.12 swaps first and last, and has other bounds for twa.
+				q.reverse = q.reverse && !slices.Contains([]string{"first", "last", "twa"}, q.aggregator)
+				if q.empty = q.empty && !q.reverse; q.aggregator == "twa" { // with filters, its result can overflow
+					q.only, q.small = nil, false
+				}
+				ours.wantSamples(theirs.samples(q.line("raw")), q.line("raw"))
+			case n < 60:
+				line := "TS.RANGE by:" + aggregators[r.IntN(len(aggregators))] + " - +"
+				ours.wantSamples(theirs.samples(line), line)
+			default:
+				last += r.IntN(1 + r.IntN(60))
+				both("TS.ADD raw", last, value)
+			}
+		}
+	}
+}
+
+func TestRedisTimeSeriesBothWays(t *testing.T) {
+	theirs, ours := redisTimeSeries(t), serve(t)
+	for _, way := range [][2]conn{{theirs, ours}, {ours, theirs}} {
+		from, to := way[0], way[1]
+		replicateSeries(t, from, to)
+		from.do("FLUSHALL")
+		to.do("FLUSHALL")
+		keys := from.createSeries()
+		from.addSamples(0, 300)
+		for _, key := range keys {
+			to.want("OK", "RESTORE", key, "0", from.do("DUMP", key))
+		}
+		from.addSamples(300, 330)
+		to.addSamples(300, 330)
+		to.sameSeries(from)
+	}
+}
+
+func TestRedisTimeSeriesFiles(t *testing.T) {
+	dir, back := t.TempDir(), t.TempDir()
+	theirs := redisTimeSeries(t, "--dir", dir, "--appendonly", "yes", "--appendfsync", "always")
+	ours, bin := serve(t), proctest.Build(t)
+	theirs.createSeries()
+	theirs.addSamples(0, 300)
+	theirs.want("OK", "SAVE")
+	for _, source := range []string{dir + "/dump.rdb", dir + "/appendonlydir", "--from=" + theirs.addr} {
+		ours.do("FLUSHALL")
+		tool(t, bin, "import", "--to", ours.addr, source)
+		ours.sameSeries(theirs)
+	}
+	tool(t, bin, "export", "--addr", ours.addr, "--rdb", back+"/dump.rdb")
+	redisTimeSeries(t, "--dir", back).sameSeries(theirs)
+	tool(t, bin, "migrate", "--from", theirs.addr, "--to", serve(t).addr)
+}
+
+// TestSeriesCost prints the server's CPU time per call, as medians of alternating rounds, and the memory of series.
+func TestSeriesCost(t *testing.T) {
+	if *binary == "" {
+		t.Skip("measures: make bench-timeseries")
+	}
+	const rounds = 5
+	both := [2]conn{redisTimeSeries(t), dial(t, proctest.Start(t, *binary))}
+	for key, value := range map[string]string{"flat": "1", "counter": "i",
+		"gauge": "math.floor(200 + 50 * math.sin(i / 99) + i * i % 7) / 10"} {
+		var memory [2]float64
+		for i, c := range both {
+			c.want("nil", "EVAL", "for i = 1, 100000 do redis.call('TS.ADD', KEYS[1], i * 1000, "+value+") end", "1", key)
+			memory[i] = number(t, c.do("MEMORY USAGE", key))
+		}
+		t.Logf("100,000 samples of a %-8s evald %7.0f bytes, RedisTimeSeries %7.0f: %.2fx", key, memory[1], memory[0], memory[1]/memory[0])
+	}
+	for _, w := range []struct {
+		line  string
+		calls int
+	}{{"TS.ADD add # 21.5", 128_000}, {"TS.RANGE gauge 1000 10000000 AGGREGATION avg 10000000", 800},
+		{"TS.RANGE gauge 1000 10000000 AGGREGATION avg 100000", 800}} {
+		var micros [2][]float64
+		for i := range 2 * rounds {
+			micros[i%2] = append(micros[i%2], both[i%2].cpuInOrder(w.line, i/2*w.calls, w.calls))
+		}
+		slices.Sort(micros[0])
+		slices.Sort(micros[1])
+		a, b := micros[1][rounds/2], micros[0][rounds/2]
+		t.Logf("%-54s evald %6.2f µs, RedisTimeSeries %6.2f µs: %.2fx", w.line, a, b, a/b)
+	}
+}
+
+// cpuInOrder is cpuPerCall with one client and pipelines of 400, so that samples arrive in order.
+func (c conn) cpuInOrder(line string, first, calls int) float64 {
+	const pipeline = 400
+	cpu := func() float64 { return c.info("used_cpu_sys") + c.info("used_cpu_user") }
+	before := cpu()
+	for n := first; n < first+calls; n += pipeline {
+		var batch []byte
+		for _, item := range items(n, pipeline) {
+			batch = respclient.AppendCommand(batch, strings.Fields(strings.Replace(line, "#", item, 1))...)
+		}
+		_, err := c.net.Write(batch)
+		check(c.t, err)
+		for range pipeline {
+			if v := c.receive(); v.Kind == '-' {
+				c.t.Fatal(v.Text)
+			}
+		}
+	}
+	return (cpu() - before) * 1e6 / float64(calls)
+}
