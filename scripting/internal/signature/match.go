@@ -38,7 +38,7 @@ func (s *Signature) Args(places []Place, i int) iter.Seq[int] {
 func (s *Signature) Match(dst []Place, args [][]byte) ([]Place, error) {
 	m := matcher{s, args, s.words, append(dst[:0], make([]Place, len(s.Params))...)}
 	err := m.sequence(s.nodes)
-	if err == nil && m.at < len(args) {
+	if err == nil && m.at != len(args) {
 		err = m.syntaxError()
 	}
 	return m.places, err

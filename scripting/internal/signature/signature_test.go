@@ -32,6 +32,7 @@ var calls = [][3]string{
 	{"C [NX] [LABELS (l v)...]", "c labels a b nx c", "[{0 0 0} {2 2 2} {3 2 2}]"},
 	{"C key... [NX] t", "c a b nx 0", "[{1 2 1} {0 1 0} {4 1 1}]"},
 	{"C [AS n] [STORE to:key] [key]", "c as store store a b", "[{2 1 1} {4 1 1} {5 1 1}]"},
+	{"C|LIST", "c", "ERR syntax error"},
 	{"C|ADD key n:int64", "c add k 1", "[{2 1 1} {3 1 1}]"},
 }
 
