@@ -75,7 +75,7 @@ type KeyRef struct {
 // the specification.
 func (s *Spec) KeyRefs(dst []KeyRef, args [][]byte) (refs []KeyRef, ok bool) {
 	if s.FindKeys != nil {
-		return s.FindKeys(dst, args), true
+		return append(dst, s.FindKeys(args)...), true // passing dst would move it to the heap for every command
 	}
 	for i := range s.Keys {
 		if dst, ok = s.Keys[i].refs(dst, args); !ok {

@@ -105,8 +105,8 @@ type Spec struct {
 	// FlagsOf, if set, returns the flags of one call, for commands whose refusals depend on the arguments.
 	// Their number fits Arity.
 	FlagsOf func(s *Spec, args [][]byte) Flags
-	// FindKeys, if set, appends the keys of one call to dst. Keys then only documents them.
-	FindKeys func(dst []KeyRef, args [][]byte) []KeyRef
+	// FindKeys, if set, returns the keys of one call. Keys then only documents them.
+	FindKeys func(args [][]byte) []KeyRef
 	After    func(c *Ctx, nanos int64) // called after every finished call with its duration; may be nil
 	Sub      []Spec                    // subcommands; Do is then nil or runs for the container alone
 

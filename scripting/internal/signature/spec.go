@@ -75,7 +75,7 @@ func (s *Signature) Spec(readOnly bool) command.Spec {
 	}
 	if s.movable {
 		spec.Flags = command.NoMandatoryKeys
-		spec.FindKeys = func(dst []command.KeyRef, args [][]byte) []command.KeyRef { return s.findKeys(dst, args, readOnly) }
+		spec.FindKeys = func(args [][]byte) []command.KeyRef { return s.findKeys(args, readOnly) }
 	}
 	for _, p := range s.Params {
 		if int(p.Type) < len(docsTypes) {
@@ -87,11 +87,11 @@ func (s *Signature) Spec(readOnly bool) command.Spec {
 }
 
 // findKeys finds none in a call that does not match, because that call never runs.
-func (s *Signature) findKeys(dst []command.KeyRef, args [][]byte, readOnly bool) []command.KeyRef {
+func (s *Signature) findKeys(args [][]byte, readOnly bool) (dst []command.KeyRef) {
 	var room [32]Place
 	places, err := s.Match(room[:], args)
 	if err != nil {
-		return dst
+		return nil
 	}
 	for i := range s.Params {
 		if p := &s.Params[i]; p.isKey() {
