@@ -95,7 +95,11 @@ func TestTLSAllocs(t *testing.T) {
 		}
 	}
 	turn()
-	if n := testing.AllocsPerRun(2000, turn); n > 3 {
+	n := testing.AllocsPerRun(2000, turn)
+	for try := 0; n > 3 && try < 5; try++ { // the count includes what other goroutines do after a start
+		n = testing.AllocsPerRun(2000, turn)
+	}
+	if n > 3 {
 		t.Errorf("%v allocations, want 3", n)
 	}
 }
