@@ -12,11 +12,14 @@ local Series -- declared with its RDB callbacks
 
 local RECORD, HEAD_BYTES, CHUNK_SAMPLES, CHUNK_OVERHEAD = 16, 4096, 2048, 32
 local EXPIRED_PER_SEAL = 64 -- chunks
-local ZERO, FOREVER, NAN = int64.new(0), int64.max, 0 / 0
+local ZERO, FOREVER, EXACT, NAN = int64.new(0), int64.max, 2 ^ 51, 0 / 0
 
 local function earlier(a, b) return a < b and a or b end
 local function later(a, b) return a > b and a or b end
-local function plus(time, span) return time > FOREVER - span and FOREVER or time + span end
+local function plus(time, span) return (time >= EXACT or span >= EXACT) and time > FOREVER - span and FOREVER or time + span end
+
+-- Returns a time as a number if arithmetic on that is exact, because it allocates nothing.
+local function narrow(time) return time < EXACT and tonumber(time) or time end
 
 local function chunk_key(time) return module.key(int64.new(time)) end
 local function chunk_samples(chunk) return (struct.unpack('<H', chunk)) end

@@ -2,7 +2,7 @@
 -- start and last are its bounds, n counts the samples, and t1, v1 and t2, v2 are the first and the latest.
 -- sum is scaled by `scale` once it has overflowed. area lies under the line through the samples, from the time `since` on.
 
-local MIN, MAX, SUM, AVG, COUNT, FIRST, LAST, RANGE, STD_P, STD_S, VAR_P, VAR_S, TWA = 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13
+local MIN, MAX, SUM, AVG, COUNT, FIRST, LAST, RANGE, STD_P, STD_S, VAR_S, TWA = 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 12, 13
 local AGGREGATORS = 'min max sum avg count first last range std.p std.s var.p var.s twa'
 local MAX_EMPTY, SMALL = 1000000, 2 ^ -64
 
@@ -20,7 +20,7 @@ local function word_at(n, list) return list:match(('%S+ '):rep(n - 1) .. '(%S+)'
 
 local function bucket_bounds(time, duration, align)
   local offset = (time - align) % duration
-  return later(time - offset, ZERO), plus(time, duration - offset - 1)
+  return offset < time and time - offset or 0, plus(time, duration - offset - 1)
 end
 
 local function new_bucket(start, last)
@@ -161,11 +161,11 @@ end
 
 -- Returns the buckets that have samples, oldest first. One more than the query's count gives the last its neighbor.
 local function fill_buckets(s, q, extra)
-  local buckets, b, kind, duration, align = {}, nil, q.kind, q.duration, q.align
+  local buckets, b, kind, duration, align = {}, nil, q.kind, narrow(q.duration), narrow(q.align)
   local from = q.reverse and q.count < math.huge and reverse_start(s, q, extra) or q.from
   each_match(s, q, extra, from, false, function(times, values, i, j)
     while i <= j do
-      local time = times[i]
+      local time = narrow(times[i])
       if not b or time > b.last then
         if #buckets > q.count then return true end
         b = new_bucket(bucket_bounds(time, duration, align))
