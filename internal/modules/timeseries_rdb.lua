@@ -66,14 +66,14 @@ local function gorilla_writer(size, chunks)
   local bits, xor, n, at = nil, module.buffer(8), 0, 0
   local first, first_high, first_low, time, interval, high, low, leading, trailing
   local function finish()
-    local t1, t2 = first:halves()
-    local t3, t4 = time:halves()
-    local t5, t6 = interval:halves()
+    local t1, t2 = int64.new(first):halves()
+    local t3, t4 = int64.new(time):halves()
+    local t5, t6 = int64.new(interval):halves()
     chunks[#chunks + 1] = {'iiiqqqqqiis', size, n, at, first_high, first_low, t1, t2, t3, t4, t5, t6, high, low, leading, trailing, bits}
   end
   local function begin(t, h, l)
     bits, at, n, leading, trailing = module.buffer(size), 0, 0, 32, 32
-    first, first_high, first_low, time, interval, high, low = t, h, l, t, ZERO, h, l
+    first, first_high, first_low, time, interval, high, low = t, h, l, t, 0, h, l
   end
   local function put(width, x)
     bits:set_bits(at, width, x)
@@ -81,10 +81,6 @@ local function gorilla_writer(size, chunks)
   end
   local function put_time(t)
     local change = t - time - interval
-    if change == 0 then
-      time, at = t, at + 1
-      return
-    end
     local ones, near = 1, tonumber(change)
     while ones < 6 and (near >= 2 ^ (WIDTHS:byte(ones) - 1) or near < -2 ^ (WIDTHS:byte(ones) - 1)) do ones = ones + 1 end
     put(math.min(ones + 1, 6), 2 ^ ones - 1)
@@ -107,13 +103,14 @@ local function gorilla_writer(size, chunks)
   begin(ZERO, 0, 0)
   return function(times, values, i, j)
     local halves = module.array('u32', values:bytes(i, j)):list()
-    for k, t in ipairs(times:list(i, j)) do
-      local h, l = halves[2 * k], halves[2 * k - 1]
+    times = times[j] < EXACT and module.array('f64', j - i + 1):copy(times:slice(i, j)):list() or times:list(i, j)
+    for k = 1, #times do
+      local t, h, l = times[k], halves[2 * k], halves[2 * k - 1]
       if n == 0 or at + LONGEST_SAMPLE > size * 8 then
         if n > 0 then finish() end
         begin(t, h, l)
       else
-        put_time(t)
+        if t - time == interval then time, at = t, at + 1 else put_time(t) end
         if h == high and l == low then at = at + 1 else put_value(h, l) end
       end
       n = n + 1
