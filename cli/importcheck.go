@@ -201,5 +201,13 @@ func (a *App) convertStores(ctx context.Context, stores []string, f *os.File, k 
 	if k.wantsLibraries() {
 		return errors.New("only keys can be imported from a data directory: add --missing, --match or --db")
 	}
-	return a.RDB.ConvertStores(ctx, stores, f)
+	if err := a.RDB.ConvertStores(ctx, stores, f); err != nil || a.RDB.CountJobs == nil {
+		return err
+	}
+	jobs, err := a.RDB.CountJobs(stores)
+	if jobs > 0 {
+		fmt.Fprintf(a.Err, "warning: waiting timer jobs are not copied, and %s has %d. To list them, serve a copy of it and use "+
+			"TRIGGER JOBS\n", stores[0], jobs)
+	}
+	return err
 }

@@ -34,6 +34,8 @@ type RDBFormat struct {
 	WriteValkey func(io.ReadWriteSeeker) RDBWriter
 	// ConvertStores writes the keys of stopped stores as an RDB file.
 	ConvertStores func(ctx context.Context, dirs []string, dst io.ReadWriteSeeker) error
+	// CountJobs returns the number of waiting timer jobs in stopped stores.
+	CountJobs func(dirs []string) (int, error)
 	// PortableCode removes the libraries that Redis or Valkey cannot load, and returns "name: reason" for each.
 	PortableCode func(payload []byte, valkey bool) (portable []byte, leftOut []string, err error)
 }

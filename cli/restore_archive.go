@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/url"
 	"os"
 	"path/filepath"
 	"text/tabwriter"
@@ -42,6 +43,11 @@ func (a *App) restoreFrom(c *cli.Context) error {
 			return errInterrupted
 		}
 		return err
+	}
+	if path, err := filepath.Abs(c.String("from")); err == nil && storesOf(path) == nil {
+		if info, err := os.Stat(filepath.Join(path, "streams")); err == nil && info.IsDir() {
+			return fmt.Errorf("%s is an archive, not a backup: use --from %s", c.String("from"), &url.URL{Scheme: "file", Path: path})
+		}
 	}
 	for _, f := range archiveFlags() {
 		if name := f.Names()[0]; c.IsSet(name) {
@@ -203,12 +209,15 @@ func (a *App) listArchive(ctx context.Context, b bucket.Bucket, histories []*pit
 		}
 		table := tabwriter.NewWriter(a.Out, 0, 0, 2, ' ', 0)
 		for _, e := range events {
-			where := fmt.Sprint("db=", e.DB)
+			shard := ""
 			if e.Shard != host.Unsharded {
-				where += fmt.Sprint(" shard=", e.Shard)
+				shard = fmt.Sprintf("shard=%d ", e.Shard)
 			}
-			fmt.Fprintf(table, "  %s\t%q\t%s user=%q client=%s name=%q\n", host.FormatTime(e.Time), e.Command, where, e.User,
-				reply.Harmless(e.Client), e.Name)
+			facts := fmt.Sprintf("db=%d %suser=%q client=%s name=%q", e.DB, shard, e.User, reply.Harmless(e.Client), e.Name)
+			if e.Inferred {
+				facts = shard + "just before a crash or failover: the server log has the client"
+			}
+			fmt.Fprintf(table, "  %s\t%q\t%s\n", host.FormatTime(e.Time), e.Command, facts)
 		}
 		if err := table.Flush(); err != nil {
 			return err

@@ -25,6 +25,7 @@ import (
 	"github.com/evald/evald/internal/shard/supervise"
 	"github.com/evald/evald/internal/tool/aof"
 	"github.com/evald/evald/internal/tool/pitr"
+	"github.com/evald/evald/internal/trigger"
 	"github.com/evald/evald/metrics"
 	"github.com/evald/evald/persistence"
 	"github.com/evald/evald/scripting"
@@ -325,6 +326,7 @@ func rdbFormat() cli.RDBFormat {
 		ConvertStores: func(ctx context.Context, dirs []string, dst io.ReadWriteSeeker) error {
 			return pitr.WriteRDB(ctx, dirs, dst, codecs())
 		},
+		CountJobs: func(dirs []string) (int, error) { return pitr.CountRecords(dirs, trigger.JobClass) },
 		PortableCode: func(payload []byte, valkey bool) ([]byte, []string, error) {
 			if valkey {
 				return scripting.PortableLibraries(payload, rdb.Valkey)

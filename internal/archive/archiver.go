@@ -45,6 +45,8 @@ type Archiver struct {
 	stop    context.CancelFunc
 	done    chan struct{}
 
+	deleted error // what a writer has missed in the archive, for the next one
+
 	store sync.Mutex // held while the server's Checkpoint runs
 
 	mu          sync.Mutex // guards the rest

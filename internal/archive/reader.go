@@ -110,14 +110,14 @@ func (c *Contents) Replay(ctx context.Context, b bucket.Bucket, from Checkpoint,
 		}
 	}
 	name := func(n int) string { return c.path(commitsDir + "/" + needed[n].name()) }
-	at, n := from.Position, 0
+	at, intact, n := from.Position, from.From, 0
 	for content, err := range fetch(ctx, b, len(needed), name) {
 		if err != nil {
-			return err
+			return withIntactTime(err, intact)
 		}
 		commits, err := decodeSegment(needed[n], content, at)
 		if err != nil {
-			return fmt.Errorf("%s: %w", name(n), err)
+			return withIntactTime(fmt.Errorf("%s: %w", name(n), err), intact)
 		}
 		for _, commit := range commits {
 			if commit.Time >= until {
@@ -128,11 +128,19 @@ func (c *Contents) Replay(ctx context.Context, b bucket.Bucket, from Checkpoint,
 				return err
 			}
 		}
-		at = needed[n].Last
+		at, intact = needed[n].Last, max(intact, needed[n].Through)
 		n++
 		progress(int64(n), int64(len(needed)))
 	}
 	return nil
+}
+
+// withIntactTime adds to the error of a damaged segment the newest instant that does not need it.
+func withIntactTime(err error, intact int64) error {
+	if !errors.Is(err, ErrCorrupt) && !errors.Is(err, ErrForeign) {
+		return err
+	}
+	return fmt.Errorf("%w. To restore the commits before it, use --until %s", err, host.FormatTime(intact))
 }
 
 // decodeSegment returns the commits with rows that follow a position within the segment.

@@ -164,6 +164,10 @@ func (n *node) step() (err error) {
 	if n.w.running != nil {
 		n.w.running <- <-n.w.running
 	}
+	if errors.Is(err, errReopen) {
+		n.w.close()
+		n.w = nil
+	}
 	return err
 }
 

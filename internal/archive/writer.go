@@ -3,20 +3,23 @@ package archive
 // A writer appends commits to a stream during one leadership. The archiver's goroutine runs it.
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"time"
 
+	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/archive/host"
+	"github.com/evald/evald/persistence"
 )
 
-// checkEvery is how often a busy writer renews the head, and any writer verifies that its newest checkpoint is still there.
-const checkEvery = 30 * time.Second
+// renewEvery is how often a busy writer renews the head.
+const renewEvery = 30 * time.Second
 
 var errReopen = errors.New("starting over")
 
@@ -32,7 +35,8 @@ type writer struct {
 	closed  Segment // the head before a gap, until it is in the archive
 	inGap   bool    // a gap was reported, and no checkpoint has ended it
 	written Head    // the archive's head
-	checked time.Time
+	renewed time.Time
+	watch
 	schedule
 }
 
@@ -54,6 +58,7 @@ func (a *Archiver) open(ctx context.Context, p host.Progress, m mark, onlyExisti
 		return nil, err
 	}
 	a.update(func(s *host.Status) { s.History, s.LastCheckpoint = w.stream.History, w.taken })
+	w.countDeletion(ctx, m)
 	w.publish()
 	return w, nil
 }
@@ -65,7 +70,7 @@ func (w *writer) begin(ctx context.Context, p host.Progress, m mark) error {
 		return err
 	}
 	w.close()
-	w.stream, w.schedule, w.closed, w.checked = s, schedule{}, Segment{}, time.Time{}
+	w.stream, w.schedule, w.closed, w.renewed, w.watch = s, schedule{}, Segment{}, time.Time{}, watch{}
 	w.generation++
 	w.skipToNewest()
 	w.update(func(status *host.Status) { status.History = s.History })
@@ -133,11 +138,14 @@ func (w *writer) step(ctx context.Context, p host.Progress, m mark) error {
 	if err := w.writeEvents(ctx); err != nil {
 		return err
 	}
-	if time.Since(w.checked) >= checkEvery {
-		if err := errors.Join(w.writeHead(ctx, p), w.verify(ctx)); err != nil {
+	if time.Since(w.renewed) >= renewEvery {
+		if err := w.writeHead(ctx, p); err != nil {
 			return err
 		}
-		w.checked = time.Now()
+		w.renewed = time.Now()
+	}
+	if err := w.verify(ctx, m); err != nil {
+		return err
 	}
 	w.maintain(m) // only now, when the archive is known to be reachable
 	return nil
@@ -183,9 +191,14 @@ func (w *writer) append(ctx context.Context, s Segment, content []byte, p host.P
 		return nil
 	}
 	if !idle {
+		// Events go first: a leader that finds the segment does not look at its commits.
+		if err := w.writeEvents(ctx, w.inheritedFlushes(s, content, p)...); err != nil {
+			return err
+		}
 		if err := w.put(ctx, w.stream.path(commitsDir+"/"+s.name()), content); err != nil {
 			return err
 		}
+		w.sample(s)
 		w.commits.release(s.Last.Number, time.Time{})
 	}
 	if w.head = s; idle || moved {
@@ -248,9 +261,9 @@ func (w *writer) closeRun(ctx context.Context) error {
 	return err
 }
 
-func (w *writer) writeEvents(ctx context.Context) error {
+func (w *writer) writeEvents(ctx context.Context, earlier ...host.Event) error {
 	w.mu.Lock()
-	events := slices.Clone(w.events)
+	events, noted := slices.Concat(earlier, w.events), len(w.events)
 	w.mu.Unlock()
 	if len(events) == 0 {
 		return nil
@@ -261,22 +274,34 @@ func (w *writer) writeEvents(ctx context.Context) error {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.events = slices.Delete(w.events, 0, len(events))
+	w.events = slices.Delete(w.events, 0, noted)
 	return nil
 }
 
-// verify notices that the archive was emptied.
-func (w *writer) verify(ctx context.Context) error {
-	names := []string{streamsDir + "/" + w.stream.Name}
-	if w.newest != nil && w.running == nil { // else pruning may have removed it
-		names = append(names, w.stream.path(checkpointsDir+"/"+w.newest.name()))
+// inheritedFlushes finds the flushes among the commits from before this leadership. Their events may have died with their process.
+func (w *writer) inheritedFlushes(s Segment, content []byte, p host.Progress) (events []host.Event) {
+	w.mu.Lock()
+	since := cmp.Or(w.activeSince, math.MaxInt64)
+	w.mu.Unlock()
+	if w.head.Last.Time >= since {
+		return nil
 	}
-	for _, name := range names {
-		if _, err := w.Bucket.Get(ctx, name); errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("%s was deleted from the archive: %w", name, errReopen)
-		} else if err != nil {
-			return err
+	commits, _ := decodeSegment(s, content, w.head.Last) // the buffer has made it
+	for _, c := range commits {
+		var f flushFinder
+		if c.Time < since && persistence.WriteRows(&f, c.Rows) == nil && f.found {
+			events = append(events, host.Event{Time: c.Time, Command: "FLUSHALL or FLUSHDB", Shard: p.Shard, Inferred: true})
 		}
 	}
-	return nil
+	return events
+}
+
+// flushFinder is an engine.RowWriter that looks for the deletion of all keys of a database: see engine/rows.go.
+type flushFinder struct{ found bool }
+
+func (*flushFinder) Set(_, _ []byte) {}
+func (*flushFinder) Delete([]byte)   {}
+
+func (f *flushFinder) DeleteRange(from, _ []byte) {
+	f.found = f.found || len(from) == 2 && from[0] == 'k' && from[1] != engine.RecordsDB
 }

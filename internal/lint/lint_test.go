@@ -107,7 +107,7 @@ func rooms() []room {
 		{"internal/app", []string{"cli", "internal/base/files", "internal/base/version", "cluster", "replica",
 			"replica/peer", "server", "server/...", "metrics", "console",
 			"internal/shard/...", "internal/tool/salvage",
-			"internal/archive/...", "internal/tool/pitr",
+			"internal/archive/...", "internal/tool/pitr", "internal/trigger",
 			"internal/tool/aof", "persistence", "scripting", "engine", "command", "engine/rdb", "scripts", "client/...",
 			"bench", "github.com/urfave/cli/v2"}},
 		{"internal/tool/benchreport", []string{"bench", "golang.org/x/text/..."}},

@@ -291,3 +291,6 @@ func (d *Dispatcher) orphan(q *engine.Queue, e *Event) {
 		d.bury(b, e, command.Error(fmt.Sprintf("ERR the %s %s is no longer registered for db %d", kind, q.Name, q.DB)))
 	}
 }
+
+// JobClass is the class of the queues that hold the jobs of timers.
+const JobClass = timerClass

@@ -73,7 +73,8 @@ func TestUndoAFlush(t *testing.T) {
 	evald(t, bin, "evald: .*holds a store", "restore", "--from", url, "--dir", restored)
 
 	evald(t, bin, "evald: .*add --missing", "import", restored, "--to", live.Addr)
-	evald(t, bin, "^4 keys and 0 function libraries.* 1 existing", "import", restored, "--to", live.Addr, "--missing", "--match", "user:*")
+	evald(t, bin, "^warning: waiting timer jobs.* has 1\\..*\n4 keys and 0 function libraries.* 1 existing",
+		"import", restored, "--to", live.Addr, "--missing", "--match", "user:*")
 	want(t, live.Addr, `^\[new old old \]$`, "MGET", "user:1", "user:2", "user:3", "other")
 	want(t, live.Addr, `^3[56]\d\d$`, "TTL", "user:3")
 	want(t, live.Addr, "5000", "HLEN", "user:big")
@@ -147,7 +148,10 @@ func TestRefusals(t *testing.T) {
 	data, _ := os.ReadFile(middle)
 	data[len(data)-10] ^= 1
 	os.WriteFile(middle, data, 0o600)
-	restore("evald: .*corrupt archive.*" + filepath.Base(middle) + ".*checksum")
+	out := evald(t, bin, "evald: .*corrupt archive.*"+filepath.Base(middle)+".*checksum.*use --until", "restore", "--from", url, "--dir", to)
+	intact := regexp.MustCompile(`--until (\S+)`).FindStringSubmatch(out)[1]
+	evald(t, bin, " 1 keys", "restore", "--from", url, "--dir", t.TempDir(), "--until", intact)
+	evald(t, bin, "evald: .*is an archive.*--from "+url, "restore", "--from", root, "--dir", to)
 	os.Remove(middle)
 	restore("evald: .*gap in the archive.*use --until")
 	restore("gap", "--list")
@@ -155,6 +159,23 @@ func TestRefusals(t *testing.T) {
 		t.Errorf("a refused restore has left %v", left)
 	}
 	restore(" 0 keys", "--until", instants[0])
+}
+
+func TestFlushBeforeACrashIsListedOnce(t *testing.T) {
+	t.Parallel()
+	bin, url, dir := build(t), "file://"+t.TempDir(), t.TempDir()
+	p := serve(t, bin, dir, "archive-url="+url, "appendfsync=always")
+	want(t, p.Addr, "OK", "SET", "k", "v")
+	archived(t, p.Addr)
+	want(t, p.Addr, "OK", "FLUSHALL")
+	p.Kill()
+	archived(t, serve(t, bin, dir, "archive-url="+url).Addr)
+	list := evald(t, bin, "FLUSHALL", "restore", "--from", url, "--list")
+	flushes := regexp.MustCompile(`(\S+) +"FLUSHALL`).FindAllStringSubmatch(list, -1)
+	if len(flushes) != 1 {
+		t.Fatal(list)
+	}
+	evald(t, bin, " 1 keys", "restore", "--from", url, "--until", flushes[0][1], "--dir", t.TempDir())
 }
 
 func TestDamagedCheckpointFallsBackToAnOlderOne(t *testing.T) {

@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -8,6 +9,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"github.com/minio/minio-go/v7"
 )
 
 func TestBadOptionsShowNoSecret(t *testing.T) {
@@ -69,5 +72,16 @@ func TestDirectoryThatWentAwayIsNotCreatedAgain(t *testing.T) {
 	}
 	if err := requireSpace(t.TempDir(), 1<<60); err == nil {
 		t.Error("there is room for an exabyte")
+	}
+}
+
+func TestShortSecretLeavesErrorsReadable(t *testing.T) {
+	s := s3{secrets: []string{"no", "a"}}
+	answer := minio.ErrorResponse{Code: "SignatureDoesNotMatch", Message: "signature does not match: 'no' no no"}
+	if got := s.redact(answer); got != "signature does not match: '(redacted)' (redacted) (redacted)" {
+		t.Error(got)
+	}
+	if got := s.redact(errors.New("dial: no route to a host")); got != "dial: no route to a host" {
+		t.Error(got)
 	}
 }

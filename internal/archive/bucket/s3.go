@@ -18,6 +18,7 @@ import (
 	"net/http"
 	"net/url"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -39,7 +40,7 @@ var ErrIncomplete = errors.New("an s3:// URL needs")
 type s3 struct {
 	client         minio.Core
 	bucket, prefix string
-	secrets        *strings.Replacer
+	secrets        []string
 }
 
 func openS3(u *url.URL, o Options) (Bucket, error) {
@@ -65,7 +66,7 @@ func openS3(u *url.URL, o Options) (Bucket, error) {
 	}
 	client.SetS3EnableDualstack(strings.Contains(endpoint.Host, ".dualstack."))
 	return &s3{minio.Core{Client: client}, u.Host, strings.Trim(u.Path, "/"),
-		strings.NewReplacer(o.SecretKey, "(redacted)", o.AccessKey, "(redacted)")}, nil
+		[]string{o.SecretKey, o.AccessKey}}, nil
 }
 
 // oneHost refuses requests to other hosts. The library replaces an Amazon endpoint with that of the region.
@@ -92,7 +93,24 @@ func (s *s3) describe(what, name string, err error) error {
 	if minio.ToErrorResponse(err).Code == minio.NoSuchKey {
 		return fmt.Errorf("%s %s: %w", what, name, fs.ErrNotExist)
 	}
-	return fmt.Errorf("%s %s: %s", what, name, s.secrets.Replace(err.Error()))
+	return fmt.Errorf("%s %s: %s", what, name, s.redact(err))
+}
+
+// redact hides the credentials. A short one may be a part of any text, so it is hidden only as a word in a server's answer.
+func (s *s3) redact(err error) string {
+	const short = 8
+	text := err.Error()
+	for _, secret := range s.secrets {
+		if len(secret) >= short {
+			text = strings.ReplaceAll(text, secret, "(redacted)")
+		} else if errors.As(err, new(minio.ErrorResponse)) {
+			word := regexp.MustCompile(`(^|\W)` + regexp.QuoteMeta(strings.ToValidUTF8(secret, "?")) + `($|\W)`)
+			for range 2 { // neighbours share the character between them
+				text = word.ReplaceAllString(text, "${1}(redacted)${2}")
+			}
+		}
+	}
+	return text
 }
 
 func (s *s3) key(name string) string { return path.Join(s.prefix, name) }

@@ -56,6 +56,8 @@ type Event struct {
 	Client  string // address
 	Name    string `json:",omitempty"` // of the client
 	Shard   int
+	// Inferred says that it was read from a commit, which tells only Time and Shard. The real event may exist too.
+	Inferred bool `json:",omitempty"`
 }
 
 // Status is what INFO shows.

@@ -147,7 +147,19 @@ func (h *History) Events(ctx context.Context, b bucket.Bucket) (events []host.Ev
 		}
 	}
 	slices.SortStableFunc(events, func(a, b host.Event) int { return cmp.Compare(a.Time, b.Time) })
-	return slices.Compact(events), nil // an upload whose reply was lost is repeated
+	seen := map[host.Event]bool{}
+	return slices.DeleteFunc(slices.Clone(events), func(e host.Event) bool {
+		repeated := seen[e] // an upload whose reply was lost is repeated
+		seen[e] = true
+		return repeated || e.Inferred && slices.ContainsFunc(events, func(o host.Event) bool { return explains(o, e) })
+	}), nil
+}
+
+// explains reports whether a command has made the commit from which a flush was inferred.
+func explains(command, inferred host.Event) bool {
+	const longestTurn = 50_000
+	return !command.Inferred && command.Shard == inferred.Shard && strings.HasPrefix(command.Command, "FLUSH") &&
+		command.Time <= inferred.Time && inferred.Time-command.Time <= longestTurn
 }
 
 func (h *History) has(instant int64) bool {

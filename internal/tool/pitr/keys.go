@@ -37,6 +37,24 @@ func WriteRDB(ctx context.Context, dirs []string, dst io.ReadWriteSeeker, codecs
 	return err
 }
 
+// CountRecords returns how many hidden records stopped stores have in the queues of a class. engine/rows.go has their layout.
+func CountRecords(dirs []string, class byte) (count int, err error) {
+	for _, dir := range dirs {
+		err = persistence.ReadStopped(dir, func(scan engine.RowScanner) error {
+			return scan([]byte{'k', engine.RecordsDB}, []byte{'k' + 1}, func(key, _ []byte) error {
+				if len(key) > 4 && key[4] == class {
+					count++
+				}
+				return nil
+			})
+		})
+		if err != nil {
+			return 0, err
+		}
+	}
+	return count, nil
+}
+
 // countDatabases returns the parameter databases of the server that wrote the rows.
 func countDatabases(scan engine.RowScanner) (int, error) {
 	ks := engine.New(engine.Options{Random: func() uint64 { return 0 }})
