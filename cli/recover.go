@@ -20,12 +20,14 @@ type Recovery struct {
 	Term, Index uint64 // of the newest Raft entry in it
 	Replayed    uint64 // entries taken from the Raft log
 	Unconfirmed uint64 // those among them that the node did not know to be committed
+	Committed   int64  // server time of the newest write that it knew to be committed, in unix us
 }
 
 // ShardRecovery is the argument of App.RecoverShards.
 type ShardRecovery struct {
 	From    []string
-	Dir     string // "" removes the lost shards
+	Prefer  []string // among copies that have diverged
+	Dir     string   // "" removes the lost shards
 	SkipLog bool
 	Addr    string // of a running node, or ""
 	Dial    func(ctx context.Context, addr string) (net.Conn, error)
@@ -47,6 +49,7 @@ func (a *App) recoverCommand() *cli.Command {
 			"For shards it prints a plan with what may be lost, and asks before it applies that. See docs/recovery.md.",
 		Flags: append([]cli.Flag{
 			repeatable("from", "the data `DIR` of a stopped survivor; for shards also a backup, and repeatable"),
+			repeatable("prefer", "with shards: the `DIR` to keep if copies have diverged, as the plan names it; repeatable"),
 			&cli.StringFlag{Name: "addr", Usage: "a node of any shard that still runs: " + addressForms},
 			&cli.StringFlag{Name: "dir", Usage: "the data `DIR` to create; without it, the running shards take over from the lost ones"},
 			&cli.BoolFlag{Name: "skip-log", Usage: "ignore a corrupt or missing Raft log, and lose the writes that only it has"},
@@ -70,7 +73,8 @@ func (a *App) recoverCommand() *cli.Command {
 }
 
 func (a *App) recover(c *cli.Context) error {
-	r := ShardRecovery{From: repeated(c, "from"), Dir: c.String("dir"), SkipLog: c.Bool("skip-log"), Out: harmlessWriter{a.Out}}
+	r := ShardRecovery{From: repeated(c, "from"), Dir: c.String("dir"), SkipLog: c.Bool("skip-log"), Out: harmlessWriter{a.Out},
+		Prefer: repeated(c, "prefer")}
 	switch {
 	case len(r.From) == 0 && c.String("addr") == "":
 		return errors.New("name what survives: --from for a directory or a backup, --addr for a running shard")
@@ -105,8 +109,9 @@ func (a *App) recover(c *cli.Context) error {
 	case errors.Is(err, errDryRun):
 		_, err = fmt.Fprintln(a.Out, "dry run: nothing was changed")
 	case !errors.Is(err, ErrNotSharded):
-	case len(r.From) != 1 || r.Addr != "" || c.Bool("dry-run"):
-		err = errors.New("--addr, --dry-run and a second --from are for shards. Recover an unsharded cluster from one stopped node")
+	case len(r.From) != 1 || r.Addr != "" || c.Bool("dry-run") || len(r.Prefer) > 0:
+		err = errors.New("--prefer, --addr, --dry-run and a second --from are for shards. " +
+			"Recover an unsharded cluster from one stopped node")
 	default:
 		err = a.recoverNode(r.From[0], r.Dir, r.SkipLog)
 	}

@@ -16,6 +16,7 @@ type Recovery struct {
 	Term, Index uint64 // of the newest entry in the result
 	Replayed    uint64 // entries taken from the Raft log
 	Unconfirmed uint64 // those among them that the node did not know to be committed
+	Committed   int64  // server time of the newest replayed write that it knew to be committed, in unix us; or 0
 }
 
 // Recover applies the Raft log in dir to the tables in dir, and writes the result to the new data directory out. It modifies
@@ -64,6 +65,9 @@ func (r *Recovery) replay(o raftlog.Options, t *persistence.Tables) (err error) 
 			}
 			if !part {
 				r.Index, r.Term = e.GetIndex(), e.GetTerm()
+				if r.Index <= hard.GetCommit() {
+					r.Committed = max(r.Committed, persistence.CommitTime(rows))
+				}
 				t.Apply(r.Index, r.Term, rows)
 			}
 		}

@@ -110,6 +110,7 @@ func recoverNode(from, dir string, skipLog bool) (none cli.Recovery, err error) 
 		return none, err
 	}
 	r, err := replica.Recover(scratch, self.ID, dir)
+	r.Committed = max(r.Committed, report.LastWrite.UnixMicro()) // the store has only committed entries
 	return cli.Recovery(r), err
 }
 
@@ -122,11 +123,11 @@ func recoverShards(ctx context.Context, r cli.ShardRecovery) error {
 	if err != nil {
 		return err
 	}
-	job := salvage.Job{From: r.From, Addr: r.Addr, Dial: r.Dial, Dir: r.Dir, Out: r.Out, Confirm: r.Confirm}
+	job := salvage.Job{From: r.From, Prefer: r.Prefer, Addr: r.Addr, Dial: r.Dial, Dir: r.Dir, Out: r.Out, Confirm: r.Confirm}
 	job.Replay = func(from, dir string) (salvage.Position, error) {
 		at, err := recoverNode(from, dir, r.SkipLog)
 		err = errors.Join(err, os.RemoveAll(filepath.Join(dir, nodeScratch)))
-		return salvage.Position{Term: at.Term, Index: at.Index, Unconfirmed: at.Unconfirmed}, err
+		return salvage.Position{Term: at.Term, Index: at.Index, Unconfirmed: at.Unconfirmed, Committed: at.Committed}, err
 	}
 	job.SharesParameter = func(name string) bool {
 		p := parameters.Find(name)

@@ -54,7 +54,8 @@ func serveShard(ctx context.Context) int {
 	case context.Cause(ctx) == errRemoved:
 		c.reach(supervise.Removed)
 	case err != nil && !errors.Is(err, context.Canceled):
-		report(supervise.Status{Shard: int(c.number.Load()), Error: err.Error()})
+		final := errors.Is(err, topo.ErrOutdated) && c.Members == nil // a Raft node may be a deposed leader, which catches up
+		report(supervise.Status{Shard: int(c.number.Load()), Error: err.Error(), Final: final})
 		return 1
 	case ctx.Err() == nil:
 		c.reach(supervise.Shutdown)

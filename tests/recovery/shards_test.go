@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
@@ -174,7 +175,7 @@ func (d drill) firstWiped() {
 	// The lost directory turns up again.
 	p.first.Nodes[0].Kill()
 	p.first.Start(d, 0, "--dir", old)
-	d.logs(p.first.Nodes[0], "predates")
+	d.refuses(p.first.Nodes[0], "predates")
 	d.hasCatalog(p.b)
 }
 
@@ -306,10 +307,77 @@ func (d drill) outdated() {
 	d.must(os.RemoveAll(store))
 	d.must(os.CopyFS(store, os.DirFS(filepath.Join(backup, "shard-1", "store"))))
 	s.Start(d, 0)
-	d.logs(s.Nodes[0], "predates a slot move")
+	d.refuses(s.Nodes[0], "predates a slot move")
 	d.evald("all with --shards 2", "cluster", "recover", "--from", d.lose(s.Cluster, 0), "--dir", s.Dir(0))
 	s.Start(d, 0)
 	d.healthy(a, b, "2221")
+}
+
+// oldCopy copies the directory of the joined shard, which is then started again.
+func (d drill) oldCopy(p pair) string {
+	old := d.lose(p.joined.Cluster, 0)
+	d.must(os.CopyFS(p.joined.Dir(0), os.DirFS(old)))
+	p.joined.Start(d, 0)
+	d.status("", p.b)
+	return old
+}
+
+// lastWritten returns the time of a directory's last commit, as a plan prints it.
+func (d drill) lastWritten(addr, dir string) string {
+	out, _ := proctest.Command(d.bin, "cluster", "recover", "--addr", addr, "--from", dir, "--dir", d.TempDir(), "--dry-run").Output()
+	found := regexp.MustCompile(`last written (\S+)`).FindSubmatch(out)
+	if found == nil {
+		d.Fatalf("no time in %q", out)
+	}
+	return string(found[1])
+}
+
+// outdatedJoined is refused by the word of another machine, before it serves or writes.
+func (d drill) outdatedJoined() {
+	p := d.pair()
+	old := d.oldCopy(p)
+	d.move(p.b, p.a, 8192, 12287)
+	d.lose(p.joined.Cluster, 0)
+	before := d.lastWritten(p.a, old)
+	p.joined.Start(d, 0, "--dir", old)
+	d.refuses(p.joined.Nodes[0], "predates a slot move")
+	_, log, _ := strings.Cut(p.joined.Nodes[0].Log(), "dir="+old)
+	if after := d.lastWritten(p.a, old); log == "" || strings.Contains(log, "Ready to accept") || after != before {
+		d.Errorf("last written %s, and then %s:\n%s", before, after, log)
+	}
+}
+
+// diverged tries out an old copy and a restored backup, which makes them the last ones written.
+func (d drill) diverged() {
+	p := d.pair()
+	first := d.backup(p.a)
+	old := d.oldCopy(p)
+	common := d.lastWritten(p.a, old)
+	d.fill(p.a, "2")
+	backup := d.backup(p.a)
+	newest := d.lose(p.joined.Cluster, 0)
+	p.joined.Start(d, 0, "--dir", old)
+	d.await("^OK$", p.b, "SET", "{a}stray", "1")
+	d.backup(p.a) // so that the write is on disk
+	p.joined.Nodes[0].Kill()
+	look := proctest.NewShards(d, d.bin, 2, 1, shardFlags()...)
+	d.evald("", "restore", "--from", first, "--dir", look.Dir(0))
+	look.Start(d, 0)
+	d.status("", look.Addrs[0])
+	tried := d.lose(look.Cluster, 0)
+
+	args := []string{"cluster", "recover", "--addr", p.a, "--dir", p.joined.Dir(0), "--yes", "--from", backup}
+	run := func(pattern string, more ...string) {
+		d.Helper()
+		d.evald(pattern, append(args, more...)...)
+	}
+	run("!DIVERGED: "+backup+"/shard-1 and "+old+"[^\n]*after "+common+".*nothing was changed", "--from", old)
+	run("!DIVERGED: "+backup+"/shard-1 and "+tried+".*nothing was changed", "--from", tried)
+	run("!is not among", "--prefer", old)
+	run(`\] from `+old+".*dry run", "--from", old, "--prefer", old, "--dry-run")
+	run("recovered", "--from", old, "--from", tried, "--from", newest, "--prefer", newest)
+	p.joined.Start(d, 0)
+	d.healthy(p.a, p.b, "2222")
 }
 
 // lagged moves slots 4096 to 8191 from shard 0 to shard 1 while one of them stalls on the third machine, which alone survives.

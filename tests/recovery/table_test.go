@@ -28,12 +28,13 @@ var rows = map[string]map[string]func(drill){
 	"a shard is down, and you need a backup or an export":            {"partial": drill.partial},
 	"the machine of shard 0 is lost or wiped": {"first": drill.firstWiped, "first-password": drill.firstPassword,
 		"first-unnoticed": drill.firstWipedUnnoticed, "first-backup": drill.firstFromBackup},
-	"another shard is lost, and there is a replacement":  {"replace": drill.replace, "source-lost": drill.sourceLost},
+	"another shard is lost, and there is a replacement": {"replace": drill.replace, "source-lost": drill.sourceLost,
+		"diverged": drill.diverged},
 	"another shard is lost, and there is no replacement": {"target-lost": drill.targetLost},
 	"a shard is lost, and its keys are expendable":       {"reset": drill.reset},
 	"a majority of the machines of replicated shards is lost": {"source-lagged": drill.sourceLagged,
 		"target-lagged": drill.targetLagged},
-	"a shard refuses to start because it predates a slot move": {"outdated": drill.outdated},
+	"a shard refuses to start because it predates a slot move": {"outdated": drill.outdated, "outdated-joined": drill.outdatedJoined},
 }
 
 // elsewhere has the rows whose tests on real processes are in another package: a file, and the test in it.

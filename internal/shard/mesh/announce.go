@@ -7,6 +7,8 @@ import (
 	"context"
 	"math/rand/v2"
 	"net"
+	"sync"
+	"time"
 
 	"github.com/evald/evald/internal/shard"
 	"github.com/evald/evald/internal/shard/topo"
@@ -166,6 +168,31 @@ func (m *Mesh) Refresh() {
 	case m.stale <- struct{}{}:
 	default:
 	}
+}
+
+// askTime limits how long unreachable shards delay a start.
+const askTime = 500 * time.Millisecond
+
+// askAll waits for the table of the first other machine that answers, so that an outdated store is refused before it serves or
+// commits anything. The shards of this machine are starting too, and may be as old.
+func (m *Mesh) askAll(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, askTime)
+	defer cancel()
+	var peers []topo.Peer
+	var asking sync.WaitGroup
+	m.Read(func(t *topo.Table) { peers = t.Peers() })
+	for _, p := range peers {
+		if e := m.Registry().Entry(p.Shard); e == nil || e.Machines == m.opts.Machines {
+			continue
+		}
+		asking.Go(func() {
+			if a, err := m.call(ctx, p, Request{}); err == nil {
+				m.Merge(a.Known)
+				cancel()
+			}
+		})
+	}
+	asking.Wait()
 }
 
 // catchUp fetches a table at the start, because shards that are down do not repeat what this process has missed.

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	mathrand "math/rand/v2"
 	"sync/atomic"
 	"time"
 
@@ -24,6 +25,21 @@ const MemberRow = namedrow.Member
 type Membership struct {
 	Registry *topo.Registry `json:",omitempty"` // in shard 0
 	Leaving  bool           `json:",omitempty"` // the shard takes no more slots
+	Lineage  *topo.Lineage  `json:",omitempty"`
+}
+
+// Runs returns the lineage of the store. m may be nil.
+func (m *Membership) Runs() topo.Lineage {
+	if m == nil || m.Lineage == nil {
+		return nil
+	}
+	return *m.Lineage
+}
+
+// Resumed returns the lineage with a run that begins in the current turn of a shard's keyspace.
+func (m *Membership) Resumed(ks *engine.Keyspace, from int64) *topo.Lineage {
+	l := m.Runs().With(topo.Run{ID: mathrand.Uint64(), From: from, At: ks.NowMicros(), Epoch: ks.Ownership().Epoch})
+	return &l
 }
 
 // A Host is the server as a Member sees it.
@@ -70,6 +86,9 @@ func (m *Member) SetRow(name, value []byte) { _ = m.LoadRow(name, value) } // th
 
 // DropRow implements engine.RowSource.
 func (m *Member) DropRow([]byte) { m.row = nil }
+
+// Lineage returns that of the store.
+func (m *Member) Lineage() topo.Lineage { return m.row.Runs() }
 
 // Leaving reports whether the shard must refuse slots.
 func (m *Member) Leaving() bool { return m.row != nil && m.row.Leaving }
@@ -140,9 +159,10 @@ func (m *Member) current() bool {
 // Lead runs in every iteration of a leader. After an error the server must stop.
 func (m *Member) Lead(view *cluster.View) error {
 	if m.pending.own == nil {
-		if err := m.establish(view); err != nil || !m.current() {
+		if err := m.establish(view); err != nil || !m.current() || m.KS.Ownership() == nil {
 			return err
 		}
+		m.beginRun()
 	}
 	now := stored{m.KS.Ownership(), m.row}
 	if m.pending.own == nil || m.pending == m.durable && now != m.pending {
@@ -164,6 +184,15 @@ func (m *Member) Lead(view *cluster.View) error {
 		return m.Lead(view)
 	}
 	return nil
+}
+
+// beginRun records that this process continues the store, so that a recovery can tell it from another copy that did.
+func (m *Member) beginRun() {
+	m.Unit(func() {
+		row := *m.row
+		row.Lineage = row.Resumed(m.KS, m.KS.Timestamp())
+		m.store(row)
+	})
 }
 
 func sameMembers(a, b *cluster.View) bool {
@@ -200,6 +229,9 @@ func (m *Member) establish(view *cluster.View) (err error) {
 		return err
 	}
 	var row Membership
+	if m.row != nil {
+		row.Lineage = m.row.Lineage
+	}
 	if number == 0 {
 		known = m.takeOver(known)
 		row.Registry = known
@@ -270,7 +302,8 @@ func (m *Member) decide(q Request) (row Membership, err error) {
 		if q.Remove != m.Mesh.number || m.KS.Ownership().Slots.Len() > 0 || m.Moving() {
 			return row, busy
 		}
-		return Membership{Leaving: true}, nil
+		row.Leaving = true
+		return row, nil
 	}
 	m.Mesh.Read(func(t *topo.Table) {
 		switch {

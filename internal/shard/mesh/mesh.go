@@ -87,6 +87,9 @@ func Open(ctx context.Context, o Options) (*Mesh, error) {
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	m.update(func() bool { return true })
 	o.Transport.AcceptShards(m.accept)
+	if o.Dir != "" && !o.Replicated {
+		m.askAll(ctx)
+	}
 	m.running.Go(m.keepSaved)
 	m.running.Go(m.catchUp)
 	if m.number != 0 {

@@ -1,10 +1,12 @@
 package move
 
 // Permanent loss. In the middle of moves and faults, some shards stop for good. Of each, nothing survives or some earlier states, as
-// on lagging Raft nodes, and there may be a backup. The real planner of `evald cluster recover` then decides, and the cluster must
-// become healthy with the newest surviving write of every key. The check uses the true order of the writes, which the planner lacks.
+// on lagging Raft nodes, and there may be a backup. An old copy may be started for a while. The real planner of
+// `evald cluster recover` then decides, and the cluster must become healthy with the newest surviving write of every key.
+// The check uses the true order of the writes, which the planner lacks.
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -73,10 +75,27 @@ func (l *loss) strike() {
 			l.survivors = append(l.survivors, l.examine(s.past[len(s.past)-1-lag], false, false))
 		}
 	}
+	for i, s := range l.survivors {
+		if l.shards[s.Shard].gone && l.chance(4) {
+			l.start(s.Copy, uint64(i+1))
+		}
+	}
 	if l.chance(3) { // only what runs is left
 		l.survivors = nil
 	}
 	l.known.Merge(topo.Update{Registry: registry})
+}
+
+// start runs a copy for a while, later than all else, without client writes. It is the last one written then.
+func (l *loss) start(c *recovery.Copy, id uint64) {
+	var at int64
+	for i := range l.shards {
+		at = max(at, l.shards[i].durable.time+1000+int64(id))
+	}
+	if l.bug != "lineage ignored" {
+		c.Lineage = topo.Lineage{{ID: id, From: c.Time, At: at, Epoch: c.Epoch}}
+	}
+	c.Time = at + 1
 }
 
 // plan waits as the command does, and returns nil if nothing has survived.
@@ -108,6 +127,20 @@ func (l *loss) plan() *recovery.Plan {
 			}
 		case err != nil && len(copies) > 0:
 			l.failf("no plan: %v", err)
+		case err == nil && plan.Undecided(): // the operator knows that the started copies got no writes, and prefers newer data
+			l.seen["diverged"]++
+			order := slices.Clone(l.survivors)
+			slices.SortStableFunc(order, func(a, b survivor) int { return cmp.Compare(a.time, b.time) })
+			for i, s := range order {
+				if s.Preference = i + 1; s.Lineage == nil {
+					s.Preference += len(order)
+				}
+			}
+			if plan, err = recovery.New(copies, &l.known, rebuild); err != nil || plan.Undecided() {
+				l.failf("no plan after a choice: %v", err)
+				return nil
+			}
+			return plan
 		default:
 			return plan
 		}
@@ -293,7 +326,7 @@ func TestSimulateLoss(t *testing.T) {
 		}
 	}
 	t.Log(seen)
-	for _, want := range []string{"survivor owned", "survivor released", "survivor prepared", "survivor fragment",
+	for _, want := range []string{"survivor owned", "survivor released", "survivor prepared", "survivor fragment", "diverged",
 		fmt.Sprint("action ", recovery.Assign), fmt.Sprint("action ", recovery.Rebuild), fmt.Sprint("action ", recovery.Remove)} {
 		if *seeds >= 100 && seen[want] == 0 {
 			t.Errorf("no run had a case of %q", want)
@@ -304,7 +337,8 @@ func TestSimulateLoss(t *testing.T) {
 // Each bug hides something from the planner, or leaves out a part of its plan.
 func TestPlantedRecoveryBugs(t *testing.T) {
 	for bug, want := range map[string]string{"released ignored": "had released", "prepared ignored": "had prepared",
-		"ages ignored": "had owned", "fragments ignored": "a fragment", "handover left open": "a move has not ended"} {
+		"ages ignored": "had owned", "lineage ignored": "had owned",
+		"fragments ignored": "a fragment", "handover left open": "a move has not ended"} {
 		t.Run(bug, func(t *testing.T) {
 			for seed := range 2000 {
 				if err := simulateLoss(seed, bug, map[string]int{}); err != nil && strings.Contains(err.Error(), want) {

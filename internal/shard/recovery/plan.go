@@ -22,10 +22,13 @@ type Copy struct {
 	Held            slots.Set // the slots in which it has keys or records, owned or not
 	Time            int64     // of its newest write, unix us
 	Catalog         uint64    // version
+	Lineage         topo.Lineage
+	Preference      int `json:"-"` // the operator's, among diverged copies; the highest wins
 
 	// The position of a stopped Raft node.
 	Group       string
 	Term, Index uint64
+	Committed   int64 // time of the newest write that it knew to be committed
 }
 
 // An Action is what happens to a shard.
@@ -50,7 +53,7 @@ type Shard struct {
 // A Piece is the slots of a shard whose keys come from the same copies. Without any, the keys are lost.
 type Piece struct {
 	Slots slots.Set
-	Whole *Copy // has all keys as of Time
+	Whole *Copy // has all keys as of Time, and may lack later writes
 	Time  int64
 	Owned bool // by Whole, which otherwise has them for a handover
 	// Fragments have some keys, from an unfinished import or purge. The oldest is first, and Whole takes precedence over all.
@@ -63,6 +66,8 @@ type Plan struct {
 	Registry *topo.Registry // for a rebuilt shard 0
 	Catalog  *Copy          // the same; nil if shard 0 runs
 	Time     int64          // from which the clocks of rebuilt shards continue
+
+	Divergences []Divergence
 }
 
 // ErrMoving says that two running shards are in a handover, which they will complete by themselves.
@@ -76,6 +81,9 @@ type planner struct {
 	copies []*Copy // of each shard, the newest first
 	owner  *[slots.Count]uint16
 	spare  *Shard // the first that is rebuilt, or nil
+
+	dropped map[*Copy]int64 // the losers of divergences, with the times of those
+	lacks   map[*Copy]int64 // from when a copy lacks commits of a dropped one
 }
 
 // New plans a recovery. The running copies must be from one instant. known is all that the survivors remember of the topology. With
@@ -85,7 +93,10 @@ func New(copies []*Copy, known *topo.Table, rebuild bool) (*Plan, error) {
 		return nil, errors.New("no copy of any shard was found")
 	}
 	p := &planner{copies: slices.Clone(copies), owner: &known.Topology().Owner}
-	slices.SortStableFunc(p.copies, func(a, b *Copy) int { return cmp.Or(cmp.Compare(a.Shard, b.Shard), compareCopies(b, a)) })
+	newestFirst := func(a, b *Copy) int { return cmp.Or(cmp.Compare(a.Shard, b.Shard), p.compare(b, a)) }
+	slices.SortStableFunc(p.copies, newestFirst)
+	p.resolve()
+	slices.SortStableFunc(p.copies, newestFirst)
 	if err := p.listShards(known.Registry, rebuild); err != nil {
 		return nil, err
 	}
@@ -114,7 +125,7 @@ func compareBools(a, b bool) int {
 	return -1
 }
 
-// compareCopies orders two copies of one shard by age, the older first.
+// compareCopies orders two copies of one shard that have not diverged, the older first.
 func compareCopies(a, b *Copy) int {
 	if a.Group != "" && a.Group == b.Group {
 		return cmp.Or(cmp.Compare(a.Term, b.Term), cmp.Compare(a.Index, b.Index))
@@ -183,8 +194,8 @@ func (p *planner) checkRunning() error {
 		if base := p.Shard(c.Shard).Base; base != c {
 			return fmt.Errorf("%s and %s both run shard %d: stop the outdated one", base.Name, c.Name, c.Shard)
 		}
-		for _, h := range []*engine.Handover{c.Prepared, c.Released} {
-			if h != nil && p.does(h.Peer, Keep) {
+		for _, h := range c.handovers() {
+			if p.does(h.Peer, Keep) {
 				return ErrMoving
 			}
 		}
@@ -201,17 +212,21 @@ func (p *planner) checkRunning() error {
 // A version is a copy's complete state of one slot.
 type version struct {
 	*Copy
-	owned bool
-	time  int64
+	owned, dropped bool
+	time           int64
 }
 
-func (c *Copy) version(slot int) (v version, ok bool) {
+func (c *Copy) handovers() []*engine.Handover {
+	return slices.DeleteFunc([]*engine.Handover{c.Released, c.Prepared}, func(h *engine.Handover) bool { return h == nil })
+}
+
+func (p *planner) version(c *Copy, slot int) (v version, ok bool) {
 	if c.Slots.Has(slot) {
-		return version{c, true, c.Time}, true
+		return version{c, true, p.isDropped(c), until(p.dropped, c, c.Time)}, true
 	}
-	for _, h := range []*engine.Handover{c.Released, c.Prepared} {
-		if h != nil && h.Slots.Has(slot) {
-			return version{c, false, cmp.Or(h.Time, c.Time)}, true // release 0.2 did not store the time of a prepare
+	for _, h := range c.handovers() {
+		if h.Slots.Has(slot) { // release 0.2 did not store the time of a prepare
+			return version{c, false, p.isDropped(c), until(p.dropped, c, cmp.Or(h.Time, c.Time))}, true
 		}
 	}
 	return v, false
@@ -225,7 +240,7 @@ func (v version) supersedes(w version) bool {
 		return false
 	case serves != 0:
 		return serves > 0
-	case v.owned && w.owned && v.Epoch != w.Epoch:
+	case v.owned && w.owned && v.Epoch != w.Epoch && !v.dropped && !w.dropped:
 		return v.Epoch > w.Epoch
 	}
 	return cmp.Or(cmp.Compare(v.time, w.time), compareBools(v.owned, w.owned)) > 0
@@ -236,17 +251,17 @@ func (p *planner) sources(slot int) (piece Piece) {
 	var best version
 	var fragments []*Copy
 	for _, c := range p.copies {
-		if v, ok := c.version(slot); ok && (best.Copy == nil || v.supersedes(best)) {
+		if v, ok := p.version(c, slot); ok && (best.Copy == nil || v.supersedes(best)) {
 			best = v
 		} else if !ok && c.Held.Has(slot) {
 			fragments = append(fragments, c)
 		}
 	}
-	piece.Whole, piece.Time, piece.Owned = best.Copy, best.time, best.owned
+	piece.Whole, piece.Time, piece.Owned = best.Copy, until(p.lacks, best.Copy, best.time), best.owned
 	// Next to a current copy, a fragment would only bring back deleted keys. A running shard is about to purge its fragments, and
 	// they cannot be merged with others.
 	for _, c := range fragments {
-		if !c.Running && (best.Copy == nil || best.Backup && !c.Backup && c.Time > best.time) {
+		if !c.Running && (best.Copy == nil || best.Backup && !c.Backup && until(p.dropped, c, c.Time) > best.time) {
 			piece.Fragments = append(piece.Fragments, c)
 		}
 	}
@@ -303,7 +318,7 @@ func (p *planner) finish(known *topo.Table) {
 	for _, c := range p.copies {
 		epoch, p.Time = max(epoch, c.Epoch), max(p.Time, c.Time)
 		// Only the other shards store a password that shard 0 had from a flag. A running one must not lose it.
-		if p.does(0, Rebuild) && (p.Catalog == nil || cmp.Or(cmp.Compare(c.Catalog, p.Catalog.Catalog),
+		if p.does(0, Rebuild) && !p.isDropped(c) && (p.Catalog == nil || cmp.Or(cmp.Compare(c.Catalog, p.Catalog.Catalog),
 			compareBools(c.Running, p.Catalog.Running)) > 0) {
 			p.Catalog = c
 		}

@@ -56,3 +56,51 @@ func TestPlans(t *testing.T) {
 		}
 	}
 }
+
+func TestDivergence(t *testing.T) {
+	first, restart, tried := topo.Run{ID: 1, At: 1}, topo.Run{ID: 2, From: 10, At: 12}, topo.Run{ID: 3, From: 10, At: 50}
+	of := func(name string, time int64, c Copy, runs ...topo.Run) Copy {
+		c.Name, c.Time, c.Slots, c.Lineage = name, time, slots.All(), runs
+		return c
+	}
+	late, old := of("late", 30, Copy{}, first, restart), of("old", 52, Copy{}, first, tried)
+	elected := of("elected", 52, Copy{Group: "g", Term: 3}, first, tried)
+	for name, c := range map[string]struct {
+		copies []Copy
+		want   string // the source, its loss time, and the divergences
+	}{
+		"a backup is an ancestor":       {[]Copy{of("backup", 10, Copy{}, first), late}, "late 30"},
+		"both were started":             {[]Copy{old, late}, "late 30, late|old 10 open"},
+		"the original never stopped":    {[]Copy{old, of("on", 30, Copy{}, first)}, "on 30, on|old 10 open"},
+		"the original was written last": {[]Copy{old, of("on", 90, Copy{}, first)}, "on 50, on|old 10 open"},
+		"the old one is chosen":         {[]Copy{late, of("old", 52, Copy{Preference: 1}, first, tried)}, "old 12, old|late 10"},
+		"a backup chooses its branch":   {[]Copy{old, late, of("bk", 20, Copy{Preference: 1}, first, restart)}, "late 30, bk|old 10"},
+		"an ancestor chooses nothing":   {[]Copy{old, late, of("bk", 5, Copy{Preference: 1}, first)}, "late 30, late|old 10 open"},
+		"a running one needs no choice": {[]Copy{late, of("live", 52, Copy{Running: true}, first, tried)}, "live 12, live|late 10"},
+		"release 0.2 and its upgrade":   {[]Copy{of("0.2", 10, Copy{}), of("new", 52, Copy{}, tried)}, "new 52"},
+		"an old copy of release 0.2":    {[]Copy{of("0.2", 30, Copy{}), of("new", 52, Copy{}, tried)}, "0.2 30, 0.2|new 10 open"},
+		"a deposed leader":              {[]Copy{of("x", 30, Copy{Group: "g", Term: 2, Committed: 10}, first), elected}, "elected 52"},
+		"an old copy of a Raft group": {[]Copy{of("x", 30, Copy{Group: "g", Term: 2, Committed: 29}, first), elected},
+			"x 30, x|elected 10 open"},
+	} {
+		var copies []*Copy
+		for i := range c.copies {
+			copies = append(copies, &c.copies[i])
+		}
+		plan, err := New(copies, new(topo.Table), true)
+		if err != nil {
+			t.Fatal(name, err)
+		}
+		piece := plan.Shards[0].Pieces[0]
+		got := fmt.Sprint(piece.Whole.Name, " ", piece.Time)
+		for _, d := range plan.Divergences {
+			got += fmt.Sprintf(", %s|%s %d", d.Kept.Name, d.Dropped.Name, d.Time)
+		}
+		if plan.Undecided() {
+			got += " open"
+		}
+		if got != c.want {
+			t.Errorf("%s: %s, want %s", name, got, c.want)
+		}
+	}
+}

@@ -44,6 +44,7 @@ type Status struct {
 	Phase Phase
 	Shard int    // -1: not known yet
 	Error string // why it exits
+	Final bool   // a restart cannot help, so all children stop
 }
 
 // Options say what to run.
@@ -203,7 +204,7 @@ func (s *supervisor) ended(i int, err error, failed bool) {
 	case status.Phase == Removed:
 		s.Log.Info("Not running a shard that was removed from the cluster", "shard", status.Shard)
 		return
-	case failed && (s.stopping || !c.served):
+	case failed && (s.stopping || !c.served || status.Final):
 		s.stop(err)
 	case s.stopping || status.Phase == Shutdown:
 		s.stop(nil)

@@ -3,6 +3,7 @@ package topo
 // The registry of shards, which shard 0 stores in its log.
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -115,12 +116,15 @@ func Lost(number int) error {
 		"once with --reset-shard %[1]d to serve its slots without their keys", number)
 }
 
+// ErrOutdated is wrapped by the error of CheckAge.
+var ErrOutdated = errors.New("predates a slot move")
+
 // CheckAge refuses a store that lacks a slot move which the shard, or the new owner of one of its slots, has announced.
 func (t *Table) CheckAge(number int, epoch uint64, owned slots.Set) error {
 	for _, r := range t.records {
 		if r != nil && r.Epoch > epoch && (r.Number == number || owned.Without(r.Slots) != owned) {
-			return fmt.Errorf("this copy of shard %d predates a slot move (epoch %d, not %d): use a newer one, or pass it to "+
-				"evald cluster recover --from", number, epoch, r.Epoch)
+			return fmt.Errorf("this copy of shard %d %w (epoch %d, not %d): use a newer one, or pass it to "+
+				"evald cluster recover --from", number, ErrOutdated, epoch, r.Epoch)
 		}
 	}
 	return nil

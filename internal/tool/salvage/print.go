@@ -4,10 +4,12 @@ package salvage
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/evald/evald/internal/shard/recovery"
+	"github.com/evald/evald/internal/shard/topo"
 	"github.com/evald/evald/internal/slots"
 	"github.com/evald/evald/internal/tool/remote"
 )
@@ -27,6 +29,9 @@ func names(copies []*recovery.Copy) string {
 }
 
 func (j *Job) print(plan *recovery.Plan) {
+	for _, d := range plan.Divergences {
+		fmt.Fprint(j.Out, describeDivergence(d))
+	}
 	fmt.Fprintln(j.Out, "plan:")
 	unseen, rewinds := false, false
 	for i := range plan.Shards {
@@ -35,7 +40,7 @@ func (j *Job) print(plan *recovery.Plan) {
 		for _, p := range s.Pieces {
 			current := p.Owned && p.Whole.Running
 			if !current {
-				fmt.Fprintf(j.Out, "    %s\n", describePiece(&p))
+				fmt.Fprintf(j.Out, "    %s\n", describePiece(plan, &p))
 			}
 			rewinds = rewinds || !current
 		}
@@ -81,7 +86,7 @@ func (j *Job) describeAction(s *recovery.Shard) string {
 	return fmt.Sprintf("will be rebuilt with %d slots from %s", s.Slots.Len(), s.Base.Name)
 }
 
-func describePiece(p *recovery.Piece) string {
+func describePiece(plan *recovery.Plan, p *recovery.Piece) string {
 	switch {
 	case p.Whole == nil && p.Fragments == nil:
 		return "LOST: all keys in " + describeSlots(p.Slots) + ", of which no copy was found"
@@ -90,8 +95,43 @@ func describePiece(p *recovery.Piece) string {
 			"; keys may be missing, and large values cut short"
 	}
 	text := fmt.Sprintf("%s from %s; may be missing: writes acknowledged after %s", describeSlots(p.Slots), p.Whole.Name, instant(p.Time))
+	compared := slices.ContainsFunc(plan.Divergences, func(d recovery.Divergence) bool { return d.Dropped.Shard == p.Whole.Shard })
+	if r := lateStart(p.Whole); r != nil && p.Owned && !p.Whole.Backup && !compared && r.From < p.Time {
+		text += fmt.Sprintf(", or after %s if another copy ran before this one was started at %s", instant(r.From), instant(r.At))
+	}
 	if p.Fragments != nil {
 		text += "; keys that it lacks are added from an interrupted move in " + names(p.Fragments)
 	}
 	return text
+}
+
+// lateStart returns the first run before which a copy rested for longer than it has written since, as an old one that was tried out.
+func lateStart(c *recovery.Copy) *topo.Run {
+	for i, r := range c.Lineage {
+		if r.From != 0 && r.At-r.From > c.Time-r.At {
+			return &c.Lineage[i]
+		}
+	}
+	return nil
+}
+
+func describeDivergence(d recovery.Divergence) string {
+	text := fmt.Sprintf("DIVERGED: %s and %s each have commits that the other lacks", d.Kept.Name, d.Dropped.Name)
+	if d.Time != 0 {
+		text += ", after " + instant(d.Time)
+	}
+	text += "\n"
+	for _, c := range []*recovery.Copy{d.Kept, d.Dropped} {
+		how := "went on"
+		for _, r := range c.Lineage {
+			if r.From == d.Time {
+				how = "was started from that state at " + instant(r.At)
+			}
+		}
+		text += fmt.Sprintf("  %s %s, and was last written %s\n", c.Name, how, instant(c.Time))
+	}
+	if d.Open {
+		return text + fmt.Sprintf("  choose one: the plan below is that of --prefer %s\n", d.Kept.Name)
+	}
+	return text + fmt.Sprintf("  %s is kept\n", d.Kept.Name)
 }

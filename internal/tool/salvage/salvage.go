@@ -25,11 +25,12 @@ import (
 
 // A Job is one recovery.
 type Job struct {
-	From []string // data directories and backups
-	Addr string   // of any running node, or ""
-	Dial remote.Dial
-	Dir  string // for the rebuilt shards; "" removes the lost shards instead
-	Out  io.Writer
+	From   []string // data directories and backups
+	Prefer []string // of those, or parts of them: what to keep of copies that have diverged. The first counts most
+	Addr   string   // of any running node, or ""
+	Dial   remote.Dial
+	Dir    string // for the rebuilt shards; "" removes the lost shards instead
+	Out    io.Writer
 
 	// Confirm returns nil to apply the plan that has been printed. routine says that no running shard is involved, and that every
 	// shard and every slot has a whole copy.
@@ -45,7 +46,10 @@ type Job struct {
 }
 
 // A Position is how far a Raft node's log went.
-type Position struct{ Term, Index, Unconfirmed uint64 }
+type Position struct {
+	Term, Index, Unconfirmed uint64
+	Committed                int64 // see recovery.Copy
+}
 
 func (j *Job) scratch(name ...string) string {
 	return filepath.Join(j.Dir, "recover.part", filepath.Join(name...))
@@ -71,6 +75,9 @@ func (j *Job) Run(ctx context.Context) (err error) {
 		fmt.Fprintln(j.Out, "nothing to recover: every shard runs, and every slot has one owner")
 		return nil
 	}
+	if plan.Undecided() {
+		return errors.New("copies have diverged, so nothing was changed: name the one to keep with --prefer")
+	}
 	if err := j.Confirm(j.routine(plan)); err != nil {
 		return err
 	}
@@ -86,12 +93,36 @@ func (j *Job) plan(ctx context.Context) (*recovery.Plan, error) {
 		if j.running, err = j.survey(ctx); err != nil {
 			return nil, err
 		}
+		copies := slices.Concat(j.running.copies(), stored)
+		if err := j.rank(copies); err != nil {
+			return nil, err
+		}
 		j.mergeTopologies(stored)
-		plan, err := recovery.New(slices.Concat(j.running.copies(), stored), &j.known, j.Dir != "")
+		plan, err := recovery.New(copies, &j.known, j.Dir != "")
 		if !errors.Is(err, recovery.ErrMoving) || attempt == maxAttempts || !pause(ctx) {
 			return plan, err
 		}
 	}
+}
+
+// rank applies Prefer. A directory stands for all its shards.
+func (j *Job) rank(copies []*recovery.Copy) error {
+	absolute := func(path string) string {
+		path, _ = filepath.Abs(path) // without a working directory, the stores could not have been read
+		return path
+	}
+	for i, name := range j.Prefer {
+		found := false
+		for _, c := range copies {
+			if c.Name == name || !c.Running && slices.Contains(storeDirs(absolute(name)), absolute(c.Name)) {
+				c.Preference, found = max(c.Preference, len(j.Prefer)-i), true
+			}
+		}
+		if !found {
+			return fmt.Errorf("--prefer %s is not among the --from directories", name)
+		}
+	}
+	return nil
 }
 
 // mergeTopologies keeps what the newest incarnation knew. A backup may stem from an earlier one, whose versions are unrelated.
@@ -101,7 +132,9 @@ func (j *Job) mergeTopologies(stored []*recovery.Copy) {
 		updates = append(updates, n.Known)
 	}
 	stored = slices.Clone(stored)
-	slices.SortStableFunc(stored, func(a, b *recovery.Copy) int { return cmp.Compare(b.Time, a.Time) })
+	slices.SortStableFunc(stored, func(a, b *recovery.Copy) int {
+		return cmp.Or(cmp.Compare(b.Preference, a.Preference), cmp.Compare(b.Time, a.Time))
+	})
 	for _, c := range stored {
 		updates = append(updates, j.stores[c].known...)
 	}

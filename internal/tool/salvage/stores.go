@@ -160,6 +160,7 @@ func (j *Job) examine(dir string) (*recovery.Copy, error) {
 			return nil, err
 		}
 	}
+	c.Lineage, c.Committed = member.Runs(), at.Committed
 	st.known, st.databases, st.unconfirmed = []topo.Update{state.Known, {Registry: member.Registry}}, ks.Databases(), at.Unconfirmed
 	for name, value := range rows {
 		if j.inCatalog(name) {
@@ -257,6 +258,9 @@ func (j *Job) rebuild(ctx context.Context, plan *recovery.Plan, s *recovery.Shar
 		}
 	}
 	var member mesh.Membership
+	if s.Base != nil { // the rebuild is a run of its own
+		member.Lineage = (&mesh.Membership{Lineage: &s.Base.Lineage}).Resumed(e.ks, s.Base.Time)
+	}
 	if s.Shard == 0 {
 		member.Registry = plan.Registry
 		if err := j.replaceCatalog(ctx, e, plan.Catalog); err != nil {

@@ -46,7 +46,7 @@ func (sh *Shard) inspect(x *command.Ctx) error {
 	}
 	if sh.term != nil {
 		r.Copy = recovery.Examine(x.KS)
-		r.Copy.Catalog = sh.catalog.version.Number
+		r.Copy.Catalog, r.Copy.Lineage = sh.catalog.version.Number, sh.state.Lineage()
 		x.KS.SawAll()
 	}
 	sh.host.Mesh.Read(func(t *topo.Table) { r.Known = t.Snapshot() })
