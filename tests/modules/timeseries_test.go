@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	seriesReplies  = "testdata/timeseries/replies.txt"
-	seriesPayloads = "testdata/timeseries/payloads.txt"
+	seriesReplies  = "testdata/timeseries/replies.golden"
+	seriesPayloads = "testdata/timeseries/payloads.golden"
 )
 
 var aggregators = strings.Fields("min max sum avg count first last range std.p std.s var.p var.s twa")
