@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
@@ -27,17 +28,15 @@ type faultRun struct {
 	err     syscall.Errno
 	lasting bool
 	policy  Policy
-	turns   int
+	turns   []recordedTurn
 	percent int // of the unsynced data that survives the end
 
-	calls  atomic.Int64
-	fs     *vfs.MemFS
-	mu     sync.Mutex // the trace may still run when a fault elsewhere has ended it
-	states [][32]byte // by turn
-	floor  uint64
-	fatal  atomic.Bool
-	end    chan struct{}
-	once   sync.Once
+	calls atomic.Int64
+	fs    *vfs.MemFS
+	floor uint64
+	fatal atomic.Bool
+	end   chan struct{}
+	once  sync.Once
 }
 
 func (f *faultRun) String() string {
@@ -83,23 +82,18 @@ func (f *faultRun) trace() error {
 		f.once.Do(func() { close(f.end) })
 		select {} // as if the process had ended; ending the goroutine would run Pebble's deferred unlocks
 	}
-	ks := enginetest.New(1)
-	w := enginetest.NewWorkload(ks, 1)
-	f.state(ks)
 	s, err := Open(o)
 	if err != nil {
 		return err
 	}
-	for i := range f.turns {
-		w.Turn()
-		if !ks.TurnTouched() {
-			ks.EncodeTurn(nil)
-			f.state(ks)
+	for i, turn := range f.turns {
+		if !HasRows(turn.rows) {
 			continue
 		}
-		batch := s.Batch()
-		f.state(ks) // before anything can be acknowledged
-		seq := ks.EncodeTurn(batch)
+		seq := uint64(i)
+		if err := WriteRows(s.Batch(), turn.rows); err != nil {
+			return err
+		}
 		commit(s, seq, i%2 == 0)
 		waitDurable(s, seq)
 		if s.failed.Load() {
@@ -122,10 +116,23 @@ func (f *faultRun) trace() error {
 	return s.Close()
 }
 
-func (f *faultRun) state(ks *engine.Keyspace) {
-	f.mu.Lock()
-	f.states = append(f.states, ks.Digest())
-	f.mu.Unlock()
+// A recordedTurn has the rows of a turn, and the keyspace after it.
+type recordedTurn struct {
+	rows  []byte
+	state [32]byte
+}
+
+// recordTurns returns the trace of all runs, by the number of the turn. The first has the empty keyspace.
+func recordTurns(n int) []recordedTurn {
+	ks := enginetest.New(1)
+	w, turns := enginetest.NewWorkload(ks, 1), []recordedTurn{{state: ks.Digest()}}
+	for range n {
+		w.Turn()
+		r := rows{new(pebble.Batch)}
+		ks.EncodeTurn(&r)
+		turns = append(turns, recordedTurn{r.b.Repr(), ks.Digest()})
+	}
+	return turns
 }
 
 func (f *faultRun) check(fs *vfs.MemFS) error {
@@ -140,10 +147,8 @@ func (f *faultRun) check(fs *vfs.MemFS) error {
 		return fmt.Errorf("%v: load afterwards: %w", f, err)
 	}
 	digest := ks.Digest()
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for turn := range f.states {
-		if uint64(turn) >= floor && f.states[turn] == digest {
+	for _, turn := range f.turns[floor:] {
+		if turn.state == digest {
 			return nil
 		}
 	}
@@ -154,9 +159,9 @@ var everyFault = flag.Bool("every-fault", false, "make every call of a longer tr
 
 // TestEveryFaultIsFatalOrHarmless makes every step-th call of a trace fail, and every single one with -every-fault.
 func TestEveryFaultIsFatalOrHarmless(t *testing.T) {
-	turns, runs, fatal := 120, 0, 0
+	turns, runs, fatal := recordTurns(120), 0, 0
 	if *everyFault {
-		turns = 1000
+		turns = recordTurns(1000)
 	}
 	for _, policy := range []Policy{Always, EverySec} {
 		clean := faultRun{policy: policy, turns: turns, percent: 0}
@@ -171,7 +176,7 @@ func TestEveryFaultIsFatalOrHarmless(t *testing.T) {
 		if *everyFault {
 			step = 1
 		}
-		if calls < int64(turns)/2 {
+		if calls < int64(len(turns))/2 {
 			t.Fatalf("the trace makes only %d calls", calls)
 		}
 		for k := int64(1); k <= calls; k += step {

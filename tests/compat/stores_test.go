@@ -139,7 +139,7 @@ func keyspaceReads(c conn) []string {
 			"string": "GET %s", "hash": "FCALL sorted_hash 1 %s", "list": "LRANGE %s 0 -1", "set": "SORT %s ALPHA",
 			"zset": "ZRANGE %s 0 -1 WITHSCORES", "stream": "XRANGE %s - +", "ReJSON-RL": "JSON.GET %s",
 			"MBbloom--": "BF.MEXISTS %s a b c z", "MBbloomCF": "CF.MEXISTS %s a b c z", "CMSk-TYPE": "CMS.QUERY %s a b z",
-			"TopK-TYPE": "TOPK.LIST %s WITHCOUNT", "TDIS-TYPE": "TDIGEST.QUANTILE %s 0 0.5 1",
+			"TopK-TYPE": "TOPK.LIST %s WITHCOUNT", "TDIS-TYPE": "TDIGEST.QUANTILE %s 0 0.5 1", "TSDB-TYPE": "TS.RANGE %s - + LATEST",
 		}[c.do("TYPE "+key.Text).Text]
 		reads = append(reads, fmt.Sprintf(read, key.Text), "PEXPIRETIME "+key.Text)
 	}
