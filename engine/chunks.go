@@ -26,6 +26,7 @@ const (
 
 	chunkBytes         = 32 << 10
 	copiesPerTombstone = 4
+	maxChunkedElement  = 1024 // mean bytes; larger elements gain little, and would make those copies expensive
 )
 
 // chunkPrefix appends the prefix that all chunks and tombstones of an object share.
@@ -56,7 +57,8 @@ func (ks *Keyspace) chooseChunks(t *touch) {
 	if o.v == nil || o.id != t.id || o.gone || !chunkable(o.v) {
 		return
 	}
-	if o.v.length() >= max(ks.MinChunked, int(o.minChunked)) && ks.RequireFormat(ChunkedFormat) == nil {
+	if o.v.length() >= max(ks.MinChunked, int(o.minChunked)) && o.v.memory() <= maxChunkedElement*int64(o.v.length()) &&
+		ks.RequireFormat(ChunkedFormat) == nil {
 		o.rows = chunksDue
 		ks.rowBuf.chunked = append(ks.rowBuf.chunked, t.obj)
 	}

@@ -103,12 +103,13 @@ func (c conn) logged(args ...string) float64 {
 	return c.info("persistence", "store_commit_bytes") - before
 }
 
-// compare measures at one and at ten times the size, and returns the first result.
+// compare measures at one and at ten times the size, and returns the first result. The larger value may be in chunks: a
+// removal then also writes the rows of one or two buckets of its hash table.
 func (c conn) compare(name string, size int, measure func(size int) float64) float64 {
 	c.do("FLUSHALL")
 	small := measure(size)
 	c.do("FLUSHALL")
-	if large := measure(10 * size); large > 8192 || large > 1.5*small+300 {
+	if large := measure(10 * size); large > 8192 || large > 1.5*small+1500 {
 		c.t.Errorf("%s logs %v bytes, and %v at ten times the size", name, small, large)
 	}
 	return small
