@@ -15,7 +15,6 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
-	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/testutil/enginetest"
 )
 

@@ -83,7 +83,7 @@ func TestOthersAreServedBesideALongCommand(t *testing.T) {
 		{"SUNIONSTORE set set", 18, "", "set"},
 		{"ZRANGESTORE to zset 0 -1", 18, "zset", ""},
 		{"COPY hash to", 3, "hash", ""},
-		{"SORT list STORE to", 60, "list", ""},
+		{"SORT list STORE to", 20, "list", ""},
 		{"SADD set" + manyMembers(n), 5, "", "set"},
 		{"ZREMRANGEBYRANK zset 0 2000", 5, "", "zset"},
 	} {

@@ -62,7 +62,7 @@ advance 24h
 GET sum:{shop} => nil`)
 }
 
-// TestReplica gives the replica the same callbacks, which must not run there.
+// TestReplica gives the replica the same callbacks, which must not run there. It has the jobs, and runs them once it is promoted.
 func TestReplica(t *testing.T) {
 	const library = `load a
   local later = redis.register_timer{name = 'later', callback = function(e) log('timer') end}
@@ -78,8 +78,9 @@ func TestReplica(t *testing.T) {
 advance 4s
 LRANGE log 0 -1 => [create update timer create]
 DBSIZE => 3
-TRIGGER JOBS later 0 => [0 []]
+TRIGGER JOBS later 0 => [0 [[key k2 due 1800000000010 attempt 1 args []]]]
 REPLICAOF NO ONE
+await LRANGE log 0 -1 => [create update timer create timer cron]
 log
 DEL k
 advance 2s
