@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 
@@ -76,6 +77,10 @@ func (l *libraries) editedTypes() (before, after map[string]*dataType) {
 // checkLayouts refuses the running edit if it would misread values. Otherwise it stores the layouts that the edit removes.
 func (ms *modules) checkLayouts() error {
 	before, after := ms.libs.editedTypes()
+	dropped, err := ms.checkDroppedTypes(before, after)
+	if err != nil {
+		return err
+	}
 	names := slices.AppendSeq(slices.Collect(maps.Keys(before)), maps.Keys(after))
 	slices.Sort(names)
 	names, next := slices.Compact(names), layoutSource{}
@@ -101,7 +106,36 @@ func (ms *modules) checkLayouts() error {
 			ms.warnOfNewerValues(t, next[name].newest())
 		}
 	}
+	for _, name := range dropped {
+		ms.warn(fmt.Sprintf("Type %s is no longer declared, so no command can read its stored values until a library declares it again", name))
+	}
 	return nil
+}
+
+// checkDroppedTypes returns the types with values that replaced libraries no longer declare. It refuses one that a new type
+// replaces. The others must pass, or a deployment that has added a type could not be rolled back.
+func (ms *modules) checkDroppedTypes(before, after map[string]*dataType) (dropped []string, err error) {
+	for _, name := range slices.Sorted(maps.Keys(ms.libs.journal.libraries)) {
+		old, lib := ms.libs.journal.libraries[name], ms.libs.byName[name]
+		if old == nil || old.module == nil || lib == nil {
+			continue
+		}
+		for _, t := range old.module.types {
+			if after[t.Name] != nil || ms.bundledTypes[t.Name] || !ms.mayHaveValues(t, 0, math.MaxInt) {
+				continue
+			}
+			dropped = append(dropped, t.Name)
+			if lib.module == nil || ms.opt.KS.Replaying {
+				continue
+			}
+			if i := slices.IndexFunc(lib.module.types, func(t *dataType) bool { return before[t.Name] == nil }); i >= 0 {
+				return nil, command.Error(fmt.Sprintf("ERR Type %s would replace type %s and strand its stored values. "+
+					"Keep the name, or declare both types. To give up the values, run FUNCTION DELETE %s first",
+					lib.module.types[i].Name, t.Name, name))
+			}
+		}
+	}
+	return dropped, nil
 }
 
 func (l layouts) newest() (version int) {

@@ -46,6 +46,30 @@ func TestLayouts(t *testing.T) {
 	}
 }
 
+func TestDroppedTypes(t *testing.T) {
+	w := newWorld(t)
+	var logged string
+	w.r.modules.opt.Log = func(_ int, text string) { logged += text }
+	const renamed = "module.type{name = 'acct2'} module.command{syntax = 'A.PING', callback = function() end}"
+	deploy := func(body, want, warning string) {
+		t.Helper()
+		logged = ""
+		if got := w.deployModule(body); !strings.Contains(got, want) || !strings.Contains(logged, warning) || warning == "" && logged != "" {
+			t.Errorf("%s: got %q, and the log has %q", body, got, logged)
+		}
+	}
+	w.deployType("fields = {'a'}", "")
+	deploy(renamed, "$1", "") // there is no value yet
+	w.deployType("fields = {'a'}", "")
+	w.expectReplies("A.SET k 5", ":5")
+	deploy(renamed, "acct2 would replace type acct", "")
+	w.expectReplies("A.GET k a", ":5")
+	deploy("module.command{syntax = 'A.PING', callback = function() end}", "$1", "Type acct is no longer declared")
+	w.deployType("fields = {'a'}", "")
+	w.expectReplies("A.GET k a", ":5", "FUNCTION DELETE m", "OK")
+	deploy(renamed, "$1", "")
+}
+
 func TestMixedClusterDeploysLayouts(t *testing.T) {
 	w := newWorld(t)
 	w.ks.KeepOlderFormat = true
