@@ -39,8 +39,25 @@ local function holder(side, link)
   if searched and keys[1] then return keys[1], Series.open(keys[1]) end
 end
 
+local function hash_tag(key) return key:match('^[^{]*{([^}]+)}') or key end
+
+-- Returns whether the slot of a name keeps a command on `key` from opening it. Before a first rebalance, the server counts the attempt.
+local function out_of_reach(key, name)
+  if not name or name == key or hash_tag(name) == hash_tag(key) then return false end
+  local opened, refusal = pcall(Series.find, name)
+  if opened then return false end
+  refusal = type(refusal) == 'table' and refusal.err or refusal
+  return refusal:find('non local key', 1, true) or refusal:find('same slot', 1, true)
+end
+
+local function crosses_slots(key, link) return out_of_reach(key, link[SOURCE]) or out_of_reach(key, link[DESTINATION]) end
+
 -- Returns the key and the series at the other side of a link of `key`, unless the rule has ended.
 local function partner(key, side, link)
+  if crosses_slots(key, link) then
+    check(false, "ERR TSDB: the compaction rule from '" .. link[SOURCE] .. "' to '" .. link[DESTINATION] ..
+      "' has keys in different slots. Delete it with TS.DELETERULE " .. key .. ' ' .. key .. ', which keeps all samples')
+  end
   if link[side] and (link[side] == key or holder(side, link) == key) then return holder(SOURCE + DESTINATION - side, link) end
 end
 
@@ -96,7 +113,8 @@ local function destination_of(key, s, i)
   if not name then return drop_rule(s, i) end
   if links[i][SOURCE] ~= key or links[i][DESTINATION] ~= name then
     links[i] = {key, name}
-    s.links, destination.origin = pack_list(links), pack_list(links[i])
+    s.links = pack_list(links) -- first: a replica refuses a call whose first write is to an undeclared key
+    destination.origin = pack_list(links[i])
     index(s)
     index(destination)
   end
@@ -180,8 +198,7 @@ local function resolver(policy)
   end
 end
 
--- Adds a sample under a duplicate policy, or the series' own. Returns the time for the reply, or nil and an error.
-local function add_sample(key, s, time, value, policy)
+local function store_sample(key, s, time, value, policy)
   local last, last_value = newest(s)
   local late = last and time <= last
   if late or last and s.ignores == 1 then
@@ -205,4 +222,14 @@ local function add_sample(key, s, time, value, policy)
     if destination then recompute(s, i, get_rule(s, i), destination, time) end
   end
   return time
+end
+
+-- Adds a sample under a duplicate policy, or the series' own. Returns the time for the reply, or nil and an error.
+-- A third result tells whether a link has changed.
+local function add_sample(key, s, time, value, policy)
+  if s.rules == 0 then return store_sample(key, s, time, value, policy) end
+  local links = s.links
+  for _, link in ipairs(unpack_list(links)) do crosses_slots(key, link) end -- a rebalance must not wait for a bucket to close
+  local reply, refusal = store_sample(key, s, time, value, policy)
+  return reply, refusal, s.links ~= links
 end

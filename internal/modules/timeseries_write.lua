@@ -1,5 +1,8 @@
 -- The commands that write. As in RedisTimeSeries, whose replication stream they must accept, an option is found by its
 -- name anywhere, other words are ignored, and LABELS takes all that follows. Clients do send options after the labels.
+--
+-- A Redis replica loses a rule when one of its keys is renamed. So a call that updates a link names no command for replicas,
+-- and they get both series whole.
 
 local default_retention = module.parameter{name = 'retention-policy', type = 'string', default = '0'}
 local default_chunk_size = module.parameter{name = 'chunk-size-bytes', type = 'integer', default = 4096}
@@ -103,6 +106,10 @@ local function create_for_sample(key, words)
   for name, duration, retention, align in default_rules():gmatch('([^:;]+):(%w+):(%w+):?(%w*)') do
     local rule = {kind = place_of(name, AGGREGATORS), duration = parse_span(duration), align = align ~= '' and parse_span(align) or ZERO}
     local target = key .. '_' .. name:upper() .. '_' .. rule.duration .. (rule.align > 0 and '_' .. rule.align or '')
+    if out_of_reach(key, target) then
+      check(false, "ERR TSDB: ts-compaction-policy would create '" .. target .. "' in another slot than '" .. key ..
+        "'. Give the key a hash tag, or create it with TS.CREATE, which adds no rules")
+    end
     local taken, other = Series.find(target)
     if not taken and not other then
       local destination, labels = create(target), unpack_list(s.labels)
@@ -153,9 +160,11 @@ module.command{
     local s, other = Series.find(key)
     if other then check(false, NOT_A_SERIES) end
     local policy = s and words and parse_policy(words, positions(words).ON_DUPLICATE)
-    local reply, refusal = add_sample(key, s or create_for_sample(key, words), time, value, policy)
+    local reply, refusal, relinked = add_sample(key, s or create_for_sample(key, words), time, value, policy)
     if not reply then check(false, refusal) end
-    if words then replicate('TS.ADD', key, time, value, unpack(words)) else replicate('TS.ADD', key, time, value) end
+    if not relinked then
+      if words then replicate('TS.ADD', key, time, value, unpack(words)) else replicate('TS.ADD', key, time, value) end
+    end
     notify('ts.add', key)
     return reply
   end,
@@ -165,19 +174,23 @@ module.command{
   syntax = 'TS.MADD (key timestamp value)...',
   summary = 'Adds samples to existing time series, and replies with a timestamp or an error for each.',
   callback = function(keys, texts, values)
-    local replies, clock = {}, nil
+    local replies, clock, whole = {}, nil, false
     for i, key in ipairs(keys) do
       if texts[i] == '*' then clock = clock or now() end
       local s, time, value = Series.find(key), texts[i] == '*' and clock or parse(texts[i]), parse_number(values[i])
       local refusal = (not value or value - value ~= 0) and BAD_VALUE or not time and BAD_TIME or time < 0 and NEGATIVE_TIME
         or not s and NOT_A_SERIES
-      if not refusal then replies[i], refusal = add_sample(key, s, time, value) end
+      local relinked
+      if not refusal then replies[i], refusal, relinked = add_sample(key, s, time, value) end
       if refusal then
         replies[i] = {err = refusal}
       else
-        replicate('TS.MADD', key, time, value)
+        whole, texts[i], values[i] = whole or relinked, time, value
         notify('ts.add', key)
       end
+    end
+    for i = 1, whole and 0 or #keys do
+      if type(replies[i]) ~= 'table' then replicate('TS.MADD', keys[i], texts[i], values[i]) end
     end
     return replies
   end,
@@ -191,8 +204,8 @@ local function increase(event, key, amount, words)
   check(not last or time >= last, 'TSDB: timestamp must be equal to or higher than the maximum existing timestamp')
   value = (value or 0) + amount
   check(value == value, 'ERR TSDB: invalid increase/decrease value')
-  local reply = add_sample(key, s, time, value, KEEP_LAST)
-  replicate('TS.INCRBY', key, amount, 'TIMESTAMP', time, unpack(words or {}))
+  local reply, _, relinked = add_sample(key, s, time, value, KEEP_LAST)
+  if not relinked then replicate('TS.INCRBY', key, amount, 'TIMESTAMP', time, unpack(words or {})) end
   notify(event, key)
   return reply
 end
@@ -219,11 +232,11 @@ end
 module.command{
   syntax = 'TS.DEL key from to',
   summary = 'Removes the samples of a time series between two timestamps, and updates its compactions.',
-  flags = {'allow-oom', 'verbatim'},
-  callback = function(key, from, to)
-    from, to = parse_range(from, to)
+  flags = {'allow-oom'},
+  callback = function(key, from_text, to_text)
+    local from, to = parse_range(from_text, to_text)
     local s = open(key)
-    local oldest, last = horizon(s), newest(s)
+    local links, oldest, last = s.links, horizon(s), newest(s)
     for i = s.rules, 1, -1 do
       local rule = get_rule(s, i)
       check(bucket_bounds(from, rule.duration, rule.align) >= oldest or not destination_of(key, s, i), 'ERR TSDB: When a series has ' ..
@@ -234,53 +247,73 @@ module.command{
     if last and from <= earlier(to, last) then
       for i = s.rules, 1, -1 do retract_rule(key, s, i, from, earlier(to, last)) end
     end
+    if s.links == links then replicate('TS.DEL', key, from_text, to_text) end
     notify('ts.del', key)
     return removed
   end,
 }
 
--- Opens a series, and forgets its rules that have ended.
+-- Opens a series, and forgets its rules that have ended. It also returns whether a link has changed.
 local function open_linked(key)
   local s = open(key)
+  local links = s.links
   for i = s.rules, 1, -1 do destination_of(key, s, i) end
   if s.origin ~= '' and not partner(key, DESTINATION, unpack_list(s.origin)) then
     s.origin = ''
     index(s)
   end
-  return s
+  return s, s.links ~= links
 end
 
 module.command{
   syntax = 'TS.CREATERULE source:key destination:key AGGREGATION aggregator bucket [align]',
   summary = 'Creates a compaction rule, which writes an aggregate of each bucket of one time series to another.',
-  flags = {'verbatim'},
   callback = function(source_key, key, name, duration, align)
     local rule = {}
     rule.kind, rule.duration = parse_aggregation(name, duration)
     rule.align = check(parse_time(align or '0'), "ERR TSDB: Couldn't parse alignTimestamp")
     check(source_key ~= key, 'ERR TSDB: the source key and destination key should be different')
-    local source = open_linked(source_key)
+    local source, relinked = open_linked(source_key)
     check(source.origin == '', 'ERR TSDB: the source key already has a source rule')
     local destination = open_linked(key)
     check(destination.rules == 0, 'ERR TSDB: the destination key already has a dst rule')
     check(destination.origin == '', 'ERR TSDB: the destination key already has a src rule')
     connect(source_key, source, key, destination, rule)
+    if not relinked then replicate('TS.CREATERULE', source_key, key, 'AGGREGATION', name, duration, unpack{align}) end
     notify('ts.createrule:src', source_key)
     notify('ts.createrule:dest', key)
     return module.OK
   end,
 }
 
+local NO_RULE = 'ERR TSDB: compaction rule does not exist'
+
+-- Deletes a series' side of the rules whose other side is in another slot.
+local function delete_crossing_rules(key)
+  local s = open(key)
+  local links, as_destination = unpack_list(s.links), crosses_slots(key, unpack_list(s.origin))
+  for i = #links, 1, -1 do
+    if crosses_slots(key, links[i]) then drop_rule(s, i) end
+  end
+  check(as_destination or s.rules < #links, NO_RULE)
+  if as_destination then s.origin = '' end
+  index(s)
+  notify(as_destination and 'ts.deleterule:dest' or 'ts.deleterule:src', key)
+  return module.OK
+end
+
 module.command{
   syntax = 'TS.DELETERULE source:key destination:key',
   summary = 'Deletes a compaction rule. The destination keeps its samples.',
-  flags = {'allow-oom', 'verbatim'},
+  flags = {'allow-oom'},
   callback = function(source_key, key)
-    local source = open_linked(source_key)
-    drop_rule(source, check(holds(source, SOURCE, {source_key, key}), 'ERR TSDB: compaction rule does not exist'))
+    if source_key == key then return delete_crossing_rules(key) end
+    local source, relinked = open_linked(source_key)
+    drop_rule(source, check(holds(source, SOURCE, {source_key, key}), NO_RULE))
     local destination = open(key)
     destination.origin = ''
     index(destination)
+    if not relinked then replicate('TS.DELETERULE', source_key, key) end
     notify('ts.deleterule:src', source_key)
     notify('ts.deleterule:dest', key)
     return module.OK

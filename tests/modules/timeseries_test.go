@@ -320,6 +320,28 @@ func replicateSeries(t *testing.T, primary, replica conn) {
 	if n := primary.info("master_repl_offset") - before; n > 4000 || primary.info("sync_full") != 1 {
 		t.Errorf("small changes took %v bytes; %v full syncs", n, primary.info("sync_full"))
 	}
+	for i, write := range []string{"TS.ADD @ 25 1", "TS.MADD @ 2 1 @ 25 1", "TS.INCRBY @ 1 TIMESTAMP 25", "TS.DEL @ 1 1",
+		"TS.CREATERULE @ @:max AGGREGATION max 10", "TS.DELETERULE @ @:min"} {
+		for _, renamed := range []string{"@", "@:sum"} {
+			key := fmt.Sprintf("moved%d-%d", i, len(renamed))
+			steps := "TS.CREATE @|TS.CREATE @:sum|TS.CREATE @:min|TS.CREATE @:max|RENAME # old|TS.CREATERULE " +
+				map[string]string{"@": "old @:sum", "@:sum": "@ old"}[renamed] + " AGGREGATION sum 10|RENAME old #|" +
+				"TS.ADD @ 1 1|" + write + "|TS.ADD @ 35 2|TS.ADD @ 45 3"
+			if strings.Contains(write, "@:min") {
+				steps = strings.Replace(steps, "RENAME old", "TS.CREATERULE "+map[string]string{"@": "old", "@:sum": "@"}[renamed]+
+					" @:min AGGREGATION min 10|RENAME old", 1)
+			}
+			for step := range strings.SplitSeq(strings.ReplaceAll(strings.ReplaceAll(steps, "#", renamed), "@", key), "|") {
+				if got := primary.do(step); strings.Contains(got, "ERR") {
+					t.Fatalf("%s: %s", step, got)
+				}
+			}
+			caughtUp()
+			if line := "TS.RANGE " + key + ":sum - +"; replica.shape(line) != primary.shape(line) || !strings.Contains(primary.shape(line), "30") {
+				t.Errorf("RENAME %s, %s: the replica has %s, the primary %s", renamed, write, replica.shape(line), primary.shape(line))
+			}
+		}
+	}
 	replica.want("OK", "REPLICAOF NO ONE")
 }
 
