@@ -120,20 +120,19 @@ func (l *Log) syncFull(f *file) error {
 
 // vacant returns a file whose records are not needed, or a new one. It is not in files.
 func (l *Log) vacant() (*file, error) {
-	highest := 0
 	for _, f := range l.files {
-		highest = max(highest, f.id)
+		l.highest = max(l.highest, f.id)
 	}
 	f := l.files[0]
 	if len(l.files) == 1 || f.last >= l.first {
-		return l.create(highest + 1)
+		return l.createNext()
 	}
 	if f.size <= 2*l.o.FileSize || f.last >= l.unneeded || !l.retire(1) {
 		l.files = slices.Delete(l.files, 0, 1)
 		return f, nil
 	}
 	// It has grown large. On a full disk there is no room for a second one: then it stays.
-	small, err := l.create(highest + 1)
+	small, err := l.createNext()
 	if errors.Is(err, syscall.ENOSPC) {
 		l.kept.Store(uint32(f.id), f)
 		return f, nil
@@ -142,6 +141,12 @@ func (l *Log) vacant() (*file, error) {
 		err = l.remove(f)
 	}
 	return small, err
+}
+
+// createNext makes a file with a number that none has had since the log was opened. Release may still be removing such a file.
+func (l *Log) createNext() (*file, error) {
+	l.highest++
+	return l.create(l.highest)
 }
 
 // surplus takes the files that are free and not needed soon out of the ring. mu is held.

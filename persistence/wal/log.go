@@ -58,13 +58,14 @@ type Log struct {
 
 	// mu guards the fields below, and those of a release. It is held during a write, and during the syncs before a change of
 	// files.
-	mu     sync.Mutex
-	number uint64  // of the newest record
-	files  []*file // in the order of their records. The last is written to
-	torn   []run   // Recover has found them behind a gap; Open erases them
-	buf    []byte
-	zeros  []byte
-	err    error // of a write or a sync: after it nothing is true any more
+	mu      sync.Mutex
+	number  uint64  // of the newest record
+	files   []*file // in the order of their records. The last is written to
+	highest int     // number of a file so far
+	torn    []run   // Recover has found them behind a gap; Open erases them
+	buf     []byte
+	zeros   []byte
+	err     error // of a write or a sync: after it nothing is true any more
 }
 
 // New returns a log that has not been opened yet. Create makes a new one; Recover and then Open go on with an old one.

@@ -382,3 +382,42 @@ func readWhole(fs vfs.FS, path string) ([]byte, error) {
 	defer f.Close()
 	return io.ReadAll(f)
 }
+
+// TestSlowRemovalSparesNewFiles: Release removes files without the lock, so a new file must not take the name of one of them.
+func TestSlowRemovalSparesNewFiles(t *testing.T) {
+	var meanwhile func()
+	fs := vfs.NewMem()
+	o := testOptions(errorfs.Wrap(fs, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if f := meanwhile; op.Kind == errorfs.OpRemove && f != nil {
+			meanwhile = nil
+			f()
+		}
+		return nil
+	})))
+	j := newJournal(t, o)
+	nextFiles := func(n int) {
+		for range n {
+			for id := j.active().id; j.active().id == id; {
+				if err := errors.Join(j.add(1), j.Sync()); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+	}
+	release := func(first uint64) {
+		if err := j.Release(first); err != nil {
+			t.Fatal(err)
+		}
+	}
+	nextFiles(2)
+	release(j.Newest())
+	nextFiles(2) // reuses files 0 and 1, so file 2 is the oldest
+	first := j.Newest()
+	j.unneeded = first // as a later change of files would note
+	meanwhile = func() { nextFiles(3) }
+	release(first)
+	again := New(testOptions(fs))
+	if err := again.Recover(first, func(Record) error { return nil }); err != nil || meanwhile != nil || again.Newest() != j.Newest() {
+		t.Errorf("%v; the newest record is %d, want %d", err, again.Newest(), j.Newest())
+	}
+}
