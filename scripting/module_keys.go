@@ -138,7 +138,7 @@ func (hs *handles) checkAccess(f *moduleFrame, k *frameKey, access *command.Spec
 		}
 		return "NOPERM No permissions to access a key"
 	}
-	if err := command.CheckPermitted(&x); err != nil {
+	if err := command.CheckPermitted(&x); err != nil && !x.KS.Replaying { // else a primary has accepted it
 		return err.Error()
 	}
 	if known {

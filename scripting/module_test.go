@@ -112,3 +112,20 @@ func TestNilRuntimeDeclaresCommands(t *testing.T) {
 		t.Error("a nil Runtime declares other commands")
 	}
 }
+
+func TestPrimarysCommandWritesUndeclaredKey(t *testing.T) {
+	w := newWorld(t)
+	w.do("FUNCTION", "LOAD", `#!lua name=m
+		local m = redis.register_module{}
+		local T = m.type{name = 'm'}
+		m.command{syntax = 'MAKE name', callback = function(name) T.create(name) return 1 end}`)
+	w.ctx.KS.Replaying, w.ctx.Env.ReadOnlyReplica = true, true
+	w.ctx.Args = [][]byte{[]byte("MAKE"), []byte("k")}
+	cmd := w.r.libs.byName["m"].commands[0]
+	w.ctx.Spec = &cmd.spec
+	w.ks.Begin(false)
+	defer w.ks.End()
+	if err := w.r.modules.call(&w.ctx, cmd); err != nil || w.ctx.DB.Len() != 1 {
+		t.Errorf("%v, %d keys", err, w.ctx.DB.Len())
+	}
+}
