@@ -175,7 +175,7 @@ func TestAbortedFailoverKeepsJobs(t *testing.T) {
 
 func TestJobsWithOldRelease(t *testing.T) {
 	if *release == "" {
-		t.Skip("needs -release")
+		t.Skip("runs only with -args -release BINARY")
 	}
 	old, own, other := startProgram(t, *release), startEvald(t), startEvald(t)
 	old.do("FUNCTION LOAD", shop)
