@@ -40,7 +40,7 @@ func (t *Tables) Full() bool { return t.disk.full.Load() }
 
 const (
 	lowDiskUnits = 4  // of a write buffer's size: what flushes and the WAL may need after writes are refused
-	maxTables    = 18 // a compaction writes the whole next level anew, and only a start reads tables: so many cost little
+	maxTables    = 18 // overlapping tables before a compaction, which rewrites the next level; only startup reads them
 	maxLogFile   = 64 << 20
 	minLogFile   = 256 << 10
 	maxLowDisk   = 1 << 30

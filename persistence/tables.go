@@ -316,7 +316,8 @@ func (t *Tables) pebbleOptions(readOnly bool) *pebble.Options {
 		BytesPerSync:               512 << 10,
 		CompactionConcurrencyRange: func() (int, int) { return 1, 2 },
 	}
-	o.Levels[0].BlockSize = 32 << 10                                      // rows are never looked up, and large blocks take less CPU time per row
+	// Rows are never looked up, and large blocks take less CPU time per row.
+	o.Levels[0].BlockSize = 32 << 10
 	o.Experimental.DisableIngestAsFlushable = func() bool { return true } // that needs Pebble's WAL
 	if !readOnly {                                                        // it serves one database
 		t.compactions.resting, t.compactions.hurry, t.compactions.lowDisk = t.opts.WillLoad, t.stop, &t.disk.refuse

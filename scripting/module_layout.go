@@ -41,7 +41,7 @@ func (s layoutSource) LoadRow(name, value []byte) error {
 	return nil
 }
 
-// SetRow ignores what it cannot read: this node goes on without these layouts.
+// SetRow skips a row that it cannot decode, so this node runs without the layouts in that row.
 func (s layoutSource) SetRow(name, value []byte) { _ = s.LoadRow(name, value) }
 func (s layoutSource) DropRow(name []byte)       { delete(s, string(name[1:])) }
 
