@@ -69,7 +69,7 @@ func Client(name string, libs []Library) ([]byte, error) {
 	for name, f := range l.funcs {
 		funcs[name] = f
 	}
-	t, err := template.New(l.template).Funcs(funcs).ParseFS(templates, strings.Replace(l.template, ".", "*.", 1))
+	t, err := template.New(l.template).Funcs(funcs).Funcs(l.names.errorFuncs(libs)).ParseFS(templates, strings.Replace(l.template, ".", "*.", 1))
 	if err != nil {
 		return nil, err
 	}

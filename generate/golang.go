@@ -32,6 +32,7 @@ func goNaming() naming {
 			return names
 		},
 		method: goName, input: goName, output: goName, joinsGroups: true,
+		failure: func(code string) string { return "Err" + code }, reserved: "ErrUnknownOutcome",
 	}
 }
 

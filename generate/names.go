@@ -67,7 +67,9 @@ type naming struct {
 	library               func(name string) []string       // at the top level
 	function              func(f scripts.Pattern) []string // at the top level
 	method, input, output func(name string) string
-	joinsGroups           bool // keys and arguments of one group share a row
+	failure               func(code string) string // the type of an error, from its code in Pascal case
+	reserved              string                   // names that such a type must not have
+	joinsGroups           bool                     // keys and arguments of one group share a row
 }
 
 // scopes records what each identifier stands for, and the first collision.

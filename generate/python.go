@@ -1,6 +1,7 @@
 package generate
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -32,6 +33,7 @@ func (m pyModule) naming() naming {
 			return names
 		},
 		method: pyName, input: pyArgument, output: pyName,
+		failure: func(code string) string { return code + "Error" }, reserved: pyReserved + " " + pyErrors,
 	}
 }
 
@@ -41,6 +43,13 @@ const (
 	// pyReserved are the capitalized names of Python and of the template.
 	pyReserved = "Any Callable False Iterable Literal NamedTuple None Sequence True TypeError TypeVar ValueError " +
 		"AsyncEvaldSender EvaldSender Exception RuntimeError UnknownOutcomeError"
+	// pyErrors are the built-in exceptions that the class of an error code could hide.
+	pyErrors = "ArithmeticError AssertionError AttributeError BrokenPipeError BufferError ChildProcessError " +
+		"ConnectionAbortedError ConnectionError ConnectionRefusedError ConnectionResetError EnvironmentError FileExistsError " +
+		"FileNotFoundError FloatingPointError ImportError IndentationError IndexError InterruptedError IsADirectoryError " +
+		"KeyError LookupError MemoryError ModuleNotFoundError NameError NotADirectoryError NotImplementedError OverflowError " +
+		"PermissionError ProcessLookupError RecursionError ReferenceError SyntaxError SystemError TabError TimeoutError " +
+		"UnboundLocalError UnicodeDecodeError UnicodeEncodeError UnicodeError UnicodeTranslateError ZeroDivisionError"
 )
 
 func pyClass(name string) string { return className(pascal(name), pyReserved) }
@@ -84,13 +93,43 @@ func pyType(p scripts.Param) string {
 	return "str"
 }
 
+// pyUnit returns the microseconds in the unit of a duration, and "0" for other types.
+func pyUnit(p scripts.Param) string {
+	return cmp.Or(map[string]string{"us": "1", "ms": "1000", "s": "1_000_000"}[p.Unit], "0")
+}
+
+func pyInput(p scripts.Param) string {
+	if pyUnit(p) != "0" {
+		return "int | timedelta"
+	}
+	return pyType(p)
+}
+
+// pyGiven returns the expression for an argument that does not repeat.
+func pyGiven(p scripts.Param) string {
+	if unit := pyUnit(p); unit != "0" {
+		return "_duration(" + pyArgument(p.Name) + ", " + unit + ")"
+	}
+	return pyArgument(p.Name)
+}
+
+// pyUnits returns the further arguments of _texts for parameters that repeat.
+func pyUnits(rest []scripts.Param) (units string) {
+	if slices.ContainsFunc(rest, func(p scripts.Param) bool { return pyUnit(p) != "0" }) {
+		for _, p := range rest {
+			units += ", " + pyUnit(p)
+		}
+	}
+	return units
+}
+
 // pySignature returns the keyword arguments of a call. Those without a default come first in any order of Python's
 // keywords, so their order is that of the function.
 func pySignature(p scripts.Pattern) string {
 	var b strings.Builder
 	for _, list := range [][]scripts.Param{p.Keys, p.Args} {
 		for _, q := range list {
-			kind := pyType(q)
+			kind := pyInput(q)
 			if q.Repeated {
 				kind = "Sequence[" + kind + "]"
 			}
@@ -107,7 +146,7 @@ func pySignature(p scripts.Pattern) string {
 		if group := split(list).rest; len(group) > 0 && group[0].Group != "" {
 			var kinds []string
 			for _, q := range group {
-				kinds = append(kinds, pyType(q))
+				kinds = append(kinds, pyInput(q))
 			}
 			fmt.Fprintf(&b, ", %s: Iterable[tuple[%s]]", pyArgument(group[0].Group), strings.Join(kinds, ", "))
 			if group[0].Optional {
@@ -170,22 +209,22 @@ func pyList(params []scripts.Param) string {
 	var words, options []string
 	p := split(params)
 	for _, q := range p.plain {
-		words = append(words, "_text("+pyArgument(q.Name)+")")
+		words = append(words, "_text("+pyGiven(q)+")")
 	}
 	for _, q := range p.optional {
 		fallback := "None"
 		if q.Default != "" {
 			fallback = `"` + q.Default + `"`
 		}
-		options = append(options, `("`+q.Name+`", `+pyArgument(q.Name)+", "+fallback+")")
+		options = append(options, `("`+q.Name+`", `+pyGiven(q)+", "+fallback+")")
 	}
 	if len(options) > 0 {
 		words = append(words, "*_up_to("+strings.Join(options, ", ")+")")
 	}
 	if len(p.rest) > 0 && p.rest[0].Group != "" {
-		words = append(words, "*(v for row in "+pyArgument(p.rest[0].Group)+" for v in _texts(row))")
+		words = append(words, "*(v for row in "+pyArgument(p.rest[0].Group)+" for v in _texts(row"+pyUnits(p.rest)+"))")
 	} else if len(p.rest) > 0 {
-		words = append(words, "*_texts("+pyArgument(p.rest[0].Name)+")")
+		words = append(words, "*_texts("+pyArgument(p.rest[0].Name)+pyUnits(p.rest)+")")
 	}
 	return "[" + strings.Join(words, ", ") + "]"
 }
@@ -214,16 +253,15 @@ func (m pyModule) readAll(p scripts.Pattern) string {
 func pyRead(p scripts.Param) string {
 	read := ""
 	switch {
-	case strings.Contains(p.Unit, "|"):
+	case outcomes(p.Unit):
 		var pairs []string
 		for c := range strings.SplitSeq(p.Unit, "|") {
-			sent, word, ok := strings.Cut(c, "=")
-			if !ok {
-				word = sent
-			}
+			sent, word, _ := strings.Cut(c, "=")
 			pairs = append(pairs, fmt.Sprintf("%q: %q", sent, word))
 		}
 		read = "r.word({" + strings.Join(pairs, ", ") + "})"
+	case words(p.Unit) != nil:
+		read = "r.choice()"
 	case p.Unit == "bool":
 		read = "r.boolean()"
 	case p.Unit == "number":

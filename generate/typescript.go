@@ -20,6 +20,8 @@ func tsNaming() naming {
 		library:  func(name string) []string { return []string{tsClass(name)} },
 		function: func(scripts.Pattern) []string { return nil },
 		method:   tsMethod, input: camel, output: camel,
+		failure:  func(code string) string { return code + "Error" },
+		reserved: "AggregateError EvalError RangeError ReferenceError SyntaxError TypeError UnknownOutcomeError",
 	}
 }
 

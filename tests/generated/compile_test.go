@@ -62,7 +62,7 @@ func randomLibrary(t *testing.T, rng *rand.Rand, name string) generate.Library {
 		params("arg", 0, "string", "ms", "bool", "number", "a|b-c")
 		b.WriteString(pick("", "-- @reply nil "+text()+"\n"))
 		params("reply", 1, "string", "s", "bool", "count", "a|b", "1=yes|-1=no")
-		fmt.Fprintf(&b, "-- @error BAD %s\n", text())
+		fmt.Fprintf(&b, "-- @error %s %s\n", pick("BAD", "BAD_", "TYPE", "FUNCTION", "UNKNOWN_OUTCOME", "ERR"), text())
 	}
 	functions, _, err := scripts.Describe(b.String())
 	if err != nil && strings.Contains(err.Error(), "duplicate name") {
@@ -77,7 +77,7 @@ func randomLibrary(t *testing.T, rng *rand.Rand, name string) generate.Library {
 func randomClients(t *testing.T, language, extension string) (paths []string) {
 	dir := t.TempDir()
 	rng := rand.New(rand.NewPCG(*headerSeed, 0))
-	names := strings.Fields("shop 2fa _ _1 call reader promise record string none any named_tuple JSON error shop")
+	names := strings.Fields("shop 2fa _ _1 call reader promise record string none any named_tuple JSON error shop bad_error err_bad function_error symbol")
 	for tries := 0; len(paths) < 2*len(names); tries++ {
 		source, err := generate.Client(language, []generate.Library{randomLibrary(t, rng, names[len(paths)%len(names)])})
 		if err != nil && strings.Contains(err.Error(), "would both be named") && tries < 300 {

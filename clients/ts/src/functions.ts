@@ -138,6 +138,58 @@ export function over(
   };
 }
 
+const recognized = new host.WeakSet();
+
+/**
+ * An error whose code the function's header declares. The object is still the driver's error, so `instanceof` holds for
+ * the driver's class too.
+ */
+export class FunctionError extends globalThis.Error {
+  readonly code: string = '';
+  static override [globalThis.Symbol.hasInstance](error: any): boolean {
+    if (!recognized.has(error)) return this.prototype.isPrototypeOf(error);
+    return this === FunctionError || new this().code === error.code;
+  }
+}
+
+/** The error CONFLICT of lb_create. */
+export class ConflictError extends FunctionError {
+  override readonly code = 'CONFLICT';
+}
+
+/** The error EXISTS of lb_rollover. */
+export class ExistsError extends FunctionError {
+  override readonly code = 'EXISTS';
+}
+
+/** The error NOBOARD of lb_around, lb_by_score, lb_merge, lb_page, lb_percentile, lb_rank, lb_ranks_for, lb_remove, lb_rollover, lb_score_at, lb_submit, lb_submit_many, lb_top, lb_trim. */
+export class NoboardError extends FunctionError {
+  override readonly code = 'NOBOARD';
+}
+
+/** The error OVERFLOW of seq_block. */
+export class OverflowError extends FunctionError {
+  override readonly code = 'OVERFLOW';
+}
+
+/** The error TOOMANY of lb_merge. */
+export class ToomanyError extends FunctionError {
+  override readonly code = 'TOOMANY';
+}
+
+/** The error UPGRADE of rwlock_write. */
+export class UpgradeError extends FunctionError {
+  override readonly code = 'UPGRADE';
+}
+
+function declared(...codes: string[]): (error: any) => never {
+  return (error) => {
+    const code = /^(?:ERR )?(\S*)/.exec(error?.message)?.[1] ?? ''; // a code without a text comes after ERR
+    if (codes.includes(code)) recognized.add(Object.assign(error, { code }));
+    throw error;
+  };
+}
+
 type Value = string | number | boolean;
 
 function text(v: Value): string {
@@ -198,7 +250,7 @@ class Reader {
   word<T extends Record<string, string>>(words: T): T[keyof T] {
     const n = this.text();
     const word = words[n];
-    if (word === undefined) throw new TypeError(`unexpected reply ${n}`);
+    if (typeof word !== 'string') throw new TypeError(`unexpected reply ${n}: the header does not declare it`);
     return word as T[keyof T];
   }
   all<T>(read: (r: Reader) => T): T[] {
@@ -883,7 +935,8 @@ export class Lock {
     /** ms: when to ask again */
     retry: number;
   }> {
-    const reply = await this.call('rwlock_write', [text(o.readers), text(o.writer), text(o.waiting)], [text(o.id), text(o.ttl), ...upTo([['wait', o.wait, '0']])], false);
+    const reply = await this.call('rwlock_write', [text(o.readers), text(o.writer), text(o.waiting)], [text(o.id), text(o.ttl), ...upTo([['wait', o.wait, '0']])], false)
+      .catch(declared('UPGRADE'));
     const r = new Reader(reply);
     return {
       held: r.bool(),
@@ -1624,7 +1677,8 @@ export class Leaderboard {
       meta: string | null;
     }[];
   }> {
-    const reply = await this.call('lb_around', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [text(o.member), text(o.before), text(o.after), ...upTo([['fill', o.fill, '1']])], true);
+    const reply = await this.call('lb_around', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [text(o.member), text(o.before), text(o.after), ...upTo([['fill', o.fill, '1']])], true)
+      .catch(declared('NOBOARD'));
     const r = new Reader(reply);
     return {
       total: r.number(),
@@ -1664,7 +1718,8 @@ export class Leaderboard {
       meta: string | null;
     }[];
   }> {
-    const reply = await this.call('lb_by_score', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [text(o.min), text(o.max), text(o.limit)], true);
+    const reply = await this.call('lb_by_score', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [text(o.min), text(o.max), text(o.limit)], true)
+      .catch(declared('NOBOARD'));
     const r = new Reader(reply);
     return {
       total: r.number(),
@@ -1695,7 +1750,8 @@ export class Leaderboard {
     /** ms: since 1970: when the whole board goes; 0 = never; default 0 */
     expireAt?: number;
   }): Promise<boolean> {
-    const reply = await this.call('lb_create', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [...upTo([['order', o.order, 'desc'], ['ranks', o.ranks, 'ordinal'], ['ties', o.ties, 'name'], ['cap', o.cap, '0'], ['expireAt', o.expireAt, '0']])], false);
+    const reply = await this.call('lb_create', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [...upTo([['order', o.order, 'desc'], ['ranks', o.ranks, 'ordinal'], ['ties', o.ties, 'name'], ['cap', o.cap, '0'], ['expireAt', o.expireAt, '0']])], false)
+      .catch(declared('CONFLICT'));
     const r = new Reader(reply);
     return r.bool();
   }
@@ -1746,7 +1802,8 @@ export class Leaderboard {
     /** one for each source */
     weights: readonly number[];
   }): Promise<number> {
-    const reply = await this.call('lb_merge', [...o.boards.map(text)], [text(o.aggregate), ...o.weights.map(text)], false);
+    const reply = await this.call('lb_merge', [...o.boards.map(text)], [text(o.aggregate), ...o.weights.map(text)], false)
+      .catch(declared('NOBOARD', 'TOOMANY'));
     const r = new Reader(reply);
     return r.number();
   }
@@ -1780,7 +1837,8 @@ export class Leaderboard {
       meta: string | null;
     }[];
   }> {
-    const reply = await this.call('lb_page', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [text(o.offset), text(o.count)], true);
+    const reply = await this.call('lb_page', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [text(o.offset), text(o.count)], true)
+      .catch(declared('NOBOARD'));
     const r = new Reader(reply);
     return {
       total: r.number(),
@@ -1809,7 +1867,8 @@ export class Leaderboard {
     /** members of the board */
     total: number;
   }> {
-    const reply = await this.call('lb_percentile', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [text(o.score)], true);
+    const reply = await this.call('lb_percentile', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [text(o.score)], true)
+      .catch(declared('NOBOARD'));
     const r = new Reader(reply);
     return {
       beats: r.number(),
@@ -1841,7 +1900,8 @@ export class Leaderboard {
     /** share of the others, in hundredths of a percent: floor(10000 * (N - competition rank) / (N - 1)); -1 = absent */
     beats: number;
   }> {
-    const reply = await this.call('lb_rank', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [text(o.member)], true);
+    const reply = await this.call('lb_rank', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [text(o.member)], true)
+      .catch(declared('NOBOARD'));
     const r = new Reader(reply);
     return {
       rank: r.number(),
@@ -1872,7 +1932,8 @@ export class Leaderboard {
       score: number | null;
     }[];
   }> {
-    const reply = await this.call('lb_ranks_for', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [...o.members.map(text)], true);
+    const reply = await this.call('lb_ranks_for', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [...o.members.map(text)], true)
+      .catch(declared('NOBOARD'));
     const r = new Reader(reply);
     return {
       rows: r.all((r) => ({ rank: r.number(), score: r.nil() ? null : r.number() })),
@@ -1894,7 +1955,8 @@ export class Leaderboard {
     /** 1 to 1000 */
     members: readonly string[];
   }): Promise<number> {
-    const reply = await this.call('lb_remove', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [...o.members.map(text)], false);
+    const reply = await this.call('lb_remove', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [...o.members.map(text)], false)
+      .catch(declared('NOBOARD'));
     const r = new Reader(reply);
     return r.number();
   }
@@ -1917,7 +1979,8 @@ export class Leaderboard {
     /** of the archive */
     members: number;
   }> {
-    const reply = await this.call('lb_rollover', [...o.boards.map(text)], [text(o.expire), ...upTo([['top', o.top, '0']])], false);
+    const reply = await this.call('lb_rollover', [...o.boards.map(text)], [text(o.expire), ...upTo([['top', o.top, '0']])], false)
+      .catch(declared('NOBOARD', 'EXISTS'));
     const r = new Reader(reply);
     return {
       archived: r.bool(),
@@ -1940,7 +2003,8 @@ export class Leaderboard {
     /** in hundredths of a percent, 0 (worst) to 10000 (best) */
     percentile: number;
   }): Promise<number | null> {
-    const reply = await this.call('lb_score_at', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [text(o.percentile)], true);
+    const reply = await this.call('lb_score_at', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [text(o.percentile)], true)
+      .catch(declared('NOBOARD'));
     const r = new Reader(reply);
     return r.nil() ? null : r.number();
   }
@@ -1976,7 +2040,8 @@ export class Leaderboard {
     /** members of the board */
     total: number;
   }> {
-    const reply = await this.call('lb_submit', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [text(o.member), text(o.score), ...upTo([['op', o.op, 'best'], ['meta', o.meta]])], false);
+    const reply = await this.call('lb_submit', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [text(o.member), text(o.score), ...upTo([['op', o.op, 'best'], ['meta', o.meta]])], false)
+      .catch(declared('NOBOARD'));
     const r = new Reader(reply);
     return {
       applied: r.bool(),
@@ -2008,7 +2073,8 @@ export class Leaderboard {
     /** of each score */
     applied: boolean[];
   }> {
-    const reply = await this.call('lb_submit_many', [...o.boards.map(text)], [text(o.op), ...o.scores.flatMap((row) => [text(row.board), text(row.member), text(row.score)])], false);
+    const reply = await this.call('lb_submit_many', [...o.boards.map(text)], [text(o.op), ...o.scores.flatMap((row) => [text(row.board), text(row.member), text(row.score)])], false)
+      .catch(declared('NOBOARD'));
     const r = new Reader(reply);
     return {
       applied: r.all((r) => r.bool()),
@@ -2042,7 +2108,8 @@ export class Leaderboard {
       meta: string | null;
     }[];
   }> {
-    const reply = await this.call('lb_top', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [...upTo([['count', o.count, '10']])], true);
+    const reply = await this.call('lb_top', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [...upTo([['count', o.count, '10']])], true)
+      .catch(declared('NOBOARD'));
     const r = new Reader(reply);
     return {
       total: r.number(),
@@ -2073,7 +2140,8 @@ export class Leaderboard {
     /** their names, worst first */
     members: string[];
   }> {
-    const reply = await this.call('lb_trim', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [text(o.keep), text(o.limit), ...upTo([['bound', o.bound]])], false);
+    const reply = await this.call('lb_trim', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [text(o.keep), text(o.limit), ...upTo([['bound', o.bound]])], false)
+      .catch(declared('NOBOARD'));
     const r = new Reader(reply);
     return {
       dropped: r.number(),
@@ -3520,7 +3588,8 @@ export class Util {
     /** number of the block */
     last: string;
   }> {
-    const reply = await this.call('seq_block', [text(o.counter)], [text(o.n)], false);
+    const reply = await this.call('seq_block', [text(o.counter)], [text(o.n)], false)
+      .catch(declared('OVERFLOW'));
     const r = new Reader(reply);
     return {
       first: r.text(),

@@ -9,15 +9,20 @@ import re
 import secrets
 import time
 from collections.abc import Callable, Iterable, Sequence
+from datetime import timedelta
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar
 
 _T = TypeVar("_T")
 
 try:
     from redis.exceptions import ConnectionError as _ConnectionError, TimeoutError as _TimeoutError
+    from redis.exceptions import ResponseError as _ResponseError
 except ImportError:  # another driver with execute_command
     if not TYPE_CHECKING:
         _ConnectionError, _TimeoutError = ConnectionError, TimeoutError
+
+        class _ResponseError(Exception):
+            pass
 
 
 class UnknownOutcomeError(_ConnectionError, _TimeoutError):
@@ -160,6 +165,84 @@ class AsyncEvaldSender:
         return await client.execute_command(command.encode().decode(), *words, target_nodes=node)
 
 
+class FunctionError(_ResponseError):
+    """An error whose code the function's header declares."""
+
+    code: str
+
+
+class ConflictError(FunctionError):
+    """The error CONFLICT of lb_create."""
+
+    code = "CONFLICT"
+
+
+class ExistsError(FunctionError):
+    """The error EXISTS of lb_rollover."""
+
+    code = "EXISTS"
+
+
+class NoboardError(FunctionError):
+    """The error NOBOARD of lb_around, lb_by_score, lb_merge, lb_page, lb_percentile, lb_rank, lb_ranks_for, lb_remove, lb_rollover, lb_score_at, lb_submit, lb_submit_many, lb_top, lb_trim."""
+
+    code = "NOBOARD"
+
+
+class OverflowError_(FunctionError):
+    """The error OVERFLOW of seq_block."""
+
+    code = "OVERFLOW"
+
+
+class ToomanyError(FunctionError):
+    """The error TOOMANY of lb_merge."""
+
+    code = "TOOMANY"
+
+
+class UpgradeError(FunctionError):
+    """The error UPGRADE of rwlock_write."""
+
+    code = "UPGRADE"
+
+
+_DECLARED: dict[str, list[type[FunctionError]]] = {
+    "rwlock_write": [UpgradeError],
+    "lb_around": [NoboardError],
+    "lb_by_score": [NoboardError],
+    "lb_create": [ConflictError],
+    "lb_merge": [NoboardError, ToomanyError],
+    "lb_page": [NoboardError],
+    "lb_percentile": [NoboardError],
+    "lb_rank": [NoboardError],
+    "lb_ranks_for": [NoboardError],
+    "lb_remove": [NoboardError],
+    "lb_rollover": [NoboardError, ExistsError],
+    "lb_score_at": [NoboardError],
+    "lb_submit": [NoboardError],
+    "lb_submit_many": [NoboardError],
+    "lb_top": [NoboardError],
+    "lb_trim": [NoboardError],
+    "seq_block": [OverflowError_],
+}
+
+
+def _raise_declared(function: str, error: Exception) -> None:
+    for kind in _DECLARED.get(function, ()):
+        if type(error) is _ResponseError and str(error).partition(" ")[0] == kind.code:
+            raise kind(*error.args) from None
+
+
+class _UndeclaredError(ValueError, KeyError):
+    __str__ = Exception.__str__  # without KeyError's quotes
+
+
+def _duration(value: Any, unit: int) -> Any:
+    """Converts a timedelta to units of so many microseconds, rounded up."""
+    return -(-value // timedelta(microseconds=unit)) if unit and isinstance(value, timedelta) else value
+
+
 def _text(value: Any) -> bytes:
     if isinstance(value, bytes):
         return value
@@ -170,10 +253,10 @@ def _text(value: Any) -> bytes:
     return str(value).encode(errors="surrogateescape")
 
 
-def _texts(values: Iterable[Any]) -> list[bytes]:
+def _texts(values: Iterable[Any], *units: int) -> list[bytes]:
     if isinstance(values, (str, bytes)):  # type checkers accept a str as a Sequence[str]
         raise TypeError("expected a list or tuple of values, not a single string")
-    return [_text(v) for v in values]
+    return [_text(_duration(v, units[i % len(units)]) if units else v) for i, v in enumerate(values)]
 
 
 def _up_to(*optional: tuple[str, Any, str | None]) -> list[Any]:
@@ -228,7 +311,13 @@ class _Reader:
         return float(self.next())
 
     def word(self, words: dict[str, _T]) -> _T:
-        return words[self.text()]
+        sent = self.text()
+        if sent not in words:
+            raise _UndeclaredError(f"unexpected reply {sent}: the header does not declare it")
+        return words[sent]
+
+    def choice(self) -> Any:
+        return self.text()  # also a word that a newer version of the function has added
 
     def all(self, read: Callable[[_Reader], _T]) -> list[_T]:
         out = []
@@ -585,15 +674,19 @@ class Lock:
         self._redis = redis if isinstance(redis, EvaldSender) else EvaldSender(redis)
 
     def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
-        return self._redis.execute_command(*_command(name, keys, args, reads))
+        try:
+            return self._redis.execute_command(*_command(name, keys, args, reads))
+        except _ResponseError as error:
+            _raise_declared(name, error)
+            raise
 
-    def barrier_arrive(self, *, barrier: str, channel: str | None = None, id: str, n: int, ttl: int) -> BarrierArrive:
+    def barrier_arrive(self, *, barrier: str, channel: str | None = None, id: str, n: int, ttl: int | timedelta) -> BarrierArrive:
         """Arrive at a barrier of n participants; the first makes it, the last wakes all."""
-        return _read_barrier_arrive(self._call("barrier_arrive", [_text(barrier), *_up_to(("channel", channel, None))], [_text(id), _text(n), _text(ttl)], False))
+        return _read_barrier_arrive(self._call("barrier_arrive", [_text(barrier), *_up_to(("channel", channel, None))], [_text(id), _text(n), _text(_duration(ttl, 1000))], False))
 
-    def fairlock_acquire(self, *, lock: str, queue: str, alive: str, seq: str, id: str, ttl: int, heartbeat: int) -> FairlockAcquire:
+    def fairlock_acquire(self, *, lock: str, queue: str, alive: str, seq: str, id: str, ttl: int | timedelta, heartbeat: int | timedelta) -> FairlockAcquire:
         """Take a lock in the order of first asking; call again within the heartbeat to keep the place."""
-        return _read_fairlock_acquire(self._call("fairlock_acquire", [_text(lock), _text(queue), _text(alive), _text(seq)], [_text(id), _text(ttl), _text(heartbeat)], False))
+        return _read_fairlock_acquire(self._call("fairlock_acquire", [_text(lock), _text(queue), _text(alive), _text(seq)], [_text(id), _text(_duration(ttl, 1000)), _text(_duration(heartbeat, 1000))], False))
 
     def fairlock_cancel(self, *, lock: str, queue: str, alive: str, id: str) -> bool:
         """Leave the queue of a fair lock.
@@ -611,25 +704,25 @@ class Lock:
         """Protect a resource: accept a fence only if no higher one was seen before."""
         return _read_fence_check(self._call("fence_check", [_text(mark)], [_text(fence)], False))
 
-    def fenced_set(self, *, mark: str, target: str, fence: int, value: str, ttl: int | None = None) -> FencedSet:
+    def fenced_set(self, *, mark: str, target: str, fence: int, value: str, ttl: int | timedelta | None = None) -> FencedSet:
         """Write a value only if the writer's fence is the highest seen: an owner that lost its lock cannot overwrite."""
-        return _read_fenced_set(self._call("fenced_set", [_text(mark), _text(target)], [_text(fence), _text(value), *_up_to(("ttl", ttl, None))], False))
+        return _read_fenced_set(self._call("fenced_set", [_text(mark), _text(target)], [_text(fence), _text(value), *_up_to(("ttl", _duration(ttl, 1000), None))], False))
 
     def latch_down(self, *, latch: str, channel: str | None = None, id: str) -> LatchDown:
         """Count a latch down, once for each participant, and wake those who wait when it opens."""
         return _read_latch_down(self._call("latch_down", [_text(latch), *_up_to(("channel", channel, None))], [_text(id)], False))
 
-    def latch_init(self, *, latch: str, n: int, ttl: int) -> LatchInit:
+    def latch_init(self, *, latch: str, n: int, ttl: int | timedelta) -> LatchInit:
         """Make a latch that opens when n participants have counted it down."""
-        return _read_latch_init(self._call("latch_init", [_text(latch)], [_text(n), _text(ttl)], False))
+        return _read_latch_init(self._call("latch_init", [_text(latch)], [_text(n), _text(_duration(ttl, 1000))], False))
 
     def latch_wait(self, *, latch: str) -> LatchWait:
         """Ask how many a latch or a barrier still waits for, and how long to wait before asking again."""
         return _read_latch_wait(self._call("latch_wait", [_text(latch)], [], True))
 
-    def leader_campaign(self, *, leader: str, epoch: str, id: str, ttl: int, meta: str | None = None) -> LeaderCampaign:
+    def leader_campaign(self, *, leader: str, epoch: str, id: str, ttl: int | timedelta, meta: str | None = None) -> LeaderCampaign:
         """Become or stay leader; every change of leader starts a new epoch, which serves as a fence."""
-        return _read_leader_campaign(self._call("leader_campaign", [_text(leader), _text(epoch)], [_text(id), _text(ttl), *_up_to(("meta", meta, None))], False))
+        return _read_leader_campaign(self._call("leader_campaign", [_text(leader), _text(epoch)], [_text(id), _text(_duration(ttl, 1000)), *_up_to(("meta", meta, None))], False))
 
     def leader_resign(self, *, leader: str, epoch: str, id: str) -> Literal["resigned", "taken", "absent"]:
         """Give up the leadership.
@@ -637,25 +730,25 @@ class Lock:
         Returns taken: another leads; absent: nobody does."""
         return _read_leader_resign(self._call("leader_resign", [_text(leader), _text(epoch)], [_text(id)], False))
 
-    def lock_acquire(self, *, lock: str, fence: str | None = None, token: str, ttl: int) -> LockAcquire:
+    def lock_acquire(self, *, lock: str, fence: str | None = None, token: str, ttl: int | timedelta) -> LockAcquire:
         """Take a mutex; for the token that holds it, renew it without ever shortening it."""
-        return _read_lock_acquire(self._call("lock_acquire", [_text(lock), *_up_to(("fence", fence, None))], [_text(token), _text(ttl)], False))
+        return _read_lock_acquire(self._call("lock_acquire", [_text(lock), *_up_to(("fence", fence, None))], [_text(token), _text(_duration(ttl, 1000))], False))
 
-    def lock_acquire_many(self, *, locks: Sequence[str], token: str, ttl: int) -> LockAcquireMany:
+    def lock_acquire_many(self, *, locks: Sequence[str], token: str, ttl: int | timedelta) -> LockAcquireMany:
         """Take several mutexes at once, all or none."""
-        return _read_lock_acquire_many(self._call("lock_acquire_many", [*_texts(locks)], [_text(token), _text(ttl)], False))
+        return _read_lock_acquire_many(self._call("lock_acquire_many", [*_texts(locks)], [_text(token), _text(_duration(ttl, 1000))], False))
 
-    def lock_extend(self, *, lock: str, token: str, ttl: int, max_until: int | None = None) -> LockExtend:
+    def lock_extend(self, *, lock: str, token: str, ttl: int | timedelta, max_until: int | timedelta | None = None) -> LockExtend:
         """Renew a mutex the caller holds. A lock that was lost stays lost."""
-        return _read_lock_extend(self._call("lock_extend", [_text(lock)], [_text(token), _text(ttl), *_up_to(("max_until", max_until, None))], False))
+        return _read_lock_extend(self._call("lock_extend", [_text(lock)], [_text(token), _text(_duration(ttl, 1000)), *_up_to(("max_until", _duration(max_until, 1000), None))], False))
 
-    def lock_extend_many(self, *, locks: Sequence[str], token: str, ttl: int) -> LockExtendMany:
+    def lock_extend_many(self, *, locks: Sequence[str], token: str, ttl: int | timedelta) -> LockExtendMany:
         """Renew several mutexes, if the caller still owns them all."""
-        return _read_lock_extend_many(self._call("lock_extend_many", [*_texts(locks)], [_text(token), _text(ttl)], False))
+        return _read_lock_extend_many(self._call("lock_extend_many", [*_texts(locks)], [_text(token), _text(_duration(ttl, 1000))], False))
 
-    def lock_force(self, *, lock: str, fence: str, channel: str | None = None, token: str, ttl: int) -> LockForce:
+    def lock_force(self, *, lock: str, fence: str, channel: str | None = None, token: str, ttl: int | timedelta) -> LockForce:
         """Take a mutex away from whoever holds it. Only the fence protects the resource from the former owner."""
-        return _read_lock_force(self._call("lock_force", [_text(lock), _text(fence), *_up_to(("channel", channel, None))], [_text(token), _text(ttl)], False))
+        return _read_lock_force(self._call("lock_force", [_text(lock), _text(fence), *_up_to(("channel", channel, None))], [_text(token), _text(_duration(ttl, 1000))], False))
 
     def lock_inspect(self, *, lock: str, fence: str | None = None) -> LockInspect:
         """See who holds a mutex, for how long, and the present fence."""
@@ -671,27 +764,27 @@ class Lock:
         """Release every one of several mutexes that the caller still owns."""
         return _read_lock_release_many(self._call("lock_release_many", [*_texts(locks)], [_text(token)], False))
 
-    def rlock_acquire(self, *, lock: str, channel: str | None = None, latch: str | None = None, owner: str, ttl: int, request: str | None = None, latch_ttl: int | None = None) -> RlockAcquire:
+    def rlock_acquire(self, *, lock: str, channel: str | None = None, latch: str | None = None, owner: str, ttl: int | timedelta, request: str | None = None, latch_ttl: int | timedelta | None = None) -> RlockAcquire:
         """Take a reentrant lock: its owner may take it again, and must release it as many times."""
-        return _read_rlock_acquire(self._call("rlock_acquire", [_text(lock), *_up_to(("channel", channel, None), ("latch", latch, None))], [_text(owner), _text(ttl), *_up_to(("request", request, None), ("latch_ttl", latch_ttl, None))], False))
+        return _read_rlock_acquire(self._call("rlock_acquire", [_text(lock), *_up_to(("channel", channel, None), ("latch", latch, None))], [_text(owner), _text(_duration(ttl, 1000)), *_up_to(("request", request, None), ("latch_ttl", _duration(latch_ttl, 1000), None))], False))
 
-    def rlock_extend(self, *, lock: str, owner: str, ttl: int) -> RlockExtend:
+    def rlock_extend(self, *, lock: str, owner: str, ttl: int | timedelta) -> RlockExtend:
         """Renew a reentrant lock the caller holds."""
-        return _read_rlock_extend(self._call("rlock_extend", [_text(lock)], [_text(owner), _text(ttl)], False))
+        return _read_rlock_extend(self._call("rlock_extend", [_text(lock)], [_text(owner), _text(_duration(ttl, 1000))], False))
 
-    def rlock_release(self, *, lock: str, channel: str | None = None, latch: str | None = None, owner: str, request: str | None = None, latch_ttl: int | None = None) -> int:
+    def rlock_release(self, *, lock: str, channel: str | None = None, latch: str | None = None, owner: str, request: str | None = None, latch_ttl: int | timedelta | None = None) -> int:
         """Release a reentrant lock once; the last release frees it and wakes a waiter.
 
         Returns releases that are still due, 0 = free now, -1 = the caller did not hold it."""
-        return _read_rlock_release(self._call("rlock_release", [_text(lock), *_up_to(("channel", channel, None), ("latch", latch, None))], [_text(owner), *_up_to(("request", request, None), ("latch_ttl", latch_ttl, None))], False))
+        return _read_rlock_release(self._call("rlock_release", [_text(lock), *_up_to(("channel", channel, None), ("latch", latch, None))], [_text(owner), *_up_to(("request", request, None), ("latch_ttl", _duration(latch_ttl, 1000), None))], False))
 
-    def rwlock_extend(self, *, readers: str, writer: str, waiting: str, id: str, ttl: int, mode: Literal["read", "write"]) -> RwlockExtend:
+    def rwlock_extend(self, *, readers: str, writer: str, waiting: str, id: str, ttl: int | timedelta, mode: Literal["read", "write"]) -> RwlockExtend:
         """Renew a read or write lock the caller holds. A lock that was lost stays lost."""
-        return _read_rwlock_extend(self._call("rwlock_extend", [_text(readers), _text(writer), _text(waiting)], [_text(id), _text(ttl), _text(mode)], False))
+        return _read_rwlock_extend(self._call("rwlock_extend", [_text(readers), _text(writer), _text(waiting)], [_text(id), _text(_duration(ttl, 1000)), _text(mode)], False))
 
-    def rwlock_read(self, *, readers: str, writer: str, waiting: str, id: str, ttl: int) -> RwlockRead:
+    def rwlock_read(self, *, readers: str, writer: str, waiting: str, id: str, ttl: int | timedelta) -> RwlockRead:
         """Take a read lock: many may read, none while a writer holds the lock or waits for it."""
-        return _read_rwlock_read(self._call("rwlock_read", [_text(readers), _text(writer), _text(waiting)], [_text(id), _text(ttl)], False))
+        return _read_rwlock_read(self._call("rwlock_read", [_text(readers), _text(writer), _text(waiting)], [_text(id), _text(_duration(ttl, 1000))], False))
 
     def rwlock_release(self, *, readers: str, writer: str, waiting: str, channel: str | None = None, id: str, mode: Literal["read", "write"]) -> Literal["released", "lost"]:
         """Release a read or write lock the caller holds and wake waiters.
@@ -699,23 +792,23 @@ class Lock:
         Returns lost: the caller did not hold it."""
         return _read_rwlock_release(self._call("rwlock_release", [_text(readers), _text(writer), _text(waiting), *_up_to(("channel", channel, None))], [_text(id), _text(mode)], False))
 
-    def rwlock_write(self, *, readers: str, writer: str, waiting: str, id: str, ttl: int, wait: int | None = None) -> RwlockWrite:
+    def rwlock_write(self, *, readers: str, writer: str, waiting: str, id: str, ttl: int | timedelta, wait: int | timedelta | None = None) -> RwlockWrite:
         """Take the write lock; while readers hold it, book the next turn so that new readers wait.
 
         Error UPGRADE: id holds a read lock: two readers that both wait to write would wait for ever."""
-        return _read_rwlock_write(self._call("rwlock_write", [_text(readers), _text(writer), _text(waiting)], [_text(id), _text(ttl), *_up_to(("wait", wait, "0"))], False))
+        return _read_rwlock_write(self._call("rwlock_write", [_text(readers), _text(writer), _text(waiting)], [_text(id), _text(_duration(ttl, 1000)), *_up_to(("wait", _duration(wait, 1000), "0"))], False))
 
-    def sem_acquire(self, *, holders: str, weights: str | None = None, id: str, max: int, weight: int, lease: int) -> SemAcquire:
+    def sem_acquire(self, *, holders: str, weights: str | None = None, id: str, max: int, weight: int, lease: int | timedelta) -> SemAcquire:
         """Take a permit of a counting semaphore; each permit has its own deadline, and the same id is one permit."""
-        return _read_sem_acquire(self._call("sem_acquire", [_text(holders), *_up_to(("weights", weights, None))], [_text(id), _text(max), _text(weight), _text(lease)], False))
+        return _read_sem_acquire(self._call("sem_acquire", [_text(holders), *_up_to(("weights", weights, None))], [_text(id), _text(max), _text(weight), _text(_duration(lease, 1000))], False))
 
     def sem_inspect(self, *, holders: str, weights: str | None = None) -> SemInspect:
         """See how many permits of a semaphore are in use."""
         return _read_sem_inspect(self._call("sem_inspect", [_text(holders), *_up_to(("weights", weights, None))], [], True))
 
-    def sem_refresh(self, *, holders: str, weights: str | None = None, id: str, lease: int) -> SemRefresh:
+    def sem_refresh(self, *, holders: str, weights: str | None = None, id: str, lease: int | timedelta) -> SemRefresh:
         """Renew a permit the caller holds. A permit that ran out stays lost."""
-        return _read_sem_refresh(self._call("sem_refresh", [_text(holders), *_up_to(("weights", weights, None))], [_text(id), _text(lease)], False))
+        return _read_sem_refresh(self._call("sem_refresh", [_text(holders), *_up_to(("weights", weights, None))], [_text(id), _text(_duration(lease, 1000))], False))
 
     def sem_release(self, *, holders: str, weights: str | None = None, id: str) -> Literal["released", "lost"]:
         """Give a permit back.
@@ -731,13 +824,17 @@ class AsyncLock:
         self._redis = redis if isinstance(redis, AsyncEvaldSender) else AsyncEvaldSender(redis)
 
     async def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
-        return await self._redis.execute_command(*_command(name, keys, args, reads))
+        try:
+            return await self._redis.execute_command(*_command(name, keys, args, reads))
+        except _ResponseError as error:
+            _raise_declared(name, error)
+            raise
 
-    async def barrier_arrive(self, *, barrier: str, channel: str | None = None, id: str, n: int, ttl: int) -> BarrierArrive:
-        return _read_barrier_arrive(await self._call("barrier_arrive", [_text(barrier), *_up_to(("channel", channel, None))], [_text(id), _text(n), _text(ttl)], False))
+    async def barrier_arrive(self, *, barrier: str, channel: str | None = None, id: str, n: int, ttl: int | timedelta) -> BarrierArrive:
+        return _read_barrier_arrive(await self._call("barrier_arrive", [_text(barrier), *_up_to(("channel", channel, None))], [_text(id), _text(n), _text(_duration(ttl, 1000))], False))
 
-    async def fairlock_acquire(self, *, lock: str, queue: str, alive: str, seq: str, id: str, ttl: int, heartbeat: int) -> FairlockAcquire:
-        return _read_fairlock_acquire(await self._call("fairlock_acquire", [_text(lock), _text(queue), _text(alive), _text(seq)], [_text(id), _text(ttl), _text(heartbeat)], False))
+    async def fairlock_acquire(self, *, lock: str, queue: str, alive: str, seq: str, id: str, ttl: int | timedelta, heartbeat: int | timedelta) -> FairlockAcquire:
+        return _read_fairlock_acquire(await self._call("fairlock_acquire", [_text(lock), _text(queue), _text(alive), _text(seq)], [_text(id), _text(_duration(ttl, 1000)), _text(_duration(heartbeat, 1000))], False))
 
     async def fairlock_cancel(self, *, lock: str, queue: str, alive: str, id: str) -> bool:
         return _read_fairlock_cancel(await self._call("fairlock_cancel", [_text(lock), _text(queue), _text(alive)], [_text(id)], False))
@@ -748,38 +845,38 @@ class AsyncLock:
     async def fence_check(self, *, mark: str, fence: int) -> FenceCheck:
         return _read_fence_check(await self._call("fence_check", [_text(mark)], [_text(fence)], False))
 
-    async def fenced_set(self, *, mark: str, target: str, fence: int, value: str, ttl: int | None = None) -> FencedSet:
-        return _read_fenced_set(await self._call("fenced_set", [_text(mark), _text(target)], [_text(fence), _text(value), *_up_to(("ttl", ttl, None))], False))
+    async def fenced_set(self, *, mark: str, target: str, fence: int, value: str, ttl: int | timedelta | None = None) -> FencedSet:
+        return _read_fenced_set(await self._call("fenced_set", [_text(mark), _text(target)], [_text(fence), _text(value), *_up_to(("ttl", _duration(ttl, 1000), None))], False))
 
     async def latch_down(self, *, latch: str, channel: str | None = None, id: str) -> LatchDown:
         return _read_latch_down(await self._call("latch_down", [_text(latch), *_up_to(("channel", channel, None))], [_text(id)], False))
 
-    async def latch_init(self, *, latch: str, n: int, ttl: int) -> LatchInit:
-        return _read_latch_init(await self._call("latch_init", [_text(latch)], [_text(n), _text(ttl)], False))
+    async def latch_init(self, *, latch: str, n: int, ttl: int | timedelta) -> LatchInit:
+        return _read_latch_init(await self._call("latch_init", [_text(latch)], [_text(n), _text(_duration(ttl, 1000))], False))
 
     async def latch_wait(self, *, latch: str) -> LatchWait:
         return _read_latch_wait(await self._call("latch_wait", [_text(latch)], [], True))
 
-    async def leader_campaign(self, *, leader: str, epoch: str, id: str, ttl: int, meta: str | None = None) -> LeaderCampaign:
-        return _read_leader_campaign(await self._call("leader_campaign", [_text(leader), _text(epoch)], [_text(id), _text(ttl), *_up_to(("meta", meta, None))], False))
+    async def leader_campaign(self, *, leader: str, epoch: str, id: str, ttl: int | timedelta, meta: str | None = None) -> LeaderCampaign:
+        return _read_leader_campaign(await self._call("leader_campaign", [_text(leader), _text(epoch)], [_text(id), _text(_duration(ttl, 1000)), *_up_to(("meta", meta, None))], False))
 
     async def leader_resign(self, *, leader: str, epoch: str, id: str) -> Literal["resigned", "taken", "absent"]:
         return _read_leader_resign(await self._call("leader_resign", [_text(leader), _text(epoch)], [_text(id)], False))
 
-    async def lock_acquire(self, *, lock: str, fence: str | None = None, token: str, ttl: int) -> LockAcquire:
-        return _read_lock_acquire(await self._call("lock_acquire", [_text(lock), *_up_to(("fence", fence, None))], [_text(token), _text(ttl)], False))
+    async def lock_acquire(self, *, lock: str, fence: str | None = None, token: str, ttl: int | timedelta) -> LockAcquire:
+        return _read_lock_acquire(await self._call("lock_acquire", [_text(lock), *_up_to(("fence", fence, None))], [_text(token), _text(_duration(ttl, 1000))], False))
 
-    async def lock_acquire_many(self, *, locks: Sequence[str], token: str, ttl: int) -> LockAcquireMany:
-        return _read_lock_acquire_many(await self._call("lock_acquire_many", [*_texts(locks)], [_text(token), _text(ttl)], False))
+    async def lock_acquire_many(self, *, locks: Sequence[str], token: str, ttl: int | timedelta) -> LockAcquireMany:
+        return _read_lock_acquire_many(await self._call("lock_acquire_many", [*_texts(locks)], [_text(token), _text(_duration(ttl, 1000))], False))
 
-    async def lock_extend(self, *, lock: str, token: str, ttl: int, max_until: int | None = None) -> LockExtend:
-        return _read_lock_extend(await self._call("lock_extend", [_text(lock)], [_text(token), _text(ttl), *_up_to(("max_until", max_until, None))], False))
+    async def lock_extend(self, *, lock: str, token: str, ttl: int | timedelta, max_until: int | timedelta | None = None) -> LockExtend:
+        return _read_lock_extend(await self._call("lock_extend", [_text(lock)], [_text(token), _text(_duration(ttl, 1000)), *_up_to(("max_until", _duration(max_until, 1000), None))], False))
 
-    async def lock_extend_many(self, *, locks: Sequence[str], token: str, ttl: int) -> LockExtendMany:
-        return _read_lock_extend_many(await self._call("lock_extend_many", [*_texts(locks)], [_text(token), _text(ttl)], False))
+    async def lock_extend_many(self, *, locks: Sequence[str], token: str, ttl: int | timedelta) -> LockExtendMany:
+        return _read_lock_extend_many(await self._call("lock_extend_many", [*_texts(locks)], [_text(token), _text(_duration(ttl, 1000))], False))
 
-    async def lock_force(self, *, lock: str, fence: str, channel: str | None = None, token: str, ttl: int) -> LockForce:
-        return _read_lock_force(await self._call("lock_force", [_text(lock), _text(fence), *_up_to(("channel", channel, None))], [_text(token), _text(ttl)], False))
+    async def lock_force(self, *, lock: str, fence: str, channel: str | None = None, token: str, ttl: int | timedelta) -> LockForce:
+        return _read_lock_force(await self._call("lock_force", [_text(lock), _text(fence), *_up_to(("channel", channel, None))], [_text(token), _text(_duration(ttl, 1000))], False))
 
     async def lock_inspect(self, *, lock: str, fence: str | None = None) -> LockInspect:
         return _read_lock_inspect(await self._call("lock_inspect", [_text(lock), *_up_to(("fence", fence, None))], [], True))
@@ -790,35 +887,35 @@ class AsyncLock:
     async def lock_release_many(self, *, locks: Sequence[str], token: str) -> LockReleaseMany:
         return _read_lock_release_many(await self._call("lock_release_many", [*_texts(locks)], [_text(token)], False))
 
-    async def rlock_acquire(self, *, lock: str, channel: str | None = None, latch: str | None = None, owner: str, ttl: int, request: str | None = None, latch_ttl: int | None = None) -> RlockAcquire:
-        return _read_rlock_acquire(await self._call("rlock_acquire", [_text(lock), *_up_to(("channel", channel, None), ("latch", latch, None))], [_text(owner), _text(ttl), *_up_to(("request", request, None), ("latch_ttl", latch_ttl, None))], False))
+    async def rlock_acquire(self, *, lock: str, channel: str | None = None, latch: str | None = None, owner: str, ttl: int | timedelta, request: str | None = None, latch_ttl: int | timedelta | None = None) -> RlockAcquire:
+        return _read_rlock_acquire(await self._call("rlock_acquire", [_text(lock), *_up_to(("channel", channel, None), ("latch", latch, None))], [_text(owner), _text(_duration(ttl, 1000)), *_up_to(("request", request, None), ("latch_ttl", _duration(latch_ttl, 1000), None))], False))
 
-    async def rlock_extend(self, *, lock: str, owner: str, ttl: int) -> RlockExtend:
-        return _read_rlock_extend(await self._call("rlock_extend", [_text(lock)], [_text(owner), _text(ttl)], False))
+    async def rlock_extend(self, *, lock: str, owner: str, ttl: int | timedelta) -> RlockExtend:
+        return _read_rlock_extend(await self._call("rlock_extend", [_text(lock)], [_text(owner), _text(_duration(ttl, 1000))], False))
 
-    async def rlock_release(self, *, lock: str, channel: str | None = None, latch: str | None = None, owner: str, request: str | None = None, latch_ttl: int | None = None) -> int:
-        return _read_rlock_release(await self._call("rlock_release", [_text(lock), *_up_to(("channel", channel, None), ("latch", latch, None))], [_text(owner), *_up_to(("request", request, None), ("latch_ttl", latch_ttl, None))], False))
+    async def rlock_release(self, *, lock: str, channel: str | None = None, latch: str | None = None, owner: str, request: str | None = None, latch_ttl: int | timedelta | None = None) -> int:
+        return _read_rlock_release(await self._call("rlock_release", [_text(lock), *_up_to(("channel", channel, None), ("latch", latch, None))], [_text(owner), *_up_to(("request", request, None), ("latch_ttl", _duration(latch_ttl, 1000), None))], False))
 
-    async def rwlock_extend(self, *, readers: str, writer: str, waiting: str, id: str, ttl: int, mode: Literal["read", "write"]) -> RwlockExtend:
-        return _read_rwlock_extend(await self._call("rwlock_extend", [_text(readers), _text(writer), _text(waiting)], [_text(id), _text(ttl), _text(mode)], False))
+    async def rwlock_extend(self, *, readers: str, writer: str, waiting: str, id: str, ttl: int | timedelta, mode: Literal["read", "write"]) -> RwlockExtend:
+        return _read_rwlock_extend(await self._call("rwlock_extend", [_text(readers), _text(writer), _text(waiting)], [_text(id), _text(_duration(ttl, 1000)), _text(mode)], False))
 
-    async def rwlock_read(self, *, readers: str, writer: str, waiting: str, id: str, ttl: int) -> RwlockRead:
-        return _read_rwlock_read(await self._call("rwlock_read", [_text(readers), _text(writer), _text(waiting)], [_text(id), _text(ttl)], False))
+    async def rwlock_read(self, *, readers: str, writer: str, waiting: str, id: str, ttl: int | timedelta) -> RwlockRead:
+        return _read_rwlock_read(await self._call("rwlock_read", [_text(readers), _text(writer), _text(waiting)], [_text(id), _text(_duration(ttl, 1000))], False))
 
     async def rwlock_release(self, *, readers: str, writer: str, waiting: str, channel: str | None = None, id: str, mode: Literal["read", "write"]) -> Literal["released", "lost"]:
         return _read_rwlock_release(await self._call("rwlock_release", [_text(readers), _text(writer), _text(waiting), *_up_to(("channel", channel, None))], [_text(id), _text(mode)], False))
 
-    async def rwlock_write(self, *, readers: str, writer: str, waiting: str, id: str, ttl: int, wait: int | None = None) -> RwlockWrite:
-        return _read_rwlock_write(await self._call("rwlock_write", [_text(readers), _text(writer), _text(waiting)], [_text(id), _text(ttl), *_up_to(("wait", wait, "0"))], False))
+    async def rwlock_write(self, *, readers: str, writer: str, waiting: str, id: str, ttl: int | timedelta, wait: int | timedelta | None = None) -> RwlockWrite:
+        return _read_rwlock_write(await self._call("rwlock_write", [_text(readers), _text(writer), _text(waiting)], [_text(id), _text(_duration(ttl, 1000)), *_up_to(("wait", _duration(wait, 1000), "0"))], False))
 
-    async def sem_acquire(self, *, holders: str, weights: str | None = None, id: str, max: int, weight: int, lease: int) -> SemAcquire:
-        return _read_sem_acquire(await self._call("sem_acquire", [_text(holders), *_up_to(("weights", weights, None))], [_text(id), _text(max), _text(weight), _text(lease)], False))
+    async def sem_acquire(self, *, holders: str, weights: str | None = None, id: str, max: int, weight: int, lease: int | timedelta) -> SemAcquire:
+        return _read_sem_acquire(await self._call("sem_acquire", [_text(holders), *_up_to(("weights", weights, None))], [_text(id), _text(max), _text(weight), _text(_duration(lease, 1000))], False))
 
     async def sem_inspect(self, *, holders: str, weights: str | None = None) -> SemInspect:
         return _read_sem_inspect(await self._call("sem_inspect", [_text(holders), *_up_to(("weights", weights, None))], [], True))
 
-    async def sem_refresh(self, *, holders: str, weights: str | None = None, id: str, lease: int) -> SemRefresh:
-        return _read_sem_refresh(await self._call("sem_refresh", [_text(holders), *_up_to(("weights", weights, None))], [_text(id), _text(lease)], False))
+    async def sem_refresh(self, *, holders: str, weights: str | None = None, id: str, lease: int | timedelta) -> SemRefresh:
+        return _read_sem_refresh(await self._call("sem_refresh", [_text(holders), *_up_to(("weights", weights, None))], [_text(id), _text(_duration(lease, 1000))], False))
 
     async def sem_release(self, *, holders: str, weights: str | None = None, id: str) -> Literal["released", "lost"]:
         return _read_sem_release(await self._call("sem_release", [_text(holders), *_up_to(("weights", weights, None))], [_text(id)], False))
@@ -1095,31 +1192,35 @@ class Ratelimit:
         self._redis = redis if isinstance(redis, EvaldSender) else EvaldSender(redis)
 
     def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
-        return self._redis.execute_command(*_command(name, keys, args, reads))
+        try:
+            return self._redis.execute_command(*_command(name, keys, args, reads))
+        except _ResponseError as error:
+            _raise_declared(name, error)
+            raise
 
-    def rl_at_most(self, *, key: str, max_burst: int, count: int, period: int, most: int) -> RlAtMost:
+    def rl_at_most(self, *, key: str, max_burst: int, count: int, period: int | timedelta, most: int) -> RlAtMost:
         """Take as many units as a GCRA limit has now, up to a number."""
-        return _read_rl_at_most(self._call("rl_at_most", [_text(key)], [_text(max_burst), _text(count), _text(period), _text(most)], False))
+        return _read_rl_at_most(self._call("rl_at_most", [_text(key)], [_text(max_burst), _text(count), _text(_duration(period, 1000)), _text(most)], False))
 
-    def rl_cancel(self, *, bucket: str, holds: str, costs: str, id: str, capacity: int, refill: int, interval: int) -> RlCancel:
+    def rl_cancel(self, *, bucket: str, holds: str, costs: str, id: str, capacity: int, refill: int, interval: int | timedelta) -> RlCancel:
         """End a hold of which nothing was used."""
-        return _read_rl_cancel(self._call("rl_cancel", [_text(bucket), _text(holds), _text(costs)], [_text(id), _text(capacity), _text(refill), _text(interval)], False))
+        return _read_rl_cancel(self._call("rl_cancel", [_text(bucket), _text(holds), _text(costs)], [_text(id), _text(capacity), _text(refill), _text(_duration(interval, 1000))], False))
 
-    def rl_concurrency(self, *, holders: str, id: str, max: int, lease: int, cost: bool | None = None) -> RlConcurrency:
+    def rl_concurrency(self, *, holders: str, id: str, max: int, lease: int | timedelta, cost: bool | None = None) -> RlConcurrency:
         """Limit calls in progress: each holds a slot until sem_release, or until its lease runs out."""
-        return _read_rl_concurrency(self._call("rl_concurrency", [_text(holders)], [_text(id), _text(max), _text(lease), *_up_to(("cost", cost, "1"))], False))
+        return _read_rl_concurrency(self._call("rl_concurrency", [_text(holders)], [_text(id), _text(max), _text(_duration(lease, 1000)), *_up_to(("cost", cost, "1"))], False))
 
-    def rl_fixed(self, *, key: str, receipt: str | None = None, limit: int, window: int, cost: int, aligned: bool | None = None) -> RlFixed:
+    def rl_fixed(self, *, key: str, receipt: str | None = None, limit: int, window: int | timedelta, cost: int, aligned: bool | None = None) -> RlFixed:
         """Limit calls per fixed window: cheapest, but up to twice the limit can pass around a window's edge."""
-        return _read_rl_fixed(self._call("rl_fixed", [_text(key), *_up_to(("receipt", receipt, None))], [_text(limit), _text(window), _text(cost), *_up_to(("aligned", aligned, "0"))], False))
+        return _read_rl_fixed(self._call("rl_fixed", [_text(key), *_up_to(("receipt", receipt, None))], [_text(limit), _text(_duration(window, 1000)), _text(cost), *_up_to(("aligned", aligned, "0"))], False))
 
-    def rl_gcra(self, *, key: str, receipt: str | None = None, max_burst: int, count: int, period: int, cost: int) -> RlGcra:
+    def rl_gcra(self, *, key: str, receipt: str | None = None, max_burst: int, count: int, period: int | timedelta, cost: int) -> RlGcra:
         """Limit calls evenly (GCRA): count per period, with bursts of up to max_burst + 1; the best default."""
-        return _read_rl_gcra(self._call("rl_gcra", [_text(key), *_up_to(("receipt", receipt, None))], [_text(max_burst), _text(count), _text(period), _text(cost)], False))
+        return _read_rl_gcra(self._call("rl_gcra", [_text(key), *_up_to(("receipt", receipt, None))], [_text(max_burst), _text(count), _text(_duration(period, 1000)), _text(cost)], False))
 
-    def rl_leaky(self, *, key: str, rate: int, period: int, max_delay: int, cost: int) -> RlLeaky:
+    def rl_leaky(self, *, key: str, rate: int, period: int | timedelta, max_delay: int | timedelta, cost: int) -> RlLeaky:
         """Space calls out evenly: each is told how long to wait before it may run (the leaky bucket as a queue)."""
-        return _read_rl_leaky(self._call("rl_leaky", [_text(key)], [_text(rate), _text(period), _text(max_delay), _text(cost)], False))
+        return _read_rl_leaky(self._call("rl_leaky", [_text(key)], [_text(rate), _text(_duration(period, 1000)), _text(_duration(max_delay, 1000)), _text(cost)], False))
 
     def rl_multi(self, *, keys: Sequence[str], limits: Iterable[tuple[Literal["fixed", "sliding_log", "sliding_counter", "token_bucket", "gcra"], int, int, int, int]]) -> RlMulti:
         """Check several limits of any algorithms in one call: all are charged, or none."""
@@ -1129,17 +1230,17 @@ class Ratelimit:
         """See the state of a limit of any algorithm without counting."""
         return _read_rl_peek(self._call("rl_peek", [_text(key)], [_text(algorithm), _text(a), _text(b), *_up_to(("c", c, "0"))], True))
 
-    def rl_penalty(self, *, strikes: str, block: str, limit: int, window: int, base: int, max: int, cost: bool | None = None) -> RlPenalty:
+    def rl_penalty(self, *, strikes: str, block: str, limit: int, window: int | timedelta, base: int | timedelta, max: int | timedelta, cost: bool | None = None) -> RlPenalty:
         """Block a caller for ever longer as its strikes (such as failed logins) add up."""
-        return _read_rl_penalty(self._call("rl_penalty", [_text(strikes), _text(block)], [_text(limit), _text(window), _text(base), _text(max), *_up_to(("cost", cost, "1"))], False))
+        return _read_rl_penalty(self._call("rl_penalty", [_text(strikes), _text(block)], [_text(limit), _text(_duration(window, 1000)), _text(_duration(base, 1000)), _text(_duration(max, 1000)), *_up_to(("cost", cost, "1"))], False))
 
     def rl_refund(self, *, key: str, receipt: str, algorithm: Literal["fixed", "sliding_log", "sliding_counter", "token_bucket", "gcra"], a: int, b: int, c: int | None = None) -> RlRefund:
         """Give back what an operation took, once: only what its receipt says, and only where it still counts."""
         return _read_rl_refund(self._call("rl_refund", [_text(key), _text(receipt)], [_text(algorithm), _text(a), _text(b), *_up_to(("c", c, "0"))], False))
 
-    def rl_reserve(self, *, bucket: str, holds: str, costs: str, id: str, estimate: int, capacity: int, refill: int, interval: int, hold: int) -> RlReserve:
+    def rl_reserve(self, *, bucket: str, holds: str, costs: str, id: str, estimate: int, capacity: int, refill: int, interval: int | timedelta, hold: int | timedelta) -> RlReserve:
         """Take an estimate from a token bucket and hold it until the real use is known (rl_settle, rl_cancel)."""
-        return _read_rl_reserve(self._call("rl_reserve", [_text(bucket), _text(holds), _text(costs)], [_text(id), _text(estimate), _text(capacity), _text(refill), _text(interval), _text(hold)], False))
+        return _read_rl_reserve(self._call("rl_reserve", [_text(bucket), _text(holds), _text(costs)], [_text(id), _text(estimate), _text(capacity), _text(refill), _text(_duration(interval, 1000)), _text(_duration(hold, 1000))], False))
 
     def rl_reset(self, *, limits: Sequence[str]) -> int:
         """Forget limits: the next call finds them fresh.
@@ -1147,21 +1248,21 @@ class Ratelimit:
         Returns how many there were."""
         return _read_rl_reset(self._call("rl_reset", [*_texts(limits)], [], False))
 
-    def rl_settle(self, *, bucket: str, holds: str, costs: str, id: str, actual: int, capacity: int, refill: int, interval: int) -> RlSettle:
+    def rl_settle(self, *, bucket: str, holds: str, costs: str, id: str, actual: int, capacity: int, refill: int, interval: int | timedelta) -> RlSettle:
         """End a hold at what was really used: the rest goes back, or the bucket goes into debt."""
-        return _read_rl_settle(self._call("rl_settle", [_text(bucket), _text(holds), _text(costs)], [_text(id), _text(actual), _text(capacity), _text(refill), _text(interval)], False))
+        return _read_rl_settle(self._call("rl_settle", [_text(bucket), _text(holds), _text(costs)], [_text(id), _text(actual), _text(capacity), _text(refill), _text(_duration(interval, 1000))], False))
 
-    def rl_sliding_counter(self, *, key: str, receipt: str | None = None, limit: int, window: int, cost: int) -> RlSlidingCounter:
+    def rl_sliding_counter(self, *, key: str, receipt: str | None = None, limit: int, window: int | timedelta, cost: int) -> RlSlidingCounter:
         """Limit calls in a sliding window, approximately, in constant space: two counts, the older one weighted."""
-        return _read_rl_sliding_counter(self._call("rl_sliding_counter", [_text(key), *_up_to(("receipt", receipt, None))], [_text(limit), _text(window), _text(cost)], False))
+        return _read_rl_sliding_counter(self._call("rl_sliding_counter", [_text(key), *_up_to(("receipt", receipt, None))], [_text(limit), _text(_duration(window, 1000)), _text(cost)], False))
 
-    def rl_sliding_log(self, *, key: str, receipt: str | None = None, limit: int, window: int, cost: int) -> RlSlidingLog:
+    def rl_sliding_log(self, *, key: str, receipt: str | None = None, limit: int, window: int | timedelta, cost: int) -> RlSlidingLog:
         """Limit calls in any window of time, exactly: every unit is logged with its time."""
-        return _read_rl_sliding_log(self._call("rl_sliding_log", [_text(key), *_up_to(("receipt", receipt, None))], [_text(limit), _text(window), _text(cost)], False))
+        return _read_rl_sliding_log(self._call("rl_sliding_log", [_text(key), *_up_to(("receipt", receipt, None))], [_text(limit), _text(_duration(window, 1000)), _text(cost)], False))
 
-    def rl_token_bucket(self, *, key: str, receipt: str | None = None, capacity: int, refill: int, interval: int, cost: int) -> RlTokenBucket:
+    def rl_token_bucket(self, *, key: str, receipt: str | None = None, capacity: int, refill: int, interval: int | timedelta, cost: int) -> RlTokenBucket:
         """Limit calls by a bucket that refills in steps: bursts up to the capacity, then the refill rate."""
-        return _read_rl_token_bucket(self._call("rl_token_bucket", [_text(key), *_up_to(("receipt", receipt, None))], [_text(capacity), _text(refill), _text(interval), _text(cost)], False))
+        return _read_rl_token_bucket(self._call("rl_token_bucket", [_text(key), *_up_to(("receipt", receipt, None))], [_text(capacity), _text(refill), _text(_duration(interval, 1000)), _text(cost)], False))
 
 
 class AsyncRatelimit:
@@ -1171,25 +1272,29 @@ class AsyncRatelimit:
         self._redis = redis if isinstance(redis, AsyncEvaldSender) else AsyncEvaldSender(redis)
 
     async def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
-        return await self._redis.execute_command(*_command(name, keys, args, reads))
+        try:
+            return await self._redis.execute_command(*_command(name, keys, args, reads))
+        except _ResponseError as error:
+            _raise_declared(name, error)
+            raise
 
-    async def rl_at_most(self, *, key: str, max_burst: int, count: int, period: int, most: int) -> RlAtMost:
-        return _read_rl_at_most(await self._call("rl_at_most", [_text(key)], [_text(max_burst), _text(count), _text(period), _text(most)], False))
+    async def rl_at_most(self, *, key: str, max_burst: int, count: int, period: int | timedelta, most: int) -> RlAtMost:
+        return _read_rl_at_most(await self._call("rl_at_most", [_text(key)], [_text(max_burst), _text(count), _text(_duration(period, 1000)), _text(most)], False))
 
-    async def rl_cancel(self, *, bucket: str, holds: str, costs: str, id: str, capacity: int, refill: int, interval: int) -> RlCancel:
-        return _read_rl_cancel(await self._call("rl_cancel", [_text(bucket), _text(holds), _text(costs)], [_text(id), _text(capacity), _text(refill), _text(interval)], False))
+    async def rl_cancel(self, *, bucket: str, holds: str, costs: str, id: str, capacity: int, refill: int, interval: int | timedelta) -> RlCancel:
+        return _read_rl_cancel(await self._call("rl_cancel", [_text(bucket), _text(holds), _text(costs)], [_text(id), _text(capacity), _text(refill), _text(_duration(interval, 1000))], False))
 
-    async def rl_concurrency(self, *, holders: str, id: str, max: int, lease: int, cost: bool | None = None) -> RlConcurrency:
-        return _read_rl_concurrency(await self._call("rl_concurrency", [_text(holders)], [_text(id), _text(max), _text(lease), *_up_to(("cost", cost, "1"))], False))
+    async def rl_concurrency(self, *, holders: str, id: str, max: int, lease: int | timedelta, cost: bool | None = None) -> RlConcurrency:
+        return _read_rl_concurrency(await self._call("rl_concurrency", [_text(holders)], [_text(id), _text(max), _text(_duration(lease, 1000)), *_up_to(("cost", cost, "1"))], False))
 
-    async def rl_fixed(self, *, key: str, receipt: str | None = None, limit: int, window: int, cost: int, aligned: bool | None = None) -> RlFixed:
-        return _read_rl_fixed(await self._call("rl_fixed", [_text(key), *_up_to(("receipt", receipt, None))], [_text(limit), _text(window), _text(cost), *_up_to(("aligned", aligned, "0"))], False))
+    async def rl_fixed(self, *, key: str, receipt: str | None = None, limit: int, window: int | timedelta, cost: int, aligned: bool | None = None) -> RlFixed:
+        return _read_rl_fixed(await self._call("rl_fixed", [_text(key), *_up_to(("receipt", receipt, None))], [_text(limit), _text(_duration(window, 1000)), _text(cost), *_up_to(("aligned", aligned, "0"))], False))
 
-    async def rl_gcra(self, *, key: str, receipt: str | None = None, max_burst: int, count: int, period: int, cost: int) -> RlGcra:
-        return _read_rl_gcra(await self._call("rl_gcra", [_text(key), *_up_to(("receipt", receipt, None))], [_text(max_burst), _text(count), _text(period), _text(cost)], False))
+    async def rl_gcra(self, *, key: str, receipt: str | None = None, max_burst: int, count: int, period: int | timedelta, cost: int) -> RlGcra:
+        return _read_rl_gcra(await self._call("rl_gcra", [_text(key), *_up_to(("receipt", receipt, None))], [_text(max_burst), _text(count), _text(_duration(period, 1000)), _text(cost)], False))
 
-    async def rl_leaky(self, *, key: str, rate: int, period: int, max_delay: int, cost: int) -> RlLeaky:
-        return _read_rl_leaky(await self._call("rl_leaky", [_text(key)], [_text(rate), _text(period), _text(max_delay), _text(cost)], False))
+    async def rl_leaky(self, *, key: str, rate: int, period: int | timedelta, max_delay: int | timedelta, cost: int) -> RlLeaky:
+        return _read_rl_leaky(await self._call("rl_leaky", [_text(key)], [_text(rate), _text(_duration(period, 1000)), _text(_duration(max_delay, 1000)), _text(cost)], False))
 
     async def rl_multi(self, *, keys: Sequence[str], limits: Iterable[tuple[Literal["fixed", "sliding_log", "sliding_counter", "token_bucket", "gcra"], int, int, int, int]]) -> RlMulti:
         return _read_rl_multi(await self._call("rl_multi", [*_texts(keys)], [*(v for row in limits for v in _texts(row))], False))
@@ -1197,29 +1302,29 @@ class AsyncRatelimit:
     async def rl_peek(self, *, key: str, algorithm: Literal["fixed", "sliding_log", "sliding_counter", "token_bucket", "gcra"], a: int, b: int, c: int | None = None) -> RlPeek:
         return _read_rl_peek(await self._call("rl_peek", [_text(key)], [_text(algorithm), _text(a), _text(b), *_up_to(("c", c, "0"))], True))
 
-    async def rl_penalty(self, *, strikes: str, block: str, limit: int, window: int, base: int, max: int, cost: bool | None = None) -> RlPenalty:
-        return _read_rl_penalty(await self._call("rl_penalty", [_text(strikes), _text(block)], [_text(limit), _text(window), _text(base), _text(max), *_up_to(("cost", cost, "1"))], False))
+    async def rl_penalty(self, *, strikes: str, block: str, limit: int, window: int | timedelta, base: int | timedelta, max: int | timedelta, cost: bool | None = None) -> RlPenalty:
+        return _read_rl_penalty(await self._call("rl_penalty", [_text(strikes), _text(block)], [_text(limit), _text(_duration(window, 1000)), _text(_duration(base, 1000)), _text(_duration(max, 1000)), *_up_to(("cost", cost, "1"))], False))
 
     async def rl_refund(self, *, key: str, receipt: str, algorithm: Literal["fixed", "sliding_log", "sliding_counter", "token_bucket", "gcra"], a: int, b: int, c: int | None = None) -> RlRefund:
         return _read_rl_refund(await self._call("rl_refund", [_text(key), _text(receipt)], [_text(algorithm), _text(a), _text(b), *_up_to(("c", c, "0"))], False))
 
-    async def rl_reserve(self, *, bucket: str, holds: str, costs: str, id: str, estimate: int, capacity: int, refill: int, interval: int, hold: int) -> RlReserve:
-        return _read_rl_reserve(await self._call("rl_reserve", [_text(bucket), _text(holds), _text(costs)], [_text(id), _text(estimate), _text(capacity), _text(refill), _text(interval), _text(hold)], False))
+    async def rl_reserve(self, *, bucket: str, holds: str, costs: str, id: str, estimate: int, capacity: int, refill: int, interval: int | timedelta, hold: int | timedelta) -> RlReserve:
+        return _read_rl_reserve(await self._call("rl_reserve", [_text(bucket), _text(holds), _text(costs)], [_text(id), _text(estimate), _text(capacity), _text(refill), _text(_duration(interval, 1000)), _text(_duration(hold, 1000))], False))
 
     async def rl_reset(self, *, limits: Sequence[str]) -> int:
         return _read_rl_reset(await self._call("rl_reset", [*_texts(limits)], [], False))
 
-    async def rl_settle(self, *, bucket: str, holds: str, costs: str, id: str, actual: int, capacity: int, refill: int, interval: int) -> RlSettle:
-        return _read_rl_settle(await self._call("rl_settle", [_text(bucket), _text(holds), _text(costs)], [_text(id), _text(actual), _text(capacity), _text(refill), _text(interval)], False))
+    async def rl_settle(self, *, bucket: str, holds: str, costs: str, id: str, actual: int, capacity: int, refill: int, interval: int | timedelta) -> RlSettle:
+        return _read_rl_settle(await self._call("rl_settle", [_text(bucket), _text(holds), _text(costs)], [_text(id), _text(actual), _text(capacity), _text(refill), _text(_duration(interval, 1000))], False))
 
-    async def rl_sliding_counter(self, *, key: str, receipt: str | None = None, limit: int, window: int, cost: int) -> RlSlidingCounter:
-        return _read_rl_sliding_counter(await self._call("rl_sliding_counter", [_text(key), *_up_to(("receipt", receipt, None))], [_text(limit), _text(window), _text(cost)], False))
+    async def rl_sliding_counter(self, *, key: str, receipt: str | None = None, limit: int, window: int | timedelta, cost: int) -> RlSlidingCounter:
+        return _read_rl_sliding_counter(await self._call("rl_sliding_counter", [_text(key), *_up_to(("receipt", receipt, None))], [_text(limit), _text(_duration(window, 1000)), _text(cost)], False))
 
-    async def rl_sliding_log(self, *, key: str, receipt: str | None = None, limit: int, window: int, cost: int) -> RlSlidingLog:
-        return _read_rl_sliding_log(await self._call("rl_sliding_log", [_text(key), *_up_to(("receipt", receipt, None))], [_text(limit), _text(window), _text(cost)], False))
+    async def rl_sliding_log(self, *, key: str, receipt: str | None = None, limit: int, window: int | timedelta, cost: int) -> RlSlidingLog:
+        return _read_rl_sliding_log(await self._call("rl_sliding_log", [_text(key), *_up_to(("receipt", receipt, None))], [_text(limit), _text(_duration(window, 1000)), _text(cost)], False))
 
-    async def rl_token_bucket(self, *, key: str, receipt: str | None = None, capacity: int, refill: int, interval: int, cost: int) -> RlTokenBucket:
-        return _read_rl_token_bucket(await self._call("rl_token_bucket", [_text(key), *_up_to(("receipt", receipt, None))], [_text(capacity), _text(refill), _text(interval), _text(cost)], False))
+    async def rl_token_bucket(self, *, key: str, receipt: str | None = None, capacity: int, refill: int, interval: int | timedelta, cost: int) -> RlTokenBucket:
+        return _read_rl_token_bucket(await self._call("rl_token_bucket", [_text(key), *_up_to(("receipt", receipt, None))], [_text(capacity), _text(refill), _text(_duration(interval, 1000)), _text(cost)], False))
 
 class LbAroundRow(NamedTuple):
     rank: int
@@ -1287,7 +1392,7 @@ def _read_lb_inspect(reply: Any) -> LbInspect | None:
     if reply is None:
         return None
     r = _Reader(reply)
-    return LbInspect(r.integer(), None if r.nil() else r.word({"desc": "desc", "asc": "asc"}), None if r.nil() else r.word({"ordinal": "ordinal", "competition": "competition", "dense": "dense"}), None if r.nil() else r.word({"name": "name", "first": "first"}))
+    return LbInspect(r.integer(), None if r.nil() else r.choice(), None if r.nil() else r.choice(), None if r.nil() else r.choice())
 
 
 def _read_lb_merge(reply: Any) -> int:
@@ -1454,7 +1559,11 @@ class Leaderboard:
         self._redis = redis if isinstance(redis, EvaldSender) else EvaldSender(redis)
 
     def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
-        return self._redis.execute_command(*_command(name, keys, args, reads))
+        try:
+            return self._redis.execute_command(*_command(name, keys, args, reads))
+        except _ResponseError as error:
+            _raise_declared(name, error)
+            raise
 
     def lb_around(self, *, board: str, info: str, scores: str | None = None, member: str, before: int, after: int, fill: bool | None = None) -> LbAround:
         """Read the rows around a member.
@@ -1468,13 +1577,13 @@ class Leaderboard:
         Error NOBOARD: the board was not made by lb_create."""
         return _read_lb_by_score(self._call("lb_by_score", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(min), _text(max), _text(limit)], True))
 
-    def lb_create(self, *, board: str, info: str, scores: str | None = None, order: Literal["desc", "asc"] | None = None, ranks: Literal["ordinal", "competition", "dense"] | None = None, ties: Literal["name", "first"] | None = None, cap: int | None = None, expire_at: int | None = None) -> bool:
+    def lb_create(self, *, board: str, info: str, scores: str | None = None, order: Literal["desc", "asc"] | None = None, ranks: Literal["ordinal", "competition", "dense"] | None = None, ties: Literal["name", "first"] | None = None, cap: int | None = None, expire_at: int | timedelta | None = None) -> bool:
         """Make a board with its options, or change those of a board that is there.
 
         Error CONFLICT: a board with members would get another order, other ties, or gain or lose dense ranks; or scores is in use.
 
         Returns false: it was there, and has these options now."""
-        return _read_lb_create(self._call("lb_create", [_text(board), _text(info), *_up_to(("scores", scores, None))], [*_up_to(("order", order, "desc"), ("ranks", ranks, "ordinal"), ("ties", ties, "name"), ("cap", cap, "0"), ("expire_at", expire_at, "0"))], False))
+        return _read_lb_create(self._call("lb_create", [_text(board), _text(info), *_up_to(("scores", scores, None))], [*_up_to(("order", order, "desc"), ("ranks", ranks, "ordinal"), ("ties", ties, "name"), ("cap", cap, "0"), ("expire_at", _duration(expire_at, 1000), "0"))], False))
 
     def lb_inspect(self, *, board: str, info: str, other: str | None = None) -> LbInspect | None:
         """Read the options of a board, or find out that there is none.
@@ -1524,13 +1633,13 @@ class Leaderboard:
         Returns how many there were."""
         return _read_lb_remove(self._call("lb_remove", [_text(board), _text(info), *_up_to(("scores", scores, None))], [*_texts(members)], False))
 
-    def lb_rollover(self, *, boards: Sequence[str], expire: int, top: int | None = None) -> LbRollover:
+    def lb_rollover(self, *, boards: Sequence[str], expire: int | timedelta, top: int | None = None) -> LbRollover:
         """End a season: the live board becomes the archive, and the next submission starts a new one.
 
         Error NOBOARD: the board was not made by lb_create.
 
         Error EXISTS: there are both a live board and an archive of that name."""
-        return _read_lb_rollover(self._call("lb_rollover", [*_texts(boards)], [_text(expire), *_up_to(("top", top, "0"))], False))
+        return _read_lb_rollover(self._call("lb_rollover", [*_texts(boards)], [_text(_duration(expire, 1000)), *_up_to(("top", top, "0"))], False))
 
     def lb_score_at(self, *, board: str, info: str, scores: str | None = None, percentile: int) -> float | None:
         """Read the score at a percentile, between two members by linear interpolation.
@@ -1572,7 +1681,11 @@ class AsyncLeaderboard:
         self._redis = redis if isinstance(redis, AsyncEvaldSender) else AsyncEvaldSender(redis)
 
     async def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
-        return await self._redis.execute_command(*_command(name, keys, args, reads))
+        try:
+            return await self._redis.execute_command(*_command(name, keys, args, reads))
+        except _ResponseError as error:
+            _raise_declared(name, error)
+            raise
 
     async def lb_around(self, *, board: str, info: str, scores: str | None = None, member: str, before: int, after: int, fill: bool | None = None) -> LbAround:
         return _read_lb_around(await self._call("lb_around", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(member), _text(before), _text(after), *_up_to(("fill", fill, "1"))], True))
@@ -1580,8 +1693,8 @@ class AsyncLeaderboard:
     async def lb_by_score(self, *, board: str, info: str, scores: str | None = None, min: float, max: float, limit: int) -> LbByScore:
         return _read_lb_by_score(await self._call("lb_by_score", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(min), _text(max), _text(limit)], True))
 
-    async def lb_create(self, *, board: str, info: str, scores: str | None = None, order: Literal["desc", "asc"] | None = None, ranks: Literal["ordinal", "competition", "dense"] | None = None, ties: Literal["name", "first"] | None = None, cap: int | None = None, expire_at: int | None = None) -> bool:
-        return _read_lb_create(await self._call("lb_create", [_text(board), _text(info), *_up_to(("scores", scores, None))], [*_up_to(("order", order, "desc"), ("ranks", ranks, "ordinal"), ("ties", ties, "name"), ("cap", cap, "0"), ("expire_at", expire_at, "0"))], False))
+    async def lb_create(self, *, board: str, info: str, scores: str | None = None, order: Literal["desc", "asc"] | None = None, ranks: Literal["ordinal", "competition", "dense"] | None = None, ties: Literal["name", "first"] | None = None, cap: int | None = None, expire_at: int | timedelta | None = None) -> bool:
+        return _read_lb_create(await self._call("lb_create", [_text(board), _text(info), *_up_to(("scores", scores, None))], [*_up_to(("order", order, "desc"), ("ranks", ranks, "ordinal"), ("ties", ties, "name"), ("cap", cap, "0"), ("expire_at", _duration(expire_at, 1000), "0"))], False))
 
     async def lb_inspect(self, *, board: str, info: str, other: str | None = None) -> LbInspect | None:
         return _read_lb_inspect(await self._call("lb_inspect", [_text(board), _text(info), *_up_to(("other", other, None))], [], True))
@@ -1604,8 +1717,8 @@ class AsyncLeaderboard:
     async def lb_remove(self, *, board: str, info: str, scores: str | None = None, members: Sequence[str]) -> int:
         return _read_lb_remove(await self._call("lb_remove", [_text(board), _text(info), *_up_to(("scores", scores, None))], [*_texts(members)], False))
 
-    async def lb_rollover(self, *, boards: Sequence[str], expire: int, top: int | None = None) -> LbRollover:
-        return _read_lb_rollover(await self._call("lb_rollover", [*_texts(boards)], [_text(expire), *_up_to(("top", top, "0"))], False))
+    async def lb_rollover(self, *, boards: Sequence[str], expire: int | timedelta, top: int | None = None) -> LbRollover:
+        return _read_lb_rollover(await self._call("lb_rollover", [*_texts(boards)], [_text(_duration(expire, 1000)), *_up_to(("top", top, "0"))], False))
 
     async def lb_score_at(self, *, board: str, info: str, scores: str | None = None, percentile: int) -> float | None:
         return _read_lb_score_at(await self._call("lb_score_at", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(percentile)], True))
@@ -1804,7 +1917,11 @@ class Session:
         self._redis = redis if isinstance(redis, EvaldSender) else EvaldSender(redis)
 
     def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
-        return self._redis.execute_command(*_command(name, keys, args, reads))
+        try:
+            return self._redis.execute_command(*_command(name, keys, args, reads))
+        except _ResponseError as error:
+            _raise_declared(name, error)
+            raise
 
     def sess_count(self, *, idx: str) -> int:
         """Count a user's sessions and clean the index.
@@ -1812,9 +1929,9 @@ class Session:
         Returns sessions."""
         return _read_sess_count(self._call("sess_count", [_text(idx)], [], False))
 
-    def sess_create(self, *, sess: str, idx: str, sid: str, idle: int, abs: int, max: int, policy: Literal["oldest", "lru", "reject"], fields: Iterable[tuple[str, str]] = ()) -> SessCreate:
+    def sess_create(self, *, sess: str, idx: str, sid: str, idle: int | timedelta, abs: int | timedelta, max: int, policy: Literal["oldest", "lru", "reject"], fields: Iterable[tuple[str, str]] = ()) -> SessCreate:
         """Start a session; beyond the cap of a user, end others or refuse."""
-        return _read_sess_create(self._call("sess_create", [_text(sess), _text(idx)], [_text(sid), _text(idle), _text(abs), _text(max), _text(policy), *(v for row in fields for v in _texts(row))], False))
+        return _read_sess_create(self._call("sess_create", [_text(sess), _text(idx)], [_text(sid), _text(_duration(idle, 1000)), _text(_duration(abs, 1000)), _text(max), _text(policy), *(v for row in fields for v in _texts(row))], False))
 
     def sess_destroy(self, *, sess: str, idx: str) -> bool:
         """End a session.
@@ -1848,33 +1965,33 @@ class Session:
         """List a user's sessions, the latest to expire first, and clean the index."""
         return _read_sess_list(self._call("sess_list", [_text(idx)], [_text(limit)], False))
 
-    def sess_read(self, *, sess: str, idx: str, touch: bool, idle: int, abs: int) -> SessRead | None:
+    def sess_read(self, *, sess: str, idx: str, touch: bool, idle: int | timedelta, abs: int | timedelta) -> SessRead | None:
         """Read a session as sess_get does, after applying the caller's current durations to it.
 
         None: there is no such session."""
-        return _read_sess_read(self._call("sess_read", [_text(sess), _text(idx)], [_text(touch), _text(idle), _text(abs)], False))
+        return _read_sess_read(self._call("sess_read", [_text(sess), _text(idx)], [_text(touch), _text(_duration(idle, 1000)), _text(_duration(abs, 1000))], False))
 
-    def sess_replace(self, *, sess: str, idx: str, old: str, sid: str, idle: int, abs: int, max: int, policy: Literal["oldest", "lru", "reject"], grace: int, fields: Iterable[tuple[str, str]] = ()) -> SessReplace:
+    def sess_replace(self, *, sess: str, idx: str, old: str, sid: str, idle: int | timedelta, abs: int | timedelta, max: int, policy: Literal["oldest", "lru", "reject"], grace: int | timedelta, fields: Iterable[tuple[str, str]] = ()) -> SessReplace:
         """Start a session and end another of the same user, whose place under the cap it takes: a repeated login."""
-        return _read_sess_replace(self._call("sess_replace", [_text(sess), _text(idx), _text(old)], [_text(sid), _text(idle), _text(abs), _text(max), _text(policy), _text(grace), *(v for row in fields for v in _texts(row))], False))
+        return _read_sess_replace(self._call("sess_replace", [_text(sess), _text(idx), _text(old)], [_text(sid), _text(_duration(idle, 1000)), _text(_duration(abs, 1000)), _text(max), _text(policy), _text(_duration(grace, 1000)), *(v for row in fields for v in _texts(row))], False))
 
-    def sess_retire(self, *, sess: str, idx: str, grace: int) -> bool:
+    def sess_retire(self, *, sess: str, idx: str, grace: int | timedelta) -> bool:
         """End the session from before a login, and mark its id so that a late request does not replace the new cookie.
 
         Returns false: there was none."""
-        return _read_sess_retire(self._call("sess_retire", [_text(sess), _text(idx)], [_text(grace)], False))
+        return _read_sess_retire(self._call("sess_retire", [_text(sess), _text(idx)], [_text(_duration(grace, 1000))], False))
 
-    def sess_rotate(self, *, old: str, new: str, idx: str, old_sid: str, new_sid: str, grace: int | None = None) -> SessRotate:
+    def sess_rotate(self, *, old: str, new: str, idx: str, old_sid: str, new_sid: str, grace: int | timedelta | None = None) -> SessRotate:
         """Give a session a new id, keeping its data, version, age and deadlines. Not for a login: see sess_retire."""
-        return _read_sess_rotate(self._call("sess_rotate", [_text(old), _text(new), _text(idx)], [_text(old_sid), _text(new_sid), *_up_to(("grace", grace, "0"))], False))
+        return _read_sess_rotate(self._call("sess_rotate", [_text(old), _text(new), _text(idx)], [_text(old_sid), _text(new_sid), *_up_to(("grace", _duration(grace, 1000), "0"))], False))
 
-    def sess_touch(self, *, sess: str, idx: str | None = None, idle: int) -> SessTouch:
+    def sess_touch(self, *, sess: str, idx: str | None = None, idle: int | timedelta) -> SessTouch:
         """Start a session's idle time anew, within its absolute deadline. Never creates one."""
-        return _read_sess_touch(self._call("sess_touch", [_text(sess), *_up_to(("idx", idx, None))], [_text(idle)], False))
+        return _read_sess_touch(self._call("sess_touch", [_text(sess), *_up_to(("idx", idx, None))], [_text(_duration(idle, 1000))], False))
 
-    def sess_update(self, *, sess: str, idx: str | None = None, expected: int, idle: int, nset: int, changes: Sequence[str]) -> SessUpdate:
+    def sess_update(self, *, sess: str, idx: str | None = None, expected: int, idle: int | timedelta, nset: int, changes: Sequence[str]) -> SessUpdate:
         """Change fields of a session if nobody else has since it was read. Never brings back one that has ended."""
-        return _read_sess_update(self._call("sess_update", [_text(sess), *_up_to(("idx", idx, None))], [_text(expected), _text(idle), _text(nset), *_texts(changes)], False))
+        return _read_sess_update(self._call("sess_update", [_text(sess), *_up_to(("idx", idx, None))], [_text(expected), _text(_duration(idle, 1000)), _text(nset), *_texts(changes)], False))
 
 
 class AsyncSession:
@@ -1884,13 +2001,17 @@ class AsyncSession:
         self._redis = redis if isinstance(redis, AsyncEvaldSender) else AsyncEvaldSender(redis)
 
     async def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
-        return await self._redis.execute_command(*_command(name, keys, args, reads))
+        try:
+            return await self._redis.execute_command(*_command(name, keys, args, reads))
+        except _ResponseError as error:
+            _raise_declared(name, error)
+            raise
 
     async def sess_count(self, *, idx: str) -> int:
         return _read_sess_count(await self._call("sess_count", [_text(idx)], [], False))
 
-    async def sess_create(self, *, sess: str, idx: str, sid: str, idle: int, abs: int, max: int, policy: Literal["oldest", "lru", "reject"], fields: Iterable[tuple[str, str]] = ()) -> SessCreate:
-        return _read_sess_create(await self._call("sess_create", [_text(sess), _text(idx)], [_text(sid), _text(idle), _text(abs), _text(max), _text(policy), *(v for row in fields for v in _texts(row))], False))
+    async def sess_create(self, *, sess: str, idx: str, sid: str, idle: int | timedelta, abs: int | timedelta, max: int, policy: Literal["oldest", "lru", "reject"], fields: Iterable[tuple[str, str]] = ()) -> SessCreate:
+        return _read_sess_create(await self._call("sess_create", [_text(sess), _text(idx)], [_text(sid), _text(_duration(idle, 1000)), _text(_duration(abs, 1000)), _text(max), _text(policy), *(v for row in fields for v in _texts(row))], False))
 
     async def sess_destroy(self, *, sess: str, idx: str) -> bool:
         return _read_sess_destroy(await self._call("sess_destroy", [_text(sess), _text(idx)], [], False))
@@ -1910,23 +2031,23 @@ class AsyncSession:
     async def sess_list(self, *, idx: str, limit: int) -> SessList:
         return _read_sess_list(await self._call("sess_list", [_text(idx)], [_text(limit)], False))
 
-    async def sess_read(self, *, sess: str, idx: str, touch: bool, idle: int, abs: int) -> SessRead | None:
-        return _read_sess_read(await self._call("sess_read", [_text(sess), _text(idx)], [_text(touch), _text(idle), _text(abs)], False))
+    async def sess_read(self, *, sess: str, idx: str, touch: bool, idle: int | timedelta, abs: int | timedelta) -> SessRead | None:
+        return _read_sess_read(await self._call("sess_read", [_text(sess), _text(idx)], [_text(touch), _text(_duration(idle, 1000)), _text(_duration(abs, 1000))], False))
 
-    async def sess_replace(self, *, sess: str, idx: str, old: str, sid: str, idle: int, abs: int, max: int, policy: Literal["oldest", "lru", "reject"], grace: int, fields: Iterable[tuple[str, str]] = ()) -> SessReplace:
-        return _read_sess_replace(await self._call("sess_replace", [_text(sess), _text(idx), _text(old)], [_text(sid), _text(idle), _text(abs), _text(max), _text(policy), _text(grace), *(v for row in fields for v in _texts(row))], False))
+    async def sess_replace(self, *, sess: str, idx: str, old: str, sid: str, idle: int | timedelta, abs: int | timedelta, max: int, policy: Literal["oldest", "lru", "reject"], grace: int | timedelta, fields: Iterable[tuple[str, str]] = ()) -> SessReplace:
+        return _read_sess_replace(await self._call("sess_replace", [_text(sess), _text(idx), _text(old)], [_text(sid), _text(_duration(idle, 1000)), _text(_duration(abs, 1000)), _text(max), _text(policy), _text(_duration(grace, 1000)), *(v for row in fields for v in _texts(row))], False))
 
-    async def sess_retire(self, *, sess: str, idx: str, grace: int) -> bool:
-        return _read_sess_retire(await self._call("sess_retire", [_text(sess), _text(idx)], [_text(grace)], False))
+    async def sess_retire(self, *, sess: str, idx: str, grace: int | timedelta) -> bool:
+        return _read_sess_retire(await self._call("sess_retire", [_text(sess), _text(idx)], [_text(_duration(grace, 1000))], False))
 
-    async def sess_rotate(self, *, old: str, new: str, idx: str, old_sid: str, new_sid: str, grace: int | None = None) -> SessRotate:
-        return _read_sess_rotate(await self._call("sess_rotate", [_text(old), _text(new), _text(idx)], [_text(old_sid), _text(new_sid), *_up_to(("grace", grace, "0"))], False))
+    async def sess_rotate(self, *, old: str, new: str, idx: str, old_sid: str, new_sid: str, grace: int | timedelta | None = None) -> SessRotate:
+        return _read_sess_rotate(await self._call("sess_rotate", [_text(old), _text(new), _text(idx)], [_text(old_sid), _text(new_sid), *_up_to(("grace", _duration(grace, 1000), "0"))], False))
 
-    async def sess_touch(self, *, sess: str, idx: str | None = None, idle: int) -> SessTouch:
-        return _read_sess_touch(await self._call("sess_touch", [_text(sess), *_up_to(("idx", idx, None))], [_text(idle)], False))
+    async def sess_touch(self, *, sess: str, idx: str | None = None, idle: int | timedelta) -> SessTouch:
+        return _read_sess_touch(await self._call("sess_touch", [_text(sess), *_up_to(("idx", idx, None))], [_text(_duration(idle, 1000))], False))
 
-    async def sess_update(self, *, sess: str, idx: str | None = None, expected: int, idle: int, nset: int, changes: Sequence[str]) -> SessUpdate:
-        return _read_sess_update(await self._call("sess_update", [_text(sess), *_up_to(("idx", idx, None))], [_text(expected), _text(idle), _text(nset), *_texts(changes)], False))
+    async def sess_update(self, *, sess: str, idx: str | None = None, expected: int, idle: int | timedelta, nset: int, changes: Sequence[str]) -> SessUpdate:
+        return _read_sess_update(await self._call("sess_update", [_text(sess), *_up_to(("idx", idx, None))], [_text(expected), _text(_duration(idle, 1000)), _text(nset), *_texts(changes)], False))
 
 def _read_cache_abandon(reply: Any) -> bool:
     r = _Reader(reply)
@@ -1972,7 +2093,7 @@ class CacheGetOrLease(NamedTuple):
 
 def _read_cache_get_or_lease(reply: Any) -> CacheGetOrLease:
     r = _Reader(reply)
-    return CacheGetOrLease(r.word({"hit": "hit", "stale": "stale", "miss": "miss", "wait": "wait", "negative": "negative"}), None if r.nil() else r.text(), r.boolean(), r.integer(), r.integer())
+    return CacheGetOrLease(r.choice(), None if r.nil() else r.text(), r.boolean(), r.integer(), r.integer())
 
 
 class CacheGetXfetch(NamedTuple):
@@ -2025,7 +2146,7 @@ class CacheMgetOrLease(NamedTuple):
 
 def _read_cache_mget_or_lease(reply: Any) -> CacheMgetOrLease:
     r = _Reader(reply)
-    return CacheMgetOrLease(r.all(lambda r: CacheMgetOrLeaseRow(r.word({"hit": "hit", "stale": "stale", "miss": "miss", "wait": "wait", "negative": "negative"}), None if r.nil() else r.text(), r.boolean(), r.integer(), r.integer())))
+    return CacheMgetOrLease(r.all(lambda r: CacheMgetOrLeaseRow(r.choice(), None if r.nil() else r.text(), r.boolean(), r.integer(), r.integer())))
 
 
 def _read_cache_renew(reply: Any) -> int:
@@ -2139,7 +2260,11 @@ class Cache:
         self._redis = redis if isinstance(redis, EvaldSender) else EvaldSender(redis)
 
     def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
-        return self._redis.execute_command(*_command(name, keys, args, reads))
+        try:
+            return self._redis.execute_command(*_command(name, keys, args, reads))
+        except _ResponseError as error:
+            _raise_declared(name, error)
+            raise
 
     def cache_abandon(self, *, entry: str, owner: str) -> bool:
         """Give the lease back without a value: loading failed, and another may try at once.
@@ -2147,67 +2272,67 @@ class Cache:
         Returns false: the caller had no lease."""
         return _read_cache_abandon(self._call("cache_abandon", [_text(entry)], [_text(owner)], False))
 
-    def cache_cas(self, *, entry: str, expected: int, value: str, ttl: int) -> CacheCas:
+    def cache_cas(self, *, entry: str, expected: int, value: str, ttl: int | timedelta) -> CacheCas:
         """Store a value if the entry still has the version that was read."""
-        return _read_cache_cas(self._call("cache_cas", [_text(entry)], [_text(expected), _text(value), _text(ttl)], False))
+        return _read_cache_cas(self._call("cache_cas", [_text(entry)], [_text(expected), _text(value), _text(_duration(ttl, 1000))], False))
 
-    def cache_fill(self, *, entry: str, channel: str | None = None, owner: str, value: str, ttl: int, stale: int, negative: bool, delta: int) -> CacheFill:
+    def cache_fill(self, *, entry: str, channel: str | None = None, owner: str, value: str, ttl: int | timedelta, stale: int | timedelta, negative: bool, delta: int | timedelta) -> CacheFill:
         """Store a loaded value, if the caller still has the lease: an invalidation in between took it away."""
-        return _read_cache_fill(self._call("cache_fill", [_text(entry), *_up_to(("channel", channel, None))], [_text(owner), _text(value), _text(ttl), _text(stale), _text(negative), _text(delta)], False))
+        return _read_cache_fill(self._call("cache_fill", [_text(entry), *_up_to(("channel", channel, None))], [_text(owner), _text(value), _text(_duration(ttl, 1000)), _text(_duration(stale, 1000)), _text(negative), _text(_duration(delta, 1000))], False))
 
-    def cache_get_or_lease(self, *, entry: str, stats: str | None = None, owner: str, lease: int, sample: int | None = None) -> CacheGetOrLease:
+    def cache_get_or_lease(self, *, entry: str, stats: str | None = None, owner: str, lease: int | timedelta, sample: int | None = None) -> CacheGetOrLease:
         """Read an entry; if it is missing or stale, one caller gets the lease to fill it and the others do not."""
-        return _read_cache_get_or_lease(self._call("cache_get_or_lease", [_text(entry), *_up_to(("stats", stats, None))], [_text(owner), _text(lease), *_up_to(("sample", sample, "1"))], False))
+        return _read_cache_get_or_lease(self._call("cache_get_or_lease", [_text(entry), *_up_to(("stats", stats, None))], [_text(owner), _text(_duration(lease, 1000)), *_up_to(("sample", sample, "1"))], False))
 
     def cache_get_xfetch(self, *, entry: str, beta: float, random: float | None = None) -> CacheGetXfetch:
         """Read an entry; a few callers are told to load it anew before it is stale, the more so the longer that takes."""
         return _read_cache_get_xfetch(self._call("cache_get_xfetch", [_text(entry)], [_text(beta), *_up_to(("random", random, None))], True))
 
-    def cache_invalidate(self, *, entry: str, mode: Literal["hard", "soft"], grace: int) -> bool:
+    def cache_invalidate(self, *, entry: str, mode: Literal["hard", "soft"], grace: int | timedelta) -> bool:
         """Say that the source has changed: a load that began before cannot fill the entry any more.
 
         Returns false: there was nothing."""
-        return _read_cache_invalidate(self._call("cache_invalidate", [_text(entry)], [_text(mode), _text(grace)], False))
+        return _read_cache_invalidate(self._call("cache_invalidate", [_text(entry)], [_text(mode), _text(_duration(grace, 1000))], False))
 
-    def cache_mfill(self, *, entries: Sequence[str], owner: str, ttl: int, stale: int, delta: int, values: Iterable[tuple[str, bool]]) -> CacheMfill:
+    def cache_mfill(self, *, entries: Sequence[str], owner: str, ttl: int | timedelta, stale: int | timedelta, delta: int | timedelta, values: Iterable[tuple[str, bool]]) -> CacheMfill:
         """Store several loaded values, each if the caller still has its lease; one that is lost does not stop the rest."""
-        return _read_cache_mfill(self._call("cache_mfill", [*_texts(entries)], [_text(owner), _text(ttl), _text(stale), _text(delta), *(v for row in values for v in _texts(row))], False))
+        return _read_cache_mfill(self._call("cache_mfill", [*_texts(entries)], [_text(owner), _text(_duration(ttl, 1000)), _text(_duration(stale, 1000)), _text(_duration(delta, 1000)), *(v for row in values for v in _texts(row))], False))
 
-    def cache_mget_or_lease(self, *, entries: Sequence[str], owner: str, lease: int) -> CacheMgetOrLease:
+    def cache_mget_or_lease(self, *, entries: Sequence[str], owner: str, lease: int | timedelta) -> CacheMgetOrLease:
         """Read several entries as cache_get_or_lease does, each with a lease of its own."""
-        return _read_cache_mget_or_lease(self._call("cache_mget_or_lease", [*_texts(entries)], [_text(owner), _text(lease)], False))
+        return _read_cache_mget_or_lease(self._call("cache_mget_or_lease", [*_texts(entries)], [_text(owner), _text(_duration(lease, 1000))], False))
 
-    def cache_renew(self, *, entries: Sequence[str], owner: str, lease: int) -> int:
+    def cache_renew(self, *, entries: Sequence[str], owner: str, lease: int | timedelta) -> int:
         """Extend the leases of a load that is still running, so that no other caller starts the same load.
 
         Returns leases that the caller still has; the others were revoked or taken over."""
-        return _read_cache_renew(self._call("cache_renew", [*_texts(entries)], [_text(owner), _text(lease)], False))
+        return _read_cache_renew(self._call("cache_renew", [*_texts(entries)], [_text(owner), _text(_duration(lease, 1000))], False))
 
-    def cache_set_if_newer(self, *, entry: str, version: int, value: str, ttl: int) -> CacheSetIfNewer:
+    def cache_set_if_newer(self, *, entry: str, version: int, value: str, ttl: int | timedelta) -> CacheSetIfNewer:
         """Store a value that has a version of its own (such as a row's), unless a newer one is there."""
-        return _read_cache_set_if_newer(self._call("cache_set_if_newer", [_text(entry)], [_text(version), _text(value), _text(ttl)], False))
+        return _read_cache_set_if_newer(self._call("cache_set_if_newer", [_text(entry)], [_text(version), _text(value), _text(_duration(ttl, 1000))], False))
 
     def cache_stats(self, *, stats: str) -> CacheStats:
         """Read how often cache_get_or_lease found each state, over all clients that name the same stats."""
         return _read_cache_stats(self._call("cache_stats", [_text(stats)], [], True))
 
-    def cache_tag_bump(self, *, tags: Sequence[str], keep: int) -> CacheTagBump:
+    def cache_tag_bump(self, *, tags: Sequence[str], keep: int | timedelta) -> CacheTagBump:
         """Make every entry with one of these tags stale, at once."""
-        return _read_cache_tag_bump(self._call("cache_tag_bump", [*_texts(tags)], [_text(keep)], False))
+        return _read_cache_tag_bump(self._call("cache_tag_bump", [*_texts(tags)], [_text(_duration(keep, 1000))], False))
 
     def cache_tag_get(self, *, entry: str, tags: Sequence[str]) -> CacheTagGet:
         """Read a value that depends on tags: nothing if one of them was bumped since it was stored."""
         return _read_cache_tag_get(self._call("cache_tag_get", [_text(entry), *_texts(tags)], [], True))
 
-    def cache_tag_set(self, *, entry: str, tags: Sequence[str], value: str, ttl: int, seen: Sequence[str] = ()) -> CacheTagSet:
+    def cache_tag_set(self, *, entry: str, tags: Sequence[str], value: str, ttl: int | timedelta, seen: Sequence[str] = ()) -> CacheTagSet:
         """Store a value that depends on tags, unless one of them was bumped since the value was asked for."""
-        return _read_cache_tag_set(self._call("cache_tag_set", [_text(entry), *_texts(tags)], [_text(value), _text(ttl), *_texts(seen)], False))
+        return _read_cache_tag_set(self._call("cache_tag_set", [_text(entry), *_texts(tags)], [_text(value), _text(_duration(ttl, 1000)), *_texts(seen)], False))
 
-    def cache_take_lease(self, *, entry: str, owner: str, lease: int) -> int:
+    def cache_take_lease(self, *, entry: str, owner: str, lease: int | timedelta) -> int:
         """Drop the value and take the lease from any holder, to store a value by cache_fill.
 
         Returns the new one."""
-        return _read_cache_take_lease(self._call("cache_take_lease", [_text(entry)], [_text(owner), _text(lease)], False))
+        return _read_cache_take_lease(self._call("cache_take_lease", [_text(entry)], [_text(owner), _text(_duration(lease, 1000))], False))
 
     def cache_wb_ack(self, *, values: str, dirty: str, id: str, version: int) -> Literal["done", "newer", "absent"]:
         """Write behind: a value has been written to its place; unless a newer one has come, it waits no more.
@@ -2215,15 +2340,15 @@ class Cache:
         Returns newer: a newer value waits and is due at once; absent: nothing waits."""
         return _read_cache_wb_ack(self._call("cache_wb_ack", [_text(values), _text(dirty)], [_text(id), _text(version)], False))
 
-    def cache_wb_put(self, *, values: str, dirty: str, id: str, value: str, delay: int) -> int:
+    def cache_wb_put(self, *, values: str, dirty: str, id: str, value: str, delay: int | timedelta) -> int:
         """Write behind: keep the newest value of an id until somebody has written it to its place.
 
         Returns of the value."""
-        return _read_cache_wb_put(self._call("cache_wb_put", [_text(values), _text(dirty)], [_text(id), _text(value), _text(delay)], False))
+        return _read_cache_wb_put(self._call("cache_wb_put", [_text(values), _text(dirty)], [_text(id), _text(value), _text(_duration(delay, 1000))], False))
 
-    def cache_wb_take(self, *, values: str, dirty: str, n: int, lease: int) -> CacheWbTake:
+    def cache_wb_take(self, *, values: str, dirty: str, n: int, lease: int | timedelta) -> CacheWbTake:
         """Write behind: take values that are due, to write them to their place; others get them again after the lease."""
-        return _read_cache_wb_take(self._call("cache_wb_take", [_text(values), _text(dirty)], [_text(n), _text(lease)], False))
+        return _read_cache_wb_take(self._call("cache_wb_take", [_text(values), _text(dirty)], [_text(n), _text(_duration(lease, 1000))], False))
 
 
 class AsyncCache:
@@ -2233,61 +2358,65 @@ class AsyncCache:
         self._redis = redis if isinstance(redis, AsyncEvaldSender) else AsyncEvaldSender(redis)
 
     async def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
-        return await self._redis.execute_command(*_command(name, keys, args, reads))
+        try:
+            return await self._redis.execute_command(*_command(name, keys, args, reads))
+        except _ResponseError as error:
+            _raise_declared(name, error)
+            raise
 
     async def cache_abandon(self, *, entry: str, owner: str) -> bool:
         return _read_cache_abandon(await self._call("cache_abandon", [_text(entry)], [_text(owner)], False))
 
-    async def cache_cas(self, *, entry: str, expected: int, value: str, ttl: int) -> CacheCas:
-        return _read_cache_cas(await self._call("cache_cas", [_text(entry)], [_text(expected), _text(value), _text(ttl)], False))
+    async def cache_cas(self, *, entry: str, expected: int, value: str, ttl: int | timedelta) -> CacheCas:
+        return _read_cache_cas(await self._call("cache_cas", [_text(entry)], [_text(expected), _text(value), _text(_duration(ttl, 1000))], False))
 
-    async def cache_fill(self, *, entry: str, channel: str | None = None, owner: str, value: str, ttl: int, stale: int, negative: bool, delta: int) -> CacheFill:
-        return _read_cache_fill(await self._call("cache_fill", [_text(entry), *_up_to(("channel", channel, None))], [_text(owner), _text(value), _text(ttl), _text(stale), _text(negative), _text(delta)], False))
+    async def cache_fill(self, *, entry: str, channel: str | None = None, owner: str, value: str, ttl: int | timedelta, stale: int | timedelta, negative: bool, delta: int | timedelta) -> CacheFill:
+        return _read_cache_fill(await self._call("cache_fill", [_text(entry), *_up_to(("channel", channel, None))], [_text(owner), _text(value), _text(_duration(ttl, 1000)), _text(_duration(stale, 1000)), _text(negative), _text(_duration(delta, 1000))], False))
 
-    async def cache_get_or_lease(self, *, entry: str, stats: str | None = None, owner: str, lease: int, sample: int | None = None) -> CacheGetOrLease:
-        return _read_cache_get_or_lease(await self._call("cache_get_or_lease", [_text(entry), *_up_to(("stats", stats, None))], [_text(owner), _text(lease), *_up_to(("sample", sample, "1"))], False))
+    async def cache_get_or_lease(self, *, entry: str, stats: str | None = None, owner: str, lease: int | timedelta, sample: int | None = None) -> CacheGetOrLease:
+        return _read_cache_get_or_lease(await self._call("cache_get_or_lease", [_text(entry), *_up_to(("stats", stats, None))], [_text(owner), _text(_duration(lease, 1000)), *_up_to(("sample", sample, "1"))], False))
 
     async def cache_get_xfetch(self, *, entry: str, beta: float, random: float | None = None) -> CacheGetXfetch:
         return _read_cache_get_xfetch(await self._call("cache_get_xfetch", [_text(entry)], [_text(beta), *_up_to(("random", random, None))], True))
 
-    async def cache_invalidate(self, *, entry: str, mode: Literal["hard", "soft"], grace: int) -> bool:
-        return _read_cache_invalidate(await self._call("cache_invalidate", [_text(entry)], [_text(mode), _text(grace)], False))
+    async def cache_invalidate(self, *, entry: str, mode: Literal["hard", "soft"], grace: int | timedelta) -> bool:
+        return _read_cache_invalidate(await self._call("cache_invalidate", [_text(entry)], [_text(mode), _text(_duration(grace, 1000))], False))
 
-    async def cache_mfill(self, *, entries: Sequence[str], owner: str, ttl: int, stale: int, delta: int, values: Iterable[tuple[str, bool]]) -> CacheMfill:
-        return _read_cache_mfill(await self._call("cache_mfill", [*_texts(entries)], [_text(owner), _text(ttl), _text(stale), _text(delta), *(v for row in values for v in _texts(row))], False))
+    async def cache_mfill(self, *, entries: Sequence[str], owner: str, ttl: int | timedelta, stale: int | timedelta, delta: int | timedelta, values: Iterable[tuple[str, bool]]) -> CacheMfill:
+        return _read_cache_mfill(await self._call("cache_mfill", [*_texts(entries)], [_text(owner), _text(_duration(ttl, 1000)), _text(_duration(stale, 1000)), _text(_duration(delta, 1000)), *(v for row in values for v in _texts(row))], False))
 
-    async def cache_mget_or_lease(self, *, entries: Sequence[str], owner: str, lease: int) -> CacheMgetOrLease:
-        return _read_cache_mget_or_lease(await self._call("cache_mget_or_lease", [*_texts(entries)], [_text(owner), _text(lease)], False))
+    async def cache_mget_or_lease(self, *, entries: Sequence[str], owner: str, lease: int | timedelta) -> CacheMgetOrLease:
+        return _read_cache_mget_or_lease(await self._call("cache_mget_or_lease", [*_texts(entries)], [_text(owner), _text(_duration(lease, 1000))], False))
 
-    async def cache_renew(self, *, entries: Sequence[str], owner: str, lease: int) -> int:
-        return _read_cache_renew(await self._call("cache_renew", [*_texts(entries)], [_text(owner), _text(lease)], False))
+    async def cache_renew(self, *, entries: Sequence[str], owner: str, lease: int | timedelta) -> int:
+        return _read_cache_renew(await self._call("cache_renew", [*_texts(entries)], [_text(owner), _text(_duration(lease, 1000))], False))
 
-    async def cache_set_if_newer(self, *, entry: str, version: int, value: str, ttl: int) -> CacheSetIfNewer:
-        return _read_cache_set_if_newer(await self._call("cache_set_if_newer", [_text(entry)], [_text(version), _text(value), _text(ttl)], False))
+    async def cache_set_if_newer(self, *, entry: str, version: int, value: str, ttl: int | timedelta) -> CacheSetIfNewer:
+        return _read_cache_set_if_newer(await self._call("cache_set_if_newer", [_text(entry)], [_text(version), _text(value), _text(_duration(ttl, 1000))], False))
 
     async def cache_stats(self, *, stats: str) -> CacheStats:
         return _read_cache_stats(await self._call("cache_stats", [_text(stats)], [], True))
 
-    async def cache_tag_bump(self, *, tags: Sequence[str], keep: int) -> CacheTagBump:
-        return _read_cache_tag_bump(await self._call("cache_tag_bump", [*_texts(tags)], [_text(keep)], False))
+    async def cache_tag_bump(self, *, tags: Sequence[str], keep: int | timedelta) -> CacheTagBump:
+        return _read_cache_tag_bump(await self._call("cache_tag_bump", [*_texts(tags)], [_text(_duration(keep, 1000))], False))
 
     async def cache_tag_get(self, *, entry: str, tags: Sequence[str]) -> CacheTagGet:
         return _read_cache_tag_get(await self._call("cache_tag_get", [_text(entry), *_texts(tags)], [], True))
 
-    async def cache_tag_set(self, *, entry: str, tags: Sequence[str], value: str, ttl: int, seen: Sequence[str] = ()) -> CacheTagSet:
-        return _read_cache_tag_set(await self._call("cache_tag_set", [_text(entry), *_texts(tags)], [_text(value), _text(ttl), *_texts(seen)], False))
+    async def cache_tag_set(self, *, entry: str, tags: Sequence[str], value: str, ttl: int | timedelta, seen: Sequence[str] = ()) -> CacheTagSet:
+        return _read_cache_tag_set(await self._call("cache_tag_set", [_text(entry), *_texts(tags)], [_text(value), _text(_duration(ttl, 1000)), *_texts(seen)], False))
 
-    async def cache_take_lease(self, *, entry: str, owner: str, lease: int) -> int:
-        return _read_cache_take_lease(await self._call("cache_take_lease", [_text(entry)], [_text(owner), _text(lease)], False))
+    async def cache_take_lease(self, *, entry: str, owner: str, lease: int | timedelta) -> int:
+        return _read_cache_take_lease(await self._call("cache_take_lease", [_text(entry)], [_text(owner), _text(_duration(lease, 1000))], False))
 
     async def cache_wb_ack(self, *, values: str, dirty: str, id: str, version: int) -> Literal["done", "newer", "absent"]:
         return _read_cache_wb_ack(await self._call("cache_wb_ack", [_text(values), _text(dirty)], [_text(id), _text(version)], False))
 
-    async def cache_wb_put(self, *, values: str, dirty: str, id: str, value: str, delay: int) -> int:
-        return _read_cache_wb_put(await self._call("cache_wb_put", [_text(values), _text(dirty)], [_text(id), _text(value), _text(delay)], False))
+    async def cache_wb_put(self, *, values: str, dirty: str, id: str, value: str, delay: int | timedelta) -> int:
+        return _read_cache_wb_put(await self._call("cache_wb_put", [_text(values), _text(dirty)], [_text(id), _text(value), _text(_duration(delay, 1000))], False))
 
-    async def cache_wb_take(self, *, values: str, dirty: str, n: int, lease: int) -> CacheWbTake:
-        return _read_cache_wb_take(await self._call("cache_wb_take", [_text(values), _text(dirty)], [_text(n), _text(lease)], False))
+    async def cache_wb_take(self, *, values: str, dirty: str, n: int, lease: int | timedelta) -> CacheWbTake:
+        return _read_cache_wb_take(await self._call("cache_wb_take", [_text(values), _text(dirty)], [_text(n), _text(_duration(lease, 1000))], False))
 
 class BloomAdd(NamedTuple):
     new: list[bool]
@@ -2389,7 +2518,7 @@ class IdemBegin(NamedTuple):
 
 def _read_idem_begin(reply: Any) -> IdemBegin:
     r = _Reader(reply)
-    return IdemBegin(r.word({"started": "started", "in_flight": "in_flight", "done": "done", "mismatch": "mismatch"}), r.integer(), r.text(), r.text())
+    return IdemBegin(r.choice(), r.integer(), r.text(), r.text())
 
 
 def _read_idem_complete(reply: Any) -> bool:
@@ -2565,35 +2694,39 @@ class Util:
         self._redis = redis if isinstance(redis, EvaldSender) else EvaldSender(redis)
 
     def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
-        return self._redis.execute_command(*_command(name, keys, args, reads))
+        try:
+            return self._redis.execute_command(*_command(name, keys, args, reads))
+        except _ResponseError as error:
+            _raise_declared(name, error)
+            raise
 
-    def bloom_add(self, *, current: str, previous: str, bits: int, hashes: int, ttl: int, ids: Sequence[str]) -> BloomAdd:
+    def bloom_add(self, *, current: str, previous: str, bits: int, hashes: int, ttl: int | timedelta, ids: Sequence[str]) -> BloomAdd:
         """Tell which ids came before within a time, and remember them, in constant space; a few new ids seem known."""
-        return _read_bloom_add(self._call("bloom_add", [_text(current), _text(previous)], [_text(bits), _text(hashes), _text(ttl), *_texts(ids)], False))
+        return _read_bloom_add(self._call("bloom_add", [_text(current), _text(previous)], [_text(bits), _text(hashes), _text(_duration(ttl, 1000)), *_texts(ids)], False))
 
     def bloom_check(self, *, current: str, previous: str, bits: int, hashes: int, ids: Sequence[str]) -> BloomCheck:
         """Tell which ids a sliding Bloom filter knows, without adding them."""
         return _read_bloom_check(self._call("bloom_check", [_text(current), _text(previous)], [_text(bits), _text(hashes), *_texts(ids)], True))
 
-    def counter_bounded(self, *, counter: str, by: int, min: int, max: int, ttl: int, saturate: bool) -> CounterBounded:
+    def counter_bounded(self, *, counter: str, by: int, min: int, max: int, ttl: int | timedelta, saturate: bool) -> CounterBounded:
         """Add to a counter that must stay between two bounds."""
-        return _read_counter_bounded(self._call("counter_bounded", [_text(counter)], [_text(by), _text(min), _text(max), _text(ttl), _text(saturate)], False))
+        return _read_counter_bounded(self._call("counter_bounded", [_text(counter)], [_text(by), _text(min), _text(max), _text(_duration(ttl, 1000)), _text(saturate)], False))
 
-    def counter_decay(self, *, counter: str, by: float, half_life: int) -> float:
+    def counter_decay(self, *, counter: str, by: float, half_life: int | timedelta) -> float:
         """Add to a counter that halves in every half-life: how much has happened lately.
 
         Returns after the call."""
-        return _read_counter_decay(self._call("counter_decay", [_text(counter)], [_text(by), _text(half_life)], False))
+        return _read_counter_decay(self._call("counter_decay", [_text(counter)], [_text(by), _text(_duration(half_life, 1000))], False))
 
-    def dedup_seen(self, *, seen: str, id: str, ttl: int) -> bool:
+    def dedup_seen(self, *, seen: str, id: str, ttl: int | timedelta) -> bool:
         """Tell whether an id came before within a time, and remember it.
 
         Returns false: it came before, and nothing was written."""
-        return _read_dedup_seen(self._call("dedup_seen", [_text(seen)], [_text(id), _text(ttl)], False))
+        return _read_dedup_seen(self._call("dedup_seen", [_text(seen)], [_text(id), _text(_duration(ttl, 1000))], False))
 
-    def hot_hit(self, *, counts: str, errors: str, item: str, weight: int, size: int, ttl: int) -> HotHit:
+    def hot_hit(self, *, counts: str, errors: str, item: str, weight: int, size: int, ttl: int | timedelta) -> HotHit:
         """Count a hit in a sketch of the most frequent items, of bounded size (space-saving)."""
-        return _read_hot_hit(self._call("hot_hit", [_text(counts), _text(errors)], [_text(item), _text(weight), _text(size), _text(ttl)], False))
+        return _read_hot_hit(self._call("hot_hit", [_text(counts), _text(errors)], [_text(item), _text(weight), _text(size), _text(_duration(ttl, 1000))], False))
 
     def hot_top(self, *, counts: str, errors: str, n: int) -> HotTop:
         """Read the most frequent items of a sketch."""
@@ -2609,19 +2742,19 @@ class Util:
         Returns false: the attempt is not the one that runs."""
         return _read_idem_abort(self._call("idem_abort", [_text(record)], [_text(token)], False))
 
-    def idem_begin(self, *, record: str, token: str, fingerprint: str, lock: int) -> IdemBegin:
+    def idem_begin(self, *, record: str, token: str, fingerprint: str, lock: int | timedelta) -> IdemBegin:
         """Begin a request that must take effect once; a repeated request learns how the first one went."""
-        return _read_idem_begin(self._call("idem_begin", [_text(record)], [_text(token), _text(fingerprint), _text(lock)], False))
+        return _read_idem_begin(self._call("idem_begin", [_text(record)], [_text(token), _text(fingerprint), _text(_duration(lock, 1000))], False))
 
-    def idem_complete(self, *, record: str, token: str, status: str, body: str, ttl: int) -> bool:
+    def idem_complete(self, *, record: str, token: str, status: str, body: str, ttl: int | timedelta) -> bool:
         """Keep the answer of a request for those that repeat it.
 
         Returns true, too, if the same attempt kept it before; false: it took too long and lost its turn."""
-        return _read_idem_complete(self._call("idem_complete", [_text(record)], [_text(token), _text(status), _text(body), _text(ttl)], False))
+        return _read_idem_complete(self._call("idem_complete", [_text(record)], [_text(token), _text(status), _text(body), _text(_duration(ttl, 1000))], False))
 
-    def once(self, *, mark: str, ttl: int, edge: Literal["leading", "quiet"] | None = None) -> Once:
+    def once(self, *, mark: str, ttl: int | timedelta, edge: Literal["leading", "quiet"] | None = None) -> Once:
         """Run something at most once in a time (leading), or only after a time without calls (quiet)."""
-        return _read_once(self._call("once", [_text(mark)], [_text(ttl), *_up_to(("edge", edge, "leading"))], False))
+        return _read_once(self._call("once", [_text(mark)], [_text(_duration(ttl, 1000)), *_up_to(("edge", edge, "leading"))], False))
 
     def queue_ack(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, id: str, try_: int) -> bool:
         """Say that a job is done.
@@ -2629,33 +2762,33 @@ class Util:
         Returns false: the lease was lost, and another has or had the job."""
         return _read_queue_ack(self._call("queue_ack", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(id), _text(try_)], False))
 
-    def queue_add(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, id: str, delay: int, prio: int, max_tries: int, payload: str, replace_dead: bool | None = None) -> Literal["added", "duplicate", "dead"]:
+    def queue_add(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, id: str, delay: int | timedelta, prio: int, max_tries: int, payload: str, replace_dead: bool | None = None) -> Literal["added", "duplicate", "dead"]:
         """Add a job to a queue, to run now or later, and tell a duplicate from a job that a dead one blocks.
 
         Returns duplicate: the id waits or runs; dead: a dead job has it, and nothing will run."""
-        return _read_queue_add(self._call("queue_add", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(id), _text(delay), _text(prio), _text(max_tries), _text(payload), *_up_to(("replace_dead", replace_dead, "0"))], False))
+        return _read_queue_add(self._call("queue_add", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(id), _text(_duration(delay, 1000)), _text(prio), _text(max_tries), _text(payload), *_up_to(("replace_dead", replace_dead, "0"))], False))
 
-    def queue_claim(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, n: int, lease: int) -> QueueClaim:
+    def queue_claim(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, n: int, lease: int | timedelta) -> QueueClaim:
         """Take jobs to run: those whose time has come join the queue first, then the first n are leased."""
-        return _read_queue_claim(self._call("queue_claim", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(n), _text(lease)], False))
+        return _read_queue_claim(self._call("queue_claim", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(n), _text(_duration(lease, 1000))], False))
 
-    def queue_extend(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, id: str, try_: int, lease: int) -> QueueExtend:
+    def queue_extend(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, id: str, try_: int, lease: int | timedelta) -> QueueExtend:
         """Keep a job that takes longer than its lease."""
-        return _read_queue_extend(self._call("queue_extend", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(id), _text(try_), _text(lease)], False))
+        return _read_queue_extend(self._call("queue_extend", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(id), _text(try_), _text(_duration(lease, 1000))], False))
 
-    def queue_lease(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, n: int, lease: int) -> QueueLease:
+    def queue_lease(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, n: int, lease: int | timedelta) -> QueueLease:
         """Take jobs to run, as queue_claim does, each with a lease number that never repeats."""
-        return _read_queue_lease(self._call("queue_lease", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(n), _text(lease)], False))
+        return _read_queue_lease(self._call("queue_lease", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(n), _text(_duration(lease, 1000))], False))
 
-    def queue_nack(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, id: str, try_: int, delay: int) -> QueueNack:
+    def queue_nack(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, id: str, try_: int, delay: int | timedelta) -> QueueNack:
         """Say that a job failed: it is tried again after a delay, or is dead when it has no tries left."""
-        return _read_queue_nack(self._call("queue_nack", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(id), _text(try_), _text(delay)], False))
+        return _read_queue_nack(self._call("queue_nack", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(id), _text(try_), _text(_duration(delay, 1000))], False))
 
-    def queue_push(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, id: str, delay: int, prio: int, max_tries: int, payload: str) -> bool:
+    def queue_push(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, id: str, delay: int | timedelta, prio: int, max_tries: int, payload: str) -> bool:
         """Add a job to a queue, to run now or later; a job whose id is in the queue already is not added again.
 
         Returns false: it is there already, perhaps dead; queue_add tells which."""
-        return _read_queue_push(self._call("queue_push", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(id), _text(delay), _text(prio), _text(max_tries), _text(payload)], False))
+        return _read_queue_push(self._call("queue_push", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(id), _text(_duration(delay, 1000)), _text(prio), _text(max_tries), _text(payload)], False))
 
     def queue_reap(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, n: int) -> QueueReap:
         """Put jobs whose lease ran out back into the queue, last among their priority, or among the dead."""
@@ -2687,9 +2820,9 @@ class Util:
         """Give back the units of holds that ran out."""
         return _read_stock_reap(self._call("stock_reap", [_text(stock), _text(holds), _text(qty)], [_text(n)], False))
 
-    def stock_reserve(self, *, stock: str, holds: str, qty: str, id: str, n: int, hold: int) -> StockReserve:
+    def stock_reserve(self, *, stock: str, holds: str, qty: str, id: str, n: int, hold: int | timedelta) -> StockReserve:
         """Hold units of a stock for a time; commit sells them, cancel or the end of that time gives them back."""
-        return _read_stock_reserve(self._call("stock_reserve", [_text(stock), _text(holds), _text(qty)], [_text(id), _text(n), _text(hold)], False))
+        return _read_stock_reserve(self._call("stock_reserve", [_text(stock), _text(holds), _text(qty)], [_text(id), _text(n), _text(_duration(hold, 1000))], False))
 
 
 class AsyncUtil:
@@ -2699,25 +2832,29 @@ class AsyncUtil:
         self._redis = redis if isinstance(redis, AsyncEvaldSender) else AsyncEvaldSender(redis)
 
     async def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
-        return await self._redis.execute_command(*_command(name, keys, args, reads))
+        try:
+            return await self._redis.execute_command(*_command(name, keys, args, reads))
+        except _ResponseError as error:
+            _raise_declared(name, error)
+            raise
 
-    async def bloom_add(self, *, current: str, previous: str, bits: int, hashes: int, ttl: int, ids: Sequence[str]) -> BloomAdd:
-        return _read_bloom_add(await self._call("bloom_add", [_text(current), _text(previous)], [_text(bits), _text(hashes), _text(ttl), *_texts(ids)], False))
+    async def bloom_add(self, *, current: str, previous: str, bits: int, hashes: int, ttl: int | timedelta, ids: Sequence[str]) -> BloomAdd:
+        return _read_bloom_add(await self._call("bloom_add", [_text(current), _text(previous)], [_text(bits), _text(hashes), _text(_duration(ttl, 1000)), *_texts(ids)], False))
 
     async def bloom_check(self, *, current: str, previous: str, bits: int, hashes: int, ids: Sequence[str]) -> BloomCheck:
         return _read_bloom_check(await self._call("bloom_check", [_text(current), _text(previous)], [_text(bits), _text(hashes), *_texts(ids)], True))
 
-    async def counter_bounded(self, *, counter: str, by: int, min: int, max: int, ttl: int, saturate: bool) -> CounterBounded:
-        return _read_counter_bounded(await self._call("counter_bounded", [_text(counter)], [_text(by), _text(min), _text(max), _text(ttl), _text(saturate)], False))
+    async def counter_bounded(self, *, counter: str, by: int, min: int, max: int, ttl: int | timedelta, saturate: bool) -> CounterBounded:
+        return _read_counter_bounded(await self._call("counter_bounded", [_text(counter)], [_text(by), _text(min), _text(max), _text(_duration(ttl, 1000)), _text(saturate)], False))
 
-    async def counter_decay(self, *, counter: str, by: float, half_life: int) -> float:
-        return _read_counter_decay(await self._call("counter_decay", [_text(counter)], [_text(by), _text(half_life)], False))
+    async def counter_decay(self, *, counter: str, by: float, half_life: int | timedelta) -> float:
+        return _read_counter_decay(await self._call("counter_decay", [_text(counter)], [_text(by), _text(_duration(half_life, 1000))], False))
 
-    async def dedup_seen(self, *, seen: str, id: str, ttl: int) -> bool:
-        return _read_dedup_seen(await self._call("dedup_seen", [_text(seen)], [_text(id), _text(ttl)], False))
+    async def dedup_seen(self, *, seen: str, id: str, ttl: int | timedelta) -> bool:
+        return _read_dedup_seen(await self._call("dedup_seen", [_text(seen)], [_text(id), _text(_duration(ttl, 1000))], False))
 
-    async def hot_hit(self, *, counts: str, errors: str, item: str, weight: int, size: int, ttl: int) -> HotHit:
-        return _read_hot_hit(await self._call("hot_hit", [_text(counts), _text(errors)], [_text(item), _text(weight), _text(size), _text(ttl)], False))
+    async def hot_hit(self, *, counts: str, errors: str, item: str, weight: int, size: int, ttl: int | timedelta) -> HotHit:
+        return _read_hot_hit(await self._call("hot_hit", [_text(counts), _text(errors)], [_text(item), _text(weight), _text(size), _text(_duration(ttl, 1000))], False))
 
     async def hot_top(self, *, counts: str, errors: str, n: int) -> HotTop:
         return _read_hot_top(await self._call("hot_top", [_text(counts), _text(errors)], [_text(n)], True))
@@ -2728,35 +2865,35 @@ class AsyncUtil:
     async def idem_abort(self, *, record: str, token: str) -> bool:
         return _read_idem_abort(await self._call("idem_abort", [_text(record)], [_text(token)], False))
 
-    async def idem_begin(self, *, record: str, token: str, fingerprint: str, lock: int) -> IdemBegin:
-        return _read_idem_begin(await self._call("idem_begin", [_text(record)], [_text(token), _text(fingerprint), _text(lock)], False))
+    async def idem_begin(self, *, record: str, token: str, fingerprint: str, lock: int | timedelta) -> IdemBegin:
+        return _read_idem_begin(await self._call("idem_begin", [_text(record)], [_text(token), _text(fingerprint), _text(_duration(lock, 1000))], False))
 
-    async def idem_complete(self, *, record: str, token: str, status: str, body: str, ttl: int) -> bool:
-        return _read_idem_complete(await self._call("idem_complete", [_text(record)], [_text(token), _text(status), _text(body), _text(ttl)], False))
+    async def idem_complete(self, *, record: str, token: str, status: str, body: str, ttl: int | timedelta) -> bool:
+        return _read_idem_complete(await self._call("idem_complete", [_text(record)], [_text(token), _text(status), _text(body), _text(_duration(ttl, 1000))], False))
 
-    async def once(self, *, mark: str, ttl: int, edge: Literal["leading", "quiet"] | None = None) -> Once:
-        return _read_once(await self._call("once", [_text(mark)], [_text(ttl), *_up_to(("edge", edge, "leading"))], False))
+    async def once(self, *, mark: str, ttl: int | timedelta, edge: Literal["leading", "quiet"] | None = None) -> Once:
+        return _read_once(await self._call("once", [_text(mark)], [_text(_duration(ttl, 1000)), *_up_to(("edge", edge, "leading"))], False))
 
     async def queue_ack(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, id: str, try_: int) -> bool:
         return _read_queue_ack(await self._call("queue_ack", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(id), _text(try_)], False))
 
-    async def queue_add(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, id: str, delay: int, prio: int, max_tries: int, payload: str, replace_dead: bool | None = None) -> Literal["added", "duplicate", "dead"]:
-        return _read_queue_add(await self._call("queue_add", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(id), _text(delay), _text(prio), _text(max_tries), _text(payload), *_up_to(("replace_dead", replace_dead, "0"))], False))
+    async def queue_add(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, id: str, delay: int | timedelta, prio: int, max_tries: int, payload: str, replace_dead: bool | None = None) -> Literal["added", "duplicate", "dead"]:
+        return _read_queue_add(await self._call("queue_add", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(id), _text(_duration(delay, 1000)), _text(prio), _text(max_tries), _text(payload), *_up_to(("replace_dead", replace_dead, "0"))], False))
 
-    async def queue_claim(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, n: int, lease: int) -> QueueClaim:
-        return _read_queue_claim(await self._call("queue_claim", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(n), _text(lease)], False))
+    async def queue_claim(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, n: int, lease: int | timedelta) -> QueueClaim:
+        return _read_queue_claim(await self._call("queue_claim", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(n), _text(_duration(lease, 1000))], False))
 
-    async def queue_extend(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, id: str, try_: int, lease: int) -> QueueExtend:
-        return _read_queue_extend(await self._call("queue_extend", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(id), _text(try_), _text(lease)], False))
+    async def queue_extend(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, id: str, try_: int, lease: int | timedelta) -> QueueExtend:
+        return _read_queue_extend(await self._call("queue_extend", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(id), _text(try_), _text(_duration(lease, 1000))], False))
 
-    async def queue_lease(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, n: int, lease: int) -> QueueLease:
-        return _read_queue_lease(await self._call("queue_lease", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(n), _text(lease)], False))
+    async def queue_lease(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, n: int, lease: int | timedelta) -> QueueLease:
+        return _read_queue_lease(await self._call("queue_lease", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(n), _text(_duration(lease, 1000))], False))
 
-    async def queue_nack(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, id: str, try_: int, delay: int) -> QueueNack:
-        return _read_queue_nack(await self._call("queue_nack", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(id), _text(try_), _text(delay)], False))
+    async def queue_nack(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, id: str, try_: int, delay: int | timedelta) -> QueueNack:
+        return _read_queue_nack(await self._call("queue_nack", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(id), _text(try_), _text(_duration(delay, 1000))], False))
 
-    async def queue_push(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, id: str, delay: int, prio: int, max_tries: int, payload: str) -> bool:
-        return _read_queue_push(await self._call("queue_push", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(id), _text(delay), _text(prio), _text(max_tries), _text(payload)], False))
+    async def queue_push(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, id: str, delay: int | timedelta, prio: int, max_tries: int, payload: str) -> bool:
+        return _read_queue_push(await self._call("queue_push", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(id), _text(_duration(delay, 1000)), _text(prio), _text(max_tries), _text(payload)], False))
 
     async def queue_reap(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, n: int) -> QueueReap:
         return _read_queue_reap(await self._call("queue_reap", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(n)], False))
@@ -2776,8 +2913,8 @@ class AsyncUtil:
     async def stock_reap(self, *, stock: str, holds: str, qty: str, n: int) -> StockReap:
         return _read_stock_reap(await self._call("stock_reap", [_text(stock), _text(holds), _text(qty)], [_text(n)], False))
 
-    async def stock_reserve(self, *, stock: str, holds: str, qty: str, id: str, n: int, hold: int) -> StockReserve:
-        return _read_stock_reserve(await self._call("stock_reserve", [_text(stock), _text(holds), _text(qty)], [_text(id), _text(n), _text(hold)], False))
+    async def stock_reserve(self, *, stock: str, holds: str, qty: str, id: str, n: int, hold: int | timedelta) -> StockReserve:
+        return _read_stock_reserve(await self._call("stock_reserve", [_text(stock), _text(holds), _text(qty)], [_text(id), _text(n), _text(_duration(hold, 1000))], False))
 
 
 libraries: dict[str, tuple[tuple[str, ...], str]] = {
