@@ -12,9 +12,13 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
+
+	"github.com/tidwall/resp"
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/project"
+	"github.com/evald/evald/project/luatest"
 	"github.com/evald/evald/scripts"
 )
 
@@ -24,6 +28,9 @@ type LocalOptions struct {
 	Config map[string]string // parameters by their redis.conf names
 	Log    *slog.Logger      // nil discards the log
 	Failed func(err error)   // hears of errors in scripts and functions; nil: nobody does
+
+	// CallbackFailed hears of the failures of callbacks that no client gets as a reply; nil: nobody does.
+	CallbackFailed func(name, key, message string)
 }
 
 // LocalServer is a server in this process. It keeps its data in memory.
@@ -40,6 +47,29 @@ type testServer struct {
 	covered  coverage // nil: nobody wants to know
 	server   LocalServer
 	findings []project.Finding // why libraries were not loaded by the last start
+
+	mu       sync.Mutex
+	failures []luatest.CallbackFailure // distinct ones
+}
+
+// maxCallbackFailures bounds what a test keeps of a job that fails again and again.
+const maxCallbackFailures = 1000
+
+func (s *testServer) callbackFailed(name, key, message string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	f := luatest.CallbackFailure{Name: name, Key: key, Error: message}
+	if len(s.failures) < maxCallbackFailures && !slices.Contains(s.failures, f) {
+		s.failures = append(s.failures, f)
+	}
+}
+
+// CallbackFailures implements luatest.CallbackServer.
+func (s *testServer) CallbackFailures(context.Context) (list []luatest.CallbackFailure, _ error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	list, s.failures = s.failures, nil
+	return list, nil
 }
 
 // Own implements luatest.Server.
@@ -53,7 +83,8 @@ func (s *testServer) Renew(context.Context) error {
 	if err := s.Close(); err != nil {
 		return err
 	}
-	server, err := s.app.Local(LocalOptions{Addr: "none", Config: map[string]string{"enable-debug-command": "yes"}})
+	server, err := s.app.Local(LocalOptions{Addr: "none", Config: map[string]string{"enable-debug-command": "yes"},
+		CallbackFailed: s.callbackFailed})
 	if err != nil {
 		return err
 	}
@@ -117,6 +148,38 @@ type sharedServer struct {
 	endpoint
 	project *project.Project
 	added   []string // libraries that were not there before
+
+	failed map[string]int // by registration: the failures that the last CallbackFailures has seen
+}
+
+// CallbackFailures implements luatest.CallbackServer, with the newest failure of each of the project's registrations.
+func (s *sharedServer) CallbackFailures(ctx context.Context) (list []luatest.CallbackFailure, _ error) {
+	c, err := s.connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	all, err := c.Do("TRIGGER", "LIST")
+	if errors.As(err, new(respclient.Error)) { // Redis
+		return nil, nil
+	}
+	before := s.failed
+	s.failed = map[string]int{}
+	for _, registration := range all.Array() {
+		f := map[string]resp.Value{}
+		for pair := range slices.Chunk(registration.Array(), 2) {
+			f[pair[0].String()] = pair[len(pair)-1]
+		}
+		name, n := f["name"].String(), f["errors"].Integer()
+		if f["kind"].String() == "trigger" { // its other errors were replies
+			n = f["dead_letters"].Integer()
+		}
+		s.failed[name] = n
+		if n > before[name] && slices.ContainsFunc(s.project.Libraries, func(l project.File) bool { return l.Name == f["library"].String() }) {
+			list = append(list, luatest.CallbackFailure{Name: name, Error: f["last_error"].String()})
+		}
+	}
+	return list, err
 }
 
 // Own implements luatest.Server.

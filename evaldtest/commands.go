@@ -65,6 +65,7 @@ func (s *Server) load(folder fs.FS) error {
 		load := []string{"SCRIPT", "LOAD", source}
 		if project.LibraryName(source) != "" {
 			load = []string{"FUNCTION", "LOAD", "REPLACE", source}
+			s.callbacks.loaded(project.File{Path: name, Source: source})
 		}
 		if _, err := s.Do(load...); err != nil {
 			return fmt.Errorf("load %s: %w", name, err)

@@ -45,6 +45,10 @@ type Options struct {
 	// Log gets the server's log, in which the messages of redis.log are too. nil stands for the test's output, which
 	// go test shows if the test fails; for New it stands for none.
 	Log *slog.Logger
+
+	// IgnoreCallbackErrors lets a test pass although a timer, cron job, consumer or expiry trigger has failed. To expect one
+	// failure, use Server.CallbackErrors instead.
+	IgnoreCallbackErrors bool
 }
 
 // Server is a running server. Any goroutine may call its methods, also one in a bubble of testing/synctest.
@@ -52,6 +56,8 @@ type Server struct {
 	options Options
 	clock   clock
 	addr    string
+
+	callbacks callbackErrors
 
 	// Only the keeper uses these (keeper.go).
 	run    *server.Server
@@ -81,7 +87,18 @@ func StartWith(tb testing.TB, o Options) *Server {
 	if err != nil {
 		tb.Fatalf("evaldtest: %v", err)
 	}
-	tb.Cleanup(s.Close)
+	tb.Cleanup(func() {
+		tb.Helper()
+		if o.IgnoreCallbackErrors {
+			s.Close()
+			return
+		}
+		s.finishJobs()
+		s.Close()
+		if err := s.CallbackErrors(); err != nil {
+			tb.Errorf("evaldtest: %v\nIf the test expects this, check Server.CallbackErrors before it ends.", err)
+		}
+	})
 	return s
 }
 

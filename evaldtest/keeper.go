@@ -37,7 +37,7 @@ func (s *Server) ask(f func()) bool {
 func (s *Server) start() error {
 	loaded := make(chan struct{})
 	o := server.Options{Addr: s.addr, Dir: s.options.Dir, Config: s.options.Config, Clock: s.clock.now, Guest: true,
-		OpenStore: s.options.OpenStore, Log: s.options.Log}
+		OpenStore: s.options.OpenStore, Log: s.options.Log, CallbackFailed: s.callbacks.add}
 	if o.OpenStore == nil {
 		close(loaded)
 	} else {

@@ -72,7 +72,8 @@ var word = regexp.MustCompile(`^(redis\.|server\.)?\w+`)
 // the place tells which command has failed, which the reader knows.
 var (
 	placeBefore = regexp.MustCompile(`(?s)^.*?\buser_(?:function|script):(\d+): (.*)$`)
-	placeBehind = regexp.MustCompile(`(?s)^(.*) script: ([^,]*), on @?user_(?:function|script):(\d+)\.$`)
+	placeBehind = regexp.MustCompile(`(?s)^(.*) script: ([^,]*), on @?user_(?:function|script):(\d+)\.(?: \(\w+ [^ ]+\))?$`)
+	callbackEnd = regexp.MustCompile(`(?s)^(.*) \((?:trigger|timer|cron|consumer) ([^ ]+)\)$`)
 	quoted      = regexp.MustCompile(`(?:near|variable|global|local|field|method|upvalue) '([^'\n]+)'`)
 )
 
@@ -93,6 +94,33 @@ func Locate(file, source, message string) (f Finding, function string, ok bool) 
 		return f, function, false
 	}
 	return At(file, source, f.Line, f.Text), function, true
+}
+
+// Cause returns the place in the files that an error reply names, nil if it names none there. For an error that a callback has
+// returned, that is its registration.
+func Cause(files []File, reply string) *Finding {
+	for _, file := range files {
+		cause, function, ok := Locate(file.Path, file.Source, reply)
+		if ok && (file.lineOfName(function) > 0 || file.SHA1() == function) {
+			return &cause
+		}
+		if m := callbackEnd.FindStringSubmatch(reply); !ok && m != nil && file.lineOfName(m[2]) > 0 {
+			return &Finding{File: file.Path, Line: file.lineOfName(m[2]), Text: m[1]}
+		}
+	}
+	return nil
+}
+
+// lineOfName returns the line that has a name in quotes, preferably after "name =", or 0.
+func (f File) lineOfName(name string) int {
+	for _, before := range []string{`\bname\s*=\s*`, ""} {
+		if pattern, err := regexp.Compile(before + `['"]` + regexp.QuoteMeta(name) + `['"]`); err == nil {
+			if at := pattern.FindStringIndex(f.Source); at != nil {
+				return 1 + strings.Count(f.Source[:at[0]], "\n")
+			}
+		}
+	}
+	return 0
 }
 
 // At makes a finding for a line of a source. The column follows from the text.

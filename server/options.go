@@ -66,6 +66,8 @@ type Options struct {
 	// ScriptFailed, if set, hears of every script and function that ends with an error which it did not return itself. It is called
 	// on the loop, which waits for it.
 	ScriptFailed func(err error)
+	// CallbackFailed, if set, hears of every failure of a callback that no client gets as its reply. It is called on the loop too.
+	CallbackFailed func(CallbackFailure)
 
 	// SlowRun, if set, hears of every script and function that took as long as the parameter trace-slower-than says. It is called on
 	// the loop, which waits for it.

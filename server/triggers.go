@@ -3,6 +3,7 @@ package server
 // Where triggers and jobs (internal/trigger) meet connections, users and the loop.
 
 import (
+	"maps"
 	"time"
 
 	"github.com/evald/evald/command"
@@ -22,17 +23,46 @@ type callbackHost struct {
 
 	jobClient  *conn // stands in for the client of a job that is preempted
 	preempting bool  // the running job is being preempted
+
+	quietUntil map[string]int64 // by registration: when its dead letters are logged again, unix ms
 }
 
 // connect must precede the renaming of commands.
 func (h *callbackHost) connect(s *Server) {
 	h.s, h.owner = s, s.table.Find([]byte("trigger|owner"))
+	h.quietUntil = map[string]int64{}
 	s.env.HasCallbacks = s.triggers.Uses
 	s.triggers.Init(s.ks, &s.env, s.scripts.Callbacks(), trigger.Host{
 		Client: h.clientOf, Deployer: h.deployer, Unit: h.unit, Yield: h.yield, Writable: h.writable,
 		Mark: func() int { return s.pushes.list.len() }, Unwind: s.pushes.drop,
 		MaxRuntime: func() int64 { return int64(s.config.TriggerMaxRuntime) }, MaxLetterMemory: h.maxLetterMemory,
+		Failed: h.failed,
 	})
+}
+
+// CallbackFailure is an error of a timer, cron job or consumer, or of a trigger for an expiry or eviction.
+type CallbackFailure = trigger.Failure
+
+// letterLogInterval is the least time between two log lines about one registration's dead letters.
+const letterLogInterval = time.Minute
+
+// failed logs dead letters.
+func (h *callbackHost) failed(f CallbackFailure) {
+	s := h.s
+	if s.opts.CallbackFailed != nil {
+		s.opts.CallbackFailed(f)
+	}
+	now := s.ks.Now()
+	if !f.Dead || now < h.quietUntil[f.Name] {
+		return
+	}
+	maps.DeleteFunc(h.quietUntil, func(_ string, until int64) bool { return until <= now })
+	h.quietUntil[f.Name] = now + letterLogInterval.Milliseconds()
+	if s.config.ScriptErrorsRedact {
+		f = f.Redacted()
+	}
+	s.opts.Log.Warn("A callback failed and left a dead letter; further ones are not logged for a minute",
+		"name", f.Name, "library", f.Library, "error", f.Error, "see", "TRIGGER DEAD "+f.Name+" LIST")
 }
 
 // unit runs f, which may be a job, as a unit of the loop.

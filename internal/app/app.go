@@ -52,7 +52,11 @@ func Main() {
 
 // local starts a server in this process that keeps its data in memory, for the tools of those who write functions.
 func local(o cli.LocalOptions) (cli.LocalServer, error) {
-	s, err := server.New(server.Options{Addr: o.Addr, Config: o.Config, Log: o.Log, ScriptFailed: o.Failed, Guest: true})
+	options := server.Options{Addr: o.Addr, Config: o.Config, Log: o.Log, ScriptFailed: o.Failed, Guest: true}
+	if o.CallbackFailed != nil {
+		options.CallbackFailed = func(f server.CallbackFailure) { o.CallbackFailed(f.Name, f.Key, f.Error) }
+	}
+	s, err := server.New(options)
 	if err != nil {
 		return nil, err
 	}

@@ -38,6 +38,22 @@ type Host struct {
 	MaxRuntime func() int64
 	// MaxLetterMemory returns how many bytes all dead letters together may take.
 	MaxLetterMemory func() int64
+	// Failed, if set, hears of each failure that no client gets as its reply. A unit that runs again repeats it.
+	Failed func(Failure)
+}
+
+// A Failure is that of a job, or of a trigger for an expiry or eviction.
+type Failure struct {
+	Name, Library string // of the registration; Library is "" if that is gone
+	Key           string
+	Error         string // ends with the kind and name: "... (timer remind)"
+	Dead          bool   // it is not retried
+}
+
+// Redacted returns the failure without data.
+func (f Failure) Redacted() Failure {
+	f.Key, f.Error = disclose.Redacted, disclose.Error(f.Error)
+	return f
 }
 
 // A Dispatcher runs the triggers and jobs of one keyspace.
@@ -335,6 +351,13 @@ func (d *Dispatcher) fail(b *binding, text string) error {
 		}
 	}
 	return command.Error(text)
+}
+
+// report passes a failure to the host.
+func (d *Dispatcher) report(b *binding, e *Event, err error, dead bool) {
+	if d.host.Failed != nil && d.mode&DryRun == 0 {
+		d.host.Failed(Failure{Name: b.Name, Library: b.library, Key: string(e.Key), Error: err.Error(), Dead: dead})
+	}
 }
 
 // try runs f and the triggers that it fires, at the given depth. If any of them fails, it undoes them all.

@@ -265,6 +265,7 @@ func (d *Dispatcher) run(b *binding, q *engine.Queue, record engine.Record, coun
 		d.complete(b, q, &e)
 		d.bury(b, &e, err)
 	default:
+		d.report(b, &e, err, false)
 		j.failures, j.at = e.Attempt, now+min(int64(firstBackoff)<<min(e.Attempt-1, 20), maxBackoff)
 		d.put(q, *j)
 	}

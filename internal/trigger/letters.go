@@ -38,6 +38,7 @@ func HoldsLetters(q *engine.Queue) bool { return q.Class == letterClass }
 
 // bury stores a dead letter as part of the running unit. TrimLetters then makes room for it.
 func (d *Dispatcher) bury(b *binding, e *Event, err error) {
+	d.report(b, e, err, true)
 	value, _ := json.Marshal(letter{Kind: b.Kind, Key: e.Key, Error: err.Error(), Time: d.ks.Now(),
 		Version: d.code.Version(b.library), Attempts: e.Attempt, Change: e.Change, Old: e.Old.save(), New: e.New.save(),
 		Args: e.Args, Entry: e.ID, Due: e.Due, Missed: e.Missed})

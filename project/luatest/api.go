@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/tidwall/resp"
@@ -23,6 +24,9 @@ func (r *runner) openAPI() {
 	clock := s.Register("clock", []lua.Function{{Name: "advance", Fn: r.advanceClock}})
 	redis := s.Register("redis", r.calls(func() *session { return r.main }))
 	r.words, r.clients = r.only("expect(...) has equals, matches, between and fails"), r.only("a user has call, fcall and eval")
+	integers := s.OpenInt64()
+	s.SetField(redis, "int64", lua.TableValue(integers))
+	s.Protect(integers)
 	clock.SetMetatable(r.only("clock has advance"))
 	redis.SetMetatable(r.only("in a test redis has call, fcall and eval"))
 	s.Protect(clock)
@@ -87,7 +91,7 @@ func (r *runner) print(c *lua.Call) int {
 	return 0
 }
 
-// advanceClock is clock.advance(ms).
+// advanceClock is clock.advance(ms). It returns an error if callbacks have failed since the last call.
 func (r *runner) advanceClock(c *lua.Call) int {
 	r.inTest(c, "clock.advance")
 	ms := c.CheckNumber(1)
@@ -95,7 +99,12 @@ func (r *runner) advanceClock(c *lua.Call) int {
 		c.ArgError(1, "expected a non-negative integer number of milliseconds")
 	}
 	r.end(c, r.advance(int64(ms)))
-	return 0
+	failed, err := r.callbackError()
+	r.end(c, err)
+	if failed != nil {
+		return r.pushError(c, failed)
+	}
+	return c.Return1(lua.Nil)
 }
 
 // user is user(rules): the calls of redis, as another user.
@@ -129,14 +138,22 @@ func (r *runner) end(c *lua.Call, err error) {
 	if _, ok := err.(skip); ok {
 		c.State().Stop(err)
 	}
-	c.State().Stop(&Failure{Finding: r.place(c.Line(), err.Error())})
+	c.State().Stop(r.failure(r.site(c), err.Error()))
+}
+
+// word converts an argument of a command. Lua would round an integer to 14 digits.
+func word(c *lua.Call, v lua.Value) ([]byte, bool) {
+	if n, ok := v.ToInt64(); ok && v.IsNumber() && n != 0 {
+		return strconv.AppendInt(nil, n, 10), true
+	}
+	return c.ToBytes(v)
 }
 
 // words returns the arguments from i on as the words of a command.
 func words(c *lua.Call, i int) []string {
 	var list []string
 	for ; i <= c.N(); i++ {
-		b, ok := c.ToBytes(c.Arg(i))
+		b, ok := word(c, c.Arg(i))
 		if !ok {
 			c.ArgError(i, "a command takes strings and numbers, got "+c.Arg(i).TypeName())
 		}
@@ -159,14 +176,14 @@ func (r *runner) withKeys(c *lua.Call, command, code string) []string {
 			return nil
 		}
 		if !v.IsTable() {
-			b, ok := c.ToBytes(v)
+			b, ok := word(c, v)
 			if !ok {
 				c.TypeError(i, "table or string")
 			}
 			return []string{string(b)}
 		}
 		for n := 1; n <= v.Table().Len(); n++ {
-			b, ok := c.ToBytes(v.Table().GetInt(n))
+			b, ok := word(c, v.Table().GetInt(n))
 			if !ok {
 				c.ArgError(i, fmt.Sprintf("element %d is a %s, want strings and numbers", n, v.Table().GetInt(n).TypeName()))
 			}
@@ -178,8 +195,7 @@ func (r *runner) withKeys(c *lua.Call, command, code string) []string {
 	return slices.Concat([]string{command, code, fmt.Sprint(len(keys))}, keys, list(3))
 }
 
-// call sends a command and pushes its reply. An error reply becomes a table {err = text}. The test must hand it to expect
-// before it goes on.
+// call sends a command and pushes its reply or its error.
 func (r *runner) call(c *lua.Call, s *session, command []string) int {
 	r.inTest(c, "a server call")
 	v, reply, err := s.do(command)
@@ -188,29 +204,70 @@ func (r *runner) call(c *lua.Call, s *session, command []string) int {
 		c.Push(r.value(c, command, v))
 		return 1
 	}
-	e := &replyError{text: string(*reply), line: c.Line()}
+	return r.pushError(c, &replyError{text: string(*reply)})
+}
+
+// replyError is an error reply that the test has got, or the failures of callbacks.
+type replyError struct {
+	site
+	value    lua.Value
+	text     string
+	callback string       // the name of the one that failed with text; "" for a reply
+	others   []replyError // further failures of callbacks
+}
+
+// site is a call in the file of the test.
+type site struct {
+	line    int
+	callers []int // the lines that led to it, innermost first
+}
+
+func (r *runner) site(c *lua.Call) site {
+	var lines []int
+	for _, f := range c.Frames() {
+		if f.Source == "@"+r.run.file.Path && len(lines) <= maxCallers {
+			lines = append(lines, f.Line)
+		}
+	}
+	if len(lines) == 0 {
+		return site{}
+	}
+	return site{lines[0], lines[1:]}
+}
+
+const maxCallers = 10
+
+func (r *runner) failure(at site, text string) *Failure {
+	f := &Failure{Finding: r.place(at.line, text)}
+	for _, line := range slices.Compact(at.callers) {
+		if line != at.line {
+			f.Callers = append(f.Callers, r.place(line, "called from here"))
+		}
+	}
+	return f
+}
+
+// pushError pushes the table {err = text}. The test must hand it to expect before it goes on.
+func (r *runner) pushError(c *lua.Call, e *replyError) int {
 	t := c.NewTable(0, 1)
 	t.SetStr(c.State(), "err", c.NewText(e.text))
-	e.value = lua.TableValue(t)
+	e.site, e.value = r.site(c), lua.TableValue(t)
 	r.run.failed = e
-	c.Push(e.value)
-	return 1
+	return c.Return1(e.value)
 }
 
-// replyError is an error reply that the test has got.
-type replyError struct {
-	value lua.Value
-	text  string
-	line  int
-}
-
-// settle ends the run if the test has left an error reply or an expectation alone.
+// settle ends the run if the test has left an error reply alone.
 func (r *runner) settle() {
 	if e := r.run.failed; e != nil {
 		r.state.Stop(r.unexpected(e))
 	}
-	if e := r.run.open; e != nil {
-		f := &Failure{Finding: r.place(e.line, "expect(...) alone compares nothing: add .equals(...), for example")}
+}
+
+// finish is called when a test has returned. Until then an expectation may be waiting for its argument.
+func (r *runner) finish(*lua.Call) {
+	r.settle()
+	if len(r.run.open) > 0 {
+		f := r.failure(r.run.open[0].site, "expect(...) alone compares nothing: add .equals(...), for example")
 		r.point(f, "expect")
 		r.state.Stop(f)
 	}
@@ -218,8 +275,11 @@ func (r *runner) settle() {
 
 // unexpected makes a failure of an error reply. If it comes from a line of the project, that line is the cause.
 func (r *runner) unexpected(e *replyError) *Failure {
-	f := &Failure{Finding: r.place(e.line, e.text), Cause: Cause(r.project, e.text)}
-	if f.Cause != nil {
+	f := r.failure(e.site, e.text)
+	switch f.Cause = Cause(r.project, e.text); {
+	case f.Cause != nil && e.callback != "":
+		f.Text = "the callback " + e.callback + " failed"
+	case f.Cause != nil:
 		f.Text = "got an error"
 	}
 	return f
@@ -227,30 +287,20 @@ func (r *runner) unexpected(e *replyError) *Failure {
 
 // Cause returns the place in a project that an error reply names, nil if it names none there.
 func Cause(p *project.Project, reply string) *project.Finding {
-	for _, file := range slices.Concat(p.Libraries, p.Scripts) {
-		cause, function, ok := project.Locate(file.Path, file.Source, reply)
-		if !ok {
-			break
-		}
-		if owns(file, function) {
-			return &cause
-		}
-	}
-	return nil
-}
-
-// owns reports whether a file has the function of an error, or is the script with that SHA1.
-func owns(file project.File, function string) bool {
-	return strings.Contains(file.Source, `"`+function+`"`) || strings.Contains(file.Source, "'"+function+"'") || file.SHA1() == function
+	return project.Cause(slices.Concat(p.Libraries, p.Scripts), reply)
 }
 
 // value makes a Lua value of a reply, as clients in other languages do: nil is nil, a status is a string, and the fields of
-// HGETALL and CONFIG GET are those of a table. In an array false stands for nil, as in scripts.
+// HGETALL and CONFIG GET are those of a table. In an array false stands for nil, as in scripts. An integer that a number would
+// round is an int64.
 func (r *runner) value(c *lua.Call, command []string, v resp.Value) lua.Value {
 	switch {
 	case v.IsNull():
 		return lua.Nil
 	case v.Type() == resp.Integer:
+		if n := int64(v.Integer()); n > 1<<53 || n < -1<<53 {
+			return c.State().NewInt64(n)
+		}
 		return lua.Int(v.Integer())
 	case v.Type() != resp.Array:
 		return c.NewText(v.String())

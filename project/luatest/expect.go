@@ -5,6 +5,7 @@ package luatest
 import (
 	"fmt"
 	"math"
+	"math/big"
 	"regexp"
 	"slices"
 	"strconv"
@@ -15,24 +16,25 @@ import (
 
 // expectation is expect(got), until one of the words behind it compares the value.
 type expectation struct {
-	got  lua.Value
-	line int
-	err  *replyError // got is this error reply
+	site
+	got lua.Value
+	err *replyError // got is this error reply
 }
 
 // expect is expect(got). What it returns has a function for each way to compare.
 func (r *runner) expect(c *lua.Call) int {
 	c.CheckAny(1)
-	e := &expectation{got: c.Arg(1), line: c.Line()}
+	e := &expectation{got: c.Arg(1), site: r.site(c)}
 	if f := r.run.failed; f != nil && lua.Same(f.value, e.got) {
 		e.err, r.run.failed = f, nil
 	}
 	r.settle()
-	r.run.open = e
+	r.run.open = append(r.run.open, e)
 	t := c.NewTable(0, 4)
 	word := func(name string, compare func(c *lua.Call, e *expectation, from int)) {
 		t.SetStr(c.State(), name, c.NewFunction(name, func(c *lua.Call) int {
-			r.run.open = nil
+			r.run.open = slices.DeleteFunc(r.run.open, func(open *expectation) bool { return open == e })
+			r.settle()
 			from := 1
 			if c.Arg(1).IsTable() && lua.Same(c.Arg(1), lua.TableValue(t)) {
 				from = 2 // written with a colon
@@ -71,20 +73,42 @@ func (r *runner) matches(c *lua.Call, e *expectation, from int) {
 
 // between compares a number, or a string that is one, with both ends of a range.
 func (r *runner) between(c *lua.Call, e *expectation, from int) {
-	least, most := c.CheckNumber(from), c.CheckNumber(from+1)
-	if n, ok := c.ToNumber(e.got); !ok || n < least || n > most {
-		r.differ(c, e, "between", fmt.Sprintf("%s to %s", show(lua.Number(least)), show(lua.Number(most))))
+	bound := func(i int) *big.Float {
+		n := exact(c, c.Arg(i))
+		if n == nil {
+			c.TypeError(i, "number")
+		}
+		return n
+	}
+	least, most := bound(from), bound(from+1)
+	if n := exact(c, e.got); n == nil || n.Cmp(least) < 0 || n.Cmp(most) > 0 {
+		r.differ(c, e, "between", fmt.Sprintf("%s to %s", show(c.Arg(from)), show(c.Arg(from+1))))
 	}
 }
 
-// fails wants an error reply, with a text in it if there is one.
+// exact returns the number that v is or spells, without rounding a 64-bit integer; nil if there is none.
+func exact(c *lua.Call, v lua.Value) *big.Float {
+	if n, ok := v.ToInt64(); ok {
+		return new(big.Float).SetInt64(n)
+	}
+	if n, ok := c.ToNumber(v); ok && !math.IsNaN(n) {
+		return big.NewFloat(n)
+	}
+	return nil
+}
+
+// fails wants an error reply, with a text in it if there is one. If several callbacks have failed, each must have the text.
 func (r *runner) fails(c *lua.Call, e *expectation, from int) {
 	text := ""
 	if c.Has(from) {
 		text = c.CheckString(from)
 	}
 	if e.err != nil && strings.Contains(e.err.text, text) {
-		return
+		i := slices.IndexFunc(e.err.others, func(other replyError) bool { return !strings.Contains(other.text, text) })
+		if i < 0 {
+			return
+		}
+		e.err = &e.err.others[i]
 	}
 	want := "an error"
 	if text != "" {
@@ -95,7 +119,8 @@ func (r *runner) fails(c *lua.Call, e *expectation, from int) {
 
 // differ ends the test: the value is not as the word wants it.
 func (r *runner) differ(c *lua.Call, e *expectation, word, want string) {
-	f := &Failure{Finding: r.place(c.Line(), ""), Got: show(e.got), Wanted: want}
+	f := r.failure(r.site(c), "")
+	f.Got, f.Wanted = show(e.got), want
 	if e.err != nil {
 		f.Got = "error " + quote(e.err.text)
 		if f.Cause = Cause(r.project, e.err.text); f.Cause != nil {
@@ -123,7 +148,10 @@ func otherType(got, want lua.Value) string {
 	if got.IsString() && want.IsNumber() && got.Str() == show(want) {
 		return ", a number: the reply is a string"
 	}
-	if got.IsNumber() && want.IsString() && want.Str() == show(got) {
+	if got.IsInt64() && want.IsNumber() && float64(got.Int64()) == want.Number() {
+		return ", which Lua has rounded: write redis.int64.new('" + show(got) + "')"
+	}
+	if (got.IsNumber() || got.IsInt64()) && want.IsString() && want.Str() == show(got) {
 		return ", a string: the reply is a number"
 	}
 	return ""

@@ -62,6 +62,8 @@ type Failure struct {
 	Got, Wanted     string // of a comparison, as Lua writes them; both may be ""
 	// Cause is the place in a function or script whose error it was, nil if there is none.
 	Cause *project.Finding
+	// Callers are the calls that led to a failure in a helper function, innermost first.
+	Callers []project.Finding
 }
 
 // Run runs the tests of a project. The error is that of a server which cannot be used.
@@ -101,13 +103,13 @@ type run struct {
 	tests    []testCase // those that the file has named
 	started  time.Time  // zero while the file itself runs
 	deadline time.Time
-	users    []string    // made by user()
-	sessions []*session  // of these
-	changed  bool        // the server is another one than before, besides its data
-	spoiled  bool        // the connection is in another state than before
-	settings [][2]string // parameters of a server that others use, as they were before the test
-	open     *expectation
-	failed   *replyError // an error reply that the test has not looked at
+	users    []string       // made by user()
+	sessions []*session     // of these
+	changed  bool           // the server is another one than before, besides its data
+	spoiled  bool           // the connection is in another state than before
+	settings [][2]string    // parameters of a server that others use, as they were before the test
+	open     []*expectation // that have compared nothing yet
+	failed   *replyError    // an error reply that the test has not looked at
 }
 
 // testCase is a call of test() in a file.
@@ -156,9 +158,10 @@ func (r *runner) test(t testCase) error {
 	start := time.Now()
 	r.run.started, r.run.deadline = start, start.Add(r.options.Timeout)
 	r.run.open, r.run.failed, r.run.changed, r.run.spoiled = nil, nil, false, false
-	e := r.state.CallFunction(t.body, func(*lua.Call) { r.settle() })
+	e := r.state.CallFunction(t.body, r.finish)
 	result := Result{File: r.run.file.Path, Name: t.name, Line: t.line, Took: time.Since(start)}
 	result.Failure, result.Skipped = r.verdict(e)
+	r.addCallbackFailure(&result)
 	r.options.Done(result)
 	if r.lost != nil {
 		return r.lost
@@ -193,7 +196,13 @@ func (r *runner) verdict(e *lua.Error) (f *Failure, skipped string) {
 	if e.Stop == errSlow {
 		text = fmt.Sprintf("still running after %v", r.options.Timeout)
 	}
-	return &Failure{Finding: r.place(e.Trace.Line, text)}, ""
+	at := site{line: e.Trace.Line}
+	for _, entry := range e.Stack() {
+		if entry.Source == "@"+r.run.file.Path {
+			at.callers = append(at.callers, entry.Line)
+		}
+	}
+	return r.failure(at, text), ""
 }
 
 func (r *runner) syntaxError(err error) *Failure {

@@ -36,7 +36,7 @@ func (r *runner) fresh() error {
 	c := r.main.client
 	if !r.server.Own() {
 		_, err := c.Do("FLUSHDB")
-		return err
+		return errors.Join(err, r.forgetCallbackFailures())
 	}
 	if r.time == 0 {
 		now, err := c.Do("DEBUG", "CLOCK")
@@ -57,7 +57,7 @@ func (r *runner) fresh() error {
 		return err
 	}
 	_, err = c.Do("FLUSHALL") // what cron jobs have written
-	return err
+	return errors.Join(err, r.forgetCallbackFailures())
 }
 
 // connect makes sure that there is a connection, with time for a few commands.

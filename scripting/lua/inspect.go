@@ -8,6 +8,8 @@ import "fmt"
 type Frame struct {
 	// Hooked reports whether HookLines has hooked the function.
 	Hooked bool
+	// Source is the name of the function's chunk, such as "@user_function".
+	Source string
 	// Line is the current line of the function.
 	Line int
 	// Name is the name that its caller uses for it. It is "" if the caller is not Lua code, or if the
@@ -27,7 +29,7 @@ func (c *Call) Frames() []Frame {
 		if cl == nil {
 			continue
 		}
-		f := Frame{Line: t.currentLine(i), t: t, ci: i}
+		f := Frame{Source: cl.p.source, Line: t.currentLine(i), t: t, ci: i}
 		if t.s.hook != nil {
 			f.Hooked = t.s.hook.code[cl.p] != nil
 		}

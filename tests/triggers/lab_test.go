@@ -29,7 +29,7 @@ type lab struct {
 }
 
 func newLab(t testing.TB, durable bool) *lab {
-	o := evaldtest.Options{Time: time.Unix(1_800_000_000, 0), Log: slog.New(slog.DiscardHandler),
+	o := evaldtest.Options{Time: time.Unix(1_800_000_000, 0), Log: slog.New(slog.DiscardHandler), IgnoreCallbackErrors: true,
 		Config: map[string]string{"appendfsync": "no", "enable-debug-command": "yes",
 			"trigger-max-runtime": "10000"}} // the machine may be busy
 	if durable {

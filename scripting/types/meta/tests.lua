@@ -18,8 +18,8 @@ function expectation.equals(value) end
 function expectation.matches(pattern) end
 
 ---Asserts that the value is a number from least to most.
----@param least number
----@param most number
+---@param least number|int64
+---@param most number|int64
 function expectation.between(least, most) end
 
 ---Asserts that the value is an error reply that contains this text.
@@ -38,8 +38,10 @@ function print(...) end
 ---The server's clock.
 clock = {}
 
----Advances the clock, which affects TIME and every TTL.
+---Advances the clock, which affects TIME and every TTL, and runs the jobs on its way.
+---A callback that fails also fails the test, unless it is expected: `expect(clock.advance(1000)).fails('text')`.
 ---@param ms integer
+---@return any error
 function clock.advance(ms) end
 
 ---Returns `call`, `fcall` and `eval` of a user with these rules: `user('+@read ~stock:*')`.
