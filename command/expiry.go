@@ -150,7 +150,7 @@ func ttl(c *Ctx, seconds, relative bool) error {
 		at = -1
 	default:
 		if relative {
-			at = max(0, at-c.KS.Now())
+			at = max(0, at-c.KS.ReadNow())
 		}
 		if seconds {
 			at = at/1000 + at%1000/500 // rounded, without overflow

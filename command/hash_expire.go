@@ -213,7 +213,7 @@ func httl(c *Ctx, seconds, relative bool) error {
 			at = fieldNoExpiry
 		default:
 			if relative {
-				at -= c.KS.Now()
+				at -= c.KS.ReadNow()
 			}
 			if seconds {
 				at = (at + 999) / 1000

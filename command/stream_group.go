@@ -375,7 +375,7 @@ func pendingRange(c *Ctx, next func(stream.ID) (stream.Pending, bool), start, en
 			break
 		}
 		start, more = p.ID.Next()
-		idle := c.KS.Now() - p.Time
+		idle := c.KS.ReadNow() - p.Time
 		if minIdle != 0 && idle < minIdle && p.Consumer != nil {
 			continue
 		}

@@ -76,10 +76,10 @@ func xinfoConsumers(c *Ctx) error {
 		c.Reply.Map(4)
 		field(c, "name").BulkString(consumer.Name)
 		field(c, "pending").Int(int64(consumer.PendingCount()))
-		field(c, "idle").Int(max(0, c.KS.Now()-consumer.SeenTime))
+		field(c, "idle").Int(max(0, c.KS.ReadNow()-consumer.SeenTime))
 		inactive := int64(-1)
 		if consumer.ActiveTime >= 0 {
-			inactive = max(0, c.KS.Now()-consumer.ActiveTime)
+			inactive = max(0, c.KS.ReadNow()-consumer.ActiveTime)
 		}
 		field(c, "inactive").Int(inactive)
 	}

@@ -19,7 +19,7 @@ const stateful = " auth hello reset quit select multi exec discard watch unwatch
 const looking = " acl|cat acl|getuser acl|list acl|log acl|users acl|whoami bigkeys client|info client|list cluster|info cluster|nodes " +
 	"cluster|shards cluster|slots cluster|topology command command|count command|docs command|info command|list config|get function|list " +
 	"function|stats function|versions hotkeys|get info lastsave latency|doctor latency|histogram latency|history latency|latest " +
-	"script|errors script|record trigger|jobs trigger|list " +
+	"pubsub|live script|errors script|record trigger|jobs trigger|list " +
 	"memory|doctor memory|stats ping role script|exists script|explain script|list script|profile script|show script|stats slowlog|get slowlog|len time "
 
 // changing are last arguments with which some of these change something after all.

@@ -62,6 +62,7 @@ func plant(t *testing.T) *planted {
 	p.server = p.console.server.Load()
 	p.admin = p.as("default")
 	p.replant()
+	say(p.as("default"), "SUBSCRIBE", `__live__:["absent",["`+secretName+`"],["`+secretValue+`"]]`)
 	return p
 }
 
@@ -198,7 +199,7 @@ func leak(name, text string) string {
 func TestSecretsStayOutOfEveryReply(t *testing.T) {
 	p, table := plant(t), server.Commands()
 	for _, name := range strings.Fields("get ft.search script|explain script|stats script|errors script|list script|show " +
-		"trigger|list trigger|jobs trigger|dead trigger|run trigger|backfill") {
+		"trigger|list trigger|jobs trigger|dead trigger|run trigger|backfill pubsub|live pubsub|channels") {
 		if leak(name, p.replies("default", table.Find([]byte(name)))) == "" {
 			t.Errorf("%s does not show the secret to the admin, so the test cannot find it", name)
 		}

@@ -111,6 +111,7 @@ func (a *Applier) finish() {
 		if o.v.length() == 0 && o.v.mustNotBeEmpty() {
 			a.fail(o.name, fmt.Errorf("object %d has no elements", o.id))
 		}
+		a.ks.addsTerms(o.v)
 		if h, ok := o.v.(*bigHash); ok {
 			h.packed = h.timer > 0 && h.fits(&a.ks.Limits)
 		}
@@ -210,6 +211,7 @@ func (a *Applier) state(key, value []byte) error {
 }
 
 func (a *Applier) named(key, value []byte, set bool) {
+	a.ks.announceRow(key)
 	src := a.ks.named[key[0]]
 	switch {
 	case src == nil:
@@ -386,6 +388,9 @@ func (a *Applier) tell(o *objectSlot, sub []byte, set bool) {
 		return
 	}
 	if _, ok := o.v.(*bigStream); ok && sub[0] >= stream.RowGroup && (set || sub[0] != stream.RowGroup) {
+		if a.ks.OnChange != nil { // live queries do
+			a.ks.OnChange(Dependency(a.ks.keyHash(o.owner, o.name)))
+		}
 		return
 	}
 	a.open.told = true

@@ -102,6 +102,9 @@ func (ks *Keyspace) keyHash(db uint8, key []byte) uint64 {
 // checkRead adds key to the running unit's read set. It panics with Conflict if the key is in a suspended unit's write set.
 func (ks *Keyspace) checkRead(db uint8, key []byte) {
 	h := ks.keyHash(db, key)
+	if r := ks.unit.reads; r != nil {
+		r.addKey(ks.byID[db], key, h)
+	}
 	if ks.unit.tracksReads {
 		ks.reads = append(ks.reads, h)
 		if len(ks.reads) >= maxReads {
@@ -355,7 +358,7 @@ func (ks *Keyspace) endTracking() {
 	if ks.unit.suspension != nil {
 		ks.reattach(&ks.unit)
 	}
-	ks.unit.tracksReads, ks.checksReads = false, len(ks.suspended) > 0
+	ks.unit.tracksReads, ks.unit.reads, ks.checksReads = false, nil, len(ks.suspended) > 0
 	if cap(ks.reads) > maxKeptOwned {
 		ks.reads = nil
 	}

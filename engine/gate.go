@@ -80,6 +80,11 @@ func (ks *Keyspace) ReadAll() {
 // SawAll notes that the reply tells something of all units that have ended. It says nothing of those that are suspended, and
 // so does not wait for them.
 func (ks *Keyspace) SawAll() {
+	ks.readClock() // no key tells when such a reply changes
+	ks.awaitAll()
+}
+
+func (ks *Keyspace) awaitAll() {
 	if g := &ks.gate; g.last > g.committed {
 		ks.unit.saw = max(ks.unit.saw, g.last)
 	}

@@ -58,6 +58,8 @@ func DefaultLimits() Limits {
 type Keyspace struct {
 	// OnTouchRow, if set, follows each TouchRow. It may touch other rows.
 	OnTouchRow func(name []byte)
+	// OnChange, if set, is told what a unit has changed when it ends, and of named rows at once. It must not use the keyspace.
+	OnChange func(Dependency)
 
 	Limits Limits
 	Codecs ModuleCodecs

@@ -32,6 +32,7 @@ func (ks *Keyspace) Timestamp() int64 { return ks.stamps.newest }
 // ShowTime returns NowMicros for a client. With StoresTime, the unit's reply then waits for a commit whose timestamp is within
 // TimeWindow. If there is none, the current turn becomes one, even if it changes nothing.
 func (ks *Keyspace) ShowTime() int64 {
+	ks.readClock()
 	if !ks.StoresTime {
 		return ks.nowUs
 	}

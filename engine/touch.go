@@ -81,6 +81,7 @@ type unit struct {
 	alone       bool       // see RunAlone
 	once        bool       // see RunOnce
 	suspension  *Suspended // its read and write sets and saved state, or nil
+	reads       *Reads     // see RecordReads
 
 	viewsRead, viewsChanged ViewSet
 }
@@ -133,6 +134,12 @@ func (ks *Keyspace) End() Outcome {
 	u := &ks.unit
 	if !u.active {
 		panic("engine: End outside a unit")
+	}
+	if u.reads != nil {
+		ks.completeReads(u)
+	}
+	if ks.OnChange != nil {
+		ks.announceUnit(u)
 	}
 	if u.applied {
 		ks.turn.touches.Truncate(u.first)
@@ -452,6 +459,7 @@ func (ks *Keyspace) touchWith(obj uint32, sub, old []byte, had bool) {
 // undo is nil, the change stands when the unit is undone, and is stored all the same.
 func (ks *Keyspace) TouchRow(name []byte, undo func()) {
 	ks.record(touch{kind: touchNamed, name: ks.save(name), undo: undo})
+	ks.announceRow(name)
 	if ks.OnTouchRow != nil {
 		ks.OnTouchRow(name)
 	}

@@ -44,7 +44,7 @@ func (ks *Keyspace) ReadViews(views ViewSet) {
 		panic(Conflict{})
 	}
 	ks.unit.viewsRead |= views
-	ks.SawAll()
+	ks.awaitAll()
 }
 
 // RunAlone raises Conflict while a unit is preempted. Otherwise it keeps the running unit from being preempted, so the

@@ -83,6 +83,16 @@ func fields() []field {
 		{info: "catalog_lag_seconds", name: "catalog_lag_seconds", help: "On other leaders: how long shard 0's answer is overdue."},
 		{info: "pubsub_dropped_bytes", name: "pubsub_dropped_bytes_total", help: "Bytes of messages that other shards have missed."},
 
+		{info: "live_queries", name: "live_queries", help: "Live queries; equal subscriptions of one user count once."},
+		{info: "live_subscriptions", name: "live_subscriptions", help: "Subscriptions to live queries."},
+		{info: "live_slow_subscribers", name: "live_slow_subscribers", help: "Subscribers that skip values until they have read their output."},
+		{info: "live_memory_bytes", name: "live_memory_bytes", help: "Memory of live queries and their newest results."},
+		{info: "live_lag_ms", unit: milli, name: "live_lag_seconds", help: "Longest time that a due live query has waited to run."},
+		{info: "live_runs", name: "live_runs_total", help: "Runs of live queries."},
+		{info: "live_run_usec", unit: micro, name: "live_run_seconds_total", help: "Event-loop time that live queries have taken."},
+		{info: "live_errors", name: "live_errors_total", help: "Runs of live queries that ended with an error."},
+		{info: "live_messages", name: "live_messages_total", help: "Results sent to subscribers of live queries."},
+
 		{info: "store_turns", name: "store_turns_total", help: "Commit batches submitted to the store."},
 		{info: "store_commit_bytes", name: "store_commit_bytes_total", help: "Bytes of rows committed."},
 		{info: "store_queued_bytes", name: "store_queued_bytes", help: "Bytes of rows that wait to be committed."},

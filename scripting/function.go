@@ -132,12 +132,21 @@ func (r *Runtime) openCalled(c *command.Ctx, readOnly bool) (f *function, keys i
 
 // runFunction is FCALL, with or without the debugger.
 func (r *Runtime) runFunction(c *command.Ctx, readOnly bool) error {
+	return r.runWithin(c, readOnly, 0)
+}
+
+// CallWithin is FCALL_RO with a further limit on its CPU time, in ms.
+func (r *Runtime) CallWithin(c *command.Ctx, maxRuntime int64) error {
+	return r.runWithin(c, true, maxRuntime)
+}
+
+func (r *Runtime) runWithin(c *command.Ctx, readOnly bool, maxRuntime int64) error {
 	f, n, err := r.openCalled(c, readOnly)
 	if err != nil {
 		return err
 	}
 	r.clearArgGlobals()
-	r.begin(c, f.name, scriptLimits{flags: f.flags}, readOnly, f.stats, f.profile)
+	r.begin(c, f.name, scriptLimits{flags: f.flags, maxRuntime: maxRuntime}, readOnly, f.stats, f.profile)
 	r.run.function = true
 	r.hook(f.lib.proto)
 	return r.runCallback(f, c.Args[3:3+n], c.Args[3+n:])

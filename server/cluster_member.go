@@ -67,6 +67,7 @@ func (s *Server) refreshView() {
 func (s *Server) setLeads(leads bool) {
 	s.member.leads, s.ks.Following = leads, !leads
 	s.repl.leadershipChanged()
+	s.live.disconnectAll()
 	s.clock.SetLeads(leads)
 	s.applyStoresTime()
 	s.viewChanged()

@@ -39,6 +39,11 @@ func (rt *router) readConfirmed(c *conn, x *command.Ctx) error {
 	if rt.config.ClusterReads != "quorum" || !reads || c.flags&inMulti != 0 && x.Spec != rt.specs.exec {
 		return nil
 	}
+	return c.confirmation()
+}
+
+// confirmation returns errConfirm unless the follower has everything that was committed when the command arrived.
+func (c *conn) confirmation() error {
 	if c.received-uint64(c.in.Pending()) <= c.confirmed {
 		return nil
 	}

@@ -40,6 +40,7 @@ type router struct {
 	clients *clients
 	member  *member
 	specs   *special
+	live    *liveQueries
 
 	parked []*conn          // with a command that waits for another view
 	asking []*conn          // with a command that waits for a ReadIndex, see cluster_reads.go
@@ -79,7 +80,7 @@ func (rt *router) redirect(x *command.Ctx) error {
 	switch {
 	case ok && x.Spec == rt.specs.time && x.Script == nil && !rt.clock.Known() && !x.Env.Loading:
 		return errPark // the group's time may be behind this machine's
-	case !ok || c.flags&knowsCluster == 0 && (rt.member.leads || x.Script != nil):
+	case !ok || c.flags&runsLive != 0 || c.flags&knowsCluster == 0 && (rt.member.leads || x.Script != nil):
 		return nil
 	case x.Script != nil:
 		return rt.redirectCall(c, x)
@@ -105,6 +106,10 @@ func (rt *router) redirect(x *command.Ctx) error {
 		return nil
 	case slot == noSlot && c.flags&readsReplica != 0 && flags&command.ReadOnly != 0 && !rt.member.fresh(rt.config.ReplicaMaxLag):
 		return rt.moved(c, 0) // SCAN, KEYS and the like
+	case rt.live.subscribes(x) && !rt.member.fresh(rt.config.ReplicaMaxLag):
+		return rt.moved(c, max(slot, 0))
+	case rt.live.subscribes(x): // its first value must be current
+		return c.confirmation()
 	case slot == noSlot || x.Spec.Flags&command.PubSub != 0: // every node has the messages of every channel
 	case c.flags&readsReplica == 0 || flags&command.Write != 0 || !rt.member.fresh(rt.config.ReplicaMaxLag):
 		return rt.moved(c, slot)
@@ -149,6 +154,9 @@ func (rt *router) slotOf(spec *command.Spec, args [][]byte) int {
 	rt.refs, _ = spec.KeyRefs(rt.refs[:0], args)
 	if len(rt.refs) == 0 && rt.member.shards != nil && spec.Placement == command.WithJob {
 		return int(engine.Slot(args[3]))
+	}
+	if rt.member.shards != nil && spec == rt.live.hub.subscribe {
+		return rt.live.slotOf(args[1:])
 	}
 	slot := noSlot
 	for _, r := range rt.refs {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/live"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/help"
 	"github.com/evald/evald/server/internal/listen"
@@ -112,6 +113,7 @@ func (s *Server) configSet(x *command.Ctx) error {
 			s.params.store(c.Parameter)
 		}
 	}
+	s.live.Changed(engine.OnEverything) // its limits, or a parameter that a module reads
 	x.Reply.Status("OK")
 	return nil
 }
@@ -167,7 +169,7 @@ func (s *Server) configResetStat(x *command.Ctx) error {
 		*spec.Usage() = command.Usage{}
 	}
 	s.stats = stats.Counters{PeakMemory: s.usedMemory()}
-	s.saving.finished = 0
+	s.saving.finished, s.live.Stats = 0, live.Stats{}
 	*s.ks.Stats() = engine.Stats{Dirty: s.ks.Stats().Dirty}
 	x.Reply.Status("OK")
 	return nil

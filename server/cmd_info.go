@@ -293,6 +293,7 @@ func (s *Server) infoStats(b *strings.Builder) {
 	)
 	writeFields(b, s.callIDs.Info()...)
 	writeFields(b, s.triggers.Info()...)
+	writeFields(b, s.live.Info()...)
 }
 
 func (s *Server) infoCPU(b *strings.Builder) {

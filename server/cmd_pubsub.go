@@ -3,6 +3,7 @@ package server
 import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine/glob"
+	"github.com/evald/evald/internal/disclose"
 	"github.com/evald/evald/server/internal/help"
 )
 
@@ -65,6 +66,11 @@ func (h *hub) commands() []command.Spec {
 					Summary: "Returns the active channels.",
 					Complexity: "O(N) where N is the number of active channels, and assuming constant time " +
 						"pattern matching (relatively short channels and patterns)"},
+				{Name: "live", Arity: -2, Since: "extension", Do: h.liveCmd,
+					Flags:      info,
+					Syntax:     "[count]",
+					Summary:    "Lists the live queries that have taken the most time, with their subscribers and cost.",
+					Complexity: "O(N log N) where N is the number of live queries"},
 				{Name: "numpat", Arity: 2, Since: "2.8.0", Do: h.numPat,
 					Flags:      info,
 					Summary:    "Returns a count of unique pattern subscriptions.",
@@ -115,8 +121,16 @@ func (c *conn) confirm(kind string, name []byte, n int) {
 func (h *hub) subscriber(i int) command.Handler {
 	return func(x *command.Ctx) error {
 		c := x.Client.(*conn)
+		calls, err := h.live.admit(x, i)
+		if err != nil {
+			return err
+		}
 		for _, name := range x.Args[1:] {
 			h.add(c, i, name)
+			if len(calls) > 0 && h.live.owns(name) {
+				h.live.subscribe(c, i, name, calls[0])
+				calls = calls[1:]
+			}
 			c.confirm(h.space(i).subscribe, name, c.subscriptionCount(i))
 		}
 		return nil
@@ -147,12 +161,18 @@ func (h *hub) unsubscriber(i int) command.Handler {
 }
 
 func (h *hub) publishCmd(x *command.Ctx) error {
+	if h.live.owns(x.Args[1]) && !x.KS.Replaying {
+		return errLivePublish
+	}
 	x.Reply.Int(int64(h.publish(x.Args[1], x.Args[2])))
 	h.forward("PUBLISH", x.Args[1], x.Args[2])
 	return nil
 }
 
 func (h *hub) spublishCmd(x *command.Ctx) error {
+	if h.live.owns(x.Args[1]) && !x.KS.Replaying {
+		return errLivePublish
+	}
 	x.Reply.Int(int64(h.publishShard(x.Args[1], x.Args[2])))
 	h.forward("SPUBLISH", x.Args[1], x.Args[2])
 	return nil
@@ -165,6 +185,9 @@ func (h *hub) channelsCmd(i int) command.Handler {
 		}
 		mark, n := x.Reply.DeferArray(), 0
 		for _, name := range sortedNames(h.space(i).all) {
+			if h.live.owns([]byte(name)) && !disclose.Others(x) { // it has keys and arguments
+				continue
+			}
 			if len(x.Args) == 2 || glob.Match(x.Args[2], []byte(name)) {
 				x.Reply.BulkString(name)
 				n++
@@ -173,6 +196,14 @@ func (h *hub) channelsCmd(i int) command.Handler {
 		x.Reply.EndArray(mark, n)
 		return nil
 	}
+}
+
+func (h *hub) liveCmd(x *command.Ctx) error {
+	c, ok := x.Client.(*conn)
+	if !ok || h.live == nil {
+		return wrongSubcommand(x)
+	}
+	return h.live.List(x, c.user.Name)
 }
 
 func (h *hub) numPat(x *command.Ctx) error {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/live"
 	"github.com/evald/evald/internal/trigger"
 	"github.com/evald/evald/server/acl"
 	"github.com/evald/evald/server/resp"
@@ -49,6 +50,7 @@ const (
 	isSlow                              // its last command took long, or takes long to arrive, or it sends very many
 	waitsSlow                           // the command that waits is slow: it need not be tried beside another
 	isBulk                              // a large command is arriving: see sched_throttle.go
+	runsLive                            // it runs live queries, which this node has admitted: see push_live.go
 )
 
 // stopped are the states in which no further command is taken from the buffer.
@@ -98,8 +100,9 @@ type conn struct {
 	kept     int      // bytes of that command
 	told     told     // of that command
 	subs     *subscriptions
-	slot     int // of the running command's keys, in a cluster
-	queued   int // bytes of messages that the running unit has for this client
+	live     *live.Subscriber // nil: it has never had a live query
+	slot     int              // of the running command's keys, in a cluster
+	queued   int              // bytes of messages that the running unit has for this client
 	tracking *tracking
 	names    int // bytes of the keys that it watches, and of the channels and prefixes that it has subscribed to
 	notices  int // bytes of output that are invalidations, and may not have been sent: see recount
@@ -142,6 +145,9 @@ func (s *Server) newConn(fd int) *conn {
 func (c *conn) setUser(u *acl.User, authenticated bool) {
 	c.user, c.authed = u, authenticated
 	c.in.Unauthenticated = !authenticated
+	if c.live != nil {
+		c.s.live.userChanged(c)
+	}
 }
 
 // closeSocket closes the socket.

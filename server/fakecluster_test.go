@@ -29,6 +29,7 @@ type fakeCluster struct {
 	open   []fakeEntry // not committed yet
 	held   bool        // nothing is committed until release
 	term   uint64
+	format uint64    // that every node can read
 	leader *fakeNode // nil: none
 	since  time.Time
 	why    string
@@ -233,6 +234,7 @@ func (c *fakeCluster) takeReady() (calls []func()) {
 
 func (c *fakeCluster) viewOf(n *fakeNode) *cluster.View {
 	v := &cluster.View{Cluster: "5f3759df-0000-4000-8000-000000000000", Self: n.id, Term: c.term, Since: c.since, Why: c.why, Commit: uint64(len(c.log))}
+	v.Format = c.format
 	leader := c.leader
 	if n.cut || leader != nil && leader.cut {
 		leader = nil
@@ -298,7 +300,7 @@ func (n *fakeNode) Load(ks *engine.Keyspace, progress func(done, total int) erro
 			f(rows)
 		}
 	}
-	n.applied, n.lost, n.leads = len(n.c.log), false, false
+	n.applied, n.durable, n.lost, n.leads = len(n.c.log), 0, false, false // a new server counts its turns from 1
 	n.c.mu.Unlock()
 	for _, f := range rows.open {
 		f(rows.rows)

@@ -17,9 +17,11 @@ type memoryUse struct {
 	startup int64 // bytes of the heap when the server was made
 }
 
-// usedMemory returns the bytes that maxmemory limits: the data, the clients' buffers, and what an empty server
+// usedMemory returns the bytes that maxmemory limits: the data, the clients' buffers, live queries, and what an empty server
 // takes. They are counted, not measured. The process takes more: docs/memory.md says what for.
-func (s *Server) usedMemory() int64 { return s.memory.startup + s.ks.UsedMemory() + s.clients.memory }
+func (s *Server) usedMemory() int64 {
+	return s.memory.startup + s.ks.UsedMemory() + s.clients.memory + s.live.Memory()
+}
 
 // fits implements command.Env.Fits. With an eviction policy, other keys make room afterwards.
 func (s *Server) fits(total, more int64) bool {

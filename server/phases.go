@@ -40,6 +40,7 @@ func (s *Server) declarePhases() []phase {
 		{in: ordinary, step: s.convertValues, deadline: func() int64 { return dueIf(!s.ks.InUnit() && s.converts()) }},
 		{in: running, off: unsharded, step: s.shards.StepMoves, deadline: s.moveDeadline},
 		s.archive.phase(),
+		s.live.phase(),
 
 		// The commit, and what must follow it.
 		{in: running, commits: true, branch: s.commitPhase, deadline: s.commitDeadline},

@@ -5,8 +5,10 @@ import (
 	"sort"
 	"strconv"
 
+	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/glob"
+	"github.com/evald/evald/internal/live"
 )
 
 // hub has the subscribers of each channel and pattern. Messages are collected while a unit runs and
@@ -20,6 +22,9 @@ type hub struct {
 	pushes *outbox
 	ks     *engine.Keyspace
 	member *member
+	live   *liveQueries // nil for a Sentinel
+
+	subscribe, ssubscribe *command.Spec
 
 	channels map[string][]*conn
 	patterns map[string][]*conn
@@ -103,6 +108,9 @@ func (h *hub) remove(c *conn, i int, name string) {
 		return
 	}
 	delete(own, name)
+	if c.live != nil && i != patternSpace {
+		h.live.Unsubscribe(c.live, live.Channel{Name: name, Sharded: i == shardSpace})
+	}
 	c.names -= nameSize(len(name))
 	list := sp.all[name]
 	k := slices.Index(list, c)
@@ -135,7 +143,7 @@ func sortedNames[V any](m map[string]V) []string {
 
 // publish collects a message for every subscriber of channel and returns how many there are.
 func (h *hub) publish(channel, payload []byte) int {
-	if len(h.channels) == 0 && len(h.patterns) == 0 {
+	if len(h.channels) == 0 && len(h.patterns) == 0 || h.live.owns(channel) {
 		return 0
 	}
 	n, m := 0, message{channel: channel, payload: payload}
@@ -164,6 +172,9 @@ func (h *hub) publish(channel, payload []byte) int {
 
 // publishShard is publish for shard channels.
 func (h *hub) publishShard(channel, payload []byte) int {
+	if h.live.owns(channel) {
+		return 0
+	}
 	list, m := h.shards[string(channel)], message{channel: channel, payload: payload}
 	for _, c := range list {
 		h.pushes.send(c, "smessage", "", &m)

@@ -77,7 +77,8 @@ type Server struct {
 	triggers  trigger.Dispatcher
 	callbacks callbackHost
 
-	hub      hub    // channels and who listens to them
+	hub      hub // channels and who listens to them
+	live     liveQueries
 	pushes   outbox // messages of the running unit
 	monitors monitors
 	watches  watchTable
@@ -182,6 +183,7 @@ func (s *Server) commands() *command.Table {
 
 func (s *Server) findSpecial() {
 	find := func(name string) *command.Spec { return s.table.Lookup([]byte(name)) }
+	s.hub.subscribe, s.hub.ssubscribe = find("subscribe"), find("ssubscribe")
 	s.specs = special{
 		exec: find("exec"), discard: find("discard"), multi: find("multi"), watch: find("watch"),
 		quit: find("quit"), reset: find("reset"), ping: find("ping"), time: find("time"),

@@ -205,6 +205,7 @@ func (h *shardHost) Accept(nc net.Conn) {
 // SlotsChanged runs on the leader and on followers.
 func (h *shardHost) SlotsChanged(gone func(key string) bool) {
 	h.repl.down.reset("the shard's slots have changed", false)
+	h.live.slotsChanged(gone)
 	if gone == nil {
 		return
 	}

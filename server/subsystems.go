@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"runtime"
 
+	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/live"
 	"github.com/evald/evald/server/certs"
 	"github.com/evald/evald/server/internal/listen"
 	"github.com/evald/evald/server/internal/stats"
@@ -37,7 +39,7 @@ func (s *Server) wire() {
 
 	// The cluster.
 	s.member = member{config: cfg, clock: clk, log: log, ks: ks, clients: &s.clients}
-	s.router = router{config: cfg, clock: clk, clients: &s.clients, member: &s.member, specs: &s.specs}
+	s.router = router{config: cfg, clock: clk, clients: &s.clients, member: &s.member, specs: &s.specs, live: &s.live}
 	s.acks = replicaAcks{ks: ks, member: &s.member, commits: &s.commits, waits: &s.waits,
 		down: &s.repl.down, durable: s.opts.OpenStore != nil}
 	s.openShards()
@@ -45,6 +47,9 @@ func (s *Server) wire() {
 	// Messages to other clients.
 	s.pushes = outbox{config: cfg, ks: ks, clients: &s.clients, gate: &s.gate, running: &s.running}
 	s.hub = newHub(&s.pushes, ks, &s.member)
+	s.live = liveQueries{config: cfg, clock: clk, env: &s.env, clients: &s.clients, member: &s.member, hub: &s.hub}
+	s.live.Init(ks, &liveRunner{s: s}, (*live.Limits)(&cfg.Live))
+	s.hub.live = &s.live
 	s.tracked = tracker{config: cfg, ks: ks, clients: &s.clients, pushes: &s.pushes, running: &s.running,
 		keys: map[string]map[uint64]struct{}{}, bcast: map[*conn]struct{}{}}
 	s.monitors = monitors{clock: clk, clients: &s.clients, running: &s.running, busy: &s.busy}
@@ -62,7 +67,8 @@ func (s *Server) wire() {
 	// Stored state other than keys.
 	s.callIDs = newCallIDs(s)
 	s.acl = accounts{config: cfg, clock: clk, log: log, stats: &s.stats, ks: ks, env: &s.env, clients: &s.clients,
-		member: &s.member, running: &s.running, flags: s.opts.Config, ownedBy: s.triggers.OwnedBy}
+		member: &s.member, running: &s.running, flags: s.opts.Config, ownedBy: s.triggers.OwnedBy,
+		changed: func() { s.live.Changed(engine.OnEverything) }}
 	s.params = storedParams{config: cfg, log: log, ks: ks, env: &s.env, member: &s.member, acl: &s.acl,
 		carried: s.opts.Settings}
 	s.archive = archiving{to: s.opts.Archive, clock: clk, log: log, ks: ks, env: &s.env, member: &s.member, commits: &s.commits,

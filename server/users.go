@@ -29,6 +29,7 @@ type accounts struct {
 	running *running
 	flags   map[string]string // Options.Config
 	ownedBy func(user string) (library string)
+	changed func() // a user is changing, possibly without a row
 
 	distributed func() bool                  // see scripting.Runtime.Distributed; nil unless this is a shard
 	lastSet     map[string][sha256.Size]byte // by user: the last ACL SETUSER with its result, while distributed
@@ -111,6 +112,7 @@ func (ac *accounts) replaceUsers(users acl.Users) {
 	if users["default"] == nil {
 		users["default"] = ac.newDefaultUser()
 	}
+	ac.changed()
 	for _, u := range ac.users.Replace(users) {
 		ac.dropUser(u)
 	}
@@ -257,6 +259,7 @@ func (ac *accounts) DropRow(name []byte) {
 // touchUser records that a user is about to change or to go, so that the end of the unit writes or removes
 // its row. A user that a file names is kept there, by CONFIG REWRITE or ACL SAVE.
 func (ac *accounts) touchUser(name string) {
+	ac.changed()
 	delete(ac.lastSet, name)
 	delete(ac.refused, name)
 	if ac.config.ACLFile == "" && !ac.inFile[name] {

@@ -12,7 +12,7 @@ const newer = `client|capa client|triggers cluster|forgetshard cluster|topology
 commandlog failover increx msetex psync replconf script|errors script|record
 script|recording sync trigger xackdel xdelex xnack
 cluster|cancelslotmigrations cluster|getslotmigrations cluster|migrateslots cluster|slot-stats
-cluster|assign cluster|inspect`
+cluster|assign cluster|inspect pubsub|live`
 
 // HasNewerRules reports whether a node of release 9d09ff5 would refuse one of u's rules, and so lock the user out.
 func (u *User) HasNewerRules() bool {

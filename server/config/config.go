@@ -69,7 +69,7 @@ type Table struct {
 func New(ks *engine.Keyspace) *Table {
 	t := &Table{Refused: map[string]error{}, byName: map[string]*Parameter{}}
 	v := &t.Values
-	declared := slices.Concat(network(v), users(v), memory(v, ks), encodings(&ks.Limits), scripts(v),
+	declared := slices.Concat(network(v), users(v), memory(v, ks), encodings(&ks.Limits), scripts(v), liveQueries(v),
 		operation(v, ks), service(v), logging(v), web(v), tracing(v), cluster(v), tls(&v.TLS),
 		redisReplication(&v.Replication), probabilistic(), timeSeries(), archiving(&v.Archive),
 		refused(), accepted())

@@ -206,3 +206,25 @@ func operation(v *Values, ks *engine.Keyspace) []Parameter {
 			Summary: "The percentiles that INFO latencystats shows."},
 	}
 }
+
+// liveQueries declares the parameters of live queries.
+func liveQueries(v *Values) []Parameter {
+	return []Parameter{
+		{Name: "live-queries", Default: "yes", Value: Bool{&v.LiveQueries}, Mode: Immutable,
+			Summary: "Treats channels such as __live__:[...] as live queries; with no, they are ordinary channels. An extension."},
+		{Name: "live-max-queries", Default: "50000", Value: Int{To: &v.Live.Queries, Max: maxInt32},
+			Summary: "The maximum number of live queries; equal subscriptions of one user count once. An extension."},
+		{Name: "live-max-keys", Default: "10000", Value: Int{To: &v.Live.Keys, Min: 1, Max: maxInt32},
+			Summary: "The maximum number of keys that a live query may name or read. An extension."},
+		{Name: "live-max-reply", Default: "4mb", Value: Int{To: &v.Live.Reply, Min: 1 << 10, Unit: Bytes},
+			Summary: "The maximum size of a live query's reply, and of its JSON. An extension."},
+		{Name: "live-max-memory", Default: "256mb", Value: Int{To: &v.Live.Memory, Unit: Bytes},
+			Summary: "Memory for all live queries, their read sets and their newest results. An extension."},
+		{Name: "live-max-runtime", Default: "100", Value: Int{To: &v.Live.Runtime, Min: 1, Max: 60_000},
+			Summary: "Milliseconds of CPU time after which a run of a live query fails. An extension."},
+		{Name: "live-min-interval", Default: "10", Value: Int{To: &v.Live.Interval, Max: 60_000},
+			Summary: "The minimum milliseconds between two runs of one live query. An extension."},
+		{Name: "live-cpu-percent", Default: "25", Value: Int{To: &v.Live.CPUPercent, Min: 1, Max: 100},
+			Summary: "The share of the event loop's time in which live queries run. An extension."},
+	}
+}

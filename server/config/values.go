@@ -54,6 +54,10 @@ type Values struct {
 	FunctionVersions                 int
 	MaxUnitBytes                     int
 
+	// live queries
+	LiveQueries bool
+	Live        LiveLimits
+
 	// the process, and what it keeps
 	Daemonize, AppendOnly     bool
 	PIDFile, Supervised, Save string
@@ -116,3 +120,11 @@ func (t *TLS) Load() (*certs.Loaded, error) {
 
 // LargeLog is the threshold and the length of one of the logs of COMMANDLOG.
 type LargeLog struct{ Bytes, MaxLen int }
+
+// LiveLimits are the limits of live queries.
+type LiveLimits struct {
+	Queries, Keys     int
+	Reply, Memory     int // bytes
+	Runtime, Interval int // ms
+	CPUPercent        int
+}
