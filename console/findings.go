@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -17,7 +18,7 @@ type finding struct {
 }
 
 // maxFindings is how many are shown.
-const maxFindings = 4
+const maxFindings = 8
 
 // Limits from which something is worth a sentence.
 const (
@@ -36,13 +37,17 @@ const (
 	dominant     = 0.5 // share of the busy time
 	failingShare = 0.05
 	archiveLag   = 10_000 // ms
+	jobLag       = 10_000 // ms
+	consumerLag  = 10_000 // stream entries
 )
 
-// find returns what is wrong, the worst first.
-func find(h *history, now *reading, costs []cost) []finding {
+// find returns what is wrong, the worst first. names says whether the user may know the names of registrations.
+func find(h *history, now *reading, costs []cost, names bool) []finding {
 	p := h.typical()
 	f := findings{h: h, list: []finding{}}
 	f.store(p, now)
+	f.quarantine(now)
+	f.callbacks(now, names)
 	f.archive(now)
 	f.memory(p, now)
 	f.loop(p, costs)
@@ -125,9 +130,67 @@ func (f *findings) store(p *point, now *reading) {
 	if now.info["rdb_last_bgsave_status"] == "err" {
 		f.add(false, "", "The last SAVE or BGSAVE failed. See the server log.")
 	}
-	if n := now.number("set_aside"); n > 0 {
-		f.add(false, "functions", "%s quarantined at startup (libraries, users or parameters). See the server log.", count(n, "thing"))
+}
+
+func (f *findings) quarantine(now *reading) {
+	n := int(now.number("set_aside"))
+	var libraries []string
+	for i := range n {
+		if item := now.info.Parts("set_aside_" + strconv.Itoa(i)); item["kind"] == "library" {
+			libraries = append(libraries, strings.Trim(item["name"], `"`))
+		}
 	}
+	if len(libraries) > 0 {
+		f.add(true, "library/"+libraries[0], "Quarantined at startup, so calls fail: library %s. Load it again; the server log has the reason.",
+			some(libraries))
+	}
+	if n -= len(libraries); n > 0 {
+		f.add(false, "", "Quarantined at startup: %s (scripts, users or parameters). See the server log.", count(float64(n), "item"))
+	}
+}
+
+// callbacks has one sentence for each kind of problem, however many registrations have it.
+func (f *findings) callbacks(now *reading, names bool) {
+	var dead, paused, lagging, quarantined []string
+	var letters int64
+	for _, t := range now.Triggers {
+		if t.DeadLetters > 0 {
+			dead, letters = append(dead, t.Name), letters+t.DeadLetters
+		}
+		switch {
+		case t.State == "paused":
+			paused = append(paused, t.Name)
+		case t.State == "quarantined":
+			quarantined = append(quarantined, t.Name)
+		case t.LagMillis >= jobLag:
+			lagging = append(lagging, t.Name+" by "+(time.Duration(t.LagMillis/1000)*time.Second).String())
+		case t.Lag >= consumerLag:
+			lagging = append(lagging, fmt.Sprintf("%s by %d entries", t.Name, t.Lag))
+		}
+	}
+	add := func(bad bool, view, text string, list []string) {
+		if len(list) > 0 && names {
+			f.add(bad, view, text, some(list))
+		} else if len(list) > 0 {
+			f.add(bad, "triggers", text, count(float64(len(list)), "registration"))
+		}
+	}
+	view := "triggers"
+	if len(dead) == 1 {
+		view += "/" + dead[0]
+	}
+	add(true, "triggers", "Not running, because the library is quarantined: %s. Jobs wait, and writes to watched keys are refused.", quarantined)
+	add(false, view, count(float64(letters), "dead letter")+" to retry or drop, from %s.", dead)
+	add(false, "triggers", "Paused: %s. Jobs wait, and triggers miss their events.", paused)
+	add(false, "triggers", "Behind schedule: %s.", lagging)
+}
+
+// some lists the first three names.
+func some(names []string) string {
+	if len(names) > 3 {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:3], ", "), len(names)-3)
+	}
+	return strings.Join(names, ", ")
 }
 
 func (f *findings) archive(now *reading) {

@@ -260,8 +260,8 @@ func (h *history) add(now *reading) {
 	h.now = snapshot{Point: h.short.points[(h.short.next+len(h.short.points)-1)%len(h.short.points)]}
 	h.nameless = h.now
 	all := costs(h.minute[0], now)
-	h.now.describe(h, now, all)
-	h.nameless.describe(h, now, slices.DeleteFunc(slices.Clone(all), func(c cost) bool { return c.Script }))
+	h.now.describe(h, now, all, true)
+	h.nameless.describe(h, now, slices.DeleteFunc(slices.Clone(all), func(c cost) bool { return c.Script }), false)
 	close(h.news)
 	h.news = make(chan struct{})
 }

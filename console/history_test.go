@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/internal/trigger"
 	"github.com/evald/evald/scripting"
 	"github.com/evald/evald/server"
 )
@@ -64,6 +65,14 @@ func TestIdleCosts(t *testing.T) {
 	}
 }
 
+func registration(s trigger.Status) func(int) *reading {
+	return func(int) *reading {
+		r := figures(time.Time{})
+		s.Name, r.Triggers = "remind", []*trigger.Status{&s}
+		return r
+	}
+}
+
 // TestFindings has a server for each sentence that may stand on top of the page.
 func TestFindings(t *testing.T) {
 	slow := command.Usage{}
@@ -108,12 +117,26 @@ func TestFindings(t *testing.T) {
 			r.Scripts = []scripting.Figures{{Name: "pay", Usage: command.Usage{Calls: uint64(i) * 4, Nanos: uint64(i)}, Errors: map[string]uint64{"ERR": uint64(i)}}}
 			return r
 		}, "pay fails in 25 % of its calls."},
+		{"quarantined library", func(int) *reading {
+			return figures(time.Time{}, "set_aside:1", `set_aside_0:kind=library,name="shop",reason="no"`)
+		}, "Quarantined at startup, so calls fail: library shop. Load it again; the server log has the reason."},
+		{"healthy registration", registration(trigger.Status{State: "active", Jobs: 5, LagMillis: 50, Lag: 3, Errors: 1}), ""},
+		{"dead letter", registration(trigger.Status{State: "removed", DeadLetters: 2}), "2 dead letters to retry or drop, from remind."},
+		{"paused", registration(trigger.Status{State: "paused", LagMillis: 99_000}),
+			"Paused: remind. Jobs wait, and triggers miss their events."},
+		{"late", registration(trigger.Status{State: "active", LagMillis: 61_500}), "Behind schedule: remind by 1m1s."},
+		{"backlog", registration(trigger.Status{State: "active", Lag: 20_000}), "Behind schedule: remind by 20000 entries."},
+		{"quarantined registration", registration(trigger.Status{State: "quarantined"}),
+			"Not running, because the library is quarantined: remind. Jobs wait, and writes to watched keys are refused."},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			var h history
 			h.init()
 			start := time.Unix(1e9, 0)
 			feed(&h, start, test.make)
+			if nameless := fmt.Sprint(h.nameless.Findings); strings.Contains(nameless, "remind") {
+				t.Errorf("a user who may not know the names sees %s", nameless)
+			}
 			found := h.now.Findings
 			switch {
 			case test.want == "" && len(found) > 0, test.want != "" && (len(found) != 1 || found[0].Text != test.want):

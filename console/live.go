@@ -37,12 +37,12 @@ type cost struct {
 var about = [...]string{"evald_version", "redis_version", "role", "uptime_in_seconds", "maxmemory", "maxmemory_policy", "maxclients",
 	"tcp_port", "cluster_enabled", "connected_slaves", "master_link_status", "durable", "store_disk_free_bytes"}
 
-func (s *snapshot) describe(h *history, now *reading, all []cost) {
+func (s *snapshot) describe(h *history, now *reading, all []cost, names bool) {
 	s.About = map[string]string{}
 	for _, name := range about {
 		s.About[name] = now.info[name]
 	}
-	s.Findings = find(h, now, all)
+	s.Findings = find(h, now, all, names)
 	s.Busiest = all[:min(len(all), maxBusiest)]
 }
 

@@ -5,6 +5,9 @@ import {h, attempt, show} from './dom.js';
 import {link} from './route.js';
 import {number, ago} from './format.js';
 
+/** How many errors are shown at first. */
+const firstGroups = 5;
+
 /** @param {number} n */
 const times = n => n === 1 ? 'once' : `${number(n)} times`;
 
@@ -15,7 +18,7 @@ const times = n => n === 1 ? 'once' : `${number(n)} times`;
  */
 export function errorLog(name) {
   const list = h('div', {}), result = h('div', {}), tools = h('p', {}), opened = new Set();
-  let recording = false, shown = '';
+  let recording = false, whole = false, shown = '';
   const label = () => { record.textContent = recording ? 'Stop recording' : 'Record failures'; };
   const record = h('button', {disabled: session.readOnly, onclick: () => attempt(result, async () => {
     await command('SCRIPT', 'RECORD', name, recording ? 'OFF' : 'ON');
@@ -34,7 +37,9 @@ export function errorLog(name) {
     const all = log instanceof Reply ? [] : log.map(map);
     const groups = all.filter(g => !name || g.name.toLowerCase() === name.toLowerCase());
     const items = groups.length ? groups.map(g => group(g, !name, opened)) : byCode(stats);
+    const hidden = whole ? 0 : items.splice(firstGroups).length;
     const next = h('div', {}, items.length > 0 && h('ul', {class: 'plain errors'}, items),
+      hidden > 0 && h('p', {}, h('button', {onclick: () => attempt(result, () => { whole = true; return load(stats); })}, `Show ${hidden} older`)),
       log instanceof Reply ? h('p', {class: 'soft'}, `The error log is not available: ${show(log.message)}`)
         : items.length === 0 && h('p', {class: 'empty'}, 'None.'));
     if (next.textContent !== shown) list.replaceChildren(next); // else the focus and the selection stay
@@ -53,7 +58,7 @@ function group(g, named, opened) {
   const row = (title, words) => words.length > 0 && [h('dt', {}, title), h('dd', {}, words.map(w => h('div', {}, h('code', {}, show(w)))))];
   const place = [g.line ? `line ${g.line}` : 'returned', g.version && `version ${g.version}`, times(g.count), `last ${ago(g.last_ms / 1000)}`];
   return h('li', {}, h('p', {class: 'soft'}, named && [h('a', {href: link('functions', g.name)}, g.name), ', '], place.filter(Boolean).join(', ')),
-    /** @type {any[]} */ (g.messages).map((text, i) => i % 2 === 0 && h('div', {}, h('code', {}, show(text)), h('small', {}, ` ${times(g.messages[i + 1])}`))),
+    /** @type {any[]} */ (g.messages).map((text, i) => i % 2 === 0 && h('div', {class: 'message'}, h('code', {}, show(text)), h('small', {}, ` ${times(g.messages[i + 1])}`))),
     h('details', {open: opened.has(g.id), ontoggle: (/** @type {ToggleEvent} */ e) => e.newState === 'open' ? opened.add(g.id) : opened.delete(g.id)}, h('summary', {}, 'Last call'),
       h('dl', {}, row('Caller', [[g.user, g.addr, g.client, `database ${g.db}`].filter(Boolean).join(', ')]), row('Keys', g.keys),
         row('Arguments', g.args), row('Stack', g.stack), row('Writes', g.rolled_back ? ['rolled back'] : []),
@@ -66,6 +71,7 @@ function byCode(stats) {
   const counts = map(stats?.errors);
   return Object.entries(map(stats?.last_errors)).map(([text, at]) => {
     const [code] = text.split(' ');
-    return h('li', {}, h('p', {class: 'soft'}, `Any ${show(code)} error: ${times(counts[code])}. The newest, ${ago(at)}:`), h('code', {}, show(text)));
+    return h('li', {}, h('p', {class: 'soft'}, `Any ${show(code)} error: ${times(counts[code])}. The newest, ${ago(at)}:`),
+      h('div', {class: 'message'}, h('code', {}, show(text))));
   });
 }

@@ -34,7 +34,7 @@ function all(main) {
     {name: 'used', title: 'Last used', number: true, cell: f => ago(f.used)},
   ]});
   const result = h('div', {}), log = errorLog();
-  main.append(h('h1', {}, 'Functions and scripts'), result, list.element, h('h2', {class: 'next'}, 'Error log'), log.element);
+  main.append(h('h1', {}, 'Functions and scripts'), result, list.element, h('h2', {class: 'next'}, 'Error log'), h('section', {}, log.element));
   const load = () => attempt(result, async () => {
     const [stats, scripts, libraries, callbacks] = await run([['SCRIPT', 'STATS'], ['SCRIPT', 'LIST'], ['FUNCTION', 'LIST'], ['TRIGGER', 'LIST']]);
     if (stats instanceof Reply) throw stats;

@@ -43,7 +43,7 @@ export function table({columns, sort, search = 'Filter', empty = 'No entries.', 
     });
     const shown = found.slice(0, 500);
     body.replaceChildren(...shown.map(r => h('tr', {class: rowClass?.(r)}, columns.map(c =>
-      h('td', {class: c.number ? 'number' : c.class}, c.cell ? c.cell(r) : value(c, r) ?? '')))));
+      h('td', {class: c.number ? 'number' : c.class, 'data-title': c.title}, c.cell ? c.cell(r) : value(c, r) ?? '')))));
     if (shown.length === 0) body.append(h('tr', {}, h('td', {class: 'empty', colspan: columns.length}, words.length ? 'Nothing matches the filter.' : empty)));
     count.textContent = found.length === rows.length ? `${rows.length}` : `${found.length} of ${rows.length}`;
     if (found.length > shown.length) count.textContent += `, the first ${shown.length} shown`;

@@ -1,10 +1,10 @@
 // Triggers, timers, cron jobs and stream consumers, and the dead letters of one of them.
 
-import {command, map, session} from './api.js';
+import {run, command, map, session} from './api.js';
 import {h, attempt, show, toast} from './dom.js';
 import {link} from './route.js';
 import {table} from './table.js';
-import {number, micros, ago} from './format.js';
+import {number, micros, seconds, ago} from './format.js';
 
 /** @typedef {Record<string, any>} Row */
 /** @typedef {(title: string, ...args: string[]) => Node | ''} Action a button that sends TRIGGER with these arguments */
@@ -18,21 +18,42 @@ const column = (name, title, cell, numeric = false) => ({name, title, cell, numb
 /** A column whose long words wrap, so that the buttons stay in view. @type {typeof column} */
 const wrapped = (name, title, cell) => ({...column(name, title, cell), class: 'value'});
 
-/** @param {Action} action @returns {object[]} */
-function registrations(action) {
+/** As on the Overview page. @param {Row} r */
+const lagging = r => r.lag_ms >= 10_000 || r.lag >= 10_000;
+
+/** @param {Row} r @returns {string} how serious the registration's state is, as a class */
+const health = r => r.state === 'quarantined' || r.dead_letters ? 'bad' : r.state !== 'active' || lagging(r) ? 'warn' : '';
+
+/** @param {string} level @param {any} content */
+const marked = (level, content) => h('span', {class: level && `tag ${level}`}, content);
+
+/** @param {Row} r @param {number} now the server's time, unix ms */
+function nextRun(r, now) {
+  if (!r.next_due) return '–';
+  const wait = Math.ceil((r.next_due - now) / 1000), at = new Date(r.next_due);
+  const when = r.state === 'paused' || r.state === 'quarantined' ? 'on hold' : wait > 0 ? `in ${seconds(wait)}` : 'due';
+  return [when, h('small', {class: 'below', title: at.toISOString()},
+    at.toLocaleString(undefined, {month: 'short', day: 'numeric', hour: '2-digit', minute: '2-digit', timeZoneName: 'short'}))];
+}
+
+/** @param {Action} action @param {() => number} now @returns {object[]} */
+function registrations(action, now) {
   return [
     column('name', 'Name', r => r.library ? h('a', {href: link('functions', r.name)}, r.name) : r.name),
+    column('state', 'State', r => [h('span', {class: `tag ${r.state === 'active' ? '' : r.state === 'quarantined' ? 'bad' : 'warn'}`}, r.state), ' ',
+      r.library && (r.state === 'paused' ? action('Resume', 'RESUME', r.name) : action('Pause', 'PAUSE', r.name))]),
     column('kind', 'Kind', r => [r.kind, ' ', h('code', {}, show(r.prefix || r.schedule))]),
     column('library', 'Library', r => r.library && h('a', {href: link('library', r.library)}, r.library)),
     column('owner', 'Owner', r => show(r.owner)),
-    column('state', 'State', r => [h('span', {class: r.state === 'active' ? 'tag' : 'tag bad'}, r.state), ' ',
-      r.library && (r.state === 'paused' ? action('Resume', 'RESUME', r.name) : action('Pause', 'PAUSE', r.name))]),
     column('calls', 'Calls', r => number(r.calls), true),
-    column('errors', 'Errors', r => h('span', {title: show(r.last_error)}, number(r.errors)), true),
+    column('errors', 'Errors', r => r.errors
+      ? h('a', {class: 'tag warn', title: show(r.last_error), href: link('functions', r.name)}, number(r.errors)) : '0', true),
     column('jobs', 'Jobs', r => number(r.jobs), true),
-    column('lag_ms', 'Lag', r => r.lag ? `${number(r.lag)} entries` : r.lag_ms ? micros(1000 * r.lag_ms) : '–', true),
+    column('next_due', 'Next run', r => nextRun(r, now()), true),
+    column('lag_ms', 'Lag',
+      r => marked(lagging(r) ? 'warn' : '', r.lag ? `${number(r.lag)} entries` : r.lag_ms ? micros(1000 * r.lag_ms) : '–'), true),
     column('dead_letters', 'Dead letters',
-      r => r.dead_letters ? h('a', {href: link('triggers', r.name)}, `Show ${number(r.dead_letters)}`) : '0', true),
+      r => r.dead_letters ? h('a', {class: 'tag bad', href: link('triggers', r.name)}, `Show ${number(r.dead_letters)}`) : '0', true),
   ];
 }
 
@@ -51,6 +72,7 @@ function letters(action, name) {
 /** @param {HTMLElement} main @param {string[]} parts @returns {() => void} */
 export function open(main, [name, after = '0']) {
   const result = h('div', {}), pages = h('p', {class: 'path'});
+  let now = 0;
   /** @type {Action} */
   const action = (title, ...args) => session.readOnly ? '' : h('button', {onclick: () => attempt(result, async () => {
     if (title === 'Drop' && !confirm('Drop this dead letter? It cannot be retried afterwards.')) return;
@@ -60,15 +82,20 @@ export function open(main, [name, after = '0']) {
     await load();
   })}, title);
   const list = table(/** @type {any} */ (name ? {columns: letters(action, name), empty: `No ${after === '0' ? '' : 'newer '}dead letters.`}
-    : {columns: registrations(action), empty: 'No library has registered a trigger, timer, cron job or consumer.'}));
+    : {columns: registrations(action, () => now), rowClass: health, empty: 'No library has registered a trigger, timer, cron job or consumer.'}));
   const load = async () => {
-    if (!name) return list.show((await command('TRIGGER', 'LIST')).map(map));
+    if (!name) {
+      const [time] = await run([['TIME']]);
+      now = Array.isArray(time) ? time[0] * 1000 + time[1] / 1000 : Date.now(); // the user may not have TIME
+      return list.show((await command('TRIGGER', 'LIST')).map(map));
+    }
     /** @type {Row[]} */
     const rows = (await command('TRIGGER', 'DEAD', name, 'LIST', 'AFTER', after, 'COUNT', page + 1)).map(map);
     list.show(rows.slice(0, page));
     pages.replaceChildren(after === '0' ? '' : h('a', {href: link('triggers', name)}, 'Oldest'), ' ',
       rows.length > page ? h('a', {href: link('triggers', name, rows[page - 1].id)}, 'Newer') : '');
   };
+  list.element.classList.add('stacked');
   main.append(h('h1', {}, name ? `Dead letters of ${name}` : 'Triggers and jobs'), result, list.element, pages);
   attempt(result, load);
   const timer = setInterval(() => { if (!document.hidden && !name) attempt(result, load); }, 5000);

@@ -82,7 +82,7 @@ func rooms() []room {
 			"internal/live", "internal/disclose",
 			"internal/search", "internal/trigger", "internal/callid", "internal/redisrepl", "internal/archive/host",
 			"github.com/prometheus/client_golang/...", "github.com/prometheus/client_model/..."}},
-		{"console", []string{"internal/reply", "server", "command", "scripting", "scripting/check", "scripts",
+		{"console", []string{"internal/reply", "internal/trigger", "server", "command", "scripting", "scripting/check", "scripts",
 			"client/respclient", "github.com/tidwall/resp"}},
 		{"metrics", []string{"internal/reply", "internal/trigger", "server", "command", "console", "github.com/prometheus/..."}},
 		{"scripts", nil},

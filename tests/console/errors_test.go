@@ -41,4 +41,13 @@ end)`)
 	p.sees("Error log", "no <b>card", "line 23, version 1, once", "Script rolled back", "line 25, version 1, 2 times")
 	p.awaits(`document.querySelector('.errors details').toggleAttribute('open', true)`)
 	p.sees("default, 127.0.0.1:", "fresh:23", "evald replay 2")
+
+	for _, code := range []string{"A", "B", "C", "D"} {
+		s.client.Do("EVAL", "return redis.error_reply('"+code+" failed')", "0")
+	}
+	p.click("Show 1 older")
+	p.sees("D failed", "Script rolled back")
+	if p.eval("(e => e.scrollHeight > e.clientHeight)(document.querySelector('.errors'))") != "false" {
+		t.Error("the error log is cut off")
+	}
 }

@@ -6,13 +6,16 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chromedp/chromedp"
+
 	"github.com/evald/evald/internal/testutil/proctest"
 )
 
 // testTriggers lists a registration, and retries its dead letter.
 func testTriggers(t *testing.T, browser context.Context, s *site) {
 	if _, err := s.client.Do("FUNCTION", "LOAD", "#!lua name=mailer\nredis.register_consumer{name = 'outbox', "+
-		"prefix = 'mail', retries = 0, callback = function(e) redis.call('INCR', 'sent') end}"); err != nil {
+		"prefix = 'mail', retries = 0, callback = function(e) redis.call('INCR', 'sent') end}\n"+
+		"redis.register_cron{name = 'digest', schedule = '0 0 29 2 *', callback = function() end}"); err != nil {
 		t.Fatal(err)
 	}
 	s.do(t, "SET sent none")
@@ -25,7 +28,20 @@ func testTriggers(t *testing.T, browser context.Context, s *site) {
 	p.open(s.url + "#/triggers")
 	p.sees("outbox", "consumer", "mailer")
 	p.click("Pause")
-	p.sees("paused")
+	p.sees("paused", "Next run")
+	if marked := p.eval("[...document.querySelectorAll('main tbody tr')].map(r => r.className)"); marked != "warn,bad" {
+		t.Errorf("the rows are marked %s", marked)
+	}
+	p.click("Overview")
+	p.sees("1 dead letter to retry or drop, from outbox.", "Paused: digest.")
+	p.open(s.url + "#/triggers")
+	p.click("Resume")
+	p.awaits(`/^in \d+ /.test(document.querySelector('[data-title="Next run"]')?.innerText)`)
+	p.do(chromedp.EmulateViewport(390, 800))
+	if p.eval("(e => e.scrollWidth > e.clientWidth)(document.querySelector('main .scroll'))") != "false" {
+		t.Error("on a phone, the dead letters are out of view")
+	}
+	p.do(chromedp.EmulateViewport(1280, 800))
 	p.click("Show 1")
 	p.sees("<b>ann", "not an integer")
 	if p.eval("(e => e.scrollWidth > e.clientWidth)(document.querySelector('main .scroll'))") != "false" {
@@ -39,7 +55,7 @@ func testTriggers(t *testing.T, browser context.Context, s *site) {
 	}
 
 	// One letter more than a page holds.
-	s.do(t, "SET sent none", "TRIGGER RESUME outbox")
+	s.do(t, "SET sent none")
 	for i := range 51 {
 		s.do(t, fmt.Sprintf("XADD mail * to user%d.", i))
 	}
