@@ -178,13 +178,19 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 	if err := o.findShards(ctx, loads[0]); err != nil {
 		return nil, err
 	}
-	found := map[string]map[string]string{}
-	for _, addr := range o.Addrs {
+	found, servers := map[string]installed{}, make([]Server, len(o.Addrs))
+	for i, addr := range o.Addrs {
 		if found[addr], err = libraries(ctx, o, loads, addr); err != nil {
 			return nil, err
 		}
+		if servers[i], err = describeServer(ctx, o, addr); err != nil {
+			return nil, fmt.Errorf("%s on %s: %w", loads[0].name, addr, cmp.Or(ctx.Err(), err))
+		}
 	}
 	report, err := runAll(ctx, o, loads)
+	if err == nil {
+		report.Servers = servers
+	}
 	if o.Keep {
 		return report, err
 	}
@@ -198,6 +204,10 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 
 func runAll(ctx context.Context, o Options, loads []workload) (*Report, error) {
 	report := newReport(o)
+	report.describeLoad(o, loads)
+	for _, lib := range o.Libraries {
+		report.Libraries = append(report.Libraries, lib.Name)
+	}
 	rates, first := o.Rates, 0
 	if len(rates) == 0 {
 		rates = []int{0}

@@ -3,6 +3,7 @@ package bench
 // This file removes what a run has left on the servers.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,9 +13,14 @@ import (
 	"github.com/evald/evald/scripts"
 )
 
-// libraries returns the sources of the libraries that the server has, of those that the workloads replace. An absent one has
-// the source "".
-func libraries(ctx context.Context, o Options, loads []workload, addr string) (map[string]string, error) {
+// installed is what a server had before the run.
+type installed struct {
+	sources       map[string]string // of the libraries that the run replaces; "" for an absent one
+	registrations map[string]string // see registrations
+}
+
+// libraries returns what the run must restore.
+func libraries(ctx context.Context, o Options, loads []workload, addr string) (before installed, err error) {
 	sources := map[string]string{}
 	for _, load := range loads {
 		if f, _, ok := scripts.LookupFunction(load.function); ok && !load.evalsha {
@@ -25,17 +31,17 @@ func libraries(ctx context.Context, o Options, loads []workload, addr string) (m
 		sources[lib.Name] = ""
 	}
 	if len(sources) == 0 {
-		return nil, nil
+		return before, nil
 	}
 	conn, err := o.Dial(ctx, addr)
 	if err != nil {
-		return nil, err
+		return before, err
 	}
 	c := respclient.New(conn)
 	defer c.Close()
 	list, err := c.Do("FUNCTION", "LIST", "WITHCODE")
 	if err != nil {
-		return nil, err
+		return before, err
 	}
 	for _, e := range list.Array() {
 		library := respclient.Fields(e)
@@ -44,12 +50,77 @@ func libraries(ctx context.Context, o Options, loads []workload, addr string) (m
 			sources[name] = library["library_code"].String()
 		}
 	}
-	return sources, nil
+	names, err := registrations(c)
+	return installed{sources, names}, err
+}
+
+// registrations returns the library of each trigger, timer, cron job and consumer. Redis has none.
+func registrations(c *respclient.Client) (map[string]string, error) {
+	list, err := c.Do("TRIGGER", "LIST")
+	if refused(err) {
+		return nil, nil
+	}
+	names := map[string]string{}
+	for _, e := range list.Array() {
+		f := respclient.Fields(e)
+		names[f["name"].String()] = f["library"].String()
+	}
+	return names, err
+}
+
+// removeJobs removes the jobs and dead letters of the registrations that the run has added. Without their library, the jobs would
+// become dead letters. Those of earlier registrations may be the application's, and stay.
+func (s setup) removeJobs(before installed) error {
+	if len(s.o.Libraries) == 0 {
+		return nil
+	}
+	now, err := registrations(s.c)
+	if err != nil {
+		return err
+	}
+	for name, library := range now {
+		_, known := before.registrations[name]
+		if _, loaded := before.sources[library]; known || !loaded {
+			continue
+		}
+		_, err := s.c.Do("TRIGGER", "PAUSE", name)
+		if err == nil {
+			err = s.everywhere(func(c *respclient.Client) error {
+				shard := s
+				shard.c = c
+				return shard.removeJobsOf(name)
+			})
+		}
+		if err != nil {
+			return fmt.Errorf("remove the jobs of %s: %w", name, err)
+		}
+	}
+	return nil
+}
+
+func (s setup) removeJobsOf(name string) error {
+	for cursor := "0"; ; {
+		page, err := s.c.Do("TRIGGER", "JOBS", name, cursor)
+		if err != nil || len(page.Array()) != 2 {
+			return cmp.Or(err, errors.New("unexpected reply to TRIGGER JOBS"))
+		}
+		jobs := page.Array()[1].Array()
+		cancel := func(i int) []string {
+			return []string{"TRIGGER", "CANCEL", name, respclient.Fields(jobs[i])["key"].String()}
+		}
+		if err := s.each(len(jobs), cancel); err != nil {
+			return err
+		}
+		if cursor = page.Array()[0].String(); cursor == "0" {
+			_, err = s.c.Do("TRIGGER", "DEAD", name, "DROP")
+			return err
+		}
+	}
 }
 
 // cleanUp removes the keys of the workloads from a server, and gives it back the libraries that it had. It also runs after a
 // failure, and after ctx has ended.
-func cleanUp(ctx context.Context, o Options, loads []workload, addr string, libraries map[string]string) error {
+func cleanUp(ctx context.Context, o Options, loads []workload, addr string, before installed) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), o.Timeout)
 	defer cancel()
 	conn, err := o.Dial(ctx, addr)
@@ -66,7 +137,8 @@ func cleanUp(ctx context.Context, o Options, loads []workload, addr string, libr
 		}
 	}
 	failed := s.hook("teardown", o.Teardown) // libraries are restored even if it fails
-	for name, source := range libraries {
+	failed = errors.Join(failed, s.removeJobs(before))
+	for name, source := range before.sources {
 		command := []string{"FUNCTION", "LOAD", "REPLACE", source}
 		if source == "" {
 			command = []string{"FUNCTION", "DELETE", name}

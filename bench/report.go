@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"text/tabwriter"
+	"time"
 )
 
 // Report is the result of Run.
@@ -35,6 +36,15 @@ type Report struct {
 	Duration float64 `json:"duration_seconds,omitempty"` // of a round; if set, Requests is 0
 	// Warnings describe error replies, overload and generator bottlenecks. WriteText does not print them.
 	Warnings []string `json:"warnings,omitempty"`
+
+	Started   time.Time `json:"started,omitzero"`
+	Servers   []Server  `json:"servers,omitempty"` // one for each of Addrs
+	Templates []Request `json:"templates,omitempty"`
+	Libraries []string  `json:"libraries,omitempty"` // the names of Options.Libraries
+	Seed      uint64    `json:"seed,omitempty"`
+	Warmup    bool      `json:"warmup,omitempty"`
+	// Unused names the settings that had no effect on the requests: "keyspace", "data_size".
+	Unused []string `json:"unused,omitempty"`
 }
 
 // Speedup says how much faster the first server is than another: 2 is twice as fast. ServerTime is 0 if a
@@ -123,8 +133,14 @@ func (r *Report) Settings() string {
 	if len(r.Rates) > 0 {
 		loop = "open"
 	}
-	return fmt.Sprintf("%d clients, pipeline %d, %s per round, median of %d, keyspace %d, %d-byte values, %s loop",
-		r.Clients, r.Pipeline, length, r.Rounds, r.Keyspace, r.DataSize, loop)
+	text := fmt.Sprintf("%d clients, pipeline %d, %s per round, median of %d, ", r.Clients, r.Pipeline, length, r.Rounds)
+	if !slices.Contains(r.Unused, "keyspace") {
+		text += fmt.Sprintf("keyspace %d, ", r.Keyspace)
+	}
+	if !slices.Contains(r.Unused, "data_size") {
+		text += fmt.Sprintf("%d-byte values, ", r.DataSize)
+	}
+	return text + loop + " loop"
 }
 
 // addServer appends the medians of one server's rounds.
@@ -155,7 +171,7 @@ func newReport(o Options) *Report {
 	}
 	return &Report{Addrs: o.Addrs, Clients: o.Clients, Pipeline: o.Pipeline, Requests: o.Requests, Rounds: o.Rounds,
 		Keyspace: o.Keyspace, DataSize: o.DataSize, Patterns: len(o.Patterns) > 0, Rates: o.Rates, Duration: o.Duration.Seconds(),
-		Mix: o.Mix()}
+		Mix: o.Mix(), Started: time.Now().Truncate(time.Second), Seed: o.Seed, Warmup: o.Warmup}
 }
 
 // figures returns the fields of s, so that medians and ratios treat all alike.
@@ -171,9 +187,8 @@ func (r *Report) summarise() {
 			continue
 		}
 		for i, addr := range r.Addrs {
-			rounds := r.RoundsOf(s, i)
-			s.addServer(rounds)
-			for _, w := range warnings(rounds) {
+			s.addServer(r.RoundsOf(s, i))
+			for _, w := range r.WarningsOf(s, i) {
 				r.Warnings = append(r.Warnings, fmt.Sprintf("%s on %s: %s", s.Label(), addr, w))
 			}
 		}

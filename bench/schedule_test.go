@@ -2,6 +2,7 @@ package bench
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"strings"
 	"sync"
@@ -58,7 +59,7 @@ func TestAttribution(t *testing.T) {
 	}{
 		{ms / 10, 0, 0, ms / 10, ""},
 		{ms / 10, 200 * ms, 0, 191 * ms, "waited for a free connection"},
-		{ms / 10, 0, 200 * ms, 191 * ms, "generator was the bottleneck"},
+		{ms / 10, 0, 200 * ms, 191 * ms, "generator woke up late"},
 		{10 * ms, 0, 0, 5395 * ms, "400 requests were never sent"},
 	} {
 		d := roundDriver(Options{Requests: 1000, Pipeline: 1}, "", []arg{text("PING")}, 1000, 0)
@@ -73,9 +74,9 @@ func TestAttribution(t *testing.T) {
 			d.complete(&b, 1, d.elapsed)
 		}
 		r := d.result("")
-		got, ratio := strings.Join(warnings([]Result{r}), "\n"), r.P99*1e3/float64(tt.p99)
+		got, ratio := fmt.Sprint(warnings([]Result{r})), r.P99*1e3/float64(tt.p99)
 		if ratio < 0.99 || ratio > 1.01 || d.hist.TotalCount() != 1000 || r.GeneratorBound != (tt.generatorStall > 0) ||
-			!strings.Contains(got, tt.warning) || tt.warning == "" && got != "" {
+			!strings.Contains(got, tt.warning) || tt.warning == "" && got != "[]" {
 			t.Errorf("%+v: got %+v, warnings %q", tt, r, got)
 		}
 	}

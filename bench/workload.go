@@ -27,6 +27,8 @@ type workload struct {
 	command func(o Options) []arg
 	// fill writes the data that the requests need; nil if they need none.
 	fill func(s setup) error
+	// readsValues means that fill writes values of Options.DataSize.
+	readsValues bool
 	// everyRound means that a round uses up the data that fill wrote.
 	everyRound bool
 	// clean removes what fill and the requests wrote after each round. If it is nil, remove does it after the run.
@@ -76,12 +78,12 @@ func workloads() []workload {
 					return []string{"HSET", boardInfo(s.o), "order", "desc", "ranks", "ordinal", "ties", "name", "cap", "0", "expire_at", "0"}
 				})
 			}},
-		{name: "get", fill: values, command: func(o Options) []arg { return []arg{text("GET"), key(o)} }},
+		{name: "get", fill: values, readsValues: true, command: func(o Options) []arg { return []arg{text("GET"), key(o)} }},
 		{name: "set", command: func(o Options) []arg { return []arg{text("SET"), key(o), text(value(o))} }},
 		{name: "incr", command: func(o Options) []arg {
 			return []arg{text("INCR"), {"bench:counter:", random, o.Keyspace, ""}}
 		}},
-		{name: "hget", fill: hashes, command: func(o Options) []arg { return []arg{text("HGET"), hash(o), field()} }},
+		{name: "hget", fill: hashes, readsValues: true, command: func(o Options) []arg { return []arg{text("HGET"), hash(o), field()} }},
 		{name: "hset", command: func(o Options) []arg { return []arg{text("HSET"), hash(o), field(), text(value(o))} }},
 		{name: "zscore", fill: board, command: func(o Options) []arg {
 			return []arg{text("ZSCORE"), text("bench:board"), {"member:", random, o.Keyspace, ""}}

@@ -13,7 +13,7 @@ func typeWorkloads() []workload {
 	return []workload{
 		// The numbers in requests have leading zeros, which indexes and offsets must not have. So indexes
 		// and offsets are fixed, and the keys vary.
-		{name: "lindex", command: func(o Options) []arg { return []arg{text("LINDEX"), list(o), text("5")} },
+		{name: "lindex", readsValues: true, command: func(o Options) []arg { return []arg{text("LINDEX"), list(o), text("5")} },
 			fill: func(s setup) error {
 				return s.each(max(1, s.o.Keyspace/10), func(i int) []string {
 					cmd := []string{"RPUSH", "bench:list:" + number(i)}
@@ -36,7 +36,7 @@ func typeWorkloads() []workload {
 			}},
 		{name: "sadd", command: func(o Options) []arg { return []arg{text("SADD"), text("bench:added"), member(o)} }},
 		// xrange reads ten entries of a stream of a thousand. xadd keeps a stream at about that length.
-		{name: "xrange", command: func(o Options) []arg {
+		{name: "xrange", readsValues: true, command: func(o Options) []arg {
 			return []arg{text("XRANGE"), text("bench:stream"), {"", random, 1000, ""}, text("+"),
 				text("COUNT"), text("10")}
 		},

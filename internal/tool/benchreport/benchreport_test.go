@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/evald/evald/bench"
 )
@@ -41,5 +42,38 @@ func TestLayout(t *testing.T) {
 	p := (&chart{Lines: []line{l}}).layout().Lines[0].Points
 	if p[0].X != 110 || p[0].Y != 220 || p[1].X != 440 || p[1].Y != 110 {
 		t.Errorf("got %v", p)
+	}
+}
+
+// In these rounds the medians of the rate, p99 and the maximum come from three different ones.
+func TestPage(t *testing.T) {
+	r := &bench.Report{Addrs: []string{"a:1"}, Rounds: 3, Rates: []int{1000}, Started: time.Date(2026, 3, 4, 5, 6, 0, 0, time.UTC),
+		Servers:   []bench.Server{{Product: "Valkey", Version: "9.1.0", Fsync: "everysec"}},
+		Templates: []bench.Request{{Workload: "w", Template: "GET <user>:%{zipf}"}}}
+	for _, name := range []string{"w", "x"} {
+		for i, s := range []bench.Stats{{PerSecond: 800, P99: 100, Max: 9000}, {PerSecond: 200, P99: 200, Max: 300}, {PerSecond: 900, P99: 300, Max: 700}} {
+			s.Busy = 0.03
+			r.Results = append(r.Results, bench.Result{Workload: name, Rate: 1000, Round: i + 1, Requests: 1, Seconds: 1, Stats: s,
+				GeneratorBound: true, Lag: 400, Detail: &bench.Detail{Percentiles: []bench.Percentile{{Percent: 99, Latency: s.P99}},
+					Timeline: []bench.Interval{{Latency: bench.Latency{P99: s.P99}}}}})
+		}
+		r.Summary = append(r.Summary, bench.Summary{Workload: name, Rate: 1000, Servers: []bench.Stats{{PerSecond: 800, P99: 200, Max: 700}}})
+	}
+	var b strings.Builder
+	if err := WriteHTML(&b, r, nil); err != nil {
+		t.Fatal(err)
+	}
+	rest := b.String()
+	for _, want := range []string{"4 March 2026, 05:06", "Valkey 9.1.0, appendfsync everysec", ">800<", ">700 µs<", `"Worst">9 ms<`,
+		"<h2 id=\"warnings\">", "woke up late", "w @ 1000/s on Valkey", "x @ 1000/s on Valkey", "target rate not reached", "800 requests/s",
+		"GET &lt;user&gt;:%{zipf}", "p99: 200 µs", "max: 700 µs", "Round 3"} {
+		var found bool
+		if _, rest, found = strings.Cut(rest, want); !found {
+			t.Fatalf("%q is missing or out of order in:\n%s", want, b.String())
+		}
+	}
+	if page := b.String(); strings.Count(page, "woke up late") != 1 || strings.Contains(page, "bottleneck") ||
+		strings.Contains(page, "against throughput") {
+		t.Errorf("want one group of warnings, no idle bottleneck and no chart of one point:\n%s", page)
 	}
 }

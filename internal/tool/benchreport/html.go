@@ -10,6 +10,7 @@ import (
 	"io"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/evald/evald/bench"
 )
@@ -21,21 +22,98 @@ type section struct {
 	Title  string
 	Open   bool
 	Charts []*chart
+	Rounds []bench.Result // if there are several
+}
+
+// row is a line of the results: the medians of one workload on one server.
+type row struct {
+	bench.Stats
+	Label    string
+	Server   int
+	Worst    float64 // the highest latency of any round
+	Warnings int
+	Calls    []row
+}
+
+// warningGroup has the warnings of one kind.
+type warningGroup struct {
+	Problem, Advice string
+	Cases           []string
 }
 
 // WriteHTML writes the page for a report that bench.Run returned.
 func WriteHTML(w io.Writer, r *bench.Report, verdicts []Verdict) error {
 	var sections []section
 	for i, s := range r.Summary {
-		if i == 0 || r.Summary[i-1].Workload != s.Workload {
-			sections = append(sections, section{s.Workload + ": latency against throughput", true, sweepCharts(r, s.Workload)})
+		if len(r.Rates) > 1 && (i == 0 || r.Summary[i-1].Workload != s.Workload) {
+			sections = append(sections, section{s.Workload + ": latency against throughput", true, sweepCharts(r, s.Workload), nil})
 		}
 		last := i+1 == len(r.Summary) || r.Summary[i+1].Workload != s.Workload
-		sections = append(sections, section{s.Label() + ": latency distribution", last, roundCharts(r, s)})
+		next := section{s.Label() + ": latency distribution", last, roundCharts(r, s), nil}
+		for server := 0; server < len(r.Addrs) && r.Rounds > 1; server++ {
+			next.Rounds = append(next.Rounds, r.RoundsOf(s, server)...)
+		}
+		sections = append(sections, next)
 	}
-	t := template.Must(template.New("").Funcs(template.FuncMap{"duration": duration, "color": color,
+	rows, groups := results(r)
+	t := template.Must(template.New("").Funcs(template.FuncMap{"duration": duration, "color": color, "describe": describe,
+		"server":  func(i int) string { return serverName(r, i) },
 		"percent": func(v float64) string { return fmt.Sprintf("%.0f%%", 100*v) }}).Parse(page))
-	return t.Execute(w, map[string]any{"Report": r, "Verdicts": verdicts, "Sections": sections})
+	return t.Execute(w, map[string]any{"Report": r, "Verdicts": verdicts, "Sections": sections, "Rows": rows, "Warnings": groups})
+}
+
+func results(r *bench.Report) (rows []row, groups []warningGroup) {
+	for _, s := range r.Summary {
+		for server, stats := range s.Servers {
+			warnings := r.WarningsOf(s, server)
+			next := row{Stats: stats, Label: s.Label(), Server: server, Warnings: len(warnings)}
+			for _, round := range r.RoundsOf(s, server) {
+				next.Worst = max(next.Worst, round.Max)
+			}
+			for _, call := range s.Calls {
+				next.Calls = append(next.Calls, row{Stats: call.Servers[server], Label: call.Workload})
+			}
+			rows = append(rows, next)
+			for _, w := range warnings {
+				i := slices.IndexFunc(groups, func(g warningGroup) bool { return g.Problem == w.Problem })
+				if i < 0 {
+					i, groups = len(groups), append(groups, warningGroup{Problem: w.Problem, Advice: w.Advice})
+				}
+				groups[i].Cases = append(groups[i].Cases, fmt.Sprintf("%s on %s: %s", s.Label(), serverName(r, server), w.Figures))
+			}
+		}
+	}
+	return rows, groups
+}
+
+// serverName is the product and version if that tells the servers apart, otherwise the address.
+func serverName(r *bench.Report, i int) string {
+	if i >= len(r.Servers) || r.Servers[i].Product == "" {
+		return r.Addrs[i]
+	}
+	s := r.Servers[i]
+	for j, other := range r.Servers {
+		if j != i && other.Product == s.Product && other.Version == s.Version {
+			return r.Addrs[i]
+		}
+	}
+	return s.Product + " " + s.Version
+}
+
+func describe(s bench.Server) string {
+	text := cmp.Or(strings.TrimSpace(s.Product+" "+s.Version), "unknown product")
+	switch s.Fsync {
+	case "":
+		text += ", fsync mode unknown"
+	case "off":
+		text += ", no fsync (appendonly no)"
+	default:
+		text += ", appendfsync " + s.Fsync
+	}
+	if s.Shards > 0 {
+		text += fmt.Sprintf(", %d shards", s.Shards)
+	}
+	return text
 }
 
 func color(server int) string {
@@ -61,25 +139,49 @@ func sweepCharts(r *bench.Report, workload string) (charts []*chart) {
 	return charts
 }
 
-// roundCharts plots each server's round with the median p99.
+// roundCharts plots the median of each percentile, as the table has them, and the course of every round.
 func roundCharts(r *bench.Report, s bench.Summary) []*chart {
 	curve := &chart{Title: "Latency by percentile", Axis: "percentile", Radius: 2, nines: true}
 	history := &chart{Title: "Latency over time: p99 (solid), p50 (dashed)", Axis: "request start, seconds", Radius: 1.5}
+	if r.Rounds > 1 {
+		curve.Title, history.Axis = "Latency by percentile: medians of the rounds", "seconds, one round after the other"
+	}
 	for server := range r.Addrs {
 		rounds := r.RoundsOf(s, server)
-		slices.SortFunc(rounds, func(a, b bench.Result) int { return cmp.Compare(a.P99, b.P99) })
-		detail := rounds[len(rounds)/2].Detail
-		all, p99, p50 := line{Server: server}, line{Server: server}, line{Server: server, Dashed: true}
-		for _, p := range detail.Percentiles {
-			all.add(2-math.Log10(100-p.Percent), p.Latency, fmt.Sprintf("p%.6g", p.Percent))
+		curve.Lines = append(curve.Lines, medianCurve(rounds, server, s.Servers[server].Max))
+		offset := 0.0
+		for _, round := range rounds {
+			p99, p50 := line{Server: server}, line{Server: server, Dashed: true}
+			for _, w := range round.Detail.Timeline {
+				p99.add(offset+w.Start, w.P99, fmt.Sprintf("p99 at %.4g s of round %d", w.Start, round.Round))
+				p50.add(offset+w.Start, w.P50, fmt.Sprintf("p50 at %.4g s of round %d", w.Start, round.Round))
+			}
+			history.Lines, offset = append(history.Lines, p99, p50), offset+round.Seconds
 		}
-		for _, w := range detail.Timeline {
-			p99.add(w.Start, w.P99, fmt.Sprintf("p99 at %.4g s", w.Start))
-			p50.add(w.Start, w.P50, fmt.Sprintf("p50 at %.4g s", w.Start))
-		}
-		curve.Lines, history.Lines = append(curve.Lines, all), append(history.Lines, p99, p50)
 	}
 	return []*chart{curve.layout(), history.layout()}
+}
+
+// medianCurve has the percentiles that all rounds have, and ends at the maximum.
+func medianCurve(rounds []bench.Result, server int, maximum float64) line {
+	l, x := line{Server: server}, 0.0
+	for i, p := range rounds[0].Detail.Percentiles {
+		var values []float64
+		for _, round := range rounds {
+			if i < len(round.Detail.Percentiles) {
+				values = append(values, round.Detail.Percentiles[i].Latency)
+			}
+		}
+		n := len(values)
+		if n < len(rounds) {
+			break
+		}
+		slices.Sort(values)
+		x = 2 - math.Log10(100-p.Percent)
+		l.add(x, (values[(n-1)/2]+values[n/2])/2, fmt.Sprintf("p%.6g", p.Percent))
+	}
+	l.add(x, maximum, "max")
+	return l
 }
 
 // chart has a linear x axis from 0 and a logarithmic latency axis.

@@ -16,6 +16,8 @@ import (
 
 // Mix is a set of templates and their state. It is not safe for concurrent use.
 type Mix struct {
+	UsesKeyspace, UsesDataSize bool // a placeholder has taken that default
+
 	keyspace, dataSize int
 	rng                *rand.Rand
 	commands           [][]word
@@ -85,6 +87,7 @@ func (m *Mix) placeholder(spec []string, numbered bool) (p part, err error) {
 		return part{next: func() int64 { return m.first }}, nil
 	case name == "data" || name == "random":
 		size := m.dataSize
+		m.UsesDataSize = m.UsesDataSize || len(params) == 0
 		if len(params) > 0 {
 			size, err = strconv.Atoi(params[0])
 		}
@@ -112,6 +115,8 @@ func (m *Mix) distribution(name string, params []string) (next func() int64, err
 		if low, count, err = parseRange(params[0]); err != nil {
 			return nil, err
 		}
+	} else if name != "seq" {
+		m.UsesKeyspace = true
 	}
 	switch name {
 	case "uniform":
