@@ -24,6 +24,9 @@ const lagging = r => r.lag_ms >= 10_000 || r.lag >= 10_000;
 /** @param {Row} r @returns {string} how serious the registration's state is, as a class */
 const health = r => r.state === 'quarantined' || r.dead_letters ? 'bad' : r.state !== 'active' || lagging(r) ? 'warn' : '';
 
+/** @param {number} n */
+const entries = n => n === 1 ? '1 entry' : `${number(n)} entries`;
+
 /** @param {string} level @param {any} content */
 const marked = (level, content) => h('span', {class: level && `tag ${level}`}, content);
 
@@ -51,7 +54,7 @@ function registrations(action, now) {
     column('jobs', 'Jobs', r => number(r.jobs), true),
     column('next_due', 'Next run', r => nextRun(r, now()), true),
     column('lag_ms', 'Lag',
-      r => marked(lagging(r) ? 'warn' : '', r.lag ? `${number(r.lag)} entries` : r.lag_ms ? micros(1000 * r.lag_ms) : '–'), true),
+      r => marked(lagging(r) ? 'warn' : '', r.lag ? entries(r.lag) : r.lag_ms ? micros(1000 * r.lag_ms) : '–'), true),
     column('dead_letters', 'Dead letters',
       r => r.dead_letters ? h('a', {class: 'tag bad', href: link('triggers', r.name)}, `Show ${number(r.dead_letters)}`) : '0', true),
   ];
