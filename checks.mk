@@ -121,6 +121,9 @@ redistimeseries: ## [checks/peers] replies, payloads, files and replication agai
 bench-timeseries: build ## [benchmarks/commands] CPU time and memory of time series: MODULE=path/to/redistimeseries.so
 	$(GO) test -count=1 -v -run SeriesCost ./tests/modules -args -binary $(CURDIR)/evald \
 	  -timeseries $(abspath $(or $(MODULE),$(error set MODULE)))
+.PHONY: search-conformance
+search-conformance: ## [checks/features] the replies of Redis Stack that valkey-search has recorded: CHECKOUT=its directory; needs python3
+	$(GO) test -count=1 -v -run Conformance ./internal/search -args -valkey-search $(abspath $(or $(CHECKOUT),$(error set CHECKOUT)))
 .PHONY: search-model bench-search
 search-model: ## [checks/features] queries against a full scan under random writes, rollbacks, expiry and crashes: 600 seeds
 	$(GO) test -count=1 -timeout 60m -run AgainstFullScan ./internal/search -args -seeds 600

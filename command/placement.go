@@ -23,6 +23,8 @@ const (
 	WithJob
 	// OnAllShards reads the keys of every shard. The node where the client is connected merges their replies.
 	OnAllShards
+	// WithCursor is WithIndex for a subcommand, whose first argument names the index. It is never sent twice.
+	WithCursor
 )
 
 // Replication says how a command takes part in replication from and to Redis. Raft replicates rows, and ignores it.

@@ -454,6 +454,9 @@ func (ks *Keyspace) touchWith(obj uint32, sub, old []byte, had bool) {
 	ks.record(t)
 }
 
+// OnUndo registers a function that runs if the unit is undone to a point before this call. It is for state that is not stored.
+func (ks *Keyspace) OnUndo(undo func()) { ks.record(touch{kind: touchShape, undo: undo}) }
+
 // TouchRow records a change of a named row, which is not a key but a function library, a script or an ACL
 // user. EncodeTurn asks the RowSource of its prefix for the value. undo restores the previous state. If
 // undo is nil, the change stands when the unit is undone, and is stored all the same.

@@ -40,6 +40,7 @@ func (s *Server) cron() {
 	s.keepLinks()
 	s.shards.Cron()
 	s.endParking()
+	s.indexes.ExpireCursors(s.env.Nanotime())
 	s.clients.cron()
 	if s.clock.Uptime >= s.nextRelease {
 		s.nextRelease = s.clock.Uptime + releaseInterval

@@ -81,6 +81,9 @@ func (c *conn) AllowedPrefix(x *command.Ctx, prefix string, use command.KeyUse) 
 	return command.Error("NOPERM User does not have the required permissions for all keys of the index")
 }
 
+// UserName returns the name of the client's user, who owns its search cursors.
+func (c *conn) UserName() string { return c.user.Name }
+
 // MayUseKey is acl.User.MayUseKey for the client's user.
 func (c *conn) MayUseKey(spec *command.Spec, args [][]byte, key []byte, use command.KeyUse) bool {
 	return c.user.MayUseKey(spec, args, key, use)

@@ -35,6 +35,7 @@ type Catalog struct {
 	rows     btree.Map[string, *catalogRow]
 	bytes    int // of rows
 	indexes  []*index
+	cursors  cursors
 	created  int  // indexes so far; it assigns their views
 	turn     int  // of the index that Step serves next
 	evicting bool // eviction has had a turn since the memory exceeded the limit
@@ -106,6 +107,8 @@ func (cat *Catalog) put(name string, row *catalogRow) {
 		if row.index != nil {
 			cat.indexes = append(cat.indexes, row.index)
 		}
+	} else if name, ok := strings.CutPrefix(name, indexRow); ok {
+		cat.cursors.closeIndex(name)
 	}
 	cat.ks.Observe(nil)
 	if cat.rows.Len() > 0 {
@@ -202,7 +205,7 @@ func (cat *Catalog) Memory() (n int64) {
 	for _, ix := range cat.indexes {
 		n += ix.memory()
 	}
-	return n + int64(cat.bytes)
+	return n + int64(cat.bytes+cat.cursors.bytes)
 }
 
 // Behind reports whether Step has work.

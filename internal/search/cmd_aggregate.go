@@ -25,14 +25,21 @@ type pipeline struct {
 	loadAll, grouped bool
 	sortLimit        *int // of the last stage, if that sorts
 	total            *int // rows that leave the last FILTER or GROUPBY
+
+	computed   map[string]loader // properties that are no fields: the scores of FT.HYBRID
+	normalized []string          // columns with the lower-case values of SORTABLE fields
+	unverified []string          // properties outside the schema that were used after LOAD *
 }
 
 func (c *call) aggregate() {
 	q, text := c.newQuery()
 	p := &pipeline{query: q}
 	var steps []func() // they need the parsed query and PARAMS, which come last
+	var paged *cursor
 	for c.more() {
-		if c.accept("ADDSCORES") {
+		if c.accept("WITHCURSOR") {
+			paged = c.newCursor()
+		} else if c.accept("ADDSCORES") {
 			steps = slices.Insert(steps, 0, func() { p.assign("__score", func(r *row) value { return q.score(r.doc) }) })
 		} else if step := p.parseStep(c.keyword("")); step != nil {
 			steps = append(steps, step)
@@ -48,32 +55,79 @@ func (c *call) aggregate() {
 	for _, step := range steps {
 		step()
 	}
-	matches, total := q.run()
+	results, total := p.execute(q.run())
+	if paged != nil {
+		c.openCursor(paged, p.finish(results), total)
+		return
+	}
+	q.replyResults(total, len(results), []string{"extra_attributes"}, func(i int, _ string) { p.replyFields(p.fields(results[i])) })
+}
+
+// execute returns the rows that the stages make of the matches, and the total for the reply.
+func (p *pipeline) execute(matches iter.Seq[*document], total int) ([]*row, int) {
+	p.verifyProperties()
 	stream := func(yield func(*row) bool) { matches(func(d *document) bool { return yield(&row{doc: d}) }) }
 	for _, stage := range p.stages {
 		stream = stage(stream)
 	}
 	var results []*row
 	for r := range stream {
-		q.hold(valueSize + sizeOfAll(r.values))
+		p.hold(valueSize + sizeOfAll(r.values))
 		results = append(results, r)
 	}
-	q.replyResults(*cmp.Or(p.total, &total), len(results), []string{"extra_attributes"}, func(i int, _ string) {
-		p.replyRow(results[i])
-	})
+	return results, *cmp.Or(p.total, &total)
 }
 
-func (p *pipeline) replyRow(r *row) {
-	var fields pairs
+// verifyProperties refuses a misspelt property, which no document of the index has. RediSearch refuses all that are
+// neither in the schema nor loaded by name.
+func (p *pipeline) verifyProperties() {
+	if p.unverified == nil {
+		return
+	}
+	everything := p.subquery()
+	everything.root = newNode(opAll)
+	documents, total := everything.run()
+	for _, name := range p.unverified {
+		load, found := p.loader(name, true), total == 0
+		for d := range documents {
+			if found = load(d) != nil; found {
+				break
+			}
+		}
+		if !found {
+			unknownProperty(name)
+		}
+	}
+}
+
+// fields returns the columns of a result, and the document if its other fields belong to the result too.
+func (p *pipeline) fields(r *row) (fields pairs, whole *document) {
 	for i, v := range r.values {
 		if v != nil || p.grouped {
 			fields = append(fields, p.columns[i], v)
 		}
 	}
-	if !p.loadAll {
-		r.doc = nil
+	if p.loadAll {
+		whole = r.doc
 	}
-	p.replyFields(fields, r.doc)
+	return fields, whole
+}
+
+// finish returns results that outlive the command.
+func (p *pipeline) finish(results []*row) []pairs {
+	finished := make([]pairs, len(results))
+	for i, r := range results {
+		fields, whole := p.fields(r)
+		for j := 1; j < len(fields); j += 2 {
+			fields[j] = detached(fields[j])
+		}
+		if whole != nil {
+			fields = p.withStored(fields, whole)
+		}
+		p.tick(sizeOfAll(fields))
+		finished[i], results[i] = fields, nil
+	}
+	return finished
 }
 
 // parseStep reads an option, and returns the function that adds its stages, if it has any.
@@ -90,6 +144,11 @@ func (p *pipeline) parseStep(option string) func() {
 				fail("ERR LOAD cannot follow GROUPBY")
 			}
 			p.loadAll = p.loadAll || all
+			if all {
+				for _, name := range slices.Clone(p.normalized) {
+					p.load(selection{name, name})
+				}
+			}
 			for _, s := range selected {
 				p.load(s)
 			}
@@ -97,11 +156,11 @@ func (p *pipeline) parseStep(option string) func() {
 	case "APPLY":
 		text := p.next(option)
 		name := p.alias(text)
-		return func() { p.assign(name, p.compile(text)) }
+		return func() { p.assign(name, compile(p, text, p.parameters)) }
 	case "FILTER":
 		text := p.next(option)
 		return func() {
-			condition := p.compile(text)
+			condition := compile(p, text, p.parameters)
 			p.each(func(r *row) bool { return isTrue(condition(r)) })
 			p.countRows()
 		}
@@ -158,6 +217,7 @@ func (p *pipeline) assign(name string, compute expression) {
 		p.columns = append(p.columns, name)
 	}
 	i := slices.Index(p.columns, name)
+	p.normalized = slices.DeleteFunc(p.normalized, func(other string) bool { return other == name })
 	p.each(func(r *row) bool {
 		if v := compute(r); i == len(r.values) {
 			r.values = append(r.values, v)
@@ -170,20 +230,46 @@ func (p *pipeline) assign(name string, compute expression) {
 }
 
 func (p *pipeline) load(s selection) {
-	load := p.loader(s.name, p.dialect < 3 || !strings.HasPrefix(s.name, "$"))
+	load := p.computed[s.name]
+	if load == nil {
+		load = p.rowLoader(s.name)
+	}
 	p.assign(s.as, func(r *row) value { return load(r.doc) })
 }
 
-// column returns the position of a property. It loads a field of the schema on first use.
-func (p *pipeline) column(name string) int {
-	name = strings.TrimPrefix(name, "@")
-	if !slices.Contains(p.columns, name) {
-		if p.grouped || p.ix.field(name) == nil && name != "__key" && !p.loadAll {
-			unknownProperty(name)
+func (p *pipeline) column(name string) int { return p.property(strings.TrimPrefix(name, "@"), false) }
+
+// property implements host. It loads a field on first use.
+func (p *pipeline) property(name string, optional bool) int {
+	f := p.ix.field(name)
+	known := f != nil || name == "__key" || p.computed[name] != nil
+	switch {
+	case slices.Contains(p.columns, name):
+	case p.grouped || !known && !p.loadAll:
+		unknownProperty(name)
+	case f != nil && f.sortable && !f.unnormalized && (f.kind == textField || f.kind == tagField) && !p.loadAll:
+		p.loadNormalized(name)
+	default:
+		if !known && !optional {
+			p.unverified = append(p.unverified, name)
 		}
 		p.load(selection{name, name})
 	}
 	return slices.Index(p.columns, name)
+}
+
+func (p *pipeline) holding() *int { return &p.held }
+
+// loadNormalized loads a SORTABLE field as RediSearch keeps it. Only LOAD gives the stored value.
+func (p *pipeline) loadNormalized(name string) {
+	load := p.loader(name, true)
+	p.assign(name, func(r *row) value {
+		if s, ok := load(r.doc).(string); ok {
+			return fold(s)
+		}
+		return nil
+	})
+	p.normalized = append(p.normalized, name)
 }
 
 // order reads properties, each with an optional direction.
@@ -196,7 +282,7 @@ func (p *pipeline) order(keys args) func(a, b *row) int {
 	}
 	return func(a, b *row) int {
 		for i, column := range columns {
-			x, y := a.values[column], b.values[column]
+			x, y := firstMatch(a.values[column]), firstMatch(b.values[column])
 			if order := directed(compareValues(x, y), x == nil, y == nil, descending[i]); order != 0 {
 				return order
 			}

@@ -14,8 +14,10 @@ type setting struct {
 	initial, least, most int
 }
 
-func settings() [3]setting {
-	return [...]setting{{"DEFAULT_DIALECT", 1, 1, 4}, {"MINPREFIX", 1, 1, maxWord}, {"TIMEOUT", 10_000, 0, math.MaxInt32}}
+func settings() [6]setting {
+	return [...]setting{{"DEFAULT_DIALECT", 1, 1, 4}, {"MINPREFIX", 1, 1, maxWord}, {"TIMEOUT", 10_000, 0, math.MaxInt32},
+		{"CURSOR_MAX_IDLE", 300_000, 1, math.MaxInt32}, {"CURSOR_MAX_MEMORY", 256 << 20, 0, math.MaxInt},
+		{"INDEX_CURSOR_LIMIT", 128, 0, 1 << 16}}
 }
 
 func settingNamed(name string) setting {

@@ -66,6 +66,9 @@ func (c *call) store(kind, name, value string) {
 		if c.cat.distributed() && row.index.slot() == AllSlots {
 			check(ErrUntagged)
 		}
+		if row.index.filter != nil {
+			check(c.x.KS.RequireFormat(filterFormat))
+		}
 	}
 	check(c.x.KS.RequireNewestFormat())
 	c.cat.change(kind+name, row)

@@ -51,9 +51,15 @@ func (c *call) info() {
 	}
 	const mb, zero = 1 << 20, double(0)
 	inverted, nan := double(ix.termBytes)+double(ix.records)*recordSize, double(math.NaN())
-	info := pairs{"index_name", ix.name, "index_options", []value{},
-		"index_definition", pairs{"key_type", keyType, "prefixes", listOf(ix.prefixes), "default_score", double(ix.score),
-			"default_language", ix.language},
+	options, definition := []value{}, pairs{"key_type", keyType, "prefixes", listOf(ix.prefixes)}
+	if ix.noHighlight {
+		options = append(options, "NOHL")
+	}
+	if ix.filter != nil {
+		definition = append(definition, "filter", ix.filter.text)
+	}
+	info := pairs{"index_name", ix.name, "index_options", options,
+		"index_definition", append(definition, "default_score", double(ix.score), "default_language", ix.language),
 		"attributes", attributes, "num_docs", ix.docs.count, "max_doc_id", int(ix.docs.last), "num_terms", terms,
 		"num_records", ix.records, "inverted_sz_mb", inverted / mb, "vector_index_sz_mb", zero,
 		"total_inverted_index_blocks", 0, "offset_vectors_sz_mb", zero, "doc_table_size_mb", double(ix.docBytes) / mb,
@@ -62,7 +68,7 @@ func (c *call) info() {
 		"offsets_per_term_avg", nan, "offset_bits_per_record_avg", nan,
 		"hash_indexing_failures", ix.failures.count, "indexing", int(truth(ix.building)), "percent_indexed", double(done),
 		"gc_stats", pairs{"bytes_collected", zero, "total_ms_run", zero, "total_cycles", zero, "average_cycle_time_ms", nan},
-		"cursor_stats", pairs{"global_idle", 0, "global_total", 0, "index_capacity", 0, "index_total", 0}}
+		"cursor_stats", c.cursorStatistics()}
 	if ix.ownStopwords {
 		info = append(info, "stopwords_list", listOf(slices.Sorted(maps.Keys(ix.stopwords))))
 	}

@@ -15,6 +15,7 @@ type search struct {
 	sortBy        string
 	offset, limit int
 	returned      []selection
+	markup        markup
 }
 
 func (c *call) parseSearch() *search {
@@ -36,6 +37,8 @@ func (c *call) parseSearch() *search {
 			s.sortBy, s.reverse = strings.TrimPrefix(c.next(option), "@"), c.descending()
 		case "LIMIT":
 			s.offset, s.limit = c.count(option), c.count(option)
+		case "HIGHLIGHT", "SUMMARIZE":
+			s.markup.parse(c, option)
 		case "INKEYS":
 			q.inKeys = c.list(option)
 		case "INFIELDS":
@@ -55,6 +58,7 @@ func (c *call) parseSearch() *search {
 	if s.sortBy == "" && q.knn != nil {
 		s.sortBy = q.knn.name
 	}
+	s.checkMarkup()
 	return s
 }
 
@@ -160,6 +164,9 @@ func (s *search) replyHits(total int, hits []hit, content func(*document) pairs)
 		names, loaded = append(names, "extra_attributes"), make([]pairs, len(hits))
 		for i, h := range hits {
 			loaded[i] = content(h.document)
+			if s.markup.wanted() {
+				loaded[i] = s.marked(loaded[i], h.document)
+			}
 		}
 	}
 	s.replyResults(total, len(hits), names, func(i int, name string) {
@@ -170,7 +177,7 @@ func (s *search) replyHits(total int, hits []hit, content func(*document) pairs)
 			s.x.Reply.Double(scores[i])
 		case name == "sortkey":
 			s.reply(s.sortKey(hits[i]))
-		case s.returned == nil:
+		case s.returned == nil && !s.markup.wanted():
 			s.replyFields(loaded[i], hits[i].document)
 		default:
 			s.replyFields(loaded[i], nil)

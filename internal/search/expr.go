@@ -9,21 +9,35 @@ import (
 
 type expression func(*row) value
 
-type compiler struct {
-	scanner
-	p *pipeline
+// A host gives an expression its properties and its limits. It is a pipeline, or the filter of an index.
+type host interface {
+	// property returns the column of a property. The expression expects that an optional one may be missing.
+	property(name string, optional bool) int
+	tick(bytes int)
+	hold(bytes int)
+	holding() *int // what hold adds to
 }
 
-func (p *pipeline) compile(text string) expression {
-	c := &compiler{newScanner(text, p.parameters), p}
+type compiler struct {
+	scanner
+	host
+	inExists bool
+	inFilter bool // of an index
+}
+
+func compile(h host, text string, parameters map[string]string) expression {
+	c := &compiler{scanner: newScanner(text, parameters), host: h}
+	_, c.inFilter = h.(*indexFilter)
 	e := c.binary(0)
 	c.end()
-	p.hold(c.nodes * 2 * valueSize)
+	h.hold(c.nodes * 2 * valueSize)
 	return func(r *row) value {
-		p.tick(c.nodes * valueSize)
+		h.tick(c.nodes * valueSize)
 		return e(r)
 	}
 }
+
+const comparisons = 2 // their precedence
 
 // binary parses operators of at least the given precedence.
 func (c *compiler) binary(level int) expression {
@@ -36,7 +50,7 @@ func (c *compiler) binary(level int) expression {
 		found = false
 		for op := range strings.FieldsSeq(levels[level]) {
 			if c.accept(op) {
-				left, found = operation(op, left, c.binary(level+1)), true
+				left, found = c.operation(op, left, c.binary(level+1)), true
 				break
 			}
 		}
@@ -51,16 +65,16 @@ func (c *compiler) unary() expression {
 	defer c.leave()
 	switch {
 	case c.accept("!"):
-		operand := c.unary()
+		operand := c.binary(comparisons)
 		return func(r *row) value { return truth(!isTrue(operand(r))) }
 	case c.accept("-"):
-		return operation("-", constant(0.0), c.unary())
+		return c.operation("-", constant(0.0), c.unary())
 	case c.accept("+"):
-		return operation("+", constant(0.0), c.unary())
+		return c.operation("+", constant(0.0), c.unary())
 	}
 	e := c.atom()
 	if c.accept("^") {
-		return operation("^", e, c.unary())
+		return c.operation("^", e, c.unary())
 	}
 	return e
 }
@@ -72,12 +86,15 @@ func (c *compiler) atom() expression {
 		c.expect(")")
 		return e
 	case c.accept("@"):
-		column := c.p.column(c.word())
-		return func(r *row) value { return r.values[column] }
+		column := c.property(c.word(), c.inExists)
+		if c.nodes == 1 && c.peek() == 0 { // a copy
+			return func(r *row) value { return r.values[column] }
+		}
+		return func(r *row) value { return firstMatch(r.values[column]) }
 	case next == '$':
 		return constant(c.param())
 	case next == '"' || next == '\'':
-		return constant(unescape(c.quoted()))
+		return constant(unescapeLiteral(c.quoted()))
 	}
 	at, previous := c.at, byte(0)
 	word := fold(c.take(func(b byte) bool {
@@ -89,6 +106,9 @@ func (c *compiler) atom() expression {
 		return constant(x)
 	}
 	if word == "null" {
+		if c.inFilter { // there, no comparison with a missing value holds
+			c.failAt(at, "ERR use exists() instead of NULL")
+		}
 		return constant(nil)
 	}
 	if !c.accept("(") {
@@ -98,6 +118,8 @@ func (c *compiler) atom() expression {
 }
 
 func (c *compiler) functionCall(at int, name string) expression {
+	defer func(outer bool) { c.inExists = outer }(c.inExists)
+	c.inExists = name == "exists"
 	var operands []expression
 	for !c.accept(")") {
 		if operands != nil {
@@ -105,7 +127,7 @@ func (c *compiler) functionCall(at int, name string) expression {
 		}
 		operands = append(operands, c.binary(0))
 	}
-	f := c.p.function(name)
+	f := c.function(name)
 	switch {
 	case f.most == 0:
 		c.failAt(at, "ERR unknown or unsupported function")
@@ -116,18 +138,18 @@ func (c *compiler) functionCall(at int, name string) expression {
 	case name == "case":
 		return func(r *row) value { return operands[2-int(truth(isTrue(operands[0](r))))](r) }
 	}
-	values := make([]value, len(operands))
+	values, held := make([]value, len(operands)), c.holding()
 	return func(r *row) value {
-		defer func(held int) {
-			c.p.held = held
+		defer func(before int) {
+			*held = before
 			clear(values)
-		}(c.p.held)
+		}(*held)
 		for i, operand := range operands {
 			values[i] = operand(r)
 			if values[i] == nil && name != "format" {
 				return nil
 			}
-			c.p.hold(sizeOf(values[i]))
+			c.hold(sizeOf(values[i]))
 		}
 		return f.do(values)
 	}
@@ -141,14 +163,17 @@ func number(v value) float64 {
 	return x
 }
 
-func operation(op string, left, right expression) expression {
+func (c *compiler) operation(op string, left, right expression) expression {
 	switch op {
 	case "||":
 		return func(r *row) value { return truth(isTrue(left(r)) || isTrue(right(r))) }
 	case "&&":
 		return func(r *row) value { return truth(isTrue(left(r)) && isTrue(right(r))) }
 	case "==", "!=", "<=", ">=", "<", ">":
-		return func(r *row) value { return truth(holds(op, left(r), right(r))) }
+		return func(r *row) value {
+			a, b := left(r), right(r)
+			return truth((!c.inFilter || a != nil && b != nil) && holds(op, a, b))
+		}
 	}
 	return func(r *row) value {
 		a, b := left(r), right(r)

@@ -16,9 +16,12 @@ type function struct {
 }
 
 // function returns the zero value for an unknown name.
-func (c *call) function(name string) function {
+func (c *compiler) function(name string) function {
 	if f := numericFunction(name); f != nil {
 		return function{1, 1, func(a []value) value { return f(number(a[0])) }}
+	}
+	if f := timeFunction(name); f != nil {
+		return function{1, 1, ofTime(func(a []value) value { return f(number(a[0])) })}
 	}
 	return map[string]function{
 		"exists":      {1, 1, nil}, // the compiler has these two
@@ -28,11 +31,11 @@ func (c *call) function(name string) function {
 		"to_str":      {1, 1, func(a []value) value { return toText(a[0]) }},
 		"strlen":      {1, 1, func(a []value) value { return float64(len(toText(a[0]))) }},
 		"startswith":  {2, 2, func(a []value) value { return truth(strings.HasPrefix(toText(a[0]), toText(a[1]))) }},
-		"contains":    {2, 2, func(a []value) value { return float64(strings.Count(toText(a[0]), toText(a[1]))) }},
+		"contains":    {2, 2, c.occurrences},
 		"substr":      {3, 3, substring},
 		"format":      {1, maxNodes, format},
 		"split":       {1, 3, c.split},
-		"timefmt":     {1, 2, c.formatTime},
+		"timefmt":     {1, 2, ofTime(c.formatTime)},
 		"geodistance": {2, 4, geoDistance},
 	}[name]
 }
@@ -40,12 +43,26 @@ func (c *call) function(name string) function {
 func utc(seconds float64) time.Time { return time.Unix(int64(math.Floor(seconds)), 0).UTC() }
 
 func numericFunction(name string) func(float64) float64 {
+	return map[string]func(float64) float64{
+		"abs": math.Abs, "ceil": math.Ceil, "floor": math.Floor, "exp": math.Exp, "log": math.Log, "log2": math.Log2,
+		"sqrt": math.Sqrt, "to_number": func(x float64) float64 { return x },
+	}[name]
+}
+
+// ofTime makes a function give a missing value if no calendar has its first argument.
+func ofTime(f func([]value) value) func([]value) value {
+	return func(a []value) value {
+		if math.Abs(number(a[0])) < 1<<55 {
+			return f(a)
+		}
+		return nil
+	}
+}
+
+func timeFunction(name string) func(float64) float64 {
 	roundDown := func(x, unit float64) float64 { return math.Floor(x/unit) * unit }
 	const day = 24 * 3600
 	return map[string]func(float64) float64{
-		"abs": math.Abs, "ceil": math.Ceil, "floor": math.Floor, "exp": math.Exp, "log": math.Log, "log2": math.Log2,
-		"sqrt":        math.Sqrt,
-		"to_number":   func(x float64) float64 { return x },
 		"minute":      func(x float64) float64 { return roundDown(x, 60) },
 		"hour":        func(x float64) float64 { return roundDown(x, 3600) },
 		"day":         func(x float64) float64 { return roundDown(x, day) },
@@ -65,18 +82,36 @@ func optionalText(a []value, i int, otherwise string) string {
 	return otherwise
 }
 
-// substring counts a negative offset from the end. A length of -1 reaches the end.
+// occurrences counts overlapping ones too.
+func (c *compiler) occurrences(a []value) value {
+	s, part, n := toText(a[0]), toText(a[1]), 0.0
+	if part == "" {
+		return float64(len(s) + 1)
+	}
+	for i := strings.Index(s, part); i >= 0; i = strings.Index(s, part) {
+		c.tick(len(part))
+		s, n = s[i+1:], n+1
+	}
+	return n
+}
+
+// substring counts a negative offset from the end, and leaves out that many last bytes for a negative length. An offset
+// outside the text gives nothing.
 func substring(a []value) value {
 	s := toText(a[0])
-	position := func(v value, end int) int {
+	position := func(v value) int {
 		n := int(max(min(number(v), math.MaxInt32), math.MinInt32))
 		if n < 0 {
-			n += end
+			n += len(s)
 		}
-		return max(0, min(n, len(s)))
+		return min(n, len(s))
 	}
-	s = s[position(a[1], len(s)):]
-	return s[:position(a[2], len(s)+1)]
+	from := position(a[1])
+	if from < 0 {
+		from = len(s)
+	}
+	s = s[from:]
+	return s[:max(0, position(a[2]))]
 }
 
 // expandVerbs replaces each %x of a format.
@@ -114,7 +149,7 @@ func format(a []value) value {
 	})
 }
 
-func (c *call) formatTime(a []value) value {
+func (c *compiler) formatTime(a []value) value {
 	const verbs = "YymdejHIMSpaAbBFTRDzZ"
 	layouts := [len(verbs)]string{"2006", "06", "01", "02", "_2", "002", "15", "03", "04", "05", "PM", "Mon", "Monday",
 		"Jan", "January", time.DateOnly, time.TimeOnly, "15:04", "01/02/06", "-0700", "MST"}
@@ -129,7 +164,7 @@ func (c *call) formatTime(a []value) value {
 	})
 }
 
-func (c *call) split(a []value) value {
+func (c *compiler) split(a []value) value {
 	var list []value
 	separators, strip := optionalText(a, 1, ","), optionalText(a, 2, " ")
 	if len(separators)+len(strip) > maxWord {

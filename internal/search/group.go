@@ -52,7 +52,7 @@ func (p *pipeline) parseGroup() func() {
 		}
 		p.add(g.run)
 		p.countRows()
-		p.columns, p.grouped = names, true
+		p.columns, p.grouped, p.normalized = names, true, nil
 	}
 }
 

@@ -237,8 +237,11 @@ func (ix *index) refresh(key string) {
 	}
 }
 
-// extract returns the values of each field, or nil after it has noted a failure.
+// extract returns the values of each field, or nil if the index's FILTER excludes the key or it has noted a failure.
 func (ix *index) extract(r *record) [][]string {
+	if !ix.admits(r) {
+		return nil
+	}
 	values, all := make([][]string, len(ix.fields)), make([]string, 0, len(ix.fields))
 	for i, f := range ix.fields {
 		from, present := len(all), false

@@ -87,12 +87,23 @@ func (q *query) parse(s *schema, text string) {
 
 // next is peek that also skips punctuation without a meaning.
 func (p *parser) next() byte {
-	for {
-		c := p.peek()
-		if strings.IndexByte("!#&+,./?^`\x7f", c) < 0 && (c != '\'' || p.dialect > 1) {
-			return c
-		}
+	for p.peek() != 0 && p.isSeparator() {
 		p.at++
+	}
+	return p.peek()
+}
+
+// isSeparator reports whether the next byte only separates words, as it does in documents.
+func (p *parser) isSeparator() bool {
+	switch c, after := p.text[p.at], p.text[p.at+1:]; c {
+	case '=':
+		return !strings.HasPrefix(after, ">")
+	case '@', '$':
+		return after == "" || !inWord(after[0])
+	case '\'':
+		return p.dialect == 1 || p.afterQuoted() < 0
+	default:
+		return strings.IndexByte("!#&+,./<>?^`\x7f", c) >= 0
 	}
 }
 
@@ -163,6 +174,8 @@ func (p *parser) atom() *node {
 		return n
 	case c == '@':
 		return p.fieldClause()
+	case p.quotedAffix():
+		return p.term(func() string { return unescapeLiteral(p.quoted()) })
 	case c == '"' || c == '\'':
 		return p.phrase()
 	case c == '%':
@@ -173,9 +186,9 @@ func (p *parser) atom() *node {
 		p.at++
 		return newNode(opAll)
 	}
-	list := []*node{p.term()}
+	list := []*node{p.term(p.wordOrParam)}
 	for p.dialect == 1 && inWord(p.next()) { // there, adjacent words bind tightest
-		list = append(list, p.term())
+		list = append(list, p.term(p.wordOrParam))
 	}
 	return p.combine(opAnd, list)
 }
@@ -195,9 +208,17 @@ func (p *parser) wordOrParam() string {
 	return p.word()
 }
 
-func (p *parser) term() *node {
+// quotedAffix reports whether "prefix"*, *"suffix" or *"infix"* follows.
+func (p *parser) quotedAffix() bool {
+	s := p.scanner
+	suffix := s.adjacent("*")
+	end := s.afterQuoted()
+	return p.dialect > 1 && end >= 0 && (suffix || strings.HasPrefix(s.text[end:], "*"))
+}
+
+func (p *parser) term(read func() string) *node {
 	from, n := p.mark(), p.textNode("")
-	p.pattern(n, fold, p.wordOrParam)
+	p.pattern(n, fold, read)
 	n.source, n.stemmed = p.text[from:p.at], !p.verbatim
 	if len(n.words) == 1 && p.isStopword(n.words[0]) {
 		return nil

@@ -96,9 +96,9 @@ func (p *parser) tag() string {
 	case c == '$':
 		tag = p.param()
 	case c == '"' || c == '\'':
-		tag = unescape(p.quoted())
+		tag = unescapeLiteral(p.quoted())
 	default:
-		tag = unescape(p.take(func(c byte) bool { return strings.IndexByte("|{}*", c) < 0 }))
+		tag = unescapeExcept(p.take(func(c byte) bool { return strings.IndexByte("|{}*", c) < 0 }), isAlphanumeric)
 	}
 	if strings.HasPrefix(p.rest(), "*") {
 		return tag

@@ -45,6 +45,14 @@ func (c *call) newQuery() (*query, string) {
 	return q, c.next("the query")
 }
 
+// subquery returns another query of the same command, with q's options and parameters.
+func (q *query) subquery() *query {
+	sub := &query{call: q.call, dialect: q.dialect, slop: q.slop, minPrefix: q.minPrefix, verbatim: q.verbatim,
+		noStopwords: q.noStopwords, inOrder: q.inOrder, parameters: q.parameters, stem: q.stem, scorer: q.scorer, timeLimit: q.timeLimit}
+	sub.record.finder.KS = q.x.KS
+	return sub
+}
+
 func (q *query) searches(f *field) bool {
 	return len(q.inFields) == 0 || q.inFields[f.name]
 }
@@ -187,6 +195,34 @@ func (q *query) loader(name string, typed bool) loader {
 	}
 }
 
+// rowLoader is loader for a pipeline, which both computes with a value and returns it.
+func (q *query) rowLoader(name string) loader {
+	f := q.ix.field(name)
+	if !q.ix.json || q.dialect < 3 || q.probeNamed(name) != nil || f == nil && !strings.HasPrefix(name, "$") {
+		return q.loader(name, true)
+	}
+	if f != nil {
+		name = f.identifier
+	}
+	path := q.ix.source(name).path
+	return func(d *document) value {
+		found := q.read(d).find(path)
+		if len(found) == 0 {
+			return nil
+		}
+		m := allMatches{text: q.fromJSON(found, false).(string)}
+		if found[0].Kind() != jsondoc.Array {
+			m.first = jsonValue(found[0], true)
+			return m
+		}
+		for _, element := range found[0].Children() {
+			m.first = jsonValue(element, true)
+			break
+		}
+		return m
+	}
+}
+
 // hasNumbers reports whether documents have the field's numbers in their cells.
 func (f *field) hasNumbers() bool { return f.kind == numericField && (!f.noIndex || f.sortable) }
 
@@ -202,7 +238,11 @@ func (q *query) fromJSON(found []jsondoc.Value, typed bool) value {
 		}
 		return "[" + string(b[1:]) + "]"
 	}
-	switch v := found[0]; {
+	return jsonValue(found[0], typed)
+}
+
+func jsonValue(v jsondoc.Value, typed bool) value {
+	switch {
 	case v.Kind() == jsondoc.Null:
 		return nil
 	case v.Kind() == jsondoc.Bool:
@@ -222,21 +262,39 @@ func (q *query) replyFields(loaded pairs, whole *document) {
 		q.reply(loaded)
 		return
 	}
-	r, out := q.read(whole), q.x.Reply
+	out := q.x.Reply
 	mark, n := out.DeferMap(), len(loaded)/2
 	for _, v := range loaded {
 		q.reply(v)
 	}
-	add := func(name, v []byte) bool {
+	q.eachStored(whole, loaded, func(name, v []byte) bool {
 		q.x.KS.YieldPoint(len(v))
 		q.full = q.full || out.Full(len(v))
-		if !q.full && !r.expired(name) && !loaded.has(string(name)) {
+		if !q.full {
 			out.Bulk(name)
 			out.Bulk(v)
 			n++
 		}
 		return !q.full
-	}
+	})
+	out.EndMap(mark, n)
+}
+
+// withStored returns the fields that replyFields would reply.
+func (q *query) withStored(loaded pairs, whole *document) pairs {
+	all := loaded
+	q.eachStored(whole, loaded, func(name, v []byte) bool {
+		q.hold(2*valueSize + len(name) + len(v))
+		all = append(all, string(name), string(v))
+		return true
+	})
+	return all
+}
+
+// eachStored visits a document's hash fields or its JSON text, except for the names that are loaded already.
+func (q *query) eachStored(d *document, loaded pairs, visit func(name, v []byte) bool) {
+	r := q.read(d)
+	add := func(name, v []byte) bool { return r.expired(name) || loaded.has(string(name)) || visit(name, v) }
 	if q.ix.json {
 		q.buffer = append(jsondoc.Root(&r.Module).AppendJSON(append(q.buffer[:0], "$["...)), ']')
 		if q.dialect >= 3 {
@@ -246,7 +304,6 @@ func (q *query) replyFields(loaded pairs, whole *document) {
 		}
 	}
 	r.Hash.Each(add)
-	out.EndMap(mark, n)
 }
 
 // A selection is an entry of RETURN or LOAD.
@@ -264,12 +321,12 @@ func (a *args) selections(option string) (all []selection) {
 }
 
 // replyResults replies n results, each with the named parts. part replies one, and must raise no error.
-func (q *query) replyResults(total, n int, names []string, part func(i int, name string)) {
-	out, resp3 := q.x.Reply, q.x.Reply.Proto() == 3
+func (c *call) replyResults(total, n int, names []string, part func(i int, name string)) {
+	out, resp3 := c.x.Reply, c.x.Reply.Proto() == 3
 	if resp3 {
 		out.Map(5)
 		for _, v := range []value{"attributes", []value{}, "format", "STRING", "total_results", total, "warning", []value{}} {
-			q.reply(v)
+			c.reply(v)
 		}
 		out.BulkString("results")
 		out.Array(n)
@@ -277,8 +334,8 @@ func (q *query) replyResults(total, n int, names []string, part func(i int, name
 		out.Array(1 + n*len(names))
 		out.Int(int64(total))
 	}
-	for i := 0; i < n && !q.full && !out.Full(0); i++ {
-		q.x.KS.YieldPoint(0)
+	for i := 0; i < n && !c.full && !out.Full(0); i++ {
+		c.x.KS.YieldPoint(0)
 		if resp3 {
 			out.Map(len(names) + 1)
 		}

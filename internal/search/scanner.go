@@ -88,15 +88,27 @@ func (s *scanner) take(accept func(byte) bool) string {
 
 func (s *scanner) word() string { return unescape(s.take(inWord)) }
 
+// afterQuoted returns the offset after the quoted string that begins with the next byte, or -1.
+func (s *scanner) afterQuoted() int {
+	rest := s.rest()
+	if rest == "" || rest[0] != '"' && rest[0] != '\'' {
+		return -1
+	}
+	n := span(rest[1:], func(c byte) bool { return c != rest[0] })
+	if n == len(rest)-1 {
+		return -1
+	}
+	return s.at + n + 2
+}
+
 // quoted consumes a string whose opening quote is the next byte, and keeps escapes.
 func (s *scanner) quoted() string {
-	quote, body := s.text[s.at], s.text[s.at+1:]
-	n := span(body, func(c byte) bool { return c != quote })
-	if n == len(body) {
+	from, end := s.at, s.afterQuoted()
+	if end < 0 {
 		s.syntaxError()
 	}
-	s.at += n + 2
-	return body[:n]
+	s.at = end
+	return s.text[from+1 : end-1]
 }
 
 // param consumes $name and returns its value, which is never parsed as syntax.

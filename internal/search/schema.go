@@ -34,6 +34,8 @@ type schema struct {
 	score        float64
 	stopwords    map[string]bool
 	ownStopwords bool
+	noHighlight  bool
+	filter       *indexFilter // nil: every key of the type and prefixes is a document
 	fields       []*field
 }
 
@@ -87,6 +89,9 @@ func parseSchema(definition string) *schema {
 			s.parseField(&a)
 		}
 	}
+	if s.filter != nil {
+		s.filter.compile(s)
+	}
 	return s
 }
 
@@ -103,7 +108,14 @@ func (s *schema) parseOptions(a *args) {
 			s.score = a.float(option, 1)
 		case "STOPWORDS":
 			s.stopwords, s.ownStopwords = setOf(a.list(option), fold), true
-		case "MAXTEXTFIELDS", "NOHL": // both always hold
+		case "FILTER":
+			if s.filter != nil {
+				fail("ERR an index has one FILTER: join the conditions with &&")
+			}
+			s.filter = &indexFilter{text: a.next(option)}
+		case "NOHL":
+			s.noHighlight = true
+		case "MAXTEXTFIELDS": // it always holds
 		default:
 			unsupported("index option", option)
 		}
@@ -178,6 +190,19 @@ func (s *schema) source(identifier string) source {
 func (s *schema) field(name string) *field {
 	for _, f := range s.fields {
 		if f.name == name {
+			return f
+		}
+	}
+	return nil
+}
+
+// fieldOrSource also finds a field by the hash field or JSON path that it indexes.
+func (s *schema) fieldOrSource(name string) *field {
+	if f := s.field(name); f != nil {
+		return f
+	}
+	for _, f := range s.fields {
+		if f.identifier == name {
 			return f
 		}
 	}

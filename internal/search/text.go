@@ -71,13 +71,23 @@ func span(s string, accept func(byte) bool) int {
 	return min(i, len(s))
 }
 
-func unescape(s string) string {
+func isAlphanumeric(c byte) bool { return 'a' <= c|0x20 && c|0x20 <= 'z' || isDigit(c) }
+
+func unescape(s string) string { return unescapeExcept(s, func(byte) bool { return false }) }
+
+// unescapeLiteral is for quoted values, in which a backslash escapes only punctuation and space: "C:\Users" keeps it.
+func unescapeLiteral(s string) string {
+	return unescapeExcept(s, func(c byte) bool { return isAlphanumeric(c) || c >= utf8.RuneSelf })
+}
+
+// unescapeExcept removes the backslashes that escape a byte, except before the bytes that keep accepts.
+func unescapeExcept(s string, keep func(byte) bool) string {
 	if !strings.Contains(s, `\`) {
 		return s
 	}
 	b := make([]byte, 0, len(s))
 	for i := 0; i < len(s); i++ {
-		if s[i] == '\\' && i+1 < len(s) {
+		if s[i] == '\\' && i+1 < len(s) && !keep(s[i+1]) {
 			i++
 		}
 		b = append(b, s[i])

@@ -9,8 +9,22 @@ import (
 	"strings"
 )
 
-// A value is nil, a string, a float64 or a []value. Replies may also contain int, double and pairs.
+// A value is nil, a string, a float64, a []value or allMatches. Replies may also contain int, double and pairs.
 type value = any
+
+// allMatches is what a JSON path selects from dialect 3 on. Replies and groups use all matches; computing and sorting use
+// the first.
+type allMatches struct {
+	first value
+	text  string // a JSON array
+}
+
+func firstMatch(v value) value {
+	if m, ok := v.(allMatches); ok {
+		return m.first
+	}
+	return v
+}
 
 // pairs are names and values in turn: a map in RESP3.
 type pairs []value
@@ -42,14 +56,23 @@ func truth(b bool) float64 {
 	return 0
 }
 
-func isTrue(v value) bool { return v != nil && v != "" && v != 0.0 }
-
-func toNumber(v value) (float64, bool) {
-	if s, ok := v.(string); ok {
-		return parseNumber(s)
+func isTrue(v value) bool {
+	if list, ok := v.([]value); ok {
+		return len(list) > 0
 	}
-	f, ok := v.(float64)
-	return f, ok
+	v = firstMatch(v)
+	return v != nil && v != "" && v != 0.0
+}
+
+// toNumber takes the empty string for 0, as RediSearch does.
+func toNumber(v value) (float64, bool) {
+	switch v := firstMatch(v).(type) {
+	case float64:
+		return v, true
+	case string:
+		return parseNumber(cmp.Or(v, "0"))
+	}
+	return 0, false
 }
 
 // toText prints fractions with 12 digits, as RediSearch does.
@@ -57,6 +80,8 @@ func toText(v value) string {
 	switch v := v.(type) {
 	case string:
 		return v
+	case allMatches:
+		return v.text
 	case float64:
 		if v == math.Trunc(v) && math.Abs(v) < 1<<63 {
 			return strconv.FormatInt(int64(v), 10)
@@ -77,6 +102,8 @@ func appendIdentity(dst []byte, v value) []byte {
 	switch v := v.(type) {
 	case string:
 		return append(append(strconv.AppendInt(dst, int64(len(v)), 10), ':'), v...)
+	case allMatches:
+		return appendIdentity(append(dst, '$'), v.text)
 	case float64:
 		return append(append(dst, '#'), numberTerm(v)...)
 	case []value:
@@ -108,6 +135,8 @@ func sizeOf(v value) int {
 	switch v := v.(type) {
 	case string:
 		return valueSize + len(v)
+	case allMatches:
+		return sizeOf(v.first) + sizeOf(v.text)
 	case []value:
 		return sizeOfAll(v)
 	}
@@ -120,6 +149,23 @@ func sizeOfAll(list []value) int {
 		n += sizeOf(v)
 	}
 	return n
+}
+
+// detached returns a value for replies that shares no memory with an index or a larger text.
+func detached(v value) value {
+	switch v := v.(type) {
+	case string:
+		return strings.Clone(v)
+	case allMatches:
+		return v.text
+	case []value:
+		list := make([]value, len(v))
+		for i, element := range v {
+			list[i] = detached(element)
+		}
+		return list
+	}
+	return v
 }
 
 func (c *call) byProtocol(resp2, resp3 value) value {

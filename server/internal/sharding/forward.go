@@ -41,6 +41,10 @@ func (d destination) changesCatalog() bool {
 	return d.kind == command.OnCatalog || d.kind == command.WithIndexThenCatalog
 }
 
+func (d destination) readsIndex() bool {
+	return d.kind == command.WithIndex || d.kind == command.WithCursor
+}
+
 func (sh *Shard) destination(x *command.Ctx) (d destination, err error) {
 	d = destination{x.Spec.Placement, search.AllSlots}
 	switch d.kind {
@@ -48,6 +52,11 @@ func (sh *Shard) destination(x *command.Ctx) (d destination, err error) {
 		d.kind, err = sh.parameters(x.Args[2:])
 	case command.WithJob:
 		d.slot = int(engine.Slot(x.Args[3]))
+	case command.WithCursor:
+		var ok bool
+		if d.slot, ok = sh.host.Indexes.Slot(string(x.Args[2])); !ok {
+			d.kind = command.OnAnyShard // and fails
+		}
 	case command.WithIndex, command.WithIndexThenCatalog:
 		slot, ok := sh.host.Indexes.Slot(string(x.Args[1]))
 		switch {
@@ -113,7 +122,7 @@ func (sh *Shard) place(x *command.Ctx) error {
 		return errCatalogMulti
 	case !direct:
 		return nil // a query calls Serves, and a queued job command has a slot like a key
-	case here && (group.Leads() || !sh.Distributed() || d.kind == command.WithIndex && c.ReadsReplica()):
+	case here && (group.Leads() || !sh.Distributed() || d.readsIndex() && c.ReadsReplica()):
 		if d.changesCatalog() && sh.backup.holds() {
 			return route.ErrPark
 		}
