@@ -61,7 +61,9 @@ reload: ## [checks/durability] random SCRIPT, FUNCTION, ACL and CONFIG commands,
 metamorphic: ## [checks/durability] the same units under other policies, sizes, restarts and compactions: 2,000 seeds, each in three ways
 	$(GO) test -count=1 -timeout 120m -run ConditionsDoNotChange ./persistence -args -seeds 2000
 faults: ## [checks/durability] EIO and ENOSPC at every file-system call, 20,000 corrupt files, a full disk
-	$(GO) test -count=1 -timeout 120m -run 'Fault|Damage|Disk' ./persistence -args -every-fault -crash-rounds 20000
+	$(GO) test -count=1 -timeout 120m -run 'Fault|Damage|Disk' -skip EveryFault ./persistence -args -every-fault -crash-rounds 20000
+	set -e; for part in 1 2 3 4 5 6 7 8; do \
+	  $(GO) test -count=1 -timeout 60m -run EveryFault ./persistence -args -every-fault -fault-parts 8 -fault-part $$part; done
 lua-conformance: ## [checks/scripting] recorded answers of Redis's Lua, and Lua 5.1's own test suite
 	$(GO) test -count=1 -v -run 'TestConformance|TestPUC|TestLibrary$$' ./scripting/lua
 lua-diff: ## [checks/scripting] 200,000 generated Lua programs here and by EVAL on Redis 7.0, Redis 8.8 and Valkey 9.1

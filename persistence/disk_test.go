@@ -11,7 +11,6 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/testutil/enginetest"
 )
 
 // A disk that gets full: writes are refused in time, taken again when there is space, and nothing is lost.
@@ -92,7 +91,9 @@ func TestARealFullDisk(t *testing.T) {
 	}()
 	o := testOptions(t, nil)
 	o.Dir, o.FS, o.MemTableSize, o.BallastBytes = dir, nil, 0, 0
-	s, ks := mustOpen(t, o), enginetest.New(1)
+	o.WillLoad = true // as in a server: no compaction may take the space that opening needs
+	s := mustOpen(t, o)
+	ks := mustLoad(t, s)
 	s.checkDisk()
 	filler := dir + "/filler"
 	value, random := make([]byte, 20<<10), rand.NewChaCha8([32]byte{})
@@ -114,11 +115,14 @@ func TestARealFullDisk(t *testing.T) {
 		// Refused, as a client would be. Another program takes the rest of the disk, ...
 		refusals++
 		before := ks.Digest()
-		if err := fill(filler); !errors.Is(err, syscall.ENOSPC) {
-			t.Fatalf("the disk is not full: %v", err)
-		}
-		if s.checkDisk(); s.WriteError() == nil {
-			t.Fatal("writes are taken by a full disk")
+		for tries := 0; tries == 0 || s.WriteError() == nil; tries++ { // a compaction that ends or fails meanwhile frees space
+			if tries == 5 {
+				t.Fatal("writes are taken by a full disk")
+			}
+			if err := fill(filler); !errors.Is(err, syscall.ENOSPC) {
+				t.Fatalf("the disk is not full: %v", err)
+			}
+			s.checkDisk()
 		}
 		// ... which must not hurt what is there, and goes away again with everything that is old.
 		if err := os.Remove(filler); err != nil {
@@ -156,9 +160,9 @@ func TestARealFullDisk(t *testing.T) {
 	mustClose(t, s)
 }
 
-// fill writes a file until the disk is full and returns the error that says so.
+// fill appends to a file until the disk is full and returns the error that says so.
 func fill(name string) error {
-	f, err := os.Create(name)
+	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {
 		return err
 	}

@@ -156,6 +156,12 @@ func (f *faultRun) check(fs *vfs.MemFS) error {
 
 var everyFault = flag.Bool("every-fault", false, "make every call of a longer trace fail, and the disk stand still for 30 seconds")
 
+// A store that has ended stays in memory, so make faults divides the calls among processes.
+var (
+	faultParts = flag.Int64("fault-parts", 1, "with -every-fault, the number of processes that share the calls")
+	faultPart  = flag.Int64("fault-part", 1, "which of them this is, from 1")
+)
+
 // TestEveryFaultIsFatalOrHarmless makes every step-th call of a trace fail, and every single one with -every-fault.
 func TestEveryFaultIsFatalOrHarmless(t *testing.T) {
 	turns, runs, fatal := recordTurns(120), 0, 0
@@ -173,12 +179,12 @@ func TestEveryFaultIsFatalOrHarmless(t *testing.T) {
 			step = max(1, calls/8)
 		}
 		if *everyFault {
-			step = 1
+			step = *faultParts
 		}
 		if calls < int64(len(turns))/2 {
 			t.Fatalf("the trace makes only %d calls", calls)
 		}
-		for k := int64(1); k <= calls; k += step {
+		for k := *faultPart; k <= calls; k += step {
 			for i, errno := range []syscall.Errno{syscall.EIO, syscall.ENOSPC} {
 				f := faultRun{k: k, err: errno, policy: policy, turns: turns,
 					lasting: (k/step+int64(i))%2 == 0, percent: []int{0, 100}[k/step/2%2]}
