@@ -139,7 +139,8 @@ func TestARealFullDisk(t *testing.T) {
 		ks.End()
 		waitDurable(s, commitTurn(s, ks))
 		s.applyThrough(s.wal.Newest()) // as the tick does while the disk is low
-		if refusals > 1 {              // Pebble avoids the tables of a failed compaction for 30 s. Waiting for that once is enough
+		// Pebble avoids the tables of a failed compaction for 30 s. Only make faults waits for that, once.
+		if refusals > 1 || !*everyFault {
 			mustClose(t, s)
 			s = mustOpen(t, o)
 			ks = mustLoad(t, s)

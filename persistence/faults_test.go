@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"runtime/pprof"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -63,8 +64,10 @@ func (f *faultRun) run() (failed bool, err error) {
 	}()
 	select {
 	case <-f.end:
-	case <-time.After(20 * time.Second):
-		return true, fmt.Errorf("%v: the trace hangs", f)
+	case <-time.After(2 * time.Minute):
+		var stacks strings.Builder
+		pprof.Lookup("goroutine").WriteTo(&stacks, 1)
+		return true, fmt.Errorf("%v: the trace hangs\n%s", f, &stacks)
 	}
 	clone := f.fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: f.percent, RNG: newCrashRun(uint64(f.k)).rng})
 	return f.fatal.Load() || opened != nil, f.check(clone)
