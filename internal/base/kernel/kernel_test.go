@@ -274,3 +274,21 @@ func BenchmarkKernels(b *testing.B) {
 		})
 	}
 }
+
+func TestDotInt8(t *testing.T) {
+	shapes(func(r *rand.Rand, n, offset int) {
+		a, b, want := filled(n, offset, r.Uint64), filled(n, r.IntN(vector), r.Uint64), 0
+		extreme := r.IntN(4) == 0
+		for i := range a {
+			if extreme || a[i] == 128 || b[i] == 128 {
+				a[i], b[i] = 129, 127
+			}
+			want += int(int8(a[i])) * int(int8(b[i]))
+		}
+		versions(func() {
+			if Prefetch(a); DotInt8(a, b) != want {
+				t.Fatalf("DotInt8 of %d bytes = %d, want %d", n, DotInt8(a, b), want)
+			}
+		})
+	})
+}

@@ -134,3 +134,18 @@ func (c *CRC64) updateVectors(crc uint64, b []byte) uint64 {
 	foldAVX2(&folded, crc, b, &c.powers)
 	return c.updatePortable(0, folded[:])
 }
+
+//go:noescape
+func dotInt8AVX2(a, b []byte) int
+
+func dotInt8Vectors(a, b []byte) int {
+	if cpu.X86.HasAVX2 {
+		return dotInt8AVX2(a, b)
+	}
+	return dotInt8Portable(a, b)
+}
+
+// Prefetch asks the CPU to load b into its cache. It has no other effect.
+//
+//go:noescape
+func Prefetch(b []byte)

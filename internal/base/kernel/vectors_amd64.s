@@ -443,3 +443,49 @@ next:
 	VMOVDQU X2, 32(DI)
 	VMOVDQU X3, 48(DI)
 	RET
+
+// VPMADDUBSW multiplies unsigned by signed bytes, so the sign of a moves to b. Two products of at most 127*127 fit its 16 bits.
+// func dotInt8AVX2(a, b []byte) int
+TEXT ·dotInt8AVX2(SB), NOSPLIT, $0-56
+	MOVQ     a_base+0(FP), SI
+	MOVQ     a_len+8(FP), CX
+	MOVQ     b_base+24(FP), DI
+	VPXOR    Y0, Y0, Y0
+	VPCMPEQW Y4, Y4, Y4
+	VPSRLW   $15, Y4, Y4
+
+loop:
+	VMOVDQU    (SI), Y1
+	VMOVDQU    (DI), Y2
+	VPSIGNB    Y1, Y2, Y2
+	VPABSB     Y1, Y1
+	VPMADDUBSW Y2, Y1, Y1
+	VPMADDWD   Y4, Y1, Y1
+	VPADDD     Y1, Y0, Y0
+	ADDQ       $32, SI
+	ADDQ       $32, DI
+	SUBQ       $32, CX
+	JA         loop
+	VEXTRACTI128 $1, Y0, X1
+	VPADDD     X1, X0, X0
+	VPSHUFD    $0x4e, X0, X1
+	VPADDD     X1, X0, X0
+	VPSHUFD    $0xb1, X0, X1
+	VPADDD     X1, X0, X0
+	VMOVD      X0, AX
+	MOVLQSX    AX, AX
+	MOVQ       AX, ret+48(FP)
+	VZEROUPPER
+	RET
+
+// func Prefetch(b []byte)
+TEXT ·Prefetch(SB), NOSPLIT, $0-24
+	MOVQ b_base+0(FP), SI
+	MOVQ b_len+8(FP), CX
+
+loop:
+	PREFETCHT0 (SI)
+	ADDQ       $64, SI
+	SUBQ       $64, CX
+	JG         loop
+	RET

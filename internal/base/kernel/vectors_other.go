@@ -29,3 +29,8 @@ func minMaxIntVectors(a []byte, lo, hi int64) (newLo, newHi int64) {
 }
 
 func (c *CRC64) updateVectors(crc uint64, b []byte) uint64 { return c.updatePortable(crc, b) }
+
+func dotInt8Vectors(a, b []byte) int { return dotInt8Portable(a, b) }
+
+// Prefetch does nothing on this architecture.
+func Prefetch([]byte) {}
