@@ -62,8 +62,8 @@ metamorphic: ## [checks/durability] the same units under other policies, sizes, 
 	$(GO) test -count=1 -timeout 120m -run ConditionsDoNotChange ./persistence -args -seeds 2000
 faults: ## [checks/durability] EIO and ENOSPC at every file-system call, 20,000 corrupt files, a full disk
 	$(GO) test -count=1 -timeout 120m -run 'Fault|Damage|Disk' -skip EveryFault ./persistence -args -every-fault -crash-rounds 20000
-	set -e; for part in 1 2 3 4 5 6 7 8; do \
-	  $(GO) test -count=1 -timeout 60m -run EveryFault ./persistence -args -every-fault -fault-parts 8 -fault-part $$part; done
+	set -e; for part in $$(seq 16); do \
+	  $(GO) test -count=1 -timeout 60m -run EveryFault ./persistence -args -every-fault -fault-parts 16 -fault-part $$part; done
 lua-conformance: ## [checks/scripting] recorded answers of Redis's Lua, and Lua 5.1's own test suite
 	$(GO) test -count=1 -v -run 'TestConformance|TestPUC|TestLibrary$$' ./scripting/lua
 lua-diff: ## [checks/scripting] 200,000 generated Lua programs here and by EVAL on Redis 7.0, Redis 8.8 and Valkey 9.1
@@ -132,6 +132,9 @@ search-model: ## [checks/features] queries against a full scan under random writ
 bench-search: build ## [benchmarks/commands] selective queries at two sizes, and writes without an index: BASELINE=an evald without search
 	$(GO) test -count=1 -v -run SearchCost ./tests/documents -args -binary $(CURDIR)/evald \
 	  -baseline $(abspath $(or $(BASELINE),$(error set BASELINE)))
+.PHONY: bench-queries
+bench-queries: build ## [benchmarks/commands] vector and text queries, builds, and a writer during queries: PYTHON=one with numpy, hnswlib and redis-py
+	$(or $(PYTHON),python3) tests/documents/query_cost.py ./evald $(PREVIOUS)
 script-memory: ## [checks/scripting] scripts grow the process by at most 1.5x their memory limit
 	$(GO) test -count=1 -v -timeout 20m ./tests/memory -args -strict
 patterns: build ## [checks/features] the pattern library on evald and on redis-server

@@ -109,6 +109,11 @@ type Env struct {
 	HasCallbacks func(db int) bool
 	// Unmetered, if set, runs work that does not count for the run-time limit of the running script.
 	Unmetered func(work func())
+	// Offload, if set, runs work on another goroutine and serves other clients until it has returned. It can raise engine.Conflict.
+	// If the running command cannot be preempted, it returns false at once. With nil it only reports that.
+	Offload func(work func()) bool
+	// Postponed, if set, returns the ns since the running command first raised engine.Conflict, or 0.
+	Postponed func() int64
 	// OutOfMemory says that the memory was over maxmemory when the client's command began, and that no key could be evicted.
 	OutOfMemory bool
 	// Fits reports whether maxmemory allows a command to allocate more bytes, total with its earlier ones. It may be nil.

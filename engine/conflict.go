@@ -161,7 +161,7 @@ func (db *DB) usedBySuspended(e entry) bool {
 			return true
 		}
 	}
-	return false
+	return db.observed() && db.ks.unpreserved(entryKey(e), db.ks.observer.Views(entryKey(e))) != 0
 }
 
 func (u *unit) sets() *accessSets {

@@ -197,7 +197,12 @@ func (ks *Keyspace) useOwnership(o *Ownership) {
 	changed := ix.owned.Without(o.Slots).With(o.Slots.Without(ix.owned))
 	ix.owned = o.Slots
 	ks.reclassify()
-	if ks.observer != nil && ks.dbs[0].slots.keysIn(&changed) > 0 {
+	if ks.observer == nil || ks.dbs[0].slots.keysIn(&changed) == 0 {
+		return
+	}
+	if o, ok := ks.observer.(SlotObserver); ok {
+		o.InvalidateSlots(func(slot int) bool { return changed.Has(slot) && ks.dbs[0].slots.bySlot[slot].keys > 0 })
+	} else {
 		ks.observer.InvalidateAll()
 	}
 }

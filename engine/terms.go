@@ -76,7 +76,7 @@ func (x *termIndex) ranks(t Term) (from, to int) {
 // addsTerms must precede a change that makes v the value of another key. It can raise Conflict.
 func (ks *Keyspace) addsTerms(v object) {
 	if o, ok := v.(*moduleObject); ok && o.maps[termsMap] != nil {
-		ks.changeViews(TermsView)
+		ks.changeViews(TermsView, 0)
 	}
 }
 
@@ -104,7 +104,7 @@ func (m *ModuleValue) SetTerms(terms [][]byte) error {
 		if err := db.ks.RequireFormat(ChunkedFormat); err != nil {
 			return err
 		}
-		db.ks.changeViews(TermsView)
+		db.ks.changeViews(TermsView, 0)
 	}
 	if m.touchKey(); m.o == nil {
 		m.promote()

@@ -83,7 +83,7 @@ type unit struct {
 	suspension  *Suspended // its read and write sets and saved state, or nil
 	reads       *Reads     // see RecordReads
 
-	viewsRead, viewsChanged ViewSet
+	viewsRead, viewsKept, viewsChanged ViewSet // kept: see ReadSnapshot
 }
 
 // An Outcome tells the loop for which commits a unit's reply must wait.

@@ -1,7 +1,15 @@
 package engine
 
 // Views are state outside the engine that derives from the keys of database 0, such as search indexes. A unit that reads
-// a view conflicts with one that changes any key of it, but two writers of different keys do not conflict.
+// a view conflicts with one that changes any key of it, but two writers of different keys do not conflict. A unit that reads only
+// a snapshot of a view is ordered before the units that run while it is preempted, and lets them change its keys.
+
+import (
+	"unsafe"
+
+	"github.com/evald/evald/engine/compact"
+	"github.com/evald/evald/engine/dict"
+)
 
 // ViewSet is a set of views. Views that share a bit only cause needless waits.
 type ViewSet uint64
@@ -26,6 +34,19 @@ type Observer interface {
 	Memory() int64
 }
 
+// A SnapshotObserver is an Observer whose views can be read with ReadSnapshot.
+type SnapshotObserver interface {
+	// Preserve precedes a change of key while a preempted unit reads a snapshot. It may call PeekCopy. If it returns false,
+	// the change must wait for that unit.
+	Preserve(key []byte) bool
+}
+
+// A SlotObserver is an Observer that is not told InvalidateAll when a shard gains or loses slots.
+type SlotObserver interface {
+	// InvalidateSlots announces that the keys of some slots have become visible or hidden. changed reports whether a slot is one of them.
+	InvalidateSlots(changed func(slot int) bool)
+}
+
 // Observe sets the observer, or removes it if o is nil.
 func (ks *Keyspace) Observe(o Observer) { ks.observer = o }
 
@@ -47,10 +68,33 @@ func (ks *Keyspace) ReadViews(views ViewSet) {
 	ks.awaitAll()
 }
 
+// ReadSnapshot is ReadViews for a unit that reads nothing else and changes nothing. It releases an earlier ReadViews.
+func (ks *Keyspace) ReadSnapshot(views ViewSet) {
+	ks.ReadViews(views)
+	ks.unit.viewsRead &^= views
+	ks.unit.viewsKept |= views
+}
+
+// keptViews returns the views of which preempted units read snapshots.
+func (ks *Keyspace) keptViews() (views ViewSet) {
+	for _, a := range ks.suspended {
+		views |= a.unit.viewsKept
+	}
+	return views
+}
+
+// unpreserved returns the views whose snapshots prevent a change of key.
+func (ks *Keyspace) unpreserved(key []byte, views ViewSet) ViewSet {
+	if views &= ks.keptViews(); views == 0 || ks.observer.(SnapshotObserver).Preserve(key) {
+		return 0
+	}
+	return views
+}
+
 // RunAlone raises Conflict while a unit is preempted. Otherwise it keeps the running unit from being preempted, so the
 // named rows that it changes commit or roll back with its keys.
 func (ks *Keyspace) RunAlone() {
-	ks.changeViews(AllViews)
+	ks.changeViews(AllViews, ks.keptViews())
 	if ks.HasSuspended() {
 		panic(Conflict{})
 	}
@@ -72,21 +116,30 @@ func (ks *Keyspace) observe(t *touch, undo bool) {
 	first := uint8(ks.dbs[0].id)
 	switch t.kind {
 	case touchEntry, touchModified:
-		if key := ks.span(t.name); t.db == first && ks.changeViews(ks.observer.Views(key)) {
+		if t.db != first {
+			return
+		}
+		key, kept := ks.span(t.name), ViewSet(0)
+		views := ks.observer.Views(key)
+		if !undo {
+			kept = ks.unpreserved(key, views)
+		}
+		if ks.changeViews(views, kept) {
 			ks.observer.Invalidate(key, t.had && !undo)
 		}
 	case touchFlush, touchSwap:
 		if t.db == first || t.kind == touchSwap && uint8(t.id) == first {
-			ks.changeViews(AllViews)
+			ks.changeViews(AllViews, ks.keptViews())
 			ks.observer.InvalidateAll()
 		}
 	}
 }
 
-func (ks *Keyspace) changeViews(views ViewSet) bool {
-	if read, _ := ks.PreemptedViews(); read&views != 0 {
+// changeViews raises Conflict if a preempted unit reads one of the views, or if kept is not empty.
+func (ks *Keyspace) changeViews(views, kept ViewSet) bool {
+	if read, _ := ks.PreemptedViews(); read&views|kept != 0 {
 		if ks.observer != nil {
-			ks.observer.Contended(read & views)
+			ks.observer.Contended(read&views | kept)
 		}
 		panic(Conflict{})
 	}
@@ -135,6 +188,48 @@ func (db *DB) Peek(key []byte, moduleType string) (p Peeked) {
 		p.Module = m
 	}
 	return p
+}
+
+// PeekCopy is Peek at an earlier time, in unix ms. Its result is a copy of about size bytes without expired fields, which only
+// the methods that read may be used on. It returns false if the value has more than limit bytes.
+func (db *DB) PeekCopy(key []byte, moduleType string, at int64, limit int) (p Peeked, size int, ok bool) {
+	ks, now := db.ks, db.ks.now
+	ks.now = at
+	p = db.Peek(key, moduleType)
+	ks.now = now
+	v := p.Hash.value
+	if p.Module.Exists() {
+		v = p.Module.v
+	}
+	if v.e == nil {
+		return Peeked{}, 0, limit >= 0
+	}
+	var o object
+	if size = entrySize(v.e); entryKind(v.e).big() {
+		_, o = v.object()
+		size += int(o.memory())
+	}
+	switch {
+	case size > limit:
+		return Peeked{}, size, false
+	case p.Module.Exists():
+		return Peeked{Module: *p.Module.Clone()}, size, true
+	}
+	fields := v.inline()
+	if o != nil {
+		fields = nil
+		o.(*bigHash).d.All(func(e dict.Entry) bool {
+			if !fieldExpires(e) || fieldExpire(e) >= at {
+				fields = compact.Append(compact.Append(fields, hashField(e)), hashValue(e))
+			}
+			return true
+		})
+	}
+	block := make([]uint64, (keyOffset+len(fields))/8+1) // aligned as a slab's
+	v = value{db: db, e: entry(unsafe.SliceData(block))}
+	*entryMeta(v.e), *word(v.e, 8) = uint32(KindHashCompact), uint32(len(fields))
+	copy(v.inline(), fields)
+	return Peeked{Hash: Hash{v}}, size, true
 }
 
 // PeekKeys is Scan without side effects. It includes expired keys.

@@ -169,7 +169,7 @@ func (s *Server) infoMemory(b *strings.Builder) {
 	)
 	protectedKeys, protectedBytes := s.ks.Protected()
 	writeFields(b, "used_memory_protected", protectedBytes, "protected_keys", protectedKeys,
-		"search_stopped_indexes", s.indexes.Stopped())
+		"search_stopped_indexes", s.indexes.Stopped(), "search_building_indexes", s.indexes.Building())
 	writeFields(b,
 		"maxmemory", s.config.MaxMemory, "maxmemory_human", human(int64(s.config.MaxMemory)),
 		"maxmemory_policy", policy, "allocator_frag_ratio", float64(h.InUse)/float64(max(h.Allocated, 1)),

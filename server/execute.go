@@ -30,7 +30,10 @@ type running struct {
 }
 
 // told counts what monitors and the log have been told of a command. A command that must run again does not repeat it.
-type told struct{ monitor, log int }
+type told struct {
+	monitor, log int
+	since        int64 // when it first had to wait, ns
+}
 
 // process runs every complete command that the connection has received, unless one of them stops the connection.
 func (s *Server) process(c *conn) {

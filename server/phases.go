@@ -47,7 +47,8 @@ func (s *Server) declarePhases() []phase {
 		{in: running, step: s.saving.poll, close: s.saving.wait},
 		{in: running, step: s.repl.endTurn},
 		{in: always, step: s.sendReplies},
-		{in: ordinary, step: s.updateIndexes, deadline: func() int64 { return dueIf(s.indexes.Behind() && !s.ks.InUnit()) }},
+		{in: ordinary, step: s.updateIndexes, deadline: func() int64 { return dueIf(s.indexes.Behind() && !s.ks.InUnit()) },
+			close: s.indexes.Close},
 	}
 }
 

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/evald/evald/command"
@@ -229,7 +230,7 @@ func (s *Server) conflicts(c *conn, x *command.Ctx, db *engine.DB, from int) {
 		c.postpone(e.args)
 	}
 	now, before := s.running.told, s.running.toldBefore
-	c.told = told{max(now.monitor, before.monitor), max(now.log, before.log)}
+	c.told = told{max(now.monitor, before.monitor), max(now.log, before.log), cmp.Or(before.since, s.env.Nanotime())}
 	if s.ks.HasSuspended() {
 		s.stats.WaitedForScript++
 		s.preempt.waits = append(s.preempt.waits, yielded{c, c.paused})
@@ -237,6 +238,14 @@ func (s *Server) conflicts(c *conn, x *command.Ctx, db *engine.DB, from int) {
 	}
 	c.flags |= commitsFirst
 	s.clients.resumeLater(c)
+}
+
+// postponed implements command.Env.Postponed.
+func (s *Server) postponed() int64 {
+	if since := s.running.toldBefore.since; since != 0 {
+		return s.env.Nanotime() - since
+	}
+	return 0
 }
 
 // refuseOverdue replies BUSY to the commands that wait for a script if that takes longer than busy-reply-threshold.

@@ -28,7 +28,7 @@ func (s *Server) yieldPoint() {
 		return
 	}
 	if now := s.env.Nanotime(); s.yieldIsDue(now, s.scripts.Limits.AsideAfter) && s.mayPreempt() {
-		s.preemptUnit(now, s.nestedTurn)
+		s.preemptUnit(now, 0, s.nestedTurn)
 	}
 }
 
@@ -41,14 +41,37 @@ func (s *Server) yieldIsDue(now, first int64) bool {
 	return now >= r.next && !r.whole
 }
 
-// preemptUnit runs turn if other clients wait. No script is running. It can raise engine.Conflict.
-func (s *Server) preemptUnit(now int64, turn func()) {
+// offload implements command.Env.Offload.
+func (s *Server) offload(work func()) bool {
+	if can := !s.scripts.Running() && s.mayPreempt(); !can || work == nil {
+		return can
+	}
+	done := make(chan struct{})
+	go func() {
+		work()
+		close(done)
+		s.Wake()
+	}()
+	defer func() { <-done }()
+	for s.yieldIsDue(s.env.Nanotime(), 0); !s.running.yielding.whole; {
+		select {
+		case <-done:
+			return true
+		default:
+			s.preemptUnit(s.env.Nanotime(), 1, s.nestedTurn)
+		}
+	}
+	return true
+}
+
+// preemptUnit runs turn if other clients wait, or do so within wait ms. No script is running. It can raise engine.Conflict.
+func (s *Server) preemptUnit(now int64, wait int, turn func()) {
 	r, after := &s.running.yielding, s.scripts.Limits.AsideAfter
 	if s.ending.stopped {
 		panic(engine.Conflict{}) // nobody will get the reply
 	}
 	r.next = now + min(after, scripting.Quantum(0))
-	if !s.othersWait(0, false) {
+	if !s.othersWait(wait, false) {
 		return
 	}
 	c, x := s.running.client, &s.ctx

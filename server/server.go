@@ -138,9 +138,10 @@ func New(o Options) (*Server, error) {
 	s.ks.RegisterRows(paramRows, &s.params)
 	s.indexes.Attach(s.ks)
 	s.indexes.Room, s.indexes.Log = s.indexRoom, s.opts.Log
+	s.indexes.ExactVectors = func() bool { return s.config.SearchExactVectors }
 	s.gc = gctuner.New(o.Guest)
 	s.openScripting()
-	s.ks.OnRest = s.yieldPoint
+	s.ks.OnRest, s.env.Offload, s.env.Postponed = s.yieldPoint, s.offload, s.postponed
 	s.env.Table = s.commands()
 	s.table = s.env.Table
 	s.ks.Codecs = s.table.Codecs()

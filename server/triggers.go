@@ -117,7 +117,7 @@ func (h *callbackHost) preempt(now int64) {
 		s.running.client, h.preempting = h.jobClient, true
 		defer func() { s.running.client = nil }()
 	}
-	s.preemptUnit(now, func() { s.triggers.Preempted(s.nestedTurn) })
+	s.preemptUnit(now, 0, func() { s.triggers.Preempted(s.nestedTurn) })
 	h.preempting = false
 }
 

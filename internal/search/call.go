@@ -3,6 +3,7 @@ package search
 // One running command: its permissions, its limits, and its access to an index.
 
 import (
+	"math"
 	"time"
 
 	"github.com/evald/evald/command"
@@ -24,27 +25,37 @@ const (
 
 type call struct {
 	args
-	x       *command.Ctx // nil while only syntax is checked
-	cat     *Catalog
-	ix      *index
-	began   int64 // ns, by clock
-	timeout time.Duration
-	work    workTime
-	effort  int
-	held    int  // bytes of results
-	full    bool // the receiver takes no more of the reply
-	late    bool // writers were already waiting for the index
+	x         *command.Ctx // nil while only syntax is checked
+	cat       *Catalog
+	ix        *index
+	began     int64 // ns, by clock
+	timeout   time.Duration
+	work      workTime
+	effort    int
+	eagerness int
+	held      int  // bytes of results
+	full      bool // the receiver takes no more of the reply
+	late      bool // writers were already waiting for the index
+
+	buildLimit time.Duration // how long it may wait for a build; 0: any time
+	state      state         // set once the index is acquired
+	snapshot   *snapshot     // nil if writers wait instead
+	record     record        // the document being read
 }
 
 func (cat *Catalog) handler(do func(*call)) command.Handler {
 	return func(x *command.Ctx) error {
-		c := &call{x: x, cat: cat, args: make(args, len(x.Args)-1)}
+		c := &call{x: x, cat: cat, eagerness: cat.eagerness, args: make(args, len(x.Args)-1)}
 		for i, arg := range x.Args[1:] {
 			c.args[i] = string(arg)
 		}
 		c.began = c.clock()
+		c.record.finder.KS = x.KS
 		cat.running++
-		defer func() { cat.running-- }()
+		defer func() {
+			cat.running--
+			c.releaseSnapshot()
+		}()
 		defer c.work.cpu.Stop()
 		return try(func() { do(c) })
 	}
@@ -55,7 +66,7 @@ func (c *call) clock() int64 { return c.x.Env.Nanotime() - c.x.Env.Away }
 
 // tick counts a step over n bytes. It is a yield point, and can raise a timeout or engine.Conflict.
 func (c *call) tick(n int) {
-	c.effort += n + lightStep
+	c.effort += n + lightStep + c.eagerness
 	if c.effort >= checkEffort {
 		c.yield()
 	}
@@ -71,7 +82,7 @@ func (c *call) yield() {
 		(c.late && !c.x.KS.HasSuspended() || took > longQuery && (c.late || c.cat.running > maxLongQueries)) {
 		panic(engine.Conflict{})
 	}
-	c.rest(now)
+	c.aside(now, func() { c.x.KS.YieldPoint(checkEffort) })
 }
 
 // repeatable reports whether Conflict may postpone the unit. A script is preempted instead, and a unit that causes
@@ -165,22 +176,69 @@ func (c *call) advance() {
 }
 
 // acquire brings the index up to date, and keeps it and its keys unchanged by others until the unit ends.
-//
-// During a build, Conflict makes the server run the unit again after Step. One that is not repeatable builds the index.
 func (c *call) acquire() {
-	ix, ks := c.ix, c.x.KS
-	if !c.built() && c.repeatable() {
-		panic(engine.Conflict{})
-	}
-	c.forOthers(func() {
-		for ix.building {
-			c.advance()
-		}
-	})
-	ks.ReadViews(ix.view)
-	c.late = c.cat.contended&ix.view != 0
+	c.awaitBuild()
+	c.x.KS.ReadViews(c.ix.view)
 	c.catchUp()
+	c.acquired()
+}
+
+// acquireToRead is acquire for a command that only reads. If that is the whole unit, it takes a snapshot instead.
+func (c *call) acquireToRead() {
+	ix, ks := c.ix, c.x.KS
+	if c.x.Mode != command.FromClient {
+		c.acquire()
+		return
+	}
+	c.awaitBuild()
+	ks.ReadSnapshot(ix.view)
+	for steps := len(ix.queue) + len(ix.retired) + largeBacklog; ix.behind(); steps-- {
+		if steps == 0 { // the writers are faster
+			ks.ReadViews(ix.view)
+		}
+		c.advance()
+	}
+	ks.ReadSnapshot(ix.view) // the reply also waits for what they have written
+	c.acquired()
+	c.takeSnapshot()
+}
+
+func (c *call) acquired() {
+	ix := c.ix
 	if ix.stopped != nil {
 		check(errIndexStopped)
 	}
+	c.late, c.state = c.cat.contended&ix.view != 0, state{ix.all, ix.docs.count, ix.words}
+}
+
+// awaitBuild returns when the index is built. Until then, Conflict makes the server run the unit again after Step. One that is not
+// repeatable builds the index. A callback waits without a limit, because its failure would refuse a write or leave a dead letter.
+func (c *call) awaitBuild() {
+	if row := c.cat.row(indexRow + c.ix.name); row == nil || row.index != c.ix { // since a yield point in the parser
+		panic(engine.Conflict{})
+	}
+	if c.built() {
+		return
+	}
+	limit := int64(c.buildLimit)
+	if s := c.x.Script; limit == 0 || s != nil && s.Callback {
+		limit = math.MaxInt64
+	}
+	check := func(waited int64) {
+		if waited > limit {
+			fail("Timeout limit was reached: the index is being built, %.0f%% done", 100*c.ix.progress())
+		}
+	}
+	if c.repeatable() {
+		if postponed := c.x.Env.Postponed; postponed != nil {
+			check(postponed())
+		}
+		panic(engine.Conflict{})
+	}
+	c.forOthers(func() {
+		for c.ix.building {
+			check(c.clock() - c.began)
+			c.advance()
+		}
+	})
 }

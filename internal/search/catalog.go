@@ -14,11 +14,15 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/namedrow"
+	"github.com/evald/evald/internal/search/ann"
 )
 
 // The prefixes of stored rows. A name follows.
 const (
-	indexRow   = string(namedrow.Search) + "i" // holds the quoted arguments of FT.CREATE and of each FT.ALTER, one command per line
+	indexRow = string(namedrow.Search) + "i" // holds the quoted arguments of FT.CREATE and of each FT.ALTER, one command per line
+	// An index that has this row, with the arguments of its FT.CREATE, searches its HNSW fields by graph. Release 0.2.0 promised exact
+	// results, and neither writes nor reads it.
+	graphRow   = string(namedrow.Search) + "g"
 	aliasRow   = string(namedrow.Search) + "a" // holds the name of the index
 	settingRow = string(namedrow.Search) + "c" // holds a decimal number
 	wordRow    = string(namedrow.Search) + "d" // empty; the name is the decimal length of a dictionary's name, ":", that name and a word
@@ -30,6 +34,8 @@ type Catalog struct {
 	// Room and Log serve maxmemory. Without them, indexes grow without a limit.
 	Room func() Room
 	Log  *slog.Logger
+	// ExactVectors, if set, reports whether all vector queries must be exact.
+	ExactVectors func() bool
 
 	ks       *engine.Keyspace
 	rows     btree.Map[string, *catalogRow]
@@ -40,6 +46,10 @@ type Catalog struct {
 	turn     int  // of the index that Step serves next
 	evicting bool // eviction has had a turn since the memory exceeded the limit
 	running  int  // commands; all but one are preempted
+
+	builders     ann.Builders
+	eagerness    int  // effort that a test adds to every step of a query, to have it preempted everywhere
+	manualGraphs bool // a test builds the graphs step by step
 
 	callbackWork int64 // ns that callbacks have spent on backlogs since the last Step
 
@@ -100,6 +110,9 @@ func (cat *Catalog) put(name string, row *catalogRow) {
 	if old, ok := cat.rows.Delete(name); ok {
 		cat.bytes -= entrySize + len(name) + len(old.value)
 		cat.indexes = slices.DeleteFunc(cat.indexes, func(ix *index) bool { return ix == old.index })
+		if old.index != nil {
+			cat.setGraphs(old.index, false)
+		}
 	}
 	if row != nil {
 		cat.bytes += entrySize + len(name) + len(row.value)
@@ -109,6 +122,9 @@ func (cat *Catalog) put(name string, row *catalogRow) {
 		}
 	} else if name, ok := strings.CutPrefix(name, indexRow); ok {
 		cat.cursors.closeIndex(name)
+	}
+	if kind := name[:min(len(name), len(indexRow))]; kind == indexRow || kind == graphRow {
+		cat.noteGraphRow(name[len(kind):])
 	}
 	cat.ks.Observe(nil)
 	if cat.rows.Len() > 0 {
@@ -183,6 +199,15 @@ func (cat *Catalog) InvalidateAll() {
 	}
 }
 
+// InvalidateSlots implements engine.SlotObserver.
+func (cat *Catalog) InvalidateSlots(changed func(slot int) bool) {
+	for _, ix := range cat.indexes {
+		if slot := ix.slot(); slot == AllSlots || changed(slot) {
+			ix.reset()
+		}
+	}
+}
+
 // Flushing implements engine.Observer. As in RediSearch, a flush drops the definitions too, unless other shards use them.
 func (cat *Catalog) Flushing() {
 	if cat.distributed() {
@@ -210,7 +235,8 @@ func (cat *Catalog) Memory() (n int64) {
 
 // Behind reports whether Step has work.
 func (cat *Catalog) Behind() bool {
-	return cat.graceTurns > 0 || slices.ContainsFunc(cat.indexes, (*index).behind) || cat.resumable() != nil
+	return cat.graceTurns > 0 || cat.resumable() != nil ||
+		slices.ContainsFunc(cat.indexes, func(ix *index) bool { return ix.behind() || ix.hasGraphs != cat.wantsGraphs(ix) })
 }
 
 const (
@@ -229,6 +255,11 @@ func (cat *Catalog) Step(nanotime func() int64, turn int64) {
 	if ix := cat.resumable(); ix != nil {
 		cat.Log.Info("Building a search index again: there may be enough memory", "index", ix.name)
 		ix.reset()
+	}
+	for _, ix := range cat.indexes {
+		if ix.hasGraphs != cat.wantsGraphs(ix) {
+			cat.setGraphs(ix, !ix.hasGraphs)
+		}
 	}
 	budget := stepBudget
 	if slices.ContainsFunc(cat.indexes, func(ix *index) bool { return len(ix.queue) > largeBacklog }) {

@@ -86,7 +86,9 @@ func (c *call) create() {
 	case len(c.cat.indexes) >= maxIndexes:
 		fail("ERR there are already %d indexes", maxIndexes)
 	}
+	c.reserve(2)
 	c.store(indexRow, name, reply.Line(c.args))
+	c.store(graphRow, name, reply.Line(c.args))
 }
 
 func (c *call) alter() {
@@ -128,6 +130,9 @@ func (c *call) dropIndex() {
 		}
 	}
 	c.cat.change(indexRow+c.ix.name, nil)
+	if c.cat.row(graphRow+c.ix.name) != nil {
+		c.cat.change(graphRow+c.ix.name, nil)
+	}
 }
 
 func (c *call) deleteDocuments() {

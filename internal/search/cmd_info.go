@@ -7,6 +7,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"time"
 )
 
 func (c *call) listIndexes() { c.replySet(c.cat.names(indexRow)) }
@@ -14,10 +15,16 @@ func (c *call) listIndexes() { c.replySet(c.cat.names(indexRow)) }
 func (c *call) tagValues() {
 	c.open()
 	f := c.fieldOfKind(c.next("the field"), tagField)
-	c.acquire()
-	tags := c.ix.terms[f.number]
-	c.x.Reply.Set(tags.tree.Len())
-	tags.ascend("", func(t *term) bool { return c.reply(t.text) })
+	c.buildLimit = time.Duration(c.cat.setting("TIMEOUT")) * time.Millisecond
+	c.acquireToRead()
+	var tags []string
+	c.ix.terms[f.number].ascend("", func(t *term) bool {
+		if c.hold(valueSize); c.ix.current(c.state.all) || t.in(c.state.all) {
+			tags = append(tags, t.text)
+		}
+		return true
+	})
+	c.replySet(tags)
 }
 
 // info does not wait for a build. node-redis reads the reply by position up to the stop words, so the statistics of
@@ -49,6 +56,7 @@ func (c *call) info() {
 	if ix.json {
 		keyType = "JSON"
 	}
+	vectors, backlog, vectorBytes := ix.vectorStatistics()
 	const mb, zero = 1 << 20, double(0)
 	inverted, nan := double(ix.termBytes)+double(ix.records)*recordSize, double(math.NaN())
 	options, definition := []value{}, pairs{"key_type", keyType, "prefixes", listOf(ix.prefixes)}
@@ -61,7 +69,7 @@ func (c *call) info() {
 	info := pairs{"index_name", ix.name, "index_options", options,
 		"index_definition", append(definition, "default_score", double(ix.score), "default_language", ix.language),
 		"attributes", attributes, "num_docs", ix.docs.count, "max_doc_id", int(ix.docs.last), "num_terms", terms,
-		"num_records", ix.records, "inverted_sz_mb", inverted / mb, "vector_index_sz_mb", zero,
+		"num_records", ix.records, "inverted_sz_mb", inverted / mb, "vector_index_sz_mb", double(vectorBytes) / mb,
 		"total_inverted_index_blocks", 0, "offset_vectors_sz_mb", zero, "doc_table_size_mb", double(ix.docBytes) / mb,
 		"sortable_values_size_mb", zero, "key_table_size_mb", zero,
 		"records_per_doc_avg", double(ix.records) / double(ix.docs.count), "bytes_per_record_avg", inverted / double(ix.records),
@@ -72,7 +80,8 @@ func (c *call) info() {
 	if ix.ownStopwords {
 		info = append(info, "stopwords_list", listOf(slices.Sorted(maps.Keys(ix.stopwords))))
 	}
-	c.reply(append(info, "total_index_memory_sz_mb", double(ix.memory())/mb, "vector_search", "exact",
+	c.reply(append(info, "total_index_memory_sz_mb", double(ix.memory())/mb, "vector_search", vectorSearch(c.cat.wantsGraphs(ix)),
+		"vector_stats", pairs{"distinct_vectors", vectors, "graph_backlog", backlog, "graph_queries", ix.graphQueries},
 		"dialect_stats", pairs{"dialect_1", ix.uses[1], "dialect_2", ix.uses[2], "dialect_3", ix.uses[3], "dialect_4", ix.uses[4]},
 		"Index Errors", append(failed.describe(), "background indexing status", status), "field statistics", statistics))
 }

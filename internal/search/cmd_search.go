@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"github.com/RoaringBitmap/roaring/v2"
 )
 
 type search struct {
@@ -72,23 +74,26 @@ func (c *call) fieldOfKind(name, kind string) *field {
 
 func unknownProperty(name string) { fail("Property `%.64s` not loaded nor in schema", name) }
 
-// ranker returns the function that gives a document its sort key.
+// ranker returns the function that gives a document its sort key, unless that is the score of a text query.
 func (s *search) ranker() func(*document) hit {
 	f, p := s.ix.field(s.sortBy), s.probeNamed(s.sortBy)
 	switch {
 	case s.sortBy == "":
-		return func(d *document) hit { return hit{document: d, number: -s.score(d)} }
+		return func(d *document) hit { return hit{document: d, number: -s.ix.score} }
 	case f == nil && p == nil:
 		unknownProperty(s.sortBy)
 	}
-	load := s.loader(s.sortBy, true)
+	load, order := s.loader(s.sortBy, true), s.ix.orders[f]
 	return func(d *document) hit {
+		if text, ok := s.ix.orderText(d, order); ok && p == nil {
+			return hit{document: d, text: text}
+		}
 		v := load(d)
 		h := hit{document: d, missing: v == nil}
 		h.number, _ = v.(float64)
 		h.text, _ = v.(string)
-		if f != nil && f.sortable && !f.unnormalized {
-			h.text = fold(h.text)
+		if f != nil {
+			h.text = f.sortText(h.text)
 		}
 		return h
 	}
@@ -135,10 +140,17 @@ func (s *search) sortKey(h hit) value {
 func (c *call) search() {
 	s := c.parseSearch()
 	rank, content := s.ranker(), s.content()
-	matches, total := s.run()
-	top := s.bestHits(s.offset+s.limit, s.reverse)
-	if s.limit > 0 {
-		for d := range matches {
+	_, total := s.run()
+	top, set := s.bestHits(s.offset+s.limit, s.reverse), s.results
+	switch {
+	case s.limit == 0:
+	case s.sortBy == "" && s.scored:
+		s.newScorer(set).rank(set, top)
+	default:
+		if s.probeNamed(s.sortBy) == nil {
+			set = s.firstBy(set, s.ix.field(s.sortBy), top.k, s.reverse)
+		}
+		for d := range s.documents(set) {
 			top.add(rank(d))
 		}
 	}
@@ -153,8 +165,13 @@ func (s *search) replyHits(total int, hits []hit, content func(*document) pairs)
 	names := append(make([]string, 0, 4), "id")
 	if s.withScores {
 		names = append(names, "score")
+		page := roaring.New()
 		for _, h := range hits {
-			scores = append(scores, s.score(h.document))
+			page.Add(h.id)
+		}
+		score := s.scoresOf(page)
+		for _, h := range hits {
+			scores = append(scores, score(h.document))
 		}
 	}
 	if s.withSortKeys {
@@ -190,7 +207,8 @@ func (c *call) explain() {
 	var b strings.Builder
 	c.explainNode(&b, s.root, "")
 	if s.knn != nil {
-		fmt.Fprintf(&b, "KNN %d @%s (exact)\n", s.k, s.knn.field.name)
+		fmt.Fprintf(&b, "KNN %d @%s (%s)\n", s.k, s.knn.field.name,
+			vectorSearch(c.cat.wantsGraphs(c.ix) && s.knn.field.declaresGraph() && s.knn.policy != "ADHOC_BF"))
 	}
 	c.reply(b.String())
 }

@@ -97,7 +97,9 @@ func (q *query) suggest(n *node, edits int, included []string) (found []value) {
 	}
 	for t := range q.matching(&node{fields: n.fields, ranges: []termRange{{accept: similar}}}) {
 		exact := &node{fields: n.fields, words: []string{t.text}}
-		shares[t.text] = double(q.documentFrequency(exact)) / double(q.ix.docs.count)
+		if df := q.documentFrequency(exact); df > 0 {
+			shares[t.text] = double(df) / double(q.state.count)
+		}
 	}
 	byShare := func(a, b string) int {
 		q.tick(0)

@@ -12,6 +12,7 @@ import (
 	"github.com/tidwall/btree"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/search/ann"
 )
 
 type index struct {
@@ -21,19 +22,33 @@ type index struct {
 	broken           error // the stored definition cannot be read; the schema covers no key
 	ks               *engine.Keyspace
 	view             engine.ViewSet
-	seed             maphash.Seed
-	record           record // for refresh
-	uses             [5]int // queries by dialect
-	established      bool   // its build may exceed maxmemory slightly: it was stored or complete, and has not been stopped since
+	seed, vectorSeed maphash.Seed
+	columns          []*field          // the fields, and then the hidden ones of orders
+	orders           map[*field]*field // see orderField
+	vector           []float64         // for postVector
+	snapshots        []*snapshot       // of preempted queries, and of the running one
+	record           record            // for refresh
+	uses             [5]int            // queries by dialect
+	graphQueries     int
+	approximate      bool // its HNSW fields are to have graphs: see graphRow
+	hasGraphs        bool
+	builders         ann.Builders
+	established      bool // its build may exceed maxmemory slightly: it was stored or complete, and has not been stopped since
 }
 
 type content struct {
 	docs       documentTable
 	vocabulary slab[term]
-	all        *roaring.Bitmap
-	terms      []*dictionary // by field
-	words      int           // in all TEXT fields
-	records    int           // terms of all documents
+	recent     termCache
+	all        *roaring.Bitmap // change it through changeAll
+	allShared  bool
+	retired    []uint32          // removed documents that a snapshot may have
+	lengths    []uint32          // words, by document
+	byLength   []*roaring.Bitmap // see lengthClass
+	terms      []*dictionary     // by column
+	stores     []*dictionary     // those of vector fields
+	words      int               // in all TEXT fields
+	records    int               // terms of all documents
 	termBytes  int
 	docBytes   int
 
@@ -67,7 +82,6 @@ type document struct {
 	cells  []uint32
 	sum    uint64 // hash of the indexed values
 	id     uint32
-	words  uint32
 	fields uint32
 	next   uint32 // see documentTable
 }
@@ -84,17 +98,6 @@ func (d *document) cell(f *field) []uint32 {
 
 func (ix *index) text(term uint32) string { return ix.vocabulary.at(term).text }
 
-// A term has the ids of its documents in few or, once there were more than maxFew, in many.
-type term struct {
-	text  string
-	few   []uint32
-	many  *roaring.Bitmap
-	first [3]uint32 // the initial array of few
-	id    uint32
-}
-
-const maxFew = 64
-
 // Estimated bytes, including the share of maps and trees. TestMemory compares them with the heap.
 const (
 	documentSize = 84
@@ -105,54 +108,38 @@ const (
 	fieldSize    = 512
 )
 
-func (t *term) count() int {
-	if t.many != nil {
-		return int(t.many.GetCardinality())
-	}
-	return len(t.few)
-}
-
-func (t *term) add(id uint32) {
-	switch n := len(t.few); {
-	case t.many != nil:
-		t.many.Add(id)
-	case n > 0 && t.few[n-1] == id: // the word repeats
-	case n < maxFew:
-		t.few = append(t.few, id)
-	default:
-		t.many, t.few = roaring.BitmapOf(append(t.few, id)...), nil
-	}
-}
-
-// remove reports whether id was the last document.
-func (t *term) remove(id uint32) bool {
-	if t.many != nil {
-		return t.many.CheckedRemove(id) && t.many.IsEmpty()
-	}
-	i := slices.Index(t.few, id)
-	if i >= 0 {
-		t.few = slices.Delete(t.few, i, i+1)
-	}
-	return i >= 0 && len(t.few) == 0
-}
-
 func newIndex(ks *engine.Keyspace, name, definition string, view engine.ViewSet) *index {
-	ix := &index{schema: &schema{}, name: name, definition: definition, ks: ks, view: view, seed: maphash.MakeSeed()}
+	ix := &index{schema: &schema{}, name: name, definition: definition, ks: ks, view: view, seed: maphash.MakeSeed(),
+		vectorSeed: maphash.MakeSeed()}
 	ix.broken = try(func() { ix.schema = parseSchema(definition) })
+	ix.addOrderFields()
 	ix.reset()
 	return ix
 }
 
 func (ix *index) reset() {
+	for _, dict := range ix.stores {
+		if dict.vectors != nil {
+			dict.vectors.StopGraph()
+		}
+	}
 	ix.content = content{docs: documentTable{seed: ix.seed, first: map[uint32]uint32{}}, all: roaring.New(),
 		until: map[string]int64{}, queued: map[string]bool{}, lapsed: map[string]bool{}, building: true}
-	for range ix.fields {
-		ix.terms = append(ix.terms, newDictionary(&ix.vocabulary))
+	for i, f := range ix.columns {
+		if ix.terms = append(ix.terms, newDictionary(&ix.vocabulary)); f.kind == vectorField {
+			ix.stores = append(ix.stores, ix.terms[i])
+		}
 	}
 }
 
 func (ix *index) memory() int64 {
-	return int64(ix.termBytes) + int64(ix.docBytes) + int64(ix.records)*recordSize +
+	bytes := ix.termBytes + ix.docBytes + 4*len(ix.recent.ids)
+	for _, dict := range ix.stores {
+		if dict.vectors != nil {
+			bytes += dict.vectors.Memory()
+		}
+	}
+	return int64(bytes) + int64(ix.records)*recordSize +
 		int64(len(ix.queue)+2*len(ix.until)+len(ix.lapsed))*entrySize + int64(len(ix.fields)*fieldSize+2*len(ix.definition))
 }
 
@@ -166,8 +153,10 @@ func (ix *index) invalidate(key []byte) {
 // behind reports whether the content may differ from the keyspace.
 func (ix *index) behind() bool {
 	_, expired := ix.firstExpired()
-	return ix.building || len(ix.queue) > 0 || expired || ix.rewound()
+	return ix.building || len(ix.queue) > 0 || expired || ix.rewound() || ix.purgeable()
 }
+
+func (ix *index) purgeable() bool { return len(ix.retired) > 0 && len(ix.snapshots) == 0 }
 
 func (ix *index) firstExpired() (key string, ok bool) {
 	if s, ok := ix.expiring.Min(); ok && int64(termBits(s[:8])) < ix.ks.Now() {
@@ -198,6 +187,10 @@ func (ix *index) advance() {
 			ix.queue, ix.queued = nil, map[string]bool{}
 		}
 		ix.refresh(key)
+	case ix.purgeable():
+		last := len(ix.retired) - 1
+		ix.purge(ix.docs.at(ix.retired[last]))
+		ix.retired = ix.retired[:last]
 	}
 	if ix.building { // in every call, so that writers cannot starve the build
 		ix.cursor = ix.ks.DB(0).PeekKeys(ix.cursor, func(key []byte) {
@@ -231,9 +224,9 @@ func (ix *index) refresh(key string) {
 		return
 	}
 	if sum := ix.sum(values); d == nil || d.sum != sum {
-		ix.remove(d)
-		d = ix.add(key, values)
-		d.sum = sum
+		ix.unlist(d)
+		ix.add(key, values).sum = sum
+		ix.retire(d) // only now, so that the terms that both have stay
 	}
 }
 
@@ -242,7 +235,7 @@ func (ix *index) extract(r *record) [][]string {
 	if !ix.admits(r) {
 		return nil
 	}
-	values, all := make([][]string, len(ix.fields)), make([]string, 0, len(ix.fields))
+	values, all := make([][]string, len(ix.columns)), make([]string, 0, len(ix.columns))
 	for i, f := range ix.fields {
 		from, present := len(all), false
 		if f.noIndex && !f.sortable {
@@ -256,6 +249,10 @@ func (ix *index) extract(r *record) [][]string {
 		}
 		if present {
 			values[i] = all[from:]
+		}
+		if order := ix.orders[f]; present && order != nil {
+			all = append(all, r.orderTerm(f, values[i]))
+			values[order.number] = all[len(all)-1:]
 		}
 	}
 	return values
@@ -284,122 +281,4 @@ func (ix *index) setExpiry(key string, until int64) {
 		ix.expiring.Insert(s)
 		ix.until[s[8:]] = until
 	}
-}
-
-func (d *document) size() int { return documentSize + len(d.key) + cellSize*int(d.fields) }
-
-func (ix *index) add(key string, values [][]string) *document {
-	d := ix.docs.insert(key)
-	d.fields = uint32(len(values))
-	var scratch [128]uint32
-	cells := append(scratch[:0], make([]uint32, len(values))...)
-	for i, f := range ix.fields {
-		for j, s := range values[i] {
-			if j > 0 && f.kind == textField {
-				cells = append(cells, 0)
-			}
-			cells = ix.addValue(cells, d, f, s)
-		}
-		cells[i] = uint32(len(cells))<<1 | uint32(truth(values[i] != nil))
-	}
-	d.cells = append(d.cells, cells...)
-	ix.records += len(cells) - len(values)
-	ix.all.Add(d.id)
-	ix.words, ix.docBytes = ix.words+int(d.words), ix.docBytes+d.size()
-	return d
-}
-
-func (ix *index) addValue(cell []uint32, d *document, f *field, s string) []uint32 {
-	switch {
-	case f.noIndex && f.kind != numericField:
-	case f.kind == tagField:
-		for more := true; more; {
-			tag := s
-			more = false
-			if f.separator != "" {
-				tag, s, more = strings.Cut(s, f.separator)
-			}
-			if tag = f.normalize(strings.TrimSpace(tag)); tag != "" || f.indexEmpty {
-				cell = append(cell, ix.post(d, f, tag))
-			}
-		}
-	case f.kind == textField && (s != "" || !f.indexEmpty):
-		for _, word := range tokens(s) {
-			if !ix.stopwords[word] {
-				cell = append(cell, ix.post(d, f, word))
-				d.words++
-			}
-		}
-	default:
-		cell = append(cell, ix.post(d, f, s))
-	}
-	return cell
-}
-
-func (f *field) normalize(s string) string {
-	if f.caseSensitive {
-		return s
-	}
-	return fold(s)
-}
-
-func (ix *index) stemOf(f *field, text string) string {
-	if f.kind != textField || f.noStem {
-		return text
-	}
-	return ix.stem.of(text)
-}
-
-// post adds a document to a term. Vectors are not looked up, so they stay out of the dictionary.
-func (ix *index) post(d *document, f *field, text string) uint32 {
-	dict := ix.terms[f.number]
-	t := dict.get(text)
-	if t == nil {
-		id := ix.vocabulary.allocate()
-		t = ix.vocabulary.at(id)
-		*t = term{text: text, id: id, few: t.first[:0]}
-		ix.termBytes += termSize + len(text)
-		if f.kind != vectorField {
-			t.text = strings.Clone(text)
-			dict.tree.Set(entryOf(text, id))
-		}
-		if stem := ix.stemOf(f, t.text); stem != text {
-			dict.stems[stem] = append(dict.stems[stem], t)
-			ix.termBytes += entrySize
-		}
-	}
-	t.add(d.id)
-	return t.id
-}
-
-// remove takes out a document, which may be nil.
-func (ix *index) remove(d *document) {
-	if d == nil {
-		return
-	}
-	for _, f := range ix.fields {
-		for _, id := range d.cell(f) {
-			ix.records--
-			if id != 0 && ix.vocabulary.at(id).remove(d.id) {
-				ix.dropTerm(f, ix.vocabulary.at(id))
-			}
-		}
-	}
-	ix.all.Remove(d.id)
-	ix.words, ix.docBytes = ix.words-int(d.words), ix.docBytes-d.size()
-	ix.docs.delete(d)
-}
-
-func (ix *index) dropTerm(f *field, t *term) {
-	dict := ix.terms[f.number]
-	dict.tree.Delete(entryOf(t.text, t.id))
-	ix.termBytes -= termSize + len(t.text)
-	if stem := ix.stemOf(f, t.text); stem != t.text {
-		ix.termBytes -= entrySize
-		dict.stems[stem] = slices.DeleteFunc(dict.stems[stem], func(other *term) bool { return other == t })
-		if len(dict.stems[stem]) == 0 {
-			delete(dict.stems, stem)
-		}
-	}
-	ix.vocabulary.release(t.id)
 }

@@ -38,13 +38,28 @@ func (c *call) checkTimeout(now int64) {
 	}
 }
 
-// rest lets the server preempt the query, whose time does not count meanwhile.
-func (c *call) rest(now int64) {
+// aside runs wait, in which the server may preempt the query. The query's time does not count meanwhile.
+func (c *call) aside(now int64, wait func()) {
 	if c.work.byCPU {
 		c.work.cpu.Suspend(now)
 		defer c.work.cpu.Resume(now)
 	}
-	c.x.KS.YieldPoint(checkEffort)
+	wait()
+}
+
+func (c *call) canOffload() bool {
+	return c.snapshot != nil && c.x.Env.Offload != nil && c.x.Env.Offload(nil)
+}
+
+// offload runs work on another goroutine if other clients can be served meanwhile. It must use neither the keyspace nor the index's terms.
+func (c *call) offload(work func()) {
+	if c.canOffload() {
+		c.record.close() // no writer need wait for its key
+		c.aside(c.clock(), func() { c.x.Env.Offload(func() { c.work.wall += cputime.Of(work) }) })
+	} else {
+		work()
+	}
+	c.yield()
 }
 
 // forOthers runs indexing that a script has not caused, outside its run-time limit. After the script's first query of an

@@ -7,6 +7,8 @@ import (
 	"hash/maphash"
 
 	"github.com/tidwall/btree"
+
+	"github.com/evald/evald/internal/search/ann"
 )
 
 // A dictionary has the terms of one field, in order.
@@ -15,6 +17,7 @@ type dictionary struct {
 	vocabulary *slab[term]
 	sought     string             // the text of an entry with id 0
 	stems      map[string][]*term // the terms that differ from their stem
+	vectors    *ann.Store         // of a vector field that has any
 	failures   failures
 }
 
@@ -55,11 +58,64 @@ func (d *dictionary) get(text string) *term {
 	return d.vocabulary.at(e.id)
 }
 
-// ascend visits the terms from a text on. visit may look up others: the tree has found its start by then.
-func (d *dictionary) ascend(from string, visit func(*term) bool) {
-	d.sought = from
-	d.tree.Ascend(entryOf(from, 0), func(e termEntry) bool { return visit(d.vocabulary.at(e.id)) })
-	d.sought = ""
+// ascend visits the terms from a text on.
+func (d *dictionary) ascend(from string, visit func(*term) bool) { d.walk(from, false, visit) }
+
+// walk visits terms in order, from a text or from the first in that direction. It takes them in batches, because terms may be added
+// while visit has yielded.
+func (d *dictionary) walk(from string, descending bool, visit func(*term) bool) {
+	var batch [128]termEntry
+	pivot, scan := entryOf(from, 0), d.tree.Ascend
+	if descending {
+		scan = d.tree.Descend
+		if from == "" {
+			pivot, _ = d.tree.Max()
+		}
+	}
+	for size := 4; ; size = min(4*size, len(batch)) {
+		n := 0
+		d.sought = from
+		scan(pivot, func(e termEntry) bool {
+			batch[n] = e
+			n++
+			return n < size
+		})
+		d.sought = ""
+		for _, e := range batch[:min(n, size-1)] {
+			if !visit(d.vocabulary.at(e.id)) {
+				return
+			}
+		}
+		if n < size {
+			return
+		}
+		pivot = batch[n-1]
+	}
+}
+
+// A termCache remembers the ids of words by their hash, which spares indexing most searches of a dictionary. An entry may name any term.
+type termCache struct {
+	ids    []uint32
+	misses int
+}
+
+const (
+	minCache = 16
+	maxCache = 1 << 20
+)
+
+func (c *termCache) entry(seed maphash.Seed, f *field, word string) *uint32 {
+	if c.ids == nil {
+		c.ids = make([]uint32, minCache)
+	}
+	return &c.ids[(maphash.String(seed, word)+uint64(f.number))&uint64(len(c.ids)-1)]
+}
+
+// missed grows a cache that misses often, to at most eight entries for each term.
+func (c *termCache) missed(terms int) {
+	if c.misses++; c.misses > len(c.ids) && len(c.ids) < min(4*terms, maxCache) {
+		c.ids, c.misses = make([]uint32, 2*len(c.ids)), 0
+	}
 }
 
 // A documentTable chains the documents whose keys have the same hash.
@@ -90,7 +146,8 @@ func (t *documentTable) insert(key string) *document {
 	return t.at(id)
 }
 
-func (t *documentTable) delete(d *document) {
+// unlink makes a document impossible to find. It keeps its id until release.
+func (t *documentTable) unlink(d *document) {
 	h := t.hash(d.key)
 	first := t.first[h]
 	link := &first
@@ -103,5 +160,4 @@ func (t *documentTable) delete(d *document) {
 		delete(t.first, h)
 	}
 	t.count--
-	t.release(d.id)
 }

@@ -68,7 +68,7 @@ func (q *query) expand(n *node) map[uint32]bool {
 	if n.terms == nil {
 		n.terms = map[uint32]bool{}
 		for t, ok := range q.candidates(n) {
-			if ok {
+			if ok && (q.ix.current(q.state.all) || t.in(q.state.all)) {
 				q.hold(valueSize)
 				n.terms[t.id] = true
 			}
@@ -125,12 +125,9 @@ func (q *query) match(n *node, within *roaring.Bitmap) *roaring.Bitmap {
 	case opMissing:
 		return q.filter(within, func(d *document) bool { return !d.has(n.fields[0]) })
 	case opNear:
-		return q.filter(within, func(d *document) bool {
-			distance, ok := q.distance(n.probe, d)
-			return ok && distance <= n.radius
-		})
+		return q.inRadius(n.probe, n.radius, within)
 	}
-	if n.op == opTerms && n.words == nil && within != q.ix.all && q.cost(n, size+1) > size {
+	if n.op == opTerms && n.words == nil && within != q.state.all && q.cost(n, size+1) > size {
 		return q.filter(within, func(d *document) bool { return q.inRanges(n, d) })
 	}
 	if n.op == opText && size <= maxFew { // cheaper than building bitmaps
@@ -162,17 +159,13 @@ func (q *query) postings(n *node, within *roaring.Bitmap) *roaring.Bitmap {
 	union := roaring.New()
 	for t := range q.matching(n) {
 		for _, id := range t.few {
-			if within == q.ix.all || within.Contains(id) {
+			if q.ix.current(within) || within.Contains(id) {
 				union.Add(id)
 			}
 		}
 		if t.many != nil {
+			union.Or(roaring.And(&t.many.documents, within))
 			q.tick(heavyStep)
-			if common := roaring.And(t.many, within); union.IsEmpty() {
-				union = common
-			} else {
-				union.Or(common)
-			}
 		}
 	}
 	return union
@@ -256,15 +249,4 @@ func (q *query) filter(set *roaring.Bitmap, keep func(*document) bool) *roaring.
 		}
 	}
 	return kept
-}
-
-// distance returns the distance to the document's nearest vector, if it has one.
-func (q *query) distance(p *probe, d *document) (least float64, ok bool) {
-	for _, id := range d.cell(p.field) {
-		q.tick(4 * len(p.vector))
-		if x := p.distance(q.ix.text(id)); !ok || compareNumbers(x, least) < 0 {
-			least, ok = x, true
-		}
-	}
-	return least, ok
 }

@@ -92,7 +92,7 @@ func (cat *Catalog) costliest(room Room) (victim *index, runaway bool) {
 	for _, ix := range cat.indexes {
 		cost := float64(ix.memory() - ix.settled)
 		switch {
-		case cost < checkGrowth:
+		case cost < checkGrowth || len(ix.snapshots) > 0:
 			continue
 		case ix.building && room.Used > cat.limit(room, ix):
 			cost /= max(ix.progress(), 1e-9)
@@ -106,7 +106,7 @@ func (cat *Catalog) costliest(room Room) (victim *index, runaway bool) {
 	return victim, runaway
 }
 
-// stop frees the content of an index that is behind, which therefore has no reader.
+// stop frees the content of an index that is behind, and has no reader.
 func (cat *Catalog) stop(ix *index, room Room) {
 	s := &stop{Room: room, bytes: ix.memory(), keys: cat.ks.DB(0).Len(), progress: ix.progress()}
 	ix.reset()

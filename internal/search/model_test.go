@@ -81,6 +81,10 @@ func (w *world) scan(index string) (items []item) {
 type model struct {
 	*rand.Rand
 	keys, hits int
+	commit     func()
+	depth      int // of preempted queries
+	overtaken  int // writes that ran while a query was preempted
+	byGraph    int // queries
 }
 
 func (m *model) pick(words string) string {
@@ -118,7 +122,7 @@ func (m *model) fill(w *world, key string, names ...string) {
 }
 
 func defineIndexes(w *world) {
-	const schema = " PREFIX 1 d: SCHEMA .n AS n NUMERIC .t AS t TAG SEPARATOR , INDEXMISSING .w AS w TEXT .g AS g GEO " +
+	const schema = " PREFIX 1 d: SCHEMA .n AS n NUMERIC .t AS t TAG SEPARATOR , INDEXMISSING .w AS w TEXT SORTABLE .g AS g GEO " +
 		".s AS s GEOSHAPE FLAT .v AS v VECTOR HNSW 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2"
 	w.play("FT._CREATEIFNX hash" + strings.ReplaceAll(schema, ".", ""))
 	w.play("FT._CREATEIFNX json ON JSON" + strings.ReplaceAll(schema, ".", "$."))
@@ -205,6 +209,7 @@ func (m *model) compare(w *world) {
 	got := []string{ask("FT.SEARCH", c.text, "NOCONTENT SCORER DOCSCORE LIMIT 0 9999"),
 		ask("FT.SEARCH", c.text, "NOCONTENT SORTBY n DESC LIMIT 1 3"),
 		ask("FT.SEARCH", c.text+"=>[KNN 3 @v $v]", "NOCONTENT"),
+		ask("FT.SEARCH", c.text+"=>[KNN 3 @v $v EF_RUNTIME 99 HYBRID_POLICY BATCHES]", "NOCONTENT"),
 		ask("FT.AGGREGATE", c.text, "FILTER exists(@t) APPLY @n*2 AS x GROUPBY 1 @t REDUCE SUM 1 @x AS s SORTBY 1 @t")}
 
 	items := slices.DeleteFunc(w.scan(index), func(it item) bool { return !c.holds(it) })
@@ -229,7 +234,9 @@ func (m *model) compare(w *world) {
 	}
 	want := []string{page(len(items), 0, 9999, func(item) float64 { return 0 }),
 		page(len(items), 1, 4, func(it item) float64 { return it.number("n") }),
-		page(min(3, vectors), 0, 3, func(it item) float64 { return -it.distance() }), fmt.Sprint(groups)}
+		page(min(3, vectors), 0, 3, func(it item) float64 { return -it.distance() }), "", fmt.Sprint(groups)}
+	want[3] = want[2] // the walk is wide enough to reach every vector
+	m.byGraph += w.cat.find(index).graphQueries
 	if !slices.Equal(got, want) {
 		w.Fatalf("%s: %s\n got %q\nwant %q", index, c.text, got, want)
 	}
@@ -271,21 +278,25 @@ func (m *model) run(t *testing.T, turns int) {
 	leader, follower := newWorld(t), newWorld(t)
 	defineIndexes(leader)
 	for range m.keys {
-		m.fill(leader, m.key(), "n", "t", "w")
+		m.fill(leader, m.key(), "n", "t", "w", "v")
 	}
-	for range turns {
-		leader.ks.Following, follower.ks.Following = false, true
+	m.commit = func() {
 		applier := follower.ks.NewApplier()
 		applier.Begin()
 		leader.ks.EncodeTurn(tee{&disk, applier})
 		if err := applier.End(); err != nil {
 			t.Fatal(err)
 		}
+	}
+	for range turns {
+		leader.ks.Following, follower.ks.Following = false, true
+		m.commit()
 		now := leader.ks.NowMicros() + m.Int64N(4000)
 		leader.ks.BeginTurn(now)
 		follower.ks.SetClock(now - m.Int64N(9000))
 		follower.cat.Step(follower.env.Nanotime, 0)
 		m.compare(follower)
+		m.preempted(leader)
 		m.unit(leader)
 		switch m.IntN(12) {
 		case 0, 1: // a crash loses the open turn
@@ -302,20 +313,28 @@ func (m *model) run(t *testing.T, turns int) {
 			leader.ks.End()
 		}
 		leader.cat.Step(leader.env.Nanotime, 0)
+		m.link(leader)
+		m.link(follower)
 	}
 	leader.ks.Following = false
 	ix := leader.cat.find("hash")
 	leader.play("FT.DROPINDEX hash DD")
-	if left := ix.termBytes | ix.docBytes | ix.records | ix.words; left != 0 || m.hits == 0 {
-		t.Errorf("%d hits; the emptied index has %+v", m.hits, ix.content)
+	vectors, _, _ := ix.vectorStatistics()
+	if left := ix.termBytes | ix.docBytes | ix.records | ix.words | vectors; left != 0 || m.hits == 0 || m.overtaken == 0 {
+		t.Errorf("%d hits, %d writes during queries; the emptied index has %+v", m.hits, m.overtaken, ix.content)
 	}
 }
 
 func TestAgainstFullScan(t *testing.T) {
+	byGraph := 0
 	for seed := range *seeds {
 		t.Run(strconv.Itoa(seed), func(t *testing.T) {
 			m := &model{Rand: rand.New(rand.NewPCG(uint64(seed), 0)), keys: []int{6, 30, 600}[seed%3]}
 			m.run(t, []int{300, 150, 25}[seed%3])
+			byGraph += m.byGraph
 		})
+	}
+	if byGraph == 0 {
+		t.Error("no query has used a graph")
 	}
 }

@@ -340,10 +340,12 @@ func (p *parser) attribute(n *node, name string, value args) {
 		n.inOrder = value.oneOf(name, "TRUE", "FALSE") == "TRUE"
 	case vector && (name == "AS" || name == "YIELD_DISTANCE_AS"):
 		n.probe.name = value[0]
-	case vector && (name == "EF_RUNTIME" || name == "EPSILON" || name == "BATCH_SIZE"): // the search is exact
+	case vector && name == "EF_RUNTIME":
+		n.probe.runtime = candidates(&value)
+	case vector && (name == "EPSILON" || name == "BATCH_SIZE"): // range queries are exact, and a filtered walk needs no batches
 		value.float(name, math.MaxInt64)
 	case vector && name == "HYBRID_POLICY":
-		value.oneOf(name, "BATCHES", "ADHOC_BF")
+		n.probe.policy = value.oneOf(name, "BATCHES", "ADHOC_BF")
 	default:
 		unsupported("query attribute", name)
 	}

@@ -31,8 +31,9 @@ type query struct {
 	k      int
 	scored bool
 
-	record record
-	opened *document // in record
+	results *roaring.Bitmap         // of run
+	scores  func(*document) float64 // of the results
+
 	buffer []byte
 }
 
@@ -41,7 +42,6 @@ func (c *call) newQuery() (*query, string) {
 	c.open()
 	q := &query{call: c, slop: -1, stem: c.ix.stem, scorer: "BM25STD", dialect: c.cat.setting("DEFAULT_DIALECT"),
 		minPrefix: c.cat.setting("MINPREFIX"), timeLimit: time.Duration(c.cat.setting("TIMEOUT")) * time.Millisecond}
-	q.record.finder.KS = c.x.KS
 	return q, c.next("the query")
 }
 
@@ -92,39 +92,44 @@ func (q *query) commonOption(option string) {
 	}
 }
 
-// begin acquires the index. The timeout counts from then on.
+// begin acquires the index, unless another query of the command has. The timeout counts from then on.
 func (q *query) begin() {
-	q.acquire()
-	q.ix.uses[q.dialect]++
-	q.began, q.timeout = q.clock(), q.timeLimit
+	if q.state.all == nil {
+		q.buildLimit = q.timeLimit
+		q.acquireToRead()
+		q.ix.uses[q.dialect]++
+		q.began, q.timeout = q.clock(), q.timeLimit
+	}
 }
 
-// run returns the matches and their number. Those of a KNN query come nearest first.
-func (q *query) run() (iter.Seq[*document], int) {
+// matches returns the documents that match the query apart from its KNN clause.
+func (q *query) matches() *roaring.Bitmap {
 	q.begin()
 	q.scored = q.scorer != "DOCSCORE" && q.root.hasText(true)
-	set := q.ix.all
+	set := q.state.all
 	if q.inKeys != nil {
 		set = roaring.New()
 		for _, key := range q.inKeys {
-			if d := q.ix.docs.find(key); d != nil {
+			if d := q.ix.docs.find(key); d != nil && q.state.all.Contains(d.id) {
 				set.Add(d.id)
 			}
 		}
 	}
-	set = q.match(q.root, set)
+	return q.match(q.root, set)
+}
+
+// run sets q.results, and returns them and their number. Those of a KNN query come nearest first.
+func (q *query) run() (iter.Seq[*document], int) {
+	q.results = q.matches()
 	if q.knn == nil {
-		return q.documents(set), int(set.GetCardinality())
+		return q.documents(q.results), int(q.results.GetCardinality())
 	}
-	nearest := q.bestHits(q.k, false)
-	for d := range q.documents(set) {
-		if distance, ok := q.distance(q.knn, d); ok {
-			nearest.add(hit{document: d, number: distance})
-		}
-	}
-	var docs []*document
-	for _, h := range nearest.sorted() {
-		docs = append(docs, h.document)
+	hits := q.nearest(q.results)
+	docs := make([]*document, len(hits))
+	q.results = roaring.New()
+	for i, h := range hits {
+		docs[i] = h.document
+		q.results.Add(h.id)
 	}
 	return slices.Values(docs), len(docs)
 }
@@ -139,10 +144,10 @@ func (q *query) probeNamed(name string) *probe {
 }
 
 func (q *query) read(d *document) *record {
-	if q.opened != d && !q.record.open(q.ix, d.key) {
+	if q.record.document != d && !q.record.open(q.ix, d.key) {
 		panic("search: an indexed key does not exist")
 	}
-	q.opened = d
+	q.record.document = d
 	return &q.record
 }
 

@@ -15,16 +15,22 @@ import (
 // A record is an opened hash or JSON document, valid until the key changes.
 type record struct {
 	engine.Peeked
-	key     []byte
-	now     int64
-	finder  jsondoc.Finder
-	scratch [32]byte
+	key      []byte
+	document *document // that a query has opened
+	snapshot *snapshot // or nil
+	now      int64
+	finder   jsondoc.Finder
+	scratch  [32]byte
 }
 
 // open reports whether the key is live and has the index's type.
 func (r *record) open(ix *index, key string) bool {
 	r.key = append(r.key[:0], key...)
-	r.Peeked, r.now = ix.ks.DB(0).Peek(r.key, jsondoc.TypeName), ix.ks.Now()
+	var copied bool
+	if r.Peeked, copied = r.snapshot.copyOf(key); !copied {
+		r.Peeked = ix.ks.DB(0).Peek(r.key, jsondoc.TypeName)
+	}
+	r.now = ix.ks.Now()
 	if ix.json {
 		return r.Module.Exists()
 	}
@@ -32,7 +38,9 @@ func (r *record) open(ix *index, key string) bool {
 }
 
 // close drops the references to the keyspace's memory.
-func (r *record) close() { *r = record{key: r.key} }
+func (r *record) close() {
+	*r = record{key: r.key, snapshot: r.snapshot, finder: jsondoc.Finder{KS: r.finder.KS}}
+}
 
 func (r *record) expired(field []byte) bool {
 	if !r.Lapsed {

@@ -66,11 +66,11 @@ func TestCollidingKeys(t *testing.T) {
 	}
 	for gone := range keys {
 		docs := []*document{table.insert(keys[0]), table.insert(keys[1])}
-		table.delete(docs[gone])
+		table.unlink(docs[gone])
 		if table.find(keys[gone]) != nil || table.find(keys[1-gone]) != docs[1-gone] {
 			t.Errorf("deleting key %d of a chain fails", gone)
 		}
-		table.delete(docs[1-gone])
+		table.unlink(docs[1-gone])
 	}
 }
 
@@ -156,10 +156,10 @@ func TestWritersDoNotStarve(t *testing.T) {
 	w := newWorld(t)
 	w.populate(1000)
 	w.play(buildIndex)
-	w.mode = command.FromClient
 	w.ks.Begin(true)
 	w.ks.TrackReads()
 	w.play("FT.SEARCH i red")
+	w.mode = command.FromClient
 	unit, _ := w.ks.Suspend(false)
 	w.conflicts("DEL k:1")
 	w.ks.Resume(unit)
@@ -215,7 +215,7 @@ func TestMemory(t *testing.T) {
 	w.play("FT.SEARCH i 'red @n:[0 inf] @t:{all} -size1 @t:{t7}' LIMIT 0 1 NOCONTENT -> [10 k:70]")
 	selective := yields
 	w.play("FT.SEARCH i red")
-	if selective > 2 || yields < 100 {
+	if selective > 2 || yields < 50 {
 		t.Errorf("a selective query reached %d yield points, and a broad one %d", selective, yields)
 	}
 

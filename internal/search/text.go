@@ -99,8 +99,16 @@ func unescapeExcept(s string, keep func(byte) bool) string {
 func tokens(s string) iter.Seq2[int, string] {
 	return func(yield func(int, string) bool) {
 		for i := 0; i < len(s); i++ {
-			n := span(s[i:], inWord)
-			if n > 0 && !yield(i, fold(unescape(s[i:i+n]))) {
+			n := 0
+			for i+n < len(s) && (s[i+n]-'a' < 26 || isDigit(s[i+n])) {
+				n++
+			}
+			word := s[i : i+n]
+			if i+n < len(s) && inWord(s[i+n]) { // it may need normalizing
+				n += span(s[i+n:], inWord)
+				word = fold(unescape(s[i : i+n]))
+			}
+			if n > 0 && !yield(i, word) {
 				return
 			}
 			i += n

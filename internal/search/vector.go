@@ -1,17 +1,44 @@
 package search
 
-// Vectors. An index holds them as little-endian float32, or float64 if that is their type. Search is always exact.
+// Vector fields, and exact distances. A vector is read from its key as little-endian float32, or float64 if that is its type.
 
 import (
 	"encoding/binary"
 	"math"
 	"strings"
+
+	"github.com/evald/evald/internal/search/ann"
 )
 
 type vectorSpace struct {
-	algorithm, element, metric string
-	dimensions                 int
-	edges, construction        int // of HNSW, only for FT.INFO
+	algorithm, element, metric   string
+	dimensions                   int
+	edges, construction, runtime int // HNSW's M, EF_CONSTRUCTION and EF_RUNTIME; a runtime of 0 is not given
+}
+
+const (
+	defaultRuntime  = 64
+	maxEdges        = 256
+	maxConstruction = 4096
+)
+
+// graphEdges returns the M in use. Stored definitions can have any.
+func (v *vectorSpace) graphEdges() int { return min(max(v.edges, 2), maxEdges) }
+
+func (v *vectorSpace) annMetric() ann.Metric {
+	return map[string]ann.Metric{"L2": ann.L2, "IP": ann.InnerProduct, "COSINE": ann.Cosine}[v.metric]
+}
+
+// candidates reads the value of EF_RUNTIME.
+func candidates(a *args) int {
+	return int(min(max(a.float("EF_RUNTIME", math.MaxInt64), 1), math.MaxInt32))
+}
+
+func vectorSearch(approximate bool) string {
+	if approximate {
+		return "approximate"
+	}
+	return "exact"
 }
 
 func parseVectorSpace(a *args) vectorSpace {
@@ -28,7 +55,9 @@ func parseVectorSpace(a *args) vectorSpace {
 			v.edges = list.count(option)
 		case "EF_CONSTRUCTION":
 			v.construction = list.count(option)
-		case "EF_RUNTIME", "EPSILON", "INITIAL_CAP", "BLOCK_SIZE": // an exact search meets any accuracy
+		case "EF_RUNTIME":
+			v.runtime = candidates(&list)
+		case "EPSILON", "INITIAL_CAP", "BLOCK_SIZE": // range queries are exact, and memory grows as needed
 			list.float(option, math.MaxInt64)
 		default:
 			unsupported("vector option", option)
@@ -49,7 +78,7 @@ func (v *vectorSpace) append(dst []byte, x float64) []byte {
 	return binary.LittleEndian.AppendUint32(dst, math.Float32bits(float32(x)))
 }
 
-// fromBlob converts a client's vector to the form in the index.
+// fromBlob converts a client's vector to float32 or float64.
 func (v *vectorSpace) fromBlob(blob string) string {
 	size := 4
 	switch {
@@ -97,19 +126,31 @@ func component(s string, i int, wide bool) float64 {
 	return float64(math.Float32frombits(binary.LittleEndian.Uint32([]byte(s[4*i : 4*i+4]))))
 }
 
+func (v *vectorSpace) decode(dst []float64, s string) []float64 {
+	wide := v.wide()
+	for i := range v.dimensions {
+		dst = append(dst, component(s, i, wide))
+	}
+	return dst
+}
+
 // A probe is the vector of a query.
 type probe struct {
 	field  *field
 	vector []float64
 	norm   float64 // squared
 	name   string  // of the distance in results, or ""
+
+	runtime int                // EF_RUNTIME, or 0
+	policy  string             // HYBRID_POLICY, or ""
+	known   map[uint32]float64 // distances, by term
 }
 
 func newProbe(f *field, blob string) *probe {
-	p, s := &probe{field: f, vector: make([]float64, f.vector.dimensions)}, f.vector.fromBlob(blob)
-	for i := range p.vector {
-		x := component(s, i, f.vector.wide())
-		p.vector[i], p.norm = x, p.norm+x*x
+	p := &probe{field: f, known: map[uint32]float64{}}
+	p.vector = f.vector.decode(make([]float64, 0, f.vector.dimensions), f.vector.fromBlob(blob))
+	for _, x := range p.vector {
+		p.norm += x * x
 	}
 	return p
 }

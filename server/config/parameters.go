@@ -155,6 +155,8 @@ func scripts(v *Values) []Parameter {
 			Summary: "Rolls back a script's writes when it raises an error. An extension."},
 		{Name: "script-concurrency", Default: "yes", Value: Bool{&v.ScriptConcurrency},
 			Summary: "Preempts a slow script so that commands on other keys can run. An extension."},
+		{Name: "search-exact-vectors", Default: "no", Value: Bool{&v.SearchExactVectors},
+			Summary: "Makes all vector queries exact, and builds no HNSW graphs. An extension."},
 		{Name: "function-versions", Default: "10", Value: Int{To: &v.FunctionVersions, Max: 1000},
 			Summary: "The number of earlier versions retained per function library; 0 for none. An extension."},
 		{Name: "multi-rollback", Default: "no", Value: Bool{&v.MultiRollback},

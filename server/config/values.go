@@ -51,6 +51,7 @@ type Values struct {
 	ScriptErrorsMaxLen               int
 	ScriptErrorsRedact               bool
 	ScriptConcurrency                bool
+	SearchExactVectors               bool
 	FunctionVersions                 int
 	MaxUnitBytes                     int
 

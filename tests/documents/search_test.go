@@ -1,11 +1,14 @@
 package documents
 
 import (
+	"fmt"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/evald/evald/internal/reply"
@@ -38,7 +41,8 @@ func TestSearch(t *testing.T) {
 	bin := proctest.Build(t)
 	for name, test := range map[string]func(conn, *proctest.Process){
 		"guide": testSearchGuide, "permissions": testSearchPermissions, "concurrency": testSearchConcurrency,
-		"copies": func(c conn, p *proctest.Process) { testSearchCopies(c, p, bin) },
+		"vectors": testSearchVectors,
+		"copies":  func(c conn, p *proctest.Process) { testSearchCopies(c, p, bin) },
 	} {
 		t.Run(name, func(t *testing.T) { test(serve(t, bin, "--dir", t.TempDir(), "--appendfsync", "no")) })
 	}
@@ -108,9 +112,62 @@ func testSearchConcurrency(c conn, p *proctest.Process) {
 	c.Flush()
 	proctest.Await(c.t, "the query is preempted", func() bool { return turns() != before })
 	other.say("2", "INCR once")
+	other.say("1", "DEL k:20000") // the query reads a snapshot
+	other.say("[0]", "FT.SEARCH i @n:[20000]")
 	other.say("[1 k:7]", "FT.SEARCH i @n:[7] NOCONTENT")
 	other.say("1", "CLIENT KILL TYPE normal")
 	other.say("1", "DEL k:7")
+}
+
+// The scan runs on another goroutine, and the graph is built on one, while a writer moves the vectors.
+func testSearchVectors(c conn, p *proctest.Process) {
+	const n = 3000
+	vector := func(i int) string {
+		r, b := rand.New(rand.NewPCG(uint64(i), 0)), make([]byte, 512)
+		for i := range b {
+			b[i] = byte(r.Uint32())
+		}
+		return string(b)
+	}
+	for i := range n {
+		c.Send("HSET", "v:"+strconv.Itoa(i), "v", vector(i), "seed", strconv.Itoa(i))
+	}
+	c.Flush()
+	for range n {
+		c.Receive()
+	}
+	c.say("OK", "FT.CREATE i SCHEMA v VECTOR HNSW 8 TYPE UINT8 DIM 512 DISTANCE_METRIC L2 EF_CONSTRUCTION 20")
+	c.say("[3000]", "FT.SEARCH i * LIMIT 0 0")
+	var writing sync.WaitGroup
+	defer writing.Wait()
+	writer := dial(c.t, p.Addr)
+	writing.Go(func() {
+		for i := range 400 { // swaps two documents, so each snapshot has every vector once
+			writer.lua("OK", fmt.Sprintf("redis.call('RENAME', 'v:%d', 't') redis.call('RENAME', 'v:%d', 'v:%[1]d') "+
+				"return redis.call('RENAME', 't', 'v:%[2]d').ok", i%20, (i+7)%20))
+		}
+	})
+	for i := range 100 {
+		got := c.do("FT.SEARCH", "i", "*=>[KNN 1 @v $v AS d HYBRID_POLICY ADHOC_BF]", "RETURN", "2", "seed", "d", "PARAMS", "2", "v", vector(i%20))
+		if !strings.HasSuffix(got, fmt.Sprintf("[seed %d d 0]]", i%20)) {
+			c.t.Fatalf("vector %d: %s", i%20, got)
+		}
+	}
+	proctest.Await(c.t, "the graph", func() bool { return strings.Contains(c.do("FT.INFO", "i"), "graph_backlog 0") })
+	c.do("FT.SEARCH", "i", "*=>[KNN 1 @v $v EF_RUNTIME 20]", "PARAMS", "2", "v", vector(50))
+	c.say("OK", "CONFIG SET search-exact-vectors yes")
+	c.do("FT.SEARCH", "i", "*=>[KNN 1 @v $v EF_RUNTIME 20]", "PARAMS", "2", "v", vector(50))
+	if info := c.do("FT.INFO", "i"); !strings.Contains(info, "vector_search exact") || !strings.Contains(info, "graph_queries 1]") {
+		c.t.Errorf("one query should have used the graph: %s", info)
+	}
+	c.populate(30000)
+	c.Send(strings.Fields("FT.CREATE j SCHEMA w TEXT")...)
+	c.Send(strings.Fields("FT.SEARCH j red TIMEOUT 1")...)
+	c.Flush()
+	c.Receive()
+	if v, err := c.Receive(); !strings.Contains(fmt.Sprint(v, err), "being built") {
+		c.t.Errorf("a query that outwaits its TIMEOUT: %.80v, %v", v, err)
+	}
 }
 
 func testSearchCopies(c conn, p *proctest.Process, bin string) {

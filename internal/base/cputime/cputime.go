@@ -77,6 +77,15 @@ func (m *Meter) lock() {
 	m.locked, m.since = true, threadTime()
 }
 
+// Of runs work, and returns the ns of CPU time that it has used.
+func Of(work func()) int64 {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	began := threadTime()
+	work()
+	return threadTime() - began
+}
+
 func threadTime() int64 {
 	var t unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &t); err != nil {

@@ -1,0 +1,182 @@
+package search
+
+// Adding a document to the terms of its values, and removing it.
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/RoaringBitmap/roaring/v2"
+)
+
+func (d *document) size() int { return documentSize + len(d.key) + cellSize*int(d.fields) }
+
+func (ix *index) add(key string, values [][]string) *document {
+	d := ix.docs.insert(key)
+	d.fields = uint32(len(values))
+	if int(d.id) >= len(ix.lengths) {
+		ix.lengths = append(ix.lengths, make([]uint32, 1+int(d.id)-len(ix.lengths))...)
+	}
+	ix.lengths[d.id] = 0
+	var scratch [256]uint32
+	cells := append(scratch[:0], make([]uint32, len(values))...)
+	for i, f := range ix.columns {
+		for j, s := range values[i] {
+			if j > 0 && f.kind == textField {
+				cells = append(cells, 0)
+			}
+			cells = ix.addValue(cells, d, f, s)
+		}
+		cells[i] = uint32(len(cells))<<1 | uint32(truth(values[i] != nil))
+	}
+	d.cells = append(d.cells, cells...)
+	ix.records += len(cells) - len(values)
+	ix.changeAll().Add(d.id)
+	words := ix.lengths[d.id]
+	for len(ix.byLength) <= lengthClass(words) {
+		ix.byLength = append(ix.byLength, roaring.New())
+	}
+	ix.byLength[lengthClass(words)].Add(d.id)
+	ix.words, ix.docBytes = ix.words+int(words), ix.docBytes+d.size()
+	return d
+}
+
+func (ix *index) addValue(cell []uint32, d *document, f *field, s string) []uint32 {
+	switch {
+	case f.noIndex && f.kind != numericField:
+	case f.kind == vectorField:
+		cell = append(cell, ix.postVector(d, f, s))
+	case f.kind == tagField:
+		for more := true; more; {
+			tag := s
+			more = false
+			if f.separator != "" {
+				tag, s, more = strings.Cut(s, f.separator)
+			}
+			if tag = f.normalize(strings.TrimSpace(tag)); tag != "" || f.indexEmpty {
+				cell = append(cell, ix.post(d, f, tag))
+			}
+		}
+	case f.kind == textField && (s != "" || !f.indexEmpty):
+		for _, word := range tokens(s) {
+			if id := ix.postWord(d, f, word); id != 0 {
+				cell = append(cell, id)
+				ix.lengths[d.id]++
+			}
+		}
+	default:
+		cell = append(cell, ix.post(d, f, s))
+	}
+	return cell
+}
+
+func (f *field) normalize(s string) string {
+	if f.caseSensitive {
+		return s
+	}
+	return fold(s)
+}
+
+func (ix *index) stemOf(f *field, text string) string {
+	if f.kind != textField || f.noStem {
+		return text
+	}
+	return ix.stem.of(text)
+}
+
+// post adds a document to a term.
+func (ix *index) post(d *document, f *field, text string) uint32 {
+	t := ix.terms[f.number].get(text)
+	if t == nil {
+		t = ix.newTerm(f, text)
+	}
+	t.add(d.id)
+	return t.id
+}
+
+// postWord is post for a word of a text. It returns 0 for a stop word.
+func (ix *index) postWord(d *document, f *field, word string) uint32 {
+	cached := ix.recent.entry(ix.seed, f, word)
+	if id := *cached; id != 0 {
+		if t := ix.vocabulary.at(id); t.text == word && t.field == uint32(f.number) {
+			t.add(d.id)
+			return id
+		}
+	}
+	if ix.stopwords[word] {
+		return 0
+	}
+	*cached = ix.post(d, f, word)
+	id := *cached
+	ix.recent.missed(int(ix.vocabulary.last))
+	return id
+}
+
+func (ix *index) newTerm(f *field, text string) *term {
+	dict, id := ix.terms[f.number], ix.vocabulary.allocate()
+	t := ix.vocabulary.at(id)
+	*t = term{text: strings.Clone(text), id: id, few: t.first[:0], field: uint32(f.number)}
+	ix.termBytes += termSize + len(text)
+	dict.tree.Set(entryOf(text, id))
+	if stem := ix.stemOf(f, t.text); stem != text {
+		dict.stems[stem] = append(dict.stems[stem], t)
+		ix.termBytes += entrySize
+	}
+	return t
+}
+
+// remove takes out a document, which may be nil.
+func (ix *index) remove(d *document) {
+	ix.unlist(d)
+	ix.retire(d)
+}
+
+// unlist hides a document, which may be nil, from new queries.
+func (ix *index) unlist(d *document) {
+	if d != nil {
+		ix.changeAll().Remove(d.id)
+		ix.records -= len(d.cells) - len(ix.columns)
+		ix.words, ix.docBytes = ix.words-int(ix.lengths[d.id]), ix.docBytes-d.size()
+		ix.docs.unlink(d)
+	}
+}
+
+// retire purges an unlisted document as soon as no snapshot can have it.
+func (ix *index) retire(d *document) {
+	switch {
+	case d == nil:
+	case len(ix.snapshots) > 0:
+		ix.retired = append(ix.retired, d.id)
+	default:
+		ix.purge(d)
+	}
+}
+
+func (ix *index) purge(d *document) {
+	for _, f := range ix.columns {
+		for _, id := range d.cell(f) {
+			if id != 0 && ix.vocabulary.at(id).remove(d.id) {
+				ix.dropTerm(f, ix.vocabulary.at(id))
+			}
+		}
+	}
+	ix.byLength[lengthClass(ix.lengths[d.id])].Remove(d.id)
+	ix.docs.release(d.id)
+}
+
+func (ix *index) dropTerm(f *field, t *term) {
+	dict := ix.terms[f.number]
+	dict.tree.Delete(entryOf(t.text, t.id))
+	ix.termBytes -= termSize + len(t.text)
+	if f.kind == vectorField {
+		dict.dropVector(t)
+	}
+	if stem := ix.stemOf(f, t.text); stem != t.text {
+		ix.termBytes -= entrySize
+		dict.stems[stem] = slices.DeleteFunc(dict.stems[stem], func(other *term) bool { return other == t })
+		if len(dict.stems[stem]) == 0 {
+			delete(dict.stems, stem)
+		}
+	}
+	ix.vocabulary.release(t.id)
+}
