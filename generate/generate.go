@@ -8,7 +8,6 @@ import (
 	"embed"
 	"fmt"
 	"go/format"
-	"slices"
 	"strings"
 	"text/template"
 
@@ -60,7 +59,6 @@ func Client(name string, libs []Library) ([]byte, error) {
 	}
 	funcs := template.FuncMap{
 		"camel": camel, "pascal": pascal, "comment": comment, "safecall": safecall.Source,
-		"readonly": func(p scripts.Pattern) bool { return slices.Contains(p.Flags, "no-writes") },
 		"plain":    func(list []scripts.Param) []scripts.Param { return split(list).plain },
 		"optional": func(list []scripts.Param) []scripts.Param { return split(list).optional },
 		"rest":     func(list []scripts.Param) []scripts.Param { return split(list).rest },
@@ -69,7 +67,8 @@ func Client(name string, libs []Library) ([]byte, error) {
 	for name, f := range l.funcs {
 		funcs[name] = f
 	}
-	t, err := template.New(l.template).Funcs(funcs).Funcs(l.names.errorFuncs(libs)).ParseFS(templates, strings.Replace(l.template, ".", "*.", 1))
+	t, err := template.New(l.template).Funcs(funcs).Funcs(l.names.errorFuncs(libs)).Funcs(l.names.watchFuncs(libs)).
+		ParseFS(templates, strings.Replace(l.template, ".", "*.", 1))
 	if err != nil {
 		return nil, err
 	}

@@ -203,6 +203,9 @@ func (h *hub) liveCmd(x *command.Ctx) error {
 	if !ok || h.live == nil {
 		return wrongSubcommand(x)
 	}
+	if !h.live.config.LiveQueries {
+		return command.Error("ERR live queries are turned off by the parameter live-queries")
+	}
 	return h.live.List(x, c.user.Name)
 }
 

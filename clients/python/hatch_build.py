@@ -19,6 +19,8 @@ WITHOUT_ASYNCIO = [
     (r"\b(async|await) ", ""),
     (r"\bAwaitable\[(\w+)\]", r"\1"),
     (r"\bAwaitable, ", ""),
+    (r"\bAsyncGenerator\[(.*)\]:", r"Generator[\1, None]:"),
+    (r"\baclose\b", "close"),
     (r"\bevald\.asyncio\b", "evald"),
     (r"\bredis\.asyncio\b", "redis"),
     (r"\bAsync(?=[A-Z])", ""),

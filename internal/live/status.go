@@ -36,6 +36,10 @@ func (t *Table) List(x *command.Ctx, user string) error {
 			return command.Error("ERR count must be a whole number, 0 or more")
 		}
 	}
+	if count == 0 { // clients ask so whether the server has live queries
+		x.Reply.Array(0)
+		return nil
+	}
 	list := slices.SortedFunc(maps.Values(t.queries), func(a, b *Query) int {
 		if a.nanos != b.nanos {
 			return cmp.Compare(b.nanos, a.nanos)

@@ -1,5 +1,5 @@
 import { ConflictError } from './errors.js';
-import type { Leaderboard } from './functions.js';
+import type { Leaderboard, watchOptions } from './functions.js';
 
 export interface BoardOptions {
   /** Which score is best: the highest ('desc', as is the default) or the lowest. */
@@ -64,6 +64,21 @@ export class Board {
   /** The first rows. */
   async top(count = 10): Promise<Row[]> {
     return (await this.made((keys) => this.functions.lbTop({ ...keys, count }))).rows;
+  }
+
+  /**
+   * Yields the first rows, and again whenever they change, until the loop is left or `signal` aborts. A caller that is slow gets
+   * only the newest. It needs evald, and a connection of its own, which it opens again after a failover or a slot move.
+   */
+  async *watch(count = 10, options: watchOptions = {}): AsyncGenerator<Row[], void, undefined> {
+    const keys = await this.made((keys) => this.functions.lbTop({ ...keys, count }).then(() => keys));
+    let seen = '';
+    for await (const { rows } of this.functions.watchLbTop({ ...keys, count }, options)) {
+      // Perhaps only the number of members has changed.
+      const text = JSON.stringify(rows.map((row) => ({ ...row, score: String(row.score) })));
+      if (text !== seen) yield rows;
+      seen = text;
+    }
   }
 
   /** Rows from an offset on, and how many members there are. */

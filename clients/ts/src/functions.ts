@@ -2,7 +2,10 @@
 /* eslint-disable */
 
 /** Sends one call of a function, by FCALL or, if it only reads, by FCALL_RO. Returns the reply as clients decode it. */
-export type Call = (name: string, keys: string[], args: string[], reads: boolean) => Promise<unknown>;
+export type Call = ((name: string, keys: string[], args: string[], reads: boolean) => Promise<unknown>) & {
+  /** Yields the reply of a read-only function, and again whenever it changes. */
+  watch?(name: string, keys: string[], args: string[], options: watchOptions): updates<unknown>;
+};
 
 /** The reply to a write was lost: the call ran once or not at all. */
 export class UnknownOutcomeError extends globalThis.Error {
@@ -114,7 +117,7 @@ export function over(
 ): Call {
   let plainUntil = 0, takesIds = false;
   let trial: Promise<void> | undefined; // a write that may have to be sent again without its id; no call overtakes it
-  return async (name, keys, args, reads) => {
+  const call: Call = async (name, keys, args, reads) => {
     const rest = [String(keys.length), ...keys, ...args];
     while (trial) await trial;
     if (reads) return send(client, ['FCALL_RO', name, ...rest]);
@@ -136,6 +139,160 @@ export function over(
       endTrial();
     }
   };
+  call.watch = (name, keys, args, options) => follow(client, name, keys, args, options);
+  return call;
+}
+
+/** `signal` is an AbortSignal, which ends the watch. So does leaving the loop. */
+export type watchOptions = {
+  signal?: { aborted: boolean; addEventListener(type: 'abort', f: () => void): void; removeEventListener(type: 'abort', f: () => void): void };
+};
+export type updates<T> = globalThis.AsyncGenerator<T, void, undefined>;
+
+const liveSilence = 3000; // ms without a message after which a subscription is probed, and after which an unanswered probe ends it
+const liveRetryable = /^(MOVED|TRYAGAIN|CLUSTERDOWN|MASTERDOWN|LOADING|BUSY Redis|ERR max number of) /;
+
+function slotOf(key: string): number {
+  let crc = 0;
+  for (const byte of new host.TextEncoder().encode(/^[^{]*\{([^}]+)\}/.exec(key)?.[1] ?? key)) {
+    crc ^= byte << 8;
+    for (let i = 0; i < 8; i++) crc = ((crc << 1) ^ (crc & 0x8000 ? 0x1021 : 0)) & 0xffff;
+  }
+  return crc % 16384;
+}
+
+/** Returns the client of the server that has the key. A cluster's driver learns that from the call itself. */
+async function nodeFor(client: any, key: string, call: string[]): Promise<any> {
+  if (!('masters' in client) && !client.nodes) return client;
+  await send(client, call).catch((error) => {
+    if (!isReply(error)) throw error;
+  });
+  const owner = client.slots[slotOf(key)];
+  const node = 'masters' in client ? owner && await client.nodeClient(owner.master)
+    : client.nodes('all').find((n: any) => `${n.options.host}:${n.options.port}` === owner?.[0]);
+  if (!node) throw new host.Error('no node serves the slot');
+  return node;
+}
+
+/** Subscribes on a connection of its own, which the driver does not reopen. */
+function subscriber(node: any, channel: string, message: (text: string) => void, end: (error: unknown) => void) {
+  const io = 'call' in node;
+  const sub = node.duplicate(io
+    ? { lazyConnect: true, enableReadyCheck: false, retryStrategy: null, sentinelRetryStrategy: null, autoResubscribe: false }
+    : { socket: { ...node.options?.socket, reconnectStrategy: false } });
+  sub.on('error', end).on('end', () => end(new host.Error('the connection was closed')));
+  if (io) sub.on('message', (_: string, text: string) => message(text));
+  return {
+    subscribed: sub.connect().then(() => (io ? sub.subscribe(channel) : sub.subscribe(channel, message))),
+    ping: () => sub.ping(),
+    close: async () => (sub.destroy ? sub.destroy() : sub.disconnect()),
+  };
+}
+
+function liveValue(v: any): unknown {
+  if (Array.isArray(v)) return v.map(liveValue);
+  if (v === null || typeof v !== 'object') return v;
+  return 'error' in v ? new host.Error(v.error) : host.Buffer.from(v.base64, 'base64').toString();
+}
+
+/** Yields the replies of a live query. It subscribes again after a lost connection, a failover or a slot move. */
+async function* follow(client: any, name: string, keys: string[], args: string[], { signal }: watchOptions): updates<unknown> {
+  const call = ['FCALL_RO', name, String(keys.length), ...keys, ...args];
+  const wellFormed = (word: string): string => host.Buffer.from(word).toString(); // as the drivers send it
+  const named = keys.map((key) => wellFormed(`${('call' in client && client.options?.keyPrefix) || ''}${key}`));
+  const channel = `__live__:${JSON.stringify([name, named, args.map(wellFormed)])}`;
+  let newest: any, failure: unknown, stopped = false, established = false, delay = 0;
+  let wake = () => {}, hangUp = () => {};
+
+  /** Subscribes once, and resolves to the reason why that has ended. */
+  const listen = () => new Promise<any>((resolve) => {
+    let node: any, sub: ReturnType<typeof subscriber> | undefined, ended = false, served = false, silent = 0;
+    const end = (error: unknown) => {
+      if (ended) return;
+      ended = true;
+      host.clearInterval(timer);
+      sub?.close().catch(() => {});
+      resolve(error);
+    };
+    const fail = (error: unknown) => end((failure ??= error));
+    const timer = host.setInterval(() => {
+      if (++silent > 2) return end(new host.Error('the server does not answer'));
+      sub?.ping().then(() => (silent = 0), end);
+      if (!sub || served) return;
+      send(node, ['PUBSUB', 'LIVE', '0']).catch((error) => { // other servers accept the subscription, and never send a value
+        if (!/unknown subcommand|live-queries/i.test(error?.message)) return;
+        fail(new host.Error('ERR the server has no live queries: they need evald 0.3 or later, with live-queries yes'));
+      });
+    }, liveSilence);
+    const message = (text: string) => {
+      if (ended) return;
+      try {
+        const m = JSON.parse(text);
+        established = true;
+        if ('error' in m) return (liveRetryable.test(m.error) ? end : fail)(new host.Error(m.error));
+        [newest, served, silent, delay] = [m, true, 0, 0];
+        wake();
+      } catch (error) {
+        fail(error);
+      }
+    };
+    hangUp = () => end(undefined);
+    nodeFor(client, named[0] ?? '', call).then(async (found) => {
+      if (ended) return;
+      sub = subscriber((node = found), channel, message, end);
+      await sub.subscribed;
+      established = true;
+    }).catch(end);
+  });
+  const run = async () => {
+    while (!stopped) {
+      const error = await listen();
+      if (isReply(error) ? !liveRetryable.test(error.message) : !established) failure ??= error;
+      if (failure || stopped) return wake();
+      delay = host.Math.min(host.Math.max(2 * delay, 50), 1000);
+      await new Promise((resolve) => host.setTimeout(resolve, (delay * (1 + host.Math.random())) / 2));
+    }
+  };
+  const stop = () => {
+    stopped = true;
+    hangUp();
+    wake();
+  };
+
+  if (signal?.aborted) return;
+  signal?.addEventListener('abort', stop);
+  try {
+    void run();
+    for (let seen = ''; !stopped; ) {
+      if (failure) throw failure;
+      if (newest && newest.hash !== seen) {
+        seen = newest.hash;
+        yield liveValue(newest.value);
+      } else {
+        await new Promise<void>((resolve) => (wake = resolve));
+      }
+    }
+  } finally {
+    signal?.removeEventListener('abort', stop);
+    stop();
+  }
+}
+
+/** Decodes each reply or error of a live query with the function's ordinary method. */
+async function* watching<T>(
+  call: Call, name: string, keys: string[], args: string[], options: watchOptions, method: (call: Call) => Promise<T>,
+): updates<T> {
+  if (!call.watch) throw new TypeError('a watch needs a Call that over() has made');
+  const replies = call.watch(name, keys, args, options);
+  try {
+    for (;;) {
+      const next = replies.next();
+      if (await next.then((r) => r.done, () => false)) return;
+      yield await method(async () => (await next).value);
+    }
+  } finally {
+    await replies.return();
+  }
 }
 
 const recognized = new host.WeakSet();
@@ -491,6 +648,12 @@ export class Lock {
     };
   }
 
+  /** Yields the reply of latchWait, and again whenever it changes. It needs evald. An error ends the watch. */
+  watchLatchWait(o: globalThis.Parameters<Lock['latchWait']>[0], options: watchOptions = {}) {
+    return watching(this.call, 'latch_wait', [text(o.latch)], [], options,
+      (call) => new Lock(call).latchWait(o));
+  }
+
   /**
    * Become or stay leader; every change of leader starts a new epoch, which serves as a fence.
    */
@@ -705,6 +868,12 @@ export class Lock {
       ttl: r.number(),
       fence: r.number(),
     };
+  }
+
+  /** Yields the reply of lockInspect, and again whenever it changes. It needs evald. An error ends the watch. */
+  watchLockInspect(o: globalThis.Parameters<Lock['lockInspect']>[0], options: watchOptions = {}) {
+    return watching(this.call, 'lock_inspect', [text(o.lock), ...upTo([['fence', o.fence]])], [], options,
+      (call) => new Lock(call).lockInspect(o));
   }
 
   /**
@@ -1000,6 +1169,12 @@ export class Lock {
       holders: r.number(),
       next: r.number(),
     };
+  }
+
+  /** Yields the reply of semInspect, and again whenever it changes. It needs evald. An error ends the watch. */
+  watchSemInspect(o: globalThis.Parameters<Lock['semInspect']>[0], options: watchOptions = {}) {
+    return watching(this.call, 'sem_inspect', [text(o.holders), ...upTo([['weights', o.weights]])], [], options,
+      (call) => new Lock(call).semInspect(o));
   }
 
   /**
@@ -1355,6 +1530,12 @@ export class Ratelimit {
     };
   }
 
+  /** Yields the reply of rlPeek, and again whenever it changes. It needs evald. An error ends the watch. */
+  watchRlPeek(o: globalThis.Parameters<Ratelimit['rlPeek']>[0], options: watchOptions = {}) {
+    return watching(this.call, 'rl_peek', [text(o.key)], [text(o.algorithm), text(o.a), text(o.b), ...upTo([['c', o.c, '0']])], options,
+      (call) => new Ratelimit(call).rlPeek(o));
+  }
+
   /**
    * Block a caller for ever longer as its strikes (such as failed logins) add up.
    */
@@ -1687,6 +1868,12 @@ export class Leaderboard {
     };
   }
 
+  /** Yields the reply of lbAround, and again whenever it changes. It needs evald. An error ends the watch. */
+  watchLbAround(o: globalThis.Parameters<Leaderboard['lbAround']>[0], options: watchOptions = {}) {
+    return watching(this.call, 'lb_around', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [text(o.member), text(o.before), text(o.after), ...upTo([['fill', o.fill, '1']])], options,
+      (call) => new Leaderboard(call).lbAround(o));
+  }
+
   /**
    * Read the members whose score lies between two bounds, best first.
    * Error NOBOARD: the board was not made by lb_create.
@@ -1725,6 +1912,12 @@ export class Leaderboard {
       total: r.number(),
       rows: r.all((r) => ({ rank: r.number(), member: r.text(), score: r.number(), meta: r.nil() ? null : r.text() })),
     };
+  }
+
+  /** Yields the reply of lbByScore, and again whenever it changes. It needs evald. An error ends the watch. */
+  watchLbByScore(o: globalThis.Parameters<Leaderboard['lbByScore']>[0], options: watchOptions = {}) {
+    return watching(this.call, 'lb_by_score', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [text(o.min), text(o.max), text(o.limit)], options,
+      (call) => new Leaderboard(call).lbByScore(o));
   }
 
   /**
@@ -1788,6 +1981,12 @@ export class Leaderboard {
     };
   }
 
+  /** Yields the reply of lbInspect, and again whenever it changes. It needs evald. An error ends the watch. */
+  watchLbInspect(o: globalThis.Parameters<Leaderboard['lbInspect']>[0], options: watchOptions = {}) {
+    return watching(this.call, 'lb_inspect', [text(o.board), text(o.info), ...upTo([['other', o.other]])], [], options,
+      (call) => new Leaderboard(call).lbInspect(o));
+  }
+
   /**
    * Build a board from others, anew; it keeps its own options.
    * Error NOBOARD: the board was not made by lb_create.
@@ -1846,6 +2045,12 @@ export class Leaderboard {
     };
   }
 
+  /** Yields the reply of lbPage, and again whenever it changes. It needs evald. An error ends the watch. */
+  watchLbPage(o: globalThis.Parameters<Leaderboard['lbPage']>[0], options: watchOptions = {}) {
+    return watching(this.call, 'lb_page', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [text(o.offset), text(o.count)], options,
+      (call) => new Leaderboard(call).lbPage(o));
+  }
+
   /**
    * See how a score, on the board or not, compares with those on the board.
    * Error NOBOARD: the board was not made by lb_create.
@@ -1875,6 +2080,12 @@ export class Leaderboard {
       better: r.number(),
       total: r.number(),
     };
+  }
+
+  /** Yields the reply of lbPercentile, and again whenever it changes. It needs evald. An error ends the watch. */
+  watchLbPercentile(o: globalThis.Parameters<Leaderboard['lbPercentile']>[0], options: watchOptions = {}) {
+    return watching(this.call, 'lb_percentile', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [text(o.score)], options,
+      (call) => new Leaderboard(call).lbPercentile(o));
   }
 
   /**
@@ -1911,6 +2122,12 @@ export class Leaderboard {
     };
   }
 
+  /** Yields the reply of lbRank, and again whenever it changes. It needs evald. An error ends the watch. */
+  watchLbRank(o: globalThis.Parameters<Leaderboard['lbRank']>[0], options: watchOptions = {}) {
+    return watching(this.call, 'lb_rank', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [text(o.member)], options,
+      (call) => new Leaderboard(call).lbRank(o));
+  }
+
   /**
    * Read rank and score of several members, such as a player's friends.
    * Error NOBOARD: the board was not made by lb_create.
@@ -1938,6 +2155,12 @@ export class Leaderboard {
     return {
       rows: r.all((r) => ({ rank: r.number(), score: r.nil() ? null : r.number() })),
     };
+  }
+
+  /** Yields the reply of lbRanksFor, and again whenever it changes. It needs evald. An error ends the watch. */
+  watchLbRanksFor(o: globalThis.Parameters<Leaderboard['lbRanksFor']>[0], options: watchOptions = {}) {
+    return watching(this.call, 'lb_ranks_for', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [...o.members.map(text)], options,
+      (call) => new Leaderboard(call).lbRanksFor(o));
   }
 
   /**
@@ -2007,6 +2230,12 @@ export class Leaderboard {
       .catch(declared('NOBOARD'));
     const r = new Reader(reply);
     return r.nil() ? null : r.number();
+  }
+
+  /** Yields the reply of lbScoreAt, and again whenever it changes. It needs evald. An error ends the watch. */
+  watchLbScoreAt(o: globalThis.Parameters<Leaderboard['lbScoreAt']>[0], options: watchOptions = {}) {
+    return watching(this.call, 'lb_score_at', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [text(o.percentile)], options,
+      (call) => new Leaderboard(call).lbScoreAt(o));
   }
 
   /**
@@ -2115,6 +2344,12 @@ export class Leaderboard {
       total: r.number(),
       rows: r.all((r) => ({ rank: r.number(), member: r.text(), score: r.number(), meta: r.nil() ? null : r.text() })),
     };
+  }
+
+  /** Yields the reply of lbTop, and again whenever it changes. It needs evald. An error ends the watch. */
+  watchLbTop(o: globalThis.Parameters<Leaderboard['lbTop']>[0], options: watchOptions = {}) {
+    return watching(this.call, 'lb_top', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [...upTo([['count', o.count, '10']])], options,
+      (call) => new Leaderboard(call).lbTop(o));
   }
 
   /**
@@ -2689,6 +2924,12 @@ export class Cache {
     };
   }
 
+  /** Yields the reply of cacheGetXfetch, and again whenever it changes. It needs evald. An error ends the watch. */
+  watchCacheGetXfetch(o: globalThis.Parameters<Cache['cacheGetXfetch']>[0], options: watchOptions = {}) {
+    return watching(this.call, 'cache_get_xfetch', [text(o.entry)], [text(o.beta), ...upTo([['random', o.random]])], options,
+      (call) => new Cache(call).cacheGetXfetch(o));
+  }
+
   /**
    * Say that the source has changed: a load that began before cannot fill the entry any more.
    * @returns false: there was nothing
@@ -2840,6 +3081,12 @@ export class Cache {
     };
   }
 
+  /** Yields the reply of cacheStats, and again whenever it changes. It needs evald. An error ends the watch. */
+  watchCacheStats(o: globalThis.Parameters<Cache['cacheStats']>[0], options: watchOptions = {}) {
+    return watching(this.call, 'cache_stats', [text(o.stats)], [], options,
+      (call) => new Cache(call).cacheStats(o));
+  }
+
   /**
    * Make every entry with one of these tags stale, at once.
    */
@@ -2882,6 +3129,12 @@ export class Cache {
       value: r.nil() ? null : r.text(),
       generations: r.all((r) => r.text()),
     };
+  }
+
+  /** Yields the reply of cacheTagGet, and again whenever it changes. It needs evald. An error ends the watch. */
+  watchCacheTagGet(o: globalThis.Parameters<Cache['cacheTagGet']>[0], options: watchOptions = {}) {
+    return watching(this.call, 'cache_tag_get', [text(o.entry), ...o.tags.map(text)], [], options,
+      (call) => new Cache(call).cacheTagGet(o));
   }
 
   /**
@@ -3055,6 +3308,12 @@ export class Util {
     };
   }
 
+  /** Yields the reply of bloomCheck, and again whenever it changes. It needs evald. An error ends the watch. */
+  watchBloomCheck(o: globalThis.Parameters<Util['bloomCheck']>[0], options: watchOptions = {}) {
+    return watching(this.call, 'bloom_check', [text(o.current), text(o.previous)], [text(o.bits), text(o.hashes), ...o.ids.map(text)], options,
+      (call) => new Util(call).bloomCheck(o));
+  }
+
   /**
    * Add to a counter that must stay between two bounds.
    */
@@ -3174,6 +3433,12 @@ export class Util {
     return {
       items: r.all((r) => ({ item: r.text(), count: r.number(), error: r.number() })),
     };
+  }
+
+  /** Yields the reply of hotTop, and again whenever it changes. It needs evald. An error ends the watch. */
+  watchHotTop(o: globalThis.Parameters<Util['hotTop']>[0], options: watchOptions = {}) {
+    return watching(this.call, 'hot_top', [text(o.counts), text(o.errors)], [text(o.n)], options,
+      (call) => new Util(call).hotTop(o));
   }
 
   /**

@@ -37,6 +37,7 @@ export class Evald {
     const send = connect(client);
     const start = prefix === '' || prefix.endsWith(':') ? prefix : `${prefix}:`;
     const call: functions.Call = (name, keys, args, reads) => send(name, keys.map((key) => start + key), args, reads);
+    call.watch = (name, keys, args, options) => send.watch!(name, keys.map((key) => start + key), args, options);
     this.log = new Log(logger);
     this.functions = {
       lock: new functions.Lock(call),

@@ -49,7 +49,7 @@ export async function load(client: RedisClient, names = Object.keys(libraries)):
 export function connect(client: RedisClient): Call {
   const send = over(client);
   const loading = new Map<string, Promise<void>>(); // one load at a time; the others wait for it
-  return async (name, keys, args, reads) => {
+  const call: Call = async (name, keys, args, reads) => {
     try {
       return await send(name, keys, args, reads);
     } catch (error) {
@@ -61,4 +61,6 @@ export function connect(client: RedisClient): Call {
       return send(name, keys, args, reads);
     }
   };
+  call.watch = send.watch!;
+  return call;
 }

@@ -5,10 +5,12 @@
 from __future__ import annotations
 
 import asyncio
+import base64
+import json
 import re
 import secrets
 import time
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import AsyncGenerator as _AsyncGenerator, Callable, Generator as _Generator, Iterable, Sequence
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar
 
@@ -99,6 +101,9 @@ class EvaldSender:
                 self._plain_until = 0
             raise
 
+    def _live_keys(self, keys: list[bytes]) -> list[bytes]:
+        return keys
+
     def _deliver(self, deadline: float, *words: Any) -> Any:
         command, attempt = _Fcall("FCALL"), 0
         command.deadline = deadline
@@ -144,6 +149,9 @@ class AsyncEvaldSender:
             if _is(_ID_REJECTED, error):  # the id was not the reason
                 self._plain_until = 0
             raise
+
+    def _live_keys(self, keys: list[bytes]) -> list[bytes]:
+        return keys
 
     async def _deliver(self, deadline: float, *words: Any) -> Any:
         command, attempt = _Fcall("FCALL"), 0
@@ -328,6 +336,198 @@ class _Reader:
 
 def _command(name: str, keys: list[Any], args: list[Any], reads: bool) -> list[Any]:
     return ["FCALL_RO" if reads else "FCALL", name, len(keys), *keys, *args]
+
+
+_LIVE_SILENCE = 3  # seconds without a message after which a subscription is probed, and after which an unanswered probe ends it
+_LIVE_RETRYABLE = re.compile(
+    r"(Moved|TryAgain|ClusterDown|MasterDown|BusyLoading)Error|ResponseError: (MOVED|TRYAGAIN|CLUSTERDOWN|MASTERDOWN|LOADING|BUSY Redis) "
+)
+
+
+def _live_word(word: bytes) -> Any:
+    try:
+        return word.decode()
+    except UnicodeDecodeError:
+        return {"base64": base64.b64encode(word).decode()}
+
+
+def _live_value(value: Any) -> Any:
+    if isinstance(value, list):
+        return [_live_value(v) for v in value]
+    if isinstance(value, dict):
+        return _ResponseError(value["error"]) if "error" in value else base64.b64decode(value["base64"])
+    return value
+
+
+class _LiveState:
+    """What a watch knows, apart from its connection."""
+
+    def __init__(self, name: str, keys: list[bytes], args: list[bytes]) -> None:
+        self.channel = "__live__:" + json.dumps([name, [*map(_live_word, keys)], [*map(_live_word, args)]])
+        self.newest: dict[str, Any] | None = None  # of the present connection
+        self.seen = ""
+        self.established = self.probed = False
+        self.heard = self.delay = 0.0
+
+    def take(self, message: dict[str, Any]) -> None:
+        self.established, self.probed, self.heard = True, False, time.monotonic()
+        if message["type"] != "message":
+            return
+        body = json.loads(message["data"])
+        if "error" in body:
+            raise _ResponseError(re.sub("^ERR ", "", body["error"]))
+        self.newest, self.delay = body, 0
+
+    def must_probe(self) -> bool:
+        if time.monotonic() < self.heard + _LIVE_SILENCE:
+            return False
+        if self.probed:
+            raise _TimeoutError("the server does not answer")
+        self.probed, self.heard = True, time.monotonic()
+        return True
+
+    def retry_delay(self, error: Exception) -> float:
+        """Returns the seconds until the next attempt, or raises the error."""
+        kind = type(error).__name__
+        lost = isinstance(error, (_ConnectionError, _TimeoutError, OSError)) or "Cluster" in kind or kind == "SlotNotCoveredError"
+        if not _is(_LIVE_RETRYABLE, error) and not (lost and self.established and kind != "AuthenticationError"):
+            raise error
+        self.delay = min(max(2 * self.delay, 0.05), 1)
+        return self.delay * (100 + secrets.randbelow(100)) / 200
+
+
+def _pubsub(sender: EvaldSender, name: str, keys: list[bytes], args: list[bytes]) -> Any:
+    """Returns a PubSub of the server that has the keys. A cluster's driver learns that from the call itself."""
+    client = sender._client
+    if not hasattr(type(client), "get_node_from_key"):
+        return client.pubsub()
+    try:
+        sender._send(*_command(name, keys, args, True))
+    except _ResponseError:
+        pass
+    node = client.get_node_from_key(keys[0] if keys else "")
+    return client.get_redis_connection(node).pubsub()
+
+
+def _follow(sender: EvaldSender, name: str, keys: list[bytes], args: list[bytes]) -> _Generator[Any, None, None]:
+    """Yields the replies of a live query. It subscribes again after a lost connection, a failover or a slot move."""
+    state = _LiveState(name, keys, args)
+    while True:
+        pubsub = None
+        try:
+            pubsub = _pubsub(sender, name, keys, args)
+            pubsub.subscribe(state.channel)
+            state.newest, state.probed, state.heard = None, False, time.monotonic()
+            while True:
+                message, until = pubsub.get_message(timeout=_LIVE_SILENCE), time.monotonic() + 0.1
+                while message:  # a caller that is slow gets only the newest
+                    state.take(message)
+                    message = time.monotonic() < until and pubsub.get_message(timeout=0)
+                if state.newest and state.newest["hash"] != state.seen:
+                    state.seen = state.newest["hash"]
+                    yield _live_value(state.newest["value"])
+                elif state.must_probe():
+                    pubsub.ping()
+                    if not state.newest:
+                        _check_live(sender._client)
+        except Exception as error:
+            delay = state.retry_delay(error)
+        finally:
+            if pubsub is not None:
+                pubsub.close()
+        time.sleep(delay)
+
+
+def _check_live(client: Any) -> None:
+    """Other servers accept the subscription, and never send a value."""
+    where = {"target_nodes": client.get_default_node()} if hasattr(type(client), "get_node_from_key") else {}
+    try:
+        client.execute_command("PUBSUB", "LIVE", 0, **where)
+    except _ResponseError as error:
+        if re.search("(?i)unknown subcommand|live-queries", str(error)):
+            raise _ResponseError("the server has no live queries: they need evald 0.3 or later, with live-queries yes") from None
+
+
+def _watch(
+    sender: EvaldSender, read: Callable[[Any], _T], name: str, keys: list[Any], args: list[Any]
+) -> _Generator[_T, None, None]:
+    replies = _follow(sender, name, sender._live_keys(keys), args)
+    try:
+        for reply in replies:
+            yield read(reply)
+    except _ResponseError as error:
+        _raise_declared(name, error)
+        raise
+    finally:
+        replies.close()
+
+
+async def _pubsub_async(sender: AsyncEvaldSender, name: str, keys: list[bytes], args: list[bytes]) -> Any:
+    """Returns a PubSub of the server that has the keys. A cluster's driver learns that from the call itself."""
+    client = sender._client
+    if not hasattr(type(client), "get_node_from_key"):
+        return client.pubsub()
+    try:
+        await sender._send(*_command(name, keys, args, True))
+    except _ResponseError:
+        pass
+    node = client.get_node_from_key(keys[0] if keys else "")
+    from redis.asyncio import ConnectionPool, Redis
+
+    return Redis(connection_pool=ConnectionPool(connection_class=node.connection_class, **node.connection_kwargs)).pubsub()
+
+
+async def _follow_async(sender: AsyncEvaldSender, name: str, keys: list[bytes], args: list[bytes]) -> _AsyncGenerator[Any, None]:
+    """Yields the replies of a live query. It subscribes again after a lost connection, a failover or a slot move."""
+    state = _LiveState(name, keys, args)
+    while True:
+        pubsub = None
+        try:
+            pubsub = await _pubsub_async(sender, name, keys, args)
+            await pubsub.subscribe(state.channel)
+            state.newest, state.probed, state.heard = None, False, time.monotonic()
+            while True:
+                message, until = await pubsub.get_message(timeout=_LIVE_SILENCE), time.monotonic() + 0.1
+                while message:  # a caller that is slow gets only the newest
+                    state.take(message)
+                    message = time.monotonic() < until and await pubsub.get_message(timeout=0.001)
+                if state.newest and state.newest["hash"] != state.seen:
+                    state.seen = state.newest["hash"]
+                    yield _live_value(state.newest["value"])
+                elif state.must_probe():
+                    await pubsub.ping()
+                    if not state.newest:
+                        await _check_live_async(sender._client)
+        except Exception as error:
+            delay = state.retry_delay(error)
+        finally:
+            if pubsub is not None:
+                await (getattr(pubsub, "aclose", None) or pubsub.close)()
+        await asyncio.sleep(delay)
+
+
+async def _check_live_async(client: Any) -> None:
+    """Other servers accept the subscription, and never send a value."""
+    where = {"target_nodes": client.get_default_node()} if hasattr(type(client), "get_node_from_key") else {}
+    try:
+        await client.execute_command("PUBSUB", "LIVE", 0, **where)
+    except _ResponseError as error:
+        if re.search("(?i)unknown subcommand|live-queries", str(error)):
+            raise _ResponseError("the server has no live queries: they need evald 0.3 or later, with live-queries yes") from None
+
+
+async def _watch_async(
+    sender: AsyncEvaldSender, read: Callable[[Any], _T], name: str, keys: list[Any], args: list[Any]
+) -> _AsyncGenerator[_T, None]:
+    replies = _follow_async(sender, name, sender._live_keys(keys), args)
+    try:
+        async for reply in replies:
+            yield read(reply)
+    except _ResponseError as error:
+        _raise_declared(name, error)
+        raise
+    finally:
+        await replies.aclose()
 
 
 class BarrierArrive(NamedTuple):
@@ -720,6 +920,10 @@ class Lock:
         """Ask how many a latch or a barrier still waits for, and how long to wait before asking again."""
         return _read_latch_wait(self._call("latch_wait", [_text(latch)], [], True))
 
+    def watch_latch_wait(self, *, latch: str) -> _Generator[LatchWait, None, None]:
+        """Yields the reply of latch_wait, and again whenever it changes. It needs evald. An error ends the watch."""
+        return _watch(self._redis, _read_latch_wait, "latch_wait", [_text(latch)], [])
+
     def leader_campaign(self, *, leader: str, epoch: str, id: str, ttl: int | timedelta, meta: str | None = None) -> LeaderCampaign:
         """Become or stay leader; every change of leader starts a new epoch, which serves as a fence."""
         return _read_leader_campaign(self._call("leader_campaign", [_text(leader), _text(epoch)], [_text(id), _text(_duration(ttl, 1000)), *_up_to(("meta", meta, None))], False))
@@ -753,6 +957,10 @@ class Lock:
     def lock_inspect(self, *, lock: str, fence: str | None = None) -> LockInspect:
         """See who holds a mutex, for how long, and the present fence."""
         return _read_lock_inspect(self._call("lock_inspect", [_text(lock), *_up_to(("fence", fence, None))], [], True))
+
+    def watch_lock_inspect(self, *, lock: str, fence: str | None = None) -> _Generator[LockInspect, None, None]:
+        """Yields the reply of lock_inspect, and again whenever it changes. It needs evald. An error ends the watch."""
+        return _watch(self._redis, _read_lock_inspect, "lock_inspect", [_text(lock), *_up_to(("fence", fence, None))], [])
 
     def lock_release(self, *, lock: str, channel: str | None = None, token: str) -> Literal["released", "taken", "absent"]:
         """Release a mutex, but only if the caller still owns it, and wake a waiter.
@@ -806,6 +1014,10 @@ class Lock:
         """See how many permits of a semaphore are in use."""
         return _read_sem_inspect(self._call("sem_inspect", [_text(holders), *_up_to(("weights", weights, None))], [], True))
 
+    def watch_sem_inspect(self, *, holders: str, weights: str | None = None) -> _Generator[SemInspect, None, None]:
+        """Yields the reply of sem_inspect, and again whenever it changes. It needs evald. An error ends the watch."""
+        return _watch(self._redis, _read_sem_inspect, "sem_inspect", [_text(holders), *_up_to(("weights", weights, None))], [])
+
     def sem_refresh(self, *, holders: str, weights: str | None = None, id: str, lease: int | timedelta) -> SemRefresh:
         """Renew a permit the caller holds. A permit that ran out stays lost."""
         return _read_sem_refresh(self._call("sem_refresh", [_text(holders), *_up_to(("weights", weights, None))], [_text(id), _text(_duration(lease, 1000))], False))
@@ -857,6 +1069,9 @@ class AsyncLock:
     async def latch_wait(self, *, latch: str) -> LatchWait:
         return _read_latch_wait(await self._call("latch_wait", [_text(latch)], [], True))
 
+    def watch_latch_wait(self, *, latch: str) -> _AsyncGenerator[LatchWait, None]:
+        return _watch_async(self._redis, _read_latch_wait, "latch_wait", [_text(latch)], [])
+
     async def leader_campaign(self, *, leader: str, epoch: str, id: str, ttl: int | timedelta, meta: str | None = None) -> LeaderCampaign:
         return _read_leader_campaign(await self._call("leader_campaign", [_text(leader), _text(epoch)], [_text(id), _text(_duration(ttl, 1000)), *_up_to(("meta", meta, None))], False))
 
@@ -880,6 +1095,9 @@ class AsyncLock:
 
     async def lock_inspect(self, *, lock: str, fence: str | None = None) -> LockInspect:
         return _read_lock_inspect(await self._call("lock_inspect", [_text(lock), *_up_to(("fence", fence, None))], [], True))
+
+    def watch_lock_inspect(self, *, lock: str, fence: str | None = None) -> _AsyncGenerator[LockInspect, None]:
+        return _watch_async(self._redis, _read_lock_inspect, "lock_inspect", [_text(lock), *_up_to(("fence", fence, None))], [])
 
     async def lock_release(self, *, lock: str, channel: str | None = None, token: str) -> Literal["released", "taken", "absent"]:
         return _read_lock_release(await self._call("lock_release", [_text(lock), *_up_to(("channel", channel, None))], [_text(token)], False))
@@ -913,6 +1131,9 @@ class AsyncLock:
 
     async def sem_inspect(self, *, holders: str, weights: str | None = None) -> SemInspect:
         return _read_sem_inspect(await self._call("sem_inspect", [_text(holders), *_up_to(("weights", weights, None))], [], True))
+
+    def watch_sem_inspect(self, *, holders: str, weights: str | None = None) -> _AsyncGenerator[SemInspect, None]:
+        return _watch_async(self._redis, _read_sem_inspect, "sem_inspect", [_text(holders), *_up_to(("weights", weights, None))], [])
 
     async def sem_refresh(self, *, holders: str, weights: str | None = None, id: str, lease: int | timedelta) -> SemRefresh:
         return _read_sem_refresh(await self._call("sem_refresh", [_text(holders), *_up_to(("weights", weights, None))], [_text(id), _text(_duration(lease, 1000))], False))
@@ -1230,6 +1451,10 @@ class Ratelimit:
         """See the state of a limit of any algorithm without counting."""
         return _read_rl_peek(self._call("rl_peek", [_text(key)], [_text(algorithm), _text(a), _text(b), *_up_to(("c", c, "0"))], True))
 
+    def watch_rl_peek(self, *, key: str, algorithm: Literal["fixed", "sliding_log", "sliding_counter", "token_bucket", "gcra"], a: int, b: int, c: int | None = None) -> _Generator[RlPeek, None, None]:
+        """Yields the reply of rl_peek, and again whenever it changes. It needs evald. An error ends the watch."""
+        return _watch(self._redis, _read_rl_peek, "rl_peek", [_text(key)], [_text(algorithm), _text(a), _text(b), *_up_to(("c", c, "0"))])
+
     def rl_penalty(self, *, strikes: str, block: str, limit: int, window: int | timedelta, base: int | timedelta, max: int | timedelta, cost: bool | None = None) -> RlPenalty:
         """Block a caller for ever longer as its strikes (such as failed logins) add up."""
         return _read_rl_penalty(self._call("rl_penalty", [_text(strikes), _text(block)], [_text(limit), _text(_duration(window, 1000)), _text(_duration(base, 1000)), _text(_duration(max, 1000)), *_up_to(("cost", cost, "1"))], False))
@@ -1301,6 +1526,9 @@ class AsyncRatelimit:
 
     async def rl_peek(self, *, key: str, algorithm: Literal["fixed", "sliding_log", "sliding_counter", "token_bucket", "gcra"], a: int, b: int, c: int | None = None) -> RlPeek:
         return _read_rl_peek(await self._call("rl_peek", [_text(key)], [_text(algorithm), _text(a), _text(b), *_up_to(("c", c, "0"))], True))
+
+    def watch_rl_peek(self, *, key: str, algorithm: Literal["fixed", "sliding_log", "sliding_counter", "token_bucket", "gcra"], a: int, b: int, c: int | None = None) -> _AsyncGenerator[RlPeek, None]:
+        return _watch_async(self._redis, _read_rl_peek, "rl_peek", [_text(key)], [_text(algorithm), _text(a), _text(b), *_up_to(("c", c, "0"))])
 
     async def rl_penalty(self, *, strikes: str, block: str, limit: int, window: int | timedelta, base: int | timedelta, max: int | timedelta, cost: bool | None = None) -> RlPenalty:
         return _read_rl_penalty(await self._call("rl_penalty", [_text(strikes), _text(block)], [_text(limit), _text(_duration(window, 1000)), _text(_duration(base, 1000)), _text(_duration(max, 1000)), *_up_to(("cost", cost, "1"))], False))
@@ -1571,11 +1799,19 @@ class Leaderboard:
         Error NOBOARD: the board was not made by lb_create."""
         return _read_lb_around(self._call("lb_around", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(member), _text(before), _text(after), *_up_to(("fill", fill, "1"))], True))
 
+    def watch_lb_around(self, *, board: str, info: str, scores: str | None = None, member: str, before: int, after: int, fill: bool | None = None) -> _Generator[LbAround, None, None]:
+        """Yields the reply of lb_around, and again whenever it changes. It needs evald. An error ends the watch."""
+        return _watch(self._redis, _read_lb_around, "lb_around", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(member), _text(before), _text(after), *_up_to(("fill", fill, "1"))])
+
     def lb_by_score(self, *, board: str, info: str, scores: str | None = None, min: float, max: float, limit: int) -> LbByScore:
         """Read the members whose score lies between two bounds, best first.
 
         Error NOBOARD: the board was not made by lb_create."""
         return _read_lb_by_score(self._call("lb_by_score", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(min), _text(max), _text(limit)], True))
+
+    def watch_lb_by_score(self, *, board: str, info: str, scores: str | None = None, min: float, max: float, limit: int) -> _Generator[LbByScore, None, None]:
+        """Yields the reply of lb_by_score, and again whenever it changes. It needs evald. An error ends the watch."""
+        return _watch(self._redis, _read_lb_by_score, "lb_by_score", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(min), _text(max), _text(limit)])
 
     def lb_create(self, *, board: str, info: str, scores: str | None = None, order: Literal["desc", "asc"] | None = None, ranks: Literal["ordinal", "competition", "dense"] | None = None, ties: Literal["name", "first"] | None = None, cap: int | None = None, expire_at: int | timedelta | None = None) -> bool:
         """Make a board with its options, or change those of a board that is there.
@@ -1590,6 +1826,10 @@ class Leaderboard:
 
         None: there is no such board."""
         return _read_lb_inspect(self._call("lb_inspect", [_text(board), _text(info), *_up_to(("other", other, None))], [], True))
+
+    def watch_lb_inspect(self, *, board: str, info: str, other: str | None = None) -> _Generator[LbInspect | None, None, None]:
+        """Yields the reply of lb_inspect, and again whenever it changes. It needs evald. An error ends the watch."""
+        return _watch(self._redis, _read_lb_inspect, "lb_inspect", [_text(board), _text(info), *_up_to(("other", other, None))], [])
 
     def lb_merge(self, *, boards: Sequence[str], aggregate: Literal["sum", "min", "max"], weights: Sequence[float]) -> int:
         """Build a board from others, anew; it keeps its own options.
@@ -1607,11 +1847,19 @@ class Leaderboard:
         Error NOBOARD: the board was not made by lb_create."""
         return _read_lb_page(self._call("lb_page", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(offset), _text(count)], True))
 
+    def watch_lb_page(self, *, board: str, info: str, scores: str | None = None, offset: int, count: int) -> _Generator[LbPage, None, None]:
+        """Yields the reply of lb_page, and again whenever it changes. It needs evald. An error ends the watch."""
+        return _watch(self._redis, _read_lb_page, "lb_page", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(offset), _text(count)])
+
     def lb_percentile(self, *, board: str, info: str, scores: str | None = None, score: float) -> LbPercentile:
         """See how a score, on the board or not, compares with those on the board.
 
         Error NOBOARD: the board was not made by lb_create."""
         return _read_lb_percentile(self._call("lb_percentile", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(score)], True))
+
+    def watch_lb_percentile(self, *, board: str, info: str, scores: str | None = None, score: float) -> _Generator[LbPercentile, None, None]:
+        """Yields the reply of lb_percentile, and again whenever it changes. It needs evald. An error ends the watch."""
+        return _watch(self._redis, _read_lb_percentile, "lb_percentile", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(score)])
 
     def lb_rank(self, *, board: str, info: str, scores: str | None = None, member: str) -> LbRank:
         """Read a member's rank, score and percentile.
@@ -1619,11 +1867,19 @@ class Leaderboard:
         Error NOBOARD: the board was not made by lb_create."""
         return _read_lb_rank(self._call("lb_rank", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(member)], True))
 
+    def watch_lb_rank(self, *, board: str, info: str, scores: str | None = None, member: str) -> _Generator[LbRank, None, None]:
+        """Yields the reply of lb_rank, and again whenever it changes. It needs evald. An error ends the watch."""
+        return _watch(self._redis, _read_lb_rank, "lb_rank", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(member)])
+
     def lb_ranks_for(self, *, board: str, info: str, scores: str | None = None, members: Sequence[str]) -> LbRanksFor:
         """Read rank and score of several members, such as a player's friends.
 
         Error NOBOARD: the board was not made by lb_create."""
         return _read_lb_ranks_for(self._call("lb_ranks_for", [_text(board), _text(info), *_up_to(("scores", scores, None))], [*_texts(members)], True))
+
+    def watch_lb_ranks_for(self, *, board: str, info: str, scores: str | None = None, members: Sequence[str]) -> _Generator[LbRanksFor, None, None]:
+        """Yields the reply of lb_ranks_for, and again whenever it changes. It needs evald. An error ends the watch."""
+        return _watch(self._redis, _read_lb_ranks_for, "lb_ranks_for", [_text(board), _text(info), *_up_to(("scores", scores, None))], [*_texts(members)])
 
     def lb_remove(self, *, board: str, info: str, scores: str | None = None, members: Sequence[str]) -> int:
         """Remove members with all that belongs to them.
@@ -1649,6 +1905,10 @@ class Leaderboard:
         Returns nil on an empty board."""
         return _read_lb_score_at(self._call("lb_score_at", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(percentile)], True))
 
+    def watch_lb_score_at(self, *, board: str, info: str, scores: str | None = None, percentile: int) -> _Generator[float | None, None, None]:
+        """Yields the reply of lb_score_at, and again whenever it changes. It needs evald. An error ends the watch."""
+        return _watch(self._redis, _read_lb_score_at, "lb_score_at", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(percentile)])
+
     def lb_submit(self, *, board: str, info: str, scores: str | None = None, member: str, score: float, op: Literal["best", "worst", "set", "incr"] | None = None, meta: str | None = None) -> LbSubmit:
         """Submit a score and learn the old and the new rank.
 
@@ -1666,6 +1926,10 @@ class Leaderboard:
 
         Error NOBOARD: the board was not made by lb_create."""
         return _read_lb_top(self._call("lb_top", [_text(board), _text(info), *_up_to(("scores", scores, None))], [*_up_to(("count", count, "10"))], True))
+
+    def watch_lb_top(self, *, board: str, info: str, scores: str | None = None, count: int | None = None) -> _Generator[LbTop, None, None]:
+        """Yields the reply of lb_top, and again whenever it changes. It needs evald. An error ends the watch."""
+        return _watch(self._redis, _read_lb_top, "lb_top", [_text(board), _text(info), *_up_to(("scores", scores, None))], [*_up_to(("count", count, "10"))])
 
     def lb_trim(self, *, board: str, info: str, scores: str | None = None, keep: int, limit: int, bound: float | None = None) -> LbTrim:
         """Drop the worst members, beyond a number or below a score, with all that belongs to them.
@@ -1690,8 +1954,14 @@ class AsyncLeaderboard:
     async def lb_around(self, *, board: str, info: str, scores: str | None = None, member: str, before: int, after: int, fill: bool | None = None) -> LbAround:
         return _read_lb_around(await self._call("lb_around", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(member), _text(before), _text(after), *_up_to(("fill", fill, "1"))], True))
 
+    def watch_lb_around(self, *, board: str, info: str, scores: str | None = None, member: str, before: int, after: int, fill: bool | None = None) -> _AsyncGenerator[LbAround, None]:
+        return _watch_async(self._redis, _read_lb_around, "lb_around", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(member), _text(before), _text(after), *_up_to(("fill", fill, "1"))])
+
     async def lb_by_score(self, *, board: str, info: str, scores: str | None = None, min: float, max: float, limit: int) -> LbByScore:
         return _read_lb_by_score(await self._call("lb_by_score", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(min), _text(max), _text(limit)], True))
+
+    def watch_lb_by_score(self, *, board: str, info: str, scores: str | None = None, min: float, max: float, limit: int) -> _AsyncGenerator[LbByScore, None]:
+        return _watch_async(self._redis, _read_lb_by_score, "lb_by_score", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(min), _text(max), _text(limit)])
 
     async def lb_create(self, *, board: str, info: str, scores: str | None = None, order: Literal["desc", "asc"] | None = None, ranks: Literal["ordinal", "competition", "dense"] | None = None, ties: Literal["name", "first"] | None = None, cap: int | None = None, expire_at: int | timedelta | None = None) -> bool:
         return _read_lb_create(await self._call("lb_create", [_text(board), _text(info), *_up_to(("scores", scores, None))], [*_up_to(("order", order, "desc"), ("ranks", ranks, "ordinal"), ("ties", ties, "name"), ("cap", cap, "0"), ("expire_at", _duration(expire_at, 1000), "0"))], False))
@@ -1699,20 +1969,35 @@ class AsyncLeaderboard:
     async def lb_inspect(self, *, board: str, info: str, other: str | None = None) -> LbInspect | None:
         return _read_lb_inspect(await self._call("lb_inspect", [_text(board), _text(info), *_up_to(("other", other, None))], [], True))
 
+    def watch_lb_inspect(self, *, board: str, info: str, other: str | None = None) -> _AsyncGenerator[LbInspect | None, None]:
+        return _watch_async(self._redis, _read_lb_inspect, "lb_inspect", [_text(board), _text(info), *_up_to(("other", other, None))], [])
+
     async def lb_merge(self, *, boards: Sequence[str], aggregate: Literal["sum", "min", "max"], weights: Sequence[float]) -> int:
         return _read_lb_merge(await self._call("lb_merge", [*_texts(boards)], [_text(aggregate), *_texts(weights)], False))
 
     async def lb_page(self, *, board: str, info: str, scores: str | None = None, offset: int, count: int) -> LbPage:
         return _read_lb_page(await self._call("lb_page", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(offset), _text(count)], True))
 
+    def watch_lb_page(self, *, board: str, info: str, scores: str | None = None, offset: int, count: int) -> _AsyncGenerator[LbPage, None]:
+        return _watch_async(self._redis, _read_lb_page, "lb_page", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(offset), _text(count)])
+
     async def lb_percentile(self, *, board: str, info: str, scores: str | None = None, score: float) -> LbPercentile:
         return _read_lb_percentile(await self._call("lb_percentile", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(score)], True))
+
+    def watch_lb_percentile(self, *, board: str, info: str, scores: str | None = None, score: float) -> _AsyncGenerator[LbPercentile, None]:
+        return _watch_async(self._redis, _read_lb_percentile, "lb_percentile", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(score)])
 
     async def lb_rank(self, *, board: str, info: str, scores: str | None = None, member: str) -> LbRank:
         return _read_lb_rank(await self._call("lb_rank", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(member)], True))
 
+    def watch_lb_rank(self, *, board: str, info: str, scores: str | None = None, member: str) -> _AsyncGenerator[LbRank, None]:
+        return _watch_async(self._redis, _read_lb_rank, "lb_rank", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(member)])
+
     async def lb_ranks_for(self, *, board: str, info: str, scores: str | None = None, members: Sequence[str]) -> LbRanksFor:
         return _read_lb_ranks_for(await self._call("lb_ranks_for", [_text(board), _text(info), *_up_to(("scores", scores, None))], [*_texts(members)], True))
+
+    def watch_lb_ranks_for(self, *, board: str, info: str, scores: str | None = None, members: Sequence[str]) -> _AsyncGenerator[LbRanksFor, None]:
+        return _watch_async(self._redis, _read_lb_ranks_for, "lb_ranks_for", [_text(board), _text(info), *_up_to(("scores", scores, None))], [*_texts(members)])
 
     async def lb_remove(self, *, board: str, info: str, scores: str | None = None, members: Sequence[str]) -> int:
         return _read_lb_remove(await self._call("lb_remove", [_text(board), _text(info), *_up_to(("scores", scores, None))], [*_texts(members)], False))
@@ -1723,6 +2008,9 @@ class AsyncLeaderboard:
     async def lb_score_at(self, *, board: str, info: str, scores: str | None = None, percentile: int) -> float | None:
         return _read_lb_score_at(await self._call("lb_score_at", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(percentile)], True))
 
+    def watch_lb_score_at(self, *, board: str, info: str, scores: str | None = None, percentile: int) -> _AsyncGenerator[float | None, None]:
+        return _watch_async(self._redis, _read_lb_score_at, "lb_score_at", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(percentile)])
+
     async def lb_submit(self, *, board: str, info: str, scores: str | None = None, member: str, score: float, op: Literal["best", "worst", "set", "incr"] | None = None, meta: str | None = None) -> LbSubmit:
         return _read_lb_submit(await self._call("lb_submit", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(member), _text(score), *_up_to(("op", op, "best"), ("meta", meta, None))], False))
 
@@ -1731,6 +2019,9 @@ class AsyncLeaderboard:
 
     async def lb_top(self, *, board: str, info: str, scores: str | None = None, count: int | None = None) -> LbTop:
         return _read_lb_top(await self._call("lb_top", [_text(board), _text(info), *_up_to(("scores", scores, None))], [*_up_to(("count", count, "10"))], True))
+
+    def watch_lb_top(self, *, board: str, info: str, scores: str | None = None, count: int | None = None) -> _AsyncGenerator[LbTop, None]:
+        return _watch_async(self._redis, _read_lb_top, "lb_top", [_text(board), _text(info), *_up_to(("scores", scores, None))], [*_up_to(("count", count, "10"))])
 
     async def lb_trim(self, *, board: str, info: str, scores: str | None = None, keep: int, limit: int, bound: float | None = None) -> LbTrim:
         return _read_lb_trim(await self._call("lb_trim", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(keep), _text(limit), *_up_to(("bound", bound, None))], False))
@@ -2288,6 +2579,10 @@ class Cache:
         """Read an entry; a few callers are told to load it anew before it is stale, the more so the longer that takes."""
         return _read_cache_get_xfetch(self._call("cache_get_xfetch", [_text(entry)], [_text(beta), *_up_to(("random", random, None))], True))
 
+    def watch_cache_get_xfetch(self, *, entry: str, beta: float, random: float | None = None) -> _Generator[CacheGetXfetch, None, None]:
+        """Yields the reply of cache_get_xfetch, and again whenever it changes. It needs evald. An error ends the watch."""
+        return _watch(self._redis, _read_cache_get_xfetch, "cache_get_xfetch", [_text(entry)], [_text(beta), *_up_to(("random", random, None))])
+
     def cache_invalidate(self, *, entry: str, mode: Literal["hard", "soft"], grace: int | timedelta) -> bool:
         """Say that the source has changed: a load that began before cannot fill the entry any more.
 
@@ -2316,6 +2611,10 @@ class Cache:
         """Read how often cache_get_or_lease found each state, over all clients that name the same stats."""
         return _read_cache_stats(self._call("cache_stats", [_text(stats)], [], True))
 
+    def watch_cache_stats(self, *, stats: str) -> _Generator[CacheStats, None, None]:
+        """Yields the reply of cache_stats, and again whenever it changes. It needs evald. An error ends the watch."""
+        return _watch(self._redis, _read_cache_stats, "cache_stats", [_text(stats)], [])
+
     def cache_tag_bump(self, *, tags: Sequence[str], keep: int | timedelta) -> CacheTagBump:
         """Make every entry with one of these tags stale, at once."""
         return _read_cache_tag_bump(self._call("cache_tag_bump", [*_texts(tags)], [_text(_duration(keep, 1000))], False))
@@ -2323,6 +2622,10 @@ class Cache:
     def cache_tag_get(self, *, entry: str, tags: Sequence[str]) -> CacheTagGet:
         """Read a value that depends on tags: nothing if one of them was bumped since it was stored."""
         return _read_cache_tag_get(self._call("cache_tag_get", [_text(entry), *_texts(tags)], [], True))
+
+    def watch_cache_tag_get(self, *, entry: str, tags: Sequence[str]) -> _Generator[CacheTagGet, None, None]:
+        """Yields the reply of cache_tag_get, and again whenever it changes. It needs evald. An error ends the watch."""
+        return _watch(self._redis, _read_cache_tag_get, "cache_tag_get", [_text(entry), *_texts(tags)], [])
 
     def cache_tag_set(self, *, entry: str, tags: Sequence[str], value: str, ttl: int | timedelta, seen: Sequence[str] = ()) -> CacheTagSet:
         """Store a value that depends on tags, unless one of them was bumped since the value was asked for."""
@@ -2379,6 +2682,9 @@ class AsyncCache:
     async def cache_get_xfetch(self, *, entry: str, beta: float, random: float | None = None) -> CacheGetXfetch:
         return _read_cache_get_xfetch(await self._call("cache_get_xfetch", [_text(entry)], [_text(beta), *_up_to(("random", random, None))], True))
 
+    def watch_cache_get_xfetch(self, *, entry: str, beta: float, random: float | None = None) -> _AsyncGenerator[CacheGetXfetch, None]:
+        return _watch_async(self._redis, _read_cache_get_xfetch, "cache_get_xfetch", [_text(entry)], [_text(beta), *_up_to(("random", random, None))])
+
     async def cache_invalidate(self, *, entry: str, mode: Literal["hard", "soft"], grace: int | timedelta) -> bool:
         return _read_cache_invalidate(await self._call("cache_invalidate", [_text(entry)], [_text(mode), _text(_duration(grace, 1000))], False))
 
@@ -2397,11 +2703,17 @@ class AsyncCache:
     async def cache_stats(self, *, stats: str) -> CacheStats:
         return _read_cache_stats(await self._call("cache_stats", [_text(stats)], [], True))
 
+    def watch_cache_stats(self, *, stats: str) -> _AsyncGenerator[CacheStats, None]:
+        return _watch_async(self._redis, _read_cache_stats, "cache_stats", [_text(stats)], [])
+
     async def cache_tag_bump(self, *, tags: Sequence[str], keep: int | timedelta) -> CacheTagBump:
         return _read_cache_tag_bump(await self._call("cache_tag_bump", [*_texts(tags)], [_text(_duration(keep, 1000))], False))
 
     async def cache_tag_get(self, *, entry: str, tags: Sequence[str]) -> CacheTagGet:
         return _read_cache_tag_get(await self._call("cache_tag_get", [_text(entry), *_texts(tags)], [], True))
+
+    def watch_cache_tag_get(self, *, entry: str, tags: Sequence[str]) -> _AsyncGenerator[CacheTagGet, None]:
+        return _watch_async(self._redis, _read_cache_tag_get, "cache_tag_get", [_text(entry), *_texts(tags)], [])
 
     async def cache_tag_set(self, *, entry: str, tags: Sequence[str], value: str, ttl: int | timedelta, seen: Sequence[str] = ()) -> CacheTagSet:
         return _read_cache_tag_set(await self._call("cache_tag_set", [_text(entry), *_texts(tags)], [_text(value), _text(_duration(ttl, 1000)), *_texts(seen)], False))
@@ -2708,6 +3020,10 @@ class Util:
         """Tell which ids a sliding Bloom filter knows, without adding them."""
         return _read_bloom_check(self._call("bloom_check", [_text(current), _text(previous)], [_text(bits), _text(hashes), *_texts(ids)], True))
 
+    def watch_bloom_check(self, *, current: str, previous: str, bits: int, hashes: int, ids: Sequence[str]) -> _Generator[BloomCheck, None, None]:
+        """Yields the reply of bloom_check, and again whenever it changes. It needs evald. An error ends the watch."""
+        return _watch(self._redis, _read_bloom_check, "bloom_check", [_text(current), _text(previous)], [_text(bits), _text(hashes), *_texts(ids)])
+
     def counter_bounded(self, *, counter: str, by: int, min: int, max: int, ttl: int | timedelta, saturate: bool) -> CounterBounded:
         """Add to a counter that must stay between two bounds."""
         return _read_counter_bounded(self._call("counter_bounded", [_text(counter)], [_text(by), _text(min), _text(max), _text(_duration(ttl, 1000)), _text(saturate)], False))
@@ -2731,6 +3047,10 @@ class Util:
     def hot_top(self, *, counts: str, errors: str, n: int) -> HotTop:
         """Read the most frequent items of a sketch."""
         return _read_hot_top(self._call("hot_top", [_text(counts), _text(errors)], [_text(n)], True))
+
+    def watch_hot_top(self, *, counts: str, errors: str, n: int) -> _Generator[HotTop, None, None]:
+        """Yields the reply of hot_top, and again whenever it changes. It needs evald. An error ends the watch."""
+        return _watch(self._redis, _read_hot_top, "hot_top", [_text(counts), _text(errors)], [_text(n)])
 
     def id_snowflake(self, *, state: str, node: int, n: int) -> IdSnowflake:
         """Draw ids that grow with time: 41 bits of ms since 2020, 10 bits of node, 12 bits of sequence."""
@@ -2844,6 +3164,9 @@ class AsyncUtil:
     async def bloom_check(self, *, current: str, previous: str, bits: int, hashes: int, ids: Sequence[str]) -> BloomCheck:
         return _read_bloom_check(await self._call("bloom_check", [_text(current), _text(previous)], [_text(bits), _text(hashes), *_texts(ids)], True))
 
+    def watch_bloom_check(self, *, current: str, previous: str, bits: int, hashes: int, ids: Sequence[str]) -> _AsyncGenerator[BloomCheck, None]:
+        return _watch_async(self._redis, _read_bloom_check, "bloom_check", [_text(current), _text(previous)], [_text(bits), _text(hashes), *_texts(ids)])
+
     async def counter_bounded(self, *, counter: str, by: int, min: int, max: int, ttl: int | timedelta, saturate: bool) -> CounterBounded:
         return _read_counter_bounded(await self._call("counter_bounded", [_text(counter)], [_text(by), _text(min), _text(max), _text(_duration(ttl, 1000)), _text(saturate)], False))
 
@@ -2858,6 +3181,9 @@ class AsyncUtil:
 
     async def hot_top(self, *, counts: str, errors: str, n: int) -> HotTop:
         return _read_hot_top(await self._call("hot_top", [_text(counts), _text(errors)], [_text(n)], True))
+
+    def watch_hot_top(self, *, counts: str, errors: str, n: int) -> _AsyncGenerator[HotTop, None]:
+        return _watch_async(self._redis, _read_hot_top, "hot_top", [_text(counts), _text(errors)], [_text(n)])
 
     async def id_snowflake(self, *, state: str, node: int, n: int) -> IdSnowflake:
         return _read_id_snowflake(await self._call("id_snowflake", [_text(state)], [_text(node), _text(n)], False))

@@ -1,6 +1,6 @@
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable
+from collections.abc import AsyncGenerator, Awaitable, Callable
 from datetime import datetime
 from typing import TYPE_CHECKING, TypedDict, TypeVar
 
@@ -75,6 +75,25 @@ class Board:
         """The first rows."""
         r = await self._made(lambda keys: self._functions.lb_top(**keys, count=count))
         return [Row(*row) for row in r.rows]
+
+    async def watch(self, count: int = 10) -> AsyncGenerator[list[Row], None]:
+        """Yields the first rows, and again whenever they change. A caller that is slow gets only the newest.
+
+        It needs evald, and a connection of its own, which it opens again after a failover or a slot move.
+        """
+
+        async def checked(keys: _Keys) -> _Keys:
+            await self._functions.lb_top(**keys, count=count)
+            return keys
+
+        replies, seen = self._functions.watch_lb_top(**await self._made(checked), count=count), None
+        try:
+            async for r in replies:
+                if r.rows != seen:  # else only the number of members has changed
+                    yield [Row(*row) for row in r.rows]
+                seen = r.rows
+        finally:
+            await replies.aclose()
 
     async def page(self, offset: int, count: int) -> Page:
         """Rows from an offset on."""

@@ -123,6 +123,9 @@ class Connection(functions.AsyncEvaldSender):
         self._prefix = prefix if not prefix or prefix.endswith(":") else f"{prefix}:"
         self._loading = Flight()  # one load at a time; the others wait for it
 
+    def _live_keys(self, keys: list[bytes]) -> list[bytes]:
+        return [self._prefix.encode() + key for key in keys]
+
     async def execute_command(self, *words: Any) -> Any:
         if self._prefix:
             end = 3 + int(words[2])

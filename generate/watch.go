@@ -1,0 +1,39 @@
+package generate
+
+// This file names the methods that watch read-only functions.
+
+import (
+	"slices"
+	"text/template"
+
+	"github.com/evald/evald/scripts"
+)
+
+func readonly(f scripts.Pattern) bool { return slices.Contains(f.Flags, "no-writes") }
+
+// watchFuncs returns the template functions for watches. Their names give way to the methods of functions, so that a library
+// with both top and watch_top keeps its client.
+func (n naming) watchFuncs(libs []Library) template.FuncMap {
+	names := map[[2]string]string{}
+	for _, lib := range libs {
+		var taken []string
+		for _, f := range lib.Functions {
+			taken = append(taken, n.method(f.Name))
+		}
+		for _, f := range lib.Functions {
+			if !readonly(f) {
+				continue
+			}
+			name := n.method("watch_" + f.Name)
+			for slices.Contains(taken, name) {
+				name += "_"
+			}
+			taken, names[[2]string{lib.Name, f.Name}] = append(taken, name), name
+		}
+	}
+	return template.FuncMap{
+		"readonly":  readonly,
+		"watches":   func() bool { return len(names) > 0 },
+		"watchName": func(library, function string) string { return names[[2]string{library, function}] },
+	}
+}
