@@ -213,3 +213,9 @@ archive: ## [checks/durability] restore to random instants under writes, kills, 
 	$(GO) test -pgo=off -count=1 -v -timeout 60m -run TestLedger ./tests/archive -args -rounds $(or $(ROUNDS),40) -seed $(or $(SEED),0)
 bench-archive: build ## [benchmarks/storage] lag of the archive, throughput with and without it, and speed of a restore; needs make peers
 	$(GO) test -pgo=off -count=1 -v -run TestMeasure ./tests/archive -args -rounds 3 -binary $(CURDIR)/evald
+.PHONY: live bench-live
+live: ## [checks/features] live queries against FCALL_RO under random writes, deploys, ACL changes, failovers and slot moves: SEEDS=20
+	$(GO) test -pgo=off -count=1 -timeout 60m -run 'TestLiveModel$$' ./server -args -live-seeds $$((10 * $(or $(SEEDS),20)))
+	$(GO) test -pgo=off -count=1 -timeout 60m -run TestLiveModelOnShards ./server -args -live-seeds $(or $(SEEDS),20)
+bench-live: build ## [benchmarks/scripts] latency of live queries, and what idle ones cost other writes; BASELINE=an evald without them
+	$(GO) test -pgo=off -count=1 -v ./tests/live -args -binary $(CURDIR)/evald -baseline '$(abspath $(BASELINE))'

@@ -91,6 +91,7 @@ func reportOptions() []cli.Flag {
 		&cli.BoolFlag{Name: "hotkeys", Usage: "find the most accessed keys (requires an LFU maxmemory-policy)"},
 		&cli.StringFlag{Name: "pattern", Usage: "visit only the keys that match `PATTERN`"},
 		&cli.StringFlag{Name: "quoted-pattern", Usage: "like --pattern, with escapes: '\"\\x00*\"'"},
+		&cli.BoolFlag{Name: "watch", Usage: "print a function's reply whenever it changes: --watch FUNCTION NUMKEYS [KEY...] [ARG...]"},
 		&cli.BoolFlag{Name: "stat", Usage: "print the server's load each second"},
 		&cli.BoolFlag{Name: "latency", Usage: "measure the server's latency"},
 		&cli.BoolFlag{Name: "latency-history", Usage: "like --latency, with a new line every 15 seconds"},
@@ -232,7 +233,7 @@ func (a *App) promptOptions(c *cli.Context) (prompt.Options, error) {
 
 // reportFlags reads which report is wanted, and of which keys.
 func reportFlags(c *cli.Context, o *prompt.Options) error {
-	for _, name := range []string{"scan", "bigkeys", "memkeys", "hotkeys", "stat", "latency", "latency-history", "pipe"} {
+	for _, name := range []string{"scan", "bigkeys", "memkeys", "hotkeys", "stat", "latency", "latency-history", "pipe", "watch"} {
 		if c.Bool(name) {
 			o.Report = name
 		}

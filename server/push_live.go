@@ -48,14 +48,18 @@ func (l *liveQueries) step() {
 	if m := l.member; !m.leads && l.Len() > 0 && !m.fresh(l.config.ReplicaMaxLag) {
 		l.disconnectAll()
 	}
-	l.Step(l.clock.UptimeNanos)
+	l.Step()
 }
 
 func (l *liveQueries) deadline() int64 {
-	if at := l.Deadline(); at != math.MaxInt64 {
-		return (at + 999_999) / 1e6
+	at := l.Deadline()
+	if at == math.MaxInt64 {
+		return never
 	}
-	return never
+	if wait := at - l.env.Nanotime(); wait > 0 {
+		return (l.clock.Now() + wait + 999_999) / 1e6
+	}
+	return atOnce
 }
 
 // admit returns the calls of the live channels in a SUBSCRIBE or SSUBSCRIBE, in order. An error refuses the whole command.
@@ -195,7 +199,7 @@ type liveRunner struct {
 	spec   command.Spec // FCALL_RO within live-max-runtime
 }
 
-func (r *liveRunner) Now() int64 { return r.s.clock.Now() }
+func (r *liveRunner) Now() int64 { return r.s.env.Nanotime() }
 
 func (r *liveRunner) Run(q *live.Query, reads *engine.Reads) live.Result {
 	s := r.s
@@ -209,9 +213,8 @@ func (r *liveRunner) Run(q *live.Query, reads *engine.Reads) live.Result {
 	}
 	c, x := r.client, &s.ctx
 	c.setUser(user, true)
-	if c.out.Buf, c.out.Limit, c.out.Refused = c.out.Buf[:0], s.config.Live.Reply, false; cap(c.out.Buf) > 1<<20 {
-		c.out.Buf = nil
-	}
+	c.out.Limit = s.config.Live.Reply
+	defer r.emptyOutput()
 	spec, err := s.table.Resolve(q.Args)
 	if err != nil { // FCALL_RO is renamed
 		return live.Result{Err: err}
@@ -237,6 +240,14 @@ func (r *liveRunner) Run(q *live.Query, reads *engine.Reads) live.Result {
 		}
 	}
 	return result
+}
+
+// emptyOutput leaves nothing for the loop to send: a preemption may have listed the client among those with output.
+func (r *liveRunner) emptyOutput() {
+	out := &r.client.out
+	if out.Buf, out.Refused = out.Buf[:0], false; cap(out.Buf) > 1<<20 {
+		out.Buf = nil
+	}
 }
 
 // call runs x as a unit of the loop. It returns false if that was rolled back.

@@ -19,6 +19,7 @@ view('echo', function(keys, args) return {keys, args} end)
 view('many', function(keys, args) for i = 1, tonumber(args[1]) do redis.call('EXISTS', 'k' .. i) end return 1 end)
 view('spin', function(keys) while redis.call('EXISTS', keys[1]) == 0 do end return 'done' end)
 view('big', function(keys, args) return string.rep(args[1], tonumber(args[2])) end)
+view('list', function(keys, args) local l = {} for i = 1, tonumber(args[1]) do l[i] = i % 10 end return l end)
 view('types', function() return {true, {double = 1.5}, {map = {a = 1}}, {ok = 'fine'}, {err = 'NO way'}, '\255', '"\1é', false} end)
 redis.register_function('set', function(keys, args) return redis.call('SET', keys[1], args[1]) end)`
 
@@ -78,7 +79,7 @@ func (w *wire) stat(name string) int64 {
 // settle returns when no live query is about to run.
 func (s *Server) settle() {
 	for stale := true; stale; {
-		s.Do(func() { stale = s.live.Deadline() < s.clock.Now()+int64(100*time.Millisecond) })
+		s.Do(func() { stale = s.live.Deadline() < s.env.Nanotime()+int64(100*time.Millisecond) })
 	}
 }
 
@@ -249,6 +250,39 @@ func TestLivePreemptedQuery(t *testing.T) {
 	late.gets(`{"error":"ERR ACL failure`)
 }
 
+// A long reply is preempted while it is written.
+func TestLiveLongReply(t *testing.T) {
+	_, w, sub := startLive(t, map[string]string{"live-max-runtime": "20000"})
+	sub.watch(`["list",[],[500000]]`)
+	for w.stat("live_runs") == 0 {
+	}
+	sub.gets(`{"value":[1,2,3,`)
+	w.replies("INFO clients", `connected_clients:2\\r`)
+}
+
+func TestLiveOnReplica(t *testing.T) {
+	start := func() (*Server, *wire) {
+		s := startServer(t, func(o *Options) { o.Addr = "127.0.0.1:0" })
+		return s, loadLiveFunctions(newWire(t, s.Dial()))
+	}
+	primary, w := start()
+	replica, r := start()
+	w.do("SET k 1")
+	sub := newWire(t, replica.Dial()).watch(`["get",["k"]]`)
+	sub.gets(`{"value":null}`)
+	r.replies("REPLICAOF "+strings.Replace(primary.Addr(), ":", " ", 1), "OK")
+	sub.gets(`{"value":"1"}`)
+	terms := newWire(t, replica.Dial()).watch(`["call",[],["TS.QUERYINDEX","color=red"]]`)
+	terms.gets(`{"value":[]}`)
+	w.do("TS.CREATE series LABELS color blue")
+	w.do("TS.ALTER series LABELS color red")
+	terms.gets(`{"value":["series"]}`)
+	w.do("SET k 2")
+	sub.gets(`{"value":"2"}`)
+	w.do("FUNCTION FLUSH")
+	sub.gets(`{"error":"ERR Function not found"}`)
+}
+
 func TestLiveTime(t *testing.T) {
 	s, w, sub := startLive(t, nil)
 	now := int64(4_000_000_000)
@@ -270,6 +304,8 @@ func TestLiveTime(t *testing.T) {
 	clock.gets(`{"value":["4000000003"`)
 	ttl.do("UNSUBSCRIBE")
 	sub.watch(`["get",["k"]]`).gets(`{"value":"v"}`)
+	w.do("SET k w KEEPTTL") // the clock stands still
+	sub.gets(`{"value":"w"}`)
 	sub.watch(`["call",[],["HLEN","h"]]`).gets(`{"value":2}`)
 	advance(8)
 	sub.gets(`{"value":null}`)

@@ -15,6 +15,7 @@ const introduction = `help COMMAND       shows a command's syntax: help set, hel
 help FUNCTION      shows a function's signature: help lock_acquire
 help @GROUP        lists a group's commands: help @hash
 5 COMMAND ...      sends a command five times
+--watch FUNCTION   takes FCALL_RO's arguments, and prints the reply whenever it changes
 auth               prompts for a user and password, without echo
 connect HOST PORT  switches servers and drops the credentials
 clear, exit        clear the screen, quit

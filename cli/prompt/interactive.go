@@ -125,6 +125,9 @@ func (c *client) local(ctx context.Context, args []string) (leave, own bool) {
 	case "connect":
 		c.move(ctx, args[1:])
 		return false, true
+	case "--watch":
+		c.watchAtPrompt(ctx, args[1:])
+		return false, true
 	case "clear":
 		io.WriteString(c.Out, "\x1b[H\x1b[2J")
 		return false, true

@@ -39,7 +39,7 @@ type Options struct {
 
 	History string // the file of the history, "" for none
 
-	// Report runs something else than commands: scan, bigkeys, memkeys, hotkeys, stat, latency, latency-history or pipe.
+	// Report runs something else than commands: scan, bigkeys, memkeys, hotkeys, stat, latency, latency-history, pipe or watch.
 	Report   string
 	Pattern  string        // the keys that a report visits, "" for all
 	Samples  string        // the elements of a key that memkeys weighs, "" for the server's own number
@@ -116,7 +116,7 @@ func Run(ctx context.Context, o Options) error {
 }
 
 func (c *client) report(ctx context.Context) (err error) {
-	if !strings.HasPrefix(c.Report, "latency") {
+	if !strings.HasPrefix(c.Report, "latency") && c.Report != "watch" {
 		if c.shards, err = c.findShards(ctx); err != nil {
 			return err
 		}
@@ -128,6 +128,8 @@ func (c *client) report(ctx context.Context) (err error) {
 		return c.bigKeys(ctx, c.Report == "memkeys")
 	case "hotkeys":
 		return c.hotKeys(ctx)
+	case "watch":
+		return c.watchFunction(ctx, c.Args)
 	case "stat":
 		return c.stat(ctx)
 	case "latency", "latency-history":

@@ -14,6 +14,7 @@ import * as cluster from './cluster.js';
 import * as library from './library.js';
 import * as tables from './tables.js';
 import * as triggers from './triggers.js';
+import * as queries from './queries.js';
 import * as uses from './uses.js';
 
 // views are in the order of the menu. open(main, parts) shows one, and may return how to close it.
@@ -21,6 +22,7 @@ const views = [
   {name: 'now', title: 'Overview', key: 'n', ...now},
   {name: 'functions', title: 'Functions', key: 'f', ...functions},
   {name: 'triggers', title: 'Triggers', key: 't', ...triggers},
+  {name: 'live', title: 'Live', key: 'v', ...queries},
   {name: 'keys', title: 'Keys', key: 'k', ...keys},
   {name: 'uses', title: 'Patterns', key: 'u', ...uses},
   {name: 'cluster', title: 'Cluster', key: 'c', ...cluster},

@@ -1,5 +1,5 @@
 // A game board: scores count for this week's and the all-time board in one call; who reached a score first ranks first.
-// One of several processes, the leader, ends the season.
+// One of several processes, the leader, ends the season. With evald, the page at http://localhost:8084 shows the boards live.
 //
 //	go run ./examples/board -redis 127.0.0.1:6379
 //	curl -d 'score=1500' localhost:8084/players/ann
@@ -67,6 +67,10 @@ func handler(c *client.Client) http.Handler {
 		rows, err := b.Top(r.Context(), 10)
 		answer(w, rows, err)
 	})
+	mux.HandleFunc("GET /{$}", showPage)
+	for name, b := range boards {
+		mux.HandleFunc("GET /"+name+"/live", func(w http.ResponseWriter, r *http.Request) { stream(w, r, b) })
+	}
 	mux.HandleFunc("GET /{board}/around/{name}", func(w http.ResponseWriter, r *http.Request) {
 		b := boards[r.PathValue("board")]
 		if b == nil {

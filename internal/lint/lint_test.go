@@ -87,7 +87,7 @@ func rooms() []room {
 		{"metrics", []string{"internal/reply", "internal/trigger", "server", "command", "console", "github.com/prometheus/..."}},
 		{"scripts", nil},
 		{"generate", []string{"internal/safecall", "scripts"}},
-		{"project/luatest", []string{"project", "scripting/lua", "client/respclient", "github.com/tidwall/resp"}},
+		{"project/luatest", []string{"internal/reply", "project", "scripting/lua", "client/respclient", "github.com/tidwall/resp"}},
 		{"project", []string{"scripting/lua/..."}},
 		{"examples", []string{"client/...", "github.com/redis/go-redis/v9/..."}},
 		{"client/respclient", []string{"internal/reply", "github.com/tidwall/resp"}},

@@ -35,7 +35,7 @@ type outbox struct {
 
 const (
 	// stepMessages bounds the system calls of one iteration of the loop, so that other clients are served during a fan-out.
-	stepMessages = 256
+	stepMessages = 64
 	fullInterval = int64(5 * time.Millisecond)
 )
 

@@ -12,7 +12,7 @@ type index struct {
 	running   *Query
 	meanwhile []engine.Dependency // what has changed during its run
 
-	clockUptime, clockTime int64 // of the last tick: ns, and ms of server time
+	ticked, tickedTime int64 // of the last tick: ns, and ms of server time
 }
 
 // An edge is a query's place in one list.
@@ -87,12 +87,12 @@ func (t *Table) unlink(q *Query) {
 }
 
 // tick announces once a second what the time alone changes. Either clock counts, because tests stop and move the server's.
-func (t *Table) tick(uptime int64) {
+func (t *Table) tick(nanos int64) {
 	now := t.ks.Now()
-	if now == t.clockTime || uptime-t.clockUptime < second && now-t.clockTime < 1000 {
+	if now == t.tickedTime || nanos-t.ticked < second && now-t.tickedTime < 1000 {
 		return
 	}
-	t.clockUptime, t.clockTime = uptime, now
+	t.ticked, t.tickedTime = nanos, now
 	t.Changed(engine.OnClock)
 	if at := t.ks.NextExpire(); at != 0 && at < now { // something is hidden, and not removed yet
 		t.Changed(engine.OnExpiry)

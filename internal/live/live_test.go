@@ -26,7 +26,7 @@ func newLab() *lab {
 	l := &lab{now: second, cost: map[string]time.Duration{}, runs: map[string][]int64{}}
 	ks := engine.New(engine.Options{Random: rand.Uint64})
 	ks.BeginTurn(1)
-	l.Init(ks, l, &Limits{Queries: 1e6, Keys: 10, Reply: 1 << 20, Memory: 1 << 30, Interval: 10, CPUPercent: 25})
+	l.Init(ks, l, &Limits{Queries: 1e6, Keys: 10, Reply: 1 << 20, Memory: 1 << 30, Runtime: 100, Interval: 10, CPUPercent: 25})
 	return l
 }
 
@@ -68,7 +68,7 @@ func (l *lab) load() float64 {
 	began := l.now
 	for ; l.now < began+10*second; l.now += 100_000 {
 		if l.write([]byte("k")); l.Deadline() <= l.now {
-			l.Step(l.now)
+			l.Step()
 		}
 	}
 	return float64(l.Stats.Nanos) / float64(l.now-began)
@@ -94,7 +94,8 @@ func TestSlowQueriesLeaveTimeForFastOnes(t *testing.T) {
 	l := newLab()
 	l.cost["cheap"], l.cost["slow"] = 50*time.Microsecond, 100*time.Millisecond
 	l.watch("slow", 5)
-	l.Step(l.now)
+	l.load() // they are known to be slow afterwards
+	l.Stats, l.runs = Stats{}, map[string][]int64{}
 	l.watch("cheap", 1)
 	if share := l.load(); share > 0.3 || len(l.runs["slow"]) < 20 {
 		t.Errorf("queries took %.3f of the time, with %d slow runs", share, len(l.runs["slow"]))
@@ -102,9 +103,27 @@ func TestSlowQueriesLeaveTimeForFastOnes(t *testing.T) {
 	runs := l.runs["cheap"]
 	for i := 1; i < len(runs); i++ {
 		gap := time.Duration(runs[i] - runs[i-1])
-		if known := runs[i] > 4*second; gap < 10*time.Millisecond || known && gap > 111*time.Millisecond {
+		if gap < 10*time.Millisecond || gap > 111*time.Millisecond {
 			t.Fatalf("%v passed between two runs", gap)
 		}
+	}
+}
+
+func TestQueriesThatTurnOutSlow(t *testing.T) {
+	l := newLab()
+	l.cost["slow"] = 100 * time.Millisecond
+	l.watch("slow", 1000)
+	if share := l.load(); share > 0.28 {
+		t.Errorf("queries took %.3f of the time", share)
+	}
+}
+
+func TestPauseDuringRun(t *testing.T) {
+	l := newLab()
+	l.during = func() { l.during, l.now = nil, l.now+5*second }
+	l.watch("f", 1)
+	if l.load(); len(l.runs["f"]) < 450 {
+		t.Errorf("%d runs in the 5 s after a pause", len(l.runs["f"]))
 	}
 }
 
@@ -120,7 +139,7 @@ func TestChangeDuringRun(t *testing.T) {
 		}
 		l.watch("f", 1)
 		for range 3 {
-			l.Step(l.now)
+			l.Step()
 			l.now += second
 		}
 		if got := len(l.runs["f"]); got != want {
@@ -132,8 +151,8 @@ func TestChangeDuringRun(t *testing.T) {
 func TestUnrelatedWritesDoNotAllocate(t *testing.T) {
 	l, key := newLab(), []byte("other")
 	l.watch("f", 100)
-	l.Step(l.now)
-	if n := testing.AllocsPerRun(100, func() { l.write(key); l.Step(l.now) }); n != 0 {
+	l.Step()
+	if n := testing.AllocsPerRun(100, func() { l.write(key); l.Step() }); n != 0 {
 		t.Errorf("%v allocations", n)
 	}
 }

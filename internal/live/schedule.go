@@ -19,6 +19,7 @@ const (
 	stepTime = int64(500 * time.Microsecond) // of runs, after which the loop serves its clients again
 	burst    = int64(5 * time.Millisecond)   // of runs that a quiet period saves up
 	slowRun  = int64(time.Millisecond)
+	maxDebt  = int64(500 * time.Millisecond) // from which fast queries wait too
 	retry    = int64(20 * time.Millisecond)
 
 	// restFactor times the duration of a run passes before the same query runs again, so that none takes the whole share.
@@ -43,10 +44,11 @@ type place struct {
 	position  int
 	due       int64
 	notBefore int64
-	slow      bool // its last run was
+	last      int64 // ns of its last run
+	slow      bool  // its last two runs were
 }
 
-// A budget is the uptime at which the runs so far are paid for.
+// A budget is the time at which the runs so far are paid for.
 type budget int64
 
 func (b *budget) spend(began, nanos int64, percent float64) {
@@ -99,7 +101,7 @@ func (s *scheduler) unschedule(q *Query) {
 func (s *scheduler) next() (q *Query, at int64) {
 	at = math.MaxInt64
 	if len(s.fast) > 0 {
-		q, at = s.fast[0], max(s.fast[0].due, int64(min(s.all, s.reserve)))
+		q, at = s.fast[0], max(s.fast[0].due, int64(min(s.all, s.reserve)), int64(s.all)-maxDebt)
 	}
 	if len(s.slow) == 0 {
 		return q, at
@@ -111,7 +113,7 @@ func (s *scheduler) next() (q *Query, at int64) {
 	return q, at
 }
 
-// Deadline returns the uptime in ns at which Step has work, or math.MaxInt64. Step must also be called ten times a second.
+// Deadline returns the time of Host.Now at which Step has work, or math.MaxInt64. Step must also be called ten times a second.
 func (t *Table) Deadline() int64 {
 	if t.queries == nil || t.running != nil {
 		return math.MaxInt64
@@ -120,15 +122,13 @@ func (t *Table) Deadline() int64 {
 	return min(at, t.nextDelivery())
 }
 
-// Step runs some of the queries that are due, and delivers some results. now is a recent uptime in ns.
-func (t *Table) Step(now int64) {
+// Step runs some of the queries that are due, and delivers some results.
+func (t *Table) Step() {
 	if t.running != nil || t.queries == nil && len(t.ready)+len(t.full) == 0 { // a running query is preempted
 		return
 	}
+	now := t.host.Now()
 	t.tick(now)
-	if len(t.fast)+len(t.slow) > 0 {
-		now = t.host.Now()
-	}
 	for end := now + stepTime; now < end; {
 		q, at := t.next()
 		if at > now {
@@ -155,10 +155,13 @@ func (t *Table) run(q *Query, began int64) int64 {
 
 	now := t.host.Now()
 	nanos, percent := max(0, now-began-r.Away), float64(t.limits.CPUPercent)
-	if t.all.spend(began, nanos, percent); nanos < slowRun {
+	// A pause of the process looks like a slow run, so one alone does not slow its query down, and counts only up to the limit.
+	usual := min(nanos, q.last)
+	q.last = min(nanos, 2*int64(t.limits.Runtime)*int64(time.Millisecond))
+	if t.all.spend(began, q.last, percent); nanos < slowRun {
 		t.reserve.spend(began, nanos, percent/2)
 	}
-	q.slow, q.notBefore = nanos >= slowRun, began+max(int64(t.limits.Interval)*int64(time.Millisecond), restFactor*nanos)
+	q.slow, q.notBefore = usual >= slowRun, began+max(int64(t.limits.Interval)*int64(time.Millisecond), restFactor*usual)
 	q.nanos, t.Stats.Nanos = q.nanos+nanos, t.Stats.Nanos+nanos
 	switch {
 	case !wanted:

@@ -29,13 +29,13 @@ type Limits struct {
 type Host interface {
 	// Run calls the query's function as one execution unit, and records its reads. Other clients may be served meanwhile.
 	Run(q *Query, reads *engine.Reads) Result
-	// Now returns the uptime in ns.
+	// Now returns a monotonic time in ns, which continues when a test stops the server's clock.
 	Now() int64
 }
 
 // A Result is the outcome of a run.
 type Result struct {
-	Reply []byte // RESP2, valid until the next run
+	Reply []byte // RESP2, valid until Step returns or the next run begins
 	Err   error  // in place of Reply
 	Retry bool   // the function cannot run at the moment
 	Away  int64  // ns for which it was preempted

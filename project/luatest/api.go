@@ -23,12 +23,12 @@ func (r *runner) openAPI() {
 		{Name: "print", Fn: r.print}})
 	clock := s.Register("clock", []lua.Function{{Name: "advance", Fn: r.advanceClock}})
 	redis := s.Register("redis", r.calls(func() *session { return r.main }))
-	r.words, r.clients = r.only("expect(...) has equals, matches, between and fails"), r.only("a user has call, fcall and eval")
+	r.words, r.clients = r.only("expect(...) has equals, matches, between and fails"), r.only("a user has call, fcall, eval and watch")
 	integers := s.OpenInt64()
 	s.SetField(redis, "int64", lua.TableValue(integers))
 	s.Protect(integers)
 	clock.SetMetatable(r.only("clock has advance"))
-	redis.SetMetatable(r.only("in a test redis has call, fcall and eval"))
+	redis.SetMetatable(r.only("in a test redis has call, fcall, eval and watch"))
 	s.Protect(clock)
 	s.Protect(redis)
 }
@@ -51,6 +51,7 @@ func (r *runner) calls(in func() *session) []lua.Function {
 		{Name: "fcall", Fn: func(c *lua.Call) int {
 			return r.call(c, in(), r.withKeys(c, "FCALL", c.CheckString(1)))
 		}},
+		{Name: "watch", Fn: func(c *lua.Call) int { return r.watch(c, in()) }},
 		{Name: "eval", Fn: func(c *lua.Call) int {
 			name := strings.TrimSuffix(c.CheckString(1), ".lua")
 			i := slices.IndexFunc(r.project.Scripts, func(f project.File) bool { return f.Name == name })

@@ -249,7 +249,7 @@ func (r *runner) dial(user string) (*session, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &session{r: r, conn: conn, client: respclient.New(conn)}
+	s := &session{r: r, conn: conn, client: respclient.New(conn), user: user}
 	if user != "" {
 		if _, err := s.client.Do("AUTH", user, "x"); err != nil {
 			conn.Close()

@@ -22,6 +22,7 @@ type session struct {
 	r      *runner
 	conn   net.Conn
 	client *respclient.Client
+	user   string // "": the runner's own
 }
 
 // day is what the server's clock goes ahead between two tests, so that each begins at midnight (UTC) with no time limit of the

@@ -70,6 +70,8 @@ func TestConsole(t *testing.T) {
 	t.Run("JSON", func(t *testing.T) { testJSON(t, browser, newSite(t, bin)) })
 	t.Run("Document", func(t *testing.T) { testDocument(t, browser, newSite(t, bin)) })
 	t.Run("Triggers", func(t *testing.T) { testTriggers(t, browser, newSite(t, bin)) })
+	t.Run("LiveQueries", func(t *testing.T) { testLiveQueries(t, browser, newSite(t, bin)) })
+	t.Run("BoardExample", func(t *testing.T) { testBoardExample(t, browser, bin) })
 	t.Run("Module", func(t *testing.T) { testModule(t, browser, newSite(t, bin)) })
 	t.Run("Library", func(t *testing.T) { testLibrary(t, browser, newSite(t, bin)) })
 	t.Run("Errors", func(t *testing.T) { testErrors(t, browser, newSite(t, bin)) })

@@ -303,6 +303,28 @@ func TestInterrupt(t *testing.T) {
 	}
 }
 
+// TestWatch: --watch prints each new reply once, also across a lost connection, and Ctrl-C returns to the prompt.
+func TestWatch(t *testing.T) {
+	server := evaldtest.Start(t)
+	x, other := open(t, server.Addr(), "-n", "2"), open(t, server.Addr(), "-n", "2")
+	other.line("fcall lb_create 2 b b:info", "")
+	other.line("fcall lb_submit 2 b b:info ann 1500", "")
+	x.press("--watch lb_top 2 b b:info 1\r")
+	x.expect("1500")
+	other.line("client kill type pubsub", "(integer) 1")
+	x.expect("subscribing again")
+	for !strings.Contains(other.run("info stats"), "live_messages:2") {
+	}
+	other.line("fcall lb_submit 2 b b:info bob 1720", "")
+	x.expect("1720")
+	x.press("\x03")
+	x.expect("[2]> ")
+	x.line("dbsize", "(integer) 2")
+	if n := strings.Count(x.text(), `"ann"`); n != 1 {
+		t.Errorf("the first reply was printed %d times", n)
+	}
+}
+
 // TestSilentServer: a server that takes connections and says nothing keeps nobody from leaving.
 func TestSilentServer(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")

@@ -44,7 +44,7 @@ clock = {}
 ---@return any error
 function clock.advance(ms) end
 
----Returns `call`, `fcall` and `eval` of a user with these rules: `user('+@read ~stock:*')`.
+---Returns `call`, `fcall`, `eval` and `watch` of a user with these rules: `user('+@read ~stock:*')`.
 ---@param rules string as ACL SETUSER takes them
 ---@return redis
 function user(rules) end
@@ -62,3 +62,21 @@ function redis.fcall(name, keys, args) end
 ---@param args? string|number|(string|number)[]
 ---@return any reply
 function redis.eval(file, keys, args) end
+
+---@class Watch
+local watch = {}
+
+---Returns the newest update, at first the present reply. The test fails if there is none.
+---@return any reply
+function watch.next() end
+
+---Returns whether there is an update that `next` has not returned yet.
+---@return boolean
+function watch.changed() end
+
+---In tests: subscribes to a read-only function as a live query.
+---@param name string
+---@param keys? string|string[]
+---@param args? string|number|(string|number)[]
+---@return Watch
+function redis.watch(name, keys, args) end

@@ -1,0 +1,52 @@
+package live
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/internal/testutil/proctest"
+)
+
+// TestLiveGuide runs the commands and the Lua files of docs/live.md.
+func TestLiveGuide(t *testing.T) {
+	page, err := os.ReadFile("../../docs/live.md")
+	must(t, err)
+	find := func(pattern string) (list []string) {
+		for _, m := range regexp.MustCompile(pattern).FindAllStringSubmatch(string(page), -1) {
+			list = append(list, m[1])
+		}
+		return list
+	}
+	bin := proctest.Build(t)
+	c, err := respclient.Dial(t.Context(), proctest.Start(t, bin))
+	must(t, err)
+	defer c.Close()
+	commands := find(`(?m)^(?:evald cli )?((?:FCALL|ACL) .*)$`)
+	for _, line := range append(commands, "AUTH viewer secret", find(`(?m)^> (.*)$`)[0]) {
+		words, _ := reply.Words(line)
+		_, err := c.Do(words...)
+		must(t, err)
+	}
+	m, err := c.Receive()
+	must(t, err)
+	if got, want := m.Array()[2].String(), find("```json\n(.*)\n")[0]; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+
+	dir, sources := t.TempDir(), find("(?s)```lua\n(.*?)```")
+	for i, name := range []string{"shop.lua", "shop_test.lua"} {
+		must(t, os.WriteFile(filepath.Join(dir, name), []byte(sources[i]), 0o600))
+	}
+	for args, want := range map[string]string{"test": "1 passed", "check": "no problems", "generate go": "WatchStockLevel(",
+		"generate ts": "watchStockLevel(", "generate python": "watch_stock_level("} {
+		if out, err := exec.Command(bin, append(strings.Fields(args), dir)...).CombinedOutput(); err != nil || !strings.Contains(string(out), want) {
+			t.Errorf("evald %s: %v: %.500s", args, err, out)
+		}
+	}
+}
