@@ -104,7 +104,7 @@ func TestPrefixTree(t *testing.T) {
 }
 
 func FuzzSchedule(f *testing.F) {
-	for _, text := range []string{"*/5 1-3 * JAN MON", "0 0 29 2 *", "TZ=UTC", ", * * * *", "@every 1 2 3 4"} {
+	for _, text := range []string{"*/5 1-3 * JAN MON", "0 0 29 2 *", "TZ=UTC", ", * * * *", "@every 1 2 3 4", "0 0 L,1 2 5-7/2", "@daily"} {
 		f.Add(text, uint32(4_000_000_000)) // eight years to the next leap day
 	}
 	f.Fuzz(func(t *testing.T, text string, seconds uint32) {
