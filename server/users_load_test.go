@@ -79,7 +79,7 @@ func TestACLFile(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	write("user default on >pw ~* +@all\n")
+	write("\ufeffuser default on >pw ~* +@all\r\n") // as an editor on Windows saves it
 	w := newWire(t, startServer(t, configured(t, "requirepass foo\naclfile "+path)).Dial())
 	expect := func(line, want string) {
 		t.Helper()

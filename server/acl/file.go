@@ -16,7 +16,7 @@ func (e *fileError) Error() string {
 // of it. The path is for the errors.
 func (p Parser) ParseFile(path, text string) (Users, error) {
 	users, wrong := Users{}, &fileError{}
-	for i, line := range strings.Split(text, "\n") {
+	for i, line := range strings.Split(strings.TrimPrefix(text, "\ufeff"), "\n") {
 		words := strings.Split(strings.Trim(line, " \t\r"), " ") // as Redis: the name between two spaces is empty
 		switch {
 		case words[0] == "" || words[0][0] == '#':
