@@ -123,8 +123,15 @@ func (f File) lineOfName(name string) int {
 	return 0
 }
 
+// absentAtLoad matches the error for a global that only the top level of a library lacks, and that redis.lua has.
+var absentAtLoad = regexp.MustCompile(`nonexistent global variable '(string|math|table|bit|struct|cjson|cmsgpack|assert|error|` +
+	`[gs]etmetatable|i?pairs|next|raw(?:equal|get|set)|select|tonumber|tostring|type|unpack)'$`)
+
 // At makes a finding for a line of a source. The column follows from the text.
 func At(file, source string, line int, text string) Finding {
+	if m := absentAtLoad.FindStringSubmatch(text); m != nil {
+		text += ": at a library's top level, use redis.lua." + m[1]
+	}
 	if at, ok := strayByte(source, text); ok {
 		return Finding{File: file, Line: line, Column: at - strings.LastIndexByte(source[:at], '\n'), Text: stray(source[at:])}
 	}

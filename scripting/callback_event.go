@@ -30,8 +30,8 @@ func (cs *callbacks) openEvents() {
 	defer s.Lift()
 	e := &cs.event
 	methods := cs.natives([]lua.Function{
-		{Name: "old", Fn: func(c *lua.Call) int { return e.read(c, e.receiver(c).Old) }},
-		{Name: "new", Fn: func(c *lua.Call) int { return e.read(c, e.receiver(c).New) }},
+		{Name: "old", Fn: func(c *lua.Call) int { return e.read(c, "e:old", e.receiver(c).Old) }},
+		{Name: "new", Fn: func(c *lua.Call) int { return e.read(c, "e:new", e.receiver(c).New) }},
 		{Name: "changed", Fn: e.changed},
 	})
 	meta := cs.natives([]lua.Function{
@@ -94,9 +94,9 @@ func (e *event) index(c *lua.Call, methods *lua.Table) lua.Value {
 	case e.kind != trigger.Trigger:
 		return lua.Nil
 	case field == "type":
-		return c.NewText(e.New.TypeName())
+		return e.cs.tapeValue(c, "e.type", func() lua.Value { return c.NewText(e.New.TypeName()) })
 	case field == "old_type":
-		return c.NewText(e.Old.TypeName())
+		return e.cs.tapeValue(c, "e.old_type", func() lua.Value { return c.NewText(e.Old.TypeName()) })
 	}
 	return methods.Get(name)
 }
@@ -119,7 +119,10 @@ func pairsTable(c *lua.Call, pairs [][]byte) lua.Value {
 
 func (e *event) checkRead(c *lua.Call) {
 	if !e.readable {
-		e.cs.checkKey(c, &e.cs.read, nil, e.Key)
+		e.cs.tapeValue(c, "permission to read e.key", func() lua.Value {
+			e.cs.checkKey(c, &e.cs.read, nil, e.Key)
+			return lua.Nil
+		})
 		e.readable = true
 	}
 }
@@ -140,45 +143,55 @@ func checkWhole(c *lua.Call, v trigger.Value) {
 }
 
 // read is e:old and e:new.
-func (e *event) read(c *lua.Call, v trigger.Value) int {
+func (e *event) read(c *lua.Call, call rawText, v trigger.Value) int {
+	if !e.cs.tapeValue(c, "whether the value is JSON", func() lua.Value { return lua.Bool(v.IsJSON()) }).Truthy() {
+		return c.Return1(e.cs.tapeValue(c, call, func() lua.Value { return e.readPlain(c, v) }))
+	}
+	doc := e.cs.tapeDocument(c, call, func() jsondoc.Value { return e.findJSON(c, v) })
+	if !doc.Exists() {
+		return c.Return1(lua.Bool(false))
+	}
+	w := jsondoc.LuaWriter{State: c.State(), Continue: func(n int) bool { c.Steps(readSteps(n)); return true }}
+	return c.Return1(w.Value(doc))
+}
+
+func (e *event) readPlain(c *lua.Call, v trigger.Value) lua.Value {
 	switch {
 	case v.Type() == engine.TypeNone:
-		return c.Return1(lua.Bool(false))
-	case v.IsJSON():
-		checkWhole(c, v)
-		return c.Return1(e.readJSON(c, v.JSON()))
+		return lua.Bool(false)
 	case c.N() < 2:
 		checkWhole(c, v)
-		return c.Return1(wholeValue(c, v))
+		return e.wholeValue(c, v)
 	}
 	if val, ok := v.Get(c.CheckBytes(2)); ok {
-		return c.Return1(elementValue(c, v.Type(), val))
+		return elementValue(c, v.Type(), val)
 	}
 	checkWhole(c, v)
-	return c.Return1(lua.Bool(false))
+	return lua.Bool(false)
 }
 
 // readSteps is what reading an element of n bytes costs, in steps of the VM.
 func readSteps(n int) int { return 20 + n/64 }
 
-func (e *event) readJSON(c *lua.Call, doc jsondoc.Value) lua.Value {
-	if c.N() >= 2 {
-		path, err := jsondoc.Compile(c.CheckString(2))
-		if err != nil {
-			c.ArgError(2, err.Error())
-		}
-		found, err := (&jsondoc.Finder{KS: e.cs.opt.KS}).Find(doc, path)
-		if err != nil {
-			c.ArgError(2, err.Error())
-		}
-		c.EndSlice() // the search was not counted in steps
-		if len(found) == 0 {
-			return lua.Bool(false)
-		}
-		doc = found[0]
+// findJSON returns the document, or the first match of the path in argument 2.
+func (e *event) findJSON(c *lua.Call, v trigger.Value) (none jsondoc.Value) {
+	checkWhole(c, v)
+	if c.N() < 2 {
+		return v.JSON()
 	}
-	w := jsondoc.LuaWriter{State: c.State(), Continue: func(n int) bool { c.Steps(readSteps(n)); return true }}
-	return w.Value(doc)
+	path, err := jsondoc.Compile(c.CheckString(2))
+	if err != nil {
+		c.ArgError(2, err.Error())
+	}
+	found, err := (&jsondoc.Finder{KS: e.cs.opt.KS}).Find(v.JSON(), path)
+	if err != nil {
+		c.ArgError(2, err.Error())
+	}
+	c.EndSlice() // the search was not counted in steps
+	if len(found) == 0 {
+		return none
+	}
+	return found[0]
 }
 
 func elementValue(c *lua.Call, t engine.Type, val []byte) lua.Value {
@@ -192,7 +205,7 @@ func elementValue(c *lua.Call, t engine.Type, val []byte) lua.Value {
 	return c.NewString(val)
 }
 
-func wholeValue(c *lua.Call, v trigger.Value) lua.Value {
+func (e *event) wholeValue(c *lua.Call, v trigger.Value) lua.Value {
 	if v.Type() == engine.TypeString {
 		text := v.Text()
 		c.Steps(readSteps(len(text)))
@@ -212,19 +225,24 @@ func wholeValue(c *lua.Call, v trigger.Value) lua.Value {
 			entry.SetStr(s, "id", c.NewString(name))
 			entry.SetStr(s, "fields", pairsTable(c, pairs))
 		default:
-			t.Set(s, c.NewString(name), elementValue(c, v.Type(), val))
+			key := c.NewString(name)
+			t.Set(s, key, elementValue(c, v.Type(), val))
+			e.cs.tapeKey(t, key)
 		}
 	}
 	return lua.TableValue(t)
 }
 
 func (e *event) changed(c *lua.Call) int {
-	checkWhole(c, e.receiver(c).Old)
-	checkWhole(c, e.New)
-	names := e.Changed(func(n int) { c.Steps(readSteps(n)) })
-	t := pushTable(c, len(names), 0)
-	for i, name := range names {
-		t.SetInt(c.State(), i+1, c.NewText(name))
-	}
-	return 1
+	e.receiver(c)
+	return c.Return1(e.cs.tapeValue(c, "e:changed", func() lua.Value {
+		checkWhole(c, e.Old)
+		checkWhole(c, e.New)
+		names := e.Changed(func(n int) { c.Steps(readSteps(n)) })
+		t := pushTable(c, len(names), 0)
+		for i, name := range names {
+			t.SetInt(c.State(), i+1, c.NewText(name))
+		}
+		return lua.TableValue(t)
+	}))
 }

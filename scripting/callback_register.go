@@ -32,7 +32,7 @@ func (cs *callbacks) openRegistrations(t *lua.Table) {
 	}
 	add(trigger.Trigger, "prefix", "on")
 	add(trigger.Timer, "retries")
-	add(trigger.Cron, "schedule", "every", "key", "retries")
+	add(trigger.Cron, "schedule", "timezone", "every", "key", "retries")
 	add(trigger.Consumer, "prefix", "retries", "max_lag")
 }
 
@@ -67,15 +67,16 @@ func (cs *callbacks) register(d declaration, kind trigger.Kind) int {
 	d.require(len(lib.callbacks) < maxCallbacks, "a library can have at most 1000 registrations")
 	d.require(!slices.ContainsFunc(lib.callbacks, func(o *callback) bool { return strings.EqualFold(o.name, name) }),
 		"the name "+name+" is used twice")
-	lib.callbacks = append(lib.callbacks, cb)
 	switch kind {
-	case trigger.Timer:
-		return d.c.Return1(cs.timerHandle(cb))
 	case trigger.Cron:
 		cb.readSchedule(d)
-	default:
+	case trigger.Trigger, trigger.Consumer:
 		d.require(d.has("prefix"), "prefix is required; '' matches every key")
 		cb.readChanges(d)
+	}
+	lib.callbacks, lib.extended = append(lib.callbacks, cb), lib.extended || cb.Schedule.Extended
+	if kind == trigger.Timer {
+		return d.c.Return1(cs.timerHandle(cb))
 	}
 	return 0
 }
@@ -104,12 +105,18 @@ func (cb *callback) readSchedule(d declaration) {
 		cb.Key = strings.Clone(d.text("key"))
 	}
 	if d.has("every") {
+		d.require(!d.has("timezone"), "timezone needs a schedule")
 		cb.Schedule = trigger.Every(d.integer("every", 0, 1, 1e12))
 		return
 	}
 	var err error
 	if cb.Schedule, err = trigger.ParseSchedule(d.text("schedule")); err != nil {
 		d.require(false, "invalid schedule: "+err.Error())
+	}
+	if d.has("timezone") {
+		if cb.Schedule, err = cb.Schedule.In(strings.Clone(d.text("timezone"))); err != nil {
+			d.require(false, err.Error())
+		}
 	}
 }
 

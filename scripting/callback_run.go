@@ -74,12 +74,14 @@ func (cs *callbacks) runEvent(cb *callback, e *trigger.Event) error {
 	cs.opt.CallbackBegins(c)
 	cs.openEvents()
 	cs.clearArgGlobals()
-	limit := cs.opt.Triggers.MaxRuntime()
+	var limit int64
+	if cs.playback == nil {
+		limit = cs.opt.Triggers.MaxRuntime()
+	}
 	cs.host.begin(c, cb.name, scriptLimits{flags: flagRollback | flagAllowOOM | flagCrossSlot, maxRuntime: limit}, false, st, p)
 	u.function, u.nonPreemptible, u.explain, u.callback = true, true, e.DryRun, cb
 	u.script.Callback, u.script.Urgent = true, e.Urgent
 	u.script.Wrote = true // its cause was admitted, or cannot be refused
-	u.tape = nil          // a recording cannot hold an event
 	cs.host.hook(cb.lib.proto)
 	cs.state.Hold()
 	cs.event, cs.returned = event{Event: e, cs: cs, kind: cb.Kind, key: cs.state.NewString(e.Key)}, nil

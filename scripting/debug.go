@@ -53,6 +53,7 @@ type debugger struct {
 type debugHost interface {
 	function(name []byte) *function
 	customCommand(name []byte) *customCommand
+	libraryWith(f lua.Value) *library
 	compile(sha string, src []byte, longest int) (*script, error)
 	admit(c *command.Ctx, flags scriptFlags, readOnly bool) error
 	runScript(c *command.Ctx, s *script, readOnly bool) error

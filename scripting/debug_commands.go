@@ -148,10 +148,15 @@ func (d *session) setBreakpoints(args []string) {
 	}
 }
 
-// inspect is eval with copies of the local variables where the script stands.
+// inspect is eval with copies of the variables that are in scope where the script stands.
 func (d *session) inspect(c *lua.Call, code string) {
 	var names []string
 	var values []lua.Value
+	for _, v := range d.outerVariables(c) { // only those that the code may name: a function can have 200 locals
+		if v.name[0] != '(' && strings.Contains(code, v.name) && !slices.Contains(names, v.name) {
+			names, values = append(names, v.name), append(values, v.value)
+		}
+	}
 	if frames := c.Frames(); len(frames) > 0 {
 		for n, v := range frames[0].Locals {
 			if n[0] != '(' { // else it is Lua's own
@@ -205,7 +210,8 @@ func (d *session) redis(c *lua.Call, args [][]byte) {
 	d.step = false
 }
 
-// printVariable logs the innermost local variable of that name on the call stack, else KEYS or ARGV.
+// printVariable logs the innermost local variable of that name on the call stack, else one outside of the function, KEYS or
+// ARGV.
 func (d *session) printVariable(c *lua.Call, name string) {
 	for _, f := range c.Frames() {
 		for n, v := range f.Locals {
@@ -215,6 +221,12 @@ func (d *session) printVariable(c *lua.Call, name string) {
 			}
 		}
 	}
+	for _, v := range d.outerVariables(c) {
+		if v.name == name {
+			d.logValue("<value> ", v.value)
+			return
+		}
+	}
 	if v := d.dbg.state.Global(name); (name == "KEYS" || name == "ARGV") && v.IsTable() {
 		d.logValue("<value> ", v)
 		return
@@ -222,13 +234,20 @@ func (d *session) printVariable(c *lua.Call, name string) {
 	d.log("No such variable.")
 }
 
-// printLocals logs the local variables of the function that is running.
+// printLocals logs the local variables of the function that is running. A replay adds the outer variables that it uses, except
+// for functions.
 func (d *session) printLocals(c *lua.Call) {
 	any := false
 	if frames := c.Frames(); len(frames) > 0 {
 		for n, v := range frames[0].Locals {
 			d.logValue("<value> "+n+" = ", v)
 			any = true
+		}
+		for n, v := range frames[0].Function().Upvalues {
+			if d.dbg.playback != nil && !v.IsFunction() {
+				d.logValue("<value> "+n+" = ", v)
+				any = true
+			}
 		}
 	}
 	if !any {

@@ -39,7 +39,6 @@ type errorLog struct {
 type errorLogHost interface {
 	callee() callee
 	script(sha []byte) *script
-	function(name []byte) *function
 	customCommand(name []byte) *customCommand
 	measured(name []byte) *function
 	bundledLibrary(name string) *library

@@ -13,12 +13,11 @@ import (
 const maxRecorded = 1000 // functions
 
 const (
-	errCannotRecord   command.Error = "ERR Recording needs script-errors-redact no, and script-errors-max-len above 0"
-	errRecordCallback command.Error = "ERR Triggers, timers, cron jobs and consumers cannot be recorded"
-	errManyRecorded   command.Error = "ERR Too many scripts and functions are being recorded"
-	errNoErrorGroup   command.Error = "ERR No such id in SCRIPT ERRORS"
-	errNoRecording    command.Error = "ERR This error has no recording: use SCRIPT RECORD name ON, and wait for the next failure"
-	errRecordingKeys  command.Error = "NOPERM A recording contains data, and needs permission to read all keys"
+	errCannotRecord  command.Error = "ERR Recording needs script-errors-redact no, and script-errors-max-len above 0"
+	errManyRecorded  command.Error = "ERR Too many scripts and functions are being recorded"
+	errNoErrorGroup  command.Error = "ERR No such id in SCRIPT ERRORS"
+	errNoRecording   command.Error = "ERR This error has no recording: use SCRIPT RECORD name ON, and wait for the next failure"
+	errRecordingKeys command.Error = "NOPERM A recording contains data, and needs permission to read all keys"
 )
 
 func (l *errorLog) subcommands() []command.Spec {
@@ -32,7 +31,7 @@ func (l *errorLog) subcommands() []command.Spec {
 		{Name: "record", Arity: 4, Since: "extension", Do: adminOnly(l.scriptRecord),
 			Flags: flags, Categories: categories,
 			Syntax:     "<sha1 | function> <ON | OFF | STATUS>",
-			Summary:    "Enables or disables recording the failed runs of a script or function.",
+			Summary:    "Enables or disables recording the failed runs of a script, function or callback.",
 			Complexity: "O(1)"},
 		{Name: "recording", Arity: 3, Since: "extension", Do: adminOnly(l.scriptRecording),
 			Flags: flags, Categories: categories,
@@ -125,14 +124,11 @@ func (l *errorLog) scriptRecord(c *command.Ctx) error {
 	name := string(c.Args[2])
 	if s := l.host.script(c.Args[2]); s != nil {
 		name = s.sha
-	} else if f := l.host.function(c.Args[2]); f != nil {
+	} else if f := l.host.measured(c.Args[2]); f != nil {
 		name = f.name
 	} else if cmd := l.host.customCommand(c.Args[2]); cmd != nil {
 		name = cmd.name
 	} else if !l.recorded[name] {
-		if l.host.measured(c.Args[2]) != nil {
-			return errRecordCallback
-		}
 		return errNoCode
 	}
 	switch {

@@ -142,6 +142,8 @@ func TestReplay(t *testing.T) {
 		{"redis.call('SET', 'k', 1) error(cjson.encode{redis.protect('k'), redis.acl_check_cmd('GET', 'k')})", 1, ""},
 		{"redis.pcall('NOPE') pcall(redis.call, 'GET') redis.call('INCR', 'h')", 1, ""},
 		{"error(redis.int64.call('INCRBY', 'n', '4000000000000000001') + 1)", 1, ""},
+		{"local d = redis.date error(redis.crypto.random_bytes(9, 'hex') .. d.format(d.start_of(d.now(), 'day', 'Asia/Tokyo')))", 1, ""},
+		{"error(redis.lua.math.random() .. tostring(redis.date.parse('x')) .. select(2, pcall(redis.date.format, 'x')))", 1, ""},
 		{"redis.require('other').fail()", 1, ""},
 		{"redis.rollback('NO ' .. redis.call('INCR', 'n'))", 1, ""},
 		{"coroutine.wrap(function() error(redis.call('INCR', 'n')) end)()", 1, ""},

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine"
 )
 
 // libraries are all loaded libraries, their indexes and their versions.
@@ -237,8 +238,12 @@ func (r *Runtime) editDurably(change func() (changed []string, err error)) error
 	return r.edit(func() error {
 		changed, err := change()
 		for _, name := range changed {
-			if lib := r.libs.byName[name]; err == nil && r.libs.modules[lib] {
-				err = r.opt.KS.RequireFormat(lib.module.format()) // an older node could not load it
+			switch lib := r.libs.byName[name]; { // an older node could not load it
+			case err != nil || lib == nil:
+			case lib.extended:
+				err = r.opt.KS.RequireFormat(engine.ChunkedFormat)
+			case r.libs.modules[lib]:
+				err = r.opt.KS.RequireFormat(lib.module.format())
 			}
 		}
 		if err == nil && r.opt.Triggers != nil {

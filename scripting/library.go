@@ -26,6 +26,8 @@ type library struct {
 	module    *module   // nil: it is none
 	exports   lua.Value // what redis.require returns; nil: nothing
 	keeps     bool      // its functions may keep their arguments after a run
+	extended  bool      // evald 0.2 could not load it
+	locals    []local   // of its top level, only in a replay
 	needs     []string  // names of the libraries that it required, missing ones too
 	failed    error     // why a server start set it aside; it has only a name, source and needs
 }
@@ -154,7 +156,13 @@ func (r *Runtime) loadLibrary(libs *libraries, src string, limits loadLimits) (*
 		}
 		return nil
 	}})
-	if e := r.state.RunIn(r.loadEnv, lib.proto, func(*lua.Call) { r.adopt(libs, lib) }); e != nil {
+	loaded := func(c *lua.Call) {
+		if r.playback != nil {
+			r.keepLocals(c, lib)
+		}
+		r.adopt(libs, lib)
+	}
+	if e := r.state.RunIn(r.loadEnv, lib.proto, loaded); e != nil {
 		return lib, command.Error(oneLine("ERR Error registering functions: " + r.errorMessage(e)))
 	}
 	if err := lib.checkCallbacks(); err != nil {

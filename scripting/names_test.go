@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/evald/evald/internal/testutil/liveredis"
-	"github.com/evald/evald/scripting/lua"
 	"github.com/evald/evald/scripting/types"
 )
 
@@ -22,17 +21,19 @@ for _, name in ipairs{'redis', 'server', 'os', 'cjson', 'cmsgpack', 'struct', 'b
     end
   end
 end
-for k in pairs(rawget(redis, 'json') or {}) do out[#out + 1] = 'redis.json.' .. k end
-for k in pairs(rawget(redis, 'int64') or {}) do out[#out + 1] = 'redis.int64.' .. k end
+for name, t in pairs(redis) do
+  for k in pairs(type(t) == 'table' and t or {}) do out[#out + 1] = 'redis.' .. name .. '.' .. k end
+end
 return table.concat(out, ' ')`
 
 // TestNamesAreDescribed compares the descriptions for editors with the tables that scripts really find, here and on Redis.
 func TestNamesAreDescribed(t *testing.T) {
 	w := newWorld(t)
-	var loading []string
-	each(w.r.loadEnv.GetStr("redis").Table(), func(k, _ lua.Value) { loading = append(loading, "redis."+k.Str()) })
+	loading := func(name string) bool {
+		return !strings.Contains(w.do("FUNCTION", "LOAD", "#!lua name=a\nlocal _ = "+name), "nonexistent")
+	}
 	for name := range types.Names() {
-		if strings.HasPrefix(name, "redis.") && types.Loading(name) != slices.Contains(loading, name) {
+		if strings.HasPrefix(name, "redis.") && strings.Count(name, ".") == 1 && types.Loading(name) != loading(name) {
 			t.Errorf("while a library is loaded, is there %s? The description says %v", name, types.Loading(name))
 		}
 	}

@@ -5,6 +5,8 @@ package scripting
 import (
 	"slices"
 	"strconv"
+
+	"github.com/evald/evald/internal/trigger"
 )
 
 const (
@@ -39,6 +41,7 @@ type recording struct {
 	Proto     int                `json:"resp"`
 	Keys      []rawText          `json:"keys"`
 	Args      []rawText          `json:"args"`
+	Event     *recordedEvent     `json:"event,omitempty"` // of a callback
 	Inputs    []input            `json:"inputs"`
 	Truncated bool               `json:"truncated,omitempty"`
 	Script    rawText            `json:"script,omitempty"`
@@ -46,6 +49,16 @@ type recording struct {
 	Bundled   map[string]rawText `json:"bundled,omitempty"` // those that the code requires
 
 	size int
+}
+
+// recordedEvent has the small fields of an event. Its key and arguments are those of the recording, and the values of a trigger are
+// inputs, because only the parts that the callback reads are worth copying.
+type recordedEvent struct {
+	Change  trigger.Change `json:"change,omitempty"`
+	ID      rawText        `json:"id,omitempty"`
+	Due     int64          `json:"due_ms,omitempty"`
+	Missed  int64          `json:"missed,omitempty"`
+	Attempt int            `json:"attempt"`
 }
 
 // input is one thing that a run has learned from outside of Lua.
@@ -73,8 +86,13 @@ type savedValue struct {
 func (l *errorLog) finishRecording(c callee) *recording {
 	u, t := &l.run, l.run.tape
 	rec := &recording{Format: recordingFormat, Name: u.name, Command: c.command, Time: t.began, Error: rawText(t.outcome),
-		Version: l.opt.Version, Proto: u.out.Proto(), Inputs: t.inputs, Truncated: t.full(),
+		Version: l.opt.Version, Proto: 2, Inputs: t.inputs, Truncated: t.full(),
 		Libraries: map[string]rawText{}, Bundled: map[string]rawText{}, size: min(t.size, maxTapeBytes) + len(t.outcome)}
+	if e := c.event; e != nil {
+		rec.Event = &recordedEvent{Change: e.Change, ID: rawText(e.ID), Due: e.Due, Missed: e.Missed, Attempt: e.Attempt}
+	} else {
+		rec.Proto = u.out.Proto()
+	}
 	switch {
 	case c.lib != nil:
 		l.recordLibrary(rec, rec.Libraries, c.lib)

@@ -3,6 +3,7 @@ package scripting
 // What a library's own code can call while it is loaded: redis.register_function and a few others.
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/evald/evald/scripting/lua"
@@ -16,14 +17,46 @@ func (r *Runtime) openLoading() {
 		r.callbacks.openRegistrations(t)
 		s.SetField(t, "register_command", s.NewNative("register_command", r.registerCommand))
 		s.SetField(t, "register_module", s.NewNative("register_module", r.modules.register))
-		s.SetField(t, "int64", s.Global("redis").Table().GetStr("int64"))
 		s.SetField(t, "export", s.NewNative("export", r.export))
 		s.SetField(t, "require", s.NewNative("require", r.require))
+	})
+	s.SupplyMissing(api, func(name string) lua.Value {
+		if !slices.Contains([]string{"int64", "date", "crypto", "base64", "lua"}, name) {
+			return lua.Nil
+		}
+		if r.loading != nil {
+			r.loading.extended = true
+		}
+		return s.Global("redis").Table().GetStr(name)
 	})
 	r.loadEnv = s.NewProtected(func(t *lua.Table) {
 		s.SetField(t, "redis", lua.TableValue(api))
 		s.SetField(t, "server", lua.TableValue(api))
 	})
+}
+
+// standardAPI returns redis.lua: the parts of Lua's library that a library's own code may use. That code runs again on every node
+// and after every start, and must give the same result. So it gets no random numbers, and no pcall that could hide a refused
+// registration.
+func (r *Runtime) standardAPI() *lua.Table {
+	s := r.state
+	t := s.NewTable(0, 32)
+	for _, name := range strings.Fields("string table bit struct cjson cmsgpack assert error getmetatable setmetatable ipairs pairs " +
+		"next rawequal rawget rawset select tonumber tostring type unpack") {
+		s.SetField(t, name, s.Global(name))
+	}
+	math, random := s.NewTable(0, 32), s.Global("math").Table().GetStr("random")
+	for name, v := range pairs(s.Global("math").Table()) {
+		math.Set(s, name, v)
+	}
+	s.SetField(math, "random", s.NewNative("random", func(c *lua.Call) int {
+		if r.loading != nil {
+			c.Errorf("math.random cannot be called while a library is loading")
+		}
+		return c.RunAs(random)
+	}))
+	s.SetField(t, "math", lua.TableValue(math))
+	return t
 }
 
 // standardLoadingAPI adds to t what Redis offers too.

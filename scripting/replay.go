@@ -14,11 +14,12 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/trigger"
 )
 
 // Replay is a failed run, ready to be repeated once.
 type Replay struct {
-	Name  string    // of the function or command, or the script's SHA1
+	Name  string    // of the function, callback or command, or the script's SHA1
 	Time  time.Time // when the run began
 	Error string    // with which it ended
 	Proto int       // the caller's RESP version
@@ -44,7 +45,8 @@ func OpenReplay(data []byte) (*Replay, error) {
 	start := time.Now()
 	ks := engine.New(engine.Options{Databases: 1, Random: func() uint64 { return 0 }})
 	env := &command.Env{Table: command.NewTable(), MaxBulk: 512 << 20, Nanotime: func() int64 { return int64(time.Since(start)) }}
-	r := New(Options{KS: ks, Env: env, Version: rec.Version})
+	r := New(Options{KS: ks, Env: env, Version: rec.Version,
+		CallbackBegins: func(*command.Ctx) {}, CallbackEnded: func(*command.Ctx, int64) {}})
 	r.Limits.DebugWait = 0
 	r.playback, r.errors.recorded = &tape{playing: true, inputs: rec.Inputs}, map[string]bool{rec.Name: true}
 	r.state.FilterInputs(r.tapeNumber)
@@ -81,6 +83,8 @@ func (p *Replay) prepareCall() error {
 	r, rec := p.runtime, &p.rec
 	words := slices.Concat([]rawText{"replay", rawText(rec.Name), rawText(strconv.Itoa(len(rec.Keys)))}, rec.Keys, rec.Args)
 	switch f, cmd := r.function([]byte(rec.Name)), r.customCommand([]byte(rec.Name)); {
+	case rec.Event != nil:
+		return p.prepareEvent()
 	case rec.Script != "":
 		s, err := r.compile(rec.Name, []byte(rec.Script), anySource)
 		if err != nil {
@@ -102,6 +106,32 @@ func (p *Replay) prepareCall() error {
 		p.call.Args = append(p.call.Args, []byte(w))
 	}
 	return nil
+}
+
+func (p *Replay) prepareEvent() error {
+	r, rec := p.runtime, &p.rec
+	for _, lib := range r.libs.byName {
+		i := slices.IndexFunc(lib.callbacks, func(cb *callback) bool { return cb.name == rec.Name })
+		if i < 0 || len(rec.Keys) != 1 || rec.Event.Change >= trigger.Changes {
+			continue
+		}
+		cb := lib.callbacks[i]
+		e := &trigger.Event{Key: []byte(rec.Keys[0]), Change: rec.Event.Change, ID: []byte(rec.Event.ID), Due: rec.Event.Due,
+			Missed: rec.Event.Missed, Attempt: rec.Event.Attempt}
+		for _, arg := range rec.Args {
+			e.Args = append(e.Args, []byte(arg))
+		}
+		cb.DB = 0 // the replay has no other
+		p.source, p.do = lib.source, func(c *command.Ctx) error {
+			err := cb.Call(e)
+			if err == nil {
+				c.Reply.Status("OK")
+			}
+			return err
+		}
+		return nil
+	}
+	return errNoCode
 }
 
 // Run repeats the run as a debug session, and writes its reply to out. It returns an error unless the run fails as recorded.

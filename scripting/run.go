@@ -9,6 +9,7 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/cputime"
+	"github.com/evald/evald/internal/trigger"
 	"github.com/evald/evald/scripting/lua"
 )
 
@@ -364,13 +365,14 @@ type callee struct {
 	script     *script
 	command    bool // its args are all that follow the name, keys included
 	keys, args [][]byte
+	event      *trigger.Event // of a callback
 }
 
 // callee looks the running code up, so that runs which succeed need not note it.
 func (r *Runtime) callee() (c callee) {
 	u := &r.run
 	if u.callback != nil {
-		return callee{lib: u.callback.lib, keys: u.args[2:], args: r.callbacks.event.Args}
+		return callee{lib: u.callback.lib, keys: u.args[2:], args: r.callbacks.event.Args, event: r.callbacks.event.Event}
 	}
 	name := []byte(u.name)
 	if !u.function {

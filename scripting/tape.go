@@ -168,6 +168,31 @@ func (vm *interpreter) tapeDocuments(results []jsondoc.Value) {
 	}
 }
 
+// tapeDocument is tapeValue for a JSON value, which may be absent. It records the text, which has more than the Lua value.
+func (vm *interpreter) tapeDocument(c *lua.Call, call rawText, find func() jsondoc.Value) (doc jsondoc.Value) {
+	if !vm.taping() {
+		return find()
+	}
+	text := vm.tapeValue(c, call, func() lua.Value {
+		if doc = find(); !doc.Exists() {
+			return lua.Nil
+		}
+		text := doc.Excerpt(maxTapeBytes + 1)
+		if len(text) > maxTapeBytes {
+			vm.run.tape.fits(len(text)) // the tape ends here
+			return lua.Nil
+		}
+		return c.NewString(text)
+	})
+	if vm.run.tape.playing && text.IsString() {
+		var err error
+		if doc, err = jsondoc.Parse(slices.Clone(text.Bytes())); err != nil {
+			vm.state.Stop(errTapeInvalid)
+		}
+	}
+	return doc
+}
+
 // tapeModuleValue records the result of opening a key. A replay creates the value in its own keyspace.
 func (vm *interpreter) tapeModuleValue(c *lua.Call, k *frameKey, typ *dataType, m engine.ModuleValue,
 	err error) (engine.ModuleValue, error) {

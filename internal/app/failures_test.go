@@ -103,3 +103,10 @@ func TestLuaTestShowsFailuresOfSharedServer(t *testing.T) {
 		t.Error(out)
 	}
 }
+
+func TestTopLevelGlobalGetsAHint(t *testing.T) {
+	out := luaTest(t, "#!lua name=a\nlocal floor = math.floor\nredis.register_function('f', floor)", "test('t', function() end)")
+	if !strings.Contains(out, "a.lua:2:15") || !strings.Contains(out, "use redis.lua.math") {
+		t.Error(out)
+	}
+}

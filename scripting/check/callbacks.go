@@ -90,6 +90,9 @@ func (u *unit) registration(call *syntax.Call) (callback *syntax.Function) {
 		if callbackKind(call) == "Cron" && given["schedule"] == given["every"] {
 			u.report(call.Pos(), "arguments", "redis.register_cron needs either 'schedule' or 'every'")
 		}
+		if given["timezone"] && given["every"] {
+			u.report(call.Pos(), "arguments", "'timezone' needs a 'schedule'")
+		}
 	}
 	u.markUncalled(callback)
 	return callback
@@ -100,6 +103,9 @@ func (u *unit) option(name string, value syntax.Expr) {
 		if _, err := trigger.ParseSchedule(text(value)); err != nil {
 			u.report(value.Pos(), "arguments", "invalid schedule: "+err.Error())
 		}
+	}
+	if name == "timezone" {
+		u.zone(value)
 	}
 	if list, ok := syntax.Follow(value).(*syntax.Table); ok && name == "on" {
 		for _, f := range list.Fields {

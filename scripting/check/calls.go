@@ -37,6 +37,7 @@ func (u *unit) calls() {
 			u.command(call, flags, scans[call])
 		default:
 			u.arguments(call, name)
+			u.literals(call, name)
 			u.jsonCall(call, slices.Contains(flags, "no-writes"))
 		}
 		return true

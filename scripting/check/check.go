@@ -54,6 +54,7 @@ func Rules() map[string]string {
 		"keys":          "undeclared keys",
 		"header":        "keys and arguments missing from the function's header",
 		"header-syntax": "headers that the other tools cannot read",
+		mismatch:        "defaults and fractions that a header promises and the code does not deliver",
 		"scan":          "scans of the whole keyspace",
 		"compare":       "comparisons that are never true",
 		"condition":     "tests of replies that are always true",
@@ -68,7 +69,7 @@ func Rules() map[string]string {
 
 // Severity returns a rule's default severity: "error" or "warning".
 func Severity(rule string) string {
-	if slices.Contains([]string{"rollback", "header-syntax", "condition", "index", "forward"}, rule) {
+	if slices.Contains([]string{"rollback", "header-syntax", mismatch, "condition", "index", "forward"}, rule) {
 		return "warning"
 	}
 	return "error"
@@ -199,6 +200,7 @@ func (c *Checker) Source(kind Kind, source string) []Finding {
 	u.flow(u.tree.Main.Body)
 	u.calls()
 	u.findAssigned()
+	u.mismatches()
 	u.comparisons()
 	u.indexes()
 	u.conditions()

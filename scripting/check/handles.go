@@ -1,6 +1,6 @@
 package check
 
-// Misspelt fields and methods of a module's values, buffers, maps and arrays.
+// Misspelt fields and methods, and forbidden changes, of a module's values, buffers, maps and arrays.
 
 import (
 	"slices"
@@ -14,6 +14,7 @@ import (
 type handle struct {
 	class    string
 	declared *syntax.Table // of a Type or Value: the argument of module.type
+	stored   bool          // it is part of a key's value, and no scratch space
 }
 
 // handleFinder follows handles through constants, and into and out of the functions of the source.
@@ -43,6 +44,46 @@ func (u *unit) handles() {
 			h.checkName(n, h.of(n.X), text(n.Key), false)
 		case *syntax.Call:
 			h.checkName(n, h.of(n.Func), n.Method, true)
+			name := moduleField(n.Func)
+			if (name == "array" || name == "unpack" || n.Method == "array" && h.of(n.Func).class == "Buffer") && len(n.Args) > 0 {
+				h.oneOf(n.Args[0], types.ElementTypes()...)
+			}
+		}
+		return true
+	})
+	for _, f := range u.functions {
+		if f.callback != nil && slices.Contains(f.flags, "no-writes") {
+			h.checkReadOnly(f.callback)
+		}
+	}
+}
+
+// checkReadOnly reports the changes of stored values in the callback of a command with the flag no-writes. It leaves out the functions
+// that it calls, which may serve writing commands too.
+func (h handleFinder) checkReadOnly(f *syntax.Function) {
+	report := func(at syntax.Node, what string) {
+		h.report(at.Pos(), "command", what+" writes, and the command has the flag no-writes")
+	}
+	writing := map[string]string{"Value": "delete set_terms", "Map": "set delete delete_range", "Buffer": "resize write set move",
+		"Array": "fill copy sort add accumulate band bor bxor bandnot"}
+	syntax.WalkAll(f.Body, func(n syntax.Node) bool {
+		switch n := n.(type) {
+		case *syntax.Function:
+			return false
+		case *syntax.Assignment:
+			for _, target := range n.Targets {
+				if index, ok := target.(*syntax.Index); ok && h.of(index.X).stored {
+					report(index, "this assignment")
+				}
+			}
+		case *syntax.Call:
+			owner := h.of(n.Func)
+			if owner.stored && (slices.Contains(strings.Fields(writing[owner.class]), n.Method) || strings.HasPrefix(n.Method, "set_")) {
+				report(n, n.Method)
+			}
+			if index, ok := syntax.Follow(n.Func).(*syntax.Index); ok && text(index.Key) == "create" && h.of(index.X).class == "Type" {
+				report(n, "create")
+			}
 		}
 		return true
 	})
@@ -69,7 +110,7 @@ func (h handleFinder) noteArguments(call *syntax.Call) {
 		rdb := tableField(t, "rdb")
 		for _, callback := range []syntax.Expr{tableField(t, "upgrade"), tableField(rdb, "load"), tableField(rdb, "save")} {
 			if f := h.function(callback); f != nil && len(f.Params) > 0 {
-				h.given[f.Params[0]] = handle{"Value", t}
+				h.given[f.Params[0]] = handle{"Value", t, true}
 			}
 		}
 	}
@@ -116,9 +157,10 @@ func (h handleFinder) common(list []syntax.Expr) (found handle) {
 			continue
 		}
 		next := h.of(e)
-		if next.class == "" || found.class != "" && next != found {
+		if next.class == "" || found.class != "" && (next.class != found.class || next.declared != found.declared) {
 			return handle{}
 		}
+		next.stored = next.stored && (found.class == "" || found.stored)
 		found = next
 	}
 	return found
@@ -126,10 +168,12 @@ func (h handleFinder) common(list []syntax.Expr) (found handle) {
 
 func (h handleFinder) result(call *syntax.Call) handle {
 	if call.Method != "" {
-		return handle{class: types.ModuleResult(h.of(call.Func).class, call.Method)}
+		owner := h.of(call.Func)
+		class := types.ModuleResult(owner.class, call.Method)
+		return handle{class: class, stored: owner.stored && class != ""}
 	}
 	if t := declaredType(call); t != nil {
-		return handle{"Type", t}
+		return handle{class: "Type", declared: t}
 	}
 	if name := moduleField(call.Func); name == "check" && len(call.Args) > 0 {
 		return h.of(call.Args[0])
@@ -137,7 +181,8 @@ func (h handleFinder) result(call *syntax.Call) handle {
 		return handle{class: types.ModuleResult("Module", name)}
 	}
 	if index, ok := syntax.Follow(call.Func).(*syntax.Index); ok && h.of(index.X).class == "Type" {
-		return handle{types.ModuleResult("Type", text(index.Key)), h.of(index.X).declared}
+		class := types.ModuleResult("Type", text(index.Key))
+		return handle{class, h.of(index.X).declared, class != ""}
 	}
 	var results []syntax.Expr
 	if f := h.function(call.Func); f != nil {

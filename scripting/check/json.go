@@ -3,21 +3,24 @@ package check
 // This file checks the use of JSON documents: the table redis.json, and literal paths and values.
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/jsondoc"
 	"github.com/evald/evald/scripting/lua/syntax"
-	"github.com/evald/evald/scripting/types"
 )
 
-const jsonTable = "redis.json"
+const (
+	jsonTable   = "redis.json"
+	innerTables = "redis.json redis.int64 redis.date redis.crypto redis.base64 redis.lua"
+)
 
 // innerPath returns the name of a field of a table inside redis, such as redis.json.get, or "".
 func innerPath(e syntax.Expr) string {
 	if index, ok := syntax.Follow(e).(*syntax.Index); ok {
 		key, isText := index.Key.(*syntax.String)
-		if table := path(index.X); isText && (table == jsonTable || table == "redis.int64") {
+		if table := path(index.X); isText && slices.Contains(strings.Fields(innerTables), table) {
 			return table + "." + key.Value
 		}
 	}
@@ -26,11 +29,14 @@ func innerPath(e syntax.Expr) string {
 
 func (u *unit) innerField(index *syntax.Index) {
 	name := innerPath(index)
+	if table := standardPath(index.X); isLibrary(table) && text(index.Key) != "" {
+		name = table + "." + text(index.Key)
+	}
 	if name == "" || u.fields[name] || u.kind == Test {
 		return
 	}
 	var fields []string
-	for field := range types.Names() {
+	for field := range u.fields {
 		if strings.HasPrefix(field, path(index.X)+".") {
 			fields = append(fields, field)
 		}

@@ -56,7 +56,11 @@ func (u *unit) names() {
 			u.extension(g.Pos(), "the global server exists only in Valkey and evald: use redis")
 		}
 		if u.loading(g) && !types.Loading(g.Name) && u.globals[g.Name] {
-			u.report(g.Pos(), "undefined", "there is no "+g.Name+" while a library is loading: use it inside a function")
+			text := "there is no " + g.Name + " while a library is loading: use it inside a function"
+			if u.fields["redis.lua."+g.Name] {
+				text += ", or on evald write redis.lua." + g.Name
+			}
+			u.report(g.Pos(), "undefined", text)
 			continue
 		}
 		if u.exists(g.Name) || written[g.Name] || seen[g.Name] {

@@ -61,9 +61,11 @@ func (s *State) Freeze(roots ...Value) {
 	})
 }
 
-// reachable visits each object, and then what it refers to. It leaves out strings and the globals.
+// reachable visits each object, and then what it refers to. It leaves out strings, the globals and the iterators of
+// Lua's library, whose upvalues are constants.
 func (s *State) reachable(roots []Value, visit func(p unsafe.Pointer)) {
 	c := counter{s: s, seen: map[unsafe.Pointer]bool{unsafe.Pointer(s.globals): true}}
+	c.seen[s.Global("pairs").p], c.seen[s.Global("ipairs").p] = true, true
 	for _, v := range roots {
 		c.object(v.p)
 	}
@@ -111,6 +113,23 @@ func (s *State) restoreEnvironments() {
 	}
 	s.envs = nil
 }
+
+// SupplyMissing makes a table of NewProtected ask supply for the fields that it lacks. If that returns nil, reading is still an error.
+func (s *State) SupplyMissing(t *Table, supply func(name string) Value) {
+	m := newTable(s, 0, 1)
+	s.SetField(m, "__index", s.NewNative("__index", func(c *Call) int {
+		if name := c.Arg(2); name.IsString() {
+			if v := supply(name.Str()); !v.IsNil() {
+				return c.Return1(v)
+			}
+		}
+		return missingGlobal(c)
+	}))
+	m.readonly, t.meta = true, m
+}
+
+// RunAs runs another native in place of the running one, with its arguments. That native must have no upvalues.
+func (c *Call) RunAs(native Value) int { return native.native().fn(c) }
 
 // NewProtected returns a read-only table with the fields that fill sets. Reading an absent field is an error.
 func (s *State) NewProtected(fill func(t *Table)) *Table {

@@ -2,7 +2,10 @@ package lua
 
 // For a debugger, from inside a line hook: the call stack, local variables, and running code.
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // Frame is a Lua function on the call stack.
 type Frame struct {
@@ -50,6 +53,46 @@ func (f Frame) Locals(yield func(name string, v Value) bool) {
 		name := ci.cl.p.localName(n, pc)
 		if name == "" || !yield(name, f.t.stack[ci.base+n-1].clean()) {
 			return
+		}
+	}
+}
+
+// Function returns the function that is running in the frame.
+func (f Frame) Function() Value { return f.t.ci[f.ci].cl.value() }
+
+// Upvalues iterates over the variables of enclosing functions that a Lua function uses. Any other value has none.
+func (v Value) Upvalues(yield func(name string, v Value) bool) {
+	if v.n != tagFunction {
+		return
+	}
+	f := (*closure)(v.p)
+	for i, name := range f.p.upvals {
+		if !yield(name, f.upvalue(i).v.clean()) {
+			return
+		}
+	}
+}
+
+// Proto returns the code of the Lua function v.
+func (v Value) Proto() *Proto { return (*closure)(v.p).p }
+
+// DefinedIn reports whether v is a Lua function that stands directly in the code of p.
+func (v Value) DefinedIn(p *Proto) bool {
+	return v.n == tagFunction && slices.Contains(p.protos, (*closure)(v.p).p)
+}
+
+// FinalLocals gives the outermost local variables of a chunk to the results callback of the RunIn that has run it. It gives none
+// if the chunk has a return statement, which overwrites them.
+func (c *Call) FinalLocals(p *Proto, yield func(name string, v Value)) {
+	last := len(p.code) - 1
+	if slices.ContainsFunc(p.code[:last], func(i instruction) bool { return i.op() == opReturn }) {
+		return
+	}
+	register := c.base + 1
+	for _, v := range p.locals {
+		if int(v.endPC) == last {
+			yield(v.name, c.t.stack[register].clean())
+			register++
 		}
 	}
 }

@@ -29,7 +29,7 @@ func Loading(name string) bool {
 	switch name {
 	case "redis", "server", "redis.register_function", "redis.register_command", "redis.register_module",
 		"redis.register_trigger", "redis.register_timer", "redis.register_cron", "redis.register_consumer",
-		"redis.export", "redis.require", "redis.log", "redis.int64":
+		"redis.export", "redis.require", "redis.log", "redis.int64", "redis.date", "redis.crypto", "redis.base64", "redis.lua":
 		return true
 	}
 	return strings.HasPrefix(name, "redis.LOG_") || strings.HasPrefix(name, "redis.REDIS_VERSION")
@@ -41,6 +41,13 @@ func ModuleAPI() []string { return fields("module.lua", "Module") }
 // ModuleClass returns the methods of a module's class, such as Buffer.
 func ModuleClass(class string) []string {
 	return slices.DeleteFunc(fields("module.lua", class), func(name string) bool { return name[0] == '[' })
+}
+
+// ElementTypes returns the names of the types that the elements of a module's array can have.
+func ElementTypes() []string {
+	_, line, _ := strings.Cut(text("module.lua"), "---@alias redis.ElementType ")
+	line, _, _ = strings.Cut(line, "\n")
+	return strings.Split(strings.ReplaceAll(line, "'", ""), "|")
 }
 
 var moduleResult = regexp.MustCompile(`\): redis\.(Value|Buffer|Map|Array)([?, ]|$)`)
@@ -74,7 +81,7 @@ func Names() map[string]Name { return described() }
 
 var described = sync.OnceValue(func() map[string]Name {
 	names := map[string]Name{}
-	for _, file := range []string{"redis.lua", "evald.lua", "json.lua", "int64.lua", "libraries.lua"} {
+	for _, file := range []string{"redis.lua", "evald.lua", "json.lua", "int64.lua", "extras.lua", "libraries.lua"} {
 		source := text(file)
 		tree := syntax.ParseValid(source)
 		from := 0

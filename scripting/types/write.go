@@ -15,7 +15,8 @@ import (
 // libraries export. A library whose source is no Lua is left out.
 func Files(commands *command.Table, libraries []Library) map[string]string {
 	out := map[string]string{"commands.lua": describeCommands(commands)}
-	for _, name := range []string{"redis.lua", "evald.lua", "json.lua", "int64.lua", "libraries.lua", "module.lua", "triggers.lua", "tests.lua"} {
+	for _, name := range []string{"redis.lua", "evald.lua", "json.lua", "int64.lua", "extras.lua", "libraries.lua", "module.lua",
+		"triggers.lua", "tests.lua"} {
 		out[name] = text(name)
 	}
 	var overloads, exports strings.Builder

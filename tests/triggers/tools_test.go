@@ -98,3 +98,13 @@ test('fires', function() redis.call('SET', 'k', 1) expect(redis.call('GET', 'fir
 		t.Errorf("%v\n%s", err, out)
 	}
 }
+
+func TestDatesGuide(t *testing.T) {
+	page, err := os.ReadFile("../../docs/dates.md")
+	must(t, err)
+	blocks, l := strings.Split(string(page), "```"), newLab(t, false)
+	_, err = l.conn("").Do("FUNCTION", "LOAD", strings.TrimPrefix(blocks[1], "lua\n"))
+	must(t, err)
+	l.play(strings.NewReplacer("\n> ", "\n", "\nOK", "", "\n1) (integer) ", " => [", "\n2) \"", " ", "\"\n3) \"", " ", "\"\n", "]").Replace(blocks[3]))
+	l.play("advance 390h59m59s999ms\nGET {ann}:used => 1\nadvance 1ms\nGET {ann}:used => nil") // February in Tokyo
+}

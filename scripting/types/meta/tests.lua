@@ -18,8 +18,8 @@ function expectation.equals(value) end
 function expectation.matches(pattern) end
 
 ---Asserts that the value is a number from least to most.
----@param least number|int64
----@param most number|int64
+---@param least number|redis.Int64
+---@param most number|redis.Int64
 function expectation.between(least, most) end
 
 ---Asserts that the value is an error reply that contains this text.

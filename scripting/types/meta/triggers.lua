@@ -40,7 +40,8 @@
 ---@class redis.CronOptions
 ---@field name string unique in the server
 ---@field callback fun(e: redis.CronEvent): any
----@field schedule? string five fields, in UTC: '0 3 * * MON'
+---@field schedule? string five fields, as in '0 3 * * MON', or a name such as '@daily'
+---@field timezone? string of the schedule, such as 'Europe/Berlin'; default: 'UTC'
 ---@field every? integer ms, instead of schedule
 ---@field key? string default: the name
 ---@field retries? integer default: 6
