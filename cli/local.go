@@ -175,7 +175,8 @@ func (s *sharedServer) CallbackFailures(ctx context.Context) (list []luatest.Cal
 			n = f["dead_letters"].Integer()
 		}
 		s.failed[name] = n
-		if n > before[name] && slices.ContainsFunc(s.project.Libraries, func(l project.File) bool { return l.Name == f["library"].String() }) {
+		owns := func(l project.File) bool { return l.Name == f["library"].String() }
+		if n > before[name] && slices.ContainsFunc(s.project.Libraries, owns) {
 			list = append(list, luatest.CallbackFailure{Name: name, Error: f["last_error"].String()})
 		}
 	}

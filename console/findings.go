@@ -141,8 +141,8 @@ func (f *findings) quarantine(now *reading) {
 		}
 	}
 	if len(libraries) > 0 {
-		f.add(true, "library/"+libraries[0], "Quarantined at startup, so calls fail: library %s. Load it again; the server log has the reason.",
-			some(libraries))
+		f.add(true, "library/"+libraries[0],
+			"Quarantined at startup, so calls fail: library %s. Load it again; the server log has the reason.", some(libraries))
 	}
 	if n -= len(libraries); n > 0 {
 		f.add(false, "", "Quarantined at startup: %s (scripts, users or parameters). See the server log.", count(float64(n), "item"))
@@ -179,7 +179,8 @@ func (f *findings) callbacks(now *reading, names bool) {
 	if len(dead) == 1 {
 		view += "/" + dead[0]
 	}
-	add(true, "triggers", "Not running, because the library is quarantined: %s. Jobs wait, and writes to watched keys are refused.", quarantined)
+	add(true, "triggers", "Not running, because the library is quarantined: %s. Jobs wait, and writes to watched keys are refused.",
+		quarantined)
 	add(false, view, count(float64(letters), "dead letter")+" to retry or drop, from %s.", dead)
 	add(false, "triggers", "Paused: %s. Jobs wait, and triggers miss their events.", paused)
 	add(false, "triggers", "Behind schedule: %s.", lagging)

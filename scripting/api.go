@@ -43,7 +43,7 @@ func (r *Runtime) openRedis() {
 	s.SetField(t, "int64", lua.TableValue(r.int64API()))
 	s.SetField(t, "date", lua.TableValue(r.dateAPI()))
 	s.SetField(t, "crypto", lua.TableValue(r.cryptoAPI()))
-	s.SetField(t, "base64", lua.TableValue(r.natives([]lua.Function{{Name: "encode", Fn: base64Encode}, {Name: "decode", Fn: base64Decode}})))
+	s.SetField(t, "base64", lua.TableValue(r.base64API()))
 	s.SetField(t, "lua", lua.TableValue(r.standardAPI()))
 	r.setVersions(t)
 	s.Protect(t)

@@ -36,6 +36,10 @@ func (r *Runtime) cryptoAPI() *lua.Table {
 	})
 }
 
+func (r *Runtime) base64API() *lua.Table {
+	return r.natives([]lua.Function{{Name: "encode", Fn: base64Encode}, {Name: "decode", Fn: base64Decode}})
+}
+
 func digest(c *lua.Call, h hash.Hash, data []byte) []byte {
 	c.Steps(digestSteps)
 	for piece := range slices.Chunk(data, hashPiece) {

@@ -39,7 +39,8 @@ export function errorLog(name) {
     const items = groups.length ? groups.map(g => group(g, !name, opened)) : byCode(stats);
     const hidden = whole ? 0 : items.splice(firstGroups).length;
     const next = h('div', {}, items.length > 0 && h('ul', {class: 'plain errors'}, items),
-      hidden > 0 && h('p', {}, h('button', {onclick: () => attempt(result, () => { whole = true; return load(stats); })}, `Show ${hidden} older`)),
+      hidden > 0 && h('p', {}, h('button', {onclick: () => attempt(result, () => { whole = true; return load(stats); })},
+        `Show ${hidden} older`)),
       log instanceof Reply ? h('p', {class: 'soft'}, `The error log is not available: ${show(log.message)}`)
         : items.length === 0 && h('p', {class: 'empty'}, 'None.'));
     if (next.textContent !== shown) list.replaceChildren(next); // else the focus and the selection stay

@@ -43,7 +43,8 @@ function nextRun(r, now) {
 function registrations(action, now) {
   return [
     column('name', 'Name', r => r.library ? h('a', {href: link('functions', r.name)}, r.name) : r.name),
-    column('state', 'State', r => [h('span', {class: `tag ${r.state === 'active' ? '' : r.state === 'quarantined' ? 'bad' : 'warn'}`}, r.state), ' ',
+    column('state', 'State', r => [
+      h('span', {class: `tag ${r.state === 'active' ? '' : r.state === 'quarantined' ? 'bad' : 'warn'}`}, r.state), ' ',
       r.library && (r.state === 'paused' ? action('Resume', 'RESUME', r.name) : action('Pause', 'PAUSE', r.name))]),
     column('kind', 'Kind', r => [r.kind, ' ', h('code', {}, show(r.prefix || r.schedule))]),
     column('library', 'Library', r => r.library && h('a', {href: link('library', r.library)}, r.library)),
@@ -85,7 +86,8 @@ export function open(main, [name, after = '0']) {
     await load();
   })}, title);
   const list = table(/** @type {any} */ (name ? {columns: letters(action, name), empty: `No ${after === '0' ? '' : 'newer '}dead letters.`}
-    : {columns: registrations(action, () => now), rowClass: health, empty: 'No library has registered a trigger, timer, cron job or consumer.'}));
+    : {columns: registrations(action, () => now), rowClass: health,
+      empty: 'No library has registered a trigger, timer, cron job or consumer.'}));
   const load = async () => {
     if (!name) {
       const [time] = await run([['TIME']]);

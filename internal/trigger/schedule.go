@@ -85,11 +85,14 @@ func withoutDay7(field string) string {
 		if m == nil {
 			continue
 		}
-		first := max(slices.Index(strings.Fields("SUN MON TUE WED THU FRI SAT"), m[1]), slices.Index(strings.Fields("0 1 2 3 4 5 6 7"), m[1]))
+		first, err := strconv.Atoi(m[1])
+		if err != nil {
+			first = slices.Index(strings.Fields("SUN MON TUE WED THU FRI SAT"), m[1])
+		}
 		if m[1] == "" && m[2] == "7" {
 			first = 7
 		}
-		if first < 0 || first == 0 && m[2] == "SUN" {
+		if first < 0 || first > 7 || first == 0 && m[2] == "SUN" {
 			continue
 		}
 		step, _ := strconv.Atoi(m[3])

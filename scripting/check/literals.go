@@ -37,15 +37,14 @@ func (u *unit) literals(call *syntax.Call, name string) {
 	}
 	switch name {
 	case "redis.date.now", "redis.crypto.random_bytes", "math.random":
-		if u.kind == Library && (name != "math.random" || standardPath(call.Func) != "") && u.atTopLevel(call) {
+		if u.kind == Library && (name != "math.random" || standardPath(call.Func) != "") && u.atTopLevel(call.Func) {
 			u.report(call.Pos(), "undefined", name+" cannot be called while a library is loading: use it inside a function")
 		}
 	}
 }
 
-// atTopLevel reports whether a call stands outside of all functions.
-func (u *unit) atTopLevel(call *syntax.Call) bool {
-	e := call.Func
+// atTopLevel reports whether a name, or a field of one, stands outside of all functions of a library.
+func (u *unit) atTopLevel(e syntax.Expr) bool {
 	for {
 		index, ok := e.(*syntax.Index)
 		if !ok {

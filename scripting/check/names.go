@@ -80,7 +80,7 @@ func (u *unit) guard(cond syntax.Expr, body []syntax.Stat) {
 			u.guard(c.Y, body)
 		}
 	case *syntax.Index:
-		if n, ok := types.Names()[path(c)]; !ok || n.Redis || types.Loading(path(c)) {
+		if n, ok := types.Names()[path(c)]; !ok || n.Redis || types.Loading(path(c)) && u.atTopLevel(c) {
 			return // while it loads a library, Redis raises an error for a field that it lacks
 		}
 		u.named[c] = true

@@ -174,7 +174,7 @@ consumer{$, prefix = '', max_lag = 0} => max_lag must be
 cron{$} => either schedule or every
 cron{$, every = 1, schedule = '* * * * *'} => either schedule or every
 cron{$, every = 0.5} => every must be
-cron{$, schedule = '@daily'} => five fields
+cron{$, schedule = '0 0 *'} => five fields
 cron{$, schedule = '61 * * * *'} => above maximum
 cron{$, schedule = '0 0 30 2 *'} => no date`) {
 		code, want, _ := strings.Cut(strings.TrimSpace(line), " => ")

@@ -65,7 +65,8 @@ func TestReplayOfCallbacks(t *testing.T) {
 		{trigger, "e:old()", "ACL SETUSER u on +@all ~other\nTRIGGER OWNER a u\nSET k 1\nSET k 2 => -...", "No permissions to access a key"},
 		{"local t t = redis.register_timer{name = 'cb', callback = function(e) %s end} " +
 			"redis.register_function('f', function() t.after('k', 5, 'x') end)",
-			"error(e.args[1] .. e.due .. e.attempt .. t.after('k', 1) .. redis.call('INCR', 'n'))", "FCALL f 0\nadvance 2s", "x18000000000052"},
+			"error(e.args[1] .. e.due .. e.attempt .. t.after('k', 1) .. redis.call('INCR', 'n'))",
+			"FCALL f 0\nadvance 2s", "x18000000000052"},
 		{"redis.register_cron{name = 'cb', db = 3, every = 1000, callback = function(e) %s end}", "error(e.key .. e.due .. e.missed)",
 			"advance 1s", "cb18000000010000"},
 		{"redis.register_consumer{name = 'cb', prefix = 's', callback = function(e) %s end}", "error(e.id .. e.fields.a)",
@@ -97,7 +98,8 @@ end)
 local last = 'end'`)
 	must(t, err)
 	l.play("SCRIPT RECORD cb ON\nFCALL cb 0 => -...")
-	log, err := replay(t, l, "over 5", "p LIMIT", "p unused", "p calls", "p inner", "inspect shadowed .. last .. describe() .. unused.name", "p")
+	log, err := replay(t, l, "over 5", "p LIMIT", "p unused", "p calls", "p inner",
+		"inspect shadowed .. last .. describe() .. unused.name", "p")
 	const want = `<value> 5
 <value> {["name"]="xx"}
 <value> 1

@@ -105,6 +105,7 @@ func TestDatesGuide(t *testing.T) {
 	blocks, l := strings.Split(string(page), "```"), newLab(t, false)
 	_, err = l.conn("").Do("FUNCTION", "LOAD", strings.TrimPrefix(blocks[1], "lua\n"))
 	must(t, err)
-	l.play(strings.NewReplacer("\n> ", "\n", "\nOK", "", "\n1) (integer) ", " => [", "\n2) \"", " ", "\"\n3) \"", " ", "\"\n", "]").Replace(blocks[3]))
+	session := strings.NewReplacer("\n> ", "\n", "\nOK", "", "\n1) (integer) ", " => [", "\n2) \"", " ", "\"\n3) \"", " ", "\"\n", "]")
+	l.play(session.Replace(blocks[3]))
 	l.play("advance 390h59m59s999ms\nGET {ann}:used => 1\nadvance 1ms\nGET {ann}:used => nil") // February in Tokyo
 }
