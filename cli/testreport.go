@@ -110,7 +110,7 @@ func (r *report) fail(t luatest.Result) {
 	if t.Failure.Wanted != "" {
 		fmt.Fprintf(indent, "        got    %s\n        wanted %s\n", r.colour.Red(t.Failure.Got), r.colour.Green(t.Failure.Wanted))
 	}
-	for _, caller := range t.Failure.Callers {
+	for _, caller := range t.Failure.Callers() {
 		r.place(indent, caller)
 	}
 	if t.Failure.Cause != nil {

@@ -242,7 +242,8 @@ func (r *runner) failure(at site, text string) *Failure {
 	f := &Failure{Finding: r.place(at.line, text)}
 	for _, line := range slices.Compact(at.callers) {
 		if line != at.line {
-			f.Callers = append(f.Callers, r.place(line, "called from here"))
+			callers := append(f.Callers(), r.place(line, "called from here"))
+			f.callers = &callers
 		}
 	}
 	return f

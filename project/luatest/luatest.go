@@ -62,8 +62,16 @@ type Failure struct {
 	Got, Wanted     string // of a comparison, as Lua writes them; both may be ""
 	// Cause is the place in a function or script whose error it was, nil if there is none.
 	Cause *project.Finding
-	// Callers are the calls that led to a failure in a helper function, innermost first.
-	Callers []project.Finding
+
+	callers *[]project.Finding // a slice would keep programs from comparing failures
+}
+
+// Callers returns the calls that led to a failure in a helper function, innermost first.
+func (f *Failure) Callers() []project.Finding {
+	if f.callers == nil {
+		return nil
+	}
+	return *f.callers
 }
 
 // Run runs the tests of a project. The error is that of a server which cannot be used.
