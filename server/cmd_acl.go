@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine"
 	"github.com/evald/evald/server/acl"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/help"
@@ -181,13 +182,18 @@ func (ac *accounts) aclSetUser(x *command.Ctx) error {
 	parser := ac.parser()
 	u := parser.NewUser(name)
 	if old := ac.users[name]; old != nil {
-		u = old.Clone()
+		u, parser.Stored = old.Clone(), old.KeepsIndexList()
 	}
 	if err := parser.Apply(u, words); err != nil {
 		return command.Error("ERR " + err.Error())
 	}
 	if u.HasNewerRules() {
 		if err := ac.ks.RequireNewestFormat(); err != nil {
+			return err
+		}
+	}
+	if u.HasLatestRules() {
+		if err := ac.ks.RequireFormat(engine.ChunkedFormat); err != nil {
 			return err
 		}
 	}
@@ -378,7 +384,7 @@ func (ac *accounts) aclSave(x *command.Ctx) error {
 	if ac.config.ACLFile == "" {
 		return errNoACLFile
 	}
-	text := strings.Join(ac.users.Lines(), "\n") + "\n"
+	text := strings.Join(ac.users.StoredLines(), "\n") + "\n"
 	if err := config.WriteFile(ac.config.ACLFile, []byte(text)); err != nil {
 		ac.log.Warn("ACL SAVE failed", "file", ac.config.ACLFile, "error", err)
 		return command.Error("ERR There was an error trying to save the ACLs. " +

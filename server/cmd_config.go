@@ -208,7 +208,7 @@ func (ac *accounts) userLines() []string {
 			continue // a line would detach this node from later changes to the replicated user
 		}
 		line := "user " + config.Quote(name)
-		for rule := range strings.SplitSeq(ac.users[name].Rules(), " ") {
+		for rule := range strings.SplitSeq(ac.users[name].StoredRules(), " ") {
 			line += " " + config.Quote(rule)
 		}
 		lines = append(lines, line+"\n")

@@ -165,7 +165,7 @@ func (ac *accounts) Row(name []byte) ([]byte, bool) {
 	if found == nil || ac.inFile[found.Name] {
 		return nil, false
 	}
-	return []byte(found.Rules()), true
+	return []byte(found.StoredRules()), true
 }
 
 // LoadRow takes a user. If a rule is refused now, the user is off and has no rights until ACL SETUSER gives
@@ -184,7 +184,7 @@ func (ac *accounts) LoadRow(name, value []byte) error {
 // putStored gives a user the rules of a row. Their commands may belong to a library that is loaded later.
 func (ac *accounts) putStored(name, rules string) {
 	parser := ac.parser()
-	parser.AllowMissing = true
+	parser.AllowMissing, parser.Stored = true, true
 	next := parser.NewUser(name)
 	delete(ac.refused, name)
 	if err := parser.Apply(next, strings.Split(rules, " ")); err != nil {

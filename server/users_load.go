@@ -52,6 +52,7 @@ func (ac *accounts) loadUsers() error {
 // loadUserLines makes each user from its line alone. Every user starts without rights, the default user too.
 func (ac *accounts) loadUserLines() (bad error) {
 	parser := ac.parser()
+	parser.Stored = true
 	for _, v := range ac.lines {
 		u, words := parser.NewUser(v.Words[0]), v.Words[1:]
 		if ac.inFile[u.Name] {

@@ -69,6 +69,7 @@ func (cat *Catalog) Module() command.Module {
 	replicated("ft._dropindexifx", (*call).dropIndex, errUnknownIndex)
 	placement = command.OnAnyShard
 	add("ft._list", 1, command.ReadOnly, (*call).listIndexes, "O(N) for N indexes", "", "Lists the indexes.")
+	specs[len(specs)-1].Categories += " admin"
 	add("ft.explain", -3, command.ReadOnly, (*call).explain, "O(1)", "index query "+options, "Shows how a query is parsed.")
 	add("ft.dictdump", 2, command.ReadOnly, (*call).dictionaryDump, perWord, "dictionary", "Lists a spelling dictionary.")
 	placement = command.WithIndex

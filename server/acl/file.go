@@ -15,6 +15,7 @@ func (e *fileError) Error() string {
 // ParseFile returns the users of an aclfile, which has one "user" line for each. Any bad line refuses all
 // of it. The path is for the errors.
 func (p Parser) ParseFile(path, text string) (Users, error) {
+	p.Stored = true
 	users, wrong := Users{}, &fileError{}
 	for i, line := range strings.Split(strings.TrimPrefix(text, "\ufeff"), "\n") {
 		words := strings.Split(strings.Trim(line, " \t\r"), " ") // as Redis: the name between two spaces is empty
@@ -56,11 +57,16 @@ func (p Parser) applyLine(u *User, rules []string, where string, wrong *fileErro
 	}
 }
 
-// Lines returns the line of each user as ACL LIST shows it and an aclfile has it.
-func (us Users) Lines() []string {
+// Lines returns the line of each user as ACL LIST shows it.
+func (us Users) Lines() []string { return us.lines((*User).Rules) }
+
+// StoredLines returns the line of each user as an aclfile has it.
+func (us Users) StoredLines() []string { return us.lines((*User).StoredRules) }
+
+func (us Users) lines(rules func(*User) string) []string {
 	var lines []string
 	for _, name := range us.Names() {
-		lines = append(lines, "user "+name+" "+us[name].Rules())
+		lines = append(lines, "user "+name+" "+rules(us[name]))
 	}
 	return lines
 }

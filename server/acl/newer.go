@@ -19,6 +19,13 @@ func (u *User) HasNewerRules() bool {
 	return slices.ContainsFunc(u.selectors, func(sel *Selector) bool { return slices.ContainsFunc(sel.rules, isNewer) })
 }
 
+// HasLatestRules is HasNewerRules for release 0.2.0, which cannot deny a subcommand of a command that it lacks.
+func (u *User) HasLatestRules() bool {
+	return slices.ContainsFunc(u.selectors, func(sel *Selector) bool {
+		return slices.ContainsFunc(sel.rules, func(rule string) bool { return strings.HasPrefix(rule, "-ft.cursor|") })
+	})
+}
+
 func isNewer(rule string) bool {
 	name, list := rule[1:], strings.Fields(newer)
 	if category, ok := strings.CutPrefix(name, "@"); ok {

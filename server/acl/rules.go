@@ -13,6 +13,7 @@ type Parser struct {
 	Table        *command.Table
 	AllChannels  bool // a new user or selector may use every channel: the parameter acl-pubsub-default
 	AllowMissing bool // a rule may name a command of a function library that is not there yet
+	Stored       bool // the rules come from the store or a file; see stored.go
 }
 
 // ruleError is why a rule is refused.
@@ -201,6 +202,8 @@ func (p Parser) selectorRule(sel *Selector, rule string) error {
 		if !slices.Contains(sel.channels, rule[1:]) {
 			sel.channels = append(sel.channels, rule[1:])
 		}
+	case low == denyAdmin:
+		p.denyAdminRule(sel)
 	case (rule[0] == '+' || rule[0] == '-') && strings.HasPrefix(rule[1:], "@"):
 		name := strings.TrimPrefix(low[2:], libraryMark)
 		if !p.Table.HasCategory(name) && !Absent(rule[1:]) && !(p.AllowMissing && isMissing(p.Table, low[1:])) {
@@ -209,19 +212,24 @@ func (p Parser) selectorRule(sel *Selector, rule string) error {
 		if p.Table.IsLibraryCategory(name) {
 			low = low[:2] + libraryMark + name
 		}
-		sel.all = sel.all && (rule[0] == '+' || command.Category(name) != 0) // a library may add to the category
-		for _, spec := range p.Table.All() {
-			if matchesCategory(spec, name, rule[0] == '+') {
-				sel.set(spec, rule[0] == '+')
-			}
-		}
-		sel.addRule(low)
+		p.categoryRule(sel, low, name)
 	case rule[0] == '+' || rule[0] == '-':
 		return p.commandRule(sel, low)
 	default:
 		return errSyntax
 	}
 	return nil
+}
+
+// categoryRule applies a valid +@name or -@name.
+func (p Parser) categoryRule(sel *Selector, rule, name string) {
+	sel.all = sel.all && (rule[0] == '+' || command.Category(name) != 0) // a library may add to the category
+	for _, spec := range p.Table.All() {
+		if matchesCategory(spec, name, rule[0] == '+') {
+			sel.set(spec, rule[0] == '+')
+		}
+	}
+	sel.addRule(rule)
 }
 
 // keyRule adds ~pattern or %RW~pattern.

@@ -42,10 +42,12 @@ func TestSearch(t *testing.T) {
 	for name, test := range map[string]func(conn, *proctest.Process){
 		"guide": testSearchGuide, "permissions": testSearchPermissions, "concurrency": testSearchConcurrency,
 		"vectors": testSearchVectors,
+		"cursors": testSearchCursors,
 		"copies":  func(c conn, p *proctest.Process) { testSearchCopies(c, p, bin) },
 	} {
 		t.Run(name, func(t *testing.T) { test(serve(t, bin, "--dir", t.TempDir(), "--appendfsync", "no")) })
 	}
+	t.Run("index list", func(t *testing.T) { testIndexListPermission(t, bin) })
 	t.Run("failover", func(t *testing.T) { testSearchFailover(t, bin) })
 }
 
@@ -73,7 +75,7 @@ func testSearchPermissions(admin conn, p *proctest.Process) {
 	for _, rule := range []string{"~k:", "~k:1*", "~k:?", "%W~k:*", "~other:*", "~k[:*", `~k[:\]*`, "~k[:a-]*", "(~k:* +get)"} {
 		admin.want("OK", "ACL", "SETUSER", "u", "resetkeys", rule)
 		for _, line := range []string{"SEARCH alias *", "AGGREGATE i *", "INFO i", "TAGVALS i t", "SPELLCHECK i x", "DROPINDEX i",
-			"ALIASDEL alias", "ALTER i SCHEMA ADD x TAG", "CREATE all SCHEMA x TAG"} {
+			"HYBRID i SEARCH * VSIM @v x", "ALIASDEL alias", "ALTER i SCHEMA ADD x TAG", "CREATE all SCHEMA x TAG"} {
 			c.say("-NOPERM", "FT."+line)
 		}
 		c.lua("-NOPERM", "return redis.call('FT.SEARCH', 'i', '*')")
@@ -86,6 +88,96 @@ func testSearchPermissions(admin conn, p *proctest.Process) {
 	}
 	admin.say("OK", "ACL SETUSER u +@write")
 	c.say("-NOPERM", "FT.CONFIG SET TIMEOUT 1")
+}
+
+// openCursor returns a cursor whose next result is [n 1].
+func (c conn) openCursor(options ...string) string {
+	c.t.Helper()
+	got := c.do(append(strings.Fields("FT.AGGREGATE i * SORTBY 1 @n WITHCURSOR COUNT 1"), options...)...)
+	m := regexp.MustCompile(`\[n 0]] (\d+)]$`).FindStringSubmatch(got)
+	if m == nil {
+		c.t.Fatal("no cursor: ", got)
+	}
+	return m[1]
+}
+
+func testSearchCursors(admin conn, p *proctest.Process) {
+	admin.populate(1000)
+	admin.say("OK", createIndex)
+	admin.say("OK", "ACL SETUSER u on >p +@all ~k:*")
+	c, second := dial(admin.t, p.Addr), dial(admin.t, p.Addr)
+	c.say("OK", "AUTH u p")
+	second.say("OK", "AUTH u p")
+	id := c.openCursor()
+	read, page := "FT.CURSOR READ i "+id, func(n int) string { return "[[1000 [n " + strconv.Itoa(n) + "]] " + id + "]" }
+	admin.say("-Cursor not found", read)
+	admin.say("-Cursor does not exist", "FT.CURSOR DEL i "+id)
+	second.say(page(1), read)
+	admin.say("OK", "ACL SETUSER u resetkeys ~k:1*")
+	c.say("-NOPERM", read)
+	admin.say("OK", "ACL SETUSER u allkeys")
+	const script = "local page = redis.call('FT.CURSOR', 'READ', 'i', ARGV[1]) "
+	c.want("-undone", "EVAL", script+"redis.rollback('ERR undone')", "0", id)
+	c.want(page(2), "EVAL_RO", script+"return page", "0", id)
+
+	// The transaction reads a page, conflicts with the preempted script, and runs again after it.
+	admin.Send("EVAL", "redis.call('SET', 'busy', 1) redis.log(redis.LOG_WARNING, 'sp' .. 'ins') for i = 1, 5e7 do end", "0")
+	admin.Flush()
+	proctest.Await(c.t, "the script", func() bool { return strings.Contains(p.Log(), "spins") })
+	for _, line := range []string{"MULTI", read, "INCR busy", "EXEC"} {
+		c.Send(strings.Fields(line)...)
+	}
+	c.Flush()
+	for range 3 {
+		c.Receive()
+	}
+	if v, err := c.Receive(); v.String() != "["+page(3)+" 2]" {
+		c.t.Errorf("the transaction replied %v, %v", v, err)
+	}
+	c.say("OK", "FT.CURSOR DEL i "+id)
+
+	used := func() int {
+		n, _ := strconv.Atoi(regexp.MustCompile(`dataset.bytes (\d+)`).FindStringSubmatch(c.do("MEMORY", "STATS"))[1])
+		return n
+	}
+	before := used()
+	c.openCursor("MAXIDLE", "200")
+	proctest.Await(c.t, "idle cursors are freed", func() bool { return used() <= before })
+}
+
+// FT._LIST is in @admin, except for users from before it was, whose rules a file or the store has.
+func testIndexListPermission(t *testing.T, bin string) {
+	check := func(p *proctest.Process, wants map[string]string) {
+		t.Helper()
+		for user, want := range wants {
+			c := dial(t, p.Addr)
+			c.say("OK", "AUTH "+user+" x")
+			c.say(want, "FT._LIST")
+		}
+	}
+	const rules = " on nopass ~* +@all -@admin"
+	file := filepath.Join(t.TempDir(), "users.acl")
+	os.WriteFile(file, []byte("user old"+rules+"\nuser selector on nopass (+@search -@admin)\nuser none on nopass +get -@admin\n"), 0o600)
+	c, p := serve(t, bin, "--in-memory", "--set", "aclfile="+file)
+	c.say("OK", "ACL SETUSER old reset"+rules)
+	c.say("OK", "ACL SETUSER new"+rules+" (+@search -@admin)")
+	list := c.do("ACL", "LIST")
+	for _, line := range []string{"ACL SAVE", "ACL LOAD"} {
+		c.say("OK", line)
+		c.say(list, "ACL LIST")
+		check(p, map[string]string{"old": "[]", "selector": "[]", "none": "-NOPERM", "new": "-NOPERM"})
+	}
+
+	dir := t.TempDir()
+	c, p = serve(t, bin, "--dir", dir)
+	c.say("OK", "ACL SETUSER new"+rules)
+	c.say("OK", "ACL SETUSER kept"+rules+" +ft._list")
+	list = c.do("ACL", "LIST")
+	p.Kill()
+	c, p = serve(t, bin, "--dir", dir, "--set", "user=line"+rules)
+	check(p, map[string]string{"new": "-NOPERM", "kept": "[]", "line": "[]"})
+	c.say("1", "ACL DELUSER line")
+	c.say(list, "ACL LIST")
 }
 
 func testSearchConcurrency(c conn, p *proctest.Process) {
@@ -213,6 +305,11 @@ func testSearchFailover(t *testing.T, bin string) {
 		proctest.Await(t, "the follower's index", func() bool { return follower.do(query...) == want })
 	}
 	follows((old+1)%3, "[3 k:0 k:2 k:new]")
+	reader, proxied := dial(t, cluster.Addrs[(old+1)%3]), dial(t, cluster.Addrs[(old+2)%3])
+	reader.say("OK", "READONLY")
+	local, lost := reader.openCursor(), proxied.openCursor()
+	c.say("[[3000 [n 1]] "+lost+"]", "FT.CURSOR READ i "+lost)
+	reader.say("[[3000 [n 1]] "+local+"]", "FT.CURSOR READ i "+local)
 	c.say("0", "HSET k:2 n 9")
 	c.Send("EVAL", "redis.call('HSET', 'k:lost', 'n', 1) redis.call('FT.SEARCH', 'i', 'x') "+
 		"redis.log(redis.LOG_WARNING, 'in' .. 'dexed') while true do end", "0")
@@ -222,6 +319,7 @@ func testSearchFailover(t *testing.T, bin string) {
 
 	c = dial(t, cluster.Addrs[cluster.Leader(t)])
 	c.want("[2 k:0 k:new]", query...)
+	c.say("-Cursor not found", "FT.CURSOR READ i "+lost)
 	c.say("1", "DEL k:0")
 	cluster.Start(t, old)
 	cluster.AwaitWhole(t)

@@ -162,6 +162,12 @@ redis.register_function('arm', function(keys) return t.after(keys[1], 1000000) e
 	all("doc:1", "FT.SEARCH alias *")
 	all("num_docs 1", "FT.INFO ix")
 	app.want("NOPERM", "FT.SEARCH ix *")
+	last.want("1", "HSET {a}doc:2 n 6")
+	page, _ := first.Do(strings.Fields("FT.AGGREGATE alias * SORTBY 1 @n WITHCURSOR COUNT 1")...)
+	cursor := regexp.MustCompile(`\d{3,}`).FindString(page.String())
+	app.want("Cursor not found", "FT.CURSOR READ ix", cursor)
+	middle.want(`n 6`, "FT.CURSOR READ alias", cursor)
+	all("Cursor not found", "FT.CURSOR READ ix", cursor)
 	const query = `EVAL "return redis.call('FT.SEARCH', 'ix', '*')" 1`
 	last.want("doc:1", query, "a")
 	first.want("another shard", query, "b")
