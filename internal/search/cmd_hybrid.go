@@ -267,9 +267,13 @@ func (h *hybrid) fuse(nearest *query) (documents []*document) {
 // bestByText returns the hits of SEARCH, with their negated scores. A query without words scores 0.
 func (h *hybrid) bestByText() []hit {
 	matches, _ := h.run()
-	top, weight := h.bestHits(h.window, false), truth(h.root.hasText(true) || h.scorer == "DOCSCORE")
+	top := h.bestHits(h.window, false)
+	if h.scored {
+		h.newScorer(h.results).rank(h.results, top)
+		return top.sorted()
+	}
 	for d := range matches {
-		top.add(hit{document: d, number: -weight * h.score(d)})
+		top.add(hit{document: d, number: -truth(h.scorer == "DOCSCORE") * h.ix.score})
 	}
 	return top.sorted()
 }

@@ -53,7 +53,7 @@ func TestPunctuation(t *testing.T) {
 		HSET other t what c C:Usersbo`)
 	for _, dialect := range []string{"1", "2"} {
 		for _, query := range []string{"what's", "x=y", "x<y", "x>y", "x <= y", "x==y", "x!=y", "'x", "x'", "x @ y", "x$", "=x=", "(x=y)",
-			"@t:(what's)", "x=>{$weight: 2}", `@c:{"C:\Users\bo"}`, `@c:{"C:\\Users\\bo"}`, `@c:{C\:\Users\bo}`, `@c:{'D:\Übung'}`,
+			"@t:(what's) @t:(x'y)", "x=>{$weight: 2}", `@c:{"C:\Users\bo"}`, `@c:{"C:\\Users\\bo"}`, `@c:{C\:\Users\bo}`, `@c:{'D:\Übung'}`,
 			`@c:{a\-\é}`, `@c:{"C:\U"*}`} {
 			if got := flat(w.call("FT.SEARCH", "i", query, "NOCONTENT", "DIALECT", dialect)); got != "[1 k]" {
 				t.Errorf("%s in dialect %s: %s", query, dialect, got)

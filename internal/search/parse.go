@@ -101,7 +101,8 @@ func (p *parser) isSeparator() bool {
 	case '@', '$':
 		return after == "" || !inWord(after[0])
 	case '\'':
-		return p.dialect == 1 || p.afterQuoted() < 0
+		withinWord := p.at > 0 && inWord(p.text[p.at-1]) && after != "" && inWord(after[0])
+		return p.dialect == 1 || withinWord || p.afterQuoted() < 0
 	default:
 		return strings.IndexByte("!#&+,./<>?^`\x7f", c) >= 0
 	}

@@ -45,7 +45,9 @@ func (m *model) preempted(w *world) {
 		"FT.SEARCH;?;" + c.text + ";SORTBY;" + m.pick("n w t") + ";" + m.pick("ASC DESC") + ";LIMIT;0;3",
 		"FT.SEARCH;?;" + c.text + "=>[KNN 3 @v $v EF_RUNTIME 99 HYBRID_POLICY " + m.pick("BATCHES ADHOC_BF") + "]",
 		"FT.AGGREGATE;?;" + c.text + ";ADDSCORES;LOAD;3;__key;t;w;SORTBY;1;@__key",
-	}[m.IntN(4)], ";")
+		"FT.AGGREGATE;?;" + c.text + ";LOAD;*;SORTBY;1;@__key;WITHCURSOR;COUNT;9999",
+		"FT.SEARCH;?;" + c.text + ";HIGHLIGHT;RETURN;1;w",
+	}[m.IntN(6)], ";")
 	request[1] = m.pick("hash json")
 	request = append(request, "DIALECT", "2", "PARAMS", "4", "v", blob(1, 2), "s", "POLYGON((0 0,0 9,9 0,0 0))")
 
