@@ -32,7 +32,10 @@ def plain(value: Any) -> Any:
 
 
 def setup(sets: dict[str, Any], name: str, key_type: str, schema: str) -> Iterator[list[Any]]:
-    data = sets["compute_text_data_sets"](name, schema_type=schema) if name in sets["TEXT_DATASETS"] else sets["compute_data_sets"]()
+    if name in sets["TEXT_DATASETS"]:
+        data = sets["compute_text_data_sets"](name, schema_type=schema)
+    else:
+        data = sets["compute_data_sets"]()
     yield ["FLUSHALL"]
     for create in data[name][f"{key_type} creates"]:
         yield create.split()
