@@ -26,11 +26,12 @@ def serve(binary):
         s.bind(("127.0.0.1", 0))
         port = s.getsockname()[1]
     with tempfile.TemporaryDirectory() as directory:
-        command = [binary, "serve", "--port", str(port), "--dir", directory, "--appendfsync", "everysec"]
+        command = [binary, "serve", "--addr", f"127.0.0.1:{port}", "--dir", directory, "--appendfsync", "everysec"]
         process = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         try:
             client = redis.Redis(port=port)
-            for _ in range(100):
+            while True:
+                assert process.poll() is None, f"{binary} has not started"
                 with contextlib.suppress(redis.RedisError):
                     client.dbsize()
                     break
