@@ -111,10 +111,10 @@ func (c *termCache) entry(seed maphash.Seed, f *field, word string) *uint32 {
 	return &c.ids[(maphash.String(seed, word)+uint64(f.number))&uint64(len(c.ids)-1)]
 }
 
-// missed grows a cache that misses often, to at most eight entries for each term.
-func (c *termCache) missed(terms int) {
-	if c.misses++; c.misses > len(c.ids) && len(c.ids) < min(4*terms, maxCache) {
-		c.ids, c.misses = make([]uint32, 2*len(c.ids)), 0
+// grow enlarges a cache that misses often, to at most 16 entries for each term.
+func (c *termCache) grow(terms int) {
+	if c.misses > len(c.ids)/8 && len(c.ids) < min(4*terms, maxCache) {
+		c.ids, c.misses = make([]uint32, 4*len(c.ids)), 0
 	}
 }
 

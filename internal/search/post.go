@@ -58,12 +58,13 @@ func (ix *index) addValue(cell []uint32, d *document, f *field, s string) []uint
 			}
 		}
 	case f.kind == textField && (s != "" || !f.indexEmpty):
+		words := make([]string, 0, wordBatch)
 		for _, word := range tokens(s) {
-			if id := ix.postWord(d, f, word); id != 0 {
-				cell = append(cell, id)
-				ix.lengths[d.id]++
+			if words = append(words, word); len(words) == wordBatch {
+				cell, words = ix.postWords(cell, d, f, words), words[:0]
 			}
 		}
+		cell = ix.postWords(cell, d, f, words)
 	default:
 		cell = append(cell, ix.post(d, f, s))
 	}
@@ -94,22 +95,56 @@ func (ix *index) post(d *document, f *field, text string) uint32 {
 	return t.id
 }
 
-// postWord is post for a word of a text. It returns 0 for a stop word.
-func (ix *index) postWord(d *document, f *field, word string) uint32 {
-	cached := ix.recent.entry(ix.seed, f, word)
-	if id := *cached; id != 0 {
-		if t := ix.vocabulary.at(id); t.text == word && t.field == uint32(f.number) {
-			t.add(d.id)
-			return id
+const wordBatch = 32
+
+// postWords is post for up to wordBatch words of a text. It appends the ids of those that are not stop words.
+func (ix *index) postWords(cell []uint32, d *document, f *field, words []string) []uint32 {
+	var entries [wordBatch]*uint32
+	for i, word := range words {
+		entries[i] = ix.recent.entry(ix.seed, f, word)
+	}
+	ix.prefetch(entries[:len(words)])
+	for i, word := range words {
+		id := *entries[i]
+		if id != 0 && ix.vocabulary.at(id).text == word && ix.vocabulary.at(id).field == uint32(f.number) {
+			ix.vocabulary.at(id).add(d.id)
+		} else if ix.stopwords[word] {
+			continue
+		} else {
+			id = ix.post(d, f, word)
+			*entries[i] = id
+			ix.recent.misses++
+		}
+		cell = append(cell, id)
+		ix.lengths[d.id]++
+	}
+	ix.recent.grow(int(ix.vocabulary.last))
+	return cell
+}
+
+// prefetch loads what postWords will read, level by level, so that the CPU's cache misses overlap (BenchmarkText). The result only
+// keeps the loads in the code.
+//
+//go:noinline
+func (ix *index) prefetch(entries []*uint32) (sum uint32) {
+	terms := make([]*term, 0, wordBatch)
+	for _, id := range entries {
+		sum += *id
+	}
+	for _, id := range entries {
+		if *id != 0 {
+			terms = append(terms, ix.vocabulary.at(*id))
 		}
 	}
-	if ix.stopwords[word] {
-		return 0
+	for _, t := range terms {
+		sum += uint32(len(t.text)) + t.field
 	}
-	*cached = ix.post(d, f, word)
-	id := *cached
-	ix.recent.missed(int(ix.vocabulary.last))
-	return id
+	for _, t := range terms {
+		if t.text != "" && len(t.few) > 0 {
+			sum += uint32(t.text[0]) + t.few[len(t.few)-1]
+		}
+	}
+	return sum
 }
 
 func (ix *index) newTerm(f *field, text string) *term {

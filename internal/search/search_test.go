@@ -2,8 +2,10 @@ package search
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"runtime"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -310,4 +312,33 @@ func TestTimeoutCountsWork(t *testing.T) {
 	if got := query("1", 2000); !strings.Contains(got, "Timeout") {
 		t.Errorf("a long query: %.100s", got)
 	}
+}
+
+func BenchmarkText(b *testing.B) {
+	w, r := newWorld(b), rand.New(rand.NewPCG(1, 1))
+	zipf, words := rand.NewZipf(r, 1.0001, 10, 49_999), make([]string, 50_000)
+	for i := range words {
+		words[i] = strconv.FormatUint(1<<20+r.Uint64N(1<<40), 36) + "x"
+	}
+	text := func(n int) string {
+		list := make([]string, n)
+		for i := range list {
+			list[i] = words[zipf.Uint64()]
+		}
+		return strings.Join(list, " ")
+	}
+	for i := range 100_000 {
+		w.call("HSET", fmt.Sprint("k:", i), "title", text(5), "body", text(15+r.IntN(80)), "n", fmt.Sprint(i*7919%100_000))
+		w.ks.EncodeTurn(nil)
+	}
+	b.Run("build", func(b *testing.B) {
+		for b.Loop() {
+			w.play("FT._DROPINDEXIFX i\nFT.CREATE i SCHEMA title TEXT WEIGHT 2 body TEXT n NUMERIC SORTABLE\nFT.SEARCH i none TIMEOUT 0")
+		}
+	})
+	b.Run("or", func(b *testing.B) {
+		for b.Loop() {
+			w.call("FT.SEARCH", "i", strings.Join(words[:8], "|"))
+		}
+	})
 }
