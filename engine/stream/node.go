@@ -23,7 +23,7 @@ const (
 type node struct {
 	first  ID
 	lp     []byte
-	cursor int // offset of the entry whose row was read last, or 0; every change calls addCounts, which resets it
+	cursor int // offset of the entry that was read or deleted last, or 0; every change calls addCounts, which resets it
 }
 
 // entry describes one entry of a node.
@@ -221,8 +221,13 @@ func (n *node) setDeleted(e *entry, deleted bool) {
 		flags, d = e.flags|flagDeleted, 1
 	}
 	n.lp = listpack.SetInt(n.lp, e.at, flags) // before the counts: they may move it
+	before := len(n.lp)
 	n.addCounts(-d, d)
+	n.cursor = e.at + len(n.lp) - before // the commit asks for its row next
 }
+
+// resumes reports whether a search for id may begin at the cursor.
+func (n *node) resumes(id ID) bool { return n.cursor != 0 && !id.Less(n.entryAt(n.cursor, 0).id) }
 
 // insert adds an entry in front of the one at p (or at the end).
 func (n *node) insert(p int, id ID, pairs [][]byte) {

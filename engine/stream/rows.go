@@ -97,7 +97,7 @@ func (s *Stream) appendEntryRow(b []byte, id ID) (row []byte, ok bool) {
 	}
 	i := s.seek(id)
 	n := &s.nodes[i]
-	resume := n.cursor != 0 && !id.Less(n.entryAt(n.cursor, 0).id)
+	resume := n.resumes(id)
 	it := Iterator{s: s, start: id, end: id, i: i, rev: !resume && i == len(s.nodes)-1}
 	it.enter()
 	if resume {

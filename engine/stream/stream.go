@@ -192,7 +192,10 @@ func (s *Stream) find(id ID) (node int, e entry, ok bool) {
 	}
 	n := &s.nodes[i]
 	fields, p := n.master()
-	for p = skip(n.lp, p, fields+1); p < n.end(); p = n.after(&e) {
+	if p = skip(n.lp, p, fields+1); n.resumes(id) {
+		p = n.cursor
+	}
+	for ; p < n.end(); p = n.after(&e) {
 		e = n.entryAt(p, fields)
 		if !e.deleted() && !e.id.Less(id) {
 			return i, e, e.id == id
