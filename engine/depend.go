@@ -4,6 +4,7 @@ package engine
 // the keyspace.
 
 import (
+	"encoding/binary"
 	"math/bits"
 	"slices"
 
@@ -62,6 +63,8 @@ func (r *Reads) addKey(db *DB, key []byte, hash uint64) {
 	if r.TooMany {
 		return
 	}
+	word, bit := db.ks.prefixesRead.of(key)
+	*word |= bit
 	if r.List = append(r.List, Dependency(hash)); len(r.List)/2 > r.MaxKeys {
 		r.compact()
 	}
@@ -100,12 +103,27 @@ func (views ViewSet) each(f func(Dependency)) {
 	}
 }
 
-// announceUnit tells OnChange what the unit that is ending has changed.
+// prefixFilter has a bit for the first four bytes of every key that was ever recorded. Applications name their keys by kind, so
+// writes of other kinds need not be hashed (make bench-live).
+type prefixFilter [64]uint64
+
+func (f *prefixFilter) of(key []byte) (word *uint64, bit uint64) {
+	h := uint32(len(key))
+	if len(key) >= 4 {
+		h = binary.LittleEndian.Uint32(key) * 0x9e3779b1 >> 20
+	}
+	return &f[h/64%64], 1 << (h % 64)
+}
+
+// announceUnit tells OnChange what the unit that is ending has changed. It may leave out keys that no Reads have had.
 func (ks *Keyspace) announceUnit(u *unit) {
 	for i := u.first; i < ks.turn.touches.Len(); i++ {
 		switch t := ks.turn.touches.At(i); t.kind {
 		case touchEntry, touchModified, touchAside:
-			ks.OnChange(Dependency(ks.keyHash(t.db, ks.span(t.name))))
+			key := ks.span(t.name)
+			if word, bit := ks.prefixesRead.of(key); *word&bit != 0 {
+				ks.OnChange(Dependency(ks.keyHash(t.db, key)))
+			}
 		case touchFlush, touchSwap:
 			ks.OnChange(OnEverything)
 		}

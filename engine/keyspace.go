@@ -97,6 +97,8 @@ type Keyspace struct {
 	observer Observer  // nil while there is no view
 	prefixes prefixSet // of the keys that are never evicted
 
+	prefixesRead prefixFilter // see depend.go
+
 	// Preemption: see conflict.go.
 	suspended   []*Suspended // a stack: the last one resumes first
 	reads       []uint64     // key hashes that are yet to be added to the read set of the running unit

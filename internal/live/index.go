@@ -8,6 +8,10 @@ import "github.com/evald/evald/engine"
 // writes to a hot key cost nothing until its queries have run again.
 type index struct {
 	heads map[engine.Dependency]*edge
+	// filter is a Bloom filter of the keys of heads, and of some former ones. It fits the CPU's cache, so most writes skip the map
+	// (make bench-live).
+	filter   *[filterBits / 64]uint64
+	filtered int // keys added since the filter was rebuilt
 
 	running   *Query
 	meanwhile []engine.Dependency // what has changed during its run
@@ -22,6 +26,31 @@ type edge struct {
 	prev, next *edge
 }
 
+const filterBits = 1 << 19
+
+func (x *index) bit(d engine.Dependency) (word *uint64, mask uint64) {
+	return &x.filter[d%filterBits/64], 1<<(d%64) | 1<<(d>>58)
+}
+
+func (x *index) addToFilter(d engine.Dependency) {
+	if word, mask := x.bit(d); *word&mask != mask {
+		*word |= mask
+		x.filtered++
+	}
+}
+
+// pruneFilter drops the bits of former keys once these outnumber the others.
+func (x *index) pruneFilter() {
+	if x.filtered < 2*len(x.heads)+filterBits/64 {
+		return
+	}
+	clear(x.filter[:])
+	x.filtered = 0
+	for d := range x.heads {
+		x.addToFilter(d)
+	}
+}
+
 // maxMeanwhile is how many changes are collected during a run. After more, the query runs again.
 const maxMeanwhile = 1 << 16
 
@@ -29,6 +58,12 @@ const maxMeanwhile = 1 << 16
 func (t *Table) Changed(d engine.Dependency) {
 	if t.running != nil && len(t.meanwhile) < maxMeanwhile {
 		t.meanwhile = append(t.meanwhile, d)
+	}
+	if t.filter == nil {
+		return
+	}
+	if word, mask := t.bit(d); *word&mask != mask {
+		return
 	}
 	for e := t.heads[d]; e != nil; e = t.heads[d] {
 		t.markStale(e.query)
@@ -56,7 +91,9 @@ func (t *Table) link(q *Query, reads []engine.Dependency) {
 			e.next.prev = e
 		}
 		t.heads[d] = e
+		t.addToFilter(d)
 	}
+	t.pruneFilter()
 	stale := len(t.meanwhile) >= maxMeanwhile
 	for _, d := range t.meanwhile {
 		e := t.heads[d]

@@ -148,6 +148,25 @@ func TestChangeDuringRun(t *testing.T) {
 	}
 }
 
+func TestQueriesComeAndGo(t *testing.T) {
+	l := newLab()
+	l.watch("stays", 1)
+	passing := &Subscriber{Conn: l}
+	for i := range filterBits / 32 {
+		call, _ := Parse(fmt.Appendf(nil, `__live__:["passes",["key%d"]]`, i))
+		l.Subscribe(passing, Channel{Name: "replaces the one before"}, Scope{}, call)
+		l.Step()
+	}
+	if l.Len() != 2 || len(l.heads) != 3 || l.filtered > filterBits/64+6 {
+		t.Errorf("%d queries, %d lists and %d keys in the filter are left", l.Len(), len(l.heads), l.filtered)
+	}
+	l.write([]byte("k"))
+	l.now += second
+	if l.Step(); len(l.runs["stays"]) != 2 {
+		t.Errorf("%d runs, want 2", len(l.runs["stays"]))
+	}
+}
+
 func TestUnrelatedWritesDoNotAllocate(t *testing.T) {
 	l, key := newLab(), []byte("other")
 	l.watch("f", 100)

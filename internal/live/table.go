@@ -173,6 +173,7 @@ func (t *Table) Subscribe(to *Subscriber, ch Channel, s Scope, c Call) {
 	id := s.id(c)
 	if t.queries == nil {
 		t.queries, t.heads = map[string]*Query{}, map[engine.Dependency]*edge{}
+		t.filter, t.filtered = new([filterBits / 64]uint64), 0
 		t.ks.OnChange = t.Changed
 	}
 	q := t.queries[id]
@@ -212,7 +213,7 @@ func (t *Table) Unsubscribe(from *Subscriber, ch Channel) {
 	t.unschedule(q)
 	t.memory -= q.memory
 	if delete(t.queries, q.id); len(t.queries) == 0 {
-		t.queries, t.heads, t.ks.OnChange = nil, nil, nil
+		t.queries, t.heads, t.filter, t.ks.OnChange = nil, nil, nil, nil
 	}
 }
 

@@ -22,7 +22,7 @@ import (
 var (
 	binary   = flag.String("binary", "", "the executable to measure")
 	baseline = flag.String("baseline", "", "an executable without live queries, to compare with")
-	rounds   = flag.Int("rounds", 31, "rounds of each comparison")
+	rounds   = flag.Int("rounds", 201, "rounds of each comparison")
 	duration = flag.Duration("duration", 10*time.Second, "of each measurement of latency")
 )
 
@@ -78,14 +78,24 @@ func sendAll(t *testing.T, c net.Conn, batches [][]byte, depth int) {
 		c.Write(batch)
 		left := depth
 		readReplies(t, c, func(n int) bool { left -= n; return left > 0 })
+		if t.Failed() {
+			t.FailNow()
+		}
 	}
+}
+
+func cpuSeconds(t *testing.T, addr string) float64 {
+	text, err := proctest.Do(addr, "INFO", "cpu")
+	must(t, err)
+	cpu := reply.ParseInfo(text)
+	return cpu.Float("used_cpu_sys") + cpu.Float("used_cpu_user")
 }
 
 func boardKeys(i int) []string {
 	return []string{fmt.Sprintf("lb:{%d}", i), fmt.Sprintf("lb:{%d}:info", i)}
 }
 
-// TestCost compares the time of unrelated writes on servers that take turns.
+// TestCost compares the CPU time of unrelated writes on servers that take turns.
 func TestCost(t *testing.T) {
 	const depth, queries = 500, 10_000
 	names, addrs := []string{"no subscribers", "10,000 idle queries"}, []string{start(t, *binary, "--in-memory"), start(t, *binary, "--in-memory")}
@@ -98,22 +108,23 @@ func TestCost(t *testing.T) {
 		left := 2
 		readReplies(t, subscriber, func(n int) bool { left -= n; return left > 0 })
 	}
-	fmt.Printf("| command | server | ns per command, median | against no subscribers, median of rounds |\n|---|---|---|---|\n")
-	for _, line := range []string{"SET key:# value", "HSET hash:# field value", "FCALL rl_fixed 1 rl:# 1000000 3600000"} {
-		batches := make([][]byte, 400)
+	fmt.Printf("| command | server | CPU ns per command, median | against no subscribers, median of rounds |\n|---|---|---|---|\n")
+	// The second command is the worst case: its keys begin like those of the queries.
+	for _, line := range []string{"SET key:# value", "SET lb:{x#} value", "FCALL rl_fixed 1 rl:# 1000000 3600000 1"} {
+		batches := make([][]byte, 100)
 		for i := range len(batches) * depth {
 			batches[i/depth] = respclient.AppendCommand(batches[i/depth], strings.Fields(strings.Replace(line, "#", strconv.Itoa(i%50_000), 1))...)
 		}
 		if strings.HasPrefix(line, "FCALL") {
-			batches = batches[:100]
+			batches = batches[:10]
 		}
 		times, ratios := make([][]float64, len(addrs)), make([][]float64, len(addrs))
 		for round := range *rounds + 1 {
 			for k := range addrs {
 				i := (k + round) % len(addrs)
-				c, began := dial(t, addrs[i]), time.Now()
+				c, before := dial(t, addrs[i]), cpuSeconds(t, addrs[i])
 				sendAll(t, c, batches, depth)
-				times[i] = append(times[i], float64(time.Since(began))/float64(len(batches)*depth))
+				times[i] = append(times[i], 1e9*(cpuSeconds(t, addrs[i])-before)/float64(len(batches)*depth))
 				c.Close()
 			}
 			for i := range addrs {
@@ -122,7 +133,7 @@ func TestCost(t *testing.T) {
 		}
 		median := func(list []float64) float64 { return slices.Sorted(slices.Values(list[1:]))[*rounds/2] } // the first creates the keys
 		for i, name := range names {
-			fmt.Printf("| %s | %s | %.0f | %+.1f%% |\n", strings.Fields(line)[0], name, median(times[i]), 100*(median(ratios[i])-1))
+			fmt.Printf("| %s | %s | %.0f | %+.1f%% |\n", strings.Join(strings.Fields(line)[:2], " "), name, median(times[i]), 100*(median(ratios[i])-1))
 		}
 	}
 	after := info(t, addrs[1])
@@ -135,7 +146,8 @@ func TestCost(t *testing.T) {
 // TestLatency writes 10,000 scores a second. Each is the new best one and equals the write's number, so a message shows which writes it
 // includes. Every write counts for every subscriber: from its reply to the first message that includes it.
 func TestLatency(t *testing.T) {
-	fmt.Printf("| subscribers | appendfsync | writes/s | messages/s | p50 | p99 | p99.9 | p99 of a write's reply |\n%s|\n", strings.Repeat("|---", 8))
+	fmt.Printf("| subscribers | appendfsync | writes/s | messages/s | p50 | p99 | p99.9 | p99 of a write | server CPU |\n%s|\n",
+		strings.Repeat("|---", 9))
 	for _, subscribers := range []int{1, 1000} {
 		for _, policy := range []string{"everysec", "always"} {
 			t.Run(fmt.Sprint(subscribers, policy), func(t *testing.T) { measureLatency(t, subscribers, policy) })
@@ -195,6 +207,7 @@ func measureLatency(t *testing.T, subscribers int, policy string) {
 
 	sent, committed, first := make([]time.Duration, writes+1), make([]time.Duration, 1, writes+1), time.Since(began)
 	var replied atomic.Bool
+	cpu := cpuSeconds(t, addr)
 	done.Go(func() {
 		defer replied.Store(true)
 		readReplies(t, writer, func(n int) bool {
@@ -231,8 +244,8 @@ func measureLatency(t *testing.T, subscribers int, policy string) {
 		replies.add(committed[n] - sent[n])
 	}
 	seconds := (committed[writes] - first).Seconds()
-	fmt.Printf("| %d | %s | %.0f | %.0f | %s | %s | %s | %s |\n", subscribers, policy, float64(writes)/seconds, float64(messages)/seconds,
-		delays.at(0.5), delays.at(0.99), delays.at(0.999), replies.at(0.99))
+	fmt.Printf("| %d | %s | %.0f | %.0f | %s | %s | %s | %s | %.0f%% |\n", subscribers, policy, float64(writes)/seconds,
+		float64(messages)/seconds, delays.at(0.5), delays.at(0.99), delays.at(0.999), replies.at(0.99), 100*(cpuSeconds(t, addr)-cpu)/seconds)
 }
 
 // histogram counts durations in steps of 0.1 ms.
