@@ -115,8 +115,8 @@ func (q *query) byGraph(codes *ann.Query, set *roaring.Bitmap) *roaring.Bitmap {
 		return set
 	}
 	q.afford(valueSize * min(ef, size))
-	slots, ok := graph.Search(codes, ef, budget, func(owner uint32) bool { return q.ix.vocabulary.at(owner).in(set) },
-		func(compared int) { q.tick(compared * len(p.vector) / 2) })
+	accept := func(owner uint32) bool { return q.ix.current(set) || q.ix.vocabulary.at(owner).in(set) }
+	slots, ok := graph.Search(codes, ef, budget, accept, func(compared int) { q.tick(compared * len(p.vector) / 2) })
 	if !ok {
 		return set
 	}

@@ -342,3 +342,30 @@ func BenchmarkText(b *testing.B) {
 		}
 	})
 }
+
+func BenchmarkGraph(b *testing.B) {
+	w, r := newWorld(b), rand.New(rand.NewPCG(1, 1))
+	vector := func() string {
+		v, seed := make([]float32, 768), [16]float64{}
+		for i := range seed {
+			seed[i] = r.NormFloat64()
+		}
+		for i := range v {
+			v[i] = float32(seed[i%16] * float64(1+i%7))
+		}
+		return blob(v...)
+	}
+	w.play("FT.CREATE i SCHEMA v VECTOR HNSW 8 TYPE FLOAT32 DIM 768 DISTANCE_METRIC COSINE EF_CONSTRUCTION 50")
+	for i := range 20_000 {
+		w.call("HSET", fmt.Sprint(i), "v", vector())
+		w.ks.EncodeTurn(nil)
+	}
+	for w.cat.Behind() {
+		w.cat.Step(w.env.Nanotime, 0)
+	}
+	for w.cat.find("i").stores[0].vectors.Graph().Work() {
+	}
+	for b.Loop() {
+		w.call("FT.SEARCH", "i", "*=>[KNN 10 @v $v EF_RUNTIME 50]", "NOCONTENT", "PARAMS", "2", "v", vector())
+	}
+}

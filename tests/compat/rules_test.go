@@ -24,4 +24,15 @@ func TestRulesThatOldNodesRefuse(t *testing.T) {
 			t.Errorf("%s: want %v; see server/acl/newer.go", rule, newer)
 		}
 	}
+
+	known = promises(t, "server", []string{"8449c9f", "9d09ff5", "4a1e00f3"})
+	for _, spec := range parser.Table.All() {
+		name, u := spec.FullName(), parser.NewUser("u")
+		_, old := known["command "+name]
+		parent, _, isSub := strings.Cut(name, "|")
+		check(t, parser.Apply(u, []string{"-" + name}))
+		if want := !old && (isSub || !strings.Contains(parent, ".")); u.HasLatestRules() != want {
+			t.Errorf("-%s on 0.2.0: want %v; see server/acl/newer.go", name, want)
+		}
+	}
 }
