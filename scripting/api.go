@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/internal/luaextra"
 	"github.com/evald/evald/scripting/lua"
 )
 
@@ -43,7 +44,7 @@ func (r *Runtime) openRedis() {
 	s.SetField(t, "int64", lua.TableValue(r.int64API()))
 	s.SetField(t, "date", lua.TableValue(r.dateAPI()))
 	s.SetField(t, "crypto", lua.TableValue(r.cryptoAPI()))
-	s.SetField(t, "base64", lua.TableValue(r.base64API()))
+	s.SetField(t, "base64", lua.TableValue(r.natives(luaextra.Base64())))
 	s.SetField(t, "lua", lua.TableValue(r.standardAPI()))
 	r.setVersions(t)
 	s.Protect(t)

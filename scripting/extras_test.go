@@ -59,7 +59,7 @@ func TestExtras(t *testing.T) {
 
 func TestCryptoInPieces(t *testing.T) {
 	w, random := newWorld(t), rand.NewChaCha8([32]byte{})
-	for _, n := range []int{0, 1, 2, 3, 36<<10 - 1, 36 << 10, base64Piece + 1, hashPiece, 3*hashPiece + 2} {
+	for _, n := range []int{0, 1, 2, 3, 36<<10 - 1, 36 << 10, 48<<10 + 1, 64 << 10, 3*64<<10 + 2} {
 		data := make([]byte, n)
 		random.Read(data)
 		mac := hmac.New(sha256.New, data)
@@ -80,7 +80,7 @@ func TestExtrasAreCharged(t *testing.T) {
 	for _, call := range []string{"crypto.sha256(s)", "crypto.hmac('sha1', s, '')", "crypto.hmac('sha1', '', s)", "crypto.equal(s, s)",
 		"base64.encode(s)", "base64.decode(s)"} {
 		w.do("EVAL", "local s = ARGV[1] redis."+call, "0", strings.Repeat("A", 1<<20))
-		if steps := w.r.state.Steps(); steps < 1<<20/hashedPerStep {
+		if steps := w.r.state.Steps(); steps < 1<<20/8 {
 			t.Errorf("%s took %d steps", call, steps)
 		}
 	}

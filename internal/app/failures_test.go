@@ -69,6 +69,16 @@ func TestLuaTestShowsFailures(t *testing.T) {
 			expect(redis.call('INCRBY', 'n', n)).equals(n)
 			expect(redis.call('INCRBY', 'n', 0)).between(n, n + 1)
 			expect(redis.call('INCRBY', 'm', 1800000000000001)).equals(1800000000000001)`, ""},
+		"dates": {`local date = redis.date
+			local midnight = date.now()
+			expect(date.start_of(midnight, 'day')).equals(midnight)
+			clock.advance(1234)
+			expect(date.format(date.now(), '%T.%L', 'Asia/Tokyo')).equals('09:00:01.234')
+			expect(date.parse('1970-01-01 09:00', nil, 'Asia/Tokyo')).equals(0)`, ""},
+		"time in MULTI": {"redis.call('MULTI') redis.date.now()", "TIME has replied QUEUED"},
+		"tokens": {`expect(redis.crypto.hmac('sha256', 'Jefe', 'what do ya want for nothing?')).matches('^5bdcc146bf60754e')
+			expect(#redis.crypto.random_bytes(4, 'hex')).equals(8)
+			expect(redis.base64.encode('a')).equals('YQ==')`, ""},
 		"rounded literal": {"expect(redis.call('INCRBY', 'n', '9007199254740993')).equals(9007199254740993)", "which Lua has rounded"},
 	} {
 		out := luaTest(t, failingLibrary, "test('t', function()\n"+c.body+"\nend)")

@@ -27,8 +27,9 @@ func (r *runner) openAPI() {
 	integers := s.OpenInt64()
 	s.SetField(redis, "int64", lua.TableValue(integers))
 	s.Protect(integers)
+	r.openExtras(redis)
 	clock.SetMetatable(r.only("clock has advance"))
-	redis.SetMetatable(r.only("in a test redis has call, fcall, eval and watch"))
+	redis.SetMetatable(r.only("in a test redis has call, fcall, eval, watch, int64, date, crypto and base64"))
 	s.Protect(clock)
 	s.Protect(redis)
 }

@@ -1,4 +1,5 @@
-package scripting
+// Package luaextra has the functions of redis.date, redis.crypto and redis.base64 that need no server. Scripts and Lua tests share them.
+package luaextra
 
 // The table redis.date: instants in unix ms, as text and as periods of a time zone.
 
@@ -16,23 +17,15 @@ const (
 	maxDateFormat = 256
 )
 
-func (r *Runtime) dateAPI() *lua.Table {
-	// A recording has the results, because the replay may have another time zone database.
-	taped := func(name string, f func(*lua.Call) lua.Value) lua.Function {
-		call := rawText("redis.date." + name)
-		return lua.Function{Name: name, Fn: func(c *lua.Call) int {
-			c.Steps(dateSteps)
-			return c.Return1(r.tapeValue(c, call, func() lua.Value { return f(c) }))
-		}}
-	}
-	return r.natives([]lua.Function{
-		{Name: "now", Fn: r.inRun("date.now", (*Runtime).now)},
-		taped("format", dateFormat), taped("parse", dateParse), taped("start_of", dateStartOf),
-	})
+// A Varying function may give another result in another process, so a recording has to keep its result.
+type Varying struct {
+	Name   string
+	Result func(*lua.Call) lua.Value
 }
 
-func (r *Runtime) now(c *lua.Call) int {
-	return c.Return1(r.tapeValue(c, "redis.date.now", func() lua.Value { return lua.Number(float64(r.opt.KS.ShowTime() / 1000)) }))
+// Dates returns the functions of redis.date besides now. They vary with the time zone database.
+func Dates() []Varying {
+	return []Varying{{"format", dateFormat}, {"parse", dateParse}, {"start_of", dateStartOf}}
 }
 
 func checkInstant(c *lua.Call, i int) int64 {
@@ -65,6 +58,7 @@ func checkDateFormat(c *lua.Call, i int, parsing bool) string {
 
 // dateFormat is format(ms, format, zone).
 func dateFormat(c *lua.Call) lua.Value {
+	c.Steps(dateSteps)
 	var text [64]byte
 	ms, zone := checkInstant(c, 1), optZone(c, 3)
 	if !c.Has(2) {
@@ -75,6 +69,7 @@ func dateFormat(c *lua.Call) lua.Value {
 
 // dateParse is parse(text, format, zone).
 func dateParse(c *lua.Call) lua.Value {
+	c.Steps(dateSteps)
 	text, zone := c.CheckString(1), optZone(c, 3)
 	var ms int64
 	var ok bool
@@ -91,6 +86,7 @@ func dateParse(c *lua.Call) lua.Value {
 
 // dateStartOf is start_of(ms, unit, zone, n).
 func dateStartOf(c *lua.Call) lua.Value {
+	c.Steps(dateSteps)
 	const most = 4_000_000 // more days than the years 1 to 9999 have
 	ms, unit, zone, n := checkInstant(c, 1), c.CheckString(2), optZone(c, 3), 0.0
 	if c.Has(4) {

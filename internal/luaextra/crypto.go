@@ -1,4 +1,4 @@
-package scripting
+package luaextra
 
 // The tables redis.crypto and redis.base64. Long strings are processed in pieces, between which a run can be preempted or stopped.
 
@@ -22,22 +22,24 @@ const (
 	hashedPerStep  = 8
 	digestSteps    = 40 // to set up and finish a hash
 	maxRandomBytes = 64 << 10
+	hashPiece      = 64 << 10
 	base64Piece    = 48 << 10 // a multiple of 3 and 4
 )
 
-func (r *Runtime) cryptoAPI() *lua.Table {
-	return r.natives([]lua.Function{
+// Crypto returns the functions of redis.crypto besides random_bytes.
+func Crypto() []lua.Function {
+	return []lua.Function{
 		{Name: "sha256", Fn: func(c *lua.Call) int {
 			return c.Return1(encoded(c, digest(c, sha256.New(), c.CheckBytes(1)), 2, "hex"))
 		}},
 		{Name: "hmac", Fn: cryptoHMAC},
 		{Name: "equal", Fn: cryptoEqual},
-		{Name: "random_bytes", Fn: r.inRun("crypto.random_bytes", (*Runtime).randomBytes)},
-	})
+	}
 }
 
-func (r *Runtime) base64API() *lua.Table {
-	return r.natives([]lua.Function{{Name: "encode", Fn: base64Encode}, {Name: "decode", Fn: base64Decode}})
+// Base64 returns the functions of redis.base64.
+func Base64() []lua.Function {
+	return []lua.Function{{Name: "encode", Fn: base64Encode}, {Name: "decode", Fn: base64Decode}}
 }
 
 func digest(c *lua.Call, h hash.Hash, data []byte) []byte {
@@ -103,18 +105,16 @@ func cryptoEqual(c *lua.Call) int {
 	return c.Return1(lua.Bool(same == 1))
 }
 
-// randomBytes is random_bytes(n, encoding).
-func (r *Runtime) randomBytes(c *lua.Call) int {
+// RandomBytes is random_bytes(n, encoding).
+func RandomBytes(c *lua.Call) lua.Value {
 	n := c.CheckNumber(1)
 	if !(n >= 1 && n <= maxRandomBytes) || n != float64(int(n)) {
 		c.ArgError(1, "not an integer from 1 to 65536")
 	}
 	c.Steps(digestSteps + int(n)/2)
-	return c.Return1(r.tapeValue(c, "redis.crypto.random_bytes", func() lua.Value {
-		b := make([]byte, int(n))
-		rand.Read(b) // it never fails
-		return encoded(c, b, 2, "raw")
-	}))
+	b := make([]byte, int(n))
+	rand.Read(b) // it never fails
+	return encoded(c, b, 2, "raw")
 }
 
 // urlSafe reads the second argument of encode and decode.

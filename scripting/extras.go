@@ -1,0 +1,32 @@
+package scripting
+
+// The tables redis.date and redis.crypto: internal/luaextra, with the server's time and with recording.
+
+import (
+	"github.com/evald/evald/internal/luaextra"
+	"github.com/evald/evald/scripting/lua"
+)
+
+func (r *Runtime) dateAPI() *lua.Table {
+	list := []lua.Function{{Name: "now", Fn: r.inRun("date.now", (*Runtime).now)}}
+	for _, f := range luaextra.Dates() {
+		call := rawText("redis.date." + f.Name)
+		list = append(list, lua.Function{Name: f.Name, Fn: func(c *lua.Call) int {
+			return c.Return1(r.tapeValue(c, call, func() lua.Value { return f.Result(c) }))
+		}})
+	}
+	return r.natives(list)
+}
+
+func (r *Runtime) now(c *lua.Call) int {
+	return c.Return1(r.tapeValue(c, "redis.date.now", func() lua.Value { return lua.Number(float64(r.opt.KS.ShowTime() / 1000)) }))
+}
+
+func (r *Runtime) cryptoAPI() *lua.Table {
+	random := lua.Function{Name: "random_bytes", Fn: r.inRun("crypto.random_bytes", (*Runtime).randomBytes)}
+	return r.natives(append(luaextra.Crypto(), random))
+}
+
+func (r *Runtime) randomBytes(c *lua.Call) int {
+	return c.Return1(r.tapeValue(c, "redis.crypto.random_bytes", func() lua.Value { return luaextra.RandomBytes(c) }))
+}
