@@ -280,6 +280,10 @@ func measure(ctx context.Context, o Options, load workload, addr string, rate, r
 			return Result{}, err
 		}
 	}
+	failedBefore, err := s.callbackFailures()
+	if err != nil {
+		return Result{}, err
+	}
 	stop := d.watch(o.reporter(step))
 	before, err := s.usage(cmd[0].text)
 	if err == nil {
@@ -293,7 +297,12 @@ func measure(ctx context.Context, o Options, load workload, addr string, rate, r
 	if err != nil {
 		return Result{}, err
 	}
+	failed, err := s.callbackFailures()
+	if err != nil {
+		return Result{}, err
+	}
 	r := d.result(load.name)
+	r.CallbackErrors, r.CallbackError = failed.since(failedBefore)
 	r.ServerTime, r.CPU = after.since(before), max(0, after.cpu-before.cpu)/float64(r.Requests)
 	for i, h := range d.calls {
 		r.Detail.Calls = append(r.Detail.Calls, CallLatency{o.Calls[i].label(), latencyOf(h)})

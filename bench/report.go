@@ -84,6 +84,9 @@ type Result struct {
 	Errors         int    `json:"errors"` // error replies; they count in Requests and Stats
 	FirstError     string `json:"first_error,omitempty"`
 	GeneratorBound bool   `json:"generator_bound"` // the generator was the bottleneck
+	// These two describe the triggers, timers and consumers that failed during a round with Options.Libraries.
+	CallbackErrors int    `json:"callback_errors,omitempty"`
+	CallbackError  string `json:"callback_error,omitempty"` // one of them
 	// These four describe an open loop.
 	Rate   int     `json:"rate,omitempty"`            // target requests per second
 	Queued int     `json:"queued,omitempty"`          // requests that waited for a free connection

@@ -36,6 +36,7 @@ func warnings(rounds []Result) (list []Warning) {
 		stats = append(stats, r.Stats)
 		sum.Requests += r.Requests
 		sum.Errors += r.Errors
+		sum.CallbackErrors, sum.CallbackError = sum.CallbackErrors+r.CallbackErrors, cmp.Or(sum.CallbackError, r.CallbackError)
 		sum.Unsent += r.Unsent
 		sum.Queued += r.Queued
 		sum.Rate, sum.FirstError = r.Rate, cmp.Or(sum.FirstError, r.FirstError)
@@ -51,6 +52,10 @@ func warnings(rounds []Result) (list []Warning) {
 	if sum.Errors > 0 {
 		warn("error replies", "they count in throughput and latency",
 			"%d of %d replies are errors, the first: %s", sum.Errors, sum.Requests, reply.Harmless(sum.FirstError))
+	}
+	if sum.CallbackErrors > 0 {
+		warn("callbacks failed", "their writes were rolled back, so the server did less work than it would if they succeeded",
+			"%d time(s), such as %s", sum.CallbackErrors, reply.Harmless(sum.CallbackError))
 	}
 	if busy > 0 {
 		warn("the load generator was the bottleneck", "the server may be faster: give the generator its own core or machine",

@@ -1,6 +1,7 @@
 package triggers
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/evald/evald/bench"
@@ -28,4 +29,22 @@ TRIGGER LIST later => -ERR no such ...
 TRIGGER LIST fails => -ERR no such ...
 TRIGGER LIST tick => -ERR no such ...
 TRIGGER JOBS own 0 => [0 [[key k ...]]]`)
+}
+
+func TestBenchWarnsOfFailedCallbacks(t *testing.T) {
+	for body, fails := range map[string]bool{"error('no stock')": true, "": false} {
+		l := newLab(t, false)
+		r, err := bench.Run(t.Context(), bench.Options{Addrs: []string{l.server.Addr()}, Requests: 100, Clients: 1, Rounds: 2,
+			Calls: []bench.Call{{Args: []string{"FCALL", "hold", "1", "k%{seq}"}}}, Libraries: []bench.Library{{Name: "b", Source: `#!lua name=b
+local later = redis.register_timer{name = 'later', retries = 0, callback = function() ` + body + ` end}
+redis.register_function('hold', function(keys) return later.after(keys[1], 0) end)`}}})
+		must(t, err)
+		warnings := strings.Join(r.Warnings, "\n")
+		if strings.Contains(warnings, "callbacks failed") != fails || strings.Contains(warnings, "no stock") != fails {
+			t.Errorf("%q: warnings: %s", body, warnings)
+		}
+		if n := r.Results[1].CallbackErrors; n > 150 {
+			t.Errorf("the second round has %d failures, which include those of the first", n)
+		}
+	}
 }
