@@ -72,7 +72,8 @@ var word = regexp.MustCompile(`^(redis\.|server\.)?\w+`)
 // the place tells which command has failed, which the reader knows.
 var (
 	placeBefore = regexp.MustCompile(`(?s)^.*?\buser_(?:function|script):(\d+): (.*)$`)
-	placeBehind = regexp.MustCompile(`(?s)^(.*) script: ([^,]*), on @?user_(?:function|script):(\d+)\.(?: \(\w+ [^ ]+\))?$`)
+	placeBehind = regexp.MustCompile(`(?s)^(.*) script: ([^,]*), on @?user_(?:function|script):(\d+)\.` +
+		`(?: \(library (\w+)\))?(?: \(\w+ [^ ]+\))?$`)
 	callbackEnd = regexp.MustCompile(`(?s)^(.*) \((?:trigger|timer|cron|consumer) ([^ ]+)\)$`)
 	quoted      = regexp.MustCompile(`(?:near|variable|global|local|field|method|upvalue) '([^'\n]+)'`)
 )
@@ -99,6 +100,9 @@ func Locate(file, source, message string) (f Finding, function string, ok bool) 
 // Cause returns the place in the files that an error reply names, nil if it names none there. For an error that a callback has
 // returned, that is its registration.
 func Cause(files []File, reply string) *Finding {
+	if m := placeBehind.FindStringSubmatch(reply); m != nil && m[4] != "" {
+		return causeInRequired(files, m[1], m[2], m[3], m[4])
+	}
 	for _, file := range files {
 		cause, function, ok := Locate(file.Path, file.Source, reply)
 		if ok && (file.lineOfName(function) > 0 || file.SHA1() == function) {
@@ -106,6 +110,27 @@ func Cause(files []File, reply string) *Finding {
 		}
 		if m := callbackEnd.FindStringSubmatch(reply); !ok && m != nil && file.lineOfName(m[2]) > 0 {
 			return &Finding{File: file.Path, Line: file.lineOfName(m[2]), Text: m[1]}
+		}
+	}
+	return nil
+}
+
+// causeInRequired returns the place of an error that a required library has raised at a line. If the files lack that library, as
+// they do a bundled one, the place is the function that has failed.
+func causeInRequired(files []File, text, function, line, library string) *Finding {
+	if m := placeBefore.FindStringSubmatch(text); m != nil {
+		text = m[2]
+	}
+	for _, file := range files {
+		if LibraryName(file.Source) == library {
+			n, _ := strconv.Atoi(line)
+			cause := At(file.Path, file.Source, n, text)
+			return &cause
+		}
+	}
+	for _, file := range files {
+		if n := file.lineOfName(function); n > 0 || file.SHA1() == function {
+			return &Finding{File: file.Path, Line: n, Text: fmt.Sprintf("%s (library %s, line %s)", text, library, line)}
 		}
 	}
 	return nil

@@ -104,3 +104,21 @@ func TestNoFileIsSkippedForItsName(t *testing.T) {
 		t.Error("X_TEST.LUA would not run")
 	}
 }
+
+func TestCauseInRequiredLibrary(t *testing.T) {
+	files := []project.File{
+		{Path: "shop.lua", Source: "#!lua name=shop\nlocal money = redis.require('money')\nredis.register_function('pay', pay)"},
+		{Path: "money.lua", Source: "return 'a script of that name'"},
+		{Path: "lib/m.lua", Source: "#!lua name=money\n  error('no')"},
+	}
+	for reply, want := range map[string]string{
+		"ERR user_function:2: no script: pay, on @user_function:2. (library money)":             "lib/m.lua:2:3: no",
+		"ERR user_function:2: no script: pay, on @user_function:2. (library money) (timer pay)": "lib/m.lua:2:3: no",
+		"ERR no script: pay, on @user_function:70. (library lock)":                              "shop.lua:3: ERR no (library lock, line 70)",
+		"ERR no script: pay, on @user_function:2. (timer pay)":                                  "shop.lua:2:1: ERR no",
+	} {
+		if got := project.Cause(files, reply); got == nil || got.String() != want {
+			t.Errorf("%s: got %v, want %s", reply, got, want)
+		}
+	}
+}

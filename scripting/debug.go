@@ -8,6 +8,7 @@ package scripting
 import (
 	"bytes"
 	"crypto/sha1"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -249,15 +250,21 @@ func (d *session) newLine(c *lua.Call) int {
 	return 0
 }
 
-// atError stops at an error that is about to end the script.
+// atError stops at an error that is about to end the script. After a tail call into a required library, no frame of the script
+// is left, and it stops at the last line that has run.
 func (d *session) atError(c *lua.Call, err lua.Value) {
-	for _, f := range c.Frames() {
-		if f.Hooked && !d.ended {
-			d.line = f.Line
-			d.pause(c, "error: "+clip(d.dbg.thrownText(err), keptErrorText))
-			return
-		}
+	frames := c.Frames()
+	if d.ended || len(frames) == 0 {
+		return
 	}
+	reason := "error: " + clip(d.dbg.thrownText(err), keptErrorText)
+	if lib := d.dbg.host.libraryWith(frames[0].Function()); lib != nil && !frames[0].Hooked {
+		reason += " (library " + lib.name + ")"
+	}
+	if i := slices.IndexFunc(frames, func(f lua.Frame) bool { return f.Hooked }); i >= 0 {
+		d.line = frames[i].Line
+	}
+	d.pause(c, reason)
 }
 
 // pause waits at d.line until the user resumes the script.

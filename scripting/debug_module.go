@@ -1,6 +1,6 @@
 package scripting
 
-// How the debugger shows a module's values, buffers, maps and arrays.
+// How the debugger shows a module's values, buffers, maps and arrays, and a callback's event.
 
 import (
 	"fmt"
@@ -10,7 +10,7 @@ import (
 	"github.com/evald/evald/scripting/lua"
 )
 
-// handle writes the contents of a module's handle, and reports whether v is one.
+// handle writes the contents of a handle, and reports whether v is one.
 func (w *valueWriter) handle(v lua.Value) bool {
 	switch h := v.Host().(type) {
 	case *valueHandle:
@@ -29,10 +29,26 @@ func (w *valueWriter) handle(v lua.Value) bool {
 		if b, ok := w.peekBuffer(h.buffer); ok {
 			w.array(h, b)
 		}
+	case *event:
+		w.event(h)
 	default:
 		return false
 	}
 	return true
+}
+
+// event writes the fields that an event has without reading the key.
+func (w *valueWriter) event(e *event) {
+	separator := ""
+	w.text("event{")
+	for _, name := range []string{"key", "kind", "due", "missed", "attempt"} {
+		if v, ok := e.Field(e.cs.state.Intern(name)); ok {
+			w.text(separator + name + "=")
+			w.value(v, 0)
+			separator = "; "
+		}
+	}
+	w.text("}")
 }
 
 // peek is handles.live without errors: it writes why there is no value, and returns nil.

@@ -191,7 +191,7 @@ func (l *errorLog) describeStack(c callee, stack []lua.StackEntry) (entries []st
 		case c.lib != nil && c.lib.proto.Contains(e.Proto):
 			source, line = c.lib.name, cmp.Or(line, e.Line)
 		case e.Source == "@user_function":
-			source = l.libraryOf(e.Proto)
+			source = cmp.Or(l.libraryOf(e.Proto), "user_function")
 		}
 		entry := fmt.Sprintf("%s:%d", source, e.Line)
 		if e.Name != "" {
@@ -202,6 +202,7 @@ func (l *errorLog) describeStack(c callee, stack []lua.StackEntry) (entries []st
 	return entries, line
 }
 
+// libraryOf returns the name of the library that has some code, or "".
 func (l *errorLog) libraryOf(p *lua.Proto) string {
 	for _, lib := range l.bundled.libraries {
 		if lib.proto.Contains(p) {
@@ -213,7 +214,7 @@ func (l *errorLog) libraryOf(p *lua.Proto) string {
 			return lib.name
 		}
 	}
-	return "user_function"
+	return ""
 }
 
 // clip returns a copy of at most n bytes of a text, and says how many are missing.

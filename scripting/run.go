@@ -303,11 +303,18 @@ func (r *Runtime) settle(undo bool) {
 }
 
 // scriptError returns the reply for a run that ended with an error: the text, the script's name, and the
-// place.
+// place. All libraries have one chunk name, so the reply names the library if the place is in a required one.
 func (r *Runtime) scriptError(e *lua.Error) error {
 	msg := r.errorMessage(e)
 	if e.Trace.Line > 0 {
 		msg += " script: " + r.run.name + ", on " + e.Trace.Source + ":" + strconv.Itoa(e.Trace.Line) + "."
+	}
+	if stack := e.Stack(); len(stack) > 0 && stack[0].Source == "@user_function" {
+		if own := r.callee().lib; own == nil || !own.proto.Contains(stack[0].Proto) {
+			if name := r.errors.libraryOf(stack[0].Proto); name != "" {
+				msg += " (library " + name + ")"
+			}
+		}
 	}
 	return command.Error(oneLine(msg))
 }

@@ -57,7 +57,8 @@ export function errorLog(name) {
 function group(g, named, opened) {
   /** @type {(title: string, words: string[]) => unknown} */
   const row = (title, words) => words.length > 0 && [h('dt', {}, title), h('dd', {}, words.map(w => h('div', {}, h('code', {}, show(w)))))];
-  const place = [g.line ? `line ${g.line}` : 'returned', g.version && `version ${g.version}`, times(g.count), `last ${ago(g.last_ms / 1000)}`];
+  const line = g.line ? `line ${g.line}` : g.stack.length > 0 ? `at ${show(g.stack[0])}` : 'returned';
+  const place = [line, g.version && `version ${g.version}`, times(g.count), `last ${ago(g.last_ms / 1000)}`];
   return h('li', {}, h('p', {class: 'soft'}, named && [h('a', {href: link('functions', g.name)}, g.name), ', '], place.filter(Boolean).join(', ')),
     /** @type {any[]} */ (g.messages).map((text, i) => i % 2 === 0 && h('div', {class: 'message'}, h('code', {}, show(text)), h('small', {}, ` ${times(g.messages[i + 1])}`))),
     h('details', {open: opened.has(g.id), ontoggle: (/** @type {ToggleEvent} */ e) => e.newState === 'open' ? opened.add(g.id) : opened.delete(g.id)}, h('summary', {}, 'Last call'),

@@ -50,4 +50,13 @@ end)`)
 	if p.eval("(e => e.scrollHeight > e.clientHeight)(document.querySelector('.errors'))") != "false" {
 		t.Error("the error log is cut off")
 	}
+
+	for _, source := range []string{"#!lua name=money\nredis.export{cents = function() error('no') end}",
+		"#!lua name=till\nredis.register_function('price', function() return redis.require('money').cents() end)"} {
+		if _, err := s.client.Do("FUNCTION", "LOAD", source); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s.client.Do("FCALL", "price", "0")
+	p.sees("at money:2, version 1, once")
 }

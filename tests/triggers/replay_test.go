@@ -126,3 +126,45 @@ func TestCronZone(t *testing.T) {
 	l.play("TRIGGER LIST c => ...schedule @daily Asia/Tokyo...\nadvance 24h\nlog => [16T15]\n" +
 		load("America/New_York") + "advance 24h\nlog => [17T05]")
 }
+
+func TestErrorInRequiredLibrary(t *testing.T) {
+	l := newLab(t, false)
+	for _, source := range []string{
+		"#!lua name=money\nredis.export{cents = function(price) return price.amount * 100 end}\n" +
+			"redis.register_function('own', function() error('x') end)",
+		"#!lua name=a\nlocal money = redis.require('money')\n\nredis.register_function('pay', function() return money.cents({}) end)\n" +
+			"redis.register_trigger{name = 'cb', prefix = 'k', callback = function(e)\nreturn money.cents({tax = 7}) end}",
+	} {
+		_, err := l.conn("").Do("FUNCTION", "LOAD", source)
+		must(t, err)
+	}
+	l.play("SCRIPT RECORD cb ON")
+	for want, command := range map[string][]string{
+		"script: own, on @user_function:3.":                             {"FCALL", "own", "0"},
+		"script: pay, on @user_function:2. (library money)":             {"FCALL", "pay", "0"},
+		", on @user_function:2. (library money)":                        {"EVAL", "redis.require('money').cents({})", "0"},
+		"script: cb, on @user_function:2. (library money) (trigger cb)": {"SET", "k", "1"},
+	} {
+		if _, err := l.conn("").Do(command...); err == nil || !strings.HasSuffix(err.Error(), want) {
+			t.Errorf("%v: got %v, want ...%s", command, err, want)
+		}
+	}
+	log, err := replay(t, l, "amount", "p price")
+	for _, want := range []string{"* Stopped at 6, stop reason = error", "(library money)", `{["tax"]=7}`} {
+		if err != nil || !strings.Contains(log, want) {
+			t.Errorf("%v, want %s in\n%s", err, want, log)
+		}
+	}
+}
+
+func TestReplayShowsTheEvent(t *testing.T) {
+	l := newLab(t, false)
+	l.play(`load a
+  redis.register_cron{name = 'cb', every = 1000, key = 'k', callback = function(e) error('no') end}
+SCRIPT RECORD cb ON
+advance 1s`)
+	const want = `event{key="k"; due=1800000001000; missed=0; attempt=1}`
+	if log, err := replay(t, l, "no", "p e"); err != nil || !strings.Contains(log, want) {
+		t.Errorf("%v\n%s", err, log)
+	}
+}
