@@ -204,6 +204,7 @@ func (cat *Catalog) InvalidateSlots(changed func(slot int) bool) {
 	for _, ix := range cat.indexes {
 		if slot := ix.slot(); slot == AllSlots || changed(slot) {
 			ix.reset()
+			cat.cursors.closeIndex(ix.name)
 		}
 	}
 }

@@ -49,6 +49,7 @@ func TestCursorEnds(t *testing.T) {
 		"read":  func(w *world, id string) { w.play("FT.CURSOR READ i " + id + " COUNT 98 -> ~] 0]") },
 		"drop":  func(w *world, _ string) { w.play("FT.DROPINDEX i\n" + buildIndex) },
 		"Raft":  func(w *world, _ string) { w.cat.DropRow([]byte(indexRow + "i")); w.play(buildIndex) },
+		"move":  func(w *world, _ string) { w.cat.InvalidateSlots(func(int) bool { return true }) },
 		"sweep": func(w *world, _ string) { w.cat.ExpireCursors(w.nanos + 301e9) },
 		"idle": func(w *world, id string) {
 			for range 3 {
