@@ -194,7 +194,7 @@ func (sh *Shard) Cron() {
 		sh.leadAt = now + leadAfterFailover
 	case sh.leadAt == 0 || own == nil || !h.Group.Fresh():
 		sh.leadAt = max(sh.leadAt, now+leadAfterStart)
-	case now >= sh.leadAt && h.Indexes.Building() == 0: // or else queries would wait
+	case now >= sh.leadAt && h.Indexes.Building() == 0 && h.Indexes.Stopped() == 0: // or else queries would wait or fail
 		sh.leadAt = now + leadRetry
 		go links.AskToLead()
 	}
