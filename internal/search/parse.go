@@ -46,7 +46,6 @@ type node struct {
 
 	// Set by evaluation.
 	terms map[uint32]bool // of opText
-	df    float64         // of opText: documents with any of the terms
 	hits  *roaring.Bitmap // of a scored opAnd
 }
 

@@ -93,7 +93,18 @@ def row(name, ours, theirs, unit):
 
 
 def knn(index, vector, options=""):
-    return ["FT.SEARCH", index, f"*=>[KNN 10 @v $v {options}]", "NOCONTENT", "PARAMS", 2, "v", vector.tobytes(), "DIALECT", 2]
+    return [
+        "FT.SEARCH",
+        index,
+        f"*=>[KNN 10 @v $v {options}]",
+        "NOCONTENT",
+        "PARAMS",
+        2,
+        "v",
+        vector.tobytes(),
+        "DIALECT",
+        2,
+    ]
 
 
 def loop(port, request, stop):
@@ -121,14 +132,17 @@ def writer_during(client, name, request, prefix):
         reader.join()
         shares.append(len(times) / len(alone))
         tails.append(1000 * np.quantile(times, 0.99))
-    print(f"writer during {name}: {statistics.median(shares):.2f}x of its rate alone, p99 {statistics.median(tails):.2f} ms", flush=True)
+    share, tail = statistics.median(shares), statistics.median(tails)
+    print(f"writer during {name}: {share:.2f}x of its rate alone, p99 {tail:.2f} ms", flush=True)
 
 
 def vectors(binary):
     centers, projection = random.normal(size=(200, 32)), random.normal(size=(32, DIMENSIONS))
 
     def sample(n):
-        v = ((centers[random.integers(200, size=n)] + 0.6 * random.normal(size=(n, 32))) @ projection).astype(np.float32)
+        v = ((centers[random.integers(200, size=n)] + 0.6 * random.normal(size=(n, 32))) @ projection).astype(
+            np.float32
+        )
         return v / np.linalg.norm(v, axis=1, keepdims=True)
 
     data, queries = sample(VECTORS), sample(100)
@@ -143,7 +157,9 @@ def vectors(binary):
 
         def compare_graphs(name):
             truth = [scan(q) for q in queries]
-            times, found = alternate(queries, search("graph", "EF_RUNTIME 50"), lambda q: set(peer.knn_query(q, 10)[0][0].tolist()))
+            times, found = alternate(
+                queries, search("graph", "EF_RUNTIME 50"), lambda q: set(peer.knn_query(q, 10)[0][0].tolist())
+            )
             recalls = [sum(len(a & b) for a, b in zip(f, truth, strict=True)) / 10 / len(truth) for f in found]
             row(f"{name}, recall {recalls[0]:.3f} and {recalls[1]:.3f}", *times, "ms")
 
@@ -181,21 +197,39 @@ def text(binary, previous):
     stream = random.choice(len(words), 2 * DOCUMENTS * WORDS, p=weights / weights.sum())
     ends = np.cumsum(random.integers(WORDS // 3, WORDS * 5 // 3, size=DOCUMENTS + 1))
     documents = [
-        (f"d:{i}", {"title": " ".join(words[stream[a : a + 5]]), "body": " ".join(words[stream[a + 5 : b]]), "n": i * 7919 % DOCUMENTS})
+        (
+            f"d:{i}",
+            {
+                "title": " ".join(words[stream[a : a + 5]]),
+                "body": " ".join(words[stream[a + 5 : b]]),
+                "n": i * 7919 % DOCUMENTS,
+            },
+        )
         for i, (a, b) in enumerate(zip(ends, ends[1:], strict=False))
     ]
-    schema = "SCHEMA title TEXT WEIGHT 2 body TEXT n NUMERIC SORTABLE".split()
+    schema = ["SCHEMA", "title", "TEXT", "WEIGHT", "2", "body", "TEXT", "n", "NUMERIC", "SORTABLE"]
     with serve(binary) as client, serve(previous) as old:
         for c in client, old:
             load(c, documents)
         row("building the text index", build(client, "i", *schema), build(old, "i", *schema), "CPU s")
-        queries = {"a common word": [words[0]], "an OR of eight words": ["|".join(words[:8])], "* with SORTBY": ["*", "SORTBY", "n"]}
+        queries = {
+            "a common word": [words[0]],
+            "an OR of eight words": ["|".join(words[:8])],
+            "* with SORTBY": ["*", "SORTBY", "n"],
+        }
         for name, query in queries.items():
-            times, replies = alternate([query] * 11, *(lambda q, c=c: c.execute_command("FT.SEARCH", "i", *q) for c in (client, old)))
+            times, replies = alternate(
+                [query] * 11, *(lambda q, c=c: c.execute_command("FT.SEARCH", "i", *q) for c in (client, old))
+            )
             assert replies[0][0][0] == replies[1][0][0], "the totals differ"
             row(f"{name}, {replies[0][0][0]:,} hits", *times, "ms")
         writer_during(client, "the OR of eight words", ["FT.SEARCH", "i", *queries["an OR of eight words"]], "d:")
-        writer_during(client, "an aggregation", "FT.AGGREGATE i * LOAD 1 title GROUPBY 0 REDUCE COUNT_DISTINCT 1 @title".split(), "d:")
+        writer_during(
+            client,
+            "an aggregation",
+            ["FT.AGGREGATE", "i", "*", "LOAD", "1", "title", "GROUPBY", "0", "REDUCE", "COUNT_DISTINCT", "1", "@title"],
+            "d:",
+        )
 
 
 if __name__ == "__main__":
