@@ -6,6 +6,7 @@ import asyncio
 import os
 import sys
 import threading
+import traceback
 
 import redis
 import redis.asyncio
@@ -45,6 +46,7 @@ try:
     next(client.functions.leaderboard.watch_lb_top(**keys, count=0))
 except redis.ResponseError as error:
     say("error", error)
+threading.excepthook = lambda hook: say("died", repr(traceback.format_exception(*hook[:3])[-4:]))
 threading.Thread(target=board, daemon=True).start()
 threading.Thread(target=generated, daemon=True).start()
 asyncio.run(main())

@@ -10,9 +10,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -57,6 +59,11 @@ func startWatchers(t *testing.T, programs map[string][]string, mode, addr string
 	t.Cleanup(func() { rdb.Close() })
 	w := &watchers{t: t, nodes: nodes, want: map[string]string{}, got: map[string]string{},
 		board: client.NewBoard(client.New(rdb, client.Options{Prefix: "app"}), "größe", "top", client.BoardOptions{})}
+	programs = maps.Clone(programs)
+	maps.DeleteFunc(programs, func(_ string, args []string) bool { // redis-py 4.3 cannot reload its slots while a node is down
+		return mode == "cluster" && slices.Contains(args, "live.py") &&
+			command(t, ".", nil, args[0], "-c", "import redis; print(redis.VERSION[0])") == "4\n"
+	})
 	for names := range programs {
 		for name := range strings.FieldsSeq(names) {
 			w.want[name] = ""
@@ -138,7 +145,9 @@ func (w *watchers) survive(name string, fault func()) {
 			sent += int(reply.ParseInfo(info).Int("live_messages"))
 		}
 		if sent < len(w.want) {
-			return fmt.Errorf("%d of %d watchers have subscribed again", sent, len(w.want))
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			return fmt.Errorf("%d of %d watchers have subscribed again; they have printed %q", sent, len(w.want), w.got)
 		}
 		return nil
 	})
@@ -221,12 +230,10 @@ func TestWatch(t *testing.T) {
 		t.Run("Raft group, "+mode, func(t *testing.T) {
 			c := proctest.StartCluster(t, bin, 3)
 			w := startWatchers(t, programs, mode, c.Addrs[(c.Leader(t)+1)%3], c.Addrs)
-			w.survive("kill -9 of the leader", func() {
-				leader := c.Leader(t)
-				c.Nodes[leader].Kill()
-				c.Start(t, leader)
-				c.AwaitWhole(t)
-			})
+			leader := c.Leader(t)
+			w.survive("kill -9 of the leader", c.Nodes[leader].Kill)
+			c.Start(t, leader)
+			c.AwaitWhole(t)
 			w.survive("FAILOVER", func() {
 				if _, err := c.Do((c.Leader(t)+1)%3, "CLUSTER", "FAILOVER"); err != nil {
 					t.Fatal(err)

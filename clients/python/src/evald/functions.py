@@ -168,7 +168,11 @@ class AsyncEvaldSender:
         if not hasattr(type(client), "get_node_from_key"):
             return await client.execute_command(command, *words)
         # A RedisCluster does not retry on a named node. It does follow redirections, which must not count as resends.
-        await client.initialize()
+        try:
+            await client.initialize()
+        except IndexError:  # redis-py 7 keeps the old roles of known nodes, and so finds no primary after a failover
+            client.nodes_manager.nodes_cache.clear()
+            await client.initialize()
         node = client.get_node_from_key(words[2] if words[1] else "")
         return await client.execute_command(command.encode().decode(), *words, target_nodes=node)
 
@@ -373,7 +377,11 @@ class _LiveState:
         self.established, self.probed, self.heard = True, False, time.monotonic()
         if message["type"] != "message":
             return
-        body = json.loads(message["data"])
+        try:
+            body = json.loads(message["data"])
+            body["hash"]
+        except (ValueError, LookupError, TypeError):
+            raise _ResponseError("the message is not from a live query") from None
         if "error" in body:
             raise _ResponseError(re.sub("^ERR ", "", body["error"]))
         self.newest, self.delay = body, 0
@@ -388,9 +396,9 @@ class _LiveState:
 
     def retry_delay(self, error: Exception) -> float:
         """Returns the seconds until the next attempt, or raises the error."""
-        kind = type(error).__name__
-        lost = isinstance(error, (_ConnectionError, _TimeoutError, OSError)) or "Cluster" in kind or kind == "SlotNotCoveredError"
-        if not _is(_LIVE_RETRYABLE, error) and not (lost and self.established and kind != "AuthenticationError"):
+        # During a failover a cluster's driver raises errors of any type, such as IndexError.
+        refused = isinstance(error, _ResponseError) or type(error).__name__ == "AuthenticationError"
+        if not _is(_LIVE_RETRYABLE, error) and (refused or not self.established):
             raise error
         self.delay = min(max(2 * self.delay, 0.05), 1)
         return self.delay * (100 + secrets.randbelow(100)) / 200
