@@ -18,6 +18,10 @@ import (
 // liveSilence is the time without a message after which a subscription is probed, and after which an unanswered probe ends it.
 const liveSilence = 3 * time.Second
 
+// liveRedirects is how many MOVED replies without a value in between end the watch of a client that cannot follow them.
+// The first few may come from a former leader that a Sentinel still names.
+const liveRedirects = 5
+
 var (
 	liveRetryable   = regexp.MustCompile(`^(MOVED|TRYAGAIN|CLUSTERDOWN|MASTERDOWN|LOADING|BUSY Redis|ERR max number of) `)
 	liveUnsupported = regexp.MustCompile(`(?i)unknown subcommand|live-queries`)
@@ -42,6 +46,7 @@ type liveWatch struct {
 	channel, key string
 	newest       chan liveUpdate // holds one, which a newer one replaces
 	established  bool
+	redirects    int           // since the last value
 	delay        time.Duration // before the next attempt
 }
 
@@ -98,15 +103,20 @@ func (w *liveWatch) offer(u liveUpdate) {
 func (w *liveWatch) run(ctx context.Context) {
 	for {
 		err := w.listen(ctx)
+		cluster, routes := w.rdb.(interface{ ReloadState(context.Context) })
+		if !routes && strings.HasPrefix(err.Error(), "MOVED ") {
+			w.redirects++
+		}
 		var reply redis.Error
 		switch isReply := errors.As(err, &reply); {
 		case ctx.Err() != nil:
 			return
-		case isReply && !liveRetryable.MatchString(reply.Error()), !isReply && !w.established, errors.Is(err, redis.ErrClosed):
+		case isReply && !liveRetryable.MatchString(reply.Error()), !isReply && !w.established, errors.Is(err, redis.ErrClosed),
+			w.redirects == liveRedirects:
 			w.offer(liveUpdate{err: err})
 			return
 		}
-		if cluster, ok := w.rdb.(*redis.ClusterClient); ok {
+		if routes {
 			cluster.ReloadState(ctx)
 		}
 		w.delay = min(max(2*w.delay, 50*time.Millisecond), time.Second)
@@ -179,7 +189,7 @@ func (w *liveWatch) listen(ctx context.Context) error {
 				if u.err != nil {
 					return u.err
 				}
-				served, w.delay = true, 0
+				served, w.delay, w.redirects = true, 0, 0
 				w.offer(u)
 			}
 		}

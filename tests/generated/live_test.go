@@ -70,6 +70,12 @@ func startWatchers(t *testing.T, programs map[string][]string, mode, addr string
 		}
 	}
 	w.submit()
+	w.start(programs, mode, addr)
+	return w
+}
+
+func (w *watchers) start(programs map[string][]string, mode, addr string) {
+	t := w.t
 	for names, args := range programs {
 		cmd, stderr := proctest.Command(args[0], append(args[1:len(args):len(args)], mode, addr)...), new(bytes.Buffer)
 		if name, _, _ := strings.Cut(names, "-"); strings.HasPrefix(name, "py") {
@@ -88,7 +94,6 @@ func startWatchers(t *testing.T, programs map[string][]string, mode, addr string
 			}
 		})
 	}
-	return w
 }
 
 func (w *watchers) collect(out io.Reader) {
@@ -264,6 +269,24 @@ func TestWatch(t *testing.T) {
 		})
 		w.survive("kill -9 of the leader", func() { s.KillShard(t, s.LeaderAddr(t, 1-from)) })
 	})
+}
+
+// A client of one address cannot follow MOVED. The programs must not retry for ever.
+func TestWatchOnAnotherShard(t *testing.T) {
+	s := proctest.StartShards(t, proctest.Build(t), 2, 1)
+	other := s.Addr(0, 0)
+	if _, err := proctest.Do(other, "EXISTS", "größe"); err == nil {
+		other = s.Addr(1, 0)
+	}
+	w := &watchers{t: t, got: map[string]string{}}
+	w.start(watchPrograms(t), "plain", other)
+	for _, name := range []string{"go-error", "ts-error", "py0-error"} {
+		proctest.Await(t, name, func() bool {
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			return strings.Contains(w.got[name], fmt.Sprint(engine.Slot([]byte("größe")), " 127.0.0.1:"))
+		})
+	}
 }
 
 // Redis accepts the subscription and stays silent. The programs must not wait for ever.

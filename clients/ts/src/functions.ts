@@ -150,7 +150,10 @@ export type watchOptions = {
 export type updates<T> = globalThis.AsyncGenerator<T, void, undefined>;
 
 const liveSilence = 3000; // ms without a message after which a subscription is probed, and after which an unanswered probe ends it
+const liveRedirects = 5; // MOVED replies without a value in between that end the watch of a client that cannot follow them
 const liveRetryable = /^(MOVED|TRYAGAIN|CLUSTERDOWN|MASTERDOWN|LOADING|BUSY Redis|ERR max number of) /;
+
+const liveRoutes = (client: any): boolean => 'masters' in client || !!client.nodes;
 
 function slotOf(key: string): number {
   let crc = 0;
@@ -163,7 +166,7 @@ function slotOf(key: string): number {
 
 /** Returns the client of the server that has the key. A cluster's driver learns that from the call itself. */
 async function nodeFor(client: any, key: string, call: string[]): Promise<any> {
-  if (!('masters' in client) && !client.nodes) return client;
+  if (!liveRoutes(client)) return client;
   await send(client, call).catch((error) => {
     if (!isReply(error)) throw error;
   });
@@ -201,7 +204,7 @@ async function* follow(client: any, name: string, keys: string[], args: string[]
   const wellFormed = (word: string): string => host.Buffer.from(word).toString(); // as the drivers send it
   const named = keys.map((key) => wellFormed(`${('call' in client && client.options?.keyPrefix) || ''}${key}`));
   const channel = `__live__:${JSON.stringify([name, named, args.map(wellFormed)])}`;
-  let newest: any, failure: unknown, stopped = false, established = false, delay = 0;
+  let newest: any, failure: unknown, stopped = false, established = false, delay = 0, redirects = 0;
   let wake = () => {}, hangUp = () => {};
 
   /** Subscribes once, and resolves to the reason why that has ended. */
@@ -230,7 +233,7 @@ async function* follow(client: any, name: string, keys: string[], args: string[]
         const m = JSON.parse(text);
         established = true;
         if ('error' in m) return (liveRetryable.test(m.error) ? end : fail)(new host.Error(m.error));
-        [newest, served, silent, delay] = [m, true, 0, 0];
+        [newest, served, silent, delay, redirects] = [m, true, 0, 0, 0];
         wake();
       } catch (error) {
         fail(error);
@@ -248,6 +251,7 @@ async function* follow(client: any, name: string, keys: string[], args: string[]
     while (!stopped) {
       const error = await listen();
       if (isReply(error) ? !liveRetryable.test(error.message) : !established) failure ??= error;
+      if (!liveRoutes(client) && /^MOVED /.test(error?.message) && ++redirects === liveRedirects) failure ??= error;
       if (failure || stopped) return wake();
       delay = host.Math.min(host.Math.max(2 * delay, 50), 1000);
       await new Promise((resolve) => host.setTimeout(resolve, (delay * (1 + host.Math.random())) / 2));

@@ -343,6 +343,8 @@ def _command(name: str, keys: list[Any], args: list[Any], reads: bool) -> list[A
 
 
 _LIVE_SILENCE = 3  # seconds without a message after which a subscription is probed, and after which an unanswered probe ends it
+_LIVE_REDIRECTS = 5  # MOVED replies without a value in between that end the watch of a client that cannot follow them
+_LIVE_MOVED = re.compile(r"MovedError|ResponseError: MOVED ")
 _LIVE_RETRYABLE = re.compile(
     r"(Moved|TryAgain|ClusterDown|MasterDown|BusyLoading)Error|ResponseError: (MOVED|TRYAGAIN|CLUSTERDOWN|MASTERDOWN|LOADING|BUSY Redis) "
 )
@@ -366,10 +368,11 @@ def _live_value(value: Any) -> Any:
 class _LiveState:
     """What a watch knows, apart from its connection."""
 
-    def __init__(self, name: str, keys: list[bytes], args: list[bytes]) -> None:
+    def __init__(self, client: Any, name: str, keys: list[bytes], args: list[bytes]) -> None:
         self.channel = "__live__:" + json.dumps([name, [*map(_live_word, keys)], [*map(_live_word, args)]])
         self.newest: dict[str, Any] | None = None  # of the present connection
         self.seen = ""
+        self.routes, self.redirects = hasattr(type(client), "get_node_from_key"), 0
         self.established = self.probed = False
         self.heard = self.delay = 0.0
 
@@ -384,7 +387,7 @@ class _LiveState:
             raise _ResponseError("the message is not from a live query") from None
         if "error" in body:
             raise _ResponseError(re.sub("^ERR ", "", body["error"]))
-        self.newest, self.delay = body, 0
+        self.newest, self.delay, self.redirects = body, 0, 0
 
     def must_probe(self) -> bool:
         if time.monotonic() < self.heard + _LIVE_SILENCE:
@@ -400,6 +403,10 @@ class _LiveState:
         refused = isinstance(error, _ResponseError) or type(error).__name__ == "AuthenticationError"
         if not _is(_LIVE_RETRYABLE, error) and (refused or not self.established):
             raise error
+        if not self.routes and _is(_LIVE_MOVED, error):
+            self.redirects += 1
+            if self.redirects == _LIVE_REDIRECTS:
+                raise error
         self.delay = min(max(2 * self.delay, 0.05), 1)
         return self.delay * (100 + secrets.randbelow(100)) / 200
 
@@ -419,7 +426,7 @@ def _pubsub(sender: EvaldSender, name: str, keys: list[bytes], args: list[bytes]
 
 def _follow(sender: EvaldSender, name: str, keys: list[bytes], args: list[bytes]) -> _Generator[Any, None, None]:
     """Yields the replies of a live query. It subscribes again after a lost connection, a failover or a slot move."""
-    state = _LiveState(name, keys, args)
+    state = _LiveState(sender._client, name, keys, args)
     while True:
         pubsub = None
         try:
@@ -487,7 +494,7 @@ async def _pubsub_async(sender: AsyncEvaldSender, name: str, keys: list[bytes], 
 
 async def _follow_async(sender: AsyncEvaldSender, name: str, keys: list[bytes], args: list[bytes]) -> _AsyncGenerator[Any, None]:
     """Yields the replies of a live query. It subscribes again after a lost connection, a failover or a slot move."""
-    state = _LiveState(name, keys, args)
+    state = _LiveState(sender._client, name, keys, args)
     while True:
         pubsub = None
         try:
