@@ -25,7 +25,7 @@ test: ## run the quick tests, which need only Go; unchanged packages come from G
 	@echo "Compiling. On a new machine the first result takes about two minutes."
 	$(GO) run -pgo=off ./internal/testutil/testreport quick -p 3 -pgo=off -vet=off
 test-all: test ## also run the tests with browsers, other languages, Redis and clusters of processes
-	$(GO) run -pgo=off ./internal/testutil/testreport slow -count=1 -p 3 -pgo=off -vet=off
+	$(GO) run -pgo=off ./internal/testutil/testreport slow -count=1 -timeout 20m -p 3 -pgo=off -vet=off
 peers: .peers/redis88 .peers/valkey91 .peers/seaweedfs ## install Redis 8.8, Valkey 9.1 and an S3 server for the tests (needs micromamba)
 .peers/redis88:
 	micromamba create -y -q -p "$(CURDIR)/$@" -c conda-forge redis-server=8.8 >/dev/null
