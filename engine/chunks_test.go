@@ -147,3 +147,28 @@ func TestChunksGoWithTheirKey(t *testing.T) {
 		}
 	}
 }
+
+// A load takes the element rows singly or in bulk, depending on how many there are. Either way they replace those of the chunks.
+func TestCollectionOutgrowsItsChunks(t *testing.T) {
+	const n = 300
+	key := []byte("c")
+	for name, change := range collections() {
+		r := newReplicated(t)
+		for turn := range 6 {
+			r.turn(func(db *engine.DB) {
+				for i := range n {
+					change(db, key, turn*n+i, true)
+				}
+				change(db, key, turn, true)
+				change(db, key, 10+turn, false)
+			})
+			loaded := enginetest.New(3)
+			if err := r.stored.Load(loaded); err != nil || loaded.Digest() != r.leader.Digest() || loaded.Check() != nil {
+				t.Fatalf("%s, turn %d: the store differs: %v, %v", name, turn, err, loaded.Check())
+			}
+		}
+		if countRows(&r.stored, 'n') == 0 {
+			t.Errorf("%s: there are no chunks", name)
+		}
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/evald/evald/engine/dict"
 )
@@ -60,6 +61,21 @@ type Decoder struct {
 	obj    object       // nil: none
 	bulk   bulkObject   // obj, if it takes all its elements at once
 	blocks []dict.Entry // elements gathered for bulk
+
+	// A collection can outgrow the chunks that it was made with. Once its element rows are twice as many, it is emptied to take them in
+	// bulk, and gets the elements of its chunks back afterwards.
+	weighing bool        // it is not known yet whether they are
+	held     rowCopies // until then
+	older    rowCopies // the elements of the chunks
+}
+
+// rowCopies are copies of sub-keys and values.
+type rowCopies [][2][]byte
+
+func (r *rowCopies) add(sub, value []byte) bool {
+	both := slices.Concat(sub, value)
+	*r = append(*r, [2][]byte{both[:len(sub)], both[len(sub):]})
+	return true
 }
 
 // bulkObject is an object that can take all its elements at once. This is faster, because its tables are
@@ -191,6 +207,9 @@ func (d *Decoder) element(key, value []byte) error {
 }
 
 func (d *Decoder) put(sub, value []byte) error {
+	if d.weighing {
+		return d.weigh(sub, value)
+	}
 	if d.bulk == nil {
 		return d.obj.putElement(sub, value)
 	}
@@ -199,6 +218,23 @@ func (d *Decoder) put(sub, value []byte) error {
 		d.blocks = append(d.blocks, b)
 	}
 	return err
+}
+
+func (d *Decoder) weigh(sub, value []byte) error {
+	bulk := d.obj.(bulkObject)
+	b, err := bulk.newBlock(sub, value)
+	if err != nil {
+		return err
+	}
+	d.blocks = append(d.blocks, b)
+	if d.held.add(sub, value); len(d.held) > 2*d.obj.length() {
+		d.obj.elements(d.older.add)
+		for _, row := range d.older {
+			d.obj.dropElement(row[0])
+		}
+		d.bulk, d.weighing, d.held = bulk, false, nil
+	}
+	return nil
 }
 
 func (d *Decoder) beginObject(id uint64, place home, prefix byte) error {
@@ -219,6 +255,8 @@ func (d *Decoder) beginObject(id uint64, place home, prefix byte) error {
 	_, byScore := o.v.(*bigZSet) // the order of its chunks, which fill does not take
 	if o.v.length() == 0 && !(byScore && prefix == rowChunk) {
 		d.bulk, _ = o.v.(bulkObject)
+	} else if prefix == rowElement {
+		_, d.weighing = o.v.(bulkObject)
 	}
 	return nil
 }
@@ -227,10 +265,18 @@ func (d *Decoder) beginObject(id uint64, place home, prefix byte) error {
 func (d *Decoder) fill() {
 	if d.bulk != nil && len(d.blocks) > 0 {
 		d.bulk.fill(d.blocks)
-		clear(d.blocks)
-		d.blocks = d.blocks[:0]
 	}
-	d.bulk = nil
+	// putElement accepts these rows: newBlock has, or the object has made them.
+	for _, row := range d.held {
+		_ = d.obj.putElement(row[0], row[1])
+	}
+	for _, row := range d.older {
+		if _, replaced := d.obj.element(nil, row[0]); !replaced {
+			_ = d.obj.putElement(row[0], row[1])
+		}
+	}
+	clear(d.blocks)
+	d.blocks, d.bulk, d.weighing, d.held, d.older = d.blocks[:0], nil, false, nil, nil
 }
 
 func (d *Decoder) endObject() {
