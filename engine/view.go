@@ -75,6 +75,9 @@ func (ks *Keyspace) ReadSnapshot(views ViewSet) {
 	ks.unit.viewsKept |= views
 }
 
+// ReadsSnapshot reports whether the running unit has called ReadSnapshot.
+func (ks *Keyspace) ReadsSnapshot() bool { return ks.unit.viewsKept != 0 }
+
 // keptViews returns the views of which preempted units read snapshots.
 func (ks *Keyspace) keptViews() (views ViewSet) {
 	for _, a := range ks.suspended {

@@ -1,6 +1,8 @@
 package server
 
 import (
+	"time"
+
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/scripting"
@@ -66,11 +68,11 @@ func (s *Server) offload(work func()) bool {
 
 // preemptUnit runs turn if other clients wait, or do so within wait ms. No script is running. It can raise engine.Conflict.
 func (s *Server) preemptUnit(now int64, wait int, turn func()) {
-	r, after := &s.running.yielding, s.scripts.Limits.AsideAfter
+	r := &s.running.yielding
 	if s.ending.stopped {
 		panic(engine.Conflict{}) // nobody will get the reply
 	}
-	r.next = now + min(after, scripting.Quantum(0))
+	r.next = now + s.quantum(0)
 	if !s.othersWait(wait, false) {
 		return
 	}
@@ -97,10 +99,21 @@ func (s *Server) preemptUnit(now int64, wait int, turn func()) {
 	back := s.env.Nanotime()
 	s.env.Away = away + back - now // the pauses of others lie within this one
 	s.env.Mark = 0
-	s.running.yielding = yielding{unit: s.running.units + 1, next: back + min(after, scripting.Quantum(back-now))}
+	s.running.yielding = yielding{unit: s.running.units + 1, next: back + s.quantum(back-now)}
 	if s.ending.stopped || c.flags&closed != 0 && !s.ks.UnitTouched() {
 		panic(engine.Conflict{}) // nobody will get the reply
 	}
+}
+
+// snapshotQuantum is short, because no writer waits for the end of a query that reads a snapshot (make bench-queries).
+const snapshotQuantum = int64(25 * time.Microsecond)
+
+// quantum returns how long the running command continues after a pause of so many ns.
+func (s *Server) quantum(pause int64) int64 {
+	if s.ks.ReadsSnapshot() {
+		return min(s.scripts.Limits.AsideAfter, max(pause, snapshotQuantum))
+	}
+	return min(s.scripts.Limits.AsideAfter, scripting.Quantum(pause))
 }
 
 // mayPreempt reports whether a client's own command is running. Those inside transactions are not preempted.

@@ -175,7 +175,7 @@ func (s *scorer) zeros() (out []float64) {
 
 func (s *scorer) evaluate(n *node) []float64 {
 	out := s.zeros()
-	s.tick(len(out))
+	s.tick(4 * len(out))
 	switch {
 	case n.op == opText && s.leaves[n] != nil:
 		s.evaluateLeaf(out, s.leaves[n])
@@ -217,6 +217,7 @@ func (s *scorer) evaluateLeaf(out []float64, leaf *scoredLeaf) {
 		for j, count := range s.count(g) {
 			tf[j] += g.weight * float64(count)
 		}
+		s.tick(4 * len(tf))
 		switch {
 		case i+1 < len(leaf.groups) && leaf.groups[i+1].exact == g.exact:
 		case strings.HasPrefix(s.scorer, "BM25"):
@@ -286,7 +287,7 @@ func (s *scorer) locate(subset *roaring.Bitmap, use func(positions []uint32)) {
 			batch[i] = uint32(at)
 		}
 		use(batch[:n])
-		s.tick(4 * n)
+		s.tick(8 * n)
 	}
 }
 
@@ -318,7 +319,7 @@ func (q *query) maxFrequency(d *document) int {
 }
 
 // maxPart is how many documents are scored at once, which bounds the time between two yield points.
-const maxPart = 1 << 14
+const maxPart = 1 << 13
 
 // each passes the documents of a set of matches with their sums.
 func (s *scorer) each(set *roaring.Bitmap, use func(id uint32, sum float64)) {
@@ -333,7 +334,9 @@ func (s *scorer) each(set *roaring.Bitmap, use func(id uint32, sum float64)) {
 		}
 		ids, sums := s.scores(part)
 		for i, id := range ids {
-			use(id, sums[i])
+			if use(id, sums[i]); i%1024 == 0 {
+				s.tick(4096)
+			}
 		}
 	}
 }
