@@ -64,7 +64,7 @@ type Decoder struct {
 
 	// A collection can outgrow the chunks that it was made with. Once its element rows are twice as many, it is emptied to take them in
 	// bulk, and gets the elements of its chunks back afterwards.
-	weighing bool        // it is not known yet whether they are
+	weighing bool      // it is not known yet whether they are
 	held     rowCopies // until then
 	older    rowCopies // the elements of the chunks
 }
