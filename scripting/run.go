@@ -310,10 +310,12 @@ func (r *Runtime) scriptError(e *lua.Error) error {
 		msg += " script: " + r.run.name + ", on " + e.Trace.Source + ":" + strconv.Itoa(e.Trace.Line) + "."
 	}
 	if stack := e.Stack(); len(stack) > 0 && stack[0].Source == "@user_function" {
-		if own := r.callee().lib; own == nil || !own.proto.Contains(stack[0].Proto) {
-			if name := r.errors.libraryOf(stack[0].Proto); name != "" {
-				msg += " (library " + name + ")"
-			}
+		own := r.callee().lib
+		if f := r.function([]byte(r.run.name)); own == nil && r.run.function && f != nil { // as in a debug session
+			own = f.lib
+		}
+		if name := r.errors.libraryOf(stack[0].Proto); name != "" && (own == nil || own.name != name) {
+			msg += " (library " + name + ")"
 		}
 	}
 	return command.Error(oneLine(msg))
