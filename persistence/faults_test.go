@@ -64,7 +64,7 @@ func (f *faultRun) run() (failed bool, err error) {
 	}()
 	select {
 	case <-f.end:
-	case <-time.After(2 * time.Minute):
+	case <-time.After(20 * time.Second):
 		var stacks strings.Builder
 		pprof.Lookup("goroutine").WriteTo(&stacks, 1)
 		return true, fmt.Errorf("%v: the trace hangs\n%s", f, &stacks)
