@@ -133,7 +133,8 @@ type liveModel struct {
 var liveKeys = []string{"{a}", "{b}"}
 
 func newLiveModel(t *testing.T, seed int, addrs []string) *liveModel {
-	m := &liveModel{t: t, rng: rand.New(rand.NewPCG(uint64(seed), 0)), addrs: addrs, timeout: 30 * time.Second, conns: map[string]*liveClient{}}
+	m := &liveModel{t: t, rng: rand.New(rand.NewPCG(uint64(seed), 0)), addrs: addrs, timeout: 30 * time.Second,
+		conns: map[string]*liveClient{}}
 	t.Cleanup(m.dropConns)
 	return m
 }

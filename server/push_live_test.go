@@ -125,7 +125,8 @@ func TestLiveValues(t *testing.T) {
 }
 
 func TestLiveRefusals(t *testing.T) {
-	_, w, sub := startLive(t, map[string]string{"live-max-keys": "2", "live-max-queries": "9", "live-max-runtime": "20", "live-cpu-percent": "100"})
+	_, w, sub := startLive(t, map[string]string{"live-max-keys": "2", "live-max-queries": "9",
+		"live-max-runtime": "20", "live-cpu-percent": "100"})
 	for query, want := range map[string]string{
 		`["get"`: "invalid JSON", `["get"] x`: "invalid JSON", `[]`: "expected", `[1]`: "expected", `["get","k"]`: "expected",
 		`{"function":"get"}`: "expected", `["get",[],[],[]]`: "expected", `["get",[null]]`: "must be a string",
@@ -304,7 +305,7 @@ func TestLiveTime(t *testing.T) {
 	clock.gets(`{"value":["4000000003"`)
 	ttl.do("UNSUBSCRIBE")
 	sub.watch(`["get",["k"]]`).gets(`{"value":"v"}`)
-	w.do("SET k w KEEPTTL") // the clock stands still
+	w.do("SET k w KEEPTTL") // the clock is stopped
 	sub.gets(`{"value":"w"}`)
 	sub.watch(`["call",[],["HLEN","h"]]`).gets(`{"value":2}`)
 	advance(8)

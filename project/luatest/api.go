@@ -250,7 +250,7 @@ func (r *runner) failure(at site, text string) *Failure {
 	return f
 }
 
-// pushError pushes the table {err = text}. The test must hand it to expect before it goes on.
+// pushError pushes the table {err = text}. The test must hand it to expect before it continues.
 func (r *runner) pushError(c *lua.Call, e *replyError) int {
 	t := c.NewTable(0, 1)
 	t.SetStr(c.State(), "err", c.NewText(e.text))

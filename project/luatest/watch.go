@@ -75,7 +75,8 @@ func (w *watch) subscribe(r *runner) (err error) {
 func (w *watch) receive() error {
 	m, err := w.subscriber.client.Receive()
 	if errors.Is(err, os.ErrDeadlineExceeded) {
-		return fmt.Errorf("the live query has not delivered the present reply of %s: does it depend on random numbers or on Lua state?", w.call[1])
+		return fmt.Errorf("the live query has not delivered the present reply of %s: does it depend on random numbers or on Lua state?",
+			w.call[1])
 	} else if err != nil {
 		return err
 	}

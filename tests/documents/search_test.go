@@ -240,7 +240,8 @@ func testSearchVectors(c conn, p *proctest.Process) {
 		}
 	})
 	for i := range 100 {
-		got := c.do("FT.SEARCH", "i", "*=>[KNN 1 @v $v AS d HYBRID_POLICY ADHOC_BF]", "RETURN", "2", "seed", "d", "PARAMS", "2", "v", vector(i%20))
+		got := c.do("FT.SEARCH", "i", "*=>[KNN 1 @v $v AS d HYBRID_POLICY ADHOC_BF]", "RETURN", "2", "seed", "d",
+			"PARAMS", "2", "v", vector(i%20))
 		if !strings.HasSuffix(got, fmt.Sprintf("[seed %d d 0]]", i%20)) {
 			c.t.Fatalf("vector %d: %s", i%20, got)
 		}

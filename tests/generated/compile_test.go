@@ -77,7 +77,8 @@ func randomLibrary(t *testing.T, rng *rand.Rand, name string) generate.Library {
 func randomClients(t *testing.T, language, extension string) (paths []string) {
 	dir := t.TempDir()
 	rng := rand.New(rand.NewPCG(*headerSeed, 0))
-	names := strings.Fields("shop 2fa _ _1 call reader promise record string none any named_tuple JSON error shop bad_error err_bad function_error symbol")
+	names := strings.Fields("shop 2fa _ _1 call reader promise record string none any named_tuple JSON error " +
+		"shop bad_error err_bad function_error symbol")
 	for tries := 0; len(paths) < 2*len(names); tries++ {
 		source, err := generate.Client(language, []generate.Library{randomLibrary(t, rng, names[len(paths)%len(names)])})
 		if err != nil && strings.Contains(err.Error(), "would both be named") && tries < 300 {

@@ -45,7 +45,8 @@ func TestLiveGuide(t *testing.T) {
 	}
 	for args, want := range map[string]string{"test": "1 passed", "check": "no problems", "generate go": "WatchStockLevel(",
 		"generate ts": "watchStockLevel(", "generate python": "watch_stock_level("} {
-		if out, err := exec.Command(bin, append(strings.Fields(args), dir)...).CombinedOutput(); err != nil || !strings.Contains(string(out), want) {
+		out, err := exec.Command(bin, append(strings.Fields(args), dir)...).CombinedOutput()
+		if err != nil || !strings.Contains(string(out), want) {
 			t.Errorf("evald %s: %v: %.500s", args, err, out)
 		}
 	}

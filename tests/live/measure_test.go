@@ -98,7 +98,8 @@ func boardKeys(i int) []string {
 // TestCost compares the CPU time of unrelated writes on servers that take turns.
 func TestCost(t *testing.T) {
 	const depth, queries = 500, 10_000
-	names, addrs := []string{"no subscribers", "10,000 idle queries"}, []string{start(t, *binary, "--in-memory"), start(t, *binary, "--in-memory")}
+	names := []string{"no subscribers", "10,000 idle queries"}
+	addrs := []string{start(t, *binary, "--in-memory"), start(t, *binary, "--in-memory")}
 	if *baseline != "" {
 		names, addrs = append(names, "baseline"), append(addrs, start(t, *baseline, "--in-memory"))
 	}
@@ -133,7 +134,8 @@ func TestCost(t *testing.T) {
 		}
 		median := func(list []float64) float64 { return slices.Sorted(slices.Values(list[1:]))[*rounds/2] } // the first creates the keys
 		for i, name := range names {
-			fmt.Printf("| %s | %s | %.0f | %+.1f%% |\n", strings.Join(strings.Fields(line)[:2], " "), name, median(times[i]), 100*(median(ratios[i])-1))
+			fmt.Printf("| %s | %s | %.0f | %+.1f%% |\n", strings.Join(strings.Fields(line)[:2], " "), name, median(times[i]),
+				100*(median(ratios[i])-1))
 		}
 	}
 	after := info(t, addrs[1])

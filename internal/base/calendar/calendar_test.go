@@ -87,7 +87,8 @@ func TestZoneIgnoresTheMachine(t *testing.T) {
 
 func TestFormat(t *testing.T) {
 	const format = "%Y %y %m %d|%e %H %I %M %S %L %p %b %B %a %A %z %:z %s %F %T %% %j %G %V %u %Z Jan 2006"
-	const want = "2027 27 01 03| 3 13 01 04 05 006 PM Jan January Sun Sunday +0530 +05:30 1798961645 2027-01-03 13:04:05 % 003 2026 53 7 IST Jan 2006"
+	const want = "2027 27 01 03| 3 13 01 04 05 006 PM Jan January Sun Sunday +0530 +05:30 " +
+		"1798961645 2027-01-03 13:04:05 % 003 2026 53 7 IST Jan 2006"
 	if got := AppendFormat(nil, 1798961645006, format, zone(t, "Asia/Kolkata")); string(got) != want || CheckFormat(format, false) != nil {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}

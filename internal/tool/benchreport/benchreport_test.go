@@ -51,7 +51,8 @@ func TestPage(t *testing.T) {
 		Servers:   []bench.Server{{Product: "Valkey", Version: "9.1.0", Fsync: "everysec"}},
 		Templates: []bench.Request{{Workload: "w", Template: "GET <user>:%{zipf}"}}}
 	for _, name := range []string{"w", "x"} {
-		for i, s := range []bench.Stats{{PerSecond: 800, P99: 100, Max: 9000}, {PerSecond: 200, P99: 200, Max: 300}, {PerSecond: 900, P99: 300, Max: 700}} {
+		for i, s := range []bench.Stats{{PerSecond: 800, P99: 100, Max: 9000}, {PerSecond: 200, P99: 200, Max: 300},
+			{PerSecond: 900, P99: 300, Max: 700}} {
 			s.Busy = 0.03
 			r.Results = append(r.Results, bench.Result{Workload: name, Rate: 1000, Round: i + 1, Requests: 1, Seconds: 1, Stats: s,
 				GeneratorBound: true, Lag: 400, Detail: &bench.Detail{Percentiles: []bench.Percentile{{Percent: 99, Latency: s.P99}},
