@@ -199,17 +199,6 @@ local function each_run(s, from, to, reverse, visit)
   return false
 end
 
--- Returns the time and value of the nearest sample before a time, or with `after`, after it.
-local function neighbor(s, time, after)
-  if after and time == FOREVER then return end
-  local t, v
-  each_run(s, after and time + 1 or ZERO, after and FOREVER or time - 1, not after, function(times, values, i, j)
-    t, v = times[after and i or j], values[after and i or j]
-    return true
-  end)
-  return t, v
-end
-
 local function count_unexpired(s)
   local from, n = horizon(s), s.sealed + s:buffer(1):size() / RECORD
   if from == 0 then return n end

@@ -122,24 +122,42 @@ local function each_listed(s, only, from, to, visit)
   return visit_lists(visit, found_times, found_values)
 end
 
-local function each_match(s, q, extra, from, reverse, visit)
+-- each_run for the samples that the query's filters allow. An aggregation also skips NaN.
+local function each_match(s, q, extra, from, to, reverse, visit)
   local min, max = q.min, q.max
   if not min and q.kind and s.has_nan == 1 then min, max = -math.huge, math.huge end
   if min or q.only then visit = filtered(q, min, max, visit) end
-  local function visit_extra() return extra and extra[1] >= from and visit_lists(visit, {extra[1]}, {extra[2]}) end
+  local function visit_extra() return extra and extra[1] >= from and extra[1] <= to and visit_lists(visit, {extra[1]}, {extra[2]}) end
   if reverse and visit_extra() then return end
-  if q.only and each_listed(s, q.only, from, q.to, visit) or not q.only and each_run(s, from, q.to, reverse, visit) then return end
+  if q.only and each_listed(s, q.only, from, to, visit) or not q.only and each_run(s, from, to, reverse, visit) then return end
   if not reverse then visit_extra() end
+end
+
+-- Returns the time and value of the nearest match before a time, or with `after`, after it. It may lie outside the query's range.
+local function neighbor(s, q, extra, time, after)
+  if after and time == FOREVER then return end
+  local t, v
+  each_match(s, q, extra, after and time + 1 or ZERO, after and FOREVER or time - 1, not after, function(times, values, i, j)
+    t, v = times[after and i or j], values[after and i or j]
+    return true
+  end)
+  return t, v
+end
+
+-- Returns the reply for a value. RESP2 has RedisTimeSeries's words for those that are not finite: Java and JavaScript parse no others.
+local function value_reply(x)
+  if x - x == 0 or module.protocol() == 3 then return {double = x} end
+  return x ~= x and 'NaN' or x > 0 and 'Infinity' or '-Infinity'
 end
 
 local function raw_samples(s, q, extra)
   local samples, n, count = {}, 0, q.count
-  each_match(s, q, extra, q.from, q.reverse, function(times, values, i, j)
+  each_match(s, q, extra, q.from, q.to, q.reverse, function(times, values, i, j)
     if q.reverse then i = math.max(i, j - (count - n) + 1) else j = math.min(j, i + (count - n) - 1) end
     times, values = times:list(i, j), values:list(i, j)
     for k = q.reverse and #times or 1, q.reverse and 1 or #times, q.reverse and -1 or 1 do
       n = n + 1
-      samples[n] = {times[k], {double = values[k]}}
+      samples[n] = {times[k], value_reply(values[k])}
     end
     return n == count
   end)
@@ -149,7 +167,7 @@ end
 -- Returns the time from which on a reverse query finds one more bucket than it needs.
 local function reverse_start(s, q, extra)
   local from, needed = nil, q.count + 1
-  each_match(s, q, extra, q.from, true, function(times, _, i, j)
+  each_match(s, q, extra, q.from, q.to, true, function(times, _, i, j)
     while true do
       if from then j = times:search(from, i, j) - 1 end
       if j < i or needed == 0 then return needed == 0 end
@@ -163,7 +181,7 @@ end
 local function fill_buckets(s, q, extra)
   local buckets, b, kind, duration, align = {}, nil, q.kind, narrow(q.duration), narrow(q.align)
   local from = q.reverse and q.count < math.huge and reverse_start(s, q, extra) or q.from
-  each_match(s, q, extra, from, false, function(times, values, i, j)
+  each_match(s, q, extra, from, q.to, false, function(times, values, i, j)
     while i <= j do
       local time = narrow(times[i])
       if not b or time > b.last then
@@ -180,26 +198,26 @@ local function fill_buckets(s, q, extra)
   return buckets
 end
 
-local function weighted_average(s, q, buckets, k)
+local function weighted_average(s, q, extra, buckets, k)
   local b, before, after = buckets[k], buckets[k - 1], buckets[k + 1]
   local from, to = later(b.start, q.from), earlier(plus(b.last, 1), q.to)
-  if before then reach_back(b, from, before.t2, before.v2) else reach_back(b, from, neighbor(s, from)) end
+  if before then reach_back(b, from, before.t2, before.v2) else reach_back(b, from, neighbor(s, q, extra, from)) end
   if after then return aggregate(b, TWA, to, after.t1, after.v1) end
-  return aggregate(b, TWA, to, neighbor(s, earlier(b.last, q.to), true))
+  return aggregate(b, TWA, to, neighbor(s, q, extra, earlier(b.last, q.to), true))
 end
 
--- Appends the empty buckets between two others. Only a time-weighted average has any at the ends, where one of them is nil.
-local function add_empty(s, q, samples, before, after)
+-- Appends the empty buckets between two others. At an end of the range one of them is nil, and a match beyond that end must
+-- take its place: there are no buckets before the first match of a series, or after the last.
+local function add_empty(s, q, extra, samples, before, after)
   local kind, duration, align = q.kind, q.duration, q.align
-  if not (before and after) and kind ~= TWA or before and before.last >= q.to or after and after.start <= q.from then return end
+  if before and before.last >= q.to or after and after.start <= q.from then return end
   local from, to = before and before.last + 1 or q.from, after and after.start - 1 or q.to
   if from > to or #samples >= q.count then return end
-  local value, t1, v1, t2, v2 = (kind == SUM or kind == COUNT) and 0 or kind == LAST and before.v2 or NAN
-  if kind == TWA then
-    t1, v1 = neighbor(s, from)
-    t2, v2 = neighbor(s, from - 1, true)
-    if not (t1 and t2) then return end
-  end
+  local t1, v1, t2, v2
+  if before then t1, v1 = before.t2, before.v2 else t1, v1 = neighbor(s, q, extra, from) end
+  if after then t2, v2 = after.t1, after.v1 else t2, v2 = neighbor(s, q, extra, to, true) end
+  if not (before or t1) or not (after or t2) then return end
+  local value = (kind == SUM or kind == COUNT) and 0 or kind == LAST and v1 or NAN
   local n = tonumber((to - (to - align) % duration) / duration - (from - (from - align) % duration) / duration) + 1
   n = math.min(n, q.count - #samples)
   q.empties = q.empties + n
@@ -211,7 +229,7 @@ local function add_empty(s, q, samples, before, after)
     if kind == TWA then
       value = (interpolate(later(start, q.from), t1, v1, t2, v2) + interpolate(earlier(plus(last, 1), q.to), t1, v1, t2, v2)) / 2
     end
-    samples[#samples + 1] = {plus(start, q.shift), {double = value}}
+    samples[#samples + 1] = {plus(start, q.shift), value_reply(value)}
   end
 end
 
@@ -222,11 +240,11 @@ local function run_query(s, q, extra)
   for step = 0, #buckets do
     local k = q.reverse and #buckets - step or step + 1
     local gap = q.reverse and k or k - 1
-    if q.empty then add_empty(s, q, samples, buckets[gap], buckets[gap + 1]) end
+    if q.empty then add_empty(s, q, extra, samples, buckets[gap], buckets[gap + 1]) end
     local b = buckets[k]
     if not b or #samples >= q.count then break end
-    local value = kind == TWA and weighted_average(s, q, buckets, k) or aggregate(b, kind)
-    samples[#samples + 1] = {shift == 0 and b.start or plus(b.start, shift), {double = value}}
+    local value = kind == TWA and weighted_average(s, q, extra, buckets, k) or aggregate(b, kind)
+    samples[#samples + 1] = {shift == 0 and b.start or plus(b.start, shift), value_reply(value)}
   end
   return samples
 end
@@ -236,7 +254,7 @@ local function reduce(q, lists)
   local buckets, times, samples = {}, {}, {}
   for _, list in ipairs(lists) do
     for _, sample in ipairs(list) do
-      local time, value = sample[1], sample[2].double
+      local time, value = sample[1], sample[2].double or tonumber(sample[2])
       if not buckets[time] then buckets[time], times[#times + 1] = new_bucket(), time end
       if value == value then include(buckets[time], q.reducer, time, value) end
     end
@@ -245,7 +263,7 @@ local function reduce(q, lists)
   for k = 1, math.min(#times, q.count) do
     local time = times[q.reverse and #times + 1 - k or k]
     local b = buckets[time]
-    samples[k] = {time, {double = b.n > 0 and aggregate(b, q.reducer) or NAN}}
+    samples[k] = {time, value_reply((b.n > 0 or q.reducer == COUNT) and aggregate(b, q.reducer) or NAN)}
   end
   return samples
 end

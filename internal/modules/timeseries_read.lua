@@ -69,12 +69,12 @@ end
 
 local function range(key, s, q)
   local extra, last = q.latest and open_sample(key, s), newest(s)
-  return run_query(s, q, extra and extra[1] <= q.to and (not last or extra[1] > last) and extra)
+  return run_query(s, q, extra and (not last or extra[1] > last) and extra)
 end
 
 local function latest_sample(key, s, q)
   local sample = q.latest and open_sample(key, s) or {newest(s)}
-  return {sample[1], sample[1] and {double = sample[2]}}
+  return {sample[1], sample[1] and value_reply(sample[2])}
 end
 
 -- Names and values are a map in RESP3, and pairs in RESP2.
@@ -270,7 +270,7 @@ module.command{
     local s = open(key)
     local info = {'totalSamples', count_unexpired(s),
       'memoryUsage', 256 + s.bytes + s:buffer(1):size() + s:buffer(2):size() + #s.labels + #s.links,
-      'firstTimestamp', neighbor(s, -1, true) or 0, 'lastTimestamp', newest(s) or 0, 'retentionTime', s.retention,
+      'firstTimestamp', neighbor(s, {}, nil, -1, true) or 0, 'lastTimestamp', newest(s) or 0, 'retentionTime', s.retention,
       'chunkCount', s:map(1):count() + 1, 'chunkSize', s.chunk_size,
       'chunkType', {ok = s.compressed == 1 and 'compressed' or 'uncompressed'},
       'duplicatePolicy', s.policy > 0 and {ok = word_at(s.policy, POLICIES)} or module.null, 'labels', pairs_reply(unpack_list(s.labels)),

@@ -159,13 +159,13 @@ end
 
 -- Computes the bucket around a time from the stored samples: the open one into the rule, any other into its destination.
 local function recompute(s, i, rule, destination, time)
-  local b = new_bucket(bucket_bounds(time, rule.duration, rule.align))
-  each_match(s, {to = b.last, kind = rule.kind}, nil, b.start, false, function(...) include_run(b, rule.kind, ...) end)
-  if b.n > 0 and rule.kind == TWA then reach_back(b, b.start, neighbor(s, b.start)) end
+  local b, q = new_bucket(bucket_bounds(time, rule.duration, rule.align)), {kind = rule.kind}
+  each_match(s, q, nil, b.start, b.last, false, function(...) include_run(b, rule.kind, ...) end)
+  if b.n > 0 and rule.kind == TWA then reach_back(b, b.start, neighbor(s, q, nil, b.start)) end
   if b.last >= newest(s) then
     set_open_bucket(s, i, b)
   elseif b.n > 0 and rule.kind == TWA then
-    write_bucket(destination, b.start, aggregate(b, TWA, b.last + 1, neighbor(s, b.last, true)))
+    write_bucket(destination, b.start, aggregate(b, TWA, b.last + 1, neighbor(s, q, nil, b.last, true)))
   elseif b.n > 0 then
     write_bucket(destination, b.start, aggregate(b, rule.kind))
   end

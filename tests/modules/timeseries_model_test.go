@@ -72,19 +72,22 @@ func aggregateOf(name string, values []float64, previous float64) float64 {
 }
 
 func (q rangeQuery) answer(samples map[int]float64) (list []sample) {
+	var matches []sample // also outside the range
 	for _, time := range slices.Sorted(maps.Keys(samples)) {
-		v := samples[time]
-		if time >= q.from && time <= q.to && (!q.small || math.Abs(v) <= 5) && (q.only == nil || slices.Contains(q.only, time)) {
-			list = append(list, sample{time, v})
+		if v := samples[time]; (!q.small || math.Abs(v) <= 5) && (q.only == nil || slices.Contains(q.only, time)) {
+			matches = append(matches, sample{time, v})
 		}
 	}
-	if raw := list; q.bucket > 0 && len(raw) > 0 {
+	list = slices.DeleteFunc(slices.Clone(matches), func(s sample) bool { return s.time < q.from || s.time > q.to })
+	if q.bucket > 0 && len(matches) > 0 {
 		list = nil
-		previous := 0.0
-		for start := raw[0].time - ((raw[0].time-q.align)%q.bucket+q.bucket)%q.bucket; len(raw) > 0; start += q.bucket {
+		from, to, previous := max(q.from, matches[0].time), min(q.to, matches[len(matches)-1].time), 0.0
+		for start := from - ((from-q.align)%q.bucket+q.bucket)%q.bucket; from <= to && start <= to; start += q.bucket {
 			var values []float64
-			for ; len(raw) > 0 && raw[0].time < start+q.bucket; raw = raw[1:] {
-				values, previous = append(values, raw[0].value), raw[0].value
+			for ; len(matches) > 0 && matches[0].time < start+q.bucket && matches[0].time <= to; matches = matches[1:] {
+				if previous = matches[0].value; matches[0].time >= from {
+					values = append(values, previous)
+				}
 			}
 			if values != nil || q.empty {
 				list = append(list, sample{max(start, 0), aggregateOf(q.aggregator, values, previous)})

@@ -77,6 +77,8 @@ func TestRedisTimeSeriesHasTheSameState(t *testing.T) {
 				q.reverse = q.reverse && !slices.Contains([]string{"first", "last", "twa"}, q.aggregator)
 				if q.empty = q.empty && !q.reverse; q.aggregator == "twa" { // with filters, its result can overflow
 					q.only, q.small = nil, false
+				} else if q.empty { // 1.12 omits the empty buckets at the ends of a range
+					q.from, q.to = 0, last
 				}
 				ours.wantSamples(theirs.samples(q.line("raw")), q.line("raw"))
 			case n < 60:

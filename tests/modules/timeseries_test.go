@@ -184,7 +184,7 @@ func TestSeriesOfVersion9(t *testing.T) {
 	d.Version, d.Fields = 9, slices.Insert(d.Fields, 18, rdb.ModuleField{Tag: rdb.IntField, Int: 1})
 	copy(d.Fields[len(d.Fields)-1].String[8:], "\x00\x00\x00\x00\x00\x00\xf8\x7f")
 	c.want("OK", "RESTORE s 0", string(new(rdb.Writer).Module(d)), "REPLACE")
-	c.play(`TS.RANGE s - + => [[1 nan] [2 3] [3 5]]
+	c.play(`TS.RANGE s - + => [[1 NaN] [2 3] [3 5]]
 		TS.RANGE s - + AGGREGATION avg 10 => [[0 4]]
 		TS.GET d LATEST => [0 5]`)
 	d.Version = 10
