@@ -127,6 +127,8 @@ type Env struct {
 	Memory Memory
 	// MaxBulk is proto-max-bulk-len: the longest string a command may build.
 	MaxBulk int
+	// QueryMemory is query-max-memory, the base of a Budget. 0 means no limit.
+	QueryMemory int
 	// OnError is called with the text of every error reply, for errorstats.
 	OnError func(msg string)
 	// AfterCall, if set, is called after every finished call with its duration in ns, for SLOWLOG and LATENCY.

@@ -408,6 +408,14 @@ func (m *ModuleValue) promote() {
 	m.o, o.scope = o, db.ks.undoScope()
 }
 
+// Size returns about how many bytes the value takes, in constant time.
+func (m *ModuleValue) Size() int {
+	if m.o != nil {
+		return int(m.o.memory())
+	}
+	return m.v.size()
+}
+
 // Clone returns a copy without a key.
 func (m *ModuleValue) Clone() *ModuleValue { return &ModuleValue{o: m.clone()} }
 

@@ -160,6 +160,26 @@ type Peeked struct {
 	Lapsed bool  // the key or a field has expired, and is not removed yet
 }
 
+// Size returns about how many bytes the hash or the module value takes, in constant time.
+func (p *Peeked) Size() int {
+	if p.Module.Exists() {
+		return p.Module.Size()
+	}
+	return p.Hash.size()
+}
+
+// size returns about how many bytes a hash or a module value takes. It is 0 for a missing key.
+func (v *value) size() int {
+	switch {
+	case v.e == nil:
+		return 0
+	case entryKind(v.e).big():
+		_, o := v.object()
+		return int(o.memory())
+	}
+	return len(v.inline())
+}
+
 // Peek opens a live hash, or a value of the named module type. It removes nothing, and notes neither a read nor an access.
 func (db *DB) Peek(key []byte, moduleType string) (p Peeked) {
 	e := db.dict.Find(key)

@@ -204,6 +204,7 @@ func (s *Server) effects() map[string]func() error {
 		"script-concurrency":      s.applyScriptLimits,
 		"function-versions":       s.applyScriptLimits,
 		"trace-slower-than":       s.applyScriptLimits,
+		"query-max-memory":        func() error { s.env.QueryMemory = s.config.QueryMaxMemory; return nil },
 		"max-unit-bytes":          func() error { s.env.MaxUnit = s.config.MaxUnitBytes; return nil },
 		"dir":                     s.applyDir,
 		"archive-url":             s.applyArchiveURL,

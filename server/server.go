@@ -127,12 +127,13 @@ func New(o Options) (*Server, error) {
 	start := time.Now()
 	s.runID = fmt.Sprintf("%016x%016x%08x", o.Random(), o.Random(), uint32(o.Random()))
 	s.env = command.Env{
-		Nanotime:  func() int64 { return int64(time.Since(start)) },
-		MaxBulk:   s.config.ProtoMaxBulkLen,
-		OnError:   s.stats.CountError,
-		AfterCall: s.afterCall,
-		Memory:    (*memoryReport)(s),
-		Fits:      s.fits,
+		Nanotime:    func() int64 { return int64(time.Since(start)) },
+		MaxBulk:     s.config.ProtoMaxBulkLen,
+		QueryMemory: s.config.QueryMaxMemory,
+		OnError:     s.stats.CountError,
+		AfterCall:   s.afterCall,
+		Memory:      (*memoryReport)(s),
+		Fits:        s.fits,
 	}
 	s.ks.RegisterRows(userRows, &s.acl)
 	s.ks.RegisterRows(paramRows, &s.params)

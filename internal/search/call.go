@@ -6,6 +6,8 @@ import (
 	"math"
 	"time"
 
+	"github.com/RoaringBitmap/roaring/v2"
+
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 )
@@ -33,9 +35,10 @@ type call struct {
 	work      workTime
 	effort    int
 	eagerness int
-	held      int  // bytes of results
-	full      bool // the receiver takes no more of the reply
-	late      bool // writers were already waiting for the index
+	budget    command.Budget
+	counted   roaring.Bitmap // the documents whose size the budget allows for
+	full      bool           // the receiver takes no more of the reply
+	late      bool           // writers were already waiting for the index
 
 	buildLimit time.Duration // how long it may wait for a build; 0: any time
 	state      state         // set once the index is acquired
@@ -45,7 +48,7 @@ type call struct {
 
 func (cat *Catalog) handler(do func(*call)) command.Handler {
 	return func(x *command.Ctx) error {
-		c := &call{x: x, cat: cat, eagerness: cat.eagerness, args: make(args, len(x.Args)-1)}
+		c := &call{x: x, cat: cat, eagerness: cat.eagerness, budget: x.Budget(), args: make(args, len(x.Args)-1)}
 		for i, arg := range x.Args[1:] {
 			c.args[i] = string(arg)
 		}
@@ -91,22 +94,6 @@ func (c *call) repeatable() bool {
 	x, ks := c.x, c.x.KS
 	return (x.Mode&command.InScript == 0 || x.Script != nil && x.Script.Callback) &&
 		!ks.RunsOnce() && !ks.Replaying && !ks.ReplacedViews()
-}
-
-// hold counts bytes that the command keeps.
-func (c *call) hold(n int) {
-	if c.x != nil {
-		c.afford(n)
-		c.held += n
-	}
-}
-
-// afford checks that n more bytes fit the limit.
-func (c *call) afford(n int) {
-	if c.held+n > c.x.Env.MaxBulk {
-		fail("ERR the query needs more memory than proto-max-bulk-len: narrow it or use LIMIT")
-	}
-	c.tick(n)
 }
 
 // prefixChecker is a command.Client with key permissions.
@@ -208,6 +195,7 @@ func (c *call) acquired() {
 	if ix.stopped != nil {
 		check(errIndexStopped)
 	}
+	c.budget.Allow(int(ix.memory())) // for sets of documents, scores and expanded terms
 	c.late, c.state = c.cat.contended&ix.view != 0, state{ix.all, ix.docs.count, ix.words}
 }
 

@@ -8,6 +8,8 @@ import (
 	"math"
 	"slices"
 	"strings"
+
+	"github.com/evald/evald/command"
 )
 
 type row struct {
@@ -28,6 +30,7 @@ type pipeline struct {
 
 	computed   map[string]loader // properties that are no fields: the scores of FT.HYBRID
 	normalized []string          // columns with the lower-case values of SORTABLE fields
+	identity   []byte            // the buffer of the reducers that compare values
 	unverified []string          // properties outside the schema that were used after LOAD *
 }
 
@@ -66,13 +69,24 @@ func (c *call) aggregate() {
 // execute returns the rows that the stages make of the matches, and the total for the reply.
 func (p *pipeline) execute(matches iter.Seq[*document], total int) ([]*row, int) {
 	p.verifyProperties()
-	stream := func(yield func(*row) bool) { matches(func(d *document) bool { return yield(&row{doc: d}) }) }
+	stream := func(yield func(*row) bool) {
+		matches(func(d *document) bool {
+			p.budget.Allow(rowAllowance)
+			return yield(&row{doc: d})
+		})
+	}
 	for _, stage := range p.stages {
 		stream = stage(stream)
 	}
 	var results []*row
 	for r := range stream {
-		p.hold(valueSize + sizeOfAll(r.values))
+		size := valueSize + sizeOfAll(r.values)
+		for i, v := range r.values {
+			if v != nil || p.grouped {
+				size += len(p.columns[i]) // the reply repeats the name
+			}
+		}
+		p.hold(size)
 		results = append(results, r)
 	}
 	return results, *cmp.Or(p.total, &total)
@@ -258,7 +272,11 @@ func (p *pipeline) property(name string, optional bool) int {
 	return slices.Index(p.columns, name)
 }
 
-func (p *pipeline) holding() *int { return &p.held }
+// keep implements host.
+func (p *pipeline) keep(v value) { p.hold(sizeOf(v)) }
+
+// memory implements host.
+func (p *pipeline) memory() *command.Budget { return &p.budget }
 
 // loadNormalized loads a SORTABLE field as RediSearch keeps it. Only LOAD gives the stored value.
 func (p *pipeline) loadNormalized(name string) {
@@ -272,9 +290,8 @@ func (p *pipeline) loadNormalized(name string) {
 	p.normalized = append(p.normalized, name)
 }
 
-// order reads properties, each with an optional direction.
-func (p *pipeline) order(keys args) func(a, b *row) int {
-	var columns []int
+// order reads properties, each with an optional direction. It also returns their columns.
+func (p *pipeline) order(keys args) (compare func(a, b *row) int, columns []int) {
 	var descending []bool
 	for len(columns) == 0 || keys.more() {
 		columns, descending = append(columns, p.column(keys.next("SORTBY"))), append(descending, keys.descending())
@@ -283,16 +300,19 @@ func (p *pipeline) order(keys args) func(a, b *row) int {
 	return func(a, b *row) int {
 		for i, column := range columns {
 			x, y := firstMatch(a.values[column]), firstMatch(b.values[column])
+			if n := sizeOf(x) + sizeOf(y); n > heavyStep {
+				p.tick(n)
+			}
 			if order := directed(compareValues(x, y), x == nil, y == nil, descending[i]); order != 0 {
 				return order
 			}
 		}
 		return 0
-	}
+	}, columns
 }
 
 func (p *pipeline) sort(keys args, most int) {
-	order := p.order(keys)
+	order, _ := p.order(keys)
 	p.add(func(in rows, yield func(*row) bool) {
 		top := best[*row]{call: p.call, k: most, size: func(r *row) int { return sizeOfAll(r.values) },
 			compare: func(a, b *row) int { return cmp.Or(order(a, b), a.serial-b.serial) }}
@@ -301,7 +321,13 @@ func (p *pipeline) sort(keys args, most int) {
 			r.serial, serial = serial, serial+1
 			top.add(r)
 		}
-		slices.Values(top.sorted())(yield)
+		for i, r := range top.sorted() {
+			top.items[i] = nil
+			p.release(top.size(r)) // a later stage counts the row again if it keeps it
+			if !yield(r) {
+				return
+			}
+		}
 	})
 	p.sortLimit = &most
 }

@@ -119,7 +119,7 @@ func (s *search) content() func(*document) pairs {
 	return func(d *document) (fields pairs) {
 		for i, load := range loaders {
 			if v := load(d); v != nil && !fields.has(selected[i].as) {
-				s.hold(valueSize + sizeOf(v))
+				s.hold(sizeOf(selected[i].as) + sizeOf(v))
 				fields = append(fields, selected[i].as, v)
 			}
 		}
@@ -180,6 +180,7 @@ func (s *search) replyHits(total int, hits []hit, content func(*document) pairs)
 	if !s.noContent {
 		names, loaded = append(names, "extra_attributes"), make([]pairs, len(hits))
 		for i, h := range hits {
+			s.budget.Allow(rowAllowance)
 			loaded[i] = content(h.document)
 			if s.markup.wanted() {
 				loaded[i] = s.marked(loaded[i], h.document)

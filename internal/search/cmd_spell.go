@@ -106,7 +106,7 @@ func (q *query) suggest(n *node, edits int, included []string) (found []value) {
 		return cmp.Or(cmp.Compare(shares[b], shares[a]), cmp.Compare(a, b))
 	}
 	for _, word := range slices.SortedFunc(maps.Keys(shares), byShare) {
-		q.hold(4 * valueSize)
+		q.hold(4*valueSize + len(word))
 		found = append(found, q.byProtocol([]value{shares[word], word}, pairs{word, shares[word]}))
 	}
 	return found

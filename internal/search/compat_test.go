@@ -5,6 +5,7 @@ package search
 import (
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -168,9 +169,10 @@ func TestMarkupOfRandomTexts(t *testing.T) {
 		if got := marked(); untag.Replace(got) != text {
 			t.Fatalf("%q became %q", text, got)
 		}
+		spaces := regexp.MustCompile(`[ \t-\r]+`)
 		summary := marked("SUMMARIZE", "SEPARATOR", "|", "LEN", fmt.Sprint(random.IntN(12)))
 		for fragment := range strings.SplitSeq(strings.TrimSuffix(summary, "|"), "|") {
-			if !strings.Contains(fragment, "<") || !strings.Contains(squeeze(text), untag.Replace(fragment)) {
+			if !strings.Contains(fragment, "<") || !strings.Contains(spaces.ReplaceAllString(text, " "), untag.Replace(fragment)) {
 				t.Fatalf("%q has the fragment %q", text, fragment)
 			}
 		}

@@ -5,6 +5,8 @@ package search
 import (
 	"math"
 	"strings"
+
+	"github.com/evald/evald/command"
 )
 
 type expression func(*row) value
@@ -15,7 +17,11 @@ type host interface {
 	property(name string, optional bool) int
 	tick(bytes int)
 	hold(bytes int)
-	holding() *int // what hold adds to
+	// keep and pace are hold and tick for what does not count as a filter's work. That count decides which keys an index has,
+	// so it must stay the same in all releases.
+	keep(v value)
+	pacer
+	memory() *command.Budget // what hold and keep add to
 }
 
 type compiler struct {
@@ -138,12 +144,12 @@ func (c *compiler) functionCall(at int, name string) expression {
 	case name == "case":
 		return func(r *row) value { return operands[2-int(truth(isTrue(operands[0](r))))](r) }
 	}
-	values, held := make([]value, len(operands)), c.holding()
+	values, memory := make([]value, len(operands)), c.memory()
 	return func(r *row) value {
 		defer func(before int) {
-			*held = before
+			memory.Release(memory.Held() - before)
 			clear(values)
-		}(*held)
+		}(memory.Held())
 		for i, operand := range operands {
 			values[i] = operand(r)
 			if values[i] == nil && name != "format" {
@@ -163,6 +169,23 @@ func number(v value) float64 {
 	return x
 }
 
+// operands evaluates both sides of an operator. A long left value counts while the right one is computed.
+func (c *compiler) operands(left, right expression, r *row) (a, b value) {
+	if a = left(r); sizeOf(a) <= heavyStep {
+		b = right(r)
+	} else {
+		memory := c.memory()
+		before := memory.Held()
+		c.keep(a)
+		b = right(r)
+		memory.Release(memory.Held() - before)
+	}
+	if n := sizeOf(b); n > heavyStep {
+		c.pace(n)
+	}
+	return a, b
+}
+
 func (c *compiler) operation(op string, left, right expression) expression {
 	switch op {
 	case "||":
@@ -171,12 +194,12 @@ func (c *compiler) operation(op string, left, right expression) expression {
 		return func(r *row) value { return truth(isTrue(left(r)) && isTrue(right(r))) }
 	case "==", "!=", "<=", ">=", "<", ">":
 		return func(r *row) value {
-			a, b := left(r), right(r)
+			a, b := c.operands(left, right, r)
 			return truth((!c.inFilter || a != nil && b != nil) && holds(op, a, b))
 		}
 	}
 	return func(r *row) value {
-		a, b := left(r), right(r)
+		a, b := c.operands(left, right, r)
 		if a == nil || b == nil {
 			return nil
 		}

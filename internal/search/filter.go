@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 )
 
@@ -23,7 +24,7 @@ type indexFilter struct {
 	operands  []filterOperand // by column
 	row       row
 	work      int
-	held      int
+	unused    command.Budget // work bounds the memory too
 }
 
 type filterOperand struct {
@@ -60,7 +61,11 @@ func (f *indexFilter) tick(bytes int) {
 
 func (f *indexFilter) hold(bytes int) { f.tick(bytes) }
 
-func (f *indexFilter) holding() *int { return &f.held }
+func (f *indexFilter) keep(value) {}
+
+func (f *indexFilter) pace(int) {}
+
+func (f *indexFilter) memory() *command.Budget { return &f.unused }
 
 func (o *filterOperand) load(r *record) value {
 	if o.name == "__key" {

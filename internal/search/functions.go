@@ -6,6 +6,7 @@ import (
 	"math"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/evald/evald/engine/geohash"
 )
@@ -26,14 +27,14 @@ func (c *compiler) function(name string) function {
 	return map[string]function{
 		"exists":      {1, 1, nil}, // the compiler has these two
 		"case":        {3, 3, nil},
-		"upper":       {1, 1, func(a []value) value { return strings.ToUpper(toText(a[0])) }},
-		"lower":       {1, 1, func(a []value) value { return fold(toText(a[0])) }},
+		"upper":       {1, 1, func(a []value) value { return mapText(c, toText(a[0]), strings.ToUpper) }},
+		"lower":       {1, 1, c.lower},
 		"to_str":      {1, 1, func(a []value) value { return toText(a[0]) }},
 		"strlen":      {1, 1, func(a []value) value { return float64(len(toText(a[0]))) }},
 		"startswith":  {2, 2, func(a []value) value { return truth(strings.HasPrefix(toText(a[0]), toText(a[1]))) }},
 		"contains":    {2, 2, c.occurrences},
 		"substr":      {3, 3, substring},
-		"format":      {1, maxNodes, format},
+		"format":      {1, maxNodes, c.format},
 		"split":       {1, 3, c.split},
 		"timefmt":     {1, 2, ofTime(c.formatTime)},
 		"geodistance": {2, 4, geoDistance},
@@ -82,6 +83,16 @@ func optionalText(a []value, i int, otherwise string) string {
 	return otherwise
 }
 
+// lower is fold with yield points.
+func (c *compiler) lower(a []value) value {
+	s, valid := toText(a[0]), true
+	eachChunk(c, s, func(chunk string) { valid = valid && utf8.ValidString(chunk) })
+	if !valid {
+		return s
+	}
+	return mapText(c, s, strings.ToLower)
+}
+
 // occurrences counts overlapping ones too.
 func (c *compiler) occurrences(a []value) value {
 	s, part, n := toText(a[0]), toText(a[1]), 0.0
@@ -111,31 +122,38 @@ func substring(a []value) value {
 		from = len(s)
 	}
 	s = s[from:]
-	return s[:max(0, position(a[2]))]
+	return strings.Clone(s[:max(0, position(a[2]))]) // a part would keep the whole text in memory, uncounted
 }
 
-// expandVerbs replaces each %x of a format.
-func expandVerbs(format string, verb func(string) string) string {
+// expandVerbs replaces each %x of a format. The result will have about size bytes.
+func (c *compiler) expandVerbs(format string, size int, verb func(string) string) string {
 	var b strings.Builder
+	b.Grow(size)
 	for {
 		before, after, found := strings.Cut(format, "%")
-		b.WriteString(before)
+		write(c, &b, before)
 		switch {
 		case !found:
 			return b.String()
 		case after == "":
 			fail("ERR the format ends in %%")
 		case after[0] == '%':
-			b.WriteByte('%')
+			write(c, &b, "%")
 		default:
-			b.WriteString(verb(after[:1]))
+			write(c, &b, verb(after[:1]))
 		}
 		format = after[1:]
 	}
 }
 
-func format(a []value) value {
-	return expandVerbs(toText(a[0]), func(verb string) string {
+func (c *compiler) format(a []value) value {
+	text := toText(a[0])
+	size := len(text)
+	for _, v := range a[1:min(len(a), 1+strings.Count(text, "%s"))] {
+		s, _ := v.(string)
+		size += len(s)
+	}
+	result := c.expandVerbs(text, size, func(verb string) string {
 		a = a[1:]
 		switch {
 		case verb != "s":
@@ -147,6 +165,10 @@ func format(a []value) value {
 		}
 		return toText(a[0])
 	})
+	if len(result) < size/2 { // an argument was not used, and its share of the buffer would stay uncounted
+		return strings.Clone(result)
+	}
+	return result
 }
 
 func (c *compiler) formatTime(a []value) value {
@@ -154,7 +176,7 @@ func (c *compiler) formatTime(a []value) value {
 	layouts := [len(verbs)]string{"2006", "06", "01", "02", "_2", "002", "15", "03", "04", "05", "PM", "Mon", "Monday",
 		"Jan", "January", time.DateOnly, time.TimeOnly, "15:04", "01/02/06", "-0700", "MST"}
 	t := utc(number(a[0]))
-	return expandVerbs(optionalText(a, 1, "%FT%TZ"), func(verb string) string {
+	return c.expandVerbs(optionalText(a, 1, "%FT%TZ"), 0, func(verb string) string {
 		i := strings.Index(verbs, verb)
 		if i < 0 {
 			unsupported("time format", "%"+verb)
@@ -170,10 +192,20 @@ func (c *compiler) split(a []value) value {
 	if len(separators)+len(strip) > maxWord {
 		fail("ERR split is limited to %d separators", maxWord)
 	}
-	for part := range strings.FieldsFuncSeq(toText(a[0]), func(r rune) bool { return strings.ContainsRune(separators, r) }) {
+	seen := 0
+	in := func(set string) func(rune) bool {
+		return func(r rune) bool {
+			if seen++; seen%heavyStep == 0 {
+				c.pace(checkEffort)
+			}
+			return strings.ContainsRune(set, r)
+		}
+	}
+	stripped := in(strip)
+	for part := range strings.FieldsFuncSeq(toText(a[0]), in(separators)) {
 		c.hold(valueSize)
-		if part = strings.Trim(part, strip); part != "" {
-			list = append(list, part)
+		if part = strings.TrimFunc(part, stripped); part != "" {
+			list = append(list, strings.Clone(part))
 		}
 	}
 	return list
@@ -181,7 +213,12 @@ func (c *compiler) split(a []value) value {
 
 // geoDistance returns metres. A position is "longitude,latitude" or two numbers.
 func geoDistance(a []value) value {
-	parts := strings.FieldsFunc(toText(a), isCoordinateSeparator)
+	parts := make([]string, 0, 5)
+	for part := range strings.FieldsFuncSeq(toText(a), isCoordinateSeparator) {
+		if parts = append(parts, part); len(parts) > 4 {
+			break
+		}
+	}
 	if len(parts) != 4 {
 		fail("ERR geodistance needs two positions")
 	}

@@ -63,23 +63,33 @@ type grouping struct {
 	byKey    map[string]*group
 	groups   []*group
 	identity []byte
+	longest  int // bytes of the longest text in the row that is being added
 }
 
 type group struct {
 	key   []value
 	state []accumulator
+	held  int // bytes
 }
 
 func (g *grouping) run(in rows, yield func(*row) bool) {
 	key := make([]value, 0, len(g.columns))
 	for r := range in {
+		g.longest = 0
+		for _, v := range r.values {
+			s, _ := firstMatch(v).(string)
+			g.longest = max(g.longest, len(s))
+		}
 		g.add(r, key)
 	}
-	for _, group := range g.groups {
+	g.byKey = nil
+	for i, group := range g.groups {
 		r := &row{values: group.key}
 		for i, reducer := range g.reducers {
 			r.values = append(r.values, reducer.result(&group.state[i]))
 		}
+		g.groups[i] = nil
+		g.release(group.held) // a later stage counts the row again if it keeps it
 		if !yield(r) {
 			return
 		}
@@ -102,16 +112,18 @@ func (g *grouping) add(r *row, key []value) {
 		return
 	}
 	g.identity = appendIdentity(g.identity[:0], key)
-	found := g.byKey[string(g.identity)]
+	found, before := g.byKey[string(g.identity)], g.budget.Held()
 	if found == nil {
 		g.hold(2*sizeOfAll(key) + accumulatorSize*len(g.reducers))
-		found = &group{slices.Clone(key), make([]accumulator, len(g.reducers))}
+		found = &group{key: slices.Clone(key), state: make([]accumulator, len(g.reducers))}
 		g.byKey[string(g.identity)], g.groups = found, append(g.groups, found)
 	}
-	g.tick(len(g.identity) + lightStep*len(g.reducers))
+	g.tick(len(g.identity))
 	for i, reducer := range g.reducers {
 		reducer.add(&found.state[i], r)
+		g.tick(g.longest)
 	}
+	found.held += g.budget.Held() - before
 }
 
 func (p *pipeline) reducer(name string, a *args) reducer {
@@ -172,7 +184,6 @@ func statistic(name string, column int) reducer {
 }
 
 func (p *pipeline) distinct(column int) func(*accumulator, *row) {
-	var identity []byte
 	return func(s *accumulator, r *row) {
 		list, ok := r.values[column].([]value)
 		if !ok {
@@ -182,10 +193,11 @@ func (p *pipeline) distinct(column int) func(*accumulator, *row) {
 			s.seen = map[string]bool{}
 		}
 		for _, v := range list {
-			identity = appendIdentity(identity[:0], v)
-			if v != nil && !s.seen[string(identity)] {
+			p.identity = appendIdentity(p.identity[:0], v)
+			p.tick(len(p.identity))
+			if v != nil && !s.seen[string(p.identity)] {
 				p.hold(2 * sizeOf(v))
-				s.seen[string(identity)], s.values = true, append(s.values, v)
+				s.seen[string(p.identity)], s.values = true, append(s.values, v)
 			}
 		}
 	}
@@ -220,24 +232,36 @@ func (p *pipeline) sample(column, size int) reducer {
 			p.hold(sizeOf(v))
 			s.values = append(s.values, v)
 		} else if i := p.x.KS.Random() % uint64(s.n); i < uint64(size) {
+			p.replace(s.values[i], v)
 			s.values[i] = v
 		}
 	}
 	return reducer{add, func(s *accumulator) value { return s.values }}
 }
 
+// firstValue keeps only the result and the sort keys of the first row.
 func (p *pipeline) firstValue(column int, a *args) reducer {
-	var order func(a, b *row) int
-	if a.accept("BY") {
-		order = p.order(*a)
-		*a = nil
+	if !a.accept("BY") {
+		return reducer{func(s *accumulator, r *row) {
+			if s.values == nil {
+				p.keep(r.values[column])
+				s.values = []value{r.values[column]}
+			}
+		}, func(s *accumulator) value { return s.values[0] }}
 	}
+	order, columns := p.order(*a)
+	*a, columns = nil, append(columns, column)
+	width := slices.Max(columns) + 1
 	add := func(s *accumulator, r *row) {
 		if s.first == nil {
-			p.hold(sizeOfAll(r.values))
+			p.hold(width * valueSize / 2)
+			s.first = &row{values: make([]value, width)}
+		} else if order(r, s.first) >= 0 {
+			return
 		}
-		if s.first == nil || order != nil && order(r, s.first) < 0 {
-			s.first = r
+		for _, i := range columns {
+			p.replace(s.first.values[i], r.values[i])
+			s.first.values[i] = r.values[i]
 		}
 	}
 	return reducer{add, func(s *accumulator) value { return s.first.values[column] }}

@@ -101,7 +101,11 @@ func (s *search) marked(loaded pairs, d *document) pairs {
 		if f.path != nil && s.read(d).find(f.path)[0].Kind() != jsondoc.String {
 			fail("ERR HIGHLIGHT and SUMMARIZE need a single string, but %.64q of %.64q is an array", name, d.key)
 		}
-		loaded[i+1] = s.mark(text, s.occurrences(f, text), h, summary)
+		before := s.budget.Held()
+		marked := s.mark(text, s.occurrences(f, text), h, summary)
+		s.release(s.budget.Held() - before)
+		s.replace(text, marked)
+		loaded[i+1] = marked
 	}
 	return loaded
 }
@@ -147,10 +151,11 @@ func (s *search) mark(text string, found []occurrence, h *highlight, summary *su
 	case found == nil && h != nil: // as in RediSearch
 		return text
 	case found == nil:
-		return beginning(text, (summary.fragments*summary.words+1)*wordSize)
+		return s.beginning(text, (summary.fragments*summary.words+1)*wordSize)
 	}
 	var b strings.Builder
-	fragments := s.bestFragments(found, summary.fragments)
+	var parts []string
+	size, fragments := 0, s.bestFragments(found, summary.fragments)
 	for i, fragment := range fragments {
 		least, most := 0, len(text)
 		if i > 0 {
@@ -161,20 +166,31 @@ func (s *search) mark(text string, found []occurrence, h *highlight, summary *su
 		}
 		from, to := surround(text, fragment, summary.words, least, most)
 		s.hold(len(summary.separator))
-		b.WriteString(squeeze(s.tagged(text, from, to, fragment, cmp.Or(h, &highlight{}))) + summary.separator)
+		parts = append(parts, s.tagged(text, from, to, fragment, cmp.Or(h, &highlight{})))
+		size += len(parts[i]) + len(summary.separator)
+	}
+	b.Grow(size)
+	for _, part := range parts {
+		s.squeeze(&b, part)
+		write(s, &b, summary.separator)
 	}
 	return b.String()
 }
 
 // tagged returns text[from:to] with tags around the occurrences, which lie within it.
 func (s *search) tagged(text string, from, to int, found []occurrence, h *highlight) string {
-	s.hold(to - from + len(found)*(len(h.open)+len(h.close)))
+	size := to - from + len(found)*(len(h.open)+len(h.close))
+	s.hold(size)
 	var b strings.Builder
+	b.Grow(size)
 	for _, o := range found {
-		b.WriteString(text[from:o.from] + h.open + text[o.from:o.to] + h.close)
+		for _, part := range [...]string{text[from:o.from], h.open, text[o.from:o.to], h.close} {
+			write(s, &b, part)
+		}
 		from = o.to
 	}
-	return b.String() + text[from:to]
+	write(s, &b, text[from:to])
+	return b.String()
 }
 
 // bestFragments groups occurrences that are close, and returns the n groups with the most different words, in the text's order.
@@ -219,25 +235,31 @@ func surround(text string, fragment []occurrence, words, least, most int) (from,
 }
 
 // beginning returns at most n bytes of a text, and cuts no word.
-func beginning(text string, n int) string {
+func (s *search) beginning(text string, n int) string {
 	if len(text) > n {
 		for n > 0 && inWord(text[n-1]) {
 			n--
 		}
 		text = text[:n]
 	}
-	return strings.TrimRight(squeeze(text), " ")
+	var b strings.Builder
+	s.squeeze(&b, text)
+	return strings.TrimRight(b.String(), " ")
 }
 
-// squeeze replaces each run of white space by one space.
-func squeeze(s string) string {
-	b := make([]byte, 0, len(s))
-	for i := range len(s) {
-		if c := s[i]; c != ' ' && (c < '\t' || c > '\r') {
-			b = append(b, c)
-		} else if len(b) == 0 || b[len(b)-1] != ' ' {
-			b = append(b, ' ')
+// squeeze appends a text with each run of white space replaced by one space.
+func (s *search) squeeze(b *strings.Builder, text string) {
+	inSpace := false
+	eachChunk(s, text, func(chunk string) {
+		for i := range len(chunk) {
+			c := chunk[i]
+			isSpace := c == ' ' || '\t' <= c && c <= '\r'
+			if !isSpace {
+				b.WriteByte(c)
+			} else if !inSpace {
+				b.WriteByte(' ')
+			}
+			inSpace = isSpace
 		}
-	}
-	return string(b)
+	})
 }

@@ -236,12 +236,13 @@ func (ix *index) extract(r *record) [][]string {
 		return nil
 	}
 	values, all := make([][]string, len(ix.columns)), make([]string, 0, len(ix.columns))
+	var extracted extraction
 	for i, f := range ix.fields {
 		from, present := len(all), false
 		if f.noIndex && !f.sortable {
 			continue
 		}
-		if err := try(func() { all, present = r.values(all, f) }); err != nil {
+		if err := try(func() { all, present = r.values(all, f, &extracted) }); err != nil {
 			for _, sum := range []*failures{&ix.failures, &ix.terms[i].failures} {
 				*sum = failures{sum.count + 1, f.name + ": " + strings.TrimPrefix(err.Error(), "ERR "), string(r.key)}
 			}

@@ -26,7 +26,7 @@ func (q *query) distance(p *probe, d *document) (least float64, ok bool) {
 		x, known := p.known[id]
 		if !known {
 			if vectors == nil {
-				vectors, _ = q.read(d).values(nil, p.field)
+				vectors, _ = q.read(d).values(nil, p.field, nil)
 			}
 			if x = p.distance(vectors[i]); len(p.known) < maxMemoized {
 				p.known[id] = x

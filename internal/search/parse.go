@@ -201,6 +201,13 @@ func (p *parser) textNode(source string, words ...string) *node {
 	return n
 }
 
+// param counts each use of a parameter, because its value is normalized or copied for each.
+func (p *parser) param() string {
+	s := p.scanner.param()
+	p.call.hold(len(s))
+	return s
+}
+
 func (p *parser) wordOrParam() string {
 	if p.peek() == '$' {
 		return p.param()

@@ -144,10 +144,13 @@ func (q *query) probeNamed(name string) *probe {
 }
 
 func (q *query) read(d *document) *record {
-	if q.record.document != d && !q.record.open(q.ix, d.key) {
-		panic("search: an indexed key does not exist")
+	if q.record.document != d {
+		if !q.record.open(q.ix, d.key) {
+			panic("search: an indexed key does not exist")
+		}
+		q.record.document = d
+		q.countInput(d)
 	}
-	q.record.document = d
 	return &q.record
 }
 
@@ -238,9 +241,11 @@ func (q *query) fromJSON(found []jsondoc.Value, typed bool) value {
 	if q.dialect >= 3 && !typed {
 		var b []byte
 		for _, v := range found {
+			before := len(b)
 			b = v.AppendJSON(append(b, ','))
-			q.afford(len(b))
+			q.hold(len(b) - before)
 		}
+		q.release(len(b))
 		return "[" + string(b[1:]) + "]"
 	}
 	return jsonValue(found[0], typed)

@@ -75,8 +75,9 @@ func (b *best[T]) sorted() []T {
 	})
 	if len(b.items) >= b.k && b.k > 0 {
 		for _, item := range b.items[b.k:] {
-			b.held -= b.size(item)
+			b.release(b.size(item))
 		}
+		clear(b.items[b.k:])
 		b.items, b.cut = b.items[:b.k], true
 	}
 	return b.items

@@ -62,24 +62,66 @@ func (r *record) find(path *jsondoc.Path) []jsondoc.Value {
 	return found
 }
 
+// An extraction bounds the values that an index takes from one key, because paths and fields can repeat a value. Like the limit
+// of a filter, it depends on no parameter, so that all nodes index the same keys.
+type extraction struct{ bytes, limit int }
+
+const (
+	baseExtraction  = 16 << 20 // bytes
+	extractionShare = 16       // more for each byte of the key's text
+)
+
+// add counts values. e is nil for a key that is in the index already.
+func (e *extraction) add(r *record, values []string) {
+	if e == nil {
+		return
+	}
+	for _, s := range values {
+		e.bytes += len(s) + valueSize/2
+	}
+	if e.bytes > baseExtraction && e.limit == 0 {
+		e.limit = baseExtraction + extractionShare*r.textSize()
+	}
+	if e.limit > 0 && e.bytes > e.limit {
+		fail("the schema selects more than %d MB plus %d times the size of the key", baseExtraction>>20, extractionShare)
+	}
+}
+
+// textSize is the same on all nodes, unlike Size.
+func (r *record) textSize() (n int) {
+	if r.Module.Exists() {
+		return len(jsondoc.Root(&r.Module).AppendJSON(nil))
+	}
+	r.Hash.Each(func(name, v []byte) bool {
+		if !r.expired(name) {
+			n += len(name) + len(v)
+		}
+		return true
+	})
+	return n
+}
+
 // values appends the values of a field: text as it is, and the rest in the form of terms.
-func (r *record) values(dst []string, f *field) (_ []string, present bool) {
+func (r *record) values(dst []string, f *field, e *extraction) (_ []string, present bool) {
 	if f.path == nil {
 		s, ok := r.hashField(f.identifier)
 		if ok {
 			dst = append(dst, f.fromText(s))
+			e.add(r, dst[len(dst)-1:])
 		}
 		return dst, ok
 	}
 	for _, v := range r.find(f.path) {
 		present = present || v.Kind() != jsondoc.Null
+		from := len(dst)
 		if v.Kind() != jsondoc.Array || f.kind == vectorField {
 			dst = f.appendJSON(dst, v)
-			continue
+		} else {
+			for _, element := range v.Children() {
+				dst = f.appendJSON(dst, element)
+			}
 		}
-		for _, element := range v.Children() {
-			dst = f.appendJSON(dst, element)
-		}
+		e.add(r, dst[from:])
 	}
 	return dst, present
 }

@@ -85,7 +85,7 @@ func TestLimits(t *testing.T) {
 		w.play("FT.SEARCH h '" + query + "' TIMEOUT 1 -> !" + want)
 	}
 	w.play("FT.AGGREGATE h * FILTER " + strings.Repeat("!", 999) + " -> !levels")
-	w.play("FT.AGGREGATE h *" + strings.Repeat(` APPLY 'format("%s%s",@w,@w)' AS w`, 60) + " -> !proto-max-bulk-len")
+	w.play("FT.AGGREGATE h *" + strings.Repeat(` APPLY 'format("%s%s",@w,@w)' AS w`, 60) + " -> !query-max-memory")
 }
 
 func TestStoredDefinitions(t *testing.T) {

@@ -28,7 +28,7 @@ func newWorld(t testing.TB) *world {
 	w := &world{TB: t, ks: engine.New(engine.Options{Random: rand.New(rand.NewPCG(1, 2)).Uint64})}
 	w.mode, w.cat.manualGraphs = command.InScript, true
 	w.cat.Attach(w.ks)
-	w.env = command.Env{MaxBulk: 16 << 20, Table: command.NewTable(command.Families()...), Nanotime: func() int64 {
+	w.env = command.Env{MaxBulk: 16 << 20, QueryMemory: 16 << 20, Table: command.NewTable(command.Families()...), Nanotime: func() int64 {
 		w.nanos += 50_000
 		return w.nanos
 	}}

@@ -86,6 +86,9 @@ func memory(v *Values, ks *engine.Keyspace) []Parameter {
 			Summary: "How long eviction may delay a command, from 0 to 100; 100 for no limit."},
 		{Name: "maxmemory-clients", Default: "0", Value: Int{To: &v.MaxMemoryClients, Unit: BytesOrPercent},
 			Summary: "The memory limit for all client buffers, in bytes or as a percentage of maxmemory; 0 for no limit."},
+		{Name: "query-max-memory", Default: "32mb", Value: Int{To: &v.QueryMaxMemory, Unit: Bytes},
+			Summary: "Bytes that a search, JSON or time series command may build beyond an allowance for the data that it reads; " +
+				"0 for any. An extension."},
 		{Name: "lfu-log-factor", Default: "10", Value: Int{To: &ks.Access().LogFactor, Max: maxInt32},
 			Summary: "The logarithmic factor of the LFU counter; higher values make it grow more slowly."},
 		{Name: "lfu-decay-time", Default: "1", Value: Int{To: &ks.Access().DecayTime, Max: maxInt32},

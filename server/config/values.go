@@ -38,6 +38,7 @@ type Values struct {
 	// memory
 	MaxMemory, MaxMemorySamples, EvictionTenacity int
 	MaxMemoryPolicy, MaxMemoryProtect             string
+	QueryMaxMemory                                int
 	MaxMemoryClients                              int // bytes, or a percentage of MaxMemory as a negative number
 
 	// scripts and transactions
