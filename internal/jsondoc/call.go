@@ -79,6 +79,7 @@ func (p *callPool) handler(do func(*call) error) command.Handler {
 func (c *call) begin(x *command.Ctx) {
 	c.Ctx, c.items, c.finder.work = x, c.items[:0], 0
 	c.direct, _ = x.Reply.(*Direct)
+	c.path.anyName = x.KS.Replaying // a primary has accepted the path
 	c.finder.KS, c.parser.ks, c.editor.ks, c.editor.m = x.KS, x.KS, x.KS, &c.doc
 	c.text = printer{pacer: pacer{ks: x.KS}, out: c.text.out[:0], limit: x.Env.MaxBulk}
 }
@@ -89,7 +90,7 @@ func (c *call) end() int {
 	clear(c.path.steps)
 	c.doc, c.finder.root, c.direct, c.key, c.path.text = engine.ModuleValue{}, Value{}, nil, nil, nil
 	return max(cap(c.items), cap(c.parser.out)) + cap(c.text.out) + cap(c.editor.node) + 4*cap(c.editor.ids) +
-		64*(cap(c.finder.matches)+cap(c.path.steps))
+		64*(cap(c.finder.matches)+cap(c.finder.operands)+cap(c.path.steps))
 }
 
 // compile parses the path in argument i, which defaults to the root.

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"regexp/syntax"
 	"strconv"
+	"strings"
 	"unicode/utf8"
 )
 
@@ -133,6 +134,32 @@ func (s *pathParser) function(name string) *expr {
 	return s.apply(name, args...)
 }
 
+const textArithmetic = "filters have no arithmetic; write a member with such a name as ['name']"
+
+// checkName looks for arithmetic in an unquoted name inside a filter, because a name may contain + - / % and ^. It refuses a
+// name that ends in an operator and an operand, such as a+1, or the a-@ of @.a-@.b. Names like sha-256 are common, so for
+// these it only returns the length of the part before the minus sign, and the document decides.
+func (s *pathParser) checkName(name []byte) (minuend int) {
+	const operators = "+-/%^"
+	if s.nesting == 0 || s.anyName || len(name) == 0 {
+		return 0
+	}
+	stem, last := bytes.TrimRight(name, operators+"0123456789"), len(name)-1
+	tail := name[len(stem):]
+	switch {
+	case last > 0 && (name[last] == '@' || name[last] == '$') && strings.IndexByte(operators, name[last-1]) >= 0:
+	case !isDigit(name[last]):
+		return 0
+	case !bytes.ContainsAny(tail, "+/%^"):
+		if i := bytes.IndexByte(tail, '-'); i >= 0 {
+			return len(stem) + i
+		}
+		return 0
+	}
+	s.failAt(s.at-len(name), textArithmetic)
+	return 0
+}
+
 // maxPatternSize bounds the regular expressions of a path, with their repetitions expanded.
 const maxPatternSize = 10_000
 
@@ -210,14 +237,32 @@ func (f *Finder) test(x *expr, current Value) bool {
 	case "!":
 		return !f.test(x.args[0], current)
 	case "@", "$":
-		return f.query(x, current).count > 0
+		return f.query(x, current, false) > 0
 	}
-	a, b := f.evaluate(x.args[0], current), f.evaluate(x.args[1], current)
+	first := len(f.operands)
+	f.evaluate(x.args[0], current)
+	middle := len(f.operands)
+	f.evaluate(x.args[1], current)
+	holds := f.anyPair(x, f.operands[first:middle], f.operands[middle:])
+	f.dropOperands(first)
+	return holds != (x.op == "!=") // as in RFC 9535 and RedisJSON, != is the negation of ==
+}
+
+func (f *Finder) anyPair(x *expr, left, right []Value) bool {
+	for _, a := range left {
+		for _, b := range right {
+			if holds := f.compare(x, a, b); holds || !f.spend(1) {
+				return holds
+			}
+		}
+	}
+	return false
+}
+
+func (f *Finder) compare(x *expr, a, b Value) bool {
 	switch x.op {
-	case "==":
+	case "==", "!=":
 		return f.equal(a, b, false)
-	case "!=":
-		return !f.equal(a, b, false)
 	case "<":
 		return f.less(a, b)
 	case ">":
@@ -239,44 +284,63 @@ func (f *Finder) matchPattern(x *expr, subject, source []byte) bool {
 	return p.re != nil && f.spend(p.size*len(subject)/16) && p.re.Match(subject)
 }
 
-// evaluate returns the value of an operand. A query has one only if it matches exactly once.
-func (f *Finder) evaluate(x *expr, current Value) Value {
-	n := 0
+// evaluate pushes the values of an operand on f.operands, one for each node of a query. A singular query and value() always
+// push one, which may be Missing: RFC 9535 makes two of these equal.
+func (f *Finder) evaluate(x *expr, current Value) {
+	first := len(f.operands)
 	switch x.op {
 	case "":
-		return x.literal
-	case "value":
-		return f.evaluate(x.args[0], current)
+		f.operands = append(f.operands, x.literal)
 	case "count":
-		n = f.query(x.args[0], current).count
-	case "length":
-		v := f.evaluate(x.args[0], current)
-		if v.Kind() < String {
-			return Value{}
+		n := f.query(x.args[0], current, false)
+		f.operands = append(f.operands, integerValue(n))
+	case "value":
+		if f.query(x.args[0], current, true) != 1 {
+			f.dropOperands(first)
+			f.operands = append(f.operands, Value{})
 		}
-		n = v.Len()
-		if v.Kind() == String && f.spend(n/16) {
-			n = utf8.RuneCount(v.Bytes())
+	case "length":
+		f.evaluate(x.args[0], current)
+		for i := first; i < len(f.operands); i++ {
+			f.operands[i] = f.length(f.operands[i])
 		}
 	default:
-		if t := f.query(x, current); t.count == 1 {
-			return t.last
+		if f.query(x, current, true) == 0 && singular(x.steps) {
+			f.operands = append(f.operands, Value{})
 		}
-		return Value{}
 	}
+}
+
+func (f *Finder) dropOperands(from int) {
+	clear(f.operands[from:])
+	f.operands = f.operands[:from]
+}
+
+func integerValue(n int) Value {
 	return Value{b: strconv.AppendInt(nil, int64(n), 10), tag: tagInteger}
 }
 
-func (f *Finder) query(x *expr, current Value) tally {
+func (f *Finder) length(v Value) Value {
+	switch {
+	case v.Kind() < String:
+		return Value{}
+	case v.Kind() == String && f.spend(v.Len()/16):
+		return integerValue(utf8.RuneCount(v.Bytes()))
+	}
+	return integerValue(v.Len())
+}
+
+// query returns the number of nodes that x selects. With keep, it also pushes them on f.operands.
+func (f *Finder) query(x *expr, current Value, keep bool) int {
 	if x.op == "$" {
 		current = f.root
 	}
 	outer := f.tally
-	f.tally = tally{active: true}
+	f.tally = tally{active: true, keep: keep}
 	f.walk(current, x.steps)
-	inner := f.tally
+	n := f.tally.count
 	f.tally = outer
-	return inner
+	return n
 }
 
 func (f *Finder) less(a, b Value) bool {

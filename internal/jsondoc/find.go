@@ -14,6 +14,8 @@ const (
 
 	errMatches command.Error = "ERR the JSON path matches too many values (the limit is 1000000)"
 	errWork    command.Error = "ERR the JSON path takes more than 50000000 steps"
+
+	errSubtraction command.Error = "ERR invalid JSON path: " + textArithmetic
 )
 
 // location is the way from the root to a value: its position in each container.
@@ -24,11 +26,12 @@ type Finder struct {
 	// KS, if set, lets the server preempt the running unit during Find, which can then raise engine.Conflict.
 	KS *engine.Keyspace
 
-	root    Value
-	matches []Value
-	tally   tally
-	work    int
-	err     error
+	root     Value
+	matches  []Value
+	tally    tally
+	operands []Value // a stack, for the comparisons in progress
+	work     int
+	err      error
 
 	locate    bool // whether to record locations
 	here      location
@@ -38,9 +41,8 @@ type Finder struct {
 
 // tally takes the matches of a query inside a filter.
 type tally struct {
-	active bool
-	count  int
-	last   Value
+	active, keep bool
+	count        int
 }
 
 // Find returns the values that a path matches, valid until the next call. It fails if the path exceeds a limit.
@@ -51,6 +53,7 @@ func (f *Finder) Find(root Value, p *Path) ([]Value, error) {
 
 func (f *Finder) find(root Value, steps []step, locate bool) ([]Value, error) {
 	clear(f.matches)
+	f.dropOperands(0)
 	f.root, f.locate, f.err, f.tally = root, locate, nil, tally{}
 	f.matches, f.here, f.positions, f.ends = f.matches[:0], f.here[:0], f.positions[:0], append(f.ends[:0], 0)
 	if root.Exists() {
@@ -93,9 +96,13 @@ func (f *Finder) walk(v Value, steps []step) {
 
 func (f *Finder) found(v Value) {
 	switch {
+	case f.tally.keep && len(f.operands) >= maxMatches:
+		f.err = errMatches
 	case f.tally.active:
 		f.tally.count++
-		f.tally.last = v
+		if f.tally.keep {
+			f.operands = append(f.operands, v)
+		}
 	case len(f.matches) == maxMatches || len(f.positions) > maxPositions:
 		f.err = errMatches
 	default:
@@ -129,6 +136,11 @@ func (f *Finder) choose(v Value, s *step, next []step) {
 	case !f.spend(seekCost(v)):
 	case s.selector == byName:
 		child, pos := v.member(s.name)
+		if s.minuend > 0 && !child.Exists() {
+			if left, _ := v.member(s.name[:s.minuend]); left.IsNumber() {
+				f.err = errSubtraction
+			}
+		}
 		f.visit(child, pos, next)
 	case s.selector == byUnion:
 		for i := range s.union {

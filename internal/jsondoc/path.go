@@ -24,9 +24,10 @@ const (
 
 // Path is a compiled path. It does not change, so goroutines may share it.
 type Path struct {
-	text   []byte
-	steps  []step
-	legacy bool
+	text    []byte
+	steps   []step
+	legacy  bool
+	anyName bool // see CompileStored
 }
 
 type selector uint8
@@ -45,14 +46,21 @@ type step struct {
 	selector           selector
 	recursive          bool
 	name               []byte
+	minuend            int // if the name could be a subtraction, the length of its left side
 	index, end, stride int
 	filter             *expr
 	union              []step
 }
 
 // Compile parses a JSONPath or a legacy path. An error is a reply that gives the position.
-func Compile(text string) (*Path, error) {
-	p := new(Path)
+func Compile(text string) (*Path, error) { return newPath(text, false) }
+
+// CompileStored is Compile for a path that evald 0.3 or RedisJSON may have accepted. Like these, it takes the a+1 of a
+// filter for a name.
+func CompileStored(text string) (*Path, error) { return newPath(text, true) }
+
+func newPath(text string, anyName bool) (*Path, error) {
+	p := &Path{anyName: anyName}
 	if err := p.compile([]byte(text)); err != nil {
 		return nil, err
 	}
@@ -66,7 +74,7 @@ func isLegacy(text []byte) bool {
 // compile reuses the path's memory, and keeps a reference to text.
 func (p *Path) compile(text []byte) error {
 	p.text, p.steps, p.legacy = text, p.steps[:0], isLegacy(text)
-	s := pathParser{text: text}
+	s := pathParser{text: text, anyName: p.anyName}
 	switch {
 	case len(text) > maxPathBytes:
 		s.at = maxPathBytes
@@ -113,6 +121,7 @@ type pathParser struct {
 	text     []byte
 	at       int
 	nesting  int
+	anyName  bool
 	patterns int // total size of the regular expressions
 	err      error
 }
@@ -201,7 +210,7 @@ func (s *pathParser) shorthand() step {
 	if len(name) == 0 || !utf8.Valid(name) {
 		s.failAt(s.at-len(name), "expected a name")
 	}
-	return step{name: name}
+	return step{name: name, minuend: s.checkName(name)}
 }
 
 func (s *pathParser) brackets() step {

@@ -62,6 +62,13 @@ func (c *call) store(kind, name, value string) {
 	row := c.cat.newRow(kind+name, value)
 	if row.index != nil {
 		check(row.index.broken)
+		switch old := c.cat.find(name); {
+		case c.x.KS.Replaying: // a primary has accepted them
+		case old != nil:
+			row.index.checkPaths(len(old.fields))
+		default:
+			row.index.checkPaths(0)
+		}
 		c.authorize(row.index, redefine)
 		if c.cat.distributed() && row.index.slot() == AllSlots {
 			check(ErrUntagged)

@@ -111,7 +111,7 @@ func capitalized(do func(*call)) func(*call) {
 
 // CheckDefinition returns the error of FT.CREATE for the arguments after the index's name.
 func CheckDefinition(arguments []string) error {
-	return try(func() { parseSchema(reply.Line(arguments)) })
+	return try(func() { parseSchema(reply.Line(arguments)).checkPaths(0) })
 }
 
 // CheckQuery returns an error if a query is malformed in every dialect. It accepts any query with parameters.

@@ -184,7 +184,7 @@ func (q *query) loader(name string, typed bool) loader {
 	case q.ix.json && !strings.HasPrefix(name, "$"):
 		return func(*document) value { return nil }
 	default:
-		from = q.ix.source(name)
+		from = q.ix.newSource(name, jsondoc.Compile)
 	}
 	numeric := typed && f != nil && f.kind == numericField
 	return func(d *document) (v value) {
@@ -209,10 +209,12 @@ func (q *query) rowLoader(name string) loader {
 	if !q.ix.json || q.dialect < 3 || q.probeNamed(name) != nil || f == nil && !strings.HasPrefix(name, "$") {
 		return q.loader(name, true)
 	}
+	var path *jsondoc.Path
 	if f != nil {
-		name = f.identifier
+		path = f.path
+	} else {
+		path = q.ix.newSource(name, jsondoc.Compile).path
 	}
-	path := q.ix.source(name).path
 	return func(d *document) value {
 		found := q.read(d).find(path)
 		if len(found) == 0 {

@@ -178,11 +178,23 @@ func (f *field) parseOption(a *args) bool {
 	return false
 }
 
+// source reads an identifier of the definition, which an earlier release may have stored.
 func (s *schema) source(identifier string) source {
+	return s.newSource(identifier, jsondoc.CompileStored)
+}
+
+// checkPaths refuses the paths that only a stored definition may have, in the fields from first on.
+func (s *schema) checkPaths(first int) {
+	for _, f := range s.fields[first:] {
+		s.newSource(f.identifier, jsondoc.Compile)
+	}
+}
+
+func (s *schema) newSource(identifier string, compile func(string) (*jsondoc.Path, error)) source {
 	if !s.json {
 		return source{identifier: identifier}
 	}
-	path, err := jsondoc.Compile(identifier)
+	path, err := compile(identifier)
 	check(err)
 	return source{identifier, path}
 }

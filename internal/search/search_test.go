@@ -98,6 +98,20 @@ func TestStoredDefinitions(t *testing.T) {
 	w.play("HSET k a 1\nFT.SEARCH i * -> !FUTURE\nFT.DROPINDEX i\nFT._LIST -> []")
 }
 
+// A path that is now refused as arithmetic was a name in 0.3.0.
+func TestStoredDefinitionKeepsItsPaths(t *testing.T) {
+	w := newWorld(t)
+	const field = "$.a[?@.x+1==2].v AS v TAG"
+	w.play("FT.CREATE new ON JSON SCHEMA " + field + " -> !no arithmetic")
+	w.cat.SetRow([]byte(indexRow+"old"), []byte("ON JSON SCHEMA "+field))
+	w.play(`JSON.SET k $ '{"a":[{"x+1":2,"v":"red"}],"n":1}'
+		FT.SEARCH old @v:{red} NOCONTENT -> [1 k]
+		FT.AGGREGATE old * LOAD 1 @v DIALECT 3 -> ~red
+		FT.SEARCH old * RETURN 1 $.a[?@.x+1==2] -> !no arithmetic
+		FT.ALTER old SCHEMA ADD $.a[?@.y+1==2].v AS w TAG -> !no arithmetic
+		FT.ALTER old SCHEMA ADD $.n AS n NUMERIC -> OK`)
+}
+
 func TestCommandsOfAPrimary(t *testing.T) {
 	w := sample(t)
 	w.ks.Replaying = true
