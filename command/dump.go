@@ -131,6 +131,9 @@ func restore(c *Ctx) error {
 	case err != nil: // too new, or unsupported
 		return Error("ERR " + err.Error())
 	case v.Kind == rdb.Module:
+		if err := codecs.AdjustRestored(&v, key); err != nil {
+			return err
+		}
 		if err := c.KS.RequireFormatOf(&v); err != nil {
 			return err
 		}

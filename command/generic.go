@@ -345,7 +345,9 @@ func copyCmd(c *Ctx) error {
 		c.DB.TrackRead(from)
 		dst.TrackRead(to)
 	}
-	c.DB.Copy(from, dst, to)
+	if err := c.DB.CopyAdjusted(from, dst, to); err != nil {
+		return err
+	}
 	dst.Notify(engine.EventGeneric, "copy_to", to)
 	c.Reply.Int(1)
 	return nil

@@ -1,6 +1,6 @@
 package engine
 
-// DUMP and RESTORE of module values.
+// DUMP, RESTORE and COPY of module values.
 
 import (
 	"bytes"
@@ -21,6 +21,9 @@ type ModuleCodec struct {
 	// LoadWithin is optional. It is Load for a type whose values can be much larger than their fields: it fails rather than
 	// let the value grow to a size that fits refuses.
 	LoadWithin func(d rdb.ModuleData, fits func(bytes int64) bool) (*ModuleValue, error)
+	// Copy is optional. It adjusts the value that COPY or RESTORE has made, before that gets its key. restoredAs is the key of a
+	// RESTORE, and nil for COPY.
+	Copy func(m *ModuleValue, restoredAs []byte) error
 	// Exclusive refuses the type in evald's own format, so that every restored value has passed Load.
 	Exclusive bool
 	// Scripted says that only Lua code interprets the buffers, so that wrong bytes cannot harm the server.
@@ -116,6 +119,45 @@ func (c ModuleCodec) load(d rdb.ModuleData, fits func(bytes int64) bool) (m *Mod
 		return nil, rdb.ErrTooLarge
 	}
 	return m, err
+}
+
+// AdjustRestored passes a module's value from Decode to its codec's Copy, if there is one.
+func (c ModuleCodecs) AdjustRestored(v *rdb.Value, key []byte) error {
+	m := v.Loaded.(*ModuleValue)
+	if adjust := c[string(m.header().name())].Copy; adjust != nil {
+		return adjust(m, append([]byte{}, key...)) // not nil, even if it is empty
+	}
+	return nil
+}
+
+// CopyAdjusted is Copy, but passes a module's value through its codec's Copy. An error changes nothing.
+func (db *DB) CopyAdjusted(from []byte, dst *DB, to []byte) error {
+	e := db.find(from)
+	var adjust func(*ModuleValue, []byte) error
+	m := db.moduleAt(from, e)
+	if e != nil && entryKind(e).Type() == TypeModule {
+		adjust = db.ks.Codecs[string(m.header().name())].Copy
+	}
+	if adjust == nil {
+		db.Copy(from, dst, to)
+		return nil
+	}
+	copied, expire, dirty := m.Clone(), entryExpire(e), db.ks.stats.Dirty
+	if err := adjust(copied, nil); err != nil {
+		return err
+	}
+	if err := db.ks.RequireFormat(copied.Format()); err != nil {
+		return err
+	}
+	if old := dst.find(to); old != nil {
+		dst.remove(to, old)
+	}
+	dst.SetModule(to, copied)
+	if expire != NoTTL {
+		dst.SetExpire(to, expire)
+	}
+	db.ks.stats.Dirty = dirty + 1
+	return nil
 }
 
 type codecError struct {

@@ -71,15 +71,16 @@ func (m *module) format() byte {
 // dataType is a type that a module has declared.
 type dataType struct {
 	engine.ModuleType
-	fields              []string
-	fieldTypes          []fieldType
-	names               []lua.Value // fields again: the very strings of the library's constants, or nil for one with a type
-	upgrade, load, save lua.Value
-	rdbVersion          int
-	rdbNewest           int                // the highest version that load takes
-	codec               engine.ModuleCodec // set when the library is published, if there are callbacks
-	conversion          conversion
-	unreadable          int // see TypeInfo
+	fields           []string
+	fieldTypes       []fieldType
+	names            []lua.Value // fields again: the very strings of the library's constants, or nil for one with a type
+	upgrade          lua.Value
+	load, save, copy lua.Value
+	rdbVersion       int
+	rdbNewest        int                // the highest version that load takes
+	codec            engine.ModuleCodec // set when the library is published, if there are callbacks
+	conversion       conversion
+	unreadable       int // see TypeInfo
 }
 
 const (
@@ -204,8 +205,9 @@ func (ms *modules) declareType(c *lua.Call, lib *library) int {
 	_, native := ms.opt.Env.Table.Codecs()[t.Name] // Go code trusts its buffers
 	d.require((!native || ms.bundledTypes[t.Name]) && lib.claim("type "+t.Name), t.Name+" already exists")
 	if v := d.t.GetStr("rdb"); !v.IsNil() {
-		d = ms.declaration(c, lib, "module.type: rdb", v, "version", "newest", "load", "save")
+		d = ms.declaration(c, lib, "module.type: rdb", v, "version", "newest", "load", "save", "copy")
 		t.load, t.save = d.get("load", lua.KindFunction), d.get("save", lua.KindFunction)
+		t.copy = d.get("copy", lua.KindFunction)
 		t.rdbVersion = d.version(engine.MaxModuleVersion)
 		newest := d.number("newest", float64(t.rdbVersion))
 		d.require(newest >= float64(t.rdbVersion) && newest <= engine.MaxModuleVersion, "newest must be a version, and not below version")
@@ -364,7 +366,7 @@ func (ms *modules) publish(bundle func() Bundle) {
 				continue
 			}
 			if t.codec.Load == nil {
-				t.codec = newCodec(lib.name, t.Name, ms.libs.sources(lib, map[string]string{}), bundle)
+				t.codec = newCodec(lib.name, t.Name, !t.copy.IsNil(), ms.libs.sources(lib, map[string]string{}), bundle)
 			}
 			codecs[t.Name] = t.codec
 		}

@@ -32,7 +32,8 @@ func (ms *modules) bundle(sources []string) command.Module {
 		lib := &library{name: between(src, "name=", "\n"), source: src,
 			module: &module{name: m.Name, category: between(head, "category = '", "'")}}
 		typeName := between(between(src, "module.type{", ","), "name = '", "'")
-		m.Codecs[typeName] = newCodec(lib.name, typeName, map[string]string{lib.name: src}, nil)
+		copies := strings.Contains(between(src, "\n  rdb = {", "}"), "copy = ")
+		m.Codecs[typeName] = newCodec(lib.name, typeName, copies, map[string]string{lib.name: src}, nil)
 		ms.bundledTypes[typeName] = true
 		for _, text := range strings.Split(src, "\nmodule.command{")[1:] {
 			declaration, _, _ := strings.Cut(text, "\n}\n")

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/scripting/internal/signature"
@@ -32,10 +33,15 @@ type luaCodec struct {
 	runtimes          sync.Pool
 }
 
-func newCodec(library, typeName string, sources map[string]string, bundle func() Bundle) engine.ModuleCodec {
+// newCodec returns the codec of a type. copies says whether it has the callback copy.
+func newCodec(library, typeName string, copies bool, sources map[string]string, bundle func() Bundle) engine.ModuleCodec {
 	k := &luaCodec{library: library, typeName: typeName, sources: sources, bundle: bundle}
-	return engine.ModuleCodec{Save: k.save, LoadWithin: k.load, Scripted: true,
+	codec := engine.ModuleCodec{Save: k.save, LoadWithin: k.load, Scripted: true,
 		Load: func(d rdb.ModuleData) (*engine.ModuleValue, error) { return k.load(d, nil) }}
+	if copies {
+		codec.Copy = k.copy
+	}
+	return codec
 }
 
 func (k *luaCodec) runtime() (*Runtime, error) {
@@ -120,6 +126,23 @@ func (k *luaCodec) save(m *engine.ModuleValue) (rdb.ModuleData, error) {
 		}))
 	})
 	return d, err
+}
+
+func (k *luaCodec) copy(m *engine.ModuleValue, restoredAs []byte) error {
+	err := k.run(valueBytes(m), func(hs *handles, c *lua.Call, h *valueHandle) {
+		h.m, h.writable = *m, true
+		hs.upgrade(c, h)
+		key := lua.Nil
+		if restoredAs != nil {
+			key = c.NewString(restoredAs)
+		}
+		c.Call1(h.typ.copy, h.self, key)
+		*m = h.m
+	})
+	if err != nil {
+		return command.Error("ERR the copy callback of " + k.typeName + " failed: " + err.Error())
+	}
+	return nil
 }
 
 func fieldTag(c *lua.Call, letter byte) rdb.ModuleTag {

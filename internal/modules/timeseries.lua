@@ -186,6 +186,11 @@ local function remove(s, from, to)
   return before - s.sealed - head:size() / RECORD
 end
 
+-- Follows any change that can move the horizon back from `oldest`. It removes the expired samples that this would revive.
+local function keep_expired(s, oldest)
+  if horizon(s) < oldest then remove(s, ZERO, oldest - 1) end
+end
+
 -- Calls visit(times, values, i, j) for the unexpired samples of a range, run by run, until it returns true. Returns whether it did.
 local function each_run(s, from, to, reverse, visit)
   from = later(from, horizon(s))

@@ -184,7 +184,8 @@ local function read_open_bucket(read, version, kind, b)
 end
 
 local function read_rule(s, read, version, key)
-  local link, rule = {key, read('s')}, {duration = read_time(read), align = version >= 6 and read_time(read) or ZERO, kind = read('i')}
+  local link, rule = {key, read('s'), RESTORED}, {duration = read_time(read)}
+  rule.align, rule.kind = version >= 6 and read_time(read) or ZERO, read('i')
   check(rule.kind >= MIN and rule.kind <= TWA, 'a rule has an aggregator that is not supported')
   check(rule.duration > 0 and rule.align >= 0, 'wrong times in a rule')
   local start = read_time(read)
@@ -204,7 +205,7 @@ local function load_series(s, read, version)
   s.retention, s.chunk_size, s.compressed = read_time(read), read('i'), 1 - read('i') % 2
   read('qdq') -- the newest sample and the count, which the chunks also give
   s.policy = version >= 3 and read('i') or 0
-  if read('i') ~= 0 then s.origin = pack_list{read('s'), key} end
+  if read('i') ~= 0 then s.origin = pack_list{read('s'), key, RESTORED} end
   if version >= 8 then set_ignore(s, read_time(read), read('d')) end
   check(s.retention >= 0 and s.chunk_size > 0 and s.policy >= 0 and s.policy <= 6 and s.ignore_time >= 0, 'wrong settings')
   s.chunk_size = math.min(math.max(48, math.ceil(s.chunk_size / 8) * 8), 2 ^ 20) -- early versions took any size
@@ -252,9 +253,18 @@ local function save_series(s, write)
   for _, chunk in ipairs(chunks) do write(unpack(chunk)) end
 end
 
+-- A copy takes no part in rules. Only a series that is restored under the name in its payload is the original.
+local function copy_series(s, restored_as)
+  local first, origin = unpack_list(s.links)[1], unpack_list(s.origin)
+  if restored_as and restored_as == (first and first[SOURCE] or origin[DESTINATION]) then return end
+  s.rules, s.links, s.origin = 0, '', ''
+  s:buffer(2):resize(0)
+  index(s)
+end
+
 Series = module.type{
   name = 'TSDB-TYPE', version = 1,
   fields = {'chunk_size', 'rules', 'ignores', 'sealed', 'bytes', 'compressed', 'policy', 'has_nan', 'retention:int64',
     'ignore_time:int64', 'ignore_value', 'labels:string', 'links:string', 'origin:string'},
-  rdb = {version = 8, newest = 9, save = save_series, load = load_series},
+  rdb = {version = 8, newest = 9, save = save_series, load = load_series, copy = copy_series},
 }

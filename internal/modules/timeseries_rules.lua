@@ -1,10 +1,14 @@
 -- Labels, compaction rules, and the addition of a sample.
 --
 -- A rule is a record in buffer 2 of its source, with the bucket that is still open. Both of its series hold a link: their two
--- names when it was last written. A link is also an index term, which finds a series that has been renamed since. Of several
--- holders, as after COPY, the one with the link's name counts. A rule has ended when one of its sides has no holder.
+-- names when it was last written, and a random id of the rule. The names are also an index term, which finds a series that has
+-- been renamed since. The id tells it from others that have had its name. A copy holds no links. A rule has ended when one of
+-- its sides has no holder in the database.
+--
+-- evald 0.3 stored no id, and RedisTimeSeries's format has none. A link from that format has the id RESTORED, and stands in for
+-- any holder of its names that is missing. Both kinds get an id when the rule next writes.
 
-local RULE, SOURCE, DESTINATION = 128, 1, 2
+local RULE, SOURCE, DESTINATION, ID, RESTORED = 128, 1, 2, 3, ''
 local MAX_LABELS, MAX_RULES = 2048, 1024
 local BLOCK, KEEP_LAST, KEEP_FIRST, KEEP_MIN, KEEP_MAX = 1, 2, 3, 4, 5
 local POLICIES = 'block last first min max sum'
@@ -25,18 +29,39 @@ local function index(s)
   s:set_terms(terms)
 end
 
--- Returns the number of the rule that has a link, or for a destination 1, if the series holds it.
-local function holds(s, side, link)
+local function same_names(a, b) return a[SOURCE] == b[SOURCE] and a[DESTINATION] == b[DESTINATION] end
+local function has_id(link) return link[ID] and link[ID] ~= RESTORED end
+local function new_id() return redis.crypto.random_bytes(8) end
+
+-- Returns a series' own form of a link, and the number of its rule. With `loosely`, either may be a restored one.
+local function holds(s, side, link, loosely)
   for i, own in ipairs(side == SOURCE and unpack_list(s.links) or {unpack_list(s.origin)}) do
-    if own[SOURCE] == link[SOURCE] and own[DESTINATION] == link[DESTINATION] then return i end
+    if same_names(own, link) and (own[ID] == link[ID] or loosely and (own[ID] == RESTORED or link[ID] == RESTORED)) then return own, i end
   end
 end
 
-local function holder(side, link)
-  local s = Series.find(link[side])
-  if s and holds(s, side, link) then return link[side], s end
+-- Calls visit(key, series, own link, rule number) for the holders of one side of a link, the likeliest first, until it returns
+-- a value. Returns its results. If several have been renamed, as copies that evald 0.3 made can be, `preferred` comes first.
+local function each_holder(side, link, preferred, visit)
+  local function try(key, loosely)
+    local s = key and Series.find(key)
+    if not s then return end
+    local own, i = holds(s, side, link)
+    if not own and loosely then own, i = holds(s, side, link, true) end
+    if own then return visit(key, s, own, i) end
+  end
+  local found, detail, i = try(link[side], link[ID] == RESTORED)
+  if found then return found, detail, i end
   local searched, keys = pcall(Series.search, {all = {link_term(side, link)}}) -- one shard of several cannot search
-  if searched and keys[1] then return keys[1], Series.open(keys[1]) end
+  keys = searched and keys or {}
+  if preferred then table.insert(keys, 1, preferred) end
+  table.insert(keys, 1, link[side])
+  for _, loosely in ipairs{false, true} do
+    for _, key in ipairs(keys) do
+      found, detail, i = try(key, loosely)
+      if found then return found, detail, i end
+    end
+  end
 end
 
 local function hash_tag(key) return key:match('^[^{]*{([^}]+)}') or key end
@@ -52,13 +77,19 @@ end
 
 local function crosses_slots(key, link) return out_of_reach(key, link[SOURCE]) or out_of_reach(key, link[DESTINATION]) end
 
--- Returns the key and the series at the other side of a link of `key`, unless the rule has ended.
+-- Returns the key and the series at the other side of a link of `key`, and its number for the rule, unless the rule has ended.
+-- The link of that series must lead back here.
 local function partner(key, side, link)
   if crosses_slots(key, link) then
     check(false, "ERR TSDB: the compaction rule from '" .. link[SOURCE] .. "' to '" .. link[DESTINATION] ..
       "' has keys in different slots. Delete it with TS.DELETERULE " .. key .. ' ' .. key .. ', which keeps all samples')
   end
-  if link[side] and (link[side] == key or holder(side, link) == key) then return holder(SOURCE + DESTINATION - side, link) end
+  if not link[side] then return end
+  return each_holder(SOURCE + DESTINATION - side, link, nil, function(name, s, theirs, i)
+    if link[side] == key and link[ID] == theirs[ID] then return name, s, i end
+    local owner, id = each_holder(side, theirs, key, function(holder, _, own) return holder, own[ID] end)
+    if owner == key and id == link[ID] then return name, s, i end
+  end)
 end
 
 local function get_rule(s, i)
@@ -100,8 +131,9 @@ local function drop_rule(s, i)
 end
 
 local function connect(source_key, source, key, destination, rule)
-  add_rule(source, {source_key, key}, rule)
-  destination.origin = pack_list{source_key, key}
+  local link = {source_key, key, new_id()}
+  add_rule(source, link, rule)
+  destination.origin = pack_list(link)
   index(source)
   index(destination)
 end
@@ -111,8 +143,9 @@ local function destination_of(key, s, i)
   local links = unpack_list(s.links)
   local name, destination = partner(key, SOURCE, links[i])
   if not name then return drop_rule(s, i) end
-  if links[i][SOURCE] ~= key or links[i][DESTINATION] ~= name then
-    links[i] = {key, name}
+  local link = links[i]
+  if not (has_id(link) and same_names(link, {key, name}) and destination.origin == pack_list(link)) then
+    links[i] = {key, name, has_id(link) and link[ID] or new_id()}
     s.links = pack_list(links) -- first: a replica refuses a call whose first write is to an undeclared key
     destination.origin = pack_list(links[i])
     index(s)
@@ -121,12 +154,21 @@ local function destination_of(key, s, i)
   return name, destination
 end
 
+-- Returns whether a series has lost a rule, or a rule has new names, since its field links was `before`. Replicas have their own ids.
+local function relinked_since(s, before)
+  if s.links == before then return false end
+  local old, new = unpack_list(before), unpack_list(s.links)
+  for i, link in ipairs(old) do
+    if not same_names(link, new[i] or {}) then return true end
+  end
+  return false
+end
+
 -- Returns the time and value of the open bucket of the rule that writes to a series, as a list.
 local function open_sample(key, s)
-  local link = unpack_list(s.origin)
-  local _, source = partner(key, DESTINATION, link)
+  local _, source, i = partner(key, DESTINATION, unpack_list(s.origin))
   if not source then return end
-  local rule, b = get_rule(source, holds(source, SOURCE, link))
+  local rule, b = get_rule(source, i)
   if b.n > 0 then return {b.start, aggregate(b, rule.kind)} end
 end
 
@@ -176,15 +218,19 @@ local function retract_rule(key, s, i, from, to)
   local _, destination = destination_of(key, s, i)
   if not destination then return end
   local rule, open = get_rule(s, i)
-  local last, start = newest(s), bucket_bounds(from, rule.duration, rule.align)
+  local last, start, oldest = newest(s), bucket_bounds(from, rule.duration, rule.align), horizon(destination)
   remove(destination, start, to)
-  if not last then return set_open_bucket(s, i, new_bucket(-1, -1)) end
-  if last < open.start then
-    local reopened = bucket_bounds(last, rule.duration, rule.align)
-    remove(destination, reopened, reopened)
+  if last then
+    if last < open.start then
+      local reopened = bucket_bounds(last, rule.duration, rule.align)
+      remove(destination, reopened, reopened)
+    end
+    if start <= last then recompute(s, i, rule, destination, from) end
+    recompute(s, i, rule, destination, earlier(to, last))
+  else
+    set_open_bucket(s, i, new_bucket(-1, -1))
   end
-  if start <= last then recompute(s, i, rule, destination, from) end
-  recompute(s, i, rule, destination, earlier(to, last))
+  keep_expired(destination, oldest)
 end
 
 local function resolver(policy)
@@ -231,5 +277,5 @@ local function add_sample(key, s, time, value, policy)
   local links = s.links
   for _, link in ipairs(unpack_list(links)) do crosses_slots(key, link) end -- a rebalance must not wait for a bucket to close
   local reply, refusal = store_sample(key, s, time, value, policy)
-  return reply, refusal, s.links ~= links
+  return reply, refusal, relinked_since(s, links)
 end

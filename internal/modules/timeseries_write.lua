@@ -143,7 +143,10 @@ module.command{
   summary = 'Changes the options of a time series. Options: RETENTION ms, CHUNK_SIZE bytes, DUPLICATE_POLICY, IGNORE ms value, LABELS.',
   flags = {'verbatim'},
   callback = function(key, words)
-    configure(open(key), words or {})
+    local s = open(key)
+    local oldest = horizon(s)
+    configure(s, words or {})
+    keep_expired(s, oldest)
     notify('ts.alter', key)
     return module.OK
   end,
@@ -244,10 +247,12 @@ module.command{
     end
     remove(s, from, earlier(to, oldest - 1))
     local removed = remove(s, later(from, oldest), to)
+    if (newest(s) or oldest) < oldest then keep_expired(s, oldest) end -- else a bucket that opens again still needs them
     if last and from <= earlier(to, last) then
       for i = s.rules, 1, -1 do retract_rule(key, s, i, from, earlier(to, last)) end
     end
-    if s.links == links then replicate('TS.DEL', key, from_text, to_text) end
+    keep_expired(s, oldest)
+    if not relinked_since(s, links) then replicate('TS.DEL', key, from_text, to_text) end
     notify('ts.del', key)
     return removed
   end,
@@ -262,7 +267,7 @@ local function open_linked(key)
     s.origin = ''
     index(s)
   end
-  return s, s.links ~= links
+  return s, relinked_since(s, links)
 end
 
 module.command{
@@ -309,7 +314,8 @@ module.command{
   callback = function(source_key, key)
     if source_key == key then return delete_crossing_rules(key) end
     local source, relinked = open_linked(source_key)
-    drop_rule(source, check(holds(source, SOURCE, {source_key, key}), NO_RULE))
+    local _, i = holds(source, SOURCE, {source_key, key, RESTORED}, true) -- with any id
+    drop_rule(source, check(i, NO_RULE))
     local destination = open(key)
     destination.origin = ''
     index(destination)

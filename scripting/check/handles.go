@@ -108,7 +108,8 @@ func (h handleFinder) noteArguments(call *syntax.Call) {
 	}
 	if t := declaredType(call); t != nil {
 		rdb := tableField(t, "rdb")
-		for _, callback := range []syntax.Expr{tableField(t, "upgrade"), tableField(rdb, "load"), tableField(rdb, "save")} {
+		callbacks := []syntax.Expr{tableField(t, "upgrade"), tableField(rdb, "load"), tableField(rdb, "save"), tableField(rdb, "copy")}
+		for _, callback := range callbacks {
 			if f := h.function(callback); f != nil && len(f.Params) > 0 {
 				h.given[f.Params[0]] = handle{"Value", t, true}
 			}

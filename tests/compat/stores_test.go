@@ -94,6 +94,21 @@ func TestStores(t *testing.T) {
 	}
 }
 
+// The compaction rules of 0.3.0 have no ids.
+func TestRuleOfFormat7FollowsItsSeries(t *testing.T) {
+	f := fixture("store-7")
+	_, c := f.open(t, proctest.Build(t), f.extract(t), time.Hour)
+	for _, line := range []string{"COPY ts a", "COPY ts:sum b", "RENAME ts source", "RENAME ts:sum sums", "TS.CREATE ts", "TS.CREATE ts:sum",
+		"TS.CREATERULE ts ts:sum AGGREGATION max 10", "TS.ADD a 100 1", "TS.ADD source 70 9", "TS.ADD source 80 10"} {
+		c.do(line)
+	}
+	for key, want := range map[string]string{"sums": `[[60 "8"] [70 "9"] [80 "10"]]`, "b": "[]", "ts:sum": "[]"} {
+		if got := text(c.do("TS.RANGE " + key + " 60 + LATEST")); got != want {
+			t.Errorf("%s has %s, want %s", key, got, want)
+		}
+	}
+}
+
 func TestRecordFixture(t *testing.T) {
 	if *fixtureFlag == "" {
 		t.Skip("run by make compat-fixture")

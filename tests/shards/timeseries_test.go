@@ -21,8 +21,11 @@ func TestTimeSeriesOfAllShards(t *testing.T) {
 		d.want(`(?s){b}:sum.*1700000000000000000.*7`, "TS.MGET LATEST FILTER kind=sum")
 		d.want(`(?s){a},{b}.*1700000000000000001.*1\.75`, "TS.MRANGE - + WITHLABELS FILTER kind=temp GROUPBY kind REDUCE sum")
 	}
+	first.want("OK", "RENAME {b} {b}:raw")
+	first.want("1700000000000000010", "TS.ADD {b}:raw 1700000000000000010 8")
+	first.want(`(?s)1700000000000000000.*7`, "TS.GET {b}:sum")
 	first.want("1", "DEL {b}:sum")
-	first.want("1700000000000000020", "TS.ADD {b} 1700000000000000020 7")
+	first.want("1700000000000000020", "TS.ADD {b}:raw 1700000000000000020 7")
 }
 
 func TestCompactionRuleAcrossSlots(t *testing.T) {

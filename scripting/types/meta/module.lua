@@ -57,6 +57,7 @@
 ---@field newest? integer the highest version that load takes, if above the one that save writes
 ---@field save fun(value: redis.Value, write: fun(format: string, ...))
 ---@field load fun(value: redis.Value, read: (fun(format: string): ...), version: integer)
+---@field copy? fun(value: redis.Value, restored_as: string?) adjusts the value that COPY or RESTORE has made
 
 ---@class redis.Type
 ---@field open fun(key: string): redis.Value? raises WRONGTYPE for another type

@@ -1,0 +1,138 @@
+package modules
+
+// Compaction rules under the commands that move and duplicate keys, and samples that must stay expired.
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// steps runs commands that are separated by '|'. RESTORE gets the payload of the last DUMP.
+func (c conn) steps(text string) {
+	c.t.Helper()
+	payload := ""
+	for step := range strings.SplitSeq(text, "|") {
+		switch name, key, _ := strings.Cut(step, " "); name {
+		case "DUMP":
+			payload = c.do(step)
+		case "RESTORE":
+			c.want("OK", "RESTORE", key, "0", payload, "REPLACE")
+		default:
+			if got := c.do(step); strings.HasPrefix(got, "ERR") {
+				c.t.Fatalf("%s: %s", step, got)
+			}
+		}
+	}
+}
+
+const newRule = "TS.CREATE src|TS.CREATE dst|TS.CREATERULE src dst AGGREGATION sum 10"
+
+func TestRuleFollowsItsOwnSeries(t *testing.T) {
+	c := serve(t)
+	for _, test := range []struct{ steps, source, destination string }{ // both are empty if no rule is left
+		{"COPY src backup|RENAME src src2", "src2", "dst"},
+		{"COPY dst backup|RENAME dst dst2", "src", "dst2"},
+		{"COPY src a|COPY dst b|RENAME src src2|RENAME dst dst2|RENAME a src|RENAME b dst", "src2", "dst2"},
+		{"RENAME src src2|COPY src2 src", "src2", "dst"},
+		{"RENAME src x|RENAME dst src|RENAME x dst", "dst", "src"},
+		{"COPY src backup|DEL src", "", ""},
+		{"COPY dst backup|DEL dst", "", ""},
+		{"COPY dst backup|COPY backup dst REPLACE", "", ""},
+		{"DEL src|TS.CREATE src", "", ""},
+		{"DEL dst|TS.CREATE dst", "", ""},
+		{"RENAME dst a|DEL src|" + newRule + "|TS.ADD src 1 1|RENAME dst dst2", "src", "dst2"},
+		{"RENAME dst a|DEL src|" + newRule + "|TS.ADD src 1 1|DEL dst", "", ""},
+		{"RENAME src src2|RENAME dst dst2|" + newRule + "|DEL src", "src2", "dst2"},
+		{"DUMP src|RESTORE src", "src", "dst"},
+		{"DUMP dst|RESTORE dst|RENAME dst dst2", "src", "dst2"},
+		{"DUMP src|RESTORE src|DUMP dst|RESTORE dst|COPY src a|RENAME src src2", "src2", "dst"},
+		{"DUMP src|RESTORE backup|RENAME src src2", "src2", "dst"},
+		{"DUMP dst|RESTORE backup|RENAME dst dst2", "src", "dst2"},
+		{"DUMP src|RENAME src src2|RESTORE src", "src2", "dst"},
+		{"DUMP dst|RENAME dst dst2|RESTORE dst", "src", "dst2"},
+		{"DUMP dst|RESTORE backup|DEL dst", "", ""},
+		{"MOVE src 5|MOVE dst 5|SELECT 5", "src", "dst"},
+		{"MOVE dst 5|TS.CREATE dst", "", ""},
+		{"MOVE dst 5|SELECT 5|RENAME dst a|" + newRule + "|DEL dst|RENAME a dst", "", ""},
+		{"SELECT 5|" + newRule + "|DEL src|SELECT #|MOVE src 5|SELECT 5", "", ""},
+		{"COPY src src DB 5|COPY dst dst DB 5|SELECT 5", "", ""},
+		{"RENAME dst dst2|SWAPDB # 5|" + newRule + "|SELECT 5", "src", "dst2"},
+	} {
+		for _, db := range []string{"0", "3"} {
+			t.Run(test.steps+" in "+db, func(t *testing.T) {
+				c := c
+				c.t = t
+				c.steps("FLUSHALL|SELECT " + db + "|" + newRule + "|TS.ADD src 1 1|" + strings.ReplaceAll(test.steps, "#", db))
+				keys := strings.Fields(strings.Trim(c.do("KEYS *"), "[]"))
+				for _, key := range keys { // the others close their buckets first
+					if key != test.source && key != test.destination {
+						c.steps("TS.ADD " + key + " 100 7|TS.ADD " + key + " 200 7")
+						c.want("...sourceKey nil rules [] ...", "TS.INFO", key)
+					}
+				}
+				if test.source != "" {
+					c.want("...sourceKey "+test.source+" ...", "TS.INFO", test.destination)
+					c.steps(fmt.Sprintf("TS.ADD %s 10 2|TS.ADD %[1]s 20 3", test.source))
+					c.want("[[0 1] [10 2] [20 3]]", "TS.RANGE "+test.destination+" - + LATEST")
+				}
+				for _, key := range keys {
+					if key != test.source && key != test.destination {
+						c.want("[[100 7] [200 7]]", "TS.RANGE "+key+" 2 + LATEST")
+						c.want("[]", "TS.RANGE "+key+" 0 0")
+					}
+				}
+			})
+		}
+	}
+}
+
+func TestRulesFollowSwappedDestinations(t *testing.T) {
+	for _, first := range []string{"PING", "DUMP src|RESTORE src|DUMP dst|RESTORE dst|DUMP max|RESTORE max"} {
+		c := serve(t)
+		c.steps(newRule + "|TS.CREATE max|TS.CREATERULE src max AGGREGATION max 10|TS.MADD src 1 1 src 2 2|" + first +
+			"|RENAME dst x|RENAME max dst|RENAME x max|TS.ADD src 10 5")
+		c.play("TS.RANGE max - + LATEST => [[0 3] [10 5]]\nTS.RANGE dst - + LATEST => [[0 2] [10 5]]")
+	}
+}
+
+func TestCopyOfSeriesKeepsAllButRules(t *testing.T) {
+	s, c := serveOnDisk(t)
+	c.steps(newRule + "|TS.ALTER src LABELS k v|TS.ADD src 1 1|PEXPIREAT src 9000000000000|SET b x|COPY src b REPLACE|RENAME src src2")
+	s.Restart()
+	dial(t, s.Addr()).play(`PEXPIRETIME b => 9000000000000
+		TS.MRANGE - + FILTER k=v => [[b [] [[1 1]]] [src2 [] [[1 1]]]]
+		TS.INFO b => ...rules [] ...
+		TS.ADD src2 10 1 => 10
+		TS.GET dst => [0 1]`)
+}
+
+func TestExpiredSamplesStayExpired(t *testing.T) {
+	serve(t).play(`TS.CREATE a RETENTION 100 => OK
+		TS.MADD a 1 1 a 2 2 a 1000 3 => [1 2 1000]
+		COPY a longer => 1
+		COPY a forever => 1
+		TS.DEL a 1000 1000 => 1
+		TS.RANGE a - + => []
+		TS.GET a => []
+		TS.INFO a => [totalSamples 0 ...
+		TS.ALTER longer RETENTION 5000 => OK
+		TS.RANGE longer - + => [[1000 3]]
+		TS.ALTER forever RETENTION 0 => OK
+		TS.RANGE forever - + => [[1000 3]]
+		TS.CREATE b RETENTION 100 CHUNK_SIZE 48 => OK
+		TS.CREATE sums => OK
+		TS.CREATERULE b sums AGGREGATION sum 10 => OK
+		TS.MADD b 880 1 b 890 1 b 899 1 b 900 2 b 950 3 b 1000 4 => [...]
+		TS.DEL b 1000 + => 1
+		TS.RANGE b - + => [[900 2] [950 3]]
+		TS.DEL b 900 + => 2
+		TS.RANGE sums - + LATEST => [[880 1] [890 2]]
+		TS.CREATE src => OK
+		TS.CREATE dst RETENTION 100 => OK
+		TS.CREATERULE src dst AGGREGATION sum 10 => OK
+		TS.MADD src 1 1 src 11 1 src 1000 1 src 1010 1 => [...]
+		TS.RANGE dst - + => [[1000 1]]
+		TS.DEL src 1010 1010 => 1
+		TS.RANGE dst - + => []`)
+}
