@@ -125,6 +125,20 @@ func TestStandardLibraryAtTopLevel(t *testing.T) {
 	}
 }
 
+func TestCopyCallbackWaitsForTheUpgrade(t *testing.T) {
+	w := newWorld(t)
+	w.ks.KeepOlderFormat = true
+	for option, refused := range map[string]bool{"copy = f": true, "": false} {
+		got := w.do("FUNCTION", "LOAD", "REPLACE", `#!lua name=a
+			local module, f = redis.register_module{name = 'a'}, function() end
+			module.command{syntax = 'A.RUN', callback = f}
+			module.type{name = 'ninechars', rdb = {load = f, save = f, `+option+"}}")
+		if strings.Contains(got, "needs store format") != refused || !refused && got[0] == '-' {
+			t.Errorf("with %q: %q", option, got)
+		}
+	}
+}
+
 func TestExtendedLibraryWaitsForTheUpgrade(t *testing.T) {
 	w := newWorld(t)
 	w.ks.KeepOlderFormat = true

@@ -240,7 +240,7 @@ func (r *Runtime) editDurably(change func() (changed []string, err error)) error
 		for _, name := range changed {
 			switch lib := r.libs.byName[name]; { // an older node could not load it
 			case err != nil || lib == nil:
-			case lib.extended:
+			case lib.extended && (!r.libs.modules[lib] || lib.module.format() < engine.ChunkedFormat):
 				err = r.opt.KS.RequireFormat(engine.ChunkedFormat)
 			case r.libs.modules[lib]:
 				err = r.opt.KS.RequireFormat(lib.module.format())

@@ -62,6 +62,9 @@ type module struct {
 
 // format returns the store format of the oldest release that can load the module.
 func (m *module) format() byte {
+	if slices.ContainsFunc(m.types, func(t *dataType) bool { return !t.copy.IsNil() }) {
+		return engine.LatestFormat // evald 0.3 refuses rdb.copy
+	}
 	if m.extended {
 		return engine.ChunkedFormat
 	}
