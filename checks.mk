@@ -1,8 +1,13 @@
 # The longer checks and the benchmarks: `make checks` and `make benchmarks` list them. Those that compare need redis-server in PATH.
 .PHONY: console console-pictures serial restart-memory bench-growth bench-scheduler bench-beside clients-cluster bench-cluster chaos cluster reload monkey monkey-race metamorphic example profile bench-patterns patterns-models bench-types diff acl-diff crash crash-clone simulate faults lua-conformance lua-diff lua-bench lua-hostile rollback script-kill script-memory patterns patterns-guide config-page bench-memory bench-recovery bench-durability bench-tls clients
 
-.PHONY: dist packages deb-test image-test
-dist: ## [checks/release] build a release in ./dist: static binaries, Debian packages and checksums (PLATFORMS="linux/amd64" for less)
+.PHONY: dist packages deb-test image-test tzdata tzdata-check
+ZONEINFO_DIR ?= /usr/share/zoneinfo
+tzdata: ## [checks/generate] replace the built-in time zone data with that of an up-to-date tzdata package: ZONEINFO_DIR=/usr/share/zoneinfo
+	$(GO) test -count=1 -run TestSystemData ./internal/base/calendar -args -zoneinfo $(abspath $(ZONEINFO_DIR)) -write
+tzdata-check: ## [checks/release] fail if this system has newer time zone data than evald
+	$(GO) test -count=1 -run TestSystemData ./internal/base/calendar -args -zoneinfo $(abspath $(ZONEINFO_DIR))
+dist: tzdata-check ## [checks/release] build a release in ./dist: static binaries, Debian packages and checksums (PLATFORMS="linux/amd64" for less)
 	packaging/dist.sh
 packages: ## [checks/release] build the packages of the clients for npm and pip in ./dist; needs Node, and PYTHON=python3 with build and hatchling
 	cd clients/ts && npm ci --silent --no-audit --no-fund && mkdir -p ../../dist && npm pack --silent --pack-destination ../../dist
@@ -196,7 +201,7 @@ bench-durability: build ## [benchmarks/storage] writes and scripts under always,
 apidiff: ## [checks/release] compare the Go API with that of each release by apidiff; needs git history
 	$(GO) test -count=1 -timeout 20m -run TestAPIDiff ./tests/compat -args -history
 upgrade: ## [checks/release] rolling upgrade of three nodes under load, from the last release; needs git history
-	$(GO) test -count=1 -v -timeout 20m -run TestRollingUpgrade ./tests/compat -args -history
+	$(GO) test -count=1 -v -timeout 20m -run 'Upgrade|OldNode' ./tests/compat -args -history
 compat-record: ## [checks/release] record what a release promises: make compat-record RELEASE=commit
 	$(GO) test -count=1 -run TestRecordRelease ./tests/compat -args -record $(or $(RELEASE),$(error set RELEASE))
 compat-fixture: ## [checks/release] record the data directory of a new format: make compat-fixture NAME=store-5 (or raft-2) COMMIT=HEAD

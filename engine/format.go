@@ -4,18 +4,22 @@ package engine
 
 import (
 	"errors"
+	"strconv"
 
 	"github.com/evald/evald/engine/rdb"
+	"github.com/evald/evald/internal/base/storeformat"
 )
 
 const (
 	// PagedFormat is the first store format with long strings.
 	PagedFormat = 5
-	// NewestFormat is the store format of 0.2.0, which introduced modules, triggers and shards. See LatestFormat.
+	// NewestFormat is the store format of 0.2.0, which introduced modules, triggers and shards.
 	NewestFormat = 6
 	// ChunkedFormat is the first store format with collections in chunks, and with maps and terms in module values.
 	ChunkedFormat = 7
-	// LatestFormat is the newest store format that this program reads.
+	// LatestFormat is the store format of 0.3.0. Later releases read newer ones.
+	//
+	// Deprecated: use ChunkedFormat.
 	LatestFormat = 7
 )
 
@@ -25,22 +29,39 @@ const formatRow = "!format"
 // ErrOldFormat refuses a write that some member of the cluster might not be able to apply.
 var ErrOldFormat = errors.New("ERR this needs store format 6: upgrade every cluster node, and retry when all of them are up")
 
-var errNeedsLatest = errors.New("ERR this needs store format 7: upgrade every cluster node, and retry when all of them are up")
-
 // RequireNewestFormat is RequireFormat for NewestFormat.
 func (ks *Keyspace) RequireNewestFormat() error { return ks.RequireFormat(NewestFormat) }
 
 // RequireFormat must succeed before a unit stores rows that the format introduced. The next commit raises the format.
 func (ks *Keyspace) RequireFormat(format byte) error {
 	switch {
-	case ks.format >= format:
-	case format <= NewestFormat && ks.KeepFormat:
+	case format <= ks.UsableFormat():
+		ks.wantFormat = max(ks.wantFormat, format)
+		return nil
+	case format <= NewestFormat:
 		return ErrOldFormat
-	case format > NewestFormat && (ks.KeepFormat || ks.KeepOlderFormat):
-		return errNeedsLatest
 	}
-	ks.wantFormat = max(ks.wantFormat, format)
-	return nil
+	return formatError(format)
+}
+
+// A formatError is ErrOldFormat for a later format.
+type formatError byte
+
+func (e formatError) Error() string {
+	return "ERR this needs store format " + strconv.Itoa(int(e)) + ": upgrade every cluster node, and retry when all of them are up"
+}
+
+// UsableFormat returns the newest format for which RequireFormat succeeds.
+func (ks *Keyspace) UsableFormat() byte {
+	switch {
+	case ks.KeepFormat:
+		return ks.format
+	case ks.KeepOlderFormat:
+		return max(ks.format, NewestFormat)
+	case ks.MaxFormat != 0:
+		return max(ks.format, ks.MaxFormat)
+	}
+	return storeformat.Current
 }
 
 // RequireFormatOf must succeed before DB.Restore stores a module's value.

@@ -129,8 +129,10 @@ type Keyspace struct {
 	StoresTime bool
 	// KeepFormat keeps the store at its format, because a member of the cluster may not read NewestFormat.
 	KeepFormat bool
-	// KeepOlderFormat keeps the store below LatestFormat, because a member of the cluster may not read that.
+	// KeepOlderFormat keeps the store below ChunkedFormat, because a member of the cluster may not read that.
 	KeepOlderFormat bool
+	// MaxFormat, unless it is 0, is the newest store format that every member of the cluster reads.
+	MaxFormat byte
 	// MinChunked is the length from which a new collection is stored in chunks. Tests lower it.
 	MinChunked int
 	// Replaying is set while the commands of a Redis primary run. They may arrive late, so nothing has expired for them.

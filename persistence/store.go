@@ -22,6 +22,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/evald/evald/internal/base/storeformat"
 	"github.com/evald/evald/persistence/wal"
 )
 
@@ -92,7 +93,7 @@ func (o *Options) ensureDefaults() {
 // another form: see oldlog.go. Up to version 3 there were no pieces: see pieces.go.
 // Up to version 4 long strings had no pages: see engine/longstring.go.
 // docs/upgrade.md lists what later versions added.
-const rowVersion = 7
+const rowVersion = storeformat.Current
 
 // replicaVersion is the version to which opening raises the tables of a replica, whose snapshots older members must be
 // able to read. A replicated write of formatRow raises it further.

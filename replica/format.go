@@ -1,9 +1,9 @@
 package replica
 
-import "github.com/evald/evald/engine"
+import "github.com/evald/evald/internal/base/storeformat"
 
 // newestFormat is the newest store format that this program reads.
-const newestFormat uint64 = engine.LatestFormat
+const newestFormat uint64 = storeformat.Current
 
 // A formatReport is a follower's newestFormat. It travels in the RejectHint field of heartbeat responses, which the
 // Raft library neither sets nor reads. Releases up to store format 4 leave it 0.

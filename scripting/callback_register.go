@@ -55,6 +55,7 @@ func (cs *callbacks) register(d declaration, kind trigger.Kind) int {
 		function: function{name: name, lib: lib, callback: d.get("callback", lua.KindFunction)},
 		Registration: trigger.Registration{Kind: kind, Name: name, Line: d.c.Line(),
 			DB:      int(d.integer("db", 0, 0, 254)),
+			AnyDB:   kind == trigger.Timer && !d.has("db"),
 			Prefix:  strings.Clone(d.text("prefix")),
 			Retries: int(d.integer("retries", trigger.DefaultRetries, 0, trigger.MaxRetries)),
 			MaxLag:  d.integer("max_lag", 0, 1, math.MaxInt32)},
@@ -69,7 +70,7 @@ func (cs *callbacks) register(d declaration, kind trigger.Kind) int {
 		"the name "+name+" is used twice")
 	switch kind {
 	case trigger.Cron:
-		cb.readSchedule(d)
+		cb.readSchedule(d, cs.interpreter)
 	case trigger.Trigger, trigger.Consumer:
 		d.require(d.has("prefix"), "prefix is required; '' matches every key")
 		cb.readChanges(d)
@@ -98,7 +99,7 @@ func (cb *callback) readChanges(d declaration) {
 	})
 }
 
-func (cb *callback) readSchedule(d declaration) {
+func (cb *callback) readSchedule(d declaration, vm *interpreter) {
 	d.require(d.has("schedule") != d.has("every"), "either schedule or every is required, not both")
 	cb.Key = cb.name
 	if d.has("key") {
@@ -114,9 +115,11 @@ func (cb *callback) readSchedule(d declaration) {
 		d.require(false, "invalid schedule: "+err.Error())
 	}
 	if d.has("timezone") {
-		if cb.Schedule, err = cb.Schedule.In(strings.Clone(d.text("timezone"))); err != nil {
+		zone, err := vm.zone(d.text("timezone"))
+		if err != nil {
 			d.require(false, err.Error())
 		}
+		cb.Schedule = cb.Schedule.In(zone)
 	}
 }
 

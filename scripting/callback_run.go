@@ -65,7 +65,7 @@ func (cs *callbacks) runEvent(cb *callback, e *trigger.Event) error {
 	u, env := &cs.run, cs.opt.Env
 	c := &cs.call
 	cb.args[2] = e.Key
-	c.DB, c.Client, c.Args = c.KS.DB(cb.DB), e.Owner, cb.args[:]
+	c.DB, c.Client, c.Args = c.KS.DB(cb.Database(e)), e.Owner, cb.args[:]
 	st, p := cb.stats, cb.profile
 	if e.DryRun {
 		st, p = nil, nil
@@ -158,6 +158,15 @@ func (cs *callbacks) timerHandle(cb *callback) lua.Value {
 	return lua.TableValue(handle)
 }
 
+// database returns the database that the running script has selected, or raises an error if the timer does not serve it.
+func (t *timer) database(c *lua.Call, set bool) int {
+	db := t.run.ctx.DB.Index()
+	if err := t.opt.Triggers.CheckTimer(t.reg, db, set); err != nil {
+		t.throw(c, err.Error())
+	}
+	return db
+}
+
 // schedule is after and at. It returns the due time.
 func (t *timer) schedule(c *lua.Call, base int64) int {
 	u, key, ms := &t.run, c.CheckBytes(1), math.Ceil(c.CheckNumber(2))
@@ -173,7 +182,7 @@ func (t *timer) schedule(c *lua.Call, base int64) int {
 			c.ArgError(i, "the arguments of a timer exceed 64 KB")
 		}
 	}
-	t.opt.Triggers.SetTimer(t.reg, key, due, u.argv[2:])
+	t.opt.Triggers.SetTimer(t.reg, t.database(c, true), key, due, u.argv[2:])
 	if u.explain {
 		u.argv = slices.Insert(u.argv, 2, []byte(lua.FormatNumber(float64(due))))
 	}
@@ -184,7 +193,7 @@ func (t *timer) schedule(c *lua.Call, base int64) int {
 func (t *timer) cancel(c *lua.Call) int {
 	key := c.CheckBytes(1)
 	t.checkKey(c, &t.callbacks.removal, t.remove, key)
-	found := t.opt.Triggers.CancelTimer(t.reg, key)
+	found := t.opt.Triggers.CancelTimer(t.reg, t.database(c, false), key)
 	t.wrote(c)
 	return c.Return1(lua.Bool(found))
 }
@@ -192,7 +201,7 @@ func (t *timer) cancel(c *lua.Call) int {
 func (t *timer) due(c *lua.Call) int {
 	key := c.CheckBytes(1)
 	t.checkKey(c, &t.callbacks.read, nil, key)
-	if at, ok := t.opt.Triggers.TimerDue(t.reg, key); ok {
+	if at, ok := t.opt.Triggers.TimerDue(t.reg, t.database(c, false), key); ok {
 		return c.Return1(lua.Number(float64(at)))
 	}
 	return c.Return1(lua.Bool(false))

@@ -9,7 +9,7 @@ import (
 
 func (r *Runtime) dateAPI() *lua.Table {
 	list := []lua.Function{{Name: "now", Fn: r.inRun("date.now", (*Runtime).now)}}
-	for _, f := range luaextra.Dates() {
+	for _, f := range luaextra.Dates(r.zone) {
 		call := rawText("redis.date." + f.Name)
 		list = append(list, lua.Function{Name: f.Name, Fn: func(c *lua.Call) int {
 			return c.Return1(r.tapeValue(c, call, func() lua.Value { return f.Result(c) }))

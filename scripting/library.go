@@ -22,14 +22,15 @@ type library struct {
 	functions []*function     // in the order of registration
 	commands  []*customCommand
 	callbacks []*callback
-	stateIn   string    // a required library that keeps it from having callbacks
-	module    *module   // nil: it is none
-	exports   lua.Value // what redis.require returns; nil: nothing
-	keeps     bool      // its functions may keep their arguments after a run
-	extended  bool      // evald 0.2 could not load it
-	locals    []local   // of its top level, only in a replay
-	needs     []string  // names of the libraries that it required, missing ones too
-	failed    error     // why a server start set it aside; it has only a name, source and needs
+	stateIn   string          // a required library that keeps it from having callbacks
+	module    *module         // nil: it is none
+	exports   lua.Value       // what redis.require returns; nil: nothing
+	keeps     bool            // its functions may keep their arguments after a run
+	extended  bool            // evald 0.2 could not load it
+	zones     map[string]bool // the time zones that its top level has looked up
+	locals    []local         // of its top level, only in a replay
+	needs     []string        // names of the libraries that it required, missing ones too
+	failed    error           // why a server start set it aside; it has only a name, source and needs
 }
 
 // claim reserves the name of a function or command in a library that is loading. It returns false if the name is taken.

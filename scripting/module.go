@@ -11,6 +11,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/base/storeformat"
 	"github.com/evald/evald/scripting/internal/signature"
 	"github.com/evald/evald/scripting/lua"
 )
@@ -63,7 +64,7 @@ type module struct {
 // format returns the store format of the oldest release that can load the module.
 func (m *module) format() byte {
 	if slices.ContainsFunc(m.types, func(t *dataType) bool { return !t.copy.IsNil() }) {
-		return engine.LatestFormat // evald 0.3 refuses rdb.copy
+		return storeformat.V8 // evald 0.3 refuses rdb.copy
 	}
 	if m.extended {
 		return engine.ChunkedFormat
@@ -369,7 +370,7 @@ func (ms *modules) publish(bundle func() Bundle) {
 				continue
 			}
 			if t.codec.Load == nil {
-				t.codec = newCodec(lib.name, t.Name, !t.copy.IsNil(), ms.libs.sources(lib, map[string]string{}), bundle)
+				t.codec = newCodec(lib.name, t.Name, !t.copy.IsNil(), ms.libs.sources(lib, map[string]string{}), bundle, ms.opt.Zones)
 			}
 			codecs[t.Name] = t.codec
 		}

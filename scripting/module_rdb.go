@@ -13,6 +13,7 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/rdb"
+	"github.com/evald/evald/internal/base/calendar"
 	"github.com/evald/evald/scripting/internal/signature"
 	"github.com/evald/evald/scripting/lua"
 )
@@ -30,12 +31,14 @@ type luaCodec struct {
 	library, typeName string
 	sources           map[string]string
 	bundle            func() Bundle
+	zones             *calendar.Active
 	runtimes          sync.Pool
 }
 
 // newCodec returns the codec of a type. copies says whether it has the callback copy.
-func newCodec(library, typeName string, copies bool, sources map[string]string, bundle func() Bundle) engine.ModuleCodec {
-	k := &luaCodec{library: library, typeName: typeName, sources: sources, bundle: bundle}
+func newCodec(library, typeName string, copies bool, sources map[string]string, bundle func() Bundle,
+	zones *calendar.Active) engine.ModuleCodec {
+	k := &luaCodec{library: library, typeName: typeName, sources: sources, bundle: bundle, zones: zones}
 	codec := engine.ModuleCodec{Save: k.save, LoadWithin: k.load, Scripted: true,
 		Load: func(d rdb.ModuleData) (*engine.ModuleValue, error) { return k.load(d, nil) }}
 	if copies {
@@ -49,7 +52,7 @@ func (k *luaCodec) runtime() (*Runtime, error) {
 		return r, nil
 	}
 	r := isolatedRuntime()
-	r.unread, r.stored = k.bundle, maps.Clone(k.sources)
+	r.unread, r.stored, r.opt.Zones = k.bundle, maps.Clone(k.sources), k.zones
 	l := loader{Runtime: r, limits: func(string) loadLimits { return r.isolatedLimits() }}
 	l.load(k.library)
 	return r, l.err

@@ -10,6 +10,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/base/calendar"
 	"github.com/evald/evald/internal/trigger"
 	"github.com/evald/evald/scripting/lua"
 )
@@ -29,6 +30,8 @@ type Options struct {
 	Slow func(c *command.Ctx, name, failure string, nanos int64)
 	// Caller describes a client for SCRIPT ERRORS. It may be nil.
 	Caller func(c command.Client) (user, addr, name string)
+	// Zones has the time zone data. nil stands for the built-in data.
+	Zones *calendar.Active
 	// Version is REDIS_VERSION, Redis's level of compatibility, such as "7.4.2".
 	Version string
 	// Mark returns a position among the effects that a unit has queued outside the keyspace, such as messages

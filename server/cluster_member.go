@@ -76,7 +76,7 @@ func (s *Server) setLeads(leads bool) {
 // viewChanged is called when the view has changed, or this node has begun or ceased to lead.
 func (s *Server) viewChanged() {
 	m, leader := &s.member, s.member.view.Leader
-	s.ks.KeepFormat, s.ks.KeepOlderFormat = m.view.Format < engine.NewestFormat, m.view.Format < engine.LatestFormat
+	s.ks.KeepFormat, s.ks.MaxFormat = m.view.Format < engine.NewestFormat, byte(m.view.Format)
 	if leader != 0 && leader != m.lastLeader {
 		s.sentinel.announceMaster(m.view.Node(m.lastLeader), m.leader())
 		m.lastLeader = leader

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/evald/evald/command"
-	"github.com/evald/evald/engine"
 	"github.com/evald/evald/server/acl"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/help"
@@ -187,15 +186,8 @@ func (ac *accounts) aclSetUser(x *command.Ctx) error {
 	if err := parser.Apply(u, words); err != nil {
 		return command.Error("ERR " + err.Error())
 	}
-	if u.HasNewerRules() {
-		if err := ac.ks.RequireNewestFormat(); err != nil {
-			return err
-		}
-	}
-	if u.HasLatestRules() {
-		if err := ac.ks.RequireFormat(engine.ChunkedFormat); err != nil {
-			return err
-		}
+	if err := ac.requireFormat(u.Format()); err != nil {
+		return err
 	}
 	ac.touchUser(name)
 	ac.users.Put(u)

@@ -105,6 +105,7 @@ func (s *Server) infoServer(b *strings.Builder) {
 		"lru_clock", s.clock.Millis/1000&(1<<24-1), "executable", exe, "config_file", s.opts.ConfigFile,
 		"io_threads_active", 0, "clock_offset_ms", s.clock.Offset().Milliseconds(),
 	)
+	writeFields(b, s.zones.Info()...)
 }
 
 func (s *Server) infoClients(b *strings.Builder) {

@@ -24,6 +24,7 @@ func (s *Server) openScripting() {
 		KS:            s.ks,
 		Env:           &s.env,
 		Version:       RedisVersion,
+		Zones:         &s.zones.Active,
 		Log:           s.logScript,
 		Failed:        s.opts.ScriptFailed,
 		Caller:        s.describeCaller,

@@ -16,9 +16,11 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/clock"
+	"github.com/evald/evald/internal/base/namedrow"
 	"github.com/evald/evald/internal/callid"
 	"github.com/evald/evald/internal/search"
 	"github.com/evald/evald/internal/trigger"
+	"github.com/evald/evald/internal/tzdata"
 	"github.com/evald/evald/scripting"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/gctuner"
@@ -88,6 +90,7 @@ type Server struct {
 	indexes     search.Catalog
 	acl         accounts
 	params      storedParams
+	zones       tzdata.Store
 	memory      memoryUse
 	gc          gctuner.Tuner
 	stats       stats.Counters
@@ -142,6 +145,8 @@ func New(o Options) (*Server, error) {
 	s.indexes.ExactVectors = func() bool { return s.config.SearchExactVectors }
 	s.gc = gctuner.New(o.Guest)
 	s.openScripting()
+	s.zones.Log, s.zones.Libraries, s.zones.RequireFormat = s.opts.Log, s.scripts, s.shards.RequireFormat
+	s.ks.RegisterRows(namedrow.TimeZones, &s.zones)
 	s.ks.OnRest, s.env.Offload, s.env.Postponed = s.yieldPoint, s.offload, s.postponed
 	s.env.Table = s.commands()
 	s.table = s.env.Table
@@ -175,7 +180,7 @@ func Commands() *command.Table { return new(Server).commands() }
 func (s *Server) commands() *command.Table {
 	families := append(command.Families(), s.callIDs.Wrap(s.scripts.Commands()), s.connection(), s.client(), s.transactions(),
 		s.hub.commands(), s.configuration(), s.administration(), s.clusterCommands(), s.repl.commands(), s.triggers.Commands(),
-		command.Family(command.GroupGeneric, []command.Spec{s.migrateSpec()}), command.Docs())
+		s.zones.Commands(), command.Family(command.GroupGeneric, []command.Spec{s.migrateSpec()}), command.Docs())
 	table := command.NewTable(families...)
 	for _, m := range s.modules() {
 		table.AddModule(m)

@@ -28,6 +28,7 @@ import (
 	"github.com/klauspost/compress/s2"
 
 	"github.com/evald/evald/internal/archive/bucket"
+	"github.com/evald/evald/internal/base/storeformat"
 	"github.com/evald/evald/persistence"
 )
 
@@ -54,7 +55,7 @@ func checksum(name string, data []byte) uint64 {
 func seal(name string, content []byte) []byte {
 	data := make([]byte, objectHead+s2.MaxEncodedLen(len(content))+8)
 	copy(data, magic)
-	data[len(magic)], data[len(magic)+1] = archiveFormat, persistence.Format
+	data[len(magic)], data[len(magic)+1] = archiveFormat, storeformat.Current
 	data = data[:objectHead+len(s2.Encode(data[objectHead:], content))]
 	return binary.BigEndian.AppendUint64(data, checksum(name, data))
 }
@@ -83,9 +84,9 @@ func getRows(ctx context.Context, b bucket.Bucket, name string) ([]byte, error) 
 		return nil, err
 	}
 	content, format, err := unseal(name, data)
-	if format > persistence.Format {
+	if format > storeformat.Current {
 		return nil, fmt.Errorf("%s has store format %d, and this program reads up to %d: use a newer evald",
-			name, format, persistence.Format)
+			name, format, storeformat.Current)
 	}
 	return content, err
 }

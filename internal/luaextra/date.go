@@ -23,9 +23,12 @@ type Varying struct {
 	Result func(*lua.Call) lua.Value
 }
 
+// Zones looks up a time zone by its name.
+type Zones func(name string) (*time.Location, error)
+
 // Dates returns the functions of redis.date besides now. They vary with the time zone database.
-func Dates() []Varying {
-	return []Varying{{"format", dateFormat}, {"parse", dateParse}, {"start_of", dateStartOf}}
+func Dates(zones Zones) []Varying {
+	return []Varying{{"format", zones.dateFormat}, {"parse", zones.dateParse}, {"start_of", zones.dateStartOf}}
 }
 
 func checkInstant(c *lua.Call, i int) int64 {
@@ -36,8 +39,8 @@ func checkInstant(c *lua.Call, i int) int64 {
 	return int64(ms)
 }
 
-func optZone(c *lua.Call, i int) *time.Location {
-	zone, err := calendar.Zone(c.OptString(i, "UTC"))
+func (zones Zones) optZone(c *lua.Call, i int) *time.Location {
+	zone, err := zones(c.OptString(i, "UTC"))
 	if err != nil {
 		c.ArgError(i, err.Error())
 	}
@@ -57,10 +60,10 @@ func checkDateFormat(c *lua.Call, i int, parsing bool) string {
 }
 
 // dateFormat is format(ms, format, zone).
-func dateFormat(c *lua.Call) lua.Value {
+func (zones Zones) dateFormat(c *lua.Call) lua.Value {
 	c.Steps(dateSteps)
 	var text [64]byte
-	ms, zone := checkInstant(c, 1), optZone(c, 3)
+	ms, zone := checkInstant(c, 1), zones.optZone(c, 3)
 	if !c.Has(2) {
 		return c.NewString(calendar.AppendISO(text[:0], ms, zone))
 	}
@@ -68,9 +71,9 @@ func dateFormat(c *lua.Call) lua.Value {
 }
 
 // dateParse is parse(text, format, zone).
-func dateParse(c *lua.Call) lua.Value {
+func (zones Zones) dateParse(c *lua.Call) lua.Value {
 	c.Steps(dateSteps)
-	text, zone := c.CheckString(1), optZone(c, 3)
+	text, zone := c.CheckString(1), zones.optZone(c, 3)
 	var ms int64
 	var ok bool
 	if c.Has(2) {
@@ -85,10 +88,10 @@ func dateParse(c *lua.Call) lua.Value {
 }
 
 // dateStartOf is start_of(ms, unit, zone, n).
-func dateStartOf(c *lua.Call) lua.Value {
+func (zones Zones) dateStartOf(c *lua.Call) lua.Value {
 	c.Steps(dateSteps)
 	const most = 4_000_000 // more days than the years 1 to 9999 have
-	ms, unit, zone, n := checkInstant(c, 1), c.CheckString(2), optZone(c, 3), 0.0
+	ms, unit, zone, n := checkInstant(c, 1), c.CheckString(2), zones.optZone(c, 3), 0.0
 	if c.Has(4) {
 		n = c.CheckNumber(4)
 	}

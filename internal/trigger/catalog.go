@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/namedrow"
 )
 
@@ -141,9 +142,10 @@ func (d *Dispatcher) OwnedBy(user string) string {
 	return ""
 }
 
-// Uses reports whether a database has registrations.
+// Uses reports whether a database has registrations, or timers or dead letters that remember its keys.
 func (d *Dispatcher) Uses(db int) bool {
-	return slices.ContainsFunc(d.all, func(b *binding) bool { return b.DB == db })
+	return slices.ContainsFunc(d.all, func(b *binding) bool { return b.DB == db }) ||
+		slices.ContainsFunc(d.ks.Queues(), func(q *engine.Queue) bool { return q.DB == db && inUse(q) && d.byName[q.Name] != nil })
 }
 
 // A binding is a registration that is in effect. Call is nil if its library is quarantined.
@@ -183,7 +185,9 @@ func (d *Dispatcher) bind() {
 			if e.DB < 0 || e.DB >= d.ks.Databases() {
 				continue
 			}
-			b := &binding{Registration: Registration{Kind: e.Kind, Name: e.Name, DB: e.DB, Prefix: string(e.Prefix)},
+			// The jobs of a quarantined timer wait in every database that it may have served.
+			b := &binding{Registration: Registration{Kind: e.Kind, Name: e.Name, DB: e.DB, Prefix: string(e.Prefix),
+				AnyDB: e.Kind == Timer && e.DB == 0},
 				counters: new(counters), library: library, owner: string(row.Owner), paused: e.Paused}
 			if r := loaded[e.Name]; r != nil && r.Kind == e.Kind && r.DB == e.DB {
 				b.Registration = *r

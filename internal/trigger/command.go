@@ -150,11 +150,15 @@ func (d *Dispatcher) jobs(c *command.Ctx) error {
 	if err := d.known(c); err != nil {
 		return err
 	}
-	var list []job
+	type listed struct {
+		job
+		q *engine.Queue
+	}
+	var list []listed
 	next, err := scan(c, func(cursor uint64) (uint64, int) {
 		cursor = d.ks.ScanQueues(cursor, func(q *engine.Queue, r engine.Record) {
 			if q.Name == string(c.Args[2]) && kindOf(q) != "" {
-				var j job
+				j := listed{q: q}
 				j.decode(r)
 				list = append(list, j)
 			}
@@ -169,9 +173,21 @@ func (d *Dispatcher) jobs(c *command.Ctx) error {
 	c.Reply.Array(len(list))
 	for _, j := range list {
 		key, _ := shownKey(c, j.key)
-		replyMap(c.Reply, "key", key, "due", j.at, "attempt", int64(j.failures+1), "args", shownArgs(c, j.args))
+		fields := []any{"key", key, "due", j.at, "attempt", int64(j.failures + 1), "args", shownArgs(c, j.args)}
+		if j.q.Class == timerClass {
+			fields = withDatabase(fields, j.q)
+		}
+		replyMap(c.Reply, fields...)
 	}
 	return nil
+}
+
+// withDatabase adds the database of a timer's job or dead letter to the fields of a reply, unless it is 0.
+func withDatabase(fields []any, q *engine.Queue) []any {
+	if q.DB == 0 {
+		return fields
+	}
+	return append(fields, "db", int64(q.DB))
 }
 
 // runNow is TRIGGER RUN name key. A failure leaves the job as it was.
@@ -187,7 +203,7 @@ func (d *Dispatcher) runNow(c *command.Ctx) error {
 	if d.cronsStale {
 		d.scheduleCrons()
 	}
-	q := d.queue(&b.Registration)
+	q := d.queue(&b.Registration, b.Database(&Event{DB: c.DB.Index()}))
 	record, ok := q.Get(c.Args[3])
 	if !ok {
 		c.Reply.Int(0)
@@ -210,13 +226,14 @@ func (d *Dispatcher) cancel(c *command.Ctx) error {
 	}
 	n := int64(0)
 	for _, q := range d.ks.Queues() {
-		if q.Name != string(c.Args[2]) || kindOf(q) == "" {
+		b := d.bindingOf(q)
+		if q.Name != string(c.Args[2]) || kindOf(q) == "" || b != nil && b.AnyDB && q.DB != c.DB.Index() {
 			continue
 		}
 		if record, ok := q.Get(c.Args[3]); ok {
 			n++
 			q.Delete(c.Args[3])
-			if b := d.bindingOf(q); b != nil && b.Kind == Cron && b.Call != nil {
+			if b != nil && b.Kind == Cron && b.Call != nil {
 				d.scheduleCron(b, max(record.Time, d.ks.Now()))
 			}
 		}

@@ -56,7 +56,7 @@ func (d *Dispatcher) follow(b *binding, key []byte, before stream.Meta) int64 {
 	if !behind && added > 0 && g.EntriesRead != added { // after XGROUP CREATE or SETID
 		s.SetGroup(g, g.LastID, added)
 	}
-	q := d.queue(&b.Registration)
+	q := d.queue(&b.Registration, b.DB)
 	if _, ok := q.Get(key); !ok {
 		d.put(q, job{key: key, due: d.ks.Now()})
 		if behind { // a refusal would undo the job, and the backlog would never shrink

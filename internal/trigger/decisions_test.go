@@ -156,7 +156,7 @@ func TestRetriesAndBackoff(t *testing.T) {
 				}
 				return nil
 			}
-			l.unit(func() { l.SetTimer(r, []byte("k"), due, [][]byte{[]byte("arg")}) })
+			l.unit(func() { l.SetTimer(r, 0, []byte("k"), due, [][]byte{[]byte("arg")}) })
 			at := int64(due)
 			for i, delay := range append([]int64{0}, c.delays...) {
 				at += delay * 1000
@@ -196,7 +196,7 @@ func TestWhenJobsWait(t *testing.T) {
 		calls := 0
 		r := &Registration{Kind: Timer, Name: "t", Call: func(*Event) error { calls++; return nil }}
 		l := newLab(t, 1000, r)
-		l.unit(func() { l.SetTimer(r, []byte("k"), 2000, nil) })
+		l.unit(func() { l.SetTimer(r, 0, []byte("k"), 2000, nil) })
 		hold(l, true)
 		l.runAt(3000)
 		during := calls

@@ -15,6 +15,7 @@ import (
 // An Event is the argument of a callback. It is valid during the call.
 type Event struct {
 	Key      []byte
+	DB       int      // timer: the database in which it was set
 	Change   Change   // trigger
 	Old, New Value    // trigger
 	Args     [][]byte // of a timer; for a consumer, fields and values in turn

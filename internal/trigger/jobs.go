@@ -3,12 +3,14 @@ package trigger
 // Storing and running jobs. Each registration has a queue, with one record for each key.
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"time"
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/base/storeformat"
 )
 
 // The classes of queues.
@@ -32,29 +34,37 @@ func kindOf(q *engine.Queue) Kind {
 	return ""
 }
 
-func (d *Dispatcher) queue(r *Registration) *engine.Queue {
+// queue returns the queue of a registration's jobs. db counts only for a timer.
+func (d *Dispatcher) queue(r *Registration, db int) *engine.Queue {
 	switch r.Kind {
 	case Cron:
 		return d.ks.Queue(cronClass, engine.NoDatabase, r.Name)
 	case Consumer:
 		return d.ks.Queue(consumerClass, r.DB, r.Name)
 	}
-	return d.ks.Queue(timerClass, r.DB, r.Name)
+	return d.ks.Queue(timerClass, db, r.Name)
 }
 
 // bindingOf returns the registration that runs the jobs of a queue, nil if it is gone.
 func (d *Dispatcher) bindingOf(q *engine.Queue) *binding {
-	if b := d.byName[q.Name]; b != nil && b.Kind == kindOf(q) && (b.Kind == Cron || b.DB == q.DB) {
+	if b := d.byName[q.Name]; b != nil && b.Kind == kindOf(q) && (b.Kind == Cron || d.runsIn(b, q.DB)) {
 		return b
 	}
 	return nil
 }
 
-// A job is a decoded record. The record's value has varints for failures and at-due, then each argument after its length.
+// runsIn reports whether a registration's callback runs in a database.
+func (d *Dispatcher) runsIn(b *binding, db int) bool {
+	return db == b.DB || b.AnyDB && db < d.ks.Databases()
+}
+
+// A job is a decoded record. The record's value has varints for failures and at-due, then each argument after its length. A cron job
+// that has not failed has -wall in place of failures. Releases up to 0.3.0 read every negative number there as 0.
 type job struct {
 	key      []byte
 	at       int64 // of the next attempt, unix ms
 	due      int64
+	wall     int64 // cron: see occurrence
 	failures int
 	args     [][]byte // cron: the schedule; consumer: the ID of the entry that has failed
 
@@ -74,7 +84,8 @@ func (j *job) decode(r engine.Record) {
 		return v
 	}
 	j.key, j.at, j.args = j.buf[:len(r.Key)], r.Time, j.args[:0]
-	j.failures = int(min(max(next(), 0), MaxRetries))
+	first := next()
+	j.failures, j.wall = int(min(max(first, 0), MaxRetries)), -max(min(first, 0), -MaxTime)
 	j.due = j.at - next()
 	for len(b) > 0 {
 		n := next()
@@ -86,7 +97,7 @@ func (j *job) decode(r engine.Record) {
 // put stores a job. One that is overdue goes behind those that wait, so that it cannot starve them.
 func (d *Dispatcher) put(q *engine.Queue, j job) {
 	at := max(j.at, j.due, d.ks.Now(), 1)
-	b := binary.AppendVarint(binary.AppendVarint(d.encoded[:0], int64(j.failures)), at-j.due)
+	b := binary.AppendVarint(binary.AppendVarint(d.encoded[:0], cmp.Or(int64(j.failures), -j.wall)), at-j.due)
 	for _, a := range j.args {
 		b = append(binary.AppendVarint(b, int64(len(a))), a...)
 	}
@@ -94,18 +105,33 @@ func (d *Dispatcher) put(q *engine.Queue, j job) {
 	q.Put(engine.Record{Key: j.key, Value: b, Time: at})
 }
 
+// CheckTimer returns an error unless a timer may be used in a database. To set one, the caller must say so.
+func (d *Dispatcher) CheckTimer(r *Registration, db int, set bool) error {
+	switch {
+	case db == r.DB:
+	case !r.AnyDB:
+		return command.Error(fmt.Sprintf("ERR the timer %s is registered for database %d, and cannot be used in database %d",
+			r.Name, r.DB, db))
+	case set:
+		return d.ks.RequireFormat(storeformat.V8) // an older leader would make the job a dead letter
+	}
+	return nil
+}
+
 // SetTimer sets or replaces the timer of a key, as part of the running unit. due is in unix ms. Like CancelTimer and
-// TimerDue, it can raise engine.Conflict.
-func (d *Dispatcher) SetTimer(r *Registration, key []byte, due int64, args [][]byte) {
-	d.put(d.queue(r), job{key: key, due: due, args: args})
+// TimerDue, it needs CheckTimer and can raise engine.Conflict.
+func (d *Dispatcher) SetTimer(r *Registration, db int, key []byte, due int64, args [][]byte) {
+	d.put(d.queue(r, db), job{key: key, due: due, args: args})
 }
 
 // CancelTimer removes the timer of a key, and reports whether there was one.
-func (d *Dispatcher) CancelTimer(r *Registration, key []byte) bool { return d.queue(r).Delete(key) }
+func (d *Dispatcher) CancelTimer(r *Registration, db int, key []byte) bool {
+	return d.queue(r, db).Delete(key)
+}
 
 // TimerDue returns when the timer of a key runs next.
-func (d *Dispatcher) TimerDue(r *Registration, key []byte) (int64, bool) {
-	record, ok := d.queue(r).Get(key)
+func (d *Dispatcher) TimerDue(r *Registration, db int, key []byte) (int64, bool) {
+	record, ok := d.queue(r, db).Get(key)
 	return record.Time, ok
 }
 
@@ -146,7 +172,11 @@ func (d *Dispatcher) NextDue() int64 {
 	if n := d.ks.SlotChanges(); n != d.slotChanges {
 		d.slotChanges, d.cronsStale = n, true
 	}
-	if !d.cronsStale && len(d.ks.Queues()) == 0 || !d.leads() || !d.host.Writable() {
+	if !d.leads() {
+		d.cronsStale = d.cronsStale || len(d.all) > 0 // the node that schedules them now may have other time zone rules
+		return 0
+	}
+	if !d.cronsStale && len(d.ks.Queues()) == 0 || !d.host.Writable() {
 		return 0
 	}
 	if d.cronsStale && !d.ks.HasSuspended() {
@@ -204,45 +234,13 @@ func (d *Dispatcher) runEarliest(l *lane, end int64) {
 	}
 }
 
-// scheduleCrons gives each cron registration its job, and removes the jobs of former schedules. Among shards, only
-// the one that serves the key does so.
-func (d *Dispatcher) scheduleCrons() {
-	j := &d.job
-	for _, q := range d.ks.Queues() {
-		for i := 0; q.Class == cronClass && i < q.Len(); i++ {
-			j.decode(q.At(i))
-			b := d.bindingOf(q)
-			if d.ks.Serves(j.key) && (b == nil || b.Call != nil && (string(j.key) != b.Key || !j.about(b.Schedule.Text))) {
-				q.Delete(j.key)
-				i = -1 // the order has changed
-			}
-		}
-	}
-	for _, b := range d.all {
-		if b.Kind != Cron || b.Call == nil || !d.ks.Serves([]byte(b.Key)) {
-			continue
-		}
-		if _, ok := d.queue(&b.Registration).Get([]byte(b.Key)); !ok {
-			d.scheduleCron(b, d.ks.Now())
-		}
-	}
-}
-
-// about reports whether text is the job's only argument.
-func (j *job) about(text string) bool { return len(j.args) == 1 && string(j.args[0]) == text }
-
-func (d *Dispatcher) scheduleCron(b *binding, after int64) {
-	d.put(d.queue(&b.Registration),
-		job{key: []byte(b.Key), due: b.Schedule.after(after), args: [][]byte{[]byte(b.Schedule.Text)}})
-}
-
 // run runs a job within the open unit. If it fails and counts as an attempt, the unit stores a retry or a dead letter.
 func (d *Dispatcher) run(b *binding, q *engine.Queue, record engine.Record, counts bool) error {
 	j, now := &d.job, d.ks.Now()
 	j.decode(record)
 	e := Event{Key: j.key, Due: j.due, Attempt: j.failures + 1}
 	if q.Class == timerClass {
-		e.Args = j.args
+		e.DB, e.Args = q.DB, j.args
 	}
 	switch {
 	case b == nil:
@@ -280,7 +278,7 @@ func (d *Dispatcher) complete(b *binding, q *engine.Queue, e *Event) {
 	}
 	q.Delete(e.Key)
 	if b.Kind == Cron {
-		d.scheduleCron(b, d.ks.Now())
+		d.advanceCron(b, &d.job)
 	}
 }
 

@@ -48,7 +48,7 @@ func (d *Dispatcher) bury(b *binding, e *Event, err error) {
 		}
 		return
 	}
-	at := letterRef{d.ks.Queue(letterClass, b.DB, b.Name), max(d.lastLetter, d.ks.NowMicros())}
+	at := letterRef{d.ks.Queue(letterClass, b.Database(e), b.Name), max(d.lastLetter, d.ks.NowMicros())}
 	for taken := true; taken; {
 		at.id++
 		if o := d.ks.Ownership(); o != nil { // letters move, so shards draw different ids
@@ -166,17 +166,17 @@ func (d *Dispatcher) retry(r letterRef) error {
 	if l.Kind == "" {
 		return command.Error(l.Error)
 	}
-	if b == nil || b.Kind != l.Kind || b.DB != r.q.DB {
+	if b == nil || b.Kind != l.Kind || !d.runsIn(b, r.q.DB) {
 		return command.Error("ERR no " + string(l.Kind) + " " + r.q.Name + " is registered for database " + itoa(int64(r.q.DB)))
 	}
-	d.expire(b.DB, l.Key)
+	d.expire(r.q.DB, l.Key)
 	return d.try(0, func() error {
 		r.q.Delete(r.key())
 		if l.Kind == Consumer && l.Entry == nil { // see orphan
 			d.follow(b, l.Key, stream.Meta{})
 			return nil
 		}
-		return d.deliver(b, &Event{Key: l.Key, Change: l.Change, Old: Value{saved: l.Old}, New: Value{saved: l.New},
+		return d.deliver(b, &Event{Key: l.Key, DB: r.q.DB, Change: l.Change, Old: Value{saved: l.Old}, New: Value{saved: l.New},
 			Args: l.Args, ID: l.Entry, Due: l.Due, Missed: l.Missed, Attempt: l.Attempts + 1})
 	})
 }
@@ -200,6 +200,7 @@ func (r letterRef) reply(c *command.Ctx) {
 			"truncated", old.Truncated)
 	case Timer:
 		fields = append(fields, "due", l.Due, "args", l.Args)
+		fields = withDatabase(fields, r.q)
 	case Cron:
 		fields = append(fields, "due", l.Due, "missed", l.Missed)
 	case Consumer:

@@ -49,6 +49,7 @@ type Registration struct {
 	Name     string
 	Line     int // in the library
 	DB       int
+	AnyDB    bool          // timer: it runs in the database in which it was set. DB is 0
 	Prefix   string        // trigger, consumer
 	Ignores  [Changes]bool // trigger
 	Retries  int           // timer, cron, consumer
@@ -58,4 +59,12 @@ type Registration struct {
 
 	// Call runs the callback within the open unit, and returns its error reply. It can raise engine.Conflict.
 	Call func(e *Event) error
+}
+
+// Database returns the database in which the callback runs for an event.
+func (r *Registration) Database(e *Event) int {
+	if r.AnyDB {
+		return e.DB
+	}
+	return r.DB
 }

@@ -105,13 +105,13 @@ func withoutDay7(field string) string {
 	return strings.Join(items, ",")
 }
 
-// In returns a parsed schedule in the time zone of that name.
-func (s Schedule) In(name string) (_ Schedule, err error) {
-	if s.zone, err = calendar.Zone(name); name != "UTC" {
-		s.Text += " " + name
+// In returns a parsed schedule in a time zone.
+func (s Schedule) In(zone *time.Location) Schedule {
+	if zone != time.UTC {
+		s.Text += " " + zone.String()
 	}
-	s.Extended = true
-	return s, err
+	s.zone, s.Extended = zone, true
+	return s
 }
 
 // matches reports whether the schedule has a date. If both day fields are restricted, either may match.
@@ -145,22 +145,70 @@ func (s Schedule) nextWall(wall time.Time) (next time.Time, ok bool) {
 	return next, false
 }
 
-// after returns the first time later than t. When the clocks change, a schedule with every hour follows them. Any other runs each
-// of its wall times once, as soon as the clocks have reached it.
-func (s Schedule) after(t int64) int64 {
+// An occurrence is one time of a schedule.
+type occurrence struct {
+	at   int64 // unix ms
+	wall int64 // the local time that it stands for, as the unix ms of the same time in UTC; 0 without a time zone, or if unknown
+}
+
+// everyHour reports whether the schedule has all 24 hours.
+func (s Schedule) everyHour() bool {
 	const allHours = 1<<24 - 1
+	return s.fields.Hour&allHours == allHours
+}
+
+func (s Schedule) after(t int64) int64 { return s.next(t).at }
+
+// next returns the first time later than t. When the clocks change, a schedule with every hour follows them. Any other runs each
+// of its wall times once, as soon as the clocks have reached it.
+func (s Schedule) next(t int64) occurrence {
 	if s.every != 0 {
-		return (t/s.every + 1) * s.every
+		return occurrence{at: (t/s.every + 1) * s.every}
 	}
-	if s.fields.Hour&allHours == allHours {
-		return s.nextShown(t + 1)
+	if s.everyHour() {
+		at := s.nextShown(t + 1)
+		return s.occurrence(at, calendar.Wall(at, s.zone))
 	}
 	for wall, ok := s.nextWall(calendar.Wall(t, s.zone)); ok; wall, ok = s.nextWall(wall) {
 		if at := calendar.Reach(wall, s.zone); at > t {
-			return min(at, MaxTime)
+			return s.occurrence(min(at, MaxTime), wall)
 		}
 	}
-	return MaxTime
+	return occurrence{at: MaxTime}
+}
+
+func (s Schedule) occurrence(at int64, wall time.Time) occurrence {
+	if s.zone == time.UTC {
+		return occurrence{at: at}
+	}
+	return occurrence{at, wall.UnixMilli()}
+}
+
+// relocate returns o under the present rules of the time zone. o may have been computed under other rules, and is returned as it
+// is if they agree. It keeps its local time, so a run is neither skipped nor repeated, even if its instant is now in the past.
+// A schedule with every hour instead continues from now, as it does when the clocks change.
+func (s Schedule) relocate(o occurrence, now int64) occurrence {
+	switch {
+	case s.every != 0 || s.zone == time.UTC || o.at == MaxTime:
+		return o
+	case s.everyHour():
+		if current := s.next(o.at - 1); current.at == o.at && (o.wall == 0 || o.wall == current.wall) {
+			return current
+		}
+		if o.at <= now {
+			return o
+		}
+		return s.next(now)
+	case o.wall != 0:
+		return occurrence{min(calendar.Reach(time.UnixMilli(o.wall).UTC(), s.zone), MaxTime), o.wall}
+	}
+	// A retry, or a job that 0.3.0 has stored, lacks its local time. The nearest time of the schedule stands in for it.
+	const farthest = 3 * 3_600_000
+	nearest, distance := o, int64(farthest)
+	for c := s.next(o.at - farthest); c.at < min(o.at+distance, MaxTime); c = s.next(c.at) {
+		nearest, distance = c, max(c.at-o.at, o.at-c.at)
+	}
+	return nearest
 }
 
 // nextShown returns the first instant from t on at which the clocks show a time of the schedule.

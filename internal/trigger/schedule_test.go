@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/robfig/cron/v3"
+
+	"github.com/evald/evald/internal/base/calendar"
 )
 
 // The model watches the clocks minute by minute. It runs a daily job when they pass a time that they have never shown.
@@ -42,7 +44,9 @@ func TestScheduleAgainstModel(t *testing.T) {
 			}
 			s, err := ParseSchedule(minuteField + " " + hourField + " " + days)
 			if err == nil {
-				s, err = s.In(c[0])
+				var zone *time.Location
+				zone, err = calendar.Builtin().Zone(c[0])
+				s = s.In(zone)
 			}
 			if err != nil {
 				t.Fatal(err)
@@ -65,6 +69,9 @@ func TestScheduleAgainstModel(t *testing.T) {
 			}
 			for now := from.UnixMilli(); now < to.UnixMilli(); now += random.Int64N(40) * 30_000 { // as after a restart at any time
 				i, _ := slices.BinarySearch(want, now+1)
+				if o := s.next(now); s.relocate(o, now) != o || s.relocate(occurrence{at: o.at}, now).at != o.at {
+					t.Fatalf("%s: %v moves although the rules are the same", s.Text, time.UnixMilli(o.at).In(s.zone))
+				}
 				if got := s.after(now); i < len(want) && got != want[i] || i == len(want) && got <= to.UnixMilli() {
 					t.Fatalf("%s after %v is %v", s.Text, time.UnixMilli(now).In(s.zone), time.UnixMilli(got).In(s.zone))
 				}
@@ -111,6 +118,21 @@ func TestScheduleSyntax(t *testing.T) {
 			if !s.Extended || s.after(at) != want.after(at) {
 				t.Fatalf("%s differs from %s after %d", text, same, at)
 			}
+		}
+	}
+}
+
+// 0.3.0 stored only the instant of a job, computed with rules in which Vancouver was at UTC-8 in winter.
+func TestRelocateWithoutLocalTime(t *testing.T) {
+	zone, _ := calendar.Builtin().Zone("America/Vancouver")
+	at := func(hour int) int64 { return time.Date(2026, 12, 28, hour, 0, 0, 0, time.UTC).UnixMilli() }
+	for _, c := range []struct {
+		schedule     string
+		stored, want int
+	}{{"0 9 * * *", 17, 16}, {"0 9 * * *", 16, 16}, {"0 9 * * *", 15, 16}, {"0 9 * * *", 23, 23}, {"0 * * * *", 17, 17}} {
+		s, _ := ParseSchedule(c.schedule)
+		if got := s.In(zone).relocate(occurrence{at: at(c.stored)}, at(0)); got.at != at(c.want) {
+			t.Errorf("%s at %d:00 UTC moves to %v, want %d:00", c.schedule, c.stored, time.UnixMilli(got.at).UTC(), c.want)
 		}
 	}
 }

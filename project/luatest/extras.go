@@ -5,6 +5,7 @@ package luatest
 import (
 	"fmt"
 
+	"github.com/evald/evald/internal/base/calendar"
 	"github.com/evald/evald/internal/luaextra"
 	"github.com/evald/evald/scripting/lua"
 )
@@ -23,7 +24,7 @@ func (r *runner) openExtras(redis *lua.Table) {
 		return lua.Function{Name: name, Fn: func(c *lua.Call) int { return c.Return1(result(c)) }}
 	}
 	dates := []lua.Function{function("now", r.now)}
-	for _, f := range luaextra.Dates() {
+	for _, f := range luaextra.Dates(calendar.Builtin().Zone) {
 		dates = append(dates, function(f.Name, f.Result))
 	}
 	add("date", dates)

@@ -67,7 +67,7 @@ func (u *unit) zone(e syntax.Expr) {
 	if text(e) == "" {
 		return
 	}
-	if _, err := calendar.Zone(text(e)); err != nil {
+	if _, err := calendar.Builtin().Zone(text(e)); err != nil {
 		u.report(e.Pos(), "arguments", err.Error())
 	}
 }

@@ -34,9 +34,9 @@ type fixture string
 // fixtures names one fixture for each format that the working tree can read, so a new format fails without one.
 func fixtures(t *testing.T) (all []fixture) {
 	for _, f := range []struct{ kind, file, constant string }{
-		{"store", "persistence/store.go", "rowVersion"}, {"raft", "replica/entry.go", "entryVersion"},
+		{"store", "internal/base/storeformat/storeformat.go", "Current"}, {"raft", "replica/entry.go", "entryVersion"},
 	} {
-		m := regexp.MustCompile(f.constant + ` += (\d+)`).FindStringSubmatch(readFile(t, filepath.Join(root, f.file)))
+		m := regexp.MustCompile(f.constant + ` += V?(\d+)`).FindStringSubmatch(readFile(t, filepath.Join(root, f.file)))
 		if m == nil {
 			t.Fatalf("%s does not define %s", f.file, f.constant)
 		}
@@ -119,6 +119,9 @@ func TestRecordFixture(t *testing.T) {
 	for phase, signal := range []os.Signal{syscall.SIGTERM, syscall.SIGKILL} {
 		p, c := f.open(t, bin, dir, time.Duration(phase)*time.Minute)
 		legacy = c.hasOnlyLegacyCalls()
+		if phase == 0 {
+			c.do(loadZones())
+		}
 		for _, line := range lines(blocks[phase]) {
 			if legacy {
 				line = indexFirst(line)

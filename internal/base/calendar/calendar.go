@@ -1,17 +1,13 @@
 // Package calendar converts between instants and the dates and times of named time zones. Instants are unix ms. A wall time is what
 // a zone's clocks show, held as the UTC time that shows the same.
 //
-// The zones come from a database in the binary, never from the machine, so that all nodes and a replay agree. The standard library
-// cannot do that: time.LoadLocation prefers the machine's files to time/tzdata. Any goroutine may call this package.
+// The zones come from a Database, never from the machine, so that all nodes and a replay agree. The standard library cannot do that:
+// time.LoadLocation prefers the machine's files to time/tzdata. Any goroutine may call this package.
 package calendar
 
 import (
-	"fmt"
 	"math"
-	"sync"
 	"time"
-
-	"github.com/KarpelesLab/gotz"
 )
 
 // The supported instants: the years 1 to 9999 in UTC.
@@ -20,32 +16,8 @@ const (
 	MaxTime = 253_402_300_799_999
 )
 
-var zones = sync.OnceValue(func() map[string]func() (*time.Location, error) {
-	all := map[string]func() (*time.Location, error){}
-	for _, name := range gotz.Names() {
-		all[name] = sync.OnceValues(func() (*time.Location, error) {
-			z, err := gotz.Load(name)
-			if err != nil {
-				return nil, err
-			}
-			return z.Location()
-		})
-	}
-	return all
-})
-
-// Zone returns the zone with an IANA name, such as Europe/Berlin.
-func Zone(name string) (*time.Location, error) {
-	if name == "UTC" {
-		return time.UTC, nil
-	}
-	if load := zones()[name]; load != nil {
-		if zone, err := load(); err == nil {
-			return zone, nil
-		}
-	}
-	return nil, fmt.Errorf("unknown time zone %.60q: use a name such as Europe/Berlin", name)
-}
+// maxOffset exceeds the distance of every zone from UTC, in ms.
+const maxOffset = 24 * 60 * 60 * 1000
 
 // Offset returns how many ms a zone is ahead of UTC at t, and an instant after t until which that holds at least.
 func Offset(t int64, zone *time.Location) (offset, until int64) {
@@ -70,8 +42,7 @@ func Wall(t int64, zone *time.Location) time.Time {
 // Reach returns the first instant at which the clocks of a zone show wall or later. For a time that a change of the clocks skips,
 // that is the instant of the change. For one that comes twice, it is the earlier.
 func Reach(wall time.Time, zone *time.Location) int64 {
-	const day = 24 * 60 * 60 * 1000 // no offset is larger
-	for t := wall.UnixMilli() - day; ; {
+	for t := wall.UnixMilli() - maxOffset; ; {
 		offset, until := Offset(t, zone)
 		if at := max(t, wall.UnixMilli()-offset); at < until {
 			return at

@@ -10,7 +10,7 @@ import (
 )
 
 func zone(t testing.TB, name string) *time.Location {
-	z, err := Zone(name)
+	z, err := Builtin().Zone(name)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -79,7 +79,7 @@ func TestZoneIgnoresTheMachine(t *testing.T) {
 		t.Errorf("the offset is %d ms", offset)
 	}
 	for _, name := range []string{"", "Local", "europe/berlin", "zone1970.tab", "../etc/localtime", "localtime"} {
-		if _, err := Zone(name); err == nil {
+		if _, err := Builtin().Zone(name); err == nil {
 			t.Errorf("%q is a zone", name)
 		}
 	}

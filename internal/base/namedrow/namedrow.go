@@ -4,9 +4,12 @@
 // the store format, so none may change or be used again.
 package namedrow
 
+import "github.com/evald/evald/internal/base/storeformat"
+
 // The prefixes.
 const (
 	Catalog   = 'C'
+	TimeZones = 'D'
 	Library   = 'F'
 	Search    = 'I'
 	Layout    = 'L'
@@ -42,6 +45,7 @@ type Kind struct {
 func Kinds() []Kind {
 	return []Kind{
 		{Catalog, "server/internal/sharding", Partly}, // the catalog's own version
+		{TimeZones, "internal/tzdata", Shared},        // what TZDATA LOAD has stored
 		{Library, "scripting", Shared},                // the active source of each function library
 		{Search, "internal/search", Shared},           // indexes, aliases, settings and dictionaries
 		{Layout, "scripting", PerShard},               // earlier fields of modules' types; shard 0 checks deployments
@@ -62,6 +66,14 @@ func Of(name string) Kind {
 		}
 	}
 	return Kind{}
+}
+
+// Format returns the store format that a shared row needs, if that is later than the format of shards. Otherwise it returns 0.
+func Format(name string) byte {
+	if name[0] == TimeZones {
+		return storeformat.V8
+	}
+	return 0
 }
 
 // A Lister is the source of a kind that is not PerShard.

@@ -1,0 +1,14 @@
+// Package storeformat numbers the store formats. Package engine exports the earlier ones too, but Current cannot be there: the value
+// of an exported constant may not change between releases.
+package storeformat
+
+const (
+	// V6 is the format of 0.2.0, and V7 that of 0.3.0.
+	V6, V7 = 6, 7
+	// V8 is the format of 0.4.0. It adds the row of time zone data, timers outside the database of their registration, and
+	// libraries with rdb.copy.
+	V8 = 8
+
+	// Current is the format that this program writes, and the newest that it reads.
+	Current = V8
+)
