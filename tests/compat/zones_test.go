@@ -62,9 +62,10 @@ func TestOldNodeHoldsBackFormat8(t *testing.T) {
 		<-cluster.Nodes[i].Done
 		cluster.Start(t, i)
 		cluster.AwaitWhole(t)
-		if leader := cluster.Leader(t); leader != i {
-			run(t, ".", current, "cluster", "failover", "--addr", cluster.Addrs[leader], cluster.Addrs[i])
-		}
+		await(t, "a failover", func() bool {
+			leader := cluster.Leader(t)
+			return leader == i || proctest.Command(current, "cluster", "failover", "--addr", cluster.Addrs[leader], cluster.Addrs[i]).Run() == nil
+		})
 		c := dial(t, cluster.Addrs[i])
 		c.do("SELECT 1")
 		return c
