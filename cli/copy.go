@@ -14,6 +14,7 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/base/files"
+	"github.com/evald/evald/internal/base/textfile"
 	"github.com/evald/evald/internal/tool/remote"
 )
 
@@ -47,7 +48,7 @@ func loadCopying(path string, s copying) (_ copying, resumed bool, err error) {
 	if path == "" {
 		return s, false, nil
 	}
-	text, err := os.ReadFile(path)
+	text, err := textfile.ReadFile(path)
 	if errors.Is(err, os.ErrNotExist) {
 		return s, false, nil
 	}

@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"slices"
@@ -18,6 +19,7 @@ import (
 
 	"github.com/evald/evald/cli/prompt"
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/base/textfile"
 	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/internal/tool/remote"
 	"github.com/evald/evald/project"
@@ -92,7 +94,7 @@ func (a *App) debugOn(c *cli.Context, e endpoint, call []string) error {
 		mode = "SYNC"
 	}
 	d := &debugScreen{
-		App: a, conn: conn, replies: bufio.NewReader(conn), in: bufio.NewScanner(a.In),
+		App: a, conn: conn, replies: bufio.NewReader(conn), in: textfile.NewLines(a.In),
 		terminal: isTerminal(a.In) && isTerminal(a.Out),
 	}
 	if v, err := d.do("SCRIPT", "DEBUG", mode); err != nil {
@@ -108,7 +110,7 @@ type debugScreen struct {
 	*App
 	conn     net.Conn
 	replies  *bufio.Reader
-	in       *bufio.Scanner
+	in       *textfile.Lines
 	terminal bool
 	begun    bool // the script has stopped at its first line
 	ended    bool
@@ -140,13 +142,17 @@ func (d *debugScreen) run(script ...string) error {
 		if d.terminal {
 			fmt.Fprint(d.Out, project.Colour(true).Dim("Enter: next line  c: continue  e CODE: evaluate  q: stop  ?: more")+"\ndebug> ")
 		}
-		if !d.in.Scan() {
+		typed, err := d.in.Next()
+		if err != nil {
+			if err != io.EOF {
+				return fmt.Errorf("read commands: %w", err)
+			}
 			if d.failed {
 				return d.result(d.ask("continue"))
 			}
-			return d.in.Err()
+			return nil
 		}
-		words, err := debugWords(d.in.Text())
+		words, err := debugWords(typed)
 		if err != nil {
 			fmt.Fprintln(d.Out, err)
 			continue

@@ -4,6 +4,7 @@ package cli
 // and TLS. Passwords stand in a URL or in REDISCLI_AUTH, and never in a message.
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -11,7 +12,6 @@ import (
 	"fmt"
 	"net"
 	"net/url"
-	"os"
 	"strconv"
 	"strings"
 
@@ -19,6 +19,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/base/textfile"
 	"github.com/evald/evald/internal/tool/remote"
 )
 
@@ -96,7 +97,7 @@ func trustFlags(c *cli.Context) (*tls.Config, error) {
 	config := &tls.Config{ServerName: c.String("sni"), InsecureSkipVerify: c.Bool("insecure")}
 	given := config.ServerName != "" || config.InsecureSkipVerify
 	if file := c.String("cacert"); file != "" {
-		text, err := os.ReadFile(file)
+		text, err := textfile.ReadFile(file)
 		if err != nil {
 			return nil, fmt.Errorf("--cacert: %w", err)
 		}
@@ -109,7 +110,7 @@ func trustFlags(c *cli.Context) (*tls.Config, error) {
 		if cert == "" || key == "" {
 			return nil, errors.New("--cert and --key must be used together")
 		}
-		pair, err := tls.LoadX509KeyPair(cert, key)
+		pair, err := loadKeyPair(cert, key)
 		if err != nil {
 			return nil, fmt.Errorf("--cert, --key: %w", err)
 		}
@@ -119,6 +120,15 @@ func trustFlags(c *cli.Context) (*tls.Config, error) {
 		return nil, nil
 	}
 	return config, nil
+}
+
+func loadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
+	cert, certErr := textfile.ReadFile(certFile)
+	key, keyErr := textfile.ReadFile(keyFile)
+	if err := cmp.Or(certErr, keyErr); err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair(cert, key)
 }
 
 // parseEndpoint reads HOST:PORT, a path, or redis[s]://[user:password@]host[:port][/db].

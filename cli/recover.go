@@ -3,7 +3,6 @@ package cli
 // This file has `evald cluster recover`.
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +12,8 @@ import (
 	"time"
 
 	"github.com/urfave/cli/v2"
+
+	"github.com/evald/evald/internal/base/textfile"
 )
 
 // Recovery describes the store that App.Recover has made.
@@ -124,7 +125,7 @@ func (a *App) confirmPlan(ctx context.Context) error {
 	go func() {
 		line := ""
 		if a.In != nil {
-			line, _ = bufio.NewReader(a.In).ReadString('\n') // no answer is a refusal
+			line, _ = textfile.NewLines(a.In).Next() // no answer is a refusal
 		}
 		answer <- line
 	}()

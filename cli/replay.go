@@ -14,6 +14,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/base/textfile"
 	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/internal/tool/replay"
 	"github.com/evald/evald/project"
@@ -67,7 +68,7 @@ func (a *App) replay(c *cli.Context) error {
 	conn, verdict := replay.Serve(p)
 	defer conn.Close()
 	defer context.AfterFunc(c.Context, func() { conn.Close() })()
-	d := &debugScreen{App: a, conn: conn, replies: bufio.NewReader(conn), in: bufio.NewScanner(a.In),
+	d := &debugScreen{App: a, conn: conn, replies: bufio.NewReader(conn), in: textfile.NewLines(a.In),
 		terminal: isTerminal(a.In) && isTerminal(a.Out),
 		title: reply.Harmless(fmt.Sprintf("%s failed at %s UTC: %s", p.Name, p.Time.UTC().Format("2006-01-02 15:04:05.000"),
 			p.Error)) + "\n"}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/evald/evald/internal/base/textfile"
 	"github.com/evald/evald/project"
 	"github.com/evald/evald/scripting/types"
 	"github.com/evald/evald/scripts"
@@ -65,7 +66,7 @@ func (a *App) writeTypes(dir string) error {
 		return err
 	}
 	settings := filepath.Join(dir, editorFile)
-	old, err := os.ReadFile(settings)
+	old, err := textfile.ReadFile(settings)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
 		err = os.WriteFile(settings, []byte(editorSettings), 0o644)

@@ -3,17 +3,13 @@ package project
 // This file turns the bytes of a Lua file into the source that a server accepts. Every tool reads Lua files through it.
 
 import (
-	"bytes"
-	"encoding/binary"
-	"errors"
 	"fmt"
 	"os"
 	"path"
 	"regexp"
-	"slices"
 	"strings"
-	"unicode/utf16"
 
+	"github.com/evald/evald/internal/base/textfile"
 	"github.com/evald/evald/scripting/lua/syntax"
 )
 
@@ -41,7 +37,7 @@ func ReadText(name string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return decodeText(data)
+	return textfile.Decode(data)
 }
 
 // Decode returns the source in a file's bytes. It converts UTF-16, drops a byte order mark, and gives libraries and
@@ -49,11 +45,11 @@ func ReadText(name string) (string, error) {
 //
 // A file that is meant as a library but would not load as one is an error, which names the file.
 func Decode(name string, data []byte) (string, error) {
-	source, err := decodeText(data)
+	source, err := textfile.Decode(data)
 	if err != nil {
-		return "", fmt.Errorf("%s: %w: save it as UTF-8", name, err)
+		return "", fmt.Errorf("%s: %w", name, err)
 	}
-	clean := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(source)
+	clean := textfile.ToLF(source)
 	if _, body, _ := strings.Cut(clean, "\n"); IsTest(name) && LibraryName(clean) != "" && libraryLine(body) > 0 {
 		return "", fmt.Errorf("%s: a library's file name must not end in %s, which marks tests: rename it", name, TestSuffix)
 	}
@@ -64,34 +60,6 @@ func Decode(name string, data []byte) (string, error) {
 		return "", fmt.Errorf("%s:%d: a library must begin with #!lua name=NAME, with nothing before it", name, line)
 	}
 	return source, nil
-}
-
-// decodeText leaves bytes that are not UTF-8 as they are: Lua strings may hold any.
-func decodeText(data []byte) (string, error) {
-	var order binary.ByteOrder
-	switch {
-	case bytes.HasPrefix(data, []byte{0xff, 0xfe}):
-		order = binary.LittleEndian
-	case bytes.HasPrefix(data, []byte{0xfe, 0xff}):
-		order = binary.BigEndian
-	}
-	text := string(data)
-	if order != nil {
-		units := make([]uint16, len(data)/2)
-		for i := range units {
-			units[i] = order.Uint16(data[2*i:])
-		}
-		runes := utf16.Decode(units)
-		if len(data)%2 != 0 || !slices.Equal(utf16.Encode(runes), units) {
-			return "", errors.New("the file is not valid UTF-16")
-		}
-		text = string(runes)
-	}
-	text = strings.TrimLeft(text, "\ufeff")
-	if strings.Contains(text[:min(2, len(text))], "\x00") {
-		return "", errors.New("the file is binary, UTF-32, or UTF-16 without a byte order mark")
-	}
-	return text, nil
 }
 
 var libraryMark = regexp.MustCompile(`(?im)^[^\w\n-]*#.*\bname\b|\b(redis|server)\.(register_(function|command|module|trigger|timer|cron|consumer)|export)\b`)

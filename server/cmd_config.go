@@ -9,6 +9,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/base/textfile"
 	"github.com/evald/evald/internal/live"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/help"
@@ -187,6 +188,9 @@ func (s *Server) configRewrite(x *command.Ctx) error {
 		return command.Error("ERR The server is running without a config file")
 	}
 	old, err := os.ReadFile(s.opts.ConfigFile)
+	if err == nil {
+		_, err = textfile.Decode(old) // a file that cannot be read stays as it is
+	}
 	if err != nil && !os.IsNotExist(err) {
 		return command.Error("ERR Rewriting config file: " + listen.Cause(err).Error())
 	}

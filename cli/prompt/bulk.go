@@ -3,22 +3,59 @@ package prompt
 // This file has --pipe: it sends what standard input has in the server's own protocol, as fast as the server takes it.
 
 import (
+	"bufio"
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"io"
+	"net"
+	"strings"
 	"time"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/base/textfile"
 	"github.com/evald/evald/internal/reply"
 )
+
+// sendInput copies the input byte for byte, except for two forms of text that are not valid RESP: what begins with a byte order
+// mark is decoded, and inline commands that end in CR get an LF. The server would take those for one long command.
+func sendInput(to io.Writer, from io.Reader) error {
+	in := bufio.NewReaderSize(textfile.NewReader(from), maxInline)
+	first, err := in.ReadSlice('\n')
+	if err != nil && err != io.EOF && err != bufio.ErrBufferFull {
+		return err
+	}
+	head := string(first)
+	all := io.Reader(strings.NewReader(head))
+	if err != io.EOF {
+		all = io.MultiReader(all, in)
+	}
+	if line, _ := textfile.NewLines(strings.NewReader(head)).Next(); strings.HasPrefix(head, "*") ||
+		len(line) >= len(strings.TrimRight(head, "\r\n")) {
+		_, err := io.Copy(to, all)
+		return err
+	}
+	for line, err := range textfile.NewLines(all).All() {
+		if err == nil {
+			_, err = io.WriteString(to, line+"\n")
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// maxInline is the length of the longest inline command that a server takes.
+const maxInline = 64 << 10
 
 // bulk sends the input, counts the replies, and prints the errors among them.
 func (c *client) bulk(ctx context.Context) error {
 	last := rand.Text()
 	sent := make(chan error, 1)
 	go func() {
-		_, err := io.Copy(c.conn, c.In)
+		err := sendInput(c.conn, c.In)
 		if err == nil {
 			fmt.Fprintln(c.Out, "All data transferred. Waiting for the last reply...")
 			// The empty line ends a command that is not complete. The reply to ECHO is then the last one.
@@ -28,6 +65,9 @@ func (c *client) bulk(ctx context.Context) error {
 			}
 		}
 		sent <- err
+		if network := new(net.OpError); err != nil && !errors.As(err, &network) {
+			c.conn.SetReadDeadline(time.Now()) // the input has failed, so the last reply will never come
+		}
 	}()
 	replies, failed := 0, 0
 	for ctx.Err() == nil {

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/cli/line"
+	"github.com/evald/evald/internal/base/textfile"
 	"github.com/evald/evald/internal/reply"
 )
 
@@ -32,15 +33,10 @@ help    -- Show Lua script debugging commands.
 
 // debug runs a session. When it ends, the commands that follow are the server's again.
 func (c *client) debug(ctx context.Context) error {
-	c.In = bufio.NewReader(c.In) // what reads after the session goes on where this ends
-	read := func() (string, error) {
-		text, err := c.In.(*bufio.Reader).ReadString('\n')
-		if errors.Is(err, io.EOF) && text != "" {
-			err = nil
-		}
-		return text, err
-	}
+	in := textfile.NewLines(c.In)
+	read := in.Next
 	if c.Terminal != nil {
+		c.In = bufio.NewReader(c.In) // the prompt after the session continues where this editor ends
 		editor := line.New(c.In, c.Out, c.Terminal.Terminal)
 		read = func() (string, error) {
 			text, err := editor.Read("lua debugger> ")
@@ -71,7 +67,7 @@ func (c *client) debug(ctx context.Context) error {
 	if c.Form == FormAuto {
 		c.form = FormTyped // as redis-cli does
 	}
-	return c.pipe(ctx)
+	return c.pipe(ctx, in)
 }
 
 // debugOnce runs the script once. again says that the user wants it to begin anew.

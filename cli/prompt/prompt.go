@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/evald/evald/internal/base/textfile"
 	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/internal/tool/remote"
 	"github.com/evald/evald/scripts"
@@ -101,7 +102,7 @@ func Run(ctx context.Context, o Options) error {
 		if o.Terminal != nil {
 			return c.prompt(ctx)
 		}
-		return c.pipe(ctx)
+		return c.pipe(ctx, textfile.NewLines(c.In))
 	}
 	times := max(1, o.Repeat)
 	for i := 0; i < times || o.Repeat < 0; i++ {
@@ -189,9 +190,9 @@ func (c *client) show(args []string, v reply.Value) error {
 }
 
 // pipe runs the commands that the lines of the input have.
-func (c *client) pipe(ctx context.Context) error {
+func (c *client) pipe(ctx context.Context, in *textfile.Lines) error {
 	failed, total := 0, 0
-	for line, err := range lines(c.In) {
+	for line, err := range in.All() {
 		if err != nil {
 			return fmt.Errorf("read commands: %w", err)
 		}

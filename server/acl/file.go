@@ -2,7 +2,10 @@ package acl
 
 import (
 	"fmt"
+	"slices"
 	"strings"
+
+	"github.com/evald/evald/internal/base/textfile"
 )
 
 // fileError is everything that is wrong with an aclfile.
@@ -17,10 +20,14 @@ func (e *fileError) Error() string {
 func (p Parser) ParseFile(path, text string) (Users, error) {
 	p.Stored = true
 	users, wrong := Users{}, &fileError{}
-	for i, line := range strings.Split(strings.TrimPrefix(text, "\ufeff"), "\n") {
-		words := strings.Split(strings.Trim(line, " \t\r"), " ") // as Redis: the name between two spaces is empty
+	text, err := textfile.Decode([]byte(text))
+	if err != nil {
+		fmt.Fprintf(wrong, "%s: %v. ", path, err)
+	}
+	for i, line := range strings.Split(textfile.Normalize(text), "\n") {
+		words := p.lineWords(line)
 		switch {
-		case words[0] == "" || words[0][0] == '#':
+		case len(words) == 0 || words[0][0] == '#':
 		case words[0] != "user" || len(words) < 2:
 			fmt.Fprintf(wrong, "%s:%d should start with user keyword followed by the username. ", path, i+1)
 		case users[words[1]] != nil:
@@ -35,6 +42,16 @@ func (p Parser) ParseFile(path, text string) (Users, error) {
 		return nil, wrong
 	}
 	return users, nil
+}
+
+// lineWords splits a line at spaces and tabs. As in Redis, a user's name may be empty: then a rule follows "user" and two spaces.
+func (p Parser) lineWords(line string) []string {
+	words := strings.FieldsFunc(line, func(c rune) bool { return c == ' ' || c == '\t' })
+	if len(words) > 1 && strings.HasPrefix(strings.TrimLeft(line, " \t"), "user  ") &&
+		(words[1][0] == '(' || p.userRule(p.NewUser(""), words[1]) != errSyntax) {
+		return slices.Insert(words, 1, "")
+	}
+	return words
 }
 
 // applyLine applies the rules of a line and notes the errors: every unknown command,

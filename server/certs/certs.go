@@ -11,6 +11,8 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+
+	"github.com/evald/evald/internal/base/textfile"
 )
 
 // Settings are the tls- parameters of redis.conf that a TLS configuration depends on.
@@ -108,7 +110,7 @@ func readFile(name, path string) ([]byte, error) {
 	if path == "" {
 		return nil, fmt.Errorf("%s is not set", name)
 	}
-	text, err := os.ReadFile(path)
+	text, err := textfile.ReadFile(path)
 	if err != nil {
 		return nil, fmt.Errorf("%s %s: %w", name, path, errors.Unwrap(err))
 	}
@@ -156,7 +158,7 @@ func readCADir(dir string) (list []*x509.Certificate, err error) {
 			continue
 		}
 		text, err := readFile("tls-ca-cert-dir", path)
-		if err != nil {
+		if err != nil && !errors.Is(err, textfile.ErrBinary) && !errors.Is(err, textfile.ErrUTF16) {
 			return nil, err
 		}
 		if found, err := parseCertificates(text); err == nil {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/internal/testutil/certtest"
+	"github.com/evald/evald/internal/testutil/textforms"
 	"github.com/evald/evald/server/certs"
 )
 
@@ -155,5 +156,35 @@ func TestCiphers(t *testing.T) {
 	}
 	if err := certs.Ciphersuites("TLS_CHACHA20_POLY1305_SHA256:TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384"); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestFormsOfFiles(t *testing.T) {
+	a, dir := certtest.New(t), t.TempDir()
+	cert, key := a.Issue("server", nil)
+	for form := range textforms.All("") {
+		saved := func(name string, paths ...string) string {
+			var data string
+			for _, path := range paths {
+				text, err := os.ReadFile(path)
+				if err != nil {
+					t.Fatal(err)
+				}
+				data += textforms.All(string(text))[form]
+			}
+			if err := os.WriteFile(filepath.Join(dir, name), []byte(data), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			return filepath.Join(dir, name)
+		}
+		if err := os.WriteFile(filepath.Join(dir, "binary"), []byte{0, 1, 2}, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		s := certs.Settings{CertFile: saved("cert", cert), KeyFile: saved("key", key), CAFile: saved("joined", a.CA, cert), CADir: dir}
+		if l, err := certs.Load(s, false); err != nil {
+			t.Errorf("%s: %v", form, err)
+		} else if len(l.CAs) != 5 {
+			t.Errorf("%s: %d CA certificates, want 2 of the file and 3 of the directory", form, len(l.CAs))
+		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/internal/base/files"
+	"github.com/evald/evald/internal/base/textfile"
 	"github.com/evald/evald/internal/slots"
 )
 
@@ -73,12 +74,12 @@ func writeFile(dir, name string, text []byte) error {
 // Read returns the manifest in dir. The error is fs.ErrNotExist if there is none.
 func Read(dir string) (*Manifest, error) {
 	path := filepath.Join(dir, ManifestFile)
-	text, err := os.ReadFile(path)
+	text, err := textfile.ReadFile(path)
 	if err != nil {
 		return nil, err
 	}
 	m := new(Manifest)
-	if err := json.Unmarshal(bytes.TrimPrefix(text, []byte("\ufeff")), m); err != nil {
+	if err := json.Unmarshal(text, m); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	if m.Format != 1 && m.Format != partialFormat || m.ID == "" {

@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/engine/rdb"
+	"github.com/evald/evald/internal/base/textfile"
 	"github.com/evald/evald/internal/reply"
 )
 
@@ -68,7 +69,7 @@ func parts(path string) ([]string, error) {
 	if !strings.HasSuffix(path, ".manifest") {
 		return []string{path}, nil
 	}
-	text, err := os.ReadFile(path)
+	text, err := textfile.ReadFile(path)
 	if err != nil {
 		return nil, err
 	}
@@ -86,7 +87,7 @@ func parts(path string) ([]string, error) {
 func parseManifest(text string) ([]string, error) {
 	var names []string
 	hasBase, lastSeq := false, 0
-	for i, line := range strings.Split(strings.TrimPrefix(text, "\ufeff"), "\n") {
+	for i, line := range strings.Split(text, "\n") {
 		line = strings.TrimSpace(line)
 		if line == "" || line[0] == '#' {
 			continue

@@ -6,16 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
-
 	"github.com/evald/evald/bench"
+	"github.com/evald/evald/internal/base/textfile"
 )
 
 // Threshold limits one metric, absolutely or relative to a baseline.
@@ -57,17 +54,14 @@ func ParseThreshold(s string) (t Threshold, err error) {
 	return t, nil
 }
 
-// ReadBaseline reads a JSON report. It accepts the byte order marks and UTF-16 of redirected output on Windows.
+// ReadBaseline reads a JSON report.
 func ReadBaseline(path string) (*bench.Report, error) {
-	data, err := os.ReadFile(path)
+	data, err := textfile.ReadFile(path)
 	if err != nil {
 		return nil, err
 	}
 	var r bench.Report
-	data, _, err = transform.Bytes(unicode.BOMOverride(transform.Nop), data)
-	if err == nil {
-		err = json.Unmarshal(data, &r)
-	}
+	err = json.Unmarshal(data, &r)
 	empty := func(s bench.Summary) bool { return len(s.Servers) == 0 }
 	if err == nil && (len(r.Summary) == 0 || slices.ContainsFunc(r.Summary, empty)) {
 		err = errors.New("no results")
