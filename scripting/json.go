@@ -73,7 +73,7 @@ func (f jsonFunction) call(r *Runtime, c *lua.Call) int {
 	if d != nil {
 		d.logCall(u.argv)
 	}
-	u.ctx.Reply = &jsondoc.Direct{Reply: &u.sink, Args: values, Receive: func(results []jsondoc.Value) {
+	u.ctx.Reply = &jsondoc.Direct{Reply: &u.sink, Args: values, All: f.all, Receive: func(results []jsondoc.Value) {
 		r.tapeDocuments(results)
 		v := f.convert(r, results)
 		u.sink.result, received = v, true

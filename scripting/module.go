@@ -177,6 +177,7 @@ func (ms *modules) register(c *lua.Call) int {
 		{Name: "command", Fn: func(c *lua.Call) int { return ms.declareCommand(c, lib) }},
 		{Name: "parameter", Fn: func(c *lua.Call) int { return ms.declareParameter(c, lib) }},
 		{Name: "check", Fn: ms.check},
+		{Name: "charge", Fn: ms.charge},
 		{Name: "key", Fn: encodeTuple},
 		{Name: "unkey", Fn: decodeTuple},
 		{Name: "forward", Fn: ms.forward},

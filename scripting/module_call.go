@@ -30,8 +30,9 @@ type moduleFrame struct {
 	undeclared   map[keyInDB]*frameKey
 	values       []*valueHandle // the first opened are in use
 	opened       int
-	unsettled    int   // bytes written since the limits were checked
-	grown        int64 // net bytes added by resizing, with those of the calling commands and of finished inner ones
+	unsettled    int            // bytes written since the limits were checked
+	grown        int64          // net bytes added by resizing, with those of the calling commands and of finished inner ones
+	budget       command.Budget // of module.charge; zero until its first call
 	blocked      bool
 	wait         int64 // ms
 }
@@ -68,7 +69,7 @@ func (u *run) popFrame() {
 	}
 	f.args, f.keys, f.opened, f.unsettled, f.grown, f.blocked = f.args[:0], f.keys[:0], 0, 0, 0, false
 	f.cmd, f.inScript, f.scattered, f.spec, f.argv, f.undeclared = nil, false, false, nil, nil, nil
-	f.parts, u.frame = nil, f.outer
+	f.parts, f.budget, u.frame = nil, command.Budget{}, f.outer
 }
 
 // bind converts the arguments of a call for the callback. The memory limit must be held. The error is a reply.
@@ -278,6 +279,33 @@ func (ms *modules) check(c *lua.Call) int {
 		ms.throw(c, withCode(c.CheckString(2)))
 	}
 	return c.Return1(c.Arg(1))
+}
+
+// charge is module.charge(bytes [, input]).
+func (ms *modules) charge(c *lua.Call) int {
+	f := ms.run.commandFrame(c)
+	size := func(i int) int {
+		n := c.CheckNumber(i)
+		if !(n >= 0) {
+			c.ArgError(i, "a number of bytes must not be negative")
+		}
+		return int(min(n, signature.MaxInteger))
+	}
+	bytes, input := size(1), 0
+	if !c.Arg(2).IsNil() {
+		input = size(2)
+	}
+	ms.tapeValue(c, rawText("module.charge"), func() lua.Value { // the result depends on a parameter
+		if f.budget == (command.Budget{}) {
+			f.budget = (&command.Ctx{KS: ms.opt.KS, Env: ms.opt.Env, Args: f.argv}).Budget()
+		}
+		f.budget.Read(input)
+		if err := f.budget.Hold(bytes); err != nil {
+			ms.throw(c, err.Error())
+		}
+		return lua.Nil
+	})
+	return 0
 }
 
 // block is module.block(seconds).

@@ -28,6 +28,8 @@ type Direct struct {
 	// Receive takes the results of JSON.GET, JSON.ARRPOP and JSON.NUMINCRBY, in place of a reply. They are valid during
 	// the call. A match without a result is Missing.
 	Receive func([]Value)
+	// All says that Receive converts all results of JSON.GET, and not only the first. They must then fit the budget.
+	All bool
 }
 
 // call is the state of one command. A preempted command keeps its own.
@@ -43,6 +45,7 @@ type call struct {
 	parser parser
 	editor editor
 	text   printer
+	budget command.Budget
 
 	matches []Value // invalid once the document changes
 	items   []byte  // parsed arguments and calculated numbers
@@ -81,7 +84,8 @@ func (c *call) begin(x *command.Ctx) {
 	c.direct, _ = x.Reply.(*Direct)
 	c.path.anyName = x.KS.Replaying // a primary has accepted the path
 	c.finder.KS, c.parser.ks, c.editor.ks, c.editor.m = x.KS, x.KS, x.KS, &c.doc
-	c.text = printer{pacer: pacer{ks: x.KS}, out: c.text.out[:0], limit: x.Env.MaxBulk}
+	c.budget = x.Budget()
+	c.text = printer{pacer: pacer{ks: x.KS}, out: c.text.out[:0], limit: min(c.budget.Left(), x.Env.MaxBulk)}
 }
 
 // end drops the references to the keyspace and the client, and returns the approximate size of the buffers.
@@ -204,6 +208,9 @@ func (c *call) admit(v Value, below int) error {
 	if size > min(cmp.Or(c.Env.MaxUnit, size), engine.MaxModuleBuffer) ||
 		c.Mode&command.InScript != 0 && c.Reply.Full(size) {
 		return command.ErrUnitTooLarge
+	}
+	if !c.fitsMemory(size) {
+		return command.ErrOOM
 	}
 	return nil
 }

@@ -82,13 +82,14 @@ func (c *call) arrPop() error {
 		c.apply(false, pop)
 		return nil
 	}
+	c.countInput()
 	ends := c.results[:len(popped)]
 	for i, v := range popped {
 		c.text.value(v)
 		ends[i] = len(c.text.out)
 	}
 	if c.text.full() {
-		return errTooLong
+		return c.tooLong()
 	}
 	c.apply(false, pop)
 	if !c.path.legacy {

@@ -43,6 +43,9 @@ func unsupported(option string) error {
 func (c *call) get() error {
 	if c.direct != nil {
 		err := c.openUpTo(3)
+		if err == nil && c.direct.All {
+			err = c.afford(c.matches, (*call).holdValue)
+		}
 		if err == nil {
 			c.direct.Receive(c.matches)
 		}
@@ -51,6 +54,7 @@ func (c *call) get() error {
 	paths, err := c.formatOptions(make([][]byte, 0, 8))
 	if err == nil {
 		err = c.openKey(1)
+		c.countInput()
 	}
 	switch {
 	case err != nil:
@@ -68,7 +72,7 @@ func (c *call) get() error {
 		return err
 	}
 	if c.text.full() {
-		return errTooLong
+		return c.tooLong()
 	}
 	c.Reply.Bulk(c.text.out)
 	return nil
@@ -132,8 +136,10 @@ func (c *call) mget() error {
 		return err
 	}
 	ends := make([]int, 0, 32)
+	var counted map[string]bool
 	for i := 1; i < last; i++ {
 		if c.openKey(i) == nil && c.doc.Exists() {
+			counted = c.countOnce(counted)
 			if err := c.find(c.path.steps); err != nil {
 				return err
 			}
@@ -142,7 +148,7 @@ func (c *call) mget() error {
 			}
 		}
 		if c.text.full() {
-			return errTooLong
+			return c.tooLong()
 		}
 		ends = append(ends, len(c.text.out))
 		c.KS.YieldPoint(0)
@@ -182,13 +188,19 @@ func (c *call) expect(kind Kind) error {
 	return nil
 }
 
-// inspect runs a command of the form "key [path]" that replies a null for matches of another kind.
-func (c *call) inspect(kind Kind, reply func(Value)) error {
+// inspect runs a command of the form "key [path]" that replies a null for matches of another kind. hold is for afford, and
+// nil if the replies are numbers.
+func (c *call) inspect(kind Kind, hold func(*call, Value) error, reply func(Value)) error {
 	if err := c.openUpTo(3); err != nil {
 		return err
 	}
 	if err := c.expect(kind); err != nil {
 		return err
+	}
+	if hold != nil && !c.path.legacy {
+		if err := c.afford(c.matches, hold); err != nil {
+			return err
+		}
 	}
 	c.replyEach(func(v Value) {
 		if v.Kind() == kind {
@@ -201,11 +213,11 @@ func (c *call) inspect(kind Kind, reply func(Value)) error {
 }
 
 func length(kind Kind) func(*call) error {
-	return func(c *call) error { return c.inspect(kind, func(v Value) { c.Reply.Int(int64(v.Len())) }) }
+	return func(c *call) error { return c.inspect(kind, nil, func(v Value) { c.Reply.Int(int64(v.Len())) }) }
 }
 
 func (c *call) objKeys() error {
-	return c.inspect(Object, func(v Value) {
+	return c.inspect(Object, (*call).holdNames, func(v Value) {
 		c.Reply.Array(v.Len())
 		for name := range v.Children() {
 			if c.Reply.Full(len(name)) {
@@ -234,6 +246,11 @@ func (c *call) resp() error {
 	}
 	if c.doc.Exists() && c.path.legacy && len(c.matches) == 0 {
 		return c.noPath("")
+	}
+	if !c.path.legacy {
+		if err := c.afford(c.matches, (*call).holdValue); err != nil {
+			return err
+		}
 	}
 	c.replyEach(c.replyValue)
 	return nil

@@ -39,7 +39,31 @@ func (v Value) Excerpt(n int) []byte {
 
 func (p *printer) full() bool { return len(p.out) > p.limit }
 
+// Text beyond longText bytes grows by makeRoom, which copies copyStep bytes between two yield points.
+const (
+	longText = 1 << 20
+	copyStep = 64 << 10
+)
+
+// makeRoom precedes an append of about n bytes. append would copy a long text in one step, and leave four times as much garbage.
+func (p *printer) makeRoom(n int) {
+	if len(p.out) > longText && cap(p.out)-len(p.out) < n+copyStep && !p.full() {
+		p.grow(n + copyStep)
+	}
+}
+
+func (p *printer) grow(n int) {
+	size := min(len(p.out)+max(min(len(p.out), 64<<20), len(p.out)/4), p.limit)
+	grown := make([]byte, 0, size+2*n)
+	for part := range slices.Chunk(p.out, copyStep) {
+		grown = append(grown, part...)
+		p.yield(len(part))
+	}
+	p.out = grown
+}
+
 func (p *printer) value(v Value) {
+	p.makeRoom(len(v.b))
 	switch {
 	case p.full():
 	case v.tag <= tagFloat:
@@ -124,7 +148,9 @@ func (p *printer) name(name Value) {
 	p.value(name)
 	p.out = append(p.out, ':')
 	if len(p.space) > 0 {
+		p.makeRoom(len(p.space))
 		p.out = append(p.out, p.space...)
+		p.yield(len(p.space))
 	}
 }
 
@@ -138,6 +164,7 @@ func (p *printer) close(bracket byte, entries int) {
 
 func (p *printer) breakLine() {
 	for i, text := 0, p.newline; i <= p.level && !p.full(); i, text = i+1, p.indent {
+		p.makeRoom(len(text))
 		p.out = append(p.out, text...)
 		p.yield(len(text))
 	}
@@ -157,6 +184,7 @@ func (p *printer) string(s []byte) {
 	p.out = append(p.out, '"')
 	for len(s) > 0 && !p.full() {
 		n := min(len(s), 4096)
+		p.makeRoom(n)
 		p.out, s = appendEscaped(p.out, s[:n]), s[n:]
 		p.yield(n)
 	}

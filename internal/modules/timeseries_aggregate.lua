@@ -4,7 +4,8 @@
 
 local MIN, MAX, SUM, AVG, COUNT, FIRST, LAST, RANGE, STD_P, STD_S, VAR_S, TWA = 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 12, 13
 local AGGREGATORS = 'min max sum avg count first last range std.p std.s var.p var.s twa'
-local MAX_EMPTY, SMALL = 1000000, 2 ^ -64
+local SMALL = 2 ^ -64
+local PAIR_BYTES = 128 -- of a time and a value, or of a label, in a reply
 
 -- Returns the place of a word in a list with spaces, in any case.
 local function place_of(word, list)
@@ -220,16 +221,15 @@ local function add_empty(s, q, extra, samples, before, after)
   local value = (kind == SUM or kind == COUNT) and 0 or kind == LAST and v1 or NAN
   local n = tonumber((to - (to - align) % duration) / duration - (from - (from - align) % duration) / duration) + 1
   n = math.min(n, q.count - #samples)
-  q.empties = q.empties + n
-  check(q.empties <= MAX_EMPTY, 'ERR TSDB: more than 1000000 empty buckets: use COUNT, a shorter range or a longer bucket')
-  local time = q.reverse and to or from
+  module.charge(n * PAIR_BYTES)
+  local time, shown = q.reverse and to or from, kind ~= TWA and value_reply(value)
   for _ = 1, n do
     local start, last = bucket_bounds(time, duration, align)
     time = q.reverse and start - 1 or plus(last, 1)
     if kind == TWA then
       value = (interpolate(later(start, q.from), t1, v1, t2, v2) + interpolate(earlier(plus(last, 1), q.to), t1, v1, t2, v2)) / 2
     end
-    samples[#samples + 1] = {plus(start, q.shift), value_reply(value)}
+    samples[#samples + 1] = {plus(start, q.shift), shown or value_reply(value)}
   end
 end
 
@@ -237,6 +237,7 @@ end
 local function run_query(s, q, extra)
   if not q.kind then return raw_samples(s, q, extra) end
   local buckets, samples, kind, shift = fill_buckets(s, q, extra), {}, q.kind, q.shift
+  if q.empty then module.charge(0, #buckets * PAIR_BYTES) end
   for step = 0, #buckets do
     local k = q.reverse and #buckets - step or step + 1
     local gap = q.reverse and k or k - 1

@@ -47,7 +47,7 @@ end
 -- Returns the query for the arguments of TS.RANGE after the key, or for those of TS.MRANGE.
 local function parse_query(reverse, from, to, latest, only, min, max, count, align, aggregator, duration, stamp, empty, ...)
   local q = {reverse = reverse, latest = latest, min = min, max = max, count = count and tonumber(count) or math.huge, empty = empty,
-    align = ZERO, shift = 0, empties = 0}
+    align = ZERO, shift = 0}
   q.from, q.to = parse_range(from, to)
   check(q.count >= 1, 'ERR TSDB: Invalid COUNT value')
   if aggregator then q.kind, q.duration = parse_aggregation(aggregator, duration) end
@@ -92,12 +92,14 @@ local function label_value(labels, name)
 end
 
 local function labels_reply(q, labels)
-  local shown = q.all_labels and labels or {}
+  local shown, size = q.all_labels and labels or {}, 0
   for _, name in ipairs(q.selected or {}) do
     local i = 1
     while labels[i] and labels[i]:lower() ~= name:lower() do i = i + 2 end
     shown[#shown + 1], shown[#shown + 2] = labels[i] or name, labels[i + 1] or module.null
+    size = size + PAIR_BYTES + #name + #(labels[i + 1] or '')
   end
+  if q.selected then module.charge(size, (2 + #labels / 2) * PAIR_BYTES + #table.concat(labels)) end
   return pairs_reply(shown)
 end
 

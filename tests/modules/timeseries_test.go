@@ -273,7 +273,7 @@ func TestSeriesStayBounded(t *testing.T) {
 	c := serve(t)
 	c.play(`TS.ADD gap 0 1 => 0
 		TS.ADD gap 9000000000000000000 1 => 9000000000000000000
-		TS.RANGE gap - + AGGREGATION sum 1 EMPTY => ERR TSDB: more than 1000000 empty buckets...
+		TS.RANGE gap - + AGGREGATION sum 1 EMPTY => ERR ...query-max-memory...
 		TS.REVRANGE gap - + COUNT 2 AGGREGATION sum 1 EMPTY => [[9000000000000000000 1] [8999999999999999999 0]]
 		TS.RANGE gap - + AGREGATION sum 1 => ERR syntax error
 		TS.CREATE short RETENTION 100 CHUNK_SIZE 64 => OK

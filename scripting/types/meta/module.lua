@@ -10,6 +10,7 @@
 ---@field unkey fun(key: string): ... decodes the result of module.key
 ---@field forward fun(command: string, ...: any): any like redis.call, but a callback can return the result as the exact reply
 ---@field replicate fun(command: string, ...: any) names a command that repeats the changes of this call on a Redis replica
+---@field charge fun(bytes: number, input?: number) counts memory that the command is about to use against query-max-memory
 ---@field block fun(seconds: number) runs the command again when one of its keys changes; 0 waits without a timeout
 ---@field notify fun(event: string, key: string) sends a keyspace event
 ---@field now fun(): integer the server's Unix time in milliseconds
