@@ -38,7 +38,13 @@ function callId(): string {
   return host.Date.now().toString(36) + random() + random();
 }
 
-function isReply(error: any): boolean {
+/**
+ * Whether an error is the server's reply. A minifier renames the drivers' classes, so a reply is also known by its error code, or by
+ * the command that ioredis attaches to it. @internal
+ */
+export function isReply(error: any): boolean {
+  if (/^[A-Z][A-Z0-9_-]+( |$)/.test(error?.message ?? '') && error.errno === undefined) return true;
+  if (error?.command?.name && !disconnected.test(error.message)) return true;
   for (let e = error; e; e = Object.getPrototypeOf(e)) {
     if (/^(ReplyError|ErrorReply)$/.test(e.constructor?.name)) return true;
   }
