@@ -86,12 +86,16 @@ type Client struct {
 	load sync.Mutex // one goroutine loads, the others wait and find it done
 	seen *sync.Map  // unnamed instances and logged warnings
 
-	writes safecall.Sender
+	loaded   *sync.Map // when each library was last ensured
+	writes   safecall.Sender
+	watchdog *watchdog
 }
 
 // New returns a client over rdb. The caller closes rdb.
 func New(rdb redis.UniversalClient, opts Options) *Client {
-	return &Client{rdb: rdb, opts: opts, seen: new(sync.Map)}
+	c := &Client{rdb: rdb, opts: opts, seen: new(sync.Map), loaded: new(sync.Map), watchdog: new(watchdog)}
+	c.writes.Observer = c.watchdog
+	return c
 }
 
 // Redis returns the connection below.
@@ -101,16 +105,20 @@ func (c *Client) Redis() redis.UniversalClient { return c.rdb }
 // load missing libraries by themselves. Ensure at start finds errors early, and replaces an older version.
 func (c *Client) Ensure(ctx context.Context) error {
 	for _, lib := range scripts.Libraries() {
-		if _, err := interruptible(ctx, func() (any, error) { return nil, c.ensure(ctx, lib) }); err != nil {
+		if _, err := interruptible(ctx, func() (any, error) { return nil, c.ensure(ctx, lib, time.Now()) }); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (c *Client) ensure(ctx context.Context, lib scripts.Library) error {
+// ensure loads a library, unless another goroutine has done so after missed.
+func (c *Client) ensure(ctx context.Context, lib scripts.Library, missed time.Time) error {
 	c.load.Lock()
 	defer c.load.Unlock()
+	if at, ok := c.loaded.Load(lib.Name); ok && at.(time.Time).After(missed) {
+		return nil
+	}
 	err := c.eachPrimary(ctx, func(ctx context.Context, node redis.UniversalClient) error {
 		if c.opts.Scripts {
 			for _, f := range lib.Functions {
@@ -132,6 +140,7 @@ func (c *Client) ensure(ctx context.Context, lib scripts.Library) error {
 	if err != nil {
 		return fmt.Errorf("load the library %s: %w", lib.Name, err)
 	}
+	c.loaded.Store(lib.Name, time.Now())
 	return nil
 }
 
@@ -171,18 +180,22 @@ func (c *Client) Call(ctx context.Context, name string, keys []string, args ...a
 
 // call runs a function, and loads it first if the server lacks it.
 func (c *Client) call(ctx context.Context, f scripts.Function, lib scripts.Library, keys []string, args []any) (any, error) {
+	start := time.Now()
 	v, err := c.send(ctx, f, keys, args, false)
 	switch {
 	case err == nil:
 	case strings.HasPrefix(err.Error(), "NOSCRIPT"):
+		c.watchdog.Progress()
 		if c.rdb.ScriptLoad(ctx, f.Script).Err() == nil { // EVAL cannot carry a call id
+			c.watchdog.Progress()
 			v, err = c.send(ctx, f, keys, args, false)
 		}
 		if err != nil && strings.HasPrefix(err.Error(), "NOSCRIPT") {
 			v, err = c.send(ctx, f, keys, args, true) // EVAL runs it on the node that lacks it, and keeps it there
 		}
 	case strings.HasPrefix(err.Error(), "ERR Function not found"):
-		if err = c.ensure(ctx, lib); err == nil {
+		c.watchdog.Progress()
+		if err = c.ensure(ctx, lib, start); err == nil {
 			v, err = c.send(ctx, f, keys, args, false)
 		}
 	}

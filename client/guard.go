@@ -5,10 +5,12 @@ package client
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -20,10 +22,15 @@ const (
 	// requests would otherwise pile up.
 	maxTimeouts   = 3
 	probeInterval = time.Second
-	logInterval   = 10 * time.Second
+	// If no request comes within probeWindow of a probe being due, the breaker closes: its evidence is too old to let a burst pass.
+	probeWindow = 100 * time.Millisecond
+	logInterval = 10 * time.Second
 )
 
-var errNoReply = errors.New("the server did not reply in time")
+var (
+	errNoReply    = errors.New("the server did not reply in time")
+	errOverloaded = errors.New("too many requests are waiting for the server")
+)
 
 // guard gives requests a deadline, acts as a circuit breaker, and logs failures. It is safe for concurrent use.
 type guard struct {
@@ -44,21 +51,94 @@ func (c *Client) newGuard(message string, timeout time.Duration) *guard {
 	return &guard{c: c, message: "evald: " + message, timeout: timeout}
 }
 
-// run makes a request, and logs its error if that is an outage. If ctx ends first, the error is the request's own.
+// run makes a request with a fixed deadline, and logs its error if that is an outage. If ctx ends first, the error is the
+// request's own.
 func (g *guard) run(ctx context.Context, request func(ctx context.Context) error) error {
-	start, err := time.Now(), errNoReply
-	if g.admit(start) {
+	return g.protect(ctx, func() error {
 		limited, cancel := context.WithTimeout(ctx, g.timeout)
 		defer cancel()
-		if err = request(limited); ctx.Err() != nil {
+		w := &waiter{timeout: g.timeout}
+		g.c.watchdog.add(w)
+		defer g.c.watchdog.remove(w)
+		err := g.send(limited, w, request)
+		if ctx.Err() == nil && limited.Err() != nil && (isOutage(err) || isPoolFull(err)) {
+			g.c.watchdog.timedOut(w)
+			return errors.Join(errNoReply, err)
+		}
+		return err
+	})
+}
+
+// check makes the request of a rate limit, which must not take a backlog for an outage: it returns errOverloaded instead.
+// probe is a request for the same id that changes nothing. The end of ctx is ignored, so that a caller cannot escape the
+// limit by hanging up.
+func (g *guard) check(ctx context.Context, id string, request, probe func(ctx context.Context) error) error {
+	ctx = context.WithoutCancel(ctx)
+	return g.protect(ctx, func() error {
+		// The watchdog ends the wait. This later deadline lets go-redis free the connection of an abandoned request.
+		bounded, cancel := context.WithTimeoutCause(ctx, maxBacklog*min(g.timeout, 24*time.Hour)+time.Second, errOverloaded)
+		defer cancel()
+		limited, expire := context.WithCancelCause(bounded)
+		defer expire(nil)
+		w := &waiter{timeout: g.timeout, id: id, expire: expire}
+		w.probe = func() { go g.sendProbe(limited, w, probe) }
+		g.c.watchdog.add(w)
+		defer g.c.watchdog.remove(w)
+		err := g.send(limited, w, request)
+		switch {
+		case err == nil:
+			return nil
+		case isInconclusive(err) || isPoolFull(err):
+			g.c.watchdog.lose(w, isTimeout(err))
+			<-limited.Done()
+		case errors.Is(err, context.Canceled) && limited.Err() != nil:
+			err = fmt.Errorf("%w: %s", context.DeadlineExceeded, err.Error()) // the caller has not cancelled
+		default:
 			return err
 		}
-		if limited.Err() != nil && isOutage(err) {
-			err = errors.Join(errNoReply, err)
+		return errors.Join(context.Cause(limited), err)
+	})
+}
+
+// send makes a request, and repeats it while the pool is full.
+func (g *guard) send(ctx context.Context, w *waiter, request func(ctx context.Context) error) error {
+	for {
+		err := request(ctx)
+		if !isPoolFull(err) {
+			if isAnswer(err) {
+				g.c.watchdog.answered(w)
+			} else if ctx.Err() == nil && !isInconclusive(err) {
+				g.c.watchdog.refused()
+			}
+			return err
+		}
+		select {
+		case <-g.c.watchdog.park(w):
+		case <-ctx.Done():
+			return err
+		}
+	}
+}
+
+func (g *guard) sendProbe(ctx context.Context, w *waiter, probe func(ctx context.Context) error) {
+	defer func() { _ = recover() }() // a hook that panics does so in the request too, where the caller can recover
+	if isAnswer(probe(ctx)) {
+		g.c.watchdog.answered(w)
+	}
+}
+
+// protect calls send unless the breaker is open, and logs an outage or a backlog.
+func (g *guard) protect(ctx context.Context, send func() error) error {
+	start, err := time.Now(), errNoReply
+	if g.admit(start) {
+		if err = send(); ctx.Err() != nil {
+			return err
 		}
 		g.record(start, err)
 	}
-	if isOutage(err) {
+	if errors.Is(err, errOverloaded) {
+		g.c.logFailure(g.message+", so requests get 503", err)
+	} else if isOutage(err) {
 		g.c.logFailure(g.message, err)
 	}
 	return err
@@ -73,6 +153,9 @@ func (g *guard) admit(now time.Time) bool {
 	if now.Before(g.probeAt) {
 		return false
 	}
+	if now.Sub(g.probeAt) > probeWindow {
+		g.timeouts = maxTimeouts - 1
+	}
 	g.probeAt = now.Add(probeInterval)
 	return true
 }
@@ -81,7 +164,7 @@ func (g *guard) record(start time.Time, err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	switch {
-	case !isOutage(err):
+	case isAnswer(err):
 		g.timeouts, g.replied = 0, time.Now()
 	case errors.Is(err, errNoReply) && g.replied.Before(start): // otherwise other shards still reply
 		if g.timeouts++; g.timeouts == maxTimeouts {
@@ -99,14 +182,42 @@ func (c *Client) logFailure(message string, err error) {
 	}
 }
 
+// isAnswer reports whether a request ended with the server's reply.
+func isAnswer(err error) bool {
+	return !isOutage(err) && !isPoolFull(err) && !errors.Is(err, errOverloaded) && !errors.Is(err, context.Canceled)
+}
+
+// isPoolFull reports whether a request was not sent because this process had no connection to spare.
+func isPoolFull(err error) bool {
+	return err != nil && !errors.Is(err, ErrUnknownOutcome) &&
+		(errors.Is(err, redis.ErrPoolTimeout) || errors.Is(err, redis.ErrPoolExhausted) || errors.Is(err, syscall.EMFILE))
+}
+
+// isInconclusive reports whether a burst can cause the error on a healthy server: a timeout of go-redis, or a dropped connection.
+func isInconclusive(err error) bool {
+	for _, kind := range []error{ErrUnknownOutcome, io.EOF, io.ErrUnexpectedEOF, syscall.ECONNRESET, syscall.EPIPE} {
+		if errors.Is(err, kind) {
+			return true
+		}
+	}
+	return isTimeout(err) || strings.Contains(err.Error(), "ERR max number of clients")
+}
+
+func isTimeout(err error) bool {
+	network, ok := errors.AsType[net.Error](err)
+	return ok && network.Timeout()
+}
+
 // isOutage reports whether the server is unreachable or temporarily cannot serve. Wrong arguments, passwords and
 // permissions are no outage.
 func isOutage(err error) bool {
-	if err == nil {
+	if err == nil || errors.Is(err, errOverloaded) {
 		return false
 	}
-	for _, kind := range []error{errNoReply, ErrUnknownOutcome, context.DeadlineExceeded, io.EOF, io.ErrUnexpectedEOF,
-		redis.ErrPoolTimeout, redis.ErrPoolExhausted, redis.ErrClosed} {
+	if isPoolFull(err) && !errors.Is(err, errNoReply) {
+		return false
+	}
+	for _, kind := range []error{errNoReply, ErrUnknownOutcome, context.DeadlineExceeded, io.EOF, io.ErrUnexpectedEOF, redis.ErrClosed} {
 		if errors.Is(err, kind) {
 			return true
 		}

@@ -26,9 +26,11 @@ type LimitHTTP struct {
 	// Cost of a request: 1 by default.
 	Cost func(r *http.Request) int64
 	// OnError is called when the server is unavailable, which is logged, too. It returns true to let the request pass,
-	// as is the default, and false for 503. Any other error is logged, and the request gets 500.
+	// as is the default, and false for 503. Any other error is logged, and the request gets 500. A backlog is no outage:
+	// see Timeout.
 	OnError func(r *http.Request, err error) bool
-	// Timeout is how long a request waits for the server: 500 ms by default.
+	// Timeout is how long a request waits for a silent server: 500 ms by default. While the server answers the requests
+	// ahead of it, it waits up to ten times as long, and then gets 503.
 	Timeout time.Duration
 }
 
@@ -63,13 +65,18 @@ func (m LimitHTTP) Handler(next http.Handler) http.Handler {
 			return
 		}
 		var res Result
-		// A caller must not escape the limit by hanging up.
-		err := guard.run(context.WithoutCancel(r.Context()), func(ctx context.Context) (err error) {
+		err := guard.check(r.Context(), id, func(ctx context.Context) (err error) {
 			res, err = m.Limiter.AllowN(ctx, id, m.Limit, cost)
+			return err
+		}, func(ctx context.Context) error {
+			_, err := m.Limiter.AllowN(ctx, id, m.Limit, 0)
 			return err
 		})
 		switch {
 		case err == nil:
+		case errors.Is(err, errOverloaded):
+			http.Error(w, http.StatusText(http.StatusServiceUnavailable), http.StatusServiceUnavailable)
+			return
 		case !isOutage(err):
 			m.Limiter.c.logFailure("evald: the rate limit "+m.Limiter.base+" failed, so requests get 500", err)
 			http.Error(w, http.StatusText(http.StatusInternalServerError), http.StatusInternalServerError)

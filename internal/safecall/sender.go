@@ -31,6 +31,9 @@ var (
 
 // Sender sends writes, with call ids if the server takes them. It is safe for concurrent use.
 type Sender struct {
+	// Observer, if set, is called before a write whose id was rejected is sent again.
+	Observer interface{ Progress() }
+
 	plainUntil atomic.Int64 // Unix ms
 }
 
@@ -44,6 +47,9 @@ func (s *Sender) Write(ctx context.Context, rdb redis.UniversalClient, words []a
 	v, rejection := deliver(ctx, rdb, append([]any{words[0], words[1].(string) + "@" + id}, words[2:]...), true)
 	if rejection == nil || !idRejected.MatchString(rejection.Error()) {
 		return v, rejection
+	}
+	if s.Observer != nil {
+		s.Observer.Progress()
 	}
 	v, err := deliver(ctx, rdb, words, false)
 	if strings.HasPrefix(rejection.Error(), "NOCALLID") {

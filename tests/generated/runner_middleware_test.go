@@ -5,6 +5,8 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"sync"
+	"time"
 
 	"github.com/evald/evald/client"
 )
@@ -29,6 +31,24 @@ func middlewareOperations() map[string]operation {
 			r.RemoteAddr = net.JoinHostPort(c.From, "1234")
 			h.ServeHTTP(w, r)
 			return object{"status": w.Code, "remaining": w.Header().Get("RateLimit-Remaining"), "retry": w.Header().Get("Retry-After")}, nil
+		}),
+		"middleware.burst": op(func(_ context.Context, h http.Handler, c struct{ Count, Within int }) (any, error) {
+			statuses, start := make([]int, c.Count), time.Now()
+			var wg sync.WaitGroup
+			for i := range statuses {
+				wg.Go(func() {
+					w := httptest.NewRecorder()
+					h.ServeHTTP(w, httptest.NewRequest("GET", "/", nil))
+					statuses[i] = w.Code
+				})
+			}
+			wg.Wait()
+			counts := map[int]int{}
+			for _, status := range statuses {
+				counts[status]++
+			}
+			return object{"passed": counts[200], "limited": counts[429], "failed": counts[500], "shed": counts[503],
+				"late": time.Since(start) > millis(c.Within).duration()}, nil
 		}),
 	}
 }

@@ -3,6 +3,7 @@ package generated
 // This file is the scenario runner for the Go client.
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -39,6 +40,12 @@ type millis int64
 
 func (m millis) duration() time.Duration { return time.Duration(m) * time.Millisecond }
 
+type connectOptions struct {
+	Prefix, Address string
+	Pool            int
+	DriverTimeout   millis
+}
+
 // app is the object that connect makes.
 type app struct {
 	*client.Client
@@ -57,9 +64,9 @@ func goRunner(owner *testing.T, addr string) runner {
 	rdb := redis.NewClient(&redis.Options{Addr: addr})
 	owner.Cleanup(func() { rdb.Close() })
 	operations := map[string]operation{
-		"connect": op(func(_ context.Context, rdb *redis.Client, o struct{ Prefix, Address string }) (any, error) {
-			if o.Address != "" {
-				rdb = redis.NewClient(&redis.Options{Addr: o.Address})
+		"connect": op(func(_ context.Context, rdb *redis.Client, o connectOptions) (any, error) {
+			if o.Address != "" || o.Pool != 0 {
+				rdb = redis.NewClient(&redis.Options{Addr: cmp.Or(o.Address, addr), MaxActiveConns: o.Pool, ReadTimeout: o.DriverTimeout.duration()})
 				owner.Cleanup(func() { rdb.Close() })
 			}
 			a := &app{warnings: []string{}}

@@ -6,6 +6,8 @@ package generated
 //	== title (one process)            the same, but it is not played with the clients mixed
 //	app = connect {"prefix": "shop"}  makes a client
 //	app = connect {"address": "$down"} makes one for a port that refuses connections; "$silent" accepts and never replies
+//	app = connect {"address": "$slow"} reaches the server through a proxy that passes 500 calls a second
+//	app = connect {"pool": 10}        limits the driver to so many requests at once; "driverTimeout" sets its own timeout in ms
 //	login = app.limiter {"name": ...} a method of a client makes an object, whose kind is the method's name
 //	login.take {"id": "7"} => {"allowed": true}
 //	s = shop.create {"user": "ann"}   keeps a result; later JSON can have "$s.token" in it
@@ -22,6 +24,7 @@ package generated
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -125,6 +128,7 @@ func playFiles(t *testing.T, rdb *redis.Client, pattern string, runners ...runne
 			t.Run(strings.TrimSuffix(filepath.Base(file), ".txt")+"/"+lines[0], func(t *testing.T) {
 				p := &play{t: t, rdb: rdb, runners: runners, kinds: map[string]string{}, results: map[string]any{}}
 				p.results["down"], p.results["silent"] = "127.0.0.1:"+proctest.FreePort(t), silentServer(t)
+				p.results["slow"] = slowServer(t, rdb.Options().Addr)
 				p.must("DEBUG", "CLOCK", "REAL")
 				p.must("FLUSHALL")
 				for _, line := range lines[1:] {
@@ -144,6 +148,42 @@ func silentServer(t *testing.T) string {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { ln.Close() })
+	return ln.Addr().String()
+}
+
+// slowServer returns the address of a proxy that passes one FCALL every 2 ms, of all its connections together.
+func slowServer(t *testing.T, addr string) string {
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { ln.Close() })
+	turns, ctx := time.Tick(2*time.Millisecond), t.Context()
+	forward := func(to, from net.Conn) {
+		defer to.Close()
+		for lines := bufio.NewReader(from); ctx.Err() == nil; {
+			line, err := lines.ReadBytes('\n')
+			if err != nil {
+				return
+			}
+			if bytes.EqualFold(line, []byte("FCALL\r\n")) {
+				<-turns
+			}
+			to.Write(line)
+		}
+	}
+	go func() {
+		for {
+			in, err := ln.Accept()
+			if err != nil {
+				return
+			}
+			if out, err := net.Dial("tcp", addr); err == nil {
+				go forward(out, in)
+				go func() { io.Copy(in, out); in.Close() }()
+			}
+		}
+	}()
 	return ln.Addr().String()
 }
 

@@ -1,16 +1,32 @@
 /** Bounds the wait for the server where the caller can do without it: in middleware and caches. */
-import { UnknownOutcomeError } from './functions.js';
+import { isReply, UnknownOutcomeError } from './functions.js';
 import type { Log } from './log.js';
+import type { Check } from './watchdog.js';
 
 const DEFAULT_TIMEOUT = 500;
 /** After so many timeouts without a reply in between, one request is sent per interval. Abandoned ones would pile up. */
 const MAX_TIMEOUTS = 3;
 const PROBE_INTERVAL = 1000;
+/** If no request comes within so many ms of a probe being due, the breaker closes: its evidence is too old to let a burst pass. */
+const PROBE_WINDOW = 100;
 
 class NoReplyError extends Error {
   override name = 'TimeoutError';
   override message = 'the server did not reply in time';
 }
+
+/** A rate limit could not be checked in time, although nothing shows an outage. */
+export class OverloadedError extends Error {
+  override name = 'OverloadedError';
+  override message = 'too many requests are waiting for the server';
+}
+
+/** The driver had no room for the request, and did not send it. */
+const queueFull = /^(The queue is full|Timeout waiting for a client|Command timed out after \d+ms waiting to be sent|connect EMFILE)/;
+// A burst can cause these two on a healthy server.
+const timedOut = /timeout|timed out|ETIMEDOUT/i;
+const dropped = /^outcome unknown|max number of clients/;
+const is = (kind: RegExp, error: unknown) => error instanceof Error && kind.test(error.message);
 
 const unavailable = /^(LOADING|READONLY|CLUSTERDOWN|TRYAGAIN|MASTERDOWN|NOREPLICAS|BUSY|OOM|MISCONF|MOVED|ERR max number of) /;
 
@@ -21,10 +37,8 @@ const unavailable = /^(LOADING|READONLY|CLUSTERDOWN|TRYAGAIN|MASTERDOWN|NOREPLIC
 export function isOutage(error: unknown): boolean {
   if (error instanceof UnknownOutcomeError) return true;
   if (!(error instanceof Error) || error instanceof TypeError || error instanceof RangeError) return false;
-  for (let e: object | null = error; e; e = Object.getPrototypeOf(e) as object | null) {
-    if (/^(ReplyError|ErrorReply)$/.test(e.constructor.name)) return unavailable.test(error.message);
-  }
-  return true;
+  if (error instanceof OverloadedError) return false;
+  return !isReply(error) || unavailable.test(error.message);
 }
 
 /** Gives requests a deadline, acts as a circuit breaker, and logs outages. */
@@ -42,41 +56,63 @@ export class Guard {
     if (!(timeout > 0)) throw new RangeError('timeout must be a positive number of milliseconds');
   }
 
-  /** Makes a request. Its errors are thrown, and logged if they are an outage. */
-  async run<T>(request: () => Promise<T>): Promise<T> {
+  /**
+   * Makes a request. Its errors are thrown, and logged if they are an outage. With `check` it is the request of a rate limit, which
+   * must not take a backlog for an outage: it throws OverloadedError instead.
+   */
+  async run<T>(request: () => Promise<T>, check?: Check): Promise<T> {
+    const started = performance.now();
     try {
-      return await this.send(request);
+      if (!this.admit(started)) throw new NoReplyError();
+      return await this.send(request, started, check);
     } catch (error) {
-      if (isOutage(error)) this.log.failure(this.message, error);
+      if (error instanceof OverloadedError) this.log.failure(`${this.message}, so requests get 503`, error);
+      else if (isOutage(error)) this.log.failure(this.message, error);
       throw error;
     }
   }
 
-  private async send<T>(request: () => Promise<T>): Promise<T> {
-    const started = performance.now();
-    if (this.timeouts >= MAX_TIMEOUTS) {
-      if (started < this.probeAt) throw new NoReplyError();
-      this.probeAt = started + PROBE_INTERVAL;
-    }
-    let timer: NodeJS.Timeout | undefined;
-    const late = new Promise<never>((_, reject) => {
-      // After a stall of the event loop, setImmediate lets a reply that has arrived be read first.
-      timer = setTimeout(() => setImmediate(() => reject(new NoReplyError())), Math.min(this.timeout, 2 ** 31 - 1));
+  private admit(now: number): boolean {
+    if (this.timeouts < MAX_TIMEOUTS) return true;
+    if (now < this.probeAt) return false;
+    if (now - this.probeAt > PROBE_WINDOW) this.timeouts = MAX_TIMEOUTS - 1;
+    this.probeAt = now + PROBE_INTERVAL;
+    return true;
+  }
+
+  private send<T>(request: () => Promise<T>, started: number, check?: Check): Promise<T> {
+    const { watchdog } = this.log;
+    return new Promise<T>((resolve, reject) => {
+      let failure: unknown;
+      const answered = () => {
+        this.timeouts = 0;
+        this.replied = performance.now();
+        watchdog.answered(waiter);
+      };
+      const watched = check && { id: check.id, probe: () => check.probe().then(answered, (error) => isOutage(error) || answered()) };
+      const waiter = watchdog.add(this.timeout, watched, (verdict) => {
+        if (verdict === 'overloaded') return reject(new OverloadedError());
+        // If another request got a reply meanwhile, other shards still work.
+        if (this.replied < started && ++this.timeouts === MAX_TIMEOUTS) this.probeAt = performance.now() + PROBE_INTERVAL;
+        reject(failure ?? new NoReplyError());
+      });
+      const attempt = async () => {
+        try {
+          resolve(await request());
+          answered();
+        } catch (error) {
+          if (is(queueFull, error)) return watchdog.park(waiter, attempt);
+          if (check && isOutage(error) && (is(timedOut, error) || is(dropped, error))) {
+            failure = error;
+            return watchdog.lose(waiter, is(timedOut, error));
+          }
+          if (isOutage(error)) watchdog.refused();
+          else answered();
+          reject(error);
+        }
+        watchdog.remove(waiter);
+      };
+      void attempt();
     });
-    try {
-      const reply = await Promise.race([request(), late]);
-      this.timeouts = 0;
-      this.replied = performance.now();
-      return reply;
-    } catch (error) {
-      if (!isOutage(error)) this.timeouts = 0;
-      // If another request got a reply meanwhile, other shards still work.
-      if (error instanceof NoReplyError && this.replied < started && ++this.timeouts === MAX_TIMEOUTS) {
-        this.probeAt = performance.now() + PROBE_INTERVAL;
-      }
-      throw error;
-    } finally {
-      clearTimeout(timer);
-    }
   }
 }

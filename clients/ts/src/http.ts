@@ -3,7 +3,7 @@
  * express-session. Nothing here imports these packages; it fits their types.
  */
 import { isIPv6 } from 'node:net';
-import { Guard, isOutage } from './guard.js';
+import { Guard, isOutage, OverloadedError } from './guard.js';
 import type { Decision, Limiter } from './index.js';
 import { Log } from './log.js';
 
@@ -14,7 +14,10 @@ export interface RateLimitOptions<Request> {
   key?: (request: Request) => string | undefined;
   /** What a request costs: 1. */
   cost?: (request: Request) => number;
-  /** How long a request waits for the server, in ms: 500. */
+  /**
+   * How long a request waits for a silent server, in ms: 500. While the server answers the requests ahead of it, it waits up to ten
+   * times as long, and then gets 503.
+   */
   timeout?: number;
   /**
    * Called when the server is unavailable, which is logged, too. The request passes, unless this returns false: then it gets
@@ -73,9 +76,10 @@ function gate<Request extends { ip?: string | undefined }>(limiter: Limiter, o: 
     if (id === undefined) return { status: 200, headers: {} };
     const cost = o.cost?.(request) ?? 1;
     try {
-      const d = await guard.run(() => limiter.take(id, cost));
+      const d = await guard.run(() => limiter.take(id, cost), { id, probe: async () => limiter.take(id, 0) });
       return { status: d.allowed ? 200 : 429, headers: headers(d) };
     } catch (error) {
+      if (error instanceof OverloadedError) return { status: 503, headers: {} };
       if (!isOutage(error)) throw error;
       return { status: o.onError?.(error, request) === false ? 503 : 200, headers: {} };
     }

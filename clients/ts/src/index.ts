@@ -34,11 +34,11 @@ export class Evald {
     private readonly client: RedisClient,
     { prefix = '', logger }: EvaldOptions = {},
   ) {
-    const send = connect(client);
+    this.log = new Log(logger);
+    const send = connect(client, () => this.log.watchdog.progress());
     const start = prefix === '' || prefix.endsWith(':') ? prefix : `${prefix}:`;
     const call: functions.Call = (name, keys, args, reads) => send(name, keys.map((key) => start + key), args, reads);
     call.watch = (name, keys, args, options) => send.watch!(name, keys.map((key) => start + key), args, options);
-    this.log = new Log(logger);
     this.functions = {
       lock: new functions.Lock(call),
       ratelimit: new functions.Ratelimit(call),

@@ -1,3 +1,5 @@
+import { Watchdog } from './watchdog.js';
+
 /** Receives warnings. `console`, pino and winston fit. */
 export interface Logger {
   warn(message: string): unknown;
@@ -6,8 +8,9 @@ export interface Logger {
 /** The same failure is logged at most once in so many ms. */
 const INTERVAL = 10_000;
 
-/** The warnings of one `Evald`. */
+/** The warnings of one `Evald`, and the watchdog that finds its outages. */
 export class Log {
+  readonly watchdog = new Watchdog();
   private readonly instances = new Map<string, number>();
   private readonly failures = new Map<string, number>();
 

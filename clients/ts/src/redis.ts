@@ -45,8 +45,8 @@ export async function load(client: RedisClient, names = Object.keys(libraries)):
   }
 }
 
-/** Calls functions, and loads their library if the server lacks it: then the call cannot have run. */
-export function connect(client: RedisClient): Call {
+/** Calls functions. If the server lacks one, the call cannot have run: that is reported to `onMissing`, and the library is loaded. */
+export function connect(client: RedisClient, onMissing: () => void): Call {
   const send = over(client);
   const loading = new Map<string, Promise<void>>(); // one load at a time; the others wait for it
   const call: Call = async (name, keys, args, reads) => {
@@ -55,6 +55,7 @@ export function connect(client: RedisClient): Call {
     } catch (error) {
       const library = Object.keys(libraries).find((l) => libraries[l]!.functions.includes(name));
       if (!library || error instanceof UnknownOutcomeError || !/Function not found/.test(String(error))) throw error;
+      onMissing();
       let loaded = loading.get(library);
       if (!loaded) loading.set(library, (loaded = load(client, [library]).finally(() => loading.delete(library))));
       await loaded;

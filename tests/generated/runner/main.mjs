@@ -6,12 +6,19 @@ import { createInterface } from 'node:readline';
 const [directory, address] = process.argv.slice(2);
 const require = createRequire(`${directory}/package.json`);
 const { Evald } = require('evald');
-const dial = (address) => new (require('ioredis').Redis)(`redis://${address}`).on('error', () => {});
+const dial = (address, options) => new (require('ioredis').Redis)(`redis://${address}`, options).on('error', () => {});
 const shared = dial(address);
 
+/** Only node-redis has a bounded queue. */
+function dialBounded(address, commandsQueueMaxLength) {
+  const client = require('redis').createClient({ url: `redis://${address}`, commandsQueueMaxLength }).on('error', () => {});
+  client.connect().catch(() => {});
+  return client;
+}
+
 const operations = {
-  connect(_, { address, ...options }) {
-    const redis = address ? dial(address) : shared;
+  connect(_, { address: other, pool, driverTimeout, ...options }) {
+    const redis = pool ? dialBounded(other ?? address, pool) : other ? dial(other, { commandTimeout: driverTimeout }) : shared;
     const warnings = [];
     const logger = { warn: (message) => warnings.push(message) };
     return Object.assign(new Evald(redis, { ...options, logger }), { warnings, require });

@@ -28,8 +28,13 @@ async def main(directory: str, address: str) -> None:
     package = importlib.import_module("evald.asyncio" if ASYNCIO else "evald")
     logging.getLogger("evald").addHandler(Warnings())
 
-    def connect(_: None, address: str = address, **options: Any) -> Any:
-        client = (redis.asyncio.Redis if ASYNCIO else redis.Redis).from_url(f"redis://{address}")
+    def connect(
+        _: None, address: str = address, pool: int | None = None, driverTimeout: int | None = None, **options: Any
+    ) -> Any:
+        limits: dict[str, float] = {"max_connections": pool} if pool else {}
+        if driverTimeout:
+            limits["socket_timeout"] = driverTimeout / 1000
+        client = (redis.asyncio.Redis if ASYNCIO else redis.Redis).from_url(f"redis://{address}", **limits)
         Warnings.lines.clear()
         return package.Evald(client, **options)
 

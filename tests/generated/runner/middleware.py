@@ -1,3 +1,7 @@
+import asyncio
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import fastapi
@@ -40,4 +44,24 @@ async def request(web: Any, **call: str) -> dict[str, Any]:
     return {"status": answer.status_code, "remaining": remaining, "retry": retry}
 
 
-OPERATIONS = {"connect.middleware": middleware, "middleware.request": request}
+async def burst(web: Any, count: int, within: float = 0) -> dict[str, Any]:
+    """Sends so many requests at once, and counts the answers."""
+    start, call = time.monotonic(), {"from": "192.0.2.1"}
+    if ASYNCIO:
+        statuses = [answer["status"] for answer in await asyncio.gather(*(request(web, **call) for _ in range(count)))]
+    else:
+        barrier = threading.Barrier(count)
+
+        def send(_: int) -> int:
+            browser = web.test_client()
+            barrier.wait()
+            return int(browser.get("/", environ_base={"REMOTE_ADDR": call["from"]}).status_code)
+
+        with ThreadPoolExecutor(count) as threads:
+            statuses = list(threads.map(send, range(count)))
+    codes = {"passed": 200, "limited": 429, "failed": 500, "shed": 503}
+    late = time.monotonic() - start > within / 1000
+    return {"late": late, **{name: statuses.count(code) for name, code in codes.items()}}
+
+
+OPERATIONS = {"connect.middleware": middleware, "middleware.request": request, "middleware.burst": burst}

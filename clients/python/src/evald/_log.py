@@ -7,6 +7,8 @@ import math
 import time
 from collections import Counter
 
+from evald._watchdog import Watchdog
+
 logger = logging.getLogger("evald")
 
 INTERVAL = 10.0
@@ -14,9 +16,10 @@ INTERVAL = 10.0
 
 
 class Log:
-    """The warnings of one Evald."""
+    """The warnings of one Evald, and the watchdog that finds its outages."""
 
     def __init__(self) -> None:
+        self.watchdog = Watchdog()
         self._instances: Counter[str] = Counter()
         self._failures: dict[str, float] = {}
 

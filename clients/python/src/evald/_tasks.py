@@ -9,7 +9,7 @@ import time
 from collections.abc import Callable
 from concurrent.futures import Future
 from contextlib import suppress
-from typing import Any, TypeVar
+from typing import Any, Generic, TypeVar
 
 import redis
 
@@ -30,25 +30,53 @@ def pause(ms: float) -> None:
     time.sleep(ms / 1000)
 
 
+class Job(Generic[T]):
+    """A request in the background. `ended` is called when it is done."""
+
+    def __init__(self, call: Callable[[], T], ended: Callable[[], None]) -> None:
+        future: Future[T] = Future()
+        self.done, self.error, self.result = future.done, future.exception, future.result
+
+        def work() -> None:
+            try:
+                future.set_result(call())
+            except BaseException as error:
+                future.set_exception(error)
+            ended()
+
+        context = contextvars.copy_context()
+        try:
+            threading.Thread(target=context.run, args=(work,), daemon=True, name="evald request").start()
+        except RuntimeError:  # an atexit handler cannot start threads, and may still release a lock
+            work()
+
+    def cancel(self) -> None:
+        """A thread cannot be stopped: the request runs on until redis-py's own timeout."""
+
+
 def within(seconds: float, call: Callable[[], T]) -> T:
     """Makes a request, and stops waiting for it after that time. The client may have no socket_timeout."""
-    result: Future[T] = Future()
-
-    def work() -> None:
-        try:
-            result.set_result(call())
-        except BaseException as error:
-            result.set_exception(error)
-
-    thread = threading.Thread(target=contextvars.copy_context().run, args=(work,), daemon=True, name="evald request")
-    try:
-        thread.start()
-    except RuntimeError:  # an atexit handler cannot start threads, and may still release a lock
-        return call()
-    thread.join(min(seconds, threading.TIMEOUT_MAX))
-    if not result.done():
+    ended = threading.Event()
+    job = Job(call, ended.set)
+    if not ended.wait(min(seconds, threading.TIMEOUT_MAX)):
         raise redis.TimeoutError("the server did not reply in time")
-    return result.result()
+    return job.result()
+
+
+class Ticker:
+    """Calls `tick` at intervals until it returns False. Raises RuntimeError if no thread can start."""
+
+    def __init__(self, seconds: float, tick: Callable[[], bool]) -> None:
+        def run() -> None:
+            time.sleep(seconds)
+            while tick():
+                time.sleep(seconds)
+
+        self._thread = threading.Thread(target=run, daemon=True, name="evald watchdog")
+        self._thread.start()
+
+    def alive(self) -> bool:
+        return self._thread.is_alive()  # not after a fork
 
 
 Event = threading.Event

@@ -6,12 +6,14 @@ import math
 import re
 import time
 from collections.abc import Awaitable, Callable
-from typing import TypeVar
+from typing import Any, TypeVar
 
 from redis import exceptions
 
 from evald._log import Log
-from evald.asyncio._tasks import within
+from evald._watchdog import Waiter
+from evald.asyncio._tasks import Event, Job, Ticker
+from evald.functions import UnknownOutcomeError
 from evald.values import Time, ms
 
 T = TypeVar("T")
@@ -19,6 +21,8 @@ T = TypeVar("T")
 MAX_TIMEOUTS = 3
 """After so many timeouts without a reply in between, one request is sent per interval. Abandoned ones would pile up."""
 PROBE_INTERVAL = 1.0
+PROBE_WINDOW = 0.1
+"""If no request comes so soon after a probe is due, the breaker closes: its evidence is too old to let a burst pass."""
 
 # redis-py replaces some error codes by classes, depending on its version.
 _UNAVAILABLE = re.compile(
@@ -26,6 +30,27 @@ _UNAVAILABLE = re.compile(
     r"|RedisClusterException: Redis Cluster cannot be connected"
     r"|ResponseError: (CLUSTERDOWN|TRYAGAIN|MASTERDOWN|NOREPLICAS|BUSY|OOM|MISCONF|MOVED) "
 )
+# Older versions of redis-py have no class for a full pool. Error 24 is EMFILE.
+_POOL_FULL = re.compile(r"Too many connections|No connection available|Error 24 |\[Errno 24\]")
+_DROPPED = re.compile(r"max number of clients|Connection closed by server|while (reading from|writing to) ")
+
+
+class OverloadedError(Exception):
+    """A rate limit could not be checked in time, although nothing shows an outage."""
+
+
+def is_pool_full(error: BaseException) -> bool:
+    """Whether a request was not sent because this process had no connection to spare."""
+    if type(error).__name__ == "MaxConnectionsError":
+        return True
+    return isinstance(error, (exceptions.ConnectionError, OSError)) and bool(_POOL_FULL.match(str(error)))
+
+
+def is_inconclusive(error: BaseException) -> bool:
+    """Whether a burst can cause the error on a healthy server: a timeout of redis-py, or a dropped connection."""
+    if isinstance(error, (UnknownOutcomeError, exceptions.TimeoutError)):
+        return True
+    return isinstance(error, exceptions.ConnectionError) and bool(_DROPPED.search(str(error)))
 
 
 def is_outage(error: BaseException) -> bool:
@@ -52,30 +77,95 @@ class Guard:
         self._log, self._message, self._seconds = log, message, ms(timeout) / 1000
         self._timeouts, self._replied, self._probe_at = 0, -math.inf, 0.0
 
-    async def run(self, request: Callable[[], Awaitable[T]]) -> T:
-        """Makes a request. Its errors are raised, and logged if they are an outage."""
+    async def run(
+        self,
+        request: Callable[[], Awaitable[T]],
+        id: str | None = None,
+        probe: Callable[[], Awaitable[object]] | None = None,
+    ) -> T:
+        """Makes a request. Its errors are raised, and logged if they are an outage.
+
+        With `id` it is the request of a rate limit, which must not take a backlog for an outage: it raises
+        OverloadedError instead. `probe` is then a request for the same id that changes nothing.
+        """
         try:
-            return await self._send(request)
+            if not self._admit():
+                raise exceptions.TimeoutError("the server did not reply in time")
+            return await self._send(request, id, probe)
         except Exception as error:
-            if is_outage(error):
+            if isinstance(error, OverloadedError):
+                self._log.failure(f"{self._message}, so requests get 503", error)
+            elif is_outage(error):
                 self._log.failure(self._message, error)
             raise
 
-    async def _send(self, request: Callable[[], Awaitable[T]]) -> T:
-        started = time.monotonic()
-        if self._timeouts >= MAX_TIMEOUTS:
-            if started < self._probe_at:
-                raise exceptions.TimeoutError("the server did not reply in time")
-            self._probe_at = started + PROBE_INTERVAL
+    def _admit(self) -> bool:
+        if self._timeouts < MAX_TIMEOUTS:
+            return True
+        now = time.monotonic()
+        if now < self._probe_at:
+            return False
+        if now - self._probe_at > PROBE_WINDOW:
+            self._timeouts = MAX_TIMEOUTS - 1
+        self._probe_at = now + PROBE_INTERVAL
+        return True
+
+    async def _send(
+        self, request: Callable[[], Awaitable[T]], id: str | None, probe: Callable[[], Awaitable[object]] | None
+    ) -> T:
+        """Acts on the ends of its jobs and on the watchdog's decisions, which all set one event."""
+        started, changed, watchdog = time.monotonic(), Event(), self._log.watchdog
+        waiter = Waiter(self._seconds, id, changed.set)
+        job: Job[T] | None = None
+        probes: list[Job[Any]] = []
+        failure: BaseException | None = None
+        watchdog.add(waiter, Ticker)
         try:
-            reply = await within(self._seconds, request)
-        except Exception as error:
-            if not is_outage(error):
-                self._timeouts = 0
-            elif isinstance(error, exceptions.TimeoutError) and self._replied < started:  # else other shards reply
-                self._timeouts += 1
-                if self._timeouts == MAX_TIMEOUTS:
-                    self._probe_at = time.monotonic() + PROBE_INTERVAL
-            raise
+            while True:
+                changed.clear()
+                for ended in [p for p in probes if p.done()]:
+                    probes.remove(ended)
+                    self._record(waiter, ended.error())
+                if job and job.done():
+                    error = job.error()
+                    if error and is_pool_full(error):
+                        watchdog.park(waiter)
+                    elif error and probe and is_inconclusive(error):
+                        failure = error
+                        watchdog.lose(waiter, timed_out="Timeout" in str(error))
+                    else:
+                        if not self._record(waiter, error):
+                            watchdog.refused()
+                        return job.result()
+                    job = None
+                if waiter.verdict == "overloaded":
+                    raise OverloadedError("too many requests are waiting for the server")
+                if waiter.verdict:
+                    self._count_timeout(started)
+                    if job:
+                        watchdog.abandon(job.done)
+                    raise failure or exceptions.TimeoutError("the server did not reply in time")
+                if not job and not failure and not waiter.parked:
+                    job = Job(request, changed.set)
+                if probe and waiter.probe_due:
+                    waiter.probe_due = False
+                    probes.append(Job(probe, changed.set))
+                await changed.wait()
+        finally:
+            watchdog.remove(waiter)
+            for running in [job, *probes] if job else probes:
+                running.cancel()
+
+    def _record(self, waiter: Waiter, error: BaseException | None) -> bool:
+        """Notes the end of a request or probe, and returns whether that was the server's reply."""
+        if error and is_outage(error):
+            return False
         self._timeouts, self._replied = 0, time.monotonic()
-        return reply
+        self._log.watchdog.answered(waiter)
+        return True
+
+    def _count_timeout(self, started: float) -> None:
+        if self._replied < started:  # else other shards reply
+            self._timeouts += 1
+            if self._timeouts == MAX_TIMEOUTS:
+                self._probe_at = time.monotonic() + PROBE_INTERVAL

@@ -6,7 +6,7 @@ import asyncio
 import inspect
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
-from typing import Any, TypeVar
+from typing import Any, Generic, TypeVar
 
 import redis
 
@@ -38,6 +38,35 @@ async def within(seconds: float, call: Callable[[], Awaitable[T]]) -> T:
         return task.result()
     finally:
         task.cancel()
+
+
+class Job(Generic[T]):
+    """A request in the background. `ended` is called when it is done."""
+
+    def __init__(self, call: Callable[[], Awaitable[T]], ended: Callable[[], None]) -> None:
+        async def work() -> T:
+            return await call()
+
+        task = asyncio.ensure_future(work())
+        task.add_done_callback(_see)
+        task.add_done_callback(lambda _: ended())
+        self.done, self.error, self.result, self.cancel = task.done, task.exception, task.result, task.cancel
+
+
+class Ticker:
+    """Calls `tick` at intervals until it returns False."""
+
+    def __init__(self, seconds: float, tick: Callable[[], bool]) -> None:
+        self._loop = asyncio.get_running_loop()
+
+        def run() -> None:
+            if tick():
+                self._loop.call_later(seconds, run)
+
+        self._loop.call_later(seconds, run)
+
+    def alive(self) -> bool:
+        return self._loop is asyncio.get_running_loop()
 
 
 Event = asyncio.Event

@@ -1,5 +1,6 @@
 from __future__ import annotations
 
+from collections.abc import Callable
 from datetime import datetime
 from typing import Any
 
@@ -27,7 +28,7 @@ class Evald:
         check(client)
         self._client = client
         self._log = Log()
-        self.functions = Functions(Connection(client, prefix=prefix))
+        self.functions = Functions(Connection(client, prefix=prefix, progress=self._log.watchdog.progress))
 
     async def load(self) -> None:
         """Loads the functions in place of another version. Calls load what is missing by themselves."""
@@ -118,13 +119,22 @@ class Functions:
 class Connection(functions.AsyncEvaldSender):
     """Calls functions, and loads their library if the server lacks it: then the call cannot have run."""
 
-    def __init__(self, client: Any, *, prefix: str = "") -> None:
+    def __init__(self, client: Any, *, prefix: str = "", progress: Callable[[], None] = lambda: None) -> None:
         super().__init__(client)
+        self._progress = progress
         self._prefix = prefix if not prefix or prefix.endswith(":") else f"{prefix}:"
         self._loading = Flight()  # one load at a time; the others wait for it
 
     def _live_keys(self, keys: list[bytes]) -> list[bytes]:
         return [self._prefix.encode() + key for key in keys]
+
+    async def _send(self, command: str, *words: Any) -> Any:
+        try:
+            return await super()._send(command, *words)
+        except ResponseError as error:
+            if "Function not found" in str(error):  # also how Redis rejects a call id
+                self._progress()
+            raise
 
     async def execute_command(self, *words: Any) -> Any:
         if self._prefix:

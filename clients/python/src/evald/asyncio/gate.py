@@ -4,7 +4,7 @@ from collections.abc import Callable
 from typing import Any
 
 from evald._log import Log
-from evald.asyncio._guard import Guard, is_outage
+from evald.asyncio._guard import Guard, OverloadedError, is_outage
 from evald.asyncio._tasks import check_limiter
 from evald.asyncio.limiter import Limiter
 from evald.http import client_key, headers
@@ -15,7 +15,8 @@ class Gate:
     """Decides whether a request may pass. The middleware for web servers is built on it.
 
     `key` names who is limited; None means no limit. `cost` is what a request costs. `timeout` is how long a
-    request waits for the server. `on_error` is called when the server is unavailable, which is logged, too. The request
+    request waits for a silent server. While the server answers the requests ahead of it, it waits up to ten times as
+    long, and then gets 503. `on_error` is called when the server is unavailable, which is logged, too. The request
     passes, unless it returns False: then it gets 503. Any other error is raised.
     """
 
@@ -47,7 +48,9 @@ class Gate:
             return 200, {}
         cost = self._cost(request)
         try:
-            decision = await self._guard.run(lambda: self._limiter.take(id, cost))
+            decision = await self._guard.run(lambda: self._limiter.take(id, cost), id, lambda: self._limiter.take(id, 0))
+        except OverloadedError:
+            return 503, {}
         except Exception as error:
             if not is_outage(error):
                 raise
