@@ -42,18 +42,19 @@ func TestBudgetRefusesAmplification(t *testing.T) {
 	w, long := budgetWorld(t), strings.Repeat("X", 20_000)
 	growing := `FT.AGGREGATE small * SORTBY 1 @n APPLY 'case(@n == 0, "", $long)' AS v GROUPBY 0`
 	for name, query := range map[string]string{
-		"tags":            "FT.SEARCH h cat HIGHLIGHT TAGS " + long[:2000] + " >",
-		"separator":       "FT.SEARCH h dog SUMMARIZE FRAGS 1000 SEPARATOR " + long,
-		"return":          "FT.SEARCH h cat RETURN 3000" + numbered(" t AS a%d", 1000),
-		"returned name":   "FT.SEARCH small * LIMIT 0 200 RETURN 3 n AS " + long,
-		"repeated path":   "FT.SEARCH j * DIALECT 3 RETURN 1 $[" + strings.Repeat("0,", 1000) + "0]",
-		"parameter":       "FT.SEARCH h @tag:{" + strings.Repeat("$p|", 1000) + "x} DIALECT 2 PARAMS 2 p " + long,
-		"doubling":        "FT.AGGREGATE h cat LOAD 1 @t" + doubling("t", 10),
-		"cursor":          "FT.AGGREGATE h cat LOAD 1 @t" + doubling("t", 10) + " WITHCURSOR",
-		"load":            "FT.AGGREGATE h cat LOAD 3000" + numbered(" @t AS a%d", 1000),
-		"loaded name":     "FT.AGGREGATE small * LOAD 3 @n AS " + long,
-		"operators":       "FT.AGGREGATE h cat APPLY " + strings.Repeat("upper(@t)==(", 60) + "1" + strings.Repeat(")", 60),
-		"product":         "FT.AGGREGATE h dog" + numbered(` APPLY 'split("0,1,2,3,4,5,6,7")' AS a%d`, 6) + " GROUPBY 6" + numbered(" @a%d", 6),
+		"tags":          "FT.SEARCH h cat HIGHLIGHT TAGS " + long[:2000] + " >",
+		"separator":     "FT.SEARCH h dog SUMMARIZE FRAGS 1000 SEPARATOR " + long,
+		"return":        "FT.SEARCH h cat RETURN 3000" + numbered(" t AS a%d", 1000),
+		"returned name": "FT.SEARCH small * LIMIT 0 200 RETURN 3 n AS " + long,
+		"repeated path": "FT.SEARCH j * DIALECT 3 RETURN 1 $[" + strings.Repeat("0,", 1000) + "0]",
+		"parameter":     "FT.SEARCH h @tag:{" + strings.Repeat("$p|", 1000) + "x} DIALECT 2 PARAMS 2 p " + long,
+		"doubling":      "FT.AGGREGATE h cat LOAD 1 @t" + doubling("t", 10),
+		"cursor":        "FT.AGGREGATE h cat LOAD 1 @t" + doubling("t", 10) + " WITHCURSOR",
+		"load":          "FT.AGGREGATE h cat LOAD 3000" + numbered(" @t AS a%d", 1000),
+		"loaded name":   "FT.AGGREGATE small * LOAD 3 @n AS " + long,
+		"operators":     "FT.AGGREGATE h cat APPLY " + strings.Repeat("upper(@t)==(", 60) + "1" + strings.Repeat(")", 60),
+		"product": "FT.AGGREGATE h dog" + numbered(` APPLY 'split("0,1,2,3,4,5,6,7")' AS a%d`, 6) +
+			" GROUPBY 6" + numbered(" @a%d", 6),
 		"reducers":        "FT.AGGREGATE h cat GROUPBY 0" + numbered(" REDUCE FIRST_VALUE 1 @t AS r%d", 1000),
 		"replaced first":  growing + numbered(" REDUCE FIRST_VALUE 4 @v BY @n DESC AS r%d", 200) + " LIMIT 0 0",
 		"replaced sample": growing + numbered(" REDUCE RANDOM_SAMPLE 2 @v 1 AS r%d", 200) + " LIMIT 0 0",
@@ -94,8 +95,8 @@ func TestPartsOfLongTexts(t *testing.T) {
 				most = max(most, heap())
 			}
 		}
-		w.play(`FT.AGGREGATE small * APPLY 'format("%s%s",@n,$p)' AS v APPLY '` + part + "' AS v PARAMS 2 p " + strings.Repeat(",", 100_000) +
-			" -> ~[200 ")
+		w.play(`FT.AGGREGATE small * APPLY 'format("%s%s",@n,$p)' AS v APPLY '` + part + "' AS v PARAMS 2 p " +
+			strings.Repeat(",", 100_000) + " -> ~[200 ")
 		if most == 0 || most > before+4*testBudget {
 			t.Errorf("%s: the heap grew from %d to %d bytes", part, before, most)
 		}

@@ -65,7 +65,8 @@ func TestProportionalRepliesNeedNoBudget(t *testing.T) {
 		keys = append(keys, "j"+strconv.Itoa(i))
 		c.want("OK", "JSON.SET", keys[i+1], "$", "["+strings.Repeat(`{"a":[1,2,{}],"b":"\u0001\u0001"},`, 1000)+"[7]]")
 	}
-	c.want("nil", `EVAL "for i = 1, 3000 do redis.call('TS.ADD', 's', 4 * i, 1) redis.call('TS.CREATE', 's' .. i, 'LABELS', 'a', 'b') end" 0`)
+	c.want("nil", `EVAL "for i = 1, 3000 do redis.call('TS.ADD', 's', 4 * i, 1) end" 0`)
+	c.want("nil", `EVAL "for i = 1, 3000 do redis.call('TS.CREATE', 's' .. i, 'LABELS', 'a', 'b') end" 0`)
 	c.wantDirectAndScripted("[...7...]", "JSON.GET", "j0", "INDENT", "    ", "NEWLINE", "\n", "SPACE", " ")
 	c.wantDirectAndScripted("[...7]", "JSON.GET", "j0", "$..*")
 	c.wantDirectAndScripted("[...7]]]]", append(keys, "$")...)
