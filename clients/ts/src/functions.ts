@@ -5491,7 +5491,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.3.0'
+    return '0.4.0'
   end,
 }
 `,
@@ -6971,7 +6971,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.3.0'
+    return '0.4.0'
   end,
 }
 `,
@@ -8356,7 +8356,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.3.0'
+    return '0.4.0'
   end,
 }
 `,
@@ -9139,7 +9139,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.3.0'
+    return '0.4.0'
   end,
 }
 `,
@@ -10052,7 +10052,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.3.0'
+    return '0.4.0'
   end,
 }
 `,
@@ -11454,7 +11454,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.3.0'
+    return '0.4.0'
   end,
 }
 `,

@@ -4771,7 +4771,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.3.0'
+    return '0.4.0'
   end,
 }
 """,
@@ -6251,7 +6251,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.3.0'
+    return '0.4.0'
   end,
 }
 """,
@@ -7636,7 +7636,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.3.0'
+    return '0.4.0'
   end,
 }
 """,
@@ -8419,7 +8419,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.3.0'
+    return '0.4.0'
   end,
 }
 """,
@@ -9332,7 +9332,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.3.0'
+    return '0.4.0'
   end,
 }
 """,
@@ -10734,7 +10734,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.3.0'
+    return '0.4.0'
   end,
 }
 """,
