@@ -56,7 +56,7 @@ func TestSessionsCoverEveryCommand(t *testing.T) {
 		case spec.Module == "ReJSON": // internal/jsondoc has a check like this
 		case spec.Module == "bf", spec.Module == "timeseries": // and so has tests/modules
 		case spec.Module == "search": // and internal/search
-		case strings.Contains(name, "trigger"): // see tests/triggers
+		case strings.Contains(name, "trigger"), strings.HasPrefix(name, "tzdata|"): // see tests/triggers
 		case !called[name] && !other:
 			t.Errorf("no session calls %s", name)
 		case called[name] && other:

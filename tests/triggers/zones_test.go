@@ -28,6 +28,7 @@ load user
   local offset = redis.require('constant').offset
   redis.register_function('offsets', function() return {offset, redis.date.format(0, '%z', 'Asia/Tokyo')} end)
 FCALL offsets 0 => [+0900 +0900]
+TZDATA HELP => ...LOAD data...RESET...
 TZDATA LOAD rubbish => -ERR invalid time zone data: not a gzip file
 TZDATA RESET => OK`)
 	l.loadZones("2020a", time.Hour, "-ERR time zone data 2020a is older than "+builtin+"...")
