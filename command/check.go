@@ -21,6 +21,24 @@ type Script struct {
 	ViewsCaughtUp engine.ViewSet
 }
 
+// Removals is a set of writes that add no data.
+type Removals uint8
+
+// The sets.
+const (
+	NoRemovals  Removals = iota
+	OnlyFlushes          // FLUSHALL and FLUSHDB, from a client and outside a transaction
+	AllRemovals          // the writes without DenyOOM, which also run above maxmemory
+)
+
+// RefusesWrite returns RefuseWrites, unless a write with these flags is exempt.
+func (env *Env) RefusesWrite(flags Flags) error {
+	if env.Removals == AllRemovals && flags&DenyOOM == 0 {
+		return nil
+	}
+	return env.RefuseWrites
+}
+
 // Check is the one ordered list of reasons to refuse a call. Every call of a client or a script goes
 // through it, also when a transaction queues it. c.Spec must be set. The order is visible to clients.
 // Scripts get error texts of their own, as in Redis.
@@ -47,7 +65,12 @@ func Check(c *Ctx) error {
 		}
 	}
 	if env.OutOfMemory || env.RefuseWrites != nil || env.ReadOnlyReplica {
-		if err := env.Refuses(s.CallFlags(c.Args)); err != nil {
+		err := env.Refuses(s.CallFlags(c.Args))
+		if err != nil && err == env.RefuseWrites && env.Removals == OnlyFlushes && c.Mode&Queueing == 0 && !env.ReadOnlyReplica &&
+			(s.full == "flushall" || s.full == "flushdb") {
+			err = nil
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -93,8 +116,8 @@ func CheckPermitted(c *Ctx) error {
 		if env.ReadOnlyReplica {
 			return ErrReadOnly
 		}
-		if env.RefuseWrites != nil {
-			return env.RefuseWrites
+		if err := env.RefusesWrite(s.Flags); err != nil {
+			return err
 		}
 	}
 	if s.Flags&DenyOOM != 0 && !script.AllowOOM {
@@ -114,7 +137,7 @@ func (env *Env) CheckScript(flags Flags) error {
 		return ErrScriptReplica
 	case env.RefuseWrites == ErrNoReplicas:
 		return ErrNoReplicas
-	case env.RefuseWrites != nil:
+	case env.RefusesWrite(flags) != nil:
 		return ErrScriptDisk
 	case flags&DenyOOM != 0 && env.OutOfMemory:
 		return ErrOOM
@@ -130,7 +153,7 @@ func (env *Env) Refuses(flags Flags) error {
 		return ErrOOM
 	case flags&Write == 0:
 		return nil
-	case env.RefuseWrites != nil:
+	case env.RefusesWrite(flags) != nil:
 		return env.RefuseWrites
 	case env.ReadOnlyReplica:
 		return ErrReadOnly

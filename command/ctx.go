@@ -120,6 +120,8 @@ type Env struct {
 	Fits func(total, more int64) bool
 	// RefuseWrites is the MISCONF or NOREPLICAS error with which writes are refused now, or nil.
 	RefuseWrites error
+	// Removals says which writes run in spite of RefuseWrites, because they make room on the disk.
+	Removals Removals
 	// MaxUnit is max-unit-bytes, the limit for the rows of a command, a script or a transaction. 0 means no
 	// limit.
 	MaxUnit int

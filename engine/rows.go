@@ -108,6 +108,9 @@ func (ks *Keyspace) TurnTouched() bool { return ks.turn.touches.Len() > 0 || ks.
 // TurnBytes estimates the size of the turn's rows so far.
 func (ks *Keyspace) TurnBytes() int { return ks.turn.bytes + ks.turn.touches.Len()*16 }
 
+// UnitBytes estimates the size of the running unit's rows. It is exact after UnitExceeds has returned true.
+func (ks *Keyspace) UnitBytes() int { return ks.unit.bytes }
+
 // headerBytes is the size of a header row without the key and an inline value.
 const headerBytes = 6
 

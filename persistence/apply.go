@@ -9,31 +9,37 @@ import (
 	"sync"
 	"sync/atomic"
 	"syscall"
+	"time"
 )
 
 // applier has the rows of commits that are in the WAL but not yet in Pebble.
 type applier struct {
-	mu       sync.Mutex
-	change   sync.Cond
-	active   *writeBuffer
-	spare    *writeBuffer // changes places with active; nil during a flush
-	pool     pagePool
-	flushing int    // bytes of the buffer that is being flushed
-	logged   int64  // bytes that the WAL has got since the last flush began
-	maxLog   int64  // commits wait while it has got more during that flush
-	capacity int    // size at which the active buffer is flushed: see FitBuffers
-	number   uint64 // newest commit in active
-	term     uint64 // of the entry with that number, in a replica
-	asked    uint64 // newest commit that a caller waits for
-	applied  uint64 // newest commit that Pebble has
-	closing  bool
-	ended    bool
-	wrote    bool // rows came since the last call of rest
+	mu         sync.Mutex
+	change     sync.Cond
+	active     *writeBuffer
+	spare      *writeBuffer // changes places with active; nil during a flush
+	pool       pagePool
+	flushing   int    // bytes of the buffer that is being flushed
+	logged     int64  // bytes that the WAL has got since the last flush began
+	maxLog     int64  // commits wait while it has got more during that flush
+	maxBacklog int    // commits wait while more bytes have arrived since a flush became due
+	capacity   int    // size at which the active buffer is flushed: see FitBuffers
+	number     uint64 // newest commit in active
+	term       uint64 // of the entry with that number, in a replica
+	asked      uint64 // newest commit that a caller waits for
+	applied    uint64 // newest commit that Pebble has
+	stuck      bool   // the flush waits for disk space
+	closing    bool
+	ended      bool
+	wrote      bool // rows came since the last call of rest
 
-	held    atomic.Int64 // bytes of both buffers and the pool
-	waiting atomic.Int64 // bytes that arrived while a flush was due or running
-	full    atomic.Bool  // gather would block
-	urgent  atomic.Int32 // callers that wait for a flush, other than to free the WAL
+	held       atomic.Int64 // bytes of both buffers and the pool
+	unflushed  atomic.Int64 // bytes of both buffers
+	needed     atomic.Int64 // free space that the last flush has lacked
+	unexamined atomic.Bool  // rows came since the last call of flushDeletions
+	waiting    atomic.Int64 // bytes that arrived while a flush was due or running
+	full       atomic.Bool  // gather would block
+	urgent     atomic.Int32 // callers that wait for a flush, other than to free the WAL
 
 	applying sync.Mutex // held during a flush, and by Checkpoint
 	heads    []rowHead  // the memory of the last sort
@@ -48,6 +54,7 @@ func (a *applier) reset() {
 // gather adds the rows of a commit to the write buffer. It blocks while Pebble is too far behind. The term is 0 in a single
 // server. logged is the commit's size in the WAL. If the batch has largeBatch bytes, the caller must not change it again.
 func (t *Tables) gather(batch []byte, logged int, number, term uint64) {
+	t.throttle(len(batch))
 	a := &t.applier
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -61,6 +68,7 @@ func (t *Tables) gather(batch []byte, logged int, number, term uint64) {
 	a.number, a.term, a.wrote = number, term, a.wrote || len(batch) > emptyBatch
 	a.logged += int64(logged)
 	a.measure()
+	t.countRows(len(batch))
 	if a.due() {
 		a.change.Broadcast()
 	}
@@ -77,13 +85,14 @@ func (a *applier) backlog() int {
 // measure updates what other goroutines read without the mutex.
 func (a *applier) measure() {
 	a.held.Store(int64(a.active.size + a.flushing + len(a.pool.free)*pageSize))
+	a.unflushed.Store(int64(a.active.size + a.flushing))
 	a.waiting.Store(int64(a.backlog()))
 	a.full.Store(a.over())
 }
 
 // over reports whether commits must wait for the flush: to bound memory, and to bound the WAL when only a few rows change.
 func (a *applier) over() bool {
-	return a.backlog() > maxBacklog || a.spare == nil && a.logged > a.maxLog
+	return a.backlog() > a.maxBacklog || a.spare == nil && a.logged > a.maxLog
 }
 
 // due reports whether the active buffer should be flushed now.
@@ -91,15 +100,26 @@ func (a *applier) due() bool {
 	return a.number > a.applied && (a.active.size >= a.capacity || a.asked > a.applied)
 }
 
-// applyThrough returns true when Pebble has commit number on disk, and false if it will never get it.
-func (t *Tables) applyThrough(number uint64) bool {
+// broadcast wakes the goroutines that wait for a condition which has changed without mu.
+func (a *applier) broadcast() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.change.Broadcast()
+}
+
+// applyThrough flushes the commits up to number now. It returns an error if the disk has no room for them, or the store is closing.
+func (t *Tables) applyThrough(number uint64) error {
 	t.applier.urgent.Add(1)
 	defer t.applier.urgent.Add(-1)
-	return t.Persist(number)
+	return t.awaitFlush(number, false)
 }
 
 // Persist waits until the tables have the rows of all entries up to number on disk. It returns false if they are being closed.
-func (t *Tables) Persist(number uint64) bool {
+func (t *Tables) Persist(number uint64) bool { return t.awaitFlush(number, true) == nil }
+
+var errClosing = errors.New("the store is being closed")
+
+func (t *Tables) awaitFlush(number uint64, patient bool) error {
 	a := &t.applier
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -107,10 +127,16 @@ func (t *Tables) Persist(number uint64) bool {
 		a.asked = number
 		a.change.Broadcast()
 	}
-	for a.applied < number && !a.ended {
+	for a.applied < number {
+		switch {
+		case a.ended:
+			return errClosing
+		case a.stuck && !patient:
+			return noRoom(a.needed.Load())
+		}
 		a.change.Wait()
 	}
-	return a.applied >= number
+	return nil
 }
 
 // applySoon makes the applier begin at once. On a full disk the buffered rows may be the deletions that free space.
@@ -128,8 +154,8 @@ func (t *Tables) applies() {
 	defer t.quitApplying()
 	for {
 		a.mu.Lock()
-		for !a.due() {
-			if a.closing {
+		for !a.due() || t.atBound() && !t.stopping() {
+			if a.closing && !a.due() {
 				a.mu.Unlock()
 				return
 			}
@@ -142,7 +168,7 @@ func (t *Tables) applies() {
 		a.mu.Unlock()
 		a.change.Broadcast()
 
-		err := t.flush(w)
+		number, err := t.flushPatiently(w, number)
 		if errors.Is(err, syscall.ENOSPC) { // the store is closing, and the WAL keeps the rows
 			return
 		}
@@ -151,13 +177,49 @@ func (t *Tables) applies() {
 		}
 		a.mu.Lock()
 		w.reset(a.capacity)
-		a.spare, a.flushing, a.applied = w, 0, number
+		a.spare, a.flushing, a.applied, a.stuck = w, 0, number, false
 		if 16*cap(a.heads) > a.capacity {
 			a.heads = nil
 		}
 		a.measure()
 		a.mu.Unlock()
 		a.change.Broadcast()
+		t.disk.wake.send()
+		t.compactor.wake.send()
+	}
+}
+
+// flushPatiently flushes a buffer whose newest commit has a number. While the disk has no room for it, later commits join the
+// buffer, because they may delete the rows that do not fit. It returns the newest commit that it has flushed.
+func (t *Tables) flushPatiently(w *writeBuffer, number uint64) (uint64, error) {
+	a := &t.applier
+	for {
+		began := time.Now()
+		err := t.flush(w)
+		if !errors.Is(err, syscall.ENOSPC) {
+			return number, err
+		}
+		t.diskFull()
+		for took, changed := time.Since(began), false; !changed; took = 0 {
+			a.mu.Lock()
+			if !a.stuck {
+				t.opts.Log.Warn("the disk has no room for a flush: the WAL keeps the rows", "needed_mb", a.needed.Load()>>20+1)
+			}
+			if changed = a.number > number; changed {
+				w.absorb(a.active)
+				w.stamp(a.number, a.term)
+				a.active.reset(0)
+				number, a.flushing, a.logged = a.number, w.size, 0
+				a.measure()
+			}
+			a.stuck = true
+			a.mu.Unlock()
+			a.change.Broadcast()
+			if !t.pause(max(retryPause, took)) {
+				return number, err
+			}
+			changed = changed || t.measureDisk().free >= a.needed.Load()
+		}
 	}
 }
 
@@ -199,9 +261,10 @@ func (t *Tables) endApplying(all bool) {
 	a := &t.applier
 	a.mu.Lock()
 	number := a.number
+	a.change.Broadcast() // a flush no longer waits for the compactor
 	a.mu.Unlock()
 	if all {
-		t.applyThrough(number)
+		_ = t.applyThrough(number) // else the log keeps the rows
 	}
 	a.mu.Lock()
 	a.closing = true

@@ -4,7 +4,6 @@ package persistence
 
 import (
 	"encoding/binary"
-	"errors"
 	"fmt"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -37,8 +36,9 @@ type Tap interface {
 
 // BeginTap tells tap the position of the tables, which must not be taking commits.
 func (t *Tables) BeginTap(tap Tap) error {
-	if number, _ := t.Applied(); !t.applyThrough(number) {
-		return errors.New("the store is being closed")
+	number, _ := t.Applied()
+	if err := t.applyThrough(number); err != nil {
+		return err
 	}
 	at, err := t.position()
 	tap.Begin(at, t.salt)

@@ -41,7 +41,7 @@ func (t *Tables) FitBuffers(maxMemory int) {
 
 // Memory returns what the buffers take, and what they may take.
 func (t *Tables) Memory() (used, limit int64) {
-	m := t.db.Metrics()
+	m := t.pebbleMetrics.Load()
 	a := &t.applier
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -173,6 +173,11 @@ func (s *Store) overlay(b *pebble.Batch) error {
 	if err := s.eachCommit(found, s.baseIn(w), func(batch []byte, _ uint64) error { return w.add(batch, false) }); err != nil {
 		return err
 	}
+	return w.copyTo(b)
+}
+
+// copyTo writes the effect of the buffer to a batch.
+func (w *writeBuffer) copyTo(b *pebble.Batch) (err error) {
 	for _, r := range w.ranges {
 		err = errors.Join(err, b.DeleteRange(r.from, r.to, nil))
 	}

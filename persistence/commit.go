@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -45,13 +46,14 @@ type queue struct {
 		write func() // Store.commitInline
 	}
 
-	rows    rows
-	deltas  deltas
-	logged  int       // size of the newest commit in the WAL
-	large   time.Time // when a batch was last larger than what batches keep in any case
-	durable atomic.Uint64
-	notify  func()
-	run     sync.WaitGroup
+	rows       rows
+	deltas     deltas
+	logged     int       // size of the newest commit in the WAL
+	committing int       // bytes of the batch that is being committed
+	large      time.Time // when a batch was last larger than what batches keep in any case
+	durable    atomic.Uint64
+	notify     func()
+	run        sync.WaitGroup
 }
 
 func (s *Store) start() {
@@ -61,7 +63,10 @@ func (s *Store) start() {
 	s.notify = func() {}
 	s.wal.slow = time.AfterFunc(time.Hour, func() { s.slowLog("write") })
 	s.wal.slow.Stop()
-	s.wal.sealed = s.wal.Newest() // tables have everything up to there
+	s.wal.sealed = s.wal.Newest()                               // tables have everything up to there
+	if newest := s.applier.number; newest > s.applier.applied { // the start had no room to flush the WAL
+		s.done.Go(func() { s.recycle(newest) })
+	}
 	s.Tables.start(s.tick)
 	s.run.Go(s.commits)
 }
@@ -138,6 +143,7 @@ func (s *Store) handOver(seq uint64) {
 	s.encoding = false
 	s.last = seq
 	s.counters.turns.Add(1)
+	s.SetUnapplied(int64(s.committing + s.growing.Len()))
 }
 
 // CommitInline is Commit for a caller that may write to the disk itself. If the store expects that to be quick, it
@@ -178,13 +184,13 @@ func (s *Store) quick(maySync bool) bool {
 	if Policy(s.policy.Load()) == Always && !(maySync && s.wal.syncsWithin(inlineSync)) {
 		return false
 	}
-	return s.growing.Len() <= inlineBytes && s.wal.fits(s.growing.Len()) && !s.applier.full.Load()
+	return s.growing.Len() <= inlineBytes && s.wal.fits(s.growing.Len()) && !s.applier.full.Load() && !s.Throttles()
 }
 
 // takeBatch takes the rows of the turns up to seq, to commit them. No other commit begins before giveBack. mu is held.
 func (s *Store) takeBatch() (b *pebble.Batch, seq uint64) {
 	b = s.growing
-	s.growing, s.spare = s.spare, nil
+	s.growing, s.spare, s.committing = s.spare, nil, b.Len()
 	s.counters.queued.Store(0)
 	return b, s.last
 }
@@ -197,6 +203,8 @@ func (s *Store) giveBack(b *pebble.Batch, number uint64) {
 	b = s.recycled(b)
 	s.mu.Lock()
 	s.spare = b
+	s.disk.unapplied.Add(-min(int64(s.committing), s.disk.unapplied.Load()))
+	s.committing = 0
 	more := s.closing || s.last != s.durable.Load()
 	s.mu.Unlock()
 	if more {
@@ -312,6 +320,10 @@ func (s *Store) Sync() error {
 			s.mu.Unlock()
 			return fmt.Errorf("sync: the store has failed")
 		}
+		if s.disk.blocked.Load() > 0 {
+			s.mu.Unlock()
+			return fmt.Errorf("sync: %w", syscall.ENOSPC)
+		}
 		s.advanced.Wait()
 	}
 	s.mu.Unlock()
@@ -330,13 +342,13 @@ func (s *Store) syncLog() {
 // to a file for about as long.
 const noSyncTicks = 30
 
-// tick does what is due once in a period: the sync of EverySec, a look at the free disk space, and the seal.
+// tick does what is due once in a period: the sync of EverySec, the seal, and the removal of surplus WAL files.
 func (s *Store) tick(n int) {
-	s.checkDisk()
 	if p := Policy(s.policy.Load()); s.wal.Unsynced() && (p == EverySec || p == No && n%noSyncTicks == 0) {
 		s.syncLog()
 	}
 	s.seal()
+	s.must("release the WAL", s.wal.Release(0))
 }
 
 // seal ends a log that rests with a commit without rows. A record says up to which one before it all are on disk. So damage to
@@ -346,7 +358,7 @@ func (s *Store) seal() {
 	newest := w.Newest()
 	rests := newest == w.newest && !w.Unsynced()
 	w.newest = newest
-	if !rests || newest == w.sealed || s.disk.refuse.Load() {
+	if !rests || newest == w.sealed && !w.Wasteful() || s.Full() {
 		return
 	}
 	s.mu.Lock()

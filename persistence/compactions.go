@@ -8,11 +8,8 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// When Pebble compacts, and how fast. It does not while the store is being loaded: a store that was closed with much to compact would
-// otherwise start with that, and the load has half of the processors.
-//
-// A compaction merges hundreds of megabytes, and nobody waits for it. So it rests most of the time, in short pauses, and others find a
-// processor free. The more tables have come since it began, the less it rests: it must end before there are too many.
+// The pace of compactions. None runs before the store is loaded, because the load needs the CPU. Afterwards a compaction sleeps
+// most of the time, in short pauses, so that the event loop finds a free CPU. It sleeps less the further compactions are behind.
 
 // compactions is Pebble's scheduler. Pebble calls it with its own lock held, but for Unregister and Done; it calls Pebble without mu.
 type compactions struct {
@@ -23,9 +20,12 @@ type compactions struct {
 	ended   bool
 	turn    sync.Mutex // held while Pebble is offered to compact
 
-	flushed atomic.Int64  // write buffers that were written to tables
-	hurry   chan struct{} // closed when the store ends
-	lowDisk *atomic.Bool  // compactions may make room
+	flushed atomic.Int64 // write buffers that were written to tables
+	began   atomic.Int64 // the value of flushed when the newest compaction began
+	written atomic.Int64 // bytes that the running compaction has written
+
+	urgency func() float64 // from 0, where compactions rest most, to 1, where they never do
+	hurry   chan struct{}  // closed when the store ends
 }
 
 const (
@@ -37,7 +37,6 @@ const (
 // compaction is one that is under way.
 type compaction struct {
 	*compactions
-	began  int64     // how many flushes there had been then
 	rested time.Time // until when
 }
 
@@ -72,7 +71,8 @@ func (c *compactions) TrySchedule() (bool, pebble.CompactionGrantHandle) {
 
 // next returns the handle of a compaction that begins.
 func (c *compactions) next() *compaction {
-	return &compaction{compactions: c, began: c.flushed.Load(), rested: time.Now()}
+	c.began.Store(c.flushed.Load())
+	return &compaction{compactions: c, rested: time.Now()}
 }
 
 func (c *compactions) begin() bool {
@@ -112,6 +112,12 @@ func (c *compactions) offer() {
 	}
 }
 
+func (c *compactions) isResting() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.resting
+}
+
 // wake ends the rest.
 func (c *compactions) wake() {
 	c.mu.Lock()
@@ -124,13 +130,13 @@ func (c *compactions) wake() {
 }
 
 // CumulativeStats is called again and again by the goroutine that compacts.
-func (c *compaction) CumulativeStats(pebble.CompactionGrantHandleStats) {
+func (c *compaction) CumulativeStats(stats pebble.CompactionGrantHandleStats) {
+	c.written.Store(int64(stats.CumWriteBytes))
 	worked := time.Since(c.rested)
-	if worked < compactionStep || c.lowDisk.Load() {
+	if worked < compactionStep {
 		return
 	}
-	left := maxTables - (c.flushed.Load() - c.began)
-	if rest := min(worked*compactionRests*time.Duration(left)/maxTables, longestRest); rest > 0 {
+	if rest := min(time.Duration(float64(worked*compactionRests)*(1-c.urgency())), longestRest); rest > 0 {
 		select {
 		case <-c.hurry:
 		case <-time.After(rest):

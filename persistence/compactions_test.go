@@ -1,7 +1,6 @@
 package persistence
 
 import (
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -9,12 +8,12 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// TestCompactionsRest: a compaction rests most of the time, less when many tables have come since it began, and not at all when the
-// disk is nearly full or the store ends.
+// A compaction rests most of the time, less when it is urgent, and not at all when the store ends.
 func TestCompactionsRest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const work = 2 * time.Millisecond
-		all := &compactions{hurry: make(chan struct{}), lowDisk: new(atomic.Bool)}
+		var urgency float64
+		all := &compactions{hurry: make(chan struct{}), urgency: func() float64 { return urgency }}
 		c := all.next()
 		rest := func() time.Duration {
 			<-time.After(work)
@@ -25,21 +24,15 @@ func TestCompactionsRest(t *testing.T) {
 		if got := rest(); got != compactionRests*work {
 			t.Errorf("it rests for %v", got)
 		}
-		all.lowDisk.Store(true)
-		if got := rest(); got != 0 {
-			t.Errorf("it rests for %v when the disk is nearly full", got)
-		}
-		all.lowDisk.Store(false)
-		c.CumulativeStats(pebble.CompactionGrantHandleStats{})
-		all.flushed.Add(maxTables / 2)
+		urgency = 0.5
 		if got := rest(); got != compactionRests*work/2 {
 			t.Errorf("it rests for %v when there is much to do", got)
 		}
-		all.flushed.Add(maxTables)
+		urgency = 1
 		if got := rest(); got != 0 {
 			t.Errorf("it rests for %v when there is too much to do", got)
 		}
-		c = all.next()
+		c, urgency = all.next(), 0
 		close(all.hurry)
 		if got := rest(); got != 0 {
 			t.Errorf("it rests for %v when the store ends", got)

@@ -41,10 +41,7 @@ func (s *Store) settle() error {
 	if err := s.Sync(); err != nil {
 		return err
 	}
-	if !s.applyThrough(s.wal.Newest()) {
-		return errors.New("the store is being closed")
-	}
-	return nil
+	return s.applyThrough(s.wal.Newest())
 }
 
 // SaveCopy makes a copy in dir, under the time as its name, and then removes the oldest copies there until keep are left.
@@ -53,6 +50,10 @@ func (s *Store) settle() error {
 func (t *Tables) SaveCopy(dir string, keep int) error {
 	if t.disk.refuse.Load() {
 		return errors.New("the disk is nearly full")
+	}
+	// A checkpoint keeps today's tables on the disk when their data is deleted. Writes must be able to resume even then.
+	if free, needed := t.measureDisk().free, t.resumeAt()+2*t.opts.LogBytes; free < needed {
+		return fmt.Errorf("the disk is nearly full: %d MB are free, and a checkpoint needs %d MB", free>>20, needed>>20+1)
 	}
 	if err := t.fs.MkdirAll(dir, 0o755); err != nil {
 		return err
@@ -120,8 +121,8 @@ func (t *Tables) Checkpoint(dir string) error {
 		return fmt.Errorf("checkpoint: %s already exists", to)
 	}
 	newest, _ := t.Applied()
-	if !t.applyThrough(newest) {
-		return fmt.Errorf("checkpoint: the store is being closed")
+	if err := t.applyThrough(newest); err != nil {
+		return fmt.Errorf("checkpoint: %w", err)
 	}
 	if err := t.fs.MkdirAll(dir, 0o755); err != nil {
 		return fmt.Errorf("checkpoint: %w", err)
@@ -174,17 +175,24 @@ func (s *Store) ReadRows(read func(engine.RowScanner) error) error {
 
 // ReadApplied calls read with a snapshot of the rows that the tables have been given. Any goroutine may call it.
 func (t *Tables) ReadApplied(read func(engine.RowScanner) error) error {
-	if newest, _ := t.Applied(); !t.applyThrough(newest) {
-		return errors.New("the store is being closed")
+	newest, _ := t.Applied()
+	if err := t.applyThrough(newest); err != nil {
+		return err
 	}
 	t.applier.applying.Lock()
-	rows := t.db.NewSnapshot()
+	rows := t.snapshot()
 	t.applier.applying.Unlock()
 	return t.readSnapshot(rows, read)
 }
 
+// snapshot returns the rows as they are now. It holds on to the present tables. Pebble's plain snapshot would instead make compactions
+// copy old rows into the bottom level, where the compactor expects no garbage.
+func (t *Tables) snapshot() pebble.Reader {
+	return t.db.NewEventuallyFileOnlySnapshot([]pebble.KeyRange{{Start: []byte{0}, End: []byte{0xff}}})
+}
+
 // readSnapshot calls read with a scanner of rows, and closes them.
-func (t *Tables) readSnapshot(rows *pebble.Snapshot, read func(engine.RowScanner) error) error {
+func (t *Tables) readSnapshot(rows pebble.Reader, read func(engine.RowScanner) error) error {
 	defer rows.Close()
 	l := load{t: t, rows: rows}
 	return read(func(from, to []byte, f func(key, value []byte) error) error {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
@@ -75,6 +76,10 @@ func damage(t *testing.T, fs *vfs.MemFS, rng *rand.Rand) (what, file string, ok 
 	if err != nil {
 		t.Fatal(err)
 	}
+	slices.Sort(names)
+	kinds := slices.CompactFunc(slices.Clone(names), func(a, b string) bool { return kind(a) == kind(b) })
+	chosen := kind(kinds[rng.IntN(len(kinds))]) // first the kind, because most files are tables
+	names = slices.DeleteFunc(names, func(name string) bool { return kind(name) != chosen })
 	name := names[rng.IntN(len(names))]
 	path := fs.PathJoin("d/store", name)
 	f, err := fs.Open(path)

@@ -1,18 +1,25 @@
 package persistence
 
-// A small collection is one row, so a change of one field would put kilobytes into the WAL. If the write buffer has the row's
-// previous value, the WAL gets a delta instead. Since store format 7.
+// Deltas in the WAL. A small collection is one row, so a change of one field would log kilobytes. If the active write buffer has the
+// row's previous value, the WAL gets a delta against that base instead. A delta is a row of Pebble's kind Merge, and never reaches Pebble.
 //
-// A delta is a row of Pebble's kind Merge, and never reaches Pebble. Its base is the row's value before the commit. Its
-// value is a sequence of varints and bytes:
+// A replay always finds the base. The active buffer holds the effect of every commit since the last flush began, so its value of a row
+// is the row's value before the commit. (encode takes no base that a range delete may have removed.) A replay rebuilds the same state:
+// it starts from the tables, which hold all commits up to some number and nothing later, because a flush is atomic. It then applies
+// each later commit in order. So the base is in the replay's own buffer, or else in the tables.
 //
-//	length of the base, then any number of: n, n literal bytes, offset in the base, number of bytes to copy from there
+// A delta consists of varints and bytes:
+//
+//	0, and the CRC-32C of the result as u32    since store format 8; the length that follows is never 0
+//	length of the base
+//	any number of: n, n literal bytes, offset in the base, number of bytes to copy from there
 
 import (
 	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"math/bits"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -69,6 +76,7 @@ func appendCounted(dst, b []byte) []byte {
 
 // appendDelta appends a delta that turns base into value. It returns false if that saves less than half.
 func appendDelta(dst, base, value []byte) ([]byte, bool) {
+	dst = binary.BigEndian.AppendUint32(append(dst, 0), deltaChecksum(value))
 	dst = binary.AppendUvarint(dst, uint64(len(base)))
 	done, literal := 0, 0
 	emit := func(at, from, n int) {
@@ -151,11 +159,19 @@ func commonSuffix(a, b []byte) int {
 	return end - i
 }
 
-var errBadDelta = errors.New("its delta in the WAL does not fit its previous value")
+func deltaChecksum(value []byte) uint32 {
+	return crc32.Checksum(value, crc32.MakeTable(crc32.Castagnoli))
+}
+
+var errBadDelta = errors.New("WAL delta does not match its base value")
 
 // applyDelta appends the value that a delta makes of base.
 func applyDelta(dst, base, delta []byte) ([]byte, error) {
-	ok := true
+	var checksum []byte
+	if len(delta) >= 5 && delta[0] == 0 {
+		checksum, delta = delta[1:5], delta[5:]
+	}
+	start, ok := len(dst), true
 	number := func(limit int) int {
 		v, n := binary.Uvarint(delta)
 		if ok = ok && n > 0 && v <= uint64(limit); !ok {
@@ -176,7 +192,7 @@ func applyDelta(dst, base, delta []byte) ([]byte, error) {
 		from := number(len(base))
 		dst = append(dst, base[from:][:number(len(base)-from)]...)
 	}
-	if !ok {
+	if !ok || checksum != nil && binary.BigEndian.Uint32(checksum) != deltaChecksum(dst[start:]) {
 		return nil, errBadDelta
 	}
 	return dst, nil

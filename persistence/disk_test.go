@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/testutil/proctest"
 )
 
 // A disk that gets full: writes are refused in time, taken again when there is space, and nothing is lost.
@@ -51,14 +52,14 @@ func TestWritesAreRefusedWhileTheDiskIsLow(t *testing.T) {
 	if _, err := fs.Stat(s.ballastName()); err != nil {
 		t.Errorf("no ballast: %v", err)
 	}
-	for _, step := range []struct { // in files of the log
+	for _, step := range []struct { // in 1/16 of a file of the log
 		free int64
 		full bool
-	}{{4, false}, {2, false}, {0, true}, {2, true}, {4, false}} {
-		fs.free.Store(step.free * s.opts.LogBytes)
+	}{{64, false}, {2, false}, {0, true}, {2, true}, {64, false}} {
+		fs.free.Store(step.free * s.opts.LogBytes / 16)
 		s.checkDisk()
 		if s.Full() != step.full {
-			t.Errorf("with room for %d files, the disk is full: %v", step.free, s.Full())
+			t.Errorf("with room for %d/16 of a file, the disk is full: %v", step.free, s.Full())
 		}
 	}
 	fs.free.Store(13 << 20)
@@ -138,22 +139,8 @@ func TestARealFullDisk(t *testing.T) {
 		ks.FlushAll()
 		ks.End()
 		waitDurable(s, commitTurn(s, ks))
-		s.applyThrough(s.wal.Newest()) // as the tick does while the disk is low
-		// Pebble avoids the tables of a failed compaction for 30 s. Only make faults waits for that, once.
-		if refusals > 1 || !*everyFault {
-			mustClose(t, s)
-			s = mustOpen(t, o)
-			ks = mustLoad(t, s)
-			s.checkDisk()
-		}
-		if err := s.db.Compact(t.Context(), []byte{0}, []byte{0xff}, false); err != nil {
-			t.Fatal(err)
-		}
-		for tries := 0; s.WriteError() != nil; tries++ { // tables are removed in the background
-			if s.checkDisk(); tries > 1_000_000 {
-				t.Fatalf("writes are still refused: %d bytes free of %d needed", s.disk.free.Load(), s.opts.LowDiskBytes)
-			}
-		}
+		s.applySoon() // as the compactor does after a tick
+		proctest.Await(t, "writes after FLUSHALL", func() bool { s.checkDisk(); return s.WriteError() == nil })
 	}
 	if refusals < 3 || i < 100 {
 		t.Errorf("%d refusals after %d writes", refusals, i)

@@ -100,3 +100,73 @@ func (f failStopFile) SyncTo(n int64) (bool, error) {
 	full, err := f.File.SyncTo(n)
 	return full, f.fs.check("sync", f.path, err)
 }
+
+// patientFS makes the writes of a log and of the manifest wait for space on a full disk. Such a write can be repeated, unlike a
+// failed sync. The store refuses all writes meanwhile, and the server continues to answer reads.
+type patientFS struct {
+	vfs.FS
+	t *Tables
+}
+
+var logFile = regexp.MustCompile(`(^|[/\\])wal\.\d+(\.new)?$`)
+
+func (f patientFS) waitsFor(path string) bool {
+	return logFile.MatchString(path) || vital.MatchString(path) && f.PathDir(path) == f.t.dir
+}
+
+func (f patientFS) open(path string, open func() (vfs.File, error)) (file vfs.File, err error) {
+	if !f.waitsFor(path) {
+		return open()
+	}
+	if err = f.t.retry(path, func() (err error) { file, err = open(); return err }); err != nil {
+		return nil, err
+	}
+	return patientFile{file, f.t, path}, nil
+}
+
+func (f patientFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
+	return f.open(name, func() (vfs.File, error) { return f.FS.Create(name, c) })
+}
+
+func (f patientFS) OpenReadWrite(name string, c vfs.DiskWriteCategory, opts ...vfs.OpenOption) (vfs.File, error) {
+	return f.open(name, func() (vfs.File, error) { return f.FS.OpenReadWrite(name, c, opts...) })
+}
+
+func (f patientFS) Unwrap() vfs.FS { return f.FS }
+
+type patientFile struct {
+	vfs.File
+	t    *Tables
+	path string
+}
+
+func (f patientFile) Write(p []byte) (done int, err error) {
+	err = f.t.retry(f.path, func() error {
+		n, err := f.File.Write(p[done:])
+		done += n
+		return err
+	})
+	return done, err
+}
+
+func (f patientFile) WriteAt(p []byte, at int64) (n int, err error) {
+	err = f.t.retry(f.path, func() (err error) { n, err = f.File.WriteAt(p, at); return err })
+	return n, err
+}
+
+// retry repeats a write until the disk has space for it, or the store is being closed. It does not while the store is being opened.
+func (t *Tables) retry(path string, write func() error) error {
+	err := write()
+	if err == nil || !errors.Is(err, syscall.ENOSPC) || !t.opened.Load() {
+		return err
+	}
+	t.opts.Log.Warn("the disk is full: commits wait until space is freed", "file", path)
+	t.disk.blocked.Add(1)
+	defer t.disk.blocked.Add(-1)
+	for errors.Is(err, syscall.ENOSPC) && !t.quitting.Load() {
+		t.failing() // Sync gives up
+		time.Sleep(retryPause)
+		err = write()
+	}
+	return err
+}

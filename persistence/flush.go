@@ -4,25 +4,14 @@ package persistence
 // Pebble's memtable. Runs on the applier.
 
 import (
-	"bufio"
 	"bytes"
-	"context"
-	"errors"
+	"cmp"
 	"fmt"
 	"slices"
 	"syscall"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/sstable"
-	"github.com/cockroachdb/pebble/v2/vfs"
 )
-
-// tableBytes is how many bytes of rows a table gets, before compression.
-const tableBytes = 8 << 20
-
-// flushStep is how long a flush works between two pauses.
-const flushStep = 500 * time.Microsecond
 
 // stamp adds the number of the newest commit in the buffer, and its term in a replica.
 func (w *writeBuffer) stamp(number, term uint64) {
@@ -33,55 +22,41 @@ func (w *writeBuffer) stamp(number, term uint64) {
 	}
 }
 
-// flush gives Pebble the rows of a stamped buffer. They are durable when it returns nil. On a full disk it tries again
-// until the store is closed.
-func (t *Tables) flush(w *writeBuffer) error {
-	t.applier.applying.Lock()
-	defer t.applier.applying.Unlock()
-	var rows []rowHead
-	rows, t.applier.heads = w.sorted(t.applier.heads)
-	for {
-		err := t.ingest(w, rows)
-		if !errors.Is(err, syscall.ENOSPC) || !t.opened.Load() {
-			return err
-		}
-		t.diskFull()
-		select {
-		case <-t.stop:
-			return err
-		case <-time.After(retryPause):
-		}
-	}
-}
+// noRoom is the error of a flush that needs so many free bytes.
+type noRoom int64
 
-// ingest is one attempt of a flush. If it fails, nothing has changed.
-func (t *Tables) ingest(w *writeBuffer, rows []rowHead) error {
-	p := &t.pieces
-	cover := newCoverage(w.ranges)
-	out := tableWriter{t: t, ranges: cover.union(), rested: time.Now()}
+func (n noRoom) Error() string {
+	return fmt.Sprintf("the disk is full: the store needs %d MB of free space", n>>20+1)
+}
+func (noRoom) Unwrap() error { return syscall.ENOSPC }
+
+// flush gives Pebble the rows of a stamped buffer. They are durable when it returns nil. If it fails, nothing has changed.
+func (t *Tables) flush(w *writeBuffer) error {
+	a, p := &t.applier, &t.pieces
+	a.applying.Lock()
+	defer a.applying.Unlock()
+	var rows []rowHead
+	rows, a.heads = w.sorted(a.heads)
+	a.needed.Store(0)
+	ranges := newCoverage(w.ranges).union()
 	var replaced []string // keys whose pieces go
 	for key := range p.of {
-		if w.find([]byte(key)) != nil || covers(out.ranges, []byte(key)) {
+		if w.find([]byte(key)) != nil || covers(ranges, []byte(key)) {
 			replaced = append(replaced, key)
 		}
 	}
-	var large []record
-	w.eachLive(rows, cover, func(r record) {
-		value, set := w.value(r)
-		if len(value) >= t.opts.LargeBytes && r.key()[0] != '!' {
-			large = append(large, r)
-			value = p.reference(p.last+uint64(len(large)), len(value))
-		}
-		out.add(r.key(), value, set)
-	})
-	slices.SortFunc(replaced, func(a, b string) int { return int(int64(p.of[a] - p.of[b])) })
+	slices.SortFunc(replaced, func(a, b string) int { return cmp.Compare(p.of[a], p.of[b]) })
 	for _, key := range replaced {
-		out.ranges = append(out.ranges, keyRange{pieceKey(p.of[key]), pieceKey(p.of[key] + 1)})
+		ranges = append(ranges, keyRange{pieceKey(p.of[key]), pieceKey(p.of[key] + 1)})
 	}
-	for i, r := range large {
-		value, _ := w.value(r)
-		eachPiece(p.last+uint64(i+1), r.key(), value, max(t.opts.LargeBytes/4, 1), func(k, v []byte) { out.add(k, v, true) })
+	if err := t.checkRoom(w, rows, ranges); err != nil {
+		return err
 	}
+	out := t.newTableWriter(w, ranges)
+	large := out.write(w, rows)
+
+	t.live.mu.Lock()
+	defer t.live.mu.Unlock()
 	if err := out.ingest(); err != nil {
 		return err
 	}
@@ -92,8 +67,33 @@ func (t *Tables) ingest(w *writeBuffer, rows []rowHead) error {
 		p.last++
 		p.of[string(r.key())] = p.last
 	}
-	t.compactions.flushed.Add(1)
+	flushes := t.compactions.flushed.Add(1)
+	for i := range out.taken {
+		out.taken[i].flush = flushes
+	}
+	t.live.remove(w, ranges)
+	t.live.add(out.taken)
+	t.survey()
 	return nil
+}
+
+// checkRoom returns noRoom if a flush would take the space that the WAL needs for deletions. When that is in doubt, it builds
+// the tables without writing them, because only that shows how well the rows compress.
+func (t *Tables) checkRoom(w *writeBuffer, rows []rowHead, ranges []keyRange) error {
+	d := &t.disk
+	if most := int64(w.size) + int64(len(*t.compactor.boundaries.Load())+1)*fileBlock; most <= d.roomForTables(t.measureDisk().free) {
+		return nil
+	}
+	trial := t.newTableWriter(w, ranges)
+	trial.dry = true
+	if trial.write(w, rows); trial.written > d.roomForTables(t.measureDisk().free) {
+		t.diskFull()
+	}
+	if trial.written <= d.roomForTables(d.measured.Load().free) {
+		return nil
+	}
+	t.applier.needed.Store(trial.written + min(trial.written, d.unit()/2))
+	return noRoom(t.applier.needed.Load())
 }
 
 // eachLive calls f for those of the sorted rows that the range deletes leave to be written.
@@ -157,107 +157,3 @@ func covers(ranges []keyRange, key []byte) bool {
 	i, found := slices.BinarySearchFunc(ranges, key, func(r keyRange, key []byte) int { return bytes.Compare(r.from, key) })
 	return found || i > 0 && bytes.Compare(key, ranges[i-1].to) < 0
 }
-
-// tableWriter writes rows in order to as many tables as they need. A range delete in an ingested table covers only older tables.
-type tableWriter struct {
-	t      *Tables
-	ranges []keyRange // left to write: disjoint and in order
-	table  *sstable.Writer
-	size   int
-	paths  []string
-	err    error // the first
-
-	rows   int
-	rested time.Time
-}
-
-// pace makes a flush sleep for about as long as it has worked, so that the loop finds a free CPU. It does not while a caller
-// waits for the flush, or new rows pile up behind it.
-func (w *tableWriter) pace() {
-	a := &w.t.applier
-	if worked := time.Since(w.rested); worked >= flushStep {
-		if a.urgent.Load() == 0 && a.waiting.Load() < maxBacklog/8 && w.t.opened.Load() {
-			time.Sleep(min(worked, 2*flushStep))
-		}
-		w.rested = time.Now()
-	}
-}
-
-func (w *tableWriter) add(key, value []byte, set bool) {
-	if w.rows++; w.rows%64 == 0 {
-		w.pace()
-	}
-	if w.size >= tableBytes {
-		w.end(key)
-	}
-	if w.table == nil && w.err == nil {
-		w.begin()
-	}
-	switch w.size += len(key) + len(value); {
-	case w.err != nil:
-	case set:
-		w.err = w.table.Set(key, value)
-	default:
-		w.err = w.table.Delete(key)
-	}
-}
-
-// begin opens a table under a name that Pebble removes at a start, in case of a crash.
-func (w *tableWriter) begin() {
-	o := w.t.pebble
-	path := o.FS.PathJoin(w.t.dir, fmt.Sprintf("temporary.%06d.dbtmp", len(w.paths)))
-	f, err := o.FS.Create(path, vfs.WriteCategoryUnspecified)
-	if w.err = err; err != nil {
-		return
-	}
-	f = vfs.NewSyncingFile(f, vfs.SyncingFileOptions{BytesPerSync: o.BytesPerSync})
-	w.paths = append(w.paths, path)
-	w.table = sstable.NewWriter(tableFile{f, bufio.NewWriterSize(f, 128<<10)}, o.MakeWriterOptions(0, w.t.db.TableFormat()))
-}
-
-// end closes the table, with the range deletes before the key next. A nil key takes all of them.
-func (w *tableWriter) end(next []byte) {
-	if w.size = 0; w.table == nil {
-		return
-	}
-	for len(w.ranges) > 0 && w.err == nil && (next == nil || bytes.Compare(w.ranges[0].from, next) < 0) {
-		r := w.ranges[0]
-		if next != nil && bytes.Compare(next, r.to) < 0 {
-			r.to, w.ranges[0].from = next, next
-		} else {
-			w.ranges = w.ranges[1:]
-		}
-		w.err = w.table.DeleteRange(r.from, r.to)
-	}
-	if err := w.table.Close(); w.err == nil {
-		w.err = err
-	}
-	w.table = nil
-}
-
-// ingest hands the tables to Pebble, or removes them.
-func (w *tableWriter) ingest() error {
-	if w.end(nil); w.err == nil {
-		w.err = w.t.db.Ingest(context.Background(), w.paths)
-	}
-	if w.err != nil {
-		for _, path := range w.paths {
-			_ = w.t.fs.Remove(path) // the next attempt or start removes what is left
-		}
-	}
-	return w.err
-}
-
-// tableFile is the file of a table. Pebble's own writes each block with two system calls.
-type tableFile struct {
-	f vfs.File
-	w *bufio.Writer
-}
-
-func (f tableFile) Write(p []byte) error {
-	_, err := f.w.Write(p)
-	return err
-}
-
-func (f tableFile) Finish() error { return errors.Join(f.w.Flush(), f.f.Sync(), f.f.Close()) }
-func (f tableFile) Abort()        { _ = f.f.Close() }

@@ -107,7 +107,7 @@ func TestRangeDeleteAcrossTables(t *testing.T) {
 	o.MemTableSize, o.Memory = 64<<20, 128<<20
 	s, want := mustOpen(t, o), map[string]string{}
 	defer mustClose(t, s)
-	for round, value := range []string{"old", strings.Repeat("x", tableBytes/100)} {
+	for round, value := range []string{"old", strings.Repeat("x", maxTableBytes/100)} {
 		w := s.Batch()
 		w.DeleteRange([]byte("b"), []byte("c"))
 		clear(want)

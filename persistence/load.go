@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"runtime"
 	"slices"
+	"sort"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,22 +22,45 @@ import (
 // Load fills ks, which is empty, with everything in the store. It calls progress for every block of rows, and now and then while a big
 // collection is put together, with the rows done so far and an estimate of all; an error of progress ends the load and is returned.
 func (s *Store) Load(ks *engine.Keyspace, progress func(done, total int) error) error {
-	s.applyThrough(s.wal.Newest())
-	_, err := s.Tables.Load(ks, progress)
+	defer s.unflushed.drop()
+	newest, _ := s.Applied()
+	err := s.applyThrough(s.wal.Newest())
+	switch {
+	case err == nil:
+		_, err = s.load(nil, ks, progress)
+	case s.unflushed.rows != nil && s.unflushed.newest == newest:
+		_, err = s.load(s.unflushed.rows, ks, progress)
+	}
 	return err
 }
 
 // Load is like Store.Load. The rows are those that the entries up to index have left, even if Apply goes on meanwhile.
 func (t *Tables) Load(ks *engine.Keyspace, progress func(done, total int) error) (index uint64, err error) {
 	newest, _ := t.Applied()
-	t.applyThrough(newest)
+	_ = t.applyThrough(newest) // without room for that, the index is older, and the caller takes the rest from its log
+	return t.load(nil, ks, progress)
+}
+
+// load reads the tables, or an overlay of them. The first load also samples the live rows.
+func (t *Tables) load(overlay *pebble.Batch, ks *engine.Keyspace, progress func(done, total int) error) (index uint64, err error) {
+	defer t.compactor.wake.send()
 	defer t.compactions.wake()
+	t.live.mu.Lock()
+	first := !t.live.known
+	t.live.mu.Unlock()
+	if first || overlay != nil { // a flush could replace a row that is not yet in the sample
+		t.applier.applying.Lock()
+		defer t.applier.applying.Unlock()
+	}
 	total, tables, err := t.tables()
 	if err != nil {
 		return 0, t.openError(err)
 	}
-	rows := t.db.NewSnapshot()
-	defer rows.Close()
+	var rows pebble.Reader = overlay
+	if overlay == nil {
+		rows = t.snapshot()
+		defer rows.Close()
+	}
 	if index, err = t.readNumber(rows, commitRow); err != nil {
 		return 0, err
 	}
@@ -46,6 +70,11 @@ func (t *Tables) Load(ks *engine.Keyspace, progress func(done, total int) error)
 		}
 		return progress(done, max(total, done))
 	}}
+	for _, table := range tables {
+		if first {
+			l.sampled += table.raw
+		}
+	}
 	for _, section := range engine.Sections() {
 		if section.Parallel {
 			err = l.parallel(divide(section, tables, rangeBlocks*t.opts.LoadBlockSize))
@@ -59,7 +88,27 @@ func (t *Tables) Load(ks *engine.Keyspace, progress func(done, total int) error)
 	if err := l.Finish(); err != nil {
 		return 0, t.damaged(err)
 	}
+	if first {
+		t.setSamples(l.samples, tables)
+	}
 	return index, nil
+}
+
+// setSamples replaces the sample of the live rows by that of a load. Each row is taken to compress like the table in which it lies.
+func (t *Tables) setSamples(samples []sample, tables []table) {
+	tables = slices.DeleteFunc(tables, func(t table) bool { return t.raw < 4*fileBlock })
+	for i := range samples {
+		if j := sort.Search(len(tables), func(j int) bool { return bytes.Compare(tables[j].first, samples[i].at) > 0 }); j > 0 {
+			compress(samples[i:i+1], float64(tables[j-1].size)/float64(tables[j-1].raw))
+		}
+	}
+	t.live.mu.Lock()
+	defer t.live.mu.Unlock()
+	t.live.samples, t.live.known = nil, true
+	t.live.add(samples)
+	if !t.opts.ReadOnly {
+		t.survey()
+	}
 }
 
 func (t *Tables) damaged(err error) error {
@@ -70,6 +119,7 @@ func (t *Tables) damaged(err error) error {
 type table struct {
 	first []byte
 	size  uint64
+	raw   int64 // bytes of its rows before compression
 }
 
 // tables returns the tables in the order of their first rows, and how many rows they say they have. Rows that are only in the write
@@ -83,7 +133,7 @@ func (t *Tables) tables() (rows int, list []table, err error) {
 	for _, tables := range levels {
 		for _, t := range tables {
 			n += int64(t.Properties.NumEntries) - 2*int64(t.Properties.NumPointDeletions())
-			list = append(list, table{t.Smallest.UserKey, t.Size})
+			list = append(list, table{t.Smallest.UserKey, t.Size, int64(t.Properties.RawKeySize + t.Properties.RawValueSize)})
 		}
 	}
 	slices.SortFunc(list, func(a, b table) int { return bytes.Compare(a.first, b.first) })
@@ -110,9 +160,13 @@ func divide(section engine.Section, tables []table, least int) []engine.Section 
 // load is one run of Load.
 type load struct {
 	t    *Tables
-	rows *pebble.Snapshot
+	rows pebble.Reader
 	*engine.Loader
 	progress func(done int) error
+
+	sampled int64      // about how many bytes of rows are sampled; 0: none
+	mu      sync.Mutex // guards samples
+	samples []sample
 }
 
 // serial loads the rows of a section on the caller's goroutine.
@@ -134,13 +188,26 @@ func (l *load) eachRow(r engine.Section, f func(key, value []byte) error) error 
 		return l.t.openError(err)
 	}
 	defer it.Close()
+	s := newSampler(l.sampled)
+	defer func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.samples = append(l.samples, s.taken...)
+	}()
 	for ok := it.First(); ok; ok = it.Next() {
-		value, err := it.ValueAndErr()
+		stored, err := it.ValueAndErr()
 		if err != nil {
 			return l.t.openError(err)
 		}
-		if value, err = l.t.whole(l.rows, value); err != nil {
+		value, err := l.t.whole(l.rows, stored)
+		if err != nil {
 			return err
+		}
+		if key := it.Key(); l.sampled > 0 {
+			s.add(key, len(stored), key, len(stored))
+			if l.t.pieces.isReference(stored) {
+				l.t.eachPiece(l.t.pieces.number(stored), key, value, func(at, piece []byte) { s.add(at, len(piece), key, len(value)) })
+			}
 		}
 		if err := f(it.Key(), value); err == errQuit {
 			return err
@@ -172,6 +239,9 @@ var errQuit = errors.New("the load has ended")
 // parallel loads ranges side by side. When it returns, every goroutine has ended: their iterators must be closed before the store.
 func (l *load) parallel(ranges []engine.Section) error {
 	workers := min(runtime.GOMAXPROCS(0), len(ranges))
+	if _, ok := l.rows.(*pebble.Batch); ok { // it is for one goroutine
+		workers = 1
+	}
 	c := &crew{load: l, ranges: ranges, full: make(chan *engine.Batch, 2*workers), free: make(chan *engine.Batch, 3*workers), quit: make(chan struct{})}
 	for range 3 * workers {
 		c.free <- new(engine.Batch)

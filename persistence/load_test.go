@@ -64,7 +64,7 @@ func TestRangesSideBySideGiveTheKeyspace(t *testing.T) {
 		}
 		var tables []table
 		err := l.eachRow(section, func(key, _ []byte) error {
-			tables = append(tables, table{bytes.Clone(key), 1})
+			tables = append(tables, table{first: bytes.Clone(key), size: 1})
 			return nil
 		})
 		if err != nil {
@@ -94,7 +94,8 @@ func TestDivideCoversASectionAndKeepsObjectsWhole(t *testing.T) {
 		return append(binary.BigEndian.AppendUint64([]byte{'o', 0, 1, 2}, id), sub...)
 	}
 	section := engine.Sections()[4]
-	tables := []table{{[]byte("k\x00\x00\x00a"), 50}, {element(3, "f"), 50}, {element(3, "x"), 50}, {element(4, "b"), 5}, {element(5, ""), 50}, {element(6, "z"), 50}, {[]byte("z"), 50}}
+	tables := []table{{first: []byte("k\x00\x00\x00a"), size: 50}, {first: element(3, "f"), size: 50}, {first: element(3, "x"), size: 50},
+		{first: element(4, "b"), size: 5}, {first: element(5, ""), size: 50}, {first: element(6, "z"), size: 50}, {first: []byte("z"), size: 50}}
 	list := divide(section, tables, 40)
 	want := [][]byte{section.From, element(3, ""), element(4, ""), element(6, "")}
 	if len(list) != len(want) {
@@ -158,7 +159,7 @@ func TestForeignRowsEndTheLoad(t *testing.T) {
 func TestNothingIsCompactedBeforeTheLoadHasEnded(t *testing.T) {
 	o := testOptions(t, vfs.NewMem())
 	ks := enginetest.New(1)
-	for i := range maxTables + 2 { // as many tables in the first level as openings
+	for i := range maxBusyTables + 2 { // as many tables in the first level as openings
 		o.WillLoad = true
 		s := mustOpen(t, o)
 		ks.BeginTurn(int64(i))
@@ -173,7 +174,7 @@ func TestNothingIsCompactedBeforeTheLoadHasEnded(t *testing.T) {
 	}
 	s := mustOpen(t, o)
 	defer mustClose(t, s)
-	if m := s.Metrics(); m.Compactions != 0 || m.L0Sublevels < maxTables {
+	if m := s.Metrics(); m.Compactions != 0 || m.L0Sublevels < maxBusyTables {
 		t.Fatalf("%d compactions before the load, %d sublevels", m.Compactions, m.L0Sublevels)
 	}
 	if again := mustLoad(t, s); again.Digest() != ks.Digest() {

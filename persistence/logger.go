@@ -37,6 +37,11 @@ func (t *Tables) listener() *pebble.EventListener {
 				t.fail(damagedStore + info.String())
 			}
 		},
+		CompactionEnd: func(pebble.CompactionInfo) { t.compactor.wake.send() },
+		TableDeleted: func(pebble.TableDeleteInfo) {
+			t.disk.wake.send()
+			t.compactor.wake.send() // for the metrics
+		},
 		WriteStallBegin: func(info pebble.WriteStallBeginInfo) {
 			t.counters.stalls.Add(1)
 			t.opts.Log.Warn("write stall in the store", "reason", info.Reason)

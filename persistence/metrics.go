@@ -13,6 +13,7 @@ type counters struct {
 	queued                atomic.Int64
 	waits, stalls         atomic.Int64
 	slowDisk              atomic.Int64
+	throttled             atomic.Int64 // ns
 	lastCommit, maxCommit atomic.Int64 // ns
 	lastSync              atomic.Int64 // ns
 	commitTime            atomic.Int64 // ns, sum
@@ -53,7 +54,12 @@ type Metrics struct {
 
 	DiskFree  uint64 // bytes; 0 if the file system does not tell
 	Refusing  bool   // writes are refused because the disk is full
-	DiskBytes uint64 // bytes the store takes
+	DiskBytes uint64 // bytes that the tables and Pebble's other files take
+
+	LiveBytes        int64         // estimate of the tables' bytes that hold current rows
+	ReclaimableBytes int64         // the rest of the tables, which compactions free
+	ReserveBytes     int64         // the free space below which writes are refused or, while they are, at which they resume
+	Throttled        time.Duration // for which commits were delayed so that compactions keep up
 
 	MemTables            int64
 	MemTableBytes        uint64
@@ -78,16 +84,24 @@ func (s *Store) Metrics() Metrics {
 	return m
 }
 
-// Metrics returns the figures of the tables and the disk. Those of commits and log are for a replica to fill in.
+// Metrics returns the metrics of the tables and the disk, and never waits for the disk. Those of commits and log are for a replica to fill in.
 func (t *Tables) Metrics() Metrics {
-	p := t.db.Metrics()
-	return Metrics{
-		Stalls: t.counters.stalls.Load(), SlowDisk: t.counters.slowDisk.Load(),
-		DiskFree: t.disk.free.Load(), Refusing: t.disk.refuse.Load(), DiskBytes: p.DiskSpaceUsage(),
+	p, c := t.pebbleMetrics.Load(), &t.compactor
+	m := Metrics{
+		Stalls: t.counters.stalls.Load(), SlowDisk: t.counters.slowDisk.Load(), Throttled: time.Duration(t.counters.throttled.Load()),
+		Refusing: t.WriteError() != nil, DiskBytes: p.DiskSpaceUsage(),
+		LiveBytes: c.live.Load(), ReclaimableBytes: c.garbage.Load(), ReserveBytes: t.reserve(),
 		MemTables: p.MemTable.Count, MemTableBytes: p.MemTable.Size + uint64(t.applier.held.Load()),
 		Flushes: p.Flush.Count + t.compactions.flushed.Load(), Compactions: p.Compact.Count,
-		CompactionDebt: p.Compact.EstimatedDebt, L0Sublevels: p.Levels[0].Sublevels, ReadAmplification: p.ReadAmp(),
+		CompactionDebt: uint64(c.overdue.Load()), L0Sublevels: p.Levels[0].Sublevels, ReadAmplification: p.ReadAmp(),
 	}
+	if !t.disk.unknown {
+		m.DiskFree = uint64(t.disk.measured.Load().free)
+	}
+	if t.disk.refuse.Load() {
+		m.ReserveBytes = t.resumeAt() + t.applier.needed.Load()
+	}
+	return m
 }
 
 // SlowestCommit returns how long the longest commit since its last call has taken.
@@ -118,6 +132,10 @@ func (m Metrics) AppendInfo(dst []byte) []byte {
 	line("refusing_writes", flag[m.Refusing])
 	line("disk_free_bytes", int64(m.DiskFree))
 	line("disk_bytes", int64(m.DiskBytes))
+	line("live_bytes", m.LiveBytes)
+	line("reclaimable_bytes", m.ReclaimableBytes)
+	line("disk_reserve_bytes", m.ReserveBytes)
+	line("throttled_usec", m.Throttled.Microseconds())
 	line("memtables", m.MemTables)
 	line("memtable_bytes", int64(m.MemTableBytes))
 	line("flushes", m.Flushes)

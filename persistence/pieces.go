@@ -94,8 +94,9 @@ func (p *pieces) reference(number uint64, size int) []byte {
 	return binary.BigEndian.AppendUint64(append(bytes.Clone(p.mark), u64(number)...), uint64(size))
 }
 
-// eachPiece calls f for the rows that hold a value in pieces of the given size.
-func eachPiece(number uint64, key, value []byte, size int, f func(key, value []byte)) {
+// eachPiece calls f for the rows that hold a value in pieces.
+func (t *Tables) eachPiece(number uint64, key, value []byte, f func(key, value []byte)) {
+	size := max(t.opts.LargeBytes/4, 1)
 	f(pieceKey(number), key)
 	for i := uint32(0); len(value) > 0; i++ {
 		n := min(size, len(value))

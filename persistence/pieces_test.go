@@ -122,7 +122,7 @@ func TestPiecesWithoutReference(t *testing.T) {
 	change(s, ks, func(db *engine.DB) { db.SetString([]byte("a"), make([]byte, 3000), engine.NoTTL) })
 	want := pieceRows(t, s)
 	for i, key := range []string{"k\x00\x00\x00b", "k\x00\x00\x00a"} {
-		eachPiece(uint64(2+i), []byte(key), make([]byte, 3000), 250, func(k, v []byte) { _ = s.db.Set(k, v, pebble.NoSync) })
+		s.eachPiece(uint64(2+i), []byte(key), make([]byte, 3000), func(k, v []byte) { _ = s.db.Set(k, v, pebble.NoSync) })
 	}
 	if err := s.db.Flush(); err != nil {
 		t.Fatal(err)

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"syscall"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -113,7 +114,9 @@ func (s *Store) recoverLog(found logContents) error {
 			return err
 		}
 	}
-	s.applier.applied, s.applier.number = found.newest, found.newest
+	if s.applier.number = found.newest; s.unflushed.rows == nil {
+		s.applier.applied = found.newest
+	}
 	if s.replica {
 		return s.dropLog()
 	}
@@ -124,7 +127,7 @@ func (s *Store) recoverLog(found logContents) error {
 	return nil
 }
 
-// openLog opens the log for writing. Tables have the rows of all its commits.
+// openLog opens the WAL for writing, and releases the commits that the tables have.
 func (s *Store) openLog(found logContents) error {
 	if s.version < 3 {
 		if err := s.createLog(found.newest + 1); err != nil {
@@ -135,31 +138,64 @@ func (s *Store) openLog(found logContents) error {
 	if s.wal.Log = found.log; found.log == nil {
 		return nil
 	}
-	if err := errors.Join(found.log.Open(), found.log.Release(found.newest+1)); err != nil {
-		return fmt.Errorf("open the Raft log in %s: %w", s.dir, reason(err))
+	first := found.newest + 1
+	if s.unflushed.rows != nil {
+		first = found.first
+	}
+	if err := errors.Join(found.log.Open(), found.log.Release(first)); err != nil {
+		return fmt.Errorf("open the WAL in %s: %w", s.dir, reason(err))
 	}
 	return nil
 }
 
-// replay makes the commits part of Pebble's tables.
+// replayed holds the rows of the WAL if the start had no room to flush them. Load then reads them as an overlay of the tables.
+type replayed struct {
+	rows   *pebble.Batch // nil: they were flushed
+	newest uint64        // commit
+}
+
+func (r *replayed) drop() error {
+	rows := r.rows
+	if r.rows = nil; rows == nil {
+		return nil
+	}
+	return rows.Close()
+}
+
+// replay flushes the commits of the WAL. If the disk has no room for that, it leaves them in the write buffer, so that the server can
+// start, answer reads and take the deletions that make room.
 func (s *Store) replay(found logContents) error {
-	defer s.applier.reset()
-	w := s.applier.active
+	w, fits := s.applier.active, true
+	flush := func(number uint64) error {
+		w.stamp(number, 0)
+		err := s.flush(w)
+		if err == nil {
+			w.reset(w.size)
+			s.applier.applied = number
+		} else if errors.Is(err, syscall.ENOSPC) && found.log != nil && !s.replica {
+			fits, err = false, nil
+		}
+		return err
+	}
 	err := s.eachCommit(found, s.baseIn(w), func(batch []byte, number uint64) error {
 		s.tap(number, batch)
 		// The rows normally fit, as they did in the two buffers before the crash. After a flush, deltas need slow lookups.
-		if err := w.add(batch, false); err != nil || int64(w.size) < 2*s.opts.MemTableSize {
+		if err := w.add(batch, false); err != nil || int64(w.size) < 2*s.opts.MemTableSize || !fits {
 			return err
 		}
-		defer w.reset(w.size)
-		w.stamp(number, 0)
-		return s.flush(w)
+		return flush(number)
 	})
-	if err != nil {
+	if fits = true; err == nil {
+		err = flush(found.newest)
+	}
+	if err != nil || fits {
+		s.applier.reset()
 		return err
 	}
-	w.stamp(found.newest, 0)
-	return s.flush(w)
+	s.diskFull()
+	s.applier.measure()
+	s.unflushed = replayed{s.db.NewIndexedBatch(), found.newest}
+	return w.copyTo(s.unflushed.rows)
 }
 
 // baseIn returns the lookup of a delta's base for commits that are being added to w. No range delete covers a base.

@@ -110,10 +110,11 @@ var (
 // Store is an open store.
 type Store struct {
 	Tables
-	queue            // commit.go: from the loop to the log
-	wal     storeLog // wal.go: the log
-	policy  atomic.Int32
-	replica bool // the tables are a replica's: they have no log
+	queue              // commit.go: from the loop to the log
+	wal       storeLog // wal.go: the log
+	policy    atomic.Int32
+	replica   bool // the tables are a replica's: they have no log
+	unflushed replayed
 }
 
 // Open opens the store under o.Dir, which it makes if there is none, and starts its committer.
@@ -131,6 +132,9 @@ func open(o Options, replica bool) (*Store, error) {
 	s := &Store{replica: replica}
 	s.opts, s.fs, s.dir, s.stop = o, o.FS, o.FS.PathJoin(o.Dir, "store"), make(chan struct{})
 	s.applier.reset()
+	s.applier.change.L = &s.applier.mu
+	s.disk.wake, s.compactor.wake = make(signal, 1), make(signal, 1)
+	s.compactor.boundaries.Store(new(boundaries))
 	s.failing = s.wake
 	s.policy.Store(int32(o.Policy))
 	if err := s.open(); err != nil {
@@ -148,6 +152,8 @@ func (s *Store) open() error {
 	}
 	s.disk.size(&s.Tables)
 	s.applier.capacity, s.applier.maxLog = int(min(s.opts.MemTableSize, s.opts.Memory/2)), 2*s.opts.LogBytes
+	s.applier.maxBacklog = min(maxBacklog, max(2*s.opts.QueueBytes, int(s.opts.MemTableSize)))
+	s.live.known = !exists
 	if s.opts.ReadOnly {
 		return s.openPebble(true)
 	}
@@ -294,9 +300,12 @@ func (s *Store) setVersion() error {
 // Close makes every row that was handed over durable and closes the store. The loop must have stopped handing over.
 func (s *Store) Close() error {
 	if s.opened.Load() && !s.opts.ReadOnly {
+		s.Quit()
 		s.finish()
 	}
 	return s.close()
 }
 
-func (s *Store) close() error { return errors.Join(s.wal.close(), s.Tables.close()) }
+func (s *Store) close() error {
+	return errors.Join(s.unflushed.drop(), s.wal.close(), s.Tables.close())
+}

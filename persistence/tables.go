@@ -31,16 +31,20 @@ type Tables struct {
 	compactions compactions
 	health      interface{ Close() error }
 
-	applier  applier // apply.go: from the log to Pebble
-	pieces   pieces  // pieces.go: large values
-	disk     disk
-	counters counters
+	applier       applier // apply.go: from the log to Pebble
+	pieces        pieces  // pieces.go: large values
+	live          liveRows
+	compactor     compactor
+	disk          disk
+	counters      counters
+	pebbleMetrics atomic.Pointer[pebble.Metrics] // of the last survey: DB.Metrics can wait for a sync of the manifest
 
-	opened  atomic.Bool // Open is through: from here on corruption is fatal
-	failed  atomic.Bool // Fatal was called: nothing is acknowledged any more
-	failing func()      // called then: whoever waits for the committer must see it
-	stop    chan struct{}
-	done    sync.WaitGroup
+	opened   atomic.Bool // Open is through: from here on corruption is fatal
+	failed   atomic.Bool // Fatal was called: nothing is acknowledged any more
+	quitting atomic.Bool // Close was called: no write waits for disk space any more
+	failing  func()      // called then: whoever waits for the committer must see it
+	stop     chan struct{}
+	done     sync.WaitGroup
 }
 
 // MembersRow is the row in which a replica keeps the members of its cluster. A store that is opened by itself forgets them.
@@ -55,15 +59,15 @@ func OpenTables(o Options) (*Tables, error) {
 	}
 	t := &s.Tables
 	// A snapshot comes without a ballast, and the node writes before the first check of the disk.
-	if t.opts.SyncEvery > 0 && int64(t.disk.free.Load()) >= t.opts.LowDiskBytes/4*5+t.missingBallast() {
-		t.makeBallast()
+	if t.opts.SyncEvery > 0 {
+		t.checkDisk()
 	}
-	t.start(func(int) { t.checkDisk() })
+	t.start(func(int) {})
 	return t, nil
 }
 
-// FS returns the file system for the log of the replica. When the disk is full, it gives the ballast up and tries once more.
-func (t *Tables) FS() vfs.FS { return vfs.OnDiskFull(t.fs, t.diskFull) }
+// FS returns the file system for the log of the replica. A write to a full disk releases the ballast, and then waits for space.
+func (t *Tables) FS() vfs.FS { return patientFS{vfs.OnDiskFull(t.fs, t.diskFull), t} }
 
 // Applied returns the index and the term of the newest entry that Apply was given. The index of new tables is 0. In those
 // of a single server it is the number of its newest commit.
@@ -98,41 +102,82 @@ func (t *Tables) readRow(from pebble.Reader, key []byte) ([]byte, error) {
 	return append([]byte{}, v...), err
 }
 
+// Quit announces Close. A write of the log that waits for disk space then fails, so that its goroutine can end.
+func (t *Tables) Quit() { t.quitting.Store(true) }
+
 // Close gives Pebble the rows of all entries, and closes the tables.
 func (t *Tables) Close() error {
+	t.Quit()
 	t.finish()
 	return t.close()
 }
 
-// start starts the applier, and calls tick once in a period.
+// start starts the goroutines of the tables, and calls tick once in a period.
 func (t *Tables) start(tick func(n int)) {
-	t.applier.change.L = &t.applier.mu
+	t.live.mu.Lock()
+	t.survey()
+	t.live.mu.Unlock()
 	t.done.Go(t.applies)
+	t.done.Go(t.compactLoop)
+	t.done.Go(t.watchDisk)
 	if t.opts.SyncEvery > 0 {
 		t.done.Go(func() { t.ticks(tick) })
 	}
 }
 
+// idleTicks is for how many periods the store must get less than 1/64 of a unit in each, to count as idle.
+const idleTicks = 5
+
 func (t *Tables) ticks(tick func(n int)) {
 	ticker := time.NewTicker(t.opts.SyncEvery)
 	defer ticker.Stop()
-	for n := 1; ; n++ {
+	var buffered int64
+	for n, quiet := 1, 0; ; n++ {
 		select {
 		case <-t.stop:
 			return
 		case <-ticker.C:
-			tick(n)
-			t.rest()
+		}
+		t.disk.wake.send()
+		tick(n)
+		t.rest()
+		written := t.disk.buffered.Load() - buffered
+		if buffered, quiet = buffered+written, quiet+1; written >= t.disk.unit()/64 {
+			quiet = 0
+		}
+		t.compactor.idle.Store(quiet >= idleTicks)
+		if written > 0 {
+			t.applier.unexamined.Store(true)
+		}
+		if written > 0 || quiet == idleTicks {
+			t.compactor.wake.send()
 		}
 	}
 }
 
-// finish gives Pebble the rows that have gathered, and ends the goroutines.
+// pause sleeps, and returns false at once if the store is closing.
+func (t *Tables) pause(d time.Duration) bool {
+	select {
+	case <-t.stop:
+		return false
+	case <-time.After(d):
+		return true
+	}
+}
+
+func (t *Tables) stopping() bool {
+	select {
+	case <-t.stop:
+		return true
+	default:
+		return false
+	}
+}
+
+// finish flushes the write buffer and ends the goroutines. If the disk has no room for that, the next start finds the rows in the log.
 func (t *Tables) finish() {
 	close(t.stop)
-	// On a full disk Pebble might wait without end. Then the next start finds the rows in the log.
-	all := !t.disk.refuse.Load() && !t.failed.Load()
-	t.endApplying(all)
+	t.endApplying(!t.failed.Load())
 	t.done.Wait()
 }
 
@@ -153,7 +198,15 @@ func (t *Tables) openPebbleAs(readOnly bool) (err error) {
 	}()
 	t.pebble = t.pebbleOptions(readOnly)
 	t.pebble.EnsureDefaults()
-	t.db, err = pebble.Open(t.dir, t.pebble)
+	if t.db, err = pebble.Open(t.dir, t.pebble); err != nil {
+		return err
+	}
+	levels, err := t.db.SSTables()
+	if err == nil {
+		b := existingBoundaries(levels[0])
+		t.compactor.boundaries.Store(&b)
+		t.pebbleMetrics.Store(t.db.Metrics())
+	}
 	return err
 }
 
@@ -268,7 +321,8 @@ func (t *Tables) openError(err error) error {
 	case otherComparer.MatchString(text):
 		return fmt.Errorf("%s holds the database of another program", t.dir)
 	case errors.Is(err, syscall.ENOSPC):
-		return fmt.Errorf("cannot open the store in %s: the disk is full; free some space and start again", t.opts.Dir)
+		return fmt.Errorf("cannot open the store in %s: the disk is full; free at least %d MB and start again",
+			t.opts.Dir, t.neededToOpen()>>20+1)
 	case incompleteCopy.MatchString(text):
 		return fmt.Errorf("the store in %s is corrupt, or an incomplete copy of one: %s", t.opts.Dir, text)
 	case pebble.IsCorruptionError(err):
@@ -276,6 +330,13 @@ func (t *Tables) openError(err error) error {
 	}
 	return fmt.Errorf("cannot open the store in %s: %s", t.opts.Dir, text)
 }
+
+// neededToOpen returns the free space that a start needs: for a new manifest and, in a store of an old format, a flush of the WAL.
+func (t *Tables) neededToOpen() int64 { return 2<<20 + t.applier.needed.Load() }
+
+// pebbleFormat is the format of Pebble's files. It is part of the store format, because nodes exchange these files as snapshots, and an
+// older release must be able to read them. TestPebbleFormat keeps a new version of Pebble from changing it.
+const pebbleFormat = pebble.FormatValueSeparation
 
 // comparer orders rows as bytes. Its name keeps other programs' databases and this one's apart before either is written to.
 var comparer = func() *pebble.Comparer {
@@ -300,27 +361,32 @@ func (t *Tables) pebbleOptions(readOnly bool) *pebble.Options {
 	})
 	t.health = health
 	t.cache = pebble.NewCache(t.opts.Memory / 20) // only a start and compactions read blocks, each once
+	const never = 1 << 30
 	o := &pebble.Options{
 		FS: watched, Lock: t.lock, Comparer: comparer, Cache: t.cache, ReadOnly: readOnly,
-		FormatMajorVersion: pebble.FormatNewest, // the default would be the oldest, without the checks of torn and damaged logs
+		FormatMajorVersion: pebbleFormat,
 		Logger:             logger{t},
 		EventListener:      t.listener(),
 
 		DisableWAL:                 true, // wal.go
 		MemTableSize:               memTableBytes,
-		L0CompactionThreshold:      t.disk.tables,
-		L0StopWritesThreshold:      1000,
-		TargetFileSizes:            [7]int64{tableBytes}, // 2 MB would be many open files
-		LBaseMaxBytes:              max(64<<20, 2*t.opts.MemTableSize),
+		TargetFileSizes:            [7]int64{t.tableBytes(), t.tableBytes()}, // level 0, and the level that it is compacted into
 		MaxOpenFiles:               MaxFiles(),
+		MaxManifestFileSize:        max(t.disk.unit()/16, 64<<10),
 		BytesPerSync:               512 << 10,
 		CompactionConcurrencyRange: func() (int, int) { return 1, 2 },
+
+		// The compactor chooses the compactions. With these limits Pebble only drops tables that a range delete covers, and
+		// tombstones in the bottom level. It also compacts level 0 straight into that level.
+		L0CompactionThreshold: never, L0CompactionFileThreshold: never, L0StopWritesThreshold: never, LBaseMaxBytes: 1 << 50,
 	}
+	o.Experimental.TombstoneDenseCompactionThreshold, o.Experimental.ReadSamplingMultiplier = -1, -1
+	o.Experimental.SpanPolicyFunc = t.spanPolicy
 	// Rows are never looked up, and large blocks take less CPU time per row.
 	o.Levels[0].BlockSize = 32 << 10
 	o.Experimental.DisableIngestAsFlushable = func() bool { return true } // that needs Pebble's WAL
 	if !readOnly {                                                        // it serves one database
-		t.compactions.resting, t.compactions.hurry, t.compactions.lowDisk = t.opts.WillLoad, t.stop, &t.disk.refuse
+		t.compactions.resting, t.compactions.hurry, t.compactions.urgency = t.opts.WillLoad, t.stop, t.urgency
 		o.Experimental.CompactionScheduler = &t.compactions
 	}
 	o.ApplyCompressionSettings(func() pebble.DBCompressionSettings { return pebble.DBCompressionFastest })

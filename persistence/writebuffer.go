@@ -314,3 +314,24 @@ func (w *writeBuffer) reset(keep int) {
 	clear(w.index)
 	*w = writeBuffer{index: w.index, pool: w.pool}
 }
+
+// absorb adds the rows and range deletes of a buffer that holds later commits. That buffer must be reset afterwards.
+func (w *writeBuffer) absorb(later *writeBuffer) {
+	before := len(w.ranges)
+	for _, r := range later.ranges {
+		w.deleteRange(r.from, r.to)
+	}
+	for _, slot := range later.index {
+		if slot == 0 {
+			continue
+		}
+		r := later.record(uint32(slot))
+		row := batchRow{kind: pebble.InternalKeyKindDelete, key: r.key(), hash: uint32(slot >> 32)}
+		if value, set := later.value(r); set {
+			row.kind, row.value = pebble.InternalKeyKindSet, value
+		}
+		w.reserve(1)
+		w.put(&row, true)
+		w.find(row.key).setField(0, uint32(before+r.ranges()))
+	}
+}

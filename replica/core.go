@@ -84,7 +84,8 @@ type config struct {
 func newCore(o config) (*core, error) {
 	c := &core{id: o.id, log: o.log, now: o.now, lastTick: o.now, started: o.now, applied: o.applied, readable: o.applied,
 		refuses: electionTicks, heard: map[uint64]int64{}, pulses: map[uint64]int64{}, renewed: true,
-		space: space{reports: map[uint64]spaceReport{}}, formats: map[uint64]formatReport{}}
+		formats: map[uint64]formatReport{}}
+	c.space = space{reports: map[uint64]spaceReport{}, growth: unlimited, removals: unlimited}
 	c.time = &timekeeper{appended: o.now, wall: o.wall - o.now, reports: map[uint64]wallReport{}}
 	if err := c.members.read(o.members); err != nil {
 		return nil, err
@@ -167,7 +168,7 @@ func (c *core) step(now int64, m *raftpb.Message) {
 			return
 		}
 	case raftpb.MsgHeartbeatResp:
-		c.space.reports[m.GetFrom()] = spaceReport{term: m.GetTerm(), low: m.GetReject()}
+		c.space.hear(m)
 		c.formats[m.GetFrom()] = formatReport{term: m.GetTerm(), format: m.GetRejectHint()}
 	case raftpb.MsgTimeoutNow:
 		if !c.fit {
@@ -177,7 +178,7 @@ func (c *core) step(now int64, m *raftpb.Message) {
 		if m.GetTerm() >= c.term {
 			c.refuses = c.ticks + electionTicks
 		}
-		if c.full && len(m.GetEntries()) > 0 {
+		if !c.takes(m) {
 			return // the leader sends them again, and goes on with the other nodes meanwhile
 		}
 		if m.GetType() == raftpb.MsgSnap {
@@ -294,9 +295,7 @@ func (c *core) route(w *work, m *raftpb.Message) {
 		}
 		if m.GetType() == raftpb.MsgHeartbeatResp {
 			m.RejectHint = new(newestFormat)
-		}
-		if m.GetType() == raftpb.MsgHeartbeatResp && c.space.low {
-			m.Reject = new(true)
+			c.space.report(m)
 		}
 		w.messages = append(w.messages, m)
 	}
@@ -310,6 +309,7 @@ func (c *core) appending(m *raftpb.Message) {
 		return
 	}
 	c.lead.overwritten(entries[0].GetIndex())
+	c.space.appending(m)
 	if c.state != raft.StateLeader {
 		return
 	}
@@ -333,6 +333,7 @@ func (c *core) finished(now int64, m *raftpb.Message) {
 		c.disk.end(now)
 	} else if n := len(m.GetEntries()); n > 0 {
 		c.applied = m.GetEntries()[n-1].GetIndex()
+		c.space.applied(c.applied)
 	}
 	for _, r := range m.GetResponses() {
 		if r.GetTo() == c.id {

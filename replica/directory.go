@@ -61,7 +61,9 @@ func (d *Directory) open(t directoryTables, o Options) (*Node, error) {
 		}
 	}
 	var node atomic.Pointer[Node]
+	fileBytes, keepBytes := t.LogSizes()
 	log, err := raftlog.Open(raftlog.Options{FS: t.FS(), Dir: filepath.Join(d.Path, "log"), ID: d.Self.ID, New: isNew,
+		FileBytes: fileBytes, KeepBytes: keepBytes,
 		Index: index, Term: term, Members: m.conf(), Snapshot: func() (*raftpb.Snapshot, error) {
 			if n := node.Load(); n != nil {
 				return n.core.offer()

@@ -69,46 +69,6 @@ func (c *core) watchDisk() {
 	}
 }
 
-// space says which nodes are so low on disk space that they would refuse writes as the leader. A follower reports
-// that in the Reject field of its heartbeat responses, which the Raft library neither sets nor reads.
-type space struct {
-	low     bool // this node
-	reports map[uint64]spaceReport
-}
-
-type spaceReport struct {
-	term uint64
-	low  bool
-}
-
-// watchSpace transfers leadership if this node refuses writes and a follower could take them. If all nodes are low on
-// space, the leader stays and serves reads.
-func (c *core) watchSpace() {
-	if !c.space.low || c.moving.to != 0 || c.ticks%electionTicks != 0 {
-		return
-	}
-	to := c.bestVoter(func(p progress) bool {
-		return c.space.reports[p.id] == spaceReport{term: c.term} && p.match >= c.marks[1]
-	})
-	if to != 0 {
-		c.say("transferring leadership to %s: this node is low on disk space", c.name(to))
-		c.transfer(to, func(error) {})
-	}
-}
-
-// setFull says whether the disk has no room for the log. A follower takes no more entries then: otherwise the first write that
-// fails would end it, and with it its vote. A leader's server refuses writes long before.
-func (c *core) setFull(full bool) {
-	if full == c.full {
-		return
-	}
-	if c.full = full; full {
-		c.say("the disk is full: replication to this node pauses until space is freed")
-	} else {
-		c.say("disk space recovered")
-	}
-}
-
 func (c *core) say(format string, args ...any) {
 	c.lines = append(c.lines, fmt.Sprintf(format, args...))
 }

@@ -35,10 +35,11 @@ import (
 // then could not take what would empty it. The core itself watches how much the writer has to do (disk.go), and the library
 // how much the taker has.
 type Node struct {
-	o      Options
-	log    Log
-	tables Tables
-	start  time.Time
+	o        Options
+	log      Log
+	tables   Tables
+	measured measuredTables // the same, or nil
+	start    time.Time
 
 	mu       sync.Mutex // guards the fields below
 	core     *core
@@ -50,8 +51,9 @@ type Node struct {
 	writes   bool  // who has locked mu works on the writer's queue afterwards
 	followed int64 // when the server was last told to follow
 
-	view     atomic.Pointer[cluster.View]
-	readable atomic.Uint64 // what core.readable is
+	view           atomic.Pointer[cluster.View]
+	readable       atomic.Uint64 // what core.readable is
+	majorityGrowth atomic.Int64  // see core.majorityGrowth
 
 	writer, taker queue
 	reader        reader // of the taker
@@ -135,6 +137,8 @@ func Open(o Options) (*Node, error) {
 	}
 	n := &Node{o: o, log: o.Log, tables: o.Tables, start: time.Now(), ended: make(chan struct{}), stop: make(chan struct{})}
 	n.changed = sync.NewCond(&n.mu)
+	n.measured, _ = o.Tables.(measuredTables)
+	n.majorityGrowth.Store(unlimited)
 	applied, _ := n.tables.Applied()
 	var err error
 	n.core, err = newCore(config{id: o.ID, log: n.log, applied: applied, members: n.tables.Members(),
@@ -187,6 +191,7 @@ func (n *Node) unlock() {
 			n.run.Go(func() { n.copy(w.copyFrom) })
 		}
 	}
+	n.exchangeSpace()
 	n.send(n.outbox.sift(n.core.now, out, n.core))
 	n.writes = false
 	n.mu.Unlock()
@@ -311,6 +316,7 @@ func (n *Node) ticks() {
 			n.core.setFull(n.tables.Full())
 			n.core.space.low = n.tables.WriteError() != nil
 			n.core.tick(n.now())
+			n.majorityGrowth.Store(n.core.majorityGrowth())
 			n.core.probe()
 			if n.renewView() && n.store != nil {
 				n.core.calls = append(n.core.calls, n.store.notify)
@@ -421,6 +427,9 @@ func (n *Node) Close() error {
 	case <-time.After(leaveTime):
 	}
 	close(n.stop)
+	if n.measured != nil {
+		n.measured.Quit()
+	}
 	n.late.Stop()
 	n.writer.close()
 	n.taker.close()

@@ -158,13 +158,13 @@ func (n *Node) releases() {
 		}
 		applied, _ := n.tables.Applied()
 		full := min(n.log.Full(), applied)
-		if full <= done || !n.tables.Persist(full) {
+		if full > done && !n.tables.Persist(full) {
 			continue
 		}
-		done = full
+		done = max(done, full) // released again each time, because followers catch up
 		n.lock()
 		followers := n.core.needed()
 		n.unlock()
-		n.must("release the WAL", n.log.Release(full, followers))
+		n.must("release the WAL", n.log.Release(done, followers))
 	}
 }

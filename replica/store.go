@@ -166,9 +166,6 @@ func (s *Store) Dial(node uint64) (net.Conn, error) { return s.n.o.Transport.Dia
 // Accept names the function that takes connections of other servers.
 func (s *Store) Accept(f func(net.Conn)) { s.n.o.Transport.Accept(f) }
 
-// WriteError returns the error with which writes are refused while this node's disk is about to be full.
-func (s *Store) WriteError() error { return s.n.tables.WriteError() }
-
 // SetFsync refuses policies that the nodes of a cluster cannot keep.
 func (s *Store) SetFsync(policy string) error {
 	if policy != "always" {

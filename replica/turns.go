@@ -76,7 +76,7 @@ func (c *core) propose() {
 	case len(l.flights) >= maxInFlight:
 	case g.left():
 		c.proposePart()
-	case l.writing || l.batch.empty() || !c.leads():
+	case l.writing || l.batch.empty() || !c.leads() || c.space.holdsBack():
 	case !l.batch.parts():
 		if data, _ := l.batch.entry(c.id, 0); c.proposeRows(data) {
 			l.batch.reset()

@@ -43,6 +43,7 @@ func (s *Server) initCommits() {
 	s.gate.enabled, s.saving.store = true, s.store
 	s.commits.inline, _ = s.store.(InlineStore)
 	s.commits.queue, _ = s.store.(QueueStore)
+	s.disk.store, _ = s.store.(measuredStore)
 	s.commits.loop.Init(func() {
 		s.phases.resume()
 		s.turns()
@@ -129,6 +130,7 @@ func (s *Server) commitIfLarge() bool {
 		return false
 	}
 	s.commit()
+	s.applyWriteRefusal()
 	return true
 }
 

@@ -200,11 +200,12 @@ func (s *Server) runUnit(c *conn, x *command.Ctx, from int) {
 	if s.ks.Watched {
 		s.ks.TrackReads() // its triggers may take long enough to be preempted
 	}
-	db := c.db
+	db, spec := c.db, x.Spec
 	s.call(c, x, from)
 	if s.ks.Watched {
 		s.callbacks.fire(c, x.Spec, db)
 	}
+	s.admitToDisk(c, spec, db)
 	s.endUnit(c, from)
 }
 

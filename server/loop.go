@@ -1,7 +1,6 @@
 package server
 
 import (
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/server/poll"
 )
 
@@ -53,21 +52,6 @@ func (s *Server) tick() {
 	s.paused.endPause()
 	s.applyWriteRefusal()
 	s.applyStoresTime()
-}
-
-// applyWriteRefusal sets the error that refuses writes, or nil. Writes are refused when the store cannot
-// take them, and when there are fewer replicas than min-replicas-to-write asks for.
-func (s *Server) applyWriteRefusal() error {
-	s.diskError = nil
-	if s.store != nil {
-		s.diskError = s.store.WriteError()
-	}
-	err := s.diskError
-	if err == nil && s.config.MinReplicas > 0 && s.config.MinReplicasLag > 0 && s.repl.goodReplicas() < s.config.MinReplicas {
-		err = command.ErrNoReplicas
-	}
-	s.env.RefuseWrites = err
-	return nil
 }
 
 // countTurn notes how long the turn that ends now has taken. It returns the ns since the clock was read.

@@ -29,7 +29,7 @@ func newCallIDs(s *Server) callid.Table {
 
 // expireCallIDs is part of the housekeeping. What it has no time for is dropped by the calls that need the memory.
 func expireCallIDs(s *Server) {
-	if s.env.Loading || !s.member.leads || s.ks.Linked() || s.paused.until != 0 || s.diskError != nil || s.ks.InUnit() {
+	if s.env.Loading || !s.member.leads || s.ks.Linked() || s.paused.until != 0 || s.disk.removals == 0 || s.ks.InUnit() {
 		return
 	}
 	start := s.env.Nanotime()

@@ -74,7 +74,8 @@ type Server struct {
 	sentinel  *sentinel  // nil: the port is closed
 	commits   commits    // how turns become durable
 	gate      gate       // replies that wait for a commit
-	diskError error      // why the store takes no writes, or nil
+	disk      diskRoom
+	diskError error // why the store takes no writes, or nil
 
 	triggers  trigger.Dispatcher
 	callbacks callbackHost

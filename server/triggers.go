@@ -198,12 +198,7 @@ func (h *callbackHost) fire(c *conn, spec *command.Spec, db *engine.DB) {
 	s := h.s
 	if s.ks.UnitTouched() {
 		if err := s.triggers.Fire(0, c.triggers); err != nil {
-			s.ks.RollbackTo(s.ks.UnitStart())
-			s.pushes.drop(0)
-			c.db = db
-			c.takeBack(max(s.running.replyAt, c.sent))
-			spec.Usage().Failed++
-			s.reject(c, spec, err.Error())
+			s.refuseUnit(c, spec, db, err.Error())
 		}
 	}
 	if spec == s.specs.exec {

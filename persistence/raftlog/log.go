@@ -118,6 +118,7 @@ func (l *Log) open() error {
 	if err := l.wal.Open(); err != nil {
 		return err
 	}
+	l.full.Store(l.wal.Closed())
 	if err := l.reaches(); err != nil {
 		return err
 	}
@@ -268,7 +269,7 @@ func (l *Log) Seal() error {
 	l.writing.Lock()
 	defer l.writing.Unlock()
 	newest := l.wal.Newest()
-	if quiet := newest == l.newest; !quiet || newest == l.sealed {
+	if quiet := newest == l.newest; !quiet || newest == l.sealed && !l.wal.Wasteful() {
 		l.newest = newest
 		return nil
 	}
@@ -309,7 +310,7 @@ func (l *Log) Release(tables, followers uint64) error {
 	index := min(tables, followers)
 	if index <= old {
 		l.mu.Unlock()
-		return nil
+		return l.wal.Release(0) // earlier releases may count by now
 	}
 	l.drop(index)
 	l.hard.commit = max(l.hard.commit, index) // the tables may have been given more than Append was told of

@@ -8,7 +8,6 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
-	"syscall"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -101,7 +100,7 @@ func (l *Log) next() (*file, error) {
 	if err := l.syncFull(full); err != nil {
 		return nil, err
 	}
-	l.unneeded = unneeded
+	l.unneeded = max(l.unneeded, unneeded)
 	l.inUse.Add(-f.end)
 	f.end, f.last = 0, 0
 	l.files = append(l.files, f)
@@ -124,24 +123,15 @@ func (l *Log) vacant() (*file, error) {
 		l.highest = max(l.highest, f.id)
 	}
 	f := l.files[0]
-	if len(l.files) == 1 || f.last >= l.first {
+	if len(l.files) == 1 || f.last >= l.first || l.oversized(f) {
 		return l.createNext()
 	}
-	if f.size <= 2*l.o.FileSize || f.last >= l.unneeded || !l.retire(1) {
-		l.files = slices.Delete(l.files, 0, 1)
-		return f, nil
-	}
-	// It has grown large. On a full disk there is no room for a second one: then it stays.
-	small, err := l.createNext()
-	if errors.Is(err, syscall.ENOSPC) {
-		l.kept.Store(uint32(f.id), f)
-		return f, nil
-	}
-	if err == nil {
-		err = l.remove(f)
-	}
-	return small, err
+	l.files = slices.Delete(l.files, 0, 1)
+	return f, nil
 }
+
+// oversized reports whether a large record has made a file grow. Such a file is not used again, so that its space returns.
+func (l *Log) oversized(f *file) bool { return f.size > 2*l.o.FileSize+int64(len(l.zeros)) }
 
 // createNext makes a file with a number that none has had since the log was opened. Release may still be removing such a file.
 func (l *Log) createNext() (*file, error) {
@@ -149,11 +139,23 @@ func (l *Log) createNext() (*file, error) {
 	return l.create(l.highest)
 }
 
-// surplus takes the files that are free and not needed soon out of the ring. mu is held.
-func (l *Log) surplus() []*file {
-	n := 0
-	for n+2 < len(l.files) && l.files[n+1].last < l.unneeded {
+// removable returns how many of the oldest files can go if the records before first are not needed. One stays for the next change
+// of files, because to overwrite a file is faster than to extend one. mu is held.
+func (l *Log) removable(first uint64) (n int) {
+	for n+1 < len(l.files) && l.files[n].last < first {
 		n++
+	}
+	if n > 0 && !l.oversized(l.files[n-1]) {
+		n--
+	}
+	return n
+}
+
+// surplus takes the files that can be removed out of the ring. mu is held.
+func (l *Log) surplus() []*file {
+	n := l.removable(l.unneeded)
+	if n == 0 {
+		return nil
 	}
 	surplus := slices.Clone(l.files[:n])
 	if !l.retire(n) {

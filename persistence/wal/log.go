@@ -55,6 +55,7 @@ type Log struct {
 	first    uint64        // 2. after is on disk: new records say that only those from first on are needed
 	unneeded uint64        // 3. a record that says so is on disk: a file with older records only may be removed
 	after    uint64
+	said     struct{ number, first uint64 } // the first record that has carried the present or an earlier value of first
 
 	// mu guards the fields below, and those of a release. It is held during a write, and during the syncs before a change of
 	// files.
@@ -109,6 +110,9 @@ func (l *Log) Append(records ...Record) (number uint64, err error) {
 	if err := l.write(f, large); err != nil {
 		return 0, l.fail(err)
 	}
+	if l.first > l.said.first && l.said.first <= l.unneeded {
+		l.said.number, l.said.first = l.number, l.first
+	}
 	return l.number, nil
 }
 
@@ -148,9 +152,11 @@ func (l *Log) fail(err error) error {
 	return l.err
 }
 
-// Fits reports whether a record with n bytes of data can be appended by one write, which changes no file's size.
+// Fits reports whether a record with n bytes of data can be appended by one write, which changes no file's size. It never waits.
 func (l *Log) Fits(n int) bool {
-	l.mu.Lock()
+	if !l.mu.TryLock() { // its holder may be waiting for the disk
+		return false
+	}
 	defer l.mu.Unlock()
 	f := l.active()
 	return f.end+Size(n) <= min(f.size, l.o.FileSize)
@@ -162,7 +168,7 @@ func (l *Log) room(n int64) (*file, error) {
 		return nil, l.err
 	}
 	f := l.active()
-	if f.end > 0 && f.end+n > l.o.FileSize {
+	if f.end > 0 && (f.end+n > l.o.FileSize || l.oversized(f)) {
 		var err error
 		if f, err = l.next(); err != nil {
 			return nil, err
@@ -208,7 +214,7 @@ func (l *Log) isSynced(number uint64) {
 	}
 }
 
-// Release says that the records before first are not needed any more. That counts when all that was appended before
+// Release says that the records before first are not needed any more, and removes surplus files. That counts when all that was appended before
 // Release is on disk. So a record that takes the place of released ones cannot be lost before them.
 func (l *Log) Release(first uint64) error {
 	l.mu.Lock()
@@ -232,6 +238,27 @@ func (l *Log) settle() {
 	if l.synced.Load() >= l.after {
 		l.first = l.released.Load()
 	}
+	if l.synced.Load() >= l.said.number {
+		l.unneeded = max(l.unneeded, l.said.first)
+	}
+}
+
+// Wasteful reports whether the log keeps files only because no record on disk says that they were released. Another record, a Sync
+// and a Release then remove them.
+func (l *Log) Wasteful() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.removable(l.released.Load()) > l.removable(l.unneeded) || l.oversized(l.active())
+}
+
+// Closed returns the newest record outside the file that is written to, or 0.
+func (l *Log) Closed() (number uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, f := range l.files[:len(l.files)-1] {
+		number = max(number, f.last)
+	}
+	return number
 }
 
 // Newest returns the number of the newest record.

@@ -1,0 +1,186 @@
+package replica
+
+// Disk space in a Raft group. The leader takes data only while it and a majority have room for it, so that a majority always keeps
+// the reserve from which deletions commit.
+
+import (
+	"math"
+	"slices"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/evald/evald/persistence"
+)
+
+// space is what the core knows of the disks. A follower reports its own in heartbeat responses, in fields that the Raft library
+// neither sets nor reads: Reject is low, and LogTerm is growth plus 1. Releases up to 0.3.0 leave LogTerm 0.
+type space struct {
+	low              bool  // this node would refuse writes as the leader
+	growth, removals int64 // see persistence.Tables.Room
+	throttled        bool  // this node's tables take rows slowly, so that their compactions keep up
+	reports          map[uint64]spaceReport
+
+	unapplied []appended // in the order of the log
+	bytes     int64      // their sum
+}
+
+type spaceReport struct {
+	term   uint64
+	low    bool
+	growth int64
+}
+
+// appended is a run of entries in the log.
+type appended struct {
+	last  uint64
+	bytes int64
+}
+
+const (
+	unlimited = math.MaxInt64 - 1
+	// smallMessage is the size of entries that a follower takes until its disk is quite full. It covers a FLUSHALL.
+	smallMessage = 4 << 10
+	// throttledBytes is how far a leader's log may be ahead of its throttled tables.
+	throttledBytes = 1 << 20
+)
+
+func entryBytes(m *raftpb.Message) (n int64) {
+	for _, e := range m.GetEntries() {
+		n += int64(len(e.GetData()))
+	}
+	return n
+}
+
+// appending notes entries on their way to the log. They replace those with the same indexes.
+func (s *space) appending(m *raftpb.Message) {
+	entries := m.GetEntries()
+	for n := len(s.unapplied); n > 0 && s.unapplied[n-1].last >= entries[0].GetIndex(); n-- {
+		s.bytes, s.unapplied = s.bytes-s.unapplied[n-1].bytes, s.unapplied[:n-1]
+	}
+	run := appended{entries[len(entries)-1].GetIndex(), entryBytes(m)}
+	s.bytes, s.unapplied = s.bytes+run.bytes, append(s.unapplied, run)
+}
+
+// applied notes that the tables have the entries up to index.
+func (s *space) applied(index uint64) {
+	n := 0
+	for ; n < len(s.unapplied) && s.unapplied[n].last <= index; n++ {
+		s.bytes -= s.unapplied[n].bytes
+	}
+	s.unapplied = slices.Delete(s.unapplied, 0, n)
+}
+
+// unapplied returns how many bytes of rows this node has taken, and not given to its tables.
+func (c *core) unapplied() int64 {
+	n := c.space.bytes + int64(len(c.large.data)-c.large.at)
+	if !c.lead.writing { // else the server is adding to it, without the lock
+		n += int64(len(c.lead.batch.data))
+	}
+	return n
+}
+
+// holdsBack reports whether the leader must wait with its next entry. That passes the pace of its tables on to the writers.
+func (s *space) holdsBack() bool { return s.throttled && s.bytes > throttledBytes }
+
+// takes reports whether a follower has room for the entries of a message.
+func (c *core) takes(m *raftpb.Message) bool {
+	return len(m.GetEntries()) == 0 || !c.full && entryBytes(m) <= max(c.space.removals, smallMessage)
+}
+
+func (s *space) report(m *raftpb.Message) {
+	if m.LogTerm = new(uint64(s.growth) + 1); s.low {
+		m.Reject = new(true)
+	}
+}
+
+func (s *space) hear(m *raftpb.Message) {
+	r := spaceReport{term: m.GetTerm(), low: m.GetReject(), growth: unlimited}
+	if r.low {
+		r.growth = 0
+	} else if n := m.GetLogTerm(); n != 0 {
+		r.growth = int64(min(n-1, unlimited))
+	}
+	s.reports[m.GetFrom()] = r
+}
+
+// majorityGrowth returns for how many bytes of new data enough followers have room to make a majority with the leader. It is
+// unlimited if too few are alive, because the disks are then not what keeps the group from writing.
+func (c *core) majorityGrowth() int64 {
+	var rooms []int64
+	for _, id := range c.members.Voters {
+		if r := c.space.reports[id]; id != c.id && r.term == c.term && c.silence(id) < aliveTime {
+			rooms = append(rooms, r.growth)
+		}
+	}
+	needed := len(c.members.Voters) / 2
+	if !c.leads() || needed == 0 || len(rooms) < needed {
+		return unlimited
+	}
+	slices.Sort(rooms)
+	return rooms[len(rooms)-needed]
+}
+
+// watchSpace transfers leadership if this node refuses writes and a follower could take them. If all nodes are low on
+// space, the leader stays, and serves reads and deletions.
+func (c *core) watchSpace() {
+	if !c.space.low || c.moving.to != 0 || c.ticks%electionTicks != 0 {
+		return
+	}
+	to := c.bestVoter(func(p progress) bool {
+		r := c.space.reports[p.id]
+		return r.term == c.term && !r.low && p.match >= c.marks[1]
+	})
+	if to != 0 {
+		c.say("transferring leadership to %s: this node is low on disk space", c.name(to))
+		c.transfer(to, func(error) {})
+	}
+}
+
+// setFull says whether the disk has no room for the log. A follower takes no more entries then: otherwise a write would wait for
+// space, and the node could not store its vote. A leader's server refuses writes long before.
+func (c *core) setFull(full bool) {
+	if full == c.full {
+		return
+	}
+	if c.full = full; full {
+		c.say("the disk is full: replication to this node pauses until space is freed")
+	} else {
+		c.say("disk space recovered")
+	}
+}
+
+// measuredTables are Tables that know how much their disk can take.
+type measuredTables interface {
+	Room() (growth, removals int64)
+	SetUnapplied(bytes int64)
+	Throttles() bool
+	Quit()
+}
+
+// exchangeSpace tells the tables what is on its way to them, and the core what they have room for. n.mu is held.
+func (n *Node) exchangeSpace() {
+	if t := n.measured; t != nil {
+		t.SetUnapplied(n.core.unapplied())
+		n.core.space.growth, n.core.space.removals = t.Room()
+		n.core.space.throttled = t.Throttles()
+	}
+}
+
+// Room returns how many bytes of rows the group takes now. Any goroutine may call it.
+func (s *Store) Room() (growth, removals int64) {
+	growth, removals = unlimited, unlimited
+	if s.n.measured != nil {
+		growth, removals = s.n.measured.Room()
+	} else if s.n.tables.WriteError() != nil {
+		return 0, 0
+	}
+	return min(growth, s.n.majorityGrowth.Load()), removals
+}
+
+// WriteError returns the error with which writes are refused while this node's disk, or that of too many followers, is nearly full.
+func (s *Store) WriteError() error {
+	if growth, _ := s.Room(); growth == 0 {
+		return persistence.LowDisk{}
+	}
+	return nil
+}
