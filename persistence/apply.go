@@ -51,8 +51,9 @@ func (a *applier) reset() {
 	a.active, a.spare = &writeBuffer{pool: &a.pool}, &writeBuffer{pool: &a.pool}
 }
 
-// gather adds the rows of a commit to the write buffer. It blocks while Pebble is too far behind. The term is 0 in a single
-// server. logged is the commit's size in the WAL. If the batch has largeBatch bytes, the caller must not change it again.
+// gather adds the rows of a commit to the write buffer. It is slowed down while compactions are behind, and blocks while flushes are.
+// The term is 0 in a single server. logged is the commit's size in the WAL. If the batch has largeBatch bytes, the caller must not
+// change it again.
 func (t *Tables) gather(batch []byte, logged int, number, term uint64) {
 	t.throttle(len(batch))
 	a := &t.applier
@@ -139,7 +140,7 @@ func (t *Tables) awaitFlush(number uint64, patient bool) error {
 	return nil
 }
 
-// applySoon makes the applier begin at once. On a full disk the buffered rows may be the deletions that free space.
+// applySoon starts a flush without waiting for it.
 func (t *Tables) applySoon() {
 	a := &t.applier
 	a.mu.Lock()

@@ -12,30 +12,30 @@ import (
 	"github.com/evald/evald/engine"
 )
 
-// The way of a turn's rows through the store:
+// The commit path:
 //
 //	             Commit            committer                             applier
-//	Batch: rows --------> batch ----------------> log --> write buffer ---------> Pebble
+//	Batch: rows --------> batch ----------------> WAL --> write buffer ---------> Pebble
 //	                                               |
 //	                                               +--> Durable, Notify: the turn may be acknowledged
 //
-// The committer is a goroutine. It writes to the log whatever turns have gathered since its last commit, and syncs
-// the log if the policy asks for that: this is the group commit. The loop goes on meanwhile.
+// The committer is a goroutine. It appends all turns that were submitted since its last commit as one WAL record, and syncs it if the
+// policy says so. This is the group commit. The event loop continues meanwhile.
 //
-// CommitInline lets the loop do the committer's work for one turn. That saves waking the committer, which takes
-// longer than a write to the log and about as long as a sync of a fast disk.
+// CommitInline lets the loop do the committer's work for one turn. That saves waking the committer, which takes longer than a write
+// to the WAL, and about as long as a sync of a fast disk.
 //
-// There are two batches. One grows, the other is the spare. Whoever commits takes the growing batch and leaves the
-// spare in its place. So there is no spare while a commit is under way, and nobody can begin another.
+// There are two batches. The loop adds rows to one, and the other is the spare. A commit takes the growing batch and leaves the
+// spare in its place. While a commit is in flight there is thus no spare, which keeps a second one from beginning.
 
 // queue is what the loop and the committer share.
 type queue struct {
 	mu       sync.Mutex
 	work     sync.Cond // wakes the committer
 	room     sync.Cond // wakes a loop that waits in Batch
-	advanced sync.Cond // wakes whoever waits in Sync
+	advanced sync.Cond // wakes the callers of Sync
 	growing  *pebble.Batch
-	spare    *pebble.Batch // nil while a commit is under way
+	spare    *pebble.Batch // nil while a commit is in flight
 	encoding bool          // the loop writes to growing: it is between Batch and Commit
 	last     uint64        // newest turn handed over
 	closing  bool
@@ -71,8 +71,8 @@ func (s *Store) start() {
 	s.run.Go(s.commits)
 }
 
-// Notify names the function that the committer calls whenever Durable has advanced. It is called before the first
-// Commit. Whoever commits inline is not notified of that.
+// Notify sets the function that the committer calls whenever Durable has advanced. It must precede the first Commit. An inline commit
+// does not call the function.
 func (s *Store) Notify(f func()) { s.notify = f }
 
 // Durable returns the newest turn that may be acknowledged, 0 for none. Turns become durable in order.
@@ -135,7 +135,7 @@ func (s *Store) Commit(seq uint64) {
 	s.work.Signal()
 }
 
-// handOver ends what Batch has begun. mu is held.
+// handOver submits the rows written since Batch. mu is held.
 func (s *Store) handOver(seq uint64) {
 	if !s.encoding || seq <= s.last {
 		panic(fmt.Sprintf("persistence: Commit of turn %d after %d", seq, s.last))
@@ -187,7 +187,7 @@ func (s *Store) quick(maySync bool) bool {
 	return s.growing.Len() <= inlineBytes && s.wal.fits(s.growing.Len()) && !s.applier.full.Load() && !s.Throttles()
 }
 
-// takeBatch takes the rows of the turns up to seq, to commit them. No other commit begins before giveBack. mu is held.
+// takeBatch takes the rows of the turns up to seq for a commit. No other commit begins before giveBack. mu is held.
 func (s *Store) takeBatch() (b *pebble.Batch, seq uint64) {
 	b = s.growing
 	s.growing, s.spare, s.committing = s.spare, nil, b.Len()
@@ -272,8 +272,8 @@ func (s *Store) next() (b *pebble.Batch, seq uint64, ok bool) {
 	return nil, 0, false
 }
 
-// commit makes the turns up to seq durable, whose rows are in b, and returns the number that the log gave to the
-// commit. Turns without rows do not need the log: they are durable when the turns before them are. Their number is 0.
+// commit appends b, the rows of the turns up to seq, to the WAL, and returns the number of its record. Turns without rows need no
+// record, and return 0: they are durable when the turns before them are.
 func (s *Store) commit(b *pebble.Batch, seq uint64) (number uint64) {
 	began := time.Now()
 	if !b.Empty() {
@@ -292,8 +292,7 @@ func (s *Store) commit(b *pebble.Batch, seq uint64) (number uint64) {
 	return number
 }
 
-// quit runs when the committer ends, so that nobody goes on waiting for it. Pebble reports a failed change of its log
-// files by a panic. That ends the process as every other error does.
+// quit runs when the committer ends, and wakes the goroutines that wait for it. A panic ends the process like any other error.
 func (s *Store) quit() {
 	if p := recover(); p != nil {
 		defer func() { s.room.Broadcast(); s.advanced.Broadcast() }()
@@ -303,7 +302,7 @@ func (s *Store) quit() {
 	s.advanced.Broadcast()
 }
 
-// wake wakes whoever waits for the committer. They must see that the store has failed.
+// wake wakes the goroutines that wait for the committer, so that they notice a failure or a full disk.
 func (s *Store) wake() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -312,7 +311,7 @@ func (s *Store) wake() {
 	s.advanced.Broadcast()
 }
 
-// Sync returns when every turn handed over is on disk, whatever the policy is.
+// Sync returns when every submitted turn is on disk, whatever the policy is. It fails instead of waiting for disk space.
 func (s *Store) Sync() error {
 	s.mu.Lock()
 	for target := s.last; s.durable.Load() < target; {
@@ -351,8 +350,9 @@ func (s *Store) tick(n int) {
 	s.must("release the WAL", s.wal.Release(0))
 }
 
-// seal ends a log that rests with a commit without rows. A record says up to which one before it all are on disk. So damage to
-// the newest commit does not look like the end that a crash leaves, after which a start would go on without that commit.
+// seal appends an empty commit to an idle WAL. Each record says up to which earlier one the WAL was synced, so corruption of the last
+// real commit is then not mistaken for a torn write, which a start would drop silently. The record also lets released files be
+// removed.
 func (s *Store) seal() {
 	w := &s.wal
 	newest := w.Newest()
@@ -376,7 +376,7 @@ func (s *Store) seal() {
 	s.giveBack(s.newBatch(), w.sealed)
 }
 
-// finish commits and syncs the turns that are left, gives their rows to Pebble, and ends the store's goroutines.
+// finish commits and syncs the remaining turns, flushes them, and ends the store's goroutines.
 func (s *Store) finish() {
 	s.mu.Lock()
 	s.closing = true

@@ -11,14 +11,15 @@ import (
 // The pace of compactions. None runs before the store is loaded, because the load needs the CPU. Afterwards a compaction sleeps
 // most of the time, in short pauses, so that the event loop finds a free CPU. It sleeps less the further compactions are behind.
 
-// compactions is Pebble's scheduler. Pebble calls it with its own lock held, but for Unregister and Done; it calls Pebble without mu.
+// compactions implements pebble.CompactionScheduler. Pebble calls it with its own lock held, except for Unregister and Done, so it
+// must call Pebble without holding mu.
 type compactions struct {
 	mu      sync.Mutex
 	db      pebble.DBForCompaction
 	running int
-	resting bool // a load is to come, or under way
+	resting bool // the store is not loaded yet
 	ended   bool
-	turn    sync.Mutex // held while Pebble is offered to compact
+	turn    sync.Mutex // held by offer
 
 	flushed atomic.Int64 // write buffers that were written to tables
 	began   atomic.Int64 // the value of flushed when the newest compaction began
@@ -29,12 +30,12 @@ type compactions struct {
 }
 
 const (
-	compactionStep  = time.Millisecond // of work, after which it rests
-	compactionRests = 3                // times as long
+	compactionStep  = time.Millisecond // of work between two pauses
+	compactionRests = 3                // a pause is at most so many times as long as the work
 	longestRest     = 20 * time.Millisecond
 )
 
-// compaction is one that is under way.
+// compaction is the handle of a running compaction.
 type compaction struct {
 	*compactions
 	rested time.Time // until when
@@ -100,7 +101,7 @@ func (c *compactions) Done() {
 // UpdateGetAllowedWithoutPermission is called when more compactions may be allowed than before.
 func (c *compactions) UpdateGetAllowedWithoutPermission() { go c.offer() }
 
-// offer has Pebble begin the compactions that wait.
+// offer lets Pebble start the compactions that wait.
 func (c *compactions) offer() {
 	c.turn.Lock()
 	defer c.turn.Unlock()
@@ -118,7 +119,7 @@ func (c *compactions) isResting() bool {
 	return c.resting
 }
 
-// wake ends the rest.
+// wake allows compactions, once the store is loaded.
 func (c *compactions) wake() {
 	c.mu.Lock()
 	was := c.resting
@@ -129,7 +130,7 @@ func (c *compactions) wake() {
 	}
 }
 
-// CumulativeStats is called again and again by the goroutine that compacts.
+// CumulativeStats is called periodically by the goroutine that compacts, which makes it the place to sleep.
 func (c *compaction) CumulativeStats(stats pebble.CompactionGrantHandleStats) {
 	c.written.Store(int64(stats.CumWriteBytes))
 	worked := time.Since(c.rested)
@@ -145,6 +146,6 @@ func (c *compaction) CumulativeStats(stats pebble.CompactionGrantHandleStats) {
 	c.rested = time.Now()
 }
 
-// Started and MeasureCPU tell what nobody here asks.
+// Started and MeasureCPU report what the store does not use.
 func (c *compaction) Started()                                  {}
 func (c *compaction) MeasureCPU(pebble.CompactionGoroutineKind) {}

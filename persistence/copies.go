@@ -9,18 +9,19 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/files"
 	"github.com/evald/evald/persistence/wal"
 )
 
-// Copies of the store. A copy is a data directory of its own. It is made beside the loop and the committer, of hard links
-// where the file system has them. Only the applier waits while files are linked.
+// Checkpoints. A checkpoint is a complete data directory, made of hard links where the file system allows it. Commits continue while
+// it is made; only flushes wait.
 
 const partSuffix = ".part" // of a copy that is being made
 
-// SaveCopy makes a copy in dir with every turn handed over so far. See Tables.SaveCopy.
+// SaveCopy is Tables.SaveCopy with every submitted turn.
 func (s *Store) SaveCopy(dir string, keep int) error {
 	if err := s.settle(); err != nil {
 		return err
@@ -28,15 +29,47 @@ func (s *Store) SaveCopy(dir string, keep int) error {
 	return s.Tables.SaveCopy(dir, keep)
 }
 
-// Checkpoint makes dir a copy of the store, with every turn handed over so far. See Tables.Checkpoint.
+// Checkpoint is Tables.Checkpoint with every submitted turn, unless CheckBackup refuses.
 func (s *Store) Checkpoint(dir string) error {
 	if err := s.settle(); err != nil {
 		return fmt.Errorf("checkpoint: %w", err)
 	}
+	if err := s.CheckBackup(dir); err != nil {
+		return err
+	}
 	return s.Tables.Checkpoint(dir)
 }
 
-// settle returns when Pebble has every turn handed over so far.
+// CheckBackup refuses a checkpoint in dir that could keep the store's disk full. Its hard links would keep today's tables there when
+// their data is deleted, and deleting the data must always be enough for writes to resume.
+func (t *Tables) CheckBackup(dir string) error {
+	if err := t.roomForBackup(); err != nil && t.device(dir) == t.device(t.dir) {
+		return fmt.Errorf("%w; write it to another file system", err)
+	}
+	return nil
+}
+
+func (t *Tables) roomForBackup() error {
+	if free, needed := t.measureDisk().free, t.resumeAt()+2*t.opts.LogBytes; free < needed {
+		return fmt.Errorf("the disk is nearly full: %d MB are free, and a checkpoint needs %d MB", free>>20, needed>>20+1)
+	}
+	return nil
+}
+
+// device identifies the file system of a path, or of its nearest ancestor that exists.
+func (t *Tables) device(path string) vfs.DeviceID {
+	for {
+		if info, err := t.fs.Stat(path); err == nil {
+			return info.DeviceID()
+		}
+		if path == t.fs.PathDir(path) {
+			return vfs.DeviceID{}
+		}
+		path = t.fs.PathDir(path)
+	}
+}
+
+// settle returns when every submitted turn has been flushed.
 func (s *Store) settle() error {
 	if err := s.Sync(); err != nil {
 		return err
@@ -44,16 +77,15 @@ func (s *Store) settle() error {
 	return s.applyThrough(s.wal.Newest())
 }
 
-// SaveCopy makes a copy in dir, under the time as its name, and then removes the oldest copies there until keep are left.
-// A keep of 0 removes none. The copy gets its name when it is whole and on disk. If SaveCopy fails, it leaves nothing.
-// Any goroutine may call it, but only one at a time.
+// SaveCopy makes a checkpoint in dir, named by the time, and then removes the oldest ones there until keep are left; 0 keeps all. The
+// checkpoint gets its name once it is complete and synced, and a failure leaves nothing behind. Any goroutine may call it, but only
+// one at a time.
 func (t *Tables) SaveCopy(dir string, keep int) error {
 	if t.disk.refuse.Load() {
 		return errors.New("the disk is nearly full")
 	}
-	// A checkpoint keeps today's tables on the disk when their data is deleted. Writes must be able to resume even then.
-	if free, needed := t.measureDisk().free, t.resumeAt()+2*t.opts.LogBytes; free < needed {
-		return fmt.Errorf("the disk is nearly full: %d MB are free, and a checkpoint needs %d MB", free>>20, needed>>20+1)
+	if err := t.roomForBackup(); err != nil {
+		return err
 	}
 	if err := t.fs.MkdirAll(dir, 0o755); err != nil {
 		return err
@@ -113,8 +145,8 @@ func (t *Tables) pruneCopies(dir string, keep int) error {
 	return nil
 }
 
-// Checkpoint makes dir a copy of the tables, with every entry applied so far. The copy is the store of a single server: it
-// has a log. A copy that fails does no harm to the tables. Any goroutine may call it.
+// Checkpoint makes dir a checkpoint with every entry applied so far. It is the store of a single server, so it has a WAL. A failure
+// does not affect the tables. Any goroutine may call it.
 func (t *Tables) Checkpoint(dir string) error {
 	to := t.fs.PathJoin(dir, "store")
 	if _, err := t.fs.Stat(to); err == nil {
@@ -148,8 +180,8 @@ func (t *Tables) copyTo(to string, newest uint64) (err error) {
 	return t.writeLog(to, newest)
 }
 
-// writeLog makes the copy's log. Without one the copy would count as incomplete. The log has an empty commit, which says
-// that those before it are in the tables. So a copy whose manifest has lost some of them is refused.
+// writeLog creates the checkpoint's WAL, without which it would count as incomplete. Its only record is an empty commit whose number
+// says how many commits the tables must have, so a manifest that has lost some is detected.
 func (t *Tables) writeLog(to string, newest uint64) error {
 	empty := t.db.NewBatch()
 	defer empty.Close()

@@ -11,10 +11,10 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// A file system that ends the process at the first failed write or sync of what must not fail: the log, the manifest, the markers and
-// the directory. Pebble answers such failures in several ways, panics with its locks in disorder among them; this comes before.
+// File systems that decide what a failed write means. failStop ends the process at the first failed write or sync of the WAL, the
+// manifest, its markers or their directory. It does so before Pebble sees the error, because Pebble may then panic with locks held.
 
-// retryPause slows Pebble down, which tries again at once and without end to write a table to a full disk.
+// retryPause is the time between two attempts to write to a full disk. Pebble would repeat a failed flush of its memtable at once.
 const retryPause = 50 * time.Millisecond
 
 type failStop struct {
@@ -22,10 +22,11 @@ type failStop struct {
 	t *Tables
 }
 
-// vital are the files without which acknowledged rows are lost. A failed table is not among them: its rows are still in the log.
+// vital matches the files without which acknowledged rows are lost. A new table is not among them: its rows are still in the WAL or in
+// older tables.
 var vital = regexp.MustCompile(`(^|[/\\])(wal\.\d+|MANIFEST-\d+|marker\..*)$`)
 
-// check ends the process if err is the failure of an operation on a vital file. A full disk under a table is Pebble's to retry.
+// check ends the process if an operation on a vital file has failed. Other errors are left to the caller.
 func (f failStop) check(op, path string, err error) error {
 	if err == nil || !f.t.opened.Load() || errors.Is(err, os.ErrNotExist) {
 		return err

@@ -16,11 +16,11 @@ import (
 	"github.com/evald/evald/engine"
 )
 
-// Recovery: the store's rows into an empty keyspace. Goroutines read and decode ranges of them side by side; the caller's puts the keys
-// into the keyspace and goes on answering.
+// Loading the rows into an empty keyspace. Several goroutines read and decode ranges of rows. The caller's goroutine adds the keys to
+// the keyspace, and answers clients in between.
 
-// Load fills ks, which is empty, with everything in the store. It calls progress for every block of rows, and now and then while a big
-// collection is put together, with the rows done so far and an estimate of all; an error of progress ends the load and is returned.
+// Load fills the empty ks with all rows. It calls progress after each block of rows, and periodically while a large collection is
+// assembled, with the rows done and an estimate of the total. An error from progress ends the load and is returned.
 func (s *Store) Load(ks *engine.Keyspace, progress func(done, total int) error) error {
 	defer s.unflushed.drop()
 	newest, _ := s.Applied()
@@ -115,7 +115,7 @@ func (t *Tables) damaged(err error) error {
 	return fmt.Errorf("the store in %s is corrupt: %w", t.opts.Dir, err)
 }
 
-// A table is where a part of the rows lies, and how much of them.
+// A table is the first key and the size of one of Pebble's tables.
 type table struct {
 	first []byte
 	size  uint64
@@ -221,11 +221,11 @@ func (l *load) eachRow(r engine.Section, f func(key, value []byte) error) error 
 	return nil
 }
 
-// crew is the goroutines that load a parallel section.
+// crew is the group of goroutines that decode a parallel section.
 type crew struct {
 	load   *load
 	ranges []engine.Section
-	next   atomic.Int64       // range that nobody has begun
+	next   atomic.Int64       // index of the next range
 	full   chan *engine.Batch // what was decoded
 	free   chan *engine.Batch
 	quit   chan struct{}
@@ -236,7 +236,8 @@ type crew struct {
 
 var errQuit = errors.New("the load has ended")
 
-// parallel loads ranges side by side. When it returns, every goroutine has ended: their iterators must be closed before the store.
+// parallel loads ranges concurrently. It returns only when every goroutine has ended, because their iterators must be closed before
+// the store.
 func (l *load) parallel(ranges []engine.Section) error {
 	workers := min(runtime.GOMAXPROCS(0), len(ranges))
 	if _, ok := l.rows.(*pebble.Batch); ok { // it is for one goroutine
@@ -327,7 +328,7 @@ func (c *crew) decode(d *engine.Decoder, r engine.Section) error {
 	return c.handOver(d)
 }
 
-// handOver gives away what d has decoded.
+// handOver passes what d has decoded to the goroutine that owns the keyspace.
 func (c *crew) handOver(d *engine.Decoder) error {
 	select {
 	case b := <-c.free:

@@ -18,7 +18,7 @@ func (l logger) Infof(string, ...any)              {}
 func (l logger) Errorf(format string, args ...any) { l.t.opts.Log.Warn(fmt.Sprintf(format, args...)) }
 func (l logger) Fatalf(format string, args ...any) { l.t.fail(fmt.Sprintf(format, args...)) }
 
-// fail ends the process. No turn is acknowledged after it was called, from whatever goroutine.
+// fail ends the process. From the moment that any goroutine calls it, no turn is acknowledged.
 func (t *Tables) fail(text string) {
 	t.failed.Store(true)
 	t.failing()
@@ -49,8 +49,8 @@ func (t *Tables) listener() *pebble.EventListener {
 	}
 }
 
-// backgroundError judges a failed flush or compaction. Pebble tries again at once and without end: that is right for a full disk,
-// which is refused to writers meanwhile, and for nothing else.
+// backgroundError handles a failed compaction, or flush of Pebble's memtable. After ENOSPC the work is repeated later. Any other error
+// ends the process.
 func (t *Tables) backgroundError(err error) {
 	if errors.Is(err, syscall.ENOSPC) {
 		t.diskFull()

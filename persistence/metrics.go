@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Figures of the store for INFO and for alarms. Counters are kept by whoever runs; Metrics may be called from any goroutine.
+// Metrics for INFO and alerts. Any goroutine may update the counters, and call Metrics.
 
 type counters struct {
 	turns, commits, bytes atomic.Int64
@@ -70,7 +70,7 @@ type Metrics struct {
 	LogBytes             int64 // of commits in the log's files
 }
 
-// Metrics returns the figures of now.
+// Metrics returns the current metrics. It never waits for the disk.
 func (s *Store) Metrics() Metrics {
 	c, m := &s.counters, s.Tables.Metrics()
 	m.Policy, m.LogBytes = Policy(s.policy.Load()), s.wal.Bytes()
@@ -107,10 +107,10 @@ func (t *Tables) Metrics() Metrics {
 // SlowestCommit returns how long the longest commit since its last call has taken.
 func (s *Store) SlowestCommit() time.Duration { return time.Duration(s.counters.slowest.Swap(0)) }
 
-// AppendInfo appends the figures as lines of INFO persistence.
+// AppendInfo appends the metrics as lines of INFO persistence.
 func (s *Store) AppendInfo(dst []byte) []byte { return s.Metrics().AppendInfo(dst) }
 
-// AppendInfo appends the figures as lines of INFO persistence.
+// AppendInfo appends the metrics as lines of INFO persistence.
 func (m Metrics) AppendInfo(dst []byte) []byte {
 	line := func(name string, v int64) {
 		dst = append(append(dst, "store_"...), name...)

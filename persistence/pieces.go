@@ -9,8 +9,8 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// Large values lie in pieces. Pebble keeps a row in one block, and whoever merges tables holds a block of each in memory, and builds
-// the next one. So the row of a large value has a reference in its place, and the pieces are rows of their own, behind all others:
+// Large values are stored in pieces. Pebble keeps a row in one block, and a compaction holds a block of every input table in memory,
+// so large rows would make it take gigabytes. The row of a large value holds a reference instead, and the pieces are rows after all others:
 //
 //	'~' number u64             the key of the row
 //	'~' number u64, piece u32  a part of the value
@@ -25,7 +25,7 @@ const pieceRow = '~'
 // markRow has the mark of the store. Pebble has it before the first piece.
 var markRow = []byte("!mark")
 
-// pieces are the values that lie in pieces. After the start only the applier uses more than the mark.
+// pieces tracks the values that are stored in pieces. After the start, other goroutines than the applier use only mark.
 type pieces struct {
 	mark []byte
 	of   map[string]uint64 // number by the key of the row
@@ -73,7 +73,7 @@ func (t *Tables) openPieces() error {
 	return nil
 }
 
-// findPieces looks whether the row with a key refers to the last pieces.
+// findPieces records the pieces with the number last if the row with this key refers to them, and otherwise deletes them.
 func (t *Tables) findPieces(key []byte) error {
 	p := &t.pieces
 	value, closer, err := t.db.Get(key)

@@ -12,9 +12,9 @@ import (
 	"github.com/evald/evald/persistence/wal"
 )
 
-// Recovery of the log: the commits that it has and Pebble has not.
+// Replaying the WAL at a start.
 
-// logContents is what the log has for Pebble.
+// logContents describes the commits that the WAL has and the tables lack.
 type logContents struct {
 	log     *wal.Log     // nil if there is none, or none of today's form
 	commits []wal.Record // of a log of the old form that Pebble lacks, in order
@@ -85,7 +85,7 @@ func (s *Store) damagedLog(damage wal.Damage) error {
 		s.dir, damage)
 }
 
-// recoverLog gives Pebble, at start, the commits that only the log has, and opens the log for writing.
+// recoverLog replays the commits that only the WAL has, and opens it for writing.
 func (s *Store) recoverLog(found logContents) error {
 	if s.version == 3 {
 		if err := s.setVersion(); err != nil {
@@ -236,7 +236,7 @@ func (t *Tables) readNumber(from pebble.Reader, row []byte) (uint64, error) {
 	return binary.BigEndian.Uint64(v), nil
 }
 
-// newSalt is what a store's log is told from others' by.
+// newSalt returns a random value. It seeds the WAL's checksums, which ties the WAL to its store.
 func newSalt() []byte {
 	salt := make([]byte, 8)
 	_, _ = rand.Read(salt) // never fails

@@ -1,12 +1,6 @@
-// Package persistence keeps the keyspace's rows in Pebble: the present state, one row per key or element, no command log.
-//
-// A Store takes the rows of one turn at a time from the command loop. It makes them durable on a goroutine of its own while
-// the loop goes on. The turns that gather meanwhile are the next group commit. At a start, Load returns every row.
-// commit.go describes the way of a turn.
-//
-// An error of the log, a sync, the manifest or a checksum ends the process. So nothing is acknowledged that may be lost.
-// Only a full disk is not left to that: the store notices it before (disk.go).
 package persistence
+
+// Opening and closing a store, and the version of its format.
 
 import (
 	"encoding/binary"
@@ -34,10 +28,10 @@ type Options struct {
 
 	Memory        int64         // bytes that the buffers may take together; default DefaultMemory
 	MemTableSize  int64         // largest size of the write buffer; default 64 MiB, less on a small disk
-	LogBytes      int64         // size at which the log goes on in its other file; default 64 MiB, less on a small disk
+	LogBytes      int64         // size of a WAL file; default 64 MiB, less on a small disk
 	QueueBytes    int           // rows that may wait for a commit before Batch blocks; default 16 MiB
-	LowDiskBytes  int64         // free space below which writes are to be refused; default: four log files, or 5% of the disk up to 1 GiB
-	BallastBytes  int64         // size of the file that is given up when the disk is full; default one log file, negative: none
+	LowDiskBytes  int64         // least reserve of free space; default: four WAL files, or 5% of the disk up to 1 GiB
+	BallastBytes  int64         // size of the file that is removed when the disk is full; default one WAL file, negative: none
 	SyncEvery     time.Duration // period of everysec's sync and of the disk check; default 1 s, negative: only when a test asks
 	ReadOnly      bool          // for Check: nothing is written
 	LargeBytes    int           // size of the values that are stored in pieces; default 256 KiB
@@ -89,10 +83,9 @@ func (o *Options) ensureDefaults() {
 	}
 }
 
-// Version of the rows and of the log. A store with a higher one was written by a newer program. Up to version 2 the log had
-// another form: see oldlog.go. Up to version 3 there were no pieces: see pieces.go.
-// Up to version 4 long strings had no pages: see engine/longstring.go.
-// docs/upgrade.md lists what later versions added.
+// rowVersion is the store format. A store with a higher one was written by a newer program. Formats 1 and 2 had another WAL
+// (oldlog.go), 4 added large values in pieces (pieces.go), and 5 pages of long strings (engine/longstring.go). Package storeformat and
+// docs/upgrade.md describe the later ones.
 const rowVersion = storeformat.Current
 
 // replicaVersion is the version to which opening raises the tables of a replica, whose snapshots older members must be
@@ -104,7 +97,7 @@ var (
 	formatRow = []byte("!format") // version u8
 	commitRow = []byte("!commit") // number of the newest commit among the rows, u64; in a replica: index of its newest entry
 	termRow   = []byte("!term")   // term of that entry, u64; in a replica only
-	saltRow   = []byte("!wal")    // what the checksums of the log are seeded with, u64
+	saltRow   = []byte("!wal")    // seeds the checksums of the WAL, u64
 )
 
 // Store is an open store.
@@ -178,7 +171,8 @@ func (s *Store) open() error {
 	return s.setVersion()
 }
 
-// lockDir makes the store's directory, or looks whether it is one, and locks it. exists tells whether there is a store.
+// lockDir creates the store's directory if needed, checks that it holds nothing else, and locks it. exists reports whether it has a
+// store.
 func (s *Store) lockDir() (exists bool, err error) {
 	if s.opts.ReadOnly {
 		if _, err := s.fs.Stat(s.dir); err != nil {
@@ -201,8 +195,8 @@ func (s *Store) lockDir() (exists bool, err error) {
 	return s.recognize()
 }
 
-// makeLock makes the lock file in dir, if there is none, for the owner of dir. When root checks a copy, the server's user must be able
-// to lock it later. A file that is there already is never given away: it may be a link to one of root's.
+// makeLock creates the lock file in dir, owned by the owner of dir: after root has checked a backup, the server's user must still be
+// able to lock it. An existing file keeps its owner, because it may be a link to one of root's files.
 func makeLock(dir string) {
 	f, err := os.OpenFile(filepath.Join(dir, "LOCK"), os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o666)
 	if err != nil {
@@ -215,8 +209,8 @@ func makeLock(dir string) {
 	}
 }
 
-// inspect reads, without changing anything, what tells a store that can be opened from one that must be refused, and returns what the log
-// has: an open for writing removes every file that a damaged manifest does not name.
+// inspect checks the store read-only, and returns what its WAL has. It must come first, because a writable Pebble deletes every table
+// that a corrupt manifest omits.
 func (s *Store) inspect() (found logContents, err error) {
 	if err := s.openPebble(true); err != nil {
 		return found, err
@@ -254,7 +248,7 @@ func (s *Store) checkFormat() error {
 	return nil
 }
 
-// finishNew makes the log of a new store, and then the row that tells that the store is whole.
+// finishNew creates the WAL of a new store, and then the version row, whose presence marks the store as complete.
 func (s *Store) finishNew() error {
 	it, err := s.db.NewIter(nil)
 	if err != nil {
@@ -297,7 +291,7 @@ func (s *Store) setVersion() error {
 	return nil
 }
 
-// Close makes every row that was handed over durable and closes the store. The loop must have stopped handing over.
+// Close makes all submitted rows durable and closes the store. The event loop must have stopped submitting.
 func (s *Store) Close() error {
 	if s.opened.Load() && !s.opts.ReadOnly {
 		s.Quit()

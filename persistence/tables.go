@@ -16,13 +16,13 @@ import (
 	"github.com/evald/evald/internal/base/files"
 )
 
-// Tables are the rows in Pebble, and the applier that gives Pebble new ones. A Store has a log above them. The replica of
-// a cluster has a log of another kind, so it opens the tables by themselves (OpenTables).
+// Tables are the rows in Pebble, with the write buffer and the goroutines that flush and compact them. A Store adds a WAL. A Raft node
+// has its Raft log instead, and uses OpenTables.
 type Tables struct {
 	opts        Options
 	dir         string
-	version     byte   // that the rows had when the store was opened; 0: the store is not finished
-	salt        uint64 // what the checksums of the log are seeded with
+	version     byte   // the store format at the opening; 0: its creation was not completed
+	salt        uint64 // seeds the checksums of the WAL
 	fs          vfs.FS // as given; Pebble writes through one that watches for a full disk
 	lock        *pebble.Lock
 	db          *pebble.DB
@@ -39,19 +39,19 @@ type Tables struct {
 	counters      counters
 	pebbleMetrics atomic.Pointer[pebble.Metrics] // of the last survey: DB.Metrics can wait for a sync of the manifest
 
-	opened   atomic.Bool // Open is through: from here on corruption is fatal
+	opened   atomic.Bool // Open has succeeded: from here on corruption is fatal
 	failed   atomic.Bool // Fatal was called: nothing is acknowledged any more
 	quitting atomic.Bool // Close was called: no write waits for disk space any more
-	failing  func()      // called then: whoever waits for the committer must see it
+	failing  func()      // wakes the goroutines that wait for the committer
 	stop     chan struct{}
 	done     sync.WaitGroup
 }
 
-// MembersRow is the row in which a replica keeps the members of its cluster. A store that is opened by itself forgets them.
+// MembersRow is the row in which a Raft node keeps the members of its cluster. Open, for a single server, deletes it.
 const MembersRow = "!members"
 
-// OpenTables opens the tables of a replica, in the subdirectory "store" of o.Dir. They may be new, or those of a single
-// server, or a copy. What such a store has in its log is taken into the tables, and the log is removed.
+// OpenTables opens the tables of a Raft node, in the subdirectory "store" of o.Dir. They may be new, a single server's, or a
+// checkpoint. The WAL of such a store is flushed and then removed.
 func OpenTables(o Options) (*Tables, error) {
 	s, err := open(o, true)
 	if err != nil {
@@ -86,7 +86,7 @@ func (t *Tables) Apply(index, term uint64, batch []byte) {
 	t.gather(batch, len(batch), index, term)
 }
 
-// Row returns a row of the store's own, as the newest entry in Pebble left it, nil if there is none.
+// Row returns a row as of the last flush, or nil if there is none.
 func (t *Tables) Row(key []byte) ([]byte, error) { return t.readRow(t.db, key) }
 
 func (t *Tables) readRow(from pebble.Reader, key []byte) ([]byte, error) {
@@ -188,8 +188,7 @@ func (t *Tables) openPebble(readOnly bool) error {
 	return nil
 }
 
-// openPebbleAs opens the database. Pebble panics when it cannot sync a directory or change log files; at start that is an error like
-// any other.
+// openPebbleAs opens the database. Pebble panics when it cannot sync a directory; during a start, that becomes an ordinary error.
 func (t *Tables) openPebbleAs(readOnly bool) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -274,10 +273,10 @@ func (t *Tables) lockError(err error) error {
 	return fmt.Errorf("cannot lock directory %s: %w", t.opts.Dir, err)
 }
 
-// newStoreFiles are what a crash during the making of a store may leave before the store counts as made.
+// newStoreFiles matches what a crash can leave while a store is being created, before it has a manifest.
 var newStoreFiles = regexp.MustCompile(`^(LOCK|ballast|marker\..*|MANIFEST-\d+|OPTIONS-\d+|temporary\..*|\d+\.dbtmp)$`)
 
-// recognize refuses a directory that holds something else than a store, before anything in it is touched, and tells whether there is one.
+// recognize reports whether the directory has a store. It refuses one that holds other files, before anything in it is changed.
 func (t *Tables) recognize() (exists bool, err error) {
 	desc, err := pebble.Peek(t.dir, t.fs)
 	if err != nil {
@@ -338,14 +337,15 @@ func (t *Tables) neededToOpen() int64 { return 2<<20 + t.applier.needed.Load() }
 // older release must be able to read them. TestPebbleFormat keeps a new version of Pebble from changing it.
 const pebbleFormat = pebble.FormatValueSeparation
 
-// comparer orders rows as bytes. Its name keeps other programs' databases and this one's apart before either is written to.
+// comparer orders rows bytewise. Pebble stores its name, so it refuses another program's database before writing to it, and vice
+// versa.
 var comparer = func() *pebble.Comparer {
 	c := *pebble.DefaultComparer
 	c.Name = "evald.rows"
 	return &c
 }()
 
-// MaxFiles returns how many files a store keeps open at most: a quarter of what the process may have open, and no more than 1000.
+// MaxFiles returns how many files a store keeps open at most: a quarter of the process's limit, and no more than 1000.
 func MaxFiles() int {
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
@@ -396,7 +396,7 @@ func (t *Tables) pebbleOptions(readOnly bool) *pebble.Options {
 func (t *Tables) close() error {
 	var errs []error
 	if t.db != nil {
-		// On a full disk Pebble fails to end the empty file of its own log, which nobody needs.
+		// On a full disk Pebble fails to end the empty file of its own log, which is unused.
 		if err := t.db.Close(); !errors.Is(err, syscall.ENOSPC) {
 			errs = append(errs, err)
 		}

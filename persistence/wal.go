@@ -11,21 +11,18 @@ import (
 	"github.com/evald/evald/persistence/wal"
 )
 
-// The write-ahead log of a single server (package wal). It keeps the rows of a commit until Pebble has written them to
-// tables. Pebble's own log is off.
+// The write-ahead log (WAL) of a single server; package wal has the files. It keeps the rows of a commit until they are flushed.
+// Pebble's own WAL is disabled. A row that changes again and again costs WAL space each time, but only one entry in the write buffer.
 //
-// Pebble gets the rows later (apply.go). A row that is written again and again costs some bytes of log each time, but
-// only one entry in the write buffer.
-//
-// Commits are numbered. Pebble keeps the number of the newest commit that it has, so a start replays only later ones.
+// Commits are numbered. Each flush stores the number of its newest commit, so a start replays only later ones.
 
 // slowSync is how long a sync or a write may take before the log says so.
 const slowSync = 5 * time.Second
 
-// storeLog is the log, and what the store knows of its disk.
+// storeLog is the WAL, with the timing of its writes and syncs.
 type storeLog struct {
 	*wal.Log
-	syncs     atomic.Int32               // under way
+	syncs     atomic.Int32               // in flight
 	took      atomic.Int64               // ns that the newest sync took, 0 before the first
 	idleTimer atomic.Pointer[time.Timer] // logs a slow sync; nil while a sync uses it
 	slow      *time.Timer                // logs a slow write
@@ -34,8 +31,8 @@ type storeLog struct {
 	sealed uint64 // record that seal has written last, or that was there at the start
 }
 
-// newLog returns a log that has not been opened. Its file system ends the process at a failure. It is not the one that
-// Pebble uses: that watches for slow disks, and takes only one operation on a file at a time.
+// newLog returns an unopened WAL whose file system ends the process at a failure. It cannot share Pebble's, whose health checks allow
+// only one operation on a file at a time.
 func (s *Store) newLog() *wal.Log {
 	return wal.New(wal.Options{
 		FS:  failStop{s.FS(), &s.Tables},
@@ -53,7 +50,7 @@ func (s *Store) createLog(first uint64) error {
 	return nil
 }
 
-// recycle waits until the rows of the commits up to last are in tables. Then their part of the log is free.
+// recycle waits until the commits up to last are flushed, and then releases their part of the WAL.
 func (s *Store) recycle(last uint64) {
 	if s.Persist(last) {
 		s.must("release the WAL", s.wal.Release(last+1))
@@ -108,7 +105,7 @@ func (w *storeLog) close() error {
 	return w.Close()
 }
 
-// dropLog removes the log from tables that are a replica's from here on. They have the rows of all its commits.
+// dropLog removes the flushed WAL of a store that becomes a Raft node's.
 func (s *Store) dropLog() error {
 	if s.wal.Log == nil {
 		return nil

@@ -211,6 +211,11 @@ func (s *Store) Checkpoint(dir string) error {
 	if err := s.settle(); err != nil {
 		return err
 	}
+	if t, ok := s.n.tables.(directoryTables); ok {
+		if err := t.CheckBackup(dir); err != nil {
+			return err
+		}
+	}
 	return s.n.tables.Checkpoint(dir)
 }
 
