@@ -89,6 +89,7 @@ type Client struct {
 	loaded   *sync.Map // when each library was last ensured
 	writes   safecall.Sender
 	watchdog *watchdog
+	capacity capacity
 }
 
 // New returns a client over rdb. The caller closes rdb.

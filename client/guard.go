@@ -74,6 +74,9 @@ func (g *guard) run(ctx context.Context, request func(ctx context.Context) error
 // limit by hanging up.
 func (g *guard) check(ctx context.Context, id string, request, probe func(ctx context.Context) error) error {
 	ctx = context.WithoutCancel(ctx)
+	if g.c.watchdog.isBacklogged() {
+		g.record(time.Now(), nil) // the server is alive, so the breaker closes
+	}
 	return g.protect(ctx, func() error {
 		// The watchdog ends the wait. This later deadline lets go-redis free the connection of an abandoned request.
 		bounded, cancel := context.WithTimeoutCause(ctx, maxBacklog*min(g.timeout, 24*time.Hour)+time.Second, errOverloaded)
@@ -81,7 +84,10 @@ func (g *guard) check(ctx context.Context, id string, request, probe func(ctx co
 		limited, expire := context.WithCancelCause(bounded)
 		defer expire(nil)
 		w := &waiter{timeout: g.timeout, id: id, expire: expire}
-		w.probe = func() { go g.sendProbe(limited, w, probe) }
+		w.probe = func() {
+			go g.sendProbe(limited, w, probe)
+			go g.isServerFull(limited)
+		}
 		g.c.watchdog.add(w)
 		defer g.c.watchdog.remove(w)
 		err := g.send(limited, w, request)
@@ -93,6 +99,7 @@ func (g *guard) check(ctx context.Context, id string, request, probe func(ctx co
 			<-limited.Done()
 		case errors.Is(err, context.Canceled) && limited.Err() != nil:
 			err = fmt.Errorf("%w: %s", context.DeadlineExceeded, err.Error()) // the caller has not cancelled
+		case limited.Err() != nil && isOutage(err): // it was waiting for a server at maxclients, so the watchdog's verdict counts
 		default:
 			return err
 		}
@@ -100,11 +107,11 @@ func (g *guard) check(ctx context.Context, id string, request, probe func(ctx co
 	})
 }
 
-// send makes a request, and repeats it while the pool is full.
+// send makes a request, and repeats it while the pool is full. A rate limit check also waits for a server that is at maxclients.
 func (g *guard) send(ctx context.Context, w *waiter, request func(ctx context.Context) error) error {
 	for {
 		err := request(ctx)
-		if !isPoolFull(err) {
+		if !isPoolFull(err) && !g.wasTurnedAway(ctx, w, err) {
 			if isAnswer(err) {
 				g.c.watchdog.answered(w)
 			} else if ctx.Err() == nil && !isInconclusive(err) {
@@ -118,6 +125,26 @@ func (g *guard) send(ctx context.Context, w *waiter, request func(ctx context.Co
 			return err
 		}
 	}
+}
+
+// wasTurnedAway reports whether a rate limit check failed because of maxclients, and can be sent again.
+func (g *guard) wasTurnedAway(ctx context.Context, w *waiter, err error) bool {
+	if isMaxClients(err) {
+		g.c.watchdog.serverFull()
+	}
+	if w.probe == nil || !isOutage(err) || errors.Is(err, ErrUnknownOutcome) || isTimeout(err) || ctx.Err() != nil {
+		return false
+	}
+	_, isReply := errors.AsType[redis.Error](err)
+	return isMaxClients(err) || !isReply && g.isServerFull(ctx)
+}
+
+// isServerFull asks the server. Recent evidence counts too, because a connection may have become free since the refusal.
+func (g *guard) isServerFull(ctx context.Context) bool {
+	if g.c.capacity.isFull(ctx, g.c.rdb) {
+		g.c.watchdog.serverFull()
+	}
+	return g.c.watchdog.isBacklogged()
 }
 
 func (g *guard) sendProbe(ctx context.Context, w *waiter, probe func(ctx context.Context) error) {
@@ -195,12 +222,7 @@ func isPoolFull(err error) bool {
 
 // isInconclusive reports whether a burst can cause the error on a healthy server: a timeout of go-redis, or a dropped connection.
 func isInconclusive(err error) bool {
-	for _, kind := range []error{ErrUnknownOutcome, io.EOF, io.ErrUnexpectedEOF, syscall.ECONNRESET, syscall.EPIPE} {
-		if errors.Is(err, kind) {
-			return true
-		}
-	}
-	return isTimeout(err) || strings.Contains(err.Error(), "ERR max number of clients")
+	return errors.Is(err, ErrUnknownOutcome) || isClosed(err) || isTimeout(err) || isMaxClients(err)
 }
 
 func isTimeout(err error) bool {
@@ -228,7 +250,7 @@ func isOutage(err error) bool {
 		case "LOADING", "READONLY", "CLUSTERDOWN", "TRYAGAIN", "MASTERDOWN", "NOREPLICAS", "BUSY", "OOM", "MISCONF", "MOVED":
 			return true
 		}
-		return strings.HasPrefix(reply.Error(), "ERR max number of clients")
+		return strings.HasPrefix(reply.Error(), maxClientsText)
 	}
 	_, network := errors.AsType[net.Error](err)
 	// go-redis has no error values for these.

@@ -20,6 +20,8 @@ const (
 	maxBacklog   = 10                    // timeouts that a check waits for a server that answers others
 	// outageMemory is how long a full pool is blamed on an unanswered request, which may still hold its connection.
 	outageMemory = 10 * time.Second
+	// fullMemory is how long silence is blamed on maxclients. Drivers wait for seconds before they connect again.
+	fullMemory = 10 * time.Second
 )
 
 // A waiter is one guarded request. Its times are those of watchdog.now.
@@ -53,7 +55,7 @@ type watchdog struct {
 	oldestAnswered uint64
 
 	replied, unanswered time.Time // the last reply, and the last outage that a request with a connection met
-	backlogUntil        time.Time // see shed
+	backlogUntil        time.Time // see shed and serverFull
 }
 
 func (d *watchdog) now() time.Duration { return d.elapsed + min(time.Since(d.ticked), maxTick) }
@@ -139,8 +141,27 @@ func (d *watchdog) lose(w *waiter, timedOut bool) {
 // shed gives up on w although the server answers. The server still works through such requests, and their replies go unseen,
 // so for a while its silence shows no outage.
 func (d *watchdog) shed(w *waiter) error {
-	d.backlogUntil = time.Now().Add(maxBacklog * w.timeout)
+	d.extendBacklog(maxBacklog * w.timeout)
 	return errOverloaded
+}
+
+// serverFull records that the server is at maxclients. It is alive, so for a while its silence shows no outage.
+func (d *watchdog) serverFull() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.extendBacklog(fullMemory)
+}
+
+func (d *watchdog) extendBacklog(span time.Duration) {
+	if until := time.Now().Add(span); until.After(d.backlogUntil) {
+		d.backlogUntil = until
+	}
+}
+
+func (d *watchdog) isBacklogged() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return time.Now().Before(d.backlogUntil)
 }
 
 func (d *watchdog) tick() {

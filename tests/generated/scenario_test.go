@@ -7,12 +7,14 @@ package generated
 //	app = connect {"prefix": "shop"}  makes a client
 //	app = connect {"address": "$down"} makes one for a port that refuses connections; "$silent" accepts and never replies
 //	app = connect {"address": "$slow"} reaches the server through a proxy that passes 500 calls a second
+//	app = connect {"address": "$hangup"} makes one for a proxy without a server, which closes every connection
 //	app = connect {"pool": 10}        limits the driver to so many requests at once; "driverTimeout" sets its own timeout in ms
 //	login = app.limiter {"name": ...} a method of a client makes an object, whose kind is the method's name
 //	login.take {"id": "7"} => {"allowed": true}
 //	s = shop.create {"user": "ann"}   keeps a result; later JSON can have "$s.token" in it
 //	redis EXISTS rl:{7} => 1          a command of the server
 //	eventually redis GET k => "v"     repeats a command until it has that result
+//	room 20                           sets maxclients so that the server takes only so many more connections
 //	clock 1500                        stops the server's clock, and moves it by so many ms
 //
 // A step passes if its result has the fields after "=>", or without "=>" if it does not fail. An error is the result
@@ -25,6 +27,7 @@ package generated
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -129,6 +132,7 @@ func playFiles(t *testing.T, rdb *redis.Client, pattern string, runners ...runne
 				p := &play{t: t, rdb: rdb, runners: runners, kinds: map[string]string{}, results: map[string]any{}}
 				p.results["down"], p.results["silent"] = "127.0.0.1:"+proctest.FreePort(t), silentServer(t)
 				p.results["slow"] = slowServer(t, rdb.Options().Addr)
+				p.results["server"], p.results["hangup"] = rdb.Options().Addr, hangupServer(t)
 				p.must("DEBUG", "CLOCK", "REAL")
 				p.must("FLUSHALL")
 				for _, line := range lines[1:] {
@@ -148,6 +152,21 @@ func silentServer(t *testing.T) string {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { ln.Close() })
+	return ln.Addr().String()
+}
+
+// hangupServer returns the address of a listener that closes each connection at once.
+func hangupServer(t *testing.T) string {
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { ln.Close() })
+	go func() {
+		for c, err := ln.Accept(); err == nil; c, err = ln.Accept() {
+			c.Close()
+		}
+	}()
 	return ln.Addr().String()
 }
 
@@ -212,6 +231,8 @@ func (p *play) step(line string) {
 	switch {
 	case self == "" && op == "clock":
 		p.moveClock(args)
+	case self == "" && op == "room":
+		p.leaveRoom(args)
 	case self == "" && op == "eventually":
 		results = append(results, p.await(strings.TrimPrefix(args, "redis "), want))
 	case self == "" && op == "redis":
@@ -305,6 +326,20 @@ func (p *play) moveClock(ms string) {
 		}
 	}
 	p.t.Fatal(err)
+}
+
+// leaveRoom limits the server's connections until the scenario ends.
+func (p *play) leaveRoom(connections string) {
+	n, err := strconv.Atoi(connections)
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	limit := 1 // stays full even if other connections close
+	if n > 0 {
+		limit = n + strings.Count(p.rdb.ClientList(p.t.Context()).Val(), "\n")
+	}
+	p.must("CONFIG", "SET", "maxclients", limit)
+	p.t.Cleanup(func() { p.rdb.ConfigSet(context.Background(), "maxclients", "10000") })
 }
 
 func (p *play) must(words ...any) {

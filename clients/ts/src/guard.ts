@@ -25,7 +25,8 @@ export class OverloadedError extends Error {
 const queueFull = /^(The queue is full|Timeout waiting for a client|Command timed out after \d+ms waiting to be sent|connect EMFILE)/;
 // A burst can cause these two on a healthy server.
 const timedOut = /timeout|timed out|ETIMEDOUT/i;
-const dropped = /^outcome unknown|max number of clients/;
+const dropped = /^outcome unknown/;
+const maxClients = /ERR max number of clients/;
 const is = (kind: RegExp, error: unknown) => error instanceof Error && kind.test(error.message);
 
 const unavailable = /^(LOADING|READONLY|CLUSTERDOWN|TRYAGAIN|MASTERDOWN|NOREPLICAS|BUSY|OOM|MISCONF|MOVED|ERR max number of) /;
@@ -62,6 +63,7 @@ export class Guard {
    */
   async run<T>(request: () => Promise<T>, check?: Check): Promise<T> {
     const started = performance.now();
+    if (check && this.log.watchdog.isBacklogged()) this.timeouts = 0; // the server is alive, so the breaker closes
     try {
       if (!this.admit(started)) throw new NoReplyError();
       return await this.send(request, started, check);
@@ -80,6 +82,12 @@ export class Guard {
     return true;
   }
 
+  /** Asks the server. Recent evidence counts too, because a connection may have become free since the refusal. */
+  private async isServerFull(): Promise<boolean> {
+    if (await this.log.isServerFull()) this.log.watchdog.serverFull();
+    return this.log.watchdog.isBacklogged();
+  }
+
   private send<T>(request: () => Promise<T>, started: number, check?: Check): Promise<T> {
     const { watchdog } = this.log;
     return new Promise<T>((resolve, reject) => {
@@ -89,7 +97,10 @@ export class Guard {
         this.replied = performance.now();
         watchdog.answered(waiter);
       };
-      const watched = check && { id: check.id, probe: () => check.probe().then(answered, (error) => isOutage(error) || answered()) };
+      const watched = check && {
+        id: check.id,
+        probe: () => Promise.all([check.probe().then(answered, (error) => isOutage(error) || answered()), this.isServerFull()]),
+      };
       const waiter = watchdog.add(this.timeout, watched, (verdict) => {
         if (verdict === 'overloaded') return reject(new OverloadedError());
         // If another request got a reply meanwhile, other shards still work.
@@ -102,9 +113,11 @@ export class Guard {
           answered();
         } catch (error) {
           if (is(queueFull, error)) return watchdog.park(waiter, attempt);
-          if (check && isOutage(error) && (is(timedOut, error) || is(dropped, error))) {
+          if (is(maxClients, error)) watchdog.serverFull();
+          if (check && isOutage(error)) {
             failure = error;
-            return watchdog.lose(waiter, is(timedOut, error));
+            if (is(timedOut, error) || is(dropped, error)) return watchdog.lose(waiter, is(timedOut, error));
+            if (is(maxClients, error) || (!isReply(error) && (await this.isServerFull()))) return watchdog.park(waiter, attempt);
           }
           if (isOutage(error)) watchdog.refused();
           else answered();

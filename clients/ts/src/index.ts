@@ -1,6 +1,7 @@
 /** Locks, rate limits, leaderboards, sessions and caches on Redis 7 or evald. Every call is one atomic function. */
 import { Board, type BoardOptions } from './board.js';
 import { Cache, type CacheOptions } from './cache.js';
+import { capacity } from './capacity.js';
 import * as functions from './functions.js';
 import { Limiter, type Limit } from './limiter.js';
 import { Mutex, type MutexOptions } from './lock.js';
@@ -34,7 +35,7 @@ export class Evald {
     private readonly client: RedisClient,
     { prefix = '', logger }: EvaldOptions = {},
   ) {
-    this.log = new Log(logger);
+    this.log = new Log(logger, capacity(client));
     const send = connect(client, () => this.log.watchdog.progress());
     const start = prefix === '' || prefix.endsWith(':') ? prefix : `${prefix}:`;
     const call: functions.Call = (name, keys, args, reads) => send(name, keys.map((key) => start + key), args, reads);

@@ -14,7 +14,11 @@ export class Log {
   private readonly instances = new Map<string, number>();
   private readonly failures = new Map<string, number>();
 
-  constructor(private readonly logger: Logger = console) {}
+  /** `isServerFull` tells whether the server is at maxclients. */
+  constructor(
+    private readonly logger: Logger = console,
+    readonly isServerFull = async () => false,
+  ) {}
 
   /** Counts an instance without a name, and warns about the second of its kind. */
   instance(kind: string, name: string | undefined): void {

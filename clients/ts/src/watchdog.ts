@@ -13,6 +13,8 @@ const MAX_TICK = 25;
 const MAX_BACKLOG = 10;
 /** For so many ms a full queue is blamed on an unanswered request, which may still be in it. */
 const OUTAGE_MEMORY = 10_000;
+/** For so many ms silence is blamed on maxclients. Drivers wait for seconds before they connect again. */
+const FULL_MEMORY = 10_000;
 
 /** What a rate limit check has that other requests do not. Those have a fixed deadline. */
 export interface Check {
@@ -51,7 +53,7 @@ export class Watchdog {
   // The last reply, and the last outage that a sent request met.
   private replied = -Infinity;
   private unanswered = -Infinity;
-  private backlogUntil = -Infinity; // see shed
+  private backlogUntil = -Infinity; // see shed and serverFull
 
   add(timeout: number, check: Check | undefined, expire: (verdict: Verdict) => void): Waiter {
     if (!this.ticking) {
@@ -91,6 +93,15 @@ export class Watchdog {
     this.oldestAnswered = 0;
   }
 
+  /** Records that the server is at maxclients. It is alive, so for a while its silence shows no outage. */
+  serverFull(): void {
+    this.backlogUntil = Math.max(this.backlogUntil, performance.now() + FULL_MEMORY);
+  }
+
+  isBacklogged(): boolean {
+    return performance.now() < this.backlogUntil;
+  }
+
   /** Calls `retry` when the request should try the queue again. */
   park(waiter: Waiter, retry: () => unknown): void {
     if (this.waiters.has(waiter)) this.parked.set(waiter, retry);
@@ -113,7 +124,7 @@ export class Watchdog {
    * unseen, so for a while its silence shows no outage.
    */
   private shed(waiter: Waiter): Verdict {
-    this.backlogUntil = performance.now() + MAX_BACKLOG * waiter.timeout;
+    this.backlogUntil = Math.max(this.backlogUntil, performance.now() + MAX_BACKLOG * waiter.timeout);
     return 'overloaded';
   }
 

@@ -7,6 +7,7 @@ import math
 import time
 from collections import Counter
 
+from evald._capacity import Capacity
 from evald._watchdog import Watchdog
 
 logger = logging.getLogger("evald")
@@ -18,8 +19,9 @@ INTERVAL = 10.0
 class Log:
     """The warnings of one Evald, and the watchdog that finds its outages."""
 
-    def __init__(self) -> None:
+    def __init__(self, client: object = None) -> None:
         self.watchdog = Watchdog()
+        self.capacity = Capacity(client)
         self._instances: Counter[str] = Counter()
         self._failures: dict[str, float] = {}
 

@@ -30,6 +30,10 @@ def pause(ms: float) -> None:
     time.sleep(ms / 1000)
 
 
+def outcome(future: Future[T]) -> T:
+    return future.result()
+
+
 class Job(Generic[T]):
     """A request in the background. `ended` is called when it is done."""
 

@@ -23,6 +23,8 @@ MAX_BACKLOG = 10
 """A check waits this many timeouts for a server that answers others."""
 OUTAGE_MEMORY = 10.0
 """For so many seconds a full pool is blamed on an unanswered request, which may still hold its connection."""
+FULL_MEMORY = 10.0
+"""For so many seconds silence is blamed on maxclients. Drivers wait for seconds before they connect again."""
 
 
 class Ticker(Protocol):
@@ -67,7 +69,7 @@ class Watchdog:
         self._oldest_answered = math.inf
         # The last reply, and the last outage that a request with a connection met.
         self._replied = self._unanswered = -math.inf
-        self._backlog_until = -math.inf  # see _shed
+        self._backlog_until = -math.inf  # see _shed and server_full
         self._abandoned_done: Callable[[], bool] = lambda: True
 
     def add(self, waiter: Waiter, start: Callable[[float, Callable[[], bool]], Ticker]) -> None:
@@ -106,6 +108,14 @@ class Watchdog:
         with self._lock:
             self._oldest_answered = 0
 
+    def server_full(self) -> None:
+        """Records that the server is at maxclients. It is alive, so for a while its silence shows no outage."""
+        with self._lock:
+            self._backlog_until = max(self._backlog_until, time.monotonic() + FULL_MEMORY)
+
+    def is_backlogged(self) -> bool:
+        return time.monotonic() < self._backlog_until
+
     def park(self, waiter: Waiter) -> None:
         """Sets `parked` until the request should try the pool again."""
         with self._lock:
@@ -136,7 +146,7 @@ class Watchdog:
         The server still works through such requests, and their replies go unseen, so for a while its silence shows no
         outage.
         """
-        self._backlog_until = time.monotonic() + MAX_BACKLOG * waiter.timeout
+        self._backlog_until = max(self._backlog_until, time.monotonic() + MAX_BACKLOG * waiter.timeout)
         return "overloaded"
 
     def _now(self) -> float:

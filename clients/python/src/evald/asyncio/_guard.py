@@ -12,7 +12,7 @@ from redis import exceptions
 
 from evald._log import Log
 from evald._watchdog import Waiter
-from evald.asyncio._tasks import Event, Job, Ticker
+from evald.asyncio._tasks import Event, Job, Ticker, outcome
 from evald.functions import UnknownOutcomeError
 from evald.values import Time, ms
 
@@ -32,11 +32,16 @@ _UNAVAILABLE = re.compile(
 )
 # Older versions of redis-py have no class for a full pool. Error 24 is EMFILE.
 _POOL_FULL = re.compile(r"Too many connections|No connection available|Error 24 |\[Errno 24\]")
+_MAX_CLIENTS = "max number of clients"
 _DROPPED = re.compile(r"max number of clients|Connection closed by server|while (reading from|writing to) ")
 
 
 class OverloadedError(Exception):
     """A rate limit could not be checked in time, although nothing shows an outage."""
+
+
+class _TurnedAwayError(Exception):
+    """A rate limit check was not sent because the server is at maxclients."""
 
 
 def is_pool_full(error: BaseException) -> bool:
@@ -88,6 +93,8 @@ class Guard:
         With `id` it is the request of a rate limit, which must not take a backlog for an outage: it raises
         OverloadedError instead. `probe` is then a request for the same id that changes nothing.
         """
+        if probe and self._log.watchdog.is_backlogged():
+            self._timeouts = 0  # the server is alive, so the breaker closes
         try:
             if not self._admit():
                 raise exceptions.TimeoutError("the server did not reply in time")
@@ -118,6 +125,7 @@ class Guard:
         waiter = Waiter(self._seconds, id, changed.set)
         job: Job[T] | None = None
         probes: list[Job[Any]] = []
+        inquiry: Job[bool] | None = None
         failure: BaseException | None = None
         watchdog.add(waiter, Ticker)
         try:
@@ -128,7 +136,7 @@ class Guard:
                     self._record(waiter, ended.error())
                 if job and job.done():
                     error = job.error()
-                    if error and is_pool_full(error):
+                    if error and (isinstance(error, _TurnedAwayError) or is_pool_full(error)):
                         watchdog.park(waiter)
                     elif error and probe and is_inconclusive(error):
                         failure = error
@@ -146,15 +154,41 @@ class Guard:
                         watchdog.abandon(job.done)
                     raise failure or exceptions.TimeoutError("the server did not reply in time")
                 if not job and not failure and not waiter.parked:
-                    job = Job(request, changed.set)
+                    job = Job((lambda: self._check(request)) if probe else request, changed.set)
                 if probe and waiter.probe_due:
                     waiter.probe_due = False
                     probes.append(Job(probe, changed.set))
+                    if not inquiry or inquiry.done():
+                        inquiry = Job(self._is_server_full, changed.set)
                 await changed.wait()
         finally:
             watchdog.remove(waiter)
-            for running in [job, *probes] if job else probes:
-                running.cancel()
+            for running in (job, inquiry, *probes):
+                if running:
+                    running.cancel()
+
+    async def _check(self, request: Callable[[], Awaitable[T]]) -> T:
+        """Makes the request of a rate limit, and raises _TurnedAwayError if it can be sent again."""
+        self._log.capacity.prefer_open_connections()
+        try:
+            return await request()
+        except Exception as error:
+            if not is_outage(error) or is_pool_full(error):
+                raise
+            full = _MAX_CLIENTS in str(error)
+            if full:
+                self._log.watchdog.server_full()
+            if isinstance(error, (UnknownOutcomeError, exceptions.TimeoutError, exceptions.ResponseError)):
+                raise
+            if full or await self._is_server_full():
+                raise _TurnedAwayError from error
+            raise
+
+    async def _is_server_full(self) -> bool:
+        """Asks the server. Recent evidence counts too, because a connection may have become free since the refusal."""
+        if await outcome(self._log.capacity.is_full()):
+            self._log.watchdog.server_full()
+        return self._log.watchdog.is_backlogged()
 
     def _record(self, waiter: Waiter, error: BaseException | None) -> bool:
         """Notes the end of a request or probe, and returns whether that was the server's reply."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import inspect
 from collections.abc import Awaitable, Callable
+from concurrent.futures import Future
 from contextlib import suppress
 from typing import Any, Generic, TypeVar
 
@@ -38,6 +39,10 @@ async def within(seconds: float, call: Callable[[], Awaitable[T]]) -> T:
         return task.result()
     finally:
         task.cancel()
+
+
+async def outcome(future: Future[T]) -> T:
+    return await asyncio.wrap_future(future)
 
 
 class Job(Generic[T]):

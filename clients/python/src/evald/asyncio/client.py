@@ -27,7 +27,7 @@ class Evald:
     def __init__(self, client: RedisClient, *, prefix: str = "") -> None:
         check(client)
         self._client = client
-        self._log = Log()
+        self._log = Log(client)
         self.functions = Functions(Connection(client, prefix=prefix, progress=self._log.watchdog.progress))
 
     async def load(self) -> None:
