@@ -7,6 +7,9 @@
 --
 -- evald 0.3 stored no id, and RedisTimeSeries's format has none. A link from that format has the id RESTORED, and stands in for
 -- any holder of its names that is missing. Both kinds get an id when the rule next writes.
+--
+-- In that format a series has its own present name, but its partner's name from the link. After a RENAME, the two restored links
+-- therefore share only one name. Such links are paired if neither has a partner or another candidate.
 
 local RULE, SOURCE, DESTINATION, ID, RESTORED = 128, 1, 2, 3, ''
 local MAX_LABELS, MAX_RULES = 2048, 1024
@@ -18,14 +21,23 @@ local default_policy = module.parameter{name = 'duplicate-policy', type = 'strin
 local function unpack_list(packed) return packed == '' and {} or cmsgpack.unpack(packed) end
 local function pack_list(list) return #list == 0 and '' or cmsgpack.pack(list) end
 
+local function links_of(s, side) return side == SOURCE and unpack_list(s.links) or s.origin ~= '' and {unpack_list(s.origin)} or {} end
+
 local function link_term(side, link) return module.key(side, link[SOURCE], link[DESTINATION]) end
+
+-- The term of a restored link, by the name that it has for its partner.
+local function restored_term(side, link) return module.key('restored', side, link[SOURCE + DESTINATION - side]) end
 
 -- The field labels lists names and values in turn, links has a link for each rule, and origin that to the series' source.
 local function index(s)
   local labels, terms = unpack_list(s.labels), {}
   for i = 1, #labels, 2 do terms[#terms + 1] = module.key(labels[i], labels[i + 1]) end
-  for _, link in ipairs(unpack_list(s.links)) do terms[#terms + 1] = link_term(SOURCE, link) end
-  if s.origin ~= '' then terms[#terms + 1] = link_term(DESTINATION, unpack_list(s.origin)) end
+  for side = SOURCE, DESTINATION do
+    for _, link in ipairs(links_of(s, side)) do
+      terms[#terms + 1] = link_term(side, link)
+      if link[ID] == RESTORED then terms[#terms + 1] = restored_term(side, link) end
+    end
+  end
   s:set_terms(terms)
 end
 
@@ -35,7 +47,7 @@ local function new_id() return redis.crypto.random_bytes(8) end
 
 -- Returns a series' own form of a link, and the number of its rule. With `loosely`, either may be a restored one.
 local function holds(s, side, link, loosely)
-  for i, own in ipairs(side == SOURCE and unpack_list(s.links) or {unpack_list(s.origin)}) do
+  for i, own in ipairs(links_of(s, side)) do
     if same_names(own, link) and (own[ID] == link[ID] or loosely and (own[ID] == RESTORED or link[ID] == RESTORED)) then return own, i end
   end
 end
@@ -77,19 +89,57 @@ end
 
 local function crosses_slots(key, link) return out_of_reach(key, link[SOURCE]) or out_of_reach(key, link[DESTINATION]) end
 
+-- Like partner, for a series whose link has the same two names. The link of that series must lead back here.
+local function exact_partner(key, side, link)
+  return each_holder(SOURCE + DESTINATION - side, link, nil, function(name, s, theirs, i)
+    if link[side] == key and link[ID] == theirs[ID] then return name, s, i end
+    local owner, id = each_holder(side, theirs, key, function(holder, _, own) return holder, own[ID] end)
+    if owner == key and id == link[ID] then return name, s, i end
+  end)
+end
+
+-- Returns whether the links of a source and a destination can be one rule that was dumped after a RENAME of either series.
+-- A destination that was not restored qualifies only if a search can show that it has no other source.
+local function may_be_renamed(from, to, searched)
+  if from[ID] ~= RESTORED then return false end
+  if to[ID] == RESTORED then return from[SOURCE] == to[SOURCE] or from[DESTINATION] == to[DESTINATION] end
+  return searched and from[DESTINATION] == to[DESTINATION]
+end
+
+-- Lists the links without an exact partner that may be the other side of a link.
+local function candidates(key, side, link)
+  local other, list, seen = SOURCE + DESTINATION - side, {}, {[key] = true}
+  local searched, names = pcall(Series.search, {all = {restored_term(other, link)}})
+  names = searched and names or {}
+  names[#names + 1] = link[other]
+  for _, name in ipairs(names) do
+    local s = not seen[name] and Series.find(name)
+    seen[name] = true
+    for i, theirs in ipairs(s and links_of(s, other) or {}) do
+      if may_be_renamed(side == SOURCE and link or theirs, side == SOURCE and theirs or link, searched)
+        and not crosses_slots(name, theirs) and not exact_partner(name, other, theirs) then
+        list[#list + 1] = {key = name, series = s, link = theirs, rule = i}
+      end
+    end
+  end
+  return list
+end
+
 -- Returns the key and the series at the other side of a link of `key`, and its number for the rule, unless the rule has ended.
--- The link of that series must lead back here.
 local function partner(key, side, link)
   if crosses_slots(key, link) then
     check(false, "ERR TSDB: the compaction rule from '" .. link[SOURCE] .. "' to '" .. link[DESTINATION] ..
       "' has keys in different slots. Delete it with TS.DELETERULE " .. key .. ' ' .. key .. ', which keeps all samples')
   end
   if not link[side] then return end
-  return each_holder(SOURCE + DESTINATION - side, link, nil, function(name, s, theirs, i)
-    if link[side] == key and link[ID] == theirs[ID] then return name, s, i end
-    local owner, id = each_holder(side, theirs, key, function(holder, _, own) return holder, own[ID] end)
-    if owner == key and id == link[ID] then return name, s, i end
-  end)
+  local name, s, i = exact_partner(key, side, link)
+  if name then return name, s, i end
+  local found, second = unpack(candidates(key, side, link), 1, 2)
+  if not found or second then return end
+  for _, rival in ipairs(candidates(found.key, SOURCE + DESTINATION - side, found.link)) do
+    if rival.key ~= key or not same_names(rival.link, link) then return end
+  end
+  return found.key, found.series, found.rule
 end
 
 local function get_rule(s, i)
@@ -138,11 +188,23 @@ local function connect(source_key, source, key, destination, rule)
   index(destination)
 end
 
+-- Drops rule i, which has no destination. Its candidates are released, or a rival rule would get them by elimination.
+local function end_rule(key, s, i, link)
+  drop_rule(s, i)
+  if link[ID] ~= RESTORED then return end
+  for _, candidate in ipairs(candidates(key, SOURCE, link)) do
+    candidate.series.origin = ''
+    index(candidate.series)
+  end
+  redis.log(redis.LOG_WARNING, "the restored compaction rule from '" .. key .. "' to '" .. link[DESTINATION] ..
+    "' has ended: its destination is missing or was renamed. Create it again with TS.CREATERULE")
+end
+
 -- Returns the key and the series that rule i writes to, and updates its link. It drops a rule that has ended.
 local function destination_of(key, s, i)
   local links = unpack_list(s.links)
   local name, destination = partner(key, SOURCE, links[i])
-  if not name then return drop_rule(s, i) end
+  if not name then return end_rule(key, s, i, links[i]) end
   local link = links[i]
   if not (has_id(link) and same_names(link, {key, name}) and destination.origin == pack_list(link)) then
     links[i] = {key, name, has_id(link) and link[ID] or new_id()}

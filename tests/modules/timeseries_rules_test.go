@@ -3,9 +3,13 @@ package modules
 // Compaction rules under the commands that move and duplicate keys, and samples that must stay expired.
 
 import (
+	"bytes"
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/evald/evald/evaldtest"
+	"github.com/evald/evald/server/logs"
 )
 
 // steps runs commands that are separated by '|'. RESTORE gets the payload of the last DUMP.
@@ -52,6 +56,15 @@ func TestRuleFollowsItsOwnSeries(t *testing.T) {
 		{"DUMP src|RENAME src src2|RESTORE src", "src2", "dst"},
 		{"DUMP dst|RENAME dst dst2|RESTORE dst", "src", "dst2"},
 		{"DUMP dst|RESTORE backup|DEL dst", "", ""},
+		{"RENAME src src2|DUMP src2|RESTORE src2", "src2", "dst"},
+		{"RENAME src src2|DUMP src2|RESTORE src2|DUMP dst|RESTORE dst", "src2", "dst"},
+		{"RENAME dst dst2|DUMP src|RESTORE src|DUMP dst2|RESTORE dst2", "src", "dst2"},
+		{"RENAME src src2|TS.CREATE src|DUMP src2|RESTORE src2|RESTORE a|COPY src2 b|DUMP dst|RESTORE dst", "src2", "dst"},
+		{"RENAME dst dst2|TS.CREATE dst|DUMP src|RESTORE src|DUMP dst2|RESTORE dst2|RESTORE a|COPY dst2 b", "src", "dst2"},
+		{"RENAME src a|DUMP a|RENAME a src2|RESTORE a", "src2", "dst"},
+		{"RENAME dst a|DUMP src|RESTORE src|DUMP a|RENAME a dst2|RESTORE a", "src", "dst2"},
+		{"RENAME src src2|DUMP src2|RESTORE src|DEL src2", "", ""},
+		{"RENAME dst dst2|DUMP dst2|RESTORE dst|DEL dst2|DUMP src|RESTORE src", "", ""},
 		{"MOVE src 5|MOVE dst 5|SELECT 5", "src", "dst"},
 		{"MOVE dst 5|TS.CREATE dst", "", ""},
 		{"MOVE dst 5|SELECT 5|RENAME dst a|" + newRule + "|DEL dst|RENAME a dst", "", ""},
@@ -135,4 +148,38 @@ func TestExpiredSamplesStayExpired(t *testing.T) {
 		TS.RANGE dst - + => [[1000 1]]
 		TS.DEL src 1010 1010 => 1
 		TS.RANGE dst - + => []`)
+}
+
+func TestRestoredRulesAfterRename(t *testing.T) {
+	for _, test := range []struct{ steps, source, fed, lost string }{
+		{"RENAME src s", "s", "dst=3 max=2", ""},
+		{"RENAME max m", "src", "dst=3 m=2", ""},
+		{"RENAME src s|RENAME max m", "s", "dst=3 m=", "max"},
+		{"RENAME dst d|RENAME max m", "src", "d= m=", "dst max"},
+		{"DEL dst|RENAME max m", "src", "m=", "dst max"},
+	} {
+		var log bytes.Buffer
+		c := dial(t, evaldtest.StartWith(t, evaldtest.Options{Log: logs.New(&log)}).Addr())
+		c.steps(newRule + "|TS.CREATE max|TS.CREATERULE src max AGGREGATION max 10|TS.MADD src 1 1 src 2 2|" + test.steps)
+		for key := range strings.FieldsSeq(strings.Trim(c.do("KEYS *"), "[]")) {
+			c.steps("DUMP " + key + "|RESTORE " + key)
+		}
+		c.steps("TS.ADD " + test.source + " 10 5")
+		for pair := range strings.FieldsSeq(test.fed) {
+			key, value, _ := strings.Cut(pair, "=")
+			want := "[]"
+			if value != "" {
+				want = "[[0 " + value + "]]"
+			}
+			if got := c.do("TS.RANGE " + key + " - +"); got != want {
+				t.Errorf("%s: %s has %s, want %s", test.steps, key, got, want)
+			}
+		}
+		for _, key := range []string{"dst", "max"} {
+			logged := strings.Contains(log.String(), "compaction rule from '"+test.source+"' to '"+key+"'")
+			if want := strings.Contains(test.lost, key); logged != want {
+				t.Errorf("%s: the end of the rule to %s is logged: %t, want %t", test.steps, key, logged, want)
+			}
+		}
+	}
 }
