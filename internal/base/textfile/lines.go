@@ -4,17 +4,18 @@ package textfile
 
 import (
 	"bufio"
-	"bytes"
 	"io"
 	"iter"
+	"strings"
 )
 
 // Lines reads lines whose words are quoted as in redis.conf and redis-cli. A CR inside quotes belongs to the value, unless an earlier
-// line has ended in a lone CR. A line that begins with # has no quotes.
+// line has ended in a lone CR, or the quote is not closed at the end of a word. A line that begins with # has no quotes.
 type Lines struct {
 	in      *bufio.Reader
-	afterCR bool // the previous line ended in CR, so an LF may follow
-	crEnds  bool // none did
+	unread  []byte // input that was read in search of a closing quote
+	afterCR bool   // the previous line ended in CR, so an LF may follow
+	crEnds  bool   // none did
 	ended   bool
 }
 
@@ -26,12 +27,26 @@ func NewLines(r io.Reader) *Lines { return &Lines{in: bufio.NewReader(NewReader(
 func (l *Lines) Next() (string, error) {
 	var line []byte
 	var quotes quoting
-	for !l.ended {
-		c, err := l.in.ReadByte()
-		if l.ended = err == io.EOF; l.ended {
-			break
-		} else if err != nil {
+	quotedCR := -1 // the first CR in a quote that is not yet known to be valid
+	for {
+		c, err := l.readByte()
+		if err != nil && err != io.EOF {
 			return "", err
+		}
+		if quotedCR >= 0 {
+			end := err != nil || c == '\n'
+			if quotes.open == 0 && (end || strings.IndexByte(" \t\r\v\f", c) >= 0) {
+				quotedCR = -1
+			} else if quotes.open == 0 || end {
+				if err == nil {
+					line = append(line, c)
+				}
+				l.unread, l.afterCR = append(line[quotedCR+1:], l.unread...), true
+				return string(line[:quotedCR]), nil
+			}
+		}
+		if err != nil {
+			break
 		}
 		if l.afterCR {
 			if l.afterCR = false; c == '\n' {
@@ -41,7 +56,10 @@ func (l *Lines) Next() (string, error) {
 		}
 		if c == '\n' || c == '\r' && (quotes.open == 0 || l.crEnds) {
 			l.afterCR = c == '\r'
-			return string(bytes.TrimSuffix(line, []byte("\r"))), nil
+			return string(line), nil
+		}
+		if c == '\r' && quotedCR < 0 {
+			quotedCR = len(line)
 		}
 		line = append(line, c)
 		if quotes.add(c); string(line) == byteOrderMark { // of a file that was appended to another
@@ -52,6 +70,19 @@ func (l *Lines) Next() (string, error) {
 		return "", io.EOF
 	}
 	return string(line), nil
+}
+
+func (l *Lines) readByte() (c byte, err error) {
+	if len(l.unread) > 0 {
+		c, l.unread = l.unread[0], l.unread[1:]
+		return c, nil
+	}
+	if l.ended {
+		return 0, io.EOF
+	}
+	c, err = l.in.ReadByte()
+	l.ended = err == io.EOF
+	return c, err
 }
 
 // All returns the remaining lines. An error other than io.EOF comes last.

@@ -56,6 +56,11 @@ func TestLines(t *testing.T) {
 		`a '\\'` + "\r'\nb":        {`a '\\'` + "\r'", "b"},
 		"a \"open\r\nb":            {`a "open`, "b"},
 		"a\rb \"open\rc \"\r":      {"a", `b "open`, `c "`},
+		"a it's\rb\rc\r":           {"a it's", "b", "c"},
+		"a it's\rb\rc it's\rd":     {"a it's", "b", "c it's", "d"},
+		"a 5\"\rb \"c d\"\re\n":    {`a 5"`, `b "c d"`, "e"},
+		"a 'x\ry' \"z\rb\nc":       {"a 'x\ry' \"z", "b", "c"},
+		"a 'x\ry' 'z'z\nb":         {"a 'x\ry' 'z'z", "b"},
 		"\ufeffa\n\ufeff# it's\rb": {"a", "# it's", "b"},
 		"\xe9\xff \ufeff\xef\xbb":  {"\xe9\xff \ufeff\xef\xbb"},
 	} {
