@@ -56,6 +56,7 @@ func (s *pathParser) condition() (x *expr) {
 	if s.accept("(") {
 		x = s.disjunction()
 		s.expect(")")
+		s.refuseOperator()
 	} else {
 		x = s.comparison(negated)
 	}
@@ -97,6 +98,26 @@ func (s *pathParser) apply(op string, args ...*expr) *expr {
 }
 
 func (s *pathParser) operand() *expr {
+	x := s.term()
+	s.refuseOperator()
+	return x
+}
+
+// refuseOperator fails if arithmetic follows an operand. A name may have taken the operator, as in @.a+ 1.
+func (s *pathParser) refuseOperator() {
+	end := s.at
+	s.skipSpace()
+	switch c := s.peek(); {
+	case strings.IndexByte(operators+"*", c) >= 0:
+		s.fail(textArithmetic)
+	case (isDigit(c) || c == '@' || c == '$' || c == '(') && strings.IndexByte(operators, s.text[end-1]) >= 0:
+		s.failAt(end-1, textArithmetic)
+	default:
+		s.at = end
+	}
+}
+
+func (s *pathParser) term() *expr {
 	s.skipSpace()
 	start := s.at
 	switch c := s.peek(); c {
@@ -111,7 +132,9 @@ func (s *pathParser) operand() *expr {
 		return s.function(string(word))
 	}
 	v, err := Parse(word)
-	if err != nil {
+	if err != nil && bytes.ContainsAny(word, "+-") && !isLetter(word[0]) {
+		s.failAt(start, textArithmetic)
+	} else if err != nil {
 		s.failAt(start, "expected a value or a path")
 	}
 	return &expr{literal: v}
@@ -134,13 +157,15 @@ func (s *pathParser) function(name string) *expr {
 	return s.apply(name, args...)
 }
 
+// operators are the arithmetic operators that an unquoted name may contain.
+const operators = "+-/%^"
+
 const textArithmetic = "filters have no arithmetic; write a member with such a name as ['name']"
 
 // checkName looks for arithmetic in an unquoted name inside a filter, because a name may contain + - / % and ^. It refuses a
 // name that ends in an operator and an operand, such as a+1, or the a-@ of @.a-@.b. Names like sha-256 are common, so for
 // these it only returns the length of the part before the minus sign, and the document decides.
 func (s *pathParser) checkName(name []byte) (minuend int) {
-	const operators = "+-/%^"
 	if s.nesting == 0 || s.anyName || len(name) == 0 {
 		return 0
 	}

@@ -71,3 +71,19 @@ func TestOverlappingMatches(t *testing.T) {
 		}
 	}
 }
+
+func TestArithmeticIsNamedInItsError(t *testing.T) {
+	for _, filter := range []string{"@.a - 1", "@.a*2", "@.n[0]-1", "@.a - 1==0", "@.a+ 1==2", "1==@.a / 2", "2*@.a==2", "@.a==2-1",
+		"length(@.a)%2==0", "length(@.a * 2)==0", "(@.a)+1==2", "-@.a==1"} {
+		for _, path := range []string{"$[?(" + filter + ")]", "$[?" + filter + "]"} {
+			if _, err := Compile(path); err == nil || !strings.Contains(err.Error(), textArithmetic) {
+				t.Errorf("Compile(%q) = %v, want %q", path, err, textArithmetic)
+			}
+		}
+	}
+	for _, path := range []string{"$[?(@.a-i==1)]", "$[?@.a == -1]", "$[?@.a>1e-3]", "$[?@.a.*==1]", "$[?@.c++ ==1,-1]"} {
+		if _, err := Compile(path); err != nil {
+			t.Errorf("Compile(%q) = %v, want no error", path, err)
+		}
+	}
+}
