@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 
 	"github.com/urfave/cli/v2"
 
@@ -44,7 +45,10 @@ func (a *App) loadTZData(c *cli.Context) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", dir, err)
 	}
-	if _, err := server.do(c.Context, "TZDATA", "LOAD", string(db.Packed())); err != nil {
+	_, err = server.do(c.Context, "TZDATA", "LOAD", string(db.Packed()))
+	if err != nil && strings.Contains(err.Error(), "unknown command") { // that reply quotes the binary data
+		return fmt.Errorf("%s: the server or its leader is older than 0.4.0: upgrade all nodes first", server.addr)
+	} else if err != nil {
 		return fmt.Errorf("%s: %w", server.addr, err)
 	}
 	fmt.Fprintf(a.Out, "loaded time zone data %s with %d zones\n", db.Version(), len(db.Names()))

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 )
@@ -79,8 +80,8 @@ func TestZoneIgnoresTheMachine(t *testing.T) {
 		t.Errorf("the offset is %d ms", offset)
 	}
 	for _, name := range []string{"", "Local", "europe/berlin", "zone1970.tab", "../etc/localtime", "localtime"} {
-		if _, err := Builtin().Zone(name); err == nil {
-			t.Errorf("%q is a zone", name)
+		if _, err := Builtin().Zone(name); err == nil || !strings.Contains(err.Error(), "evald tzdata load") {
+			t.Errorf("Zone(%q) = %v, want an error that says how to load a new zone", name, err)
 		}
 	}
 }

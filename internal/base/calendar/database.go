@@ -164,7 +164,7 @@ func (db *Database) Zone(name string) (*time.Location, error) {
 	if zones, _ := db.zones(); zones[name] != nil {
 		return zones[name]()
 	}
-	return nil, fmt.Errorf("unknown time zone %.60q: use a name such as Europe/Berlin", name)
+	return nil, fmt.Errorf("unknown time zone %.60q: use a name such as Europe/Berlin, or add a new zone with evald tzdata load", name)
 }
 
 // Active holds the database that one server uses. A zero or nil Active holds the built-in one. Any goroutine may use it.
