@@ -105,6 +105,10 @@ bench-sweep: build ## [benchmarks/commands] CPU time of every data command again
 	  $(if $(PEERS),-peers $(PEERS)) $(if $(TIME),-time $(TIME))
 bench-disk-bytes: build ## [benchmarks/storage] bytes written to disk by a script that updates a million session hashes: PEERS=
 	$(GO) test -count=1 -v -pgo=off -timeout 30m -run TestDiskBytes ./tests/sweep -args -binary $(CURDIR)/evald $(if $(PEERS),-peers $(PEERS))
+.PHONY: bench-overwrites
+bench-overwrites: build ## [benchmarks/storage] rate, disk bytes and longest wait when 2 million keys are overwritten at full speed: BYTES=1024 PEERS=
+	$(GO) test -count=1 -v -pgo=off -timeout 30m -run TestOverwrites ./tests/sweep -args -binary $(CURDIR)/evald \
+	  -peers $(or $(PEERS),redis88) -value-bytes $(or $(BYTES),1024)
 .PHONY: json-conformance json-model bench-json
 json-conformance: ## [checks/features] SUITES=directory with JSONTestSuite's test_parsing and the JSONPath compliance suite's cts.json
 	$(GO) test -count=1 -v -run Conformance ./internal/jsondoc -args -suites $(abspath $(or $(SUITES),$(error set SUITES)))

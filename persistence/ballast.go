@@ -4,9 +4,9 @@ package persistence
 // start, to commit deletions and to compact.
 
 import (
+	"crypto/aes"
+	"crypto/cipher"
 	"errors"
-	"io"
-	"math/rand/v2"
 	"os"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -55,10 +55,12 @@ func (t *Tables) makeBallast() {
 	}
 	f, err := t.fs.Create(t.ballastName(), vfs.WriteCategoryUnspecified)
 	if err == nil {
-		var seed [32]byte
-		copy(seed[:], newSalt())
-		random := io.LimitReader(rand.NewChaCha8(seed), t.opts.BallastBytes)
-		_, err = io.CopyBuffer(struct{ io.Writer }{f}, random, make([]byte, min(t.opts.BallastBytes, 1<<20)))
+		key, _ := aes.NewCipher(append(newSalt(), newSalt()...)) // the fastest source of random bytes; the size is valid
+		random, chunk := cipher.NewCTR(key, make([]byte, aes.BlockSize)), make([]byte, min(t.opts.BallastBytes, 1<<20))
+		for n := int64(0); n < t.opts.BallastBytes && err == nil; n += int64(len(chunk)) {
+			random.XORKeyStream(chunk, chunk)
+			_, err = f.Write(chunk)
+		}
 		err = errors.Join(err, f.Sync(), f.Close())
 	}
 	t.disk.ballast.Store(true)

@@ -55,8 +55,12 @@ func (t *Tables) situation() situation {
 	t.applier.mu.Lock()
 	defer t.applier.mu.Unlock()
 	d := &t.disk
+	free := d.uncommitted()
+	if t.applier.stuck { // the flush waits for the space that compactions free
+		free += d.measured.Load().unflushed
+	}
 	return situation{unit: d.unit(), buffer: int64(t.applier.capacity), idle: t.compactor.idle.Load(),
-		headroom: t.headroom(), room: d.roomForTables(d.uncommitted())}
+		headroom: t.headroom(), room: d.roomForTables(free)}
 }
 
 // survey adjusts the boundaries, examines the tables and publishes the result. The caller holds live.mu.

@@ -29,6 +29,7 @@ type disk struct {
 	refuse  atomic.Bool // the reserve was reached, and the space to resume has not been free since
 	full    atomic.Bool
 	blocked atomic.Int32 // writes that wait for space
+	settled atomic.Bool  // the store has been open for a period. One that closes sooner needs no ballast
 	ballast atomic.Bool  // the file exists
 
 	measured  atomic.Pointer[measurement]
@@ -192,20 +193,23 @@ func (t *Tables) countRows(n int) {
 	}
 }
 
-// watchDisk is a goroutine that calls checkDisk when asked.
+// watchDisk is a goroutine that checks the disk when asked.
 func (t *Tables) watchDisk() {
 	for {
 		select {
 		case <-t.stop:
 			return
 		case <-t.disk.wake:
-			t.checkDisk()
+			t.check(t.disk.settled.Load() || t.disk.refuse.Load())
 		}
 	}
 }
 
 // checkDisk measures the free space, and decides whether writes are taken.
-func (t *Tables) checkDisk() {
+func (t *Tables) checkDisk() { t.check(true) }
+
+// check is checkDisk. It makes a missing ballast only if asked to.
+func (t *Tables) check(ballast bool) {
 	d := &t.disk
 	if d.unknown {
 		return
@@ -227,7 +231,9 @@ func (t *Tables) checkDisk() {
 				"free_mb", max(free, 0)>>20, "needed_mb", t.resumeAt()>>20)
 		}
 	case free >= t.resumeAt():
-		t.makeBallast()
+		if ballast {
+			t.makeBallast()
+		}
 		if d.refuse.Swap(false) {
 			t.opts.Log.Info("disk space recovered: accepting writes", "free_mb", m.free>>20)
 		}

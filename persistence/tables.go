@@ -138,6 +138,7 @@ func (t *Tables) ticks(tick func(n int)) {
 			return
 		case <-ticker.C:
 		}
+		t.disk.settled.Store(true)
 		t.disk.wake.send()
 		tick(n)
 		t.rest()
