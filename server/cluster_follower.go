@@ -67,6 +67,7 @@ func (s *Server) takeRows() error {
 
 // resign ends this node's lead. It returns false if the keyspace must be loaded again.
 func (s *Server) resign() bool {
+	s.freezer.wait() // a checkpoint must still find out that its turn was not committed
 	if s.shards.Enabled() {
 		s.shards.Resign()
 	}

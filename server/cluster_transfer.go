@@ -61,7 +61,7 @@ func (s *Server) transferLeadership(to uint64, done func(error)) {
 		done(errors.New("a leadership transfer is already in progress"))
 		return
 	}
-	s.member.handover = &handover{to: to, done: done, until: s.clock.Uptime + transferTimeout, before: s.paused.paused}
+	s.member.handover = &handover{to: to, done: done, until: s.clock.Uptime + transferTimeout, before: s.paused.asked}
 	s.paused.pause(s.member.handover.until, false)
 	s.Wake()
 }

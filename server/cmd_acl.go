@@ -3,6 +3,7 @@ package server
 import (
 	"crypto/rand"
 	"encoding/hex"
+	"os"
 	"strings"
 
 	"github.com/evald/evald/command"
@@ -363,7 +364,11 @@ func (ac *accounts) aclLoad(x *command.Ctx) error {
 	if ac.config.ACLFile == "" {
 		return errNoACLFile
 	}
-	users, err := ac.readACLFile()
+	var text []byte
+	var err error
+	path := ac.config.ACLFile
+	ac.useFile(func() { text, err = os.ReadFile(path) })
+	users, err := ac.parseACLFile(text, err)
 	if err != nil {
 		return command.Error("ERR " + err.Error())
 	}
@@ -377,7 +382,10 @@ func (ac *accounts) aclSave(x *command.Ctx) error {
 		return errNoACLFile
 	}
 	text := strings.Join(ac.users.StoredLines(), "\n") + "\n"
-	if err := config.WriteFile(ac.config.ACLFile, []byte(text)); err != nil {
+	var err error
+	path := ac.config.ACLFile
+	ac.useFile(func() { err = config.WriteFile(path, []byte(text)) })
+	if err != nil {
 		ac.log.Warn("ACL SAVE failed", "file", ac.config.ACLFile, "error", err)
 		return command.Error("ERR There was an error trying to save the ACLs. " +
 			"Please check the server logs for more information")

@@ -136,12 +136,20 @@ func (s *Server) backup(x *command.Ctx) error {
 			return err
 		}
 	}
-	s.commitUnit()
-	if err := s.store.Checkpoint(dir); err != nil {
-		return command.Error("ERR " + err.Error())
+	reply := []byte("+OK\r\n")
+	if ok && c.flags&(replyOff|replySkip) != 0 {
+		reply = nil
 	}
-	x.Reply.Status("OK")
-	return nil
+	return s.waits.later(x, func(done func([]byte, error)) {
+		s.ks.End()
+		s.freezer.checkpoint(s.store, dir, func(err error) {
+			if reply == nil {
+				err = nil
+			}
+			done(reply, err)
+		})
+		s.ks.Begin(true)
+	})
 }
 
 func bgrewriteaof(x *command.Ctx) error {

@@ -187,14 +187,19 @@ func (s *Server) configRewrite(x *command.Ctx) error {
 	if s.opts.ConfigFile == "" {
 		return command.Error("ERR The server is running without a config file")
 	}
-	old, err := os.ReadFile(s.opts.ConfigFile)
+	var old []byte
+	var err error
+	path := s.opts.ConfigFile
+	s.useFile(func() { old, err = os.ReadFile(path) })
 	if err == nil {
 		_, err = textfile.Decode(old) // a file that cannot be read stays as it is
 	}
 	if err != nil && !os.IsNotExist(err) {
 		return command.Error("ERR Rewriting config file: " + listen.Cause(err).Error())
 	}
-	if err := config.WriteFile(s.opts.ConfigFile, s.config.Rewrite(string(old), append(s.renameLines(), s.acl.userLines()...))); err != nil {
+	text := s.config.Rewrite(string(old), append(s.renameLines(), s.acl.userLines()...))
+	s.useFile(func() { err = config.WriteFile(path, text) })
+	if err != nil {
 		return command.Error("ERR Rewriting config file: " + listen.Cause(err).Error())
 	}
 	x.Reply.Status("OK")

@@ -65,7 +65,7 @@ func (s *Server) commitTurn() bool {
 	s.gate.noteReaders()
 	s.askIndex()
 	confirm, seq := s.confirmReads(), s.ks.Turn()
-	if s.gathers() {
+	if s.gathers() || s.freezer.holdsTurn() && s.preempt.depth == 0 && !s.ending.stopped {
 		return true
 	}
 	if !s.encodeTurn() {
@@ -114,6 +114,9 @@ func (s *Server) encodeTurn() bool {
 		s.ks.Committed(s.ks.EncodeTurn(nil))
 		return false
 	}
+	if s.freezer.holdsTurn() {
+		s.freezer.wait()
+	}
 	s.commits.newest = s.ks.EncodeTurn(s.store.Batch())
 	if s.member.store != nil {
 		s.commits.gathering.begin(s.clock.Now())
@@ -126,7 +129,7 @@ const turnLimit = 4 << 20
 
 // commitIfLarge commits a turn that has reached turnLimit, and reports whether it did.
 func (s *Server) commitIfLarge() bool {
-	if s.ks.TurnBytes() <= turnLimit || s.env.Loading {
+	if s.ks.TurnBytes() <= turnLimit || s.env.Loading || s.freezer.active() {
 		return false
 	}
 	s.commit()

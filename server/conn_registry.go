@@ -99,7 +99,8 @@ func (l *clients) kill(c, me *conn) {
 // hangUp ends the connection of a client that has gone. What it has sent before counts, even if it had to wait for others:
 // many clients write without reading the replies.
 func (l *clients) hangUp(c *conn) {
-	if c.flags&hungUp != 0 || c.flags&(isResumed|isLagging) == 0 || c.in.Pending() == 0 {
+	waits := c.awaitsThaw() || c.flags&(isResumed|isLagging) != 0 && (c.in.Pending() > 0 || c.paused != nil)
+	if c.flags&hungUp != 0 || !waits {
 		l.close(c)
 		return
 	}

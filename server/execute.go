@@ -329,7 +329,7 @@ func (s *Server) endUnit(c *conn, from int) {
 	if len(s.waits.ready) > 0 {
 		s.serveWaits()
 	}
-	if o.Apart {
+	if o.Apart && !s.freezer.holdsTurn() {
 		s.commit() // the next long script can be preempted only if it changes no key that this turn has changed
 	}
 }
@@ -364,7 +364,7 @@ func (s *Server) continueClient(c *conn) {
 	s.process(c)
 	if c.flags&(hungUp|closed) == hungUp {
 		c.takeBack(c.sent)
-		if c.flags&isResumed == 0 && c.flags&isLagging == 0 {
+		if c.flags&(isResumed|isLagging) == 0 && !c.awaitsThaw() {
 			s.clients.close(c)
 		}
 		s.clients.caughtUp(c)

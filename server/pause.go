@@ -1,13 +1,15 @@
 package server
 
 import (
+	"math"
+
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/clock"
 )
 
-// During CLIENT PAUSE, commands wait in their connections, and no key expires or is evicted. Only pause,
-// unpause and endPause begin or end a pause. endPause runs whenever the clock is read. So clients and
+// During CLIENT PAUSE, commands wait in their connections, and no key expires or is evicted. Only the methods
+// in this file begin or end a pause. endPause runs whenever the clock is read. So clients and
 // keyspace always agree whether there is a pause.
 
 // pauser implements CLIENT PAUSE.
@@ -17,8 +19,10 @@ type pauser struct {
 	clients *clients
 	specs   *special
 
-	paused
-	ended uint64 // pauses so far
+	paused         // what is in effect: asked, or longer during a freeze
+	asked   paused // by CLIENT PAUSE, a failover or a transfer of leadership
+	freezes int    // in progress (slowdisk.go); neither a timeout nor CLIENT UNPAUSE ends them
+	ended   uint64 // asked pauses so far
 }
 
 // paused says how long commands wait.
@@ -54,19 +58,43 @@ func mayWrite(spec *command.Spec, args [][]byte) bool {
 
 // pause stops commands until the given uptime. If there is a pause already, the later end counts.
 func (p *pauser) pause(until int64, all bool) {
-	if until > p.until {
-		p.until = until
-	}
-	p.all = p.all || all
-	p.ks.ExpirePaused = true
+	p.asked = paused{max(until, p.asked.until), all || p.asked.all}
+	p.apply()
 }
 
-// unpause ends the pause. The waiting commands run later in this turn. Their clients stay stopped until
-// then, because the commands that they sent afterwards must also run afterwards.
+// freeze pauses writes until thaw is called.
+func (p *pauser) freeze() {
+	p.freezes++
+	p.apply()
+}
+
+func (p *pauser) thaw() {
+	p.freezes--
+	p.resume()
+}
+
+// awaitsThaw reports whether c has a command that a freeze may have stopped.
+func (c *conn) awaitsThaw() bool { return c.flags&isPaused != 0 && c.s.paused.freezes > 0 }
+
+func (p *pauser) apply() {
+	p.paused = p.asked
+	if p.freezes > 0 {
+		p.until = math.MaxInt64
+	}
+	p.ks.ExpirePaused = p.until != 0
+}
+
+// unpause ends the pause that was asked for.
 func (p *pauser) unpause() {
-	p.until, p.all = 0, false
+	p.asked = paused{}
 	p.ended++
-	p.ks.ExpirePaused = false
+	p.resume()
+}
+
+// resume retries the waiting commands later in this turn. Their clients stay stopped until then, because the commands that they
+// sent afterwards must also run afterwards.
+func (p *pauser) resume() {
+	p.apply()
 	for _, c := range p.clients.all {
 		if c.flags&isPaused != 0 {
 			p.clients.resumeLater(c)
@@ -76,7 +104,7 @@ func (p *pauser) unpause() {
 
 // endPause ends a pause whose time is over.
 func (p *pauser) endPause() {
-	if p.until != 0 && p.clock.Uptime >= p.until {
+	if p.asked.until != 0 && p.clock.Uptime >= p.asked.until {
 		p.unpause()
 	}
 }

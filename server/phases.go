@@ -31,7 +31,7 @@ func (s *Server) declarePhases() []phase {
 		{in: always, step: s.sched.serveBulk, deadline: s.bulkDeadline},
 
 		// Background work, each within a budget.
-		{in: ordinary, step: s.repl.step, deadline: func() int64 { return s.dueSoon(s.repl.up.ready(), s.repl.polls()) },
+		{in: ordinary, step: s.repl.step, deadline: func() int64 { return s.dueSoon(s.repl.ready(), s.repl.polls()) },
 			close: s.repl.close},
 		{in: running, step: s.expire, deadline: s.expiryDeadline},
 		{in: running, step: func() { s.triggers.RunDue(jobBudget) }, deadline: s.jobDeadline},
@@ -101,7 +101,7 @@ func (s *Server) roleDeadline() int64 {
 
 // resumeDeadline includes the end of CLIENT PAUSE, which resumes its clients.
 func (s *Server) resumeDeadline() int64 {
-	return min(dueIf(len(s.clients.resumed) > 0), dueAt(s.paused.until))
+	return min(dueIf(len(s.clients.resumed) > 0), dueAt(s.paused.asked.until))
 }
 
 func (s *Server) bulkDeadline() int64 {
@@ -140,7 +140,7 @@ func (s *Server) commitPhase() flow {
 }
 
 func (s *Server) commitDeadline() int64 {
-	if !s.commits.gathering.waits && s.ks.TurnTouched() { // gathers has left the turn open
+	if !s.commits.gathering.waits && s.ks.TurnTouched() { // commitTurn has left the turn open
 		return s.clock.Uptime + gatherTime.Milliseconds()
 	}
 	return dueIf(s.commits.gathering.waits)

@@ -30,6 +30,8 @@ type replEnv struct {
 	waits   *waits
 	wake    func()
 	commit  func()
+	freezer *freezer
+	synced  func(turn uint64) bool
 	ownUnit func(func()) bool
 }
 
@@ -57,7 +59,9 @@ func (r *replicator) step() {
 	r.up.obeyConfiguration()
 	r.stepTakeover()
 	leads := r.member.leads && r.member.handover == nil // a transfer of leadership waits for the writes to end
-	r.up.step(leads && r.ks.Linked() && r.takeover.from == nil && !r.failover.committing())
+	if !r.freezer.active() {                            // a pause does not stop the primary's writes
+		r.up.step(leads && r.ks.Linked() && r.takeover.from == nil && !r.failover.committing())
+	}
 	r.stepFailover()
 	if !r.member.leads { // the leader's rows may have changed the link
 		r.up.showRole()
@@ -100,6 +104,9 @@ func (r *replicator) endTurn() {
 	}
 }
 
+// ready reports whether step has input from the primary to apply.
+func (r *replicator) ready() bool { return r.up.ready() && !r.freezer.active() }
+
 // polls reports whether there is work for which no event wakes the loop.
 func (r *replicator) polls() bool { return r.down.behind || r.failover != nil }
 
@@ -108,6 +115,9 @@ func (r *replicator) close() {
 	r.up.disconnect()
 	r.down.reset("the server is shutting down", true)
 	r.down.snapshots.Wait()
+	if len(r.down.nextFile) > 0 {
+		(<-r.down.nextFile).file.Close()
+	}
 }
 
 const (

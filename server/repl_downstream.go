@@ -40,6 +40,7 @@ type downstream struct {
 	pinged       int64 // uptime
 	used         int64 // uptime at which there last was a replica
 	writing      *snapshot
+	nextFile     chan tempFile // nil: none is being created
 	snapshots    sync.WaitGroup
 	nextSnapshot int64 // uptime before which none begins
 
@@ -238,7 +239,7 @@ func (d *downstream) forget(p *redisReplica) {
 	d.all = slices.DeleteFunc(d.all, func(q *redisReplica) bool { return q == p })
 	d.behind = d.behind && len(d.all) > 0
 	if p.snapshot != nil {
-		p.snapshot.file.Close() // which also stops its writer
+		go p.snapshot.file.Close() // which also stops its writer
 	}
 	d.log.Info("Replica disconnected", "replica", p.addr(), "offset", p.acked)
 }

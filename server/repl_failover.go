@@ -112,7 +112,7 @@ func (r *replicator) failoverCmd(x *command.Ctx) error {
 	if err := r.ks.RequireNewestFormat(); err != nil {
 		return err
 	}
-	r.failover, f.before = f, r.paused.paused
+	r.failover, f.before = f, r.paused.asked
 	r.paused.pause(math.MaxInt64, false)
 	r.log.Info("Failover: pausing writes until a replica has caught up", "to", f.to)
 	x.Reply.Status("OK")
@@ -163,7 +163,7 @@ func (r *replicator) stepFailover() {
 		r.awaitReplica(f)
 	case f.session == nil:
 		// The demotion must be on disk whatever appendfsync says, or a restart would make this server a second primary.
-		if store := *r.down.store; r.gate.durable >= f.turn && (store == nil || store.Sync() == nil) {
+		if r.synced(f.turn) {
 			r.up.connect(true)
 			f.session, f.deadline = r.up.session, r.clock.Uptime+failoverTimeout
 		}

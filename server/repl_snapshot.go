@@ -7,7 +7,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 
 	"github.com/evald/evald/engine"
@@ -34,16 +33,44 @@ type snapshotStore interface {
 	ReadCommitted(read func(engine.RowScanner) error) error
 }
 
+type tempFile struct {
+	file *os.File
+	err  error
+}
+
+// takeFile returns the file for the next snapshot. Until a goroutine has created it, ok is false.
+func (d *downstream) takeFile() (f tempFile, ok bool) {
+	if d.nextFile == nil {
+		created, dir := make(chan tempFile, 1), d.config.Dir
+		d.nextFile = created
+		d.snapshots.Go(func() {
+			file, err := redisrepl.TempFile(dir)
+			created <- tempFile{file, err}
+			d.wake()
+		})
+	}
+	select {
+	case f = <-d.nextFile:
+		d.nextFile = nil
+		return f, true
+	default:
+		return f, false
+	}
+}
+
 // stepSnapshot begins the next full sync.
 func (d *downstream) stepSnapshot() {
 	i := slices.IndexFunc(d.all, func(p *redisReplica) bool { return p.stage == queuedForSync })
-	if i < 0 || d.writing != nil && !d.writing.done.Load() || d.loading() || d.clock.Uptime < d.nextSnapshot {
+	if i < 0 || d.writing != nil && !d.writing.done.Load() || d.loading() || d.clock.Uptime < d.nextSnapshot || d.freezer.holdsTurn() {
+		return
+	}
+	next, ok := d.takeFile()
+	if !ok {
 		return
 	}
 	p := d.all[i]
-	file, err := redisrepl.TempFile(d.config.Dir)
-	if err != nil {
-		d.drop(p, err)
+	if next.err != nil {
+		d.drop(p, next.err)
 		return
 	}
 	id := noReplicationID
@@ -55,7 +82,7 @@ func (d *downstream) stepSnapshot() {
 		p.c.out.Status(fmt.Sprint("FULLRESYNC ", id, " ", p.sent))
 		d.clients.wrote(p.c)
 	}
-	d.writing = &snapshot{file: file, began: d.clock.Uptime}
+	d.writing = &snapshot{file: next.file, began: d.clock.Uptime}
 	p.stage, p.snapshot = syncing, d.writing
 	d.fullSyncs++
 	d.log.Info("Replica connected", "replica", p.addr(), "sync", "full", "offset", p.sent)
@@ -63,7 +90,7 @@ func (d *downstream) stepSnapshot() {
 	d.write(p)
 }
 
-// write returns when later units can no longer reach the file.
+// write starts to write the file. Later units do not reach it.
 func (d *downstream) write(p *redisReplica) {
 	if !p.rdbOnly && d.encoder.Patches {
 		defer func(all engine.ModuleCodecs) { d.ks.Codecs = all }(d.ks.Codecs)
@@ -103,18 +130,14 @@ func (d *downstream) write(p *redisReplica) {
 		finish(cmp.Or(store.Sync(), encode(d.ks.WriteRDB)))
 		return
 	}
-	pinned := make(chan struct{})
-	pin := sync.OnceFunc(func() { close(pinned) })
-	d.snapshots.Add(1)
-	go func() {
-		defer d.snapshots.Done()
-		defer pin()
+	thaw := d.freezer.freeze()
+	d.snapshots.Go(func() {
+		defer thaw()
 		finish(read(func(scan engine.RowScanner) error {
-			pin()
+			thaw()
 			return encode(func(w *rdb.FileWriter) error { return engine.RowsToRDB(w, scan, databases, codecs) })
 		}))
-	}()
-	<-pinned
+	})
 }
 
 // sendSnapshot sends the next part of the file, or a sign of life while there is none.
@@ -144,7 +167,7 @@ func (d *downstream) sendSnapshot(p *redisReplica) error {
 	}
 	snap.sent, p.heard = snap.sent+int64(n), now
 	if snap.sent == snap.size {
-		snap.file.Close()
+		go snap.file.Close() // freeing a large file takes long
 		p.stage, p.snapshot = online, nil
 		if p.rdbOnly {
 			c.flags |= closeAfter

@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"sync"
 	"time"
 
 	"github.com/evald/evald/command"
@@ -30,6 +29,7 @@ type saving struct {
 	ks        *engine.Keyspace
 	env       *command.Env
 	sockets   *sockets
+	freezer   *freezer
 	rdbFile   bool          // Options.RDBFile
 	noSave    string        // Options.NoSave
 	libraries func() []byte // returns the payload of FUNCTION DUMP
@@ -83,18 +83,20 @@ func (s *Server) saveInCommand() error {
 }
 
 // beginSave is saving.begin inside a command. It raises engine.Conflict if it must wait for a preempted script.
-func (s *Server) beginSave() <-chan struct{} {
+func (s *Server) beginSave() {
 	if s.store == nil && s.ks.HasSuspended() {
 		panic(engine.Conflict{})
 	}
 	s.saving.wait()
-	s.commitUnit()
-	return s.saving.begin()
+	s.ks.End()
+	thaw := s.freezer.freeze()
+	s.ks.Begin(true)
+	s.saving.begin(thaw)
 }
 
 // bgsave has a copy made beside the loop. BGSAVE [SCHEDULE]
 //
-// On a single server it replies once the snapshot exists, as Redis does after its fork, so later writes are not in it.
+// On a single server later writes are not in the copy, as after the fork of Redis: they wait until the snapshot exists.
 func (s *Server) bgsave(x *command.Ctx) error {
 	sv := &s.saving
 	if len(x.Args) > 2 || len(x.Args) == 2 && !x.Is(1, "schedule") {
@@ -104,20 +106,12 @@ func (s *Server) bgsave(x *command.Ctx) error {
 		return err
 	}
 	if _, local := s.store.(rowStore); x.Mode == command.FromClient && (local || s.store == nil && sv.rdbFile) {
-		<-s.beginSave()
+		s.beginSave()
 	} else {
 		sv.asked = true
 	}
 	x.Reply.Status("Background saving started")
 	return nil
-}
-
-// commitUnit hands over what has been done so far, so that a copy has it. The command that calls it must not be part of a
-// transaction.
-func (s *Server) commitUnit() {
-	s.ks.End()
-	s.commit()
-	s.ks.Begin(true)
 }
 
 // complete reports whether the keyspace has all its data, so that a save may replace an older one.
@@ -147,9 +141,9 @@ func (sv *saving) schedule() {
 // poll begins the save that was asked for, and takes the result of one that has ended. It runs when the store has the
 // turn.
 func (sv *saving) poll() {
-	if sv.asked && (sv.store != nil || !sv.ks.HasSuspended()) {
+	if sv.asked && (sv.store != nil || !sv.ks.HasSuspended()) && !sv.freezer.holdsTurn() {
 		sv.asked = false
-		sv.begin()
+		sv.begin(func() {})
 	}
 	if sv.done == nil {
 		return
@@ -162,16 +156,14 @@ func (sv *saving) poll() {
 	}
 }
 
-// begin starts a save. The channel is closed when later writes can no longer reach the result.
-func (sv *saving) begin() <-chan struct{} {
+// begin starts a save. It calls pin, once or twice, when later writes can no longer reach the result.
+func (sv *saving) begin(pin func()) {
 	sv.done, sv.began, sv.tried, sv.dirty = make(chan error, 1), time.Now(), sv.clock.Millis/1000, sv.ks.Stats().Dirty
-	pinned := make(chan struct{})
-	pin := sync.OnceFunc(func() { close(pinned) })
 	writeRDB := sv.rdbWriter(pin)
 	if sv.store == nil {
 		sv.done <- writeRDB()
 		pin()
-		return pinned
+		return
 	}
 	store, dir, keep, done := sv.store, filepath.Join(sv.config.Dir, saveFolder), sv.config.BackupKeep, sv.done
 	go func() {
@@ -183,7 +175,6 @@ func (sv *saving) begin() <-chan struct{} {
 		done <- err
 		sv.sockets.wake()
 	}()
-	return pinned
 }
 
 // rowStore is a Store whose rows can be read while it takes commits.

@@ -48,6 +48,12 @@ func (s *Server) offload(work func()) bool {
 	if can := !s.scripts.Running() && s.mayPreempt(); !can || work == nil {
 		return can
 	}
+	s.serveDuring(work)
+	return true
+}
+
+// serveDuring runs work on another goroutine, and preempts the running command until it has returned.
+func (s *Server) serveDuring(work func()) {
 	done := make(chan struct{})
 	go func() {
 		work()
@@ -58,12 +64,11 @@ func (s *Server) offload(work func()) bool {
 	for s.yieldIsDue(s.env.Nanotime(), 0); !s.running.yielding.whole; {
 		select {
 		case <-done:
-			return true
+			return
 		default:
 			s.preemptUnit(s.env.Nanotime(), 1, s.nestedTurn)
 		}
 	}
-	return true
 }
 
 // preemptUnit runs turn if other clients wait, or do so within wait ms. No script is running. It can raise engine.Conflict.
@@ -116,9 +121,12 @@ func (s *Server) quantum(pause int64) int64 {
 	return min(s.scripts.Limits.AsideAfter, scripting.Quantum(pause))
 }
 
-// mayPreempt reports whether a client's own command is running. Those inside transactions are not preempted.
-func (s *Server) mayPreempt() bool {
+// mayPreempt reports whether the running command may be preempted anywhere. Administrative ones have effects that no rollback undoes.
+func (s *Server) mayPreempt() bool { return s.isClientCommand() && s.ctx.Spec.Flags&command.Admin == 0 }
+
+// isClientCommand reports whether a client's own command is running, outside a transaction, and a nested turn is possible.
+func (s *Server) isClientCommand() bool {
 	x, c := &s.ctx, s.running.client
 	return s.config.ScriptConcurrency && c != nil && x.Client == c && x.Mode == command.FromClient && x.Spec != s.specs.exec &&
-		x.Spec.Flags&command.Admin == 0 && !s.waits.serving && s.busy.depth == 0 && s.preempt.depth < maxNesting
+		!s.waits.serving && s.busy.depth == 0 && s.preempt.depth < maxNesting
 }

@@ -63,6 +63,9 @@ type Server struct {
 	sched     scheduler
 	preempt   preemption
 	paused    pauser // CLIENT PAUSE
+	freezer   freezer
+	syncer    syncer
+	usingFile bool // a command is preempted in useFile
 	ending    ending
 
 	store     Store  // nil: nothing is durable
@@ -442,6 +445,8 @@ func (s *Server) load() error {
 func (s *Server) closeAll() error {
 	var err error
 	s.phases.close()
+	s.freezer.wait()
+	s.syncer.done.Wait()
 	if s.ending.save { // a failure loses nothing: the store has the data
 		if err := s.saving.rdbWriter(func() {})(); err != nil {
 			s.opts.Log.Warn("save failed", "error", err)

@@ -137,21 +137,22 @@ func (h *shardHost) Wake()                 { h.server().Wake() }
 func (h *shardHost) Post(f func())         { h.inbox.post(f) }
 func (h *shardHost) Done() <-chan struct{} { return h.ending.done }
 
-func (h *shardHost) Persistent() bool            { return h.store != nil }
-func (h *shardHost) Commit()                     { h.server().commit() }
-func (h *shardHost) Committed() uint64           { return h.commits.newest }
-func (h *shardHost) Durable() uint64             { return h.gate.durable }
-func (h *shardHost) Checkpoint(dir string) error { return h.store.Checkpoint(dir) }
-func (h *shardHost) WriteError() error           { return h.diskError }
-func (h *shardHost) UsedMemory() int64           { return h.server().usedMemory() }
+func (h *shardHost) Persistent() bool        { return h.store != nil }
+func (h *shardHost) Committed() uint64       { return h.commits.newest }
+func (h *shardHost) Durable() uint64         { return h.gate.durable }
+func (h *shardHost) Synced(turn uint64) bool { return h.server().synced(turn) }
+func (h *shardHost) Frozen() bool            { return h.freezer.active() }
+func (h *shardHost) WriteError() error       { return h.diskError }
+func (h *shardHost) UsedMemory() int64       { return h.server().usedMemory() }
 
-func (h *shardHost) Sync() error {
-	if h.store == nil || h.member.inCluster() || h.config.AppendFsync == "always" {
-		return nil
+func (h *shardHost) Commit() {
+	if !h.freezer.holdsTurn() {
+		h.server().commit()
 	}
-	err := h.store.Sync()
-	h.server().acknowledge()
-	return err
+}
+
+func (h *shardHost) Checkpoint(dir string, done func(error)) {
+	h.freezer.checkpoint(h.store, dir, done)
 }
 
 func (h *shardHost) View() *cluster.View                  { return h.member.view }
@@ -177,7 +178,7 @@ func (h *shardHost) SlotOfTransaction(c sharding.Client) int {
 func (h *shardHost) Unpark()                             { h.router.unpark() }
 func (h *shardHost) Pause(until int64)                   { h.paused.pause(until, false) }
 func (h *shardHost) Unpause()                            { h.paused.unpause() }
-func (h *shardHost) Paused() (until int64, ended uint64) { return h.paused.until, h.paused.ended }
+func (h *shardHost) Paused() (until int64, ended uint64) { return h.paused.asked.until, h.paused.ended }
 
 func (h *shardHost) Moved(client sharding.Client, slot int, to *cluster.Node) error {
 	c := client.(*conn)

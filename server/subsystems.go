@@ -35,6 +35,7 @@ func (s *Server) wire() {
 	s.paused = pauser{clock: clk, ks: ks, clients: &s.clients, specs: &s.specs}
 	s.waits = waits{clock: clk, stats: &s.stats, clients: &s.clients, inbox: &s.inbox, byKey: map[string][]*wait{},
 		isReady: map[string]bool{}}
+	s.freezer = freezer{ks: ks, paused: &s.paused, inbox: &s.inbox, commit: s.commit}
 	s.watches = watchTable{ks: ks, running: &s.running, byKey: map[string][]*watch{}}
 
 	// The cluster.
@@ -56,7 +57,8 @@ func (s *Server) wire() {
 
 	// Replication from and to Redis.
 	repl := &replEnv{config: cfg, clock: clk, log: log, ks: ks, env: &s.env, clients: &s.clients, member: &s.member,
-		gate: &s.gate, commits: &s.commits, waits: &s.waits, wake: s.Wake, commit: s.commit, ownUnit: s.ownUnit}
+		gate: &s.gate, commits: &s.commits, waits: &s.waits, wake: s.Wake, commit: s.commit, ownUnit: s.ownUnit,
+		freezer: &s.freezer, synced: s.synced}
 	s.repl = replicator{replEnv: repl, paused: &s.paused,
 		down: downstream{replEnv: repl, pushes: &s.pushes, hub: &s.hub, acks: &s.acks, store: &s.store,
 			libraries: func() []byte { return s.scripts.DumpLibraries() }},
@@ -68,11 +70,11 @@ func (s *Server) wire() {
 	s.callIDs = newCallIDs(s)
 	s.acl = accounts{config: cfg, clock: clk, log: log, stats: &s.stats, ks: ks, env: &s.env, clients: &s.clients,
 		member: &s.member, running: &s.running, flags: s.opts.Config, ownedBy: s.triggers.OwnedBy, requireFormat: s.shards.RequireFormat,
-		changed: func() { s.live.Changed(engine.OnEverything) }}
+		changed: func() { s.live.Changed(engine.OnEverything) }, useFile: s.useFile}
 	s.params = storedParams{config: cfg, log: log, ks: ks, env: &s.env, member: &s.member, acl: &s.acl,
 		carried: s.opts.Settings}
 	s.archive = archiving{to: s.opts.Archive, clock: clk, log: log, ks: ks, env: &s.env, member: &s.member, commits: &s.commits,
 		running: &s.running, mesh: s.opts.Shard, store: &s.store, diskError: &s.diskError, unit: s.ownUnit}
-	s.saving = saving{config: cfg, clock: clk, log: log, ks: ks, env: &s.env, sockets: &s.sockets,
+	s.saving = saving{config: cfg, clock: clk, log: log, ks: ks, env: &s.env, sockets: &s.sockets, freezer: &s.freezer,
 		rdbFile: s.opts.RDBFile, noSave: s.opts.NoSave, libraries: func() []byte { return s.scripts.DumpLibraries() }}
 }

@@ -38,7 +38,7 @@ func (ac *accounts) loadUsers() error {
 	if len(ac.lines) > 0 {
 		return fmt.Errorf(`%s: "user" lines and an aclfile cannot be combined`, ac.lines[0].Where)
 	}
-	users, err := ac.readACLFile()
+	users, err := ac.parseACLFile(os.ReadFile(ac.config.ACLFile))
 	if err != nil {
 		return ac.config.Blame("aclfile", err)
 	}
@@ -70,9 +70,8 @@ func (ac *accounts) loadUserLines() (bad error) {
 	return bad
 }
 
-// readACLFile returns the users of the aclfile.
-func (ac *accounts) readACLFile() (acl.Users, error) {
-	text, err := os.ReadFile(ac.config.ACLFile)
+// parseACLFile returns the users of the aclfile, from the result of reading it.
+func (ac *accounts) parseACLFile(text []byte, err error) (acl.Users, error) {
 	if err != nil {
 		return nil, command.Error(fmt.Sprintf("Error loading ACLs, opening file '%s': %v", ac.config.ACLFile, listen.Cause(err)))
 	}

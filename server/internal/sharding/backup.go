@@ -21,19 +21,22 @@ type backupPause struct {
 	joined  bool   // a client had paused the server before
 	ended   uint64 // pauses that had ended when it began
 	catalog uint64
+	copying chan error // gets the result of the checkpoint; nil unless one is in progress
 }
 
 // holds reports whether the pause has lasted without a gap. Catalog changes and moves wait meanwhile.
 func (b *backupPause) holds() bool {
 	_, ended := b.sh.host.Clients.Paused()
-	return b.sh.host.Clock.Uptime < b.until && ended == b.ended
+	return b.copying != nil || b.sh.host.Clock.Uptime < b.until && ended == b.ended
 }
 
 func (b *backupPause) Do(term context.Context, r backup.Request) (state backup.State, err error) {
 	sh := b.sh
+	var copied chan error
 	ended := sh.tasks.await(term, func() bool {
 		sh.host.Loop.Tick()
 		err = b.step(r)
+		copied = b.copying
 		o := sh.host.KS.Ownership()
 		state = backup.State{Cluster: o.Cluster, Slots: o.Slots, Shards: len(sh.network.Topology().Shards),
 			Unsettled: !sh.admitted || o.Prepared != nil || o.Released != nil}
@@ -47,7 +50,15 @@ func (b *backupPause) Do(term context.Context, r backup.Request) (state backup.S
 		}
 		return true
 	})
-	return state, cmp.Or(ended, err)
+	if err := cmp.Or(ended, err); err != nil || copied == nil {
+		return state, err
+	}
+	select {
+	case err = <-copied:
+		return state, err
+	case <-term.Done():
+		return state, errNotLeading
+	}
 }
 
 func (b *backupPause) step(r backup.Request) error {
@@ -57,24 +68,30 @@ func (b *backupPause) step(r backup.Request) error {
 		return errors.New("persistence is disabled")
 	case h.KS.Linked():
 		return errors.New("it replicates another server, whose writes cannot be paused")
-	case b.holds() && b.id != r.ID:
+	case b.copying != nil || b.holds() && b.id != r.ID:
 		return errors.New("another backup is in progress")
 	case r.Step == backup.Pause:
 		until, ended := h.Clients.Paused()
-		*b = backupPause{sh, r.ID, h.Clock.Uptime + backup.PauseTime.Milliseconds(), until != 0, ended, sh.catalog.version.Number}
+		*b = backupPause{sh, r.ID, h.Clock.Uptime + backup.PauseTime.Milliseconds(), until != 0, ended, sh.catalog.version.Number, nil}
 		h.Clients.Pause(b.until)
 	case !b.holds():
 		h.Clients.Unpark()
 		return errors.New("its write pause ended before all shards were ready")
 	case r.Step == backup.Checkpoint:
-		defer b.resume()
 		if sh.catalog.source != nil && sh.catalog.version.Number != b.catalog {
+			b.resume()
 			return errors.New("the catalog has changed during the pause")
 		}
 		// The checkpoint waits for this write, which a deposed leader cannot commit.
 		h.Loop.Unit(func() { h.KS.TouchRow([]byte(versionRow), nil) })
-		h.Store.Commit()
-		return h.Store.Checkpoint(r.Dir)
+		b.copying = make(chan error, 1)
+		h.Store.Checkpoint(r.Dir, func(err error) {
+			h.Loop.Post(func() {
+				b.copying <- err
+				b.copying = nil
+				b.resume()
+			})
+		})
 	case r.Step == backup.Resume:
 		b.resume()
 	}

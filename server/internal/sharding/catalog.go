@@ -166,10 +166,10 @@ func (sc *sharedCatalog) durably(term context.Context, f func() error) (version 
 		case h.Store.Durable() < turn:
 			h.Store.Commit() // an inline commit would not wake the loop
 			return false
+		case !h.Store.Synced(turn):
+			return false
 		default:
-			if err = h.Store.Sync(); err == nil {
-				sc.synced = version
-			}
+			sc.synced = version
 		}
 		return true
 	})

@@ -61,14 +61,17 @@ type Loop interface {
 type Store interface {
 	// Persistent is false for a server without a store.
 	Persistent() bool
-	// Commit submits what the current turn has changed so far.
+	// Commit submits what the current turn has changed so far, unless the store is frozen.
 	Commit()
 	// Committed and Durable return the newest turn that was submitted, and the newest that the store has acknowledged.
 	Committed() uint64
 	Durable() uint64
-	// Sync puts the submitted turns on disk if appendfsync alone would not.
-	Sync() error
-	Checkpoint(dir string) error
+	// Synced reports whether a turn is on disk, whatever appendfsync says. If not, it starts a sync, whose end wakes the loop.
+	Synced(turn uint64) bool
+	// Checkpoint copies the store, with exactly the units so far, and calls done on another goroutine. Until then the store is
+	// Frozen: writes are paused.
+	Checkpoint(dir string, done func(error))
+	Frozen() bool
 	// WriteError says why the store takes no writes, or is nil.
 	WriteError() error
 	UsedMemory() int64

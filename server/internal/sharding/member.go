@@ -41,7 +41,7 @@ type Shard struct {
 // Open registers the shard's rows. It runs once the keyspace and the configuration exist.
 func (sh *Shard) Open(h Host) {
 	sh.host, sh.state.Mesh = h, h.Mesh
-	sh.state.Host = mesh.Host{KS: h.KS, Unit: h.Loop.Unit, Turn: sh.turn, Durable: sh.durable, Moving: sh.moves.active}
+	sh.state.Host = mesh.Host{KS: h.KS, Unit: h.Loop.Unit, Turn: sh.turn, Durable: h.Store.Synced, Moving: sh.moves.active}
 	sh.routes, sh.moves = slotRouter{Shard: sh}, slotMoves{Keyspace: h.KS, sh: sh}
 	sh.catalog, sh.backup, sh.tasks = sharedCatalog{sh: sh, rows: map[string][]byte{}}, backupPause{sh: sh}, leaderTasks{loop: h.Loop}
 	h.KS.RegisterRows(namedrow.Member, &sh.state)
@@ -122,11 +122,6 @@ func (sh *Shard) turn() uint64 {
 	return sh.host.KS.Turn()
 }
 
-func (sh *Shard) durable(turn uint64) bool {
-	store := sh.host.Store
-	return !store.Persistent() || store.Durable() >= turn && store.Sync() == nil
-}
-
 // Wake implements mesh.Server.
 func (sh *Shard) Wake() { sh.host.Loop.Wake() }
 
@@ -157,7 +152,7 @@ func (sh *Shard) Decide(q mesh.Request) error {
 
 func (sh *Shard) paused() bool {
 	until, _ := sh.host.Clients.Paused()
-	return until != 0
+	return until != 0 || sh.host.Store.Frozen()
 }
 
 // How many ms the preferred node of a shard follows before it asks for the leadership.

@@ -31,6 +31,7 @@ type slotMoves struct {
 
 	machine  *move.Machine // nil unless this node leads a shard
 	links    *move.Links
+	unsynced []uint64          // turns of Save that may not be on disk yet, oldest first
 	scan     engine.SlotScan   // of the purge
 	told     *engine.Ownership // that clients have been told of
 	topology *shard.Topology   // when parked commands last tried again
@@ -184,7 +185,18 @@ func (mv *slotMoves) Uptime() time.Duration       { return time.Duration(mv.sh.h
 func (mv *slotMoves) Random() uint64              { return rand.Uint64() }
 func (mv *slotMoves) Catalog() uint64             { return mv.sh.catalog.version.Number }
 func (mv *slotMoves) Send(to int, m move.Message) { mv.links.Send(to, m) }
-func (mv *slotMoves) Durable() uint64             { return mv.sh.host.Store.Durable() }
+
+// Durable stays below a turn of Save until that is on disk, so that no other shard hears of a state that a power failure could undo.
+func (mv *slotMoves) Durable() uint64 {
+	store := mv.sh.host.Store
+	for len(mv.unsynced) > 0 && store.Synced(mv.unsynced[0]) {
+		mv.unsynced = mv.unsynced[1:]
+	}
+	if len(mv.unsynced) > 0 {
+		return min(store.Durable(), mv.unsynced[0]-1)
+	}
+	return store.Durable()
+}
 
 func (mv *slotMoves) Export(set *slots.Set) move.Exporter { return mv.Keyspace.Export(set) }
 
@@ -209,9 +221,7 @@ func (mv *slotMoves) Save(o *engine.Ownership) {
 	}
 	h.Store.Commit()
 	h.Loop.Wake() // for the announcement
-	if err := h.Store.Sync(); err != nil {
-		h.Loop.Fail(err)
-	}
+	mv.unsynced = append(mv.unsynced, mv.Written())
 }
 
 func (mv *slotMoves) Ended(m *move.Status) {

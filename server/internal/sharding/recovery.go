@@ -97,7 +97,7 @@ func (mv *slotMoves) assign(x *command.Ctx) error {
 				err = mv.reassign(&a)
 				saved, turn = true, mv.Written()
 			}
-			return err != nil || sh.durable(turn)
+			return err != nil || sh.host.Store.Synced(turn)
 		})
 		return []byte("+OK\r\n"), cmp.Or(ended, err)
 	})
