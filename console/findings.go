@@ -114,7 +114,7 @@ func (f *findings) since(to *finding, series int, limit float32) {
 
 func (f *findings) store(p *point, now *reading) {
 	if now.number("store_refusing_writes") == 1 {
-		f.add(true, "", "Writes are refused: the disk is nearly full.")
+		f.add(true, "", "Writes are refused: the disk is nearly full. Delete keys or old backups, and writes resume by themselves.")
 	} else if free := now.number("store_disk_free_bytes"); free > 0 && free < lowDisk {
 		f.add(false, "", "The disk has only %s left.", size(free))
 	}

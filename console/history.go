@@ -16,7 +16,7 @@ import (
 )
 
 // The history has points of two lengths: short ones of the last minutes, and long ones of a day. Each point is made of the
-// difference between two readings of the server's counters. Both take 300 KB together.
+// difference between two readings of the server's counters. Both take about 300 KB together.
 
 // series are the numbers of a point, in the order of their names.
 const (
@@ -45,12 +45,15 @@ const (
 	sent
 	lag // s since the slowest follower was heard
 	keys
+	diskLive // bytes of the store's tables
+	diskReclaimable
 	seriesCount
 )
 
 func seriesNames() [seriesCount]string {
 	return [...]string{"ops", "busy", "turnP50", "turnP99", "commit", "sync", "reads", "hits", "memory", "data", "clientBuffers",
-		"scripts", "undo", "garbage", "store", "clients", "blocked", "evicted", "expired", "errors", "faults", "received", "sent", "lag", "keys"}
+		"scripts", "undo", "garbage", "store", "clients", "blocked", "evicted", "expired", "errors", "faults", "received", "sent", "lag", "keys",
+		"live", "reclaimable"}
 }
 
 // point is what happened between two readings.
@@ -123,6 +126,7 @@ func between(a, b *reading) point {
 		faults:   max(0, b.faults()-a.faults()) / seconds,
 		received: rate("total_net_input_bytes"), sent: rate("total_net_output_bytes"),
 		lag: b.slowestFollower(), keys: float64(b.info.Keys()),
+		diskLive: b.number("store_live_bytes"), diskReclaimable: b.number("store_reclaimable_bytes"),
 	}
 	p := point{at: b.at}
 	for i := range v {

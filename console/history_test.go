@@ -95,7 +95,8 @@ func TestFindings(t *testing.T) {
 			return figures(time.Time{}, "maxmemory:1048576", fmt.Sprint("evicted_keys:", i*10))
 		},
 			"Keys are evicted at 5.0 per second: the data no longer fits in 1 MB."},
-		{"full disk", func(int) *reading { return figures(time.Time{}, "store_refusing_writes:1") }, "Writes are refused: the disk is nearly full."},
+		{"full disk", func(int) *reading { return figures(time.Time{}, "store_refusing_writes:1") },
+			"Writes are refused: the disk is nearly full. Delete keys or old backups, and writes resume by themselves."},
 		{"errors", func(i int) *reading {
 			return figures(time.Time{}, fmt.Sprint("total_commands_processed:", i*100), "# Errorstats", fmt.Sprint("errorstat_WRONGTYPE:count=", i*30))
 		}, "30 % of commands fail."},

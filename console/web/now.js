@@ -18,6 +18,8 @@ const charts = () => [
     hint: 'Time until writes are durable'}),
   chart({title: 'Memory', stack: true, format: bytes, lines: [{name: 'data', label: 'data'}, {name: 'clientBuffers', label: 'clients', color: 2},
     {name: 'scripts', label: 'scripts', color: 3}, {name: 'undo', label: 'undo', color: 4}, {name: 'garbage', label: 'garbage', color: 5}, {name: 'store', label: 'store', color: 6}]}),
+  chart({title: 'Disk', stack: true, format: bytes, lines: [{name: 'live', label: 'live'}, {name: 'reclaimable', label: 'reclaimable', color: 5}],
+    hint: 'Size of the store’s tables. Compactions free the reclaimable part'}),
   chart({title: 'Hit ratio', lines: [{name: 'hits'}], format: percent, limit: 1, hint: 'Fraction of key lookups that hit'}),
   chart({title: 'Connections', lines: [{name: 'clients', label: 'open'}, {name: 'blocked', label: 'waiting', color: 2}], format: number}),
   chart({title: 'Expired and evicted', lines: [{name: 'expired', label: 'expired'}, {name: 'evicted', label: 'evicted', color: 2}], format: perSecond}),

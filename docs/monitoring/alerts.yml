@@ -18,12 +18,14 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }}{{ with $labels.shard }} (shard {{ . }}){{ end }} refuses writes: its disk is full"
+          description: "Delete keys or old backups. Deletions work on a full disk, and writes resume by themselves."
       - alert: EvaldDiskFillsUp
         expr: evald_store_disk_free_bytes > 0 and predict_linear(evald_store_disk_free_bytes[6h], 24 * 3600) < 0
         for: 30m
         labels: {severity: warning}
         annotations:
           summary: "The disk of {{ $labels.instance }}{{ with $labels.shard }} (shard {{ . }}){{ end }} will be full within a day"
+          description: "Delete keys or old backups, or enlarge the disk."
       - alert: EvaldMemoryHigh
         expr: evald_memory_max_bytes > 0 and evald_memory_used_bytes / evald_memory_max_bytes > 0.9
         for: 10m
