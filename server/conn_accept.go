@@ -110,6 +110,9 @@ func (s *Server) admit(c *conn) bool {
 		s.stats.RejectedConnections++
 		c.out.Error(refuse)
 		c.send(c.out.Buf)
+		if c.secure != nil {
+			s.tls.handshakes.abandon(c.secure.handshake)
+		}
 		c.closeSocket()
 		return false
 	}

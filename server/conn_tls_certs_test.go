@@ -425,3 +425,19 @@ func recordHello(t *testing.T, config *tls.Config) []byte {
 	}
 	return buf[:n]
 }
+
+// A refused connection must not count as a handshake, whose end would later make room for a client that does not fit.
+func TestTLSRefusalLeavesNoHandshake(t *testing.T) {
+	s, addr := startTLS(t, certtest.New(t), func(o *Options) { o.Config["maxclients"] = "1" })
+	admin := newWire(t, s.Dial())
+	admin.do("PING")
+	nc, err := net.Dial("tcp", addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer nc.Close()
+	admin.awaitInfo("stats", "rejected_connections:1")
+	if got := admin.do("INFO tls"); !strings.Contains(got, "tls_handshakes_in_progress:0") {
+		t.Error(got)
+	}
+}
