@@ -1,6 +1,7 @@
 package server
 
 import (
+	"sync"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -82,8 +83,9 @@ func (s *Server) saveInCommand() error {
 	return s.saving.finish(<-s.saving.done)
 }
 
-// beginSave is saving.begin inside a command. It raises engine.Conflict if it must wait for a preempted script.
-func (s *Server) beginSave() {
+// beginSave is saving.begin inside a command. It raises engine.Conflict if it must wait for a preempted script. The channel is
+// closed when later writes can no longer reach the result.
+func (s *Server) beginSave() <-chan struct{} {
 	if s.store == nil && s.ks.HasSuspended() {
 		panic(engine.Conflict{})
 	}
@@ -91,12 +93,17 @@ func (s *Server) beginSave() {
 	s.ks.End()
 	thaw := s.freezer.freeze()
 	s.ks.Begin(true)
-	s.saving.begin(thaw)
+	pinned := make(chan struct{})
+	s.saving.begin(sync.OnceFunc(func() {
+		thaw()
+		close(pinned)
+	}))
+	return pinned
 }
 
 // bgsave has a copy made beside the loop. BGSAVE [SCHEDULE]
 //
-// On a single server later writes are not in the copy, as after the fork of Redis: they wait until the snapshot exists.
+// On a single server it replies once the snapshot exists, as Redis does after its fork. Writes wait until then, and reads do not.
 func (s *Server) bgsave(x *command.Ctx) error {
 	sv := &s.saving
 	if len(x.Args) > 2 || len(x.Args) == 2 && !x.Is(1, "schedule") {
@@ -105,12 +112,22 @@ func (s *Server) bgsave(x *command.Ctx) error {
 	if err := sv.refusal(); err != nil {
 		return err
 	}
-	if _, local := s.store.(rowStore); x.Mode == command.FromClient && (local || s.store == nil && sv.rdbFile) {
+	const started = "Background saving started"
+	switch _, local := s.store.(rowStore); {
+	case x.Mode == command.FromClient && local:
+		pinned := s.beginSave()
+		return s.waits.later(x, func(done func([]byte, error)) {
+			go func() {
+				<-pinned
+				done([]byte("+"+started+"\r\n"), nil)
+			}()
+		})
+	case x.Mode == command.FromClient && s.store == nil && sv.rdbFile:
 		s.beginSave()
-	} else {
+	default:
 		sv.asked = true
 	}
-	x.Reply.Status("Background saving started")
+	x.Reply.Status(started)
 	return nil
 }
 

@@ -270,8 +270,13 @@ func TestBackup(t *testing.T) {
 func TestBackgroundSave(t *testing.T) {
 	n := startStalling(t)
 	c := n.dial()
-	c.want("BGSAVE", "Background saving started")
+	c.send("BGSAVE")
+	n.awaitStall()
+	n.dial().until("INFO clients", contains("blocked_clients:1")) // the reply promises that the checkpoint exists
 	n.useWhileStalled()
+	if got := c.read("BGSAVE"); got != "Background saving started" {
+		t.Fatalf("BGSAVE = %q", got)
+	}
 	c.until("INFO persistence", contains("rdb_saves:1"))
 	copies, _ := filepath.Glob(filepath.Join(n.dir, "backup", "*"))
 	if len(copies) != 1 {
