@@ -22,12 +22,16 @@ type space struct {
 
 	unapplied []appended // in the order of the log
 	bytes     int64      // their sum
+	total     int64      // bytes of all entries that were ever appended
+
+	limit   int64 // the value of total at which a majority has no more room
+	current bool  // limit includes all reports
 }
 
 type spaceReport struct {
-	term   uint64
-	low    bool
-	growth int64
+	term  uint64
+	low   bool
+	limit int64 // the value of space.total at which the follower has no more room
 }
 
 // appended is a run of entries in the log.
@@ -58,7 +62,7 @@ func (s *space) appending(m *raftpb.Message) {
 		s.bytes, s.unapplied = s.bytes-s.unapplied[n-1].bytes, s.unapplied[:n-1]
 	}
 	run := appended{entries[len(entries)-1].GetIndex(), entryBytes(m)}
-	s.bytes, s.unapplied = s.bytes+run.bytes, append(s.unapplied, run)
+	s.bytes, s.total, s.unapplied = s.bytes+run.bytes, s.total+run.bytes, append(s.unapplied, run)
 }
 
 // applied notes that the tables have the entries up to index.
@@ -71,9 +75,12 @@ func (s *space) applied(index uint64) {
 }
 
 // unapplied returns how many bytes of rows this node has taken, and not given to its tables.
-func (c *core) unapplied() int64 {
-	n := c.space.bytes + int64(len(c.large.data)-c.large.at)
-	if !c.lead.writing { // else the server is adding to it, without the lock
+func (c *core) unapplied() int64 { return c.space.bytes + c.unproposed() }
+
+// unproposed returns how many bytes of rows the leader has taken, and not appended to its log.
+func (c *core) unproposed() int64 {
+	n := int64(len(c.large.data) - c.large.at)
+	if !c.lead.writing && !c.lead.batch.empty() { // while writing, the server adds to it without the lock
 		n += int64(len(c.lead.batch.data))
 	}
 	return n
@@ -94,30 +101,48 @@ func (s *space) report(m *raftpb.Message) {
 }
 
 func (s *space) hear(m *raftpb.Message) {
-	r := spaceReport{term: m.GetTerm(), low: m.GetReject(), growth: unlimited}
+	r := spaceReport{term: m.GetTerm(), low: m.GetReject(), limit: unlimited}
 	if r.low {
-		r.growth = 0
+		r.limit = 0
 	} else if n := m.GetLogTerm(); n != 0 {
-		r.growth = int64(min(n-1, unlimited))
+		r.limit = s.total + int64(min(n-1, uint64(unlimited-s.total)))
 	}
-	s.reports[m.GetFrom()] = r
+	s.reports[m.GetFrom()], s.current = r, false
 }
 
 // majorityGrowth returns for how many bytes of new data enough followers have room to make a majority with the leader. It is
 // unlimited if too few are alive, because the disks are then not what keeps the group from writing.
 func (c *core) majorityGrowth() int64 {
-	var rooms []int64
-	for _, id := range c.members.Voters {
-		if r := c.space.reports[id]; id != c.id && r.term == c.term && c.silence(id) < aliveTime {
-			rooms = append(rooms, r.growth)
+	c.space.limit, c.space.current = unlimited, true
+	if limits, needed := c.followerLimits(), len(c.members.Voters)/2; needed > 0 && len(limits) >= needed {
+		slices.Sort(limits)
+		c.space.limit = limits[len(limits)-needed]
+	}
+	return c.growthLeft()
+}
+
+// followerLimits returns the limits of the voters that can take the leader's entries. One that needs a snapshot cannot.
+func (c *core) followerLimits() (limits []int64) {
+	if !c.leads() {
+		return nil
+	}
+	first, _ := c.log.FirstIndex() // 0 after an error
+	for _, p := range c.progress() {
+		r, behind := c.space.reports[p.id], p.copies || p.match != 0 && p.match+1 < first
+		if p.votes && !behind && p.id != c.id && r.term == c.term && c.silence(p.id) < aliveTime {
+			limits = append(limits, r.limit)
 		}
 	}
-	needed := len(c.members.Voters) / 2
-	if !c.leads() || needed == 0 || len(rooms) < needed {
+	return limits
+}
+
+// growthLeft is majorityGrowth without a new look at the reports. Rows that the leader has taken since a report count against it: a
+// fast writer could otherwise fill the followers' reserve between two heartbeats.
+func (c *core) growthLeft() int64 {
+	if c.space.limit == unlimited {
 		return unlimited
 	}
-	slices.Sort(rooms)
-	return rooms[len(rooms)-needed]
+	return max(c.space.limit-c.space.total-c.unproposed(), 0)
 }
 
 // watchSpace transfers leadership if this node refuses writes and a follower could take them. If all nodes are low on
@@ -163,6 +188,10 @@ func (n *Node) exchangeSpace() {
 		t.SetUnapplied(n.core.unapplied())
 		n.core.space.growth, n.core.space.removals = t.Room()
 		n.core.space.throttled = t.Throttles()
+		if !n.core.space.current {
+			n.core.majorityGrowth()
+		}
+		n.majorityGrowth.Store(n.core.growthLeft())
 	}
 }
 
