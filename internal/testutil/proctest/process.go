@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"strings"
 	"sync"
 	"time"
 
@@ -89,8 +90,10 @@ func (p *Process) ping(login []string) error {
 			return err
 		}
 	}
-	_, err = c.Do("PING")
-	return err
+	if _, err = c.Do("PING"); err != nil && !strings.HasPrefix(err.Error(), "MISCONF") { // a full disk does not keep it from serving
+		return err
+	}
+	return nil
 }
 
 // Kill ends the server as kill -9 does, and waits for its end.
