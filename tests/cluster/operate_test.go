@@ -109,7 +109,8 @@ func TestFullDisk(t *testing.T) {
 	lagging := regexp.MustCompile(`port=` + port + `,state=online,offset=\d+,lag=[2-9]`)
 	proctest.Await(t, "lag in the leader's INFO", func() bool {
 		value = strconv.FormatInt(time.Now().UnixNano(), 10)
-		if _, err := c.Do(leader, "SET", "k", value); err != nil {
+		// A follower takes entries while they fit into its reserve, because they may be deletions.
+		if _, err := c.Do(leader, "MSET", "k", value, "{k}padding", strings.Repeat(value, 64<<10)); err != nil {
 			t.Fatal(err)
 		}
 		info, _ := c.Do(leader, "INFO", "replication")
