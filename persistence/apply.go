@@ -216,7 +216,7 @@ func (t *Tables) flushPatiently(w *writeBuffer, number uint64) (uint64, error) {
 			a.stuck = true
 			a.mu.Unlock()
 			a.change.Broadcast()
-			if !t.pause(max(retryPause, took)) {
+			if !t.pause(max(retryPause, took)) || t.quitting.Load() { // a replica waits for Persist before it calls Close
 				return number, err
 			}
 			changed = changed || t.measureDisk().free >= a.needed.Load()
