@@ -5,6 +5,7 @@ package disk
 import (
 	"flag"
 	"fmt"
+	"os"
 	"regexp"
 	"strconv"
 	"syscall"
@@ -47,7 +48,12 @@ func (s *service) fillFromOutside() (keys []string) {
 	if s.group != nil {
 		s.group.AwaitWhole(s.t)
 	}
+	s.restart(syscall.SIGTERM, s.all()...) // no flush is pending, which would take the ballast's space
 	for _, dir := range s.dirs {
+		s.within(replyTime, "the ballast", func() bool {
+			info, err := os.Stat(dir + "/store/ballast")
+			return err == nil && info.Size() >= mb
+		})
 		proctest.FillDisk(s.t, dir)
 	}
 	s.within(replyTime, "a refused write", func() bool { return s.do("SET", keys[len(keys)-1], "v").refused() })

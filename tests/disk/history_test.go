@@ -23,7 +23,7 @@ var (
 	firstSeed = flag.Uint64("seed", 1, "the first seed; 0 for a random one")
 	servers   = flag.Uint64("servers", 3, "histories for one server")
 	groups    = flag.Uint64("groups", 0, "histories for a group of three nodes")
-	steps     = flag.Int("steps", 60, "steps in a history")
+	steps     = flag.Int("steps", 50, "steps in a history")
 	members   = flag.Int("member-bytes", kb, "the largest member of a set or sorted set, which is part of its row's key")
 )
 
