@@ -25,6 +25,7 @@ type compactor struct {
 	// From the last survey, for any goroutine.
 	live, garbage, overdue atomic.Int64
 	lag                    atomic.Int64 // in thousandths
+	bounds                 atomic.Int64
 }
 
 // A signal wakes one goroutine. Signals that arrive while it is awake count as one.
@@ -78,6 +79,7 @@ func (t *Tables) survey() *survey {
 		c.peak = s.live
 	}
 	c.live.Store(s.live)
+	c.bounds.Store(s.bounds)
 	c.garbage.Store(s.garbage())
 	c.overdue.Store(max(overdue, 0))
 	c.lag.Store(int64(1000 * now.lag(s, c.peak)))

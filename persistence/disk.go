@@ -133,9 +133,10 @@ func (d *disk) uncommitted() int64 {
 	return m.free - m.unflushed - d.recent(m)
 }
 
-// reserve returns the free space below which data may not grow. It includes the compaction of the largest segment.
+// reserve returns the free space below which data may not grow. It includes the compaction of the largest segment, and a new
+// manifest, which very long keys or members can make large.
 func (t *Tables) reserve() int64 {
-	return t.opts.LowDiskBytes + 2*t.compactor.live.Load()/wantedSegments
+	return t.opts.LowDiskBytes + 2*t.compactor.live.Load()/wantedSegments + 2*t.compactor.bounds.Load()
 }
 
 // resumeAt returns the free space at which refused writes are taken again.

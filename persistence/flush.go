@@ -37,7 +37,6 @@ func (t *Tables) flush(w *writeBuffer) error {
 	defer a.applying.Unlock()
 	var rows []rowHead
 	rows, a.heads = w.sorted(a.heads)
-	a.needed.Store(0)
 	ranges := newCoverage(w.ranges).union()
 	var replaced []string // keys whose pieces go
 	for key := range p.of {
@@ -52,6 +51,7 @@ func (t *Tables) flush(w *writeBuffer) error {
 	if err := t.checkRoom(w, rows, ranges); err != nil {
 		return err
 	}
+	a.needed.Store(0)
 	out := t.newTableWriter(w, ranges)
 	large := out.write(w, rows)
 

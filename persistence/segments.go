@@ -6,7 +6,8 @@ package persistence
 // space is divided into about 32 segments with equal live data, and no flush or compaction writes a table across a boundary. So one
 // segment can be compacted by itself. That takes a short time and little free space, which is what lets a nearly full disk recover.
 //
-// Boundaries are not stored. A table that crosses one, after a restart or a change of boundaries, only makes one compaction larger.
+// Boundaries are not stored, and they change as the store grows. An older table that crosses one links two segments, which can then
+// only be compacted together. Linked segments are compacted early, before they outgrow the space that a full disk has left.
 // Stores of releases up to 0.3.0 also have tables in the levels between, which are compacted away.
 
 import (
@@ -101,6 +102,7 @@ type survey struct {
 	level0      int           // the most tables that a segment has there
 	newest      pebble.SeqNum // of any table
 	flushes     int64         // so far
+	bounds      int64         // bytes of the tables' first and last keys, which the manifest holds
 }
 
 func (s *survey) garbage() int64 { return s.bytes - s.live }
@@ -139,6 +141,7 @@ func (s *survey) add(t *pebble.SSTableInfo, level int, b boundaries) {
 		last--
 	}
 	s.newest = max(s.newest, t.LargestSeqNum)
+	s.bounds += int64(len(t.Smallest.UserKey) + len(t.Largest.UserKey))
 	for i := first; i <= last; i++ {
 		g, share := &s.segments[i], int64(t.Size)/int64(last-first+1)
 		if g.bytes += share; level == bottomLevel {
@@ -199,7 +202,7 @@ func (c situation) tableLimit(s *survey) int {
 
 // choose returns the segment to compact, or nil.
 func (c situation) choose(s *survey) *segment {
-	var deepest, cheapest, old *segment
+	var deepest, cheapest, old, oversized *segment
 	for i := range s.segments {
 		g := &s.segments[i]
 		if g.last == nil || g.cost > c.room {
@@ -214,6 +217,9 @@ func (c situation) choose(s *survey) *segment {
 		if g.middle {
 			old = g
 		}
+		if g.linked && g.cost > c.unit+2*s.live/wantedSegments {
+			oversized = g
+		}
 	}
 	worthwhile := int64(10) // bytes written for each byte freed
 	if c.idle && c.headroom <= 0 {
@@ -222,6 +228,8 @@ func (c situation) choose(s *survey) *segment {
 	switch {
 	case deepest == nil:
 		return nil
+	case oversized != nil:
+		return oversized
 	case deepest.level0 >= c.tableLimit(s):
 		return deepest
 	case s.garbage() > c.allowance(s) && cheapest.gain*worthwhile > cheapest.cost:

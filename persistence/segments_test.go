@@ -138,3 +138,16 @@ func TestMixedCompressionIsCalibrated(t *testing.T) {
 		return weightOf(c.s.live.samples) > c.live()*2/3
 	})
 }
+
+// The first flushes of a growing store cross the boundaries that it gets later. Left alone, they link all segments, and a full
+// disk has no room to compact any.
+func TestGrowthLeavesCompactionsSmall(t *testing.T) {
+	o := spaceOptions(t, vfs.NewMem())
+	c := newChurn(t, o, 1)
+	defer mustClose(t, c.s)
+	c.setMany(0, int(12*o.MemTableSize/2000), func() int { return 2000 })
+	proctest.Await(t, "segments that can be compacted in a small space", func() bool {
+		s, _ := c.s.nextSegment()
+		return !slices.ContainsFunc(s.segments, func(g segment) bool { return g.cost > o.MemTableSize+c.live()/8 })
+	})
+}
