@@ -213,3 +213,12 @@ func (s *Store) WriteError() error {
 	}
 	return nil
 }
+
+// SnapshotRoom returns how many bytes a snapshot may take on this node's disk, and whether the node is low on space.
+func (n *Node) SnapshotRoom() (bytes int64, low bool) {
+	if n.measured == nil {
+		return unlimited, false
+	}
+	growth, removals := n.measured.Room()
+	return 2 * min(removals, unlimited/2), growth == 0 // rows need space twice, and a snapshot's files once
+}

@@ -10,6 +10,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
@@ -30,6 +32,8 @@ const (
 	copyChunk = 1 << 20
 	copyStall = 30 * time.Second // the longest wait for the other node
 	copyKept  = 10 * time.Minute // for a receiver that has gone
+	copyWatch = time.Second      // how often a kept copy is checked against the free space
+	copyRetry = 2 * time.Second  // the pause after a copy did not fit: each attempt costs the sender a checkpoint
 )
 
 // copied says which copy it is. The receiver asks for the one of which it has files.
@@ -43,17 +47,41 @@ type copied struct {
 type wantedFiles struct {
 	Copy copied
 	Have []string
+	Room *int64 `json:",omitempty"` // bytes that the receiver's disk can take; nil: unknown, or a release up to 0.3.0
 }
 type copiedFile struct {
 	Name string
 	Size int64
 }
 
+// offeredCopy is the sender's answer. No files follow if Lacks is set.
+type offeredCopy struct {
+	copied
+	Lacks int64 `json:",omitempty"` // bytes by which the files exceed the receiver's room
+}
+
+// A measuredReplica is a Replica that knows its free space.
+type measuredReplica interface {
+	// SnapshotRoom returns how many bytes a second store may take, and whether the node is so low on space that it refuses writes.
+	SnapshotRoom() (bytes int64, low bool)
+}
+
+func (t *Transport) room() (bytes *int64, low bool) {
+	if r := t.replica.Load(); r != nil {
+		if m, ok := (*r).(measuredReplica); ok {
+			n, low := m.SnapshotRoom()
+			return &n, low
+		}
+	}
+	return nil, false
+}
+
 // outCopy is a copy that is being sent.
 type outCopy struct {
 	copied
-	dir    string
-	expire *time.Timer
+	dir     string
+	expire  *time.Timer
+	senders atomic.Int32
 }
 
 // sendCopy sends a copy of this node's store.
@@ -70,6 +98,15 @@ func (t *Transport) sendCopy(c *secured, to hello) {
 	if out.copied != wanted.Copy {
 		wanted.Have = nil
 	}
+	if wanted.Room != nil {
+		if lacks := missingBytes(filepath.Join(out.dir, "store"), wanted.Have) - *wanted.Room; lacks > 0 {
+			t.dropOut(to.ID, out) // a later one may be smaller
+			_ = writeJSON(c, offeredCopy{out.copied, lacks})
+			return
+		}
+	}
+	out.senders.Add(1)
+	defer out.senders.Add(-1)
 	if err = writeJSON(c, out.copied); err == nil {
 		err = sendFiles(c, filepath.Join(out.dir, "store"), wanted.Have)
 	}
@@ -104,7 +141,36 @@ func (t *Transport) outCopyFor(node uint64, wanted copied) (*outCopy, error) {
 	defer t.mu.Unlock()
 	out.expire = time.AfterFunc(copyKept, func() { t.dropOut(node, out) })
 	t.out[node] = out
+	t.watchOut(node, out)
 	return out, nil
+}
+
+// watchOut removes a copy that waits for its receiver when the disk gets low, because it keeps deleted tables on the disk.
+func (t *Transport) watchOut(node uint64, out *outCopy) {
+	time.AfterFunc(copyWatch, func() {
+		t.mu.Lock()
+		kept := t.out[node] == out && t.ctx.Err() == nil
+		t.mu.Unlock()
+		if !kept {
+			return
+		}
+		if _, low := t.room(); low && out.senders.Load() == 0 {
+			t.dropOut(node, out)
+		} else {
+			t.watchOut(node, out)
+		}
+	})
+}
+
+// missingBytes returns the size of the files in dir that the receiver does not have.
+func missingBytes(dir string, have []string) (n int64) {
+	entries, _ := os.ReadDir(dir) // sendFiles reports the errors
+	for _, e := range entries {
+		if info, err := e.Info(); err == nil && !slices.Contains(have, e.Name()) {
+			n += info.Size()
+		}
+	}
+	return n
 }
 
 // dropOut removes a copy that is not needed any more.
@@ -180,7 +246,8 @@ func (p *pace) wait(n int64) {
 }
 
 // FetchCopy copies the store of another node. It returns when the copy is whole and on disk, beside the present store.
-// After an error, the next call goes on where this one has stopped.
+// After an error, the next call goes on where this one has stopped. A copy that does not fit is removed instead: on a disk without any
+// free space the node could neither start nor store its vote.
 func (t *Transport) FetchCopy(from uint64) error {
 	l := (*t.links.Load())[from]
 	if l == nil {
@@ -195,7 +262,17 @@ func (t *Transport) FetchCopy(from uint64) error {
 	defer c.Close()
 	start := time.Now()
 	t.opts.Logf("fetching a snapshot from %s", address(l.node.Host, l.node.Port))
-	n, err := receiveCopy(c, filepath.Join(t.opts.Dir, incoming))
+	dir := filepath.Join(t.opts.Dir, incoming)
+	room, _ := t.room()
+	n, err := receiveCopy(c, dir, room)
+	if errors.Is(err, syscall.ENOSPC) {
+		c.Close()
+		err = errors.Join(err, os.RemoveAll(dir))
+		select {
+		case <-time.After(copyRetry):
+		case <-ctx.Done():
+		}
+	}
 	if err != nil {
 		return fmt.Errorf("after %d MB: %w", n>>20, err)
 	}
@@ -204,17 +281,20 @@ func (t *Transport) FetchCopy(from uint64) error {
 }
 
 // receiveCopy receives a copy into dir, and returns how many bytes have come.
-func receiveCopy(c *secured, dir string) (n int64, err error) {
-	var have wantedFiles
+func receiveCopy(c *secured, dir string, room *int64) (n int64, err error) {
+	have := wantedFiles{Room: room}
 	if text, err := os.ReadFile(filepath.Join(dir, origin)); err == nil && json.Unmarshal(text, &have.Copy) == nil {
 		have.Have = wholeFiles(filepath.Join(dir, "store"))
 	}
-	var comes copied
+	var comes offeredCopy
 	if err := errors.Join(c.SetDeadline(time.Now().Add(2*copyStall)), writeJSON(c, have), readJSON(c, &comes)); err != nil {
 		return 0, err
 	}
-	if comes != have.Copy {
-		if err := beginCopy(dir, comes); err != nil {
+	if comes.Lacks > 0 {
+		return 0, fmt.Errorf("the snapshot needs %d MB more free space: %w", comes.Lacks>>20+1, syscall.ENOSPC)
+	}
+	if comes.copied != have.Copy {
+		if err := beginCopy(dir, comes.copied); err != nil {
 			return 0, err
 		}
 	}

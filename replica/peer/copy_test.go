@@ -188,3 +188,32 @@ func TestClients(t *testing.T) {
 		t.Error("connected to a node that is no member")
 	}
 }
+
+// crampedNode is a node with little free space.
+type crampedNode struct {
+	*node
+	room int64
+}
+
+func (n crampedNode) SnapshotRoom() (int64, bool) { return n.room, true }
+
+func TestCopyThatDoesNotFit(t *testing.T) {
+	t.Parallel()
+	a, b := newNode(t, 1, freePort(t), nil), newNode(t, 2, freePort(t), nil)
+	a.store = writeStore(t, 2, 3)
+	a.Attach(a)
+	b.Attach(crampedNode{b, 5<<19 + 1})
+	b.Members([]cluster.Node{a.member()})
+	if err := b.FetchCopy(1); err == nil || !strings.Contains(err.Error(), "needs 3 MB more free space") {
+		t.Fatalf("a snapshot of 5 MB with room for 2.5 MB: %v", err)
+	}
+	for _, dir := range []string{filepath.Join(a.opts.Dir, outgoing), filepath.Join(b.opts.Dir, incoming)} {
+		if left, _ := os.ReadDir(dir); len(left) != 0 {
+			t.Errorf("%s keeps %v", dir, left)
+		}
+	}
+	b.Attach(crampedNode{b, 5 << 20})
+	if err := b.FetchCopy(1); err != nil {
+		t.Fatal(err)
+	}
+}

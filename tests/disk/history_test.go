@@ -22,7 +22,7 @@ import (
 var (
 	firstSeed = flag.Uint64("seed", 1, "the first seed; 0 for a random one")
 	servers   = flag.Uint64("servers", 3, "histories for one server")
-	groups    = flag.Uint64("groups", 0, "histories for a group of three nodes")
+	groups    = flag.Uint64("groups", 1, "histories for a group of three nodes")
 	steps     = flag.Int("steps", 50, "steps in a history")
 	members   = flag.Int("member-bytes", kb, "the largest member of a set or sorted set, which is part of its row's key")
 )
@@ -98,12 +98,33 @@ func (h *history) run(seed uint64) {
 	}
 	h.t.Logf("writes were back after %v", time.Since(began).Round(time.Millisecond))
 	if h.group != nil {
-		h.group.AwaitWhole(h.t) // a node with a smaller disk must catch up too
+		h.catchUp()
 	}
 	h.must("SELECT", "0")
 	h.must("FLUSHALL")
 	h.restart(syscall.SIGKILL, h.all()...)
 	h.audit()
+}
+
+// catchUp waits until every node has all entries. A follower that has filled its disk may lack room even for a small snapshot. It must
+// then say so, and --rejoin must bring it back.
+func (h *history) catchUp() {
+	complaints := func(i int) int { return strings.Count(h.nodes[i].Log(), "the snapshot needs") }
+	var before []int
+	for i := range h.nodes {
+		before = append(before, complaints(i))
+	}
+	h.within(recoveryTime, "the followers to catch up", func() bool {
+		for i, p := range h.nodes {
+			if complaints(i) > before[i]+1 {
+				h.counts["rejoins"]++
+				p.Kill()
+				h.group.Start(h.t, i, "--rejoin")
+				h.group.AwaitWhole(h.t)
+			}
+		}
+		return strings.Count(h.must("INFO", "replication").String(), "has everything") == len(h.nodes)-1
+	})
 }
 
 func (h *history) step() {
