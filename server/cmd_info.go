@@ -201,6 +201,10 @@ func (s *Server) infoPersistence(b *strings.Builder) {
 	if s.saving.failed {
 		status = "err"
 	}
+	written := "ok"
+	if s.diskError != nil {
+		written = "err"
+	}
 	if s.saving.last > 0 {
 		last = int(s.saving.last.Seconds())
 	}
@@ -213,7 +217,7 @@ func (s *Server) infoPersistence(b *strings.Builder) {
 		"rdb_current_bgsave_time_sec", current, "rdb_saves", s.saving.finished, "rdb_last_cow_size", 0,
 		"rdb_last_load_keys_expired", 0, "rdb_last_load_keys_loaded", s.progress.done, "aof_enabled", appendOnly,
 		"aof_rewrite_in_progress", 0, "aof_rewrite_scheduled", 0, "aof_last_rewrite_time_sec", -1,
-		"aof_current_rewrite_time_sec", -1, "aof_last_bgrewrite_status", "ok", "aof_last_write_status", "ok",
+		"aof_current_rewrite_time_sec", -1, "aof_last_bgrewrite_status", "ok", "aof_last_write_status", written,
 		"aof_last_cow_size", 0, "aof_rewrites", 0, "aof_rewrites_consecutive_failures", 0,
 		"module_fork_in_progress", 0, "module_fork_last_cow_size", 0,
 	)
