@@ -16,7 +16,15 @@ type logger struct{ t *Tables }
 
 func (l logger) Infof(string, ...any)              {}
 func (l logger) Errorf(format string, args ...any) { l.t.opts.Log.Warn(fmt.Sprintf(format, args...)) }
-func (l logger) Fatalf(format string, args ...any) { l.t.fail(fmt.Sprintf(format, args...)) }
+
+func (l logger) Fatalf(format string, args ...any) {
+	for _, arg := range args {
+		if err, ok := arg.(error); ok && errors.Is(err, syscall.ENOSPC) && !l.t.opened.Load() {
+			l.t.fail(l.t.openError(err).Error())
+		}
+	}
+	l.t.fail(fmt.Sprintf(format, args...))
+}
 
 // fail ends the process. From the moment that any goroutine calls it, no turn is acknowledged.
 func (t *Tables) fail(text string) {

@@ -273,6 +273,22 @@ func TestOpenWithoutRoomForAFlush(t *testing.T) {
 	}
 }
 
+func TestOpenSaysHowMuchSpaceItNeeds(t *testing.T) {
+	fs := newSmallFS(vfs.NewMem(), 8<<20)
+	o := spaceOptions(t, fs)
+	mustClose(t, mustOpen(t, o))
+	fs.size.Store(1)
+	said := make(chan string, 2)
+	o.Fatal = func(line string) { said <- line; select {} } // Pebble calls it on a goroutine of its own
+	go func() {
+		_, err := Open(o)
+		said <- fmt.Sprint(err)
+	}()
+	if line := <-said; !strings.Contains(line, "free at least 3 MB") {
+		t.Errorf("Open on a full disk: %s", line)
+	}
+}
+
 func TestNoBackupKeepsTheDiskFull(t *testing.T) {
 	fs := newSmallFS(vfs.NewMem(), 8<<20)
 	c := newChurn(t, spaceOptions(t, fs), 1)

@@ -8,6 +8,7 @@ import (
 	"os"
 	"regexp"
 	"strconv"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -114,6 +115,9 @@ func TestWaysOutOfAFullDisk(t *testing.T) {
 				fill = s.fillFromOutside
 			}
 			keys := fill()
+			if c.outside && c.nodes == 1 && !strings.Contains(s.must("INFO", "persistence").String(), "aof_last_write_status:err") {
+				t.Error("INFO does not report that writes are refused")
+			}
 			if c.restart {
 				s.restart(syscall.SIGTERM, s.all()...)
 			}
