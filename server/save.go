@@ -1,13 +1,13 @@
 package server
 
 import (
-	"sync"
 	"errors"
 	"fmt"
 	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
+	"sync"
 	"time"
 
 	"github.com/evald/evald/command"
