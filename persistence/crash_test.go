@@ -24,7 +24,7 @@ type crashRun struct {
 	percent  int // of the unsynced data that survives
 	policy   Policy
 
-	fs    *vfs.MemFS
+	fs    *crashableFS
 	store *Store
 	work  *enginetest.Workload
 	// states[i] is the keyspace after turns[i]; the first is what the store was opened with.
@@ -34,7 +34,7 @@ type crashRun struct {
 }
 
 func newCrashRun(seed uint64) *crashRun {
-	r := &crashRun{seed: seed, rng: rand.New(rand.NewPCG(seed, 7)), fs: vfs.NewCrashableMem()}
+	r := &crashRun{seed: seed, rng: rand.New(rand.NewPCG(seed, 7)), fs: &crashableFS{MemFS: vfs.NewCrashableMem()}}
 	r.percent = []int{0, 10, 50, 90, 100}[r.rng.IntN(5)]
 	r.policy = Policy(r.rng.IntN(3))
 	return r
@@ -76,7 +76,7 @@ func (r *crashRun) generation(ks *engine.Keyspace) (*engine.Keyspace, error) {
 	if err := r.store.Close(); err != nil {
 		return nil, err
 	}
-	r.fs = crashed
+	r.fs = &crashableFS{MemFS: crashed}
 	return r.check()
 }
 

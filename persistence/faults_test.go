@@ -32,7 +32,7 @@ type faultRun struct {
 	percent int // of the unsynced data that survives the end
 
 	calls atomic.Int64
-	fs    *vfs.MemFS
+	fs    *crashableFS
 	floor uint64
 	fatal atomic.Bool
 	end   chan struct{}
@@ -56,7 +56,7 @@ func (f *faultRun) MaybeError(op errorfs.Op) error {
 
 // run returns an error if the trace was acknowledged more than is there afterwards. failed tells whether the fault had any effect.
 func (f *faultRun) run() (failed bool, err error) {
-	f.fs, f.end = vfs.NewCrashableMem(), make(chan struct{})
+	f.fs, f.end = &crashableFS{MemFS: vfs.NewCrashableMem()}, make(chan struct{})
 	var opened error
 	go func() {
 		defer f.once.Do(func() { close(f.end) }) // also when Fatal ends this goroutine
@@ -233,4 +233,22 @@ func TestLostLogWriteIsNotAcknowledged(t *testing.T) {
 	if s.Durable() != 0 {
 		t.Error("a lost turn was acknowledged")
 	}
+}
+
+// A crashableFS can be cloned while a store is using it. MemFS.Link takes a read lock twice, and deadlocks if a clone comes between.
+type crashableFS struct {
+	*vfs.MemFS
+	linking sync.Mutex
+}
+
+func (f *crashableFS) Link(from, to string) error {
+	f.linking.Lock()
+	defer f.linking.Unlock()
+	return f.MemFS.Link(from, to)
+}
+
+func (f *crashableFS) CrashClone(cfg vfs.CrashCloneCfg) *vfs.MemFS {
+	f.linking.Lock()
+	defer f.linking.Unlock()
+	return f.MemFS.CrashClone(cfg)
 }

@@ -156,7 +156,7 @@ func load(t *testing.T, s *proctest.Process, all []*client, ops int) {
 	for _, err := range errs {
 		var reply respclient.Error
 		if errors.As(err, &reply) || strings.HasPrefix(err.Error(), "INCR answered") {
-			t.Fatalf("a command failed: %v", err)
+			t.Fatalf("a command failed: %v\nlog of the server:\n%s", err, s.Log())
 		}
 	}
 }
