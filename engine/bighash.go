@@ -35,7 +35,7 @@ const (
 func newBigHash() *bigHash { return &bigHash{d: dict.New(hashFieldOffset)} }
 
 func hashField(e dict.Entry) []byte {
-	return unsafe.Slice((*byte)(unsafe.Add(e, hashFieldOffset)), int(*word(e, 4)))
+	return blockBytes(e, hashFieldOffset, int(*word(e, 4)))
 }
 
 func fieldExpires(e dict.Entry) bool { return *word(e, 0)&hashExpires != 0 }
@@ -45,7 +45,7 @@ func hashValue(e dict.Entry) []byte {
 	if fieldExpires(e) {
 		off += ttlSize
 	}
-	return unsafe.Slice((*byte)(unsafe.Add(e, off)), int(*word(e, 0)&^hashExpires))
+	return blockBytes(e, off, int(*word(e, 0)&^hashExpires))
 }
 
 func hashTTLBytes(e dict.Entry) []byte {

@@ -108,7 +108,16 @@ func entryKeyLen(e entry) int { return int(*word(e, 12)) }
 
 // entryKey returns the key's bytes, which live in the block.
 func entryKey(e entry) []byte {
-	return unsafe.Slice((*byte)(unsafe.Add(e, keyOffset)), entryKeyLen(e))
+	return blockBytes(e, keyOffset, entryKeyLen(e))
+}
+
+// blockBytes returns n bytes of a block. An empty slice points to the block's start: its offset may be the block's end, and the
+// garbage collector would take that for a pointer to the next object.
+func blockBytes(e entry, offset, n int) []byte {
+	if n == 0 {
+		offset = 0
+	}
+	return unsafe.Slice((*byte)(unsafe.Add(e, offset)), n)
 }
 
 func entryValueOffset(e entry) int {
@@ -121,11 +130,7 @@ func entryValueOffset(e entry) int {
 
 // entryValue returns the value's bytes, which live in the block.
 func entryValue(e entry) []byte {
-	n := int(*word(e, 8))
-	if n == 0 {
-		return unsafe.Slice((*byte)(e), 0) // its place may be behind the block
-	}
-	return unsafe.Slice((*byte)(unsafe.Add(e, entryValueOffset(e))), n)
+	return blockBytes(e, entryValueOffset(e), int(*word(e, 8)))
 }
 
 func entrySize(e entry) int { return blockSize(entryValueOffset(e) + int(*word(e, 8))) }

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"testing"
+	"unsafe"
 )
 
 // expiringHash makes a hash of n fields; field i expires i ms from now, field 0 never.
@@ -104,5 +105,16 @@ func TestExpiredFieldsComeBackWithTheirUnit(t *testing.T) {
 	ks.End()
 	for _, err := range ks.Check() {
 		t.Error(err)
+	}
+}
+
+func TestEmptyValuesPointIntoTheirBlock(t *testing.T) {
+	for n := range 64 {
+		e := newHashField(make([]byte, n), nil, 0)
+		for _, b := range [][]byte{hashField(e), hashValue(e)} {
+			if at := uintptr(unsafe.Pointer(unsafe.SliceData(b))) - uintptr(e); at >= uintptr(hashEntrySize(e)) {
+				t.Errorf("a field of %d bytes: a slice begins at byte %d of %d", n, at, hashEntrySize(e))
+			}
+		}
 	}
 }
