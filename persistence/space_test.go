@@ -119,6 +119,11 @@ func TestSpaceFollowsLiveData(t *testing.T) {
 		fs := vfs.NewMem()
 		o := spaceOptions(t, fs)
 		c := newChurn(t, o, seed)
+		defer func() {
+			if t.Failed() {
+				t.Logf("seed %d: %d bytes of tables, %d of WAL, %+v", seed, filesBytes(fs, ".sst"), filesBytes(fs, "wal."), c.s.Metrics())
+			}
+		}()
 		size := func() int { // mostly rows, some long strings, and a few values in pieces
 			return []int{100, 100, 1000, 1000, 1000, 3000, 9000, 1 + c.rng.IntN(2)*50_000}[c.rng.IntN(8)]
 		}
