@@ -84,7 +84,8 @@ func (s *Store) Metrics() Metrics {
 	return m
 }
 
-// Metrics returns the metrics of the tables and the disk, and never waits for the disk. Those of commits and log are for a replica to fill in.
+// Metrics returns the metrics of the tables and the disk, and never waits for the disk. Those of commits and log are for a replica to
+// fill in.
 func (t *Tables) Metrics() Metrics {
 	p, c := t.pebbleMetrics.Load(), &t.compactor
 	m := Metrics{

@@ -214,8 +214,8 @@ func (l *Log) isSynced(number uint64) {
 	}
 }
 
-// Release says that the records before first are not needed any more, and removes surplus files. That counts when all that was appended before
-// Release is on disk. So a record that takes the place of released ones cannot be lost before them.
+// Release says that the records before first are not needed any more, and removes surplus files. That counts when all that was appended
+// before Release is on disk. So a record that takes the place of released ones cannot be lost before them.
 func (l *Log) Release(first uint64) error {
 	l.mu.Lock()
 	if first > l.released.Load() {
