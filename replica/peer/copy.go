@@ -246,7 +246,7 @@ func (p *pace) wait(n int64) {
 }
 
 // FetchCopy copies the store of another node. It returns when the copy is whole and on disk, beside the present store.
-// After an error, the next call goes on where this one has stopped. A copy that does not fit is removed instead: on a disk without any
+// After an error, the next call resumes where this one stopped. A snapshot that does not fit is removed instead: on a disk without any
 // free space the node could neither start nor store its vote.
 func (t *Transport) FetchCopy(from uint64) error {
 	l := (*t.links.Load())[from]
