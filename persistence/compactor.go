@@ -195,16 +195,18 @@ func (t *Tables) flushDeletions() {
 	}
 }
 
-// pressure returns from 0 to 1 how much writers must be slowed down for the compactor to keep up. Any goroutine may call it.
+// pressure returns from 0 to 1 how much writers must be slowed down for flushes and compactions to keep up. Any goroutine may call it.
 func (t *Tables) pressure() float64 {
-	c := &t.compactor
+	c, a := &t.compactor, &t.applier
+	// The last third of the backlog is filled ever more slowly, so that a flush ends before commits must stop for it.
+	backlog := min(max(3*float64(a.waiting.Load())/float64(a.maxBacklog)-2, 0), 0.95)
 	if !c.busy.Load() {
-		return 0
+		return backlog
 	}
 	// Up to a lag of a half, compactions only rest less. A disk whose garbage would soon have writes refused counts too.
 	behind := float64(c.lag.Load())/500 - 1
 	tight := 1 - float64(t.headroom())/float64(min(4*t.disk.unit(), c.garbage.Load()+1))
-	return min(max(behind, tight, 0), 1)
+	return min(max(behind, tight, backlog), 1)
 }
 
 // urgency is compactions.urgency.
@@ -216,7 +218,7 @@ func (t *Tables) urgency() float64 {
 	return min(float64(c.lag.Load())/500, 1)
 }
 
-// Throttles reports whether Apply slows its caller down because compactions are behind. Any goroutine may call it.
+// Throttles reports whether Apply slows its caller down because flushes or compactions are behind. Any goroutine may call it.
 func (t *Tables) Throttles() bool { return t.pressure() > 0 }
 
 // throttle delays a commit of n bytes: not at all without pressure, to 100 MB/s at a pressure of a half, and to 1 MB/s at most. It runs

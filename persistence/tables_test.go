@@ -187,6 +187,7 @@ func TestReplicaOnAFullDisk(t *testing.T) {
 	var full atomic.Bool
 	o := testOptions(t, errorfs.Wrap(sized, errorfs.InjectorFunc(func(op errorfs.Op) error {
 		if op.Kind == errorfs.OpFileWriteAt && full.CompareAndSwap(true, false) {
+			sized.free.Store(1 << 20) // what the ballast leaves; with more, the next check would accept writes again
 			return syscall.ENOSPC
 		}
 		return nil

@@ -5,8 +5,8 @@ package persistence
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -23,18 +23,21 @@ const (
 	flushStep = 500 * time.Microsecond
 	// fileBlock is the unit in which file systems allocate.
 	fileBlock = 4 << 10
+	// maxUnsynced is how many finished tables may be open and wait for their sync.
+	maxUnsynced = wantedSegments
 )
 
 // tableWriter writes rows in order to as many tables as they need. No table crosses the boundary of a segment. A range delete in an
 // ingested table covers only older tables.
 type tableWriter struct {
-	t       *Tables
-	ranges  []keyRange // left to write: disjoint and in order
-	bounds  boundaries // those that lie ahead
-	dry     bool       // it only counts
-	paths   []string
-	written int64 // disk space of the finished tables
-	err     error // the first
+	t        *Tables
+	ranges   []keyRange // left to write: disjoint and in order
+	bounds   boundaries // those that lie ahead
+	dry      bool       // it only counts
+	paths    []string
+	unsynced []vfs.File // finished tables that the disk is writing. Synced together, they share one commit of the journal
+	written  int64      // disk space of the finished tables
+	err      error      // the first
 	sampler
 
 	table        *sstable.Writer
@@ -75,6 +78,7 @@ func (w *tableWriter) write(from *writeBuffer, rows []rowHead) (large []record) 
 		w.passBoundary()
 	}
 	w.end(nil)
+	w.sync()
 	return large
 }
 
@@ -155,9 +159,26 @@ func (w *tableWriter) end(next []byte) {
 	if err := w.table.Close(); w.err == nil {
 		w.err = err
 	}
+	if w.file.f != nil {
+		w.unsynced = append(w.unsynced, w.file.f)
+	}
+	if len(w.unsynced) >= maxUnsynced {
+		w.sync()
+	}
 	compress(w.taken[w.firstSample:], float64(w.file.size)/float64(w.size+1))
 	w.written += (w.file.size + fileBlock - 1) / fileBlock * fileBlock
 	w.table, w.size = nil, 0
+}
+
+// sync makes the finished tables durable, and closes them.
+func (w *tableWriter) sync() {
+	for _, f := range w.unsynced {
+		if w.err == nil {
+			w.err = f.Sync()
+		}
+		w.err = cmp.Or(w.err, f.Close())
+	}
+	w.unsynced = w.unsynced[:0]
 }
 
 // ingest hands the tables to Pebble, or removes them.
@@ -186,15 +207,13 @@ func (f *tableFile) Write(p []byte) error {
 	return err
 }
 
+// Finish starts to write the file to the disk. The tableWriter syncs and closes it.
 func (f *tableFile) Finish() error {
-	if f.f == nil {
-		return nil
+	if err := f.w.Flush(); err != nil || f.f == nil {
+		return err
 	}
-	return errors.Join(f.w.Flush(), f.f.Sync(), f.f.Close())
+	_, err := f.f.SyncTo(f.size)
+	return err
 }
 
-func (f *tableFile) Abort() {
-	if f.f != nil {
-		_ = f.f.Close()
-	}
-}
+func (f *tableFile) Abort() {}

@@ -19,6 +19,8 @@ import (
 // slowSync is how long a sync or a write may take before the log says so.
 const slowSync = 5 * time.Second
 
+const writeBackBytes = 1 << 20
+
 // storeLog is the WAL, with the timing of its writes and syncs.
 type storeLog struct {
 	*wal.Log
@@ -26,6 +28,8 @@ type storeLog struct {
 	took      atomic.Int64               // ns that the newest sync took, 0 before the first
 	idleTimer atomic.Pointer[time.Timer] // logs a slow sync; nil while a sync uses it
 	slow      *time.Timer                // logs a slow write
+	dirty     atomic.Int64               // bytes appended since the last sync or write-back began
+	writeBack signal
 
 	newest uint64 // record at the last call of seal, which alone uses it
 	sealed uint64 // record that seal has written last, or that was there at the start
@@ -63,7 +67,24 @@ func (w *storeLog) append(s *Store, batch []byte) uint64 {
 	number, err := w.Append(wal.Record{Kind: wal.Commit, Data: batch})
 	s.must("write the WAL", err)
 	w.slow.Stop()
+	if w.dirty.Add(int64(len(batch))) >= writeBackBytes && Policy(s.policy.Load()) != Always {
+		w.dirty.Store(0)
+		w.writeBack.send()
+	}
 	return number
+}
+
+// writeBackLoop is a goroutine that hands the WAL to the disk as it grows. Commits wait for the sync of a full WAL file, which would
+// otherwise have up to 64 MB to write: see make bench-overwrites.
+func (s *Store) writeBackLoop() {
+	for {
+		select {
+		case <-s.stop:
+			return
+		case <-s.wal.writeBack:
+			s.must("write the WAL", s.wal.WriteBack())
+		}
+	}
 }
 
 // fits reports whether a batch of n bytes can be appended without a wait: the file has room for it, and no sync is under
@@ -79,6 +100,7 @@ func (w *storeLog) sync(s *Store) {
 		slow.Reset(slowSync)
 	}
 	began := time.Now()
+	w.dirty.Store(0)
 	w.syncs.Add(1)
 	s.must("sync the WAL", w.Sync())
 	w.syncs.Add(-1)

@@ -204,6 +204,29 @@ func (l *Log) Sync() error {
 	return nil
 }
 
+// WriteBack lets the disk begin to write the records so far, which shortens the next sync. It makes nothing durable. Any goroutine may
+// call it.
+func (l *Log) WriteBack() error {
+	const page = 64 << 10 // at most. The last one is left alone, because the next append would wait for its write
+	l.mu.Lock()
+	f, err := l.active(), l.err
+	end := (HeadSize + f.end) &^ (page - 1)
+	if err != nil || end == 0 {
+		l.mu.Unlock()
+		return err
+	}
+	l.busy.Add(1)
+	l.mu.Unlock()
+	_, err = f.SyncTo(end)
+	l.busy.Add(-1)
+	if err != nil {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		return l.fail(err)
+	}
+	return nil
+}
+
 // isSynced notes that all records up to number are on disk.
 func (l *Log) isSynced(number uint64) {
 	for {
