@@ -179,6 +179,7 @@ func (c *core) step(now int64, m *raftpb.Message) {
 			c.refuses = c.ticks + electionTicks
 		}
 		if !c.takes(m) {
+			c.refuseEntries(m)
 			return // the leader sends them again, and goes on with the other nodes meanwhile
 		}
 		if m.GetType() == raftpb.MsgSnap {

@@ -6,6 +6,7 @@ package replica
 import (
 	"math"
 	"slices"
+	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -19,6 +20,7 @@ type space struct {
 	growth, removals int64 // see persistence.Tables.Room
 	throttled        bool  // this node's tables take rows slowly, so that their compactions keep up
 	reports          map[uint64]spaceReport
+	refusing         int64 // since when this follower has had no room for the leader's entries; 0: it has taken some since
 
 	unapplied []appended // in the order of the log
 	bytes     int64      // their sum
@@ -46,6 +48,8 @@ const (
 	smallMessage = 4 << 10
 	// throttledBytes is how far a leader's log may be ahead of its throttled tables.
 	throttledBytes = 1 << 20
+	// refusalTime is how long a follower waits for its compactions to make room for entries, before it asks for a snapshot instead.
+	refusalTime = 10 * time.Second
 )
 
 func entryBytes(m *raftpb.Message) (n int64) {
@@ -62,6 +66,7 @@ func (s *space) appending(m *raftpb.Message) {
 		s.bytes, s.unapplied = s.bytes-s.unapplied[n-1].bytes, s.unapplied[:n-1]
 	}
 	run := appended{entries[len(entries)-1].GetIndex(), entryBytes(m)}
+	s.refusing = 0
 	s.bytes, s.total, s.unapplied = s.bytes+run.bytes, s.total+run.bytes, append(s.unapplied, run)
 }
 
@@ -92,6 +97,17 @@ func (s *space) holdsBack() bool { return s.throttled && s.bytes > throttledByte
 // takes reports whether a follower has room for the entries of a message.
 func (c *core) takes(m *raftpb.Message) bool {
 	return len(m.GetEntries()) == 0 || !c.full && entryBytes(m) <= max(c.space.removals, smallMessage)
+}
+
+// refuseEntries notes that the follower has no room for a message. The deletions that would make room may lie behind those entries in
+// the log, where only a snapshot can reach them.
+func (c *core) refuseEntries(m *raftpb.Message) {
+	if c.space.refusing == 0 {
+		c.space.refusing = c.now
+	}
+	if c.now-c.space.refusing >= int64(refusalTime) && m.GetTerm() >= c.term {
+		c.copies = m.GetFrom()
+	}
 }
 
 func (s *space) report(m *raftpb.Message) {

@@ -20,20 +20,46 @@ import (
 
 // This file runs a node of a cluster. Three things live in the process, each shorter than the one before:
 //
-//	peer.Transport  the connections with the other nodes
+//	peer.Transport  the connections with the other nodes. Another one begins when the node discards its data to make room
 //	replica.Node    log and tables. Another one begins when this node has copied the store of another node
 //	server.Server   clients and keyspace. Another one begins when the keyspace holds what the cluster has not committed
 
 // serveCluster runs a node until ctx ends or a client says SHUTDOWN. so are the options of its servers.
 func serveCluster(ctx context.Context, o cli.ServeOptions, so server.Options, shard *shardChild) error {
-	po, err := peerOptions(ctx, o, &so)
+	for {
+		member, leave := context.WithCancelCause(ctx)
+		own := so
+		own.Told = func(state server.State) {
+			if state != server.Stopping || ctx.Err() != nil || context.Cause(member) != errOutgrown {
+				so.Told(state)
+			}
+		}
+		err := serveMember(member, o, &own, shard, func() { leave(errOutgrown) })
+		if leave(nil); err != nil || ctx.Err() != nil || context.Cause(member) != errOutgrown {
+			return err
+		}
+		so.Log.Warn("The disk has no room for both the outdated data and a snapshot: discarding the data, and joining as a new node")
+		if err = peer.Abandon(own.Dir); err == nil && shard != nil {
+			shard.state, err = shard.readState(shard.Index)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+var errOutgrown = errors.New("the disk has no room for a snapshot")
+
+// serveMember runs a node under one identity. outgrown is peer.Options.Outgrown.
+func serveMember(ctx context.Context, o cli.ServeOptions, so *server.Options, shard *shardChild, outgrown func()) error {
+	po, err := peerOptions(ctx, o, so)
 	if ctx.Err() != nil {
 		return nil // stopped while it found out who this node is
 	}
 	if err != nil {
 		return err
 	}
-	if shard != nil {
+	if po.Outgrown = outgrown; shard != nil {
 		po.Salt = shard.Salt
 	}
 	transport, err := peer.Listen(po)
@@ -56,7 +82,7 @@ func serveCluster(ctx context.Context, o cli.ServeOptions, so server.Options, sh
 		defer so.Shard.Close()
 	}
 	for {
-		applied, err := runReplica(ctx, transport, so)
+		applied, err := runReplica(ctx, transport, *so)
 		if !errors.Is(err, replica.ErrCopied) {
 			return err
 		}
@@ -124,7 +150,7 @@ func peerOptions(ctx context.Context, o cli.ServeOptions, so *server.Options) (p
 	if err := peer.FinishCopy(so.Dir); err != nil {
 		return po, err
 	}
-	po.Self = peer.Self{List: list}
+	po.Self, o.Rejoin = peer.Self{List: list}, o.Rejoin || peer.Abandoned(so.Dir)
 	if po.Self.Identity, err = peer.ReadIdentity(so.Dir, host, port, o.Rejoin); err != nil {
 		return po, err
 	}
@@ -180,7 +206,7 @@ func runReplica(ctx context.Context, transport *peer.Transport, so server.Option
 	go func() {
 		select {
 		case <-node.Ended():
-			stop(errors.New("this node cannot continue"))
+			stop(node.Err())
 		case <-ctx.Done():
 		}
 	}()

@@ -16,6 +16,7 @@ import (
 	"github.com/evald/evald/internal/shard/mesh"
 	"github.com/evald/evald/internal/shard/topo"
 	"github.com/evald/evald/persistence"
+	"github.com/evald/evald/replica/peer"
 )
 
 const shardDirPrefix = "shard-"
@@ -65,7 +66,7 @@ func (p *shardPlan) readState(index int) (mesh.State, error) {
 // readClaim returns the ownership row of a directory's store, or nil.
 func (p *shardPlan) readClaim(index int) (claim *topo.Claim, err error) {
 	dir := p.dir(index)
-	if !persistence.Exists(dir) || p.Options.Rejoin {
+	if !persistence.Exists(dir) || p.Options.Rejoin || peer.Abandoned(dir) {
 		return nil, nil
 	}
 	row, hasData, err := persistence.Peek(persistence.Options{Dir: dir}, "!slots")

@@ -58,6 +58,7 @@ type copiedFile struct {
 type offeredCopy struct {
 	copied
 	Lacks int64 `json:",omitempty"` // bytes by which the files exceed the receiver's room
+	Spare bool  `json:",omitempty"` // with Lacks: the group has a majority that is up to date without the receiver
 }
 
 // A measuredReplica is a Replica that knows its free space.
@@ -101,7 +102,7 @@ func (t *Transport) sendCopy(c *secured, to hello) {
 	if wanted.Room != nil {
 		if lacks := missingBytes(filepath.Join(out.dir, "store"), wanted.Have) - *wanted.Room; lacks > 0 {
 			t.dropOut(to.ID, out) // a later one may be smaller
-			_ = writeJSON(c, offeredCopy{out.copied, lacks})
+			_ = writeJSON(c, offeredCopy{out.copied, lacks, canSpare(t.view(), to.ID)})
 			return
 		}
 	}
@@ -268,6 +269,7 @@ func (t *Transport) FetchCopy(from uint64) error {
 	if errors.Is(err, syscall.ENOSPC) {
 		c.Close()
 		err = errors.Join(err, os.RemoveAll(dir))
+		t.considerRejoin(err)
 		select {
 		case <-time.After(copyRetry):
 		case <-ctx.Done():
@@ -276,6 +278,7 @@ func (t *Transport) FetchCopy(from uint64) error {
 	if err != nil {
 		return fmt.Errorf("after %d MB: %w", n>>20, err)
 	}
+	t.misfits.Store(0)
 	t.opts.Logf("copied %d MB in %.1f seconds", n>>20, time.Since(start).Seconds())
 	return nil
 }
@@ -291,7 +294,7 @@ func receiveCopy(c *secured, dir string, room *int64) (n int64, err error) {
 		return 0, err
 	}
 	if comes.Lacks > 0 {
-		return 0, fmt.Errorf("the snapshot needs %d MB more free space: %w", comes.Lacks>>20+1, syscall.ENOSPC)
+		return 0, misfit(comes)
 	}
 	if comes.copied != have.Copy {
 		if err := beginCopy(dir, comes.copied); err != nil {

@@ -217,3 +217,40 @@ func TestCopyThatDoesNotFit(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+func TestOnlyASpareNodeIsOutgrown(t *testing.T) {
+	leader := func(change func(v *cluster.View)) *cluster.View {
+		v := &cluster.View{Self: 1, Leader: 1, Elected: true, Nodes: []cluster.Node{{ID: 1, Alive: true}, {ID: 2, Alive: true}, {ID: 3, Alive: true}}}
+		change(v)
+		return v
+	}
+	if !canSpare(leader(func(*cluster.View) {}), 3) {
+		t.Error("two nodes that are up to date cannot spare the third")
+	}
+	for name, change := range map[string]func(v *cluster.View){
+		"the other follower is down":   func(v *cluster.View) { v.Nodes[1].Alive = false },
+		"the other follower is behind": func(v *cluster.View) { v.Nodes[1].Behind = 5 * time.Second },
+		"the other is a learner":       func(v *cluster.View) { v.Nodes[1].Learner = true },
+		"the sender is deposed":        func(v *cluster.View) { v.Leader = 2 },
+	} {
+		if canSpare(leader(change), 3) {
+			t.Errorf("%s, and the node counts as spare", name)
+		}
+	}
+	calls := 0
+	n := newNode(t, 3, freePort(t), func(o *Options) { o.Outgrown = func() { calls++ } })
+	if err := os.CopyFS(filepath.Join(n.opts.Dir, presentStore), os.DirFS(writeStore(t, 4))); err != nil {
+		t.Fatal(err)
+	}
+	for i, offer := range []struct {
+		misfit
+		calls int
+	}{{misfit{Lacks: 1 << 20}, 0}, {misfit{Lacks: 5 << 20, Spare: true}, 0}, {misfit{Lacks: 1 << 20, Spare: true}, 1}} {
+		for range maxMisfits {
+			n.considerRejoin(offer.misfit)
+		}
+		if calls != offer.calls {
+			t.Errorf("offer %d: Outgrown was called %d times, want %d", i, calls, offer.calls)
+		}
+	}
+}

@@ -99,7 +99,7 @@ func (r *reason) say(why string) {
 // forget removes what a node had in its former life: no data, unless it rejoins, but perhaps the numbers of entries that this
 // cluster does not know. The old identity goes last, when the new one is written.
 func forget(dir string) error {
-	for _, name := range []string{"log", presentStore, nextStore, incoming} {
+	for _, name := range []string{"log", presentStore, nextStore, incoming, abandonedFile} {
 		if err := os.RemoveAll(filepath.Join(dir, name)); err != nil {
 			return fmt.Errorf("rejoin: %w", err)
 		}

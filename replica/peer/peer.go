@@ -49,6 +49,9 @@ type Options struct {
 	Dir    string      // data directory, which has the node's identity
 	Self   Self
 	Rejoin bool // forget the data in Dir as soon as another node belongs to a cluster, and copy them from there
+	// Outgrown is called when a snapshot only fits on the disk in place of the node's own data, and the group can do without that.
+	// The caller should stop the node, call Abandon and start it again. nil: the node waits for free space.
+	Outgrown func()
 	// Logf takes one line for each event worth knowing.
 	Logf func(format string, args ...any)
 
@@ -75,6 +78,8 @@ type Transport struct {
 	ctx        context.Context                  // ends with Close
 	end        context.CancelFunc
 	running    sync.WaitGroup
+	started    time.Time
+	misfits    atomic.Int32 // see considerRejoin
 
 	mu      sync.Mutex
 	pending map[net.Conn]struct{} // of strangers, who have not proved themselves yet
@@ -98,7 +103,7 @@ func Listen(o Options) (*Transport, error) {
 		return nil, fmt.Errorf("listen for other nodes: %w", err)
 	}
 	t := &Transport{opts: o, handshaker: h, listener: l, pending: map[net.Conn]struct{}{}, from: map[uint64]net.Conn{},
-		out: map[uint64]*outCopy{}}
+		out: map[uint64]*outCopy{}, started: time.Now()}
 	t.ctx, t.end = context.WithCancel(context.Background())
 	t.log.print = o.Logf
 	t.self.Store(&o.Self)

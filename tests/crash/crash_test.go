@@ -44,26 +44,29 @@ func TestKillLosesNothing(t *testing.T) {
 		n = min(n, 3)
 	}
 	policies := []string{"always", "everysec", "no"}
-	var acked [3]int
 	for p, policy := range policies {
-		dir, all := t.TempDir(), newClients()
-		rng := rand.New(rand.NewPCG(uint64(p), 33))
-		for round := range (n + len(policies) - 1 - p) / len(policies) {
-			s := start(t, binary, dir, policy)
-			verify(t, s, all, fmt.Sprintf("%s, round %d", policy, round))
-			if round%8 == 7 {
-				s = flushAll(t, s, all, binary, dir, policy, rng.IntN(2) == 0)
+		t.Run(policy, func(t *testing.T) {
+			t.Parallel()
+			dir, all := t.TempDir(), newClients()
+			rng, rounds := rand.New(rand.NewPCG(uint64(p), 33)), (n+len(policies)-1-p)/len(policies)
+			for round := range rounds {
+				s := start(t, binary, dir, policy)
+				verify(t, s, all, fmt.Sprintf("%s, round %d", policy, round))
+				if round%8 == 7 {
+					s = flushAll(t, s, all, binary, dir, policy, rng.IntN(2) == 0)
+				}
+				load(t, s, all, 50+rng.IntN(3000))
 			}
-			load(t, s, all, 50+rng.IntN(3000))
-		}
-		s := start(t, binary, dir, policy)
-		verify(t, s, all, policy+", at the end")
-		s.Kill()
-		for _, c := range all {
-			acked[p] += c.acked
-		}
+			s := start(t, binary, dir, policy)
+			verify(t, s, all, policy+", at the end")
+			s.Kill()
+			acked := 0
+			for _, c := range all {
+				acked += c.acked
+			}
+			t.Logf("%d rounds, %d acknowledged writes", rounds, acked)
+		})
 	}
-	t.Logf("%d rounds, acknowledged writes: %v %v", n, policies, acked)
 }
 
 // flushAll kills the server while it removes everything, or right after it has said so, and starts it again: all is there or nothing.

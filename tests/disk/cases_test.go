@@ -3,6 +3,7 @@ package disk
 // Single situations, each of which once needed a larger disk.
 
 import (
+	"slices"
 	"flag"
 	"fmt"
 	"os"
@@ -194,4 +195,32 @@ func TestScriptsAndTransactionsOnAFullDisk(t *testing.T) {
 	s.restart(syscall.SIGKILL, 0)
 	s.want("0", "EXISTS", keys[0], keys[1], keys[2], "new")
 	s.want("1", "EXISTS", keys[3])
+}
+
+// A follower comes back with a disk full of data that the others have deleted, and has no room for a snapshot of their new data.
+func TestFollowerMakesRoomForASnapshot(t *testing.T) {
+	t.Parallel()
+	s := serve(t, build(t), []int{32 * mb, 32 * mb, 32 * mb})
+	s.write("old:", 17*mb)
+	s.group.AwaitWhole(t)
+	follower := (s.leader() + 1) % 3
+	s.nodes[follower].Signal(syscall.SIGTERM)
+	<-s.nodes[follower].Done
+	all := s.nodes
+	s.nodes = slices.Clone(all)
+	s.nodes[follower] = all[(follower+1)%3] // the checks expect running nodes
+	s.must("FLUSHALL")
+	s.write("new:", 17*mb)
+	s.nodes = all
+	s.start(follower)
+	s.within(recoveryTime, "the follower to rejoin", func() bool { return strings.Contains(all[follower].Log(), "joining as a new node") })
+	s.group.AwaitWhole(t)
+	if _, err := s.group.Do(follower, "CLUSTER", "FAILOVER"); err != nil {
+		t.Fatal(err)
+	}
+	s.within(replyTime, "the follower to lead", func() bool { return s.leader() == follower })
+	s.disconnect()
+	s.want(strconv.Itoa(17*mb/valueBytes), "DBSIZE")
+	key, value := nth("new:", 100)
+	s.want(value, "GET", key)
 }

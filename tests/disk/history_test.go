@@ -106,25 +106,15 @@ func (h *history) run(seed uint64) {
 	h.audit()
 }
 
-// catchUp waits until every node has all entries. A follower that has filled its disk may lack room even for a small snapshot. It must
-// then say so, and --rejoin must bring it back.
+// catchUp waits until every node has all entries, also one that has filled its disk and lacks room even for a small snapshot.
 func (h *history) catchUp() {
-	complaints := func(i int) int { return strings.Count(h.nodes[i].Log(), "the snapshot needs") }
-	var before []int
-	for i := range h.nodes {
-		before = append(before, complaints(i))
-	}
 	h.within(recoveryTime, "the followers to catch up", func() bool {
-		for i, p := range h.nodes {
-			if complaints(i) > before[i]+1 {
-				h.counts["rejoins"]++
-				p.Kill()
-				h.group.Start(h.t, i, "--rejoin")
-				h.group.AwaitWhole(h.t)
-			}
-		}
-		return strings.Count(h.must("INFO", "replication").String(), "has everything") == len(h.nodes)-1
+		return strings.Count(h.do("INFO", "replication").String(), "has everything") == len(h.nodes)-1
 	})
+	for _, p := range h.nodes {
+		h.counts["rejoins"] += strings.Count(p.Log(), "joining as a new node")
+	}
+	h.group.AwaitWhole(h.t)
 }
 
 func (h *history) step() {
