@@ -36,7 +36,7 @@ type applier struct {
 	held       atomic.Int64 // bytes of both buffers and the pool
 	unflushed  atomic.Int64 // bytes of both buffers
 	needed     atomic.Int64 // free space that the last flush has lacked
-	unexamined atomic.Bool  // rows came since the last call of flushDeletions
+	unexamined atomic.Bool  // the buffer or the sample has changed since the last call of flushDeletions
 	waiting    atomic.Int64 // bytes that arrived while a flush was due or running
 	full       atomic.Bool  // gather would block
 	urgent     atomic.Int32 // callers that wait for a flush, other than to free the WAL
@@ -185,6 +185,7 @@ func (t *Tables) applies() {
 		a.measure()
 		a.mu.Unlock()
 		a.change.Broadcast()
+		a.unexamined.Store(true) // the active buffer may delete rows that have only now entered the sample
 		t.disk.wake.send()
 		t.compactor.wake.send()
 	}

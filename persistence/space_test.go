@@ -413,3 +413,32 @@ func isClosed(c chan struct{}) bool {
 		return false
 	}
 }
+
+// The sample lacks the rows of a running flush, so their deletion seems to free nothing until that flush has ended.
+func TestDeletionDuringAFlushFreesSpace(t *testing.T) {
+	var stalled atomic.Bool
+	reached, resume := make(chan struct{}), make(chan struct{})
+	mem, reach := vfs.NewMem(), sync.OnceFunc(func() { close(reached) })
+	o := spaceOptions(t, errorfs.Wrap(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if stalled.Load() && strings.HasSuffix(op.Path, ".dbtmp") {
+			reach()
+			<-resume
+		}
+		return nil
+	})))
+	o.MemTableSize, o.Memory, o.SyncEvery = 4<<20, 64<<20, -1
+	c := newChurn(t, o, 1)
+	defer mustClose(t, c.s)
+	stalled.Store(true)
+	c.setMany(0, 100, func() int { return 30_000 })
+	proctest.Await(t, "the flush", func() bool { c.s.applySoon(); return isClosed(reached) })
+	c.remove(func(int) bool { return true })
+	c.s.compactor.idle.Store(true) // what the next periods would do
+	c.s.applier.unexamined.Store(true)
+	c.s.flushDeletions()
+	before := c.s.compactions.flushed.Load()
+	close(resume)
+	proctest.Await(t, "the space of the deleted rows", func() bool {
+		return c.s.compactions.flushed.Load() > before && filesBytes(mem, ".sst") < 100<<10
+	})
+}
