@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -30,6 +31,10 @@ func (f *feed) start(log raft.Storage, index uint64) {
 	}
 }
 
+// ErrBehind is the error of Store.Follow when the log, whose size is limited, has dropped entries that the keyspace lacks. The tables
+// have them, so the keyspace must be loaded again.
+var ErrBehind = errors.New("the keyspace has fallen behind the Raft log")
+
 // feedBytes is about how much one call of next gives.
 const feedBytes = 1 << 20
 
@@ -39,6 +44,9 @@ func (f *feed) next(log raft.Storage, readable uint64, w engine.RowWriter) (rest
 		return false, nil
 	}
 	entries, err := log.Entries(f.index+1, readable+1, feedBytes)
+	if errors.Is(err, raft.ErrCompacted) {
+		return false, ErrBehind
+	}
 	if err != nil {
 		return false, fmt.Errorf("read log entry %d: %w", f.index+1, err)
 	}

@@ -1,6 +1,7 @@
 package app
 
 import (
+	"log/slog"
 	"cmp"
 	"context"
 	"errors"
@@ -16,6 +17,7 @@ import (
 	"github.com/evald/evald/replica"
 	"github.com/evald/evald/replica/peer"
 	"github.com/evald/evald/server"
+	"github.com/evald/evald/engine"
 )
 
 // This file runs a node of a cluster. Three things live in the process, each shorter than the one before:
@@ -189,7 +191,7 @@ func runReplica(ctx context.Context, transport *peer.Transport, so server.Option
 		if err := store.SetFsync(fsync); err != nil {
 			return nil, errors.Join(err, store.Close())
 		}
-		return nodeStore{store, transport}, nil
+		return nodeStore{store, transport, so.Log}, nil
 	}
 	// Installing a snapshot stops the server but not the process. After STOPPING, systemd would kill the process when
 	// its stop timeout ends.
@@ -230,6 +232,16 @@ func runReplica(ctx context.Context, transport *peer.Transport, so server.Option
 type nodeStore struct {
 	*replica.Store
 	transport *peer.Transport
+	log       *slog.Logger
+}
+
+// Follow has the server reload a keyspace that cannot catch up from the log, as after a long load under many writes.
+func (s nodeStore) Follow(w engine.RowWriter) (rest bool, err error) {
+	if rest, err = s.Store.Follow(w); errors.Is(err, replica.ErrBehind) {
+		s.log.Warn("reloading the keyspace", "why", err)
+		return false, server.ErrReload
+	}
+	return rest, err
 }
 
 // Change asks a node that is to be added for its id if the client does not know it.
