@@ -52,7 +52,7 @@ func (a *App) clusterCommand() *cli.Command {
 		Subcommands: []*cli.Command{
 			{Name: "status", Usage: "show the leader, the last election and each follower's lag; or every shard",
 				Flags: append([]cli.Flag{&cli.BoolFlag{Name: "check",
-					Usage: "exit with code 1 unless every slot has one reachable owner and all nodes belong to one cluster"}}, flags...),
+					Usage: "exit with code 1 unless every slot has one reachable owner, all shards reach each other and all nodes belong to one cluster"}}, flags...),
 				Action: func(c *cli.Context) error {
 					if err := noArgs(c); err != nil {
 						return err
@@ -85,12 +85,12 @@ func (a *App) clusterStatus(ctx context.Context, e endpoint, check bool) error {
 	if err != nil {
 		return err
 	}
+	first := e
 	if leader := info["leader"]; leader != "nobody" && leader != e.addr {
-		asked := e
 		e.addr = clientAddress(ctx, e, leader)
 		if at, err := clusterInfo(ctx, e); err == nil {
 			info = at
-		} else if info, err = clusterInfo(ctx, asked); err != nil { // it may have lost the leader meanwhile
+		} else if info, err = clusterInfo(ctx, first); err != nil { // it may have lost the leader meanwhile
 			return err
 		}
 	}
@@ -101,13 +101,17 @@ func (a *App) clusterStatus(ctx context.Context, e endpoint, check bool) error {
 			info["leader_because"])
 	}
 	a.printNodes(a.Out, info)
+	unreachable, trouble := remote.Dial(first.openNode).CheckMembers(ctx, first.addr)
+	for _, line := range unreachable {
+		fmt.Fprintln(harmlessWriter{a.Out}, line)
+	}
 	if !check {
 		return nil
 	}
 	if info["leader"] == "nobody" || info["master_link_status"] == "down" {
 		return errors.New("the cluster has no leader")
 	}
-	return remote.Dial(e.openNode).CheckMembers(ctx, e.addr)
+	return trouble
 }
 
 // worded puts a state into Raft's terms for a person. A script gets the words that it has been written to match.

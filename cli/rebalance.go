@@ -98,7 +98,12 @@ func (a *App) shardStatus(ctx context.Context, e endpoint, shards *remote.Cluste
 	if trouble == nil {
 		trouble = checkOwners(states)
 	}
-	trouble = errors.Join(trouble, remote.Dial(e.openNode).CheckMembers(ctx, e.addr))
+	unreachable, err := remote.Dial(e.openNode).CheckMembers(ctx, e.addr)
+	if trouble == nil && errors.Is(err, remote.ErrPartitioned) { // a new leader may still be dialling
+		time.Sleep(time.Second)
+		unreachable, err = remote.Dial(e.openNode).CheckMembers(ctx, e.addr)
+	}
+	trouble = errors.Join(trouble, err)
 	var text, details strings.Builder
 	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "shard\tslots\tkeys\tmemory\tleader\tcatalog lag")
@@ -122,6 +127,9 @@ func (a *App) shardStatus(ctx context.Context, e endpoint, shards *remote.Cluste
 		a.describeShard(&details, s)
 	}
 	table.Flush()
+	for _, line := range unreachable {
+		fmt.Fprintln(&details, line)
+	}
 	if trouble != nil && !check {
 		fmt.Fprintln(&details, trouble)
 		trouble = nil

@@ -29,7 +29,7 @@ type collector struct {
 // descriptions are those of the metrics that have labels, or more than one number.
 type descriptions struct {
 	build, errors, dbKeys, dbExpiring, dbTTL, replicaLag, replicaOffset *prometheus.Desc
-	replicaUp, turns, commits                                           *prometheus.Desc
+	replicaUp, unreachable, turns, commits                              *prometheus.Desc
 	command, commandRejected, commandFailed                             *prometheus.Desc
 	script, scriptErrors, scriptRollbacks, scriptKills                  *prometheus.Desc
 	memory, memoryLimit                                                 *prometheus.Desc
@@ -49,6 +49,7 @@ func newCollector(figures func(context.Context) (server.Figures, error)) *collec
 		replicaLag:    desc("replica_lag_seconds", "Time for which a follower has been unreachable or behind the commit index.", "replica"),
 		replicaUp:     desc("replica_up", "1 if the leader has heard from a follower within the last second.", "replica"),
 		replicaOffset: desc("replica_offset", "Last Raft log index replicated to a follower.", "replica"),
+		unreachable:   desc("peer_unreachable", "1 for each member of its Raft group, and each shard, that this node does not hear.", "peer"),
 		turns: desc("loop_turn_duration_seconds",
 			"Duration of event-loop iterations. A new command waits for the current iteration."),
 		commits:         desc("store_commit_duration_seconds", "Commit duration, including fsync with appendfsync always."),
@@ -129,6 +130,11 @@ func (c *collector) collectInfo(p page, in info) {
 			// A replaced node and its successor share an address for a while, and a duplicate series fails the scrape.
 			if addr := m[1] + ":" + m[2]; followers[addr]["up"] == 0 {
 				followers[addr] = pairs(value)
+			}
+		case (name == "unreachable_nodes" || name == "unreachable_shards") && value != "":
+			prefix := map[string]string{"unreachable_shards": "shard "}[name]
+			for _, peer := range slices.Compact(slices.Sorted(strings.SplitSeq(value, ","))) { // a replaced node has two identities
+				p.gauge(c.d.unreachable, 1, prefix+peer)
 			}
 		case name == "store_commit_times":
 			sum, _ := in.number("store_commit_usec")

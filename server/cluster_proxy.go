@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"net"
 	"os"
@@ -16,7 +17,8 @@ import (
 // A follower relays the connections of clients that know no cluster: from the first command on that only the leader can
 // run, everything that the client sends goes to the leader, and everything that the leader replies to the client. Two
 // goroutines copy the bytes, so a relay never holds up the loop, and has two small buffers and nothing else. When either
-// end closes or the lead changes, the relay ends: the client connects again, as after the restart of a single server.
+// end closes, the leader goes silent or another one is elected, the relay ends: the client connects again, as after the restart of a
+// single server.
 //
 // The leader takes the client for who it is here: see introduction.
 
@@ -24,6 +26,9 @@ const (
 	relayBuffer = 8 << 10 // bytes, one for each direction
 	relayDial   = 5 * time.Second
 	relayRetry  = 20 * time.Millisecond
+	// relayDelay is how long the commands of a client that has closed its connection may still take to reach the leader. A client that has
+	// given up may write newer values through another node, which they must not overwrite.
+	relayDelay = 200 * time.Millisecond
 )
 
 // relays are the connections that this follower relays.
@@ -70,7 +75,12 @@ func (s *Server) relay(c *conn, args [][]byte) error {
 		if _, err := client.Write(output); err != nil {
 			return
 		}
-		if s.connectRelay(store, r) {
+		began := time.Now()
+		open := s.connectRelay(store, r)
+		if open && time.Since(began) > relayDelay {
+			input, open = r.readAhead(input)
+		}
+		if open {
 			r.copy(input)
 		}
 	}()
@@ -154,8 +164,33 @@ func (r *relay) close() {
 	r.closed = true
 	r.client.Close()
 	if r.leader != nil {
-		r.leader.Close()
+		abort(r.leader)
 	}
+}
+
+// abortable is a connection of package peer.
+type abortable interface {
+	CloseWrite() error
+	// Abort closes it, and discards what the other node has not received.
+	Abort()
+}
+
+func abort(nc net.Conn) {
+	if c, ok := nc.(abortable); ok {
+		c.Abort()
+	} else {
+		nc.Close()
+	}
+}
+
+// readAhead appends what the client has sent meanwhile, and reports whether it is still there.
+func (r *relay) readAhead(input []byte) (_ []byte, open bool) {
+	const most = 1 << 20
+	all := bytes.NewBuffer(input)
+	r.client.SetReadDeadline(time.Now().Add(5 * time.Millisecond))
+	n, err := all.ReadFrom(io.LimitReader(r.client, most))
+	r.client.SetReadDeadline(time.Time{})
+	return all.Bytes(), n == most || errors.Is(err, os.ErrDeadlineExceeded)
 }
 
 // relayGrace is how long a relay to a node that has lost the lead may go on: the replies that are under way must arrive, or
@@ -193,9 +228,28 @@ func (r *relay) copy(input []byte) {
 		copyBytes(r.client, r.leader)
 		r.client.Close()
 	}()
-	copyBytes(r.leader, r.client)
-	r.leader.Close()
+	toLeader := &timedWriter{r.leader, time.Now()}
+	copyBytes(toLeader, r.client)
+	if c, ok := r.leader.(abortable); ok && c.CloseWrite() == nil { // at once, or the leader might pop an element for this client
+		select {
+		case <-replies:
+		case <-time.After(time.Until(toLeader.last.Add(relayDelay))):
+		}
+	}
+	abort(r.leader)
 	<-replies
+}
+
+// A timedWriter knows when its last write has ended.
+type timedWriter struct {
+	io.Writer
+	last time.Time
+}
+
+func (w *timedWriter) Write(p []byte) (int, error) {
+	n, err := w.Writer.Write(p)
+	w.last = time.Now()
+	return n, err
 }
 
 // copyBytes hides the methods by which io.Copy would use a pipe of the system: it takes two file descriptors.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/evald/evald/cluster"
@@ -429,7 +430,30 @@ func (m *member) infoCluster(b *strings.Builder) {
 	} else {
 		b.WriteString("cluster_enabled:0\r\n")
 	}
+	if m.view != nil {
+		m.infoUnreachable(b)
+	}
 	if m.shards != nil {
 		writeFields(b, m.shards.Info()...)
 	}
+}
+
+// infoUnreachable lists the members of this node's Raft group that it does not hear, and the other shards whose leader it does not hear.
+func (m *member) infoUnreachable(b *strings.Builder) {
+	var nodes, shards []string
+	for _, n := range m.view.Nodes {
+		if !n.Alive {
+			nodes = append(nodes, net.JoinHostPort(n.Host, strconv.Itoa(n.Port)))
+		}
+	}
+	writeFields(b, "unreachable_nodes", strings.Join(nodes, ","))
+	if m.shards == nil {
+		return
+	}
+	for _, s := range m.shards.Network().Topology().Shards {
+		if leader := s.Node(s.Leader); s.Number != m.shards.Network().Self() && leader != nil && !leader.Alive {
+			shards = append(shards, strconv.Itoa(s.Number))
+		}
+	}
+	writeFields(b, "unreachable_shards", strings.Join(shards, ","))
 }

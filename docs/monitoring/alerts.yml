@@ -123,6 +123,13 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The leader {{ $labels.instance }}{{ with $labels.shard }} (shard {{ . }}){{ end }} has not heard from {{ $labels.replica }} for {{ $value | humanizeDuration }}"
+      - alert: EvaldPeerUnreachable
+        expr: evald_peer_unreachable == 1
+        for: 30s
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}{{ with $labels.shard }} (shard {{ . }}){{ end }} cannot reach {{ $labels.peer }}"
+          description: "If both are running, packets between their peer ports are lost. evald cluster status shows who cannot reach whom."
       - alert: EvaldFollowerBehind
         expr: evald_replica_lag_seconds > 10 and evald_replica_up == 1
         for: 1m

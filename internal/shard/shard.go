@@ -52,7 +52,8 @@ type Topology struct {
 	Owner  [slots.Count]uint16 // a slot that nobody claims stays with its last owner
 }
 
-// A Network connects this process to the others. Its connections are authenticated and encrypted. Any goroutine may use it.
+// A Network connects this process to the others. Its connections are authenticated and encrypted, and both ends fail within seconds
+// if the other process goes silent, so they need no deadlines for that. Any goroutine may use it.
 type Network interface {
 	// Self returns the number of this process's shard.
 	Self() int

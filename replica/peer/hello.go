@@ -28,16 +28,18 @@ type hello struct {
 	To      uint64 `json:",omitempty"` // the node that the dialer wants to reach, 0 for whoever answers
 	Leader  string `json:",omitempty"` // address of the node that leads, as far as known
 	Now     int64  // unix ms
+	Session string `json:",omitempty"` // see session.go. A listener that has sessions repeats the dialer's
 	Refusal string `json:",omitempty"` // why the listener refuses
 }
 
 // What a dialer may want. Nothing: it has learned from the answer what it wanted to know.
 const (
-	wantMessages = "messages"
-	wantCopy     = "copy"
-	wantClients  = "clients"
-	wantToJoin   = "join"
-	wantShard    = "shard"
+	wantMessages   = "messages"
+	wantCopy       = "copy"
+	wantClients    = "clients"
+	wantToJoin     = "join"
+	wantShard      = "shard"
+	wantHeartbeats = "heartbeats"
 )
 
 // refused is an error of a node that says no, or that must be refused.
@@ -73,9 +75,9 @@ func (t *Transport) view() *cluster.View {
 }
 
 // introduce is the dialer's half of the hellos.
-func (t *Transport) introduce(c *secured, want string, to uint64) (hello, error) {
+func (t *Transport) introduce(c *secured, want string, to uint64, session string) (hello, error) {
 	mine := t.hello()
-	mine.Want, mine.To = want, to
+	mine.Want, mine.To, mine.Session = want, to, session
 	var theirs hello
 	if err := errors.Join(c.SetDeadline(time.Now().Add(helloTime)), writeJSON(c, mine), readJSON(c, &theirs)); err != nil {
 		return theirs, err
@@ -93,10 +95,10 @@ func (t *Transport) welcome(c *secured, from string) (hello, error) {
 	if err := errors.Join(c.SetDeadline(time.Now().Add(helloTime)), readJSON(c, &theirs)); err != nil {
 		return theirs, err
 	}
-	if theirs.Want == wantShard {
-		return theirs, t.welcomeShard(c)
-	}
 	mine := t.hello()
+	if mine.Session = theirs.Session; theirs.Want == wantShard || theirs.Want == wantHeartbeats {
+		return theirs, t.welcomeAnyGroup(c, mine, theirs.Want)
+	}
 	switch mine.Refusal = refusal(mine, theirs); {
 	case mine.Refusal != "":
 	case theirs.Member && t.hasRemoved(theirs.ID):

@@ -3,23 +3,21 @@ package peer
 import (
 	"context"
 	"encoding/binary"
-	"io"
 	"maps"
 	"sync"
-	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/internal/base/handoff"
+	"github.com/evald/evald/internal/base/redial"
 )
 
 // A link sends the consensus's messages to one other node, over one connection after the other. While there is none, or
 // when too much waits, messages are dropped: the consensus repeats what matters, and must never wait for a node.
 //
-// The other node answers nothing but a pulse. If that stays away, the connection is given up: TCP itself would notice a
-// broken network after minutes, and go on only long after it is whole again.
+// The other node answers only with heartbeats. They tell the replica that it is alive, also if its release has no sessions.
 type link struct {
 	t      *Transport
 	node   cluster.Node
@@ -41,12 +39,6 @@ type link struct {
 const (
 	maxQueued  = 64 << 20 // bytes of messages that wait for one node
 	maxMessage = 256 << 20
-
-	pulseEvery = 500 * time.Millisecond
-	pulseLost  = 4 * pulseEvery
-
-	firstRest = 20 * time.Millisecond // before the next attempt to connect
-	lastRest  = 500 * time.Millisecond
 )
 
 // Members says who belongs to the cluster, this node included. Only these get messages, and nodes that send some: a new node
@@ -194,21 +186,19 @@ func (l *link) heard() {
 // run keeps a connection to the node.
 func (l *link) run() {
 	addr := address(l.node.Host, l.node.Port)
-	for rest := firstRest; ; rest = min(2*rest, lastRest) {
+	for retry := redial.Backoff(0); ; {
 		c, _, err := l.t.dial(l.ctx, l.node.Host, l.node.Port, wantMessages, l.node.ID)
 		if err == nil {
-			rest = firstRest
+			retry = 0
 			err = l.write(c)
-			c.Close()
+			c.Abort()
 		}
 		l.take(nil)
 		l.lost()
-		select {
-		case <-l.ctx.Done():
+		if !retry.Wait(l.ctx) {
 			return
-		case <-time.After(rest):
-			l.t.log.printf("no connection to %s: %v", addr, cause(err))
 		}
+		l.t.log.printf("no connection to %s: %v", addr, cause(err))
 	}
 }
 
@@ -216,8 +206,8 @@ func (l *link) run() {
 func (l *link) write(c *secured) error {
 	broken := make(chan error, 1)
 	go func() {
-		err := awaitPulses(c, l.heard)
-		c.Close() // write may be waiting for the other node
+		err := awaitHeartbeats(c, l.heard)
+		c.Abort() // write may be waiting for the other node
 		broken <- err
 	}()
 	l.use(c)
@@ -275,20 +265,6 @@ func appendMessage(buf []byte, m *raftpb.Message) []byte {
 	return buf
 }
 
-// awaitPulses returns when the other node has been silent for too long.
-func awaitPulses(c *secured, heard func()) error {
-	var pulse [1]byte
-	for {
-		if err := c.SetReadDeadline(time.Now().Add(pulseLost)); err != nil {
-			return err
-		}
-		if _, err := io.ReadFull(c, pulse[:]); err != nil {
-			return err
-		}
-		heard()
-	}
-}
-
 // receive gives the messages of a node to the replica.
 func (t *Transport) receive(c *secured, node cluster.Node) {
 	from := node.ID
@@ -308,7 +284,7 @@ func (t *Transport) receive(c *secured, node cluster.Node) {
 			delete(t.from, from)
 		}
 	}()
-	t.running.Go(func() { sendPulses(ctx, c) })
+	t.running.Go(func() { sendHeartbeats(ctx, c) })
 	var reading handoff.Job
 	ended := make(chan struct{})
 	read := func() {
@@ -346,19 +322,4 @@ func (t *Transport) next(c *secured, from uint64, buf *[]byte) *raftpb.Message {
 		*buf = nil
 	}
 	return m
-}
-
-func sendPulses(ctx context.Context, c *secured) {
-	ticker := time.NewTicker(pulseEvery)
-	defer ticker.Stop()
-	for {
-		if _, err := c.Write([]byte{0}); err != nil {
-			return
-		}
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
-			return
-		}
-	}
 }

@@ -289,11 +289,11 @@ func TestPulses(t *testing.T) {
 		go func() {
 			for range 10 {
 				b.Write([]byte{0})
-				<-time.After(pulseEvery) // on the clock of the bubble
+				<-time.After(heartbeatEvery) // on the clock of the bubble
 			}
 		}()
-		err := awaitPulses(a, func() { heard++ })
-		if took := time.Since(start); took != 9*pulseEvery+pulseLost || heard != 10 {
+		err := awaitHeartbeats(a, func() { heard++ })
+		if took := time.Since(start); took != 9*heartbeatEvery+silenceTime || heard != 10 {
 			t.Errorf("given up after %s: %v", took, err)
 		}
 		a.Close()

@@ -2,7 +2,8 @@
 //
 // For the messages of the consensus there is one connection for each pair of nodes and direction (link.go). Copies of the
 // store, requests of a new node and relayed clients have connections of their own. On every connection both nodes first
-// prove that they know the cluster's secret (handshake.go), and then say who they are (hello.go).
+// prove that they know the cluster's secret (handshake.go), and then say who they are (hello.go). Heartbeats end all
+// connections with a node that has gone silent (session.go).
 package peer
 
 import (
@@ -66,20 +67,21 @@ type Options struct {
 
 // Transport is a node's end of all connections with the other nodes.
 type Transport struct {
-	opts       Options
-	handshaker *handshaker
-	listener   net.Listener
-	log        limitedLog
-	replica    atomic.Pointer[Replica]        // nil until Attach
-	clients    atomic.Pointer[func(net.Conn)] // takes relayed clients
-	shards     atomic.Pointer[func(net.Conn)] // takes connections from other shards
-	self       atomic.Pointer[Self]
-	links      atomic.Pointer[map[uint64]*link] // to the other members. Members changes it
-	ctx        context.Context                  // ends with Close
-	end        context.CancelFunc
-	running    sync.WaitGroup
-	started    time.Time
-	misfits    atomic.Int32 // see considerRejoin
+	opts              Options
+	handshaker        *handshaker
+	listener          net.Listener
+	log               limitedLog
+	replica           atomic.Pointer[Replica]        // nil until Attach
+	clients           atomic.Pointer[func(net.Conn)] // takes relayed clients
+	shards            atomic.Pointer[func(net.Conn)] // takes connections from other shards
+	self              atomic.Pointer[Self]
+	links             atomic.Pointer[map[uint64]*link] // to the other members. Members changes it
+	ctx               context.Context                  // ends with Close
+	end               context.CancelFunc
+	running           sync.WaitGroup
+	dialled, accepted sessions
+	started           time.Time
+	misfits           atomic.Int32 // see considerRejoin
 
 	mu      sync.Mutex
 	pending map[net.Conn]struct{} // of strangers, who have not proved themselves yet
@@ -217,7 +219,7 @@ func (t *Transport) admit(nc net.Conn) {
 }
 
 // serve answers one connection, from the greeting to its end. It returns true if the server has taken the connection.
-func (t *Transport) serve(nc net.Conn) bool {
+func (t *Transport) serve(nc net.Conn) (taken bool) {
 	from, _, _ := net.SplitHostPort(nc.RemoteAddr().String())
 	c, err := t.handshaker.authenticate(t.ctx, nc, "", false)
 	t.mu.Lock()
@@ -234,7 +236,19 @@ func (t *Transport) serve(nc net.Conn) bool {
 	if err != nil {
 		return false
 	}
+	if theirs.Session != "" {
+		t.accepted.get(theirs.Session).add(c)
+	}
+	defer func() {
+		if !taken {
+			c.Close()
+		}
+	}()
 	switch theirs.Want {
+	case wantHeartbeats:
+		if c.session != nil {
+			_ = c.session.beat(c, false) // the dialer logs it
+		}
 	case wantMessages:
 		t.receive(c, cluster.Node{ID: theirs.ID, Host: theirs.Host, Port: theirs.Port})
 	case wantCopy:
@@ -253,23 +267,48 @@ func (t *Transport) serve(nc net.Conn) bool {
 
 // dial connects to another node, and says what this one wants of it. The connection closes when ctx ends.
 func (t *Transport) dial(ctx context.Context, host string, port int, want string, to uint64) (*secured, hello, error) {
+	return t.connect(ctx, ctx, host, port, want, to)
+}
+
+// connect is dial with one context for the handshake, and another for the connection's life.
+func (t *Transport) connect(ctx, life context.Context, host string, port int, want string, to uint64) (*secured, hello, error) {
+	if want == "" || want == wantToJoin { // the hellos are all that is said
+		return t.greet(ctx, life, host, port, want, to, "")
+	}
+	s := t.dialled.get(address(host, port))
+	c, theirs, err := t.greet(ctx, life, host, port, want, to, s.id)
+	if err != nil {
+		return nil, theirs, err
+	}
+	t.joinDialled(s, c, theirs, func() (*secured, hello, error) {
+		c, theirs, err := t.greet(t.ctx, t.ctx, host, port, wantHeartbeats, 0, s.id)
+		if err == nil {
+			s.add(c)
+		}
+		return c, theirs, err
+	})
+	if c.version == legacyProtocol && want == wantMessages {
+		t.log.printf("using the legacy handshake with %s: upgrade it, then set cluster-legacy-handshake no", theirs.Addr())
+	}
+	return c, theirs, nil
+}
+
+// greet opens a connection, authenticates it and exchanges the hellos.
+func (t *Transport) greet(ctx, life context.Context, host string, port int, want string, to uint64, session string) (*secured, hello, error) {
 	nc, err := (&net.Dialer{Timeout: dialTime}).DialContext(ctx, "tcp", address(host, port+PortOffset))
 	if err != nil {
 		return nil, hello{}, cause(err)
 	}
-	nc = own(ctx, nc)
+	nc = own(life, nc)
+	defer context.AfterFunc(ctx, func() { nc.Close() })()
+	var theirs hello
 	c, err := t.handshaker.authenticate(ctx, nc, host, true)
+	if err == nil {
+		theirs, err = t.introduce(c, want, to, session)
+	}
 	if err != nil {
 		nc.Close()
-		return nil, hello{}, err
-	}
-	theirs, err := t.introduce(c, want, to)
-	if err != nil {
-		c.Close()
 		return nil, theirs, err
-	}
-	if c.version == legacyProtocol && want == wantMessages {
-		t.log.printf("using the legacy handshake with %s: upgrade it, then set cluster-legacy-handshake no", theirs.Addr())
 	}
 	return c, theirs, nil
 }

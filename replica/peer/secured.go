@@ -22,6 +22,7 @@ type secured struct {
 	sealed   []byte          // ciphertext taken from socket,
 	rest     []byte          // and the part that is still to be written
 	raw      syscall.RawConn // nil if the connection has no descriptor
+	session  *session        // nil: none
 }
 
 // socket is the connection as the encryption sees it. After the handshake, it only collects what is written.
@@ -59,12 +60,47 @@ const writeSize = 256 << 10
 
 func newSecured(nc net.Conn) *secured {
 	c := &secured{Conn: nc, socket: socket{Conn: nc}}
-	if o, ok := nc.(*owned); ok {
-		if tcp, ok := o.Conn.(*net.TCPConn); ok {
-			c.raw, _ = tcp.SyscallConn()
-		}
+	if tcp := c.tcp(); tcp != nil {
+		c.raw, _ = tcp.SyscallConn()
 	}
 	return c
+}
+
+// tcp returns the socket, or nil if there is none.
+func (c *secured) tcp() (tcp *net.TCPConn) {
+	if o, ok := c.Conn.(*owned); ok {
+		tcp, _ = o.Conn.(*net.TCPConn)
+	}
+	return tcp
+}
+
+// Close closes the connection. What was written is still delivered, unless the other node ends the session first.
+func (c *secured) Close() error {
+	if c.session != nil {
+		c.session.remove(c)
+	}
+	return c.Conn.Close()
+}
+
+// CloseWrite tells the other node that nothing more will be written.
+func (c *secured) CloseWrite() error {
+	if tcp := c.tcp(); tcp != nil {
+		return tcp.CloseWrite()
+	}
+	return c.Close()
+}
+
+// Abort is Close, but discards what has not been delivered yet.
+func (c *secured) Abort() {
+	c.reset()
+	_ = c.Close()
+}
+
+func (c *secured) reset() {
+	if tcp := c.tcp(); tcp != nil {
+		_ = tcp.SetLinger(0) // fails if it is closed already
+	}
+	_ = c.Conn.Close()
 }
 
 func (c *secured) Write(p []byte) (int, error) {

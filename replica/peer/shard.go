@@ -17,27 +17,17 @@ func (t *Transport) AcceptShards(f func(net.Conn)) { t.shards.Store(&f) }
 
 // DialShard connects to the node with a client address, whichever Raft group it is in. ctx limits only the handshake.
 func (t *Transport) DialShard(ctx context.Context, host string, port int) (net.Conn, error) {
-	nc, err := (&net.Dialer{Timeout: dialTime}).DialContext(ctx, "tcp", address(host, port+PortOffset))
+	c, _, err := t.connect(ctx, t.ctx, host, port, wantShard, 0)
 	if err != nil {
-		return nil, cause(err)
-	}
-	nc = own(t.ctx, nc)
-	defer context.AfterFunc(ctx, func() { nc.Close() })()
-	c, err := t.handshaker.authenticate(ctx, nc, host, true)
-	if err == nil {
-		_, err = t.introduce(c, wantShard, 0)
-	}
-	if err != nil {
-		nc.Close()
 		return nil, err
 	}
 	return c, nil
 }
 
-func (t *Transport) welcomeShard(c *secured) error {
-	mine := t.hello()
+// welcomeAnyGroup answers a node that may belong to another Raft group.
+func (t *Transport) welcomeAnyGroup(c *secured, mine hello, want string) error {
 	mine.Member = false // member lists of different groups are not comparable
-	if t.shards.Load() == nil {
+	if want == wantShard && t.shards.Load() == nil {
 		mine.Refusal = "it is starting, or runs without --shards"
 		return errors.Join(writeJSON(c, mine), refused{mine.Refusal})
 	}

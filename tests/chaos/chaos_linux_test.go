@@ -23,6 +23,7 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	"github.com/evald/evald/internal/testutil/ledger"
+	"github.com/evald/evald/internal/testutil/netlab"
 	"github.com/evald/evald/internal/testutil/proctest"
 )
 
@@ -32,7 +33,6 @@ var (
 	evald   = flag.String("evald", "", "the executable; empty: it is built")
 	only    = flag.String("faults", "", "names of faults, separated by commas; empty: all")
 	shards  = flag.Int("shards", 0, "shards on each machine, at least 2; 0: one unsharded group")
-	inside  = flag.Bool("inside", false, "the test runs in namespaces already: it passes this flag to itself")
 )
 
 const (
@@ -42,10 +42,15 @@ const (
 )
 
 func TestChaos(t *testing.T) {
-	if *inside {
+	if netlab.Inside() {
 		play(t)
 		return
 	}
+	rerun(t)
+}
+
+// rerun runs the test in namespaces of its own.
+func rerun(t *testing.T) {
 	if *seed == 0 {
 		*seed = uint64(time.Now().UnixNano())
 	}
@@ -57,23 +62,14 @@ func TestChaos(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd := inNamespaces(exec.Command(os.Args[0], "-test.run=^TestChaos$", "-test.v", "-test.timeout=0", "-inside", "-evald", bin, "-faults", *only,
-		fmt.Sprint("-minutes=", *minutes), fmt.Sprint("-seed=", *seed), fmt.Sprint("-shards=", *shards)), os.Getuid(), os.Getgid())
-	out, err := cmd.CombinedOutput()
-	var exit *exec.ExitError
-	if err != nil && !errors.As(err, &exit) {
-		t.Skipf("no namespaces here, so no networks to cut: %v", err)
-	}
-	t.Logf("%s", out)
-	if err != nil {
-		t.Fatalf("seed %d: %v", *seed, err)
-	}
+	netlab.Rerun(t, "-evald", bin, "-faults", *only, fmt.Sprint("-minutes=", *minutes), fmt.Sprint("-seed=", *seed),
+		fmt.Sprint("-shards=", *shards))
 }
 
 // run is one run of the cluster.
 type run struct {
 	t       *testing.T
-	lab     *lab
+	lab     *netlab.Lab
 	nodes   []*node
 	groups  [][]*node // by shard and machine; a shard's process has only an address
 	rng     *rand.Rand
@@ -83,7 +79,7 @@ type run struct {
 }
 
 func play(t *testing.T) {
-	r := &run{t: t, lab: newLab(t, machines), rng: rand.New(rand.NewPCG(*seed, 0))}
+	r := &run{t: t, lab: netlab.New(t, machines), rng: rand.New(rand.NewPCG(*seed, 0))}
 	r.world = &world{start: time.Now(), refused: map[string]int{}, sharded: *shards > 0}
 	r.boot()
 	r.wait("the cluster does not form", func() error { return r.eachGroup(whole) })
@@ -151,7 +147,7 @@ func (r *run) eachGroup(check func([]*node) error) (err error) {
 func (r *run) boot() {
 	var list []string
 	for i := range machines {
-		list = append(list, r.lab.host(i)+":6379")
+		list = append(list, r.lab.Host(i)+":6379")
 	}
 	r.world.nodes = list
 	for i, addr := range list {
@@ -162,11 +158,11 @@ func (r *run) boot() {
 			n.args = append(n.args, fmt.Sprint("--shards=", *shards))
 		}
 		n.start = func(args ...string) *exec.Cmd {
-			cmd := r.lab.command(i, append([]string{*evald}, args...)...)
+			cmd := r.lab.Command(i, append([]string{*evald}, args...)...)
 			cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 			return cmd
 		}
-		r.lab.must("mount -t tmpfs -o size=%dg none %s", max(1, *shards), n.dir) // each shard has its own Raft log
+		r.lab.Run(netlab.Outside, "mount -t tmpfs -o size=%dg none %s", max(1, *shards), n.dir) // each shard has its own Raft log
 		r.t.Cleanup(func() { _ = exec.Command("umount", "-l", n.dir).Run() })
 		if err := n.run(); err != nil {
 			r.t.Fatal(err)
@@ -178,7 +174,7 @@ func (r *run) boot() {
 	for shard := 1; shard < *shards; shard++ {
 		var group []*node
 		for i := range machines {
-			group = append(group, &node{index: i, addr: fmt.Sprint(r.lab.host(i), ":", 6379+shard)})
+			group = append(group, &node{index: i, addr: fmt.Sprint(r.lab.Host(i), ":", 6379+shard)})
 			r.world.nodes = append(r.world.nodes, group[i].addr)
 		}
 		r.groups = append(r.groups, group)
@@ -261,7 +257,7 @@ func (r *run) breakThings(ctx context.Context) {
 		mend := faults[name](victim)
 		rest(ctx, r.some(4*time.Second))
 		mend()
-		r.lab.heal()
+		r.lab.Heal()
 		r.wait("a node does not come back after "+name, func() error {
 			for _, n := range slices.Concat(r.groups...) {
 				if _, err := n.ask("PING"); err != nil {
@@ -391,8 +387,8 @@ func (r *run) faults() map[string]func(*node) (mend func()) {
 		"isolate": func(n *node) func() {
 			for _, other := range r.nodes {
 				if other != n {
-					r.lab.cut(n.index, other.index)
-					r.lab.cut(other.index, n.index)
+					r.lab.Drop(n.index, other.index)
+					r.lab.Drop(other.index, n.index)
 				}
 			}
 			return nothing
@@ -400,13 +396,13 @@ func (r *run) faults() map[string]func(*node) (mend func()) {
 		"deafen": func(n *node) func() { // it sends, and receives nothing
 			for _, other := range r.nodes {
 				if other != n {
-					r.lab.cut(other.index, n.index)
+					r.lab.Drop(other.index, n.index)
 				}
 			}
 			return nothing
 		},
 		"cut one link": func(n *node) func() {
-			r.lab.cut(n.index, (n.index+1)%machines)
+			r.lab.Reject(n.index, (n.index+1)%machines)
 			return nothing
 		},
 		"wipe": func(n *node) func() { // one of three: the two others must have everything

@@ -13,14 +13,13 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/evald/evald/internal/base/redial"
 	"github.com/evald/evald/internal/shard"
 )
 
 const (
-	serviceName  = "catalog"
-	pollTime     = 2 * time.Second // after which shard 0 answers that nothing has changed
-	transferTime = time.Minute
-	retryTime    = 50 * time.Millisecond
+	serviceName = "catalog"
+	pollTime    = 2 * time.Second // after which shard 0 answers that nothing has changed
 )
 
 // Host is the server. Its methods fail unless it is its shard's leader. Any goroutine may call them.
@@ -72,9 +71,11 @@ func (s *Service) Start(ctx context.Context) {
 	}
 	s.hear()
 	go func() {
-		for ctx.Err() == nil {
-			s.pull(ctx)
-			time.Sleep(min(retryTime+s.Silence()/10, time.Second))
+		for retry := redial.Backoff(0); ctx.Err() == nil; retry.Wait(ctx) {
+			heard := s.heard.Load()
+			if s.pull(ctx); s.heard.Load() != heard {
+				retry = 0
+			}
 		}
 	}()
 }
@@ -100,7 +101,6 @@ func (s *Service) serve(ctx context.Context, from int, c net.Conn) {
 	in, out := gob.NewDecoder(c), gob.NewEncoder(c)
 	for {
 		var request Request
-		c.SetDeadline(time.Now().Add(transferTime))
 		if in.Decode(&request) != nil {
 			return
 		}
@@ -134,7 +134,8 @@ func (s *Service) pull(ctx context.Context) {
 		return
 	}
 	defer c.Close()
-	in, out := gob.NewDecoder(stallReader{c}), gob.NewEncoder(c)
+	defer context.AfterFunc(ctx, func() { c.Close() })()
+	in, out := gob.NewDecoder(c), gob.NewEncoder(c)
 	for u := new(Update); ; s.hear() {
 		request, err := s.Host.Follow(ctx, u)
 		u = new(Update)
@@ -142,14 +143,6 @@ func (s *Service) pull(ctx context.Context) {
 			return
 		}
 	}
-}
-
-// stallReader gives up on a silent peer, but not on a long transfer.
-type stallReader struct{ net.Conn }
-
-func (r stallReader) Read(b []byte) (int, error) {
-	r.SetReadDeadline(time.Now().Add(pollTime + time.Second))
-	return r.Conn.Read(b)
 }
 
 // LagError lists the shards that have not confirmed a committed change.

@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	maxQueued = 32 << 20 // bytes for one process; the queues share their contents
-	writeTime = 10 * time.Second
+	maxQueued = 32 << 20         // bytes for one process; the queues share their contents
+	writeTime = 10 * time.Second // for a process that is alive, but does not read
 )
 
 // Broadcaster sends to every process of the other shards, in order and at most once.

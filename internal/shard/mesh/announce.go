@@ -1,7 +1,7 @@
 package mesh
 
 // A leader keeps a connection to every other process, and writes to it only when its record changes. The connection
-// also shows that the leader is alive; TCP keepalives end it if the machine is gone.
+// also shows that the leader is alive, because the transport ends it if that goes silent.
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/evald/evald/internal/base/redial"
 	"github.com/evald/evald/internal/shard"
 	"github.com/evald/evald/internal/shard/topo"
 )
@@ -102,8 +103,8 @@ func (m *Mesh) relink() {
 }
 
 func (m *Mesh) keepLink(ctx context.Context, p topo.Peer) {
-	var retry backoff
-	for failures := 0; ctx.Err() == nil; retry.wait(ctx) {
+	var retry redial.Backoff
+	for failures := 0; ctx.Err() == nil; retry.Wait(ctx) {
 		c, err := m.dial(ctx, p, announceService)
 		if err == nil {
 			m.announce(ctx, c)
@@ -197,7 +198,7 @@ func (m *Mesh) askAll(ctx context.Context) {
 
 // catchUp fetches a table at the start, because shards that are down do not repeat what this process has missed.
 func (m *Mesh) catchUp() {
-	for retry := backoff(0); retry.wait(m.ctx); {
+	for retry := redial.Backoff(0); retry.Wait(m.ctx); {
 		var peers []topo.Peer
 		m.Read(func(t *topo.Table) { peers = t.Peers() })
 		if len(peers) == 0 {

@@ -9,6 +9,7 @@ import (
 	"net"
 
 	"github.com/evald/evald/cluster"
+	"github.com/evald/evald/internal/base/redial"
 	"github.com/evald/evald/internal/shard/topo"
 )
 
@@ -97,7 +98,7 @@ func (m *Mesh) call(ctx context.Context, p topo.Peer, q Request) (a answer, err 
 
 // enroll finds the shard's number. It retries until shard 0 admits or refuses the group.
 func (m *Mesh) enroll(ctx context.Context) error {
-	o, retry, denied := &m.opts, backoff(0), 0
+	o, retry, denied := &m.opts, redial.Backoff(0), 0
 	for i := 0; m.table.Registry.Find(o.Group) < 0; i++ {
 		a, err := m.askSeed(ctx, o.Seeds[i%len(o.Seeds)])
 		if o.Fatal(err) {
@@ -111,7 +112,7 @@ func (m *Mesh) enroll(ctx context.Context) error {
 		case err == nil:
 			m.table.Merge(a.Known)
 			m.clock.enrolled(a)
-		case !retry.wait(ctx):
+		case !retry.Wait(ctx):
 			return ctx.Err()
 		case i%quietRetries == quietRetries-1:
 			o.Log.Info("Waiting for shard 0 to admit this shard", "why", err)

@@ -281,15 +281,6 @@ func exchange(ctx context.Context, c net.Conn, question, answer any) error {
 	return receive(c, answer)
 }
 
-// A backoff spaces retries, up to one a second.
-type backoff time.Duration
-
-// wait returns false if ctx has ended.
-func (b *backoff) wait(ctx context.Context) bool {
-	*b = min(*b+*b/4+backoff(10*time.Millisecond), backoff(time.Second))
-	return sleep(ctx, time.Duration(*b))
-}
-
 func sleep(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-ctx.Done():

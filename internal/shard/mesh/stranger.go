@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	probation    = 1500 * time.Millisecond // longer than the longest backoff
+	probation    = 1500 * time.Millisecond // longer than the longest backoff of any release
 	strangerTime = 5 * time.Second         // for which a call counts
 )
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/internal/base/clock"
+	"github.com/evald/evald/internal/base/redial"
 	"github.com/evald/evald/internal/shard/topo"
 )
 
@@ -73,7 +74,7 @@ func (m *Mesh) leads() (yes bool) {
 
 // followClock samples the time of shard 0 while this process leads.
 func (m *Mesh) followClock() {
-	for retry := backoff(0); retry.wait(m.ctx); {
+	for retry := redial.Backoff(0); retry.Wait(m.ctx); {
 		if !m.leads() {
 			continue
 		}

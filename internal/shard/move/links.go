@@ -22,7 +22,6 @@ const (
 	queueLength = 4 * windowCount
 	maxHeader   = 1 << 20
 	dialTimeout = time.Second
-	idleLink    = time.Minute
 )
 
 // An Arrival is a message with its sender.
@@ -56,7 +55,6 @@ func Listen(network shard.Network, wake func()) *Links {
 		defer context.AfterFunc(l.ctx, func() { c.Close() })()
 		for r := bufio.NewReader(c); ; wake() {
 			a := &Arrival{From: from}
-			_ = c.SetReadDeadline(time.Now().Add(2 * idleLink))
 			if readFrame(r, &a.Message) != nil {
 				return
 			}
@@ -118,7 +116,7 @@ func (l *Links) run(ctx context.Context, to int, queue chan Message) {
 	}
 }
 
-// pump writes m and later messages until the connection fails or is idle.
+// pump writes m and later messages until the connection fails.
 func pump(ctx context.Context, c net.Conn, m Message, queue chan Message) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -127,12 +125,10 @@ func pump(ctx context.Context, c net.Conn, m Message, queue chan Message) {
 		_, _ = c.Read(make([]byte, 1)) // returns when the peer closes
 		cancel()
 	}()
-	for c.SetWriteDeadline(time.Now().Add(timeout)) == nil && writeFrame(c, &m) == nil {
+	for writeFrame(c, &m) == nil {
 		select {
 		case m = <-queue:
 		case <-ctx.Done():
-			return
-		case <-time.After(idleLink):
 			return
 		}
 	}

@@ -1,6 +1,6 @@
 package remote
 
-// Whether the nodes that a cluster lists all belong to it.
+// Whether the nodes that a cluster lists all belong to it, and reach each other.
 
 import (
 	"context"
@@ -39,37 +39,63 @@ func identify(conn *respclient.Client) (id identity, list []shard.Shard, err err
 	return id, list, nil
 }
 
-// CheckMembers returns an error if a node that the one at addr lists belongs to another cluster, or is wanted by another one.
-func (dial Dial) CheckMembers(ctx context.Context, addr string) error {
-	ask := func(addr string) (id identity, list []shard.Shard) {
-		ctx, cancel := context.WithTimeout(ctx, memberTimeout)
-		defer cancel()
-		_ = dial.With(ctx, addr, func(conn *respclient.Client) (err error) { // whether enough nodes answer is another check
-			id, list, err = identify(conn)
-			return err
-		})
-		return id, list
-	}
+// A member is what one node says of itself. It is empty if the node does not answer.
+type member struct {
+	identity
+	shards []shard.Shard
+	info   reply.Info
+}
+
+func (dial Dial) askMember(ctx context.Context, addr string) (m member) {
+	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
+	defer cancel()
+	_ = dial.With(ctx, addr, func(conn *respclient.Client) (err error) { // whether enough nodes answer is another check
+		if m.identity, m.shards, err = identify(conn); err == nil {
+			m.info, err = ReadInfo(conn, "cluster", "replication")
+		}
+		return err
+	})
+	return m
+}
+
+// ErrPartitioned says that the leaders of two shards cannot reach each other.
+var ErrPartitioned = errors.New("the shards cannot all reach each other")
+
+// CheckMembers asks every node that the one at addr lists. It returns a line for each node that cannot reach another. It returns an
+// error if one belongs to another cluster, is wanted by another one, or leads a shard and cannot reach another shard.
+func (dial Dial) CheckMembers(ctx context.Context, addr string) (unreachable []string, err error) {
 	differ := func(a, b string) bool { return a != "" && b != "" && a != b }
-	own, list := ask(addr)
+	own := dial.askMember(ctx, addr)
 	var addrs []string
-	for _, s := range list {
+	for _, s := range own.shards {
 		for _, n := range s.Nodes {
 			addrs = append(addrs, Addr(&n))
 		}
 	}
-	errs := make([]error, len(addrs))
+	members := make([]member, len(addrs))
 	var asking sync.WaitGroup
 	for i, other := range addrs {
-		asking.Go(func() {
-			switch id, _ := ask(other); {
-			case differ(id.cluster, own.cluster) || differ(id.incarnation, own.incarnation):
-				errs[i] = fmt.Errorf("%s belongs to another cluster than %s", other, addr)
-			case id.stranger != "":
-				errs[i] = fmt.Errorf("%s belongs to another cluster, which also claims %s", id.stranger, other)
-			}
-		})
+		asking.Go(func() { members[i] = dial.askMember(ctx, other) })
 	}
 	asking.Wait()
-	return errors.Join(errs...)
+	var partitioned error
+	for i, m := range members {
+		switch {
+		case differ(m.cluster, own.cluster) || differ(m.incarnation, own.incarnation):
+			err = errors.Join(err, fmt.Errorf("%s belongs to another cluster than %s", addrs[i], addr))
+		case m.stranger != "":
+			err = errors.Join(err, fmt.Errorf("%s belongs to another cluster, which also claims %s", m.stranger, addrs[i]))
+		}
+		peers := strings.FieldsFunc(m.info["unreachable_nodes"], func(r rune) bool { return r == ',' })
+		if shards := m.info["unreachable_shards"]; shards != "" {
+			peers = append(peers, "shard "+strings.ReplaceAll(shards, ",", ", shard "))
+			if m.info["role"] == "master" {
+				partitioned = ErrPartitioned
+			}
+		}
+		if len(peers) > 0 {
+			unreachable = append(unreachable, addrs[i]+" cannot reach "+strings.Join(peers, ", "))
+		}
+	}
+	return unreachable, errors.Join(err, partitioned)
 }
