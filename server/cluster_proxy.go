@@ -75,12 +75,9 @@ func (s *Server) relay(c *conn, args [][]byte) error {
 		if _, err := client.Write(output); err != nil {
 			return
 		}
-		began := time.Now()
-		open := s.connectRelay(store, r)
-		if open && time.Since(began) > relayDelay {
-			input, open = r.readAhead(input)
-		}
-		if open {
+		began, stop := time.Now(), r.readAhead(input)
+		connected := s.connectRelay(store, r)
+		if input, left := stop(); connected && (!left || time.Since(began) < relayDelay) {
 			r.copy(input)
 		}
 	}()
@@ -183,14 +180,21 @@ func abort(nc net.Conn) {
 	}
 }
 
-// readAhead appends what the client has sent meanwhile, and reports whether it is still there.
-func (r *relay) readAhead(input []byte) (_ []byte, open bool) {
+// readAhead appends what the client sends to input, until stop is called. That is how a relay notices that its client has left while it
+// connects to the leader.
+func (r *relay) readAhead(input []byte) (stop func() (all []byte, left bool)) {
 	const most = 1 << 20
-	all := bytes.NewBuffer(input)
-	r.client.SetReadDeadline(time.Now().Add(5 * time.Millisecond))
-	n, err := all.ReadFrom(io.LimitReader(r.client, most))
-	r.client.SetReadDeadline(time.Time{})
-	return all.Bytes(), n == most || errors.Is(err, os.ErrDeadlineExceeded)
+	all, left := bytes.NewBuffer(input), make(chan bool)
+	go func() {
+		n, err := all.ReadFrom(io.LimitReader(r.client, most))
+		left <- n < most && !errors.Is(err, os.ErrDeadlineExceeded)
+	}()
+	return func() ([]byte, bool) {
+		r.client.SetReadDeadline(time.Unix(1, 0))
+		defer r.client.SetReadDeadline(time.Time{})
+		gone := <-left
+		return all.Bytes(), gone
+	}
 }
 
 // relayGrace is how long a relay to a node that has lost the lead may go on: the replies that are under way must arrive, or

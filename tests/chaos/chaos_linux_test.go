@@ -3,6 +3,7 @@
 package chaos
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -43,17 +44,16 @@ const (
 
 func TestChaos(t *testing.T) {
 	if netlab.Inside() {
-		play(t)
+		r := newRun(t)
+		r.play(r.breakThings)
 		return
 	}
 	rerun(t)
 }
 
-// rerun runs the test in namespaces of its own.
-func rerun(t *testing.T) {
-	if *seed == 0 {
-		*seed = uint64(time.Now().UnixNano())
-	}
+// rerun runs the test in namespaces of its own. flags override those that it passes on.
+func rerun(t *testing.T, flags ...string) {
+	seed := cmp.Or(*seed, uint64(time.Now().UnixNano()))
 	bin := *evald
 	if bin == "" {
 		bin = proctest.Build(t)
@@ -62,8 +62,8 @@ func rerun(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	netlab.Rerun(t, "-evald", bin, "-faults", *only, fmt.Sprint("-minutes=", *minutes), fmt.Sprint("-seed=", *seed),
-		fmt.Sprint("-shards=", *shards))
+	netlab.Rerun(t, append([]string{"-evald", bin, "-faults", *only, fmt.Sprint("-minutes=", *minutes), fmt.Sprint("-seed=", seed),
+		fmt.Sprint("-shards=", *shards), fmt.Sprint("-longest-cut=", *longestCut), fmt.Sprint("-recovery=", *recovery)}, flags...)...)
 }
 
 // run is one run of the cluster.
@@ -74,17 +74,28 @@ type run struct {
 	groups  [][]*node // by shard and machine; a shard's process has only an address
 	rng     *rand.Rand
 	leases  leases
-	stepped time.Time // when a wall clock was last set
+	stepped time.Time     // when a wall clock was last set
+	cutOff  time.Duration // for which a partition has lasted, in all
 	*world
 }
 
-func play(t *testing.T) {
-	r := &run{t: t, lab: netlab.New(t, machines), rng: rand.New(rand.NewPCG(*seed, 0))}
-	r.world = &world{start: time.Now(), refused: map[string]int{}, sharded: *shards > 0}
+// newRun returns a cluster that has formed.
+func newRun(t *testing.T) *run {
+	r := emptyRun(t)
 	r.boot()
 	r.wait("the cluster does not form", func() error { return r.eachGroup(whole) })
+	return r
+}
+
+func emptyRun(t *testing.T) *run {
+	return &run{t: t, lab: netlab.New(t, machines), rng: rand.New(rand.NewPCG(*seed, 0)),
+		world: &world{start: time.Now(), refused: map[string]int{}, sharded: *shards > 0, paced: *shards > 0}}
+}
+
+// play runs the clients while breakThings causes faults, and checks what they have seen.
+func (r *run) play(breakThings func(context.Context)) {
 	if r.sharded {
-		r.playShards()
+		r.playShards(breakThings)
 		return
 	}
 	r.wait("the callbacks do not load", func() error {
@@ -106,13 +117,13 @@ func play(t *testing.T) {
 			rest(ctx, 20*time.Millisecond)
 		}
 	})
-	r.breakThings(ctx)
+	breakThings(ctx)
 	work.Wait()
 	r.wait("callbacks did not commit exactly once", func() error {
 		_, err := r.nodes[0].ask("TRIGGER", "PAUSE", "ledger_beat") // so that the data comes to rest
 		return errors.Join(err, books.Audit(r.nodes[0].ask))
 	})
-	t.Logf("%d timers acknowledged", len(books.Timers))
+	r.t.Logf("%d timers acknowledged", len(books.Timers))
 	r.wait("the nodes differ at the end", func() error { return equal(r.nodes) })
 	r.check()
 }
@@ -150,25 +161,12 @@ func (r *run) boot() {
 		list = append(list, r.lab.Host(i)+":6379")
 	}
 	r.world.nodes = list
-	for i, addr := range list {
-		n := &node{index: i, addr: addr, dir: r.t.TempDir()}
-		n.args = []string{"serve", "--addr", addr, "--dir", n.dir, "--cluster", strings.Join(list, ","), "--set", "cluster-secret=chaos",
-			"--set", "protected-mode=no", "--set", "enable-debug-command=yes"}
+	for range list {
+		args := []string{"--cluster", strings.Join(list, ",")}
 		if r.sharded {
-			n.args = append(n.args, fmt.Sprint("--shards=", *shards))
+			args = append(args, fmt.Sprint("--shards=", *shards))
 		}
-		n.start = func(args ...string) *exec.Cmd {
-			cmd := r.lab.Command(i, append([]string{*evald}, args...)...)
-			cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
-			return cmd
-		}
-		r.lab.Run(netlab.Outside, "mount -t tmpfs -o size=%dg none %s", max(1, *shards), n.dir) // each shard has its own Raft log
-		r.t.Cleanup(func() { _ = exec.Command("umount", "-l", n.dir).Run() })
-		if err := n.run(); err != nil {
-			r.t.Fatal(err)
-		}
-		r.t.Cleanup(n.kill)
-		r.nodes = append(r.nodes, n)
+		r.addMachine(args...)
 	}
 	r.groups = [][]*node{r.nodes}
 	for shard := 1; shard < *shards; shard++ {
@@ -179,6 +177,27 @@ func (r *run) boot() {
 		}
 		r.groups = append(r.groups, group)
 	}
+}
+
+// addMachine starts the next machine, with further arguments of evald serve.
+func (r *run) addMachine(args ...string) *node {
+	i := len(r.nodes)
+	n := &node{index: i, addr: r.lab.Host(i) + ":6379", dir: r.t.TempDir()}
+	n.args = append([]string{"serve", "--addr", n.addr, "--dir", n.dir, "--set", "cluster-secret=chaos", "--set", "protected-mode=no",
+		"--set", "enable-debug-command=yes"}, args...)
+	n.start = func(args ...string) *exec.Cmd {
+		cmd := r.lab.Command(i, append([]string{*evald}, args...)...)
+		cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
+		return cmd
+	}
+	r.lab.Run(netlab.Outside, "mount -t tmpfs -o size=%dg none %s", max(1, *shards), n.dir) // each shard has its own Raft log
+	r.t.Cleanup(func() { _ = exec.Command("umount", "-l", n.dir).Run() })
+	if err := n.run(); err != nil {
+		r.t.Fatal(err)
+	}
+	r.t.Cleanup(n.kill)
+	r.nodes = append(r.nodes, n)
+	return n
 }
 
 // wait waits until f has no error. A minute is more than any recovery may take.

@@ -44,6 +44,7 @@ type world struct {
 	start   time.Time
 	nodes   []string // addresses
 	sharded bool
+	paced   bool // clients leave CPU time to the many processes, and ports for the redirections
 
 	mu      sync.Mutex
 	history []porcupine.Operation
@@ -59,7 +60,7 @@ func (w *world) now() int64 { return int64(time.Since(w.start)) }
 func (c *client) run(ctx context.Context, phase func() int) {
 	defer c.close()
 	for ctx.Err() == nil {
-		if c.w.sharded { // leave CPU time to the many processes, and ports for the redirections
+		if c.w.paced {
 			time.Sleep(5 * time.Millisecond)
 		}
 		op := c.next(phase())

@@ -56,7 +56,7 @@ type shardRun struct {
 	moves, aborted, deploys, repeats int
 }
 
-func (r *run) playShards() {
+func (r *run) playShards(breakThings func(context.Context)) {
 	s, books := &shardRun{run: r}, ledger.New(*seed)
 	s.fill()
 	r.world.last = time.Now()
@@ -75,7 +75,7 @@ func (r *run) playShards() {
 			stop()
 		})
 	}
-	r.breakThings(ctx)
+	breakThings(ctx)
 	work.Wait()
 	r.t.Logf("%d moves completed and %d not, %d catalog changes, %d repeated call ids, %d timers",
 		s.moves, s.aborted, s.deploys, s.repeats, len(books.Timers))
@@ -83,7 +83,7 @@ func (r *run) playShards() {
 		r.fail("an invariant is broken")
 	}
 	s.audit(books)
-	if float64(s.moves) < movesPerMinute**minutes || s.deploys == 0 || s.repeats == 0 || len(books.Timers) == 0 {
+	if float64(s.moves) < movesPerMinute*(*minutes-r.cutOff.Minutes()) || s.deploys == 0 || s.repeats == 0 || len(books.Timers) == 0 {
 		r.fail("too few moves, catalog changes, repeated calls or timers have completed")
 	}
 }
@@ -127,8 +127,10 @@ func (s *shardRun) ballast(want, name string, args ...string) error {
 }
 
 // visitor returns a client that follows MOVED, and stays with the node that has answered.
-func (s *shardRun) visitor(rng *rand.Rand) ledger.Do {
-	at := &node{addr: s.nodes[0].addr}
+func (s *shardRun) visitor(rng *rand.Rand) ledger.Do { return s.visitorOf(s.nodes[0].addr, rng) }
+
+func (s *shardRun) visitorOf(addr string, rng *rand.Rand) ledger.Do {
+	at := &node{addr: addr}
 	return func(args ...string) (v resp.Value, err error) {
 		for range 5 {
 			if v, err = at.ask(args...); err == nil {

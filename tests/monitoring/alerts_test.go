@@ -135,7 +135,7 @@ func clusterAlerts(t *testing.T) {
 	p.fires(t, "EvaldFollowerBehind", func() { proctest.FillDisk(t, c.Dir(follower)) }, func() {
 		c.Do(c.Leader(t), "SET", "large", strings.Repeat(rand.Text(), 40_000)) // more than the follower's reserve takes
 	})
-	p.fires(t, "EvaldFollowerSilent", c.Nodes[follower].Kill, nil)
+	p.fires(t, "EvaldPeerUnreachable", func() { p.fires(t, "EvaldFollowerSilent", c.Nodes[follower].Kill, nil) }, nil)
 	leader := c.Leader(t)
 	last := c.Nodes[3-leader-follower]
 	p.fires(t, "EvaldCommitsSlow", nil, func() {
