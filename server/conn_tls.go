@@ -94,10 +94,17 @@ const goodbyeTime = 10 * time.Millisecond
 
 // Nobody calls the other methods of net.Conn.
 
-func (t *secure) LocalAddr() net.Addr               { return nil }
-func (t *secure) RemoteAddr() net.Addr              { return nil }
-func (t *secure) SetDeadline(_ time.Time) error     { return nil }
-func (t *secure) SetReadDeadline(_ time.Time) error { return nil }
+func (t *secure) LocalAddr() net.Addr           { return nil }
+func (t *secure) RemoteAddr() net.Addr          { return nil }
+func (t *secure) SetDeadline(_ time.Time) error { return nil }
+
+// SetReadDeadline implements net.Conn. Only a read of a released connection waits.
+func (t *secure) SetReadDeadline(at time.Time) error {
+	if t.socket != nil {
+		return t.socket.SetReadDeadline(at)
+	}
+	return nil
+}
 
 // release returns the connection for other goroutines to use, which may wait for the socket. The loop must not use it any
 // more.
