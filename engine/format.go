@@ -1,6 +1,7 @@
 package engine
 
-// The store format. A cluster reaches a format with the first write that needs it, and only if all members read it.
+// The store format. A Raft group raises it as soon as all members read a newer one, so that it needs no member's answer later. A write
+// may use a format once the store can have it, and every other shard too.
 
 import (
 	"errors"
@@ -24,7 +25,7 @@ const (
 )
 
 // formatRow holds the store format, u8.
-const formatRow = "!format"
+const formatRow = storeformat.Row
 
 // ErrOldFormat refuses a write that some member of the cluster might not be able to apply.
 var ErrOldFormat = errors.New("ERR this needs store format 6: upgrade every cluster node, and retry when all of them are up")
@@ -34,8 +35,17 @@ func (ks *Keyspace) RequireNewestFormat() error { return ks.RequireFormat(Newest
 
 // RequireFormat must succeed before a unit stores rows that the format introduced. The next commit raises the format.
 func (ks *Keyspace) RequireFormat(format byte) error {
+	return ks.requireFormat(format, ks.UsableFormat())
+}
+
+// RequireLocalFormat is RequireFormat for rows that another shard has stored already, so it ignores ShardsFormat.
+func (ks *Keyspace) RequireLocalFormat(format byte) error {
+	return ks.requireFormat(format, ks.localFormat())
+}
+
+func (ks *Keyspace) requireFormat(format, usable byte) error {
 	switch {
-	case format <= ks.UsableFormat():
+	case format <= usable:
 		ks.wantFormat = max(ks.wantFormat, format)
 		return nil
 	case format <= NewestFormat:
@@ -43,6 +53,16 @@ func (ks *Keyspace) RequireFormat(format byte) error {
 	}
 	return formatError(format)
 }
+
+// RaiseFormat makes the current turn raise the store to the newest format that all members read, unless it has that format.
+func (ks *Keyspace) RaiseFormat() {
+	if format := ks.localFormat(); format > ks.format {
+		ks.wantFormat, ks.turn.timed = max(ks.wantFormat, format), true
+	}
+}
+
+// Format returns the store format as of the newest turn that was encoded, loaded or applied.
+func (ks *Keyspace) Format() byte { return ks.format }
 
 // A formatError is ErrOldFormat for a later format.
 type formatError byte
@@ -53,6 +73,14 @@ func (e formatError) Error() string {
 
 // UsableFormat returns the newest format for which RequireFormat succeeds.
 func (ks *Keyspace) UsableFormat() byte {
+	if ks.ShardsFormat != 0 {
+		return min(ks.localFormat(), ks.ShardsFormat)
+	}
+	return ks.localFormat()
+}
+
+// localFormat returns the newest format that the store has or may have.
+func (ks *Keyspace) localFormat() byte {
 	switch {
 	case ks.KeepFormat:
 		return ks.format

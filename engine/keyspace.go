@@ -133,6 +133,9 @@ type Keyspace struct {
 	KeepOlderFormat bool
 	// MaxFormat, unless it is 0, is the newest store format that every member of the cluster reads.
 	MaxFormat byte
+	// ShardsFormat, unless it is 0, is the newest store format that every other shard reads. Slot moves and the catalog can take any
+	// row there, so it limits writes even if this store has a newer format.
+	ShardsFormat byte
 	// MinChunked is the length from which a new collection is stored in chunks. Tests lower it.
 	MinChunked int
 	// Replaying is set while the commands of a Redis primary run. They may arrive late, so nothing has expired for them.

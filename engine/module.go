@@ -14,6 +14,8 @@ import (
 	"math"
 	"math/bits"
 	"slices"
+
+	"github.com/evald/evald/internal/base/storeformat"
 )
 
 // Limits of module values.
@@ -65,6 +67,7 @@ func (h typeHeader) pageSize() int  { return 1 << h[2] }
 func (h typeHeader) size() int      { return 4 + int(h[3]) }
 func (h typeHeader) name() []byte   { return h[4:h.size()] }
 func (h typeHeader) maxInline() int { return min(16*h.pageSize(), maxInlineModule) }
+func (h typeHeader) format() byte   { return storeformat.OfType(string(h.name())) }
 func (h typeHeader) decode() ModuleType {
 	return ModuleType{string(h.name()), h.version(), h.pageSize()}
 }
@@ -115,10 +118,10 @@ func inlineRecords(b []byte) iter.Seq2[uint64, []byte] {
 func inlineFormat(b []byte) byte {
 	for id := range inlineRecords(b) {
 		if id >= mapRecord {
-			return ChunkedFormat
+			return max(ChunkedFormat, typeHeader(b).format())
 		}
 	}
-	return NewestFormat
+	return typeHeader(b).format()
 }
 
 func appendInlinePrefix(dst []byte, id uint64, n int) []byte {
@@ -223,10 +226,10 @@ func (m *ModuleValue) Type() ModuleType { return m.header().decode() }
 func (m *ModuleValue) Version() int { return m.header().version() }
 
 // Create makes the key an empty value of the valid type t. A previous value is dropped, but its expiry stays. The
-// only error is ErrOldFormat.
+// only errors are those of RequireFormat.
 func (m *ModuleValue) Create(t ModuleType) error {
 	db := m.v.db
-	if err := db.ks.RequireNewestFormat(); err != nil {
+	if err := db.ks.RequireFormat(storeformat.OfType(t.Name)); err != nil {
 		return err
 	}
 	if m.o != nil {
@@ -266,9 +269,9 @@ func (m *ModuleValue) Format() byte {
 	case m.o == nil:
 		return inlineFormat(m.v.inline())
 	case m.o.entries > 0:
-		return ChunkedFormat
+		return max(ChunkedFormat, m.header().format())
 	}
-	return NewestFormat
+	return m.header().format()
 }
 
 // Buffer returns a buffer for reading.

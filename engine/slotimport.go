@@ -105,7 +105,7 @@ func (im *Importer) record(r *recordReader, h *headerRow, flags byte) error {
 	}
 	access, err := im.header(r, h, flags)
 	if err == nil && h.kind == kindModule {
-		err = im.ks.RequireFormat(inlineFormat(h.value))
+		err = im.ks.RequireLocalFormat(inlineFormat(h.value))
 	}
 	switch {
 	case err != nil:
@@ -224,10 +224,21 @@ func validSub(o object, sub []byte) bool {
 	return true
 }
 
+// elementFormat returns the store format that an element of a module value needs.
+func elementFormat(sub, val []byte) byte {
+	switch h := typeHeader(val); {
+	case isEntrySub(sub):
+		return ChunkedFormat
+	case len(sub) == 0 && h.valid():
+		return h.format()
+	}
+	return 0
+}
+
 func (im *Importer) putElement(i uint32, op byte, sub, val []byte) (err error) {
 	ks, o := im.ks, im.ks.objects.at(i).v
-	if _, ok := o.(*moduleObject); ok && isEntrySub(sub) {
-		if err := ks.RequireFormat(ChunkedFormat); err != nil {
+	if _, ok := o.(*moduleObject); ok {
+		if err := ks.RequireLocalFormat(elementFormat(sub, val)); err != nil {
 			return err
 		}
 	}

@@ -94,7 +94,7 @@ const replicaVersion = 4
 
 // Rows of the store itself; the engine ignores rows that begin with '!' and are not its own.
 var (
-	formatRow = []byte("!format") // version u8
+	formatRow = []byte(storeformat.Row)
 	commitRow = []byte("!commit") // number of the newest commit among the rows, u64; in a replica: index of its newest entry
 	termRow   = []byte("!term")   // term of that entry, u64; in a replica only
 	saltRow   = []byte("!wal")    // seeds the checksums of the WAL, u64

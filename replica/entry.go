@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/evald/evald/internal/base/bigcopy"
+	"github.com/evald/evald/internal/base/storeformat"
 )
 
 // This file defines the log entries that carry rows. An entry is a head, and then a batch of rows in Pebble's format:
@@ -22,8 +23,16 @@ import (
 //
 // Numbers are little-endian, as in Pebble's batch. A batch longer than maxEntry is cut into parts. They are applied together
 // when the last one is committed, so a unit of a client is never half there.
+//
+// An entry that raises the store to format 8 or later has that format as its version. An older release checks the store's format only
+// when it opens it, but every release stops at an entry of an unknown version. So no node applies rows that are too new for it, even if
+// it was downgraded after it had reported its format.
 
 const entryVersion = 1
+
+func knownVersion(v byte) bool {
+	return v == entryVersion || v >= storeformat.V8 && v <= storeformat.Current
+}
 
 const (
 	kindRows = 1
@@ -40,11 +49,12 @@ var errNewer = errors.New("it was written by a newer version of evald; upgrade t
 
 // batch gathers the rows of turns. It is the data of the entry that will carry them.
 type batch struct {
-	data  []byte
-	count uint32
-	turn  uint64 // the newest whose rows are in it
-	clock uint64
-	size  int // bytes of rows in an entry, 0: maxEntry
+	data    []byte
+	count   uint32
+	version byte   // of its entries
+	turn    uint64 // the newest whose rows are in it
+	clock   uint64
+	size    int // bytes of rows in an entry, 0: maxEntry
 }
 
 func (b *batch) reset() {
@@ -52,12 +62,16 @@ func (b *batch) reset() {
 		b.data = nil
 	}
 	b.data, b.count = append(b.data[:0], make([]byte, entryHead+batchHead)...), 0
+	b.version = entryVersion
 }
 
 func (b *batch) empty() bool { return b.count == 0 }
 
 // Set, Delete and DeleteRange make batch an engine.RowWriter.
 func (b *batch) Set(key, value []byte) {
+	if string(key) == storeformat.Row && value[0] >= storeformat.V8 {
+		b.version = value[0]
+	}
 	b.row(pebble.InternalKeyKindSet, key)
 	b.data = bigcopy.Append(binary.AppendUvarint(b.data, uint64(len(value))), value)
 }
@@ -98,7 +112,7 @@ func (b *batch) entry(origin uint64, at int) (data []byte, next int) {
 }
 
 func (b *batch) putHead(dst []byte, kind byte, origin uint64) {
-	dst[0], dst[1] = entryVersion, kind
+	dst[0], dst[1] = b.version, kind
 	binary.LittleEndian.PutUint64(dst[2:], origin)
 	binary.LittleEndian.PutUint64(dst[10:], b.turn)
 	binary.LittleEndian.PutUint64(dst[18:], b.clock)
@@ -149,9 +163,8 @@ func (r *reader) next(e *raftpb.Entry) (rows []byte, part bool, err error) {
 	if e.GetType() != raftpb.EntryNormal || len(d) == 0 {
 		return nil, false, nil
 	}
-	if d[0] != entryVersion {
-		return nil, false, fmt.Errorf("log entry %d has format %d, and this program reads format %d: %w",
-			e.GetIndex(), d[0], entryVersion, errNewer)
+	if !knownVersion(d[0]) {
+		return nil, false, fmt.Errorf("log entry %d has format %d, which this program does not read: %w", e.GetIndex(), d[0], errNewer)
 	}
 	if len(d) < entryHead || d[1] != kindRows && d[1] != kindPart {
 		return nil, false, fmt.Errorf("log entry %d is of an unknown kind: %w", e.GetIndex(), errNewer)

@@ -8,6 +8,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/evald/evald/internal/base/storeformat"
 )
 
 // A batch is read by Pebble as it was written, also if it took several entries.
@@ -103,6 +105,7 @@ func TestEntryOfNewerVersion(t *testing.T) {
 	var b batch
 	for name, change := range map[string]func(data []byte){
 		"version": func(data []byte) { data[0]++ },
+		"format":  func(data []byte) { data[0] = storeformat.Current + 1 },
 		"kind":    func(data []byte) { data[1] = 77 },
 	} {
 		b.reset()
@@ -114,5 +117,20 @@ func TestEntryOfNewerVersion(t *testing.T) {
 	}
 	if _, _, err := new(reader).next(&raftpb.Entry{}); err != nil {
 		t.Errorf("an empty entry: %v", err)
+	}
+}
+
+// Releases up to 0.3.0 stop at an entry whose version is not 1.
+func TestEntryThatRaisesTheFormat(t *testing.T) {
+	var b batch
+	for _, step := range []struct{ format, version byte }{{storeformat.V8, storeformat.V8}, {storeformat.V7, 1}} {
+		b.reset()
+		b.Set([]byte("a"), make([]byte, maxEntry))
+		b.Set([]byte(storeformat.Row), []byte{step.format})
+		for _, e := range entries(&b, 5) {
+			if _, _, err := new(reader).next(e); err != nil || e.Data[0] != step.version {
+				t.Errorf("format %d: version %d, error %v, want version %d", step.format, e.Data[0], err, step.version)
+			}
+		}
 	}
 }

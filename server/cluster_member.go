@@ -90,6 +90,16 @@ func (s *Server) viewChanged() {
 	}
 }
 
+// raiseFormat records in the store that all members read a newer format. From then on the features of that format work while members
+// are down, under any leader.
+func (s *Server) raiseFormat() {
+	m := &s.member
+	if m.inCluster() && m.view.Format > uint64(s.ks.Format()) && m.leads && m.handover == nil && !s.env.Loading &&
+		s.paused.until == 0 && !s.freezer.active() && s.env.RefuseWrites == nil && !s.ending.leaving {
+		s.ks.RaiseFormat()
+	}
+}
+
 // portFor returns the port of a node for clients like c. The nodes are known by their plain ports, if they have any. The port
 // for TLS is as far from it on every node as on this one.
 func (m *member) portFor(c *conn, n *cluster.Node) int {

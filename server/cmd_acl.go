@@ -187,7 +187,7 @@ func (ac *accounts) aclSetUser(x *command.Ctx) error {
 	if err := parser.Apply(u, words); err != nil {
 		return command.Error("ERR " + err.Error())
 	}
-	if err := ac.requireFormat(u.Format()); err != nil {
+	if err := ac.ks.RequireFormat(u.Format()); err != nil {
 		return err
 	}
 	ac.touchUser(name)

@@ -247,6 +247,7 @@ func (s *Server) infoPersistence(b *strings.Builder) {
 	s.archive.info(b)
 	if s.store != nil {
 		writeFields(b,
+			"store_format", s.ks.Format(), "usable_store_format", s.ks.UsableFormat(),
 			"durable_turn", s.gate.durable, "current_turn", s.ks.Turn(), "held_clients", len(s.gate.held),
 		)
 		b.Write(s.store.AppendInfo(nil))

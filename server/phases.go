@@ -13,6 +13,7 @@ func (s *Server) declarePhases() []phase {
 		{in: ordinary, branch: s.takeRole, deadline: s.roleDeadline},
 		{in: nested, step: s.stopIfDeposed},
 		{in: ordinary, step: s.advanceTransfer},
+		{in: ordinary, step: s.raiseFormat},
 
 		// Results of other goroutines.
 		{in: always, step: s.acknowledge},

@@ -149,7 +149,7 @@ func New(o Options) (*Server, error) {
 	s.indexes.ExactVectors = func() bool { return s.config.SearchExactVectors }
 	s.gc = gctuner.New(o.Guest)
 	s.openScripting()
-	s.zones.Log, s.zones.Libraries, s.zones.RequireFormat = s.opts.Log, s.scripts, s.shards.RequireFormat
+	s.zones.Log, s.zones.Libraries = s.opts.Log, s.scripts
 	s.ks.RegisterRows(namedrow.TimeZones, &s.zones)
 	s.ks.OnRest, s.env.Offload, s.env.Postponed = s.yieldPoint, s.offload, s.postponed
 	s.env.Table = s.commands()

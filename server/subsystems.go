@@ -69,7 +69,7 @@ func (s *Server) wire() {
 	// Stored state other than keys.
 	s.callIDs = newCallIDs(s)
 	s.acl = accounts{config: cfg, clock: clk, log: log, stats: &s.stats, ks: ks, env: &s.env, clients: &s.clients,
-		member: &s.member, running: &s.running, flags: s.opts.Config, ownedBy: s.triggers.OwnedBy, requireFormat: s.shards.RequireFormat,
+		member: &s.member, running: &s.running, flags: s.opts.Config, ownedBy: s.triggers.OwnedBy,
 		changed: func() { s.live.Changed(engine.OnEverything) }, useFile: s.useFile}
 	s.params = storedParams{config: cfg, log: log, ks: ks, env: &s.env, member: &s.member, acl: &s.acl,
 		carried: s.opts.Settings}

@@ -18,20 +18,19 @@ import (
 
 // accounts are the users of the running server.
 type accounts struct {
-	config        *config.Table
-	clock         *clock.Clock
-	log           *slog.Logger
-	stats         *stats.Counters
-	ks            *engine.Keyspace
-	env           *command.Env
-	clients       *clients
-	member        *member
-	running       *running
-	flags         map[string]string // Options.Config
-	ownedBy       func(user string) (library string)
-	requireFormat func(format byte) error // of all nodes that share the users
-	changed       func()                  // a user is changing, possibly without a row
-	useFile       func(work func())
+	config  *config.Table
+	clock   *clock.Clock
+	log     *slog.Logger
+	stats   *stats.Counters
+	ks      *engine.Keyspace
+	env     *command.Env
+	clients *clients
+	member  *member
+	running *running
+	flags   map[string]string // Options.Config
+	ownedBy func(user string) (library string)
+	changed func() // a user is changing, possibly without a row
+	useFile func(work func())
 
 	distributed func() bool                  // see scripting.Runtime.Distributed; nil unless this is a shard
 	lastSet     map[string][sha256.Size]byte // by user: the last ACL SETUSER with its result, while distributed

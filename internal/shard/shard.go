@@ -2,10 +2,12 @@
 package shard
 
 import (
+	"cmp"
 	"context"
 	"net"
 
 	"github.com/evald/evald/cluster"
+	"github.com/evald/evald/internal/base/storeformat"
 	"github.com/evald/evald/internal/slots"
 )
 
@@ -17,6 +19,8 @@ type Shard struct {
 	Nodes  []cluster.Node
 	Epoch  uint64 // of two shards that claim a slot, the one with the higher epoch has it
 	Slots  slots.Set
+	// Format is the newest store format that all its nodes read. It is 0 if that is not known, as under a leader of 0.3.0.
+	Format byte `json:",omitempty"`
 	// Removed is set for a shard that has left for good. In a Topology it has no nodes, and its number is not used again.
 	Removed bool `json:",omitempty"`
 	// Local is set only in the reply to CLUSTER TOPOLOGY, for the shard of the process that replies.
@@ -43,6 +47,18 @@ func (s *Shard) Entrance() *cluster.Node {
 		}
 	}
 	return leader
+}
+
+// CommonFormat returns the newest store format that the shards read, leaving out the one with the number except. A shard whose format is
+// not known counts as one of 0.3.0, the last release that did not announce it.
+func CommonFormat(shards []Shard, except int) byte {
+	format := byte(storeformat.Current)
+	for i := range shards {
+		if s := &shards[i]; s.Number != except && !s.Removed {
+			format = min(format, cmp.Or(s.Format, storeformat.V7))
+		}
+	}
+	return format
 }
 
 // A Topology is what one process knows of all shards. It only directs clients, and may be stale. It is never changed: a new

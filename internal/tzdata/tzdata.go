@@ -33,8 +33,6 @@ type Store struct {
 
 	Log       *slog.Logger
 	Libraries Libraries
-	// RequireFormat is Keyspace.RequireFormat for all shards.
-	RequireFormat func(format byte) error
 
 	loaded *calendar.Database // nil: none
 }
@@ -126,7 +124,7 @@ func (s *Store) load(c *command.Ctx) error {
 			return command.Error(fmt.Sprintf("ERR time zone data %s lacks the zone %q, which %s has", db.Version(), name, active.Version()))
 		}
 	}
-	if err := s.RequireFormat(storeformat.V8); err != nil {
+	if err := c.KS.RequireFormat(storeformat.V8); err != nil {
 		return err
 	}
 	return s.replace(c, db)

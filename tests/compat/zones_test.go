@@ -52,8 +52,8 @@ func TestOldNodeHoldsBackFormat8(t *testing.T) {
 	if !*history {
 		t.Skip("run by make upgrade")
 	}
-	current, installed := proctest.Build(t), filepath.Join(t.TempDir(), "evald")
-	check(t, os.Symlink(buildCommit(t, "396e59e4").bin, installed))
+	old, current, installed := release030(t), proctest.Build(t), filepath.Join(t.TempDir(), "evald")
+	check(t, os.Symlink(old, installed))
 	cluster := proctest.StartCluster(t, installed, 3)
 	check(t, os.Remove(installed))
 	check(t, os.Symlink(current, installed))
@@ -82,8 +82,22 @@ func TestOldNodeHoldsBackFormat8(t *testing.T) {
 			t.Errorf("%.20s with a node of 0.3.0: %s", line, got)
 		}
 	}
-	c = upgrade(2)
+	upgrade(2)
+	awaitInfo(t, cluster.Addrs[2], "\nstore_format:8")
+
+	// The new features need no particular node, and the old release cannot come back.
+	cluster.Nodes[2].Kill()
+	c = dial(t, cluster.Addrs[cluster.Leader(t)])
+	c.do("SELECT 1")
 	for _, line := range lines {
-		await(t, line[:9], func() bool { return c.try(line).Kind != '-' })
+		c.do(line)
 	}
+	check(t, os.Remove(installed))
+	check(t, os.Symlink(old, installed))
+	cluster.Start(t, 2)
+	awaitExit(t, cluster.Nodes[2], "newer version")
+	check(t, os.Remove(installed))
+	check(t, os.Symlink(current, installed))
+	cluster.Start(t, 2)
+	cluster.AwaitWhole(t)
 }

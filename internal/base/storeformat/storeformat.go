@@ -12,3 +12,15 @@ const (
 	// Current is the format that this program writes, and the newest that it reads.
 	Current = V8
 )
+
+// Row is the key of the row that has a store's format, as one byte.
+const Row = "!format"
+
+// OfType returns the format of the first release that can serve and export the values of a module type. A library brings its types
+// with it, so only bundled types can be newer than modules themselves.
+func OfType(name string) byte {
+	if name == "TSDB-TYPE" {
+		return V7
+	}
+	return V6
+}

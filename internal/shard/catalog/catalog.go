@@ -17,12 +17,6 @@ type Version struct {
 	Stamp  uint64 // random: a shard 0 that was recovered from an older state uses numbers again
 }
 
-// A Request is what a shard keeps sending to shard 0. Releases up to 0.3.0 send a Version, which gob decodes as a Request.
-type Request struct {
-	Number, Stamp uint64 // of its durable Version
-	Format        byte   // the newest store format that all its nodes read; 0: unknown
-}
-
 // VersionRow is the named row that has a shard's Version: its number and stamp, in decimal.
 const VersionRow = "Cversion"
 
@@ -88,7 +82,6 @@ type Source struct {
 	journal []change // the last one has the current version
 	limit   int      // of its length
 	acked   map[int]uint64
-	formats map[int]byte // by shard, from its last Request
 }
 
 type change struct {
@@ -98,8 +91,7 @@ type change struct {
 
 // NewSource begins a term.
 func NewSource(s State, random func() uint64) *Source {
-	return &Source{state: s, random: random, journal: []change{{version: s.Version()}}, limit: 1 << 14,
-		acked: map[int]uint64{}, formats: map[int]byte{}}
+	return &Source{state: s, random: random, journal: []change{{version: s.Version()}}, limit: 1 << 14, acked: map[int]uint64{}}
 }
 
 // Changed raises the version, as part of the change to the named row.

@@ -26,8 +26,8 @@ const (
 type Host interface {
 	// Lead runs f as an execution unit of shard 0, and returns when the resulting catalog is on disk.
 	Lead(ctx context.Context, f func(*Source)) error
-	// Follow applies an update, and returns the next request when the shard's version is on disk.
-	Follow(ctx context.Context, u *Update) (Request, error)
+	// Follow applies an update, and returns the shard's version when that is on disk.
+	Follow(ctx context.Context, u *Update) (Version, error)
 }
 
 // Service is one process's part in the exchange. Any goroutine may use it.
@@ -100,13 +100,12 @@ func (s *Service) serve(ctx context.Context, from int, c net.Conn) {
 	defer c.Close()
 	in, out := gob.NewDecoder(c), gob.NewEncoder(c)
 	for {
-		var request Request
-		if in.Decode(&request) != nil {
+		var have Version
+		var u Update
+		pull := func(src *Source) { u = src.Pull(from, have) }
+		if in.Decode(&have) != nil {
 			return
 		}
-		var u Update
-		have := Version{request.Number, request.Stamp}
-		pull := func(src *Source) { u, src.formats[from] = src.Pull(from, have), request.Format }
 		changed := s.changed.next()
 		err := s.Host.Lead(ctx, pull)
 		s.acked.fire()
@@ -137,9 +136,9 @@ func (s *Service) pull(ctx context.Context) {
 	defer context.AfterFunc(ctx, func() { c.Close() })()
 	in, out := gob.NewDecoder(c), gob.NewEncoder(c)
 	for u := new(Update); ; s.hear() {
-		request, err := s.Host.Follow(ctx, u)
+		have, err := s.Host.Follow(ctx, u)
 		u = new(Update)
-		if err != nil || out.Encode(request) != nil || in.Decode(u) != nil {
+		if err != nil || out.Encode(have) != nil || in.Decode(u) != nil {
 			return
 		}
 	}
@@ -157,16 +156,6 @@ func (e LagError) Error() string {
 func (s *Service) Lagging(src *Source, number uint64) []int {
 	shards := s.Network.Topology().Shards
 	return slices.DeleteFunc(src.Lagging(len(shards), number), func(i int) bool { return i < len(shards) && shards[i].Removed })
-}
-
-// Older returns the current shards that are not known to read a store format. Only the owner of src may call it.
-func (s *Service) Older(src *Source, format byte) (list []int) {
-	for i, other := range s.Network.Topology().Shards {
-		if i > 0 && !other.Removed && src.formats[i] < format {
-			list = append(list, i)
-		}
-	}
-	return list
 }
 
 // Await returns on shard 0 when every shard has a version. ctx must end with the leader's term.

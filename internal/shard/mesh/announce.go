@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/internal/base/redial"
+	"github.com/evald/evald/internal/base/storeformat"
 	"github.com/evald/evald/internal/shard"
 	"github.com/evald/evald/internal/shard/topo"
 )
@@ -147,10 +148,10 @@ func (m *Mesh) announce(ctx context.Context, c net.Conn) {
 	}
 }
 
-func (m *Mesh) listen(node uint64, c net.Conn) {
+func (m *Mesh) listen(h header, c net.Conn) {
 	defer c.Close()
-	m.hear(node, 1)
-	defer m.hear(node, -1)
+	m.hear(h.Node, 1)
+	defer m.hear(h.Node, -1)
 	if send(c, topo.Cursor{Registry: m.Registry().Version}) != nil {
 		return
 	}
@@ -158,6 +159,9 @@ func (m *Mesh) listen(node uint64, c net.Conn) {
 		var u topo.Update
 		if receive(c, &u) != nil {
 			return
+		}
+		if h.Cluster == "" && len(u.Records) == 1 { // only its header tells a leader of 0.2.0 from one of 0.3.0
+			u.Records[0].Format = storeformat.V6
 		}
 		m.Merge(u)
 	}

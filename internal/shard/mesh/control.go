@@ -10,6 +10,7 @@ import (
 
 	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/internal/base/redial"
+	"github.com/evald/evald/internal/base/storeformat"
 	"github.com/evald/evald/internal/shard/topo"
 )
 
@@ -142,7 +143,7 @@ func (m *Mesh) askSeed(ctx context.Context, seed topo.Peer) (answer, error) {
 		return answer{Refusal: fmt.Sprintf("shard 0 is at %s and this shard at %s, so one cannot reach the other: "+
 			"use --addr or cluster-announce-ip to replace the loopback address", leader.Host, o.Node.Host)}, nil
 	}
-	q := topo.Enrollment{Place: o.Place, Group: o.Group, Node: o.Node, Claim: o.Claim, Reset: o.Reset}
+	q := topo.Enrollment{Place: o.Place, Group: o.Group, Node: o.Node, Claim: o.Claim, Reset: o.Reset, Format: storeformat.Current}
 	return m.call(ctx, leader, Request{Enroll: &q})
 }
 

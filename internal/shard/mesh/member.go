@@ -14,6 +14,7 @@ import (
 	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/namedrow"
+	"github.com/evald/evald/internal/base/storeformat"
 	"github.com/evald/evald/internal/shard"
 	"github.com/evald/evald/internal/shard/topo"
 )
@@ -65,8 +66,9 @@ type Member struct {
 }
 
 type stored struct {
-	own *engine.Ownership
-	row *Membership
+	own    *engine.Ownership
+	row    *Membership
+	format byte
 }
 
 // Row implements engine.RowSource.
@@ -164,7 +166,7 @@ func (m *Member) Lead(view *cluster.View) error {
 		}
 		m.beginRun()
 	}
-	now := stored{m.KS.Ownership(), m.row}
+	now := stored{m.KS.Ownership(), m.row, m.format(view)}
 	if m.pending.own == nil || m.pending == m.durable && now != m.pending {
 		m.pending, m.turn = now, m.Turn()
 	}
@@ -176,7 +178,7 @@ func (m *Member) Lead(view *cluster.View) error {
 	if own := m.durable.own; own != nil && (fresh || !sameMembers(m.announced, view)) {
 		m.announced = view
 		m.Mesh.Lead(shard.Shard{Number: own.Shard, Term: view.Term, Leader: view.Self, Nodes: view.Nodes, Epoch: own.Epoch,
-			Slots: own.Slots})
+			Slots: own.Slots, Format: m.durable.format})
 	}
 	if now == m.durable {
 		m.finish(nil)
@@ -184,6 +186,20 @@ func (m *Member) Lead(view *cluster.View) error {
 		return m.Lead(view)
 	}
 	return nil
+}
+
+// format returns the value for shard.Shard.Format. It is the format of the store, which keeps older releases out of the group. But
+// 0.3.0 leaves a store at format 6 until a write needs more, so that format is announced only if a member has reported it.
+func (m *Member) format(view *cluster.View) byte {
+	switch {
+	case !m.Mesh.opts.Replicated:
+		return storeformat.Current
+	case m.KS.Format() > storeformat.V6:
+		return m.KS.Format()
+	case view.Format == storeformat.V6:
+		return storeformat.V6
+	}
+	return 0
 }
 
 // beginRun records that this process continues the store, so that a recovery can tell it from another copy that did.

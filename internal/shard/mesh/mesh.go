@@ -242,7 +242,7 @@ func (m *Mesh) admit(h header) (serve func(int, net.Conn), refusal string) {
 	case e != nil && (e.Removed || h.Generation < e.Generation):
 		return nil, superseded
 	case h.Service == announceService:
-		return func(_ int, c net.Conn) { m.listen(h.Node, c) }, ""
+		return func(_ int, c net.Conn) { m.listen(h, c) }, ""
 	case m.services[h.Service] == nil:
 		return nil, "it does not serve " + h.Service + " now"
 	}

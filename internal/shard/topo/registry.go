@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	"github.com/evald/evald/cluster"
+	"github.com/evald/evald/internal/base/storeformat"
+	"github.com/evald/evald/internal/shard"
 	"github.com/evald/evald/internal/slots"
 )
 
@@ -32,6 +34,7 @@ type Entry struct {
 	Group      string       // id of its Raft group or its unreplicated directory; "" until it has enrolled
 	Generation uint64       // rises when another group takes over
 	Seed       cluster.Node // the node that enrolled
+	Format     byte         `json:",omitempty"` // of that node; see Enrollment
 	Slots      slots.Set    // with which an empty store starts,
 	Epoch      uint64       // and their epoch
 	Removed    bool         `json:",omitempty"`
@@ -104,6 +107,9 @@ type Enrollment struct {
 	Node  cluster.Node
 	Claim *Claim // nil: the store is empty
 	Reset int    // the shard whose loss the operator accepts, or 0
+	// Format is the newest store format that the node reads, and so the format of the group that it has bootstrapped. Releases up to
+	// 0.3.0 send 0.
+	Format byte `json:",omitempty"`
 }
 
 // Lost returns the refusal of an empty directory in the place of a shard that owns slots.
@@ -135,6 +141,9 @@ func (t *Table) CheckAge(number int, epoch uint64, owned slots.Set) error {
 func (t *Table) Enroll(r *Registry, q Enrollment, running func(number int) bool) (*Registry, error) {
 	if r.Find(q.Group) >= 0 {
 		return r, nil
+	}
+	if format := shard.CommonFormat(t.shards(), -1); format > max(q.Format, storeformat.V7) {
+		return nil, fmt.Errorf("the cluster has store format %d, which this release of evald does not read: upgrade this node", format)
 	}
 	r = r.next()
 	number := slices.IndexFunc(r.Entries, func(e Entry) bool { return e.Place == q.Place && !e.Removed })
@@ -179,7 +188,7 @@ func (t *Table) Enroll(r *Registry, q Enrollment, running func(number int) bool)
 	if last != nil {
 		e.Epoch = last.Epoch + 1
 	}
-	e.Place, e.Group, e.Seed = q.Place, q.Group, q.Node
+	e.Place, e.Group, e.Seed, e.Format = q.Place, q.Group, q.Node, q.Format
 	e.Generation++
 	return r, nil
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/internal/shard"
 	"github.com/evald/evald/internal/slots"
 )
@@ -87,5 +88,41 @@ func TestEnroll(t *testing.T) {
 		if got := fmt.Sprintf("=%d %v", next.Find(c.q.Group), err); !strings.Contains(got, c.want) {
 			t.Errorf("%+v: %s, want %s", c.q, got, c.want)
 		}
+	}
+}
+
+func TestFormatOfAllShards(t *testing.T) {
+	table := Table{Registry: NewRegistry("c", 3).Remove(2)}
+	announce := func(seq uint64, format byte) func() {
+		return func() { table.Merge(Update{Records: []*Record{{shard.Shard{Number: 1, Format: format}, 1, seq}}}) }
+	}
+	enroll := func(index int, format byte) (err error) {
+		q := Enrollment{Place: Place{Index: index}, Group: fmt.Sprint(index), Node: cluster.Node{ID: 1}, Format: format}
+		r, err := table.Enroll(table.Registry, q, func(int) bool { return false })
+		table.Merge(Update{Registry: r})
+		return err
+	}
+	lead := func(format byte) func() { return func() { table.Lead(shard.Shard{Format: format}, 0) } }
+	for _, step := range []struct {
+		name string
+		do   func()
+		want byte
+	}{
+		{"shard 1 is unknown", lead(8), 7},
+		{"it has enrolled", func() { enroll(1, 8) }, 8},
+		{"an older node passes its record on", announce(1, 0), 7},
+		{"the same record arrives whole", announce(1, 8), 8},
+		{"the older node's copy arrives again", announce(1, 0), 8},
+		{"a member of shard 0 runs 0.2.0", lead(6), 6},
+		{"that member is down", lead(0), 6},
+		{"it is upgraded", lead(8), 8},
+	} {
+		step.do()
+		if got := shard.CommonFormat(table.Topology().Shards, -1); got != step.want {
+			t.Fatalf("%s: format %d, want %d", step.name, got, step.want)
+		}
+	}
+	if err := enroll(3, 0); err == nil || !strings.Contains(err.Error(), "upgrade this node") {
+		t.Errorf("a shard of 0.3.0 enrolls: %v", err)
 	}
 }

@@ -10,10 +10,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/namedrow"
-	"github.com/evald/evald/internal/base/storeformat"
 	"github.com/evald/evald/internal/shard/catalog"
 )
 
@@ -184,10 +182,9 @@ func (sc *sharedCatalog) Lead(term context.Context, f func(*catalog.Source)) err
 	return err
 }
 
-func (sc *sharedCatalog) Follow(term context.Context, u *catalog.Update) (catalog.Request, error) {
-	h, usable := &sc.sh.host, byte(0)
-	version, err := sc.durably(term, func() error {
-		usable = h.KS.UsableFormat()
+func (sc *sharedCatalog) Follow(term context.Context, u *catalog.Update) (catalog.Version, error) {
+	h := &sc.sh.host
+	return sc.durably(term, func() error {
 		if u.To == u.From {
 			return nil
 		}
@@ -195,7 +192,7 @@ func (sc *sharedCatalog) Follow(term context.Context, u *catalog.Update) (catalo
 		for _, row := range u.Rows {
 			format = max(format, namedrow.Format(row.Name))
 		}
-		if err := cmp.Or(h.Store.WriteError(), h.KS.RequireFormat(format)); err != nil {
+		if err := cmp.Or(h.Store.WriteError(), h.KS.RequireLocalFormat(format)); err != nil {
 			return err
 		}
 		h.KS.RunAlone()
@@ -206,20 +203,4 @@ func (sc *sharedCatalog) Follow(term context.Context, u *catalog.Update) (catalo
 		u.Apply(sc)
 		return h.Shared.Updated(u.Full)
 	})
-	if err != nil {
-		return catalog.Request{}, err
-	}
-	return catalog.Request{Number: version.Number, Stamp: version.Stamp, Format: usable}, nil
-}
-
-// RequireFormat is Keyspace.RequireFormat for a row that all shards share. It covers the other shards from format 8 on, because
-// earlier releases do not report theirs.
-func (sh *Shard) RequireFormat(format byte) error {
-	if sc := &sh.catalog; sc.source != nil && format >= storeformat.V8 {
-		if older := sc.service.Older(sc.source, format); older != nil {
-			return command.Error(fmt.Sprintf("ERR this needs store format %d: upgrade every node of the shards %v, "+
-				"and retry when all of them are up", format, older))
-		}
-	}
-	return sh.host.KS.RequireFormat(format)
 }

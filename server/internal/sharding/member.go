@@ -106,7 +106,7 @@ func (sh *Shard) Step() bool {
 		}
 	}
 	if t := sh.network.Topology(); t != sh.topology {
-		sh.topology = t
+		sh.topology, h.KS.ShardsFormat = t, shard.CommonFormat(t.Shards, sh.network.Self())
 		h.Clients.Unpark()
 	}
 	sh.Serve()

@@ -1,0 +1,78 @@
+package compat
+
+// The store format of a cluster in which some shards run an older release.
+
+import (
+	"flag"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/evald/evald/internal/testutil/proctest"
+)
+
+var binary030 = flag.String("0.3.0", "", "a `binary` of 396e59e4; default: built from the git history")
+
+func release030(t *testing.T) string {
+	if *binary030 != "" {
+		return *binary030
+	}
+	return buildCommit(t, "396e59e4").bin
+}
+
+func awaitInfo(t *testing.T, addr, want string) {
+	t.Helper()
+	await(t, want+" at "+addr, func() bool {
+		info, _ := proctest.Do(addr, "INFO", "persistence")
+		return strings.Contains(info, want)
+	})
+}
+
+// awaitExit waits until a process has ended, and checks the reason in its log.
+func awaitExit(t *testing.T, p *proctest.Process, reason string) {
+	t.Helper()
+	await(t, "the exit of the old release", func() bool {
+		select {
+		case <-p.Done:
+			return true
+		default:
+			return false
+		}
+	})
+	if !strings.Contains(p.Log(), reason) {
+		t.Errorf("the log lacks %q:\n%s", reason, p.Log())
+	}
+}
+
+func TestOldNodeHoldsBackOtherShards(t *testing.T) {
+	if !*history {
+		t.Skip("run by make upgrade")
+	}
+	const secret = "cluster-secret=the-secret-of-the-upgrade-test"
+	old, current, installed := release030(t), proctest.Build(t), filepath.Join(t.TempDir(), "evald")
+	first := proctest.StartShards(t, current, 1, 1, "--set", secret)
+	check(t, os.Symlink(old, installed))
+	late := proctest.NewShards(t, installed, 1, 1, "--set", secret, "--join", first.Addrs[0])
+	late.Start(t, 0)
+	awaitExit(t, late.Nodes[0], "upgrade this node")
+
+	// Shard 0 runs 0.3.0, and shard 1 gets half of its slots.
+	first = proctest.StartShards(t, installed, 1, 1, "--set", secret)
+	second := proctest.StartShards(t, current, 1, 1, "--set", secret, "--join", first.Addrs[0])
+	run(t, ".", current, "cluster", "rebalance", "--addr", first.Addrs[0])
+	await(t, "a time series, which 0.3.0 reads, on shard 1", func() bool {
+		c := dial(t, second.Addrs[0])
+		return c.try("TS.ADD a * 1").Kind == ':' || c.try("TS.ADD b * 1").Kind == ':'
+	})
+	awaitInfo(t, second.Addrs[0], "\nstore_format:8\r\nusable_store_format:7")
+
+	first.Nodes[0].Signal(syscall.SIGTERM)
+	<-first.Nodes[0].Done
+	check(t, os.Remove(installed))
+	check(t, os.Symlink(current, installed))
+	first.Start(t, 0)
+	awaitInfo(t, second.Addrs[0], "usable_store_format:8")
+	awaitInfo(t, first.Addrs[0], "usable_store_format:8")
+}

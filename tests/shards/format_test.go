@@ -1,0 +1,26 @@
+package shards
+
+import (
+	"testing"
+	"time"
+
+	"github.com/evald/evald/internal/testutil/proctest"
+)
+
+func TestShardThatIsDownHoldsNoFormatBack(t *testing.T) {
+	t.Parallel()
+	const secret = "cluster-secret=the-secret-of-the-format-test"
+	bin := proctest.Build(t)
+	first := proctest.StartShards(t, bin, 1, 1, "--set", secret)
+	second := proctest.StartShards(t, bin, 1, 1, "--set", secret, "--join", first.Addrs[0])
+	for _, s := range []*proctest.Shards{second, first} {
+		topoTest{T: t}.stop(s.Nodes[0])
+	}
+	first.Start(t, 0)
+	if err := first.Nodes[0].Ready(20 * time.Second); err != nil {
+		t.Fatal(err)
+	}
+	c := talkTo(t, first.Addrs[0])
+	c.want("usable_store_format:8", "INFO persistence")
+	c.want("^1$", "TS.ADD series 1 1")
+}
