@@ -33,19 +33,17 @@ type sentinel struct {
 	port  int
 	table *command.Table
 	hub   hub
+	// tracked keeps the options of CLIENT TRACKING. It is told of no key, so it sends no invalidation.
+	tracked tracker
 	// names are those that clients have for the master. They choose it, so any will do; events must have it.
 	names []string
 }
 
 func (s *Server) newSentinel(port int) *sentinel {
 	t := &sentinel{port: port, hub: newHub(&s.pushes, s.ks, &s.member), config: s.config, clock: &s.clock, member: &s.member}
-	only := func(family []command.Spec, names ...string) []command.Spec {
-		return slices.DeleteFunc(family, func(c command.Spec) bool { return !slices.Contains(names, c.Name) })
-	}
-	client := only(s.client(), "client")
-	client[0].Sub = only(client[0].Sub, "getname", "id", "setinfo", "setname")
-	t.table = command.NewTable(client, only(s.connection(), "auth", "hello", "ping", "quit"), t.commands(),
-		only(t.hub.commands(), "subscribe", "unsubscribe", "psubscribe", "punsubscribe"))
+	t.tracked = tracker{clients: &s.clients, bcast: map[*conn]struct{}{}}
+	t.table = command.NewTable(s.sentinelConnection(t), t.commands(),
+		onlySpecs(t.hub.commands(), "subscribe", "unsubscribe", "psubscribe", "punsubscribe"))
 	return t
 }
 
@@ -183,21 +181,6 @@ func (t *sentinel) withConfigured(names ...string) []string {
 		}
 	}
 	return names
-}
-
-// call runs a command that has come to the port.
-func (t *sentinel) call(x *command.Ctx, c *conn, args [][]byte) {
-	spec, err := t.table.Resolve(args)
-	if err == nil {
-		err = command.CheckArity(spec, args)
-	}
-	if err != nil {
-		c.out.Error(err.Error())
-		return
-	}
-	x.DB, x.Client, x.Spec, x.Args, x.Reply, x.Mode = c.db, c, spec, args, &c.out, command.FromClient
-	command.Call(x) // it touches no key
-	c.authed = true
 }
 
 // fields writes a map of texts.

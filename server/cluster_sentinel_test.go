@@ -25,7 +25,7 @@ func TestSentinel(t *testing.T) {
 		"SENTINEL":                             "-ERR wrong number of arguments for 'sentinel' command",
 		"SENTINEL bogus":                       "-ERR unknown subcommand 'bogus'. Try SENTINEL HELP.",
 		"GET k":                                "-ERR unknown command 'GET', with args beginning with: 'k' ",
-		"CLIENT LIST":                          "-ERR unknown subcommand 'LIST'. Try CLIENT HELP.",
+		"CLIENT TRIGGERS OFF":                  "-ERR unknown subcommand 'TRIGGERS'. Try CLIENT HELP.",
 		"PUBLISH a b":                          "-ERR unknown command 'PUBLISH', with args beginning with: 'a' 'b' ",
 		"ROLE":                                 `["sentinel" ["any"]]`,
 		"AUTH wrong":                           "-WRONGPASS invalid username-password pair or user is disabled.",
@@ -74,6 +74,64 @@ func TestSentinelListsConfiguredNames(t *testing.T) {
 			if strings.Count(got, `"name" "`+name+`" "ip" "127.0.0.1" "port" "PORT0"`) != 1 {
 				t.Errorf("%s is not listed once: %s", name, got)
 			}
+		}
+	}
+}
+
+func TestSentinelConnectionCommands(t *testing.T) {
+	c := newFakeCluster(t, 3, func(o *Options) { o.Config["requirepass"] = "secret" })
+	data := newWire(t, dialNet(t, fmt.Sprintf("127.0.0.1:%d", c.nodes[0].port)))
+	data.do("AUTH secret")
+	data.do("CLIENT SETNAME on-data-port")
+	data.do("ACL SETUSER narrow on >pw +client|tracking +acl|whoami")
+	id := data.do("CLIENT ID")
+	w, other := newWire(t, dialNet(t, c.sentinelAddr(0))), newWire(t, dialNet(t, c.sentinelAddr(0)))
+	other.do("CLIENT SETNAME on-sentinel-port")
+	for _, step := range [][2]string{ // a command, and a part of its reply
+		{"HELLO 2", `"mode" "sentinel" "modules" []`},
+		{"CLIENT TRACKING ON OPTIN", "OK"},
+		{"CLIENT CACHING YES", "OK"},
+		{"CLIENT TRACKINGINFO", `["on" "optin" "caching-yes"]`},
+		{"CLIENT GETREDIR", "0"},
+		{"CLIENT INFO", "cmd=client|info"},
+		{"CLIENT TRACKING OFF", "OK"},
+		{"CLIENT TRACKING ON REDIRECT " + id, "does not exist"},
+		{"COMMAND COUNT", "14"},
+		{"COMMAND INFO sentinel", `"sentinel|masters"`},
+		{"COMMAND GETKEYS GET k", "-ERR Invalid command specified"},
+		{"ACL WHOAMI", `"default"`},
+		{"CLIENT LIST", "-NOAUTH"},
+		{"CLIENT KILL TYPE normal", "-NOAUTH"},
+
+		{"AUTH narrow pw", "OK"},
+		{"ACL WHOAMI", `"narrow"`},
+		{"CLIENT TRACKING ON", "OK"},
+		{"CLIENT TRACKING OFF", "OK"},
+		{"CLIENT LIST", "-NOPERM User narrow has no permissions to run the 'client|list' command"},
+		{"COMMAND COUNT", "-NOPERM"},
+		{"SENTINEL ckquorum any", "OK 3 usable"},
+
+		{"AUTH default secret", "OK"},
+		{"CLIENT NO-EVICT ON", "OK"},
+		{"CLIENT LIST", "name=on-sentinel-port"},
+		{"CLIENT KILL ID " + id, "0"},
+		{"CLIENT KILL TYPE normal", "1"},
+		{"CLIENT PAUSE 100000", "not supported on the Sentinel port"},
+		{"ACL SETUSER narrow +@all", "-ERR unknown subcommand"},
+		{"SET k v", "-ERR unknown command"},
+		{"HELLO 3", "sentinel"},
+		{"CLIENT TRACKING ON BCAST", "OK"},
+	} {
+		if got := w.do(step[0]); !strings.Contains(got, step[1]) || strings.Contains(got, "on-data-port") {
+			t.Errorf("%s: got %s, want %s", step[0], got, step[1])
+		}
+	}
+	for _, line := range []string{"SET private v", "FLUSHALL"} {
+		if got := data.do(line); got != "OK" {
+			t.Errorf("%s on the data port: got %s, want OK", line, got)
+		}
+		if got := w.do("PING"); got != "PONG" {
+			t.Errorf("after %s, the Sentinel port sent %s", line, got)
 		}
 	}
 }

@@ -246,7 +246,7 @@ func parseClass(b []byte) (class int, err error) {
 
 // list replies a line per client. CLIENT LIST [TYPE type] [ID id ...]
 func (l *clients) list(x *command.Ctx) error {
-	class := -1
+	me, class := x.Client.(*conn), -1
 	var list []*conn
 	switch {
 	case len(x.Args) == 4 && x.Is(2, "type"):
@@ -272,7 +272,7 @@ func (l *clients) list(x *command.Ctx) error {
 	}
 	var b strings.Builder
 	for _, c := range list {
-		if class < 0 || c.class() == class {
+		if me.sees(c) && (class < 0 || c.class() == class) {
 			b.WriteString(c.describe())
 			b.WriteByte('\n')
 		}
@@ -296,7 +296,7 @@ func (s *Server) clientKill(x *command.Ctx) error {
 	me := x.Client.(*conn)
 	if len(x.Args) == 3 {
 		for _, c := range s.clients.all {
-			if c.addr == string(x.Args[2]) {
+			if me.sees(c) && c.addr == string(x.Args[2]) {
 				s.clients.kill(c, me)
 				x.Reply.Status("OK")
 				return nil
@@ -364,7 +364,8 @@ func (s *Server) parseKill(x *command.Ctx) (f killFilter, err error) {
 }
 
 func (f *killFilter) matches(c, me *conn, now int64) bool {
-	return (f.id == 0 || uint64(f.id) == c.id) &&
+	return me.sees(c) &&
+		(f.id == 0 || uint64(f.id) == c.id) &&
 		(f.addr == "" || f.addr == c.addr) &&
 		(f.laddr == "" || f.laddr == c.laddr) &&
 		(f.user == nil || f.user == c.user) &&
@@ -489,7 +490,7 @@ func (t *waits) clientUnblock(x *command.Ctx) error {
 		return err
 	}
 	c := t.clients.byID[uint64(id)]
-	if c == nil || c.wait == nil {
+	if !x.Client.(*conn).sees(c) || c.wait == nil {
 		x.Reply.Int(0)
 		return nil
 	}

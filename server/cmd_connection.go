@@ -189,9 +189,12 @@ func (s *Server) hello(x *command.Ctx) error {
 	c.out.RESP3 = proto == 3
 	r := x.Reply
 	split := s.shards.Enabled() && s.shards.Distributed()
-	if split {
+	switch {
+	case c.flags&asksSentinel != 0:
+		r.Map(6)
+	case split:
 		r.Map(8)
-	} else {
+	default:
 		r.Map(7)
 	}
 	r.BulkString("server")
@@ -203,6 +206,12 @@ func (s *Server) hello(x *command.Ctx) error {
 	r.BulkString("id")
 	r.Int(int64(c.id))
 	r.BulkString("mode")
+	if c.flags&asksSentinel != 0 {
+		r.BulkString("sentinel")
+		r.BulkString("modules")
+		r.Array(0)
+		return nil
+	}
 	r.BulkString(s.member.mode())
 	r.BulkString("role")
 	if s.member.leads && (s.member.inCluster() || !s.ks.Linked()) {

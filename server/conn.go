@@ -189,10 +189,11 @@ func (s *Server) forget(c *conn) {
 	s.watches.unwatch(c)
 	if c.flags&asksSentinel != 0 {
 		s.sentinel.hub.unsubscribeAll(c)
+		s.sentinel.tracked.stop(c)
 	} else {
 		s.hub.unsubscribeAll(c)
+		s.tracked.stop(c)
 	}
-	s.tracked.stop(c)
 	s.monitors.stop(c)
 	s.scripts.ForgetDebug(c.id)
 	c.triggers = 0

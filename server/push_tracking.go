@@ -100,7 +100,7 @@ func (tr *tracker) parse(x *command.Ctx) (t tracking, err error) {
 			if err != nil {
 				return t, err
 			}
-			if tr.clients.byID[uint64(id)] == nil {
+			if !x.Client.(*conn).sees(tr.clients.byID[uint64(id)]) {
 				return t, command.Error("ERR The client ID you want redirect to does not exist")
 			}
 			t.redirect = uint64(id)
@@ -326,7 +326,7 @@ func sortedIDs(ids map[uint64]struct{}) []uint64 {
 func (tr *tracker) invalidateAll() {
 	clear(tr.keys)
 	for _, c := range tr.clients.all {
-		if c.tracking != nil {
+		if c.tracking != nil && c.flags&asksSentinel == 0 {
 			tr.pushes.queue(push{c: c, kind: "flush"})
 		}
 	}

@@ -240,13 +240,13 @@ func (h *shardHost) Split() {
 		return
 	}
 	h.opts.Log.Info("Closing the Sentinel port: several shards own slots")
-	h.sentinel = nil
 	h.listeners.CloseSentinel()
 	for _, c := range slices.Clone(h.clients.all) {
 		if c.flags&asksSentinel != 0 {
 			h.clients.close(c)
 		}
 	}
+	h.sentinel = nil
 }
 
 func (h *shardHost) SharesParameter(p *config.Parameter) bool { return h.member.sharesWithShards(p) }
