@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/base/tcpconn"
 	"github.com/evald/evald/internal/reply"
 )
 
@@ -34,7 +35,7 @@ func (d *driver) dial(ctx context.Context) (conns []net.Conn, err error) {
 
 func dialPlain(ctx context.Context, addr string) (net.Conn, error) {
 	network, address := respclient.Network(addr)
-	return new(net.Dialer).DialContext(ctx, network, address)
+	return tcpconn.Dial(ctx, network, address, nil, tcpconn.ToolSilence)
 }
 
 func closeAll(conns []net.Conn) {

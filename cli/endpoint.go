@@ -19,6 +19,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/base/tcpconn"
 	"github.com/evald/evald/internal/base/textfile"
 	"github.com/evald/evald/internal/tool/remote"
 )
@@ -197,21 +198,15 @@ func (e endpoint) openDatabase(ctx context.Context) (net.Conn, error) {
 // connect returns a connection that is not logged in yet.
 func (e endpoint) connect(ctx context.Context) (net.Conn, error) {
 	network, address := respclient.Network(e.addr)
-	var dialer interface {
-		DialContext(ctx context.Context, network, address string) (net.Conn, error)
-	} = new(net.Dialer)
+	var config *tls.Config
 	if e.tls {
-		config := e.trust
-		if config == nil {
-			config = &tls.Config{}
-		}
+		config = cmp.Or(e.trust, &tls.Config{})
 		if config.ServerName == "" && network == "unix" {
 			config = config.Clone()
 			config.ServerName = "localhost"
 		}
-		dialer = &tls.Dialer{Config: config}
 	}
-	conn, err := dialer.DialContext(ctx, network, address)
+	conn, err := tcpconn.Dial(ctx, network, address, config, tcpconn.ToolSilence)
 	if err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", e.addr, respclient.RootCause(err))
 	}

@@ -2,15 +2,18 @@ package server
 
 import (
 	"bufio"
+	"context"
 	"crypto/tls"
 	"errors"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/base/tcpconn"
 )
 
 // MIGRATE sends keys to another server by RESTORE, and deletes those that the other server has taken. The
@@ -115,6 +118,9 @@ func (s *Server) migrate(x *command.Ctx) error {
 	}
 	defer t.Close()
 	taken, err := m.send(x, t, keys)
+	if err == errMigrateWrite || err == errMigrateRead {
+		tcpconn.Abort(t) // a late RESTORE could replace a newer value
+	}
 	if !m.copy {
 		for _, key := range taken {
 			x.DB.Delete(key)
@@ -128,12 +134,13 @@ func (s *Server) migrate(x *command.Ctx) error {
 }
 
 func (m *migration) connect(s *Server) (net.Conn, error) {
-	dialer := &net.Dialer{Timeout: m.timeout}
-	dial := dialer.Dial
+	var config *tls.Config
 	if s.config.TLS.Nodes() {
-		dial = (&tls.Dialer{NetDialer: dialer, Config: s.tls.active.Loaded().Dialer}).Dial
+		config = s.tls.active.Loaded().Dialer
 	}
-	t, err := dial("tcp", m.addr)
+	ctx, cancel := context.WithTimeout(context.Background(), m.timeout)
+	defer cancel()
+	t, err := tcpconn.Dial(ctx, "tcp", m.addr, config, tcpconn.LinkSilence)
 	var name *net.DNSError
 	var address *net.AddrError
 	var e net.Error
@@ -204,12 +211,15 @@ type target struct {
 	timeout time.Duration
 }
 
+// write gives each chunk the whole timeout, so that a large value on a slow link is no error.
 func (t *target) write(out []byte) error {
-	if t.SetDeadline(time.Now().Add(t.timeout)) != nil {
-		return errMigrateWrite
-	}
-	if _, err := t.Write(out); err != nil {
-		return errMigrateWrite
+	for chunk := range slices.Chunk(out, 64<<10) {
+		if t.SetDeadline(time.Now().Add(t.timeout)) != nil {
+			return errMigrateWrite
+		}
+		if _, err := t.Write(chunk); err != nil {
+			return errMigrateWrite
+		}
 	}
 	return nil
 }

@@ -1,9 +1,13 @@
 package server
 
 import (
+	"crypto/rand"
+	"errors"
+	"io"
 	"net"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/evald/evald/internal/testutil/redistest"
@@ -91,5 +95,32 @@ func testMigrate(t *testing.T, target string) {
 		case c.want != "" && got != c.want:
 			t.Errorf("there, %s: %s, want %s", c.line, got, c.want)
 		}
+	}
+}
+
+// A RESTORE that arrived after MIGRATE has reported its timeout could replace a newer value.
+func TestMigrateDiscardsUnsentBytes(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	w := dialTCP(t, startServer(t, anyPort).Addr())
+	value := make([]byte, 16<<20) // more than the sockets hold
+	rand.Read(value)
+	w.sendArgs([]byte("SET"), []byte("k"), value)
+	w.read()
+	w.send("MIGRATE " + strings.Replace(l.Addr().String(), ":", " ", 1) + " k 0 500 REPLACE")
+	target, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer target.Close()
+	io.WriteString(target, "+OK\r\n") // to SELECT
+	if got := w.read(); !strings.HasPrefix(got, "-IOERR") {
+		t.Fatalf("MIGRATE to a server that does not read: got %s, want IOERR", got)
+	}
+	if n, err := io.Copy(io.Discard, target); !errors.Is(err, syscall.ECONNRESET) {
+		t.Errorf("the target read %d bytes until error %v, want a reset", n, err)
 	}
 }

@@ -15,8 +15,10 @@ import (
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/internal/base/namedrow"
+	"github.com/evald/evald/internal/base/tcpconn"
 	"github.com/evald/evald/internal/redisrepl"
 	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/poll"
 )
 
 // downstream feeds Redis replicas. Each unit is encoded into the backlog when it ends, and sent once it is durable.
@@ -195,6 +197,13 @@ func (d *downstream) needsCommands() bool { return d.backlog != nil && !d.encode
 func (d *downstream) attach(p *redisReplica, stage replicaStage) {
 	p.stage, p.heard, p.keptAlive = stage, d.clock.Uptime, d.clock.Uptime
 	p.c.flags |= noEvict
+	switch {
+	case p.c.fd < 0 || p.c.unix:
+	case p.evald: // it reconnects after a network fault, and checkLimits drops the old connection
+		poll.SetKeepAlive(p.c.fd, 1)
+	case p.psync: // Redis keeps the connection until repl-timeout, so the stream must resume on it
+		tcpconn.RetransmitOften(p.c.fd)
+	}
 	d.all = append(d.all, p)
 }
 
@@ -388,6 +397,9 @@ func (d *downstream) checkLimits(p *redisReplica) error {
 	acknowledges := p.psync || p.stage < online || p.rdbOnly
 	if acknowledges && d.silence(p) > d.config.Replication.Timeout {
 		return config.Error("it was silent for repl-timeout")
+	}
+	if limit := tcpconn.LinkSilence; p.evald && d.silence(p) >= int(limit.Seconds()) && tcpconn.Silent(p.c.fd, limit) {
+		return config.Error("it is unreachable")
 	}
 	if p.stage < syncing || p.rdbOnly {
 		return nil

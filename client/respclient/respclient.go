@@ -14,6 +14,7 @@ import (
 
 	"github.com/tidwall/resp"
 
+	"github.com/evald/evald/internal/base/tcpconn"
 	"github.com/evald/evald/internal/reply"
 )
 
@@ -41,10 +42,11 @@ func Network(addr string) (network, address string) {
 	return "tcp", addr
 }
 
-// Dial connects to "host:port", or to a Unix socket given by its path.
+// Dial connects to "host:port", or to a Unix socket given by its path. Calls fail once the server's machine has been unreachable for
+// 10 seconds. A server that is merely slow causes no error.
 func Dial(ctx context.Context, addr string) (*Client, error) {
 	network, address := Network(addr)
-	conn, err := new(net.Dialer).DialContext(ctx, network, address)
+	conn, err := tcpconn.Dial(ctx, network, address, nil, tcpconn.ToolSilence)
 	if err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", addr, RootCause(err))
 	}

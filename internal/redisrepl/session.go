@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/base/tcpconn"
 )
 
 // This file is one connection to a primary. One goroutine reads from it, and another sends acknowledgements.
@@ -26,7 +27,7 @@ type Settings struct {
 	User, Password string
 	AnnounceIP     string
 	AnnouncePort   int
-	Timeout        time.Duration // of silence
+	Timeout        time.Duration // for a primary that is reachable, but sends nothing
 	Dir            string        // for temporary files
 	Databases      int
 	Codecs         engine.ModuleCodecs
@@ -129,12 +130,10 @@ func (s *Session) deliver(b *Batch) {
 const readSize = 64 << 10
 
 func (s *Session) run() (err error) {
-	dialer := &net.Dialer{Timeout: s.set.Timeout}
-	dial := dialer.DialContext
-	if s.set.TLS != nil {
-		dial = (&tls.Dialer{NetDialer: dialer, Config: s.set.TLS}).DialContext
-	}
-	if s.conn, err = dial(s.ctx, "tcp", s.set.Addr); err != nil {
+	ctx, cancel := context.WithTimeout(s.ctx, s.set.Timeout)
+	s.conn, err = tcpconn.Dial(ctx, "tcp", s.set.Addr, s.set.TLS, tcpconn.LinkSilence)
+	cancel()
+	if err != nil {
 		return transient{err}
 	}
 	context.AfterFunc(s.ctx, func() { s.conn.Close() })

@@ -1,0 +1,141 @@
+package replication
+
+import (
+	"bytes"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/testutil/netlab"
+	"github.com/evald/evald/internal/testutil/proctest"
+)
+
+// TCP retransmits about 13 and 26 seconds after a loss, so the default leaves a link that relies on it down for long.
+var cutTime = flag.Duration("cut", 15*time.Second, "how long TestDroppedPackets drops packets")
+
+// TestDroppedPackets cuts a machine with two primaries off from their replicas and from the command-line tools.
+func TestDroppedPackets(t *testing.T) {
+	if !netlab.Inside() {
+		if _, err := exec.LookPath("redis-server"); err != nil {
+			t.Skip("needs redis-server on PATH")
+		}
+		t.Parallel()
+		netlab.Rerun(t, "-binary", evald(t), "-cut", cutTime.String())
+		return
+	}
+	const far, near = 0, netlab.Outside
+	lab := netlab.New(t, 1)
+	primary, redisPrimary := startInLab(t, lab, far, "7000", evald(t)), startInLab(t, lab, far, "7001", "redis-server")
+	stalled := startInLab(t, lab, near, "7002", evald(t))
+	type link struct {
+		name             string
+		primary, replica *labNode
+	}
+	links := []link{
+		{"evald to evald", primary, startInLab(t, lab, near, "7003", evald(t))},
+		{"Redis to evald", redisPrimary, startInLab(t, lab, near, "7004", evald(t))},
+		{"stalled primary", stalled, startInLab(t, lab, near, "7005", evald(t))},
+		{"evald to Redis", primary, startInLab(t, lab, near, "7006", "redis-server")},
+	}
+	for _, l := range links {
+		l.replica.replicaOf(l.primary.addr)
+		l.primary.do("SET k before")
+	}
+	for _, l := range links {
+		await(t, l.name, func() bool { return l.replica.try("GET k") == "before" })
+	}
+	blocked := startTool(t, "cli", "--addr", primary.addr, "BLPOP", "list", "0")
+	patient := startTool(t, "cli", "--addr", stalled.addr, "BLPOP", "list", "0")
+	primary.awaitInfo("blocked_clients", "1")
+	stalled.awaitInfo("blocked_clients", "1")
+
+	check(t, stalled.cmd.Process.Signal(syscall.SIGSTOP))
+	lab.Cut(far, near)
+	healAt := time.After(*cutTime)
+	primary.do("SET k during")
+	redisPrimary.do("SET k during")
+	dialling := startTool(t, "backup", "--addr", primary.addr, "--to", t.TempDir())
+	<-healAt
+	if got := primary.info("connected_slaves"); got != "1" {
+		t.Errorf("the primary has %s replicas during the cut, want only the Redis one", got)
+	}
+	for want, tool := range map[string]chan string{"is unreachable": blocked, "timed out": dialling} {
+		select {
+		case out := <-tool:
+			if !strings.Contains(out, want) || !strings.Contains(out, "exit status") {
+				t.Errorf("a tool ended with %q, want a failure with %q", out, want)
+			}
+		default:
+			t.Errorf("a tool still waits after %v, want a failure with %q", *cutTime, want)
+		}
+	}
+	lab.Heal()
+	healed := time.Now()
+	check(t, stalled.cmd.Process.Signal(syscall.SIGCONT))
+	stalled.do("SET k during")
+	for _, l := range links {
+		await(t, l.name, func() bool { return l.replica.try("GET k") == "during" })
+		took := time.Since(healed)
+		t.Logf("%s: current %v after the heal", l.name, took)
+		// A Redis replica does not reconnect, so it depends on an option of Linux 6.15.
+		if limit := 5 * time.Second; took > limit && (l.name != "evald to Redis" || kernelCapsBackoff()) {
+			t.Errorf("%s took longer than %v", l.name, limit)
+		}
+	}
+	stalled.expectInfo("sync_partial_ok", "0")
+	stalled.do("RPUSH list element")
+	if out := <-patient; !strings.Contains(out, "element") {
+		t.Errorf("BLPOP on a stalled server ended with %q, want the element", out)
+	}
+}
+
+func kernelCapsBackoff() bool {
+	_, err := os.Stat("/proc/sys/net/ipv4/tcp_rto_max_ms")
+	return err == nil
+}
+
+// labNode is a server that the test reaches through a Unix socket, and so also during a cut.
+type labNode struct {
+	*node
+	cmd *exec.Cmd
+}
+
+func startInLab(t *testing.T, lab *netlab.Lab, machine int, port, program string) *labNode {
+	dir, addr := t.TempDir(), lab.Host(machine)+":"+port
+	socket := filepath.Join(dir, "s")
+	args := []string{program, "serve", "--addr", addr, "--dir", dir, "--set", "unixsocket=" + socket, "--set", "protected-mode=no"}
+	if program == "redis-server" {
+		args = []string{program, "--port", port, "--dir", dir, "--unixsocket", socket, "--protected-mode", "no",
+			"--repl-diskless-sync-delay", "0"}
+	}
+	n := &labNode{&node{t: t, addr: addr}, lab.Command(machine, args...)}
+	n.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	check(t, n.cmd.Start())
+	t.Cleanup(func() { n.cmd.Process.Kill(); n.cmd.Wait() })
+	await(t, addr, func() bool {
+		n.Client, _ = respclient.Dial(t.Context(), socket)
+		return n.Client != nil
+	})
+	await(t, addr, func() bool { return n.try("PING") == "PONG" })
+	return n
+}
+
+// startTool runs a command of evald, and delivers its output and exit status.
+func startTool(t *testing.T, args ...string) chan string {
+	cmd, out, done := proctest.Command(evald(t), args...), new(bytes.Buffer), make(chan string, 1)
+	cmd.Stdout, cmd.Stderr = out, out
+	check(t, cmd.Start())
+	t.Cleanup(func() { cmd.Process.Kill() })
+	go func() {
+		err := cmd.Wait()
+		done <- fmt.Sprint(out, err)
+	}()
+	return done
+}
