@@ -2,6 +2,7 @@ package clients
 
 import (
 	"fmt"
+	"net"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -14,15 +15,46 @@ import (
 	"github.com/evald/evald/internal/testutil/proctest"
 )
 
+// documentedClients has the Go snippet of docs/cluster.md, which TestGoSettingsAreDocumented compares.
+func documentedClients(nodes, sentinels []string, follower string) map[string]redis.UniversalClient {
+	// go-redis 9.23
+	const timeout = 600 * time.Millisecond
+	cluster := redis.NewClusterClient(&redis.ClusterOptions{Addrs: nodes, ReadTimeout: timeout, DialTimeout: timeout,
+		DialerRetries: 1, ClusterStateReloadInterval: 500 * time.Millisecond})
+	// DialTimeout includes the search for a Sentinel. If it is shorter than that, the client never leaves a silent one.
+	sentinel := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: "mymaster", SentinelAddrs: sentinels, ReadTimeout: timeout,
+		Dialer: (&net.Dialer{Timeout: timeout}).DialContext, DialTimeout: 5 * time.Second, DialerRetries: 1, MaxRetries: 1})
+	plain := redis.NewClient(&redis.Options{Addr: follower, ReadTimeout: timeout, DialTimeout: timeout})
+	return map[string]redis.UniversalClient{"cluster": cluster, "sentinel": sentinel, "plain": plain}
+}
+
+// snippet returns the code block of docs/cluster.md whose first line begins with comment.
+func snippet(t *testing.T, comment string) string {
+	page, err := os.ReadFile("../../docs/cluster.md")
+	_, rest, found := strings.Cut(string(page), "\n"+comment)
+	if !found {
+		t.Fatalf("docs/cluster.md has no block %q: %v", comment, err)
+	}
+	code, _, _ := strings.Cut(rest, "```")
+	return comment + code
+}
+
+func TestGoSettingsAreDocumented(t *testing.T) {
+	source, err := os.ReadFile("failover_test.go")
+	words := func(s string) string { return strings.Join(strings.Fields(s), " ") }
+	if !strings.Contains(words(string(source)), words(snippet(t, "// go-redis"))+" return ") {
+		t.Errorf("documentedClients differs from docs/cluster.md: %v", err)
+	}
+}
+
 // TestDocumentedFailover uses the client settings of docs/cluster.md against a leader that stays down.
 func TestDocumentedFailover(t *testing.T) {
-	page, err := os.ReadFile("../../docs/cluster.md")
-	if err != nil || !strings.Contains(string(page), "ClusterStateReloadInterval: time.Second") {
-		t.Errorf("the page does not give the option that this test uses: %v", err)
-	}
 	c := proctest.StartCluster(t, proctest.Build(t), 3, "--set", "sentinel-port=-1", "--set", "sentinel-master-names=prod")
-	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: c.Addrs, ClusterStateReloadInterval: time.Second})
-	defer client.Close()
+	clients := documentedClients(c.Addrs, c.Addrs, c.Addrs[0])
+	for _, client := range clients {
+		defer client.Close()
+	}
+	client := clients["cluster"]
 	writes := func() bool { return client.Set(t.Context(), "k", "v", 0).Err() == nil }
 	proctest.Await(t, "the first write", writes)
 	c.Nodes[c.Leader(t)].Kill()
