@@ -48,7 +48,7 @@ func (s *Server) joinCluster() {
 }
 
 // InCluster reports whether the server is a node of a cluster, which never changes. Any goroutine may call it.
-func (s *Server) InCluster() bool { return s.member.inCluster() }
+func (s *Server) InCluster() bool { return s.opts.AwaitStore != nil || s.member.inCluster() }
 
 func (m *member) inCluster() bool { return m.store != nil }
 

@@ -117,7 +117,7 @@ func (ac *accounts) auth(x *command.Ctx) error {
 	if len(x.Args) == 3 {
 		name = string(x.Args[1])
 	} else if ac.defaultUser.NoPass() {
-		return command.Error("ERR AUTH <password> called without any password configured for the default user. " +
+		return ac.loginError("ERR AUTH <password> called without any password configured for the default user. " +
 			"Are you sure your configuration is correct?")
 	}
 	if err := ac.authenticate(c, name, password, x.Mode); err != nil {
@@ -134,10 +134,21 @@ func (ac *accounts) authenticate(c *conn, name string, password []byte, mode com
 	u := ac.users[name]
 	if u == nil || !u.Accepts(password) {
 		ac.logRefusal(c, mode, acl.Auth, "AUTH", name)
-		return errWrongPass
+		return ac.loginError(errWrongPass)
 	}
 	c.setUser(u, true)
+	if ac.env.Loading {
+		c.password = string(password)
+	}
 	return nil
+}
+
+// loginError returns err, or LOADING while a node has not loaded its cluster's users: the same login may succeed then.
+func (ac *accounts) loginError(err command.Error) error {
+	if ac.env.Loading && ac.member.inCluster() {
+		return command.ErrLoading
+	}
+	return err
 }
 
 // hello describes the server. Its options choose the protocol, log the client in and name it.

@@ -80,6 +80,7 @@ type conn struct {
 	db        *engine.DB
 	user      *acl.User
 	authed    bool
+	password  string       // of a login during the load, until usersLoaded has checked it again
 	triggers  trigger.Mode // CLIENT TRIGGERS
 	name      string
 	libName   string

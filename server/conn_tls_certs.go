@@ -76,12 +76,17 @@ func (e *encryption) loadCertificates() error {
 	if err != nil {
 		return err
 	}
-	if e.received == nil {
-		e.received, e.sealed = make([]byte, readSize), make([]byte, 0, sealedSpace)
-	}
+	e.allocate()
 	e.active.Set(loaded)
 	e.expiryWarning = clock.Limiter{}
 	return nil
+}
+
+// allocate makes the buffers, which a server without TLS does not need.
+func (e *encryption) allocate() {
+	if e.received == nil {
+		e.received, e.sealed = make([]byte, readSize), make([]byte, 0, sealedSpace)
+	}
 }
 
 // firstWord returns the parameter with which an error of loadCertificates begins.

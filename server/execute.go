@@ -161,6 +161,9 @@ func (s *Server) refusedOrRouted(c *conn, x *command.Ctx) bool {
 		s.env.OutOfMemory = !s.evict() // first, so that tracking clients get their invalidations before the reply
 	}
 	err := command.Check(x)
+	if s.env.Loading && (err == errPark || err == errConfirm || err == errClusterDown) {
+		err = command.ErrLoading // no command resumes during a load, however long that takes
+	}
 	switch err {
 	case nil:
 		return false

@@ -53,6 +53,8 @@ func (s *Server) Trouble() (why string, ok bool) {
 	ok = s.Do(func() {
 		m := &s.member
 		switch {
+		case m.awaitsStore():
+			why = "waiting for the cluster to form, for a snapshot or for the store to open"
 		case s.env.Loading:
 			why = fmt.Sprintf("loading the data: %d of about %d rows", s.progress.done, s.progress.total)
 		case s.shards.Enabled() && !s.shards.Admitted():

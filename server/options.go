@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"log/slog"
 	"math/rand/v2"
 	"net"
@@ -9,6 +10,7 @@ import (
 	"github.com/evald/evald/internal/shard/mesh"
 	"github.com/evald/evald/server/certs"
 	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/listen"
 	"github.com/evald/evald/server/logs"
 )
 
@@ -37,9 +39,16 @@ type Options struct {
 	// stands for its own.
 	Certificates *certs.InForce
 
+	// Listeners, if set, keeps the listening sockets open from one server to the next. The servers need fixed ports, and must share
+	// Settings and Certificates too. The caller closes it.
+	Listeners *Listeners
+
 	// OpenStore opens the store in dir with the given appendfsync policy. It is called before the server
-	// listens. If it is nil, nothing is durable.
+	// listens, or after AwaitStore. If it is nil, nothing is durable.
 	OpenStore func(dir, fsync string) (Store, error)
+	// AwaitStore, if set, returns when OpenStore can return a ClusterStore. Serve calls it on a goroutine of its own, and answers
+	// clients with LOADING meanwhile. Serve returns its error. ctx ends when the server is stopped, or when the call has returned.
+	AwaitStore func(ctx context.Context) error
 	// StoreFiles is how many file descriptors the store may need. maxclients leaves them free.
 	StoreFiles int
 
@@ -96,6 +105,9 @@ type Options struct {
 	// Listener, if set, is served besides Addr. Its connections need not be pollable, such as those of TLS.
 	Listener net.Listener
 }
+
+// Listeners holds the listening sockets between two servers of one process. After its Close, a server closes them when it ends.
+type Listeners = listen.Kept
 
 func (o *Options) ensureDefaults() {
 	if o.Log == nil {

@@ -10,6 +10,7 @@ import (
 	"net"
 	"os"
 	"os/signal"
+	"slices"
 	"syscall"
 	"time"
 
@@ -219,6 +220,22 @@ func (s *Server) openDir() (err error) {
 	if s.sockets.poll.Many() {
 		s.sockets.readBuf = make([]byte, len(s.batch.conns)*readMany)
 	}
+	if s.opts.AwaitStore != nil {
+		s.postponeStore()
+	} else if err := s.openStore(); err != nil {
+		return err
+	}
+	if err := s.listeners.Open(s.sockets.poll, s.opts.UnixSocket); err != nil {
+		return err
+	}
+	if slices.ContainsFunc(s.listeners.All, func(l *listen.Socket) bool { return l.TLS }) {
+		s.tls.allocate() // CONFIG SET may have opened the port in the previous server
+	}
+	return s.listenSentinel()
+}
+
+// openStore opens the store, and joins the cluster and the shards that it belongs to.
+func (s *Server) openStore() (err error) {
 	if s.opts.OpenStore != nil {
 		if err := checkDir(s.opts.Dir); err != nil {
 			return err
@@ -231,10 +248,7 @@ func (s *Server) openDir() (err error) {
 	}
 	s.joinCluster()
 	s.joinShards()
-	if err := s.listeners.Open(s.sockets.poll, s.opts.UnixSocket); err != nil {
-		return err
-	}
-	return s.listenSentinel()
+	return nil
 }
 
 // checkDir creates the directory and returns an error if no file can be created in it. The error is one line.
@@ -301,7 +315,10 @@ func (s *Server) Serve() error {
 	}
 	s.opts.Log.Info("Server initialized") // test libraries wait for these words
 	s.opts.Told(Listening)
-	err := s.load()
+	err := s.awaitStore()
+	if err == nil {
+		err = s.load()
+	}
 	switch err {
 	case nil:
 		s.triggers.Refresh()

@@ -18,7 +18,7 @@ func (s *Server) wire() {
 	s.slow = stats.NewCommandLog(cfg, clk)
 	s.latency = stats.Latency{Config: cfg, Clock: clk}
 	s.hot = stats.HotKeys{Clock: clk}
-	s.listeners = listen.Set{Config: cfg, Clock: clk, Log: log}
+	s.listeners = listen.Set{Config: cfg, Clock: clk, Log: log, Kept: s.opts.Listeners}
 
 	// Connections.
 	s.inbox = inbox{sockets: &s.sockets}

@@ -94,7 +94,7 @@ func (ac *accounts) applyRequirePass() error {
 }
 
 // usersLoaded puts the users into effect after the store has been read. Clients that connected meanwhile
-// must give the password.
+// must give the password, unless they have given one that is still valid.
 func (s *Server) usersLoaded() error {
 	if err := s.acl.startRequirePass(); err != nil {
 		return err
@@ -102,8 +102,9 @@ func (s *Server) usersLoaded() error {
 	u := s.acl.defaultUser
 	for _, c := range s.clients.all {
 		if c.user == u && !u.Open() {
-			c.setUser(u, false)
+			c.setUser(u, c.authed && c.password != "" && u.Accepts([]byte(c.password)))
 		}
+		c.password = ""
 	}
 	if len(s.acl.replaced) == 0 {
 		return nil

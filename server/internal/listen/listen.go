@@ -21,6 +21,7 @@ type Set struct {
 	Config *config.Table
 	Clock  *clock.Clock
 	Log    *slog.Logger
+	Kept   *Kept // nil: the sockets end with the server
 	All    []*Socket
 
 	poll    *poll.Poller // nil until Open
@@ -62,9 +63,25 @@ func (ls *Set) UseAddr(given string) error {
 	return nil
 }
 
-// Open opens the sockets for clients, and registers them with p. unixSocket overrides the parameter.
+// Open opens the sockets for clients, or takes over those of the previous server, and registers them with p. unixSocket
+// overrides the parameter.
 func (ls *Set) Open(p *poll.Poller, unixSocket string) error {
 	ls.poll = p
+	if !ls.takeOver() {
+		if err := ls.openAll(unixSocket); err != nil {
+			return err
+		}
+	}
+	for _, l := range ls.All {
+		l.Suspended = false
+		if err := ls.poll.Add(l.FD); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (ls *Set) openAll(unixSocket string) error {
 	if !ls.noTCP && (ls.Config.Port != 0 || ls.addr != "") {
 		list, err := ls.bind(ls.Config.Port)
 		if err != nil && ls.addr == "" {
@@ -96,11 +113,6 @@ func (ls *Set) Open(p *poll.Poller, unixSocket string) error {
 			return ls.Config.Blame("unixsocket", err)
 		}
 		ls.All = append(ls.All, l)
-	}
-	for _, l := range ls.All {
-		if err := ls.poll.Add(l.FD); err != nil {
-			return err
-		}
 	}
 	return nil
 }
@@ -206,8 +218,11 @@ func (ls *Set) Resume() {
 	}
 }
 
-// OpenSentinel adds sockets for Sentinel clients. They speak TLS if all other clients must.
+// OpenSentinel adds sockets for Sentinel clients, unless Open has taken some over. They speak TLS if all other clients must.
 func (ls *Set) OpenSentinel(port int) error {
+	if slices.ContainsFunc(ls.All, func(l *Socket) bool { return l.Sentinel }) {
+		return nil
+	}
 	list, err := ls.bind(port)
 	ls.All = append(ls.All, list...)
 	for _, l := range list {
@@ -217,10 +232,12 @@ func (ls *Set) OpenSentinel(port int) error {
 	return err
 }
 
-// Close closes all sockets.
+// Close leaves all sockets to the next server, or else closes them.
 func (ls *Set) Close() {
-	for _, l := range ls.All {
-		l.close()
+	if !ls.handOver() {
+		for _, l := range ls.All {
+			l.close()
+		}
 	}
 	ls.All = nil
 }
