@@ -70,7 +70,7 @@ func (a *App) deploy(c *cli.Context, dir string) error {
 	live, end := context.WithCancel(context.WithoutCancel(c.Context))
 	defer end()
 	hold := context.AfterFunc(c.Context, end) // from hold() on nothing interrupts the command
-	primaries, err := e.primaries(live)
+	primaries, err := e.awaitPrimaries(live, a.Err)
 	defer func() {
 		for _, s := range primaries {
 			s.conn.Close()

@@ -6,7 +6,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -14,6 +16,7 @@ import (
 	"github.com/tidwall/resp"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/project"
 )
 
@@ -57,6 +60,43 @@ func (s *deployTarget) open() error {
 	return nil
 }
 
+// startTime is how long a deployment waits for servers that are loading or have no leader.
+const startTime = 30 * time.Second
+
+var startingError = regexp.MustCompile(`^(LOADING|CLUSTERDOWN|TRYAGAIN) `)
+
+// isStarting reports whether err is the reply of a server that expects to serve soon.
+func isStarting(err error) bool {
+	var refused respclient.Error
+	return errors.As(err, &refused) && startingError.MatchString(string(refused))
+}
+
+// awaitPrimaries is primaries, but waits for servers that are starting, and says so on w. Such a server may also drop a connection.
+func (e endpoint) awaitPrimaries(ctx context.Context, w io.Writer) ([]*deployTarget, error) {
+	retry := time.NewTicker(100 * time.Millisecond)
+	defer retry.Stop()
+	for start, waiting := time.Now(), false; ; waiting = true {
+		list, err := e.primaries(ctx)
+		if !isStarting(err) && (err == nil || !waiting || isRefusal(err)) {
+			return list, err
+		}
+		for _, s := range list {
+			s.conn.Close()
+		}
+		if time.Since(start) > startTime {
+			return nil, fmt.Errorf("not ready after %v: %w", startTime, err)
+		}
+		if !waiting {
+			fmt.Fprintf(w, "waiting up to %v: %s\n", startTime, reply.Harmless(err.Error()))
+		}
+		select {
+		case <-retry.C:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}
+
 // primaries connects to the server or, if it belongs to a cluster, to all primaries, and reads their libraries. The caller
 // closes the connections, also after an error.
 func (e endpoint) primaries(ctx context.Context) ([]*deployTarget, error) {
@@ -67,6 +107,9 @@ func (e endpoint) primaries(ctx context.Context) ([]*deployTarget, error) {
 	first := &deployTarget{conn: conn, addr: e.addr}
 	list := []*deployTarget{first}
 	slots, err := slotMap(conn, e.addr)
+	if isStarting(err) {
+		return list, first.named(err)
+	}
 	if err != nil && !isRefusal(err) {
 		return list, err
 	}
