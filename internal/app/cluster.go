@@ -1,11 +1,11 @@
 package app
 
 import (
-	"log/slog"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"runtime/debug"
 	"strconv"
@@ -13,28 +13,38 @@ import (
 
 	"github.com/evald/evald/cli"
 	"github.com/evald/evald/cluster"
+	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/shard/mesh"
 	"github.com/evald/evald/persistence"
 	"github.com/evald/evald/replica"
 	"github.com/evald/evald/replica/peer"
 	"github.com/evald/evald/server"
-	"github.com/evald/evald/engine"
 )
 
-// This file runs a node of a cluster. Three things live in the process, each shorter than the one before:
+// This file runs a node of a cluster. Three things live in the process, and are replaced for different reasons:
 //
 //	peer.Transport  the connections with the other nodes. Another one begins when the node discards its data to make room
 //	replica.Node    log and tables. Another one begins when this node has copied the store of another node
-//	server.Server   clients and keyspace. Another one begins when the keyspace holds what the cluster has not committed
+//	server.Server   clients and keyspace. Another one begins when a loaded keyspace is outdated, or holds uncommitted changes
+//
+// The listening sockets outlive them all. Whatever takes long between two keyspaces runs in the next server's AwaitStore, so that
+// clients get LOADING.
 
 // serveCluster runs a node until ctx ends or a client says SHUTDOWN. so are the options of its servers.
 func serveCluster(ctx context.Context, o cli.ServeOptions, so server.Options, shard *shardChild) error {
+	so.Settings, so.Listeners = map[string]string{}, new(server.Listeners)
+	defer so.Listeners.Close()
 	for {
 		member, leave := context.WithCancelCause(ctx)
 		own := so
 		own.Told = func(state server.State) {
-			if state != server.Stopping || ctx.Err() != nil || context.Cause(member) != errOutgrown {
-				so.Told(state)
+			if state == server.Stopping {
+				if ctx.Err() == nil && context.Cause(member) == errOutgrown {
+					return
+				}
+				so.Listeners.Close() // so that the clients of the last server are refused, and try another node
 			}
+			so.Told(state)
 		}
 		err := serveMember(member, o, &own, shard, func() { leave(errOutgrown) })
 		if leave(nil); err != nil || ctx.Err() != nil || context.Cause(member) != errOutgrown {
@@ -69,29 +79,26 @@ func serveMember(ctx context.Context, o cli.ServeOptions, so *server.Options, sh
 		return err
 	}
 	defer transport.Close()
-	so.Settings = map[string]string{}
-	so.Told(server.Listening) // who has started this node in the background must not wait for the others
-	if err := transport.Settle(ctx); err != nil {
-		if ctx.Err() != nil {
-			return nil // stopped while it waited for the others
-		}
-		return err
-	}
 	if shard != nil {
-		if so.Shard, err = shard.openMesh(ctx, transport, transport.Self().Identity, so.Log); err != nil {
+		// A server needs its mesh from the start, so another one answers until then.
+		var links *mesh.Mesh
+		waiting := *so
+		waiting.AwaitStore = func(ctx context.Context) (err error) {
+			if err = transport.Settle(ctx); err == nil {
+				links, err = shard.openMesh(ctx, transport, transport.Self().Identity, so.Log)
+			}
+			return cmp.Or(err, server.ErrReload)
+		}
+		err := server.Run(ctx, waiting)
+		if links != nil {
+			defer links.Close()
+		}
+		if !errors.Is(err, server.ErrReload) {
 			return err
 		}
-		defer so.Shard.Close()
+		so.Shard = links
 	}
-	for {
-		applied, err := runReplica(ctx, transport, *so)
-		if !errors.Is(err, replica.ErrCopied) {
-			return err
-		}
-		if err := peer.AdoptCopy(so.Dir, applied); err != nil {
-			return err
-		}
-	}
+	return runServers(ctx, &localReplica{transport: transport, options: so})
 }
 
 // peerOptions finds out who this node is, and completes the options of its servers.
@@ -173,59 +180,130 @@ func peerOptions(ctx context.Context, o cli.ServeOptions, so *server.Options) (p
 	return po, nil
 }
 
-// runReplica runs a replica and its servers. It returns the newest log entry that the store has got.
-func runReplica(ctx context.Context, transport *peer.Transport, so server.Options) (applied uint64, err error) {
-	self := transport.Self()
-	node, err := replica.OpenDirectory(replica.Directory{Path: so.Dir, Founder: self.Founder, Member: self.Member,
-		Self: cluster.Node{ID: self.ID, Host: self.Host, Port: self.Port}},
-		replica.Options{Cluster: self.Cluster, Transport: transport, Events: so.Log, Tap: tapOf(&so)})
-	if err != nil {
-		return 0, err
-	}
-	transport.Attach(node)
-	so.OpenStore = func(_, fsync string) (server.Store, error) {
-		store, err := node.Attach()
-		if err != nil { // a nil *Store in the interface would not be nil
-			return nil, err
-		}
-		if err := store.SetFsync(fsync); err != nil {
-			return nil, errors.Join(err, store.Close())
-		}
-		return nodeStore{store, transport, so.Log}, nil
-	}
+// runServers runs one server after another on a replica, and closes the replica.
+func runServers(ctx context.Context, r *localReplica) (err error) {
+	defer func() { err = errors.Join(err, r.close()) }()
+	so, stopping := *r.options, false
+	so.OpenStore = r.attach
 	// Installing a snapshot stops the server but not the process. After STOPPING, systemd would kill the process when
 	// its stop timeout ends.
-	tell, process, stopping := so.Told, ctx, false
 	so.Told = func(state server.State) {
-		if state == server.Stopping && process.Err() == nil && errors.Is(node.Err(), replica.ErrCopied) {
+		if state == server.Stopping && ctx.Err() == nil && errors.Is(r.err(), replica.ErrCopied) {
 			return
 		}
 		stopping = state == server.Stopping
-		tell(state)
+		r.options.Told(state)
 	}
-	ctx, stop := context.WithCancelCause(ctx)
-	defer stop(nil)
-	go func() {
-		select {
-		case <-node.Ended():
-			stop(node.Err())
-		case <-ctx.Done():
+	for first := true; ; first = false {
+		serving, stop := context.WithCancelCause(ctx)
+		so.AwaitStore = func(wait context.Context) error {
+			if !first {
+				debug.FreeOSMemory() // the old keyspace, before the next one is loaded
+			}
+			if err := r.await(wait); err != nil {
+				return err
+			}
+			go func(node *replica.Node) {
+				select {
+				case <-node.Ended():
+					stop(node.Err())
+				case <-serving.Done():
+				}
+			}(r.node)
+			return nil
 		}
-	}()
-	for err = server.ErrReload; errors.Is(err, server.ErrReload) && ctx.Err() == nil; {
-		err = server.Run(ctx, so)
-		debug.FreeOSMemory() // the old keyspace, before the next one is loaded
+		err := cmp.Or(server.Run(serving, so), r.err())
+		stop(nil)
+		if !errors.Is(err, server.ErrReload) && !errors.Is(err, replica.ErrCopied) {
+			return err
+		}
+		if stopping || ctx.Err() != nil { // the reason for another server came during a shutdown
+			return nil
+		}
 	}
-	if errors.Is(err, server.ErrReload) {
-		err = nil
+}
+
+// localReplica is the replica of this process, across the snapshots that replace its store. A server uses it only when its
+// AwaitStore has returned, so it needs no lock.
+type localReplica struct {
+	transport *peer.Transport
+	options   *server.Options
+	node      *replica.Node // nil: not open
+}
+
+// await returns when the replica is open and has the cluster's data. It installs the snapshots that arrive until then.
+func (r *localReplica) await(ctx context.Context) error {
+	if err := r.transport.Settle(ctx); err != nil {
+		return err
 	}
-	if node.Err() != nil {
-		err = node.Err()
+	for {
+		switch err := r.err(); {
+		case r.node == nil:
+			if err := r.open(); err != nil {
+				return err
+			}
+		case errors.Is(err, replica.ErrCopied):
+			applied := r.node.Applied()
+			if err := r.close(); err != nil {
+				return err
+			}
+			if err := peer.AdoptCopy(r.options.Dir, applied); err != nil {
+				return err
+			}
+		case err != nil:
+			return err
+		case len(r.node.View().Nodes) > 0: // only the bootstrap node knows a member before its first snapshot
+			return nil
+		default:
+			select {
+			case <-r.node.Ended():
+			case <-ctx.Done():
+				return ctx.Err()
+			}
+		}
 	}
-	if stopping && errors.Is(err, replica.ErrCopied) {
-		err = nil // the snapshot arrived during a shutdown
+}
+
+func (r *localReplica) open() error {
+	self := r.transport.Self()
+	node, err := replica.OpenDirectory(replica.Directory{Path: r.options.Dir, Founder: self.Founder, Member: self.Member,
+		Self: cluster.Node{ID: self.ID, Host: self.Host, Port: self.Port}},
+		replica.Options{Cluster: self.Cluster, Transport: r.transport, Events: r.options.Log, Tap: tapOf(r.options)})
+	if err != nil {
+		return err
 	}
-	return node.Applied(), errors.Join(err, node.Close())
+	r.node = node
+	r.transport.Attach(node)
+	return nil
+}
+
+// attach is server.Options.OpenStore.
+func (r *localReplica) attach(_, fsync string) (server.Store, error) {
+	store, err := r.node.Attach()
+	if err != nil { // a nil *Store in the interface would not be nil
+		return nil, err
+	}
+	if err := store.SetFsync(fsync); err != nil {
+		return nil, errors.Join(err, store.Close())
+	}
+	return nodeStore{store, r.transport, r.options.Log}, nil
+}
+
+// err returns why the open replica has ended, or nil.
+func (r *localReplica) err() error {
+	if r.node == nil {
+		return nil
+	}
+	return r.node.Err()
+}
+
+func (r *localReplica) close() error {
+	node := r.node
+	if node == nil {
+		return nil
+	}
+	r.node = nil
+	return node.Close()
 }
 
 // nodeStore is the store of a node's server.
