@@ -112,7 +112,9 @@ func (r *run) recovers(o *observers, limit time.Duration) time.Duration {
 			mu.Lock()
 			defer mu.Unlock()
 			took := time.Since(healed)
-			if slowest = max(slowest, took); took > limit {
+			if slowest = max(slowest, took); took > limit*3/4 && took <= limit {
+				r.t.Logf("%s: after %v; last error: %v", name, took.Round(10*time.Millisecond), last)
+			} else if took > limit {
 				failed = errors.Join(failed, fmt.Errorf("%s: after %v; last error: %w", name, took.Round(10*time.Millisecond), last))
 			}
 		})
