@@ -2,7 +2,9 @@ package server
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"testing"
 	"time"
@@ -133,5 +135,18 @@ func TestSentinelConnectionCommands(t *testing.T) {
 		if got := w.do("PING"); got != "PONG" {
 			t.Errorf("after %s, the Sentinel port sent %s", line, got)
 		}
+	}
+}
+
+func TestSplitClosesSentinelClients(t *testing.T) {
+	c := newFakeCluster(t, 3, nil)
+	w := newWire(t, dialNet(t, c.sentinelAddr(1)))
+	w.do("SUBSCRIBE +switch-master")
+	c.mu.Lock()
+	s := c.nodes[1].server
+	c.mu.Unlock()
+	s.Do((*shardHost)(s).Split)
+	if got, err := w.next(); !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
+		t.Errorf("after the split: got %q, %v; want a closed connection", got, err)
 	}
 }
