@@ -26,7 +26,7 @@ func (a *App) clusterCommand() *cli.Command {
 		accessFlags()...)
 	// change declares a command that takes the address of a node.
 	change := func(name, usage, description string, f func(ctx context.Context, e endpoint, node string) error) *cli.Command {
-		return &cli.Command{Name: name, Usage: usage, Description: description, ArgsUsage: "HOST:PORT", Flags: flags,
+		return &cli.Command{Name: name, Usage: usage, Description: description, ArgsUsage: "HOST:PORT[@PEERPORT]", Flags: flags,
 			Action: func(c *cli.Context) error {
 				if c.NArg() != 1 {
 					return fmt.Errorf("%s takes the address of one node, after the options", name)
@@ -166,9 +166,6 @@ func leadsSince(text string, now time.Time) string {
 	return fmt.Sprintf(" since %s (%s)", since.Local().Format(time.DateTime), max(0, now.Sub(since)).Round(time.Second))
 }
 
-// busOffset is the distance between a node's port for clients and the one for other nodes.
-const busOffset = 10000
-
 var errNoCluster = errors.New("the server is not a node of a cluster")
 
 // infoTimeout keeps a frozen node from blocking a health check.
@@ -199,7 +196,11 @@ func clusterInfo(ctx context.Context, e endpoint) (_ map[string]string, err erro
 }
 
 func addNode(ctx context.Context, e endpoint, node string) error {
-	host, port, _ := net.SplitHostPort(node)
+	addr, peerPort, hasPeer := strings.Cut(node, "@")
+	host, port, _ := net.SplitHostPort(addr)
+	if hasPeer {
+		return do(ctx, e, "CLUSTER", "MEET", host, port, peerPort)
+	}
 	return do(ctx, e, "CLUSTER", "MEET", host, port)
 }
 
@@ -216,21 +217,36 @@ func removeNode(ctx context.Context, e endpoint, node string) error {
 	return err
 }
 
-// findNode returns the id of a node, and its address for clients like c. CLUSTER NODES tells a client with TLS another port,
-// but the same bus port.
+// findNode returns the id of a node, and its address for clients like c.
 func findNode(c *respclient.Client, node string) (id, addr string, err error) {
 	nodes, err := remote.ReadNodes(c)
 	if err != nil {
 		return "", "", err
 	}
-	host, port, _ := net.SplitHostPort(node)
-	number, _ := strconv.Atoi(port)
-	for _, n := range nodes {
-		if n.Host == host && (n.Port == number || n.Bus == number+busOffset) {
-			return n.ID, net.JoinHostPort(n.Host, strconv.Itoa(n.Port)), nil
-		}
+	node, _, _ = strings.Cut(node, "@")
+	host, text, _ := net.SplitHostPort(node)
+	port, _ := strconv.Atoi(text)
+	at := func(n reply.Node) bool { return n.Host == host && n.Port == port }
+	if !slices.ContainsFunc(nodes, at) {
+		port += tlsOffset(c, nodes)
 	}
-	return "", "", errors.New("the cluster has no such node")
+	i := slices.IndexFunc(nodes, at)
+	if i < 0 {
+		return "", "", errors.New("the cluster has no such node")
+	}
+	return nodes[i].ID, net.JoinHostPort(host, strconv.Itoa(port)), nil
+}
+
+// tlsOffset returns how far the ports in CLUSTER NODES are from those that name the nodes: a client with TLS is shown the TLS ports.
+// It returns 0 if the server does not say.
+func tlsOffset(c *respclient.Client, nodes []reply.Node) int {
+	info, _ := remote.ReadInfo(c, "server")
+	port, err := strconv.Atoi(info["tcp_port"])
+	i := slices.IndexFunc(nodes, func(n reply.Node) bool { return n.Myself })
+	if err != nil || i < 0 {
+		return 0
+	}
+	return nodes[i].Port - port
 }
 
 // clientAddress returns the address at which a client like e reaches a node, or node itself if the server at e does not say.
@@ -251,6 +267,7 @@ func failOver(ctx context.Context, e endpoint, node string) error {
 	const limit = 15 * time.Second // the server gives up after 5
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
+	node, _, _ = strings.Cut(node, "@")
 	if c, err := e.dial(ctx); err == nil { // the request itself needs only the target
 		if _, addr, err := findNode(c, node); err == nil {
 			node = addr

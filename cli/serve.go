@@ -65,7 +65,7 @@ func (a *App) serveCommand() *cli.Command {
 			&cli.BoolFlag{Name: "rejoin", Usage: "with --cluster: discard this node's data and fetch a snapshot from the cluster"},
 			&cli.IntFlag{Name: "shards", Usage: "run `N` shards, each a process, on consecutive ports", DefaultText: "unsharded",
 				EnvVars: []string{"EVALD_SHARDS"}},
-			&cli.StringFlag{Name: "join", Usage: "add this machine's shards to the sharded cluster at `HOST:PORT`",
+			&cli.StringFlag{Name: "join", Usage: "add this machine's shards to the sharded cluster at `HOST:PORT`[@PEERPORT]",
 				EnvVars: []string{"EVALD_JOIN"}},
 			&cli.IntFlag{Name: "reset-shard", Usage: "if the directory of shard `NUMBER` is lost, serve its slots without their keys",
 				DefaultText: "none"},

@@ -30,12 +30,14 @@ type View struct {
 type Node struct {
 	ID      uint64 // never used again, not even by the same machine after its directory was lost
 	Host    string
-	Port    int           // for clients; other nodes use Port + 10000
+	Port    int           // for clients
 	Learner bool          // it does not vote yet, because it still copies the data
 	Match   uint64        // the newest log entry that it has on disk. Only the leader knows
 	Lag     time.Duration // since this node heard from it
 	Alive   bool          // this node heard from it within the last second
 	Behind  time.Duration // age of the oldest committed entry that it lacks, up to a minute. Only the leader knows
+
+	PeerPort int `json:",omitempty"` // for other nodes; 0: Port + PeerOffset. See Peer and WithPeer
 }
 
 // Node returns the node with an id, nil if the view has none.
@@ -53,6 +55,6 @@ func (n *Node) Name() string { return fmt.Sprintf("%016x%024d", n.ID, 0) }
 
 // A Change adds a node, removes one, or lets the new node take the place of the old one. Fields that are zero change nothing.
 type Change struct {
-	Add    Node   // ID, Host and Port. It copies the data first, and votes when it has nearly caught up
+	Add    Node   // Its ID and address. It copies the data first, and votes when it has nearly caught up
 	Remove uint64 // with Add: removed in the moment when the new node gets its vote
 }

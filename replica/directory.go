@@ -29,6 +29,9 @@ type Directory struct {
 
 // OpenDirectory starts a node on its directory. o.Log and o.Tables are not used.
 func OpenDirectory(d Directory, o Options) (*Node, error) {
+	if l, ok := o.Transport.(locator); ok {
+		d.Self.PeerPort = l.Node().PeerPort
+	}
 	t, err := persistence.OpenTables(persistence.Options{Dir: d.Path, WillLoad: true, Log: o.Events, Fatal: o.Fatal})
 	if err != nil {
 		return nil, err

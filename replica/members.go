@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/evald/evald/cluster"
+	"github.com/evald/evald/internal/base/storeformat"
 )
 
 // This file has the members of a cluster, and how they change.
@@ -36,14 +37,23 @@ type member struct {
 	ID       uint64 `json:"id"`
 	Host     string `json:"host"`
 	Port     int    `json:"port"`
+	PeerPort int    `json:"peerPort,omitempty"` // see cluster.Node
 	Replaces uint64 `json:"replaces,omitempty"` // the node that loses its vote when this learner gets one
+}
+
+func memberOf(n cluster.Node) member {
+	return member{ID: n.ID, Host: n.Host, Port: n.Port, PeerPort: n.PeerPort}
+}
+
+func (m *member) clusterNode() cluster.Node {
+	return cluster.Node{ID: m.ID, Host: m.Host, Port: m.Port, PeerPort: m.PeerPort}
 }
 
 const membersVersion = 1
 
 // foundingMembers returns the row of a cluster that has one node.
 func foundingMembers(n cluster.Node) []byte {
-	m := members{Version: membersVersion, Voters: []uint64{n.ID}, Nodes: []member{{ID: n.ID, Host: n.Host, Port: n.Port}}}
+	m := members{Version: membersVersion, Voters: []uint64{n.ID}, Nodes: []member{memberOf(n)}}
 	return m.row()
 }
 
@@ -125,6 +135,7 @@ var (
 	errSelf       = errors.New("this node is the leader; transfer leadership first")
 	errLastVoter  = errors.New("the last node that has the data cannot be removed")
 	errNoSuchNode = errors.New("the cluster has no such node")
+	errPeerPort   = errors.New("releases up to 0.3.0 reach only the default peer port: upgrade every node, and retry when all of them are up")
 )
 
 // change is a change of the members that this leader has proposed.
@@ -155,7 +166,8 @@ func (c *core) changeCluster(g cluster.Change, done func(error)) {
 	}
 	var err error
 	if g.Add.ID != 0 {
-		n := member{ID: g.Add.ID, Host: g.Add.Host, Port: g.Add.Port, Replaces: g.Remove}
+		n := memberOf(g.Add)
+		n.Replaces = g.Remove
 		if old := c.members.at(n.Host, n.Port); old != 0 && n.Replaces == 0 && old != n.ID {
 			n.Replaces = old // its directory was lost: nobody else can have that address
 		}
@@ -167,6 +179,8 @@ func (c *core) changeCluster(g cluster.Change, done func(error)) {
 			err = errSelf
 		case n.Replaces != 0 && c.members.node(n.Replaces) == nil:
 			err = errNoSuchNode
+		case n.PeerPort != 0 && !c.allowsPeerPort(&n):
+			err = errPeerPort
 		default:
 			err = c.proposeChange([]member{n}, single(raftpb.ConfChangeAddLearnerNode, n.ID))
 		}
@@ -187,6 +201,16 @@ func (c *core) changeCluster(g cluster.Change, done func(error)) {
 		return
 	}
 	c.change.done = done
+}
+
+// allowsPeerPort reports whether the members that stay could reach a new node at another peer port than the default.
+func (c *core) allowsPeerPort(n *member) bool {
+	if slices.ContainsFunc(c.members.Nodes, func(m member) bool { return m.PeerPort != 0 }) {
+		return true
+	}
+	return !slices.ContainsFunc(c.members.Nodes, func(m member) bool {
+		return m.ID != c.id && !n.takesPlaceOf(m) && c.formats[m.ID].format < storeformat.V8
+	})
 }
 
 // membersSettled reports whether no change of the members is on its way in the log of this leader.
@@ -296,7 +320,7 @@ func (c *core) promote() {
 				list = append(list, &raftpb.ConfChangeSingle{Type: &remove, NodeId: &old.ID})
 			}
 		}
-		_ = c.proposeChange([]member{{ID: n.ID, Host: n.Host, Port: n.Port}}, list...) // else at the next tick
+		_ = c.proposeChange([]member{memberOf(n.clusterNode())}, list...) // else at the next tick
 		return
 	}
 }

@@ -121,6 +121,12 @@ type Transport interface {
 	Accept(f func(net.Conn))
 }
 
+// A locator is a Transport that finds out addresses and ids, as that of package peer does.
+type locator interface {
+	Node() cluster.Node
+	IdentifyNode(cluster.Node) (uint64, error)
+}
+
 // ErrCopied is why a node ends when its store is to be replaced by the copy of another node's.
 var ErrCopied = errors.New("replacing the store with a snapshot from another node")
 
@@ -224,7 +230,7 @@ func (n *Node) sendLate() {
 func nodesOf(members []member) []cluster.Node {
 	list := make([]cluster.Node, len(members))
 	for i, m := range members {
-		list[i] = cluster.Node{ID: m.ID, Host: m.Host, Port: m.Port}
+		list[i] = m.clusterNode()
 	}
 	return list
 }

@@ -160,6 +160,23 @@ func (s *Store) Transfer(to uint64, done func(error)) { s.n.Transfer(to, done) }
 // Change adds or removes a node. Any goroutine may call it.
 func (s *Store) Change(c cluster.Change, done func(error)) { s.n.Change(c, done) }
 
+// Meet adds the node with the address of n, which it first asks for its id. done may run on any goroutine.
+func (s *Store) Meet(n cluster.Node, done func(error)) {
+	l, ok := s.n.o.Transport.(locator)
+	if !ok {
+		done(errors.New("the transport cannot identify a new node"))
+		return
+	}
+	go func() {
+		var err error
+		if n.ID, err = l.IdentifyNode(n); err != nil {
+			done(err)
+			return
+		}
+		s.Change(cluster.Change{Add: n}, done)
+	}()
+}
+
 // Dial connects this server to that of another node.
 func (s *Store) Dial(node uint64) (net.Conn, error) { return s.n.o.Transport.Dial(node) }
 

@@ -115,7 +115,8 @@ func (c *core) view(start time.Time) *cluster.View {
 		}
 	}
 	for _, n := range c.members.Nodes {
-		node := cluster.Node{ID: n.ID, Host: n.Host, Port: n.Port, Match: match[n.ID], Learner: !c.members.votes(n.ID), Alive: c.hears(n.ID)}
+		node := n.clusterNode()
+		node.Match, node.Learner, node.Alive = match[n.ID], !c.members.votes(n.ID), c.hears(n.ID)
 		if n.ID != c.id {
 			node.Lag = c.silence(n.ID)
 			if n.ID != c.leader { // a leader that does not lead any more may be alive

@@ -44,6 +44,11 @@ type ClusterStore interface {
 	Accept(f func(net.Conn))
 }
 
+// A meetStore is a ClusterStore that can add a node of which only the address is known.
+type meetStore interface {
+	Meet(n cluster.Node, done func(error))
+}
+
 // ErrReload is what Serve returns when the keyspace no longer holds what the cluster has committed. The caller closes the
 // server and makes a new one on the same store, which loads the keyspace again.
 var ErrReload = errors.New("server: the keyspace must be loaded again from its store")

@@ -18,9 +18,6 @@ import (
 // What clients ask about the cluster. In each shard one node leads; the others are its replicas. While no leader is
 // known the last one stays in its place, so that a client always gets a whole map.
 
-// busPort is the distance between a node's port for clients and the one for other nodes.
-const busPort = 10000
-
 // master returns the node that clients are shown as master. While this node copies the data of the others it knows no
 // members, not even itself, and shows one without an address.
 func (m *member) master() *cluster.Node {
@@ -207,7 +204,7 @@ func (m *member) describeNode(c *conn, s *shownShard, n *cluster.Node) string {
 	if n.ID == m.view.Self {
 		heard = 0
 	}
-	addr := fmt.Sprintf("%s:%d@%d", host, m.portFor(c, n), n.Port+busPort)
+	addr := fmt.Sprintf("%s:%d@%d", host, m.portFor(c, n), n.Peer())
 	if net.ParseIP(host) == nil {
 		addr += "," + host
 	}

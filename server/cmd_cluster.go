@@ -255,7 +255,7 @@ KEYSLOT <key>
 LINKS
     Return information about all network links between this node and its peers.
     Output format is an array where each array element is a map containing attributes of a link
-MEET <host> <port>
+MEET <host> <port> [<peer-port>]
     Add a node to the cluster.
 MIGRATESLOTS SLOTSRANGE <start> <end> [<start> <end> ...] NODE <node-id>
     Move slots to the shard of a node.

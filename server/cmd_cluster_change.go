@@ -6,35 +6,57 @@ import (
 
 	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/internal/base/storeformat"
 )
 
 // CLUSTER MEET, FORGET and FAILOVER change the cluster. Only the leader can; a follower passes them on to it.
 
-// clusterMeet adds a node, which must already run and wait for its cluster. CLUSTER MEET host port [bus-port]
+// clusterMeet adds a node, which must already run and wait for its cluster. CLUSTER MEET host port [peer-port]
 func (s *Server) clusterMeet(x *command.Ctx) error {
 	if len(x.Args) > 5 {
 		return command.SubcommandSyntax(x)
 	}
-	host, port := string(x.Args[2]), string(x.Args[3])
-	n, ok := command.ParseInt(x.Args[3])
-	if !ok {
-		return command.Error("ERR Invalid TCP base port specified: " + port)
-	}
-	if host == "" || n <= 0 || n > 65535-busPort {
-		return command.Error("ERR Invalid node address specified: " + net.JoinHostPort(host, port))
-	}
-	if len(x.Args) == 5 {
-		if bus, ok := command.ParseInt(x.Args[4]); !ok || bus != n+busPort {
-			return command.Error("ERR Invalid TCP bus port specified: other nodes use the port for clients plus 10000")
-		}
+	n, err := s.member.parseNode(x.Args[2:])
+	if err != nil {
+		return err
 	}
 	for _, sh := range s.member.reachable() {
-		if sh.Node(s.member.view.Self) == nil &&
-			slices.ContainsFunc(sh.Nodes, func(node cluster.Node) bool { return node.Host == host && node.Port == int(n) }) {
+		if sh.Node(s.member.view.Self) == nil && slices.ContainsFunc(sh.Nodes, func(node cluster.Node) bool { return node.Addr() == n.Addr() }) {
 			return errNodeInShard(sh.Number)
 		}
 	}
-	return s.changeCluster(x, cluster.Change{Add: cluster.Node{Host: host, Port: int(n)}})
+	store, ok := s.member.store.(meetStore)
+	if !ok || !s.member.leads {
+		return s.changeCluster(x, cluster.Change{Add: n})
+	}
+	if n.PeerPort != 0 { // an older release, in any shard, would dial the default
+		if err := s.ks.RequireFormat(storeformat.V8); err != nil {
+			return err
+		}
+	}
+	return s.waits.laterOK(x, func(done func(error)) { store.Meet(n, done) })
+}
+
+// parseNode reads a host, a port and an optional peer port. Without the last, the two ports are as far apart as this node's.
+func (m *member) parseNode(args [][]byte) (cluster.Node, error) {
+	if _, ok := command.ParseInt(args[1]); !ok {
+		return cluster.Node{}, command.Error("ERR Invalid TCP base port specified: " + string(args[1]))
+	}
+	addr, offset := net.JoinHostPort(string(args[0]), string(args[1])), cluster.PeerOffset
+	if self := m.view.Node(m.view.Self); self != nil {
+		offset = self.Peer() - self.Port
+	}
+	if len(args) == 3 {
+		if peer, ok := command.ParseInt(args[2]); !ok || peer <= 0 || peer > 65535 {
+			return cluster.Node{}, command.Error("ERR Invalid TCP bus port specified: " + string(args[2]))
+		}
+		addr += "@" + string(args[2])
+	}
+	n, err := cluster.ParseAddr(addr, offset)
+	if err != nil {
+		return n, command.Error("ERR Invalid node address specified: " + addr)
+	}
+	return n, nil
 }
 
 func (s *Server) clusterForget(x *command.Ctx) error {

@@ -12,7 +12,8 @@ import (
 func (c *fakeCluster) names(text string) string {
 	var pairs []string
 	for i, n := range c.nodes {
-		pairs = append(pairs, (&cluster.Node{ID: n.id}).Name(), fmt.Sprintf("ID%d", i), fmt.Sprint(n.port+busPort), fmt.Sprintf("BUS%d", i),
+		pairs = append(pairs, (&cluster.Node{ID: n.id}).Name(), fmt.Sprintf("ID%d", i),
+			fmt.Sprint(n.port+cluster.PeerOffset), fmt.Sprintf("BUS%d", i),
 			n.options.Addr, fmt.Sprintf("ADDR%d", i), fmt.Sprint(n.port), fmt.Sprintf("PORT%d", i))
 	}
 	return strings.NewReplacer(pairs...).Replace(text)

@@ -103,27 +103,28 @@ func serveMember(ctx context.Context, o cli.ServeOptions, so *server.Options, sh
 
 // peerOptions finds out who this node is, and completes the options of its servers.
 func peerOptions(ctx context.Context, o cli.ServeOptions, so *server.Options) (po peer.Options, err error) {
-	list, err := peer.ParseList(o.Cluster)
-	if err != nil {
-		return po, err
-	}
-	slow := time.AfterFunc(time.Second, func() {
-		so.Log.Warn("Resolving the names in --cluster is slow. Set --addr to identify this node",
-			"names", o.Cluster)
-	})
-	own, err := peer.Own(ctx, list, o.Addr)
-	slow.Stop()
-	if err != nil {
-		return po, err
-	}
-	host, port, err := peer.SplitAddress(own)
-	if err != nil {
-		return po, err
-	}
 	start, err := so.Parameters()
 	if err != nil {
 		return po, err
 	}
+	peerPort, ignored := clusterPort(start, o.Rejoin)
+	slow := time.AfterFunc(time.Second, func() {
+		so.Log.Warn("Resolving the names in --cluster is slow. Set --addr to identify this node",
+			"names", o.Cluster)
+	})
+	members, self, err := peer.Locate(ctx, o.Cluster, o.Addr, peerPort)
+	slow.Stop()
+	if err != nil {
+		return po, err
+	}
+	if ignored && start.ClusterPort != self.Peer() {
+		so.Log.Warn(textIgnoredPort)
+	}
+	var list []string
+	for _, n := range members {
+		list = append(list, n.FullAddr())
+	}
+	own, host, port := self.Addr(), self.Host, self.Port
 	if start.TLS.Nodes() {
 		loaded, err := start.TLS.Load()
 		if err != nil {
@@ -160,7 +161,7 @@ func peerOptions(ctx context.Context, o cli.ServeOptions, so *server.Options) (p
 		return po, err
 	}
 	po.Self, o.Rejoin = peer.Self{List: list}, o.Rejoin || peer.Abandoned(so.Dir)
-	if po.Self.Identity, err = peer.ReadIdentity(so.Dir, host, port, o.Rejoin); err != nil {
+	if po.Self.Identity, err = readIdentity(so.Dir, self, o.Rejoin); err != nil {
 		return po, err
 	}
 	if po.Self.Cluster == "" && !o.Rejoin {
@@ -174,7 +175,7 @@ func peerOptions(ctx context.Context, o cli.ServeOptions, so *server.Options) (p
 				"use evald cluster recover on the node's whole directory, or start with --rejoin", so.Dir)
 		}
 	}
-	po.Listen = net.JoinHostPort(at, strconv.Itoa(port+peer.PortOffset))
+	po.Listen = net.JoinHostPort(at, strconv.Itoa(self.Peer()))
 	po.Dir, po.Rejoin = so.Dir, o.Rejoin
 	po.Logf = func(format string, args ...any) { so.Log.Info(fmt.Sprintf(format, args...)) }
 	return po, nil

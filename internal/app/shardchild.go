@@ -79,7 +79,8 @@ func (c *shardChild) serve(ctx context.Context) error {
 		return err
 	}
 	so.SharedValues, so.Told = map[string]string{}, c.tell
-	for _, name := range []string{"port", "tls-port", "bind", "dir", "unixsocket", "sentinel-port", "replicaof", "cluster-announce-ip"} {
+	for _, name := range []string{"port", "tls-port", "bind", "dir", "unixsocket", "sentinel-port", "replicaof", "cluster-announce-ip",
+		"cluster-port"} {
 		so.SharedValues[name] = base.Find(name).Value.String()
 	}
 	if !o.InMemory {
@@ -116,15 +117,26 @@ func (c *shardChild) ownOptions(base *config.Table) cli.ServeOptions {
 	if base.TLS.Port != 0 {
 		set("tls-port", base.TLS.Port+i)
 	}
+	if own := c.self(); base.ClusterPort != 0 {
+		set("cluster-port", own.Peer())
+	}
 	set("unixsocket", numbered(base.UnixSocket))
 	if !c.isFirst(i) {
 		set("sentinel-port", 0)
 	}
 	if n := len(c.Members); n > 0 { // the first of the list bootstraps the group, and so leads it
-		o.Cluster = shifted(strings.Join(slices.Concat(c.Members[i%n:], c.Members[:i%n]), ","), i)
+		list := slices.Concat(c.Members[i%n:], c.Members[:i%n])
+		for j, addr := range list {
+			member := c.node(addr, i)
+			list[j] = fmt.Sprintf("%s@%d", member.Addr(), member.Peer())
+		}
+		o.Cluster = strings.Join(list, ",")
 	}
 	return o
 }
+
+// self returns the address of this process.
+func (c *shardChild) self() cluster.Node { return c.node(c.addr(0), c.Index) }
 
 func (c *shardChild) tell(state server.State) {
 	switch {
@@ -158,7 +170,8 @@ func (l shardLog) WithAttrs(a []slog.Attr) slog.Handler {
 
 // serveAlone runs an unreplicated shard.
 func (c *shardChild) serveAlone(ctx context.Context, so server.Options, start *config.Table) error {
-	po := peer.Options{Listen: net.JoinHostPort(c.Listen, strconv.Itoa(c.Port+c.Index+peer.PortOffset)), Secret: c.Secret,
+	own := c.self()
+	po := peer.Options{Listen: net.JoinHostPort(c.Listen, strconv.Itoa(own.Peer())), Secret: c.Secret,
 		Salt: c.Salt, RefuseLegacy: true, Logf: func(format string, args ...any) { so.Log.Info(fmt.Sprintf(format, args...)) }}
 	if start.TLS.Nodes() && c.Secret == start.ClusterSecret {
 		loaded, err := start.TLS.Load()
@@ -171,7 +184,7 @@ func (c *shardChild) serveAlone(ctx context.Context, so server.Options, start *c
 	if _, err := peer.StoredIdentity(so.Dir); err == nil && !c.Options.InMemory {
 		return fmt.Errorf("%s belongs to a Raft group: start with --cluster, or use evald cluster recover", so.Dir)
 	}
-	po.Self.Host, po.Self.Port = c.Host, c.Port+c.Index
+	po.Self.Host, po.Self.Port, po.Self.PeerPort = own.Host, own.Port, own.Peer()
 	transport, err := peer.Listen(po)
 	if err != nil {
 		return err
@@ -195,7 +208,8 @@ func (c *shardChild) openMesh(ctx context.Context, t *peer.Transport, self peer.
 		Preferred: c.Members != nil && c.Members[c.Index%len(c.Members)] == c.addr(0), Log: log, Fatal: peer.IsWrongSecret,
 		Processes: c.Options.Shards, Removed: func() { time.AfterFunc(removalGrace, func() { c.stop(errRemoved) }) }}
 	o.Index, o.Group, o.Replicated = c.Index, self.Cluster, c.Members != nil
-	o.Node = cluster.Node{ID: self.ID, Host: c.Host, Port: c.Port + c.Index}
+	o.Node, o.HasPeerPort = c.self(), !c.IgnoresPort
+	o.Node.ID = self.ID
 	o.Starts++
 	if c.isFirst(c.Index) && self.Founder && (c.Options.InMemory || !persistence.Exists(c.Dir)) {
 		o.Divide = c.Options.Shards
@@ -272,8 +286,8 @@ func (c *shardChild) seeds() (list []topo.Peer) {
 		addrs = append(addrs, c.Members...)
 	}
 	for _, addr := range addrs {
-		if host, port, err := peer.SplitAddress(addr); err == nil && addr != c.addr(c.Index) {
-			list = append(list, topo.Peer{Host: host, Port: port})
+		if addr != "" && addr != c.addr(c.Index) {
+			list = append(list, topo.PeerOf(0, c.node(addr, 0)))
 		}
 	}
 	return list

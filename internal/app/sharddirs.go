@@ -48,17 +48,20 @@ func (p *shardPlan) indexes() []int {
 // it gets none, like a restored backup.
 func (p *shardPlan) readState(index int) (mesh.State, error) {
 	s, err := mesh.ReadState(p.dir(index))
+	own := p.node(p.addr(0), index)
 	switch r := s.Known.Registry; {
 	case err != nil || s.Group == "":
 		return s, err
 	case s.Index != index:
 		return s, fmt.Errorf("%s is in the wrong place: it was created as %s", p.dir(index), p.dir(s.Index))
-	case s.Node.Host == p.Host && s.Node.Port == p.Port+index:
+	case s.Node.FullAddr() == own.FullAddr():
 		return s, nil
+	case s.Node.Addr() == own.Addr() && s.Replicated && !p.Options.Rejoin:
+		return s, errPeerPort(s.Node, own)
 	case r != nil && !p.Options.Rejoin && (s.Replicated ||
 		slices.ContainsFunc(r.Entries, func(e topo.Entry) bool { return e.Machines != "" && !e.Removed })):
-		return s, fmt.Errorf("other machines know %s as %s:%d, not %s: start it with the old address",
-			p.dir(index), s.Node.Host, s.Node.Port, p.addr(index))
+		return s, fmt.Errorf("other machines know %s as %s, not %s: start it with the old address",
+			p.dir(index), s.Node.FullAddr(), own.FullAddr())
 	}
 	return mesh.State{}, nil
 }
@@ -184,7 +187,8 @@ func checkShards(dir string) error {
 	if err != nil || first.Number() < 0 || first.Index != 0 {
 		return err
 	}
-	p := &shardPlan{Dir: dir, Host: first.Node.Host, Port: first.Node.Port}
+	p := &shardPlan{Dir: dir, Host: first.Node.Host, Port: first.Node.Port,
+		PeerPorts: map[string]int{first.Node.Addr(): first.Node.PeerPort}}
 	p.Options.Shards = math.MaxInt
 	if first.Number() != 0 {
 		p.Options.Join = "another machine"

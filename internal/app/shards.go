@@ -16,6 +16,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/cli"
+	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/internal/base/version"
 	"github.com/evald/evald/internal/shard/supervise"
 	"github.com/evald/evald/replica/peer"
@@ -36,6 +37,9 @@ type shardPlan struct {
 	Private bool     // that secret is random, so no other machine can connect
 	Salt    [16]byte
 	Token   string // of the supervisor's HTTP requests
+
+	PeerPorts   map[string]int // by client address: of this machine, Members and --join. 0 stands for the default
+	IgnoresPort bool           // see clusterPort
 }
 
 // superviseShards runs the shards of this machine.
@@ -76,6 +80,9 @@ func superviseShards(ctx context.Context, o cli.ServeOptions, start *config.Tabl
 	})()
 	process.log = log.Logger
 	log.Info(fmt.Sprintf("Starting evald %s, PID: %d", version.Number, os.Getpid()), "shards", o.Shards)
+	if plan.IgnoresPort {
+		log.Warn(textIgnoredPort)
+	}
 	so := supervise.Options{Count: o.Shards, Listeners: web.listeners, Dir: home, Restart: !plan.Options.InMemory, Log: log.Logger,
 		Stopping: func() { process.tell(server.Stopping) }}
 	so.Child = func(index int, served bool) any {
@@ -110,7 +117,11 @@ func planShards(ctx context.Context, o cli.ServeOptions, start *config.Table) (p
 		return p, errors.New("every shard reads the configuration, so --config must name a regular file")
 	}
 	o.InMemory = keepsNothing(o, start)
-	p = shardPlan{Options: o, Dir: start.Dir, Port: start.AnyPort()}
+	p = shardPlan{Options: o, Dir: start.Dir, Port: start.AnyPort(), PeerPorts: map[string]int{}}
+	peerPort := start.ClusterPort
+	if !o.InMemory {
+		peerPort, p.IgnoresPort = clusterPort(start, o.Rejoin)
+	}
 	rand.Read(p.Salt[:])
 	switch {
 	case start.Find("replicaof").Value.String() != "":
@@ -118,25 +129,37 @@ func planShards(ctx context.Context, o cli.ServeOptions, start *config.Table) (p
 	case o.InMemory && (o.Join != "" || o.Cluster != ""):
 		return p, errors.New("--join and --cluster require persistence: a restart would lose slots of the cluster")
 	case o.Cluster != "":
-		err = p.locateMember(ctx)
+		err = p.locateMember(ctx, peerPort)
 	default:
 		err = p.locate(start)
+		p.PeerPorts[p.addr(0)] = peerPort
 	}
 	if err != nil {
 		return p, err
 	}
-	if _, _, err := peer.SplitAddress(o.Join); o.Join != "" && err != nil {
+	if err := p.checkPorts(start); err != nil || o.Join == "" {
+		return p, err
+	}
+	own := p.node(p.addr(0), 0)
+	seed, err := cluster.ParseAddr(o.Join, own.Peer()-own.Port)
+	if err != nil {
 		return p, fmt.Errorf("--join: %w", err)
 	}
-	if o.Join == p.addr(0) || slices.Contains(p.Members, o.Join) {
+	if seed.Addr() == p.addr(0) || slices.Contains(p.Members, seed.Addr()) {
 		return p, errors.New("--join must name a node of the existing cluster, not one of the new ones")
 	}
-	return p, p.checkPorts(start)
+	p.Options.Join, p.PeerPorts[seed.Addr()] = seed.Addr(), seed.PeerPort
+	return p, nil
 }
 
-func (p *shardPlan) locateMember(ctx context.Context) (err error) {
-	if p.Members, err = peer.ParseList(p.Options.Cluster); err != nil {
+func (p *shardPlan) locateMember(ctx context.Context, peerPort int) error {
+	members, self, err := peer.Locate(ctx, p.Options.Cluster, p.Options.Addr, peerPort)
+	if err != nil {
 		return err
+	}
+	p.Host, p.Port = self.Host, self.Port
+	for _, n := range members {
+		p.Members, p.PeerPorts[n.Addr()] = append(p.Members, n.Addr()), n.PeerPort
 	}
 	for _, member := range p.Members {
 		for i := 1; i < p.Options.Shards; i++ {
@@ -145,11 +168,7 @@ func (p *shardPlan) locateMember(ctx context.Context) (err error) {
 			}
 		}
 	}
-	own, err := peer.Own(ctx, p.Members, p.Options.Addr)
-	if err == nil {
-		p.Host, p.Port, err = peer.SplitAddress(own)
-	}
-	return err
+	return nil
 }
 
 // locate finds the address of unreplicated shards. Without cluster-secret they are closed to every other process.
@@ -191,11 +210,15 @@ func (p *shardPlan) checkPorts(start *config.Table) error {
 	if p.Port <= 0 {
 		return errors.New("--shards needs a fixed TCP port, to which clients are redirected")
 	}
+	if p.Port > 65535 {
+		return fmt.Errorf("port %d exceeds 65535", p.Port)
+	}
 	type span struct {
 		name         string
 		first, count int
 	}
-	spans := []span{{"port", p.Port, n}, {"the peer port", p.Port + peer.PortOffset, n}, {"http-port", start.HTTPPort, 1}}
+	own := p.node(p.addr(0), 0)
+	spans := []span{{"port", p.Port, n}, {"the peer port", own.Peer(), n}, {"http-port", start.HTTPPort, 1}}
 	if start.TLS.Port != p.Port {
 		spans = append(spans, span{"tls-port", start.TLS.Port, n})
 	}
@@ -214,6 +237,13 @@ func (p *shardPlan) checkPorts(start *config.Table) error {
 
 func (p *shardPlan) addr(index int) string {
 	return net.JoinHostPort(p.Host, strconv.Itoa(p.Port+index))
+}
+
+// node returns the address of the process with an index, on the machine whose first client address is addr.
+func (p *shardPlan) node(addr string, index int) cluster.Node {
+	host, port, _, _ := cluster.SplitAddr(addr) // planShards has checked it
+	first := cluster.Node{Host: host, Port: port, PeerPort: p.PeerPorts[addr]}
+	return cluster.Node{Host: host, Port: port + index}.WithPeer(first.Peer() + index)
 }
 
 // shifted adds by to the ports of addresses that are separated by commas.

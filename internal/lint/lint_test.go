@@ -77,6 +77,7 @@ func rooms() []room {
 			"internal/base/textfile", "server/certs", "server/resp"}},
 		{"server/poll", []string{"golang.org/x/sys/unix"}},
 		{"server", []string{"internal/base/tcpconn", "internal/reply", "internal/base/textfile",
+			"internal/base/storeformat",
 			"internal/base/clock", "internal/base/namedrow", "internal/modules", "internal/shard/...", "internal/slots",
 			"internal/jsondoc", "engine/...", "cluster", "command", "scripting", "scripting/check", "persistence",
 			"server/...", "scripts", "internal/base/bigcopy", "internal/base/handoff", "internal/base/version", "golang.org/x/sys/unix",

@@ -15,6 +15,7 @@ type Node struct {
 	Host      string // without brackets; "" if the node does not know its own address
 	Port, Bus int    // for clients, and for other nodes
 	Failed    bool
+	Myself    bool     // it is the node that has replied
 	Slots     []string // each a number or a range
 	Moving    bool     // it is migrating or importing a slot
 }
@@ -26,7 +27,8 @@ func ParseNodes(text string) (nodes []Node, err error) {
 		if len(words) < 8 {
 			return nil, fmt.Errorf("CLUSTER NODES has an unexpected line: %.100q", line)
 		}
-		n := Node{ID: words[0], Failed: slices.Contains(strings.Split(words[2], ","), "fail")}
+		flags := strings.Split(words[2], ",")
+		n := Node{ID: words[0], Failed: slices.Contains(flags, "fail"), Myself: slices.Contains(flags, "myself")}
 		addr, _, _ := strings.Cut(words[1], ",") // a host name may follow
 		addr, bus, _ := strings.Cut(addr, "@")
 		colon := strings.LastIndexByte(addr, ':')

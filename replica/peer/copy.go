@@ -256,7 +256,7 @@ func (t *Transport) FetchCopy(from uint64) error {
 	}
 	ctx, cancel := context.WithCancel(l.ctx)
 	defer cancel()
-	c, _, err := t.dial(ctx, l.node.Host, l.node.Port, wantCopy, from)
+	c, _, err := t.dial(ctx, l.node, wantCopy, from)
 	if err != nil {
 		return err
 	}

@@ -16,7 +16,7 @@ import (
 // Self is what a node tells the others of itself.
 type Self struct {
 	Identity
-	List []string // the addresses given by --cluster, as written
+	List []string // the addresses given by --cluster, as cluster.Node.FullAddr writes them
 	Data bool     // it has data of the time before it belonged to a cluster
 }
 
@@ -60,7 +60,7 @@ func (t *Transport) hello() hello {
 	h := hello{Self: *t.self.Load(), Now: time.Now().UnixMilli()}
 	if v := t.view(); v != nil {
 		if n := v.Node(v.Leader); n != nil {
-			h.Leader = address(n.Host, n.Port)
+			h.Leader = n.FullAddr()
 		}
 	}
 	return h

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/binary"
 	"encoding/json"
@@ -10,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/internal/base/files"
 )
 
@@ -23,6 +25,19 @@ type Identity struct {
 	Port    int
 	Founder bool `json:",omitempty"` // the node has to found the cluster, with what its store holds
 	Member  bool `json:",omitempty"` // the node is or was a member: its store says of which nodes the cluster consists
+
+	PeerPort int `json:",omitempty"` // 0 in releases up to 0.3.0, whose peer port is always the default
+}
+
+// Node returns the node's id and address.
+func (i Identity) Node() cluster.Node {
+	return cluster.Node{ID: i.ID, Host: i.Host, Port: i.Port}.WithPeer(cmp.Or(i.PeerPort, i.Port+PortOffset))
+}
+
+// fullAddr returns the node's address as Self.List has it.
+func (i Identity) fullAddr() string {
+	n := i.Node()
+	return n.FullAddr()
 }
 
 // Addr returns the node's address for clients.

@@ -4,11 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -156,7 +154,7 @@ func (t *Transport) askAll(ctx context.Context, self Self) []answer {
 	var answers []answer
 	results := make(chan answer)
 	for _, addr := range self.List {
-		if addr == self.Addr() {
+		if addr == self.fullAddr() {
 			continue
 		}
 		answers = append(answers, answer{addr: addr})
@@ -173,29 +171,17 @@ func (t *Transport) askAll(ctx context.Context, self Self) []answer {
 	return answers
 }
 
-// ask connects to an address for clients + PortOffset, and returns what the node there says of itself.
+// ask connects to the peer port of an address, and returns what the node there says of itself.
 func (t *Transport) ask(ctx context.Context, addr, want string) (hello, error) {
-	host, port, err := SplitAddress(addr)
+	n, err := cluster.ParseAddr(addr, PortOffset)
 	if err != nil {
 		return hello{}, err
 	}
-	c, theirs, err := t.dial(ctx, host, port, want, 0)
+	c, theirs, err := t.dial(ctx, n, want, 0)
 	if err == nil {
 		c.Close()
 	}
 	return theirs, err
-}
-
-// SplitAddress reads HOST:PORT. The port must leave room for that of the node connections.
-func SplitAddress(addr string) (host string, port int, err error) {
-	host, text, err := net.SplitHostPort(addr)
-	if err == nil {
-		port, err = strconv.Atoi(text)
-	}
-	if err != nil || host == "" || port <= 0 || port+PortOffset > 65535 {
-		return "", 0, fmt.Errorf("%q is not HOST:PORT with a port of at most %d", addr, 65535-PortOffset)
-	}
-	return host, port, nil
 }
 
 // decide says what a node without a cluster does, after what the others have answered: with wait and refuse why, with join
@@ -232,8 +218,8 @@ func wrongAddress(self Self, answers []answer) string {
 		case a.err != nil:
 		case a.ID == self.ID:
 			return fmt.Sprintf("%s resolves to this node, which is %s", a.addr, self.Addr())
-		case a.Addr() != a.addr:
-			return fmt.Sprintf("the node at %s is named %s: each name must resolve to its own node", a.addr, a.Addr())
+		case a.fullAddr() != a.addr:
+			return fmt.Sprintf("the node at %s is named %s: each name must resolve to its own node", a.addr, a.fullAddr())
 		}
 	}
 	return ""
@@ -243,7 +229,7 @@ func wrongAddress(self Self, answers []answer) string {
 func decideFounder(self Self, answers []answer, now time.Time) (step, string) {
 	var missing, data []string
 	if self.Data {
-		data = append(data, self.Addr())
+		data = append(data, self.fullAddr())
 	}
 	for _, a := range answers {
 		switch gap := clockGap(a.hello, now); {
@@ -272,7 +258,7 @@ func decideFounder(self Self, answers []answer, now time.Time) (step, string) {
 	case len(data) == 0:
 		data = self.List[:1]
 	}
-	if data[0] == self.Addr() {
+	if data[0] == self.fullAddr() {
 		return found, ""
 	}
 	return wait, data[0] + " must bootstrap the cluster"
@@ -288,7 +274,7 @@ func (t *Transport) takeIn(theirs hello) string {
 		return ""
 	}
 	i := slices.IndexFunc(v.Nodes, func(n cluster.Node) bool { return n.Host == theirs.Host && n.Port == theirs.Port })
-	change := cluster.Change{Add: cluster.Node{ID: theirs.ID, Host: theirs.Host, Port: theirs.Port}}
+	change := cluster.Change{Add: theirs.Node()}
 	switch gap := clockGap(theirs, time.Now()); {
 	case gap != "":
 		return gap + ": correct it first"
@@ -296,10 +282,10 @@ func (t *Transport) takeIn(theirs hello) string {
 		return fmt.Sprintf("another node with the address %s is alive", theirs.Addr())
 	case i >= 0:
 		change.Remove = v.Nodes[i].ID
-	case !slices.Contains(self.List, theirs.Addr()):
-		return fmt.Sprintf("%s is not in the member list of %s: run evald cluster add %s", theirs.Addr(), self.Addr(), theirs.Addr())
+	case !slices.Contains(self.List, theirs.fullAddr()):
+		return fmt.Sprintf("%s is not in the member list of %s: run evald cluster add %[1]s", theirs.fullAddr(), self.Addr())
 	}
-	if id, err := t.Identify(theirs.Host, theirs.Port); err != nil || id != theirs.ID {
+	if id, err := t.IdentifyNode(theirs.Node()); err != nil || id != theirs.ID {
 		return fmt.Sprintf("%s reaches another node at %s, or none (%v)", self.Addr(), theirs.Addr(), err)
 	}
 	(*r).Change(change, func(err error) {
@@ -312,17 +298,22 @@ func (t *Transport) takeIn(theirs hello) string {
 	return ""
 }
 
-// Identify returns the id of the node at an address, if that node could join this one's cluster.
+// Identify is IdentifyNode for a node with the default peer port.
 func (t *Transport) Identify(host string, port int) (uint64, error) {
-	theirs, err := t.ask(t.ctx, address(host, port), "")
+	return t.IdentifyNode(cluster.Node{Host: host, Port: port})
+}
+
+// IdentifyNode returns the id of the node with the address of n, if that node could join this one's cluster.
+func (t *Transport) IdentifyNode(n cluster.Node) (uint64, error) {
+	theirs, err := t.ask(t.ctx, n.FullAddr(), "")
 	self := t.self.Load()
 	switch {
 	case err != nil:
 		return 0, err
 	case theirs.Cluster != "" && theirs.Cluster != self.Cluster:
 		return 0, refusedf("%s belongs to cluster %s, and %s to cluster %s", theirs.Addr(), theirs.Cluster, self.Addr(), self.Cluster)
-	case theirs.Addr() != address(host, port):
-		return 0, refusedf("the node at %s is named %s", address(host, port), theirs.Addr())
+	case theirs.fullAddr() != n.FullAddr():
+		return 0, refusedf("the node at %s is named %s", n.FullAddr(), theirs.fullAddr())
 	case theirs.Data:
 		return 0, refusedf("%s has data of its own: start it with an empty --dir", theirs.Addr())
 	}

@@ -52,7 +52,7 @@ func (t *Transport) Members(nodes []cluster.Node) {
 			continue
 		}
 		l := old[n.ID]
-		if l == nil || l.node.Host != n.Host || l.node.Port != n.Port {
+		if l == nil || l.node.FullAddr() != n.FullAddr() {
 			l = t.newLink(n)
 		}
 		l.member = true
@@ -185,9 +185,9 @@ func (l *link) heard() {
 
 // run keeps a connection to the node.
 func (l *link) run() {
-	addr := address(l.node.Host, l.node.Port)
+	addr := l.node.FullAddr()
 	for retry := redial.Backoff(0); ; {
-		c, _, err := l.t.dial(l.ctx, l.node.Host, l.node.Port, wantMessages, l.node.ID)
+		c, _, err := l.t.dial(l.ctx, l.node, wantMessages, l.node.ID)
 		if err == nil {
 			retry = 0
 			err = l.write(c)

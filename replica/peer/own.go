@@ -8,23 +8,47 @@ import (
 	"os"
 	"slices"
 	"strings"
+
+	"github.com/evald/evald/cluster"
 )
 
-// ParseList reads the addresses that --cluster names, separated by commas.
-func ParseList(list string) ([]string, error) {
+// Locate reads the addresses that --cluster names, separated by commas, and finds this node among them as Own does. peerPort is this
+// node's cluster-port, or 0. An address without a peer port has it as far from its client port as this node's cluster-port is.
+func Locate(ctx context.Context, list, addr string, peerPort int) (members []cluster.Node, self cluster.Node, err error) {
+	entries := strings.Split(list, ",")
 	var addrs []string
-	for _, addr := range strings.Split(list, ",") {
-		host, port, err := SplitAddress(strings.TrimSpace(addr))
+	for i, entry := range entries {
+		entries[i] = strings.TrimSpace(entry)
+		host, port, _, err := cluster.SplitAddr(entries[i])
 		if err != nil {
-			return nil, fmt.Errorf("--cluster: %w", err)
+			return nil, self, fmt.Errorf("--cluster: %w", err)
 		}
-		addr = address(host, port)
-		if slices.Contains(addrs, addr) {
-			return nil, fmt.Errorf("--cluster names %s twice", addr)
+		if slices.Contains(addrs, address(host, port)) {
+			return nil, self, fmt.Errorf("--cluster names %s twice", address(host, port))
 		}
-		addrs = append(addrs, addr)
+		addrs = append(addrs, address(host, port))
 	}
-	return addrs, nil
+	own, err := Own(ctx, addrs, addr)
+	if err != nil {
+		return nil, self, err
+	}
+	offset := PortOffset
+	if _, port, _, _ := cluster.SplitAddr(own); peerPort != 0 {
+		offset = peerPort - port
+	}
+	for _, entry := range entries {
+		n, err := cluster.ParseAddr(entry, offset)
+		if err != nil {
+			return nil, self, fmt.Errorf("--cluster: %w", err)
+		}
+		members = append(members, n)
+	}
+	self = members[slices.Index(addrs, own)]
+	if peerPort != 0 && self.Peer() != peerPort {
+		return nil, self, fmt.Errorf("--cluster gives this node the peer port %d, and cluster-port is %d: correct one of them",
+			self.Peer(), peerPort)
+	}
+	return members, self, nil
 }
 
 // Own returns which address of the list is this node's: the one that equals addr, where the server listens, or else the

@@ -2,6 +2,7 @@ package peer
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"os"
 	"slices"
@@ -19,6 +20,35 @@ func TestList(t *testing.T) {
 		"a:55536": "at most 55535", "a:1,b:1,a:1": "a:1 twice"} {
 		if _, err := ParseList(list); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %s", list, err, want)
+		}
+	}
+}
+
+func TestLocate(t *testing.T) {
+	for _, tt := range []struct {
+		list     string
+		peerPort int
+		want     string
+	}{
+		{"a:6379, b:6379@16379,[::1]:7000@7001", 0, "[a:6379 b:6379 [::1]:7000@7001] 16379"},
+		{"a:6379,b:6379,c:6380", 7000, "[a:6379@7000 b:6379@7000 c:6380@7001] 7000"},
+		{"a:6379@7000,b:6379", 0, "[a:6379@7000 b:6379] 7000"},
+		{"a:6379@7000,b:60000@80", 7000, "[a:6379@7000 b:60000@80] 7000"},
+		{"a:6379@7000", 7001, "peer port 7000, and cluster-port is 7001"},
+		{"a:6379,b:60000", 0, "write b:60000@PEERPORT"},
+		{"a:6379,b:1000", 80, "would be -5299"},
+		{"a:6379", 6379, "must differ"},
+		{"a:6379@1,a:6379@2", 0, "a:6379 twice"},
+		{"a:6379@", 0, "is not HOST:PORT"},
+		{"a:6379@65536", 0, "is not HOST:PORT"},
+	} {
+		members, self, err := Locate(t.Context(), tt.list, "a:6379", tt.peerPort)
+		var list []string
+		for _, n := range members {
+			list = append(list, n.FullAddr())
+		}
+		if got := fmt.Sprint(list, self.Peer(), err); !strings.Contains(got, tt.want) {
+			t.Errorf("%s with cluster-port %d: %s, want %s", tt.list, tt.peerPort, got, tt.want)
 		}
 	}
 }

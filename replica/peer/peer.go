@@ -1,4 +1,4 @@
-// Package peer connects the nodes of a cluster. Each node listens on the port for clients + 10000.
+// Package peer connects the nodes of a cluster. Each node listens on its peer port, by default the client port + 10000.
 //
 // For the messages of the consensus there is one connection for each pair of nodes and direction (link.go). Copies of the
 // store, requests of a new node and relayed clients have connections of their own. On every connection both nodes first
@@ -24,8 +24,8 @@ import (
 	"github.com/evald/evald/cluster"
 )
 
-// PortOffset is what is added to the port for clients to get the port for other nodes.
-const PortOffset = 10000
+// PortOffset is the default distance from a node's client port to its peer port.
+const PortOffset = cluster.PeerOffset
 
 // Replica is the part of a node that takes the messages of the others. Any goroutine may call its methods.
 type Replica interface {
@@ -125,13 +125,16 @@ func (t *Transport) Attach(r Replica) {
 // Self returns what this node tells the others of itself.
 func (t *Transport) Self() Self { return *t.self.Load() }
 
+// Node returns this node's id and address.
+func (t *Transport) Node() cluster.Node { return t.self.Load().Node() }
+
 // Dial connects this node's server to that of another member.
 func (t *Transport) Dial(node uint64) (net.Conn, error) {
 	l := (*t.links.Load())[node]
 	if l == nil {
 		return nil, fmt.Errorf("node %x is not a member", node)
 	}
-	c, _, err := t.dial(l.ctx, l.node.Host, l.node.Port, wantClients, node)
+	c, _, err := t.dial(l.ctx, l.node, wantClients, node)
 	if err != nil {
 		return nil, err
 	}
@@ -250,7 +253,7 @@ func (t *Transport) serve(nc net.Conn) (taken bool) {
 			_ = c.session.beat(c, false) // the dialer logs it
 		}
 	case wantMessages:
-		t.receive(c, cluster.Node{ID: theirs.ID, Host: theirs.Host, Port: theirs.Port})
+		t.receive(c, theirs.Node())
 	case wantCopy:
 		t.sendCopy(c, theirs)
 	case wantShard:
@@ -266,22 +269,22 @@ func (t *Transport) serve(nc net.Conn) (taken bool) {
 }
 
 // dial connects to another node, and says what this one wants of it. The connection closes when ctx ends.
-func (t *Transport) dial(ctx context.Context, host string, port int, want string, to uint64) (*secured, hello, error) {
-	return t.connect(ctx, ctx, host, port, want, to)
+func (t *Transport) dial(ctx context.Context, n cluster.Node, want string, to uint64) (*secured, hello, error) {
+	return t.connect(ctx, ctx, n, want, to)
 }
 
 // connect is dial with one context for the handshake, and another for the connection's life.
-func (t *Transport) connect(ctx, life context.Context, host string, port int, want string, to uint64) (*secured, hello, error) {
+func (t *Transport) connect(ctx, life context.Context, n cluster.Node, want string, to uint64) (*secured, hello, error) {
 	if want == "" || want == wantToJoin { // the hellos are all that is said
-		return t.greet(ctx, life, host, port, want, to, "")
+		return t.greet(ctx, life, n, want, to, "")
 	}
-	s := t.dialled.get(address(host, port))
-	c, theirs, err := t.greet(ctx, life, host, port, want, to, s.id)
+	s := t.dialled.get(n.FullAddr())
+	c, theirs, err := t.greet(ctx, life, n, want, to, s.id)
 	if err != nil {
 		return nil, theirs, err
 	}
 	t.joinDialled(s, c, theirs, func() (*secured, hello, error) {
-		c, theirs, err := t.greet(t.ctx, t.ctx, host, port, wantHeartbeats, 0, s.id)
+		c, theirs, err := t.greet(t.ctx, t.ctx, n, wantHeartbeats, 0, s.id)
 		if err == nil {
 			s.add(c)
 		}
@@ -294,15 +297,15 @@ func (t *Transport) connect(ctx, life context.Context, host string, port int, wa
 }
 
 // greet opens a connection, authenticates it and exchanges the hellos.
-func (t *Transport) greet(ctx, life context.Context, host string, port int, want string, to uint64, session string) (*secured, hello, error) {
-	nc, err := (&net.Dialer{Timeout: dialTime}).DialContext(ctx, "tcp", address(host, port+PortOffset))
+func (t *Transport) greet(ctx, life context.Context, n cluster.Node, want string, to uint64, session string) (*secured, hello, error) {
+	nc, err := (&net.Dialer{Timeout: dialTime}).DialContext(ctx, "tcp", address(n.Host, n.Peer()))
 	if err != nil {
 		return nil, hello{}, cause(err)
 	}
 	nc = own(life, nc)
 	defer context.AfterFunc(ctx, func() { nc.Close() })()
 	var theirs hello
-	c, err := t.handshaker.authenticate(ctx, nc, host, true)
+	c, err := t.handshaker.authenticate(ctx, nc, n.Host, true)
 	if err == nil {
 		theirs, err = t.introduce(c, want, to, session)
 	}

@@ -64,7 +64,9 @@ func connected(t *testing.T, dial func(a *node, port int) (net.Conn, error)) (ne
 func TestSilenceEndsBothEnds(t *testing.T) {
 	t.Parallel()
 	for name, dial := range map[string]func(a *node, port int) (net.Conn, error){
-		"shard": func(a *node, port int) (net.Conn, error) { return a.DialShard(t.Context(), "127.0.0.1", port) },
+		"shard": func(a *node, port int) (net.Conn, error) {
+			return a.DialNode(t.Context(), cluster.Node{Host: "127.0.0.1", Port: port})
+		},
 		"proxy": func(a *node, port int) (net.Conn, error) {
 			a.Members([]cluster.Node{{ID: 2, Host: "127.0.0.1", Port: port}})
 			return a.Dial(2)
@@ -92,7 +94,9 @@ func TestSilenceEndsBothEnds(t *testing.T) {
 // A reader that takes longer than any timeout, with all buffers full, is not silence.
 func TestSlowReaderKeepsItsConnection(t *testing.T) {
 	t.Parallel()
-	near, far, _ := connected(t, func(a *node, port int) (net.Conn, error) { return a.DialShard(t.Context(), "127.0.0.1", port) })
+	near, far, _ := connected(t, func(a *node, port int) (net.Conn, error) {
+		return a.DialNode(t.Context(), cluster.Node{Host: "127.0.0.1", Port: port})
+	})
 	const size = 32 << 20
 	go func() {
 		_, _ = near.Write(make([]byte, size))

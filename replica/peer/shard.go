@@ -7,17 +7,19 @@ import (
 	"errors"
 	"net"
 	"time"
+
+	"github.com/evald/evald/cluster"
 )
 
 // IsWrongSecret reports whether err says that the other node has a different secret.
 func IsWrongSecret(err error) bool { return errors.Is(err, errSecret) }
 
-// AcceptShards sets the function that owns each connection made by DialShard. It runs on a goroutine of its own.
+// AcceptShards sets the function that owns each connection made by DialNode. It runs on a goroutine of its own.
 func (t *Transport) AcceptShards(f func(net.Conn)) { t.shards.Store(&f) }
 
-// DialShard connects to the node with a client address, whichever Raft group it is in. ctx limits only the handshake.
-func (t *Transport) DialShard(ctx context.Context, host string, port int) (net.Conn, error) {
-	c, _, err := t.connect(ctx, t.ctx, host, port, wantShard, 0)
+// DialNode connects to the shard process with the address of n, whichever Raft group it is in. ctx limits only the handshake.
+func (t *Transport) DialNode(ctx context.Context, n cluster.Node) (net.Conn, error) {
+	c, _, err := t.connect(ctx, t.ctx, n, wantShard, 0)
 	if err != nil {
 		return nil, err
 	}

@@ -111,7 +111,6 @@ func clusterMode() []Parameter {
 		{Name: "cluster-link-sendbuf-limit", Default: "0", Value: Int{To: new(int), Unit: Bytes}},
 		{Name: "cluster-migration-barrier", Default: "1", Value: Int{To: new(int), Max: maxInt32}},
 		{Name: "cluster-node-timeout", Default: "15000", Value: Int{To: new(int)}},
-		{Name: "cluster-port", Default: "0", Value: Int{To: new(int), Max: 65535}, Mode: Immutable},
 		{Name: "cluster-preferred-endpoint-type", Default: "ip", Value: Enum{new(string), endpoints}},
 		{Name: "cluster-replica-no-failover", Alias: "cluster-slave-no-failover", Default: "no",
 			Value: Bool{new(bool)}},

@@ -5,6 +5,8 @@ func cluster(v *Values) []Parameter {
 	return []Parameter{
 		{Name: "cluster-secret", Default: "", Value: Text{&v.ClusterSecret}, Mode: Immutable,
 			Summary: "The shared secret with which cluster nodes authenticate each other. Defaults to requirepass."},
+		{Name: "cluster-port", Default: "0", Value: Int{To: &v.ClusterPort, Max: 65535}, Mode: Immutable,
+			Summary: "With --cluster or --shards: the port for other nodes; 0 for the one in --cluster, or else port + 10000."},
 		{Name: "cluster-legacy-handshake", PerNode: true, Default: "yes", Value: Bool{&v.ClusterLegacyHandshake}, Mode: Immutable,
 			Summary: "Allows connections with nodes of evald 0.1, which lack the TLS handshake. Set it to no once all are upgraded."},
 		{Name: "cluster-announce-ip", PerNode: true, Default: "", Value: Text{&v.ClusterAnnounceIP},

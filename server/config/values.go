@@ -26,7 +26,7 @@ type Values struct {
 	ReplicaMaxLag                                int // ms
 	SentinelMasterNames                          string
 	ClusterLegacyHandshake                       bool
-	SentinelPort                                 int
+	ClusterPort, SentinelPort                    int
 
 	TLS TLS
 

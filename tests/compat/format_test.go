@@ -76,3 +76,36 @@ func TestOldNodeHoldsBackOtherShards(t *testing.T) {
 	awaitInfo(t, second.Addrs[0], "usable_store_format:8")
 	awaitInfo(t, first.Addrs[0], "usable_store_format:8")
 }
+
+// 0.3.0 accepts cluster-port without effect, and cannot reach a node that has one.
+func TestUpgradeWithClusterPort(t *testing.T) {
+	if !*history {
+		t.Skip("run by make upgrade")
+	}
+	current, installed := proctest.Build(t), filepath.Join(t.TempDir(), "evald")
+	check(t, os.Symlink(release030(t), installed))
+	port := []string{"--set", "cluster-port=" + proctest.FreePort(t)}
+	group, shards := proctest.StartCluster(t, installed, 3, port...), proctest.StartShards(t, installed, 2, 1, port...)
+	check(t, os.Remove(installed))
+	check(t, os.Symlink(current, installed))
+	for _, p := range []*proctest.Process{group.Nodes[0], shards.Nodes[0]} {
+		p.Signal(syscall.SIGTERM)
+		<-p.Done
+	}
+	group.Start(t, 0)
+	shards.Start(t, 0)
+	group.AwaitWhole(t)
+	shards.AwaitWhole(t)
+	for _, p := range []*proctest.Process{group.Nodes[0], shards.Nodes[0]} {
+		if !strings.Contains(p.Log(), "Ignoring cluster-port") {
+			t.Errorf("no warning in the log:\n%s", p.Log())
+		}
+	}
+	await(t, "a failover", func() bool {
+		return proctest.Command(current, "cluster", "failover", "--addr", group.Addrs[1], group.Addrs[0]).Run() == nil
+	})
+	meet := "CLUSTER MEET 127.0.0.1 " + proctest.FreePort(t) + " " + proctest.FreePort(t)
+	if got := dial(t, group.Addrs[0]).try(meet).Text; !strings.Contains(got, "upgrade every") {
+		t.Errorf("a node with its own peer port: %s", got)
+	}
+}

@@ -7,10 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 
 	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/internal/base/redial"
 	"github.com/evald/evald/internal/base/storeformat"
+	"github.com/evald/evald/internal/shard"
 	"github.com/evald/evald/internal/shard/topo"
 )
 
@@ -143,6 +145,10 @@ func (m *Mesh) askSeed(ctx context.Context, seed topo.Peer) (answer, error) {
 		return answer{Refusal: fmt.Sprintf("shard 0 is at %s and this shard at %s, so one cannot reach the other: "+
 			"use --addr or cluster-announce-ip to replace the loopback address", leader.Host, o.Node.Host)}, nil
 	}
+	older := func(s shard.Shard) bool { return s.Term > 0 && s.Format < storeformat.V8 }
+	if o.Node.PeerPort != 0 && slices.ContainsFunc(t.Topology().Shards, older) {
+		return a, errors.New("releases up to 0.3.0 reach only the default peer port: upgrade every shard")
+	}
 	q := topo.Enrollment{Place: o.Place, Group: o.Group, Node: o.Node, Claim: o.Claim, Reset: o.Reset, Format: storeformat.Current}
 	return m.call(ctx, leader, Request{Enroll: &q})
 }
@@ -152,7 +158,7 @@ func isLoopback(host string) bool { return host == "localhost" || net.ParseIP(ho
 // Reach returns nil if all the nodes run as shard processes.
 func (m *Mesh) Reach(nodes []cluster.Node) error {
 	for _, n := range nodes {
-		if _, err := m.call(m.ctx, topo.Peer{ID: n.ID, Host: n.Host, Port: n.Port}, Request{}); err != nil {
+		if _, err := m.call(m.ctx, topo.PeerOf(0, n), Request{}); err != nil {
 			return err
 		}
 	}

@@ -16,13 +16,14 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/internal/shard"
 	"github.com/evald/evald/internal/shard/topo"
 )
 
 // A Transport makes authenticated, encrypted connections.
 type Transport interface {
-	DialShard(ctx context.Context, host string, port int) (net.Conn, error)
+	DialNode(ctx context.Context, n cluster.Node) (net.Conn, error)
 	AcceptShards(func(net.Conn))
 }
 
@@ -144,7 +145,7 @@ func find(t *shard.Topology, number int, node uint64) (topo.Peer, error) {
 	if number >= 0 && number < len(t.Shards) {
 		s := &t.Shards[number]
 		if n := s.Node(cmp.Or(node, s.Leader)); n != nil {
-			return topo.Peer{Shard: number, ID: n.ID, Host: n.Host, Port: n.Port}, nil
+			return topo.PeerOf(number, *n), nil
 		}
 	}
 	return topo.Peer{}, fmt.Errorf("the address of shard %d is not known", number)
@@ -180,9 +181,10 @@ const (
 func (m *Mesh) dial(ctx context.Context, p topo.Peer, service string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	c, err := m.opts.Transport.DialShard(ctx, p.Host, p.Port)
+	n := p.Node()
+	c, err := m.opts.Transport.DialNode(ctx, n)
 	if err != nil {
-		return nil, fmt.Errorf("%s:%d: %w", p.Host, p.Port, err)
+		return nil, fmt.Errorf("%s: %w", n.FullAddr(), err)
 	}
 	h := header{Service: service, Shard: m.number, Node: m.opts.Node.ID, To: p.ID,
 		Addr: net.JoinHostPort(m.opts.Node.Host, strconv.Itoa(m.opts.Node.Port))}
@@ -197,7 +199,7 @@ func (m *Mesh) dial(ctx context.Context, p topo.Peer, service string) (net.Conn,
 	if refusal == superseded {
 		m.Refresh()
 	}
-	return nil, fmt.Errorf("%s:%d: %w", p.Host, p.Port, cmp.Or(err, errors.New(refusal)))
+	return nil, fmt.Errorf("%s: %w", n.FullAddr(), cmp.Or(err, errors.New(refusal)))
 }
 
 // generation returns 0 if another group has this process's number.

@@ -42,8 +42,8 @@ func (e endpoint) Wake()                         {}
 func (e endpoint) Decide(Request) error          { return nil }
 func (e endpoint) AcceptShards(f func(net.Conn)) { e.listeners.Store(e.port, f) }
 
-func (e endpoint) DialShard(_ context.Context, _ string, port int) (net.Conn, error) {
-	accept, ok := e.listeners.Load(port)
+func (e endpoint) DialNode(_ context.Context, n cluster.Node) (net.Conn, error) {
+	accept, ok := e.listeners.Load(n.Port)
 	if !ok {
 		return nil, net.ErrClosed
 	}

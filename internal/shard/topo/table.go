@@ -196,10 +196,19 @@ func (t *Table) Leads() bool { return t.own != nil }
 
 // A Peer is a process of some shard.
 type Peer struct {
-	Shard int
-	ID    uint64
-	Host  string
-	Port  int
+	Shard    int
+	ID       uint64
+	Host     string
+	Port     int
+	PeerPort int // see cluster.Node
+}
+
+// PeerOf returns the Peer that is a node of a shard.
+func PeerOf(shard int, n cluster.Node) Peer { return Peer{shard, n.ID, n.Host, n.Port, n.PeerPort} }
+
+// Node returns the process's id and address.
+func (p Peer) Node() cluster.Node {
+	return cluster.Node{ID: p.ID, Host: p.Host, Port: p.Port, PeerPort: p.PeerPort}
 }
 
 // Peers returns all known processes.
@@ -207,7 +216,7 @@ func (t *Table) Peers() []Peer {
 	list := make([]Peer, 0, 3*len(t.records))
 	for _, s := range t.shards() {
 		for _, n := range s.Nodes {
-			list = append(list, Peer{s.Number, n.ID, n.Host, n.Port})
+			list = append(list, PeerOf(s.Number, n))
 		}
 	}
 	return list
