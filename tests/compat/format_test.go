@@ -109,3 +109,20 @@ func TestUpgradeWithClusterPort(t *testing.T) {
 		t.Errorf("a node with its own peer port: %s", got)
 	}
 }
+
+// 0.2.0 would store a time series, but could neither serve nor export it.
+func TestOldNodeHoldsBackTimeSeries(t *testing.T) {
+	if !*history {
+		t.Skip("run by make upgrade")
+	}
+	const secret = "cluster-secret=the-secret-of-the-upgrade-test"
+	old, current := buildCommit(t, "4a1e00f3").bin, proctest.Build(t)
+	first := proctest.StartShards(t, old, 1, 1, "--set", secret)
+	second := proctest.StartShards(t, current, 1, 1, "--set", secret, "--join", first.Addrs[0])
+	run(t, ".", current, "cluster", "rebalance", "--addr", first.Addrs[0])
+	awaitInfo(t, second.Addrs[0], "usable_store_format:6")
+	c := dial(t, second.Addrs[0])
+	if got := c.try("TS.ADD a 1 1").Text + c.try("TS.ADD b 1 1").Text; !strings.Contains(got, "needs store format 7") {
+		t.Errorf("TS.ADD on either half of the slots: %s", got)
+	}
+}
