@@ -156,7 +156,7 @@ func serveWith(ctx context.Context, o cli.ServeOptions, so server.Options, start
 		defer site.Close()
 		so.Made = func(s *server.Server) { serving.Store(s); site.Show(s) }
 	}
-	err = run(ctx, o, so, start, process.shard)
+	err = run(ctx, o, so, start, process)
 	if err != nil && log.InFile() { // the command line prints it to standard error
 		so.Log.Error("Server exiting", "error", err)
 	}
@@ -181,7 +181,8 @@ func workIn(dir string, unixSocket *string) (err error) {
 }
 
 // run runs a server of its own, or a node of a cluster.
-func run(ctx context.Context, o cli.ServeOptions, so server.Options, start *config.Table, shard *shardChild) error {
+func run(ctx context.Context, o cli.ServeOptions, so server.Options, start *config.Table, process *service) error {
+	shard := process.shard
 	if so.OpenStore != nil && shard == nil {
 		if err := refuseSharded(so.Dir); err != nil {
 			return err
@@ -203,7 +204,7 @@ func run(ctx context.Context, o cli.ServeOptions, so server.Options, start *conf
 		if so.OpenStore == nil {
 			return errors.New("a cluster node requires persistence: appendonly must be yes")
 		}
-		return serveCluster(ctx, o, so, shard)
+		return serveCluster(ctx, o, so, process)
 	}
 	if so.OpenStore != nil {
 		if err := adopt(ctx, so, start, shard == nil || shard.isFirst(shard.Index)); err != nil {

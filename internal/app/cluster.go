@@ -31,7 +31,8 @@ import (
 // clients get LOADING.
 
 // serveCluster runs a node until ctx ends or a client says SHUTDOWN. so are the options of its servers.
-func serveCluster(ctx context.Context, o cli.ServeOptions, so server.Options, shard *shardChild) error {
+func serveCluster(ctx context.Context, o cli.ServeOptions, so server.Options, process *service) error {
+	shard := process.shard
 	so.Settings, so.Listeners = map[string]string{}, new(server.Listeners)
 	defer so.Listeners.Close()
 	for {
@@ -46,7 +47,7 @@ func serveCluster(ctx context.Context, o cli.ServeOptions, so server.Options, sh
 			}
 			so.Told(state)
 		}
-		err := serveMember(member, o, &own, shard, func() { leave(errOutgrown) })
+		err := serveMember(member, o, &own, process, func() { leave(errOutgrown) })
 		if leave(nil); err != nil || ctx.Err() != nil || context.Cause(member) != errOutgrown {
 			return err
 		}
@@ -63,7 +64,8 @@ func serveCluster(ctx context.Context, o cli.ServeOptions, so server.Options, sh
 var errOutgrown = errors.New("the disk has no room for a snapshot")
 
 // serveMember runs a node under one identity. outgrown is peer.Options.Outgrown.
-func serveMember(ctx context.Context, o cli.ServeOptions, so *server.Options, shard *shardChild, outgrown func()) error {
+func serveMember(ctx context.Context, o cli.ServeOptions, so *server.Options, process *service, outgrown func()) error {
+	shard := process.shard
 	po, err := peerOptions(ctx, o, so)
 	if ctx.Err() != nil {
 		return nil // stopped while it found out who this node is
@@ -71,7 +73,8 @@ func serveMember(ctx context.Context, o cli.ServeOptions, so *server.Options, sh
 	if err != nil {
 		return err
 	}
-	if po.Outgrown = outgrown; shard != nil {
+	po.Outgrown, po.AwaitsAdd = outgrown, process.awaitsAdd
+	if shard != nil {
 		po.Salt = shard.Salt
 	}
 	transport, err := peer.Listen(po)
@@ -287,7 +290,7 @@ func (r *localReplica) attach(_, fsync string) (server.Store, error) {
 	if err := store.SetFsync(fsync); err != nil {
 		return nil, errors.Join(err, store.Close())
 	}
-	return nodeStore{store, r.transport, r.options.Log}, nil
+	return nodeStore{store, r.options.Log}, nil
 }
 
 // err returns why the open replica has ended, or nil.
@@ -310,8 +313,7 @@ func (r *localReplica) close() error {
 // nodeStore is the store of a node's server.
 type nodeStore struct {
 	*replica.Store
-	transport *peer.Transport
-	log       *slog.Logger
+	log *slog.Logger
 }
 
 // Follow has the server reload a keyspace that cannot catch up from the log, as after a long load under many writes.
@@ -321,21 +323,4 @@ func (s nodeStore) Follow(w engine.RowWriter) (rest bool, err error) {
 		return false, server.ErrReload
 	}
 	return rest, err
-}
-
-// Change asks a node that is to be added for its id if the client does not know it.
-func (s nodeStore) Change(c cluster.Change, done func(error)) {
-	if c.Add.Host == "" || c.Add.ID != 0 {
-		s.Store.Change(c, done)
-		return
-	}
-	go func() {
-		id, err := s.transport.Identify(c.Add.Host, c.Add.Port)
-		if err != nil {
-			done(err)
-			return
-		}
-		c.Add.ID = id
-		s.Store.Change(c, done)
-	}()
 }

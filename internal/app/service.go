@@ -13,6 +13,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/evald/evald/internal/shard/supervise"
 	"github.com/evald/evald/server"
 	"github.com/evald/evald/server/config"
 )
@@ -98,6 +99,15 @@ func (p *service) tell(state server.State) {
 		p.notify("READY=1\nSTATUS=Ready to accept connections")
 	case server.Stopping:
 		p.notify("STOPPING=1\nSTATUS=Saving the last changes")
+	}
+}
+
+// awaitsAdd ends the start of a node that cannot get further by itself. The script that has started it may be the one that adds it.
+func (p *service) awaitsAdd() {
+	if p.shard != nil {
+		p.shard.reach(supervise.Joining)
+	} else {
+		p.notify("READY=1\nSTATUS=Waiting for evald cluster add")
 	}
 }
 

@@ -20,6 +20,8 @@ import (
 const (
 	askEvery = 500 * time.Millisecond
 	sayEvery = 10 * time.Second // for what a node is waiting
+
+	textAdd = "run evald cluster add" // in the refusal of a node that is not in the member list, from leaders of every release
 )
 
 // answer is what this node has heard from one address of the list.
@@ -117,7 +119,7 @@ func (t *Transport) become(self Self) error {
 // join asks the leader to take this node in, until the replica sees that it is a member. From then on a cluster without this
 // node is one that has removed it.
 func (t *Transport) join() {
-	for waiting := (reason{t: t}); ; {
+	for waiting, awaitsAdd := (reason{t: t}), t.opts.AwaitsAdd; ; {
 		self := *t.self.Load()
 		if v := t.view(); v != nil && v.Node(self.ID) != nil {
 			self.Member, self.Founder = true, false
@@ -126,7 +128,12 @@ func (t *Transport) join() {
 			}
 			return
 		}
-		if why := t.askToJoin(t.askAll(t.ctx, self)); why != "" {
+		why := t.askToJoin(t.askAll(t.ctx, self))
+		if awaitsAdd != nil && strings.Contains(why, textAdd) {
+			awaitsAdd()
+			awaitsAdd = nil
+		}
+		if why != "" {
 			waiting.say(why)
 		}
 		select {
@@ -283,7 +290,7 @@ func (t *Transport) takeIn(theirs hello) string {
 	case i >= 0:
 		change.Remove = v.Nodes[i].ID
 	case !slices.Contains(self.List, theirs.fullAddr()):
-		return fmt.Sprintf("%s is not in the member list of %s: run evald cluster add %[1]s", theirs.fullAddr(), self.Addr())
+		return fmt.Sprintf("%s is not in the member list of %s: "+textAdd+" %[1]s", theirs.fullAddr(), self.Addr())
 	}
 	if id, err := t.IdentifyNode(theirs.Node()); err != nil || id != theirs.ID {
 		return fmt.Sprintf("%s reaches another node at %s, or none (%v)", self.Addr(), theirs.Addr(), err)

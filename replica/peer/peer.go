@@ -53,6 +53,8 @@ type Options struct {
 	// Outgrown is called when a snapshot only fits on the disk in place of the node's own data, and the group can do without that.
 	// The caller should stop the node, call Abandon and start it again. nil: the node waits for free space.
 	Outgrown func()
+	// AwaitsAdd, if set, is called once if the node can only join after an operator has added it.
+	AwaitsAdd func()
 	// Logf takes one line for each event worth knowing.
 	Logf func(format string, args ...any)
 

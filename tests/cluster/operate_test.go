@@ -76,14 +76,19 @@ func TestSystemdStates(t *testing.T) {
 		}
 		heard <- all
 	}()
-	c := proctest.StartCluster(t, proctest.Build(t), 3, "--set", "supervised=systemd")
+	bin := proctest.Build(t)
+	c := proctest.StartCluster(t, bin, 3, "--set", "supervised=systemd")
+	outsider := proctest.NewCluster(t, bin, 1, "--set", "supervised=systemd") // its start must end, so that a script can add it
+	outsider.Start(t, 0, "--cluster", strings.Join(append(c.Addrs[:3:3], outsider.Addrs...), ","))
+	awaitLog(t, outsider.Nodes[0], "run evald cluster add")
 	c.Nodes[1].Signal(syscall.SIGTERM)
 	<-c.Nodes[1].Done
 	if _, err := manager.WriteTo([]byte("END"), manager.LocalAddr()); err != nil {
 		t.Fatal(err)
 	}
-	if all := <-heard; strings.Count(all, "STOPPING=1") != 1 || strings.Count(all, "READY=1") < 3 {
-		t.Errorf("three nodes started and one stopped, but systemd heard %q", all)
+	if all := <-heard; strings.Count(all, "STOPPING=1") != 1 || strings.Count(all, "READY=1\nSTATUS=Ready") < 3 ||
+		!strings.Contains(all, "READY=1\nSTATUS=Waiting for evald cluster add") {
+		t.Errorf("three nodes started, one waits to be added and one stopped, but systemd heard %q", all)
 	}
 }
 
