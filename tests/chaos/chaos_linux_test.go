@@ -76,6 +76,9 @@ type run struct {
 	leases  leases
 	stepped time.Time     // when a wall clock was last set
 	cutOff  time.Duration // for which a partition has lasted, in all
+
+	ballastKeys int // make moves long enough for faults to hit them
+	movePause   time.Duration
 	*world
 }
 
@@ -89,6 +92,7 @@ func newRun(t *testing.T) *run {
 
 func emptyRun(t *testing.T) *run {
 	return &run{t: t, lab: netlab.New(t, machines), rng: rand.New(rand.NewPCG(*seed, 0)),
+		ballastKeys: 20_000, movePause: 100 * time.Millisecond,
 		world: &world{start: time.Now(), refused: map[string]int{}, sharded: *shards > 0, paced: *shards > 0}}
 }
 

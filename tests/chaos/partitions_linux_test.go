@@ -37,7 +37,8 @@ func partitions(t *testing.T, flags ...string) {
 		return
 	}
 	r := newRun(t)
-	r.paced = true
+	// With few keys to move, the time to recover is that of the connections, and not that of a follower's backlog.
+	r.paced, r.ballastKeys, r.movePause = true, 1000, 500*time.Millisecond
 	r.play(r.partition)
 }
 

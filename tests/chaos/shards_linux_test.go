@@ -28,10 +28,7 @@ import (
 	"github.com/evald/evald/internal/tool/remote"
 )
 
-const (
-	movesPerMinute = 10     // fewer prove too little
-	ballastKeys    = 20_000 // make moves long enough for faults to hit them
-)
+const movesPerMinute = 10 // fewer prove too little
 
 // probeLibrary replies its version. It fails if a call runs twice while its id must be kept, or if a slot's time falls.
 // It keeps state in Lua, so that a later call cannot overtake a preempted one, which keeps its earlier time.
@@ -114,11 +111,11 @@ func (s *shardRun) ballast(want, name string, args ...string) error {
 		return err
 	}
 	c := respclient.New(conn)
-	for i := range ballastKeys {
+	for i := range s.ballastKeys {
 		c.Send(append([]string{name, fmt.Sprint("ballast", i)}, args...)...)
 	}
 	_ = c.Flush() // Receive fails too
-	for i := range ballastKeys {
+	for i := range s.ballastKeys {
 		if v, err := c.Receive(); v.String() != want {
 			return fmt.Errorf("%s ballast%d: %q, %v", name, i, v, err)
 		}
@@ -165,7 +162,7 @@ func tagged(do ledger.Do) ledger.Do {
 func (s *shardRun) move(ctx context.Context, rng *rand.Rand) {
 	type outcome struct{ name, state string }
 	seen := map[outcome]bool{}
-	for ; ctx.Err() == nil; rest(ctx, 100*time.Millisecond) {
+	for ; ctx.Err() == nil; rest(ctx, s.movePause) {
 		brief, cancel := context.WithTimeout(ctx, time.Second)
 		states, _ := s.cluster.Survey(brief)
 		cancel()
