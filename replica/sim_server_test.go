@@ -208,7 +208,7 @@ func (s *simServer) follow() bool {
 		to = lossy{to, s.p.w}
 	}
 	_, err := s.feed.next(log, c.readable, to)
-	if errors.Is(err, raft.ErrCompacted) {
+	if errors.Is(err, ErrBehind) {
 		return false
 	}
 	if err = errors.Join(err, s.applier.End()); err != nil {
