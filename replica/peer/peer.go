@@ -22,6 +22,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/evald/evald/cluster"
+	"github.com/evald/evald/internal/base/redial"
 )
 
 // PortOffset is the default distance from a node's client port to its peer port.
@@ -300,7 +301,7 @@ func (t *Transport) connect(ctx, life context.Context, n cluster.Node, want stri
 
 // greet opens a connection, authenticates it and exchanges the hellos.
 func (t *Transport) greet(ctx, life context.Context, n cluster.Node, want string, to uint64, session string) (*secured, hello, error) {
-	nc, err := (&net.Dialer{Timeout: dialTime}).DialContext(ctx, "tcp", address(n.Host, n.Peer()))
+	nc, err := redial.TCP(ctx, address(n.Host, n.Peer()), dialTime)
 	if err != nil {
 		return nil, hello{}, cause(err)
 	}

@@ -3,11 +3,42 @@ package redial
 
 import (
 	"context"
+	"net"
 	"time"
 )
 
-// Max is the longest pause. With a dial timeout of one second, a connection is back 1.5 s after the network, however long that was gone.
-const Max = 500 * time.Millisecond
+// Max is the longest time between two attempts. So a connection is back soon after the network, however long that was gone.
+const Max = 250 * time.Millisecond
+
+// TCP connects to an address within timeout. The kernel repeats a lost SYN only after a second, so further attempts run concurrently, and
+// the first that ends decides.
+func TCP(ctx context.Context, address string, timeout time.Duration) (net.Conn, error) {
+	type result struct {
+		conn net.Conn
+		err  error
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	first, returned := make(chan result), make(chan struct{})
+	defer close(returned)
+	for {
+		go func() {
+			conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+			select {
+			case first <- result{conn, err}:
+			case <-returned:
+				if err == nil {
+					conn.Close()
+				}
+			}
+		}()
+		select {
+		case r := <-first:
+			return r.conn, r.err
+		case <-time.After(Max):
+		}
+	}
+}
 
 // A Backoff is the last pause. Set it to 0 after a success.
 type Backoff time.Duration
