@@ -43,7 +43,7 @@ func (a *App) clusterCommand() *cli.Command {
 					return fmt.Errorf("%s %s: %w", name, node, err)
 				}
 				awaitLeader(c.Context, e)
-				return a.clusterStatus(c.Context, e, false)
+				return a.clusterStatus(c.Context, e, afterChange)
 			}}
 	}
 	return &cli.Command{
@@ -61,7 +61,10 @@ func (a *App) clusterCommand() *cli.Command {
 					if err != nil {
 						return err
 					}
-					return a.clusterStatus(c.Context, e, c.Bool("check"))
+					if c.Bool("check") {
+						return a.clusterStatus(c.Context, e, checkStatus)
+					}
+					return a.clusterStatus(c.Context, e, showStatus)
 				}},
 			change("add", "add a node to the cluster",
 				"Start the node first: evald serve --cluster with the addresses of all nodes, including its own.", addNode),
@@ -73,13 +76,21 @@ func (a *App) clusterCommand() *cli.Command {
 	}
 }
 
+// A statusMode says how much clusterStatus does.
+type statusMode int
+
+const (
+	afterChange statusMode = iota // a new node is still connecting, so the members are not asked whom they reach
+	showStatus
+	checkStatus // a missing leader or a node of another cluster is an error
+)
+
 // clusterStatus prints what the leader says of the cluster, or the node at e if there is no leader that answers.
-// With check, a missing leader or a node of another cluster is an error.
-func (a *App) clusterStatus(ctx context.Context, e endpoint, check bool) error {
+func (a *App) clusterStatus(ctx context.Context, e endpoint, mode statusMode) error {
 	if shards, err := e.shardsPromptly(ctx); err != nil {
 		return err
 	} else if shards != nil {
-		return a.shardStatus(ctx, e, shards, check)
+		return a.shardStatus(ctx, e, shards, mode == checkStatus)
 	}
 	info, err := clusterInfo(ctx, e)
 	if err != nil {
@@ -101,11 +112,14 @@ func (a *App) clusterStatus(ctx context.Context, e endpoint, check bool) error {
 			info["leader_because"])
 	}
 	a.printNodes(a.Out, info)
+	if mode == afterChange {
+		return nil
+	}
 	unreachable, trouble := remote.Dial(first.openNode).CheckMembers(ctx, first.addr)
 	for _, line := range unreachable {
 		fmt.Fprintln(harmlessWriter{a.Out}, line)
 	}
-	if !check {
+	if mode != checkStatus {
 		return nil
 	}
 	if info["leader"] == "nobody" || info["master_link_status"] == "down" {

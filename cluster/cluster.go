@@ -20,7 +20,8 @@ type View struct {
 
 	// Stale is how far this node's keyspace is behind the leader's, or may be if the leader does not answer.
 	Stale time.Duration
-	// Syncing is true until the keyspace has caught up with the leader for the first time since it was loaded.
+	// Syncing is true until the keyspace has caught up with the leader for the first time since the store was opened, and after a reload
+	// until it is as current as it was before.
 	Syncing bool
 	// Format is the newest store format that every member is known to read, or 0. Only the leader knows.
 	Format uint64

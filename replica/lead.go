@@ -31,7 +31,8 @@ func (c *core) attach() {
 	b.reset()
 	c.lead = lead{batch: b}
 	c.reads.turns = nil
-	c.fit, c.staleness = false, staleness{asOf: c.now}
+	c.fit = false
+	c.resetStaleness()
 	if c.state == raft.StateLeader {
 		c.transfer(0, func(error) {}) // others need not wait until the new server has loaded its keyspace
 	}

@@ -19,6 +19,19 @@ type staleness struct {
 	synced bool  // the keyspace has caught up at least once
 	asOf   int64 // it has all entries that were committed at this time
 	probes []ask // oldest first
+
+	// resume, unless it is nil, is how current the previous keyspace of this process was. A reloaded keyspace that has got as far is like
+	// that of any follower that lags. It need not catch up on a whole partition before its server proxies clients again.
+	resume *ask
+}
+
+// resetStaleness begins with a new keyspace.
+func (c *core) resetStaleness() {
+	s := &c.staleness
+	if s.synced {
+		s.resume = &ask{index: c.commit, began: s.asOf}
+	}
+	*s = staleness{asOf: c.now, resume: s.resume}
 }
 
 // probe is called after every tick.
@@ -37,6 +50,9 @@ func (c *core) settleProbes() {
 	s := &c.staleness
 	if c.leads() {
 		*s = staleness{synced: true, asOf: c.now}
+	}
+	if s.resume != nil && c.fit && c.answered(s.resume) {
+		s.synced, s.asOf, s.resume = true, s.resume.began, nil
 	}
 	for i, a := range slices.Backward(s.probes) {
 		if c.answered(&a) {

@@ -88,8 +88,10 @@ func (r *run) recovers(o *observers, limit time.Duration) time.Duration {
 		checks["messages to "+n.addr] = func() error { return o.heard(n, healed) }
 		checks["the live query at "+n.addr] = func() error { return o.watched(n, healed) }
 		checks["a change of the users through "+n.addr] = func() error {
-			_, err := n.ask("ACL", "SETUSER", "healed", "reset", fmt.Sprint("~", healed.UnixMilli()))
-			return err
+			if leads, _ := n.leads(); r.sharded && !leads { // a follower replies when it has the change, and so its whole backlog
+				return nil
+			}
+			return n.changeUser()
 		}
 		for tag := range 4 { // together, they reach slots all over the range
 			do := r.through(n)
@@ -124,7 +126,15 @@ func (r *run) recovers(o *observers, limit time.Duration) time.Duration {
 	if failed != nil || r.t.Failed() {
 		r.fail("%6.2f s: want everything to work within %v, and nothing outdated:\n%v", healed.Sub(r.start).Seconds(), limit, failed)
 	}
+	for _, n := range slices.Concat(r.groups...) {
+		r.wait(n.addr+" does not catch up", n.changeUser)
+	}
 	return slowest
+}
+
+func (n *node) changeUser() error {
+	_, err := n.ask("ACL", "SETUSER", "healed", "reset", "~"+stamp())
+	return err
 }
 
 // through returns a client that begins each command at n, and follows MOVED.
