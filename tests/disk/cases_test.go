@@ -3,11 +3,11 @@ package disk
 // Single situations, each of which once needed a larger disk.
 
 import (
-	"slices"
 	"flag"
 	"fmt"
 	"os"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
