@@ -35,8 +35,9 @@ func (f *feed) start(log raft.Storage, index uint64) {
 // have them, so the keyspace must be loaded again.
 var ErrBehind = errors.New("the keyspace has fallen behind the Raft log")
 
-// feedBytes is about how much one call of next gives.
-const feedBytes = 1 << 20
+// feedBytes is about how much one call of next gives. The loop serves no client meanwhile, and a backlog of small entries takes long
+// per byte: see make partitions.
+const feedBytes = 64 << 10
 
 // next gives w the rows of entries up to index readable. rest reports that there are more.
 func (f *feed) next(log raft.Storage, readable uint64, w engine.RowWriter) (rest bool, err error) {
