@@ -67,7 +67,7 @@ func (s *Server) Trouble() (why string, ok bool) {
 			why = "some slots belong to a shard that has not started yet"
 		case s.diskError != nil:
 			why = "writes are refused: " + strings.TrimPrefix(s.diskError.Error(), "MISCONF ")
-		case m.store != nil && (m.rest || !m.leads && !m.fresh(s.config.ReplicaMaxLag)):
+		case m.store != nil && (m.rest && m.view.Elected || !m.leads && !m.fresh(s.config.ReplicaMaxLag)):
 			why = "this node is still catching up with the cluster"
 		}
 	})
