@@ -125,7 +125,8 @@ func (s *Server) backup(x *command.Ctx) error {
 	case dir == "" || strings.Contains(dir, "\x00"):
 		return command.ErrSyntax
 	case filepath.IsAbs(dir) && (!ok || c.remote != nil && !c.remote.IsLoopback()):
-		return command.Error("ERR only local clients may use an absolute path: connect from the server's machine, by 127.0.0.1 or the Unix socket")
+		return command.Error("ERR only local clients may use an absolute path: " +
+			"connect from the server's machine, by 127.0.0.1 or the Unix socket")
 	case !filepath.IsAbs(dir) && !filepath.IsLocal(dir):
 		return command.Error("ERR the path is outside the data directory")
 	case !filepath.IsAbs(dir):

@@ -220,7 +220,8 @@ func TestCopyThatDoesNotFit(t *testing.T) {
 
 func TestOnlyASpareNodeIsOutgrown(t *testing.T) {
 	leader := func(change func(v *cluster.View)) *cluster.View {
-		v := &cluster.View{Self: 1, Leader: 1, Elected: true, Nodes: []cluster.Node{{ID: 1, Alive: true}, {ID: 2, Alive: true}, {ID: 3, Alive: true}}}
+		v := &cluster.View{Self: 1, Leader: 1, Elected: true,
+			Nodes: []cluster.Node{{ID: 1, Alive: true}, {ID: 2, Alive: true}, {ID: 3, Alive: true}}}
 		change(v)
 		return v
 	}

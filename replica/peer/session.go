@@ -7,8 +7,8 @@ package peer
 // One more connection of the session carries only heartbeats, in both directions. When they stop, both nodes reset all connections of the
 // session, which also discards their unsent bytes. Their users see an error and dial again, and that begins a new session.
 //
-// Heartbeats have their own connection so that a slow reader, such as a proxied client, cannot hold them up, and so that their cost does not
-// grow with the number of connections. Releases up to 0.3.0 have no sessions: their connections get TCP keepalives instead.
+// Heartbeats have their own connection so that a slow reader, such as a proxied client, cannot hold them up, and so that their cost does
+// not grow with the number of connections. Releases up to 0.3.0 have no sessions: their connections get TCP keepalives instead.
 
 import (
 	"context"
