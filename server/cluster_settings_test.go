@@ -14,14 +14,7 @@ func (c *fakeCluster) restart(i int) {
 	<-n.ended
 	clear(n.options.Settings)
 	c.change(func() { n.server = nil })
-	ready := make(chan struct{})
-	n.options.Told = func(s State) {
-		if s == Ready {
-			close(ready)
-		}
-	}
 	n.start()
-	<-ready
 }
 
 const wrongPass = "-WRONGPASS invalid username-password pair or user is disabled."

@@ -146,20 +146,27 @@ func freeAddrs(t testing.TB, n int) (addrs []*net.TCPAddr) {
 	return nil
 }
 
-// start runs the node's server, and makes a new one whenever Serve returns ErrReload.
+// start runs the node's server, and makes a new one whenever Serve returns ErrReload. It returns when the first one is ready.
 func (n *fakeNode) start() {
 	first := make(chan struct{})
+	ready := sync.OnceFunc(func() { close(first) })
 	go func() {
 		err := ErrReload
 		for err == ErrReload {
 			var s *Server
-			if s, err = New(n.options); err != nil {
+			o := n.options
+			o.Told = func(state State) {
+				if n.options.Told != nil {
+					n.options.Told(state)
+				}
+				if state == Ready {
+					ready()
+				}
+			}
+			if s, err = New(o); err != nil {
 				break
 			}
 			n.c.mu.Lock()
-			if n.server == nil {
-				close(first)
-			}
 			n.server = s
 			n.c.mu.Unlock()
 			err = s.Serve()
