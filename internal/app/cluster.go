@@ -167,6 +167,9 @@ func peerOptions(ctx context.Context, o cli.ServeOptions, so *server.Options) (p
 	if po.Self.Identity, err = readIdentity(so.Dir, self, o.Rejoin); err != nil {
 		return po, err
 	}
+	if ignored {
+		po.Self.PeerPort = 0 // so that a new identity ignores the parameter too
+	}
 	if po.Self.Cluster == "" && !o.Rejoin {
 		if po.Self.Data, err = persistence.HasData(persistence.Options{Dir: so.Dir}); err != nil {
 			return po, err

@@ -23,6 +23,8 @@ func clusterPort(start *config.Table, rejoin bool) (port int, ignored bool) {
 	var old bool
 	if id, err := peer.StoredIdentity(start.Dir); err == nil {
 		old = id.PeerPort == 0
+	} else if id, err := peer.AbandonedIdentity(start.Dir); err == nil { // no operator has asked for this rejoin
+		old = id.PeerPort == 0
 	} else if s, err := mesh.ReadState(start.Dir); err == nil { // a later step reports errors
 		old = s.Group != "" && !s.Replicated && !s.HasPeerPort
 	}

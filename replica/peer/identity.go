@@ -64,7 +64,10 @@ func ReadIdentity(dir, host string, port int, forget bool) (Identity, error) {
 
 // StoredIdentity reads the identity of a data directory. If it has none, the error is an fs.ErrNotExist.
 func StoredIdentity(dir string) (i Identity, err error) {
-	path := filepath.Join(dir, identityFile)
+	return identityIn(filepath.Join(dir, identityFile))
+}
+
+func identityIn(path string) (i Identity, err error) {
 	text, err := os.ReadFile(path)
 	if err == nil {
 		err = json.Unmarshal(text, &i)

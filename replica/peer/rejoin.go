@@ -82,3 +82,8 @@ func Abandoned(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, abandonedFile))
 	return err == nil
 }
+
+// AbandonedIdentity returns the identity that dir had before Abandon.
+func AbandonedIdentity(dir string) (Identity, error) {
+	return identityIn(filepath.Join(dir, abandonedFile))
+}
