@@ -26,6 +26,11 @@ const (
 	maxTables     = 18 // while the store is idle
 	maxBusyTables = 48 // under load; more in a large store: see tableLimit
 	tableCeiling  = 256
+
+	// A segment is also compacted when it has so many tombstones, and its compaction writes at most tombstoneWorth bytes for each.
+	// They take little space, but a start steps over each in every table: see make partitions, where nodes load snapshots.
+	maxTombstones  = 32 << 10
+	tombstoneWorth = 64
 )
 
 // boundaries are the first keys of all segments but the first, in order. The slice is replaced, never changed.
@@ -88,6 +93,7 @@ type segment struct {
 	bytes, live int64
 	bottom      int64  // bytes in the bottom level
 	level0      int    // tables
+	tombstones  int64  // above the bottom level, in the tables whose statistics Pebble has read
 	last        []byte // the highest key at which a table above the bottom level begins or enters; nil: there is none
 	middle      bool   // it has tables between level 0 and the bottom
 	linked      bool   // a table of level 0 continues in the next segment
@@ -149,6 +155,7 @@ func (s *survey) add(t *pebble.SSTableInfo, level int, b boundaries) {
 			continue
 		}
 		g.last = slices.MaxFunc([][]byte{t.Smallest.UserKey, g.from, g.last}, bytes.Compare)
+		g.tombstones += int64(t.TableStats.NumDeletions) / int64(last-first+1)
 		if level == 0 {
 			g.level0, g.linked = g.level0+1, g.linked || i < last
 		} else {
@@ -202,7 +209,7 @@ func (c situation) tableLimit(s *survey) int {
 
 // choose returns the segment to compact, or nil.
 func (c situation) choose(s *survey) *segment {
-	var deepest, cheapest, old, oversized *segment
+	var deepest, cheapest, old, oversized, littered *segment
 	for i := range s.segments {
 		g := &s.segments[i]
 		if g.last == nil || g.cost > c.room {
@@ -220,6 +227,9 @@ func (c situation) choose(s *survey) *segment {
 		if g.linked && g.cost > c.unit+2*s.live/wantedSegments {
 			oversized = g
 		}
+		if g.tombstones >= max(maxTombstones, g.cost/tombstoneWorth) {
+			littered = g
+		}
 	}
 	worthwhile := int64(10) // bytes written for each byte freed
 	if c.idle && c.headroom <= 0 {
@@ -234,6 +244,8 @@ func (c situation) choose(s *survey) *segment {
 		return deepest
 	case s.garbage() > c.allowance(s) && cheapest.gain*worthwhile > cheapest.cost:
 		return cheapest
+	case littered != nil:
+		return littered
 	case c.idle:
 		return old
 	}

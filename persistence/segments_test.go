@@ -151,3 +151,31 @@ func TestGrowthLeavesCompactionsSmall(t *testing.T) {
 		return !slices.ContainsFunc(s.segments, func(g segment) bool { return g.cost > o.MemTableSize+c.live()/8 })
 	})
 }
+
+// Collections that come and go leave range tombstones, which are far too small to count as garbage.
+func TestTombstonesAreCompacted(t *testing.T) {
+	tables, err := OpenTables(Options{Dir: t.TempDir()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer tables.Close()
+	var index uint64
+	flush := func(tombstones int) {
+		var b pebble.Batch
+		index++
+		for i := range tombstones {
+			object := fmt.Appendf(nil, "o%06d-%06d", i, index)
+			_ = b.DeleteRange(object, append(object, 0xff), nil)
+		}
+		tables.Apply(index, 1, b.Repr())
+		tables.Persist(index)
+	}
+	for range 4 {
+		flush(maxTombstones / 4)
+	}
+	proctest.Await(t, "tables without tombstones", func() bool {
+		tables.compactor.wake.send() // as the next flush would
+		levels, _ := tables.db.SSTables(pebble.WithProperties())
+		return !slices.ContainsFunc(slices.Concat(levels...), func(t pebble.SSTableInfo) bool { return t.Properties.NumDeletions > 0 })
+	})
+}

@@ -42,6 +42,7 @@ type Tables struct {
 	opened   atomic.Bool // Open has succeeded: from here on corruption is fatal
 	failed   atomic.Bool // Fatal was called: nothing is acknowledged any more
 	quitting atomic.Bool // Close was called: no write waits for disk space any more
+	outdated atomic.Bool // see SkipLastFlush
 	failing  func()      // wakes the goroutines that wait for the committer
 	stop     chan struct{}
 	done     sync.WaitGroup
@@ -104,6 +105,9 @@ func (t *Tables) readRow(from pebble.Reader, key []byte) ([]byte, error) {
 
 // Quit announces Close. A write of the log that waits for disk space then fails, so that its goroutine can end.
 func (t *Tables) Quit() { t.quitting.Store(true) }
+
+// SkipLastFlush makes Close leave the buffered rows to the log, as a crash would. It is for tables that are about to be replaced.
+func (t *Tables) SkipLastFlush() { t.outdated.Store(true) }
 
 // Close gives Pebble the rows of all entries, and closes the tables.
 func (t *Tables) Close() error {
@@ -178,7 +182,7 @@ func (t *Tables) stopping() bool {
 // finish flushes the write buffer and ends the goroutines. If the disk has no room for that, the next start finds the rows in the log.
 func (t *Tables) finish() {
 	close(t.stop)
-	t.endApplying(!t.failed.Load())
+	t.endApplying(!t.failed.Load() && !t.outdated.Load())
 	t.done.Wait()
 }
 

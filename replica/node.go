@@ -435,6 +435,9 @@ func (n *Node) Close() error {
 	close(n.stop)
 	if n.measured != nil {
 		n.measured.Quit()
+		if errors.Is(n.Err(), ErrCopied) {
+			n.measured.SkipLastFlush()
+		}
 	}
 	n.late.Stop()
 	n.writer.close()

@@ -196,6 +196,7 @@ type measuredTables interface {
 	SetUnapplied(bytes int64)
 	Throttles() bool
 	Quit()
+	SkipLastFlush()
 }
 
 // exchangeSpace tells the tables what is on its way to them, and the core what they have room for. n.mu is held.

@@ -17,6 +17,8 @@ const (
 	presentStore = "store"
 	nextStore    = "store.next"
 	formerStore  = "store.former"
+
+	ballast = "ballast" // the file in a store that reserves disk space
 )
 
 // AdoptCopy puts the copy that FetchCopy has received in the place of the store in dir, which nobody has open. applied is
@@ -67,6 +69,10 @@ func adoption(dir string) []func() error {
 		},
 		sync,
 		remove(incoming),
+		func() error { // writing a new ballast would take longer than opening the store
+			_ = os.Rename(filepath.Join(at(formerStore), ballast), filepath.Join(at(nextStore), ballast)) // the store makes a missing one
+			return nil
+		},
 		func() error { return os.Rename(at(nextStore), at(presentStore)) },
 		sync,
 		remove(formerStore),

@@ -109,6 +109,11 @@ func TestAdopt(t *testing.T) {
 		t.Fatal(err)
 	}
 	compare(t, filepath.Join(dir, presentStore), from)
+	dir = prepare()
+	reserved := filepath.Join(dir, presentStore, ballast)
+	if err := errors.Join(os.WriteFile(reserved, []byte("x"), 0o644), AdoptCopy(dir, 8), os.Remove(reserved)); err != nil {
+		t.Errorf("want the new store to get the ballast: %v", err)
+	}
 	for stop := 0; ; stop++ {
 		dir := prepare()
 		if err := os.Rename(filepath.Join(dir, incoming, presentStore), filepath.Join(dir, nextStore)); err != nil {
