@@ -30,12 +30,14 @@ func openArchive(start *config.Table, durable bool, log *slog.Logger) (*archive.
 	if !durable {
 		return nil, errors.New("this server keeps nothing on disk, so it has nothing to archive")
 	}
+	var path string
 	if u, _ := url.Parse(v.URL); u.Scheme == "file" { // Open has parsed it
+		path = filepath.Clean(u.Path)
 		if rel, err := filepath.Rel(start.Dir, u.Path); err == nil && filepath.IsLocal(rel) {
 			return nil, errors.New("the archive must be outside the data directory")
 		}
 	}
-	return archive.Start(archive.Options{Bucket: b, Dir: start.Dir, CheckpointEvery: time.Duration(v.Interval) * time.Second,
+	return archive.Start(archive.Options{Bucket: b, Path: path, Dir: start.Dir, CheckpointEvery: time.Duration(v.Interval) * time.Second,
 		Retention: time.Duration(v.Retention) * time.Second, BufferBytes: v.BufferSize, Log: log}), nil
 }
 

@@ -21,6 +21,7 @@ import (
 // Options configure an Archiver.
 type Options struct {
 	Bucket          bucket.Bucket
+	Path            string // of a bucket in a directory; "" for any other
 	Dir             string // the data directory
 	CheckpointEvery time.Duration
 	Retention       time.Duration // 0: for ever

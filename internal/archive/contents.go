@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
+	"time"
 
 	"github.com/evald/evald/internal/archive/bucket"
 	"github.com/evald/evald/internal/archive/host"
@@ -141,6 +142,30 @@ func (c *Contents) End() int64 {
 		end = max(end, run.Through)
 	}
 	return end
+}
+
+// IdleUntil returns up to when the writer may still be running without a commit, or 0 if it was not idle when it last wrote. An idle
+// writer reports only every few minutes, so End can be that much older.
+func (c *Contents) IdleUntil() int64 {
+	h := c.Head
+	if h == nil || h.IdleFor == 0 ||
+		slices.ContainsFunc(c.Segments, func(s Segment) bool { return s.After >= h.Number }) ||
+		slices.ContainsFunc(c.Checkpoints, func(k Checkpoint) bool { return k.Number > h.Number }) {
+		return 0
+	}
+	return h.Through + h.IdleFor.Microseconds()
+}
+
+// PresumeIdle extends Reach and End to an instant up to IdleUntil, and returns the instant until which the writer is known to have been
+// idle. It returns 0 if it changes nothing. The presumption is wrong if the writer has made commits that never reached the archive.
+func (c *Contents) PresumeIdle(instant int64) (known int64) {
+	if instant > c.IdleUntil() || c.Head == nil || instant <= c.Head.Through {
+		return 0
+	}
+	known = c.Head.Through
+	c.Head.IdleFor -= time.Duration(instant-known) * time.Microsecond
+	c.Head.Through = instant
+	return known
 }
 
 // Events returns the stream's events.

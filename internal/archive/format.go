@@ -132,6 +132,8 @@ type Head struct {
 	NoSlots   bool          // the shard owns none
 	Owners    []int         // the shards that own slots
 	Retention time.Duration // of the writer
+	// IdleFor is set by an idle writer: unless it has stopped or lost the archive, it writes again within that time after Through.
+	IdleFor time.Duration `json:",omitempty"`
 }
 
 func (h Head) segment() Segment {

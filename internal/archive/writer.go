@@ -214,7 +214,7 @@ func (w *writer) append(ctx context.Context, s Segment, content []byte, p host.P
 }
 
 func (w *writer) writeHead(ctx context.Context, p host.Progress) error {
-	head := Head{w.head.Last, w.head.Through, p.Slots == 0, p.Owners, w.Retention}
+	head := Head{w.head.Last, w.head.Through, p.Slots == 0, p.Owners, w.Retention, 0}
 	err := w.putJSON(ctx, w.stream.path(headObject), head)
 	if err == nil {
 		w.written = head
