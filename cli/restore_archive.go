@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"sync"
 	"text/tabwriter"
 	"time"
 
@@ -93,6 +94,7 @@ func (a *App) restoreArchive(c *cli.Context) error {
 	if o.Bucket, err = a.openBucket(c); err != nil {
 		return err
 	}
+	o.Bucket = a.patient(o.Bucket)
 	if err := requireUnused(dir); err != nil && !c.Bool("list") {
 		return err
 	}
@@ -103,14 +105,53 @@ func (a *App) restoreArchive(c *cli.Context) error {
 	if c.Bool("list") {
 		return a.listArchive(c.Context, o.Bucket, histories)
 	}
-	if o.History, o.Until, err = pitr.Choose(histories, o.Until); err != nil {
+	if o.History, o.Until, err = pitr.Choose(histories, o.Until, time.Now().UnixMicro()); err != nil {
 		return err
 	}
 	a.printHistory(o.History)
+	a.printIdle(histories, o.History, o.Until, c.IsSet("until"))
 	if lead := time.Duration(o.History.Reported()-o.Until) * time.Microsecond; !c.IsSet("until") && lead > 5*time.Second {
 		fmt.Fprintf(a.Out, "one shard's archive ends %v before another's: the later writes are not restored\n", lead.Round(time.Second))
 	}
 	return a.restoreInstant(c.Context, o, dir)
+}
+
+// patient repeats failed requests, and warns of that every few seconds.
+func (a *App) patient(b bucket.Bucket) bucket.Bucket {
+	var mu sync.Mutex
+	var warned time.Time
+	return bucket.Patient(b, 2*time.Minute, func(err error) {
+		mu.Lock()
+		defer mu.Unlock()
+		if time.Since(warned) > 10*time.Second {
+			warned = time.Now()
+			fmt.Fprintln(a.Err, "warning: retrying: "+oneLine(err))
+		}
+	})
+}
+
+func writerName(shard int) string {
+	if shard == host.Unsharded {
+		return "the server"
+	}
+	return fmt.Sprintf("shard %d", shard)
+}
+
+// printIdle says where the choice of a history and an instant rests on the silence of an idle writer.
+func (a *App) printIdle(histories []*pitr.History, chosen *pitr.History, instant int64, requested bool) {
+	for _, i := range chosen.Presumed(instant) {
+		fmt.Fprintf(a.Out, "%s last reported being idle at %s: later writes are missing if it could not reach the archive\n",
+			writerName(i.Shard), host.FormatTime(i.Since))
+	}
+	if !requested {
+		instant = time.Now().UnixMicro()
+	}
+	for _, h := range histories {
+		if h != chosen && h.MayRun(instant) {
+			fmt.Fprintf(a.Out, "the server of history %s, begun on %s, was idle and may have been running too: --history chooses it\n",
+				reply.Harmless(h.ID), reply.Harmless(h.Host))
+		}
+	}
 }
 
 func (a *App) restoreInstant(ctx context.Context, o pitr.Options, dir string) error {
@@ -203,6 +244,10 @@ func (a *App) printHistory(h *pitr.History) {
 func (a *App) listArchive(ctx context.Context, b bucket.Bucket, histories []*pitr.History) error {
 	for _, h := range histories {
 		a.printHistory(h)
+		for _, i := range h.Idle {
+			fmt.Fprintf(a.Out, "  %s is idle since %s or earlier; --until may be up to %s\n",
+				writerName(i.Shard), host.FormatTime(i.Since), host.FormatTime(min(i.Until, max(i.Since, time.Now().UnixMicro()))))
+		}
 		events, err := h.Events(ctx, b)
 		if err != nil {
 			return err

@@ -30,9 +30,11 @@ type History struct {
 	Spans   []archive.Span // the restorable instants, in order
 	Missing []int          // shards that own slots, and have archived nothing
 	// End is the newest instant that all shards have reported. It is after the last span if a gap lacks its checkpoint.
-	End int64
+	End  int64
+	Idle []Idle
 
-	shards map[int][]*archive.Contents // the oldest first
+	reported int64                       // without presumed idle time
+	shards   map[int][]*archive.Contents // the oldest first
 }
 
 // Shards returns how many shards have written the history, or 0.
@@ -67,9 +69,20 @@ func Read(ctx context.Context, b bucket.Bucket, id string) (histories []*History
 		return nil, fmt.Errorf("the archive has no history %q: see --list", id)
 	}
 	for _, h := range histories {
-		h.measure()
+		h.examine()
 	}
 	return histories, nil
+}
+
+// examine fills in what the streams say.
+func (h *History) examine() {
+	for _, streams := range h.shards {
+		for _, c := range streams {
+			h.reported = max(h.reported, c.End())
+		}
+	}
+	h.Idle = h.findIdle()
+	h.measure()
 }
 
 // measure finds the instants that every shard can restore. A shard is not needed before it joined without slots, or after it
@@ -176,24 +189,17 @@ func (h *History) began() int64 {
 }
 
 // Reported returns the newest instant that any of its shards has reported.
-func (h *History) Reported() (end int64) {
-	for _, streams := range h.shards {
-		for _, c := range streams {
-			end = max(end, c.End())
-		}
-	}
-	return end
-}
+func (h *History) Reported() int64 { return h.reported }
 
 // Newest stands for the newest instant.
 const Newest = math.MaxInt64
 
-// Choose returns the history that has an instant, and that instant.
-func Choose(histories []*History, until int64) (*History, int64, error) {
+// Choose returns the history that has an instant, and that instant. now is the wall clock.
+func Choose(histories []*History, until, now int64) (*History, int64, error) {
 	if until == Newest {
 		return chooseNewest(histories)
 	}
-	found := slices.DeleteFunc(slices.Clone(histories), func(h *History) bool { return !h.has(until) })
+	found := withInstant(histories, until, now)
 	switch len(found) {
 	case 0:
 		return nil, 0, refuse(histories, until)
@@ -203,12 +209,18 @@ func Choose(histories []*History, until int64) (*History, int64, error) {
 	return nil, 0, ambiguous(found)
 }
 
-func chooseNewest(histories []*History) (*History, int64, error) {
-	h := slices.MaxFunc(histories, func(a, b *History) int { return cmp.Compare(a.Reported(), b.Reported()) })
-	// One that began while another was running may be a drill, which has just outlived the original.
-	rivals := slices.DeleteFunc(slices.Clone(histories), func(o *History) bool {
+// latest returns the history that was written last. rivals has that one, and those that were running when it began: it may be a drill,
+// which has just outlived the original.
+func latest(histories []*History) (h *History, rivals []*History) {
+	h = slices.MaxFunc(histories, func(a, b *History) int { return cmp.Compare(a.Reported(), b.Reported()) })
+	return h, slices.DeleteFunc(slices.Clone(histories), func(o *History) bool {
 		return o != h && (o.began() > h.began() || o.Reported() <= h.began())
 	})
+}
+
+func chooseNewest(histories []*History) (*History, int64, error) {
+	h, rivals := latest(histories)
+	h.presumeIdle(h.Reported()) // an idle shard does not hold the others back
 	switch {
 	case len(rivals) > 1:
 		return nil, 0, ambiguous(rivals)
