@@ -1,16 +1,18 @@
 package archive
 
-// The archiver of a process. It outlives the servers and replicas in it. One goroutine writes commits, and another one
-// checkpoints.
+// The archiver of a process. It outlives the servers and replicas in it. One goroutine runs its writer, which
+// leaves the requests to jobs.
 
 import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/evald/evald/internal/archive/bucket"
@@ -34,6 +36,7 @@ const (
 	// standbyKeeps is how long a follower keeps commits that it would have to archive after a failover.
 	standbyKeeps = 5 * time.Minute
 	closeTime    = 5 * time.Second
+	maxLag       = 10 * time.Second // above it, the status is an error
 	maxEvents    = 10_000
 	repeatLog    = time.Minute
 )
@@ -47,6 +50,10 @@ type Archiver struct {
 	done    chan struct{}
 
 	deleted error // what a writer has missed in the archive, for the next one
+	placed  bool  // see notePlace
+
+	pendingEnd atomic.Pointer[persistence.Position] // of the commits in pendingFile; nil: none were read
+	complete   atomic.Bool                          // the shutdown has left nothing to archive
 
 	store sync.Mutex // held while the server's Checkpoint runs
 
@@ -72,8 +79,11 @@ type mark struct {
 type task int
 
 const (
-	writingCommits task = iota
+	opening task = iota
+	writingCommits
+	renewingHead
 	writingCheckpoint
+	verifying
 	pruning
 	tasks
 )
@@ -89,7 +99,7 @@ func Start(o Options) *Archiver {
 }
 
 // Tap returns what takes the store's commits.
-func (a *Archiver) Tap() persistence.Tap { return &a.commits }
+func (a *Archiver) Tap() persistence.Tap { return tap{a} }
 
 func (a *Archiver) hurry() {
 	select {
@@ -165,8 +175,16 @@ func (a *Archiver) Status(now int64) host.Status {
 	if since := cmp.Or(a.restorable, a.activeSince); since != 0 {
 		s.Lag = max(0, now-since)
 	}
-	if err := cmp.Or(a.failures[:]...); err != nil {
+	switch err := cmp.Or(a.failures[:]...); {
+	case err != nil:
 		s.Error = err.Error()
+	case !s.Active:
+	case a.restorable == 0:
+		s.Error = "nothing is known to be restorable yet: the archive is being read, or its first checkpoint is in progress"
+	case s.LastGap > a.restorable:
+		s.Error = "the archive has a gap: the newest commits are not restorable until the next checkpoint is complete"
+	case s.Lag > maxLag.Microseconds():
+		s.Error = fmt.Sprintf("the archive is too slow or silent: the commits of the last %d s are not restorable", s.Lag/1e6)
 	}
 	return s
 }
@@ -192,7 +210,7 @@ func (a *Archiver) finished(ctx context.Context, t task, err error) {
 		a.logged[t] = time.Now()
 	}
 	a.mu.Unlock()
-	what := [tasks]string{"commits", "checkpoint", "pruning"}[t]
+	what := [tasks]string{"opening", "commits", "head", "checkpoint", "verification", "pruning"}[t]
 	if warn {
 		a.Log.Warn("Archiving failed and will be retried; writes continue", "task", what, "error", err)
 	} else if recovered {
@@ -204,19 +222,23 @@ func (a *Archiver) scratch() string { return filepath.Join(a.Dir, "archive.part"
 
 func (a *Archiver) run(ctx context.Context) {
 	defer close(a.done)
-	tick := time.NewTicker(uploadEvery)
-	defer tick.Stop()
+	ticker := time.NewTicker(uploadEvery)
+	defer ticker.Stop()
 	var w *writer
 	tidy := sync.OnceFunc(func() { os.RemoveAll(a.scratch()) }) // what a killed process has left
 	for wake := a.wake; ; {
+		tick := false
 		select {
-		case <-tick.C:
+		case <-ticker.C:
+			tick = true
 		case <-wake:
 		case <-ctx.Done():
 		}
 		p, m := a.latest()
 		if p.Checkpoint != nil { // so this process has locked the store
 			tidy()
+			a.notePlace()
+			a.dropPending()
 		}
 		if w != nil && !sameLeadership(w.began, p) {
 			w.close()
@@ -233,15 +255,16 @@ func (a *Archiver) run(ctx context.Context) {
 		var err error
 		if w == nil {
 			w, err = a.open(ctx, p, m, false)
+			tick = true
 		}
 		if err == nil {
-			err = w.step(ctx, p, m)
+			err = w.step(ctx, p, m, tick)
 		}
 		if errors.Is(err, errReopen) {
 			w.close()
 			w = nil
 		}
-		a.finished(ctx, writingCommits, err)
+		a.finished(ctx, opening, err)
 		if wake = a.wake; err != nil {
 			wake = nil
 		}
@@ -261,20 +284,26 @@ func (a *Archiver) finish(w *writer, p host.Progress, m mark) {
 	}
 	if w != nil {
 		defer w.close()
-		if err = w.flush(ctx, p, m); err == nil {
-			err = w.writeEvents(ctx)
-		}
+		err = w.flush(ctx, p, m)
 	}
-	if err != nil && p.Leads {
-		a.Log.Warn("The newest commits were not archived before the shutdown", "error", err)
+	if a.complete.Store(err == nil); err != nil && p.Leads {
+		a.Log.Warn("Archiving failed at the shutdown", "error", err)
 	}
 }
 
-// Close archives the remaining commits, after the store has been closed. It gives up after a few seconds.
+// Close archives the remaining commits, after the store has been closed. After a few seconds it leaves them to the next start.
 func (a *Archiver) Close() {
 	a.stop()
 	select {
 	case <-a.done:
 	case <-time.After(closeTime + time.Second): // a file system may hang
+	}
+	p, _ := a.latest()
+	if a.complete.Load() {
+		os.Remove(a.pendingPath())
+	} else if err := a.savePending(); err != nil {
+		a.Log.Error("The newest commits were not archived before the shutdown, and cannot be kept: the archive will have a gap", "error", err)
+	} else if p.Leads {
+		a.Log.Warn("The newest commits were not archived before the shutdown: the next start archives them", "file", a.pendingPath())
 	}
 }

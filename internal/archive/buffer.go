@@ -14,7 +14,7 @@ import (
 
 const (
 	chunkBytes   = 256 << 10
-	segmentBytes = 4 << 20 // a segment ends with the commit that reaches this size
+	segmentBytes = 4 << 20
 )
 
 // A buffer is a persistence.Tap. When it is full it forgets its oldest commits, so it never holds up a writer.
@@ -50,6 +50,9 @@ func advance(p persistence.Position, number uint64, rows []byte) persistence.Pos
 	return p
 }
 
+// segmentSize is the size from which a segment is full. A small buffer must hold several.
+func (b *buffer) segmentSize() int { return min(segmentBytes, b.limit/4) }
+
 // Begin implements persistence.Tap.
 func (b *buffer) Begin(at persistence.Position, origin uint64) {
 	b.mu.Lock()
@@ -80,7 +83,7 @@ func (b *buffer) grow(size int) *chunk {
 	old.ended = time.Now()
 	b.chunks = append(b.chunks, chunk{after: old.end(), last: old.last, data: make([]byte, 0, size)})
 	b.bytes += size
-	if b.added += size; b.added >= segmentBytes {
+	if b.added += size; b.added >= b.segmentSize() {
 		b.added = 0
 		b.filled()
 	}
@@ -128,6 +131,13 @@ func (b *buffer) number() uint64 {
 	return b.chunks[len(b.chunks)-1].last
 }
 
+// oldest returns the number after which the buffer has every commit.
+func (b *buffer) oldest() uint64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.chunks[0].after.Number
+}
+
 func (b *buffer) size() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -141,8 +151,8 @@ var (
 	errDiverged = errors.New("the archive has other commits than this server")
 )
 
-// read returns the segment that follows head, and its content. Its Through is that of head or of its last commit.
-func (b *buffer) read(head Segment) (s Segment, content []byte, err error) {
+// read returns the segment that follows head, and its content in pieces. Its Through is that of head or of its last commit.
+func (b *buffer) read(head Segment) (s Segment, content [][]byte, size int, err error) {
 	b.mu.Lock()
 	chunks := slices.Clone(b.chunks)
 	b.mu.Unlock()
@@ -163,24 +173,21 @@ func (b *buffer) read(head Segment) (s Segment, content []byte, err error) {
 	}
 	switch at = advance(at, at.Number, rows); {
 	case chunks[0].last < from.Number:
-		return s, nil, errAhead
+		return s, nil, 0, errAhead
 	case at.Number > from.Number:
 		// The missing commits had no rows if the time has not changed, and head has every commit of that microsecond.
 		if at.Time != from.Time || head.Through <= from.Time+1 {
-			return s, nil, errLost
+			return s, nil, 0, errLost
 		}
 	case at != from:
-		return s, nil, errDiverged
+		return s, nil, 0, errDiverged
 	}
 	chunks[0].data = data
-	size, n := 0, 0
-	for ; n < len(chunks) && size < segmentBytes; n++ {
-		size += len(chunks[n].data)
-	}
-	content = binary.BigEndian.AppendUint64(make([]byte, 0, 8+size), uint64(from.Time))
-	for _, c := range chunks[:n] {
-		content = append(content, c.data...)
+	n := 0
+	content = [][]byte{binary.BigEndian.AppendUint64(nil, uint64(from.Time))}
+	for ; n < len(chunks) && size < b.segmentSize(); n++ {
+		content, size = append(content, chunks[n].data), size+len(chunks[n].data)
 	}
 	last := chunks[n-1].end()
-	return Segment{After: from.Number, Last: last, Through: max(head.Through, last.Time+1)}, content, nil
+	return Segment{After: from.Number, Last: last, Through: max(head.Through, last.Time+1)}, content, size, nil
 }

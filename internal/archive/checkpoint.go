@@ -1,17 +1,18 @@
 package archive
 
-// Checkpoints: when a writer takes one, and how it reaches the archive. That happens on a goroutine of its own.
+// Checkpoints: when a writer takes one, and how it reaches the archive. A checkpoint and pruning are jobs, and can run at once.
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"time"
 
+	"github.com/evald/evald/internal/archive/bucket"
 	"github.com/evald/evald/internal/archive/host"
 	"github.com/evald/evald/persistence"
 )
@@ -19,7 +20,11 @@ import (
 const (
 	partBytes  = 8 << 20
 	pruneEvery = time.Hour
-	maxBackoff = 5 * time.Minute
+	maxBackoff = time.Minute
+
+	partsAtOnce = 4
+	// partTimeout is how long a part is retried before its checkpoint is given up.
+	partTimeout = 5 * time.Minute
 )
 
 // schedule is a writer's state of checkpoints and pruning.
@@ -28,18 +33,16 @@ type schedule struct {
 	taken  int64 // when that was
 
 	checkpoints, prunes pace
-
-	running chan outcome // nil: no goroutine
-	cancel  context.CancelFunc
 }
 
 // pace says when a task may run next.
 type pace struct {
 	next    time.Time
 	backoff time.Duration
+	running bool
 }
 
-func (p *pace) ready() bool { return !time.Now().Before(p.next) }
+func (p *pace) ready() bool { return !p.running && !time.Now().Before(p.next) }
 
 // ran lets the task rest. After a failure it is retried, each time later.
 func (p *pace) ran(failed bool, rest time.Duration) {
@@ -48,89 +51,60 @@ func (p *pace) ran(failed bool, rest time.Duration) {
 	} else {
 		p.backoff = 0
 	}
-	p.next = time.Now().Add(rest)
+	p.next, p.running = time.Now().Add(rest), false
 }
 
-type outcome struct {
-	task       task
-	checkpoint *Checkpoint
-	taken      int64
-	failed     bool
-}
-
-// maintain starts a checkpoint or pruning if one is due.
+// maintain starts a checkpoint and pruning if they are due, unless the bucket is known to fail.
 func (w *writer) maintain(m mark) {
-	if w.running != nil {
+	if w.failing {
 		return
 	}
-	due := !w.covered() || m.time-w.taken >= w.CheckpointEvery.Microseconds() && w.head.Last.Time != w.newest.Time
-	prune := w.covered() && w.Retention != 0 && w.prunes.ready() // first, so that frequent checkpoints cannot starve it
-	if !prune && !(due && w.checkpoints.ready()) {
-		return
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	result, stream := make(chan outcome, 1), w.stream
-	w.running, w.cancel = result, cancel
-	go func() {
-		if prune {
+	stream := w.stream
+	if w.covered() && w.Retention != 0 && w.prunes.ready() {
+		w.prunes.running = true
+		w.spawn(func(ctx context.Context) func() {
 			err := w.prune(ctx, stream, m.time)
 			w.finished(ctx, pruning, err)
-			result <- outcome{task: pruning, failed: err != nil}
-		} else {
-			result <- w.checkpoint(ctx, stream, m.time)
-		}
-		w.hurry()
-	}()
-}
-
-// collect takes the outcome of the goroutine, if it has ended.
-func (w *writer) collect() {
-	select {
-	case o := <-w.running:
-		w.cancel()
-		w.running = nil
-		if o.task == pruning {
-			w.prunes.ran(o.failed, min(pruneEvery, w.CheckpointEvery))
-			return
-		}
-		if !o.failed {
-			w.newest, w.taken, w.prunes.next = o.checkpoint, o.taken, time.Time{}
-			w.update(func(s *host.Status) { s.LastCheckpoint = o.taken })
-			w.publish()
-		}
-		w.checkpoints.ran(o.failed || !w.covered(), 0) // if a gap has overtaken it, the archive is too slow for the load
-	default:
+			return func() { w.prunes.ran(err != nil, min(pruneEvery, w.CheckpointEvery)) }
+		})
 	}
-}
-
-// close ends the goroutine.
-func (w *writer) close() {
-	if w.running != nil {
-		w.cancel()
-		<-w.running
-		w.running = nil
+	due := !w.covered() || m.time-w.taken >= w.CheckpointEvery.Microseconds() && w.head.Last.Time != w.newest.Time
+	if !due || !w.checkpoints.ready() {
+		return
 	}
+	w.checkpoints.running = true
+	w.spawn(func(ctx context.Context) func() {
+		c, err := w.checkpoint(ctx, stream, m.time)
+		w.finished(ctx, writingCheckpoint, err)
+		return func() {
+			if err == nil {
+				w.newest, w.taken, w.prunes.next = &c, m.time, time.Time{}
+				w.update(func(s *host.Status) { s.LastCheckpoint = m.time })
+				w.publish()
+			}
+			w.checkpoints.ran(err != nil || !w.covered(), 0) // if a gap has overtaken it, the archive is too slow for the load
+		}
+	})
 }
 
-// checkpoint uploads one. Its hard links keep the store from freeing space, so they are removed after the first failure.
-func (w *writer) checkpoint(ctx context.Context, s Stream, now int64) outcome {
-	w.update(func(s *host.Status) { s.Checkpointing = true })
-	defer w.update(func(s *host.Status) { s.Checkpointing = false })
-	began, dir := time.Now(), w.scratch()
+// checkpoint uploads one. Its hard links keep the store from freeing space, so it is given up when the disk runs low.
+func (a *Archiver) checkpoint(ctx context.Context, s Stream, now int64) (c Checkpoint, err error) {
+	a.update(func(s *host.Status) { s.Checkpointing = true })
+	defer a.update(func(s *host.Status) { s.Checkpointing = false })
+	began, dir := time.Now(), a.scratch()
 	defer os.RemoveAll(dir)
-	c := Checkpoint{ID: rand.Uint64()}
-	err := w.link(dir)
-	if err == nil {
-		c.Position, err = persistence.CheckpointPosition(dir)
+	if err := a.link(dir); err != nil {
+		return c, err
 	}
-	if c.From = max(c.Time+1, s.Created); err == nil {
-		err = w.upload(ctx, s, c, filepath.Join(dir, "store"), now)
+	if c.Position, err = persistence.CheckpointPosition(dir); err != nil {
+		return c, err
 	}
-	if w.finished(ctx, writingCheckpoint, err); err != nil {
-		return outcome{task: writingCheckpoint, failed: true}
+	c.ID, c.From = rand.Uint64(), max(c.Time+1, s.Created)
+	if err := a.uploadCheckpoint(ctx, s, c, filepath.Join(dir, "store"), now); err != nil {
+		return c, fmt.Errorf("upload a checkpoint: %w", err)
 	}
-	w.Log.Info("Archived a checkpoint", "history", s.History, "took", time.Since(began).Round(time.Millisecond))
-	return outcome{task: writingCheckpoint, checkpoint: &c, taken: now}
+	a.Log.Info("Archived a checkpoint", "history", s.History, "took", time.Since(began).Round(time.Millisecond))
+	return c, nil
 }
 
 func (a *Archiver) link(dir string) error {
@@ -151,56 +125,81 @@ func (a *Archiver) link(dir string) error {
 
 var errLowDisk = errors.New("the data directory's disk is nearly full")
 
-func (w *writer) upload(ctx context.Context, s Stream, c Checkpoint, dir string, now int64) error {
+// A part is a range of a file.
+type part struct {
+	path         string
+	offset, size int64
+	left         *atomic.Int64 // parts of the file that are not uploaded yet
+}
+
+// divide lists the files in dir, and their parts.
+func divide(dir string) (files []file, parts []part, _ error) {
 	entries, err := os.ReadDir(dir)
-	if err != nil {
-		return err
-	}
-	list, parts, buf := manifest{Taken: now}, 0, make([]byte, partBytes)
-	put := func(content []byte) error {
-		if p, _ := w.latest(); p.LowDisk {
-			return errLowDisk
-		}
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-		parts++
-		return w.put(ctx, s.path(c.part(parts-1)), content)
-	}
 	for _, e := range entries {
 		if e.Name() == "LOCK" {
 			continue
 		}
-		f, err := uploadFile(filepath.Join(dir, e.Name()), buf, put)
+		info, err := e.Info()
 		if err != nil {
-			for n := 0; n < parts && ctx.Err() == nil && w.Bucket.Delete(ctx, s.path(c.part(n))) == nil; n++ { // pruning removes the rest
-			}
-			return fmt.Errorf("upload a checkpoint: %w", err)
+			return nil, nil, err
 		}
-		list.Files = append(list.Files, f)
+		f, left := file{Name: e.Name(), Size: info.Size()}, new(atomic.Int64)
+		for offset := int64(0); offset < f.Size; offset += partBytes {
+			parts = append(parts, part{filepath.Join(dir, f.Name), offset, min(partBytes, f.Size-offset), left})
+			f.Parts = int(left.Add(1))
+		}
+		files = append(files, f)
 	}
-	return w.putJSON(ctx, s.path(checkpointsDir+"/"+c.name()), list)
+	return files, parts, err
 }
 
-// uploadFile also removes the file, so that the store can free its space.
-func uploadFile(path string, buf []byte, put func([]byte) error) (file, error) {
-	listed := file{Name: filepath.Base(path)}
-	f, err := os.Open(path)
+func (p part) read() ([]byte, error) {
+	f, err := os.Open(p.path)
 	if err != nil {
-		return listed, err
+		return nil, err
 	}
 	defer f.Close()
-	for {
-		n, err := io.ReadFull(f, buf)
-		if err == io.EOF {
-			return listed, os.Remove(path)
-		}
-		if err == nil || err == io.ErrUnexpectedEOF {
-			err = put(buf[:n])
-		}
-		if err != nil {
-			return listed, err
-		}
-		listed.Size, listed.Parts = listed.Size+int64(n), listed.Parts+1
+	content := make([]byte, p.size)
+	_, err = f.ReadAt(content, p.offset)
+	return content, err
+}
+
+// uploadCheckpoint retries each part by itself, so that a large checkpoint gets through a bucket that fails now and then. It removes
+// each file when its parts have arrived.
+func (a *Archiver) uploadCheckpoint(ctx context.Context, s Stream, c Checkpoint, dir string, now int64) error {
+	files, parts, err := divide(dir)
+	if err != nil {
+		return err
 	}
+	uploading, giveUp := context.WithCancelCause(ctx)
+	defer giveUp(nil)
+	checkDisk := func() {
+		if p, _ := a.latest(); p.LowDisk {
+			giveUp(errLowDisk)
+		}
+	}
+	patient := bucket.Patient(a.Bucket, partTimeout, func(error) {
+		a.update(func(s *host.Status) { s.Errors++ })
+		checkDisk()
+	})
+	err = forEach(uploading, len(parts), partsAtOnce, func(ctx context.Context, n int) error {
+		checkDisk()
+		name := s.path(c.part(n))
+		content, err := parts[n].read()
+		if err == nil {
+			err = a.put(ctx, patient, name, seal(name, content))
+		}
+		if err == nil && parts[n].left.Add(-1) == 0 {
+			err = os.Remove(parts[n].path)
+		}
+		return err
+	})
+	if err != nil {
+		os.RemoveAll(dir)
+		_ = forEach(ctx, len(parts), deletesAtOnce, func(ctx context.Context, n int) error { // pruning removes what stays
+			return a.Bucket.Delete(ctx, s.path(c.part(n)))
+		})
+		return err
+	}
+	return a.putJSON(ctx, patient, s.path(checkpointsDir+"/"+c.name()), manifest{now, files})
 }

@@ -94,7 +94,8 @@ func ReadContents(ctx context.Context, b bucket.Bucket, s Stream, onlyNewest boo
 	return c, err
 }
 
-// runs joins the segments, the head and the checkpoints where they touch.
+// runs joins the segments, the head and the checkpoints where they touch. It leaves out the last segments if they have only overtaken
+// an earlier one, which is not the case if the writer has closed the run before them, or a head or checkpoint is among them.
 func (c *Contents) runs() (runs []Segment) {
 	all := slices.Clone(c.Segments)
 	if c.Head != nil {
@@ -114,7 +115,17 @@ func (c *Contents) runs() (runs []Segment) {
 			run.Last = s.Last
 		}
 	}
+	for n := len(runs); n > 1 && !c.confirms(runs[n-2], runs[n-1]); n-- {
+		runs = runs[:n-1]
+	}
 	return runs
+}
+
+// confirms reports whether commits are missing for good between a run and the last one.
+func (c *Contents) confirms(before, last Segment) bool {
+	return c.Head != nil && c.Head.Number >= last.After ||
+		slices.ContainsFunc(c.Checkpoints, func(k Checkpoint) bool { return k.Number >= last.After }) ||
+		slices.ContainsFunc(c.Segments, func(s Segment) bool { return s.After == s.Last.Number && s.After >= before.Last.Number })
 }
 
 // A Span is the instants from From to To, both included.

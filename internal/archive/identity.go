@@ -87,6 +87,9 @@ func (f *family) stream(generation int, p host.Progress, m mark) Stream {
 func (a *Archiver) find(ctx context.Context, f *family) (own Stream, generation int, err error) {
 	streams, err := readStreams(ctx, a.Bucket)
 	related := len(streams) == 0
+	if err == nil && related {
+		err = a.mayCreate()
+	}
 	for _, s := range streams {
 		related = related || slices.ContainsFunc(s.Origins, func(o string) bool { return slices.Contains(f.template.Origins, o) })
 		prefix, suffix, _ := strings.Cut(s.Name, ".")

@@ -1,6 +1,6 @@
 package archive
 
-// Retention. Pruning runs on the goroutine of the checkpoints, and deletes in an order that leaves the rest restorable.
+// Retention. Pruning is a job of the writer, and deletes in an order that leaves the rest restorable.
 
 import (
 	"context"
@@ -12,6 +12,8 @@ import (
 	"github.com/evald/evald/internal/archive/bucket"
 	"github.com/evald/evald/internal/archive/host"
 )
+
+const deletesAtOnce = 16
 
 // prune removes what no instant within the retention needs.
 func (a *Archiver) prune(ctx context.Context, own Stream, now int64) error {
@@ -50,7 +52,7 @@ func (a *Archiver) pruneStream(ctx context.Context, s Stream, cutoff int64) erro
 		},
 	}
 	for _, dir := range streamDirs() {
-		if err := a.deleteAll(ctx, s.path(dir), unwanted[dir]); err != nil {
+		if err := a.deleteAll(ctx, s.path(dir), "", unwanted[dir]); err != nil {
 			return err
 		}
 	}
@@ -72,7 +74,7 @@ func (a *Archiver) pruneEnded(ctx context.Context, s, own Stream, now int64) err
 	}
 	keep, end := a.Retention, s.Created
 	if head != nil {
-		keep, end = max(keep, head.Retention), max(end, head.Through)
+		keep, end = max(keep, head.Retention), max(end, head.Through+head.IdleFor.Microseconds())
 	}
 	if end+keep.Microseconds() >= now || s.History == own.History && s.Shard != own.Shard && (head == nil || !head.NoSlots) {
 		return nil
@@ -87,7 +89,7 @@ func (a *Archiver) pruneEnded(ctx context.Context, s, own Stream, now int64) err
 	a.Log.Info("Pruning a history that ended before archive-retention", "history", s.History, "stream", s.Name,
 		"ended", host.FormatTime(end))
 	for _, dir := range streamDirs() {
-		if err := a.deleteAll(ctx, s.path(dir), func(string) bool { return true }); err != nil {
+		if err := a.deleteAll(ctx, s.path(dir), "", func(string) bool { return true }); err != nil {
 			return err
 		}
 	}
@@ -98,14 +100,14 @@ func (a *Archiver) pruneEnded(ctx context.Context, s, own Stream, now int64) err
 	return a.Bucket.Delete(ctx, streamsDir+"/"+s.Name)
 }
 
-func (a *Archiver) deleteAll(ctx context.Context, dir string, unwanted func(name string) bool) error {
-	names, err := a.Bucket.List(ctx, dir, "")
-	for _, name := range names {
-		if err == nil && unwanted(name) {
-			if err = ctx.Err(); err == nil {
-				err = a.Bucket.Delete(ctx, dir+"/"+name)
-			}
-		}
+// deleteAll removes the unwanted objects among those in dir that sort after a name.
+func (a *Archiver) deleteAll(ctx context.Context, dir, after string, unwanted func(name string) bool) error {
+	names, err := a.Bucket.List(ctx, dir, after)
+	if err != nil {
+		return err
 	}
-	return err
+	names = slices.DeleteFunc(names, func(name string) bool { return !unwanted(name) })
+	return forEach(ctx, len(names), deletesAtOnce, func(ctx context.Context, n int) error {
+		return a.Bucket.Delete(ctx, dir+"/"+names[n])
+	})
 }

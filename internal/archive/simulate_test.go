@@ -33,6 +33,7 @@ type memory struct {
 	objects    map[string][]byte
 	down, mute bool
 	noList     bool
+	refuses    func(name string) bool // a Put
 	replaced   []string
 }
 
@@ -41,6 +42,9 @@ var errDown = errors.New("down")
 func (m *memory) Put(_ context.Context, name string, data []byte) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if m.refuses != nil && m.refuses(name) {
+		return errDown
+	}
 	if old := m.objects[name]; !m.down {
 		if old != nil && string(old) != string(data) && strings.HasPrefix(name, "data/") && path.Base(name) != headObject {
 			m.replaced = append(m.replaced, name)
@@ -156,13 +160,12 @@ func (n *node) step() (err error) {
 			return err
 		}
 	}
-	n.w.collect()
 	for _, p := range []*pace{&n.w.checkpoints, &n.w.prunes} { // their rests count real time
 		p.next = p.next.Add(-time.Second)
 	}
-	err = n.w.step(n.Context(), p, m)
-	if n.w.running != nil {
-		n.w.running <- <-n.w.running
+	for tick := true; err == nil && (tick || len(n.w.jobs.results) > 0); tick = false {
+		err = n.w.step(n.Context(), p, m, tick)
+		n.w.jobs.running.Wait()
 	}
 	if errors.Is(err, errReopen) {
 		n.w.close()
@@ -172,7 +175,7 @@ func (n *node) step() (err error) {
 }
 
 func (n *node) settle() {
-	n.bucket.down, n.bucket.mute = false, false
+	n.bucket.down, n.bucket.mute, n.bucket.refuses = false, false, nil
 	for range 3 {
 		if n.w != nil {
 			n.w.checkpoints.next = time.Time{}
@@ -187,6 +190,9 @@ func (n *node) contents() (list []*Contents) {
 	for _, s := range streams {
 		c, err := ReadContents(n.Context(), n.bucket, s, false)
 		n.must(err)
+		if !n.bucket.down && n.w != nil && n.w.stream.Name == s.Name {
+			c.PresumeIdle(*n.now)
+		}
 		list = append(list, c)
 	}
 	return list
@@ -235,7 +241,17 @@ func TestSimulate(t *testing.T) {
 			for range 60 {
 				switch k := r.IntN(20); {
 				case k < 3:
-					n.bucket.down, n.bucket.mute = k == 0, k == 1
+					n.bucket.down, n.bucket.mute, n.bucket.refuses = k == 0, k == 1, nil
+				case k == 6: // later segments overtake those that fail
+					salt := fmt.Sprint(r.Uint64())
+					n.bucket.refuses = func(name string) bool {
+						return checksum(name, []byte(salt))%2 == 0 && strings.Contains(name, commitsDir)
+					}
+					if lossy {
+						for range 4 {
+							n.write(200 << 10)
+						}
+					}
 				case k == 3: // as after a failover
 					n.w = nil
 				case k == 4 && lossy:
@@ -274,6 +290,9 @@ func TestOverflowLeavesAGapAndBoundsMemory(t *testing.T) {
 	n.settle()
 	idleUntil := *n.now
 	n.bucket.down = true
+	for range 8 { // before the writer can take any
+		n.write(200 << 10)
+	}
 	for range 20 {
 		n.write(200 << 10)
 		_ = n.step()
@@ -382,7 +401,7 @@ func TestFailedPruningIsRetriedSoon(t *testing.T) {
 	n := newNode(t)
 	n.Retention, n.CheckpointEvery = time.Hour, time.Hour
 	n.must(n.step())
-	n.bucket.noList = true
+	n.bucket.noList, n.w.prunes.next = true, time.Time{}
 	if n.must(n.step()); n.Status(0).Error == "" {
 		t.Fatal("the failure is not shown")
 	}
@@ -445,6 +464,7 @@ func FuzzSegment(f *testing.F) {
 		parseCheckpoint(name)
 		decodeSegment(s, content, persistence.Position{})
 		unseal(name, content)
+		_ = parsePending(content, func(pendingHeader) {}, func(uint64, []byte) {})
 		if got, _, err := unseal(name, seal(name, content)); err != nil || string(got) != string(content) {
 			t.Errorf("round trip: %v", err)
 		}

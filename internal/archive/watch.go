@@ -22,70 +22,80 @@ const (
 type watch struct {
 	got, listed int64   // when
 	witness     Segment // the first one since the last listing, or none
+	unverified  bool    // something was written since got. So an idle writer looks only as often as it renews the head
+	looking     bool
 }
 
 func (w *watch) sample(s Segment) {
-	if w.witness == (Segment{}) {
+	if w.unverified = true; w.witness == (Segment{}) {
 		w.witness = s
 	}
 }
 
-// verify returns errReopen if something is gone that the newest instant needs.
-func (w *writer) verify(ctx context.Context, m mark) error {
-	if m.time-w.got < getEvery.Microseconds() {
-		return nil
+// verify starts a job that sets Archiver.deleted if something is gone that the newest instant needs.
+func (w *writer) verify(m mark) {
+	if w.looking || !w.unverified || m.time-w.got < getEvery.Microseconds() {
+		return
 	}
-	name, err := w.findDeleted(ctx, m)
-	if errors.Is(err, fs.ErrNotExist) {
-		w.deleted = fmt.Errorf("%s was deleted from the archive", name)
-		return fmt.Errorf("%w: %w", w.deleted, errReopen)
+	stream, newest, witness, list := w.stream, w.newest, w.witness, m.time-w.listed >= listEvery.Microseconds()
+	if w.looking, w.unverified, w.got = true, false, m.time; list && newest != nil {
+		w.listed, w.witness = m.time, Segment{}
 	}
-	if err == nil {
-		w.got = m.time
-	}
-	return err
+	w.spawn(func(ctx context.Context) func() {
+		name, err := w.findDeleted(ctx, stream, newest, witness, list)
+		return func() {
+			if w.looking = false; errors.Is(err, fs.ErrNotExist) {
+				if w.newest == newest { // else pruning may have deleted it
+					w.deleted = fmt.Errorf("%s was deleted from the archive", name)
+				}
+				return
+			}
+			if w.finished(ctx, verifying, err); err != nil {
+				w.unverified = true
+			}
+		}
+	})
 }
 
 // findDeleted returns the name of an object with fs.ErrNotExist.
-func (w *writer) findDeleted(ctx context.Context, m mark) (name string, err error) {
-	name = streamsDir + "/" + w.stream.Name
-	if _, err := w.Bucket.Get(ctx, name); err != nil || w.newest == nil {
+func (a *Archiver) findDeleted(ctx context.Context, s Stream, newest *Checkpoint, witness Segment, list bool) (name string, err error) {
+	name = streamsDir + "/" + s.Name
+	if _, err := a.Bucket.Get(ctx, name); err != nil || newest == nil {
 		return name, err
 	}
-	var list manifest
-	name = w.stream.path(checkpointsDir + "/" + w.newest.name())
-	if err := getJSON(ctx, w.Bucket, name, &list); errors.Is(err, ErrCorrupt) || errors.Is(err, ErrForeign) {
+	var listed manifest
+	name = s.path(checkpointsDir + "/" + newest.name())
+	if err := getJSON(ctx, a.Bucket, name, &listed); errors.Is(err, ErrCorrupt) || errors.Is(err, ErrForeign) {
 		return name, fs.ErrNotExist
-	} else if err != nil || m.time-w.listed < listEvery.Microseconds() {
+	} else if err != nil || !list {
 		return name, err
 	}
-	parts, err := w.Bucket.List(ctx, w.stream.path(partsDir), w.newest.name())
+	parts, err := a.Bucket.List(ctx, s.path(partsDir), newest.name())
 	if err != nil {
 		return name, err
 	}
 	count := 0
-	for _, f := range list.Files {
+	for _, f := range listed.Files {
 		count += f.Parts
 	}
 	for n := range count {
-		if _, ok := slices.BinarySearch(parts, w.newest.part(n)[len(partsDir)+1:]); !ok {
+		if _, ok := slices.BinarySearch(parts, newest.part(n)[len(partsDir)+1:]); !ok {
 			// The manifest would keep offering the checkpoint.
-			if err := w.Bucket.Delete(ctx, name); err != nil {
+			if err := a.Bucket.Delete(ctx, name); err != nil {
 				return name, err
 			}
-			return w.stream.path(w.newest.part(n)), fs.ErrNotExist
+			return s.path(newest.part(n)), fs.ErrNotExist
 		}
 	}
-	if s := w.witness; s.Last.Number > w.newest.Number {
-		name = w.stream.path(commitsDir + "/" + s.name())
-		names, err := w.Bucket.List(ctx, w.stream.path(commitsDir), fmt.Sprintf("%016x", s.Last.Number))
+	if witness.Last.Number > newest.Number {
+		name = s.path(commitsDir + "/" + witness.name())
+		names, err := a.Bucket.List(ctx, s.path(commitsDir), fmt.Sprintf("%016x", witness.Last.Number))
 		if err != nil {
 			return name, err
-		} else if !slices.Contains(names, s.name()) {
+		} else if !slices.Contains(names, witness.name()) {
 			return name, fs.ErrNotExist
 		}
 	}
-	w.listed, w.witness = m.time, Segment{}
 	return "", nil
 }
 

@@ -8,18 +8,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math"
-	"math/rand/v2"
-	"slices"
 	"time"
 
-	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/archive/bucket"
 	"github.com/evald/evald/internal/archive/host"
-	"github.com/evald/evald/persistence"
 )
-
-// renewEvery is how often a busy writer renews the head.
-const renewEvery = 30 * time.Second
 
 var errReopen = errors.New("starting over")
 
@@ -29,20 +22,22 @@ type writer struct {
 	family     family
 	generation int
 	stream     Stream
+	jobs       *jobs
 
-	head    Segment // the newest in the archive, or what the first one will follow
-	start   uint64  // the number from which the archive has every commit up to head
-	closed  Segment // the head before a gap, until it is in the archive
-	inGap   bool    // a gap was reported, and no checkpoint has ended it
-	written Head    // the archive's head
-	renewed time.Time
+	cut       Segment // the newest that was queued for upload, or what the first one will follow
+	start     uint64  // the number from which no commit up to cut is lost
+	head      Segment // like cut, but the archive is known to have everything up to it
+	headStart uint64  // start, at head
+	inGap     bool    // a gap was reported, and no checkpoint has ended it
+	uploads
+	heads
 	watch
 	schedule
 }
 
 // open continues the store's stream, or begins one. With onlyExisting it returns nil if there is none.
 func (a *Archiver) open(ctx context.Context, p host.Progress, m mark, onlyExisting bool) (_ *writer, err error) {
-	w := &writer{Archiver: a, began: p}
+	w := &writer{Archiver: a, began: p, jobs: newJobs(), heads: heads{opened: m.time}}
 	if w.family, err = a.family(p); err != nil {
 		return nil, err
 	}
@@ -52,12 +47,13 @@ func (a *Archiver) open(ctx context.Context, p host.Progress, m mark, onlyExisti
 	if w.generation == 0 {
 		err = w.begin(ctx, p, m)
 	} else {
-		err = w.resume(ctx, m)
+		err = w.resume(ctx, p, m)
 	}
 	if err != nil {
 		return nil, err
 	}
 	a.update(func(s *host.Status) { s.History, s.LastCheckpoint = w.stream.History, w.taken })
+	a.notePlace()
 	w.countDeletion(ctx, m)
 	w.publish()
 	return w, nil
@@ -66,13 +62,14 @@ func (a *Archiver) open(ctx context.Context, p host.Progress, m mark, onlyExisti
 // begin starts the next generation, which needs a checkpoint of its own.
 func (w *writer) begin(ctx context.Context, p host.Progress, m mark) error {
 	s := w.family.stream(w.generation+1, p, m)
-	if err := w.putJSON(ctx, streamsDir+"/"+s.Name, s); err != nil {
+	if err := w.putJSON(ctx, w.Bucket, streamsDir+"/"+s.Name, s); err != nil {
 		return err
 	}
 	w.close()
-	w.stream, w.schedule, w.closed, w.renewed, w.watch = s, schedule{}, Segment{}, time.Time{}, watch{}
-	w.generation++
+	*w = writer{Archiver: w.Archiver, began: w.began, family: w.family, generation: w.generation + 1, stream: s, jobs: newJobs(),
+		heads: heads{opened: m.time}}
 	w.skipToNewest()
+	w.head, w.headStart = w.cut, w.start
 	w.update(func(status *host.Status) { status.History = s.History })
 	w.Log.Info("Archiving to a new history", "history", s.History)
 	return nil
@@ -80,11 +77,11 @@ func (w *writer) begin(ctx context.Context, p host.Progress, m mark) error {
 
 func (w *writer) skipToNewest() {
 	at, _ := w.commits.newest()
-	w.head, w.start = Segment{After: at.Number, Last: at}, at.Number
+	w.cut, w.start = Segment{After: at.Number, Last: at}, at.Number
 }
 
 // resume finds where the stream ends.
-func (w *writer) resume(ctx context.Context, m mark) error {
+func (w *writer) resume(ctx context.Context, p host.Progress, m mark) error {
 	c, err := ReadContents(ctx, w.Bucket, w.stream, true)
 	if err != nil {
 		return err
@@ -102,132 +99,98 @@ func (w *writer) resume(ctx context.Context, m mark) error {
 	runs := c.runs()
 	if len(runs) == 0 {
 		w.skipToNewest()
+	} else {
+		w.cut, w.start = runs[len(runs)-1], runs[len(runs)-1].After
+		if m.time != 0 {
+			w.Log.Info("Continuing the archive", "history", w.stream.History, "from", host.FormatTime(w.cut.Through))
+		}
+	}
+	w.head, w.headStart = w.cut, w.start
+	if p.Group != "" {
 		return nil
 	}
-	w.head = runs[len(runs)-1]
-	w.start = w.head.After
-	if m.time != 0 {
-		w.Log.Info("Continuing the archive", "history", w.stream.History, "from", host.FormatTime(w.head.Through))
-	}
-	return nil
+	// Segments beyond a missing one may have commits that a power failure has undone, and whose numbers will be used again.
+	return w.deleteAll(ctx, w.stream.path(commitsDir), fmt.Sprintf("%016x", w.cut.Last.Number), func(name string) bool {
+		s, ok := parseSegment(name)
+		return ok && s.After > w.cut.Last.Number
+	})
 }
 
-// covered reports whether a checkpoint and the commits after it lead to the head.
+// covered reports whether a checkpoint and the commits after it lead to the newest segment.
 func (w *writer) covered() bool { return w.newest != nil && w.newest.Number >= w.start }
 
-func (w *writer) put(ctx context.Context, name string, content []byte) error {
-	data := seal(name, content)
-	err := w.Bucket.Put(ctx, name, data)
+// put stores a sealed object.
+func (a *Archiver) put(ctx context.Context, b bucket.Bucket, name string, data []byte) error {
+	err := b.Put(ctx, name, data)
 	if err == nil {
-		w.update(func(s *host.Status) { s.Uploaded += int64(len(data)) })
+		a.update(func(s *host.Status) { s.Uploaded += int64(len(data)) })
 	}
 	return err
 }
 
-func (w *writer) putJSON(ctx context.Context, name string, v any) error {
+func (a *Archiver) putJSON(ctx context.Context, b bucket.Bucket, name string, v any) error {
 	content, _ := json.Marshal(v) // plain data
-	return w.put(ctx, name, content)
+	return a.put(ctx, b, name, seal(name, content))
 }
 
-// step runs once a second, and sooner under load.
-func (w *writer) step(ctx context.Context, p host.Progress, m mark) error {
-	w.collect()
-	if err := w.flush(ctx, p, m); err != nil {
+// step runs once a second with tick set, and also when a segment is full or a job has ended.
+func (w *writer) step(ctx context.Context, p host.Progress, m mark, tick bool) error {
+	if w.collect(); w.deleted != nil {
+		return fmt.Errorf("%w: %w", w.deleted, errReopen)
+	}
+	if err := w.cutSegments(ctx, p, m, tick && !w.failing); err != nil {
 		return err
 	}
-	if err := w.writeEvents(ctx); err != nil {
-		return err
-	}
-	if time.Since(w.renewed) >= renewEvery {
-		if err := w.writeHead(ctx, p); err != nil {
-			return err
-		}
-		w.renewed = time.Now()
-	}
-	if err := w.verify(ctx, m); err != nil {
-		return err
-	}
-	w.maintain(m) // only now, when the archive is known to be reachable
+	w.send(tick)
+	w.renewHead(p, m, tick)
+	w.verify(m)
+	w.maintain(m)
 	return nil
 }
 
-// flush writes the commits up to the mark, and those that follow in the same segment.
+// flush writes everything that is left at a shutdown.
 func (w *writer) flush(ctx context.Context, p host.Progress, m mark) error {
-	for end := w.commits.number(); ; {
-		s, content, err := w.commits.read(w.head)
-		switch {
-		case err == nil:
-		case m.time == 0: // a follower leaves the decision to a leader
-			return nil
-		case err == errLost:
-			w.lose(m)
-			continue
-		case err == errAhead && w.head.Through >= m.time: // this may be a former leader
+	retries := time.NewTicker(uploadEvery / 2)
+	defer retries.Stop()
+	for retry := true; ; {
+		if err := w.cutSegments(ctx, p, m, true); err != nil {
 			return err
-		default:
-			w.Log.Warn("The store has returned to an older state, so archiving begins a new history", "why", err)
-			if err := w.begin(ctx, p, m); err != nil {
-				return err
+		}
+		if w.send(retry); len(w.queue) == 0 && !w.writingHead {
+			break
+		}
+		select {
+		case then := <-w.jobs.results:
+			then()
+			retry = false
+		case <-retries.C:
+			retry = true
+		case <-ctx.Done():
+			if len(w.queue) == 0 {
+				return ctx.Err()
 			}
-			continue
-		}
-		if err := w.closeRun(ctx); err != nil {
-			return err
-		}
-		if s.Last.Number >= m.number {
-			s.Through = max(s.Through, m.time)
-		}
-		if err := w.append(ctx, s, content, p); err != nil || s.Last.Number >= end {
-			return err
+			return cmp.Or(w.queue[0].err, ctx.Err())
 		}
 	}
-}
-
-// append writes a segment, or only the head if it has no commit.
-func (w *writer) append(ctx context.Context, s Segment, content []byte, p host.Progress) error {
-	old, idle := w.head, s.Last.Number == s.After
-	moved := w.written.NoSlots != (p.Slots == 0) || !slices.Equal(w.written.Owners, p.Owners)
-	if idle && s.Through == old.Through && !(moved && p.Leads) {
+	if m.time == 0 {
 		return nil
 	}
-	if !idle {
-		// Events go first: a leader that finds the segment does not look at its commits.
-		if err := w.writeEvents(ctx, w.inheritedFlushes(s, content, p)...); err != nil {
-			return err
-		}
-		if err := w.put(ctx, w.stream.path(commitsDir+"/"+s.name()), content); err != nil {
-			return err
-		}
-		w.sample(s)
-		w.commits.release(s.Last.Number, time.Time{})
-	}
-	if w.head = s; idle || moved {
-		if err := w.writeHead(ctx, p); err != nil {
-			if idle {
-				w.head = old
-			}
-			return err
-		}
-	}
-	w.publish()
-	return nil
+	return w.putJSON(ctx, w.Bucket, w.stream.path(headObject), w.headAt(w.cut, p))
 }
 
-func (w *writer) writeHead(ctx context.Context, p host.Progress) error {
-	head := Head{w.head.Last, w.head.Through, p.Slots == 0, p.Owners, w.Retention, 0}
-	err := w.putJSON(ctx, w.stream.path(headObject), head)
-	if err == nil {
-		w.written = head
-	}
-	return err
+// confirm notes that the archive has everything up to a segment.
+func (w *writer) confirm(s Segment, start uint64) {
+	w.head, w.headStart = s, start
+	w.commits.release(s.Last.Number, time.Time{})
+	w.publish()
 }
 
 // publish tells INFO the newest restorable instant.
 func (w *writer) publish() {
-	if !w.covered() || w.head.Last.Number < w.newest.Number {
+	if w.newest == nil || w.newest.Number < w.headStart || w.head.Last.Number < w.newest.Number {
 		return
 	}
-	w.inGap = false
+	w.inGap = w.inGap && !w.covered()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if sameLeadership(w.began, w.progress) {
@@ -235,73 +198,16 @@ func (w *writer) publish() {
 	}
 }
 
-// lose continues after commits that will never be archived.
-func (w *writer) lose(m mark) {
-	if w.covered() {
-		w.closed = Segment{After: w.head.Last.Number, Last: w.head.Last, Through: w.head.Through}
-	}
-	if !w.inGap && w.head.Through != 0 {
-		w.inGap = true
-		w.update(func(s *host.Status) { s.Gaps, s.LastGap = s.Gaps+1, m.time })
-		w.Log.Error("The archive has a gap: commits were lost before they could be archived. Instants up to the next checkpoint "+
-			"cannot be restored", "from", host.FormatTime(w.head.Through))
-	}
-	w.skipToNewest()
-}
-
-// closeRun keeps the idle time before a gap restorable. Only the head knew of it.
-func (w *writer) closeRun(ctx context.Context) error {
-	if w.closed.Through == 0 {
-		return nil
-	}
-	err := w.put(ctx, w.stream.path(commitsDir+"/"+w.closed.name()), nil)
-	if err == nil {
-		w.closed = Segment{}
-	}
-	return err
-}
-
-func (w *writer) writeEvents(ctx context.Context, earlier ...host.Event) error {
-	w.mu.Lock()
-	events, noted := slices.Concat(earlier, w.events), len(w.events)
-	w.mu.Unlock()
-	if len(events) == 0 {
-		return nil
-	}
-	name := fmt.Sprintf("%s/%016x-%016x", eventsDir, events[len(events)-1].Time, rand.Uint64())
-	if err := w.putJSON(ctx, w.stream.path(name), events); err != nil {
-		return err
-	}
+// close ends the jobs, and leaves the events that are not in the archive to the next writer.
+func (w *writer) close() {
+	w.jobs.cancel()
+	w.jobs.running.Wait()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.events = slices.Delete(w.events, 0, noted)
-	return nil
-}
-
-// inheritedFlushes finds the flushes among the commits from before this leadership. Their events may have died with their process.
-func (w *writer) inheritedFlushes(s Segment, content []byte, p host.Progress) (events []host.Event) {
-	w.mu.Lock()
-	since := cmp.Or(w.activeSince, math.MaxInt64)
-	w.mu.Unlock()
-	if w.head.Last.Time >= since {
-		return nil
+	var events []host.Event
+	for _, u := range w.queue {
+		events = append(events, u.events...)
 	}
-	commits, _ := decodeSegment(s, content, w.head.Last) // the buffer has made it
-	for _, c := range commits {
-		var f flushFinder
-		if c.Time < since && persistence.WriteRows(&f, c.Rows) == nil && f.found {
-			events = append(events, host.Event{Time: c.Time, Command: "FLUSHALL or FLUSHDB", Shard: p.Shard, Inferred: true})
-		}
-	}
-	return events
-}
-
-// flushFinder is an engine.RowWriter that looks for the deletion of all keys of a database: see engine/rows.go.
-type flushFinder struct{ found bool }
-
-func (*flushFinder) Set(_, _ []byte) {}
-func (*flushFinder) Delete([]byte)   {}
-
-func (f *flushFinder) DeleteRange(from, _ []byte) {
-	f.found = f.found || len(from) == 2 && from[0] == 'k' && from[1] != engine.RecordsDB
+	w.queue, w.events = nil, append(events, w.events...)
+	w.failures[writingCommits], w.failures[renewingHead], w.failures[verifying] = nil, nil, nil
 }

@@ -71,5 +71,5 @@ type Status struct {
 	Buffered       int64 // bytes
 	Uploaded       int64 // bytes
 	Errors         int64
-	Error          string // "" unless the newest attempt has failed
+	Error          string // "" unless an attempt has failed, or the newest commits are not restorable
 }
