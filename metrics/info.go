@@ -116,7 +116,7 @@ func fields() []field {
 
 		{info: "archive_enabled", name: "archive_enabled", help: "1 if archive-url is set."},
 		{info: "archive_active", name: "archive_active", help: "1 if this node writes the archive."},
-		{info: "archive_status", name: "archive_ok", help: "0 if the last attempt to write or prune the archive failed."},
+		{info: "archive_status", name: "archive_ok", help: "0 if the newest commits are not restorable, or a request to the archive has failed."},
 		{info: "archive_lag_ms", unit: milli, name: "archive_lag_seconds", help: "Age of the newest restorable instant; 0 on a follower."},
 		{info: "archive_gaps", name: "archive_gaps_total", help: "Gaps that this process has found or left in the archive."},
 		{info: "archive_last_gap_time", name: "archive_last_gap_timestamp_seconds", help: "When it found the last one; 0 for never."},

@@ -103,7 +103,7 @@ func onFakeClock(t *testing.T, prepare func(*rig), test func(*rig)) {
 		prepare(r)
 		r.start()
 		defer func() { r.Close() }()
-		for i := 0; i == 0 || r.status().Error != ""; i++ {
+		for i := 0; r.status().LastCheckpoint == 0 || r.status().Error != ""; i++ {
 			if r.run(time.Second, 0); i > 120 {
 				t.Fatalf("no checkpoint: %+v", r.status())
 			}
