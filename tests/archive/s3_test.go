@@ -106,7 +106,7 @@ func TestS3ThroughAnOutage(t *testing.T) {
 	var lost string
 	for i := range 10 {
 		want(t, p.Addr, "OK", "SET", fmt.Sprint(i), strings.Repeat(rand.Text(), 20_000))
-		if i == 1 {
+		if i == 6 { // uploads in progress keep the first ones
 			lost = host.FormatTime(serverTime(t, p.Addr))
 		}
 	}
