@@ -107,10 +107,11 @@ func (a *App) importLive(c *cli.Context, o importOptions, bar *progress) error {
 		state.Shard, state.Cursor = 0, scanStart
 	}
 	state.RunID = src.runID()
-	k, send := a.newKeyCheck(o, limitsOf(t.c)), t.key
-	if t.evald || o.skipUnsupported { // another server may have types that evald lacks
-		send = k.sending(t)
+	k := a.newKeyCheck(o, limitsOf(t.c))
+	if !t.evald && !o.skipUnsupported { // another server may have types that evald lacks, so only it is asked
+		k.value = func(RDBEntry) error { return nil }
 	}
+	send := k.sending(t)
 	if sendAny := send; o.match != "" {
 		send = func(e RDBEntry) error {
 			if !o.wants(e.DB, e.Key) {
@@ -120,7 +121,16 @@ func (a *App) importLive(c *cli.Context, o importOptions, bar *progress) error {
 		}
 	}
 	state.Functions = state.Functions || !o.wantsLibraries()
-	if t.evald && !resumed && !c.Bool("single-pass") {
+	if !state.Functions {
+		payload, err := src.functions(a.RDB)
+		if err == nil && payload != nil {
+			err = k.libraries.add(payload)
+		}
+		if err != nil {
+			return nothingWritten(c, err)
+		}
+	}
+	if !resumed && !c.Bool("single-pass") {
 		if err := k.dataset(src, t, bar); err != nil {
 			return nothingWritten(c, err)
 		}
@@ -131,7 +141,11 @@ func (a *App) importLive(c *cli.Context, o importOptions, bar *progress) error {
 	if err := state.save(); err != nil { // from now on the target may hold keys
 		return nothingWritten(c, err)
 	}
-	if err := a.copyAll(src, t, send, &state, bar); err != nil {
+	if err = k.libraries.send(t, o.skipUnsupported, a.Err); err == nil {
+		state.Functions = true
+		err = copyAll(src, t, send, &state, bar)
+	}
+	if err != nil {
 		err = t.stopped(c, errors.Join(err, state.save()))
 		if o.resume != "" {
 			err = fmt.Errorf("%w; run the same command again to resume", err)
@@ -205,23 +219,11 @@ func (a *App) connectBoth(c *cli.Context, from endpoint, o importOptions, resume
 		evald: info["evald_version"] != ""}, nil
 }
 
-// copyAll copies everything that is left according to the state. It saves the state from time to time.
-func (a *App) copyAll(src *dataset, t *target, send func(RDBEntry) error, state *copying, bar *progress) error {
+// copyAll copies the keys that are left according to the state. It saves the state from time to time.
+func copyAll(src *dataset, t *target, send func(RDBEntry) error, state *copying, bar *progress) error {
 	parts, total, err := src.parts(state.Only)
 	if err != nil {
 		return err
-	}
-	if state.Only == allDatabases && !state.Functions {
-		payload, err := src.functions(a.RDB)
-		if err != nil {
-			return err
-		}
-		if payload != nil {
-			if err := t.functions(payload); err != nil {
-				return err
-			}
-		}
-		state.Functions = true
 	}
 	t.replace = true
 	for _, p := range parts {

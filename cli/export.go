@@ -252,6 +252,15 @@ func newKeySet() *keySet {
 // add reports whether the key is new.
 func (s *keySet) add(key []byte) bool {
 	n := len(s.seen)
-	s.seen[[2]uint64{maphash.Bytes(s.seeds[0], key), maphash.Bytes(s.seeds[1], key)}] = struct{}{}
+	s.seen[s.hash(key)] = struct{}{}
 	return len(s.seen) > n
+}
+
+func (s *keySet) has(key []byte) bool {
+	_, ok := s.seen[s.hash(key)]
+	return ok
+}
+
+func (s *keySet) hash(key []byte) [2]uint64 {
+	return [2]uint64{maphash.Bytes(s.seeds[0], key), maphash.Bytes(s.seeds[1], key)}
 }

@@ -32,8 +32,8 @@ func (a *App) importCommand() *cli.Command {
 			&cli.BoolFlag{Name: "replace", Usage: "overwrite keys and libraries that exist"},
 			&cli.BoolFlag{Name: "missing", Usage: "only the keys that the target lacks, without function libraries"},
 			&cli.StringFlag{Name: "match", Usage: "only the keys that match a glob `PATTERN`, without function libraries"},
-			&cli.BoolFlag{Name: "check", Usage: "only verify the file and its values; with --to, also against that server's limits"},
-			&cli.BoolFlag{Name: "skip-unsupported", Usage: "leave out and name the keys of unsupported types, such as arrays and vector sets"},
+			&cli.BoolFlag{Name: "check", Usage: "only verify the file and its values; with --to, also against that server's limits and types"},
+			&cli.BoolFlag{Name: "skip-unsupported", Usage: "leave out and name the keys and function libraries that the target cannot load"},
 			&cli.BoolFlag{Name: "single-pass", Usage: "with --from, check each key as it is copied, instead of reading all keys first"},
 			&cli.StringFlag{Name: "resume", Usage: "record progress in `FILE`, and resume from it if it exists"},
 		}, accessFlags()...),
@@ -173,7 +173,10 @@ func (f *rdbFile) check(ctx context.Context, k *keyCheck) (keys, libraries int, 
 			if err := f.format.CheckCode(e.Payload); err != nil {
 				return fmt.Errorf("%s: %s: %w", f.path, dispatch{function: true}, err)
 			}
-			return nil
+			if !k.wantsLibraries() {
+				return nil
+			}
+			return k.libraries.add(e.Payload)
 		}
 		keys++
 		if err := k.key(e); err != nil {
@@ -243,12 +246,23 @@ func (a *App) sendFile(c *cli.Context, f *rdbFile, k *keyCheck) error {
 	if err := t.spread(c.Context, k.to); err != nil {
 		return nothingWritten(c, err)
 	}
-	libraries, expired := 0, 0
+	if err := k.libraries.send(t, k.skipUnsupported, a.Err); err != nil {
+		return t.stopped(c, err)
+	}
+	if k.libraries.skipped > 0 { // their types are missing too
+		err := f.each(c.Context, "check, MB", func(e RDBEntry) error {
+			if e.Function || e.Payload[0] != rdbModuleType || k.skips(e) {
+				return nil
+			}
+			return k.key(e)
+		})
+		if err := errors.Join(err, k.verdict()); err != nil {
+			return t.stopped(c, err)
+		}
+	}
+	expired := 0
 	err = f.each(c.Context, "import, MB", func(e RDBEntry) error {
 		switch {
-		case e.Function && k.wantsLibraries():
-			libraries++
-			return t.functions(e.Payload)
 		case e.Function || !k.wants(e.DB, e.Key) || k.skips(e):
 			return nil
 		case k.expired(e):
@@ -262,7 +276,7 @@ func (a *App) sendFile(c *cli.Context, f *rdbFile, k *keyCheck) error {
 	}
 	warnOfIdleConsumers(a.Err, t.c)
 	_, err = fmt.Fprintf(a.Out, "%d keys and %d function libraries written, %d expired keys skipped%s\n", t.keys,
-		libraries, expired, t.summary()+k.summary())
+		k.libraries.written, expired, t.summary()+k.summary())
 	return err
 }
 

@@ -4,11 +4,14 @@ package cli
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/evald/evald/client/respclient"
@@ -19,20 +22,36 @@ import (
 type keyCheck struct {
 	importOptions
 	value       func(RDBEntry) error
-	parameters  map[string]string  // of the target; nil if there is none
-	conn        *respclient.Client // see targetTakes
+	target      *prober // nil if there is none
+	libraries   importedLibraries
 	log         io.Writer
-	now         int64             // unix ms
-	unsupported map[dispatch]bool // the keys to leave out
-	named       []error           // the first of them, unless they may be skipped
+	now         int64     // unix ms
+	unsupported *keySet   // the keys to leave out, by keyID
+	refusals    []refusal // the same keys by reason, unless they may be skipped
 }
+
+// refusal has the keys that are unsupported for one reason.
+type refusal struct {
+	why      string
+	keys     int
+	examples []string
+}
+
+func (r refusal) String() string {
+	return fmt.Sprintf("%s (%s, such as %s)", r.why, number(r.keys, "key"), strings.Join(r.examples, ", "))
+}
+
+func keyID(db int, key []byte) []byte { return append(binary.AppendUvarint(nil, uint64(db)), key...) }
 
 // newKeyCheck checks against a server's parameters, or against evald's defaults if they are nil.
 func (a *App) newKeyCheck(o importOptions, parameters map[string]string) *keyCheck {
-	k := &keyCheck{importOptions: o, parameters: parameters, log: a.Err, now: time.Now().UnixMilli(), unsupported: map[dispatch]bool{},
-		value: func(e RDBEntry) error { return a.RDB.CheckValue(e.Payload) }}
+	k := &keyCheck{importOptions: o, libraries: importedLibraries{format: a.RDB}, log: a.Err, now: time.Now().UnixMilli(),
+		unsupported: newKeySet(), value: func(e RDBEntry) error { return a.RDB.CheckValue(e.Payload) }}
 	if a.RDB.NewCheck != nil {
 		k.value = a.RDB.NewCheck(parameters)
+	}
+	if parameters != nil {
+		k.target = &prober{to: o.to, describe: a.RDB.Describe, seen: map[valueEncoding]*probeResults{}}
 	}
 	return k
 }
@@ -64,72 +83,88 @@ func (k *keyCheck) key(e RDBEntry) error {
 	if !k.wants(e.DB, e.Key) || k.expired(e) {
 		return nil
 	}
-	if err := k.value(e); err != nil && !(errors.Is(err, errors.ErrUnsupported) && k.targetTakes(e)) {
+	if err := k.loadable(e); err != nil {
 		return k.refused(e.DB, e.Key, err)
 	}
 	return nil
 }
 
-// targetTakes reports whether a module on the target accepts a value. RESTORE with a past expiry validates, and writes nothing.
-func (k *keyCheck) targetTakes(e RDBEntry) bool {
-	const moduleValue = 7 // the RDB type
-	if k.parameters == nil || e.Payload[0] != moduleValue {
-		return false
+// loadable returns why the target could not load a value. A module type that this program lacks may come with the imported
+// libraries, or exist on the target.
+func (k *keyCheck) loadable(e RDBEntry) error {
+	err := k.value(e)
+	switch {
+	case err == nil && k.target != nil:
+		return k.target.check(e)
+	case !errors.Is(err, errors.ErrUnsupported) || e.Payload[0] != rdbModuleType:
+		return err
 	}
-	if k.conn == nil {
-		conn, err := k.to.dial(context.Background())
-		if err != nil {
-			return false
-		}
-		t := target{c: conn}
-		_ = t.spread(context.Background(), k.to) // if a shard is down, the import fails later
-		k.conn = t.c
+	if err := k.libraries.decode(e.Payload); !errors.Is(err, errors.ErrUnsupported) {
+		return err
 	}
-	_, err := k.conn.Do("RESTORE", string(e.Key)+"\x00check", "1", string(e.Payload), "ABSTTL")
-	return err == nil
+	if k.target != nil && k.target.probe(e) == nil {
+		return nil
+	}
+	return err
 }
 
 func (k *keyCheck) refused(db int, key []byte, why error) error {
-	const mostNamed = 10
+	const mostReasons, mostExamples = 20, 3
 	what := dispatch{key: string(key), db: db}
-	err := fmt.Errorf("%s: %w", what, why)
 	switch {
 	case !errors.Is(why, errors.ErrUnsupported):
-		return err
-	case k.unsupported[what] || !k.wants(db, key):
+		return fmt.Errorf("%s: %w", what, why)
+	case !k.wants(db, key) || !k.unsupported.add(keyID(db, key)):
 		return nil
 	case k.skipUnsupported:
-		fmt.Fprintln(k.log, "skipping", oneLine(err))
-	case len(k.named) < mostNamed:
-		k.named = append(k.named, err)
+		fmt.Fprintf(k.log, "skipping %s: %s\n", what, oneLine(why))
+		return nil
 	}
-	k.unsupported[what] = true
+	reason := why.Error()
+	i := slices.IndexFunc(k.refusals, func(r refusal) bool { return r.why == reason })
+	switch {
+	case i < 0 && len(k.refusals) == mostReasons:
+		return nil
+	case i < 0:
+		i, k.refusals = len(k.refusals), append(k.refusals, refusal{why: reason})
+	}
+	r := &k.refusals[i]
+	r.keys++
+	if len(r.examples) < mostExamples {
+		r.examples = append(r.examples, what.String())
+	}
 	return nil
 }
 
 // verdict returns an error if there are unsupported keys that may not be skipped.
 func (k *keyCheck) verdict() error {
-	if k.conn != nil {
-		k.conn.Close()
-		k.conn = nil
+	if k.target != nil {
+		k.target.close()
 	}
-	if len(k.named) == 0 {
+	if len(k.refusals) == 0 {
 		return nil
 	}
-	return fmt.Errorf("%w (evald import --skip-unsupported leaves out such keys: %d in all)",
-		errors.Join(k.named...), len(k.unsupported))
+	var reasons strings.Builder
+	for _, r := range k.refusals {
+		fmt.Fprintf(&reasons, "%s; ", r)
+	}
+	return fmt.Errorf("%suse a target that has these types, convert the keys, or leave them out with --skip-unsupported (%d in all)",
+		&reasons, len(k.unsupported.seen))
 }
 
 func (k *keyCheck) skips(e RDBEntry) bool {
-	return len(k.unsupported) > 0 && k.unsupported[dispatch{key: string(e.Key), db: e.DB}]
+	return len(k.unsupported.seen) > 0 && k.unsupported.has(keyID(e.DB, e.Key))
 }
 
 // summary ends the line that reports an import.
-func (k *keyCheck) summary() string {
-	if len(k.unsupported) == 0 {
-		return ""
+func (k *keyCheck) summary() (text string) {
+	if n := len(k.unsupported.seen); n > 0 {
+		text = fmt.Sprintf(", %d unsupported keys skipped", n)
 	}
-	return fmt.Sprintf(", %d unsupported keys skipped", len(k.unsupported))
+	if n := k.libraries.skipped; n > 0 {
+		text += fmt.Sprintf(", %d unsupported function libraries skipped", n)
+	}
+	return text
 }
 
 // dataset checks every key of a running server.

@@ -23,6 +23,10 @@ type RDBFormat struct {
 	// NewLoadCheck returns a CheckValue for a server that has the libraries of a FUNCTION DUMP payload, which may be nil.
 	// It fails if they do not load.
 	NewLoadCheck func(libraries []byte) (func(payload []byte) error, error)
+	// ReadCode is the reverse of DumpCode.
+	ReadCode func(payload []byte) (sources []string, err error)
+	// Describe names the type of a value for a message, as in "a time series".
+	Describe func(payload []byte) string
 	// OnlyEvaldReads reports whether no other server can load a payload.
 	OnlyEvaldReads func(payload []byte) bool
 	// String returns the value of a payload if that is a string.

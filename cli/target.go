@@ -162,15 +162,20 @@ func (e endpoint) openMuted(ctx context.Context, addr string) (net.Conn, error) 
 	return conn, nil
 }
 
-// functions sends FUNCTION DUMP's payload.
+// functions sends FUNCTION DUMP's payload, and returns the server's error. No command may be waiting.
 func (t *target) functions(payload []byte) error {
 	args := []string{"FUNCTION", "RESTORE", string(payload)}
 	if t.replace {
 		args = append(args, "REPLACE")
 	}
-	t.c.Send(args...)
-	t.waiting = append(t.waiting, dispatch{function: true})
-	return t.drain()
+	_, err := t.c.Do(args...)
+	return err
+}
+
+// refusedFunctions ends the import because of an error of functions.
+func (t *target) refusedFunctions(err error) error {
+	t.fail(dispatch{function: true}.String(), err)
+	return t.err
 }
 
 // drain waits until everything is acknowledged.
@@ -218,7 +223,7 @@ func (t *target) receive(n int) {
 		} else if err != nil {
 			t.fail(d.String(), err)
 			n = t.onTheWay + 1
-		} else if !d.function {
+		} else {
 			t.keys++
 		}
 	}

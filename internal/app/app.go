@@ -326,6 +326,8 @@ func rdbFormat() cli.RDBFormat {
 		WriteValkey:  func(w io.ReadWriteSeeker) cli.RDBWriter { return rdb.NewFileWriterFor(w, rdb.Valkey) },
 		NewCheck:     newImportCheck,
 		NewLoadCheck: newLoadCheck,
+		ReadCode:     readCode,
+		Describe:     describeValue,
 		String:       rdb.DecodeString,
 		ConvertAOF:   aof.Convert,
 		ConvertStores: func(ctx context.Context, dirs []string, dst io.ReadWriteSeeker) error {

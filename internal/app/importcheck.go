@@ -3,7 +3,10 @@ package app
 // This file tells, before an import writes anything, whether the target will take a value, and the same for an export.
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -66,6 +69,42 @@ func newLoadCheck(libraries []byte) (func([]byte) error, error) {
 		_, err := codecs.Decode(payload)
 		return err
 	}, err
+}
+
+// readCode implements cli.RDBFormat.ReadCode.
+func readCode(payload []byte) (sources []string, err error) {
+	list, err := rdb.DecodeFunctions(payload)
+	for _, source := range list {
+		sources = append(sources, string(source))
+	}
+	return sources, err
+}
+
+// describeValue implements cli.RDBFormat.Describe.
+func describeValue(payload []byte) string {
+	v, err := rdb.DecodePacked(payload)
+	var unsupported rdb.UnsupportedError
+	switch {
+	case errors.As(err, &unsupported):
+		return unsupported.What
+	case err != nil:
+		return "this type"
+	case engine.OnlyEvaldReads(payload):
+		return "a value of a Lua module"
+	case v.Kind == rdb.Module:
+		names := map[string]string{"TSDB-TYPE": "a time series", "ReJSON-RL": "a JSON document", "MBbloom--": "a Bloom filter",
+			"MBbloomCF": "a cuckoo filter", "CMSk-TYPE": "a count-min sketch", "TopK-TYPE": "a top-k list", "TDIS-TYPE": "a t-digest"}
+		return fmt.Sprintf("%s (module type %s, encoding %d)", cmp.Or(names[v.Module.Name], "a value"), v.Module.Name, v.Module.Version)
+	}
+	what := [...]string{rdb.String: "a string", rdb.List: "a list", rdb.Set: "a set", rdb.ZSet: "a sorted set", rdb.Hash: "a hash",
+		rdb.Stream: "a stream"}[v.Kind]
+	switch {
+	case slices.ContainsFunc(v.Fields, func(f rdb.Field) bool { return f.ExpireAt != 0 }):
+		what += " with field TTLs"
+	case v.Kind == rdb.Stream && v.Stream.HasReleased():
+		what += " with entries released by XNACK"
+	}
+	return fmt.Sprintf("%s (RDB version %d)", what, rdb.PayloadVersion(payload))
 }
 
 // rowsBound returns more bytes than the rows of v take. It spares most values the trial of restoreExceeds.

@@ -266,7 +266,8 @@ func TestExpiringFields(t *testing.T) {
 		}
 	}
 	redis := startRedis(t)
-	refused(t, bin, []string{`refused key "2`, "version or checksum are wrong", "0 keys were written"}, "import", file, "--to", redis.addr)
+	refused(t, bin, []string{`such as key "2`, "a hash with field TTLs", "version or checksum are wrong", "nothing was written"},
+		"import", file, "--to", redis.addr)
 }
 
 func TestOptions(t *testing.T) {
