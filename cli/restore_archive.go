@@ -72,9 +72,9 @@ func (a *App) openBucket(c *cli.Context) (bucket.Bucket, error) {
 	if a.IsParameter != nil {
 		set, _ = a.environment(nil)
 	}
-	value := func(name string) string { return cmp.Or(set["archive-s3-"+name], inFile["archive-s3-"+name]) }
-	b, err := bucket.Open(bucket.Options{URL: c.String("from"), Endpoint: cmp.Or(c.String("s3-endpoint"), value("endpoint")),
-		Region: cmp.Or(c.String("s3-region"), value("region")), AccessKey: value("access-key"), SecretKey: value("secret-key")})
+	o := bucket.Configure(c.String("from"), func(name string) string { return cmp.Or(set[name], inFile[name]) })
+	o.Endpoint, o.Region = cmp.Or(c.String("s3-endpoint"), o.Endpoint), cmp.Or(c.String("s3-region"), o.Region)
+	b, err := bucket.Open(o)
 	if errors.Is(err, bucket.ErrIncomplete) {
 		err = fmt.Errorf("%w: use --config, or variables like EVALD_ARCHIVE_S3_SECRET_KEY", err)
 	}

@@ -20,7 +20,7 @@ func TestSecretsAreNowhere(t *testing.T) {
 	monitor, w := newWire(t, s.Dial()), newWire(t, s.Dial())
 	monitor.do("MONITOR")
 	lines := []string{
-		"CONFIG SET archive-s3-access-key s3cret", "CONFIG SET archive-s3-secret-key s3cret",
+		"CONFIG SET archive-s3-access-key s3cret", "CONFIG SET archive-s3-secret-key s3cret", "CONFIG SET archive-s3-session-token s3cret",
 		"AUTH s3cret", "AUTH default s3cret", "AUTH nobody s3cret", "AUTH a b s3cret",
 		"HELLO 2 AUTH default s3cret", "HELLO 2 SETNAME x AUTH default s3cret", "HELLO 2 AUTH s3cret", "HELLO 2 nosuch AUTH default s3cret",
 		"ACL SETUSER bob on >s3cret", "ACL SETUSER bob <s3cret", "ACL SETUSER bob nosuch >s3cret",

@@ -23,7 +23,9 @@ func openArchive(start *config.Table, durable bool, log *slog.Logger) (*archive.
 	if v.URL == "" {
 		return nil, nil
 	}
-	b, err := bucket.Open(bucket.Options{URL: v.URL, Endpoint: v.Endpoint, Region: v.Region, AccessKey: v.AccessKey, SecretKey: v.SecretKey})
+	o := bucket.Configure(v.URL, func(name string) string { return start.Find(name).Value.String() })
+	o.Warn = func(err error) { log.Warn("The archive keeps its previous S3 credentials", "error", err) }
+	b, err := bucket.Open(o)
 	if err != nil {
 		return nil, err
 	}

@@ -12,6 +12,7 @@ func TestHideSecrets(t *testing.T) {
 		"--set requirepass=pw":               "--set requirepass=**",
 		"--set=requirepass=pw":               "--set=requirepass=**",
 		"--archive-s3-secret-key pw":         "--archive-s3-secret-key **",
+		"--set archive-s3-session-token=pw":  "--set archive-s3-session-token=**",
 		"--trace-headers a=pw":               "--trace-headers ****",
 		"--set http-password=pw":             "--set http-password=**",
 		"--Tls-Key-File-Pass pw --port 1":    "--Tls-Key-File-Pass ** --port 1",

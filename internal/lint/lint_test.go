@@ -118,7 +118,7 @@ func rooms() []room {
 			"bench", "github.com/urfave/cli/v2"}},
 		{"internal/tool/benchreport", []string{"bench", "internal/base/textfile"}},
 		{"internal/archive/host", nil},
-		{"internal/archive/bucket", []string{"internal/base/files", "github.com/minio/minio-go/v7/..."}},
+		{"internal/archive/bucket", []string{"internal/base/files", "internal/base/textfile", "github.com/minio/minio-go/v7/..."}},
 		{"internal/archive", []string{"internal/archive/...", "internal/base/storeformat", "internal/base/files", "engine", "persistence",
 			"github.com/cespare/xxhash/v2", "github.com/klauspost/compress/s2"}},
 		{"internal/tool/pitr", []string{"internal/archive/...", "internal/shard/...", "internal/slots", "engine/...", "persistence"}},

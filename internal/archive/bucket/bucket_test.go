@@ -76,12 +76,12 @@ func TestDirectoryThatWentAwayIsNotCreatedAgain(t *testing.T) {
 }
 
 func TestShortSecretLeavesErrorsReadable(t *testing.T) {
-	s := s3{secrets: []string{"no", "a"}}
+	secrets := []string{"no", "a"}
 	answer := minio.ErrorResponse{Code: "SignatureDoesNotMatch", Message: "signature does not match: 'no' no no"}
-	if got := s.redact(answer); got != "signature does not match: '(redacted)' (redacted) (redacted)" {
+	if got := redact(answer, secrets); got != "signature does not match: '(redacted)' (redacted) (redacted)" {
 		t.Error(got)
 	}
-	if got := s.redact(errors.New("dial: no route to a host")); got != "dial: no route to a host" {
+	if got := redact(errors.New("dial: no route to a host"), secrets); got != "dial: no route to a host" {
 		t.Error(got)
 	}
 }

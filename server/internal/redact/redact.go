@@ -50,7 +50,8 @@ func followsAuth(options [][]byte, i, n int) bool {
 
 func secretParam(name []byte) bool {
 	for _, s := range []string{"requirepass", "cluster-secret", "http-password", "masterauth", "masteruser", "tls-key-file-pass",
-		"tls-client-key-file-pass", "trace-headers", "primaryauth", "primaryuser", "archive-s3-access-key", "archive-s3-secret-key"} {
+		"tls-client-key-file-pass", "trace-headers", "primaryauth", "primaryuser", "archive-s3-access-key", "archive-s3-secret-key",
+		"archive-s3-session-token"} {
 		if command.EqualFold(name, s) {
 			return true
 		}
