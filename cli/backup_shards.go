@@ -1,18 +1,16 @@
 package cli
 
-// This file has `evald restore` and `evald check` for several shards.
+// This file has the verification of several shards, for `evald restore` and `evald check`.
 
 import (
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 
-	"github.com/evald/evald/internal/base/files"
 	"github.com/evald/evald/internal/shard/backup"
 )
 
@@ -24,8 +22,8 @@ type ShardReport struct {
 }
 
 func errNoManifest(dir string) error {
-	return fmt.Errorf("%s has data of a shard, but no %s: it is an unfinished backup or only a part of a cluster. "+
-		"Use a whole set that evald backup has made, or evald cluster recover", dir, backup.ManifestFile)
+	return fmt.Errorf("%s has data of a shard, but no %s: it is an unfinished backup or only a part of a cluster",
+		dir, backup.ManifestFile)
 }
 
 // checkBackup verifies that dir has exactly the stores that the manifest lists.
@@ -50,35 +48,6 @@ func (a *App) checkBackup(dir string, m *backup.Manifest) error {
 		fmt.Fprintf(a.Out, "partial backup: it lacks %v\n", m.Missing)
 	}
 	return nil
-}
-
-// restoreShards copies all stores before it installs any, and installs shard 0 last.
-func (a *App) restoreShards(from, dir string, m *backup.Manifest) error {
-	if m.Missing != nil {
-		return fmt.Errorf("%s is a partial backup, which lacks %v. evald cluster recover --from %[1]s --dir %[3]s starts a cluster "+
-			"without their keys; add --from with an older backup to take them from there", from, m.Missing, dir)
-	}
-	if err := a.checkBackup(from, m); err != nil {
-		return err
-	}
-	err := installStore(dir, func(scratch string) error {
-		for i := range m.Shards {
-			if err := files.CopyTree(filepath.Join(backup.Dir(from, i), "store"), filepath.Join(backup.Dir(scratch, i), "store")); err != nil {
-				return err
-			}
-		}
-		for i := 1; i < len(m.Shards); i++ {
-			if err := os.Rename(backup.Dir(scratch, i), backup.Dir(dir, i)); err != nil {
-				return err
-			}
-		}
-		return files.SyncDir(os.Open, dir)
-	})
-	if err != nil {
-		return err
-	}
-	_, err = fmt.Fprintf(a.Out, "restored to %s; start it with --shards %d\n", dir, len(m.Shards))
-	return err
 }
 
 // shardDirs returns the directories of the further shards in dir, in order.

@@ -36,7 +36,7 @@ type App struct {
 	CheckShards func(dir string) error
 	// Recover makes the standalone data directory dir from the directory of a stopped cluster node.
 	Recover func(from, dir string, skipLog bool) (Recovery, error)
-	// RecoverShards, if set, is `evald cluster recover` for shards.
+	// RecoverShards, if set, plans and applies a recovery, for `evald restore` and `evald cluster recover`.
 	RecoverShards func(context.Context, ShardRecovery) error
 	RDB           RDBFormat
 	// ReadConfig, if set, returns the parameters in a server's configuration file.

@@ -1,6 +1,6 @@
 package cli
 
-// This file has `evald cluster recover`.
+// This file has what `evald restore` needs to get a plan confirmed, and the older front for that, `evald cluster recover`.
 
 import (
 	"context"
@@ -35,88 +35,114 @@ type ShardRecovery struct {
 	Out     io.Writer
 	// Confirm returns nil to apply the printed plan. routine says that it involves no running shard and gives up no slot.
 	Confirm func(routine bool) error
+
+	// Archives has the entries of From that are archives. Each function restores its archive's stores into a new directory.
+	Archives  map[string]func(ctx context.Context, dir string) error
+	Until     time.Time // unless it is zero, directories that were written at or after it are refused
+	Unsharded bool      // also accept the data of an unsharded server or Raft group
 }
 
-// ErrNotSharded is what App.RecoverShards returns, before any output, for the directory of an unsharded node.
+// ErrNotSharded is what App.RecoverShards returns, before any output, for the directory of an unsharded node, unless
+// ShardRecovery.Unsharded is set.
 var ErrNotSharded = errors.New("not the directory of a shard")
 
-var errDryRun = errors.New("dry run")
+var (
+	errDryRun       = errors.New("dry run")
+	errNotConfirmed = errors.New("not confirmed, so nothing was changed (--yes confirms)")
+)
+
+func planFlags() []cli.Flag {
+	return append([]cli.Flag{
+		&cli.StringFlag{Name: "addr", Usage: "a node of any shard that still runs: " + addressForms},
+		repeatable("prefer", "the `SOURCE` to keep if copies have diverged, as the plan names it; repeatable"),
+		&cli.BoolFlag{Name: "skip-log", Usage: "ignore a corrupt or missing Raft log, and lose the writes that only it has"},
+		&cli.BoolFlag{Name: "dry-run", Usage: "print the plan, and change nothing"},
+		&cli.BoolFlag{Name: "yes", Usage: "apply the plan without asking"},
+	}, accessFlags()...)
+}
+
+func (a *App) recoveryAction(name string, run cli.ActionFunc) cli.ActionFunc {
+	return func(c *cli.Context) error {
+		if err := noArgs(c); err != nil {
+			return err
+		}
+		err := run(c)
+		switch {
+		case err == nil:
+			return nil
+		case errors.Is(err, errDryRun):
+			_, err = fmt.Fprintln(a.Out, "dry run: nothing was changed")
+			return err
+		case c.Context.Err() != nil:
+			err = errInterrupted
+		}
+		return fmt.Errorf("%s: %w", name, err)
+	}
+}
+
+// recovery reads the flags that both commands have.
+func (a *App) recovery(c *cli.Context) (ShardRecovery, error) {
+	r := ShardRecovery{From: repeated(c, "from"), Dir: c.String("dir"), SkipLog: c.Bool("skip-log"), Out: harmlessWriter{a.Out},
+		Prefer: repeated(c, "prefer")}
+	if c.String("addr") != "" {
+		e, err := a.server(c, "addr")
+		r.Addr, r.Dial = e.addr, e.openNode
+		return r, err
+	}
+	if len(r.From) == 0 {
+		return r, errors.New("name what survives: --from for a directory or a backup, --addr for a running shard")
+	}
+	return r, nil
+}
+
+// confirm returns nil to apply the printed plan.
+func (a *App) confirm(c *cli.Context, withoutAsking bool) error {
+	switch {
+	case c.Bool("dry-run"):
+		return errDryRun
+	case c.Bool("yes"), withoutAsking:
+		return nil
+	}
+	return a.confirmPlan(c.Context)
+}
 
 func (a *App) recoverCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "recover",
-		Usage: "bring a cluster back into service from the nodes, directories and backups that survive",
+		Usage: "an older form of evald restore, which takes no archives",
 		Description: "Use it when a majority of the nodes, or a whole shard, is lost for good. It does not change the --from directories.\n" +
 			"For shards it prints a plan with what may be lost, and asks before it applies that. See docs/recovery.md.",
 		Flags: append([]cli.Flag{
 			repeatable("from", "the data `DIR` of a stopped survivor; for shards also a backup, and repeatable"),
-			repeatable("prefer", "with shards: the `DIR` to keep if copies have diverged, as the plan names it; repeatable"),
-			&cli.StringFlag{Name: "addr", Usage: "a node of any shard that still runs: " + addressForms},
 			&cli.StringFlag{Name: "dir", Usage: "the data `DIR` to create; without it, the running shards take over from the lost ones"},
-			&cli.BoolFlag{Name: "skip-log", Usage: "ignore a corrupt or missing Raft log, and lose the writes that only it has"},
-			&cli.BoolFlag{Name: "dry-run", Usage: "with shards: print the plan, and change nothing"},
-			&cli.BoolFlag{Name: "yes", Usage: "apply the plan without asking"},
-		}, accessFlags()...),
-		Action: func(c *cli.Context) error {
-			if err := noArgs(c); err != nil {
-				return err
-			}
-			err := a.recover(c)
-			if err != nil && c.Context.Err() != nil {
-				err = errInterrupted
-			}
-			if err != nil {
-				return fmt.Errorf("cluster recover: %w", err)
-			}
-			return nil
-		},
+		}, planFlags()...),
+		Action: a.recoveryAction("cluster recover", a.recover),
 	}
 }
 
 func (a *App) recover(c *cli.Context) error {
-	r := ShardRecovery{From: repeated(c, "from"), Dir: c.String("dir"), SkipLog: c.Bool("skip-log"), Out: harmlessWriter{a.Out},
-		Prefer: repeated(c, "prefer")}
-	switch {
-	case len(r.From) == 0 && c.String("addr") == "":
-		return errors.New("name what survives: --from for a directory or a backup, --addr for a running shard")
-	case len(r.From) > 0 && r.Dir == "":
+	r, err := a.recovery(c)
+	if err != nil {
+		return err
+	}
+	if len(r.From) > 0 && r.Dir == "" {
 		return errors.New("--from needs --dir, the data directory to create")
-	case r.Dir != "":
-		if err := requireUnused(r.Dir); err != nil {
-			return err
-		}
 	}
-	if c.String("addr") != "" {
-		e, err := a.server(c, "addr")
-		if err != nil {
-			return err
-		}
-		r.Addr, r.Dial = e.addr, e.openNode
+	if err := requireUnused(r.Dir); err != nil {
+		return err
 	}
-	r.Confirm = func(routine bool) error {
-		switch {
-		case c.Bool("dry-run"):
-			return errDryRun
-		case c.Bool("yes"), routine && len(r.From) == 1: // scripts written for release 0.2 expect no question
-			return nil
-		}
-		return a.confirmPlan(c.Context)
-	}
-	err := ErrNotSharded
+	// Scripts written for release 0.2 expect no question.
+	r.Confirm = func(routine bool) error { return a.confirm(c, routine && len(r.From) == 1) }
 	if a.RecoverShards != nil {
-		err = a.RecoverShards(c.Context, r)
+		if err := a.RecoverShards(c.Context, r); !errors.Is(err, ErrNotSharded) {
+			return err
+		}
 	}
-	switch {
-	case errors.Is(err, errDryRun):
-		_, err = fmt.Fprintln(a.Out, "dry run: nothing was changed")
-	case !errors.Is(err, ErrNotSharded):
-	case len(r.From) != 1 || r.Addr != "" || c.Bool("dry-run") || len(r.Prefer) > 0:
-		err = errors.New("--prefer, --addr, --dry-run and a second --from are for shards. " +
-			"Recover an unsharded cluster from one stopped node")
-	default:
-		err = a.recoverNode(r.From[0], r.Dir, r.SkipLog)
+	if len(r.From) != 1 || r.Addr != "" || c.Bool("dry-run") || len(r.Prefer) > 0 {
+		return errors.New("--prefer, --addr, --dry-run and a second --from are for shards. " +
+			"Recover an unsharded cluster from one stopped node, or use evald restore")
 	}
-	return err
+	return a.recoverNode(r.From[0], r.Dir, r.SkipLog)
 }
 
 func (a *App) confirmPlan(ctx context.Context) error {
@@ -137,7 +163,7 @@ func (a *App) confirmPlan(ctx context.Context) error {
 			fmt.Fprintln(a.Out)
 		}
 		if !strings.EqualFold(strings.TrimSpace(line), "yes") {
-			return errors.New("not confirmed, so nothing was changed (--yes confirms)")
+			return errNotConfirmed
 		}
 		return nil
 	}
@@ -146,7 +172,7 @@ func (a *App) confirmPlan(ctx context.Context) error {
 func (a *App) recoverNode(from, dir string, skipLog bool) error {
 	var r Recovery
 	var result StoreReport
-	err := installStore(dir, func(scratch string) (err error) {
+	err := installStores(dir, func(scratch string) (err error) {
 		if r, err = a.Recover(from, scratch, skipLog); err != nil {
 			return err
 		}

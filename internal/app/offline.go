@@ -114,16 +114,24 @@ func recoverNode(from, dir string, skipLog bool) (none cli.Recovery, err error) 
 	return cli.Recovery(r), err
 }
 
-// recoverShards is `evald cluster recover` for shards.
+// recoverShards plans and applies a recovery.
 func recoverShards(ctx context.Context, r cli.ShardRecovery) error {
-	if r.Addr == "" && !slices.ContainsFunc(r.From, salvage.Sharded) {
+	if !r.Unsharded && r.Addr == "" && !slices.ContainsFunc(r.From, salvage.Sharded) {
 		return cli.ErrNotSharded
 	}
 	parameters, err := new(server.Options).Parameters()
 	if err != nil {
 		return err
 	}
-	job := salvage.Job{From: r.From, Prefer: r.Prefer, Addr: r.Addr, Dial: r.Dial, Dir: r.Dir, Out: r.Out, Confirm: r.Confirm}
+	job := salvage.Job{From: r.From, Prefer: r.Prefer, Addr: r.Addr, Dial: r.Dial, Dir: r.Dir, Out: r.Out, Confirm: r.Confirm,
+		Archives: r.Archives, Until: r.Until}
+	job.Promote = func(dir string) error {
+		report, err := check(dir)
+		if err != nil || report.Promote == nil {
+			return err
+		}
+		return report.Promote(dir)
+	}
 	job.Replay = func(from, dir string) (salvage.Position, error) {
 		at, err := recoverNode(from, dir, r.SkipLog)
 		err = errors.Join(err, os.RemoveAll(filepath.Join(dir, nodeScratch)))

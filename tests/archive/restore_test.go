@@ -151,7 +151,7 @@ func TestRefusals(t *testing.T) {
 	out := evald(t, bin, "evald: .*corrupt archive.*"+filepath.Base(middle)+".*checksum.*use --until", "restore", "--from", url, "--dir", to)
 	intact := regexp.MustCompile(`--until (\S+)`).FindStringSubmatch(out)[1]
 	evald(t, bin, " 1 keys", "restore", "--from", url, "--dir", t.TempDir(), "--until", intact)
-	evald(t, bin, "evald: .*is an archive.*--from "+url, "restore", "--from", root, "--dir", to)
+	evald(t, bin, " 1 keys", "restore", "--from", root, "--dir", t.TempDir(), "--until", intact) // a plain path
 	os.Remove(middle)
 	restore("evald: .*gap in the archive.*use --until")
 	restore("gap", "--list")

@@ -38,6 +38,72 @@ func releaseTime(t *testing.T, url string, shard int) (at int64) {
 	return at
 }
 
+// TestEachShardToItsNewestInstant has shard 1 go on after shard 0 has stopped, and then lose its disk.
+func TestEachShardToItsNewestInstant(t *testing.T) {
+	t.Parallel()
+	bin, url := build(t), "file://"+t.TempDir()
+	flags := []string{"--set", "cluster-secret=one", "--set", "archive-url=" + url}
+	first := proctest.StartShards(t, bin, 1, 1, flags...)
+	a := first.Addrs[0]
+	flags = append(flags, "--join", a)
+	joined := proctest.NewShards(t, bin, 1, 1, flags...)
+	joined.Start(t, 0)
+	b := joined.Addrs[0]
+	whole := func() {
+		proctest.Eventually(t, func() error {
+			out, err := proctest.Command(bin, "cluster", "status", "--check", "--addr", a).CombinedOutput()
+			if err != nil || !strings.Contains(string(out), "\n1 ") {
+				return fmt.Errorf("%v: %s", err, out)
+			}
+			return nil
+		})
+	}
+	whole()
+	archived(t, b)
+	evald(t, bin, "", "cluster", "rebalance", "--addr", a)
+	want(t, a, "OK", "SET", "a", "early")
+	want(t, a, "OK", "SET", "b", "early")
+	late, other := "a", "b"
+	if _, owner, _ := call(a, "GET", late); owner != b {
+		late, other = other, late
+	}
+	archived(t, a)
+	common := archived(t, b)
+	shutDown(first.Nodes[0])
+	stopped := serverTime(t, b)
+	proctest.Await(t, "shard 1 to be well ahead", func() bool { return serverTime(t, b) > stopped+2_500_000 })
+	want(t, b, "OK", "SET", late, "late")
+	archived(t, b)
+	joined.Nodes[0].Kill()
+
+	holds := func(addr, value string) {
+		t.Helper()
+		want(t, addr, "^early$", "GET", other)
+		want(t, addr, "^"+value+"$", "GET", late)
+	}
+	for value, args := range map[string][]string{"late": nil, "early": {"--until", common}} {
+		dir := t.TempDir()
+		evald(t, bin, "restored the state at .*--shards 2", append([]string{"restore", "--from", url, "--dir", dir}, args...)...)
+		addr, stop := openShards(t, bin, dir, 2)
+		holds(addr, value)
+		stop()
+	}
+	evald(t, bin, "(?s)shard 0 is restorable to.*shard 1 is restorable to.*from "+url+"/shard-1; may be missing.*dry run",
+		"restore", "--from", url, "--dir", t.TempDir(), "--until", "latest", "--dry-run")
+
+	// Shard 1 alone, beside shard 0.
+	first.Start(t, 0)
+	serverTime(t, a)
+	next := proctest.NewShards(t, bin, 1, 1, flags...)
+	args := []string{"restore", "--from", url, "--addr", a, "--dir", next.Dir(0)}
+	evald(t, bin, "running ones keep their later writes", append(args, "--until", common, "--dry-run")...)
+	evald(t, bin, "evald: .*not confirmed", args...)
+	evald(t, bin, "(?s)shard 0: runs at.*--shards 1 --join", append(args, "--yes")...)
+	next.Start(t, 0)
+	whole()
+	holds(next.Addrs[0], "late")
+}
+
 func TestShardsJoinAndLeave(t *testing.T) {
 	t.Parallel()
 	bin, root := build(t), t.TempDir()

@@ -45,7 +45,7 @@ func TestRecoverFromOneSurvivor(t *testing.T) {
 		p.Kill()
 	}
 
-	evald(false, "evald cluster recover --from", "restore", "--from", c.Dir(survivor), "--dir", t.TempDir())
+	evald(false, "not confirmed", "restore", "--from", c.Dir(survivor), "--dir", t.TempDir())
 	evald(true, "recovered 300 keys", "cluster", "recover", "--from", c.Dir(leader), "--dir", t.TempDir())
 
 	// A node's store without its log never passes for the whole data.
@@ -54,7 +54,7 @@ func TestRecoverFromOneSurvivor(t *testing.T) {
 		t.Fatal(err)
 	}
 	evald(false, "Raft log", "check", bare)
-	evald(false, "evald cluster recover", "restore", "--from", bare, "--dir", t.TempDir())
+	evald(false, "--skip-log", "restore", "--from", bare, "--dir", t.TempDir())
 	evald(false, "evald cluster recover", "serve", "--cluster", strings.Join(c.Addrs, ","), "--addr", c.Addrs[0], "--dir", bare)
 	evald(false, "--skip-log", "cluster", "recover", "--from", bare, "--dir", t.TempDir())
 	evald(true, "(0 entries replayed", "cluster", "recover", "--skip-log", "--from", bare, "--dir", t.TempDir())

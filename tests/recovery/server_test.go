@@ -2,7 +2,11 @@ package recovery
 
 // The drills without shards.
 
-import "github.com/evald/evald/internal/testutil/proctest"
+import (
+	"time"
+
+	"github.com/evald/evald/internal/testutil/proctest"
+)
 
 func (d drill) server() (*proctest.Shards, string) {
 	s := proctest.NewShards(d, d.bin, 0, 1)
@@ -26,6 +30,35 @@ func (d drill) restore() {
 	d.evald("restored", "restore", "--from", backup, "--dir", s.Dir(0))
 	s.Start(d, 0)
 	d.holds(addr, "1111")
+}
+
+// mixed gives one server's backup, directory and archive to the planner.
+func (d drill) mixed() {
+	archive := d.TempDir()
+	s := proctest.NewShards(d, d.bin, 0, 1)
+	addr := s.Addrs[0]
+	s.Start(d, 0, "--set", "archive-url=file://"+archive)
+	d.fill(addr, "1")
+	backup := d.backup(addr)
+	d.await("archive_last_checkpoint_time:[1-9]", addr, "INFO", "persistence")
+	d.fill(addr, "2")
+	between := time.Now().Format(time.RFC3339Nano)
+	d.fill(addr, "3")
+	call(addr, "SHUTDOWN")
+	<-s.Nodes[0].Done
+	old := d.lose(s.Cluster, 0)
+
+	run := func(pattern string, more ...string) {
+		d.Helper()
+		d.evald(pattern, append([]string{"restore", "--dir", s.Dir(0), "--from", backup}, more...)...)
+	}
+	run("intact.*dry run", "--dry-run")
+	run("!all keys from "+old+"; may be missing.*not confirmed", "--from", old)
+	run("all keys from "+backup+";.*dry run", "--from", old, "--prefer", backup, "--dry-run")
+	run("!"+old+" was last written.*not before --until", "--from", archive, "--from", old, "--until", between, "--yes")
+	run("all keys from "+archive+";.*recovered 8 keys", "--from", archive, "--until", between, "--yes")
+	s.Start(d, 0)
+	d.holds(addr, "2222")
 }
 
 func (d drill) minority() {
@@ -56,8 +89,12 @@ func (d drill) majority() {
 	d.lose(c, 1)
 	d.status("!no leader", c.Addrs[2])
 	old := d.lose(c, 2)
-	d.evald("!are for shards", "cluster", "recover", "--from", old, "--dir", c.Dir(2), "--dry-run")
-	d.evald("recovered 8 keys.*may be missing", "cluster", "recover", "--from", old, "--dir", c.Dir(2))
+	dryRun, report := "!are for shards", "recovered 8 keys.*may be missing"
+	if d.withRestore {
+		dryRun, report = `\(term \d+, index \d+\).*dry run`, "may be missing.*recovered 8 keys"
+	}
+	d.evald(dryRun, "cluster", "recover", "--from", old, "--dir", c.Dir(2), "--dry-run")
+	d.recoverAlone(report, old, c.Dir(2))
 	for i := range c.Nodes {
 		c.Start(d, i)
 	}

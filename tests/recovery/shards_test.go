@@ -135,7 +135,7 @@ func (d drill) partial() {
 
 	dir := p.first.Dir(0)
 	d.evald("intact.*partial backup", "check", partial)
-	d.evald("!partial backup.*cluster recover", "restore", "--from", partial, "--dir", dir)
+	d.evald("!LOST.*partial backup.*not confirmed", "restore", "--from", partial, "--dir", dir)
 	d.evald(`!LOST: all keys in 8192 slots \[0-8191\].*not confirmed`, "cluster", "recover", "--from", partial, "--dir", dir)
 	d.recover("--shards 2", "--from", complete, "--from", partial, "--dir", dir)
 	p.first.Count = 2
@@ -273,6 +273,11 @@ func (d drill) targetLost() {
 	d.status("!4096 slots have no owner", p.a)
 	d.lose(p.joined.Cluster, 0)
 	d.await("OK", p.a, "DEBUG", "CLOCK", "REAL")
+	if d.withRestore { // only the flag drops a shard
+		d.evald("shard 1: lost[^\n]*will be rebuilt.*dry run", "restore", "--addr", p.a, "--dry-run")
+		d.evald("!neither --from nor --dir", "restore", "--addr", p.a, "--drop-lost-shards", "--dir", d.TempDir())
+		d.evald("!--dir is empty", "restore", "--addr", p.a, "--dir", "", "--yes")
+	}
 	d.recover(`\[4096-8191\] from `+p.a+`.*LOST: all keys in 8192 slots.*shard 1: removed`, "--addr", p.a)
 	p.first.Nodes[0].Kill()
 	p.first.Start(d, 0)
@@ -308,7 +313,7 @@ func (d drill) outdated() {
 	d.must(os.CopyFS(store, os.DirFS(filepath.Join(backup, "shard-1", "store"))))
 	s.Start(d, 0)
 	d.refuses(s.Nodes[0], "predates a slot move")
-	d.evald("all with --shards 2", "cluster", "recover", "--from", d.lose(s.Cluster, 0), "--dir", s.Dir(0))
+	d.recoverAlone("all with --shards 2", d.lose(s.Cluster, 0), s.Dir(0))
 	s.Start(d, 0)
 	d.healthy(a, b, "2221")
 }

@@ -1,4 +1,4 @@
-// Package recovery runs every row of the table in docs/recovery.md on real processes.
+// Package recovery runs every row of the table of situations in docs/design.md on real processes.
 package recovery
 
 import (
@@ -22,7 +22,7 @@ import (
 var rows = map[string]map[string]func(drill){
 	"crash or power failure":                                         {"crash": drill.crash},
 	"a minority of nodes is lost":                                    {"minority": drill.minority},
-	"data was deleted by mistake, or a single server's disk is lost": {"restore": drill.restore},
+	"data was deleted by mistake, or a single server's disk is lost": {"restore": drill.restore, "mixed": drill.mixed},
 	"a majority of nodes is lost for good":                           {"majority": drill.majority},
 	"all machines of a sharded cluster are lost":                     {"restore-shards": drill.restoreShards},
 	"a shard is down, and you need a backup or an export":            {"partial": drill.partial},
@@ -39,11 +39,12 @@ var rows = map[string]map[string]func(drill){
 
 // elsewhere has the rows whose tests on real processes are in another package: a file, and the test in it.
 var elsewhere = map[string][2]string{
-	"you need the state of a chosen instant": {"../archive/restore_test.go", "TestUndoAFlush"},
+	"you need the state of a chosen instant":   {"../archive/restore_test.go", "TestUndoAFlush"},
+	"a shard is lost, and there is an archive": {"../archive/shards_test.go", "TestEachShardToItsNewestInstant"},
 }
 
 func TestEveryRowHasADrill(t *testing.T) {
-	page, err := os.ReadFile("../../docs/recovery.md")
+	page, err := os.ReadFile("../../docs/design.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -66,7 +67,15 @@ func TestEveryRowHasADrill(t *testing.T) {
 	}
 }
 
-func TestDrills(t *testing.T) {
+// TestDrills recovers with `evald cluster recover`, and TestDrillsWithRestore with `evald restore`.
+func TestDrills(t *testing.T) { runDrills(t, false) }
+
+// The drills that are left out do not use `evald cluster recover`.
+func TestDrillsWithRestore(t *testing.T) {
+	runDrills(t, true, "crash", "minority", "restore", "restore-shards", "reset", "mixed")
+}
+
+func runDrills(t *testing.T, withRestore bool, except ...string) {
 	bin := proctest.Build(t)
 	var running sync.WaitGroup
 	turns := make(chan struct{}, 4) // they mostly wait, so more than t.Parallel would allow on a small machine
@@ -75,7 +84,9 @@ func TestDrills(t *testing.T) {
 			turns <- struct{}{}
 			defer func() { <-turns }()
 			for name, run := range drills {
-				t.Run(name, func(t *testing.T) { run(drill{t, bin}) })
+				if !slices.Contains(except, name) {
+					t.Run(name, func(t *testing.T) { run(drill{t, bin, withRestore}) })
+				}
 			}
 		})
 	}
@@ -84,7 +95,8 @@ func TestDrills(t *testing.T) {
 
 type drill struct {
 	*testing.T
-	bin string
+	bin         string
+	withRestore bool // in the place of cluster recover
 }
 
 func (d drill) must(err error) {
@@ -97,13 +109,19 @@ func (d drill) must(err error) {
 // try runs evald with input on its standard input. A pattern that starts with ! expects a failure.
 func (d drill) try(input, pattern string, args ...string) error {
 	pattern, fails := strings.CutPrefix(pattern, "!")
+	if d.withRestore && args[0] == "cluster" && args[1] == "recover" {
+		args = append([]string{"restore"}, args[2:]...)
+		if !slices.Contains(args, "--dir") {
+			args = append(args, "--drop-lost-shards")
+		}
+	}
 	cmd := proctest.Command(d.bin, args...)
 	cmd.Stdin = strings.NewReader(input)
 	out, err := cmd.CombinedOutput()
 	if fails != (err != nil) || !regexp.MustCompile("(?s)"+pattern).Match(out) {
 		return fmt.Errorf("evald %s: %v, want %s in\n%s", strings.Join(args, " "), err, pattern, out)
 	}
-	if slices.Contains(args, "recover") {
+	if slices.Contains(args, "recover") || args[0] == "restore" {
 		d.Logf("evald %s\n%s", strings.Join(args, " "), out)
 	}
 	return nil
@@ -118,6 +136,17 @@ func (d drill) evald(pattern string, args ...string) {
 func (d drill) recover(pattern string, args ...string) {
 	d.Helper()
 	d.must(d.try("yes\n", pattern, append([]string{"cluster", "recover"}, args...)...))
+}
+
+// recoverAlone recovers from one directory that has every slot. Only `evald restore` asks.
+func (d drill) recoverAlone(pattern, from, dir string) {
+	d.Helper()
+	args := []string{"cluster", "recover", "--from", from, "--dir", dir}
+	if d.withRestore {
+		d.evald("!not confirmed", args...)
+		args = append(args, "--yes")
+	}
+	d.evald(pattern, args...)
 }
 
 func (d drill) status(pattern, addr string) {

@@ -56,7 +56,7 @@ func (h *History) MayRun(instant int64) bool {
 func withInstant(histories []*History, instant, now int64) []*History {
 	lacks := func(h *History) bool { return !h.has(instant) }
 	found := slices.DeleteFunc(slices.Clone(histories), lacks)
-	if len(found) > 0 || instant > now+clockSlack {
+	if len(found) > 0 || instant-clockSlack > now {
 		return found
 	}
 	for _, h := range histories {

@@ -57,7 +57,8 @@ func TestChooseInIdleTime(t *testing.T) {
 				t.Fatalf("error = %v, want %v", err, c.err)
 			}
 			if err == nil && (h.ID != c.id || instant != c.instant || len(h.Presumed(instant)) != c.presumed) {
-				t.Errorf("chose %s at %d, presuming %v; want %s at %d, presuming %d", h.ID, instant, h.Presumed(instant), c.id, c.instant, c.presumed)
+				t.Errorf("chose %s at %d, presuming %v; want %s at %d, presuming %d",
+					h.ID, instant, h.Presumed(instant), c.id, c.instant, c.presumed)
 			}
 		})
 	}

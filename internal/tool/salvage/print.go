@@ -36,11 +36,15 @@ func (j *Job) print(plan *recovery.Plan) {
 	unseen, rewinds := false, false
 	for i := range plan.Shards {
 		s := &plan.Shards[i]
-		fmt.Fprintf(j.Out, "  shard %d: %s\n", s.Shard, j.describeAction(s))
+		if j.unsharded {
+			fmt.Fprintf(j.Out, "  the server: will be rebuilt from %s\n", describeCopy(s.Base))
+		} else {
+			fmt.Fprintf(j.Out, "  shard %d: %s\n", s.Shard, j.describeAction(s))
+		}
 		for _, p := range s.Pieces {
 			current := p.Owned && p.Whole.Running
 			if !current {
-				fmt.Fprintf(j.Out, "    %s\n", describePiece(plan, &p))
+				fmt.Fprintf(j.Out, "    %s\n", j.describePiece(plan, &p))
 			}
 			rewinds = rewinds || !current
 		}
@@ -53,13 +57,20 @@ func (j *Job) print(plan *recovery.Plan) {
 		}
 		unseen = unseen || s.Action != recovery.Keep && s.Action != recovery.Assign && (s.Base == nil || s.Base.Backup)
 	}
-	if c := plan.Catalog; c != nil {
+	if c := plan.Catalog; c != nil && !j.unsharded {
 		fmt.Fprintf(j.Out, "  users, libraries and parameters: catalog version %d from %s\n", c.Catalog, c.Name)
 	}
 	if rewinds {
 		fmt.Fprintln(j.Out, "Lock fences issued by missing writes will be issued again: raise them before clients connect.")
 	}
-	if unseen && j.Addr == "" {
+	if !j.Until.IsZero() && j.Addr != "" {
+		fmt.Fprintln(j.Out, "--until applies only to the rebuilt shards: the running ones keep their later writes.")
+	}
+	if j.unsharded {
+		if len(j.stores) > 1 {
+			fmt.Fprintln(j.Out, "Sources are never merged. If clients wrote to another one last, choose it with --prefer.")
+		}
+	} else if unseen && j.Addr == "" {
 		fmt.Fprintln(j.Out, "No running shard was asked. If one still runs, or can be started, add --addr with its address to keep it.")
 	} else if unseen {
 		fmt.Fprintln(j.Out, "If a lost shard can come back with its disk, wait for it instead: that loses nothing.")
@@ -80,13 +91,18 @@ func (j *Job) describeAction(s *recovery.Shard) string {
 		return "lost" + last + ", and will be removed; --dir would rebuild it"
 	case s.Base == nil:
 		return fmt.Sprintf("lost%s, and will be rebuilt with %d slots", last, s.Slots.Len())
-	case s.Base.Group != "":
-		return fmt.Sprintf("will be rebuilt with %d slots from %s (term %d, index %d)", s.Slots.Len(), s.Base.Name, s.Base.Term, s.Base.Index)
 	}
-	return fmt.Sprintf("will be rebuilt with %d slots from %s", s.Slots.Len(), s.Base.Name)
+	return fmt.Sprintf("will be rebuilt with %d slots from %s", s.Slots.Len(), describeCopy(s.Base))
 }
 
-func describePiece(plan *recovery.Plan, p *recovery.Piece) string {
+func describeCopy(c *recovery.Copy) string {
+	if c.Group != "" {
+		return fmt.Sprintf("%s (term %d, index %d)", c.Name, c.Term, c.Index)
+	}
+	return c.Name
+}
+
+func (j *Job) describePiece(plan *recovery.Plan, p *recovery.Piece) string {
 	switch {
 	case p.Whole == nil && p.Fragments == nil:
 		return "LOST: all keys in " + describeSlots(p.Slots) + ", of which no copy was found"
@@ -94,7 +110,11 @@ func describePiece(plan *recovery.Plan, p *recovery.Piece) string {
 		return "INCOMPLETE: " + describeSlots(p.Slots) + " get only what an interrupted move has left in " + names(p.Fragments) +
 			"; keys may be missing, and large values cut short"
 	}
-	text := fmt.Sprintf("%s from %s; may be missing: writes acknowledged after %s", describeSlots(p.Slots), p.Whole.Name, instant(p.Time))
+	what := describeSlots(p.Slots)
+	if j.unsharded {
+		what = "all keys"
+	}
+	text := fmt.Sprintf("%s from %s; may be missing: writes acknowledged after %s", what, p.Whole.Name, instant(p.Time))
 	compared := slices.ContainsFunc(plan.Divergences, func(d recovery.Divergence) bool { return d.Dropped.Shard == p.Whole.Shard })
 	if r := lateStart(p.Whole); r != nil && p.Owned && !p.Whole.Backup && !compared && r.From < p.Time {
 		text += fmt.Sprintf(", or after %s if another copy ran before this one was started at %s", instant(r.From), instant(r.At))

@@ -1,4 +1,4 @@
-// Package salvage is `evald cluster recover` for shards. It examines directories and running shards, has package recovery make a
+// Package salvage is the plan of `evald restore`. It examines directories, archives and running shards, has package recovery make a
 // plan, and carries that out: it writes a store for each shard that does not run, and tells the running ones their slots.
 //
 // It never changes the directories that it reads. The new stores appear only after the running shards have changed, so an
@@ -14,6 +14,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/evald/evald/internal/base/files"
 	"github.com/evald/evald/internal/shard/backup"
@@ -25,24 +26,31 @@ import (
 
 // A Job is one recovery.
 type Job struct {
-	From   []string // data directories and backups
+	From   []string // data directories, backups and archives
 	Prefer []string // of those, or parts of them: what to keep of copies that have diverged. The first counts most
 	Addr   string   // of any running node, or ""
 	Dial   remote.Dial
 	Dir    string // for the rebuilt shards; "" removes the lost shards instead
 	Out    io.Writer
 
+	// Archives has the entries of From that are archives. Each function restores its archive's stores into a new directory.
+	Archives map[string]func(ctx context.Context, dir string) error
+	Until    time.Time // unless it is zero, directories that were written at or after it are refused
+
 	// Confirm returns nil to apply the plan that has been printed. routine says that no running shard is involved, and that every
 	// shard and every slot has a whole copy.
 	Confirm func(routine bool) error
 	// Replay makes a standalone store in dir from the directory of a Raft node.
 	Replay func(from, dir string) (Position, error)
+	// Promote ends the replication of the store in dir from a primary.
+	Promote func(dir string) error
 	// SharesParameter reports whether a stored parameter belongs to the catalog.
 	SharesParameter func(name string) bool
 
-	stores  map[*recovery.Copy]*store
-	running *survey
-	known   topo.Table
+	stores    map[*recovery.Copy]*store
+	running   *survey
+	known     topo.Table
+	unsharded bool
 }
 
 // A Position is how far a Raft node's log went.
@@ -81,6 +89,9 @@ func (j *Job) Run(ctx context.Context) (err error) {
 	if err := j.Confirm(j.routine(plan)); err != nil {
 		return err
 	}
+	if j.unsharded {
+		return j.installUnsharded(plan.Shards[0].Base)
+	}
 	return j.apply(ctx, plan)
 }
 
@@ -96,6 +107,9 @@ func (j *Job) plan(ctx context.Context) (*recovery.Plan, error) {
 		copies := slices.Concat(j.running.copies(), stored)
 		if err := j.rank(copies); err != nil {
 			return nil, err
+		}
+		if j.unsharded {
+			copies = preferred(copies)
 		}
 		j.mergeTopologies(stored)
 		plan, err := recovery.New(copies, &j.known, j.Dir != "")
@@ -114,7 +128,7 @@ func (j *Job) rank(copies []*recovery.Copy) error {
 	for i, name := range j.Prefer {
 		found := false
 		for _, c := range copies {
-			if c.Name == name || !c.Running && slices.Contains(storeDirs(absolute(name)), absolute(c.Name)) {
+			if c.Name == name || !c.Running && (j.stores[c].source == name || slices.Contains(storeDirs(absolute(name)), absolute(c.Name))) {
 				c.Preference, found = max(c.Preference, len(j.Prefer)-i), true
 			}
 		}
@@ -199,7 +213,12 @@ func (j *Job) install(rebuilt []int) error {
 	if err := errors.Join(mesh.WriteRecovered(j.Dir, known), files.SyncDir(os.Open, j.Dir)); err != nil {
 		return err
 	}
-	if err := os.Rename(j.scratch("new", "store"), filepath.Join(j.Dir, "store")); err != nil {
+	return j.installFirst(j.scratch("new"))
+}
+
+// installFirst moves the store of a scratch directory into place, which makes j.Dir startable.
+func (j *Job) installFirst(from string) error {
+	if err := os.Rename(filepath.Join(from, "store"), filepath.Join(j.Dir, "store")); err != nil {
 		return err
 	}
 	return files.SyncDir(os.Open, j.Dir)

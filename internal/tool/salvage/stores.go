@@ -16,6 +16,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/files"
@@ -33,7 +34,11 @@ import (
 // A store is the files of a copy that does not run.
 type store struct {
 	dir         string
-	replayed    bool // dir is in the scratch directory, and has a node's Raft log applied
+	source      string // the entry of Job.From
+	scratch     bool   // dir is the job's own: a restored archive, or a node's store with its Raft log applied
+	unsharded   bool
+	keys        int
+	primary     string // of which it is a replica, or ""
 	unconfirmed uint64
 	databases   int
 	known       []topo.Update
@@ -100,42 +105,73 @@ func Sharded(root string) bool {
 
 func (j *Job) examineAll(ctx context.Context) (copies []*recovery.Copy, err error) {
 	j.stores = map[*recovery.Copy]*store{}
-	for _, root := range j.From {
-		before := len(copies)
-		for _, dir := range storeDirs(root) {
-			c, err := j.examine(dir)
-			switch {
-			case errors.Is(err, persistence.ErrInUse):
-				return nil, fmt.Errorf("%w: stop it, or name it with --addr", err)
-			case err != nil:
-				return nil, fmt.Errorf("%s: %w (to recover without it, move its store away)", dir, err)
-			case ctx.Err() != nil:
-				return nil, ctx.Err()
-			case c != nil:
-				fmt.Fprintf(j.Out, "%s: shard %d with %d slots, last written %s\n", dir, c.Shard, c.Slots.Len(), instant(c.Time))
-				copies = append(copies, c)
+	for _, archives := range []bool{false, true} { // a refused directory should not cost a download first
+		for _, source := range j.From {
+			if (j.Archives[source] != nil) == archives {
+				found, err := j.examineSource(ctx, source)
+				if err != nil {
+					return nil, err
+				}
+				copies = append(copies, found...)
 			}
 		}
-		if len(copies) == before {
-			return nil, fmt.Errorf("%s has no store of a shard", root)
+	}
+	return copies, j.checkKinds(copies)
+}
+
+func (j *Job) examineSource(ctx context.Context, source string) (copies []*recovery.Copy, err error) {
+	root, fetch := source, j.Archives[source]
+	if fetch != nil {
+		root = j.scratch("archive-" + strconv.Itoa(len(j.stores)))
+		if err := fetch(ctx, root); err != nil {
+			return nil, fmt.Errorf("%s: %w", source, err)
 		}
-		if m, err := backup.Read(root); err == nil && m.Verify(root) != nil {
-			fmt.Fprintln(j.Out, "warning:", m.Verify(root))
+	}
+	dirs := storeDirs(root)
+	for _, dir := range dirs {
+		name, st := dir, &store{dir: dir, source: source, scratch: fetch != nil}
+		if fetch != nil {
+			name = source + strings.TrimPrefix(dir, root)
 		}
+		c, err := j.examine(name, st, len(dirs) == 1)
+		switch {
+		case errors.Is(err, persistence.ErrInUse):
+			return nil, fmt.Errorf("%w: stop it, or name it with --addr", err)
+		case err != nil:
+			return nil, fmt.Errorf("%s: %w (to recover without it, move its store away)", name, err)
+		case ctx.Err() != nil:
+			return nil, ctx.Err()
+		case c == nil:
+			continue
+		case fetch == nil && !j.Until.IsZero() && !time.UnixMicro(c.Time).Before(j.Until):
+			return nil, fmt.Errorf("%s was last written %s, which is not before --until. Only an archive can be rewound: leave out --from %s",
+				name, instant(c.Time), source)
+		case st.unsharded:
+			fmt.Fprintf(j.Out, "%s: %d keys, last written %s\n", name, st.keys, instant(c.Time))
+		default:
+			fmt.Fprintf(j.Out, "%s: shard %d with %d slots, last written %s\n", name, c.Shard, c.Slots.Len(), instant(c.Time))
+		}
+		copies = append(copies, c)
+	}
+	if len(copies) == 0 {
+		return nil, fmt.Errorf("%s has no store of a shard or a server", source)
+	}
+	if m, err := backup.Read(root); err == nil && m.Verify(root) != nil {
+		fmt.Fprintln(j.Out, "warning:", m.Verify(root))
 	}
 	return copies, nil
 }
 
-// examine returns nil for a store that has never become a shard.
-func (j *Job) examine(dir string) (*recovery.Copy, error) {
-	st, at := &store{dir: dir}, Position{}
+// examine returns nil for an empty store that has never become a shard, unless it is the only one of its source.
+func (j *Job) examine(name string, st *store, alone bool) (*recovery.Copy, error) {
+	dir, at := st.dir, Position{}
 	node, err := persistence.NeedsRaftLog(dir)
 	if err != nil {
 		return nil, err
 	}
 	self, err := peer.StoredIdentity(dir)
-	if node || !errors.Is(err, fs.ErrNotExist) {
-		st.dir, st.replayed = j.scratch("copy-"+strconv.Itoa(len(j.stores))), true
+	if node = node || !errors.Is(err, fs.ErrNotExist); node {
+		st.dir, st.scratch = j.scratch("copy-"+strconv.Itoa(len(j.stores))), true
 		if err := os.RemoveAll(st.dir); err != nil {
 			return nil, err
 		}
@@ -144,15 +180,25 @@ func (j *Job) examine(dir string) (*recovery.Copy, error) {
 		}
 	}
 	ks, rows, err := load(st.dir)
-	if err != nil || ks.Ownership() == nil {
-		if hasData, _ := persistence.HasData(persistence.Options{Dir: st.dir}); err == nil && hasData {
-			err = errors.New("it has the data of an unsharded server")
-		}
+	if err != nil {
 		return nil, err
 	}
 	state, _ := mesh.ReadState(dir) // a corrupt one only leaves less known of the topology
-	c := recovery.Examine(ks)
-	c.Name, c.Backup, c.Group, c.Term, c.Index = dir, state.Group == "" && !st.replayed, self.Cluster, at.Term, at.Index
+	c := &recovery.Copy{Ownership: engine.Ownership{Slots: slots.All()}, Time: ks.NowMicros()}
+	if st.unsharded = ks.Ownership() == nil; !st.unsharded {
+		c = recovery.Examine(ks)
+	} else if !alone || state.Number() >= 0 {
+		if hasData, err := persistence.HasData(persistence.Options{Dir: st.dir}); err != nil || !hasData {
+			return nil, err
+		}
+	}
+	for i := range ks.Databases() {
+		st.keys += ks.DB(i).Len()
+	}
+	if ks.Linked() {
+		st.primary = ks.Link().Primary
+	}
+	c.Name, c.Backup, c.Group, c.Term, c.Index = name, state.Group == "" && !node, self.Cluster, at.Term, at.Index
 	c.Catalog = catalog.ParseVersion(rows[catalog.VersionRow]).Number
 	var member mesh.Membership
 	if text := rows[string(mesh.MemberRow)]; text != nil {
@@ -211,8 +257,8 @@ func (j *Job) open(s *recovery.Shard, dir string) (e *editor, err error) {
 		}
 		e.ks, e.rows = newKeyspace(databases)
 	} else {
-		// A replayed copy need not be copied again. The new store still has its foreign keys, which other shards may need.
-		if base.replayed && !slices.ContainsFunc(s.Pieces, func(p recovery.Piece) bool { return len(p.Sources()) > 1 }) {
+		// A scratch copy need not be copied again. The new store still has its foreign keys, which other shards may need.
+		if base.scratch && !slices.ContainsFunc(s.Pieces, func(p recovery.Piece) bool { return len(p.Sources()) > 1 }) {
 			err = errors.Join(os.MkdirAll(dir, 0o755), os.Rename(filepath.Join(base.dir, "store"), filepath.Join(dir, "store")))
 			base.dir = dir
 		} else {
