@@ -4,10 +4,14 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/evald/evald/client/respclient"
@@ -189,6 +193,39 @@ func TestDamagedCheckpointFallsBackToAnOlderOne(t *testing.T) {
 	parts, _ := filepath.Glob(root + "/data/*/parts/*")
 	os.Remove(parts[len(parts)-1])
 	evald(t, bin, "(?s)using another checkpoint.*is missing.* 1 keys", "restore", "--from", "file://"+root, "--dir", t.TempDir())
+}
+
+// TestRestoreRepeatsTruncatedResponses serves an archive as a bucket that cuts off its first four responses for each object.
+// That is more than the S3 client repeats by itself.
+func TestRestoreRepeatsTruncatedResponses(t *testing.T) {
+	t.Parallel()
+	const root = "testdata/format-1/"
+	var served sync.Map
+	s3 := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if query := r.URL.Query(); query.Has("prefix") {
+			entries, _ := os.ReadDir(root + strings.TrimPrefix(query.Get("prefix"), "p/"))
+			fmt.Fprint(w, "<ListBucketResult>")
+			for _, e := range entries {
+				fmt.Fprintf(w, "<Contents><Key>%s</Key></Contents>", query.Get("prefix")+e.Name())
+			}
+			fmt.Fprint(w, "</ListBucketResult>")
+			return
+		}
+		data, err := os.ReadFile(root + strings.TrimPrefix(r.URL.Path, "/backups/p/"))
+		if err != nil {
+			http.NotFound(w, r)
+			return
+		}
+		w.Header().Set("Last-Modified", "Sun, 01 Mar 2026 12:00:00 GMT")
+		w.Header().Set("Content-Length", fmt.Sprint(len(data)))
+		if count, _ := served.LoadOrStore(r.URL.Path, new(atomic.Int32)); count.(*atomic.Int32).Add(1) <= 4 {
+			data = data[:len(data)/2]
+		}
+		w.Write(data)
+	}))
+	defer s3.Close()
+	evald(t, build(t), "(?s)warning: retrying.* 1 keys.*restored the state",
+		"restore", "--from", "s3://backups/p", "--config", writeConfig(t, s3Settings(s3.URL, "p")), "--dir", t.TempDir())
 }
 
 // TestFormat1 restores an archive of format 1 with rows of store format 6, which every later release must read.
