@@ -18,6 +18,7 @@ import (
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/archive/host"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/s3mock"
 )
 
 var (
@@ -106,7 +107,9 @@ type deployment struct {
 
 func TestLedger(t *testing.T) {
 	t.Parallel()
-	kinds := map[string]func(*testing.T, string, []string) deployment{"server": oneServer, "raft": raftGroup, "shards": shards}
+	kinds := map[string]func(*testing.T, string, []string) deployment{
+		"server": oneServer, "raft": raftGroup, "shards": shards, "faulty-s3": oneServer,
+	}
 	for name, deploy := range kinds {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -116,13 +119,31 @@ func TestLedger(t *testing.T) {
 			}
 			t.Log("seed", s)
 			bin, url := build(t), "file://"+t.TempDir()
-			d := deploy(t, bin, []string{"--set", "archive-url=" + url, "--set", "archive-checkpoint-interval=4"})
-			runLedger(t, bin, url, d, rand.New(rand.NewPCG(s, 1)))
+			settings, from := []string{"archive-url=" + url}, []string{"restore", "--from", url}
+			if name == "faulty-s3" {
+				settings = s3Settings(faultyS3(t, s), "ledger")
+				from = []string{"restore", "--from", "s3://backups/ledger", "--config", writeConfig(t, settings)}
+			}
+			var args []string
+			for _, setting := range append(settings, "archive-checkpoint-interval=4") {
+				args = append(args, "--set", setting)
+			}
+			runLedger(t, bin, from, deploy(t, bin, args), rand.New(rand.NewPCG(s, 1)))
 		})
 	}
 }
 
-func runLedger(t *testing.T, bin, url string, d deployment, r *rand.Rand) {
+// faultyS3 returns the endpoint of a bucket with every kind of fault. Its stalls end before the client's limit, to keep the test short.
+func faultyS3(t *testing.T, seed uint64) string {
+	mock := s3mock.Start(t, seed)
+	mock.SetFaults(s3mock.Faults{Latency: 10 * time.Millisecond, Errors: 0.05, Truncated: 0.04, Stalls: 0.02,
+		StallTime: 300 * time.Millisecond, Outage: 400 * time.Millisecond, Period: 5 * time.Second, Delete404: true})
+	t.Cleanup(func() { t.Logf("%d faults in %d requests", mock.Injected(), mock.Requests("")) })
+	return mock.URL
+}
+
+// runLedger takes the beginning of the command line that restores the deployment's archive.
+func runLedger(t *testing.T, bin string, restore []string, d deployment, r *rand.Rand) {
 	settle := func() {
 		for i := range d.leaders() {
 			archivedBy(t, func() string { return d.leaders()[i] })
@@ -159,10 +180,10 @@ func runLedger(t *testing.T, bin, url string, d deployment, r *rand.Rand) {
 		a := accounts[r.IntN(len(accounts))]
 		instants = append(instants, []int64{began + r.Int64N(ended-began), entryTime(a.acked[r.IntN(len(a.acked))])}[r.IntN(2)])
 	}
-	list := evald(t, bin, "restorable", "restore", "--from", url, "--list")
+	list := evald(t, bin, "restorable", slices.Concat(restore, []string{"--list"})...)
 	gaps := 0
 	for _, until := range append(instants, ended) {
-		dir, args := t.TempDir(), []string{"restore", "--from", url, "--until", host.FormatTime(until), "--dir"}
+		dir, args := t.TempDir(), slices.Concat(restore, []string{"--until", host.FormatTime(until), "--dir"})
 		if inGap(list, host.FormatTime(until)) {
 			evald(t, bin, "evald: .*gap in the archive", append(args, dir)...)
 			gaps++
