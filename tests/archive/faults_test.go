@@ -63,7 +63,8 @@ func TestKindsOfCredentials(t *testing.T) {
 	t.Cleanup(sts.Close)
 	dir := t.TempDir()
 	os.WriteFile(dir+"/token", []byte("hidden-jwt"), 0o600)
-	os.WriteFile(dir+"/keys", []byte("[ci]\naws_access_key_id=hidden-id\naws_secret_access_key=hidden-key\naws_session_token=hidden-token\n"), 0o600)
+	os.WriteFile(dir+"/keys", []byte("[ci]\naws_access_key_id=hidden-id\naws_secret_access_key=hidden-key\n"+
+		"aws_session_token=hidden-token\n"), 0o600)
 	for name, kind := range map[string][]string{
 		"session": {"access-key=hidden-id", "secret-key=hidden-key", "session-token=hidden-token"},
 		"file":    {"credentials-file=" + dir + "/keys", "profile=ci"},

@@ -10,9 +10,11 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
@@ -103,11 +105,11 @@ func TestS3ThroughAnOutage(t *testing.T) {
 	want(t, p.Addr, "archive_gaps:0", "INFO", "persistence")
 
 	down.Store(true)
-	var lost string
+	var meanwhile string
 	for i := range 10 {
 		want(t, p.Addr, "OK", "SET", fmt.Sprint(i), strings.Repeat(rand.Text(), 20_000))
-		if i == 6 { // uploads in progress keep the first ones
-			lost = host.FormatTime(serverTime(t, p.Addr))
+		if i == 6 {
+			meanwhile = host.FormatTime(serverTime(t, p.Addr))
 		}
 	}
 	proctest.Await(t, "a gap", func() bool { return info(p.Addr)["archive_gaps"] == "1" && info(p.Addr)["archive_status"] == "err" })
@@ -129,7 +131,16 @@ func TestS3ThroughAnOutage(t *testing.T) {
 	archived(t, p.Addr)
 	restore("11 keys")
 	restore(" 1 keys", "--until", first)
-	restore("evald: .*gap in the archive: nothing can be restored after .* and before", "--until", lost)
+	// Where the gap lies depends on which uploads and which checkpoint had begun during the outage.
+	const refusal = "evald: .*gap in the archive: nothing can be restored after .* and before"
+	list := evald(t, bin, "gap", "restore", "--from", "s3://backups/a/b", "--config", file, "--list")
+	end, _ := time.Parse(time.RFC3339, regexp.MustCompile(`to (\S+)\n  gap`).FindStringSubmatch(list)[1])
+	restore(refusal, "--until", host.FormatTime(end.UnixMicro()+1))
+	if inGap(list, meanwhile) {
+		restore(refusal, "--until", meanwhile)
+	} else {
+		restore(" 8 keys", "--until", meanwhile)
+	}
 	file = writeConfig(t, append(settings, "archive-s3-secret-key=wrong"))
 	restore("evald: .*signature")
 
