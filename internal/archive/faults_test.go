@@ -18,8 +18,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2"
-
 	"github.com/evald/evald/internal/archive/bucket"
 	"github.com/evald/evald/internal/archive/host"
 	"github.com/evald/evald/internal/base/files"
@@ -119,20 +117,21 @@ func (r *rig) start() {
 
 func (r *rig) status() host.Status { return r.Status(time.Now().UnixMicro()) }
 
+// appendSet adds a row to a batch in Pebble's format, which begins with a header of 12 bytes.
+func appendSet(batch []byte, key string, value []byte) []byte {
+	batch = append(binary.AppendUvarint(append(batch, 1), uint64(len(key))), key...)
+	return append(binary.AppendUvarint(batch, uint64(len(value))), value...)
+}
+
 // run lets time pass, with a commit of so many bytes ten times a second. It returns the largest lag.
 func (r *rig) run(d time.Duration, size int) (lag time.Duration) {
 	const step = 100 * time.Millisecond
-	var value []byte
-	if size > 0 {
-		value = make([]byte, size)
-	}
+	value, rows := make([]byte, size), make([]byte, 0, size+100)
 	for range d / step {
 		if size > 0 {
-			var b pebble.Batch
 			r.at = persistence.Position{Number: r.at.Number + 1, Time: time.Now().UnixMicro()}
-			_ = b.Set([]byte("U"), value, nil)
-			_ = b.Set([]byte("!state"), binary.BigEndian.AppendUint64(nil, uint64(r.at.Time)), nil)
-			r.Tap().Add(r.at.Number, b.Repr())
+			rows = appendSet(append(rows[:0], make([]byte, 12)...), "U", value)
+			r.Tap().Add(r.at.Number, appendSet(rows, "!state", binary.BigEndian.AppendUint64(nil, uint64(r.at.Time))))
 		}
 		<-time.After(step)
 		r.Report(host.Progress{Identity: host.Identity{Shard: host.Unsharded}, Leads: true, Time: time.Now().UnixMicro(),
