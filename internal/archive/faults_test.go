@@ -245,7 +245,7 @@ func TestCleanRestartsDuringAnOutageLeaveNoGap(t *testing.T) {
 	onFakeClock(t, func(*rig) {}, func(r *rig) {
 		r.run(time.Second, 100)
 		r.bucket.set(unavailable)
-		r.Note(host.Event{Time: 1, Command: "FLUSHALL"})
+		r.Note(host.Event{Time: time.Now().UnixMicro(), Command: "FLUSHALL"})
 		for range 2 {
 			r.run(3*time.Second, 100_000)
 			r.Close()
