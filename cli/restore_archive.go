@@ -328,7 +328,11 @@ func (a *App) printHistory(h *pitr.History) {
 	}
 	fmt.Fprintf(a.Out, "history %s, begun on %s%s\n", reply.Harmless(h.ID), reply.Harmless(h.Host), shards)
 	for i, s := range h.Spans {
-		fmt.Fprintf(a.Out, "  restorable  %s to %s\n", host.FormatTime(s.From), host.FormatTime(s.To))
+		known := s.To
+		for _, idle := range h.Presumed(s.To) {
+			known = max(min(known, idle.Since), s.From)
+		}
+		fmt.Fprintf(a.Out, "  restorable  %s to %s\n", host.FormatTime(s.From), host.FormatTime(known))
 		if i+1 < len(h.Spans) || s.To < h.End {
 			fmt.Fprintln(a.Out, "  gap")
 		}

@@ -3,7 +3,6 @@ package pitr
 // An idle writer reports only every few minutes. This file decides when a restore takes its silence for more idle time.
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 
@@ -60,14 +59,11 @@ func withInstant(histories []*History, instant, now int64) []*History {
 		return found
 	}
 	for _, h := range histories {
-		if h.MayRun(instant) {
+		// A server that was killed while idle says nothing about the time after its replacement began.
+		replaces := func(o *History) bool { return o != h && h.Reported() <= o.began() && o.began() <= instant }
+		if h.MayRun(instant) && !slices.ContainsFunc(histories, replaces) {
 			h.presumeIdle(instant)
 		}
 	}
-	if found = slices.DeleteFunc(slices.Clone(histories), lacks); len(found) == 0 {
-		return nil
-	}
-	// A server that was killed while idle is no rival of the one that replaced it.
-	last := slices.MaxFunc(found, func(a, b *History) int { return cmp.Compare(a.began(), b.began()) })
-	return slices.DeleteFunc(found, func(h *History) bool { return h != last && h.Reported() <= last.began() })
+	return slices.DeleteFunc(slices.Clone(histories), lacks)
 }

@@ -48,6 +48,7 @@ func TestChooseInIdleTime(t *testing.T) {
 		"stopped":           {[]*History{server("a", 10, 100, 0)}, 150 * second, "", 0, 0, ErrRange},
 		"another has it":    {[]*History{server("a", 10, 100, 300), server("b", 50, 160, 0)}, 150 * second, "b", 150 * second, 0, nil},
 		"replaced":          {[]*History{server("a", 10, 100, 300), server("b", 110, 120, 300)}, 150 * second, "b", 150 * second, 1, nil},
+		"successor ended":   {[]*History{server("a", 10, 100, 300), server("b", 110, 120, 0)}, 150 * second, "", 0, 0, ErrRange},
 		"both idle":         {[]*History{server("a", 10, 130, 300), server("b", 50, 120, 300)}, 150 * second, "", 0, 0, ErrAmbiguous},
 		"one shard is idle": {[]*History{history("a", stream(0, 10, 100, 300), stream(1, 10, 180, 0))}, Newest, "a", 180 * second, 1, nil},
 	} {
