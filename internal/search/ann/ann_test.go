@@ -177,3 +177,25 @@ func TestSearchDuringBuild(t *testing.T) {
 		}
 	}
 }
+
+func TestWideSearchFindsNodesWithoutAPath(t *testing.T) {
+	const count = 2 * sampleSize
+	s := NewStore(L2, 2)
+	for i := range count {
+		s.Add(uint32(i+1), []float64{float64(i % 8), float64(i / 8)})
+	}
+	s.StartGraph(4, 16, nil)
+	g := s.Graph()
+	for g.Work() {
+	}
+	lost := g.entry.Load()%count + 1
+	for slot := Slot(1); slot <= count; slot++ {
+		for level := range g.level(slot) + 1 {
+			g.builder.setList(slot, level, slices.DeleteFunc(g.neighbours(nil, slot, level), func(to Slot) bool { return to == lost }))
+		}
+	}
+	slots, _ := g.Search(s.Query([]float64{1, 2}), 2*count, 100*count, func(uint32) bool { return true }, func(int) {})
+	if len(slots) != count || !slices.Contains(slots, lost) {
+		t.Errorf("found %d of %d vectors; slot %d among them: %v", len(slots), count, lost, slices.Contains(slots, lost))
+	}
+}

@@ -185,6 +185,19 @@ func (g *Graph) Search(q *Query, ef, budget int, accept func(owner uint32) bool,
 	for _, n := range found {
 		slots = append(slots, n.slot)
 	}
+	if len(found) < ef && budget > 0 { // the walk has run out of nodes, but removals can leave some without a path to them
+		for _, slot := range slots {
+			w.visit(slot)
+		}
+		for slot := range Slot(len(s.owners)) {
+			if slot%1024 == 0 {
+				rest(0)
+			}
+			if w.visit(slot) && accepted(slot) {
+				slots = append(slots, slot)
+			}
+		}
+	}
 	return slots, budget > 0 && g.resets.Load() == resets && len(found) > 0 && q.resolves(found[len(found)-1].slot)
 }
 
