@@ -130,13 +130,14 @@ func TestFullServerGetsItsIndexBack(t *testing.T) {
 }
 
 func TestIndexBuildsStopOnFollowers(t *testing.T) {
-	cluster := proctest.StartCluster(t, proctest.Build(t), 3, "--set", "maxmemory=12mb")
+	// The data with one index takes about 9 MB, and with two about 13 MB. A follower's limit is 1/16 above maxmemory.
+	cluster := proctest.StartCluster(t, proctest.Build(t), 3, "--set", "maxmemory=11mb")
 	c := dial(t, cluster.Addrs[cluster.Leader(t)])
 	c.do("EVAL", fillTagged, "0", "1", "2000")
 	c.createTagIndexes(4)
 	for _, addr := range cluster.Addrs {
 		node := dial(t, addr)
 		proctest.Await(t, "three stopped indexes", func() bool { return node.number("search_stopped_indexes") == 3 })
-		node.peakBelow(t, 13)
+		node.peakBelow(t, 12)
 	}
 }
