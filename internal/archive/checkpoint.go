@@ -33,6 +33,15 @@ type schedule struct {
 	taken  int64 // when that was
 
 	checkpoints, prunes pace
+	unlisted            *unlisted // nil: none
+}
+
+// An unlisted checkpoint has its parts in the archive, but not yet its manifest. That waits for the commits before the checkpoint: a new
+// leader continues after the newest checkpoint, and would leave them out.
+type unlisted struct {
+	Checkpoint
+	manifest
+	began time.Time
 }
 
 // pace says when a task may run next.
@@ -68,43 +77,64 @@ func (w *writer) maintain(m mark) {
 			return func() { w.prunes.ran(err != nil, min(pruneEvery, w.CheckpointEvery)) }
 		})
 	}
+	if u := w.unlisted; u != nil && w.head.Last.Number >= u.Number {
+		w.unlisted = nil
+		w.list(u)
+	}
 	due := !w.covered() || m.time-w.taken >= w.CheckpointEvery.Microseconds() && w.head.Last.Time != w.newest.Time
 	if !due || !w.checkpoints.ready() {
 		return
 	}
 	w.checkpoints.running = true
+	w.update(func(s *host.Status) { s.Checkpointing = true })
 	w.spawn(func(ctx context.Context) func() {
-		c, err := w.checkpoint(ctx, stream, m.time)
-		w.finished(ctx, writingCheckpoint, err)
+		u, err := w.checkpoint(ctx, stream, m.time)
 		return func() {
-			if err == nil {
-				w.newest, w.taken, w.prunes.next = &c, m.time, time.Time{}
-				w.update(func(s *host.Status) { s.LastCheckpoint = m.time })
-				w.publish()
+			if w.unlisted = u; err != nil {
+				w.checkpointEnded(err)
 			}
-			w.checkpoints.ran(err != nil || !w.covered(), 0) // if a gap has overtaken it, the archive is too slow for the load
 		}
 	})
 }
 
-// checkpoint uploads one. Its hard links keep the store from freeing space, so it is given up when the disk runs low.
-func (a *Archiver) checkpoint(ctx context.Context, s Stream, now int64) (c Checkpoint, err error) {
-	a.update(func(s *host.Status) { s.Checkpointing = true })
-	defer a.update(func(s *host.Status) { s.Checkpointing = false })
-	began, dir := time.Now(), a.scratch()
+// list completes a checkpoint.
+func (w *writer) list(u *unlisted) {
+	name := w.stream.path(checkpointsDir + "/" + u.name())
+	w.spawn(func(ctx context.Context) func() {
+		err := w.putJSON(ctx, bucket.Patient(w.Bucket, partTimeout, func(error) {}), name, u.manifest)
+		return func() {
+			if err == nil {
+				w.Log.Info("Archived a checkpoint", "history", w.stream.History, "took", time.Since(u.began).Round(time.Millisecond))
+				w.newest, w.taken, w.prunes.next = &u.Checkpoint, u.Taken, time.Time{}
+				w.update(func(s *host.Status) { s.LastCheckpoint = u.Taken })
+				w.publish()
+			}
+			w.checkpointEnded(err)
+		}
+	})
+}
+
+func (w *writer) checkpointEnded(err error) {
+	w.update(func(s *host.Status) { s.Checkpointing = false })
+	w.finished(w.jobs.ctx, writingCheckpoint, err)
+	w.checkpoints.ran(err != nil || !w.covered(), 0) // if a gap has overtaken it, the archive is too slow for the load
+}
+
+// checkpoint uploads the parts of one. Its hard links keep the store from freeing space, so it is given up when the disk runs low.
+func (a *Archiver) checkpoint(ctx context.Context, s Stream, now int64) (_ *unlisted, err error) {
+	u, dir := &unlisted{manifest: manifest{Taken: now}, began: time.Now()}, a.scratch()
 	defer os.RemoveAll(dir)
 	if err := a.link(dir); err != nil {
-		return c, err
+		return nil, err
 	}
-	if c.Position, err = persistence.CheckpointPosition(dir); err != nil {
-		return c, err
+	if u.Position, err = persistence.CheckpointPosition(dir); err != nil {
+		return nil, err
 	}
-	c.ID, c.From = rand.Uint64(), max(c.Time+1, s.Created)
-	if err := a.uploadCheckpoint(ctx, s, c, filepath.Join(dir, "store"), now); err != nil {
-		return c, fmt.Errorf("upload a checkpoint: %w", err)
+	u.ID, u.From = rand.Uint64(), max(u.Time+1, s.Created)
+	if u.Files, err = a.uploadParts(ctx, s, u.Checkpoint, filepath.Join(dir, "store")); err != nil {
+		return nil, fmt.Errorf("upload a checkpoint: %w", err)
 	}
-	a.Log.Info("Archived a checkpoint", "history", s.History, "took", time.Since(began).Round(time.Millisecond))
-	return c, nil
+	return u, nil
 }
 
 func (a *Archiver) link(dir string) error {
@@ -164,12 +194,12 @@ func (p part) read() ([]byte, error) {
 	return content, err
 }
 
-// uploadCheckpoint retries each part by itself, so that a large checkpoint gets through a bucket that fails now and then. It removes
+// uploadParts retries each part by itself, so that a large checkpoint gets through a bucket that fails now and then. It removes
 // each file when its parts have arrived.
-func (a *Archiver) uploadCheckpoint(ctx context.Context, s Stream, c Checkpoint, dir string, now int64) error {
+func (a *Archiver) uploadParts(ctx context.Context, s Stream, c Checkpoint, dir string) ([]file, error) {
 	files, parts, err := divide(dir)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	uploading, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
@@ -199,7 +229,6 @@ func (a *Archiver) uploadCheckpoint(ctx context.Context, s Stream, c Checkpoint,
 		_ = forEach(ctx, len(parts), deletesAtOnce, func(ctx context.Context, n int) error { // pruning removes what stays
 			return a.Bucket.Delete(ctx, s.path(c.part(n)))
 		})
-		return err
 	}
-	return a.putJSON(ctx, patient, s.path(checkpointsDir+"/"+c.name()), manifest{now, files})
+	return files, err
 }

@@ -309,6 +309,23 @@ func TestOvertakingSegmentIsNoGap(t *testing.T) {
 	n.audit(c, mathrand.New(mathrand.NewPCG(1, 1)))
 }
 
+// The leader dies when the parts of a checkpoint have arrived, and the commits before it have not.
+func TestCheckpointDoesNotOvertakeCommits(t *testing.T) {
+	n := newNode(t)
+	n.settle()
+	n.write(1)
+	n.must(n.step())
+	n.write(1)
+	n.CheckpointEvery = time.Second
+	n.bucket.refuses = func(name string) bool { return strings.Contains(name, commitsDir) }
+	n.must(n.step())
+	n.w = nil
+	n.settle()
+	if reach := n.contents()[0].Reach(); reach[0].To != *n.now {
+		t.Errorf("reach %v at %d", reach, *n.now)
+	}
+}
+
 func TestCheckpointDoesNotWaitForPruning(t *testing.T) {
 	onFakeClock(t, func(r *rig) { r.options.CheckpointEvery = 5 * time.Second }, func(r *rig) {
 		r.bucket.set(func(method, name string) (time.Duration, error) {

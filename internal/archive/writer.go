@@ -208,6 +208,6 @@ func (w *writer) close() {
 	for _, u := range w.queue {
 		events = append(events, u.events...)
 	}
-	w.queue, w.events = nil, append(events, w.events...)
+	w.queue, w.events, w.status.Checkpointing = nil, append(events, w.events...), false
 	w.failures[writingCommits], w.failures[renewingHead], w.failures[verifying] = nil, nil, nil
 }
