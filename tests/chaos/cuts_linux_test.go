@@ -115,8 +115,7 @@ func TestCutDuringHandover(t *testing.T) {
 	o := r.observe()
 	defer o.stop()
 	r.recovers(o, time.Minute)
-	r.must(source, "SET", "moving", "value")
-	slot, id := r.must(source, "CLUSTER", "KEYSLOT", "moving"), r.must(target, "CLUSTER", "MYID")
+	id := r.must(target, "CLUSTER", "MYID")
 
 	// Only one of them runs at a time, so the move advances by one message in each step.
 	step := func(stopped, running *node) {
@@ -124,10 +123,18 @@ func TestCutDuringHandover(t *testing.T) {
 		running.signal(syscall.SIGCONT)
 		rest(t.Context(), 50*time.Millisecond)
 	}
-	step(target, source)
-	r.must(source, "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot, slot, "NODE", id)
+	var moving string
+	moves := 0
 	r.wait("the target does not prepare", func() error {
 		step(target, source)
+		// The target can prepare just after it has answered INFO. That move then ends unseen, and another slot is tried.
+		if info, err := source.info(); err == nil && info["slot_moves_active"] == "0" {
+			moves++
+			moving = fmt.Sprint("moving", moves)
+			r.must(source, "SET", moving, "value")
+			slot := r.must(source, "CLUSTER", "KEYSLOT", moving)
+			r.must(source, "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot, slot, "NODE", id)
+		}
 		step(source, target)
 		if info, err := target.info(); err != nil || info["slot_moves_in_doubt"] != "1" {
 			return fmt.Errorf("%q in doubt: %w", info["slot_moves_in_doubt"], err)
@@ -150,9 +157,9 @@ func TestCutDuringHandover(t *testing.T) {
 	r.lab.Heal()
 	healed, do := time.Now(), r.through(source)
 	r.wait("the slot is not served", func() error {
-		v, err := do("GET", "moving")
+		v, err := do("GET", moving)
 		if err == nil && v.String() != "value" {
-			r.fail("GET moving = %q after the move", v.String())
+			r.fail("GET %s = %q after the move", moving, v.String())
 		}
 		return err
 	})
