@@ -109,6 +109,7 @@ func fields() []field {
 		{info: "store_throttled_usec", unit: micro, name: "store_throttled_seconds_total", help: "Delay of commits for compactions to keep up."},
 		{info: "store_memtable_bytes", name: "store_memtable_bytes", help: "Memtable size."},
 		{info: "store_flushes", name: "store_flushes_total", help: "Memtable flushes."},
+		{info: "store_compacting", name: "store_compacting", help: "1 while a compaction is running."},
 		{info: "store_compactions", name: "store_compactions_total", help: "Compactions of tables."},
 		{info: "store_compaction_debt_bytes", name: "store_compaction_debt_bytes", help: "Compaction debt in bytes."},
 		{info: "store_read_amplification", name: "store_read_amplification", help: "Read amplification of the store."},

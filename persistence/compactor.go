@@ -131,6 +131,7 @@ func (t *Tables) compactNext() bool {
 	t.awaitPebble(func(m *pebble.Metrics) bool { return m.Table.ObsoleteSize == 0 })
 	t.compactions.written.Store(0)
 	if errors.Is(err, syscall.ENOSPC) { // another program has taken the space; backgroundError ends the process at other errors
+		t.measureDisk() // its tables are gone, so deletions fit again
 		t.compactor.busy.Store(false)
 		t.applier.broadcast()
 		t.pause(time.Second)

@@ -64,6 +64,7 @@ type Metrics struct {
 	MemTables            int64
 	MemTableBytes        uint64
 	Flushes, Compactions int64
+	Compacting           bool // a compaction is running
 	CompactionDebt       uint64
 	L0Sublevels          int32
 	ReadAmplification    int
@@ -93,7 +94,7 @@ func (t *Tables) Metrics() Metrics {
 		Refusing: t.WriteError() != nil, DiskBytes: p.DiskSpaceUsage(),
 		LiveBytes: c.live.Load(), ReclaimableBytes: c.garbage.Load(), ReserveBytes: t.reserve(),
 		MemTables: p.MemTable.Count, MemTableBytes: p.MemTable.Size + uint64(t.applier.held.Load()),
-		Flushes: p.Flush.Count + t.compactions.flushed.Load(), Compactions: p.Compact.Count,
+		Flushes: p.Flush.Count + t.compactions.flushed.Load(), Compactions: p.Compact.Count, Compacting: c.busy.Load(),
 		CompactionDebt: uint64(c.overdue.Load()), L0Sublevels: p.Levels[0].Sublevels, ReadAmplification: p.ReadAmp(),
 	}
 	if !t.disk.unknown {
@@ -141,6 +142,7 @@ func (m Metrics) AppendInfo(dst []byte) []byte {
 	line("memtable_bytes", int64(m.MemTableBytes))
 	line("flushes", m.Flushes)
 	line("compactions", m.Compactions)
+	line("compacting", flag[m.Compacting])
 	line("compaction_debt_bytes", int64(m.CompactionDebt))
 	line("l0_sublevels", int64(m.L0Sublevels))
 	line("read_amplification", int64(m.ReadAmplification))

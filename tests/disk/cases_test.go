@@ -59,6 +59,16 @@ func (s *service) fillFromOutside() (keys []string) {
 		proctest.FillDisk(s.t, dir)
 	}
 	s.within(replyTime, "a refused write", func() bool { return s.do("SET", keys[len(keys)-1], "v").refused() })
+	// A compaction that was admitted before the disk filled can take the ballast's space, until it fails.
+	for i := range s.nodes {
+		s.within(replyTime, "the end of the compaction", func() bool {
+			if s.group == nil {
+				return strings.Contains(s.must("INFO", "persistence").String(), "store_compacting:0")
+			}
+			info, err := s.group.Do(i, "INFO", "persistence")
+			return err == nil && strings.Contains(info, "store_compacting:0")
+		})
+	}
 	return keys
 }
 
