@@ -55,6 +55,8 @@ type Options struct {
 	// Rates selects an open loop: each workload runs at each of these requests per second, and latency counts from
 	// a request's intended start.
 	Rates []int
+	// RandomArrivals spaces the requests of an open loop as independent clients would (a Poisson process), instead of evenly.
+	RandomArrivals bool
 	// Duration is the length of a round, and overrides Requests. Default: 10s with Rates and without Requests.
 	Duration time.Duration
 	// CountErrors reports error replies in Result.Errors. Otherwise they fail the run.
@@ -79,6 +81,9 @@ func (o *Options) requestsAt(rate int) int {
 func (o *Options) ensureSchedule() error {
 	if o.Duration < 0 || o.Duration > 24*time.Hour {
 		return fmt.Errorf("duration is %v, want 0 to 24h", o.Duration)
+	}
+	if o.RandomArrivals && len(o.Rates) == 0 {
+		return errors.New("random arrivals need a rate")
 	}
 	if len(o.Rates) > 0 && o.Duration == 0 && o.Requests == 0 {
 		o.Duration = 10 * time.Second
@@ -242,6 +247,9 @@ func roundDriver(o Options, addr string, cmd []arg, rate, round int) *driver {
 		timeout: o.Timeout, rate: rate, tolerant: o.CountErrors, hist: newHistogram(3), lag: newHistogram(2),
 		seed: o.Seed + uint64(max(round, 0))<<32, // the same keys on all servers, others in each round
 	}
+	if o.RandomArrivals {
+		d.arrivals = randomArrivals(d.seed, min(d.requests, maxArrivals))
+	}
 	length := o.Duration
 	if rate > 0 {
 		length = d.due(d.requests)
@@ -334,6 +342,7 @@ type driver struct {
 	seed     uint64
 	mix      *reqgen.Mix   // replaces the bytes of tmpl in a custom workload
 	rate     int           // requests per second; 0 for a closed loop
+	arrivals []float64     // see randomArrivals; nil for even intervals
 	cutoff   time.Duration // if set, nothing is sent after it
 	tolerant bool          // error replies do not fail the round
 

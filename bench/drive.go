@@ -91,12 +91,11 @@ type pool struct {
 func (p *pool) await(ctx context.Context, b *batch) []byte {
 	p.pacing.Lock()
 	defer p.pacing.Unlock()
-	if wait := p.due(p.issued) - time.Since(p.start); wait > 0 {
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
+	for due := p.due(p.issued); time.Since(p.start) < due; {
+		if ctx.Err() != nil {
 			return nil
 		}
+		sleep(min(due-time.Since(p.start), 100*time.Millisecond))
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -270,3 +270,9 @@ func (l *loop) receive(i int, c *conn) (now time.Duration, err error) {
 	}
 	return now, l.next(i, c, now)
 }
+
+// sleep waits in the kernel, because Go's timers can be a millisecond late. A signal ends it early.
+func sleep(d time.Duration) {
+	ts := unix.NsecToTimespec(int64(d))
+	_ = unix.Nanosleep(&ts, nil)
+}

@@ -33,6 +33,7 @@ type Report struct {
 
 	Mix      string  `json:"mix,omitempty"` // see Options.Mix
 	Rates    []int   `json:"rates,omitempty"`
+	Random   bool    `json:"random_arrivals,omitempty"`
 	Duration float64 `json:"duration_seconds,omitempty"` // of a round; if set, Requests is 0
 	// Warnings describe error replies, overload and generator bottlenecks. WriteText does not print them.
 	Warnings []string `json:"warnings,omitempty"`
@@ -143,6 +144,9 @@ func (r *Report) Settings() string {
 	if !slices.Contains(r.Unused, "data_size") {
 		text += fmt.Sprintf("%d-byte values, ", r.DataSize)
 	}
+	if r.Random {
+		text += "random arrivals, "
+	}
 	return text + loop + " loop"
 }
 
@@ -174,7 +178,7 @@ func newReport(o Options) *Report {
 	}
 	return &Report{Addrs: o.Addrs, Clients: o.Clients, Pipeline: o.Pipeline, Requests: o.Requests, Rounds: o.Rounds,
 		Keyspace: o.Keyspace, DataSize: o.DataSize, Patterns: len(o.Patterns) > 0, Rates: o.Rates, Duration: o.Duration.Seconds(),
-		Mix: o.Mix(), Started: time.Now().Truncate(time.Second), Seed: o.Seed, Warmup: o.Warmup}
+		Mix: o.Mix(), Started: time.Now().Truncate(time.Second), Seed: o.Seed, Warmup: o.Warmup, Random: o.RandomArrivals}
 }
 
 // figures returns the fields of s, so that medians and ratios treat all alike.

@@ -3,11 +3,12 @@ package bench
 // This file decides when requests are sent and records their latency, for both drivers. Times are offsets from the
 // start of the round. The portable driver calls these methods under a mutex.
 //
-// In an open loop, request i is due at i/rate whatever the server does. It goes to the next free connection, and its
-// latency counts from when it was due. A stall therefore shows in every request that it delays.
+// In an open loop, request i is due at i/rate, or randomly around that, whatever the server does. It goes to the next free
+// connection, and its latency counts from when it was due. A stall therefore shows in every request that it delays.
 
 import (
 	"math/rand/v2"
+	"slices"
 	"time"
 )
 
@@ -33,7 +34,24 @@ func (d *driver) due(i int) time.Duration {
 	if d.rate == 0 {
 		return 0
 	}
+	if n := len(d.arrivals); n > 0 {
+		return time.Duration((float64(i-i%n) + d.arrivals[i%n]) * float64(time.Second) / float64(d.rate))
+	}
 	return time.Duration(i) * time.Second / time.Duration(d.rate)
+}
+
+// maxArrivals is the number of requests after which random arrivals repeat.
+const maxArrivals = 1 << 16
+
+// randomArrivals returns the starts of n requests, in mean intervals from 0 to n. Sorted uniform values are a Poisson process with
+// exactly n arrivals, so the round keeps its rate and its length.
+func randomArrivals(seed uint64, n int) []float64 {
+	rng, starts := rand.New(rand.NewPCG(seed, 0)), make([]float64, n)
+	for i := 1; i < n; i++ {
+		starts[i] = rng.Float64() * float64(n)
+	}
+	slices.Sort(starts)
+	return starts
 }
 
 // exhausted reports whether the round sends no more requests.

@@ -61,6 +61,7 @@ func benchFlags() []cli.Flag {
 			"(defaults to 4 clients, pipeline 64, 20000 requests)"),
 		&cli.BoolFlag{Name: "evalsha", Usage: "call the --pattern functions with EVALSHA instead of FCALL"},
 		repeatable("rate", "open loop at `RATE` requests/s in total; A,B,C or FROM..TO:STEP runs a sweep"),
+		&cli.BoolFlag{Name: "random-arrivals", Usage: "with --rate, space the requests randomly (Poisson) instead of evenly"},
 		&cli.DurationFlag{Name: "duration", Usage: "`TIME` per round, instead of --requests", DefaultText: "10s with --rate"},
 		&cli.IntFlag{Name: "requests", Usage: "requests per workload and round", Value: 100_000},
 		&cli.IntFlag{Name: "clients", Usage: "number of connections", Value: 50},
@@ -184,6 +185,7 @@ func benchOptions(c *cli.Context) (o bench.Options, err error) {
 			return o, err
 		}
 	}
+	o.RandomArrivals = c.Bool("random-arrivals")
 	err = benchWorkload(c, &o)
 	o.CountErrors = len(o.Calls) > 0 || c.IsSet("max-errors")
 	return o, err
