@@ -462,6 +462,7 @@ func (s *Server) load() error {
 func (s *Server) closeAll() error {
 	var err error
 	s.phases.close()
+	s.commits.loop.Close()
 	s.freezer.wait()
 	s.syncer.done.Wait()
 	if s.ending.save { // a failure loses nothing: the store has the data

@@ -303,6 +303,7 @@ func (t *Transport) receive(c *secured, node cluster.Node) {
 		close(ended)
 	}
 	reading.Init(read) // the leader must hear of this node while its disk stalls
+	defer reading.Close()
 	read()
 	<-ended
 }
