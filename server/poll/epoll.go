@@ -5,6 +5,7 @@ package poll
 import (
 	"fmt"
 	"syscall"
+	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -13,15 +14,16 @@ import (
 // Poller waits for sockets with epoll, level-triggered. It belongs to the loop. Only Wake may be called
 // from any goroutine.
 type Poller struct {
-	fd     int
-	wakeFD int   // an eventfd
-	ring   *ring // nil: each transfer is a system call
-	events [256]unix.EpollEvent
+	fd      int
+	wakeFD  int   // an eventfd
+	ring    *ring // nil: each transfer is a system call
+	events  [256]unix.EpollEvent
+	cadence cadence
 }
 
 // New returns a poller that watches nothing yet. uring allows it to use io_uring, if the system does too.
 func New(uring bool) (*Poller, error) {
-	p := &Poller{}
+	p := &Poller{cadence: cadence{start: time.Now()}}
 	var err error
 	if p.fd, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC); err != nil {
 		return nil, fmt.Errorf("create epoll: %w", err)
@@ -81,14 +83,16 @@ func (p *Poller) Remove(fd int) {
 	unix.EpollCtl(p.fd, unix.EPOLL_CTL_DEL, fd, nil)
 }
 
-// Wait appends the descriptors that are ready to dst. It waits up to timeout ms, or for ever if timeout is
-// negative. It first looks without waiting, and without telling Go's scheduler: under load something is
-// always ready.
+// Wait appends the descriptors that are ready to dst. It waits up to timeout ms, or for ever if timeout is negative, and may return
+// early without any. Under load something is always ready, so it then first checks with a system call that Go's scheduler does not see.
 func (p *Poller) Wait(dst []Event, timeout int) ([]Event, error) {
-	n := p.peek()
+	n := 0
+	if timeout == 0 || p.cadence.busy || !p.cadence.holds {
+		n = p.peek()
+	}
 	if n == 0 && timeout != 0 {
 		var err error
-		if n, err = unix.EpollWait(p.fd, p.events[:], timeout); err != nil {
+		if n, err = p.block(timeout); err != nil {
 			if err == unix.EINTR {
 				return dst, nil
 			}
