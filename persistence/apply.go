@@ -19,16 +19,18 @@ type applier struct {
 	active     *writeBuffer
 	spare      *writeBuffer // changes places with active; nil during a flush
 	pool       pagePool
-	flushing   int    // bytes of the buffer that is being flushed
-	logged     int64  // bytes that the WAL has got since the last flush began
-	maxLog     int64  // commits wait while it has got more during that flush
-	maxBacklog int    // commits wait while more bytes have arrived since a flush became due
-	capacity   int    // size at which the active buffer is flushed: see FitBuffers
-	number     uint64 // newest commit in active
-	term       uint64 // of the entry with that number, in a replica
-	asked      uint64 // newest commit that a caller waits for
-	applied    uint64 // newest commit that Pebble has
-	stuck      bool   // the flush waits for disk space
+	flushing   int       // bytes of the buffer that is being flushed
+	logged     int64     // bytes that the WAL has got since the last flush began
+	maxLog     int64     // commits wait while it has got more during that flush
+	maxBacklog int       // commits wait while more bytes have arrived since a flush became due
+	capacity   int       // size at which the active buffer is flushed: see resize
+	limit      int       // of capacity: see FitBuffers
+	began      time.Time // when the active buffer got its first row
+	number     uint64    // newest commit in active
+	term       uint64    // of the entry with that number, in a replica
+	asked      uint64    // newest commit that a caller waits for
+	applied    uint64    // newest commit that Pebble has
+	stuck      bool      // the flush waits for disk space
 	closing    bool
 	ended      bool
 	wrote      bool // rows came since the last call of rest
@@ -65,7 +67,13 @@ func (t *Tables) gather(batch []byte, logged int, number, term uint64) {
 			a.change.Wait()
 		}
 	}
+	if a.active.size == 0 {
+		a.began = time.Now()
+	}
 	t.must("buffer a commit", a.active.add(batch, len(batch) >= largeBatch))
+	if a.active.size >= a.capacity && a.capacity < a.limit && time.Since(a.began) < quickFill {
+		a.resize(2*a.active.size, 0)
+	}
 	a.number, a.term, a.wrote = number, term, a.wrote || len(batch) > emptyBatch
 	a.logged += int64(logged)
 	a.measure()
@@ -163,6 +171,10 @@ func (t *Tables) applies() {
 			a.change.Wait()
 		}
 		w, number := a.active, a.number
+		if time.Since(a.began) > slowFill {
+			a.capacity /= 2
+		}
+		a.resize(a.capacity, t.compactor.live.Load())
 		w.stamp(number, a.term)
 		a.active, a.spare, a.flushing, a.logged = a.spare, nil, w.size, 0
 		a.measure()

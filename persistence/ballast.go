@@ -8,6 +8,7 @@ import (
 	"crypto/cipher"
 	"errors"
 	"os"
+	"syscall"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -48,7 +49,21 @@ func (t *Tables) hasBlankBallast() bool {
 	return last == [8]byte{}
 }
 
-// makeBallast makes the ballast if it is missing. Its bytes are random, so that neither compression nor deduplication can shrink it.
+// preallocated asks the file system to reserve size bytes for f, and reports whether it has. Some accept that and reserve nothing.
+func preallocated(f vfs.File, size int64) bool {
+	if f.Preallocate(0, size) != nil {
+		return false
+	}
+	info, err := f.Stat()
+	if err != nil {
+		return false
+	}
+	stat, ok := info.Sys().(*syscall.Stat_t)
+	return ok && stat.Blocks*512 >= size
+}
+
+// makeBallast makes the ballast if it is missing. Unless the space can be reserved, it is filled with random bytes, which neither
+// compression nor deduplication can shrink. The end is always random, for hasBlankBallast.
 func (t *Tables) makeBallast() {
 	if t.missingBallast() == 0 {
 		return
@@ -56,10 +71,14 @@ func (t *Tables) makeBallast() {
 	f, err := t.fs.Create(t.ballastName(), vfs.WriteCategoryUnspecified)
 	if err == nil {
 		key, _ := aes.NewCipher(append(newSalt(), newSalt()...)) // the fastest source of random bytes; the size is valid
-		random, chunk := cipher.NewCTR(key, make([]byte, aes.BlockSize)), make([]byte, min(t.opts.BallastBytes, 1<<20))
-		for n := int64(0); n < t.opts.BallastBytes && err == nil; n += int64(len(chunk)) {
+		size, at := t.opts.BallastBytes, int64(0)
+		random, chunk := cipher.NewCTR(key, make([]byte, aes.BlockSize)), make([]byte, min(size, 256<<10))
+		if preallocated(f, size) {
+			at = size - int64(len(chunk))
+		}
+		for ; at < size && err == nil; at += int64(len(chunk)) {
 			random.XORKeyStream(chunk, chunk)
-			_, err = f.Write(chunk)
+			_, err = f.WriteAt(chunk, at)
 		}
 		err = errors.Join(err, f.Sync(), f.Close())
 	}

@@ -1,6 +1,10 @@
 package persistence
 
-import "github.com/cockroachdb/pebble/v2/batchrepr"
+import (
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/batchrepr"
+)
 
 // DefaultMemory is what the buffers of a store take together when Options does not say: the write buffer, the batches
 // and the cache of tables.
@@ -26,8 +30,21 @@ const (
 	memTableBytes = 256 << 10
 )
 
-// FitBuffers sizes the write buffer for data limited to maxMemory bytes, 0 for no limit. The larger it is, the more writes
-// overwrite a row in it, and the fewer tables have to be compacted. Any goroutine may call it.
+// The write buffer grows with the load and with the store, up to its limit. The larger it is, the more writes overwrite a row in it, and
+// the fewer tables have to be compacted. A small one takes less memory, and its flushes are short.
+const (
+	leastBuffer = 4 << 20
+	quickFill   = time.Second      // a buffer that is full so soon doubles, instead of being flushed
+	slowFill    = 30 * time.Second // after a buffer that took so long, the next has half its size
+	bufferShare = 4                // the buffer has at least this part of the live data, or flushes would add tables too often
+)
+
+// resize sets the size at which the active buffer is flushed, within its bounds. mu is held.
+func (a *applier) resize(capacity int, live int64) {
+	a.capacity = min(max(capacity, leastBuffer, int(live/bufferShare)), a.limit)
+}
+
+// FitBuffers sets the limit of the write buffer for data limited to maxMemory bytes, 0 for no limit. Any goroutine may call it.
 func (t *Tables) FitBuffers(maxMemory int) {
 	size := t.opts.MemTableSize
 	if maxMemory > 0 {
@@ -36,7 +53,8 @@ func (t *Tables) FitBuffers(maxMemory int) {
 	}
 	t.applier.mu.Lock()
 	defer t.applier.mu.Unlock()
-	t.applier.capacity = int(size)
+	t.applier.limit = int(size)
+	t.applier.resize(t.applier.capacity, t.compactor.live.Load())
 }
 
 // Memory returns what the buffers take, and what they may take.
@@ -46,5 +64,5 @@ func (t *Tables) Memory() (used, limit int64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	used = int64(m.MemTable.Size+m.MemTable.ZombieSize) + m.BlockCache.Size + a.held.Load()
-	return used, max(t.opts.Memory, int64(a.capacity)*5/3)
+	return used, max(t.opts.Memory, int64(a.limit)*5/3)
 }

@@ -176,9 +176,8 @@ func (s *Store) commitInline() {
 const (
 	// inlineBytes is the size of the largest batch that is written inline. For more it pays to wake the committer.
 	inlineBytes = 128 << 10
-	// inlineSync is how long a sync may take that is done inline. Waking the committer, and being woken by it,
-	// takes some 0.1 ms.
-	inlineSync = 500 * time.Microsecond
+	// inlineSync is how long the last sync may have taken for the next to be inline. The server hands the loop over at twice that.
+	inlineSync = 2500 * time.Microsecond
 )
 
 // quick reports whether an inline commit of the growing batch is expected to be quick.
@@ -188,6 +187,9 @@ func (s *Store) quick(maySync bool) bool {
 	}
 	return s.growing.Len() <= inlineBytes && s.wal.fits(s.growing.Len()) && !s.applier.full.Load() && !s.Throttles()
 }
+
+// SyncTime returns how long the newest sync has taken. Any goroutine may call it.
+func (s *Store) SyncTime() time.Duration { return time.Duration(s.wal.took.Load()) }
 
 // takeBatch takes the rows of the turns up to seq for a commit. No other commit begins before giveBack. mu is held.
 func (s *Store) takeBatch() (b *pebble.Batch, seq uint64) {

@@ -17,9 +17,10 @@ import (
 type compactor struct {
 	wake       signal
 	boundaries atomic.Pointer[boundaries]
-	idle       atomic.Bool // see situation.idle
-	busy       atomic.Bool // it is compacting, so that waiting for it makes sense
-	peak       int64       // see situation.lag; guarded by liveRows.mu
+	idle       atomic.Bool  // see situation.idle
+	busy       atomic.Bool  // it is compacting, so that waiting for it makes sense
+	forcedAt   atomic.Int64 // the flush after which CompactSoon wants a compaction; 0: none
+	peak       int64        // see situation.lag; guarded by liveRows.mu
 	debt       time.Duration
 
 	// From the last survey, for any goroutine.
@@ -146,7 +147,17 @@ func (t *Tables) nextSegment() (*survey, *segment) {
 	if s.flushes = t.compactions.flushed.Load(); t.compactions.isResting() {
 		return s, nil
 	}
-	return s, t.situation().choose(s)
+	now := t.situation()
+	if at := t.compactor.forcedAt.Load(); at > 0 && s.flushes >= at {
+		now.forced = t.compactor.forcedAt.CompareAndSwap(at, 0)
+	}
+	return s, now.choose(s)
+}
+
+// CompactSoon starts a flush and then the compaction of one segment, although neither is due. Any goroutine may call it.
+func (t *Tables) CompactSoon() {
+	t.compactor.forcedAt.Store(t.compactions.flushed.Load() + 1)
+	t.applySoon()
 }
 
 // calibrate corrects the sample of a segment whose compaction has shown its real live size. A sample's weight assumes that its row

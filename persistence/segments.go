@@ -184,6 +184,7 @@ type situation struct {
 	unit     int64 // see disk.unit
 	buffer   int64 // capacity of the write buffer
 	idle     bool  // hardly anything has been written for a while
+	forced   bool  // see CompactSoon
 	headroom int64 // free bytes above the level at which writes are refused
 	room     int64 // bytes that a compaction may write
 }
@@ -240,7 +241,7 @@ func (c situation) choose(s *survey) *segment {
 		return nil
 	case oversized != nil:
 		return oversized
-	case deepest.level0 >= c.tableLimit(s):
+	case deepest.level0 >= c.tableLimit(s) || c.forced:
 		return deepest
 	case s.garbage() > c.allowance(s) && cheapest.gain*worthwhile > cheapest.cost:
 		return cheapest

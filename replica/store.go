@@ -305,6 +305,13 @@ func (s *Store) Close() error {
 	return nil
 }
 
+// CompactSoon is persistence.Tables.CompactSoon.
+func (s *Store) CompactSoon() {
+	if t, ok := s.n.tables.(directoryTables); ok {
+		t.CompactSoon()
+	}
+}
+
 // FitBuffers passes maxmemory on to the tables; see persistence.Tables.FitBuffers.
 func (s *Store) FitBuffers(maxMemory int) {
 	if t, ok := s.n.tables.(directoryTables); ok {

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"runtime"
 	"strconv"
 	"strings"
 	"time"
@@ -45,6 +46,9 @@ LISTPACK <key>
     Check that the value of <key> is a listpack.
 LOG <message>
     Write <message> to the server log.
+MAINTENANCE
+    Start a flush, a compaction and a garbage collection in the background: an
+    extension, to measure their effect on latency.
 OBJECT <key>
     Show low level info about ` + "`key`" + ` and associated value.
 PANIC
@@ -120,6 +124,12 @@ func (s *Server) debug(x *command.Ctx) error {
 		r.Status("OK")
 	case name == "log" && n == 3:
 		s.opts.Log.Warn("DEBUG LOG: " + string(x.Args[2]))
+		r.Status("OK")
+	case name == "maintenance" && n == 2:
+		if store, ok := s.store.(interface{ CompactSoon() }); ok {
+			store.CompactSoon()
+		}
+		go runtime.GC()
 		r.Status("OK")
 	case name == "panic" && n == 2:
 		panic(crash("DEBUG PANIC was called"))

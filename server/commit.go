@@ -1,6 +1,10 @@
 package server
 
-import "github.com/evald/evald/internal/base/handoff"
+import (
+	"time"
+
+	"github.com/evald/evald/internal/base/handoff"
+)
 
 // How a turn becomes durable, and which goroutine runs the loop meanwhile.
 //
@@ -34,15 +38,20 @@ type commits struct {
 	committing bool        // commit is running inside a command: a panic there must stop the process
 	inline     InlineStore // nil: the store commits every turn
 	queue      QueueStore  // nil: the store does not tell what waits
+	timed      timedStore  // nil: its syncs count as quick
 	loop       handoff.Job
 	gathering  gathering
 }
+
+// A timedStore tells how long its newest fsync has taken.
+type timedStore interface{ SyncTime() time.Duration }
 
 // initCommits prepares for commits to s.store.
 func (s *Server) initCommits() {
 	s.gate.enabled, s.saving.store = true, s.store
 	s.commits.inline, _ = s.store.(InlineStore)
 	s.commits.queue, _ = s.store.(QueueStore)
+	s.commits.timed, _ = s.store.(timedStore)
 	s.disk.store, _ = s.store.(measuredStore)
 	s.commits.loop.Init(func() {
 		s.phases.resume()
@@ -88,8 +97,7 @@ func (s *Server) commitTurn() bool {
 // commitInline commits turn seq inline if the store expects that to be quick. It returns false if the calling goroutine
 // has lost the loop meanwhile.
 func (s *Server) commitInline(seq uint64) bool {
-	maySync := len(s.clients.resumed) == 0 && !s.gate.hasReaders()
-	write := s.commits.inline.CommitInline(seq, maySync)
+	write := s.commits.inline.CommitInline(seq, s.maySync())
 	if write == nil {
 		return true
 	}
@@ -100,6 +108,25 @@ func (s *Server) commitInline(seq uint64) bool {
 	}
 	s.Wake() // the loop must learn that the turn is durable
 	return false
+}
+
+const (
+	// quickSync is an fsync that hardly delays other clients: the two wake-ups of the committer take about as long.
+	quickSync = 500 * time.Microsecond
+	// lightTurn is the longest turn, in ns, after which a slower fsync runs inline. A longer one means that the loop has enough work to
+	// gain from running it during the fsync. make bench-latency measures the first case, and make bench the second.
+	lightTurn = int64(150 * time.Microsecond)
+)
+
+// maySync reports whether the loop may wait for an fsync itself, because no client is likely to need it meanwhile.
+func (s *Server) maySync() bool {
+	switch {
+	case len(s.clients.resumed) > 0 || s.gate.hadReaders(readersGone):
+		return false
+	case s.commits.timed == nil || s.commits.timed.SyncTime() <= quickSync:
+		return true
+	}
+	return !s.gate.hadReaders(readersLongGone) && s.clock.Now()-s.turnBegan < lightTurn
 }
 
 // encodeTurn encodes the rows that the turn has changed into the store's batch. It returns false if there are none.

@@ -85,8 +85,12 @@ func (c *conn) acknowledge(durable uint64) bool {
 	return n > 0
 }
 
-// readersGone is how long, in ms, a client counts as a reader after it got a reply that waits for nothing.
-const readersGone = 10
+// A reader is a client that gets replies which wait for no commit. The loop does not wait for a quick fsync until it has seen none for
+// readersGone ms, nor for a slower one until readersLongGone.
+const (
+	readersGone     = 10
+	readersLongGone = 250
+)
 
 // noteReaders notes whether any client got a reply in this turn that needs no commit. It runs before the turn is
 // committed. Replies that were held for an earlier commit do not count.
@@ -99,5 +103,5 @@ func (g *gate) noteReaders() {
 	}
 }
 
-// hasReaders reports whether there are clients that must not wait for the disk.
-func (g *gate) hasReaders() bool { return g.clock.Uptime-g.lastRead < readersGone }
+// hadReaders reports whether there was a reader in the last ms.
+func (g *gate) hadReaders(ms int64) bool { return g.clock.Uptime-g.lastRead < ms }

@@ -11,11 +11,12 @@ import (
 	"runtime/metrics"
 )
 
-// Tuner decides how much garbage may gather before Go collects it. Go's own rule lets the heap double.
-// That collects a small heap many times a second, and lets a big one take twice its size. Here garbage has a
-// fixed headroom. With maxmemory that is small: the data themselves leave no garbage (engine/blocks.go). If
-// collections then take much of the CPU time, the headroom grows. When the server has nothing to do, all
-// garbage is collected and its pages return to the system. GOGC in the environment switches the rules off.
+// Tuner decides how much garbage may accumulate before Go collects it: the headroom. Go's own rule lets the heap double, which
+// collects a small, busy heap many times a second, and lets a large one take twice its size.
+//
+// Without maxmemory the headroom follows the allocation rate and the heap's size, up to a bound. With maxmemory it is small, because
+// the data themselves leave no garbage (engine/blocks.go), and it grows only if collections take much of the CPU time. An idle server
+// collects all garbage and returns the pages to the system. GOGC in the environment switches these rules off.
 type Tuner struct {
 	// Clustered gives a node without maxmemory more headroom. An allocation beyond the headroom makes every goroutine that
 	// allocates wait for the end of the collection, the one that sends Raft heartbeats included.
@@ -23,16 +24,18 @@ type Tuner struct {
 	// Root is the file system from which Afford reads the memory of the cgroup and the machine.
 	Root fs.FS
 
-	guest    bool // Options.Guest: the collector is not the server's to set
-	off      bool
-	percent  int
-	headroom uint64 // bytes of garbage
-	samples  []metrics.Sample
-	spent    [2]float64 // seconds of all CPUs, and those of the collector, when Go last told
-	took     float64    // seconds of the collector in the time before that
-	since    float64    // seconds of all CPUs after it
-	idle     int        // housekeeping rounds without commands
-	calls    uint64     // commands so far, to see whether there are any
+	guest     bool // Options.Guest: the collector is not the server's to set
+	off       bool
+	percent   int
+	headroom  uint64 // bytes of garbage
+	samples   []metrics.Sample
+	spent     [2]float64 // seconds of all CPUs, and those of the collector, when Go last told
+	took      float64    // seconds of the collector in the time before that
+	since     float64    // seconds of all CPUs after it
+	idle      int        // housekeeping rounds without commands
+	allocated uint64     // bytes so far, at the last Tick
+	demand    uint64     // bytes allocated in garbageTicks at the recent peak rate
+	calls     uint64     // commands so far, to see whether there are any
 
 	container int64 // the cgroup's memory limit
 	given     int64 // GOMEMLIMIT
@@ -50,19 +53,23 @@ const (
 	defaultHeadroom = 48 << 20
 	clusterHeadroom = 512 << 20 // at most
 	minHeadroom     = 8 << 20
-	maxPercent      = 1200 // percent
-	cpuWindow       = 0.5  // seconds over which the collector's share of the CPU time is measured
-	idleRounds      = 35   // housekeeping rounds without a command until the server counts as idle: the store needs three seconds to release its buffers
-	confinedRounds  = 2    // housekeeping rounds after a script, in which its rows are written
+	leastHeadroom   = 4 << 20 // without maxmemory
+	garbageTicks    = 2       // a steady load causes a collection at most once in so many ticks, until the headroom reaches its bound
+	maxPercent      = 1200    // percent
+	cpuWindow       = 0.5     // seconds over which the collector's share of the CPU time is measured
+	idleRounds      = 35      // housekeeping rounds without a command until the server counts as idle: the store needs three seconds to release its buffers
+	confinedRounds  = 2       // housekeeping rounds after a script, in which its rows are written
 )
 
 // New returns a tuner. A guest shares its process, and leaves the collector's settings alone.
 func New(guest bool) Tuner {
 	g := Tuner{Root: os.DirFS("/"), guest: guest, off: guest || os.Getenv("GOGC") != "", percent: 100, headroom: defaultHeadroom}
 	g.samples = goMetrics("/gc/heap/live:bytes", "/cpu/classes/total:cpu-seconds", "/cpu/classes/gc/total:cpu-seconds",
-		"/cpu/classes/gc/mark/idle:cpu-seconds", "/memory/classes/heap/objects:bytes")
+		"/cpu/classes/gc/mark/idle:cpu-seconds", "/memory/classes/heap/objects:bytes", "/gc/heap/allocs:bytes")
 	g.total = goMetrics("/memory/classes/total:bytes", "/memory/classes/heap/released:bytes", "/memory/classes/heap/free:bytes",
 		"/memory/classes/heap/objects:bytes")
+	metrics.Read(g.samples)
+	g.allocated = g.samples[5].Value.Uint64()
 	g.given = debug.SetMemoryLimit(-1)
 	g.limit, g.container = g.given, math.MaxInt64
 	if !g.off {
@@ -207,8 +214,14 @@ func (g *Tuner) measure(live, maxMemory uint64) {
 	if container := uint64(g.container) / 4 * 3; live+most > container {
 		most = max(minHeadroom, live/32, container-min(container, live))
 	}
+	allocated := g.samples[5].Value.Uint64()
+	g.demand, g.allocated = max(min(garbageTicks*(allocated-g.allocated), most), g.demand-g.demand/32), allocated
 	if maxMemory == 0 {
-		g.headroom = most
+		floor := live / 2
+		if g.Clustered {
+			floor = most
+		}
+		g.headroom = min(max(g.demand, floor, leastHeadroom), most)
 		return
 	}
 	least := max(maxMemory/64, minHeadroom)
