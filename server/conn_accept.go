@@ -22,6 +22,7 @@ type sockets struct {
 	spareIn   resp.Spare
 	spareOut  resp.Spare
 	transfers []poll.Transfer
+	sealed    []byte // TLS records on their way to a socket
 }
 
 // maxAccepts bounds the connections accepted per listener and turn. They cost as much as commands, and other clients wait for

@@ -11,20 +11,20 @@ import (
 // readSize is how much is read from a socket at once.
 const readSize = 64 << 10
 
-// readMany is how much is read from each socket when many are read from at once. Longer pipelines need a second look.
+// readMany is the buffer size for each socket of a batch. The remainder of a longer pipeline is read in the next iteration.
 const readMany = 32 << 10
 
-// readBatch has the connections whose input has been read, and whose commands have not run yet. A script that takes long may
-// stop the loop between two of them. The turn beside it serves the others then.
+// readBatch has the connections whose input has been read, and whose commands have not run yet. If a script of one of them is preempted,
+// the nested iteration serves the remaining ones.
 type readBatch struct {
 	conns     [16]*conn
 	transfers [16]poll.Transfer // of the same connections
 	next, end int
 }
 
-// receiveMany reads from the connections of the first events, all at once, and takes that off the events. It returns how many
-// events it has looked at. What needs a buffer of its own is left to receive: the rest of a long command, and TLS. The input
-// lies in s.sockets.readBuf, each in its share, until serveBatch has run the commands.
+// receiveMany reads from the connections of the first events with one system call, and clears their Readable flags. It returns how many
+// events it has examined. It leaves two cases to receive: the remainder of a long command, and a TLS handshake. Each connection's input
+// stays in its share of s.sockets.readBuf until serveBatch has run the commands.
 func (s *Server) receiveMany(events []poll.Event) int {
 	h := &s.batch
 	n := min(len(events), len(h.conns))
@@ -32,22 +32,35 @@ func (s *Server) receiveMany(events []poll.Event) int {
 	if n < 2 || !s.sockets.poll.Many() {
 		return n
 	}
+	share := func(i int) []byte { return s.sockets.readBuf[i*readMany:][:readMany] }
 	for i := range events[:n] {
 		ev := &events[i]
 		c := s.clients.at(ev.FD)
-		if !ev.Readable || c == nil || c.deaf() || c.secure != nil || c.in.Pending() > 0 || s.busy.console.of(c) {
+		if !ev.Readable || c == nil || c.deaf() || !c.secure.batchable() || c.in.Pending() > 0 || s.busy.console.of(c) {
 			continue
 		}
 		ev.Readable = false
 		h.conns[h.end] = c
-		h.transfers[h.end] = poll.Transfer{FD: ev.FD, Buf: s.sockets.readBuf[i*readMany:][:readMany]}
+		buf := share(h.end)
+		if c.secure != nil {
+			buf = cipherSpace(buf)
+		}
+		h.transfers[h.end] = poll.Transfer{FD: ev.FD, Buf: buf}
 		h.end++
 	}
 	s.sockets.poll.Receive(h.transfers[:h.end])
 	s.tickIfStale()
 	for i, t := range h.transfers[:h.end] {
-		if c := h.conns[i]; c.flags&closed == 0 && s.clients.received(c, t.N, t.Err) {
-			c.in.Feed(t.Buf[:t.N])
+		c := h.conns[i]
+		if c.flags&closed != 0 {
+			continue
+		}
+		if c.secure != nil {
+			c.secure.received(t)
+			t.N, t.Err = s.tls.decrypt(c, share(i))
+		}
+		if s.clients.received(c, t.N, t.Err) {
+			c.in.Feed(share(i)[:t.N])
 		}
 	}
 	return n
@@ -119,7 +132,7 @@ func (l *clients) received(c *conn, n int, err error) bool {
 	return true
 }
 
-// handleShort handles events until there was another turn beside one of the commands.
+// handleShort handles events until a command has been preempted. The nested iteration has then made the remaining events stale.
 func (s *Server) handleShort(events []poll.Event) {
 	for before := s.stats.Preemptions; len(events) > 0; {
 		n := s.receiveMany(events)

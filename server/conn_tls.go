@@ -11,12 +11,12 @@ import (
 	"github.com/evald/evald/server/poll"
 )
 
-// secure is the TLS of a connection that the poller watches. It stands between the socket and the connection's buffers.
+// secure is the TLS layer of a polled connection, between its socket and its buffers. It belongs to the loop.
 //
-// crypto/tls reads and writes by the methods of net.Conn, and wants to wait there. These methods never do: Read takes what
-// the loop has received, Write leaves records for the loop to send. If there is nothing to read, crypto/tls gets a temporary
-// error, keeps the part of the record that it has, and goes on with the next call. So the loop serves TLS as it serves plain
-// sockets. Only the handshake, which takes a thousand times as long, runs on a goroutine of its own (conn_tls_handshake.go).
+// crypto/tls expects a net.Conn that blocks. This one never does: Read returns the bytes that the loop has already received, and Write
+// queues records for the loop to send. When the input runs out, crypto/tls gets a temporary error, keeps the incomplete record, and
+// continues at the next call. The loop can therefore poll and batch TLS sockets like plain ones. Only the handshake, which costs as
+// much as hundreds of commands, runs on its own goroutine (conn_tls_handshake.go).
 type secure struct {
 	tls       *tls.Conn
 	in        []byte     // received, and not yet read by tls
@@ -82,7 +82,7 @@ func (t *secure) Close() error {
 	return nil
 }
 
-// SetWriteDeadline implements net.Conn. crypto/tls calls it before it says goodbye, for which it would take 5 seconds.
+// SetWriteDeadline implements net.Conn. crypto/tls calls it before its close_notify alert, for which it would allow 5 seconds.
 func (t *secure) SetWriteDeadline(_ time.Time) error {
 	if t.socket != nil {
 		return t.socket.SetWriteDeadline(time.Now().Add(goodbyeTime))
@@ -92,7 +92,7 @@ func (t *secure) SetWriteDeadline(_ time.Time) error {
 
 const goodbyeTime = 10 * time.Millisecond
 
-// Nobody calls the other methods of net.Conn.
+// crypto/tls does not use the other methods of net.Conn.
 
 func (t *secure) LocalAddr() net.Addr           { return nil }
 func (t *secure) RemoteAddr() net.Addr          { return nil }
@@ -116,6 +116,9 @@ func (t *secure) release(socket net.Conn) net.Conn {
 // established reports whether the loop may read and write.
 func (t *secure) established() bool { return t != nil && t.handshake == nil }
 
+// batchable reports whether the socket may be read or written in a batch: it is plain, or its TLS layer has nothing queued.
+func (t *secure) batchable() bool { return t == nil || t.handshake == nil && len(t.in)+len(t.out) == 0 }
+
 // unsent returns how many bytes the socket has not taken yet.
 func (t *secure) unsent() int {
 	if !t.established() {
@@ -132,19 +135,35 @@ func (s *Server) read(c *conn, buf []byte) (int, error) {
 	return poll.Read(c.fd, buf)
 }
 
-// read does the same by TLS. buf takes everything: nobody would tell the loop of bytes that crypto/tls kept.
+// read receives once from a TLS socket, and decrypts into buf, which must have readSize bytes.
 func (e *encryption) read(c *conn, buf []byte) (int, error) {
 	t := c.secure
 	if t.handshake != nil {
-		e.receiveHandshake(c)
+		e.receiveHandshake(c, buf)
 		return 0, syscall.EAGAIN
 	}
-	if len(t.in) == 0 { // else the handshake has left something
-		received := e.received[:readSize-maxRecord]
-		n, err := poll.Read(c.fd, received)
-		t.ended = t.ended || n <= 0 && !isAgain(err)
-		t.in = received[:max(n, 0)]
+	if len(t.in) == 0 { // otherwise the handshake has left some input
+		read := poll.Transfer{Buf: cipherSpace(buf)}
+		read.N, read.Err = poll.Read(c.fd, read.Buf)
+		t.received(read)
 	}
+	return e.decrypt(c, buf)
+}
+
+// cipherSpace returns the part of buf that may receive records which are then decrypted into buf. The plaintext is at most one record
+// longer than the input consumed so far, because crypto/tls may hold an incomplete one. So it fits, and never overwrites unread input.
+func cipherSpace(buf []byte) []byte { return buf[maxRecord:] }
+
+// received takes the result of a read from the socket.
+func (t *secure) received(read poll.Transfer) {
+	t.ended = t.ended || read.N <= 0 && !isAgain(read.Err)
+	t.in = read.Buf[:max(read.N, 0)]
+}
+
+// decrypt decrypts all complete records into buf: the poller would not report bytes that stayed in crypto/tls. Its results are those of
+// a read from a plain socket.
+func (e *encryption) decrypt(c *conn, buf []byte) (int, error) {
+	t := c.secure
 	var err error
 	total := 0
 	for err == nil && total < len(buf) {
@@ -153,7 +172,7 @@ func (e *encryption) read(c *conn, buf []byte) (int, error) {
 		total += n
 	}
 	t.in = nil
-	if len(t.out) > 0 { // an answer of crypto/tls itself
+	if len(t.out) > 0 { // crypto/tls has answered by itself, as to a key update
 		e.clients.wrote(c)
 	}
 	switch {
@@ -164,52 +183,56 @@ func (e *encryption) read(c *conn, buf []byte) (int, error) {
 			return 0, syscall.EAGAIN
 		}
 	case total > 0:
-		e.inbox.post(func() { e.receive(c) }) // finds the end again, after what came before it
+		e.inbox.post(func() { e.receive(c) }) // reports the error once the commands before it have run
 	}
 	return total, nil
 }
 
-// send encrypts b and sends it. It returns how much of b is encrypted: the rest of that waits in c.secure.out.
-func (e *encryption) send(c *conn, b []byte) (int, error) {
-	t, taken := c.secure, 0
-	if t.handshake != nil {
-		return 0, nil
+// seal encrypts plain, and appends the records to dst. No earlier records may be waiting.
+func (t *secure) seal(dst, plain []byte) ([]byte, error) {
+	t.out = dst
+	_, err := t.tls.Write(plain)
+	dst, t.out = t.out, nil
+	return dst, err
+}
+
+// keep queues records that the socket has not taken. They are copied, because all connections encrypt into one buffer.
+func (t *secure) keep(records []byte) {
+	if len(records) > 0 {
+		t.out = bytes.Clone(records)
 	}
-	for {
-		lent := false
-		if len(t.out) == 0 {
-			if taken == len(b) {
-				return taken, nil
-			}
+}
+
+// send encrypts b and sends it. It returns how much of b is encrypted. Records that did not fit into the socket wait in c.secure.out.
+func (e *encryption) send(c *conn, b []byte) (taken int, err error) {
+	t := c.secure
+	for t.handshake == nil && (len(t.out) > 0 || taken < len(b)) {
+		records := t.out
+		if len(records) == 0 {
 			part := b[taken:min(len(b), taken+sealSize)]
-			t.out, lent = e.sealed[:0], true
-			if _, err := t.tls.Write(part); err != nil {
-				t.out = nil
+			if records, err = t.seal(e.sockets.sealed[:0], part); err != nil {
 				return taken, err
 			}
-			e.sealed = t.out[:0]
+			e.sockets.sealed = records
 			taken += len(part)
 		}
-		n, err := poll.Write(c.fd, t.out)
+		t.out = nil
+		n, err := poll.Write(c.fd, records)
 		if err != nil && !isAgain(err) {
-			t.out = nil
 			return taken, err
 		}
-		if t.out = t.out[max(n, 0):]; len(t.out) == 0 {
-			t.out = nil
-			continue
+		if n < len(records) {
+			t.keep(records[max(n, 0):])
+			break
 		}
-		if lent {
-			t.out = bytes.Clone(t.out)
-		}
-		return taken, nil
 	}
+	return taken, nil
 }
 
 // isAgain reports whether a socket has nothing to read, or no room, at the moment.
 func isAgain(err error) bool { return err == syscall.EAGAIN || err == syscall.EINTR }
 
-// endSecure says goodbye, as far as the socket takes it at once.
+// endSecure sends the close_notify alert, if the socket takes it at once.
 func (c *conn) endSecure() {
 	t := c.secure
 	if t.handshake != nil {

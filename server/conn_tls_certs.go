@@ -30,8 +30,6 @@ type encryption struct {
 	active                        *certs.InForce
 	handshakes                    handshakes
 	failureWarning, expiryWarning clock.Limiter
-	received                      []byte // read from a socket, still encrypted
-	sealed                        []byte // to be sent; its capacity is used again
 }
 
 // needsCertificates reports whether anything speaks TLS.
@@ -84,9 +82,6 @@ func (e *encryption) loadCertificates() error {
 
 // allocate makes the buffers, which a server without TLS does not need.
 func (e *encryption) allocate() {
-	if e.received == nil {
-		e.received, e.sealed = make([]byte, readSize), make([]byte, 0, sealedSpace)
-	}
 }
 
 // firstWord returns the parameter with which an error of loadCertificates begins.

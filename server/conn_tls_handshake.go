@@ -7,12 +7,12 @@ import (
 	"github.com/evald/evald/server/poll"
 )
 
-// A handshake takes some hundred microseconds of computing, so it runs beside the loop. Its goroutine begins when the client
-// has sent something: a silent client costs no more than one without TLS. While the goroutine computes, it has the
-// connection, and the poller does not watch the socket. While it waits for the client, the loop has the connection.
+// A handshake takes several hundred microseconds of CPU time, so it runs on its own goroutine. That starts only when the client has sent
+// something: a silent client costs no more than one without TLS. While the goroutine computes, it owns the connection, and the poller does
+// not watch the socket. While it waits for the client, the loop owns the connection.
 //
-// Nobody can pile handshakes up. Few compute at the same time, those first that have begun. When maxHandshakes wait for their
-// clients, no other begins, and a handshake gets one second rather than ten.
+// The number of concurrent handshakes is limited, and those in progress go first. When maxHandshakes are waiting for their clients, no
+// other begins, and the timeout drops from ten seconds to one.
 
 const (
 	maxHandshakes  = 1000
@@ -57,21 +57,21 @@ func (e *encryption) begin(c *conn) {
 	h.place = e.handshakes.all.PushBack(c)
 }
 
-// receiveHandshake takes input for a handshake.
-func (e *encryption) receiveHandshake(c *conn) {
+// receiveHandshake reads input for a handshake, with buf as scratch space.
+func (e *encryption) receiveHandshake(c *conn, buf []byte) {
 	t, hs := c.secure, &e.handshakes
 	if t.handshake.busy { // the poller only reports that the socket is broken
 		e.clients.close(c)
 		return
 	}
-	n, err := poll.Read(c.fd, e.received[:maxRecord])
+	n, err := poll.Read(c.fd, buf[:maxRecord])
 	if n <= 0 {
 		if n == 0 || !isAgain(err) {
 			e.clients.close(c)
 		}
 		return
 	}
-	t.in = append(t.in, e.received[:n]...)
+	t.in = append(t.in, buf[:n]...)
 	t.handshake.busy = true
 	e.sockets.poll.Set(c.fd, false, false)
 	if t.handshake.begun {

@@ -73,27 +73,41 @@ func (l *clients) transmit(c *conn) bool {
 	return true
 }
 
-// sendMany sends the output of many connections at once. flush sees to what it leaves: errors, full sockets, and
-// connections that are no plain sockets.
+// sendMany sends the output of many connections with one system call. flush then handles what is left: errors, full sockets,
+// connections without a socket, and TLS output beyond sealSize in total.
 func (l *clients) sendMany(list []*conn) {
-	if len(list) < 2 {
+	if len(list) < 2 || !l.sockets.poll.Many() {
 		return
 	}
-	ts := l.sockets.transfers[:0]
+	ts, sealed := l.sockets.transfers[:0], l.sockets.sealed[:0]
 	for _, c := range list {
-		if c.flags&(closed|wantWrite) != 0 || c.fd < 0 || c.secure != nil || c.executing() {
+		if c.flags&(closed|wantWrite) != 0 || c.fd < 0 || !c.secure.batchable() || c.executing() || c.sent >= c.free() {
 			continue
 		}
-		if end := c.free(); c.sent < end {
-			ts = append(ts, poll.Transfer{FD: c.fd, Buf: c.out.Buf[c.sent:end]})
+		out := c.out.Buf[c.sent:c.free()]
+		if c.secure != nil {
+			if len(sealed)+len(out) > sealSize {
+				continue
+			}
+			records, err := c.secure.seal(sealed, out)
+			if err != nil { // crypto/tls repeats it to flush
+				continue
+			}
+			l.sentTo(c, len(out))
+			out, sealed = records[len(sealed):], records
 		}
+		ts = append(ts, poll.Transfer{FD: c.fd, Buf: out})
 	}
 	l.sockets.poll.Send(ts)
 	for _, t := range ts {
-		l.sentTo(l.byFD[t.FD], t.N)
+		if c := l.byFD[t.FD]; c.secure != nil {
+			c.secure.keep(t.Buf[t.N:])
+		} else {
+			l.sentTo(c, t.N)
+		}
 	}
 	clear(ts)
-	l.sockets.transfers = ts[:0]
+	l.sockets.transfers, l.sockets.sealed = ts[:0], sealed
 }
 
 // free returns where the output ends that no commit holds back.
@@ -134,7 +148,7 @@ func (c *conn) send(b []byte) (int, error) {
 // poller no longer watches its socket.
 func (c *conn) awaitsRoom() bool { return c.flags&(wantWrite|closed|hungUp) == wantWrite }
 
-// writable goes on sending when a socket that was full has room again.
+// writable resumes sending when a socket that was full has room again.
 func (l *clients) writable(c *conn) {
 	if !c.awaitsRoom() {
 		return
