@@ -184,8 +184,10 @@ patterns-models: build ## [checks/features] 100,000 steps of each area's model o
 bench-patterns: build ## [benchmarks/scripts] server time per call of every function of the pattern library against redis-server
 	POLICIES=none PATTERNS=all bench/compare.sh ./evald
 .PHONY: bench-latency
-bench-latency: build ## [benchmarks/scripts] p50 to p99.9 of three scripts at a fixed rate, with a million keys on disk: TIME=30s for each server
-	POLICIES=everysec PREVIOUS=$(or $(PREVIOUS),none) LATENCY=$(or $(TIME),30s) bench/compare.sh ./evald
+bench-latency: build ## [benchmarks/scripts] tail latency, CPU time and memory at ordinary load, against Redis 8.8: ROUNDS=5 TIME=5s ROWS= PEERS=
+	cd tests/clients && npm ci --silent --no-audit --no-fund
+	$(GO) test -count=1 -v -pgo=off -timeout 120m ./tests/latency -args -binary $(CURDIR)/evald -rows '$(ROWS)' \
+	  $(if $(ROUNDS),-rounds $(ROUNDS)) $(if $(TIME),-time $(TIME)) $(if $(PEERS),-peers $(PEERS))
 bench-types: build ## [benchmarks/commands] a read and a write of every type against redis-server, pipeline 1 and 16
 	POLICIES=none bench/compare.sh ./evald --requests 40000 --script hget,hset,lindex,rpush,sismember,sadd,zscore,zadd,xrange,xadd,getbit,setbit,geodist,geosearch,geoadd,pfcount,pfadd
 profile: build ## [checks/generate] regenerate default.pgo for profile-guided optimization

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Compares evald with Redis, Valkey and its previous release, in alternating rounds: first in memory, then with fsync
 # before every reply. Usage: compare.sh EVALD-BINARY [evald bench flags, e.g. --requests 1000000]
-# docs/benchmark-tool.md describes the variables REDIS, VALKEY, PREVIOUS, POLICIES, PATTERNS, MIXES and LATENCY.
+# docs/benchmark-tool.md describes the variables REDIS, VALKEY, PREVIOUS, POLICIES, PATTERNS and MIXES.
 set -euo pipefail
 evald=$(realpath "$1")
 shift
@@ -50,18 +50,6 @@ start() {
 # measure FLAG... runs the generator, and puts the servers' names in place of their addresses.
 measure() { "$evald" bench --addr "$addrs" --warmup "$@" | sed "$names"; }
 
-# latency FLAG... runs each script for $LATENCY at half of Redis's peak rate, beside a million other keys.
-latency() {
-  local list script rate
-  IFS=, read -ra list <<<"$addrs"
-  "$evald" bench --addr "$addrs" --script get --keyspace 1000000 --data-size 32 --requests 1000 --rounds 1 --keep >/dev/null 2>&1
-  for script in lock_release sliding_window leaderboard_page; do
-    rate=$("$evald" bench --addr "${list[1]}" --script "$script" | awk -v w="$script" '$1 == w { print int($3 / 2) }')
-    "$evald" bench --addr "$addrs" --script "$script" --rate "$rate" --duration "$LATENCY" --rounds 1 "$@" | sed "$names"
-    echo "evald so far: $("$evald" cli --addr "${list[0]}" INFO persistence | grep -E '^store_(flushes|compactions):' | tr -d '\r' | xargs)"
-  done
-}
-
 "$redis" --version
 [ "$valkey" = none ] || "$valkey" --version
 "$evald" version
@@ -71,7 +59,6 @@ for policy in ${POLICIES:-none always}; do
   stop
   ours=(--in-memory) theirs=(--appendonly no)
   [ "$policy" = none ] || ours=(--dir DIR --appendfsync "$policy") theirs=(--appendonly yes --appendfsync "$policy")
-  [ -z "${LATENCY:-}" ] || ours+=(--set maxmemory=600mb) # its write buffer is then flushed and compacted within a run
   start evald "$evald" serve --addr 127.0.0.1:PORT "${ours[@]}"
   theirs+=(--port PORT --bind 127.0.0.1 --dir DIR --save '')
   start redis "$redis" "${theirs[@]}"
@@ -80,10 +67,6 @@ for policy in ${POLICIES:-none always}; do
   printf '\npersistence: %s\n\n' "$policy"
   if [ -n "${PATTERNS:-}" ]; then
     measure --pattern "$PATTERNS" "$@" | tr -s ' '
-    continue
-  fi
-  if [ -n "${LATENCY:-}" ]; then
-    latency "$@"
     continue
   fi
   for pipeline in 1 16; do
