@@ -64,6 +64,7 @@ type Options struct {
 	// DialShard opens a connection to a node of the cluster that addr, one of Addrs, belongs to. nil stands for Dial.
 	DialShard func(ctx context.Context, addr, node string) (net.Conn, error)
 
+	evalds   []string                   // the addresses of the servers that are evald
 	clusters map[string]*remote.Cluster // those of Addrs that are sharded
 }
 
@@ -191,6 +192,9 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 		if servers[i], err = describeServer(ctx, o, addr); err != nil {
 			return nil, fmt.Errorf("%s on %s: %w", loads[0].name, addr, cmp.Or(ctx.Err(), err))
 		}
+		if servers[i].Product == "evald" {
+			o.evalds = append(o.evalds, addr)
+		}
 	}
 	report, err := runAll(ctx, o, loads)
 	if err == nil {
@@ -292,6 +296,10 @@ func measure(ctx context.Context, o Options, load workload, addr string, rate, r
 	if err != nil {
 		return Result{}, err
 	}
+	waitedBefore, err := s.waits(addr)
+	if err != nil {
+		return Result{}, err
+	}
 	stop := d.watch(o.reporter(step))
 	before, err := s.usage(cmd[0].text)
 	if err == nil {
@@ -309,7 +317,12 @@ func measure(ctx context.Context, o Options, load workload, addr string, rate, r
 	if err != nil {
 		return Result{}, err
 	}
+	waited, err := s.waits(addr)
+	if err != nil {
+		return Result{}, err
+	}
 	r := d.result(load.name)
+	r.Detail.waits = waited.since(waitedBefore)
 	r.CallbackErrors, r.CallbackError = failed.since(failedBefore)
 	r.ServerTime, r.CPU = after.since(before), max(0, after.cpu-before.cpu)/float64(r.Requests)
 	for i, h := range d.calls {

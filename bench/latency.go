@@ -14,6 +14,8 @@ type Detail struct {
 	Percentiles []Percentile  `json:"percentiles"`
 	Timeline    []Interval    `json:"timeline"`
 	Calls       []CallLatency `json:"calls,omitempty"` // only for a mix
+
+	waits []Wait // see Summary.Waits
 }
 
 // Percentile is one point of the latency distribution.

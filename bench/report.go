@@ -108,6 +108,7 @@ type Summary struct {
 
 	Rate  int       `json:"rate,omitempty"`  // a sweep has one Summary per workload and rate
 	Calls []Summary `json:"calls,omitempty"` // throughput and latency of each call of a mix
+	Waits []Wait    `json:"waits,omitempty"` // over all rounds, for the servers that are evald
 }
 
 // Label names the workload and its target rate, if any.
@@ -160,6 +161,7 @@ func (s *Summary) addServer(rounds []Result) {
 		return medians(list)
 	}
 	s.Servers = append(s.Servers, median(func(r Result) Stats { return r.Stats }))
+	s.Waits = append(s.Waits, sumWaits(rounds)...)
 	if len(rounds) == 0 || rounds[0].Detail == nil {
 		return
 	}
@@ -290,7 +292,7 @@ func (r *Report) WriteText(w io.Writer) error {
 	if err := t.Flush(); err != nil {
 		return fmt.Errorf("write report: %w", err)
 	}
-	return nil
+	return r.writeWaits(w)
 }
 
 // writePatterns writes the summary of patterns as a Markdown table.

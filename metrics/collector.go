@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/internal/delay"
 	"github.com/evald/evald/server"
 )
 
@@ -32,6 +33,7 @@ type descriptions struct {
 	replicaUp, unreachable, turns, commits                              *prometheus.Desc
 	command, commandRejected, commandFailed                             *prometheus.Desc
 	script, scriptErrors, scriptRollbacks, scriptKills                  *prometheus.Desc
+	scriptWait, scriptWaitMax, scriptLongWaits                          *prometheus.Desc
 	memory, memoryLimit                                                 *prometheus.Desc
 }
 
@@ -63,6 +65,9 @@ func newCollector(figures func(context.Context) (server.Figures, error)) *collec
 		memory:          desc("memory_share_bytes", "Process memory by component, as in MEMORY STATS.", "share"),
 		memoryLimit:     desc("memory_share_max_bytes", "Memory limit per component; absent if unlimited.", "share"),
 		scriptKills:     desc("script_kills_total", "Runs ended by SCRIPT KILL or FUNCTION KILL.", "script"),
+		scriptWait:      desc("script_wait_seconds_total", "Time that calls waited, by cause.", "script", "cause"),
+		scriptWaitMax:   desc("script_wait_max_seconds", "Longest wait of a call since SCRIPT STATS RESET, by cause.", "script", "cause"),
+		scriptLongWaits: desc("script_long_waits_total", "Calls that waited over 1 ms, by cause.", "script", "cause"),
 	}}
 }
 
@@ -102,9 +107,20 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 		p.histogram(c.d.script, &s.Usage, s.Name)
 		p.counter(c.d.scriptRollbacks, s.RolledBack, s.Name)
 		p.counter(c.d.scriptKills, s.Killed, s.Name)
+		c.collectWaits(p, s.Name, &s.Waits)
 		for code, n := range byCode(s.Errors, maxScriptCodes) {
 			p.counter(c.d.scriptErrors, n, s.Name, code)
 		}
+	}
+}
+
+// collectWaits shows what the calls of one script waited for.
+func (c *collector) collectWaits(p page, script string, waits *delay.Stats) {
+	for i, w := range waits.By {
+		cause := delay.Cause(i).String()
+		p.put(prometheus.NewConstMetric(c.d.scriptWait, prometheus.CounterValue, float64(w.Total)/1e9, script, cause))
+		p.gauge(c.d.scriptWaitMax, float64(w.Max)/1e9, script, cause)
+		p.counter(c.d.scriptLongWaits, uint64(w.Long), script, cause)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/internal/delay"
 )
 
 // Figures are the counters of one script or function, for a monitoring system.
@@ -12,6 +13,7 @@ type Figures struct {
 	Usage              command.Usage
 	Errors             map[string]uint64 // by code
 	RolledBack, Killed uint64
+	Waits              delay.Stats // what the calls waited for
 }
 
 // maxBusiest is how many scripts a monitoring system is told of. Clients can load any number of scripts.
@@ -79,6 +81,7 @@ func (r *Runtime) Busiest() []Figures {
 	for _, name := range r.busiest.names {
 		if st := r.statsOf(name); st != nil && st.usage.Calls > 0 {
 			f := Figures{Name: name, Usage: st.usage, Errors: map[string]uint64{}, RolledBack: st.rolled, Killed: st.killed}
+			f.Waits = st.waits
 			f.Usage.Buckets = slices.Clone(f.Usage.Buckets)
 			for code, e := range r.shownErrors(st, func(string) bool { return true }) {
 				f.Errors[code] = e.count

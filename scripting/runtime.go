@@ -11,6 +11,7 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/calendar"
+	"github.com/evald/evald/internal/delay"
 	"github.com/evald/evald/internal/trigger"
 	"github.com/evald/evald/scripting/lua"
 )
@@ -28,6 +29,9 @@ type Options struct {
 	// Slow hears of every run that took Limits.SlowAfter or longer: its call, the script's SHA1 or the function's name, the error
 	// or "", and how long it took in ns.
 	Slow func(c *command.Ctx, name, failure string, nanos int64)
+	// Ran, if set, is called after every run with its script's wait counters, which are nil for a callback. The run lasted from
+	// began to Env.Mark, and nanos is that time without preemptions.
+	Ran func(waits *delay.Stats, began, nanos int64)
 	// Caller describes a client for SCRIPT ERRORS. It may be nil.
 	Caller func(c command.Client) (user, addr, name string)
 	// Zones has the time zone data. nil stands for the built-in data.

@@ -9,12 +9,14 @@ import (
 	"strings"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/internal/delay"
 	"github.com/evald/evald/internal/disclose"
 )
 
 // stats are the counters of one script or function, since it was loaded or SCRIPT STATS RESET.
 type stats struct {
 	usage    command.Usage       // calls and run times
+	waits    delay.Stats         // what the calls waited for
 	errors   map[string]*failure // by code
 	commands uint64              // commands called
 	touches  uint64              // keys and elements changed
@@ -46,6 +48,13 @@ func (r *Runtime) account(c *command.Ctx, nanos int64) {
 		st.slow = min(st.slow+2, slowest)
 	} else if st.slow > 0 {
 		st.slow--
+	}
+	if r.opt.Ran != nil {
+		waits := &st.waits
+		if u.script.Callback {
+			waits = nil
+		}
+		r.opt.Ran(waits, u.began, nanos)
 	}
 	st.usage.Add(nanos)
 	st.max = max(st.max, nanos)
@@ -192,7 +201,7 @@ func (r *Runtime) scriptStats(c *command.Ctx) error {
 	}
 	if reset {
 		for _, s := range all {
-			*s.stats = stats{listed: s.stats.listed}
+			*s.stats = stats{listed: s.stats.listed, waits: s.waits.Cleared()}
 		}
 		c.Reply.Status("OK")
 		return nil
@@ -208,9 +217,9 @@ func (r *Runtime) scriptStats(c *command.Ctx) error {
 }
 
 func (s *stats) reply(out command.Reply, errors map[string]failure, details bool) {
-	fields := 14
+	fields := 15
 	if details {
-		fields = 16
+		fields = 17
 	}
 	out.Map(fields)
 	count := func(name string, n int64) {
@@ -242,6 +251,7 @@ func (s *stats) reply(out command.Reply, errors map[string]failure, details bool
 	count("max_bytes", s.maxBytes)
 	count("last_use", s.lastUse/1000)
 	if !details {
+		s.replyWaits(out)
 		return
 	}
 	out.BulkString("histogram_usec")
@@ -251,6 +261,23 @@ func (s *stats) reply(out command.Reply, errors map[string]failure, details bool
 	for _, code := range codes {
 		out.BulkString(errors[code].text)
 		out.Int(errors[code].at / 1000)
+	}
+	s.replyWaits(out)
+}
+
+// replyWaits writes the field "waits". It comes last, so that the older fields keep their positions.
+func (s *stats) replyWaits(out command.Reply) {
+	out.BulkString("waits")
+	out.Map(len(s.waits.By))
+	for cause, w := range s.waits.By {
+		out.BulkString(delay.Cause(cause).String())
+		out.Map(3)
+		out.BulkString("usec")
+		out.Int(w.Total / 1000)
+		out.BulkString("max_usec")
+		out.Int(w.Max / 1000)
+		out.BulkString("over_1ms")
+		out.Int(w.Long)
 	}
 }
 
@@ -278,7 +305,7 @@ func (s *stats) replyShort(out command.Reply) {
 func (s *stats) percentile(percent float64) int64 { return min(s.usage.Percentile(percent), s.max) }
 
 // describedEffort is what it costs to describe a script, in the bytes that Keyspace.YieldPoint counts.
-const describedEffort = 2 << 10
+const describedEffort = 4 << 10
 
 // scriptList describes the cached scripts. SCRIPT LIST
 func (r *Runtime) scriptList(c *command.Ctx) error {

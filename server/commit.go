@@ -54,6 +54,7 @@ func (s *Server) initCommits() {
 	s.commits.timed, _ = s.store.(timedStore)
 	s.disk.store, _ = s.store.(measuredStore)
 	s.commits.loop.Init(func() {
+		s.delays.endInline()
 		s.phases.resume()
 		s.turns()
 	})
@@ -74,6 +75,9 @@ func (s *Server) commitTurn() bool {
 	s.gate.noteReaders()
 	s.askIndex()
 	confirm, seq := s.confirmReads(), s.ks.Turn()
+	if s.gate.enabled {
+		s.delays.submit(seq, confirm)
+	}
 	if s.gathers() || s.freezer.holdsTurn() && s.preempt.depth == 0 && !s.ending.stopped {
 		return true
 	}
@@ -101,9 +105,11 @@ func (s *Server) commitInline(seq uint64) bool {
 	if write == nil {
 		return true
 	}
+	s.delays.inlineBegan = s.env.Nanotime()
 	began := s.commits.loop.Begin()
 	write()
 	if s.commits.loop.End(began) {
+		s.delays.Committed(s.delays.endInline())
 		return true
 	}
 	s.Wake() // the loop must learn that the turn is durable

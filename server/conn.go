@@ -9,6 +9,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/delay"
 	"github.com/evald/evald/internal/live"
 	"github.com/evald/evald/internal/trigger"
 	"github.com/evald/evald/server/acl"
@@ -114,6 +115,8 @@ type conn struct {
 	late      *output // messages that came while its command was preempted
 	settled   int     // the output up to here is known to be the newest, see cluster_reads.go
 	confirmed uint64  // a follower may run the commands up to this received byte
+
+	delays delay.Client // what its pending commands have waited for
 }
 
 var _ command.Client = (*conn)(nil)

@@ -1,7 +1,10 @@
 package server
 
 import (
+	"sync/atomic"
+
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/internal/delay"
 	"github.com/evald/evald/server/internal/route"
 )
 
@@ -27,6 +30,8 @@ type running struct {
 	toldBefore  told  // the command runs again
 	preemptedAt int64 // when the command was preempted for the first time, ns
 	away        int64 // ns that it was preempted since then
+
+	collected *atomic.Int64 // ns that its script has waited for collections that it asked for; nil if there were none
 }
 
 // told counts what monitors and the log have been told of a command. A command that must run again does not repeat it.
@@ -38,6 +43,7 @@ type told struct {
 // process runs every complete command that the connection has received, unless one of them stops the connection.
 func (s *Server) process(c *conn) {
 	s.env.Mark = 0
+	s.delays.Arrive(&c.delays, c.flags&isPaused != 0)
 	defer s.containParser(c)
 	used, prefetched := quantum{uptime: s.clock.UptimeNanos}, 0
 	for c.flags&stopped == 0 && !s.sched.mustYield(c) {
@@ -64,6 +70,7 @@ func (s *Server) process(c *conn) {
 		s.execute(c, args)
 		if s.busy.depth == 0 && (s.commitIfLarge() || used.up(&s.sched)) && c.in.Pending() > 0 {
 			s.clients.resumeLater(c) // after other clients
+			s.delays.park(c, delay.Loop)
 			c.flags |= isSlow
 			break
 		}
@@ -111,6 +118,7 @@ func (s *Server) dispatch(c *conn, args [][]byte, from int) {
 	x := &s.ctx
 	x.Spec, x.Args = nil, args
 	s.running.told, s.running.preemptedAt, s.running.away = told{}, 0, 0
+	s.running.collected = nil
 	defer s.contain(c, x, c.db, from, s.running.units)
 	switch {
 	case c.flags&fromNode != 0:
@@ -178,8 +186,12 @@ func (s *Server) refusedOrRouted(c *conn, x *command.Ctx) bool {
 	case nil:
 	case errPark:
 		s.router.park(c, x.Args)
+		if s.member.inCluster() {
+			s.delays.park(c, delay.Raft)
+		}
 	case errConfirm:
 		s.router.confirm(c, x.Args)
+		s.delays.park(c, delay.Raft)
 	default:
 		x.Spec.Usage().Rejected++
 		s.reject(c, x.Spec, err.Error())
@@ -323,6 +335,9 @@ func (s *Server) endUnit(c *conn, from int) {
 	if c != nil && seq > s.gate.durable {
 		s.gate.hold(c, from, seq)
 	}
+	if c != nil && c.delays.HasCalls() {
+		s.delays.endUnit(c)
+	}
 	if o.Apart {
 		s.scriptEnded()
 	}
@@ -349,7 +364,7 @@ func (s *Server) touched(db int, key []byte) {
 	s.waits.changed(db, key)
 }
 
-// continueClient runs the command of c that had to wait, and those behind it.
+// continueClient retries the postponed command of c, if it has one, and then runs the commands in its input buffer.
 func (s *Server) continueClient(c *conn) {
 	if args := c.paused; args != nil {
 		if c.flags&waitsSlow != 0 && s.scripts.SlowMustWait() {
@@ -360,9 +375,13 @@ func (s *Server) continueClient(c *conn) {
 			s.commit()
 		}
 		c.paused, c.flags = nil, c.flags&^(isPaused|commitsFirst|waitsSlow) // a new pause stops it again
+		s.env.Mark = s.env.Nanotime()                                       // the run time of the retry starts here
+		s.delays.Resume(&c.delays, s.env.Mark)
 		s.running.toldBefore, c.told = c.told, told{}
 		s.execute(c, args)
 		s.running.toldBefore = told{}
+	} else {
+		s.delays.Resume(&c.delays, s.env.Nanotime())
 	}
 	s.process(c)
 	if c.flags&(hungUp|closed) == hungUp {

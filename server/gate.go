@@ -41,7 +41,7 @@ func (g *gate) hold(c *conn, from int, seq uint64) {
 	}
 }
 
-// acknowledge lets the replies go whose turns have become durable.
+// acknowledge releases the replies whose commit batches have become durable.
 func (s *Server) acknowledge() {
 	g := &s.gate
 	if s.store == nil {
@@ -56,10 +56,12 @@ func (s *Server) acknowledge() {
 	}
 	g.durable = durable
 	s.ks.Committed(durable)
+	s.delays.Durable(durable, s.member.commitCause(), s.env.Nanotime)
 	kept := g.held[:0]
 	for _, c := range g.held {
 		if c.acknowledge(durable) {
 			s.clients.wrote(c)
+			s.delays.Replied(&c.delays)
 		}
 		if len(c.holds) > 0 && c.flags&closed == 0 {
 			kept = append(kept, c)

@@ -59,6 +59,7 @@ func (s *Server) countTurn() (since int64) {
 	since = s.clock.Since()
 	if began := s.turnBegan; began != 0 {
 		s.stats.Turns.Add(s.clock.UptimeNanos + since - began)
+		s.delays.End(s.delays.at(s.clock.UptimeNanos + since))
 	}
 	return since
 }

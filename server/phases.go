@@ -86,6 +86,7 @@ func (s *Server) dueSoon(now, polls bool) int64 {
 func (s *Server) beginTurn() {
 	s.tick()
 	s.turnBegan = s.clock.UptimeNanos
+	s.delays.Begin(s.delays.at(s.turnBegan))
 	s.ks.Compact()
 }
 

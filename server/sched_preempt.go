@@ -6,6 +6,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/delay"
 	"github.com/evald/evald/server/poll"
 )
 
@@ -149,7 +150,8 @@ func (s *Server) nextLevel() *level {
 	return b.levels[b.depth]
 }
 
-// nestedTurn makes one turn for the other clients. The running script has been preempted.
+// nestedTurn runs one event-loop iteration for the other clients while the running script is preempted. That iteration reuses
+// the server's per-command state, so nestedTurn saves the script's state in a level and restores it afterwards.
 func (s *Server) nestedTurn() {
 	l := s.nextLevel()
 	began := s.env.Nanotime()
@@ -167,16 +169,18 @@ func (s *Server) nestedTurn() {
 	s.stats.Preemptions++
 	s.running, s.pushes.pushes, s.sockets.readBuf = running{units: l.running.units}, pushes{}, l.readBuf
 
+	s.delays.BeginNested(began)
 	s.phases.run(nested)
 
 	s.gate.restoreOutput(l.client, &l.output)
-	units := s.running.units // counts on: a watch belongs to the unit that has begun it
+	units := s.running.units // not restored: a watch identifies its execution unit by this number
 	s.ctx, s.running, s.pushes.pushes, s.sockets.readBuf = l.ctx, l.running, l.pushes, l.buf
 	s.running.units = units
 	s.preempt.depth--
 	l.client.flags &^= isPreempted
 	l.client, l.ctx, l.running, l.pushes, l.buf = nil, command.Ctx{}, running{}, pushes{}, nil
 	s.preempt.turned = s.env.Nanotime()
+	s.delays.End(s.preempt.turned)
 	s.running.away += s.preempt.turned - began
 	if s.ending.stopped { // what the script has changed is dropped; everything else is committed
 		s.ending.abandoned = true
@@ -194,11 +198,11 @@ func (s *Server) stopIfDeposed() {
 	}
 }
 
-// conflicts undoes a command that needs a key of a script that is preempted, and lets it wait. c and x are nil for a unit of
-// the loop itself.
+// conflicts rolls back a command that needs a key of a preempted script, and queues it for a retry when that script ends.
+// c and x are nil for the loop's own work, such as expiry.
 //
-// If no script is preempted, the command is itself a long script. It has changed a key that another unit of the same turn
-// has changed too, and can be preempted only if that one is committed first.
+// If no script is preempted, the command is itself a long script. It has written a key that an earlier command of the same
+// commit batch also wrote. It cannot be preempted until that batch is committed, so it is retried after the commit.
 func (s *Server) conflicts(c *conn, x *command.Ctx, db *engine.DB, from int) {
 	if s.busy.depth > 0 { // the open unit belongs to a script
 		c.takeBack(max(from, c.sent))
@@ -220,7 +224,7 @@ func (s *Server) conflicts(c *conn, x *command.Ctx, db *engine.DB, from int) {
 	}
 	c.db = db
 	c.takeBack(max(from, c.sent))
-	if w := c.wait; w != nil { // it continues waiting
+	if w := c.wait; w != nil { // a blocking command stays blocked
 		s.preempt.blocks = append(s.preempt.blocks, w)
 		return
 	}
@@ -233,10 +237,12 @@ func (s *Server) conflicts(c *conn, x *command.Ctx, db *engine.DB, from int) {
 	c.told = told{max(now.monitor, before.monitor), max(now.log, before.log), cmp.Or(before.since, s.env.Nanotime())}
 	if s.ks.HasSuspended() {
 		s.stats.WaitedForScript++
+		s.delays.park(c, delay.Script)
 		s.preempt.waits = append(s.preempt.waits, yielded{c, c.paused})
 		return
 	}
 	c.flags |= commitsFirst
+	s.delays.park(c, delay.Loop)
 	s.clients.resumeLater(c)
 }
 

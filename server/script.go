@@ -20,6 +20,11 @@ func (s *Server) openScripting() {
 	if s.opts.Guest || len(s.renames) > 0 { // renamed commands would seem not to exist
 		lint = func(_, _ string) {}
 	}
+	confine := func(limit int64, first bool) func() { return s.delays.timeCollection(s.gc.Confine(limit, first)) }
+	afford := func(bytes int64, again bool) (bool, func()) {
+		ok, collect := s.gc.Afford(bytes, again)
+		return ok, s.delays.timeCollection(collect)
+	}
 	s.scripts = scripting.New(scripting.Options{
 		KS:            s.ks,
 		Env:           &s.env,
@@ -29,6 +34,7 @@ func (s *Server) openScripting() {
 		Failed:        s.opts.ScriptFailed,
 		Caller:        s.describeCaller,
 		Slow:          s.noteSlowRun,
+		Ran:           s.delays.scriptRan,
 		Waiting:       s.othersWait,
 		Beside:        s.nestedTurn,
 		WhileBusy:     s.whileBusy,
@@ -36,8 +42,8 @@ func (s *Server) openScripting() {
 		Unwind:        s.pushes.drop,
 		CommandsAdded: s.allowAdded,
 		Loaded:        lint,
-		OnLap:         s.gc.Confine,
-		Afford:        s.gc.Afford,
+		OnLap:         confine,
+		Afford:        afford,
 		Rest:          s.yieldCPU,
 		DebugReady:    s.debugReady,
 		OpenConsole:   s.openConsole,

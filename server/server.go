@@ -105,6 +105,7 @@ type Server struct {
 	hot         stats.HotKeys
 	big         *bigKeys // nil: nobody waits for BIGKEYS
 	latency     stats.Latency
+	delays      delays
 	defects     defects
 	httpWarning clock.Limiter
 	offsetLog   offsetLog
@@ -243,7 +244,11 @@ func (s *Server) openStore() (err error) {
 		if s.store, err = s.opts.OpenStore(s.opts.Dir, s.config.AppendFsync); err != nil {
 			return err
 		}
-		s.store.Notify(s.Wake)
+		nanotime := s.env.Nanotime
+		s.store.Notify(func() {
+			s.delays.Committed(nanotime())
+			s.Wake()
+		})
 		s.initCommits()
 	}
 	s.joinCluster()

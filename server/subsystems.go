@@ -17,6 +17,7 @@ func (s *Server) wire() {
 	cfg, clk, log, ks := s.config, &s.clock, s.opts.Log, s.ks
 	s.slow = stats.NewCommandLog(cfg, clk)
 	s.latency = stats.Latency{Config: cfg, Clock: clk}
+	s.delays = delays{clock: clk, env: &s.env, running: &s.running, waits: &s.waits}
 	s.hot = stats.HotKeys{Clock: clk}
 	s.listeners = listen.Set{Config: cfg, Clock: clk, Log: log, Kept: s.opts.Listeners}
 

@@ -62,7 +62,20 @@ function all(main) {
   return () => clearInterval(timer);
 }
 
+const causes = {loop: 'Event loop', script: 'Another script', fsync: 'Disk (fsync)', raft: 'Raft', gc: 'Garbage collector'};
+
+// waitTable shows what the calls waited for. s has the fields of SCRIPT STATS.
+function waitTable(s) {
+  const row = (tag, title, ...cells) => h('tr', {}, h(tag, {}, title), cells.map(c => h(tag, {class: 'number'}, c)));
+  return h('table', {}, h('thead', {}, row('th', 'Waited for', 'Total', 'Per call', 'Longest', 'Over 1 ms')),
+    h('tbody', {}, Object.entries(map(s.waits ?? [])).map(([cause, fields]) => {
+      const w = map(fields);
+      return row('td', causes[cause] ?? cause, micros(w.usec), micros(w.usec / (s.calls || 1)), micros(w.max_usec), number(w.over_1ms));
+    })));
+}
+
 function one(main, name) {
+  const waits = h('div', {class: 'scroll'});
   const result = h('div', {}), figures = h('div', {class: 'figures'}), histogram = h('div', {}), errors = errorLog(name), calls = h('div', {});
   const code = source(), trial = tryIt(name, () => code.text());
   const measure = h('button', {onclick: () => attempt(result, async () => {
@@ -73,7 +86,8 @@ function one(main, name) {
   let measuring = false, own = false;
   main.append(h('p', {class: 'path'}, h('a', {href: link('functions')}, 'Functions'), ' / '),
     h('h1', {}, isScript(name) ? 'Script ' + name.slice(0, 12) : name), result, figures,
-    h('div', {class: 'pair'}, h('section', {}, h('h2', {}, 'Run time'), histogram), h('section', {}, h('h2', {}, 'Last errors'), errors.element)),
+    h('div', {class: 'pair'}, h('section', {}, h('h2', {}, 'Run time'), histogram), h('section', {}, h('h2', {}, 'Waits'), waits)),
+    h('div', {class: 'pair'}, h('section', {}, h('h2', {}, 'Last errors'), errors.element)),
     h('div', {class: 'pair wide'}, h('section', {}, h('div', {class: 'tools'}, h('h2', {}, 'Source'), edit, measure), code.element, calls), trial.element));
 
   async function load() {
@@ -88,6 +102,7 @@ function one(main, name) {
     figures.replaceChildren(figure('Calls', number(s.calls)), figure('Total time', micros(s.usec)), figure('Per call', s.calls ? micros(s.usec / s.calls) : '–'),
       figure('Longest', micros(Number(s.max_usec))), figure('Commands per call', s.calls ? number(s.commands / s.calls) : '–'),
       figure('Peak memory', bytes(s.max_bytes)), figure('Rolled back', number(s.rolled_back)), figure('Last used', ago(s.last_use)));
+    waits.replaceChildren(waitTable(s));
     let before = 0;
     const steps = [];
     for (let i = 0; i + 1 < s.histogram_usec.length; i += 2) {

@@ -59,7 +59,8 @@ func WriteHTML(w io.Writer, r *bench.Report, verdicts []Verdict) error {
 	t := template.Must(template.New("").Funcs(template.FuncMap{"duration": duration, "color": color, "describe": describe,
 		"server":  func(i int) string { return serverName(r, i) },
 		"percent": func(v float64) string { return fmt.Sprintf("%.0f%%", 100*v) }}).Parse(page))
-	return t.Execute(w, map[string]any{"Report": r, "Verdicts": verdicts, "Sections": sections, "Rows": rows, "Warnings": groups})
+	return t.Execute(w, map[string]any{"Report": r, "Verdicts": verdicts, "Sections": sections, "Rows": rows, "Warnings": groups,
+		"HasWaits": slices.ContainsFunc(r.Summary, func(s bench.Summary) bool { return len(s.Waits) > 0 })})
 }
 
 func results(r *bench.Report) (rows []row, groups []warningGroup) {
