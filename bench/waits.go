@@ -99,20 +99,21 @@ func sumWaits(rounds []Result) (list []Wait) {
 	return slices.DeleteFunc(list, func(w Wait) bool { return w.Mean == 0 })
 }
 
-// writeWaits writes the table of waits, if there are any.
+// writeWaits writes the table of waits, if there are any. Its rows start with the server, because scripts such as durability.sh
+// recognize a row of the main table by its leading workload.
 func (r *Report) writeWaits(w io.Writer) error {
 	if !slices.ContainsFunc(r.Summary, func(s Summary) bool { return len(s.Waits) > 0 }) {
 		return nil
 	}
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(t, "\nwaits inside evald, all rounds\n\nworkload\tserver\tscript\twaited for\tmean ms\tmax ms\tcalls over 1 ms\t")
+	fmt.Fprintln(t, "\nwaits inside evald, all rounds\n\nserver\tworkload\tscript\twaited for\tmean ms\tmax ms\tcalls over 1 ms\t")
 	for _, s := range r.Summary {
 		for _, wait := range s.Waits {
 			longest := "-"
 			if wait.Max > 0 {
 				longest = fmt.Sprintf("%.3f", wait.Max/1e3)
 			}
-			fmt.Fprintf(t, "%s\t%s\t%.24s\t%s\t%.3f\t%s\t%d\t\n", s.Label(), r.Addrs[wait.Server], wait.Script, wait.Cause,
+			fmt.Fprintf(t, "%s\t%s\t%.24s\t%s\t%.3f\t%s\t%d\t\n", r.Addrs[wait.Server], s.Label(), wait.Script, wait.Cause,
 				wait.Mean/1e3, longest, wait.Over1ms)
 		}
 	}
