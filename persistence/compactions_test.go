@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
 // A compaction rests most of the time, less when it is urgent, and not at all when the store ends.
@@ -38,4 +39,19 @@ func TestCompactionsRest(t *testing.T) {
 			t.Errorf("it rests for %v when the store ends", got)
 		}
 	})
+}
+
+// A thousand small writes a second count as idle for the garbage that a store may keep. Their clients still need the CPU.
+func TestCompactionsRestUnderLightWrites(t *testing.T) {
+	o := spaceOptions(t, vfs.NewMem())
+	o.SyncEvery = -1
+	c := newChurn(t, o, 1)
+	defer mustClose(t, c.s)
+	c.s.compactor.idle.Store(true)
+	for trickle, want := range map[bool]float64{true: 0, false: 1} {
+		c.s.compactor.trickle.Store(trickle)
+		if got := c.s.urgency(); got != want {
+			t.Errorf("urgency with light writes %v = %v, want %v", trickle, got, want)
+		}
+	}
 }

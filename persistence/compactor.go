@@ -18,6 +18,7 @@ type compactor struct {
 	wake       signal
 	boundaries atomic.Pointer[boundaries]
 	idle       atomic.Bool  // see situation.idle
+	trickle    atomic.Bool  // rows came in the last period: even if too few to end idle, their clients need a free CPU
 	busy       atomic.Bool  // it is compacting, so that waiting for it makes sense
 	forcedAt   atomic.Int64 // the flush after which CompactSoon wants a compaction; 0: none
 	peak       int64        // see situation.lag; guarded by liveRows.mu
@@ -224,7 +225,7 @@ func (t *Tables) pressure() float64 {
 // urgency is compactions.urgency.
 func (t *Tables) urgency() float64 {
 	c := &t.compactor
-	if c.idle.Load() || t.headroom() < 8*t.disk.unit() {
+	if c.idle.Load() && !c.trickle.Load() || t.headroom() < 8*t.disk.unit() {
 		return 1
 	}
 	return min(float64(c.lag.Load())/500, 1)

@@ -151,6 +151,7 @@ func (t *Tables) ticks(tick func(n int)) {
 			quiet = 0
 		}
 		t.compactor.idle.Store(quiet >= idleTicks)
+		t.compactor.trickle.Store(written > 0)
 		if written > 0 {
 			t.applier.unexamined.Store(true)
 		}
