@@ -173,7 +173,7 @@ func rooms() []room {
 		{"internal/base/bigcopy", nil},
 		{"internal/base/tcpconn", []string{"golang.org/x/sys/unix"}},
 		{"internal/base/cputime", []string{"golang.org/x/sys/unix"}},
-		{"internal/base/handoff", nil},
+		{"internal/base/handoff", []string{"golang.org/x/sys/unix"}},
 		{"internal/base/version", nil},
 		{"internal/testutil/redistest", []string{"client/respclient", "internal/testutil/proctest"}},
 		{"internal/testutil/exampletest", []string{"internal/testutil/redistest", "client/...", "github.com/redis/go-redis/v9/..."}},

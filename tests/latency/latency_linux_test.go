@@ -39,15 +39,14 @@ type load struct {
 
 var loads = []load{
 	{"rate_limit", 1000, "always", false},
-	{"rate_limit", 1000, "always", true},
 	{"rate_limit", 20_000, "always", false},
 	{"rate_limit", 1000, "everysec", false},
+	{"rate_limit", 1000, "everysec", true},
 	{"rate_limit", 20_000, "everysec", false},
-	{"rate_limit", 10_000, "everysec", true},
 	{"session_2kb", 5000, "everysec", false},
-	{"lock_release", 28_000, "everysec", false},
-	{"sliding_window", 12_000, "everysec", false},
-	{"leaderboard_page", 12_000, "everysec", false},
+	{"lock_release", 10_000, "everysec", false},
+	{"sliding_window", 5000, "everysec", false},
+	{"leaderboard_page", 5000, "everysec", false},
 }
 
 var custom = map[string][]bench.Call{
@@ -64,13 +63,17 @@ func (l load) String() string {
 // A sample is one round of one server. Times are in microseconds.
 type sample struct {
 	p50, p99, p999 float64
-	steadyCPU, cpu float64 // per call: in the first half of the round, and in all of it
+	cpu            float64 // per call
 	peakMB         float64
 }
 
+// A pair is a plain round, and the following one with background work.
+type pair struct{ plain, busy sample }
+
 func TestLatency(t *testing.T) {
 	needBinary(t)
-	fmt.Println("| load | server | p50 us | p99 us | p99.9 us | CPU us, first half | CPU us | peak RSS MB |\n" + strings.Repeat("|---", 8) + "|")
+	fmt.Println("| load | server | p50 us | p99 us | p99.9 us | CPU us | busy: p99 us | busy: p99.9 us | peak RSS MB |\n" +
+		strings.Repeat("|---", 9) + "|")
 	for _, fsync := range []string{"always", "everysec"} {
 		chosen := slices.DeleteFunc(slices.Clone(loads), func(l load) bool {
 			return l.fsync != fsync || !regexp.MustCompile(*only).MatchString(l.String())
@@ -92,20 +95,23 @@ func compare(t *testing.T, loads []load) {
 		servers = append(servers, s)
 	}
 	for _, l := range loads {
-		samples := make([][]sample, len(servers))
+		samples := make([][]pair, len(servers))
 		for round := range *rounds {
 			for i, s := range servers {
-				samples[i] = append(samples[i], s.measure(l, uint64(round+1), ca.Client("client")))
+				seed, client := uint64(2*round+1), ca.Client("client")
+				samples[i] = append(samples[i], pair{s.measure(l, seed, false, client), s.measure(l, seed+1, true, client)})
 			}
 		}
 		label := l.String()
 		for i, s := range servers {
 			cells := []string{label, s.name}
-			for column, of := range []func(sample) float64{
-				func(s sample) float64 { return s.p50 }, func(s sample) float64 { return s.p99 }, func(s sample) float64 { return s.p999 },
-				func(s sample) float64 { return s.steadyCPU }, func(s sample) float64 { return s.cpu }, func(s sample) float64 { return s.peakMB },
+			for column, of := range []func(pair) float64{
+				func(p pair) float64 { return p.plain.p50 }, func(p pair) float64 { return p.plain.p99 },
+				func(p pair) float64 { return p.plain.p999 }, func(p pair) float64 { return p.plain.cpu },
+				func(p pair) float64 { return p.busy.p99 }, func(p pair) float64 { return p.busy.p999 },
+				func(p pair) float64 { return max(p.plain.peakMB, p.busy.peakMB) },
 			} {
-				cells = append(cells, spread(samples[i], of, column > 0 && column < 4))
+				cells = append(cells, spread(samples[i], of, column > 0 && column < 6))
 			}
 			fmt.Println("| " + strings.Join(cells, " | ") + " |")
 			label = ""
@@ -133,9 +139,9 @@ func spread[T any](rounds []T, of func(T) float64, withRange bool) string {
 	return text
 }
 
-// measure runs one round. Halfway through, evald starts a flush, a compaction and a garbage collection, which a short round at a low
-// rate would otherwise never see.
-func (s *subject) measure(l load, seed uint64, client *tls.Config) (result sample) {
+// measure runs one round. A busy round begins with the background work that a short round at a low rate would otherwise never see:
+// a flush, a compaction and a garbage collection in evald, and a rewrite of the append-only file in Redis.
+func (s *subject) measure(l load, seed uint64, busy bool, client *tls.Config) sample {
 	s.signal(syscall.SIGCONT)
 	defer s.signal(syscall.SIGSTOP)
 	o := bench.Options{Addrs: []string{s.addr}, Clients: 20, Rates: []int{l.rate}, RandomArrivals: true, Duration: *duration, Seed: seed,
@@ -153,18 +159,18 @@ func (s *subject) measure(l load, seed uint64, client *tls.Config) (result sampl
 		calls int
 		cpu   time.Duration
 	}
-	var first, half, last mark // the first follows the setup and the handshakes
+	var first, last mark // the first follows the setup and the handshakes
 	o.Progress = func(step string, done, total int) {
 		if strings.HasPrefix(step, "fill ") || done == 0 {
 			return
 		}
-		switch last = (mark{done, s.cpu()}); {
-		case first.calls == 0:
+		last = mark{done, s.cpu()}
+		if first.calls == 0 {
 			first = last
 			s.resetPeak()
-		case half.calls == 0 && done >= total/2:
-			half = last
-			s.startMaintenance()
+			if busy {
+				s.startMaintenance()
+			}
 		}
 	}
 	before := s.maintenance()
@@ -172,14 +178,12 @@ func (s *subject) measure(l load, seed uint64, client *tls.Config) (result sampl
 	if err != nil {
 		s.t.Fatal(err)
 	}
+	s.settle()
 	for counter, n := range s.maintenance() {
-		if n == before[counter] && s.name == "evald" {
-			s.t.Errorf("%v: %s has not risen in a round", l, counter)
+		if busy && n == before[counter] && s.name == "evald" {
+			s.t.Errorf("%v: %s has not risen in a busy round", l, counter)
 		}
 	}
-	perCall := func(m mark) float64 {
-		return float64((m.cpu - first.cpu).Microseconds()) / float64(m.calls-first.calls)
-	}
 	r := report.Results[0]
-	return sample{r.P50, r.P99, r.P999, perCall(half), perCall(last), s.peakMB()}
+	return sample{r.P50, r.P99, r.P999, float64((last.cpu - first.cpu).Microseconds()) / float64(last.calls-first.calls), s.peakMB()}
 }

@@ -101,6 +101,10 @@ func (s *subject) fill() {
 	if s.evald {
 		s.do("SAVE")
 	}
+	s.settle()
+}
+
+func (s *subject) settle() {
 	proctest.Await(s.t, "the background work", func() bool {
 		info := s.info("persistence")
 		return info.Int("aof_rewrite_in_progress")+info.Int("aof_rewrite_scheduled")+info.Int("store_compacting") == 0
@@ -109,6 +113,7 @@ func (s *subject) fill() {
 
 func (s *subject) startMaintenance() {
 	if !s.evald {
+		_, _ = s.c.Do("BGREWRITEAOF") // refused if one is already running
 		return
 	}
 	if _, err := s.c.Do("DEBUG", "MAINTENANCE"); err != nil { // releases up to 0.3.0 can only flush

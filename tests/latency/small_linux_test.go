@@ -29,14 +29,17 @@ func onFreshServers(t *testing.T, label string, measure func(s *subject) float64
 	}
 }
 
-// The measurement begins a second after the server has answered, and includes the work that a start leaves for later.
+// The first window includes the garbage collections by which a new server returns its startup memory.
 func TestIdle(t *testing.T) {
-	onFreshServers(t, "idle, CPU us per second", func(s *subject) float64 {
-		<-time.After(time.Second)
-		before := s.cpu()
-		<-time.After(*duration)
-		return float64((s.cpu() - before).Microseconds()) / duration.Seconds()
-	})
+	const window = 4 * time.Second
+	for _, after := range []time.Duration{time.Second, 5 * time.Second} {
+		onFreshServers(t, fmt.Sprintf("idle, %v to %v after the start, CPU us per second", after, after+window), func(s *subject) float64 {
+			<-time.After(after)
+			before := s.cpu()
+			<-time.After(window)
+			return float64((s.cpu() - before).Microseconds()) / window.Seconds()
+		})
+	}
 }
 
 func TestBullMQ(t *testing.T) {
