@@ -62,3 +62,18 @@ func TestNumberAllocs(t *testing.T) {
 		t.Errorf("%v allocations", n)
 	}
 }
+
+// Arithmetic keeps a NaN's payload, so no payload may be one step away from a type tag.
+func TestNaNPayloadsStayNumbers(t *testing.T) {
+	got := evalText(New(), `for _, high in ipairs({0x7fffffff, 0x7ff7ffff, 0xfff7ffff, 0xffffffff}) do
+  for low = 0xffffffe0, 0xffffffff do
+    local x = struct.unpack('<d', struct.pack('<I4I4', low, high))
+    local types = type(x) .. type(-x) .. type(x + 1) .. type(-(x * 2))
+    if types ~= ('number'):rep(4) then return types end
+  end
+end
+return 'numbers'`)
+	if got != "numbers" {
+		t.Errorf("types of NaNs = %s, want numbers", got)
+	}
+}

@@ -74,9 +74,10 @@ func (k Kind) String() string { return kindNames[k] }
 // Number returns f as a value.
 func Number(f float64) Value {
 	n := ^math.Float64bits(f)
-	if n <= maxTag {
-		// A NaN whose payload looks like a tag; every NaN of that sign is as good.
-		n = ^math.Float64bits(math.Copysign(math.NaN(), -1))
+	const signAndQuiet = 1<<63 | 1<<51
+	if n&^signAndQuiet <= maxTag {
+		// A NaN whose payload looks like a tag, or will once arithmetic has changed its sign or made it quiet.
+		n |= maxTag + 1
 	}
 	return Value{n: n}
 }
