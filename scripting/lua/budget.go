@@ -88,6 +88,7 @@ func (s *State) askHost() error {
 	if s.budget.OnSlice == nil {
 		return nil
 	}
+	s.closeViews()
 	return s.budget.OnSlice()
 }
 

@@ -266,6 +266,7 @@ func (t *Thread) callNative(f *native, fn, n, results int, flags uint8) {
 	t.call.base, t.call.n = base, n
 	t.s.nativeStart = t.s.bytes
 	nres := f.fn(&t.call)
+	t.s.closeViews()
 	if nres == 1 && results == 1 && flags == 0 { // the usual call from Lua: nothing of postCall applies
 		t.stack[fn] = t.stack[t.top-1]
 		t.top = fn + 1

@@ -45,6 +45,9 @@ func (s *State) NewHandle(host any, meta, methods *Table) Value {
 	u.record, _ = host.(Record)
 	u.memory, _ = host.(Memory)
 	u.sequence, _ = host.(Sequence)
+	if u.viewer, _ = host.(viewer); u.viewer != nil {
+		u.view.Element = u.viewer.View(-1).Element
+	}
 	return Value{unsafe.Pointer(u), tagUserdata}
 }
 
@@ -66,7 +69,7 @@ func (t *Thread) getHandle(i uint64, base, k unsafe.Pointer) {
 			r, ok = u.record.Field(*at(k, operandC(i)))
 		}
 	} else if f := at(base, operandC(i)).Number(); u.sequence != nil && float64(int(f)) == f { // other types read as NaN
-		r, ok = u.sequence.Element(int(f))
+		r, ok = t.s.element(u, int(f))
 	}
 	if !ok {
 		t.slow()
@@ -85,8 +88,9 @@ func (t *Thread) setHandle(i uint64, base, k unsafe.Pointer) {
 	}
 	if x := at(from, operandC(i)).clean(); uint8(i) == fastSetField || uint8(i) == fastSetFieldK {
 		ok = u.record != nil && u.record.SetField(*at(k, operandB(i)), x)
+		t.s.closeViews()
 	} else if f := at(base, operandB(i)).Number(); u.sequence != nil && float64(int(f)) == f {
-		ok = u.sequence.SetElement(int(f), x)
+		ok = t.s.setElement(u, int(f), x)
 	}
 	if !ok {
 		t.slow()

@@ -4,55 +4,18 @@ package lua
 // they do. An intrinsic never raises an error or draws memory. It declines anything unusual, and the function itself runs.
 
 import (
-	"encoding/binary"
 	"math"
 	"unsafe"
-)
 
-type intrinsic uint8
-
-const (
-	noIntrinsic intrinsic = iota
-	// Of two numbers.
-	intrinsicAnd
-	intrinsicOr
-	intrinsicXor
-	intrinsicLshift
-	intrinsicRshift
-	intrinsicMin
-	intrinsicMax
-	// Of one number.
-	intrinsicFloor
-	intrinsicCeil
-	intrinsicAbs
-	intrinsicToBit
-	intrinsicToNumber
-	// Others.
-	intrinsicByte
-	intrinsicType
-	intrinsicIpairs
-	intrinsicShortcut
-	// Of a Memory and an offset, in the order of accessorNames. The same order follows for setting.
-	intrinsicU8
-	intrinsicU16
-	intrinsicU32
-	intrinsicI32
-	intrinsicF32
-	intrinsicF64
-	intrinsicSet
-)
-
-var (
-	accessorNames = [...]string{"u8", "u16", "u32", "i32", "f32", "f64"}
-	accessorSizes = [...]int{1, 2, 4, 4, 4, 8}
+	"github.com/evald/evald/scripting/internal/jit"
 )
 
 // MarkAccessors declares what the natives u8, u16, u32, i32, f32 and f64 in methods do for a Memory: m:u8(offset) reads a
 // little-endian number, and m:set_u8(offset, n) writes one that fits.
 func MarkAccessors(methods *Table) {
-	for i, name := range accessorNames {
-		methods.GetStr(name).native().intrinsic = intrinsicU8 + intrinsic(i)
-		methods.GetStr("set_" + name).native().intrinsic = intrinsicSet + intrinsic(i)
+	for i, name := range []string{"u8", "u16", "u32", "i32", "f32", "f64"} {
+		methods.GetStr(name).native().intrinsic = jit.Get + jit.Intrinsic(i)
+		methods.GetStr("set_" + name).native().intrinsic = jit.Set + jit.Intrinsic(i)
 	}
 }
 
@@ -62,72 +25,38 @@ type Shortcut func(n int, a, b Value) (result Value, ok bool)
 
 // SetShortcut gives the native v a shortcut.
 func (v Value) SetShortcut(f Shortcut) {
-	v.native().intrinsic, v.native().shortcut = intrinsicShortcut, f
-}
-
-// peek is an accessor that reads.
-func peek(op intrinsic, b []byte, at int) (float64, bool) {
-	if at > len(b)-accessorSizes[op-intrinsicU8] {
-		return 0, false
-	}
-	switch b = b[at:]; op {
-	case intrinsicU8:
-		return float64(b[0]), true
-	case intrinsicU16:
-		return float64(binary.LittleEndian.Uint16(b)), true
-	case intrinsicU32:
-		return float64(binary.LittleEndian.Uint32(b)), true
-	case intrinsicI32:
-		return float64(int32(binary.LittleEndian.Uint32(b))), true
-	case intrinsicF32:
-		return float64(math.Float32frombits(binary.LittleEndian.Uint32(b))), true
-	}
-	return math.Float64frombits(binary.LittleEndian.Uint64(b)), true
-}
-
-// poke is an accessor that writes. op is the one that reads the same type.
-func poke(op intrinsic, m Memory, at int, x float64) bool {
-	size, bits := accessorSizes[op-intrinsicU8], uint64(int64(x))
-	switch {
-	case op == intrinsicF64:
-		bits = math.Float64bits(x)
-	case op == intrinsicF32:
-		bits = uint64(math.Float32bits(float32(x)))
-	case op == intrinsicI32 && float64(int32(bits)) != x, op != intrinsicI32 && float64(bits&(1<<(8*size)-1)) != x:
-		return false
-	}
-	switch b := m.Poke(at, size); len(b) {
-	case 0:
-		return false
-	case 1:
-		b[0] = byte(bits)
-	case 2:
-		binary.LittleEndian.PutUint16(b, uint16(bits))
-	case 4:
-		binary.LittleEndian.PutUint32(b, uint32(bits))
-	default:
-		binary.LittleEndian.PutUint64(b, bits)
-	}
-	return true
+	v.native().intrinsic, v.native().shortcut = jit.Shortcut, f
 }
 
 // markIntrinsics marks the function values, so that aliases are as fast as the original names.
 func (s *State) markIntrinsics() {
-	for library, functions := range map[string]map[string]intrinsic{
-		"bit": {"band": intrinsicAnd, "bor": intrinsicOr, "bxor": intrinsicXor, "lshift": intrinsicLshift,
-			"rshift": intrinsicRshift, "tobit": intrinsicToBit},
-		"math":   {"min": intrinsicMin, "max": intrinsicMax, "floor": intrinsicFloor, "ceil": intrinsicCeil, "abs": intrinsicAbs},
-		"string": {"byte": intrinsicByte},
-		"_G":     {"tonumber": intrinsicToNumber, "type": intrinsicType},
+	for library, functions := range map[string]map[string]jit.Intrinsic{
+		"bit": {"band": jit.And, "bor": jit.Or, "bxor": jit.Xor, "lshift": jit.Lshift, "rshift": jit.Rshift, "arshift": jit.Arshift,
+			"rol": jit.Rol, "ror": jit.Ror, "tobit": jit.ToBit, "bnot": jit.Bnot},
+		"math":   {"min": jit.Min, "max": jit.Max, "floor": jit.Floor, "ceil": jit.Ceil, "abs": jit.Abs, "sqrt": jit.Sqrt},
+		"string": {"byte": jit.Byte},
+		"_G":     {"tonumber": jit.ToNumber, "type": jit.Type},
 	} {
 		for name, op := range functions {
 			s.Global(library).table().GetStr(name).native().intrinsic = op
 		}
 	}
-	s.Global("ipairs").native().up[0].native().intrinsic = intrinsicIpairs
+	s.Global("ipairs").native().up[0].native().intrinsic = jit.Ipairs
+	for name, f := range map[string]func(float64) float64{"sin": math.Sin, "cos": math.Cos, "tan": math.Tan, "asin": math.Asin,
+		"acos": math.Acos, "atan": math.Atan, "exp": math.Exp, "log": math.Log} {
+		s.Global("math").table().GetStr(name).SetShortcut(func(n int, x, _ Value) (Value, bool) {
+			y := f(x.Number()) // other types read as NaN
+			return Number(y), n == 1 && y == y
+		})
+	}
 	for _, v := range []Value{Nil, {n: tagTrue}, Int(0), emptyString.value(), s.globals.value()} {
 		s.typeNames[v.Kind()] = s.Intern(v.TypeName())
 	}
+}
+
+// hasIntrinsic reports whether the call i of f, whose step has been counted, can go to opIntrinsic.
+func (t *Thread) hasIntrinsic(f *Value, i uint64) bool {
+	return f.n == tagNative && f.native().intrinsic != jit.NoIntrinsic && operandC(i) <= 2 && t.s.steps > 0 && t.depth < maxCallDepth-1
 }
 
 // opIntrinsic is opCall for the function in register f, which has an intrinsic. The result replaces the function.
@@ -138,75 +67,41 @@ func (t *Thread) opIntrinsic(f *Value, i uint64) {
 	// The registers above the arguments exist (stackSlack), and n says whether they count.
 	a, b := at(unsafe.Pointer(f), uint64(valueSize)), at(unsafe.Pointer(f), 2*uint64(valueSize))
 	x, y := a.Number(), b.Number()
-	one, two := n == 1 && a.n > maxTag, n == 2 && a.n > maxTag && b.n > maxTag
-	ok := two
-	switch f.native().intrinsic {
-	case intrinsicAnd:
-		x = float64(int32(toBits(x) & toBits(y)))
-	case intrinsicOr:
-		x = float64(int32(toBits(x) | toBits(y)))
-	case intrinsicXor:
-		x = float64(int32(toBits(x) ^ toBits(y)))
-	case intrinsicLshift:
-		x = float64(int32(toBits(x) << (toBits(y) & 31)))
-	case intrinsicRshift:
-		x = float64(int32(toBits(x) >> (toBits(y) & 31)))
-	case intrinsicMin: // not Go's min, which treats NaN and -0 differently
-		if y < x {
-			x = y
-		}
-	case intrinsicMax:
-		if y > x {
-			x = y
-		}
-	case intrinsicFloor:
-		x, ok = math.Floor(x), one
-	case intrinsicCeil:
-		x, ok = math.Ceil(x), one
-	case intrinsicAbs:
-		x, ok = math.Abs(x), one
-	case intrinsicToBit:
-		x, ok = float64(int32(toBits(x))), one
-	case intrinsicToNumber:
-		ok = one
-		if n == 1 && a.n == tagString && a.string().size <= longNumber {
+	op, ok := f.native().intrinsic, false
+	switch {
+	case op == jit.ToNumber && a.n == tagString:
+		if n == 1 && a.string().size <= longNumber {
 			x, ok = parseNumber(a.Bytes())
 		}
-	case intrinsicByte: // y is NaN unless b is a number
+	case op <= jit.ToNumber:
+		ok = op.Takes(n) && a.n > maxTag && (n == 1 || b.n > maxTag) && (op != jit.Sqrt || x >= 0)
+		x = op.Apply(x, y)
+		for more := 3; more <= n && ok; more++ {
+			x, ok = op.Apply(x, t.stack[fn+more].Number()), t.stack[fn+more].IsNumber()
+		}
+	case op == jit.Byte: // y is NaN unless b is a number
 		ok = n == 2 && a.n == tagString && y >= 1 && y <= float64(a.string().size)
 		if ok {
 			x = float64(a.Bytes()[int(y)-1])
 		}
-	case intrinsicType:
+	case op == jit.Type:
 		if name := t.s.typeNames[a.Kind()]; n == 1 && !name.IsNil() {
 			*f, t.top = name, fn+1
 			return
 		}
-		ok = false
-	case intrinsicShortcut:
+	case op == jit.Shortcut:
 		if r, ok := f.native().shortcut(n, *a, *b); ok {
 			*f, t.top = r, fn+1
 			return
 		}
-		ok = false
-	case intrinsicIpairs:
-		ok = false
-	default:
-		op, offset := f.native().intrinsic, int(uint32(int64(y)))
-		if ok = n >= 2 && a.n == tagUserdata && a.userdata().memory != nil && float64(offset) == y; !ok {
-			break
+	case op < jit.Get || n < 2 || a.n != tagUserdata || a.userdata().memory == nil || float64(uint32(int64(y))) != y:
+	case op < jit.Set:
+		x, ok = t.s.peek(a.userdata(), jit.Element(op-jit.Get), int(y))
+	case n == 3 && operandC(i) == 1: // a statement
+		if v := t.stack[fn+3]; v.n > maxTag && t.s.poke(a.userdata(), jit.Element(op-jit.Set), int(y), v.Number()) {
+			t.top = fn
+			return
 		}
-		if op < intrinsicSet {
-			x, ok = peek(op, a.userdata().memory.Peek(), offset)
-			break
-		}
-		if n == 3 && operandC(i) == 1 { // a statement
-			if v := t.stack[fn+3]; v.n > maxTag && poke(op-intrinsicSet+intrinsicU8, a.userdata().memory, offset, v.Number()) {
-				t.top = fn
-				return
-			}
-		}
-		ok = false
 	}
 	if !ok {
 		t.opCall(i)

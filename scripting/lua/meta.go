@@ -296,6 +296,10 @@ func (t *Thread) length(v Value, slot int) Value {
 		return Int(v.table().Len())
 	case tagString:
 		return Int(v.string().size)
+	case tagUserdata:
+		if u := v.userdata(); u.sequence != nil && t.s.openView(u).Len > 0 {
+			return Int(u.view.Len)
+		}
 	}
 	h := t.s.metamethod(v, eventLen)
 	if h.n == tagNil {

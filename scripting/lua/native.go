@@ -5,6 +5,8 @@ package lua
 import (
 	"strconv"
 	"unsafe"
+
+	"github.com/evald/evald/scripting/internal/jit"
 )
 
 // Native is a Lua function written in Go. It reads its arguments from c, pushes its results in order and
@@ -16,7 +18,7 @@ type Native func(c *Call) int
 type native struct {
 	header
 	special   uint8 // one of special...: the interpreter carries the function out itself
-	intrinsic intrinsic
+	intrinsic jit.Intrinsic
 	id        uint32
 	name      string
 	fn        Native

@@ -114,6 +114,7 @@ func (s *State) Waits() bool { return s.waits }
 // pause calls the host before the slice is used up, because an operation takes long by the clock.
 func (s *State) pause() {
 	if f := s.budget.OnSlice; f != nil && s.interruptible() {
+		s.closeViews()
 		if err := f(); err != nil {
 			s.stop(err)
 		}

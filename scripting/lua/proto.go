@@ -5,6 +5,8 @@ package lua
 import (
 	"strings"
 	"unsafe"
+
+	"github.com/evald/evald/scripting/internal/jit"
 )
 
 // Proto is a compiled function. Any State can run it, any number of times, but only one goroutine at a time,
@@ -32,6 +34,10 @@ type Proto struct {
 	leaf        bool  // it has no call instruction
 	parent      *Proto
 	main        *closure // of a main function, see mainClosure
+
+	class   Compile       // the mode that compiles it
+	loops   *loops        // nil before a watched loop runs
+	decoded *jit.Function // nil before the compiler needs it
 }
 
 // How a function takes variable arguments.

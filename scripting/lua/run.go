@@ -88,6 +88,7 @@ func (s *State) Reset() {
 	s.throwing = 0
 	s.errValue, s.stopErr = Nil, nil
 	s.cur = s.main
+	s.closeViews()
 	s.main.reset()
 	if s.envs != nil {
 		s.restoreEnvironments()

@@ -4,7 +4,11 @@ package lua
 //
 // What the interpreter loop calls is never inlined: profile-guided inlining would make the loop spill its variables.
 
-import "unsafe"
+import (
+	"unsafe"
+
+	"github.com/evald/evald/scripting/internal/jit"
+)
 
 // slow carries out the instruction before the saved pc, whatever its operands are.
 //
@@ -37,8 +41,18 @@ func (t *Thread) slowSkips() bool {
 	case opSetGlobal:
 		t.setIndex(ci.cl.env.value(), p.k[i.bx()], t.stack[base+i.a()], -1)
 	case opGetTable:
+		if u, n := arrayAccess(t.stack[base+i.b()], t.operand(p, i.c())); u != nil && isConstant(i.c()) { // getHandle tries the others
+			if v, ok := t.s.element(u, n); ok {
+				t.setRegister(i.a(), v)
+				break
+			}
+		}
 		t.setRegister(i.a(), t.indexSlot(t.stack[base+i.b()], t.operand(p, i.c()), base+i.b()))
 	case opSetTable:
+		u, n := arrayAccess(t.stack[base+i.a()], t.operand(p, i.b()))
+		if u != nil && isConstant(i.b()) && t.s.setElement(u, n, t.operand(p, i.c()).clean()) {
+			break
+		}
 		t.setIndex(t.stack[base+i.a()], t.operand(p, i.b()), t.operand(p, i.c()), base+i.a())
 	case opSelf:
 		o := t.stack[base+i.b()]
@@ -282,9 +296,9 @@ func (t *Thread) opTForCall(i uint64) {
 			return
 		}
 	}
-	if f.n == tagNative && f.native().intrinsic == intrinsicIpairs && state.n == tagTable && control.n > maxTag && n == 2 {
-		if at := control.Number(); at >= 0 && at < float64(state.table().asize) {
-			v := *state.table().slot(uint32(at))
+	if f.n == tagNative && f.native().intrinsic == jit.Ipairs && state.n == tagTable && control.n > maxTag && n == 2 {
+		if at := control.Number(); at >= 0 && at < jit.MaxIpairs {
+			v := *state.table().findInt(int64(at) + 1)
 			t.stack[a+3].n, t.stack[a+4] = Int(int(at)+1).n, v
 			if v.n == tagNil {
 				t.stack[a+3].n = tagNil
@@ -355,6 +369,10 @@ func (t *Thread) opCall(i uint64) (yields bool) {
 //go:noinline
 func (t *Thread) opTailCall(i uint64) (yields bool) {
 	s := t.s
+	if f := &t.stack[t.registerIndex(operandA(i))]; t.hasIntrinsic(f, i) {
+		t.opIntrinsic(f, i)
+		return false
+	}
 	if s.steps <= 0 {
 		s.sliceEnds()
 	}

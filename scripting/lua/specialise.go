@@ -89,7 +89,7 @@ func offset(i int) int { return i * int(valueSize) }
 // specialise makes p.fast from p.code.
 func specialise(p *Proto) {
 	p.fast = make([]uint64, len(p.code)+1) // one more, so that the pointer behind the last one is still inside
-	p.leaf = true
+	p.leaf, p.class = true, compileScripts
 	for pc := 0; pc < len(p.code); pc++ {
 		i := p.code[pc]
 		p.fast[pc] = p.specialiseOne(pc, i)
@@ -109,7 +109,7 @@ func specialise(p *Proto) {
 		case opTForLoop:
 			p.leaf = false
 			pc++
-			p.fast[pc] = makeFastWide(fastTForTest, 0, offset(i.a()), p.code[pc].sbx())
+			p.fast[pc] = makeFastWide(fastTForTest, int(p.class), offset(i.a()), p.code[pc].sbx())
 		}
 	}
 }
@@ -161,7 +161,7 @@ func (p *Proto) specialiseOne(pc int, i instruction) uint64 {
 		return makeFast(fastConcat, 0, a, i.b(), i.c())
 	case opJmp:
 		if i.sbx() < 0 {
-			return makeFastWide(fastJmpBack, 0, 0, i.sbx())
+			return makeFastWide(fastJmpBack, int(p.class), 0, i.sbx())
 		}
 		return makeFastWide(fastJmp, 0, 0, i.sbx())
 	case opEq, opLt, opLe:
@@ -187,7 +187,7 @@ func (p *Proto) specialiseOne(pc int, i instruction) uint64 {
 		}
 		return makeFast(fastReturn, 0, a, i.b(), 0)
 	case opForLoop:
-		return makeFastWide(fastForLoop, 0, a, i.sbx())
+		return makeFastWide(fastForLoop, int(p.class), a, i.sbx())
 	case opForPrep:
 		return makeFastWide(fastForPrep, 0, a, i.sbx())
 	case opTForLoop:

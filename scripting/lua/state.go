@@ -5,6 +5,8 @@ package lua
 import (
 	"fmt"
 	"unsafe"
+
+	"github.com/evald/evald/scripting/internal/jit"
 )
 
 // State is a Lua state: globals, library and limits. It is created once and serves every run. A run sees
@@ -20,6 +22,10 @@ type State struct {
 	lapStart                int64 // bytes that were left at the last call of OnLap
 	outside                 int64 // bytes that the host holds for the run
 	budget                  Budget
+
+	compiles Compile // what runs as machine code
+	compiler *compiler
+	views    []*userdata // those whose view is open
 
 	main, cur  *Thread
 	globals    *Table
@@ -78,6 +84,8 @@ func New() *State {
 	openLibraries(s)
 	s.markIntrinsics()
 	s.protectGlobals()
+	s.compiler = newCompiler(s)
+	s.SetCompile(CompileNothing)
 	return s
 }
 
@@ -186,6 +194,9 @@ func (s *State) SetField(t *Table, name string, v Value) { t.set(s, s.Intern(nam
 func (s *State) SetStringMeta(t *Table) {
 	s.stringMeta = t
 	s.stringIndex = t.GetStr("__index").Table()
+	if s.compiler != nil {
+		s.compiler.Libraries[2] = (*jit.Table)(unsafe.Pointer(s.stringIndex))
+	}
 }
 
 // Protect makes t, its metatable and every table in it read-only. It does not recurse, because a library may

@@ -37,6 +37,7 @@ func (s *State) Between(f func()) {
 // Suspend suspends the running script. Until Resume, the State behaves as if no script were running. Only OnSlice may call
 // it, or the host inside Hold, and only if CanSuspend allows it.
 func (s *State) Suspend(a *Suspended) {
+	s.closeViews()
 	a.state = *s
 	if s.hook != nil {
 		s.hook.lift()
@@ -70,9 +71,9 @@ func (s *State) Resume(a *Suspended) {
 		panic("lua: Resume inside a run")
 	}
 	a.spare.main, a.spare.reuse = s.main, s.reuse
-	ids, epoch, maxSource := s.ids, s.epoch, s.maxSource
+	ids, epoch, maxSource, compiles := s.ids, s.epoch, s.maxSource, s.compiles
 	*s = a.state
-	s.ids, s.epoch, s.maxSource = ids, epoch, maxSource
+	s.ids, s.epoch, s.maxSource, s.compiles = ids, epoch, maxSource, compiles
 	a.state = State{} // it must not keep the run's values alive
 	if s.hook != nil {
 		s.hook.add(s.hook.p)

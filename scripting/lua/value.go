@@ -6,6 +6,8 @@ import (
 	"bytes"
 	"math"
 	"unsafe"
+
+	"github.com/evald/evald/scripting/internal/jit"
 )
 
 // Value is one Lua value. The zero Value is nil.
@@ -307,9 +309,11 @@ type userdata struct {
 	env  *Table
 
 	methods  *Table
-	record   Record // host, if it is one; likewise the next two
+	view     jit.View
+	record   Record // host, if it is one; likewise the next three
 	memory   Memory
 	sequence Sequence
+	viewer   viewer
 	host     any
 	kept     unsafe.Pointer // see Keep
 }

@@ -8,6 +8,8 @@ package lua
 import (
 	"math"
 	"unsafe"
+
+	"github.com/evald/evald/scripting/internal/jit"
 )
 
 func at(base unsafe.Pointer, off uint64) *Value { return (*Value)(unsafe.Add(base, uintptr(off))) }
@@ -31,6 +33,7 @@ func jumpBy(pc unsafe.Pointer, n int) unsafe.Pointer { return unsafe.Add(pc, n*i
 // of the loop. For the same reason lookups are written out here.
 func (t *Thread) run() (yielded bool) {
 	s := t.s
+	s.closeViews()
 	ci := &t.ci[t.depth]
 	cl := ci.cl
 	k := unsafe.Pointer(unsafe.SliceData(cl.p.k))
@@ -130,6 +133,14 @@ func (t *Thread) run() (yielded bool) {
 							*at(base, operandA(i)) = *v
 							continue
 						}
+					}
+				}
+			} else if tv.n == tagUserdata { // a module's array; keys of other types read as NaN
+				v, f := &tv.userdata().view, at(base, operandC(i)).Number()
+				if n := int(f); float64(n) == f && uint(n-1) < uint(v.Len) && v.Element != jit.Bytes {
+					if x := v.Element.Load(unsafe.Add(v.Base, (n-1)*v.Stride)); x == x {
+						at(base, operandA(i)).n = ^math.Float64bits(x)
+						continue
 					}
 				}
 			}
@@ -370,10 +381,10 @@ func (t *Thread) run() (yielded bool) {
 		case fastJmpBack:
 			pc = jumpBy(pc, operandWide(i))
 			s.steps--
-			if s.steps > 0 {
+			if s.steps > 0 && Compile(i>>8)&s.compiles == 0 {
 				continue
 			}
-			goto slice
+			goto backEdge
 		case fastEq:
 			b, c := at(base, operandA(i)), at(base, operandB(i))
 			var equal bool
@@ -531,7 +542,7 @@ func (t *Thread) run() (yielded bool) {
 					continue
 				}
 			}
-			if ra.n == tagNative && ra.native().intrinsic != noIntrinsic && operandC(i) <= 2 && s.steps > 0 && t.depth < maxCallDepth-1 {
+			if t.hasIntrinsic(ra, i) {
 				t.opIntrinsic(ra, i)
 				goto reload
 			}
@@ -600,10 +611,10 @@ func (t *Thread) run() (yielded bool) {
 			at(base, operandA(i)+3*uint64(valueSize)).n = n
 			pc = jumpBy(pc, operandWide(i))
 			s.steps--
-			if s.steps > 0 {
+			if s.steps > 0 && Compile(i>>8)&s.compiles == 0 {
 				continue
 			}
-			goto slice
+			goto backEdge
 		case fastForPrep:
 			ci.pc = pc
 			t.opForPrep(i)
@@ -617,10 +628,10 @@ func (t *Thread) run() (yielded bool) {
 				*at(base, operandA(i)+2*uint64(valueSize)) = *control
 				pc = jumpBy(pc, operandWide(i))
 				s.steps--
-				if s.steps > 0 {
+				if s.steps > 0 && Compile(i>>8)&s.compiles == 0 {
 					continue
 				}
-				goto slice
+				goto backEdge
 			}
 			continue
 		case fastSetList:
@@ -660,9 +671,9 @@ func (t *Thread) run() (yielded bool) {
 			t.setSlow(i)
 		}
 		goto reload
-	slice:
+	backEdge:
 		ci.pc = pc
-		s.sliceEnds()
+		t.backEdge(i)
 	reload:
 		ci = &t.ci[t.depth]
 		cl = ci.cl

@@ -1,0 +1,63 @@
+package jit
+
+// Executable memory, and the call into it.
+
+import (
+	"syscall"
+	_ "unsafe" // for go:linkname
+
+	"golang.org/x/sys/cpu"
+)
+
+// Unavailable returns why this machine cannot run generated code, or "".
+func Unavailable() string {
+	if !cpu.X86.HasSSE41 {
+		return "unsupported_platform"
+	}
+	page, err := mapCode(syscall.Getpagesize())
+	if err == nil {
+		err = protect(page, false)
+		unmapCode(page)
+	}
+	if err != nil {
+		return "executable_memory_denied"
+	}
+	return ""
+}
+
+func mapCode(size int) ([]byte, error) {
+	return syscall.Mmap(-1, 0, size, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_PRIVATE|syscall.MAP_ANON)
+}
+
+func unmapCode(code []byte) { _ = syscall.Munmap(code) } // a failure only wastes the pages
+
+// protect makes code either writable or executable.
+func protect(code []byte, writable bool) error {
+	if writable {
+		return syscall.Mprotect(code, syscall.PROT_READ|syscall.PROT_WRITE)
+	}
+	return syscall.Mprotect(code, syscall.PROT_READ|syscall.PROT_EXEC)
+}
+
+// The runtime keeps this variable's name and layout for other modules: go.dev/issue/67401.
+//
+//go:linkname writeBarrier runtime.writeBarrier
+var writeBarrier struct {
+	enabled bool
+	_       [3]byte
+	_       uint64
+}
+
+// Paused reports whether the collector is marking, so that Run would probably refuse.
+//
+//go:norace
+func Paused() bool { return writeBarrier.enabled }
+
+func call(code *byte, stack *Value, data *uint64) int {
+	return enter(code, stack, data, &writeBarrier.enabled)
+}
+
+// enter returns the number of the exit, or -1 if the collector is marking. The check is in assembly, where Go does not preempt.
+//
+//go:noescape
+func enter(code *byte, stack *Value, data *uint64, marking *bool) int

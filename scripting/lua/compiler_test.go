@@ -1,0 +1,335 @@
+// Compiled loops against the interpreter: make lua-compiled.
+package lua
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"hash/crc32"
+	"math/rand/v2"
+	"os"
+	"reflect"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+	"unsafe"
+
+	"github.com/evald/evald/scripting/internal/jit"
+)
+
+var loopTime = flag.Duration("loop-time", 0, "how long TestCompiledLoops generates programs; 0: a fixed number")
+
+func needCompiler(t testing.TB) {
+	if why := jit.Unavailable(); why != "" {
+		t.Skip("no machine code here: " + why)
+	}
+}
+
+// compilingState returns a state in that mode, even in a build with the tag luaeager.
+func compilingState(mode Compile, eager bool) *State {
+	s := New()
+	s.SetCompile(mode)
+	s.compiles, s.compiler.eager = s.compiles&mode, eager
+	return s
+}
+
+// pagedBytes imitates a module's stored bytes. They can move, and their last two bytes mark the halves that were written.
+type pagedBytes struct {
+	element   jit.Element
+	n, stride int
+	bytes     []byte
+}
+
+func (b *pagedBytes) View(written int) jit.View {
+	v := jit.View{Element: b.element, Base: unsafe.Pointer(&b.bytes[0]), Len: b.n, Stride: b.stride}
+	if written >= 0 {
+		page := b.n / 2
+		v.First, v.Writable = written/page*page, page
+	}
+	return v
+}
+
+type pagedBuffer struct{ *pagedBytes }
+
+func (b pagedBuffer) Peek() []byte { return b.bytes[:b.n] }
+
+func (b pagedBuffer) Poke(at, n int) []byte {
+	if at+n > b.n {
+		return nil
+	}
+	b.logWrite(at)
+	b.logWrite(at + n - 1)
+	return b.bytes[at : at+n]
+}
+
+func (b *pagedBytes) logWrite(i int) { b.bytes[len(b.bytes)-1-i/(b.n/2)] = 1 }
+
+type pagedArray struct{ *pagedBytes }
+
+func (a pagedArray) Element(int) (Value, bool) { return Nil, false }
+
+func (a pagedArray) SetElement(i int, v Value) bool {
+	if i < 1 || i > a.n || !v.IsNumber() || !a.element.Holds(v.Number()) {
+		return false
+	}
+	a.logWrite(i - 1)
+	a.element.Store(unsafe.Pointer(&a.bytes[(i-1)*a.stride]), v.Number())
+	return true
+}
+
+// A loopHost runs generated programs, and records everything that they can observe or change.
+type loopHost struct {
+	*State
+	log     strings.Builder
+	objects []*pagedBytes
+}
+
+func exactText(v Value) string {
+	switch {
+	case v.IsString():
+		return v.Str()
+	case v.IsInt64():
+		return fmt.Sprint(v.Int64(), "L")
+	}
+	return fmt.Sprintf("%x", v.n)
+}
+
+func newLoopHost(mode Compile, eager bool) *loopHost {
+	h := &loopHost{State: compilingState(mode, eager)}
+	h.SetGlobal("int64", h.OpenInt64().value())
+	methods := h.NewTable(0, 0)
+	for i, name := range []string{"u8", "u16", "u32", "i32", "f32", "f64"} {
+		access := func(c *Call) int {
+			u, at := c.Arg(1).userdata(), c.CheckInt32(2)
+			if at >= 0 && c.N() == 3 && h.poke(u, jit.Element(i), at, c.CheckNumber(3)) {
+				return 0
+			}
+			x, ok := h.peek(u, jit.Element(i), max(at, 0))
+			if !ok || at < 0 || c.N() != 2 {
+				c.Errorf("out of range")
+			}
+			return c.Return1(Number(x))
+		}
+		h.SetField(methods, name, h.NewNative(name, access))
+		h.SetField(methods, "set_"+name, h.NewNative(name, access))
+	}
+	MarkAccessors(methods)
+	h.Protect(methods)
+	object := func(e jit.Element, n, stride int) *pagedBytes {
+		h.objects = append(h.objects, &pagedBytes{element: e, n: n, stride: stride, bytes: make([]byte, 260*stride+8)})
+		return h.objects[len(h.objects)-1]
+	}
+	h.Register("", []Function{
+		{"array", func(c *Call) int {
+			e := jit.Element(c.CheckInt32(1))
+			return c.Return1(h.NewHandle(pagedArray{object(e, c.CheckInt32(2), e.Size()+len(h.objects))}, nil, nil))
+		}},
+		{"buffer", func(c *Call) int {
+			return c.Return1(h.NewHandle(pagedBuffer{object(jit.Bytes, c.CheckInt32(1), 1)}, nil, methods))
+		}},
+		{"relocate", func(*Call) int { h.relocate(); return 0 }},
+		{"digest", func(c *Call) int {
+			return c.Return1(Int(int(crc32.ChecksumIEEE([]byte(exactText(c.Arg(1)) + exactText(c.Arg(2)))))))
+		}},
+		{"emit", func(c *Call) int {
+			for i := 1; i <= c.N(); i++ {
+				h.log.WriteString(exactText(c.Arg(i)) + " ")
+			}
+			fmt.Fprintln(&h.log, "steps", h.Steps(), "bytes", h.Memory())
+			return 0
+		}},
+	})
+	return h
+}
+
+func (h *loopHost) relocate() {
+	for _, b := range h.objects {
+		old := b.bytes
+		b.bytes = slices.Clone(old)
+		clear(old)
+	}
+}
+
+// run returns the log of a program. That includes the line and the call depth at the end of each slice.
+func (h *loopHost) run(source string, slice int) string {
+	h.log.Reset()
+	h.objects = nil
+	ended := int64(0)
+	h.SetBudget(Budget{Slice: slice, OnSlice: func() error {
+		h.relocate()
+		if h.slicesUsed == ended { // a compilation
+			return nil
+		}
+		ended = h.slicesUsed
+		fmt.Fprintln(&h.log, "slice at line", h.CurrentLine(), "depth", h.cur.depth)
+		if h.Steps() > 30_000 {
+			return errors.New("too long")
+		}
+		return nil
+	}})
+	h.log.WriteString(evalText(h.State, source))
+	for _, b := range h.objects {
+		fmt.Fprintln(&h.log, "checksum", crc32.ChecksumIEEE(b.bytes))
+	}
+	return h.log.String()
+}
+
+// compareLoops returns the first difference for a seed's program, or "".
+func compareLoops(seed uint64) (difference string, traces int64) {
+	r := rand.New(rand.NewPCG(seed, 3))
+	source, slice := randomLoops(r), 20+r.IntN(3000)
+	if seed%8 == 0 {
+		source = randomProgram(r)
+	}
+	compiled := newLoopHost(CompileEverything, seed%8 != 1)
+	want, got := newLoopHost(CompileNothing, false).run(source, slice), compiled.run(source, slice)
+	if compiled.compiler.Failures > 0 {
+		got = "a compilation has failed"
+	}
+	a, b := strings.Split(got+"\nend", "\n"), strings.Split(want+"\nend", "\n")
+	for i := range min(len(a), len(b)) {
+		if a[i] != b[i] {
+			return fmt.Sprintf("seed %d:\n%s\ncompiled:    %s\ninterpreted: %s", seed, source, a[i], b[i]), 0
+		}
+	}
+	return "", compiled.compiler.Traces
+}
+
+func TestCompiledLoops(t *testing.T) {
+	needCompiler(t)
+	var programs, traces int64
+	for start := time.Now(); programs < 1000 || time.Since(start) < *loopTime; programs++ {
+		difference, n := compareLoops(*diffSeed+uint64(programs))
+		if difference != "" {
+			t.Fatal(difference)
+		}
+		traces += n
+	}
+	if t.Logf("%d programs, %d traces", programs, traces); traces < programs {
+		t.Error("too little was compiled")
+	}
+}
+
+func TestCompilerLayouts(t *testing.T) {
+	for _, pair := range [][2]any{{jit.Value{}, Value{}}, {jit.Table{}, Table{}}, {jit.Node{}, node{}}, {jit.String{}, String{}},
+		{jit.Closure{}, closure{}}, {jit.Native{}, native{}}, {jit.Userdata{}, userdata{}}} {
+		mirror, original := reflect.TypeOf(pair[0]), reflect.TypeOf(pair[1])
+		for f := range mirror.Fields() {
+			o, ok := original.FieldByName(strings.ToLower(f.Name))
+			if f.Name != "_" && (!ok || o.Offset != f.Offset || o.Type.Size() != f.Type.Size()) {
+				t.Errorf("%v.%s does not match %v", mirror, f.Name, original)
+			}
+		}
+	}
+	got := []uintptr{unsafe.Sizeof(jit.Node{}), unsafe.Sizeof(jit.String{}), 0, jit.TagInt64, jit.MaxTag, uintptr(jit.Vararg)}
+	if want := []uintptr{nodeSize, stringHeader, unsafe.Offsetof(upvalue{}.v), tagInt64, maxTag, opVararg}; !slices.Equal(got, want) {
+		t.Errorf("the compiler's sizes and numbers are %v, want %v", got, want)
+	}
+}
+
+// runHot runs a program often enough that the collector cannot have kept all its runs interpreted.
+func runHot(t *testing.T, s *State, source string, library bool) *Proto {
+	t.Helper()
+	p, err := s.Load(source, "@user_script")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if library {
+		p.MarkLibrary()
+	}
+	for range 3 {
+		runtime.GC()
+		if e := s.Run(p, nil); e != nil {
+			t.Fatal(e)
+		}
+	}
+	return p
+}
+
+const hotSum = "local n = 0 for i = 1, 5000 do n = n + i end"
+
+func TestCompileModes(t *testing.T) {
+	needCompiler(t)
+	for _, c := range []struct {
+		mode              Compile
+		source            string
+		library, compiled bool
+	}{
+		{CompileNothing, hotSum, true, false}, {CompileLibraries, hotSum, true, true}, {CompileLibraries, hotSum, false, false},
+		{CompileLibraries, "loadstring('" + hotSum + "')()", true, false}, {CompileEverything, hotSum, false, true},
+	} {
+		s := compilingState(c.mode, false)
+		if runHot(t, s, c.source, c.library); s.CompilerInfo().Traces > 0 != c.compiled {
+			t.Errorf("%+v: %+v", c, s.CompilerInfo())
+		}
+	}
+}
+
+func TestLoopReports(t *testing.T) {
+	needCompiler(t)
+	s := compilingState(CompileEverything, false)
+	got := s.Loops(runHot(t, s, hotSum+"\nfor i = 1, 3 do end\nfor i = 1, 2000 do\nn = i .. ''\nend", false))
+	if want := []Loop{{1, true, "", 0}, {2, false, notHot, 0}, {3, false, "it creates a string", 4}}; !slices.Equal(got, want) {
+		t.Errorf("loops = %+v, want %+v", got, want)
+	}
+}
+
+func TestCodeMemory(t *testing.T) {
+	needCompiler(t)
+	s := compilingState(CompileEverything, false)
+	s.compiler.Limit = 200 << 10
+	var kept []*Proto
+	for range 20 {
+		kept = append(kept, runHot(t, s, hotSum+" assert(n == 12502500)", false))
+	}
+	if info := s.CompilerInfo(); info.Status != "memory_full" || info.Bytes > s.compiler.Limit+4096 || s.Loops(kept[19])[0].Compiled {
+		t.Errorf("at the limit: %+v", info)
+	}
+	if maps, err := os.ReadFile("/proc/self/maps"); err != nil || strings.Contains(string(maps), " rwx") {
+		t.Errorf("memory is writable and executable: %v\n%s", err, maps)
+	}
+	runtime.KeepAlive(kept)
+	runHot(t, s, "return", false)
+	for start := time.Now(); s.CompilerInfo().Bytes > 0; runtime.GC() {
+		if time.Since(start) > 30*time.Second {
+			t.Fatalf("unreachable code is not freed: %+v", s.CompilerInfo())
+		}
+	}
+}
+
+// The only references to young tables move between two arrays while the collector runs.
+func TestCompiledLoopsMovePointers(t *testing.T) {
+	needCompiler(t)
+	done := make(chan struct{})
+	defer close(done)
+	go func() {
+		for tick := time.Tick(10 * time.Millisecond); ; runtime.GC() {
+			select {
+			case <-done:
+				return
+			case <-tick:
+			}
+		}
+	}()
+	runHot(t, compilingState(CompileEverything, true), `local a, b, n = {}, {}, 20000
+for i = 1, n do a[i], b[i] = {i}, false end
+for round = 1, 150 do
+  for i = 1, n do b[i], a[i] = a[i], false if b[i][1] ~= i then error('a table was freed') end end
+  for i = round, n, 20 do b[i] = {i} end
+  a, b = b, a
+end`, false)
+}
+
+func BenchmarkLoopsThatExit(b *testing.B) {
+	for name, mode := range map[string]Compile{"interpreted": CompileNothing, "default": CompileEverything, "eager": CompileEverything} {
+		b.Run(name, func(b *testing.B) {
+			s := compilingState(mode, name == "eager")
+			p, _ := s.Load("local t, n = {a = 1, b = 2}, 0 for i = 1, 1000 do for k, v in pairs(t) do n = n + rawget(t, k) end end", "=b")
+			for b.Loop() {
+				s.Run(p, nil)
+			}
+		})
+	}
+}
