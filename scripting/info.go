@@ -1,5 +1,7 @@
 package scripting
 
+import "github.com/evald/evald/scripting/lua"
+
 // Info has the figures that the command INFO reports of scripting. Sizes are in bytes.
 type Info struct {
 	Memory         int64 // of Lua values when the last run ended
@@ -13,6 +15,8 @@ type Info struct {
 	Commands       int   // that libraries have added
 
 	BundledLibraries, BundledFunctions int
+
+	Compiler lua.CompilerInfo // without the Lua states of RDB callbacks
 }
 
 // Info returns the present figures.
@@ -25,6 +29,7 @@ func (r *Runtime) Info() Info {
 		Libraries:      len(r.libs.byName),
 		Functions:      len(r.libs.functions),
 		Commands:       len(r.libs.commands),
+		Compiler:       r.state.CompilerInfo(),
 
 		BundledLibraries: len(r.bundle().libraries), BundledFunctions: len(r.bundle().functions),
 	}

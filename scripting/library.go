@@ -193,7 +193,7 @@ func (r *Runtime) compileLibrary(src string, longest int) (*library, error) {
 	if strings.Contains(body, "register_trigger") { // the compiler then shares the names of the methods
 		r.callbacks.openEvents()
 	}
-	proto, err := r.parse(body, "@user_function", longest)
+	proto, err := r.parse(body, libraryChunk, longest)
 	if err != nil {
 		return lib, command.Error("ERR Error compiling function: " + err.Error())
 	}

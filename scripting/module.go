@@ -32,6 +32,8 @@ type modules struct {
 	// Made once, so that a call does not allocate.
 	onResult           func(c *lua.Call)
 	body, errorHandler lua.Value // the arguments of xpcall in a nested call
+
+	compiles compileMode
 }
 
 // moduleHost is what a call of a module's command needs from the Runtime.
@@ -371,7 +373,7 @@ func (ms *modules) publish(bundle func() Bundle) {
 				continue
 			}
 			if t.codec.Load == nil {
-				t.codec = newCodec(lib.name, t.Name, !t.copy.IsNil(), ms.libs.sources(lib, map[string]string{}), bundle, ms.opt.Zones)
+				t.codec = ms.newCodec(lib.name, t.Name, !t.copy.IsNil(), ms.libs.sources(lib, map[string]string{}), bundle, ms.opt.Zones)
 			}
 			codecs[t.Name] = t.codec
 		}

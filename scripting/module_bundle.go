@@ -33,7 +33,7 @@ func (ms *modules) bundle(sources []string) command.Module {
 			module: &module{name: m.Name, category: between(head, "category = '", "'")}}
 		typeName := between(between(src, "module.type{", ","), "name = '", "'")
 		copies := strings.Contains(between(src, "\n  rdb = {", "}"), "copy = ")
-		m.Codecs[typeName] = newCodec(lib.name, typeName, copies, map[string]string{lib.name: src}, nil, nil)
+		m.Codecs[typeName] = ms.newCodec(lib.name, typeName, copies, map[string]string{lib.name: src}, nil, nil)
 		ms.bundledTypes[typeName] = true
 		for _, text := range strings.Split(src, "\nmodule.command{")[1:] {
 			declaration, _, _ := strings.Cut(text, "\n}\n")

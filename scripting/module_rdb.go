@@ -32,13 +32,14 @@ type luaCodec struct {
 	sources           map[string]string
 	bundle            func() Bundle
 	zones             *calendar.Active
+	compiles          *compileMode
 	runtimes          sync.Pool
 }
 
 // newCodec returns the codec of a type. copies says whether it has the callback copy.
-func newCodec(library, typeName string, copies bool, sources map[string]string, bundle func() Bundle,
+func (ms *modules) newCodec(library, typeName string, copies bool, sources map[string]string, bundle func() Bundle,
 	zones *calendar.Active) engine.ModuleCodec {
-	k := &luaCodec{library: library, typeName: typeName, sources: sources, bundle: bundle, zones: zones}
+	k := &luaCodec{library: library, typeName: typeName, sources: sources, bundle: bundle, zones: zones, compiles: &ms.compiles}
 	codec := engine.ModuleCodec{Save: k.save, LoadWithin: k.load, Scripted: true,
 		Load: func(d rdb.ModuleData) (*engine.ModuleValue, error) { return k.load(d, nil) }}
 	if copies {
@@ -68,6 +69,7 @@ func (k *luaCodec) run(size int, body func(hs *handles, c *lua.Call, h *valueHan
 	if lib.module == nil || lib.module.dataType(k.typeName) == nil {
 		return errors.New("the library does not declare the type at every load")
 	}
+	r.SetCompile(k.compiles.get())
 	r.run.maxMemory, r.run.once = codecMemory+codecMemoryPerByte*int64(size), lib.keeps
 	r.state.SetBudget(lua.Budget{Memory: r.run.maxMemory, OnSlice: func() error {
 		if r.state.Steps() > codecSteps+codecStepsPerByte*int64(size) {

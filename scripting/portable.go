@@ -61,7 +61,7 @@ func LibraryCodecs(payload []byte, bundle func() Bundle) (engine.ModuleCodecs, e
 	for lib := range r.libs.modules {
 		for _, t := range lib.module.types {
 			if !t.load.IsNil() {
-				codecs[t.Name] = newCodec(lib.name, t.Name, !t.copy.IsNil(), r.libs.sources(lib, map[string]string{}), bundle, nil)
+				codecs[t.Name] = r.modules.newCodec(lib.name, t.Name, !t.copy.IsNil(), r.libs.sources(lib, map[string]string{}), bundle, nil)
 			}
 		}
 	}

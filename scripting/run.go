@@ -309,7 +309,7 @@ func (r *Runtime) scriptError(e *lua.Error) error {
 	if e.Trace.Line > 0 {
 		msg += " script: " + r.run.name + ", on " + e.Trace.Source + ":" + strconv.Itoa(e.Trace.Line) + "."
 	}
-	if stack := e.Stack(); len(stack) > 0 && stack[0].Source == "@user_function" {
+	if stack := e.Stack(); len(stack) > 0 && stack[0].Source == libraryChunk {
 		own := r.callee().lib
 		if f := r.function([]byte(r.run.name)); own == nil && r.run.function && f != nil { // as in a debug session
 			own = f.lib

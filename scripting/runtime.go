@@ -192,6 +192,9 @@ func (v *replyStrings) intern(s *lua.State) {
 // own.
 const anySource = math.MaxInt
 
+// libraryChunk is the chunk name of every library.
+const libraryChunk = "@user_function"
+
 // parse compiles a source that may have up to longest bytes.
 func (r *Runtime) parse(body, chunk string, longest int) (*lua.Proto, error) {
 	r.state.SetMaxSource(longest)
@@ -199,6 +202,9 @@ func (r *Runtime) parse(body, chunk string, longest int) (*lua.Proto, error) {
 	p, err := r.state.Load(body, chunk)
 	if errors.Is(err, lua.ErrTooLarge) {
 		return nil, fmt.Errorf("%w: it exceeds lua-max-script-size (%d bytes)", err, longest)
+	}
+	if err == nil && chunk == libraryChunk {
+		p.MarkLibrary()
 	}
 	if err == nil && r.covering {
 		p.Cover()

@@ -167,6 +167,8 @@ func (s *Server) infoMemory(b *strings.Builder) {
 		"used_memory_vm_total_human", human(in.Memory), "used_memory_functions", in.LibraryBytes,
 		"used_memory_scripts", in.ScriptBytes+in.LibraryBytes,
 		"used_memory_scripts_human", human(in.ScriptBytes+in.LibraryBytes),
+		"lua_compile_status", in.Compiler.Status, "lua_compile_bytes", in.Compiler.Bytes, "lua_compile_traces", in.Compiler.Traces,
+		"lua_compile_abandoned_loops", in.Compiler.Abandoned, "lua_compile_failures", in.Compiler.Failures,
 	)
 	protectedKeys, protectedBytes := s.ks.Protected()
 	writeFields(b, "used_memory_protected", protectedBytes, "protected_keys", protectedKeys,

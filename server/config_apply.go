@@ -197,6 +197,7 @@ func (s *Server) effects() map[string]func() error {
 		"script-max-runtime":      s.applyScriptLimits,
 		"script-max-memory":       s.applyScriptLimits,
 		"lua-max-script-size":     s.applyScriptLimits,
+		"lua-compile":             s.applyLuaCompile,
 		"script-debug-timeout":    s.applyScriptLimits,
 		"script-errors-max-len":   s.applyScriptLimits,
 		"script-errors-redact":    s.applyScriptLimits,

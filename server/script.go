@@ -9,6 +9,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/scripting"
+	"github.com/evald/evald/scripting/lua"
 	"github.com/evald/evald/scripts"
 	"github.com/evald/evald/server/internal/scriptlint"
 	"github.com/evald/evald/server/logs"
@@ -124,6 +125,12 @@ func (s *Server) applyScriptLimits() error {
 	if s.opts.SlowRun != nil {
 		l.SlowAfter = max(1, int64(c.TraceSlowerThan)*1000)
 	}
+	return nil
+}
+
+func (s *Server) applyLuaCompile() error {
+	modes := map[string]lua.Compile{"no": lua.CompileNothing, "libraries": lua.CompileLibraries, "all": lua.CompileEverything}
+	s.scripts.SetCompile(modes[s.config.LuaCompile])
 	return nil
 }
 

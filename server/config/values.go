@@ -51,6 +51,7 @@ type Values struct {
 	ScriptRollback, MultiRollback    bool
 	ScriptErrorsMaxLen               int
 	ScriptErrorsRedact               bool
+	LuaCompile                       string
 	ScriptConcurrency                bool
 	SearchExactVectors               bool
 	FunctionVersions                 int
