@@ -80,6 +80,10 @@ lua-diff: ## [checks/scripting] 200,000 generated Lua programs here and by EVAL 
 	  $(GO) test -count=1 -timeout 120m -run 'Diff$$' ./scripting/lua -args -programs 200000 -peer $$peer; done
 lua-bench: ## [benchmarks/scripts] Lua alone against EVAL on redis-server, and gopher-lua's VM
 	$(GO) test -count=1 -timeout 60m -v -pgo=$(CURDIR)/default.pgo -run TestLuaBench ./scripting/lua -args -bench-rounds 21 -bench-gopher
+.PHONY: bench-loops
+bench-loops: build ## [benchmarks/scripts] Lua loops, compiled and interpreted, against the previous release, Redis 8.8 and luajit
+	$(GO) test -count=1 -v -pgo=off -run TestSpeed ./tests/loops -args -binary $(CURDIR)/evald \
+	  -previous "$(if $(PREVIOUS),$(or $(realpath $(PREVIOUS)),$(PREVIOUS)),$$(realpath "$$(bench/previous.sh)"))"
 lua-hostile: ## [checks/scripting] 400 hostile scripts under limits of memory and steps
 	$(GO) test -count=1 -run TestHostile ./scripting/lua
 serial: ## [checks/scripting] 100,000 histories of concurrent scripts and commands: each must be serializable

@@ -1,0 +1,208 @@
+// Package loops runs loop-heavy Lua programs with and without the compiler, and measures them against Redis and LuaJIT.
+//
+// Each file in testdata prepares its input and returns a function that computes an integer checksum. It may call array(type, count),
+// buffer(size) and random(n), which returns the same numbers from 1 to n in every Lua.
+package loops
+
+import (
+	"flag"
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/redistest"
+)
+
+var (
+	binary   = flag.String("binary", "", "the evald `binary` to measure")
+	previous = flag.String("previous", "none", "the `binary` of the previous release")
+	only     = flag.String("programs", "", "a `regexp` that selects programs")
+	rounds   = flag.Int("rounds", 5, "rounds of the benchmark")
+	duration = flag.Duration("time", 30*time.Millisecond, "how long a program runs in one round")
+)
+
+// driver wraps a program. measure warms it up, repeats it, and returns its checksum and the milliseconds per run.
+const driver = `
+local function program(array, buffer, random)
+%s
+end
+local function measure(seconds)
+  local seed = 1
+  local run = program(array, buffer, function(n)
+    seed = seed * 48271 %% 2147483647
+    return seed %% n + 1
+  end)
+  local checksum = run()
+  local start, runs = os.clock(), 0
+  repeat
+    assert(run() == checksum, 'the checksum changed between runs')
+    runs = runs + 1
+  until os.clock() - start >= seconds
+  return string.format('%%.0f %%f', checksum, (os.clock() - start) * 1000 / runs)
+end
+`
+
+// These preludes define array and buffer. A program accesses each buffer with one width, at aligned offsets.
+const (
+	withModule = `local module = redis.register_module{}
+local array, buffer = module.array, module.buffer`
+	withTables = `local function array(_, n)
+  local a = {}
+  for i = 1, n do a[i] = 0 end
+  return a
+end
+local function get(b, at) return b[at + 1] end
+local function set(b, at, x) b[at + 1] = x end
+local function buffer(n)
+  local b = array('u8', n)
+  b.u8, b.u32, b.set_u8, b.set_u32 = get, get, set, set
+  return b
+end`
+	withFFI = `local ffi = require('ffi')
+local types = {u8 = ffi.typeof('uint8_t[?]'), u32 = ffi.typeof('uint32_t[?]'), f32 = ffi.typeof('float[?]')}
+local function array(type, n) return types[type](n + 1) end
+local words = ffi.typeof('uint32_t *')
+local buffer = ffi.metatype('struct { uint8_t bytes[?]; }', {__index = {
+  u8 = function(b, at) return b.bytes[at] end,
+  set_u8 = function(b, at, x) b.bytes[at] = x end,
+  u32 = function(b, at) return ffi.cast(words, b.bytes + at)[0] end,
+  set_u32 = function(b, at, x) ffi.cast(words, b.bytes + at)[0] = x end,
+}})`
+)
+
+type program struct{ name, source string }
+
+type result struct {
+	checksum int64
+	millis   float64
+}
+
+// A runner repeats a program for at least the given time in one implementation of Lua.
+type runner func(program, time.Duration) result
+
+func programs(t *testing.T) (list []program) {
+	paths, _ := filepath.Glob("testdata/*.lua")
+	for _, path := range paths {
+		source, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if name := strings.TrimSuffix(filepath.Base(path), ".lua"); regexp.MustCompile(*only).MatchString(name) {
+			list = append(list, program{name, fmt.Sprintf(driver, source)})
+		}
+	}
+	if len(list) == 0 {
+		t.Fatal("no programs found in testdata")
+	}
+	return list
+}
+
+func parse(t *testing.T, p program, output string, err error) (r result) {
+	if err == nil {
+		_, err = fmt.Sscan(output, &r.checksum, &r.millis)
+	}
+	if err != nil {
+		t.Fatalf("%s: %v: %s", p.name, err, output)
+	}
+	return r
+}
+
+func server(t *testing.T, addr, prelude string) runner {
+	for _, p := range programs(t) {
+		const library = "#!lua name=loop_%s\n%s%sredis.register_function('loop_%[1]s', function(_, args) return measure(tonumber(args[1])) end)"
+		if got, err := proctest.Do(addr, "FUNCTION", "LOAD", fmt.Sprintf(library, p.name, prelude, p.source)); got != "loop_"+p.name {
+			t.Fatalf("loading %s: %s %v", p.name, got, err)
+		}
+	}
+	return func(p program, d time.Duration) result {
+		output, err := proctest.Do(addr, "FCALL", "loop_"+p.name, "0", fmt.Sprint(d.Seconds()))
+		return parse(t, p, output, err)
+	}
+}
+
+func evald(t *testing.T, bin string) runner { return server(t, proctest.Start(t, bin), withModule) }
+
+func interpreter(t *testing.T, bin string) runner {
+	addr := proctest.Start(t, bin)
+	if got, err := proctest.Do(addr, "CONFIG", "SET", "lua-compile", "no"); got != "OK" {
+		t.Fatalf("setting lua-compile: %s %v", got, err)
+	}
+	return server(t, addr, withModule)
+}
+
+// luaJIT reports the faster of tables and FFI arrays.
+func luaJIT(t *testing.T) runner {
+	return func(p program, d time.Duration) result {
+		run := func(prelude string) result {
+			output, err := proctest.Command("luajit", "-e", fmt.Sprintf("%s%sprint(measure(%f))", prelude, p.source, d.Seconds())).CombinedOutput()
+			return parse(t, p, string(output), err)
+		}
+		tables, ffi := run(withTables), run(withFFI)
+		if tables.checksum != ffi.checksum {
+			t.Errorf("%s: checksum with FFI = %d, with tables %d", p.name, ffi.checksum, tables.checksum)
+		}
+		return result{tables.checksum, min(tables.millis, ffi.millis)}
+	}
+}
+
+func TestCompiledMatchesInterpreted(t *testing.T) {
+	bin := *binary
+	if bin == "" {
+		bin = proctest.Build(t)
+	}
+	compiled, interpreted := evald(t, bin), interpreter(t, bin)
+	for _, p := range programs(t) {
+		if got, want := compiled(p, 0).checksum, interpreted(p, 0).checksum; got != want {
+			t.Errorf("%s: compiled checksum = %d, interpreted %d", p.name, got, want)
+		}
+	}
+}
+
+func TestSpeed(t *testing.T) {
+	if *binary == "" {
+		t.Skip("measures: make bench-loops")
+	}
+	names := []string{"evald", "`lua-compile no`", "Redis 8.8", "LuaJIT"}
+	runners := []runner{evald(t, *binary), interpreter(t, *binary),
+		server(t, redistest.Redis88.Start(t), withTables), luaJIT(t)}
+	if *previous != "none" {
+		names, runners = slices.Insert(names, 2, "previous release"), slices.Insert(runners, 2, evald(t, *previous))
+	}
+	fmt.Printf("| ms per run (relative to evald) | %s |\n|---|%s\n", strings.Join(names, " | "), strings.Repeat("---|", len(names)))
+	list, means := programs(t), slices.Repeat([]float64{1}, len(runners))
+	for _, p := range list {
+		want, millis := runners[0](p, 0).checksum, make([][]float64, len(runners))
+		for range *rounds {
+			for i, run := range runners {
+				r := run(p, *duration)
+				if r.checksum != want {
+					t.Fatalf("%s: checksum on %s = %d, on evald %d", p.name, names[i], r.checksum, want)
+				}
+				millis[i] = append(millis[i], r.millis)
+			}
+		}
+		medians := make([]float64, len(runners))
+		for i := range runners {
+			slices.Sort(millis[i])
+			medians[i] = millis[i][*rounds/2]
+			means[i] *= math.Pow(medians[i], 1/float64(len(list)))
+		}
+		printRow(p.name, medians)
+	}
+	printRow("geometric mean", means)
+}
+
+func printRow(name string, millis []float64) {
+	fmt.Printf("| %s | %.2f |", name, millis[0])
+	for _, ms := range millis[1:] {
+		fmt.Printf(" %.2f (%.2fx) |", ms, ms/millis[0])
+	}
+	fmt.Println()
+}
