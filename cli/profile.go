@@ -26,7 +26,7 @@ func (a *App) profileCommand() *cli.Command {
 		Usage:     "profile a script or function line by line",
 		ArgsUsage: "NAME",
 		Description: "NAME is a function, a custom command or a script's SHA1. Samples live calls, then prints the source\n" +
-			"with the time and call count of each line.",
+			"with the time and call count of each line, and says which loops run as machine code.",
 		Flags: append([]cli.Flag{
 			&cli.StringFlag{Name: "addr", Usage: "the server: " + addressForms, Value: defaultAddr},
 			&cli.DurationFlag{Name: "for", Usage: "profile for this `TIME`; Ctrl-C stops early", Value: 10 * time.Second},
@@ -163,12 +163,7 @@ func writeProfile(w io.Writer, name, source string, reports ...resp.Value) error
 	skipped := false
 	for i, text := range strings.Split(strings.TrimRight(source, "\n"), "\n") {
 		n := i + 1
-		near := false
-		for d := -around; d <= around; d++ {
-			_, ok := lines[n+d]
-			near = near || ok
-		}
-		if !near {
+		if !nearProfiled(lines, n) {
 			skipped = true
 			continue
 		}
@@ -183,7 +178,18 @@ func writeProfile(w io.Writer, name, source string, reports ...resp.Value) error
 		}
 		fmt.Fprintf(w, "%s %5d  %s\n", figures, n, strings.TrimRight(reply.Harmless(text), "\r"))
 	}
+	writeLoops(w, source, profiledLoops(lines, reports))
 	return nil
+}
+
+// nearProfiled reports whether line n is shown.
+func nearProfiled(lines map[int]profiledLine, n int) bool {
+	for d := -around; d <= around; d++ {
+		if _, ok := lines[n+d]; ok {
+			return true
+		}
+	}
+	return false
 }
 
 func blankZero(n int) string {

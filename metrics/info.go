@@ -65,6 +65,11 @@ func fields() []field {
 		{info: "number_of_cached_scripts", name: "scripts_cached", help: "Scripts in the script cache."},
 		{info: "number_of_functions", name: "functions_loaded", help: "Functions of FUNCTION libraries."},
 		{info: "number_of_libraries", name: "libraries_loaded", help: "FUNCTION libraries."},
+		{info: "lua_compile_status", name: "lua_compile_active", help: "1 while hot Lua loops are compiled to machine code."},
+		{info: "lua_compile_bytes", name: "lua_compile_bytes", help: "Memory of compiled Lua loops."},
+		{info: "lua_compile_traces", name: "lua_compile_traces_total", help: "Paths through Lua loops that were compiled."},
+		{info: "lua_compile_abandoned_loops", name: "lua_compile_abandoned_loops_total", help: "Hot loops left to the interpreter."},
+		{info: "lua_compile_failures", name: "lua_compile_failures_total", help: "Compilations of Lua loops that failed."},
 
 		{info: "shard_slots", name: "shard_slots", help: "Hash slots that this shard owns."},
 		{info: "cross_slot_calls", name: "cross_slot_calls_total", help: "Calls across slots while one shard owns all."},
@@ -193,7 +198,8 @@ func fields() []field {
 }
 
 // infoWords are the words in INFO that stand for a number.
-var infoWords = map[string]float64{"ok": 1, "err": 0, "up": 1, "down": 0, "master": 1, "slave": 0}
+var infoWords = map[string]float64{"ok": 1, "err": 0, "up": 1, "down": 0, "master": 1, "slave": 0,
+	"active": 1, "off": 0, "memory_full": 0, "unsupported_platform": 0, "executable_memory_denied": 0}
 
 // info is the text of INFO, by field.
 type info map[string]string

@@ -18,6 +18,8 @@ type profile struct {
 	runs, measured uint64
 	lines          map[int]*lineProfile
 	after          int64 // when the next run may be measured, ns
+	cold           []int // the lines of loops that may yet be compiled
+	skip           bool  // the next run is left to the compiler
 }
 
 // lineProfile is one line of the source.
@@ -51,6 +53,7 @@ type measurement struct {
 	*profile       // nil: none
 	at       int   // the line that is running
 	since    int64 // ns
+	code     *lua.Proto
 }
 
 // measure begins to measure the run if it is due.
@@ -58,7 +61,8 @@ func (p *profile) measure(now int64) measurement {
 	if p == nil {
 		return measurement{}
 	}
-	if p.runs++; now < p.after {
+	if p.runs++; now < p.after || p.skip {
+		p.skip = false
 		return measurement{}
 	}
 	p.measured++
@@ -76,6 +80,7 @@ func (m *measurement) pass(line int, now int64) {
 // measureLines makes the machine tell every new line of p.
 func (r *Runtime) measureLines(p *lua.Proto) {
 	u := &r.run
+	u.measured.code = p
 	r.state.HookLines(p, func(c *lua.Call) int {
 		now := r.opt.Env.Nanotime()
 		u.measured.pass(c.Line(), now)
@@ -99,6 +104,10 @@ func (r *Runtime) endMeasurement() {
 	r.state.UnhookLines()
 	m.pass(0, now)
 	m.after = now + measureRest*(now-r.run.began)
+	if m.code != nil {
+		m.findColdLoops(r.state, m.code)
+		m.skip = m.hidesLoops()
+	}
 	*m = measurement{}
 }
 
@@ -119,12 +128,13 @@ func (r *Runtime) profileCall(spec *command.Spec, before int64) {
 // SCRIPT PROFILE name ON | OFF | REPORT
 func (r *Runtime) scriptProfile(c *command.Ctx) error {
 	var slot **profile
+	var code *lua.Proto
 	if s := r.script(c.Args[2]); s != nil {
-		slot = &s.profile
+		slot, code = &s.profile, s.proto
 	} else if f := r.measured(c.Args[2]); f != nil {
-		slot = &f.profile
+		slot, code = &f.profile, f.lib.proto
 	} else if cmd := r.customCommand(c.Args[2]); cmd != nil {
-		slot = &cmd.profile
+		slot, code = &cmd.profile, cmd.lib.proto
 	} else {
 		return errNoCode
 	}
@@ -137,7 +147,7 @@ func (r *Runtime) scriptProfile(c *command.Ctx) error {
 		if *slot == nil {
 			return command.Error("ERR Profiling of this script is off")
 		}
-		(*slot).reply(c.Reply)
+		(*slot).reply(c.Reply, r.state, code)
 		return nil
 	default:
 		return command.ErrSyntax
@@ -146,8 +156,8 @@ func (r *Runtime) scriptProfile(c *command.Ctx) error {
 	return nil
 }
 
-func (p *profile) reply(out command.Reply) {
-	out.Map(3)
+func (p *profile) reply(out command.Reply, s *lua.State, code *lua.Proto) {
+	out.Map(4)
 	out.BulkString("runs")
 	out.Int(int64(p.runs))
 	out.BulkString("measured")
@@ -174,4 +184,6 @@ func (p *profile) reply(out command.Reply) {
 			out.Int(int64(l.commands[name]))
 		}
 	}
+	out.BulkString("loops")
+	p.replyLoops(out, s, code)
 }

@@ -80,7 +80,7 @@ func rooms() []room {
 		{"server", []string{"internal/delay", "internal/base/tcpconn", "internal/reply", "internal/base/textfile",
 			"internal/base/storeformat",
 			"internal/base/clock", "internal/base/namedrow", "internal/modules", "internal/shard/...", "internal/slots",
-			"internal/jsondoc", "engine/...", "cluster", "command", "scripting", "scripting/check", "persistence",
+			"internal/jsondoc", "engine/...", "cluster", "command", "scripting", "scripting/check", "scripting/lua", "persistence",
 			"server/...", "scripts", "internal/base/bigcopy", "internal/base/handoff", "internal/base/version", "golang.org/x/sys/unix",
 			"internal/live", "internal/disclose", "internal/tzdata",
 			"internal/search", "internal/trigger", "internal/callid", "internal/redisrepl", "internal/archive/host",
