@@ -41,7 +41,7 @@ func rooms() []room {
 		{"engine/bitops", []string{"internal/base/kernel"}},
 		{"engine/", []string{structure}},
 		{"engine", []string{structure, "internal/slots", "internal/base/namedrow", "internal/base/storeformat"}},
-		{"scripting/internal/jit", []string{"golang.org/x/sys/cpu", "golang.org/x/arch/x86/x86asm"}},
+		{"scripting/internal/jit", []string{"golang.org/x/sys/cpu"}},
 		{"scripting/lua", []string{"scripting/lua/...", "scripting/internal/jit", "github.com/yuin/gopher-lua/..."}},
 		{"scripting/check", []string{"internal/trigger", "internal/search", "internal/jsondoc", "command", "project",
 			"internal/base/calendar", "scripting/...", "scripts"}},

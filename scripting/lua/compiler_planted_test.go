@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 )
 
 var omitChecks = flag.String("omit", "", "a regular expression for the compiler's functions whose checks TestOmittedChecks leaves out")
@@ -51,7 +52,7 @@ func TestOmittedChecks(t *testing.T) {
 	must(nil, os.WriteFile(tmp+"/overlay", overlay, 0o600))
 	must(exec.Command("go", "test", "-c", "-overlay", tmp+"/overlay", "-o", tmp+"/test").CombinedOutput())
 	run := func(site, limit string) ([]byte, error) {
-		cmd := exec.Command(tmp+"/test", "-test.run", "TestCompiledLoops$", "-test.timeout", "2m", "-loop-time", limit)
+		cmd := exec.Command(tmp+"/test", "-test.run", "TestCompiledLoops$", "-test.timeout", (*loopTime + 30*time.Second).String(), "-loop-time", limit)
 		cmd.Env = append(os.Environ(), "OMIT="+site)
 		return cmd.CombinedOutput()
 	}

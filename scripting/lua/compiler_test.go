@@ -180,8 +180,11 @@ func (h *loopHost) run(source string, slice int) string {
 func compareLoops(seed uint64) (difference string, traces int64) {
 	r := rand.New(rand.NewPCG(seed, 3))
 	source, slice := randomLoops(r), 20+r.IntN(3000)
-	if seed%8 == 0 {
+	switch seed % 8 {
+	case 0:
 		source = randomProgram(r)
+	case 2, 4, 6:
+		source = randomOperations(r)
 	}
 	compiled := newLoopHost(CompileEverything, seed%8 != 1)
 	want, got := newLoopHost(CompileNothing, false).run(source, slice), compiled.run(source, slice)
@@ -199,8 +202,9 @@ func compareLoops(seed uint64) (difference string, traces int64) {
 
 func TestCompiledLoops(t *testing.T) {
 	needCompiler(t)
+	defer runtime.KeepAlive(make([]byte, 32<<20)) // with a tiny heap the collector would keep the loops interpreted
 	var programs, traces int64
-	for start := time.Now(); programs < 1000 || time.Since(start) < *loopTime; programs++ {
+	for start := time.Now(); *loopTime == 0 && programs < 1000 || time.Since(start) < *loopTime; programs++ {
 		difference, n := compareLoops(*diffSeed+uint64(programs))
 		if difference != "" {
 			t.Fatal(difference)
