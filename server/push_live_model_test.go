@@ -50,7 +50,8 @@ redis.register_function{function_name = 'view', flags = {'no-writes'}, callback 
 redis.register_function('undone', function(keys, args)
   redis.call('SET', keys[1] .. 's', 'poison')
   redis.call('HSET', keys[1] .. 'h', 'a', 'poison')
-  for i = 1, tonumber(args[1]) do end -- long enough to be preempted
+  local deadline = os.clock() + args[1] / 1000
+  while os.clock() < deadline do end -- long enough to be preempted
   redis.rollback('UNDONE')
 end)`
 
@@ -346,7 +347,7 @@ func (m *liveModel) randomWrite() {
 	case 17:
 		m.write(key, "MOVE @%s 1", any)
 	case 18, 19:
-		if v := m.write(key, "FCALL undone 1 @ %d", []int{0, 1_500_000}[n%2]); !strings.Contains(v.Text, "UNDONE") {
+		if v := m.write(key, "FCALL undone 1 @ %d", []int{0, 5}[n%2]); !strings.Contains(v.Text, "UNDONE") {
 			m.t.Errorf("the rollback replied %s", v.Text)
 		}
 	case 20:

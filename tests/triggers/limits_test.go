@@ -22,7 +22,7 @@ func TestPausesFailNoCallback(t *testing.T) {
 	must(t, p.Ready(time.Minute))
 	l := &lab{t: t, conns: map[string]*respclient.Client{"": dial(t, p.Addr)}}
 	l.play(`load a
-  local function work() for i = 1, 2e5 do end end
+  local function work() local t = os.clock() repeat until os.clock() > t + 0.001 end
   local later = redis.register_timer{name = 'later', retries = 0, callback = work}
   redis.register_trigger{name = 'first', prefix = 'k', callback = function(e)
     work() later.after(e.key, 0) redis.call('INCR', 'n')
