@@ -146,6 +146,9 @@ func (hs *handles) arrayAdd(c *lua.Call) int {
 	if overflow != "error" && overflow != "saturate" {
 		c.ArgError(4, "overflow must be 'error' or 'saturate'")
 	}
+	if a.Type == array.U32 && a.Dense() && a.Layout == b.Layout && weight < 1<<32 && hs.addCounters(c, a, b, uint32(weight)) {
+		return c.Return1(c.Arg(1))
+	}
 	mayFail := !a.Type.Float() && (overflow == "error" || b.Type.Float()) || a.Type.Float() && b.Type == array.I64
 	hs.assign(c, a, a.chunk(), mayFail, func(from, n int) []array.Word {
 		sums, terms := hs.words(c, a.part(from, n), hs.work.words[:]), hs.work.words[n:2*n]
@@ -158,6 +161,22 @@ func (hs *handles) arrayAdd(c *lua.Call) int {
 		return sums
 	})
 	return c.Return1(c.Arg(1))
+}
+
+// addCounters is arrayAdd for dense arrays of u32. If a sum might overflow, it changes nothing and returns false.
+func (hs *handles) addCounters(c *lua.Call, a, b arrayHandle, weight uint32) bool {
+	size, fit := chunkBytes/a.Stride, true
+	chunks(c, a.Len, size, func(from, n int) {
+		fit = fit && array.CountersFit(hs.elements(c, a.part(from, n)).Bytes, hs.elements(c, b.part(from, n)).Bytes, weight)
+	})
+	if !fit {
+		return false
+	}
+	chunks(c, a.Len, size, func(from, n int) {
+		terms := hs.elements(c, b.part(from, n))
+		hs.rewrite(c, a.part(from, n), func(v array.View) { array.AddCounters(v.Bytes, terms.Bytes, weight) })
+	})
+	return true
 }
 
 func checkOverflow(c *lua.Call, from, bad int, t array.Type) {

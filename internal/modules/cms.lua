@@ -102,14 +102,17 @@ module.command{
   end,
 }
 
--- Writes the weighted sums of n counters from an offset on. The target may be one of the buffers.
-local function merge_block(target, buffers, weights, offset, n)
-  local sums = module.array('i64', n)
+-- Fills sums with the weighted sums of the counters from an offset on.
+local function sum_block(buffers, weights, offset, sums)
   for i, buffer in ipairs(buffers) do
-    check(pcall(sums.add, sums, buffer:array('u32', offset, n), weights and weights[i] or 1), 'CMS: MERGE overflow')
+    local counters, weight = buffer:array('u32', offset, #sums), weights and weights[i] or 1
+    if i == 1 and weight == 1 then
+      sums:copy(counters)
+    else
+      if i == 1 then sums:bxor(sums) end -- clears them
+      check(pcall(sums.add, sums, counters, weight), 'CMS: MERGE overflow')
+    end
   end
-  check(sums:min() >= 0 and sums:max() <= MAX_COUNT, 'CMS: MERGE overflow')
-  target:array('u32', offset, n):copy(sums)
 end
 
 module.command{
@@ -118,17 +121,23 @@ module.command{
   errors = {numkeys = 'CMS: Number of keys must be positive', weight = 'CMS: invalid weight value',
     syntax = 'CMS: wrong number of keys', arity = 'CMS: wrong number of keys'},
   callback = function(key, sources, weights)
-    local sketch, buffers, high, low = open(key), {}, 0, 0
+    local sketch, buffers, high, low, subtracts = open(key), {}, 0, 0, false
     check(not weights or #weights == #sources, 'CMS: wrong number of keys/weights')
     for i, name in ipairs(sources) do
       local source = open(name)
       check(source.width == sketch.width and source.depth == sketch.depth, 'CMS: width/depth is not equal')
       buffers[i] = source:buffer(1)
+      subtracts = subtracts or weights and weights[i] < 0
       high, low = module.add64(high, low, module.mul64(source.high, source.low, halves(weights and weights[i] or 1)))
     end
     local counters = sketch.width * sketch.depth
+    -- With a negative weight, a partial sum may leave the range of a counter. The target may be one of the sources.
+    local sums = module.array(subtracts and 'i64' or 'u32', math.min(MERGE_BLOCK, counters))
     for first = 0, counters - 1, MERGE_BLOCK do
-      merge_block(sketch:buffer(1), buffers, weights, first * 4, math.min(MERGE_BLOCK, counters - first))
+      if counters - first < #sums then sums = sums:slice(1, counters - first) end
+      sum_block(buffers, weights, first * 4, sums)
+      check(not subtracts or sums:min() >= 0 and sums:max() <= MAX_COUNT, 'CMS: MERGE overflow')
+      sketch:buffer(1):array('u32', first * 4, #sums):copy(sums)
     end
     sketch.high, sketch.low = high, low
     return module.OK
