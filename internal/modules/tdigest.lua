@@ -11,6 +11,7 @@ local LARGEST, INFINITY, NAN, MAX_COMPRESSION, MAX_WEIGHT = 1.7976931348623157e3
 local RESOLUTION, MAX_COMPRESSIONS = 2 ^ -50, 2 ^ 50 - 1
 local ERR = 'ERR T-Digest: '
 local BAD_COMPRESSION, BAD_KEYWORD = ERR .. 'error parsing compression parameter', ERR .. 'wrong keyword'
+local BAD_QUANTILE, BAD_RANK = ERR .. 'quantile should be in [0,1]', ERR .. 'rank needs to be non negative'
 local MISSING, NOT_FINITE = ERR .. 'key does not exist', ERR .. 'val parameter needs to be a finite number'
 
 local function capacity(digest) return 6 * digest.compression + 10 end
@@ -140,63 +141,67 @@ local Digest = module.type{
 
 local function open(key) return check(Digest.open(key), MISSING) end
 
--- Returns the distribution as the corners of a line, each with 3 doubles: a rank, its value, and the weight of the centroids
--- before it. Centroid i has the corners 2i and 2i + 1. A single observation spans one rank, and a larger centroid is a
--- point in the middle of its ranks. The last corner has the total in place of that weight.
+-- Returns the distribution of n centroids as the corners of a line. Centroid i has the corners 2i and 2i + 1. A single observation
+-- spans one rank, and a larger centroid is a point in the middle of its ranks. The result has these columns of doubles:
+--   2n + 2  the ranks of the corners
+--   n + 2   the values: the minimum, the means and the maximum
+--   n + 1   the weight of the first 0 to n centroids
+--   1       the total
 local function curve(digest)
-  local s, corners, n, before = summarize(digest), {0, digest.min, 0}, 3, 0
+  local s, before = summarize(digest), 0
+  local n = #s.means
+  local line, values, sums = module.array('f64', 4 * n + 6), 2 * n + 3, 3 * n + 5
   for i, weight in ipairs(s.weights) do
-    local inset, mean = weight > 1 and weight / 2 or 0, s.means[i]
-    corners[n + 1], corners[n + 2], corners[n + 3] = before + inset, mean, before
-    corners[n + 4], corners[n + 5], corners[n + 6] = before + weight - inset, mean, before + weight
-    n, before = n + 6, before + weight
+    local inset = weight > 1 and weight / 2 or 0
+    line[2 * i], line[2 * i + 1] = before + inset, before + weight - inset
+    before = before + weight
+    line[values + i], line[sums + i] = s.means[i], before
   end
-  corners[n + 1], corners[n + 2], corners[n + 3] = before, digest.max, s.total
-  return module.array('f64', corners):bytes()
+  line[values - 1], line[values], line[sums - 1], line[#line] = before, digest.min, digest.max, s.total
+  return line:bytes()
 end
 
-local CORNER, VALUE, BEFORE = 24, 8, 16
+local function minimum(line, n) return line[2 * n + 3] end
+local function maximum(line, n) return line[3 * n + 4] end
 
-local function value_at(s, rank)
-  if rank < 1 then return s.min end
-  local line = s.line
-  for at = (line:array('f64', 0, nil, CORNER):search(rank) - 1) * CORNER, line:size() - CORNER, CORNER do
-    local from, to = line:f64(at - CORNER), line:f64(at)
-    if rank < to then return between(line:f64(at - CORNER + VALUE), line:f64(at + VALUE), rank - from, to - from) end
-  end
-  return s.max
+local function value_at(line, n, rank)
+  if rank < 1 then return minimum(line, n) end
+  local corners, values = 2 * n + 2, 2 * n + 3
+  local i = line:search(rank, 1, corners)
+  while i <= corners and rank >= line[i] do i = i + 1 end
+  if i > corners then return maximum(line, n) end
+  local from = line[i - 1]
+  return between(line[values + math.floor((i - 1) / 2)], line[values + math.floor(i / 2)], rank - from, line[i] - from)
 end
 
 -- The number of smaller observations plus half of the equal ones.
-local function rank_of(s, value)
-  if value < s.min then return 0 elseif value > s.max then return s.total end
-  local line = s.line
-  local last = line:size() - CORNER
-  local at = (line:array('f64', VALUE, nil, CORNER):search(value, 2, last / CORNER) - 1) * CORNER
-  local beyond = at
-  while beyond < last and line:f64(beyond + VALUE) == value do beyond = beyond + 2 * CORNER end
-  if beyond > at then
-    local smaller = line:f64(at + BEFORE)
-    return smaller + (line:f64(beyond - CORNER + BEFORE) - smaller) / 2
+local function rank_of(line, n, total, value)
+  if value < minimum(line, n) then return 0 elseif value > maximum(line, n) then return total end
+  local values, sums = 2 * n + 3, 3 * n + 5
+  local i = line:search(value, values + 1, values + n) - values
+  local beyond = i
+  while beyond <= n and line[values + beyond] == value do beyond = beyond + 1 end
+  if beyond > i then
+    local smaller = line[sums + i - 1]
+    return smaller + (line[sums + beyond - 1] - smaller) / 2
   end
-  local from, to = line:f64(at - CORNER + VALUE) / 2, line:f64(at + VALUE) / 2
-  return between(line:f64(at - CORNER), line:f64(at), value / 2 - from, to - from)
+  local from, to = line[values + i - 1] / 2, line[values + i] / 2
+  return between(line[2 * i - 1], line[2 * i], value / 2 - from, to - from)
 end
 
 -- Makes the callback of a command that answers each of its arguments from the curve.
 local function query(answer)
   return function(key, arguments)
-    local digest = open(key)
-    local line = module.buffer(digest:memo(curve))
-    local s = {line = line, min = digest.min, max = digest.max, total = line:f64(line:size() - 8)}
-    for i = 1, #arguments do arguments[i] = answer(s, arguments[i]) end
+    local bytes = open(key):memo(curve)
+    local line, size = module.array('f64', bytes), #bytes / 8
+    for i = 1, #arguments do arguments[i] = answer(line, (size - 6) / 4, line[size], arguments[i]) end
     return arguments
   end
 end
 
-local function by_rank(s, rank, ascending, beyond)
-  check(rank >= 0, ERR .. 'rank needs to be non negative')
-  return {double = s.total == 0 and NAN or rank >= s.total and beyond or value_at(s, ascending)}
+local function by_rank(line, n, total, rank, ascending, beyond)
+  check(rank >= 0, BAD_RANK)
+  return {double = total == 0 and NAN or rank >= total and beyond or value_at(line, n, ascending)}
 end
 
 local function extreme(field)
@@ -293,9 +298,9 @@ module.command{
   summary = 'Estimates the values below which the given fractions of the observations lie.',
   flags = {'no-writes', 'fast'},
   errors = {quantile = ERR .. 'error parsing quantile'},
-  callback = query(function(s, q)
-    check(q >= 0 and q <= 1, ERR .. 'quantile should be in [0,1]')
-    return {double = s.total > 0 and value_at(s, q * s.total) or NAN}
+  callback = query(function(line, n, total, q)
+    check(q >= 0 and q <= 1, BAD_QUANTILE)
+    return {double = total > 0 and value_at(line, n, q * total) or NAN}
   end),
 }
 
@@ -304,7 +309,7 @@ module.command{
   summary = 'Estimates the fractions of the observations that lie below the given values.',
   flags = {'no-writes', 'fast'},
   errors = {value = ERR .. 'error parsing cdf'},
-  callback = query(function(s, value) return {double = s.total > 0 and rank_of(s, value) / s.total or NAN} end),
+  callback = query(function(line, n, total, value) return {double = total > 0 and rank_of(line, n, total, value) / total or NAN} end),
 }
 
 module.command{
@@ -312,8 +317,8 @@ module.command{
   summary = 'Estimates how many observations are smaller than each value.',
   flags = {'no-writes', 'fast'},
   errors = {value = ERR .. 'error parsing value'},
-  callback = query(function(s, value)
-    return s.total == 0 and -2 or value < s.min and -1 or math.ceil(rank_of(s, value) - 0.5)
+  callback = query(function(line, n, total, value)
+    return total == 0 and -2 or value < minimum(line, n) and -1 or math.ceil(rank_of(line, n, total, value) - 0.5)
   end),
 }
 
@@ -322,8 +327,8 @@ module.command{
   summary = 'Estimates how many observations are larger than each value.',
   flags = {'no-writes', 'fast'},
   errors = {value = ERR .. 'error parsing value'},
-  callback = query(function(s, value)
-    return s.total == 0 and -2 or value > s.max and -1 or s.total - math.floor(rank_of(s, value) + 0.5)
+  callback = query(function(line, n, total, value)
+    return total == 0 and -2 or value > maximum(line, n) and -1 or total - math.floor(rank_of(line, n, total, value) + 0.5)
   end),
 }
 
@@ -332,7 +337,7 @@ module.command{
   summary = 'Estimates the values at the given ranks, where 0 is the smallest.',
   flags = {'no-writes', 'fast'},
   errors = {rank = ERR .. 'error parsing rank'},
-  callback = query(function(s, rank) return by_rank(s, rank, rank, INFINITY) end),
+  callback = query(function(line, n, total, rank) return by_rank(line, n, total, rank, rank, INFINITY) end),
 }
 
 module.command{
@@ -340,7 +345,7 @@ module.command{
   summary = 'Estimates the values at the given ranks, where 0 is the largest.',
   flags = {'no-writes', 'fast'},
   errors = {rank = ERR .. 'error parsing rank'},
-  callback = query(function(s, rank) return by_rank(s, rank, s.total - 1 - rank, -INFINITY) end),
+  callback = query(function(line, n, total, rank) return by_rank(line, n, total, rank, total - 1 - rank, -INFINITY) end),
 }
 
 module.command{

@@ -178,20 +178,35 @@ local function reverse_start(s, q, extra)
   return needed == 0 and later(from, q.from) or q.from
 end
 
+local function index_after(times, time, i, j)
+  local k, found = times:search(time, i, j)
+  return found and k + 1 or k
+end
+
 -- Returns the buckets that have samples, oldest first. One more than the query's count gives the last its neighbor.
 local function fill_buckets(s, q, extra)
   local buckets, b, kind, duration, align = {}, nil, q.kind, narrow(q.duration), narrow(q.align)
   local from = q.reverse and q.count < math.huge and reverse_start(s, q, extra) or q.from
+  local n, adjacent = 0, false
   each_match(s, q, extra, from, q.to, false, function(times, values, i, j)
+    if b then -- it may continue in this run
+      local stop = index_after(times, b.last, i, j)
+      if stop > i then include_run(b, kind, times, values, i, stop - 1) end
+      i = stop
+    end
     while i <= j do
-      local time = narrow(times[i])
-      if not b or time > b.last then
-        if #buckets > q.count then return true end
-        b = new_bucket(bucket_bounds(time, duration, align))
-        buckets[#buckets + 1] = b
+      if n > q.count then return true end
+      local stop, start, last = i, nil, nil
+      if adjacent and b.last < EXACT - duration then -- trying the next bucket is cheaper than reading a time, which allocates
+        start, last = b.last + 1, b.last + duration
+        stop = index_after(times, last, i, j)
       end
-      local stop, found = times:search(b.last, i, j)
-      if found then stop = stop + 1 end
+      if stop == i then
+        start, last = bucket_bounds(narrow(times[i]), duration, align)
+        stop, adjacent = index_after(times, last, i, j), b and start - 1 == b.last
+      end
+      b, n = new_bucket(start, last), n + 1
+      buckets[n] = b
       include_run(b, kind, times, values, i, stop - 1)
       i = stop
     end
@@ -243,9 +258,10 @@ local function run_query(s, q, extra)
     local gap = q.reverse and k or k - 1
     if q.empty then add_empty(s, q, extra, samples, buckets[gap], buckets[gap + 1]) end
     local b = buckets[k]
-    if not b or #samples >= q.count then break end
+    local n = q.empty and #samples or step
+    if not b or n >= q.count then break end
     local value = kind == TWA and weighted_average(s, q, extra, buckets, k) or aggregate(b, kind)
-    samples[#samples + 1] = {shift == 0 and b.start or plus(b.start, shift), value_reply(value)}
+    samples[n + 1] = {shift == 0 and b.start or plus(b.start, shift), value_reply(value)}
   end
   return samples
 end

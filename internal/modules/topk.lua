@@ -28,6 +28,12 @@ local function item_at(top, at)
   return name > 0 and top:buffer(name):read() or nil
 end
 
+local function set_entry(heap, at, mark, count, name)
+  heap:set_u32(at, mark)
+  heap:set_u32(at + COUNT, count)
+  heap:set_u32(at + NAME, name)
+end
+
 local function put(top, at, mark, count, item)
   local name = top:buffer(HEAP):u32(at + NAME)
   if name == 0 then
@@ -35,7 +41,7 @@ local function put(top, at, mark, count, item)
     name = HEAP + top.named
   end
   top:buffer(name):set(item)
-  top:buffer(HEAP):write(at, struct.pack('<I4I4I4', mark, count, name))
+  set_entry(top:buffer(HEAP), at, mark, count, name)
 end
 
 local TopK = module.type{
@@ -82,9 +88,9 @@ local function sift_down(heap, start)
     if child + ENTRY < size and heap:u32(child + ENTRY + COUNT) < heap:u32(child + COUNT) then child = child + ENTRY end
     local lower = heap:u32(child + COUNT)
     if lower > count or lower == count and at ~= start then return end
-    local entry = heap:read(at, ENTRY)
-    heap:write(at, heap:read(child, ENTRY))
-    heap:write(child, entry)
+    local mark, name = heap:u32(at), heap:u32(at + NAME)
+    set_entry(heap, at, heap:u32(child), lower, heap:u32(child + NAME))
+    set_entry(heap, child, mark, count, name)
     at = child
   end
 end
@@ -93,7 +99,7 @@ end
 -- is 0, the tries that are left, the successful one included. The gaps between successes are drawn directly.
 local function wear(count, tries, decay)
   while true do
-    local miss = 1 - decay ^ count
+    local miss = 1 - (count == 1 and decay or decay ^ count)
     local draw = math.random()
     if draw < miss then
       if tries == 1 or miss == 1 then return count end
@@ -109,11 +115,12 @@ end
 -- Counts an item, and returns the one that it expels from the heap.
 local function add(top, item, increment)
   local buckets, heap, width, mark, highest = top:buffer(BUCKETS), top:buffer(HEAP), top.width, murmur2(item, SEED), 0
+  local decay = top.decay
   for row = 0, top.depth - 1 do
     local at = (row * width + murmur2(item, row) % width) * 8
     local before = buckets:u32(at + COUNT)
     local count, gain, foreign = before, increment, buckets:u32(at) ~= mark
-    if count > 0 and foreign then count, gain = wear(count, increment, top.decay) end
+    if count > 0 and foreign then count, gain = wear(count, increment, decay) end
     if gain then
       count = count + gain
       if count > MAX_COUNT then count = MAX_COUNT end

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"reflect"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,7 +21,10 @@ import (
 var (
 	module = flag.String("module", "", "the `path` of redisbloom.so")
 	binary = flag.String("binary", "", "the evald `binary` to measure")
+	only   = flag.String("commands", "", "a `regexp` that selects the commands to measure")
 )
+
+func measured(line string) bool { return regexp.MustCompile(*only).MatchString(line) }
 
 func redisBloom(t *testing.T, args ...string) conn {
 	if *module == "" {
@@ -122,6 +126,9 @@ func TestCost(t *testing.T) {
 	}{{"BF.ADD bf #", 128_000}, {"BF.EXISTS bf #", 128_000}, {"BF.EXISTS bf absent#", 128_000}, {"CF.ADD cf #", 32_000},
 		{"CMS.INCRBY cms # 1", 32_000}, {"TOPK.ADD top #", 32_000}, {"TDIGEST.ADD td #", 32_000},
 		{"TDIGEST.QUANTILE td 0.9", 32_000}, {"CMS.MERGE sum 2 cms cms", 800}} {
+		if !measured(w.line) {
+			continue
+		}
 		var micros [2][]float64
 		var memory [2]float64
 		for i := range 2 * rounds {

@@ -148,6 +148,9 @@ func TestSeriesCost(t *testing.T) {
 		calls int
 	}{{"TS.ADD add # 21.5", 128_000}, {"TS.RANGE gauge 1000 10000000 AGGREGATION avg 10000000", 800},
 		{"TS.RANGE gauge 1000 10000000 AGGREGATION avg 100000", 800}} {
+		if !measured(w.line) {
+			continue
+		}
 		var micros [2][]float64
 		for i := range 2 * rounds {
 			micros[i%2] = append(micros[i%2], both[i%2].cpuInOrder(w.line, i/2*w.calls, w.calls))

@@ -160,6 +160,12 @@ func (v *View) Load(w []Word) []Word {
 func (v *View) Store(w []Word) {
 	switch b, stride := v.Bytes, v.Stride; v.Type {
 	case I64, F64:
+		for ; stride == 8 && len(w) > 4 && len(b) > 32; w, b = w[4:], b[32:] { // unpacked columns
+			binary.LittleEndian.PutUint64(b, uint64(w[0]))
+			binary.LittleEndian.PutUint64(b[8:], uint64(w[1]))
+			binary.LittleEndian.PutUint64(b[16:], uint64(w[2]))
+			binary.LittleEndian.PutUint64(b[24:], uint64(w[3]))
+		}
 		for i, x := range w {
 			binary.LittleEndian.PutUint64(b[i*stride:i*stride+8], uint64(x))
 		}

@@ -168,27 +168,61 @@ func (u *Unpacker) nextDeltas(words []Word) {
 }
 
 func (u *Unpacker) nextXORs(words []Word) bool {
-	at, last := u.at, u.last
-	for i := range words {
-		x := peek(u.in, at)
-		at++
+	for i := 0; i < len(words); i++ {
+		if u.width > 0 && u.width <= shortWindow {
+			if i += u.shortXORs(words[i:]); i == len(words) {
+				break
+			}
+		}
+		x := peek(u.in, u.at)
+		u.at++
 		if x&1 != 0 {
-			if at++; x&2 != 0 {
-				u.shift, u.width, at = int(x>>2&63), int(x>>8&63)+1, at+windowBits
+			if u.at++; x&2 != 0 {
+				u.shift, u.width, u.at = int(x>>2&63), int(x>>8&63)+1, u.at+windowBits
 			}
 			if u.width == 0 || u.shift+u.width > 64 {
 				return false
 			}
-			if x = peek(u.in, at); u.width > 57 {
-				x |= peek(u.in, at+32) << 32
+			if x = peek(u.in, u.at); u.width > 57 {
+				x |= peek(u.in, u.at+32) << 32
 			}
-			last ^= Word(x << (-u.width & 63) >> (-u.width & 63) << (u.shift & 63))
-			at += u.width
+			u.last ^= Word(x << (-u.width & 63) >> (-u.width & 63) << (u.shift & 63))
+			u.at += u.width
+		}
+		words[i] = u.last
+	}
+	return true
+}
+
+// shortWindow is the widest window that one load reads together with its 2-bit prefix.
+const shortWindow = 55
+
+// shortXORs is nextXORs while the windows are valid and short, and the input has 16 more bytes. It returns how many words it has filled.
+func (u *Unpacker) shortXORs(words []Word) (i int) {
+	in, at, last := u.in, uint(u.at), u.last
+	mask, scale := uint64(1)<<(u.width&63)-1, uint64(1)<<(u.shift&63)
+	for ; i < len(words) && at>>3+16 <= uint(len(in)); i++ {
+		next := (*[16]byte)(in[at>>3 : at>>3+16 : at>>3+16])
+		x := binary.LittleEndian.Uint64(next[:]) >> (at & 7)
+		if x&3 == 3 {
+			shift, width := x>>2&63, x>>8&63+1
+			if width > shortWindow || shift+width > 64 {
+				break
+			}
+			u.shift, u.width, mask, scale = int(shift), int(width), 1<<width-1, 1<<shift
+			skip := at&7 + windowBits
+			x = binary.LittleEndian.Uint64(next[skip>>3&3:])>>(skip&7) | 1
+			at += windowBits
+		}
+		at++
+		if x&1 != 0 {
+			last ^= Word(x >> 2 & mask * scale)
+			at += uint(u.width) + 1
 		}
 		words[i] = last
 	}
-	u.at, u.last = at, last
-	return true
+	u.at, u.last = int(at), last
+	return i
 }
 
 // Size returns the bytes that have been read.
