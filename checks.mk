@@ -84,6 +84,12 @@ lua-bench: ## [benchmarks/scripts] Lua alone against EVAL on redis-server, and g
 bench-loops: build ## [benchmarks/scripts] Lua loops, compiled and interpreted, against the previous release, Redis 8.8 and luajit
 	$(GO) test -count=1 -v -pgo=off -run TestSpeed ./tests/loops -args -binary $(CURDIR)/evald \
 	  -previous "$(if $(PREVIOUS),$(or $(realpath $(PREVIOUS)),$(PREVIOUS)),$$(realpath "$$(bench/previous.sh)"))"
+.PHONY: lua-compiled
+lua-compiled: ## [checks/scripting] the Lua, module and hostile tests with every loop compiled; generated loops against the interpreter: TIME=30m
+	GOGC=10 $(GO) test -pgo=off -count=1 -timeout 60m -tags luaeager ./scripting/... ./scripts ./tests/modules ./tests/loops
+	$(GO) test -pgo=off -count=1 -v -run TestOmittedChecks ./scripting/lua -args -omit '^(load|lookup|checkBounds|stringByte)$$' -loop-time 2m
+	$(GO) test -pgo=off -count=1 -v -timeout 0 -run 'TestCompiledLoops$$' ./scripting/lua -args -loop-time $(or $(TIME),30m) \
+	  -seed $(or $(SEED),$$(date +%s))
 lua-hostile: ## [checks/scripting] 400 hostile scripts under limits of memory and steps
 	$(GO) test -count=1 -run TestHostile ./scripting/lua
 serial: ## [checks/scripting] 100,000 histories of concurrent scripts and commands: each must be serializable

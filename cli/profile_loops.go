@@ -63,6 +63,7 @@ func writeLoops(w io.Writer, source string, loops []profiledLoop) {
 		}
 	}
 	if anyCompiled {
-		fmt.Fprintln(w, "\nA measured call is interpreted for its first millisecond, so compiled loops take less time than shown.")
+		fmt.Fprintln(w, "\nA measured call is interpreted for its first millisecond, so compiled loops take less time than shown.\n"+
+			"Lines are counted only during that millisecond.")
 	}
 }

@@ -13,7 +13,7 @@ import (
 // exit. Without credit it returns to the interpreter, until it has run there for long. BenchmarkLoopsThatExit gets worse without that.
 const (
 	hotLoop     = 60
-	exitCost    = 12 // in interpreted instructions
+	exitCost    = 20 // in interpreted instructions
 	stepWork    = 6  // about how many instructions there are for each step
 	firstCredit = 4000
 	retryCredit = 200

@@ -130,7 +130,7 @@ func (s *State) excluded(p *Proto) string {
 	case s.compiler.unavailable != "":
 		return "machine code is not available: " + s.compiler.unavailable
 	case p.class&s.compiles == 0:
-		return "compilation is switched off for this code"
+		return "compilation is switched off for this code by lua-compile"
 	case p.marked != nil:
 		return "coverage is on"
 	case len(p.code) > jit.MaxInstructions:
@@ -227,7 +227,7 @@ func (s *State) describeLoop(p *Proto, pc, header int) Loop {
 	switch {
 	case l != nil && p.loops.program != nil && p.loops.program.Stopped != "":
 		d.Reason = p.loops.program.Stopped
-	case l != nil && l.blamed != nil && l.blamed.Reason != "" && (!d.Compiled || l.votes > hotLoop):
+	case l != nil && l.blamed != nil && l.blamed.Reason != "" && (!d.Compiled || l.votes > hotLoop && within(l.blamed, header, pc)):
 		d.Reason, d.ReasonLine = l.blamed.Reason, l.blamedLine
 	case d.Compiled:
 	case l == nil || !l.entry.Valid() && !l.abandoned:
@@ -238,4 +238,13 @@ func (s *State) describeLoop(p *Proto, pc, header int) Loop {
 		d.Reason = "it ends after too few iterations"
 	}
 	return d
+}
+
+// within reports whether an exit lies in a range of the entered function, or in a call from there.
+func within(e *jit.Exit, first, last int) bool {
+	pc := e.PC
+	for f := e.Frame; f.Caller != nil; f = f.Caller {
+		pc = f.CallPC
+	}
+	return pc >= first && pc <= last
 }

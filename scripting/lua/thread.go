@@ -154,6 +154,9 @@ func (t *Thread) unwound() {
 // reset clears what a run has left behind. It takes time only for the registers that the run has used.
 func (t *Thread) reset() {
 	clear(t.stack[:t.soft+stackSlack])
+	for i := 1; i < len(t.ci) && t.ci[i].fn != 0; i++ { // a closure would keep a deleted library's machine code mapped
+		t.ci[i].cl, t.ci[i].fn = nil, 0
+	}
 	t.soft = initialStack
 	if len(t.stack) > maxKeptStack {
 		t.stack = make([]Value, initialStack+stackSlack)

@@ -112,7 +112,6 @@ func TestCompiledCodeIsFreed(t *testing.T) {
 					t.Error("compiled code takes no bytes")
 				}
 				c.do("FUNCTION "+line, more...)
-				c.want("1", "EVAL", "return 1", "0") // replaces the last call's frame, which the VM keeps
 				for range 200 { // cleanups run on another goroutine
 					runtime.GC()
 					if c.info("lua_compile_bytes") == 0 {
