@@ -54,7 +54,7 @@ const (
 	clusterHeadroom = 512 << 20 // at most
 	minHeadroom     = 8 << 20
 	leastHeadroom   = 4 << 20 // without maxmemory
-	garbageTicks    = 2       // a steady load causes a collection at most once in so many ticks, until the headroom reaches its bound
+	garbageTicks    = 6       // a steady load causes a collection at most once in so many ticks, until the headroom reaches its bound
 	maxPercent      = 1200    // percent
 	cpuWindow       = 0.5     // seconds over which the collector's share of the CPU time is measured
 	idleRounds      = 35      // housekeeping rounds without a command until the server counts as idle: the store needs three seconds to release its buffers
