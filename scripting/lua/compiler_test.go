@@ -205,7 +205,7 @@ func TestCompiledLoops(t *testing.T) {
 	defer runtime.KeepAlive(make([]byte, 32<<20)) // with a tiny heap the collector would keep the loops interpreted
 	var programs, traces int64
 	for start := time.Now(); *loopTime == 0 && programs < 1000 || time.Since(start) < *loopTime; programs++ {
-		difference, n := compareLoops(*diffSeed+uint64(programs))
+		difference, n := compareLoops(*diffSeed + uint64(programs))
 		if difference != "" {
 			t.Fatal(difference)
 		}

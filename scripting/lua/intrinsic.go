@@ -69,6 +69,10 @@ func (t *Thread) opIntrinsic(f *Value, i uint64) {
 	x, y := a.Number(), b.Number()
 	op, ok := f.native().intrinsic, false
 	switch {
+	case op <= jit.Ror && n == 2 && a.n > maxTag && b.n > maxTag:
+		t.top = fn + 1
+		f.n = ^math.Float64bits(op.Apply(x, y))
+		return
 	case op == jit.ToNumber && a.n == tagString:
 		if n == 1 && a.string().size <= longNumber {
 			x, ok = parseNumber(a.Bytes())
