@@ -10,6 +10,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/luaextra"
+	"github.com/evald/evald/scripting/internal/luaarg"
 	"github.com/evald/evald/scripting/lua"
 )
 
@@ -44,7 +45,7 @@ func (r *Runtime) openRedis() {
 	s.SetField(t, "int64", lua.TableValue(r.int64API()))
 	s.SetField(t, "date", lua.TableValue(r.dateAPI()))
 	s.SetField(t, "crypto", lua.TableValue(r.cryptoAPI()))
-	s.SetField(t, "base64", lua.TableValue(r.natives(luaextra.Base64())))
+	s.SetField(t, "base64", lua.TableValue(luaarg.Natives(r.state, luaextra.Base64())))
 	s.SetField(t, "lua", lua.TableValue(r.standardAPI()))
 	r.setVersions(t)
 	s.Protect(t)
@@ -95,17 +96,7 @@ func (r *Runtime) errorReply(c *lua.Call) int {
 	if d := r.stepping(); d != nil && c.N() == 1 && c.Arg(1).IsString() {
 		d.log("<error> -" + strings.TrimPrefix(c.Arg(1).Str(), "-"))
 	}
-	return r.singleField(c, r.values.err, withCode)
-}
-
-// withCode returns a message that begins with an error code. A message of several words brings its own, the
-// first word. A message of one word gets ERR.
-func withCode(s string) string {
-	s = strings.TrimPrefix(s, "-")
-	if !strings.Contains(s, " ") {
-		return "ERR " + s
-	}
-	return s
+	return r.singleField(c, r.values.err, luaarg.WithCode)
 }
 
 // hashPiece is how many bytes sha1hex hashes at a time. Other clients may be served between two pieces.

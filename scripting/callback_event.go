@@ -9,6 +9,7 @@ import (
 	"github.com/evald/evald/engine/stream"
 	"github.com/evald/evald/internal/jsondoc"
 	"github.com/evald/evald/internal/trigger"
+	"github.com/evald/evald/scripting/internal/luaarg"
 	"github.com/evald/evald/scripting/lua"
 )
 
@@ -29,12 +30,12 @@ func (cs *callbacks) openEvents() {
 	s.Hold()
 	defer s.Lift()
 	e := &cs.event
-	methods := cs.natives([]lua.Function{
+	methods := luaarg.Natives(cs.state, []lua.Function{
 		{Name: "old", Fn: func(c *lua.Call) int { return e.read(c, "e:old", e.receiver(c).Old) }},
 		{Name: "new", Fn: func(c *lua.Call) int { return e.read(c, "e:new", e.receiver(c).New) }},
 		{Name: "changed", Fn: e.changed},
 	})
-	meta := cs.natives([]lua.Function{
+	meta := luaarg.Natives(cs.state, []lua.Function{
 		{Name: "__index", Fn: func(c *lua.Call) int { return c.Return1(e.index(c, methods)) }},
 		{Name: "__newindex", Fn: func(c *lua.Call) int { c.Errorf("an event is read-only"); return 0 }},
 	})

@@ -5,10 +5,10 @@ package scripting
 import (
 	"math"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/evald/evald/internal/trigger"
+	"github.com/evald/evald/scripting/internal/luaarg"
 	"github.com/evald/evald/scripting/lua"
 )
 
@@ -27,7 +27,7 @@ func (cs *callbacks) openRegistrations(t *lua.Table) {
 		name := "register_" + string(kind)
 		options = append([]string{"name", "callback", "db"}, options...)
 		cs.state.SetField(t, name, cs.state.NewNative(name, func(c *lua.Call) int {
-			return cs.register(cs.declaration(c, cs.loading, "redis."+name, c.Arg(1), options...), kind)
+			return cs.register(luaarg.Declare(c, cs.loading != nil, "redis."+name, c.Arg(1), options...), kind)
 		}))
 	}
 	add(trigger.Trigger, "prefix", "on")
@@ -36,88 +36,75 @@ func (cs *callbacks) openRegistrations(t *lua.Table) {
 	add(trigger.Consumer, "prefix", "retries", "max_lag")
 }
 
-// integer returns an argument from least to most.
-func (d declaration) integer(name string, absent, least, most int64) int64 {
-	if !d.has(name) {
-		return absent
-	}
-	n := d.number(name, 0)
-	d.require(n >= float64(least) && n <= float64(most) && n == math.Floor(n),
-		name+" must be an integer from "+strconv.FormatInt(least, 10)+" to "+strconv.FormatInt(most, 10))
-	return int64(n)
-}
-
-func (d declaration) has(name string) bool { return !d.t.GetStr(name).IsNil() }
-
-func (cs *callbacks) register(d declaration, kind trigger.Kind) int {
-	lib, name := cs.loading, strings.Clone(d.text("name"))
+func (cs *callbacks) register(d luaarg.Declaration, kind trigger.Kind) int {
+	lib, name := cs.loading, strings.Clone(d.Text("name"))
 	cb := &callback{
-		function: function{name: name, lib: lib, callback: d.get("callback", lua.KindFunction)},
-		Registration: trigger.Registration{Kind: kind, Name: name, Line: d.c.Line(),
-			DB:      int(d.integer("db", 0, 0, 254)),
-			AnyDB:   kind == trigger.Timer && !d.has("db"),
-			Prefix:  strings.Clone(d.text("prefix")),
-			Retries: int(d.integer("retries", trigger.DefaultRetries, 0, trigger.MaxRetries)),
-			MaxLag:  d.integer("max_lag", 0, 1, math.MaxInt32)},
+		function: function{name: name, lib: lib, callback: d.Get("callback", lua.KindFunction)},
+		Registration: trigger.Registration{Kind: kind, Name: name, Line: d.Call.Line(),
+			DB:      int(d.Integer("db", 0, 0, 254)),
+			AnyDB:   kind == trigger.Timer && !d.Has("db"),
+			Prefix:  strings.Clone(d.Text("prefix")),
+			Retries: int(d.Integer("retries", trigger.DefaultRetries, 0, trigger.MaxRetries)),
+			MaxLag:  d.Integer("max_lag", 0, 1, math.MaxInt32)},
 		args: [3][]byte{[]byte(kind), []byte(name)},
 	}
 	cb.Call = func(e *trigger.Event) error { return cs.runEvent(cb, e) }
-	d.require(d.c.N() == 1, "takes one table of named arguments")
-	d.require(validName(name) && len(name) <= trigger.MaxName, "name must have 1 to 100 letters, digits or underscores")
-	d.require(!cb.callback.IsNil(), "callback is required")
-	d.require(len(lib.callbacks) < maxCallbacks, "a library can have at most 1000 registrations")
-	d.require(!slices.ContainsFunc(lib.callbacks, func(o *callback) bool { return strings.EqualFold(o.name, name) }),
+	d.Require(d.Call.N() == 1, "takes one table of named arguments")
+	d.Require(validName(name) && len(name) <= trigger.MaxName, "name must have 1 to 100 letters, digits or underscores")
+	d.Require(!cb.callback.IsNil(), "callback is required")
+	d.Require(len(lib.callbacks) < maxCallbacks, "a library can have at most 1000 registrations")
+	d.Require(!slices.ContainsFunc(lib.callbacks, func(o *callback) bool { return strings.EqualFold(o.name, name) }),
 		"the name "+name+" is used twice")
 	switch kind {
 	case trigger.Cron:
 		cb.readSchedule(d, cs.interpreter)
 	case trigger.Trigger, trigger.Consumer:
-		d.require(d.has("prefix"), "prefix is required; '' matches every key")
+		d.Require(d.Has("prefix"), "prefix is required; '' matches every key")
 		cb.readChanges(d)
 	}
 	lib.callbacks, lib.extended = append(lib.callbacks, cb), lib.extended || cb.Schedule.Extended
 	if kind == trigger.Timer {
-		return d.c.Return1(cs.timerHandle(cb))
+		return d.Call.Return1(cs.timerHandle(cb))
 	}
 	return 0
 }
 
-func (cb *callback) readChanges(d declaration) {
+func (cb *callback) readChanges(d luaarg.Declaration) {
 	const problem = "on must be a list of some of 'create', 'update', 'delete', 'expire' and 'evict'"
-	on := d.get("on", lua.KindTable).Table()
+	on := d.Get("on", lua.KindTable).Table()
 	if on == nil {
 		return
 	}
 	for c := range trigger.Changes {
 		cb.Ignores[c] = true
 	}
-	d.require(on.Len() > 0, problem)
-	each(on, func(k, v lua.Value) {
-		i := slices.Index(trigger.ChangeNames(), plainText(v))
-		d.require(k.IsNumber() && i >= 0, problem)
+	d.Require(on.Len() > 0, problem)
+	luaarg.Each(on, func(k, v lua.Value) {
+		i := slices.Index(trigger.ChangeNames(), luaarg.PlainText(v))
+		d.Require(k.IsNumber() && i >= 0, problem)
 		cb.Ignores[i] = false
 	})
 }
 
-func (cb *callback) readSchedule(d declaration, vm *interpreter) {
-	d.require(d.has("schedule") != d.has("every"), "either schedule or every is required, not both")
+func (cb *callback) readSchedule(d luaarg.Declaration, vm *interpreter) {
+	d.Require(d.Has("schedule") != d.Has("every"), "either schedule or every is required, not both")
 	cb.Key = cb.name
-	if d.has("key") {
-		cb.Key = strings.Clone(d.text("key"))
+	if d.Has("key") {
+		cb.Key = strings.Clone(d.Text("key"))
 	}
-	if d.has("every") {
-		d.require(!d.has("timezone"), "timezone needs a schedule")
-		cb.Schedule = trigger.Every(d.integer("every", 0, 1, 1e12))
+	if d.Has("every") {
+		d.Require(!d.Has("timezone"), "timezone needs a schedule")
+		cb.Schedule = trigger.Every(d.Integer("every", 0, 1, 1e12))
 		return
 	}
 	var err error
-	if cb.Schedule, err = trigger.ParseSchedule(d.text("schedule")); err != nil {
-		d.require(false, "invalid schedule: "+err.Error())
+	if cb.Schedule, err = trigger.ParseSchedule(d.Text("schedule")); err != nil {
+		d.Require(false, "invalid schedule: "+err.Error())
 	}
-	if d.has("timezone") {
-		zone, err := vm.zone(d.text("timezone"))
+	if d.Has("timezone") {
+		zone, err := vm.zone(d.Text("timezone"))
 		if err != nil {
-			d.require(false, err.Error())
+			d.Require(false, err.Error())
 		}
 		cb.Schedule = cb.Schedule.In(zone)
 	}

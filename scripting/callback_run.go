@@ -10,6 +10,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/trigger"
+	"github.com/evald/evald/scripting/internal/luaarg"
 	"github.com/evald/evald/scripting/lua"
 )
 
@@ -51,7 +52,7 @@ func (cs *callbacks) init(vm *interpreter, host callbackHost, libs *libraries, v
 	cs.call = command.Ctx{KS: cs.opt.KS, Env: cs.opt.Env, Spec: &cs.spec, Mode: command.InMulti}
 	cs.onResult = func(c *lua.Call) {
 		if t := c.Arg(1).Table(); t != nil && t.Get(cs.values.err).IsString() {
-			cs.run.returned = strings.Clone(oneLine(withCode(cs.thrownText(c.Arg(1)))))
+			cs.run.returned = strings.Clone(oneLine(luaarg.WithCode(cs.thrownText(c.Arg(1)))))
 			cs.returned = command.Error(cs.run.returned)
 		}
 		cs.state.ForgetStrings()
@@ -153,7 +154,7 @@ func (cs *callbacks) timerHandle(cb *callback) lua.Value {
 			}))
 		}
 	}
-	handle := cs.natives(list)
+	handle := luaarg.Natives(cs.state, list)
 	cs.state.Protect(handle)
 	return lua.TableValue(handle)
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/evald/evald/scripting/internal/module"
 	"github.com/evald/evald/scripting/lua"
 	"github.com/evald/evald/server/resp"
 )
@@ -93,9 +94,9 @@ func TestRDBCallbacksFollowLuaCompile(t *testing.T) {
 	for _, mode := range []lua.Compile{lua.CompileNothing, lua.CompileLibraries} {
 		w.r.SetCompile(mode)
 		var info lua.CompilerInfo
-		err := k.run(0, func(hs *handles, c *lua.Call, h *valueHandle) {
-			c.Call1(h.typ.save)
-			info = hs.state.CompilerInfo()
+		err := k.run(0, func(_ *module.API, c *lua.Call, typ *module.Type) {
+			c.Call1(typ.Callbacks()[2]) // save
+			info = c.State().CompilerInfo()
 		})
 		if err != nil || (info.Traces > 0) != (mode == lua.CompileLibraries) {
 			t.Errorf("mode %d: %+v, %v", mode, info, err)

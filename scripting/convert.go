@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/scripting/internal/luaarg"
 	"github.com/evald/evald/scripting/lua"
 )
 
@@ -55,7 +56,7 @@ func truncate(f float64) int64 {
 // false is null.
 func (r *Runtime) replyBool(out command.Reply, b bool) {
 	switch {
-	case r.run.sink.proto >= 3, r.run.inModuleCommand():
+	case r.run.sink.proto >= 3, r.run.frames.InCommand():
 		out.Bool(b)
 	case b:
 		out.Int(1)
@@ -70,7 +71,7 @@ func (r *Runtime) replyTable(out command.Reply, t *lua.Table, depth int) {
 	n := &r.values
 	if v := t.Get(n.err); v.IsString() {
 		text := r.replyLine(v)
-		if !r.run.inModuleCommand() || out == r.run.out { // else a script gets it, and has not failed
+		if !r.run.frames.InCommand() || out == r.run.out { // else a script gets it, and has not failed
 			r.countError(text, t.Get(n.ignore).Truthy())
 		}
 		if depth == 0 && out == r.run.out {
@@ -101,7 +102,7 @@ func (r *Runtime) replyTable(out command.Reply, t *lua.Table, depth int) {
 	}
 	if v := t.Get(n.mapField); v.IsTable() {
 		out.Map(r.countPairs(v.Table()))
-		each(v.Table(), func(k, e lua.Value) {
+		luaarg.Each(v.Table(), func(k, e lua.Value) {
 			r.reply(out, k, depth+1)
 			r.reply(out, e, depth+1)
 		})
@@ -109,10 +110,10 @@ func (r *Runtime) replyTable(out command.Reply, t *lua.Table, depth int) {
 	}
 	if v := t.Get(n.set); v.IsTable() {
 		out.Set(r.countPairs(v.Table()))
-		each(v.Table(), func(k, _ lua.Value) { r.reply(out, k, depth+1) })
+		luaarg.Each(v.Table(), func(k, _ lua.Value) { r.reply(out, k, depth+1) })
 		return
 	}
-	if !r.run.inModuleCommand() || !r.replyModuleTable(out, t, depth) {
+	if !r.run.frames.InCommand() || !r.replyModuleTable(out, t, depth) {
 		r.replyArray(out, t, depth)
 	}
 }
@@ -145,24 +146,11 @@ func (r *Runtime) countError(text string, counted bool) {
 	}
 }
 
-// each calls f for every pair of a table.
-func each(t *lua.Table, f func(k, v lua.Value)) {
-	k := lua.Nil
-	for {
-		key, v, more, _ := t.Next(k)
-		if !more {
-			return
-		}
-		f(key, v)
-		k = key
-	}
-}
-
 // countPairs returns the number of pairs in a table. It also makes room in the output for a header with that
 // number.
 func (r *Runtime) countPairs(t *lua.Table) int {
 	n := 0
-	each(t, func(_, _ lua.Value) {
+	luaarg.Each(t, func(_, _ lua.Value) {
 		n++
 		r.state.Work(1)
 	})

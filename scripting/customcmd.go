@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/scripting/internal/luaarg"
+	"github.com/evald/evald/scripting/internal/module"
 	"github.com/evald/evald/scripting/internal/signature"
 	"github.com/evald/evald/scripting/lua"
 )
@@ -38,7 +40,7 @@ func (r *Runtime) registerCommand(c *lua.Call) int {
 	cmd.spec = command.Spec{Arity: -1, Group: command.GroupScripting, Since: "extension",
 		Summary:    "A command of the function library " + r.loading.name + ".",
 		Complexity: "Depends on the function that is executed."}
-	each(t, func(k, v lua.Value) {
+	luaarg.Each(t, func(k, v lua.Value) {
 		if !k.IsString() || !r.commandField(c, cmd, k.Str(), v) {
 			r.throw(c, "ERR unknown argument given to redis.register_command")
 		}
@@ -49,7 +51,7 @@ func (r *Runtime) registerCommand(c *lua.Call) int {
 	case cmd.callback.IsNil():
 		r.throw(c, "ERR redis.register_command must get a callback argument")
 	}
-	if !r.loading.claim(cmd.name) {
+	if !r.loading.Claim(cmd.name) {
 		r.throw(c, "ERR Command already exists in the library")
 	}
 	cmd.finish(r)
@@ -136,7 +138,7 @@ func (r *Runtime) commandKeys(c *lua.Call, cmd *customCommand, v lua.Value) {
 		r.throw(c, "ERR keys argument given to redis.register_command must be a table")
 	}
 	n := map[string]int{"last": 0, "step": 1}
-	each(v.Table(), func(k, e lua.Value) {
+	luaarg.Each(v.Table(), func(k, e lua.Value) {
 		name := ""
 		if k.IsString() {
 			name = k.Str()
@@ -233,13 +235,13 @@ func (r *Runtime) callNested(c *command.Ctx, cmd *customCommand, refs []command.
 		r.runOnce()
 	}
 	keys, args := cmd.splitArgs(c.Args, refs)
-	frame, firstFrame := u.frame, u.firstFrame // a calling module's keys and reply rules do not apply here
-	u.frame, u.firstFrame = nil, nil
+	frames := u.frames // a calling module's keys and reply rules do not apply here
+	u.frames = module.Frames{Named: frames.Named}
 	defer func() {
-		for u.frame != nil {
+		for u.frames.Top != nil {
 			u.popFrame()
 		}
-		u.frame, u.firstFrame = frame, firstFrame
+		u.frames = frames
 	}()
 	outer := r.enterNested(cmd)
 	native := outer.native

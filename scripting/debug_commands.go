@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/scripting/internal/luaarg"
 	"github.com/evald/evald/scripting/lua"
 )
 
@@ -189,7 +190,7 @@ func (d *session) evalWith(c *lua.Call, before, code string, args ...lua.Value) 
 	case ok:
 		d.logValue("<retval> ", v)
 	case v.IsString() || v.IsNumber():
-		d.log("<error> " + plainText(v))
+		d.log("<error> " + luaarg.PlainText(v))
 	default:
 		d.log("<error> (error object is a " + v.TypeName() + " value)") // Redis dies here
 	}

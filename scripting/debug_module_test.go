@@ -15,23 +15,22 @@ func TestDebuggerShowsValues(t *testing.T) {
 			v:buffer(1):set('abc')
 			v:map(2):set('k', 'v')
 			v:set_terms{'a=1'}
+			show(v)
 		end}`)
-	w.do("T.SET", "k")
-	w.ks.Begin(false)
-	defer w.ks.End()
-	m, _ := w.ks.DB(0).Module([]byte("k"), "t")
-	h := &valueHandle{frame: &moduleFrame{}, key: []byte("k"), typ: w.r.libs.byName["m"].module.types[0], m: m}
 	show := func(v lua.Value) string {
 		out := (&session{}).writer()
 		out.value(v, 0)
 		return out.String()
 	}
-	v := w.r.state.NewHandle(h, w.r.modules.handles.value.meta, w.r.modules.handles.value.methods)
+	var v lua.Value
+	var got string
+	w.r.state.Register("", []lua.Function{{Name: "show", Fn: func(c *lua.Call) int { v, got = c.Arg(1), show(c.Arg(1)); return 0 }}})
+	w.do("T.SET", "k")
 	const want = `t{version 1; n=1.5; s="text"; id=-7; terms: "a=1"; map 2: 1 entries {["k"]="v"}; buffer 1: 3 bytes "abc"}`
-	if got := show(v); got != want {
+	if got != want {
 		t.Error(got)
 	}
-	if h.frame = nil; show(v) != "<expired handle>" {
+	if show(v) != "<expired handle>" {
 		t.Error(show(v))
 	}
 }

@@ -10,6 +10,8 @@ import (
 
 	"github.com/evald/evald/engine/double"
 	"github.com/evald/evald/engine/quote"
+	"github.com/evald/evald/scripting/internal/luaarg"
+	"github.com/evald/evald/scripting/internal/module"
 	"github.com/evald/evald/scripting/lua"
 )
 
@@ -175,7 +177,7 @@ func (w *valueWriter) value(v lua.Value, depth int) {
 	case v.IsNumber():
 		w.text(shortNumber(v.Number()))
 	case v.IsInt64():
-		w.text(plainText(v))
+		w.text(luaarg.PlainText(v))
 	case v.IsNil():
 		w.text("nil")
 	case v.IsBool():
@@ -302,4 +304,27 @@ func (w *valueWriter) entries(begin string, t *lua.Table, depth int, values bool
 		}
 	}
 	w.text(end)
+}
+
+// event writes the fields that an event has without reading the key.
+func (w *valueWriter) event(e *event) {
+	separator := ""
+	w.text("event{")
+	for _, name := range []string{"key", "kind", "due", "missed", "attempt"} {
+		if v, ok := e.Field(e.cs.state.Intern(name)); ok {
+			w.text(separator + name + "=")
+			w.value(v, 0)
+			separator = "; "
+		}
+	}
+	w.text("}")
+}
+
+// handle writes the contents of a handle, and reports whether v is one.
+func (w *valueWriter) handle(v lua.Value) bool {
+	if e, ok := v.Host().(*event); ok {
+		w.event(e)
+		return true
+	}
+	return module.Printer{Text: w.text, Quoted: w.quoted, Number: func(n lua.Value) { w.value(n, 0) }, Len: w.Len, Limit: w.limit}.Print(v)
 }

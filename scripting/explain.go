@@ -6,6 +6,7 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/disclose"
 	"github.com/evald/evald/internal/trigger"
+	"github.com/evald/evald/scripting/internal/luaarg"
 	"github.com/evald/evald/scripting/lua"
 )
 
@@ -159,7 +160,7 @@ func (r *Runtime) rollback(c *lua.Call) int {
 		if !ok {
 			r.throw(c, "ERR redis.rollback() takes a message")
 		}
-		msg = withCode(string(b))
+		msg = luaarg.WithCode(string(b))
 	}
 	r.run.undo = true
 	if r.session != nil {

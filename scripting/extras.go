@@ -4,6 +4,7 @@ package scripting
 
 import (
 	"github.com/evald/evald/internal/luaextra"
+	"github.com/evald/evald/scripting/internal/luaarg"
 	"github.com/evald/evald/scripting/lua"
 )
 
@@ -15,7 +16,7 @@ func (r *Runtime) dateAPI() *lua.Table {
 			return c.Return1(r.tapeValue(c, call, func() lua.Value { return f.Result(c) }))
 		}})
 	}
-	return r.natives(list)
+	return luaarg.Natives(r.state, list)
 }
 
 func (r *Runtime) now(c *lua.Call) int {
@@ -24,7 +25,7 @@ func (r *Runtime) now(c *lua.Call) int {
 
 func (r *Runtime) cryptoAPI() *lua.Table {
 	random := lua.Function{Name: "random_bytes", Fn: r.inRun("crypto.random_bytes", (*Runtime).randomBytes)}
-	return r.natives(append(luaextra.Crypto(), random))
+	return luaarg.Natives(r.state, append(luaextra.Crypto(), random))
 }
 
 func (r *Runtime) randomBytes(c *lua.Call) int {

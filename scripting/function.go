@@ -10,6 +10,7 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine/glob"
 	"github.com/evald/evald/engine/rdb"
+	"github.com/evald/evald/scripting/internal/luaarg"
 	"github.com/evald/evald/scripting/lua"
 )
 
@@ -362,7 +363,7 @@ func (r *Runtime) replyParts(out command.Reply, lib *library) {
 		commands = append(commands, cmd.name)
 	}
 	if lib.exports.IsTable() {
-		each(lib.exports.Table(), func(k, _ lua.Value) { exports = append(exports, plainText(k)) })
+		luaarg.Each(lib.exports.Table(), func(k, _ lua.Value) { exports = append(exports, luaarg.PlainText(k)) })
 		slices.Sort(exports)
 	}
 	v := r.libs.version(lib.name)

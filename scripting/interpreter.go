@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/scripting/internal/luaarg"
 	"github.com/evald/evald/scripting/lua"
 )
 
@@ -33,14 +34,6 @@ type runner interface {
 	hook(p *lua.Proto)
 	finish(err *lua.Error) error
 	account(c *command.Ctx, nanos int64)
-}
-
-func (vm *interpreter) natives(list []lua.Function) *lua.Table {
-	t := vm.state.NewTable(0, len(list))
-	for _, f := range list {
-		vm.state.SetField(t, f.Name, vm.state.NewNative(f.Name, f.Fn))
-	}
-	return t
 }
 
 // throw raises an error table, as Redis does for wrong uses of redis functions. Its text has no position.
@@ -86,11 +79,11 @@ func (vm *interpreter) errorMessage(e *lua.Error) string {
 func (vm *interpreter) thrownText(v lua.Value) string {
 	if v.IsTable() {
 		if f := v.Table().Get(vm.values.err); f.IsString() {
-			return cut(f.Str())
+			return luaarg.Cut(f.Str())
 		}
 		return "ERR unknown error" // sic: Redis 7 dies here
 	}
-	return "ERR " + cut(plainText(v))
+	return "ERR " + luaarg.Cut(luaarg.PlainText(v))
 }
 
 // fillArgs returns a table with the arguments. It reuses old, the table of the last run, if that has the

@@ -126,7 +126,7 @@ func (l *libraries) removeAll() []string {
 func (l *libraries) clash(lib *library) error {
 	if lib.module != nil {
 		for other := range l.modules {
-			if err := lib.module.clash(other.module); err != nil {
+			if err := lib.module.Clash(other.module); err != nil {
 				return err
 			}
 		}
@@ -240,10 +240,10 @@ func (r *Runtime) editDurably(change func() (changed []string, err error)) error
 		for _, name := range changed {
 			switch lib := r.libs.byName[name]; { // an older node could not load it
 			case err != nil || lib == nil:
-			case lib.extended && (!r.libs.modules[lib] || lib.module.format() < engine.ChunkedFormat):
+			case lib.extended && (!r.libs.modules[lib] || lib.module.Format() < engine.ChunkedFormat):
 				err = r.opt.KS.RequireFormat(engine.ChunkedFormat)
 			case r.libs.modules[lib]:
-				err = r.opt.KS.RequireFormat(lib.module.format())
+				err = r.opt.KS.RequireFormat(lib.module.Format())
 			}
 		}
 		if err == nil && r.opt.Triggers != nil {

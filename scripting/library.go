@@ -9,6 +9,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/base/cputime"
+	"github.com/evald/evald/scripting/internal/module"
 	"github.com/evald/evald/scripting/lua"
 )
 
@@ -23,7 +24,7 @@ type library struct {
 	commands  []*customCommand
 	callbacks []*callback
 	stateIn   string          // a required library that keeps it from having callbacks
-	module    *module         // nil: it is none
+	module    *module.Module  // nil: it is none
 	exports   lua.Value       // what redis.require returns; nil: nothing
 	keeps     bool            // its functions may keep their arguments after a run
 	extended  bool            // evald 0.2 could not load it
@@ -33,8 +34,8 @@ type library struct {
 	failed    error           // why a server start set it aside; it has only a name, source and needs
 }
 
-// claim reserves the name of a function or command in a library that is loading. It returns false if the name is taken.
-func (lib *library) claim(name string) bool {
+// Claim reserves the name of a function or command in a library that is loading. It returns false if the name is taken.
+func (lib *library) Claim(name string) bool {
 	if lib.names == nil {
 		lib.names = map[string]bool{}
 	}
@@ -188,7 +189,7 @@ func (r *Runtime) compileLibrary(src string, longest int) (*library, error) {
 		return lib, err
 	}
 	if strings.Contains(body, "register_module") {
-		r.modules.handles.open()
+		r.modules.api.Open()
 	}
 	if strings.Contains(body, "register_trigger") { // the compiler then shares the names of the methods
 		r.callbacks.openEvents()
@@ -212,7 +213,7 @@ func (r *Runtime) adopt(libs *libraries, lib *library) {
 		roots = append(roots, c.callback, c.merge)
 	}
 	if lib.module != nil {
-		roots = append(roots, lib.module.callbacks()...)
+		roots = append(roots, lib.module.Callbacks()...)
 	}
 	for _, cb := range lib.callbacks {
 		roots = append(roots, cb.callback)

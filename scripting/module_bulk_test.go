@@ -36,10 +36,9 @@ func TestBulkAgainstLoops(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	w.r.Limits.AsideAfter = 0 // short slices
 	w.r.onSlice = func() error {
-		*w.r.modules.handles.work = workspace{}
 		w.r.resumptions++
-		if f := w.r.run.frame; f.opened > 0 && random.IntN(10) == 0 {
-			m, id := &f.values[0].m, 1+random.Uint32N(2)
+		if m := w.r.modules.api.Disturb(); m != nil && random.IntN(10) == 0 {
+			id := 1 + random.Uint32N(2)
 			if old := m.Buffer(id); len(old) > 1024 { // not inline
 				kept := bytes.Clone(old)
 				m.Resize(id, 0)

@@ -32,9 +32,9 @@ func TestLayouts(t *testing.T) {
 	w.deployType("fields = {'a'}", "")
 	refusals()
 	w.expectReplies("FUNCTION FLUSH", "OK")
-	row, _ := w.r.modules.layouts.Row([]byte("Lacct"))
-	clear(w.r.modules.layouts)
-	if err := w.r.modules.layouts.LoadRow([]byte("Lacct"), row); err != nil || string(row) != `{"1":["a","b","c"]}` {
+	row, _ := w.r.modules.api.Layouts.Row([]byte("Lacct"))
+	clear(w.r.modules.api.Layouts)
+	if err := w.r.modules.api.Layouts.LoadRow([]byte("Lacct"), row); err != nil || string(row) != `{"1":["a","b","c"]}` {
 		t.Fatalf("%s, %v", row, err)
 	}
 	refusals()

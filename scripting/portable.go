@@ -59,9 +59,9 @@ func LibraryCodecs(payload []byte, bundle func() Bundle) (engine.ModuleCodecs, e
 	}
 	codecs := engine.ModuleCodecs{}
 	for lib := range r.libs.modules {
-		for _, t := range lib.module.types {
-			if !t.load.IsNil() {
-				codecs[t.Name] = r.modules.newCodec(lib.name, t.Name, !t.copy.IsNil(), r.libs.sources(lib, map[string]string{}), bundle, nil)
+		for _, t := range lib.module.Types {
+			if has, copies := t.RDB(); has {
+				codecs[t.Name] = r.modules.newCodec(lib.name, t.Name, copies, r.libs.sources(lib, map[string]string{}), bundle, nil)
 			}
 		}
 	}

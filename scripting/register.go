@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/evald/evald/scripting/internal/luaarg"
 	"github.com/evald/evald/scripting/lua"
 )
 
@@ -94,7 +95,7 @@ func (r *Runtime) registerFunction(c *lua.Call) int {
 	if !validName(f.name) {
 		r.throw(c, string(errBadName))
 	}
-	if !r.loading.claim(f.name) {
+	if !r.loading.Claim(f.name) {
 		r.throw(c, "ERR Function already exists in the library")
 	}
 	r.loading.functions = append(r.loading.functions, f)
@@ -107,7 +108,7 @@ func (r *Runtime) namedArguments(c *lua.Call, f *function) {
 		r.throw(c, "ERR calling redis.register_function with a single argument is only applicable to Lua table (representing named arguments).")
 	}
 	named := false
-	each(c.Arg(1).Table(), func(k, v lua.Value) {
+	luaarg.Each(c.Arg(1).Table(), func(k, v lua.Value) {
 		if !k.IsString() {
 			r.throw(c, "ERR unknown argument given to redis.register_function")
 		}

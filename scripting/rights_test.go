@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/scripting/internal/luaarg"
 	"github.com/evald/evald/scripting/lua"
 )
 
@@ -68,7 +69,7 @@ func TestLoadingHasNoCaller(t *testing.T) {
 		var asked []string
 		w.ctx.Client = user{name: "loader", may: "get", asked: &asked}
 		tried := 0
-		each(w.r.state.Global("redis").Table(), func(k, v lua.Value) {
+		luaarg.Each(w.r.state.Global("redis").Table(), func(k, v lua.Value) {
 			if !v.IsFunction() || slices.Contains(harmless, k.Str()) {
 				return
 			}

@@ -10,6 +10,7 @@ import (
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/cputime"
 	"github.com/evald/evald/internal/trigger"
+	"github.com/evald/evald/scripting/internal/module"
 	"github.com/evald/evald/scripting/lua"
 )
 
@@ -68,9 +69,7 @@ type run struct {
 	measured   measurement
 	callback   *callback // nil: a client has called it
 
-	frame      *moduleFrame // of the module command that is running, or nil
-	firstFrame *moduleFrame
-	named      *[][][]byte // by module.replicate in that command; nil if no replica needs them
+	frames module.Frames // of the modules' commands that are running
 }
 
 // begin starts a run for the call c.
@@ -211,9 +210,9 @@ func (r *Runtime) pace(took, steps int64) {
 
 var (
 	errRuntime = errors.New("ERR Script exceeded script-max-runtime")
-	errUnit    = errors.New("ERR Script exceeded max-unit-bytes")
+	errUnit    = module.ErrUnit
 	errOutput  = errors.New("ERR Script exceeded client-output-buffer-limit")
-	errMemory  = "ERR Script exceeded script-max-memory"
+	errMemory  = module.TextMemory
 	errStarved = "OOM Script stopped: the server is close to the memory limit of its cgroup or machine"
 )
 
@@ -227,11 +226,11 @@ func (r *Runtime) finish(err *lua.Error) error {
 	if u.callback == nil { // runEvent has yet to read it
 		u.meter.Stop()
 	}
-	chosen := u.inModuleCommand() && err != nil && err.Value.IsTable() // a module's error reply, not a bug
+	chosen := u.frames.InCommand() && err != nil && err.Value.IsTable() // a module's error reply, not a bug
 	if chosen {
 		err.Trace = lua.Trace{}
 	}
-	for u.frame != nil {
+	for u.frames.Top != nil {
 		u.popFrame()
 	}
 	var reply error
@@ -319,28 +318,6 @@ func (r *Runtime) scriptError(e *lua.Error) error {
 		}
 	}
 	return command.Error(oneLine(msg))
-}
-
-// maxErrorText is how many bytes of a thrown error its reply has. The reply takes several copies of them.
-const maxErrorText = 1 << 20
-
-func cut(text string) string { return text[:min(len(text), maxErrorText)] }
-
-// plainText is tostring without metamethods, for the values that scripts throw.
-func plainText(v lua.Value) string {
-	switch {
-	case v.IsString():
-		return v.Str()
-	case v.IsNumber():
-		return lua.FormatNumber(v.Number())
-	case v.IsInt64():
-		return strconv.FormatInt(v.Int64(), 10)
-	case v.IsBool() && v.Truthy():
-		return "true"
-	case v.IsBool():
-		return "false"
-	}
-	return v.TypeName()
 }
 
 // oneLine replaces line ends by spaces, because an error or status is one line of the protocol.

@@ -11,6 +11,7 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/calendar"
+	"github.com/evald/evald/internal/base/namedrow"
 	"github.com/evald/evald/internal/delay"
 	"github.com/evald/evald/internal/trigger"
 	"github.com/evald/evald/scripting/lua"
@@ -172,7 +173,7 @@ func New(o Options) *Runtime {
 	o.KS.RegisterRows(scriptRows, (*scriptSource)(r))
 	o.KS.RegisterRows(libraryRows, (*librarySource)(r))
 	o.KS.RegisterRows(versionRows, (*versionSource)(r))
-	o.KS.RegisterRows(layoutRows, r.modules.layouts)
+	o.KS.RegisterRows(namedrow.Layout, r.modules.api.Layouts)
 	return r
 }
 

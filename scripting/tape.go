@@ -12,6 +12,7 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/jsondoc"
+	"github.com/evald/evald/scripting/internal/luaarg"
 	"github.com/evald/evald/scripting/lua"
 )
 
@@ -194,9 +195,9 @@ func (vm *interpreter) tapeDocument(c *lua.Call, call rawText, find func() jsond
 }
 
 // tapeModuleValue records the result of opening a key. A replay creates the value in its own keyspace.
-func (vm *interpreter) tapeModuleValue(c *lua.Call, k *frameKey, typ *dataType, m engine.ModuleValue,
+func (vm *interpreter) tapeModuleValue(c *lua.Call, db *engine.DB, key []byte, typ engine.ModuleType, m engine.ModuleValue,
 	err error) (engine.ModuleValue, error) {
-	t, db, key := vm.run.tape, k.db, k.name
+	t := vm.run.tape
 	in := input{Call: rawText(typ.Name + ".open " + clip(key, keptWordBytes)), Failed: err != nil}
 	if !t.playing {
 		if err == nil && m.Exists() {
@@ -221,7 +222,7 @@ func (vm *interpreter) tapeModuleValue(c *lua.Call, k *frameKey, typ *dataType, 
 	if err != nil || in.Buffers == nil {
 		return m, err
 	}
-	stored := typ.ModuleType
+	stored := typ
 	stored.Version = in.Version
 	if !stored.Valid() || m.Create(stored) != nil {
 		vm.state.Stop(errTapeInvalid)
@@ -305,7 +306,7 @@ func (t *tape) save(v lua.Value) (s savedValue) {
 	case v.IsNumber():
 		s.Text = rawText(strconv.FormatFloat(v.Number(), 'g', -1, 64))
 	case !v.IsTable():
-		s.Text = rawText(strings.Clone(plainText(v)))
+		s.Text = rawText(strings.Clone(luaarg.PlainText(v)))
 	case t.inserted[v.Table()] != nil:
 		for _, k := range t.inserted[v.Table()] {
 			s.Pairs = append(s.Pairs, t.save(k), t.save(v.Table().Get(k)))

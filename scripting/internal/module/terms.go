@@ -1,4 +1,4 @@
-package scripting
+package module
 
 // Index terms: value:set_terms, value:terms and Type.search.
 
@@ -8,6 +8,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/scripting/internal/luaarg"
 	"github.com/evald/evald/scripting/lua"
 )
 
@@ -17,7 +18,7 @@ const (
 )
 
 // setTerms is value:set_terms(list).
-func (hs *handles) setTerms(c *lua.Call) int {
+func (hs *API) setTerms(c *lua.Call) int {
 	h, size := checkValue(c), 0
 	var terms [][]byte
 	eachInList(c, c.CheckTable(2), "the terms", func(v lua.Value) {
@@ -31,7 +32,7 @@ func (hs *handles) setTerms(c *lua.Call) int {
 	old := m.Map(0)
 	hs.grow(c, size-2*old.Bytes()-termOverhead*old.Len())
 	if err := m.SetTerms(terms); err != nil {
-		hs.throw(c, err.Error())
+		hs.host.Throw(c, err.Error())
 	}
 	hs.wrote(c, size)
 	return 0
@@ -40,7 +41,7 @@ func (hs *handles) setTerms(c *lua.Call) int {
 // eachInList calls f for the elements of t, which must have no other keys, and at most maxTerms.
 func eachInList(c *lua.Call, t *lua.Table, what string, f func(v lua.Value)) {
 	n := 0
-	each(t, func(_, _ lua.Value) {
+	luaarg.Each(t, func(_, _ lua.Value) {
 		if n++; n > maxTerms || t.GetInt(n).IsNil() {
 			c.Errorf("%s must be a list of at most 4096 elements", what)
 		}
@@ -49,13 +50,13 @@ func eachInList(c *lua.Call, t *lua.Table, what string, f func(v lua.Value)) {
 }
 
 // terms is value:terms().
-func (hs *handles) terms(c *lua.Call) int {
+func (hs *API) terms(c *lua.Call) int {
 	keys, _ := hs.collect(c, &mapHandle{checkValue(c), 0}, 0, maxTerms, false, false)
 	return c.Return1(keys)
 }
 
 // termQuery reads the argument of Type.search.
-func termQuery(c *lua.Call, t *dataType) engine.TermQuery {
+func termQuery(c *lua.Call, t *Type) engine.TermQuery {
 	q, n := engine.TermQuery{Type: t.Name}, 0
 	term := func(v lua.Value) (term engine.Term) {
 		if v.IsTable() {
@@ -71,8 +72,8 @@ func termQuery(c *lua.Call, t *dataType) engine.TermQuery {
 		eachInList(c, list, name, func(v lua.Value) { terms = append(terms, term(v)) })
 		return terms
 	}
-	each(c.CheckTable(1), func(k, list lua.Value) {
-		name := plainText(k)
+	luaarg.Each(c.CheckTable(1), func(k, list lua.Value) {
+		name := luaarg.PlainText(k)
 		if !list.IsTable() || !slices.Contains([]string{"all", "any", "none"}, name) {
 			c.ArgError(1, "a query has the lists all, any and none")
 		}
@@ -96,21 +97,19 @@ func termQuery(c *lua.Call, t *dataType) engine.TermQuery {
 }
 
 // search is Type.search(query).
-func (hs *handles) search(c *lua.Call, t *dataType) int {
+func (hs *API) search(c *lua.Call, t *Type) int {
 	f, q := hs.keyFrame(c), termQuery(c, t)
-	return c.Return1(hs.tapeValue(c, rawText(t.Name+".search"), func() lua.Value { return hs.find(c, f, q) }))
+	return c.Return1(hs.host.Tape(c, t.Name+".search", func() lua.Value { return hs.find(c, f, q) }))
 }
 
 const errSearchOnShard = "ERR with several shards, only a command that merges the replies of all shards can search by terms"
 
-func (hs *handles) find(c *lua.Call, f *moduleFrame, q engine.TermQuery) lua.Value {
-	x := &hs.run.ctx
-	if split := hs.opt.Env.Split; split != nil && split() && !f.scattered {
-		hs.throw(c, errSearchOnShard)
+func (hs *API) find(c *lua.Call, f *Frame, q engine.TermQuery) lua.Value {
+	x := hs.run.Ctx
+	if split := hs.env.Split; split != nil && split() && !f.Scattered {
+		hs.host.Throw(c, errSearchOnShard)
 	}
-	if hs.run.explain {
-		hs.explainAccess(&command.Spec{Name: "search", Flags: command.ReadOnly}, [][]byte{[]byte(strings.ToLower(q.Type))})
-	}
+	hs.host.Explain(&command.Spec{Name: "search", Flags: command.ReadOnly}, [][]byte{[]byte(strings.ToLower(q.Type))})
 	keys, visited := x.DB.FindByTerms(q)
 	keys = slices.DeleteFunc(keys, func(key []byte) bool { return !hs.mayUse(f, key, command.RO|command.Access) })
 	hs.state.Hold() // the names are valid only until the run is preempted

@@ -1,4 +1,4 @@
-package scripting
+package module
 
 // The fields of a module's values. Field i has the 8 bytes at offset 8*i of buffer 0. The text of a string field is an
 // entry of the map stringFields instead, under the byte i.
@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/evald/evald/scripting/internal/luaarg"
 	"github.com/evald/evald/scripting/internal/signature"
 	"github.com/evald/evald/scripting/lua"
 )
@@ -22,25 +23,25 @@ const (
 )
 
 // declareFields reads the fields of module.type: names, each with an optional type after a colon.
-func (t *dataType) declareFields(d declaration) {
-	list := d.get("fields", lua.KindTable).Table()
+func (t *Type) declareFields(d luaarg.Declaration) {
+	list := d.Get("fields", lua.KindTable).Table()
 	if list == nil {
 		return
 	}
-	each(list, func(_, _ lua.Value) {
+	luaarg.Each(list, func(_, _ lua.Value) {
 		v := list.GetInt(len(t.fields) + 1)
-		name, typeName, typed := strings.Cut(plainText(v), ":")
-		d.require(v.IsString() && signature.IsName(name) && !slices.Contains(t.fields, name) && len(t.fields) < maxFields,
+		name, typeName, typed := strings.Cut(luaarg.PlainText(v), ":")
+		d.Require(v.IsString() && signature.IsName(name) && !slices.Contains(t.fields, name) && len(t.fields) < maxFields,
 			"fields must be a list of up to 256 distinct names")
 		typ := numberField
 		if typed {
 			i := slices.Index([]string{"number", "string", "int64"}, typeName)
-			d.require(i >= 0, "field "+name+" must have the type number, string or int64")
+			d.Require(i >= 0, "field "+name+" must have the type number, string or int64")
 			typ, v = fieldType(i), lua.Nil
 		}
 		t.fields, t.fieldTypes, t.names = append(t.fields, name), append(t.fieldTypes, typ), append(t.names, v)
 	})
-	d.require(!slices.Contains(t.fields, "buffer") && !slices.Contains(t.fields, "delete"),
+	d.Require(!slices.Contains(t.fields, "buffer") && !slices.Contains(t.fields, "delete"),
 		"buffer and delete are methods, and cannot be fields")
 }
 
@@ -64,7 +65,7 @@ func fieldAt(b []byte, at int) lua.Value { return lua.Number(math.Float64frombit
 
 // quickOffset is fieldOffset and live for the common case. It returns -1 in any other.
 func (h *valueHandle) quickOffset(name lua.Value) int {
-	if h.frame == h.vm.run.frame && h.stamp == h.vm.stamp() && h.m.Exists() {
+	if h.frame == h.vm.run.Frames.Top && h.stamp == h.vm.stamp() && h.m.Exists() {
 		for i, field := range h.typ.names {
 			if lua.Same(field, name) {
 				return i * fieldBytes
@@ -98,7 +99,7 @@ func (h *valueHandle) SetField(name, v lua.Value) bool {
 func (h *valueHandle) wroteQuickly() {
 	h.frame.unsettled += modulePage
 	if h.key != nil {
-		h.vm.run.script.Wrote = true
+		h.vm.run.Script.Wrote = true
 	}
 }
 
@@ -106,7 +107,7 @@ func (h *valueHandle) store(at int, bits uint64) {
 	binary.LittleEndian.PutUint64(h.m.Edit(0, at, at+fieldBytes)[at:], bits)
 }
 
-func (hs *handles) getField(c *lua.Call) int {
+func (hs *API) getField(c *lua.Call) int {
 	h := checkValue(c)
 	if method := hs.value.methods.Get(c.Arg(2)); !method.IsNil() && !slices.Contains(h.typ.fields, c.Arg(2).Str()) {
 		return c.Return1(method)
@@ -125,7 +126,7 @@ func (hs *handles) getField(c *lua.Call) int {
 	return c.Return1(fieldAt(b, at))
 }
 
-func (hs *handles) setField(c *lua.Call) int {
+func (hs *API) setField(c *lua.Call) int {
 	h := checkValue(c)
 	at, v := h.fieldOffset(c), c.Arg(3)
 	if h.typ.fieldTypes[at/fieldBytes] == stringField {

@@ -1,4 +1,4 @@
-package scripting
+package module
 
 // value:memo(f) lets a read-only command reuse what it has derived from a value. Results are found by a hash of the value's
 // contents, so no write, rollback or replicated change has to invalidate them.
@@ -74,9 +74,9 @@ func (ms *memos) keep(sum [2]uint64, e memo) {
 }
 
 // memo is value:memo(f).
-func (hs *handles) memo(c *lua.Call) int {
+func (hs *API) memo(c *lua.Call) int {
 	h, f := checkValue(c), c.CheckKind(2, lua.KindFunction)
-	keeps := !hs.taping() && hs.session == nil && valueBytes(hs.live(c, h)) <= memoBytes // a replay or debugger must see f run
+	keeps := !hs.host.Taping() && !hs.host.Debugging() && valueBytes(hs.live(c, h)) <= memoBytes // a replay or debugger must see f run
 	var sum [2]uint64
 	if keeps {
 		var size int

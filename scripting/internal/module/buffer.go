@@ -1,6 +1,6 @@
-package scripting
+package module
 
-// The methods of a module's buffers. module_value.go has the rule that they follow.
+// The methods of a module's buffers. value.go has the rule that they follow.
 
 import (
 	"bytes"
@@ -36,7 +36,7 @@ const (
 	bufferOverhead = 48 // bytes of a buffer that is not empty, besides its content
 )
 
-func (hs *handles) bufferMethods() []lua.Function {
+func (hs *API) bufferMethods() []lua.Function {
 	list := []lua.Function{
 		{Name: "size", Fn: func(c *lua.Call) int { return c.Return1(lua.Int(len(hs.view(c, checkBuffer(c), 0, 0)))) }},
 		{Name: "resize", Fn: hs.bufferResize}, {Name: "read", Fn: hs.bufferRead}, {Name: "write", Fn: hs.bufferWrite},
@@ -86,7 +86,7 @@ func convertInteger(c *lua.Call, i, least, most int) int {
 func checkOffset(c *lua.Call, i int) int { return checkInteger(c, i, 0, signature.MaxInteger) }
 
 // view returns a buffer from offset at on, where it must have n bytes.
-func (hs *handles) view(c *lua.Call, b *bufferHandle, at, n int) []byte {
+func (hs *API) view(c *lua.Call, b *bufferHandle, at, n int) []byte {
 	buf := b.bytes
 	if b.value != nil {
 		buf = hs.live(c, b.value).Buffer(b.id)
@@ -101,7 +101,7 @@ func (hs *handles) view(c *lua.Call, b *bufferHandle, at, n int) []byte {
 	return buf[at:]
 }
 
-func (hs *handles) checkWritable(c *lua.Call, b *bufferHandle) {
+func (hs *API) checkWritable(c *lua.Call, b *bufferHandle) {
 	if b.value != nil {
 		hs.mutable(c, b.value)
 	} else if b.constant {
@@ -110,7 +110,7 @@ func (hs *handles) checkWritable(c *lua.Call, b *bufferHandle) {
 }
 
 // changed is wrote for any kind of buffer.
-func (hs *handles) changed(c *lua.Call, b *bufferHandle, n int) {
+func (hs *API) changed(c *lua.Call, b *bufferHandle, n int) {
 	if b.value != nil {
 		hs.wrote(c, n)
 	} else {
@@ -124,7 +124,7 @@ func (b *bufferHandle) Peek() []byte {
 	if h == nil {
 		return b.bytes
 	}
-	if h.frame != h.vm.run.frame || h.stamp != h.vm.stamp() || !h.m.Exists() {
+	if h.frame != h.vm.run.Frames.Top || h.stamp != h.vm.stamp() || !h.m.Exists() {
 		return nil
 	}
 	return h.m.Buffer(b.id)
@@ -146,7 +146,7 @@ func (b *bufferHandle) Poke(at, n int) []byte {
 }
 
 // patch returns n bytes of a buffer for the caller to change.
-func (hs *handles) patch(c *lua.Call, b *bufferHandle, at, n int) []byte {
+func (hs *API) patch(c *lua.Call, b *bufferHandle, at, n int) []byte {
 	if buf := hs.view(c, b, at, n); b.value == nil {
 		hs.checkWritable(c, b)
 		return buf[:n]
@@ -154,7 +154,7 @@ func (hs *handles) patch(c *lua.Call, b *bufferHandle, at, n int) []byte {
 	return hs.mutable(c, b.value).Edit(b.id, at, at+n)[at : at+n]
 }
 
-func (hs *handles) getScalar(c *lua.Call, s *scalar) int {
+func (hs *API) getScalar(c *lua.Call, s *scalar) int {
 	b, le := hs.view(c, checkBuffer(c), checkOffset(c, 2), s.size), binary.LittleEndian
 	var n float64
 	switch {
@@ -176,7 +176,7 @@ func (hs *handles) getScalar(c *lua.Call, s *scalar) int {
 	return c.Return1(lua.Number(n))
 }
 
-func (hs *handles) setScalar(c *lua.Call, s *scalar) int {
+func (hs *API) setScalar(c *lua.Call, s *scalar) int {
 	b, at := checkBuffer(c), checkOffset(c, 2)
 	var bits uint64
 	switch {
@@ -196,28 +196,28 @@ func (hs *handles) setScalar(c *lua.Call, s *scalar) int {
 	return 0
 }
 
-func (hs *handles) bufferInt64(c *lua.Call) int {
+func (hs *API) bufferInt64(c *lua.Call) int {
 	return c.Return1(hs.state.NewInt64(int64(binary.LittleEndian.Uint64(hs.view(c, checkBuffer(c), checkOffset(c, 2), 8)))))
 }
 
-func (hs *handles) bufferSetInt64(c *lua.Call) int {
+func (hs *API) bufferSetInt64(c *lua.Call) int {
 	b, at, n := checkBuffer(c), checkOffset(c, 2), c.CheckInt64(3)
 	binary.LittleEndian.PutUint64(hs.patch(c, b, at, 8), uint64(n))
 	hs.changed(c, b, 8)
 	return 0
 }
 
-func (hs *handles) bufferResize(c *lua.Call) int {
+func (hs *API) bufferResize(c *lua.Call) int {
 	b := checkBuffer(c)
 	if n := c.CheckNumber(2); n > engine.MaxModuleBuffer {
-		hs.throw(c, "ERR cannot allocate "+lua.FormatNumber(n)+" bytes: a buffer must be smaller than 2 GB")
+		hs.host.Throw(c, "ERR cannot allocate "+lua.FormatNumber(n)+" bytes: a buffer must be smaller than 2 GB")
 	}
 	hs.changed(c, b, hs.resize(c, b, checkOffset(c, 2)))
 	return 0
 }
 
 // resize checks the memory limits before it allocates. It returns by how many bytes the size has changed.
-func (hs *handles) resize(c *lua.Call, b *bufferHandle, n int) int {
+func (hs *API) resize(c *lua.Call, b *bufferHandle, n int) int {
 	if b.value == nil {
 		hs.checkWritable(c, b)
 		b.resizeScratch(c, n)
@@ -226,14 +226,14 @@ func (hs *handles) resize(c *lua.Call, b *bufferHandle, n int) int {
 	m := hs.mutable(c, b.value)
 	old := len(m.Buffer(b.id))
 	if n > engine.MaxModuleBuffer {
-		hs.throw(c, fmt.Sprintf("ERR cannot allocate %d bytes: a buffer must be smaller than 2 GB", n))
+		hs.host.Throw(c, fmt.Sprintf("ERR cannot allocate %d bytes: a buffer must be smaller than 2 GB", n))
 	}
 	hs.grow(c, n-old+bufferOverhead*(min(n, 1)-min(old, 1)))
 	m.Resize(b.id, n)
 	return max(n-old, old-n)
 }
 
-func (hs *handles) bufferRead(c *lua.Call) int {
+func (hs *API) bufferRead(c *lua.Call) int {
 	b, at := checkBuffer(c), 0
 	if c.Has(2) {
 		at = checkOffset(c, 2)
@@ -249,7 +249,7 @@ func (hs *handles) bufferRead(c *lua.Call) int {
 	return c.Return1(v)
 }
 
-func (hs *handles) bufferWrite(c *lua.Call) int {
+func (hs *API) bufferWrite(c *lua.Call) int {
 	b, at, text := checkBuffer(c), checkOffset(c, 2), c.CheckBytes(3)
 	hs.view(c, b, at, len(text))
 	hs.write(c, b, at, text)
@@ -257,7 +257,7 @@ func (hs *handles) bufferWrite(c *lua.Call) int {
 	return 0
 }
 
-func (hs *handles) write(c *lua.Call, b *bufferHandle, at int, text []byte) {
+func (hs *API) write(c *lua.Call, b *bufferHandle, at int, text []byte) {
 	if b.value == nil {
 		copy(hs.patch(c, b, at, len(text)), text)
 	} else {
@@ -265,7 +265,7 @@ func (hs *handles) write(c *lua.Call, b *bufferHandle, at int, text []byte) {
 	}
 }
 
-func (hs *handles) bufferSet(c *lua.Call) int {
+func (hs *API) bufferSet(c *lua.Call) int {
 	b, text := checkBuffer(c), c.CheckBytes(2)
 	changed := hs.resize(c, b, len(text))
 	hs.write(c, b, 0, text)
@@ -273,7 +273,7 @@ func (hs *handles) bufferSet(c *lua.Call) int {
 	return 0
 }
 
-func (hs *handles) bufferFind(c *lua.Call) int {
+func (hs *API) bufferFind(c *lua.Call) int {
 	b, text, at := checkBuffer(c), c.CheckBytes(2), checkOffset(c, 3)
 	buf := hs.view(c, b, at, 0)
 	i := bytes.Index(buf, text)
@@ -285,12 +285,12 @@ func (hs *handles) bufferFind(c *lua.Call) int {
 	return c.Return1(lua.Int(at + i))
 }
 
-func (hs *handles) bufferBit(c *lua.Call) int {
+func (hs *API) bufferBit(c *lua.Call) int {
 	b, i := checkBuffer(c), checkOffset(c, 2)
 	return c.Return1(lua.Bool(hs.view(c, b, i/8, 1)[0]>>(i%8)&1 != 0))
 }
 
-func (hs *handles) bufferSetBit(c *lua.Call) int {
+func (hs *API) bufferSetBit(c *lua.Call) int {
 	b, i, on := checkBuffer(c), checkOffset(c, 2), c.CheckKind(3, lua.KindBoolean).Truthy()
 	p := &hs.patch(c, b, i/8, 1)[0]
 	*p &^= 1 << (i % 8)
@@ -302,7 +302,7 @@ func (hs *handles) bufferSetBit(c *lua.Call) int {
 }
 
 // bufferProbe is buffer:probe(n, modulus, a, b, [set]), where a and b are two halves each.
-func (hs *handles) bufferProbe(c *lua.Call) int {
+func (hs *API) bufferProbe(c *lua.Call) int {
 	b, n, modulus := checkBuffer(c), checkInteger(c, 2, 0, maxProbes), checkInteger(c, 3, 1, signature.MaxInteger)
 	next, step, set := check64(c, 4), check64(c, 6), c.Arg(8).Truthy()
 	c.Steps(n)

@@ -1,4 +1,4 @@
-package scripting
+package module
 
 // Direct access to buffers and arrays, for the interpreter and for compiled loops: see scripting/lua/view.go.
 

@@ -1,4 +1,4 @@
-package scripting
+package module
 
 // module.parameter. The server keeps the values as text, because it reads them before it loads the libraries.
 
@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/scripting/internal/luaarg"
 	"github.com/evald/evald/scripting/internal/signature"
 	"github.com/evald/evald/scripting/lua"
 )
@@ -41,14 +42,14 @@ func (p *parameter) check(text string) error {
 	return nil
 }
 
-func (ms *modules) declareParameter(c *lua.Call, lib *library) int {
-	d := ms.declaration(c, lib, "module.parameter", c.Arg(1), "name", "type", "default", "min", "max")
-	p := &parameter{name: strings.ToLower(lib.module.name + "." + d.text("name")), kind: d.text("type"),
-		min: d.number("min", math.Inf(-1)), max: d.number("max", math.Inf(1))}
-	d.require(signature.IsName(d.text("name")), "name"+nameRule)
-	d.require(slices.Contains([]string{"integer", "number", "boolean", "string"}, p.kind),
+func (hs *API) declareParameter(c *lua.Call, lib Library, m *Module) int {
+	d := luaarg.Declare(c, hs.host.Loading() == lib, "module.parameter", c.Arg(1), "name", "type", "default", "min", "max")
+	p := &parameter{name: strings.ToLower(m.Name + "." + d.Text("name")), kind: d.Text("type"),
+		min: d.Number("min", math.Inf(-1)), max: d.Number("max", math.Inf(1))}
+	d.Require(signature.IsName(d.Text("name")), "name"+nameRule)
+	d.Require(slices.Contains([]string{"integer", "number", "boolean", "string"}, p.kind),
 		"type must be integer, number, boolean or string")
-	switch v := d.t.GetStr("default"); {
+	switch v := d.Table.GetStr("default"); {
 	case v.IsNumber():
 		p.initial = strconv.FormatFloat(v.Number(), 'f', -1, 64)
 	case v.IsBool() && v.Truthy():
@@ -56,26 +57,26 @@ func (ms *modules) declareParameter(c *lua.Call, lib *library) int {
 	case v.IsBool():
 		p.initial = "no"
 	default:
-		p.initial = d.text("default")
+		p.initial = d.Text("default")
 	}
 	if err := p.check(p.initial); err != nil {
-		d.require(false, "default: "+err.Error())
+		d.Require(false, "default: "+err.Error())
 	}
-	d.require(lib.claim("parameter "+p.name), p.name+" already exists")
-	lib.module.parameters = append(lib.module.parameters, p)
+	d.Require(lib.Claim("parameter "+p.name), p.name+" already exists")
+	m.parameters = append(m.parameters, p)
 	return c.Return1(c.NewFunction(p.name, func(c *lua.Call) int {
-		return c.Return1(ms.tapeValue(c, rawText(p.name), func() lua.Value { return ms.readParameter(c, p) }))
+		if !hs.host.Taping() {
+			return c.Return1(hs.readParameter(c, p))
+		}
+		return c.Return1(hs.host.Tape(c, p.name, func() lua.Value { return hs.readParameter(c, p) }))
 	}))
 }
 
-func (ms *modules) readParameter(c *lua.Call, p *parameter) lua.Value {
-	if ms.loading != nil {
+func (hs *API) readParameter(c *lua.Call, p *parameter) lua.Value {
+	if hs.host.Loading() != nil {
 		c.Errorf("a parameter cannot be read while a library is loaded")
 	}
-	text := p.initial
-	if ms.opt.Parameter != nil {
-		text = ms.opt.Parameter(p.name)
-	}
+	text := hs.host.Parameter(p.name, p.initial)
 	if text == "" && p.kind != "string" { // a blocked command has outlived its library
 		text = p.initial
 	}
@@ -87,4 +88,12 @@ func (ms *modules) readParameter(c *lua.Call, p *parameter) lua.Value {
 	}
 	n, _ := strconv.ParseFloat(text, 64)
 	return lua.Number(n)
+}
+
+// Parameters describes the module's parameters for CONFIG.
+func (m *Module) Parameters() (list []command.ModuleParameter) {
+	for _, p := range m.parameters {
+		list = append(list, command.ModuleParameter{Name: p.name, Default: p.initial, Check: p.check})
+	}
+	return list
 }

@@ -1,4 +1,4 @@
-package scripting
+package module
 
 // Which keys a module's code may open. command.Check has allowed those that a command's syntax declares. Any other key is
 // checked when it is opened, and again before its first change, as if redis.call had named it.
@@ -49,24 +49,27 @@ func newValueAccess() *valueAccess {
 }
 
 // keyFrame returns the frame in which keys are opened. A function, trigger or job gets one at its first use.
-func (hs *handles) keyFrame(c *lua.Call) *moduleFrame {
-	u := &hs.run
-	if u.frame == nil && u.active && hs.loading == nil {
-		f := u.pushFrame()
-		if f.inScript = true; u.callback == nil {
-			f.spec, f.argv = u.caller.Spec, u.caller.Args
+func (hs *API) keyFrame(c *lua.Call) *Frame {
+	u := hs.run.Frames
+	if u.Top == nil && hs.host.Loading() == nil {
+		if caller, byClient := hs.host.Caller(); caller != nil {
+			f := u.Push()
+			f.inScript = true
+			if byClient {
+				f.spec, f.argv = caller.Spec, caller.Args
+			}
 		}
 	}
-	if u.frame == nil || u.frame.cmd == nil && !u.frame.inScript {
+	if u.Top == nil || u.Top.Cmd.Signature == nil && !u.Top.inScript {
 		c.Errorf("keys can only be opened by a command, function, trigger or timer")
 	}
-	return u.frame
+	return u.Top
 }
 
 // key returns the key that argument i names, or raises an error. Of a key that was declared twice, it prefers a writable use.
-func (hs *handles) key(c *lua.Call, f *moduleFrame, i int) (found *frameKey) {
+func (hs *API) key(c *lua.Call, f *Frame, i int) (found *frameKey) {
 	name := c.CheckBytes(i)
-	db := hs.run.ctx.DB
+	db := hs.run.Ctx.DB
 	if len(f.keys) <= maxKeptHandles {
 		c.Steps(len(f.keys) / 4)
 		for j := range f.keys {
@@ -94,7 +97,7 @@ func (hs *handles) key(c *lua.Call, f *moduleFrame, i int) (found *frameKey) {
 	c.Steps(8)
 	found = &frameKey{name: bytes.Clone(name), db: db, undeclared: true}
 	if refusal := hs.admit(c, f, found, &hs.access.read, true); refusal != "" {
-		hs.throw(c, refusal)
+		hs.host.Throw(c, refusal)
 	}
 	if f.undeclared == nil {
 		f.undeclared = map[keyInDB]*frameKey{}
@@ -104,7 +107,7 @@ func (hs *handles) key(c *lua.Call, f *moduleFrame, i int) (found *frameKey) {
 }
 
 // makeWritable returns why a key may not be changed, or "". With log, ACL LOG gets a refusal.
-func (hs *handles) makeWritable(c *lua.Call, f *moduleFrame, k *frameKey, log bool) (refusal string) {
+func (hs *API) makeWritable(c *lua.Call, f *Frame, k *frameKey, log bool) (refusal string) {
 	switch {
 	case k.writable:
 	case !k.undeclared:
@@ -117,19 +120,19 @@ func (hs *handles) makeWritable(c *lua.Call, f *moduleFrame, k *frameKey, log bo
 }
 
 // admit returns the error with which redis.call would refuse this access, or "".
-func (hs *handles) admit(c *lua.Call, f *moduleFrame, k *frameKey, access *command.Spec, log bool) string {
-	if !hs.taping() {
+func (hs *API) admit(c *lua.Call, f *Frame, k *frameKey, access *command.Spec, log bool) string {
+	if !hs.host.Taping() {
 		return hs.checkAccess(f, k, access, log)
 	}
 	hs.state.Hold()
 	defer hs.state.Release()
-	return hs.tapeValue(c, rawText(access.Name+" "+clip(k.name, keptWordBytes)), func() lua.Value {
+	return hs.host.Tape(c, access.Name+" "+hs.host.KeyOnTape(k.name), func() lua.Value {
 		return c.NewText(hs.checkAccess(f, k, access, log))
 	}).Str()
 }
 
-func (hs *handles) checkAccess(f *moduleFrame, k *frameKey, access *command.Spec, log bool) string {
-	x := hs.run.ctx
+func (hs *API) checkAccess(f *Frame, k *frameKey, access *command.Spec, log bool) string {
+	x := *hs.run.Ctx
 	x.Spec, x.Args, x.DB = access, [][]byte{[]byte(access.Name), k.name}, k.db
 	client, known := x.Client.(keyClient)
 	if !hs.mayUse(f, k.name, access.Keys[0].Use) {
@@ -144,15 +147,14 @@ func (hs *handles) checkAccess(f *moduleFrame, k *frameKey, access *command.Spec
 	if known {
 		client.TrackRead(&x)
 	}
-	if hs.run.explain {
-		hs.explainAccess(access, x.Args)
-	}
+	hs.host.Explain(access, x.Args)
 	return ""
 }
 
-func (hs *handles) mayUse(f *moduleFrame, key []byte, use command.KeyUse) bool {
-	if client, ok := hs.run.ctx.Client.(keyClient); ok {
+func (hs *API) mayUse(f *Frame, key []byte, use command.KeyUse) bool {
+	if client, ok := hs.run.Ctx.Client.(keyClient); ok {
 		return client.MayUseKey(f.spec, f.argv, key, use)
 	}
-	return hs.run.ctx.Client.ReadsAllKeys(hs.run.caller)
+	caller, _ := hs.host.Caller()
+	return hs.run.Ctx.Client.ReadsAllKeys(caller)
 }

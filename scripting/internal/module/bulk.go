@@ -1,6 +1,6 @@
-package scripting
+package module
 
-// The bulk operations on arrays and buffers. module_array.go has the rule that they follow.
+// The bulk operations on arrays and buffers. array.go has the rule that they follow.
 
 import (
 	"fmt"
@@ -13,7 +13,7 @@ import (
 
 const textOverlap = "the arrays overlap"
 
-func (hs *handles) arrayMethods() []lua.Function {
+func (hs *API) arrayMethods() []lua.Function {
 	return []lua.Function{
 		{Name: "slice", Fn: func(c *lua.Call) int { return c.Return1(hs.newArray(hs.checkRange(c, 2))) }},
 		{Name: "list", Fn: hs.arrayList}, {Name: "bytes", Fn: hs.arrayBytes}, {Name: "pack", Fn: hs.arrayPack},
@@ -30,7 +30,7 @@ func (hs *handles) arrayMethods() []lua.Function {
 }
 
 // checkOperand returns argument 2, an array of a's length.
-func (hs *handles) checkOperand(c *lua.Call, a arrayHandle) arrayHandle {
+func (hs *API) checkOperand(c *lua.Call, a arrayHandle) arrayHandle {
 	b := hs.checkArray(c, 2)
 	checkLength(c, b.Len, a.Len)
 	return b
@@ -50,7 +50,7 @@ func checkApart(c *lua.Call, a, b arrayHandle) {
 }
 
 // load reads a chunk of a, which is argument i, into work as words of type t.
-func (hs *handles) load(c *lua.Call, i int, a arrayHandle, from, n int, t array.Type, work []array.Word) []array.Word {
+func (hs *API) load(c *lua.Call, i int, a arrayHandle, from, n int, t array.Type, work []array.Word) []array.Word {
 	w := hs.words(c, a.part(from, n), work)
 	if bad := array.Convert(w, a.Type, t); bad >= 0 {
 		c.ArgError(i, misfit(from+bad, t))
@@ -60,7 +60,7 @@ func (hs *handles) load(c *lua.Call, i int, a arrayHandle, from, n int, t array.
 
 // assign sets a to the words that compute returns for each chunk. If compute may raise an error, all chunks are computed once
 // before the first is stored.
-func (hs *handles) assign(c *lua.Call, a arrayHandle, size int, mayFail bool, compute func(from, n int) []array.Word) {
+func (hs *API) assign(c *lua.Call, a arrayHandle, size int, mayFail bool, compute func(from, n int) []array.Word) {
 	if mayFail && a.Len > size {
 		chunks(c, a.Len, size, func(from, n int) { compute(from, n) })
 	}
@@ -77,14 +77,14 @@ func repeated(work []array.Word, w array.Word) []array.Word {
 	return work
 }
 
-func (hs *handles) arrayFill(c *lua.Call) int {
+func (hs *API) arrayFill(c *lua.Call) int {
 	a := hs.checkTarget(c, 1)
 	w := checkWord(c, 2, a.Type)
 	hs.assign(c, a, a.chunk(), false, func(_, n int) []array.Word { return repeated(hs.work.words[:n], w) })
 	return c.Return1(c.Arg(1))
 }
 
-func (hs *handles) arrayCopy(c *lua.Call) int {
+func (hs *API) arrayCopy(c *lua.Call) int {
 	a := hs.checkTarget(c, 1)
 	if b := hs.checkOperand(c, a); a.Layout == b.Layout {
 		hs.move(c, a, b)
@@ -98,7 +98,7 @@ func (hs *handles) arrayCopy(c *lua.Call) int {
 }
 
 // move copies between arrays of the same layout, which may overlap.
-func (hs *handles) move(c *lua.Call, a, b arrayHandle) {
+func (hs *API) move(c *lua.Call, a, b arrayHandle) {
 	size := a.chunk()
 	if a.Dense() {
 		size = chunkBytes / a.Stride
@@ -119,7 +119,7 @@ func (hs *handles) move(c *lua.Call, a, b arrayHandle) {
 }
 
 // bufferMove is buffer:move(to, from, length).
-func (hs *handles) bufferMove(c *lua.Call) int {
+func (hs *API) bufferMove(c *lua.Call) int {
 	b, to, from, n := checkBuffer(c), checkOffset(c, 2), checkOffset(c, 3), checkOffset(c, 4)
 	hs.view(c, b, max(to, from), n)
 	hs.checkWritable(c, b)
@@ -128,7 +128,7 @@ func (hs *handles) bufferMove(c *lua.Call) int {
 }
 
 // arrayAdd is a:add(b, [weight, overflow]), where b is an array or a number.
-func (hs *handles) arrayAdd(c *lua.Call) int {
+func (hs *API) arrayAdd(c *lua.Call) int {
 	a := hs.checkTarget(c, 1)
 	wide, overflow := a.Type.Wide(), c.OptString(4, "error")
 	var b arrayHandle
@@ -164,7 +164,7 @@ func (hs *handles) arrayAdd(c *lua.Call) int {
 }
 
 // addCounters is arrayAdd for dense arrays of u32. If a sum might overflow, it changes nothing and returns false.
-func (hs *handles) addCounters(c *lua.Call, a, b arrayHandle, weight uint32) bool {
+func (hs *API) addCounters(c *lua.Call, a, b arrayHandle, weight uint32) bool {
 	size, fit := chunkBytes/a.Stride, true
 	chunks(c, a.Len, size, func(from, n int) {
 		fit = fit && array.CountersFit(hs.elements(c, a.part(from, n)).Bytes, hs.elements(c, b.part(from, n)).Bytes, weight)
@@ -185,7 +185,7 @@ func checkOverflow(c *lua.Call, from, bad int, t array.Type) {
 	}
 }
 
-func (hs *handles) arrayAccumulate(c *lua.Call) int {
+func (hs *API) arrayAccumulate(c *lua.Call) int {
 	a := hs.checkTarget(c, 1)
 	var total array.Word
 	hs.assign(c, a, a.chunk(), !a.Type.Float(), func(from, n int) []array.Word {
@@ -200,7 +200,7 @@ func (hs *handles) arrayAccumulate(c *lua.Call) int {
 	return c.Return1(c.Arg(1))
 }
 
-func (hs *handles) bitwise(op func(dst, a, b []byte)) lua.Native {
+func (hs *API) bitwise(op func(dst, a, b []byte)) lua.Native {
 	return func(c *lua.Call) int {
 		a := hs.checkTarget(c, 1)
 		b := hs.checkOperand(c, a)
@@ -217,7 +217,7 @@ func (hs *handles) bitwise(op func(dst, a, b []byte)) lua.Native {
 }
 
 // arraySort is a:sort([b]). It sorts a copy, and then stores that.
-func (hs *handles) arraySort(c *lua.Call) int {
+func (hs *API) arraySort(c *lua.Call) int {
 	const bytesPerPair = 16
 	a := hs.checkTarget(c, 1)
 	var b arrayHandle
@@ -257,7 +257,7 @@ func (hs *handles) arraySort(c *lua.Call) int {
 }
 
 // arraySearch is a:search(x, [first, last]).
-func (hs *handles) arraySearch(c *lua.Call) int {
+func (hs *API) arraySearch(c *lua.Call) int {
 	var s selection
 	hs.selectRange(c, 3, &s)
 	i, found := s.Len, false
@@ -271,7 +271,7 @@ func (hs *handles) arraySearch(c *lua.Call) int {
 	return c.Return2(lua.Int(s.first+i+1), lua.Bool(found))
 }
 
-func (hs *handles) arraySum(c *lua.Call) int {
+func (hs *API) arraySum(c *lua.Call) int {
 	var s selection
 	var sum array.Word
 	for hs.selectRange(c, 2, &s); hs.next(c, &s); {
@@ -286,7 +286,7 @@ func (hs *handles) arraySum(c *lua.Call) int {
 	return c.Return1(hs.exactInteger(int64(sum)))
 }
 
-func (hs *handles) arrayExtreme(c *lua.Call, largest bool) int {
+func (hs *API) arrayExtreme(c *lua.Call, largest bool) int {
 	var s selection
 	var best array.Word
 	found := false
@@ -305,7 +305,7 @@ func (hs *handles) arrayExtreme(c *lua.Call, largest bool) int {
 }
 
 // arrayDot is a:dot(b, [first, last]) or a:squared_distance(b, [first, last]). The range is that of a.
-func (hs *handles) arrayDot(c *lua.Call, distance bool) int {
+func (hs *API) arrayDot(c *lua.Call, distance bool) int {
 	var s selection
 	var other array.View
 	hs.selectRange(c, 3, &s)
@@ -319,7 +319,7 @@ func (hs *handles) arrayDot(c *lua.Call, distance bool) int {
 	return c.Return1(lua.Number(sum))
 }
 
-func (hs *handles) arrayList(c *lua.Call) int {
+func (hs *API) arrayList(c *lua.Call) int {
 	a := hs.checkRange(c, 2)
 	list := c.NewTable(a.Len, 0)
 	var words [64]array.Word // not the workspace: making an int64 may preempt the run
@@ -332,7 +332,7 @@ func (hs *handles) arrayList(c *lua.Call) int {
 	return c.Return1(lua.TableValue(list))
 }
 
-func (hs *handles) arrayBytes(c *lua.Call) int {
+func (hs *API) arrayBytes(c *lua.Call) int {
 	a := hs.checkRange(c, 2)
 	v, text := c.AllocString(a.Len * a.Type.Size())
 	out := denseArray(&bufferHandle{bytes: text}, a.Type, 0, a.Len)
@@ -345,7 +345,7 @@ func (hs *handles) arrayBytes(c *lua.Call) int {
 }
 
 // arrayPack is a:pack(codec, [first, last]).
-func (hs *handles) arrayPack(c *lua.Call) int {
+func (hs *API) arrayPack(c *lua.Call) int {
 	a := hs.checkRange(c, 3)
 	codec := array.Delta
 	if name := c.CheckString(2); name == "xor" {
@@ -369,7 +369,7 @@ func (hs *handles) arrayPack(c *lua.Call) int {
 }
 
 // unpack is module.unpack(type, s, [offset]).
-func (hs *handles) unpack(c *lua.Call) int {
+func (hs *API) unpack(c *lua.Call) int {
 	const corrupt = "not a packed column, or a corrupt one"
 	t, text := checkType(c, 1), c.CheckBytes(2)
 	at := optInteger(c, 3, 0, 0, len(text))
@@ -392,7 +392,7 @@ func (hs *handles) unpack(c *lua.Call) int {
 }
 
 // bufferCountBits is buffer:count_bits([from, count]).
-func (hs *handles) bufferCountBits(c *lua.Call) int {
+func (hs *API) bufferCountBits(c *lua.Call) int {
 	b := checkBuffer(c)
 	size := 8 * len(hs.view(c, b, 0, 0))
 	at, count := optInteger(c, 2, 0, 0, size), 0
@@ -403,7 +403,7 @@ func (hs *handles) bufferCountBits(c *lua.Call) int {
 }
 
 // bufferNextBit is buffer:next_bit(from, [on]).
-func (hs *handles) bufferNextBit(c *lua.Call) int {
+func (hs *API) bufferNextBit(c *lua.Call) int {
 	b, on := checkBuffer(c), !c.Has(3) || c.CheckKind(3, lua.KindBoolean).Truthy()
 	size := 8 * len(hs.view(c, b, 0, 0))
 	for at := checkInteger(c, 2, 0, size); at < size; {
@@ -418,7 +418,7 @@ func (hs *handles) bufferNextBit(c *lua.Call) int {
 }
 
 // bufferBits is buffer:bits(from, width).
-func (hs *handles) bufferBits(c *lua.Call) int {
+func (hs *API) bufferBits(c *lua.Call) int {
 	b, at, width := checkBuffer(c), checkOffset(c, 2), checkInteger(c, 3, 0, 64)
 	x := array.Bits(hs.view(c, b, at/8, (at%8+width+7)/8), at%8, width)
 	if width > 53 {
@@ -428,7 +428,7 @@ func (hs *handles) bufferBits(c *lua.Call) int {
 }
 
 // bufferSetBits is buffer:set_bits(from, width, x).
-func (hs *handles) bufferSetBits(c *lua.Call) int {
+func (hs *API) bufferSetBits(c *lua.Call) int {
 	b, at, width, x := checkBuffer(c), checkOffset(c, 2), checkInteger(c, 3, 0, 64), uint64(c.CheckInt64(4))
 	if x>>width != 0 {
 		c.ArgError(4, fmt.Sprintf("%d does not fit %d unsigned bits", int64(x), width))

@@ -7,6 +7,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/scripting/internal/module"
 	"github.com/evald/evald/scripting/lua"
 )
 
@@ -14,7 +15,7 @@ import (
 func (ms *modules) forward(c *lua.Call) int {
 	s := &ms.run.sink
 	proto := s.proto
-	s.proto = ms.run.commandFrame(c).proto
+	s.proto = ms.run.frames.Command(c).Proto
 	v := ms.host.invoke(c, moduleForm)
 	if s.proto = proto; s.failed {
 		c.Throw(v)
@@ -32,15 +33,15 @@ type mergeClient interface {
 const errMergeInScript command.Error = "ERR this command reads all shards, so it is not allowed in transactions and scripts"
 
 // prepareMerge chooses the steps that a call of a command with a merge callback runs.
-func (ms *modules) prepareMerge(f *moduleFrame, c *command.Ctx) error {
+func (ms *modules) prepareMerge(f *module.Frame, c *command.Ctx) error {
 	proto := 0
 	if client, ok := c.Client.(mergeClient); ok && c.Mode == command.FromClient {
-		proto, f.parts = client.Merging()
+		proto, f.Parts = client.Merging()
 	}
 	switch split := ms.opt.Env.Split; {
 	case proto != 0:
-		f.scattered, f.proto = true, proto
-	case f.parts != nil:
+		f.Scattered, f.Proto = true, proto
+	case f.Parts != nil:
 		ms.run.tape = nil // a recording cannot hold the parts
 	case split != nil && split():
 		return errMergeInScript
@@ -49,10 +50,10 @@ func (ms *modules) prepareMerge(f *moduleFrame, c *command.Ctx) error {
 }
 
 // callMerged runs both callbacks. Without other shards the only part is converted in the same way, so that merge sees no difference.
-func (ms *modules) callMerged(c *lua.Call, f *moduleFrame) int {
+func (ms *modules) callMerged(c *lua.Call, f *module.Frame) int {
 	s, part := &ms.run.sink, lua.Nil
-	if f.parts == nil {
-		if n := c.CallMulti(f.cmd.callback, f.args...); n > 0 {
+	if f.Parts == nil {
+		if n := c.CallMulti(f.Cmd.Callback, f.Args...); n > 0 {
 			part = c.Pushed(-n)
 		}
 		if t := part.Table(); t != nil && t.Get(ms.values.err).IsString() {
@@ -62,20 +63,20 @@ func (ms *modules) callMerged(c *lua.Call, f *moduleFrame) int {
 	proto := s.proto
 	s.reset(ms.interpreter, 3)
 	s.form = moduleForm
-	if f.parts == nil {
+	if f.Parts == nil {
 		s.Array(1)
 		ms.host.reply(s, part, 1)
 	} else {
 		ms.state.Hold()
-		s.value(reply.Value{Kind: '*', Elems: f.parts})
+		s.value(reply.Value{Kind: '*', Elems: f.Parts})
 		ms.state.Release()
 	}
 	if s.full {
 		ms.state.Stop(lua.ErrMemory)
 	}
-	args := append([]lua.Value{s.result}, f.args...)
+	args := append([]lua.Value{s.result}, f.Args...)
 	s.reset(ms.interpreter, proto)
-	return c.CallMulti(f.cmd.merge, args...)
+	return c.CallMulti(f.Cmd.Merge, args...)
 }
 
 // value adds a RESP3 reply of another shard.

@@ -1,45 +1,29 @@
-package scripting
+package module
 
-// The RDB callbacks of a module's types. DUMP may run inside a script, and a background save on any goroutine, so the
-// callbacks run in a Runtime of their own, which has the library but no data.
+// The RDB callbacks of a module's types. They run on any goroutine, in a Lua state that the host provides.
 
 import (
-	"errors"
 	"fmt"
-	"maps"
 	"strings"
-	"sync"
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/rdb"
-	"github.com/evald/evald/internal/base/calendar"
 	"github.com/evald/evald/scripting/internal/signature"
 	"github.com/evald/evald/scripting/lua"
 )
 
-// Nothing can kill a callback, so it has a budget: a base, and more for each byte of its input. A byte may hold several
-// compressed elements.
-const (
-	codecSteps, codecStepsPerByte   = 20_000_000, 512
-	codecMemory, codecMemoryPerByte = 256 << 20, 16
-)
-
-var errCodecSteps = errors.New("the RDB callback ran too long")
+// An Isolate calls body inside a Lua run that has the type's library but no data. size is that of the input, for the run's budget.
+type Isolate func(size int, body func(hs *API, c *lua.Call, t *Type)) error
 
 type luaCodec struct {
-	library, typeName string
-	sources           map[string]string
-	bundle            func() Bundle
-	zones             *calendar.Active
-	compiles          *compileMode
-	runtimes          sync.Pool
+	typeName string
+	isolate  Isolate
 }
 
-// newCodec returns the codec of a type. copies says whether it has the callback copy.
-func (ms *modules) newCodec(library, typeName string, copies bool, sources map[string]string, bundle func() Bundle,
-	zones *calendar.Active) engine.ModuleCodec {
-	k := &luaCodec{library: library, typeName: typeName, sources: sources, bundle: bundle, zones: zones, compiles: &ms.compiles}
+// NewCodec returns the codec of a type. copies says whether it has the callback copy.
+func NewCodec(typeName string, copies bool, isolate Isolate) engine.ModuleCodec {
+	k := &luaCodec{typeName, isolate}
 	codec := engine.ModuleCodec{Save: k.save, LoadWithin: k.load, Scripted: true,
 		Load: func(d rdb.ModuleData) (*engine.ModuleValue, error) { return k.load(d, nil) }}
 	if copies {
@@ -48,49 +32,13 @@ func (ms *modules) newCodec(library, typeName string, copies bool, sources map[s
 	return codec
 }
 
-func (k *luaCodec) runtime() (*Runtime, error) {
-	if r, ok := k.runtimes.Get().(*Runtime); ok {
-		return r, nil
-	}
-	r := isolatedRuntime()
-	r.unread, r.stored, r.opt.Zones = k.bundle, maps.Clone(k.sources), k.zones
-	l := loader{Runtime: r, limits: func(string) loadLimits { return r.isolatedLimits() }}
-	l.load(k.library)
-	return r, l.err
-}
-
-// run calls body inside a Lua run, with a handle that has a type but no value yet. size is that of the input.
-func (k *luaCodec) run(size int, body func(hs *handles, c *lua.Call, h *valueHandle)) error {
-	r, err := k.runtime()
-	if err != nil {
-		return err
-	}
-	lib := r.libs.byName[k.library]
-	if lib.module == nil || lib.module.dataType(k.typeName) == nil {
-		return errors.New("the library does not declare the type at every load")
-	}
-	r.SetCompile(k.compiles.get())
-	r.run.maxMemory, r.run.once = codecMemory+codecMemoryPerByte*int64(size), lib.keeps
-	r.state.SetBudget(lua.Budget{Memory: r.run.maxMemory, OnSlice: func() error {
-		if r.state.Steps() > codecSteps+codecStepsPerByte*int64(size) {
-			return errCodecSteps
-		}
-		return nil
-	}})
-	f := r.run.pushFrame()
-	failure := r.state.CallFunction(r.state.NewNative("rdb", func(c *lua.Call) int {
-		h := r.modules.handles.newValueHandle(f)
-		h.typ = lib.module.dataType(k.typeName)
-		body(&r.modules.handles, c, h)
-		return 0
-	}), nil)
-	r.run.popFrame()
-	r.opt.Fits = nil
-	if failure != nil {
-		err = errors.New(oneLine(strings.TrimPrefix(r.errorMessage(failure), "ERR ")))
-	}
-	k.runtimes.Put(r)
-	return err
+// run calls body with a handle that has a type but no value yet.
+func (k *luaCodec) run(size int, body func(hs *API, c *lua.Call, h *valueHandle)) error {
+	return k.isolate(size, func(hs *API, c *lua.Call, t *Type) {
+		h := hs.newValueHandle(hs.run.Frames.Top)
+		h.typ = t
+		body(hs, c, h)
+	})
 }
 
 func (k *luaCodec) load(d rdb.ModuleData, fits func(bytes int64) bool) (*engine.ModuleValue, error) {
@@ -99,18 +47,18 @@ func (k *luaCodec) load(d rdb.ModuleData, fits func(bytes int64) bool) (*engine.
 		size += 8 + len(f.String)
 	}
 	var m engine.ModuleValue
-	err := k.run(size, func(hs *handles, c *lua.Call, h *valueHandle) {
+	err := k.run(size, func(hs *API, c *lua.Call, h *valueHandle) {
 		if d.Version > h.typ.rdbNewest {
-			hs.throw(c, fmt.Sprintf("version %d is newer than %d", d.Version, h.typ.rdbNewest))
+			hs.host.Throw(c, fmt.Sprintf("version %d is newer than %d", d.Version, h.typ.rdbNewest))
 		}
 		if fits != nil {
-			hs.opt.Fits = func(total, _ int64) bool { return fits(total) }
+			hs.Fits = func(total, _ int64) bool { return fits(total) }
 		}
 		h.m, h.writable = *engine.NewModuleValue(h.typ.ModuleType), true
 		read := c.NewFunction("read", func(c *lua.Call) int { return hs.readFields(c, &d) })
 		c.Call1(h.typ.load, h.self, read, lua.Int(d.Version))
 		if len(d.Fields) > 0 {
-			hs.throw(c, "too many fields")
+			hs.host.Throw(c, "too many fields")
 		}
 		m = h.m
 	})
@@ -119,7 +67,7 @@ func (k *luaCodec) load(d rdb.ModuleData, fits func(bytes int64) bool) (*engine.
 
 func (k *luaCodec) save(m *engine.ModuleValue) (rdb.ModuleData, error) {
 	d := rdb.ModuleData{Name: k.typeName}
-	err := k.run(valueBytes(m), func(hs *handles, c *lua.Call, h *valueHandle) {
+	err := k.run(valueBytes(m), func(hs *API, c *lua.Call, h *valueHandle) {
 		h.m, h.writable, d.Version = *m, false, h.typ.rdbVersion
 		hs.upgrade(c, h)
 		held := 0
@@ -134,7 +82,7 @@ func (k *luaCodec) save(m *engine.ModuleValue) (rdb.ModuleData, error) {
 }
 
 func (k *luaCodec) copy(m *engine.ModuleValue, restoredAs []byte) error {
-	err := k.run(valueBytes(m), func(hs *handles, c *lua.Call, h *valueHandle) {
+	err := k.run(valueBytes(m), func(hs *API, c *lua.Call, h *valueHandle) {
 		h.m, h.writable = *m, true
 		hs.upgrade(c, h)
 		key := lua.Nil
@@ -159,21 +107,21 @@ func fieldTag(c *lua.Call, letter byte) rdb.ModuleTag {
 }
 
 // readFields is read(format). It consumes the fields of d.
-func (hs *handles) readFields(c *lua.Call, d *rdb.ModuleData) (results int) {
+func (hs *API) readFields(c *lua.Call, d *rdb.ModuleData) (results int) {
 	format := c.CheckBytes(1)
 	if !c.CheckStack(2 * len(format)) {
 		c.ArgError(1, "too many fields at once")
 	}
 	for _, letter := range format {
 		if tag := fieldTag(c, letter); len(d.Fields) == 0 || d.Fields[0].Tag != tag {
-			hs.throw(c, "a field is missing or has the wrong type")
+			hs.host.Throw(c, "a field is missing or has the wrong type")
 		}
 		f := d.Fields[0]
 		d.Fields = d.Fields[1:]
 		switch letter {
 		case 'i':
 			if n := int64(f.Int); n < -signature.MaxInteger || n > signature.MaxInteger {
-				hs.throw(c, "an integer is out of range")
+				hs.host.Throw(c, "an integer is out of range")
 			}
 			results += c.Return1(lua.Int(int(f.Int)))
 		case 'q':
@@ -188,7 +136,7 @@ func (hs *handles) readFields(c *lua.Call, d *rdb.ModuleData) (results int) {
 }
 
 // writeFields is write(format, ...). It appends to the fields of d, and returns their memory.
-func (hs *handles) writeFields(c *lua.Call, d *rdb.ModuleData, key []byte) (size int) {
+func (hs *API) writeFields(c *lua.Call, d *rdb.ModuleData, key []byte) (size int) {
 	const fieldMemory = 48
 	arg := 2
 	for _, letter := range c.CheckBytes(1) {

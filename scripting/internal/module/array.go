@@ -1,9 +1,9 @@
-package scripting
+package module
 
-// Arrays: typed views of a buffer, and how operations walk them. module_bulk.go has the operations.
+// Arrays: typed views of a buffer, and how operations walk them. bulk.go has the operations.
 //
 // An operation takes one chunk at a time and then draws steps, so that it can be preempted or stopped. It keeps neither a
-// value's bytes nor the contents of the workspace from one chunk to the next: see module_value.go.
+// value's bytes nor the contents of the workspace from one chunk to the next: see value.go.
 
 import (
 	"bytes"
@@ -12,6 +12,7 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/scripting/internal/array"
+	"github.com/evald/evald/scripting/internal/luaarg"
 	"github.com/evald/evald/scripting/internal/signature"
 	"github.com/evald/evald/scripting/lua"
 )
@@ -35,17 +36,17 @@ type workspace struct {
 	bytes [chunkBytes]byte
 }
 
-func (hs *handles) openArrays() {
+func (hs *API) openArrays() {
 	hs.work = new(workspace)
 	hs.array = class{
-		meta: hs.natives([]lua.Function{{Name: "__index", Fn: hs.getElement}, {Name: "__newindex", Fn: hs.setElement},
+		meta: luaarg.Natives(hs.state, []lua.Function{{Name: "__index", Fn: hs.getElement}, {Name: "__newindex", Fn: hs.setElement},
 			{Name: "__len", Fn: func(c *lua.Call) int { return c.Return1(lua.Int(hs.checkArray(c, 1).Len)) }}}),
-		methods: hs.natives(hs.arrayMethods()),
+		methods: luaarg.Natives(hs.state, hs.arrayMethods()),
 	}
 }
 
 // arrayFunctions returns the functions of the module API that make buffers and arrays.
-func (hs *handles) arrayFunctions() []lua.Function {
+func (hs *API) arrayFunctions() []lua.Function {
 	return []lua.Function{
 		{Name: "buffer", Fn: func(c *lua.Call) int { return c.Return1(hs.looseBuffer(c, 1, 1).self) }},
 		{Name: "array", Fn: hs.looseArray}, {Name: "unpack", Fn: hs.unpack},
@@ -53,7 +54,7 @@ func (hs *handles) arrayFunctions() []lua.Function {
 }
 
 // looseBuffer returns a buffer outside of any value for argument i: a string, or the number of elements of that size.
-func (hs *handles) looseBuffer(c *lua.Call, i, size int) *bufferHandle {
+func (hs *API) looseBuffer(c *lua.Call, i, size int) *bufferHandle {
 	v := c.Arg(i)
 	if !v.IsString() {
 		return hs.newScratch(c, size*checkInteger(c, i, 0, engine.MaxModuleBuffer/size))
@@ -64,7 +65,7 @@ func (hs *handles) looseBuffer(c *lua.Call, i, size int) *bufferHandle {
 	return b
 }
 
-func (hs *handles) newScratch(c *lua.Call, n int) *bufferHandle {
+func (hs *API) newScratch(c *lua.Call, n int) *bufferHandle {
 	b := &bufferHandle{}
 	b.self = hs.state.NewHandle(b, hs.buffer.meta, hs.buffer.methods)
 	b.resizeScratch(c, n)
@@ -87,7 +88,7 @@ func (b *bufferHandle) resizeScratch(c *lua.Call, n int) {
 	}
 }
 
-func (hs *handles) newArray(a arrayHandle) lua.Value {
+func (hs *API) newArray(a arrayHandle) lua.Value {
 	v := hs.state.NewHandle(&a, hs.array.meta, hs.array.methods)
 	v.Keep(a.buffer.self)
 	return v
@@ -106,7 +107,7 @@ func checkType(c *lua.Call, i int) array.Type {
 }
 
 // looseArray is module.array(type, count | list | string).
-func (hs *handles) looseArray(c *lua.Call) int {
+func (hs *API) looseArray(c *lua.Call) int {
 	t, list := checkType(c, 1), c.Arg(2).Table()
 	if list == nil {
 		b := hs.looseBuffer(c, 2, t.Size())
@@ -133,7 +134,7 @@ func misfit(i int, t array.Type) string {
 }
 
 // bufferArray is buffer:array(type, [offset, count, stride]).
-func (hs *handles) bufferArray(c *lua.Call) int {
+func (hs *API) bufferArray(c *lua.Call) int {
 	a := denseArray(checkBuffer(c), checkType(c, 2), optInteger(c, 3, 0, 0, engine.MaxModuleBuffer), 0)
 	a.Stride = optInteger(c, 5, a.Stride, a.Stride, engine.MaxModuleBuffer)
 	if c.Has(4) {
@@ -155,7 +156,7 @@ func optInteger(c *lua.Call, i, absent, least, most int) int {
 }
 
 // checkView returns argument i, and sets v to all its elements.
-func (hs *handles) checkView(c *lua.Call, i int, v *array.View) *arrayHandle {
+func (hs *API) checkView(c *lua.Call, i int, v *array.View) *arrayHandle {
 	a, ok := c.Arg(i).Host().(*arrayHandle)
 	if !ok {
 		c.TypeError(i, "array")
@@ -170,12 +171,12 @@ func (hs *handles) checkView(c *lua.Call, i int, v *array.View) *arrayHandle {
 }
 
 // checkArray returns argument i, after checking that all of it still exists.
-func (hs *handles) checkArray(c *lua.Call, i int) arrayHandle {
+func (hs *API) checkArray(c *lua.Call, i int) arrayHandle {
 	return *hs.checkView(c, i, &array.View{})
 }
 
 // checkTarget is checkArray for an array that is to be changed.
-func (hs *handles) checkTarget(c *lua.Call, i int) arrayHandle {
+func (hs *API) checkTarget(c *lua.Call, i int) arrayHandle {
 	a := hs.checkArray(c, i)
 	hs.checkWritable(c, a.buffer)
 	return a
@@ -190,7 +191,7 @@ type selection struct {
 }
 
 // selectRange sets s to the part of argument 1 that the optional arguments i and i+1 name.
-func (hs *handles) selectRange(c *lua.Call, i int, s *selection) {
+func (hs *API) selectRange(c *lua.Call, i int, s *selection) {
 	if a, ok := c.Arg(1).Host().(*arrayHandle); ok {
 		s.first = optInteger(c, i, 1, 1, a.Len+1) - 1 // before the bytes are looked up: converting a string may draw steps
 		s.end = optInteger(c, i+1, a.Len, s.first, a.Len)
@@ -201,7 +202,7 @@ func (hs *handles) selectRange(c *lua.Call, i int, s *selection) {
 }
 
 // next draws steps for the last chunk of s, and moves on to the next. It returns false at the end.
-func (hs *handles) next(c *lua.Call, s *selection) bool {
+func (hs *API) next(c *lua.Call, s *selection) bool {
 	if s.at > s.first {
 		c.Steps(s.Len/wordsPerStep + 1)
 	}
@@ -216,7 +217,7 @@ func (hs *handles) next(c *lua.Call, s *selection) bool {
 }
 
 // checkRange is selectRange for operations that walk the range themselves.
-func (hs *handles) checkRange(c *lua.Call, i int) arrayHandle {
+func (hs *API) checkRange(c *lua.Call, i int) arrayHandle {
 	var s selection
 	hs.selectRange(c, i, &s)
 	return s.a.part(s.first, s.Len)
@@ -244,7 +245,7 @@ func chunks(c *lua.Call, n, size int, f func(from, n int)) {
 }
 
 // elements returns the elements of a where they lie now.
-func (hs *handles) elements(c *lua.Call, a arrayHandle) array.View {
+func (hs *API) elements(c *lua.Call, a arrayHandle) array.View {
 	if a.Len == 0 {
 		a.offset = 0
 	}
@@ -253,13 +254,13 @@ func (hs *handles) elements(c *lua.Call, a arrayHandle) array.View {
 }
 
 // words reads a chunk into the start of work.
-func (hs *handles) words(c *lua.Call, a arrayHandle, work []array.Word) []array.Word {
+func (hs *API) words(c *lua.Call, a arrayHandle, work []array.Word) []array.Word {
 	v := hs.elements(c, a)
 	return v.Load(work)
 }
 
 // rewrite lets f change a chunk. A value gets and logs only the pages that differ afterwards. f must not draw steps or memory.
-func (hs *handles) rewrite(c *lua.Call, a arrayHandle, f func(array.View)) {
+func (hs *API) rewrite(c *lua.Call, a arrayHandle, f func(array.View)) {
 	v := hs.elements(c, a)
 	if a.buffer.value == nil {
 		f(v)
@@ -300,7 +301,7 @@ func toWord(v lua.Value, t array.Type) (array.Word, bool) {
 func checkWord(c *lua.Call, i int, t array.Type) array.Word {
 	w, ok := toWord(c.Arg(i), t)
 	if v := c.Arg(i); !ok && (v.IsNumber() || v.IsInt64()) {
-		c.ArgError(i, plainText(v)+" does not fit the type "+t.String())
+		c.ArgError(i, luaarg.PlainText(v)+" does not fit the type "+t.String())
 	} else if !ok {
 		c.TypeError(i, "number")
 	}
@@ -308,7 +309,7 @@ func checkWord(c *lua.Call, i int, t array.Type) array.Word {
 }
 
 // fromWord returns an element for Lua. It allocates for I64.
-func (hs *handles) fromWord(w array.Word, t array.Type) lua.Value {
+func (hs *API) fromWord(w array.Word, t array.Type) lua.Value {
 	if t == array.I64 {
 		return hs.state.NewInt64(int64(w))
 	}
@@ -316,18 +317,18 @@ func (hs *handles) fromWord(w array.Word, t array.Type) lua.Value {
 }
 
 // checkElement returns the element of argument 1 that argument 2 names.
-func (hs *handles) checkElement(c *lua.Call) arrayHandle {
+func (hs *API) checkElement(c *lua.Call) arrayHandle {
 	a := hs.checkArray(c, 1)
 	i, ok := c.Arg(2).ToInt64()
 	if c.Arg(2).IsString() {
 		c.Errorf("an array has no '%s'", c.Arg(2).Str())
 	} else if !ok || i < 1 || i > int64(a.Len) {
-		c.Errorf("index %s is out of range: the array has %d elements", plainText(c.Arg(2)), a.Len)
+		c.Errorf("index %s is out of range: the array has %d elements", luaarg.PlainText(c.Arg(2)), a.Len)
 	}
 	return a.part(int(i)-1, 1)
 }
 
-func (hs *handles) getElement(c *lua.Call) int {
+func (hs *API) getElement(c *lua.Call) int {
 	if method := hs.array.methods.Get(c.Arg(2)); !method.IsNil() {
 		return c.Return1(method)
 	}
@@ -335,11 +336,11 @@ func (hs *handles) getElement(c *lua.Call) int {
 	return c.Return1(hs.fromWord(a.Type.Get(hs.elements(c, a).Bytes), a.Type))
 }
 
-func (hs *handles) setElement(c *lua.Call) int {
+func (hs *API) setElement(c *lua.Call) int {
 	a := hs.checkElement(c)
 	w, ok := toWord(c.Arg(3), a.Type)
 	if !ok {
-		c.Errorf("an element of the type %s cannot hold the %s %s", a.Type.String(), c.Arg(3).TypeName(), cut(plainText(c.Arg(3))))
+		c.Errorf("an element of the type %s cannot hold the %s %s", a.Type.String(), c.Arg(3).TypeName(), luaarg.Cut(luaarg.PlainText(c.Arg(3))))
 	}
 	a.Type.Put(hs.patch(c, a.buffer, a.offset, a.Type.Size()), w)
 	hs.changed(c, a.buffer, a.Type.Size())
@@ -369,7 +370,7 @@ func (a *arrayHandle) SetElement(i int, v lua.Value) bool {
 }
 
 // exactInteger returns n as a number if that is exact, else as an int64.
-func (hs *handles) exactInteger(n int64) lua.Value {
+func (hs *API) exactInteger(n int64) lua.Value {
 	if n < -signature.MaxInteger || n > signature.MaxInteger {
 		return hs.state.NewInt64(n)
 	}

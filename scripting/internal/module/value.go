@@ -1,4 +1,4 @@
-package scripting
+package module
 
 // The handles through which a module reaches its values.
 //
@@ -11,6 +11,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/scripting/internal/luaarg"
 	"github.com/evald/evald/scripting/lua"
 )
 
@@ -22,36 +23,23 @@ const (
 
 // valueHandle is an opened value. A frame has one for each key, so that all changes go through one engine.ModuleValue.
 type valueHandle struct {
-	vm            *interpreter
-	frame         *moduleFrame // nil: expired
-	key           []byte       // nil: the value is a copy, or is being loaded or saved
-	opened        *frameKey    // of key
-	typ           *dataType
+	vm            *API
+	frame         *Frame    // nil: expired
+	key           []byte    // nil: the value is a copy, or is being loaded or saved
+	opened        *frameKey // of key
+	typ           *Type
 	m             engine.ModuleValue
-	stamp         uint64 // interpreter.stamp when m was looked up
+	stamp         uint64 // API.stamp when m was looked up
 	writable      bool
 	self          lua.Value
 	buffers, maps []lua.Value // handles by id, of the low ones
 }
 
-// handles implements the Lua objects for module values and their buffers. It needs nothing but the interpreter, so it
-// also serves RDB callbacks, which run outside of any command.
-type handles struct {
-	*interpreter
-	work  *workspace
-	array class
-
-	value, buffer, entries class
-	memos                  memos
-	access                 *valueAccess
-	explainAccess          func(spec *command.Spec, args [][]byte) // tells SCRIPT EXPLAIN of a use of an undeclared key
-}
-
 // class has the tables that the handles of one kind share.
 type class struct{ meta, methods *lua.Table }
 
-// open makes the classes. It precedes the compilation of a module, whose method names are then interned.
-func (hs *handles) open() {
+// Open makes the classes. It precedes the compilation of a module, whose method names are then interned.
+func (hs *API) Open() {
 	s := hs.state
 	if hs.value.meta != nil {
 		return
@@ -62,13 +50,13 @@ func (hs *handles) open() {
 		s.Intern(f.Name)
 	}
 	hs.value = class{
-		meta: hs.natives([]lua.Function{{Name: "__index", Fn: hs.getField}, {Name: "__newindex", Fn: hs.setField}}),
-		methods: hs.natives([]lua.Function{{Name: "buffer", Fn: hs.valueBuffer}, {Name: "delete", Fn: hs.deleteValue},
+		meta: luaarg.Natives(hs.state, []lua.Function{{Name: "__index", Fn: hs.getField}, {Name: "__newindex", Fn: hs.setField}}),
+		methods: luaarg.Natives(hs.state, []lua.Function{{Name: "buffer", Fn: hs.valueBuffer}, {Name: "delete", Fn: hs.deleteValue},
 			{Name: "map", Fn: hs.valueMap}, {Name: "memo", Fn: hs.memo}, {Name: "terms", Fn: hs.terms}, {Name: "set_terms", Fn: hs.setTerms}}),
 	}
-	hs.buffer = class{meta: hs.natives(nil), methods: hs.natives(hs.bufferMethods())}
+	hs.buffer = class{meta: luaarg.Natives(hs.state, nil), methods: luaarg.Natives(hs.state, hs.bufferMethods())}
 	s.SetField(hs.buffer.meta, "__index", lua.TableValue(hs.buffer.methods))
-	hs.entries, hs.access = class{meta: hs.natives(nil), methods: hs.natives(hs.mapMethods())}, newValueAccess()
+	hs.entries, hs.access = class{meta: luaarg.Natives(hs.state, nil), methods: luaarg.Natives(hs.state, hs.mapMethods())}, newValueAccess()
 	s.SetField(hs.entries.meta, "__index", lua.TableValue(hs.entries.methods))
 	hs.openArrays()
 	hs.setMethodShortcuts()
@@ -79,12 +67,9 @@ func (hs *handles) open() {
 	}
 }
 
-// stamp changes whenever something other than a frame's handles may have changed or moved a key.
-func (vm *interpreter) stamp() uint64 { return vm.run.calls + vm.resumptions }
-
-func (hs *handles) newValueHandle(f *moduleFrame) *valueHandle {
+func (hs *API) newValueHandle(f *Frame) *valueHandle {
 	if f.opened == len(f.values) {
-		h := &valueHandle{vm: hs.interpreter}
+		h := &valueHandle{vm: hs}
 		h.self = hs.state.NewHandle(h, hs.value.meta, hs.value.methods)
 		f.values = append(f.values, h)
 	}
@@ -95,7 +80,7 @@ func (hs *handles) newValueHandle(f *moduleFrame) *valueHandle {
 }
 
 // lookUp opens the key in argument 1. The error is engine.ErrWrongType.
-func (hs *handles) lookUp(c *lua.Call, t *dataType) (*valueHandle, error) {
+func (hs *API) lookUp(c *lua.Call, t *Type) (*valueHandle, error) {
 	f := hs.keyFrame(c)
 	k := hs.key(c, f, 1)
 	if k.value == nil {
@@ -108,8 +93,8 @@ func (hs *handles) lookUp(c *lua.Call, t *dataType) (*valueHandle, error) {
 	} else {
 		m, err = k.db.Module(k.name, t.Name)
 	}
-	if hs.taping() {
-		m, err = hs.tapeModuleValue(c, k, t, m, err)
+	if hs.host.Taping() {
+		m, err = hs.host.TapeValue(c, k.db, k.name, t.ModuleType, m, err)
 	}
 	h := k.value
 	if err == nil {
@@ -119,11 +104,11 @@ func (hs *handles) lookUp(c *lua.Call, t *dataType) (*valueHandle, error) {
 }
 
 // openValue is Type.open(key) if strict is set, else Type.find(key).
-func (hs *handles) openValue(c *lua.Call, t *dataType, strict bool) int {
+func (hs *API) openValue(c *lua.Call, t *Type, strict bool) int {
 	h, err := hs.lookUp(c, t)
 	switch {
 	case err != nil && strict:
-		hs.throw(c, err.Error())
+		hs.host.Throw(c, err.Error())
 	case err != nil:
 		return c.Return2(lua.Nil, lua.Bool(true))
 	case !h.m.Exists():
@@ -134,13 +119,13 @@ func (hs *handles) openValue(c *lua.Call, t *dataType, strict bool) int {
 }
 
 // upgrade converts a value of an older version: in place if it may be written, else in a copy.
-func (hs *handles) upgrade(c *lua.Call, h *valueHandle) {
+func (hs *API) upgrade(c *lua.Call, h *valueHandle) {
 	t, from, writable := h.typ, h.m.Version(), h.writable
 	if from == t.Version {
 		return
 	}
 	if from > t.Version || t.upgrade.IsNil() {
-		hs.throw(c, fmt.Sprintf("ERR the value has version %d of type %s, which the library cannot convert to its version %d",
+		hs.host.Throw(c, fmt.Sprintf("ERR the value has version %d of type %s, which the library cannot convert to its version %d",
 			from, t.Name, t.Version))
 	}
 	if !writable && h.key != nil && hs.makeWritable(c, h.frame, h.opened, false) == "" {
@@ -155,8 +140,7 @@ func (hs *handles) upgrade(c *lua.Call, h *valueHandle) {
 	// The module must not catch a failure and keep a half-converted value.
 	n := c.CallMulti(hs.state.Global("pcall"), t.upgrade, h.self, lua.Int(from))
 	if !c.Pushed(-n).Truthy() {
-		hs.run.undo = true
-		hs.state.Stop(command.Error(hs.thrownText(c.Pushed(1 - n))))
+		hs.host.Abort(command.Error(hs.host.ThrownText(c.Pushed(1 - n))))
 	}
 	c.Pop(n)
 	hs.mutable(c, h).SetVersion(t.Version)
@@ -174,28 +158,28 @@ func valueBytes(m *engine.ModuleValue) (n int) {
 }
 
 // createValue is Type.create(key).
-func (hs *handles) createValue(c *lua.Call, t *dataType) int {
+func (hs *API) createValue(c *lua.Call, t *Type) int {
 	h, err := hs.lookUp(c, t)
 	if err == nil {
 		hs.requireWritable(c, h)
 		err = h.m.Create(t.ModuleType)
 	}
 	if err != nil {
-		hs.throw(c, err.Error())
+		hs.host.Throw(c, err.Error())
 	}
-	hs.run.script.Wrote = true
+	hs.run.Script.Wrote = true
 	hs.wrote(c, 0)
 	return c.Return1(h.self)
 }
 
 // live returns the value of a handle for reading, or raises an error.
-func (hs *handles) live(c *lua.Call, h *valueHandle) *engine.ModuleValue {
-	if h.frame == nil || h.frame != hs.run.frame {
+func (hs *API) live(c *lua.Call, h *valueHandle) *engine.ModuleValue {
+	if h.frame == nil || h.frame != hs.run.Frames.Top {
 		c.Errorf("the handle has expired: it is valid only in the call that opened it")
 	}
 	if h.stamp != hs.stamp() && h.key != nil {
 		if err := h.m.Refresh(h.typ.Name); err != nil {
-			hs.throw(c, err.Error())
+			hs.host.Throw(c, err.Error())
 		}
 		h.stamp = hs.stamp()
 	}
@@ -206,19 +190,19 @@ func (hs *handles) live(c *lua.Call, h *valueHandle) *engine.ModuleValue {
 }
 
 // mutable is live for a change.
-func (hs *handles) mutable(c *lua.Call, h *valueHandle) *engine.ModuleValue {
+func (hs *API) mutable(c *lua.Call, h *valueHandle) *engine.ModuleValue {
 	m := hs.live(c, h)
 	if !h.writable {
 		hs.requireWritable(c, h)
 	}
 	if h.key != nil {
-		hs.run.script.Wrote = true
+		hs.run.Script.Wrote = true
 	}
 	return m
 }
 
 // requireWritable raises an error unless the handle's key may be changed.
-func (hs *handles) requireWritable(c *lua.Call, h *valueHandle) {
+func (hs *API) requireWritable(c *lua.Call, h *valueHandle) {
 	if h.key == nil {
 		c.Errorf(textReadOnlyKey)
 	}
@@ -226,13 +210,13 @@ func (hs *handles) requireWritable(c *lua.Call, h *valueHandle) {
 	h.writable = true
 }
 
-func (hs *handles) requireWritableKey(c *lua.Call, f *moduleFrame, k *frameKey) {
+func (hs *API) requireWritableKey(c *lua.Call, f *Frame, k *frameKey) {
 	switch refusal := hs.makeWritable(c, f, k, true); refusal {
 	case "":
 	case textReadOnlyKey:
 		c.Errorf(textReadOnlyKey)
 	default:
-		hs.throw(c, refusal)
+		hs.host.Throw(c, refusal)
 	}
 }
 
@@ -245,7 +229,7 @@ func checkValue(c *lua.Call) *valueHandle {
 }
 
 // valueBuffer is value:buffer(n).
-func (hs *handles) valueBuffer(c *lua.Call) int {
+func (hs *API) valueBuffer(c *lua.Call) int {
 	h, id := checkValue(c), checkInteger(c, 2, 1, math.MaxUint32)
 	return c.Return1(keptHandle(&h.buffers, id, func() lua.Value {
 		return hs.state.NewHandle(&bufferHandle{value: h, id: uint32(id)}, hs.buffer.meta, hs.buffer.methods)
@@ -266,7 +250,7 @@ func keptHandle(list *[]lua.Value, id int, create func() lua.Value) lua.Value {
 }
 
 // deleteValue is value:delete().
-func (hs *handles) deleteValue(c *lua.Call) int {
+func (hs *API) deleteValue(c *lua.Call) int {
 	h := checkValue(c)
 	hs.mutable(c, h)
 	if h.key == nil {
@@ -280,19 +264,19 @@ func (hs *handles) deleteValue(c *lua.Call) int {
 }
 
 // grow checks the memory limits before a value grows by so many bytes, which may be negative.
-func (hs *handles) grow(c *lua.Call, more int) {
-	f := hs.run.frame
+func (hs *API) grow(c *lua.Call, more int) {
+	f := hs.run.Frames.Top
 	total := f.grown + int64(more)
 	checked := total // a small call is covered by the check before it
-	if f.cmd != nil && f.cmd.flags&flagAllowOOM != 0 || f.inScript && hs.run.flags&flagAllowOOM != 0 {
+	if f.Cmd.AllowOOM || f.inScript && hs.host.AllowsOOM() {
 		checked = int64(more)
 	}
 	switch {
 	case more <= 0:
-	case hs.run.maxMemory > 0 && total > hs.run.maxMemory:
-		hs.throw(c, fmt.Sprintf("ERR cannot allocate %d bytes: that exceeds script-max-memory", total))
-	case checked > settleAfter && hs.opt.Fits != nil && !hs.opt.KS.Replaying && !hs.opt.Fits(total, int64(more)):
-		hs.throw(c, fmt.Sprintf("OOM cannot allocate %d bytes: that exceeds maxmemory", total))
+	case *hs.run.MaxMemory > 0 && total > *hs.run.MaxMemory:
+		hs.host.Throw(c, fmt.Sprintf("ERR cannot allocate %d bytes: that exceeds script-max-memory", total))
+	case checked > settleAfter && hs.Fits != nil && !hs.ks.Replaying && !hs.Fits(total, int64(more)):
+		hs.host.Throw(c, fmt.Sprintf("OOM cannot allocate %d bytes: that exceeds maxmemory", total))
 	}
 	f.grown = total
 }
@@ -301,25 +285,24 @@ func (hs *handles) grow(c *lua.Call, more int) {
 const settleAfter = 8 << 10
 
 // wrote accounts for a change of n bytes. It may stop or preempt the run, so a native calls it last.
-func (hs *handles) wrote(c *lua.Call, n int) {
-	f := hs.run.frame
+func (hs *API) wrote(c *lua.Call, n int) {
+	f := hs.run.Frames.Top
 	f.unsettled += n + modulePage
 	if f.unsettled < settleAfter {
 		return
 	}
-	if f.cmd != nil || f.inScript {
-		hs.checkUnit(f)
-		hs.countHeld()
+	if f.Cmd.Signature != nil || f.inScript {
+		hs.CheckUnit(f)
+		hs.host.CountHeld()
 		hs.state.Settle()
 	}
 	f.unsettled = 0
 	c.Steps(n / bytesPerStep)
 }
 
-// checkUnit stops a run that has exceeded max-unit-bytes.
-func (hs *handles) checkUnit(f *moduleFrame) {
-	if limit := hs.opt.Env.MaxUnit; limit > 0 && f.unsettled > 0 && hs.opt.KS.UnitExceeds(limit) {
-		hs.run.undo = true
-		hs.state.Stop(errUnit)
+// CheckUnit stops a run that has exceeded max-unit-bytes.
+func (hs *API) CheckUnit(f *Frame) {
+	if limit := hs.env.MaxUnit; limit > 0 && f.unsettled > 0 && hs.ks.UnitExceeds(limit) {
+		hs.host.Abort(ErrUnit)
 	}
 }

@@ -1,4 +1,4 @@
-package scripting
+package module
 
 // The common cases of the module API's smallest functions, which the VM runs without a call frame. Each declines whatever is
 // unusual, and the function itself runs.
@@ -10,7 +10,7 @@ import (
 	"github.com/evald/evald/scripting/lua"
 )
 
-func (hs *handles) setMethodShortcuts() {
+func (hs *API) setMethodShortcuts() {
 	lua.MarkAccessors(hs.buffer.methods)
 	hs.value.methods.GetStr("buffer").SetShortcut(func(n int, self, id lua.Value) (lua.Value, bool) {
 		h, _ := self.Host().(*valueHandle)

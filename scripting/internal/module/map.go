@@ -1,6 +1,6 @@
-package scripting
+package module
 
-// The methods of a value's ordered maps. module_value.go has the rule that they follow.
+// The methods of a value's ordered maps. value.go has the rule that they follow.
 
 import (
 	"bytes"
@@ -22,7 +22,7 @@ const (
 	entryBatch    = 256            // entries that are read or removed without a break
 )
 
-func (hs *handles) mapMethods() []lua.Function {
+func (hs *API) mapMethods() []lua.Function {
 	return []lua.Function{
 		{Name: "get", Fn: func(c *lua.Call) int { return c.Return1(hs.entry(c, checkMap(c), checkMapKey(c, 2))) }},
 		{Name: "set", Fn: hs.mapSet}, {Name: "delete", Fn: hs.mapDelete}, {Name: "count", Fn: hs.mapCount},
@@ -32,7 +32,7 @@ func (hs *handles) mapMethods() []lua.Function {
 }
 
 // valueMap is value:map(n).
-func (hs *handles) valueMap(c *lua.Call) int {
+func (hs *API) valueMap(c *lua.Call) int {
 	h, id := checkValue(c), checkInteger(c, 2, 1, stringFields-1)
 	return c.Return1(keptHandle(&h.maps, id, func() lua.Value {
 		return hs.state.NewHandle(&mapHandle{h, uint32(id)}, hs.entries.meta, hs.entries.methods)
@@ -59,12 +59,12 @@ func checkMapKey(c *lua.Call, i int) []byte {
 	return v.Bytes()
 }
 
-func (hs *handles) liveMap(c *lua.Call, m *mapHandle) engine.ModuleMap {
+func (hs *API) liveMap(c *lua.Call, m *mapHandle) engine.ModuleMap {
 	return hs.live(c, m.value).Map(m.id)
 }
 
 // heldString copies b while the memory limit is held, so that b cannot move.
-func (hs *handles) heldString(c *lua.Call, b []byte) lua.Value {
+func (hs *API) heldString(c *lua.Call, b []byte) lua.Value {
 	if !hs.state.Room(len(b)) {
 		hs.state.Stop(lua.ErrMemory)
 	}
@@ -72,7 +72,7 @@ func (hs *handles) heldString(c *lua.Call, b []byte) lua.Value {
 }
 
 // entry returns the value of a key, or nil.
-func (hs *handles) entry(c *lua.Call, m *mapHandle, key []byte) lua.Value {
+func (hs *API) entry(c *lua.Call, m *mapHandle, key []byte) lua.Value {
 	b, found := hs.liveMap(c, m).Get(key)
 	if !found {
 		return lua.Nil
@@ -85,14 +85,14 @@ func (hs *handles) entry(c *lua.Call, m *mapHandle, key []byte) lua.Value {
 }
 
 // mapSet is map:set(key, value).
-func (hs *handles) mapSet(c *lua.Call) int {
+func (hs *API) mapSet(c *lua.Call) int {
 	m, key := checkMap(c), checkMapKey(c, 2)
 	return c.Return1(lua.Bool(hs.setEntry(c, m, key, c.CheckKind(3, lua.KindString).Bytes())))
 }
 
-func (hs *handles) setEntry(c *lua.Call, m *mapHandle, key, value []byte) bool {
+func (hs *API) setEntry(c *lua.Call, m *mapHandle, key, value []byte) bool {
 	if len(value) > engine.MaxMapValue {
-		hs.throw(c, "ERR a value in a map has at most 512 MB")
+		hs.host.Throw(c, "ERR a value in a map has at most 512 MB")
 	}
 	x := hs.mutable(c, m.value).Map(m.id)
 	size := len(key) + len(value) + entryOverhead
@@ -105,14 +105,14 @@ func (hs *handles) setEntry(c *lua.Call, m *mapHandle, key, value []byte) bool {
 	}
 	added, err := x.Set(key, value)
 	if err != nil {
-		hs.throw(c, err.Error())
+		hs.host.Throw(c, err.Error())
 	}
 	hs.wrote(c, size)
 	return added
 }
 
 // mapDelete is map:delete(key).
-func (hs *handles) mapDelete(c *lua.Call) int {
+func (hs *API) mapDelete(c *lua.Call) int {
 	m, key := checkMap(c), checkMapKey(c, 2)
 	x := hs.mutable(c, m.value).Map(m.id)
 	old, found := x.Get(key)
@@ -126,7 +126,7 @@ func (hs *handles) mapDelete(c *lua.Call) int {
 }
 
 // bounds returns the ranks from <= i < to of the keys between arguments 2 and 3, both included. nil is an open end.
-func (hs *handles) bounds(c *lua.Call, m *mapHandle) (from, to int) {
+func (hs *API) bounds(c *lua.Call, m *mapHandle) (from, to int) {
 	x := hs.liveMap(c, m)
 	if to = x.Len(); c.Has(2) {
 		from, _ = x.Rank(checkMapKey(c, 2))
@@ -148,13 +148,13 @@ func optLimit(c *lua.Call, i int) int {
 }
 
 // mapCount is map:count([from, to]).
-func (hs *handles) mapCount(c *lua.Call) int {
+func (hs *API) mapCount(c *lua.Call) int {
 	from, to := hs.bounds(c, checkMap(c))
 	return c.Return1(lua.Int(to - from))
 }
 
 // mapRank is map:rank(key).
-func (hs *handles) mapRank(c *lua.Call) int {
+func (hs *API) mapRank(c *lua.Call) int {
 	m, key := checkMap(c), checkMapKey(c, 2)
 	rank, found := hs.liveMap(c, m).Rank(key)
 	return c.Return2(lua.Int(rank+1), lua.Bool(found))
@@ -173,7 +173,7 @@ func fromStart(rank, n int) int {
 }
 
 // mapAt is map:at(rank).
-func (hs *handles) mapAt(c *lua.Call) int {
+func (hs *API) mapAt(c *lua.Call) int {
 	m, rank := checkMap(c), checkRank(c, 2)
 	x, key, value := hs.liveMap(c, m), lua.Nil, lua.Nil
 	size := 0
@@ -188,7 +188,7 @@ func (hs *handles) mapAt(c *lua.Call) int {
 }
 
 // mapRange is map:range([from, to, limit, reverse]).
-func (hs *handles) mapRange(c *lua.Call) int {
+func (hs *API) mapRange(c *lua.Call) int {
 	m, limit, reverse := checkMap(c), optLimit(c, 4), c.Arg(5).Truthy()
 	from, to := hs.bounds(c, m)
 	n := min(to-from, limit)
@@ -199,7 +199,7 @@ func (hs *handles) mapRange(c *lua.Call) int {
 }
 
 // mapSlice is map:slice(first, last[, reverse]).
-func (hs *handles) mapSlice(c *lua.Call) int {
+func (hs *API) mapSlice(c *lua.Call) int {
 	m, first, last, reverse := checkMap(c), checkRank(c, 2), checkRank(c, 3), c.Arg(4).Truthy()
 	n := hs.liveMap(c, m).Len()
 	first, last = max(fromStart(first, n), 0), min(fromStart(last, n), n-1)
@@ -210,7 +210,7 @@ func (hs *handles) mapSlice(c *lua.Call) int {
 }
 
 // collect returns the keys, and perhaps the values, of up to n entries from a rank on.
-func (hs *handles) collect(c *lua.Call, m *mapHandle, rank, n int, down, withValues bool) (lua.Value, lua.Value) {
+func (hs *API) collect(c *lua.Call, m *mapHandle, rank, n int, down, withValues bool) (lua.Value, lua.Value) {
 	n = max(min(n, hs.liveMap(c, m).Len()), 0)
 	keys, values := c.NewTable(min(n, entryBatch), 0), c.NewTable(min(n, entryBatch), 0)
 	c.Push(lua.TableValue(keys)) // they count as live memory
@@ -238,7 +238,7 @@ func (hs *handles) collect(c *lua.Call, m *mapHandle, rank, n int, down, withVal
 }
 
 // mapDeleteRange is map:delete_range([from, to, limit]).
-func (hs *handles) mapDeleteRange(c *lua.Call) int {
+func (hs *API) mapDeleteRange(c *lua.Call) int {
 	m, limit := checkMap(c), optLimit(c, 4)
 	hs.mutable(c, m.value)
 	from, to := hs.bounds(c, m)

@@ -1,4 +1,4 @@
-package scripting
+package module
 
 // module.key and module.unkey: tuples as strings whose bytes sort as the tuples do. Modules store these strings, so the
 // encoding never changes. Each element is a tag and its bytes:

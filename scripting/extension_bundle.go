@@ -9,13 +9,14 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/scripting/internal/module"
 )
 
 // BundleModule returns the module that the libraries declare together, for command.Table.AddModule. FUNCTION does not
 // show them. On a nil Runtime, the commands cannot be run.
 func (r *Runtime) BundleModule(sources ...string) command.Module {
 	if r == nil {
-		return (&modules{host: r}).bundle(sources)
+		return (&modules{host: r, api: &module.API{BundledTypes: map[string]bool{}}}).bundle(sources)
 	}
 	return r.modules.bundle(sources)
 }
@@ -23,18 +24,18 @@ func (r *Runtime) BundleModule(sources ...string) command.Module {
 func (ms *modules) bundle(sources []string) command.Module {
 	m := command.Module{Codecs: engine.ModuleCodecs{}}
 	if ms.bundled == nil {
-		ms.bundled, ms.bundledTypes = map[string]*customCommand{}, map[string]bool{}
+		ms.bundled = map[string]*customCommand{}
 	}
 	for _, src := range sources {
 		head := between(src, "redis.register_module{", "}")
 		m.Name = between(head, "name = '", "'")
 		m.Version, _ = strconv.Atoi(between(head, "version = ", ","))
 		lib := &library{name: between(src, "name=", "\n"), source: src,
-			module: &module{name: m.Name, category: between(head, "category = '", "'")}}
+			module: &module.Module{Name: m.Name, Category: between(head, "category = '", "'")}}
 		typeName := between(between(src, "module.type{", ","), "name = '", "'")
 		copies := strings.Contains(between(src, "\n  rdb = {", "}"), "copy = ")
 		m.Codecs[typeName] = ms.newCodec(lib.name, typeName, copies, map[string]string{lib.name: src}, nil, nil)
-		ms.bundledTypes[typeName] = true
+		ms.api.BundledTypes[typeName] = true
 		for _, text := range strings.Split(src, "\nmodule.command{")[1:] {
 			declaration, _, _ := strings.Cut(text, "\n}\n")
 			text, _, _ = strings.Cut(text, "callback =")

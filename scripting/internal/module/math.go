@@ -1,4 +1,4 @@
-package scripting
+package module
 
 // Hashes and 64-bit arithmetic for modules. A 64-bit integer is two Lua numbers: its high and its low 32 bits.
 

@@ -1,0 +1,174 @@
+package scripting
+
+// The run of a module's command, for a client or for a script.
+
+import (
+	"bytes"
+	"strings"
+
+	"github.com/evald/evald/command"
+	"github.com/evald/evald/scripting/internal/module"
+	"github.com/evald/evald/scripting/lua"
+)
+
+// bind prepares a frame for a call of cmd. The memory limit must be held. The error is a reply.
+func (ms *modules) bind(f *module.Frame, c *command.Ctx, cmd *customCommand) error {
+	err := ms.api.Bind(f, c, module.Command{Signature: cmd.signature, Callback: cmd.callback, Merge: cmd.merge,
+		ReadOnly: cmd.flags&flagNoWrites != 0, AllowOOM: cmd.flags&flagAllowOOM != 0, Blocking: cmd.spec.Flags&command.Blocking != 0})
+	if err == nil && !cmd.merge.IsNil() {
+		return ms.prepareMerge(f, c)
+	}
+	return err
+}
+
+func (u *run) popFrame() { u.frames.Pop(u.once) }
+
+// callReplicated is call. If a replica needs them, it also notes the commands that stand for the call's changes.
+func (ms *modules) callReplicated(c *command.Ctx, cmd *customCommand) error {
+	if cmd.flags&flagNoWrites != 0 || ms.opt.ReplicatesCommands == nil || !ms.opt.ReplicatesCommands() {
+		return ms.call(c, cmd)
+	}
+	var named [][][]byte
+	var verbatim [][]byte
+	if cmd.spec.Replication == command.Verbatim {
+		name, _, _ := strings.Cut(cmd.name, "|") // it may be renamed here
+		verbatim = [][]byte{[]byte(name)}
+		for _, arg := range c.Args[1:] {
+			verbatim = append(verbatim, bytes.Clone(arg))
+		}
+	}
+	defer func(outer *[][][]byte) { ms.run.frames.Named = outer }(ms.run.frames.Named)
+	ms.run.frames.Named = &named
+	db, first := c.DB, c.KS.UnitTouches()
+	err := ms.call(c, cmd)
+	if named == nil && verbatim != nil {
+		named = [][][]byte{verbatim}
+	}
+	if err == nil && named != nil {
+		db.NoteEffects(named, first)
+	}
+	return err
+}
+
+// call is the handler of every module command.
+func (ms *modules) call(c *command.Ctx, cmd *customCommand) error {
+	u := &ms.run
+	if u.active {
+		return ms.callNested(c, cmd)
+	}
+	if err := ms.host.admit(c, cmd.flags, false); err != nil && !c.KS.Replaying {
+		return err
+	}
+	if err := ms.host.openLibrary(cmd.lib, nil); err != nil {
+		return err
+	}
+	ms.clearArgGlobals()
+	ms.host.begin(c, cmd.name, scriptLimits{flags: cmd.flags}, false, cmd.stats, cmd.profile)
+	// The loop cannot nest while it serves blocked clients or replays.
+	u.function, u.nonPreemptible = true, c.Mode&command.Rerun != 0 || c.KS.Replaying
+	if cmd.lib.keeps {
+		ms.host.runOnce()
+	}
+	f := u.frames.Push()
+	ms.state.Hold()
+	err := ms.bind(f, c, cmd)
+	ms.state.Lift()
+	if err != nil {
+		ms.state.Reset()
+		u.popFrame()
+		_ = ms.host.finish(nil)
+		return err
+	}
+	ms.host.hook(cmd.lib.proto)
+	callback := cmd.callback
+	if u.script.AllShards = !cmd.merge.IsNil(); u.script.AllShards {
+		if u.script.AnySlot = true; !f.Scattered {
+			callback = ms.body
+		}
+	}
+	failure := ms.state.CallFunction(callback, ms.onResult, f.Args...)
+	if failure != nil || !f.Blocked {
+		return ms.host.finish(failure)
+	}
+	b := f.Block()
+	saved := u.saved
+	u.stats, u.saved = nil, false
+	_ = ms.host.finish(nil)
+	if saved {
+		ms.host.settle(true) // its own writes would wake it again
+	}
+	if ms.session != nil || !c.Block(b) {
+		c.Reply.Nil()
+	}
+	return nil
+}
+
+func (ms *modules) deliver(c *lua.Call) {
+	if f := ms.run.frames.Top; !f.Blocked {
+		ms.api.CheckUnit(f)
+		ms.host.deliver(c)
+	} else if d := ms.session; d != nil {
+		d.end()
+	}
+}
+
+// callNested runs a module's command for redis.call. Like a native command, it changes nothing if it fails.
+func (ms *modules) callNested(c *command.Ctx, cmd *customCommand) error {
+	u, ks := &ms.run, ms.opt.KS
+	if u.depth >= maxNested {
+		return errNesting
+	}
+	if err := ms.libs.mayUse(ms.run.callback, cmd.lib); err != nil {
+		return err
+	}
+	if cmd.callback.IsNil() {
+		ms.state.Release() // a script can catch a stack overflow in here, and must not keep the hold
+		err := ms.host.openLibrary(cmd.lib, u.native)
+		ms.state.Hold()
+		if err != nil {
+			return err
+		}
+	}
+	if cmd.lib.keeps {
+		ms.host.runOnce()
+		ms.keepAlive()
+	}
+	f := u.frames.Push()
+	if err := ms.bind(f, c, cmd); err != nil {
+		u.popFrame()
+		return err
+	}
+	save, mark := ks.Savepoint(), 0
+	if ms.opt.Mark != nil {
+		mark = ms.opt.Mark()
+	}
+	outer := ms.enterNested(cmd)
+	results := outer.native.CallMulti(ms.state.Global("xpcall"), ms.body, ms.errorHandler)
+	ok, v := ms.leaveNested(&outer, results)
+	if ok && !f.Blocked {
+		ks.Release(save)
+		f.Succeeded()
+		ms.host.reply(&u.sink, v, 0)
+	} else {
+		ks.RollbackTo(save)
+		if ms.opt.Unwind != nil {
+			ms.opt.Unwind(mark)
+		}
+		u.sink.Nil()
+	}
+	outer.native.Pop(results)
+	u.popFrame()
+	ms.state.Hold()
+	if !ok {
+		return command.Error(oneLine(v.Str()))
+	}
+	return nil
+}
+
+func (ms *modules) callFrame(c *lua.Call) int {
+	f := ms.run.frames.Top
+	if !f.Cmd.Merge.IsNil() {
+		return ms.callMerged(c, f)
+	}
+	return c.CallMulti(f.Cmd.Callback, f.Args...)
+}

@@ -1,0 +1,84 @@
+package scripting
+
+// Where a module's RDB callbacks run. DUMP may run inside a script, and a background save on any goroutine, so the
+// callbacks get a Runtime of their own, which has the library but no data.
+
+import (
+	"errors"
+	"maps"
+	"strings"
+	"sync"
+
+	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/base/calendar"
+	"github.com/evald/evald/scripting/internal/module"
+	"github.com/evald/evald/scripting/lua"
+)
+
+// Nothing can kill a callback, so it has a budget: a base, and more for each byte of its input. A byte may hold several
+// compressed elements.
+const (
+	codecSteps, codecStepsPerByte   = 20_000_000, 512
+	codecMemory, codecMemoryPerByte = 256 << 20, 16
+)
+
+var errCodecSteps = errors.New("the RDB callback ran too long")
+
+type luaCodec struct {
+	library, typeName string
+	sources           map[string]string
+	bundle            func() Bundle
+	zones             *calendar.Active
+	compiles          *compileMode
+	runtimes          sync.Pool
+}
+
+// newCodec returns the codec of a type. copies says whether it has the callback copy.
+func (ms *modules) newCodec(library, typeName string, copies bool, sources map[string]string, bundle func() Bundle,
+	zones *calendar.Active) engine.ModuleCodec {
+	k := &luaCodec{library: library, typeName: typeName, sources: sources, bundle: bundle, zones: zones, compiles: &ms.compiles}
+	return module.NewCodec(typeName, copies, k.run)
+}
+
+func (k *luaCodec) runtime() (*Runtime, error) {
+	if r, ok := k.runtimes.Get().(*Runtime); ok {
+		return r, nil
+	}
+	r := isolatedRuntime()
+	r.unread, r.stored, r.opt.Zones = k.bundle, maps.Clone(k.sources), k.zones
+	l := loader{Runtime: r, limits: func(string) loadLimits { return r.isolatedLimits() }}
+	l.load(k.library)
+	return r, l.err
+}
+
+// run implements module.Isolate.
+func (k *luaCodec) run(size int, body func(*module.API, *lua.Call, *module.Type)) error {
+	r, err := k.runtime()
+	if err != nil {
+		return err
+	}
+	lib := r.libs.byName[k.library]
+	if lib.module == nil || lib.module.Type(k.typeName) == nil {
+		return errors.New("the library does not declare the type at every load")
+	}
+	r.SetCompile(k.compiles.get())
+	r.run.maxMemory, r.run.once = codecMemory+codecMemoryPerByte*int64(size), lib.keeps
+	r.state.SetBudget(lua.Budget{Memory: r.run.maxMemory, OnSlice: func() error {
+		if r.state.Steps() > codecSteps+codecStepsPerByte*int64(size) {
+			return errCodecSteps
+		}
+		return nil
+	}})
+	r.run.frames.Push()
+	failure := r.state.CallFunction(r.state.NewNative("rdb", func(c *lua.Call) int {
+		body(r.modules.api, c, lib.module.Type(k.typeName))
+		return 0
+	}), nil)
+	r.run.popFrame()
+	r.modules.api.Fits = nil
+	if failure != nil {
+		err = errors.New(oneLine(strings.TrimPrefix(r.errorMessage(failure), "ERR ")))
+	}
+	k.runtimes.Put(r)
+	return err
+}

@@ -1,0 +1,251 @@
+package module
+
+// One call of a module's command, from a client or from a script.
+
+import (
+	"math"
+	"strings"
+
+	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/scripting/internal/luaarg"
+	"github.com/evald/evald/scripting/internal/signature"
+	"github.com/evald/evald/scripting/lua"
+)
+
+// Frame is the state of one call of a module's command or RDB callback, or of a function that opens values.
+// Frames and their handles are reused.
+type Frame struct {
+	outer, inner *Frame
+	Cmd          Command       // zero in an RDB callback and with inScript
+	inScript     bool          // it belongs to a function, trigger or job
+	Scattered    bool          // every shard runs this call, and the replies are merged
+	Parts        []reply.Value // those replies, if only their merge remains
+	spec         *command.Spec // with argv, the call whose permissions apply; nil in a trigger or job
+	argv         [][]byte
+	Proto        int
+	places       []signature.Place
+	Args         []lua.Value
+	keys         []frameKey // those that the syntax declares
+	undeclared   map[keyInDB]*frameKey
+	values       []*valueHandle // the first opened are in use
+	opened       int
+	unsettled    int            // bytes written since the limits were checked
+	grown        int64          // net bytes added by resizing, with those of the calling commands and of finished inner ones
+	budget       command.Budget // of module.charge; zero until its first call
+	Blocked      bool
+	wait         int64 // ms
+}
+
+// Command is what a frame knows about the command that it runs.
+type Command struct {
+	Signature                    *signature.Signature
+	Callback, Merge              lua.Value
+	ReadOnly, AllowOOM, Blocking bool
+}
+
+// Frames is the stack of a run's frames. Preemption saves and restores it with the run.
+type Frames struct {
+	Top   *Frame      // nil: none
+	Named *[][][]byte // collects the commands of module.replicate; nil if no replica needs them
+	first *Frame
+}
+
+// Succeeded passes a nested command's growth on to its caller.
+func (f *Frame) Succeeded() {
+	if f.outer != nil {
+		f.outer.grown = f.grown
+	}
+}
+
+// Block returns what a call that is Blocked waits for.
+func (f *Frame) Block() command.Block {
+	b := command.Block{Wait: f.wait, Timeout: command.Reply.Nil}
+	for _, k := range f.keys {
+		b.Keys = append(b.Keys, k.name)
+	}
+	return b
+}
+
+// maxKeptHandles bounds what a frame keeps for the next call.
+const maxKeptHandles = 64
+
+// Push begins a frame.
+func (u *Frames) Push() *Frame {
+	next := &u.first
+	if u.Top != nil {
+		next = &u.Top.inner
+	}
+	if *next == nil {
+		*next = &Frame{outer: u.Top}
+	}
+	if u.Top != nil {
+		(*next).grown = u.Top.grown
+	}
+	u.Top = *next
+	return u.Top
+}
+
+// Pop ends the innermost frame. Handles that Lua may have kept are never reused, so they stay expired.
+func (u *Frames) Pop(kept bool) {
+	f := u.Top
+	for _, h := range f.values[:f.opened] {
+		h.frame, h.key, h.opened, h.m = nil, nil, nil, engine.ModuleValue{}
+	}
+	clear(f.Args)
+	clear(f.keys)
+	if kept || len(f.keys)+len(f.undeclared) > maxKeptHandles {
+		f.values, f.keys = nil, nil
+	}
+	f.Args, f.keys, f.opened, f.unsettled, f.grown, f.Blocked = f.Args[:0], f.keys[:0], 0, 0, 0, false
+	f.Cmd, f.inScript, f.Scattered, f.spec, f.argv, f.undeclared = Command{}, false, false, nil, nil, nil
+	f.Parts, f.budget, u.Top = nil, command.Budget{}, f.outer
+}
+
+// Bind converts the arguments of a call for the callback. The memory limit must be held. The error is a reply.
+func (hs *API) Bind(f *Frame, c *command.Ctx, cmd Command) (err error) {
+	f.Cmd, f.spec, f.argv, f.Proto = cmd, c.Spec, c.Args, c.Reply.Proto()
+	if f.places, err = f.Cmd.Signature.Match(f.places, c.Args); err != nil {
+		return err
+	}
+	for i, place := range f.places[:len(f.Cmd.Signature.Params)] {
+		p, v := &f.Cmd.Signature.Params[i], lua.Nil
+		switch {
+		case p.Type == signature.Count:
+			continue
+		case p.Type == signature.Flag:
+			v = lua.Bool(place.N > 0)
+		case place.N == 0:
+		case p.List:
+			list := hs.state.NewTable(place.N, 0)
+			j := 0
+			for at := range f.Cmd.Signature.Args(f.places, i) {
+				if v, err = hs.bindOne(f, p, c.Args[at]); err != nil {
+					break
+				}
+				j++
+				list.SetInt(hs.state, j, v)
+			}
+			v = lua.TableValue(list)
+		default:
+			v, err = hs.bindOne(f, p, c.Args[place.At])
+		}
+		if err != nil {
+			return err
+		}
+		f.Args = append(f.Args, v)
+	}
+	return nil
+}
+
+func (hs *API) bindOne(f *Frame, p *signature.Param, arg []byte) (lua.Value, error) {
+	switch p.Type {
+	case signature.Integer, signature.Number:
+		n, err := f.Cmd.Signature.Number(p, arg)
+		return lua.Number(n), err
+	case signature.Int64:
+		n, err := f.Cmd.Signature.Int64(p, arg)
+		return hs.state.NewInt64(n), err
+	case signature.Enum, signature.Choice:
+		word, err := f.Cmd.Signature.Word(p, arg)
+		return hs.state.NewText(word), err
+	case signature.Key, signature.ReadKey:
+		f.keys = append(f.keys, frameKey{name: arg, db: hs.run.Ctx.DB, writable: p.Type == signature.Key && !f.Cmd.ReadOnly})
+	}
+	if !hs.state.Room(len(arg)) {
+		return lua.Nil, command.Error(TextMemory)
+	}
+	return hs.state.NewString(arg), nil
+}
+
+// InCommand reports whether the innermost running code is a module's command.
+func (u *Frames) InCommand() bool { return u.Top != nil && !u.Top.inScript }
+
+// Command returns the frame of the running module command, or raises an error.
+func (u *Frames) Command(c *lua.Call) *Frame {
+	f := u.Top
+	if f == nil || f.Cmd.Signature == nil {
+		c.Errorf("this function can only be called inside a module's command")
+	}
+	return f
+}
+
+// check is module.check(value, message).
+func (hs *API) check(c *lua.Call) int {
+	if !c.Arg(1).Truthy() {
+		hs.host.Throw(c, luaarg.WithCode(c.CheckString(2)))
+	}
+	return c.Return1(c.Arg(1))
+}
+
+// charge is module.charge(bytes [, input]).
+func (hs *API) charge(c *lua.Call) int {
+	f := hs.run.Frames.Command(c)
+	size := func(i int) int {
+		n := c.CheckNumber(i)
+		if !(n >= 0) {
+			c.ArgError(i, "a number of bytes must not be negative")
+		}
+		return int(min(n, signature.MaxInteger))
+	}
+	bytes, input := size(1), 0
+	if !c.Arg(2).IsNil() {
+		input = size(2)
+	}
+	if hs.host.Taping() { // the result depends on a parameter
+		hs.host.Tape(c, "module.charge", func() lua.Value { hs.spend(c, f, bytes, input); return lua.Nil })
+	} else {
+		hs.spend(c, f, bytes, input)
+	}
+	return 0
+}
+
+func (hs *API) spend(c *lua.Call, f *Frame, bytes, input int) {
+	if f.budget == (command.Budget{}) {
+		f.budget = (&command.Ctx{KS: hs.ks, Env: hs.env, Args: f.argv}).Budget()
+	}
+	f.budget.Read(input)
+	if err := f.budget.Hold(bytes); err != nil {
+		hs.host.Throw(c, err.Error())
+	}
+}
+
+// block is module.block(seconds).
+func (hs *API) block(c *lua.Call) int {
+	f, wait := hs.run.Frames.Command(c), math.Ceil(c.CheckNumber(1)*1000)
+	switch {
+	case !f.Cmd.Blocking:
+		c.Errorf("module.block needs a command with the flag 'blocking'")
+	case math.Signbit(wait):
+		hs.host.Throw(c, "ERR timeout is negative")
+	case !(wait <= signature.MaxInteger):
+		hs.host.Throw(c, "ERR timeout is out of range")
+	}
+	f.Blocked, f.wait = true, int64(wait)
+	return 0
+}
+
+// now is module.now(). Unlike TIME, it needs no permission.
+func (hs *API) now(c *lua.Call) int {
+	hs.keyFrame(c)
+	if hs.host.Taping() {
+		return c.Return1(hs.host.Tape(c, "module.now", hs.time))
+	}
+	return c.Return1(hs.time())
+}
+
+func (hs *API) time() lua.Value { return lua.Int(int(hs.ks.ShowTime() / 1000)) }
+
+// notify is module.notify(event, key).
+func (hs *API) notify(c *lua.Call) int {
+	f := hs.keyFrame(c)
+	event, key := c.CheckString(1), hs.key(c, f, 2)
+	hs.requireWritableKey(c, f, key)
+	if hs.ks.Events().Selected&engine.EventModule != 0 {
+		hs.ks.Hold(len(event))
+		key.db.Notify(engine.EventModule, strings.Clone(event), key.name)
+		hs.wrote(c, len(event)+len(key.name))
+	}
+	return 0
+}

@@ -1,0 +1,184 @@
+package module
+
+// The check that a deployment cannot misread stored values. The fields of a type's version are known from its loaded
+// library. When an edit removes or changes that declaration, a row keeps them. Only edits are checked, never a start.
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/base/namedrow"
+)
+
+// layouts has the declared fields of one type, such as "count" and "label:string", by version. It is replaced, never modified.
+type layouts map[int][]string
+
+// Layouts is the engine.RowSource of layouts, by the type's name. A row's value is JSON.
+type Layouts map[string]layouts
+
+// Row returns the row of a type.
+func (s Layouts) Row(name []byte) ([]byte, bool) {
+	known := s[string(name[1:])]
+	value, _ := json.Marshal(known) // cannot fail for this type
+	return value, len(known) > 0
+}
+
+// LoadRow decodes a stored row.
+func (s Layouts) LoadRow(name, value []byte) error {
+	var known layouts
+	if err := json.Unmarshal(value, &known); err != nil {
+		return fmt.Errorf("the layouts of type %s: %w", name[1:], err)
+	}
+	s[string(name[1:])] = known
+	return nil
+}
+
+// SetRow skips a row that it cannot decode, so this node runs without the layouts in that row.
+func (s Layouts) SetRow(name, value []byte) { _ = s.LoadRow(name, value) }
+
+// DropRow forgets a type.
+func (s Layouts) DropRow(name []byte) { delete(s, string(name[1:])) }
+
+func (t *Type) layout() []string {
+	list := make([]string, len(t.fields))
+	for i, name := range t.fields {
+		list[i] = name + [...]string{numberField: "", stringField: ":string", int64Field: ":int64"}[t.fieldTypes[i]]
+	}
+	return list
+}
+
+func hasPrefix(list, prefix []string) bool {
+	return len(list) >= len(prefix) && slices.Equal(list[:len(prefix)], prefix)
+}
+
+// An Edit is the change of one library. A side without a module has no types.
+type Edit struct {
+	Library       string
+	Before, After []*Type
+	Deleted       bool
+}
+
+// CheckLayouts refuses the running edit if it would misread values. Otherwise it stores the layouts that the edit removes.
+func (hs *API) CheckLayouts(edits []Edit) error {
+	before, after := map[string]*Type{}, map[string]*Type{}
+	for _, e := range edits {
+		for _, t := range e.Before {
+			before[t.Name] = t
+		}
+		for _, t := range e.After {
+			after[t.Name] = t
+		}
+	}
+	dropped, err := hs.checkDroppedTypes(edits, before, after)
+	if err != nil {
+		return err
+	}
+	names := slices.AppendSeq(slices.Collect(maps.Keys(before)), maps.Keys(after))
+	slices.Sort(names)
+	names, next := slices.Compact(names), Layouts{}
+	for _, name := range names {
+		known := layouts{}
+		maps.Copy(known, hs.Layouts[name])
+		if old := before[name]; old != nil && (known[old.Version] == nil || !hasPrefix(known[old.Version], old.layout())) {
+			known[old.Version] = old.layout()
+		}
+		if t := after[name]; t != nil {
+			if err := hs.checkLayout(t, before[name], known); err != nil && !hs.ks.Replaying { // else a primary has accepted it
+				return err
+			}
+			if fields := known[t.Version]; len(fields) <= len(t.fields) || !hasPrefix(fields, t.layout()) {
+				delete(known, t.Version) // the declaration covers it, or no value has it
+			}
+		}
+		next[name] = known
+	}
+	for _, name := range names {
+		hs.keepLayouts(name, next[name])
+		if t, old := after[name], before[name]; t != nil && (old == nil || t.Version < old.Version) {
+			hs.warnOfNewerValues(t, next[name].newest())
+		}
+	}
+	for _, name := range dropped {
+		hs.host.Warn(fmt.Sprintf("Type %s is no longer declared, so no command can read its stored values until a library declares it again", name))
+	}
+	return nil
+}
+
+// checkDroppedTypes returns the types with values that replaced libraries no longer declare. It refuses one that a new type
+// replaces. The others must pass, or a deployment that has added a type could not be rolled back.
+func (hs *API) checkDroppedTypes(edits []Edit, before, after map[string]*Type) (dropped []string, err error) {
+	for _, e := range edits {
+		for _, t := range e.Before {
+			if e.Deleted || after[t.Name] != nil || hs.BundledTypes[t.Name] || !hs.mayHaveValues(t, 0, math.MaxInt) {
+				continue
+			}
+			dropped = append(dropped, t.Name)
+			if hs.ks.Replaying {
+				continue
+			}
+			if i := slices.IndexFunc(e.After, func(t *Type) bool { return before[t.Name] == nil }); i >= 0 {
+				return nil, command.Error(fmt.Sprintf("ERR Type %s would replace type %s and strand its stored values. "+
+					"Keep the name, or declare both types. To give up the values, run FUNCTION DELETE %s first",
+					e.After[i].Name, t.Name, e.Library))
+			}
+		}
+	}
+	return dropped, nil
+}
+
+func (l layouts) newest() (version int) {
+	for v := range l {
+		version = max(version, v)
+	}
+	return version
+}
+
+// mayHaveValues cannot see the values of other shards, so it assumes that they have some.
+func (hs *API) mayHaveValues(t *Type, first, last int) bool {
+	return hs.env.Split != nil && hs.env.Split() || hs.ks.HasModuleValue(t.Name, first, last)
+}
+
+// checkLayout compares a declaration with the earlier layouts. old is the one that it replaces, or nil.
+func (hs *API) checkLayout(t, old *Type, known layouts) error {
+	if stored, fields := known[t.Version], t.layout(); !hasPrefix(stored, fields) && !hasPrefix(fields, stored) &&
+		hs.mayHaveValues(t, t.Version, t.Version) {
+		return command.Error(fmt.Sprintf("ERR Type %s would misread its stored values: version %d has the fields {%s}, not {%s}. "+
+			"Add new fields at the end, or raise the version and convert the values in upgrade",
+			t.Name, t.Version, strings.Join(stored, ", "), strings.Join(fields, ", ")))
+	}
+	unchanged := old != nil && old.Version == t.Version && old.upgrade.IsNil()
+	if !t.upgrade.IsNil() || unchanged || len(known) == 0 {
+		return nil
+	}
+	oldest := slices.Min(slices.Collect(maps.Keys(known)))
+	if old != nil && old.Version < t.Version || oldest < t.Version && hs.mayHaveValues(t, 0, t.Version-1) {
+		return command.Error(fmt.Sprintf("ERR Type %s has version %d but no upgrade callback, so it could not read values of version %d",
+			t.Name, t.Version, oldest))
+	}
+	return nil
+}
+
+// keepLayouts stores nothing while the cluster has a node that cannot read the row.
+func (hs *API) keepLayouts(name string, known layouts) {
+	old := hs.Layouts[name]
+	if maps.EqualFunc(old, known, slices.Equal) || hs.ks.RequireFormat(engine.ChunkedFormat) != nil {
+		return
+	}
+	hs.ks.TouchRow(append([]byte{namedrow.Layout}, name...), func() { hs.Layouts[name] = old })
+	hs.Layouts[name] = known
+}
+
+func (hs *API) warnOfNewerValues(t *Type, newest int) {
+	if newest <= t.Version || !hs.mayHaveValues(t, t.Version+1, newest) {
+		return
+	}
+	t.unreadable = newest
+	hs.host.Warn(fmt.Sprintf("Type %s is back at version %d, and cannot read values of version %d until the newer library is deployed again",
+		t.Name, t.Version, newest))
+}
