@@ -22,11 +22,12 @@ type Module struct {
 	Types          []*Type
 	parameters     []*parameter
 	Extended       bool // evald 0.2 refuses one of its declarations
+	NeedsV8        bool // evald 0.3 refuses one of its declarations
 }
 
 // Format returns the store format of the oldest release that can load the module.
 func (m *Module) Format() byte {
-	if slices.ContainsFunc(m.Types, func(t *Type) bool { return !t.copy.IsNil() }) {
+	if m.NeedsV8 || slices.ContainsFunc(m.Types, func(t *Type) bool { return !t.copy.IsNil() }) {
 		return storeformat.V8 // evald 0.3 refuses rdb.copy
 	}
 	if m.Extended {
