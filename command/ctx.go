@@ -72,6 +72,13 @@ type Block struct {
 	Timeout func(r Reply)
 	// Deadline is the end in Unix ms, for callers of the first release. It counts if Wait is 0.
 	Deadline int64
+	// RetryAt is a time in Unix ms at which the command runs again even if no key has changed, or 0.
+	RetryAt int64
+	// TimeoutShowsData holds the reply of Timeout until what the command has read is durable.
+	TimeoutShowsData bool
+	// Roles is nil, or has a number for each key. Calls of one command that have a key in the same role then form a FIFO queue:
+	// while the first stays blocked, neither that key nor RetryAt makes the others run.
+	Roles []int
 }
 
 // Block parks the caller and returns true. In a script or a transaction nothing waits: there it returns

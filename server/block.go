@@ -1,7 +1,6 @@
 package server
 
 import (
-	"container/heap"
 	"math"
 	"slices"
 	"strings"
@@ -18,18 +17,21 @@ import (
 
 // wait is one parked command.
 type wait struct {
-	c         *conn
-	spec      *command.Spec
-	args      [][]byte
-	db        *engine.DB
-	keys      []string    // see dbKey
-	typ       engine.Type // the type that a key must have; TypeNone: any change will do
-	onGone    bool        // the end of a key wakes the client too
-	deadline  int64       // uptime, 0: none
-	timeout   func(r command.Reply)
-	heapIndex int  // index in waits.timers, -1: no deadline
-	again     bool // the command has run again and must go on waiting
-	anyLead   bool // it waits for something else than data: it goes on when this node has lost the lead
+	c        *conn
+	spec     *command.Spec
+	args     [][]byte
+	db       *engine.DB
+	keys     []string    // see dbKey
+	entries  []waitEntry // one for each of keys
+	arrived  uint64      // waits.events when it first blocked
+	blocked  uint64      // and when it last did
+	deadline waitTimer   // uptime
+	retry    waitTimer   // unix ms
+	timeout  func(r command.Reply)
+	shows    bool   // see command.Block.TimeoutShowsData
+	saw      uint64 // the newest commit batch that it has read from before that was durable
+	again    bool   // the command has run again and must go on waiting
+	anyLead  bool   // it waits for something else than data: it goes on when this node has lost the lead
 }
 
 // waits are all parked commands.
@@ -40,9 +42,12 @@ type waits struct {
 	inbox   *inbox
 
 	byKey   map[string][]*wait
+	awaited map[string]*awaitedKey
 	ready   []string        // keys that have changed, in order
 	isReady map[string]bool // the same keys
-	timers  deadlines
+	timers  waitTimers      // timeouts
+	retries waitTimers
+	events  uint64 // a logical clock that orders blocking and the changes of keys
 	buf     []byte
 	serving bool
 	count   int
@@ -51,32 +56,41 @@ type waits struct {
 
 // Block parks the client with the command it is running.
 func (c *conn) Block(x *command.Ctx, b command.Block) {
-	s := c.s
-	if w := c.wait; w != nil { // the command has run again: it keeps its place
-		w.again = true
-		return
+	t := &c.s.waits
+	t.events++
+	if c.wait == nil {
+		c.beginWait(x, b)
+	} else { // the command has run again: it keeps its place and its deadline
+		c.wait.again = true
 	}
-	w := &wait{c: c, spec: x.Spec, args: cloneArgs(x.Args), db: x.DB, typ: b.Type, onGone: b.OnGone, timeout: b.Timeout,
-		heapIndex: -1}
+	w := c.wait
+	w.blocked = t.events
+	if b.Timeout != nil {
+		w.timeout, w.shows = b.Timeout, b.TimeoutShowsData
+	}
+	if b.RetryAt == 0 || w.behindOthers() {
+		t.retries.set(&w.retry, 0)
+	} else {
+		t.retries.set(&w.retry, max(b.RetryAt, x.KS.Now()+1)) // a time in the past must not make the loop spin
+	}
+}
+
+func (c *conn) beginWait(x *command.Ctx, b command.Block) {
+	s, t := c.s, &c.s.waits
+	w := &wait{c: c, spec: x.Spec, args: cloneArgs(x.Args), db: x.DB, arrived: t.events, entries: make([]waitEntry, 0, len(b.Keys))}
+	w.deadline.wait, w.retry.wait = w, w
 	if b.Wait == 0 && b.Deadline != 0 {
 		b.Wait = max(1, b.Deadline-x.KS.Now())
 	}
 	if b.Wait != 0 {
-		w.deadline = s.clock.Uptime + min(b.Wait, math.MaxInt64-s.clock.Uptime)
+		t.timers.set(&w.deadline, s.clock.Uptime+min(b.Wait, math.MaxInt64-s.clock.Uptime))
 	}
-	t := &s.waits
-	for _, key := range b.Keys {
-		t.buf = dbKey(t.buf[:0], x.DB.Index(), key)
-		list := t.byKey[string(t.buf)]
-		if n := len(list); n > 0 && list[n-1] == w {
-			continue // the command names the key twice
+	for i, key := range b.Keys {
+		condition := waitCondition{typ: b.Type, onGone: b.OnGone}
+		if b.Roles != nil {
+			condition.fifo, condition.role = x.Spec, b.Roles[i]
 		}
-		name := string(t.buf)
-		t.byKey[name] = append(list, w)
-		w.keys = append(w.keys, name)
-	}
-	if w.deadline != 0 {
-		heap.Push(&t.timers, w)
+		t.enqueue(w, key, condition)
 	}
 	t.count++
 	if s.monitors.all != nil {
@@ -92,24 +106,12 @@ func (t *waits) remove(c *conn) {
 	if w == nil {
 		return
 	}
-	for _, key := range w.keys {
-		list := t.byKey[key]
-		kept := list[:0]
-		for _, o := range list {
-			if o != w {
-				kept = append(kept, o)
-			}
-		}
-		clear(list[len(kept):])
-		if len(kept) == 0 {
-			delete(t.byKey, key)
-		} else {
-			t.byKey[key] = kept
-		}
+	for i := range w.entries {
+		t.dequeue(&w.entries[i])
 	}
-	if w.heapIndex >= 0 {
-		heap.Remove(&t.timers, w.heapIndex)
-	}
+	w.entries = nil
+	t.timers.set(&w.deadline, 0)
+	t.retries.set(&w.retry, 0)
 	t.count--
 	c.wait = nil
 	c.flags &^= isBlocked
@@ -117,8 +119,8 @@ func (t *waits) remove(c *conn) {
 
 // goneKeys returns the number of keys whose deletion would wake a blocked client.
 func (t *waits) goneKeys() (n int) {
-	for _, list := range t.byKey {
-		if slices.ContainsFunc(list, func(w *wait) bool { return w.onGone }) {
+	for _, k := range t.awaited {
+		if slices.ContainsFunc(k.queues, func(q *waitQueue) bool { return q.onGone }) {
 			n++
 		}
 	}
@@ -131,19 +133,25 @@ func (t *waits) changed(db int, key []byte) {
 		return
 	}
 	t.buf = dbKey(t.buf[:0], db, key)
-	if list := t.byKey[string(t.buf)]; list != nil && !t.isReady[string(t.buf)] {
-		name := string(t.buf)
-		t.isReady[name] = true
-		t.ready = append(t.ready, name)
+	if k := t.awaited[string(t.buf)]; k != nil {
+		t.markReady(k)
+	}
+}
+
+func (t *waits) markReady(k *awaitedKey) {
+	t.events++
+	k.changed = t.events
+	if !t.isReady[k.name] {
+		t.isReady[k.name] = true
+		t.ready = append(t.ready, k.name)
 	}
 }
 
 // flushed marks as ready every key of the database that a client waits for.
 func (t *waits) flushed(db int) {
-	for _, name := range sortedNames(t.byKey) {
-		if int(name[0]) == db && !t.isReady[name] {
-			t.isReady[name] = true
-			t.ready = append(t.ready, name)
+	for _, name := range sortedNames(t.awaited) {
+		if int(name[0]) == db {
+			t.markReady(t.awaited[name])
 		}
 	}
 }
@@ -159,16 +167,8 @@ func (s *Server) serveWaits() {
 		name := t.ready[0]
 		t.ready = t.ready[:copy(t.ready, t.ready[1:])]
 		delete(t.isReady, name)
-		db, key := s.ks.DB(int(name[0])), []byte(name[1:])
-		for _, w := range append([]*wait(nil), t.byKey[name]...) {
-			if w.c.wait != w {
-				continue // gone, or served meanwhile
-			}
-			typ := db.Type(key)
-			if w.typ != engine.TypeNone && typ != w.typ && !w.onGone {
-				continue
-			}
-			s.rerun(w)
+		if k := t.awaited[name]; k != nil {
+			s.serveKey(k)
 		}
 	}
 	t.serving = false
@@ -212,15 +212,19 @@ func (t *waits) unblock(c *conn) {
 
 // expire replies to the parked commands whose time is over.
 func (t *waits) expire() {
-	for len(t.timers) > 0 && t.timers[0].deadline <= t.clock.Uptime {
-		t.timeOut(t.timers[0])
+	for t.timers.due(t.clock.Uptime) {
+		t.timeOut(t.timers[0].wait)
 	}
 }
 
 // timeOut replies to a parked command as if its time were over, and counts the call.
 func (t *waits) timeOut(w *wait) {
 	w.spec.Usage().Add(0) // the time of waiting is not counted
+	from := len(w.c.out.Buf)
 	w.timeout(&w.c.out)
+	if w.shows {
+		w.c.s.gate.hold(w.c, from, w.saw)
+	}
 	t.clients.wrote(w.c)
 	t.unblock(w.c)
 }
@@ -241,34 +245,7 @@ func (t *waits) nextDeadline() int64 {
 	if len(t.timers) == 0 {
 		return 0
 	}
-	return t.timers[0].deadline
-}
-
-// deadlines is a heap of the parked commands that can time out, the earliest first. It
-// implements heap.Interface.
-type deadlines []*wait
-
-func (d deadlines) Len() int           { return len(d) }
-func (d deadlines) Less(i, j int) bool { return d[i].deadline < d[j].deadline }
-
-func (d deadlines) Swap(i, j int) {
-	d[i], d[j] = d[j], d[i]
-	d[i].heapIndex, d[j].heapIndex = i, j
-}
-
-func (d *deadlines) Push(x any) {
-	w := x.(*wait)
-	w.heapIndex = len(*d)
-	*d = append(*d, w)
-}
-
-func (d *deadlines) Pop() any {
-	last := len(*d) - 1
-	w := (*d)[last]
-	(*d)[last] = nil
-	*d = (*d)[:last]
-	w.heapIndex = -1
-	return w
+	return t.timers[0].at
 }
 
 // later replies when start has called done, from any goroutine. The client's next commands wait until then.

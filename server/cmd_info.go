@@ -131,7 +131,7 @@ func (s *Server) infoClients(b *strings.Builder) {
 		"client_recent_max_input_buffer", maxIn, "client_recent_max_output_buffer", maxOut,
 		"blocked_clients", blocked, "tracking_clients", s.tracked.count, "pubsub_clients", pubsub,
 		"watching_clients", watching, "clients_in_timeout_table", len(s.waits.timers),
-		"total_watched_keys", len(s.watches.byKey), "total_blocking_keys", len(s.waits.byKey),
+		"total_watched_keys", len(s.watches.byKey), "total_blocking_keys", len(s.waits.awaited),
 		"total_blocking_keys_on_nokey", s.waits.goneKeys(),
 	)
 }

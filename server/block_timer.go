@@ -1,0 +1,117 @@
+package server
+
+// The times at which parked commands time out or run again. The loop owns them.
+
+import (
+	"container/heap"
+	"math"
+	"slices"
+)
+
+// waitTimer is an entry of a waitTimers.
+type waitTimer struct {
+	wait  *wait
+	at    int64 // 0: it is not in the heap
+	index int
+}
+
+// waitTimers is a heap, ordered by time and then by the arrival of the commands. It implements heap.Interface.
+type waitTimers []*waitTimer
+
+// set moves a timer to a time, or stops it for 0.
+func (h *waitTimers) set(t *waitTimer, at int64) {
+	if t.at != 0 {
+		heap.Remove(h, t.index)
+	}
+	t.at = at
+	if at != 0 {
+		heap.Push(h, t)
+	}
+}
+
+func (h waitTimers) due(now int64) bool { return len(h) > 0 && h[0].at <= now }
+
+func (h waitTimers) Len() int { return len(h) }
+
+func (h waitTimers) Less(i, j int) bool {
+	return h[i].at < h[j].at || h[i].at == h[j].at && h[i].wait.arrived < h[j].wait.arrived
+}
+
+func (h waitTimers) Swap(i, j int) {
+	h[i], h[j] = h[j], h[i]
+	h[i].index, h[j].index = i, j
+}
+
+func (h *waitTimers) Push(x any) {
+	t := x.(*waitTimer)
+	t.index = len(*h)
+	*h = append(*h, t)
+}
+
+func (h *waitTimers) Pop() any {
+	last := len(*h) - 1
+	t := (*h)[last]
+	(*h)[last] = nil
+	*h = (*h)[:last]
+	return t
+}
+
+// retryBudget is how long, in ns, one iteration runs parked commands whose time has come.
+const retryBudget = 1_000_000
+
+// retryPhase runs the parked commands that have asked for it. It precedes the timeouts, so a retry wins if both are due.
+func (s *Server) retryPhase() phase {
+	return phase{in: ordinary | nested, step: s.retryWaits, deadline: s.retryDeadline}
+}
+
+// mayRetry reports whether there are retries, and they may run. No admitted write has caused them, so they must observe
+// pauses and slot handovers themselves.
+func (s *Server) mayRetry() bool {
+	return len(s.waits.retries) > 0 && !s.waits.serving && s.paused.until == 0 && s.member.handover == nil && !s.ks.Frozen() &&
+		!s.env.Loading && !s.ending.stopped
+}
+
+func (s *Server) retryDeadline() int64 {
+	if !s.mayRetry() {
+		return never
+	}
+	return s.clock.Uptime + max(0, s.waits.retries[0].at-s.clock.Millis)
+}
+
+func (s *Server) retryWaits() {
+	t := &s.waits
+	if !t.retries.due(s.clock.Millis) {
+		return
+	}
+	for end := s.env.Nanotime() + retryBudget; s.mayRetry() && t.retries.due(s.clock.Millis) && s.env.Nanotime() < end; {
+		w := t.retries[0].wait
+		// This timer remains if the command neither ends nor blocks again, as after a conflict with a preempted script.
+		t.retries.set(&w.retry, s.clock.Millis+1)
+		if slices.ContainsFunc(w.keys, func(name string) bool { return !s.ks.Serves([]byte(name[1:])) }) {
+			continue // SlotsChanged is about to redirect it
+		}
+		s.env.Mark, t.serving = 0, true
+		s.rerun(w)
+		t.serving = false
+		if len(t.ready) > 0 {
+			s.ownUnit(func() {}) // the end of a unit serves the keys that it has changed
+		}
+	}
+	s.env.Mark = 0
+}
+
+// nextTimedEvent returns when the time alone may next run a callback or end a wait, in unix ms, or 0.
+func (s *Server) nextTimedEvent() int64 {
+	next := s.callbacks.nextCallback()
+	if s.waits.count == 0 {
+		return next
+	}
+	left := min(s.retryDeadline(), dueAt(s.waits.nextDeadline()), s.expiryDeadline()) - s.clock.Uptime
+	if left > math.MaxInt64/1_000_000-s.clock.Millis { // the clock cannot get there
+		return next
+	}
+	if at := s.clock.Millis + left; next == 0 || at < next {
+		return at
+	}
+	return next
+}
