@@ -122,7 +122,12 @@ func (ms *modules) init(vm *interpreter, host moduleHost, libs *libraries, error
 func (ms *modules) register(c *lua.Call) int {
 	lib := cmp.Or(ms.loading, &library{}) // Register refuses a call outside of a load
 	m, api := ms.api.Register(c, lib.module != nil, lib.name, []lua.Function{
-		{Name: "command", Fn: func(c *lua.Call) int { return ms.declareCommand(c, lib) }}, {Name: "forward", Fn: ms.forward}})
+		{Name: "command", Fn: func(c *lua.Call) int { return ms.declareCommand(c, lib) }},
+		{Name: "forward", Fn: ms.forward},
+		{Name: "db", Fn: ms.api.DB},
+		{Name: "user", Fn: ms.api.User},
+		{Name: "match", Fn: module.Match},
+	})
 	lib.module = m
 	return c.Return1(api)
 }
@@ -152,6 +157,7 @@ func (ms *modules) declareCommand(c *lua.Call, lib *library) int {
 	}
 	lib.module.Extended = lib.module.Extended || cmd.signature.Extended || !cmd.merge.IsNil() ||
 		cmd.spec.Replication == command.Verbatim
+	lib.module.NeedsV8 = lib.module.NeedsV8 || cmd.fifo || cmd.signature.HasWriteKey()
 	d.Require(lib.addCommand(cmd), cmd.name+" already exists in the library")
 	return 0
 }
@@ -195,12 +201,20 @@ func (ms *modules) newCommand(lib *library, syntax, summary string, flags, categ
 			s.Replication = command.Verbatim
 		case name == "blocking":
 			s.Flags |= command.Blocking
+		case name == "fifo":
+			cmd.fifo = true
 		case flagNames[name] == 0:
 			return nil, command.Error("unknown flag " + name)
 		}
 		cmd.flags |= flagNames[name]
 	}
+	if cmd.fifo && s.Flags&command.Blocking == 0 {
+		return nil, command.Error("the flag 'fifo' needs the flag 'blocking'")
+	}
 	if cmd.flags&flagNoWrites != 0 {
+		if sig.HasWriteKey() {
+			return nil, command.Error("a command with the flag 'no-writes' cannot have a writekey")
+		}
 		s.Flags |= command.ReadOnly
 	}
 	s.Flags = cmd.flags.ofCall(s.Flags)

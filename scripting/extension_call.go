@@ -13,7 +13,7 @@ import (
 
 // bind prepares a frame for a call of cmd. The memory limit must be held. The error is a reply.
 func (ms *modules) bind(f *module.Frame, c *command.Ctx, cmd *customCommand) error {
-	err := ms.api.Bind(f, c, module.Command{Signature: cmd.signature, Callback: cmd.callback, Merge: cmd.merge,
+	err := ms.api.Bind(f, c, module.Command{Signature: cmd.signature, Callback: cmd.callback, Merge: cmd.merge, FIFO: cmd.fifo,
 		ReadOnly: cmd.flags&flagNoWrites != 0, AllowOOM: cmd.flags&flagAllowOOM != 0, Blocking: cmd.spec.Flags&command.Blocking != 0})
 	if err == nil && !cmd.merge.IsNil() {
 		return ms.prepareMerge(f, c)
@@ -98,18 +98,43 @@ func (ms *modules) call(c *command.Ctx, cmd *customCommand) error {
 		ms.host.settle(true) // its own writes would wake it again
 	}
 	if ms.session != nil || !c.Block(b) {
-		c.Reply.Nil()
+		b.Timeout(c.Reply)
 	}
 	return nil
 }
 
 func (ms *modules) deliver(c *lua.Call) {
-	if f := ms.run.frames.Top; !f.Blocked {
+	f := ms.run.frames.Top
+	if !f.Blocked {
 		ms.api.CheckUnit(f)
 		ms.host.deliver(c)
-	} else if d := ms.session; d != nil {
+		return
+	}
+	if d := ms.session; d != nil {
 		d.end()
 	}
+	if out, ok := ms.run.out.(command.Buffered); ok && !f.OnTimeout.IsNil() {
+		f.TimeoutReply = ms.encodeTimeout(out, f.OnTimeout)
+	}
+}
+
+// maxTimeoutReply bounds what a blocked client retains outside of its output limit.
+const maxTimeoutReply = 64 << 10
+
+const errTimeoutReply command.Error = "ERR module.block: the reply for on_timeout exceeds 64 KB"
+
+// encodeTimeout converts a reply now, so that no Lua value outlives the run. It borrows the end of the client's output.
+func (ms *modules) encodeTimeout(out command.Buffered, v lua.Value) []byte {
+	o := &ms.run.output
+	o.buf = out.Buffer()
+	o.from = len(*o.buf)
+	ms.host.reply(struct{ command.Reply }{out}, v, 0) // wrapped, so that an error does not count as the call's reply
+	if len(*o.buf)-o.from > maxTimeoutReply {
+		ms.state.Stop(errTimeoutReply)
+	}
+	encoded := bytes.Clone((*o.buf)[o.from:])
+	*o.buf = (*o.buf)[:o.from]
+	return encoded
 }
 
 // callNested runs a module's command for redis.call. Like a native command, it changes nothing if it fails.
@@ -154,7 +179,11 @@ func (ms *modules) callNested(c *command.Ctx, cmd *customCommand) error {
 		if ms.opt.Unwind != nil {
 			ms.opt.Unwind(mark)
 		}
-		u.sink.Nil()
+		if ok {
+			ms.host.reply(&u.sink, f.OnTimeout, 0)
+		} else {
+			u.sink.Nil()
+		}
 	}
 	outer.native.Pop(results)
 	u.popFrame()

@@ -1,6 +1,6 @@
 package check
 
-// Misspelt fields and methods, and forbidden changes, of a module's values, buffers, maps and arrays.
+// Misspelt fields and methods, and forbidden changes, of a module's values, buffers, maps, vectors and arrays.
 
 import (
 	"slices"
@@ -44,6 +44,7 @@ func (u *unit) handles() {
 			h.checkName(n, h.of(n.X), text(n.Key), false)
 		case *syntax.Call:
 			h.checkName(n, h.of(n.Func), n.Method, true)
+			h.checkOptions(n)
 			name := moduleField(n.Func)
 			if (name == "array" || name == "unpack" || n.Method == "array" && h.of(n.Func).class == "Buffer") && len(n.Args) > 0 {
 				h.oneOf(n.Args[0], types.ElementTypes()...)
@@ -58,14 +59,53 @@ func (u *unit) handles() {
 	}
 }
 
+// checkOptions checks the named arguments of a call.
+func (h handleFinder) checkOptions(call *syntax.Call) {
+	owner := h.of(call.Func)
+	switch name := moduleField(call.Func); {
+	case name == "type":
+		h.optionNames(call, 0, "module.type", "TypeDescription")
+	case name == "counter":
+		h.optionNames(call, 0, "module.counter", "Counter")
+	case name == "block":
+		h.optionNames(call, 1, "module.block", "BlockOptions")
+	case owner.class == "Vectors" && call.Method == "nearest":
+		h.optionNames(call, 2, "nearest", "NearestOptions")
+	case owner.class == "Value" && call.Method == "vectors" && len(call.Args) > 1:
+		h.optionNames(call, 1, "vectors", "VectorOptions")
+		h.oneOf(tableField(call.Args[1], "metric"), "cosine", "l2", "ip")
+		h.oneOf(tableField(call.Args[1], "type"), "f32", "i8", "bit")
+	}
+}
+
+// optionNames reports the fields of argument i that a class of the stubs lacks.
+func (h handleFinder) optionNames(call *syntax.Call, i int, what, class string) {
+	if i >= len(call.Args) {
+		return
+	}
+	t, ok := syntax.Follow(call.Args[i]).(*syntax.Table)
+	if !ok {
+		return
+	}
+	names := types.ModuleClass(class)
+	for j := range names {
+		names[j] = strings.TrimSuffix(names[j], "?")
+	}
+	for _, f := range t.Fields {
+		if f.Key != nil {
+			h.among(f.Key.Pos(), what, text(f.Key), names)
+		}
+	}
+}
+
 // checkReadOnly reports the changes of stored values in the callback of a command with the flag no-writes. It leaves out the functions
 // that it calls, which may serve writing commands too.
 func (h handleFinder) checkReadOnly(f *syntax.Function) {
 	report := func(at syntax.Node, what string) {
 		h.report(at.Pos(), "command", what+" writes, and the command has the flag no-writes")
 	}
-	writing := map[string]string{"Value": "delete set_terms", "Map": "set delete delete_range", "Buffer": "resize write set move",
-		"Array": "fill copy sort add accumulate band bor bxor bandnot"}
+	writing := map[string]string{"Value": "delete set_terms wake_at", "Map": "set delete delete_range", "Buffer": "resize write set move",
+		"Array": "fill copy sort add accumulate band bor bxor bandnot", "Vectors": "put remove"}
 	syntax.WalkAll(f.Body, func(n syntax.Node) bool {
 		switch n := n.(type) {
 		case *syntax.Function:
@@ -108,7 +148,8 @@ func (h handleFinder) noteArguments(call *syntax.Call) {
 	}
 	if t := declaredType(call); t != nil {
 		rdb := tableField(t, "rdb")
-		callbacks := []syntax.Expr{tableField(t, "upgrade"), tableField(rdb, "load"), tableField(rdb, "save"), tableField(rdb, "copy")}
+		callbacks := []syntax.Expr{tableField(t, "upgrade"), tableField(t, "wake"),
+			tableField(rdb, "load"), tableField(rdb, "save"), tableField(rdb, "copy")}
 		for _, callback := range callbacks {
 			if f := h.function(callback); f != nil && len(f.Params) > 0 {
 				h.given[f.Params[0]] = handle{"Value", t, true}
@@ -214,6 +255,9 @@ func (h handleFinder) checkName(at syntax.Node, owner handle, name string, metho
 		return
 	}
 	names, what, kind := types.ModuleClass(owner.class), "this "+strings.ToLower(owner.class), "method"
+	if owner.class == "Vectors" {
+		what = "this set of vectors"
+	}
 	if owner.class == "Value" && !method {
 		if owner.declared == nil {
 			return

@@ -16,19 +16,25 @@ module.command{syntax = 'M.A key', callback = function(key)
 `
 	c := check.New(commands())
 	for body, want := range map[string]string{
-		"local v = T.open(key) or T.create(key) v.cuont = 1":            "no field 'cuont': did you mean count?",
-		"local function f(v) return v.lable end return f(open(key))":    "no field 'lable'",
-		"return open(key):bufer(1)":                                     "no method 'bufer'",
-		"local b = open(key):buffer(1) b:set_u33(0, 1)":                 "this buffer has no method 'set_u33'",
-		"return open(key):map(1):gett('a')":                             "this map has no method 'gett'",
-		"return open(key):buffer(1):array('f64'):slice(1):summ()":       "this array has no method 'summ'",
-		"return module.array('f64', 3):summ()":                          "no method 'summ'",
-		"return T.opne(key)":                                            "no method 'opne'",
-		"return redis.call('GET', key)":                                 "use module.forward",
-		"local v = open(key) return {v.count, v.label:upper(), v[key]}": "",
-		"local function f(v) return v.x end return f(open(key)), f({})": "",
-		"return open(key):buffer(1):read():upper()":                     "",
-		"return open(key):buffer(1):array('f64'):list().n":              "",
+		"local v = T.open(key) or T.create(key) v.cuont = 1":             "no field 'cuont': did you mean count?",
+		"local function f(v) return v.lable end return f(open(key))":     "no field 'lable'",
+		"return open(key):bufer(1)":                                      "no method 'bufer'",
+		"local b = open(key):buffer(1) b:set_u33(0, 1)":                  "this buffer has no method 'set_u33'",
+		"return open(key):map(1):gett('a')":                              "this map has no method 'gett'",
+		"return open(key):buffer(1):array('f64'):slice(1):summ()":        "this array has no method 'summ'",
+		"return module.array('f64', 3):summ()":                           "no method 'summ'",
+		"return open(key):vectors(1):nearst('', 1)":                      "no method 'nearst'",
+		"return open(key):vectors(1):nearest('', 1, {exakt = true})":     "nearest has no 'exakt'",
+		"return open(key):vectors(1, {dimensions = 2, metric = 'cos'})":  "not 'cos'",
+		"return module.block(0, {retry = key})":                          "module.block has no 'retry'",
+		"return open(key):vectors(1, {dimensions = 2}):get('a'):upper()": "",
+		"return open(key):deadline(), open(key):map(1):scan(0, 1)":       "",
+		"return T.opne(key)":                                             "no method 'opne'",
+		"return redis.call('GET', key)":                                  "use module.forward",
+		"local v = open(key) return {v.count, v.label:upper(), v[key]}":  "",
+		"local function f(v) return v.x end return f(open(key)), f({})":  "",
+		"return open(key):buffer(1):read():upper()":                      "",
+		"return open(key):buffer(1):array('f64'):list().n":               "",
 	} {
 		got := ""
 		for _, f := range c.Source(check.Library, head+body+" end}\nopen('')") {

@@ -46,9 +46,12 @@ func (u *unit) modules() {
 			}
 		}
 		if declared := commandSyntax(n); declared != nil {
-			f := registered{moreFlags: []string{"fast", "blocking", "verbatim"}}
+			f := registered{moreFlags: []string{"fast", "blocking", "fifo", "verbatim"}}
 			u.readDescription(&f, n.(*syntax.Call).Args[0])
 			u.functions = append(u.functions, f)
+			if slices.Contains(f.flags, "fifo") && !slices.Contains(f.flags, "blocking") {
+				u.report(declared.Pos(), "command", "the flag 'fifo' needs the flag 'blocking'")
+			}
 			u.moduleCommand(declared, f.callback)
 			u.returnedCalls(f.callback)
 		}

@@ -3,7 +3,6 @@ package module
 // One call of a module's command, from a client or from a script.
 
 import (
-	"math"
 	"strings"
 
 	"github.com/evald/evald/command"
@@ -34,15 +33,14 @@ type Frame struct {
 	unsettled    int            // bytes written since the limits were checked
 	grown        int64          // net bytes added by resizing, with those of the calling commands and of finished inner ones
 	budget       command.Budget // of module.charge; zero until its first call
-	Blocked      bool
-	wait         int64 // ms
+	blocking
 }
 
 // Command is what a frame knows about the command that it runs.
 type Command struct {
-	Signature                    *signature.Signature
-	Callback, Merge              lua.Value
-	ReadOnly, AllowOOM, Blocking bool
+	Signature                          *signature.Signature
+	Callback, Merge                    lua.Value
+	ReadOnly, AllowOOM, Blocking, FIFO bool
 }
 
 // Frames is the stack of a run's frames. Preemption saves and restores it with the run.
@@ -57,15 +55,6 @@ func (f *Frame) Succeeded() {
 	if f.outer != nil {
 		f.outer.grown = f.grown
 	}
-}
-
-// Block returns what a call that is Blocked waits for.
-func (f *Frame) Block() command.Block {
-	b := command.Block{Wait: f.wait, Timeout: command.Reply.Nil}
-	for _, k := range f.keys {
-		b.Keys = append(b.Keys, k.name)
-	}
-	return b
 }
 
 // maxKeptHandles bounds what a frame keeps for the next call.
@@ -98,7 +87,10 @@ func (u *Frames) Pop(kept bool) {
 	if kept || len(f.keys)+len(f.undeclared) > maxKeptHandles {
 		f.values, f.keys = nil, nil
 	}
-	f.Args, f.keys, f.opened, f.unsettled, f.grown, f.Blocked = f.Args[:0], f.keys[:0], 0, 0, 0, false
+	f.Args, f.keys, f.opened, f.unsettled, f.grown = f.Args[:0], f.keys[:0], 0, 0, 0
+	if f.Blocked {
+		f.blocking = blocking{}
+	}
 	f.Cmd, f.inScript, f.Scattered, f.spec, f.argv, f.undeclared = Command{}, false, false, nil, nil, nil
 	f.Parts, f.budget, u.Top = nil, command.Budget{}, f.outer
 }
@@ -121,7 +113,7 @@ func (hs *API) Bind(f *Frame, c *command.Ctx, cmd Command) (err error) {
 			list := hs.state.NewTable(place.N, 0)
 			j := 0
 			for at := range f.Cmd.Signature.Args(f.places, i) {
-				if v, err = hs.bindOne(f, p, c.Args[at]); err != nil {
+				if v, err = hs.bindOne(f, i, c.Args[at]); err != nil {
 					break
 				}
 				j++
@@ -129,7 +121,7 @@ func (hs *API) Bind(f *Frame, c *command.Ctx, cmd Command) (err error) {
 			}
 			v = lua.TableValue(list)
 		default:
-			v, err = hs.bindOne(f, p, c.Args[place.At])
+			v, err = hs.bindOne(f, i, c.Args[place.At])
 		}
 		if err != nil {
 			return err
@@ -139,8 +131,8 @@ func (hs *API) Bind(f *Frame, c *command.Ctx, cmd Command) (err error) {
 	return nil
 }
 
-func (hs *API) bindOne(f *Frame, p *signature.Param, arg []byte) (lua.Value, error) {
-	switch p.Type {
+func (hs *API) bindOne(f *Frame, param int, arg []byte) (lua.Value, error) {
+	switch p := &f.Cmd.Signature.Params[param]; p.Type {
 	case signature.Integer, signature.Number:
 		n, err := f.Cmd.Signature.Number(p, arg)
 		return lua.Number(n), err
@@ -150,8 +142,8 @@ func (hs *API) bindOne(f *Frame, p *signature.Param, arg []byte) (lua.Value, err
 	case signature.Enum, signature.Choice:
 		word, err := f.Cmd.Signature.Word(p, arg)
 		return hs.state.NewText(word), err
-	case signature.Key, signature.ReadKey:
-		f.keys = append(f.keys, frameKey{name: arg, db: hs.run.Ctx.DB, writable: p.Type == signature.Key && !f.Cmd.ReadOnly})
+	case signature.Key, signature.ReadKey, signature.WriteKey:
+		f.keys = append(f.keys, frameKey{name: arg, db: hs.run.Ctx.DB, param: param, writable: p.Type != signature.ReadKey && !f.Cmd.ReadOnly})
 	}
 	if !hs.state.Room(len(arg)) {
 		return lua.Nil, command.Error(TextMemory)
@@ -209,21 +201,6 @@ func (hs *API) spend(c *lua.Call, f *Frame, bytes, input int) {
 	if err := f.budget.Hold(bytes); err != nil {
 		hs.host.Throw(c, err.Error())
 	}
-}
-
-// block is module.block(seconds).
-func (hs *API) block(c *lua.Call) int {
-	f, wait := hs.run.Frames.Command(c), math.Ceil(c.CheckNumber(1)*1000)
-	switch {
-	case !f.Cmd.Blocking:
-		c.Errorf("module.block needs a command with the flag 'blocking'")
-	case math.Signbit(wait):
-		hs.host.Throw(c, "ERR timeout is negative")
-	case !(wait <= signature.MaxInteger):
-		hs.host.Throw(c, "ERR timeout is out of range")
-	}
-	f.Blocked, f.wait = true, int64(wait)
-	return 0
 }
 
 // now is module.now(). Unlike TIME, it needs no permission.

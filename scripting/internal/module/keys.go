@@ -15,6 +15,7 @@ import (
 type frameKey struct {
 	name       []byte
 	db         *engine.DB
+	param      int // its index in the signature, if it is declared
 	writable   bool
 	undeclared bool // it may become writable
 	value      *valueHandle

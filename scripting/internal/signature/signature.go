@@ -20,14 +20,15 @@ const (
 	ReadKey
 	Count // the length of the list that follows
 	Int64
+	WriteKey
 	Flag   // an optional token without values
 	Enum   // one of Param.Words
 	Choice // the token that begins the given alternative
 )
 
 var (
-	typeNames = []string{"string", "integer", "number", "key", "readkey", "count", "int64"}
-	docsTypes = []string{"string", "integer", "double", "key", "key", "integer", "integer"}
+	typeNames = []string{"string", "integer", "number", "key", "readkey", "count", "int64", "writekey"}
+	docsTypes = []string{"string", "integer", "double", "key", "key", "integer", "integer", "key"}
 )
 
 const (
@@ -91,4 +92,9 @@ func IsName(s string) bool {
 // Has reports whether there is a parameter of that name.
 func (s *Signature) Has(name string) bool {
 	return slices.ContainsFunc(s.Params, func(p Param) bool { return p.Name == name })
+}
+
+// HasWriteKey reports whether a parameter is a WriteKey.
+func (s *Signature) HasWriteKey() bool {
+	return slices.ContainsFunc(s.Params, func(p Param) bool { return p.Type == WriteKey })
 }

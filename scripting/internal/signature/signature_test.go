@@ -79,7 +79,7 @@ func FuzzKeys(f *testing.F) {
 		}
 		for i := range s.Params {
 			for at := range s.Args(places, i) {
-				if kind := s.Params[i].Type; kind == Key || kind == ReadKey {
+				if kind := s.Params[i].Type; kind == Key || kind == ReadKey || kind == WriteKey {
 					passed[at] = kind == Key
 				}
 			}

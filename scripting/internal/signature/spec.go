@@ -13,10 +13,13 @@ func keyUse(t Type, readOnly bool) command.KeyUse {
 	if t == ReadKey || readOnly {
 		return command.RO | command.Access
 	}
+	if t == WriteKey {
+		return command.RW | command.Update
+	}
 	return command.RW | command.Access | command.Update
 }
 
-func (p *Param) isKey() bool { return p.Type == Key || p.Type == ReadKey }
+func (p *Param) isKey() bool { return p.Type == Key || p.Type == ReadKey || p.Type == WriteKey }
 
 // findKeySpecs describes each key parameter.
 func (s *Signature) findKeySpecs() {

@@ -11,7 +11,10 @@
 ---@field forward fun(command: string, ...: any): any like redis.call, but a callback can return the result as the exact reply
 ---@field replicate fun(command: string, ...: any) names a command that repeats the changes of this call on a Redis replica
 ---@field charge fun(bytes: number, input?: number) counts memory that the command is about to use against query-max-memory
----@field block fun(seconds: number) runs the command again when one of its keys changes; 0 waits without a timeout
+---@field block fun(seconds: number, options?: redis.BlockOptions) runs the command again when one of its keys changes; 0: no timeout
+---@field db fun(): integer the number of the caller's database
+---@field user fun(): string the name of the caller's ACL user
+---@field match fun(pattern: string, text: string): boolean whether the text matches a glob pattern, as in SCAN
 ---@field notify fun(event: string, key: string) sends a keyspace event
 ---@field now fun(): integer the server's Unix time in milliseconds
 ---@field protocol fun(): integer the caller's RESP version
@@ -35,9 +38,16 @@
 ---@field callback fun(...): any receives the arguments in the order of the syntax
 ---@field merge? fun(parts: any[], ...): any makes the reply from what the callback has returned on each shard
 ---@field summary? string what it does, for COMMAND DOCS
----@field flags? (redis.Flag|'fast'|'blocking'|'verbatim')[]
+---@field flags? (redis.Flag|'fast'|'blocking'|'fifo'|'verbatim')[]
 ---@field categories? string[] more ACL categories
 ---@field errors? table<string, string> error replies by the name of an argument, 'syntax' or 'arity'
+
+---@class redis.BlockOptions
+---@field retry_at? number also runs the command again at this Unix time in milliseconds
+---@field on_timeout? any the reply on timeout, instead of null
+
+---@class redis.Counter
+---@field name string
 
 ---@class redis.Parameter
 ---@field name string
@@ -51,6 +61,7 @@
 ---@field version? integer of the layout
 ---@field fields? string[] names, each with an optional type: 'count', 'label:string', 'id:int64'
 ---@field upgrade? fun(value: redis.Value, from: integer) converts a value of an older version
+---@field wake? fun(value: redis.Value, now: integer, key: string) runs once when the deadline of a value has come
 ---@field rdb? redis.RDB
 
 ---@class redis.RDB
@@ -80,7 +91,30 @@
 ---@field memo fun(self: redis.Value, f: fun(value: redis.Value): string): string the result of f, which is reused while the value is the same
 ---@field terms fun(self: redis.Value): string[]
 ---@field set_terms fun(self: redis.Value, terms: string[]) replaces the terms by which Type.search finds the value
+---@field wake_at fun(self: redis.Value, ms: integer?) sets the deadline in Unix milliseconds; nil clears it
+---@field deadline fun(self: redis.Value): integer?
+---@field vectors fun(self: redis.Value, n: integer, options?: redis.VectorOptions): redis.Vectors the first write stores the options
 ---@field [string] any
+
+---@class redis.VectorOptions
+---@field dimensions integer
+---@field metric? 'cosine'|'l2'|'ip'
+---@field type? 'f32'|'i8'|'bit'
+---@field m? integer links per node of the graph
+---@field effort? integer candidates considered when a vector is linked
+
+---@class redis.NearestOptions
+---@field effort? integer candidates considered in the graph
+---@field exact? boolean compares with every vector
+---@field accept? fun(id: string): boolean a filter
+
+---@class redis.Vectors
+---@field put fun(self: redis.Vectors, id: string, blob: string): boolean whether the id is new
+---@field get fun(self: redis.Vectors, id: string): string?
+---@field remove fun(self: redis.Vectors, id: string): boolean whether the id existed
+---@field count fun(self: redis.Vectors): integer
+---@field nearest fun(self: redis.Vectors, blob: string, k: integer, options?: redis.NearestOptions): string[], number[] ids and distances
+---@field links fun(self: redis.Vectors, id: string): string[][] the neighbours in the graph, from level 0 up
 
 ---@class redis.Map
 ---@field get fun(self: redis.Map, key: string): string?
@@ -91,6 +125,7 @@
 ---@field at fun(self: redis.Map, rank: integer): string?, string? the key and value at a rank; -1 is the last
 ---@field range fun(self: redis.Map, from?: string, to?: string, limit?: integer, reverse?: boolean): string[], string[]
 ---@field slice fun(self: redis.Map, first: integer, last: integer, reverse?: boolean): string[], string[]
+---@field scan fun(self: redis.Map, cursor: integer, count: integer): integer, string[], string[] the next cursor or 0, keys and values
 ---@field delete_range fun(self: redis.Map, from?: string, to?: string, limit?: integer): integer
 
 ---@alias redis.ElementType 'u8'|'u16'|'u32'|'i32'|'i64'|'f32'|'f64'
