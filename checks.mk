@@ -163,6 +163,9 @@ script-memory: ## [checks/scripting] scripts grow the process by at most 1.5x th
 patterns: build ## [checks/features] the pattern library on evald and on redis-server
 	$(GO) test -count=1 ./scripts ./client
 	$(GO) test -count=1 -timeout 60m ./tests/patterns -args -realtime -binary $(CURDIR)/evald
+.PHONY: modules
+modules: ## [checks/generate] regenerate internal/modules/declared by loading the bundled Lua modules
+	$(GO) test -pgo=off -count=1 -run TestDeclarationsAreFresh ./scripting -args -write-declarations
 .PHONY: reference
 reference: ## regenerate docs/reference: commands, functions and parameters
 	$(GO) test -pgo=off -count=1 -run TestReferencePage ./scripts ./server ./server/config -args -write

@@ -128,20 +128,32 @@ func (r *Runtime) openLibrary(b *library, c *lua.Call) (err error) {
 }
 
 func (r *Runtime) loadBundled(b *library, c *lua.Call) error {
-	r.keepAlive() // the library's closures and tables outlive a script that loads it
+	r.keepAlive()           // the library's closures and tables outlive a script that loads it
+	parts := newLibraries() // all that redis.require finds, apart from the Bundle
+	for _, name := range b.needs {
+		if part := b.parts[name]; part != nil {
+			if err := r.openLibrary(part, c); err != nil {
+				return err
+			}
+			parts.byName[name] = part
+		}
+	}
 	var lib *library
 	var err error
 	if c == nil {
-		lib, err = r.loadLibrary(newLibraries(), b.source, loadLimits{source: anySource})
+		lib, err = r.loadLibrary(parts, b.source, loadLimits{source: anySource})
 	} else if lib, err = r.compileLibrary(b.source, anySource); err == nil {
 		loading, resolving := r.loading, r.resolving
-		r.loading, r.resolving = lib, newLibraries()
+		r.loading, r.resolving = lib, parts
 		defer func() { r.loading, r.resolving = loading, resolving }()
 		c.RunIn(r.loadEnv, lib.proto)
 		r.adopt(r.resolving, lib)
 	}
 	if err != nil {
 		return err
+	}
+	if b.parts != nil && !slices.EqualFunc(b.commands, lib.commands, func(x, y *customCommand) bool { return x.name == y.name }) {
+		return command.Error("ERR the bundled library '" + b.name + "' differs from its declarations")
 	}
 	for _, loaded := range lib.functions {
 		if own := r.bundle().functions[strings.ToLower(loaded.name)]; own != nil && own.lib == b {

@@ -191,7 +191,7 @@ func (l *errorLog) describeStack(c callee, stack []lua.StackEntry) (entries []st
 		case c.lib != nil && c.lib.proto.Contains(e.Proto):
 			source, line = c.lib.name, cmp.Or(line, e.Line)
 		case e.Source == "@user_function":
-			source = cmp.Or(l.libraryOf(e.Proto), "user_function")
+			source = cmp.Or(c.lib.partWith(e.Proto), l.libraryOf(e.Proto), "user_function")
 		}
 		entry := fmt.Sprintf("%s:%d", source, e.Line)
 		if e.Name != "" {

@@ -1,56 +1,104 @@
 package scripting
 
-// Lua modules that come with the server. A start compiles none of them: it takes the declarations from the source text,
-// and a library is loaded when one of its commands first runs. TestBundledDeclarations checks that both agree.
+// Lua modules that come with the server. Their commands and types are known from a table of declarations, and a library is loaded
+// when one of its commands first runs.
 
 import (
-	"strconv"
-	"strings"
+	"encoding/json"
+	"fmt"
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/scripting/internal/luaarg"
 	"github.com/evald/evald/scripting/internal/module"
+	"github.com/evald/evald/scripting/lua"
 )
 
-// BundleModule returns the module that the libraries declare together, for command.Table.AddModule. FUNCTION does not
-// show them. On a nil Runtime, the commands cannot be run.
-func (r *Runtime) BundleModule(sources ...string) command.Module {
-	if r == nil {
-		return (&modules{host: r, api: &module.API{BundledTypes: map[string]bool{}}}).bundle(sources)
-	}
-	return r.modules.bundle(sources)
+// declaredLibrary is what a server must know of a bundled library before loading it.
+type declaredLibrary struct {
+	Library  string            `json:"library"`
+	Module   string            `json:"module,omitempty"`
+	Version  int               `json:"version,omitempty"`
+	Category string            `json:"category,omitempty"`
+	Requires []string          `json:"requires,omitempty"`
+	Types    []declaredType    `json:"types,omitempty"`
+	Commands []declaredCommand `json:"commands,omitempty"`
 }
 
-func (ms *modules) bundle(sources []string) command.Module {
-	m := command.Module{Codecs: engine.ModuleCodecs{}}
+type declaredType struct {
+	Name   string `json:"name"`
+	RDB    bool   `json:"rdb,omitempty"`
+	Copies bool   `json:"copies,omitempty"`
+}
+
+type declaredCommand struct {
+	Syntax     string   `json:"syntax"`
+	Summary    string   `json:"summary,omitempty"`
+	Flags      []string `json:"flags,omitempty"`
+	Categories []string `json:"categories,omitempty"`
+	Merges     bool     `json:"merges,omitempty"`
+}
+
+// BundleModule returns the module that the libraries declare together, for command.Table.AddModule. They may require each other at
+// their top level. FUNCTION does not show them, and other libraries can neither require nor hide them. On a nil Runtime, the commands
+// cannot be run. It panics if a library does not load.
+func (r *Runtime) BundleModule(sources ...string) command.Module {
+	var bundle func() Bundle
+	if r != nil {
+		bundle = r.bundleSource
+	}
+	declared, err := readDeclarations(sources, bundle)
+	if err != nil {
+		panic("scripting: bundled module: " + err.Error())
+	}
+	byName := map[string]string{}
+	for i, d := range declared {
+		byName[d.Library] = sources[i]
+	}
+	return r.bundler().bundle(declared, byName)
+}
+
+// BundleDeclared is BundleModule for evald's own modules, and compiles no Lua. declarations is a file that `make modules` has written
+// for this release.
+func (r *Runtime) BundleDeclared(declarations []byte, source func(library string) string) command.Module {
+	var declared []declaredLibrary
+	if err := json.Unmarshal(declarations, &declared); err != nil {
+		panic("scripting: bundled module: " + err.Error())
+	}
+	sources := map[string]string{}
+	for _, d := range declared {
+		sources[d.Library] = source(d.Library)
+	}
+	return r.bundler().bundle(declared, sources)
+}
+
+func (r *Runtime) bundler() *modules {
+	if r == nil {
+		return &modules{host: r, api: &module.API{BundledTypes: map[string]bool{}}}
+	}
+	return &r.modules
+}
+
+func (ms *modules) bundle(declared []declaredLibrary, sources map[string]string) command.Module {
+	m, parts := command.Module{Codecs: engine.ModuleCodecs{}}, map[string]*library{}
 	if ms.bundled == nil {
 		ms.bundled = map[string]*customCommand{}
 	}
-	for _, src := range sources {
-		head := between(src, "redis.register_module{", "}")
-		m.Name = between(head, "name = '", "'")
-		m.Version, _ = strconv.Atoi(between(head, "version = ", ","))
-		lib := &library{name: between(src, "name=", "\n"), source: src,
-			module: &module.Module{Name: m.Name, Category: between(head, "category = '", "'")}}
-		typeName := between(between(src, "module.type{", ","), "name = '", "'")
-		copies := strings.Contains(between(src, "\n  rdb = {", "}"), "copy = ")
-		m.Codecs[typeName] = ms.newCodec(lib.name, typeName, copies, map[string]string{lib.name: src}, nil, nil)
-		ms.api.BundledTypes[typeName] = true
-		for _, text := range strings.Split(src, "\nmodule.command{")[1:] {
-			declaration, _, _ := strings.Cut(text, "\n}\n")
-			text, _, _ = strings.Cut(text, "callback =")
-			flags := strings.FieldsFunc(between(text, "flags = {", "}"), func(c rune) bool { return c < '-' })
-			syntax := strings.ReplaceAll(between(text, "syntax = '", "',\n"), "' ..\n    '", "")
-			cmd, err := ms.newCommand(lib, syntax, between(text, "summary = '", "',\n"), flags, nil)
-			if err != nil {
-				panic("scripting: bundled module " + lib.name + ": " + err.Error())
+	for _, d := range declared {
+		if d.Module != "" {
+			m.Name, m.Version = d.Module, d.Version
+		}
+		lib := &library{name: d.Library, source: sources[d.Library], needs: d.Requires, parts: parts,
+			module: &module.Module{Name: d.Module, Category: d.Category}}
+		parts[lib.name] = lib
+		for _, t := range d.Types {
+			ms.api.BundledTypes[t.Name] = true
+			if t.RDB {
+				m.Codecs[t.Name] = ms.newCodec(lib.name, t.Name, t.Copies, sources, nil, nil)
 			}
-			if strings.Contains(declaration, "\n  merge = ") {
-				cmd.spec.Placement = command.OnAllShards
-			}
-			cmd.stats = &stats{listed: true} // INFO commandstats covers it
-			lib.addCommand(cmd)
-			ms.bundled[cmd.name] = cmd
+		}
+		for _, c := range d.Commands {
+			ms.bundleCommand(lib, c)
 		}
 		for _, cmd := range lib.commands {
 			if !cmd.isSub() {
@@ -61,9 +109,88 @@ func (ms *modules) bundle(sources []string) command.Module {
 	return m
 }
 
-// between returns the text from the first open up to the next end, or "".
-func between(text, open, end string) string {
-	_, text, _ = strings.Cut(text, open)
-	text, _, _ = strings.Cut(text, end)
-	return text
+func (ms *modules) bundleCommand(lib *library, d declaredCommand) {
+	cmd, err := ms.newCommand(lib, d.Syntax, d.Summary, d.Flags, d.Categories)
+	if err != nil {
+		panic("scripting: bundled module " + lib.name + ": " + err.Error())
+	}
+	if d.Merges {
+		cmd.spec.Placement = command.OnAllShards
+	}
+	cmd.stats = &stats{listed: true} // INFO commandstats covers it
+	lib.addCommand(cmd)
+	ms.bundled[cmd.name] = cmd
+}
+
+// partWith returns the name of the library in lib's bundled module that has some code, or "". lib may be nil.
+func (lib *library) partWith(p *lua.Proto) string {
+	if lib != nil {
+		for name, part := range lib.parts {
+			if part.proto.Contains(p) {
+				return name
+			}
+		}
+	}
+	return ""
+}
+
+// readDeclarations loads libraries in a runtime of their own, and returns what each has declared.
+func readDeclarations(sources []string, bundle func() Bundle) (declared []declaredLibrary, err error) {
+	r := isolatedRuntime()
+	commands := r.watchCommands()
+	libs, err := r.loadIsolated(sources, bundle)
+	for _, lib := range libs {
+		d := declaredLibrary{Library: lib.name, Requires: lib.needs, Commands: commands[lib]}
+		if m := lib.module; m != nil {
+			d.Module, d.Version, d.Category = m.Name, m.Version, m.Category
+		}
+		for _, t := range lib.types() {
+			has, copies := t.RDB()
+			d.Types = append(d.Types, declaredType{t.Name, has, copies})
+		}
+		declared = append(declared, d)
+	}
+	return declared, err
+}
+
+// watchCommands wraps module.command, because a command does not keep the words that declared it. The result fills as libraries load.
+func (r *Runtime) watchCommands() map[*library][]declaredCommand {
+	commands := map[*library][]declaredCommand{}
+	wrap := func(t lua.Value, name string, after func(c *lua.Call, result lua.Value)) {
+		inner := t.Table().GetStr(name)
+		r.state.SetField(t.Table(), name, r.state.NewNative(name, func(c *lua.Call) int {
+			result := c.Call1(inner, c.Arg(1))
+			after(c, result)
+			return c.Return1(result)
+		}))
+	}
+	wrap(r.loadEnv.GetStr("redis"), "register_module", func(_ *lua.Call, api lua.Value) {
+		wrap(api, "command", func(c *lua.Call, _ lua.Value) {
+			d := luaarg.Declare(c, true, "module.command", c.Arg(1), "syntax", "callback", "summary", "flags", "categories", "errors", "merge")
+			commands[r.loading] = append(commands[r.loading], declaredCommand{Syntax: d.Text("syntax"), Summary: d.Text("summary"),
+				Flags: d.Names("flags"), Categories: d.Names("categories"), Merges: !d.Get("merge", lua.KindFunction).IsNil()})
+		})
+	})
+	return commands
+}
+
+// loadIsolated loads libraries into an isolated runtime, and returns them in the given order. bundle gives the libraries that they may
+// require besides each other.
+func (r *Runtime) loadIsolated(sources []string, bundle func() Bundle) (libs []*library, err error) {
+	r.unread, r.stored = bundle, map[string]string{}
+	names := make([]string, len(sources))
+	for i, source := range sources {
+		if names[i], _, err = parseLibrary(source); err != nil {
+			return nil, err
+		}
+		r.stored[names[i]] = source
+	}
+	l := loader{Runtime: r, limits: func(string) loadLimits { return r.isolatedLimits() }}
+	for _, name := range names {
+		if l.load(name); l.err != nil {
+			return nil, fmt.Errorf("library %s: %w", name, l.err)
+		}
+		libs = append(libs, r.libs.byName[name])
+	}
+	return libs, nil
 }

@@ -32,6 +32,8 @@ type library struct {
 	locals    []local         // of its top level, only in a replay
 	needs     []string        // names of the libraries that it required, missing ones too
 	failed    error           // why a server start set it aside; it has only a name, source and needs
+
+	parts map[string]*library // if it belongs to a bundled module: all libraries of that module, by name
 }
 
 // Claim reserves the name of a function or command in a library that is loading. It returns false if the name is taken.

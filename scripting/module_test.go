@@ -2,7 +2,6 @@ package scripting
 
 import (
 	"bytes"
-	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,31 +13,10 @@ import (
 
 func newModuleWorld(t testing.TB) *world {
 	w := newWorld(t)
-	w.ctx.Env.Table.AddModule(w.r.BundleModule(sources.Probabilistic()...))
-	w.ctx.Env.Table.AddModule(w.r.BundleModule(sources.TimeSeries()))
+	for _, name := range sources.Names() {
+		w.ctx.Env.Table.AddModule(w.r.BundleDeclared(sources.Declarations(name), sources.Source))
+	}
 	return w
-}
-
-func TestBundledDeclarations(t *testing.T) {
-	w, n := newModuleWorld(t), 0
-	for _, src := range append(sources.Probabilistic(), sources.TimeSeries()) {
-		lib, err := w.r.loadLibrary(newLibraries(), src, loadLimits{source: anySource})
-		if err != nil || lib.keeps {
-			t.Fatalf("%s: %v; keeps state in Lua: %v", lib.name, err, lib.keeps)
-		}
-		for _, cmd := range lib.commands {
-			scanned := w.r.modules.bundled[cmd.name]
-			a, b := cmd.spec, scanned.spec
-			a.Do, a.After, a.FindKeys, b.Do, b.After, b.FindKeys = nil, nil, nil, nil, nil, nil
-			if !reflect.DeepEqual(a, b) || cmd.flags != scanned.flags || scanned.lib.proto != nil {
-				t.Errorf("declared %+v\nscanned %+v", a, b)
-			}
-			n++
-		}
-	}
-	if n != len(w.r.modules.bundled) {
-		t.Errorf("%d commands, %d scanned", n, len(w.r.modules.bundled))
-	}
 }
 
 func TestModuleAPIIsDescribed(t *testing.T) {
@@ -90,8 +68,9 @@ func BenchmarkBloom(b *testing.B) {
 // BenchmarkBundleModule measures what the bundled modules add to a start.
 func BenchmarkBundleModule(b *testing.B) {
 	for b.Loop() {
-		(*Runtime)(nil).BundleModule(sources.Probabilistic()...)
-		(*Runtime)(nil).BundleModule(sources.TimeSeries())
+		for _, name := range sources.Names() {
+			(*Runtime)(nil).BundleDeclared(sources.Declarations(name), sources.Source)
+		}
 	}
 }
 
@@ -107,7 +86,7 @@ func TestModulesWaitForTheUpgrade(t *testing.T) {
 // Tools list the commands without a server.
 func TestNilRuntimeDeclaresCommands(t *testing.T) {
 	var none *Runtime
-	r, bundled := newWorld(t).r, sources.Probabilistic()
+	r, bundled := newWorld(t).r, []string{sources.Source("bloom"), sources.Source("cms")}
 	if len(none.Commands()) != len(r.Commands()) || len(none.BundleModule(bundled...).Commands) != len(r.BundleModule(bundled...).Commands) {
 		t.Error("a nil Runtime declares other commands")
 	}

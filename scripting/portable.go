@@ -6,7 +6,6 @@ package scripting
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -42,20 +41,12 @@ func LibraryCodecs(payload []byte, bundle func() Bundle) (engine.ModuleCodecs, e
 	if err != nil {
 		return nil, err
 	}
-	r := isolatedRuntime()
-	r.unread, r.stored = bundle, map[string]string{}
-	for _, source := range list {
-		name, _, err := parseLibrary(string(source))
-		if err != nil {
-			return nil, err
-		}
-		r.stored[name] = string(source)
+	r, sources := isolatedRuntime(), make([]string, len(list))
+	for i, source := range list {
+		sources[i] = string(source)
 	}
-	l := loader{Runtime: r, limits: func(string) loadLimits { return r.isolatedLimits() }}
-	for _, name := range slices.Sorted(maps.Keys(r.stored)) {
-		if l.load(name); l.err != nil {
-			return nil, fmt.Errorf("library %s: %w", l.failed, l.err)
-		}
+	if _, err := r.loadIsolated(sources, bundle); err != nil {
+		return nil, err
 	}
 	codecs := engine.ModuleCodecs{}
 	for lib := range r.libs.modules {

@@ -123,7 +123,13 @@ func (l *errorLog) recordLibrary(rec *recording, into map[string]rawText, lib *l
 	if into[lib.name] == "" {
 		into[lib.name] = rawText(lib.source)
 		rec.size += len(lib.source)
-		l.recordRequired(rec, lib.needs)
+		for _, name := range lib.needs {
+			if part := lib.parts[name]; part != nil {
+				l.recordLibrary(rec, into, part)
+			} else {
+				l.recordRequired(rec, []string{name})
+			}
+		}
 	}
 }
 

@@ -20,10 +20,20 @@ import (
 
 // modules lists the bundled modules. Commands also calls it, on a zero Server.
 func (s *Server) modules() []command.Module {
-	return []command.Module{redisBloom(s.scripts),
+	list := []command.Module{redisBloom(s.scripts),
 		jsondoc.ReplicatedModule(func() bool { return s.repl.down.backlog != nil }),
 		s.indexes.Module(), redisTimeSeries(s.scripts),
 	}
+	for _, name := range modules.Names() { // those that replace no file of Redis
+		if !slices.ContainsFunc(list, func(m command.Module) bool { return m.Name == name }) {
+			list = append(list, luaModule(s.scripts, name))
+		}
+	}
+	return list
+}
+
+func luaModule(r *scripting.Runtime, name string) command.Module {
+	return r.BundleDeclared(modules.Declarations(name), modules.Source)
 }
 
 // Modules returns the bundled modules for a tool that runs commands without a server. Those in Lua run on r.
@@ -41,7 +51,7 @@ func Codecs(libraries []byte) (engine.ModuleCodecs, error) {
 }
 
 func redisBloom(r *scripting.Runtime) command.Module {
-	m := r.BundleModule(modules.Probabilistic()...)
+	m := luaModule(r, "bf")
 	m.Replaces = []string{"redisbloom", "rebloom"}
 	m.Arguments = map[string]string{"error_rate": "bf-error-rate", "initial_size": "bf-initial-size",
 		"cf_max_expansions": "cf-max-expansions"}
@@ -49,7 +59,7 @@ func redisBloom(r *scripting.Runtime) command.Module {
 }
 
 func redisTimeSeries(r *scripting.Runtime) command.Module {
-	m := r.BundleModule(modules.TimeSeries())
+	m := luaModule(r, "timeseries")
 	m.Replaces, m.Arguments = []string{"redistimeseries"}, map[string]string{}
 	for _, name := range strings.Fields(`retention_policy duplicate_policy compaction_policy chunk_size_bytes encoding
 		ignore_max_time_diff ignore_max_val_diff`) {

@@ -1,37 +1,44 @@
 // Package modules holds the Lua modules that come with the server. They use only the API of docs/modules.md. Their buffer
 // layouts are stored formats: a change needs a new version of the type and an upgrade callback.
+//
+// NAME.lua is the library NAME. The libraries that register the same name form a module. `make modules` loads them, and writes what each
+// module declares to declared/MODULE.json, so that a start need not compile them.
 package modules
 
-import _ "embed"
-
-var (
-	//go:embed bloom.lua
-	bloom string
-	//go:embed cuckoo.lua
-	cuckoo string
-	//go:embed cms.lua
-	cms string
-	//go:embed topk.lua
-	topK string
-	//go:embed tdigest.lua
-	tDigest string
-
-	//go:embed timeseries.lua
-	samples string
-	//go:embed timeseries_aggregate.lua
-	aggregation string
-	//go:embed timeseries_rules.lua
-	rules string
-	//go:embed timeseries_rdb.lua
-	format string
-	//go:embed timeseries_write.lua
-	writes string
-	//go:embed timeseries_read.lua
-	reads string
+import (
+	"embed"
+	"strings"
 )
 
-// Probabilistic returns the libraries that replace RedisBloom.
-func Probabilistic() []string { return []string{bloom, cuckoo, cms, topK, tDigest} }
+//go:embed *.lua declared/*.json
+var files embed.FS
 
-// TimeSeries returns the library that replaces RedisTimeSeries. Each of its files uses the locals of those before it.
-func TimeSeries() string { return samples + aggregation + rules + format + writes + reads }
+// Names returns the names of the modules, in order.
+func Names() []string { return list("declared", ".json") }
+
+// Declarations returns what a module declares, for scripting.Runtime.BundleDeclared.
+func Declarations(module string) []byte { return read("declared/" + module + ".json") }
+
+// Libraries returns the names of the libraries of all modules, in order.
+func Libraries() []string { return list(".", ".lua") }
+
+// Source returns the code of a library.
+func Source(library string) string { return string(read(library + ".lua")) }
+
+func read(path string) []byte {
+	data, err := files.ReadFile(path)
+	if err != nil {
+		panic("modules: run `make modules`: " + err.Error())
+	}
+	return data
+}
+
+func list(dir, suffix string) (names []string) {
+	entries, _ := files.ReadDir(dir) // it is embedded
+	for _, e := range entries {
+		if name, ok := strings.CutSuffix(e.Name(), suffix); ok {
+			names = append(names, name)
+		}
+	}
+	return names
+}

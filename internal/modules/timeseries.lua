@@ -1,5 +1,5 @@
 #!lua name=timeseries
--- Time series, with the commands and formats of RedisTimeSeries. modules.go joins the files timeseries*.lua into one library.
+-- Time series, with the commands and formats of RedisTimeSeries. The libraries timeseries*.lua form one module.
 -- This one stores the samples. Times are int64 values.
 --
 -- Buffer 1, the head, has the newest samples as records of a time and a value. It is empty only if the series is.
@@ -7,8 +7,7 @@
 -- A run is a range of two such columns. Runs are numbered like the chunks, and the head is the last.
 
 local module = redis.register_module{name = 'timeseries', version = 11214, category = 'timeseries'}
-local check, int64 = module.check, redis.int64
-local Series -- declared with its RDB callbacks
+local int64 = redis.int64
 
 local RECORD, HEAD_BYTES, CHUNK_SAMPLES, CHUNK_OVERHEAD = 16, 4096, 2048, 32
 local EXPIRED_PER_SEAL = 64 -- chunks
@@ -211,3 +210,10 @@ local function count_unexpired(s)
   for i = 1, rank - 1 do n = n - chunk_samples(select(2, s:map(1):at(i))) end
   return n - (get_run(s, rank):search(from) - 1)
 end
+
+redis.export{
+  RECORD = RECORD, ZERO = ZERO, FOREVER = FOREVER, EXACT = EXACT, NAN = NAN, earlier = earlier, later = later, plus = plus,
+  narrow = narrow, columns = columns, put_run = put_run, get_run = get_run, run_at = run_at, newest = newest, horizon = horizon,
+  refill_head = refill_head, append = append, upsert = upsert, within = within, remove = remove, keep_expired = keep_expired,
+  each_run = each_run, count_unexpired = count_unexpired,
+}

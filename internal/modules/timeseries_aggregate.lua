@@ -1,6 +1,13 @@
+#!lua name=timeseries_aggregate
 -- Aggregation. A bucket is a table that sums up samples, which it gets in the order of time:
 -- start and last are its bounds, n counts the samples, and t1, v1 and t2, v2 are the first and the latest.
 -- sum is scaled by `scale` once it has overflowed. area lies under the line through the samples, from the time `since` on.
+
+local module = redis.register_module{name = 'timeseries', version = 11214, category = 'timeseries'}
+local store = redis.require('timeseries')
+local ZERO, FOREVER, EXACT, NAN, earlier, later = store.ZERO, store.FOREVER, store.EXACT, store.NAN, store.earlier, store.later
+local plus, narrow, get_run, run_at, horizon, within = store.plus, store.narrow, store.get_run, store.run_at, store.horizon, store.within
+local each_run = store.each_run
 
 local MIN, MAX, SUM, AVG, COUNT, FIRST, LAST, RANGE, STD_P, STD_S, VAR_S, TWA = 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 12, 13
 local AGGREGATORS = 'min max sum avg count first last range std.p std.s var.p var.s twa'
@@ -284,3 +291,10 @@ local function reduce(q, lists)
   end
   return samples
 end
+
+redis.export{
+  MIN = MIN, MAX = MAX, SUM = SUM, AVG = AVG, COUNT = COUNT, FIRST = FIRST, LAST = LAST, RANGE = RANGE, STD_P = STD_P, TWA = TWA,
+  AGGREGATORS = AGGREGATORS, SMALL = SMALL, PAIR_BYTES = PAIR_BYTES, place_of = place_of, word_at = word_at,
+  bucket_bounds = bucket_bounds, new_bucket = new_bucket, include = include, include_run = include_run, reach_back = reach_back,
+  aggregate = aggregate, each_match = each_match, neighbor = neighbor, value_reply = value_reply, run_query = run_query, reduce = reduce,
+}

@@ -1,8 +1,24 @@
+#!lua name=timeseries_rdb
 -- The type, and RedisTimeSeries's format for it. Versions 2 to 9 are read, and 8 is written.
 --
 -- A compressed chunk there has its first sample in the header, and then a stream of bits, lowest first, with a time and a
 -- value in turn (Pelkonen et al., "Gorilla", 2015). A time is the change of the interval: up to six 1 bits choose its width.
 -- A value is the XOR with its predecessor: 0 for none, 10 and the bits of the last window, or 11, a new window and its bits.
+
+local module = redis.register_module{name = 'timeseries', version = 11214, category = 'timeseries'}
+local check, int64 = module.check, redis.int64
+local store = redis.require('timeseries')
+local RECORD, ZERO, FOREVER, EXACT, later, plus = store.RECORD, store.ZERO, store.FOREVER, store.EXACT, store.later, store.plus
+local columns, put_run, newest, refill_head, each_run = store.columns, store.put_run, store.newest, store.refill_head, store.each_run
+local count_unexpired = store.count_unexpired
+local aggregation = redis.require('timeseries_aggregate')
+local MIN, MAX, SUM, AVG, COUNT = aggregation.MIN, aggregation.MAX, aggregation.SUM, aggregation.AVG, aggregation.COUNT
+local FIRST, RANGE, STD_P, TWA, SMALL = aggregation.FIRST, aggregation.RANGE, aggregation.STD_P, aggregation.TWA, aggregation.SMALL
+local bucket_bounds, new_bucket, aggregate = aggregation.bucket_bounds, aggregation.new_bucket, aggregation.aggregate
+local linking = redis.require('timeseries_links')
+local SOURCE, DESTINATION, RESTORED, MAX_LABELS = linking.SOURCE, linking.DESTINATION, linking.RESTORED, linking.MAX_LABELS
+local unpack_list, pack_list, index, get_rule = linking.unpack_list, linking.pack_list, linking.index, linking.get_rule
+local add_rule = linking.add_rule
 
 local WIDTHS, LONGEST_SAMPLE = '\5\8\11\15\32\64', 6 + 64 + 13 + 64
 
@@ -262,9 +278,13 @@ local function copy_series(s, restored_as)
   index(s)
 end
 
-Series = module.type{
+local Series = module.type{
   name = 'TSDB-TYPE', version = 1,
   fields = {'chunk_size', 'rules', 'ignores', 'sealed', 'bytes', 'compressed', 'policy', 'has_nan', 'retention:int64',
     'ignore_time:int64', 'ignore_value', 'labels:string', 'links:string', 'origin:string'},
   rdb = {version = 8, newest = 9, save = save_series, load = load_series, copy = copy_series},
+}
+
+redis.export{
+  set_ignore = set_ignore, Series = Series,
 }

@@ -1,4 +1,21 @@
+#!lua name=timeseries_read
 -- The commands that read.
+
+local module = redis.register_module{name = 'timeseries', version = 11214, category = 'timeseries'}
+local check = module.check
+local store = redis.require('timeseries')
+local ZERO, get_run, newest, count_unexpired = store.ZERO, store.get_run, store.newest, store.count_unexpired
+local aggregation = redis.require('timeseries_aggregate')
+local FIRST, LAST, TWA, AGGREGATORS = aggregation.FIRST, aggregation.LAST, aggregation.TWA, aggregation.AGGREGATORS
+local PAIR_BYTES, place_of, word_at, neighbor = aggregation.PAIR_BYTES, aggregation.place_of, aggregation.word_at, aggregation.neighbor
+local value_reply, run_query, reduce = aggregation.value_reply, aggregation.run_query, aggregation.reduce
+local linking = redis.require('timeseries_links')
+local SOURCE, DESTINATION, unpack_list, get_rule = linking.SOURCE, linking.DESTINATION, linking.unpack_list, linking.get_rule
+local Series = redis.require('timeseries_rdb').Series
+local compaction = redis.require('timeseries_rules')
+local POLICIES, partner, open_sample = compaction.POLICIES, compaction.partner, compaction.open_sample
+local parsing = redis.require('timeseries_parse')
+local open, parse_time, parse_aggregation, parse_range = parsing.open, parsing.parse_time, parsing.parse_aggregation, parsing.parse_range
 
 local function parse_filter(q, word)
   local name, negated, rest = word:match('^(.-)(!?)=(.*)$')

@@ -1,8 +1,31 @@
+#!lua name=timeseries_write
 -- The commands that write. As in RedisTimeSeries, whose replication stream they must accept, an option is found by its
 -- name anywhere, other words are ignored, and LABELS takes all that follows. Clients do send options after the labels.
 --
 -- A Redis replica loses a rule when one of its keys is renamed. So a call that updates a link names no command for replicas,
 -- and they get both series whole.
+
+local module = redis.register_module{name = 'timeseries', version = 11214, category = 'timeseries'}
+local check, int64 = module.check, redis.int64
+local store = redis.require('timeseries')
+local ZERO, earlier, later, newest, horizon, remove = store.ZERO, store.earlier, store.later, store.newest, store.horizon, store.remove
+local keep_expired = store.keep_expired
+local aggregation = redis.require('timeseries_aggregate')
+local AGGREGATORS, place_of, bucket_bounds = aggregation.AGGREGATORS, aggregation.place_of, aggregation.bucket_bounds
+local linking = redis.require('timeseries_links')
+local SOURCE, DESTINATION, RESTORED, MAX_LABELS = linking.SOURCE, linking.DESTINATION, linking.RESTORED, linking.MAX_LABELS
+local unpack_list, pack_list, index, get_rule = linking.unpack_list, linking.pack_list, linking.index, linking.get_rule
+local drop_rule = linking.drop_rule
+local format = redis.require('timeseries_rdb')
+local set_ignore, Series = format.set_ignore, format.Series
+local compaction = redis.require('timeseries_rules')
+local KEEP_LAST, POLICIES, holds, out_of_reach = compaction.KEEP_LAST, compaction.POLICIES, compaction.holds, compaction.out_of_reach
+local crosses_slots, partner, connect = compaction.crosses_slots, compaction.partner, compaction.connect
+local destination_of, relinked_since, retract_rule = compaction.destination_of, compaction.relinked_since, compaction.retract_rule
+local add_sample = compaction.add_sample
+local parsing = redis.require('timeseries_parse')
+local open, parse, parse_time, parse_aggregation = parsing.open, parsing.parse, parsing.parse_time, parsing.parse_aggregation
+local parse_range = parsing.parse_range
 
 local default_retention = module.parameter{name = 'retention-policy', type = 'string', default = '0'}
 local default_chunk_size = module.parameter{name = 'chunk-size-bytes', type = 'integer', default = 4096}
@@ -11,23 +34,10 @@ local default_ignore_time = module.parameter{name = 'ignore-max-time-diff', type
 local default_ignore_value = module.parameter{name = 'ignore-max-val-diff', type = 'number', default = 0}
 local default_rules = module.parameter{name = 'compaction-policy', type = 'string', default = ''}
 
-local NO_KEY, NOT_A_SERIES = 'ERR TSDB: the key does not exist', 'ERR TSDB: the key is not a TSDB key'
+local NOT_A_SERIES = 'ERR TSDB: the key is not a TSDB key'
 local BAD_VALUE, BAD_TIME = 'ERR TSDB: invalid value', 'ERR TSDB: invalid timestamp'
 local NEGATIVE_TIME = 'ERR TSDB: invalid timestamp, must be a nonnegative integer'
 local parse_sample_time, notify, replicate = int64.parse, module.notify, module.replicate
-
-local function open(key) return check(Series.open(key), NO_KEY) end
-
--- Takes only what Redis takes, because a replica gets these words as they are.
-local function parse(text)
-  local n = text and int64.parse(text)
-  return n and tostring(n) == text and n or nil
-end
-
-local function parse_time(text)
-  local time = parse(text)
-  return time and time >= 0 and time or nil
-end
 
 local function parse_number(text)
   local x = text and not text:find('[%sxX]') and tonumber(text)
@@ -37,13 +47,6 @@ end
 local function parse_policy(words, at)
   return at and check(place_of(check(words[at + 1], "ERR TSDB: Couldn't parse DUPLICATE_POLICY"), POLICIES),
     'ERR TSDB: Unknown DUPLICATE_POLICY')
-end
-
-local function parse_aggregation(name, duration)
-  duration = check(parse(duration), "ERR TSDB: Couldn't parse AGGREGATION")
-  local kind = check(place_of(name, AGGREGATORS), 'ERR TSDB: Unknown aggregation type')
-  check(duration > 0, 'ERR TSDB: bucketDuration must be greater than zero')
-  return kind, duration
 end
 
 -- Returns where each word first occurs, by its upper case.
@@ -226,11 +229,6 @@ module.command{
   errors = {subtrahend = 'ERR TSDB: invalid increase/decrease value'},
   callback = function(key, amount, words) return increase('ts.decrby', key, -amount, words) end,
 }
-
-local function parse_range(from, to)
-  return from == '-' and ZERO or check(parse_time(from), 'ERR TSDB: wrong fromTimestamp'),
-    to == '+' and FOREVER or check(parse_time(to), 'ERR TSDB: wrong toTimestamp')
-end
 
 module.command{
   syntax = 'TS.DEL key from to',

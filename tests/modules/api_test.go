@@ -230,8 +230,9 @@ func TestLibrariesHideBundledCommands(t *testing.T) {
 	if c.do("FUNCTION DUMP") != empty {
 		t.Error("FUNCTION DUMP has the bundled modules")
 	}
-	for _, source := range modules.Probabilistic() { // they need no privilege
-		c.want(strings.Fields(source)[1][len("name="):], "FUNCTION LOAD", source)
+	for _, name := range strings.Fields(`bloom cuckoo cms topk tdigest timeseries timeseries_aggregate timeseries_links timeseries_rdb
+		timeseries_rules timeseries_parse timeseries_write timeseries_read`) { // they need no privilege
+		c.want(name, "FUNCTION LOAD", modules.Source(name))
 	}
 	c.play(`BF.EXISTS k a => 1
 		CONFIG SET bf-initial-size 7 => OK

@@ -343,7 +343,7 @@ func TestExportWithEveryKindOfLibrary(t *testing.T) {
 	c.want("all", "FUNCTION LOAD", `#!lua name=all
 		redis.require('lock') redis.require('lab')
 		redis.register_command{name = 'bf.card', callback = function() end}`)
-	c.want("tdigest", "FUNCTION LOAD", modules.Probabilistic()[4])
+	c.want("tdigest", "FUNCTION LOAD", modules.Source("tdigest"))
 	c.play("LAB k 'v.n = 5' => nil\nTDIGEST.CREATE t => OK\nJSON.SET j $ [] => OK\nBF.ADD b x => 1")
 	tool(t, proctest.Build(t), "export", "--addr", c.addr, "--rdb", t.TempDir()+"/dump.rdb")
 }
