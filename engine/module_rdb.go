@@ -52,8 +52,15 @@ func (c ModuleCodecs) ForPrimary(payload []byte) ModuleCodecs {
 // Each map follows as one or more records like those of an inline value.
 const rawModuleType = "evald-raw"
 
+// The bundled arrays, which package rdb writes as a core type of Redis. Up to evald 0.3 this name was free, so a value of another version
+// is one of a user's type.
+const arrayType, arrayVersion = "array", 880
+
 // CanHaveCodec reports whether a payload can carry the name of a valid type to its codec.
 func CanHaveCodec(name string) bool {
+	if name == arrayType {
+		return true
+	}
 	_, err := rdb.Decode(new(rdb.Writer).Module(rdb.ModuleData{Name: name}))
 	return len(name) == rdb.ModuleNameLength && name != rawModuleType && err == nil
 }
@@ -190,7 +197,7 @@ func (c ModuleCodecs) loadRaw(d rdb.ModuleData) (*ModuleValue, error) {
 			return nil, rdb.ErrFormat
 		}
 	}
-	if c[t.Name].Exclusive {
+	if c[t.Name].Exclusive && (t.Name != arrayType || t.Version == arrayVersion) {
 		return nil, fmt.Errorf("a value of type %s must come in that type's format", t.Name)
 	}
 	return m, nil

@@ -81,6 +81,9 @@ func (w *Writer) Convert(payload []byte, to Dialect) ([]byte, error) {
 		return nil, ErrFormat
 	}
 	kind, from := b[0], dialectOf(PayloadVersion(payload))
+	if kind == typeArray && from == Redis && to == Valkey {
+		return nil, UnsupportedError{"in Valkey, an array"}
+	}
 	// Redis uses its newest stream type even for a stream that needs nothing of it.
 	if kind >= firstDivergentType && (from != to || kind == typeStreamListpacks4 || kind == typeStreamListpacks5) {
 		v, err := Decode(payload)

@@ -7,6 +7,8 @@ func feature(value []byte) string {
 		return "field-ttl"
 	case typeStreamListpacks5:
 		return "xnack"
+	case typeArray:
+		return arrayName
 	case typeModule:
 		r := decoder{rest: value[1:]}
 		switch name, _ := moduleType(r.length()); name {
@@ -16,6 +18,8 @@ func feature(value []byte) string {
 			return "bloom"
 		case "TSDB-TYPE":
 			return "timeseries"
+		case "vectorset":
+			return name
 		}
 		return "other-modules"
 	}

@@ -13,7 +13,8 @@ import (
 // The file is of version 10, which Redis 7.0 reads, unless a payload needs a later version. The writer
 // keeps its first error.
 type FileWriter struct {
-	// Lacks lists what the reader cannot load: field-ttl, xnack, json, bloom, timeseries or other-modules. Key refuses such values.
+	// Lacks lists what the reader cannot load: field-ttl, xnack, json, bloom, timeseries, array, vectorset or other-modules.
+	// Key refuses such values.
 	Lacks []string
 	// Records asks the engine for its hidden records too. Only an evald replica can read such a file.
 	Records bool

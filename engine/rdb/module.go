@@ -15,7 +15,7 @@ const moduleAlphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123
 
 // ModuleData is a module's value as Redis serialises it.
 type ModuleData struct {
-	Name    string // ModuleNameLength letters, digits, '-' and '_'
+	Name    string // ModuleNameLength letters, digits, '-' and '_'; or "array", for that core type of Redis
 	Version int    // 0 to 1023
 	Fields  []ModuleField
 }
@@ -42,11 +42,8 @@ const (
 // module reads a module's value. Whether its type is known is for the caller to decide.
 func (r *decoder) module() Value {
 	var d ModuleData
-	switch d.Name, d.Version = moduleType(r.length()); d.Name {
-	case "AAAAAAAAA": // the identity is missing
+	if d.Name, d.Version = moduleType(r.length()); d.Name == "AAAAAAAAA" { // the identity is missing
 		r.fail()
-	case "vectorset":
-		return r.refuse("a vector set")
 	}
 	for tag := r.length(); tag != moduleEnd; tag = r.length() {
 		f := ModuleField{Tag: ModuleTag(tag)}
@@ -71,6 +68,9 @@ func (r *decoder) module() Value {
 
 // Module serialises a module's value.
 func (w *Writer) Module(d ModuleData) []byte {
+	if d.Name == arrayName {
+		return w.array(d.Fields)
+	}
 	w.begin(typeModule)
 	var id uint64
 	for _, c := range []byte(d.Name) {

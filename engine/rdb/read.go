@@ -273,7 +273,7 @@ func (r *decoder) value(kind byte) Value {
 	case typeModule:
 		return r.module()
 	case typeArray:
-		return r.refuse("an array")
+		return r.array()
 	case opKeyMeta:
 		return r.refuse("a key with module metadata")
 	}

@@ -7,7 +7,7 @@ import "errors"
 
 // An UnsupportedError says that a value is of a known kind that evald cannot hold. It matches ErrFormat.
 type UnsupportedError struct {
-	What string // such as "an array"
+	What string // such as "a key with module metadata"
 }
 
 func (e UnsupportedError) Error() string { return e.What + " is not supported" }
@@ -64,26 +64,6 @@ func (f *FileReader) moduleFields(keep bool) {
 			f.string()
 		default:
 			f.fail("the data of a module is corrupt")
-		}
-	}
-}
-
-// array reads an array of Redis 8.8: a count, an optional insert position, and elements with an index and a tag each.
-func (f *FileReader) array() {
-	const text, integer, float, shortText = 0, 1, 2, 3
-	n := f.length()
-	if f.length() != 0 {
-		f.length()
-	}
-	for ; n > 0 && f.err == nil; n-- {
-		f.length()
-		switch f.length() {
-		case text, shortText:
-			f.string()
-		case integer, float:
-			f.raw(8)
-		default:
-			f.fail("the array " + shortQuote(f.key) + " is corrupt")
 		}
 	}
 }

@@ -31,7 +31,7 @@ func acceptedNewer() []Parameter {
 		hidden[i].Hidden = true
 	}
 	return slices.Concat(hidden,
-		because("Arrays, vector sets and idempotent producers are not supported.",
+		because("Arrays and vector sets need no tuning, and idempotent producers are not supported.",
 			number("array-slice-size", "4096"), number("array-sparse-kmax", "10"), number("array-sparse-kmin", "5"),
 			flag("vset-force-single-threaded-execution", "no"), number("stream-idmp-duration", "100"),
 			number("stream-idmp-maxsize", "100")),

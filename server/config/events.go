@@ -38,7 +38,8 @@ const eventsAll = engine.EventGeneric | engine.EventString | engine.EventList | 
 // Set implements Value.
 func (v Events) Set(text string) error {
 	classes := engine.EventClass(0)
-	known := "Aa" // a: arrays, of which there are none
+	known := "A"
+	text = strings.ReplaceAll(text, "a", "d") // arrays are a module here
 	if strings.Contains(text, "A") {
 		classes = eventsAll
 	}

@@ -48,7 +48,7 @@ func redisReplication(r *Replication) []Parameter {
 	}
 }
 
-const features = "field-ttl xnack json bloom timeseries other-modules"
+const features = "field-ttl xnack json bloom timeseries array vectorset other-modules"
 
 func checkFeatures(words []string) error {
 	for _, word := range words {

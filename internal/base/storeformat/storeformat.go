@@ -19,8 +19,11 @@ const Row = "!format"
 // OfType returns the format of the first release that can serve and export the values of a module type. A library brings its types
 // with it, so only bundled types can be newer than modules themselves.
 func OfType(name string) byte {
-	if name == "TSDB-TYPE" {
+	switch name {
+	case "TSDB-TYPE":
 		return V7
+	case "array", "vectorset":
+		return V8
 	}
 	return V6
 }
