@@ -25,6 +25,7 @@ type modules struct {
 	bundled   map[string]*customCommand
 	published []*library
 	listed    []string // their entries in MODULE LIST
+	counts    map[counterName]*int64
 
 	// Made once, so that a call does not allocate.
 	onResult           func(c *lua.Call)
@@ -58,6 +59,7 @@ func (ms *modules) publish(bundle func() Bundle) {
 		table.RemoveModule(name)
 	}
 	ms.published, ms.listed = libs, nil
+	ms.publishCounters()
 	codecs, parameters := table.Codecs(), []command.ModuleParameter(nil)
 	for _, lib := range libs {
 		m := lib.module
@@ -123,6 +125,7 @@ func (ms *modules) register(c *lua.Call) int {
 	lib := cmp.Or(ms.loading, &library{}) // Register refuses a call outside of a load
 	m, api := ms.api.Register(c, lib.module != nil, lib.name, []lua.Function{
 		{Name: "command", Fn: func(c *lua.Call) int { return ms.declareCommand(c, lib) }},
+		{Name: "counter", Fn: func(c *lua.Call) int { return ms.declareCounter(c, lib) }},
 		{Name: "forward", Fn: ms.forward},
 		{Name: "db", Fn: ms.api.DB},
 		{Name: "user", Fn: ms.api.User},

@@ -25,6 +25,7 @@ type library struct {
 	callbacks []*callback
 	stateIn   string          // a required library that keeps it from having callbacks
 	module    *module.Module  // nil: it is none
+	counters  []counterName   // of the module
 	exports   lua.Value       // what redis.require returns; nil: nothing
 	keeps     bool            // its functions may keep their arguments after a run
 	extended  bool            // evald 0.2 could not load it

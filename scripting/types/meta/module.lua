@@ -12,9 +12,11 @@
 ---@field replicate fun(command: string, ...: any) names a command that repeats the changes of this call on a Redis replica
 ---@field charge fun(bytes: number, input?: number) counts memory that the command is about to use against query-max-memory
 ---@field block fun(seconds: number, options?: redis.BlockOptions) runs the command again when one of its keys changes; 0: no timeout
+---@field counter fun(description: redis.Counter): (fun(n?: integer)) declares a counter for INFO, and returns a function that adds to it
 ---@field db fun(): integer the number of the caller's database
 ---@field user fun(): string the name of the caller's ACL user
 ---@field match fun(pattern: string, text: string): boolean whether the text matches a glob pattern, as in SCAN
+---@field regex fun(pattern: string): (fun(text: string): boolean)?, string? compiles a regular expression, or returns nil and the reason
 ---@field notify fun(event: string, key: string) sends a keyspace event
 ---@field now fun(): integer the server's Unix time in milliseconds
 ---@field protocol fun(): integer the caller's RESP version

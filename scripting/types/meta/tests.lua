@@ -44,7 +44,7 @@ clock = {}
 ---@return any error
 function clock.advance(ms) end
 
----Returns `call`, `fcall`, `eval` and `watch` of a user with these rules: `user('+@read ~stock:*')`.
+---Returns `call`, `fcall`, `eval`, `start` and `watch` of a user with these rules: `user('+@read ~stock:*')`.
 ---@param rules string as ACL SETUSER takes them
 ---@return redis
 function user(rules) end
@@ -80,3 +80,20 @@ function watch.changed() end
 ---@param args? string|number|(string|number)[]
 ---@return Watch
 function redis.watch(name, keys, args) end
+
+---@class Started
+local started = {}
+
+---Returns the reply. While the command is blocked, the clock advances.
+---@return any reply
+function started.reply() end
+
+---Returns whether the command is still blocked.
+---@return boolean
+function started.blocked() end
+
+---In tests: sends a command as a new client, and returns when it has blocked or ended.
+---@param command string
+---@param ... string|number
+---@return Started
+function redis.start(command, ...) end
