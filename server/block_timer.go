@@ -85,7 +85,7 @@ func (s *Server) retryWaits() {
 	}
 	for end := s.env.Nanotime() + retryBudget; s.mayRetry() && t.retries.due(s.clock.Millis) && s.env.Nanotime() < end; {
 		w := t.retries[0].wait
-		// This timer remains if the command neither ends nor blocks again, as after a conflict with a preempted script.
+		// This timer remains if the command does not run to its end.
 		t.retries.set(&w.retry, s.clock.Millis+1)
 		if slices.ContainsFunc(w.keys, func(name string) bool { return !s.ks.Serves([]byte(name[1:])) }) {
 			continue // SlotsChanged is about to redirect it
@@ -93,6 +93,9 @@ func (s *Server) retryWaits() {
 		s.env.Mark, t.serving = 0, true
 		s.rerun(w)
 		t.serving = false
+		if !w.again && len(w.keys) > 0 && s.ks.HasSuspended() {
+			t.retries.set(&w.retry, 0) // after a conflict, scriptEnded marks its keys as changed
+		}
 		if len(t.ready) > 0 {
 			s.ownUnit(func() {}) // the end of a unit serves the keys that it has changed
 		}

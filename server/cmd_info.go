@@ -27,7 +27,7 @@ var infoSections = []struct {
 	{"stats", false, (*Server).infoStats, "Stats"},
 	{"replication", false, func(s *Server, b *strings.Builder) { s.repl.info(b, s.runID) }, "Replication"},
 	{"cpu", false, (*Server).infoCPU, "CPU"},
-	{"modules", false, infoModules, "Modules"},
+	{"modules", false, infoModulesAndCounters, "Modules"},
 	{"commandstats", true, (*Server).infoCommandStats, "Commandstats"},
 	{"errorstats", false, (*Server).infoErrorStats, "Errorstats"},
 	{"latencystats", true, (*Server).infoLatencyStats, "Latencystats"},
@@ -358,4 +358,9 @@ func (s *Server) infoKeyspace(b *strings.Builder) {
 				i, db.Len(), db.Expires(), db.AvgTTL(), db.FieldExpires())
 		}
 	}
+}
+
+func infoModulesAndCounters(s *Server, b *strings.Builder) {
+	infoModules(s, b)
+	s.scripts.WriteCounters(b)
 }
