@@ -6,10 +6,12 @@ import (
 	"embed"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -22,10 +24,32 @@ var libraryNames = regexp.MustCompile(`^[A-Za-z_]\w*$`)
 // library. An existing folder is refused.
 func Create(dir string) (files []string, err error) { return create(dir, "template") }
 
-// CreateModule is Create for a module with a data type and commands.
-func CreateModule(dir string) (files []string, err error) { return create(dir, "module") }
+// CreateModule is Create for a module with a data type and commands, which are also named after the folder.
+func CreateModule(dir string) (files []string, err error) {
+	name := moduleName(filepath.Base(dir))
+	return create(dir, "module", "'ring", "'"+name, "RING.", strings.ToUpper(name)+".")
+}
 
-func create(dir, from string) (files []string, err error) {
+// builtinNames are the server's own types, ACL categories and prefixes of commands. TestNewModulesCoexist checks the categories.
+const builtinNames = `admin all array bf bitmap blocking bloom cf cms connection cuckoo dangerous fast ft geo hash hyperloglog json
+	keyspace list module none pubsub ratelimit read scripting search set slow sortedset stream string tdigest timeseries topk
+	transaction ts vectorset write zset`
+
+// moduleName returns a library's name, changed if necessary so that a type, its commands and their ACL category can have it.
+func moduleName(library string) string {
+	const longest = 32
+	name := strings.ToLower(library)
+	if strings.HasPrefix(name, "_") || slices.Contains(strings.Fields(builtinNames), name) {
+		name = "my" + name
+	}
+	if len(name) > longest {
+		name = fmt.Sprintf("%s%08x", name[:longest-8], crc32.ChecksumIEEE([]byte(name)))
+	}
+	return name
+}
+
+// create copies a template. renames are pairs of old and new text.
+func create(dir, from string, renames ...string) (files []string, err error) {
 	name := filepath.Base(dir)
 	if !libraryNames.MatchString(name) {
 		return nil, fmt.Errorf("%q is not a valid library name: use letters, digits and _", name)
@@ -42,13 +66,14 @@ func create(dir, from string) (files []string, err error) {
 	if err != nil {
 		return nil, err
 	}
+	replacer := strings.NewReplacer(append(renames, "NAME", name)...)
 	for _, e := range entries {
 		text, err := template.ReadFile(from + "/" + e.Name())
 		if err != nil {
 			return nil, err
 		}
 		file := filepath.Join(dir, strings.ReplaceAll(e.Name(), "NAME", name))
-		if err := os.WriteFile(file, []byte(strings.ReplaceAll(string(text), "NAME", name)), 0o644); err != nil {
+		if err := os.WriteFile(file, []byte(replacer.Replace(string(text))), 0o644); err != nil {
 			return nil, err
 		}
 		files = append(files, file)

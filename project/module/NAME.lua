@@ -60,7 +60,7 @@ module.command{
 module.command{
   syntax = 'RING.BPOP key timeout:number',
   summary = 'Removes and returns the oldest sample, or waits for one.',
-  flags = {'blocking', 'allow-oom'},
+  flags = {'blocking', 'fifo', 'allow-oom'},
   callback = function(key, timeout)
     local ring = Ring.open(key)
     if not ring or ring.count == 0 then return module.block(timeout) end
