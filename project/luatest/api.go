@@ -23,13 +23,13 @@ func (r *runner) openAPI() {
 		{Name: "print", Fn: r.print}})
 	clock := s.Register("clock", []lua.Function{{Name: "advance", Fn: r.advanceClock}})
 	redis := s.Register("redis", r.calls(func() *session { return r.main }))
-	r.words, r.clients = r.only("expect(...) has equals, matches, between and fails"), r.only("a user has call, fcall, eval and watch")
+	r.words, r.clients = r.only("expect(...) has equals, matches, between and fails"), r.only("a user has call, fcall, eval, start and watch")
 	integers := s.OpenInt64()
 	s.SetField(redis, "int64", lua.TableValue(integers))
 	s.Protect(integers)
 	r.openExtras(redis)
 	clock.SetMetatable(r.only("clock has advance"))
-	redis.SetMetatable(r.only("in a test redis has call, fcall, eval, watch, int64, date, crypto and base64"))
+	redis.SetMetatable(r.only("in a test redis has call, fcall, eval, start, watch, int64, date, crypto and base64"))
 	s.Protect(clock)
 	s.Protect(redis)
 }
@@ -52,6 +52,7 @@ func (r *runner) calls(in func() *session) []lua.Function {
 		{Name: "fcall", Fn: func(c *lua.Call) int {
 			return r.call(c, in(), r.withKeys(c, "FCALL", c.CheckString(1)))
 		}},
+		{Name: "start", Fn: func(c *lua.Call) int { return r.start(c, in()) }},
 		{Name: "watch", Fn: func(c *lua.Call) int { return r.watch(c, in()) }},
 		{Name: "eval", Fn: func(c *lua.Call) int {
 			name := strings.TrimSuffix(c.CheckString(1), ".lua")
@@ -200,10 +201,14 @@ func (r *runner) withKeys(c *lua.Call, command, code string) []string {
 // call sends a command and pushes its reply or its error.
 func (r *runner) call(c *lua.Call, s *session, command []string) int {
 	r.inTest(c, "a server call")
-	v, reply, err := s.do(command)
+	return r.pushReply(c, s.send(command))
+}
+
+func (r *runner) pushReply(c *lua.Call, q *request) int {
+	v, reply, err := q.result()
 	r.end(c, err)
 	if reply == nil {
-		c.Push(r.value(c, command, v))
+		c.Push(r.value(c, q.args, v))
 		return 1
 	}
 	return r.pushError(c, &replyError{text: string(*reply)})

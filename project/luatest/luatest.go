@@ -100,6 +100,7 @@ type runner struct {
 	// The metatables of what expect and user return.
 	words, clients *lua.Table
 	main           *session // of the global table redis, nil if there is none yet
+	observer       *session // see ask; nil until it is needed
 	time           int64    // us on the server's clock, 0 before the first test on a server
 	run            run
 	lost           error // the connection broke, which ends everything
@@ -113,6 +114,7 @@ type run struct {
 	deadline time.Time
 	users    []string       // made by user()
 	sessions []*session     // of these
+	blocked  []string       // the ids of the clients that redis.start has left blocked
 	changed  bool           // the server is another one than before, besides its data
 	spoiled  bool           // the connection is in another state than before
 	settings [][2]string    // parameters of a server that others use, as they were before the test
@@ -169,6 +171,7 @@ func (r *runner) test(t testCase) error {
 	e := r.state.CallFunction(t.body, r.finish)
 	result := Result{File: r.run.file.Path, Name: t.name, Line: t.line, Took: time.Since(start)}
 	result.Failure, result.Skipped = r.verdict(e)
+	r.unblock()
 	r.addCallbackFailure(&result)
 	r.options.Done(result)
 	if r.lost != nil {
@@ -243,12 +246,12 @@ func (r *runner) budget() lua.Budget {
 
 // hangUp closes the connections.
 func (r *runner) hangUp() {
-	for _, s := range append(r.run.sessions, r.main) {
+	for _, s := range append(r.run.sessions, r.main, r.observer) {
 		if s != nil {
 			s.conn.Close()
 		}
 	}
-	r.main, r.run.sessions = nil, nil
+	r.main, r.observer, r.run.sessions = nil, nil, nil
 }
 
 // dial opens a session as a user, "" for the one that the tests run as.
@@ -258,6 +261,9 @@ func (r *runner) dial(user string) (*session, error) {
 		return nil, err
 	}
 	s := &session{r: r, conn: conn, client: respclient.New(conn), user: user}
+	conn.SetDeadline(time.Now().Add(r.options.Timeout))
+	id, _ := s.client.Do("CLIENT", "ID") // only blocking commands need it
+	s.id = id.String()
 	if user != "" {
 		if _, err := s.client.Do("AUTH", user, "x"); err != nil {
 			conn.Close()

@@ -22,6 +22,7 @@ type session struct {
 	r      *runner
 	conn   net.Conn
 	client *respclient.Client
+	id     string // CLIENT ID
 	user   string // "": the runner's own
 }
 
@@ -140,10 +141,12 @@ func (r *runner) note(name string) {
 
 // do sends a command. An error reply is a value, any other error ends the test.
 func (s *session) do(args []string) (resp.Value, *respclient.Error, error) {
-	s.conn.SetDeadline(s.r.run.deadline)
-	s.r.note(args[0])
-	s.r.remember(args)
-	v, err := s.client.Do(args...)
+	return s.send(args).result()
+}
+
+func (q *request) result() (resp.Value, *respclient.Error, error) {
+	s, args := q.session, q.args
+	v, err := q.await()
 	var reply respclient.Error
 	switch {
 	case err == nil:
