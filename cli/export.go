@@ -88,6 +88,9 @@ func (a *App) export(c *cli.Context, path string) error {
 	if x.skipped > 0 {
 		fmt.Fprintf(a.Err, "left out %s that only evald can load\n", number(x.skipped, "key"))
 	}
+	if x.arrays > 0 {
+		fmt.Fprintf(a.Err, "left out %s, which Valkey cannot load\n", number(x.arrays, "array"))
+	}
 	for _, library := range x.unloadable {
 		if loader == "" {
 			fmt.Fprintf(a.Err, "warning: Redis will not start on this file (use --for redis): library %s\n", reply.Harmless(library))
@@ -105,6 +108,9 @@ func (a *App) export(c *cli.Context, path string) error {
 // rdbModuleType starts the payload of a module's value.
 const rdbModuleType = 7
 
+// rdbArrayType starts the payload of an array, which Valkey lacks.
+const rdbArrayType = 28
+
 // exporter writes one file.
 type exporter struct {
 	src     *dataset
@@ -118,6 +124,7 @@ type exporter struct {
 	loader     string // the value of --for
 	skips      bool   // --skip-unsupported
 	skipped    int
+	arrays     int       // left out for Valkey
 	unloadable []string  // libraries, with the reason
 	moduleKey  *dispatch // one of the keys that hold a module's value
 }
@@ -199,6 +206,10 @@ func (x *exporter) database(src *source, w RDBWriter, total int) error {
 					return x.leaveOut(key)
 				}
 				x.moduleKey = &key
+			}
+			if x.skips && x.loader == "valkey" && bytes.HasPrefix(e.Payload, []byte{rdbArrayType}) {
+				x.arrays++
+				return nil
 			}
 			x.keys++
 			if err := x.key(w, e); err != nil {

@@ -111,21 +111,23 @@ func thereAndBack(t *testing.T, bin string, peer redistest.Peer) {
 func unsupportedKeys(t *testing.T, bin string) {
 	dir := t.TempDir()
 	src, own := connect(t, redistest.Redis88.Start(t, "--dir", dir, "--appendonly", "yes", "--appendfsync", "always")), startEvald(t, bin)
-	src.script("SET plain v;SELECT 1;ARSET old 0 a;ARSET gone 0 a")
+	src.script("SET plain v;SELECT 1;XADD old IDMP p i * a b;XADD gone IDMP p i * a b")
 	src.rewriteAOF()
-	src.script("RENAME old array;SET gone v;VADD vectors VALUES 2 1 2 e;XADD once IDMP p i * a b;XGROUP CREATE once g 0;SAVE")
-	keys := []string{`key "array" of database 1`, `key "vectors"`, `key "once"`}
+	src.script("RENAME old renamed;SET gone v;VADD vectors VALUES 2 1 2 e;XADD once IDMP p i * a b;XGROUP CREATE once g 0;SAVE")
+	keys := []string{`key "renamed" of database 1`, `key "once"`}
 	for _, from := range []string{filepath.Join(dir, "dump.rdb"), filepath.Join(dir, "appendonlydir"), "--from=" + src.addr} {
 		refused(t, bin, append(keys, "--skip-unsupported", "nothing was written"), "import", "--to", own.addr, from)
 		if own.do("DBSIZE").Integer() != 0 {
 			t.Fatalf("%s: keys were written", from)
 		}
-		succeeds(t, bin, append(keys, "2 keys", "3 unsupported keys skipped"), "import", "--skip-unsupported", "--to", own.addr, from)
+		succeeds(t, bin, append(keys, "3 keys", "2 unsupported keys skipped"), "import", "--skip-unsupported", "--to", own.addr, from)
 		own.do("FLUSHALL")
 	}
 	export := []string{"export", "--addr", src.addr, "--rdb", filepath.Join(dir, "out.rdb"), "--for"}
 	refused(t, bin, []string{"of database 1", "is not supported"}, append(export, "valkey")...)
 	succeeds(t, bin, []string{`modules, such as key "vectors"`}, append(export, "redis")...)
+	src.script("FLUSHDB;ARSET array 0 a")
+	succeeds(t, bin, []string{"left out 1 array"}, append(export, "valkey", "--replace", "--skip-unsupported")...)
 }
 
 // expandingPayload has values whose payload is far below max-unit-bytes, and whose rows are above it.
