@@ -1,0 +1,243 @@
+package modules
+
+import (
+	"flag"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/evald/evald/evaldtest"
+	"github.com/evald/evald/internal/testutil/proctest"
+)
+
+// waitingModule pops the members of sorted sets whose score, a time, has come. Each run of a callback calls ECHO.
+const waitingModule = `#!lua name=w
+local module = redis.register_module{}
+local function pop(timeout, keys)
+  redis.call('ECHO', '')
+  local soonest
+  for _, key in ipairs(keys) do
+    local first = redis.call('ZRANGE', key, 0, 0, 'WITHSCORES')
+    local due = tonumber(first[2])
+    if due and due <= module.now() then return redis.call('ZPOPMIN', key)[1] end
+    soonest = due and math.min(due, soonest or due) or soonest
+  end
+  return module.block(timeout, {retry_at = soonest, on_timeout = {soonest and 'early' or 'empty', true}})
+end
+local fifo = {'blocking', 'fifo'}
+module.command{syntax = 'W.POP timeout:number key...', flags = fifo, callback = pop}
+module.command{syntax = 'W.EACH timeout:number key...', flags = {'blocking'}, callback = pop}
+module.command{syntax = 'W.MOVE from:key to:key', flags = fifo, callback = function(from, to)
+  local job = pop(0, {from})
+  return job and redis.call('ZADD', to, 0, job)
+end}
+module.command{syntax = 'W.BLOCK options', flags = fifo, callback = function(options)
+  redis.call('SET', 'written', 1)
+  return module.block(1, cjson.decode(options))
+end}`
+
+// waitingRoom is a server whose clock stands still.
+type waitingRoom struct {
+	conn
+	test *testing.T
+	now  int64 // ms
+}
+
+func newWaitingRoom(t *testing.T) *waitingRoom {
+	s := evaldtest.StartWith(t, evaldtest.Options{Config: map[string]string{"enable-debug-command": "yes"}})
+	r := &waitingRoom{conn: dial(t, s.Addr()), test: t}
+	r.now = int64(number(t, r.do("DEBUG CLOCK"))) / 1000
+	r.advance(60_000)
+	r.want("w", "FUNCTION LOAD", waitingModule)
+	return r
+}
+
+func (r *waitingRoom) advance(ms int64) {
+	r.now += ms
+	r.want("OK", fmt.Sprint("DEBUG CLOCK ", r.now*1000))
+	r.do("PING") // the next iteration reads the clock
+}
+
+func (r *waitingRoom) push(key string, delay int64, job string) {
+	r.want("1", "ZADD", key, fmt.Sprint(r.now+delay), job)
+}
+
+// block returns a new client once its command has blocked.
+func (r *waitingRoom) block(line string) conn {
+	c, before := dial(r.t, r.addr), r.info("blocked_clients")
+	c.send(line)
+	proctest.Await(r.test, line, func() bool { return r.info("blocked_clients") > before })
+	return c
+}
+
+func (c conn) gets(want string) {
+	c.t.Helper()
+	if got := flat(c.receive()); got != want {
+		c.t.Errorf("a blocked client got %s, want %s", got, want)
+	}
+}
+
+func TestBlockedCallbacksPerJob(t *testing.T) {
+	for name, runs := range map[string]int{"W.POP": 2 + 3, "W.EACH": 10 + 9 + 9 + 1 + 8} {
+		r := newWaitingRoom(t)
+		var waiters []conn
+		for range 10 {
+			waiters = append(waiters, r.block(name+" 0 q q"))
+		}
+		r.do("CONFIG RESETSTAT")
+		r.push("q", 0, "now")
+		waiters[0].gets("now")
+		r.push("q", 50, "later")
+		r.advance(49)
+		r.want("1", "ZCARD q")
+		r.advance(1)
+		waiters[1].gets("later")
+		r.want(fmt.Sprintf("...cmdstat_echo:calls=%d,...", runs), "INFO commandstats")
+	}
+}
+
+func TestBlockedRetriesCauseNoHerd(t *testing.T) {
+	r := newWaitingRoom(t)
+	r.push("q", 50, "job")
+	first := r.block("W.POP 0 q")
+	for range 5 {
+		r.block("W.POP 0 q")
+	}
+	r.do("CONFIG RESETSTAT")
+	r.advance(50)
+	first.gets("job")
+	r.want("...cmdstat_echo:calls=2,...", "INFO commandstats")
+}
+
+func TestBlockedSuccessorTakesOver(t *testing.T) {
+	for name, leave := range map[string]func(*waitingRoom, conn){
+		"disconnect":  func(_ *waitingRoom, c conn) { c.net.Close() },
+		"timeout":     func(r *waitingRoom, c conn) { r.advance(1000); c.gets("[early 1]") },
+		"another key": func(r *waitingRoom, c conn) { r.push("other", 0, "x"); c.gets("x") },
+		"error":       func(r *waitingRoom, _ conn) { r.do("SET other text") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newWaitingRoom(t)
+			first, second := r.block("W.POP 1 q other"), r.block("W.POP 0 q")
+			r.push("q", 5000, "job")
+			leave(r, first)
+			proctest.Await(t, "one waiter", func() bool { return r.info("blocked_clients") == 1 })
+			r.advance(5000)
+			second.gets("job")
+			r.want("...clients_in_timeout_table:0...total_blocking_keys:0...", "INFO clients")
+		})
+	}
+}
+
+func TestBlockedQueuesOfOneKey(t *testing.T) {
+	r := newWaitingRoom(t)
+	r.block("BLPOP q 0")
+	r.block("W.MOVE empty q")
+	a, b, c, d := r.block("W.POP 0 q"), r.block("BZPOPMIN q 0"), r.block("W.POP 0 q"), r.block("W.POP 0 next")
+	r.block("W.MOVE q next")
+	r.do("ZADD q 1 a 2 b 3 c 4 d")
+	a.gets("a")
+	b.gets("[q b 2]")
+	c.gets("c")
+	d.gets("d")
+}
+
+func TestBlockedRetryObservesPause(t *testing.T) {
+	r := newWaitingRoom(t)
+	r.push("q", 50, "job")
+	r.block("W.MOVE q next")
+	c := r.block("BZPOPMIN next 0")
+	r.do("CLIENT PAUSE 1000 WRITE")
+	r.advance(999)
+	r.want("1", "ZCARD q")
+	r.advance(1)
+	c.gets("[next job 0]")
+}
+
+func TestBlockedRetryWaitsForAScript(t *testing.T) {
+	c := serve(t)
+	c.want("w", "FUNCTION LOAD", waitingModule)
+	worker := dial(t, c.addr)
+	worker.send("W.POP 0 q")
+	proctest.Await(t, "the waiter", func() bool { return c.info("blocked_clients") == 1 })
+	c.want("1", "EVAL", "return redis.call('ZADD', 'q', redis.date.now() + 20, 'job')", "0")
+	c.want("UNDONE...", "EVAL", `redis.call('ZADD', 'q', 0, 'never')
+		local stop = os.clock() + 0.05
+		while os.clock() < stop do end
+		redis.rollback('UNDONE now')`, "0")
+	worker.gets("job")
+}
+
+func TestBlockOptions(t *testing.T) {
+	r := newWaitingRoom(t)
+	r.play(`EVAL "return redis.call('W.POP', 0, 'q')" 0 => [empty 1]
+		W.BLOCK 1 => ERR ...takes a table...
+		W.BLOCK '{"retry":1}' => ERR ...unknown argument retry...
+		W.BLOCK '{"retry_at":-1}' => ERR ...retry_at must be...
+		HELLO 3 => ...
+		MULTI => OK
+		W.POP 0 q => QUEUED
+		W.BLOCK {} => QUEUED
+		EXEC => [[empty t] nil]`)
+	r.want("ERR ...exceeds 64 KB...", "W.BLOCK", `{"on_timeout":"`+strings.Repeat("x", 300_000)+`"}`)
+	c := r.block(`W.BLOCK '{"retry_at":0,"on_timeout":{"err":"LATE no job"}}'`)
+	r.advance(999)
+	r.advance(1)
+	c.gets("LATE no job")
+	r.want("0", "EXISTS written")
+}
+
+func TestBlockingGuide(t *testing.T) {
+	r := newWaitingRoom(t)
+	r.want("delay", "FUNCTION LOAD", blocks(t, "module-blocking.md")[0])
+	r.play(`DEBUG CLOCK REAL => OK
+		DELAY.PUSH q 20 b => OK
+		DELAY.PUSH q -60000 a => OK
+		DELAY.BPOP q 0 => a
+		DELAY.BPOP q 0 => b`)
+}
+
+var blockedClients = flag.Int("waiters", 0, "the `number` of blocked clients that TestCostOfBlocking measures")
+
+// TestCostOfBlocking compares the server's CPU time for a job of the guide's delay queue with ZADD and BZPOPMIN.
+// A job is a push, its delivery, and the worker's next blocking call.
+func TestCostOfBlocking(t *testing.T) {
+	if *binary == "" || *blockedClients == 0 {
+		t.Skip("measures: needs -binary and -waiters")
+	}
+	const rounds, jobs = 5, 2000
+	c := dial(t, proctest.Start(t, *binary))
+	c.want("delay", "FUNCTION LOAD", blocks(t, "module-blocking.md")[0])
+	push, pop := [2]string{"DELAY.PUSH q 0 job", "ZADD z 0 job"}, [2]string{"DELAY.BPOP q 0", "BZPOPMIN z 0"}
+	served := make(chan conn, 2**blockedClients)
+	work := func(w conn, line string) {
+		w.send(line)
+		go func() {
+			_, _ = w.in.Peek(1) // receive reports an error
+			served <- w
+		}()
+	}
+	for i := range 2 * *blockedClients {
+		work(dial(t, c.addr), pop[i%2])
+	}
+	proctest.Await(t, "the waiters", func() bool { return int(c.info("blocked_clients")) == 2**blockedClients })
+	cpu := func() float64 { return c.info("used_cpu_sys") + c.info("used_cpu_user") }
+	var micros [2][]float64
+	for i := range 2 * rounds {
+		before := cpu()
+		for range jobs {
+			c.do(push[i%2])
+			w := <-served
+			if got := flat(w.receive()); !strings.Contains(got, "job") {
+				t.Fatalf("%s = %s, want a job", pop[i%2], got)
+			}
+			work(w, pop[i%2])
+		}
+		micros[i%2] = append(micros[i%2], (cpu()-before)*1e6/jobs)
+	}
+	slices.Sort(micros[0])
+	slices.Sort(micros[1])
+	a, b := micros[0][rounds/2], micros[1][rounds/2]
+	t.Logf("%d waiters: module %.1f µs per job, BZPOPMIN %.1f µs: %.2fx", *blockedClients, a, b, a/b)
+}
