@@ -37,6 +37,9 @@ func (ks *Keyspace) CheckData() []error {
 	if err := ks.objects.terms.check(ks.objects.slots); err != nil {
 		c.fault("%v", err)
 	}
+	if err := ks.objects.deadlines.check(ks.objects.slots); err != nil {
+		c.fault("%v", err)
+	}
 	if c.timed != len(ks.hashes.items) {
 		c.fault("%d hashes with fields that expire, %d in the heap", c.timed, len(ks.hashes.items))
 	}

@@ -179,6 +179,11 @@ func New(o Options) *Keyspace {
 // Discard drops all data, so that a remaining reference to the keyspace or a database keeps little memory. Neither may be
 // used afterwards.
 func (ks *Keyspace) Discard() {
+	for i := range ks.objects.slots {
+		if o, ok := ks.objects.slots[i].v.(*moduleObject); ok {
+			o.closeIndexes()
+		}
+	}
 	for _, db := range ks.stored {
 		*db = DB{}
 	}

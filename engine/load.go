@@ -208,7 +208,7 @@ func (l *Loader) Attach(b *Batch) error {
 func (l *Loader) addObject(h *header) {
 	i := l.ks.objects.add(h.id, h.home, uint8(h.db.id), l.ks.newBig(entryKind(h.e)))
 	l.objects[h.id] = i
-	l.ks.objects.terms.attach(l.ks.objects.at(i).v, i, false) // decoders run side by side, so Finish indexes the terms
+	l.ks.objects.attach(l.ks.objects.at(i).v, i, false) // decoders run side by side, so Finish indexes the terms
 	l.ks.objects.next = max(l.ks.objects.next, h.id+1)
 	binary.LittleEndian.PutUint32(entryValue(h.e), i)
 }
@@ -248,7 +248,7 @@ func (l *Loader) Finish() error {
 			}
 			l.ks.objects.used += o.memory()
 			l.ks.objects.measure(uint32(i))
-			l.ks.objects.terms.attach(o.v, uint32(i), true)
+			l.ks.objects.attach(o.v, uint32(i), true)
 			l.ks.retime(uint32(i))
 			if h, ok := o.v.(*bigHash); ok && h.timer > 0 {
 				h.packed = h.fits(&l.ks.Limits)

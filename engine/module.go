@@ -116,12 +116,16 @@ func inlineRecords(b []byte) iter.Seq2[uint64, []byte] {
 
 // inlineFormat returns the store format that a valid inline value needs.
 func inlineFormat(b []byte) byte {
-	for id := range inlineRecords(b) {
-		if id >= mapRecord {
-			return max(ChunkedFormat, typeHeader(b).format())
+	format := typeHeader(b).format()
+	for id, record := range inlineRecords(b) {
+		if id < mapRecord {
+			continue
+		}
+		for key, _, rest, ok := packedMap(record).next(); ok; key, _, rest, ok = rest.next() {
+			format = max(format, entryFormat(uint32(id), key))
 		}
 	}
-	return typeHeader(b).format()
+	return format
 }
 
 func appendInlinePrefix(dst []byte, id uint64, n int) []byte {
@@ -247,7 +251,7 @@ func (m *ModuleValue) Create(t ModuleType) error {
 func (db *DB) SetModule(key []byte, m *ModuleValue) {
 	db.ks.wantFormat = max(db.ks.wantFormat, m.Format())
 	db.ks.stats.Dirty++
-	if limit := m.o.header.maxInline(); m.o.bytes <= limit && m.o.maps[termsMap] == nil {
+	if limit := m.o.header.maxInline(); m.o.bytes <= limit && m.o.maps[termsMap] == nil && m.o.deadline == 0 {
 		b := append(db.ks.scratch[:0], m.o.header...)
 		for id, buf := range m.Buffers() {
 			b = append(appendInlinePrefix(b, uint64(id), len(buf)), buf...)
@@ -268,6 +272,8 @@ func (m *ModuleValue) Format() byte {
 	switch {
 	case m.o == nil:
 		return inlineFormat(m.v.inline())
+	case m.hasReserved():
+		return storeformat.V8
 	case m.o.entries > 0:
 		return max(ChunkedFormat, m.header().format())
 	}

@@ -15,6 +15,8 @@ import (
 	"slices"
 
 	"github.com/evald/evald/engine/omap"
+	"github.com/evald/evald/internal/base/reserved"
+	"github.com/evald/evald/internal/base/storeformat"
 )
 
 const (
@@ -38,6 +40,14 @@ func isEntrySub(sub []byte) bool {
 
 func splitEntrySub(sub []byte) (id uint32, key []byte) {
 	return binary.BigEndian.Uint32(sub), sub[entrySub:]
+}
+
+// entryFormat returns the store format that an entry needs.
+func entryFormat(id uint32, key []byte) byte {
+	if reserved.Is(id, key) {
+		return storeformat.V8
+	}
+	return ChunkedFormat
 }
 
 // packedMap is the record of an inline map.
@@ -184,7 +194,7 @@ func (x ModuleMap) Walk(rank int, down bool, f func(key, value []byte) bool) {
 // whether the key is new. It fails, before any change, only if the store's format has no maps yet.
 func (x ModuleMap) Set(key, value []byte) (added bool, err error) {
 	if db := x.m.v.db; db != nil {
-		if err := db.ks.RequireFormat(ChunkedFormat); err != nil {
+		if err := db.ks.RequireFormat(entryFormat(x.id, key)); err != nil {
 			return false, err
 		}
 	}
@@ -226,8 +236,11 @@ func (x ModuleMap) change(key, value []byte, set bool) (added bool) {
 	return added
 }
 
-// changeInline changes nothing if the result would be too large.
+// changeInline changes nothing if the result would be too large, or would have a deadline.
 func (x ModuleMap) changeInline(key, value []byte, set bool) (added, fits bool) {
+	if x.id == reserved.Map && string(key) == reserved.DeadlineKey {
+		return false, false
+	}
 	old, id := x.m.v.inline(), mapRecord+uint64(x.id)
 	at, start, end := findInline(old, id)
 	_, from, to := packedMap(old[start:end]).seek(key)
@@ -287,17 +300,21 @@ func (o *moduleObject) changeEntry(id uint32, key, value []byte, set bool) (adde
 		t = &omap.Map{}
 		o.maps[id] = t
 	}
+	before := t.Len()
 	o.countMap(id, t, -1)
 	if set {
 		added = t.Set(key, value)
 	} else {
 		t.Delete(key)
+		value = nil
 	}
 	if o.countMap(id, t, 1); t.Len() == 0 {
 		delete(o.maps, id)
 	}
-	if id == termsMap && o.index != nil {
-		o.index.change(key, o.slot, set)
+	if id == termsMap && o.table != nil {
+		o.table.terms.change(key, o.slot, set)
+	} else if reserved.Is(id, key) {
+		o.changedReserved(key, value, t.Len()-before)
 	}
 	return added
 }
@@ -322,6 +339,9 @@ func (o *moduleObject) copyMaps(m *ModuleValue) {
 		}
 		o.maps[id] = x.tree().Clone()
 		o.countMap(id, o.maps[id], 1)
+		if id == reserved.Map {
+			o.countReserved()
+		}
 	}
 }
 

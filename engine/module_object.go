@@ -23,7 +23,7 @@ const (
 	lengthSub = 4 // bytes of the sub-keys
 	pageSub   = 8
 
-	moduleObjectBytes = 464 // the struct, the header and a small map
+	moduleObjectBytes = 496 // the struct, the header and a small map
 	bufferSlotBytes   = 48  // a buffer's share of the map
 	maxClassedBytes   = 32 << 10
 )
@@ -37,9 +37,14 @@ type moduleObject struct {
 	scope   uint64    // the undo scope in which a touchWhole covers every change
 
 	maps    map[uint32]*omap.Map
-	entries int        // of all maps
-	index   *termIndex // that has its terms, or nil
-	slot    uint32     // its name there
+	entries int          // of all maps
+	table   *objectTable // that indexes its terms and its deadline, or nil
+	slot    uint32       // its name there
+
+	// Derived from reserved entries.
+	deadline int64 // Unix ms, or 0
+	due      int64 // its time in the queue of deadlines, which is later after a failure; 0: not queued
+	vectors  []vectorSet
 
 	revertMaps func() map[uint32]*omap.Map // only in a Version: makes its maps, at their first use
 	reverted   map[uint32][]byte           // only in a Version: the buffers that differ from the present ones, which it shares

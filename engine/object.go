@@ -65,6 +65,7 @@ type objectTable struct {
 	shard     *slotIndex
 	strings   stringPool
 	terms     termIndex
+	deadlines deadlineQueue
 	protected map[uint32]struct{} // indexes of the objects of protected keys
 }
 
@@ -93,7 +94,7 @@ func (t *objectTable) nextFree() uint32 {
 
 func (t *objectTable) add(id uint64, h home, owner uint8, v object) uint32 {
 	t.used += v.memory()
-	t.terms.attach(v, t.nextFree(), true)
+	t.attach(v, t.nextFree(), true)
 	if n := len(t.free); n > 0 {
 		i := t.free[n-1]
 		t.free = t.free[:n-1]
@@ -109,11 +110,29 @@ func (t *objectTable) remove(i uint32) {
 	if t.shard != nil {
 		t.shard.countObject(&t.slots[i], 0)
 	}
-	t.terms.attach(t.slots[i].v, i, false)
+	t.attach(t.slots[i].v, i, false)
 	t.strings.put(t.slots[i].v)
 	t.slots[i] = objectSlot{}
 	delete(t.protected, i)
 	t.free = append(t.free, i)
+}
+
+// attach indexes the terms and the deadline of v, if it is a module's value, under a slot. Without add it drops all that is derived from v.
+// Only an attached object reports its changes.
+func (t *objectTable) attach(v object, slot uint32, add bool) {
+	o, ok := v.(*moduleObject)
+	if !ok {
+		return
+	}
+	t.terms.changeAll(o, slot, add)
+	if add {
+		o.table, o.slot, o.due = t, slot, 0
+		t.deadlines.schedule(o, o.deadline)
+		return
+	}
+	t.deadlines.schedule(o, 0)
+	o.table = nil
+	o.closeIndexes()
 }
 
 // newObject registers v as the value of a key of db, and records it.

@@ -95,8 +95,8 @@ func (ks *Keyspace) adopt(fresh *Keyspace) (err error) {
 			if s, ok := v.(*bigStream); ok {
 				s.ks = ks
 			}
-			ks.objects.terms.attach(o.v, at, false)
-			ks.objects.terms.attach(v, at, true)
+			ks.objects.attach(o.v, at, false)
+			ks.objects.attach(v, at, true)
 			o.v, o.unchunked = v, nil
 			ks.retime(at)
 			return true

@@ -228,7 +228,7 @@ func validSub(o object, sub []byte) bool {
 func elementFormat(sub, val []byte) byte {
 	switch h := typeHeader(val); {
 	case isEntrySub(sub):
-		return ChunkedFormat
+		return entryFormat(splitEntrySub(sub))
 	case len(sub) == 0 && h.valid():
 		return h.format()
 	}

@@ -209,6 +209,7 @@ func (ks *Keyspace) useOwnership(o *Ownership) {
 
 func (ks *Keyspace) indexSlots(ix *slotIndex) {
 	ks.shard, ks.objects.shard = ix, ix
+	ks.objects.unparkDeadlines()
 	for _, db := range ks.stored {
 		db.recountProtected()
 	}
@@ -264,6 +265,7 @@ func (ks *Keyspace) unpark() {
 		}
 	}
 	ks.shard.parked = nil
+	ks.objects.unparkDeadlines()
 }
 
 // park moves an idle entry to the end of its heaps, until it or the slots change.

@@ -45,15 +45,8 @@ func (x *termIndex) change(term []byte, slot uint32, add bool) {
 	}
 }
 
-// attach indexes the terms of v, if it is a module's value, under a slot, or removes them. Only an attached object reports its changes.
-func (x *termIndex) attach(v object, slot uint32, add bool) {
-	o, ok := v.(*moduleObject)
-	if !ok {
-		return
-	}
-	if o.index, o.slot = nil, slot; add {
-		o.index = x
-	}
+// changeAll indexes the terms of o under a slot, or removes them.
+func (x *termIndex) changeAll(o *moduleObject, slot uint32, add bool) {
 	o.maps[termsMap].Walk(0, false, func(term, _ []byte) bool {
 		x.change(term, slot, add)
 		return true
@@ -208,10 +201,10 @@ func (x *termIndex) check(slots []objectSlot) error {
 	var want termIndex
 	for i := range slots {
 		if o, ok := slots[i].v.(*moduleObject); ok {
-			if o.index != x || o.slot != uint32(i) {
+			if o.table == nil || &o.table.terms != x || o.slot != uint32(i) {
 				return errors.New("a module value is not attached to the index of terms")
 			}
-			want.attach(&moduleObject{maps: o.maps}, uint32(i), true)
+			want.changeAll(o, uint32(i), true)
 		}
 	}
 	same := want.keys.Len() == x.keys.Len()

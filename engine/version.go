@@ -189,6 +189,7 @@ func (v *Version) Module() *ModuleValue {
 		ks.revertBuffer(o, t)
 	}
 	earlier := *m.o
+	earlier.table = nil // the indexes describe the present
 	if len(entries) > 0 {
 		earlier.revertMaps = func() map[uint32]*omap.Map { return ks.revertedMaps(m.o, entries) }
 	}

@@ -88,6 +88,13 @@ func fields() []field {
 		{info: "catalog_lag_seconds", name: "catalog_lag_seconds", help: "On other leaders: how long shard 0's answer is overdue."},
 		{info: "pubsub_dropped_bytes", name: "pubsub_dropped_bytes_total", help: "Bytes of messages that other shards have missed."},
 
+		{info: "wake_deadlines", name: "wake_deadlines", help: "Values of modules that have a deadline."},
+		{info: "wake_failing", name: "wake_failing", help: "Values whose wake callback waits for a retry."},
+		{info: "wake_lag_ms", unit: milli, name: "wake_lag_seconds", help: "Time by which the earliest deadline or retry is overdue."},
+		{info: "wake_calls", name: "wake_calls_total", help: "Attempts to wake a module's value."},
+		{info: "wake_errors", name: "wake_errors_total", help: "Attempts whose wake callback failed or was missing."},
+		{info: "vector_graphs", name: "vector_graphs", help: "HNSW graphs of the vectors in modules' values."},
+		{info: "vector_graph_backlog", name: "vector_graph_backlog", help: "Vectors that these graphs still lack."},
 		{info: "live_queries", name: "live_queries", help: "Live queries; equal subscriptions of one user count once."},
 		{info: "live_subscriptions", name: "live_subscriptions", help: "Subscriptions to live queries."},
 		{info: "live_slow_subscribers", name: "live_slow_subscribers", help: "Subscribers that skip values until they have read their output."},

@@ -36,6 +36,7 @@ func (s *Server) declarePhases() []phase {
 			close: s.repl.close},
 		{in: running, step: s.expire, deadline: s.expiryDeadline},
 		{in: running, step: func() { s.triggers.RunDue(jobBudget) }, deadline: s.jobDeadline},
+		s.upkeep.wakePhase(),
 		{in: running, step: func() { s.evict() }},
 		{in: ordinary, step: s.walkKeys, deadline: func() int64 { return dueIf(s.big != nil) }},
 		{in: ordinary, step: s.convertValues, deadline: func() int64 { return dueIf(!s.ks.InUnit() && s.converts()) }},
@@ -50,6 +51,7 @@ func (s *Server) declarePhases() []phase {
 		{in: always, step: s.sendReplies},
 		{in: ordinary, step: s.updateIndexes, deadline: func() int64 { return dueIf(s.indexes.Behind() && !s.ks.InUnit()) },
 			close: s.indexes.Close},
+		s.upkeep.fillPhase(),
 	}
 }
 

@@ -83,6 +83,7 @@ type Server struct {
 
 	triggers  trigger.Dispatcher
 	callbacks callbackHost
+	upkeep    upkeep
 
 	hub      hub // channels and who listens to them
 	live     liveQueries
@@ -160,6 +161,7 @@ func New(o Options) (*Server, error) {
 	s.findSpecial()
 	s.archive.watch(s.table)
 	s.callbacks.connect(s)
+	s.upkeep = s.newUpkeep()
 	s.ctx = command.Ctx{KS: s.ks, Env: &s.env}
 	s.waits.ctx = s.ctx
 	if err := errors.Join(s.renameCommands(), s.acl.loadUsers()); err != nil {

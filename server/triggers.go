@@ -169,9 +169,13 @@ func (h *callbackHost) deployer() (user string, permitted bool) {
 
 func (h *callbackHost) writable() bool {
 	s := h.s
-	full := s.config.MaxMemory > 0 && s.usedMemory() > int64(s.config.MaxMemory)
-	return s.paused.until == 0 && s.env.RefuseWrites == nil && !s.ending.stopped &&
-		!(full && (s.memory.policy == engine.NoEviction || s.memory.stuck))
+	return s.paused.until == 0 && s.env.RefuseWrites == nil && !s.ending.stopped && !h.full()
+}
+
+// full reports whether memory exceeds maxmemory, and eviction will not change that.
+func (h *callbackHost) full() bool {
+	s := h.s
+	return s.config.MaxMemory > 0 && s.usedMemory() > int64(s.config.MaxMemory) && (s.memory.policy == engine.NoEviction || s.memory.stuck)
 }
 
 func (h *callbackHost) begins(x *command.Ctx) {
@@ -218,6 +222,9 @@ func removalBatch(ks *engine.Keyspace, most int) int {
 // nextCallback returns when the time alone may next make a callback run, in unix ms, or 0.
 func (h *callbackHost) nextCallback() int64 {
 	ks, next := h.s.ks, h.s.triggers.NextDue()
+	if at := h.s.upkeep.nextWake(); at != 0 && (next == 0 || at < next) {
+		next = at
+	}
 	expires := ks.Watched && ks.ActiveExpire && !ks.ExpirePaused && !ks.Following && !ks.Linked()
 	if at := ks.NextExpire(); expires && at != 0 && (next == 0 || at < next) {
 		return at + 1
@@ -225,7 +232,7 @@ func (h *callbackHost) nextCallback() int64 {
 	return next
 }
 
-// NextCallback returns when the next job or watched expiry is due, in unix ms, or 0. Tests that move the clock stop there.
+// NextCallback returns when the next job, deadline or watched expiry is due, in unix ms, or 0. Tests that move the clock stop there.
 // Any goroutine may call it.
 func (s *Server) NextCallback() (at int64) {
 	s.Do(func() { at = s.callbacks.nextCallback() })

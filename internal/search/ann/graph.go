@@ -84,6 +84,25 @@ func (s *Store) StopGraph() {
 	}
 }
 
+// Abandon stops the builder of a store that is no longer needed. It does not wait, and running searches may finish.
+func (g *Graph) Abandon() { g.stopped.Store(true) }
+
+// Links returns the neighbours of a vector on each level from the ground up, or nil if it is not linked. It waits for the builder to
+// finish one node.
+func (g *Graph) Links(slot Slot) (levels [][]Slot) {
+	b := &g.builder
+	b.busy.Lock()
+	defer b.busy.Unlock()
+	if int(slot) >= len(b.states) || b.states[slot] != linked {
+		return nil
+	}
+	removed := func(other Slot) bool { return g.store.owners[other] == 0 }
+	for level := range g.level(slot) + 1 {
+		levels = append(levels, slices.DeleteFunc(g.neighbours(nil, slot, level), removed))
+	}
+	return levels
+}
+
 func (g *Graph) enqueue(slot Slot) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -8,6 +8,7 @@
 package ann
 
 import (
+	"cmp"
 	"encoding/binary"
 	"math"
 	"slices"
@@ -110,10 +111,10 @@ func (s *Store) Memory() int {
 	return s.live*each + 8*s.dimensions*len(s.sample)
 }
 
-// Add stores the code of v, which it does not keep. owner must not be 0.
+// Add stores the code of v, which it does not keep. If owner is 0, the slot is its own owner.
 func (s *Store) Add(owner uint32, v []float64) Slot {
 	slot := s.allocate()
-	s.owners[slot] = owner
+	s.owners[slot] = cmp.Or(owner, slot)
 	s.live++
 	if s.center != nil {
 		s.place(slot, s.normalized(v))
@@ -146,6 +147,13 @@ func (s *Store) allocate() Slot {
 		s.chunks.Store(&chunks)
 	}
 	return slot
+}
+
+// EndSample gives codes to the vectors of a store that is still too small for that, so that its graph can link them.
+func (s *Store) EndSample() {
+	if len(s.sample) > 0 {
+		s.chooseCenter()
+	}
 }
 
 // chooseCenter takes the median of each dimension, which outliers do not move.

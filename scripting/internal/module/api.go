@@ -8,6 +8,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/vectors"
 	"github.com/evald/evald/scripting/lua"
 )
 
@@ -64,6 +65,7 @@ type Run struct {
 type API struct {
 	Layouts      Layouts
 	BundledTypes map[string]bool
+	Indexes      vectors.Indexes
 	// Fits reports whether maxmemory allows a command to allocate more bytes, total with its earlier ones. It may be nil.
 	Fits func(total, more int64) bool
 
@@ -73,10 +75,11 @@ type API struct {
 	ks    *engine.Keyspace
 	env   *command.Env
 
-	value, buffer, entries, array class
-	work                          *workspace
-	memos                         memos
-	access                        *valueAccess
+	value, buffer, entries, array, vectors class
+	cursors                                cursors
+	work                                   *workspace
+	memos                                  memos
+	access                                 *valueAccess
 }
 
 // New returns the API for a state.

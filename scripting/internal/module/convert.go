@@ -81,13 +81,18 @@ func (hs *API) NextOld(t *Type) (db *engine.DB, key []byte) {
 
 // Convert opens a value for writing, which runs the upgrade callback. The host has begun a run.
 func (hs *API) Convert(t *Type, db *engine.DB, key []byte) *lua.Error {
+	return hs.callWithKey("upgrade", db, key, func(c *lua.Call) int { return hs.openValue(c, t, false) })
+}
+
+// callWithKey calls body with a key as its argument, in a frame that may write that key.
+func (hs *API) callWithKey(callback string, db *engine.DB, key []byte, body func(*lua.Call) int) *lua.Error {
 	f := hs.run.Frames.Push()
 	f.inScript, f.keys = true, append(f.keys, frameKey{name: key, db: db, writable: true})
 	hs.state.Hold()
-	open := hs.state.NewNative("upgrade", func(c *lua.Call) int { return hs.openValue(c, t, false) })
+	native := hs.state.NewNative(callback, body)
 	name := hs.state.NewString(key)
 	hs.state.Lift()
-	return hs.state.CallFunction(open, func(*lua.Call) { hs.CheckUnit(f) }, name)
+	return hs.state.CallFunction(native, func(*lua.Call) { hs.CheckUnit(f) }, name)
 }
 
 // Converted records the result of Convert. A timeout ends the conversion of the type.

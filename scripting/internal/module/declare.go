@@ -42,7 +42,7 @@ type Type struct {
 	fields           []string
 	fieldTypes       []fieldType
 	names            []lua.Value // fields again: the very strings of the library's constants, or nil for one with a type
-	upgrade          lua.Value
+	upgrade, wake    lua.Value
 	load, save, copy lua.Value
 	rdbVersion       int
 	rdbNewest        int                // the highest version that load takes
@@ -95,8 +95,9 @@ func (hs *API) Register(c *lua.Call, registered bool, defaultName string, more [
 
 // declareType is module.type.
 func (hs *API) declareType(c *lua.Call, lib Library, m *Module) int {
-	d := luaarg.Declare(c, hs.host.Loading() == lib, "module.type", c.Arg(1), "name", "version", "fields", "upgrade", "rdb")
-	t := &Type{upgrade: d.Get("upgrade", lua.KindFunction)}
+	d := luaarg.Declare(c, hs.host.Loading() == lib, "module.type", c.Arg(1), "name", "version", "fields", "upgrade", "wake", "rdb")
+	t := &Type{upgrade: d.Get("upgrade", lua.KindFunction), wake: d.Get("wake", lua.KindFunction)}
+	m.NeedsV8 = m.NeedsV8 || t.Wakes()
 	t.declareFields(d)
 	m.Extended = m.Extended || slices.ContainsFunc(t.fieldTypes, func(f fieldType) bool { return f != numberField })
 	t.ModuleType = engine.ModuleType{Name: d.Text("name"), Version: d.Version(engine.MaxModuleVersion), PageSize: modulePage}
@@ -160,4 +161,4 @@ func (m *Module) Type(name string) *Type {
 func (t *Type) RDB() (has, copies bool) { return !t.load.IsNil(), !t.copy.IsNil() }
 
 // Callbacks returns the functions of the type.
-func (t *Type) Callbacks() []lua.Value { return []lua.Value{t.upgrade, t.load, t.save} }
+func (t *Type) Callbacks() []lua.Value { return []lua.Value{t.upgrade, t.wake, t.load, t.save} }

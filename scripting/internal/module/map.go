@@ -7,6 +7,7 @@ import (
 	"math"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/base/reserved"
 	"github.com/evald/evald/scripting/internal/signature"
 	"github.com/evald/evald/scripting/lua"
 )
@@ -17,9 +18,9 @@ type mapHandle struct {
 }
 
 const (
-	stringFields  = math.MaxUint32 // the map that holds the fields of type string
-	entryOverhead = 16             // bytes of an entry besides its key and value
-	entryBatch    = 256            // entries that are read or removed without a break
+	stringFields  = reserved.Map // the map that holds the fields of type string
+	entryOverhead = 16           // bytes of an entry besides its key and value
+	entryBatch    = 256          // entries that are read or removed without a break
 )
 
 func (hs *API) mapMethods() []lua.Function {
@@ -27,7 +28,7 @@ func (hs *API) mapMethods() []lua.Function {
 		{Name: "get", Fn: func(c *lua.Call) int { return c.Return1(hs.entry(c, checkMap(c), checkMapKey(c, 2))) }},
 		{Name: "set", Fn: hs.mapSet}, {Name: "delete", Fn: hs.mapDelete}, {Name: "count", Fn: hs.mapCount},
 		{Name: "rank", Fn: hs.mapRank}, {Name: "at", Fn: hs.mapAt}, {Name: "range", Fn: hs.mapRange},
-		{Name: "slice", Fn: hs.mapSlice}, {Name: "delete_range", Fn: hs.mapDeleteRange},
+		{Name: "slice", Fn: hs.mapSlice}, {Name: "delete_range", Fn: hs.mapDeleteRange}, {Name: "scan", Fn: hs.mapScan},
 	}
 }
 
@@ -113,7 +114,10 @@ func (hs *API) setEntry(c *lua.Call, m *mapHandle, key, value []byte) bool {
 
 // mapDelete is map:delete(key).
 func (hs *API) mapDelete(c *lua.Call) int {
-	m, key := checkMap(c), checkMapKey(c, 2)
+	return c.Return1(lua.Bool(hs.deleteEntry(c, checkMap(c), checkMapKey(c, 2))))
+}
+
+func (hs *API) deleteEntry(c *lua.Call, m *mapHandle, key []byte) bool {
 	x := hs.mutable(c, m.value).Map(m.id)
 	old, found := x.Get(key)
 	if found {
@@ -122,7 +126,7 @@ func (hs *API) mapDelete(c *lua.Call) int {
 		x.Delete(key)
 		hs.wrote(c, size)
 	}
-	return c.Return1(lua.Bool(found))
+	return found
 }
 
 // bounds returns the ranks from <= i < to of the keys between arguments 2 and 3, both included. nil is an open end.

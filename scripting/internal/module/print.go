@@ -4,8 +4,11 @@ package module
 
 import (
 	"fmt"
+	"math"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/base/reserved"
+	"github.com/evald/evald/internal/vectors"
 	"github.com/evald/evald/scripting/internal/array"
 	"github.com/evald/evald/scripting/lua"
 )
@@ -32,6 +35,10 @@ func (w Printer) Print(v lua.Value) bool {
 	case *mapHandle:
 		if m := w.peek(h.value); m != nil {
 			w.mapEntries(m.Map(h.id))
+		}
+	case *vectorsHandle:
+		if m := w.peek(h.value); m != nil {
+			w.vectors(vectors.Set{Entries: m.Map(reserved.Map), Number: h.number})
 		}
 	case *arrayHandle:
 		if b, ok := w.peekBuffer(h.buffer); ok {
@@ -94,7 +101,8 @@ func (w Printer) moduleValue(t *Type, m *engine.ModuleValue) {
 				w.clipped(term)
 				return w.hasRoom()
 			})
-		case stringFields:
+		case reserved.Map:
+			w.reserved(m)
 		default:
 			w.Text(fmt.Sprintf("; map %d: ", id))
 			w.mapEntries(x)
@@ -107,6 +115,22 @@ func (w Printer) moduleValue(t *Type, m *engine.ModuleValue) {
 		}
 	}
 	w.Text("}")
+}
+
+func (w Printer) reserved(m *engine.ModuleValue) {
+	if at := m.Deadline(); at != 0 {
+		w.Text(fmt.Sprintf("; deadline: %d", at))
+	}
+	for n := range byte(math.MaxUint8) {
+		if set := (vectors.Set{Entries: m.Map(reserved.Map), Number: n + 1}); set.Len() > 0 {
+			w.Text(fmt.Sprintf("; vectors %d: ", set.Number))
+			w.vectors(set)
+		}
+	}
+}
+
+func (w Printer) vectors(set vectors.Set) {
+	w.Text(fmt.Sprintf("%d vectors of %d dimensions", set.Len(), set.Options().Dimensions))
 }
 
 func (w Printer) buffer(b []byte) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/vectors"
 	"github.com/evald/evald/scripting/internal/luaarg"
 	"github.com/evald/evald/scripting/lua"
 )
@@ -23,16 +24,18 @@ const (
 
 // valueHandle is an opened value. A frame has one for each key, so that all changes go through one engine.ModuleValue.
 type valueHandle struct {
-	vm            *API
-	frame         *Frame    // nil: expired
-	key           []byte    // nil: the value is a copy, or is being loaded or saved
-	opened        *frameKey // of key
-	typ           *Type
-	m             engine.ModuleValue
-	stamp         uint64 // API.stamp when m was looked up
-	writable      bool
-	self          lua.Value
-	buffers, maps []lua.Value // handles by id, of the low ones
+	vm       *API
+	frame    *Frame    // nil: expired
+	key      []byte    // nil: the value is a copy, or is being loaded or saved
+	opened   *frameKey // of key
+	typ      *Type
+	m        engine.ModuleValue
+	stamp    uint64 // API.stamp when m was looked up
+	writable bool
+	self     lua.Value
+
+	buffers, maps, vectors []lua.Value             // handles by id, of the low ones
+	complete               map[byte]*vectors.Index // by set, for links in rdb.save
 }
 
 // class has the tables that the handles of one kind share.
@@ -52,15 +55,18 @@ func (hs *API) Open() {
 	hs.value = class{
 		meta: luaarg.Natives(hs.state, []lua.Function{{Name: "__index", Fn: hs.getField}, {Name: "__newindex", Fn: hs.setField}}),
 		methods: luaarg.Natives(hs.state, []lua.Function{{Name: "buffer", Fn: hs.valueBuffer}, {Name: "delete", Fn: hs.deleteValue},
-			{Name: "map", Fn: hs.valueMap}, {Name: "memo", Fn: hs.memo}, {Name: "terms", Fn: hs.terms}, {Name: "set_terms", Fn: hs.setTerms}}),
+			{Name: "map", Fn: hs.valueMap}, {Name: "memo", Fn: hs.memo}, {Name: "terms", Fn: hs.terms}, {Name: "set_terms", Fn: hs.setTerms},
+			{Name: "vectors", Fn: hs.valueVectors}, {Name: "wake_at", Fn: hs.wakeAt}, {Name: "deadline", Fn: hs.deadline}}),
 	}
 	hs.buffer = class{meta: luaarg.Natives(hs.state, nil), methods: luaarg.Natives(hs.state, hs.bufferMethods())}
 	s.SetField(hs.buffer.meta, "__index", lua.TableValue(hs.buffer.methods))
 	hs.entries, hs.access = class{meta: luaarg.Natives(hs.state, nil), methods: luaarg.Natives(hs.state, hs.mapMethods())}, newValueAccess()
 	s.SetField(hs.entries.meta, "__index", lua.TableValue(hs.entries.methods))
+	hs.vectors = class{meta: luaarg.Natives(hs.state, nil), methods: luaarg.Natives(hs.state, hs.vectorMethods())}
+	s.SetField(hs.vectors.meta, "__index", lua.TableValue(hs.vectors.methods))
 	hs.openArrays()
 	hs.setMethodShortcuts()
-	for _, k := range []class{hs.array, hs.value, hs.buffer, hs.entries} {
+	for _, k := range []class{hs.array, hs.value, hs.buffer, hs.entries, hs.vectors} {
 		s.SetField(k.meta, "__metatable", lua.Bool(false))
 		s.Protect(k.meta)
 		s.Protect(k.methods)
@@ -75,7 +81,7 @@ func (hs *API) newValueHandle(f *Frame) *valueHandle {
 	}
 	h := f.values[f.opened]
 	f.opened++
-	h.frame = f
+	h.frame, h.complete = f, nil
 	return h
 }
 

@@ -1,0 +1,150 @@
+package server
+
+// The phases that wake modules' values at their deadlines, and fill the indexes of their vectors. They run on the loop.
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/evald/evald/engine"
+	"github.com/evald/evald/scripting"
+)
+
+const (
+	wakeBudget = time.Millisecond // of one turn
+	fillBudget = 250 * time.Microsecond
+
+	// maxWakeRuntime applies without trigger-max-runtime, in ms, because no client could kill the callback.
+	maxWakeRuntime = 1000
+	// wakeCooldown is how many times its run-time limit a type is skipped after a callback has failed that slowly. Otherwise an endless
+	// loop would take all of the server's time, given enough values.
+	wakeCooldown = 10
+)
+
+type upkeep struct {
+	ks         *engine.Keyspace
+	scripts    *scripting.Runtime
+	unit       func(func()) bool
+	nanotime   func() int64
+	uptimeAt   func(unixMillis int64) int64
+	writable   func() bool
+	full       func() bool
+	maxRuntime func() int64
+	failed     func(f CallbackFailure, log bool)
+
+	calls, errors int64
+	skipUntil     map[string]int64 // by type, Unix ms: see wakeCooldown
+	quietUntil    int64            // when a failure is logged again
+}
+
+func (s *Server) newUpkeep() upkeep {
+	return upkeep{ks: s.ks, scripts: s.scripts, unit: s.ownUnit, full: s.callbacks.full, failed: s.callbacks.wakeFailed,
+		nanotime:   func() int64 { return s.env.Nanotime() },
+		uptimeAt:   func(at int64) int64 { return s.clock.Uptime + at - s.clock.Millis },
+		maxRuntime: func() int64 { return cmp.Or(int64(s.config.TriggerMaxRuntime), maxWakeRuntime) },
+		writable: func() bool {
+			return s.member.leads && s.member.handover == nil && !s.env.Loading && !s.ks.Linked() && !s.env.ReadOnlyReplica &&
+				s.env.RefuseWrites == nil && s.paused.until == 0 && !s.ending.stopped && !s.ending.leaving
+		},
+		skipUntil: map[string]int64{},
+	}
+}
+
+// nextWake returns when a value is due, in Unix ms; 0 if none has a deadline or none may be woken.
+func (u *upkeep) nextWake() int64 {
+	if at := u.ks.NextWake(); at != 0 && u.writable() {
+		return at
+	}
+	return 0
+}
+
+func (u *upkeep) due() bool {
+	at := u.nextWake()
+	return at != 0 && at <= u.ks.Now()
+}
+
+func (u *upkeep) wakePhase() phase {
+	return phase{in: ordinary, step: u.wakeValues, deadline: func() int64 {
+		if at := u.nextWake(); at != 0 {
+			return u.uptimeAt(max(at, u.ks.Now()))
+		}
+		return never
+	}}
+}
+
+func (u *upkeep) wakeValues() {
+	if !u.due() {
+		return
+	}
+	end := u.nanotime() + int64(wakeBudget)
+	for more := true; more; more = u.due() && u.nanotime() < end {
+		u.ks.WakeNext(u.wake)
+	}
+}
+
+func (u *upkeep) wake(db *engine.DB, key []byte, typeName string) bool {
+	now, began, limit := u.ks.Now(), u.nanotime(), u.maxRuntime()
+	if now < u.skipUntil[typeName] {
+		return false
+	}
+	var library string
+	var err error
+	ended := u.unit(func() {
+		u.ks.NoTouch = true
+		defer func() { u.ks.NoTouch = false }()
+		library, err = u.scripts.Wake(db, key, typeName, limit, u.full())
+		u.ks.CountAsExpiry()
+	})
+	u.calls++
+	if err == nil {
+		return ended // a panic has its own report
+	}
+	u.errors++
+	if time.Duration(u.nanotime()-began).Milliseconds() >= limit {
+		u.skipUntil[typeName] = now + wakeCooldown*limit
+	}
+	log := now >= u.quietUntil
+	if log {
+		u.quietUntil = now + letterLogInterval.Milliseconds()
+	}
+	u.failed(CallbackFailure{Name: typeName, Library: library, Key: string(key), Error: fmt.Sprintf("%.1000s (wake %s)", err, typeName)}, log)
+	return false
+}
+
+func (h *callbackHost) wakeFailed(f CallbackFailure, log bool) {
+	h.failed(f)
+	if !log {
+		return
+	}
+	if h.s.config.ScriptErrorsRedact {
+		f = f.Redacted()
+	}
+	h.s.opts.Log.Warn("Waking a module's value failed and will be retried; further failures are not logged for a minute",
+		"type", f.Name, "library", f.Library, "key", f.Key[:min(len(f.Key), 100)], "error", f.Error)
+}
+
+func (u *upkeep) fillPhase() phase {
+	return phase{in: ordinary, step: u.fillIndexes,
+		deadline: func() int64 { return dueIf(u.scripts.VectorIndexes().Filling()) }}
+}
+
+func (u *upkeep) fillIndexes() {
+	if indexes := u.scripts.VectorIndexes(); indexes.Filling() {
+		for end := u.nanotime() + int64(fillBudget); indexes.Filling() && u.nanotime() < end; {
+			indexes.Fill()
+		}
+	}
+}
+
+// info returns its fields of INFO stats.
+func (u *upkeep) info() []any {
+	deadlines, failing := u.ks.Deadlines()
+	graphs, backlog := u.scripts.VectorIndexes().Stats()
+	var lag int64
+	if at := u.ks.NextWake(); at != 0 {
+		lag = max(u.ks.Now()-at, 0)
+	}
+	return []any{"wake_deadlines", deadlines, "wake_failing", failing, "wake_lag_ms", lag, "wake_calls", u.calls, "wake_errors", u.errors,
+		"vector_graphs", graphs, "vector_graph_backlog", backlog}
+}
