@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/base/reserved"
 )
 
 // module changes one value several times, with a savepoint or a transfer in between.
@@ -29,7 +30,7 @@ func (w *Workload) module(db *engine.DB, key []byte) {
 	w.changeModule(db, key)
 }
 
-// changeMaps changes the entries or the terms of a value that exists.
+// changeMaps changes the entries, the terms, the deadline or the vectors of a value that exists.
 func (w *Workload) changeMaps(db *engine.DB, key []byte) {
 	m, err := db.ModuleForUpdate(key, "workload")
 	if err != nil || !m.Exists() || w.KS.RequireFormat(engine.ChunkedFormat) != nil {
@@ -45,6 +46,10 @@ func (w *Workload) changeMaps(db *engine.DB, key []byte) {
 			}
 		}
 		return
+	}
+	if w.rng.IntN(4) == 0 { // an older format refuses these
+		_ = m.SetDeadline(w.rng.Int64N(3) * 1000)
+		_, _ = m.Map(reserved.Map).Set(reserved.AppendVectorKey(nil, 1, w.text()), w.text())
 	}
 	x, model := m.Map(1+w.rng.Uint32N(2)), map[string]string{}
 	x.Walk(x.Len()-1, true, func(k, v []byte) bool {

@@ -1,0 +1,188 @@
+package modules
+
+import (
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/evald/evald/evaldtest"
+	"github.com/evald/evald/evaldtest/disk"
+	"github.com/evald/evald/internal/testutil/proctest"
+)
+
+// An alarm counts its wake-ups, and then does what its field action names.
+const alarmModule = `#!lua name=alarm
+local module = redis.register_module{}
+local T
+local actions = {
+	count = function() end,
+	fail = function() error('broken') end,
+	loop = function() while true do end end,
+	call = function() redis.call('SET', 'other', 1) end,
+	open = function() T.create('other') end,
+	grow = function(v) v:buffer(1):resize(2000) end,
+	delete = function(v) v:delete() end,
+	again = function(v) v:wake_at(0) end,
+}
+T = module.type{name = 'testalarm', fields = {'count', 'action:string'},
+	wake = function(v) v.count = v.count + 1 actions[v.action](v) end,
+	rdb = {
+		save = function(v, write) write('isi', v.count, v.action, v:deadline() or 0) end,
+		load = function(v, read) local at v.count, v.action, at = read('isi') v:wake_at(at > 0 and at or nil) end,
+	}}
+module.command{syntax = 'ALARM key action delay:number [UNDO]', callback = function(key, action, delay, undo)
+	local v = T.open(key) or T.create(key)
+	v.action, v.count = action, v.count
+	v:buffer(1):resize(action == 'count' and 2000 or 0) -- large enough for patches
+	v:wake_at(delay > 0 and module.now() + delay or nil)
+	module.check(not undo, 'ERR undone')
+	return module.OK
+end}
+module.command{syntax = 'RUNG key', flags = {'no-writes'}, callback = function(key)
+	local v = T.open(key)
+	return v and {v.count, v:deadline() and v:deadline() - module.now() or 0}
+end}
+redis.register_trigger{name = 'seen', prefix = 'seen:', callback = function(e) redis.call('RPUSH', 'changes', e.change) end}`
+
+func serveAlarms(t *testing.T) (*evaldtest.Server, conn) {
+	s := evaldtest.StartWith(t, evaldtest.Options{Time: time.Unix(2e9, 0), OpenStore: disk.Open, Log: slog.New(slog.DiscardHandler),
+		Config: map[string]string{"appendfsync": "no", "repl-diskless-sync-delay": "0"}})
+	c := dial(t, s.Addr())
+	c.want("alarm", "FUNCTION LOAD", alarmModule)
+	return s, c
+}
+
+func TestGuideOfDeadlines(t *testing.T) {
+	s, c := serveAlarms(t)
+	playGuide(c, blocks(t, "module-deadlines.md"))
+	c.want("OK", "RESTORE restored 0", c.do("DUMP guests"))
+	c.want("OK", "CONFIG SET notify-keyspace-events Kd")
+	subscriber := dial(t, s.Addr())
+	subscriber.do("SUBSCRIBE __keyspace@0__:guests")
+	s.Advance(90*time.Second - time.Millisecond)
+	c.want("2", "DBSIZE")
+	s.Advance(time.Millisecond)
+	c.want("0", "DBSIZE")
+	if got := flat(subscriber.receive()); !strings.Contains(got, "recent.expired") {
+		t.Errorf("the subscriber got %s, want recent.expired", got)
+	}
+}
+
+func TestDeadlinesAgainstModel(t *testing.T) {
+	s, c := serveAlarms(t)
+	rng := rand.New(rand.NewPCG(1, 2))
+	model := [2]map[string][2]int{{}, {}} // by database and key: wake-ups, and ms until the next
+	for step := 0; step < 600 && !t.Failed(); step++ {
+		keys, db, delay := rng.Perm(4), model[0], rng.IntN(30)
+		key, other := fmt.Sprint(keys[0]), fmt.Sprint(keys[1])
+		v, exists := db[key]
+		switch n := rng.IntN(10); {
+		case step%250 == 249:
+			check(t, s.Restart())
+			c = dial(t, s.Addr())
+		case n < 2 || !exists:
+			c.want("OK", fmt.Sprint("ALARM ", key, " count ", delay))
+			db[key] = [2]int{v[0], delay}
+		case n == 2:
+			c.want("ERR undone", fmt.Sprint("ALARM ", key, " count ", delay, " UNDO"))
+		case n == 3:
+			c.do("RENAME", key, other)
+			db[other] = v
+			delete(db, key)
+		case n == 4:
+			c.do("COPY", key, other, "REPLACE")
+			db[other] = v
+		case n == 5:
+			c.do("RESTORE", other, "0", c.do("DUMP", key), "REPLACE")
+			db[other] = v
+		case n == 6:
+			c.do("SWAPDB 0 1")
+			model[0], model[1] = model[1], model[0]
+		case n == 7 && c.do("MOVE", key, "1") == "1":
+			model[1][key] = v
+			delete(db, key)
+		default:
+			s.Advance(5 * time.Millisecond)
+			for _, db := range model {
+				for key, v := range db {
+					if v[1] > 0 && v[1] <= 5 {
+						v[0]++
+					}
+					db[key] = [2]int{v[0], max(v[1]-5, 0)}
+				}
+			}
+		}
+		for key, v := range model[0] {
+			c.want(fmt.Sprint(v), "RUNG", key)
+		}
+	}
+}
+
+func wantCallbackErrors(t *testing.T, s *evaldtest.Server, part string) {
+	t.Helper()
+	if err := s.CallbackErrors(); err == nil || !strings.Contains(err.Error(), part) {
+		t.Errorf("callback errors = %v, want %q", err, part)
+	}
+}
+
+func TestWakeFailures(t *testing.T) {
+	s, c := serveAlarms(t)
+	c.play("ALARM bad fail 1 => OK\nALARM good count 2 => OK\nALARM far count inf => ...up to 2^53...")
+	s.Advance(time.Second) // attempts after 1, 101, 301 and 701 ms
+	wantCallbackErrors(t, s, "broken")
+	c.play("RUNG bad => [0 -999]\nRUNG good => [1 0]\nINFO stats => ...wake_failing:1...wake_errors:4...\nFUNCTION DELETE alarm => OK")
+	s.Advance(time.Second)
+	wantCallbackErrors(t, s, "no loaded library")
+	c.want("alarm", "FUNCTION LOAD", strings.Replace(alarmModule, "error('broken')", "", 1))
+	s.Advance(time.Millisecond)
+	c.play("RUNG bad => [1 0]\nINFO stats => ...wake_deadlines:0...wake_failing:0...")
+	for action, want := range map[string]string{"call": "only its own value", "open": "No permissions"} {
+		c.do("ALARM k", action, "1")
+		s.Advance(time.Millisecond)
+		wantCallbackErrors(t, s, want)
+		c.want("1", "DEL k other")
+	}
+	c.play("CONFIG SET trigger-max-runtime 20 => OK\nALARM a loop 1 => OK\nALARM b loop 1 => OK\nALARM c count 2 => OK")
+	before := c.info("wake_errors")
+	s.Advance(2 * time.Millisecond)
+	if n := c.info("wake_errors") - before; n != 1 {
+		t.Errorf("%v endless loops ran in a row, want 1", n)
+	}
+	s.Advance(5 * time.Second)
+	c.play("RUNG c => [1 0]\nDEL a b => 2")
+	wantCallbackErrors(t, s, "runtime")
+}
+
+func TestWakeLimitsAndTriggers(t *testing.T) {
+	s, c := serveAlarms(t)
+	c.play("ALARM seen:a count 1 => OK\nALARM seen:b delete 2 => OK\nALARM busy again 1 => OK\nALARM old fail 4 => OK\nPEXPIRE old 1 => 1")
+	s.Advance(5 * time.Millisecond)
+	c.play(`LRANGE changes 0 -1 => [create create update expire]
+		RUNG busy => [5 ...
+		DEL busy => 1
+		ALARM more grow 1 => OK
+		ALARM less delete 1 => OK
+		CONFIG SET maxmemory 1 => OK`)
+	s.Advance(time.Millisecond)
+	wantCallbackErrors(t, s, "maxmemory")
+	c.play("RUNG more => [0 0]\nRUNG less => nil\nCONFIG SET maxmemory 0 => OK")
+	s.Advance(time.Second)
+	c.want("[1 0]", "RUNG more")
+}
+
+func TestOnlyPrimaryWakes(t *testing.T) {
+	_, primary := serveAlarms(t)
+	s, replica := serveAlarms(t)
+	primary.play("ALARM synced count 10 => OK\nALARM patched count 0 => OK")
+	replica.want("OK", "REPLICAOF "+strings.Replace(primary.addr, ":", " ", 1))
+	proctest.Await(t, "the first sync", func() bool { return replica.do("RUNG synced") == "[0 10]" })
+	primary.want("OK", "ALARM patched count 10")
+	proctest.Await(t, "the patch", func() bool { return replica.do("RUNG patched") == "[0 10]" })
+	s.Advance(20 * time.Millisecond)
+	replica.play("RUNG synced => [0 -10]\nREPLICAOF NO ONE => OK")
+	s.Advance(time.Millisecond)
+	replica.play("RUNG synced => [1 0]\nRUNG patched => [1 0]")
+}
