@@ -41,7 +41,6 @@ type waits struct {
 	clients *clients
 	inbox   *inbox
 
-	byKey   map[string][]*wait
 	awaited map[string]*awaitedKey
 	ready   []string        // keys that have changed, in order
 	isReady map[string]bool // the same keys

@@ -189,7 +189,7 @@ func (s *Server) debugClock(x *command.Ctx) error {
 			s.clock.Set((x.KS.NowMicros() + 1000) * 1000)
 		}
 	case x.Is(2, "next"):
-		x.Reply.Int(s.callbacks.nextCallback() * 1000)
+		x.Reply.Int(s.nextTimedEvent() * 1000)
 		return nil
 	case x.Is(2, "real"):
 		s.clock.Use(s.opts.Clock)

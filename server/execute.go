@@ -334,6 +334,9 @@ func (s *Server) endUnit(c *conn, from int) {
 	}
 	if c != nil && seq > s.gate.durable {
 		s.gate.hold(c, from, seq)
+		if c.wait != nil {
+			c.wait.saw = seq
+		}
 	}
 	if c != nil && c.delays.HasCalls() {
 		s.delays.endUnit(c)

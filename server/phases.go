@@ -25,6 +25,7 @@ func (s *Server) declarePhases() []phase {
 		{in: ordinary, step: func() { s.sched.serve(s.sockets.events) }},
 		{in: nested, step: s.serveNested},
 		{in: restricted, step: s.serveRestricted},
+		s.retryPhase(),
 		{in: running, step: s.waits.expire, deadline: func() int64 { return dueAt(s.waits.nextDeadline()) }},
 		{in: running, step: s.cron, deadline: func() int64 { return s.nextCron }, close: func() { s.gc.Close() }},
 		{in: nested, step: s.refuseOverdue},

@@ -34,8 +34,7 @@ func (s *Server) wire() {
 	// Scheduling, and commands that wait.
 	s.sched = scheduler{work: s, clock: clk, env: &s.env, stats: &s.stats, clients: &s.clients, busy: &s.busy}
 	s.paused = pauser{clock: clk, ks: ks, clients: &s.clients, specs: &s.specs}
-	s.waits = waits{clock: clk, stats: &s.stats, clients: &s.clients, inbox: &s.inbox, byKey: map[string][]*wait{},
-		isReady: map[string]bool{}}
+	s.waits = waits{clock: clk, stats: &s.stats, clients: &s.clients, inbox: &s.inbox, isReady: map[string]bool{}}
 	s.freezer = freezer{ks: ks, paused: &s.paused, inbox: &s.inbox, commit: s.commit}
 	s.watches = watchTable{ks: ks, running: &s.running, byKey: map[string][]*watch{}}
 

@@ -75,6 +75,7 @@ func (hs *API) Register(c *lua.Call, registered bool, defaultName string, more [
 		{Name: "charge", Fn: hs.charge},
 		{Name: "key", Fn: encodeTuple},
 		{Name: "unkey", Fn: decodeTuple},
+		{Name: "regex", Fn: hs.regex},
 		{Name: "replicate", Fn: hs.replicate},
 		{Name: "block", Fn: hs.block},
 		{Name: "notify", Fn: hs.notify},
