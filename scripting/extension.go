@@ -59,6 +59,7 @@ func (ms *modules) publish(bundle func() Bundle) {
 		table.RemoveModule(name)
 	}
 	ms.published, ms.listed = libs, nil
+	ms.opt.KS.RetryWakes() // the edit may have repaired a callback
 	ms.publishCounters()
 	codecs, parameters := table.Codecs(), []command.ModuleParameter(nil)
 	for _, lib := range libs {

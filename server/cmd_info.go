@@ -302,6 +302,7 @@ func (s *Server) infoStats(b *strings.Builder) {
 	writeFields(b, s.callIDs.Info()...)
 	writeFields(b, s.triggers.Info()...)
 	writeFields(b, s.live.Info()...)
+	writeFields(b, s.upkeep.info()...)
 }
 
 func (s *Server) infoCPU(b *strings.Builder) {
