@@ -140,6 +140,13 @@ redisbloom: ## [checks/peers] replies, payloads, files and replication against R
 bench-modules: build ## [benchmarks/commands] CPU time, memory and WAL bytes of filters and sketches: MODULE=path/to/redisbloom.so
 	$(GO) test -count=1 -v -run 'Cost|LogsLittle' ./tests/modules -args -binary $(CURDIR)/evald \
 	  -module $(abspath $(or $(MODULE),$(error set MODULE)))
+.PHONY: arrays bench-arrays bench-vector-sets
+arrays: ## [checks/peers] random commands, payloads, files and replication of arrays against Redis 8.8: SEEDS=100
+	$(GO) test -count=1 -v -run ArraysAgainstRedis ./tests/modules -args -seeds $(or $(SEEDS),100)
+bench-arrays: build ## [benchmarks/commands] CPU time and memory of arrays against Redis 8.8
+	$(GO) test -count=1 -v -run TestArrayCost ./tests/modules -args -binary $(CURDIR)/evald
+bench-vector-sets: build ## [benchmarks/commands] CPU time of vector sets against Redis 8.8
+	$(GO) test -count=1 -v -timeout 60m -run TestVectorSetCost ./tests/modules -args -binary $(CURDIR)/evald
 .PHONY: redistimeseries bench-timeseries
 redistimeseries: ## [checks/peers] replies, payloads, files and replication against RedisTimeSeries 1.12: MODULE=path/to/redistimeseries.so
 	$(GO) test -count=1 -v -run RedisTimeSeries ./tests/modules -args -timeseries $(abspath $(or $(MODULE),$(error set MODULE)))

@@ -34,11 +34,12 @@ func TestModuleAPIIsDescribed(t *testing.T) {
 	}
 }
 
-// bloomCall returns a function that calls a command with another item each time.
-func bloomCall(t testing.TB, name string) func() {
+// moduleCall returns a function that runs a command with another number as its second argument each time.
+func moduleCall(t testing.TB, line string) func() {
 	w := newModuleWorld(t)
 	w.do("BF.RESERVE", "k", "0.01", "10000000")
-	args, n := bytes.Fields([]byte(name+" k 0000000000")), int64(0)
+	w.do(strings.Fields("ARSET a 0" + strings.Repeat(" value", 10000))...)
+	args, n := bytes.Fields([]byte(strings.Replace(line, "#", "0000000000", 1))), int64(0)
 	return func() {
 		n++
 		args[2], w.out.Buf = strconv.AppendInt(args[2][:0], n, 10), w.out.Buf[:0]
@@ -47,17 +48,17 @@ func bloomCall(t testing.TB, name string) func() {
 }
 
 func TestModuleCallsDoNotAllocate(t *testing.T) {
-	for _, name := range []string{"BF.ADD", "BF.EXISTS"} {
-		if n := testing.AllocsPerRun(200, bloomCall(t, name)); n > 0 {
-			t.Errorf("%s: %v allocations", name, n)
+	for _, line := range []string{"BF.ADD k #", "BF.EXISTS k #", "ARGET a #", "ARSET a # other"} {
+		if n := testing.AllocsPerRun(200, moduleCall(t, line)); n > 0 {
+			t.Errorf("%s: %v allocations", line, n)
 		}
 	}
 }
 
-func BenchmarkBloom(b *testing.B) {
-	for _, name := range []string{"BF.ADD", "BF.EXISTS"} {
-		b.Run(name, func(b *testing.B) {
-			call := bloomCall(b, name)
+func BenchmarkModuleCall(b *testing.B) {
+	for _, line := range []string{"BF.ADD k #", "BF.EXISTS k #", "TS.ADD s # 21.5", "ARGET a #", "ARSET a # other"} {
+		b.Run(strings.Fields(line)[0], func(b *testing.B) {
+			call := moduleCall(b, line)
 			for b.Loop() {
 				call()
 			}

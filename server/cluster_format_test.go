@@ -9,7 +9,8 @@ import (
 
 // A leader must be able to serve and export every value, so a type needs the format of the release that first bundled it.
 func TestBundledTypesHaveAFormat(t *testing.T) {
-	since := map[string]byte{"ReJSON-RL": 6, "MBbloom--": 6, "MBbloomCF": 6, "CMSk-TYPE": 6, "TopK-TYPE": 6, "TDIS-TYPE": 6, "TSDB-TYPE": 7}
+	since := map[string]byte{"ReJSON-RL": 6, "MBbloom--": 6, "MBbloomCF": 6, "CMSk-TYPE": 6, "TopK-TYPE": 6, "TDIS-TYPE": 6, "TSDB-TYPE": 7,
+		"array": 8, "vectorset": 8}
 	for name := range Commands().Codecs() {
 		if got := storeformat.OfType(name); got != since[name] {
 			t.Errorf("type %s has format %d, want %d: a new type belongs in storeformat.OfType and in this test", name, got, since[name])
@@ -44,5 +45,23 @@ func TestTimeSeriesNeedAnUpgradedCluster(t *testing.T) {
 		if got := w.do(line); strings.Contains(got, "ERR") {
 			t.Errorf("%.20s after the upgrade: %s", line, got)
 		}
+	}
+}
+
+func TestArraysAndVectorSetsNeedAnUpgradedCluster(t *testing.T) {
+	c := newFakeCluster(t, 2, nil)
+	c.change(func() { c.format = storeformat.V7 })
+	w := c.dial(0)
+	w.until("1", "TS.ADD series 1 1")
+	lines := []string{"ARSET a 0 x", "ARINSERT b x y", "VADD v VALUES 2 1 2 e"}
+	for _, line := range lines {
+		if got := w.do(line); !strings.Contains(got, "needs store format 8") {
+			t.Errorf("%s with a member of 0.3.0: %s", line, got)
+		}
+	}
+	w.expect("DBSIZE", "1")
+	c.change(func() { c.format = storeformat.V8 })
+	for _, line := range lines {
+		w.until("1", line)
 	}
 }

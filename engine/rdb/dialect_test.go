@@ -36,8 +36,8 @@ func TestPeers(t *testing.T) {
 		{Valkey, group, "1-0:c:1 2-0:c:1", [2]int{11, 11}},
 		{Redis, group + ";XNACK k g SILENT IDS 1 2", "1-0:c:1 2-0::0", [2]int{14, 10}},
 		{Redis, "XADD k IDMP p i * a b", "idempotent producers", [2]int{}},
-		{Redis, "ARSET k 3 a 12 1.5 a-rather-long-text;ARINSERT k x", "an array", [2]int{}},
-		{Redis, "VADD k VALUES 2 1 2 e", "a vector set", [2]int{}},
+		{Redis, "ARSET k 3 a 12 1.5 a-rather-long-text;ARINSERT k x", `array ["x" "a" "12" "1.5" "a-rather-long-text"]`, [2]int{14, 0}},
+		{Redis, "VADD k VALUES 2 1 2 e", `vectorset ["e"`, [2]int{10, 0}},
 	} {
 		c := peers[tt.from]
 		for line := range strings.SplitSeq("FLUSHALL;"+tt.commands+";SAVE", ";") {

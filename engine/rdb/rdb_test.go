@@ -163,6 +163,13 @@ func render(v Value) string {
 	switch v.Kind {
 	case String:
 		return fmt.Sprintf("string %q", v.String)
+	case Module:
+		for _, f := range v.Module.Fields {
+			if f.Tag == StringField {
+				lines = append(lines, string(f.String))
+			}
+		}
+		return fmt.Sprintf("%s %q", v.Module.Name, lines)
 	case List:
 		return fmt.Sprintf("list %q", v.Items)
 	case Set:

@@ -91,9 +91,12 @@ func describeValue(payload []byte) string {
 		return "this type"
 	case engine.OnlyEvaldReads(payload):
 		return "a value of a Lua module"
+	case v.Kind == rdb.Module && v.Module.Name == "array":
+		return "an array, which needs Redis 8.8 or evald 0.4"
 	case v.Kind == rdb.Module:
 		names := map[string]string{"TSDB-TYPE": "a time series", "ReJSON-RL": "a JSON document", "MBbloom--": "a Bloom filter",
-			"MBbloomCF": "a cuckoo filter", "CMSk-TYPE": "a count-min sketch", "TopK-TYPE": "a top-k list", "TDIS-TYPE": "a t-digest"}
+			"MBbloomCF": "a cuckoo filter", "CMSk-TYPE": "a count-min sketch", "TopK-TYPE": "a top-k list", "TDIS-TYPE": "a t-digest",
+			"vectorset": "a vector set"}
 		return fmt.Sprintf("%s (module type %s, encoding %d)", cmp.Or(names[v.Module.Name], "a value"), v.Module.Name, v.Module.Version)
 	}
 	what := [...]string{rdb.String: "a string", rdb.List: "a list", rdb.Set: "a set", rdb.ZSet: "a sorted set", rdb.Hash: "a hash",

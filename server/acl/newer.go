@@ -13,7 +13,12 @@ const newer = `client|capa client|triggers cluster|forgetshard cluster|topology
 commandlog failover increx msetex psync replconf script|errors script|record
 script|recording sync trigger xackdel xdelex xnack
 cluster|cancelslotmigrations cluster|getslotmigrations cluster|migrateslots cluster|slot-stats
-` + latest + " " + since040
+` + latest + " " + since040 + " " + formerlyAbsent
+
+// formerlyAbsent came with release 0.4.0, but 0.2.0 and 0.3.0 accept rules about them: see Absent.
+const formerlyAbsent = `arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems arlen armget armset
+arnext arop arring arscan arseek arset
+vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr vsim`
 
 // latest are those of them that release 0.2.0 lacks too.
 const latest = `cluster|assign cluster|inspect pubsub|live`

@@ -30,14 +30,15 @@ func TestRulesThatOldNodesRefuse(t *testing.T) {
 	known030 := promises(t, "server", []string{"8449c9f", "9d09ff5", "4a1e00f3", "396e59e4"})
 	for _, spec := range parser.Table.All() {
 		name, u := spec.FullName(), parser.NewUser("u")
+		accepted := spec.Module == "array" || spec.Module == "vectorset" // both releases knew their names
 		_, old := known["command "+name]
 		parent, _, isSub := strings.Cut(name, "|")
 		check(t, parser.Apply(u, []string{"-" + name}))
-		if want := !old && (isSub || !strings.Contains(parent, ".")); u.HasLatestRules() != want {
+		if want := !old && !accepted && (isSub || !strings.Contains(parent, ".")); u.HasLatestRules() != want {
 			t.Errorf("-%s on 0.2.0: want %v; see server/acl/newer.go", name, want)
 		}
 		_, old = known030["command "+name]
-		if want := !old && (isSub || !strings.Contains(parent, ".")); (u.Format() == storeformat.V8) != want {
+		if want := !old && !accepted && (isSub || !strings.Contains(parent, ".")); (u.Format() == storeformat.V8) != want {
 			t.Errorf("-%s on 0.3.0: format %d; see server/acl/newer.go", name, u.Format())
 		}
 	}

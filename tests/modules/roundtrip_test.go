@@ -44,9 +44,18 @@ var pools = map[string][]string{
 	"%json": {"null", "true", "-0", "-0.0", "1", "0.1", "1e308", "5e-324", "18446744073709551615", "-9223372036854775808", `""`,
 		`"\u0000\"é\ud83d\ude00\u2028"`, `"` + strings.Repeat("long", 2000) + `"`, "[]", "{}", `[1,[2.5,"x"],{"a":null}]`,
 		`{"a":{"a":[1e2],"":2},"b":"s","\n":[]}`, strings.Repeat(`{"a":`, 127) + "1" + strings.Repeat("}", 127)},
+
+	"%index": strings.Fields(`0 0 0 1 1 2 2 3 3 4 4 5 5 6 6 7 8 9 12 20 40 -1 +3 03 -03 4294967295 1125899906842622 1125899906842624
+		9007199254740993 9223372036854775806 9223372036854775808 18446744073709551611 18446744073709551614 18446744073709551615`),
+	"%value":   {"a", "B", "ab", "Abé", "a\nb", "a longer value", "", " 1", "1", "-7", "2.5", "1.0", "0x10", "inf", "nan", "1e3", "-.25"},
+	"%reduce":  strings.Fields("SUM MIN MAX AND OR XOR USED"),
+	"%test":    strings.Fields("EXACT MATCH GLOB RE"),
+	"%pattern": strings.Fields(`a b AB 1 a* [a-b]* 1? ^.$ a.b é$ \d\d (a|1)+. [^0-9]{2} \.`),
+	"%grep":    strings.Fields("AND OR NOCASE WITHVALUES"),
 }
 
 var families = []family{
+	arrayFamily,
 	{"MBbloom--", `BF.RESERVE KEY %p %n EXPANSION %n
 		BF.RESERVE KEY %p %n NONSCALING
 		BF.INSERT KEY CAPACITY %n ERROR %p EXPANSION %int ITEMS %items

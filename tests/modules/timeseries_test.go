@@ -52,13 +52,15 @@ func (c conn) shape(line string) string {
 }
 
 // answers adds to each command of a text its reply in RESP2, and in RESP3 if that differs.
-func (c conn) answers(text string) string {
+func (c conn) answers(text string) string { return c.answersAs(conn.shape, text) }
+
+func (c conn) answersAs(ask func(conn, string) string, text string) string {
 	lines := strings.Split(strings.TrimSpace(text), "\n")
 	for _, protocol := range []string{"2", "3"} {
 		c.play("FLUSHALL => OK\nHELLO " + protocol + " => ...")
 		for i, line := range lines {
 			command, second, _ := strings.Cut(line, " => ")
-			if got := c.shape(command); protocol == "2" {
+			if got := ask(c, command); protocol == "2" {
 				lines[i] = command + " => " + got
 			} else if got != second {
 				lines[i] += " => " + got
@@ -191,8 +193,11 @@ func TestSeriesOfVersion9(t *testing.T) {
 	c.want("ERR ...", "RESTORE s 0", string(new(rdb.Writer).Module(d)), "REPLACE")
 }
 
-func TestGuideOfSeries(t *testing.T) {
-	for _, block := range blocks(t, "timeseries.md") {
+func TestGuideOfSeries(t *testing.T) { playExamples(t, "timeseries.md") }
+
+// playExamples runs each example of a page on a new server.
+func playExamples(t *testing.T, page string) {
+	for _, block := range blocks(t, page) {
 		c := serve(t)
 		for _, step := range strings.Split("\n"+block, "\n> ")[1:] {
 			line, want, _ := strings.Cut(strings.TrimSpace(step), "\n")

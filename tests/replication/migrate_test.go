@@ -50,8 +50,16 @@ func TestRefusals(t *testing.T) {
 	}
 	own.do("SET mine 1")
 	old.do("ARSET list 0 x")
+	valkey := startPeer(t, redistest.Valkey91)
+	if out, err := runMigrate(t, old.addr, valkey.addr); err == nil || !strings.Contains(out, `key "list" of type array`) {
+		t.Fatalf("an array for Valkey: %v\n%s", err, out)
+	}
+	old.do("DEL list")
+	old.do("XADD list 1 a b")
+	old.do("XCFGSET list IDMP-DURATION 1000")
+	old.do("XADD list IDMP p i * a b")
 	old.do("COPY list list DB 19")
-	refused("", "--replace", `key "list" of type array`, `"arset"`, "database 19")
+	refused("", "--replace", `"xcfgset"`, "database 19")
 	own.expect("INCR mine", "2")
 	old.pipeline([][]string{{"SELECT", "19"}, {"FLUSHDB"}, {"SELECT", "0"}})
 	refused("--replace --force", "replication has stopped", `key "list"`)

@@ -1,0 +1,167 @@
+package modules
+
+import (
+	"encoding/hex"
+	"flag"
+	"math"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/redistest"
+)
+
+var recordArrays = flag.Bool("record-arrays", false, "rewrite testdata/array from Redis 8.8")
+
+var arrayFamily = family{"array", `ARSET KEY %index %value
+	ARSET KEY %index %value %value %value %value
+	ARSET KEY %n %items
+	ARMSET KEY %index %value %index %value
+	ARINSERT KEY %value
+	ARINSERT KEY %value %value %value
+	ARRING KEY %int %value
+	ARRING KEY %n %value %value %value %value %value
+	ARSEEK KEY %index
+	ARDEL KEY %index %index
+	ARDELRANGE KEY %index %index %n %n`, []string{"ARSCAN KEY" + allIndexes, "ARNEXT KEY"}}
+
+const arrayReads = `
+	ARGET KEY %index
+	ARMGET KEY %index %index %index
+	ARGETRANGE KEY %index %index
+	ARSCAN KEY %index %index
+	ARSCAN KEY %index %index LIMIT %int
+	ARLASTITEMS KEY %int
+	ARLASTITEMS KEY %n REV
+	ARLEN KEY
+	ARCOUNT KEY
+	AROP KEY %index %index %reduce
+	AROP KEY 0 40 %reduce
+	AROP KEY %index %index MATCH %value
+	ARGREP KEY - + %test %pattern %grep
+	ARGREP KEY + %index %grep %test %pattern %test %pattern %grep LIMIT %n`
+
+func TestArraysAgainstRedis(t *testing.T) {
+	dir := t.TempDir()
+	addr := redistest.Redis88.Start(t, "--dir", dir, "--appendonly", "yes", "--appendfsync", "no")
+	run := func(name string, test func(t *testing.T, theirs, ours conn)) {
+		t.Run(name, func(t *testing.T) {
+			theirs := dial(t, addr)
+			theirs.want("OK", "FLUSHALL")
+			test(t, theirs, serve(t))
+		})
+	}
+	run("recorded", recordedArrays)
+	run("random", randomArrays)
+	run("fractions", arrayFractions)
+	run("events", func(_ *testing.T, theirs, _ conn) { arrayEvents(theirs) })
+	run("files", func(t *testing.T, theirs, ours conn) { arrayFiles(t, theirs, ours, dir) })
+	run("replication", func(t *testing.T, theirs, ours conn) {
+		replicateArrays(t, theirs, ours)
+		replicateArrays(t, ours, theirs)
+	})
+}
+
+func recordedArrays(t *testing.T, theirs, _ conn) {
+	recorded := readText(t, arrayReplies)
+	replies := theirs.answersAs(conn.typed, recorded)
+	if *recordArrays {
+		theirs.fillArray("made")
+		check(t, os.WriteFile(arrayPayload, []byte(hex.EncodeToString([]byte(theirs.do("DUMP made")))+"\n"), 0o644))
+		check(t, os.WriteFile(arrayReplies, []byte(replies), 0o644))
+	} else if replies != recorded {
+		t.Error("the replies differ: record them with -record-arrays")
+	}
+}
+
+func randomArrays(t *testing.T, theirs, ours conn) {
+	f := family{typeName: "array", writes: arrayFamily.writes + arrayReads}
+	for seed := range uint64(*seeds) {
+		r := rand.New(rand.NewPCG(seed, 88))
+		for _, c := range []conn{theirs, ours} {
+			c.play("FLUSHALL => OK\nHELLO " + strconv.Itoa(2+int(seed%2)) + " => ...")
+		}
+		for step := range 500 {
+			args := f.command(r)
+			key := args[1]
+			ours.send("", args...)
+			theirs.send("", args...)
+			if got, want := typed(ours.receive())+ours.arrayState(key), typed(theirs.receive())+theirs.arrayState(key); got != want {
+				t.Fatalf("seed %d, step %d: the reply and state after %.40q are\n%.900s, want\n%.900s", seed, step, args, got, want)
+			}
+			if step%20 == 0 && ours.do("EXISTS", key) == "1" { // each continues with the other's value
+				a, b := ours.do("DUMP", key), theirs.do("DUMP", key)
+				theirs.want("OK", "RESTORE", key, "0", a, "REPLACE")
+				ours.want("OK", "RESTORE", key, "0", b, "REPLACE")
+				ours.sameArray(theirs, key)
+			}
+		}
+	}
+}
+
+// Redis's payloads have some fractions in binary, and they must get their text back.
+func arrayFractions(t *testing.T, theirs, ours conn) {
+	r, values := rand.New(rand.NewPCG(1, 88)), make([]string, 1000**seeds)
+	for i := range values {
+		values[i] = strconv.FormatFloat(r.NormFloat64()*math.Pow10(r.IntN(30)-9), 'f', max(-1, r.IntN(24)-6), 64)
+	}
+	theirs.do("ARSET a 0", values...)
+	ours.want("OK", "RESTORE a 0", theirs.do("DUMP a"))
+	ours.send("ARLASTITEMS a", strconv.Itoa(len(values)))
+	for i, got := range ours.receive().Elems {
+		if got.Text != values[i] {
+			t.Errorf("%s arrives as %s", values[i], got.Text)
+		}
+	}
+}
+
+// arrayFiles also replays the append-only file of the tests before it.
+func arrayFiles(t *testing.T, theirs, ours conn, dir string) {
+	bin, back := proctest.Build(t), t.TempDir()
+	theirs.fillArray("a")
+	theirs.want("OK", "SAVE")
+	for _, source := range []string{dir + "/dump.rdb", dir + "/appendonlydir", "--from=" + theirs.addr} {
+		ours.do("FLUSHALL")
+		tool(t, bin, "import", "--to", ours.addr, source)
+		ours.sameArray(theirs, "a")
+	}
+	export := []string{"export", "--addr", ours.addr, "--rdb", back + "/dump.rdb", "--for"}
+	for _, args := range [][]string{append(export, "valkey"), {"import", "--to", redistest.Valkey91.Start(t), dir + "/dump.rdb"}} {
+		if out, err := proctest.Command(bin, args...).CombinedOutput(); err == nil || !strings.Contains(string(out), "an array") {
+			t.Errorf("%s for a server without arrays: %v: %s", args[0], err, out)
+		}
+	}
+	tool(t, bin, append(export, "redis")...)
+	dial(t, redistest.Redis88.Start(t, "--dir", back)).sameArray(theirs, "a")
+}
+
+// TestArrayCost prints the server's CPU time per call, as medians of alternating rounds, and the memory of an array.
+func TestArrayCost(t *testing.T) {
+	if *binary == "" {
+		t.Skip("measures: make bench-arrays")
+	}
+	const rounds, calls = 5, 16_000
+	both := [2]conn{dial(t, redistest.Redis88.Start(t)), dial(t, proctest.Start(t, *binary))}
+	for _, c := range both {
+		c.do("ARSET full 0", items(1e6, rounds*calls)...)
+	}
+	t.Logf("80,000 integers: evald %s bytes, Redis %s", both[1].do("MEMORY USAGE full"), both[0].do("MEMORY USAGE full"))
+	for _, line := range []string{"ARGET full #", "ARSET dense # value:#", "ARSET sparse #0000 value:#", "ARINSERT log value:#",
+		"ARRING ring 1000 value:#", "ARGETRANGE full 500 519", "AROP full 500 519 SUM", "ARGREP full 500 519 MATCH 77"} {
+		if !measured(line) {
+			continue
+		}
+		var micros [2][]float64
+		for i := range 2 * rounds {
+			micros[i%2] = append(micros[i%2], both[i%2].cpuPerCall(line, i/2*calls, calls))
+		}
+		slices.Sort(micros[0])
+		slices.Sort(micros[1])
+		a, b := micros[1][rounds/2], micros[0][rounds/2]
+		t.Logf("%-32s evald %6.2f µs, Redis %6.2f µs: %.2fx", line, a, b, a/b)
+	}
+}
