@@ -14,7 +14,7 @@ fi
 
 # These tests flush port 6379, so they get a network of their own, in which that port is the new server.
 port=0
-if [ "$file" = timeseries_commands_test.go ]; then
+if [ "$file" = timeseries_commands_test.go ] || [ "$file" = vectorset_commands_integration_test.go ]; then
   if [ "${4:-}" != isolated ]; then
     SUITE=$SUITE unshare --map-root-user --net "$0" "$evald" "$file" "$want" isolated
     exit
@@ -33,7 +33,7 @@ done
 
 # Without both variables and both filters, the suite connects to port 6379 and flushes it. Some files do so anyway.
 case $file in
-  probabilistic_test.go | json_test.go | search_test.go | timeseries_commands_test.go) ;;
+  probabilistic_test.go | json_test.go | search_test.go | timeseries_commands_test.go | vectorset_commands_integration_test.go) ;;
   *) echo "$file is not known to use only the configured server" >&2; exit 1 ;;
 esac
 echo "{\"db\":{\"endpoints\":[\"redis://$addr\"]}}" >"$dir/endpoints.json"

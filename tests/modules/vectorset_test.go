@@ -1,0 +1,241 @@
+package modules
+
+import (
+	encoding "encoding/binary"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/redistest"
+)
+
+// The replies are those of Redis 8.8.
+const vectorSetReplies = `VADD v VALUES 3 1 2 4 a => 1
+	VADD v VALUES 3 -1 0.5 3 b SETATTR '{"n":3,"s":"ab"}' => 1
+	VADD v VALUES 3 0 0 0 z => 1
+	VADD v VALUES 3 1 2 3 b => 0
+	VADD v VALUES 2 1 2 c => ERR Vector dimension mismatch - got 2 but set has 3
+	VADD v VALUES 3 1 x 2 c => ERR invalid vector specification
+	VADD v VALUES 3 1 2 3 c BIN => ERR asked quantization mismatch with existing vector set
+	VEMB v b RAW => [int8 *U... 3.74165... 0.80178...]
+	VSIM v ELE a => [a b z]
+	VSIM v ELE a EPSILON 0.49 WITHATTRIBS => [a nil b {"n":3,"s":"ab"}]
+	VSIM v ELE a FILTER '.n ** 2 == 9 and "a" in .s' => [b]
+	VSIM v ELE a FILTER '1 or .missing' => []
+	VSIM v ELE a FILTER '.n +' => ERR syntax error in FILTER expression near: .n +
+	VRANGE v (a + => [b z]
+	VREM v a => 1
+	VSIM v VALUES 3 1 2 4 => [b z]
+	VRANDMEMBER v -3 => [... ... ...]
+	VADD r REDUCE 2 VALUES 5 1 2 3 4 7 a NOQUANT => 1
+	VEMB r a => [7.6026... 2.2360...]
+	TYPE r => vectorset
+	VREM r a => 1
+	EXISTS r => 0`
+
+func TestVectorSet(t *testing.T) {
+	c := serve(t)
+	c.play(vectorSetReplies)
+	c.play(`VADD new VALUES 2 inf 1 a => ERR invalid vector specification
+		VADD new VALUES 2 nan 1 a => ERR invalid vector specification
+		EXISTS new => 0
+		CONFIG SET query-max-memory 1mb => OK
+		VRANDMEMBER v -9000000000 => ...query-max-memory...`)
+	c.want("OK", "RESTORE copy 0", c.do("DUMP v"))
+	c.want(c.do("VSIM v ELE b WITHSCORES WITHATTRIBS"), "VSIM copy ELE b WITHSCORES WITHATTRIBS")
+}
+
+// nearlyEqual compares two replies, and allows for the rounding of quantized vectors.
+func nearlyEqual(a, b reply.Value) bool {
+	x, errA := strconv.ParseFloat(a.Text, 64)
+	y, errB := strconv.ParseFloat(b.Text, 64)
+	return a.Kind == b.Kind && a.IsNull() == b.IsNull() && slices.EqualFunc(a.Elems, b.Elems, nearlyEqual) &&
+		(a.Text == b.Text || errA == nil && errB == nil && math.Abs(x-y) < 0.01)
+}
+
+// byName sorts a VSIM reply with scores by its elements, because ties come in any order.
+func byName(v reply.Value) reply.Value {
+	pairs := slices.Collect(slices.Chunk(v.Elems, 2))
+	slices.SortFunc(pairs, func(a, b []reply.Value) int { return strings.Compare(a[0].Text, b[0].Text) })
+	v.Elems = slices.Concat(pairs...)
+	return v
+}
+
+type vectorCommands struct{ *rand.Rand }
+
+func (g vectorCommands) pick(list ...string) string { return list[g.IntN(len(list))] }
+
+func (g vectorCommands) filter(depth int) string {
+	if depth == 0 {
+		return g.pick(".n", ".n", ".s", ".l", ".t", "2", "-1", "0.5", `"ab"`, `"2"`, `[1, "b"]`, "null ") // Redis refuses "null)"
+	}
+	operator := g.pick("+", "-", "*", "/", "%", "**", "<", "<=", ">", ">=", "==", "!=", "and", "or", "&&", "||", "in")
+	return fmt.Sprintf(g.pick("%s", "%s", "(%s)", "!(%s)"), g.filter(g.IntN(depth))+" "+operator+" "+g.filter(g.IntN(depth)))
+}
+
+func (g vectorCommands) next(writes bool) string {
+	key, element, vector := g.pick("NOQUANT", "Q8", "BIN", "reduced"), fmt.Sprint("e", g.IntN(12)), "VALUES 9"
+	for range 9 {
+		vector += fmt.Sprintf(" %.6f", g.Float64()-0.5)
+	}
+	attributes := fmt.Sprintf(`'{"n":%d,"%s":"%s","l":[2,"ab"],"t":%s}'`, g.IntN(4), g.pick("s", "s", "x"), g.pick("a", "ab", "2", ""),
+		g.pick("true", "false", "null"))
+	add := "VADD K V E " + key
+	if key == "reduced" {
+		add = "VADD K REDUCE 6 V E NOQUANT"
+	}
+	line := g.pick("VCARD K", "VDIM K", "VEMB K E", "VGETATTR K E", "VISMEMBER K E", "VSIM NOQUANT V COUNT 3 WITHATTRIBS TRUTH",
+		"VSIM K "+g.pick("V", "ELE E")+" COUNT 99 TRUTH WITHSCORES", "VSIM K V COUNT 99 TRUTH FILTER '"+g.filter(3)+"' WITHSCORES",
+		"VSIM reduced V EPSILON 0.4 TRUTH", "VSIM NOQUANT V "+g.pick("COUNT 0", "EF x", "COUNT", "EPSILON -1"),
+		"VRANGE K "+g.pick("-", "[e2", "(e2", "+", "x")+" "+g.pick("+", "[e5", "(e5", "(e1", "-")+g.pick("", " 2", " 0", " -1"))
+	if writes {
+		line = g.pick(add, add, add+" SETATTR "+attributes, add+g.pick(" M 3", " X", " EF 0", " CAS"), "VREM K E", "VSETATTR K E "+attributes,
+			"VSETATTR K E ''")
+	}
+	words := strings.Split(line, " ")
+	for i, word := range words {
+		if text, ok := map[string]string{"K": key, "E": element, "V": vector}[word]; ok {
+			words[i] = text
+		}
+	}
+	return strings.Join(words, " ")
+}
+
+func (g vectorCommands) compare(a, b conn, n int, writes bool) {
+	a.t.Helper()
+	for range n {
+		line := g.next(writes && g.IntN(3) == 0)
+		a.send(line)
+		b.send(line)
+		x, y := a.receive(), b.receive()
+		if strings.HasSuffix(line, "WITHSCORES") {
+			x, y = byName(x), byName(y)
+		}
+		if !nearlyEqual(x, y) {
+			a.t.Fatalf("%s\n%c %s\n%c %s", line, x.Kind, flat(x), y.Kind, flat(y))
+		}
+	}
+}
+
+func TestVectorSetsAgainstRedis(t *testing.T) {
+	dir, back := t.TempDir(), t.TempDir()
+	theirs, ours := dial(t, redistest.Redis88.Start(t, "--dir", dir, "--repl-diskless-sync-delay", "0")), serve(t)
+	theirs.play(vectorSetReplies + "\nFLUSHALL => OK")
+	g := vectorCommands{rand.New(rand.NewPCG(1, 2))}
+	for _, protocol := range []string{"3", "2"} {
+		ours.do("HELLO", protocol)
+		theirs.do("HELLO", protocol)
+		g.compare(ours, theirs, 3000, true)
+	}
+	for _, way := range [][2]conn{{theirs, ours}, {ours, theirs}} {
+		from, to := way[0], way[1]
+		to.do("FLUSHALL")
+		for _, key := range []string{"NOQUANT", "Q8", "BIN", "reduced"} {
+			to.want("OK", "RESTORE", key, "0", from.do("DUMP", key))
+		}
+		g.compare(ours, theirs, 300, true)
+		to.want("OK", "REPLICAOF "+strings.Replace(from.addr, ":", " ", 1))
+		for round := range 2 { // the snapshot, then the stream
+			for range 200 * round {
+				from.do(g.next(true))
+			}
+			mark := from.do("INCR mark")
+			proctest.Await(t, "the replica", func() bool { return to.do("GET mark") == mark })
+			g.compare(ours, theirs, 200, false)
+		}
+		to.want("OK", "REPLICAOF NO ONE")
+	}
+	bin := proctest.Build(t)
+	theirs.want("OK", "SAVE")
+	ours.do("FLUSHALL")
+	tool(t, bin, "import", "--to", ours.addr, dir+"/dump.rdb")
+	tool(t, bin, "export", "--addr", ours.addr, "--rdb", back+"/dump.rdb")
+	g.compare(dial(t, redistest.Redis88.Start(t, "--dir", back)), theirs, 300, true)
+
+	ours.addVectors(0, 3000, 16)
+	theirs.want("OK", "RESTORE large 0", ours.do("DUMP large"))
+	if got := theirs.recall(16); got < 0.95 {
+		t.Errorf("recall of Redis on an exported graph = %.2f, want at least 0.95", got)
+	}
+}
+
+// clusteredVector returns vector i, which lies near one of 100 centres.
+func clusteredVector(i, dimensions int) string {
+	centre, noise := rand.New(rand.NewPCG(uint64(i%100), 1)), rand.New(rand.NewPCG(uint64(i), 2))
+	var b []byte
+	for range dimensions {
+		b = encoding.LittleEndian.AppendUint32(b, math.Float32bits(float32(centre.NormFloat64()+noise.NormFloat64()/2)))
+	}
+	return string(b)
+}
+
+func (c conn) addVectors(from, to, dimensions int) {
+	for first := from; first < to; first += 100 {
+		for i := first; i < first+100; i++ {
+			c.send("VADD large FP32", clusteredVector(i, dimensions), strconv.Itoa(i))
+		}
+		for range 100 {
+			if got := flat(c.receive()); got != "1" {
+				c.t.Fatal(got)
+			}
+		}
+	}
+}
+
+func (c conn) recall(dimensions int) (share float64) {
+	const queries = 50
+	for i := range queries {
+		query := clusteredVector(1e9+i, dimensions)
+		exact := strings.Fields(strings.Trim(c.do("VSIM large FP32", query, "TRUTH"), "[]"))
+		for _, found := range strings.Fields(strings.Trim(c.do("VSIM large FP32", query), "[]")) {
+			if slices.Contains(exact, found) {
+				share += 0.1 / queries
+			}
+		}
+	}
+	return share
+}
+
+// TestVectorSetCost prints the CPU time of all threads per call. That of VADD includes building the graph in the background.
+func TestVectorSetCost(t *testing.T) {
+	if *binary == "" {
+		t.Skip("measures: make bench-vector-sets")
+	}
+	const size, dimensions, rounds, queries = 100_000, 128, 5, 1000
+	cpu := func(c conn) float64 { return c.info("used_cpu_sys") + c.info("used_cpu_user") }
+	both := []conn{dial(t, proctest.Start(t, *binary)), dial(t, redistest.Redis88.Start(t))}
+	var adds, searches [2][]float64
+	for round := range rounds {
+		for i, c := range both {
+			before := cpu(c)
+			c.addVectors(round*size/rounds, (round+1)*size/rounds, dimensions)
+			c.do("VSIM large ELE 0")
+			for last := before; cpu(c) > last+0.03; <-time.After(200 * time.Millisecond) {
+				last = cpu(c)
+			}
+			adds[i] = append(adds[i], (cpu(c)-before)*1e6*rounds/size)
+		}
+	}
+	for range rounds {
+		for i, c := range both {
+			before := cpu(c)
+			for q := range queries {
+				c.do("VSIM large FP32", clusteredVector(1e9+q, dimensions))
+			}
+			searches[i] = append(searches[i], (cpu(c)-before)*1e6/queries)
+		}
+	}
+	for i, name := range []string{"evald", "Redis"} {
+		slices.Sort(adds[i])
+		slices.Sort(searches[i])
+		t.Logf("%s: VADD %.0f us, VSIM %.0f us, recall %.3f, %.0f MB", name, adds[i][rounds/2], searches[i][rounds/2],
+			both[i].recall(dimensions), both[i].info("used_memory")/1e6)
+	}
+}
