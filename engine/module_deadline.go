@@ -56,6 +56,7 @@ func (o *moduleObject) setDeadline(at int64) {
 	o.deadline = at
 	if o.table != nil {
 		o.table.deadlines.schedule(o, at)
+		delete(o.table.deadlines.failures, o.slot)
 	}
 }
 
