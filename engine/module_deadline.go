@@ -113,7 +113,8 @@ func (ks *Keyspace) NextWake() int64 {
 
 // WakeNext passes the first value that is due, if there is one, to wake. No unit may be running or suspended. wake runs one that removes
 // or replaces the deadline, and reports whether that has succeeded. If not, the value is due again after a delay.
-func (ks *Keyspace) WakeNext(wake func(db *DB, key []byte, typeName string) bool) {
+// A value whose type has a later time in notBefore is only postponed.
+func (ks *Keyspace) WakeNext(notBefore map[string]int64, wake func(db *DB, key []byte, typeName string) bool) {
 	q := &ks.objects.deadlines
 	due, i := q.first()
 	if due == 0 || due > ks.now {
@@ -127,6 +128,10 @@ func (ks *Keyspace) WakeNext(wake func(db *DB, key []byte, typeName string) bool
 	if !ks.Serves(slot.name) {
 		q.schedule(o, Never)
 		q.parked[i] = struct{}{}
+		return
+	}
+	if at := notBefore[string(o.header.name())]; at > ks.now {
+		q.schedule(o, at+int64(min(failures, 1))) // values that have not failed go first
 		return
 	}
 	db, key := ks.byID[slot.owner], bytes.Clone(slot.name)

@@ -79,15 +79,12 @@ func (u *upkeep) wakeValues() {
 	}
 	end := u.nanotime() + int64(wakeBudget)
 	for more := true; more; more = u.due() && u.nanotime() < end {
-		u.ks.WakeNext(u.wake)
+		u.ks.WakeNext(u.skipUntil, u.wake)
 	}
 }
 
 func (u *upkeep) wake(db *engine.DB, key []byte, typeName string) bool {
 	now, began, limit := u.ks.Now(), u.nanotime(), u.maxRuntime()
-	if now < u.skipUntil[typeName] {
-		return false
-	}
 	var library string
 	var err error
 	ended := u.unit(func() {

@@ -44,8 +44,7 @@ end}
 module.command{syntax = 'RUNG key', flags = {'no-writes'}, callback = function(key)
 	local v = T.open(key)
 	return v and {v.count, v:deadline() and v:deadline() - module.now() or 0}
-end}
-redis.register_trigger{name = 'seen', prefix = 'seen:', callback = function(e) redis.call('RPUSH', 'changes', e.change) end}`
+end}`
 
 func serveAlarms(t *testing.T) (*evaldtest.Server, conn) {
 	s := evaldtest.StartWith(t, evaldtest.Options{Time: time.Unix(2e9, 0), OpenStore: disk.Open, Log: slog.New(slog.DiscardHandler),
@@ -99,7 +98,7 @@ func TestDeadlinesAgainstModel(t *testing.T) {
 			c.do("RESTORE", other, "0", c.do("DUMP", key), "REPLACE")
 			db[other] = v
 		case n == 6:
-			c.do("SWAPDB 0 1")
+			c.want("OK", "SWAPDB 0 1")
 			model[0], model[1] = model[1], model[0]
 		case n == 7 && c.do("MOVE", key, "1") == "1":
 			model[1][key] = v
@@ -151,13 +150,15 @@ func TestWakeFailures(t *testing.T) {
 	if n := c.info("wake_errors") - before; n != 1 {
 		t.Errorf("%v endless loops ran in a row, want 1", n)
 	}
-	s.Advance(5 * time.Second)
+	s.Advance(time.Second / 2)
 	c.play("RUNG c => [1 0]\nDEL a b => 2")
 	wantCallbackErrors(t, s, "runtime")
 }
 
 func TestWakeLimitsAndTriggers(t *testing.T) {
 	s, c := serveAlarms(t)
+	c.want("seen", "FUNCTION LOAD", `#!lua name=seen
+		redis.register_trigger{name = 'seen', prefix = 'seen:', callback = function(e) redis.call('RPUSH', 'changes', e.kind) end}`)
 	c.play("ALARM seen:a count 1 => OK\nALARM seen:b delete 2 => OK\nALARM busy again 1 => OK\nALARM old fail 4 => OK\nPEXPIRE old 1 => 1")
 	s.Advance(5 * time.Millisecond)
 	c.play(`LRANGE changes 0 -1 => [create create update expire]

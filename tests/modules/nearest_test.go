@@ -48,7 +48,7 @@ func TestVectorGraphFollowsValue(t *testing.T) {
 	s, c := serveOnDisk(t)
 	const find = "s:nearest(at(510.25), 2, {effort = 30})"
 	c.want("maplab", "FUNCTION LOAD", mapLab(map[string]string{
-		"fill": onGrid + "fill(1500)",
+		"fill": onGrid + "s = v:vectors(1, {dimensions = 2, metric = 'l2'}) fill(1500)",
 		"find": onGrid + "return (" + find + ")",
 		"edit": onGrid + "s:remove('p510') s:put('new', at(510.25)) module.check(key ~= 'a', 'ERR ' .. table.concat((" + find + "), ' '))",
 		"slow": onGrid + "s:nearest(at(1), 1, {effort = 30, accept = function() while true do end end})",
