@@ -34,7 +34,7 @@ func newVictim(t *testing.T, s *Server, command string) *victim {
 		s.clock.Use(func() int64 { return time.Now().UnixMicro() }) // makes delays.at read Nanotime
 		s.scripts.Limits.BusyAfter, s.scripts.Limits.MaxRuntime = 0, 0
 	})
-	v.skip() // the store's goroutine keeps the old clock, whose readings are now too old to be used
+	v.skip()      // the store's goroutine keeps the old clock, whose readings are now too old to be used
 	for range 3 { // iterations after which that skip no longer counts
 		s.Do(func() {})
 	}

@@ -137,11 +137,26 @@ local function search_options(args, at)
       o.filter = compile(value)
     else
       check(word == 'FILTER-EF' and value, 'ERR syntax error in VSIM command')
-      integer(value, 1, 2 ^ 63, 'ERR invalid FILTER-EF') -- a search never gives up before it has enough matches
+      o.filter_effort = integer(value, 1, 2 ^ 63, 'ERR invalid FILTER-EF')
     end
     at = at + 2
   end
   return o
+end
+
+-- Returns the nearest elements that pass the filter, and their distances. A FILTER-EF below Redis's default limits the candidates.
+local function search(set, query, o)
+  local vectors, attributes = set:vectors(VECTORS), set:map(ATTRIBUTES)
+  local accept = o.filter and function(element) return o.filter(attributes:get(element)) end
+  if not accept or o.TRUTH or (o.filter_effort or math.huge) >= 100 * o.count then
+    return vectors:nearest(query, math.min(o.count, vectors:count()), {effort = o.effort, exact = o.TRUTH, accept = accept})
+  end
+  local candidates, all = vectors:nearest(query, math.min(o.filter_effort * set.m, vectors:count()), {effort = o.effort})
+  local found, distances = {}, {}
+  for i, element in ipairs(candidates) do
+    if #found < o.count and accept(element) then found[#found + 1], distances[#found + 1] = element, all[i] end
+  end
+  return found, distances
 end
 
 -- Maps a cosine distance to a similarity from 0 to 1.
@@ -156,10 +171,8 @@ module.command{
     local set = Set.open(key)
     if not set then return {} end
     local query, at = read_query(set, args)
-    local o, vectors, attributes, reply = search_options(args, at), set:vectors(VECTORS), set:map(ATTRIBUTES), {}
-    local accept = o.filter and function(element) return o.filter(attributes:get(element)) end
-    local count = math.min(o.count, vectors:count())
-    local found, distances = vectors:nearest(query, count, {effort = o.effort, exact = o.TRUTH, accept = accept})
+    local o, attributes, reply = search_options(args, at), set:map(ATTRIBUTES), {}
+    local found, distances = search(set, query, o)
     local nested = o.WITHSCORES and o.WITHATTRIBS and module.protocol() == 3
     for i, element in ipairs(found) do
       if math.min(distances[i], 2) > 2 * o.radius then break end
@@ -298,6 +311,7 @@ module.command{
 module.command{
   syntax = 'VRANDMEMBER key [count]',
   summary = 'Picks elements of a vector set at random. A negative count allows repetitions.',
+  errors = {syntax = "ERR wrong number of arguments for 'VRANDMEMBER' command"},
   flags = {'no-writes'},
   callback = function(key, text)
     local count = text and integer(text, -2 ^ 63, 2 ^ 63, 'ERR COUNT value is not an integer')
@@ -331,6 +345,7 @@ end
 module.command{
   syntax = 'VRANGE key start end [count]',
   summary = 'Returns the elements of a vector set whose names lie in a range.',
+  errors = {syntax = "ERR wrong number of arguments for 'VRANGE' command"},
   flags = {'no-writes'},
   callback = function(key, from, to, text)
     local count = text and integer(text, -2 ^ 63, 2 ^ 63, 'ERR invalid COUNT value') or -1

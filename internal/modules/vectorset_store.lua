@@ -46,6 +46,7 @@ local function encode(set, vector)
   if length == 0 then length = 1 end
   local stored = module.array(quantization == FLOATS and 'f32' or 'u8', quantization == SIGNS and math.ceil(n / 8) or n)
   if quantization == FLOATS then
+    length = struct.unpack('<f', struct.pack('<f', length)) -- decode multiplies by the length as it is stored
     stored:add(vector, 1 / length)
   elseif quantization == BYTES then
     local largest = math.max(vector:max(), -vector:min())

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -125,7 +126,7 @@ func (g vectorCommands) compare(a, b conn, n int, writes bool) {
 }
 
 func TestVectorSetsAgainstRedis(t *testing.T) {
-	dir, back := t.TempDir(), t.TempDir()
+	bin, dir, back := proctest.Build(t), t.TempDir(), t.TempDir()
 	theirs, ours := dial(t, redistest.Redis88.Start(t, "--dir", dir, "--repl-diskless-sync-delay", "0")), serve(t)
 	theirs.play(vectorSetReplies + "\nFLUSHALL => OK")
 	g := vectorCommands{rand.New(rand.NewPCG(1, 2))}
@@ -144,7 +145,9 @@ func TestVectorSetsAgainstRedis(t *testing.T) {
 		to.want("OK", "REPLICAOF "+strings.Replace(from.addr, ":", " ", 1))
 		for round := range 2 { // the snapshot, then the stream
 			for range 200 * round {
-				from.do(g.next(true))
+				if line := g.next(true); from.do(line) == "0" && from == theirs && strings.HasPrefix(line, "VADD") {
+					from.do("VREM", strings.Fields(line)[1], regexp.MustCompile(`e\d+`).FindString(line)) // Redis replicates no replacement
+				}
 			}
 			mark := from.do("INCR mark")
 			proctest.Await(t, "the replica", func() bool { return to.do("GET mark") == mark })
@@ -152,7 +155,6 @@ func TestVectorSetsAgainstRedis(t *testing.T) {
 		}
 		to.want("OK", "REPLICAOF NO ONE")
 	}
-	bin := proctest.Build(t)
 	theirs.want("OK", "SAVE")
 	ours.do("FLUSHALL")
 	tool(t, bin, "import", "--to", ours.addr, dir+"/dump.rdb")
