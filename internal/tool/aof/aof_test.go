@@ -26,12 +26,12 @@ func TestBadFiles(t *testing.T) {
 		}
 	}
 	for lines, want := range map[string]string{
-		"SET k v;LPUSH k a":             `command 2, ["LPUSH" "k"]: WRONGTYPE`,
-		"ARSET a 0 x;SUNIONSTORE out a": "WRONGTYPE",
-		"NOSUCH k":                      "unknown command",
-		"EVAL return 0":                 "cannot be replayed",
-		"FT._DROPINDEXIFX i DD":         "through a search index",
-		"SELECT 300":                    "out of range",
+		"SET k v;LPUSH k a":           `command 2, ["LPUSH" "k"]: WRONGTYPE`,
+		"XCFGSET a;SUNIONSTORE out a": "WRONGTYPE",
+		"NOSUCH k":                    "unknown command",
+		"EVAL return 0":               "cannot be replayed",
+		"FT._DROPINDEXIFX i DD":       "through a search index",
+		"SELECT 300":                  "out of range",
 	} {
 		err := newReplayer(t.Context()).file(bytes.NewReader(commands(lines)))
 		if err == nil || !strings.Contains(err.Error(), want) {
@@ -96,7 +96,7 @@ func FuzzManifest(f *testing.F) {
 }
 
 func FuzzReplay(f *testing.F) {
-	f.Add(commands("SELECT 1;MULTI;MSETEX 1 a 1 PXAT 5;INCREX a BYFLOAT 1 UBOUND 1 SATURATE;EXEC;ARSET b 0 x;RENAME b c"))
+	f.Add(commands("SELECT 1;MULTI;MSETEX 1 a 1 PXAT 5;INCREX a BYFLOAT 1 UBOUND 1 SATURATE;EXEC;MY.SET b;RENAME b c"))
 	f.Add(commands("XADD s 1 a b;XGROUP CREATE s g 0;XNACK s g FAIL IDS 1 1 FORCE;XTRIM s MAXLEN 0 ACKED;XACKDEL s g IDS 1 1"))
 	f.Add(append([]byte("REDIS0004\x00\x01k\x01v\xff#TS:1\r\n"), commands("FUNCTION FLUSH")...))
 	f.Fuzz(func(t *testing.T, b []byte) {

@@ -152,7 +152,7 @@ func (r *replayer) skipIndex(name string, args [][]byte) error {
 	return nil
 }
 
-// unknown takes the first argument of a command for arrays, vector sets or a module as an unsupported key.
+// unknown takes the first argument of a module's command, or of one that evald lacks, as an unsupported key.
 func (r *replayer) unknown(name string, err error) error {
 	args := r.call.Args
 	if len(args) < 2 || name == "trimslots" || !acl.Absent(name) && !strings.Contains(name, ".") {

@@ -52,11 +52,26 @@ func (m *Migration) protectSource() error {
 			lacks = append(lacks, feature)
 		}
 	}
+	for _, newer := range []struct{ feature, command string }{{"array", "arset"}, {"vectorset", "vadd"}} {
+		inFrom, err := m.From.hasCommand(newer.command)
+		inTo, failed := m.To.hasCommand(newer.command) // without it, To refuses the feature's name
+		if err := cmp.Or(err, failed); err != nil {
+			return err
+		}
+		if inTo && !inFrom {
+			lacks = append(lacks, newer.feature)
+		}
+	}
 	stock := []string{"ReJSON", "bf", "search", "timeseries", "vectorset"}
 	if !slices.ContainsFunc(from.modules, func(name string) bool { return !slices.Contains(stock, name) }) {
 		lacks = append(lacks, "other-modules")
 	}
 	return m.To.run("CONFIG", "SET", "repl-replica-lacks", strings.Join(lacks, " "))
+}
+
+func (s *Server) hasCommand(name string) (bool, error) {
+	specs, err := s.do("COMMAND", "INFO", name)
+	return len(specs.Array()) > 0 && !specs.Array()[0].IsNull(), err
 }
 
 // findReplica returns To's line among the replicas of From, once it is online.

@@ -174,3 +174,10 @@ func TestFencedCutover(t *testing.T) {
 		})
 	}
 }
+
+func TestProtectsOnlyFromTypesOfTheTarget(t *testing.T) {
+	l := newLab()
+	l.to.config["repl-replica-lacks"], l.to.replies["COMMAND INFO arset"] = "", "*1\r\n"+array("arset")
+	l.expect(t, l.protectSource(), "",
+		[]string{"target CONFIG SET repl-replica-lacks field-ttl xnack json bloom timeseries array other-modules"})
+}
