@@ -19,19 +19,27 @@ const keys = 4
 const documentKey = keys - 1
 
 // cell is the key that holds a value of the module below, in pages. Its commands take long enough to be preempted
-// while they hold a handle. A map has the text too, and a read finds the key by a term.
+// while they hold a handle. A map has the text too, and a read finds the key by a term. Each text is also the id of a vector,
+// and each write sets a deadline, which must fire exactly once.
 const cell = keys - 2
 
 const cellModule = `#!lua name=cell
 local module = redis.register_module{}
-local Cell = module.type{name = 'cell'}
+local Cell = module.type{name = 'cell', fields = {'pending'}, wake = function(cell)
+  cell.pending = cell.pending - (cell:buffer(1):read() == 'torn' and 100 or 1)
+end}
 local function append(cell, text)
   local b = cell:buffer(1)
   local old = b:read()
   b:set('torn')
   cell:set_terms{}
   cell:map(1):set(old .. text, '')
+  local vectors = cell:vectors(2, {dimensions = 1, metric = 'l2'})
+  vectors:remove(old)
+  if not cell:deadline() then cell.pending = cell.pending + 1 end
+  cell:wake_at(module.now() + #old % 3)
   for _ = 1, 300 do end
+  vectors:put(old .. text, struct.pack('<f', #old))
   cell:buffer(2):resize(600 * #old)
   b:set(old .. text)
   cell:set_terms{'cell'}
@@ -43,7 +51,12 @@ module.command{syntax = 'CELL.GET key', flags = {'no-writes'}, callback = functi
   if #Cell.search{all = {'cell'}} == 0 then return nil end
   local cell = Cell.open(key)
   local text = cell:buffer(1):read()
-  return cell:map(1):at(-1) == text and text or 'torn'
+  local nearest = table.concat((cell:vectors(2):nearest(struct.pack('<f', 0), 2)), ' ')
+  return cell:map(1):at(-1) == text and nearest == text and cell.pending == (cell:deadline() and 1 or 0) and text or 'torn'
+end}
+module.command{syntax = 'CELL.DEADLINE key', flags = {'no-writes'}, callback = function(key)
+  local cell = Cell.open(key)
+  return cell and cell:deadline()
 end}`
 
 // A step is one thing that a program does.

@@ -236,6 +236,7 @@ func (l *lab) history(number, restarts int) []porcupine.Operation {
 	}
 	sortByEnd(ops, l.ends()) // after a restart, they stay as they were answered
 	c := l.client(*clients)
+	proctest.Await(l.t, "the cell's deadline", func() bool { return text(c.Do("CELL.DEADLINE", name(cell))) == "-" })
 	all := program{name: "last", how: "multi"}
 	for k := range keys {
 		all.steps = append(all.steps, step{op: "get", key: k})

@@ -258,6 +258,15 @@ func (s *shardRun) audit(books *ledger.Ledger) {
 		if op.kind == lock {
 			op.name = "acquire"
 		}
+		if op.kind == sketch {
+			s.wait("a deadline did not fire exactly once, or vectors are wrong", func() error {
+				v, err := do("SHELF.STATE", op.key+"s")
+				if err == nil && v.String() != "idle" {
+					return fmt.Errorf("the shelf %ss is %s", op.key, v)
+				}
+				return err
+			})
+		}
 		began := s.now()
 		s.wait("an object cannot be read", func() error {
 			v, err := do(op.command()...)

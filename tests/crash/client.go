@@ -292,6 +292,9 @@ func (c *client) verify(conn *respclient.Client) error {
 	if err != nil {
 		return err
 	}
+	if err := awaitDeadline(conn); err != nil {
+		return fmt.Errorf("client %d: %w", c.index, err)
+	}
 	diff := c.model.diff(got)
 	if diff != "" && c.pending != nil {
 		c.pending.apply(c.model)

@@ -6,7 +6,7 @@ import (
 )
 
 // sketchScript adds the item ARGV[1] to a sketch of each type. They grow, and pass from inline values to pages.
-// It also changes a value with maps and terms, and a hash that is stored in chunks.
+// It also changes a value with maps, terms, vectors and a deadline, and a hash that is stored in chunks.
 const sketchScript = `local call, n = redis.call, ARGV[1]
 if n == '1' then
   call('DEL', 'bf', 'cf', 'cms', 'topk', 'tdigest', 'shelf', 'chunked')

@@ -411,7 +411,7 @@ func (w *world) era(m *maker, rounds int) bool {
 			list = append(list, m.c.Next())
 		}
 		if m.rng.IntN(8) == 0 {
-			list = append(list, m.document(), m.sketch(), m.sketch())
+			list = append(list, m.document(), m.sketch(), m.sketch(), []string{"SHELF.ADD", "shelf"})
 		}
 		if m.rng.IntN(8) == 0 { // a string that is stored in pages
 			list = append(list, []string{m.pick("SET", "APPEND"), m.c.Key(), strings.Repeat("long", 1100)})
@@ -422,6 +422,7 @@ func (w *world) era(m *maker, rounds int) bool {
 		if expiring {
 			w.now.Add(m.rng.Int64N(100_000))
 		}
+		w.checkShelves()
 		if !w.try(m.next(), expiring) {
 			return false
 		}
