@@ -27,7 +27,7 @@ func TestBadFiles(t *testing.T) {
 	}
 	for lines, want := range map[string]string{
 		"SET k v;LPUSH k a":           `command 2, ["LPUSH" "k"]: WRONGTYPE`,
-		"XCFGSET a;SUNIONSTORE out a": "WRONGTYPE",
+		"MY.SET a;SUNIONSTORE out a": "WRONGTYPE",
 		"NOSUCH k":                    "unknown command",
 		"EVAL return 0":               "cannot be replayed",
 		"FT._DROPINDEXIFX i DD":       "through a search index",
