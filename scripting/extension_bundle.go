@@ -26,9 +26,10 @@ type declaredLibrary struct {
 }
 
 type declaredType struct {
-	Name   string `json:"name"`
-	RDB    bool   `json:"rdb,omitempty"`
-	Copies bool   `json:"copies,omitempty"`
+	Name   string   `json:"name"`
+	Fields []string `json:"fields,omitempty"`
+	RDB    bool     `json:"rdb,omitempty"`
+	Copies bool     `json:"copies,omitempty"`
 }
 
 type declaredCommand struct {
@@ -93,6 +94,11 @@ func (ms *modules) bundle(declared []declaredLibrary, sources map[string]string)
 		parts[lib.name] = lib
 		for _, t := range d.Types {
 			ms.api.BundledTypes[t.Name] = true
+			if ms.interpreter != nil {
+				for _, name := range t.Fields {
+					ms.state.Intern(name) // see FieldNames; BenchmarkModuleCall/TS.ADD is slower without it
+				}
+			}
 			if t.RDB {
 				m.Codecs[t.Name] = ms.newCodec(lib.name, t.Name, t.Copies, sources, nil, nil)
 			}
@@ -146,7 +152,7 @@ func readDeclarations(sources []string, bundle func() Bundle) (declared []declar
 		}
 		for _, t := range lib.types() {
 			has, copies := t.RDB()
-			d.Types = append(d.Types, declaredType{t.Name, has, copies})
+			d.Types = append(d.Types, declaredType{t.Name, t.FieldNames(), has, copies})
 		}
 		declared = append(declared, d)
 	}

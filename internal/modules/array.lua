@@ -2,7 +2,7 @@
 -- Sparse arrays, with the commands and the format of Redis 8.8. This library has the type and the arithmetic of indexes.
 --
 -- An index has 64 unsigned bits. Below SMALL it is a number, which allocates nothing. From there on it is an int64, which is negative in
--- the upper half. Map 1 has the elements by index, and is never empty. The fields are the halves of the cursor: the next index to insert at.
+-- the upper half. Map 1 has the elements by index, and is never empty. The fields are the halves of the cursor, where ARINSERT writes.
 
 local module = redis.register_module{name = 'array', version = 80800, category = 'array'}
 local check, encode, decode, int64 = module.check, module.key, module.unkey, redis.int64
