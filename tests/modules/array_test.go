@@ -44,8 +44,8 @@ func (c conn) typed(line string) string {
 // fillArray makes an array with every kind of element and of index.
 func (c conn) fillArray(key string) {
 	c.want("300", "ARSET "+key+" 5000", items(-150, 300)...)
-	c.want("15", "ARSET "+key+` 0 "" a 007 -0 1.0 -0.0 2.5 0.1 1.50 1e3 10000000000000000.0 2305843009213693951 2305843009213693952 "\x00\xff"`,
-		strings.Repeat("long", 99))
+	c.want("15", "ARSET "+key+` 0 "" a 007 -0 1.0 -0.0 2.5 0.1 1.50 1e3 10000000000000000.0 2305843009213693951 2305843009213693952`,
+		"\x00\xff", strings.Repeat("long", 99))
 	c.want("4", "ARMSET "+key+" 1125899906842623 a 1125899906842624 b 9223372036854775808 c 18446744073709551614 d")
 	c.want("1", "ARSEEK "+key+" 4294967296")
 }
@@ -89,7 +89,8 @@ func TestArrayPayloads(t *testing.T) {
 	x := rdb.ModuleField{Tag: rdb.StringField, String: []byte("x")}
 	for _, fields := range [][]rdb.ModuleField{{n(0), n(0)}, {n(1), n(2), n(0), x}, {n(2), n(0), n(0), x}, {n(1 << 60), n(0), n(0), x},
 		{n(2), n(0), n(7), x, n(7), x}, {n(1), n(0), n(1<<64 - 1), x}, {n(1), n(0), n(0), n(4), x}} {
-		c.want("ERR Bad data format...", "RESTORE made 0", string(new(rdb.Writer).Module(rdb.ModuleData{Name: "array", Fields: fields})), "REPLACE")
+		payload := new(rdb.Writer).Module(rdb.ModuleData{Name: "array", Fields: fields})
+		c.want("ERR Bad data format...", "RESTORE made 0", string(payload), "REPLACE")
 	}
 	c.want("319", "ARCOUNT made")
 }

@@ -56,6 +56,12 @@ var pools = map[string][]string{
 
 var families = []family{
 	arrayFamily,
+	{"vectorset", `VADD KEY VALUES 3 %n %p %int %item
+		VADD KEY VALUES 3 %n %p %int %item NOQUANT SETATTR %json
+		VADD KEY VALUES 3 %n %p %int %item BIN
+		VADD KEY REDUCE 2 VALUES 3 %n %p %n %who
+		VSETATTR KEY %who %json
+		VREM KEY %item`, []string{"VRANGE KEY - +", "VDIM KEY", "VEMB KEY a", "VGETATTR KEY a"}},
 	{"MBbloom--", `BF.RESERVE KEY %p %n EXPANSION %n
 		BF.RESERVE KEY %p %n NONSCALING
 		BF.INSERT KEY CAPACITY %n ERROR %p EXPANSION %int ITEMS %items
@@ -180,7 +186,7 @@ func (c conn) roundTrip(key string) (string, error) {
 	c.do("PERSIST", key)
 	reads := []string{"DEBUG DIGEST-VALUE KEY"}
 	if i := slices.IndexFunc(families, func(f family) bool { return f.typeName == typeName }); i >= 0 {
-		if reads = families[i].reads; typeName != "TSDB-TYPE" { // its payload has the key's name
+		if reads = families[i].reads; typeName != "TSDB-TYPE" && typeName != "vectorset" { // their payloads have the key's name, or a graph
 			reads = append([]string{"DUMP KEY"}, reads...)
 		}
 	} else if typeName == "hash" {
