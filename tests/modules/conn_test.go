@@ -52,6 +52,7 @@ func check(t testing.TB, err error) {
 func (c conn) send(line string, more ...string) {
 	words, err := reply.Words(line)
 	check(c.t, err)
+	c.net.SetWriteDeadline(time.Now().Add(30 * time.Second))
 	_, err = c.net.Write(respclient.AppendCommand(nil, append(words, more...)...))
 	check(c.t, err)
 }
