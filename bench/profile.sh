@@ -31,7 +31,8 @@ record patterns --in-memory -- --pattern all
 record scripts --in-memory -- --pipeline 16 --requests 300000
 record types --in-memory -- --pipeline 16 --script "$types"
 record filters --in-memory --set bf-initial-size=1000000 -- --pipeline 16 --requests 300000 --keyspace 1000000 \
-  --command 'BF.ADD filter %{uniform}' --command 'BF.EXISTS filter %{uniform}'
+  --command 'BF.ADD filter %{uniform}' --command 'BF.EXISTS filter %{uniform}' --command 'TS.ADD series * 1 ON_DUPLICATE LAST' \
+  --command 'ARSET array %{uniform} value' --command 'ARGET array %{uniform}'
 record single --in-memory -- --pipeline 1
 record durable --appendfsync always -- --pipeline 16
 go tool pprof -proto "$tmp"/*.prof >"$tmp/default.pgo"

@@ -13,8 +13,9 @@ local check = module.check
 local DEFAULT_M, DEFAULT_COUNT, SEARCH_EFFORT, MAX_EFFORT = 16, 10, 100, 1000000
 local BAD_VECTOR = 'ERR invalid vector specification'
 
+-- A user's type may have had this name first. The high version keeps each from opening the other's values.
 local Set = module.type{
-  name = 'vectorset', version = 1, fields = {'quantization', 'dimensions', 'm', 'inputs'},
+  name = 'vectorset', version = 880, fields = {'quantization', 'dimensions', 'm', 'inputs'},
   rdb = {version = 0, save = format.save, load = format.load},
 }
 

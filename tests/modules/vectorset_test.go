@@ -241,3 +241,15 @@ func TestVectorSetCost(t *testing.T) {
 			both[i].recall(dimensions), both[i].info("used_memory")/1e6)
 	}
 }
+
+// Earlier releases let a library use the name.
+func TestOwnTypeNamedVectorSet(t *testing.T) {
+	c := serve(t)
+	c.want("mine", "FUNCTION LOAD", `#!lua name=mine
+		local m = redis.register_module{}
+		local T = m.type{name = 'vectorset', fields = {'n'}}
+		m.command{syntax = 'MY.INCR key', callback = function(key) local v = T.open(key) or T.create(key); v.n = v.n + 1; return v.n end}`)
+	c.play("MY.INCR k => 1\nVADD k VALUES 1 1 x => ERR ...version...\nVADD v VALUES 1 1 x => 1\nMY.INCR v => ERR ...version...")
+	c.want("OK", "RESTORE copy 0", c.do("DUMP k"))
+	c.want("2", "MY.INCR copy")
+}

@@ -5,8 +5,9 @@ package storeformat
 const (
 	// V6 is the format of 0.2.0, and V7 that of 0.3.0.
 	V6, V7 = 6, 7
-	// V8 is the format of 0.4.0. It adds the row of time zone data, timers outside the database of their registration, and
-	// libraries with rdb.copy. In the WAL of a single server, deltas have a checksum.
+	// V8 is the format of 0.4.0. It adds the row of time zone data, timers outside the database of their registration,
+	// deadlines and vectors in modules' values, arrays, vector sets, and libraries that declare rdb.copy, wake, fifo, writekey or counters.
+	// In the WAL of a single server, deltas have a checksum.
 	V8 = 8
 
 	// Current is the format that this program writes, and the newest that it reads.

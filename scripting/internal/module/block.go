@@ -32,7 +32,7 @@ func (hs *API) block(c *lua.Call) int {
 		hs.host.Throw(c, "ERR timeout is out of range")
 	}
 	b := blocking{Blocked: true, wait: int64(wait)}
-	if !c.Arg(2).IsNil() {
+	if c.Arg(2).IsTable() { // released modules may pass anything else
 		d := luaarg.Declare(c, true, "module.block", c.Arg(2), "retry_at", "on_timeout")
 		b.OnTimeout = d.Table.GetStr("on_timeout")
 		if d.Has("retry_at") {

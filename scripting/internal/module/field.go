@@ -71,6 +71,11 @@ func (h *valueHandle) quickOffset(name lua.Value) int {
 				return i * fieldBytes
 			}
 		}
+		for i, field := range h.typ.names { // another library has its own copy of the name
+			if lua.RawEqual(field, name) {
+				return i * fieldBytes
+			}
+		}
 	}
 	return -1
 }
