@@ -53,7 +53,8 @@ func (hs *API) Wake(t *Type, db *engine.DB, key []byte, full bool) *lua.Error {
 			_ = hs.mutable(c, h).SetDeadline(0) // a removal needs no format
 			c.Call1(t.wake, h.self, lua.Int(int(hs.ks.Now())), c.Arg(1))
 		}
-		if full && h.m.Exists() && h.m.Size() > size {
+		// Moving an entry to another map can cost some bytes of structure. It adds no data, and a queue may need it to drain.
+		if full && h.m.Exists() && h.m.Size() > size && h.frame.grown > 0 {
 			hs.host.Throw(c, "OOM wake must not grow its value while used memory exceeds maxmemory")
 		}
 		return 0
