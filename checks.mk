@@ -140,7 +140,9 @@ redisbloom: ## [checks/peers] replies, payloads, files and replication against R
 bench-modules: build ## [benchmarks/commands] CPU time, memory and WAL bytes of filters and sketches: MODULE=path/to/redisbloom.so
 	$(GO) test -count=1 -v -run 'Cost|LogsLittle' ./tests/modules -args -binary $(CURDIR)/evald \
 	  -module $(abspath $(or $(MODULE),$(error set MODULE)))
-.PHONY: arrays bench-arrays bench-vector-sets
+.PHONY: arrays bench-arrays bench-vector-sets bench-blocking
+bench-blocking: build ## [benchmarks/commands] CPU time of a module's blocking pop with 1,000 waiters, against BZPOPMIN
+	$(GO) test -count=1 -v -run TestCostOfBlocking ./tests/modules -args -binary $(CURDIR)/evald -waiters 1000
 arrays: ## [checks/peers] random commands, payloads, files and replication of arrays against Redis 8.8: SEEDS=100
 	$(GO) test -count=1 -v -run ArraysAgainstRedis ./tests/modules -args -seeds $(or $(SEEDS),100)
 bench-arrays: build ## [benchmarks/commands] CPU time and memory of arrays against Redis 8.8

@@ -95,7 +95,11 @@ func TestRDBCallbacksFollowLuaCompile(t *testing.T) {
 		w.r.SetCompile(mode)
 		var info lua.CompilerInfo
 		err := k.run(0, func(_ *module.API, c *lua.Call, typ *module.Type) {
-			c.Call1(typ.Callbacks()[2]) // save
+			for _, f := range typ.Callbacks() {
+				if !f.IsNil() {
+					c.Call1(f)
+				}
+			}
 			info = c.State().CompilerInfo()
 		})
 		if err != nil || (info.Traces > 0) != (mode == lua.CompileLibraries) {

@@ -117,7 +117,13 @@ func FuzzDialects(f *testing.F) {
 				continue
 			}
 			for _, to := range []Dialect{Redis, Valkey} {
-				converted, _ := new(Writer).Convert(e.Payload, to)
+				converted, err := new(Writer).Convert(e.Payload, to)
+				if to == Valkey && header != "VALKEY080" && e.Payload[0] == typeArray { // Valkey has no such type
+					if _, refused := err.(UnsupportedError); !refused {
+						t.Fatalf("an array for Valkey: %v, want a refusal", err)
+					}
+					continue
+				}
 				again, err := Decode(converted)
 				if to == Valkey && v.Kind == Stream {
 					ownReleased(v)

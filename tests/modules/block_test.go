@@ -172,7 +172,7 @@ func TestBlockedRetryWaitsForAScript(t *testing.T) {
 func TestBlockOptions(t *testing.T) {
 	r := newWaitingRoom(t)
 	r.play(`EVAL "return redis.call('W.POP', 0, 'q')" 0 => [empty 1]
-		W.BLOCK 1 => ERR ...takes a table...
+		EVAL "return redis.call('W.BLOCK', 1)" 0 => nil
 		W.BLOCK '{"retry":1}' => ERR ...unknown argument retry...
 		W.BLOCK '{"retry_at":-1}' => ERR ...retry_at must be...
 		HELLO 3 => ...
@@ -204,7 +204,7 @@ var blockedClients = flag.Int("waiters", 0, "the `number` of blocked clients tha
 // A job is a push, its delivery, and the worker's next blocking call.
 func TestCostOfBlocking(t *testing.T) {
 	if *binary == "" || *blockedClients == 0 {
-		t.Skip("measures: needs -binary and -waiters")
+		t.Skip("measures: make bench-blocking")
 	}
 	const rounds, jobs = 5, 2000
 	c := dial(t, proctest.Start(t, *binary))

@@ -17,6 +17,7 @@ func (m *maker) sketch() []string {
 
 // checkShelves waits until the deadlines that are due have fired, and checks them and the vectors.
 func (w *world) checkShelves() {
+	w.caller.do("TIME") // commits a timestamp now; otherwise module.now() would, even in a script that fails
 	for _, key := range []string{"shelf", "shelf2"} {
 		state := "overdue"
 		for end := time.Now().Add(patience); state == "overdue" && time.Now().Before(end); {
