@@ -59,17 +59,13 @@ func StartCluster(tb testing.TB, bin string, size int, args ...string) *Cluster 
 func freeNodeAddr(tb testing.TB) string {
 	tb.Helper()
 	for {
-		ln, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			tb.Fatal(err)
-		}
-		port := ln.Addr().(*net.TCPAddr).Port - 10000
-		ln.Close()
+		peerPort, _ := strconv.Atoi(FreePort(tb))
+		port := peerPort - 10000
 		if port < 10000 || port+20000 > 65535 { // the Sentinel port must exist, too
 			continue
 		}
 		addr := net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
-		if ln, err = net.Listen("tcp", addr); err == nil {
+		if ln, err := net.Listen("tcp", addr); err == nil {
 			ln.Close()
 			return addr
 		}

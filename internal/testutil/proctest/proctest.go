@@ -2,12 +2,14 @@
 package proctest
 
 import (
+	"errors"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -68,14 +70,25 @@ func Start(tb testing.TB, bin string, args ...string) string {
 	return p.Addr
 }
 
-// FreePort returns a port of the loopback interface that nobody uses at the moment.
+// FreePort returns an unused TCP port of the loopback interface. No other call, in any process, returns it before the test ends: the
+// UDP port of the same number serves as a lock.
 func FreePort(tb testing.TB) string {
 	tb.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		tb.Fatal(err)
+	for {
+		ln, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			tb.Fatal(err)
+		}
+		ln.Close()
+		lock, err := net.ListenPacket("udp", ln.Addr().String())
+		if errors.Is(err, syscall.EADDRINUSE) {
+			continue
+		}
+		if err != nil {
+			tb.Fatal(err)
+		}
+		tb.Cleanup(func() { lock.Close() })
+		_, port, _ := net.SplitHostPort(ln.Addr().String())
+		return port
 	}
-	defer ln.Close()
-	_, port, _ := net.SplitHostPort(ln.Addr().String())
-	return port
 }
