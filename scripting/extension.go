@@ -138,7 +138,8 @@ func (ms *modules) register(c *lua.Call) int {
 
 // declareCommand is module.command.
 func (ms *modules) declareCommand(c *lua.Call, lib *library) int {
-	d := luaarg.Declare(c, ms.loading == lib, "module.command", c.Arg(1), "syntax", "callback", "summary", "flags", "categories", "errors", "merge")
+	d := luaarg.Declare(c, ms.loading == lib, "module.command", c.Arg(1),
+		"syntax", "callback", "summary", "flags", "categories", "errors", "merge")
 	cmd, err := ms.newCommand(lib, d.Text("syntax"), d.Text("summary"), d.Names("flags"), d.Names("categories"))
 	if err != nil {
 		d.Require(false, err.Error())

@@ -44,7 +44,8 @@ end
 `
 
 // operations have parameters before the colon, and assign r.
-const operations = `n m: r = n + m + m + m - n|n m: r = n - m|n m: r = n * m|n m: r = n * m + 1 - m|n m: r = n / m|n m: r = n % m|n: r = n % 8
+const operations = `n m: r = n + m + m + m - n|n m: r = n - m|n m: r = n * m|n m: r = n * m + 1 - m|n m: r = n / m
+n m: r = n % m|n: r = n % 8
 n: r = -n|n i: r = n * i|n m: r = n + m|i: r = 2^i|n: r = n^2|n m: r = n < m|n m: r = n <= m|n m: r = n == m|n: r = math.sqrt(n)
 n: r = floor(n)|n: r = math.abs(n)|n m: r = min(n, m)|n m: r = math.max(n, m)|n m: r = bxor(n, m)|n i: r = bit.rol(n, i)
 n m i: r = 0 local c = 0 for j = n, m, i do r, c = j, c + 1 if c > 3 then break end end|k l: r = k == l|t u: r = t == u|k: r = #k

@@ -45,14 +45,16 @@ func TestOmittedChecks(t *testing.T) {
 	}
 	dir, _ := filepath.Abs("../internal/jit")
 	tmp := t.TempDir()
-	source := strings.NewReplacer(") jump(", ") realJump(", `import "encoding/binary"`, `import ("encoding/binary"; "os"; "runtime"; "strconv")`).
+	source := strings.NewReplacer(") jump(", ") realJump(",
+		`import "encoding/binary"`, `import ("encoding/binary"; "os"; "runtime"; "strconv")`).
 		Replace(must(os.ReadFile(dir + "/assembler.go")))
 	overlay, _ := json.Marshal(map[string]any{"Replace": map[string]string{dir + "/assembler.go": tmp + "/assembler.go"}})
 	must(nil, os.WriteFile(tmp+"/assembler.go", []byte(source+omitSource), 0o600))
 	must(nil, os.WriteFile(tmp+"/overlay", overlay, 0o600))
 	must(exec.Command("go", "test", "-c", "-overlay", tmp+"/overlay", "-o", tmp+"/test").CombinedOutput())
 	run := func(site, limit string) ([]byte, error) {
-		cmd := exec.Command(tmp+"/test", "-test.run", "TestCompiledLoops$", "-test.timeout", (*loopTime + 30*time.Second).String(), "-loop-time", limit)
+		cmd := exec.Command(tmp+"/test", "-test.run", "TestCompiledLoops$", "-test.timeout", (*loopTime + 30*time.Second).String(),
+			"-loop-time", limit)
 		cmd.Env = append(os.Environ(), "OMIT="+site)
 		return cmd.CombinedOutput()
 	}

@@ -78,7 +78,8 @@ func (p *Poller) block(timeout int) (n int, err error) {
 //go:norace
 func waitWithoutP(fd int, events *unix.EpollEvent, size, timeout int) (int, error) {
 	entersyscallblock()
-	n, _, errno := syscall.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(fd), uintptr(unsafe.Pointer(events)), uintptr(size), uintptr(timeout), 0, 0)
+	n, _, errno := syscall.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(fd), uintptr(unsafe.Pointer(events)), uintptr(size),
+		uintptr(timeout), 0, 0)
 	exitsyscall()
 	if errno != 0 {
 		return 0, errno

@@ -128,7 +128,8 @@ func (s *subject) maintenance() map[string]int64 {
 	}
 	info := s.info("persistence")
 	cycles, _ := strconv.ParseInt(regexp.MustCompile(`cycles (\d+)`).FindStringSubmatch(s.do("MEMORY", "MALLOC-STATS"))[1], 10, 64)
-	return map[string]int64{"store_flushes": info.Int("store_flushes"), "store_compactions": info.Int("store_compactions"), "GC cycles": cycles}
+	return map[string]int64{"store_flushes": info.Int("store_flushes"), "store_compactions": info.Int("store_compactions"),
+		"GC cycles": cycles}
 }
 
 func (s *subject) signal(sig syscall.Signal) { _ = syscall.Kill(s.pid, sig) }

@@ -105,7 +105,8 @@ func (hs *API) CheckLayouts(edits []Edit) error {
 		}
 	}
 	for _, name := range dropped {
-		hs.host.Warn(fmt.Sprintf("Type %s is no longer declared, so no command can read its stored values until a library declares it again", name))
+		hs.host.Warn(fmt.Sprintf("Type %s is no longer declared, so no command can read its stored values until a library declares it again",
+			name))
 	}
 	return nil
 }

@@ -57,7 +57,7 @@ const (
 	garbageTicks    = 6       // a steady load causes a collection at most once in so many ticks, until the headroom reaches its bound
 	maxPercent      = 1200    // percent
 	cpuWindow       = 0.5     // seconds over which the collector's share of the CPU time is measured
-	idleRounds      = 35      // housekeeping rounds without a command until the server counts as idle: the store needs three seconds to release its buffers
+	idleRounds      = 35      // ticks without a command until the server counts as idle; the store releases its buffers within 30
 	confinedRounds  = 2       // housekeeping rounds after a script, in which its rows are written
 )
 
