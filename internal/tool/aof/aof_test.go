@@ -26,12 +26,12 @@ func TestBadFiles(t *testing.T) {
 		}
 	}
 	for lines, want := range map[string]string{
-		"SET k v;LPUSH k a":           `command 2, ["LPUSH" "k"]: WRONGTYPE`,
+		"SET k v;LPUSH k a":          `command 2, ["LPUSH" "k"]: WRONGTYPE`,
 		"MY.SET a;SUNIONSTORE out a": "WRONGTYPE",
-		"NOSUCH k":                    "unknown command",
-		"EVAL return 0":               "cannot be replayed",
-		"FT._DROPINDEXIFX i DD":       "through a search index",
-		"SELECT 300":                  "out of range",
+		"NOSUCH k":                   "unknown command",
+		"EVAL return 0":              "cannot be replayed",
+		"FT._DROPINDEXIFX i DD":      "through a search index",
+		"SELECT 300":                 "out of range",
 	} {
 		err := newReplayer(t.Context()).file(bytes.NewReader(commands(lines)))
 		if err == nil || !strings.Contains(err.Error(), want) {
