@@ -175,8 +175,9 @@ func (m *Mesh) Refresh() {
 	}
 }
 
-// askTime limits how long unreachable shards delay a start.
-const askTime = 500 * time.Millisecond
+// askTime limits how long unreachable shards delay a start. It includes a key derivation by the other node, which takes
+// several hundred milliseconds on a slow or busy CPU.
+const askTime = 2 * time.Second
 
 // askAll waits for the table of the first other machine that answers, so that an outdated store is refused before it serves or
 // commits anything. The shards of this machine are starting too, and may be as old.
