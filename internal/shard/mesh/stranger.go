@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	probation    = 1500 * time.Millisecond // longer than the longest backoff of any release
-	strangerTime = 5 * time.Second         // for which a call counts
+	probation    = 3 * time.Second // the longest backoff of any release, and a handshake on a slow or busy CPU
+	strangerTime = 5 * time.Second // for which a call counts
 )
 
 // A stranger is a leader of another cluster that expects one of its own nodes at this address.
