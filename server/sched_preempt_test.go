@@ -371,8 +371,8 @@ func TestTimeOfScriptsThatAreSetAside(t *testing.T) {
 // TestSlowScriptsAreTriedOnce: slow scripts run one after the other. While one of them runs, those that wait are not begun again
 // and again.
 func TestSlowScriptsAreTriedOnce(t *testing.T) {
-	s := withConfig(t, map[string]string{"busy-reply-threshold": "60000"}) // under the race detector the queue takes over 5 s
-	const slow = `EVAL "local n = 0 for i = 1, 1e6 do n = n + i end return 1" 0`
+	s := startServer(t, nil)
+	const slow = `EVAL "local t = os.clock() repeat until os.clock() > t + 0.02 return 1" 0`
 	c := newWire(t, s.Dial())
 	for range 5 { // now it is known to be slow
 		c.expect(slow, "1")
