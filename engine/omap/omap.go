@@ -1,9 +1,10 @@
 // Package omap is an ordered map of byte strings with ranks: a counted B+tree whose nodes pack their entries into one
-// allocation each. Slices that it returns are valid until its next change.
+// allocation each. Slices that it returns are valid until its next change. Lookups update a hint, so readers must not run concurrently.
 package omap
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"slices"
@@ -27,6 +28,7 @@ type node struct {
 	data     []byte
 	ends     []uint32
 	children []child // nil in a leaf
+	hint     int     // the result of the last search; any value is safe
 }
 
 type child struct {
@@ -52,20 +54,39 @@ func (n *node) entry(i int) (key, value []byte) {
 }
 
 // search returns the index of the first entry from low on whose key is not below key.
+//
+// It first probes the last result and its neighbour. That settles a repeated or ascending key in two comparisons, and every write looks
+// its key up three times: for the memory limit, the undo log and the change (ARSET in BenchmarkModuleCall).
 func (n *node) search(key []byte, low int) (i int, found bool) {
-	for high := len(n.ends); low < high; {
-		mid := int(uint(low+high) / 2)
+	high := len(n.ends)
+	mid := max(low, min(n.hint, high-1))
+	for first := true; low < high; first = false {
 		k, _ := n.entry(mid)
-		switch c := bytes.Compare(k, key); {
+		switch c := compareKeys(k, key); {
 		case c == 0:
+			n.hint = mid
 			return mid, true
 		case c < 0:
-			low = mid + 1
+			low, mid = mid+1, mid+1
 		default:
-			high = mid
+			high, mid = mid, mid-1
+		}
+		if !first {
+			mid = int(uint(low+high) / 2)
 		}
 	}
+	n.hint = low
 	return low, false
+}
+
+// compareKeys is bytes.Compare, faster for keys that differ in their first 8 bytes.
+func compareKeys(a, b []byte) int {
+	if len(a) >= 8 && len(b) >= 8 {
+		if x, y := binary.BigEndian.Uint64(a), binary.BigEndian.Uint64(b); x != y {
+			return cmp.Compare(x, y)
+		}
+	}
+	return bytes.Compare(a, b)
 }
 
 // childFor returns the index of the child in which key belongs.
@@ -357,7 +378,7 @@ func (m *Map) Clone() *Map {
 }
 
 func (n *node) clone() *node {
-	c := &node{bytes.Clone(n.data), slices.Clone(n.ends), slices.Clone(n.children)}
+	c := &node{data: bytes.Clone(n.data), ends: slices.Clone(n.ends), children: slices.Clone(n.children)}
 	for i := range c.children {
 		c.children[i].node = c.children[i].clone()
 	}
