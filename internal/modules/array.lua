@@ -32,7 +32,7 @@ local function minus(a, b)
 end
 
 local function modulo(i, m)
-  if less(i, m) then return i end
+  if i >= 0 and i < m or less(i, m) then return i end
   if m < 0 then return minus(i, m) end
   if i >= 0 then return narrow(i % m) end
   local rest = (i:rshift(1) % m):lshift(1):bor(i:band(1))
@@ -90,10 +90,14 @@ local function halves(i)
   return (i - low) / HALF, low
 end
 
-local function cursor(a) return from_halves(a.cursor_high, a.cursor_low) end
+local function cursor(a)
+  local high = a.cursor_high
+  return high == 0 and a.cursor_low or from_halves(high, a.cursor_low)
+end
 
 local function seek(a, i)
-  local high, low = halves(i)
+  local high, low = 0, i
+  if i < 0 or i >= HALF then high, low = halves(i) end
   if high ~= a.cursor_high then a.cursor_high = high end
   a.cursor_low = low
 end

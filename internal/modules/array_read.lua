@@ -38,8 +38,8 @@ module.command{
 
 -- Returns the value or null for each of the n indexes that end at `high`. The array may be nil.
 local function window(a, high, n, reverse)
-  local low, slots, values = plus(high, 1 - n), {}, {}
-  if a then slots, values = a:map(1):range(slot(low), slot(high), n, reverse) end
+  local low, slots, values = plus(high, 1 - n), nil, nil
+  if a then slots, values = a:map(1):range(slot(low), slot(high), n, reverse) else slots, values = {}, {} end
   if #values == n then return values end
   module.charge((n - #values) * NULL_BYTES)
   local list = {}

@@ -93,7 +93,7 @@ module.command{
   callback = function(key, value, more)
     local a = open(key) or create(key)
     local at = cursor(a)
-    check(fits(at, more), 'ERR insert index overflow')
+    if at < 0 then check(fits(at, more), 'ERR insert index overflow') end
     put(a:map(1), at, value, more)
     if more then at = plus(at, #more) end
     seek(a, plus(at, 1))

@@ -117,10 +117,11 @@ local function refill_head(s)
   head:set(times:bytes(#times) .. values:bytes(#times))
 end
 
--- Stores a sample that is newer than all others.
+-- Stores a sample if it is newer than all others, and returns whether it was.
 local function append(s, time, value)
   local head = s:buffer(1)
   local size = head:size()
+  if size > 0 and time <= head:i64(size - RECORD) then return false end
   if size >= HEAD_BYTES or size >= s.chunk_size then
     seal(s)
     size = RECORD
@@ -128,6 +129,7 @@ local function append(s, time, value)
   head:resize(size + RECORD)
   head:set_i64(size, time)
   head:set_f64(size + 8, value)
+  return true
 end
 
 -- Stores any sample. If its time is taken, resolve(old, new) gives the value, or nil to refuse. Returns whether it was stored.

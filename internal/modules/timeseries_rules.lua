@@ -278,7 +278,10 @@ end
 -- Adds a sample under a duplicate policy, or the series' own. Returns the time for the reply, or nil and an error.
 -- A third result tells whether a link has changed.
 local function add_sample(key, s, time, value, policy)
-  if s.rules == 0 then return store_sample(key, s, time, value, policy) end
+  if s.rules == 0 then
+    if s.ignores == 0 and append(s, time, value) then return time end
+    return store_sample(key, s, time, value, policy)
+  end
   local links = s.links
   for _, link in ipairs(unpack_list(links)) do crosses_slots(key, link) end -- a rebalance must not wait for a bucket to close
   local reply, refusal = store_sample(key, s, time, value, policy)

@@ -19,6 +19,13 @@ func (hs *API) setMethodShortcuts() {
 		}
 		return lua.Nil, false
 	})
+	hs.value.methods.GetStr("map").SetShortcut(func(n int, self, id lua.Value) (lua.Value, bool) {
+		h, _ := self.Host().(*valueHandle)
+		if i, ok := smallInteger(id); ok && n == 2 && h != nil && i < len(h.maps) {
+			return h.maps[i], !h.maps[i].IsNil()
+		}
+		return lua.Nil, false
+	})
 	hs.buffer.methods.GetStr("size").SetShortcut(func(n int, self, _ lua.Value) (lua.Value, bool) {
 		if b, ok := self.Host().(*bufferHandle); ok && n == 1 {
 			size := len(b.Peek())
