@@ -125,9 +125,11 @@ func TestIndexIsDroppedWhileAQueryIsParsed(t *testing.T) {
 // Which units wait for a query that reads a snapshot.
 func TestWritersPassASnapshot(t *testing.T) {
 	w := newWorld(t)
+	// A writer also waits for the key that the query has open. Indexing each key as it is written fixes which one that is.
+	w.play(buildIndex)
 	w.populate(300)
 	w.call("HSET", "k:huge", "w", "red", "pad", strings.Repeat("x", maxCopy))
-	w.play(buildIndex)
+	w.play("FT.SEARCH i none") // the index catches up
 	waits := []string{"HSET k:huge n 1", "FLUSHALL", "SWAPDB 0 1", "FT.DROPINDEX i"}
 	w.ks.OnRest = func() {
 		unit, _ := w.ks.Suspend(true)
