@@ -1,6 +1,6 @@
 package luatest
 
-// This file has blocking commands in tests. The server's clock stands still, so a test that waits for such a command moves the
+// This file has blocking commands in tests. The server's clock is frozen, so a test that waits for such a command moves the
 // clock from event to event until the command replies.
 
 import (

@@ -37,7 +37,7 @@ module.command{syntax = 'W.BLOCK options', flags = fifo, callback = function(opt
   return module.block(1, cjson.decode(options))
 end}`
 
-// waitingRoom is a server whose clock stands still.
+// waitingRoom is a server whose clock is frozen.
 type waitingRoom struct {
 	conn
 	test *testing.T

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/proctest"
@@ -247,7 +248,11 @@ func (d drill) lose(c *proctest.Cluster, machine int) string {
 func (d drill) refuses(p *proctest.Process, want string) {
 	d.Helper()
 	d.logs(p, want)
-	<-p.Done
+	select {
+	case <-p.Done:
+	case <-time.After(30 * time.Second):
+		d.Fatalf("%s has logged %q, but still runs", p.Addr, want)
+	}
 }
 
 func (d drill) logs(p *proctest.Process, want string) {
