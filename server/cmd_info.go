@@ -96,7 +96,7 @@ func (s *Server) infoServer(b *strings.Builder) {
 	uptime := (s.clock.Uptime - s.started) / 1000
 	exe, _ := os.Executable()
 	writeFields(b,
-		"redis_version", RedisVersion, "evald_version", version.Number, "server_name", "evald",
+		"redis_version", reportedVersion(s.config), "evald_version", version.Number, "server_name", "evald",
 		"redis_git_sha1", "00000000", "redis_git_dirty", 0, "redis_build_id", 0, "redis_mode", s.member.mode(),
 		"os", stats.SystemName(), "arch_bits", 32<<(^uint(0)>>63), "monotonic_clock", "go",
 		"multiplexing_api", s.sockets.poll.Name(), "process_id", os.Getpid(), "process_supervised", "no", "run_id", s.runID,

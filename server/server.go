@@ -144,6 +144,7 @@ func New(o Options) (*Server, error) {
 		AfterCall:   s.afterCall,
 		Memory:      (*memoryReport)(s),
 		Fits:        s.fits,
+		Redis74:     reports74(s.config),
 	}
 	s.ks.RegisterRows(userRows, &s.acl)
 	s.ks.RegisterRows(paramRows, &s.params)
@@ -191,6 +192,9 @@ func (s *Server) commands() *command.Table {
 		s.zones.Commands(), command.Family(command.GroupGeneric, []command.Spec{s.migrateSpec()}), command.Docs())
 	table := command.NewTable(families...)
 	for _, m := range s.modules() {
+		if !s.env.Redis74 {
+			m.Version = moduleVersion
+		}
 		table.AddModule(m)
 	}
 	return table

@@ -37,7 +37,7 @@ case $file in
   *) echo "$file is not known to use only the configured server" >&2; exit 1 ;;
 esac
 echo "{\"db\":{\"endpoints\":[\"redis://$addr\"]}}" >"$dir/endpoints.json"
-RE_CLUSTER=true REDIS_ENDPOINTS_CONFIG_PATH=$dir/endpoints.json REDIS_VERSION=${REDIS_VERSION:-7.4} \
+RE_CLUSTER=true REDIS_ENDPOINTS_CONFIG_PATH=$dir/endpoints.json REDIS_VERSION=${REDIS_VERSION:-8.8} \
   "$SUITE" -test.run '^TestGinkgoSuite$' -ginkgo.focus-file="/$file" -ginkgo.no-color | tee "$dir/out" || true
 passed=$(sed -n 's/.* -- \([0-9]*\) Passed .*/\1/p' "$dir/out")
 echo "$file: ${passed:-0} passed, $want required"
