@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"os"
@@ -64,7 +65,7 @@ func (s *Server) configGet(x *command.Ctx) error {
 	x.Reply.Map(len(found))
 	for _, name := range sortedNames(found) {
 		x.Reply.BulkString(name)
-		value := found[name].Value.String()
+		value := cmp.Or(s.indexes.Override(found[name].Name), found[name].Value.String())
 		if found[name].Secret && value != "" {
 			value = redact.Text
 		}
@@ -110,6 +111,7 @@ func (s *Server) configSet(x *command.Ctx) error {
 		s.acl.touchUser("default") // a password outlives a restart, however it was set
 	}
 	for _, c := range changes {
+		s.indexes.UpdateOverride(c.Name, c.Value.String())
 		if s.member.store != nil || s.member.replicates(c.Parameter) {
 			s.params.store(c.Parameter)
 		}

@@ -151,6 +151,7 @@ func New(o Options) (*Server, error) {
 	s.indexes.Attach(s.ks)
 	s.indexes.Room, s.indexes.Log = s.indexRoom, s.opts.Log
 	s.indexes.ExactVectors = func() bool { return s.config.SearchExactVectors }
+	s.indexes.Parameter = func(name string) int { return *s.config.Find(name).Value.(config.Int).To }
 	s.gc = gctuner.New(o.Guest)
 	s.openScripting()
 	s.zones.Log, s.zones.Libraries = s.opts.Log, s.scripts

@@ -36,10 +36,11 @@ type node struct {
 	inOrder  bool
 
 	// A leaf matches the terms of its fields that are among words or in one of the ranges.
-	fields  []*field
-	words   []string
-	ranges  []termRange
-	stemmed bool
+	fields   []*field
+	words    []string
+	ranges   []termRange
+	stemmed  bool
+	synonyms []string // match too, and score like other words with the stem
 
 	probe  *probe
 	radius float64
@@ -226,9 +227,12 @@ func (p *parser) quotedAffix() bool {
 func (p *parser) term(read func() string) *node {
 	from, n := p.mark(), p.textNode("")
 	p.pattern(n, fold, read)
-	n.source, n.stemmed = p.text[from:p.at], !p.verbatim
+	n.source, n.stemmed = p.text[from:p.at], !p.verbatim && !p.noStems
 	if len(n.words) == 1 && p.isStopword(n.words[0]) {
 		return nil
+	}
+	if len(n.words) == 1 && !p.verbatim {
+		n.synonyms = p.synonymsOf(n.words[0])
 	}
 	return n
 }

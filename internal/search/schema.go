@@ -35,6 +35,7 @@ type schema struct {
 	stopwords    map[string]bool
 	ownStopwords bool
 	noHighlight  bool
+	skipsScan    bool         // only for the store format: every node must derive the same content from the keys, so it scans them
 	filter       *indexFilter // nil: every key of the type and prefixes is a document
 	fields       []*field
 }
@@ -115,6 +116,8 @@ func (s *schema) parseOptions(a *args) {
 			s.filter = &indexFilter{text: a.next(option)}
 		case "NOHL":
 			s.noHighlight = true
+		case "SKIPINITIALSCAN":
+			s.skipsScan = true
 		case "MAXTEXTFIELDS": // it always holds
 		default:
 			unsupported("index option", option)

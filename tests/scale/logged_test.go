@@ -35,6 +35,7 @@ local add = {
   ts = function(i) for k = 1, 3 do call('TS.ADD', 'ts', 10 * i + k, i / k, 'CHUNK_SIZE', 128) end end,
   ts2 = function(i) if i == 1 then call('TS.CREATE', 'ts2') end end,
   ar = function(i) call('ARINSERT', 'ar', i, i, i) end,
+  sug = function(i) call('FT.SUGADD', 'sug', i, 1) end,
   vs = function(i) call('VADD', 'vs', 'VALUES', 2, i, 1, i) end,
   x = function(i)
     call('XADD', 'x', i, 'f', i)
@@ -84,7 +85,7 @@ TDIGEST.ADD td 1; TDIGEST.RESET td; TDIGEST.CREATE new
 TS.ADD ts * 1; TS.ADD ts 25 1; TS.MADD ts * 1; TS.INCRBY ts 1; TS.DECRBY ts 1; TS.DEL ts 11 12; TS.CREATE new
 TS.ALTER ts LABELS a b; TS.CREATERULE ts ts2 AGGREGATION avg 9
 ARSET ar 9 v; ARMSET ar 99999 v; ARINSERT ar v; ARRING ar 9999 v; ARSEEK ar 1; ARDEL ar 1; ARDELRANGE ar 1 2
-VADD vs VALUES 2 1 2 new; VREM vs 1; VSETATTR vs 1 {}
+VADD vs VALUES 2 1 2 new; VREM vs 1; VSETATTR vs 1 {}; FT.SUGADD sug new 1; FT.SUGDEL sug 1
 XADD x * f v; XDEL x 5; XTRIM x MINID 3; XSETID x 99999; XACK x g 1; XCLAIM x g d 0 1; XAUTOCLAIM x g d 0 0
 XREADGROUP GROUP g c COUNT 1 STREAMS x >; XGROUP CREATE x new 0; XGROUP CREATECONSUMER x g d
 XGROUP DELCONSUMER x g c; XGROUP DESTROY x g; XGROUP SETID x g 5`
@@ -95,7 +96,7 @@ var noSmallChange = map[string]string{
 	"send a whole value":  "migrate delifeq",
 	"work on a number":    "incr incrby incrbyfloat decr decrby increx gcra cl.throttle",
 	"store a definition": "ft.create ft._createifnx ft.alter ft._alterifnx ft.dropindex ft._dropindexifx ft.aliasadd " +
-		"ft._aliasaddifnx ft.aliasupdate ft.aliasdel ft._aliasdelifx ft.config|set ft.dictadd ft.dictdel ts.deleterule",
+		"ft._aliasaddifnx ft.aliasupdate ft.aliasdel ft._aliasdelifx ft.config|set ft.dictadd ft.dictdel ft.synupdate ts.deleterule",
 	"change no key": "function|delete function|flush function|load function|restore function|rollback script|explain",
 }
 
