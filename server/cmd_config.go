@@ -10,6 +10,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/base/storeformat"
 	"github.com/evald/evald/internal/base/textfile"
 	"github.com/evald/evald/internal/live"
 	"github.com/evald/evald/server/config"
@@ -81,6 +82,12 @@ type change struct {
 	old, next string
 }
 
+// needsFormat8 reports whether a node of release 0.3.0 would refuse the new value, and keep its old one.
+func (c change) needsFormat8() bool {
+	return c.Name == "maxmemory-policy" && strings.HasSuffix(c.Value.String(), "-lrm") ||
+		c.Name == "notify-keyspace-events" && strings.ContainsAny(c.next, "ocSTIV")
+}
+
 // configSet sets all parameters or none.
 func (s *Server) configSet(x *command.Ctx) error {
 	changes, err := s.changes(x)
@@ -91,6 +98,12 @@ func (s *Server) configSet(x *command.Ctx) error {
 		if err := c.Value.Set(c.next); err != nil {
 			restore(changes[:i])
 			return errNotSet(c.givenName, err)
+		}
+	}
+	if slices.ContainsFunc(changes, func(c change) bool { return s.member.replicates(c.Parameter) && c.needsFormat8() }) {
+		if err := s.ks.RequireFormat(storeformat.V8); err != nil {
+			restore(changes)
+			return err
 		}
 	}
 	user, certificates := s.acl.defaultUser.Clone(), s.tls.active.Loaded()

@@ -87,6 +87,7 @@ type conn struct {
 	name      string
 	libName   string
 	libVer    string
+	redirects bool   // CLIENT CAPA redirect
 	trace     string // the traceparent of CLIENT SETINFO
 
 	created   int64 // uptime

@@ -24,7 +24,7 @@ vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vse
 const latest = `cluster|assign cluster|inspect pubsub|live`
 
 // since040 are those of them that release 0.3.0 lacks too.
-const since040 = `tzdata`
+const since040 = `blmovem lmovem sdiffcard sunioncard tzdata`
 
 // Format returns the store format of the oldest release that accepts all of u's rules, or 0 if every release with clustering does.
 // A node of an older release would lock the user out.

@@ -72,8 +72,8 @@ func users(v *Values) []Parameter {
 
 // memory declares the parameters of eviction.
 func memory(v *Values, ks *engine.Keyspace) []Parameter {
-	policies := []string{"volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl",
-		"allkeys-lru", "allkeys-lfu", "allkeys-random", "noeviction"}
+	policies := []string{"volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl", "volatile-lrm",
+		"allkeys-lru", "allkeys-lfu", "allkeys-random", "allkeys-lrm", "noeviction"}
 	return []Parameter{
 		{Name: "maxmemory", Default: "0", Value: Int{To: &v.MaxMemory, Unit: Bytes},
 			Summary: "The memory limit above which keys are evicted or writes refused; 0 for no limit."},

@@ -23,6 +23,8 @@ func fitPeer(peer redistest.Peer, args []string) bool {
 	switch {
 	case peer != redistest.Redis88 && has("KEEPREF", "DELREF", "ACKED", "DIFF", "DIFF1", "ANDOR", "ONE", "AGGREGATE COUNT"):
 		return false
+	case !peer.Valkey && has("BITCOUNT") && len(args) == 3: // Redis needs an end
+		return false
 	case peer == redistest.Redis70:
 		return true
 	case has("ENCODING"): // see samePeer, which cannot look into scripts
@@ -37,8 +39,8 @@ func fitPeer(peer redistest.Peer, args []string) bool {
 		return false
 	case has("INCREX", "MSETEX") && shortTTL.MatchString(line): // could expire between the two servers
 		return false
-	case peer.Valkey: // it refuses hexadecimal floats and unknown types, and takes a BITCOUNT without an end
-		return !strings.Contains(line, "0X") && !(has("SCAN") && has("TYPE")) && !(has("BITCOUNT") && len(args) == 3)
+	case peer.Valkey: // it refuses hexadecimal floats and unknown types
+		return !strings.Contains(line, "0X") && !(has("SCAN") && has("TYPE"))
 	}
 	return true
 }
