@@ -56,6 +56,7 @@ func TestModulesOfRedis8NeedAnUpgradedCluster(t *testing.T) {
 		w.until("OK", line)
 	}
 	lines := []string{"FT.SUGADD s word 1", "FT.SYNUPDATE i g a b", "FT.CREATE j SKIPINITIALSCAN SCHEMA w TEXT",
+		"FT.ALTER i SCHEMA ADD v VECTOR SVS-VAMANA 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2",
 		"FT.CONFIG SET MAXSEARCHRESULTS 9", "TS.CREATERULE {t}a {t}b AGGREGATION countNaN 9",
 		`EVAL "return redis.call('TS.CREATERULE', KEYS[1], KEYS[2], 'AGGREGATION', 'countall', 9)" 2 {t}a {t}c`}
 	for _, line := range lines {

@@ -34,6 +34,10 @@ var infoSections = []struct {
 	{"tls", false, func(s *Server, b *strings.Builder) { s.tls.info(b) }, "TLS"},
 	{"cluster", false, func(s *Server, b *strings.Builder) { s.member.infoCluster(b) }, "Cluster"},
 	{"keyspace", false, (*Server).infoKeyspace, "Keyspace"},
+	{"search", true, func(s *Server, b *strings.Builder) { writeFields(b, "search_version", RedisVersion) }, "search_version"},
+	{"search", true, func(s *Server, b *strings.Builder) {
+		writeFields(b, "search_number_of_indexes", s.indexes.Count())
+	}, "search_indexes"},
 }
 
 func (s *Server) info(x *command.Ctx) error {
@@ -43,6 +47,9 @@ func (s *Server) info(x *command.Ctx) error {
 		want[strings.ToLower(string(a))] = true
 	}
 	x.Reply.Verbatim("txt", s.infoText(func(name string, extra bool) bool {
+		if name == "search" { // as in Redis, "all" leaves out the sections of modules
+			return !s.env.Redis74 && (want[name] || want["modules"] || want["everything"])
+		}
 		return want[name] || want["all"] || want["everything"] || (len(want) == 0 || want["default"]) && !extra
 	}))
 	return nil

@@ -74,7 +74,7 @@ func (c *call) store(kind, name, value string) {
 		if c.cat.distributed() && row.index.slot() == AllSlots {
 			check(ErrUntagged)
 		}
-		if row.index.skipsScan {
+		if row.index.needsV8 {
 			check(c.x.KS.RequireFormat(storeformat.V8))
 		}
 		if row.index.filter != nil {
@@ -104,7 +104,7 @@ func (c *call) create() {
 
 func (c *call) alter() {
 	c.open()
-	c.accept("SKIPINITIALSCAN") // see schema.skipsScan
+	c.accept("SKIPINITIALSCAN") // see parseOptions
 	c.oneOf("option", "SCHEMA")
 	c.oneOf("option", "ADD")
 	if c.repeats(c.ix, reply.Line(c.args)) {

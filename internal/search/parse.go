@@ -351,10 +351,14 @@ func (p *parser) attribute(n *node, name string, value args) {
 		n.inOrder = value.oneOf(name, "TRUE", "FALSE") == "TRUE"
 	case vector && (name == "AS" || name == "YIELD_DISTANCE_AS"):
 		n.probe.name = value[0]
-	case vector && name == "EF_RUNTIME":
+	case vector && (name == "EF_RUNTIME" || name == "SEARCH_WINDOW_SIZE"):
 		n.probe.runtime = candidates(&value)
 	case vector && (name == "EPSILON" || name == "BATCH_SIZE"): // range queries are exact, and a filtered walk needs no batches
 		value.float(name, math.MaxInt64)
+	case vector && name == "SEARCH_BUFFER_CAPACITY": // this and the next tune structures that only SVS-VAMANA has
+		value.count(name)
+	case vector && name == "USE_SEARCH_HISTORY":
+		value.oneOf(name, "ON", "OFF", "AUTO")
 	case vector && name == "HYBRID_POLICY":
 		n.probe.policy = value.oneOf(name, "BATCHES", "ADHOC_BF")
 	default:

@@ -16,6 +16,7 @@ func TestSearchParameters(t *testing.T) {
 		CONFIG GET search-max-search-* => [search-max-search-results 4]
 		CONFIG SET search-max-search-results 5 search-on-timeout FAIL => OK
 		FT.CREATE i SCHEMA w TEXT => OK
+		INFO search => ...search_number_of_indexes:1...
 		FT.SEARCH i * LIMIT 0 6 => LIMIT exceeds maximum of 5
 		CONFIG SET search-on-timeout return => ERR ...raise search-timeout...`)
 }
