@@ -15,6 +15,7 @@ type vectorSpace struct {
 	dimensions                   int
 	edges, construction, runtime int   // HNSW's M, EF_CONSTRUCTION and EF_RUNTIME; a runtime of 0 is not given
 	hints                        pairs // the options of SVS-VAMANA that only FT.INFO shows
+	leanVec                      bool
 }
 
 // vamana is served by an HNSW graph.
@@ -69,6 +70,9 @@ func parseVectorSpace(a *args) vectorSpace {
 			}
 		}
 	}
+	if v.hints.has("reduce") && !v.leanVec {
+		fail("ERR REDUCE needs a COMPRESSION of the kind LeanVec")
+	}
 	if v.element == "" || v.dimensions == 0 || v.metric == "" {
 		fail("ERR a VECTOR field needs TYPE, DIM and DISTANCE_METRIC")
 	}
@@ -90,7 +94,7 @@ func (v *vectorSpace) parseVamanaOption(option string, a *args) bool {
 		v.runtime = candidates(a)
 	case "COMPRESSION": // codes always have 8 bits, as in Redis without Intel's library
 		given := *a
-		a.oneOf(option, "LVQ4", "LVQ8", "LVQ4X4", "LVQ4X8", "LEANVEC4X8", "LEANVEC8X8")
+		v.leanVec = strings.HasPrefix(a.oneOf(option, "LVQ4", "LVQ8", "LVQ4X4", "LVQ4X8", "LEANVEC4X8", "LEANVEC8X8"), "LEANVEC")
 		hint(given[0])
 	case "REDUCE", "TRAINING_THRESHOLD":
 		hint(a.count(option))
