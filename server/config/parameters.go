@@ -126,6 +126,10 @@ func encodings(l *engine.Limits) []Parameter {
 			Summary: "Maximum bytes per stream node; 0 for no limit."},
 		{Name: "stream-node-max-entries", Default: "100", Value: Int{To: &l.StreamNodeMaxEntries},
 			Summary: "Maximum entries per stream node; 0 for no limit."},
+		{Name: "stream-idmp-duration", Default: "100", Value: Int{To: &l.StreamIdmpDuration, Min: 1, Max: 86400},
+			Summary: "Seconds for which XADD IDMP detects duplicates. A stream keeps the value of its first use."},
+		{Name: "stream-idmp-maxsize", Default: "100", Value: Int{To: &l.StreamIdmpMaxSize, Min: 1, Max: 10000},
+			Summary: "Messages per producer that XADD IDMP remembers. A stream keeps the value of its first use."},
 		{Name: "hll-sparse-max-bytes", Default: "3000", Value: Int{To: &l.HLLSparseMaxBytes, Unit: Bytes},
 			Summary: "Maximum bytes of a sparse HyperLogLog."},
 	}

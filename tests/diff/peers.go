@@ -60,9 +60,9 @@ func samePeer(peer redistest.Peer, args []string, a, b reply.Value) bool {
 		// They may contain geo commands. Both sides are rounded, because their other numbers may have more decimals too.
 		a, b = roundCoordinates(a), roundCoordinates(b)
 	case name == "xinfo" && peer == redistest.Redis88:
-		a = without(a, "idmp-duration", "idmp-maxsize", "pids-tracked", "iids-tracked", "iids-added", "iids-duplicates")
+		a, b = withoutProducers(a), withoutProducers(b)
 	case name == "xinfo": // Redis 7.0 and Valkey count trimmed entries as lag
-		a, b = without(a, "lag", "entries-read"), without(b, "lag", "entries-read")
+		a, b = without(a, "lag", "entries-read"), without(withoutProducers(b), "lag", "entries-read")
 	}
 	return same(args, a, b)
 }
@@ -77,6 +77,11 @@ func roundCoordinates(v reply.Value) reply.Value {
 		v.Elems[i] = roundCoordinates(e)
 	}
 	return v
+}
+
+// withoutProducers removes the fields of XINFO STREAM that TestProducersAndClaims compares.
+func withoutProducers(v reply.Value) reply.Value {
+	return without(v, "idmp-duration", "idmp-maxsize", "pids-tracked", "iids-tracked", "iids-added", "iids-duplicates")
 }
 
 // without removes fields from a reply of XINFO.

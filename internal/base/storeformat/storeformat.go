@@ -10,6 +10,7 @@ const (
 	// Search gains suggestions, synonyms, result limits and SKIPINITIALSCAN, and time series the rules countnan and countall.
 	// A command's syntax may have the type double.
 	// In the WAL of a single server, deltas have a checksum.
+	// Streams have idempotent producers.
 	V8 = 8
 
 	// Current is the format that this program writes, and the newest that it reads.
