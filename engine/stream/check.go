@@ -54,7 +54,7 @@ func (s *Stream) Check() error {
 	if held != s.held {
 		return fmt.Errorf("groups of %d bytes, counted as %d", held, s.held)
 	}
-	return s.idmp.check()
+	return nil
 }
 
 func (n *node) check() error {

@@ -25,15 +25,9 @@ var eventLetters = []struct {
 	{'t', engine.EventStream},
 	{'d', engine.EventModule},
 	{'n', engine.EventNew},
-	{'o', engine.EventOverwritten},
-	{'c', engine.EventTypeChanged},
 	{'K', engine.EventKeyspace},
 	{'E', engine.EventKeyevent},
 	{'m', engine.EventKeyMiss},
-	{'S', engine.EventSubkeyspace},
-	{'T', engine.EventSubkeyevent},
-	{'I', engine.EventSubkeyspaceItem},
-	{'V', engine.EventSubkeyspaceEvent},
 }
 
 // eventsAll has the classes that the letter A stands for.
@@ -56,7 +50,7 @@ func (v Events) Set(text string) error {
 		}
 	}
 	if strings.Trim(text, known) != "" {
-		return Error("Invalid event class character. Use 'Ag$lshzxeKEtmdnocaSTIV'.")
+		return Error("Invalid event class character. Use 'Ag$lshzxeKEtmdn'.")
 	}
 	*v.To = classes
 	return nil

@@ -21,15 +21,14 @@ const (
 	Count // the length of the list that follows
 	Int64
 	WriteKey
-	Double // a Number or NaN
 	Flag   // an optional token without values
 	Enum   // one of Param.Words
 	Choice // the token that begins the given alternative
 )
 
 var (
-	typeNames = []string{"string", "integer", "number", "key", "readkey", "count", "int64", "writekey", "double"}
-	docsTypes = []string{"string", "integer", "double", "key", "key", "integer", "integer", "key", "double"}
+	typeNames = []string{"string", "integer", "number", "key", "readkey", "count", "int64", "writekey"}
+	docsTypes = []string{"string", "integer", "double", "key", "key", "integer", "integer", "key"}
 )
 
 const (
@@ -95,7 +94,7 @@ func (s *Signature) Has(name string) bool {
 	return slices.ContainsFunc(s.Params, func(p Param) bool { return p.Name == name })
 }
 
-// HasType reports whether a parameter has the type.
-func (s *Signature) HasType(t Type) bool {
-	return slices.ContainsFunc(s.Params, func(p Param) bool { return p.Type == t })
+// HasWriteKey reports whether a parameter is a WriteKey.
+func (s *Signature) HasWriteKey() bool {
+	return slices.ContainsFunc(s.Params, func(p Param) bool { return p.Type == WriteKey })
 }
