@@ -140,7 +140,7 @@ func TestLiveRefusals(t *testing.T) {
 	sub.watch(`["call",[],["DBSIZE"]]`).gets(`{"error":"ERR a live query may not read all keys`)
 	sub.watch(`["many",[],[2]]`).gets(`{"value":1}`)
 	sub.watch(`["many",[],[300]]`).gets(`{"error":"ERR a live query may use at most 2 keys`)
-	sub.watch(`["big",[],["\u0001",1000]]`).gets(`{"value":"\u0001`)
+	sub.watch(`["big",[],["\u0001",1000000]]`).gets(`{"error":"ERR the reply of a live query may have at most 4194304 bytes`)
 	sub.watch(`["spin",["go"]]`).gets(`{"error":"ERR Script exceeded live-max-runtime`)
 	w.do("SET go 1")
 	sub.gets(`{"value":"done"}`)
@@ -154,10 +154,6 @@ func TestLiveRefusals(t *testing.T) {
 	sub.watch(`["big",[],["x",200000]]`).gets(`{"error":"OOM live queries have reached live-max-memory"}`)
 	w.do("CONFIG SET live-max-memory 1mb")
 	sub.gets(`{"value":"xxx`)
-
-	// This reply exceeds the limit only after JSON escaping.
-	_, _, sub = startLive(t, map[string]string{"live-max-reply": "4kb", "live-max-runtime": "20"})
-	sub.watch(`["big",[],["\u0001",1000]]`).gets(`{"error":"ERR the reply of a live query may have at most 4096 bytes`)
 }
 
 func TestLiveChannelsAndOrdinaryOnes(t *testing.T) {
