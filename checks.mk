@@ -259,3 +259,6 @@ live: ## [checks/features] live queries against FCALL_RO under random writes, de
 	$(GO) test -pgo=off -count=1 -timeout 60m -run TestLiveModelOnShards ./server -args -live-seeds $(or $(SEEDS),20)
 bench-live: build ## [benchmarks/scripts] latency of live queries, and what idle ones cost other writes; BASELINE=an evald without them
 	$(GO) test -pgo=off -count=1 -v ./tests/live -args -binary $(CURDIR)/evald -baseline '$(abspath $(BASELINE))'
+.PHONY: rdb-samples
+rdb-samples: ## [checks/release] decode the RDB version 15 files of redis/librdb: make rdb-samples CHECKOUT=path
+	$(GO) test -count=1 -v -run TestSamples ./engine/rdb -args -samples $(abspath $(or $(CHECKOUT),$(error set CHECKOUT)))

@@ -15,7 +15,7 @@ func Bitmaps() []Spec {
 	return Family(GroupBitmap, []Spec{
 		{Name: "bitcount", Arity: -2, Since: "2.6.0", Do: bitcount,
 			Flags: ReadOnly, Keys: FirstArg(RO | Access),
-			Syntax:     "key [start end [BYTE | BIT]]",
+			Syntax:     "key [start [end [BYTE | BIT]]]",
 			Summary:    "Counts the number of set bits (population counting) in a string.",
 			Complexity: "O(N)"},
 		{Name: "bitfield", Arity: -2, Since: "3.2.0", Do: bitfield,
@@ -142,13 +142,13 @@ func bitUnit(c *Ctx, i int) (bool, error) {
 	return false, ErrSyntax
 }
 
-// bitcount counts bits. BITCOUNT key [start end [BYTE | BIT]]
+// bitcount counts bits. BITCOUNT key [start [end [BYTE | BIT]]]
 func bitcount(c *Ctx) error {
-	if len(c.Args) == 3 || len(c.Args) > 5 {
+	if len(c.Args) > 5 {
 		return ErrSyntax
 	}
 	start, end, inBits := int64(0), int64(-1), false
-	if len(c.Args) > 3 {
+	if len(c.Args) > 2 {
 		var err error
 		if len(c.Args) == 5 {
 			if inBits, err = bitUnit(c, 4); err != nil {
@@ -158,8 +158,10 @@ func bitcount(c *Ctx) error {
 		if start, err = c.Int(2); err != nil {
 			return err
 		}
-		if end, err = c.Int(3); err != nil {
-			return err
+		if len(c.Args) > 3 {
+			if end, err = c.Int(3); err != nil {
+				return err
+			}
 		}
 	}
 	v, _, err := c.DB.String(c.Args[1], c.scratch[:])
@@ -255,7 +257,9 @@ func bitop(c *Ctx) error {
 	if len(out) == 0 {
 		deleteKey(c, dst)
 	} else {
+		old := c.DB.Replaced(dst)
 		c.DB.ReplaceRaw(dst, out)
+		c.DB.NotifyReplaced(dst, old)
 		c.Notify(engine.EventString, "set", dst)
 	}
 	c.Reply.Int(int64(len(out)))

@@ -102,6 +102,8 @@ type Env struct {
 	Mark int64
 	// Away is how long, in ns, scripts were set aside so far. The duration of a call leaves that time out.
 	Away int64
+	// Redis74 says that the server reports version 7.4. Replies then leave out the fields that Redis 8 added.
+	Redis74 bool
 	// Loading is true until the store has been read.
 	Loading bool
 	// ReadOnlyReplica refuses writes.

@@ -137,12 +137,17 @@ func restore(c *Ctx) error {
 		if err := c.KS.RequireFormatOf(&v); err != nil {
 			return err
 		}
+	case v.Kind == rdb.Stream && v.Stream.Idempotent():
+		if err := c.KS.RequireFormat(engine.ProducersFormat); err != nil {
+			return err
+		}
 	case v.Kind == rdb.Stream && v.Stream.HasReleased():
 		if err := c.KS.RequireNewestFormat(); err != nil {
 			return err
 		}
 	}
 	before := c.KS.Stats().Dirty
+	old := c.DB.Replaced(key)
 	deleted := o.replace && c.DB.Delete(key)
 	if ttl != 0 && !o.absolute {
 		ttl = min(ttl, math.MaxInt64-c.KS.Now()) + c.KS.Now()
@@ -161,6 +166,7 @@ func restore(c *Ctx) error {
 	c.DB.SetAccess(key, o.idle, int(o.freq))
 	c.KS.Stats().Dirty = before + 1 // RESTORE counts as one change
 	c.Notify(engine.EventGeneric, "restore", key)
+	c.DB.NotifyReplaced(key, old)
 	c.Reply.Status("OK")
 	return nil
 }

@@ -271,9 +271,11 @@ func renameKey(c *Ctx, nx bool) (bool, error) {
 	if nx && c.DB.Has(to) {
 		return false, nil
 	}
+	old := c.DB.Replaced(to)
 	c.DB.Rename(from, to)
 	c.Notify(engine.EventGeneric, "rename_from", from)
 	c.Notify(engine.EventGeneric, "rename_to", to)
+	c.DB.NotifyReplaced(to, old)
 	return true, nil
 }
 
@@ -345,10 +347,12 @@ func copyCmd(c *Ctx) error {
 		c.DB.TrackRead(from)
 		dst.TrackRead(to)
 	}
+	old := dst.Replaced(to)
 	if err := c.DB.CopyAdjusted(from, dst, to); err != nil {
 		return err
 	}
 	dst.Notify(engine.EventGeneric, "copy_to", to)
+	dst.NotifyReplaced(to, old)
 	c.Reply.Int(1)
 	return nil
 }
@@ -387,7 +391,7 @@ func parseScan(c *Ctx, cursor uint64, i int) (o scanOptions, err error) {
 		case more && c.Is(i, "type") && c.Spec.Name == "scan":
 			i++
 			o.typ, o.typed = string(c.Args[i]), true
-		case c.Is(i, "novalues") && c.Spec.Name == "hscan":
+		case c.Is(i, "novalues") && c.Spec.Name == "hscan", c.Is(i, "noscores") && c.Spec.Name == "zscan":
 			o.noValues = true
 		default:
 			return o, ErrSyntax

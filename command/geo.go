@@ -73,18 +73,14 @@ func Geo() []Spec {
 				"circular area delimited by center and radius and M is the number of items inside the index."},
 		{Name: "geosearch", Arity: -7, Since: "6.2.0", Do: func(c *Ctx) error { return geosearch(c, 1, false) },
 			Flags: ReadOnly, Keys: FirstArg(RO | Access),
-			Syntax: "key <FROMMEMBER member | FROMLONLAT longitude latitude> <BYRADIUS radius <M | KM | FT | " +
-				"MI> | BYBOX width height <M | KM | FT | MI>> [ASC | DESC] [COUNT count [ANY]] [WITHCOORD] " +
-				"[WITHDIST] [WITHHASH]",
-			Summary: "Queries a geospatial index for members inside an area of a box or a circle.",
+			Syntax:  "key " + geoAreaSyntax + " [ASC | DESC] [COUNT count [ANY]] [WITHCOORD] [WITHDIST] [WITHHASH]",
+			Summary: "Queries a geospatial index for members inside a box, a circle or a polygon.",
 			Complexity: "O(N+log(M)) where N is the number of elements in the grid-aligned bounding box area " +
 				"around the shape provided as the filter and M is the number of items inside the shape"},
 		{Name: "geosearchstore", Arity: -8, Since: "6.2.0", Do: func(c *Ctx) error { return geosearch(c, 2, true) },
 			Flags: Write | DenyOOM, Keys: []KeySpec{At(1, OW|Update), At(2, RO|Access)},
-			Syntax: "destination source <FROMMEMBER member | FROMLONLAT longitude latitude> <BYRADIUS radius " +
-				"<M | KM | FT | MI> | BYBOX width height <M | KM | FT | MI>> [ASC | DESC] [COUNT count " +
-				"[ANY]] [STOREDIST]",
-			Summary: "Queries a geospatial index for members inside an area of a box or a circle, optionally " +
+			Syntax: "destination source " + geoAreaSyntax + " [ASC | DESC] [COUNT count [ANY]] [STOREDIST]",
+			Summary: "Queries a geospatial index for members inside a box, a circle or a polygon, optionally " +
 				"stores the result.",
 			Complexity: "O(N+log(M)) where N is the number of elements in the grid-aligned bounding box area " +
 				"around the shape provided as the filter and M is the number of items inside the shape"},

@@ -10,6 +10,7 @@ import (
 // geoQuery is a parsed GEORADIUS or GEOSEARCH.
 type geoQuery struct {
 	shape                         geohash.Shape
+	polygon                       geohash.Polygon // if not nil, shape has only the centre and unit of distances
 	withCoord, withDist, withHash bool
 	count                         int64
 	any, sorted, descending       bool
@@ -19,6 +20,10 @@ type geoQuery struct {
 	byRadius, byBox               bool
 	missingMember                 bool
 }
+
+const geoAreaSyntax = "<<FROMMEMBER member | FROMLONLAT longitude latitude> " +
+	"<BYRADIUS radius <M | KM | FT | MI> | BYBOX width height <M | KM | FT | MI>> | " +
+	"BYPOLYGON count longitude latitude [longitude latitude ...]>"
 
 const errGeoMember Error = "ERR could not decode requested zset member"
 
@@ -54,6 +59,27 @@ func (q *geoQuery) box(c *Ctx, i int) error {
 		return errGeoUnit
 	}
 	q.shape.Box, q.shape.Width, q.shape.Height = true, w, h
+	return nil
+}
+
+// vertices reads a polygon, whose number of vertices is argument i.
+func (q *geoQuery) vertices(c *Ctx, i int) (err error) {
+	n, ok := ParseInt(c.Args[i])
+	if !ok {
+		return Error("ERR invalid number of vertices")
+	}
+	if n < 3 || n > int64(len(c.Args)-i-1)/2 {
+		return Error("ERR GEOSEARCH BYPOLYGON must have at least 3 vertices")
+	}
+	q.polygon = make(geohash.Polygon, n)
+	for j := range q.polygon {
+		v := &q.polygon[j]
+		if v.Longitude, v.Latitude, err = lonLat(c, i+1+2*j); err != nil {
+			return err
+		}
+	}
+	q.shape.Longitude, q.shape.Latitude = q.polygon.Centre()
+	q.shape.Unit = 1
 	return nil
 }
 
@@ -160,6 +186,13 @@ func geosearch(c *Ctx, src int, store bool) error {
 		used, err := q.option(c, i)
 		switch {
 		case err != nil || used > 0:
+		case c.Is(i, "storedist") && store:
+			q.storeDist, used = true, 1
+		case c.Is(i, "bypolygon") && left >= 2 && !q.fromMember && !q.fromLonLat && !q.byRadius && !q.byBox:
+			err = q.vertices(c, i+1)
+			used = 2 + 2*len(q.polygon)
+		case q.polygon != nil: // it excludes the options below
+			err = ErrSyntax
 		case c.Is(i, "fromlonlat") && left >= 2 && !q.fromMember:
 			q.fromLonLat, used = true, 3
 			q.shape.Longitude, q.shape.Latitude, err = lonLat(c, i+1)
@@ -172,8 +205,6 @@ func geosearch(c *Ctx, src int, store bool) error {
 		case c.Is(i, "bybox") && left >= 3 && !q.byRadius:
 			q.byBox, used = true, 4
 			err = q.box(c, i+1)
-		case c.Is(i, "storedist") && store:
-			q.storeDist, used = true, 1
 		default:
 			err = ErrSyntax
 		}
@@ -186,6 +217,7 @@ func geosearch(c *Ctx, src int, store bool) error {
 	switch {
 	case store && (q.withDist || q.withHash || q.withCoord):
 		return Error("ERR GEOSEARCHSTORE is not compatible with WITHDIST, WITHHASH and WITHCOORD options")
+	case q.polygon != nil:
 	case !q.fromMember && !q.fromLonLat:
 		return Error("ERR exactly one of FROMMEMBER or FROMLONLAT can be specified for " + name)
 	case !q.byRadius && !q.byBox:
@@ -224,11 +256,11 @@ func (q *geoQuery) search(z *engine.ZSet, hits *items) (n int) {
 		return 0
 	}
 	var distances chunked.List[float64]
-	ranges := q.shape.Search()
+	ranges := q.ranges()
 	for _, r := range ranges.All() {
 		from, to := z.CountBelow(float64(r.Min), false), z.CountBelow(float64(r.Max), false)
 		z.Walk(from, to-from, false, func(m []byte, s float64) bool {
-			if d, ok := q.shape.Within(geohash.Bits(s)); ok {
+			if d, ok := q.within(hits.ks, s); ok {
 				if hits.add(m, s); q.sorted {
 					distances.Append(d)
 				}
@@ -246,6 +278,25 @@ func (q *geoQuery) search(z *engine.ZSet, hits *items) (n int) {
 		hits.sort(0, n, q.descending, func(i int) uint64 { return order.OfFloat(*distances.At(i)) }, nil)
 	}
 	return n
+}
+
+func (q *geoQuery) ranges() geohash.Ranges {
+	if q.polygon != nil {
+		return q.polygon.Search()
+	}
+	return q.shape.Search()
+}
+
+// within reports whether a score is in the area, and then its distance from the centre in metres.
+func (q *geoQuery) within(ks *engine.Keyspace, score float64) (float64, bool) {
+	if q.polygon == nil {
+		return q.shape.Within(geohash.Bits(score))
+	}
+	ks.YieldPoint(16 * len(q.polygon)) // the bytes of the vertices
+	if !q.polygon.Contains(geohash.Decode(geohash.Bits(score))) {
+		return 0, false
+	}
+	return q.distance(score), true
 }
 
 // distance returns the distance of a hit, in the query's unit.

@@ -214,8 +214,16 @@ func hsetAll(c *Ctx) (created int, err error) {
 		return 0, err
 	}
 	created = h.SetAll(c.Args[2:])
+	notifyPairs(&h, c.Args[2:])
 	h.Finish(engine.EventHash, "hset", len(c.Args)/2-1)
 	return created, nil
+}
+
+// notifyPairs adds the fields of field-value pairs to the next event of h.
+func notifyPairs(h *engine.Hash, pairs [][]byte) {
+	for i := 0; i < len(pairs); i += 2 {
+		h.NotifyField(pairs[i])
+	}
 }
 
 func hsetnx(c *Ctx) error {
@@ -228,6 +236,7 @@ func hsetnx(c *Ctx) error {
 		return nil
 	}
 	h.Set(c.Args[2], c.Args[3])
+	h.NotifyField(c.Args[2])
 	h.Finish(engine.EventHash, "hset", 1)
 	c.Reply.Int(1)
 	return nil
@@ -241,6 +250,7 @@ func hdel(c *Ctx) error {
 	n := 0
 	for _, f := range c.Args[2:] {
 		if h.Delete(f) {
+			h.NotifyField(f)
 			n++
 		}
 	}
@@ -270,6 +280,7 @@ func hincrby(c *Ctx) error {
 		return ErrOverflow
 	}
 	h.Update(c.Args[2], strconv.AppendInt(c.scratch[:0], old+delta, 10))
+	h.NotifyField(c.Args[2])
 	h.Finish(engine.EventHash, "hincrby", 1)
 	c.Reply.Int(old + delta)
 	return nil
@@ -296,6 +307,7 @@ func hincrbyfloat(c *Ctx) error {
 		return err
 	}
 	h.Update(c.Args[2], sum)
+	h.NotifyField(c.Args[2])
 	h.Finish(engine.EventHash, "hincrbyfloat", 1)
 	c.Reply.Bulk(sum)
 	return nil

@@ -170,10 +170,12 @@ func hexpire(c *Ctx, seconds, relative bool) error {
 			c.Reply.Int(fieldUnchanged)
 		case c.KS.Passed(at):
 			h.Delete(f)
+			h.NotifyField(f)
 			deleted++
 			c.Reply.Int(fieldDeleted)
 		default:
 			h.SetExpire(f, at)
+			h.NotifyField(f)
 			set++
 			c.Reply.Int(fieldChanged)
 		}
@@ -182,7 +184,7 @@ func hexpire(c *Ctx, seconds, relative bool) error {
 	return nil
 }
 
-// finishFields sends the events of a command that changed some fields and deleted others.
+// finishFields sends the events of a command that either changed or deleted fields.
 func finishFields(c *Ctx, h *engine.Hash, changed int, event string, deleted int) {
 	if changed > 0 {
 		c.KS.Stats().Dirty += uint64(changed)
@@ -243,6 +245,7 @@ func hpersist(c *Ctx) error {
 			c.Reply.Int(fieldNoExpiry)
 		default:
 			h.SetExpire(f, 0)
+			h.NotifyField(f)
 			changed++
 			c.Reply.Int(fieldChanged)
 		}
@@ -267,6 +270,7 @@ func hgetdel(c *Ctx) error {
 		bulkOrNil(c, v, ok)
 		if ok {
 			h.Delete(f)
+			h.NotifyField(f)
 			deleted++
 		}
 	}
@@ -321,12 +325,15 @@ func hgetex(c *Ctx) error {
 		case !ok:
 		case expires && c.KS.Passed(at):
 			h.Delete(f)
+			h.NotifyField(f)
 			deleted++
 		case expires:
 			h.SetExpire(f, at)
+			h.NotifyField(f)
 			changed++
 		case persist && old != 0:
 			h.SetExpire(f, 0)
+			h.NotifyField(f)
 			changed, event = changed+1, "hpersist"
 		}
 	}
@@ -408,6 +415,7 @@ func hsetex(c *Ctx) error {
 		deleted := 0
 		for i := 0; i < len(o.pairs); i += 2 {
 			if h.Delete(o.pairs[i]) {
+				h.NotifyField(o.pairs[i])
 				deleted++
 			}
 		}
@@ -424,8 +432,10 @@ func hsetex(c *Ctx) error {
 			h.SetExpire(o.pairs[i], o.at)
 		}
 	}
+	notifyPairs(&h, o.pairs)
 	h.Finish(engine.EventHash, "hset", len(o.pairs)/2)
 	if o.expires {
+		notifyPairs(&h, o.pairs)
 		c.Notify(engine.EventHash, "hexpire", c.Args[1])
 	}
 	return nil

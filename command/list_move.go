@@ -10,6 +10,11 @@ func listMoves() []Spec {
 			Summary: "Pops an element from a list, pushes it to another list and returns it. Blocks until an " +
 				"element is available otherwise. Deletes the list if the last element was moved.",
 			Complexity: "O(1)"},
+		{Name: "blmovem", Arity: -6, Since: "8.10.0", Do: blmovem,
+			Flags: Write | DenyOOM | Blocking, Keys: []KeySpec{At(1, RW|Access|Delete), At(2, RW|Insert)},
+			Syntax:     "source destination <LEFT | RIGHT> <LEFT | RIGHT> timeout [<COUNT count | EXACTLY count> <OBO | BULK>]",
+			Summary:    "LMOVEM that waits until the source has enough elements.",
+			Complexity: "O(N) for N elements"},
 		{Name: "blmpop", Arity: -5, Since: "7.0.0", Do: blmpop,
 			Flags: Write | Blocking, Keys: []KeySpec{Counted(2, RW|Access|Delete)},
 			Syntax: "timeout numkeys key [key ...] <LEFT | RIGHT> [COUNT count]",
@@ -41,6 +46,11 @@ func listMoves() []Spec {
 			Summary: "Returns an element after popping it from one list and pushing it to another. Deletes " +
 				"the list if the last element was moved.",
 			Complexity: "O(1)"},
+		{Name: "lmovem", Arity: -5, Since: "8.10.0", Do: lmovem,
+			Flags: Write | DenyOOM, Keys: []KeySpec{At(1, RW|Access|Delete), At(2, RW|Insert)},
+			Syntax:     "source destination <LEFT | RIGHT> <LEFT | RIGHT> [<COUNT count | EXACTLY count> <OBO | BULK>]",
+			Summary:    "Moves several elements between lists. BULK keeps their order; OBO pushes them in the order of popping.",
+			Complexity: "O(N) for N elements"},
 		{Name: "lmpop", Arity: -4, Since: "7.0.0", Do: lmpop,
 			Flags: Write, Keys: []KeySpec{Counted(1, RW|Access|Delete)},
 			Syntax: "numkeys key [key ...] <LEFT | RIGHT> [COUNT count]",
@@ -139,6 +149,103 @@ func moveElement(c *Ctx, fromHead, toHead bool) (bool, error) {
 	}
 	src.Finish(engine.EventList, popEvent(fromHead), 1)
 	c.Reply.Bulk(e)
+	return true, nil
+}
+
+// batchMove is a parsed LMOVEM or BLMOVEM.
+type batchMove struct {
+	fromHead, toHead bool
+	count            int64
+	exactly, bulk    bool
+}
+
+// parseBatchMove reads the ends, and the options at argument i.
+func parseBatchMove(c *Ctx, i int) (m batchMove, err error) {
+	m.count = 1
+	if m.fromHead, m.toHead, err = ends(c, 3); err != nil || len(c.Args) == i {
+		return m, err
+	}
+	if len(c.Args) != i+3 {
+		return m, ErrSyntax
+	}
+	m.exactly, m.bulk = c.Is(i, "exactly"), c.Is(i+2, "bulk")
+	if !m.exactly && !c.Is(i, "count") || !m.bulk && !c.Is(i+2, "obo") {
+		return m, ErrSyntax
+	}
+	var ok bool
+	if m.count, ok = ParseInt(c.Args[i+1]); !ok || m.count <= 0 {
+		return m, Error("ERR count should be greater than 0")
+	}
+	return m, nil
+}
+
+func lmovem(c *Ctx) error {
+	m, err := parseBatchMove(c, 5)
+	if err != nil {
+		return err
+	}
+	done, err := m.run(c)
+	if err == nil && !done {
+		c.Reply.NilArray()
+	}
+	return err
+}
+
+func blmovem(c *Ctx) error {
+	m, err := parseBatchMove(c, 6)
+	if err != nil {
+		return err
+	}
+	wait, err := blockFor(c, 5)
+	if err != nil {
+		return err
+	}
+	done, err := m.run(c)
+	if err == nil && !done {
+		waitFor(c, c.Args[1:2], engine.TypeList, wait, Reply.NilArray)
+	}
+	return err
+}
+
+// run moves the elements, and replies them in the order of the destination; false if the source has too few.
+func (m batchMove) run(c *Ctx) (bool, error) {
+	src, err := c.DB.ListForUpdate(c.Args[1])
+	if err != nil || !src.Exists() || m.exactly && int64(src.Len()) < m.count {
+		return false, err
+	}
+	other, err := c.DB.ListForUpdate(c.Args[2])
+	if err != nil {
+		return false, err
+	}
+	dst := &other
+	if string(c.Args[1]) == string(c.Args[2]) {
+		dst = &src
+	}
+	popped := c.items()
+	defer c.release(popped)
+	n := int(min(m.count, int64(src.Len())))
+	e := c.scratch[:0]
+	for range n {
+		e, _ = src.Pop(m.fromHead, e[:0])
+		popped.add(e, 0)
+	}
+	element := func(i int, reverse bool) []byte {
+		if reverse {
+			i = n - 1 - i
+		}
+		c.KS.YieldPoint(len(popped.member(i)))
+		return popped.member(i)
+	}
+	lastFirst := m.bulk && m.fromHead == m.toHead
+	for i := range n {
+		pushOne(dst, m.toHead, element(i, lastFirst))
+	}
+	dst.Finish(engine.EventList, pushEvent(m.toHead), 0)
+	src.Finish(engine.EventList, popEvent(m.fromHead), n)
+	c.Reply.Array(n)
+	for i := range n {
+		c.Reply.Bulk(element(i, lastFirst != m.toHead))
+	}
 	return true, nil
 }
 

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"math"
 	"slices"
 
 	"github.com/evald/evald/engine"
@@ -14,6 +15,11 @@ func setAlgebra() []Spec {
 			Summary:    "Returns the difference of multiple sets.",
 			Complexity: "O(N) where N is the total number of elements in all given sets.",
 			Tips:       []string{"nondeterministic_output_order"}},
+		{Name: "sdiffcard", Arity: -3, Since: "8.10.0", Do: func(c *Ctx) error { return combineCount(c, setDiff) },
+			Flags: ReadOnly, Keys: []KeySpec{Counted(1, RO|Access)},
+			Syntax:     "numkeys key [key ...] [LIMIT limit]",
+			Summary:    "Counts the members of the first set that are in none of the others.",
+			Complexity: "O(N) for N members in all sets"},
 		{Name: "sdiffstore", Arity: -3, Since: "1.0.0", Do: func(c *Ctx) error { return combineStore(c, setDiff) },
 			Flags: Write | DenyOOM, Keys: []KeySpec{At(1, OW|Update), From(2, -1, 1, RO|Access)},
 			Syntax:     "destination key [key ...]",
@@ -26,7 +32,7 @@ func setAlgebra() []Spec {
 			Complexity: "O(N*M) worst case where N is the cardinality of the smallest set and M is the " +
 				"number of sets.",
 			Tips: []string{"nondeterministic_output_order"}},
-		{Name: "sintercard", Arity: -3, Since: "7.0.0", Do: sintercard,
+		{Name: "sintercard", Arity: -3, Since: "7.0.0", Do: func(c *Ctx) error { return combineCount(c, setInter) },
 			Flags: ReadOnly, Keys: []KeySpec{Counted(1, RO|Access)},
 			Syntax:  "numkeys key [key ...] [LIMIT limit]",
 			Summary: "Returns the number of members of the intersect of multiple sets.",
@@ -44,6 +50,11 @@ func setAlgebra() []Spec {
 			Summary:    "Returns the union of multiple sets.",
 			Complexity: "O(N) where N is the total number of elements in all given sets.",
 			Tips:       []string{"nondeterministic_output_order"}},
+		{Name: "sunioncard", Arity: -3, Since: "8.10.0", Do: func(c *Ctx) error { return combineCount(c, setUnion) },
+			Flags: ReadOnly, Keys: []KeySpec{Counted(1, RO|Access)},
+			Syntax:     "numkeys key [key ...] [APPROX] [LIMIT limit]",
+			Summary:    "Counts the distinct members of several sets. The count is exact even with APPROX.",
+			Complexity: "O(N) for N members in all sets"},
 		{Name: "sunionstore", Arity: -3, Since: "1.0.0", Do: func(c *Ctx) error { return combineStore(c, setUnion) },
 			Flags: Write | DenyOOM, Keys: []KeySpec{At(1, OW|Update), From(2, -1, 1, RO|Access)},
 			Syntax:     "destination key [key ...]",
@@ -124,15 +135,17 @@ func combineStore(c *Ctx, op setOp) error {
 		c.Reply.Int(0)
 		return nil
 	}
+	old := c.DB.Replaced(key)
 	c.DB.Discard(key)
 	s := c.DB.StoreSet(key, members.len(), members.member)
+	c.DB.NotifyReplaced(key, old)
 	s.Finish(engine.EventSet, c.Spec.Name, 1)
 	c.Reply.Int(int64(members.len()))
 	return nil
 }
 
-// sintercard counts the intersection. SINTERCARD numkeys key [key ...] [LIMIT limit]
-func sintercard(c *Ctx) error {
+// combineCount is SINTERCARD, SDIFFCARD and SUNIONCARD numkeys key [key ...] [LIMIT limit]
+func combineCount(c *Ctx, op setOp) error {
 	n, ok := ParseInt(c.Args[1])
 	if !ok || n <= 0 {
 		return ErrNumkeys
@@ -142,6 +155,9 @@ func sintercard(c *Ctx) error {
 	}
 	limit := int64(0)
 	for i := 2 + int(n); i < len(c.Args); i++ {
+		if op == setUnion && c.Is(i, "approx") {
+			continue
+		}
 		if !c.Is(i, "limit") || i+1 >= len(c.Args) {
 			return ErrSyntax
 		}
@@ -155,7 +171,31 @@ func sintercard(c *Ctx) error {
 		return err
 	}
 	count := int64(0)
-	combine(sets, setInter, func([]byte) bool { count++; return limit == 0 || count < limit })
+	if limit == 0 {
+		limit = math.MaxInt64
+	}
+	if op == setUnion {
+		count = countUnion(c, sets, limit)
+	} else {
+		combine(sets, op, func([]byte) bool { count++; return count < limit })
+	}
 	c.Reply.Int(count)
 	return nil
+}
+
+// countUnion counts distinct members up to limit. It copies only those that the largest set lacks.
+func countUnion(c *Ctx, sets []engine.Set, limit int64) int64 {
+	slices.SortFunc(sets, func(a, b engine.Set) int { return b.Len() - a.Len() })
+	others := c.items()
+	defer c.release(others)
+	count := int64(sets[0].Len())
+	for i := 1; i < len(sets) && count < limit; i++ {
+		sets[i].Filter(sets[:1], false, func(m []byte) bool {
+			if _, added := others.find(m); added {
+				count++
+			}
+			return count < limit
+		})
+	}
+	return min(count, limit)
 }

@@ -256,12 +256,14 @@ func (o *sortArgs) reply(c *Ctx, s *items, from, to int) error {
 		c.Reply.Int(0)
 		return nil
 	}
+	old := c.DB.Replaced(o.store)
 	c.DB.Discard(o.store)
 	l := c.DB.StoreList(o.store, func(add func([]byte)) {
 		for i := range n {
 			add(value(i))
 		}
 	})
+	c.DB.NotifyReplaced(o.store, old)
 	l.Finish(engine.EventList, "sortstore", n)
 	c.Reply.Int(int64(n))
 	return nil

@@ -19,7 +19,7 @@ const (
 
 // Streams declares the stream commands.
 func Streams() []Spec {
-	return Family(GroupStream, streamLog(), streamReads(), streamGroups(), streamInfo(), streamRefs())
+	return Family(GroupStream, streamLog(), streamReads(), streamGroups(), streamInfo(), streamRefs(), streamProducers())
 }
 
 func streamLog() []Spec {
@@ -27,8 +27,8 @@ func streamLog() []Spec {
 		{Name: "xadd", Arity: -5, Since: "5.0.0", Do: xadd,
 			Flags: Write | DenyOOM | Fast,
 			Keys:  []KeySpec{At(1, RW|Update).Noted("UPDATE instead of INSERT because of the optional trimming feature")},
-			Syntax: "key [NOMKSTREAM] [KEEPREF | DELREF | ACKED] [<MAXLEN | MINID> [= | ~] threshold [LIMIT count]] " +
-				"<* | id> field value [field value ...]",
+			Syntax: "key [NOMKSTREAM] [KEEPREF | DELREF | ACKED] [IDMPAUTO producer | IDMP producer message] " +
+				"[<MAXLEN | MINID> [= | ~] threshold [LIMIT count]] <* | id> field value [field value ...]",
 			Summary: "Appends a new message to a stream. Creates the key if it doesn't exist.",
 			Complexity: "O(1) when adding a new entry, O(N) when trimming where N being the number of " +
 				"entries evicted.",
@@ -156,11 +156,12 @@ func (t *trimParser) finish(c *Ctx, required bool) error {
 	return nil
 }
 
-// newID is the ID argument of XADD.
+// newID has the arguments of XADD that decide the ID.
 type newID struct {
 	auto     bool // "*"
 	id       stream.ID
 	seqGiven bool
+	producing
 }
 
 // next returns the ID for the entry to add to s, which is nil if the key is absent.
@@ -197,6 +198,9 @@ func xadd(c *Ctx) error {
 			break
 		}
 		next, err := t.option(c, i)
+		if err == nil && next == i {
+			next, err = n.option(c, i)
+		}
 		if err != nil {
 			return err
 		}
@@ -208,12 +212,12 @@ func xadd(c *Ctx) error {
 			noCreate = true
 			continue
 		}
-		if c.Is(i, "idmp") || c.Is(i, "idmpauto") {
-			return Error("ERR idempotent producers (XADD IDMP and IDMPAUTO) are not supported")
-		}
 		var ok bool
 		if n.id, n.seqGiven, ok = stream.ParseNewID(c.Args[i]); !ok {
 			return errStreamID
+		}
+		if n.producer != nil && !c.KS.Replaying {
+			return Error("ERR syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs")
 		}
 		break
 	}
@@ -239,6 +243,17 @@ func addEntry(c *Ctx, n *newID, pairs [][]byte, noCreate bool, t *trimming) erro
 		c.Reply.Nil()
 		return nil
 	}
+	if n.producer != nil {
+		if err := c.KS.RequireFormat(engine.ProducersFormat); err != nil {
+			return err
+		}
+		if n.message == nil {
+			n.message = appendContentID(c.scratch[:0], pairs)
+		}
+		if n.replyDuplicate(c, &s, n.auto) {
+			return nil
+		}
+	}
 	id, err := n.next(c, s.Data())
 	if err != nil {
 		return err
@@ -250,6 +265,9 @@ func addEntry(c *Ctx, n *newID, pairs [][]byte, noCreate bool, t *trimming) erro
 		s.Create()
 	}
 	s.Add(id, pairs)
+	if n.producer != nil {
+		s.Remember(n.producer, n.message, id)
+	}
 	s.Finish(engine.EventStream, "xadd", 1)
 	if t.given && t.trim(c, &s) > 0 {
 		c.Notify(engine.EventStream, "xtrim", c.Args[1])
@@ -411,6 +429,10 @@ func (c *Ctx) iterate(s *stream.Stream, start, end stream.ID, rev bool) *stream.
 // replyEntry replies the iterator's entry: its ID, and its fields with their values.
 func replyEntry(c *Ctx, it *stream.Iterator) {
 	c.Reply.Array(2)
+	replyIDAndPairs(c, it)
+}
+
+func replyIDAndPairs(c *Ctx, it *stream.Iterator) {
 	replyID(c, it.ID())
 	c.Reply.Array(2 * it.Fields())
 	for it.NextPair() {

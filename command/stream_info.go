@@ -62,6 +62,15 @@ func field(c *Ctx, name string) Reply {
 	return c.Reply
 }
 
+// versionedMap begins a map, and reports whether it has the fields that Redis 8 added.
+func versionedMap(c *Ctx, fields, added int) bool {
+	if c.Env.Redis74 {
+		added = 0
+	}
+	c.Reply.Map(fields + added)
+	return added > 0
+}
+
 func xinfoConsumers(c *Ctx) error {
 	s, err := xinfoOpen(c)
 	if err != nil {
@@ -143,11 +152,11 @@ func xinfoStream(c *Ctx) error {
 	if err != nil {
 		return err
 	}
+	fields := 10
 	if full {
-		c.Reply.Map(9)
-	} else {
-		c.Reply.Map(10)
+		fields = 9
 	}
+	newer := versionedMap(c, fields, 6)
 	m := s.Meta()
 	field(c, "length").Int(int64(s.Len()))
 	field(c, "radix-tree-keys").Int(int64(s.Nodes()))
@@ -162,6 +171,9 @@ func xinfoStream(c *Ctx) error {
 	field(c, "entries-added").Int(int64(m.EntriesAdded))
 	field(c, "recorded-first-entry-id")
 	replyID(c, s.FirstID())
+	if newer {
+		xinfoProducers(c, s)
+	}
 	if full {
 		xinfoFull(c, s, count)
 		return nil
@@ -187,12 +199,15 @@ func xinfoFull(c *Ctx, s *stream.Stream, count int64) {
 	replyRange(c, s, stream.ID{}, stream.MaxID, false, count)
 	field(c, "groups").Array(len(s.Groups()))
 	for _, g := range s.Groups() {
-		c.Reply.Map(7)
+		newer := versionedMap(c, 7, 1)
 		field(c, "name").BulkString(g.Name)
 		field(c, "last-delivered-id")
 		replyID(c, g.LastID)
 		replyProgress(c, s, g)
 		field(c, "pel-count").Int(int64(g.PendingCount()))
+		if newer {
+			field(c, "nacked-count").Int(int64(g.ReleasedCount()))
+		}
 		field(c, "pending")
 		xinfoPending(c, g.NextPending, count, true)
 		field(c, "consumers").Array(len(g.Consumers()))

@@ -22,7 +22,7 @@ func streamReads() []Spec {
 		{Name: "xreadgroup", Arity: -7, Since: "5.0.0", Do: func(c *Ctx) error { return xread(c, true) },
 			Flags: Write | Blocking,
 			Keys:  []KeySpec{{Use: RO | Access, Keyword: "STREAMS", From: 4, Options: 1, Last: -1, Step: 1, Limit: 2}},
-			Syntax: "GROUP group consumer [COUNT count] [BLOCK milliseconds] [NOACK] STREAMS key [key ...] " +
+			Syntax: "GROUP group consumer [COUNT count] [BLOCK milliseconds] [CLAIM min-idle-time] [NOACK] STREAMS key [key ...] " +
 				"id [id ...]",
 			Summary: "Returns new or historical messages from a stream for a consumer in a group. Blocks " +
 				"until a message is available otherwise.",
@@ -40,6 +40,9 @@ type reading struct {
 	blocks          bool
 	wait            int64 // as Block.Wait
 	noAck           bool
+	claims          bool
+	minIdle         int64 // of CLAIM, ms
+	retryAt         int64 // as Block.RetryAt; always set with CLAIM
 	keys            [][]byte
 	first           int         // argument index of the first ID
 	after           []stream.ID // per key: the ID after which entries are wanted
@@ -82,7 +85,7 @@ func xread(c *Ctx, grouped bool) error {
 			c.Args[r.first+i] = r.after[i].AppendText(nil)
 		}
 	}
-	if !c.Block(Block{Keys: r.keys, Type: engine.TypeStream, Wait: r.wait, OnGone: grouped, Timeout: Reply.NilArray}) {
+	if !c.Block(Block{Keys: r.keys, Type: engine.TypeStream, Wait: r.wait, OnGone: grouped, RetryAt: r.retryAt, Timeout: Reply.NilArray}) {
 		c.Reply.NilArray()
 	}
 	return nil
@@ -121,6 +124,18 @@ func parseReading(c *Ctx, grouped bool) (r reading, err error) {
 			}
 			r.group, r.consumer = c.Args[i+1], c.Args[i+2]
 			i += 2
+		case more > 0 && c.Is(i, "claim"):
+			i++
+			r.minIdle, r.claims = ParseInt(c.Args[i])
+			switch {
+			case !grouped:
+				return r, Error("ERR The CLAIM option is only supported by XREADGROUP. You called XREAD instead.")
+			case !r.claims:
+				return r, Error("ERR min-idle-time is not an integer or out of range")
+			case r.minIdle < 0:
+				return r, Error("ERR min-idle-time must be a positive integer")
+			}
+			r.retryAt = c.KS.Now() + maxClaimWait
 		case c.Is(i, "noack"):
 			if !grouped {
 				return r, Error("ERR The NOACK option is only supported by XREADGROUP. You called XREAD instead.")
@@ -203,12 +218,12 @@ func (r *reading) ready(c *Ctx, i int, key []byte) bool {
 	if s.Data() == nil {
 		return false
 	}
-	last, any := s.Data().LastEntryID()
 	if r.group == nil {
+		last, any := s.Data().LastEntryID()
 		return any && r.after[i].Less(last)
 	}
 	g := s.Data().Group(r.group)
-	ok := !r.isNew(i) || any && g.LastID.Less(last)
+	ok := !r.isNew(i) || r.deliverable(c, s.Data())
 	if consumer := findConsumer(c, &s, g, key, r.consumer); ok || c.Mode&Rerun == 0 {
 		s.See(g, consumer, false) // a re-run that finds nothing is not another attempt to read
 	}
@@ -264,10 +279,8 @@ func (r *reading) replyKeys(c *Ctx, again bool) (n int) {
 			continue
 		}
 		s := openStream(c, key)
-		if again && r.isNew(i) {
-			if last, _ := s.Data().LastEntryID(); !s.Data().Group(r.group).LastID.Less(last) {
-				continue
-			}
+		if again && r.isNew(i) && !r.deliverable(c, s.Data()) {
+			continue
 		}
 		n++
 		if c.Reply.Proto() < 3 {
@@ -293,9 +306,16 @@ func (r *reading) deliver(c *Ctx, s *engine.Stream) {
 	g := data.Group(r.group)
 	consumer := g.Consumer(r.consumer)
 	mark, n := c.Reply.DeferArray(), 0
+	if r.claims {
+		n = r.claim(c, s, g, consumer)
+	}
 	if from, ok := g.LastID.Next(); ok {
 		for it := c.iterate(data, from, stream.MaxID, false); int64(n) < r.count && it.Next(); n++ {
-			replyEntry(c, it)
+			if r.claims {
+				replyDelivery(c, it, 0, 0)
+			} else {
+				replyEntry(c, it)
+			}
 			s.Advance(g, it.ID())
 			if !r.noAck {
 				s.SetPending(g, stream.Pending{ID: it.ID(), Consumer: consumer, Time: c.KS.Now(), Count: 1})
@@ -335,4 +355,58 @@ func (r *reading) history(c *Ctx, s *engine.Stream, after stream.ID) {
 	}
 	c.Reply.EndArray(mark, n)
 	c.KS.Stats().Dirty++
+}
+
+// maxClaimWait is the time in ms after which a blocked CLAIM runs again if no entry becomes idle earlier.
+const maxClaimWait = 24 * 60 * 60 * 1000
+
+// claimable appends up to count entries that CLAIM takes, the longest idle first. Deleted entries stay with their consumer.
+// If it meets an entry that is not idle yet, it lowers retryAt to the time at which it will be.
+func (r *reading) claimable(c *Ctx, dst []stream.Pending, s *stream.Stream, count int64) []stream.Pending {
+	now := c.KS.Now()
+	for p := range s.Group(r.group).ByIdleTime {
+		c.KS.YieldPoint(0)
+		if left := r.minIdle - idleTime(p, now); left > 0 {
+			r.retryAt = min(r.retryAt, now+min(left, maxClaimWait))
+			break
+		}
+		if s.Has(p.ID) {
+			dst = append(dst, p)
+		}
+		if int64(len(dst)) == count {
+			break
+		}
+	}
+	return dst
+}
+
+func idleTime(p stream.Pending, now int64) int64 { return max(0, now-max(p.Time, 0)) }
+
+// deliverable reports whether the ID ">" finds an entry.
+func (r *reading) deliverable(c *Ctx, s *stream.Stream) bool {
+	var one [1]stream.Pending
+	last, any := s.LastEntryID()
+	return any && (s.Group(r.group).LastID.Less(last) || r.claims && len(r.claimable(c, one[:0], s, 1)) > 0)
+}
+
+// claim gives idle entries to the consumer, replies them and returns how many. They stay pending even with NOACK.
+func (r *reading) claim(c *Ctx, s *engine.Stream, g *stream.Group, consumer *stream.Consumer) int {
+	var few [16]stream.Pending
+	idle := r.claimable(c, few[:0], s.Data(), r.count)
+	for _, p := range idle {
+		it := c.iterate(s.Data(), p.ID, p.ID, false)
+		it.Next()
+		replyDelivery(c, it, idleTime(p, c.KS.Now()), p.Count)
+		s.SetPending(g, stream.Pending{ID: p.ID, Consumer: consumer, Time: c.KS.Now(), Count: redelivered(p.Count)})
+		s.See(g, consumer, true)
+	}
+	return len(idle)
+}
+
+// replyDelivery replies an entry as CLAIM does: with its idle time and its number of earlier deliveries.
+func replyDelivery(c *Ctx, it *stream.Iterator, idle, deliveries int64) {
+	c.Reply.Array(4)
+	replyIDAndPairs(c, it)
+	c.Reply.Int(idle)
+	c.Reply.Int(deliveries)
 }

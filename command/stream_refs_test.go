@@ -29,3 +29,22 @@ func TestReleasedEntriesNeedNewestFormat(t *testing.T) {
 		}
 	}
 }
+
+func TestProducersNeedFormat8(t *testing.T) {
+	var payload []byte
+	for _, tt := range []struct{ format, refusals int }{{8, 0}, {7, 4}} {
+		s := inprocess.New(func(what string) { t.Error(what) })
+		s.KS.MaxFormat = byte(tt.format)
+		c := s.NewClient()
+		for _, line := range []string{"XADD s 1 a b", "XCFGSET s IDMP-MAXSIZE 1", "XIDMPRECORD s p i 1", "XADD s IDMPAUTO p * a b"} {
+			c.Do(bytes.Fields([]byte(line)))
+		}
+		if payload == nil {
+			payload, _ = s.KS.DB(0).Dump([]byte("s"))
+		}
+		c.Do(append(bytes.Fields([]byte("RESTORE copy 0")), payload))
+		if got := string(c.Take()); strings.Count(got, "needs store format 8") != tt.refusals || strings.Count(got, "-ERR") != tt.refusals {
+			t.Errorf("format %d: %q, want %d refusals", tt.format, got, tt.refusals)
+		}
+	}
+}

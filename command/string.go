@@ -150,8 +150,7 @@ func getset(c *Ctx) error {
 		return err
 	}
 	bulkOrNil(c, v, ok)
-	c.DB.SetString(c.Args[1], c.Args[2], engine.NoTTL)
-	c.Notify(engine.EventString, "set", c.Args[1])
+	store(c, c.Args[1], c.Args[2], engine.NoTTL)
 	return nil
 }
 
@@ -244,8 +243,7 @@ func expireAt(c *Ctx, n int64, seconds, relative bool) (int64, error) {
 func set(c *Ctx) error {
 	key, val := c.Args[1], c.Args[2]
 	if len(c.Args) == 3 {
-		c.DB.SetString(key, val, engine.NoTTL)
-		c.Notify(engine.EventString, "set", key)
+		store(c, key, val, engine.NoTTL)
 		c.Reply.Status("OK")
 		return nil
 	}
@@ -304,7 +302,9 @@ func (o *setOptions) condition(c *Ctx, key []byte) (bool, error) {
 // store sets a string with an expiry and sends the events. A time in the past makes a key that expires at
 // once, as in Redis.
 func store(c *Ctx, key, val []byte, at int64) {
+	old := c.DB.Replaced(key)
 	c.DB.SetString(key, val, at)
+	c.DB.NotifyReplaced(key, old)
 	c.Notify(engine.EventString, "set", key)
 	if at > 0 {
 		c.Notify(engine.EventGeneric, "expire", key)
@@ -333,8 +333,7 @@ func setnx(c *Ctx) error {
 		c.Reply.Int(0)
 		return nil
 	}
-	c.DB.SetString(c.Args[1], c.Args[2], engine.NoTTL)
-	c.Notify(engine.EventString, "set", c.Args[1])
+	store(c, c.Args[1], c.Args[2], engine.NoTTL)
 	c.Reply.Int(1)
 	return nil
 }
@@ -395,8 +394,7 @@ func mset(c *Ctx) error {
 
 func msetAll(c *Ctx) {
 	for i := 1; i < len(c.Args); i += 2 {
-		c.DB.SetString(c.Args[i], c.Args[i+1], engine.NoTTL)
-		c.Notify(engine.EventString, "set", c.Args[i])
+		store(c, c.Args[i], c.Args[i+1], engine.NoTTL)
 		c.KS.YieldPoint(len(c.Args[i+1]))
 	}
 }

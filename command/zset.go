@@ -60,7 +60,7 @@ func zsetBasic() []Spec {
 			Complexity: "O(log(N))"},
 		{Name: "zscan", Arity: -3, Since: "2.8.0", Do: zscan,
 			Flags: ReadOnly, Keys: FirstArg(RO | Access),
-			Syntax:  "key cursor [MATCH pattern] [COUNT count]",
+			Syntax:  "key cursor [MATCH pattern] [COUNT count] [NOSCORES]",
 			Summary: "Iterates over members and scores of a sorted set.",
 			Complexity: "O(1) for every call. O(N) for a complete iteration, including enough command calls " +
 				"for the cursor to return back to 0. N is the number of elements inside the collection.",
@@ -285,10 +285,14 @@ func zscan(c *Ctx) error {
 	scanReply(c, &o, func(cursor uint64, n *int) (next uint64, seen int) {
 		next = z.Scan(cursor, func(m []byte, s float64) {
 			seen++
-			if o.wants(m) {
-				c.Reply.Bulk(m)
+			if !o.wants(m) {
+				return
+			}
+			c.Reply.Bulk(m)
+			*n++
+			if !o.noValues {
 				c.Reply.Bulk(double.Append(c.scratch[:0], s))
-				*n += 2
+				*n++
 			}
 		})
 		return next, seen

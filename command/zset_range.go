@@ -434,7 +434,9 @@ func storeScored(c *Ctx, key []byte, s *items, event string, changes int) {
 		return
 	}
 	s.sortByScore()
+	old := c.DB.Replaced(key)
 	c.DB.Discard(key)
 	z := c.DB.StoreZSet(key, s.len(), s.at)
+	c.DB.NotifyReplaced(key, old)
 	z.Finish(engine.EventZSet, event, changes)
 }

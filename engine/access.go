@@ -4,8 +4,9 @@ package engine
 // and a logarithmic counter of accesses (LFU), as Redis keeps them for eviction and OBJECT IDLETIME / FREQ.
 type AccessPolicy struct {
 	LFU       bool
-	LogFactor int // lfu-log-factor
-	DecayTime int // lfu-decay-time, minutes
+	LRM       bool // as LRU, but only a change counts as an access
+	LogFactor int  // lfu-log-factor
+	DecayTime int  // lfu-decay-time, minutes
 }
 
 const (
@@ -29,7 +30,7 @@ func (p *AccessPolicy) initial(ks *Keyspace) uint32 {
 }
 
 func (p *AccessPolicy) touch(ks *Keyspace, e entry) {
-	if ks.NoTouch {
+	if ks.NoTouch || p.LRM {
 		return
 	}
 	if p.LFU {
@@ -37,6 +38,16 @@ func (p *AccessPolicy) touch(ks *Keyspace, e entry) {
 		return
 	}
 	setEntryAccess(e, uint32(ks.now/1000)&lruBits)
+}
+
+// modified restarts the idle time of the key that t changes, under LRM. A write command that changes nothing leaves no touch.
+func (p *AccessPolicy) modified(ks *Keyspace, t *touch) {
+	if t.kind > touchModified || t.made || t.had || ks.NoTouch {
+		return
+	}
+	if e := ks.byID[t.db].dict.Find(ks.span(t.name)); e != nil {
+		p.created(ks, e)
+	}
 }
 
 func (ks *Keyspace) minute() uint32 { return uint32(ks.now/60000) & lfuMinBits }

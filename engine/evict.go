@@ -18,10 +18,13 @@ const (
 	AllKeysLRU
 	AllKeysLFU
 	AllKeysRandom
+	volatileLRM
+	allKeysLRM
 )
 
 // policyNames are the policies' names in redis.conf.
-var policyNames = [...]string{"noeviction", "volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl", "allkeys-lru", "allkeys-lfu", "allkeys-random"}
+var policyNames = [...]string{"noeviction", "volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl",
+	"allkeys-lru", "allkeys-lfu", "allkeys-random", "volatile-lrm", "allkeys-lrm"}
 
 // ParseEvictPolicy finds the policy of that name.
 func ParseEvictPolicy(name string) (EvictPolicy, bool) {
@@ -38,7 +41,10 @@ func (p EvictPolicy) String() string { return policyNames[p] }
 // LFU reports whether the policy evicts the least frequently used keys first.
 func (p EvictPolicy) LFU() bool { return p == VolatileLFU || p == AllKeysLFU }
 
-func (p EvictPolicy) volatile() bool { return p >= VolatileLRU && p <= VolatileTTL }
+// LRM reports whether the policy evicts the least recently modified keys first.
+func (p EvictPolicy) LRM() bool { return p == volatileLRM || p == allKeysLRM }
+
+func (p EvictPolicy) volatile() bool { return p >= VolatileLRU && p <= VolatileTTL || p == volatileLRM }
 func (p EvictPolicy) random() bool   { return p == VolatileRandom || p == AllKeysRandom }
 
 const (

@@ -134,7 +134,9 @@ func (db *DB) transfer(from []byte, dst *DB, to []byte) {
 	db.detach(e)
 	dst.insert(c)
 	dst.Notify(EventNew, "new", to)
-	setEntryAccess(c, access)
+	if !db.ks.access.LRM {
+		setEntryAccess(c, access)
+	}
 	db.ks.stats.Dirty++
 }
 
@@ -312,6 +314,9 @@ func (db *DB) describe(e entry) Info {
 	}
 	if in.Kind == KindHashBig && db.ks.objects.at(entryObject(e)).v.(*bigHash).packed {
 		in.Encoding = "listpackex"
+	}
+	if in.Kind.Type() == TypeModule && db.TypeName(entryKey(e), TypeModule) == "array" {
+		in.Encoding = "sliced-array" // a core type in Redis
 	}
 	if in.Kind.big() {
 		o := db.ks.objects.at(entryObject(e)).v

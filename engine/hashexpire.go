@@ -101,6 +101,7 @@ func (db *DB) expireFields(key []byte, e entry, max int) (int, entry) {
 	for next := big.times.next(); (n < max || ks.Watched) && next != 0 && next < ks.now; next = big.times.next() {
 		field = append(field[:0], hashField(big.times.items[0].t.e)...)
 		h.Delete(field)
+		h.NotifyField(field)
 		n++
 	}
 	if n > 0 {

@@ -41,6 +41,8 @@ type Limits struct {
 	StreamNodeMaxBytes     int
 	StreamNodeMaxEntries   int
 	HLLSparseMaxBytes      int
+	StreamIdmpDuration     int // seconds
+	StreamIdmpMaxSize      int
 }
 
 // DefaultLimits are Redis 7's defaults.
@@ -50,7 +52,7 @@ func DefaultLimits() Limits {
 		SetMaxIntsetEntries: 512, SetMaxListpackEntries: 128, SetMaxListpackValue: 64,
 		ZSetMaxListpackEntries: 128, ZSetMaxListpackValue: 64,
 		ListMaxListpackSize: -2, StreamNodeMaxBytes: 4096, StreamNodeMaxEntries: 100,
-		HLLSparseMaxBytes: 3000,
+		HLLSparseMaxBytes: 3000, StreamIdmpDuration: 100, StreamIdmpMaxSize: 100,
 	}
 }
 

@@ -341,6 +341,9 @@ func (x *Exporter) begin(name string, o *objectSlot) *objectCopy {
 		x.element(v, nil)
 		c.buffers = slices.Sorted(maps.Keys(v.buffers))
 	case *bigStream:
+		if v.s.Idempotent() {
+			x.element(v, []byte{stream.RowIdempotence})
+		}
 		for _, g := range v.s.Groups() {
 			c.groups = append(c.groups, g.Name)
 			x.element(v, stream.AppendGroupKey(nil, g.Name))
@@ -414,6 +417,18 @@ func (x *Exporter) copyStream(c *objectCopy, o *bigStream) bool {
 			x.element(o, sub)
 			c.next, more = p.ID.Next()
 		}
+	}
+	for more := true; more; {
+		at, _, ok := o.s.NextMessage(c.next)
+		if !ok {
+			break
+		}
+		if x.full() {
+			return false
+		}
+		sub = stream.AppendMessageKey(sub[:0], at)
+		x.element(o, sub)
+		c.next, more = at.Next()
 	}
 	return true
 }

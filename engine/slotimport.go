@@ -242,6 +242,11 @@ func (im *Importer) putElement(i uint32, op byte, sub, val []byte) (err error) {
 			return err
 		}
 	}
+	if _, ok := o.(*bigStream); ok && sub[0] >= stream.RowIdempotence {
+		if err := ks.RequireLocalFormat(ProducersFormat); err != nil {
+			return err
+		}
+	}
 	before := o.memory()
 	ks.touchElement(i, sub)
 	if op == opPut {

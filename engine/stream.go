@@ -50,6 +50,15 @@ func (s *Stream) aside(sub []byte) {
 	s.db.ks.touchElement(entryObject(s.e), sub)
 }
 
+// TouchedGroups calls f with the streams that Touched leaves out because the unit has changed only their groups or producers.
+func (ks *Keyspace) TouchedGroups(f func(db int, key []byte)) {
+	for i := ks.unit.first; i < ks.turn.touches.Len(); i++ {
+		if t := ks.turn.touches.At(i); t.kind == touchAside && t.db != hiddenID && !ks.foreignKey(ks.span(t.name)) {
+			f(ks.byID[t.db].index, ks.span(t.name))
+		}
+	}
+}
+
 // mutate runs f on the stream and updates the memory count.
 func (s *Stream) mutate(f func(data *stream.Stream)) {
 	_, o := s.object()
@@ -96,6 +105,9 @@ func (s *Stream) Add(id stream.ID, pairs [][]byte) {
 	before := o.memory()
 	o.(*bigStream).s.Append(id, pairs, s.db.ks.Limits.stream())
 	s.grew(o, before)
+	if o.(*bigStream).s.Idempotent() {
+		s.expireMessages()
+	}
 }
 
 // Delete removes an entry and reports whether it was there.

@@ -425,6 +425,9 @@ func (ks *Keyspace) record(t touch) {
 	if ks.observer != nil {
 		ks.observe(&t, false)
 	}
+	if ks.access.LRM {
+		ks.access.modified(ks, &t)
+	}
 	if ks.Planted != nil {
 		ks.Planted()
 	}

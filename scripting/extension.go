@@ -162,7 +162,7 @@ func (ms *modules) declareCommand(c *lua.Call, lib *library) int {
 	}
 	lib.module.Extended = lib.module.Extended || cmd.signature.Extended || !cmd.merge.IsNil() ||
 		cmd.spec.Replication == command.Verbatim
-	lib.module.NeedsV8 = lib.module.NeedsV8 || cmd.fifo || cmd.signature.HasWriteKey()
+	lib.module.NeedsV8 = lib.module.NeedsV8 || cmd.fifo || cmd.signature.HasType(signature.WriteKey) || cmd.signature.HasType(signature.Double)
 	d.Require(lib.addCommand(cmd), cmd.name+" already exists in the library")
 	return 0
 }
@@ -217,7 +217,7 @@ func (ms *modules) newCommand(lib *library, syntax, summary string, flags, categ
 		return nil, command.Error("the flag 'fifo' needs the flag 'blocking'")
 	}
 	if cmd.flags&flagNoWrites != 0 {
-		if sig.HasWriteKey() {
+		if sig.HasType(signature.WriteKey) {
 			return nil, command.Error("a command with the flag 'no-writes' cannot have a writekey")
 		}
 		s.Flags |= command.ReadOnly

@@ -65,7 +65,7 @@ func isolatedRuntime() *Runtime {
 		KS:      engine.New(engine.Options{Databases: 1, Random: func() uint64 { return 0 }}),
 		Env:     &command.Env{Table: command.NewTable(), Nanotime: func() int64 { return 0 }},
 		Log:     func(int, string) {},
-		Version: "7.4.0",
+		Version: "8.8.0",
 	})
 }
 

@@ -161,7 +161,7 @@ func (r *Runtime) readFlags(c *lua.Call, f *function, v lua.Value) {
 		if !ok {
 			r.throw(c, "ERR unknown flag given")
 		}
-		if f.flags&flag == 0 {
+		if flag&^f.flags != 0 {
 			f.flags |= flag
 			f.flagNames = append(f.flagNames, name)
 		}

@@ -27,6 +27,8 @@ const (
 var flagNames = map[string]scriptFlags{
 	"no-writes": flagNoWrites, "allow-oom": flagAllowOOM, "allow-stale": flagAllowStale, "no-cluster": flagNoCluster,
 	"allow-cross-slot-keys": flagCrossSlot, "rollback": flagRollback,
+	// Hints of Upstash and Dragonfly. Each permits something that evald always allows, or never needs.
+	"allow-key-locking": 0, "allow-undeclared-keys": 0, "disable-atomicity": 0,
 }
 
 // FlagNames returns the flags that scripts and functions can declare.

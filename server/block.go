@@ -30,6 +30,7 @@ type wait struct {
 	timeout  func(r command.Reply)
 	shows    bool   // see command.Block.TimeoutShowsData
 	saw      uint64 // the newest commit batch that it has read from before that was durable
+	claims   bool   // it waits for idle entries of a stream, so changes of consumer groups concern it
 	again    bool   // the command has run again and must go on waiting
 	anyLead  bool   // it waits for something else than data: it goes on when this node has lost the lead
 }
@@ -50,7 +51,8 @@ type waits struct {
 	buf     []byte
 	serving bool
 	count   int
-	ctx     command.Ctx // of the command that runs again
+	claims  map[string]int // how many commands with wait.claims each key has
+	ctx     command.Ctx    // of the command that runs again
 }
 
 // Block parks the client with the command it is running.
@@ -92,6 +94,8 @@ func (c *conn) beginWait(x *command.Ctx, b command.Block) {
 		t.enqueue(w, key, condition)
 	}
 	t.count++
+	w.claims = b.Type == engine.TypeStream && b.RetryAt != 0
+	t.countClaims(w, 1)
 	if s.monitors.all != nil {
 		s.monitors.call(x) // MONITOR shows the command now, and not when it runs again
 	}
@@ -112,6 +116,7 @@ func (t *waits) remove(c *conn) {
 	t.timers.set(&w.deadline, 0)
 	t.retries.set(&w.retry, 0)
 	t.count--
+	t.countClaims(w, -1)
 	c.wait = nil
 	c.flags &^= isBlocked
 }
@@ -135,6 +140,34 @@ func (t *waits) changed(db int, key []byte) {
 	if k := t.awaited[string(t.buf)]; k != nil {
 		t.markReady(k)
 	}
+}
+
+func (t *waits) countClaims(w *wait, delta int) {
+	if !w.claims {
+		return
+	}
+	if t.claims == nil {
+		t.claims = map[string]int{}
+	}
+	for _, name := range w.keys {
+		t.claims[name] += delta
+		if t.claims[name] == 0 {
+			delete(t.claims, name)
+		}
+	}
+}
+
+// groupsChanged wakes XREADGROUP CLAIM after the running unit has delivered, claimed or released entries.
+func (t *waits) groupsChanged(ks *engine.Keyspace) {
+	if len(t.claims) == 0 {
+		return
+	}
+	ks.TouchedGroups(func(db int, key []byte) {
+		t.buf = dbKey(t.buf[:0], db, key)
+		if t.claims[string(t.buf)] > 0 {
+			t.changed(db, key)
+		}
+	})
 }
 
 func (t *waits) markReady(k *awaitedKey) {

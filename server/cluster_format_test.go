@@ -10,7 +10,7 @@ import (
 // A leader must be able to serve and export every value, so a type needs the format of the release that first bundled it.
 func TestBundledTypesHaveAFormat(t *testing.T) {
 	since := map[string]byte{"ReJSON-RL": 6, "MBbloom--": 6, "MBbloomCF": 6, "CMSk-TYPE": 6, "TopK-TYPE": 6, "TDIS-TYPE": 6, "TSDB-TYPE": 7,
-		"array": 8, "vectorset": 8}
+		"array": 8, "vectorset": 8, "trietype0": 8}
 	for name := range Commands().Codecs() {
 		if got := storeformat.OfType(name); got != since[name] {
 			t.Errorf("type %s has format %d, want %d: a new type belongs in storeformat.OfType and in this test", name, got, since[name])
@@ -45,6 +45,29 @@ func TestTimeSeriesNeedAnUpgradedCluster(t *testing.T) {
 		if got := w.do(line); strings.Contains(got, "ERR") {
 			t.Errorf("%.20s after the upgrade: %s", line, got)
 		}
+	}
+}
+
+func TestModulesOfRedis8NeedAnUpgradedCluster(t *testing.T) {
+	c := newFakeCluster(t, 2, nil)
+	c.change(func() { c.format = storeformat.V7 })
+	w := c.dial(0)
+	for _, line := range []string{"TS.CREATE {t}a", "TS.CREATE {t}b", "TS.CREATE {t}c", "FT.CREATE i SCHEMA w TEXT"} {
+		w.until("OK", line)
+	}
+	lines := []string{"FT.SUGADD s word 1", "FT.SYNUPDATE i g a b", "FT.CREATE j SKIPINITIALSCAN SCHEMA w TEXT",
+		"FT.ALTER i SCHEMA ADD v VECTOR SVS-VAMANA 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2",
+		"FT.CONFIG SET MAXSEARCHRESULTS 9", "TS.CREATERULE {t}a {t}b AGGREGATION countNaN 9",
+		`EVAL "return redis.call('TS.CREATERULE', KEYS[1], KEYS[2], 'AGGREGATION', 'countall', 9)" 2 {t}a {t}c`}
+	for _, line := range lines {
+		if got := w.do(line); !strings.Contains(got, "needs store format 8") {
+			t.Errorf("%s with a member of 0.3.0: %s", line, got)
+		}
+	}
+	c.change(func() { c.format = storeformat.V8 })
+	w.until("1", lines[0])
+	for _, line := range lines[1:] {
+		w.until("OK", line)
 	}
 }
 

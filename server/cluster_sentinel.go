@@ -84,7 +84,7 @@ func (t *sentinel) info(x *command.Ctx) error {
 		status = "odown"
 	}
 	b.WriteString("# Server\r\n")
-	writeFields(&b, "redis_version", RedisVersion, "redis_mode", "sentinel", "run_id", m.name(),
+	writeFields(&b, "redis_version", reportedVersion(t.config), "redis_mode", "sentinel", "run_id", m.name(),
 		"tcp_port", t.port)
 	b.WriteString("\r\n# Sentinel\r\n")
 	master := fmt.Sprintf("name=%s,status=%s,address=%s:%d,slaves=%d,sentinels=%d",

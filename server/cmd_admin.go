@@ -172,7 +172,7 @@ func (s *Server) lolwut(x *command.Ctx) error {
 		}
 		b.WriteByte('\n')
 	}
-	b.WriteString("\nRedis ver. " + RedisVersion + "\n")
+	b.WriteString("\nRedis ver. " + reportedVersion(s.config) + "\n")
 	x.Reply.Verbatim("txt", b.String())
 	return nil
 }

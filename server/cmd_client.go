@@ -4,7 +4,6 @@ import (
 	"strings"
 
 	"github.com/evald/evald/command"
-	"github.com/evald/evald/server/acl"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/help"
 )
@@ -42,15 +41,13 @@ func (s *Server) client() []command.Spec {
 					Complexity: "O(1)",
 					Tips:       []string{"nondeterministic_output"}},
 				{Name: "kill", Arity: -3, Since: "2.4.0", Do: s.clientKill,
-					Flags: admin,
-					Syntax: "<ip:port | <[ID client-id] | [TYPE <NORMAL | MASTER | SLAVE | REPLICA | " +
-						"PUBSUB>] | [USER username] | [ADDR ip:port] | [LADDR ip:port] | [SKIPME <YES | NO>] " +
-						"| [MAXAGE maxage] [...]>>",
+					Flags:      admin,
+					Syntax:     "<ip:port | " + clientFilterSyntax() + ">",
 					Summary:    "Terminates open connections.",
 					Complexity: "O(N) where N is the number of client connections"},
-				{Name: "list", Arity: -2, Since: "2.4.0", Do: s.clients.list,
+				{Name: "list", Arity: -2, Since: "2.4.0", Do: s.clientList,
 					Flags:      admin,
-					Syntax:     "[TYPE <NORMAL | MASTER | REPLICA | PUBSUB>] [ID client-id [client-id ...]]",
+					Syntax:     clientFilterSyntax(),
 					Summary:    "Lists open connections.",
 					Complexity: "O(N) where N is the number of client connections",
 					Tips:       []string{"nondeterministic_output"}},
@@ -238,57 +235,25 @@ func parseClass(b []byte) (class int, err error) {
 		return config.ClassReplica, nil
 	case "pubsub":
 		return config.ClassPubSub, nil
-	case "master":
+	case "master", "primary":
 		return config.Classes, nil // no client here is a master
 	}
 	return 0, command.Error("ERR Unknown client type '" + string(b) + "'")
 }
 
-// list replies a line per client. CLIENT LIST [TYPE type] [ID id ...]
-func (l *clients) list(x *command.Ctx) error {
-	me, class := x.Client.(*conn), -1
-	var list []*conn
-	switch {
-	case len(x.Args) == 4 && x.Is(2, "type"):
-		var err error
-		if class, err = parseClass(x.Args[3]); err != nil {
-			return err
-		}
-		list = l.all
-	case len(x.Args) > 3 && x.Is(2, "id"):
-		for _, a := range x.Args[3:] {
-			id, ok := command.ParseInt(a)
-			if !ok {
-				return command.Error("ERR Invalid client ID")
-			}
-			if c := l.byID[uint64(id)]; c != nil {
-				list = append(list, c)
-			}
-		}
-	case len(x.Args) == 2:
-		list = l.all
-	default:
-		return command.ErrSyntax
+// clientList replies a line per client. CLIENT LIST [filter value ...]
+func (s *Server) clientList(x *command.Ctx) error {
+	f, err := s.parseClientFilter(x, false)
+	if err != nil {
+		return err
 	}
 	var b strings.Builder
-	for _, c := range list {
-		if me.sees(c) && (class < 0 || c.class() == class) {
-			b.WriteString(c.describe())
-			b.WriteByte('\n')
-		}
+	for _, c := range f.apply(&s.clients) {
+		b.WriteString(c.describe())
+		b.WriteByte('\n')
 	}
 	x.Reply.Verbatim("txt", b.String())
 	return nil
-}
-
-// killFilter holds the conditions of CLIENT KILL. It closes the clients that meet all of them.
-type killFilter struct {
-	id          int64
-	addr, laddr string
-	user        *acl.User
-	class       int
-	maxAge      int64
-	skipMe      bool
 }
 
 // clientKill closes connections. CLIENT KILL addr | filter value ...
@@ -304,74 +269,16 @@ func (s *Server) clientKill(x *command.Ctx) error {
 		}
 		return command.Error("ERR No such client")
 	}
-	f, err := s.parseKill(x)
+	f, err := s.parseClientFilter(x, true)
 	if err != nil {
 		return err
 	}
-	killed := 0
-	for _, c := range append([]*conn(nil), s.clients.all...) {
-		if f.matches(c, me, s.clock.Uptime) {
-			s.clients.kill(c, me)
-			killed++
-		}
+	list := f.apply(&s.clients)
+	for _, c := range list {
+		s.clients.kill(c, me)
 	}
-	x.Reply.Int(int64(killed))
+	x.Reply.Int(int64(len(list)))
 	return nil
-}
-
-func (s *Server) parseKill(x *command.Ctx) (f killFilter, err error) {
-	f = killFilter{class: -1, skipMe: true}
-	for i := 2; i < len(x.Args); i += 2 {
-		if i+1 == len(x.Args) {
-			return f, command.ErrSyntax
-		}
-		v := x.Args[i+1]
-		switch {
-		case x.Is(i, "id"):
-			var ok bool
-			if f.id, ok = command.ParseInt(v); !ok || f.id < 1 {
-				return f, command.Error("ERR client-id should be greater than 0")
-			}
-		case x.Is(i, "maxage"):
-			var ok bool
-			if f.maxAge, ok = command.ParseInt(v); !ok {
-				return f, command.Error("ERR maxage is not an integer or out of range")
-			}
-			if f.maxAge <= 0 {
-				return f, command.Error("ERR maxage should be greater than 0")
-			}
-		case x.Is(i, "type"):
-			if f.class, err = parseClass(v); err != nil {
-				return f, err
-			}
-		case x.Is(i, "addr"):
-			f.addr = string(v)
-		case x.Is(i, "laddr"):
-			f.laddr = string(v)
-		case x.Is(i, "user"):
-			if f.user = s.acl.users[string(v)]; f.user == nil {
-				return f, command.Error("ERR No such user '" + string(v) + "'")
-			}
-		case x.Is(i, "skipme") && x.Is(i+1, "yes"):
-			f.skipMe = true
-		case x.Is(i, "skipme") && x.Is(i+1, "no"):
-			f.skipMe = false
-		default:
-			return f, command.ErrSyntax
-		}
-	}
-	return f, nil
-}
-
-func (f *killFilter) matches(c, me *conn, now int64) bool {
-	return me.sees(c) &&
-		(f.id == 0 || uint64(f.id) == c.id) &&
-		(f.addr == "" || f.addr == c.addr) &&
-		(f.laddr == "" || f.laddr == c.laddr) &&
-		(f.user == nil || f.user == c.user) &&
-		(f.class < 0 || f.class == c.class()) &&
-		(f.maxAge == 0 || (now-c.created)/1000 >= f.maxAge) &&
-		(!f.skipMe || c != me)
 }
 
 func setFlag(x *command.Ctx, flag connFlags) error {
@@ -390,8 +297,13 @@ func setFlag(x *command.Ctx, flag connFlags) error {
 
 func clientNoEvict(x *command.Ctx) error { return setFlag(x, noEvict) }
 
-// clientCapa keeps nothing: Valkey's one capability allows REDIRECT errors, which evald never sends.
+// clientCapa notes Valkey's one capability, for the CAPA filter only. It allows REDIRECT errors, which evald never sends.
 func clientCapa(x *command.Ctx) error {
+	for i := 2; i < len(x.Args); i++ {
+		if x.Is(i, "redirect") {
+			x.Client.(*conn).redirects = true
+		}
+	}
 	x.Reply.Status("OK")
 	return nil
 }

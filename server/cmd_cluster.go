@@ -41,6 +41,10 @@ func (m *member) never(reason string) command.Handler {
 const (
 	slotsFixed  = "every node has all slots: there is nothing to assign"
 	epochsFixed = "Raft elects the leader: epochs cannot be set"
+
+	// unsupported begins the summary of a command that is always refused.
+	unsupported  = "Not supported: "
+	slotsSummary = unsupported + "slots move only with their keys, by CLUSTER MIGRATESLOTS or `evald cluster rebalance`."
 )
 
 // Flags of the commands for administrators.
@@ -156,31 +160,31 @@ func (m *member) clusterSlotCommands() []command.Spec {
 		{Name: "addslots", Arity: -3, Since: "3.0.0", Do: m.never(slotsFixed),
 			Flags:      clusterChange,
 			Syntax:     "slot [slot ...]",
-			Summary:    "Assigns new hash slots to a node.",
+			Summary:    slotsSummary,
 			Complexity: "O(1)"},
 		{Name: "addslotsrange", Arity: -4, Since: "7.0.0", Do: m.never(slotsFixed),
 			Flags:      clusterChange,
 			Syntax:     "start-slot end-slot [start-slot end-slot ...]",
-			Summary:    "Assigns new hash slot ranges to a node.",
+			Summary:    slotsSummary,
 			Complexity: "O(1)"},
 		{Name: "delslots", Arity: -3, Since: "3.0.0", Do: m.never(slotsFixed),
 			Flags:      clusterChange,
 			Syntax:     "slot [slot ...]",
-			Summary:    "Sets hash slots as unbound for a node.",
+			Summary:    slotsSummary,
 			Complexity: "O(1)"},
 		{Name: "delslotsrange", Arity: -4, Since: "7.0.0", Do: m.never(slotsFixed),
 			Flags:      clusterChange,
 			Syntax:     "start-slot end-slot [start-slot end-slot ...]",
-			Summary:    "Sets hash slot ranges as unbound for a node.",
+			Summary:    slotsSummary,
 			Complexity: "O(1)"},
 		{Name: "flushslots", Arity: 2, Since: "3.0.0", Do: m.never(slotsFixed),
 			Flags:      clusterChange,
-			Summary:    "Deletes all slots information from a node.",
+			Summary:    slotsSummary,
 			Complexity: "O(1)"},
 		{Name: "setslot", Arity: -4, Since: "3.0.0", Do: m.never(slotsFixed),
 			Flags:      clusterChange,
 			Syntax:     "slot <IMPORTING node-id | MIGRATING node-id | NODE node-id | STABLE>",
-			Summary:    "Binds a hash slot to a node.",
+			Summary:    slotsSummary,
 			Complexity: "O(1)"},
 	}
 }
@@ -206,26 +210,26 @@ func (s *Server) clusterChanges() []command.Spec {
 		{Name: "replicate", Arity: 3, Since: "3.0.0", Do: s.member.never("every follower replicates the leader automatically"),
 			Flags:      clusterChange,
 			Syntax:     "node-id",
-			Summary:    "Configure a node as replica of a master node.",
+			Summary:    unsupported + "every follower replicates the leader automatically.",
 			Complexity: "O(1)"},
 		{Name: "reset", Arity: -2, Since: "3.0.0", Do: s.member.never("to remove a node, send CLUSTER FORGET to the leader"),
 			Flags:      clusterAdmin | command.NoScript,
 			Syntax:     "[HARD | SOFT]",
-			Summary:    "Resets a node.",
+			Summary:    unsupported + "to remove a node, send CLUSTER FORGET to the leader.",
 			Complexity: "O(1)"},
 		{Name: "saveconfig", Arity: 2, Since: "3.0.0", Do: s.member.clustered(func(x *command.Ctx) error { x.Reply.Status("OK"); return nil }),
 			Flags:      clusterChange,
-			Summary:    "Forces a node to save the cluster configuration to disk.",
+			Summary:    "Does nothing: the cluster configuration is always saved.",
 			Complexity: "O(1)"},
 		{Name: "bumpepoch", Arity: 2, Since: "3.0.0", Do: s.member.never(epochsFixed),
 			Flags:      clusterChange,
-			Summary:    "Advances the cluster config epoch.",
+			Summary:    unsupported + "Raft elects the leader, without epochs.",
 			Complexity: "O(1)",
 			Tips:       []string{"nondeterministic_output"}},
 		{Name: "set-config-epoch", Arity: 3, Since: "3.0.0", Do: s.member.never(epochsFixed),
 			Flags:      clusterChange,
 			Syntax:     "config-epoch",
-			Summary:    "Sets the configuration epoch for a new node.",
+			Summary:    unsupported + "Raft elects the leader, without epochs.",
 			Complexity: "O(1)"},
 	}
 }

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"os"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/base/storeformat"
 	"github.com/evald/evald/internal/base/textfile"
 	"github.com/evald/evald/internal/live"
 	"github.com/evald/evald/server/config"
@@ -64,7 +66,7 @@ func (s *Server) configGet(x *command.Ctx) error {
 	x.Reply.Map(len(found))
 	for _, name := range sortedNames(found) {
 		x.Reply.BulkString(name)
-		value := found[name].Value.String()
+		value := cmp.Or(s.indexes.Override(found[name].Name), found[name].Value.String())
 		if found[name].Secret && value != "" {
 			value = redact.Text
 		}
@@ -80,6 +82,12 @@ type change struct {
 	old, next string
 }
 
+// needsFormat8 reports whether a node of release 0.3.0 would refuse the new value, and keep its old one.
+func (c change) needsFormat8() bool {
+	return c.Name == "maxmemory-policy" && strings.HasSuffix(c.Value.String(), "-lrm") ||
+		c.Name == "notify-keyspace-events" && strings.ContainsAny(c.next, "ocSTIV")
+}
+
 // configSet sets all parameters or none.
 func (s *Server) configSet(x *command.Ctx) error {
 	changes, err := s.changes(x)
@@ -90,6 +98,12 @@ func (s *Server) configSet(x *command.Ctx) error {
 		if err := c.Value.Set(c.next); err != nil {
 			restore(changes[:i])
 			return errNotSet(c.givenName, err)
+		}
+	}
+	if slices.ContainsFunc(changes, func(c change) bool { return s.member.replicates(c.Parameter) && c.needsFormat8() }) {
+		if err := s.ks.RequireFormat(storeformat.V8); err != nil {
+			restore(changes)
+			return err
 		}
 	}
 	user, certificates := s.acl.defaultUser.Clone(), s.tls.active.Loaded()
@@ -110,6 +124,7 @@ func (s *Server) configSet(x *command.Ctx) error {
 		s.acl.touchUser("default") // a password outlives a restart, however it was set
 	}
 	for _, c := range changes {
+		s.indexes.UpdateOverride(c.Name, c.Value.String())
 		if s.member.store != nil || s.member.replicates(c.Parameter) {
 			s.params.store(c.Parameter)
 		}

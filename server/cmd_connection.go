@@ -5,9 +5,6 @@ import (
 	"github.com/evald/evald/server/acl"
 )
 
-// RedisVersion is the level of compatibility.
-const RedisVersion = "7.4.2"
-
 // connection declares the commands about the caller's own connection, except CLIENT.
 func (s *Server) connection() []command.Spec {
 	const base = command.NoScript | command.Loading | command.Stale | command.Fast
@@ -211,7 +208,7 @@ func (s *Server) hello(x *command.Ctx) error {
 	r.BulkString("server")
 	r.BulkString("redis")
 	r.BulkString("version")
-	r.BulkString(RedisVersion)
+	r.BulkString(reportedVersion(s.config))
 	r.BulkString("proto")
 	r.Int(proto)
 	r.BulkString("id")

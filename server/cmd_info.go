@@ -34,6 +34,10 @@ var infoSections = []struct {
 	{"tls", false, func(s *Server, b *strings.Builder) { s.tls.info(b) }, "TLS"},
 	{"cluster", false, func(s *Server, b *strings.Builder) { s.member.infoCluster(b) }, "Cluster"},
 	{"keyspace", false, (*Server).infoKeyspace, "Keyspace"},
+	{"search", true, func(s *Server, b *strings.Builder) { writeFields(b, "search_version", RedisVersion) }, "search_version"},
+	{"search", true, func(s *Server, b *strings.Builder) {
+		writeFields(b, "search_number_of_indexes", s.indexes.Count())
+	}, "search_indexes"},
 }
 
 func (s *Server) info(x *command.Ctx) error {
@@ -43,6 +47,9 @@ func (s *Server) info(x *command.Ctx) error {
 		want[strings.ToLower(string(a))] = true
 	}
 	x.Reply.Verbatim("txt", s.infoText(func(name string, extra bool) bool {
+		if name == "search" { // as in Redis, "all" leaves out the sections of modules
+			return !s.env.Redis74 && (want[name] || want["modules"] || want["everything"])
+		}
 		return want[name] || want["all"] || want["everything"] || (len(want) == 0 || want["default"]) && !extra
 	}))
 	return nil
@@ -96,7 +103,7 @@ func (s *Server) infoServer(b *strings.Builder) {
 	uptime := (s.clock.Uptime - s.started) / 1000
 	exe, _ := os.Executable()
 	writeFields(b,
-		"redis_version", RedisVersion, "evald_version", version.Number, "server_name", "evald",
+		"redis_version", reportedVersion(s.config), "evald_version", version.Number, "server_name", "evald",
 		"redis_git_sha1", "00000000", "redis_git_dirty", 0, "redis_build_id", 0, "redis_mode", s.member.mode(),
 		"os", stats.SystemName(), "arch_bits", 32<<(^uint(0)>>63), "monotonic_clock", "go",
 		"multiplexing_api", s.sockets.poll.Name(), "process_id", os.Getpid(), "process_supervised", "no", "run_id", s.runID,

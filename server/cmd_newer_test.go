@@ -4,6 +4,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/evald/evald/internal/base/storeformat"
 )
 
 func TestCommandLog(t *testing.T) {
@@ -46,4 +48,51 @@ func TestJSONArrayMetatable(t *testing.T) {
 	const roundTrip = `return cjson.encode(cjson.decode('[[],{},[1]]'))" 0`
 	w.expect(`EVAL "cjson.decode_array_with_array_mt(true) `+roundTrip, `"[[],{},[1]]"`)
 	w.expect(`EVAL "`+roundTrip, `"[{},{},[1]]"`)
+}
+
+func TestLRMCountsOnlyChanges(t *testing.T) {
+	w := startWith(t, "", []string{"enable-debug-command", "yes"}, []string{"maxmemory-policy", "volatile-lrm"},
+		[]string{"hash-max-listpack-entries", "0"})
+	for _, line := range []string{"DEBUG CLOCK 4000000000000000", "MSET read 1 written 2 from 3 ttl 4", "SADD same a", "HSET big a 1",
+		"DEBUG CLOCK 4000000100000000", "GET read", "INCR written", "SADD same a", "HSET big a 2", "RENAME from to", "EXPIRE ttl 99"} {
+		w.do(line)
+	}
+	for key, idle := range map[string]string{"read": "100", "same": "100", "written": "0", "big": "0", "to": "0", "ttl": "0"} {
+		w.expect("OBJECT IDLETIME "+key, idle)
+	}
+	w.expect("CONFIG SET maxmemory 1", "OK")
+	w.until("5", "DBSIZE")
+	w.expect("CONFIG SET maxmemory-policy allkeys-lrm", "OK")
+	w.until("0", "DBSIZE")
+}
+
+func TestNewerValuesNeedAnUpgradedCluster(t *testing.T) {
+	c := newFakeCluster(t, 2, nil)
+	c.change(func() { c.format = storeformat.V7 })
+	w := c.dial(0)
+	w.until("OK", "SET k v")
+	for _, line := range []string{"CONFIG SET maxmemory-policy ALLKEYS-LRM", "CONFIG SET notify-keyspace-events hS"} {
+		if got := w.do(line); !strings.Contains(got, "needs store format 8") {
+			t.Errorf("%s with a member of 0.3.0: %s", line, got)
+		}
+	}
+	w.expect("CONFIG GET maxmemory-policy", `["maxmemory-policy" "noeviction"]`)
+	c.change(func() { c.format = storeformat.V8 })
+	w.until("OK", "CONFIG SET maxmemory-policy allkeys-lrm")
+}
+
+func TestSubkeyEventsAfterRollbackAndExpiry(t *testing.T) {
+	c := newFakeCluster(t, 1, nil)
+	w, events := c.dial(0), c.dial(0)
+	c.change(func() { c.format = storeformat.V8 })
+	w.until("OK", "SET k v")
+	w.until("OK", "CONFIG SET notify-keyspace-events hS")
+	events.do("SUBSCRIBE __subkeyspace@0__:h")
+	w.do(`EVAL "#!lua flags=rollback\nredis.call('HSET', KEYS[1], 'undone', 1) error('x')" 1 h`)
+	w.expect("HSETEX h PX 1 FIELDS 1 a 1", "1")
+	for _, event := range []string{"hset", "hexpire", "hexpired"} {
+		if got, want := events.read(), `["message" "__subkeyspace@0__:h" "`+event+`|1:a"]`; got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
 }

@@ -70,6 +70,7 @@ type conn struct {
 	replica   *redisReplica   // nil: it has sent no replication command
 	secure    *secure         // nil: no TLS, or that of a stream
 	unix      bool
+	inputDone bool   // the client has closed its sending side, and waits for held replies
 	remote    net.IP // nil for Unix sockets and in-process clients
 	addr      string // host:port of the peer
 	laddr     string
@@ -86,6 +87,7 @@ type conn struct {
 	name      string
 	libName   string
 	libVer    string
+	redirects bool   // CLIENT CAPA redirect
 	trace     string // the traceparent of CLIENT SETINFO
 
 	created   int64 // uptime

@@ -3,8 +3,10 @@ package server
 // Reading from sockets. The loop first reads from many connections, with one system call, and then runs their commands.
 
 import (
+	"io"
 	"syscall"
 
+	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/poll"
 )
 
@@ -122,6 +124,11 @@ func (l *clients) received(c *conn, n int, err error) bool {
 	switch {
 	case err == syscall.EAGAIN || err == syscall.EINTR:
 		return false
+	case n <= 0 && (err == nil || err == io.EOF) && c.awaitsOnlyCommit():
+		c.inputDone = true
+		c.flags |= closeAfter
+		l.watchSocket(c)
+		return false
 	case n <= 0:
 		l.hangUp(c)
 		return false
@@ -130,6 +137,17 @@ func (l *clients) received(c *conn, n int, err error) bool {
 	l.stats.BytesIn += uint64(n)
 	c.active = l.clock.Uptime
 	return true
+}
+
+// halfClosedTimeout is how long, in ms after its last command, a client that has closed its sending side can wait for a commit.
+// It looks the same as a client that has given up, and during a disk stall those must not use up maxclients.
+const halfClosedTimeout = 1000
+
+// awaitsOnlyCommit reports whether all commands of c have run, and their replies are held or just released. Redis would have sent them
+// before it saw the end of the input, so clients such as `nc -N` and ioredis expect them.
+func (c *conn) awaitsOnlyCommit() bool {
+	return c.sent < len(c.out.Buf) && !c.inputDone && c.in.Pending() == 0 && c.paused == nil && c.class() == config.ClassNormal &&
+		c.flags&(isBlocked|isPaused|isResumed|isLagging|wantWrite) == 0
 }
 
 // handleShort handles events until a command has been preempted. The nested iteration has then made the remaining events stale.

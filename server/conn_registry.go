@@ -121,7 +121,7 @@ func (l *clients) logEvent(what string, c *conn) {
 // watchSocket tells the poller what c waits for. It does not know clients that have gone.
 func (l *clients) watchSocket(c *conn) {
 	if c.flags&(hungUp|closed) == 0 {
-		l.sockets.poll.Set(c.fd, c.flags&isBulk == 0, c.flags&wantWrite != 0)
+		l.sockets.poll.Set(c.fd, c.flags&isBulk == 0 && !c.inputDone, c.flags&wantWrite != 0)
 	}
 }
 
@@ -206,7 +206,7 @@ func (l *clients) cron() {
 		c := l.all[l.cronLast]
 		idle := l.clock.Uptime - c.active
 		listens := c.flags&(isBlocked|monitoring|isPreempted|link) != 0 || c.subs.count() > 0 || c.internal != nil || c.isReplica()
-		if t := int64(l.config.Timeout); t > 0 && idle > t*1000 && !listens {
+		if t := int64(l.config.Timeout); t > 0 && idle > t*1000 && !listens || c.inputDone && idle > halfClosedTimeout {
 			l.logEvent("closing idle client", c)
 			l.close(c)
 			continue

@@ -14,7 +14,7 @@ const (
 // applyMaxMemory puts maxmemory, its policy and the protected prefixes into effect.
 func (s *Server) applyMaxMemory() error {
 	s.memory.policy, _ = engine.ParseEvictPolicy(s.config.MaxMemoryPolicy)
-	s.ks.Access().LFU = s.memory.policy.LFU()
+	s.ks.Access().LFU, s.ks.Access().LRM = s.memory.policy.LFU(), s.memory.policy.LRM()
 	s.ks.ProtectPrefixes(strings.Fields(s.config.MaxMemoryProtect))
 	s.sizeStore()
 	return nil

@@ -316,6 +316,7 @@ func (s *Server) endUnit(c *conn, from int) {
 	if (s.waits.count > 0 || len(s.watches.byKey) > 0 || s.tracked.active()) && s.ks.UnitTouched() {
 		s.ks.Touched(0, s.touched)
 		s.tracked.invalidateTouched()
+		s.waits.groupsChanged(s.ks)
 	}
 	if s.repl.down.backlog != nil || s.repl.up.changed {
 		s.repl.endUnit()

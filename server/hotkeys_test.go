@@ -18,7 +18,7 @@ func TestHotkeys(t *testing.T) {
 		"HOTKEYS START METRICS 3 CPU NET":         "-ERR METRICS count",
 		"HOTKEYS START METRICS 1 CPU COUNT 0":     "-ERR COUNT",
 		"HOTKEYS START METRICS 1 CPU COUNT":       "-ERR syntax error",
-		"HOTKEYS START METRICS 1 CPU SLOTS 1 5":   "-ERR SLOTS cannot be used",
+		"HOTKEYS START METRICS 1 CPU SLOTS 1 5":   "-ERR SLOTS parameter cannot be used in non-cluster mode",
 		"HOTKEYS START METRICS 1 CPU DURATION -1": "-ERR DURATION",
 		"HOTKEYS START METRICS 1 CPU NOSUCH 1":    "-ERR syntax error",
 		"HOTKEYS STOP":                            "-ERR no hotkeys tracking",

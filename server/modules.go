@@ -12,6 +12,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/base/storeformat"
 	"github.com/evald/evald/internal/jsondoc"
 	"github.com/evald/evald/internal/modules"
 	"github.com/evald/evald/scripting"
@@ -22,7 +23,7 @@ import (
 func (s *Server) modules() []command.Module {
 	list := []command.Module{redisBloom(s.scripts),
 		jsondoc.ReplicatedModule(func() bool { return s.repl.down.backlog != nil }),
-		s.indexes.Module(), redisTimeSeries(s.scripts),
+		rediSearch(s.indexes.Module(), s.scripts), redisTimeSeries(s.scripts),
 	}
 	for _, name := range modules.Names() { // those that replace no file of Redis
 		if !slices.ContainsFunc(list, func(m command.Module) bool { return m.Name == name }) {
@@ -50,6 +51,13 @@ func Codecs(libraries []byte) (engine.ModuleCodecs, error) {
 	return codecs, err
 }
 
+// rediSearch adds the suggestions, which are in Lua, to the commands of indexes.
+func rediSearch(m command.Module, r *scripting.Runtime) command.Module {
+	suggestions := luaModule(r, m.Name)
+	m.Commands, m.Codecs = append(m.Commands, suggestions.Commands...), suggestions.Codecs
+	return m
+}
+
 func redisBloom(r *scripting.Runtime) command.Module {
 	m := luaModule(r, "bf")
 	m.Replaces = []string{"redisbloom", "rebloom"}
@@ -64,6 +72,16 @@ func redisTimeSeries(r *scripting.Runtime) command.Module {
 	for _, name := range strings.Fields(`retention_policy duplicate_policy compaction_policy chunk_size_bytes encoding
 		ignore_max_time_diff ignore_max_val_diff`) {
 		m.Arguments[name] = "ts-" + strings.ReplaceAll(name, "_", "-")
+	}
+	rule := &m.Commands[slices.IndexFunc(m.Commands, func(s command.Spec) bool { return s.Name == "ts.createrule" })]
+	create := rule.Do
+	rule.Do = func(x *command.Ctx) error {
+		if len(x.Args) > 4 && (x.Is(4, "countnan") || x.Is(4, "countall")) { // 0.3.0 would compute a variance
+			if err := x.KS.RequireFormat(storeformat.V8); err != nil {
+				return err
+			}
+		}
+		return create(x)
 	}
 	return m
 }

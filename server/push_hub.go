@@ -188,7 +188,7 @@ func appendEventChannel(dst []byte, prefix string, db int) []byte {
 	return append(dst, "__:"...)
 }
 
-// publishEvent sends a keyspace event to its two channels.
+// publishEvent sends a keyspace event to its channels.
 func (h *hub) publishEvent(e engine.Event, key []byte) {
 	selected := h.ks.Events().Selected
 	if selected&engine.EventKeyspace != 0 {
@@ -201,5 +201,8 @@ func (h *hub) publishEvent(e engine.Event, key []byte) {
 		h.event = appendEventChannel(h.event[:0], "__keyevent@", e.DB)
 		h.event = append(h.event, e.Name...)
 		h.publish(h.event, key)
+	}
+	if e.Class == engine.EventHash {
+		h.publishFields(e, key)
 	}
 }

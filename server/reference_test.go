@@ -17,8 +17,8 @@ var writeReference = flag.Bool("write", false, "regenerate docs/reference/comman
 const referenceIntro = `# Command reference
 
 ` + "`COMMAND DOCS` and `COMMAND INFO`" + ` also report each command's complexity, flags, key positions and ACL categories.
-Commands for Redis's replication and slot assignment are recognized, but refuse to change anything: see
-[Clustering](../cluster.md). [Scripting](../scripting.md) explains the extensions of SCRIPT and FUNCTION.
+[Absent commands](absent.md) lists what only Redis or Valkey has.
+[Scripting](../scripting.md) explains the extensions of SCRIPT and FUNCTION.
 `
 
 func TestReferencePage(t *testing.T) {

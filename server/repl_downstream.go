@@ -265,6 +265,7 @@ func (d *downstream) capture() {
 		return
 	}
 	d.feed.Read(0)
+	d.encoder.NoProducers = strings.Contains(d.config.Replication.ReplicaLacks, "xnack")
 	d.wholeKeys += d.encoder.Begin(d.feed)
 	if slices.ContainsFunc(d.feed.Rows, func(name []byte) bool { return name[0] == namedrow.Library }) {
 		// A replica ends with the largest set that it can load: a larger one fails there without an effect.

@@ -29,7 +29,7 @@ func (s *Server) openScripting() {
 	s.scripts = scripting.New(scripting.Options{
 		KS:            s.ks,
 		Env:           &s.env,
-		Version:       RedisVersion,
+		Version:       reportedVersion(s.config),
 		Zones:         &s.zones.Active,
 		Log:           s.logScript,
 		Failed:        s.opts.ScriptFailed,

@@ -144,12 +144,14 @@ func New(o Options) (*Server, error) {
 		AfterCall:   s.afterCall,
 		Memory:      (*memoryReport)(s),
 		Fits:        s.fits,
+		Redis74:     reports74(s.config),
 	}
 	s.ks.RegisterRows(userRows, &s.acl)
 	s.ks.RegisterRows(paramRows, &s.params)
 	s.indexes.Attach(s.ks)
 	s.indexes.Room, s.indexes.Log = s.indexRoom, s.opts.Log
 	s.indexes.ExactVectors = func() bool { return s.config.SearchExactVectors }
+	s.indexes.Parameter = func(name string) int { return *s.config.Find(name).Value.(config.Int).To }
 	s.gc = gctuner.New(o.Guest)
 	s.openScripting()
 	s.zones.Log, s.zones.Libraries = s.opts.Log, s.scripts
@@ -191,6 +193,9 @@ func (s *Server) commands() *command.Table {
 		s.zones.Commands(), command.Family(command.GroupGeneric, []command.Spec{s.migrateSpec()}), command.Docs())
 	table := command.NewTable(families...)
 	for _, m := range s.modules() {
+		if !s.env.Redis74 {
+			m.Version = moduleVersion
+		}
 		table.AddModule(m)
 	}
 	return table

@@ -18,7 +18,7 @@ func (s *Server) wire() {
 	s.slow = stats.NewCommandLog(cfg, clk)
 	s.latency = stats.Latency{Config: cfg, Clock: clk}
 	s.delays = delays{clock: clk, env: &s.env, running: &s.running, waits: &s.waits}
-	s.hot = stats.HotKeys{Clock: clk}
+	s.hot = stats.HotKeys{Clock: clk, Clustered: func() bool { return s.member.view != nil }}
 	s.listeners = listen.Set{Config: cfg, Clock: clk, Log: log, Kept: s.opts.Listeners}
 
 	// Connections.

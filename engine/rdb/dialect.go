@@ -38,7 +38,7 @@ const (
 type VersionError struct{ Version int }
 
 func (e VersionError) Error() string {
-	return fmt.Sprintf("RDB version %d is newer than this release reads: up to %d (Redis 8.8), and %d (Valkey 9.1)",
+	return fmt.Sprintf("RDB version %d is newer than this release reads: up to %d (Redis 8.10), and %d (Valkey 9.1)",
 		e.Version, maxVersion, valkeyVersion)
 }
 
@@ -72,6 +72,7 @@ func (d Dialect) version(kind byte) uint16 {
 // that has its type. The result may be payload itself, which must not come from w. The errors are those of Decode.
 //
 // Valkey has no released stream entries (XNACK). They become entries of the consumer "" that anyone can claim at once.
+// It has no idempotent producers either, so their state is left out. A hash template becomes an ordinary hash.
 func (w *Writer) Convert(payload []byte, to Dialect) ([]byte, error) {
 	b, err := body(payload)
 	if err != nil {
@@ -85,7 +86,7 @@ func (w *Writer) Convert(payload []byte, to Dialect) ([]byte, error) {
 		return nil, UnsupportedError{"in Valkey, an array"}
 	}
 	// Redis uses its newest stream type even for a stream that needs nothing of it.
-	if kind >= firstDivergentType && (from != to || kind == typeStreamListpacks4 || kind == typeStreamListpacks5) {
+	if kind >= firstDivergentType && (from != to || kind == typeStreamListpacks4 || kind == typeStreamListpacks5 || carriesTemplate(kind)) {
 		v, err := Decode(payload)
 		if err == nil {
 			return w.divergent(v, to), nil
@@ -108,6 +109,7 @@ func (w *Writer) divergent(v Value, to Dialect) []byte {
 	case v.Kind == Stream:
 		if to == Valkey {
 			ownReleased(v)
+			v.Stream.DropProducers()
 		}
 		return w.Stream(v.Stream)
 	case !slices.ContainsFunc(v.Fields, func(f Field) bool { return f.ExpireAt != 0 }):

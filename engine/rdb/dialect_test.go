@@ -35,7 +35,7 @@ func TestPeers(t *testing.T) {
 		{Redis, group, "1-0:c:1 2-0:c:1", [2]int{10, 10}},
 		{Valkey, group, "1-0:c:1 2-0:c:1", [2]int{11, 11}},
 		{Redis, group + ";XNACK k g SILENT IDS 1 2", "1-0:c:1 2-0::0", [2]int{14, 10}},
-		{Redis, "XADD k IDMP p i * a b", "idempotent producers", [2]int{}},
+		{Redis, group + ";XADD k IDMP p i * a b", "1-0:c:1 2-0:c:1", [2]int{14, 10}},
 		{Redis, "ARSET k 3 a 12 1.5 a-rather-long-text;ARINSERT k x", `array ["x" "a" "12" "1.5" "a-rather-long-text"]`, [2]int{14, 0}},
 		{Redis, "VADD k VALUES 2 1 2 e", `vectorset ["e"`, [2]int{10, 0}},
 	} {
@@ -109,8 +109,11 @@ func FuzzDialects(f *testing.F) {
 		b, _ := hex.DecodeString(seed)
 		f.Add(b)
 	}
+	for _, entry := range templateEntries() {
+		f.Add([]byte(entry))
+	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		for _, header := range []string{"REDIS0014", "VALKEY080"} {
+		for _, header := range []string{"REDIS0015", "VALKEY080"} {
 			e, _ := NewFileReader(strings.NewReader(header + string(b))).Next()
 			v, err := Decode(e.Payload)
 			if err != nil {

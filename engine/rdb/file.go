@@ -46,12 +46,14 @@ type Entry struct {
 	Freq     int    // access frequency as OBJECT FREQ has it, -1 if not known
 }
 
-// FileReader reads a file of Redis or Valkey from untrusted bytes. It holds one entry at a time. It
+// FileReader reads a file of Redis or Valkey from untrusted bytes. It holds the hash templates and one entry. It
 // allocates in proportion to the bytes that it has read, never to a length that the file announces. It
 // skips the auxiliary data of modules. It also returns values that Decode refuses with an UnsupportedError.
 type FileReader struct {
 	// Preamble allows other data to follow, as in an append-only file. After io.EOF it starts at Offset.
 	Preamble bool
+
+	templates map[uint64]template
 
 	aux     map[string]string
 	src     io.Reader
@@ -69,7 +71,7 @@ type FileReader struct {
 
 // NewFileReader reads a file from its start.
 func NewFileReader(r io.Reader) *FileReader {
-	return &FileReader{src: r, buf: make([]byte, 0, 256<<10), aux: map[string]string{}}
+	return &FileReader{src: r, buf: make([]byte, 0, 256<<10), aux: map[string]string{}, templates: map[uint64]template{}}
 }
 
 // Offset returns how many bytes of the file have been read.
@@ -108,6 +110,11 @@ func (f *FileReader) Next() (Entry, error) {
 		switch op := f.byte(); op {
 		case opAux:
 			f.readAux()
+		case opTemplate:
+			if f.version < int(typeVersion(typeTemplateArray)) || f.Dialect() == Valkey {
+				f.fail(fmt.Sprintf("unknown type or opcode %d", op))
+			}
+			f.readTemplate()
 		case opSelectDB:
 			f.selectDB()
 		case opResizeDB:
@@ -173,13 +180,15 @@ func (f *FileReader) entry(e *Entry, kind byte) {
 	f.key = append(f.key[:0], key...) // it may alias the item
 	f.item = append(f.item[:0], kind)
 	f.value(kind)
-	e.Key, e.Payload = f.key, f.seal(f.item, f.Dialect().version(kind))
+	e.Key, e.Payload = f.key, f.seal(f.item, f.Dialect().version(f.item[0])) // resolving a template changes the type
 }
 
 // typeVersion returns the first version that has the type. Every server that can read the value accepts a
 // payload of that version.
 func typeVersion(kind byte) uint16 {
 	switch {
+	case kind >= typeTemplateListpack:
+		return 15
 	case kind >= typeStreamListpacks5:
 		return 14
 	case kind == typeStreamListpacks4:
@@ -298,6 +307,14 @@ func (f *FileReader) value(kind byte) {
 		f.each(func() { f.length(); f.strings(2) })
 	case typeStreamListpacks, typeStreamListpacks2, typeStreamListpacks3, typeStreamListpacks4, typeStreamListpacks5:
 		f.stream(kind)
+	case typeTemplateListpack, typeTemplateArray:
+		f.templateHash(kind)
+	case typeTemplateListpackRef:
+		f.templateListpackRef()
+	case typeTemplateArrayRef:
+		f.templateArrayRef()
+	case typeGCRA: // its layout is unknown, so it cannot be skipped
+		f.fail("key " + shortQuote(f.key) + ": " + UnsupportedError{gcraName}.Error())
 	case typeArray:
 		f.array()
 	case typeModule:

@@ -179,7 +179,7 @@ func TestBadFiles(t *testing.T) {
 		{"empty", "", "not an RDB file"},
 		{"something else", "*1\r\n$4\r\nPING\r\n", "not an RDB file"},
 		{"short", "REDIS", "not an RDB file"},
-		{"newer", string(file(15)), "version 15 is newer"},
+		{"newer", string(file(16)), "version 16 is newer"},
 		{"version 0", string(file(0)), "has version 0"},
 		{"header only", "REDIS0010", "is truncated after 9 bytes"},
 		{"checksum", string(wrong), "checksum of the file is wrong"},

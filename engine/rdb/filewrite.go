@@ -14,7 +14,7 @@ import (
 // keeps its first error.
 type FileWriter struct {
 	// Lacks lists what the reader cannot load: field-ttl, xnack, json, bloom, timeseries, array, vectorset or other-modules.
-	// Key refuses such values.
+	// Key refuses such values. With xnack it also leaves out the state of idempotent producers.
 	Lacks []string
 	// Records asks the engine for its hidden records too. Only an evald replica can read such a file.
 	Records bool
@@ -80,6 +80,14 @@ func (f *FileWriter) Key(key []byte, expireAt int64, payload []byte) error {
 	payload, err := f.converter.Convert(payload, f.dialect)
 	if err != nil {
 		return err
+	}
+	if payload[0] == typeStreamListpacks5 && slices.Contains(f.Lacks, "xnack") {
+		v, err := Decode(payload)
+		if err != nil {
+			return err
+		}
+		v.Stream.DropProducers()
+		payload = f.converter.Stream(v.Stream)
 	}
 	b := payload[:len(payload)-footerSize]
 	if b[0] == opKeyMeta {

@@ -3,9 +3,9 @@
 //
 // A payload is a type byte, the value, a version (uint16 LE) and a CRC64 of all that. Writer makes payloads
 // of version 10, which Redis 7.0 reads. Hashes with field expiry need version 12 (Redis 7.4), and streams
-// with released entries version 14 (Redis 8.8). Writer.Convert translates between Redis and Valkey.
+// with released entries or producers version 14 (Redis 8.8). Writer.Convert translates between Redis and Valkey.
 //
-// Decode reads Redis's versions up to 14 and Valkey's 80 from untrusted bytes. It checks all that it returns. It
+// Decode reads Redis's versions up to 15 and Valkey's 80 from untrusted bytes. It checks all that it returns. It
 // allocates in proportion to the bytes at hand, never to a length that they announce. FileReader and
 // FileWriter pass payloads on without decoding them.
 package rdb
@@ -21,7 +21,7 @@ import (
 const (
 	writeVersion      = 10 // Redis 7.0
 	writeVersionField = 12 // Redis 7.4, for hashes with field expiry
-	maxVersion        = 14 // Redis 8.8
+	maxVersion        = 15 // Redis 8.10
 	maxFieldExpiry    = 1<<48 - 1
 	footerSize        = 10
 )
@@ -138,7 +138,12 @@ func appendFooter(b []byte, version uint16) []byte {
 // body checks a payload's footer and returns the bytes before it.
 func body(payload []byte) ([]byte, error) {
 	n := len(payload) - footerSize
-	if n < 0 || binary.LittleEndian.Uint64(payload[n+2:]) != checksum(payload[:n+2]) {
+	if n < 0 {
+		return nil, ErrFooter
+	}
+	// Redis 8.10 replicates HIMPORT SET as a RESTORE without a checksum.
+	sum := binary.LittleEndian.Uint64(payload[n+2:])
+	if omitted := sum == 0 && carriesTemplate(payload[0]); !omitted && sum != checksum(payload[:n+2]) {
 		return nil, ErrFooter
 	}
 	if v := PayloadVersion(payload); v > maxVersion && v != valkeyVersion {

@@ -415,8 +415,8 @@ func TestFooter(t *testing.T) {
 			t.Errorf("cut to %d bytes: %v", i, err)
 		}
 	}
-	if _, err := Decode(appendFooter([]byte{typeString, 1, 'a'}, 15)); err != (VersionError{15}) {
-		t.Errorf("version 15: %v", err)
+	if _, err := Decode(appendFooter([]byte{typeString, 1, 'a'}, 16)); err != (VersionError{16}) {
+		t.Errorf("version 16: %v", err)
 	}
 	if _, err := Decode(appendFooter(nil, 10)); err != ErrFormat {
 		t.Errorf("empty body: %v", err)

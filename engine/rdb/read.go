@@ -274,6 +274,10 @@ func (r *decoder) value(kind byte) Value {
 		return r.module()
 	case typeArray:
 		return r.array()
+	case typeTemplateListpack, typeTemplateArray:
+		return r.templateHash(kind)
+	case typeGCRA:
+		return r.refuse(gcraName)
 	case opKeyMeta:
 		return r.refuse("a key with module metadata")
 	}

@@ -40,20 +40,38 @@ func (r *decoder) stream(kind byte) *stream.Stream {
 		r.group(s, kind)
 	}
 	if kind >= typeStreamListpacks4 {
-		r.producers()
+		r.producers(s)
 	}
 	return s
 }
 
-// producers reads the state of XADD IDMP. Its settings and counters mean nothing while no producer is tracked.
-func (r *decoder) producers() {
-	r.length() // for how long IDs are remembered
-	r.length() // and how many
-	if r.length() != 0 {
-		r.refuse("a stream with idempotent producers (XADD IDMP)")
+// unusedProducers is what Redis writes by default for a stream that never had a producer.
+func unusedProducers() stream.Idempotence {
+	return stream.Idempotence{Duration: stream.DefaultIdmp, MaxSize: stream.DefaultIdmp}
+}
+
+// producers reads the state of XADD IDMP.
+func (r *decoder) producers(s *stream.Stream) {
+	i := stream.Idempotence{Duration: r.length(), MaxSize: r.length()}
+	count := r.count(2)
+	for range count {
+		producer := r.string()
+		for n := r.count(3); n > 0 && !r.bad; n-- {
+			name, entry := r.string(), r.id()
+			_, _, twice := s.FindMessage(producer, name)
+			if _, has := s.OldestMessage(producer); twice || has >= stream.MaxIdmpSize {
+				r.fail()
+			}
+			s.PutMessage(s.NewPosition(entry), producer, name, entry)
+		}
 	}
-	r.length() // entries added with an ID
-	r.length() // duplicates
+	i.Added, i.Duplicates = r.length(), r.length()
+	if !i.Valid() {
+		r.fail()
+	}
+	if count > 0 || i != unusedProducers() {
+		s.SetIdempotence(i)
+	}
 }
 
 func (r *decoder) group(s *stream.Stream, kind byte) {

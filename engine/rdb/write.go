@@ -3,6 +3,7 @@ package rdb
 // This file writes payloads.
 
 import (
+	"cmp"
 	"encoding/binary"
 	"iter"
 	"math"
@@ -231,7 +232,7 @@ func (w *Writer) HashExpiring(n int, fields iter.Seq[Field]) []byte {
 // Stream serialises a stream with its groups.
 func (w *Writer) Stream(s *stream.Stream) []byte {
 	kind := byte(typeStreamListpacks2)
-	if s.HasReleased() {
+	if s.HasReleased() || s.Idempotent() {
 		kind = typeStreamListpacks5
 	}
 	w.begin(kind)
@@ -253,12 +254,28 @@ func (w *Writer) Stream(s *stream.Stream) []byte {
 		w.group(g, kind)
 	}
 	if kind == typeStreamListpacks5 {
-		for _, n := range []uint64{100, 100, 0, 0, 0} { // Redis's defaults for what decoder.producers reads
-			w.length(n)
-		}
+		w.producers(s)
 	}
 	w.buf = appendFooter(w.buf, typeVersion(kind))
 	return w.buf
+}
+
+func (w *Writer) producers(s *stream.Stream) {
+	i, names := cmp.Or(s.Idempotence(), unusedProducers()), s.Producers()
+	w.length(i.Duration)
+	w.length(i.MaxSize)
+	w.length(uint64(len(names)))
+	for _, name := range names {
+		_, count := s.OldestMessage([]byte(name))
+		w.string([]byte(name))
+		w.length(uint64(count))
+		for m := range s.Messages(name) {
+			w.string([]byte(m.Name))
+			w.id(m.Entry)
+		}
+	}
+	w.length(i.Added)
+	w.length(i.Duplicates)
 }
 
 func (w *Writer) group(g *stream.Group, kind byte) {

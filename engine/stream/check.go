@@ -54,7 +54,7 @@ func (s *Stream) Check() error {
 	if held != s.held {
 		return fmt.Errorf("groups of %d bytes, counted as %d", held, s.held)
 	}
-	return nil
+	return s.idmp.check()
 }
 
 func (n *node) check() error {

@@ -9,7 +9,7 @@ func (s *Stream) Clone(progress func(bytes int)) *Stream {
 		progress(len(n.lp))
 		c.nodes[i] = node{first: n.first, lp: bytes.Clone(n.lp)}
 	}
-	rest := Stream{meta: s.meta, groups: s.groups}
+	rest := Stream{meta: s.meta, groups: s.groups, idmp: s.idmp}
 	rest.EachRow(func(key, row []byte) bool {
 		progress(len(row))
 		if err := c.Put(key, row, Limits{}); err != nil {

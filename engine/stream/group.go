@@ -21,6 +21,7 @@ type Group struct {
 	pending   list[delivery]
 	consumers []*Consumer // by name
 	released  int         // pending entries without a consumer
+	idle      *idleIndex
 }
 
 // memory returns how many bytes the group takes.
@@ -193,12 +194,17 @@ func (g *Group) SetPending(p Pending) (old Pending, had bool) {
 	x := g.pending.find(p.ID)
 	if x == nil {
 		g.pending.put(p.ID, d)
+		g.idle.add(p)
 		g.attach(p)
 		g.stream.held += pendingBytes
 		return Pending{}, false
 	}
 	old = x.pending(&x.v)
 	x.v = d
+	if old.Time != p.Time {
+		g.idle.remove(old)
+		g.idle.add(p)
+	}
 	if old.Consumer != p.Consumer {
 		g.detach(old)
 		g.attach(p)
@@ -246,6 +252,7 @@ func (g *Group) Ack(id ID) (old Pending, ok bool) {
 	}
 	old = x.pending(&x.v)
 	g.pending.remove(id)
+	g.idle.remove(old)
 	g.detach(old)
 	g.stream.held -= pendingBytes
 	return old, true

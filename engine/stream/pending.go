@@ -123,3 +123,25 @@ func (l *list[V]) cut(c int) {
 	}
 	l.chunks = slices.Delete(l.chunks, c, c+1)
 }
+
+// before returns the last item below id, or nil.
+func (l *list[V]) before(id ID) *item[V] {
+	switch c, i := l.seek(id); {
+	case i > 0:
+		return &l.chunks[c][i-1]
+	case c > 0:
+		return &l.chunks[c-1][len(l.chunks[c-1])-1]
+	}
+	return nil
+}
+
+// all visits the items in order.
+func (l *list[V]) all(yield func(*item[V]) bool) {
+	for _, chunk := range l.chunks {
+		for i := range chunk {
+			if !yield(&chunk[i]) {
+				return
+			}
+		}
+	}
+}

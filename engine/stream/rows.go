@@ -14,11 +14,13 @@ import (
 
 // Kinds of rows, the first byte of a row key.
 const (
-	RowMeta     byte = iota // whole key; LastID, MaxDeletedID, EntriesAdded
-	RowEntry                // ID; names and values
-	RowGroup                // name; LastID, EntriesRead
-	RowConsumer             // group, name; SeenTime, ActiveTime
-	RowPending              // group, ID; time, count, consumer, or only the count if the entry is released
+	RowMeta        byte = iota // whole key; LastID, MaxDeletedID, EntriesAdded
+	RowEntry                   // ID; names and values
+	RowGroup                   // name; LastID, EntriesRead
+	RowConsumer                // group, name; SeenTime, ActiveTime
+	RowPending                 // group, ID; time, count, consumer, or only the count if the entry is released
+	RowIdempotence             // whole key; Duration, MaxSize, Added, Duplicates
+	RowMessage                 // position; producer, sequence number of the entry, name
 )
 
 // ErrBadRow says that a row cannot be read.
@@ -53,6 +55,9 @@ func (s *Stream) AppendRow(b, key []byte) (row []byte, ok bool) {
 	k, err := parseKey(key)
 	if err != nil {
 		panic(err)
+	}
+	if k.kind >= RowIdempotence {
+		return s.appendProducerRow(b, k)
 	}
 	var g *Group
 	if k.kind >= RowGroup {
@@ -148,6 +153,14 @@ func (s *Stream) EachRow(f func(key, row []byte) bool) {
 			}
 		}
 	}
+	if key = append(key[:0], RowIdempotence); !s.Idempotent() || !visit() {
+		return
+	}
+	for x := range s.idmp.messages.all {
+		if key = AppendMessageKey(key[:0], x.id); !visit() {
+			return
+		}
+	}
 }
 
 // Put sets the element of the row key to value. A group must exist before its consumers, and a consumer
@@ -165,6 +178,8 @@ func (s *Stream) Put(key, value []byte, limits Limits) error {
 		}
 		s.meta = DecodeMeta(value)
 		return nil
+	case RowIdempotence, RowMessage:
+		return s.putProducerRow(k, value)
 	case RowEntry:
 		return s.putEntry(k.id, value, limits)
 	case RowGroup:
@@ -229,6 +244,12 @@ func (s *Stream) Drop(key []byte) error {
 	case RowMeta:
 		s.meta = Meta{}
 		return nil
+	case RowIdempotence:
+		s.SetIdempotence(Idempotence{})
+		return nil
+	case RowMessage:
+		s.DropMessage(k.id)
+		return nil
 	case RowEntry:
 		s.Remove(k.id)
 		return nil
@@ -281,7 +302,7 @@ func parseKey(b []byte) (k rowKey, err error) {
 	}
 	k.kind, b = b[0], b[1:]
 	switch k.kind {
-	case RowMeta:
+	case RowMeta, RowIdempotence:
 		if len(b) != 0 {
 			return k, badKey(key)
 		}
@@ -298,7 +319,7 @@ func parseKey(b []byte) (k rowKey, err error) {
 			k.consumer = b
 			return k, nil
 		}
-	case RowEntry:
+	case RowEntry, RowMessage:
 	default:
 		return k, badKey(key)
 	}

@@ -60,9 +60,10 @@ type Stream struct {
 	length int
 	first  ID // ID of the first entry, 0-0 if there is none
 	meta   Meta
-	groups []*Group // by name
-	bytes  int      // of all nodes
-	held   int64    // bytes of all groups
+	groups []*Group   // by name
+	bytes  int        // of all nodes
+	held   int64      // bytes of all groups
+	idmp   *producers // nil until their first use
 }
 
 // New returns an empty stream.
@@ -99,7 +100,9 @@ const (
 )
 
 // Memory returns about how many bytes the stream takes, in O(1).
-func (s *Stream) Memory() int64 { return int64(s.bytes) + int64(len(s.nodes))*nodeBytes + s.held }
+func (s *Stream) Memory() int64 {
+	return int64(s.bytes) + int64(len(s.nodes))*nodeBytes + s.held + s.idmp.memory()
+}
 
 // NextID returns the ID for an entry added at now (XADD with "*"); ok is false if IDs are exhausted.
 func (s *Stream) NextID(now int64) (id ID, ok bool) {

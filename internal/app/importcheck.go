@@ -104,6 +104,8 @@ func describeValue(payload []byte) string {
 	switch {
 	case slices.ContainsFunc(v.Fields, func(f rdb.Field) bool { return f.ExpireAt != 0 }):
 		what += " with field TTLs"
+	case v.Kind == rdb.Stream && v.Stream.Idempotent():
+		what += " with idempotent producers"
 	case v.Kind == rdb.Stream && v.Stream.HasReleased():
 		what += " with entries released by XNACK"
 	}

@@ -10,7 +10,8 @@ local plus, narrow, get_run, run_at, horizon, within = store.plus, store.narrow,
 local each_run = store.each_run
 
 local MIN, MAX, SUM, AVG, COUNT, FIRST, LAST, RANGE, STD_P, STD_S, VAR_S, TWA = 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 12, 13
-local AGGREGATORS = 'min max sum avg count first last range std.p std.s var.p var.s twa'
+local COUNT_NAN, COUNT_ALL = 14, 15
+local AGGREGATORS = 'min max sum avg count first last range std.p std.s var.p var.s twa countnan countall'
 local SMALL = 2 ^ -64
 local PAIR_BYTES = 128 -- of a time and a value, or of a label, in a reply
 
@@ -25,6 +26,11 @@ local function place_of(word, list)
 end
 
 local function word_at(n, list) return list:match(('%S+ '):rep(n - 1) .. '(%S+)') end
+
+local function counts(kind) return kind == COUNT or kind >= COUNT_NAN end
+
+-- Returns whether an aggregator takes a value. Most skip NaN.
+local function takes(kind, value) return kind == COUNT_ALL or (value ~= value) == (kind == COUNT_NAN) end
 
 local function bucket_bounds(time, duration, align)
   local offset = (time - align) % duration
@@ -54,7 +60,7 @@ local function include_run(b, kind, times, values, i, j)
     if kind ~= MIN then b.max = math.max(b.max, values:max(i, j) or b.max) end
   elseif kind == FIRST or kind == LAST then
     b.v1, b.v2 = b.v1 or values[i], values[j]
-  elseif kind ~= COUNT then
+  elseif not counts(kind) then
     local sum = kind ~= TWA and b.scale == 1 and b.sum + values:sum(i, j)
     if not sum or sum - sum ~= 0 then -- the order matters, or the sum is not finite
       for k = i, j do include(b, kind, times[k], values[k]) end
@@ -81,7 +87,7 @@ local function aggregate(b, kind, to, time, value)
   if kind == MIN then return b.min end
   if kind == MAX then return b.max end
   if kind == SUM then return b.sum end
-  if kind == COUNT then return n end
+  if counts(kind) then return n end
   if kind == FIRST then return b.v1 end
   if kind == LAST then return b.v2 end
   if kind == RANGE then return b.max - b.min end
@@ -96,19 +102,22 @@ local function aggregate(b, kind, to, time, value)
 end
 
 -- A query has from, to and count, and may have: reverse; min and max of values; the sorted list `only` of times;
--- and kind, duration, align, shift and empty for aggregation. `extra` is a time and a value after those of the series.
+-- and kind, duration, align, shift and empty for aggregation, with the list `kinds` of all its aggregators.
+-- `extra` is a time and a value after those of the series.
 
 local function visit_lists(visit, times, values)
   return #times > 0 and visit(module.array('i64', times), module.array('f64', values), 1, #times)
 end
 
 -- Returns a visitor that passes on the samples that the query's filters allow.
-local function filtered(q, min, max, visit)
+local function filtered(q, kind, visit)
+  local min, max = q.min, q.max
   return function(times, values, i, j)
     local kept_times, kept_values, n = {}, {}, 0
     for k = i, j do
       local value = values[k]
-      if (not min or value >= min and value <= max) and (not q.only or select(2, q.only:search(times[k]))) then
+      if (not min or value >= min and value <= max) and (not kind or takes(kind, value))
+        and (not q.only or select(2, q.only:search(times[k]))) then
         n = n + 1
         kept_times[n], kept_values[n] = times[k], value
       end
@@ -130,11 +139,10 @@ local function each_listed(s, only, from, to, visit)
   return visit_lists(visit, found_times, found_values)
 end
 
--- each_run for the samples that the query's filters allow. An aggregation also skips NaN.
+-- each_run for the samples that the query's filters allow. An aggregation gets only those that it takes.
 local function each_match(s, q, extra, from, to, reverse, visit)
-  local min, max = q.min, q.max
-  if not min and q.kind and s.has_nan == 1 then min, max = -math.huge, math.huge end
-  if min or q.only then visit = filtered(q, min, max, visit) end
+  local kind = (q.kind == COUNT_NAN or q.kind ~= COUNT_ALL and s.has_nan == 1) and q.kind
+  if kind or q.min or q.only then visit = filtered(q, kind, visit) end
   local function visit_extra() return extra and extra[1] >= from and extra[1] <= to and visit_lists(visit, {extra[1]}, {extra[2]}) end
   if reverse and visit_extra() then return end
   if q.only and each_listed(s, q.only, from, to, visit) or not q.only and each_run(s, from, to, reverse, visit) then return end
@@ -229,6 +237,8 @@ local function weighted_average(s, q, extra, buckets, k)
   return aggregate(b, TWA, to, neighbor(s, q, extra, earlier(b.last, q.to), true))
 end
 
+local function empty_value(kind, previous) return (kind == SUM or counts(kind)) and 0 or kind == LAST and previous or NAN end
+
 -- Appends the empty buckets between two others. At an end of the range one of them is nil, and a match beyond that end must
 -- take its place: there are no buckets before the first match of a series, or after the last.
 local function add_empty(s, q, extra, samples, before, after)
@@ -240,7 +250,7 @@ local function add_empty(s, q, extra, samples, before, after)
   if before then t1, v1 = before.t2, before.v2 else t1, v1 = neighbor(s, q, extra, from) end
   if after then t2, v2 = after.t1, after.v1 else t2, v2 = neighbor(s, q, extra, to, true) end
   if not (before or t1) or not (after or t2) then return end
-  local value = (kind == SUM or kind == COUNT) and 0 or kind == LAST and v1 or NAN
+  local value = empty_value(kind, v1)
   local n = tonumber((to - (to - align) % duration) / duration - (from - (from - align) % duration) / duration) + 1
   n = math.min(n, q.count - #samples)
   module.charge(n * PAIR_BYTES)
@@ -255,9 +265,8 @@ local function add_empty(s, q, extra, samples, before, after)
   end
 end
 
--- Returns the reply to a query: pairs of a time and a value.
-local function run_query(s, q, extra)
-  if not q.kind then return raw_samples(s, q, extra) end
+-- Returns pairs of a time and a value for the aggregator q.kind.
+local function aggregated_samples(s, q, extra)
   local buckets, samples, kind, shift = fill_buckets(s, q, extra), {}, q.kind, q.shift
   if q.empty then module.charge(0, #buckets * PAIR_BYTES) end
   for step = 0, #buckets do
@@ -273,27 +282,60 @@ local function run_query(s, q, extra)
   return samples
 end
 
--- Combines the replies of several series by time. NaN, as of an empty bucket, is left out.
+local function with_kind(q, kind)
+  local copy = {}
+  for name, value in pairs(q) do copy[name] = value end
+  copy.kind = kind
+  return copy
+end
+
+-- Sets one column of the rows. A bucket is empty for an aggregator that takes none of its samples.
+local function fill_column(s, q, extra, rows, column)
+  local samples, k, filler = aggregated_samples(s, q, extra), 1, nil
+  for _, row in ipairs(rows) do
+    if samples[k] and samples[k][1] == row[1] then
+      row[column], k, filler = samples[k][2], k + 1, nil
+    else
+      filler = filler or value_reply(empty_value(q.kind, q.kind == LAST and select(2, neighbor(s, q, extra, row[1] - q.shift))))
+      row[column] = filler
+    end
+  end
+end
+
+-- Returns the reply to a query: rows of a time, and a value for each aggregator.
+local function run_query(s, q, extra)
+  if not q.kind then return raw_samples(s, q, extra) end
+  if #q.kinds == 1 and not (q.empty and (s.has_nan == 1 or q.kind == COUNT_NAN)) then return aggregated_samples(s, q, extra) end
+  local numbers, nans = q.empty, q.empty -- which samples give a bucket a row
+  for _, kind in ipairs(q.kinds) do numbers, nans = numbers or takes(kind, 0), nans or takes(kind, NAN) end
+  local rows = aggregated_samples(s, with_kind(q, numbers and nans and COUNT_ALL or nans and COUNT_NAN or COUNT), extra)
+  module.charge(#rows * #q.kinds * PAIR_BYTES / 2, q.empty and 0 or #rows * PAIR_BYTES)
+  for i, kind in ipairs(q.kinds) do fill_column(s, with_kind(q, kind), extra, rows, i + 1) end
+  return rows
+end
+
+-- Combines the replies of several series by time.
 local function reduce(q, lists)
   local buckets, times, samples = {}, {}, {}
   for _, list in ipairs(lists) do
     for _, sample in ipairs(list) do
       local time, value = sample[1], sample[2].double or tonumber(sample[2])
       if not buckets[time] then buckets[time], times[#times + 1] = new_bucket(), time end
-      if value == value then include(buckets[time], q.reducer, time, value) end
+      if takes(q.reducer, value) then include(buckets[time], q.reducer, time, value) end
     end
   end
   times = module.array('i64', times):sort()
   for k = 1, math.min(#times, q.count) do
     local time = times[q.reverse and #times + 1 - k or k]
     local b = buckets[time]
-    samples[k] = {time, value_reply((b.n > 0 or q.reducer == COUNT) and aggregate(b, q.reducer) or NAN)}
+    samples[k] = {time, value_reply((b.n > 0 or counts(q.reducer)) and aggregate(b, q.reducer) or NAN)}
   end
   return samples
 end
 
 redis.export{
   MIN = MIN, MAX = MAX, SUM = SUM, AVG = AVG, COUNT = COUNT, FIRST = FIRST, LAST = LAST, RANGE = RANGE, STD_P = STD_P, TWA = TWA,
+  COUNT_NAN = COUNT_NAN, COUNT_ALL = COUNT_ALL, counts = counts, takes = takes,
   AGGREGATORS = AGGREGATORS, SMALL = SMALL, PAIR_BYTES = PAIR_BYTES, place_of = place_of, word_at = word_at,
   bucket_bounds = bucket_bounds, new_bucket = new_bucket, include = include, include_run = include_run, reach_back = reach_back,
   aggregate = aggregate, each_match = each_match, neighbor = neighbor, value_reply = value_reply, run_query = run_query, reduce = reduce,

@@ -12,7 +12,8 @@ local RECORD, ZERO, FOREVER, EXACT, later, plus = store.RECORD, store.ZERO, stor
 local columns, put_run, newest, refill_head, each_run = store.columns, store.put_run, store.newest, store.refill_head, store.each_run
 local count_unexpired = store.count_unexpired
 local aggregation = redis.require('timeseries_aggregate')
-local MIN, MAX, SUM, AVG, COUNT = aggregation.MIN, aggregation.MAX, aggregation.SUM, aggregation.AVG, aggregation.COUNT
+local MIN, MAX, SUM, AVG, COUNT_ALL = aggregation.MIN, aggregation.MAX, aggregation.SUM, aggregation.AVG, aggregation.COUNT_ALL
+local counts = aggregation.counts
 local FIRST, RANGE, STD_P, TWA, SMALL = aggregation.FIRST, aggregation.RANGE, aggregation.STD_P, aggregation.TWA, aggregation.SMALL
 local bucket_bounds, new_bucket, aggregate = aggregation.bucket_bounds, aggregation.new_bucket, aggregation.aggregate
 local linking = redis.require('timeseries_links')
@@ -168,10 +169,10 @@ local function write_open_bucket(write, kind, b)
     write('d', b.v2)
     write_times(write, later(b.start, ZERO), plus(b.last, 1), b.since, b.t2)
     write('iii', b.n == 0 and 1 or 0, b.n, 0)
-  elseif kind >= STD_P then
+  elseif kind >= STD_P and kind < TWA then
     write('ddi', b.sum, b.squares, b.n)
   else
-    write('d', kind == SUM and b.sum or kind == COUNT and b.n or b.v2)
+    write('d', kind == SUM and b.sum or counts(kind) and b.n or b.v2)
   end
 end
 
@@ -190,10 +191,10 @@ local function read_open_bucket(read, version, kind, b)
     read('qq')
     b.since, b.n = read_time(read), select(4, read('qiii'))
     check(b.since >= 0 and b.t2 >= 0, 'wrong times in a rule')
-  elseif kind >= STD_P then
+  elseif kind >= STD_P and kind < TWA then
     b.sum, b.squares, b.n = read('ddi')
   else
-    b[kind == SUM and 'sum' or kind == COUNT and 'n' or 'v2'] = read('d')
+    b[kind == SUM and 'sum' or counts(kind) and 'n' or 'v2'] = read('d')
     if version >= 3 and version < 7 then read('i') end
   end
   check(b.n >= 0 and b.n < 2 ^ 52 and b.n % 1 == 0, 'wrong count in a rule')
@@ -202,7 +203,7 @@ end
 local function read_rule(s, read, version, key)
   local link, rule = {key, read('s'), RESTORED}, {duration = read_time(read)}
   rule.align, rule.kind = version >= 6 and read_time(read) or ZERO, read('i')
-  check(rule.kind >= MIN and rule.kind <= TWA, 'a rule has an aggregator that is not supported')
+  check(rule.kind >= MIN and rule.kind <= COUNT_ALL, 'a rule has an aggregator that is not supported')
   check(rule.duration > 0 and rule.align >= 0, 'wrong times in a rule')
   local start = read_time(read)
   local b = new_bucket(bucket_bounds(later(start, ZERO), rule.duration, rule.align))

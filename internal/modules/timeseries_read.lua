@@ -17,6 +17,8 @@ local POLICIES, partner, open_sample = compaction.POLICIES, compaction.partner, 
 local parsing = redis.require('timeseries_parse')
 local open, parse_time, parse_aggregation, parse_range = parsing.open, parsing.parse_time, parsing.parse_aggregation, parsing.parse_range
 
+local MAX_AGGREGATORS = 16
+
 local function parse_filter(q, word)
   local name, negated, rest = word:match('^(.-)(!?)=(.*)$')
   check(name and name ~= '', 'ERR TSDB: failed parsing labels')
@@ -51,10 +53,21 @@ local function parse_alignment(q, word, from, to)
   check(not place or place <= 2 or to ~= '+', 'ERR TSDB: end alignment can only be used with explicit end timestamp')
 end
 
+local function parse_aggregators(q, names, duration)
+  q.kinds = {}
+  for name in (names .. ','):gmatch('([^,]*),') do
+    check(name ~= '' or names == '', 'ERR TSDB: Empty aggregation type in list')
+    check(#q.kinds < MAX_AGGREGATORS, 'ERR TSDB: Too many aggregation types')
+    q.kinds[#q.kinds + 1], q.duration = parse_aggregation(name, duration)
+  end
+  q.kind = q.kinds[1]
+end
+
 -- Adds the arguments that choose series and their labels to a query.
 local function select_series(q, labels, selected, filters, label, reducer)
   q.all_labels, q.selected, q.group = labels == 'WITHLABELS', selected, label
   if label then
+    check(not q.kind or #q.kinds == 1, 'ERR TSDB: GROUPBY is not allowed when multiple aggregators are specified')
     q.reducer = place_of(reducer, AGGREGATORS)
     check(q.reducer and q.reducer ~= FIRST and q.reducer ~= LAST and q.reducer ~= TWA, 'ERR TSDB: Invalid reducer type')
   end
@@ -67,7 +80,7 @@ local function parse_query(reverse, from, to, latest, only, min, max, count, ali
     align = ZERO, shift = 0}
   q.from, q.to = parse_range(from, to)
   check(q.count >= 1, 'ERR TSDB: Invalid COUNT value')
-  if aggregator then q.kind, q.duration = parse_aggregation(aggregator, duration) end
+  if aggregator then parse_aggregators(q, aggregator, duration) end
   check(q.kind or not (stamp or empty), 'ERR TSDB: BUCKETTIMESTAMP and EMPTY can only be used with AGGREGATION')
   if stamp then
     local place = check(place_of(stamp, '- ~ + start mid end'), 'ERR TSDB: unknown BUCKETTIMESTAMP parameter') % 3
@@ -164,6 +177,8 @@ end
 
 local function many_reply(q, parts)
   local found, reply, resp3 = join(parts, function(a, b) return a[1] < b[1] end), {}, module.protocol() == 3
+  local aggregators = {}
+  for i, kind in ipairs(q.kinds or {}) do aggregators[i] = word_at(kind, AGGREGATORS) end
   for i, series in ipairs(q.group and group(q, found) or found) do
     local key, labels, samples = series[1], labels_reply(q, series[2]), series[3]
     if not resp3 then
@@ -172,7 +187,7 @@ local function many_reply(q, parts)
       reply[2 * i - 1], reply[2 * i] = key,
         {labels, {ordered = {'reducers', {word_at(q.reducer, AGGREGATORS)}}}, {ordered = {'sources', series[4]}}, samples}
     elseif q.from then
-      reply[2 * i - 1], reply[2 * i] = key, {labels, {ordered = {'aggregators', {q.kind and word_at(q.kind, AGGREGATORS)}}}, samples}
+      reply[2 * i - 1], reply[2 * i] = key, {labels, {ordered = {'aggregators', aggregators}}, samples}
     else
       reply[2 * i - 1], reply[2 * i] = key, {labels, samples}
     end
@@ -287,12 +302,13 @@ module.command{
   flags = {'no-writes'},
   callback = function(key, debug)
     local s = open(key)
+    local policy = s.policy > 0 and word_at(s.policy, POLICIES) or redis.REDIS_VERSION_NUM >= 0x080000 and compaction.default_policy()
     local info = {'totalSamples', count_unexpired(s),
       'memoryUsage', 256 + s.bytes + s:buffer(1):size() + s:buffer(2):size() + #s.labels + #s.links,
       'firstTimestamp', neighbor(s, {}, nil, -1, true) or 0, 'lastTimestamp', newest(s) or 0, 'retentionTime', s.retention,
       'chunkCount', s:map(1):count() + 1, 'chunkSize', s.chunk_size,
       'chunkType', {ok = s.compressed == 1 and 'compressed' or 'uncompressed'},
-      'duplicatePolicy', s.policy > 0 and {ok = word_at(s.policy, POLICIES)} or module.null, 'labels', pairs_reply(unpack_list(s.labels)),
+      'duplicatePolicy', policy and {ok = policy} or module.null, 'labels', pairs_reply(unpack_list(s.labels)),
       'sourceKey', partner_name(key, DESTINATION, unpack_list(s.origin)) or module.null, 'rules', rules_reply(key, s),
       'ignoreMaxTimeDiff', s.ignore_time, 'ignoreMaxValDiff', {double = s.ignore_value}}
     for _, item in ipairs(debug and {'keySelfName', key, 'Chunks', chunks_reply(s)} or {}) do info[#info + 1] = item end

@@ -10,6 +10,7 @@ local aggregation = redis.require('timeseries_aggregate')
 local TWA, place_of, bucket_bounds, new_bucket = aggregation.TWA, aggregation.place_of, aggregation.bucket_bounds, aggregation.new_bucket
 local include, include_run, reach_back = aggregation.include, aggregation.include_run, aggregation.reach_back
 local aggregate, each_match, neighbor = aggregation.aggregate, aggregation.each_match, aggregation.neighbor
+local COUNT_NAN, takes = aggregation.COUNT_NAN, aggregation.takes
 local linking = redis.require('timeseries_links')
 local SOURCE, DESTINATION, ID, RESTORED = linking.SOURCE, linking.DESTINATION, linking.ID, linking.RESTORED
 local unpack_list, pack_list, links_of, link_term = linking.unpack_list, linking.pack_list, linking.links_of, linking.link_term
@@ -195,12 +196,18 @@ local function advance_rule(key, s, i, time, value)
   if closed and b.n > 0 then
     local name, destination = destination_of(key, s, i)
     if not name then return end
-    write_bucket(destination, b.start, aggregate(b, rule.kind, b.last + 1, time, value))
+    write_bucket(destination, b.start, aggregate(b, rule.kind, b.last + 1, value == value and time, value))
     module.notify('ts.add:dest', name)
   end
   if closed then b = new_bucket(bucket_bounds(time, rule.duration, rule.align)) end
-  include(b, rule.kind, time, value)
-  if closed and closed.n > 0 and rule.kind == TWA then reach_back(b, b.start, closed.t2, closed.v2) end
+  if takes(rule.kind, value) then
+    include(b, rule.kind, time, value)
+    if rule.kind == TWA and closed and closed.n > 0 then
+      reach_back(b, b.start, closed.t2, closed.v2)
+    elseif rule.kind == TWA and b.n == 1 and s.has_nan == 1 then
+      reach_back(b, b.start, neighbor(s, {kind = TWA}, nil, b.start))
+    end
+  end
   set_open_bucket(s, i, b)
 end
 
@@ -215,6 +222,10 @@ local function recompute(s, i, rule, destination, time)
     write_bucket(destination, b.start, aggregate(b, TWA, b.last + 1, neighbor(s, q, nil, b.last, true)))
   elseif b.n > 0 then
     write_bucket(destination, b.start, aggregate(b, rule.kind))
+  elseif rule.kind == COUNT_NAN then -- a number may have replaced the only NaN
+    local oldest = horizon(destination)
+    remove(destination, b.start, b.start)
+    keep_expired(destination, oldest)
   end
 end
 
@@ -240,7 +251,8 @@ end
 
 local function resolver(policy)
   return function(old, new)
-    if policy == BLOCK then return nil end
+    if policy == BLOCK or policy >= KEEP_MIN and (old ~= old) ~= (new ~= new) then return nil end
+    if new ~= new then return old end
     if policy == KEEP_LAST or old ~= old then return new end
     if policy == KEEP_FIRST then return old end
     if policy == KEEP_MIN then return math.min(old, new) end
@@ -261,13 +273,16 @@ local function store_sample(key, s, time, value, policy)
     end
   end
   if not late then
+    if value ~= value then s.has_nan = 1 end
     append(s, time, value)
     for i = s.rules, 1, -1 do advance_rule(key, s, i, time, value) end
     return time
   end
   if not upsert(s, time, value, resolver(policy)) then
+    if policy ~= BLOCK then return nil, 'ERR TSDB: Error at upsert, the policies MIN, MAX and SUM cannot combine NaN with a number' end
     return nil, 'ERR TSDB: Error at upsert, update is not supported when DUPLICATE_POLICY is set to BLOCK mode'
   end
+  if value ~= value then s.has_nan = 1 end
   for i = s.rules, 1, -1 do
     local _, destination = destination_of(key, s, i)
     if destination then recompute(s, i, get_rule(s, i), destination, time) end
@@ -279,7 +294,7 @@ end
 -- A third result tells whether a link has changed.
 local function add_sample(key, s, time, value, policy)
   if s.rules == 0 then
-    if s.ignores == 0 and append(s, time, value) then return time end
+    if s.ignores == 0 and value == value and append(s, time, value) then return time end
     return store_sample(key, s, time, value, policy)
   end
   local links = s.links
@@ -291,5 +306,5 @@ end
 redis.export{
   KEEP_LAST = KEEP_LAST, POLICIES = POLICIES, holds = holds, out_of_reach = out_of_reach, crosses_slots = crosses_slots,
   partner = partner, connect = connect, destination_of = destination_of, relinked_since = relinked_since, open_sample = open_sample,
-  retract_rule = retract_rule, add_sample = add_sample,
+  default_policy = default_policy, retract_rule = retract_rule, add_sample = add_sample,
 }

@@ -156,12 +156,12 @@ module.command{
 }
 
 module.command{
-  syntax = 'TS.ADD key timestamp value:number [option...]',
+  syntax = 'TS.ADD key timestamp value:double [option...]',
   summary = 'Adds a sample to a time series; the timestamp * is now. Options: ON_DUPLICATE, and for a new series those of TS.CREATE.',
   errors = {value = BAD_VALUE},
   callback = function(key, text, value, words)
     local time = text == '*' and now() or parse_sample_time(text)
-    if value - value ~= 0 then check(false, BAD_VALUE) end
+    if value - value ~= 0 and value == value then check(false, BAD_VALUE) end
     if not time or time < 0 then check(false, time and NEGATIVE_TIME or BAD_TIME) end
     local s, other = Series.find(key)
     if other then check(false, NOT_A_SERIES) end
@@ -184,7 +184,8 @@ module.command{
     for i, key in ipairs(keys) do
       if texts[i] == '*' then clock = clock or now() end
       local s, time, value = Series.find(key), texts[i] == '*' and clock or parse(texts[i]), parse_number(values[i])
-      local refusal = (not value or value - value ~= 0) and BAD_VALUE or not time and BAD_TIME or time < 0 and NEGATIVE_TIME
+      if not value and values[i]:lower():find('^[+-]?nan$') then value = store.NAN end
+      local refusal = (not value or math.abs(value) == math.huge) and BAD_VALUE or not time and BAD_TIME or time < 0 and NEGATIVE_TIME
         or not s and NOT_A_SERIES
       local relinked
       if not refusal then replies[i], refusal, relinked = add_sample(key, s, time, value) end
@@ -208,6 +209,7 @@ local function increase(event, key, amount, words)
   local time = (not at or words[at + 1] == '*') and now() or check(parse_time(words[at + 1]), BAD_TIME)
   local last, value = newest(s)
   check(not last or time >= last, 'TSDB: timestamp must be equal to or higher than the maximum existing timestamp')
+  check(value == value, 'ERR TSDB: cannot increment/decrement NaN value')
   value = (value or 0) + amount
   check(value == value, 'ERR TSDB: invalid increase/decrease value')
   local reply, _, relinked = add_sample(key, s, time, value, KEEP_LAST)

@@ -57,10 +57,14 @@ func Command(args ...string) []byte {
 type Encoder struct {
 	// Patches is set while every replica has PatchCapability, and exactly the primary's bytes of the values of Lua modules.
 	Patches bool
+	// NoProducers leaves out the state of idempotent producers, for replicas that lack the streams of Redis 8.8.
+	NoProducers bool
 
 	writer
 	selected  int    // by the finished units; -1: unknown
 	db        int    // by this one
+	tail      writer // see optional
+	tailDB    int
 	marker    string // a list element that no client can guess
 	number    [32]byte
 	row       []byte
@@ -83,6 +87,7 @@ func (e *Encoder) Reselect() { e.selected = -1 }
 // Begin starts a unit with the changes that f has read. It returns how many big collections it had to send entirely.
 func (e *Encoder) Begin(f *engine.Feed) (wholeKeys uint64) {
 	e.writer, e.db = writer{buf: append(e.buf[:0], multi...)}, e.selected
+	e.tail = writer{buf: e.tail.buf[:0]}
 	for _, s := range f.Swaps {
 		e.begin("SWAPDB", 2).int(s[0]).int(s[1])
 	}
@@ -102,8 +107,8 @@ func (e *Encoder) Begin(f *engine.Feed) (wholeKeys uint64) {
 		for _, args := range c.Commands {
 			e.Add(string(args[0]), args[1:]...)
 		}
-		if before := e.writer; len(c.Commands) == 0 && !c.Covered && (c.Whole || !e.parts(c)) {
-			e.writer = before
+		if before, tail, db := e.writer, e.tail, e.tailDB; len(c.Commands) == 0 && !c.Covered && (c.Whole || !e.parts(c)) {
+			e.writer, e.tail, e.tailDB = before, tail, db
 			e.whole(c)
 			if c.Big() && c.Type() != engine.TypeString {
 				wholeKeys++
@@ -124,11 +129,17 @@ func (e *Encoder) Add(name string, args ...[]byte) {
 // Finish returns the unit, valid until the next Begin.
 func (e *Encoder) Finish() []byte {
 	e.selected = e.db
-	unit := e.buf[len(multi):]
+	start := len(multi)
 	if e.commands > 1 {
-		unit = e.begin("EXEC", 0).buf
+		start = 0
+		e.begin("EXEC", 0)
 	}
+	if e.tail.commands > 0 {
+		e.buf, e.selected = append(e.buf, e.tail.buf...), e.tailDB
+	}
+	unit := e.buf[start:]
 	if cap(e.buf) > maxKeptBuf {
+		e.tail.buf = nil
 		e.buf, e.row, e.pairs, e.edits, e.converter = nil, nil, nil, nil, rdb.Writer{}
 	}
 	return unit
@@ -153,13 +164,19 @@ func (e *Encoder) whole(c *engine.Change) {
 		e.begin("UNLINK", 1).bytes(c.Key)
 		c.EachName(func(name []byte) bool { return e.put(c, name) })
 		e.expiry(c)
-	default:
+	case t == engine.TypeStream && (c.Stream().HasReleased() || c.Stream().Idempotent()):
 		payload := c.Dump()
-		if t == engine.TypeStream && c.Stream().HasReleased() {
-			payload = must(e.converter.Convert(payload, rdb.Valkey)) // which every Redis reads too
+		e.restore(c, must(e.converter.Convert(payload, rdb.Valkey))) // which every Redis reads too
+		if c.Stream().Idempotent() && !e.NoProducers {
+			e.restore(c, payload) // on an older Redis this one fails without an effect
 		}
-		e.begin("RESTORE", 5).bytes(c.Key).int64(c.ExpireAt()).bytes(payload).word("REPLACE").word("ABSTTL")
+	default:
+		e.restore(c, c.Dump())
 	}
+}
+
+func (e *Encoder) restore(c *engine.Change, payload []byte) {
+	e.begin("RESTORE", 5).bytes(c.Key).int64(c.ExpireAt()).bytes(payload).word("REPLACE").word("ABSTTL")
 }
 
 // must is for decoding what the engine has just encoded.

@@ -8,7 +8,7 @@ import (
 	"github.com/evald/evald/engine/stream"
 )
 
-// The elements of a stream are sorted as a replica needs them: metadata, entries, groups, consumers, pending entries.
+// The elements of a stream are sorted as a replica needs them: metadata, entries, groups, consumers, pending entries, producers.
 
 func (w *writer) id(id stream.ID) *writer {
 	var text [41]byte
@@ -24,7 +24,11 @@ func (e *Encoder) stream(c *engine.Change) bool {
 		return false
 	}
 	for _, el := range c.Elements[n:] {
-		if !e.groupRow(c, el) {
+		encode := (*Encoder).groupRow
+		if el.Name[0] >= stream.RowIdempotence {
+			encode = (*Encoder).producerRow
+		}
+		if !encode(e, c, el) {
 			return false
 		}
 	}

@@ -44,6 +44,7 @@ type call struct {
 	state      state         // set once the index is acquired
 	snapshot   *snapshot     // nil if writers wait instead
 	record     record        // the document being read
+	profile    *profile      // nil outside FT.PROFILE
 }
 
 func (cat *Catalog) handler(do func(*call)) command.Handler {

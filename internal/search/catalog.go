@@ -26,6 +26,9 @@ const (
 	aliasRow   = string(namedrow.Search) + "a" // holds the name of the index
 	settingRow = string(namedrow.Search) + "c" // holds a decimal number
 	wordRow    = string(namedrow.Search) + "d" // empty; the name is the decimal length of a dictionary's name, ":", that name and a word
+	// A synonym has two rows. Their names have three parts, of which the first two are counted.
+	groupRow  = string(namedrow.Search) + "s" // index, word and group; holds the word
+	memberRow = string(namedrow.Search) + "m" // index, group and word; empty
 )
 
 // Catalog holds a keyspace's indexes, aliases, settings and dictionaries. Its commands need Attach.
@@ -36,6 +39,8 @@ type Catalog struct {
 	Log  *slog.Logger
 	// ExactVectors, if set, reports whether all vector queries must be exact.
 	ExactVectors func() bool
+	// Parameter, if set, returns the value of a parameter that package searchsetting declares.
+	Parameter func(name string) int
 
 	ks       *engine.Keyspace
 	rows     btree.Map[string, *catalogRow]

@@ -39,15 +39,21 @@ func (c *call) aggregate() {
 	p := &pipeline{query: q}
 	var steps []func() // they need the parsed query and PARAMS, which come last
 	var paged *cursor
+	withScores := false
 	for c.more() {
 		if c.accept("WITHCURSOR") {
 			paged = c.newCursor()
+		} else if c.accept("WITHSCORES") {
+			withScores = true
 		} else if c.accept("ADDSCORES") {
 			steps = slices.Insert(steps, 0, func() { p.assign("__score", func(r *row) value { return q.score(r.doc) }) })
 		} else if step := p.parseStep(c.keyword("")); step != nil {
 			steps = append(steps, step)
 		}
 		limitStages(len(steps))
+	}
+	if paged != nil && c.profile != nil {
+		fail("ERR FT.PROFILE does not support cursors")
 	}
 	q.parse(c.ix.schema, text)
 	for _, probe := range q.probes {
@@ -58,12 +64,49 @@ func (c *call) aggregate() {
 	for _, step := range steps {
 		step()
 	}
+	if most := c.resultLimit(maxAggregateResults); most < math.MaxInt {
+		p.limit(0, most)
+	}
 	results, total := p.execute(q.run())
+	var scores []double
+	if withScores {
+		scores = p.rowScores(results)
+	}
 	if paged != nil {
-		c.openCursor(paged, p.finish(results), total)
+		finished := p.finish(results)
+		for i, score := range scores {
+			finished[i] = append(finished[i], score)
+		}
+		paged.withScores = withScores
+		c.openCursor(paged, finished, total)
 		return
 	}
-	q.replyResults(total, len(results), []string{"extra_attributes"}, func(i int, _ string) { p.replyFields(p.fields(results[i])) })
+	q.replyResults(total, len(results), rowParts(withScores), func(i int, part string) {
+		if part == "score" {
+			c.reply(scores[i])
+		} else {
+			p.replyFields(p.fields(results[i]))
+		}
+	})
+}
+
+func rowParts(withScores bool) []string {
+	if withScores {
+		return []string{"score", "extra_attributes"}
+	}
+	return []string{"extra_attributes"}
+}
+
+// rowScores returns the score of each result. That of a group is 0.
+func (p *pipeline) rowScores(results []*row) []double {
+	scores := make([]double, len(results))
+	for i, r := range results {
+		p.tick(0)
+		if r.doc != nil {
+			scores[i] = double(p.score(r.doc))
+		}
+	}
+	return scores
 }
 
 // execute returns the rows that the stages make of the matches, and the total for the reply.
@@ -185,9 +228,12 @@ func (p *pipeline) parseStep(option string) func() {
 		if p.accept("MAX") {
 			most = p.count("MAX")
 		}
+		if len(keys) == 0 { // Redisson sends it for no order
+			return func() { p.limit(0, cmp.Or(most, math.MaxInt)) }
+		}
 		return func() { p.sort(keys, cmp.Or(most, math.MaxInt/4)) }
 	case "LIMIT":
-		offset, n := p.count(option), p.count(option)
+		offset, n := p.page(maxAggregateResults)
 		return func() { p.limit(offset, offset+n) }
 	}
 	p.commonOption(option)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/base/storeformat"
 	"github.com/evald/evald/internal/reply"
 )
 
@@ -50,7 +51,7 @@ func limitName(name string) {
 
 func (c *call) reserve(rows int) {
 	if c.cat.rows.Len()+rows > maxRows {
-		fail("ERR indexes, aliases and dictionary words are limited to %d in total", maxRows)
+		fail("ERR indexes, aliases, synonyms and dictionary words are limited to %d in total", maxRows)
 	}
 }
 
@@ -72,6 +73,9 @@ func (c *call) store(kind, name, value string) {
 		c.authorize(row.index, redefine)
 		if c.cat.distributed() && row.index.slot() == AllSlots {
 			check(ErrUntagged)
+		}
+		if row.index.needsV8 {
+			check(c.x.KS.RequireFormat(storeformat.V8))
 		}
 		if row.index.filter != nil {
 			check(c.x.KS.RequireFormat(filterFormat))
@@ -100,6 +104,7 @@ func (c *call) create() {
 
 func (c *call) alter() {
 	c.open()
+	c.accept("SKIPINITIALSCAN") // see parseOptions
 	c.oneOf("option", "SCHEMA")
 	c.oneOf("option", "ADD")
 	if c.repeats(c.ix, reply.Line(c.args)) {
@@ -136,6 +141,7 @@ func (c *call) dropIndex() {
 			c.cat.change(aliasRow+alias, nil)
 		}
 	}
+	c.dropSynonyms()
 	c.cat.change(indexRow+c.ix.name, nil)
 	if c.cat.row(graphRow+c.ix.name) != nil {
 		c.cat.change(graphRow+c.ix.name, nil)

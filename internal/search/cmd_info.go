@@ -10,6 +10,9 @@ import (
 	"time"
 )
 
+// Count returns the number of indexes.
+func (cat *Catalog) Count() int { return len(cat.indexes) }
+
 func (c *call) listIndexes() { c.replySet(c.cat.names(indexRow)) }
 
 func (c *call) tagValues() {
@@ -104,6 +107,8 @@ func (f *field) describe(proto int) value {
 		p = append(p, "algorithm", v.algorithm, "data_type", v.element, "dim", v.dimensions, "distance_metric", v.metric)
 		if v.algorithm == "HNSW" {
 			p = append(p, "M", v.edges, "ef_construction", v.construction)
+		} else if v.algorithm == vamana {
+			p = append(append(p, "graph_max_degree", 2*v.edges, "construction_window_size", v.construction), v.hints...)
 		}
 	}
 	var flags []value

@@ -38,7 +38,7 @@ func (c *call) parseSearch() *search {
 		case "SORTBY":
 			s.sortBy, s.reverse = strings.TrimPrefix(c.next(option), "@"), c.descending()
 		case "LIMIT":
-			s.offset, s.limit = c.count(option), c.count(option)
+			s.offset, s.limit = c.page(maxSearchResults)
 		case "HIGHLIGHT", "SUMMARIZE":
 			s.markup.parse(c, option)
 		case "INKEYS":
@@ -53,6 +53,7 @@ func (c *call) parseSearch() *search {
 			q.commonOption(option)
 		}
 	}
+	s.limit = min(s.limit, c.resultLimit(maxSearchResults)-s.offset)
 	q.parse(c.ix.schema, text)
 	if filters != nil {
 		q.root = newNode(opAnd, append(filters, q.root)...)

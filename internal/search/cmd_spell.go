@@ -6,14 +6,13 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"strconv"
 )
 
 // dictionaryRows reads a dictionary's name, and returns the prefix of its rows.
 func (c *call) dictionaryRows() string {
 	name := c.next("the dictionary")
 	limitName(name)
-	return wordRow + strconv.Itoa(len(name)) + ":" + name
+	return wordRow + counted(name)
 }
 
 func (c *call) dictionaryAdd() {

@@ -48,10 +48,10 @@ func (cat *Catalog) Module() command.Module {
 	}
 	add("ft.create", -5, command.Grows, define((*call).create, ""), build, "index [ON <HASH | JSON>] "+
 		"[PREFIX count prefix [prefix ...]] [FILTER expression] [LANGUAGE language] [SCORE score] "+
-		"[STOPWORDS count [word [word ...]]] SCHEMA "+fields,
+		"[STOPWORDS count [word [word ...]]] [SKIPINITIALSCAN] SCHEMA "+fields,
 		"Creates an index on hashes or JSON documents.")
 	replicated("ft._createifnx", (*call).create, errIndexExists)
-	add("ft.alter", -6, command.Grows, define((*call).alter, ""), build, "index SCHEMA ADD "+fields,
+	add("ft.alter", -6, command.Grows, define((*call).alter, ""), build, "index [SKIPINITIALSCAN] SCHEMA ADD "+fields,
 		"Adds fields to an index, and rebuilds it.")
 	replicated("ft._alterifnx", (*call).alter, "Duplicate field")
 	add("ft.aliasadd", 3, command.Grows, define((*call).aliasAdd, ""), "O(1)", "alias index", "Gives an index another name.")
@@ -63,6 +63,8 @@ func (cat *Catalog) Module() command.Module {
 	const words, perWord = "dictionary word [word ...]", "O(1) for each word"
 	add("ft.dictadd", -3, command.Grows, (*call).dictionaryAdd, perWord, words, "Adds words to a spelling dictionary.")
 	add("ft.dictdel", -3, command.Write, (*call).dictionaryDelete, perWord, words, "Removes words from a spelling dictionary.")
+	add("ft.synupdate", -4, command.Grows, define((*call).synonymUpdate, ""), perWord, "index group [SKIPINITIALSCAN] word [word ...]",
+		"Adds words to a group of synonyms.")
 	placement = command.WithIndexThenCatalog
 	add("ft.dropindex", -2, command.Write, capitalized(define((*call).dropIndex, "")), "O(1), or O(N) to delete N documents",
 		"index [DD]", "Drops an index, and with DD deletes its documents.")
@@ -72,6 +74,7 @@ func (cat *Catalog) Module() command.Module {
 	specs[len(specs)-1].Categories += " admin"
 	add("ft.explain", -3, command.ReadOnly, (*call).explain, "O(1)", "index query "+options, "Shows how a query is parsed.")
 	add("ft.dictdump", 2, command.ReadOnly, (*call).dictionaryDump, perWord, "dictionary", "Lists a spelling dictionary.")
+	add("ft.syndump", 2, command.ReadOnly, (*call).synonymDump, perWord, "index", "Lists an index's synonyms, each with its groups.")
 	placement = command.WithIndex
 	add("ft.info", 2, command.ReadOnly, (*call).info, "O(1)", "index", "Returns an index's definition, size and progress.")
 	add("ft.tagvals", 3, command.ReadOnly, capitalized((*call).tagValues), "O(N) for N tags", "index field", "Lists the tags of a field.")
@@ -81,12 +84,14 @@ func (cat *Catalog) Module() command.Module {
 		"[SUMMARIZE [FIELDS count field [field ...]] [FRAGS fragments] [LEN words] [SEPARATOR separator]] "+
 		"[HIGHLIGHT [FIELDS count field [field ...]] [TAGS open close]] "+
 		"[SORTBY field [ASC | DESC]] [LIMIT offset count] "+options, "Returns the documents that match a query.")
-	add("ft.aggregate", -3, command.ReadOnly, (*call).aggregate, query, "index query [ADDSCORES] "+steps+
+	add("ft.aggregate", -3, command.ReadOnly, (*call).aggregate, query, "index query [ADDSCORES] [WITHSCORES] "+steps+
 		"[WITHCURSOR [COUNT count] [MAXIDLE milliseconds]] "+options, "Groups, transforms and sorts the documents that match a query.")
 	add("ft.hybrid", -7, command.ReadOnly, (*call).hybrid, query, "index SEARCH query [SCORER scorer] [YIELD_SCORE_AS name] "+
 		"VSIM field vector [<KNN | RANGE> count argument [argument ...]] [FILTER query] [YIELD_SCORE_AS name] "+
 		"[COMBINE <RRF | LINEAR> count [argument [argument ...]]] "+steps+
 		"[NOSORT] [TIMEOUT milliseconds] [PARAMS count name value [name value ...]]", "Merges the results of a text and a vector query.")
+	add("ft.profile", -5, command.ReadOnly, (*call).profileQuery, query,
+		"index <SEARCH | AGGREGATE> [LIMITED] QUERY query [argument [argument ...]]", "Runs a query, and reports where its time went.")
 	add("ft.spellcheck", -3, command.ReadOnly, capitalized((*call).spellCheck), "O(N) for N distinct words",
 		"index query [DISTANCE edits] [TERMS <INCLUDE | EXCLUDE> dictionary] [DIALECT dialect]",
 		"Suggests corrections for the words of a query that match nothing.")

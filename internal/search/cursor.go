@@ -27,6 +27,8 @@ type cursor struct {
 	bytes    int
 	maxIdle  time.Duration
 	deadline int64 // ns
+
+	withScores bool // each result ends with its score
 }
 
 type cursors struct {
@@ -187,7 +189,16 @@ func (c *call) replyPage(cur *cursor, page []pairs) {
 		next = 0
 	}
 	c.x.Reply.Array(2)
-	c.replyResults(cur.total, len(page), []string{"extra_attributes"}, func(i int, _ string) { c.reply(page[i]) })
+	c.replyResults(cur.total, len(page), rowParts(cur.withScores), func(i int, part string) {
+		switch last := len(page[i]) - 1; {
+		case part == "score":
+			c.reply(page[i][last])
+		case cur.withScores:
+			c.reply(page[i][:last])
+		default:
+			c.reply(page[i])
+		}
+	})
 	c.reply(next)
 }
 

@@ -28,7 +28,9 @@ func (cat *Catalog) noteGraphRow(name string) {
 	}
 }
 
-func (f *field) declaresGraph() bool { return f.vector.algorithm == "HNSW" && !f.noIndex }
+func (f *field) declaresGraph() bool {
+	return (f.vector.algorithm == "HNSW" || f.vector.algorithm == vamana) && !f.noIndex
+}
 
 func (cat *Catalog) wantsGraphs(ix *index) bool { return ix.approximate && !cat.exact() }
 

@@ -37,6 +37,10 @@ func (q *query) candidates(n *node) iter.Seq2[*term, bool] {
 					}
 				}
 			}
+			for _, word := range n.synonyms {
+				q.tick(len(word))
+				visit(dict.get(word), nil)
+			}
 			for _, r := range n.ranges {
 				dict.ascend(r.from, func(t *term) bool { return !r.past(t.text) && visit(t, r.accept) })
 			}
@@ -104,6 +108,13 @@ func (q *query) cost(n *node, limit int) (sum int) {
 
 // match returns the documents of within that match n. Neither set may be modified.
 func (q *query) match(n *node, within *roaring.Bitmap) *roaring.Bitmap {
+	if q.profile != nil {
+		return q.profile.match(q, n, within)
+	}
+	return q.matchClause(n, within)
+}
+
+func (q *query) matchClause(n *node, within *roaring.Bitmap) *roaring.Bitmap {
 	size := int(within.GetCardinality())
 	q.tick(size / 64)
 	switch n.op {

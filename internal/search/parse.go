@@ -36,10 +36,11 @@ type node struct {
 	inOrder  bool
 
 	// A leaf matches the terms of its fields that are among words or in one of the ranges.
-	fields  []*field
-	words   []string
-	ranges  []termRange
-	stemmed bool
+	fields   []*field
+	words    []string
+	ranges   []termRange
+	stemmed  bool
+	synonyms []string // match too, and score like other words with the stem
 
 	probe  *probe
 	radius float64
@@ -226,9 +227,12 @@ func (p *parser) quotedAffix() bool {
 func (p *parser) term(read func() string) *node {
 	from, n := p.mark(), p.textNode("")
 	p.pattern(n, fold, read)
-	n.source, n.stemmed = p.text[from:p.at], !p.verbatim
+	n.source, n.stemmed = p.text[from:p.at], !p.verbatim && !p.noStems
 	if len(n.words) == 1 && p.isStopword(n.words[0]) {
 		return nil
+	}
+	if len(n.words) == 1 && !p.verbatim {
+		n.synonyms = p.synonymsOf(n.words[0])
 	}
 	return n
 }
@@ -347,10 +351,14 @@ func (p *parser) attribute(n *node, name string, value args) {
 		n.inOrder = value.oneOf(name, "TRUE", "FALSE") == "TRUE"
 	case vector && (name == "AS" || name == "YIELD_DISTANCE_AS"):
 		n.probe.name = value[0]
-	case vector && name == "EF_RUNTIME":
+	case vector && (name == "EF_RUNTIME" || name == "SEARCH_WINDOW_SIZE"):
 		n.probe.runtime = candidates(&value)
 	case vector && (name == "EPSILON" || name == "BATCH_SIZE"): // range queries are exact, and a filtered walk needs no batches
 		value.float(name, math.MaxInt64)
+	case vector && name == "SEARCH_BUFFER_CAPACITY": // this and the next tune structures that only SVS-VAMANA has
+		value.count(name)
+	case vector && name == "USE_SEARCH_HISTORY":
+		value.oneOf(name, "ON", "OFF", "AUTO")
 	case vector && name == "HYBRID_POLICY":
 		n.probe.policy = value.oneOf(name, "BATCHES", "ADHOC_BF")
 	default:

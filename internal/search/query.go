@@ -18,6 +18,7 @@ type query struct {
 	*call
 	dialect, slop, minPrefix       int
 	verbatim, noStopwords, inOrder bool
+	noStems                        bool
 	parameters                     map[string]string
 	inFields                       map[string]bool
 	inKeys                         []string
@@ -63,6 +64,8 @@ func (q *query) commonOption(option string) {
 		q.dialect = q.integer(option, 1, 4)
 	case "VERBATIM":
 		q.verbatim = true
+	case "EXPANDER":
+		q.noStems = q.oneOf(option, "DEFAULT", "SYNONYM") == "SYNONYM"
 	case "NOSTOPWORDS":
 		q.noStopwords = true
 	case "SLOP":
@@ -96,6 +99,9 @@ func (q *query) commonOption(option string) {
 func (q *query) begin() {
 	if q.state.all == nil {
 		q.buildLimit = q.timeLimit
+		if q.profile != nil {
+			q.profile.query, q.profile.parsed = q, q.clock()
+		}
 		q.acquireToRead()
 		q.ix.uses[q.dialect]++
 		q.began, q.timeout = q.clock(), q.timeLimit
@@ -334,6 +340,9 @@ func (a *args) selections(option string) (all []selection) {
 
 // replyResults replies n results, each with the named parts. part replies one, and must raise no error.
 func (c *call) replyResults(total, n int, names []string, part func(i int, name string)) {
+	if c.profile != nil {
+		c.profile.beginReply(c, n)
+	}
 	out, resp3 := c.x.Reply, c.x.Reply.Proto() == 3
 	if resp3 {
 		out.Map(5)

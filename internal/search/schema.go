@@ -35,6 +35,7 @@ type schema struct {
 	stopwords    map[string]bool
 	ownStopwords bool
 	noHighlight  bool
+	needsV8      bool         // release 0.3.0 cannot parse it
 	filter       *indexFilter // nil: every key of the type and prefixes is a document
 	fields       []*field
 }
@@ -115,6 +116,8 @@ func (s *schema) parseOptions(a *args) {
 			s.filter = &indexFilter{text: a.next(option)}
 		case "NOHL":
 			s.noHighlight = true
+		case "SKIPINITIALSCAN": // it skips nothing: every node must derive the same content from the keys
+			s.needsV8 = true
 		case "MAXTEXTFIELDS": // it always holds
 		default:
 			unsupported("index option", option)
@@ -147,6 +150,7 @@ func (s *schema) parseField(a *args) {
 		unsupported("coordinate system", "SPHERICAL")
 	case f.kind == vectorField:
 		f.vector = parseVectorSpace(a)
+		s.needsV8 = s.needsV8 || f.vector.algorithm == vamana
 	case f.kind == tagField && !s.json:
 		f.separator = ","
 	}

@@ -31,6 +31,7 @@ func sample(t testing.TB) *world {
 
 func TestCommands(t *testing.T) {
 	w := sample(t)
+	w.play(testdata(t, "options"))
 	w.play(testdata(t, "commands"))
 	for _, spec := range w.env.Table.All() {
 		if spec.Module == ModuleName && spec.Do != nil && spec.Usage().Calls == 0 {
@@ -44,6 +45,7 @@ func TestRESP3(t *testing.T) {
 	w.resp3 = true
 	w.play(`FT.SEARCH h blue RETURN 1 n -> ~total_results 1 warning [] results [{id h:2 extra_attributes {n 3} values []}]}
 		FT.AGGREGATE h blue LOAD 1 n -> ~results [{extra_attributes {n 3} values []}]
+		FT.PROFILE h SEARCH QUERY blue NOCONTENT -> ~results [{id h:2 values []}]} Profile {Shards [{Total
 		FT.INFO h -> ~{identifier w attribute w type TEXT WEIGHT 2 flags [SORTABLE]}`)
 }
 

@@ -13,8 +13,13 @@ import (
 type vectorSpace struct {
 	algorithm, element, metric   string
 	dimensions                   int
-	edges, construction, runtime int // HNSW's M, EF_CONSTRUCTION and EF_RUNTIME; a runtime of 0 is not given
+	edges, construction, runtime int   // HNSW's M, EF_CONSTRUCTION and EF_RUNTIME; a runtime of 0 is not given
+	hints                        pairs // the options of SVS-VAMANA that only FT.INFO shows
+	leanVec                      bool
 }
+
+// vamana is served by an HNSW graph.
+const vamana = "SVS-VAMANA"
 
 const (
 	defaultRuntime  = 64
@@ -42,7 +47,7 @@ func vectorSearch(approximate bool) string {
 }
 
 func parseVectorSpace(a *args) vectorSpace {
-	v := vectorSpace{algorithm: a.oneOf("vector algorithm", "FLAT", "HNSW"), edges: 16, construction: 200}
+	v := vectorSpace{algorithm: a.oneOf("vector algorithm", "FLAT", "HNSW", vamana), edges: 16, construction: 200}
 	for list := a.list("VECTOR"); list.more(); {
 		switch option := list.keyword("VECTOR"); option {
 		case "TYPE":
@@ -60,13 +65,43 @@ func parseVectorSpace(a *args) vectorSpace {
 		case "EPSILON", "INITIAL_CAP", "BLOCK_SIZE": // range queries are exact, and memory grows as needed
 			list.float(option, math.MaxInt64)
 		default:
-			unsupported("vector option", option)
+			if v.algorithm != vamana || !v.parseVamanaOption(option, &list) {
+				unsupported("vector option", option)
+			}
 		}
+	}
+	if v.hints.has("reduce") && !v.leanVec {
+		fail("ERR REDUCE needs a COMPRESSION of the kind LeanVec")
 	}
 	if v.element == "" || v.dimensions == 0 || v.metric == "" {
 		fail("ERR a VECTOR field needs TYPE, DIM and DISTANCE_METRIC")
 	}
 	return v
+}
+
+func (v *vectorSpace) parseVamanaOption(option string, a *args) bool {
+	hint := func(x value) {
+		if name := strings.ToLower(option); !v.hints.has(name) {
+			v.hints = append(v.hints, name, x)
+		}
+	}
+	switch option {
+	case "GRAPH_MAX_DEGREE": // the lowest level has 2 * M links
+		v.edges = (a.count(option) + 1) / 2
+	case "CONSTRUCTION_WINDOW_SIZE":
+		v.construction = a.count(option)
+	case "SEARCH_WINDOW_SIZE":
+		v.runtime = candidates(a)
+	case "COMPRESSION": // codes always have 8 bits, as in Redis without Intel's library
+		given := *a
+		v.leanVec = strings.HasPrefix(a.oneOf(option, "LVQ4", "LVQ8", "LVQ4X4", "LVQ4X8", "LEANVEC4X8", "LEANVEC8X8"), "LEANVEC")
+		hint(given[0])
+	case "REDUCE", "TRAINING_THRESHOLD":
+		hint(a.count(option))
+	default:
+		return false
+	}
+	return true
 }
 
 func (v *vectorSpace) wide() bool { return v.element == "FLOAT64" }

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-const absent = `xcfgset xidmprecord client|import-source module|load module|loadex module|unload
+const absent = `client|import-source module|load module|loadex module|unload
 clusterscan trimslots cluster|flushslot cluster|migration cluster|syncslots`
 
 // Absent reports whether Redis 8.8 or Valkey 9.1 has a command or @category of that name and evald has not. Their

@@ -17,14 +17,14 @@ cluster|cancelslotmigrations cluster|getslotmigrations cluster|migrateslots clus
 
 // formerlyAbsent came with release 0.4.0, but 0.2.0 and 0.3.0 accept rules about them: see Absent.
 const formerlyAbsent = `arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems arlen armget armset
-arnext arop arring arscan arseek arset
+arnext arop arring arscan arseek arset xcfgset xidmprecord
 vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr vsim`
 
 // latest are those of them that release 0.2.0 lacks too.
 const latest = `cluster|assign cluster|inspect pubsub|live`
 
 // since040 are those of them that release 0.3.0 lacks too.
-const since040 = `tzdata`
+const since040 = `blmovem lmovem sdiffcard sunioncard tzdata`
 
 // Format returns the store format of the oldest release that accepts all of u's rules, or 0 if every release with clustering does.
 // A node of an older release would lock the user out.

@@ -31,10 +31,9 @@ func acceptedNewer() []Parameter {
 		hidden[i].Hidden = true
 	}
 	return slices.Concat(hidden,
-		because("Arrays and vector sets need no tuning, and idempotent producers are not supported.",
+		because("Arrays and vector sets need no tuning.",
 			number("array-slice-size", "4096"), number("array-sparse-kmax", "10"), number("array-sparse-kmin", "5"),
-			flag("vset-force-single-threaded-execution", "no"), number("stream-idmp-duration", "100"),
-			number("stream-idmp-maxsize", "100")),
+			flag("vset-force-single-threaded-execution", "no")),
 		because("A corrupt file, or one of an unknown version, is always refused.",
 			size("aof-load-corrupt-tail-max-size", "0"), enum("rdb-version-check", "strict", "relaxed")),
 		because("Use --cluster to run a cluster node, see docs/cluster.md.",

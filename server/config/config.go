@@ -72,7 +72,7 @@ func New(ks *engine.Keyspace) *Table {
 	declared := slices.Concat(network(v), users(v), memory(v, ks), encodings(&ks.Limits), scripts(v), liveQueries(v),
 		operation(v, ks), service(v), logging(v), web(v), tracing(v), cluster(v), tls(&v.TLS),
 		redisReplication(&v.Replication), probabilistic(), timeSeries(), archiving(&v.Archive),
-		refused(), accepted())
+		searchParameters(), refused(), accepted())
 	for _, p := range declared {
 		t.add(&p)
 	}

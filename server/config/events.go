@@ -25,9 +25,15 @@ var eventLetters = []struct {
 	{'t', engine.EventStream},
 	{'d', engine.EventModule},
 	{'n', engine.EventNew},
+	{'o', engine.EventOverwritten},
+	{'c', engine.EventTypeChanged},
 	{'K', engine.EventKeyspace},
 	{'E', engine.EventKeyevent},
 	{'m', engine.EventKeyMiss},
+	{'S', engine.EventSubkeyspace},
+	{'T', engine.EventSubkeyevent},
+	{'I', engine.EventSubkeyspaceItem},
+	{'V', engine.EventSubkeyspaceEvent},
 }
 
 // eventsAll has the classes that the letter A stands for.
@@ -50,7 +56,7 @@ func (v Events) Set(text string) error {
 		}
 	}
 	if strings.Trim(text, known) != "" {
-		return Error("Invalid event class character. Use 'Ag$lshzxeKEtmdn'.")
+		return Error("Invalid event class character. Use 'Ag$lshzxeKEtmdnocaSTIV'.")
 	}
 	*v.To = classes
 	return nil

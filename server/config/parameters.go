@@ -25,6 +25,8 @@ func network(v *Values) []Parameter {
 			Summary: "Closes a connection that is idle for this many seconds; 0 for never."},
 		{Name: "tcp-keepalive", Default: "300", Value: Int{To: &v.TCPKeepalive, Max: maxInt32},
 			Summary: "Seconds after which an idle TCP connection is probed; 0 for never."},
+		{Name: "redis-version", Default: "8.8", Value: Enum{&v.RedisVersion, []string{"8.8", "7.4"}}, Mode: Immutable,
+			Summary: "The version that INFO, HELLO and scripts see: 8.8 or 7.4. All commands work with both. An extension."},
 		{Name: "io-uring", Default: "yes", Value: Bool{&v.IOUring}, Mode: Immutable,
 			Summary: "Batches socket reads and writes with io_uring, if the kernel allows it. An extension."},
 		{Name: "proto-max-bulk-len", Default: "512mb", Value: Int{To: &v.ProtoMaxBulkLen, Min: 1 << 20, Unit: Bytes},
@@ -70,8 +72,8 @@ func users(v *Values) []Parameter {
 
 // memory declares the parameters of eviction.
 func memory(v *Values, ks *engine.Keyspace) []Parameter {
-	policies := []string{"volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl",
-		"allkeys-lru", "allkeys-lfu", "allkeys-random", "noeviction"}
+	policies := []string{"volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl", "volatile-lrm",
+		"allkeys-lru", "allkeys-lfu", "allkeys-random", "allkeys-lrm", "noeviction"}
 	return []Parameter{
 		{Name: "maxmemory", Default: "0", Value: Int{To: &v.MaxMemory, Unit: Bytes},
 			Summary: "The memory limit above which keys are evicted or writes refused; 0 for no limit."},
@@ -124,6 +126,10 @@ func encodings(l *engine.Limits) []Parameter {
 			Summary: "Maximum bytes per stream node; 0 for no limit."},
 		{Name: "stream-node-max-entries", Default: "100", Value: Int{To: &l.StreamNodeMaxEntries},
 			Summary: "Maximum entries per stream node; 0 for no limit."},
+		{Name: "stream-idmp-duration", Default: "100", Value: Int{To: &l.StreamIdmpDuration, Min: 1, Max: 86400},
+			Summary: "Seconds for which XADD IDMP detects duplicates. A stream keeps the value of its first use."},
+		{Name: "stream-idmp-maxsize", Default: "100", Value: Int{To: &l.StreamIdmpMaxSize, Min: 1, Max: 10000},
+			Summary: "Messages per producer that XADD IDMP remembers. A stream keeps the value of its first use."},
 		{Name: "hll-sparse-max-bytes", Default: "3000", Value: Int{To: &l.HLLSparseMaxBytes, Unit: Bytes},
 			Summary: "Maximum bytes of a sparse HyperLogLog."},
 	}

@@ -9,6 +9,8 @@ import (
 // Values are the present values of the parameters that the server reads. The declaration of each parameter
 // says what it means.
 type Values struct {
+	RedisVersion string
+
 	// network
 	Port, MaxClients, Timeout, TCPKeepalive int
 	UnixSocketGroup                         string

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Runs one file of go-redis's own tests, unchanged, against a new evald. Fails unless at least PASSES tests pass.
+# Runs the files of go-redis's own tests that match FILE, unchanged, against a new evald. At least PASSES tests must pass.
 # Usage: goredis-suite.sh EVALD FILE PASSES. SUITE names a compiled suite; compiling one takes two CPU minutes.
 set -euo pipefail
 evald=$1 file=$2 want=$3
@@ -12,18 +12,15 @@ if [ -z "${SUITE:-}" ]; then
   (cd "$dir" && go mod init suite && go get -t "$package@$version" && go test -vet=off -c -o suite $package)
 fi
 
-# These tests flush port 6379, so they get a network of their own, in which that port is the new server.
-port=0
-if [ "$file" = timeseries_commands_test.go ] || [ "$file" = vectorset_commands_integration_test.go ]; then
-  if [ "${4:-}" != isolated ]; then
-    SUITE=$SUITE unshare --map-root-user --net "$0" "$evald" "$file" "$want" isolated
-    exit
-  fi
-  ip link set lo up
-  port=6379
+# Many tests flush port 6379 whatever is configured, so they get a network of their own, in which that port is the new server.
+if [ "${4:-}" != isolated ]; then
+  SUITE=$SUITE unshare --map-root-user --net "$0" "$evald" "$file" "$want" isolated
+  exit
 fi
+ip link set lo up
 
-"$evald" serve --in-memory --dir "$dir" --addr 127.0.0.1:$port >"$dir/log" 2>&1 &
+echo 'enable-debug-command yes' >"$dir/evald.conf" # one test rewrites this file
+"$evald" serve --config "$dir/evald.conf" --appendfsync no --dir "$dir/data" --addr 127.0.0.1:6379 >"$dir/log" 2>&1 &
 pid=$!
 for _ in $(seq 100); do
   addr=$(grep -Eo -m1 '127\.0\.0\.1:[1-9][0-9]*' "$dir/log") && break
@@ -31,13 +28,8 @@ for _ in $(seq 100); do
 done
 [ -n "$addr" ] || { cat "$dir/log"; exit 1; }
 
-# Without both variables and both filters, the suite connects to port 6379 and flushes it. Some files do so anyway.
-case $file in
-  probabilistic_test.go | json_test.go | search_test.go | timeseries_commands_test.go | vectorset_commands_integration_test.go) ;;
-  *) echo "$file is not known to use only the configured server" >&2; exit 1 ;;
-esac
 echo "{\"db\":{\"endpoints\":[\"redis://$addr\"]}}" >"$dir/endpoints.json"
-RE_CLUSTER=true REDIS_ENDPOINTS_CONFIG_PATH=$dir/endpoints.json REDIS_VERSION=${REDIS_VERSION:-7.4} \
+RE_CLUSTER=true REDIS_ENDPOINTS_CONFIG_PATH=$dir/endpoints.json REDIS_VERSION=${REDIS_VERSION:-8.8} \
   "$SUITE" -test.run '^TestGinkgoSuite$' -ginkgo.focus-file="/$file" -ginkgo.no-color | tee "$dir/out" || true
 passed=$(sed -n 's/.* -- \([0-9]*\) Passed .*/\1/p' "$dir/out")
 echo "$file: ${passed:-0} passed, $want required"

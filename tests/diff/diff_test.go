@@ -45,6 +45,7 @@ func TestSameReplies(t *testing.T) {
 		t.Run(peer.Name, func(t *testing.T) {
 			p := &pair{redis: peer.Start(t, "--enable-debug-command", "yes"), own: own, peer: peer}
 			p.rounds(t)
+			p.extensions(t)
 			if peer == redistest.Redis88 {
 				for _, seed := range rareSeeds {
 					p.round(t, seed)

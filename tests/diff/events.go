@@ -15,7 +15,7 @@ func (p *pair) listen() (*listeners, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, _, err := b.do([][]string{{"PSUBSCRIBE", "__key*"}}); err != nil {
+	if _, _, err := b.do([][]string{{"PSUBSCRIBE", "__*"}}); err != nil {
 		b.Close()
 		return nil, err
 	}

@@ -40,7 +40,7 @@ func leftOut(s *command.Spec) bool {
 // newWord tells options that 7.0.15 does not know.
 func newWord(token string) bool {
 	switch token {
-	case "IFEQ", "IFNE", "IFDEQ", "IFDNE", "WITHSCORE", "NOVALUES":
+	case "IFEQ", "IFNE", "IFDEQ", "IFDNE", "WITHSCORE", "NOVALUES", "NOSCORES", "BYPOLYGON", "CLAIM", "IDMP", "IDMPAUTO":
 		return true
 	}
 	return false
@@ -122,7 +122,7 @@ func loose(args []string) bool {
 // blocks tells commands that scripts do without, because 7.0 refuses them there.
 func blocks(args []string) bool {
 	switch strings.ToLower(args[0]) {
-	case "blpop", "brpop", "blmove", "blmpop", "brpoplpush", "bzpopmin", "bzpopmax", "bzmpop":
+	case "blpop", "brpop", "blmove", "blmovem", "blmpop", "brpoplpush", "bzpopmin", "bzpopmax", "bzmpop":
 		return true
 	}
 	return slices.ContainsFunc(args, func(a string) bool { return strings.EqualFold(a, "block") })
@@ -130,6 +130,9 @@ func blocks(args []string) bool {
 
 // unordered tells commands whose replies have elements in the order of a hash table, and how many elements belong together.
 func unordered(args []string) int {
+	if slices.Contains(args, "NOSCORES") {
+		return 1
+	}
 	switch strings.ToLower(args[0]) {
 	case "hgetall", "hscan", "zscan":
 		return 2

@@ -23,6 +23,8 @@ func fitPeer(peer redistest.Peer, args []string) bool {
 	switch {
 	case peer != redistest.Redis88 && has("KEEPREF", "DELREF", "ACKED", "DIFF", "DIFF1", "ANDOR", "ONE", "AGGREGATE COUNT"):
 		return false
+	case !peer.Valkey && has("BITCOUNT") && len(args) == 3: // Redis needs an end
+		return false
 	case peer == redistest.Redis70:
 		return true
 	case has("ENCODING"): // see samePeer, which cannot look into scripts
@@ -37,8 +39,8 @@ func fitPeer(peer redistest.Peer, args []string) bool {
 		return false
 	case has("INCREX", "MSETEX") && shortTTL.MatchString(line): // could expire between the two servers
 		return false
-	case peer.Valkey: // it refuses hexadecimal floats and unknown types, and takes a BITCOUNT without an end
-		return !strings.Contains(line, "0X") && !(has("SCAN") && has("TYPE")) && !(has("BITCOUNT") && len(args) == 3)
+	case peer.Valkey: // it refuses hexadecimal floats and unknown types
+		return !strings.Contains(line, "0X") && !(has("SCAN") && has("TYPE"))
 	}
 	return true
 }
@@ -58,9 +60,9 @@ func samePeer(peer redistest.Peer, args []string, a, b reply.Value) bool {
 		// They may contain geo commands. Both sides are rounded, because their other numbers may have more decimals too.
 		a, b = roundCoordinates(a), roundCoordinates(b)
 	case name == "xinfo" && peer == redistest.Redis88:
-		a = without(a, "idmp-duration", "idmp-maxsize", "pids-tracked", "iids-tracked", "iids-added", "iids-duplicates")
+		a, b = withoutProducers(a), withoutProducers(b)
 	case name == "xinfo": // Redis 7.0 and Valkey count trimmed entries as lag
-		a, b = without(a, "lag", "entries-read"), without(b, "lag", "entries-read")
+		a, b = without(a, "lag", "entries-read"), without(withoutProducers(b), "lag", "entries-read")
 	}
 	return same(args, a, b)
 }
@@ -75,6 +77,11 @@ func roundCoordinates(v reply.Value) reply.Value {
 		v.Elems[i] = roundCoordinates(e)
 	}
 	return v
+}
+
+// withoutProducers removes the fields of XINFO STREAM that TestProducersAndClaims compares.
+func withoutProducers(v reply.Value) reply.Value {
+	return without(v, "idmp-duration", "idmp-maxsize", "pids-tracked", "iids-tracked", "iids-added", "iids-duplicates")
 }
 
 // without removes fields from a reply of XINFO.

@@ -3,6 +3,7 @@ package migrate
 import (
 	"flag"
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
 )
@@ -37,6 +39,7 @@ func TestFormats(t *testing.T) {
 	for _, peer := range redistest.Peers {
 		t.Run(peer.Name, func(t *testing.T) { thereAndBack(t, bin, peer) })
 	}
+	t.Run("producers", func(t *testing.T) { producers(t, bin) })
 	t.Run("unsupported", func(t *testing.T) { unsupportedKeys(t, bin) })
 	t.Run("batches", func(t *testing.T) { refusedBatches(t, bin) })
 	t.Run("expansion", func(t *testing.T) { expandingPayload(t, bin) })
@@ -108,25 +111,52 @@ func thereAndBack(t *testing.T, bin string, peer redistest.Peer) {
 	compare("export", connect(t, peer.Start(t, "--dir", back)))
 }
 
+// unsupportedKeys builds its files, because evald loads every value that the peers can make.
 func unsupportedKeys(t *testing.T, bin string) {
-	dir := t.TempDir()
-	src, own := connect(t, redistest.Redis88.Start(t, "--dir", dir, "--appendonly", "yes", "--appendfsync", "always")), startEvald(t, bin)
-	src.script("SET plain v;SELECT 1;XADD old IDMP p i * a b;XADD gone IDMP p i * a b")
-	src.rewriteAOF()
-	src.script("RENAME old renamed;SET gone v;VADD vectors VALUES 2 1 2 e;XADD once IDMP p i * a b;XGROUP CREATE once g 0;SAVE")
-	keys := []string{`key "renamed" of database 1`, `key "once"`}
-	for _, from := range []string{filepath.Join(dir, "dump.rdb"), filepath.Join(dir, "appendonlydir"), "--from=" + src.addr} {
+	const header, end = "REDIS0014\x00\x05plain\x01v\xfe\x01", "\xff\x00\x00\x00\x00\x00\x00\x00\x00"
+	withMetadata := func(key string) string {
+		return "\xf3\x01meta\x02\x05\x00\x00" + string(rune(len(key))) + key + "\x01v"
+	}
+	log := []byte(header + withMetadata("old") + withMetadata("gone") + end)
+	for line := range strings.SplitSeq("SELECT 1;RENAME old renamed;SET gone v;GRAPH.QUERY once q", ";") {
+		log = respclient.AppendCommand(log, strings.Fields(line)...)
+	}
+	snapshot := []byte(header + withMetadata("renamed") + "\x00\x04gone\x01v" + withMetadata("once") + end)
+	own, keys := startEvald(t, bin), []string{`key "renamed" of database 1`, `key "once"`}
+	for name, data := range map[string][]byte{"dump.rdb": snapshot, "log.aof": log} {
+		from := filepath.Join(t.TempDir(), name)
+		if err := os.WriteFile(from, data, 0o600); err != nil {
+			t.Fatal(err)
+		}
 		refused(t, bin, append(keys, "--skip-unsupported", "nothing was written"), "import", "--to", own.addr, from)
 		if own.do("DBSIZE").Integer() != 0 {
 			t.Fatalf("%s: keys were written", from)
 		}
-		succeeds(t, bin, append(keys, "3 keys", "2 unsupported keys skipped"), "import", "--skip-unsupported", "--to", own.addr, from)
+		succeeds(t, bin, append(keys, "2 keys", "2 unsupported keys skipped"), "import", "--skip-unsupported", "--to", own.addr, from)
 		own.do("FLUSHALL")
 	}
+}
+
+func producers(t *testing.T, bin string) {
+	dir := t.TempDir()
+	src, own := connect(t, redistest.Redis88.Start(t, "--dir", dir, "--appendonly", "yes", "--appendfsync", "always")), startEvald(t, bin)
+	src.script("CONFIG SET stream-idmp-duration 9999;SET plain v;SELECT 1;XADD old IDMP p i * a b;XADD gone IDMP p i * a b")
+	src.rewriteAOF()
+	src.script("RENAME old renamed;SET gone v;VADD vectors VALUES 2 1 2 e;XADD once IDMP p i * a b;XGROUP CREATE once g 0;SAVE")
+	for _, from := range []string{filepath.Join(dir, "dump.rdb"), filepath.Join(dir, "appendonlydir"), "--from=" + src.addr} {
+		own.script("FLUSHALL;SELECT 1")
+		succeeds(t, bin, []string{"5 keys"}, "import", "--to", own.addr, from)
+		for _, key := range []string{"renamed", "once"} {
+			retry := []string{"XADD", key, "IDMP", "p", "i", "*", "a", "b"}
+			if got, want := own.do(retry...).String(), src.do(retry...).String(); got != want {
+				t.Errorf("%s: a retry on %s = %s, want %s", from, key, got, want)
+			}
+		}
+	}
 	export := []string{"export", "--addr", src.addr, "--rdb", filepath.Join(dir, "out.rdb"), "--for"}
-	refused(t, bin, []string{"of database 1", "is not supported"}, append(export, "valkey")...)
 	succeeds(t, bin, []string{`modules, such as key "vectors"`}, append(export, "redis")...)
 	src.script("FLUSHDB;ARSET array 0 a")
+	refused(t, bin, []string{"array"}, append(export, "valkey", "--replace")...)
 	succeeds(t, bin, []string{"left out 1 array"}, append(export, "valkey", "--replace", "--skip-unsupported")...)
 }
 

@@ -62,6 +62,9 @@ var families = []family{
 		VADD KEY REDUCE 2 VALUES 3 %n %p %n %who
 		VSETATTR KEY %who %json
 		VREM KEY %item`, []string{"VRANGE KEY - +", "VDIM KEY", "VEMB KEY a", "VGETATTR KEY a"}},
+	{"trietype0", `FT.SUGADD KEY %value %f INCR
+		FT.SUGADD KEY %item %p PAYLOAD %value
+		FT.SUGDEL KEY %value`, []string{"FT.SUGLEN KEY", "FT.SUGGET KEY a FUZZY WITHSCORES WITHPAYLOADS"}},
 	{"MBbloom--", `BF.RESERVE KEY %p %n EXPANSION %n
 		BF.RESERVE KEY %p %n NONSCALING
 		BF.INSERT KEY CAPACITY %n ERROR %p EXPANSION %int ITEMS %items

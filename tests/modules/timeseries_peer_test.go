@@ -49,7 +49,7 @@ func TestRedisTimeSeriesGivesTheRecordedReplies(t *testing.T) {
 
 // The replication link sends commands, so both sides must derive the same compactions from them.
 func TestRedisTimeSeriesHasTheSameState(t *testing.T) {
-	theirs, ours := redisTimeSeries(t), serve(t)
+	theirs, ours := redisTimeSeries(t), serve74(t)
 	both := func(words ...any) {
 		line := strings.TrimSpace(fmt.Sprintln(words...))
 		if a, b := ours.shape(line), theirs.shape(line); a != b {
@@ -93,7 +93,7 @@ func TestRedisTimeSeriesHasTheSameState(t *testing.T) {
 }
 
 func TestRedisTimeSeriesBothWays(t *testing.T) {
-	theirs, ours := redisTimeSeries(t), serve(t)
+	theirs, ours := redisTimeSeries(t), serve74(t)
 	for _, way := range [][2]conn{{theirs, ours}, {ours, theirs}} {
 		from, to := way[0], way[1]
 		replicateSeries(t, from, to)
@@ -113,7 +113,7 @@ func TestRedisTimeSeriesBothWays(t *testing.T) {
 func TestRedisTimeSeriesFiles(t *testing.T) {
 	dir, back := t.TempDir(), t.TempDir()
 	theirs := redisTimeSeries(t, "--dir", dir, "--appendonly", "yes", "--appendfsync", "always")
-	ours, bin := serve(t), proctest.Build(t)
+	ours, bin := serve74(t), proctest.Build(t)
 	theirs.createSeries()
 	theirs.addSamples(0, 300)
 	theirs.want("OK", "SAVE")
@@ -124,7 +124,7 @@ func TestRedisTimeSeriesFiles(t *testing.T) {
 	}
 	tool(t, bin, "export", "--addr", ours.addr, "--rdb", back+"/dump.rdb")
 	redisTimeSeries(t, "--dir", back).sameSeries(theirs)
-	tool(t, bin, "migrate", "--from", theirs.addr, "--to", serve(t).addr)
+	tool(t, bin, "migrate", "--from", theirs.addr, "--to", serve74(t).addr)
 }
 
 // TestSeriesCost prints the server's CPU time per call, as medians of alternating rounds, and the memory of series.

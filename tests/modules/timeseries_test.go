@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/engine/rdb"
+	"github.com/evald/evald/evaldtest"
 	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/server"
@@ -76,10 +77,15 @@ func readText(t *testing.T, path string) string {
 	return string(text)
 }
 
+// serve74 starts a server that replies as RedisTimeSeries 1.12 does.
+func serve74(t testing.TB) conn {
+	return dial(t, evaldtest.StartWith(t, evaldtest.Options{Config: map[string]string{"redis-version": "7.4"}}).Addr())
+}
+
 func TestSeriesRecordedReplies(t *testing.T) {
 	recorded := readText(t, seriesReplies)
 	want := strings.Split(recorded, "\n")
-	for i, got := range strings.Split(serve(t).answers(recorded), "\n") {
+	for i, got := range strings.Split(serve74(t).answers(recorded), "\n") {
 		if got != want[i] {
 			t.Errorf("\n got %s\nwant %s", got, want[i])
 		}
@@ -131,7 +137,7 @@ func (c conn) sameSeries(other conn) {
 
 // The payloads are RedisTimeSeries's after 75 samples, with their rules.
 func TestSeriesRecordedPayloads(t *testing.T) {
-	restored, built := serve(t), serve(t)
+	restored, built := serve74(t), serve74(t)
 	for line := range strings.Lines(readText(t, seriesPayloads)) {
 		key, text, _ := strings.Cut(strings.TrimSpace(line), " ")
 		payload, err := base64.StdEncoding.DecodeString(text)
@@ -250,7 +256,7 @@ func TestSeriesPermissions(t *testing.T) {
 }
 
 func TestSeriesSettings(t *testing.T) {
-	serve(t).play(`MODULE LIST => ...name timeseries ver 11214 ...
+	serve(t).play(`MODULE LIST => ...name timeseries ver 80800 ...
 		CONFIG SET ts-chunk-size-bytes 50 => ERR ...multiple of 8...
 		CONFIG SET ts-compaction-policy avg:0s:1d => ERR ...
 		CONFIG SET ts-ignore-max-val-diff nan => ERR ...

@@ -4,9 +4,11 @@ import (
 	"bufio"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/internal/testutil/certtest"
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
@@ -59,9 +61,14 @@ func TestRefusals(t *testing.T) {
 	old.do("XCFGSET list IDMP-DURATION 1000")
 	old.do("XADD list IDMP p i * a b")
 	old.do("COPY list list DB 19")
-	refused("", "--replace", `"xcfgset"`, "database 19")
+	if out, err := runMigrate(t, old.addr, valkey.addr); err == nil || !strings.Contains(out, `"xcfgset"`) {
+		t.Fatalf("XCFGSET for Valkey: %v\n%s", err, out)
+	}
+	refused("", "--replace", "database 19")
 	own.expect("INCR mine", "2")
 	old.pipeline([][]string{{"SELECT", "19"}, {"FLUSHDB"}, {"SELECT", "0"}})
+	repeated := new(rdb.Writer).IntSet(2, slices.Values([]int64{1, 1})) // Redis does not check the members
+	old.do("RESTORE list 0", string(repeated), "REPLACE")
 	refused("--replace --force", "replication has stopped", `key "list"`)
 	own.expect("GET mine", "2")
 

@@ -35,6 +35,7 @@ local add = {
   ts = function(i) for k = 1, 3 do call('TS.ADD', 'ts', 10 * i + k, i / k, 'CHUNK_SIZE', 128) end end,
   ts2 = function(i) if i == 1 then call('TS.CREATE', 'ts2') end end,
   ar = function(i) call('ARINSERT', 'ar', i, i, i) end,
+  sug = function(i) call('FT.SUGADD', 'sug', i, 1) end,
   vs = function(i) call('VADD', 'vs', 'VALUES', 2, i, 1, i) end,
   x = function(i)
     call('XADD', 'x', i, 'f', i)
@@ -59,13 +60,14 @@ SETBIT new 100000000 1; BITFIELD s SET u8 0 1 INCRBY i64 32760 1; GETEX s EX 99;
 SET s v; SETEX s 99 v; PSETEX s 99999 v; MSET s v; DEL s h l set z x; UNLINK s h l set z x; DELEX s IFNE v
 EXPIRE s 99; PEXPIRE s 99999; EXPIREAT s 9999999999; PEXPIREAT s 9999999999999; PERSIST s; RENAME s new
 RENAMENX s new; MOVE s 1; EXPIRE h 99; RENAME z new; MOVE l 1; SWAPDB 0 1 | s h; FLUSHDB | s h; FLUSHALL | s h
+XADD x IDMP p i * f v; XCFGSET x IDMP-MAXSIZE 5; XIDMPRECORD x p i 1
 PFADD hll new; PFCOUNT hll; PFMERGE hll fewhll
 HSET h 1 v; HMSET h 1 v; HSETNX h new v; HDEL h 1; HINCRBY h 1 1; HINCRBYFLOAT h 1 1.5; HEXPIRE h 99 FIELDS 1 1
 HPEXPIRE h 99999 FIELDS 1 1; HEXPIREAT h 9999999999 FIELDS 1 1; HPEXPIREAT h 9999999999999 FIELDS 1 1
 HPERSIST h FIELDS 1 1; HGETDEL h FIELDS 1 1; HGETEX h EX 99 FIELDS 1 1; HSETEX h EX 99 FIELDS 1 1 v
 LPUSH l v; RPUSH l v; LPUSHX l v; RPUSHX l v; LPOP l; RPOP l; BLPOP l 1; BRPOP l 1; LMPOP 1 l LEFT; BLMPOP 1 1 l LEFT
 LMOVE l l LEFT RIGHT; BLMOVE l l LEFT RIGHT 1; RPOPLPUSH l l; BRPOPLPUSH l l 1; LINSERT l BEFORE 30 v; LSET l 30 v
-LREM l 1 30; LTRIM l 1 -2; SORT l LIMIT 0 1 STORE new
+LMOVEM l l LEFT RIGHT COUNT 2 BULK; BLMOVEM l l LEFT RIGHT 1; LREM l 1 30; LTRIM l 1 -2; SORT l LIMIT 0 1 STORE new
 SADD set new; SREM set 1; SPOP set; SPOP set 2; SMOVE set few 2; SINTERSTORE new set few; SDIFFSTORE set few
 ZADD z 0 new; ZINCRBY z 5 1; ZREM z 1; ZPOPMIN z; ZPOPMAX z; BZPOPMIN z 1; BZPOPMAX z 1; ZMPOP 1 z MIN
 BZMPOP 1 1 z MIN; ZREMRANGEBYRANK z 0 1; ZREMRANGEBYSCORE z 1 2; ZREMRANGEBYLEX z - [1; ZRANGESTORE new z 0 1
@@ -84,7 +86,7 @@ TDIGEST.ADD td 1; TDIGEST.RESET td; TDIGEST.CREATE new
 TS.ADD ts * 1; TS.ADD ts 25 1; TS.MADD ts * 1; TS.INCRBY ts 1; TS.DECRBY ts 1; TS.DEL ts 11 12; TS.CREATE new
 TS.ALTER ts LABELS a b; TS.CREATERULE ts ts2 AGGREGATION avg 9
 ARSET ar 9 v; ARMSET ar 99999 v; ARINSERT ar v; ARRING ar 9999 v; ARSEEK ar 1; ARDEL ar 1; ARDELRANGE ar 1 2
-VADD vs VALUES 2 1 2 new; VREM vs 1; VSETATTR vs 1 {}
+VADD vs VALUES 2 1 2 new; VREM vs 1; VSETATTR vs 1 {}; FT.SUGADD sug new 1; FT.SUGDEL sug 1
 XADD x * f v; XDEL x 5; XTRIM x MINID 3; XSETID x 99999; XACK x g 1; XCLAIM x g d 0 1; XAUTOCLAIM x g d 0 0
 XREADGROUP GROUP g c COUNT 1 STREAMS x >; XGROUP CREATE x new 0; XGROUP CREATECONSUMER x g d
 XGROUP DELCONSUMER x g c; XGROUP DESTROY x g; XGROUP SETID x g 5`
@@ -95,7 +97,7 @@ var noSmallChange = map[string]string{
 	"send a whole value":  "migrate delifeq",
 	"work on a number":    "incr incrby incrbyfloat decr decrby increx gcra cl.throttle",
 	"store a definition": "ft.create ft._createifnx ft.alter ft._alterifnx ft.dropindex ft._dropindexifx ft.aliasadd " +
-		"ft._aliasaddifnx ft.aliasupdate ft.aliasdel ft._aliasdelifx ft.config|set ft.dictadd ft.dictdel ts.deleterule",
+		"ft._aliasaddifnx ft.aliasupdate ft.aliasdel ft._aliasdelifx ft.config|set ft.dictadd ft.dictdel ft.synupdate ts.deleterule",
 	"change no key": "function|delete function|flush function|load function|restore function|rollback script|explain",
 }
 

@@ -7,7 +7,10 @@ const (
 	V6, V7 = 6, 7
 	// V8 is the format of 0.4.0. It adds the row of time zone data, timers outside the database of their registration,
 	// deadlines and vectors in modules' values, arrays, vector sets, and libraries that declare rdb.copy, wake, fifo, writekey or counters.
+	// Search gains suggestions, synonyms, result limits and SKIPINITIALSCAN, and time series the rules countnan and countall.
+	// A command's syntax may have the type double.
 	// In the WAL of a single server, deltas have a checksum.
+	// Streams have idempotent producers.
 	V8 = 8
 
 	// Current is the format that this program writes, and the newest that it reads.
@@ -23,7 +26,7 @@ func OfType(name string) byte {
 	switch name {
 	case "TSDB-TYPE":
 		return V7
-	case "array", "vectorset":
+	case "array", "vectorset", "trietype0":
 		return V8
 	}
 	return V6

@@ -134,7 +134,7 @@ func (r *Remote) Do(client string, args []string) ([]reply.Value, error) {
 // mayBlock reports whether a command may wait for a key.
 func mayBlock(args []string) bool {
 	switch strings.ToLower(args[0]) {
-	case "blpop", "brpop", "blmove", "blmpop", "brpoplpush", "bzpopmin", "bzpopmax", "bzmpop", "xread", "xreadgroup":
+	case "blpop", "brpop", "blmove", "blmovem", "blmpop", "brpoplpush", "bzpopmin", "bzpopmax", "bzmpop", "xread", "xreadgroup":
 		return true
 	}
 	return false

@@ -141,6 +141,7 @@ func (w *Workload) stream(db *engine.DB, key []byte) {
 		default:
 			if id, ok := data.NextSeq(data.Meta().LastID.Ms + uint64(w.rng.IntN(2))); ok {
 				s.Add(id, [][]byte{w.text(), w.text()})
+				w.produce(&s, id)
 			}
 		}
 	}
@@ -153,6 +154,17 @@ func (w *Workload) entryID(data *stream.Stream) stream.ID {
 	id.Ms += uint64(w.rng.IntN(4))
 	id.Seq += uint64(w.rng.IntN(3))
 	return id
+}
+
+// produce records some entries as messages of idempotent producers. Their times are in the future, so that they stay.
+func (w *Workload) produce(s *engine.Stream, id stream.ID) {
+	if id.Ms%2 == 0 || w.KS.RequireFormat(engine.ProducersFormat) != nil {
+		return
+	}
+	if !s.Data().Idempotent() || id.Seq == 3 {
+		s.SetIdempotence(stream.Idempotence{Duration: 1 + id.Ms%5, MaxSize: 2})
+	}
+	s.Remember([]byte{byte(id.Seq % 2)}, []byte{byte(id.Ms % 3)}, stream.ID{Ms: 1<<50 + id.Ms, Seq: id.Seq})
 }
 
 // group changes a consumer group.

@@ -108,8 +108,6 @@ func (r *replayer) replay(args [][]byte) error {
 	case "multi", "exec":
 		r.inMulti = name == "multi"
 		return nil
-	case "xcfgset": // means nothing without idempotent producers
-		return nil
 	case "select":
 		n, ok := command.ParseInt(args[len(args)-1])
 		if !ok {
@@ -164,9 +162,6 @@ func (r *replayer) unknown(name string, err error) error {
 // failed returns a command's error, unless an unsupported value explains it.
 func (r *replayer) failed(name string, err error) error {
 	c := &r.call
-	if name == "xadd" && strings.Contains(err.Error(), "IDMP") {
-		return r.mark(c.Args[1], "XADD IDMP")
-	}
 	if strings.HasPrefix(name, "restore") {
 		var refusal rdb.UnsupportedError
 		if _, err := c.KS.Codecs.Decode(c.Args[3]); errors.As(err, &refusal) {

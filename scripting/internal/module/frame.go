@@ -133,7 +133,7 @@ func (hs *API) Bind(f *Frame, c *command.Ctx, cmd Command) (err error) {
 
 func (hs *API) bindOne(f *Frame, param int, arg []byte) (lua.Value, error) {
 	switch p := &f.Cmd.Signature.Params[param]; p.Type {
-	case signature.Integer, signature.Number:
+	case signature.Integer, signature.Number, signature.Double:
 		n, err := f.Cmd.Signature.Number(p, arg)
 		return lua.Number(n), err
 	case signature.Int64:

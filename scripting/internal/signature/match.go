@@ -4,6 +4,7 @@ package signature
 
 import (
 	"iter"
+	"math"
 	"strings"
 
 	"github.com/evald/evald/command"
@@ -164,7 +165,7 @@ func (s *Signature) Int64(p *Param, arg []byte) (int64, error) {
 	return 0, s.fail(p.Name, command.Error("ERR "+p.Name+" is not an integer or out of range"))
 }
 
-// Number converts the argument of an Integer or Number parameter. The error is a reply.
+// Number converts the argument of an Integer, Number or Double parameter. The error is a reply.
 func (s *Signature) Number(p *Param, arg []byte) (float64, error) {
 	if p.Type == Integer {
 		if n, ok := command.ParseInt(arg); ok && n >= -MaxInteger && n <= MaxInteger {
@@ -174,6 +175,9 @@ func (s *Signature) Number(p *Param, arg []byte) (float64, error) {
 	}
 	if f, ok := command.ParseFloat(arg); ok {
 		return f, nil
+	}
+	if p.Type == Double && len(arg) <= len("-nan") && strings.EqualFold(strings.TrimLeft(string(arg), "+-"), "nan") {
+		return math.NaN(), nil
 	}
 	return 0, s.fail(p.Name, command.Error("ERR "+p.Name+" is not a valid number"))
 }

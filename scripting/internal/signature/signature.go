@@ -21,14 +21,15 @@ const (
 	Count // the length of the list that follows
 	Int64
 	WriteKey
+	Double // a Number or NaN
 	Flag   // an optional token without values
 	Enum   // one of Param.Words
 	Choice // the token that begins the given alternative
 )
 
 var (
-	typeNames = []string{"string", "integer", "number", "key", "readkey", "count", "int64", "writekey"}
-	docsTypes = []string{"string", "integer", "double", "key", "key", "integer", "integer", "key"}
+	typeNames = []string{"string", "integer", "number", "key", "readkey", "count", "int64", "writekey", "double"}
+	docsTypes = []string{"string", "integer", "double", "key", "key", "integer", "integer", "key", "double"}
 )
 
 const (
@@ -94,7 +95,7 @@ func (s *Signature) Has(name string) bool {
 	return slices.ContainsFunc(s.Params, func(p Param) bool { return p.Name == name })
 }
 
-// HasWriteKey reports whether a parameter is a WriteKey.
-func (s *Signature) HasWriteKey() bool {
-	return slices.ContainsFunc(s.Params, func(p Param) bool { return p.Type == WriteKey })
+// HasType reports whether a parameter has the type.
+func (s *Signature) HasType(t Type) bool {
+	return slices.ContainsFunc(s.Params, func(p Param) bool { return p.Type == t })
 }

@@ -98,7 +98,7 @@ function redis.register_function(name, callback) end
 
 ---@type string
 redis.REDIS_VERSION = ''
----The version as one number, a byte for each part: 0x00070402 is 7.4.2.
+---The version as one number, a byte for each part: 0x00080800 is 8.8.0.
 ---@type integer
 redis.REDIS_VERSION_NUM = 0
 redis.LOG_DEBUG = 0

@@ -13,8 +13,9 @@ import (
 
 // HotKeys implements the HOTKEYS command.
 type HotKeys struct {
-	Clock   *clock.Clock
-	session *hotSession // nil: none since the last reset
+	Clock     *clock.Clock
+	Clustered func() bool
+	session   *hotSession // nil: none since the last reset
 }
 
 // hotSession is a tracking session of HOTKEYS: which keys take the most time, and the most bytes on the network. A script
@@ -117,8 +118,10 @@ func (k *HotKeys) start(x *command.Ctx) error {
 			}
 		case x.Is(i, "sample"):
 			h.ratio, err = number(i+1, "SAMPLE ratio", 1, math.MaxInt32)
+		case x.Is(i, "slots") && !k.Clustered():
+			return command.Error("ERR SLOTS parameter cannot be used in non-cluster mode")
 		case x.Is(i, "slots"):
-			return command.Error("ERR SLOTS cannot be used: this server has the keys of all slots")
+			return command.Error("ERR SLOTS cannot be used: a measurement covers all of this server's slots")
 		default:
 			return command.ErrSyntax
 		}
