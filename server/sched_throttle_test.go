@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // largeSet is a SET of n bytes.
@@ -94,9 +96,23 @@ func TestLargeCommandsAlone(t *testing.T) {
 	}
 }
 
-// TestLargeCommandsOneAfterTheOther: only one of them is in memory.
+// steadySenders waits for a client's next bytes before each read of a large command. The scheduler moves on to the next client when
+// a socket is empty, which a test's goroutine causes whenever it waits for a CPU.
+type steadySenders struct{ worker }
+
+func (w steadySenders) receiveLarge(c *conn) {
+	for sockets := []unix.PollFd{{Fd: int32(c.fd), Events: unix.POLLIN}}; ; {
+		if _, err := unix.Poll(sockets, 20_000); err != unix.EINTR {
+			break
+		}
+	}
+	w.worker.receiveLarge(c)
+}
+
+// TestLargeCommandsOneAfterTheOther: while their bytes keep arriving, only one of them is in memory.
 func TestLargeCommandsOneAfterTheOther(t *testing.T) {
 	s := startServer(t, func(o *Options) { o.Addr = "127.0.0.1:0" })
+	s.Do(func() { s.sched.work = steadySenders{s.sched.work} })
 	crowded(s, time.Hour)
 	var clients []*wire
 	for i := range 5 {
