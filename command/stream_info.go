@@ -62,9 +62,10 @@ func field(c *Ctx, name string) Reply {
 	return c.Reply
 }
 
-// versionedMap begins a map, and reports whether it has the fields that Redis 8 added.
-func versionedMap(c *Ctx, fields, added int) bool {
-	if c.Env.Redis74 {
+// versionedMap begins a map, and reports whether it has the fields that Redis 8 added. Only a stream with idempotent producers
+// shows them, because older drivers fail on a field that they do not know (TestStreamInfoKeepsItsShape).
+func versionedMap(c *Ctx, s *stream.Stream, fields, added int) bool {
+	if c.Env.Redis74 || !s.Idempotent() {
 		added = 0
 	}
 	c.Reply.Map(fields + added)
@@ -156,7 +157,7 @@ func xinfoStream(c *Ctx) error {
 	if full {
 		fields = 9
 	}
-	newer := versionedMap(c, fields, 6)
+	newer := versionedMap(c, s, fields, 6)
 	m := s.Meta()
 	field(c, "length").Int(int64(s.Len()))
 	field(c, "radix-tree-keys").Int(int64(s.Nodes()))
@@ -199,7 +200,7 @@ func xinfoFull(c *Ctx, s *stream.Stream, count int64) {
 	replyRange(c, s, stream.ID{}, stream.MaxID, false, count)
 	field(c, "groups").Array(len(s.Groups()))
 	for _, g := range s.Groups() {
-		newer := versionedMap(c, 7, 1)
+		newer := versionedMap(c, s, 7, 1)
 		field(c, "name").BulkString(g.Name)
 		field(c, "last-delivered-id")
 		replyID(c, g.LastID)

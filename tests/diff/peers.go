@@ -60,9 +60,9 @@ func samePeer(peer redistest.Peer, args []string, a, b reply.Value) bool {
 		// They may contain geo commands. Both sides are rounded, because their other numbers may have more decimals too.
 		a, b = roundCoordinates(a), roundCoordinates(b)
 	case name == "xinfo" && peer == redistest.Redis88:
-		a, b = withoutProducers(a), withoutProducers(b)
+		a = withoutProducers(a)
 	case name == "xinfo": // Redis 7.0 and Valkey count trimmed entries as lag
-		a, b = without(a, "lag", "entries-read"), without(withoutProducers(b), "lag", "entries-read")
+		a, b = without(a, "lag", "entries-read"), without(b, "lag", "entries-read")
 	}
 	return same(args, a, b)
 }

@@ -60,7 +60,8 @@ func TestProducersAndClaims(t *testing.T) {
 	for n, first := 0, firstSeed(); n*roundLen < *commands; n++ {
 		g := newGenerator(first + uint64(n))
 		list := [][]string{{"HELLO", g.pick("2", "3")}, {"FLUSHALL"}, {"CONFIG", "SET", "stream-idmp-maxsize", g.pick("2", "100")},
-			{"XADD", "s", future, "a", "b"}, {"XGROUP", "CREATE", "s", "g", "0"}}
+			{"XADD", "s", future, "a", "b"}, {"XGROUP", "CREATE", "s", "g", "0"},
+			{"XADD", "s", "IDMP", "p", "0", "*", "a", "b"}} // XINFO shows the producers' fields only after their first use
 		for len(list) < roundLen {
 			list = append(list, g.producerStep()...)
 		}
