@@ -105,7 +105,9 @@ func FuzzValidate(f *testing.F) {
 		lp = Append(lp, []byte(s))
 	}
 	f.Add(lp)
+	f.Add(Append(New(0), make([]byte, smallestBoundary-5)))
 	f.Fuzz(func(t *testing.T, lp []byte) {
+		lp = Normalize(lp)
 		n, err := Validate(lp)
 		if err != nil {
 			return

@@ -22,6 +22,7 @@ func (r *decoder) int(v int64) []byte {
 
 // listpack returns the elements of a listpack as text.
 func (r *decoder) listpack(lp []byte) [][]byte {
+	lp = listpack.Normalize(lp)
 	n, err := listpack.Validate(lp)
 	if err != nil {
 		r.fail()

@@ -19,6 +19,7 @@ func (r *decoder) packedList() Value {
 		container, data := r.length(), r.string()
 		count, err := 1, error(nil)
 		if container == nodePacked {
+			data = listpack.Normalize(data)
 			count, err = listpack.Validate(data)
 		}
 		if err != nil || len(data) == 0 || container != nodePlain && container != nodePacked {

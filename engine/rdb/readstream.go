@@ -5,6 +5,7 @@ package rdb
 import (
 	"bytes"
 
+	"github.com/evald/evald/engine/listpack"
 	"github.com/evald/evald/engine/stream"
 )
 
@@ -17,7 +18,7 @@ func (r *decoder) stream(kind byte) *stream.Stream {
 			break
 		}
 		// The node outlives the payload.
-		if err := s.AddNode(stream.DecodeID(key), bytes.Clone(lp)); err != nil {
+		if err := s.AddNode(stream.DecodeID(key), bytes.Clone(listpack.Normalize(lp))); err != nil {
 			r.fail()
 		}
 	}

@@ -61,7 +61,7 @@ func (w *Writer) List(items iter.Seq[[]byte], nodeSize int) []byte {
 		inNode = 0
 	}
 	for item := range items {
-		if len(item) >= maxPacked {
+		if len(item) >= maxPacked || !listpack.Portable(len(item)) {
 			flush()
 			w.length(nodePlain)
 			w.string(item)

@@ -39,6 +39,9 @@ func TestFormats(t *testing.T) {
 	for _, peer := range redistest.Peers {
 		t.Run(peer.Name, func(t *testing.T) { thereAndBack(t, bin, peer) })
 	}
+	for _, peer := range redistest.Peers {
+		t.Run("back lengths of "+peer.Name, func(t *testing.T) { backLengths(t, bin, peer) })
+	}
 	t.Run("producers", func(t *testing.T) { producers(t, bin) })
 	t.Run("unsupported", func(t *testing.T) { unsupportedKeys(t, bin) })
 	t.Run("batches", func(t *testing.T) { refusedBatches(t, bin) })
