@@ -30,7 +30,8 @@ func TestRulesThatOldNodesRefuse(t *testing.T) {
 	known030 := promises(t, "server", []string{"8449c9f", "9d09ff5", "4a1e00f3", "396e59e4"})
 	for _, spec := range parser.Table.All() {
 		name, u := spec.FullName(), parser.NewUser("u")
-		accepted := spec.Module == "array" || spec.Module == "vectorset" // both releases knew their names
+		// Both releases list these names as absent commands, and accept rules about them.
+		accepted := spec.Module == "array" || spec.Module == "vectorset" || name == "xcfgset" || name == "xidmprecord"
 		_, old := known["command "+name]
 		parent, _, isSub := strings.Cut(name, "|")
 		check(t, parser.Apply(u, []string{"-" + name}))
