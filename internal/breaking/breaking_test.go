@@ -1,0 +1,118 @@
+package breaking
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/evald/evald/scripts"
+)
+
+const shebang = "#!lua name=shop\n"
+
+// library returns a library with the function f. The fields of its header are separated by semicolons.
+func library(fields string) string {
+	var header string
+	if fields != "" {
+		header = "-- @" + strings.ReplaceAll(fields, "; ", "\n-- @") + "\n"
+	}
+	return shebang + header + "redis.register_function('f', function() end)\n"
+}
+
+func TestHeaders(t *testing.T) {
+	const pair, rows = "reply a (count); reply b (count)", "arg r[].a (string); arg r[].b (string)"
+	for _, c := range []struct{ old, now, want string }{
+		{pair, "reply b (count); reply a (count)", "reply value a moved from position 1 to 2; reply value b moved from position 2 to 1"},
+		{pair, "reply a (count); reply c (count)", "reply value b was renamed or replaced by c"},
+		{pair, "reply a (count)", "the reply changed from an array to one value; reply value b was removed"},
+		{"reply a (count)", pair, "the reply changed from one value to an array"},
+		{"reply a (count)", "reply a... (count)", "the reply changed from one value to an array"},
+		{pair, "reply nil never; " + pair, "the reply can now be nil"},
+		{pair, "reply a (count); reply [b] (count)", "reply value b can now be nil"},
+		{"reply nil never; " + pair, "reply a (count); reply [b] (count)", "reply value b can now be nil"},
+		{pair, "reply a (count); reply b... (count)", "reply value b now repeats"},
+		{"reply a (count); reply b... (count)", pair, "reply value b no longer repeats"},
+		{"reply a (ms)", "reply a (s)", "reply value a changed its type from (ms) to (s)"},
+		{"reply a (integer)", "reply a (number)", "reply value a changed its type from (integer) to (number)"},
+		{"reply a (0=x|1=y)", "reply a (0=x|1=y|2=z)", "reply value a changed its type from (0=x|1=y) to (0=x|1=y|2=z)"},
+		{"reply r[].a (count)", "reply r[].a (count); reply r[].b (count)", "reply value r[].b is new, and changes the length of each row"},
+		{"reply a (count)", "purpose Text.", "reply value a was removed"},
+		{"key a (hash); key b (set)", "key b (set)", "key a was removed; key b moved from position 2 to 1"},
+		{"key a (hash)", "key a (hash); key b (set)", "key b is new and required"},
+		{"key a (hash)", "key a (set)", "key a changed its type from (hash) to (set)"},
+		{"reply a (count)", "arg n (count); reply a (count)", "argument n is new and required"},
+		{"arg [a] (ms)", "arg a (ms)", "argument a is now required"},
+		{"arg [a=1] (ms)", "arg [a=2] (ms)", "argument a changed its default from 1 to 2"},
+		{"arg [a=1] (ms)", "arg [a] (ms)", "argument a lost its default, 1"},
+		{"arg a... (ms)", "arg a (ms)", "argument a no longer takes several values"},
+		{"arg a (x|y|z)", "arg a (x|y)", "argument a changed its type from (x|y|z) to (x|y)"},
+		{rows, rows + "; arg r[].c (ms)", "argument r[].c is new, and changes the length of each row"},
+		{pair, "", "the header was removed, so its keys, arguments and reply cannot be compared"},
+		{pair, "reply", "the header is no longer valid: line 2: @reply is empty"},
+
+		{"", "key a (hash); " + pair, ""},
+		{"purpose Text.", "key a (hash); " + pair, ""},
+		{"reply a (nonsense)", pair, ""},
+		{"key a (hash)", "key a (any) text; key [b] (set); arg [c=1] (ms); error FULL when; " + pair, ""},
+		{pair, pair + "; reply [c] (string); reply d... (count)", ""},
+		{"arg a (count); arg b (x|y)", "arg a (number); arg [b...] (x|y|z)", ""},
+		{"arg a (int)", "arg a (integer); arg r[].[b] (ms); arg r[].[c] (ms)", ""},
+		{"reply a (x|y)", "reply a (x|y|z)", ""},
+		{"reply a (0=x|1=y|2=z)", "reply a (1=y|0=x)", ""},
+		{"reply [a] (string)", "reply nil never; reply a (string)", ""},
+		{"reply nil never; reply a (string)", "reply [a] (string)", ""},
+	} {
+		got := strings.ReplaceAll(strings.Join(Changes(library(c.old), library(c.now)), "; "), "f: ", "")
+		if got != c.want {
+			t.Errorf("from %q to %q:\n got %q\nwant %q", c.old, c.now, got, c.want)
+		}
+	}
+}
+
+func TestRegistrations(t *testing.T) {
+	flagged := func(flags string) string {
+		return "redis.register_function{function_name = 'get', callback = function() end, flags = " + flags + "}"
+	}
+	const plain = "redis.register_function('get', function() end)"
+	loop := func(name string) string {
+		return "for _, n in ipairs{'" + name + "'} do redis.register_function(n, function() end) end"
+	}
+	for _, c := range []struct{ old, now, want string }{
+		{plain, "-- " + plain, "get: the function was removed"},
+		{flagged("{'no-writes'}"), plain, "get: the flag no-writes was removed"},
+		{flagged("{'allow-cross-slot-keys'}"), flagged("{}"), "get: the flag allow-cross-slot-keys was removed"},
+		{plain, flagged("{'no-cluster'}"), "get: the flag no-cluster was added"},
+		{plain, loop("put"), "get: the function seems to be removed"},
+		{"-- @name get\n-- @reply a (ms)\n" + loop("get"), "-- @name get\n-- @reply a (s)\n" + loop("get"), "get: reply value a changed"},
+		{plain, loop("get"), ""},
+		{plain, flagged("{'no-writes'}"), ""},
+		{flagged("{'no-writes'}"), flagged("compute()"), ""},
+		{plain, "local add = server.register_function\nadd('GET', function() end)", ""},
+		{plain, "end", ""},
+	} {
+		got := Changes(shebang+c.old, shebang+c.now)
+		if len(got) != min(len(c.want), 1) || len(got) > 0 && !strings.HasPrefix(got[0], c.want) {
+			t.Errorf("from %q to %q: got %q, want %q", c.old, c.now, got, c.want)
+		}
+	}
+}
+
+func TestFunctionMoves(t *testing.T) {
+	served := []Library{{Source: library("reply a (ms)"), Functions: map[string][]string{"f": nil, "computed": nil}}}
+	got := Between(served, []Library{{Source: shebang}, {Source: library("reply a (s)")}})
+	want := []string{"computed: the function was removed", "f: reply value a changed its type from (ms) to (s)"}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestBundledLibraries(t *testing.T) {
+	for _, lib := range scripts.Libraries() {
+		if got := Changes(lib.Source, lib.Source); got != nil {
+			t.Errorf("%s is not compatible with itself: %q", lib.Name, got)
+		}
+		if got := Changes(lib.Source, shebang); len(got) <= len(lib.Functions) { // and the one for its version
+			t.Errorf("%s: %d functions removed, want more than %d", lib.Name, len(got), len(lib.Functions))
+		}
+	}
+}
