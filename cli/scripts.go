@@ -117,7 +117,11 @@ func listScripts(w io.Writer) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, "NAME\tKEYS\tARGV\tPURPOSE")
 	for _, f := range all() {
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", fullName(f), scripts.Usage(f.Keys), scripts.Usage(f.Args), f.Purpose)
+		purpose := f.Purpose
+		if f.Deprecated != "" {
+			purpose += " Deprecated: " + f.Deprecated
+		}
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", fullName(f), scripts.Usage(f.Keys), scripts.Usage(f.Args), purpose)
 	}
 	return t.Flush()
 }

@@ -48,6 +48,7 @@ func escaped(libs []Library, escape *strings.Replacer) []Library {
 		for j := range libs[i].Functions {
 			f := &libs[i].Functions[j]
 			f.Purpose, f.Reply.Nil, f.Errors = text(f.Purpose), text(f.Reply.Nil), slices.Clone(f.Errors)
+			f.Deprecated = text(f.Deprecated)
 			for k := range f.Errors {
 				f.Errors[k].Text = text(f.Errors[k].Text)
 			}

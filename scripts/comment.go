@@ -25,21 +25,21 @@ type HeaderError struct {
 func (e HeaderError) Error() string { return fmt.Sprintf("%d: %s", e.Line, e.Text) }
 
 // foreignTags belong to LDoc and the Lua language server.
-const foreignTags = " author copyright deprecated field function license local module param raise return returns see " +
+const foreignTags = " author copyright field function license local module param raise return returns see " +
 	"todo tparam treturn type usage "
 
 // ParseComment returns the headers in consecutive comment lines, which come without their "--". The first is at line first.
 func ParseComment(lines []string, first int) (headers []Header) {
-	var fields []field
+	var fields, deprecated []field // like a foreign tag, @deprecated does not end the prose
 	var prose []string
 	seen := map[string]bool{}
 	end := func() {
 		if seen["name"] || seen["key"] || seen["arg"] || seen["reply"] || seen["purpose"] && !seen["library"] {
-			h := readFields(fields)
+			h := readFields(append(fields, deprecated...))
 			h.Purpose = cmp.Or(h.Purpose, strings.Join(prose, " "))
 			headers = append(headers, h)
 		}
-		fields, prose = nil, nil
+		fields, deprecated, prose = nil, nil, nil
 		clear(seen)
 	}
 	for i, line := range lines {
@@ -48,7 +48,9 @@ func ParseComment(lines []string, first int) (headers []Header) {
 		if tagged && name == "name" && seen["name"] || seen["library"] && name != "purpose" && name != "since" {
 			end()
 		}
-		if tagged && !strings.Contains(foreignTags, " "+name+" ") {
+		if tagged && name == "deprecated" {
+			deprecated = append(deprecated, field{first + i, name, strings.TrimSpace(value)})
+		} else if tagged && !strings.Contains(foreignTags, " "+name+" ") {
 			fields, seen[name] = append(fields, field{first + i, name, strings.TrimSpace(value)}), true
 		}
 		text = strings.TrimLeft(text, "- ")
@@ -76,13 +78,22 @@ func readFields(fields []field) Header {
 		}
 		if !slices.Contains(order(), f.name) {
 			problem = fmt.Sprintf("unknown field @%s, want one of %v", f.name, order())
-		} else if f.value == "" {
+		} else if f.value == "" && f.name != "deprecated" {
 			problem = "@" + f.name + " is empty"
 		} else if err := h.set(f); err != nil {
 			problem = fmt.Sprintf("@%s %s: %v", f.name, f.value, err)
 		}
 		if problem != "" {
 			h.Problems = append(h.Problems, HeaderError{f.line, problem})
+		}
+	}
+	if len(h.Problems) > 0 {
+		return h
+	}
+	keys := slices.DeleteFunc(slices.Clone(fields), func(f field) bool { return f.name != "key" })
+	for i, key := range h.Keys { // only now: a key may come before the arguments that it names
+		if err := h.checkPlaceholders(key); err != nil {
+			h.Problems = append(h.Problems, HeaderError{keys[i].line, fmt.Sprintf("@key %s: %v", keys[i].value, err)})
 		}
 	}
 	return h

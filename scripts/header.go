@@ -4,6 +4,7 @@ package scripts
 // because other code relies on what a header says.
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -30,7 +31,7 @@ func scriptFlags() []string {
 
 // order returns the names of a header's fields, in their order.
 func order() []string {
-	return []string{"name", "purpose", "key", "arg", "reply", "error", "change", "complexity", "flags", "since", "example"}
+	return []string{"name", "purpose", "key", "arg", "reply", "error", "change", "complexity", "flags", "since", "deprecated", "example"}
 }
 
 // repeating returns the fields whose second line is a second key, argument and so on. A second line of the others
@@ -180,7 +181,7 @@ func parseHeader(h []field) (Pattern, error) {
 		err = fmt.Errorf("%d: @name %s: want lower-case letters, digits and _", h[0].line, p.Name)
 	}
 	for _, name := range order() {
-		if err == nil && !seen[name] && name != "key" && name != "arg" && name != "error" && name != "change" {
+		if err == nil && !seen[name] && !slices.Contains([]string{"key", "arg", "error", "change", "deprecated"}, name) {
 			return p, fmt.Errorf("%d: header without @%s", h[0].line, name)
 		}
 	}
@@ -236,7 +237,7 @@ func (p *Pattern) set(f field) (err error) {
 	case "purpose":
 		p.Purpose = f.value
 	case "key":
-		p.Keys, err = addInput(p.Keys, f.value, keyTypes(), func(string) bool { return false })
+		p.Keys, err = addKey(p.Keys, f.value)
 	case "arg":
 		p.Args, err = addInput(p.Args, f.value, argUnits(), choiceRE.MatchString)
 	case "reply":
@@ -259,6 +260,8 @@ func (p *Pattern) set(f field) (err error) {
 		if !versionRE.MatchString(f.value) {
 			return fmt.Errorf("want a version such as 0.1.0")
 		}
+	case "deprecated":
+		p.Deprecated = cmp.Or(strings.TrimSpace(f.value), "Do not use it in new code.") // LDoc's tag needs no text
 	case "example":
 		if p.Example != "" {
 			p.Before = append(p.Before, p.Example)

@@ -10,6 +10,9 @@ func (l Library) Reference() string {
 	var b strings.Builder
 	for _, f := range l.Functions {
 		fmt.Fprintf(&b, "**`%s`** %s *%s*\n\n", f.Name, f.Purpose, f.Complexity)
+		if f.Deprecated != "" {
+			fmt.Fprintf(&b, "**Deprecated.** %s\n\n", f.Deprecated)
+		}
 		if f.Change != "" {
 			fmt.Fprintf(&b, "Changed options: %s\n\n", f.Change)
 		}

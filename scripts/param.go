@@ -19,6 +19,7 @@ type Param struct {
 	Default  string // of an optional argument, "" if it has none
 	Repeated bool   // it takes the rest
 	Group    string // rows in rows[].rank: the parameters of a group repeat together, and take the rest
+	Template string // of a key that callers build from the arguments, such as hold:{<show>}:<seat>; see Pattern.BuildKeys
 }
 
 // String returns the name as headers have it, without a default: ttl, [ttl], ttl..., [ttl...] or rows[].rank.

@@ -25,6 +25,7 @@
 //	-- @complexity O(log N)              and what N is
 //	-- @flags no-writes allow-oom        none, or the flags; must say what the shebang (or register_function) says
 //	-- @since 0.1.0                      version of evald that first shipped it
+//	-- @deprecated Use lock_free.     ?  what to call instead; the function keeps working
 //	-- @example FCALL name 1 k 5     *   a call that works, by FCALL_RO if the function does not write; those that it
 //	                                     needs stand in lines before it
 //
@@ -33,6 +34,8 @@
 // are a group: rows[].member and rows[].score; with rows[].[member] there may be no row. Optional keys are left out by passing
 // a smaller number of keys. Every function begins with a check of these numbers, made from the header: it
 // answers a wrong call with the usage.
+//
+// A required key may have a template, from which callers build it: hold=hold:{<show>}:<seat>. See [Pattern.BuildKeys].
 //
 // A reply of one value is that value, and every other reply is an array. The units of its values are those of
 // arguments, and outcomes: 1=held|0=taken is an integer, and clients show the word. A bool is 1 or 0, a number is
@@ -97,6 +100,7 @@ type Pattern struct {
 	Complexity string
 	Flags      []string // Redis's script flags; empty means none
 	Since      string
+	Deprecated string // what to use instead; "" if the function is not deprecated
 	Example    string
 	Before     []string // calls that the example needs
 	File       string   // the .lua file it stands in, from the folder of the areas

@@ -15,6 +15,7 @@
 -- @complexity O(f) with f fields
 -- @flags none
 -- @since 0.1.0
+-- @deprecated Use sess_read.
 -- @example FCALL sess_get 2 sess:{u7}:9c1f sess:{u7}:idx 1
 -- include: session/shared/session.lua
 

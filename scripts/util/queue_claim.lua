@@ -15,6 +15,7 @@
 -- @complexity O(n log N) with N jobs
 -- @flags none
 -- @since 0.1.0
+-- @deprecated Use queue_lease.
 -- @example FCALL queue_claim 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x 10 30000
 -- include: util/shared/queue.lua
 

@@ -16,6 +16,7 @@
 -- @complexity O(log N) with N jobs
 -- @flags none
 -- @since 0.1.0
+-- @deprecated Use queue_add.
 -- @example FCALL queue_push 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x job-1 0 0 5 payload
 -- include: util/shared/queue.lua
 

@@ -2534,6 +2534,7 @@ export class Session {
   /**
    * Read a session and, if wished, start its idle time anew.
    * Null: there is no such session.
+   * @deprecated Use sess_read.
    */
   async sessGet(o: {
     /** the session */
@@ -3624,6 +3625,7 @@ export class Util {
 
   /**
    * Take jobs to run: those whose time has come join the queue first, then the first n are leased.
+   * @deprecated Use queue_lease.
    */
   async queueClaim(o: {
     /** jobs to run, no TTL */
@@ -3765,6 +3767,7 @@ export class Util {
   /**
    * Add a job to a queue, to run now or later; a job whose id is in the queue already is not added again.
    * @returns false: it is there already, perhaps dead; queue_add tells which
+   * @deprecated Use queue_add.
    */
   async queuePush(o: {
     /** jobs to run, no TTL: jobs do not vanish */
@@ -8819,6 +8822,7 @@ end),
 -- @complexity O(f) with f fields
 -- @flags none
 -- @since 0.1.0
+-- @deprecated Use sess_read.
 -- @example FCALL sess_get 2 sess:{u7}:9c1f sess:{u7}:idx 1
 redis.register_function{
   function_name = 'sess_get',
@@ -11015,6 +11019,7 @@ end),
 -- @complexity O(n log N) with N jobs
 -- @flags none
 -- @since 0.1.0
+-- @deprecated Use queue_lease.
 -- @example FCALL queue_claim 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x 10 30000
 redis.register_function{
   function_name = 'queue_claim',
@@ -11163,6 +11168,7 @@ end),
 -- @complexity O(log N) with N jobs
 -- @flags none
 -- @since 0.1.0
+-- @deprecated Use queue_add.
 -- @example FCALL queue_push 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x job-1 0 0 5 payload
 redis.register_function{
   function_name = 'queue_push',

@@ -2264,7 +2264,9 @@ class Session:
     def sess_get(self, *, sess: str, idx: str | None = None, touch: bool) -> SessGet | None:
         """Read a session and, if wished, start its idle time anew.
 
-        None: there is no such session."""
+        None: there is no such session.
+
+        Deprecated: Use sess_read."""
         return _read_sess_get(self._call("sess_get", [_text(sess), *_up_to(("idx", idx, None))], [_text(touch)], False))
 
     def sess_list(self, *, idx: str, limit: int) -> SessList:
@@ -2332,6 +2334,7 @@ class AsyncSession:
         return _read_sess_flash_put(await self._call("sess_flash_put", [_text(sess), *_up_to(("idx", idx, None))], [_text(name), _text(value)], False))
 
     async def sess_get(self, *, sess: str, idx: str | None = None, touch: bool) -> SessGet | None:
+        """Deprecated: Use sess_read."""
         return _read_sess_get(await self._call("sess_get", [_text(sess), *_up_to(("idx", idx, None))], [_text(touch)], False))
 
     async def sess_list(self, *, idx: str, limit: int) -> SessList:
@@ -3104,7 +3107,9 @@ class Util:
         return _read_queue_add(self._call("queue_add", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(id), _text(_duration(delay, 1000)), _text(prio), _text(max_tries), _text(payload), *_up_to(("replace_dead", replace_dead, "0"))], False))
 
     def queue_claim(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, n: int, lease: int | timedelta) -> QueueClaim:
-        """Take jobs to run: those whose time has come join the queue first, then the first n are leased."""
+        """Take jobs to run: those whose time has come join the queue first, then the first n are leased.
+
+        Deprecated: Use queue_lease."""
         return _read_queue_claim(self._call("queue_claim", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(n), _text(_duration(lease, 1000))], False))
 
     def queue_extend(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, id: str, try_: int, lease: int | timedelta) -> QueueExtend:
@@ -3122,7 +3127,9 @@ class Util:
     def queue_push(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, id: str, delay: int | timedelta, prio: int, max_tries: int, payload: str) -> bool:
         """Add a job to a queue, to run now or later; a job whose id is in the queue already is not added again.
 
-        Returns false: it is there already, perhaps dead; queue_add tells which."""
+        Returns false: it is there already, perhaps dead; queue_add tells which.
+
+        Deprecated: Use queue_add."""
         return _read_queue_push(self._call("queue_push", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(id), _text(_duration(delay, 1000)), _text(prio), _text(max_tries), _text(payload)], False))
 
     def queue_reap(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, n: int) -> QueueReap:
@@ -3222,6 +3229,7 @@ class AsyncUtil:
         return _read_queue_add(await self._call("queue_add", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(id), _text(_duration(delay, 1000)), _text(prio), _text(max_tries), _text(payload), *_up_to(("replace_dead", replace_dead, "0"))], False))
 
     async def queue_claim(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, n: int, lease: int | timedelta) -> QueueClaim:
+        """Deprecated: Use queue_lease."""
         return _read_queue_claim(await self._call("queue_claim", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(n), _text(_duration(lease, 1000))], False))
 
     async def queue_extend(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, id: str, try_: int, lease: int | timedelta) -> QueueExtend:
@@ -3234,6 +3242,7 @@ class AsyncUtil:
         return _read_queue_nack(await self._call("queue_nack", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(id), _text(try_), _text(_duration(delay, 1000))], False))
 
     async def queue_push(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, id: str, delay: int | timedelta, prio: int, max_tries: int, payload: str) -> bool:
+        """Deprecated: Use queue_add."""
         return _read_queue_push(await self._call("queue_push", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(id), _text(_duration(delay, 1000)), _text(prio), _text(max_tries), _text(payload)], False))
 
     async def queue_reap(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, n: int) -> QueueReap:
@@ -8099,6 +8108,7 @@ end),
 -- @complexity O(f) with f fields
 -- @flags none
 -- @since 0.1.0
+-- @deprecated Use sess_read.
 -- @example FCALL sess_get 2 sess:{u7}:9c1f sess:{u7}:idx 1
 redis.register_function{
   function_name = 'sess_get',
@@ -10295,6 +10305,7 @@ end),
 -- @complexity O(n log N) with N jobs
 -- @flags none
 -- @since 0.1.0
+-- @deprecated Use queue_lease.
 -- @example FCALL queue_claim 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x 10 30000
 redis.register_function{
   function_name = 'queue_claim',
@@ -10443,6 +10454,7 @@ end),
 -- @complexity O(log N) with N jobs
 -- @flags none
 -- @since 0.1.0
+-- @deprecated Use queue_add.
 -- @example FCALL queue_push 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x job-1 0 0 5 payload
 redis.register_function{
   function_name = 'queue_push',
