@@ -65,6 +65,7 @@ func commandOptions() []cli.Flag {
 		&cli.StringFlag{Name: "X", Usage: "replace the argument `TAG` with standard input"},
 		&cli.BoolFlag{Name: "quoted-input", Usage: `interpret escapes in the arguments: '"\x00"'`},
 		&cli.StringFlag{Name: "eval", Usage: "run the script in `FILE`; the arguments are its keys, a comma, and its arguments"},
+		&cli.StringFlag{Name: "key-prefix", Usage: "put `PREFIX` and a colon before the keys of FCALL FUNCTION NAME=VALUE..."},
 		&cli.BoolFlag{Name: "ldb", Usage: "debug the script of --eval: it stops at its first line"},
 		&cli.BoolFlag{Name: "ldb-sync-mode", Usage: "like --ldb, but block other clients and keep the script's writes"},
 		&cli.BoolFlag{Name: "e", Usage: "exit with code 1 on an error reply"},
@@ -239,6 +240,7 @@ func reportFlags(c *cli.Context, o *prompt.Options) error {
 		}
 	}
 	o.Pattern, o.Samples, o.Patience = c.String("pattern"), c.String("memkeys-samples"), time.Duration(c.Int("pipe-timeout"))*time.Second
+	o.KeyPrefix = c.String("key-prefix")
 	if quoted := c.String("quoted-pattern"); quoted != "" {
 		words, err := reply.Words(quoted)
 		if err != nil || len(words) != 1 {

@@ -46,7 +46,7 @@ func (g *guide) load(ctx context.Context, s Server) {
 }
 
 // loadFunctions asks for the functions of a server. An evald has the pattern library beside those that are loaded.
-func (g *guide) loadFunctions(ctx context.Context, s Server, limit time.Duration) {
+func (g *guide) loadFunctions(ctx context.Context, s Server, limit time.Duration) error {
 	functions := map[string]scripts.Pattern{}
 	if v, err := g.ask(ctx, s, limit, "INFO", "server"); err == nil && strings.Contains(v.Text, "evald_version:") {
 		functions = bundled()
@@ -60,6 +60,7 @@ func (g *guide) loadFunctions(ctx context.Context, s Server, limit time.Duration
 	if err == nil || g.functions == nil {
 		g.functions = functions
 	}
+	return err
 }
 
 // ask sends one command to the server that s describes, and waits for at most limit. The connection lasts until ctx ends.

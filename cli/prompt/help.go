@@ -84,6 +84,20 @@ func (a *assistant) helpGroup(w io.Writer, group string) {
 func helpFunction(w io.Writer, p scripts.Pattern) {
 	keys, args := callArguments(p)
 	fmt.Fprintf(w, "\n  FCALL %s %s\n", p.Name, syntax(slices.Concat([]argument{{name: "numkeys"}}, keys, args)))
+	if len(p.GivenKeys()) < len(p.Keys) {
+		call := []string{"FCALL", p.Name}
+		for _, param := range slices.Concat(p.GivenKeys(), p.Args) {
+			word := strings.TrimPrefix(param.Group+"."+param.Name, ".") + "=VALUE"
+			if param.Optional {
+				word = "[" + word + "]"
+			}
+			call = append(call, word)
+		}
+		fmt.Fprintf(w, "  %s\n", strings.Join(call, " "))
+	}
+	if p.Deprecated != "" {
+		fmt.Fprintf(w, "  deprecated: %s\n", p.Deprecated)
+	}
 	if p.Purpose != "" {
 		fmt.Fprintf(w, "  summary: %s\n", p.Purpose)
 	}
@@ -115,6 +129,9 @@ func explain(w io.Writer, title string, params []scripts.Param) {
 		name := p.String()
 		if p.Default != "" {
 			name = strings.TrimSuffix(name, "]") + "=" + p.Default + "]"
+		}
+		if p.Template != "" {
+			name += "=" + p.Template
 		}
 		fmt.Fprintf(w, "    %-12s (%s) %s\n", name, p.Unit, p.Text)
 	}

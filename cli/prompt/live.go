@@ -38,7 +38,11 @@ func (c *client) watchFunction(ctx context.Context, words []string) error {
 	if len(words) > 0 && (strings.EqualFold(words[0], "fcall_ro") || strings.EqualFold(words[0], "fcall")) {
 		words = words[1:]
 	}
-	if len(words) < 2 {
+	call, err := c.byName(ctx, append([]string{"FCALL_RO"}, words...))
+	if err != nil {
+		return err
+	}
+	if words = call[1:]; len(words) < 2 {
 		return errors.New(watchUsage)
 	}
 	n, err := strconv.Atoi(words[1])
@@ -48,7 +52,7 @@ func (c *client) watchFunction(ctx context.Context, words []string) error {
 	if _, err := c.ask("PUBSUB", "LIVE", "0"); err != nil && !strings.HasPrefix(err.Error(), "NOPERM") {
 		return fmt.Errorf("--watch needs a server with live queries: %w", err)
 	}
-	w := &liveWatch{client: c, call: append([]string{"FCALL_RO"}, words...), channel: reply.LiveChannel(words[0], words[2:2+n], words[2+n:])}
+	w := &liveWatch{client: c, call: call, channel: reply.LiveChannel(words[0], words[2:2+n], words[2+n:])}
 	for first := c.Addr; ; {
 		err := w.listen(ctx)
 		var refusal serverError

@@ -36,6 +36,8 @@ type Options struct {
 	Fail     bool          // an error reply ends the program with code 1
 	Pushes   *bool         // print messages of RESP3 that no command asked for; nil stands for doing it on a terminal
 
+	KeyPrefix string // with a colon, is put before the keys of calls with named arguments
+
 	Debug *Debug // Args are a script to debug; nil to run them
 
 	History string // the file of the history, "" for none
@@ -58,6 +60,10 @@ type client struct {
 	assistant *assistant      // nil unless a person types
 	out       output          // replaces Out then
 	shards    *remote.Cluster // that a report covers; nil for one server
+
+	headers   *guide // for calls with named arguments; nil until one needs it
+	headersAt time.Time
+	headersOf string // the server's address
 }
 
 // newClient connects to the server.
@@ -232,6 +238,10 @@ func (c *client) pipe(ctx context.Context, in *textfile.Lines) error {
 // break a transaction.
 func (c *client) run(ctx context.Context, args []string) (reply.Value, error) {
 	const most = 16 // a cluster that sends a client in circles does not keep it
+	args, err := c.byName(ctx, args)
+	if err != nil {
+		return c.refuse(err)
+	}
 	for n := 0; ; n++ {
 		v, err := c.do(args...)
 		if err != nil {

@@ -93,7 +93,7 @@ func rooms() []room {
 		{"generate", []string{"internal/safecall", "scripts"}},
 		{"internal/luaextra", []string{"internal/base/calendar", "scripting/lua"}},
 		{"project/luatest", []string{"internal/reply", "internal/luaextra", "internal/base/calendar", "project", "scripting/lua",
-			"client/respclient", "github.com/tidwall/resp"}},
+			"scripting/check", "scripts", "client/respclient", "github.com/tidwall/resp"}},
 		{"project", []string{"scripting/lua/...", "internal/base/textfile"}},
 		{"examples", []string{"client/...", "github.com/redis/go-redis/v9/..."}},
 		{"client/respclient", []string{"internal/base/tcpconn", "internal/reply", "github.com/tidwall/resp"}},

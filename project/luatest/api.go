@@ -169,9 +169,13 @@ func words(c *lua.Call, i int) []string {
 }
 
 // withKeys makes a command of name, keys, arguments. Keys and arguments are a table each, or one string or number.
+// A single table may give them by name instead.
 func (r *runner) withKeys(c *lua.Call, command, code string) []string {
 	if c.N() > 3 {
 		c.Errorf("too many arguments: pass multiple keys or arguments as a table, {...}")
+	}
+	if words := r.byName(c, command, code); words != nil {
+		return words
 	}
 	list := func(i int) (words []string) {
 		v := c.Arg(i)

@@ -22,6 +22,7 @@ import (
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/project"
 	"github.com/evald/evald/scripting/lua"
+	"github.com/evald/evald/scripts"
 )
 
 // Server is what the tests call. It has the project's libraries.
@@ -79,7 +80,7 @@ func Run(ctx context.Context, s Server, p *project.Project, o Options) error {
 	if o.Timeout == 0 {
 		o.Timeout = DefaultTimeout
 	}
-	r := &runner{ctx: ctx, server: s, project: p, options: o}
+	r := &runner{ctx: ctx, server: s, project: p, options: o, headers: map[string][]scripts.Header{}}
 	defer r.hangUp()
 	for _, f := range o.Tests {
 		if err := r.file(f); err != nil {
@@ -95,6 +96,7 @@ type runner struct {
 	server  Server
 	project *project.Project
 	options Options
+	headers map[string][]scripts.Header // by source
 
 	state *lua.State
 	// The metatables of what expect and user return.

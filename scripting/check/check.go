@@ -52,6 +52,8 @@ func Rules() map[string]string {
 		"unreachable":   "unreachable code",
 		"command":       "unknown or misused commands",
 		"keys":          "undeclared keys",
+		"key-slot":      "key templates of one function that can be in different slots",
+		"key-overlap":   "key templates in which an argument can name another template's key",
 		"header":        "keys and arguments missing from the function's header",
 		"header-syntax": "headers that the other tools cannot read",
 		mismatch:        "defaults and fractions that a header promises and the code does not deliver",
@@ -69,7 +71,7 @@ func Rules() map[string]string {
 
 // Severity returns a rule's default severity: "error" or "warning".
 func Severity(rule string) string {
-	if slices.Contains([]string{"rollback", "header-syntax", mismatch, "condition", "index", "forward"}, rule) {
+	if slices.Contains([]string{"rollback", "header-syntax", mismatch, "condition", "index", "forward", "key-slot", "key-overlap"}, rule) {
 		return "warning"
 	}
 	return "error"
@@ -192,6 +194,7 @@ func (c *Checker) Source(kind Kind, source string) []Finding {
 	u.findMembers()
 	u.findFunctions()
 	u.headers()
+	u.templates()
 	u.modules()
 	u.handles()
 	u.callbacks()
