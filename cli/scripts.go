@@ -11,6 +11,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/scripts"
 )
 
@@ -49,11 +50,12 @@ func (a *App) scriptsCommand() *cli.Command {
 				Name:  "load",
 				Usage: "load all scripts, or those named, with SCRIPT LOAD and print their SHA1",
 				Description: "With --functions the libraries, or those named, are loaded with FUNCTION LOAD REPLACE instead;\n" +
-					"their functions are called with FCALL.",
+					"their functions are called with FCALL. A newer library on the server stays, unless --force is given.",
 				ArgsUsage: "[NAME...]",
 				Flags: append([]cli.Flag{
 					&cli.StringFlag{Name: "addr", Aliases: []string{"to"}, Usage: "the server: " + addressForms, Value: defaultAddr},
 					&cli.BoolFlag{Name: "functions", Usage: "load function libraries"},
+					&cli.BoolFlag{Name: "force", Usage: "with --functions, also replace a newer version"},
 				}, accessFlags()...),
 				Action: func(c *cli.Context) error {
 					e, err := a.server(c, "addr")
@@ -167,10 +169,38 @@ func loadLibraries(c *cli.Context, e endpoint, w io.Writer) error {
 	}
 	defer conn.Close()
 	for _, lib := range list {
+		if !c.Bool("force") {
+			have, err := loadedVersion(conn, lib.Name)
+			if err != nil {
+				return fmt.Errorf("read the version of library %s (--force skips this): %w", lib.Name, err)
+			}
+			if scripts.CompareVersion(have) > 0 {
+				fmt.Fprintf(w, "%s: kept version %s, which is newer than %s; --force replaces it\n", lib.Name, have, scripts.Version)
+				continue
+			}
+		}
 		if _, err := conn.Do("FUNCTION", "LOAD", "REPLACE", lib.Source); err != nil {
 			return fmt.Errorf("load library %s: %w", lib.Name, err)
 		}
 		fmt.Fprintf(w, "%s: %d functions\n", lib.Name, len(lib.Functions))
 	}
 	return nil
+}
+
+// loadedVersion returns the version of a bundled library on the server, or "" if it has none.
+func loadedVersion(conn *respclient.Client, library string) (string, error) {
+	v, err := conn.Do("FCALL_RO", library+"_version", "0")
+	switch {
+	case err == nil:
+		return v.String(), nil
+	case strings.Contains(err.Error(), "Function not found"):
+		return "", nil
+	case !strings.Contains(err.Error(), "NOPERM"):
+		return "", err
+	}
+	v, err = conn.Do("FUNCTION", "LIST", "LIBRARYNAME", library, "WITHCODE") // for a user who may only load
+	if err != nil || len(v.Array()) == 0 {
+		return "", err
+	}
+	return scripts.SourceVersion(respclient.Fields(v.Array()[0])["library_code"].String()), nil
 }

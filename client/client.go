@@ -1,5 +1,5 @@
 // Package client has locks, rate limits, leaderboards, sessions, caches and more, each call of which is one atomic
-// function on the server: an evald, or any Redis 7. Functions that the server lacks are loaded by the first call.
+// function on the server: an evald, or any Redis 7. The first call loads a library that is missing or older.
 //
 //	c := client.New(redis.NewClient(&redis.Options{Addr: "127.0.0.1:6379"}), client.Options{})
 //	err := client.NewMutex(c, "report", client.LockOptions{}).Do(ctx, work)
@@ -87,6 +87,7 @@ type Client struct {
 	seen *sync.Map  // unnamed instances and logged warnings
 
 	loaded   *sync.Map // when each library was last ensured
+	versions *sync.Map // *versionCheck by library
 	writes   safecall.Sender
 	watchdog *watchdog
 	capacity capacity
@@ -94,7 +95,7 @@ type Client struct {
 
 // New returns a client over rdb. The caller closes rdb.
 func New(rdb redis.UniversalClient, opts Options) *Client {
-	c := &Client{rdb: rdb, opts: opts, seen: new(sync.Map), loaded: new(sync.Map), watchdog: new(watchdog)}
+	c := &Client{rdb: rdb, opts: opts, seen: new(sync.Map), loaded: new(sync.Map), versions: new(sync.Map), watchdog: new(watchdog)}
 	c.writes.Observer = c.watchdog
 	return c
 }
@@ -102,8 +103,8 @@ func New(rdb redis.UniversalClient, opts Options) *Client {
 // Redis returns the connection below.
 func (c *Client) Redis() redis.UniversalClient { return c.rdb }
 
-// Ensure loads the libraries on every primary that lacks them or has another version than this program. Calls
-// load missing libraries by themselves. Ensure at start finds errors early, and replaces an older version.
+// Ensure loads the libraries on every primary, except where a newer version is loaded. Calls load missing libraries
+// and replace older ones by themselves. Ensure at start finds errors early.
 func (c *Client) Ensure(ctx context.Context) error {
 	for _, lib := range scripts.Libraries() {
 		if _, err := interruptible(ctx, func() (any, error) { return nil, c.ensure(ctx, lib, time.Now()) }); err != nil {
@@ -129,14 +130,7 @@ func (c *Client) ensure(ctx context.Context, lib scripts.Library, missed time.Ti
 			}
 			return nil
 		}
-		have, err := node.FunctionList(ctx, redis.FunctionListQuery{LibraryNamePattern: lib.Name, WithCode: true}).Result()
-		if err != nil {
-			return err
-		}
-		if slices.ContainsFunc(have, func(l redis.Library) bool { return l.Name == lib.Name && l.Code == lib.Source }) {
-			return nil
-		}
-		return node.FunctionLoadReplace(ctx, lib.Source).Err()
+		return loadLibrary(ctx, node, lib)
 	})
 	if err != nil {
 		return fmt.Errorf("load the library %s: %w", lib.Name, err)
@@ -181,10 +175,19 @@ func (c *Client) Call(ctx context.Context, name string, keys []string, args ...a
 
 // call runs a function, and loads it first if the server lacks it.
 func (c *Client) call(ctx context.Context, f scripts.Function, lib scripts.Library, keys []string, args []any) (any, error) {
+	state, ok := c.versions.Load(lib.Name)
+	if !ok {
+		state, _ = c.versions.LoadOrStore(lib.Name, new(versionCheck))
+	}
+	version := state.(*versionCheck)
+	if !c.opts.Scripts {
+		c.checkVersion(ctx, lib, version)
+	}
 	start := time.Now()
 	v, err := c.send(ctx, f, keys, args, false)
 	switch {
 	case err == nil:
+		version.answered()
 	case strings.HasPrefix(err.Error(), "NOSCRIPT"):
 		c.watchdog.Progress()
 		if c.rdb.ScriptLoad(ctx, f.Script).Err() == nil { // EVAL cannot carry a call id

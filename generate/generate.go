@@ -59,6 +59,7 @@ func Client(name string, libs []Library) ([]byte, error) {
 	}
 	funcs := template.FuncMap{
 		"camel": camel, "pascal": pascal, "comment": comment, "safecall": safecall.Source,
+		"version":  func() string { return scripts.Version },
 		"plain":    func(list []scripts.Param) []scripts.Param { return split(list).plain },
 		"optional": func(list []scripts.Param) []scripts.Param { return split(list).optional },
 		"rest":     func(list []scripts.Param) []scripts.Param { return split(list).rest },
@@ -68,7 +69,7 @@ func Client(name string, libs []Library) ([]byte, error) {
 		funcs[name] = f
 	}
 	t, err := template.New(l.template).Funcs(funcs).Funcs(l.names.errorFuncs(libs)).Funcs(l.names.watchFuncs(libs)).
-		ParseFS(templates, strings.Replace(l.template, ".", "*.", 1))
+		Funcs(keyFuncs(libs)).ParseFS(templates, strings.Replace(l.template, ".", "*.", 1))
 	if err != nil {
 		return nil, err
 	}

@@ -12,12 +12,22 @@ import (
 
 func golang() template.FuncMap {
 	return template.FuncMap{"types": goTypes, "reply": goReply, "read": goRead, "name": goName, "class": goClass,
-		"to": func(list string, params []scripts.Param) any {
+		"key": goKey, "withPrefix": goWithPrefix,
+		"to": func(list string, f scripts.Pattern, params []scripts.Param) any {
 			return struct {
-				To     string
-				Params []scripts.Param
-			}{list, params}
+				To       string
+				Function scripts.Pattern
+				Params   []scripts.Param
+			}{list, f, params}
 		}}
+}
+
+// goWithPrefix names the method that sets the prefix. It gives way to a function with_prefix.
+func goWithPrefix(lib Library) string {
+	if slices.ContainsFunc(lib.Functions, func(f scripts.Pattern) bool { return goName(f.Name) == "WithPrefix" }) {
+		return "WithPrefix_"
+	}
+	return "WithPrefix"
 }
 
 func goNaming() naming {
@@ -117,8 +127,8 @@ func goStruct(name string, lists ...[]scripts.Param) string {
 func goTypes(p scripts.Pattern) string {
 	var b strings.Builder
 	name := goName(p.Name)
-	if len(p.Keys)+len(p.Args) > 0 {
-		fmt.Fprintf(&b, "// %sArgs are the keys and arguments of %s.\n%s\n", name, name, goStruct(name+"Args", p.Keys, p.Args))
+	if takesInput(p) {
+		fmt.Fprintf(&b, "// %sArgs are the keys and arguments of %s.\n%s\n", name, name, goStruct(name+"Args", p.GivenKeys(), p.Args))
 	}
 	if !p.Reply.Single() {
 		fmt.Fprintf(&b, "// %sReply is the reply of %s.\n%s\n", name, name, goStruct(name+"Reply", p.Reply.Values))

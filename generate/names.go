@@ -129,7 +129,7 @@ func (n naming) check(libs []Library) error {
 			function := lib.Name + "." + f.Name
 			s.declare("", "function "+function, n.function(f)...)
 			s.declare(lib.Name, "function "+function, n.method(f.Name))
-			s.params(" input", "@key", function, f.Keys, n.input)
+			s.params(" input", "@key", function, f.GivenKeys(), n.input)
 			s.params(" input", "@arg", function, f.Args, n.input)
 			s.params(" output", "@reply", function, f.Reply.Values, n.output)
 		}

@@ -127,7 +127,7 @@ func pyUnits(rest []scripts.Param) (units string) {
 // keywords, so their order is that of the function.
 func pySignature(p scripts.Pattern) string {
 	var b strings.Builder
-	for _, list := range [][]scripts.Param{p.Keys, p.Args} {
+	for _, list := range [][]scripts.Param{p.GivenKeys(), p.Args} {
 		for _, q := range list {
 			kind := pyInput(q)
 			if q.Repeated {
@@ -205,11 +205,15 @@ func (m pyModule) reply(p scripts.Pattern) string {
 }
 
 // pyList returns the expression for the keys or the arguments of a call.
-func pyList(params []scripts.Param) string {
+func pyList(f scripts.Pattern, params []scripts.Param) string {
 	var words, options []string
 	p := split(params)
 	for _, q := range p.plain {
-		words = append(words, "_text("+pyGiven(q)+")")
+		if q.Template != "" {
+			words = append(words, pyKey(f, q))
+		} else {
+			words = append(words, "_text("+pyGiven(q)+")")
+		}
 	}
 	for _, q := range p.optional {
 		fallback := "None"

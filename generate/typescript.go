@@ -63,7 +63,7 @@ func tsInput(p scripts.Pattern) string {
 		}
 		fmt.Fprintf(&b, "%s/** %s */\n%s%s%s: %s;\n", indent, comment(q), indent, camel(q.Name), mark, kind)
 	}
-	for _, list := range [][]scripts.Param{p.Keys, p.Args} {
+	for _, list := range [][]scripts.Param{p.GivenKeys(), p.Args} {
 		for _, q := range list {
 			kind := tsType(q)
 			if q.Repeated {
@@ -153,11 +153,15 @@ func tsRead(p scripts.Param) string {
 }
 
 // tsList returns the expression for the keys or the arguments of a call.
-func tsList(params []scripts.Param) string {
+func tsList(f scripts.Pattern, params []scripts.Param) string {
 	var words, options []string
 	p := split(params)
 	for _, q := range p.plain {
-		words = append(words, "text(o."+camel(q.Name)+")")
+		if q.Template != "" {
+			words = append(words, tsKey(f, q))
+		} else {
+			words = append(words, "text(o."+camel(q.Name)+")")
+		}
 	}
 	for _, q := range p.optional {
 		option := "['" + camel(q.Name) + "', o." + camel(q.Name)

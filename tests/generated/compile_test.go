@@ -23,7 +23,7 @@ import (
 
 var headerSeed = flag.Uint64("header-seed", 1, "seed of the random headers")
 
-// randomLibrary returns a library of three functions, as the header parser reads it.
+// randomLibrary returns a library of four functions, as the header parser reads it.
 func randomLibrary(t *testing.T, rng *rand.Rand, name string) generate.Library {
 	pick := func(words ...string) string { return words[rng.IntN(len(words))] }
 	word := func() string {
@@ -64,6 +64,8 @@ func randomLibrary(t *testing.T, rng *rand.Rand, name string) generate.Library {
 		params("reply", 1, "string", "s", "bool", "count", "a|b", "1=yes|-1=no")
 		fmt.Fprintf(&b, "-- @error %s %s\n", pick("BAD", "BAD_", "TYPE", "FUNCTION", "UNKNOWN_OUTCOME", "ERR"), text())
 	}
+	fmt.Fprintf(&b, "\n-- @name %s\n-- @key %[2]s=k:{<%[2]s>} (any)\n-- @arg %[2]s (%s)\n-- @reply n (count)\n-- @flags no-writes\n"+
+		"-- @deprecated %s\n", pick("templated", "with_prefix"), word(), pick("string", "count", "a|b-c"), text())
 	functions, _, err := scripts.Describe(b.String())
 	if err != nil && strings.Contains(err.Error(), "duplicate name") {
 		return randomLibrary(t, rng, name)

@@ -114,17 +114,23 @@ async function deliver(client: unknown, words: string[], hasId: boolean): Promis
   }
 }
 
-/** Makes calls over a client of the package ioredis or redis. Writes carry call ids if the server takes them. */
+/**
+ * Makes calls over a client of the package ioredis or redis. Writes carry call ids if the server takes them.
+ * `prefix` and a colon are put before every key and channel.
+ */
 export function over(
   client:
     | { call(command: string, ...args: string[]): Promise<unknown> }
     | { sendCommand(args: string[]): Promise<unknown> }
     | { masters: unknown; sendCommand(key: string | undefined, reads: boolean, args: string[]): Promise<unknown> },
+  { prefix = '' }: { prefix?: string } = {},
 ): Call {
+  const start = prefix === '' || prefix.endsWith(':') ? prefix : `${prefix}:`;
+  const prefixed = (keys: string[]) => keys.map((key) => start + key);
   let plainUntil = 0, takesIds = false;
   let trial: Promise<void> | undefined; // a write that may have to be sent again without its id; no call overtakes it
   const call: Call = async (name, keys, args, reads) => {
-    const rest = [String(keys.length), ...keys, ...args];
+    const rest = [String(keys.length), ...prefixed(keys), ...args];
     while (trial) await trial;
     if (reads) return send(client, ['FCALL_RO', name, ...rest]);
     if (host.Date.now() < plainUntil) return deliver(client, ['FCALL', name, ...rest], false);
@@ -145,7 +151,7 @@ export function over(
       endTrial();
     }
   };
-  call.watch = (name, keys, args, options) => follow(client, name, keys, args, options);
+  call.watch = (name, keys, args, options) => follow(client, name, prefixed(keys), args, options);
   return call;
 }
 
@@ -3979,6 +3985,9 @@ export class Util {
     };
   }
 }
+
+/** The version of these libraries, as `<library>_version` returns it. */
+export const version: string = '0.4.0';
 
 /** The functions of each library, and its source for FUNCTION LOAD. */
 export const libraries: Record<string, { functions: readonly string[]; source: string }> = {

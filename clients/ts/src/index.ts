@@ -36,7 +36,7 @@ export class Evald {
     { prefix = '', logger }: EvaldOptions = {},
   ) {
     this.log = new Log(logger, capacity(client));
-    const send = connect(client, () => this.log.watchdog.progress());
+    const send = connect(client, () => this.log.watchdog.progress(), (message, error) => this.log.failure(message, error));
     const start = prefix === '' || prefix.endsWith(':') ? prefix : `${prefix}:`;
     const call: functions.Call = (name, keys, args, reads) => send(name, keys.map((key) => start + key), args, reads);
     call.watch = (name, keys, args, options) => send.watch!(name, keys.map((key) => start + key), args, options);
@@ -50,7 +50,7 @@ export class Evald {
     };
   }
 
-  /** Loads the functions in place of another version. Calls load what is missing by themselves. */
+  /** Loads the functions, except where a newer version is loaded. Calls load what is missing or older by themselves. */
   load(): Promise<void> {
     return load(this.client);
   }

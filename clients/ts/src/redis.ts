@@ -1,5 +1,5 @@
 /** The connection to the server: over ioredis or redis (node-redis), to one server or to a cluster. */
-import { libraries, over, UnknownOutcomeError, type Call } from './functions.js';
+import { isReply, libraries, over, UnknownOutcomeError, version, type Call } from './functions.js';
 
 /** A client of the package ioredis. */
 export interface Ioredis {
@@ -25,37 +25,146 @@ export type RedisClient = Ioredis | NodeRedis | NodeRedisCluster<any>;
 
 type Send = (args: string[]) => Promise<unknown>;
 
+/** How long, in ms, calls wait for the first version check, which a silent primary of other keys may delay. */
+const CHECK_WAIT = 2000;
+/** The ms between later checks. They repair a library that an older client has overwritten: FUNCTION LOAD has no compare-and-set. */
+const CHECK_INTERVAL = 60_000;
+const CHECK_RETRY = 1000;
+
 /** Returns a sender for every primary: functions belong to a node. */
-async function primaries(client: RedisClient): Promise<Send[]> {
+async function primaries(client: RedisClient, library: string): Promise<Send[]> {
   if ('call' in client) {
+    if (typeof client.nodes === 'function' && 'status' in client && client.status !== 'ready') {
+      await client.call('FCALL_RO', `${library}_version`, '0').catch(() => {}); // by its first reply a Cluster knows its nodes
+    }
     const nodes = typeof client.nodes === 'function' ? client.nodes('master') : [client];
     return nodes.map((node) => (args) => node.call(args[0]!, ...args.slice(1)));
   }
-  if ('masters' in client) {
-    const nodes = await Promise.all(client.masters.map((master) => client.nodeClient(master)));
-    return nodes.map((node) => (args) => node.sendCommand(args));
-  }
+  if ('masters' in client) return client.masters.map((master) => async (args) => (await client.nodeClient(master)).sendCommand(args));
   return [(args) => client.sendCommand(args)];
 }
 
-/** Loads libraries on every primary, in place of other versions. */
+/** Runs `work` on every primary, also if one fails, and throws the first error. */
+async function onPrimaries(client: RedisClient, library: string, work: (send: Send) => Promise<void>): Promise<void> {
+  const results = await Promise.allSettled((await primaries(client, library)).map(work));
+  if (results.length === 0) throw new Error('the cluster has no known primary');
+  for (const result of results) if (result.status === 'rejected') throw result.reason;
+}
+
+/** Returns the version of a library on a node, or '' if it has none. */
+async function loadedVersion(send: Send, library: string): Promise<string> {
+  try {
+    return String(await send(['FCALL_RO', `${library}_version`, '0']));
+  } catch (error) {
+    if (/Function not found/.test(String(error))) return '';
+    if (!/NOPERM/.test(String(error))) throw error;
+  }
+  const listed = await send(['FUNCTION', 'LIST', 'LIBRARYNAME', library, 'WITHCODE']); // for a user who may only load
+  return /return '(\d+\.\d+\.\d+)'/.exec(JSON.stringify(listed))?.[1] ?? '';
+}
+
+/** Is negative if `have` is older than this package's libraries, and positive if it is newer. Text that is no version gives 0. */
+function compare(have: string): number {
+  if (!/^\d+\.\d+\.\d+$/.test(have)) return 0;
+  const ours = version.split('.');
+  return have.split('.').map((n, i) => Number(n) - Number(ours[i])).find((difference) => difference !== 0) ?? 0;
+}
+
+async function loadLibrary(send: Send, library: string): Promise<void> {
+  const { source } = libraries[library]!;
+  let have = await loadedVersion(send, library);
+  if (have === '') {
+    try {
+      await send(['FUNCTION', 'LOAD', source]); // without REPLACE, a library that another client has just loaded stays
+      return;
+    } catch (error) {
+      if (!/already exists/.test(String(error))) throw error;
+    }
+    have = await loadedVersion(send, library);
+  }
+  if (compare(have) <= 0) await send(['FUNCTION', 'LOAD', 'REPLACE', source]);
+}
+
+/** Loads libraries on every primary, except where a newer version is loaded. */
 export async function load(client: RedisClient, names = Object.keys(libraries)): Promise<void> {
-  for (const send of await primaries(client)) {
-    for (const name of names) await send(['FUNCTION', 'LOAD', 'REPLACE', libraries[name]!.source]);
+  for (const name of names) await onPrimaries(client, name, (send) => loadLibrary(send, name));
+}
+
+/** Upgrades each library before its first call, and later in the background. A failure does not fail the call. */
+class VersionChecks {
+  private readonly due = new Map<string, number>(); // of the next check; without an entry, calls wait for the first
+  private readonly first = new Map<string, Promise<void>>();
+
+  constructor(
+    private readonly client: RedisClient,
+    private readonly progress: () => void,
+    private readonly warn: (message: string, error: unknown) => void,
+  ) {}
+
+  /** Returns what a call must wait for, if anything. */
+  before(library: string): Promise<void> | undefined {
+    const due = this.due.get(library);
+    if (due === undefined && !this.first.has(library)) {
+      let timer: ReturnType<typeof setTimeout>;
+      const late = new Promise<void>((resolve) => (timer = setTimeout(resolve, CHECK_WAIT)));
+      this.first.set(library, Promise.race([this.upgrade(library), late]).then(() => {
+        clearTimeout(timer);
+        this.first.delete(library);
+      }));
+    } else if (due !== undefined && performance.now() >= due) {
+      this.due.set(library, performance.now() + CHECK_INTERVAL);
+      void this.upgrade(library);
+    }
+    return this.first.get(library);
+  }
+
+  /** Stops calls from waiting for a check that keeps failing while the server answers them. */
+  answered(library: string): void {
+    if (!this.due.has(library)) this.due.set(library, performance.now() + CHECK_RETRY);
+  }
+
+  /** Replaces older versions. A missing library is left to the call that misses it. */
+  private async upgrade(library: string): Promise<void> {
+    try {
+      await onPrimaries(this.client, library, async (send) => {
+        const have = await loadedVersion(send, library);
+        this.progress();
+        if (compare(have) >= 0) return;
+        await send(['FUNCTION', 'LOAD', 'REPLACE', libraries[library]!.source]).catch((error) => {
+          const message = `the server keeps version ${have} of the library ${library}, because loading ${version} failed`;
+          if (isReply(error)) this.warn(message, error);
+          throw error;
+        });
+        this.progress();
+      });
+      this.due.set(library, performance.now() + CHECK_INTERVAL);
+    } catch (error) {
+      if (/NOPERM/.test(String(error))) this.due.set(library, Infinity); // further attempts would only fill the ACL log
+    }
   }
 }
 
-/** Calls functions. If the server lacks one, the call cannot have run: that is reported to `onMissing`, and the library is loaded. */
-export function connect(client: RedisClient, onMissing: () => void): Call {
+/**
+ * Calls functions, and loads their library if the server has an older one or lacks the function: then the call cannot have run.
+ * `progress` is told of each reply after which a call is still to be sent.
+ */
+export function connect(client: RedisClient, progress: () => void, warn: (message: string, error: unknown) => void = () => {}): Call {
   const send = over(client);
+  const checks = new VersionChecks(client, progress, warn);
+  const libraryOf = new Map(Object.entries(libraries).flatMap(([library, l]) => l.functions.map((name) => [name, library] as const)));
   const loading = new Map<string, Promise<void>>(); // one load at a time; the others wait for it
   const call: Call = async (name, keys, args, reads) => {
+    const library = libraryOf.get(name);
+    if (!library) return send(name, keys, args, reads);
+    const check = checks.before(library);
+    if (check) await check;
     try {
-      return await send(name, keys, args, reads);
+      const reply = await send(name, keys, args, reads);
+      checks.answered(library);
+      return reply;
     } catch (error) {
-      const library = Object.keys(libraries).find((l) => libraries[l]!.functions.includes(name));
-      if (!library || error instanceof UnknownOutcomeError || !/Function not found/.test(String(error))) throw error;
-      onMissing();
+      if (error instanceof UnknownOutcomeError || !/Function not found/.test(String(error))) throw error;
+      progress();
       let loaded = loading.get(library);
       if (!loaded) loading.set(library, (loaded = load(client, [library]).finally(() => loading.delete(library))));
       await loaded;

@@ -43,6 +43,10 @@ def _is(kind: re.Pattern[str], error: Exception) -> bool:
     return bool(kind.match(f"{type(error).__name__}: {error}"))
 
 
+def _with_colon(prefix: str) -> str:
+    return prefix if not prefix or prefix.endswith(":") else f"{prefix}:"
+
+
 class _Fcall(str):
     """The command name of one write. redis-py cannot exempt a command from its retries, but it encodes the name for every
     attempt, so a forbidden resend can be stopped here."""
@@ -77,11 +81,25 @@ class _Fcall(str):
 class EvaldSender:
     """Sends calls. Writes carry call ids if the server takes them."""
 
-    def __init__(self, client: Any) -> None:
+    def __init__(self, client: Any, *, prefix: str = "") -> None:
         self._client = client
+        self._prefix = _with_colon(prefix)
         self._plain_until = 0.0
 
+    @staticmethod
+    def _over(client: Any, prefix: str) -> EvaldSender:
+        """Returns the sender for a client. One that is a sender already applies its own prefix, and no second one."""
+        if not isinstance(client, EvaldSender):
+            return EvaldSender(client, prefix=prefix)
+        if prefix and _with_colon(prefix) != client._prefix:
+            raise ValueError(f"the sender has the prefix {client._prefix!r}: pass the prefix to the sender only")
+        return client
+
     def execute_command(self, *words: Any) -> Any:
+        if self._prefix and words[0] in ("FCALL", "FCALL_RO"):
+            end = 3 + int(words[2])
+            keys = [self._prefix.encode() + k if isinstance(k, bytes) else f"{self._prefix}{k}" for k in words[3:end]]
+            words = (*words[:3], *keys, *words[end:])
         if words[0] != "FCALL":
             return self._send(*words)
         now = time.monotonic()
@@ -102,7 +120,7 @@ class EvaldSender:
             raise
 
     def _live_keys(self, keys: list[bytes]) -> list[bytes]:
-        return keys
+        return [self._prefix.encode() + key for key in keys]
 
     def _deliver(self, deadline: float, *words: Any) -> Any:
         command, attempt = _Fcall("FCALL"), 0
@@ -126,11 +144,25 @@ class EvaldSender:
 class AsyncEvaldSender:
     """Sends calls. Writes carry call ids if the server takes them."""
 
-    def __init__(self, client: Any) -> None:
+    def __init__(self, client: Any, *, prefix: str = "") -> None:
         self._client = client
+        self._prefix = _with_colon(prefix)
         self._plain_until = 0.0
 
+    @staticmethod
+    def _over(client: Any, prefix: str) -> AsyncEvaldSender:
+        """Returns the sender for a client. One that is a sender already applies its own prefix, and no second one."""
+        if not isinstance(client, AsyncEvaldSender):
+            return AsyncEvaldSender(client, prefix=prefix)
+        if prefix and _with_colon(prefix) != client._prefix:
+            raise ValueError(f"the sender has the prefix {client._prefix!r}: pass the prefix to the sender only")
+        return client
+
     async def execute_command(self, *words: Any) -> Any:
+        if self._prefix and words[0] in ("FCALL", "FCALL_RO"):
+            end = 3 + int(words[2])
+            keys = [self._prefix.encode() + k if isinstance(k, bytes) else f"{self._prefix}{k}" for k in words[3:end]]
+            words = (*words[:3], *keys, *words[end:])
         if words[0] != "FCALL":
             return await self._send(*words)
         now = time.monotonic()
@@ -151,7 +183,7 @@ class AsyncEvaldSender:
             raise
 
     def _live_keys(self, keys: list[bytes]) -> list[bytes]:
-        return keys
+        return [self._prefix.encode() + key for key in keys]
 
     async def _deliver(self, deadline: float, *words: Any) -> Any:
         command, attempt = _Fcall("FCALL"), 0
@@ -883,10 +915,10 @@ def _read_sem_release(reply: Any) -> Literal["released", "lost"]:
 
 
 class Lock:
-    """The functions of the library lock, over a redis.Redis."""
+    """The functions of the library lock, over a redis.Redis. `prefix` and a colon are put before every key and channel."""
 
-    def __init__(self, redis: Any) -> None:
-        self._redis = redis if isinstance(redis, EvaldSender) else EvaldSender(redis)
+    def __init__(self, redis: Any, *, prefix: str = "") -> None:
+        self._redis = EvaldSender._over(redis, prefix)
 
     def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
         try:
@@ -1047,8 +1079,8 @@ class Lock:
 class AsyncLock:
     """The functions of the library lock, over a redis.asyncio.Redis. Lock describes them."""
 
-    def __init__(self, redis: Any) -> None:
-        self._redis = redis if isinstance(redis, AsyncEvaldSender) else AsyncEvaldSender(redis)
+    def __init__(self, redis: Any, *, prefix: str = "") -> None:
+        self._redis = AsyncEvaldSender._over(redis, prefix)
 
     async def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
         try:
@@ -1422,10 +1454,10 @@ def _read_rl_token_bucket(reply: Any) -> RlTokenBucket:
 
 
 class Ratelimit:
-    """The functions of the library ratelimit, over a redis.Redis."""
+    """The functions of the library ratelimit, over a redis.Redis. `prefix` and a colon are put before every key and channel."""
 
-    def __init__(self, redis: Any) -> None:
-        self._redis = redis if isinstance(redis, EvaldSender) else EvaldSender(redis)
+    def __init__(self, redis: Any, *, prefix: str = "") -> None:
+        self._redis = EvaldSender._over(redis, prefix)
 
     def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
         try:
@@ -1508,8 +1540,8 @@ class Ratelimit:
 class AsyncRatelimit:
     """The functions of the library ratelimit, over a redis.asyncio.Redis. Ratelimit describes them."""
 
-    def __init__(self, redis: Any) -> None:
-        self._redis = redis if isinstance(redis, AsyncEvaldSender) else AsyncEvaldSender(redis)
+    def __init__(self, redis: Any, *, prefix: str = "") -> None:
+        self._redis = AsyncEvaldSender._over(redis, prefix)
 
     async def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
         try:
@@ -1796,10 +1828,10 @@ def _read_lb_trim(reply: Any) -> LbTrim:
 
 
 class Leaderboard:
-    """The functions of the library leaderboard, over a redis.Redis."""
+    """The functions of the library leaderboard, over a redis.Redis. `prefix` and a colon are put before every key and channel."""
 
-    def __init__(self, redis: Any) -> None:
-        self._redis = redis if isinstance(redis, EvaldSender) else EvaldSender(redis)
+    def __init__(self, redis: Any, *, prefix: str = "") -> None:
+        self._redis = EvaldSender._over(redis, prefix)
 
     def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
         try:
@@ -1956,8 +1988,8 @@ class Leaderboard:
 class AsyncLeaderboard:
     """The functions of the library leaderboard, over a redis.asyncio.Redis. Leaderboard describes them."""
 
-    def __init__(self, redis: Any) -> None:
-        self._redis = redis if isinstance(redis, AsyncEvaldSender) else AsyncEvaldSender(redis)
+    def __init__(self, redis: Any, *, prefix: str = "") -> None:
+        self._redis = AsyncEvaldSender._over(redis, prefix)
 
     async def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
         try:
@@ -2217,10 +2249,10 @@ def _read_sess_update(reply: Any) -> SessUpdate:
 
 
 class Session:
-    """The functions of the library session, over a redis.Redis."""
+    """The functions of the library session, over a redis.Redis. `prefix` and a colon are put before every key and channel."""
 
-    def __init__(self, redis: Any) -> None:
-        self._redis = redis if isinstance(redis, EvaldSender) else EvaldSender(redis)
+    def __init__(self, redis: Any, *, prefix: str = "") -> None:
+        self._redis = EvaldSender._over(redis, prefix)
 
     def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
         try:
@@ -2305,8 +2337,8 @@ class Session:
 class AsyncSession:
     """The functions of the library session, over a redis.asyncio.Redis. Session describes them."""
 
-    def __init__(self, redis: Any) -> None:
-        self._redis = redis if isinstance(redis, AsyncEvaldSender) else AsyncEvaldSender(redis)
+    def __init__(self, redis: Any, *, prefix: str = "") -> None:
+        self._redis = AsyncEvaldSender._over(redis, prefix)
 
     async def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
         try:
@@ -2563,10 +2595,10 @@ def _read_cache_wb_take(reply: Any) -> CacheWbTake:
 
 
 class Cache:
-    """The functions of the library cache, over a redis.Redis."""
+    """The functions of the library cache, over a redis.Redis. `prefix` and a colon are put before every key and channel."""
 
-    def __init__(self, redis: Any) -> None:
-        self._redis = redis if isinstance(redis, EvaldSender) else EvaldSender(redis)
+    def __init__(self, redis: Any, *, prefix: str = "") -> None:
+        self._redis = EvaldSender._over(redis, prefix)
 
     def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
         try:
@@ -2675,8 +2707,8 @@ class Cache:
 class AsyncCache:
     """The functions of the library cache, over a redis.asyncio.Redis. Cache describes them."""
 
-    def __init__(self, redis: Any) -> None:
-        self._redis = redis if isinstance(redis, AsyncEvaldSender) else AsyncEvaldSender(redis)
+    def __init__(self, redis: Any, *, prefix: str = "") -> None:
+        self._redis = AsyncEvaldSender._over(redis, prefix)
 
     async def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
         try:
@@ -3018,10 +3050,10 @@ def _read_stock_reserve(reply: Any) -> StockReserve:
 
 
 class Util:
-    """The functions of the library util, over a redis.Redis."""
+    """The functions of the library util, over a redis.Redis. `prefix` and a colon are put before every key and channel."""
 
-    def __init__(self, redis: Any) -> None:
-        self._redis = redis if isinstance(redis, EvaldSender) else EvaldSender(redis)
+    def __init__(self, redis: Any, *, prefix: str = "") -> None:
+        self._redis = EvaldSender._over(redis, prefix)
 
     def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
         try:
@@ -3170,8 +3202,8 @@ class Util:
 class AsyncUtil:
     """The functions of the library util, over a redis.asyncio.Redis. Util describes them."""
 
-    def __init__(self, redis: Any) -> None:
-        self._redis = redis if isinstance(redis, AsyncEvaldSender) else AsyncEvaldSender(redis)
+    def __init__(self, redis: Any, *, prefix: str = "") -> None:
+        self._redis = AsyncEvaldSender._over(redis, prefix)
 
     async def _call(self, name: str, keys: list[Any], args: list[Any], reads: bool) -> Any:
         try:
@@ -3266,6 +3298,9 @@ class AsyncUtil:
     async def stock_reserve(self, *, stock: str, holds: str, qty: str, id: str, n: int, hold: int | timedelta) -> StockReserve:
         return _read_stock_reserve(await self._call("stock_reserve", [_text(stock), _text(holds), _text(qty)], [_text(id), _text(n), _text(_duration(hold, 1000))], False))
 
+
+version = "0.4.0"
+"""The version of these libraries, as `<library>_version` returns it."""
 
 libraries: dict[str, tuple[tuple[str, ...], str]] = {
     "lock": (

@@ -1,14 +1,19 @@
 from __future__ import annotations
 
+import math
+import re
+import time
 from collections.abc import Callable
+from contextlib import suppress
 from datetime import datetime
+from functools import partial
 from typing import Any
 
-from redis.exceptions import ResponseError
+from redis.exceptions import NoPermissionError, ResponseError
 
 from evald import functions
-from evald._log import Log
-from evald.asyncio._tasks import Flight, check
+from evald._log import Log, logger
+from evald.asyncio._tasks import Flight, check, within
 from evald.asyncio.board import Board
 from evald.asyncio.cache import Cache
 from evald.asyncio.limiter import Limiter
@@ -31,7 +36,7 @@ class Evald:
         self.functions = Functions(Connection(client, prefix=prefix, progress=self._log.watchdog.progress))
 
     async def load(self) -> None:
-        """Loads the functions in place of another version. Calls load what is missing by themselves."""
+        """Loads the functions, except where a newer version is loaded. Calls load what is missing or older."""
         for library in functions.libraries:
             await load(self._client, library)
 
@@ -116,17 +121,21 @@ class Functions:
         self.util = functions.AsyncUtil(connection)
 
 
+_CHECK_WAIT = 2  # seconds that calls wait for the first version check, which a silent primary of other keys may delay
+# Later checks repair a library that an older client has overwritten: FUNCTION LOAD has no compare-and-set.
+_CHECK_INTERVAL = 60
+_CHECK_RETRY = 1
+_LIBRARY_OF = {name: library for library, (names, _) in functions.libraries.items() for name in names}
+
+
 class Connection(functions.AsyncEvaldSender):
-    """Calls functions, and loads their library if the server lacks it: then the call cannot have run."""
+    """Calls functions, and loads their library if the server has an older one or lacks the function."""
 
     def __init__(self, client: Any, *, prefix: str = "", progress: Callable[[], None] = lambda: None) -> None:
-        super().__init__(client)
+        super().__init__(client, prefix=prefix)
         self._progress = progress
-        self._prefix = prefix if not prefix or prefix.endswith(":") else f"{prefix}:"
         self._loading = Flight()  # one load at a time; the others wait for it
-
-    def _live_keys(self, keys: list[bytes]) -> list[bytes]:
-        return [self._prefix.encode() + key for key in keys]
+        self._due: dict[str, float] = {}  # of each library's next check; without an entry, calls wait for the first
 
     async def _send(self, command: str, *words: Any) -> Any:
         try:
@@ -137,21 +146,106 @@ class Connection(functions.AsyncEvaldSender):
             raise
 
     async def execute_command(self, *words: Any) -> Any:
-        if self._prefix:
-            end = 3 + int(words[2])
-            keys = [self._prefix.encode() + k if isinstance(k, bytes) else f"{self._prefix}{k}" for k in words[3:end]]
-            words = (*words[:3], *keys, *words[end:])
-        try:
+        library = _LIBRARY_OF.get(words[1], "")
+        if not library:
             return await super().execute_command(*words)
+        if time.monotonic() >= self._due.get(library, -math.inf):
+            await self._check_version(library)
+        try:
+            reply = await super().execute_command(*words)
         except ResponseError as error:
-            library = next((name for name, (names, _) in functions.libraries.items() if words[1] in names), None)
-            if library is None or "Function not found" not in str(error):
+            if "Function not found" not in str(error):  # otherwise the call cannot have run
                 raise
-            missing = library
-        await self._loading.run(missing, lambda: load(self._client, missing))
+        else:
+            self._due.setdefault(library, time.monotonic() + _CHECK_RETRY)  # the server answers, though the check fails
+            return reply
+        await self._loading.run(library, lambda: load(self._client, library))
         return await super().execute_command(*words)
+
+    async def _check_version(self, library: str) -> None:
+        """Upgrades a library before its first call, and later in the background. A failure does not fail the call."""
+        with suppress(Exception):
+            if library in self._due:
+                self._due[library] = time.monotonic() + _CHECK_INTERVAL
+                self._loading.start(lambda: self._upgrade(library))
+            else:
+                await self._loading.run(f"check {library}", lambda: within(_CHECK_WAIT, lambda: self._upgrade(library)))
+
+    async def _upgrade(self, library: str) -> None:
+        """Replaces older versions. A missing library is left to the call that misses it."""
+
+        async def upgrade(send: Callable[..., Any]) -> None:
+            have = await _loaded_version(send, library)
+            self._progress()
+            if _numbers(have) >= _numbers(functions.version):
+                return
+            try:
+                await send("FUNCTION LOAD", "REPLACE", functions.libraries[library][1])
+            except ResponseError as error:
+                message = "evald: the server keeps version %s of the library %s, because loading %s failed: %s"
+                logger.warning(message, have, library, functions.version, error)
+                raise
+            self._progress()
+
+        try:
+            await _on_primaries(self._client, upgrade)
+            self._due[library] = time.monotonic() + _CHECK_INTERVAL
+        except NoPermissionError:  # further attempts would only fill the ACL log
+            self._due[library] = math.inf
 
 
 async def load(client: Any, library: str) -> None:
-    """Loads a library on every primary: functions belong to a node."""
-    await client.execute_command("FUNCTION LOAD", "REPLACE", functions.libraries[library][1])
+    """Loads a library on every primary, except where a newer version is loaded."""
+    source = functions.libraries[library][1]
+
+    async def load_on(send: Callable[..., Any]) -> None:
+        have = await _loaded_version(send, library)
+        if not have:
+            try:
+                await send("FUNCTION LOAD", source)  # without REPLACE, what another client has just loaded stays
+                return
+            except ResponseError as error:
+                if "already exists" not in str(error):
+                    raise
+            have = await _loaded_version(send, library)
+        if _numbers(have) <= _numbers(functions.version):
+            await send("FUNCTION LOAD", "REPLACE", source)
+
+    await _on_primaries(client, load_on)
+
+
+async def _on_primaries(client: Any, work: Callable[[Callable[..., Any]], Any]) -> None:
+    """Runs `work` on every primary, also if one fails, and raises the first error. Functions belong to a node."""
+    if not hasattr(type(client), "get_primaries"):
+        await work(client.execute_command)
+        return
+    if hasattr(type(client), "initialize"):
+        await client.initialize()
+    errors = []
+    for node in client.get_primaries():
+        try:
+            await work(partial(client.execute_command, target_nodes=node))
+        except Exception as error:
+            errors.append(error)
+    if errors:
+        raise errors[0]
+
+
+async def _loaded_version(send: Callable[..., Any], library: str) -> str:
+    """The version of a library on a node, or "" if it has none."""
+    try:
+        have = await send("FCALL_RO", f"{library}_version", 0)
+    except NoPermissionError:  # a user who may only load
+        listed = await send("FUNCTION LIST", "LIBRARYNAME", library, "WITHCODE")
+        found = re.search(r"return \\?'(\d+\.\d+\.\d+)\\?'", str(listed))
+        return found[1] if found else ""
+    except ResponseError as error:
+        if "Function not found" not in str(error):
+            raise
+        return ""
+    return have.decode(errors="replace") if isinstance(have, bytes) else str(have)
+
+
+def _numbers(version: str) -> list[int]:
+    """A version in a form that compares. Text that is no version counts as this package's."""
+    return [int(n) for n in (version if re.fullmatch(r"\d+\.\d+\.\d+", version) else functions.version).split(".")]

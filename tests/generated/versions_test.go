@@ -1,0 +1,67 @@
+package generated
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/scripts"
+)
+
+// Every package upgrades an older library before its first call, and never replaces a newer one.
+func TestLibraryVersions(t *testing.T) {
+	addr := redistest.Start(t)
+	rdb := redis.NewClient(&redis.Options{Addr: addr, Protocol: 2})
+	defer rdb.Close()
+	var major, minor int
+	fmt.Sscanf(scripts.Version, "%d.%d", &major, &minor)
+	older, newer := "0.0.9", fmt.Sprintf("%d.%d.0", major, minor+100) // as text, newer sorts first
+	_, lock, _ := scripts.LookupFunction("lock_acquire")
+	complete := func(version string) string {
+		return strings.Replace(lock.Source, "return '"+scripts.Version+"'", "return '"+version+"'", 1)
+	}
+	only := func(version, more string) string {
+		return "#!lua name=lock\nredis.register_function{function_name = 'lock_version', flags = {'no-writes'}, " +
+			"callback = function() return '" + version + "' end}\n" + more
+	}
+	const outdated = "redis.register_function('lock_acquire', function() return redis.error_reply('OLD') end)"
+	for _, name := range []string{"go", "ts", "python", "asyncio"} {
+		t.Run(name, func(t *testing.T) {
+			run := startRunner(t, t, name, addr)
+			for title, c := range map[string]struct{ source, rule, steps, want string }{
+				"a call upgrades":              {only(older, outdated), "", "m.cycle => 1", scripts.Version},
+				"load upgrades":                {complete(older), "", "app.load", scripts.Version},
+				"a newer one stays":            {complete(newer), "", "m.cycle => 1\napp.load", newer},
+				"it stays without a function":  {only(newer, ""), "", `m.cycle => {"error": "~Function not found"}`, newer},
+				"a user may not load":          {complete(older), "-function", "m.cycle => 1\nm.cycle => 2", older},
+				"a user may only write":        {complete(older), "-function -fcall_ro", "m.cycle => 1\nm.cycle => 2", older},
+				"a user may only load, older":  {complete(older), "-fcall -fcall_ro", "app.load", scripts.Version},
+				"a user may only load, newer":  {complete(newer), "-fcall -fcall_ro", "app.load", newer},
+				"an unversioned one is loaded": {"#!lua name=lock\nredis.register_function('f', function() end)", "", "m.cycle", scripts.Version},
+				"versions are compared once": {complete(scripts.Version), "",
+					"m.cycle\nredis CONFIG RESETSTAT\nm.cycle\nm.cycle", scripts.Version},
+			} {
+				t.Run(title, func(t *testing.T) {
+					p := &play{t: t, rdb: rdb, runners: []runner{run}, kinds: map[string]string{}, results: map[string]any{}}
+					p.must("FLUSHALL")
+					p.must("FUNCTION", "LOAD", "REPLACE", c.source)
+					p.must(anys(strings.Fields("ACL SETUSER default " + c.rule))...)
+					defer p.must("ACL", "SETUSER", "default", "+@all")
+					for step := range strings.SplitSeq("app = connect\nm = app.mutex {\"name\": \"m\"}\n"+c.steps, "\n") {
+						p.step(step)
+					}
+					if strings.Contains(c.steps, "RESETSTAT") && strings.Contains(rdb.Info(t.Context(), "commandstats").Val(), "fcall_ro") {
+						t.Error("later calls asked for the version again")
+					}
+					p.must("ACL", "SETUSER", "default", "+@all")
+					if got := rdb.FCallRO(t.Context(), "lock_version", nil).Val(); got != c.want {
+						t.Errorf("the server has version %v, want %s", got, c.want)
+					}
+				})
+			}
+		})
+	}
+}
