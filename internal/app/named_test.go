@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/evaldtest"
 	"github.com/evald/evald/scripts"
 )
 
@@ -55,10 +54,8 @@ test('d', function() redis.fcall('buy', {show = 'a', seat = 1, rows = {{name = '
 }
 
 func TestCLICallsByName(t *testing.T) {
-	server := evaldtest.Start(t)
-	if _, err := server.Do("FUNCTION", "LOAD", namedLibrary); err != nil {
-		t.Fatal(err)
-	}
+	server := startImportServer(t)
+	server.do("FUNCTION", "LOAD", namedLibrary)
 	for _, c := range []struct{ args, input, want string }{
 		{"FCALL buy seat=1 show=a=} rows.name=x rows.price=2", "", "hold:{a=%7D}:1 | a=} 1 0 x 2"},
 		{"--key-prefix app FCALL_RO buy show=a seat=1 log=l", "", "app:hold:{a}:1 app:l | a 1"},
@@ -71,7 +68,7 @@ func TestCLICallsByName(t *testing.T) {
 		{"", "MULTI\nFCALL buy show=a seat=1\nEXEC\n", "QUEUED\nhold:{a}:1 | a 1"},
 		{"", "MULTI\nSET k v\nFCALL buy show= seat=1\nEXEC\n", "EXECABORT"},
 	} {
-		cmd := exec.Command("evald", append([]string{"cli", "--addr", server.Addr()}, strings.Fields(c.args)...)...)
+		cmd := exec.Command("evald", append([]string{"cli", "--addr", server.addr}, strings.Fields(c.args)...)...)
 		cmd.Stdin = strings.NewReader(c.input)
 		if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), c.want) {
 			t.Errorf("%s%s: %v: %s, want %q", c.args, c.input, err, out, c.want)
@@ -80,14 +77,12 @@ func TestCLICallsByName(t *testing.T) {
 }
 
 func TestScriptsLoadKeepsNewerLibrary(t *testing.T) {
-	server := evaldtest.Start(t)
+	server := startImportServer(t)
 	_, lock, _ := scripts.LookupFunction("lock_acquire")
-	if _, err := server.Do("FUNCTION", "LOAD", strings.Replace(lock.Source, "return '"+scripts.Version, "return '99.0.0", 1)); err != nil {
-		t.Fatal(err)
-	}
+	server.do("FUNCTION", "LOAD", strings.Replace(lock.Source, "return '"+scripts.Version, "return '99.0.0", 1))
 	for _, c := range [][2]string{{"--force=false", "99.0.0"}, {"--force", scripts.Version}} {
-		out, err := exec.Command("evald", "scripts", "load", "--functions", "--addr", server.Addr(), c[0], "lock").CombinedOutput()
-		have, _ := exec.Command("evald", "cli", "--addr", server.Addr(), "FCALL_RO", "lock_version", "0").Output()
+		out, err := exec.Command("evald", "scripts", "load", "--functions", "--addr", server.addr, c[0], "lock").CombinedOutput()
+		have, _ := exec.Command("evald", "cli", "--addr", server.addr, "FCALL_RO", "lock_version", "0").Output()
 		if err != nil || strings.TrimSpace(string(have)) != c[1] {
 			t.Errorf("%s: %v: %s; the server has version %s, want %s", c[0], err, out, have, c[1])
 		}
