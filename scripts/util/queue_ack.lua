@@ -1,6 +1,6 @@
 #!lua flags=allow-oom
 -- @name queue_ack
--- @purpose Say that a job is done.
+-- @purpose Acknowledge a job as completed and remove it from the queue.
 -- @key ready (zset) jobs to run, no TTL
 -- @key delayed (zset) jobs to run later, no TTL
 -- @key leased (zset) jobs being run, no TTL

@@ -1,11 +1,12 @@
 #!lua
 -- @name queue_add
--- @purpose Add a job to a queue, to run now or later, and tell a duplicate from a job that a dead one blocks.
+-- @purpose Enqueue a job, to run now or after a delay, unless its id is in use.
 -- @key ready (zset) jobs to run, no TTL: jobs do not vanish
 -- @key delayed (zset) jobs to run later, no TTL
 -- @key leased (zset) jobs being run, no TTL
 -- @key body (hash) payloads, no TTL
 -- @key dead (zset) jobs that failed for good, no TTL
+-- @key [wake] (stream) gets an entry that wakes idle workers
 -- @arg id (string) the job's id
 -- @arg delay (ms) time until it is due
 -- @arg prio (count) 0 (first) to 255 (last)

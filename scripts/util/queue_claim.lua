@@ -1,6 +1,6 @@
 #!lua
 -- @name queue_claim
--- @purpose Take jobs to run: those whose time has come join the queue first, then the first n are leased.
+-- @purpose Lease up to n jobs, without lease numbers and without redelivering expired leases.
 -- @key ready (zset) jobs to run, no TTL
 -- @key delayed (zset) jobs to run later, no TTL
 -- @key leased (zset) jobs being run, no TTL

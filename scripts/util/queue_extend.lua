@@ -1,6 +1,6 @@
 #!lua flags=allow-oom
 -- @name queue_extend
--- @purpose Keep a job that takes longer than its lease.
+-- @purpose Renew the lease of a running job.
 -- @key ready (zset) jobs to run, no TTL
 -- @key delayed (zset) jobs to run later, no TTL
 -- @key leased (zset) jobs being run, no TTL

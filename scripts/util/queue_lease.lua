@@ -1,6 +1,6 @@
 #!lua
 -- @name queue_lease
--- @purpose Take jobs to run, as queue_claim does, each with a lease number that never repeats.
+-- @purpose Lease up to n jobs in priority order, including delayed jobs that are due and jobs whose lease has expired.
 -- @key ready (zset) jobs to run, no TTL
 -- @key delayed (zset) jobs to run later, no TTL
 -- @key leased (zset) jobs being run, no TTL
@@ -13,14 +13,14 @@
 -- @reply jobs[].try (count) which try this is, from 1
 -- @reply jobs[].lease (integer) for queue_ack, queue_nack and queue_extend
 -- @change Jobs that are leased keep their deadlines.
--- @complexity O(n log N) with N jobs
+-- @complexity O(n log N) with N jobs, plus up to 100 due jobs and 100 expired leases
 -- @flags none
 -- @since 0.3.0
 -- @example FCALL queue_lease 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x 10 30000
 -- include: util/shared/queue.lua
 
 local q, now = open_queue(KEYS), now_us()
-local jobs, reply = claim(q, ARGV, math.floor(now / 1000)), {}
+local jobs, reply = claim(q, ARGV, math.floor(now / 1000), true), {}
 if not jobs[1] then return jobs end
 -- The clock keeps the numbers apart from tries, and from those of a queue that was deleted or restored.
 local number = math.max(now, tonumber(redis.call('HGET', q.body, 'lease')) or 0)

@@ -1,11 +1,12 @@
 #!lua
 -- @name queue_nack
--- @purpose Say that a job failed: it is tried again after a delay, or is dead when it has no tries left.
+-- @purpose Report a failed job: it is retried after a delay, or becomes a dead job if it has no tries left.
 -- @key ready (zset) jobs to run, no TTL
 -- @key delayed (zset) jobs to run later, no TTL
 -- @key leased (zset) jobs being run, no TTL
 -- @key body (hash) payloads, no TTL
 -- @key dead (zset) jobs that failed for good, no TTL
+-- @key [wake] (stream) gets an entry that wakes idle workers
 -- @arg id (string) the job's id
 -- @arg try (count) the lease from queue_lease, or the try from queue_claim
 -- @arg delay (ms) time until the next try

@@ -1,6 +1,6 @@
 #!lua
 -- @name queue_push
--- @purpose Add a job to a queue, to run now or later; a job whose id is in the queue already is not added again.
+-- @purpose Enqueue a job unless its id is in use, without distinguishing a duplicate from a dead job.
 -- @key ready (zset) jobs to run, no TTL: jobs do not vanish
 -- @key delayed (zset) jobs to run later, no TTL
 -- @key leased (zset) jobs being run, no TTL

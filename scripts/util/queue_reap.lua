@@ -1,6 +1,6 @@
 #!lua
 -- @name queue_reap
--- @purpose Put jobs whose lease ran out back into the queue, last among their priority, or among the dead.
+-- @purpose Requeue jobs whose lease has expired, or mark them dead if they have no tries left; queue_lease also does this.
 -- @key ready (zset) jobs to run, no TTL
 -- @key delayed (zset) jobs to run later, no TTL
 -- @key leased (zset) jobs being run, no TTL
@@ -19,17 +19,5 @@ local n = whole(ARGV[1], 1, 100)
 local bad = needs(n, 'n must be a whole number from 1 to 100')
 if bad then return bad end
 
-local q, now, dead = open_queue(KEYS), now_ms(), 0
-local lost, jobs = redis.call('ZRANGEBYSCORE', q.leased, '-inf', int(now), 'LIMIT', 0, int(n)), {}
-if #lost > 0 then
-  redis.call('ZCARD', q.ready)
-  redis.call('ZCARD', q.dead)
-end
-for i = 1, #lost do
-  jobs[i] = tries(q, lost[i])
-end
-for i = 1, #lost do
-  stalled(q, lost[i], jobs[i].made, now)
-  dead = dead + retry(q, lost[i], jobs[i], 0, now)
-end
-return {#lost - dead, dead}
+local requeued, dead = reap(open_queue(KEYS), n, now_ms())
+return {requeued, dead}

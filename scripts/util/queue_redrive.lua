@@ -1,11 +1,12 @@
 #!lua
 -- @name queue_redrive
--- @purpose Put dead jobs back into the queue, the longest dead first, each with further tries.
+-- @purpose Requeue up to n dead jobs, oldest first, each with more tries.
 -- @key ready (zset) jobs to run, no TTL
 -- @key delayed (zset) jobs to run later, no TTL
 -- @key leased (zset) jobs being run, no TTL
 -- @key body (hash) payloads, no TTL
 -- @key dead (zset) jobs that failed for good, no TTL
+-- @key [wake] (stream) gets an entry that wakes idle workers
 -- @arg n (count) how many, 1 to 100
 -- @arg tries (count) how often each is tried again, 1 to 1000
 -- @reply requeued (count) how many were put back
@@ -28,8 +29,6 @@ for i = 1, #ids do
   jobs[i] = tries(q, ids[i])
 end
 for i = 1, #ids do
-  redis.call('ZREM', q.dead, ids[i])
-  redis.call('HSET', q.body, 'm:' .. ids[i], int(jobs[i].made + more)) -- tries count on: the worker of an old one cannot end a new one
-  enqueue(q, ids[i], jobs[i].prio)
+  revive(q, ids[i], jobs[i], more)
 end
 return #ids

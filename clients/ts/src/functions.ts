@@ -3572,7 +3572,7 @@ export class Util {
   }
 
   /**
-   * Say that a job is done.
+   * Acknowledge a job as completed and remove it from the queue.
    * @returns false: the lease was lost, and another has or had the job
    */
   async queueAck(o: {
@@ -3597,7 +3597,7 @@ export class Util {
   }
 
   /**
-   * Add a job to a queue, to run now or later, and tell a duplicate from a job that a dead one blocks.
+   * Enqueue a job, to run now or after a delay, unless its id is in use.
    * @returns duplicate: the id waits or runs; dead: a dead job has it, and nothing will run
    */
   async queueAdd(o: {
@@ -3611,6 +3611,8 @@ export class Util {
     body: string;
     /** jobs that failed for good, no TTL */
     dead: string;
+    /** gets an entry that wakes idle workers */
+    wake?: string;
     /** the job's id */
     id: string;
     /** ms: time until it is due */
@@ -3624,13 +3626,13 @@ export class Util {
     /** true: a dead job with that id is dropped; default 0 */
     replaceDead?: boolean;
   }): Promise<'added' | 'duplicate' | 'dead'> {
-    const reply = await this.call('queue_add', [text(o.ready), text(o.delayed), text(o.leased), text(o.body), text(o.dead)], [text(o.id), text(o.delay), text(o.prio), text(o.maxTries), text(o.payload), ...upTo([['replaceDead', o.replaceDead, '0']])], false);
+    const reply = await this.call('queue_add', [text(o.ready), text(o.delayed), text(o.leased), text(o.body), text(o.dead), ...upTo([['wake', o.wake]])], [text(o.id), text(o.delay), text(o.prio), text(o.maxTries), text(o.payload), ...upTo([['replaceDead', o.replaceDead, '0']])], false);
     const r = new Reader(reply);
     return r.word({ '1': 'added', '0': 'duplicate', '-1': 'dead' } as const);
   }
 
   /**
-   * Take jobs to run: those whose time has come join the queue first, then the first n are leased.
+   * Lease up to n jobs, without lease numbers and without redelivering expired leases.
    * @deprecated Use queue_lease.
    */
   async queueClaim(o: {
@@ -3666,7 +3668,50 @@ export class Util {
   }
 
   /**
-   * Keep a job that takes longer than its lease.
+   * List the dead jobs of a queue, oldest first.
+   */
+  async queueDead(o: {
+    /** jobs to run, no TTL */
+    ready: string;
+    /** jobs to run later, no TTL */
+    delayed: string;
+    /** jobs being run, no TTL */
+    leased: string;
+    /** payloads, no TTL */
+    body: string;
+    /** jobs that failed for good, no TTL */
+    dead: string;
+    /** how many to skip */
+    offset: number;
+    /** how many, 1 to 100 */
+    n: number;
+  }): Promise<{
+    jobs: {
+      /** the job's id */
+      id: string;
+      /** what was enqueued; empty if body was evicted */
+      payload: string;
+      /** how often it was tried */
+      tries: number;
+      /** ms: when its last try ended, since 1970 */
+      died: number;
+    }[];
+  }> {
+    const reply = await this.call('queue_dead', [text(o.ready), text(o.delayed), text(o.leased), text(o.body), text(o.dead)], [text(o.offset), text(o.n)], true);
+    const r = new Reader(reply);
+    return {
+      jobs: r.all((r) => ({ id: r.text(), payload: r.text(), tries: r.number(), died: r.number() })),
+    };
+  }
+
+  /** Yields the reply of queueDead, and again whenever it changes. It needs evald. An error ends the watch. */
+  watchQueueDead(o: globalThis.Parameters<Util['queueDead']>[0], options: watchOptions = {}) {
+    return watching(this.call, 'queue_dead', [text(o.ready), text(o.delayed), text(o.leased), text(o.body), text(o.dead)], [text(o.offset), text(o.n)], options,
+      (call) => new Util(call).queueDead(o));
+  }
+
+  /**
+   * Renew the lease of a running job.
    */
   async queueExtend(o: {
     /** jobs to run, no TTL */
@@ -3700,7 +3745,50 @@ export class Util {
   }
 
   /**
-   * Take jobs to run, as queue_claim does, each with a lease number that never repeats.
+   * Count the jobs of a queue by state.
+   */
+  async queueInspect(o: {
+    /** jobs to run, no TTL */
+    ready: string;
+    /** jobs to run later, no TTL */
+    delayed: string;
+    /** jobs being run, no TTL */
+    leased: string;
+    /** payloads, no TTL */
+    body: string;
+    /** jobs that failed for good, no TTL */
+    dead: string;
+  }): Promise<{
+    /** jobs that can run now, including delayed jobs that are due */
+    waiting: number;
+    /** jobs that are not due yet, including retries */
+    delayed: number;
+    /** jobs being run, including expired leases that have not been redelivered */
+    leased: number;
+    /** jobs with no tries left */
+    dead: number;
+    /** ms: until a job is due or a lease expires; 0 = now, -1 = there is no such job */
+    next: number;
+  }> {
+    const reply = await this.call('queue_inspect', [text(o.ready), text(o.delayed), text(o.leased), text(o.body), text(o.dead)], [], true);
+    const r = new Reader(reply);
+    return {
+      waiting: r.number(),
+      delayed: r.number(),
+      leased: r.number(),
+      dead: r.number(),
+      next: r.number(),
+    };
+  }
+
+  /** Yields the reply of queueInspect, and again whenever it changes. It needs evald. An error ends the watch. */
+  watchQueueInspect(o: globalThis.Parameters<Util['queueInspect']>[0], options: watchOptions = {}) {
+    return watching(this.call, 'queue_inspect', [text(o.ready), text(o.delayed), text(o.leased), text(o.body), text(o.dead)], [], options,
+      (call) => new Util(call).queueInspect(o));
+  }
+
+  /**
+   * Lease up to n jobs in priority order, including delayed jobs that are due and jobs whose lease has expired.
    */
   async queueLease(o: {
     /** jobs to run, no TTL */
@@ -3737,7 +3825,7 @@ export class Util {
   }
 
   /**
-   * Say that a job failed: it is tried again after a delay, or is dead when it has no tries left.
+   * Report a failed job: it is retried after a delay, or becomes a dead job if it has no tries left.
    */
   async queueNack(o: {
     /** jobs to run, no TTL */
@@ -3750,6 +3838,8 @@ export class Util {
     body: string;
     /** jobs that failed for good, no TTL */
     dead: string;
+    /** gets an entry that wakes idle workers */
+    wake?: string;
     /** the job's id */
     id: string;
     /** the lease from queue_lease, or the try from queue_claim */
@@ -3762,7 +3852,7 @@ export class Util {
     /** true: it has no tries left */
     dead: boolean;
   }> {
-    const reply = await this.call('queue_nack', [text(o.ready), text(o.delayed), text(o.leased), text(o.body), text(o.dead)], [text(o.id), text(o.try), text(o.delay)], false);
+    const reply = await this.call('queue_nack', [text(o.ready), text(o.delayed), text(o.leased), text(o.body), text(o.dead), ...upTo([['wake', o.wake]])], [text(o.id), text(o.try), text(o.delay)], false);
     const r = new Reader(reply);
     return {
       taken: r.bool(),
@@ -3771,7 +3861,7 @@ export class Util {
   }
 
   /**
-   * Add a job to a queue, to run now or later; a job whose id is in the queue already is not added again.
+   * Enqueue a job unless its id is in use, without distinguishing a duplicate from a dead job.
    * @returns false: it is there already, perhaps dead; queue_add tells which
    * @deprecated Use queue_add.
    */
@@ -3803,7 +3893,7 @@ export class Util {
   }
 
   /**
-   * Put jobs whose lease ran out back into the queue, last among their priority, or among the dead.
+   * Requeue jobs whose lease has expired, or mark them dead if they have no tries left; queue_lease also does this.
    */
   async queueReap(o: {
     /** jobs to run, no TTL */
@@ -3833,7 +3923,7 @@ export class Util {
   }
 
   /**
-   * Put dead jobs back into the queue, the longest dead first, each with further tries.
+   * Requeue up to n dead jobs, oldest first, each with more tries.
    * @returns how many were put back
    */
   async queueRedrive(o: {
@@ -3847,14 +3937,43 @@ export class Util {
     body: string;
     /** jobs that failed for good, no TTL */
     dead: string;
+    /** gets an entry that wakes idle workers */
+    wake?: string;
     /** how many, 1 to 100 */
     n: number;
     /** how often each is tried again, 1 to 1000 */
     tries: number;
   }): Promise<number> {
-    const reply = await this.call('queue_redrive', [text(o.ready), text(o.delayed), text(o.leased), text(o.body), text(o.dead)], [text(o.n), text(o.tries)], false);
+    const reply = await this.call('queue_redrive', [text(o.ready), text(o.delayed), text(o.leased), text(o.body), text(o.dead), ...upTo([['wake', o.wake]])], [text(o.n), text(o.tries)], false);
     const r = new Reader(reply);
     return r.number();
+  }
+
+  /**
+   * Requeue one dead job with more tries.
+   * @returns false: no dead job has this id
+   */
+  async queueRetry(o: {
+    /** jobs to run, no TTL */
+    ready: string;
+    /** jobs to run later, no TTL */
+    delayed: string;
+    /** jobs being run, no TTL */
+    leased: string;
+    /** payloads, no TTL */
+    body: string;
+    /** jobs that failed for good, no TTL */
+    dead: string;
+    /** gets an entry that wakes idle workers */
+    wake?: string;
+    /** the job's id */
+    id: string;
+    /** how often it is tried again, 1 to 1000 */
+    tries: number;
+  }): Promise<boolean> {
+    const reply = await this.call('queue_retry', [text(o.ready), text(o.delayed), text(o.leased), text(o.body), text(o.dead), ...upTo([['wake', o.wake]])], [text(o.id), text(o.tries)], false);
+    const r = new Reader(reply);
+    return r.bool();
   }
 
   /**
@@ -10071,7 +10190,7 @@ redis.register_function{
 `,
   },
   'util': {
-    functions: ['bloom_add', 'bloom_check', 'counter_bounded', 'counter_decay', 'dedup_seen', 'hot_hit', 'hot_top', 'id_snowflake', 'idem_abort', 'idem_begin', 'idem_complete', 'once', 'queue_ack', 'queue_add', 'queue_claim', 'queue_extend', 'queue_lease', 'queue_nack', 'queue_push', 'queue_reap', 'queue_redrive', 'seq_block', 'stock_cancel', 'stock_commit', 'stock_reap', 'stock_reserve'],
+    functions: ['bloom_add', 'bloom_check', 'counter_bounded', 'counter_decay', 'dedup_seen', 'hot_hit', 'hot_top', 'id_snowflake', 'idem_abort', 'idem_begin', 'idem_complete', 'once', 'queue_ack', 'queue_add', 'queue_claim', 'queue_dead', 'queue_extend', 'queue_inspect', 'queue_lease', 'queue_nack', 'queue_push', 'queue_reap', 'queue_redrive', 'queue_retry', 'seq_block', 'stock_cancel', 'stock_commit', 'stock_reap', 'stock_reserve'],
     source: `#!lua name=util
 -- @library util
 -- @purpose Idempotency keys, a reliable queue, ids, deduplication, counters, stock reservation.
@@ -10217,17 +10336,36 @@ local MAX_DEAD = 1000 -- dead jobs kept for inspection
 local MAX_DROPPED = 700 -- jobs without a payload after which a claim stops looking
 local MAX_STALLED = 1000 -- expired leases that are remembered
 local STALLED_MS = 86400000 -- for so long
+local WAKE_MS = 60000 -- TTL of the stream that wakes workers
 
 local function open_queue(keys)
-  return {ready = keys[1], delayed = keys[2], leased = keys[3], body = keys[4], dead = keys[5]}
+  return {ready = keys[1], delayed = keys[2], leased = keys[3], body = keys[4], dead = keys[5], wake = keys[6]}
 end
 
 -- A function reads every key that it may write to before it writes: reading fails on a key of another type.
+
+-- wake unblocks the workers that wait in XREAD. They also check the queue at intervals, so a failure here must not fail the call.
+local function wake(q)
+  if q.wake and type(redis.pcall('XADD', q.wake, 'MAXLEN', 1, '*', 'wake', 1)) == 'string' then
+    redis.call('PEXPIRE', q.wake, WAKE_MS)
+  end
+end
 
 -- enqueue puts a job last among those of its priority (0 comes first).
 local function enqueue(q, id, prio)
   local seq = redis.call('HINCRBY', q.body, 'seq', 1)
   redis.call('ZADD', q.ready, int(prio * 17592186044416 + seq), id) -- 2^44 jobs of each of 256 priorities
+  if q.wake and redis.call('ZCARD', q.ready) == 1 then -- workers wait only after they have found the queue empty
+    wake(q)
+  end
+end
+
+-- schedule delays a job. Idle workers sleep until the first delayed job is due, so only a new first one wakes them.
+local function schedule(q, id, due)
+  redis.call('ZADD', q.delayed, int(due), id)
+  if q.wake and redis.call('ZRANGE', q.delayed, 0, 0)[1] == id then
+    wake(q)
+  end
 end
 
 -- forget drops a job. If a lease of its id ran out, the next job with that id counts on from this one's last try.
@@ -10259,7 +10397,7 @@ local function retry(q, id, job, delay, now)
     end
     return 1
   elseif delay > 0 then
-    redis.call('ZADD', q.delayed, int(now + delay), id)
+    schedule(q, id, now + delay)
   else
     enqueue(q, id, job.prio)
   end
@@ -10288,6 +10426,30 @@ local function stalled(q, id, try, now)
   redis.call('HSET', q.body, 'z:' .. place, id, 's:' .. id, with_note(try, now, place))
 end
 
+-- reap ends up to n expired leases. It returns how many jobs were requeued, and how many are dead.
+local function reap(q, n, now)
+  local lost, jobs, dead = redis.call('ZRANGEBYSCORE', q.leased, '-inf', int(now), 'LIMIT', 0, int(n)), {}, 0
+  if #lost > 0 then
+    redis.call('ZCARD', q.ready)
+    redis.call('ZCARD', q.dead)
+  end
+  for i = 1, #lost do
+    jobs[i] = tries(q, lost[i])
+  end
+  for i = 1, #lost do
+    stalled(q, lost[i], jobs[i].made, now)
+    dead = dead + retry(q, lost[i], jobs[i], 0, now)
+  end
+  return #lost - dead, dead
+end
+
+-- revive requeues a dead job with more tries. The tries count on, so the worker of an old one cannot end a new one.
+local function revive(q, id, job, more)
+  redis.call('ZREM', q.dead, id)
+  redis.call('HSET', q.body, 'm:' .. id, int(job.made + more))
+  enqueue(q, id, job.prio)
+end
+
 -- push adds a job from the arguments id delay prio max_tries payload. It returns 1 if it did, 0 if the id is in the queue, -1 if
 -- a dead job has it, or an error.
 local function push(keys, args, replace_dead)
@@ -10313,7 +10475,7 @@ local function push(keys, args, replace_dead)
   redis.call('HSET', q.body, 'p:' .. id, payload, 't:' .. id, int(made), 'm:' .. id, int(made + most),
     'r:' .. id, made > 0 and with_note(prio, made) or int(prio))
   if delay > 0 then
-    redis.call('ZADD', q.delayed, int(now + delay), id)
+    schedule(q, id, now + delay)
   else
     enqueue(q, id, prio)
   end
@@ -10321,7 +10483,8 @@ local function push(keys, args, replace_dead)
 end
 
 -- claim leases jobs by the arguments n lease. It returns the id, payload and try of each, or an error.
-local function claim(q, args, now)
+-- With redeliver, it first ends expired leases.
+local function claim(q, args, now, redeliver)
   local n, lease = whole(args[1], 1, 100), whole(args[2], 1, MAX_MS)
   local bad = needs(n, 'n must be a whole number from 1 to 100') or needs_ms(lease, 'lease')
   if bad then return bad end
@@ -10331,6 +10494,9 @@ local function claim(q, args, now)
   redis.call('HLEN', q.body)
   if #due > 0 then
     redis.call('ZCARD', q.ready)
+  end
+  if redeliver then
+    reap(q, 100, now)
   end
   for i = 1, #due do
     redis.call('ZREM', q.delayed, due[i])
@@ -10947,7 +11113,7 @@ end),
 }
 
 -- @name queue_ack
--- @purpose Say that a job is done.
+-- @purpose Acknowledge a job as completed and remove it from the queue.
 -- @key ready (zset) jobs to run, no TTL
 -- @key delayed (zset) jobs to run later, no TTL
 -- @key leased (zset) jobs being run, no TTL
@@ -10962,7 +11128,7 @@ end),
 -- @example FCALL queue_ack 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x job-1 1
 redis.register_function{
   function_name = 'queue_ack',
-  description = "Say that a job is done.",
+  description = "Acknowledge a job as completed and remove it from the queue.",
   flags = {'allow-oom'},
   callback = part('queue_ack', function(KEYS, ARGV)
 if #KEYS ~= 5 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_ack 5 ready delayed leased body dead id try') end
@@ -10982,12 +11148,13 @@ end),
 }
 
 -- @name queue_add
--- @purpose Add a job to a queue, to run now or later, and tell a duplicate from a job that a dead one blocks.
+-- @purpose Enqueue a job, to run now or after a delay, unless its id is in use.
 -- @key ready (zset) jobs to run, no TTL: jobs do not vanish
 -- @key delayed (zset) jobs to run later, no TTL
 -- @key leased (zset) jobs being run, no TTL
 -- @key body (hash) payloads, no TTL
 -- @key dead (zset) jobs that failed for good, no TTL
+-- @key [wake] (stream) gets an entry that wakes idle workers
 -- @arg id (string) the job's id
 -- @arg delay (ms) time until it is due
 -- @arg prio (count) 0 (first) to 255 (last)
@@ -11002,10 +11169,10 @@ end),
 -- @example FCALL queue_add 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x job-1 0 0 5 payload
 redis.register_function{
   function_name = 'queue_add',
-  description = "Add a job to a queue, to run now or later, and tell a duplicate from a job that a dead one blocks.",
+  description = "Enqueue a job, to run now or after a delay, unless its id is in use.",
   flags = {},
   callback = part('queue_add', function(KEYS, ARGV)
-if #KEYS ~= 5 or #ARGV < 5 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_add 5 ready delayed leased body dead id delay prio max_tries payload [replace_dead]') end
+if #KEYS < 5 or #KEYS > 6 or #ARGV < 5 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_add numkeys ready delayed leased body dead [wake] id delay prio max_tries payload [replace_dead]') end
 
 local replace_dead = whole(ARGV[6] or 0, 0, 1)
 return needs(replace_dead, 'replace_dead must be 0 or 1') or push(KEYS, ARGV, replace_dead == 1)
@@ -11013,7 +11180,7 @@ end),
 }
 
 -- @name queue_claim
--- @purpose Take jobs to run: those whose time has come join the queue first, then the first n are leased.
+-- @purpose Lease up to n jobs, without lease numbers and without redelivering expired leases.
 -- @key ready (zset) jobs to run, no TTL
 -- @key delayed (zset) jobs to run later, no TTL
 -- @key leased (zset) jobs being run, no TTL
@@ -11032,7 +11199,7 @@ end),
 -- @example FCALL queue_claim 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x 10 30000
 redis.register_function{
   function_name = 'queue_claim',
-  description = "Take jobs to run: those whose time has come join the queue first, then the first n are leased.",
+  description = "Lease up to n jobs, without lease numbers and without redelivering expired leases.",
   flags = {},
   callback = part('queue_claim', function(KEYS, ARGV)
 if #KEYS ~= 5 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_claim 5 ready delayed leased body dead n lease') end
@@ -11041,8 +11208,48 @@ return claim(open_queue(KEYS), ARGV, now_ms())
 end),
 }
 
+-- @name queue_dead
+-- @purpose List the dead jobs of a queue, oldest first.
+-- @key ready (zset) jobs to run, no TTL
+-- @key delayed (zset) jobs to run later, no TTL
+-- @key leased (zset) jobs being run, no TTL
+-- @key body (hash) payloads, no TTL
+-- @key dead (zset) jobs that failed for good, no TTL
+-- @arg offset (count) how many to skip
+-- @arg n (count) how many, 1 to 100
+-- @reply jobs[].id (string) the job's id
+-- @reply jobs[].payload (string) what was enqueued; empty if body was evicted
+-- @reply jobs[].tries (count) how often it was tried
+-- @reply jobs[].died (ms) when its last try ended, since 1970
+-- @complexity O(log N + n) with N dead jobs
+-- @flags no-writes
+-- @since 0.4.0
+-- @example FCALL_RO queue_dead 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x 0 100
+redis.register_function{
+  function_name = 'queue_dead',
+  description = "List the dead jobs of a queue, oldest first.",
+  flags = {'no-writes'},
+  callback = part('queue_dead', function(KEYS, ARGV)
+if #KEYS ~= 5 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_dead 5 ready delayed leased body dead offset n') end
+
+local offset, n = whole(ARGV[1], 0, 1000000000), whole(ARGV[2], 1, 100)
+local bad = needs(offset, 'offset must be a whole number from 0 to 1000000000') or needs(n, 'n must be a whole number from 1 to 100')
+if bad then return bad end
+
+local q, reply = open_queue(KEYS), {}
+local rows = redis.call('ZRANGE', q.dead, int(offset), int(offset + n - 1), 'WITHSCORES')
+for i = 1, #rows, 2 do
+  local id, at = rows[i], #reply
+  local b = redis.call('HMGET', q.body, 'p:' .. id, 't:' .. id, 'r:' .. id)
+  local made = (tonumber(b[2]) or 0) - (note_of(b[3])[1] or 0)
+  reply[at + 1], reply[at + 2], reply[at + 3], reply[at + 4] = id, b[1] or '', made, tonumber(rows[i + 1])
+end
+return reply
+end),
+}
+
 -- @name queue_extend
--- @purpose Keep a job that takes longer than its lease.
+-- @purpose Renew the lease of a running job.
 -- @key ready (zset) jobs to run, no TTL
 -- @key delayed (zset) jobs to run later, no TTL
 -- @key leased (zset) jobs being run, no TTL
@@ -11060,7 +11267,7 @@ end),
 -- @example FCALL queue_extend 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x job-1 1 30000
 redis.register_function{
   function_name = 'queue_extend',
-  description = "Keep a job that takes longer than its lease.",
+  description = "Renew the lease of a running job.",
   flags = {'allow-oom'},
   callback = part('queue_extend', function(KEYS, ARGV)
 if #KEYS ~= 5 or #ARGV < 3 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_extend 5 ready delayed leased body dead id try lease') end
@@ -11078,8 +11285,41 @@ return {1, redis.call('ZSCORE', q.leased, id) - now}
 end),
 }
 
+-- @name queue_inspect
+-- @purpose Count the jobs of a queue by state.
+-- @key ready (zset) jobs to run, no TTL
+-- @key delayed (zset) jobs to run later, no TTL
+-- @key leased (zset) jobs being run, no TTL
+-- @key body (hash) payloads, no TTL
+-- @key dead (zset) jobs that failed for good, no TTL
+-- @reply waiting (count) jobs that can run now, including delayed jobs that are due
+-- @reply delayed (count) jobs that are not due yet, including retries
+-- @reply leased (count) jobs being run, including expired leases that have not been redelivered
+-- @reply dead (count) jobs with no tries left
+-- @reply next (ms) until a job is due or a lease expires; 0 = now, -1 = there is no such job
+-- @complexity O(log N) with N jobs
+-- @flags no-writes
+-- @since 0.4.0
+-- @example FCALL_RO queue_inspect 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x
+redis.register_function{
+  function_name = 'queue_inspect',
+  description = "Count the jobs of a queue by state.",
+  flags = {'no-writes'},
+  callback = part('queue_inspect', function(KEYS, ARGV)
+if #KEYS ~= 5 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_inspect 5 ready delayed leased body dead') end
+
+local q, now = open_queue(KEYS), now_ms()
+local ready, due = redis.call('ZCARD', q.ready), redis.call('ZCOUNT', q.delayed, '-inf', int(now))
+local first_due = tonumber(redis.call('ZRANGE', q.delayed, 0, 0, 'WITHSCORES')[2]) or math.huge
+local first_expiry = tonumber(redis.call('ZRANGE', q.leased, 0, 0, 'WITHSCORES')[2]) or math.huge
+local wait = ready > 0 and 0 or math.max(0, math.min(first_due, first_expiry) - now)
+return {ready + due, redis.call('ZCARD', q.delayed) - due, redis.call('ZCARD', q.leased), redis.call('ZCARD', q.dead),
+  wait < math.huge and wait or -1}
+end),
+}
+
 -- @name queue_lease
--- @purpose Take jobs to run, as queue_claim does, each with a lease number that never repeats.
+-- @purpose Lease up to n jobs in priority order, including delayed jobs that are due and jobs whose lease has expired.
 -- @key ready (zset) jobs to run, no TTL
 -- @key delayed (zset) jobs to run later, no TTL
 -- @key leased (zset) jobs being run, no TTL
@@ -11092,19 +11332,19 @@ end),
 -- @reply jobs[].try (count) which try this is, from 1
 -- @reply jobs[].lease (integer) for queue_ack, queue_nack and queue_extend
 -- @change Jobs that are leased keep their deadlines.
--- @complexity O(n log N) with N jobs
+-- @complexity O(n log N) with N jobs, plus up to 100 due jobs and 100 expired leases
 -- @flags none
 -- @since 0.3.0
 -- @example FCALL queue_lease 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x 10 30000
 redis.register_function{
   function_name = 'queue_lease',
-  description = "Take jobs to run, as queue_claim does, each with a lease number that never repeats.",
+  description = "Lease up to n jobs in priority order, including delayed jobs that are due and jobs whose lease has expired.",
   flags = {},
   callback = part('queue_lease', function(KEYS, ARGV)
 if #KEYS ~= 5 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_lease 5 ready delayed leased body dead n lease') end
 
 local q, now = open_queue(KEYS), now_us()
-local jobs, reply = claim(q, ARGV, math.floor(now / 1000)), {}
+local jobs, reply = claim(q, ARGV, math.floor(now / 1000), true), {}
 if not jobs[1] then return jobs end
 -- The clock keeps the numbers apart from tries, and from those of a queue that was deleted or restored.
 local number = math.max(now, tonumber(redis.call('HGET', q.body, 'lease')) or 0)
@@ -11122,12 +11362,13 @@ end),
 }
 
 -- @name queue_nack
--- @purpose Say that a job failed: it is tried again after a delay, or is dead when it has no tries left.
+-- @purpose Report a failed job: it is retried after a delay, or becomes a dead job if it has no tries left.
 -- @key ready (zset) jobs to run, no TTL
 -- @key delayed (zset) jobs to run later, no TTL
 -- @key leased (zset) jobs being run, no TTL
 -- @key body (hash) payloads, no TTL
 -- @key dead (zset) jobs that failed for good, no TTL
+-- @key [wake] (stream) gets an entry that wakes idle workers
 -- @arg id (string) the job's id
 -- @arg try (count) the lease from queue_lease, or the try from queue_claim
 -- @arg delay (ms) time until the next try
@@ -11140,10 +11381,10 @@ end),
 -- @example FCALL queue_nack 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x job-1 1 1000
 redis.register_function{
   function_name = 'queue_nack',
-  description = "Say that a job failed: it is tried again after a delay, or is dead when it has no tries left.",
+  description = "Report a failed job: it is retried after a delay, or becomes a dead job if it has no tries left.",
   flags = {},
   callback = part('queue_nack', function(KEYS, ARGV)
-if #KEYS ~= 5 or #ARGV < 3 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_nack 5 ready delayed leased body dead id try delay') end
+if #KEYS < 5 or #KEYS > 6 or #ARGV < 3 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_nack numkeys ready delayed leased body dead [wake] id try delay') end
 
 local id, try, delay = ARGV[1], whole(ARGV[2], 1, MAX_INT), whole(ARGV[3], 0, MAX_MS)
 local bad = needs_text(id, 'id') or needs_try(try)
@@ -11161,7 +11402,7 @@ end),
 }
 
 -- @name queue_push
--- @purpose Add a job to a queue, to run now or later; a job whose id is in the queue already is not added again.
+-- @purpose Enqueue a job unless its id is in use, without distinguishing a duplicate from a dead job.
 -- @key ready (zset) jobs to run, no TTL: jobs do not vanish
 -- @key delayed (zset) jobs to run later, no TTL
 -- @key leased (zset) jobs being run, no TTL
@@ -11181,7 +11422,7 @@ end),
 -- @example FCALL queue_push 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x job-1 0 0 5 payload
 redis.register_function{
   function_name = 'queue_push',
-  description = "Add a job to a queue, to run now or later; a job whose id is in the queue already is not added again.",
+  description = "Enqueue a job unless its id is in use, without distinguishing a duplicate from a dead job.",
   flags = {},
   callback = part('queue_push', function(KEYS, ARGV)
 if #KEYS ~= 5 or #ARGV < 5 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_push 5 ready delayed leased body dead id delay prio max_tries payload') end
@@ -11192,7 +11433,7 @@ end),
 }
 
 -- @name queue_reap
--- @purpose Put jobs whose lease ran out back into the queue, last among their priority, or among the dead.
+-- @purpose Requeue jobs whose lease has expired, or mark them dead if they have no tries left; queue_lease also does this.
 -- @key ready (zset) jobs to run, no TTL
 -- @key delayed (zset) jobs to run later, no TTL
 -- @key leased (zset) jobs being run, no TTL
@@ -11207,7 +11448,7 @@ end),
 -- @example FCALL queue_reap 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x 100
 redis.register_function{
   function_name = 'queue_reap',
-  description = "Put jobs whose lease ran out back into the queue, last among their priority, or among the dead.",
+  description = "Requeue jobs whose lease has expired, or mark them dead if they have no tries left; queue_lease also does this.",
   flags = {},
   callback = part('queue_reap', function(KEYS, ARGV)
 if #KEYS ~= 5 or #ARGV < 1 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_reap 5 ready delayed leased body dead n') end
@@ -11216,30 +11457,19 @@ local n = whole(ARGV[1], 1, 100)
 local bad = needs(n, 'n must be a whole number from 1 to 100')
 if bad then return bad end
 
-local q, now, dead = open_queue(KEYS), now_ms(), 0
-local lost, jobs = redis.call('ZRANGEBYSCORE', q.leased, '-inf', int(now), 'LIMIT', 0, int(n)), {}
-if #lost > 0 then
-  redis.call('ZCARD', q.ready)
-  redis.call('ZCARD', q.dead)
-end
-for i = 1, #lost do
-  jobs[i] = tries(q, lost[i])
-end
-for i = 1, #lost do
-  stalled(q, lost[i], jobs[i].made, now)
-  dead = dead + retry(q, lost[i], jobs[i], 0, now)
-end
-return {#lost - dead, dead}
+local requeued, dead = reap(open_queue(KEYS), n, now_ms())
+return {requeued, dead}
 end),
 }
 
 -- @name queue_redrive
--- @purpose Put dead jobs back into the queue, the longest dead first, each with further tries.
+-- @purpose Requeue up to n dead jobs, oldest first, each with more tries.
 -- @key ready (zset) jobs to run, no TTL
 -- @key delayed (zset) jobs to run later, no TTL
 -- @key leased (zset) jobs being run, no TTL
 -- @key body (hash) payloads, no TTL
 -- @key dead (zset) jobs that failed for good, no TTL
+-- @key [wake] (stream) gets an entry that wakes idle workers
 -- @arg n (count) how many, 1 to 100
 -- @arg tries (count) how often each is tried again, 1 to 1000
 -- @reply requeued (count) how many were put back
@@ -11249,10 +11479,10 @@ end),
 -- @example FCALL queue_redrive 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x 100 5
 redis.register_function{
   function_name = 'queue_redrive',
-  description = "Put dead jobs back into the queue, the longest dead first, each with further tries.",
+  description = "Requeue up to n dead jobs, oldest first, each with more tries.",
   flags = {},
   callback = part('queue_redrive', function(KEYS, ARGV)
-if #KEYS ~= 5 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_redrive 5 ready delayed leased body dead n tries') end
+if #KEYS < 5 or #KEYS > 6 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_redrive numkeys ready delayed leased body dead [wake] n tries') end
 
 local n, more = whole(ARGV[1], 1, 100), whole(ARGV[2], 1, 1000)
 local bad = needs(n, 'n must be a whole number from 1 to 100') or needs(more, 'tries must be a whole number from 1 to 1000')
@@ -11267,11 +11497,45 @@ for i = 1, #ids do
   jobs[i] = tries(q, ids[i])
 end
 for i = 1, #ids do
-  redis.call('ZREM', q.dead, ids[i])
-  redis.call('HSET', q.body, 'm:' .. ids[i], int(jobs[i].made + more)) -- tries count on: the worker of an old one cannot end a new one
-  enqueue(q, ids[i], jobs[i].prio)
+  revive(q, ids[i], jobs[i], more)
 end
 return #ids
+end),
+}
+
+-- @name queue_retry
+-- @purpose Requeue one dead job with more tries.
+-- @key ready (zset) jobs to run, no TTL
+-- @key delayed (zset) jobs to run later, no TTL
+-- @key leased (zset) jobs being run, no TTL
+-- @key body (hash) payloads, no TTL
+-- @key dead (zset) jobs that failed for good, no TTL
+-- @key [wake] (stream) gets an entry that wakes idle workers
+-- @arg id (string) the job's id
+-- @arg tries (count) how often it is tried again, 1 to 1000
+-- @reply requeued (bool) false: no dead job has this id
+-- @complexity O(log N) with N jobs
+-- @flags none
+-- @since 0.4.0
+-- @example FCALL queue_retry 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x job-1 5
+redis.register_function{
+  function_name = 'queue_retry',
+  description = "Requeue one dead job with more tries.",
+  flags = {},
+  callback = part('queue_retry', function(KEYS, ARGV)
+if #KEYS < 5 or #KEYS > 6 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_retry numkeys ready delayed leased body dead [wake] id tries') end
+
+local id, more = ARGV[1], whole(ARGV[2], 1, 1000)
+local bad = needs_text(id, 'id') or needs(more, 'tries must be a whole number from 1 to 1000')
+if bad then return bad end
+
+local q = open_queue(KEYS)
+if not redis.call('ZSCORE', q.dead, id) or redis.call('HEXISTS', q.body, 'p:' .. id) == 0 then
+  return 0
+end
+redis.call('ZCARD', q.ready)
+revive(q, id, tries(q, id), more)
+return 1
 end),
 }
 

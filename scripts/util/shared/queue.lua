@@ -10,17 +10,36 @@ local MAX_DEAD = 1000 -- dead jobs kept for inspection
 local MAX_DROPPED = 700 -- jobs without a payload after which a claim stops looking
 local MAX_STALLED = 1000 -- expired leases that are remembered
 local STALLED_MS = 86400000 -- for so long
+local WAKE_MS = 60000 -- TTL of the stream that wakes workers
 
 local function open_queue(keys)
-  return {ready = keys[1], delayed = keys[2], leased = keys[3], body = keys[4], dead = keys[5]}
+  return {ready = keys[1], delayed = keys[2], leased = keys[3], body = keys[4], dead = keys[5], wake = keys[6]}
 end
 
 -- A function reads every key that it may write to before it writes: reading fails on a key of another type.
+
+-- wake unblocks the workers that wait in XREAD. They also check the queue at intervals, so a failure here must not fail the call.
+local function wake(q)
+  if q.wake and type(redis.pcall('XADD', q.wake, 'MAXLEN', 1, '*', 'wake', 1)) == 'string' then
+    redis.call('PEXPIRE', q.wake, WAKE_MS)
+  end
+end
 
 -- enqueue puts a job last among those of its priority (0 comes first).
 local function enqueue(q, id, prio)
   local seq = redis.call('HINCRBY', q.body, 'seq', 1)
   redis.call('ZADD', q.ready, int(prio * 17592186044416 + seq), id) -- 2^44 jobs of each of 256 priorities
+  if q.wake and redis.call('ZCARD', q.ready) == 1 then -- workers wait only after they have found the queue empty
+    wake(q)
+  end
+end
+
+-- schedule delays a job. Idle workers sleep until the first delayed job is due, so only a new first one wakes them.
+local function schedule(q, id, due)
+  redis.call('ZADD', q.delayed, int(due), id)
+  if q.wake and redis.call('ZRANGE', q.delayed, 0, 0)[1] == id then
+    wake(q)
+  end
 end
 
 -- forget drops a job. If a lease of its id ran out, the next job with that id counts on from this one's last try.
@@ -52,7 +71,7 @@ local function retry(q, id, job, delay, now)
     end
     return 1
   elseif delay > 0 then
-    redis.call('ZADD', q.delayed, int(now + delay), id)
+    schedule(q, id, now + delay)
   else
     enqueue(q, id, job.prio)
   end
@@ -81,6 +100,30 @@ local function stalled(q, id, try, now)
   redis.call('HSET', q.body, 'z:' .. place, id, 's:' .. id, with_note(try, now, place))
 end
 
+-- reap ends up to n expired leases. It returns how many jobs were requeued, and how many are dead.
+local function reap(q, n, now)
+  local lost, jobs, dead = redis.call('ZRANGEBYSCORE', q.leased, '-inf', int(now), 'LIMIT', 0, int(n)), {}, 0
+  if #lost > 0 then
+    redis.call('ZCARD', q.ready)
+    redis.call('ZCARD', q.dead)
+  end
+  for i = 1, #lost do
+    jobs[i] = tries(q, lost[i])
+  end
+  for i = 1, #lost do
+    stalled(q, lost[i], jobs[i].made, now)
+    dead = dead + retry(q, lost[i], jobs[i], 0, now)
+  end
+  return #lost - dead, dead
+end
+
+-- revive requeues a dead job with more tries. The tries count on, so the worker of an old one cannot end a new one.
+local function revive(q, id, job, more)
+  redis.call('ZREM', q.dead, id)
+  redis.call('HSET', q.body, 'm:' .. id, int(job.made + more))
+  enqueue(q, id, job.prio)
+end
+
 -- push adds a job from the arguments id delay prio max_tries payload. It returns 1 if it did, 0 if the id is in the queue, -1 if
 -- a dead job has it, or an error.
 local function push(keys, args, replace_dead)
@@ -106,7 +149,7 @@ local function push(keys, args, replace_dead)
   redis.call('HSET', q.body, 'p:' .. id, payload, 't:' .. id, int(made), 'm:' .. id, int(made + most),
     'r:' .. id, made > 0 and with_note(prio, made) or int(prio))
   if delay > 0 then
-    redis.call('ZADD', q.delayed, int(now + delay), id)
+    schedule(q, id, now + delay)
   else
     enqueue(q, id, prio)
   end
@@ -114,7 +157,8 @@ local function push(keys, args, replace_dead)
 end
 
 -- claim leases jobs by the arguments n lease. It returns the id, payload and try of each, or an error.
-local function claim(q, args, now)
+-- With redeliver, it first ends expired leases.
+local function claim(q, args, now, redeliver)
   local n, lease = whole(args[1], 1, 100), whole(args[2], 1, MAX_MS)
   local bad = needs(n, 'n must be a whole number from 1 to 100') or needs_ms(lease, 'lease')
   if bad then return bad end
@@ -124,6 +168,9 @@ local function claim(q, args, now)
   redis.call('HLEN', q.body)
   if #due > 0 then
     redis.call('ZCARD', q.ready)
+  end
+  if redeliver then
+    reap(q, 100, now)
   end
   for i = 1, #due do
     redis.call('ZREM', q.delayed, due[i])

@@ -2928,6 +2928,26 @@ def _read_queue_claim(reply: Any) -> QueueClaim:
     return QueueClaim(r.all(lambda r: QueueClaimRow(r.text(), r.text(), r.integer())))
 
 
+class QueueDeadRow(NamedTuple):
+    id: str
+    """the job's id"""
+    payload: str
+    """what was enqueued; empty if body was evicted"""
+    tries: int
+    """how often it was tried"""
+    died: int
+    """ms: when its last try ended, since 1970"""
+
+
+class QueueDead(NamedTuple):
+    jobs: list[QueueDeadRow]
+
+
+def _read_queue_dead(reply: Any) -> QueueDead:
+    r = _Reader(reply)
+    return QueueDead(r.all(lambda r: QueueDeadRow(r.text(), r.text(), r.integer(), r.integer())))
+
+
 class QueueExtend(NamedTuple):
     extended: bool
     """false: the lease was lost"""
@@ -2938,6 +2958,24 @@ class QueueExtend(NamedTuple):
 def _read_queue_extend(reply: Any) -> QueueExtend:
     r = _Reader(reply)
     return QueueExtend(r.boolean(), r.integer())
+
+
+class QueueInspect(NamedTuple):
+    waiting: int
+    """jobs that can run now, including delayed jobs that are due"""
+    delayed: int
+    """jobs that are not due yet, including retries"""
+    leased: int
+    """jobs being run, including expired leases that have not been redelivered"""
+    dead: int
+    """jobs with no tries left"""
+    next: int
+    """ms: until a job is due or a lease expires; 0 = now, -1 = there is no such job"""
+
+
+def _read_queue_inspect(reply: Any) -> QueueInspect:
+    r = _Reader(reply)
+    return QueueInspect(r.integer(), r.integer(), r.integer(), r.integer(), r.integer())
 
 
 class QueueLeaseRow(NamedTuple):
@@ -2992,6 +3030,11 @@ def _read_queue_reap(reply: Any) -> QueueReap:
 def _read_queue_redrive(reply: Any) -> int:
     r = _Reader(reply)
     return r.integer()
+
+
+def _read_queue_retry(reply: Any) -> bool:
+    r = _Reader(reply)
+    return r.boolean()
 
 
 class SeqBlock(NamedTuple):
@@ -3127,37 +3170,53 @@ class Util:
         return _read_once(self._call("once", [_text(mark)], [_text(_duration(ttl, 1000)), *_up_to(("edge", edge, "leading"))], False))
 
     def queue_ack(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, id: str, try_: int) -> bool:
-        """Say that a job is done.
+        """Acknowledge a job as completed and remove it from the queue.
 
         Returns false: the lease was lost, and another has or had the job."""
         return _read_queue_ack(self._call("queue_ack", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(id), _text(try_)], False))
 
-    def queue_add(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, id: str, delay: int | timedelta, prio: int, max_tries: int, payload: str, replace_dead: bool | None = None) -> Literal["added", "duplicate", "dead"]:
-        """Add a job to a queue, to run now or later, and tell a duplicate from a job that a dead one blocks.
+    def queue_add(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, wake: str | None = None, id: str, delay: int | timedelta, prio: int, max_tries: int, payload: str, replace_dead: bool | None = None) -> Literal["added", "duplicate", "dead"]:
+        """Enqueue a job, to run now or after a delay, unless its id is in use.
 
         Returns duplicate: the id waits or runs; dead: a dead job has it, and nothing will run."""
-        return _read_queue_add(self._call("queue_add", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(id), _text(_duration(delay, 1000)), _text(prio), _text(max_tries), _text(payload), *_up_to(("replace_dead", replace_dead, "0"))], False))
+        return _read_queue_add(self._call("queue_add", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead), *_up_to(("wake", wake, None))], [_text(id), _text(_duration(delay, 1000)), _text(prio), _text(max_tries), _text(payload), *_up_to(("replace_dead", replace_dead, "0"))], False))
 
     def queue_claim(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, n: int, lease: int | timedelta) -> QueueClaim:
-        """Take jobs to run: those whose time has come join the queue first, then the first n are leased.
+        """Lease up to n jobs, without lease numbers and without redelivering expired leases.
 
         Deprecated: Use queue_lease."""
         return _read_queue_claim(self._call("queue_claim", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(n), _text(_duration(lease, 1000))], False))
 
+    def queue_dead(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, offset: int, n: int) -> QueueDead:
+        """List the dead jobs of a queue, oldest first."""
+        return _read_queue_dead(self._call("queue_dead", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(offset), _text(n)], True))
+
+    def watch_queue_dead(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, offset: int, n: int) -> _Generator[QueueDead, None, None]:
+        """Yields the reply of queue_dead, and again whenever it changes. It needs evald. An error ends the watch."""
+        return _watch(self._redis, _read_queue_dead, "queue_dead", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(offset), _text(n)])
+
     def queue_extend(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, id: str, try_: int, lease: int | timedelta) -> QueueExtend:
-        """Keep a job that takes longer than its lease."""
+        """Renew the lease of a running job."""
         return _read_queue_extend(self._call("queue_extend", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(id), _text(try_), _text(_duration(lease, 1000))], False))
 
+    def queue_inspect(self, *, ready: str, delayed: str, leased: str, body: str, dead: str) -> QueueInspect:
+        """Count the jobs of a queue by state."""
+        return _read_queue_inspect(self._call("queue_inspect", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [], True))
+
+    def watch_queue_inspect(self, *, ready: str, delayed: str, leased: str, body: str, dead: str) -> _Generator[QueueInspect, None, None]:
+        """Yields the reply of queue_inspect, and again whenever it changes. It needs evald. An error ends the watch."""
+        return _watch(self._redis, _read_queue_inspect, "queue_inspect", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [])
+
     def queue_lease(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, n: int, lease: int | timedelta) -> QueueLease:
-        """Take jobs to run, as queue_claim does, each with a lease number that never repeats."""
+        """Lease up to n jobs in priority order, including delayed jobs that are due and jobs whose lease has expired."""
         return _read_queue_lease(self._call("queue_lease", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(n), _text(_duration(lease, 1000))], False))
 
-    def queue_nack(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, id: str, try_: int, delay: int | timedelta) -> QueueNack:
-        """Say that a job failed: it is tried again after a delay, or is dead when it has no tries left."""
-        return _read_queue_nack(self._call("queue_nack", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(id), _text(try_), _text(_duration(delay, 1000))], False))
+    def queue_nack(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, wake: str | None = None, id: str, try_: int, delay: int | timedelta) -> QueueNack:
+        """Report a failed job: it is retried after a delay, or becomes a dead job if it has no tries left."""
+        return _read_queue_nack(self._call("queue_nack", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead), *_up_to(("wake", wake, None))], [_text(id), _text(try_), _text(_duration(delay, 1000))], False))
 
     def queue_push(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, id: str, delay: int | timedelta, prio: int, max_tries: int, payload: str) -> bool:
-        """Add a job to a queue, to run now or later; a job whose id is in the queue already is not added again.
+        """Enqueue a job unless its id is in use, without distinguishing a duplicate from a dead job.
 
         Returns false: it is there already, perhaps dead; queue_add tells which.
 
@@ -3165,14 +3224,20 @@ class Util:
         return _read_queue_push(self._call("queue_push", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(id), _text(_duration(delay, 1000)), _text(prio), _text(max_tries), _text(payload)], False))
 
     def queue_reap(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, n: int) -> QueueReap:
-        """Put jobs whose lease ran out back into the queue, last among their priority, or among the dead."""
+        """Requeue jobs whose lease has expired, or mark them dead if they have no tries left; queue_lease also does this."""
         return _read_queue_reap(self._call("queue_reap", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(n)], False))
 
-    def queue_redrive(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, n: int, tries: int) -> int:
-        """Put dead jobs back into the queue, the longest dead first, each with further tries.
+    def queue_redrive(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, wake: str | None = None, n: int, tries: int) -> int:
+        """Requeue up to n dead jobs, oldest first, each with more tries.
 
         Returns how many were put back."""
-        return _read_queue_redrive(self._call("queue_redrive", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(n), _text(tries)], False))
+        return _read_queue_redrive(self._call("queue_redrive", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead), *_up_to(("wake", wake, None))], [_text(n), _text(tries)], False))
+
+    def queue_retry(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, wake: str | None = None, id: str, tries: int) -> bool:
+        """Requeue one dead job with more tries.
+
+        Returns false: no dead job has this id."""
+        return _read_queue_retry(self._call("queue_retry", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead), *_up_to(("wake", wake, None))], [_text(id), _text(tries)], False))
 
     def seq_block(self, *, counter: str, n: int) -> SeqBlock:
         """Draw a block of consecutive numbers.
@@ -3257,21 +3322,33 @@ class AsyncUtil:
     async def queue_ack(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, id: str, try_: int) -> bool:
         return _read_queue_ack(await self._call("queue_ack", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(id), _text(try_)], False))
 
-    async def queue_add(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, id: str, delay: int | timedelta, prio: int, max_tries: int, payload: str, replace_dead: bool | None = None) -> Literal["added", "duplicate", "dead"]:
-        return _read_queue_add(await self._call("queue_add", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(id), _text(_duration(delay, 1000)), _text(prio), _text(max_tries), _text(payload), *_up_to(("replace_dead", replace_dead, "0"))], False))
+    async def queue_add(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, wake: str | None = None, id: str, delay: int | timedelta, prio: int, max_tries: int, payload: str, replace_dead: bool | None = None) -> Literal["added", "duplicate", "dead"]:
+        return _read_queue_add(await self._call("queue_add", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead), *_up_to(("wake", wake, None))], [_text(id), _text(_duration(delay, 1000)), _text(prio), _text(max_tries), _text(payload), *_up_to(("replace_dead", replace_dead, "0"))], False))
 
     async def queue_claim(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, n: int, lease: int | timedelta) -> QueueClaim:
         """Deprecated: Use queue_lease."""
         return _read_queue_claim(await self._call("queue_claim", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(n), _text(_duration(lease, 1000))], False))
 
+    async def queue_dead(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, offset: int, n: int) -> QueueDead:
+        return _read_queue_dead(await self._call("queue_dead", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(offset), _text(n)], True))
+
+    def watch_queue_dead(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, offset: int, n: int) -> _AsyncGenerator[QueueDead, None]:
+        return _watch_async(self._redis, _read_queue_dead, "queue_dead", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(offset), _text(n)])
+
     async def queue_extend(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, id: str, try_: int, lease: int | timedelta) -> QueueExtend:
         return _read_queue_extend(await self._call("queue_extend", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(id), _text(try_), _text(_duration(lease, 1000))], False))
+
+    async def queue_inspect(self, *, ready: str, delayed: str, leased: str, body: str, dead: str) -> QueueInspect:
+        return _read_queue_inspect(await self._call("queue_inspect", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [], True))
+
+    def watch_queue_inspect(self, *, ready: str, delayed: str, leased: str, body: str, dead: str) -> _AsyncGenerator[QueueInspect, None]:
+        return _watch_async(self._redis, _read_queue_inspect, "queue_inspect", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [])
 
     async def queue_lease(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, n: int, lease: int | timedelta) -> QueueLease:
         return _read_queue_lease(await self._call("queue_lease", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(n), _text(_duration(lease, 1000))], False))
 
-    async def queue_nack(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, id: str, try_: int, delay: int | timedelta) -> QueueNack:
-        return _read_queue_nack(await self._call("queue_nack", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(id), _text(try_), _text(_duration(delay, 1000))], False))
+    async def queue_nack(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, wake: str | None = None, id: str, try_: int, delay: int | timedelta) -> QueueNack:
+        return _read_queue_nack(await self._call("queue_nack", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead), *_up_to(("wake", wake, None))], [_text(id), _text(try_), _text(_duration(delay, 1000))], False))
 
     async def queue_push(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, id: str, delay: int | timedelta, prio: int, max_tries: int, payload: str) -> bool:
         """Deprecated: Use queue_add."""
@@ -3280,8 +3357,11 @@ class AsyncUtil:
     async def queue_reap(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, n: int) -> QueueReap:
         return _read_queue_reap(await self._call("queue_reap", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(n)], False))
 
-    async def queue_redrive(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, n: int, tries: int) -> int:
-        return _read_queue_redrive(await self._call("queue_redrive", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(n), _text(tries)], False))
+    async def queue_redrive(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, wake: str | None = None, n: int, tries: int) -> int:
+        return _read_queue_redrive(await self._call("queue_redrive", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead), *_up_to(("wake", wake, None))], [_text(n), _text(tries)], False))
+
+    async def queue_retry(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, wake: str | None = None, id: str, tries: int) -> bool:
+        return _read_queue_retry(await self._call("queue_retry", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead), *_up_to(("wake", wake, None))], [_text(id), _text(tries)], False))
 
     async def seq_block(self, *, counter: str, n: int) -> SeqBlock:
         return _read_seq_block(await self._call("seq_block", [_text(counter)], [_text(n)], False))
@@ -9383,7 +9463,7 @@ redis.register_function{
 """,
     ),
     "util": (
-        ("bloom_add", "bloom_check", "counter_bounded", "counter_decay", "dedup_seen", "hot_hit", "hot_top", "id_snowflake", "idem_abort", "idem_begin", "idem_complete", "once", "queue_ack", "queue_add", "queue_claim", "queue_extend", "queue_lease", "queue_nack", "queue_push", "queue_reap", "queue_redrive", "seq_block", "stock_cancel", "stock_commit", "stock_reap", "stock_reserve"),
+        ("bloom_add", "bloom_check", "counter_bounded", "counter_decay", "dedup_seen", "hot_hit", "hot_top", "id_snowflake", "idem_abort", "idem_begin", "idem_complete", "once", "queue_ack", "queue_add", "queue_claim", "queue_dead", "queue_extend", "queue_inspect", "queue_lease", "queue_nack", "queue_push", "queue_reap", "queue_redrive", "queue_retry", "seq_block", "stock_cancel", "stock_commit", "stock_reap", "stock_reserve"),
         """#!lua name=util
 -- @library util
 -- @purpose Idempotency keys, a reliable queue, ids, deduplication, counters, stock reservation.
@@ -9529,17 +9609,36 @@ local MAX_DEAD = 1000 -- dead jobs kept for inspection
 local MAX_DROPPED = 700 -- jobs without a payload after which a claim stops looking
 local MAX_STALLED = 1000 -- expired leases that are remembered
 local STALLED_MS = 86400000 -- for so long
+local WAKE_MS = 60000 -- TTL of the stream that wakes workers
 
 local function open_queue(keys)
-  return {ready = keys[1], delayed = keys[2], leased = keys[3], body = keys[4], dead = keys[5]}
+  return {ready = keys[1], delayed = keys[2], leased = keys[3], body = keys[4], dead = keys[5], wake = keys[6]}
 end
 
 -- A function reads every key that it may write to before it writes: reading fails on a key of another type.
+
+-- wake unblocks the workers that wait in XREAD. They also check the queue at intervals, so a failure here must not fail the call.
+local function wake(q)
+  if q.wake and type(redis.pcall('XADD', q.wake, 'MAXLEN', 1, '*', 'wake', 1)) == 'string' then
+    redis.call('PEXPIRE', q.wake, WAKE_MS)
+  end
+end
 
 -- enqueue puts a job last among those of its priority (0 comes first).
 local function enqueue(q, id, prio)
   local seq = redis.call('HINCRBY', q.body, 'seq', 1)
   redis.call('ZADD', q.ready, int(prio * 17592186044416 + seq), id) -- 2^44 jobs of each of 256 priorities
+  if q.wake and redis.call('ZCARD', q.ready) == 1 then -- workers wait only after they have found the queue empty
+    wake(q)
+  end
+end
+
+-- schedule delays a job. Idle workers sleep until the first delayed job is due, so only a new first one wakes them.
+local function schedule(q, id, due)
+  redis.call('ZADD', q.delayed, int(due), id)
+  if q.wake and redis.call('ZRANGE', q.delayed, 0, 0)[1] == id then
+    wake(q)
+  end
 end
 
 -- forget drops a job. If a lease of its id ran out, the next job with that id counts on from this one's last try.
@@ -9571,7 +9670,7 @@ local function retry(q, id, job, delay, now)
     end
     return 1
   elseif delay > 0 then
-    redis.call('ZADD', q.delayed, int(now + delay), id)
+    schedule(q, id, now + delay)
   else
     enqueue(q, id, job.prio)
   end
@@ -9600,6 +9699,30 @@ local function stalled(q, id, try, now)
   redis.call('HSET', q.body, 'z:' .. place, id, 's:' .. id, with_note(try, now, place))
 end
 
+-- reap ends up to n expired leases. It returns how many jobs were requeued, and how many are dead.
+local function reap(q, n, now)
+  local lost, jobs, dead = redis.call('ZRANGEBYSCORE', q.leased, '-inf', int(now), 'LIMIT', 0, int(n)), {}, 0
+  if #lost > 0 then
+    redis.call('ZCARD', q.ready)
+    redis.call('ZCARD', q.dead)
+  end
+  for i = 1, #lost do
+    jobs[i] = tries(q, lost[i])
+  end
+  for i = 1, #lost do
+    stalled(q, lost[i], jobs[i].made, now)
+    dead = dead + retry(q, lost[i], jobs[i], 0, now)
+  end
+  return #lost - dead, dead
+end
+
+-- revive requeues a dead job with more tries. The tries count on, so the worker of an old one cannot end a new one.
+local function revive(q, id, job, more)
+  redis.call('ZREM', q.dead, id)
+  redis.call('HSET', q.body, 'm:' .. id, int(job.made + more))
+  enqueue(q, id, job.prio)
+end
+
 -- push adds a job from the arguments id delay prio max_tries payload. It returns 1 if it did, 0 if the id is in the queue, -1 if
 -- a dead job has it, or an error.
 local function push(keys, args, replace_dead)
@@ -9625,7 +9748,7 @@ local function push(keys, args, replace_dead)
   redis.call('HSET', q.body, 'p:' .. id, payload, 't:' .. id, int(made), 'm:' .. id, int(made + most),
     'r:' .. id, made > 0 and with_note(prio, made) or int(prio))
   if delay > 0 then
-    redis.call('ZADD', q.delayed, int(now + delay), id)
+    schedule(q, id, now + delay)
   else
     enqueue(q, id, prio)
   end
@@ -9633,7 +9756,8 @@ local function push(keys, args, replace_dead)
 end
 
 -- claim leases jobs by the arguments n lease. It returns the id, payload and try of each, or an error.
-local function claim(q, args, now)
+-- With redeliver, it first ends expired leases.
+local function claim(q, args, now, redeliver)
   local n, lease = whole(args[1], 1, 100), whole(args[2], 1, MAX_MS)
   local bad = needs(n, 'n must be a whole number from 1 to 100') or needs_ms(lease, 'lease')
   if bad then return bad end
@@ -9643,6 +9767,9 @@ local function claim(q, args, now)
   redis.call('HLEN', q.body)
   if #due > 0 then
     redis.call('ZCARD', q.ready)
+  end
+  if redeliver then
+    reap(q, 100, now)
   end
   for i = 1, #due do
     redis.call('ZREM', q.delayed, due[i])
@@ -10259,7 +10386,7 @@ end),
 }
 
 -- @name queue_ack
--- @purpose Say that a job is done.
+-- @purpose Acknowledge a job as completed and remove it from the queue.
 -- @key ready (zset) jobs to run, no TTL
 -- @key delayed (zset) jobs to run later, no TTL
 -- @key leased (zset) jobs being run, no TTL
@@ -10274,7 +10401,7 @@ end),
 -- @example FCALL queue_ack 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x job-1 1
 redis.register_function{
   function_name = 'queue_ack',
-  description = \"Say that a job is done.\",
+  description = \"Acknowledge a job as completed and remove it from the queue.\",
   flags = {'allow-oom'},
   callback = part('queue_ack', function(KEYS, ARGV)
 if #KEYS ~= 5 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_ack 5 ready delayed leased body dead id try') end
@@ -10294,12 +10421,13 @@ end),
 }
 
 -- @name queue_add
--- @purpose Add a job to a queue, to run now or later, and tell a duplicate from a job that a dead one blocks.
+-- @purpose Enqueue a job, to run now or after a delay, unless its id is in use.
 -- @key ready (zset) jobs to run, no TTL: jobs do not vanish
 -- @key delayed (zset) jobs to run later, no TTL
 -- @key leased (zset) jobs being run, no TTL
 -- @key body (hash) payloads, no TTL
 -- @key dead (zset) jobs that failed for good, no TTL
+-- @key [wake] (stream) gets an entry that wakes idle workers
 -- @arg id (string) the job's id
 -- @arg delay (ms) time until it is due
 -- @arg prio (count) 0 (first) to 255 (last)
@@ -10314,10 +10442,10 @@ end),
 -- @example FCALL queue_add 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x job-1 0 0 5 payload
 redis.register_function{
   function_name = 'queue_add',
-  description = \"Add a job to a queue, to run now or later, and tell a duplicate from a job that a dead one blocks.\",
+  description = \"Enqueue a job, to run now or after a delay, unless its id is in use.\",
   flags = {},
   callback = part('queue_add', function(KEYS, ARGV)
-if #KEYS ~= 5 or #ARGV < 5 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_add 5 ready delayed leased body dead id delay prio max_tries payload [replace_dead]') end
+if #KEYS < 5 or #KEYS > 6 or #ARGV < 5 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_add numkeys ready delayed leased body dead [wake] id delay prio max_tries payload [replace_dead]') end
 
 local replace_dead = whole(ARGV[6] or 0, 0, 1)
 return needs(replace_dead, 'replace_dead must be 0 or 1') or push(KEYS, ARGV, replace_dead == 1)
@@ -10325,7 +10453,7 @@ end),
 }
 
 -- @name queue_claim
--- @purpose Take jobs to run: those whose time has come join the queue first, then the first n are leased.
+-- @purpose Lease up to n jobs, without lease numbers and without redelivering expired leases.
 -- @key ready (zset) jobs to run, no TTL
 -- @key delayed (zset) jobs to run later, no TTL
 -- @key leased (zset) jobs being run, no TTL
@@ -10344,7 +10472,7 @@ end),
 -- @example FCALL queue_claim 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x 10 30000
 redis.register_function{
   function_name = 'queue_claim',
-  description = \"Take jobs to run: those whose time has come join the queue first, then the first n are leased.\",
+  description = \"Lease up to n jobs, without lease numbers and without redelivering expired leases.\",
   flags = {},
   callback = part('queue_claim', function(KEYS, ARGV)
 if #KEYS ~= 5 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_claim 5 ready delayed leased body dead n lease') end
@@ -10353,8 +10481,48 @@ return claim(open_queue(KEYS), ARGV, now_ms())
 end),
 }
 
+-- @name queue_dead
+-- @purpose List the dead jobs of a queue, oldest first.
+-- @key ready (zset) jobs to run, no TTL
+-- @key delayed (zset) jobs to run later, no TTL
+-- @key leased (zset) jobs being run, no TTL
+-- @key body (hash) payloads, no TTL
+-- @key dead (zset) jobs that failed for good, no TTL
+-- @arg offset (count) how many to skip
+-- @arg n (count) how many, 1 to 100
+-- @reply jobs[].id (string) the job's id
+-- @reply jobs[].payload (string) what was enqueued; empty if body was evicted
+-- @reply jobs[].tries (count) how often it was tried
+-- @reply jobs[].died (ms) when its last try ended, since 1970
+-- @complexity O(log N + n) with N dead jobs
+-- @flags no-writes
+-- @since 0.4.0
+-- @example FCALL_RO queue_dead 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x 0 100
+redis.register_function{
+  function_name = 'queue_dead',
+  description = \"List the dead jobs of a queue, oldest first.\",
+  flags = {'no-writes'},
+  callback = part('queue_dead', function(KEYS, ARGV)
+if #KEYS ~= 5 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_dead 5 ready delayed leased body dead offset n') end
+
+local offset, n = whole(ARGV[1], 0, 1000000000), whole(ARGV[2], 1, 100)
+local bad = needs(offset, 'offset must be a whole number from 0 to 1000000000') or needs(n, 'n must be a whole number from 1 to 100')
+if bad then return bad end
+
+local q, reply = open_queue(KEYS), {}
+local rows = redis.call('ZRANGE', q.dead, int(offset), int(offset + n - 1), 'WITHSCORES')
+for i = 1, #rows, 2 do
+  local id, at = rows[i], #reply
+  local b = redis.call('HMGET', q.body, 'p:' .. id, 't:' .. id, 'r:' .. id)
+  local made = (tonumber(b[2]) or 0) - (note_of(b[3])[1] or 0)
+  reply[at + 1], reply[at + 2], reply[at + 3], reply[at + 4] = id, b[1] or '', made, tonumber(rows[i + 1])
+end
+return reply
+end),
+}
+
 -- @name queue_extend
--- @purpose Keep a job that takes longer than its lease.
+-- @purpose Renew the lease of a running job.
 -- @key ready (zset) jobs to run, no TTL
 -- @key delayed (zset) jobs to run later, no TTL
 -- @key leased (zset) jobs being run, no TTL
@@ -10372,7 +10540,7 @@ end),
 -- @example FCALL queue_extend 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x job-1 1 30000
 redis.register_function{
   function_name = 'queue_extend',
-  description = \"Keep a job that takes longer than its lease.\",
+  description = \"Renew the lease of a running job.\",
   flags = {'allow-oom'},
   callback = part('queue_extend', function(KEYS, ARGV)
 if #KEYS ~= 5 or #ARGV < 3 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_extend 5 ready delayed leased body dead id try lease') end
@@ -10390,8 +10558,41 @@ return {1, redis.call('ZSCORE', q.leased, id) - now}
 end),
 }
 
+-- @name queue_inspect
+-- @purpose Count the jobs of a queue by state.
+-- @key ready (zset) jobs to run, no TTL
+-- @key delayed (zset) jobs to run later, no TTL
+-- @key leased (zset) jobs being run, no TTL
+-- @key body (hash) payloads, no TTL
+-- @key dead (zset) jobs that failed for good, no TTL
+-- @reply waiting (count) jobs that can run now, including delayed jobs that are due
+-- @reply delayed (count) jobs that are not due yet, including retries
+-- @reply leased (count) jobs being run, including expired leases that have not been redelivered
+-- @reply dead (count) jobs with no tries left
+-- @reply next (ms) until a job is due or a lease expires; 0 = now, -1 = there is no such job
+-- @complexity O(log N) with N jobs
+-- @flags no-writes
+-- @since 0.4.0
+-- @example FCALL_RO queue_inspect 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x
+redis.register_function{
+  function_name = 'queue_inspect',
+  description = \"Count the jobs of a queue by state.\",
+  flags = {'no-writes'},
+  callback = part('queue_inspect', function(KEYS, ARGV)
+if #KEYS ~= 5 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_inspect 5 ready delayed leased body dead') end
+
+local q, now = open_queue(KEYS), now_ms()
+local ready, due = redis.call('ZCARD', q.ready), redis.call('ZCOUNT', q.delayed, '-inf', int(now))
+local first_due = tonumber(redis.call('ZRANGE', q.delayed, 0, 0, 'WITHSCORES')[2]) or math.huge
+local first_expiry = tonumber(redis.call('ZRANGE', q.leased, 0, 0, 'WITHSCORES')[2]) or math.huge
+local wait = ready > 0 and 0 or math.max(0, math.min(first_due, first_expiry) - now)
+return {ready + due, redis.call('ZCARD', q.delayed) - due, redis.call('ZCARD', q.leased), redis.call('ZCARD', q.dead),
+  wait < math.huge and wait or -1}
+end),
+}
+
 -- @name queue_lease
--- @purpose Take jobs to run, as queue_claim does, each with a lease number that never repeats.
+-- @purpose Lease up to n jobs in priority order, including delayed jobs that are due and jobs whose lease has expired.
 -- @key ready (zset) jobs to run, no TTL
 -- @key delayed (zset) jobs to run later, no TTL
 -- @key leased (zset) jobs being run, no TTL
@@ -10404,19 +10605,19 @@ end),
 -- @reply jobs[].try (count) which try this is, from 1
 -- @reply jobs[].lease (integer) for queue_ack, queue_nack and queue_extend
 -- @change Jobs that are leased keep their deadlines.
--- @complexity O(n log N) with N jobs
+-- @complexity O(n log N) with N jobs, plus up to 100 due jobs and 100 expired leases
 -- @flags none
 -- @since 0.3.0
 -- @example FCALL queue_lease 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x 10 30000
 redis.register_function{
   function_name = 'queue_lease',
-  description = \"Take jobs to run, as queue_claim does, each with a lease number that never repeats.\",
+  description = \"Lease up to n jobs in priority order, including delayed jobs that are due and jobs whose lease has expired.\",
   flags = {},
   callback = part('queue_lease', function(KEYS, ARGV)
 if #KEYS ~= 5 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_lease 5 ready delayed leased body dead n lease') end
 
 local q, now = open_queue(KEYS), now_us()
-local jobs, reply = claim(q, ARGV, math.floor(now / 1000)), {}
+local jobs, reply = claim(q, ARGV, math.floor(now / 1000), true), {}
 if not jobs[1] then return jobs end
 -- The clock keeps the numbers apart from tries, and from those of a queue that was deleted or restored.
 local number = math.max(now, tonumber(redis.call('HGET', q.body, 'lease')) or 0)
@@ -10434,12 +10635,13 @@ end),
 }
 
 -- @name queue_nack
--- @purpose Say that a job failed: it is tried again after a delay, or is dead when it has no tries left.
+-- @purpose Report a failed job: it is retried after a delay, or becomes a dead job if it has no tries left.
 -- @key ready (zset) jobs to run, no TTL
 -- @key delayed (zset) jobs to run later, no TTL
 -- @key leased (zset) jobs being run, no TTL
 -- @key body (hash) payloads, no TTL
 -- @key dead (zset) jobs that failed for good, no TTL
+-- @key [wake] (stream) gets an entry that wakes idle workers
 -- @arg id (string) the job's id
 -- @arg try (count) the lease from queue_lease, or the try from queue_claim
 -- @arg delay (ms) time until the next try
@@ -10452,10 +10654,10 @@ end),
 -- @example FCALL queue_nack 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x job-1 1 1000
 redis.register_function{
   function_name = 'queue_nack',
-  description = \"Say that a job failed: it is tried again after a delay, or is dead when it has no tries left.\",
+  description = \"Report a failed job: it is retried after a delay, or becomes a dead job if it has no tries left.\",
   flags = {},
   callback = part('queue_nack', function(KEYS, ARGV)
-if #KEYS ~= 5 or #ARGV < 3 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_nack 5 ready delayed leased body dead id try delay') end
+if #KEYS < 5 or #KEYS > 6 or #ARGV < 3 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_nack numkeys ready delayed leased body dead [wake] id try delay') end
 
 local id, try, delay = ARGV[1], whole(ARGV[2], 1, MAX_INT), whole(ARGV[3], 0, MAX_MS)
 local bad = needs_text(id, 'id') or needs_try(try)
@@ -10473,7 +10675,7 @@ end),
 }
 
 -- @name queue_push
--- @purpose Add a job to a queue, to run now or later; a job whose id is in the queue already is not added again.
+-- @purpose Enqueue a job unless its id is in use, without distinguishing a duplicate from a dead job.
 -- @key ready (zset) jobs to run, no TTL: jobs do not vanish
 -- @key delayed (zset) jobs to run later, no TTL
 -- @key leased (zset) jobs being run, no TTL
@@ -10493,7 +10695,7 @@ end),
 -- @example FCALL queue_push 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x job-1 0 0 5 payload
 redis.register_function{
   function_name = 'queue_push',
-  description = \"Add a job to a queue, to run now or later; a job whose id is in the queue already is not added again.\",
+  description = \"Enqueue a job unless its id is in use, without distinguishing a duplicate from a dead job.\",
   flags = {},
   callback = part('queue_push', function(KEYS, ARGV)
 if #KEYS ~= 5 or #ARGV < 5 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_push 5 ready delayed leased body dead id delay prio max_tries payload') end
@@ -10504,7 +10706,7 @@ end),
 }
 
 -- @name queue_reap
--- @purpose Put jobs whose lease ran out back into the queue, last among their priority, or among the dead.
+-- @purpose Requeue jobs whose lease has expired, or mark them dead if they have no tries left; queue_lease also does this.
 -- @key ready (zset) jobs to run, no TTL
 -- @key delayed (zset) jobs to run later, no TTL
 -- @key leased (zset) jobs being run, no TTL
@@ -10519,7 +10721,7 @@ end),
 -- @example FCALL queue_reap 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x 100
 redis.register_function{
   function_name = 'queue_reap',
-  description = \"Put jobs whose lease ran out back into the queue, last among their priority, or among the dead.\",
+  description = \"Requeue jobs whose lease has expired, or mark them dead if they have no tries left; queue_lease also does this.\",
   flags = {},
   callback = part('queue_reap', function(KEYS, ARGV)
 if #KEYS ~= 5 or #ARGV < 1 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_reap 5 ready delayed leased body dead n') end
@@ -10528,30 +10730,19 @@ local n = whole(ARGV[1], 1, 100)
 local bad = needs(n, 'n must be a whole number from 1 to 100')
 if bad then return bad end
 
-local q, now, dead = open_queue(KEYS), now_ms(), 0
-local lost, jobs = redis.call('ZRANGEBYSCORE', q.leased, '-inf', int(now), 'LIMIT', 0, int(n)), {}
-if #lost > 0 then
-  redis.call('ZCARD', q.ready)
-  redis.call('ZCARD', q.dead)
-end
-for i = 1, #lost do
-  jobs[i] = tries(q, lost[i])
-end
-for i = 1, #lost do
-  stalled(q, lost[i], jobs[i].made, now)
-  dead = dead + retry(q, lost[i], jobs[i], 0, now)
-end
-return {#lost - dead, dead}
+local requeued, dead = reap(open_queue(KEYS), n, now_ms())
+return {requeued, dead}
 end),
 }
 
 -- @name queue_redrive
--- @purpose Put dead jobs back into the queue, the longest dead first, each with further tries.
+-- @purpose Requeue up to n dead jobs, oldest first, each with more tries.
 -- @key ready (zset) jobs to run, no TTL
 -- @key delayed (zset) jobs to run later, no TTL
 -- @key leased (zset) jobs being run, no TTL
 -- @key body (hash) payloads, no TTL
 -- @key dead (zset) jobs that failed for good, no TTL
+-- @key [wake] (stream) gets an entry that wakes idle workers
 -- @arg n (count) how many, 1 to 100
 -- @arg tries (count) how often each is tried again, 1 to 1000
 -- @reply requeued (count) how many were put back
@@ -10561,10 +10752,10 @@ end),
 -- @example FCALL queue_redrive 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x 100 5
 redis.register_function{
   function_name = 'queue_redrive',
-  description = \"Put dead jobs back into the queue, the longest dead first, each with further tries.\",
+  description = \"Requeue up to n dead jobs, oldest first, each with more tries.\",
   flags = {},
   callback = part('queue_redrive', function(KEYS, ARGV)
-if #KEYS ~= 5 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_redrive 5 ready delayed leased body dead n tries') end
+if #KEYS < 5 or #KEYS > 6 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_redrive numkeys ready delayed leased body dead [wake] n tries') end
 
 local n, more = whole(ARGV[1], 1, 100), whole(ARGV[2], 1, 1000)
 local bad = needs(n, 'n must be a whole number from 1 to 100') or needs(more, 'tries must be a whole number from 1 to 1000')
@@ -10579,11 +10770,45 @@ for i = 1, #ids do
   jobs[i] = tries(q, ids[i])
 end
 for i = 1, #ids do
-  redis.call('ZREM', q.dead, ids[i])
-  redis.call('HSET', q.body, 'm:' .. ids[i], int(jobs[i].made + more)) -- tries count on: the worker of an old one cannot end a new one
-  enqueue(q, ids[i], jobs[i].prio)
+  revive(q, ids[i], jobs[i], more)
 end
 return #ids
+end),
+}
+
+-- @name queue_retry
+-- @purpose Requeue one dead job with more tries.
+-- @key ready (zset) jobs to run, no TTL
+-- @key delayed (zset) jobs to run later, no TTL
+-- @key leased (zset) jobs being run, no TTL
+-- @key body (hash) payloads, no TTL
+-- @key dead (zset) jobs that failed for good, no TTL
+-- @key [wake] (stream) gets an entry that wakes idle workers
+-- @arg id (string) the job's id
+-- @arg tries (count) how often it is tried again, 1 to 1000
+-- @reply requeued (bool) false: no dead job has this id
+-- @complexity O(log N) with N jobs
+-- @flags none
+-- @since 0.4.0
+-- @example FCALL queue_retry 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x job-1 5
+redis.register_function{
+  function_name = 'queue_retry',
+  description = \"Requeue one dead job with more tries.\",
+  flags = {},
+  callback = part('queue_retry', function(KEYS, ARGV)
+if #KEYS < 5 or #KEYS > 6 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_retry numkeys ready delayed leased body dead [wake] id tries') end
+
+local id, more = ARGV[1], whole(ARGV[2], 1, 1000)
+local bad = needs_text(id, 'id') or needs(more, 'tries must be a whole number from 1 to 1000')
+if bad then return bad end
+
+local q = open_queue(KEYS)
+if not redis.call('ZSCORE', q.dead, id) or redis.call('HEXISTS', q.body, 'p:' .. id) == 0 then
+  return 0
+end
+redis.call('ZCARD', q.ready)
+revive(q, id, tries(q, id), more)
+return 1
 end),
 }
 
