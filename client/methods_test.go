@@ -97,6 +97,8 @@ func TestEveryMethod(t *testing.T) {
 							if result != nil {
 								result.Release(t.Context())
 							}
+						case *Worker:
+							result.Stop(t.Context())
 						case error:
 							expected := func(err error) bool { return errors.Is(result, err) }
 							if !slices.ContainsFunc([]error{ErrTaken, ErrLost, ErrNotFound, ErrConflict}, expected) {

@@ -107,8 +107,11 @@ func (w *Worker) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		idle, err := w.fill(ctx, &running)
 		if err != nil && ctx.Err() == nil {
-			w.q.c.logFailure("evald: a worker cannot lease jobs and keeps trying", err)
+			w.q.c.logFailure("evald: a worker cannot lease jobs", err)
 			idle = errorPause
+		}
+		if errors.Is(err, redis.ErrClosed) {
+			w.stop() // a closed client never connects again
 		}
 		select {
 		case <-ctx.Done():
