@@ -153,6 +153,24 @@ func ExampleQueue() {
 	// Output: welcome-ann ann@example.org 1
 }
 
+func ExampleQueue_Work() {
+	c, ctx := connect(), context.Background()
+	sent := make(chan string, 1)
+	send := func(_ context.Context, to string) error { sent <- to; return nil }
+	q := client.NewQueue(c, "example-invoices")
+	w := q.Work(ctx, func(ctx context.Context, j client.Job) error {
+		return send(ctx, j.Payload) // an error retries the job; ctx ends if the lease is lost
+	}, client.WorkerOptions{Concurrency: 8})
+	defer w.Stop(ctx) // finishes the running jobs
+
+	_, err := q.Add(ctx, "invoice-7", "ann@example.org", client.JobOptions{MaxTries: 5})
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(<-sent)
+	// Output: ann@example.org
+}
+
 func ExampleClient_Idempotent() {
 	c, ctx := connect(), context.Background()
 	charge := func(context.Context) (status, body string, err error) {

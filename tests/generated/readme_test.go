@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -111,5 +112,23 @@ func TestReadmeTS(t *testing.T) {
 	got := runExample(t, buildTS(t), nil, "ts", blocks(t, "../../clients/ts/README.md", "ts")[0])
 	if want := "true\nbuilding the report 1\n[ { rank: 1, member: 'ann', score: 1500, meta: null } ]\n"; got != want {
 		t.Errorf("got\n%s, want\n%s", got, want)
+	}
+}
+
+// TestReadmeQueues runs the workers in the guides to both packages.
+func TestReadmeQueues(t *testing.T) {
+	example := func(dir, language string) string {
+		list := blocks(t, "../../clients/"+dir+"/README.md", language)
+		return list[slices.IndexFunc(list, func(block string) bool { return strings.Contains(block, "queue.work(") })]
+	}
+	const terminate = "while queue.inspect().next >= 0: pass\nsignal.raise_signal(signal.SIGTERM)\nworker.wait()"
+	env := []string{"PYTHONPATH=" + buildPython(t, pythons(t, "redis")[0]) + "/src"}
+	for _, got := range []string{
+		runExample(t, buildTS(t), nil, "ts", example("ts", "ts")),
+		runExample(t, t.TempDir(), env, "python", strings.Replace(example("python", "python"), "worker.wait()", terminate, 1)),
+	} {
+		if want := "sending to ann@example.org\n"; got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
 	}
 }

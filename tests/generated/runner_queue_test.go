@@ -1,6 +1,7 @@
 package generated
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -10,7 +11,9 @@ import (
 
 func queueOperations() map[string]operation {
 	type call struct {
-		ID          string
+		ID, Payload string
+		Offset      int
+		Delay       millis
 		Lease       int64
 		ReplaceDead bool
 	}
@@ -20,7 +23,8 @@ func queueOperations() map[string]operation {
 		}),
 		// A job has two tries, and a lease lasts a second.
 		"queue.add": op(func(ctx context.Context, q *client.Queue, c call) (any, error) {
-			added, err := q.Add(ctx, c.ID, "payload", client.JobOptions{MaxTries: 2, ReplaceDead: c.ReplaceDead})
+			o := client.JobOptions{Delay: c.Delay.duration(), MaxTries: 2, ReplaceDead: c.ReplaceDead}
+			added, err := q.Add(ctx, c.ID, cmp.Or(c.Payload, "payload"), o)
 			if errors.Is(err, client.ErrDead) {
 				return "dead", nil
 			}
@@ -33,6 +37,20 @@ func queueOperations() map[string]operation {
 			}
 			return object{"id": jobs[0].ID, "try": jobs[0].Try, "lease": jobs[0].Lease}, err
 		}),
+		"queue.inspect": op(func(ctx context.Context, q *client.Queue, _ struct{}) (any, error) {
+			s, err := q.Inspect(ctx)
+			return object{"waiting": s.Waiting, "delayed": s.Delayed, "leased": s.Leased, "dead": s.Dead, "next": s.Next.Milliseconds()}, err
+		}),
+		"queue.dead": op(func(ctx context.Context, q *client.Queue, c call) (any, error) {
+			jobs, err := q.Dead(ctx, c.Offset, 100)
+			list := []object{}
+			for _, j := range jobs {
+				list = append(list, object{"id": j.ID, "payload": j.Payload, "tries": j.Tries})
+			}
+			return list, err
+		}),
+		"queue.retry":   op(func(ctx context.Context, q *client.Queue, c call) (any, error) { return q.Retry(ctx, c.ID, 1) }),
+		"queue.redrive": op(func(ctx context.Context, q *client.Queue, _ struct{}) (any, error) { return q.Redrive(ctx, 100, 1) }),
 		"queue.ack": op(func(ctx context.Context, q *client.Queue, c call) (any, error) {
 			err := q.Ack(ctx, client.Job{ID: c.ID, Try: 1, Lease: c.Lease})
 			if errors.Is(err, client.ErrLost) {

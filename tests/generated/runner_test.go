@@ -81,7 +81,7 @@ func goRunner(owner *testing.T, addr string) runner {
 		}),
 	}
 	for _, area := range []map[string]operation{limiterOperations(), boardOperations(), mutexOperations(), queueOperations(),
-		middlewareOperations(), sessionOperations(), cacheOperations()} {
+		middlewareOperations(), sessionOperations(), cacheOperations(), workerOperations(), permitOperations()} {
 		maps.Copy(operations, area)
 	}
 	objects := map[string]any{"": rdb}

@@ -13,7 +13,7 @@ package generated
 //	login.take {"id": "7"} => {"allowed": true}
 //	s = shop.create {"user": "ann"}   keeps a result; later JSON can have "$s.token" in it
 //	redis EXISTS rl:{7} => 1          a command of the server
-//	eventually redis GET k => "v"     repeats a command until it has that result
+//	eventually redis GET k => "v"     repeats a command, or any other step, until it has that result
 //	room 20                           sets maxclients so that the server takes only so many more connections
 //	clock 1500                        stops the server's clock, and moves it by so many ms
 //
@@ -22,7 +22,7 @@ package generated
 //
 // A runner maps the operation KIND.METHOD to its client. Each area has one file of operations per language:
 // runner_AREA_test.go, runner/AREA.mjs and runner/AREA.py. In the mixed run every runner makes each object, and
-// the runners take turns with the other steps.
+// the runners take turns with the other steps. Workers are stopped when their scenario ends.
 
 import (
 	"bufio"
@@ -222,6 +222,20 @@ var (
 )
 
 func (p *play) step(line string) {
+	line, repeat := strings.CutPrefix(line, "eventually ")
+	for start := time.Now(); ; <-time.After(2 * time.Millisecond) {
+		wrong := p.attempt(line)
+		if wrong == nil {
+			return
+		}
+		if !repeat || time.Since(start) > time.Minute {
+			p.t.Fatalf("%s\ngot %s", line, wrong)
+		}
+	}
+}
+
+// attempt plays a step once. It returns the result that does not match, if there is one.
+func (p *play) attempt(line string) []byte {
 	m := stepSyntax.FindStringSubmatch(reference.ReplaceAllStringFunc(line, p.lookup))
 	if m == nil {
 		p.t.Fatalf("bad step: %s", line)
@@ -233,8 +247,6 @@ func (p *play) step(line string) {
 		p.moveClock(args)
 	case self == "" && op == "room":
 		p.leaveRoom(args)
-	case self == "" && op == "eventually":
-		results = append(results, p.await(strings.TrimPrefix(args, "redis "), want))
 	case self == "" && op == "redis":
 		results = append(results, p.command(args))
 	default:
@@ -244,10 +256,11 @@ func (p *play) step(line string) {
 		got := p.decode(string(result))
 		fields, _ := got.(map[string]any)
 		if want == "" && fields["error"] != nil || want != "" && !matches(p.decode(want), got) {
-			p.t.Fatalf("%s\ngot %s", line, result)
+			return result
 		}
 		p.results[as] = got
 	}
+	return nil
 }
 
 // call sends a request that makes an object to all runners, and any other to the next one.
@@ -255,6 +268,9 @@ func (p *play) call(r request) (results [][]byte) {
 	runners := p.runners
 	if r.Self == "" || p.kinds[r.Self] == "connect" && r.As != "" {
 		p.kinds[r.As] = r.Op
+		if r.Op == "worker" {
+			p.t.Cleanup(func() { p.stopWorker(r.As) })
+		}
 	} else {
 		runners, r.As = runners[p.turn%len(runners):][:1], ""
 		p.turn++
@@ -270,6 +286,13 @@ func (p *play) call(r request) (results [][]byte) {
 		results = append(results, run(p.t, r))
 	}
 	return results
+}
+
+// stopWorker keeps a worker away from the next scenario. It waits for running jobs, but not long for a server that is down.
+func (p *play) stopWorker(name string) {
+	for _, run := range p.runners {
+		run(p.t, request{Op: "worker.stop", Self: name, Args: json.RawMessage(`{"timeout": 200}`)})
+	}
 }
 
 // lookup returns the JSON of a reference such as "$jobs.0.id".
@@ -302,15 +325,6 @@ func (p *play) command(line string) []byte {
 	}
 	text, _ := json.Marshal(v)
 	return text
-}
-
-// await returns the first result of a command that matches, or the last one after a minute.
-func (p *play) await(command, want string) []byte {
-	for start := time.Now(); ; <-time.After(2 * time.Millisecond) {
-		if result := p.command(command); matches(p.decode(want), p.decode(string(result))) || time.Since(start) > time.Minute {
-			return result
-		}
-	}
 }
 
 func (p *play) moveClock(ms string) {

@@ -224,3 +224,24 @@ async def test_a_cache_without_a_server_loads():
 
     client = redis.asyncio.Redis(port=1, retry=redis.asyncio.retry.Retry(NoBackoff(), 0))
     assert await Evald(client).cache().get("key", load) == 7
+
+
+async def test_new_jobs_wake_a_worker(evald):
+    queue, ran = evald.queue(name()), []
+
+    async def handler(job, lease):
+        ran.append(job.id)
+
+    with pytest.raises(ValueError):
+        queue.work(handler, concurrency=0)
+    worker = queue.work(handler, check_interval=HOUR)
+    try:
+        for id in "abc":
+            await queue.add(id, "payload")
+            for _ in range(10_000):
+                if (await queue.inspect()).next < 0:
+                    break
+                await pause(2)
+    finally:
+        await worker.stop()
+    assert ran == ["a", "b", "c"]

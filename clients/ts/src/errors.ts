@@ -14,3 +14,8 @@ export class LostError extends Error {
 export class ConflictError extends Error {
   override name = 'ConflictError';
 }
+
+/** A job was not added because a dead job has its id. Retry that job, or pass `replaceDead`. */
+export class DeadError extends Error {
+  override name = 'DeadError';
+}

@@ -2,11 +2,14 @@
 import { Board, type BoardOptions } from './board.js';
 import { Cache, type CacheOptions } from './cache.js';
 import { capacity } from './capacity.js';
+import { Election, type ElectionOptions } from './election.js';
 import * as functions from './functions.js';
 import { Limiter, type Limit } from './limiter.js';
 import { Mutex, type MutexOptions } from './lock.js';
 import { Log, type Logger } from './log.js';
+import { Queue } from './queue.js';
 import { connect, load, type RedisClient } from './redis.js';
+import { Semaphore, type SemaphoreOptions } from './semaphore.js';
 import { Sessions, type SessionOptions } from './sessions.js';
 
 export interface EvaldOptions {
@@ -16,7 +19,7 @@ export interface EvaldOptions {
   logger?: Logger;
 }
 
-/** The five uses over one client, which the caller closes. */
+/** All patterns over one client, which the caller closes. */
 export class Evald {
   /** Typed calls of every function of the library, for what the classes of this package do not have. */
   readonly functions: {
@@ -30,6 +33,7 @@ export class Evald {
 
   /** @internal */
   readonly log: Log;
+  private readonly prefix: string;
 
   constructor(
     private readonly client: RedisClient,
@@ -38,6 +42,7 @@ export class Evald {
     this.log = new Log(logger, capacity(client));
     const send = connect(client, () => this.log.watchdog.progress(), (message, error) => this.log.failure(message, error));
     const start = prefix === '' || prefix.endsWith(':') ? prefix : `${prefix}:`;
+    this.prefix = start;
     const call: functions.Call = (name, keys, args, reads) => send(name, keys.map((key) => start + key), args, reads);
     call.watch = (name, keys, args, options) => send.watch!(name, keys.map((key) => start + key), args, options);
     this.functions = {
@@ -57,6 +62,20 @@ export class Evald {
 
   mutex(name: string, options?: MutexOptions): Mutex {
     return new Mutex(this.functions.lock, name, options);
+  }
+
+  /** A semaphore with `max` permits. All its users should agree on `max`. */
+  semaphore(name: string, max: number, options?: SemaphoreOptions): Semaphore {
+    return new Semaphore(this.functions.lock, name, max, options);
+  }
+
+  /** One candidate in a leader election. */
+  election(name: string, options?: ElectionOptions): Election {
+    return new Election(this.functions.lock, name, options);
+  }
+
+  queue(name: string): Queue {
+    return new Queue(this.functions.util, name, this.client, this.prefix, this.log);
   }
 
   limiter(limit: Limit): Limiter {
@@ -79,13 +98,18 @@ export class Evald {
   }
 }
 
-export { Board, Cache, Limiter, Mutex, Sessions, functions };
+export { Board, Cache, Election, Limiter, Mutex, Queue, Semaphore, Sessions, functions };
+export { Worker } from './worker.js';
 export { Lock } from './lock.js';
 export * from './errors.js';
 export type { BoardOptions, Row } from './board.js';
 export type { CacheOptions, Serializer } from './cache.js';
+export type { CampaignOptions, ElectionOptions, Leader } from './election.js';
 export type { Decision, Limit } from './limiter.js';
 export type { MutexOptions, WaitOptions } from './lock.js';
 export type { Logger } from './log.js';
+export type { DeadJob, Job, JobOptions, QueueState } from './queue.js';
 export type { RedisClient } from './redis.js';
+export type { PermitOptions, SemaphoreOptions } from './semaphore.js';
 export type { Session, SessionOptions } from './sessions.js';
+export type { Handler, WorkerOptions } from './worker.js';

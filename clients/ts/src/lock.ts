@@ -22,30 +22,30 @@ export interface WaitOptions {
   timeout?: number;
 }
 
-/** A lock of one owner at a time. It is the same lock as `client.Mutex` in Go and `Mutex` in Python. */
-export class Mutex {
-  private readonly ttl: number;
-  private readonly keys: { lock: string; fence?: string; channel: string };
+/** The calls of one kind of lock: a mutex, a semaphore's permits or a leadership. */
+export interface LockCalls {
+  /** `retry` is the ms until a refused attempt can succeed, or -1 if that is unknown. */
+  acquire(token: string): Promise<{ held: boolean; fence: number; retry: number }>;
+  extend(token: string, fence: number): Promise<boolean>;
+  release(token: string): Promise<boolean>;
+}
 
+/** Acquires locks of any kind. Without a fixed `token`, each acquisition draws its own. */
+export class Locker {
   constructor(
-    private readonly functions: Functions,
-    readonly name: string,
-    { ttl = 10_000, fence = true }: MutexOptions = {},
-  ) {
-    const lock = `lock:{${name}}`;
-    this.ttl = ttl;
-    this.keys = { lock, ...(fence && { fence: `${lock}:fence` }), channel: `${lock}:free` };
-  }
+    private readonly name: string,
+    private readonly ttl: number,
+    private readonly calls: LockCalls,
+    private readonly token?: string,
+  ) {}
 
-  /** Takes the lock, or returns null if another holds it. */
   async tryAcquire(): Promise<Lock | null> {
-    const got = await this.attempt(randomBytes(16).toString('hex'));
+    const got = await this.attempt(this.token ?? randomToken());
     return got instanceof Lock ? got : null;
   }
 
-  /** Waits for the lock. Throws TakenError when the time is over, and the signal's reason when it ends. */
   async acquire({ signal, timeout = Infinity }: WaitOptions = {}): Promise<Lock> {
-    const token = randomBytes(16).toString('hex');
+    const token = this.token ?? randomToken();
     const end = performance.now() + timeout;
     for (;;) {
       signal?.throwIfAborted();
@@ -57,10 +57,6 @@ export class Mutex {
     }
   }
 
-  /**
-   * Runs work under the lock and releases it. Give the signal to what the work calls: it ends when the lock is lost.
-   * Throws LostError if that happened.
-   */
   async run<T>(work: (lock: Lock) => Promise<T> | T, options?: WaitOptions): Promise<T> {
     const lock = await this.acquire(options);
     let result: T;
@@ -76,23 +72,64 @@ export class Mutex {
 
   /** One try: the lock, or the ms until the present one frees itself (-1: it does not). */
   private async attempt(token: string, timeout = Infinity, signal?: AbortSignal): Promise<Lock | number> {
-    const { lock, fence, channel } = this.keys;
     const started = performance.now();
-    const release = () => this.functions.lockRelease({ lock, channel, token });
+    const release = async () => ((await this.calls.release(token)) ? 'released' : 'absent');
     try {
       const valid = this.ttl * VALIDITY;
       const limit = Math.max(valid, GRACE);
       const silent = () => new (timeout < limit ? TakenError : LostError)(`${this.name}: the server did not reply in time`);
-      const request = this.functions.lockAcquire({ lock, ...(fence && { fence }), token, ttl: this.ttl });
-      const got = await within(request, Math.min(timeout, limit), silent, signal);
-      if (!got.held) return got.ttl;
+      const got = await within(this.calls.acquire(token), Math.min(timeout, limit), silent, signal);
+      if (!got.held) return got.retry;
       if (performance.now() - started >= valid) throw new LostError('the lock expired');
-      const extend = () => this.functions.lockExtend({ lock, token, ttl: this.ttl });
-      return new Lock(got.fence, this.ttl, started, async () => (await extend()).outcome === 'extended', release);
+      return new Lock(got.fence, this.ttl, started, () => this.calls.extend(token, got.fence), release);
     } catch (error) {
-      void release().catch(() => {}); // the server may have taken it; if this fails, too, the time does it
+      // The server may have taken it; if this fails, too, the time does it. A fixed token may hold it from an earlier call.
+      if (this.token === undefined) void release().catch(() => {});
       throw error;
     }
+  }
+}
+
+export function randomToken(): string {
+  return randomBytes(16).toString('hex');
+}
+
+/** A lock of one owner at a time. It is the same lock as `client.Mutex` in Go and `Mutex` in Python. */
+export class Mutex {
+  private readonly locker: Locker;
+
+  constructor(
+    functions: Functions,
+    readonly name: string,
+    { ttl = 10_000, fence = true }: MutexOptions = {},
+  ) {
+    const lock = `lock:{${name}}`;
+    this.locker = new Locker(name, ttl, {
+      async acquire(token) {
+        const got = await functions.lockAcquire({ lock, ...(fence && { fence: `${lock}:fence` }), token, ttl });
+        return { held: got.held, fence: got.fence, retry: got.ttl };
+      },
+      extend: async (token) => (await functions.lockExtend({ lock, token, ttl })).outcome === 'extended',
+      release: async (token) => (await functions.lockRelease({ lock, channel: `${lock}:free`, token })) === 'released',
+    });
+  }
+
+  /** Takes the lock, or returns null if another holds it. */
+  tryAcquire(): Promise<Lock | null> {
+    return this.locker.tryAcquire();
+  }
+
+  /** Waits for the lock. Throws TakenError when the time is over, and the signal's reason when it ends. */
+  acquire(options: WaitOptions = {}): Promise<Lock> {
+    return this.locker.acquire(options);
+  }
+
+  /**
+   * Runs work under the lock and releases it. Give the signal to what the work calls: it ends when the lock is lost.
+   * Throws LostError if that happened.
+   */
+  run<T>(work: (lock: Lock) => Promise<T> | T, options?: WaitOptions): Promise<T> {
+    return this.locker.run(work, options);
   }
 }
 
@@ -172,7 +209,7 @@ export class Lock {
 }
 
 /** Waits for a request, but no longer than ms or the signal allows. By default, clients wait for ever. */
-function within<T>(request: Promise<T>, ms: number, late: () => Error, signal?: AbortSignal): Promise<T> {
+export function within<T>(request: Promise<T>, ms: number, late: () => Error, signal?: AbortSignal): Promise<T> {
   let timer: NodeJS.Timeout;
   let stop: () => void;
   return new Promise<T>((resolve, reject) => {
@@ -189,6 +226,7 @@ function within<T>(request: Promise<T>, ms: number, late: () => Error, signal?: 
 /** Waits, and throws the signal's reason if it ends first. */
 export function pause(ms: number, signal?: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {
+    signal?.throwIfAborted();
     const stop = () => {
       clearTimeout(timer);
       reject(signal!.reason as Error);

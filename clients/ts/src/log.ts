@@ -30,6 +30,10 @@ export class Log {
     }
   }
 
+  warn(message: string): void {
+    this.logger.warn(`evald: ${message}`);
+  }
+
   failure(message: string, error: unknown): void {
     const now = performance.now();
     if (now - (this.failures.get(message) ?? -Infinity) < INTERVAL) return;

@@ -27,6 +27,23 @@ for (const [client, evald] of Object.entries({ ioredis: new Evald(ioredis), redi
       assert.deepEqual(new Set(await Promise.all(counts)), new Set([true]));
     });
 
+    it('queues: new jobs wake a worker', { timeout: 60_000 }, async () => {
+      const queue = evald.queue(name());
+      assert.throws(() => queue.work(() => {}, { concurrency: 0 }), RangeError);
+      let ran;
+      const worker = queue.work((job) => ran(job.id), { checkInterval: 3_600_000 });
+      try {
+        for (const id of ['a', 'b', 'c']) {
+          const next = new Promise((resolve) => (ran = resolve));
+          await queue.add(id, 'payload');
+          assert.equal(await next, id);
+          while ((await queue.inspect()).leased > 0);
+        }
+      } finally {
+        await worker.stop();
+      }
+    });
+
     it('locks: one at a time, with growing fences', async () => {
       const mutex = evald.mutex(name(), { ttl: 1000 });
       let inside = 0;

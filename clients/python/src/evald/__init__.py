@@ -6,19 +6,26 @@ This package is for threads. evald.asyncio has the same classes for asyncio.
 from evald.board import Board
 from evald.cache import Cache
 from evald.client import Evald
-from evald.errors import ConflictError, LostError, TakenError
+from evald.election import Election
+from evald.errors import ConflictError, DeadError, LostError, TakenError
 from evald.functions import UnknownOutcomeError
 from evald.limiter import Limiter
 from evald.lock import Lock
 from evald.mutex import Mutex
+from evald.queue import Queue
+from evald.semaphore import Semaphore
 from evald.sessions import Sessions
 from evald.values import (
     GCRA,
+    DeadJob,
     Decision,
     Device,
     FixedWindow,
+    Job,
+    Leader,
     Limit,
     Page,
+    QueueState,
     Row,
     Serializer,
     Session,
@@ -28,23 +35,32 @@ from evald.values import (
     Submission,
     TokenBucket,
 )
+from evald.worker import Worker
 
 __all__ = [
     "GCRA",
     "Board",
     "Cache",
     "ConflictError",
+    "DeadError",
+    "DeadJob",
     "Decision",
     "Device",
+    "Election",
     "Evald",
     "FixedWindow",
+    "Job",
+    "Leader",
     "Limit",
     "Limiter",
     "Lock",
     "LostError",
     "Mutex",
     "Page",
+    "Queue",
+    "QueueState",
     "Row",
+    "Semaphore",
     "Serializer",
     "Session",
     "Sessions",
@@ -55,4 +71,5 @@ __all__ = [
     "TakenError",
     "TokenBucket",
     "UnknownOutcomeError",
+    "Worker",
 ]

@@ -26,6 +26,17 @@ def check_limiter(limiter: Any) -> None:
         raise TypeError("evald.wsgi takes a limiter of evald.Evald; for one of evald.asyncio there is evald.asgi")
 
 
+def check_handler(handler: Any) -> None:
+    if not callable(handler) or inspect.iscoroutinefunction(handler):
+        raise TypeError("the handler must be a plain function; for a coroutine function there is evald.asyncio.Evald")
+
+
+def handle(handler: Callable[..., object], *args: object) -> None:
+    """Runs a job's handler to its end. A coroutine that it returns has not run, so the job must not count as done."""
+    if inspect.isawaitable(handler(*args)):
+        raise TypeError("the handler returned an awaitable; for those there is evald.asyncio.Evald")
+
+
 def pause(ms: float) -> None:
     time.sleep(ms / 1000)
 

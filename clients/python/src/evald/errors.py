@@ -11,3 +11,7 @@ class LostError(Exception):
 
 class ConflictError(Exception):
     """It was changed since it was read."""
+
+
+class DeadError(Exception):
+    """A job was not added because a dead job has its id. Retry that job, or pass `replace_dead`."""

@@ -153,3 +153,40 @@ class RedisClient(Protocol):
     """A `Redis` or `RedisCluster` of redis-py."""
 
     def execute_command(self, *args: object, **options: object) -> object: ...
+
+
+@dataclass(frozen=True)
+class Leader:
+    id: str
+    meta: str
+    epoch: int
+
+
+@dataclass(frozen=True)
+class Job:
+    id: str
+    payload: str
+    try_: int
+    """Which try this is, from 1."""
+    lease: int
+    """Identifies this try among all tries of the queue."""
+
+
+@dataclass(frozen=True)
+class DeadJob:
+    """A job that has no tries left. A queue keeps the last 1,000."""
+
+    id: str
+    payload: str
+    tries: int
+    died: datetime
+
+
+@dataclass(frozen=True)
+class QueueState:
+    waiting: int
+    delayed: int
+    leased: int
+    dead: int
+    next: int
+    """The milliseconds until a job is due or a lease expires, or -1 if there is no such job."""

@@ -3,9 +3,25 @@
 from evald.asyncio.board import Board
 from evald.asyncio.cache import Cache
 from evald.asyncio.client import Evald
+from evald.asyncio.election import Election
 from evald.asyncio.limiter import Limiter
 from evald.asyncio.lock import Lock
 from evald.asyncio.mutex import Mutex
+from evald.asyncio.queue import Queue
+from evald.asyncio.semaphore import Semaphore
 from evald.asyncio.sessions import Sessions
+from evald.asyncio.worker import Worker
 
-__all__ = ["Board", "Cache", "Evald", "Limiter", "Lock", "Mutex", "Sessions"]
+__all__ = [
+    "Board",
+    "Cache",
+    "Election",
+    "Evald",
+    "Limiter",
+    "Lock",
+    "Mutex",
+    "Queue",
+    "Semaphore",
+    "Sessions",
+    "Worker",
+]

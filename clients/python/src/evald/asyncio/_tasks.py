@@ -24,6 +24,18 @@ def check_limiter(limiter: Any) -> None:
         raise TypeError("evald.asgi takes a limiter of evald.asyncio.Evald; for one of evald.Evald there is evald.wsgi")
 
 
+def check_handler(handler: Any) -> None:
+    if not callable(handler):
+        raise TypeError("the handler must be a coroutine function")
+
+
+async def handle(handler: Callable[..., object], *args: object) -> None:
+    """Runs a job's handler to its end."""
+    result = handler(*args)
+    if inspect.isawaitable(result):
+        await result
+
+
 async def pause(ms: float) -> None:
     await asyncio.sleep(ms / 1000)
 

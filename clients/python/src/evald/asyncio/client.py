@@ -16,14 +16,17 @@ from evald._log import Log, logger
 from evald.asyncio._tasks import Flight, check, within
 from evald.asyncio.board import Board
 from evald.asyncio.cache import Cache
+from evald.asyncio.election import Election
 from evald.asyncio.limiter import Limiter
 from evald.asyncio.mutex import Mutex
+from evald.asyncio.queue import Queue
+from evald.asyncio.semaphore import Semaphore
 from evald.asyncio.sessions import Sessions
 from evald.values import Limit, Order, Policy, Ranks, RedisClient, Serializer, Ties, Time
 
 
 class Evald:
-    """The five uses over one client, which the caller closes.
+    """All patterns over one client, which the caller closes.
 
     `prefix` and a colon are put before every key and channel, also in `functions`, so that applications can share a
     server. Limiters, session stores and caches take a `name`; those of a kind that have none share their keys.
@@ -33,6 +36,7 @@ class Evald:
         check(client)
         self._client = client
         self._log = Log(client)
+        self._prefix = prefix if not prefix or prefix.endswith(":") else f"{prefix}:"
         self.functions = Functions(Connection(client, prefix=prefix, progress=self._log.watchdog.progress))
 
     async def load(self) -> None:
@@ -47,6 +51,21 @@ class Evald:
         then have fence 0.
         """
         return Mutex(self.functions.lock, name, ttl, fence=fence)
+
+    def semaphore(self, name: str, max: int, *, ttl: Time = 10_000) -> Semaphore:
+        """A semaphore with `max` permits. They stay taken for `ttl` after their holder has died."""
+        return Semaphore(self.functions.lock, name, max, ttl)
+
+    def election(self, name: str, *, id: str | None = None, meta: str = "", ttl: Time = 10_000) -> Election:
+        """One candidate in a leader election. The leadership stays for `ttl` after the leader has died.
+
+        `id` must be unique, and is random by default. Other candidates see the leader's `meta`, such as its address.
+        """
+        return Election(self.functions.lock, name, id, meta, ttl)
+
+    def queue(self, name: str) -> Queue:
+        """A queue of jobs."""
+        return Queue(self.functions.util, name, self._client, self._prefix, self._log)
 
     def limiter(self, limit: Limit, *, name: str | None = None) -> Limiter:
         """A rate limiter. Raises ValueError if the limit is invalid."""

@@ -1,0 +1,59 @@
+import type { Lock as Functions } from './functions.js';
+import { Locker, type Lock, type WaitOptions } from './lock.js';
+
+export interface SemaphoreOptions {
+  /** How long permits stay taken after their holder has died, in ms: 10,000. */
+  ttl?: number;
+}
+
+export interface PermitOptions extends WaitOptions {
+  /** How many permits to take: 1. */
+  weight?: number;
+}
+
+/** A counting semaphore, the same as `client.Semaphore` in Go. Permits renew themselves like a mutex's lock, and have fence 0. */
+export class Semaphore {
+  private readonly ttl: number;
+  private readonly keys: { holders: string; weights: string };
+
+  /** @internal */
+  constructor(
+    private readonly functions: Functions,
+    readonly name: string,
+    private readonly max: number,
+    { ttl = 10_000 }: SemaphoreOptions = {},
+  ) {
+    this.ttl = ttl;
+    this.keys = { holders: `sem:{${name}}`, weights: `sem:{${name}}:weights` };
+  }
+
+  /** Takes permits, or returns null if too few are free. */
+  async tryAcquire({ weight }: Pick<PermitOptions, 'weight'> = {}): Promise<Lock | null> {
+    return this.locker(weight).tryAcquire();
+  }
+
+  /** Waits for permits, as `Mutex.acquire` does for its lock. There is no order among waiters. */
+  async acquire(options: PermitOptions = {}): Promise<Lock> {
+    return this.locker(options.weight).acquire(options);
+  }
+
+  /** Runs work with permits, as `Mutex.run` does under its lock. */
+  async run<T>(work: (lock: Lock) => Promise<T> | T, options: PermitOptions = {}): Promise<T> {
+    return this.locker(options.weight).run(work, options);
+  }
+
+  /** Returns how many permits are taken. */
+  async inUse(): Promise<number> {
+    return (await this.functions.semInspect(this.keys)).inUse;
+  }
+
+  private locker(weight = 1): Locker {
+    if (!(weight >= 1)) throw new RangeError('weight must be at least 1');
+    const { functions, keys, max, ttl: lease } = this;
+    return new Locker(this.name, lease, {
+      acquire: async (id) => ({ ...(await functions.semAcquire({ ...keys, id, max, weight, lease })), fence: 0 }),
+      extend: async (id) => (await functions.semRefresh({ ...keys, id, lease })).outcome === 'extended',
+      release: async (id) => (await functions.semRelease({ ...keys, id })) === 'released',
+    });
+  }
+}

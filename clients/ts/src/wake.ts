@@ -1,0 +1,73 @@
+/** Waits for the entries of a queue's wake stream, on a connection of its own: XREAD would block the caller's. */
+import { pause, within } from './lock.js';
+import type { Log } from './log.js';
+import type { RedisClient } from './redis.js';
+
+/** How long one XREAD blocks, in ms. */
+const BLOCK = 4000;
+/** How long a worker waits for a reply, in ms. */
+export const REQUEST_TIMEOUT = 5000;
+/** The ms between attempts to reach the server. */
+export const ERROR_PAUSE = 500;
+
+export const silent = (): Error => new DOMException('the server did not reply in time', 'TimeoutError');
+
+/** The methods of both drivers, for one server or a cluster. */
+interface Driver {
+  duplicate(...options: unknown[]): Driver;
+  on(event: 'error', listener: (error: unknown) => void): unknown;
+  connect(): Promise<unknown>;
+  call?(...words: string[]): Promise<unknown>;
+  sendCommand(...args: unknown[]): Promise<unknown>;
+  destroy?(): unknown;
+  disconnect(): unknown;
+  isCluster?: boolean;
+}
+
+/** Calls `woken` at each entry until `stop` ends. It reads on from the last entry, so it misses none between two reads. */
+export async function listen(client: RedisClient, key: string, woken: () => void, log: Log, stop: AbortSignal): Promise<void> {
+  const warn = (error: unknown) => {
+    if (!stop.aborted) log.failure('a worker cannot wait for new jobs and checks at intervals', error);
+  };
+  while (!stop.aborted) {
+    let connection: Driver | undefined;
+    try {
+      connection = duplicate(client as unknown as Driver);
+      connection.on('error', warn);
+      await within(connection.connect(), REQUEST_TIMEOUT, silent, stop);
+      for (let last = '0'; !stop.aborted; ) {
+        const id = entryId(await within(read(connection, key, last), BLOCK + REQUEST_TIMEOUT, silent, stop));
+        if (id === undefined) continue;
+        last = id;
+        woken();
+      }
+    } catch (error) {
+      warn(error);
+    }
+    if (connection) void close(connection).catch(() => {}); // it may be closed already
+    await pause(ERROR_PAUSE, stop).catch(() => {});
+  }
+}
+
+function duplicate(client: Driver): Driver {
+  if (!client.call) return client.duplicate();
+  const options = { lazyConnect: true, commandTimeout: undefined, socketTimeout: undefined };
+  return client.isCluster ? client.duplicate([], { lazyConnect: true }) : client.duplicate(options);
+}
+
+function read(connection: Driver, key: string, last: string): Promise<unknown> {
+  const words = ['xread', 'BLOCK', String(BLOCK), 'STREAMS', key, last];
+  if (connection.call) return connection.call(...words);
+  return 'masters' in connection ? connection.sendCommand(key, false, words) : connection.sendCommand(words);
+}
+
+async function close(connection: Driver): Promise<void> {
+  await (connection.destroy ? connection.destroy() : connection.disconnect());
+}
+
+/** Finds the last entry's id in a reply, whose shape depends on the driver and the protocol. */
+function entryId(reply: unknown): string | undefined {
+  if (typeof reply !== 'object' || reply === null || Buffer.isBuffer(reply)) return /^\d+-\d+$/.exec(String(reply))?.[0];
+  const parts: unknown[] = reply instanceof Map ? [...reply.values()] : Object.values(reply);
+  return parts.map(entryId).filter(Boolean).at(-1);
+}

@@ -1,0 +1,63 @@
+package generated
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/evald/evald/client"
+)
+
+type worker struct {
+	*client.Worker
+	drain context.CancelFunc
+}
+
+func workerOperations() map[string]operation {
+	type options struct {
+		Name                                      string
+		Concurrency                               int
+		Lease, Backoff, MaxBackoff, CheckInterval millis
+	}
+	return map[string]operation{
+		"connect.worker": op(func(ctx context.Context, a *app, o options) (any, error) {
+			ctx, drain := context.WithCancel(ctx)
+			handler := func(ctx context.Context, j client.Job) error { return handleJob(ctx, a.Redis(), j) }
+			return worker{client.NewQueue(a.Client, o.Name).Work(ctx, handler, client.WorkerOptions{
+				Concurrency: o.Concurrency, Lease: o.Lease.duration(), Backoff: o.Backoff.duration(), MaxBackoff: o.MaxBackoff.duration(),
+				CheckInterval: cmp.Or(o.CheckInterval.duration(), time.Hour)}), drain}, nil
+		}),
+		// stop returns whether all jobs have finished.
+		"worker.stop": op(func(_ context.Context, w worker, o struct{ Timeout *millis }) (any, error) {
+			ctx, cancel := context.WithTimeout(context.Background(), cmp.Or(o.Timeout, new(millis(60_000))).duration())
+			defer cancel()
+			return w.Stop(ctx) == nil, nil
+		}),
+		// drain begins a shutdown without waiting for it.
+		"worker.drain": op(func(_ context.Context, w worker, _ struct{}) (any, error) { w.drain(); return nil, nil }),
+	}
+}
+
+// handleJob is described in scenarios/worker.txt.
+func handleJob(job context.Context, rdb redis.UniversalClient, j client.Job) error {
+	ctx := context.WithoutCancel(job)
+	if err := rdb.RPush(ctx, "ran", fmt.Sprint(j.ID, ":", j.Try)).Err(); err != nil {
+		return err
+	}
+	if j.Payload == "fail" {
+		return errors.New("planted")
+	}
+	for j.Payload == "hold" && rdb.Exists(ctx, "finish").Val() == 0 {
+		select {
+		case <-job.Done():
+			rdb.RPush(ctx, "told", j.ID)
+			return context.Cause(job)
+		case <-time.After(5 * time.Millisecond):
+		}
+	}
+	return nil
+}
