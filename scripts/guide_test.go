@@ -46,7 +46,7 @@ func TestGuideSections(t *testing.T) {
 		start, end := section(t, string(b), lib.Name)
 		text := string(b[start:end])
 		for _, f := range lib.Functions {
-			if !strings.Contains(text, "`"+f.Name+"`") {
+			if f.Deprecated == "" && !strings.Contains(text, "`"+f.Name+"`") {
 				t.Errorf("%s: the guide does not mention %s", lib.Name, f.Name)
 			}
 		}
