@@ -31,7 +31,7 @@ func (a *App) debugCommand() *cli.Command {
 		Usage:     "step through a script, function or Lua command and inspect its variables",
 		ArgsUsage: "FILE|FUNCTION [KEY...] [, ARG...] | COMMAND [ARG...]",
 		Description: "Separate keys from arguments with \" , \", as in redis-cli --eval. Writes are rolled back at the end.\n" +
-			"Use a development server: debugging blocks other clients. Debugging a function requires evald.",
+			"Use a development server: commands that use the same keys wait. Debugging a function requires evald.",
 		Flags: append([]cli.Flag{
 			&cli.StringFlag{Name: "addr", Usage: "the server: " + addressForms, Value: defaultAddr},
 			&cli.BoolFlag{Name: "keep", Usage: "keep the script's writes"},
