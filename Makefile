@@ -6,8 +6,8 @@ export CGO_ENABLED := 0
 COMMIT_ID = $(shell git describe --always --dirty --exclude "*" 2>/dev/null)
 STAMP = -ldflags "-X github.com/evald/evald/internal/base/version.commit=$(COMMIT_ID)"
 # make run and the tests use the same flags, so each package is compiled once. These shorten the build: no profile-guided
-# optimization, no debug information, and fewer garbage collections in the toolchain.
-QUICK_FLAGS := $(shell $(GO) env GOFLAGS) -pgo=off -gcflags=all=-dwarf=false '-toolexec=env GOGC=400'
+# optimization, no debug information, no inlining in go-redis, and fewer garbage collections in the toolchain.
+QUICK_FLAGS := $(shell $(GO) env GOFLAGS) -pgo=off -gcflags=all=-dwarf=false '-gcflags=github.com/redis/go-redis/v9=-dwarf=false -l' '-toolexec=env GOGC=400'
 run test test-all: export GOFLAGS := $(QUICK_FLAGS)
 .PHONY: help checks benchmarks run build test test-all peers race lint lint-scripts cross fuzz-smoke bench ci
 
