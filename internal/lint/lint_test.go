@@ -235,6 +235,16 @@ func in(folder, dir string) bool {
 
 func moduleFiles(t *testing.T) []file {
 	t.Helper()
+	if parsedModule == nil {
+		parsedModule = parseModule(t)
+	}
+	return slices.Clone(parsedModule)
+}
+
+var parsedModule []file
+
+func parseModule(t *testing.T) []file {
+	t.Helper()
 	root, err := filepath.Abs("../..")
 	if err != nil {
 		t.Fatal(err)

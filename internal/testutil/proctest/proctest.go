@@ -2,6 +2,7 @@
 package proctest
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -11,20 +12,41 @@ import (
 	"time"
 )
 
-// Build copies the evald executable into the test's own folder and returns its path. go run keeps what it has
-// linked in the build cache, so only the first of many tests links evald; cp takes the place of running it.
+// Build copies the evald executable into the test's own folder and returns its path.
 // The build does without default.pgo, which changes no behaviour but would compile everything a second time.
 func Build(tb testing.TB) string {
 	tb.Helper()
 	dependOnSources(tb)
 	bin := filepath.Join(tb.TempDir(), "evald")
-	cmd := exec.Command("go", "run", "-pgo=off", "-exec", "cp", "github.com/evald/evald", bin)
-	cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		tb.Fatalf("build: %v\n%s", err, out)
+	cached, err := cachedExecutable()
+	if err != nil {
+		tb.Fatal(err)
+	}
+	// If this process wrote the copy, a concurrent fork could inherit the descriptor, and exec would fail with ETXTBSY.
+	if out, err := exec.Command("cp", cached, bin).CombinedOutput(); err != nil {
+		tb.Fatalf("copy the executable: %v\n%s", err, out)
 	}
 	return bin
 }
+
+// cachedExecutable builds evald and returns its path in Go's build cache.
+var cachedExecutable = sync.OnceValues(func() (path string, err error) {
+	// A go run that has to link uses a temporary file, and the next one uses the cache.
+	for range 2 {
+		var stderr strings.Builder
+		cmd := exec.Command("go", "run", "-pgo=off", "-exec", "echo", "github.com/evald/evald")
+		cmd.Env, cmd.Stderr = append(cmd.Environ(), "CGO_ENABLED=0"), &stderr
+		out, runErr := cmd.Output()
+		if runErr != nil {
+			return "", fmt.Errorf("build: %w\n%s", runErr, &stderr)
+		}
+		path = strings.TrimSpace(string(out))
+		if _, err = os.Stat(path); err == nil {
+			break
+		}
+	}
+	return path, err
+})
 
 // dependOnSources makes go test run the calling test again when a source of the executable has changed. Its cache knows the files
 // that a test looks at, but not those that a subprocess reads.
