@@ -34,7 +34,7 @@ set +a
 stage() {
   mkdir -p "$out" "$files/share"
   go run -pgo=off ./internal/notices "${platforms[@]}" >"$files/THIRD_PARTY_NOTICES"
-  cp -R README.md LICENSE NOTICE CHANGELOG.md docs packaging "$files/"
+  cp -R README.md LICENSE NOTICE CHANGELOG.md SECURITY.md CONTRIBUTING.md docs packaging "$files/"
   go build -trimpath -buildvcs=false -pgo="$PGO" -ldflags "$LINK_FLAGS" -o "$work/evald" .
   "$work/evald" manual >"$files/share/evald.1"
   for shell in bash zsh fish; do "$work/evald" completion $shell >"$files/share/evald.$shell"; done
