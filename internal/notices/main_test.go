@@ -39,6 +39,12 @@ func TestUnrecognizedLicenceFails(t *testing.T) {
 		"unknown":    {"LICENSE": "All rights reserved."},
 		"nested":     {"LICENSE": mit, "used/LICENSE": "GNU GENERAL PUBLIC LICENSE"},
 		"restricted": {"LICENSE": mit + ", subject to the Commons Clause"},
+		"partly GPL": {"LICENSE": mit + ". Parts are under the GNU General Public License."},
+		"partly MPL": {"LICENSE": mit + ". Parts are under the Mozilla Public License."},
+		"SSPL":       {"LICENSE": mit + ". Parts are under the Server Side Public License."},
+		"BSL":        {"LICENSE": mit + ". Parts are under the Business Source License."},
+		"RSAL":       {"LICENSE": mit + ". Parts are under the Redis Source Available License."},
+		"BSD-4":      {"LICENSE": mit + ". All advertising materials must name the author."},
 	} {
 		if _, err := renderModule(t, files); err == nil || !strings.Contains(err.Error(), "m v1") {
 			t.Errorf("%s: error = %v, want one that names the module", name, err)
