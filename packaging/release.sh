@@ -35,6 +35,7 @@ stage() {
   mkdir -p "$out" "$files/share"
   go run -pgo=off ./internal/notices "${platforms[@]}" >"$files/THIRD_PARTY_NOTICES"
   cp -R README.md LICENSE NOTICE CHANGELOG.md SECURITY.md CONTRIBUTING.md docs packaging "$files/"
+  git ls-files -z examples 'clients/*/README.md' scripting/lua/README.md | xargs -0 cp --parents -t "$files" # the manual links to these
   go build -trimpath -buildvcs=false -pgo="$PGO" -ldflags "$LINK_FLAGS" -o "$work/evald" .
   "$work/evald" manual >"$files/share/evald.1"
   for shell in bash zsh fish; do "$work/evald" completion $shell >"$files/share/evald.$shell"; done
@@ -67,7 +68,8 @@ sbom() { # PLATFORM
   SYFT_CHECK_FOR_APP_UPDATE=false SYFT_FILE_METADATA_SELECTION=none SYFT_GOLANG_SEARCH_LOCAL_MOD_CACHE_LICENSES=true \
     SYFT_GOLANG_LOCAL_MOD_CACHE_DIR=$(go env GOMODCACHE) \
     "$tools/syft" scan -q "file:$file" --source-name evald --source-version "$VERSION" -o cyclonedx-json |
-    "$tools/jq" 'del(.serialNumber) | .metadata.timestamp = env.CREATED' >"$out/evald-$VERSION-${1/\//-}.cdx.json"
+    "$tools/jq" 'del(.serialNumber) | .metadata.timestamp = env.CREATED
+      | (.components[] | select(.name == "github.com/evald/evald")) += {version: env.VERSION, licenses: [{license: {id: "MIT"}}]}' >"$out/evald-$VERSION-${1/\//-}.cdx.json"
 }
 
 chart() {
