@@ -43,6 +43,8 @@ type testServer struct {
 	keys map[string]string
 	turn uint64
 	wake chan struct{}
+
+	latency atomic.Int64 // ns until a message reaches this node
 }
 
 func newNodes(t *testing.T, size int) *nodes {
@@ -117,6 +119,9 @@ func (s *testServer) Send(ms []*raftpb.Message) {
 }
 
 func (s *testServer) receive(ms []*raftpb.Message) {
+	if d := s.latency.Load(); d > 0 {
+		<-time.After(time.Duration(d))
+	}
 	for i, m := range ms {
 		s.Step(m, i < len(ms)-1)
 	}
@@ -294,6 +299,8 @@ func TestNodesWithSlowDisks(t *testing.T) {
 		for _, n := range c.list {
 			n.disk.syncTime.Store(int64(syncTime))
 		}
+		// Without latency, a round trip would race with the start of a follower's next sync.
+		s.latency.Store(int64(50 * time.Microsecond))
 		for range 100 {
 			s.write("a", "b")
 			<-time.After(syncTime / 8)
