@@ -43,7 +43,6 @@ func testAddAndSearch(t *testing.T, browser context.Context, s *site) {
 			t.Fatal(err)
 		}
 		fill("Add", c.second, "302 ")
-		p.settled() // the rows arrive after the heading, and can move the field
 		p.click("Search in")
 		p.press("pin" + kb.Enter)
 		p.awaits(`Promise.resolve(document.querySelectorAll('tbody tr').length === 2)`)
@@ -68,4 +67,16 @@ func testMessagePack(t *testing.T, browser context.Context, s *site) {
 		"ext5(0x01)", `\xdd\xff`, `\x91\x01\x02`, `\x91\x03`)
 	p.click("MessagePack")
 	p.sees(`\x81\xa1a`)
+}
+
+// testMovingButton checks the click helper with a button that moves after it has been located.
+func testMovingButton(t *testing.T, browser context.Context) {
+	p := newTab(t, browser)
+	p.open(`data:text/html,<button onclick="this.after('wrong')" hidden>Gone</button><button onclick="this.after('clicked')">Move</button>`)
+	p.eval(`document.body.lastChild.scrollIntoView = () => queueMicrotask(() => { document.body.firstChild.hidden = false; })`)
+	p.click("Move")
+	p.sees("clicked")
+	if strings.Contains(p.text(), "wrong") {
+		t.Error("the click that missed has reached another button")
+	}
 }

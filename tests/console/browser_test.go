@@ -130,7 +130,7 @@ func (p *tab) awaits(expression string) {
 }
 
 // click clicks on the first visible link, button or field whose text, label or placeholder begins with a name: in a dialog, else in the
-// view, else anywhere.
+// view, else anywhere. The element can move before the click arrives, so a click that misses is discarded and repeated.
 func (p *tab) click(name string) {
 	p.t.Helper()
 	find := fmt.Sprintf(`(() => {
@@ -139,17 +139,28 @@ func (p *tab) click(name string) {
 			['a', 'button', 'label', 'input', 'textarea', 'select'].map(e => where + e))])) {
 			if (!(has(e.innerText) || has(e.placeholder) || has(e.getAttribute('aria-label'))) || e.disabled || !e.checkVisibility()) continue;
 			e.scrollIntoView({block: 'center'});
-			const r = e.getClientRects()[0];
+			const r = e.getClientRects()[0], guard = new AbortController();
+			let hit = false;
+			window.clickResult = () => { guard.abort(); return hit; };
+			for (const type of ['pointerdown', 'mousedown', 'click']) addEventListener(type, event => {
+				hit = e.contains(event.target);
+				if (!hit) { event.preventDefault(); event.stopPropagation(); }
+				if (type === 'click') guard.abort();
+			}, {capture: true, signal: guard.signal});
 			return [r.left + r.width / 2, r.top + Math.min(r.height / 2, 12)];
 		}
 	})()`, name)
 	ctx, cancel := context.WithTimeout(p.ctx, 30*time.Second)
 	defer cancel()
-	at, err := chromedp.Run(ctx, chromedp.Poll[[]float64](find, chromedp.WithPollingInterval(50*time.Millisecond)))
-	if err != nil {
-		p.t.Fatalf("there is nothing to click named %q: %v\nbut: %.3000s", name, err, p.text())
+	for missed := true; missed; {
+		at, err := chromedp.Run(ctx, chromedp.Poll[[]float64](find, chromedp.WithPollingInterval(50*time.Millisecond)))
+		if err != nil {
+			p.t.Fatalf("there is nothing to click named %q: %v\nbut: %.3000s", name, err, p.text())
+		}
+		p.do(chromedp.MouseClickXY(at[0], at[1]))
+		// If the click has loaded another page, this fails or finds no result.
+		missed, _ = chromedp.Run(ctx, chromedp.Evaluate[bool]("window.clickResult?.() === false"))
 	}
-	p.do(chromedp.MouseClickXY(at[0], at[1]))
 }
 
 // press types text, or presses keys, where the cursor is.

@@ -65,6 +65,7 @@ func TestConsole(t *testing.T) {
 	t.Run("Views", func(t *testing.T) { testViews(t, browser, newSite(t, bin)) })
 	t.Run("Keys", func(t *testing.T) { testKeys(t, browser, newSite(t, bin)) })
 	t.Run("Prompt", func(t *testing.T) { testPrompt(t, browser, newSite(t, bin)) })
+	t.Run("MovingButton", func(t *testing.T) { testMovingButton(t, browser) })
 	t.Run("AddAndSearch", func(t *testing.T) { testAddAndSearch(t, browser, newSite(t, bin)) })
 	t.Run("MessagePack", func(t *testing.T) { testMessagePack(t, browser, newSite(t, bin)) })
 	t.Run("JSON", func(t *testing.T) { testJSON(t, browser, newSite(t, bin)) })
