@@ -62,6 +62,23 @@ def test_requests_pass_when_the_limit_cannot_be_asked(on_error, status):
     assert got == [status]
 
 
+def test_an_unread_refusal_is_no_outage(url, user):
+    """Without a handshake, redis-py finds the refusal of a full server as unexpected data. By then there may be room."""
+    refusals = []
+
+    class Pool(redis.ConnectionPool):
+        def get_connection(self, *args, **options):
+            if refusals:
+                raise refusals.pop()
+            return super().get_connection(*args, **options)
+
+    limiter = Evald(redis.Redis(connection_pool=Pool.from_url(url))).limiter(LIMIT)
+    gate = evald.wsgi.RateLimit(None, limiter, key=lambda _: user, timeout=60_000)
+    assert gate.decide({})[0] == 200
+    refusals.append(redis.ConnectionError("Connection not ready"))
+    assert gate.decide({})[0] == 503
+
+
 def test_a_client_of_the_wrong_kind_is_refused():
     with pytest.raises(TypeError, match=r"evald\.asyncio\.Evald"):
         Evald(redis.asyncio.Redis())

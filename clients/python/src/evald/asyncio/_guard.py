@@ -33,7 +33,8 @@ _UNAVAILABLE = re.compile(
 # Older versions of redis-py have no class for a full pool. Error 24 is EMFILE.
 _POOL_FULL = re.compile(r"Too many connections|No connection available|Error 24 |\[Errno 24\]")
 _MAX_CLIENTS = "max number of clients"
-_DROPPED = re.compile(r"max number of clients|Connection closed by server|while (reading from|writing to) ")
+# A new connection is "not ready" if the server has sent something unasked, such as its refusal at maxclients.
+_DROPPED = re.compile(r"max number of clients|Connection (closed by server|not ready)|while (reading from|writing to) ")
 
 
 class OverloadedError(Exception):
