@@ -1,6 +1,8 @@
 import asyncio
 import inspect
 import os
+import threading
+import time
 
 import pytest
 
@@ -24,3 +26,18 @@ def pytest_pyfunc_call(pyfuncitem):
     names = pyfuncitem._fixtureinfo.argnames
     LOOP.run_until_complete(pyfuncitem.obj(**{name: pyfuncitem.funcargs[name] for name in names}))
     return True
+
+
+def pytest_unconfigure():
+    """Refuses new threads at exit, as Python 3.12 does.
+
+    Python 3.11.2 can crash if a daemon thread starts another during shutdown, as the renewal of a held lock does.
+    """
+
+    def refuse(_):
+        raise RuntimeError("can't create new thread at interpreter shutdown")
+
+    threading.Thread.start = refuse
+    deadline = time.monotonic() + 5
+    while any(thread.ident is None for thread in threading.enumerate()) and time.monotonic() < deadline:
+        time.sleep(0.01)
