@@ -12,6 +12,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/redistest"
 	"github.com/evald/evald/server"
 )
 
@@ -164,5 +165,30 @@ func TestCasesDoWork(t *testing.T) {
 		if worked < 30 && r.name != "pfadd" { // which adds known elements, as most calls do
 			t.Errorf("%s: only %d of 40 calls found or changed something", r.name, worked)
 		}
+	}
+}
+
+// An error that prepare does not recognize would end the sweep without a report.
+func TestPeersRunOrLackEachCase(t *testing.T) {
+	rows, _ := parseCases(t, casesText)
+	for _, peer := range redistest.Peers {
+		t.Run(peer.Name, func(t *testing.T) {
+			s := connect(t, peer.Name, peer.Start(t))
+			ran, lacked := 0, 0
+			for _, r := range rows {
+				if r.size.name == "medium" || r.size.name == "large" {
+					continue
+				}
+				r.size.keys, r.size.strings = min(r.size.keys, 4), min(r.size.strings, 4)
+				if s.prepare(r) != nil {
+					ran++
+				} else {
+					lacked++
+				}
+			}
+			if lacked > ran/4 {
+				t.Errorf("ran %d cases and left out %d, want at most a fifth left out", ran, lacked)
+			}
+		})
 	}
 }

@@ -3,6 +3,7 @@ package sweep
 // The servers under measurement.
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"strconv"
@@ -154,16 +155,31 @@ func (s *subject) receive(n int) (refused error) {
 	return refused
 }
 
-// prepare replaces the server's data with the row's.
+// prepare replaces the server's data with the row's, and calls the row once. It returns nil if a peer lacks a command or
+// an option that either step needs.
 func (s *subject) prepare(r row) *generator {
 	g := newGenerator(r)
+	err := s.load(r, g)
+	if err == nil {
+		_, err = s.batch(r, g, 1)
+	}
+	if err == nil {
+		return g
+	}
+	// A server that does not know an option of XADD reads it as the ID.
+	unsupported := []string{"unknown command", "syntax error", "Invalid stream ID"}
+	if s.name == "evald" || !slices.ContainsFunc(unsupported, func(text string) bool { return strings.Contains(err.Error(), text) }) {
+		s.t.Fatalf("%s: %s, %s: %v", s.name, r.name, r.size.name, err)
+	}
+	return nil
+}
+
+// load returns the first error reply.
+func (s *subject) load(r row, g *generator) (refused error) {
 	s.do("FLUSHALL", "SYNC")
 	queued := 0
 	drain := func() {
-		if err := s.receive(queued); err != nil {
-			s.t.Fatalf("%s: data for %s: %v", s.name, r.name, err)
-		}
-		queued = 0
+		refused, queued = cmp.Or(refused, s.receive(queued)), 0
 	}
 	for _, fixture := range g.fixtures {
 		for k := range g.keys {
@@ -181,7 +197,7 @@ func (s *subject) prepare(r row) *generator {
 			}
 		}
 	}
-	return g
+	return refused
 }
 
 const batchBytes = 256 << 10

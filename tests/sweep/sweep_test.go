@@ -104,8 +104,7 @@ func measure(all []*subject, r row) []float64 {
 	depth := 64
 	for i, s := range all {
 		g := s.prepare(r)
-		_, err := s.batch(r, g, 1)
-		if err != nil && i > 0 && (strings.Contains(err.Error(), "unknown command") || strings.Contains(err.Error(), "syntax error")) {
+		if g == nil {
 			continue
 		}
 		before := s.cpu()
