@@ -4106,7 +4106,7 @@ export class Util {
 }
 
 /** The version of these libraries, as `<library>_version` returns it. */
-export const version: string = '0.4.0';
+export const version: string = '0.5.0';
 
 /** The functions of each library, and its source for FUNCTION LOAD. */
 export const libraries: Record<string, { functions: readonly string[]; source: string }> = {
@@ -5622,7 +5622,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.4.0'
+    return '0.5.0'
   end,
 }
 `,
@@ -7102,7 +7102,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.4.0'
+    return '0.5.0'
   end,
 }
 `,
@@ -8487,7 +8487,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.4.0'
+    return '0.5.0'
   end,
 }
 `,
@@ -9271,7 +9271,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.4.0'
+    return '0.5.0'
   end,
 }
 `,
@@ -10184,7 +10184,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.4.0'
+    return '0.5.0'
   end,
 }
 `,
@@ -11733,7 +11733,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.4.0'
+    return '0.5.0'
   end,
 }
 `,

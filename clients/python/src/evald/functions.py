@@ -3379,7 +3379,7 @@ class AsyncUtil:
         return _read_stock_reserve(await self._call("stock_reserve", [_text(stock), _text(holds), _text(qty)], [_text(id), _text(n), _text(_duration(hold, 1000))], False))
 
 
-version = "0.4.0"
+version = "0.5.0"
 """The version of these libraries, as `<library>_version` returns it."""
 
 libraries: dict[str, tuple[tuple[str, ...], str]] = {
@@ -4895,7 +4895,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.4.0'
+    return '0.5.0'
   end,
 }
 """,
@@ -6375,7 +6375,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.4.0'
+    return '0.5.0'
   end,
 }
 """,
@@ -7760,7 +7760,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.4.0'
+    return '0.5.0'
   end,
 }
 """,
@@ -8544,7 +8544,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.4.0'
+    return '0.5.0'
   end,
 }
 """,
@@ -9457,7 +9457,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.4.0'
+    return '0.5.0'
   end,
 }
 """,
@@ -11006,7 +11006,7 @@ redis.register_function{
   description = 'Tell which version of the library is loaded.',
   flags = {'no-writes'},
   callback = function()
-    return '0.4.0'
+    return '0.5.0'
   end,
 }
 """,
