@@ -10,6 +10,7 @@ import (
 	"strconv"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/internal/base/libm"
 )
 
 const (
@@ -95,7 +96,7 @@ func calculate(dst []byte, a Value, op byte, b Value) ([]byte, error) {
 	case '*':
 		f *= b.Float()
 	default:
-		f = math.Pow(f, b.Float())
+		f = libm.Pow(f, b.Float())
 	}
 	if math.IsInf(f, 0) || math.IsNaN(f) {
 		return dst, errNotANumber

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/internal/base/libm"
 )
 
 type expression func(*row) value
@@ -215,7 +216,7 @@ func (c *compiler) operation(op string, left, right expression) expression {
 		case "%":
 			return math.Mod(x, y)
 		default:
-			return math.Pow(x, y)
+			return libm.Pow(x, y)
 		}
 	}
 }

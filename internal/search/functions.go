@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/evald/evald/engine/geohash"
+	"github.com/evald/evald/internal/base/libm"
 )
 
 type function struct {
@@ -45,7 +46,7 @@ func utc(seconds float64) time.Time { return time.Unix(int64(math.Floor(seconds)
 
 func numericFunction(name string) func(float64) float64 {
 	return map[string]func(float64) float64{
-		"abs": math.Abs, "ceil": math.Ceil, "floor": math.Floor, "exp": math.Exp, "log": math.Log, "log2": math.Log2,
+		"abs": math.Abs, "ceil": math.Ceil, "floor": math.Floor, "exp": libm.Exp, "log": libm.Log, "log2": libm.Log2,
 		"sqrt": math.Sqrt, "to_number": func(x float64) float64 { return x },
 	}[name]
 }

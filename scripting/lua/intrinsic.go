@@ -7,6 +7,7 @@ import (
 	"math"
 	"unsafe"
 
+	"github.com/evald/evald/internal/base/libm"
 	"github.com/evald/evald/scripting/internal/jit"
 )
 
@@ -42,8 +43,8 @@ func (s *State) markIntrinsics() {
 		}
 	}
 	s.Global("ipairs").native().up[0].native().intrinsic = jit.Ipairs
-	for name, f := range map[string]func(float64) float64{"sin": math.Sin, "cos": math.Cos, "tan": math.Tan, "asin": math.Asin,
-		"acos": math.Acos, "atan": math.Atan, "exp": math.Exp, "log": math.Log} {
+	for name, f := range map[string]func(float64) float64{"sin": libm.Sin, "cos": libm.Cos, "tan": libm.Tan, "asin": libm.Asin,
+		"acos": libm.Acos, "atan": libm.Atan, "exp": libm.Exp, "log": libm.Log} {
 		s.Global("math").table().GetStr(name).SetShortcut(func(n int, x, _ Value) (Value, bool) {
 			y := f(x.Number()) // other types read as NaN
 			return Number(y), n == 1 && y == y

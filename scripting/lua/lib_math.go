@@ -2,25 +2,29 @@ package lua
 
 // The math library.
 
-import "math"
+import (
+	"math"
+
+	"github.com/evald/evald/internal/base/libm"
+)
 
 func (l *library) openMath(s *State) {
 	t := s.Register("math", []Function{
 		{"abs", func(c *Call) int { return c.Return1(Number(math.Abs(c.CheckNumber(1)))) }},
-		{"acos", func(c *Call) int { return c.Return1(Number(math.Acos(c.CheckNumber(1)))) }},
-		{"asin", func(c *Call) int { return c.Return1(Number(math.Asin(c.CheckNumber(1)))) }},
-		{"atan", func(c *Call) int { return c.Return1(Number(math.Atan(c.CheckNumber(1)))) }},
+		{"acos", func(c *Call) int { return c.Return1(Number(libm.Acos(c.CheckNumber(1)))) }},
+		{"asin", func(c *Call) int { return c.Return1(Number(libm.Asin(c.CheckNumber(1)))) }},
+		{"atan", func(c *Call) int { return c.Return1(Number(libm.Atan(c.CheckNumber(1)))) }},
 		{"atan2", mathAtan2},
 		{"ceil", func(c *Call) int { return c.Return1(Number(math.Ceil(c.CheckNumber(1)))) }},
-		{"cos", func(c *Call) int { return c.Return1(Number(invalid(math.Cos, c.CheckNumber(1)))) }},
-		{"cosh", func(c *Call) int { return c.Return1(Number(invalid(math.Cosh, c.CheckNumber(1)))) }},
+		{"cos", func(c *Call) int { return c.Return1(Number(invalid(libm.Cos, c.CheckNumber(1)))) }},
+		{"cosh", func(c *Call) int { return c.Return1(Number(invalid(libm.Cosh, c.CheckNumber(1)))) }},
 		{"deg", func(c *Call) int { return c.Return1(Number(c.CheckNumber(1) / (math.Pi / 180))) }},
-		{"exp", func(c *Call) int { return c.Return1(Number(math.Exp(c.CheckNumber(1)))) }},
+		{"exp", func(c *Call) int { return c.Return1(Number(libm.Exp(c.CheckNumber(1)))) }},
 		{"floor", func(c *Call) int { return c.Return1(Number(math.Floor(c.CheckNumber(1)))) }},
 		{"fmod", mathFmod},
 		{"frexp", mathFrexp},
 		{"ldexp", mathLdexp},
-		{"log", func(c *Call) int { return c.Return1(Number(invalid(math.Log, c.CheckNumber(1)))) }},
+		{"log", func(c *Call) int { return c.Return1(Number(invalid(libm.Log, c.CheckNumber(1)))) }},
 		{"log10", func(c *Call) int { return c.Return1(Number(log10(c.CheckNumber(1)))) }},
 		{"max", mathMax},
 		{"min", mathMin},
@@ -29,11 +33,11 @@ func (l *library) openMath(s *State) {
 		{"rad", func(c *Call) int { return c.Return1(Number(c.CheckNumber(1) * (math.Pi / 180))) }},
 		{"random", l.mathRandom},
 		{"randomseed", l.mathRandomseed},
-		{"sin", func(c *Call) int { return c.Return1(Number(invalid(math.Sin, c.CheckNumber(1)))) }},
-		{"sinh", func(c *Call) int { return c.Return1(Number(math.Sinh(c.CheckNumber(1)))) }},
+		{"sin", func(c *Call) int { return c.Return1(Number(invalid(libm.Sin, c.CheckNumber(1)))) }},
+		{"sinh", func(c *Call) int { return c.Return1(Number(libm.Sinh(c.CheckNumber(1)))) }},
 		{"sqrt", func(c *Call) int { return c.Return1(Number(invalid(math.Sqrt, c.CheckNumber(1)))) }},
-		{"tan", func(c *Call) int { return c.Return1(Number(invalid(math.Tan, c.CheckNumber(1)))) }},
-		{"tanh", func(c *Call) int { return c.Return1(Number(math.Tanh(c.CheckNumber(1)))) }},
+		{"tan", func(c *Call) int { return c.Return1(Number(invalid(libm.Tan, c.CheckNumber(1)))) }},
+		{"tanh", func(c *Call) int { return c.Return1(Number(libm.Tanh(c.CheckNumber(1)))) }},
 	})
 	s.SetField(t, "mod", t.GetStr("fmod"))
 	s.SetField(t, "pi", Number(math.Pi))
@@ -64,7 +68,7 @@ func mathAtan2(c *Call) int {
 	if x != x || y != y {
 		return c.Return1(Number(x + y))
 	}
-	return c.Return1(Number(math.Atan2(x, y)))
+	return c.Return1(Number(libm.Atan2(x, y)))
 }
 
 func mathLdexp(c *Call) int {
@@ -145,7 +149,7 @@ func log10(x float64) float64 {
 	if e < 0 {
 		fraction, e = fraction/2, e+1
 	}
-	return float64(e)*log10of2lo + inverseLn10*math.Log(fraction) + float64(e)*log10of2hi
+	return float64(float64(e)*log10of2lo) + float64(inverseLn10*libm.Log(fraction)) + float64(e)*log10of2hi
 }
 
 func (l *library) mathRandom(c *Call) int {
