@@ -53,6 +53,25 @@ func TestInt64(t *testing.T) {
 	}
 }
 
+func TestExactDecoders(t *testing.T) {
+	w := newWorld(t)
+	const list = "[7,1.5,1e+20,99999999999999,100000000000001,9007199254740993,-9223372036854775808,{\"id\":9223372036854775807}]"
+	for _, c := range []struct{ script, arg, want string }{
+		{"cjson.encode(I.decode_json(ARGV[1]))", list, list},
+		{"cjson.encode(I.unpack_msgpack(cmsgpack.pack(I.decode_json(ARGV[1]))))", list, list},
+		{"type(I.decode_json(ARGV[1]))", "99999999999999", "number"},
+		{"I.decode_json(ARGV[1])", " 9007199254740993 ", ":9007199254740993\r"},
+		{"cjson.decode(ARGV[1])", "9007199254740993", ":9007199254740992\r"},
+		{"I.unpack_msgpack(cmsgpack.pack{[I.new(ARGV[1])] = 5})[I.new(ARGV[1])]", "9007199254740993", ":5\r"},
+		{"I.decode_json(ARGV[1])", "[9223372036854775808]", "at character 2 does not fit an int64"},
+		{"I.unpack_msgpack(ARGV[1])", "\xcf\xff\xff\xff\xff\xff\xff\xff\xff", "18446744073709551615 does not fit an int64"},
+	} {
+		if got := w.do("EVAL", "local I = redis.int64 return "+c.script, "0", c.arg); !strings.Contains(got, c.want) {
+			t.Errorf("%s of %q = %q, want %q", c.script, c.arg, got, c.want)
+		}
+	}
+}
+
 func TestInt64AgainstBigIntegers(t *testing.T) {
 	w, random := newWorld(t), rand.New(rand.NewPCG(5, 2))
 	pick := func() *big.Int {

@@ -2,7 +2,12 @@ package lua
 
 // cjson.decode: JSON text to Lua values, with cjson's leniency and its error texts.
 
-import "unicode/utf8"
+import (
+	"bytes"
+	"math"
+	"strconv"
+	"unicode/utf8"
+)
 
 // Kinds of JSON tokens, and their names in error texts.
 const (
@@ -39,13 +44,16 @@ type jsonDecoder struct {
 	text    []byte  // of jsonString; valid until the next token
 	problem string  // of jsonError
 	scratch buffer
+	exact   bool // long integers become int64 values
 }
 
-func (m *jsonModule) decode(c *Call) int {
+func (m *jsonModule) decode(c *Call) int { return m.decodeWith(c, false) }
+
+func (m *jsonModule) decodeWith(c *Call, exact bool) int {
 	if c.N() != 1 {
 		c.ArgError(1, "expected 1 argument")
 	}
-	d := jsonDecoder{c: c, l: m.l, cfg: m.cfg, data: c.CheckBytes(1)}
+	d := jsonDecoder{c: c, l: m.l, cfg: m.cfg, data: c.CheckBytes(1), exact: exact}
 	if len(d.data) >= 2 && (d.data[0] == 0 || d.data[1] == 0) {
 		c.Errorf("JSON parser does not support UTF-16 or UTF-32")
 	}
@@ -83,6 +91,9 @@ func (d *jsonDecoder) value(slots int) Value {
 	case jsonString:
 		return d.l.substring(d.c, d.text)
 	case jsonNumber:
+		if d.exact && math.Abs(d.number) >= firstLongInteger {
+			return d.exactNumber()
+		}
 		return Number(d.number)
 	case jsonBoolean:
 		return Bool(d.number != 0)
@@ -259,6 +270,19 @@ func (d *jsonDecoder) readNumber(strict bool) {
 	}
 	d.token, d.number = jsonNumber, f
 	d.i += used
+}
+
+// exactNumber returns the current token as an int64, unless it has a fraction or an exponent.
+func (d *jsonDecoder) exactNumber() Value {
+	text := d.data[d.at:d.i]
+	if len(bytes.TrimLeft(text, "+-0123456789")) > 0 {
+		return Number(d.number)
+	}
+	n, err := strconv.ParseInt(string(text), 10, 64)
+	if err != nil {
+		d.c.Errorf("the integer at character %d does not fit an int64", d.at+1)
+	}
+	return d.c.s.NewInt64(n)
 }
 
 func continuesNumber(c byte) bool {

@@ -9,26 +9,27 @@ import (
 
 // unpacker is one call of an unpack function.
 type unpacker struct {
-	c    *Call
-	l    *library
-	data []byte
-	i    int
+	c     *Call
+	l     *library
+	data  []byte
+	i     int
+	exact bool // long integers become int64 values
 }
 
-func (l *library) msgpackUnpack(c *Call) int { return l.unpackFrom(c, 0, 0) }
+func (l *library) msgpackUnpack(c *Call) int { return l.unpackFrom(c, 0, 0, false) }
 
 func (l *library) msgpackUnpackOne(c *Call) int {
-	return l.unpackFrom(c, 1, c.OptInt(2, 0))
+	return l.unpackFrom(c, 1, c.OptInt(2, 0), false)
 }
 
 func (l *library) msgpackUnpackLimit(c *Call) int {
 	limit := c.CheckInt(2)
-	return l.unpackFrom(c, limit, c.OptInt(3, 0))
+	return l.unpackFrom(c, limit, c.OptInt(3, 0), false)
 }
 
 // unpackFrom reads up to limit values from offset on. It pushes the offset behind them, -1 at the end of the
 // data, and then the values. If limit and offset are both 0, it pushes all values and no offset.
-func (l *library) unpackFrom(c *Call, limit, offset int) int {
+func (l *library) unpackFrom(c *Call, limit, offset int, exact bool) int {
 	all := limit == 0 && offset == 0
 	data := c.CheckBytes(1)
 	switch {
@@ -46,7 +47,7 @@ func (l *library) unpackFrom(c *Call, limit, offset int) int {
 	}
 	first := c.t.top
 	l.values = l.values[:0]
-	u := unpacker{c: c, l: l, data: data, i: offset}
+	u := unpacker{c: c, l: l, data: data, i: offset, exact: exact}
 	for results < limit && u.i < len(data) {
 		v := u.value(slots + results)
 		c.Push(v)
@@ -144,8 +145,17 @@ func (u *unpacker) integer(op byte) Value {
 	case 0xd2:
 		return Int(int(int32(binary.BigEndian.Uint32(u.need(5)[1:]))))
 	}
-	// sic: an unsigned integer (0xcf) is read as a signed one, as Redis does.
-	return Number(float64(int64(binary.BigEndian.Uint64(u.need(9)[1:]))))
+	n := int64(binary.BigEndian.Uint64(u.need(9)[1:]))
+	if !u.exact {
+		return Number(float64(n)) // sic: an unsigned integer (0xcf) is read as a signed one, as Redis does.
+	}
+	if op == 0xcf && n < 0 {
+		u.c.Errorf("the integer %d does not fit an int64", uint64(n))
+	}
+	if -firstLongInteger < n && n < firstLongInteger {
+		return Number(float64(n))
+	}
+	return u.c.s.NewInt64(n)
 }
 
 func (u *unpacker) longText(op byte) Value {
@@ -214,7 +224,7 @@ func (u *unpacker) hash(n, slots int) Value {
 		if t == nil {
 			u.l.push(u.c, k)
 			u.l.push(u.c, v)
-			if k.IsNil() || k.IsNumber() || len(u.l.values)-base > 2*maxShapeKeys {
+			if k.IsNil() || k.IsNumber() || k.IsInt64() || len(u.l.values)-base > 2*maxShapeKeys {
 				t = growObject(u.c, u.l.values[base:])
 				u.l.pop(base)
 			}

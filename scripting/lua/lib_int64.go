@@ -18,6 +18,8 @@ func (s *State) OpenInt64() *Table {
 			}
 			return c.Return1(Nil)
 		}},
+		{"decode_json", func(c *Call) int { return (&jsonModule{l: s.library, cfg: &s.library.json}).decodeWith(c, true) }},
+		{"unpack_msgpack", func(c *Call) int { return s.library.unpackFrom(c, 0, 0, true) }},
 		{"band", binary64(func(x, y int64) int64 { return x & y })},
 		{"bor", binary64(func(x, y int64) int64 { return x | y })},
 		{"bxor", binary64(func(x, y int64) int64 { return x ^ y })},
@@ -50,6 +52,10 @@ func (s *State) OpenInt64() *Table {
 }
 
 func returnInt64(c *Call, n int64) int { return c.Return1(c.s.NewInt64(n)) }
+
+// firstLongInteger is the smallest integer that the exact decoders return as an int64. A number holds integers up to 2^53, but
+// cjson.encode, tostring and the operator .. round it to 14 digits.
+const firstLongInteger = 1e14
 
 func checkUpTo(c *Call, i int, most int64) int64 {
 	n := c.CheckInt64(i)

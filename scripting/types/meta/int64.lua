@@ -45,6 +45,16 @@ function redis.int64.call(command, ...) end
 ---@return any
 function redis.int64.pcall(command, ...) end
 
+---`cjson.decode`, with every integer of 15 or more digits as an int64. One that does not fit raises an error.
+---@param text string
+---@return any
+function redis.int64.decode_json(text) end
+
+---`cmsgpack.unpack`, with every integer of 15 or more digits as an int64. One that does not fit raises an error.
+---@param data string
+---@return any ...
+function redis.int64.unpack_msgpack(data) end
+
 ---Bitwise and.
 ---@param x redis.Integer
 ---@param y redis.Integer
