@@ -9,7 +9,6 @@ import (
 	"io"
 	"maps"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -99,8 +98,11 @@ func (a *App) deploy(c *cli.Context, dir string) error {
 	if err == nil {
 		err = a.refuseBreaking(c, dir, settings, a.breakingChanges(primaries, changed))
 	}
-	if err != nil || len(changed) == 0 || c.Bool("dry-run") {
+	if err != nil || len(changed) == 0 {
 		return err
+	}
+	if c.Bool("dry-run") {
+		return a.rehearse(dir, primaries, changed)
 	}
 	err = a.prepare(primaries, changed)
 	if !hold() {
@@ -141,21 +143,51 @@ func (a *App) changes(c *cli.Context, p *project.Project, primaries []*deployTar
 		warnOfOrphans(a.Out, primaries[0].conn, changed)
 	}
 	if !c.Bool("back") && !c.Bool("unchecked") {
-		err = a.refuseMistakes(p, changed)
+		err = a.refuseProblems(p, primaries)
 	}
 	return changed, err
 }
 
-// refuseMistakes shows the mistakes that evald check finds, and refuses them: some would show only when a client calls.
-func (a *App) refuseMistakes(p *project.Project, libs []project.File) error {
-	mistakes := a.mistakes(p, libs)
-	r := &report{w: a.Out, colour: project.Colour(isTerminal(a.Out)), project: p}
-	for _, m := range mistakes {
-		r.place(a.Out, m)
+// refuseProblems shows the verdict of evald check for the libraries that each primary would serve, and fails if it has an error.
+func (a *App) refuseProblems(p *project.Project, primaries []*deployTarget) error {
+	var shown []problem
+	failures := 0
+	for i, s := range primaries {
+		if i > 0 && maps.Equal(librarySources(s.libraries), librarySources(primaries[i-1].libraries)) {
+			continue
+		}
+		problems, err := a.judgeProject(p, s.libraries)
+		if err != nil {
+			return fmt.Errorf("nothing has changed: %w", err)
+		}
+		for _, f := range problems {
+			if slices.Contains(shown, f) {
+				continue
+			}
+			shown = append(shown, f)
+			f.Text += takenBy(f.Text, primaries)
+			f.write(a.Out, project.Colour(isTerminal(a.Out)))
+			if f.fails() {
+				failures++
+			}
+		}
 	}
-	mistakes = slices.DeleteFunc(mistakes, func(f project.Finding) bool { return f.Warning })
-	if len(mistakes) > 0 {
-		return fmt.Errorf("nothing has changed: %s, which --unchecked ignores", number(len(mistakes), "problem"))
+	if failures > 0 {
+		return fmt.Errorf("nothing has changed: %s, which --unchecked ignores", number(failures, "problem"))
+	}
+	return nil
+}
+
+// rehearse is the last step of a dry run. It stands in for the server, whose refusal neither --unchecked nor a severity can switch off.
+func (a *App) rehearse(dir string, primaries []*deployTarget, libs []project.File) error {
+	for _, s := range primaries {
+		_, refusal, err := a.trialLoad(s.libraries, byName(dir, libs))
+		if err != nil {
+			return err
+		}
+		if refusal != nil {
+			return fmt.Errorf("the server would refuse %s:%d: %s", refusal.path, refusal.Line, refusal.Text)
+		}
 	}
 	return nil
 }
@@ -197,7 +229,19 @@ func showChange(w io.Writer, lib project.File, old loadedLibrary, all bool) {
 	}
 }
 
-var taken = regexp.MustCompile(`Function (\w+) already exists`)
+// takenBy completes the refusal "Function f already exists" with the library that has the function. For any other text it returns "".
+func takenBy(refusal string, primaries []*deployTarget) string {
+	if m := takenName.FindStringSubmatch(refusal); m != nil {
+		for _, s := range primaries {
+			for name, lib := range s.libraries {
+				if slices.Contains(lib.functions, m[1]) {
+					return fmt.Sprintf(" in the library %s of %s", name, s.addr)
+				}
+			}
+		}
+	}
+	return ""
+}
 
 // explainRefusal names the file and line of an error, or the library that has a function already, if the server tells.
 func explainRefusal(dir string, libs []project.File, primaries []*deployTarget, err error) error {
@@ -209,14 +253,8 @@ func explainRefusal(dir string, libs []project.File, primaries []*deployTarget, 
 			return errors.New(f.String())
 		}
 	}
-	if m := taken.FindStringSubmatch(err.Error()); m != nil {
-		for _, s := range primaries {
-			for name, lib := range s.libraries {
-				if slices.Contains(lib.functions, m[1]) {
-					return fmt.Errorf("%w in the library %s of %s", err, name, s.addr)
-				}
-			}
-		}
+	if where := takenBy(err.Error(), primaries); where != "" {
+		return fmt.Errorf("%w%s", err, where)
 	}
 	if strings.Contains(err.Error(), "user_function:") { // Redis does not say which library it means
 		return fmt.Errorf("%w: evald check --redis shows the location", err)

@@ -7,13 +7,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"path/filepath"
 	"slices"
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/breaking"
 	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/project"
@@ -95,7 +93,8 @@ func (a *App) breakingChanges(primaries []*deployTarget, libs []project.File) (c
 		}
 		compared = append(compared, sources)
 		if next == nil {
-			loaded := a.trialLoad(s, libs)
+			// The trial reveals the names and flags that the code computes. If it fails, only the sources are compared.
+			loaded, _, _ := a.trialLoad(s.libraries, byName("", libs))
 			for _, lib := range libs {
 				next = append(next, breaking.Library{Source: lib.Source, Functions: loaded[lib.Name].flags})
 			}
@@ -107,31 +106,4 @@ func (a *App) breakingChanges(primaries []*deployTarget, libs []project.File) (c
 		}
 	}
 	return changes
-}
-
-// trialLoad loads libs, with the other libraries of s, into a server inside this process. That reveals the names and flags that
-// their code computes. It returns nil if they do not load: then their sources are compared, and the real server has the last word.
-func (a *App) trialLoad(s *deployTarget, libs []project.File) map[string]loadedLibrary {
-	if a.Local == nil {
-		return nil
-	}
-	server, err := a.Local(LocalOptions{Addr: "none"})
-	if err != nil {
-		return nil
-	}
-	defer server.Close()
-	trial := &deployTarget{conn: respclient.New(server.Dial())}
-	defer trial.conn.Close()
-	sources := map[string]string{}
-	for name, lib := range s.libraries {
-		sources[name] = lib.source
-	}
-	for _, lib := range libs {
-		sources[lib.Name] = lib.Source
-	}
-	payload := a.RDB.DumpCode(slices.Collect(maps.Values(sources)))
-	if _, err := trial.conn.Do("FUNCTION", "RESTORE", string(payload), "REPLACE"); err != nil || trial.open() != nil {
-		return nil
-	}
-	return trial.libraries
 }

@@ -73,6 +73,7 @@ type dev struct {
 	own        bool              // the server is this process's
 	loaded     map[string]string // source by path of what was there the last time, in whatever state
 	names      map[string]bool   // libraries that this process has loaded
+	broken     map[string]bool   // paths of the libraries that the server has refused; a change of another file may fix them
 	console    string            // a line that says where the console is, "" without one
 	testServer testServer
 
@@ -151,7 +152,7 @@ func (d *dev) update(ctx context.Context) error {
 	d.keepEmptied(p)
 	var changed []project.File
 	for _, f := range slices.Concat(p.Libraries, p.Scripts, p.Tests) {
-		if source, known := d.loaded[f.Path]; !known || source != f.Source {
+		if source, known := d.loaded[f.Path]; !known || source != f.Source || d.broken[f.Path] {
 			changed = append(changed, f)
 		}
 	}
@@ -160,11 +161,16 @@ func (d *dev) update(ctx context.Context) error {
 		return err
 	}
 	defer c.Close()
+	target := &deployTarget{conn: c}
+	if !d.own {
+		_ = target.open() // a user who may not list the libraries gets the verdict of evald check
+	}
 	broken, err := d.load(c, p, changed)
 	if err != nil {
 		return err
 	}
-	d.warn(p, slices.DeleteFunc(slices.Clone(changed), func(f project.File) bool { return broken[f.Path] }))
+	d.broken = broken
+	d.showVerdict(p, changed, target.libraries)
 	if len(broken) == 0 {
 		d.serving.Store(p)
 		d.generateClients(p)
@@ -199,12 +205,22 @@ func (d *dev) keepEmptied(p *project.Project) {
 	}
 }
 
-// warn shows the mistakes that evald check finds in files: what nobody has called yet does not fail.
-func (d *dev) warn(p *project.Project, files []project.File) {
-	r := &report{w: d.out, colour: d.colour, project: p}
-	for _, f := range d.app.mistakes(p, files) {
-		f.Warning = true
-		r.place(d.out, f)
+// showVerdict prints the errors of all files, and the warnings of those that have changed. It skips the libraries whose refusal is
+// already on the screen.
+func (d *dev) showVerdict(p *project.Project, changed []project.File, served map[string]loadedLibrary) {
+	problems, err := d.app.judgeProject(p, served)
+	if err != nil {
+		fmt.Fprintln(d.out, d.colour.Red(err.Error()))
+	}
+	for _, f := range problems {
+		same := func(file project.File) bool { return filepath.Join(p.Dir, file.Path) == f.path }
+		refused := slices.ContainsFunc(p.Libraries, func(lib project.File) bool { return same(lib) && d.broken[lib.Path] })
+		if !refused && (f.fails() || slices.ContainsFunc(changed, same)) {
+			f.write(d.out, d.colour)
+		}
+	}
+	if slices.ContainsFunc(problems, problem.fails) {
+		d.say("%s evald deploy would refuse this code", d.colour.Red("✗"))
 	}
 }
 
@@ -213,15 +229,26 @@ func (d *dev) load(c *respclient.Client, p *project.Project, changed []project.F
 	broken = map[string]bool{}
 	r := &report{w: d.out, colour: d.colour, project: p}
 	now := map[string]bool{}
+	var libs []project.File
 	for _, lib := range p.Libraries {
 		now[lib.Name] = true
-		if !slices.ContainsFunc(changed, func(f project.File) bool { return f.Path == lib.Path }) {
-			continue
+		if slices.Contains(changed, lib) {
+			libs = append(libs, lib)
 		}
-		start := time.Now()
-		f, err := loadLibrary(c, lib)
-		if err != nil {
-			return nil, err
+	}
+	// Libraries that depend on each other's changes load only together, as in a deployment. If that fails, each is tried alone.
+	start, together := time.Now(), false
+	if len(libs) > 1 {
+		_, err := d.app.restoreLibraries(c, byName(p.Dir, libs))
+		together = err == nil
+	}
+	for _, lib := range libs {
+		var f *project.Finding
+		if !together {
+			start = time.Now()
+			if f, err = loadLibrary(c, lib); err != nil {
+				return nil, err
+			}
 		}
 		if f != nil {
 			broken[lib.Path] = true

@@ -48,6 +48,8 @@ func Rules() map[string]string {
 	return map[string]string{
 		"syntax":        "syntax errors",
 		"undefined":     "undefined names",
+		"require":       "required libraries that do not exist",
+		"load":          "libraries that a server refuses to load",
 		"global":        "assignments to globals, which are read-only",
 		"unused":        "unused local variables and functions",
 		"arguments":     "calls with too few or too many arguments",
@@ -108,6 +110,8 @@ type Checker struct {
 	// Exports has what libraries export, by their names. Of a library that is not there nothing is known. Set it before the
 	// first check.
 	Exports map[string][]string
+	// Libraries names all libraries that a source may require. If it is nil, any name is accepted.
+	Libraries []string
 	// Unlimited lists more than 100 findings for a source. A caller that filters them needs that.
 	Unlimited bool
 
@@ -198,6 +202,7 @@ func (c *Checker) Source(kind Kind, source string) []Finding {
 	u.headers()
 	u.templates()
 	u.modules()
+	u.requires()
 	u.handles()
 	u.callbacks()
 	u.names()

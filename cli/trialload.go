@@ -1,0 +1,107 @@
+package cli
+
+// This file rehearses a deployment on a server in this process.
+
+import (
+	"maps"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/project"
+	"github.com/evald/evald/scripting/check"
+)
+
+var (
+	refusedLibrary = regexp.MustCompile(`^ERR Library '(\w+)'(?::| depends on a changed library and no longer loads:) `)
+	missingLibrary = regexp.MustCompile(`Library '(\w+)' not found`)
+	takenName      = regexp.MustCompile(`(\S+) already exists`)
+)
+
+// trialLoad loads the served libraries, and then replaces or adds libs in one step, as a deployment does. It returns the libraries that
+// result, or why they were refused.
+//
+// The trial leaves out what it cannot judge: served libraries that do not load here, and libraries that require an unavailable one.
+// If served is nil, any library may be unavailable.
+func (a *App) trialLoad(served map[string]loadedLibrary, libs map[string]sourceFile) (map[string]loadedLibrary, *problem, error) {
+	if a.Local == nil || len(libs) == 0 {
+		return nil, nil, nil
+	}
+	server, err := a.Local(LocalOptions{Addr: "none"})
+	if err != nil {
+		return nil, nil, err
+	}
+	defer server.Close()
+	trial := &deployTarget{conn: respclient.New(server.Dial())}
+	defer trial.conn.Close()
+	before := map[string]sourceFile{}
+	for name, lib := range served {
+		before[name] = servedFile(name, lib.source)
+	}
+	for len(before) > 0 {
+		culprit, err := a.restoreLibraries(trial.conn, before)
+		if _, ok := before[culprit]; err == nil || !ok {
+			break
+		}
+		delete(before, culprit)
+	}
+	for left := maps.Clone(libs); len(left) > 0; {
+		culprit, err := a.restoreLibraries(trial.conn, left)
+		if err == nil {
+			break
+		} else if !isRefusal(err) {
+			return nil, nil, err
+		}
+		file, own := left[culprit]
+		if !own {
+			return nil, loadProblem(before[culprit], err), nil
+		}
+		missing := missingLibrary.FindStringSubmatch(err.Error())
+		if missing == nil || served != nil && served[missing[1]].source == "" && libs[missing[1]].source == "" {
+			return nil, loadProblem(file, err), nil
+		}
+		delete(left, culprit)
+	}
+	err = trial.open()
+	return trial.libraries, nil, err
+}
+
+// restoreLibraries loads one or more libraries atomically. With an error, it names the library that most likely caused it.
+func (a *App) restoreLibraries(conn *respclient.Client, libs map[string]sourceFile) (culprit string, err error) {
+	names := slices.Sorted(maps.Keys(libs))
+	var sources []string
+	for _, name := range names {
+		sources = append(sources, libs[name].source)
+	}
+	if _, err = conn.Do("FUNCTION", "RESTORE", string(a.RDB.DumpCode(sources)), "REPLACE"); err == nil {
+		return "", nil
+	}
+	if m := refusedLibrary.FindStringSubmatch(err.Error()); m != nil {
+		return m[1], err
+	}
+	if m := takenName.FindStringSubmatch(err.Error()); m != nil {
+		for _, name := range slices.Backward(names) {
+			if strings.Contains(libs[name].source, m[1]) {
+				return name, err
+			}
+		}
+	}
+	return names[0], err
+}
+
+func loadProblem(file sourceFile, refusal error) *problem {
+	f, _, _ := project.Locate(file.path, file.source, refusedLibrary.ReplaceAllString(refusal.Error(), "ERR "))
+	text := strings.TrimPrefix(strings.TrimPrefix(f.Text, "ERR Error registering functions: "), "ERR ")
+	return &problem{file, check.Finding{Line: max(f.Line, 1), Column: max(f.Column, 1), Rule: "load", Text: text}}
+}
+
+// byName returns the libraries of a directory as trialLoad takes them.
+func byName(dir string, libs []project.File) map[string]sourceFile {
+	files := map[string]sourceFile{}
+	for _, lib := range libs {
+		files[lib.Name] = sourceFile{filepath.Join(dir, lib.Path), lib.Source}
+	}
+	return files
+}

@@ -1,0 +1,25 @@
+package check
+
+// This file has the rule require.
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/evald/evald/scripting/lua/syntax"
+)
+
+// requires reports calls of redis.require that name no library. Inside a function, such a call loads and then fails for every client.
+func (u *unit) requires() {
+	if u.Libraries == nil {
+		return
+	}
+	syntax.Walk(u.tree.Main, func(n syntax.Node) bool {
+		if call, ok := n.(*syntax.Call); ok && path(call.Func) == "redis.require" && len(call.Args) == 1 {
+			if name := text(call.Args[0]); name != "" && !slices.Contains(u.Libraries, name) {
+				u.report(call.Args[0].Pos(), "require", fmt.Sprintf("there is no library '%s'%s", name, similar(name, slices.Clone(u.Libraries))))
+			}
+		}
+		return true
+	})
+}
