@@ -155,7 +155,7 @@ func (c *Client) eachPrimary(ctx context.Context, f func(ctx context.Context, no
 }
 
 // Call calls a function by its name and returns its reply as go-redis decodes it: int64, string, []any,
-// nil. The keys get the client's Prefix. The typed calls of this package use it.
+// nil. The keys get the client's Prefix, and a time.Duration is sent in the unit of its argument. The typed calls of this package use it.
 func (c *Client) Call(ctx context.Context, name string, keys []string, args ...any) (any, error) {
 	f, lib, ok := scripts.LookupFunction(name)
 	if !ok {
@@ -226,7 +226,7 @@ func (c *Client) send(ctx context.Context, f scripts.Function, keys []string, ar
 	for _, k := range keys {
 		cmd = append(cmd, c.Key(k))
 	}
-	cmd = append(cmd, args...)
+	cmd = appendArgs(cmd, f.Args, args)
 	var v any
 	var err error
 	if readonly {
@@ -303,8 +303,6 @@ func (r *reply) int() int64 {
 	return n
 }
 
-func (r *reply) ms() time.Duration { return time.Duration(r.int()) * time.Millisecond }
-
 // str reads a string; nil reads as "".
 func (r *reply) str() string {
 	v := r.next()
@@ -317,9 +315,6 @@ func (r *reply) str() string {
 	}
 	return s
 }
-
-// ms converts a duration for a function: whole milliseconds, rounded up, so that a short time does not become 0.
-func ms(d time.Duration) int64 { return int64((d + time.Millisecond - 1) / time.Millisecond) }
 
 // tagged returns a key whose cluster slot follows from the id.
 func tagged(prefix, id string, parts ...string) string {

@@ -67,7 +67,7 @@ func goType(p scripts.Param) string {
 		return "bool"
 	case "ms", "us", "s":
 		return "time.Duration"
-	case "count", "integer":
+	case "count", "integer", "int64":
 		return "int64"
 	case "number":
 		return "float64"
@@ -154,7 +154,7 @@ func goReply(p scripts.Pattern) string {
 // goRead returns the expression that reads a value from r.
 func goRead(p scripts.Param) string {
 	read := map[string]string{"bool": "r.bool()", "ms": "r.time(time.Millisecond)", "us": "r.time(time.Microsecond)", "s": "r.time(time.Second)",
-		"count": "r.int()", "integer": "r.int()", "number": "r.float()"}[p.Unit]
+		"count": "r.int()", "integer": "r.int()", "int64": "r.int()", "number": "r.float()"}[p.Unit]
 	if read == "" {
 		read = "r.text()"
 	}

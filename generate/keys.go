@@ -26,7 +26,7 @@ func keyFuncs(libs []Library) template.FuncMap {
 func takesInput(f scripts.Pattern) bool { return len(f.GivenKeys())+len(f.Args) > 0 }
 
 // keyExpression joins a template's text and placeholders with +. The parser allows nothing in the text that needs escaping.
-func keyExpression(f scripts.Pattern, key scripts.Param, open, end string, placeholder func(arg scripts.Param) string) string {
+func keyExpression(f scripts.Pattern, key scripts.Param, open, end string, placeholder func(arg scripts.Param, verbatim bool) string) string {
 	var terms []string
 	text := ""
 	flush := func() {
@@ -37,7 +37,7 @@ func keyExpression(f scripts.Pattern, key scripts.Param, open, end string, place
 	for _, s := range f.Segments(key) {
 		if text += s.Text; s.Text == "" {
 			flush()
-			terms = append(terms, placeholder(f.Args[s.Arg]))
+			terms = append(terms, placeholder(f.Args[s.Arg], s.Verbatim))
 		}
 	}
 	flush()
@@ -45,8 +45,8 @@ func keyExpression(f scripts.Pattern, key scripts.Param, open, end string, place
 }
 
 func goKey(f scripts.Pattern, key scripts.Param) string {
-	return keyExpression(f, key, `"`, `"`, func(arg scripts.Param) string {
-		call := []string{strconv.Quote(arg.Name), "a." + goName(arg.Name)}
+	return keyExpression(f, key, `"`, `"`, func(arg scripts.Param, verbatim bool) string {
+		call := []string{strconv.Quote(arg.Name), "a." + goName(arg.Name), strconv.FormatBool(verbatim)}
 		for _, word := range words(arg.Unit) {
 			call = append(call, strconv.Quote(word))
 		}
@@ -55,20 +55,23 @@ func goKey(f scripts.Pattern, key scripts.Param) string {
 }
 
 func tsKey(f scripts.Pattern, key scripts.Param) string {
-	return keyExpression(f, key, "'", "'", func(arg scripts.Param) string {
+	return keyExpression(f, key, "'", "'", func(arg scripts.Param, verbatim bool) string {
 		form := ""
 		if arg.KeyForm() != "" {
 			form = ", /^(" + arg.KeyForm() + ")$/"
 		}
-		return "keyPart('" + camel(arg.Name) + "', o." + camel(arg.Name) + form + ")"
+		return "keyPart('" + camel(arg.Name) + "', o." + camel(arg.Name) + ", " + strconv.FormatBool(verbatim) + form + ")"
 	})
 }
 
 func pyKey(f scripts.Pattern, key scripts.Param) string {
-	return keyExpression(f, key, `b"`, `"`, func(arg scripts.Param) string {
+	return keyExpression(f, key, `b"`, `"`, func(arg scripts.Param, verbatim bool) string {
 		form := ""
 		if arg.KeyForm() != "" {
 			form = `, b"` + arg.KeyForm() + `"`
+		}
+		if verbatim {
+			form += ", verbatim=True"
 		}
 		return `_key_part("` + arg.Name + `", ` + pyArgument(arg.Name) + form + ")"
 	})

@@ -85,7 +85,7 @@ func pyType(p scripts.Param) string {
 	switch p.Unit {
 	case "bool":
 		return "bool"
-	case "ms", "us", "s", "count", "integer":
+	case "ms", "us", "s", "count", "integer", "int64":
 		return "int"
 	case "number":
 		return "float"
@@ -100,27 +100,32 @@ func pyUnit(p scripts.Param) string {
 
 func pyInput(p scripts.Param) string {
 	if pyUnit(p) != "0" {
-		return "int | timedelta"
+		return "float | timedelta"
 	}
 	return pyType(p)
 }
 
-// pyGiven returns the expression for an argument that does not repeat.
-func pyGiven(p scripts.Param) string {
+// pyGiven returns the expression that rounds or checks a parameter's value, as its type requires. It keeps None.
+func pyGiven(p scripts.Param, value string) string {
 	if unit := pyUnit(p); unit != "0" {
-		return "_duration(" + pyArgument(p.Name) + ", " + unit + ")"
+		return "_duration(" + value + ", " + unit + ")"
 	}
-	return pyArgument(p.Name)
+	if p.Unit == "int64" {
+		return "_int64(" + value + ")"
+	}
+	return value
 }
 
-// pyUnits returns the further arguments of _texts for parameters that repeat.
-func pyUnits(rest []scripts.Param) (units string) {
-	if slices.ContainsFunc(rest, func(p scripts.Param) bool { return pyUnit(p) != "0" }) {
-		for _, p := range rest {
-			units += ", " + pyUnit(p)
-		}
+// pyRest returns the expression for what repeats to the end of a call.
+func pyRest(rest []scripts.Param) string {
+	if rest[0].Group == "" {
+		return "*(_text(" + pyGiven(rest[0], "v") + ") for v in _each(" + pyArgument(rest[0].Name) + "))"
 	}
-	return units
+	var row []string
+	for i, p := range rest {
+		row = append(row, pyGiven(p, fmt.Sprintf("row[%d]", i)))
+	}
+	return fmt.Sprintf("*(_text(v) for row in _rows(%s, %d) for v in [%s])", pyArgument(rest[0].Group), len(rest), strings.Join(row, ", "))
 }
 
 // pySignature returns the keyword arguments of a call. Those without a default come first in any order of Python's
@@ -212,7 +217,7 @@ func pyList(f scripts.Pattern, params []scripts.Param) string {
 		if q.Template != "" {
 			words = append(words, pyKey(f, q))
 		} else {
-			words = append(words, "_text("+pyGiven(q)+")")
+			words = append(words, "_text("+pyGiven(q, pyArgument(q.Name))+")")
 		}
 	}
 	for _, q := range p.optional {
@@ -220,15 +225,13 @@ func pyList(f scripts.Pattern, params []scripts.Param) string {
 		if q.Default != "" {
 			fallback = `"` + q.Default + `"`
 		}
-		options = append(options, `("`+q.Name+`", `+pyGiven(q)+", "+fallback+")")
+		options = append(options, `("`+q.Name+`", `+pyGiven(q, pyArgument(q.Name))+", "+fallback+")")
 	}
 	if len(options) > 0 {
 		words = append(words, "*_up_to("+strings.Join(options, ", ")+")")
 	}
-	if len(p.rest) > 0 && p.rest[0].Group != "" {
-		words = append(words, "*(v for row in "+pyArgument(p.rest[0].Group)+" for v in _texts(row"+pyUnits(p.rest)+"))")
-	} else if len(p.rest) > 0 {
-		words = append(words, "*_texts("+pyArgument(p.rest[0].Name)+pyUnits(p.rest)+")")
+	if len(p.rest) > 0 {
+		words = append(words, pyRest(p.rest))
 	}
 	return "[" + strings.Join(words, ", ") + "]"
 }

@@ -2,6 +2,7 @@ package generate
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"text/template"
 
@@ -12,6 +13,9 @@ func typescript() template.FuncMap {
 	return template.FuncMap{
 		"input": tsInput, "reply": tsReply, "read": tsRead, "list": tsList, "row": tsRow, "source": tsSource,
 		"class": tsClass, "method": tsMethod,
+		"exact": func(r scripts.Reply) bool {
+			return slices.ContainsFunc(r.Values, func(p scripts.Param) bool { return p.Unit == "int64" })
+		},
 	}
 }
 
@@ -49,8 +53,31 @@ func tsType(p scripts.Param) string {
 		return "boolean"
 	case "ms", "us", "s", "count", "integer", "number":
 		return "number"
+	case "int64":
+		return "bigint"
 	}
 	return "string" // of arguments, and the names of keys
+}
+
+// tsArgument returns the type of one key or argument.
+func tsArgument(p scripts.Param) string {
+	if p.Unit == "int64" {
+		return "bigint | number"
+	}
+	return tsType(p)
+}
+
+// tsEncoder returns the function that gives the text of a key or argument.
+func tsEncoder(p scripts.Param) string {
+	switch p.Unit {
+	case "ms", "us", "s":
+		return "durationText"
+	case "number":
+		return "floatText"
+	case "int64":
+		return "int64Text"
+	}
+	return "text"
 }
 
 // tsInput returns the members of the object that a call takes.
@@ -65,7 +92,7 @@ func tsInput(p scripts.Pattern) string {
 	}
 	for _, list := range [][]scripts.Param{p.GivenKeys(), p.Args} {
 		for _, q := range list {
-			kind := tsType(q)
+			kind := tsArgument(q)
 			if q.Repeated {
 				kind = "readonly " + array(kind)
 			}
@@ -80,7 +107,7 @@ func tsInput(p scripts.Pattern) string {
 			}
 			fmt.Fprintf(&b, "    %s%s: readonly {\n", camel(group[0].Group), mark)
 			for _, q := range group {
-				member("      ", q, tsType(q), false)
+				member("      ", q, tsArgument(q), false)
 			}
 			b.WriteString("    }[];\n")
 		}
@@ -143,8 +170,12 @@ func tsRead(p scripts.Param) string {
 		read = "r.bool()"
 	case p.Unit == "string":
 		read = "r.text()"
-	default:
+	case p.Unit == "number":
 		read = "r.number()"
+	case p.Unit == "int64":
+		read = "r.int64()"
+	default:
+		read = "r.integer()"
 	}
 	if p.Optional {
 		return "r.nil() ? null : " + read
@@ -160,11 +191,15 @@ func tsList(f scripts.Pattern, params []scripts.Param) string {
 		if q.Template != "" {
 			words = append(words, tsKey(f, q))
 		} else {
-			words = append(words, "text(o."+camel(q.Name)+")")
+			words = append(words, tsEncoder(q)+"(o."+camel(q.Name)+")")
 		}
 	}
 	for _, q := range p.optional {
-		option := "['" + camel(q.Name) + "', o." + camel(q.Name)
+		value := "o." + camel(q.Name)
+		if encoder := tsEncoder(q); encoder != "text" {
+			value += " == null ? undefined : " + encoder + "(" + value + ")"
+		}
+		option := "['" + camel(q.Name) + "', " + value
 		if q.Default != "" {
 			option += ", '" + q.Default + "'"
 		}
@@ -182,11 +217,11 @@ func tsList(f scripts.Pattern, params []scripts.Param) string {
 // tsRest returns the expression for what repeats to the end of a call.
 func tsRest(rest []scripts.Param) string {
 	first := rest[0]
-	name, each := camel(first.Name), "map(text)"
+	name, each := camel(first.Name), "map("+tsEncoder(first)+")"
 	if first.Group != "" {
 		var row []string
 		for _, q := range rest {
-			row = append(row, "text(row."+camel(q.Name)+")")
+			row = append(row, tsEncoder(q)+"(row."+camel(q.Name)+")")
 		}
 		name, each = camel(first.Group), "flatMap((row) => ["+strings.Join(row, ", ")+"])"
 	}

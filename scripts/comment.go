@@ -71,6 +71,7 @@ func readFields(fields []field) Header {
 		h.Problems = []HeaderError{{h.Line, fmt.Sprintf("a header has at most %d fields", maxFields)}}
 		return h
 	}
+	var keys []field // the line of each key
 	for i := 0; i < len(fields); i++ {
 		f, problem := fields[i], ""
 		for ; i+1 < len(fields) && fields[i+1].name == f.name && !slices.Contains(repeating(), f.name); i++ {
@@ -86,15 +87,18 @@ func readFields(fields []field) Header {
 		if problem != "" {
 			h.Problems = append(h.Problems, HeaderError{f.line, problem})
 		}
+		for len(keys) < len(h.Keys) {
+			keys = append(keys, f)
+		}
 	}
 	if len(h.Problems) > 0 {
 		return h
 	}
-	keys := slices.DeleteFunc(slices.Clone(fields), func(f field) bool { return f.name != "key" })
 	for i, key := range h.Keys { // only now: a key may come before the arguments that it names
 		if err := h.checkPlaceholders(key); err != nil {
 			h.Problems = append(h.Problems, HeaderError{keys[i].line, fmt.Sprintf("@key %s: %v", keys[i].value, err)})
 		}
 	}
+	h.Problems = slices.Compact(h.Problems) // the keys of a pattern share a line
 	return h
 }

@@ -237,7 +237,7 @@ func (p *Pattern) set(f field) (err error) {
 	case "purpose":
 		p.Purpose = f.value
 	case "key":
-		p.Keys, err = addKey(p.Keys, f.value)
+		p.Keys, err = addKeys(p.Keys, f.value)
 	case "arg":
 		p.Args, err = addInput(p.Args, f.value, argUnits(), choiceRE.MatchString)
 	case "reply":

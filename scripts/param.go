@@ -90,7 +90,7 @@ func keyTypes() []string {
 }
 
 func argUnits() []string {
-	return []string{"bool", "count", "integer", "ms", "number", "s", "string", "us"}
+	return []string{"bool", "count", "int64", "integer", "ms", "number", "s", "string", "us"}
 }
 
 // appendParam reads "name (unit) text", and checks it against the parameters before it. The unit is one of units, or

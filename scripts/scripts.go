@@ -18,7 +18,7 @@
 //	-- @name lock_release                the function; it is the file name without .lua
 //	-- @purpose Release a mutex, ...     one sentence
 //	-- @key lock (string) the lock  *?   name (type) what it is; types: string hash list set zset stream channel any
-//	-- @arg ttl (ms) time to live   *?   name (unit) what it is; units: string ms us s count integer number bool, or a|b|c
+//	-- @arg ttl (ms) time to live   *?   name (unit) what it is; units: string ms us s count integer int64 number bool, or a|b|c
 //	-- @reply held (bool) true: ...  *   name (unit) what it is: the reply's values, in their order; units: see below
 //	-- @error EXISTS there is one    *?  an error's first word, and when it comes
 //	-- @change A shorter ttl ...      ?  what a call does with state that calls with other options left

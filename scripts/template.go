@@ -13,7 +13,7 @@ import (
 
 var (
 	templatedRE   = regexp.MustCompile(`^([A-Za-z]\w*)=(\S*)(.*)$`)
-	placeholderRE = regexp.MustCompile(`^<[A-Za-z]\w*>$`)
+	placeholderRE = regexp.MustCompile(`^<[A-Za-z]\w*!?>$`)
 	literalRE     = regexp.MustCompile(`^[\w./@#|=+,-]+$`)
 	segmentRE     = regexp.MustCompile(`[:{}]|[^:{}]+`)
 	hashTagRE     = regexp.MustCompile(`^[^{}]*(\{[^{}]+\}[^{}]*)?$`)
@@ -27,6 +27,8 @@ const integerForm = `0|-?[1-9][0-9]*`
 type Segment struct {
 	Text string // "" for a placeholder
 	Arg  int    // the placeholder's index in Pattern.Args; -1 if the header lacks the argument
+	// Verbatim marks a placeholder <name!>, whose value is not percent-encoded. The client packages write names that way.
+	Verbatim bool
 }
 
 // Segments splits the template of one of the function's keys.
@@ -35,7 +37,8 @@ func (p Pattern) Segments(key Param) []Segment {
 	for _, text := range segmentRE.FindAllString(key.Template, -1) {
 		s := Segment{Text: text}
 		if placeholderRE.MatchString(text) {
-			s = Segment{Arg: slices.IndexFunc(p.Args, func(a Param) bool { return "<"+a.Name+">" == text })}
+			name, verbatim := strings.CutSuffix(text[1:len(text)-1], "!")
+			s = Segment{Arg: slices.IndexFunc(p.Args, func(a Param) bool { return a.Name == name }), Verbatim: verbatim}
 		}
 		list = append(list, s)
 	}
@@ -51,7 +54,7 @@ func (p Pattern) GivenKeys() []Param {
 // string, which may be anything but empty.
 func (p Param) KeyForm() string {
 	switch {
-	case p.Unit == "integer" || p.Unit == "count":
+	case p.Unit == "integer" || p.Unit == "count" || p.Unit == "int64":
 		return integerForm
 	case choiceRE.MatchString(p.Unit):
 		return p.Unit
@@ -121,6 +124,12 @@ func (p Pattern) buildKey(key Param, args []string) (string, error) {
 		if err != nil {
 			return "", err
 		}
+		if s.Verbatim {
+			text = args[s.Arg]
+		}
+		if strings.ContainsAny(text, "{}") { // they would change the hash tag
+			return "", fmt.Errorf("%s is part of a key and must not contain braces, got %q", p.Args[s.Arg].Name, text)
+		}
 		b.WriteString(text)
 	}
 	return b.String(), nil
@@ -173,7 +182,7 @@ func checkTemplate(template string) error {
 
 // checkPlaceholders checks that a key's template names arguments whose text every caller has, and spells alike.
 func (p Pattern) checkPlaceholders(key Param) error {
-	texts := segmentRE.FindAllString(key.Template, -1)
+	texts := segmentRE.FindAllString(strings.ReplaceAll(key.Template, "!", ""), -1)
 	for i, s := range p.Segments(key) {
 		if s.Text != "" {
 			continue
@@ -185,7 +194,8 @@ func (p Pattern) checkPlaceholders(key Param) error {
 		case arg.Optional || arg.Repeated || arg.Group != "":
 			return fmt.Errorf("%s names the argument %s, which is optional or repeated", texts[i], arg)
 		case arg.Unit != "string" && arg.KeyForm() == "":
-			return fmt.Errorf("%s has the type (%s), which callers spell differently; want string, integer, count or a|b", texts[i], arg.Unit)
+			return fmt.Errorf("%s has the type (%s), which callers spell differently; want string, integer, int64, count or a|b",
+				texts[i], arg.Unit)
 		}
 	}
 	return nil

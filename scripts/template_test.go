@@ -38,6 +38,33 @@ func TestBuildKeys(t *testing.T) {
 	}
 }
 
+func TestKeySets(t *testing.T) {
+	for _, tt := range []struct{ key, value, want string }{
+		{"q=<a> (queue) text", "o:%", "q:{o:%}:ready q:{o:%}:delayed q:{o:%}:leased q:{o:%}:body q:{o:%}:dead q:{o:%}:wake"},
+		{"m=mail:<a!> (mutex)", "o:1", "lock:{mail:o:1} lock:{mail:o:1}:fence"},
+		{"s=mail (semaphore)", "", "sem:{mail} sem:{mail}:weights"},
+		{"k=k:{<a!>}:<a> (any)", "o:1", "k:{o:1}:o%3A1"},
+		{"q=<a> (queue)", "a}b", `a is part of a key and must not contain braces, got "a}b"`},
+		{"q=<a> (queue)", "", "a is part of a key and must not be empty"},
+	} {
+		keys, err := headerOf("@key "+tt.key, "@arg a (string)").BuildKeys("", nil, []string{tt.value})
+		got := strings.Join(keys, " ")
+		if err != nil {
+			got = err.Error()
+		}
+		if got != tt.want {
+			t.Errorf("@key %s for %q = %s, want %s", tt.key, tt.value, got, tt.want)
+		}
+	}
+	for key, want := range map[string]string{"q": "want the name", "q=q:{<a>}": "without braces", "q=<b>": "<b> names no @arg",
+		"[q=<a>]": "cannot have", "q...=<a>": "cannot have", "q=x<a>": "separate it"} {
+		problems := headerOf("@key first=x (mutex)", "@key "+key+" (queue)", "@arg a (string)").Problems
+		if len(problems) != 1 || problems[0].Line != 2 || !strings.Contains(problems[0].Text, want) {
+			t.Errorf("@key %s (queue): problems %v, want %q in line 2", key, problems, want)
+		}
+	}
+}
+
 func TestInvalidTemplates(t *testing.T) {
 	args := []string{"@arg a (string)", "@arg f (number)", "@arg d (ms)", "@arg [o] (string)", "@arg [r...] (string)"}
 	for key, want := range map[string]string{

@@ -22,7 +22,7 @@ import (
 
 const (
 	prefix = "shop" // both clients need the same one, or the worker reads another queue than the library fills
-	show   = "gala" // also names the queue; avoid % : { }, which key templates encode and NewQueue does not
+	show   = "gala" // also names the queue
 )
 
 //go:embed tickets.lua

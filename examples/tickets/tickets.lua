@@ -3,7 +3,7 @@
 local util = redis.require('util')
 
 -- Puts a show on sale. A show that is already on sale stays as it is.
--- @key show=show:{<show>} (hash) the numbers of seats and of sales
+-- @key show=show:{<show!>} (hash) the numbers of seats and of sales
 -- @arg show (string) the show's name
 -- @arg seats (count) how many seats it has
 -- @reply opened (bool) false if it was already on sale
@@ -12,14 +12,9 @@ redis.register_function('tickets_open', function(keys, args)
 end)
 
 -- Sells a seat, and in the same transaction queues the job that sends the ticket.
--- @key show=show:{<show>} (hash) the numbers of seats and of sales
--- @key seat=seat:{<show>}:<seat> (string) the seat's owner
--- @key ready=q:{<show>}:ready (zset) the show's queue
--- @key delayed=q:{<show>}:delayed (zset)
--- @key leased=q:{<show>}:leased (zset)
--- @key body=q:{<show>}:body (hash)
--- @key dead=q:{<show>}:dead (zset)
--- @key wake=q:{<show>}:wake (stream) wakes the queue's idle workers
+-- @key show=show:{<show!>} (hash) the numbers of seats and of sales
+-- @key seat=seat:{<show!>}:<seat> (string) the seat's owner
+-- @key mail=<show> (queue) the six keys of the show's queue
 -- @arg show (string) the show's name
 -- @arg seat (integer) the seat's number, from 1
 -- @arg customer (string) the buyer's e-mail address
@@ -45,7 +40,7 @@ redis.register_function('tickets_buy', function(keys, args)
 end)
 
 -- Counts the unsold seats.
--- @key show=show:{<show>} (hash) the numbers of seats and of sales
+-- @key show=show:{<show!>} (hash) the numbers of seats and of sales
 -- @arg show (string) the show's name
 -- @reply left (count) unsold seats
 -- @flags no-writes

@@ -149,7 +149,7 @@ func includes(wide, narrow string) bool {
 		return true
 	case "integer":
 		return narrow == "count"
-	case "number":
+	case "number", "int64":
 		return narrow == "count" || narrow == "integer"
 	case "string":
 		return isWords(narrow)

@@ -58,9 +58,10 @@ func Rules() map[string]string {
 		"keys":          "undeclared keys",
 		"key-slot":      "key templates of one function that can be in different slots",
 		"key-overlap":   "key templates in which an argument can name another template's key",
+		"key-encoding":  "key templates that percent-encode a name which the client packages or other templates do not",
 		"header":        "keys and arguments missing from the function's header",
 		"header-syntax": "headers that the other tools cannot read",
-		mismatch:        "defaults and fractions that a header promises and the code does not deliver",
+		mismatch:        "defaults, fractions and 64-bit integers that a header promises and the code does not deliver",
 		"scan":          "scans of the whole keyspace",
 		"compare":       "comparisons that are never true",
 		"condition":     "tests of replies that are always true",
@@ -75,7 +76,8 @@ func Rules() map[string]string {
 
 // Severity returns a rule's default severity: "error" or "warning".
 func Severity(rule string) string {
-	if slices.Contains([]string{"rollback", "header-syntax", mismatch, "condition", "index", "forward", "key-slot", "key-overlap"}, rule) {
+	warnings := []string{"rollback", "header-syntax", mismatch, "condition", "index", "forward", "key-slot", "key-overlap", "key-encoding"}
+	if slices.Contains(warnings, rule) {
 		return "warning"
 	}
 	return "error"

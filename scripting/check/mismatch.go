@@ -37,6 +37,9 @@ func (u *unit) mismatches() {
 			if p.Default != "" && !p.Repeated && p.Group == "" {
 				d.checkDefault(f.callback, i+1, p)
 			}
+			if p.Unit == "int64" {
+				d.checkInt64Argument(f.callback, i+1, p)
+			}
 		}
 		eachReturned(f.callback, func(value syntax.Expr) { d.checkReply(f.header.Reply, value) })
 	}
@@ -204,6 +207,9 @@ func (d *dataFlow) checkReply(reply scripts.Reply, value syntax.Expr) {
 	check := func(p scripts.Param, e syntax.Expr) {
 		if p.Unit == "number" && d.fraction(e) {
 			d.once(e, "the header declares "+p.Name+" as a number, but a reply cuts a Lua number to an integer: return tostring(...)")
+		}
+		if p.Unit == "int64" {
+			d.checkInt64Reply(p, e)
 		}
 	}
 	values := reply.Values

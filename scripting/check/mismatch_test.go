@@ -13,6 +13,7 @@ func TestHeaderMismatch(t *testing.T) {
 		ttl     = "-- @arg a (string)\n-- @arg [ttl=5000] (ms)\n"
 		part    = "-- @reply part (number)\n"
 		rows    = "-- @reply n (count)\n-- @reply rows[].name (string)\n-- @reply rows[].score (number)\n"
+		wide    = "-- @arg n (int64)\n-- @arg m (count)\n-- @reply n (int64)\n"
 		missing = "the code gets nil"
 		cut     = "cuts a Lua number"
 	)
@@ -48,6 +49,16 @@ func TestHeaderMismatch(t *testing.T) {
 		{part, "return redis.call('ZSCORE', 'k', 'm')", ""},
 		{part, "return {double = 1 / 2}", ""},
 		{"-- @reply n (integer)\n", "return 4 / 2", ""},
+
+		{wide, "return redis.call('INCRBY', 'k', args[1])", "redis.call rounds"},
+		{wide, "local n = redis.call('INCR', 'k') return tostring(n)", "redis.call rounds"},
+		{wide, "return tonumber(redis.call('GET', 'k'))", "tonumber rounds"},
+		{wide, "local n = tonumber(args[1]) redis.call('SET', 'k', n)", "use redis.int64.new"},
+		{wide, "local int64 = redis.int64 return int64.call('INCR', 'k')", "ioredis"},
+		{wide, "return redis.int64.new(args[1]) + 1", "ioredis"},
+		{wide, "return tostring(redis.int64.call('INCRBY', 'k', tonumber(args[2])))", ""},
+		{wide, "if not tonumber(args[1]) or tonumber(args[1]) < 0 then return 0 end return args[1]", ""},
+		{wide, "return redis.int64.call('GET', 'k')", ""},
 	} {
 		for kind, source := range map[check.Kind]string{
 			check.Library: "#!lua name=x\n" + c[0] + "redis.register_function('f', function(keys, args)\n" + c[1] + "\nend)",

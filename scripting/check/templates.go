@@ -31,7 +31,7 @@ func (u *unit) templates() {
 		}
 		seen[h.Line] = true
 		keys := slices.DeleteFunc(slices.Clone(h.Keys), func(key scripts.Param) bool { return key.Template == "" })
-		other := slices.IndexFunc(keys, func(key scripts.Param) bool { return hashed(key.Template) != hashed(keys[0].Template) })
+		other := slices.IndexFunc(keys, func(key scripts.Param) bool { return slotText(h, key) != slotText(h, keys[0]) })
 		if other > 0 && !slices.Contains(f.flags, "no-cluster") && !slices.Contains(h.Flags, "no-cluster") {
 			u.report(u.lines[h.Line-1], "key-slot", fmt.Sprintf(
 				"the keys %s and %s can be in different slots, and a cluster refuses such a call: give them the same hash tag {...}",
@@ -44,6 +44,7 @@ func (u *unit) templates() {
 			}
 		}
 	}
+	u.encodings(all)
 	for _, t := range all {
 		for _, other := range all {
 			if arg, value := t.reaches(other); arg != "" {
@@ -61,6 +62,17 @@ func hashed(template string) string {
 		template, _, _ = strings.Cut(rest, "}")
 	}
 	return template
+}
+
+// slotText is hashed without the marks that make no difference: an integer or a word is never encoded.
+func slotText(h *scripts.Header, key scripts.Param) string {
+	tag := hashed(key.Template)
+	for _, s := range h.Segments(key) {
+		if s.Verbatim && h.Args[s.Arg].KeyForm() != "" {
+			tag = strings.ReplaceAll(tag, "<"+h.Args[s.Arg].Name+"!>", "<"+h.Args[s.Arg].Name+">")
+		}
+	}
+	return tag
 }
 
 // reaches returns an argument of t, and a value with which it spells fixed text of other, so that both give the same key.

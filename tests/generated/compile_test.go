@@ -59,13 +59,13 @@ func randomLibrary(t *testing.T, rng *rand.Rand, name string) generate.Library {
 	for range 3 {
 		fmt.Fprintf(&b, "\n-- @name %s\n-- @purpose %s\n", pick("", "", "_", "2")+word(), text())
 		params("key", 0, "string", "hash")
-		params("arg", 0, "string", "ms", "bool", "number", "a|b-c")
+		params("arg", 0, "string", "ms", "int64", "bool", "number", "a|b-c")
 		b.WriteString(pick("", "-- @reply nil "+text()+"\n"))
-		params("reply", 1, "string", "s", "bool", "count", "a|b", "1=yes|-1=no")
+		params("reply", 1, "string", "s", "int64", "bool", "count", "a|b", "1=yes|-1=no")
 		fmt.Fprintf(&b, "-- @error %s %s\n", pick("BAD", "BAD_", "TYPE", "FUNCTION", "UNKNOWN_OUTCOME", "ERR"), text())
 	}
 	fmt.Fprintf(&b, "\n-- @name %s\n-- @key %[2]s=k:{<%[2]s>} (any)\n-- @arg %[2]s (%s)\n-- @reply n (count)\n-- @flags no-writes\n"+
-		"-- @deprecated %s\n", pick("templated", "with_prefix"), word(), pick("string", "count", "a|b-c"), text())
+		"-- @deprecated %s\n", pick("templated", "with_prefix"), word(), pick("string", "count", "int64", "a|b-c"), text())
 	functions, _, err := scripts.Describe(b.String())
 	if err != nil && strings.Contains(err.Error(), "duplicate name") {
 		return randomLibrary(t, rng, name)

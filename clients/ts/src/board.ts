@@ -1,5 +1,6 @@
 import { ConflictError } from './errors.js';
-import type { Leaderboard, watchOptions } from './functions.js';
+import { text as textOf, type Leaderboard, type watchOptions } from './functions.js';
+import { tagged } from './keys.js';
 
 export interface BoardOptions {
   /** Which score is best: the highest ('desc', as is the default) or the lowest. */
@@ -42,9 +43,10 @@ export class Board {
     private readonly name: string,
     private readonly options: BoardOptions = {},
   ) {
+    name = textOf(name);
     const ambiguous = /:(info|scores)$/.test(name);
-    this.plain = `lb:{${group}}:${name}`;
-    this.keys = this.keysOf(ambiguous ? `lb:{${group}}(${name})` : this.plain);
+    this.plain = `${tagged('lb', group)}:${name}`;
+    this.keys = this.keysOf(ambiguous ? `${tagged('lb', group)}(${name})` : this.plain);
     this.opened = !ambiguous && !options.order && !options.ties;
   }
 

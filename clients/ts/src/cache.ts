@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import type { Cache as Functions } from './functions.js';
 import { Guard, isOutage } from './guard.js';
-import { namespace } from './keys.js';
+import { namespace, tagged } from './keys.js';
 import { pause } from './lock.js';
 import { Log } from './log.js';
 
@@ -82,11 +82,11 @@ export class Cache {
   async get<T>(key: string, load: () => Promise<T>, { ttl }: { ttl?: number } = {}): Promise<T> {
     const job = { entry: this.entry(key), ttl: this.checked(ttl), load };
     const asked = ++this.clock;
-    for (let running; (running = this.flights.get(key)); ) {
+    for (let running; (running = this.flights.get(job.entry)); ) {
       const found = await running.released;
       if (found && found.current > asked) return this.decode(found.text) as T;
     }
-    const flight = this.start(key);
+    const flight = this.start(job.entry);
     const result = this.look({ ...job, owner: randomBytes(16).toString('hex') }, flight);
     try {
       return (await result).value as T;
@@ -103,22 +103,23 @@ export class Cache {
     const stored = this.stored(this.entry(key), this.encode(value), this.checked(ttl));
     const owner = randomBytes(16).toString('hex');
     const lease = Math.ceil(Math.min(this.lease, 2 * this.guard.timeout));
-    await this.change(key, () => this.functions.cacheTakeLease({ entry: stored.entry, owner, lease }));
-    await this.change(key, () => this.functions.cacheFill({ ...stored, owner, delta: 0 }));
+    await this.change(stored.entry, () => this.functions.cacheTakeLease({ entry: stored.entry, owner, lease }));
+    await this.change(stored.entry, () => this.functions.cacheFill({ ...stored, owner, delta: 0 }));
   }
 
   /** Says that the source has changed. `soft` lets the old value be served while it is reloaded. */
   async invalidate(key: string, { soft = false } = {}): Promise<void> {
+    const entry = this.entry(key);
     const mode = soft ? 'soft' : 'hard';
-    await this.change(key, () => this.functions.cacheInvalidate({ entry: this.entry(key), mode, grace: this.lease }));
+    await this.change(entry, () => this.functions.cacheInvalidate({ entry, mode, grace: this.lease }));
   }
 
   /** Makes a request whose failure goes to the caller. Its guard is new, so that it is always sent. */
-  private async change(key: string, request: () => Promise<unknown>): Promise<void> {
+  private async change(entry: string, request: () => Promise<unknown>): Promise<void> {
     try {
       await new Guard(this.log, `the cache ${this.base} is unavailable`, this.options.timeout).run(request);
     } finally {
-      this.flights.get(key)?.release();
+      this.flights.get(entry)?.release();
     }
   }
 
@@ -132,17 +133,17 @@ export class Cache {
     }
   }
 
-  private start(key: string): Flight {
+  private start(entry: string): Flight {
     let resolve: Flight['release'];
     const flight: Flight = {
       released: new Promise((settle) => (resolve = settle)),
       release: (result) => {
-        if (this.flights.get(key) === flight) this.flights.delete(key);
+        if (this.flights.get(entry) === flight) this.flights.delete(entry);
         resolve(result);
       },
     };
     flight.released.catch(() => {}); // there may be no waiter
-    this.flights.set(key, flight);
+    this.flights.set(entry, flight);
     return flight;
   }
 
@@ -247,6 +248,6 @@ export class Cache {
   }
 
   private entry(key: string): string {
-    return `${this.base}:{${key}}`;
+    return tagged(this.base, key);
   }
 }

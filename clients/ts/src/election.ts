@@ -1,4 +1,5 @@
 import type { Lock as Functions } from './functions.js';
+import { tagged } from './keys.js';
 import { Locker, randomToken, type Lock, type WaitOptions } from './lock.js';
 
 export interface ElectionOptions {
@@ -24,6 +25,7 @@ export interface CampaignOptions extends WaitOptions {
 /** One candidate in a leader election, the same as `client.Election` in Go. */
 export class Election {
   readonly id: string;
+  private readonly key: string;
   private readonly meta: string;
   private readonly ttl: number;
 
@@ -34,6 +36,7 @@ export class Election {
     { id, meta = '', ttl = 10_000 }: ElectionOptions = {},
   ) {
     this.id = id || randomToken();
+    this.key = tagged('leader', name);
     this.meta = meta;
     this.ttl = ttl;
   }
@@ -50,7 +53,7 @@ export class Election {
 
   private locker({ observe }: CampaignOptions): Locker {
     const { functions, name, id, meta, ttl } = this;
-    const candidate = { leader: `leader:{${name}}`, epoch: `leader:{${name}}:epoch`, id };
+    const candidate = { leader: this.key, epoch: `${this.key}:epoch`, id };
     const campaign = () => functions.leaderCampaign({ ...candidate, ttl, meta });
     const calls = {
       async acquire() {

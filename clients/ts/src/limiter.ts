@@ -1,5 +1,5 @@
 import type { Ratelimit } from './functions.js';
-import { namespace } from './keys.js';
+import { namespace, tagged } from './keys.js';
 import { Log } from './log.js';
 
 /**
@@ -62,7 +62,7 @@ export class Limiter {
   /** The algorithms store different types, so each has its own key. */
   private key(id: string): string {
     const { name, algorithm = 'gcra' } = this.rule;
-    return name ? `${this.label}:${algorithm}:{${id}}` : `rl:{${id}}`;
+    return tagged(name ? `${this.label}:${algorithm}` : 'rl', id);
   }
 
   private call(key: string, cost: number) {
@@ -95,23 +95,25 @@ function validate(rule: Limit): void {
   };
   switch (rule.algorithm) {
     case undefined:
-    case 'gcra':
+    case 'gcra': {
+      const period = Math.ceil(rule.period);
       within('burst', rule.burst ?? 1, MAX_UNITS);
-      within('period in ms', rule.period, MAX_MS);
-      within('count', rule.count, Math.min(MAX_UNITS, rule.period * 1000));
-      within('the time in us for the burst to drain', (rule.burst ?? 1) * Math.ceil((rule.period * 1000) / rule.count), MAX_MS * 1000);
+      within('period in ms', period, MAX_MS);
+      within('count', rule.count, Math.min(MAX_UNITS, period * 1000));
+      within('the time in us for the burst to drain', (rule.burst ?? 1) * Math.ceil((period * 1000) / rule.count), MAX_MS * 1000);
       return;
+    }
     case 'token_bucket':
       within('capacity', rule.capacity, MAX_UNITS);
       within('refill', rule.refill, MAX_UNITS);
-      within('interval in ms', rule.interval, MAX_MS);
-      return within('the time in ms for the bucket to fill', Math.ceil(rule.capacity / rule.refill) * rule.interval, MAX_MS);
+      within('interval in ms', Math.ceil(rule.interval), MAX_MS);
+      return within('the time in ms for the bucket to fill', Math.ceil(rule.capacity / rule.refill) * Math.ceil(rule.interval), MAX_MS);
     case 'fixed':
     case 'sliding_log':
     case 'sliding_counter':
       within('limit', rule.limit, rule.algorithm === 'sliding_log' ? 10_000 : MAX_UNITS);
-      within('window in ms', rule.window, MAX_MS);
-      if (rule.algorithm === 'sliding_counter') within('limit times window', rule.limit * rule.window, 2 ** 50);
+      within('window in ms', Math.ceil(rule.window), MAX_MS);
+      if (rule.algorithm === 'sliding_counter') within('limit times window', rule.limit * Math.ceil(rule.window), 2 ** 50);
       return;
     default:
       throw new RangeError('invalid limit: algorithm must be gcra, fixed, sliding_log, sliding_counter or token_bucket');

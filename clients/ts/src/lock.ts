@@ -1,12 +1,15 @@
 import { randomBytes } from 'node:crypto';
 import { LostError, TakenError } from './errors.js';
 import type { Lock as Functions } from './functions.js';
+import { tagged } from './keys.js';
 
 /** The part of the TTL that a holder relies on. The margin lets it stop first: evald's clock can run a tenth fast. */
 const VALIDITY = 0.9;
 /** How long, in ms, a request may take when the caller has no time left. */
 const GRACE = 1000;
 const RELEASE_TIMEOUT = 5000;
+/** A longer timer would fire at once. */
+const MAX_TIMER = 2 ** 31 - 1;
 
 export interface MutexOptions {
   /** How long the lock stays after its holder has died, in ms: 10,000. */
@@ -103,7 +106,7 @@ export class Mutex {
     readonly name: string,
     { ttl = 10_000, fence = true }: MutexOptions = {},
   ) {
-    const lock = `lock:{${name}}`;
+    const lock = tagged('lock', name);
     this.locker = new Locker(name, ttl, {
       async acquire(token) {
         const got = await functions.lockAcquire({ lock, ...(fence && { fence: `${lock}:fence` }), token, ttl });
@@ -181,7 +184,7 @@ export class Lock {
   private keep(until: number, wait: number): void {
     this.until = until;
     const left = until - performance.now();
-    this.timer = setTimeout(() => void this.renew(until), Math.max(0, Math.min(wait, left)));
+    this.timer = setTimeout(() => void this.renew(until), Math.max(0, Math.min(wait, left, MAX_TIMER)));
     this.timer.unref();
   }
 
@@ -189,7 +192,7 @@ export class Lock {
     const asked = performance.now();
     if (asked >= until) return this.end(new LostError('the lock expired'));
     // A server that does not answer must not keep the signal from ending in time.
-    const late = setTimeout(() => this.end(new LostError('the lock expired')), until - asked);
+    const late = setTimeout(() => this.end(new LostError('the lock expired')), Math.min(until - asked, MAX_TIMER));
     late.unref();
     try {
       const held = await this.extend();
@@ -213,7 +216,7 @@ export function within<T>(request: Promise<T>, ms: number, late: () => Error, si
   let timer: NodeJS.Timeout;
   let stop: () => void;
   return new Promise<T>((resolve, reject) => {
-    timer = setTimeout(() => reject(late()), Math.min(ms, 2 ** 31 - 1)); // a longer timer would fire at once
+    timer = setTimeout(() => reject(late()), Math.min(ms, MAX_TIMER));
     stop = () => reject(signal!.reason as Error);
     signal?.addEventListener('abort', stop);
     request.then(resolve, reject);

@@ -1,5 +1,6 @@
 import { DeadError, LostError } from './errors.js';
 import type { Util } from './functions.js';
+import { tagged } from './keys.js';
 import type { Log } from './log.js';
 import type { RedisClient } from './redis.js';
 import { listen } from './wake.js';
@@ -60,7 +61,7 @@ export class Queue {
     private readonly prefix: string,
     private readonly log: Log,
   ) {
-    const q = `q:{${name}}`;
+    const q = tagged('q', name);
     this.keys = { ready: `${q}:ready`, delayed: `${q}:delayed`, leased: `${q}:leased`, body: `${q}:body`, dead: `${q}:dead` };
     this.wake = `${q}:wake`;
   }

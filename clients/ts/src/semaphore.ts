@@ -1,4 +1,5 @@
 import type { Lock as Functions } from './functions.js';
+import { tagged } from './keys.js';
 import { Locker, type Lock, type WaitOptions } from './lock.js';
 
 export interface SemaphoreOptions {
@@ -24,7 +25,8 @@ export class Semaphore {
     { ttl = 10_000 }: SemaphoreOptions = {},
   ) {
     this.ttl = ttl;
-    this.keys = { holders: `sem:{${name}}`, weights: `sem:{${name}}:weights` };
+    const holders = tagged('sem', name);
+    this.keys = { holders, weights: `${holders}:weights` };
   }
 
   /** Takes permits, or returns null if too few are free. */

@@ -1,6 +1,6 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { ConflictError, TakenError } from './errors.js';
-import type { Session as Functions } from './functions.js';
+import { text, type Session as Functions } from './functions.js';
 import { namespace } from './keys.js';
 
 /** A shorter `idle` or `absolute` applies to an existing session when it is next read. Longer ones apply to new sessions. */
@@ -56,7 +56,7 @@ export class Sessions {
     user: string,
     fields: Record<string, string> = {},
   ): Promise<Session & { ended: string[] }> {
-    if (!user) throw new TypeError('login needs a user');
+    if (!named(user)) throw new TypeError('login needs a user');
     if (!previous) return this.start(user, fields);
     const old = this.keysOf(previous);
     if (previous.token.startsWith(`${digest(user, 12)}.`)) return this.start(user, { ...previous.fields, ...fields }, old.sess);
@@ -67,7 +67,7 @@ export class Sessions {
 
   /** Starts a session. The same call ends the user's session with the key `old`. */
   private async start(user: string | null, fields: Record<string, string>, old?: string): Promise<Session & { ended: string[] }> {
-    const tag = user ? digest(user, 12) : `anon-${randomBytes(12).toString('hex')}`;
+    const tag = named(user) ? digest(user, 12) : `anon-${randomBytes(12).toString('hex')}`;
     const secret = randomBytes(24).toString('base64url');
     const id = digest(secret, 16);
     const { idle, absolute, max, policy } = this.options;
@@ -76,7 +76,7 @@ export class Sessions {
       sid: id,
       idle,
       abs: absolute,
-      max: user ? max : 0,
+      max: named(user) ? max : 0,
       policy,
       fields: Object.entries(fields).map(([name, value]) => ({ name, value })),
     };
@@ -167,9 +167,12 @@ export class Sessions {
   }
 }
 
+/** Whether there is a user. A numeric id can be 0. */
+const named = (user: unknown): user is string => Boolean(user) || user === 0 || user === 0n;
+
 const anonymous = (session: Session) => session.token.startsWith('anon-');
 
-const digest = (text: string, bytes: number) => createHash('sha256').update(text).digest('hex').slice(0, 2 * bytes);
+const digest = (value: string, bytes: number) => createHash('sha256').update(text(value)).digest('hex').slice(0, 2 * bytes);
 
 /** A token is "tag.secret"; anything else is refused before it becomes part of a key. */
 function parse(token: string): { tag: string; id: string } | null {

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { Guard } from './guard.js';
 import type { Evald } from './index.js';
-import { namespace } from './keys.js';
+import { namespace, tagged } from './keys.js';
 
 interface SessionData {
   cookie: { maxAge?: number | null | undefined; originalMaxAge?: number | null | undefined };
@@ -45,7 +45,7 @@ export function sessionStore<Store extends object>(
   const { name, idle = 24 * 3_600_000, absolute = 30 * 24 * 3_600_000, timeout = 2000 } = options;
   const functions = evald.functions.session;
   const base = namespace('sess', name);
-  const keys = (sid: string) => ({ sess: `${base}:{${sid}}`, idx: `${base}:{${sid}}:idx` });
+  const keys = (sid: string) => ({ sess: tagged(base, sid), idx: `${tagged(base, sid)}:idx` });
   const guard = new Guard(evald.log, `the session store ${base} is unavailable`, timeout);
   /** The last save of each session object. It gives the id under which the object has been stored. */
   const saves = new WeakMap<SessionData, Promise<string | undefined>>();

@@ -357,7 +357,7 @@ func liveValue(v any) any {
 	return v
 }
 
-// text writes one argument. Durations are in the unit of the parameter.
+// text writes one argument. Durations are in the unit of the parameter, rounded up.
 func text(v any, unit time.Duration) string {
 	switch v := v.(type) {
 	case bool:
@@ -366,7 +366,11 @@ func text(v any, unit time.Duration) string {
 		}
 		return "0"
 	case time.Duration:
-		return strconv.FormatInt(int64((v+unit-1)/unit), 10)
+		n := int64(v / unit)
+		if v%unit > 0 {
+			n++
+		}
+		return strconv.FormatInt(n, 10)
 	case float64:
 		return strconv.FormatFloat(v, 'g', -1, 64)
 	}
@@ -393,8 +397,8 @@ type list struct {
 	err    error
 }
 
-// part returns an argument as it stands in a key. It can change neither the hash tag nor the rest of the key.
-func (l *list) part(name string, v any, choices ...string) string {
+// part returns an argument as it stands in a key. It cannot end the hash tag, and adds a segment only if it is verbatim.
+func (l *list) part(name string, v any, verbatim bool, choices ...string) string {
 	s := text(v, 0)
 	valid := len(choices) == 0
 	for _, choice := range choices {
@@ -402,8 +406,11 @@ func (l *list) part(name string, v any, choices ...string) string {
 	}
 	if s == "" {
 		l.err = fmt.Errorf("%s is part of a key and must not be empty", name)
-	} else if !valid {
+	} else if !valid || verbatim && strings.ContainsAny(s, "{}") {
 		l.err = fmt.Errorf("%s is part of a key and cannot be %q", name, s)
+	}
+	if verbatim {
+		return s
 	}
 	return keyEscapes.Replace(s)
 }
@@ -456,6 +463,9 @@ func (r *reader) next() any {
 // bool also reads Lua's false, which arrives as nil.
 func (r *reader) bool() bool {
 	n := orNil(r, r.int)
+	if n != nil && *n != 0 && *n != 1 {
+		r.err = errors.Join(r.err, fmt.Errorf("the reply has %d where the header declares a bool", *n))
+	}
 	return n != nil && *n == 1
 }
 
@@ -473,7 +483,14 @@ func (r *reader) float() float64 {
 	return f
 }
 
-func (r *reader) time(unit time.Duration) time.Duration { return time.Duration(r.int()) * unit }
+func (r *reader) time(unit time.Duration) time.Duration {
+	n := time.Duration(r.int())
+	if n*unit/unit != n {
+		r.err = errors.Join(r.err, fmt.Errorf("the reply has %d times %v, which overflows a time.Duration", n, unit))
+		return 0
+	}
+	return n * unit
+}
 
 // word reads an integer and returns its word in "1=held|0=taken".
 func (r *reader) word(outcomes string) string {
@@ -597,7 +614,7 @@ type TicketsOpenArgs struct {
 // TicketsOpen: Puts a show on sale. A show that is already on sale stays as it is.
 func (f Tickets) TicketsOpen(ctx context.Context, a TicketsOpenArgs) (bool, error) {
 	keys, args := list{prefix: f.prefix}, list{}
-	keys.add("show:{"+keys.part("show", a.Show)+"}", time.Millisecond)
+	keys.add("show:{"+keys.part("show", a.Show, true)+"}", time.Millisecond)
 	args.add(a.Show, time.Millisecond)
 	args.add(a.Seats, time.Millisecond)
 	r, err := f.sender.send(ctx, f.rdb, "FCALL", "tickets_open", keys, args)
@@ -621,14 +638,14 @@ type TicketsBuyArgs struct {
 // Error TAKEN: another customer has the seat.
 func (f Tickets) TicketsBuy(ctx context.Context, a TicketsBuyArgs) (int64, error) {
 	keys, args := list{prefix: f.prefix}, list{}
-	keys.add("show:{"+keys.part("show", a.Show)+"}", time.Millisecond)
-	keys.add("seat:{"+keys.part("show", a.Show)+"}:"+keys.part("seat", a.Seat), time.Millisecond)
-	keys.add("q:{"+keys.part("show", a.Show)+"}:ready", time.Millisecond)
-	keys.add("q:{"+keys.part("show", a.Show)+"}:delayed", time.Millisecond)
-	keys.add("q:{"+keys.part("show", a.Show)+"}:leased", time.Millisecond)
-	keys.add("q:{"+keys.part("show", a.Show)+"}:body", time.Millisecond)
-	keys.add("q:{"+keys.part("show", a.Show)+"}:dead", time.Millisecond)
-	keys.add("q:{"+keys.part("show", a.Show)+"}:wake", time.Millisecond)
+	keys.add("show:{"+keys.part("show", a.Show, true)+"}", time.Millisecond)
+	keys.add("seat:{"+keys.part("show", a.Show, true)+"}:"+keys.part("seat", a.Seat, false), time.Millisecond)
+	keys.add("q:{"+keys.part("show", a.Show, true)+"}:ready", time.Millisecond)
+	keys.add("q:{"+keys.part("show", a.Show, true)+"}:delayed", time.Millisecond)
+	keys.add("q:{"+keys.part("show", a.Show, true)+"}:leased", time.Millisecond)
+	keys.add("q:{"+keys.part("show", a.Show, true)+"}:body", time.Millisecond)
+	keys.add("q:{"+keys.part("show", a.Show, true)+"}:dead", time.Millisecond)
+	keys.add("q:{"+keys.part("show", a.Show, true)+"}:wake", time.Millisecond)
 	args.add(a.Show, time.Millisecond)
 	args.add(a.Seat, time.Millisecond)
 	args.add(a.Customer, time.Millisecond)
@@ -649,7 +666,7 @@ type TicketsLeftArgs struct {
 // TicketsLeft: Counts the unsold seats.
 func (f Tickets) TicketsLeft(ctx context.Context, a TicketsLeftArgs) (int64, error) {
 	keys, args := list{prefix: f.prefix}, list{}
-	keys.add("show:{"+keys.part("show", a.Show)+"}", time.Millisecond)
+	keys.add("show:{"+keys.part("show", a.Show, true)+"}", time.Millisecond)
 	args.add(a.Show, time.Millisecond)
 	return f.readTicketsLeft(f.sender.send(ctx, f.rdb, "FCALL_RO", "tickets_left", keys, args))
 }
@@ -658,7 +675,7 @@ func (f Tickets) TicketsLeft(ctx context.Context, a TicketsLeftArgs) (int64, err
 // An error ends the sequence.
 func (f Tickets) WatchTicketsLeft(ctx context.Context, a TicketsLeftArgs) iter.Seq2[int64, error] {
 	keys, args := list{prefix: f.prefix}, list{}
-	keys.add("show:{"+keys.part("show", a.Show)+"}", time.Millisecond)
+	keys.add("show:{"+keys.part("show", a.Show, true)+"}", time.Millisecond)
 	args.add(a.Show, time.Millisecond)
 	return watch(ctx, f.rdb, "tickets_left", keys, args, f.readTicketsLeft)
 }

@@ -6,7 +6,9 @@ from __future__ import annotations
 
 import asyncio
 import base64
+import enum
 import json
+import math
 import re
 import secrets
 import time
@@ -44,6 +46,7 @@ def _is(kind: re.Pattern[str], error: Exception) -> bool:
 
 
 def _with_colon(prefix: str) -> str:
+    prefix = _text(prefix or "").decode()
     return prefix if not prefix or prefix.endswith(":") else f"{prefix}:"
 
 
@@ -282,25 +285,58 @@ class _UndeclaredError(ValueError, KeyError):
     __str__ = Exception.__str__  # without KeyError's quotes
 
 
-def _duration(value: Any, unit: int) -> Any:
-    """Converts a timedelta to units of so many microseconds, rounded up."""
-    return -(-value // timedelta(microseconds=unit)) if unit and isinstance(value, timedelta) else value
-
-
 def _text(value: Any) -> bytes:
-    if isinstance(value, bytes):
-        return value
+    """The text of a key or argument. A subclass of str, int or float is sent as its value, whatever its __str__ shows."""
+    if isinstance(value, str):
+        return str.encode(value, errors="surrogateescape")
+    if isinstance(value, (bytes, bytearray, memoryview)):
+        return memoryview(value).tobytes()
+    if isinstance(value, int) or isinstance(value, float) and value.is_integer() and abs(value) < 2**53:
+        return b"%d" % value
+    if isinstance(value, float):
+        if math.isnan(value):
+            raise TypeError("an argument is not a number")
+        return float.__repr__(value).encode()
     if value is None:
         raise TypeError("a required key or argument is None")
-    if isinstance(value, bool) or isinstance(value, float) and value.is_integer() and abs(value) < 2**53:
-        value = int(value)
-    return str(value).encode(errors="surrogateescape")
+    show: object = type(value).__str__
+    if show in (enum.Enum.__str__, enum.Flag.__str__):
+        return _text(value.value)
+    if show is object.__str__:
+        kind = type(value).__name__
+        raise TypeError(f"a key or argument of the type {kind} has no text form: convert it first, for example with json.dumps")
+    return _text(str(value))
 
 
-def _texts(values: Iterable[Any], *units: int) -> list[bytes]:
-    if isinstance(values, (str, bytes)):  # type checkers accept a str as a Sequence[str]
+def _duration(value: Any, unit: int) -> Any:
+    """Converts a duration to whole units of so many microseconds. It rounds up, so that a short one does not become 0."""
+    if isinstance(value, enum.Enum):
+        value = value.value
+    if isinstance(value, timedelta):
+        return -(-value // timedelta(microseconds=unit))
+    return math.ceil(value) if hasattr(value, "__ceil__") and math.isfinite(value) else value
+
+
+def _int64(value: Any) -> bytes | None:
+    text = None if value is None else _text(value)
+    if text is not None and not (re.fullmatch(rb"-?\d{1,19}", text) and -(2**63) <= int(text) < 2**63):
+        raise TypeError(f"{value!r} is not a 64-bit integer")
+    return text
+
+
+def _each(values: Iterable[Any]) -> Iterable[Any]:
+    if isinstance(values, (str, bytes, bytearray, memoryview)):  # type checkers accept a str as a Sequence[str]
         raise TypeError("expected a list or tuple of values, not a single string")
-    return [_text(_duration(v, units[i % len(units)]) if units else v) for i, v in enumerate(values)]
+    return values
+
+
+def _rows(rows: Iterable[Any], length: int) -> Iterable[tuple[Any, ...]]:
+    """The rows of a group. One of another length would shift all later values."""
+    for row in rows:
+        values = tuple(_each(row))
+        if len(values) != length or isinstance(row, (dict, set, frozenset)):
+            raise TypeError(f"a row must be a tuple of {length} values, not a {type(row).__name__} of {len(values)}")
+        yield values
 
 
 def _up_to(*optional: tuple[str, Any, str | None]) -> list[Any]:
@@ -342,14 +378,20 @@ class _Reader:
         return value
 
     def boolean(self) -> bool:
-        return not self.nil() and self.integer() == 1  # Lua's false arrives as nil
+        n = 0 if self.nil() else self.integer()  # Lua's false arrives as nil
+        if n not in (0, 1):
+            raise ValueError(f"the reply has {n} where the header declares a bool")
+        return n == 1
 
     def text(self) -> str:
         value = self.next()
         return value.decode(errors="surrogateescape") if isinstance(value, bytes) else str(value)
 
     def integer(self) -> int:
-        return int(self.next())
+        value = self.next()
+        if isinstance(value, float) and not value.is_integer():  # a double of RESP3
+            raise ValueError(f"the reply has {value} where the header declares an integer")
+        return int(value)
 
     def number(self) -> float:
         return float(self.next())
@@ -927,11 +969,11 @@ class Lock:
             _raise_declared(name, error)
             raise
 
-    def barrier_arrive(self, *, barrier: str, channel: str | None = None, id: str, n: int, ttl: int | timedelta) -> BarrierArrive:
+    def barrier_arrive(self, *, barrier: str, channel: str | None = None, id: str, n: int, ttl: float | timedelta) -> BarrierArrive:
         """Arrive at a barrier for n participants. The first arrival creates it, and the last notifies the waiters."""
         return _read_barrier_arrive(self._call("barrier_arrive", [_text(barrier), *_up_to(("channel", channel, None))], [_text(id), _text(n), _text(_duration(ttl, 1000))], False))
 
-    def fairlock_acquire(self, *, lock: str, queue: str, alive: str, seq: str, id: str, ttl: int | timedelta, heartbeat: int | timedelta) -> FairlockAcquire:
+    def fairlock_acquire(self, *, lock: str, queue: str, alive: str, seq: str, id: str, ttl: float | timedelta, heartbeat: float | timedelta) -> FairlockAcquire:
         """Acquire a fair (FIFO) lock or join its queue. A waiter keeps its position by calling again within the heartbeat."""
         return _read_fairlock_acquire(self._call("fairlock_acquire", [_text(lock), _text(queue), _text(alive), _text(seq)], [_text(id), _text(_duration(ttl, 1000)), _text(_duration(heartbeat, 1000))], False))
 
@@ -951,7 +993,7 @@ class Lock:
         """Accept and record a fencing token, unless a higher one has been seen."""
         return _read_fence_check(self._call("fence_check", [_text(mark)], [_text(fence)], False))
 
-    def fenced_set(self, *, mark: str, target: str, fence: int, value: str, ttl: int | timedelta | None = None) -> FencedSet:
+    def fenced_set(self, *, mark: str, target: str, fence: int, value: str, ttl: float | timedelta | None = None) -> FencedSet:
         """Write a value unless a higher fencing token has been seen, so that a stale lock holder cannot overwrite newer data."""
         return _read_fenced_set(self._call("fenced_set", [_text(mark), _text(target)], [_text(fence), _text(value), *_up_to(("ttl", _duration(ttl, 1000), None))], False))
 
@@ -959,7 +1001,7 @@ class Lock:
         """Decrement a countdown latch, once per participant, and notify the waiters when it reaches zero."""
         return _read_latch_down(self._call("latch_down", [_text(latch), *_up_to(("channel", channel, None))], [_text(id)], False))
 
-    def latch_init(self, *, latch: str, n: int, ttl: int | timedelta) -> LatchInit:
+    def latch_init(self, *, latch: str, n: int, ttl: float | timedelta) -> LatchInit:
         """Create a countdown latch that opens after n participants have called latch_down."""
         return _read_latch_init(self._call("latch_init", [_text(latch)], [_text(n), _text(_duration(ttl, 1000))], False))
 
@@ -971,7 +1013,7 @@ class Lock:
         """Yields the reply of latch_wait, and again whenever it changes. It needs evald. An error ends the watch."""
         return _watch(self._redis, _read_latch_wait, "latch_wait", [_text(latch)], [])
 
-    def leader_campaign(self, *, leader: str, epoch: str, id: str, ttl: int | timedelta, meta: str | None = None) -> LeaderCampaign:
+    def leader_campaign(self, *, leader: str, epoch: str, id: str, ttl: float | timedelta, meta: str | None = None) -> LeaderCampaign:
         """Acquire or renew leadership. Each new term increments the epoch, which serves as a fencing token."""
         return _read_leader_campaign(self._call("leader_campaign", [_text(leader), _text(epoch)], [_text(id), _text(_duration(ttl, 1000)), *_up_to(("meta", meta, None))], False))
 
@@ -981,23 +1023,23 @@ class Lock:
         Returns taken: another candidate is the leader; absent: there is no leader."""
         return _read_leader_resign(self._call("leader_resign", [_text(leader), _text(epoch)], [_text(id)], False))
 
-    def lock_acquire(self, *, lock: str, fence: str | None = None, token: str, ttl: int | timedelta) -> LockAcquire:
+    def lock_acquire(self, *, lock: str, fence: str | None = None, token: str, ttl: float | timedelta) -> LockAcquire:
         """Acquire a mutex, or renew it if the same token already holds it."""
         return _read_lock_acquire(self._call("lock_acquire", [_text(lock), *_up_to(("fence", fence, None))], [_text(token), _text(_duration(ttl, 1000))], False))
 
-    def lock_acquire_many(self, *, locks: Sequence[str], token: str, ttl: int | timedelta) -> LockAcquireMany:
+    def lock_acquire_many(self, *, locks: Sequence[str], token: str, ttl: float | timedelta) -> LockAcquireMany:
         """Acquire several mutexes atomically: all or none."""
-        return _read_lock_acquire_many(self._call("lock_acquire_many", [*_texts(locks)], [_text(token), _text(_duration(ttl, 1000))], False))
+        return _read_lock_acquire_many(self._call("lock_acquire_many", [*(_text(v) for v in _each(locks))], [_text(token), _text(_duration(ttl, 1000))], False))
 
-    def lock_extend(self, *, lock: str, token: str, ttl: int | timedelta, max_until: int | timedelta | None = None) -> LockExtend:
+    def lock_extend(self, *, lock: str, token: str, ttl: float | timedelta, max_until: float | timedelta | None = None) -> LockExtend:
         """Renew a mutex if the caller still holds it. An expired lock is not reacquired."""
         return _read_lock_extend(self._call("lock_extend", [_text(lock)], [_text(token), _text(_duration(ttl, 1000)), *_up_to(("max_until", _duration(max_until, 1000), None))], False))
 
-    def lock_extend_many(self, *, locks: Sequence[str], token: str, ttl: int | timedelta) -> LockExtendMany:
+    def lock_extend_many(self, *, locks: Sequence[str], token: str, ttl: float | timedelta) -> LockExtendMany:
         """Renew several mutexes if the caller still holds all of them."""
-        return _read_lock_extend_many(self._call("lock_extend_many", [*_texts(locks)], [_text(token), _text(_duration(ttl, 1000))], False))
+        return _read_lock_extend_many(self._call("lock_extend_many", [*(_text(v) for v in _each(locks))], [_text(token), _text(_duration(ttl, 1000))], False))
 
-    def lock_force(self, *, lock: str, fence: str, channel: str | None = None, token: str, ttl: int | timedelta) -> LockForce:
+    def lock_force(self, *, lock: str, fence: str, channel: str | None = None, token: str, ttl: float | timedelta) -> LockForce:
         """Acquire a mutex even if another owner holds it. Only the fencing token stops the previous owner's writes."""
         return _read_lock_force(self._call("lock_force", [_text(lock), _text(fence), *_up_to(("channel", channel, None))], [_text(token), _text(_duration(ttl, 1000))], False))
 
@@ -1017,27 +1059,27 @@ class Lock:
 
     def lock_release_many(self, *, locks: Sequence[str], token: str) -> LockReleaseMany:
         """Release several mutexes, skipping those that the caller no longer holds."""
-        return _read_lock_release_many(self._call("lock_release_many", [*_texts(locks)], [_text(token)], False))
+        return _read_lock_release_many(self._call("lock_release_many", [*(_text(v) for v in _each(locks))], [_text(token)], False))
 
-    def rlock_acquire(self, *, lock: str, channel: str | None = None, latch: str | None = None, owner: str, ttl: int | timedelta, request: str | None = None, latch_ttl: int | timedelta | None = None) -> RlockAcquire:
+    def rlock_acquire(self, *, lock: str, channel: str | None = None, latch: str | None = None, owner: str, ttl: float | timedelta, request: str | None = None, latch_ttl: float | timedelta | None = None) -> RlockAcquire:
         """Acquire a reentrant lock. Its owner can acquire it again, and must release it once per acquisition."""
         return _read_rlock_acquire(self._call("rlock_acquire", [_text(lock), *_up_to(("channel", channel, None), ("latch", latch, None))], [_text(owner), _text(_duration(ttl, 1000)), *_up_to(("request", request, None), ("latch_ttl", _duration(latch_ttl, 1000), None))], False))
 
-    def rlock_extend(self, *, lock: str, owner: str, ttl: int | timedelta) -> RlockExtend:
+    def rlock_extend(self, *, lock: str, owner: str, ttl: float | timedelta) -> RlockExtend:
         """Renew a reentrant lock if the caller still holds it."""
         return _read_rlock_extend(self._call("rlock_extend", [_text(lock)], [_text(owner), _text(_duration(ttl, 1000))], False))
 
-    def rlock_release(self, *, lock: str, channel: str | None = None, latch: str | None = None, owner: str, request: str | None = None, latch_ttl: int | timedelta | None = None) -> int:
+    def rlock_release(self, *, lock: str, channel: str | None = None, latch: str | None = None, owner: str, request: str | None = None, latch_ttl: float | timedelta | None = None) -> int:
         """Decrement a reentrant lock's hold count. At zero, free the lock and notify the waiters.
 
         Returns the remaining hold count, 0 = released, -1 = the caller did not hold it."""
         return _read_rlock_release(self._call("rlock_release", [_text(lock), *_up_to(("channel", channel, None), ("latch", latch, None))], [_text(owner), *_up_to(("request", request, None), ("latch_ttl", _duration(latch_ttl, 1000), None))], False))
 
-    def rwlock_extend(self, *, readers: str, writer: str, waiting: str, id: str, ttl: int | timedelta, mode: Literal["read", "write"]) -> RwlockExtend:
+    def rwlock_extend(self, *, readers: str, writer: str, waiting: str, id: str, ttl: float | timedelta, mode: Literal["read", "write"]) -> RwlockExtend:
         """Renew a read or write lock if the caller still holds it. An expired lock is not reacquired."""
         return _read_rwlock_extend(self._call("rwlock_extend", [_text(readers), _text(writer), _text(waiting)], [_text(id), _text(_duration(ttl, 1000)), _text(mode)], False))
 
-    def rwlock_read(self, *, readers: str, writer: str, waiting: str, id: str, ttl: int | timedelta) -> RwlockRead:
+    def rwlock_read(self, *, readers: str, writer: str, waiting: str, id: str, ttl: float | timedelta) -> RwlockRead:
         """Acquire a shared read lock, unless a writer holds the lock or is waiting for it."""
         return _read_rwlock_read(self._call("rwlock_read", [_text(readers), _text(writer), _text(waiting)], [_text(id), _text(_duration(ttl, 1000))], False))
 
@@ -1047,13 +1089,13 @@ class Lock:
         Returns lost: the caller did not hold it."""
         return _read_rwlock_release(self._call("rwlock_release", [_text(readers), _text(writer), _text(waiting), *_up_to(("channel", channel, None))], [_text(id), _text(mode)], False))
 
-    def rwlock_write(self, *, readers: str, writer: str, waiting: str, id: str, ttl: int | timedelta, wait: int | timedelta | None = None) -> RwlockWrite:
+    def rwlock_write(self, *, readers: str, writer: str, waiting: str, id: str, ttl: float | timedelta, wait: float | timedelta | None = None) -> RwlockWrite:
         """Acquire the exclusive write lock. If readers hold the lock, optionally register as waiting, which blocks new readers.
 
         Error UPGRADE: id holds a read lock: two readers that both wait to write would wait for ever."""
         return _read_rwlock_write(self._call("rwlock_write", [_text(readers), _text(writer), _text(waiting)], [_text(id), _text(_duration(ttl, 1000)), *_up_to(("wait", _duration(wait, 1000), "0"))], False))
 
-    def sem_acquire(self, *, holders: str, weights: str | None = None, id: str, max: int, weight: int, lease: int | timedelta) -> SemAcquire:
+    def sem_acquire(self, *, holders: str, weights: str | None = None, id: str, max: int, weight: int, lease: float | timedelta) -> SemAcquire:
         """Acquire permits of a counting semaphore under a lease, or renew the lease if the same id already holds them."""
         return _read_sem_acquire(self._call("sem_acquire", [_text(holders), *_up_to(("weights", weights, None))], [_text(id), _text(max), _text(weight), _text(_duration(lease, 1000))], False))
 
@@ -1065,7 +1107,7 @@ class Lock:
         """Yields the reply of sem_inspect, and again whenever it changes. It needs evald. An error ends the watch."""
         return _watch(self._redis, _read_sem_inspect, "sem_inspect", [_text(holders), *_up_to(("weights", weights, None))], [])
 
-    def sem_refresh(self, *, holders: str, weights: str | None = None, id: str, lease: int | timedelta) -> SemRefresh:
+    def sem_refresh(self, *, holders: str, weights: str | None = None, id: str, lease: float | timedelta) -> SemRefresh:
         """Renew the lease on the caller's semaphore permits. Expired permits are not reacquired."""
         return _read_sem_refresh(self._call("sem_refresh", [_text(holders), *_up_to(("weights", weights, None))], [_text(id), _text(_duration(lease, 1000))], False))
 
@@ -1089,10 +1131,10 @@ class AsyncLock:
             _raise_declared(name, error)
             raise
 
-    async def barrier_arrive(self, *, barrier: str, channel: str | None = None, id: str, n: int, ttl: int | timedelta) -> BarrierArrive:
+    async def barrier_arrive(self, *, barrier: str, channel: str | None = None, id: str, n: int, ttl: float | timedelta) -> BarrierArrive:
         return _read_barrier_arrive(await self._call("barrier_arrive", [_text(barrier), *_up_to(("channel", channel, None))], [_text(id), _text(n), _text(_duration(ttl, 1000))], False))
 
-    async def fairlock_acquire(self, *, lock: str, queue: str, alive: str, seq: str, id: str, ttl: int | timedelta, heartbeat: int | timedelta) -> FairlockAcquire:
+    async def fairlock_acquire(self, *, lock: str, queue: str, alive: str, seq: str, id: str, ttl: float | timedelta, heartbeat: float | timedelta) -> FairlockAcquire:
         return _read_fairlock_acquire(await self._call("fairlock_acquire", [_text(lock), _text(queue), _text(alive), _text(seq)], [_text(id), _text(_duration(ttl, 1000)), _text(_duration(heartbeat, 1000))], False))
 
     async def fairlock_cancel(self, *, lock: str, queue: str, alive: str, id: str) -> bool:
@@ -1104,13 +1146,13 @@ class AsyncLock:
     async def fence_check(self, *, mark: str, fence: int) -> FenceCheck:
         return _read_fence_check(await self._call("fence_check", [_text(mark)], [_text(fence)], False))
 
-    async def fenced_set(self, *, mark: str, target: str, fence: int, value: str, ttl: int | timedelta | None = None) -> FencedSet:
+    async def fenced_set(self, *, mark: str, target: str, fence: int, value: str, ttl: float | timedelta | None = None) -> FencedSet:
         return _read_fenced_set(await self._call("fenced_set", [_text(mark), _text(target)], [_text(fence), _text(value), *_up_to(("ttl", _duration(ttl, 1000), None))], False))
 
     async def latch_down(self, *, latch: str, channel: str | None = None, id: str) -> LatchDown:
         return _read_latch_down(await self._call("latch_down", [_text(latch), *_up_to(("channel", channel, None))], [_text(id)], False))
 
-    async def latch_init(self, *, latch: str, n: int, ttl: int | timedelta) -> LatchInit:
+    async def latch_init(self, *, latch: str, n: int, ttl: float | timedelta) -> LatchInit:
         return _read_latch_init(await self._call("latch_init", [_text(latch)], [_text(n), _text(_duration(ttl, 1000))], False))
 
     async def latch_wait(self, *, latch: str) -> LatchWait:
@@ -1119,25 +1161,25 @@ class AsyncLock:
     def watch_latch_wait(self, *, latch: str) -> _AsyncGenerator[LatchWait, None]:
         return _watch_async(self._redis, _read_latch_wait, "latch_wait", [_text(latch)], [])
 
-    async def leader_campaign(self, *, leader: str, epoch: str, id: str, ttl: int | timedelta, meta: str | None = None) -> LeaderCampaign:
+    async def leader_campaign(self, *, leader: str, epoch: str, id: str, ttl: float | timedelta, meta: str | None = None) -> LeaderCampaign:
         return _read_leader_campaign(await self._call("leader_campaign", [_text(leader), _text(epoch)], [_text(id), _text(_duration(ttl, 1000)), *_up_to(("meta", meta, None))], False))
 
     async def leader_resign(self, *, leader: str, epoch: str, id: str) -> Literal["resigned", "taken", "absent"]:
         return _read_leader_resign(await self._call("leader_resign", [_text(leader), _text(epoch)], [_text(id)], False))
 
-    async def lock_acquire(self, *, lock: str, fence: str | None = None, token: str, ttl: int | timedelta) -> LockAcquire:
+    async def lock_acquire(self, *, lock: str, fence: str | None = None, token: str, ttl: float | timedelta) -> LockAcquire:
         return _read_lock_acquire(await self._call("lock_acquire", [_text(lock), *_up_to(("fence", fence, None))], [_text(token), _text(_duration(ttl, 1000))], False))
 
-    async def lock_acquire_many(self, *, locks: Sequence[str], token: str, ttl: int | timedelta) -> LockAcquireMany:
-        return _read_lock_acquire_many(await self._call("lock_acquire_many", [*_texts(locks)], [_text(token), _text(_duration(ttl, 1000))], False))
+    async def lock_acquire_many(self, *, locks: Sequence[str], token: str, ttl: float | timedelta) -> LockAcquireMany:
+        return _read_lock_acquire_many(await self._call("lock_acquire_many", [*(_text(v) for v in _each(locks))], [_text(token), _text(_duration(ttl, 1000))], False))
 
-    async def lock_extend(self, *, lock: str, token: str, ttl: int | timedelta, max_until: int | timedelta | None = None) -> LockExtend:
+    async def lock_extend(self, *, lock: str, token: str, ttl: float | timedelta, max_until: float | timedelta | None = None) -> LockExtend:
         return _read_lock_extend(await self._call("lock_extend", [_text(lock)], [_text(token), _text(_duration(ttl, 1000)), *_up_to(("max_until", _duration(max_until, 1000), None))], False))
 
-    async def lock_extend_many(self, *, locks: Sequence[str], token: str, ttl: int | timedelta) -> LockExtendMany:
-        return _read_lock_extend_many(await self._call("lock_extend_many", [*_texts(locks)], [_text(token), _text(_duration(ttl, 1000))], False))
+    async def lock_extend_many(self, *, locks: Sequence[str], token: str, ttl: float | timedelta) -> LockExtendMany:
+        return _read_lock_extend_many(await self._call("lock_extend_many", [*(_text(v) for v in _each(locks))], [_text(token), _text(_duration(ttl, 1000))], False))
 
-    async def lock_force(self, *, lock: str, fence: str, channel: str | None = None, token: str, ttl: int | timedelta) -> LockForce:
+    async def lock_force(self, *, lock: str, fence: str, channel: str | None = None, token: str, ttl: float | timedelta) -> LockForce:
         return _read_lock_force(await self._call("lock_force", [_text(lock), _text(fence), *_up_to(("channel", channel, None))], [_text(token), _text(_duration(ttl, 1000))], False))
 
     async def lock_inspect(self, *, lock: str, fence: str | None = None) -> LockInspect:
@@ -1150,30 +1192,30 @@ class AsyncLock:
         return _read_lock_release(await self._call("lock_release", [_text(lock), *_up_to(("channel", channel, None))], [_text(token)], False))
 
     async def lock_release_many(self, *, locks: Sequence[str], token: str) -> LockReleaseMany:
-        return _read_lock_release_many(await self._call("lock_release_many", [*_texts(locks)], [_text(token)], False))
+        return _read_lock_release_many(await self._call("lock_release_many", [*(_text(v) for v in _each(locks))], [_text(token)], False))
 
-    async def rlock_acquire(self, *, lock: str, channel: str | None = None, latch: str | None = None, owner: str, ttl: int | timedelta, request: str | None = None, latch_ttl: int | timedelta | None = None) -> RlockAcquire:
+    async def rlock_acquire(self, *, lock: str, channel: str | None = None, latch: str | None = None, owner: str, ttl: float | timedelta, request: str | None = None, latch_ttl: float | timedelta | None = None) -> RlockAcquire:
         return _read_rlock_acquire(await self._call("rlock_acquire", [_text(lock), *_up_to(("channel", channel, None), ("latch", latch, None))], [_text(owner), _text(_duration(ttl, 1000)), *_up_to(("request", request, None), ("latch_ttl", _duration(latch_ttl, 1000), None))], False))
 
-    async def rlock_extend(self, *, lock: str, owner: str, ttl: int | timedelta) -> RlockExtend:
+    async def rlock_extend(self, *, lock: str, owner: str, ttl: float | timedelta) -> RlockExtend:
         return _read_rlock_extend(await self._call("rlock_extend", [_text(lock)], [_text(owner), _text(_duration(ttl, 1000))], False))
 
-    async def rlock_release(self, *, lock: str, channel: str | None = None, latch: str | None = None, owner: str, request: str | None = None, latch_ttl: int | timedelta | None = None) -> int:
+    async def rlock_release(self, *, lock: str, channel: str | None = None, latch: str | None = None, owner: str, request: str | None = None, latch_ttl: float | timedelta | None = None) -> int:
         return _read_rlock_release(await self._call("rlock_release", [_text(lock), *_up_to(("channel", channel, None), ("latch", latch, None))], [_text(owner), *_up_to(("request", request, None), ("latch_ttl", _duration(latch_ttl, 1000), None))], False))
 
-    async def rwlock_extend(self, *, readers: str, writer: str, waiting: str, id: str, ttl: int | timedelta, mode: Literal["read", "write"]) -> RwlockExtend:
+    async def rwlock_extend(self, *, readers: str, writer: str, waiting: str, id: str, ttl: float | timedelta, mode: Literal["read", "write"]) -> RwlockExtend:
         return _read_rwlock_extend(await self._call("rwlock_extend", [_text(readers), _text(writer), _text(waiting)], [_text(id), _text(_duration(ttl, 1000)), _text(mode)], False))
 
-    async def rwlock_read(self, *, readers: str, writer: str, waiting: str, id: str, ttl: int | timedelta) -> RwlockRead:
+    async def rwlock_read(self, *, readers: str, writer: str, waiting: str, id: str, ttl: float | timedelta) -> RwlockRead:
         return _read_rwlock_read(await self._call("rwlock_read", [_text(readers), _text(writer), _text(waiting)], [_text(id), _text(_duration(ttl, 1000))], False))
 
     async def rwlock_release(self, *, readers: str, writer: str, waiting: str, channel: str | None = None, id: str, mode: Literal["read", "write"]) -> Literal["released", "lost"]:
         return _read_rwlock_release(await self._call("rwlock_release", [_text(readers), _text(writer), _text(waiting), *_up_to(("channel", channel, None))], [_text(id), _text(mode)], False))
 
-    async def rwlock_write(self, *, readers: str, writer: str, waiting: str, id: str, ttl: int | timedelta, wait: int | timedelta | None = None) -> RwlockWrite:
+    async def rwlock_write(self, *, readers: str, writer: str, waiting: str, id: str, ttl: float | timedelta, wait: float | timedelta | None = None) -> RwlockWrite:
         return _read_rwlock_write(await self._call("rwlock_write", [_text(readers), _text(writer), _text(waiting)], [_text(id), _text(_duration(ttl, 1000)), *_up_to(("wait", _duration(wait, 1000), "0"))], False))
 
-    async def sem_acquire(self, *, holders: str, weights: str | None = None, id: str, max: int, weight: int, lease: int | timedelta) -> SemAcquire:
+    async def sem_acquire(self, *, holders: str, weights: str | None = None, id: str, max: int, weight: int, lease: float | timedelta) -> SemAcquire:
         return _read_sem_acquire(await self._call("sem_acquire", [_text(holders), *_up_to(("weights", weights, None))], [_text(id), _text(max), _text(weight), _text(_duration(lease, 1000))], False))
 
     async def sem_inspect(self, *, holders: str, weights: str | None = None) -> SemInspect:
@@ -1182,7 +1224,7 @@ class AsyncLock:
     def watch_sem_inspect(self, *, holders: str, weights: str | None = None) -> _AsyncGenerator[SemInspect, None]:
         return _watch_async(self._redis, _read_sem_inspect, "sem_inspect", [_text(holders), *_up_to(("weights", weights, None))], [])
 
-    async def sem_refresh(self, *, holders: str, weights: str | None = None, id: str, lease: int | timedelta) -> SemRefresh:
+    async def sem_refresh(self, *, holders: str, weights: str | None = None, id: str, lease: float | timedelta) -> SemRefresh:
         return _read_sem_refresh(await self._call("sem_refresh", [_text(holders), *_up_to(("weights", weights, None))], [_text(id), _text(_duration(lease, 1000))], False))
 
     async def sem_release(self, *, holders: str, weights: str | None = None, id: str) -> Literal["released", "lost"]:
@@ -1466,33 +1508,33 @@ class Ratelimit:
             _raise_declared(name, error)
             raise
 
-    def rl_at_most(self, *, key: str, max_burst: int, count: int, period: int | timedelta, most: int) -> RlAtMost:
+    def rl_at_most(self, *, key: str, max_burst: int, count: int, period: float | timedelta, most: int) -> RlAtMost:
         """Consume as many units as a GCRA rate limit allows now, up to a maximum."""
         return _read_rl_at_most(self._call("rl_at_most", [_text(key)], [_text(max_burst), _text(count), _text(_duration(period, 1000)), _text(most)], False))
 
-    def rl_cancel(self, *, bucket: str, holds: str, costs: str, id: str, capacity: int, refill: int, interval: int | timedelta) -> RlCancel:
+    def rl_cancel(self, *, bucket: str, holds: str, costs: str, id: str, capacity: int, refill: int, interval: float | timedelta) -> RlCancel:
         """Cancel a reservation made by rl_reserve, and return its tokens to the bucket."""
         return _read_rl_cancel(self._call("rl_cancel", [_text(bucket), _text(holds), _text(costs)], [_text(id), _text(capacity), _text(refill), _text(_duration(interval, 1000))], False))
 
-    def rl_concurrency(self, *, holders: str, id: str, max: int, lease: int | timedelta, cost: bool | None = None) -> RlConcurrency:
+    def rl_concurrency(self, *, holders: str, id: str, max: int, lease: float | timedelta, cost: bool | None = None) -> RlConcurrency:
         """Limit concurrent requests. Each holds a slot until it calls sem_release or its lease expires."""
         return _read_rl_concurrency(self._call("rl_concurrency", [_text(holders)], [_text(id), _text(max), _text(_duration(lease, 1000)), *_up_to(("cost", cost, "1"))], False))
 
-    def rl_fixed(self, *, key: str, receipt: str | None = None, limit: int, window: int | timedelta, cost: int, aligned: bool | None = None) -> RlFixed:
+    def rl_fixed(self, *, key: str, receipt: str | None = None, limit: int, window: float | timedelta, cost: int, aligned: bool | None = None) -> RlFixed:
         """Limit calls with a fixed window. This is the cheapest algorithm, but allows up to twice the limit around a window boundary."""
         return _read_rl_fixed(self._call("rl_fixed", [_text(key), *_up_to(("receipt", receipt, None))], [_text(limit), _text(_duration(window, 1000)), _text(cost), *_up_to(("aligned", aligned, "0"))], False))
 
-    def rl_gcra(self, *, key: str, receipt: str | None = None, max_burst: int, count: int, period: int | timedelta, cost: int) -> RlGcra:
+    def rl_gcra(self, *, key: str, receipt: str | None = None, max_burst: int, count: int, period: float | timedelta, cost: int) -> RlGcra:
         """Limit calls with GCRA: count calls per period, in bursts of up to max_burst + 1. This is the recommended default."""
         return _read_rl_gcra(self._call("rl_gcra", [_text(key), *_up_to(("receipt", receipt, None))], [_text(max_burst), _text(count), _text(_duration(period, 1000)), _text(cost)], False))
 
-    def rl_leaky(self, *, key: str, rate: int, period: int | timedelta, max_delay: int | timedelta, cost: int) -> RlLeaky:
+    def rl_leaky(self, *, key: str, rate: int, period: float | timedelta, max_delay: float | timedelta, cost: int) -> RlLeaky:
         """Pace calls with a leaky bucket: return how long the caller must wait, or deny the call if that exceeds max_delay."""
         return _read_rl_leaky(self._call("rl_leaky", [_text(key)], [_text(rate), _text(_duration(period, 1000)), _text(_duration(max_delay, 1000)), _text(cost)], False))
 
     def rl_multi(self, *, keys: Sequence[str], limits: Iterable[tuple[Literal["fixed", "sliding_log", "sliding_counter", "token_bucket", "gcra"], int, int, int, int]]) -> RlMulti:
         """Check several rate limits atomically, with any mix of algorithms, and charge all of them or none."""
-        return _read_rl_multi(self._call("rl_multi", [*_texts(keys)], [*(v for row in limits for v in _texts(row))], False))
+        return _read_rl_multi(self._call("rl_multi", [*(_text(v) for v in _each(keys))], [*(_text(v) for row in _rows(limits, 5) for v in [row[0], row[1], row[2], row[3], row[4]])], False))
 
     def rl_peek(self, *, key: str, algorithm: Literal["fixed", "sliding_log", "sliding_counter", "token_bucket", "gcra"], a: int, b: int, c: int | None = None) -> RlPeek:
         """Read the state of a rate limit without consuming from it."""
@@ -1502,7 +1544,7 @@ class Ratelimit:
         """Yields the reply of rl_peek, and again whenever it changes. It needs evald. An error ends the watch."""
         return _watch(self._redis, _read_rl_peek, "rl_peek", [_text(key)], [_text(algorithm), _text(a), _text(b), *_up_to(("c", c, "0"))])
 
-    def rl_penalty(self, *, strikes: str, block: str, limit: int, window: int | timedelta, base: int | timedelta, max: int | timedelta, cost: bool | None = None) -> RlPenalty:
+    def rl_penalty(self, *, strikes: str, block: str, limit: int, window: float | timedelta, base: float | timedelta, max: float | timedelta, cost: bool | None = None) -> RlPenalty:
         """Count a strike, such as a failed login, and block the caller with exponential backoff once strikes reach the limit."""
         return _read_rl_penalty(self._call("rl_penalty", [_text(strikes), _text(block)], [_text(limit), _text(_duration(window, 1000)), _text(_duration(base, 1000)), _text(_duration(max, 1000)), *_up_to(("cost", cost, "1"))], False))
 
@@ -1510,7 +1552,7 @@ class Ratelimit:
         """Refund the units recorded in a receipt, at most once, if they still count against the rate limit."""
         return _read_rl_refund(self._call("rl_refund", [_text(key), _text(receipt)], [_text(algorithm), _text(a), _text(b), *_up_to(("c", c, "0"))], False))
 
-    def rl_reserve(self, *, bucket: str, holds: str, costs: str, id: str, estimate: int, capacity: int, refill: int, interval: int | timedelta, hold: int | timedelta) -> RlReserve:
+    def rl_reserve(self, *, bucket: str, holds: str, costs: str, id: str, estimate: int, capacity: int, refill: int, interval: float | timedelta, hold: float | timedelta) -> RlReserve:
         """Reserve an estimated number of tokens from a token bucket, until rl_settle, rl_cancel or expiry."""
         return _read_rl_reserve(self._call("rl_reserve", [_text(bucket), _text(holds), _text(costs)], [_text(id), _text(estimate), _text(capacity), _text(refill), _text(_duration(interval, 1000)), _text(_duration(hold, 1000))], False))
 
@@ -1518,21 +1560,21 @@ class Ratelimit:
         """Reset rate limits by deleting their keys.
 
         Returns keys that existed and were deleted."""
-        return _read_rl_reset(self._call("rl_reset", [*_texts(limits)], [], False))
+        return _read_rl_reset(self._call("rl_reset", [*(_text(v) for v in _each(limits))], [], False))
 
-    def rl_settle(self, *, bucket: str, holds: str, costs: str, id: str, actual: int, capacity: int, refill: int, interval: int | timedelta) -> RlSettle:
+    def rl_settle(self, *, bucket: str, holds: str, costs: str, id: str, actual: int, capacity: int, refill: int, interval: float | timedelta) -> RlSettle:
         """Settle a reservation with the actual usage: refund unused tokens, or charge the excess even if the bucket goes negative."""
         return _read_rl_settle(self._call("rl_settle", [_text(bucket), _text(holds), _text(costs)], [_text(id), _text(actual), _text(capacity), _text(refill), _text(_duration(interval, 1000))], False))
 
-    def rl_sliding_counter(self, *, key: str, receipt: str | None = None, limit: int, window: int | timedelta, cost: int) -> RlSlidingCounter:
+    def rl_sliding_counter(self, *, key: str, receipt: str | None = None, limit: int, window: float | timedelta, cost: int) -> RlSlidingCounter:
         """Limit calls with a sliding window counter, which is approximate and uses constant memory."""
         return _read_rl_sliding_counter(self._call("rl_sliding_counter", [_text(key), *_up_to(("receipt", receipt, None))], [_text(limit), _text(_duration(window, 1000)), _text(cost)], False))
 
-    def rl_sliding_log(self, *, key: str, receipt: str | None = None, limit: int, window: int | timedelta, cost: int) -> RlSlidingLog:
+    def rl_sliding_log(self, *, key: str, receipt: str | None = None, limit: int, window: float | timedelta, cost: int) -> RlSlidingLog:
         """Limit calls with a sliding window log, which is exact and stores a timestamp for each unit."""
         return _read_rl_sliding_log(self._call("rl_sliding_log", [_text(key), *_up_to(("receipt", receipt, None))], [_text(limit), _text(_duration(window, 1000)), _text(cost)], False))
 
-    def rl_token_bucket(self, *, key: str, receipt: str | None = None, capacity: int, refill: int, interval: int | timedelta, cost: int) -> RlTokenBucket:
+    def rl_token_bucket(self, *, key: str, receipt: str | None = None, capacity: int, refill: int, interval: float | timedelta, cost: int) -> RlTokenBucket:
         """Limit calls with a token bucket, which allows bursts up to its capacity and is refilled at fixed intervals."""
         return _read_rl_token_bucket(self._call("rl_token_bucket", [_text(key), *_up_to(("receipt", receipt, None))], [_text(capacity), _text(refill), _text(_duration(interval, 1000)), _text(cost)], False))
 
@@ -1550,26 +1592,26 @@ class AsyncRatelimit:
             _raise_declared(name, error)
             raise
 
-    async def rl_at_most(self, *, key: str, max_burst: int, count: int, period: int | timedelta, most: int) -> RlAtMost:
+    async def rl_at_most(self, *, key: str, max_burst: int, count: int, period: float | timedelta, most: int) -> RlAtMost:
         return _read_rl_at_most(await self._call("rl_at_most", [_text(key)], [_text(max_burst), _text(count), _text(_duration(period, 1000)), _text(most)], False))
 
-    async def rl_cancel(self, *, bucket: str, holds: str, costs: str, id: str, capacity: int, refill: int, interval: int | timedelta) -> RlCancel:
+    async def rl_cancel(self, *, bucket: str, holds: str, costs: str, id: str, capacity: int, refill: int, interval: float | timedelta) -> RlCancel:
         return _read_rl_cancel(await self._call("rl_cancel", [_text(bucket), _text(holds), _text(costs)], [_text(id), _text(capacity), _text(refill), _text(_duration(interval, 1000))], False))
 
-    async def rl_concurrency(self, *, holders: str, id: str, max: int, lease: int | timedelta, cost: bool | None = None) -> RlConcurrency:
+    async def rl_concurrency(self, *, holders: str, id: str, max: int, lease: float | timedelta, cost: bool | None = None) -> RlConcurrency:
         return _read_rl_concurrency(await self._call("rl_concurrency", [_text(holders)], [_text(id), _text(max), _text(_duration(lease, 1000)), *_up_to(("cost", cost, "1"))], False))
 
-    async def rl_fixed(self, *, key: str, receipt: str | None = None, limit: int, window: int | timedelta, cost: int, aligned: bool | None = None) -> RlFixed:
+    async def rl_fixed(self, *, key: str, receipt: str | None = None, limit: int, window: float | timedelta, cost: int, aligned: bool | None = None) -> RlFixed:
         return _read_rl_fixed(await self._call("rl_fixed", [_text(key), *_up_to(("receipt", receipt, None))], [_text(limit), _text(_duration(window, 1000)), _text(cost), *_up_to(("aligned", aligned, "0"))], False))
 
-    async def rl_gcra(self, *, key: str, receipt: str | None = None, max_burst: int, count: int, period: int | timedelta, cost: int) -> RlGcra:
+    async def rl_gcra(self, *, key: str, receipt: str | None = None, max_burst: int, count: int, period: float | timedelta, cost: int) -> RlGcra:
         return _read_rl_gcra(await self._call("rl_gcra", [_text(key), *_up_to(("receipt", receipt, None))], [_text(max_burst), _text(count), _text(_duration(period, 1000)), _text(cost)], False))
 
-    async def rl_leaky(self, *, key: str, rate: int, period: int | timedelta, max_delay: int | timedelta, cost: int) -> RlLeaky:
+    async def rl_leaky(self, *, key: str, rate: int, period: float | timedelta, max_delay: float | timedelta, cost: int) -> RlLeaky:
         return _read_rl_leaky(await self._call("rl_leaky", [_text(key)], [_text(rate), _text(_duration(period, 1000)), _text(_duration(max_delay, 1000)), _text(cost)], False))
 
     async def rl_multi(self, *, keys: Sequence[str], limits: Iterable[tuple[Literal["fixed", "sliding_log", "sliding_counter", "token_bucket", "gcra"], int, int, int, int]]) -> RlMulti:
-        return _read_rl_multi(await self._call("rl_multi", [*_texts(keys)], [*(v for row in limits for v in _texts(row))], False))
+        return _read_rl_multi(await self._call("rl_multi", [*(_text(v) for v in _each(keys))], [*(_text(v) for row in _rows(limits, 5) for v in [row[0], row[1], row[2], row[3], row[4]])], False))
 
     async def rl_peek(self, *, key: str, algorithm: Literal["fixed", "sliding_log", "sliding_counter", "token_bucket", "gcra"], a: int, b: int, c: int | None = None) -> RlPeek:
         return _read_rl_peek(await self._call("rl_peek", [_text(key)], [_text(algorithm), _text(a), _text(b), *_up_to(("c", c, "0"))], True))
@@ -1577,28 +1619,28 @@ class AsyncRatelimit:
     def watch_rl_peek(self, *, key: str, algorithm: Literal["fixed", "sliding_log", "sliding_counter", "token_bucket", "gcra"], a: int, b: int, c: int | None = None) -> _AsyncGenerator[RlPeek, None]:
         return _watch_async(self._redis, _read_rl_peek, "rl_peek", [_text(key)], [_text(algorithm), _text(a), _text(b), *_up_to(("c", c, "0"))])
 
-    async def rl_penalty(self, *, strikes: str, block: str, limit: int, window: int | timedelta, base: int | timedelta, max: int | timedelta, cost: bool | None = None) -> RlPenalty:
+    async def rl_penalty(self, *, strikes: str, block: str, limit: int, window: float | timedelta, base: float | timedelta, max: float | timedelta, cost: bool | None = None) -> RlPenalty:
         return _read_rl_penalty(await self._call("rl_penalty", [_text(strikes), _text(block)], [_text(limit), _text(_duration(window, 1000)), _text(_duration(base, 1000)), _text(_duration(max, 1000)), *_up_to(("cost", cost, "1"))], False))
 
     async def rl_refund(self, *, key: str, receipt: str, algorithm: Literal["fixed", "sliding_log", "sliding_counter", "token_bucket", "gcra"], a: int, b: int, c: int | None = None) -> RlRefund:
         return _read_rl_refund(await self._call("rl_refund", [_text(key), _text(receipt)], [_text(algorithm), _text(a), _text(b), *_up_to(("c", c, "0"))], False))
 
-    async def rl_reserve(self, *, bucket: str, holds: str, costs: str, id: str, estimate: int, capacity: int, refill: int, interval: int | timedelta, hold: int | timedelta) -> RlReserve:
+    async def rl_reserve(self, *, bucket: str, holds: str, costs: str, id: str, estimate: int, capacity: int, refill: int, interval: float | timedelta, hold: float | timedelta) -> RlReserve:
         return _read_rl_reserve(await self._call("rl_reserve", [_text(bucket), _text(holds), _text(costs)], [_text(id), _text(estimate), _text(capacity), _text(refill), _text(_duration(interval, 1000)), _text(_duration(hold, 1000))], False))
 
     async def rl_reset(self, *, limits: Sequence[str]) -> int:
-        return _read_rl_reset(await self._call("rl_reset", [*_texts(limits)], [], False))
+        return _read_rl_reset(await self._call("rl_reset", [*(_text(v) for v in _each(limits))], [], False))
 
-    async def rl_settle(self, *, bucket: str, holds: str, costs: str, id: str, actual: int, capacity: int, refill: int, interval: int | timedelta) -> RlSettle:
+    async def rl_settle(self, *, bucket: str, holds: str, costs: str, id: str, actual: int, capacity: int, refill: int, interval: float | timedelta) -> RlSettle:
         return _read_rl_settle(await self._call("rl_settle", [_text(bucket), _text(holds), _text(costs)], [_text(id), _text(actual), _text(capacity), _text(refill), _text(_duration(interval, 1000))], False))
 
-    async def rl_sliding_counter(self, *, key: str, receipt: str | None = None, limit: int, window: int | timedelta, cost: int) -> RlSlidingCounter:
+    async def rl_sliding_counter(self, *, key: str, receipt: str | None = None, limit: int, window: float | timedelta, cost: int) -> RlSlidingCounter:
         return _read_rl_sliding_counter(await self._call("rl_sliding_counter", [_text(key), *_up_to(("receipt", receipt, None))], [_text(limit), _text(_duration(window, 1000)), _text(cost)], False))
 
-    async def rl_sliding_log(self, *, key: str, receipt: str | None = None, limit: int, window: int | timedelta, cost: int) -> RlSlidingLog:
+    async def rl_sliding_log(self, *, key: str, receipt: str | None = None, limit: int, window: float | timedelta, cost: int) -> RlSlidingLog:
         return _read_rl_sliding_log(await self._call("rl_sliding_log", [_text(key), *_up_to(("receipt", receipt, None))], [_text(limit), _text(_duration(window, 1000)), _text(cost)], False))
 
-    async def rl_token_bucket(self, *, key: str, receipt: str | None = None, capacity: int, refill: int, interval: int | timedelta, cost: int) -> RlTokenBucket:
+    async def rl_token_bucket(self, *, key: str, receipt: str | None = None, capacity: int, refill: int, interval: float | timedelta, cost: int) -> RlTokenBucket:
         return _read_rl_token_bucket(await self._call("rl_token_bucket", [_text(key), *_up_to(("receipt", receipt, None))], [_text(capacity), _text(refill), _text(_duration(interval, 1000)), _text(cost)], False))
 
 class LbAroundRow(NamedTuple):
@@ -1860,7 +1902,7 @@ class Leaderboard:
         """Yields the reply of lb_by_score, and again whenever it changes. It needs evald. An error ends the watch."""
         return _watch(self._redis, _read_lb_by_score, "lb_by_score", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(min), _text(max), _text(limit)])
 
-    def lb_create(self, *, board: str, info: str, scores: str | None = None, order: Literal["desc", "asc"] | None = None, ranks: Literal["ordinal", "competition", "dense"] | None = None, ties: Literal["name", "first"] | None = None, cap: int | None = None, expire_at: int | timedelta | None = None) -> bool:
+    def lb_create(self, *, board: str, info: str, scores: str | None = None, order: Literal["desc", "asc"] | None = None, ranks: Literal["ordinal", "competition", "dense"] | None = None, ties: Literal["name", "first"] | None = None, cap: int | None = None, expire_at: float | timedelta | None = None) -> bool:
         """Create a leaderboard, or change the options of an existing one.
 
         Error CONFLICT: a board with members would get another order, other ties, or gain or lose dense ranks; or scores is in use.
@@ -1886,7 +1928,7 @@ class Leaderboard:
         Error TOOMANY: the sources have over 1000 members, and metadata, dense ranks or first-come ties.
 
         Returns of the new board."""
-        return _read_lb_merge(self._call("lb_merge", [*_texts(boards)], [_text(aggregate), *_texts(weights)], False))
+        return _read_lb_merge(self._call("lb_merge", [*(_text(v) for v in _each(boards))], [_text(aggregate), *(_text(v) for v in _each(weights))], False))
 
     def lb_page(self, *, board: str, info: str, scores: str | None = None, offset: int, count: int) -> LbPage:
         """Read one page of a leaderboard, by offset and count.
@@ -1922,11 +1964,11 @@ class Leaderboard:
         """Read the ranks and scores of several members, such as a player's friends.
 
         Error NOBOARD: the board was not made by lb_create."""
-        return _read_lb_ranks_for(self._call("lb_ranks_for", [_text(board), _text(info), *_up_to(("scores", scores, None))], [*_texts(members)], True))
+        return _read_lb_ranks_for(self._call("lb_ranks_for", [_text(board), _text(info), *_up_to(("scores", scores, None))], [*(_text(v) for v in _each(members))], True))
 
     def watch_lb_ranks_for(self, *, board: str, info: str, scores: str | None = None, members: Sequence[str]) -> _Generator[LbRanksFor, None, None]:
         """Yields the reply of lb_ranks_for, and again whenever it changes. It needs evald. An error ends the watch."""
-        return _watch(self._redis, _read_lb_ranks_for, "lb_ranks_for", [_text(board), _text(info), *_up_to(("scores", scores, None))], [*_texts(members)])
+        return _watch(self._redis, _read_lb_ranks_for, "lb_ranks_for", [_text(board), _text(info), *_up_to(("scores", scores, None))], [*(_text(v) for v in _each(members))])
 
     def lb_remove(self, *, board: str, info: str, scores: str | None = None, members: Sequence[str]) -> int:
         """Remove members and their metadata.
@@ -1934,15 +1976,15 @@ class Leaderboard:
         Error NOBOARD: the board was not made by lb_create.
 
         Returns members that existed and were removed."""
-        return _read_lb_remove(self._call("lb_remove", [_text(board), _text(info), *_up_to(("scores", scores, None))], [*_texts(members)], False))
+        return _read_lb_remove(self._call("lb_remove", [_text(board), _text(info), *_up_to(("scores", scores, None))], [*(_text(v) for v in _each(members))], False))
 
-    def lb_rollover(self, *, boards: Sequence[str], expire: int | timedelta, top: int | None = None) -> LbRollover:
+    def lb_rollover(self, *, boards: Sequence[str], expire: float | timedelta, top: int | None = None) -> LbRollover:
         """End a season: move a leaderboard's members to an archive, and leave it empty with the same options.
 
         Error NOBOARD: the board was not made by lb_create.
 
         Error EXISTS: there are both a live board and an archive of that name."""
-        return _read_lb_rollover(self._call("lb_rollover", [*_texts(boards)], [_text(_duration(expire, 1000)), *_up_to(("top", top, "0"))], False))
+        return _read_lb_rollover(self._call("lb_rollover", [*(_text(v) for v in _each(boards))], [_text(_duration(expire, 1000)), *_up_to(("top", top, "0"))], False))
 
     def lb_score_at(self, *, board: str, info: str, scores: str | None = None, percentile: int) -> float | None:
         """Read the score at a percentile, interpolating linearly between adjacent members.
@@ -1966,7 +2008,7 @@ class Leaderboard:
         """Submit up to 1000 scores atomically to one or more leaderboards, such as a daily, a weekly and an all-time one.
 
         Error NOBOARD: the board was not made by lb_create."""
-        return _read_lb_submit_many(self._call("lb_submit_many", [*_texts(boards)], [_text(op), *(v for row in scores for v in _texts(row))], False))
+        return _read_lb_submit_many(self._call("lb_submit_many", [*(_text(v) for v in _each(boards))], [_text(op), *(_text(v) for row in _rows(scores, 3) for v in [row[0], row[1], row[2]])], False))
 
     def lb_top(self, *, board: str, info: str, scores: str | None = None, count: int | None = None) -> LbTop:
         """Read the highest-ranked rows of a leaderboard.
@@ -2010,7 +2052,7 @@ class AsyncLeaderboard:
     def watch_lb_by_score(self, *, board: str, info: str, scores: str | None = None, min: float, max: float, limit: int) -> _AsyncGenerator[LbByScore, None]:
         return _watch_async(self._redis, _read_lb_by_score, "lb_by_score", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(min), _text(max), _text(limit)])
 
-    async def lb_create(self, *, board: str, info: str, scores: str | None = None, order: Literal["desc", "asc"] | None = None, ranks: Literal["ordinal", "competition", "dense"] | None = None, ties: Literal["name", "first"] | None = None, cap: int | None = None, expire_at: int | timedelta | None = None) -> bool:
+    async def lb_create(self, *, board: str, info: str, scores: str | None = None, order: Literal["desc", "asc"] | None = None, ranks: Literal["ordinal", "competition", "dense"] | None = None, ties: Literal["name", "first"] | None = None, cap: int | None = None, expire_at: float | timedelta | None = None) -> bool:
         return _read_lb_create(await self._call("lb_create", [_text(board), _text(info), *_up_to(("scores", scores, None))], [*_up_to(("order", order, "desc"), ("ranks", ranks, "ordinal"), ("ties", ties, "name"), ("cap", cap, "0"), ("expire_at", _duration(expire_at, 1000), "0"))], False))
 
     async def lb_inspect(self, *, board: str, info: str, other: str | None = None) -> LbInspect | None:
@@ -2020,7 +2062,7 @@ class AsyncLeaderboard:
         return _watch_async(self._redis, _read_lb_inspect, "lb_inspect", [_text(board), _text(info), *_up_to(("other", other, None))], [])
 
     async def lb_merge(self, *, boards: Sequence[str], aggregate: Literal["sum", "min", "max"], weights: Sequence[float]) -> int:
-        return _read_lb_merge(await self._call("lb_merge", [*_texts(boards)], [_text(aggregate), *_texts(weights)], False))
+        return _read_lb_merge(await self._call("lb_merge", [*(_text(v) for v in _each(boards))], [_text(aggregate), *(_text(v) for v in _each(weights))], False))
 
     async def lb_page(self, *, board: str, info: str, scores: str | None = None, offset: int, count: int) -> LbPage:
         return _read_lb_page(await self._call("lb_page", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(offset), _text(count)], True))
@@ -2041,16 +2083,16 @@ class AsyncLeaderboard:
         return _watch_async(self._redis, _read_lb_rank, "lb_rank", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(member)])
 
     async def lb_ranks_for(self, *, board: str, info: str, scores: str | None = None, members: Sequence[str]) -> LbRanksFor:
-        return _read_lb_ranks_for(await self._call("lb_ranks_for", [_text(board), _text(info), *_up_to(("scores", scores, None))], [*_texts(members)], True))
+        return _read_lb_ranks_for(await self._call("lb_ranks_for", [_text(board), _text(info), *_up_to(("scores", scores, None))], [*(_text(v) for v in _each(members))], True))
 
     def watch_lb_ranks_for(self, *, board: str, info: str, scores: str | None = None, members: Sequence[str]) -> _AsyncGenerator[LbRanksFor, None]:
-        return _watch_async(self._redis, _read_lb_ranks_for, "lb_ranks_for", [_text(board), _text(info), *_up_to(("scores", scores, None))], [*_texts(members)])
+        return _watch_async(self._redis, _read_lb_ranks_for, "lb_ranks_for", [_text(board), _text(info), *_up_to(("scores", scores, None))], [*(_text(v) for v in _each(members))])
 
     async def lb_remove(self, *, board: str, info: str, scores: str | None = None, members: Sequence[str]) -> int:
-        return _read_lb_remove(await self._call("lb_remove", [_text(board), _text(info), *_up_to(("scores", scores, None))], [*_texts(members)], False))
+        return _read_lb_remove(await self._call("lb_remove", [_text(board), _text(info), *_up_to(("scores", scores, None))], [*(_text(v) for v in _each(members))], False))
 
-    async def lb_rollover(self, *, boards: Sequence[str], expire: int | timedelta, top: int | None = None) -> LbRollover:
-        return _read_lb_rollover(await self._call("lb_rollover", [*_texts(boards)], [_text(_duration(expire, 1000)), *_up_to(("top", top, "0"))], False))
+    async def lb_rollover(self, *, boards: Sequence[str], expire: float | timedelta, top: int | None = None) -> LbRollover:
+        return _read_lb_rollover(await self._call("lb_rollover", [*(_text(v) for v in _each(boards))], [_text(_duration(expire, 1000)), *_up_to(("top", top, "0"))], False))
 
     async def lb_score_at(self, *, board: str, info: str, scores: str | None = None, percentile: int) -> float | None:
         return _read_lb_score_at(await self._call("lb_score_at", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(percentile)], True))
@@ -2062,7 +2104,7 @@ class AsyncLeaderboard:
         return _read_lb_submit(await self._call("lb_submit", [_text(board), _text(info), *_up_to(("scores", scores, None))], [_text(member), _text(score), *_up_to(("op", op, "best"), ("meta", meta, None))], False))
 
     async def lb_submit_many(self, *, boards: Sequence[str], op: Literal["best", "worst", "set", "incr"], scores: Iterable[tuple[int, str, float]]) -> LbSubmitMany:
-        return _read_lb_submit_many(await self._call("lb_submit_many", [*_texts(boards)], [_text(op), *(v for row in scores for v in _texts(row))], False))
+        return _read_lb_submit_many(await self._call("lb_submit_many", [*(_text(v) for v in _each(boards))], [_text(op), *(_text(v) for row in _rows(scores, 3) for v in [row[0], row[1], row[2]])], False))
 
     async def lb_top(self, *, board: str, info: str, scores: str | None = None, count: int | None = None) -> LbTop:
         return _read_lb_top(await self._call("lb_top", [_text(board), _text(info), *_up_to(("scores", scores, None))], [*_up_to(("count", count, "10"))], True))
@@ -2267,9 +2309,9 @@ class Session:
         Returns sessions."""
         return _read_sess_count(self._call("sess_count", [_text(idx)], [], False))
 
-    def sess_create(self, *, sess: str, idx: str, sid: str, idle: int | timedelta, abs: int | timedelta, max: int, policy: Literal["oldest", "lru", "reject"], fields: Iterable[tuple[str, str]] = ()) -> SessCreate:
+    def sess_create(self, *, sess: str, idx: str, sid: str, idle: float | timedelta, abs: float | timedelta, max: int, policy: Literal["oldest", "lru", "reject"], fields: Iterable[tuple[str, str]] = ()) -> SessCreate:
         """Create a session. If the user is at the session limit, evict other sessions or refuse, according to the policy."""
-        return _read_sess_create(self._call("sess_create", [_text(sess), _text(idx)], [_text(sid), _text(_duration(idle, 1000)), _text(_duration(abs, 1000)), _text(max), _text(policy), *(v for row in fields for v in _texts(row))], False))
+        return _read_sess_create(self._call("sess_create", [_text(sess), _text(idx)], [_text(sid), _text(_duration(idle, 1000)), _text(_duration(abs, 1000)), _text(max), _text(policy), *(_text(v) for row in _rows(fields, 2) for v in [row[0], row[1]])], False))
 
     def sess_destroy(self, *, sess: str, idx: str) -> bool:
         """Delete a session.
@@ -2279,7 +2321,7 @@ class Session:
 
     def sess_destroy_all(self, *, idx: str, sessions: Sequence[str] = (), keep: str) -> SessDestroyAll:
         """Revoke a user's sessions, optionally keeping one. A call revokes at most 1000."""
-        return _read_sess_destroy_all(self._call("sess_destroy_all", [_text(idx), *_texts(sessions)], [_text(keep)], False))
+        return _read_sess_destroy_all(self._call("sess_destroy_all", [_text(idx), *(_text(v) for v in _each(sessions))], [_text(keep)], False))
 
     def sess_flash_pop(self, *, sess: str, idx: str | None = None, name: str) -> str | None:
         """Read and delete a session's flash value.
@@ -2305,33 +2347,33 @@ class Session:
         """List a user's active sessions, latest expiry first, and remove expired ones from the index."""
         return _read_sess_list(self._call("sess_list", [_text(idx)], [_text(limit)], False))
 
-    def sess_read(self, *, sess: str, idx: str, touch: bool, idle: int | timedelta, abs: int | timedelta) -> SessRead | None:
+    def sess_read(self, *, sess: str, idx: str, touch: bool, idle: float | timedelta, abs: float | timedelta) -> SessRead | None:
         """Read a session, and optionally reset its idle timeout. If the given timeouts are shorter than its own, they apply first.
 
         None: there is no such session."""
         return _read_sess_read(self._call("sess_read", [_text(sess), _text(idx)], [_text(touch), _text(_duration(idle, 1000)), _text(_duration(abs, 1000))], False))
 
-    def sess_replace(self, *, sess: str, idx: str, old: str, sid: str, idle: int | timedelta, abs: int | timedelta, max: int, policy: Literal["oldest", "lru", "reject"], grace: int | timedelta, fields: Iterable[tuple[str, str]] = ()) -> SessReplace:
+    def sess_replace(self, *, sess: str, idx: str, old: str, sid: str, idle: float | timedelta, abs: float | timedelta, max: int, policy: Literal["oldest", "lru", "reject"], grace: float | timedelta, fields: Iterable[tuple[str, str]] = ()) -> SessReplace:
         """Create a session that replaces another of the same user and takes its slot under the limit, as on a repeated login."""
-        return _read_sess_replace(self._call("sess_replace", [_text(sess), _text(idx), _text(old)], [_text(sid), _text(_duration(idle, 1000)), _text(_duration(abs, 1000)), _text(max), _text(policy), _text(_duration(grace, 1000)), *(v for row in fields for v in _texts(row))], False))
+        return _read_sess_replace(self._call("sess_replace", [_text(sess), _text(idx), _text(old)], [_text(sid), _text(_duration(idle, 1000)), _text(_duration(abs, 1000)), _text(max), _text(policy), _text(_duration(grace, 1000)), *(_text(v) for row in _rows(fields, 2) for v in [row[0], row[1]])], False))
 
-    def sess_retire(self, *, sess: str, idx: str, grace: int | timedelta) -> bool:
+    def sess_retire(self, *, sess: str, idx: str, grace: float | timedelta) -> bool:
         """Delete a pre-login session and leave a tombstone, so that a late request with its id does not replace the new cookie.
 
         Returns false: there was none."""
         return _read_sess_retire(self._call("sess_retire", [_text(sess), _text(idx)], [_text(_duration(grace, 1000))], False))
 
-    def sess_rotate(self, *, old: str, new: str, idx: str, old_sid: str, new_sid: str, grace: int | timedelta | None = None) -> SessRotate:
+    def sess_rotate(self, *, old: str, new: str, idx: str, old_sid: str, new_sid: str, grace: float | timedelta | None = None) -> SessRotate:
         """Change a session's id, keeping its data, version, age and timeouts. For a login, use sess_retire instead."""
         return _read_sess_rotate(self._call("sess_rotate", [_text(old), _text(new), _text(idx)], [_text(old_sid), _text(new_sid), *_up_to(("grace", _duration(grace, 1000), "0"))], False))
 
-    def sess_touch(self, *, sess: str, idx: str | None = None, idle: int | timedelta) -> SessTouch:
+    def sess_touch(self, *, sess: str, idx: str | None = None, idle: float | timedelta) -> SessTouch:
         """Reset the idle timeout of an existing session, without extending its absolute timeout."""
         return _read_sess_touch(self._call("sess_touch", [_text(sess), *_up_to(("idx", idx, None))], [_text(_duration(idle, 1000))], False))
 
-    def sess_update(self, *, sess: str, idx: str | None = None, expected: int, idle: int | timedelta, nset: int, changes: Sequence[str]) -> SessUpdate:
+    def sess_update(self, *, sess: str, idx: str | None = None, expected: int, idle: float | timedelta, nset: int, changes: Sequence[str]) -> SessUpdate:
         """Set and delete fields of an existing session if it still has the expected version (compare-and-set)."""
-        return _read_sess_update(self._call("sess_update", [_text(sess), *_up_to(("idx", idx, None))], [_text(expected), _text(_duration(idle, 1000)), _text(nset), *_texts(changes)], False))
+        return _read_sess_update(self._call("sess_update", [_text(sess), *_up_to(("idx", idx, None))], [_text(expected), _text(_duration(idle, 1000)), _text(nset), *(_text(v) for v in _each(changes))], False))
 
 
 class AsyncSession:
@@ -2350,14 +2392,14 @@ class AsyncSession:
     async def sess_count(self, *, idx: str) -> int:
         return _read_sess_count(await self._call("sess_count", [_text(idx)], [], False))
 
-    async def sess_create(self, *, sess: str, idx: str, sid: str, idle: int | timedelta, abs: int | timedelta, max: int, policy: Literal["oldest", "lru", "reject"], fields: Iterable[tuple[str, str]] = ()) -> SessCreate:
-        return _read_sess_create(await self._call("sess_create", [_text(sess), _text(idx)], [_text(sid), _text(_duration(idle, 1000)), _text(_duration(abs, 1000)), _text(max), _text(policy), *(v for row in fields for v in _texts(row))], False))
+    async def sess_create(self, *, sess: str, idx: str, sid: str, idle: float | timedelta, abs: float | timedelta, max: int, policy: Literal["oldest", "lru", "reject"], fields: Iterable[tuple[str, str]] = ()) -> SessCreate:
+        return _read_sess_create(await self._call("sess_create", [_text(sess), _text(idx)], [_text(sid), _text(_duration(idle, 1000)), _text(_duration(abs, 1000)), _text(max), _text(policy), *(_text(v) for row in _rows(fields, 2) for v in [row[0], row[1]])], False))
 
     async def sess_destroy(self, *, sess: str, idx: str) -> bool:
         return _read_sess_destroy(await self._call("sess_destroy", [_text(sess), _text(idx)], [], False))
 
     async def sess_destroy_all(self, *, idx: str, sessions: Sequence[str] = (), keep: str) -> SessDestroyAll:
-        return _read_sess_destroy_all(await self._call("sess_destroy_all", [_text(idx), *_texts(sessions)], [_text(keep)], False))
+        return _read_sess_destroy_all(await self._call("sess_destroy_all", [_text(idx), *(_text(v) for v in _each(sessions))], [_text(keep)], False))
 
     async def sess_flash_pop(self, *, sess: str, idx: str | None = None, name: str) -> str | None:
         return _read_sess_flash_pop(await self._call("sess_flash_pop", [_text(sess), *_up_to(("idx", idx, None))], [_text(name)], False))
@@ -2372,23 +2414,23 @@ class AsyncSession:
     async def sess_list(self, *, idx: str, limit: int) -> SessList:
         return _read_sess_list(await self._call("sess_list", [_text(idx)], [_text(limit)], False))
 
-    async def sess_read(self, *, sess: str, idx: str, touch: bool, idle: int | timedelta, abs: int | timedelta) -> SessRead | None:
+    async def sess_read(self, *, sess: str, idx: str, touch: bool, idle: float | timedelta, abs: float | timedelta) -> SessRead | None:
         return _read_sess_read(await self._call("sess_read", [_text(sess), _text(idx)], [_text(touch), _text(_duration(idle, 1000)), _text(_duration(abs, 1000))], False))
 
-    async def sess_replace(self, *, sess: str, idx: str, old: str, sid: str, idle: int | timedelta, abs: int | timedelta, max: int, policy: Literal["oldest", "lru", "reject"], grace: int | timedelta, fields: Iterable[tuple[str, str]] = ()) -> SessReplace:
-        return _read_sess_replace(await self._call("sess_replace", [_text(sess), _text(idx), _text(old)], [_text(sid), _text(_duration(idle, 1000)), _text(_duration(abs, 1000)), _text(max), _text(policy), _text(_duration(grace, 1000)), *(v for row in fields for v in _texts(row))], False))
+    async def sess_replace(self, *, sess: str, idx: str, old: str, sid: str, idle: float | timedelta, abs: float | timedelta, max: int, policy: Literal["oldest", "lru", "reject"], grace: float | timedelta, fields: Iterable[tuple[str, str]] = ()) -> SessReplace:
+        return _read_sess_replace(await self._call("sess_replace", [_text(sess), _text(idx), _text(old)], [_text(sid), _text(_duration(idle, 1000)), _text(_duration(abs, 1000)), _text(max), _text(policy), _text(_duration(grace, 1000)), *(_text(v) for row in _rows(fields, 2) for v in [row[0], row[1]])], False))
 
-    async def sess_retire(self, *, sess: str, idx: str, grace: int | timedelta) -> bool:
+    async def sess_retire(self, *, sess: str, idx: str, grace: float | timedelta) -> bool:
         return _read_sess_retire(await self._call("sess_retire", [_text(sess), _text(idx)], [_text(_duration(grace, 1000))], False))
 
-    async def sess_rotate(self, *, old: str, new: str, idx: str, old_sid: str, new_sid: str, grace: int | timedelta | None = None) -> SessRotate:
+    async def sess_rotate(self, *, old: str, new: str, idx: str, old_sid: str, new_sid: str, grace: float | timedelta | None = None) -> SessRotate:
         return _read_sess_rotate(await self._call("sess_rotate", [_text(old), _text(new), _text(idx)], [_text(old_sid), _text(new_sid), *_up_to(("grace", _duration(grace, 1000), "0"))], False))
 
-    async def sess_touch(self, *, sess: str, idx: str | None = None, idle: int | timedelta) -> SessTouch:
+    async def sess_touch(self, *, sess: str, idx: str | None = None, idle: float | timedelta) -> SessTouch:
         return _read_sess_touch(await self._call("sess_touch", [_text(sess), *_up_to(("idx", idx, None))], [_text(_duration(idle, 1000))], False))
 
-    async def sess_update(self, *, sess: str, idx: str | None = None, expected: int, idle: int | timedelta, nset: int, changes: Sequence[str]) -> SessUpdate:
-        return _read_sess_update(await self._call("sess_update", [_text(sess), *_up_to(("idx", idx, None))], [_text(expected), _text(_duration(idle, 1000)), _text(nset), *_texts(changes)], False))
+    async def sess_update(self, *, sess: str, idx: str | None = None, expected: int, idle: float | timedelta, nset: int, changes: Sequence[str]) -> SessUpdate:
+        return _read_sess_update(await self._call("sess_update", [_text(sess), *_up_to(("idx", idx, None))], [_text(expected), _text(_duration(idle, 1000)), _text(nset), *(_text(v) for v in _each(changes))], False))
 
 def _read_cache_abandon(reply: Any) -> bool:
     r = _Reader(reply)
@@ -2613,15 +2655,15 @@ class Cache:
         Returns false: the caller did not hold the lease."""
         return _read_cache_abandon(self._call("cache_abandon", [_text(entry)], [_text(owner)], False))
 
-    def cache_cas(self, *, entry: str, expected: int, value: str, ttl: int | timedelta) -> CacheCas:
+    def cache_cas(self, *, entry: str, expected: int, value: str, ttl: float | timedelta) -> CacheCas:
         """Store a value if the entry still has the expected version (compare-and-set)."""
         return _read_cache_cas(self._call("cache_cas", [_text(entry)], [_text(expected), _text(value), _text(_duration(ttl, 1000))], False))
 
-    def cache_fill(self, *, entry: str, channel: str | None = None, owner: str, value: str, ttl: int | timedelta, stale: int | timedelta, negative: bool, delta: int | timedelta) -> CacheFill:
+    def cache_fill(self, *, entry: str, channel: str | None = None, owner: str, value: str, ttl: float | timedelta, stale: float | timedelta, negative: bool, delta: float | timedelta) -> CacheFill:
         """Store a loaded value if the caller still holds the lease; an invalidation revokes the lease."""
         return _read_cache_fill(self._call("cache_fill", [_text(entry), *_up_to(("channel", channel, None))], [_text(owner), _text(value), _text(_duration(ttl, 1000)), _text(_duration(stale, 1000)), _text(negative), _text(_duration(delta, 1000))], False))
 
-    def cache_get_or_lease(self, *, entry: str, stats: str | None = None, owner: str, lease: int | timedelta, sample: int | None = None) -> CacheGetOrLease:
+    def cache_get_or_lease(self, *, entry: str, stats: str | None = None, owner: str, lease: float | timedelta, sample: int | None = None) -> CacheGetOrLease:
         """Read an entry. If it is missing or stale, grant one caller a lease to load it, which prevents a cache stampede."""
         return _read_cache_get_or_lease(self._call("cache_get_or_lease", [_text(entry), *_up_to(("stats", stats, None))], [_text(owner), _text(_duration(lease, 1000)), *_up_to(("sample", sample, "1"))], False))
 
@@ -2633,27 +2675,27 @@ class Cache:
         """Yields the reply of cache_get_xfetch, and again whenever it changes. It needs evald. An error ends the watch."""
         return _watch(self._redis, _read_cache_get_xfetch, "cache_get_xfetch", [_text(entry)], [_text(beta), *_up_to(("random", random, None))])
 
-    def cache_invalidate(self, *, entry: str, mode: Literal["hard", "soft"], grace: int | timedelta) -> bool:
+    def cache_invalidate(self, *, entry: str, mode: Literal["hard", "soft"], grace: float | timedelta) -> bool:
         """Invalidate an entry and revoke its lease, so that a load in progress cannot store an outdated value.
 
         Returns false: the entry did not exist."""
         return _read_cache_invalidate(self._call("cache_invalidate", [_text(entry)], [_text(mode), _text(_duration(grace, 1000))], False))
 
-    def cache_mfill(self, *, entries: Sequence[str], owner: str, ttl: int | timedelta, stale: int | timedelta, delta: int | timedelta, values: Iterable[tuple[str, bool]]) -> CacheMfill:
+    def cache_mfill(self, *, entries: Sequence[str], owner: str, ttl: float | timedelta, stale: float | timedelta, delta: float | timedelta, values: Iterable[tuple[str, bool]]) -> CacheMfill:
         """Store several loaded values, skipping each entry whose lease the caller has lost."""
-        return _read_cache_mfill(self._call("cache_mfill", [*_texts(entries)], [_text(owner), _text(_duration(ttl, 1000)), _text(_duration(stale, 1000)), _text(_duration(delta, 1000)), *(v for row in values for v in _texts(row))], False))
+        return _read_cache_mfill(self._call("cache_mfill", [*(_text(v) for v in _each(entries))], [_text(owner), _text(_duration(ttl, 1000)), _text(_duration(stale, 1000)), _text(_duration(delta, 1000)), *(_text(v) for row in _rows(values, 2) for v in [row[0], row[1]])], False))
 
-    def cache_mget_or_lease(self, *, entries: Sequence[str], owner: str, lease: int | timedelta) -> CacheMgetOrLease:
+    def cache_mget_or_lease(self, *, entries: Sequence[str], owner: str, lease: float | timedelta) -> CacheMgetOrLease:
         """Read several entries like cache_get_or_lease, with a separate lease for each."""
-        return _read_cache_mget_or_lease(self._call("cache_mget_or_lease", [*_texts(entries)], [_text(owner), _text(_duration(lease, 1000))], False))
+        return _read_cache_mget_or_lease(self._call("cache_mget_or_lease", [*(_text(v) for v in _each(entries))], [_text(owner), _text(_duration(lease, 1000))], False))
 
-    def cache_renew(self, *, entries: Sequence[str], owner: str, lease: int | timedelta) -> int:
+    def cache_renew(self, *, entries: Sequence[str], owner: str, lease: float | timedelta) -> int:
         """Extend the leases of a load that is still running, so that no other caller starts the same load.
 
         Returns leases that the caller still has; the others were revoked or taken over."""
-        return _read_cache_renew(self._call("cache_renew", [*_texts(entries)], [_text(owner), _text(_duration(lease, 1000))], False))
+        return _read_cache_renew(self._call("cache_renew", [*(_text(v) for v in _each(entries))], [_text(owner), _text(_duration(lease, 1000))], False))
 
-    def cache_set_if_newer(self, *, entry: str, version: int, value: str, ttl: int | timedelta) -> CacheSetIfNewer:
+    def cache_set_if_newer(self, *, entry: str, version: int, value: str, ttl: float | timedelta) -> CacheSetIfNewer:
         """Store a value with a caller-supplied version, such as a database row's, if that is newer than the stored version."""
         return _read_cache_set_if_newer(self._call("cache_set_if_newer", [_text(entry)], [_text(version), _text(value), _text(_duration(ttl, 1000))], False))
 
@@ -2665,23 +2707,23 @@ class Cache:
         """Yields the reply of cache_stats, and again whenever it changes. It needs evald. An error ends the watch."""
         return _watch(self._redis, _read_cache_stats, "cache_stats", [_text(stats)], [])
 
-    def cache_tag_bump(self, *, tags: Sequence[str], keep: int | timedelta) -> CacheTagBump:
+    def cache_tag_bump(self, *, tags: Sequence[str], keep: float | timedelta) -> CacheTagBump:
         """Invalidate all entries that have any of the given tags."""
-        return _read_cache_tag_bump(self._call("cache_tag_bump", [*_texts(tags)], [_text(_duration(keep, 1000))], False))
+        return _read_cache_tag_bump(self._call("cache_tag_bump", [*(_text(v) for v in _each(tags))], [_text(_duration(keep, 1000))], False))
 
     def cache_tag_get(self, *, entry: str, tags: Sequence[str]) -> CacheTagGet:
         """Read a tagged entry. It is a miss if any of its tags was invalidated after it was stored."""
-        return _read_cache_tag_get(self._call("cache_tag_get", [_text(entry), *_texts(tags)], [], True))
+        return _read_cache_tag_get(self._call("cache_tag_get", [_text(entry), *(_text(v) for v in _each(tags))], [], True))
 
     def watch_cache_tag_get(self, *, entry: str, tags: Sequence[str]) -> _Generator[CacheTagGet, None, None]:
         """Yields the reply of cache_tag_get, and again whenever it changes. It needs evald. An error ends the watch."""
-        return _watch(self._redis, _read_cache_tag_get, "cache_tag_get", [_text(entry), *_texts(tags)], [])
+        return _watch(self._redis, _read_cache_tag_get, "cache_tag_get", [_text(entry), *(_text(v) for v in _each(tags))], [])
 
-    def cache_tag_set(self, *, entry: str, tags: Sequence[str], value: str, ttl: int | timedelta, seen: Sequence[str] = ()) -> CacheTagSet:
+    def cache_tag_set(self, *, entry: str, tags: Sequence[str], value: str, ttl: float | timedelta, seen: Sequence[str] = ()) -> CacheTagSet:
         """Store a tagged entry, unless any of its tags was invalidated after cache_tag_get returned the generations in seen."""
-        return _read_cache_tag_set(self._call("cache_tag_set", [_text(entry), *_texts(tags)], [_text(value), _text(_duration(ttl, 1000)), *_texts(seen)], False))
+        return _read_cache_tag_set(self._call("cache_tag_set", [_text(entry), *(_text(v) for v in _each(tags))], [_text(value), _text(_duration(ttl, 1000)), *(_text(v) for v in _each(seen))], False))
 
-    def cache_take_lease(self, *, entry: str, owner: str, lease: int | timedelta) -> int:
+    def cache_take_lease(self, *, entry: str, owner: str, lease: float | timedelta) -> int:
         """Delete an entry's value and take over its lease, so that the caller can store a new value with cache_fill.
 
         Returns the entry's new version."""
@@ -2693,13 +2735,13 @@ class Cache:
         Returns newer: a newer value is pending and is now due; absent: this version is not pending."""
         return _read_cache_wb_ack(self._call("cache_wb_ack", [_text(values), _text(dirty)], [_text(id), _text(version)], False))
 
-    def cache_wb_put(self, *, values: str, dirty: str, id: str, value: str, delay: int | timedelta) -> int:
+    def cache_wb_put(self, *, values: str, dirty: str, id: str, value: str, delay: float | timedelta) -> int:
         """Buffer a value for a later write to the backing store (write-behind), replacing any pending value with that id.
 
         Returns of the value."""
         return _read_cache_wb_put(self._call("cache_wb_put", [_text(values), _text(dirty)], [_text(id), _text(value), _text(_duration(delay, 1000))], False))
 
-    def cache_wb_take(self, *, values: str, dirty: str, n: int, lease: int | timedelta) -> CacheWbTake:
+    def cache_wb_take(self, *, values: str, dirty: str, n: int, lease: float | timedelta) -> CacheWbTake:
         """Lease up to n write-behind values that are due. They are redelivered unless acknowledged before the lease expires."""
         return _read_cache_wb_take(self._call("cache_wb_take", [_text(values), _text(dirty)], [_text(n), _text(_duration(lease, 1000))], False))
 
@@ -2720,13 +2762,13 @@ class AsyncCache:
     async def cache_abandon(self, *, entry: str, owner: str) -> bool:
         return _read_cache_abandon(await self._call("cache_abandon", [_text(entry)], [_text(owner)], False))
 
-    async def cache_cas(self, *, entry: str, expected: int, value: str, ttl: int | timedelta) -> CacheCas:
+    async def cache_cas(self, *, entry: str, expected: int, value: str, ttl: float | timedelta) -> CacheCas:
         return _read_cache_cas(await self._call("cache_cas", [_text(entry)], [_text(expected), _text(value), _text(_duration(ttl, 1000))], False))
 
-    async def cache_fill(self, *, entry: str, channel: str | None = None, owner: str, value: str, ttl: int | timedelta, stale: int | timedelta, negative: bool, delta: int | timedelta) -> CacheFill:
+    async def cache_fill(self, *, entry: str, channel: str | None = None, owner: str, value: str, ttl: float | timedelta, stale: float | timedelta, negative: bool, delta: float | timedelta) -> CacheFill:
         return _read_cache_fill(await self._call("cache_fill", [_text(entry), *_up_to(("channel", channel, None))], [_text(owner), _text(value), _text(_duration(ttl, 1000)), _text(_duration(stale, 1000)), _text(negative), _text(_duration(delta, 1000))], False))
 
-    async def cache_get_or_lease(self, *, entry: str, stats: str | None = None, owner: str, lease: int | timedelta, sample: int | None = None) -> CacheGetOrLease:
+    async def cache_get_or_lease(self, *, entry: str, stats: str | None = None, owner: str, lease: float | timedelta, sample: int | None = None) -> CacheGetOrLease:
         return _read_cache_get_or_lease(await self._call("cache_get_or_lease", [_text(entry), *_up_to(("stats", stats, None))], [_text(owner), _text(_duration(lease, 1000)), *_up_to(("sample", sample, "1"))], False))
 
     async def cache_get_xfetch(self, *, entry: str, beta: float, random: float | None = None) -> CacheGetXfetch:
@@ -2735,19 +2777,19 @@ class AsyncCache:
     def watch_cache_get_xfetch(self, *, entry: str, beta: float, random: float | None = None) -> _AsyncGenerator[CacheGetXfetch, None]:
         return _watch_async(self._redis, _read_cache_get_xfetch, "cache_get_xfetch", [_text(entry)], [_text(beta), *_up_to(("random", random, None))])
 
-    async def cache_invalidate(self, *, entry: str, mode: Literal["hard", "soft"], grace: int | timedelta) -> bool:
+    async def cache_invalidate(self, *, entry: str, mode: Literal["hard", "soft"], grace: float | timedelta) -> bool:
         return _read_cache_invalidate(await self._call("cache_invalidate", [_text(entry)], [_text(mode), _text(_duration(grace, 1000))], False))
 
-    async def cache_mfill(self, *, entries: Sequence[str], owner: str, ttl: int | timedelta, stale: int | timedelta, delta: int | timedelta, values: Iterable[tuple[str, bool]]) -> CacheMfill:
-        return _read_cache_mfill(await self._call("cache_mfill", [*_texts(entries)], [_text(owner), _text(_duration(ttl, 1000)), _text(_duration(stale, 1000)), _text(_duration(delta, 1000)), *(v for row in values for v in _texts(row))], False))
+    async def cache_mfill(self, *, entries: Sequence[str], owner: str, ttl: float | timedelta, stale: float | timedelta, delta: float | timedelta, values: Iterable[tuple[str, bool]]) -> CacheMfill:
+        return _read_cache_mfill(await self._call("cache_mfill", [*(_text(v) for v in _each(entries))], [_text(owner), _text(_duration(ttl, 1000)), _text(_duration(stale, 1000)), _text(_duration(delta, 1000)), *(_text(v) for row in _rows(values, 2) for v in [row[0], row[1]])], False))
 
-    async def cache_mget_or_lease(self, *, entries: Sequence[str], owner: str, lease: int | timedelta) -> CacheMgetOrLease:
-        return _read_cache_mget_or_lease(await self._call("cache_mget_or_lease", [*_texts(entries)], [_text(owner), _text(_duration(lease, 1000))], False))
+    async def cache_mget_or_lease(self, *, entries: Sequence[str], owner: str, lease: float | timedelta) -> CacheMgetOrLease:
+        return _read_cache_mget_or_lease(await self._call("cache_mget_or_lease", [*(_text(v) for v in _each(entries))], [_text(owner), _text(_duration(lease, 1000))], False))
 
-    async def cache_renew(self, *, entries: Sequence[str], owner: str, lease: int | timedelta) -> int:
-        return _read_cache_renew(await self._call("cache_renew", [*_texts(entries)], [_text(owner), _text(_duration(lease, 1000))], False))
+    async def cache_renew(self, *, entries: Sequence[str], owner: str, lease: float | timedelta) -> int:
+        return _read_cache_renew(await self._call("cache_renew", [*(_text(v) for v in _each(entries))], [_text(owner), _text(_duration(lease, 1000))], False))
 
-    async def cache_set_if_newer(self, *, entry: str, version: int, value: str, ttl: int | timedelta) -> CacheSetIfNewer:
+    async def cache_set_if_newer(self, *, entry: str, version: int, value: str, ttl: float | timedelta) -> CacheSetIfNewer:
         return _read_cache_set_if_newer(await self._call("cache_set_if_newer", [_text(entry)], [_text(version), _text(value), _text(_duration(ttl, 1000))], False))
 
     async def cache_stats(self, *, stats: str) -> CacheStats:
@@ -2756,28 +2798,28 @@ class AsyncCache:
     def watch_cache_stats(self, *, stats: str) -> _AsyncGenerator[CacheStats, None]:
         return _watch_async(self._redis, _read_cache_stats, "cache_stats", [_text(stats)], [])
 
-    async def cache_tag_bump(self, *, tags: Sequence[str], keep: int | timedelta) -> CacheTagBump:
-        return _read_cache_tag_bump(await self._call("cache_tag_bump", [*_texts(tags)], [_text(_duration(keep, 1000))], False))
+    async def cache_tag_bump(self, *, tags: Sequence[str], keep: float | timedelta) -> CacheTagBump:
+        return _read_cache_tag_bump(await self._call("cache_tag_bump", [*(_text(v) for v in _each(tags))], [_text(_duration(keep, 1000))], False))
 
     async def cache_tag_get(self, *, entry: str, tags: Sequence[str]) -> CacheTagGet:
-        return _read_cache_tag_get(await self._call("cache_tag_get", [_text(entry), *_texts(tags)], [], True))
+        return _read_cache_tag_get(await self._call("cache_tag_get", [_text(entry), *(_text(v) for v in _each(tags))], [], True))
 
     def watch_cache_tag_get(self, *, entry: str, tags: Sequence[str]) -> _AsyncGenerator[CacheTagGet, None]:
-        return _watch_async(self._redis, _read_cache_tag_get, "cache_tag_get", [_text(entry), *_texts(tags)], [])
+        return _watch_async(self._redis, _read_cache_tag_get, "cache_tag_get", [_text(entry), *(_text(v) for v in _each(tags))], [])
 
-    async def cache_tag_set(self, *, entry: str, tags: Sequence[str], value: str, ttl: int | timedelta, seen: Sequence[str] = ()) -> CacheTagSet:
-        return _read_cache_tag_set(await self._call("cache_tag_set", [_text(entry), *_texts(tags)], [_text(value), _text(_duration(ttl, 1000)), *_texts(seen)], False))
+    async def cache_tag_set(self, *, entry: str, tags: Sequence[str], value: str, ttl: float | timedelta, seen: Sequence[str] = ()) -> CacheTagSet:
+        return _read_cache_tag_set(await self._call("cache_tag_set", [_text(entry), *(_text(v) for v in _each(tags))], [_text(value), _text(_duration(ttl, 1000)), *(_text(v) for v in _each(seen))], False))
 
-    async def cache_take_lease(self, *, entry: str, owner: str, lease: int | timedelta) -> int:
+    async def cache_take_lease(self, *, entry: str, owner: str, lease: float | timedelta) -> int:
         return _read_cache_take_lease(await self._call("cache_take_lease", [_text(entry)], [_text(owner), _text(_duration(lease, 1000))], False))
 
     async def cache_wb_ack(self, *, values: str, dirty: str, id: str, version: int) -> Literal["done", "newer", "absent"]:
         return _read_cache_wb_ack(await self._call("cache_wb_ack", [_text(values), _text(dirty)], [_text(id), _text(version)], False))
 
-    async def cache_wb_put(self, *, values: str, dirty: str, id: str, value: str, delay: int | timedelta) -> int:
+    async def cache_wb_put(self, *, values: str, dirty: str, id: str, value: str, delay: float | timedelta) -> int:
         return _read_cache_wb_put(await self._call("cache_wb_put", [_text(values), _text(dirty)], [_text(id), _text(value), _text(_duration(delay, 1000))], False))
 
-    async def cache_wb_take(self, *, values: str, dirty: str, n: int, lease: int | timedelta) -> CacheWbTake:
+    async def cache_wb_take(self, *, values: str, dirty: str, n: int, lease: float | timedelta) -> CacheWbTake:
         return _read_cache_wb_take(await self._call("cache_wb_take", [_text(values), _text(dirty)], [_text(n), _text(_duration(lease, 1000))], False))
 
 class BloomAdd(NamedTuple):
@@ -3105,35 +3147,35 @@ class Util:
             _raise_declared(name, error)
             raise
 
-    def bloom_add(self, *, current: str, previous: str, bits: int, hashes: int, ttl: int | timedelta, ids: Sequence[str]) -> BloomAdd:
+    def bloom_add(self, *, current: str, previous: str, bits: int, hashes: int, ttl: float | timedelta, ids: Sequence[str]) -> BloomAdd:
         """Add ids to a sliding Bloom filter, and report which are new. It uses constant memory, and may report a new id as seen."""
-        return _read_bloom_add(self._call("bloom_add", [_text(current), _text(previous)], [_text(bits), _text(hashes), _text(_duration(ttl, 1000)), *_texts(ids)], False))
+        return _read_bloom_add(self._call("bloom_add", [_text(current), _text(previous)], [_text(bits), _text(hashes), _text(_duration(ttl, 1000)), *(_text(v) for v in _each(ids))], False))
 
     def bloom_check(self, *, current: str, previous: str, bits: int, hashes: int, ids: Sequence[str]) -> BloomCheck:
         """Test whether ids are in a sliding Bloom filter, without adding them."""
-        return _read_bloom_check(self._call("bloom_check", [_text(current), _text(previous)], [_text(bits), _text(hashes), *_texts(ids)], True))
+        return _read_bloom_check(self._call("bloom_check", [_text(current), _text(previous)], [_text(bits), _text(hashes), *(_text(v) for v in _each(ids))], True))
 
     def watch_bloom_check(self, *, current: str, previous: str, bits: int, hashes: int, ids: Sequence[str]) -> _Generator[BloomCheck, None, None]:
         """Yields the reply of bloom_check, and again whenever it changes. It needs evald. An error ends the watch."""
-        return _watch(self._redis, _read_bloom_check, "bloom_check", [_text(current), _text(previous)], [_text(bits), _text(hashes), *_texts(ids)])
+        return _watch(self._redis, _read_bloom_check, "bloom_check", [_text(current), _text(previous)], [_text(bits), _text(hashes), *(_text(v) for v in _each(ids))])
 
-    def counter_bounded(self, *, counter: str, by: int, min: int, max: int, ttl: int | timedelta, saturate: bool) -> CounterBounded:
+    def counter_bounded(self, *, counter: str, by: int, min: int, max: int, ttl: float | timedelta, saturate: bool) -> CounterBounded:
         """Increment or decrement a counter, keeping it between a minimum and a maximum."""
         return _read_counter_bounded(self._call("counter_bounded", [_text(counter)], [_text(by), _text(min), _text(max), _text(_duration(ttl, 1000)), _text(saturate)], False))
 
-    def counter_decay(self, *, counter: str, by: float, half_life: int | timedelta) -> float:
+    def counter_decay(self, *, counter: str, by: float, half_life: float | timedelta) -> float:
         """Add to an exponentially decaying counter, which measures recent activity.
 
         Returns after the call."""
         return _read_counter_decay(self._call("counter_decay", [_text(counter)], [_text(by), _text(_duration(half_life, 1000))], False))
 
-    def dedup_seen(self, *, seen: str, id: str, ttl: int | timedelta) -> bool:
+    def dedup_seen(self, *, seen: str, id: str, ttl: float | timedelta) -> bool:
         """Record an id for a TTL, and report whether it is new or a duplicate.
 
         Returns false: a duplicate, and nothing was written."""
         return _read_dedup_seen(self._call("dedup_seen", [_text(seen)], [_text(id), _text(_duration(ttl, 1000))], False))
 
-    def hot_hit(self, *, counts: str, errors: str, item: str, weight: int, size: int, ttl: int | timedelta) -> HotHit:
+    def hot_hit(self, *, counts: str, errors: str, item: str, weight: int, size: int, ttl: float | timedelta) -> HotHit:
         """Count an item in a fixed-size top-k sketch (the Space-Saving algorithm)."""
         return _read_hot_hit(self._call("hot_hit", [_text(counts), _text(errors)], [_text(item), _text(weight), _text(size), _text(_duration(ttl, 1000))], False))
 
@@ -3155,17 +3197,17 @@ class Util:
         Returns false: this attempt does not hold the key."""
         return _read_idem_abort(self._call("idem_abort", [_text(record)], [_text(token)], False))
 
-    def idem_begin(self, *, record: str, token: str, fingerprint: str, lock: int | timedelta) -> IdemBegin:
+    def idem_begin(self, *, record: str, token: str, fingerprint: str, lock: float | timedelta) -> IdemBegin:
         """Claim an idempotency key for a request. A duplicate request gets the stored response, or the state in_flight."""
         return _read_idem_begin(self._call("idem_begin", [_text(record)], [_text(token), _text(fingerprint), _text(_duration(lock, 1000))], False))
 
-    def idem_complete(self, *, record: str, token: str, status: str, body: str, ttl: int | timedelta) -> bool:
+    def idem_complete(self, *, record: str, token: str, status: str, body: str, ttl: float | timedelta) -> bool:
         """Store the response for an idempotency key, so that duplicate requests receive it.
 
         Returns also true on a retry by the same attempt; false: the attempt no longer holds the key."""
         return _read_idem_complete(self._call("idem_complete", [_text(record)], [_text(token), _text(status), _text(body), _text(_duration(ttl, 1000))], False))
 
-    def once(self, *, mark: str, ttl: int | timedelta, edge: Literal["leading", "quiet"] | None = None) -> Once:
+    def once(self, *, mark: str, ttl: float | timedelta, edge: Literal["leading", "quiet"] | None = None) -> Once:
         """Decide whether an action may run: at most once per ttl (throttle), or only after ttl without calls (leading-edge debounce)."""
         return _read_once(self._call("once", [_text(mark)], [_text(_duration(ttl, 1000)), *_up_to(("edge", edge, "leading"))], False))
 
@@ -3175,13 +3217,13 @@ class Util:
         Returns false: the lease was lost, and another has or had the job."""
         return _read_queue_ack(self._call("queue_ack", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(id), _text(try_)], False))
 
-    def queue_add(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, wake: str | None = None, id: str, delay: int | timedelta, prio: int, max_tries: int, payload: str, replace_dead: bool | None = None) -> Literal["added", "duplicate", "dead"]:
+    def queue_add(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, wake: str | None = None, id: str, delay: float | timedelta, prio: int, max_tries: int, payload: str, replace_dead: bool | None = None) -> Literal["added", "duplicate", "dead"]:
         """Enqueue a job, to run now or after a delay, unless its id is in use.
 
         Returns duplicate: the id waits or runs; dead: a dead job has it, and nothing will run."""
         return _read_queue_add(self._call("queue_add", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead), *_up_to(("wake", wake, None))], [_text(id), _text(_duration(delay, 1000)), _text(prio), _text(max_tries), _text(payload), *_up_to(("replace_dead", replace_dead, "0"))], False))
 
-    def queue_claim(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, n: int, lease: int | timedelta) -> QueueClaim:
+    def queue_claim(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, n: int, lease: float | timedelta) -> QueueClaim:
         """Lease up to n jobs, without lease numbers and without redelivering expired leases.
 
         Deprecated: Use queue_lease."""
@@ -3195,7 +3237,7 @@ class Util:
         """Yields the reply of queue_dead, and again whenever it changes. It needs evald. An error ends the watch."""
         return _watch(self._redis, _read_queue_dead, "queue_dead", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(offset), _text(n)])
 
-    def queue_extend(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, id: str, try_: int, lease: int | timedelta) -> QueueExtend:
+    def queue_extend(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, id: str, try_: int, lease: float | timedelta) -> QueueExtend:
         """Renew the lease of a running job."""
         return _read_queue_extend(self._call("queue_extend", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(id), _text(try_), _text(_duration(lease, 1000))], False))
 
@@ -3207,15 +3249,15 @@ class Util:
         """Yields the reply of queue_inspect, and again whenever it changes. It needs evald. An error ends the watch."""
         return _watch(self._redis, _read_queue_inspect, "queue_inspect", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [])
 
-    def queue_lease(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, n: int, lease: int | timedelta) -> QueueLease:
+    def queue_lease(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, n: int, lease: float | timedelta) -> QueueLease:
         """Lease up to n jobs in priority order, including delayed jobs that are due and jobs whose lease has expired."""
         return _read_queue_lease(self._call("queue_lease", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(n), _text(_duration(lease, 1000))], False))
 
-    def queue_nack(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, wake: str | None = None, id: str, try_: int, delay: int | timedelta) -> QueueNack:
+    def queue_nack(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, wake: str | None = None, id: str, try_: int, delay: float | timedelta) -> QueueNack:
         """Report a failed job: it is retried after a delay, or becomes a dead job if it has no tries left."""
         return _read_queue_nack(self._call("queue_nack", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead), *_up_to(("wake", wake, None))], [_text(id), _text(try_), _text(_duration(delay, 1000))], False))
 
-    def queue_push(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, id: str, delay: int | timedelta, prio: int, max_tries: int, payload: str) -> bool:
+    def queue_push(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, id: str, delay: float | timedelta, prio: int, max_tries: int, payload: str) -> bool:
         """Enqueue a job unless its id is in use, without distinguishing a duplicate from a dead job.
 
         Returns false: it is there already, perhaps dead; queue_add tells which.
@@ -3259,7 +3301,7 @@ class Util:
         """Return the units of expired reservations to the stock."""
         return _read_stock_reap(self._call("stock_reap", [_text(stock), _text(holds), _text(qty)], [_text(n)], False))
 
-    def stock_reserve(self, *, stock: str, holds: str, qty: str, id: str, n: int, hold: int | timedelta) -> StockReserve:
+    def stock_reserve(self, *, stock: str, holds: str, qty: str, id: str, n: int, hold: float | timedelta) -> StockReserve:
         """Reserve units of stock. They return to the stock on stock_cancel or expiry, unless stock_commit sells them first."""
         return _read_stock_reserve(self._call("stock_reserve", [_text(stock), _text(holds), _text(qty)], [_text(id), _text(n), _text(_duration(hold, 1000))], False))
 
@@ -3277,25 +3319,25 @@ class AsyncUtil:
             _raise_declared(name, error)
             raise
 
-    async def bloom_add(self, *, current: str, previous: str, bits: int, hashes: int, ttl: int | timedelta, ids: Sequence[str]) -> BloomAdd:
-        return _read_bloom_add(await self._call("bloom_add", [_text(current), _text(previous)], [_text(bits), _text(hashes), _text(_duration(ttl, 1000)), *_texts(ids)], False))
+    async def bloom_add(self, *, current: str, previous: str, bits: int, hashes: int, ttl: float | timedelta, ids: Sequence[str]) -> BloomAdd:
+        return _read_bloom_add(await self._call("bloom_add", [_text(current), _text(previous)], [_text(bits), _text(hashes), _text(_duration(ttl, 1000)), *(_text(v) for v in _each(ids))], False))
 
     async def bloom_check(self, *, current: str, previous: str, bits: int, hashes: int, ids: Sequence[str]) -> BloomCheck:
-        return _read_bloom_check(await self._call("bloom_check", [_text(current), _text(previous)], [_text(bits), _text(hashes), *_texts(ids)], True))
+        return _read_bloom_check(await self._call("bloom_check", [_text(current), _text(previous)], [_text(bits), _text(hashes), *(_text(v) for v in _each(ids))], True))
 
     def watch_bloom_check(self, *, current: str, previous: str, bits: int, hashes: int, ids: Sequence[str]) -> _AsyncGenerator[BloomCheck, None]:
-        return _watch_async(self._redis, _read_bloom_check, "bloom_check", [_text(current), _text(previous)], [_text(bits), _text(hashes), *_texts(ids)])
+        return _watch_async(self._redis, _read_bloom_check, "bloom_check", [_text(current), _text(previous)], [_text(bits), _text(hashes), *(_text(v) for v in _each(ids))])
 
-    async def counter_bounded(self, *, counter: str, by: int, min: int, max: int, ttl: int | timedelta, saturate: bool) -> CounterBounded:
+    async def counter_bounded(self, *, counter: str, by: int, min: int, max: int, ttl: float | timedelta, saturate: bool) -> CounterBounded:
         return _read_counter_bounded(await self._call("counter_bounded", [_text(counter)], [_text(by), _text(min), _text(max), _text(_duration(ttl, 1000)), _text(saturate)], False))
 
-    async def counter_decay(self, *, counter: str, by: float, half_life: int | timedelta) -> float:
+    async def counter_decay(self, *, counter: str, by: float, half_life: float | timedelta) -> float:
         return _read_counter_decay(await self._call("counter_decay", [_text(counter)], [_text(by), _text(_duration(half_life, 1000))], False))
 
-    async def dedup_seen(self, *, seen: str, id: str, ttl: int | timedelta) -> bool:
+    async def dedup_seen(self, *, seen: str, id: str, ttl: float | timedelta) -> bool:
         return _read_dedup_seen(await self._call("dedup_seen", [_text(seen)], [_text(id), _text(_duration(ttl, 1000))], False))
 
-    async def hot_hit(self, *, counts: str, errors: str, item: str, weight: int, size: int, ttl: int | timedelta) -> HotHit:
+    async def hot_hit(self, *, counts: str, errors: str, item: str, weight: int, size: int, ttl: float | timedelta) -> HotHit:
         return _read_hot_hit(await self._call("hot_hit", [_text(counts), _text(errors)], [_text(item), _text(weight), _text(size), _text(_duration(ttl, 1000))], False))
 
     async def hot_top(self, *, counts: str, errors: str, n: int) -> HotTop:
@@ -3310,22 +3352,22 @@ class AsyncUtil:
     async def idem_abort(self, *, record: str, token: str) -> bool:
         return _read_idem_abort(await self._call("idem_abort", [_text(record)], [_text(token)], False))
 
-    async def idem_begin(self, *, record: str, token: str, fingerprint: str, lock: int | timedelta) -> IdemBegin:
+    async def idem_begin(self, *, record: str, token: str, fingerprint: str, lock: float | timedelta) -> IdemBegin:
         return _read_idem_begin(await self._call("idem_begin", [_text(record)], [_text(token), _text(fingerprint), _text(_duration(lock, 1000))], False))
 
-    async def idem_complete(self, *, record: str, token: str, status: str, body: str, ttl: int | timedelta) -> bool:
+    async def idem_complete(self, *, record: str, token: str, status: str, body: str, ttl: float | timedelta) -> bool:
         return _read_idem_complete(await self._call("idem_complete", [_text(record)], [_text(token), _text(status), _text(body), _text(_duration(ttl, 1000))], False))
 
-    async def once(self, *, mark: str, ttl: int | timedelta, edge: Literal["leading", "quiet"] | None = None) -> Once:
+    async def once(self, *, mark: str, ttl: float | timedelta, edge: Literal["leading", "quiet"] | None = None) -> Once:
         return _read_once(await self._call("once", [_text(mark)], [_text(_duration(ttl, 1000)), *_up_to(("edge", edge, "leading"))], False))
 
     async def queue_ack(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, id: str, try_: int) -> bool:
         return _read_queue_ack(await self._call("queue_ack", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(id), _text(try_)], False))
 
-    async def queue_add(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, wake: str | None = None, id: str, delay: int | timedelta, prio: int, max_tries: int, payload: str, replace_dead: bool | None = None) -> Literal["added", "duplicate", "dead"]:
+    async def queue_add(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, wake: str | None = None, id: str, delay: float | timedelta, prio: int, max_tries: int, payload: str, replace_dead: bool | None = None) -> Literal["added", "duplicate", "dead"]:
         return _read_queue_add(await self._call("queue_add", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead), *_up_to(("wake", wake, None))], [_text(id), _text(_duration(delay, 1000)), _text(prio), _text(max_tries), _text(payload), *_up_to(("replace_dead", replace_dead, "0"))], False))
 
-    async def queue_claim(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, n: int, lease: int | timedelta) -> QueueClaim:
+    async def queue_claim(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, n: int, lease: float | timedelta) -> QueueClaim:
         """Deprecated: Use queue_lease."""
         return _read_queue_claim(await self._call("queue_claim", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(n), _text(_duration(lease, 1000))], False))
 
@@ -3335,7 +3377,7 @@ class AsyncUtil:
     def watch_queue_dead(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, offset: int, n: int) -> _AsyncGenerator[QueueDead, None]:
         return _watch_async(self._redis, _read_queue_dead, "queue_dead", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(offset), _text(n)])
 
-    async def queue_extend(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, id: str, try_: int, lease: int | timedelta) -> QueueExtend:
+    async def queue_extend(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, id: str, try_: int, lease: float | timedelta) -> QueueExtend:
         return _read_queue_extend(await self._call("queue_extend", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(id), _text(try_), _text(_duration(lease, 1000))], False))
 
     async def queue_inspect(self, *, ready: str, delayed: str, leased: str, body: str, dead: str) -> QueueInspect:
@@ -3344,13 +3386,13 @@ class AsyncUtil:
     def watch_queue_inspect(self, *, ready: str, delayed: str, leased: str, body: str, dead: str) -> _AsyncGenerator[QueueInspect, None]:
         return _watch_async(self._redis, _read_queue_inspect, "queue_inspect", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [])
 
-    async def queue_lease(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, n: int, lease: int | timedelta) -> QueueLease:
+    async def queue_lease(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, n: int, lease: float | timedelta) -> QueueLease:
         return _read_queue_lease(await self._call("queue_lease", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(n), _text(_duration(lease, 1000))], False))
 
-    async def queue_nack(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, wake: str | None = None, id: str, try_: int, delay: int | timedelta) -> QueueNack:
+    async def queue_nack(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, wake: str | None = None, id: str, try_: int, delay: float | timedelta) -> QueueNack:
         return _read_queue_nack(await self._call("queue_nack", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead), *_up_to(("wake", wake, None))], [_text(id), _text(try_), _text(_duration(delay, 1000))], False))
 
-    async def queue_push(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, id: str, delay: int | timedelta, prio: int, max_tries: int, payload: str) -> bool:
+    async def queue_push(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, id: str, delay: float | timedelta, prio: int, max_tries: int, payload: str) -> bool:
         """Deprecated: Use queue_add."""
         return _read_queue_push(await self._call("queue_push", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(id), _text(_duration(delay, 1000)), _text(prio), _text(max_tries), _text(payload)], False))
 
@@ -3375,7 +3417,7 @@ class AsyncUtil:
     async def stock_reap(self, *, stock: str, holds: str, qty: str, n: int) -> StockReap:
         return _read_stock_reap(await self._call("stock_reap", [_text(stock), _text(holds), _text(qty)], [_text(n)], False))
 
-    async def stock_reserve(self, *, stock: str, holds: str, qty: str, id: str, n: int, hold: int | timedelta) -> StockReserve:
+    async def stock_reserve(self, *, stock: str, holds: str, qty: str, id: str, n: int, hold: float | timedelta) -> StockReserve:
         return _read_stock_reserve(await self._call("stock_reserve", [_text(stock), _text(holds), _text(qty)], [_text(id), _text(n), _text(_duration(hold, 1000))], False))
 
 

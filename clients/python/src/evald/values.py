@@ -7,12 +7,14 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import Any, Literal, NamedTuple, Protocol, Union
 
+from evald.functions import _duration
+
 Time = Union[float, timedelta]
 """Milliseconds, or a timedelta."""
 
 
 def ms(time: Time) -> int:
-    return math.ceil(time / timedelta(milliseconds=1) if isinstance(time, timedelta) else time)
+    return int(math.ceil(_duration(time, 1000)))
 
 
 @dataclass(frozen=True)

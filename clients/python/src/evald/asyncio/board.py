@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, TypedDict, TypeVar
 
 from redis.exceptions import ResponseError
 
+from evald._keys import text
 from evald.errors import ConflictError
 from evald.values import Order, Page, Ranks, Row, Standing, Submission, Ties, Update
 
@@ -35,9 +36,10 @@ class Board:
         cap: int,
         expire_at: datetime | None,
     ) -> None:
+        group, name = text(group), text(name)
         self._functions, self._name = functions, name
         self._order, self._ranks, self._ties, self._cap = order, ranks, ties, cap
-        self._expire_at = int(expire_at.timestamp() * 1000) if expire_at else 0
+        self._expire_at = round(expire_at.timestamp() * 1_000_000) // 1000 if expire_at else 0
         # If the plain key can also be a key of another board, it is used only by a board that exists there.
         ambiguous = name.endswith((":info", ":scores"))
         self._plain = self._keys_of(f"lb:{{{group}}}:{name}")

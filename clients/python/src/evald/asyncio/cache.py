@@ -10,7 +10,7 @@ import time
 from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar, cast
 
-from evald._keys import namespace
+from evald._keys import namespace, tagged
 from evald._log import Log
 from evald.asyncio._guard import Guard, is_outage
 from evald.asyncio._tasks import Event, Flight, happens, pause
@@ -237,4 +237,4 @@ class Cache:
         return self._serializer.loads(base64.b64decode(text[len(_BYTES) :]) if text.startswith(_BYTES) else text)
 
     def _entry(self, key: str) -> str:
-        return f"{self._base}:{{{key}}}"
+        return tagged(self._base, key)

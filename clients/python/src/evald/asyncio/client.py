@@ -36,7 +36,7 @@ class Evald:
         check(client)
         self._client = client
         self._log = Log(client)
-        self._prefix = prefix if not prefix or prefix.endswith(":") else f"{prefix}:"
+        self._prefix = functions._with_colon(prefix)
         self.functions = Functions(Connection(client, prefix=prefix, progress=self._log.watchdog.progress))
 
     async def load(self) -> None:

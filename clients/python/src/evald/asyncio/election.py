@@ -4,6 +4,7 @@ import secrets
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
+from evald._keys import tagged
 from evald.asyncio._locker import Attempt, Locker
 from evald.asyncio.lock import Acquiring, Lock
 from evald.values import Leader, Time, ms
@@ -18,7 +19,7 @@ class Election:
     def __init__(self, functions: functions.AsyncLock, name: str, id: str | None, meta: str, ttl: Time) -> None:
         self.name, self.id = name, id or secrets.token_hex(16)
         self._functions, self._meta, self._ttl = functions, meta, ms(ttl)
-        self._leader = f"leader:{{{name}}}"
+        self._leader = tagged("leader", name)
         self._epoch = f"{self._leader}:epoch"
 
     def campaign(self, *, timeout: Time | None = None, observe: Callable[[Leader], object] | None = None) -> Acquiring:

@@ -3,7 +3,7 @@ from __future__ import annotations
 import math
 from typing import TYPE_CHECKING
 
-from evald._keys import namespace
+from evald._keys import namespace, tagged
 from evald._limits import validate
 from evald._log import Log
 from evald.values import Decision, FixedWindow, Limit, SlidingCounter, SlidingLog, TokenBucket, ms
@@ -27,7 +27,7 @@ class Limiter:
 
     async def take(self, id: str, cost: int = 1) -> Decision:
         """Takes units if the limit admits them; a denied call costs nothing. A cost of 0 only looks."""
-        f, rule, key = self._functions, self._limit, f"{self._base}:{{{id}}}"
+        f, rule, key = self._functions, self._limit, tagged(self._base, id)
         r: (
             functions.RlFixed
             | functions.RlSlidingLog
@@ -52,4 +52,4 @@ class Limiter:
 
     async def reset(self, id: str) -> None:
         """Forgets what an id has used."""
-        await self._functions.rl_reset(limits=[f"{self._base}:{{{id}}}"])
+        await self._functions.rl_reset(limits=[tagged(self._base, id)])

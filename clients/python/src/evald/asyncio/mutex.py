@@ -2,6 +2,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from evald._keys import tagged
 from evald.asyncio._locker import Attempt, Locker
 from evald.asyncio.lock import Acquiring, Lock
 from evald.values import Time, ms
@@ -17,7 +18,7 @@ class Mutex:
         self.name = name
         self._functions = functions
         self._ttl = ms(ttl)
-        self._lock = f"lock:{{{name}}}"
+        self._lock = tagged("lock", name)
         self._fence = f"{self._lock}:fence" if fence else None
         self._locker = Locker(name, self._ttl, self._acquire, self._extend, self._release)
 

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from redis.exceptions import NoPermissionError, ResponseError
 
+from evald._keys import tagged
 from evald.asyncio._wake import Listener
 from evald.asyncio.worker import Handler, Worker
 from evald.errors import DeadError, LostError
@@ -29,8 +30,8 @@ class Queue:
         self.name = name
         self._functions, self._client, self._prefix, self._log = functions, client, prefix, log
         parts = ("ready", "delayed", "leased", "body", "dead")
-        self._keys: dict[str, Any] = {part: f"q:{{{name}}}:{part}" for part in parts}
-        self._wake = f"q:{{{name}}}:wake"
+        self._keys: dict[str, Any] = {part: f"{tagged('q', name)}:{part}" for part in parts}
+        self._wake = f"{tagged('q', name)}:wake"
 
     async def add(
         self,

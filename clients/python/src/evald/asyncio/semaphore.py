@@ -2,6 +2,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from evald._keys import tagged
 from evald.asyncio._locker import Attempt, Locker
 from evald.asyncio.lock import Acquiring, Lock
 from evald.values import Time, ms
@@ -16,7 +17,7 @@ class Semaphore:
     def __init__(self, functions: functions.AsyncLock, name: str, max: int, ttl: Time) -> None:
         self.name = name
         self._functions, self._max, self._ttl = functions, max, ms(ttl)
-        self._holders = f"sem:{{{name}}}"
+        self._holders = tagged("sem", name)
         self._weights = f"{self._holders}:weights"
 
     async def try_acquire(self, weight: int = 1) -> Lock | None:

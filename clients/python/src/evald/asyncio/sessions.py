@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from evald._keys import namespace
 from evald.errors import ConflictError, TakenError
+from evald.functions import _text
 from evald.values import Device, Policy, Session, Time, ms
 
 if TYPE_CHECKING:
@@ -46,7 +47,7 @@ class Sessions:
         The fields of that one are carried over if it is anonymous or the same user's, and `fields` are added. If the
         cap refuses, it stays.
         """
-        if not user:
+        if not _named(user):
             raise ValueError("login needs a user")
         if previous is None:
             return await self._start(user, fields)
@@ -59,7 +60,7 @@ class Sessions:
 
     async def _start(self, user: str | None, fields: Mapping[str, str], old: _Place | None = None) -> Session:
         """Starts a session. The same call ends the user's session `old`."""
-        tag = _digest(user, 12) if user else f"anon-{secrets.token_hex(12)}"
+        tag = _digest(user, 12) if _named(user) else f"anon-{secrets.token_hex(12)}"
         at = _Place.new(self._base, tag)
         functions = self._functions
         start = partial(functions.sess_replace, old=old.sess, grace=_GRACE) if old else functions.sess_create
@@ -69,7 +70,7 @@ class Sessions:
             sid=at.id,
             idle=self._idle,
             abs=self._absolute,
-            max=self._max if user else 0,
+            max=self._max if _named(user) else 0,
             policy=self._policy,
             fields=fields.items(),
         )
@@ -196,8 +197,13 @@ class _Place(NamedTuple):
         return f"{self.base}:{{{self.tag}}}:idx"
 
 
-def _digest(text: str, length: int) -> str:
-    return sha256(text.encode()).hexdigest()[: 2 * length]
+def _named(user: object) -> bool:
+    """Whether there is a user. A numeric id can be 0."""
+    return user is not None and user is not False and _text(user) != b""
+
+
+def _digest(text: object, length: int) -> str:
+    return sha256(_text(text)).hexdigest()[: 2 * length]
 
 
 def _time(ms: int) -> datetime:
