@@ -81,13 +81,15 @@ func TestMistakenArguments(t *testing.T) {
 Shop._call = lambda *_: 1
 shop = Shop(None)
 for call in [lambda: shop.put(name=None, rows=[]), lambda: shop.drop(names="ab"), lambda: shop.drop(names=b"ab"),
-             lambda: shop.put(name="k", rows={"ab": "c"}), lambda: shop.drop(names=("ab",))]:
+             lambda: shop.put(name="k", rows={"ab": "c"}), lambda: shop.drop(names=bytearray(b"ab")),
+             lambda: shop.put(name="k", rows=[("a",), ("b",)]), lambda: shop.put(name="k", rows=[{"field": "a", "value": "b"}]),
+             lambda: shop.drop(names=("ab",))]:
     try:
         print(call())
     except TypeError:
         print("refused")`
 		}))
-		if want := strings.Repeat("refused\n", 4) + "1\n"; got != want {
+		if want := strings.Repeat("refused\n", 7) + "1\n"; got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	})
