@@ -10,6 +10,7 @@ import (
 type Script struct {
 	ReadOnly   bool // nothing may be written: EVAL_RO and its like, or the flag no-writes
 	AllowOOM   bool // the flag allow-oom, or there was memory when the script began
+	Drains     bool // the flag allow-oom itself
 	AnyCommand bool // DEBUG SET-DISABLE-DENY-SCRIPTS
 	AnySlot    bool // the flag allow-cross-slot-keys, or no declaration at all
 	AllShards  bool // it runs on every shard, so keys of any slot are what it expects
@@ -19,6 +20,11 @@ type Script struct {
 
 	// ViewsCaughtUp are the search indexes that a command of the script has brought up to date.
 	ViewsCaughtUp engine.ViewSet
+}
+
+// MayUseReserve reports whether the script may add data on a full disk. Freeing space can take that: a job is leased before it is removed.
+func (s *Script) MayUseReserve(env *Env) bool {
+	return s.Drains && env.Removals == AllRemovals && env.UseReserve != nil && env.UseReserve()
 }
 
 // Removals is a set of writes that add no data.
@@ -116,7 +122,7 @@ func CheckPermitted(c *Ctx) error {
 		if env.ReadOnlyReplica {
 			return ErrReadOnly
 		}
-		if err := env.RefusesWrite(s.Flags); err != nil {
+		if err := env.RefusesWrite(s.Flags); err != nil && !script.MayUseReserve(env) {
 			return err
 		}
 	}

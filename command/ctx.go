@@ -131,6 +131,8 @@ type Env struct {
 	RefuseWrites error
 	// Removals says which writes run in spite of RefuseWrites, because they make room on the disk.
 	Removals Removals
+	// UseReserve reports whether a script with the flag allow-oom may add data while only removals are admitted. It may be nil.
+	UseReserve func() bool
 	// MaxUnit is max-unit-bytes, the limit for the rows of a command, a script or a transaction. 0 means no
 	// limit.
 	MaxUnit int

@@ -85,7 +85,7 @@ func (r *Runtime) execute(c *lua.Call, spec *command.Spec, d *session) lua.Value
 	if spec.Flags&command.Write != 0 {
 		// Check lets a script continue after its first write. On a full disk, a deletion must not open the way for new data.
 		if env := r.opt.Env; env.RefuseWrites != nil && env.Removals != command.NoRemovals && spec.Flags&command.DenyOOM != 0 &&
-			u.callback == nil {
+			u.callback == nil && !u.script.MayUseReserve(env) {
 			u.undo = true
 			r.state.Stop(env.RefuseWrites)
 		}

@@ -80,6 +80,7 @@ func (r *Runtime) begin(c *command.Ctx, name string, l scriptLimits, readOnly bo
 	u.script = command.Script{
 		ReadOnly:   readOnly || l.flags&flagNoWrites != 0,
 		AllowOOM:   l.flags&flagAllowOOM != 0 || !c.Env.OutOfMemory,
+		Drains:     l.flags&flagAllowOOM != 0,
 		AnyCommand: r.AnyCommand,
 		AnySlot:    l.flags&(flagCompat|flagCrossSlot) != 0,
 	}

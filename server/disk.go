@@ -5,6 +5,7 @@ package server
 import (
 	"fmt"
 	"math"
+	"sync"
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
@@ -19,6 +20,13 @@ type measuredStore interface {
 type diskRoom struct {
 	store            measuredStore // nil: there is no limit, or only WriteError
 	growth, removals int64
+}
+
+// reserveBudget returns the Env.UseReserve for one period in which the disk is full. From its first call on, the data may grow by as much
+// as the room that is left for removals. A script that only adds is therefore stopped while deletions still fit.
+func (d *diskRoom) reserveBudget(ks *engine.Keyspace) func() bool {
+	start := sync.OnceValue(ks.UsedMemory)
+	return func() bool { return ks.UsedMemory()-start() < d.removals }
 }
 
 // applyWriteRefusal sets the error that refuses writes, or nil. Writes are refused when the store cannot
@@ -46,6 +54,11 @@ func (s *Server) applyWriteRefusal() error {
 		allowed = command.AllRemovals
 	}
 	s.env.RefuseWrites, s.env.Removals = err, allowed
+	if s.diskError == nil {
+		s.env.UseReserve = nil
+	} else if s.env.UseReserve == nil {
+		s.env.UseReserve = d.reserveBudget(s.ks)
+	}
 	s.ks.ExpirePaused = s.paused.until != 0 || d.removals == 0
 	return nil
 }

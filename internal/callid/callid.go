@@ -33,6 +33,7 @@ const (
 
 	// NOCALLID means that the call did not run, and could without its id.
 	errFull   command.Error = "NOCALLID no memory for call ids: retry later, or raise call-id-max-memory (at most 5% of maxmemory counts)"
+	errDisk   command.Error = "NOCALLID the disk has no room for call ids"
 	errFormat command.Error = "NOCALLID call ids need store format 6: upgrade every cluster node"
 	errState  command.Error = "NOCALLID call ids are not available on a replica or in the debugger"
 )
@@ -125,7 +126,7 @@ func (t *Table) call(c *command.Ctx, id []byte, do func(*command.Ctx) error) err
 	if c.Spec.CallFlags(c.Args)&command.MayReplicate == 0 { // no-writes
 		return do(c)
 	}
-	if err := t.admit(memory); err != nil {
+	if err := t.admit(c.Env, memory); err != nil {
 		t.refused++
 		return err
 	}
@@ -186,7 +187,10 @@ func (t *Table) fingerprint(c *command.Ctx) uint64 {
 }
 
 // admit makes sure that one more record can be stored.
-func (t *Table) admit(memory int64) error {
+func (t *Table) admit(env *command.Env, memory int64) error {
+	if env.RefuseWrites != nil && env.Removals == command.AllRemovals {
+		return errDisk // records hold replies, such as leased jobs, and would take more space than the calls free
+	}
 	if t.KS.Linked() || t.KS.Following {
 		return errState
 	}

@@ -1,4 +1,4 @@
-#!lua
+#!lua flags=allow-oom
 -- @name cache_wb_take
 -- @purpose Lease up to n write-behind values that are due. They are redelivered unless acknowledged before the lease expires.
 -- @key values (hash) id to value and version, no TTL
@@ -10,7 +10,7 @@
 -- @reply values[].version (integer) for cache_wb_ack
 -- @change A new lease applies to the values that this call takes. Running leases keep theirs.
 -- @complexity O(n log N) with N values that wait
--- @flags none
+-- @flags allow-oom
 -- @since 0.1.0
 -- @example FCALL cache_wb_take 2 wb:{users} wb:{users}:dirty 10 30000
 -- include: shared/args.lua shared/clock.lua

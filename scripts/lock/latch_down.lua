@@ -1,4 +1,4 @@
-#!lua
+#!lua flags=allow-oom
 -- @name latch_down
 -- @purpose Decrement a countdown latch, once per participant, and notify the waiters when it reaches zero.
 -- @key latch (hash) the participants that have arrived, and the expected number
@@ -7,7 +7,7 @@
 -- @reply counted (bool) false: this participant was already counted, or the latch is open or missing
 -- @reply expected (integer) participants that have not arrived yet, -1 = no such latch
 -- @complexity O(1)
--- @flags none
+-- @flags allow-oom
 -- @since 0.1.0
 -- @example FCALL latch_down 1 latch:{import} part-1
 -- include: lock/shared/latch_count.lua

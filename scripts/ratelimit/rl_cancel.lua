@@ -1,4 +1,4 @@
-#!lua
+#!lua flags=allow-oom
 -- @name rl_cancel
 -- @purpose Cancel a reservation made by rl_reserve, and return its tokens to the bucket.
 -- @key bucket (hash) the bucket
@@ -13,7 +13,7 @@
 -- @reply remaining (count) tokens in the bucket
 -- @change As in rl_reserve.
 -- @complexity O(log N) with N holds
--- @flags none
+-- @flags allow-oom
 -- @since 0.1.0
 -- @example FCALL rl_cancel 3 llm:{org} llm:{org}:holds llm:{org}:costs call-1 100000 1000 600
 -- include: shared/clock.lua ratelimit/shared/reserve.lua

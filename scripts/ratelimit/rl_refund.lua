@@ -1,4 +1,4 @@
-#!lua
+#!lua flags=allow-oom
 -- @name rl_refund
 -- @purpose Refund the units recorded in a receipt, at most once, if they still count against the rate limit.
 -- @key key (any) the limit
@@ -14,7 +14,7 @@
 -- @reply reset_after (ms) until the limit is fully replenished
 -- @change The units of the receipt go back under the parameters of this call.
 -- @complexity O(1), O(log N + cost) for a log of N units
--- @flags none
+-- @flags allow-oom
 -- @since 0.1.0
 -- @example FCALL rl_refund 2 rl:{user:7} rl:{user:7}:op:41 gcra 15 30 60000
 -- include: shared/args.lua shared/clock.lua ratelimit/shared/algorithms.lua

@@ -1,4 +1,4 @@
-#!lua
+#!lua flags=allow-oom
 -- @name rl_settle
 -- @purpose Settle a reservation with the actual usage: refund unused tokens, or charge the excess even if the bucket goes negative.
 -- @key bucket (hash) the bucket
@@ -9,12 +9,12 @@
 -- @arg capacity (count) tokens the full bucket holds
 -- @arg refill (count) tokens added every interval
 -- @arg interval (ms) time between refills
--- @reply settled (bool) false: the reservation was already settled, cancelled or expired
+-- @reply settled (bool) false: the reservation was already settled, cancelled or expired, and nothing is charged
 -- @reply returned (integer) tokens refunded; negative: extra tokens charged
--- @reply remaining (integer) tokens in the bucket
+-- @reply remaining (integer) tokens in the bucket; 0 while it is in debt
 -- @change As in rl_reserve.
 -- @complexity O(log N) with N holds
--- @flags none
+-- @flags allow-oom
 -- @since 0.1.0
 -- @example FCALL rl_settle 3 llm:{org} llm:{org}:holds llm:{org}:costs call-1 1200 100000 1000 600
 -- include: shared/clock.lua ratelimit/shared/reserve.lua

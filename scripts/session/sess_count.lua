@@ -1,10 +1,10 @@
-#!lua
+#!lua flags=allow-oom
 -- @name sess_count
 -- @purpose Count a user's active sessions, and remove expired ones from the index.
 -- @key idx (zset) the user's index
 -- @reply live (count) sessions
 -- @complexity O(log N) with N sessions of the user
--- @flags none
+-- @flags allow-oom
 -- @since 0.1.0
 -- @example FCALL sess_count 1 sess:{u7}:idx
 -- include: session/shared/session.lua

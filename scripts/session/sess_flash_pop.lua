@@ -1,4 +1,4 @@
-#!lua
+#!lua flags=allow-oom
 -- @name sess_flash_pop
 -- @purpose Read and delete a session's flash value.
 -- @key sess (hash) the session
@@ -6,7 +6,7 @@
 -- @arg name (string) name of the value
 -- @reply [value] (string) nil when there is none, or no such session
 -- @complexity O(1)
--- @flags none
+-- @flags allow-oom
 -- @since 0.1.0
 -- @example FCALL sess_flash_pop 2 sess:{u7}:9c1f sess:{u7}:idx notice
 -- include: session/shared/session.lua

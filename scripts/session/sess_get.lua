@@ -1,4 +1,4 @@
-#!lua
+#!lua flags=allow-oom
 -- @name sess_get
 -- @purpose Read a session, and optionally reset its idle timeout.
 -- @key sess (hash) the session
@@ -13,7 +13,7 @@
 -- @reply fields[].value (string) its value
 -- @change The session keeps its own durations. To apply shorter ones, use sess_read.
 -- @complexity O(f) with f fields
--- @flags none
+-- @flags allow-oom
 -- @since 0.1.0
 -- @deprecated Use sess_read.
 -- @example FCALL sess_get 2 sess:{u7}:9c1f sess:{u7}:idx 1

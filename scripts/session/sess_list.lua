@@ -1,4 +1,4 @@
-#!lua
+#!lua flags=allow-oom
 -- @name sess_list
 -- @purpose List a user's active sessions, latest expiry first, and remove expired ones from the index.
 -- @key idx (zset) the user's index
@@ -7,7 +7,7 @@
 -- @reply sessions[].expires_at (ms) since 1970
 -- @reply sessions[].created (ms) since 1970
 -- @complexity O(log N + limit) with N sessions of the user
--- @flags none
+-- @flags allow-oom
 -- @since 0.1.0
 -- @example FCALL sess_list 1 sess:{u7}:idx 100
 -- include: session/shared/session.lua

@@ -1,4 +1,4 @@
-#!lua
+#!lua flags=allow-oom
 -- @name sess_read
 -- @purpose Read a session, and optionally reset its idle timeout. If the given timeouts are shorter than its own, they apply first.
 -- @key sess (hash) the session
@@ -16,7 +16,7 @@
 -- @change A shorter idle counts from the last use and a shorter abs from creation; both are stored, and may end the
 -- @change session. Longer ones change nothing. Until a session is read, it is listed and counted by its old durations.
 -- @complexity O(f) with f fields
--- @flags none
+-- @flags allow-oom
 -- @since 0.3.0
 -- @example FCALL sess_read 2 sess:{u7}:9c1f sess:{u7}:idx 1 1800000 86400000
 -- include: session/shared/session.lua

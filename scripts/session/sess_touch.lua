@@ -1,4 +1,4 @@
-#!lua
+#!lua flags=allow-oom
 -- @name sess_touch
 -- @purpose Reset the idle timeout of an existing session, without extending its absolute timeout.
 -- @key sess (hash) the session
@@ -8,7 +8,7 @@
 -- @reply ttl (ms) until it expires if it is not used
 -- @change Another idle, shorter or longer, replaces the session's from now on, and sess_read does not shorten it.
 -- @complexity O(log N) with N sessions of the user
--- @flags none
+-- @flags allow-oom
 -- @since 0.1.0
 -- @example FCALL sess_touch 2 sess:{u7}:9c1f sess:{u7}:idx 0
 -- include: session/shared/session.lua

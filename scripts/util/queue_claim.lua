@@ -1,4 +1,4 @@
-#!lua
+#!lua flags=allow-oom
 -- @name queue_claim
 -- @purpose Lease up to n jobs, without lease numbers and without redelivering expired leases.
 -- @key ready (zset) jobs to run, no TTL
@@ -13,7 +13,7 @@
 -- @reply jobs[].try (count) which try this is; for a day after a lease of this id ran out, a new job counts on from the last try
 -- @change Jobs that are leased keep their deadlines.
 -- @complexity O(n log N) with N jobs
--- @flags none
+-- @flags allow-oom
 -- @since 0.1.0
 -- @deprecated Use queue_lease.
 -- @example FCALL queue_claim 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x 10 30000

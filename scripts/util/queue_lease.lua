@@ -1,4 +1,4 @@
-#!lua
+#!lua flags=allow-oom
 -- @name queue_lease
 -- @purpose Lease up to n jobs in priority order, including delayed jobs that are due and jobs whose lease has expired.
 -- @key ready (zset) jobs to run, no TTL
@@ -14,7 +14,7 @@
 -- @reply jobs[].lease (integer) for queue_ack, queue_nack and queue_extend
 -- @change Jobs that are leased keep their deadlines.
 -- @complexity O(n log N) with N jobs, plus up to 100 due jobs and 100 expired leases
--- @flags none
+-- @flags allow-oom
 -- @since 0.3.0
 -- @example FCALL queue_lease 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x 10 30000
 -- include: util/shared/queue.lua

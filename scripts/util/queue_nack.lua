@@ -1,4 +1,4 @@
-#!lua
+#!lua flags=allow-oom
 -- @name queue_nack
 -- @purpose Report a failed job: it is retried after a delay, or becomes a dead job if it has no tries left.
 -- @key ready (zset) jobs to run, no TTL
@@ -10,17 +10,19 @@
 -- @arg id (string) the job's id
 -- @arg try (count) the lease from queue_lease, or the try from queue_claim
 -- @arg delay (ms) time until the next try
+-- @arg [interrupted=0] (bool) true: the job did not fail, as in a shutdown, so it gets one more try in place of this one
 -- @reply taken (bool) false: the lease was lost
 -- @reply dead (bool) true: it has no tries left
 -- @change The delay concerns only this try.
 -- @complexity O(log N) with N jobs
--- @flags none
+-- @flags allow-oom
 -- @since 0.1.0
 -- @example FCALL queue_nack 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x job-1 1 1000
 -- include: util/shared/queue.lua
 
 local id, try, delay = ARGV[1], whole(ARGV[2], 1, MAX_INT), whole(ARGV[3], 0, MAX_MS)
-local bad = needs_text(id, 'id') or needs_try(try)
+local interrupted = whole(ARGV[4] or 0, 0, 1)
+local bad = needs_text(id, 'id') or needs_try(try) or needs(interrupted, 'interrupted must be 0 or 1')
   or needs(delay, 'delay must be a whole number of milliseconds from 0 to 315360000000')
 if bad then return bad end
 
@@ -29,5 +31,9 @@ if not holds(q, id, try) then
   return {0, 0}
 end
 local job = tries(q, id)
+job.most = job.most + interrupted -- the tries count on, so the interrupted worker cannot end the next one
 redis.call('ZCARD', job.made >= job.most and q.dead or delay > 0 and q.delayed or q.ready)
+if interrupted == 1 then
+  redis.call('HSET', q.body, 'm:' .. id, int(job.most))
+end
 return {1, retry(q, id, job, delay, now_ms())}

@@ -1,4 +1,4 @@
-#!lua
+#!lua flags=allow-oom
 -- @name queue_reap
 -- @purpose Requeue jobs whose lease has expired, or mark them dead if they have no tries left; queue_lease also does this.
 -- @key ready (zset) jobs to run, no TTL
@@ -10,7 +10,7 @@
 -- @reply requeued (count) how many were put back
 -- @reply dead (count) how many have no tries left
 -- @complexity O(n log N) with N jobs
--- @flags none
+-- @flags allow-oom
 -- @since 0.1.0
 -- @example FCALL queue_reap 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x 100
 -- include: util/shared/queue.lua

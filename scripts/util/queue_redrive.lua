@@ -1,4 +1,4 @@
-#!lua
+#!lua flags=allow-oom
 -- @name queue_redrive
 -- @purpose Requeue up to n dead jobs, oldest first, each with more tries.
 -- @key ready (zset) jobs to run, no TTL
@@ -11,7 +11,7 @@
 -- @arg tries (count) how often each is tried again, 1 to 1000
 -- @reply requeued (count) how many were put back
 -- @complexity O(n log N) with N jobs
--- @flags none
+-- @flags allow-oom
 -- @since 0.1.0
 -- @example FCALL queue_redrive 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x 100 5
 -- include: util/shared/queue.lua

@@ -1,4 +1,4 @@
-#!lua
+#!lua flags=allow-oom
 -- @name queue_retry
 -- @purpose Requeue one dead job with more tries.
 -- @key ready (zset) jobs to run, no TTL
@@ -11,7 +11,7 @@
 -- @arg tries (count) how often it is tried again, 1 to 1000
 -- @reply requeued (bool) false: no dead job has this id
 -- @complexity O(log N) with N jobs
--- @flags none
+-- @flags allow-oom
 -- @since 0.4.0
 -- @example FCALL queue_retry 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x job-1 5
 -- include: util/shared/queue.lua

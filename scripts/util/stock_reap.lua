@@ -1,4 +1,4 @@
-#!lua
+#!lua flags=allow-oom
 -- @name stock_reap
 -- @purpose Return the units of expired reservations to the stock.
 -- @key stock (string) free units; no TTL
@@ -9,7 +9,7 @@
 -- @reply returned (count) units given back
 -- @reply left (integer) available units
 -- @complexity O(n log N) with N holds
--- @flags none
+-- @flags allow-oom
 -- @since 0.1.0
 -- @example FCALL stock_reap 3 stock:{sku1} stock:{sku1}:holds stock:{sku1}:qty 100
 -- include: util/shared/stock.lua
