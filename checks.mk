@@ -200,6 +200,9 @@ partitions: ## [checks/cluster] drop packets for up to 2 minutes, in a group and
 	  -args -minutes $(or $(MINUTES),20) -seed $(or $(SEED),0) -longest-cut 2m -recovery 3s
 chaos-shards: ## [checks/cluster] the same for three replicated shards, with continuous moves and catalog changes: MINUTES=20
 	$(GO) test -pgo=off -count=1 -v -timeout 0 -run TestChaos ./tests/chaos -args -shards 3 -minutes $(or $(MINUTES),20) -seed $(or $(SEED),0)
+.PHONY: clients-connections
+clients-connections: ## [checks/cluster] our three clients' scenarios and a failover, over every kind of connection of their drivers
+	$(GO) test -pgo=off -count=1 -timeout 60m -run TestConnections ./tests/generated -args -every-scenario
 clients-shards: ## [checks/cluster] go-redis, ioredis, redis-py and BullMQ through rebalances and drains; our three clients on shards
 	cd tests/clients && npm ci --silent --no-audit --no-fund
 	$(GO) test -pgo=off -count=1 -v -run TestShards ./tests/clients \

@@ -114,8 +114,12 @@ func (q *Queue) Ack(ctx context.Context, j Job) error {
 
 // Nack says that a job failed. The job is tried again after delay, or is dead if it has no tries left.
 func (q *Queue) Nack(ctx context.Context, j Job, delay time.Duration) (dead bool, err error) {
+	return q.nack(ctx, j.ID, j.number(), ms(delay))
+}
+
+func (q *Queue) nack(ctx context.Context, args ...any) (dead bool, err error) {
 	r, err := waking(q, func(keys []string) (*reply, error) {
-		return q.c.array(ctx, 2, "queue_nack", keys, j.ID, j.number(), ms(delay))
+		return q.c.array(ctx, 2, "queue_nack", keys, args...)
 	})
 	if err != nil {
 		return false, err

@@ -21,6 +21,7 @@ const (
 	wakeBlock      = 4 * time.Second        // how long one XREAD blocks
 	requestTimeout = 5 * time.Second        // how long a worker waits for a reply
 	errorPause     = 500 * time.Millisecond // between attempts to reach the server
+	handBackWait   = time.Second            // how long Stop waits for the server after its deadline
 	minIdle        = 5 * time.Millisecond   // keeps a lagging replica's counts from causing a busy loop
 )
 
@@ -66,6 +67,8 @@ type Worker struct {
 	slots   chan struct{} // one element for each running job
 	woken   chan struct{} // a job has ended, or there may be a new one
 	done    chan struct{}
+
+	unreported sync.Map // for each lease, a channel that is closed when the server has been told how the job ended
 }
 
 // Work starts a worker, which calls handler for each job. A nil result completes the job. After an error or a panic the job
@@ -84,19 +87,33 @@ func (q *Queue) Work(ctx context.Context, handler func(ctx context.Context, j Jo
 	return w
 }
 
-// Stop stops leasing and waits for the running jobs. If ctx ends first, it cancels their contexts, stops renewing their
-// leases and returns ctx's error. Other workers then get those jobs again.
+// Stop stops leasing and waits for the running jobs. If ctx ends first, it cancels their contexts, takes up to a second to hand
+// the jobs back, and returns ctx's error. Those jobs are delivered again, even after their last try.
 func (w *Worker) Stop(ctx context.Context) error {
 	w.stop()
 	select {
 	case <-w.done:
 	case <-ctx.Done():
+		unfinished := len(w.slots) > 0
 		w.abandon()
-		if len(w.slots) > 0 {
+		w.awaitReports()
+		if unfinished {
 			return fmt.Errorf("stop the worker with jobs still running: %w", context.Cause(ctx))
 		}
 	}
 	return nil
+}
+
+// awaitReports waits for the server to take the jobs back, because the program may exit as soon as Stop returns.
+func (w *Worker) awaitReports() {
+	late := time.After(handBackWait)
+	for _, reported := range w.unreported.Range {
+		select {
+		case <-reported.(chan struct{}):
+		case <-late:
+			return
+		}
+	}
 }
 
 // Done is closed when the worker has stopped and all its handlers have returned.
@@ -131,7 +148,7 @@ func (w *Worker) fill(ctx context.Context, running *sync.WaitGroup) (time.Durati
 		return w.o.CheckInterval, nil
 	}
 	// A shutdown lets this request finish: the jobs in an unread reply would each lose a try.
-	request, cancel := context.WithTimeout(w.jobs, max(w.o.Lease, requestTimeout))
+	request, cancel := context.WithTimeout(context.WithoutCancel(ctx), max(w.o.Lease, requestTimeout))
 	defer cancel()
 	start := time.Now()
 	jobs, err := w.q.lease(request, n, w.o.Lease)
@@ -139,10 +156,18 @@ func (w *Worker) fill(ctx context.Context, running *sync.WaitGroup) (time.Durati
 		return 0, err
 	}
 	for _, j := range jobs {
+		reported := make(chan struct{})
+		w.unreported.Store(j.Lease, reported)
 		w.slots <- struct{}{}
 		running.Go(func() {
 			defer func() { <-w.slots; w.wake() }()
-			w.process(j, start)
+			var handler sync.WaitGroup
+			if err := w.report(j, w.process(j, start, &handler)); err != nil {
+				w.warn("the result of a job was not recorded, so it may run again", j, err)
+			}
+			close(reported)
+			w.unreported.Delete(j.Lease)
+			handler.Wait()
 		})
 	}
 	if len(jobs) == n {
@@ -157,24 +182,44 @@ func (w *Worker) fill(ctx context.Context, running *sync.WaitGroup) (time.Durati
 	return min(max(state.Next, minIdle), w.o.CheckInterval), nil
 }
 
-// process runs a job whose lease was requested at start, and reports the result.
-func (w *Worker) process(j Job, start time.Time) {
-	log := w.q.c.logger().With("queue", w.q.c.Key(w.q.keys[0]), "job", j.ID, "try", j.Try)
+// jobOutcome is how a try has ended.
+type jobOutcome int
+
+const (
+	jobSucceeded jobOutcome = iota
+	jobFailed
+	jobInterrupted // by Stop, or before the handler started
+)
+
+// process runs a job whose lease was requested at start. At the deadline of Stop it returns without waiting for the handler.
+func (w *Worker) process(j Job, start time.Time, handler *sync.WaitGroup) jobOutcome {
+	if w.jobs.Err() != nil {
+		return jobInterrupted
+	}
 	lease, err := w.hold(j, start)
 	if err != nil {
-		log.Warn("evald: a job lost its lease before it started", "error", err)
-		return
+		w.warn("a job lost its lease before it started", j, err)
+		return jobInterrupted
 	}
-	detach := context.AfterFunc(w.jobs, func() { lease.end(context.Canceled) })
-	failure := w.call(lease.ctx, j)
-	detach()
-	lease.end(context.Canceled)
-	if failure != nil {
-		log.Warn("evald: a job failed", "error", failure)
+	defer lease.end(context.Canceled)
+	result := make(chan error, 1)
+	handler.Go(func() { w.call(lease.ctx, j, result) })
+	select {
+	case <-w.jobs.Done():
+	case err = <-result:
 	}
-	if err := w.report(j, failure == nil); err != nil {
-		log.Warn("evald: the result of a job was not recorded, so it may run again", "error", err)
+	switch {
+	case w.jobs.Err() != nil:
+		return jobInterrupted
+	case err != nil:
+		w.warn("a job failed", j, err)
+		return jobFailed
 	}
+	return jobSucceeded
+}
+
+func (w *Worker) warn(what string, j Job, err error) {
+	w.q.c.logger().Warn("evald: "+what, "queue", w.q.c.Key(w.q.keys[0]), "job", j.ID, "try", j.Try, "error", err)
 }
 
 // hold starts to renew a job's lease. After a slow reply, it first confirms that the lease is still held.
@@ -201,24 +246,30 @@ func (w *Worker) hold(j Job, start time.Time) (*Lock, error) {
 	return l, err
 }
 
-func (w *Worker) call(ctx context.Context, j Job) (err error) {
+// call runs the handler, and sends one result however it ends.
+func (w *Worker) call(ctx context.Context, j Job, result chan<- error) {
+	err := errors.New("the handler called runtime.Goexit")
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("panic: %v\n%s", p, debug.Stack())
 		}
+		result <- err
 	}()
-	return w.handler(ctx, j)
+	err = w.handler(ctx, j)
 }
 
-// report acknowledges or fails a job, and repeats that after an error while the lease may last. The server refuses it if the
+// report sends the outcome of a job, and repeats that after an error while the lease may last. The server refuses it if the
 // job has been redelivered.
-func (w *Worker) report(j Job, succeeded bool) (err error) {
+func (w *Worker) report(j Job, outcome jobOutcome) (err error) {
 	for end := time.Now().Add(w.o.Lease); ; {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(w.jobs), requestTimeout)
-		if succeeded {
+		switch outcome {
+		case jobSucceeded:
 			err = w.q.Ack(ctx, j)
-		} else {
+		case jobFailed:
 			_, err = w.q.Nack(ctx, j, w.o.backoff(j.Try))
+		case jobInterrupted:
+			_, err = w.q.nack(ctx, j.ID, j.number(), ms(w.o.backoff(1)), 1)
 		}
 		cancel()
 		if err == nil || errors.Is(err, ErrLost) || time.Now().After(end) {

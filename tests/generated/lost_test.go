@@ -153,6 +153,7 @@ func TestLostReply(t *testing.T) {
 			callers["python "+mode+" "+layer] = programCaller(interpreters[i%len(interpreters)], "-B", "lost.py", mode, layer)
 		}
 	}
+	callers["ts sentinel generated"] = programCaller("node", "lost.mjs", "sentinel", "generated")
 	bin := proctest.Build(t)
 	addrs := map[string]string{"evald": proctest.Start(t, bin, "--set", "enable-debug-command=yes"),
 		"full": proctest.Start(t, bin, "--set", "call-id-max-memory=0"), "redis": redistest.Start(t)}

@@ -3,6 +3,7 @@ package generated
 import (
 	"cmp"
 	"context"
+	"encoding/hex"
 	"errors"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 func queueOperations() map[string]operation {
 	type call struct {
 		ID, Payload string
+		Hex         string
 		Offset      int
 		Delay       millis
 		Lease       int64
@@ -24,7 +26,8 @@ func queueOperations() map[string]operation {
 		// A job has two tries, and a lease lasts a second.
 		"queue.add": op(func(ctx context.Context, q *client.Queue, c call) (any, error) {
 			o := client.JobOptions{Delay: c.Delay.duration(), MaxTries: 2, ReplaceDead: c.ReplaceDead}
-			added, err := q.Add(ctx, c.ID, cmp.Or(c.Payload, "payload"), o)
+			binary, _ := hex.DecodeString(c.Hex)
+			added, err := q.Add(ctx, c.ID, cmp.Or(c.Payload, string(binary), "payload"), o)
 			if errors.Is(err, client.ErrDead) {
 				return "dead", nil
 			}
@@ -45,7 +48,7 @@ func queueOperations() map[string]operation {
 			jobs, err := q.Dead(ctx, c.Offset, 100)
 			list := []object{}
 			for _, j := range jobs {
-				list = append(list, object{"id": j.ID, "payload": j.Payload, "tries": j.Tries})
+				list = append(list, object{"id": j.ID, "payload": j.Payload, "hex": hex.EncodeToString([]byte(j.Payload)), "tries": j.Tries})
 			}
 			return list, err
 		}),

@@ -44,6 +44,7 @@ type connectOptions struct {
 	Prefix, Address string
 	Pool            int
 	DriverTimeout   millis
+	Over            *connection
 }
 
 // app is the object that connect makes.
@@ -64,7 +65,11 @@ func goRunner(owner *testing.T, addr string) runner {
 	rdb := redis.NewClient(&redis.Options{Addr: addr})
 	owner.Cleanup(func() { rdb.Close() })
 	operations := map[string]operation{
-		"connect": op(func(_ context.Context, rdb *redis.Client, o connectOptions) (any, error) {
+		"connect": op(func(_ context.Context, rdb redis.UniversalClient, o connectOptions) (any, error) {
+			if o.Over != nil {
+				rdb = o.Over.dial()
+				owner.Cleanup(func() { rdb.Close() })
+			}
 			if o.Address != "" || o.Pool != 0 {
 				rdb = redis.NewClient(&redis.Options{Addr: cmp.Or(o.Address, addr), MaxActiveConns: o.Pool, ReadTimeout: o.DriverTimeout.duration()})
 				owner.Cleanup(func() { rdb.Close() })

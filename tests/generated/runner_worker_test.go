@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -45,16 +46,33 @@ func workerOperations() map[string]operation {
 // handleJob is described in scenarios/worker.txt.
 func handleJob(job context.Context, rdb redis.UniversalClient, j client.Job) error {
 	ctx := context.WithoutCancel(job)
-	if err := rdb.RPush(ctx, "ran", fmt.Sprint(j.ID, ":", j.Try)).Err(); err != nil {
+	const push = "#!lua flags=allow-oom\nreturn redis.call('RPUSH', KEYS[1], ARGV[1])"
+	if err := rdb.Eval(ctx, push, []string{"ran"}, fmt.Sprint(j.ID, ":", j.Try)).Err(); err != nil {
 		return err
 	}
-	if j.Payload == "fail" {
-		return errors.New("planted")
+	if j.ID == "bin" {
+		return rdb.RPush(ctx, "hex", fmt.Sprintf("%x", j.Payload)).Err()
 	}
-	for j.Payload == "hold" && rdb.Exists(ctx, "finish").Val() == 0 {
+	switch j.Payload {
+	case "fail", "lazy": // Go has no generators
+		return errors.New("planted")
+	case "exit":
+		runtime.Goexit()
+	case "odd":
+		panic(struct{}{})
+	case "deaf":
+		job = ctx
+	case "hold", "yield":
+	default:
+		return nil
+	}
+	for rdb.Exists(ctx, "finish").Val() == 0 {
 		select {
 		case <-job.Done():
 			rdb.RPush(ctx, "told", j.ID)
+			if j.Payload == "yield" {
+				return nil
+			}
 			return context.Cause(job)
 		case <-time.After(5 * time.Millisecond):
 		}

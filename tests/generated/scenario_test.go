@@ -134,6 +134,7 @@ func playFiles(t *testing.T, rdb *redis.Client, pattern string, runners ...runne
 				p.results["slow"] = slowServer(t, rdb.Options().Addr)
 				p.results["server"], p.results["hangup"] = rdb.Options().Addr, hangupServer(t)
 				p.must("DEBUG", "CLOCK", "REAL")
+				p.must("CONFIG", "SET", "maxmemory", "0")
 				p.must("FLUSHALL")
 				for _, line := range lines[1:] {
 					if line != "" && line[0] != '#' {

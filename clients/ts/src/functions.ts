@@ -3,9 +3,9 @@
 
 /**
  * Sends one call of a function, by FCALL or, if it only reads, by FCALL_RO. Returns the reply as clients decode it. `exact` asks for
- * integers as strings, if the driver can do that for one command.
+ * integers as strings, if the driver can do that for one command; 'bytes' asks for strings as Buffers instead.
  */
-export type Call = ((name: string, keys: string[], args: string[], reads: boolean, exact?: boolean) => Promise<unknown>) & {
+export type Call = ((name: string, keys: string[], args: string[], reads: boolean, exact?: exactness) => Promise<unknown>) & {
   /** Yields the reply of a read-only function, and again whenever it changes. */
   watch?(name: string, keys: string[], args: string[], options: watchOptions): updates<unknown>;
 };
@@ -23,6 +23,7 @@ export class UnknownOutcomeError extends globalThis.Error {
 
 const host: any = globalThis; // this file compiles without the types of Node or the DOM
 const respInteger = 58; // ':', by which node-redis names the type
+const respString = 36; // '$'
 const retryWindow = 10_000; // ms; it ends well before the server may forget an id
 const retryDelays = [20, 80, 320, 1000, 1000, 1000];
 // Errors with which a server turns a call away without running it.
@@ -35,6 +36,8 @@ const abandoned = /^(Socket timeout|Command timed out|Connection is closed|Reach
 
 /** One write. It is lost once an attempt has gone unanswered, and may be resent until the deadline. */
 type delivery = { lost: boolean; deadline: number };
+
+type exactness = boolean | 'bytes';
 
 /** Returns an id that begins with the time: ascending ids are cheaper to store. */
 function callId(): string {
@@ -56,7 +59,7 @@ export function isReply(error: any): boolean {
 }
 
 /** ioredis resends unanswered commands after reconnecting, and cannot exempt one. A PING takes a forbidden resend's place. */
-async function sendGuarded(client: any, words: string[], d: delivery): Promise<unknown> {
+async function sendGuarded(client: any, method: string, words: string[], d: delivery): Promise<unknown> {
   let watched = false, unanswered = false, withheld = false;
   const view = Object.create(client);
   view.sendCommand = (command: any) => {
@@ -77,7 +80,7 @@ async function sendGuarded(client: any, words: string[], d: delivery): Promise<u
     return client.sendCommand(command);
   };
   try {
-    const reply = await view.call(...words);
+    const reply = await view[method](...words);
     if (withheld) throw new host.Error('the connection closed before the reply');
     return reply;
   } catch (error) {
@@ -86,21 +89,47 @@ async function sendGuarded(client: any, words: string[], d: delivery): Promise<u
   }
 }
 
-function send(client: any, words: string[], d?: delivery, exact = false): Promise<unknown> {
+const isSentinel = (client: any): boolean => '_execute' in client && ('getMasterNode' in client || 'release' in client);
+
+/** Returns a client that can be duplicated: of node-redis's pool or Sentinel, one that is connected to the primary. @internal */
+export async function memberOf(client: any): Promise<any> {
+  const itself = async (member: unknown) => member;
+  if (isSentinel(client)) return client._execute(false, itself);
+  return 'totalClients' in client ? client.execute(itself) : client;
+}
+
+/** node-redis's Sentinel resends a command after a lost reply, and cannot exempt one. So of a write's errors it sees only READONLY. */
+async function sendToPrimary(sentinel: any, words: string[], options: object): Promise<unknown> {
+  const { result } = await sentinel._execute(false, async (member: any) => {
+    const result = member.sendCommand(words, { ...sentinel.commandOptions, ...options });
+    await result.catch((error: any) => {
+      if (/^READONLY /.test(error?.message)) throw error;
+    });
+    return { result };
+  });
+  return result;
+}
+
+/** Sends a command over any kind of client. Over a cluster it must be a call of a function. @internal */
+export function send(client: any, words: string[], d?: delivery, exact: exactness = false): Promise<unknown> {
   if ('call' in client) {
     const guard = d && client.sendCommand && client.options && !client.options.enableAutoPipelining;
-    return guard ? sendGuarded(client, words, d) : client.call(...words);
+    const method = exact === 'bytes' && client.callBuffer ? 'callBuffer' : 'call';
+    return guard ? sendGuarded(client, method, words, d) : client[method](...words);
   }
   // node-redis queues a command for as long as it reconnects.
   const signal = d?.lost && host.AbortSignal.timeout(host.Math.max(0, d.deadline - host.Date.now()));
-  const options = { ...(signal && { signal, abortSignal: signal }), ...(exact && { typeMapping: { [respInteger]: String } }) };
+  const types = exact === 'bytes' ? { typeMapping: { [respString]: host.Buffer }, returnBuffers: true } // the latter for node-redis 4
+    : exact && { typeMapping: { [respInteger]: String } };
+  const options = { ...(signal && { signal, abortSignal: signal }), ...types };
   const rest = signal || exact ? [words, options] : [words];
   if ('masters' in client) return client.sendCommand(words[2] === '0' ? undefined : words[3], !d, ...rest);
+  if (isSentinel(client)) return d ? sendToPrimary(client, words, options) : client.sendCommand(false, ...rest);
   return client.sendCommand(...rest);
 }
 
 /** Sends a write, and resends it after a lost reply only if it has an id. */
-async function deliver(client: unknown, words: string[], hasId: boolean, exact?: boolean): Promise<unknown> {
+async function deliver(client: unknown, words: string[], hasId: boolean, exact?: exactness): Promise<unknown> {
   const d = { lost: false, deadline: hasId ? host.Date.now() + retryWindow : 0 };
   for (let attempt = 0; ; attempt++) {
     try {
@@ -127,6 +156,7 @@ export function over(
   client:
     | { call(command: string, ...args: string[]): Promise<unknown> }
     | { sendCommand(args: string[]): Promise<unknown> }
+    | { sendCommand(reads: boolean, args: string[]): Promise<unknown> }
     | { masters: unknown; sendCommand(key: string | undefined, reads: boolean, args: string[]): Promise<unknown> },
   { prefix = '' }: { prefix?: string } = {},
 ): Call {
@@ -183,7 +213,7 @@ function slotOf(key: string): number {
 
 /** Returns the client of the server that has the key. A cluster's driver learns that from the call itself. */
 async function nodeFor(client: any, key: string, call: string[]): Promise<any> {
-  if (!liveRoutes(client)) return client;
+  if (!liveRoutes(client)) return memberOf(client);
   await send(client, call).catch((error) => {
     if (!isReply(error)) throw error;
   });
@@ -1781,11 +1811,11 @@ export class Ratelimit {
     /** ms: time between refills */
     interval: number;
   }): Promise<{
-    /** false: the reservation was already settled, cancelled or expired */
+    /** false: the reservation was already settled, cancelled or expired, and nothing is charged */
     settled: boolean;
     /** tokens refunded; negative: extra tokens charged */
     returned: number;
-    /** tokens in the bucket */
+    /** tokens in the bucket; 0 while it is in debt */
     remaining: number;
   }> {
     const reply = await this.call('rl_settle', [text(o.bucket), text(o.holds), text(o.costs)], [text(o.id), text(o.actual), text(o.capacity), text(o.refill), durationText(o.interval)], false);
@@ -3922,13 +3952,15 @@ export class Util {
     try: number;
     /** ms: time until the next try */
     delay: number;
+    /** true: the job did not fail, as in a shutdown, so it gets one more try in place of this one; default 0 */
+    interrupted?: boolean;
   }): Promise<{
     /** false: the lease was lost */
     taken: boolean;
     /** true: it has no tries left */
     dead: boolean;
   }> {
-    const reply = await this.call('queue_nack', [text(o.ready), text(o.delayed), text(o.leased), text(o.body), text(o.dead), ...upTo([['wake', o.wake]])], [text(o.id), text(o.try), durationText(o.delay)], false);
+    const reply = await this.call('queue_nack', [text(o.ready), text(o.delayed), text(o.leased), text(o.body), text(o.dead), ...upTo([['wake', o.wake]])], [text(o.id), text(o.try), durationText(o.delay), ...upTo([['interrupted', o.interrupted, '0']])], false);
     const r = new Reader(reply);
     return {
       taken: r.bool(),
@@ -4766,13 +4798,13 @@ end),
 -- @reply counted (bool) false: this participant was already counted, or the latch is open or missing
 -- @reply expected (integer) participants that have not arrived yet, -1 = no such latch
 -- @complexity O(1)
--- @flags none
+-- @flags allow-oom
 -- @since 0.1.0
 -- @example FCALL latch_down 1 latch:{import} part-1
 redis.register_function{
   function_name = 'latch_down',
   description = "Decrement a countdown latch, once per participant, and notify the waiters when it reaches zero.",
-  flags = {},
+  flags = {'allow-oom'},
   callback = part('latch_down', function(KEYS, ARGV)
 if #KEYS < 1 or #KEYS > 2 or #ARGV < 1 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL latch_down numkeys latch [channel] id') end
 
@@ -6557,13 +6589,13 @@ end),
 -- @reply remaining (count) tokens in the bucket
 -- @change As in rl_reserve.
 -- @complexity O(log N) with N holds
--- @flags none
+-- @flags allow-oom
 -- @since 0.1.0
 -- @example FCALL rl_cancel 3 llm:{org} llm:{org}:holds llm:{org}:costs call-1 100000 1000 600
 redis.register_function{
   function_name = 'rl_cancel',
   description = "Cancel a reservation made by rl_reserve, and return its tokens to the bucket.",
-  flags = {},
+  flags = {'allow-oom'},
   callback = part('rl_cancel', function(KEYS, ARGV)
 if #KEYS ~= 3 or #ARGV < 4 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL rl_cancel 3 bucket holds costs id capacity refill interval') end
 
@@ -6918,13 +6950,13 @@ end),
 -- @reply reset_after (ms) until the limit is fully replenished
 -- @change The units of the receipt go back under the parameters of this call.
 -- @complexity O(1), O(log N + cost) for a log of N units
--- @flags none
+-- @flags allow-oom
 -- @since 0.1.0
 -- @example FCALL rl_refund 2 rl:{user:7} rl:{user:7}:op:41 gcra 15 30 60000
 redis.register_function{
   function_name = 'rl_refund',
   description = "Refund the units recorded in a receipt, at most once, if they still count against the rate limit.",
-  flags = {},
+  flags = {'allow-oom'},
   callback = part('rl_refund', function(KEYS, ARGV)
 if #KEYS ~= 2 or #ARGV < 3 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL rl_refund 2 key receipt algorithm a b [c]') end
 
@@ -7037,18 +7069,18 @@ end),
 -- @arg capacity (count) tokens the full bucket holds
 -- @arg refill (count) tokens added every interval
 -- @arg interval (ms) time between refills
--- @reply settled (bool) false: the reservation was already settled, cancelled or expired
+-- @reply settled (bool) false: the reservation was already settled, cancelled or expired, and nothing is charged
 -- @reply returned (integer) tokens refunded; negative: extra tokens charged
--- @reply remaining (integer) tokens in the bucket
+-- @reply remaining (integer) tokens in the bucket; 0 while it is in debt
 -- @change As in rl_reserve.
 -- @complexity O(log N) with N holds
--- @flags none
+-- @flags allow-oom
 -- @since 0.1.0
 -- @example FCALL rl_settle 3 llm:{org} llm:{org}:holds llm:{org}:costs call-1 1200 100000 1000 600
 redis.register_function{
   function_name = 'rl_settle',
   description = "Settle a reservation with the actual usage: refund unused tokens, or charge the excess even if the bucket goes negative.",
-  flags = {},
+  flags = {'allow-oom'},
   callback = part('rl_settle', function(KEYS, ARGV)
 if #KEYS ~= 3 or #ARGV < 5 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL rl_settle 3 bucket holds costs id actual capacity refill interval') end
 
@@ -8824,13 +8856,13 @@ end
 -- @key idx (zset) the user's index
 -- @reply live (count) sessions
 -- @complexity O(log N) with N sessions of the user
--- @flags none
+-- @flags allow-oom
 -- @since 0.1.0
 -- @example FCALL sess_count 1 sess:{u7}:idx
 redis.register_function{
   function_name = 'sess_count',
   description = "Count a user's active sessions, and remove expired ones from the index.",
-  flags = {},
+  flags = {'allow-oom'},
   callback = part('sess_count', function(KEYS, ARGV)
 if #KEYS ~= 1 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL sess_count 1 idx') end
 
@@ -8956,13 +8988,13 @@ end),
 -- @arg name (string) name of the value
 -- @reply [value] (string) nil when there is none, or no such session
 -- @complexity O(1)
--- @flags none
+-- @flags allow-oom
 -- @since 0.1.0
 -- @example FCALL sess_flash_pop 2 sess:{u7}:9c1f sess:{u7}:idx notice
 redis.register_function{
   function_name = 'sess_flash_pop',
   description = "Read and delete a session's flash value.",
-  flags = {},
+  flags = {'allow-oom'},
   callback = part('sess_flash_pop', function(KEYS, ARGV)
 if #KEYS < 1 or #KEYS > 2 or #ARGV < 1 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL sess_flash_pop numkeys sess [idx] name') end
 
@@ -9024,14 +9056,14 @@ end),
 -- @reply fields[].value (string) its value
 -- @change The session keeps its own durations. To apply shorter ones, use sess_read.
 -- @complexity O(f) with f fields
--- @flags none
+-- @flags allow-oom
 -- @since 0.1.0
 -- @deprecated Use sess_read.
 -- @example FCALL sess_get 2 sess:{u7}:9c1f sess:{u7}:idx 1
 redis.register_function{
   function_name = 'sess_get',
   description = "Read a session, and optionally reset its idle timeout.",
-  flags = {},
+  flags = {'allow-oom'},
   callback = part('sess_get', function(KEYS, ARGV)
 if #KEYS < 1 or #KEYS > 2 or #ARGV < 1 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL sess_get numkeys sess [idx] touch') end
 
@@ -9052,13 +9084,13 @@ end),
 -- @reply sessions[].expires_at (ms) since 1970
 -- @reply sessions[].created (ms) since 1970
 -- @complexity O(log N + limit) with N sessions of the user
--- @flags none
+-- @flags allow-oom
 -- @since 0.1.0
 -- @example FCALL sess_list 1 sess:{u7}:idx 100
 redis.register_function{
   function_name = 'sess_list',
   description = "List a user's active sessions, latest expiry first, and remove expired ones from the index.",
-  flags = {},
+  flags = {'allow-oom'},
   callback = part('sess_list', function(KEYS, ARGV)
 if #KEYS ~= 1 or #ARGV < 1 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL sess_list 1 idx limit') end
 
@@ -9094,13 +9126,13 @@ end),
 -- @change A shorter idle counts from the last use and a shorter abs from creation; both are stored, and may end the
 -- @change session. Longer ones change nothing. Until a session is read, it is listed and counted by its old durations.
 -- @complexity O(f) with f fields
--- @flags none
+-- @flags allow-oom
 -- @since 0.3.0
 -- @example FCALL sess_read 2 sess:{u7}:9c1f sess:{u7}:idx 1 1800000 86400000
 redis.register_function{
   function_name = 'sess_read',
   description = "Read a session, and optionally reset its idle timeout. If the given timeouts are shorter than its own, they apply first.",
-  flags = {},
+  flags = {'allow-oom'},
   callback = part('sess_read', function(KEYS, ARGV)
 if #KEYS ~= 2 or #ARGV < 3 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL sess_read 2 sess idx touch idle abs') end
 
@@ -9256,13 +9288,13 @@ end),
 -- @reply ttl (ms) until it expires if it is not used
 -- @change Another idle, shorter or longer, replaces the session's from now on, and sess_read does not shorten it.
 -- @complexity O(log N) with N sessions of the user
--- @flags none
+-- @flags allow-oom
 -- @since 0.1.0
 -- @example FCALL sess_touch 2 sess:{u7}:9c1f sess:{u7}:idx 0
 redis.register_function{
   function_name = 'sess_touch',
   description = "Reset the idle timeout of an existing session, without extending its absolute timeout.",
-  flags = {},
+  flags = {'allow-oom'},
   callback = part('sess_touch', function(KEYS, ARGV)
 if #KEYS < 1 or #KEYS > 2 or #ARGV < 1 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL sess_touch numkeys sess [idx] idle') end
 
@@ -10216,13 +10248,13 @@ end),
 -- @reply values[].version (integer) for cache_wb_ack
 -- @change A new lease applies to the values that this call takes. Running leases keep theirs.
 -- @complexity O(n log N) with N values that wait
--- @flags none
+-- @flags allow-oom
 -- @since 0.1.0
 -- @example FCALL cache_wb_take 2 wb:{users} wb:{users}:dirty 10 30000
 redis.register_function{
   function_name = 'cache_wb_take',
   description = "Lease up to n write-behind values that are due. They are redelivered unless acknowledged before the lease expires.",
-  flags = {},
+  flags = {'allow-oom'},
   callback = part('cache_wb_take', function(KEYS, ARGV)
 if #KEYS ~= 2 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL cache_wb_take 2 values dirty n lease') end
 
@@ -11269,14 +11301,14 @@ end),
 -- @reply jobs[].try (count) which try this is; for a day after a lease of this id ran out, a new job counts on from the last try
 -- @change Jobs that are leased keep their deadlines.
 -- @complexity O(n log N) with N jobs
--- @flags none
+-- @flags allow-oom
 -- @since 0.1.0
 -- @deprecated Use queue_lease.
 -- @example FCALL queue_claim 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x 10 30000
 redis.register_function{
   function_name = 'queue_claim',
   description = "Lease up to n jobs, without lease numbers and without redelivering expired leases.",
-  flags = {},
+  flags = {'allow-oom'},
   callback = part('queue_claim', function(KEYS, ARGV)
 if #KEYS ~= 5 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_claim 5 ready delayed leased body dead n lease') end
 
@@ -11409,13 +11441,13 @@ end),
 -- @reply jobs[].lease (integer) for queue_ack, queue_nack and queue_extend
 -- @change Jobs that are leased keep their deadlines.
 -- @complexity O(n log N) with N jobs, plus up to 100 due jobs and 100 expired leases
--- @flags none
+-- @flags allow-oom
 -- @since 0.3.0
 -- @example FCALL queue_lease 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x 10 30000
 redis.register_function{
   function_name = 'queue_lease',
   description = "Lease up to n jobs in priority order, including delayed jobs that are due and jobs whose lease has expired.",
-  flags = {},
+  flags = {'allow-oom'},
   callback = part('queue_lease', function(KEYS, ARGV)
 if #KEYS ~= 5 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_lease 5 ready delayed leased body dead n lease') end
 
@@ -11448,22 +11480,24 @@ end),
 -- @arg id (string) the job's id
 -- @arg try (count) the lease from queue_lease, or the try from queue_claim
 -- @arg delay (ms) time until the next try
+-- @arg [interrupted=0] (bool) true: the job did not fail, as in a shutdown, so it gets one more try in place of this one
 -- @reply taken (bool) false: the lease was lost
 -- @reply dead (bool) true: it has no tries left
 -- @change The delay concerns only this try.
 -- @complexity O(log N) with N jobs
--- @flags none
+-- @flags allow-oom
 -- @since 0.1.0
 -- @example FCALL queue_nack 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x job-1 1 1000
 redis.register_function{
   function_name = 'queue_nack',
   description = "Report a failed job: it is retried after a delay, or becomes a dead job if it has no tries left.",
-  flags = {},
+  flags = {'allow-oom'},
   callback = part('queue_nack', function(KEYS, ARGV)
-if #KEYS < 5 or #KEYS > 6 or #ARGV < 3 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_nack numkeys ready delayed leased body dead [wake] id try delay') end
+if #KEYS < 5 or #KEYS > 6 or #ARGV < 3 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_nack numkeys ready delayed leased body dead [wake] id try delay [interrupted]') end
 
 local id, try, delay = ARGV[1], whole(ARGV[2], 1, MAX_INT), whole(ARGV[3], 0, MAX_MS)
-local bad = needs_text(id, 'id') or needs_try(try)
+local interrupted = whole(ARGV[4] or 0, 0, 1)
+local bad = needs_text(id, 'id') or needs_try(try) or needs(interrupted, 'interrupted must be 0 or 1')
   or needs(delay, 'delay must be a whole number of milliseconds from 0 to 315360000000')
 if bad then return bad end
 
@@ -11472,7 +11506,11 @@ if not holds(q, id, try) then
   return {0, 0}
 end
 local job = tries(q, id)
+job.most = job.most + interrupted -- the tries count on, so the interrupted worker cannot end the next one
 redis.call('ZCARD', job.made >= job.most and q.dead or delay > 0 and q.delayed or q.ready)
+if interrupted == 1 then
+  redis.call('HSET', q.body, 'm:' .. id, int(job.most))
+end
 return {1, retry(q, id, job, delay, now_ms())}
 end),
 }
@@ -11519,13 +11557,13 @@ end),
 -- @reply requeued (count) how many were put back
 -- @reply dead (count) how many have no tries left
 -- @complexity O(n log N) with N jobs
--- @flags none
+-- @flags allow-oom
 -- @since 0.1.0
 -- @example FCALL queue_reap 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x 100
 redis.register_function{
   function_name = 'queue_reap',
   description = "Requeue jobs whose lease has expired, or mark them dead if they have no tries left; queue_lease also does this.",
-  flags = {},
+  flags = {'allow-oom'},
   callback = part('queue_reap', function(KEYS, ARGV)
 if #KEYS ~= 5 or #ARGV < 1 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_reap 5 ready delayed leased body dead n') end
 
@@ -11550,13 +11588,13 @@ end),
 -- @arg tries (count) how often each is tried again, 1 to 1000
 -- @reply requeued (count) how many were put back
 -- @complexity O(n log N) with N jobs
--- @flags none
+-- @flags allow-oom
 -- @since 0.1.0
 -- @example FCALL queue_redrive 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x 100 5
 redis.register_function{
   function_name = 'queue_redrive',
   description = "Requeue up to n dead jobs, oldest first, each with more tries.",
-  flags = {},
+  flags = {'allow-oom'},
   callback = part('queue_redrive', function(KEYS, ARGV)
 if #KEYS < 5 or #KEYS > 6 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_redrive numkeys ready delayed leased body dead [wake] n tries') end
 
@@ -11591,13 +11629,13 @@ end),
 -- @arg tries (count) how often it is tried again, 1 to 1000
 -- @reply requeued (bool) false: no dead job has this id
 -- @complexity O(log N) with N jobs
--- @flags none
+-- @flags allow-oom
 -- @since 0.4.0
 -- @example FCALL queue_retry 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x job-1 5
 redis.register_function{
   function_name = 'queue_retry',
   description = "Requeue one dead job with more tries.",
-  flags = {},
+  flags = {'allow-oom'},
   callback = part('queue_retry', function(KEYS, ARGV)
 if #KEYS < 5 or #KEYS > 6 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_retry numkeys ready delayed leased body dead [wake] id tries') end
 
@@ -11725,13 +11763,13 @@ end),
 -- @reply returned (count) units given back
 -- @reply left (integer) available units
 -- @complexity O(n log N) with N holds
--- @flags none
+-- @flags allow-oom
 -- @since 0.1.0
 -- @example FCALL stock_reap 3 stock:{sku1} stock:{sku1}:holds stock:{sku1}:qty 100
 redis.register_function{
   function_name = 'stock_reap',
   description = "Return the units of expired reservations to the stock.",
-  flags = {},
+  flags = {'allow-oom'},
   callback = part('stock_reap', function(KEYS, ARGV)
 if #KEYS ~= 3 or #ARGV < 1 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL stock_reap 3 stock holds qty n') end
 

@@ -34,6 +34,7 @@ export class Evald {
   /** @internal */
   readonly log: Log;
   private readonly prefix: string;
+  private readonly call: functions.Call;
 
   constructor(
     private readonly client: RedisClient,
@@ -43,8 +44,9 @@ export class Evald {
     const send = connect(client, () => this.log.watchdog.progress(), (message, error) => this.log.failure(message, error));
     const start = prefix === '' || prefix.endsWith(':') ? prefix : `${prefix}:`;
     this.prefix = start;
-    const call: functions.Call = (name, keys, args, reads) => send(name, keys.map((key) => start + key), args, reads);
+    const call: functions.Call = (name, keys, args, reads, exact) => send(name, keys.map((key) => start + key), args, reads, exact);
     call.watch = (name, keys, args, options) => send.watch!(name, keys.map((key) => start + key), args, options);
+    this.call = call;
     this.functions = {
       lock: new functions.Lock(call),
       ratelimit: new functions.Ratelimit(call),
@@ -75,7 +77,7 @@ export class Evald {
   }
 
   queue(name: string): Queue {
-    return new Queue(this.functions.util, name, this.client, this.prefix, this.log);
+    return new Queue(this.call, name, this.client, this.prefix, this.log);
   }
 
   limiter(limit: Limit): Limiter {
@@ -108,7 +110,7 @@ export type { CampaignOptions, ElectionOptions, Leader } from './election.js';
 export type { Decision, Limit } from './limiter.js';
 export type { MutexOptions, WaitOptions } from './lock.js';
 export type { Logger } from './log.js';
-export type { DeadJob, Job, JobOptions, QueueState } from './queue.js';
+export type { DeadJob, Job, JobOptions, QueueState, Received } from './job.js';
 export type { RedisClient } from './redis.js';
 export type { PermitOptions, SemaphoreOptions } from './semaphore.js';
 export type { Session, SessionOptions } from './sessions.js';

@@ -1,47 +1,16 @@
+import { decode, encode, hasEscapes } from './bytes.js';
 import { DeadError, LostError } from './errors.js';
-import type { Util } from './functions.js';
+import { Util, type Call } from './functions.js';
+import type { DeadJob, Job, JobOptions, QueueState, Received } from './job.js';
 import { tagged } from './keys.js';
 import type { Log } from './log.js';
 import type { RedisClient } from './redis.js';
 import { listen } from './wake.js';
 import { Worker, type Handler, type WorkerOptions } from './worker.js';
 
-export interface Job {
-  id: string;
-  payload: string;
-  /** Which try this is, from 1. */
-  try: number;
-  /** Identifies this try among all tries of the queue. */
-  lease: number;
-}
-
-export interface JobOptions {
-  /** The time until the job is due, in ms: 0. */
-  delay?: number;
-  /** 0 (first, the default) to 255. */
-  priority?: number;
-  /** 5 by default. */
-  maxTries?: number;
-  /** Drops a dead job with the same id, which otherwise blocks the new one. */
-  replaceDead?: boolean;
-}
-
-/** A job that has no tries left. A queue keeps the last 1,000. */
-export interface DeadJob {
-  id: string;
-  payload: string;
-  tries: number;
-  died: Date;
-}
-
-export interface QueueState {
-  waiting: number;
-  delayed: number;
-  leased: number;
-  dead: number;
-  /** The ms until a job is due or a lease expires, or -1 if there is no such job. */
-  next: number;
-}
+/** The places of the id and the payload among the arguments of the queue functions. */
+const ID = 0;
+const PAYLOAD = 4;
 
 type Keys = Record<'ready' | 'delayed' | 'leased' | 'body' | 'dead', string>;
 
@@ -50,33 +19,40 @@ type Keys = Record<'ready' | 'delayed' | 'leased' | 'body' | 'dead', string>;
  * `ack` and `nack` are for a loop of your own.
  */
 export class Queue {
+  private readonly functions: Util;
   private readonly keys: Keys;
   private readonly wake: string;
 
   /** @internal */
   constructor(
-    private readonly functions: Util,
+    private readonly call: Call,
     readonly name: string,
     private readonly client: RedisClient,
     private readonly prefix: string,
     private readonly log: Log,
   ) {
+    this.functions = new Util(async (name, keys, args, reads) => {
+      const reply = await call(name, keys, args, reads, 'bytes');
+      return Array.isArray(reply) ? reply.map((value: unknown) => (Buffer.isBuffer(value) ? decode(value) : value)) : reply;
+    });
     const q = tagged('q', name);
     this.keys = { ready: `${q}:ready`, delayed: `${q}:delayed`, leased: `${q}:leased`, body: `${q}:body`, dead: `${q}:dead` };
     this.wake = `${q}:wake`;
   }
 
   /** Adds a job. Returns false if a job with that id waits or runs, and throws DeadError if a dead job has it. */
-  async add(id: string, payload: string, options: JobOptions = {}): Promise<boolean> {
+  async add(id: string, payload: string | Uint8Array, options: JobOptions = {}): Promise<boolean> {
     const { delay = 0, priority = 0, maxTries = 5, replaceDead = false } = options;
-    const job = { id, payload, delay, prio: priority, maxTries, replaceDead };
-    const outcome = await this.waking((keys) => this.functions.queueAdd({ ...keys, ...job }));
+    const binary = payload instanceof Uint8Array;
+    const functions = binary ? this.withBytes(PAYLOAD, payload) : this.functions;
+    const job = { id, payload: binary ? '' : payload, delay, prio: priority, maxTries, replaceDead };
+    const outcome = await this.waking((keys) => functions.queueAdd({ ...keys, ...job }));
     if (outcome === 'dead') throw new DeadError(`add job ${id}: a dead job has this id`);
     return outcome === 'added';
   }
 
   /** Starts a worker, which calls the handler for each job. It opens one connection of its own. */
-  work(handler: Handler, options?: WorkerOptions): Worker {
+  work(handler: Handler<Received<Job>>, options?: WorkerOptions): Worker {
     return new Worker(this, handler, options ?? {}, this.log, (woken, stop) =>
       listen(this.client, this.prefix + this.wake, woken, this.log, stop),
     );
@@ -88,14 +64,15 @@ export class Queue {
   }
 
   /** Lists up to n dead jobs (1 to 100), oldest first, after skipping `offset` of them. */
-  async dead(offset = 0, n = 100): Promise<DeadJob[]> {
+  async dead(offset = 0, n = 100): Promise<Received<DeadJob>[]> {
     const { jobs } = await this.functions.queueDead({ ...this.keys, offset, n });
-    return jobs.map((job) => ({ ...job, died: new Date(job.died) }));
+    return jobs.map((job) => received({ ...job, died: new Date(job.died) }));
   }
 
   /** Requeues one dead job with so many more tries. Returns false if no dead job has that id. */
   retry(id: string, tries = 5): Promise<boolean> {
-    return this.waking((keys) => this.functions.queueRetry({ ...keys, id, tries }));
+    const [functions, text] = this.forId(id);
+    return this.waking((keys) => functions.queueRetry({ ...keys, id: text, tries }));
   }
 
   /** Requeues up to n dead jobs (1 to 100), oldest first, and returns how many. */
@@ -104,26 +81,47 @@ export class Queue {
   }
 
   /** Leases up to n jobs (1 to 100) for so many ms. */
-  async claim(n: number, lease: number): Promise<Job[]> {
-    return (await this.functions.queueLease({ ...this.keys, n, lease })).jobs;
+  async claim(n: number, lease: number): Promise<Received<Job>[]> {
+    return (await this.functions.queueLease({ ...this.keys, n, lease })).jobs.map(received);
   }
 
   /** Renews a job's lease. Like `ack` and `nack`, it throws LostError if the job has been redelivered. */
   async extend(job: Job, lease: number): Promise<void> {
-    const { extended } = await this.functions.queueExtend({ ...this.keys, id: job.id, try: job.lease, lease });
+    const [functions, id] = this.forId(job.id);
+    const { extended } = await functions.queueExtend({ ...this.keys, id, try: job.lease, lease });
     if (!extended) throw lost(job);
   }
 
   /** Completes a job. */
   async ack(job: Job): Promise<void> {
-    if (!(await this.functions.queueAck({ ...this.keys, id: job.id, try: job.lease }))) throw lost(job);
+    const [functions, id] = this.forId(job.id);
+    if (!(await functions.queueAck({ ...this.keys, id, try: job.lease }))) throw lost(job);
   }
 
   /** Fails a job, which is retried after `delay` ms. Returns true if it has no tries left and is dead. */
   async nack(job: Job, delay = 0): Promise<boolean> {
-    const { taken, dead } = await this.waking((keys) => this.functions.queueNack({ ...keys, id: job.id, try: job.lease, delay }));
+    const [functions, id] = this.forId(job.id);
+    const { taken, dead } = await this.waking((keys) => functions.queueNack({ ...keys, id, try: job.lease, delay }));
     if (!taken) throw lost(job);
     return dead;
+  }
+
+  /** Ends a try that was interrupted. The job gets another in its place. @internal */
+  async handBack(job: Job, delay: number): Promise<void> {
+    const [functions, id] = this.forId(job.id);
+    const { taken } = await this.waking((keys) => functions.queueNack({ ...keys, id, try: job.lease, delay, interrupted: true }));
+    if (!taken) throw lost(job);
+  }
+
+  /** Returns functions that send bytes in place of one argument. Typed calls take only text, but both drivers take Buffers. */
+  private withBytes(place: number, bytes: Uint8Array): Util {
+    const word = Buffer.from(bytes) as unknown as string;
+    return new Util((name, keys, args, reads) => this.call(name, keys, args.map((arg, i) => (i === place ? word : arg)), reads));
+  }
+
+  /** Returns the functions and the argument for a job's id, which a producer in another language may have made of any bytes. */
+  private forId(id: string): [Util, string] {
+    return hasEscapes(id) ? [this.withBytes(ID, encode(id)), ''] : [this.functions, id];
   }
 
   /** Makes a call with the wake key. If an older library or an ACL rule refuses that key, nothing has run: it is left out. */
@@ -135,6 +133,12 @@ export class Queue {
       throw error;
     }
   }
+}
+
+/** Adds `bytes`, which is computed on first use. It is not enumerable, so that a job's JSON has its payload only once. */
+function received<T extends { payload: string }>(job: T): Received<T> {
+  let bytes: Uint8Array | undefined;
+  return Object.defineProperty({ ...job }, 'bytes', { get: () => (bytes ??= encode(job.payload)) }) as Received<T>;
 }
 
 function lost(job: Job): LostError {

@@ -1,5 +1,5 @@
 /** The connection to the server: over ioredis or redis (node-redis), to one server or to a cluster. */
-import { isReply, libraries, over, UnknownOutcomeError, version, type Call } from './functions.js';
+import { isReply, libraries, over, send as sendOver, UnknownOutcomeError, version, type Call } from './functions.js';
 
 /** A client of the package ioredis. */
 export interface Ioredis {
@@ -13,6 +13,11 @@ export interface NodeRedis {
   sendCommand(args: string[]): Promise<unknown>;
 }
 
+/** A Sentinel client of the package redis. */
+export interface NodeRedisSentinel {
+  sendCommand(isReadonly: boolean | undefined, args: string[]): Promise<unknown>;
+}
+
 /** A cluster of the package redis. */
 export interface NodeRedisCluster<Node = never> {
   sendCommand(firstKey: string | undefined, isReadonly: boolean | undefined, args: string[]): Promise<unknown>;
@@ -21,7 +26,7 @@ export interface NodeRedisCluster<Node = never> {
 }
 
 // eslint-disable-next-line @typescript-eslint/no-explicit-any -- the type of a node is the package's own
-export type RedisClient = Ioredis | NodeRedis | NodeRedisCluster<any>;
+export type RedisClient = Ioredis | NodeRedis | NodeRedisSentinel | NodeRedisCluster<any>;
 
 type Send = (args: string[]) => Promise<unknown>;
 
@@ -41,7 +46,7 @@ async function primaries(client: RedisClient, library: string): Promise<Send[]> 
     return nodes.map((node) => (args) => node.call(args[0]!, ...args.slice(1)));
   }
   if ('masters' in client) return client.masters.map((master) => async (args) => (await client.nodeClient(master)).sendCommand(args));
-  return [(args) => client.sendCommand(args)];
+  return [(args) => sendOver(client, args)];
 }
 
 /** Runs `work` on every primary, also if one fails, and throws the first error. */
@@ -153,13 +158,13 @@ export function connect(client: RedisClient, progress: () => void, warn: (messag
   const checks = new VersionChecks(client, progress, warn);
   const libraryOf = new Map(Object.entries(libraries).flatMap(([library, l]) => l.functions.map((name) => [name, library] as const)));
   const loading = new Map<string, Promise<void>>(); // one load at a time; the others wait for it
-  const call: Call = async (name, keys, args, reads) => {
+  const call: Call = async (name, keys, args, reads, exact) => {
     const library = libraryOf.get(name);
-    if (!library) return send(name, keys, args, reads);
+    if (!library) return send(name, keys, args, reads, exact);
     const check = checks.before(library);
     if (check) await check;
     try {
-      const reply = await send(name, keys, args, reads);
+      const reply = await send(name, keys, args, reads, exact);
       checks.answered(library);
       return reply;
     } catch (error) {
@@ -168,7 +173,7 @@ export function connect(client: RedisClient, progress: () => void, warn: (messag
       let loaded = loading.get(library);
       if (!loaded) loading.set(library, (loaded = load(client, [library]).finally(() => loading.delete(library))));
       await loaded;
-      return send(name, keys, args, reads);
+      return send(name, keys, args, reads, exact);
     }
   };
   call.watch = send.watch!;

@@ -1,4 +1,5 @@
 /** Waits for the entries of a queue's wake stream, on a connection of its own: XREAD would block the caller's. */
+import { memberOf } from './functions.js';
 import { pause, within } from './lock.js';
 import type { Log } from './log.js';
 import type { RedisClient } from './redis.js';
@@ -22,6 +23,8 @@ interface Driver {
   destroy?(): unknown;
   disconnect(): unknown;
   isCluster?: boolean;
+  options?: { socket?: object; redisOptions?: object };
+  _options?: { defaults?: { socket?: object } };
 }
 
 /** Calls `woken` at each entry until `stop` ends. It reads on from the last entry, so it misses none between two reads. */
@@ -32,7 +35,7 @@ export async function listen(client: RedisClient, key: string, woken: () => void
   while (!stop.aborted) {
     let connection: Driver | undefined;
     try {
-      connection = duplicate(client as unknown as Driver);
+      connection = duplicate(await within<Driver>(memberOf(client), REQUEST_TIMEOUT, silent, stop));
       connection.on('error', warn);
       await within(connection.connect(), REQUEST_TIMEOUT, silent, stop);
       for (let last = '0'; !stop.aborted; ) {
@@ -49,10 +52,17 @@ export async function listen(client: RedisClient, key: string, woken: () => void
   }
 }
 
+/** Copies a client without its timeouts for replies, which would end every XREAD. */
 function duplicate(client: Driver): Driver {
-  if (!client.call) return client.duplicate();
-  const options = { lazyConnect: true, commandTimeout: undefined, socketTimeout: undefined };
-  return client.isCluster ? client.duplicate([], { lazyConnect: true }) : client.duplicate(options);
+  if (client.call) {
+    const untimed = { commandTimeout: undefined, socketTimeout: undefined };
+    if (!client.isCluster) return client.duplicate({ lazyConnect: true, ...untimed });
+    return client.duplicate([], { lazyConnect: true, redisOptions: { ...client.options?.redisOptions, ...untimed } });
+  }
+  const untimed = (options?: { socket?: object }) => ({ socket: { ...options?.socket, socketTimeout: undefined } });
+  if (!('masters' in client)) return client.duplicate(untimed(client.options));
+  const defaults = client._options?.defaults;
+  return client.duplicate(defaults && { defaults: { ...defaults, ...untimed(defaults) } });
 }
 
 function read(connection: Driver, key: string, last: string): Promise<unknown> {

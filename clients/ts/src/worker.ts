@@ -1,8 +1,9 @@
 /** Runs the jobs of a queue. The Go and Python workers follow the same rules. */
+import { inspect, types } from 'node:util';
 import { LostError } from './errors.js';
+import type { Job, QueueState, Received } from './job.js';
 import { Lock, pause, within } from './lock.js';
 import type { Log } from './log.js';
-import type { Job, Queue } from './queue.js';
 import { ERROR_PAUSE, REQUEST_TIMEOUT, silent } from './wake.js';
 
 /** The most that queue_lease takes. */
@@ -10,12 +11,27 @@ const MAX_BATCH = 100;
 /** The shortest wait in ms. It keeps a lagging replica's counts from causing a busy loop. */
 const MIN_IDLE = 5;
 const CANNOT_LEASE = 'a worker cannot lease jobs';
+/** How long `stop` waits for the server after its deadline, in ms. */
+const HAND_BACK_WAIT = 1000;
+
+type Outcome = 'succeeded' | 'failed' | 'interrupted';
+
+/** What a worker needs of its queue. */
+interface JobSource {
+  readonly name: string;
+  claim(n: number, lease: number): Promise<Received<Job>[]>;
+  inspect(): Promise<QueueState>;
+  extend(job: Job, lease: number): Promise<void>;
+  ack(job: Job): Promise<void>;
+  nack(job: Job, delay: number): Promise<boolean>;
+  handBack(job: Job, delay: number): Promise<void>;
+}
 
 /**
  * Returning completes the job. After an exception it is retried with backoff, until it has no tries left and is dead.
  * The signal aborts with a LostError if the lease is lost, and at the deadline of `stop`.
  */
-export type Handler = (job: Job, signal: AbortSignal) => unknown;
+export type Handler<J = Job> = (job: J, signal: AbortSignal) => unknown;
 
 export interface WorkerOptions {
   /** How many jobs run at once: 1. */
@@ -36,14 +52,15 @@ export class Worker {
   private readonly stopping = new AbortController();
   private readonly running = new Set<Promise<void>>();
   private readonly leases = new Set<Lock>();
+  private readonly unreported = new Map<Promise<void>, () => void>(); // the report of each job, and what interrupts it
   private readonly done: Promise<void>;
   private woken = new AbortController(); // a job has ended, or there may be a new one
   private abandoned = false; // the deadline of stop has passed
 
   /** @internal */
   constructor(
-    private readonly queue: Queue,
-    private readonly handler: Handler,
+    private readonly queue: JobSource,
+    private readonly handler: Handler<Received<Job>>,
     { concurrency = 1, lease = 30_000, backoff = 1000, maxBackoff = 600_000, checkInterval = 5000 }: WorkerOptions,
     private readonly log: Log,
     listen: (woken: () => void, stop: AbortSignal) => Promise<void>,
@@ -60,8 +77,8 @@ export class Worker {
   }
 
   /**
-   * Stops leasing and waits for the running jobs. After `timeout` ms it aborts their signals, stops renewing their leases and
-   * returns false. Other workers then get those jobs again.
+   * Stops leasing and waits for the running jobs. After `timeout` ms it aborts their signals, takes up to a second to hand the jobs
+   * back, and returns false. Those jobs are delivered again, even after their last try.
    */
   async stop({ timeout }: { timeout?: number } = {}): Promise<boolean> {
     this.stopping.abort();
@@ -70,9 +87,12 @@ export class Worker {
       await (timeout === undefined ? this.done : within(this.done, timeout, silent));
       return true;
     } catch {
+      const finished = this.running.size === 0;
       this.abandoned = true;
+      for (const interrupt of this.unreported.values()) interrupt();
       for (const lease of this.leases) void lease.release().catch(() => {});
-      return this.running.size === 0;
+      await within(Promise.all(this.unreported.keys()), HAND_BACK_WAIT, silent).catch(() => {}); // the program may exit next
+      return finished;
     }
   }
 
@@ -112,42 +132,65 @@ export class Worker {
   }
 
   /** Waits for one request however long it takes: drivers send it after an outage, and the jobs in an unread reply would lose a try. */
-  private async claim(n: number): Promise<Job[]> {
+  private async claim(n: number): Promise<Received<Job>[]> {
     const request = this.queue.claim(n, this.options.lease);
     const late = silent();
     for (;;) {
       try {
         return await within(request, REQUEST_TIMEOUT, () => late);
       } catch (error) {
-        if (error !== late || this.stopping.signal.aborted) throw error;
+        if (error !== late) throw error;
+        if (this.stopping.signal.aborted) {
+          request.then((jobs) => Promise.all(jobs.map((job) => this.report(job, 'interrupted')))).catch(() => {});
+          throw error;
+        }
         this.log.failure(CANNOT_LEASE, error);
       }
     }
   }
 
   /** Runs a job whose lease was requested at `started`, and reports the result. */
-  private async process(job: Job, started: number): Promise<void> {
-    const where = `queue ${this.queue.name}, job ${job.id}, try ${job.try}`;
-    const warn = (what: string, error: unknown) => this.log.warn(`${what}: ${where}: ${(error instanceof Error && error.stack) || error}`);
+  private async process(received: Received<Job>, started: number): Promise<void> {
+    const job = { ...received }; // the handler may change its own
+    const attempt = this.attempt(job, started, (signal) => this.handler(received, signal));
+    let interrupt = () => {};
+    const interrupted = new Promise<Outcome>((resolve) => (interrupt = () => resolve('interrupted')));
+    const reported = Promise.race([attempt, interrupted])
+      .then((outcome) => this.report(job, outcome))
+      .catch((error) => this.warn('the result of a job was not recorded, so it may run again', job, error));
+    this.unreported.set(reported, interrupt);
+    await reported;
+    this.unreported.delete(reported);
+    await attempt;
+  }
+
+  private async attempt(job: Job, started: number, handle: (signal: AbortSignal) => unknown): Promise<Outcome> {
     let lease: Lock;
     try {
       lease = await this.hold(job, started);
     } catch (error) {
-      return warn('a job lost its lease before it started', error);
+      this.warn('a job lost its lease before it started', job, error);
+      return 'interrupted';
     }
     this.leases.add(lease);
-    let succeeded = false;
     try {
-      if (!this.abandoned) {
-        await this.handler({ ...job }, lease.signal);
-        succeeded = true;
-      }
+      if (this.abandoned) return 'interrupted';
+      const result = await handle(lease.signal);
+      if (types.isGeneratorObject(result)) throw new TypeError('the handler returned a generator, whose code has not run');
+      return 'succeeded';
     } catch (error) {
-      warn('a job failed', error);
+      if (!this.abandoned) this.warn('a job failed', job, error);
+      return 'failed';
+    } finally {
+      this.leases.delete(lease);
+      await lease.release().catch(() => {}); // the server decides whether the result still counts
     }
-    this.leases.delete(lease);
-    await lease.release().catch(() => {}); // the server decides whether the result still counts
-    await this.report(job, succeeded).catch((error) => warn('the result of a job was not recorded, so it may run again', error));
+  }
+
+  /** A handler can throw any value, also one that cannot be converted to a string. */
+  private warn(what: string, job: Job, error: unknown): void {
+    const reason = (error instanceof Error && error.stack) || inspect(error);
+    this.log.warn(`${what}: queue ${this.queue.name}, job ${job.id}, try ${job.try}: ${reason}`);
   }
 
   /** Starts to renew a job's lease. After a slow reply, it first confirms that the lease is still held. */
@@ -169,13 +212,18 @@ export class Worker {
     return new Lock(0, lease, started, extend, async () => 'released'); // report ends the lease
   }
 
-  /** Acknowledges or fails a job, and repeats that after an error while the lease may last. */
-  private async report(job: Job, succeeded: boolean): Promise<void> {
+  /** Sends the outcome of a job, and repeats that after an error while the lease may last. */
+  private async report(job: Job, outcome: Outcome): Promise<void> {
     const { lease, backoff, maxBackoff } = this.options;
-    const delay = Math.ceil(Math.min(backoff * 2 ** (job.try - 1), maxBackoff) * (1 - Math.random() / 2));
+    const delay = Math.ceil(Math.min(backoff * 2 ** (outcome === 'failed' ? job.try - 1 : 0), maxBackoff) * (1 - Math.random() / 2));
+    const send = {
+      succeeded: () => this.queue.ack(job),
+      failed: () => this.queue.nack(job, delay),
+      interrupted: () => this.queue.handBack(job, delay),
+    }[outcome];
     for (const end = performance.now() + lease; ; await pause(ERROR_PAUSE)) {
       try {
-        await within<unknown>(succeeded ? this.queue.ack(job) : this.queue.nack(job, delay), Math.max(lease, REQUEST_TIMEOUT), silent);
+        await within<unknown>(send(), Math.max(lease, REQUEST_TIMEOUT), silent);
         return;
       } catch (error) {
         if (error instanceof LostError || this.abandoned || performance.now() >= end) throw error;

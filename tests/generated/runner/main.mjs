@@ -2,6 +2,7 @@
 import { readdirSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { createInterface } from 'node:readline';
+import { open } from './connections.mjs';
 
 const [directory, address] = process.argv.slice(2);
 const require = createRequire(`${directory}/package.json`);
@@ -16,9 +17,11 @@ function dialBounded(address, commandsQueueMaxLength) {
   return client;
 }
 
+const opened = {};
 const operations = {
-  connect(_, { address: other, pool, driverTimeout, ...options }) {
-    const redis = pool ? dialBounded(other ?? address, pool) : other ? dial(other, { commandTimeout: driverTimeout }) : shared;
+  async connect(_, { over, address: other, pool, driverTimeout, ...options }) {
+    const redis = over ? await (opened[JSON.stringify(over)] ??= open(require, over))
+      : pool ? dialBounded(other ?? address, pool) : other ? dial(other, { commandTimeout: driverTimeout }) : shared;
     const warnings = [];
     const logger = { warn: (message) => warnings.push(message) };
     return Object.assign(new Evald(redis, { ...options, logger }), { warnings, require });

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 import redis.asyncio
+from connections import dial
 from shared import ASYNCIO, done
 
 
@@ -27,6 +28,7 @@ async def main(directory: str, address: str) -> None:
     sys.path.insert(0, f"{directory}/src")
     package = importlib.import_module("evald.asyncio" if ASYNCIO else "evald")
     logging.getLogger("evald").addHandler(Warnings())
+    opened: dict[str, Any] = {}
 
     def connect(
         _: None, address: str = address, pool: int | None = None, driverTimeout: int | None = None, **options: Any
@@ -35,6 +37,9 @@ async def main(directory: str, address: str) -> None:
         if driverTimeout:
             limits["socket_timeout"] = driverTimeout / 1000
         client = (redis.asyncio.Redis if ASYNCIO else redis.Redis).from_url(f"redis://{address}", **limits)
+        if "over" in options:
+            over = options.pop("over")
+            client = opened[str(over)] = opened.get(str(over)) or dial(**over)
         Warnings.lines.clear()
         return package.Evald(client, **options)
 

@@ -4,9 +4,6 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
-import fastapi
-import flask
-import httpx
 from limiter import limiter
 from shared import ASYNCIO
 
@@ -15,6 +12,9 @@ import evald.wsgi
 
 
 def middleware(app: Any, rule: dict[str, Any], closed: bool = False, **options: Any) -> Any:
+    import fastapi  # here, so that the other areas run without the web frameworks
+    import flask
+
     options["limiter"] = limiter(app, **rule)
     if closed:
         options["on_error"] = lambda *_: False
@@ -32,6 +32,8 @@ def middleware(app: Any, rule: dict[str, Any], closed: bool = False, **options: 
 async def request(web: Any, **call: str) -> dict[str, Any]:
     """An exception that reaches the server is a 500, as it is in uvicorn and gunicorn."""
     if ASYNCIO:
+        import httpx
+
         transport = httpx.ASGITransport(web, raise_app_exceptions=False, client=(call["from"], 1234))
         async with httpx.AsyncClient(transport=transport) as browser:
             answer = await browser.get("http://scenario/")

@@ -7,10 +7,20 @@ from shared import ASYNCIO, done
 
 from evald import DeadError, Job, LostError
 
+PUSH = "#!lua flags=allow-oom\nreturn redis.call('RPUSH', KEYS[1], ARGV[1])"
+WAITING = ("hold", "yield", "deaf")
 
-async def add(queue: Any, id: str, payload: str = "payload", delay: int = 0, replaceDead: bool = False) -> str:
+
+def hex_of(job: Any) -> str:
+    return str(job.payload.encode(errors="surrogateescape").hex())
+
+
+async def add(
+    queue: Any, id: str, payload: str = "payload", hex: str = "", delay: int = 0, replaceDead: bool = False
+) -> str:
     try:
-        added = await done(queue.add(id, payload, delay=delay, max_tries=2, replace_dead=replaceDead))
+        data = bytes.fromhex(hex) or payload
+        added = await done(queue.add(id, data, delay=delay, max_tries=2, replace_dead=replaceDead))
     except DeadError:
         return "dead"
     return "added" if added else "duplicate"
@@ -34,38 +44,58 @@ async def inspect(queue: Any) -> Any:
 
 
 async def dead(queue: Any, offset: int = 0) -> Any:
-    return [{"id": job.id, "payload": job.payload, "tries": job.tries} for job in await done(queue.dead(offset))]
+    jobs = await done(queue.dead(offset))
+    return [{"id": job.id, "payload": job.payload, "hex": hex_of(job), "tries": job.tries} for job in jobs]
 
 
 def worker(app: Any, name: str, checkInterval: int = 3_600_000, maxBackoff: int = 600_000, **options: Any) -> Any:
     """scenarios/worker.txt describes the payloads."""
     client = app._client
 
+    def record(job: Job) -> Any:
+        return client.eval(PUSH, 1, "ran", f"{job.id}:{job.try_}".encode(errors="surrogateescape"))
+
+    def fail(job: Job) -> None:
+        kinds = {"fail": RuntimeError, "exit": asyncio.CancelledError if ASYNCIO else SystemExit, "odd": BaseException}
+        if job.payload in kinds:
+            raise kinds[job.payload]("planted")
+
     def in_thread(job: Job, lease: Any) -> None:
-        client.rpush("ran", f"{job.id}:{job.try_}")
-        if job.payload == "fail":
-            raise RuntimeError("planted")
+        record(job)
+        fail(job)
+        if job.id == "bin":
+            client.rpush("hex", hex_of(job))
         try:
-            while job.payload == "hold" and not client.exists("finish"):
-                lease.check()
+            while job.payload in WAITING and not client.exists("finish"):
+                if job.payload != "deaf":
+                    lease.check()
                 time.sleep(0.005)
         except LostError:
             client.rpush("told", job.id)
-            raise
+            if job.payload == "hold":
+                raise
 
     async def in_task(job: Job, _: Any) -> None:
         try:
-            await client.rpush("ran", f"{job.id}:{job.try_}")
-            if job.payload == "fail":
-                raise RuntimeError("planted")
-            # Without the shield, redis-py can swallow a cancellation.
-            while job.payload == "hold" and not await asyncio.shield(client.exists("finish")):
+            # Without the shields, redis-py can swallow a cancellation.
+            await asyncio.shield(record(job))
+            if job.id == "bin":
+                await client.rpush("hex", hex_of(job))
+            while job.payload in WAITING and not await asyncio.shield(client.exists("finish")):
                 await asyncio.sleep(0.005)
         except asyncio.CancelledError:
             await client.rpush("told", job.id)
-            raise
+            if job.payload == "hold":
+                raise
+            while job.payload == "deaf" and not await client.exists("finish"):
+                await asyncio.sleep(0.005)
+        fail(job)
 
-    handler = in_task if ASYNCIO else in_thread
+    def handler(job: Job, lease: Any) -> Any:
+        if job.payload == "lazy":
+            return (step for step in range(1))
+        return (in_task if ASYNCIO else in_thread)(job, lease)
+
     return app.queue(name).work(handler, check_interval=checkInterval, max_backoff=maxBackoff, **options)
 
 

@@ -15,6 +15,9 @@ import redis
 
 T = TypeVar("T")
 
+EXITS: tuple[type[BaseException], ...] = ()
+"""No exception in the thread of a handler ends the program."""
+
 
 def check(client: Any) -> None:
     if inspect.iscoroutinefunction(client.execute_command):
@@ -33,7 +36,10 @@ def check_handler(handler: Any) -> None:
 
 def handle(handler: Callable[..., object], *args: object) -> None:
     """Runs a job's handler to its end. A coroutine that it returns has not run, so the job must not count as done."""
-    if inspect.isawaitable(handler(*args)):
+    result = handler(*args)
+    if inspect.isgenerator(result) or inspect.isasyncgen(result):
+        raise TypeError("the handler returned a generator, whose code has not run")
+    if inspect.isawaitable(result):
         raise TypeError("the handler returned an awaitable; for those there is evald.asyncio.Evald")
 
 

@@ -50,6 +50,14 @@ def _with_colon(prefix: str) -> str:
     return prefix if not prefix or prefix.endswith(":") else f"{prefix}:"
 
 
+def _decoded(reply: Any, encoding: str) -> Any:
+    if isinstance(reply, list):
+        return [_decoded(value, encoding) for value in reply]
+    if isinstance(reply, dict):
+        return {_decoded(key, encoding): _decoded(value, encoding) for key, value in reply.items()}
+    return reply.decode(encoding, "surrogateescape") if isinstance(reply, bytes) else reply
+
+
 class _Fcall(str):
     """The command name of one write. redis-py cannot exempt a command from its retries, but it encodes the name for every
     attempt, so a forbidden resend can be stopped here."""
@@ -136,12 +144,19 @@ class EvaldSender:
             attempt += 1
 
     def _send(self, command: str, *words: Any) -> Any:
+        encoder = self._client.get_encoder() if hasattr(type(self._client), "get_encoder") else None
+        if encoder and encoder.decode_responses and command in ("FCALL", "FCALL_RO"):
+            # redis-py would drop the whole reply because of one value that is not text.
+            return _decoded(self._route(command, *words, NEVER_DECODE=True), encoder.encoding)
+        return self._route(command, *words)
+
+    def _route(self, command: str, *words: Any, **options: Any) -> Any:
         client = self._client
         if not hasattr(type(client), "get_node_from_key"):
-            return client.execute_command(command, *words)
+            return client.execute_command(command, *words, **options)
         # A RedisCluster does not retry on a named node. It does follow redirections, which must not count as resends.
         node = client.get_node_from_key(words[2] if words[1] else "")
-        return client.execute_command(command.encode().decode(), *words, target_nodes=node)
+        return client.execute_command(command.encode().decode(), *words, target_nodes=node, **options)
 
 
 class AsyncEvaldSender:
@@ -199,9 +214,16 @@ class AsyncEvaldSender:
             attempt += 1
 
     async def _send(self, command: str, *words: Any) -> Any:
+        encoder = self._client.get_encoder() if hasattr(type(self._client), "get_encoder") else None
+        if encoder and encoder.decode_responses and command in ("FCALL", "FCALL_RO"):
+            # redis-py would drop the whole reply because of one value that is not text.
+            return _decoded(await self._route(command, *words, NEVER_DECODE=True), encoder.encoding)
+        return await self._route(command, *words)
+
+    async def _route(self, command: str, *words: Any, **options: Any) -> Any:
         client = self._client
         if not hasattr(type(client), "get_node_from_key"):
-            return await client.execute_command(command, *words)
+            return await client.execute_command(command, *words, **options)
         # A RedisCluster does not retry on a named node. It does follow redirections, which must not count as resends.
         try:
             await client.initialize()
@@ -209,7 +231,7 @@ class AsyncEvaldSender:
             client.nodes_manager.nodes_cache.clear()
             await client.initialize()
         node = client.get_node_from_key(words[2] if words[1] else "")
-        return await client.execute_command(command.encode().decode(), *words, target_nodes=node)
+        return await client.execute_command(command.encode().decode(), *words, target_nodes=node, **options)
 
 
 class FunctionError(_ResponseError):
@@ -1429,11 +1451,11 @@ def _read_rl_reset(reply: Any) -> int:
 
 class RlSettle(NamedTuple):
     settled: bool
-    """false: the reservation was already settled, cancelled or expired"""
+    """false: the reservation was already settled, cancelled or expired, and nothing is charged"""
     returned: int
     """tokens refunded; negative: extra tokens charged"""
     remaining: int
-    """tokens in the bucket"""
+    """tokens in the bucket; 0 while it is in debt"""
 
 
 def _read_rl_settle(reply: Any) -> RlSettle:
@@ -3253,9 +3275,9 @@ class Util:
         """Lease up to n jobs in priority order, including delayed jobs that are due and jobs whose lease has expired."""
         return _read_queue_lease(self._call("queue_lease", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(n), _text(_duration(lease, 1000))], False))
 
-    def queue_nack(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, wake: str | None = None, id: str, try_: int, delay: float | timedelta) -> QueueNack:
+    def queue_nack(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, wake: str | None = None, id: str, try_: int, delay: float | timedelta, interrupted: bool | None = None) -> QueueNack:
         """Report a failed job: it is retried after a delay, or becomes a dead job if it has no tries left."""
-        return _read_queue_nack(self._call("queue_nack", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead), *_up_to(("wake", wake, None))], [_text(id), _text(try_), _text(_duration(delay, 1000))], False))
+        return _read_queue_nack(self._call("queue_nack", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead), *_up_to(("wake", wake, None))], [_text(id), _text(try_), _text(_duration(delay, 1000)), *_up_to(("interrupted", interrupted, "0"))], False))
 
     def queue_push(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, id: str, delay: float | timedelta, prio: int, max_tries: int, payload: str) -> bool:
         """Enqueue a job unless its id is in use, without distinguishing a duplicate from a dead job.
@@ -3389,8 +3411,8 @@ class AsyncUtil:
     async def queue_lease(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, n: int, lease: float | timedelta) -> QueueLease:
         return _read_queue_lease(await self._call("queue_lease", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead)], [_text(n), _text(_duration(lease, 1000))], False))
 
-    async def queue_nack(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, wake: str | None = None, id: str, try_: int, delay: float | timedelta) -> QueueNack:
-        return _read_queue_nack(await self._call("queue_nack", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead), *_up_to(("wake", wake, None))], [_text(id), _text(try_), _text(_duration(delay, 1000))], False))
+    async def queue_nack(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, wake: str | None = None, id: str, try_: int, delay: float | timedelta, interrupted: bool | None = None) -> QueueNack:
+        return _read_queue_nack(await self._call("queue_nack", [_text(ready), _text(delayed), _text(leased), _text(body), _text(dead), *_up_to(("wake", wake, None))], [_text(id), _text(try_), _text(_duration(delay, 1000)), *_up_to(("interrupted", interrupted, "0"))], False))
 
     async def queue_push(self, *, ready: str, delayed: str, leased: str, body: str, dead: str, id: str, delay: float | timedelta, prio: int, max_tries: int, payload: str) -> bool:
         """Deprecated: Use queue_add."""
@@ -4005,13 +4027,13 @@ end),
 -- @reply counted (bool) false: this participant was already counted, or the latch is open or missing
 -- @reply expected (integer) participants that have not arrived yet, -1 = no such latch
 -- @complexity O(1)
--- @flags none
+-- @flags allow-oom
 -- @since 0.1.0
 -- @example FCALL latch_down 1 latch:{import} part-1
 redis.register_function{
   function_name = 'latch_down',
   description = \"Decrement a countdown latch, once per participant, and notify the waiters when it reaches zero.\",
-  flags = {},
+  flags = {'allow-oom'},
   callback = part('latch_down', function(KEYS, ARGV)
 if #KEYS < 1 or #KEYS > 2 or #ARGV < 1 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL latch_down numkeys latch [channel] id') end
 
@@ -5796,13 +5818,13 @@ end),
 -- @reply remaining (count) tokens in the bucket
 -- @change As in rl_reserve.
 -- @complexity O(log N) with N holds
--- @flags none
+-- @flags allow-oom
 -- @since 0.1.0
 -- @example FCALL rl_cancel 3 llm:{org} llm:{org}:holds llm:{org}:costs call-1 100000 1000 600
 redis.register_function{
   function_name = 'rl_cancel',
   description = \"Cancel a reservation made by rl_reserve, and return its tokens to the bucket.\",
-  flags = {},
+  flags = {'allow-oom'},
   callback = part('rl_cancel', function(KEYS, ARGV)
 if #KEYS ~= 3 or #ARGV < 4 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL rl_cancel 3 bucket holds costs id capacity refill interval') end
 
@@ -6157,13 +6179,13 @@ end),
 -- @reply reset_after (ms) until the limit is fully replenished
 -- @change The units of the receipt go back under the parameters of this call.
 -- @complexity O(1), O(log N + cost) for a log of N units
--- @flags none
+-- @flags allow-oom
 -- @since 0.1.0
 -- @example FCALL rl_refund 2 rl:{user:7} rl:{user:7}:op:41 gcra 15 30 60000
 redis.register_function{
   function_name = 'rl_refund',
   description = \"Refund the units recorded in a receipt, at most once, if they still count against the rate limit.\",
-  flags = {},
+  flags = {'allow-oom'},
   callback = part('rl_refund', function(KEYS, ARGV)
 if #KEYS ~= 2 or #ARGV < 3 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL rl_refund 2 key receipt algorithm a b [c]') end
 
@@ -6276,18 +6298,18 @@ end),
 -- @arg capacity (count) tokens the full bucket holds
 -- @arg refill (count) tokens added every interval
 -- @arg interval (ms) time between refills
--- @reply settled (bool) false: the reservation was already settled, cancelled or expired
+-- @reply settled (bool) false: the reservation was already settled, cancelled or expired, and nothing is charged
 -- @reply returned (integer) tokens refunded; negative: extra tokens charged
--- @reply remaining (integer) tokens in the bucket
+-- @reply remaining (integer) tokens in the bucket; 0 while it is in debt
 -- @change As in rl_reserve.
 -- @complexity O(log N) with N holds
--- @flags none
+-- @flags allow-oom
 -- @since 0.1.0
 -- @example FCALL rl_settle 3 llm:{org} llm:{org}:holds llm:{org}:costs call-1 1200 100000 1000 600
 redis.register_function{
   function_name = 'rl_settle',
   description = \"Settle a reservation with the actual usage: refund unused tokens, or charge the excess even if the bucket goes negative.\",
-  flags = {},
+  flags = {'allow-oom'},
   callback = part('rl_settle', function(KEYS, ARGV)
 if #KEYS ~= 3 or #ARGV < 5 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL rl_settle 3 bucket holds costs id actual capacity refill interval') end
 
@@ -8063,13 +8085,13 @@ end
 -- @key idx (zset) the user's index
 -- @reply live (count) sessions
 -- @complexity O(log N) with N sessions of the user
--- @flags none
+-- @flags allow-oom
 -- @since 0.1.0
 -- @example FCALL sess_count 1 sess:{u7}:idx
 redis.register_function{
   function_name = 'sess_count',
   description = \"Count a user's active sessions, and remove expired ones from the index.\",
-  flags = {},
+  flags = {'allow-oom'},
   callback = part('sess_count', function(KEYS, ARGV)
 if #KEYS ~= 1 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL sess_count 1 idx') end
 
@@ -8195,13 +8217,13 @@ end),
 -- @arg name (string) name of the value
 -- @reply [value] (string) nil when there is none, or no such session
 -- @complexity O(1)
--- @flags none
+-- @flags allow-oom
 -- @since 0.1.0
 -- @example FCALL sess_flash_pop 2 sess:{u7}:9c1f sess:{u7}:idx notice
 redis.register_function{
   function_name = 'sess_flash_pop',
   description = \"Read and delete a session's flash value.\",
-  flags = {},
+  flags = {'allow-oom'},
   callback = part('sess_flash_pop', function(KEYS, ARGV)
 if #KEYS < 1 or #KEYS > 2 or #ARGV < 1 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL sess_flash_pop numkeys sess [idx] name') end
 
@@ -8263,14 +8285,14 @@ end),
 -- @reply fields[].value (string) its value
 -- @change The session keeps its own durations. To apply shorter ones, use sess_read.
 -- @complexity O(f) with f fields
--- @flags none
+-- @flags allow-oom
 -- @since 0.1.0
 -- @deprecated Use sess_read.
 -- @example FCALL sess_get 2 sess:{u7}:9c1f sess:{u7}:idx 1
 redis.register_function{
   function_name = 'sess_get',
   description = \"Read a session, and optionally reset its idle timeout.\",
-  flags = {},
+  flags = {'allow-oom'},
   callback = part('sess_get', function(KEYS, ARGV)
 if #KEYS < 1 or #KEYS > 2 or #ARGV < 1 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL sess_get numkeys sess [idx] touch') end
 
@@ -8291,13 +8313,13 @@ end),
 -- @reply sessions[].expires_at (ms) since 1970
 -- @reply sessions[].created (ms) since 1970
 -- @complexity O(log N + limit) with N sessions of the user
--- @flags none
+-- @flags allow-oom
 -- @since 0.1.0
 -- @example FCALL sess_list 1 sess:{u7}:idx 100
 redis.register_function{
   function_name = 'sess_list',
   description = \"List a user's active sessions, latest expiry first, and remove expired ones from the index.\",
-  flags = {},
+  flags = {'allow-oom'},
   callback = part('sess_list', function(KEYS, ARGV)
 if #KEYS ~= 1 or #ARGV < 1 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL sess_list 1 idx limit') end
 
@@ -8333,13 +8355,13 @@ end),
 -- @change A shorter idle counts from the last use and a shorter abs from creation; both are stored, and may end the
 -- @change session. Longer ones change nothing. Until a session is read, it is listed and counted by its old durations.
 -- @complexity O(f) with f fields
--- @flags none
+-- @flags allow-oom
 -- @since 0.3.0
 -- @example FCALL sess_read 2 sess:{u7}:9c1f sess:{u7}:idx 1 1800000 86400000
 redis.register_function{
   function_name = 'sess_read',
   description = \"Read a session, and optionally reset its idle timeout. If the given timeouts are shorter than its own, they apply first.\",
-  flags = {},
+  flags = {'allow-oom'},
   callback = part('sess_read', function(KEYS, ARGV)
 if #KEYS ~= 2 or #ARGV < 3 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL sess_read 2 sess idx touch idle abs') end
 
@@ -8495,13 +8517,13 @@ end),
 -- @reply ttl (ms) until it expires if it is not used
 -- @change Another idle, shorter or longer, replaces the session's from now on, and sess_read does not shorten it.
 -- @complexity O(log N) with N sessions of the user
--- @flags none
+-- @flags allow-oom
 -- @since 0.1.0
 -- @example FCALL sess_touch 2 sess:{u7}:9c1f sess:{u7}:idx 0
 redis.register_function{
   function_name = 'sess_touch',
   description = \"Reset the idle timeout of an existing session, without extending its absolute timeout.\",
-  flags = {},
+  flags = {'allow-oom'},
   callback = part('sess_touch', function(KEYS, ARGV)
 if #KEYS < 1 or #KEYS > 2 or #ARGV < 1 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL sess_touch numkeys sess [idx] idle') end
 
@@ -9455,13 +9477,13 @@ end),
 -- @reply values[].version (integer) for cache_wb_ack
 -- @change A new lease applies to the values that this call takes. Running leases keep theirs.
 -- @complexity O(n log N) with N values that wait
--- @flags none
+-- @flags allow-oom
 -- @since 0.1.0
 -- @example FCALL cache_wb_take 2 wb:{users} wb:{users}:dirty 10 30000
 redis.register_function{
   function_name = 'cache_wb_take',
   description = \"Lease up to n write-behind values that are due. They are redelivered unless acknowledged before the lease expires.\",
-  flags = {},
+  flags = {'allow-oom'},
   callback = part('cache_wb_take', function(KEYS, ARGV)
 if #KEYS ~= 2 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL cache_wb_take 2 values dirty n lease') end
 
@@ -10508,14 +10530,14 @@ end),
 -- @reply jobs[].try (count) which try this is; for a day after a lease of this id ran out, a new job counts on from the last try
 -- @change Jobs that are leased keep their deadlines.
 -- @complexity O(n log N) with N jobs
--- @flags none
+-- @flags allow-oom
 -- @since 0.1.0
 -- @deprecated Use queue_lease.
 -- @example FCALL queue_claim 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x 10 30000
 redis.register_function{
   function_name = 'queue_claim',
   description = \"Lease up to n jobs, without lease numbers and without redelivering expired leases.\",
-  flags = {},
+  flags = {'allow-oom'},
   callback = part('queue_claim', function(KEYS, ARGV)
 if #KEYS ~= 5 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_claim 5 ready delayed leased body dead n lease') end
 
@@ -10648,13 +10670,13 @@ end),
 -- @reply jobs[].lease (integer) for queue_ack, queue_nack and queue_extend
 -- @change Jobs that are leased keep their deadlines.
 -- @complexity O(n log N) with N jobs, plus up to 100 due jobs and 100 expired leases
--- @flags none
+-- @flags allow-oom
 -- @since 0.3.0
 -- @example FCALL queue_lease 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x 10 30000
 redis.register_function{
   function_name = 'queue_lease',
   description = \"Lease up to n jobs in priority order, including delayed jobs that are due and jobs whose lease has expired.\",
-  flags = {},
+  flags = {'allow-oom'},
   callback = part('queue_lease', function(KEYS, ARGV)
 if #KEYS ~= 5 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_lease 5 ready delayed leased body dead n lease') end
 
@@ -10687,22 +10709,24 @@ end),
 -- @arg id (string) the job's id
 -- @arg try (count) the lease from queue_lease, or the try from queue_claim
 -- @arg delay (ms) time until the next try
+-- @arg [interrupted=0] (bool) true: the job did not fail, as in a shutdown, so it gets one more try in place of this one
 -- @reply taken (bool) false: the lease was lost
 -- @reply dead (bool) true: it has no tries left
 -- @change The delay concerns only this try.
 -- @complexity O(log N) with N jobs
--- @flags none
+-- @flags allow-oom
 -- @since 0.1.0
 -- @example FCALL queue_nack 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x job-1 1 1000
 redis.register_function{
   function_name = 'queue_nack',
   description = \"Report a failed job: it is retried after a delay, or becomes a dead job if it has no tries left.\",
-  flags = {},
+  flags = {'allow-oom'},
   callback = part('queue_nack', function(KEYS, ARGV)
-if #KEYS < 5 or #KEYS > 6 or #ARGV < 3 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_nack numkeys ready delayed leased body dead [wake] id try delay') end
+if #KEYS < 5 or #KEYS > 6 or #ARGV < 3 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_nack numkeys ready delayed leased body dead [wake] id try delay [interrupted]') end
 
 local id, try, delay = ARGV[1], whole(ARGV[2], 1, MAX_INT), whole(ARGV[3], 0, MAX_MS)
-local bad = needs_text(id, 'id') or needs_try(try)
+local interrupted = whole(ARGV[4] or 0, 0, 1)
+local bad = needs_text(id, 'id') or needs_try(try) or needs(interrupted, 'interrupted must be 0 or 1')
   or needs(delay, 'delay must be a whole number of milliseconds from 0 to 315360000000')
 if bad then return bad end
 
@@ -10711,7 +10735,11 @@ if not holds(q, id, try) then
   return {0, 0}
 end
 local job = tries(q, id)
+job.most = job.most + interrupted -- the tries count on, so the interrupted worker cannot end the next one
 redis.call('ZCARD', job.made >= job.most and q.dead or delay > 0 and q.delayed or q.ready)
+if interrupted == 1 then
+  redis.call('HSET', q.body, 'm:' .. id, int(job.most))
+end
 return {1, retry(q, id, job, delay, now_ms())}
 end),
 }
@@ -10758,13 +10786,13 @@ end),
 -- @reply requeued (count) how many were put back
 -- @reply dead (count) how many have no tries left
 -- @complexity O(n log N) with N jobs
--- @flags none
+-- @flags allow-oom
 -- @since 0.1.0
 -- @example FCALL queue_reap 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x 100
 redis.register_function{
   function_name = 'queue_reap',
   description = \"Requeue jobs whose lease has expired, or mark them dead if they have no tries left; queue_lease also does this.\",
-  flags = {},
+  flags = {'allow-oom'},
   callback = part('queue_reap', function(KEYS, ARGV)
 if #KEYS ~= 5 or #ARGV < 1 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_reap 5 ready delayed leased body dead n') end
 
@@ -10789,13 +10817,13 @@ end),
 -- @arg tries (count) how often each is tried again, 1 to 1000
 -- @reply requeued (count) how many were put back
 -- @complexity O(n log N) with N jobs
--- @flags none
+-- @flags allow-oom
 -- @since 0.1.0
 -- @example FCALL queue_redrive 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x 100 5
 redis.register_function{
   function_name = 'queue_redrive',
   description = \"Requeue up to n dead jobs, oldest first, each with more tries.\",
-  flags = {},
+  flags = {'allow-oom'},
   callback = part('queue_redrive', function(KEYS, ARGV)
 if #KEYS < 5 or #KEYS > 6 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_redrive numkeys ready delayed leased body dead [wake] n tries') end
 
@@ -10830,13 +10858,13 @@ end),
 -- @arg tries (count) how often it is tried again, 1 to 1000
 -- @reply requeued (bool) false: no dead job has this id
 -- @complexity O(log N) with N jobs
--- @flags none
+-- @flags allow-oom
 -- @since 0.4.0
 -- @example FCALL queue_retry 5 q:{mail}:r q:{mail}:d q:{mail}:l q:{mail}:b q:{mail}:x job-1 5
 redis.register_function{
   function_name = 'queue_retry',
   description = \"Requeue one dead job with more tries.\",
-  flags = {},
+  flags = {'allow-oom'},
   callback = part('queue_retry', function(KEYS, ARGV)
 if #KEYS < 5 or #KEYS > 6 or #ARGV < 2 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL queue_retry numkeys ready delayed leased body dead [wake] id tries') end
 
@@ -10964,13 +10992,13 @@ end),
 -- @reply returned (count) units given back
 -- @reply left (integer) available units
 -- @complexity O(n log N) with N holds
--- @flags none
+-- @flags allow-oom
 -- @since 0.1.0
 -- @example FCALL stock_reap 3 stock:{sku1} stock:{sku1}:holds stock:{sku1}:qty 100
 redis.register_function{
   function_name = 'stock_reap',
   description = \"Return the units of expired reservations to the stock.\",
-  flags = {},
+  flags = {'allow-oom'},
   callback = part('stock_reap', function(KEYS, ARGV)
 if #KEYS ~= 3 or #ARGV < 1 then return redis.error_reply('BADARG wrong number of arguments, usage: FCALL stock_reap 3 stock holds qty n') end
 

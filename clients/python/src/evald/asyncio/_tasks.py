@@ -13,6 +13,9 @@ import redis
 
 T = TypeVar("T")
 
+EXITS: tuple[type[BaseException], ...] = (KeyboardInterrupt, SystemExit, GeneratorExit)
+"""The exceptions of a handler that must reach the event loop."""
+
 
 def check(client: Any) -> None:
     if not inspect.iscoroutinefunction(client.execute_command):
@@ -32,6 +35,8 @@ def check_handler(handler: Any) -> None:
 async def handle(handler: Callable[..., object], *args: object) -> None:
     """Runs a job's handler to its end."""
     result = handler(*args)
+    if inspect.isgenerator(result) or inspect.isasyncgen(result):
+        raise TypeError("the handler returned a generator, whose code has not run")
     if inspect.isawaitable(result):
         await result
 

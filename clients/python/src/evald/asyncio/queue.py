@@ -36,7 +36,7 @@ class Queue:
     async def add(
         self,
         id: str,
-        payload: str,
+        payload: str | bytes,
         *,
         delay: Time = 0,
         priority: int = 0,
@@ -111,6 +111,11 @@ class Queue:
         r = await self._waking(partial(self._functions.queue_nack, id=job.id, try_=job.lease, delay=ms(delay)))
         _check(job, r.taken)
         return r.dead
+
+    async def _hand_back(self, job: Job, delay: Time) -> None:
+        """Ends a try that was interrupted. The job gets another in its place."""
+        call = partial(self._functions.queue_nack, id=job.id, try_=job.lease, delay=ms(delay), interrupted=True)
+        _check(job, (await self._waking(call)).taken)
 
     async def _waking(self, call: Callable[..., Awaitable[T]]) -> T:
         """Calls with the wake key. If an older library or an ACL rule refuses it, nothing has run: it is left out."""

@@ -4,29 +4,44 @@ from __future__ import annotations
 
 import random
 import time
+from asyncio import CancelledError
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import Literal, Protocol
 
 from evald._log import Log, logger
-from evald.asyncio._tasks import Event, check_handler, handle, happens, pause, within
+from evald.asyncio._tasks import EXITS, Event, check_handler, handle, happens, pause, within
 from evald.asyncio._tasks import Job as Task
 from evald.asyncio._wake import ERROR_PAUSE, REQUEST_TIMEOUT, Listener
 from evald.asyncio.lock import Lock
 from evald.errors import LostError
-from evald.values import Job, Time, ms
-
-if TYPE_CHECKING:
-    from evald.asyncio.queue import Queue
+from evald.values import Job, QueueState, Time, ms
 
 MAX_BATCH = 100
 """The most that queue_lease takes."""
 MIN_IDLE = 5
 """The shortest wait in milliseconds. It keeps a lagging replica's counts from causing a busy loop."""
+HAND_BACK_WAIT = 1000
+"""How many milliseconds `stop` waits for the server after its deadline."""
+
+Outcome = Literal["succeeded", "failed", "interrupted"]
 
 Handler = Callable[[Job, Lock], Awaitable[object]]
 """Gets a job and its lease. If the lease is lost, a coroutine is cancelled; a thread calls `lease.check()`."""
+
+
+class JobSource(Protocol):
+    """What a worker needs of its queue."""
+
+    name: str
+
+    async def claim(self, n: int, lease: Time) -> list[Job]: ...
+    async def inspect(self) -> QueueState: ...
+    async def extend(self, job: Job, lease: Time) -> None: ...
+    async def ack(self, job: Job) -> None: ...
+    async def nack(self, job: Job, delay: Time = 0) -> bool: ...
+    async def _hand_back(self, job: Job, delay: Time) -> None: ...
 
 
 class Worker:
@@ -34,7 +49,7 @@ class Worker:
 
     def __init__(
         self,
-        queue: Queue,
+        queue: JobSource,
         handler: Handler,
         listener: Listener,
         log: Log,
@@ -53,7 +68,9 @@ class Worker:
         self._woken = Event()  # a job has ended, or there may be a new one
         self._stopping, self._done = Event(), Event()
         self._abandoned = False  # the deadline of stop has passed
-        self._running: list[Task[None]] = []  # only _run changes it
+        self._running: dict[int, Task[None]] = {}  # by lease; only _run changes it
+        self._undecided: dict[int, Job] = {}  # by lease; the task that removes a job reports its outcome
+        self._unreported: dict[int, Event] = {}  # by lease
         self._leases: set[Lock] = set()
         self._listener: Task[None] = Task(lambda: listener.run(self._woken.set, self._stopping), lambda: None)
         self._loop: Task[None] = Task(self._run, self._done.set)
@@ -61,7 +78,8 @@ class Worker:
     async def stop(self, *, timeout: Time | None = None) -> bool:
         """Stops leasing and waits for the running jobs.
 
-        After `timeout` it ends their leases as if they were lost, and returns False. Other workers then get those jobs.
+        After `timeout` it ends their leases as if they were lost, takes up to a second to hand the jobs back, and returns
+        False. Those jobs are delivered again, even after their last try.
         """
         self._stopping.set()
         self._woken.set()
@@ -69,13 +87,8 @@ class Worker:
         if timeout is None:
             await self.wait()
         elif not await happens(self._done, ms(timeout)):
-            self._abandoned = True
-            unfinished = [task for task in self._running if not task.done()]
-            for task in unfinished:
-                task.cancel()
-            for lease in self._leases.copy():
-                with suppress(LostError):
-                    await lease.release()
+            unfinished = any(not task.done() for task in self._running.copy().values())
+            await self._abandon()
             return not unfinished
         return True
 
@@ -83,10 +96,33 @@ class Worker:
         """Waits until the worker has been stopped and all its handlers have returned."""
         await self._done.wait()
 
+    async def _abandon(self) -> None:
+        """Interrupts the handlers and hands their jobs back. It waits for that, because the program may exit next."""
+        self._abandoned = True
+        end = time.monotonic() + HAND_BACK_WAIT / 1000
+        reports: list[Task[None]] = []  # keeps the tasks alive
+        for number in self._undecided.copy():
+            if job := self._undecided.pop(number, None):
+                if task := self._running.get(number):
+                    task.cancel()
+                reports.append(Task(partial(self._report, job, "interrupted"), lambda: None))
+        for lease in self._leases.copy():
+            with suppress(LostError):
+                await lease.release()
+        for reported in self._unreported.copy().values():
+            await happens(reported, max(0, end - time.monotonic()) * 1000)
+
     async def _run(self) -> None:
+        try:
+            await self._lease_jobs()
+        except CancelledError:  # the event loop is shutting down
+            await self._abandon()
+            raise
+
+    async def _lease_jobs(self) -> None:
         while True:
             self._woken.clear()
-            self._running = [task for task in self._running if not task.done()]
+            self._running = {number: task for number, task in self._running.items() if not task.done()}
             if self._stopping.is_set() and not self._running:
                 return
             try:
@@ -106,7 +142,9 @@ class Worker:
         # A shutdown lets this request finish: the jobs in an unread reply would each lose a try.
         jobs = await within(max(self._lease / 1000, REQUEST_TIMEOUT), lambda: self._queue.claim(n, self._lease))
         for job in jobs:
-            self._running.append(Task(partial(self._process, job, started), self._woken.set))
+            self._unreported[job.lease] = Event()
+            self._undecided[job.lease] = job
+            self._running[job.lease] = Task(partial(self._process, job, started), self._woken.set)
         if len(jobs) == n or self._stopping.is_set():
             return 0
         state = await within(REQUEST_TIMEOUT, self._queue.inspect)
@@ -114,26 +152,38 @@ class Worker:
 
     async def _process(self, job: Job, started: float) -> None:
         """Runs a job whose lease was requested at `started`, and reports the result."""
+        outcome: Outcome = "failed"
+        try:
+            outcome = await self._attempt(job, started)
+        except KeyboardInterrupt:
+            outcome = "interrupted"
+            raise
+        finally:
+            if self._undecided.pop(job.lease, None):
+                await self._report(job, "interrupted" if self._abandoned else outcome)
+
+    async def _attempt(self, job: Job, started: float) -> Outcome:
         try:
             lease = await self._hold(job, started)
         except Exception as error:
-            return self._warn("a job lost its lease before it started", job, error)
+            self._warn("a job lost its lease before it started", job, error)
+            return "interrupted"
         self._leases.add(lease)
-        succeeded = False
+        outcome: Outcome = "interrupted"
         try:
             async with lease:
                 if not self._abandoned:
+                    outcome = "failed"
                     await handle(self._handler, job, lease)
-                    succeeded = True
-        except Exception as error:
-            if not succeeded:  # otherwise only the lease is lost, and the server decides whether the result counts
+                    outcome = "succeeded"  # if the lease is lost, the server decides whether that counts
+        except BaseException as error:
+            if outcome == "failed" and not self._abandoned:
                 self._warn("a job failed", job, error)
+            if isinstance(error, EXITS):
+                raise
         finally:
             self._leases.discard(lease)
-        try:
-            await self._report(job, succeeded)
-        except Exception as error:
-            self._warn("the result of a job was not recorded, so it may run again", job, error)
+        return outcome
 
     async def _hold(self, job: Job, started: float) -> Lock:
         """Starts to renew a job's lease. After a slow reply, it first confirms that the lease is still held."""
@@ -154,22 +204,27 @@ class Worker:
 
         return Lock(0, ttl, started, extend, free)
 
-    async def _report(self, job: Job, succeeded: bool) -> None:
-        """Acknowledges or fails a job, and repeats that after an error while the lease may last."""
-        delay = min(self._backoff << (job.try_ - 1), self._max_backoff) * (1 - random.random() / 2)
+    async def _report(self, job: Job, outcome: Outcome) -> None:
+        """Sends the outcome of a job, and repeats that after an error while the lease may last."""
+        doublings = job.try_ - 1 if outcome == "failed" else 0
+        delay = min(self._backoff << doublings, self._max_backoff) * (1 - random.random() / 2)
         end = time.monotonic() + self._lease / 1000
         while True:
             try:
-                if succeeded:
+                if outcome == "succeeded":
                     await within(REQUEST_TIMEOUT, lambda: self._queue.ack(job))
-                else:
+                elif outcome == "failed":
                     await within(REQUEST_TIMEOUT, lambda: self._queue.nack(job, delay))
-                return
+                else:
+                    await within(REQUEST_TIMEOUT, lambda: self._queue._hand_back(job, delay))
+                break
             except Exception as error:
                 if isinstance(error, LostError) or self._abandoned or time.monotonic() >= end:
-                    raise
+                    self._warn("the result of a job was not recorded, so it may run again", job, error)
+                    break
             await pause(ERROR_PAUSE)
+        self._unreported.pop(job.lease).set()
 
-    def _warn(self, what: str, job: Job, error: Exception) -> None:
+    def _warn(self, what: str, job: Job, error: BaseException) -> None:
         where = f"queue {self._queue.name}, job {job.id}, try {job.try_}"
         logger.warning("evald: %s: %s: %r", what, where, error, exc_info=error)
