@@ -32,6 +32,7 @@ jobs:
           - { check: chaos-shards, minutes: 60 }
           - { check: clients, minutes: 30 }
           - { check: clients-cluster, minutes: 30 }
+          - { check: clients-connections, minutes: 30 }
           - { check: clients-shards, minutes: 45 }
           - { check: console, minutes: 45 }
           - { check: crash, minutes: 135 }
