@@ -110,7 +110,7 @@ export type { CampaignOptions, ElectionOptions, Leader } from './election.js';
 export type { Decision, Limit } from './limiter.js';
 export type { MutexOptions, WaitOptions } from './lock.js';
 export type { Logger } from './log.js';
-export type { DeadJob, Job, JobOptions, QueueState, Received } from './job.js';
+export type { DeadJob, Job, JobOptions, QueueState } from './job.js';
 export type { RedisClient } from './redis.js';
 export type { PermitOptions, SemaphoreOptions } from './semaphore.js';
 export type { Session, SessionOptions } from './sessions.js';

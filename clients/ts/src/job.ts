@@ -2,7 +2,10 @@
 
 export interface Job {
   id: string;
+  /** Has a lone surrogate for each byte that is not UTF-8. */
   payload: string;
+  /** The payload as bytes. Every job that comes from a queue has them. */
+  readonly bytes?: Uint8Array;
   /** Which try this is, from 1. */
   try: number;
   /** Identifies this try among all tries of the queue. */
@@ -23,7 +26,10 @@ export interface JobOptions {
 /** A job that has no tries left. A queue keeps the last 1,000. */
 export interface DeadJob {
   id: string;
+  /** Has a lone surrogate for each byte that is not UTF-8. */
   payload: string;
+  /** The payload as bytes. Every job that comes from a queue has them. */
+  readonly bytes?: Uint8Array;
   tries: number;
   died: Date;
 }
@@ -36,6 +42,3 @@ export interface QueueState {
   /** The ms until a job is due or a lease expires, or -1 if there is no such job. */
   next: number;
 }
-
-/** A job as the server sent it. `bytes` is its payload; `payload` has a lone surrogate for each byte that is not UTF-8. */
-export type Received<T> = T & { bytes: Uint8Array };

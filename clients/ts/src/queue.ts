@@ -1,7 +1,7 @@
 import { decode, encode, hasEscapes } from './bytes.js';
 import { DeadError, LostError } from './errors.js';
 import { Util, type Call } from './functions.js';
-import type { DeadJob, Job, JobOptions, QueueState, Received } from './job.js';
+import type { DeadJob, Job, JobOptions, QueueState } from './job.js';
 import { tagged } from './keys.js';
 import type { Log } from './log.js';
 import type { RedisClient } from './redis.js';
@@ -41,6 +41,9 @@ export class Queue {
   }
 
   /** Adds a job. Returns false if a job with that id waits or runs, and throws DeadError if a dead job has it. */
+  add(id: string, payload: string, options?: JobOptions): Promise<boolean>;
+  /** Adds a job whose payload may be any bytes. */
+  add(id: string, payload: string | Uint8Array, options?: JobOptions): Promise<boolean>;
   async add(id: string, payload: string | Uint8Array, options: JobOptions = {}): Promise<boolean> {
     const { delay = 0, priority = 0, maxTries = 5, replaceDead = false } = options;
     const binary = payload instanceof Uint8Array;
@@ -52,7 +55,7 @@ export class Queue {
   }
 
   /** Starts a worker, which calls the handler for each job. It opens one connection of its own. */
-  work(handler: Handler<Received<Job>>, options?: WorkerOptions): Worker {
+  work(handler: Handler, options?: WorkerOptions): Worker {
     return new Worker(this, handler, options ?? {}, this.log, (woken, stop) =>
       listen(this.client, this.prefix + this.wake, woken, this.log, stop),
     );
@@ -64,7 +67,7 @@ export class Queue {
   }
 
   /** Lists up to n dead jobs (1 to 100), oldest first, after skipping `offset` of them. */
-  async dead(offset = 0, n = 100): Promise<Received<DeadJob>[]> {
+  async dead(offset = 0, n = 100): Promise<DeadJob[]> {
     const { jobs } = await this.functions.queueDead({ ...this.keys, offset, n });
     return jobs.map((job) => received({ ...job, died: new Date(job.died) }));
   }
@@ -81,7 +84,7 @@ export class Queue {
   }
 
   /** Leases up to n jobs (1 to 100) for so many ms. */
-  async claim(n: number, lease: number): Promise<Received<Job>[]> {
+  async claim(n: number, lease: number): Promise<Job[]> {
     return (await this.functions.queueLease({ ...this.keys, n, lease })).jobs.map(received);
   }
 
@@ -136,9 +139,9 @@ export class Queue {
 }
 
 /** Adds `bytes`, which is computed on first use. It is not enumerable, so that a job's JSON has its payload only once. */
-function received<T extends { payload: string }>(job: T): Received<T> {
+function received<T extends { payload: string }>(job: T): T {
   let bytes: Uint8Array | undefined;
-  return Object.defineProperty({ ...job }, 'bytes', { get: () => (bytes ??= encode(job.payload)) }) as Received<T>;
+  return Object.defineProperty({ ...job }, 'bytes', { get: () => (bytes ??= encode(job.payload)) });
 }
 
 function lost(job: Job): LostError {

@@ -1,7 +1,7 @@
 /** Runs the jobs of a queue. The Go and Python workers follow the same rules. */
 import { inspect, types } from 'node:util';
 import { LostError } from './errors.js';
-import type { Job, QueueState, Received } from './job.js';
+import type { Job, QueueState } from './job.js';
 import { Lock, pause, within } from './lock.js';
 import type { Log } from './log.js';
 import { ERROR_PAUSE, REQUEST_TIMEOUT, silent } from './wake.js';
@@ -19,7 +19,7 @@ type Outcome = 'succeeded' | 'failed' | 'interrupted';
 /** What a worker needs of its queue. */
 interface JobSource {
   readonly name: string;
-  claim(n: number, lease: number): Promise<Received<Job>[]>;
+  claim(n: number, lease: number): Promise<Job[]>;
   inspect(): Promise<QueueState>;
   extend(job: Job, lease: number): Promise<void>;
   ack(job: Job): Promise<void>;
@@ -31,7 +31,7 @@ interface JobSource {
  * Returning completes the job. After an exception it is retried with backoff, until it has no tries left and is dead.
  * The signal aborts with a LostError if the lease is lost, and at the deadline of `stop`.
  */
-export type Handler<J = Job> = (job: J, signal: AbortSignal) => unknown;
+export type Handler = (job: Job, signal: AbortSignal) => unknown;
 
 export interface WorkerOptions {
   /** How many jobs run at once: 1. */
@@ -60,7 +60,7 @@ export class Worker {
   /** @internal */
   constructor(
     private readonly queue: JobSource,
-    private readonly handler: Handler<Received<Job>>,
+    private readonly handler: Handler,
     { concurrency = 1, lease = 30_000, backoff = 1000, maxBackoff = 600_000, checkInterval = 5000 }: WorkerOptions,
     private readonly log: Log,
     listen: (woken: () => void, stop: AbortSignal) => Promise<void>,
@@ -132,7 +132,7 @@ export class Worker {
   }
 
   /** Waits for one request however long it takes: drivers send it after an outage, and the jobs in an unread reply would lose a try. */
-  private async claim(n: number): Promise<Received<Job>[]> {
+  private async claim(n: number): Promise<Job[]> {
     const request = this.queue.claim(n, this.options.lease);
     const late = silent();
     for (;;) {
@@ -150,7 +150,7 @@ export class Worker {
   }
 
   /** Runs a job whose lease was requested at `started`, and reports the result. */
-  private async process(received: Received<Job>, started: number): Promise<void> {
+  private async process(received: Job, started: number): Promise<void> {
     const job = { ...received }; // the handler may change its own
     const attempt = this.attempt(job, started, (signal) => this.handler(received, signal));
     let interrupt = () => {};

@@ -6,7 +6,6 @@ import asyncio
 import inspect
 from collections.abc import Awaitable, Callable
 from concurrent.futures import Future
-from contextlib import suppress
 from typing import Any, Generic, TypeVar
 
 import redis
@@ -96,8 +95,11 @@ Event = asyncio.Event
 
 async def happens(event: Event, ms: float) -> bool:
     """Waits for an event, at most for that time."""
-    with suppress(asyncio.TimeoutError):
-        await asyncio.wait_for(event.wait(), ms / 1000)
+    waiter = asyncio.ensure_future(event.wait())
+    try:
+        await asyncio.wait([waiter], timeout=ms / 1000)  # before Python 3.12, wait_for can swallow a cancellation
+    finally:
+        waiter.cancel()
     return event.is_set()
 
 

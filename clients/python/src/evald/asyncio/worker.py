@@ -78,8 +78,8 @@ class Worker:
     async def stop(self, *, timeout: Time | None = None) -> bool:
         """Stops leasing and waits for the running jobs.
 
-        After `timeout` it ends their leases as if they were lost, takes up to a second to hand the jobs back, and returns
-        False. Those jobs are delivered again, even after their last try.
+        After `timeout` it ends their leases as if they were lost, takes up to a second to hand the jobs back, and
+        returns False. Those jobs are delivered again, even after their last try.
         """
         self._stopping.set()
         self._woken.set()
