@@ -149,6 +149,7 @@ func TestWebIdentity(t *testing.T) {
 	defer sts.Close()
 	b := open(t, mock.URL, Options{TokenFile: file, RoleARN: "arn:role", STSEndpoint: sts.URL})
 	b.(*s3).source.(*webIdentity).now = now
+	b.(*s3).source.(*webIdentity).after = noPause
 	put := func(minute, stsStatus int64) error {
 		minutes.Store(minute)
 		status.Store(stsStatus)
@@ -178,4 +179,36 @@ func TestWebIdentity(t *testing.T) {
 	succeed(61, 0, 1)
 	requireKeys(mock, 3)
 	wantRefusal(t, put(62, 0), "unknown")
+}
+
+func noPause(time.Duration) <-chan time.Time { return time.After(0) }
+
+func TestSTSErrorsAreRetried(t *testing.T) {
+	mock, file := s3mock.Start(t, 1), t.TempDir()+"/token"
+	os.WriteFile(file, []byte("hidden-jwt"), 0o600)
+	for _, c := range []struct {
+		code           string
+		failures, want int64 // want counts the requests to STS
+	}{{"InvalidIdentityToken", 2, 3}, {"InvalidIdentityToken", 9, 3}, {"IDPCommunicationError", 1, 2},
+		{"TooManyRequestsException", 1, 2}, {"RequestTimeoutException", 1, 2}, {"AccessDenied", 1, 1}, {"ExpiredTokenException", 1, 1}} {
+		var requests atomic.Int64
+		sts := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			const namespace = `xmlns="https://sts.amazonaws.com/doc/2011-06-15/"`
+			w.Header().Set("Content-Type", "text/xml")
+			if requests.Add(1) <= c.failures {
+				w.WriteHeader(http.StatusBadRequest)
+				fmt.Fprintf(w, `<ErrorResponse %s><Error><Code>%s</Code></Error></ErrorResponse>`, namespace, c.code)
+				return
+			}
+			fmt.Fprintf(w, `<AssumeRoleWithWebIdentityResponse %s><AssumeRoleWithWebIdentityResult><Credentials>
+				<AccessKeyId>a</AccessKeyId><SecretAccessKey>b</SecretAccessKey><Expiration>2200-01-01T00:00:00Z</Expiration>
+				</Credentials></AssumeRoleWithWebIdentityResult></AssumeRoleWithWebIdentityResponse>`, namespace)
+		}))
+		b := open(t, mock.URL, Options{TokenFile: file, RoleARN: "arn:role", STSEndpoint: sts.URL})
+		b.(*s3).source.(*webIdentity).after = noPause
+		if err := b.Put(t.Context(), "a", nil); (err == nil) != (c.want > c.failures) || requests.Load() != c.want {
+			t.Errorf("%d times %s: %v after %d requests, want %d", c.failures, c.code, err, requests.Load(), c.want)
+		}
+		sts.Close()
+	}
 }

@@ -24,7 +24,9 @@ func isTemporaryStatus(status int) bool {
 func isTemporaryCode(code string) bool {
 	switch code {
 	case "SlowDown", "RequestTimeout", "InternalError", "IncompleteBody", "OperationAborted", "Throttling", "ThrottlingException",
-		"RequestLimitExceeded", "RequestThrottled", "IDPCommunicationError":
+		"RequestLimitExceeded", "RequestThrottled", "IDPCommunicationError", "RequestTimeoutException", "ThrottledException",
+		"RequestThrottledException", "TooManyRequestsException", "BandwidthLimitExceeded", "LimitExceededException",
+		"PriorRequestNotComplete":
 		return true
 	}
 	return false

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -21,6 +22,7 @@ type webIdentity struct {
 	client                    *http.Client
 	warn                      func(error)
 	now                       func() time.Time
+	after                     func(time.Duration) <-chan time.Time
 
 	lease    atomic.Pointer[lease]
 	renewing chan struct{} // holds an element while a request renews the lease
@@ -41,7 +43,7 @@ func newWebIdentity(o Options) (source, error) {
 	}
 	client := &http.Client{Transport: stsStatus{newTransport(endpoint.Hostname(), o)}, Timeout: time.Minute}
 	w := &webIdentity{tokenFile: o.TokenFile, role: o.RoleARN, endpoint: o.STSEndpoint, client: client, warn: o.Warn, now: time.Now,
-		renewing: make(chan struct{}, 1)}
+		after: time.After, renewing: make(chan struct{}, 1)}
 	w.lease.Store(&lease{})
 	return w, nil
 }
@@ -78,7 +80,28 @@ func (w *webIdentity) current(ctx context.Context) (keys, error) {
 	return old.keys, nil
 }
 
+// invalidToken is the answer InvalidIdentityToken. STS also gives it for a good token while it cannot fetch the issuer's keys.
+type invalidToken struct{ error }
+
+// exchange tries a token three times, as AWS's SDK does, with pauses of up to 2 s and 4 s. After that the refusal is permanent, so
+// that a wrong token fails soon. The callers repeat temporary errors.
 func (w *webIdentity) exchange(ctx context.Context) (credentials.Value, error) {
+	const tries = 3
+	for try := 1; ; try++ {
+		v, err := w.exchangeOnce(ctx)
+		if !errors.As(err, new(invalidToken)) || try == tries {
+			return v, err
+		}
+		pause := time.Second << try
+		select {
+		case <-ctx.Done():
+			return v, temporary{err}
+		case <-w.after(pause/2 + rand.N(pause/2)):
+		}
+	}
+}
+
+func (w *webIdentity) exchangeOnce(ctx context.Context) (credentials.Value, error) {
 	text, err := textfile.ReadFile(w.tokenFile)
 	if err != nil {
 		return credentials.Value{}, fmt.Errorf("archive-s3-web-identity-token-file: %w", err)
@@ -95,6 +118,9 @@ func (w *webIdentity) exchange(ctx context.Context) (credentials.Value, error) {
 	}
 	if status, ok := errors.AsType[statusError](err); ok && !isTemporaryStatus(int(status)) {
 		return v, status
+	}
+	if answer, ok := errors.AsType[credentials.ErrorResponse](err); ok && answer.STSError.Code == "InvalidIdentityToken" {
+		return v, invalidToken{sanitize(err, token)}
 	}
 	return v, sanitize(err, token)
 }
