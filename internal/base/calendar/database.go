@@ -42,8 +42,13 @@ type Database struct {
 	zones   func() (zoneTable, error) // unpacks at the first call
 }
 
-// A zoneTable has a function for each zone's name, which parses the zone at its first call.
-type zoneTable map[string]func() (*time.Location, error)
+// A zoneTable has the zones by name.
+type zoneTable map[string]zoneFile
+
+type zoneFile struct {
+	data  []byte
+	parse func() (*time.Location, error) // parses data at its first call
+}
 
 var builtin = sync.OnceValue(func() *Database {
 	db, err := Open(builtinData)
@@ -92,7 +97,7 @@ func unpack(packed []byte) (zoneTable, error) {
 	if err != nil {
 		return nil, err
 	}
-	zones, files, entries := zoneTable{}, map[string][]byte{}, tar.NewReader(rest)
+	zones, entries := zoneTable{}, tar.NewReader(rest)
 	for {
 		h, err := entries.Next()
 		if err == io.EOF {
@@ -104,15 +109,15 @@ func unpack(packed []byte) (zoneTable, error) {
 		if err != nil {
 			return nil, fmt.Errorf("the data is corrupt or too large: %w", err)
 		}
-		data := files[h.Linkname]
+		data := zones[h.Linkname].data
 		if h.Typeflag == tar.TypeReg && h.Size <= maxUnpacked {
 			data = make([]byte, h.Size)
 			if _, err := io.ReadFull(entries, data); err != nil {
 				return nil, fmt.Errorf("reading zone %.60q: %w", h.Name, err)
 			}
 		}
-		files[h.Name] = data
-		zones[h.Name] = sync.OnceValues(func() (*time.Location, error) { return time.LoadLocationFromTZData(h.Name, data) })
+		parse := sync.OnceValues(func() (*time.Location, error) { return time.LoadLocationFromTZData(h.Name, data) })
+		zones[h.Name] = zoneFile{data, parse}
 		if !bytes.HasSuffix(data, []byte("\n")) { // package time accepts a file that lacks its last line, the rule for future years
 			return nil, fmt.Errorf("zone %.60q is not a complete TZif file", h.Name)
 		}
@@ -125,10 +130,14 @@ func (db *Database) Check() error {
 	if err != nil {
 		return err
 	}
+	validFooter := footerPattern()
 	for _, name := range db.Names() {
-		zone, err := zones[name]()
+		zone, err := zones[name].parse()
 		if err != nil {
 			return fmt.Errorf("zone %.60q: %w", name, err)
+		}
+		if err := checkTZif(zones[name].data, zone, validFooter); err != nil {
+			return fmt.Errorf("zone %.60q %w", name, err)
 		}
 		const year2040 = 2_208_988_800_000
 		for t, changes := int64(0), 0; t < year2040; changes++ {
@@ -161,8 +170,8 @@ func (db *Database) Zone(name string) (*time.Location, error) {
 	if name == "UTC" {
 		return time.UTC, nil
 	}
-	if zones, _ := db.zones(); zones[name] != nil {
-		return zones[name]()
+	if zones, _ := db.zones(); zones[name].parse != nil {
+		return zones[name].parse()
 	}
 	return nil, fmt.Errorf("unknown time zone %.60q: use a name such as Europe/Berlin, or add a new zone with evald tzdata load", name)
 }

@@ -27,14 +27,21 @@ func Pack(dir fs.FS) (*Database, error) {
 		return nil, errors.New("tzdata.zi does not begin with its version")
 	}
 	zones, aliases := map[string][]byte{}, map[string]string{}
+	eras, current := map[string][][]string{}, ""
 	for line := range strings.Lines(string(index)) {
+		line, _, _ = strings.Cut(line, "#")
 		switch f := strings.Fields(line); {
 		case len(f) >= 2 && f[0] == "Z":
+			if current = f[1]; len(f) >= 4 {
+				eras[current] = [][]string{f[2:]}
+			}
 			if zones[f[1]], err = fs.ReadFile(dir, f[1]); err != nil {
 				return nil, fmt.Errorf("a zone of tzdata.zi is missing (some systems have it in the package tzdata-legacy): %w", err)
 			}
 		case len(f) >= 3 && f[0] == "L":
 			aliases[f[2]] = f[1]
+		case len(f) >= 2 && eras[current] != nil && len(eras[current][len(eras[current])-1]) > 3: // an era with an end has a successor
+			eras[current] = append(eras[current], f)
 		}
 	}
 	for alias, target := range aliases {
@@ -46,7 +53,20 @@ func Pack(dir fs.FS) (*Database, error) {
 		}
 		zones[alias] = zones[target]
 	}
-	return PackZones(string(version[1]), zones)
+	db, err := PackZones(string(version[1]), zones)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range slices.Sorted(maps.Keys(eras)) {
+		zone, err := db.Zone(name)
+		if err == nil {
+			err = checkEras(zone, eras[name])
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return db, nil
 }
 
 // PackZones returns the checked database of TZif files by name.

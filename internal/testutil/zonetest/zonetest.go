@@ -28,7 +28,7 @@ func Fixed(offset time.Duration) []byte {
 func Dir(version string, changed map[string]time.Duration) fstest.MapFS {
 	dir, index := fstest.MapFS{}, fmt.Appendf(nil, "# version %s\n", version)
 	for name, offset := range changed {
-		dir[name], index = &fstest.MapFile{Data: Fixed(offset)}, fmt.Appendf(index, "Z %s 0 - X\n", name)
+		dir[name], index = &fstest.MapFile{Data: Fixed(offset)}, fmt.Appendf(index, "Z %s 0 Rules X\n", name)
 	}
 	unzipped, _ := gzip.NewReader(bytes.NewReader(calendar.Builtin().Packed()))
 	entries, files := tar.NewReader(unzipped), map[string][]byte{}
@@ -38,7 +38,7 @@ func Dir(version string, changed map[string]time.Duration) fstest.MapFS {
 			files[h.Name] = files[h.Linkname]
 		}
 		if dir[h.Name] == nil {
-			dir[h.Name], index = &fstest.MapFile{Data: files[h.Name]}, fmt.Appendf(index, "Z %s 0 - X\n", h.Name)
+			dir[h.Name], index = &fstest.MapFile{Data: files[h.Name]}, fmt.Appendf(index, "Z %s 0 Rules X\n", h.Name)
 		}
 	}
 	dir["tzdata.zi"] = &fstest.MapFile{Data: index}
