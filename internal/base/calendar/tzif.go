@@ -44,6 +44,12 @@ func checkTZif(data []byte, zone *time.Location, validFooter *regexp.Regexp) err
 	case len(footer) > 0 && !validFooter.Match(footer), bytes.Contains(footer, []byte(",")) && nextChange.IsZero():
 		return fmt.Errorf("has the invalid rule %.60q for future years", footer)
 	}
+	if n, body := count(transitions), data[headerSize:]; n > 0 { // some releases of zic end a slim file too early
+		at, kind := int64(binary.BigEndian.Uint64(body[8*(n-1):])), int(body[9*n-1])
+		if _, byRule := time.Unix(at, 0).In(zone).Zone(); byRule != int(int32(binary.BigEndian.Uint32(body[9*n+6*kind:]))) {
+			return errors.New("has a rule for future years that contradicts its last transition: run zic with -b fat")
+		}
+	}
 	return nil
 }
 

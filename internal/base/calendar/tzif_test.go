@@ -14,7 +14,7 @@ import (
 func TestBadFootersAreRefused(t *testing.T) {
 	berlin := zonetest.Dir("2031c", nil)["Europe/Berlin"].Data
 	for footer, want := range map[string]string{"": "without -r", "CET": "invalid rule", "CET-1CEST": "invalid rule",
-		"CET-1CEST,M13.5.0,M10.5.0/3": "invalid rule"} {
+		"CET-1CEST,M13.5.0,M10.5.0/3": "invalid rule", "MSK-3": "contradicts"} {
 		data := bytes.Replace(berlin, []byte("CET-1CEST,M3.5.0,M10.5.0/3"), []byte(footer), 1)
 		if _, err := calendar.PackZones("2031c", map[string][]byte{"Z": data}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("footer %q: got %v, want %q", footer, err, want)
