@@ -79,8 +79,8 @@ func (p *producing) remembered(c *Ctx, s *engine.Stream) (stream.ID, bool) {
 	if !s.Exists() {
 		return stream.ID{}, false
 	}
-	_, id, ok := s.Data().FindMessage(p.producer, p.message)
-	return id, ok && !s.Data().Expired(id, c.KS.Now())
+	at, id, ok := s.Data().FindMessage(p.producer, p.message)
+	return id, ok && !s.Data().MessageExpired(at, c.KS.Now())
 }
 
 // replyDuplicate replies the original entry's ID if the message is a duplicate, and reports whether it is.

@@ -98,6 +98,9 @@ func (db *DB) Restore(key []byte, v rdb.Value) {
 	if !db.ks.Replaying && slices.ContainsFunc(v.Fields, expired) {
 		v.Fields = slices.DeleteFunc(slices.Clone(v.Fields), expired)
 	}
+	if v.Kind == rdb.Stream {
+		v.Stream.DateMessages(db.ks.now, func(stream.ID) {})
+	}
 	if kind, o := db.ks.buildObject(&v); o != nil {
 		db.insertObject(key, kind, o, NoTTL)
 		return

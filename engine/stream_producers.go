@@ -37,6 +37,10 @@ func (s *Stream) SetIdempotence(i stream.Idempotence) {
 	}
 	s.aside([]byte{stream.RowIdempotence})
 	data.SetIdempotence(i)
+	data.DateMessages(s.db.ks.now, func(at stream.ID) { // those that 0.4.0 has stored
+		s.db.ks.YieldPoint(0)
+		s.asideMessage(at)
+	})
 }
 
 // Remember records a producer's message. It replaces one of the same name, or else the oldest if the producer has its maximum.
@@ -45,7 +49,7 @@ func (s *Stream) Remember(producer, name []byte, entry stream.ID) {
 	i := s.db.ks.Limits.Idempotence(data)
 	i.Added++
 	s.SetIdempotence(i)
-	at := data.NewPosition(entry)
+	at := data.DatedPosition(entry, s.db.ks.now)
 	if old, _, ok := data.FindMessage(producer, name); ok {
 		s.forget(old)
 	} else if oldest, n := data.OldestMessage(producer); uint64(n) >= i.MaxSize {
@@ -70,7 +74,7 @@ func (s *Stream) forget(at stream.ID) {
 func (s *Stream) expireMessages() {
 	for range expireAtOnce {
 		at, _, ok := s.Data().NextMessage(stream.ID{})
-		if !ok || !s.Data().Expired(at, s.db.ks.now) {
+		if !ok || !s.Data().MessageExpired(at, s.db.ks.now) {
 			return
 		}
 		s.forget(at)

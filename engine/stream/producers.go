@@ -4,8 +4,12 @@ package stream
 //
 // A message has a position: the milliseconds of its entry, and a number that tells it from others of that time.
 // Positions name the rows, and order the messages for expiry and eviction.
+//
+// A message ages from the time of its entry, or from when it was recorded if the entry's ID was ahead of the clock. The high bits of
+// the number hold that time. They are zero in an undated message, which comes from an RDB payload or from 0.4.0.
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"iter"
@@ -19,6 +23,9 @@ const (
 	MaxIdmpSize     = 10000
 	DefaultIdmp     = 100
 )
+
+// counterBits is how many low bits of a position's number are not its time.
+const counterBits = 20
 
 const producerBytes, messageBytes = 400, 160
 
@@ -84,9 +91,32 @@ func (s *Stream) SetIdempotence(i Idempotence) { s.ensureProducers().Idempotence
 // DropProducers removes the settings, counters and messages.
 func (s *Stream) DropProducers() { s.idmp = nil }
 
-// Expired reports whether the message of an entry or position is too old at now.
-func (s *Stream) Expired(id ID, now int64) bool {
-	return id.Ms <= uint64(now) && uint64(now)-id.Ms >= s.Idempotence().Duration*1000
+// Expired reports whether the message of an entry or position is too old at now, by the time of the entry.
+//
+// Deprecated: use MessageExpired, which also handles IDs that are ahead of the clock.
+func (s *Stream) Expired(id ID, now int64) bool { return s.MessageExpired(ID{Ms: id.Ms}, now) }
+
+// MessageExpired reports whether the message at a position is too old at now.
+func (s *Stream) MessageExpired(at ID, now int64) bool {
+	since := cmp.Or(at.Seq>>counterBits, at.Ms)
+	return since <= uint64(now) && uint64(now)-since >= s.Idempotence().Duration*1000
+}
+
+// DateMessages makes the undated messages that are ahead of the clock age from now. It calls touch before it changes a position.
+func (s *Stream) DateMessages(now int64, touch func(at ID)) {
+	from := ID{Ms: uint64(now) + 1}
+	if at, _, ok := s.NextMessage(from); !ok || at.Seq>>counterBits != 0 { // undated messages are the older ones
+		return
+	}
+	for at, m, ok := s.NextMessage(from); ok; at, m, ok = s.NextMessage(ID{at.Ms, at.Seq + 1}) {
+		if at.Seq>>counterBits == 0 {
+			dated := s.DatedPosition(m.Entry, now)
+			touch(at)
+			touch(dated)
+			s.DropMessage(at)
+			s.PutMessage(dated, []byte(m.Producer), []byte(m.Name), m.Entry)
+		}
+	}
 }
 
 func (s *Stream) producer(name []byte) *producer {
@@ -130,6 +160,13 @@ func (s *Stream) NewPosition(entry ID) ID {
 		return ID{entry.Ms, x.id.Seq + 1}
 	}
 	return ID{Ms: entry.Ms}
+}
+
+// DatedPosition is NewPosition for a message that is recorded at now.
+func (s *Stream) DatedPosition(entry ID, now int64) ID {
+	at := s.NewPosition(entry)
+	at.Seq = max(at.Seq, min(entry.Ms, uint64(now))<<counterBits)
+	return at
 }
 
 // PutMessage stores a message at a position. Its inverse is DropMessage.
@@ -177,7 +214,7 @@ func (s *Stream) Tracked(now int64) (producers, messages int) {
 	}
 	producers, messages = len(t.byName), t.messages.n
 	for x := range t.messages.all {
-		if !s.Expired(x.id, now) {
+		if !s.MessageExpired(x.id, now) {
 			break
 		}
 		messages--

@@ -11,7 +11,7 @@ import (
 	"github.com/evald/evald/internal/testutil/redistest"
 )
 
-// future is the time of the entries. It keeps the clock out of their IDs, and messages from expiring.
+// future is the time of the entries. It keeps the clock out of their IDs.
 const future = "99999999999999"
 
 // producerStep returns commands of idempotent producers, or a read with CLAIM.
@@ -29,7 +29,8 @@ func (g *generator) producerStep() [][]string {
 	args := strings.Fields(g.pick(
 		"XADD s IDMP "+producer+" "+message+" * "+pairs, "XADD s IDMPAUTO "+producer+" * "+pairs,
 		"XADD s NOMKSTREAM IDMP "+producer+" "+message+" MAXLEN 60 * "+pairs, "XIDMPRECORD s "+producer+" "+message+" "+id,
-		"XINFO STREAM s", "XPENDING s g", g.pick("XCFGSET s IDMP-MAXSIZE "+message, "XCFGSET s IDMP-DURATION "+message, "XDEL s "+id)))
+		"XINFO STREAM s", "XPENDING s g", g.pick("XCFGSET s IDMP-MAXSIZE "+message, "XCFGSET s IDMP-DURATION 100"+message,
+			"XDEL s "+id)))
 	if g.one(8) && len(args) > 3 {
 		args[2+g.rng.IntN(len(args)-2)] = g.pick("", "0", "x", "IDMP", "IDMPAUTO", "100000")
 	}

@@ -39,3 +39,18 @@ func TestProducersCrossTheLink(t *testing.T) {
 		}
 	}
 }
+
+// An RDB payload does not say when a message was recorded.
+func TestRestoredMessagesExpire(t *testing.T) {
+	own := startEvald(t, "--set", "enable-debug-command=yes")
+	own.do("XADD s 99999999999999-0 a b")
+	own.do("XADD s IDMP p 1 * a b")
+	own.do("XADD s IDMP p 2 * a b")
+	payload := own.do("DUMP s").String()
+	own.do("RESTORE early 0", payload)
+	own.do("RESTORE late 0", payload)
+	own.restart()
+	own.expect("XADD early IDMP p 2 * a b", "99999999999999-2")
+	own.do("DEBUG CLOCK 4000000000000000")
+	own.expect("XADD late IDMP p 2 * a b", "99999999999999-3")
+}
