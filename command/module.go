@@ -23,7 +23,8 @@ type Module struct {
 	Codecs   engine.ModuleCodecs
 	// Replaces lists the Redis modules whose loadmodule line is accepted, by a lower-case part of the file's name.
 	Replaces []string
-	// Arguments maps the lower-case arguments of such a line to parameters.
+	// Arguments maps the lower-case arguments of such a line to parameters, or to "" if they are obsolete. An argument
+	// needs no entry if its parameter is named after the module and the argument.
 	Arguments map[string]string
 }
 

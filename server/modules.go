@@ -1,12 +1,10 @@
 package server
 
-// The modules that come with the server, and the loadmodule lines that ask for them.
+// The modules that come with the server.
 
 import (
 	"fmt"
-	"log/slog"
 	"maps"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -16,7 +14,6 @@ import (
 	"github.com/evald/evald/internal/jsondoc"
 	"github.com/evald/evald/internal/modules"
 	"github.com/evald/evald/scripting"
-	"github.com/evald/evald/server/config"
 )
 
 // modules lists the bundled modules. Commands also calls it, on a zero Server.
@@ -55,6 +52,8 @@ func Codecs(libraries []byte) (engine.ModuleCodecs, error) {
 func rediSearch(m command.Module, r *scripting.Runtime) command.Module {
 	suggestions := luaModule(r, m.Name)
 	m.Commands, m.Codecs = append(m.Commands, suggestions.Commands...), suggestions.Codecs
+	m.Arguments = map[string]string{"maxexpansions": "search-max-prefix-expansions", "search_threads": "search-threads",
+		"search_io_threads": "search-io-threads", "worker_threads": "search-workers", "mt_mode": "", "gc_policy": ""}
 	return m
 }
 
@@ -70,7 +69,7 @@ func redisTimeSeries(r *scripting.Runtime) command.Module {
 	m := luaModule(r, "timeseries")
 	m.Replaces, m.Arguments = []string{"redistimeseries"}, map[string]string{}
 	for _, name := range strings.Fields(`retention_policy duplicate_policy compaction_policy chunk_size_bytes encoding
-		ignore_max_time_diff ignore_max_val_diff`) {
+		ignore_max_time_diff ignore_max_val_diff num_threads`) {
 		m.Arguments[name] = "ts-" + strings.ReplaceAll(name, "_", "-")
 	}
 	rule := &m.Commands[slices.IndexFunc(m.Commands, func(s command.Spec) bool { return s.Name == "ts.createrule" })]
@@ -84,37 +83,6 @@ func redisTimeSeries(r *scripting.Runtime) command.Module {
 		return create(x)
 	}
 	return m
-}
-
-// loadModule accepts a loadmodule line if a bundled module replaces that file.
-func loadModule(line config.Setting, params *config.Table, log *slog.Logger) error {
-	words := line.Words
-	if len(words) == 1 && line.Where == config.Option {
-		words = strings.Fields(words[0])
-	}
-	if len(words) == 0 {
-		return fmt.Errorf("%s: loadmodule: wrong number of arguments", line.Where)
-	}
-	modules := Commands().Modules()
-	file := strings.ToLower(filepath.Base(words[0]))
-	i := slices.IndexFunc(modules, func(m command.Module) bool {
-		return slices.ContainsFunc(m.Replaces, func(part string) bool { return strings.Contains(file, part) })
-	})
-	if i < 0 {
-		return fmt.Errorf("%s: loadmodule: native modules are not supported, and nothing built in replaces %s: "+
-			"write the module in Lua, see docs/build/modules.md", line.Where, words[0])
-	}
-	for pair := range slices.Chunk(words[1:], 2) {
-		name := modules[i].Arguments[strings.ToLower(pair[0])]
-		if name == "" {
-			return fmt.Errorf("%s: loadmodule: the built-in module %s has no argument %s", line.Where, modules[i].Name, pair[0])
-		}
-		if err := params.Give(config.Setting{Name: name, Words: pair[1:], Where: line.Where}); err != nil {
-			return err
-		}
-	}
-	log.Info("A built-in module replaces this file, which is not loaded", "module", modules[i].Name, "file", words[0])
-	return nil
 }
 
 func infoModules(s *Server, b *strings.Builder) {

@@ -21,6 +21,7 @@ func accepted() []Parameter {
 		noEffect("There is no equivalent feature.", others()),
 		noEffect("Only Redis's own tests use it.", forTests()),
 		acceptedNewer(),
+		acceptedOfModules(),
 	)
 }
 
