@@ -75,6 +75,7 @@ local function load(set, read)
     module.check(words >= 5, 'invalid graph node')
     for _ = 2, words do read('q') end
     local range, length = read('q')
+    if quantization ~= store.BYTES then range = 0 end -- it is unused, and Redis saves arbitrary bits
     module.check(vectors:put(element, quantization == SIGNS and blob:sub(1, math.ceil(dimensions / 8)) or blob), 'duplicate element')
     set:map(SCALES):set(element, struct.pack('<I4I4', length, range))
     if attributes ~= '' then set:map(ATTRIBUTES):set(element, attributes) end
