@@ -37,26 +37,31 @@ type valueCondition struct {
 	operand              []byte
 }
 
-// is reads the name of a condition at argument i.
+// is reads the name of a condition at argument i. A condition may repeat, but not change.
 func (w *valueCondition) is(c *Ctx, i int) bool {
+	var digest, equal bool
 	switch {
 	case c.Is(i, "ifeq"):
-		w.equal = true
+		equal = true
 	case c.Is(i, "ifne"):
 	case c.Is(i, "ifdeq"):
-		w.digest, w.equal = true, true
+		digest, equal = true, true
 	case c.Is(i, "ifdne"):
-		w.digest = true
+		digest = true
 	default:
 		return false
 	}
-	w.given = true
+	if w.given && (w.digest != digest || w.equal != equal) {
+		return false
+	}
+	w.given, w.digest, w.equal = true, digest, equal
 	return true
 }
 
-// take stores the operand. If that is a digest, it must have the form of one.
-func (w *valueCondition) take(operand []byte) error {
-	if w.digest {
+// take stores the operand. If that is a digest, it must have the form of one. Redis checks only a digest that it compares, so a primary
+// may send any text.
+func (w *valueCondition) take(c *Ctx, operand []byte) error {
+	if w.digest && !c.KS.Replaying {
 		var sum [digestSize / 2]byte
 		if n, err := hex.Decode(sum[:], operand[:min(len(operand), digestSize)]); err != nil || n != len(sum) ||
 			len(operand) != digestSize {
@@ -95,7 +100,7 @@ func delex(c *Ctx) error {
 	if !when.is(c, 2) {
 		return ErrSyntax
 	}
-	if err := when.take(c.Args[3]); err != nil {
+	if err := when.take(c, c.Args[3]); err != nil {
 		return err
 	}
 	return deleteIf(c, when)

@@ -1,7 +1,7 @@
 package command
 
 import (
-	"math"
+	"cmp"
 
 	"github.com/evald/evald/engine"
 )
@@ -85,23 +85,6 @@ const (
 	errExpireNegative Error = "ERR invalid expire time, must be >= 0"
 )
 
-// fieldList reads FIELDS numfields field ... at argument i. bad is the error for a numfields that is not a
-// positive integer.
-func fieldList(c *Ctx, i int, bad Error) ([][]byte, error) {
-	if !c.Is(i, "fields") || i+1 >= len(c.Args) {
-		return nil, errFieldsWord
-	}
-	n, ok := ParseInt(c.Args[i+1])
-	if !ok || n < 1 {
-		return nil, bad
-	}
-	fields := c.Args[i+2:]
-	if int64(len(fields)) != n {
-		return nil, errFieldsMismatch
-	}
-	return fields, nil
-}
-
 // fieldTime reads a time at argument i and returns it in unix ms.
 func fieldTime(c *Ctx, i int, seconds, relative bool) (int64, error) {
 	n, err := c.Int(i)
@@ -150,12 +133,8 @@ func hexpire(c *Ctx, seconds, relative bool) error {
 		return err
 	}
 	var cond expireCond
-	i := 3
-	if c.Is(3, "nx") || c.Is(3, "xx") || c.Is(3, "gt") || c.Is(3, "lt") {
-		cond, _ = parseExpireCond(c, 3, 4)
-		i = 4
-	}
-	fields, err := fieldList(c, i, "ERR Parameter `numFields` should be greater than 0")
+	fields, err := fieldsAmongOptions(c, 3, "ERR Parameter `numFields` should be greater than 0",
+		func(i int) int { return cond.option(c, i) })
 	if err != nil {
 		return err
 	}
@@ -201,7 +180,7 @@ func httl(c *Ctx, seconds, relative bool) error {
 	if err != nil {
 		return err
 	}
-	fields, err := fieldList(c, 2, errFieldsPositive)
+	fields, err := fieldList(c)
 	if err != nil {
 		return err
 	}
@@ -231,7 +210,7 @@ func hpersist(c *Ctx) error {
 	if err != nil {
 		return err
 	}
-	fields, err := fieldList(c, 2, errFieldsPositive)
+	fields, err := fieldList(c)
 	if err != nil {
 		return err
 	}
@@ -259,7 +238,7 @@ func hgetdel(c *Ctx) error {
 	if err != nil {
 		return err
 	}
-	fields, err := fieldList(c, 2, errFieldsPositive)
+	fields, err := fieldList(c)
 	if err != nil {
 		return err
 	}
@@ -278,41 +257,16 @@ func hgetdel(c *Ctx) error {
 	return nil
 }
 
-// expiryWord reads EX, PX, EXAT or PXAT with its time at argument i; ok is false if it is none of these.
-func expiryWord(c *Ctx, i int) (at int64, ok bool, err error) {
-	for _, w := range [...]struct {
-		name              string
-		seconds, relative bool
-	}{{"ex", true, true}, {"px", false, true}, {"exat", true, false}, {"pxat", false, false}} {
-		if c.Is(i, w.name) {
-			if i+1 >= len(c.Args) {
-				return 0, true, Error("ERR missing expire time")
-			}
-			at, err = fieldTime(c, i+1, w.seconds, w.relative)
-			return at, true, err
-		}
-	}
-	return 0, false, nil
-}
-
 // hgetex is HGETEX key [EX seconds | PX milliseconds | EXAT s | PXAT ms | PERSIST] FIELDS numfields field ...
 func hgetex(c *Ctx) error {
 	h, err := c.DB.HashForUpdate(c.Args[1])
 	if err != nil {
 		return err
 	}
-	at, expires, err := expiryWord(c, 2)
-	if err != nil {
-		return err
-	}
-	i, persist := 2, c.Is(2, "persist")
-	if expires {
-		i = 4
-	} else if persist {
-		i = 3
-	}
-	fields, err := fieldList(c, i, errFieldsPositive)
-	if err != nil {
+	var expiry fieldExpiry
+	fields, err := fieldsAmongOptions(c, 2, errFieldsPositive, func(i int) int { return expiry.option(c, i, "persist") })
+	at, expires, timeErr := expiry.deadline(c)
+	if err := cmp.Or(timeErr, err); err != nil {
 		return err
 	}
 	c.Reply.Array(len(fields))
@@ -331,7 +285,7 @@ func hgetex(c *Ctx) error {
 			h.SetExpire(f, at)
 			h.NotifyField(f)
 			changed++
-		case persist && old != 0:
+		case expiry.untimed && old != 0:
 			h.SetExpire(f, 0)
 			h.NotifyField(f)
 			changed, event = changed+1, "hpersist"
@@ -339,54 +293,6 @@ func hgetex(c *Ctx) error {
 	}
 	finishFields(c, &h, changed, event, deleted)
 	return nil
-}
-
-// hsetexOptions are the arguments of HSETEX after the key.
-type hsetexOptions struct {
-	nx, xx                  bool // Valkey's conditions on the key
-	fnx, fxx, keep, expires bool
-	at                      int64
-	pairs                   [][]byte
-}
-
-func parseHsetex(c *Ctx) (o hsetexOptions, err error) {
-	for i := 2; i < len(c.Args); i++ {
-		at, timed, err := expiryWord(c, i)
-		keep := c.Is(i, "keepttl")
-		if (timed || keep) && (o.expires || o.keep) {
-			return o, Error("ERR Only one of EX, PX, EXAT, PXAT or KEEPTTL arguments can be specified")
-		}
-		switch {
-		case err != nil:
-			return o, err
-		case timed:
-			o.at, o.expires = at, true
-			i++
-		case keep:
-			o.keep = true
-		case c.Is(i, "nx") && !o.xx:
-			o.nx = true
-		case c.Is(i, "xx") && !o.nx:
-			o.xx = true
-		case c.Is(i, "fnx"), c.Is(i, "fxx"):
-			if o.fnx || o.fxx {
-				return o, Error("ERR Only one of FXX or FNX arguments can be specified")
-			}
-			o.fnx, o.fxx = c.Is(i, "fnx"), c.Is(i, "fxx")
-		case c.Is(i, "fields") && i+1 < len(c.Args):
-			n, ok := ParseInt(c.Args[i+1])
-			if !ok || n < 1 || n > math.MaxInt32 {
-				return o, Error("ERR invalid number of fields")
-			}
-			if o.pairs = c.Args[i+2:]; int64(len(o.pairs)) != 2*n {
-				return o, WrongArity(c.Spec.Name)
-			}
-			return o, nil
-		default:
-			return o, Error("ERR unknown argument: " + string(c.Args[i]))
-		}
-	}
-	return o, WrongArity(c.Spec.Name)
 }
 
 // hsetex sets fields and their expiry and replies whether it did. With FXX all of them must exist, with FNX

@@ -86,7 +86,9 @@ func parseSort(c *Ctx) (o sortArgs, err error) {
 		case c.Is(i, "by") && left >= 1:
 			i++
 			o.by = c.Args[i]
-			if o.noSort = bytes.IndexByte(o.by, '*') < 0; !o.noSort && !c.Client.ReadsAllKeys(c) {
+			if bytes.IndexByte(o.by, '*') < 0 {
+				o.noSort = true // whatever BY follows, as in Redis
+			} else if !c.Client.ReadsAllKeys(c) {
 				return o, errSortBy
 			}
 		case c.Is(i, "get") && left >= 1:
@@ -139,7 +141,7 @@ func sortCmd(c *Ctx) error {
 	return o.reply(c, s, from, to)
 }
 
-// sortSource adds the elements to out. Those of a sorted set come in its order, from the end under DESC.
+// sortSource adds the elements to out. Those of a list or sorted set come in its order, from the end under DESC.
 func sortSource(c *Ctx, o *sortArgs, out *items) (isSet bool, err error) {
 	size := 0
 	keep := func(b []byte) bool {
@@ -154,7 +156,11 @@ func sortSource(c *Ctx, o *sortArgs, out *items) (isSet bool, err error) {
 		c.DB.Exists(key) // counts the miss
 	case engine.TypeList:
 		l, _ := c.DB.List(key)
-		l.Walk(0, l.Len(), false, keep)
+		from := 0
+		if o.desc && o.noSort {
+			from = l.Len() - 1
+		}
+		l.Walk(from, l.Len(), o.desc && o.noSort, keep)
 	case engine.TypeSet:
 		s, _ := c.DB.Set(key)
 		s.Each(keep)

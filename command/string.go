@@ -168,19 +168,18 @@ func parseSet(c *Ctx, i int, getex bool) (o setOptions, err error) {
 		// The same word may come again, as in Redis.
 		noTTL, noPersist := !o.keepTTL, !o.persist
 		expiry := func(unit string) bool {
-			return noTTL && noPersist && (o.unit == "" || o.unit == unit) && i+1 < len(c.Args) && c.Is(i, unit)
+			return noTTL && noPersist && mayFollow(c, o.unit, unit) && i+1 < len(c.Args) && c.Is(i, unit)
 		}
-		noValue := !o.when.given
-		noCond := noValue && !o.nx && !o.xx
+		noCond := !o.nx && !o.xx // Redis takes these after a condition on the value, but not before it
 		more := i+1 < len(c.Args)
 		switch {
-		case !getex && noValue && !o.xx && c.Is(i, "nx"):
+		case !getex && !o.xx && c.Is(i, "nx"):
 			o.nx = true
-		case !getex && noValue && !o.nx && c.Is(i, "xx"):
+		case !getex && !o.nx && c.Is(i, "xx"):
 			o.xx = true
 		case !getex && noCond && more && o.when.is(c, i):
 			i++
-			if err := o.when.take(c.Args[i]); err != nil {
+			if err := o.when.take(c, c.Args[i]); err != nil {
 				return o, err
 			}
 		case !getex && c.Is(i, "get"):
@@ -285,10 +284,8 @@ func set(c *Ctx) error {
 // condition reports whether NX, XX or a condition on the value allows SET to write.
 func (o *setOptions) condition(c *Ctx, key []byte) (bool, error) {
 	switch {
-	case o.nx:
-		return !c.DB.Has(key), nil
-	case o.xx:
-		return c.DB.Has(key), nil
+	case (o.nx || o.xx) && c.DB.Has(key) != o.xx:
+		return false, nil
 	case o.when.given:
 		v, ok, err := c.DB.StringForUpdate(key, c.scratch[:])
 		if err != nil {

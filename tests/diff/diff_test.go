@@ -3,6 +3,7 @@ package diff
 
 import (
 	"flag"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -69,7 +70,7 @@ func (p *pair) rounds(t *testing.T) {
 // round runs one seed's commands and compares what the servers then hold.
 func (p *pair) round(t *testing.T, seed uint64) bool {
 	g := newGenerator(seed)
-	g.peer = p.peer
+	g.peer, g.inOrder = p.peer, slices.Contains(rareSeeds, seed)
 	setup := g.setup()
 	if seed%2 == 1 {
 		setup = append([][]string{{"HELLO", "3"}}, setup...)

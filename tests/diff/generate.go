@@ -18,6 +18,7 @@ type generator struct {
 	quiet    []*command.Spec // blocking commands too: what scripts and transactions may call
 	writes   []*command.Spec // for Commands
 	anything bool            // calls that cannot be compared with a real server too
+	inOrder  bool            // options keep the order of the syntax
 	serial   int             // of the newest stream ID
 	peer     redistest.Peer  // the server compared with
 }
@@ -169,10 +170,23 @@ type call struct {
 }
 
 func (c *call) sequence(list []command.Argument) {
+	var starts []int // of the options since the last positional argument
+	endOptions := func() {
+		if len(starts) > 1 && !c.g.inOrder && c.g.one(2) {
+			c.shuffle(starts)
+		}
+		starts = nil
+	}
+	defer endOptions()
 	for i := range list {
 		a := &list[i]
 		if newWord(a.Token) || a.Optional && !c.g.one(3) {
 			continue
+		}
+		if isOption(a) {
+			starts = append(starts, len(c.args))
+		} else if len(starts) == 0 || !a.Multiple || !strings.HasPrefix(list[i-1].Name, "num") { // else the list of FIELDS or IDS
+			endOptions()
 		}
 		c.argument(a)
 		if isOption(a) && c.g.one(8) { // an option may stand twice, with another value or another choice

@@ -12,10 +12,10 @@ import (
 	"github.com/evald/evald/tests/diff"
 )
 
-// irreproducible are the commands with different results in docs/operate/replication.md, and two that stop the link: LSET with an
-// index that the newer peers truncate to 32 bits, and MSETEX with two TTLs, which they send with invalid syntax.
+// irreproducible are the commands with different results in docs/operate/replication.md, and one that stops the link: LSET with an
+// index that the newer peers truncate to 32 bits.
 var irreproducible = regexp.MustCompile(`(?is)^(geo.* storedist|sort .* by .*store|bitfield .* fail|` +
-	`x.* (delref|acked) .*minid ~|x.* minid ~.* (delref|acked)|lset \S+ -?\d{10}|msetex(.* [ep]x(at)? ){2})`)
+	`x.* (delref|acked) .*minid ~|x.* minid ~.* (delref|acked)|lset \S+ -?\d{10})`)
 
 // generated returns random commands and transactions that the peer has.
 func generated(seed uint64, known func([]string) bool) [][]string {
@@ -63,7 +63,7 @@ func dense(seed uint64) (list [][]string) {
 // At equal offsets both sides hold the same data, after a full sync and after the stream, in both directions.
 func TestEqualData(t *testing.T) {
 	withPeers(t, func(t *testing.T, peer redistest.Peer) {
-		old, own := startPeer(t, peer), startEvald(t)
+		old, own := startPeerWithAOF(t, peer), startEvald(t)
 		names := map[string]bool{}
 		for _, name := range old.do("COMMAND LIST").Array() {
 			names[name.String()] = true
@@ -91,6 +91,7 @@ func TestEqualData(t *testing.T) {
 		old.pipeline(slices.Concat(generated(next, known), dense(next)))
 		mustMigrate(t, old.addr, own.addr)
 		rounds(old, own, scale(4, 300))
+		startEvald(t, "--in-memory").importAOF(old)
 
 		mustMigrate(t, old.addr, own.addr, "--cutover")
 		own.do("FUNCTION LOAD", library("after", ""))
