@@ -77,7 +77,7 @@ func TestBuiltinData(t *testing.T) {
 
 func smallDir() fstest.MapFS {
 	return fstest.MapFS{
-		"tzdata.zi": {Data: []byte("# version 2031c-rearguard\nZ A/One 1 - X 1990\n1 - Y\nZ Two -2 - X\nL Alias Second\nL A/One Alias\n")},
+		"tzdata.zi": {Data: []byte("# version 2031c-rearguard\nZ A/One 1 - X 1990\n1 - Y\rZ Two -2 - X\nL Alias Second\nL A/One Alias\n")},
 		"A/One":     {Data: zonetest.Fixed(time.Hour)}, "Two": {Data: zonetest.Fixed(-2 * time.Hour)}, "localtime": {},
 	}
 }

@@ -28,7 +28,7 @@ func Pack(dir fs.FS) (*Database, error) {
 	}
 	zones, aliases := map[string][]byte{}, map[string]string{}
 	eras, current := map[string][][]string{}, ""
-	for line := range strings.Lines(string(index)) {
+	for line := range strings.Lines(strings.ReplaceAll(string(index), "\r", "\n")) {
 		line, _, _ = strings.Cut(line, "#")
 		switch f := strings.Fields(line); {
 		case len(f) >= 2 && f[0] == "Z":
