@@ -66,6 +66,9 @@ func TestScriptsLeaveRoomForDeletions(t *testing.T) {
 			t.Fatalf("write %d: %v", added, r.err)
 		}
 	}
+	if free := mb + mb/2; added*1000 > free*2/5 { // the ballast, and what fillFromOutside leaves
+		t.Fatalf("scripts added %d bytes, want about a third of the %d that were free", added*1000, free)
+	}
 	s.want(strconv.Itoa(len(keys)), append([]string{"DEL"}, keys...)...)
 	s.write("after:", 2*mb)
 }
