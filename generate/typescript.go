@@ -14,7 +14,7 @@ func typescript() template.FuncMap {
 		"input": tsInput, "reply": tsReply, "read": tsRead, "list": tsList, "row": tsRow, "source": tsSource,
 		"class": tsClass, "method": tsMethod,
 		"exact": func(r scripts.Reply) bool {
-			return slices.ContainsFunc(r.Values, func(p scripts.Param) bool { return p.Unit == "int64" })
+			return slices.ContainsFunc(r.Values, func(p scripts.Param) bool { return p.Unit == "int64" || p.Unit == "string" })
 		},
 	}
 }

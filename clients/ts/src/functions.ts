@@ -3,9 +3,9 @@
 
 /**
  * Sends one call of a function, by FCALL or, if it only reads, by FCALL_RO. Returns the reply as clients decode it. `exact` asks for
- * integers as strings, if the driver can do that for one command; 'bytes' asks for strings as Buffers instead.
+ * strings as Buffers and integers as strings, as far as the driver can do that for one command.
  */
-export type Call = ((name: string, keys: string[], args: string[], reads: boolean, exact?: exactness) => Promise<unknown>) & {
+export type Call = ((name: string, keys: string[], args: string[], reads: boolean, exact?: boolean) => Promise<unknown>) & {
   /** Yields the reply of a read-only function, and again whenever it changes. */
   watch?(name: string, keys: string[], args: string[], options: watchOptions): updates<unknown>;
 };
@@ -36,8 +36,6 @@ const abandoned = /^(Socket timeout|Command timed out|Connection is closed|Reach
 
 /** One write. It is lost once an attempt has gone unanswered, and may be resent until the deadline. */
 type delivery = { lost: boolean; deadline: number };
-
-type exactness = boolean | 'bytes';
 
 /** Returns an id that begins with the time: ascending ids are cheaper to store. */
 function callId(): string {
@@ -111,16 +109,15 @@ async function sendToPrimary(sentinel: any, words: string[], options: object): P
 }
 
 /** Sends a command over any kind of client. Over a cluster it must be a call of a function. @internal */
-export function send(client: any, words: string[], d?: delivery, exact: exactness = false): Promise<unknown> {
+export function send(client: any, words: string[], d?: delivery, exact = false): Promise<unknown> {
   if ('call' in client) {
     const guard = d && client.sendCommand && client.options && !client.options.enableAutoPipelining;
-    const method = exact === 'bytes' && client.callBuffer ? 'callBuffer' : 'call';
+    const method = exact && client.callBuffer ? 'callBuffer' : 'call';
     return guard ? sendGuarded(client, method, words, d) : client[method](...words);
   }
   // node-redis queues a command for as long as it reconnects.
   const signal = d?.lost && host.AbortSignal.timeout(host.Math.max(0, d.deadline - host.Date.now()));
-  const types = exact === 'bytes' ? { typeMapping: { [respString]: host.Buffer }, returnBuffers: true } // the latter for node-redis 4
-    : exact && { typeMapping: { [respInteger]: String } };
+  const types = exact && { typeMapping: { [respString]: host.Buffer, [respInteger]: String }, returnBuffers: true }; // the last for version 4
   const options = { ...(signal && { signal, abortSignal: signal }), ...types };
   const rest = signal || exact ? [words, options] : [words];
   if ('masters' in client) return client.sendCommand(words[2] === '0' ? undefined : words[3], !d, ...rest);
@@ -129,7 +126,7 @@ export function send(client: any, words: string[], d?: delivery, exact: exactnes
 }
 
 /** Sends a write, and resends it after a lost reply only if it has an id. */
-async function deliver(client: unknown, words: string[], hasId: boolean, exact?: exactness): Promise<unknown> {
+async function deliver(client: unknown, words: string[], hasId: boolean, exact?: boolean): Promise<unknown> {
   const d = { lost: false, deadline: hasId ? host.Date.now() + retryWindow : 0 };
   for (let attempt = 0; ; attempt++) {
     try {
@@ -252,7 +249,7 @@ function liveMessage(json: string): any {
 function liveValue(v: any): unknown {
   if (Array.isArray(v)) return v.map(liveValue);
   if (v === null || typeof v !== 'object') return v;
-  return 'error' in v ? new host.Error(v.error) : host.Buffer.from(v.base64, 'base64').toString();
+  return 'error' in v ? new host.Error(v.error) : decode(host.Buffer.from(v.base64, 'base64'));
 }
 
 /** Yields the replies of a live query. It subscribes again after a lost connection, a failover or a slot move. */
@@ -462,6 +459,22 @@ export function int64Text(v: unknown): string {
   return s;
 }
 
+/** Matches, in Latin-1, what has the shape of a multibyte sequence, or else one byte that is not ASCII. */
+const sequences = /[\xc2-\xdf][\x80-\xbf]|[\xe0-\xef][\x80-\xbf]{2}|[\xf0-\xf4][\x80-\xbf]{3}|[\x80-\xff]/g;
+
+function utf8(buffer: any): string | undefined {
+  const s = buffer.toString();
+  return !s.includes('\ufffd') || host.Buffer.from(s).equals(buffer) ? s : undefined;
+}
+
+/** Decodes a Buffer without loss, as Python's surrogateescape does: a byte that is not UTF-8 becomes U+DC00 plus its value. */
+function decode(buffer: any): string {
+  return utf8(buffer) ?? buffer.toString('latin1').replace(sequences, (latin1: string) => {
+    const s = latin1.length > 1 && utf8(host.Buffer.from(latin1, 'latin1'));
+    return s || String.fromCharCode(...Array.from(latin1, (byte) => 0xdc00 + byte.charCodeAt(0)));
+  });
+}
+
 /** Optional parameters, each with its name and default, up to the last one given. @internal */
 export function upTo(list: [name: string, value: Value | undefined, fallback?: string][]): string[] {
   let last = list.length;
@@ -503,7 +516,7 @@ class Reader {
     if (unsafe(v)) {
       throw new host.RangeError(`the driver may have rounded the reply ${v}: declare it as int64, and return it with tostring`);
     }
-    return String(v);
+    return host.Buffer?.isBuffer(v) ? decode(v) : String(v);
   }
   number(): number {
     const s = String(this.next());
@@ -802,7 +815,7 @@ export class Lock {
     /** the leader's metadata */
     meta: string;
   }> {
-    const reply = await this.call('leader_campaign', [text(o.leader), text(o.epoch)], [text(o.id), durationText(o.ttl), ...upTo([['meta', o.meta]])], false);
+    const reply = await this.call('leader_campaign', [text(o.leader), text(o.epoch)], [text(o.id), durationText(o.ttl), ...upTo([['meta', o.meta]])], false, true);
     const r = new Reader(reply);
     return {
       leads: r.bool(),
@@ -956,7 +969,7 @@ export class Lock {
     /** owner; "" when it was free, or already the caller's */
     previous: string;
   }> {
-    const reply = await this.call('lock_force', [text(o.lock), text(o.fence), ...upTo([['channel', o.channel]])], [text(o.token), durationText(o.ttl)], false);
+    const reply = await this.call('lock_force', [text(o.lock), text(o.fence), ...upTo([['channel', o.channel]])], [text(o.token), durationText(o.ttl)], false, true);
     const r = new Reader(reply);
     return {
       fence: r.integer(),
@@ -982,7 +995,7 @@ export class Lock {
     /** 0 = none */
     fence: number;
   }> {
-    const reply = await this.call('lock_inspect', [text(o.lock), ...upTo([['fence', o.fence]])], [], true);
+    const reply = await this.call('lock_inspect', [text(o.lock), ...upTo([['fence', o.fence]])], [], true, true);
     const r = new Reader(reply);
     return {
       held: r.bool(),
@@ -1980,7 +1993,7 @@ export class Leaderboard {
       meta: string | null;
     }[];
   }> {
-    const reply = await this.call('lb_around', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [text(o.member), text(o.before), text(o.after), ...upTo([['fill', o.fill, '1']])], true)
+    const reply = await this.call('lb_around', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [text(o.member), text(o.before), text(o.after), ...upTo([['fill', o.fill, '1']])], true, true)
       .catch(declared('NOBOARD'));
     const r = new Reader(reply);
     return {
@@ -2027,7 +2040,7 @@ export class Leaderboard {
       meta: string | null;
     }[];
   }> {
-    const reply = await this.call('lb_by_score', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [floatText(o.min), floatText(o.max), text(o.limit)], true)
+    const reply = await this.call('lb_by_score', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [floatText(o.min), floatText(o.max), text(o.limit)], true, true)
       .catch(declared('NOBOARD'));
     const r = new Reader(reply);
     return {
@@ -2158,7 +2171,7 @@ export class Leaderboard {
       meta: string | null;
     }[];
   }> {
-    const reply = await this.call('lb_page', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [text(o.offset), text(o.count)], true)
+    const reply = await this.call('lb_page', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [text(o.offset), text(o.count)], true, true)
       .catch(declared('NOBOARD'));
     const r = new Reader(reply);
     return {
@@ -2459,7 +2472,7 @@ export class Leaderboard {
       meta: string | null;
     }[];
   }> {
-    const reply = await this.call('lb_top', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [...upTo([['count', o.count, '10']])], true)
+    const reply = await this.call('lb_top', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [...upTo([['count', o.count, '10']])], true, true)
       .catch(declared('NOBOARD'));
     const r = new Reader(reply);
     return {
@@ -2497,7 +2510,7 @@ export class Leaderboard {
     /** their names, worst first */
     members: string[];
   }> {
-    const reply = await this.call('lb_trim', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [text(o.keep), text(o.limit), ...upTo([['bound', o.bound == null ? undefined : floatText(o.bound)]])], false)
+    const reply = await this.call('lb_trim', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [text(o.keep), text(o.limit), ...upTo([['bound', o.bound == null ? undefined : floatText(o.bound)]])], false, true)
       .catch(declared('NOBOARD'));
     const r = new Reader(reply);
     return {
@@ -2558,7 +2571,7 @@ export class Session {
     /** ids of the evicted sessions */
     ended: string[];
   }> {
-    const reply = await this.call('sess_create', [text(o.sess), text(o.idx)], [text(o.sid), durationText(o.idle), durationText(o.abs), text(o.max), text(o.policy), ...(o.fields ?? []).flatMap((row) => [text(row.name), text(row.value)])], false);
+    const reply = await this.call('sess_create', [text(o.sess), text(o.idx)], [text(o.sid), durationText(o.idle), durationText(o.abs), text(o.max), text(o.policy), ...(o.fields ?? []).flatMap((row) => [text(row.name), text(row.value)])], false, true);
     const r = new Reader(reply);
     return {
       outcome: r.word({ '1': 'created', '0': 'limit', '-1': 'exists' } as const),
@@ -2599,7 +2612,7 @@ export class Session {
     /** their ids */
     ended: string[];
   }> {
-    const reply = await this.call('sess_destroy_all', [text(o.idx), ...(o.sessions ?? []).map(text)], [text(o.keep)], false);
+    const reply = await this.call('sess_destroy_all', [text(o.idx), ...(o.sessions ?? []).map(text)], [text(o.keep)], false, true);
     const r = new Reader(reply);
     return {
       count: r.integer(),
@@ -2619,7 +2632,7 @@ export class Session {
     /** name of the value */
     name: string;
   }): Promise<string | null> {
-    const reply = await this.call('sess_flash_pop', [text(o.sess), ...upTo([['idx', o.idx]])], [text(o.name)], false);
+    const reply = await this.call('sess_flash_pop', [text(o.sess), ...upTo([['idx', o.idx]])], [text(o.name)], false, true);
     const r = new Reader(reply);
     return r.nil() ? null : r.text();
   }
@@ -2671,7 +2684,7 @@ export class Session {
       value: string;
     }[];
   } | null> {
-    const reply = await this.call('sess_get', [text(o.sess), ...upTo([['idx', o.idx]])], [text(o.touch)], false);
+    const reply = await this.call('sess_get', [text(o.sess), ...upTo([['idx', o.idx]])], [text(o.touch)], false, true);
     if (reply === null) return null;
     const r = new Reader(reply);
     return {
@@ -2701,7 +2714,7 @@ export class Session {
       created: number;
     }[];
   }> {
-    const reply = await this.call('sess_list', [text(o.idx)], [text(o.limit)], false);
+    const reply = await this.call('sess_list', [text(o.idx)], [text(o.limit)], false, true);
     const r = new Reader(reply);
     return {
       sessions: r.all((r) => ({ sid: r.text(), expiresAt: r.integer(), created: r.integer() })),
@@ -2739,7 +2752,7 @@ export class Session {
       value: string;
     }[];
   } | null> {
-    const reply = await this.call('sess_read', [text(o.sess), text(o.idx)], [text(o.touch), durationText(o.idle), durationText(o.abs)], false);
+    const reply = await this.call('sess_read', [text(o.sess), text(o.idx)], [text(o.touch), durationText(o.idle), durationText(o.abs)], false, true);
     if (reply === null) return null;
     const r = new Reader(reply);
     return {
@@ -2789,7 +2802,7 @@ export class Session {
     /** ids of the evicted sessions */
     ended: string[];
   }> {
-    const reply = await this.call('sess_replace', [text(o.sess), text(o.idx), text(o.old)], [text(o.sid), durationText(o.idle), durationText(o.abs), text(o.max), text(o.policy), durationText(o.grace), ...(o.fields ?? []).flatMap((row) => [text(row.name), text(row.value)])], false);
+    const reply = await this.call('sess_replace', [text(o.sess), text(o.idx), text(o.old)], [text(o.sid), durationText(o.idle), durationText(o.abs), text(o.max), text(o.policy), durationText(o.grace), ...(o.fields ?? []).flatMap((row) => [text(row.name), text(row.value)])], false, true);
     const r = new Reader(reply);
     return {
       outcome: r.word({ '1': 'created', '0': 'limit', '-1': 'exists' } as const),
@@ -3006,7 +3019,7 @@ export class Cache {
     /** of the entry */
     version: number;
   }> {
-    const reply = await this.call('cache_get_or_lease', [text(o.entry), ...upTo([['stats', o.stats]])], [text(o.owner), durationText(o.lease), ...upTo([['sample', o.sample, '1']])], false);
+    const reply = await this.call('cache_get_or_lease', [text(o.entry), ...upTo([['stats', o.stats]])], [text(o.owner), durationText(o.lease), ...upTo([['sample', o.sample, '1']])], false, true);
     const r = new Reader(reply);
     return {
       state: r.text() as 'hit' | 'stale' | 'miss' | 'wait' | 'negative',
@@ -3037,7 +3050,7 @@ export class Cache {
     /** of the entry */
     version: number;
   }> {
-    const reply = await this.call('cache_get_xfetch', [text(o.entry)], [floatText(o.beta), ...upTo([['random', o.random == null ? undefined : floatText(o.random)]])], true);
+    const reply = await this.call('cache_get_xfetch', [text(o.entry)], [floatText(o.beta), ...upTo([['random', o.random == null ? undefined : floatText(o.random)]])], true, true);
     const r = new Reader(reply);
     return {
       value: r.nil() ? null : r.text(),
@@ -3125,7 +3138,7 @@ export class Cache {
       version: number;
     }[];
   }> {
-    const reply = await this.call('cache_mget_or_lease', [...o.entries.map(text)], [text(o.owner), durationText(o.lease)], false);
+    const reply = await this.call('cache_mget_or_lease', [...o.entries.map(text)], [text(o.owner), durationText(o.lease)], false, true);
     const r = new Reader(reply);
     return {
       entries: r.all((r) => ({ state: r.text() as 'hit' | 'stale' | 'miss' | 'wait' | 'negative', value: r.nil() ? null : r.text(), lease: r.bool(), wait: r.integer(), version: r.integer() })),
@@ -3222,7 +3235,7 @@ export class Cache {
     /** the new one of each tag */
     generations: string[];
   }> {
-    const reply = await this.call('cache_tag_bump', [...o.tags.map(text)], [durationText(o.keep)], false);
+    const reply = await this.call('cache_tag_bump', [...o.tags.map(text)], [durationText(o.keep)], false, true);
     const r = new Reader(reply);
     return {
       generations: r.all((r) => r.text()),
@@ -3245,7 +3258,7 @@ export class Cache {
     /** of the tags, for cache_tag_set */
     generations: string[];
   }> {
-    const reply = await this.call('cache_tag_get', [text(o.entry), ...o.tags.map(text)], [], true);
+    const reply = await this.call('cache_tag_get', [text(o.entry), ...o.tags.map(text)], [], true, true);
     const r = new Reader(reply);
     return {
       found: r.bool(),
@@ -3280,7 +3293,7 @@ export class Cache {
     /** of the tags */
     generations: string[];
   }> {
-    const reply = await this.call('cache_tag_set', [text(o.entry), ...o.tags.map(text)], [text(o.value), durationText(o.ttl), ...(o.seen ?? []).map(text)], false);
+    const reply = await this.call('cache_tag_set', [text(o.entry), ...o.tags.map(text)], [text(o.value), durationText(o.ttl), ...(o.seen ?? []).map(text)], false, true);
     const r = new Reader(reply);
     return {
       stored: r.bool(),
@@ -3367,7 +3380,7 @@ export class Cache {
       version: number;
     }[];
   }> {
-    const reply = await this.call('cache_wb_take', [text(o.values), text(o.dirty)], [text(o.n), durationText(o.lease)], false);
+    const reply = await this.call('cache_wb_take', [text(o.values), text(o.dirty)], [text(o.n), durationText(o.lease)], false, true);
     const r = new Reader(reply);
     return {
       values: r.all((r) => ({ id: r.text(), value: r.text(), version: r.integer() })),
@@ -3551,7 +3564,7 @@ export class Util {
       error: number;
     }[];
   }> {
-    const reply = await this.call('hot_top', [text(o.counts), text(o.errors)], [text(o.n)], true);
+    const reply = await this.call('hot_top', [text(o.counts), text(o.errors)], [text(o.n)], true, true);
     const r = new Reader(reply);
     return {
       items: r.all((r) => ({ item: r.text(), count: r.integer(), error: r.integer() })),
@@ -3578,7 +3591,7 @@ export class Util {
     /** ascending; they are larger than 2^53 */
     ids: string[];
   }> {
-    const reply = await this.call('id_snowflake', [text(o.state)], [text(o.node), text(o.n)], false);
+    const reply = await this.call('id_snowflake', [text(o.state)], [text(o.node), text(o.n)], false, true);
     const r = new Reader(reply);
     return {
       ids: r.all((r) => r.text()),
@@ -3622,7 +3635,7 @@ export class Util {
     /** with done: the stored response */
     body: string;
   }> {
-    const reply = await this.call('idem_begin', [text(o.record)], [text(o.token), text(o.fingerprint), durationText(o.lock)], false);
+    const reply = await this.call('idem_begin', [text(o.record)], [text(o.token), text(o.fingerprint), durationText(o.lock)], false, true);
     const r = new Reader(reply);
     return {
       state: r.text() as 'started' | 'in_flight' | 'done' | 'mismatch',
@@ -3766,7 +3779,7 @@ export class Util {
       try: number;
     }[];
   }> {
-    const reply = await this.call('queue_claim', [text(o.ready), text(o.delayed), text(o.leased), text(o.body), text(o.dead)], [text(o.n), durationText(o.lease)], false);
+    const reply = await this.call('queue_claim', [text(o.ready), text(o.delayed), text(o.leased), text(o.body), text(o.dead)], [text(o.n), durationText(o.lease)], false, true);
     const r = new Reader(reply);
     return {
       jobs: r.all((r) => ({ id: r.text(), payload: r.text(), try: r.integer() })),
@@ -3803,7 +3816,7 @@ export class Util {
       died: number;
     }[];
   }> {
-    const reply = await this.call('queue_dead', [text(o.ready), text(o.delayed), text(o.leased), text(o.body), text(o.dead)], [text(o.offset), text(o.n)], true);
+    const reply = await this.call('queue_dead', [text(o.ready), text(o.delayed), text(o.leased), text(o.body), text(o.dead)], [text(o.offset), text(o.n)], true, true);
     const r = new Reader(reply);
     return {
       jobs: r.all((r) => ({ id: r.text(), payload: r.text(), tries: r.integer(), died: r.integer() })),
@@ -3923,7 +3936,7 @@ export class Util {
       lease: number;
     }[];
   }> {
-    const reply = await this.call('queue_lease', [text(o.ready), text(o.delayed), text(o.leased), text(o.body), text(o.dead)], [text(o.n), durationText(o.lease)], false);
+    const reply = await this.call('queue_lease', [text(o.ready), text(o.delayed), text(o.leased), text(o.body), text(o.dead)], [text(o.n), durationText(o.lease)], false, true);
     const r = new Reader(reply);
     return {
       jobs: r.all((r) => ({ id: r.text(), payload: r.text(), try: r.integer(), lease: r.integer() })),
@@ -4099,7 +4112,7 @@ export class Util {
     /** number of the block */
     last: string;
   }> {
-    const reply = await this.call('seq_block', [text(o.counter)], [text(o.n)], false)
+    const reply = await this.call('seq_block', [text(o.counter)], [text(o.n)], false, true)
       .catch(declared('OVERFLOW'));
     const r = new Reader(reply);
     return {

@@ -1,4 +1,4 @@
-import { decode, encode, hasEscapes } from './bytes.js';
+import { encode, hasEscapes } from './bytes.js';
 import { DeadError, LostError } from './errors.js';
 import { Util, type Call } from './functions.js';
 import type { DeadJob, Job, JobOptions, QueueState } from './job.js';
@@ -31,10 +31,7 @@ export class Queue {
     private readonly prefix: string,
     private readonly log: Log,
   ) {
-    this.functions = new Util(async (name, keys, args, reads) => {
-      const reply = await call(name, keys, args, reads, 'bytes');
-      return Array.isArray(reply) ? reply.map((value: unknown) => (Buffer.isBuffer(value) ? decode(value) : value)) : reply;
-    });
+    this.functions = new Util(call);
     const q = tagged('q', name);
     this.keys = { ready: `${q}:ready`, delayed: `${q}:delayed`, leased: `${q}:leased`, body: `${q}:body`, dead: `${q}:dead` };
     this.wake = `${q}:wake`;
