@@ -2,7 +2,6 @@ package generate
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"text/template"
 
@@ -13,9 +12,6 @@ func typescript() template.FuncMap {
 	return template.FuncMap{
 		"input": tsInput, "reply": tsReply, "read": tsRead, "list": tsList, "row": tsRow, "source": tsSource,
 		"class": tsClass, "method": tsMethod,
-		"exact": func(r scripts.Reply) bool {
-			return slices.ContainsFunc(r.Values, func(p scripts.Param) bool { return p.Unit == "int64" || p.Unit == "string" })
-		},
 	}
 }
 

@@ -112,6 +112,9 @@ async function sendToPrimary(sentinel: any, words: string[], options: object): P
 export function send(client: any, words: string[], d?: delivery, exact = false): Promise<unknown> {
   if ('call' in client) {
     const guard = d && client.sendCommand && client.options && !client.options.enableAutoPipelining;
+    if (exact && client.options?.enableAutoPipelining) { // there, callBuffer of ioredis 5 drops the command's name
+      return client[`${words[0]!.toLowerCase()}Buffer`]?.(...words.slice(1)) ?? client.call(...words);
+    }
     const method = exact && client.callBuffer ? 'callBuffer' : 'call';
     return guard ? sendGuarded(client, method, words, d) : client[method](...words);
   }
@@ -577,7 +580,7 @@ export class Lock {
     /** participants that have not arrived yet */
     expected: number;
   }> {
-    const reply = await this.call('barrier_arrive', [text(o.barrier), ...upTo([['channel', o.channel]])], [text(o.id), text(o.n), durationText(o.ttl)], false);
+    const reply = await this.call('barrier_arrive', [text(o.barrier), ...upTo([['channel', o.channel]])], [text(o.id), text(o.n), durationText(o.ttl)], false, true);
     const r = new Reader(reply);
     return {
       counted: r.bool(),
@@ -613,7 +616,7 @@ export class Lock {
     /** ms: time to wait before retrying */
     retry: number;
   }> {
-    const reply = await this.call('fairlock_acquire', [text(o.lock), text(o.queue), text(o.alive), text(o.seq)], [text(o.id), durationText(o.ttl), durationText(o.heartbeat)], false);
+    const reply = await this.call('fairlock_acquire', [text(o.lock), text(o.queue), text(o.alive), text(o.seq)], [text(o.id), durationText(o.ttl), durationText(o.heartbeat)], false, true);
     const r = new Reader(reply);
     return {
       held: r.bool(),
@@ -637,7 +640,7 @@ export class Lock {
     /** names the waiter */
     id: string;
   }): Promise<boolean> {
-    const reply = await this.call('fairlock_cancel', [text(o.lock), text(o.queue), text(o.alive)], [text(o.id)], false);
+    const reply = await this.call('fairlock_cancel', [text(o.lock), text(o.queue), text(o.alive)], [text(o.id)], false, true);
     const r = new Reader(reply);
     return r.bool();
   }
@@ -660,7 +663,7 @@ export class Lock {
     /** names the owner */
     id: string;
   }): Promise<'released' | 'taken' | 'absent'> {
-    const reply = await this.call('fairlock_release', [text(o.lock), text(o.queue), text(o.alive), text(o.seq), ...upTo([['channel', o.channel]])], [text(o.id)], false);
+    const reply = await this.call('fairlock_release', [text(o.lock), text(o.queue), text(o.alive), text(o.seq), ...upTo([['channel', o.channel]])], [text(o.id)], false, true);
     const r = new Reader(reply);
     return r.word({ '1': 'released', '0': 'taken', '-1': 'absent' } as const);
   }
@@ -679,7 +682,7 @@ export class Lock {
     /** the highest fence seen */
     highest: number;
   }> {
-    const reply = await this.call('fence_check', [text(o.mark)], [text(o.fence)], false);
+    const reply = await this.call('fence_check', [text(o.mark)], [text(o.fence)], false, true);
     const r = new Reader(reply);
     return {
       accepted: r.bool(),
@@ -707,7 +710,7 @@ export class Lock {
     /** the highest fence seen */
     highest: number;
   }> {
-    const reply = await this.call('fenced_set', [text(o.mark), text(o.target)], [text(o.fence), text(o.value), ...upTo([['ttl', o.ttl == null ? undefined : durationText(o.ttl)]])], false);
+    const reply = await this.call('fenced_set', [text(o.mark), text(o.target)], [text(o.fence), text(o.value), ...upTo([['ttl', o.ttl == null ? undefined : durationText(o.ttl)]])], false, true);
     const r = new Reader(reply);
     return {
       written: r.bool(),
@@ -731,7 +734,7 @@ export class Lock {
     /** participants that have not arrived yet, -1 = no such latch */
     expected: number;
   }> {
-    const reply = await this.call('latch_down', [text(o.latch), ...upTo([['channel', o.channel]])], [text(o.id)], false);
+    const reply = await this.call('latch_down', [text(o.latch), ...upTo([['channel', o.channel]])], [text(o.id)], false, true);
     const r = new Reader(reply);
     return {
       counted: r.bool(),
@@ -755,7 +758,7 @@ export class Lock {
     /** participants that have not arrived yet */
     expected: number;
   }> {
-    const reply = await this.call('latch_init', [text(o.latch)], [text(o.n), durationText(o.ttl)], false);
+    const reply = await this.call('latch_init', [text(o.latch)], [text(o.n), durationText(o.ttl)], false, true);
     const r = new Reader(reply);
     return {
       made: r.bool(),
@@ -775,7 +778,7 @@ export class Lock {
     /** ms: until it expires */
     ttl: number;
   }> {
-    const reply = await this.call('latch_wait', [text(o.latch)], [], true);
+    const reply = await this.call('latch_wait', [text(o.latch)], [], true, true);
     const r = new Reader(reply);
     return {
       expected: r.integer(),
@@ -838,7 +841,7 @@ export class Lock {
     /** names the leader */
     id: string;
   }): Promise<'resigned' | 'taken' | 'absent'> {
-    const reply = await this.call('leader_resign', [text(o.leader), text(o.epoch)], [text(o.id)], false);
+    const reply = await this.call('leader_resign', [text(o.leader), text(o.epoch)], [text(o.id)], false, true);
     const r = new Reader(reply);
     return r.word({ '1': 'resigned', '0': 'taken', '-1': 'absent' } as const);
   }
@@ -863,7 +866,7 @@ export class Lock {
     /** ms: of the lock, also if another owner holds it; -1 = a key without TTL, which is never taken over */
     ttl: number;
   }> {
-    const reply = await this.call('lock_acquire', [text(o.lock), ...upTo([['fence', o.fence]])], [text(o.token), durationText(o.ttl)], false);
+    const reply = await this.call('lock_acquire', [text(o.lock), ...upTo([['fence', o.fence]])], [text(o.token), durationText(o.ttl)], false, true);
     const r = new Reader(reply);
     return {
       held: r.bool(),
@@ -890,7 +893,7 @@ export class Lock {
     /** ms: of the locks, or of the one that another holds */
     ttl: number;
   }> {
-    const reply = await this.call('lock_acquire_many', [...o.locks.map(text)], [text(o.token), durationText(o.ttl)], false);
+    const reply = await this.call('lock_acquire_many', [...o.locks.map(text)], [text(o.token), durationText(o.ttl)], false, true);
     const r = new Reader(reply);
     return {
       held: r.bool(),
@@ -917,7 +920,7 @@ export class Lock {
     /** ms: new time to live, 0 = lost */
     ttl: number;
   }> {
-    const reply = await this.call('lock_extend', [text(o.lock)], [text(o.token), durationText(o.ttl), ...upTo([['maxUntil', o.maxUntil == null ? undefined : durationText(o.maxUntil)]])], false);
+    const reply = await this.call('lock_extend', [text(o.lock)], [text(o.token), durationText(o.ttl), ...upTo([['maxUntil', o.maxUntil == null ? undefined : durationText(o.maxUntil)]])], false, true);
     const r = new Reader(reply);
     return {
       outcome: r.word({ '1': 'extended', '0': 'taken', '-1': 'absent' } as const),
@@ -941,7 +944,7 @@ export class Lock {
     /** of the first lock that is not the caller's, from 1; 0 = all are */
     index: number;
   }> {
-    const reply = await this.call('lock_extend_many', [...o.locks.map(text)], [text(o.token), durationText(o.ttl)], false);
+    const reply = await this.call('lock_extend_many', [...o.locks.map(text)], [text(o.token), durationText(o.ttl)], false, true);
     const r = new Reader(reply);
     return {
       extended: r.bool(),
@@ -1023,7 +1026,7 @@ export class Lock {
     /** the token the lock was taken with */
     token: string;
   }): Promise<'released' | 'taken' | 'absent'> {
-    const reply = await this.call('lock_release', [text(o.lock), ...upTo([['channel', o.channel]])], [text(o.token)], false);
+    const reply = await this.call('lock_release', [text(o.lock), ...upTo([['channel', o.channel]])], [text(o.token)], false, true);
     const r = new Reader(reply);
     return r.word({ '1': 'released', '0': 'taken', '-1': 'absent' } as const);
   }
@@ -1042,7 +1045,7 @@ export class Lock {
     /** of the first lock that was not the caller's, from 1; 0 = all were */
     index: number;
   }> {
-    const reply = await this.call('lock_release_many', [...o.locks.map(text)], [text(o.token)], false);
+    const reply = await this.call('lock_release_many', [...o.locks.map(text)], [text(o.token)], false, true);
     const r = new Reader(reply);
     return {
       released: r.integer(),
@@ -1076,7 +1079,7 @@ export class Lock {
     /** ms: of the lock, also if another owner holds it */
     ttl: number;
   }> {
-    const reply = await this.call('rlock_acquire', [text(o.lock), ...upTo([['channel', o.channel], ['latch', o.latch]])], [text(o.owner), durationText(o.ttl), ...upTo([['request', o.request], ['latchTtl', o.latchTtl == null ? undefined : durationText(o.latchTtl)]])], false);
+    const reply = await this.call('rlock_acquire', [text(o.lock), ...upTo([['channel', o.channel], ['latch', o.latch]])], [text(o.owner), durationText(o.ttl), ...upTo([['request', o.request], ['latchTtl', o.latchTtl == null ? undefined : durationText(o.latchTtl)]])], false, true);
     const r = new Reader(reply);
     return {
       held: r.bool(),
@@ -1101,7 +1104,7 @@ export class Lock {
     /** ms: new time to live, 0 = lost */
     ttl: number;
   }> {
-    const reply = await this.call('rlock_extend', [text(o.lock)], [text(o.owner), durationText(o.ttl)], false);
+    const reply = await this.call('rlock_extend', [text(o.lock)], [text(o.owner), durationText(o.ttl)], false, true);
     const r = new Reader(reply);
     return {
       outcome: r.word({ '1': 'extended', '0': 'taken', '-1': 'absent' } as const),
@@ -1127,7 +1130,7 @@ export class Lock {
     /** ms: with a latch: how long the reply is stored */
     latchTtl?: number;
   }): Promise<number> {
-    const reply = await this.call('rlock_release', [text(o.lock), ...upTo([['channel', o.channel], ['latch', o.latch]])], [text(o.owner), ...upTo([['request', o.request], ['latchTtl', o.latchTtl == null ? undefined : durationText(o.latchTtl)]])], false);
+    const reply = await this.call('rlock_release', [text(o.lock), ...upTo([['channel', o.channel], ['latch', o.latch]])], [text(o.owner), ...upTo([['request', o.request], ['latchTtl', o.latchTtl == null ? undefined : durationText(o.latchTtl)]])], false, true);
     const r = new Reader(reply);
     return r.integer();
   }
@@ -1154,7 +1157,7 @@ export class Lock {
     /** ms: new time to live, 0 = lost */
     ttl: number;
   }> {
-    const reply = await this.call('rwlock_extend', [text(o.readers), text(o.writer), text(o.waiting)], [text(o.id), durationText(o.ttl), text(o.mode)], false);
+    const reply = await this.call('rwlock_extend', [text(o.readers), text(o.writer), text(o.waiting)], [text(o.id), durationText(o.ttl), text(o.mode)], false, true);
     const r = new Reader(reply);
     return {
       outcome: r.word({ '1': 'extended', '-1': 'lost' } as const),
@@ -1184,7 +1187,7 @@ export class Lock {
     /** ms: time to wait before retrying */
     retry: number;
   }> {
-    const reply = await this.call('rwlock_read', [text(o.readers), text(o.writer), text(o.waiting)], [text(o.id), durationText(o.ttl)], false);
+    const reply = await this.call('rwlock_read', [text(o.readers), text(o.writer), text(o.waiting)], [text(o.id), durationText(o.ttl)], false, true);
     const r = new Reader(reply);
     return {
       held: r.bool(),
@@ -1211,7 +1214,7 @@ export class Lock {
     /** which lock */
     mode: 'read' | 'write';
   }): Promise<'released' | 'lost'> {
-    const reply = await this.call('rwlock_release', [text(o.readers), text(o.writer), text(o.waiting), ...upTo([['channel', o.channel]])], [text(o.id), text(o.mode)], false);
+    const reply = await this.call('rwlock_release', [text(o.readers), text(o.writer), text(o.waiting), ...upTo([['channel', o.channel]])], [text(o.id), text(o.mode)], false, true);
     const r = new Reader(reply);
     return r.word({ '1': 'released', '-1': 'lost' } as const);
   }
@@ -1239,7 +1242,7 @@ export class Lock {
     /** ms: time to wait before retrying */
     retry: number;
   }> {
-    const reply = await this.call('rwlock_write', [text(o.readers), text(o.writer), text(o.waiting)], [text(o.id), durationText(o.ttl), ...upTo([['wait', o.wait == null ? undefined : durationText(o.wait), '0']])], false)
+    const reply = await this.call('rwlock_write', [text(o.readers), text(o.writer), text(o.waiting)], [text(o.id), durationText(o.ttl), ...upTo([['wait', o.wait == null ? undefined : durationText(o.wait), '0']])], false, true)
       .catch(declared('UPGRADE'));
     const r = new Reader(reply);
     return {
@@ -1272,7 +1275,7 @@ export class Lock {
     /** ms: until enough permits expire for this call, unless they are renewed or taken; -1 = weight exceeds max */
     retry: number;
   }> {
-    const reply = await this.call('sem_acquire', [text(o.holders), ...upTo([['weights', o.weights]])], [text(o.id), text(o.max), text(o.weight), durationText(o.lease)], false);
+    const reply = await this.call('sem_acquire', [text(o.holders), ...upTo([['weights', o.weights]])], [text(o.id), text(o.max), text(o.weight), durationText(o.lease)], false, true);
     const r = new Reader(reply);
     return {
       held: r.bool(),
@@ -1297,7 +1300,7 @@ export class Lock {
     /** ms: until the next permit expires, -1 = none is held */
     next: number;
   }> {
-    const reply = await this.call('sem_inspect', [text(o.holders), ...upTo([['weights', o.weights]])], [], true);
+    const reply = await this.call('sem_inspect', [text(o.holders), ...upTo([['weights', o.weights]])], [], true, true);
     const r = new Reader(reply);
     return {
       inUse: r.integer(),
@@ -1330,7 +1333,7 @@ export class Lock {
     /** ms: new time to live, 0 = lost */
     ttl: number;
   }> {
-    const reply = await this.call('sem_refresh', [text(o.holders), ...upTo([['weights', o.weights]])], [text(o.id), durationText(o.lease)], false);
+    const reply = await this.call('sem_refresh', [text(o.holders), ...upTo([['weights', o.weights]])], [text(o.id), durationText(o.lease)], false, true);
     const r = new Reader(reply);
     return {
       outcome: r.word({ '1': 'extended', '-1': 'lost' } as const),
@@ -1350,7 +1353,7 @@ export class Lock {
     /** names the holder */
     id: string;
   }): Promise<'released' | 'lost'> {
-    const reply = await this.call('sem_release', [text(o.holders), ...upTo([['weights', o.weights]])], [text(o.id)], false);
+    const reply = await this.call('sem_release', [text(o.holders), ...upTo([['weights', o.weights]])], [text(o.id)], false, true);
     const r = new Reader(reply);
     return r.word({ '1': 'released', '-1': 'lost' } as const);
   }
@@ -1388,7 +1391,7 @@ export class Ratelimit {
     /** ms: until the limit is fully replenished */
     resetAfter: number;
   }> {
-    const reply = await this.call('rl_at_most', [text(o.key)], [text(o.maxBurst), text(o.count), durationText(o.period), text(o.most)], false);
+    const reply = await this.call('rl_at_most', [text(o.key)], [text(o.maxBurst), text(o.count), durationText(o.period), text(o.most)], false, true);
     const r = new Reader(reply);
     return {
       granted: r.integer(),
@@ -1426,7 +1429,7 @@ export class Ratelimit {
     /** tokens in the bucket */
     remaining: number;
   }> {
-    const reply = await this.call('rl_cancel', [text(o.bucket), text(o.holds), text(o.costs)], [text(o.id), text(o.capacity), text(o.refill), durationText(o.interval)], false);
+    const reply = await this.call('rl_cancel', [text(o.bucket), text(o.holds), text(o.costs)], [text(o.id), text(o.capacity), text(o.refill), durationText(o.interval)], false, true);
     const r = new Reader(reply);
     return {
       cancelled: r.bool(),
@@ -1461,7 +1464,7 @@ export class Ratelimit {
     /** ms: until the last slot's lease expires */
     resetAfter: number;
   }> {
-    const reply = await this.call('rl_concurrency', [text(o.holders)], [text(o.id), text(o.max), durationText(o.lease), ...upTo([['cost', o.cost, '1']])], false);
+    const reply = await this.call('rl_concurrency', [text(o.holders)], [text(o.id), text(o.max), durationText(o.lease), ...upTo([['cost', o.cost, '1']])], false, true);
     const r = new Reader(reply);
     return {
       limited: r.bool(),
@@ -1500,7 +1503,7 @@ export class Ratelimit {
     /** ms: until the limit is fully replenished */
     resetAfter: number;
   }> {
-    const reply = await this.call('rl_fixed', [text(o.key), ...upTo([['receipt', o.receipt]])], [text(o.limit), durationText(o.window), text(o.cost), ...upTo([['aligned', o.aligned, '0']])], false);
+    const reply = await this.call('rl_fixed', [text(o.key), ...upTo([['receipt', o.receipt]])], [text(o.limit), durationText(o.window), text(o.cost), ...upTo([['aligned', o.aligned, '0']])], false, true);
     const r = new Reader(reply);
     return {
       limited: r.bool(),
@@ -1539,7 +1542,7 @@ export class Ratelimit {
     /** ms: until the limit is fully replenished */
     resetAfter: number;
   }> {
-    const reply = await this.call('rl_gcra', [text(o.key), ...upTo([['receipt', o.receipt]])], [text(o.maxBurst), text(o.count), durationText(o.period), text(o.cost)], false);
+    const reply = await this.call('rl_gcra', [text(o.key), ...upTo([['receipt', o.receipt]])], [text(o.maxBurst), text(o.count), durationText(o.period), text(o.cost)], false, true);
     const r = new Reader(reply);
     return {
       limited: r.bool(),
@@ -1572,7 +1575,7 @@ export class Ratelimit {
     /** units queued ahead of this call */
     waiting: number;
   }> {
-    const reply = await this.call('rl_leaky', [text(o.key)], [text(o.rate), durationText(o.period), durationText(o.maxDelay), text(o.cost)], false);
+    const reply = await this.call('rl_leaky', [text(o.key)], [text(o.rate), durationText(o.period), durationText(o.maxDelay), text(o.cost)], false, true);
     const r = new Reader(reply);
     return {
       limited: r.bool(),
@@ -1615,7 +1618,7 @@ export class Ratelimit {
     /** ms: until the limit is fully replenished */
     resetAfter: number;
   }> {
-    const reply = await this.call('rl_multi', [...o.keys.map(text)], [...o.limits.flatMap((row) => [text(row.algorithm), text(row.a), text(row.b), text(row.c), text(row.cost)])], false);
+    const reply = await this.call('rl_multi', [...o.keys.map(text)], [...o.limits.flatMap((row) => [text(row.algorithm), text(row.a), text(row.b), text(row.c), text(row.cost)])], false, true);
     const r = new Reader(reply);
     return {
       limited: r.bool(),
@@ -1654,7 +1657,7 @@ export class Ratelimit {
     /** ms: until the limit is fully replenished */
     resetAfter: number;
   }> {
-    const reply = await this.call('rl_peek', [text(o.key)], [text(o.algorithm), text(o.a), text(o.b), ...upTo([['c', o.c, '0']])], true);
+    const reply = await this.call('rl_peek', [text(o.key)], [text(o.algorithm), text(o.a), text(o.b), ...upTo([['c', o.c, '0']])], true, true);
     const r = new Reader(reply);
     return {
       limited: r.bool(),
@@ -1697,7 +1700,7 @@ export class Ratelimit {
     /** ms: until the block ends, -1 = not blocked */
     retryAfter: number;
   }> {
-    const reply = await this.call('rl_penalty', [text(o.strikes), text(o.block)], [text(o.limit), durationText(o.window), durationText(o.base), durationText(o.max), ...upTo([['cost', o.cost, '1']])], false);
+    const reply = await this.call('rl_penalty', [text(o.strikes), text(o.block)], [text(o.limit), durationText(o.window), durationText(o.base), durationText(o.max), ...upTo([['cost', o.cost, '1']])], false, true);
     const r = new Reader(reply);
     return {
       blocked: r.bool(),
@@ -1734,7 +1737,7 @@ export class Ratelimit {
     /** ms: until the limit is fully replenished */
     resetAfter: number;
   }> {
-    const reply = await this.call('rl_refund', [text(o.key), text(o.receipt)], [text(o.algorithm), text(o.a), text(o.b), ...upTo([['c', o.c, '0']])], false);
+    const reply = await this.call('rl_refund', [text(o.key), text(o.receipt)], [text(o.algorithm), text(o.a), text(o.b), ...upTo([['c', o.c, '0']])], false, true);
     const r = new Reader(reply);
     return {
       limited: r.bool(),
@@ -1779,7 +1782,7 @@ export class Ratelimit {
     /** ms: until the limit is fully replenished */
     resetAfter: number;
   }> {
-    const reply = await this.call('rl_reserve', [text(o.bucket), text(o.holds), text(o.costs)], [text(o.id), text(o.estimate), text(o.capacity), text(o.refill), durationText(o.interval), durationText(o.hold)], false);
+    const reply = await this.call('rl_reserve', [text(o.bucket), text(o.holds), text(o.costs)], [text(o.id), text(o.estimate), text(o.capacity), text(o.refill), durationText(o.interval), durationText(o.hold)], false, true);
     const r = new Reader(reply);
     return {
       limited: r.bool(),
@@ -1798,7 +1801,7 @@ export class Ratelimit {
     /** 1 to 1000 limits */
     limits: readonly string[];
   }): Promise<number> {
-    const reply = await this.call('rl_reset', [...o.limits.map(text)], [], false);
+    const reply = await this.call('rl_reset', [...o.limits.map(text)], [], false, true);
     const r = new Reader(reply);
     return r.integer();
   }
@@ -1831,7 +1834,7 @@ export class Ratelimit {
     /** tokens in the bucket; 0 while it is in debt */
     remaining: number;
   }> {
-    const reply = await this.call('rl_settle', [text(o.bucket), text(o.holds), text(o.costs)], [text(o.id), text(o.actual), text(o.capacity), text(o.refill), durationText(o.interval)], false);
+    const reply = await this.call('rl_settle', [text(o.bucket), text(o.holds), text(o.costs)], [text(o.id), text(o.actual), text(o.capacity), text(o.refill), durationText(o.interval)], false, true);
     const r = new Reader(reply);
     return {
       settled: r.bool(),
@@ -1866,7 +1869,7 @@ export class Ratelimit {
     /** ms: until the limit is fully replenished */
     resetAfter: number;
   }> {
-    const reply = await this.call('rl_sliding_counter', [text(o.key), ...upTo([['receipt', o.receipt]])], [text(o.limit), durationText(o.window), text(o.cost)], false);
+    const reply = await this.call('rl_sliding_counter', [text(o.key), ...upTo([['receipt', o.receipt]])], [text(o.limit), durationText(o.window), text(o.cost)], false, true);
     const r = new Reader(reply);
     return {
       limited: r.bool(),
@@ -1903,7 +1906,7 @@ export class Ratelimit {
     /** ms: until the limit is fully replenished */
     resetAfter: number;
   }> {
-    const reply = await this.call('rl_sliding_log', [text(o.key), ...upTo([['receipt', o.receipt]])], [text(o.limit), durationText(o.window), text(o.cost)], false);
+    const reply = await this.call('rl_sliding_log', [text(o.key), ...upTo([['receipt', o.receipt]])], [text(o.limit), durationText(o.window), text(o.cost)], false, true);
     const r = new Reader(reply);
     return {
       limited: r.bool(),
@@ -1942,7 +1945,7 @@ export class Ratelimit {
     /** ms: until the limit is fully replenished */
     resetAfter: number;
   }> {
-    const reply = await this.call('rl_token_bucket', [text(o.key), ...upTo([['receipt', o.receipt]])], [text(o.capacity), text(o.refill), durationText(o.interval), text(o.cost)], false);
+    const reply = await this.call('rl_token_bucket', [text(o.key), ...upTo([['receipt', o.receipt]])], [text(o.capacity), text(o.refill), durationText(o.interval), text(o.cost)], false, true);
     const r = new Reader(reply);
     return {
       limited: r.bool(),
@@ -2078,7 +2081,7 @@ export class Leaderboard {
     /** ms: Unix time at which the board expires; 0 = never; default 0 */
     expireAt?: number;
   }): Promise<boolean> {
-    const reply = await this.call('lb_create', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [...upTo([['order', o.order, 'desc'], ['ranks', o.ranks, 'ordinal'], ['ties', o.ties, 'name'], ['cap', o.cap, '0'], ['expireAt', o.expireAt == null ? undefined : durationText(o.expireAt), '0']])], false)
+    const reply = await this.call('lb_create', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [...upTo([['order', o.order, 'desc'], ['ranks', o.ranks, 'ordinal'], ['ties', o.ties, 'name'], ['cap', o.cap, '0'], ['expireAt', o.expireAt == null ? undefined : durationText(o.expireAt), '0']])], false, true)
       .catch(declared('CONFLICT'));
     const r = new Reader(reply);
     return r.bool();
@@ -2105,7 +2108,7 @@ export class Leaderboard {
     /** which of equal scores comes first */
     ties: 'name' | 'first' | null;
   } | null> {
-    const reply = await this.call('lb_inspect', [text(o.board), text(o.info), ...upTo([['other', o.other]])], [], true);
+    const reply = await this.call('lb_inspect', [text(o.board), text(o.info), ...upTo([['other', o.other]])], [], true, true);
     if (reply === null) return null;
     const r = new Reader(reply);
     return {
@@ -2136,7 +2139,7 @@ export class Leaderboard {
     /** one for each source */
     weights: readonly number[];
   }): Promise<number> {
-    const reply = await this.call('lb_merge', [...o.boards.map(text)], [text(o.aggregate), ...o.weights.map(floatText)], false)
+    const reply = await this.call('lb_merge', [...o.boards.map(text)], [text(o.aggregate), ...o.weights.map(floatText)], false, true)
       .catch(declared('NOBOARD', 'TOOMANY'));
     const r = new Reader(reply);
     return r.integer();
@@ -2207,7 +2210,7 @@ export class Leaderboard {
     /** members of the board */
     total: number;
   }> {
-    const reply = await this.call('lb_percentile', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [floatText(o.score)], true)
+    const reply = await this.call('lb_percentile', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [floatText(o.score)], true, true)
       .catch(declared('NOBOARD'));
     const r = new Reader(reply);
     return {
@@ -2246,7 +2249,7 @@ export class Leaderboard {
     /** share of the others, in hundredths of a percent: floor(10000 * (N - competition rank) / (N - 1)); -1 = absent */
     beats: number;
   }> {
-    const reply = await this.call('lb_rank', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [text(o.member)], true)
+    const reply = await this.call('lb_rank', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [text(o.member)], true, true)
       .catch(declared('NOBOARD'));
     const r = new Reader(reply);
     return {
@@ -2284,7 +2287,7 @@ export class Leaderboard {
       score: number | null;
     }[];
   }> {
-    const reply = await this.call('lb_ranks_for', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [...o.members.map(text)], true)
+    const reply = await this.call('lb_ranks_for', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [...o.members.map(text)], true, true)
       .catch(declared('NOBOARD'));
     const r = new Reader(reply);
     return {
@@ -2313,7 +2316,7 @@ export class Leaderboard {
     /** 1 to 1000 */
     members: readonly string[];
   }): Promise<number> {
-    const reply = await this.call('lb_remove', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [...o.members.map(text)], false)
+    const reply = await this.call('lb_remove', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [...o.members.map(text)], false, true)
       .catch(declared('NOBOARD'));
     const r = new Reader(reply);
     return r.integer();
@@ -2337,7 +2340,7 @@ export class Leaderboard {
     /** of the archive */
     members: number;
   }> {
-    const reply = await this.call('lb_rollover', [...o.boards.map(text)], [durationText(o.expire), ...upTo([['top', o.top, '0']])], false)
+    const reply = await this.call('lb_rollover', [...o.boards.map(text)], [durationText(o.expire), ...upTo([['top', o.top, '0']])], false, true)
       .catch(declared('NOBOARD', 'EXISTS'));
     const r = new Reader(reply);
     return {
@@ -2361,7 +2364,7 @@ export class Leaderboard {
     /** in hundredths of a percent, 0 (worst) to 10000 (best) */
     percentile: number;
   }): Promise<number | null> {
-    const reply = await this.call('lb_score_at', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [text(o.percentile)], true)
+    const reply = await this.call('lb_score_at', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [text(o.percentile)], true, true)
       .catch(declared('NOBOARD'));
     const r = new Reader(reply);
     return r.nil() ? null : r.number();
@@ -2404,7 +2407,7 @@ export class Leaderboard {
     /** members of the board */
     total: number;
   }> {
-    const reply = await this.call('lb_submit', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [text(o.member), floatText(o.score), ...upTo([['op', o.op, 'best'], ['meta', o.meta]])], false)
+    const reply = await this.call('lb_submit', [text(o.board), text(o.info), ...upTo([['scores', o.scores]])], [text(o.member), floatText(o.score), ...upTo([['op', o.op, 'best'], ['meta', o.meta]])], false, true)
       .catch(declared('NOBOARD'));
     const r = new Reader(reply);
     return {
@@ -2437,7 +2440,7 @@ export class Leaderboard {
     /** of each score */
     applied: boolean[];
   }> {
-    const reply = await this.call('lb_submit_many', [...o.boards.map(text)], [text(o.op), ...o.scores.flatMap((row) => [text(row.board), text(row.member), floatText(row.score)])], false)
+    const reply = await this.call('lb_submit_many', [...o.boards.map(text)], [text(o.op), ...o.scores.flatMap((row) => [text(row.board), text(row.member), floatText(row.score)])], false, true)
       .catch(declared('NOBOARD'));
     const r = new Reader(reply);
     return {
@@ -2532,7 +2535,7 @@ export class Session {
     /** the user's index */
     idx: string;
   }): Promise<number> {
-    const reply = await this.call('sess_count', [text(o.idx)], [], false);
+    const reply = await this.call('sess_count', [text(o.idx)], [], false, true);
     const r = new Reader(reply);
     return r.integer();
   }
@@ -2591,7 +2594,7 @@ export class Session {
     /** the user's index */
     idx: string;
   }): Promise<boolean> {
-    const reply = await this.call('sess_destroy', [text(o.sess), text(o.idx)], [], false);
+    const reply = await this.call('sess_destroy', [text(o.sess), text(o.idx)], [], false, true);
     const r = new Reader(reply);
     return r.bool();
   }
@@ -2651,7 +2654,7 @@ export class Session {
     /** the value */
     value: string;
   }): Promise<boolean> {
-    const reply = await this.call('sess_flash_put', [text(o.sess), ...upTo([['idx', o.idx]])], [text(o.name), text(o.value)], false);
+    const reply = await this.call('sess_flash_put', [text(o.sess), ...upTo([['idx', o.idx]])], [text(o.name), text(o.value)], false, true);
     const r = new Reader(reply);
     return r.bool();
   }
@@ -2824,7 +2827,7 @@ export class Session {
     /** ms: TTL of the tombstone, which reads as a session whose _to is "-"; 0 = no tombstone */
     grace: number;
   }): Promise<boolean> {
-    const reply = await this.call('sess_retire', [text(o.sess), text(o.idx)], [durationText(o.grace)], false);
+    const reply = await this.call('sess_retire', [text(o.sess), text(o.idx)], [durationText(o.grace)], false, true);
     const r = new Reader(reply);
     return r.bool();
   }
@@ -2851,7 +2854,7 @@ export class Session {
     /** 0 = not rotated */
     version: number;
   }> {
-    const reply = await this.call('sess_rotate', [text(o.old), text(o.new), text(o.idx)], [text(o.oldSid), text(o.newSid), ...upTo([['grace', o.grace == null ? undefined : durationText(o.grace), '0']])], false);
+    const reply = await this.call('sess_rotate', [text(o.old), text(o.new), text(o.idx)], [text(o.oldSid), text(o.newSid), ...upTo([['grace', o.grace == null ? undefined : durationText(o.grace), '0']])], false, true);
     const r = new Reader(reply);
     return {
       rotated: r.bool(),
@@ -2875,7 +2878,7 @@ export class Session {
     /** ms: until it expires if it is not used */
     ttl: number;
   }> {
-    const reply = await this.call('sess_touch', [text(o.sess), ...upTo([['idx', o.idx]])], [durationText(o.idle)], false);
+    const reply = await this.call('sess_touch', [text(o.sess), ...upTo([['idx', o.idx]])], [durationText(o.idle)], false, true);
     const r = new Reader(reply);
     return {
       touched: r.bool(),
@@ -2905,7 +2908,7 @@ export class Session {
     /** the new version, or the current one if nothing was written */
     version: number;
   }> {
-    const reply = await this.call('sess_update', [text(o.sess), ...upTo([['idx', o.idx]])], [text(o.expected), durationText(o.idle), text(o.nset), ...o.changes.map(text)], false);
+    const reply = await this.call('sess_update', [text(o.sess), ...upTo([['idx', o.idx]])], [text(o.expected), durationText(o.idle), text(o.nset), ...o.changes.map(text)], false, true);
     const r = new Reader(reply);
     return {
       outcome: r.word({ '1': 'updated', '0': 'changed', '-1': 'absent' } as const),
@@ -2928,7 +2931,7 @@ export class Cache {
     /** as in cache_get_or_lease */
     owner: string;
   }): Promise<boolean> {
-    const reply = await this.call('cache_abandon', [text(o.entry)], [text(o.owner)], false);
+    const reply = await this.call('cache_abandon', [text(o.entry)], [text(o.owner)], false, true);
     const r = new Reader(reply);
     return r.bool();
   }
@@ -2951,7 +2954,7 @@ export class Cache {
     /** the new version, or the current one if not stored; 0 = no entry */
     version: number;
   }> {
-    const reply = await this.call('cache_cas', [text(o.entry)], [text(o.expected), text(o.value), durationText(o.ttl)], false);
+    const reply = await this.call('cache_cas', [text(o.entry)], [text(o.expected), text(o.value), durationText(o.ttl)], false, true);
     const r = new Reader(reply);
     return {
       stored: r.bool(),
@@ -2985,7 +2988,7 @@ export class Cache {
     /** the new version, or the current one if nothing was written */
     version: number;
   }> {
-    const reply = await this.call('cache_fill', [text(o.entry), ...upTo([['channel', o.channel]])], [text(o.owner), text(o.value), durationText(o.ttl), durationText(o.stale), text(o.negative), durationText(o.delta)], false);
+    const reply = await this.call('cache_fill', [text(o.entry), ...upTo([['channel', o.channel]])], [text(o.owner), text(o.value), durationText(o.ttl), durationText(o.stale), text(o.negative), durationText(o.delta)], false, true);
     const r = new Reader(reply);
     return {
       stored: r.bool(),
@@ -3078,7 +3081,7 @@ export class Cache {
     /** ms: hard: how long the entry's version is remembered, at least the longest lease */
     grace: number;
   }): Promise<boolean> {
-    const reply = await this.call('cache_invalidate', [text(o.entry)], [text(o.mode), durationText(o.grace)], false);
+    const reply = await this.call('cache_invalidate', [text(o.entry)], [text(o.mode), durationText(o.grace)], false, true);
     const r = new Reader(reply);
     return r.bool();
   }
@@ -3107,7 +3110,7 @@ export class Cache {
     /** stored for each entry, 0 = its lease was lost */
     versions: number[];
   }> {
-    const reply = await this.call('cache_mfill', [...o.entries.map(text)], [text(o.owner), durationText(o.ttl), durationText(o.stale), durationText(o.delta), ...o.values.flatMap((row) => [text(row.value), text(row.negative)])], false);
+    const reply = await this.call('cache_mfill', [...o.entries.map(text)], [text(o.owner), durationText(o.ttl), durationText(o.stale), durationText(o.delta), ...o.values.flatMap((row) => [text(row.value), text(row.negative)])], false, true);
     const r = new Reader(reply);
     return {
       versions: r.all((r) => r.integer()),
@@ -3157,7 +3160,7 @@ export class Cache {
     /** ms: time from now that the caller may take to fill */
     lease: number;
   }): Promise<number> {
-    const reply = await this.call('cache_renew', [...o.entries.map(text)], [text(o.owner), durationText(o.lease)], false);
+    const reply = await this.call('cache_renew', [...o.entries.map(text)], [text(o.owner), durationText(o.lease)], false, true);
     const r = new Reader(reply);
     return r.integer();
   }
@@ -3180,7 +3183,7 @@ export class Cache {
     /** the stored version after the call */
     version: number;
   }> {
-    const reply = await this.call('cache_set_if_newer', [text(o.entry)], [text(o.version), text(o.value), durationText(o.ttl)], false);
+    const reply = await this.call('cache_set_if_newer', [text(o.entry)], [text(o.version), text(o.value), durationText(o.ttl)], false, true);
     const r = new Reader(reply);
     return {
       stored: r.bool(),
@@ -3206,7 +3209,7 @@ export class Cache {
     /** reads that found the item cached as absent */
     negative: number;
   }> {
-    const reply = await this.call('cache_stats', [text(o.stats)], [], true);
+    const reply = await this.call('cache_stats', [text(o.stats)], [], true, true);
     const r = new Reader(reply);
     return {
       hit: r.integer(),
@@ -3313,7 +3316,7 @@ export class Cache {
     /** ms: time for which readers wait for cache_fill */
     lease: number;
   }): Promise<number> {
-    const reply = await this.call('cache_take_lease', [text(o.entry)], [text(o.owner), durationText(o.lease)], false);
+    const reply = await this.call('cache_take_lease', [text(o.entry)], [text(o.owner), durationText(o.lease)], false, true);
     const r = new Reader(reply);
     return r.integer();
   }
@@ -3332,7 +3335,7 @@ export class Cache {
     /** as cache_wb_take returned it */
     version: number;
   }): Promise<'done' | 'newer' | 'absent'> {
-    const reply = await this.call('cache_wb_ack', [text(o.values), text(o.dirty)], [text(o.id), text(o.version)], false);
+    const reply = await this.call('cache_wb_ack', [text(o.values), text(o.dirty)], [text(o.id), text(o.version)], false, true);
     const r = new Reader(reply);
     return r.word({ '1': 'done', '0': 'newer', '-1': 'absent' } as const);
   }
@@ -3353,7 +3356,7 @@ export class Cache {
     /** ms: time until it is due; an id that is already pending keeps its due time */
     delay: number;
   }): Promise<number> {
-    const reply = await this.call('cache_wb_put', [text(o.values), text(o.dirty)], [text(o.id), text(o.value), durationText(o.delay)], false);
+    const reply = await this.call('cache_wb_put', [text(o.values), text(o.dirty)], [text(o.id), text(o.value), durationText(o.delay)], false, true);
     const r = new Reader(reply);
     return r.integer();
   }
@@ -3412,7 +3415,7 @@ export class Util {
     /** for each id; false: probably seen before, and not added */
     new: boolean[];
   }> {
-    const reply = await this.call('bloom_add', [text(o.current), text(o.previous)], [text(o.bits), text(o.hashes), durationText(o.ttl), ...o.ids.map(text)], false);
+    const reply = await this.call('bloom_add', [text(o.current), text(o.previous)], [text(o.bits), text(o.hashes), durationText(o.ttl), ...o.ids.map(text)], false, true);
     const r = new Reader(reply);
     return {
       new: r.all((r) => r.bool()),
@@ -3437,7 +3440,7 @@ export class Util {
     /** for each id; true: probably seen, false: certainly not */
     known: boolean[];
   }> {
-    const reply = await this.call('bloom_check', [text(o.current), text(o.previous)], [text(o.bits), text(o.hashes), ...o.ids.map(text)], true);
+    const reply = await this.call('bloom_check', [text(o.current), text(o.previous)], [text(o.bits), text(o.hashes), ...o.ids.map(text)], true, true);
     const r = new Reader(reply);
     return {
       known: r.all((r) => r.bool()),
@@ -3472,7 +3475,7 @@ export class Util {
     /** the amount actually added */
     added: number;
   }> {
-    const reply = await this.call('counter_bounded', [text(o.counter)], [text(o.by), text(o.min), text(o.max), durationText(o.ttl), text(o.saturate)], false);
+    const reply = await this.call('counter_bounded', [text(o.counter)], [text(o.by), text(o.min), text(o.max), durationText(o.ttl), text(o.saturate)], false, true);
     const r = new Reader(reply);
     return {
       value: r.integer(),
@@ -3492,7 +3495,7 @@ export class Util {
     /** ms: time in which the value halves */
     halfLife: number;
   }): Promise<number> {
-    const reply = await this.call('counter_decay', [text(o.counter)], [floatText(o.by), durationText(o.halfLife)], false);
+    const reply = await this.call('counter_decay', [text(o.counter)], [floatText(o.by), durationText(o.halfLife)], false, true);
     const r = new Reader(reply);
     return r.number();
   }
@@ -3509,7 +3512,7 @@ export class Util {
     /** ms: how long it is remembered, from the first time */
     ttl: number;
   }): Promise<boolean> {
-    const reply = await this.call('dedup_seen', [text(o.seen)], [text(o.id), durationText(o.ttl)], false);
+    const reply = await this.call('dedup_seen', [text(o.seen)], [text(o.id), durationText(o.ttl)], false, true);
     const r = new Reader(reply);
     return r.bool();
   }
@@ -3536,7 +3539,7 @@ export class Util {
     /** the maximum overestimate */
     error: number;
   }> {
-    const reply = await this.call('hot_hit', [text(o.counts), text(o.errors)], [text(o.item), text(o.weight), text(o.size), durationText(o.ttl)], false);
+    const reply = await this.call('hot_hit', [text(o.counts), text(o.errors)], [text(o.item), text(o.weight), text(o.size), durationText(o.ttl)], false, true);
     const r = new Reader(reply);
     return {
       count: r.integer(),
@@ -3608,7 +3611,7 @@ export class Util {
     /** as in idem_begin */
     token: string;
   }): Promise<boolean> {
-    const reply = await this.call('idem_abort', [text(o.record)], [text(o.token)], false);
+    const reply = await this.call('idem_abort', [text(o.record)], [text(o.token)], false, true);
     const r = new Reader(reply);
     return r.bool();
   }
@@ -3661,7 +3664,7 @@ export class Util {
     /** ms: TTL of the stored response */
     ttl: number;
   }): Promise<boolean> {
-    const reply = await this.call('idem_complete', [text(o.record)], [text(o.token), text(o.status), text(o.body), durationText(o.ttl)], false);
+    const reply = await this.call('idem_complete', [text(o.record)], [text(o.token), text(o.status), text(o.body), durationText(o.ttl)], false, true);
     const r = new Reader(reply);
     return r.bool();
   }
@@ -3682,7 +3685,7 @@ export class Util {
     /** ms: until a call may run, if there is no other call in between */
     wait: number;
   }> {
-    const reply = await this.call('once', [text(o.mark)], [durationText(o.ttl), ...upTo([['edge', o.edge, 'leading']])], false);
+    const reply = await this.call('once', [text(o.mark)], [durationText(o.ttl), ...upTo([['edge', o.edge, 'leading']])], false, true);
     const r = new Reader(reply);
     return {
       run: r.bool(),
@@ -3710,7 +3713,7 @@ export class Util {
     /** the lease from queue_lease, or the try from queue_claim */
     try: number;
   }): Promise<boolean> {
-    const reply = await this.call('queue_ack', [text(o.ready), text(o.delayed), text(o.leased), text(o.body), text(o.dead)], [text(o.id), text(o.try)], false);
+    const reply = await this.call('queue_ack', [text(o.ready), text(o.delayed), text(o.leased), text(o.body), text(o.dead)], [text(o.id), text(o.try)], false, true);
     const r = new Reader(reply);
     return r.bool();
   }
@@ -3745,7 +3748,7 @@ export class Util {
     /** true: a dead job with that id is dropped; default 0 */
     replaceDead?: boolean;
   }): Promise<'added' | 'duplicate' | 'dead'> {
-    const reply = await this.call('queue_add', [text(o.ready), text(o.delayed), text(o.leased), text(o.body), text(o.dead), ...upTo([['wake', o.wake]])], [text(o.id), durationText(o.delay), text(o.prio), text(o.maxTries), text(o.payload), ...upTo([['replaceDead', o.replaceDead, '0']])], false);
+    const reply = await this.call('queue_add', [text(o.ready), text(o.delayed), text(o.leased), text(o.body), text(o.dead), ...upTo([['wake', o.wake]])], [text(o.id), durationText(o.delay), text(o.prio), text(o.maxTries), text(o.payload), ...upTo([['replaceDead', o.replaceDead, '0']])], false, true);
     const r = new Reader(reply);
     return r.word({ '1': 'added', '0': 'duplicate', '-1': 'dead' } as const);
   }
@@ -3855,7 +3858,7 @@ export class Util {
     /** ms: of the lease, 0 = lost */
     ttl: number;
   }> {
-    const reply = await this.call('queue_extend', [text(o.ready), text(o.delayed), text(o.leased), text(o.body), text(o.dead)], [text(o.id), text(o.try), durationText(o.lease)], false);
+    const reply = await this.call('queue_extend', [text(o.ready), text(o.delayed), text(o.leased), text(o.body), text(o.dead)], [text(o.id), text(o.try), durationText(o.lease)], false, true);
     const r = new Reader(reply);
     return {
       extended: r.bool(),
@@ -3889,7 +3892,7 @@ export class Util {
     /** ms: until a job is due or a lease expires; 0 = now, -1 = there is no such job */
     next: number;
   }> {
-    const reply = await this.call('queue_inspect', [text(o.ready), text(o.delayed), text(o.leased), text(o.body), text(o.dead)], [], true);
+    const reply = await this.call('queue_inspect', [text(o.ready), text(o.delayed), text(o.leased), text(o.body), text(o.dead)], [], true, true);
     const r = new Reader(reply);
     return {
       waiting: r.integer(),
@@ -3973,7 +3976,7 @@ export class Util {
     /** true: it has no tries left */
     dead: boolean;
   }> {
-    const reply = await this.call('queue_nack', [text(o.ready), text(o.delayed), text(o.leased), text(o.body), text(o.dead), ...upTo([['wake', o.wake]])], [text(o.id), text(o.try), durationText(o.delay), ...upTo([['interrupted', o.interrupted, '0']])], false);
+    const reply = await this.call('queue_nack', [text(o.ready), text(o.delayed), text(o.leased), text(o.body), text(o.dead), ...upTo([['wake', o.wake]])], [text(o.id), text(o.try), durationText(o.delay), ...upTo([['interrupted', o.interrupted, '0']])], false, true);
     const r = new Reader(reply);
     return {
       taken: r.bool(),
@@ -4008,7 +4011,7 @@ export class Util {
     /** what the worker gets */
     payload: string;
   }): Promise<boolean> {
-    const reply = await this.call('queue_push', [text(o.ready), text(o.delayed), text(o.leased), text(o.body), text(o.dead)], [text(o.id), durationText(o.delay), text(o.prio), text(o.maxTries), text(o.payload)], false);
+    const reply = await this.call('queue_push', [text(o.ready), text(o.delayed), text(o.leased), text(o.body), text(o.dead)], [text(o.id), durationText(o.delay), text(o.prio), text(o.maxTries), text(o.payload)], false, true);
     const r = new Reader(reply);
     return r.bool();
   }
@@ -4035,7 +4038,7 @@ export class Util {
     /** how many have no tries left */
     dead: number;
   }> {
-    const reply = await this.call('queue_reap', [text(o.ready), text(o.delayed), text(o.leased), text(o.body), text(o.dead)], [text(o.n)], false);
+    const reply = await this.call('queue_reap', [text(o.ready), text(o.delayed), text(o.leased), text(o.body), text(o.dead)], [text(o.n)], false, true);
     const r = new Reader(reply);
     return {
       requeued: r.integer(),
@@ -4065,7 +4068,7 @@ export class Util {
     /** how often each is tried again, 1 to 1000 */
     tries: number;
   }): Promise<number> {
-    const reply = await this.call('queue_redrive', [text(o.ready), text(o.delayed), text(o.leased), text(o.body), text(o.dead), ...upTo([['wake', o.wake]])], [text(o.n), text(o.tries)], false);
+    const reply = await this.call('queue_redrive', [text(o.ready), text(o.delayed), text(o.leased), text(o.body), text(o.dead), ...upTo([['wake', o.wake]])], [text(o.n), text(o.tries)], false, true);
     const r = new Reader(reply);
     return r.integer();
   }
@@ -4092,7 +4095,7 @@ export class Util {
     /** how often it is tried again, 1 to 1000 */
     tries: number;
   }): Promise<boolean> {
-    const reply = await this.call('queue_retry', [text(o.ready), text(o.delayed), text(o.leased), text(o.body), text(o.dead), ...upTo([['wake', o.wake]])], [text(o.id), text(o.tries)], false);
+    const reply = await this.call('queue_retry', [text(o.ready), text(o.delayed), text(o.leased), text(o.body), text(o.dead), ...upTo([['wake', o.wake]])], [text(o.id), text(o.tries)], false, true);
     const r = new Reader(reply);
     return r.bool();
   }
@@ -4139,7 +4142,7 @@ export class Util {
     /** available units */
     left: number;
   }> {
-    const reply = await this.call('stock_cancel', [text(o.stock), text(o.holds), text(o.qty)], [text(o.id)], false);
+    const reply = await this.call('stock_cancel', [text(o.stock), text(o.holds), text(o.qty)], [text(o.id)], false, true);
     const r = new Reader(reply);
     return {
       cancelled: r.bool(),
@@ -4161,7 +4164,7 @@ export class Util {
     /** the reservation's id */
     id: string;
   }): Promise<number> {
-    const reply = await this.call('stock_commit', [text(o.stock), text(o.holds), text(o.qty)], [text(o.id)], false);
+    const reply = await this.call('stock_commit', [text(o.stock), text(o.holds), text(o.qty)], [text(o.id)], false, true);
     const r = new Reader(reply);
     return r.integer();
   }
@@ -4186,7 +4189,7 @@ export class Util {
     /** available units */
     left: number;
   }> {
-    const reply = await this.call('stock_reap', [text(o.stock), text(o.holds), text(o.qty)], [text(o.n)], false);
+    const reply = await this.call('stock_reap', [text(o.stock), text(o.holds), text(o.qty)], [text(o.n)], false, true);
     const r = new Reader(reply);
     return {
       holds: r.integer(),
@@ -4217,7 +4220,7 @@ export class Util {
     /** available units */
     left: number;
   }> {
-    const reply = await this.call('stock_reserve', [text(o.stock), text(o.holds), text(o.qty)], [text(o.id), text(o.n), durationText(o.hold)], false);
+    const reply = await this.call('stock_reserve', [text(o.stock), text(o.holds), text(o.qty)], [text(o.id), text(o.n), durationText(o.hold)], false, true);
     const r = new Reader(reply);
     return {
       held: r.bool(),
