@@ -220,7 +220,11 @@ func (d *dev) showVerdict(p *project.Project, changed []project.File, served map
 		}
 	}
 	if slices.ContainsFunc(problems, problem.fails) {
-		d.say("%s evald deploy would refuse this code", d.colour.Red("✗"))
+		unless := ""
+		if served == nil && !slices.ContainsFunc(problems, func(p problem) bool { return p.fails() && p.Rule != "require" }) {
+			unless = ", unless the server has the missing libraries"
+		}
+		d.say("%s evald deploy would refuse this code%s", d.colour.Red("✗"), unless)
 	}
 }
 

@@ -28,8 +28,18 @@ func (d *dataFlow) checkInt64Argument(f *syntax.Function, position int, p script
 		if ok && path(call.Func) == "tonumber" && len(call.Args) == 1 && isArgument(call.Args[0]) && !d.onlyTested(call) {
 			d.once(call, "the header declares "+p.Name+" as an int64, but tonumber rounds it above 2^53: use redis.int64.new")
 		}
+		if op, ok := n.(*syntax.Binary); ok && strings.Contains("+-*/%^", op.Op) && (isArgument(op.X) || isArgument(op.Y)) &&
+			!mayBeInt64(op.X, isArgument) && !mayBeInt64(op.Y, isArgument) && !d.onlyTested(op) {
+			d.once(op, "the header declares "+p.Name+" as an int64, but arithmetic rounds it above 2^53: use redis.int64.new")
+		}
 		return true
 	})
+}
+
+// mayBeInt64 reports whether an operand could make an operation exact. A literal or an argument string cannot.
+func mayBeInt64(e syntax.Expr, isArgument func(syntax.Expr) bool) bool {
+	_, literal := syntax.Follow(e).(*syntax.Number)
+	return !literal && !isArgument(e)
 }
 
 // onlyTested reports whether e is a condition, or is compared with a literal.

@@ -54,6 +54,8 @@ func TestHeaderMismatch(t *testing.T) {
 		{wide, "local n = redis.call('INCR', 'k') return tostring(n)", "redis.call rounds"},
 		{wide, "return tonumber(redis.call('GET', 'k'))", "tonumber rounds"},
 		{wide, "local n = tonumber(args[1]) redis.call('SET', 'k', n)", "use redis.int64.new"},
+		{wide, "redis.call('SET', 'k', args[1] + 1)", "arithmetic rounds"},
+		{wide, "return tostring(redis.int64.new(args[2]) + args[1])", ""},
 		{wide, "local int64 = redis.int64 return int64.call('INCR', 'k')", "ioredis"},
 		{wide, "return redis.int64.new(args[1]) + 1", "ioredis"},
 		{wide, "return tostring(redis.int64.call('INCRBY', 'k', tonumber(args[2])))", ""},
