@@ -27,6 +27,8 @@ type View struct {
 	Syncing bool
 	// Format is the newest store format that every member is known to read, or 0. Only the leader knows.
 	Format uint64
+	// ElectionTimeout is the one in effect: the parameter, plus what the round trips require.
+	ElectionTimeout time.Duration
 }
 
 // A Node is one member of a cluster.
@@ -41,6 +43,8 @@ type Node struct {
 	Behind  time.Duration // age of the oldest committed entry that it lacks, up to a minute. Only the leader knows
 
 	PeerPort int `json:",omitempty"` // for other nodes; 0: Port + PeerOffset. See Peer and WithPeer
+
+	RoundTrip time.Duration `json:"-"` // from this node, in whole ms
 }
 
 // Node returns the node with an id, nil if the view has none.

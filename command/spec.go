@@ -45,6 +45,9 @@ const (
 	LeaderOnly
 	// ClusterWide marks the commands that change settings of all nodes of a cluster.
 	ClusterWide
+	// NodeLocal marks the commands that show or change one node of a cluster. They act on the node that the client has dialled, even if
+	// its other commands are proxied to the leader. Together with ClusterWide, the arguments decide.
+	NodeLocal
 )
 
 // Grows are the flags of commands that may add data. Deleting is never refused.
@@ -56,7 +59,7 @@ var flagNames = [...]string{"write", "readonly", "denyoom", "admin", "pubsub", "
 
 // hiddenFlags are flags that COMMAND INFO does not show, as in Redis.
 const hiddenFlags = SentinelOnly | Protected | MayReplicate | Internal | TouchesArbitraryKeys | Derives |
-	Subscribed | LeaderOnly | ClusterWide
+	Subscribed | LeaderOnly | ClusterWide | NodeLocal
 
 // Group is the group of COMMAND DOCS.
 type Group string

@@ -57,6 +57,10 @@ type core struct {
 	pulses  map[uint64]int64 // when its process gave another sign of life
 	news    news
 
+	timing     timing
+	flow       flow
+	retentions map[uint64]retention // by node
+
 	time      *timekeeper
 	staleness staleness
 	space     space
@@ -78,13 +82,15 @@ type config struct {
 	applied uint64       // index of the newest entry that the tables have
 	members []byte       // the tables' row of members, nil if there is none yet
 	now     int64
-	wall    int64 // unix ns
+	wall    int64         // unix ns
+	timeout time.Duration // of elections; 0: the default
 }
 
 func newCore(o config) (*core, error) {
 	c := &core{id: o.id, log: o.log, now: o.now, lastTick: o.now, started: o.now, applied: o.applied, readable: o.applied,
 		refuses: electionTicks, heard: map[uint64]int64{}, pulses: map[uint64]int64{}, renewed: true,
-		formats: map[uint64]formatReport{}}
+		formats: map[uint64]formatReport{}, retentions: map[uint64]retention{}}
+	c.timing = timing{configured: o.timeout, timeout: max(o.timeout, minElectionTimeout), roundTrips: map[uint64]time.Duration{}}
 	c.space = space{reports: map[uint64]spaceReport{}, growth: unlimited, removals: unlimited}
 	c.time = &timekeeper{appended: o.now, wall: o.wall - o.now, reports: map[uint64]wallReport{}}
 	if err := c.members.read(o.members); err != nil {
@@ -124,11 +130,12 @@ func (c *core) tick(now int64) {
 		copy(c.marks[1:], c.marks[:])
 		c.marks[0] = c.commit
 	}
-	c.raw.Tick()
+	c.tickRaft()
+	c.measureFlow()
 	c.time.compareWalls(now, c.id, c.members.Voters)
 	c.expireReads()
 	if c.state == raft.StateLeader && c.ticks%heartbeatTicks == 0 {
-		c.ask()
+		c.heartbeat()
 	}
 	if c.state == raft.StateLeader {
 		c.retryCopies()
@@ -168,7 +175,7 @@ func (c *core) step(now int64, m *raftpb.Message) {
 			return
 		}
 	case raftpb.MsgHeartbeatResp:
-		c.space.hear(m)
+		c.space.hear(m, c.inFlight())
 		c.formats[m.GetFrom()] = formatReport{term: m.GetTerm(), format: m.GetRejectHint()}
 	case raftpb.MsgTimeoutNow:
 		if !c.fit {
@@ -176,7 +183,7 @@ func (c *core) step(now int64, m *raftpb.Message) {
 		}
 	case raftpb.MsgApp, raftpb.MsgHeartbeat, raftpb.MsgSnap:
 		if m.GetTerm() >= c.term {
-			c.refuses = c.ticks + electionTicks
+			c.refuses = c.ticks + c.timing.ticks()
 		}
 		if !c.takes(m) {
 			c.refuseEntries(m)
@@ -298,6 +305,7 @@ func (c *core) route(w *work, m *raftpb.Message) {
 			m.RejectHint = new(newestFormat)
 			c.space.report(m)
 		}
+		c.shrinkProbe(m)
 		w.messages = append(w.messages, m)
 	}
 }

@@ -81,7 +81,7 @@ func TestLeaderTakesWhatAMajorityHasRoomFor(t *testing.T) {
 		a.space.growth, a.space.low = tt.a, tt.a == 0
 		b.space.growth, b.space.low = tt.b, tt.b == 0
 		if b.cut = tt.cutB; b.cut {
-			c.pass(int(aliveTime / tickEvery))
+			c.pass(int(time.Second / tickEvery))
 		}
 		growth, removals, err := refusal()
 		if growth != tt.want || removals != unlimited || (err != nil) != (tt.want == 0) {

@@ -18,7 +18,7 @@ func (c *core) commonFormat() uint64 {
 			continue
 		}
 		report := c.formats[n.ID]
-		if report.term != c.term || c.silence(n.ID) >= aliveTime {
+		if report.term != c.term || c.silence(n.ID) >= c.aliveTime(n.ID) {
 			return 0
 		}
 		format = min(format, report.format)

@@ -23,6 +23,9 @@ type lead struct {
 	last    uint64 // the newest committed entry that its keyspace has
 	lost    bool   // another leader has overwritten entries with rows of the server
 	slowest int64  // ns that the longest commit took
+
+	loads     bool   // the server has begun to load its keyspace,
+	loadsFrom uint64 // which has at least the entries up to this one
 }
 
 // attach begins with a new server, which has no keyspace yet.
@@ -147,14 +150,14 @@ func (c *core) move() {
 	case c.state != raft.StateLeader:
 		if c.leader != 0 && c.leader != c.id {
 			c.endMove(nil)
-		} else if c.ticks-m.began > 4*electionTicks {
+		} else if c.ticks-m.began > 4*c.timing.ticks() {
 			c.endMove(errRefused)
 		}
 	case !m.asked && (c.drained() || c.ticks-m.began >= drainTicks):
 		m.asked, m.began = true, c.ticks
 		c.endLeases() // here: this node may have lost the lead and won it again since it was asked
 		c.raw.TransferLeader(m.to)
-	case m.asked && c.ticks-m.began > electionTicks: // the library has given up
+	case m.asked && c.ticks-m.began > c.timing.ticks(): // the library has given up
 		c.endMove(errRefused)
 	}
 }

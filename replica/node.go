@@ -76,6 +76,8 @@ type Options struct {
 	Transport Transport
 	// Tap, if set, gets every committed entry. Only OpenDirectory can begin it.
 	Tap persistence.Tap
+	// ElectionTimeout applies until Store.Tune is called. It is at least the default of 500 ms.
+	ElectionTimeout time.Duration
 	// Events takes what is worth knowing. Default: discarded.
 	Events *slog.Logger
 	// Fatal ends the process after an error of the disk, for nothing may be acknowledged after it. It must not return.
@@ -148,7 +150,7 @@ func Open(o Options) (*Node, error) {
 	applied, _ := n.tables.Applied()
 	var err error
 	n.core, err = newCore(config{id: o.ID, log: n.log, applied: applied, members: n.tables.Members(),
-		now: n.now(), wall: time.Now().UnixNano()})
+		now: n.now(), wall: time.Now().UnixNano(), timeout: o.ElectionTimeout})
 	if err != nil {
 		return nil, err
 	}
@@ -420,9 +422,6 @@ func (n *Node) end(err error) {
 	n.unlock()
 }
 
-// leaveTime is how long a leader that ends waits for the next one.
-const leaveTime = time.Second
-
 // Close ends the node. Its server has closed its Store before. If this node leads, it gives the lead away first, so that the
 // others need not find out that it is gone.
 func (n *Node) Close() error {
@@ -430,7 +429,7 @@ func (n *Node) Close() error {
 	n.Transfer(0, func(error) { close(moved) })
 	select {
 	case <-moved:
-	case <-time.After(leaveTime):
+	case <-time.After(2 * n.View().ElectionTimeout):
 	}
 	close(n.stop)
 	if n.measured != nil {

@@ -163,8 +163,11 @@ func (n *Node) releases() {
 		}
 		done = max(done, full) // released again each time, because followers catch up
 		n.lock()
-		followers := n.core.needed()
+		followers, retained := n.core.needed(), n.core.retained()
 		n.unlock()
-		n.must("release the WAL", n.log.Release(done, followers))
+		if retained >= done || !n.logFits() {
+			retained = done
+		}
+		n.must("release the WAL", n.log.Release(retained, followers))
 	}
 }

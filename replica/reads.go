@@ -122,7 +122,7 @@ func (c *core) settleReads() {
 // readIndex calls ready when the server's keyspace has all that is committed now. The server reports what it has by followed.
 func (c *core) readIndex(now int64, ready func(ok bool)) {
 	c.now = now
-	c.reads.asks = append(c.reads.asks, ask{round: c.ask(), began: now, until: c.ticks + 2*electionTicks, ready: ready})
+	c.reads.asks = append(c.reads.asks, ask{round: c.ask(), began: now, until: c.ticks + 2*c.timing.ticks(), ready: ready})
 }
 
 // followed says that the server's keyspace has all entries up to index.

@@ -10,6 +10,7 @@ import (
 type client struct {
 	c      *simCluster
 	leader *machine // that has answered last
+	once   bool     // it leaves after one request
 }
 
 // patience is how long a client waits for a reply.
@@ -37,7 +38,9 @@ func (c *client) send() {
 				ended = true
 				f()
 				c.c.open--
-				c.next()
+				if !c.once {
+					c.next()
+				}
 			}
 		}
 	}

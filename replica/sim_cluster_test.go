@@ -2,6 +2,7 @@ package replica
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -15,14 +16,15 @@ import (
 
 // simCluster is the cluster of a world.
 type simCluster struct {
-	w        *world
-	net      network
-	machines []*machine // in the cluster, or on their way into it
-	numbers  []*machine // all there ever were
-	ops      []*operation
-	open     int  // requests without an answer
-	quiet    bool // clients send nothing more
-	reading  bool // clients write nothing for a while
+	w          *world
+	net        network
+	machines   []*machine // in the cluster, or on their way into it
+	numbers    []*machine // all there ever were
+	ops        []*operation
+	open       int  // requests without an answer
+	quiet      bool // clients send nothing more
+	reading    bool // clients write nothing for a while
+	largeWrite int  // bytes of the next write; 0: as usual
 
 	keptLog   int64 // bytes of log for slow followers
 	entrySize int   // bytes; longer entries are cut
@@ -33,7 +35,7 @@ type simCluster struct {
 
 func newSimCluster(w *world) *simCluster {
 	c := &simCluster{w: w, keptLog: int64(w.rng.IntN(200 << 10)), entrySize: 1<<10 + w.rng.IntN(20<<10), suspends: w.chance(15)}
-	c.net = network{w: w, deliver: c.deliver}
+	c.net = network{w: w, deliver: c.deliver, links: links{rng: rand.New(rand.NewPCG(w.seed, 16))}}
 	w.simCluster = c
 	c.trueWalls = w.chance(30) && !c.suspends
 	founders := members{Version: membersVersion}
@@ -94,10 +96,19 @@ func (c *simCluster) deliver(to int, m *raftpb.Message) {
 // run is the whole life of the cluster.
 func (c *simCluster) run() {
 	w := c.w
+	if w.seed%8 == 5 && w.varied {
+		c.slowLinks()
+	}
 	c.fault()
 	if w.runFor(w.between(2*time.Second, 5*time.Second)); len(w.failed) > 0 {
 		return
 	}
+	c.finish()
+}
+
+// finish ends all faults, and checks the cluster when it has come to rest.
+func (c *simCluster) finish() {
+	w := c.w
 	c.mend()
 	for range 150 {
 		if w.runFor(100 * time.Millisecond); len(w.failed) > 0 {
@@ -117,6 +128,7 @@ func (c *simCluster) mend() {
 	c.quiet = true
 	c.net.heal()
 	c.net.weather(0, 0, 0, 0)
+	c.net.links.rate, c.net.links.roundTrip = 0, 0
 	for _, m := range c.machines {
 		m.stopped, m.stalled = 0, 0
 		m.clock.setRate(c.w.now, m.clock.drift)

@@ -18,6 +18,7 @@ type network struct {
 	doubled int                             // percent
 	slow    int                             // percent of messages that take up to slowest
 	lag     time.Duration                   // that all messages have
+	links   links
 }
 
 const (
@@ -39,6 +40,9 @@ func (n *network) send(from, to int, m *raftpb.Message) {
 		late := n.lag + n.w.between(50*time.Microsecond, 900*time.Microsecond)
 		if n.w.chance(n.slow) {
 			late = n.w.between(0, slowest)
+		}
+		if n.links.rate != 0 {
+			late = n.links.delay(n.w.now, from, to, m)
 		}
 		n.w.after(late, func() {
 			if !n.cut[from][to] {

@@ -41,7 +41,7 @@ var plants = []struct {
 	seed  uint64
 	often func(*simCluster)
 }{
-	{replyBeforeCommit, 2, nil},
+	{replyBeforeCommit, 1, nil},
 	{forgottenVote, 71, (*simCluster).crashAny},
 	{unsyncedLog, 4, (*simCluster).crashAny},
 	{votesAfterRestart, 142, (*simCluster).forget},
@@ -49,15 +49,15 @@ var plants = []struct {
 	{leaseInTransfer, 2, (*simCluster).strand},
 	{leaseByOldClock, 7, (*simCluster).strand},
 	{leadsTooEarly, 1, nil},
-	{skippedElement, 1, nil},
-	{appliedBeforeReady, 8, nil},
+	{skippedElement, 2, nil},
+	{appliedBeforeReady, 5, nil},
 	{appliedAgain, 122, nil},
 	{halfUnit, 26, (*simCluster).crashAny},
-	{unsealedChange, 2033, nil},
+	{unsealedChange, 46, nil},
 	{reusedID, 10, nil},
-	{entryIsNow, 312, (*simCluster).crashAny},
+	{entryIsNow, 566, (*simCluster).crashAny},
 	{outageIgnored, 9, (*simCluster).outage},
-	{ownWallClock, 18, nil},
+	{ownWallClock, 25, nil},
 	{timeNotStored, 510, (*simCluster).outage},
 }
 
@@ -68,7 +68,7 @@ func (b bug) plan(seed uint64) plan {
 			return plan{seed: seed, bug: b, often: p.often}
 		}
 	}
-	return plan{seed: seed}
+	return plan{seed: seed, varied: true}
 }
 
 // TestSimulateFindsPlantedBugs simulates clusters with a bug until one breaks a promise. Whoever changes the core or the simulator

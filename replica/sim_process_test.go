@@ -62,7 +62,8 @@ func (m *machine) start() {
 		})
 	}
 	if err == nil {
-		p.core, err = newCore(config{id: m.id, log: p.log, applied: rows.index, members: rows.members, now: m.now(), wall: m.wallClock()})
+		p.core, err = newCore(config{id: m.id, log: p.log, applied: rows.index, members: rows.members, now: m.now(), wall: m.wallClock(),
+			timeout: m.w.electionTimeout()})
 	}
 	if err != nil {
 		m.w.violation("machine %d cannot start: %v", m.number, err)
@@ -99,6 +100,11 @@ func (p *process) tick() {
 	}
 	p.core.space.low = p.w.now < p.m.low && !p.w.quiet
 	p.core.setFull(p.w.now < p.m.full && !p.w.quiet)
+	for _, other := range p.w.machines {
+		if other != p.m {
+			p.core.timing.roundTrips[other.id] = p.w.net.links.roundTrip
+		}
+	}
 	p.core.tick(p.m.now())
 	p.core.probe()
 	p.pump()

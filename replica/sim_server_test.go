@@ -126,7 +126,7 @@ func (s *simServer) turn() {
 		end()
 		return
 	}
-	if s.rng.IntN(10) == 0 {
+	if s.rng.IntN(10) == 0 && !s.p.w.healthy {
 		s.p.m.stop(s.p.w.between(0, time.Second), false)
 	}
 	s.p.after(s.p.w.between(0, 20*time.Millisecond), func() { // a long turn
@@ -240,6 +240,9 @@ func (s *simServer) run(r request) held {
 		filling := 0
 		if s.rng.IntN(20) == 0 {
 			filling = s.rng.IntN(20 << 10)
+		}
+		if c := s.p.w.simCluster; c.largeWrite > 0 {
+			filling, c.largeWrite = c.largeWrite, 0
 		}
 		h.version = writeGroup(db, r.op, filling)
 		s.wrote[r.op.group] = s.ks.Turn()

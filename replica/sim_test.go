@@ -30,10 +30,12 @@ func withoutChance(t *testing.T) {
 
 // plan says what is simulated.
 type plan struct {
-	seed   uint64
-	bug    bug               // planted
-	often  func(*simCluster) // a fault that happens more often than others
-	traced bool
+	seed    uint64
+	bug     bug               // planted
+	often   func(*simCluster) // a fault that happens more often than others
+	varied  bool              // some runs have slow links, and some nodes other election timeouts
+	healthy bool              // no process is paused
+	traced  bool
 }
 
 func simulate(p plan) (w *world) {

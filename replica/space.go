@@ -116,12 +116,15 @@ func (s *space) report(m *raftpb.Message) {
 	}
 }
 
-func (s *space) hear(m *raftpb.Message) {
+// hear takes a report. The heartbeat that it answers may have overtaken the entries in flight, so they count against it.
+func (s *space) hear(m *raftpb.Message, inFlight int64) {
 	r := spaceReport{term: m.GetTerm(), low: m.GetReject(), limit: unlimited}
 	if r.low {
 		r.limit = 0
 	} else if n := m.GetLogTerm(); n != 0 {
-		r.limit = s.total + int64(min(n-1, uint64(unlimited-s.total)))
+		if r.limit = s.total + int64(min(n-1, uint64(unlimited-s.total))); r.limit != unlimited {
+			r.limit -= inFlight
+		}
 	}
 	s.reports[m.GetFrom()], s.current = r, false
 }
@@ -145,7 +148,7 @@ func (c *core) followerLimits() (limits []int64) {
 	first, _ := c.log.FirstIndex() // 0 after an error
 	for _, p := range c.progress() {
 		r, behind := c.space.reports[p.id], p.copies || p.match != 0 && p.match+1 < first
-		if p.votes && !behind && p.id != c.id && r.term == c.term && c.silence(p.id) < aliveTime {
+		if p.votes && !behind && p.id != c.id && r.term == c.term && c.silence(p.id) < c.aliveTime(p.id) {
 			limits = append(limits, r.limit)
 		}
 	}

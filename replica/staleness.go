@@ -42,7 +42,7 @@ func (c *core) probe() {
 		return
 	}
 	s.probes = append(s.probes[:min(len(s.probes), maxProbes-1)],
-		ask{round: c.ask(), began: c.now, until: c.ticks + 2*electionTicks})
+		ask{round: c.ask(), began: c.now, until: c.ticks + 2*c.timing.ticks()})
 }
 
 // settleProbes drops the probes that the keyspace has caught up with.

@@ -20,6 +20,7 @@ type Store struct {
 	notify  func()
 	durable atomic.Uint64
 	lease   atomic.Int64 // time until which the server may answer reads alone, 0: not at all
+	excess  atomic.Int64
 }
 
 // maxGathered is how many bytes of rows may wait for an entry before Batch blocks.
@@ -40,19 +41,25 @@ func (n *Node) Attach() (*Store, error) {
 	return n.store, nil
 }
 
-// publish tells the server what its turns and its lease have become. n.mu is held. It reports whether turns have become durable.
+// publish tells the server what its turns and its lease have become. n.mu is held. It reports whether turns have become durable,
+// or writers may continue.
 func (s *Store) publish() bool {
 	s.lease.Store(s.n.core.leaseEnd())
+	excess := s.n.core.excess()
+	relieved := s.excess.Swap(excess) > excess
 	if d := s.n.core.lead.durable; d != s.durable.Load() {
 		s.durable.Store(d)
 		return true
 	}
-	return false
+	return relieved
 }
 
 // Load fills ks with the rows of the tables. What is committed meanwhile comes by Follow.
 func (s *Store) Load(ks *engine.Keyspace, progress func(done, total int) error) error {
 	n := s.n
+	n.mu.Lock()
+	n.core.lead.loads, n.core.lead.loadsFrom = true, n.core.applied
+	n.mu.Unlock()
 	index, err := n.tables.Load(ks, progress)
 	if err != nil {
 		return err
@@ -191,24 +198,20 @@ func (s *Store) SetFsync(policy string) error {
 	return nil
 }
 
-// syncTime is how long Sync waits for the other nodes.
+// syncTime is how long Sync waits for a commit of a small entry.
 const syncTime = 5 * time.Second
 
-// Sync returns when every turn handed over is durable.
+// Sync returns when every turn handed over is durable. It fails if the commits stop.
 func (s *Store) Sync() error {
 	n := s.n
-	expired := false
-	timer := time.AfterFunc(syncTime, func() {
-		n.lock()
-		expired = true
-		n.changed.Broadcast()
-		n.unlock()
-	})
-	defer timer.Stop()
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for l := &n.core.lead; l.durable < l.newest; n.changed.Wait() {
-		if expired || !n.core.leads() {
+	c := n.core
+	for commit, since := c.commit, n.now(); c.lead.durable < c.lead.newest; n.changed.Wait() { // each tick wakes it
+		if c.commit != commit {
+			commit, since = c.commit, n.now()
+		}
+		if time.Duration(n.now()-since) > c.commitTimeout() || !c.leads() {
 			return errors.New("sync: a majority has not acknowledged the latest commits")
 		}
 	}

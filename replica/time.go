@@ -129,7 +129,9 @@ func (t *timekeeper) hear(now int64, m *raftpb.Message) {
 	}
 	number := func(i int) int64 { return int64(binary.LittleEndian.Uint64(field[8*i:])) }
 	t.sample.merge(sample{uint64(number(0)), number(1), now - number(2)})
-	t.reports[m.GetFrom()] = wallReport{number(3) - now, now}
+	if m.GetType() != raftpb.MsgApp { // which may have waited behind other entries for seconds
+		t.reports[m.GetFrom()] = wallReport{number(3) - now, now}
+	}
 }
 
 // compareWalls finds what a majority of the voters' wall clocks says, so that one wrong clock does not mislead the group.

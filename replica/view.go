@@ -19,6 +19,7 @@ type progress struct {
 	match  uint64
 	votes  bool
 	active bool // it has answered lately
+	probes bool // the end of its log is not known
 	copies bool // it was offered a copy of the store
 }
 
@@ -26,7 +27,7 @@ type progress struct {
 func (c *core) progress() (list []progress) {
 	c.raw.WithProgress(func(id uint64, t raft.ProgressType, p tracker.Progress) {
 		list = append(list, progress{id: id, match: p.Match, votes: t == raft.ProgressTypePeer, active: c.hears(id),
-			copies: p.State == tracker.StateSnapshot})
+			probes: p.State == tracker.StateProbe, copies: p.State == tracker.StateSnapshot})
 	})
 	return list
 }
@@ -36,13 +37,10 @@ func (c *core) silence(id uint64) time.Duration {
 	return time.Duration(c.now - max(c.started, c.heard[id]))
 }
 
-// aliveTime is how long a node may give no sign of life until it counts as dead.
-const aliveTime = time.Second
-
 // hears reports whether a node is alive.
 func (c *core) hears(id uint64) bool {
 	last := max(c.heard[id], c.pulses[id])
-	return id == c.id || last != 0 && c.now-last < int64(aliveTime)
+	return id == c.id || last != 0 && c.now-last < int64(c.aliveTime(id))
 }
 
 // news is about the present leader.
@@ -103,7 +101,7 @@ func (c *core) name(id uint64) string {
 // view returns what this node knows. start is the wall clock's time when the core's clock was 0.
 func (c *core) view(start time.Time) *cluster.View {
 	v := &cluster.View{Self: c.id, Leader: c.leader, Term: c.term, Why: c.news.why, Commit: c.commit,
-		Elected: c.offersLead(), Stale: c.stale(), Syncing: !c.staleness.synced}
+		Elected: c.offersLead(), Stale: c.stale(), Syncing: !c.staleness.synced, ElectionTimeout: c.timing.timeout}
 	if c.leader != 0 {
 		v.Since = start.Add(time.Duration(c.news.since))
 	}
@@ -118,7 +116,7 @@ func (c *core) view(start time.Time) *cluster.View {
 		node := n.clusterNode()
 		node.Match, node.Learner, node.Alive = match[n.ID], !c.members.votes(n.ID), c.hears(n.ID)
 		if n.ID != c.id {
-			node.Lag = c.silence(n.ID)
+			node.Lag, node.RoundTrip = c.silence(n.ID), c.timing.roundTrips[n.ID].Truncate(time.Millisecond)
 			if n.ID != c.leader { // a leader that does not lead any more may be alive
 				node.Lag = min(node.Lag, time.Duration(c.now-c.pulses[n.ID]))
 			}
@@ -135,5 +133,6 @@ func (c *core) view(start time.Time) *cluster.View {
 // same reports whether two views of a node say the same.
 func same(a, b *cluster.View) bool {
 	return a.Leader == b.Leader && a.Elected == b.Elected && a.Term == b.Term && a.Why == b.Why && a.Format == b.Format &&
-		a.Commit == b.Commit && a.Stale == b.Stale && a.Syncing == b.Syncing && slices.Equal(a.Nodes, b.Nodes)
+		a.Commit == b.Commit && a.Stale == b.Stale && a.Syncing == b.Syncing && a.ElectionTimeout == b.ElectionTimeout &&
+		slices.Equal(a.Nodes, b.Nodes)
 }

@@ -84,7 +84,12 @@ func (s *Server) resign() bool {
 		case len(c.holds) > 0: // nobody knows what became of the command
 			s.clients.flush(c)
 			s.clients.close(c)
-		case !clean, c.wait != nil && c.wait.anyLead:
+		case c.wait != nil && c.wait.anyLead, c.actsFor != 0:
+		case c.origin.node != 0 && c.portable() && c.wait != nil:
+			s.handBack(c, c.wait.args)
+		case c.origin.node != 0 && c.portable():
+			s.handBack(c, c.paused)
+		case !clean:
 		case c.flags&relayed != 0: // the other node takes it to the new leader when it comes back
 			c.paused, c.flags = nil, c.flags&^isPaused|closeAfter
 			s.clients.wrote(c)

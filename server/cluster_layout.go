@@ -80,7 +80,7 @@ func (m *member) hostFor(c *conn, n *cluster.Node) string {
 func (m *member) shardCommands() []command.Spec {
 	return []command.Spec{
 		{Name: "topology", Arity: 2, Since: "7.2.0", Do: m.clustered(m.clusterTopology),
-			Flags:      command.Loading | command.Stale,
+			Flags:      command.Loading | command.Stale | command.NodeLocal,
 			Summary:    "Returns the number, nodes and slots of every shard as JSON. An extension.",
 			Complexity: "O(N) where N is the number of nodes",
 			Tips:       []string{"nondeterministic_output"}},

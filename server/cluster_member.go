@@ -2,11 +2,14 @@ package server
 
 import (
 	"log/slog"
+	"net"
+	"sync"
 
 	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/clock"
 	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/proxy"
 	"github.com/evald/evald/server/internal/sharding"
 )
 
@@ -27,7 +30,8 @@ type member struct {
 
 	lastLeader uint64           // the newest that was known
 	handover   *handover        // nil: none is under way
-	relays     relays           // of clients that only the leader can serve
+	relays     proxy.Set[*conn] // of clients that only the leader can serve, each with its stand-in
+	handBacks  sync.WaitGroup   // of clients on their way back to a follower
 	links      map[uint64]*conn // to the servers of other nodes, for messages; nil while one is being dialled
 }
 
@@ -39,6 +43,11 @@ func (s *Server) joinCluster() {
 		return
 	}
 	s.member.store, s.member.view, s.member.links = store, store.View(), map[uint64]*conn{}
+	s.member.relays.Dial = func(node uint64) (net.Conn, error) { return s.dialNode(store, node) }
+	s.flow.store, _ = store.(linkedStore)
+	_ = s.applyClusterTuning() // applyAll reports a bad value
+	// A proxied client keeps its ID at the leader, so each node has its own range. IDs stay below 2^53, for JavaScript and Lua.
+	s.clients.lastID += s.member.view.Self % (1 << 16) << 36
 	store.Accept(s.acceptNode)
 	if group, ok := store.(clock.Group); ok {
 		s.clock.Join(group)
@@ -77,10 +86,10 @@ func (s *Server) setLeads(leads bool) {
 func (s *Server) viewChanged() {
 	m, leader := &s.member, s.member.view.Leader
 	s.ks.KeepFormat, s.ks.MaxFormat = m.view.Format < engine.NewestFormat, byte(m.view.Format)
+	m.redirectRelays(m.view.Node(m.lastLeader))
 	if leader != 0 && leader != m.lastLeader {
 		s.sentinel.announceMaster(m.view.Node(m.lastLeader), m.leader())
 		m.lastLeader = leader
-		m.relays.endOthers(leader)
 	}
 	if m.leads || leader != 0 && leader != m.view.Self && !m.view.Syncing {
 		s.router.unpark()

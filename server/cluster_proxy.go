@@ -1,88 +1,65 @@
 package server
 
+// The loop's part in proxying. A follower gives the socket of a client that knows no cluster to a relay (server/internal/proxy). The leader
+// serves the other end like any client, as the user that the follower names (cluster_proxy_handshake.go).
+
 import (
 	"bytes"
-	"errors"
-	"io"
 	"net"
 	"os"
-	"sync"
+	"strconv"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/evald/evald/cluster"
+	"github.com/evald/evald/server/internal/proxy"
 )
 
-// A follower relays the connections of clients that know no cluster: from the first command on that only the leader can
-// run, everything that the client sends goes to the leader, and everything that the leader replies to the client. Two
-// goroutines copy the bytes, so a relay never holds up the loop, and has two small buffers and nothing else. When either
-// end closes, the leader goes silent or another one is elected, the relay ends: the client connects again, as after the restart of a
-// single server.
-//
-// The leader takes the client for who it is here: see introduction.
+// origin says, at the leader, where a proxied client is connected.
+type origin struct{ node, id uint64 }
 
-const (
-	relayBuffer = 8 << 10 // bytes, one for each direction
-	relayDial   = 5 * time.Second
-	relayRetry  = 20 * time.Millisecond
-	// relayDelay is how long the commands of a client that has closed its connection may still take to reach the leader. A client that has
-	// given up may write newer values through another node, which they must not overwrite.
-	relayDelay = 200 * time.Millisecond
-)
-
-// relays are the connections that this follower relays.
-type relays struct {
-	mu   sync.Mutex
-	open map[*relay]struct{}
-}
-
-// relay is one of them.
-type relay struct {
-	client, leader net.Conn
-	node           uint64 // the leader
-	closed         bool
-}
-
-// relay hands c over to a relay. args is the command that the leader must run first. Only the loop calls it.
+// relay hands c over to a relay, or back to the one that it has come through. args is the command that the leader must run first.
 func (s *Server) relay(c *conn, args [][]byte) error {
 	switch {
 	case s.member.leader() == nil || s.member.view.Leader == s.member.view.Self:
 		return errPark
 	case c.internal != nil, c.stream != nil && c.flags&relayed == 0:
 		return s.router.moved(c, 0) // there is no socket to hand over
-	case !c.portable():
-		s.clients.close(c) // what it has begun here cannot go on elsewhere
+	case c.origin.node != 0 && c.portable():
+		s.handBack(c, args)
+		return nil
+	case c.stream != nil || !c.portable():
+		s.clients.close(c) // what it has begun here cannot continue elsewhere
 		return nil
 	}
-	client, err := takeSocket(c.fd)
+	socket, err := takeSocket(c.fd)
 	if err != nil {
 		s.opts.Log.Warn("proxy a client to the leader", "error", err)
 		s.clients.close(c)
 		return nil
 	}
+	h := proxy.Handover{Socket: socket, Conn: socket, Output: bytes.Clone(c.out.Buf[c.sent:]), Input: c.remainingInput(args)}
+	h.Greeting = appendCall(nil, []byte("PROXY"), decimal(s.member.view.Self), decimal(c.id), []byte(c.laddr),
+		decimal(uint64(s.clock.Millis-(s.clock.Uptime-c.created))))
 	if c.secure != nil {
-		client, c.secure = c.secure.release(client), nil
+		h.Conn, c.secure = c.secure.release(socket), nil
 	}
-	input := appendCall(appendCall(nil, introduction(c)...), args...)
-	input = append(input, c.in.Rest()...)
-	output := bytes.Clone(c.out.Buf[c.sent:])
-	r := &relay{client: client}
-	s.member.relays.add(r)
-	store := s.member.store
-	go func() {
-		defer s.member.relays.end(r)
-		if _, err := client.Write(output); err != nil {
-			return
-		}
-		began, stop := time.Now(), r.readAhead(input)
-		connected := s.connectRelay(store, r)
-		if input, left := stop(); connected && (!left || time.Since(began) < relayDelay) {
-			r.copy(input)
-		}
-	}()
+	standIn := c.standIn()
+	standIn.proxied.relay = s.member.relays.Start(standIn, h)
 	s.clients.close(c)
 	return nil
+}
+
+func decimal(n uint64) []byte { return strconv.AppendUint(nil, n, 10) }
+
+// remainingInput returns what another node must read to continue with c. args is a command that was parsed and has not run, or nil.
+func (c *conn) remainingInput(args [][]byte) []byte {
+	input := appendCall(nil, introduction(c)...)
+	if args != nil {
+		input = appendCall(input, args...)
+	}
+	return append(input, c.in.Rest()...)
 }
 
 // takeSocket returns a connection of its own for the socket fd.
@@ -96,167 +73,72 @@ func takeSocket(fd int) (net.Conn, error) {
 	return net.FileConn(f)
 }
 
-// portable reports whether the connection can go on at another node: nothing that it has begun is left here, and
+// portable reports whether the connection can continue at another node: nothing that it has begun is left here, and
 // nothing is held back.
 func (c *conn) portable() bool {
-	const begun = inMulti | dirtyCAS | dirtyExec | monitoring | replyOff | replySkip | replySkipNext | wantWrite
-	return c.stream == nil && c.secure.unsent() == 0 && c.flags&begun == 0 && c.subs.count() == 0 &&
+	const begun = inMulti | dirtyCAS | dirtyExec | monitoring | replyOff | replySkip | replySkipNext | wantWrite | closeAfter
+	return c.secure.unsent() == 0 && c.flags&begun == 0 && c.subs.count() == 0 && c.authed && !c.isReplica() &&
 		len(c.watched) == 0 && c.tracking == nil && len(c.holds) == 0 && c.triggers == 0
 }
 
-func (l *relays) add(r *relay) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.open == nil {
-		l.open = map[*relay]struct{}{}
-	}
-	l.open[r] = struct{}{}
+// handBack returns a portable client to its relay. args is as for remainingInput.
+func (s *Server) handBack(c *conn, args [][]byte) {
+	c.stream.write(c.out.Buf[c.sent:])
+	c.sent = len(c.out.Buf)
+	s.member.handBacks.Add(1)
+	c.stream.handBack(c.remainingInput(args), c.received, s.member.handBacks.Done)
+	c.flags |= closeAfter
+	s.clients.close(c)
 }
 
-func (l *relays) count() int {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return len(l.open)
-}
-
-// connectRelay connects r to the node that leads. It tries again for a while: the lead may just be changing.
-func (s *Server) connectRelay(store ClusterStore, r *relay) bool {
-	for start := time.Now(); time.Since(start) < relayDial; time.Sleep(relayRetry) {
-		view := store.View()
-		if view.Leader == 0 {
-			continue
-		}
-		nc, err := s.dialNode(store, view)
-		if err != nil {
-			continue
-		}
-		l := &s.member.relays
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		r.leader, r.node = nc, view.Leader
-		return !r.closed
-	}
-	return false
-}
-
-// dialNode connects to the server of the node that leads, which may be this one by now.
-func (s *Server) dialNode(store ClusterStore, view *cluster.View) (net.Conn, error) {
-	if view.Leader != view.Self {
-		return store.Dial(view.Leader)
-	}
-	near, far := net.Pipe()
-	s.acceptNode(far)
-	return near, nil
-}
-
-// end closes both ends.
-func (l *relays) end(r *relay) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	delete(l.open, r)
-	r.close()
-}
-
-func (r *relay) close() {
-	r.closed = true
-	r.client.Close()
-	if r.leader != nil {
-		abort(r.leader)
-	}
-}
-
-// abortable is a connection of package peer.
-type abortable interface {
-	CloseWrite() error
-	// Abort closes it, and discards what the other node has not received.
-	Abort()
-}
-
-func abort(nc net.Conn) {
-	if c, ok := nc.(abortable); ok {
-		c.Abort()
-	} else {
-		nc.Close()
-	}
-}
-
-// readAhead appends what the client sends to input, until stop is called. That is how a relay notices that its client has left while it
-// connects to the leader.
-func (r *relay) readAhead(input []byte) (stop func() (all []byte, left bool)) {
-	const most = 1 << 20
-	all, left := bytes.NewBuffer(input), make(chan bool)
-	go func() {
-		n, err := all.ReadFrom(io.LimitReader(r.client, most))
-		left <- n < most && !errors.Is(err, os.ErrDeadlineExceeded)
-	}()
-	return func() ([]byte, bool) {
-		r.client.SetReadDeadline(time.Unix(1, 0))
-		defer r.client.SetReadDeadline(time.Time{})
-		gone := <-left
-		return all.Bytes(), gone
-	}
-}
-
-// relayGrace is how long a relay to a node that has lost the lead may go on: the replies that are under way must arrive, or
-// the client would do again what is done. A node that is alive closes its end itself.
-const relayGrace = 200 * time.Millisecond
-
-// endOthers ends the relays to any node but this one.
-func (l *relays) endOthers(leader uint64) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for r := range l.open {
-		if r.leader != nil && r.node != leader {
-			time.AfterFunc(relayGrace, func() { l.end(r) })
-		}
-	}
-}
-
-// endAll ends every relay.
-func (l *relays) endAll() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for r := range l.open {
-		r.close()
-	}
-}
-
-// copy copies bytes in both directions until one of the ends closes.
-func (r *relay) copy(input []byte) {
-	if _, err := r.leader.Write(input); err != nil {
+// awaitHandBacks keeps a leader that shuts down from ending its connections before the followers have their clients back.
+func (m *member) awaitHandBacks() {
+	if m.view == nil {
 		return
 	}
-	replies := make(chan struct{})
+	done := make(chan struct{})
 	go func() {
-		defer close(replies)
-		copyBytes(r.client, r.leader)
-		r.client.Close()
+		m.handBacks.Wait()
+		close(done)
 	}()
-	toLeader := &timedWriter{r.leader, time.Now()}
-	copyBytes(toLeader, r.client)
-	if c, ok := r.leader.(abortable); ok && c.CloseWrite() == nil { // at once, or the leader might pop an element for this client
-		select {
-		case <-replies:
-		case <-time.After(time.Until(toLeader.last.Add(relayDelay))):
-		}
+	select {
+	case <-done:
+	case <-time.After(4 * m.electionTimeout()):
 	}
-	abort(r.leader)
-	<-replies
 }
 
-// A timedWriter knows when its last write has ended.
-type timedWriter struct {
-	io.Writer
-	last time.Time
+// electionTimeout returns the one in effect. It includes the round trips between the nodes, so other timeouts are multiples of it.
+func (m *member) electionTimeout() time.Duration {
+	d := time.Duration(m.config.ElectionTimeout) * time.Millisecond
+	if m.view != nil {
+		d = max(d, m.view.ElectionTimeout)
+	}
+	return d
 }
 
-func (w *timedWriter) Write(p []byte) (int, error) {
-	n, err := w.Writer.Write(p)
-	w.last = time.Now()
-	return n, err
+// relayGrace is how long a relay to a former leader that has gone silent may continue: the replies that are in flight must arrive, or
+// the client would repeat what is done.
+const relayGrace = 200 * time.Millisecond
+
+// redirectRelays tells the relays of the present view. former is the last leader that was known.
+func (m *member) redirectRelays(former *cluster.Node) {
+	v, timeout := m.view, 10*m.electionTimeout()
+	m.relays.SetLeader(proxy.Leader{Node: v.Leader, Term: v.Term, Timeout: timeout})
+	switch {
+	case v.Leader == 0 || v.Leader == m.lastLeader:
+	case former != nil && former.Lag < m.electionTimeout()*3/4: // it has stepped down, and hands its clients back or closes them
+		m.relays.EndStragglers(timeout)
+	default:
+		m.relays.EndStragglers(relayGrace)
+	}
 }
 
-// copyBytes hides the methods by which io.Copy would use a pipe of the system: it takes two file descriptors.
-func copyBytes(to io.Writer, from io.Reader) {
-	io.CopyBuffer(struct{ io.Writer }{to}, struct{ io.Reader }{from}, make([]byte, relayBuffer))
+// dialNode connects to the server of a node, which may be this one. Any goroutine may call it.
+func (s *Server) dialNode(store ClusterStore, node uint64) (net.Conn, error) {
+	if node != store.View().Self {
+		return store.Dial(node)
+	}
+	near, far := net.Pipe()
+	go s.acceptNode(far)
+	return near, nil
 }

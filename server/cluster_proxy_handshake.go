@@ -9,7 +9,9 @@ import (
 
 	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/internal/base/tcpconn"
 	"github.com/evald/evald/internal/shard/forward"
+	"github.com/evald/evald/server/internal/proxy"
 )
 
 // Servers of a cluster speak to each other on connections that the store has authenticated (ClusterStore.Dial). The first
@@ -17,6 +19,12 @@ import (
 //
 //	CLIENT user db proto name lib-name lib-ver address [TLS]    what follows comes from this client of the other node
 //	MESSAGES node                                               what follows are PUBLISH and SPUBLISH, without replies
+//
+// Servers since 0.5.0 also know these. The first two precede CLIENT.
+//
+//	PROXY node id local-address created    the client has this ID at that node, and the connection is a proxy.Conn
+//	FOR id                                 one command of a client that this node proxies follows (cluster_local.go)
+//	PROXIED node                           asks for the clients that this node serves for that one
 //
 // The other node has authenticated its client. So the client is the same user here, with the rights that this user has here.
 
@@ -35,8 +43,15 @@ func introduction(c *conn) [][]byte {
 
 // acceptNode serves a connection that the server of another node has dialled.
 func (s *Server) acceptNode(nc net.Conn) {
-	s.serveStream(nc, func(c *conn) bool {
-		if len(s.clients.all) >= s.config.MaxClients {
+	shared := sharesSocket(nc)
+	accepted, err := proxy.Accept(nc)
+	if err != nil {
+		nc.Close()
+		return
+	}
+	_, isRelay := accepted.(*proxy.Conn)
+	s.serveStream(accepted, func(c *conn) bool {
+		if c.shared = shared || isRelay; !c.shared && s.isFull() {
 			c.closeSocket()
 			return false
 		}
@@ -46,9 +61,28 @@ func (s *Server) acceptNode(nc net.Conn) {
 	})
 }
 
+// sharesSocket reports whether a connection from package peer is one of many streams on a socket.
+func sharesSocket(nc net.Conn) bool {
+	_, ok := nc.(interface{ StreamID() uint32 })
+	return ok
+}
+
 // fromNode handles what another server says.
 func (s *Server) fromNode(c *conn, args [][]byte) {
+	at := func(i int) uint64 {
+		n, _ := strconv.ParseUint(string(args[i]), 10, 64)
+		return n
+	}
+	_, isRelay := c.stream.net.(*proxy.Conn)
 	switch kind := string(args[0]); {
+	case isRelay && len(args) == 5 && kind == "PROXY":
+		c.origin, c.laddr = origin{at(1), at(2)}, string(args[3])
+		c.created -= max(0, s.clock.Millis-int64(at(4)))
+		s.clients.renumber(c, c.origin.id)
+	case c.flags&link == 0 && len(args) == 2 && kind == "FOR":
+		c.actsFor = at(1)
+	case c.flags&link == 0 && len(args) == 2 && kind == "PROXIED":
+		s.describeProxied(c, at(1))
 	case c.flags&link != 0 && len(args) == 3 && (kind == "PUBLISH" || kind == "SPUBLISH"):
 		s.pushes.immediately(func() {
 			if kind == "PUBLISH" {
@@ -65,6 +99,9 @@ func (s *Server) fromNode(c *conn, args [][]byte) {
 		}
 	case c.flags&link == 0 && (len(args) == 8 || len(args) == 9) && kind == "CLIENT" && s.introduce(c, args):
 		c.flags = c.flags&^fromNode | relayed
+		if c.actsFor != 0 {
+			s.member.actFor(c)
+		}
 	default:
 		s.clients.close(c)
 	}
@@ -98,19 +135,19 @@ func (s *Server) introduce(c *conn, args [][]byte) bool {
 	return true
 }
 
-// askTime is how long the leader may take for a command that a follower passes on.
-const askTime = 10 * time.Second
+// askTimeout returns how long the leader may take for a command that a follower passes on: twice as long as a transfer of leadership.
+func (m *member) askTimeout() time.Duration { return 2 * transferTimeouts * m.electionTimeout() }
 
 // askLeader lets the leader run a command for the client, and replies what the leader replies.
 func (s *Server) askLeader(x *command.Ctx, args [][]byte) error {
 	if s.member.leader() == nil {
 		return errClusterDown
 	}
-	view, store := s.member.view, s.member.store
+	leader, store, timeout := s.member.view.Leader, s.member.store, s.member.askTimeout()
 	question := appendCall(appendCall(nil, introduction(x.Client.(*conn))...), args...)
 	return s.waits.later(x, func(done func([]byte, error)) {
 		go func() {
-			reply, err := s.ask(store, view, question)
+			reply, err := s.ask(store, leader, question, timeout)
 			if err != nil {
 				done(nil, fmt.Errorf("the leader gave no answer: %w", err))
 				return
@@ -120,15 +157,14 @@ func (s *Server) askLeader(x *command.Ctx, args [][]byte) error {
 	})
 }
 
-// ask sends commands to the node that leads and returns the reply of the last one.
-func (s *Server) ask(store ClusterStore, view *cluster.View, question []byte) ([]byte, error) {
-	nc, err := s.dialNode(store, view)
+// ask sends commands to a node and returns the reply of the last one. It fails after timeout without progress.
+func (s *Server) ask(store ClusterStore, node uint64, question []byte, timeout time.Duration) ([]byte, error) {
+	nc, err := s.dialNode(store, node)
 	if err != nil {
 		return nil, err
 	}
 	defer nc.Close()
-	nc.SetDeadline(time.Now().Add(askTime))
-	return forward.Exchange(nc, question)
+	return forward.Exchange(tcpconn.WithProgress(nc, timeout), question)
 }
 
 // forward sends a message to the clients of all other nodes, when the running unit is durable.
@@ -185,7 +221,7 @@ func (s *Server) dialLink(store ClusterStore, n cluster.Node) {
 		return
 	}
 	s.serveStream(nc, func(c *conn) bool {
-		c.flags |= link | fromNode
+		c.flags, c.shared = c.flags|link|fromNode, sharesSocket(nc)
 		s.clients.add(c)
 		c.name = n.Name()
 		c.out.Buf = appendCall(c.out.Buf, []byte("MESSAGES"), []byte(s.member.name()))

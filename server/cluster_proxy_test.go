@@ -29,7 +29,7 @@ func TestRelay(t *testing.T) {
 		0: GET k => (nil)
 		0: SELECT 3 => OK
 		0: GET k => "v"
-		1: CLUSTER MYID => "ID0"
+		1: CLUSTER MYID => "ID1"
 	`)
 	w := c.dial(1)
 	w.do("HELLO 3")
@@ -66,11 +66,12 @@ func TestRelayedRights(t *testing.T) {
 	}
 }
 
-// TestRelayEnds: the client is closed when the lead changes, and a new connection reaches the new leader.
+// TestRelayEnds: a client whose state cannot move is closed when the lead changes, and a new connection reaches the new leader.
 func TestRelayEnds(t *testing.T) {
 	c := newFakeCluster(t, 3, nil)
 	w := c.dial(1)
 	w.until("OK", "SET k 1")
+	w.until("OK", "WATCH k")
 	c.elect(2)
 	if got, err := w.next(); err == nil {
 		t.Fatalf("got %s", got)
@@ -105,7 +106,7 @@ func TestRelayToItself(t *testing.T) {
 	c.change(func() { c.nodes[0].accept = nil })
 	w := c.dial(1)
 	w.send("INCR k")
-	for c.running(1).member.relays.count() == 0 {
+	for c.running(1).member.relays.Len() == 0 {
 		c.dial(1).do("PING")
 	}
 	c.elect(1)

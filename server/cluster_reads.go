@@ -73,7 +73,7 @@ func (s *Server) askIndex() {
 				switch {
 				case c.flags&isPaused == 0: // gone
 					continue
-				case ok:
+				case ok || c.actsFor != 0: // a node that lags must still answer about itself
 					c.confirmed = received[i]
 				default:
 					c.paused, c.flags = nil, c.flags&^isPaused

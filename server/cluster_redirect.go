@@ -84,6 +84,8 @@ func (rt *router) redirect(x *command.Ctx) error {
 		return nil
 	case x.Script != nil:
 		return rt.redirectCall(c, x)
+	case !rt.member.leads && rt.mixesParameters(x):
+		return errMixedParameters
 	case c.flags&knowsCluster == 0:
 		if rt.answersHere(x) {
 			return nil
@@ -215,15 +217,14 @@ func (rt *router) answersHere(x *command.Ctx) bool {
 
 // setsThisNode reports whether the command is a CONFIG SET of parameters that each node has for itself.
 func (rt *router) setsThisNode(x *command.Ctx) bool {
-	if x.Spec.FullName() != "config|set" {
-		return false
-	}
-	for i := 2; i < len(x.Args); i += 2 {
-		if p := rt.config.Find(strings.ToLower(string(x.Args[i]))); p == nil || !p.PerNode {
-			return false
-		}
-	}
-	return true
+	own, shared := rt.parameterScopes(x)
+	return own && !shared
+}
+
+// mixesParameters reports whether the command is a CONFIG SET that no single node could run.
+func (rt *router) mixesParameters(x *command.Ctx) bool {
+	own, shared := rt.parameterScopes(x)
+	return own && shared
 }
 
 // isRedirection reports whether an error reply tells where to run the command. Clients look at its first word.
@@ -246,8 +247,8 @@ func (rt *router) unpark() {
 	rt.parked = nil
 }
 
-// parkLimit is how many ms a command waits for a leader.
-const parkLimit = 2000
+// parkLimit returns how many ms a command waits for a leader.
+func (m *member) parkLimit() int64 { return 4 * m.electionTimeout().Milliseconds() }
 
 // endParking refuses the commands that have waited too long. The loop calls it ten times a second.
 func (s *Server) endParking() {
@@ -255,7 +256,7 @@ func (s *Server) endParking() {
 	for _, c := range s.router.parked {
 		switch {
 		case c.flags&isPaused == 0: // gone
-		case s.clock.Uptime-c.active < parkLimit:
+		case s.clock.Uptime-c.active < s.member.parkLimit():
 			kept = append(kept, c)
 		default:
 			c.paused, c.flags = nil, c.flags&^isPaused

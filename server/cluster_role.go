@@ -75,8 +75,8 @@ func (m *member) infoFollowers(b *strings.Builder) {
 	i, digit := 0, map[bool]int{true: 1}
 	for _, n := range m.view.Nodes {
 		if n.ID != m.view.Self {
-			fmt.Fprintf(b, "follower%d:ip=%s,port=%d,up=%d,voter=%d,offset=%d,lag=%d\r\n",
-				i, n.Host, n.Port, digit[n.Alive], digit[!n.Learner], n.Match, int(lag(&n).Seconds()))
+			fmt.Fprintf(b, "follower%d:ip=%s,port=%d,up=%d,voter=%d,offset=%d,lag=%d,rtt_ms=%d\r\n",
+				i, n.Host, n.Port, digit[n.Alive], digit[!n.Learner], n.Match, int(lag(&n).Seconds()), n.RoundTrip.Milliseconds())
 			i++
 		}
 	}
@@ -104,12 +104,15 @@ func (m *member) infoLead(b *strings.Builder) {
 		leader = fmt.Sprintf("%s:%d", n.Host, n.Port)
 		since = m.view.Since.UTC().Format(time.RFC3339)
 	}
-	above := 0
+	above, stalls := 0, int64(0)
+	if store, ok := m.store.(linkedStore); ok {
+		stalls = store.Stalls()
+	}
 	if m.aboveLimit() {
 		above = 1
 	}
-	writeFields(b, "leader", leader, "leader_since", since, "leader_because", m.view.Why, "relayed_clients", m.relays.count(),
-		"above_maxmemory", above)
+	writeFields(b, "leader", leader, "leader_since", since, "leader_because", m.view.Why, "relayed_clients", m.relays.Len(),
+		"election_timeout_ms", m.electionTimeout().Milliseconds(), "peer_connection_stalls", stalls, "above_maxmemory", above)
 	for i := range m.view.Nodes {
 		fmt.Fprintf(b, "node%d:%s:%d %s\r\n", i, m.view.Nodes[i].Host, m.view.Nodes[i].Port, m.condition(&m.view.Nodes[i]))
 	}

@@ -213,7 +213,7 @@ func (t *sentinel) replyMaster(r command.Reply, name string) {
 	t.replyNode(r, name, n, n.Port, flags, "info-refresh", n.Lag.Milliseconds(),
 		"role-reported", "master", "role-reported-time", led, "config-epoch", m.view.Term,
 		"num-slaves", len(m.view.Nodes)-1, "num-other-sentinels", len(m.view.Nodes)-1, "quorum", m.quorum(),
-		"failover-timeout", transferTimeout, "parallel-syncs", 1)
+		"failover-timeout", transferTimeouts*m.electionTimeout().Milliseconds(), "parallel-syncs", 1)
 }
 
 func (t *sentinel) replyReplica(r command.Reply, n *cluster.Node) {

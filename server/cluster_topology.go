@@ -453,4 +453,9 @@ func (m *member) infoUnreachable(b *strings.Builder) {
 		}
 	}
 	writeFields(b, "unreachable_shards", strings.Join(shards, ","))
+	if offset, follows := m.shards.TimeOffset(); follows {
+		writeFields(b, "shard_time_offset_ms", offset.Milliseconds())
+	} else {
+		writeFields(b, "shard_time_offset_ms", "unknown")
+	}
 }

@@ -23,8 +23,8 @@ type handover struct {
 	before      paused // CLIENT PAUSE
 }
 
-// transferTimeout is how many ms a handover may take. Redis gives a manual failover as long.
-const transferTimeout = 5000
+// transferTimeouts is how many election timeouts a handover may take. By default that is as long as Redis gives a manual failover.
+const transferTimeouts = 10
 
 // clusterFailover lets this node lead. The leader itself lets another one lead: the one named, or the one that is furthest.
 // FORCE and TAKEOVER change nothing: only a majority can make a leader.
@@ -61,7 +61,8 @@ func (s *Server) transferLeadership(to uint64, done func(error)) {
 		done(errors.New("a leadership transfer is already in progress"))
 		return
 	}
-	s.member.handover = &handover{to: to, done: done, until: s.clock.Uptime + transferTimeout, before: s.paused.asked}
+	until := s.clock.Uptime + transferTimeouts*s.member.electionTimeout().Milliseconds()
+	s.member.handover = &handover{to: to, done: done, until: until, before: s.paused.asked}
 	s.paused.pause(s.member.handover.until, false)
 	s.Wake()
 }

@@ -41,7 +41,7 @@ const walkBudget = 50_000
 
 func (s *Server) bigkeysSpec() command.Spec {
 	return command.Spec{Name: "bigkeys", Arity: -1, Since: "8.6.0", Do: s.bigkeys,
-		Flags:      command.Admin | command.NoScript | command.NoMulti | command.Blocking,
+		Flags:      command.Admin | command.NoScript | command.NoMulti | command.Blocking | command.NodeLocal,
 		Syntax:     "[COUNT count] [TYPE type]",
 		Summary:    "Returns the keys that use the most memory. An extension.",
 		Complexity: "O(N) where N is the number of keys. Other commands run meanwhile.",

@@ -41,12 +41,12 @@ func (s *Server) client() []command.Spec {
 					Complexity: "O(1)",
 					Tips:       []string{"nondeterministic_output"}},
 				{Name: "kill", Arity: -3, Since: "2.4.0", Do: s.clientKill,
-					Flags:      admin,
+					Flags:      admin | command.NodeLocal,
 					Syntax:     "<ip:port | " + clientFilterSyntax() + ">",
 					Summary:    "Terminates open connections.",
 					Complexity: "O(N) where N is the number of client connections"},
 				{Name: "list", Arity: -2, Since: "2.4.0", Do: s.clientList,
-					Flags:      admin,
+					Flags:      admin | command.NodeLocal,
 					Syntax:     clientFilterSyntax(),
 					Summary:    "Lists open connections.",
 					Complexity: "O(N) where N is the number of client connections",
@@ -73,7 +73,7 @@ func (s *Server) client() []command.Spec {
 						"keys.",
 					Complexity: "O(1)"},
 				{Name: "pause", Arity: -3, Since: "3.0.0", Do: s.paused.clientPause,
-					Flags:      admin,
+					Flags:      admin | command.NodeLocal,
 					Syntax:     "timeout [WRITE | ALL]",
 					Summary:    "Suspends commands processing.",
 					Complexity: "O(1)"},
@@ -109,7 +109,7 @@ func (s *Server) client() []command.Spec {
 					Summary:    "Unblocks a client blocked by a blocking command from a different connection.",
 					Complexity: "O(log N) where N is the number of client connections"},
 				{Name: "unpause", Arity: 2, Since: "6.2.0", Do: s.paused.clientUnpause,
-					Flags:      admin,
+					Flags:      admin | command.NodeLocal,
 					Summary:    "Resumes processing commands from paused clients.",
 					Complexity: "O(N) Where N is the number of paused clients"},
 				help.Spec("client", "5.0.0", clientHelp...),
@@ -248,7 +248,7 @@ func (s *Server) clientList(x *command.Ctx) error {
 		return err
 	}
 	var b strings.Builder
-	for _, c := range f.apply(&s.clients) {
+	for _, c := range f.apply(s.listedClients()) {
 		b.WriteString(c.describe())
 		b.WriteByte('\n')
 	}
@@ -260,7 +260,7 @@ func (s *Server) clientList(x *command.Ctx) error {
 func (s *Server) clientKill(x *command.Ctx) error {
 	me := x.Client.(*conn)
 	if len(x.Args) == 3 {
-		for _, c := range s.clients.all {
+		for _, c := range s.listedClients() {
 			if me.sees(c) && c.addr == string(x.Args[2]) {
 				s.clients.kill(c, me)
 				x.Reply.Status("OK")
@@ -273,7 +273,7 @@ func (s *Server) clientKill(x *command.Ctx) error {
 	if err != nil {
 		return err
 	}
-	list := f.apply(&s.clients)
+	list := f.apply(s.listedClients())
 	for _, c := range list {
 		s.clients.kill(c, me)
 	}

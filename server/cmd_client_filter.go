@@ -30,7 +30,7 @@ type clientFilter struct {
 
 func (s *Server) parseClientFilter(x *command.Ctx, kill bool) (clientFilter, error) {
 	me, skipMe := x.Client.(*conn), kill
-	f := clientFilter{me: me, conditions: map[string]func(*conn) bool{"skipme": func(c *conn) bool { return !skipMe || c != me }}}
+	f := clientFilter{me: me, conditions: map[string]func(*conn) bool{"skipme": func(c *conn) bool { return !skipMe || c != me && c.id != me.actsFor }}}
 	for i := 2; i < len(x.Args); i += 2 {
 		if i+1 == len(x.Args) {
 			return f, command.ErrSyntax
@@ -150,13 +150,17 @@ func (s *Server) clientCondition(name string, value []byte) (func(*conn) bool, e
 	return nil, command.ErrSyntax
 }
 
-// apply returns the selected clients in a new slice.
-func (f clientFilter) apply(l *clients) (list []*conn) {
-	if f.ids == nil {
-		list = slices.Clone(l.all)
-	}
-	for _, id := range f.ids {
-		list = append(list, l.byID[uint64(id)])
+// apply returns the selected ones of a list of clients, which it overwrites.
+func (f clientFilter) apply(list []*conn) []*conn {
+	if f.ids != nil {
+		byID := make(map[uint64]*conn, len(list))
+		for _, c := range list {
+			byID[c.id] = c
+		}
+		list = nil
+		for _, id := range f.ids {
+			list = append(list, byID[uint64(id)])
+		}
 	}
 	list = slices.DeleteFunc(list, func(c *conn) bool { return !f.me.sees(c) })
 	for _, holds := range f.conditions {

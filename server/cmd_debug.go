@@ -88,7 +88,7 @@ STRINGMATCH-LEN <pattern> <string>
 
 func (s *Server) debugSpec() command.Spec {
 	return command.Spec{Name: "debug", Arity: -2, Since: "1.0.0", Do: s.debug,
-		Flags:      command.Admin | command.NoScript | command.Loading | command.Stale | command.Protected,
+		Flags:      command.Admin | command.NoScript | command.Loading | command.Stale | command.Protected | command.NodeLocal,
 		Syntax:     "subcommand [arg [arg ...]]",
 		Summary:    "A container for debugging commands.",
 		Complexity: "Depends on subcommand."}

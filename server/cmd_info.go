@@ -134,7 +134,7 @@ func (s *Server) infoClients(b *strings.Builder) {
 		}
 	}
 	writeFields(b,
-		"connected_clients", len(s.clients.all), "cluster_connections", 0, "maxclients", s.config.MaxClients,
+		"connected_clients", len(s.listedClients()), "cluster_connections", 0, "maxclients", s.config.MaxClients,
 		"client_recent_max_input_buffer", maxIn, "client_recent_max_output_buffer", maxOut,
 		"blocked_clients", blocked, "tracking_clients", s.tracked.count, "pubsub_clients", pubsub,
 		"watching_clients", watching, "clients_in_timeout_table", len(s.waits.timers),

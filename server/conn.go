@@ -62,9 +62,14 @@ const stopped = closeAfter | closed | isBlocked | isPaused
 type conn struct {
 	s         *Server
 	id        uint64
-	fd        int     // -1: closed, or served by a stream
-	stream    *stream // nil: polled
-	forwarded bool    // a process of another shard has dialled it
+	fd        int      // -1: closed, or served by a stream
+	stream    *stream  // nil: polled
+	forwarded bool     // a process of another shard has dialled it
+	origin    origin   // zero: it is not proxied by a follower, or by one of 0.4.0 or older
+	actsFor   uint64   // the ID of the proxied client whose command it runs here, or 0: see cluster_local.go
+	proxied   *proxied // nil: it is no stand-in
+	refreshed bool     // the stand-ins are new enough for its postponed command
+	shared    bool     // it is a stream from another server, and takes no file descriptor
 	merging   merging
 	internal  *internalClient // nil: it has a socket or a stream
 	replica   *redisReplica   // nil: it has sent no replication command
@@ -117,6 +122,9 @@ type conn struct {
 	late      *output // messages that came while its command was preempted
 	settled   int     // the output up to here is known to be the newest, see cluster_reads.go
 	confirmed uint64  // a follower may run the commands up to this received byte
+
+	flowWait    flowWait // see cluster_flow.go
+	inputPaused bool     // by paceInput
 
 	delays delay.Client // what its pending commands have waited for
 }

@@ -123,8 +123,9 @@ func (s *Server) admit(c *conn) bool {
 	return true
 }
 
+// isFull applies maxclients. A proxied client counts at the node that it has dialled.
 func (s *Server) isFull() bool {
-	return len(s.clients.all)+2*s.member.relays.count() >= s.config.MaxClients // a relay has two sockets
+	return len(s.clients.all)-s.clients.shared+s.member.relays.Sockets() >= s.config.MaxClients
 }
 
 // isProtectedFrom reports whether protected mode refuses the client.

@@ -7,6 +7,9 @@ import (
 
 // describe returns the client's line in CLIENT LIST, without the line break.
 func (c *conn) describe() string {
+	if c.proxied != nil && c.proxied.line != "" {
+		return c.proxied.line
+	}
 	s := c.s
 	used, free := c.in.Buffered()
 	multi, cmd := -1, "NULL"
@@ -72,6 +75,9 @@ func (c *conn) memory() int {
 func nameSize(length int) int { return 160 + length }
 
 func (c *conn) flagLetters() string {
+	if c.proxied != nil && c.proxied.flags != "" {
+		return c.proxied.flags
+	}
 	var b strings.Builder
 	for _, f := range []struct {
 		on     bool

@@ -81,11 +81,16 @@ func (s *Server) serveBatch() {
 // deaf reports whether nothing can be read for c: it has gone, its command is still running and lies in the buffer, or it has
 // enough to continue with when others have had their turn. Then what it sends next waits in the socket, not in our memory.
 func (c *conn) deaf() bool {
-	return c.flags&(closed|hungUp) != 0 || c.executing() || c.flags&isResumed != 0 && c.in.Pending() >= readSize
+	return c.flags&(closed|hungUp) != 0 || c.executing() || c.inputPaused ||
+		c.flags&isResumed != 0 && c.in.Pending() >= readSize
 }
 
 // receive reads once from a polled connection and runs every complete command. What is missing of a large one comes later.
 func (s *Server) receive(c *conn) {
+	if c.inputPaused { // the poller reports a failed socket even if it is not watched for input
+		c.inputPaused = false
+		s.clients.watchSocket(c)
+	}
 	switch {
 	case c.flags&(closed|hungUp) != 0: // by the same event, which said that it could be written to as well
 	case c.large():

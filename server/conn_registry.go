@@ -37,6 +37,7 @@ type clients struct {
 	resumed  []*conn // whose buffered commands may run again: see sched.go
 	next     int     // the first in resumed that has not been taken from it in this turn
 	closing  []*conn // closed in this turn
+	shared   int     // how many of all have conn.shared
 	cronLast int     // the index in all of the client that cron has looked at last
 }
 
@@ -44,11 +45,22 @@ func (l *clients) add(c *conn) {
 	c.index = len(l.all)
 	l.all = append(l.all, c)
 	l.byID[c.id] = c
+	if c.shared {
+		l.shared++
+	}
 	if c.fd >= 0 {
 		for len(l.byFD) <= c.fd {
 			l.byFD = append(l.byFD, nil)
 		}
 		l.byFD[c.fd] = c
+	}
+}
+
+// renumber gives c another ID, unless that is taken.
+func (l *clients) renumber(c *conn, id uint64) {
+	if l.byID[id] == nil {
+		delete(l.byID, c.id)
+		c.id, l.byID[id] = id, c
 	}
 }
 
@@ -78,6 +90,9 @@ func (l *clients) close(c *conn) {
 	l.all[last] = nil
 	l.all = l.all[:last]
 	delete(l.byID, c.id)
+	if c.shared {
+		l.shared--
+	}
 	if c.fd >= 0 {
 		l.byFD[c.fd] = nil
 		l.sockets.poll.Remove(c.fd)
@@ -89,9 +104,12 @@ func (l *clients) close(c *conn) {
 
 // kill closes c. If c is the caller itself, it gets its reply first.
 func (l *clients) kill(c, me *conn) {
-	if c == me {
+	switch {
+	case c == me:
 		c.flags |= closeAfter
-	} else {
+	case c.proxied != nil:
+		c.s.member.killStandIn(c, me)
+	default:
 		l.close(c)
 	}
 }
@@ -99,7 +117,7 @@ func (l *clients) kill(c, me *conn) {
 // hangUp ends the connection of a client that has gone. What it has sent before counts, even if it had to wait for others:
 // many clients write without reading the replies.
 func (l *clients) hangUp(c *conn) {
-	waits := c.awaitsThaw() || c.flags&(isResumed|isLagging) != 0 && (c.in.Pending() > 0 || c.paused != nil)
+	waits := c.awaitsThaw() || c.delayed() || c.flags&(isResumed|isLagging) != 0 && (c.in.Pending() > 0 || c.paused != nil)
 	if c.flags&hungUp != 0 || !waits {
 		l.close(c)
 		return
@@ -121,7 +139,7 @@ func (l *clients) logEvent(what string, c *conn) {
 // watchSocket tells the poller what c waits for. It does not know clients that have gone.
 func (l *clients) watchSocket(c *conn) {
 	if c.flags&(hungUp|closed) == 0 {
-		l.sockets.poll.Set(c.fd, c.flags&isBulk == 0 && !c.inputDone, c.flags&wantWrite != 0)
+		l.sockets.poll.Set(c.fd, c.flags&isBulk == 0 && !c.inputDone && !c.inputPaused, c.flags&wantWrite != 0)
 	}
 }
 

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"strings"
 	"syscall"
 
 	"github.com/evald/evald/internal/base/bigcopy"
@@ -197,7 +198,7 @@ func (c *conn) class() int {
 	if c.isReplica() {
 		return config.ClassReplica
 	}
-	if c.subs.count() > 0 || c.flags&(monitoring|link) != 0 {
+	if c.subs.count() > 0 || c.flags&(monitoring|link) != 0 || c.proxied != nil && strings.Contains(c.proxied.flags, "P") {
 		return config.ClassPubSub
 	}
 	return config.ClassNormal
@@ -255,6 +256,9 @@ const outputAhead = 128 << 10
 // lags reports whether c has so much output left that its next command must wait.
 func (c *conn) lags() bool {
 	n := len(c.out.Buf) - c.sent
+	if c.stream != nil {
+		n += c.stream.unsent()
+	}
 	return n > outputAhead && n > c.in.Pending() && !c.isReplica()
 }
 

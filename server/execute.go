@@ -79,6 +79,9 @@ func (s *Server) process(c *conn) {
 		c.in.Keep()
 		s.clients.recount(c)
 		s.clients.checkQueryBuffer(c)
+		if c.inputPaused || c.flags&(isPaused|isResumed) != 0 {
+			s.clients.paceInput(c)
+		}
 	}
 }
 
@@ -129,8 +132,10 @@ func (s *Server) dispatch(c *conn, args [][]byte, from int) {
 		s.repl.down.hear(c.replica, args)
 	case s.unknown(c, x):
 	case s.refusedOrRouted(c, x):
+	case x.Spec.Flags&command.NodeLocal != 0 && s.member.inCluster() && s.routeNodeCommand(c, x):
 	case s.paused.until != 0 && s.paused.mustWait(c, x):
 		c.postpone(args)
+	case s.flow.store != nil && s.flow.delaysWrite(c, x):
 	case c.flags&inMulti != 0 && !s.runsInMulti(x.Spec):
 		c.tx.queue(x.Spec, args)
 		c.out.Status("QUEUED")
@@ -379,7 +384,10 @@ func (s *Server) continueClient(c *conn) {
 			s.commit()
 		}
 		c.paused, c.flags = nil, c.flags&^(isPaused|commitsFirst|waitsSlow) // a new pause stops it again
-		s.env.Mark = s.env.Nanotime()                                       // the run time of the retry starts here
+		if c.flowWait != admitted {
+			c.flowWait = notDelayed
+		}
+		s.env.Mark = s.env.Nanotime() // the run time of the retry starts here
 		s.delays.Resume(&c.delays, s.env.Mark)
 		s.running.toldBefore, c.told = c.told, told{}
 		s.execute(c, args)

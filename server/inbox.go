@@ -99,6 +99,10 @@ func (s *Server) takeInbox() {
 			}
 			continue
 		}
+		if a.data == nil && a.c.origin.node != 0 && !a.c.executing() && a.c.awaitsOnlyCommit() {
+			a.c.inputDone, a.c.flags = true, a.c.flags|closeAfter
+			continue
+		}
 		if a.data == nil {
 			s.clients.hangUp(a.c)
 			continue
@@ -112,7 +116,9 @@ func (s *Server) takeInbox() {
 		s.stats.BytesIn += uint64(len(a.data))
 		a.c.active = s.clock.Uptime
 		s.process(a.c)
-		a.c.stream.taken <- struct{}{}
+		if a.c.stream.withheld = true; !a.c.inputPaused || a.c.flags&closed != 0 {
+			a.c.stream.resumeReader()
+		}
 	}
 	s.inbox.taken, s.inbox.next = s.inbox.taken[:0], 0
 }

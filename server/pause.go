@@ -37,10 +37,13 @@ func (p *pauser) mustWait(c *conn, x *command.Ctx) bool {
 	if spec == p.specs.clientUnpause || spec == p.specs.clientPause && p.all {
 		return spec == p.specs.clientPause
 	}
-	if p.all {
-		return true
-	}
-	if spec == p.specs.exec {
+	return p.all || p.specs.mayWriteNow(c, x)
+}
+
+// mayWriteNow is mayWrite for a client's command, which may be EXEC.
+func (specs *special) mayWriteNow(c *conn, x *command.Ctx) bool {
+	spec := x.Spec
+	if spec == specs.exec {
 		for _, q := range c.tx.queued {
 			if mayWrite(q.spec, q.args) {
 				return true

@@ -18,6 +18,7 @@ func (s *Server) declarePhases() []phase {
 		// Results of other goroutines.
 		{in: always, step: s.acknowledge},
 		{in: always, step: s.takeInbox},
+		{in: running, step: s.flow.release},
 		{in: ordinary, off: unsharded, branch: func() flow { return proceedIf(s.shards.Step()) }, close: s.shards.Close},
 
 		// Commands. A turn inside a unit first runs the input that the outer turn has already read.

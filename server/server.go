@@ -66,6 +66,7 @@ type Server struct {
 	sched     scheduler
 	preempt   preemption
 	paused    pauser // CLIENT PAUSE
+	flow      backpressure
 	freezer   freezer
 	syncer    syncer
 	usingFile bool // a command is preempted in useFile
@@ -121,6 +122,7 @@ type special struct {
 	exec, discard, multi, watch, quit, reset, ping *command.Spec
 	time                                           *command.Spec
 	flushall, flushdb                              *command.Spec
+	clientList, clientKill                         *command.Spec
 	clientPause, clientUnpause                     *command.Spec
 }
 
@@ -210,6 +212,8 @@ func (s *Server) findSpecial() {
 		exec: find("exec"), discard: find("discard"), multi: find("multi"), watch: find("watch"),
 		quit: find("quit"), reset: find("reset"), ping: find("ping"), time: find("time"),
 		flushall: find("flushall"), flushdb: find("flushdb"),
+		clientList:    s.table.Find([]byte("client|list")),
+		clientKill:    s.table.Find([]byte("client|kill")),
 		clientPause:   s.table.Find([]byte("client|pause")),
 		clientUnpause: s.table.Find([]byte("client|unpause")),
 	}
@@ -499,7 +503,10 @@ func (s *Server) closeAll() error {
 		s.clients.close(c)
 	}
 	s.sendReplies()
-	s.member.relays.endAll()
+	for _, r := range s.member.relays.All() {
+		r.End()
+	}
+	s.member.awaitHandBacks()
 	s.sockets.mu.Lock()
 	if s.sockets.poll != nil && !s.sockets.closed {
 		s.sockets.poll.Close()

@@ -41,6 +41,7 @@ func (s *Server) wire() {
 	// The cluster.
 	s.member = member{config: cfg, clock: clk, log: log, ks: ks, clients: &s.clients}
 	s.router = router{config: cfg, clock: clk, clients: &s.clients, member: &s.member, specs: &s.specs, live: &s.live}
+	s.flow = backpressure{clients: &s.clients, gate: &s.gate, commits: &s.commits, delays: &s.delays, specs: &s.specs}
 	s.acks = replicaAcks{ks: ks, member: &s.member, commits: &s.commits, waits: &s.waits,
 		down: &s.repl.down, durable: s.opts.OpenStore != nil}
 	s.openShards()

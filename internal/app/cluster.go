@@ -101,7 +101,7 @@ func serveMember(ctx context.Context, o cli.ServeOptions, so *server.Options, pr
 		}
 		so.Shard = links
 	}
-	return runServers(ctx, &localReplica{transport: transport, options: so})
+	return runServers(ctx, &localReplica{transport: transport, options: so, electionTimeout: po.ElectionTimeout})
 }
 
 // peerOptions finds out who this node is, and completes the options of its servers.
@@ -115,7 +115,7 @@ func peerOptions(ctx context.Context, o cli.ServeOptions, so *server.Options) (p
 		so.Log.Warn("Resolving the names in --cluster is slow. Set --addr to identify this node",
 			"names", o.Cluster)
 	})
-	members, self, err := peer.Locate(ctx, o.Cluster, o.Addr, peerPort)
+	members, self, err := peer.Locate(ctx, o.Cluster, ownAddress(o, start.Dir), peerPort)
 	slow.Stop()
 	if err != nil {
 		return po, err
@@ -136,6 +136,7 @@ func peerOptions(ctx context.Context, o cli.ServeOptions, so *server.Options) (p
 		so.Certificates.Set(loaded)
 		po.TLS = so.Certificates.Config()
 	}
+	po.ElectionTimeout, po.SnapshotRate = time.Duration(start.ElectionTimeout)*time.Millisecond, int64(start.SnapshotRate)
 	po.RefuseLegacy = !start.ClusterLegacyHandshake
 	po.Secret = cmp.Or(start.ClusterSecret, start.RequirePass)
 	if po.Secret == "" && !peer.OnlyLoopback(list) {
@@ -236,6 +237,8 @@ type localReplica struct {
 	transport *peer.Transport
 	options   *server.Options
 	node      *replica.Node // nil: not open
+
+	electionTimeout time.Duration // of the configuration
 }
 
 // await returns when the replica is open and has the cluster's data. It installs the snapshots that arrive until then.
@@ -275,7 +278,8 @@ func (r *localReplica) open() error {
 	self := r.transport.Self()
 	node, err := replica.OpenDirectory(replica.Directory{Path: r.options.Dir, Founder: self.Founder, Member: self.Member,
 		Self: cluster.Node{ID: self.ID, Host: self.Host, Port: self.Port}},
-		replica.Options{Cluster: self.Cluster, Transport: r.transport, Events: r.options.Log, Tap: tapOf(r.options)})
+		replica.Options{Cluster: self.Cluster, Transport: r.transport, Events: r.options.Log, Tap: tapOf(r.options),
+			ElectionTimeout: r.electionTimeout})
 	if err != nil {
 		return err
 	}

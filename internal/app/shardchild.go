@@ -184,18 +184,18 @@ func (c *shardChild) serveAlone(ctx context.Context, so server.Options, start *c
 	if _, err := peer.StoredIdentity(so.Dir); err == nil && !c.Options.InMemory {
 		return fmt.Errorf("%s belongs to a Raft group: start with --cluster, or use evald cluster recover", so.Dir)
 	}
-	po.Self.Host, po.Self.Port, po.Self.PeerPort = own.Host, own.Port, own.Peer()
-	transport, err := peer.Listen(po)
-	if err != nil {
-		return err
-	}
-	defer transport.Close()
 	self := peer.Identity{Cluster: c.state.Group, ID: c.state.Node.ID, Founder: true}
 	lost := !persistence.Exists(so.Dir) &&
 		slices.ContainsFunc(c.state.Known.Records, func(r *topo.Record) bool { return r.Leader == self.ID })
 	if self.ID == 0 || c.state.Replicated || lost {
 		self.Cluster, self.ID = rand.Text(), mathrand.Uint64()|1
 	}
+	po.Self.ID, po.Self.Host, po.Self.Port, po.Self.PeerPort = self.ID, own.Host, own.Port, own.Peer()
+	transport, err := peer.Listen(po)
+	if err != nil {
+		return err
+	}
+	defer transport.Close()
 	if so.Shard, err = c.openMesh(ctx, transport, self, so.Log); err != nil {
 		return err
 	}
@@ -208,6 +208,7 @@ func (c *shardChild) openMesh(ctx context.Context, t *peer.Transport, self peer.
 		Preferred: c.Members != nil && c.Members[c.Index%len(c.Members)] == c.addr(0), Log: log, Fatal: peer.IsWrongSecret,
 		Processes: c.Options.Shards, Removed: func() { time.AfterFunc(removalGrace, func() { c.stop(errRemoved) }) }}
 	o.Index, o.Group, o.Replicated = c.Index, self.Cluster, c.Members != nil
+	o.Moved = o.Moved || o.Node.ID == self.ID && o.Node.Host != c.Host
 	o.Node, o.HasPeerPort = c.self(), !c.IgnoresPort
 	o.Node.ID = self.ID
 	o.Starts++

@@ -129,7 +129,7 @@ func planShards(ctx context.Context, o cli.ServeOptions, start *config.Table) (p
 	case o.InMemory && (o.Join != "" || o.Cluster != ""):
 		return p, errors.New("--join and --cluster require persistence: a restart would lose slots of the cluster")
 	case o.Cluster != "":
-		err = p.locateMember(ctx, peerPort)
+		err = p.locateMember(ctx, ownAddress(o, start.Dir), peerPort)
 	default:
 		err = p.locate(start)
 		p.PeerPorts[p.addr(0)] = peerPort
@@ -152,8 +152,8 @@ func planShards(ctx context.Context, o cli.ServeOptions, start *config.Table) (p
 	return p, nil
 }
 
-func (p *shardPlan) locateMember(ctx context.Context, peerPort int) error {
-	members, self, err := peer.Locate(ctx, p.Options.Cluster, p.Options.Addr, peerPort)
+func (p *shardPlan) locateMember(ctx context.Context, own string, peerPort int) error {
+	members, self, err := peer.Locate(ctx, p.Options.Cluster, own, peerPort)
 	if err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"net"
+	"time"
 
 	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/internal/base/storeformat"
@@ -76,6 +77,15 @@ type Network interface {
 	Topology() *Topology
 	// Dial connects to a service of a node. Node 0 stands for the last known leader, so the service must check that it leads.
 	Dial(ctx context.Context, shard int, node uint64, service string) (net.Conn, error)
+	// RoundTrip returns the longest to a process that is connected.
+	RoundTrip() time.Duration
 	// Handle sets the function that gets each connection to a service, on a goroutine of its own. nil refuses them.
 	Handle(service string, serve func(from int, c net.Conn))
 }
+
+// BulkService is the service whose connections do not share a socket with the others: that of slot moves.
+const BulkService = "move"
+
+// Timeout extends a timeout that suits a local network by ten round trips. That covers the few that an exchange takes, a commit at the other
+// shard, and lost packets.
+func Timeout(n Network, local time.Duration) time.Duration { return local + 10*n.RoundTrip() }

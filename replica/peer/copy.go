@@ -2,15 +2,14 @@ package peer
 
 import (
 	"context"
-	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"path/filepath"
-	"slices"
-	"sync/atomic"
+	"strings"
 	"syscall"
 	"time"
 
@@ -20,17 +19,16 @@ import (
 )
 
 // Copies of the store, for a node whose log ends too far behind the others'. The sender makes a copy of hard links, which
-// does not change any more, and sends file by file, each with a checksum. The receiver keeps the files that it has whole:
-// if the connection breaks or a process ends, the next attempt goes on behind them. adopt.go puts the copy in its place.
+// does not change any more, and sends file by file, each with a checksum. The receiver keeps all that has arrived: if the
+// connection breaks or its process ends, the next attempt resumes at that byte. adopt.go puts the copy in its place.
 const (
 	outgoing = "copies" // folder of the copies that are being sent, one for each node
 	incoming = "copy"   // folder of the copy that is being received: its files under store/, and where they come from
 	origin   = "origin"
 	partial  = ".part"
 
-	copyRate  = 64 << 20 // bytes a second: half of a network of 1 Gbit/s is left for the messages
-	copyChunk = 1 << 20
-	copyStall = 30 * time.Second // the longest wait for the other node
+	copyChunk = 64 << 10
+	copyStall = time.Minute      // the longest wait for a chunk
 	copyKept  = 10 * time.Minute // for a receiver that has gone
 	copyWatch = time.Second      // how often a kept copy is checked against the free space
 	copyRetry = 2 * time.Second  // the pause after a copy did not fit: each attempt costs the sender a checkpoint
@@ -48,10 +46,15 @@ type wantedFiles struct {
 	Copy copied
 	Have []string
 	Room *int64 `json:",omitempty"` // bytes that the receiver's disk can take; nil: unknown, or a release up to 0.3.0
+
+	// Releases up to 0.4.0 have neither of these.
+	Parts    map[string]int64 `json:",omitempty"` // how many bytes it has of incomplete files
+	Confirms bool             `json:",omitempty"` // it sends a byte when the copy is on its disk
 }
 type copiedFile struct {
 	Name string
 	Size int64
+	From int64 `json:",omitempty"` // the offset of the bytes that follow. The checksum covers the whole file
 }
 
 // offeredCopy is the sender's answer. No files follow if Lacks is set.
@@ -77,192 +80,23 @@ func (t *Transport) room() (bytes *int64, low bool) {
 	return nil, false
 }
 
-// outCopy is a copy that is being sent.
-type outCopy struct {
-	copied
-	dir     string
-	expire  *time.Timer
-	senders atomic.Int32
-}
-
-// sendCopy sends a copy of this node's store.
-func (t *Transport) sendCopy(c *secured, to hello) {
-	var wanted wantedFiles
-	if readJSON(c, &wanted) != nil {
-		return
-	}
-	out, err := t.outCopyFor(to.ID, wanted.Copy)
-	if err != nil {
-		t.opts.Logf("create a snapshot for %s: %v", to.Addr(), err)
-		return
-	}
-	if out.copied != wanted.Copy {
-		wanted.Have = nil
-	}
-	if wanted.Room != nil {
-		if lacks := missingBytes(filepath.Join(out.dir, "store"), wanted.Have) - *wanted.Room; lacks > 0 {
-			t.dropOut(to.ID, out) // a later one may be smaller
-			_ = writeJSON(c, offeredCopy{out.copied, lacks, canSpare(t.view(), to.ID)})
-			return
-		}
-	}
-	out.senders.Add(1)
-	defer out.senders.Add(-1)
-	if err = writeJSON(c, out.copied); err == nil {
-		err = sendFiles(c, filepath.Join(out.dir, "store"), wanted.Have)
-	}
-	if err != nil {
-		t.log.printf("send a snapshot to %s: %v", to.Addr(), err)
-		return
-	}
-	t.dropOut(to.ID, out)
-}
-
-// outCopyFor returns the copy that a node has asked for, or makes a new one if there is none like that.
-func (t *Transport) outCopyFor(node uint64, wanted copied) (*outCopy, error) {
-	t.mu.Lock()
-	old := t.out[node]
-	t.mu.Unlock()
-	if old != nil && old.copied == wanted && old.expire.Reset(copyKept) {
-		return old, nil
-	}
-	r := t.replica.Load()
-	if r == nil {
-		return nil, errors.New("this node has no store yet")
-	}
-	t.dropOut(node, old)
-	out := &outCopy{copied: copied{From: t.self.Load().ID, Name: rand.Text()}}
-	out.dir = filepath.Join(t.opts.Dir, outgoing, out.Name)
-	index, err := (*r).Checkpoint(out.dir)
-	if err != nil {
-		return nil, errors.Join(err, os.RemoveAll(out.dir))
-	}
-	out.Index = index
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	out.expire = time.AfterFunc(copyKept, func() { t.dropOut(node, out) })
-	t.out[node] = out
-	t.watchOut(node, out)
-	return out, nil
-}
-
-// watchOut removes a copy that waits for its receiver when the disk gets low, because it keeps deleted tables on the disk.
-func (t *Transport) watchOut(node uint64, out *outCopy) {
-	time.AfterFunc(copyWatch, func() {
-		t.mu.Lock()
-		kept := t.out[node] == out && t.ctx.Err() == nil
-		t.mu.Unlock()
-		if !kept {
-			return
-		}
-		if _, low := t.room(); low && out.senders.Load() == 0 {
-			t.dropOut(node, out)
-		} else {
-			t.watchOut(node, out)
-		}
-	})
-}
-
-// missingBytes returns the size of the files in dir that the receiver does not have.
-func missingBytes(dir string, have []string) (n int64) {
-	entries, _ := os.ReadDir(dir) // sendFiles reports the errors
-	for _, e := range entries {
-		if info, err := e.Info(); err == nil && !slices.Contains(have, e.Name()) {
-			n += info.Size()
-		}
-	}
-	return n
-}
-
-// dropOut removes a copy that is not needed any more.
-func (t *Transport) dropOut(node uint64, out *outCopy) {
-	if out == nil {
-		return
-	}
-	t.mu.Lock()
-	if t.out[node] == out {
-		delete(t.out, node)
-	}
-	t.mu.Unlock()
-	out.expire.Stop()
-	if err := os.RemoveAll(out.dir); err != nil {
-		t.opts.Logf("remove a sent snapshot: %v", err)
-	}
-}
-
-func sendFiles(c *secured, dir string, have []string) error {
-	entries, err := os.ReadDir(dir)
-	if err != nil {
-		return err
-	}
-	p := pace{start: time.Now()}
-	for _, e := range entries {
-		if !slices.Contains(have, e.Name()) {
-			if err := sendFile(c, filepath.Join(dir, e.Name()), &p); err != nil {
-				return err
-			}
-		}
-	}
-	return writeJSON(c, copiedFile{})
-}
-
-func sendFile(c *secured, path string, p *pace) error {
-	f, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	info, err := f.Stat()
-	if err != nil {
-		return err
-	}
-	if err := writeJSON(c, copiedFile{filepath.Base(path), info.Size()}); err != nil {
-		return err
-	}
-	sum := xxhash.New()
-	for left := info.Size(); left > 0; {
-		n := min(left, copyChunk)
-		if err := c.SetWriteDeadline(time.Now().Add(copyStall)); err != nil {
-			return err
-		}
-		if _, err := io.CopyN(io.MultiWriter(c, sum), f, n); err != nil {
-			return err
-		}
-		left -= n
-		p.wait(n)
-	}
-	_, err = c.Write(sum.Sum(nil))
-	return err
-}
-
-// pace holds the sender to copyRate.
-type pace struct {
-	start time.Time
-	sent  int64
-}
-
-func (p *pace) wait(n int64) {
-	p.sent += n
-	time.Sleep(time.Until(p.start.Add(time.Duration(float64(p.sent) / copyRate * float64(time.Second)))))
-}
-
 // FetchCopy copies the store of another node. It returns when the copy is whole and on disk, beside the present store.
 // After an error, the next call resumes where this one stopped. A snapshot that does not fit is removed instead: on a disk without any
 // free space the node could neither start nor store its vote.
 func (t *Transport) FetchCopy(from uint64) error {
-	l := (*t.links.Load())[from]
-	if l == nil {
-		return fmt.Errorf("node %x is not a member", from)
+	r, err := t.member(from)
+	if err != nil {
+		return err
 	}
-	ctx, cancel := context.WithCancel(l.ctx)
+	ctx, cancel := context.WithCancel(r.ctx)
 	defer cancel()
-	c, _, err := t.dial(ctx, l.node, wantCopy, from)
+	c, err := r.open(ctx, classBulk, wantCopy)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
 	start := time.Now()
-	t.opts.Logf("fetching a snapshot from %s", address(l.node.Host, l.node.Port))
+	t.opts.Logf("fetching a snapshot from %s", r.name())
 	dir := filepath.Join(t.opts.Dir, incoming)
 	room, _ := t.room()
 	n, err := receiveCopy(c, dir, room)
@@ -284,13 +118,13 @@ func (t *Transport) FetchCopy(from uint64) error {
 }
 
 // receiveCopy receives a copy into dir, and returns how many bytes have come.
-func receiveCopy(c *secured, dir string, room *int64) (n int64, err error) {
-	have := wantedFiles{Room: room}
+func receiveCopy(c net.Conn, dir string, room *int64) (n int64, err error) {
+	have := wantedFiles{Room: room, Confirms: true}
 	if text, err := os.ReadFile(filepath.Join(dir, origin)); err == nil && json.Unmarshal(text, &have.Copy) == nil {
-		have.Have = wholeFiles(filepath.Join(dir, "store"))
+		have.Have, have.Parts = receivedFiles(filepath.Join(dir, "store"))
 	}
 	var comes offeredCopy
-	if err := errors.Join(c.SetDeadline(time.Now().Add(2*copyStall)), writeJSON(c, have), readJSON(c, &comes)); err != nil {
+	if err := errors.Join(c.SetDeadline(time.Now().Add(copyStall)), writeJSON(c, have), readJSON(c, &comes)); err != nil {
 		return 0, err
 	}
 	if comes.Lacks > 0 {
@@ -310,24 +144,33 @@ func receiveCopy(c *secured, dir string, room *int64) (n int64, err error) {
 			return n, err
 		}
 		if f.Name == "" {
-			return n, files.SyncDir(os.Open, filepath.Join(dir, "store"))
+			break
 		}
 		if err := receiveFile(c, filepath.Join(dir, "store"), f); err != nil {
 			return n, err
 		}
-		n += f.Size
+		n += f.Size - f.From
 	}
+	if err := files.SyncDir(os.Open, filepath.Join(dir, "store")); err != nil {
+		return n, err
+	}
+	_ = c.SetWriteDeadline(time.Now().Add(copyStall))
+	_, _ = c.Write([]byte{0}) // without it, the sender keeps its copy for a while
+	return n, nil
 }
 
-// wholeFiles returns the files in dir that were received to their end.
-func wholeFiles(dir string) (names []string) {
+// receivedFiles returns the files in dir that were received to their end, and the sizes of the others.
+func receivedFiles(dir string) (whole []string, parts map[string]int64) {
 	entries, _ := os.ReadDir(dir)
+	parts = map[string]int64{}
 	for _, e := range entries {
-		if filepath.Ext(e.Name()) != partial {
-			names = append(names, e.Name())
+		if name, ok := strings.CutSuffix(e.Name(), partial); !ok {
+			whole = append(whole, name)
+		} else if info, err := e.Info(); err == nil {
+			parts[name] = info.Size()
 		}
 	}
-	return names
+	return whole, parts
 }
 
 // beginCopy makes an empty folder for a copy.
@@ -339,27 +182,36 @@ func beginCopy(dir string, comes copied) error {
 }
 
 // receiveFile writes a file. It gets its name when it is whole and on disk.
-func receiveFile(c *secured, dir string, file copiedFile) error {
+func receiveFile(c net.Conn, dir string, file copiedFile) error {
 	path := filepath.Join(dir, file.Name)
-	if filepath.Dir(path) != filepath.Clean(dir) || file.Size < 0 {
+	if filepath.Dir(path) != filepath.Clean(dir) || file.From < 0 || file.Size < file.From {
 		return fmt.Errorf("a snapshot has a file named %q of %d bytes", file.Name, file.Size)
 	}
-	f, err := os.Create(path + partial)
+	f, err := os.OpenFile(path+partial, os.O_RDWR|os.O_CREATE, 0o666)
 	if err != nil {
 		return err
 	}
-	sum := xxhash.New()
-	for left := file.Size; left > 0 && err == nil; left -= copyChunk {
+	sum, buf := xxhash.New(), make([]byte, copyChunk)
+	if err = f.Truncate(file.From); err == nil {
+		_, err = io.Copy(sum, f)
+	}
+	for left := file.Size - file.From; left > 0 && err == nil; {
+		var n int
 		if err = c.SetReadDeadline(time.Now().Add(copyStall)); err == nil {
-			_, err = io.CopyN(io.MultiWriter(f, sum), c, min(left, copyChunk))
+			n, err = io.ReadAtLeast(c, buf[:min(left, copyChunk)], 1)
 		}
+		if err == nil {
+			_, err = io.MultiWriter(f, sum).Write(buf[:n])
+		}
+		left -= int64(n)
 	}
 	sent := make([]byte, sum.Size())
 	if err == nil {
 		_, err = io.ReadFull(c, sent)
 	}
 	if err == nil && string(sent) != string(sum.Sum(nil)) {
-		err = fmt.Errorf("%s was corrupted in transit", file.Name)
+		// The part from before a power failure may be wrong too, because it was not synced.
+		err = errors.Join(fmt.Errorf("%s was corrupted in transit", file.Name), os.Remove(f.Name()))
 	}
 	if err == nil {
 		err = f.Sync()

@@ -3,6 +3,7 @@ package peer
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"net"
@@ -47,7 +48,7 @@ func compare(t *testing.T, got, want string) {
 	}
 }
 
-// TestCopy breaks the connection in the middle of a copy. The next attempt goes on behind the files that are whole.
+// TestCopy breaks the connection in the middle of a copy. The next attempt resumes within that file.
 func TestCopy(t *testing.T) {
 	a, b := newNode(t, 1, freePort(t), nil), newNode(t, 2, freePort(t), nil)
 	a.store = writeStore(t, 4, 0, 24, 1)
@@ -57,7 +58,7 @@ func TestCopy(t *testing.T) {
 	b.Members([]cluster.Node{a.member()})
 	go func() {
 		for {
-			if _, err := os.Stat(filepath.Join(received, "c"+partial)); err == nil {
+			if info, err := os.Stat(filepath.Join(received, "c"+partial)); err == nil && info.Size() > 2<<20 {
 				b.Members(nil)
 				return
 			}
@@ -70,16 +71,18 @@ func TestCopy(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(a.store, "z"), nil, 0o600); err != nil { // the copy is older
 		t.Fatal(err)
 	}
+	_, parts := receivedFiles(received)
 	b.Members([]cluster.Node{a.member()})
 	if err := b.FetchCopy(1); err != nil {
 		t.Fatal(err)
 	}
-	b.log.await(t, "copied 25 MB")
+	b.log.await(t, fmt.Sprintf("copied %d MB", (25<<20-parts["c"])>>20))
 	os.Remove(filepath.Join(a.store, "z"))
 	compare(t, received, a.store)
-	if left, err := os.ReadDir(filepath.Join(a.opts.Dir, outgoing)); len(left) != 0 {
-		t.Errorf("the sender keeps %v, %v", left, err)
-	}
+	eventually(t, "the sender to remove its snapshot", func() bool {
+		left, _ := os.ReadDir(filepath.Join(a.opts.Dir, outgoing))
+		return len(left) == 0
+	})
 }
 
 // TestAdopt stops the taking over of a copy after every step, as kill -9 does, and starts again.
@@ -153,8 +156,8 @@ func TestDamagedFile(t *testing.T) {
 	if err := receiveFile(b, dir, copiedFile{Name: "f", Size: 8}); err == nil || !strings.Contains(err.Error(), "corrupt") {
 		t.Error(err)
 	}
-	if whole := wholeFiles(dir); len(whole) != 0 {
-		t.Errorf("%q counts as whole", whole)
+	if whole, parts := receivedFiles(dir); len(whole)+len(parts) != 0 {
+		t.Errorf("%q counts as whole, and %v as begun", whole, parts)
 	}
 }
 

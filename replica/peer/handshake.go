@@ -32,8 +32,10 @@ import (
 
 // The versions of the peer protocol.
 const (
-	legacyProtocol = 1 // see legacy.go
-	protocol       = 2
+	legacyProtocol  = 1 // see legacy.go
+	sessionProtocol = 2 // see released.go
+	channelProtocol = 3 // see channel.go
+	protocol        = channelProtocol
 )
 
 const (
@@ -74,7 +76,7 @@ func newHandshaker(o Options) (*handshaker, error) {
 		DynamicRecordSizingDisabled: true,
 	}}
 	if o.RefuseLegacy {
-		h.oldest = protocol
+		h.oldest = sessionProtocol
 	}
 	if h.keys == nil {
 		h.keys, err = newKeyring(o.Secret, o.Salt)

@@ -30,10 +30,17 @@ type hello struct {
 	Now     int64  // unix ms
 	Session string `json:",omitempty"` // see session.go. A listener that has sessions repeats the dialer's
 	Refusal string `json:",omitempty"` // why the listener refuses
+
+	Boot  string `json:",omitempty"` // random for each start, so that two processes with one ID can be told apart
+	Class class  `json:",omitempty"` // with wantChannel
+	Shard bool   `json:",omitempty"` // with wantChannel: see remote.shard
+
+	remote *remote // of the dialer of a channel, once welcome has admitted it
 }
 
 // What a dialer may want. Nothing: it has learned from the answer what it wanted to know.
 const (
+	wantChannel    = "channel"
 	wantMessages   = "messages"
 	wantCopy       = "copy"
 	wantClients    = "clients"
@@ -57,7 +64,7 @@ const (
 
 // hello returns what this node says of itself now.
 func (t *Transport) hello() hello {
-	h := hello{Self: *t.self.Load(), Now: time.Now().UnixMilli()}
+	h := hello{Self: *t.self.Load(), Now: time.Now().UnixMilli(), Boot: t.boot}
 	if v := t.view(); v != nil {
 		if n := v.Node(v.Leader); n != nil {
 			h.Leader = n.FullAddr()
@@ -75,14 +82,16 @@ func (t *Transport) view() *cluster.View {
 }
 
 // introduce is the dialer's half of the hellos.
-func (t *Transport) introduce(c *secured, want string, to uint64, session string) (hello, error) {
+func (t *Transport) introduce(c *secured, request hello) (hello, error) {
 	mine := t.hello()
-	mine.Want, mine.To, mine.Session = want, to, session
+	mine.Want, mine.To, mine.Session, mine.Class, mine.Shard = request.Want, request.To, request.Session, request.Class, request.Shard
 	var theirs hello
 	if err := errors.Join(c.SetDeadline(time.Now().Add(helloTime)), writeJSON(c, mine), readJSON(c, &theirs)); err != nil {
 		return theirs, err
 	}
-	t.compare(theirs)
+	if theirs.Cluster == mine.Cluster {
+		t.compare(theirs)
+	}
 	if theirs.Refusal != "" {
 		return theirs, refused{theirs.Refusal}
 	}
@@ -96,8 +105,9 @@ func (t *Transport) welcome(c *secured, from string) (hello, error) {
 		return theirs, err
 	}
 	mine := t.hello()
-	if mine.Session = theirs.Session; theirs.Want == wantShard || theirs.Want == wantHeartbeats {
-		return theirs, t.welcomeAnyGroup(c, mine, theirs.Want)
+	if mine.Session = theirs.Session; theirs.Want == wantShard || theirs.Want == wantHeartbeats || theirs.Shard {
+		err := t.welcomeAnyGroup(c, mine, &theirs)
+		return theirs, err
 	}
 	switch mine.Refusal = refusal(mine, theirs); {
 	case mine.Refusal != "":
@@ -108,6 +118,8 @@ func (t *Transport) welcome(c *secured, from string) (hello, error) {
 		}
 	case theirs.Want == wantToJoin:
 		mine.Refusal = t.takeIn(theirs)
+	case theirs.Want == wantChannel:
+		mine.Refusal = t.admitChannel(&theirs)
 	}
 	if mine.Refusal != "" {
 		t.log.printf("refused %s (from %s): %s", theirs.Addr(), from, mine.Refusal)
@@ -117,6 +129,24 @@ func (t *Transport) welcome(c *secured, from string) (hello, error) {
 		return theirs, errors.Join(err, refused{mine.Refusal})
 	}
 	return theirs, c.SetDeadline(time.Time{})
+}
+
+// admitChannel finds the remote of a dialer, or says why it gets no channel.
+func (t *Transport) admitChannel(theirs *hello) (refusal string) {
+	if theirs.Class >= classCount || theirs.Class < classControl || theirs.Shard && theirs.Class < classStreams {
+		return fmt.Sprintf("connection class %d is unknown", theirs.Class)
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if theirs.Shard {
+		theirs.remote = t.other(theirs.Node())
+	} else if theirs.remote = t.answerable(theirs.Node()); theirs.remote == nil {
+		return "two nodes have the name " + theirs.Addr()
+	}
+	if err := theirs.remote.admits(theirs.Boot); err != nil {
+		return err.Error()
+	}
+	return ""
 }
 
 // refusal says why a node must not have what it wants, "" if it may.
@@ -129,10 +159,13 @@ func refusal(mine, theirs hello) string {
 	case theirs.Cluster != mine.Cluster:
 		return otherCluster(mine, theirs)
 	case theirs.ID == mine.ID:
+		if theirs.Boot == mine.Boot {
+			return "the name of another node leads to this one, " + mine.Addr()
+		}
 		return fmt.Sprintf("%s and %s have the same identity: one data directory is a copy of the other. Empty one of them",
 			theirs.Addr(), mine.Addr())
 	case theirs.To != 0 && theirs.To != mine.ID:
-		return fmt.Sprintf("%s has a new identity and data directory", mine.Addr())
+		return fmt.Sprintf("%s has a new identity and data directory, or the address of another node", mine.Addr())
 	}
 	return ""
 }

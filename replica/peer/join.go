@@ -184,7 +184,7 @@ func (t *Transport) ask(ctx context.Context, addr, want string) (hello, error) {
 	if err != nil {
 		return hello{}, err
 	}
-	c, theirs, err := t.dial(ctx, n, want, 0)
+	c, theirs, err := t.greet(ctx, ctx, n, hello{Want: want})
 	if err == nil {
 		c.Close()
 	}

@@ -138,7 +138,7 @@ func TestMessages(t *testing.T) {
 	members := []cluster.Node{a.member(), b.member(), former}
 	a.Members(members)
 	b.Members(members)
-	if links := *a.links.Load(); len(links) != 1 || links[2] == nil {
+	if links := *a.group.Load(); len(links) != 1 || links[2] == nil {
 		t.Errorf("a connects to %v", links)
 	}
 	const count = 2000
@@ -252,7 +252,7 @@ func TestReconnect(t *testing.T) {
 func TestLost(t *testing.T) {
 	a := newNode(t, 1, freePort(t), nil)
 	a.Attach(a)
-	l := &link{t: a.Transport, node: cluster.Node{ID: 2}, wake: make(chan struct{}, 1)}
+	l := &sender{remote: &remote{t: a.Transport, id: 2}, class: classLog}
 	half := strings.Repeat("x", maxQueued/2)
 	l.add(message(1, 2, 1, half))
 	l.add(message(1, 2, 2, half))

@@ -83,11 +83,17 @@ func Own(ctx context.Context, list []string, addr string) (string, error) {
 	return "", fmt.Errorf("%s are all addresses of this machine: choose one with --addr", strings.Join(own, " and "))
 }
 
+// HasHostname reports whether a host is named after this machine. That needs no DNS.
+func HasHostname(host string) bool {
+	name, err := os.Hostname()
+	return err == nil && (isShort(name, host) || isShort(host, name))
+}
+
 // isThisMachine reports whether a name or an IP address is one of this machine's. The error says that the system does not
 // tell its addresses.
 func isThisMachine(ctx context.Context, host string) (bool, error) {
 	// The name may be unknown to DNS as long as the node does not run: so it is in Kubernetes.
-	if name, err := os.Hostname(); err == nil && (isShort(name, host) || isShort(host, name)) {
+	if HasHostname(host) {
 		return true, nil
 	}
 	ips, err := net.DefaultResolver.LookupIP(ctx, "ip", host)

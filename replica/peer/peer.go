@@ -1,22 +1,22 @@
 // Package peer connects the nodes of a cluster. Each node listens on its peer port, by default the client port + 10000.
 //
-// For the messages of the consensus there is one connection for each pair of nodes and direction (link.go). Copies of the
-// store, requests of a new node and relayed clients have connections of their own. On every connection both nodes first
-// prove that they know the cluster's secret (handshake.go), and then say who they are (hello.go). Heartbeats end all
-// connections with a node that has gone silent (session.go).
+// Two nodes have one connection for each class of traffic, and both use it (remote.go, channel.go). Proxied clients, snapshots and the
+// services of shards are streams on those (stream.go). On every connection both nodes first prove that they know the cluster's secret
+// (handshake.go), and then say who they are (hello.go). Older releases get the connections that they know (released.go).
 //
 // This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package peer
 
 import (
+	"cmp"
 	"context"
+	"crypto/rand"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
 	"os"
 	"path/filepath"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -36,7 +36,7 @@ type Replica interface {
 	Step(m *raftpb.Message, more bool)
 	// Lost says that messages to a node may be lost.
 	Lost(node uint64)
-	// Heard says that a member's process is alive. It is called twice a second.
+	// Heard says that a member's process is alive. It is called at least twice a second.
 	Heard(node uint64)
 	// Checkpoint makes dir a copy of the store. index is the newest entry in it.
 	Checkpoint(dir string) (index uint64, err error)
@@ -67,6 +67,10 @@ type Options struct {
 	// key per machine and not per process.
 	Salt [16]byte
 
+	// ElectionTimeout and SnapshotRate apply until Tune is called. Zero stands for the default.
+	ElectionTimeout time.Duration
+	SnapshotRate    int64
+
 	keys *keyring // of Secret, if a test has them already
 }
 
@@ -80,17 +84,25 @@ type Transport struct {
 	clients           atomic.Pointer[func(net.Conn)] // takes relayed clients
 	shards            atomic.Pointer[func(net.Conn)] // takes connections from other shards
 	self              atomic.Pointer[Self]
-	links             atomic.Pointer[map[uint64]*link] // to the other members. Members changes it
-	ctx               context.Context                  // ends with Close
+	group             atomic.Pointer[map[uint64]*remote] // the other members. It is replaced under mu
+	ctx               context.Context                    // ends with Close
 	end               context.CancelFunc
 	running           sync.WaitGroup
 	dialled, accepted sessions
 	started           time.Time
 	misfits           atomic.Int32 // see considerRejoin
+	boot              string       // see hello.Boot
+	names             redial.Resolver
+	handshakes        chan struct{} // a semaphore, see maxHandshakes
+	windows           atomic.Int64  // see maxGrowth
+	stalls            atomic.Int64
+	electionTimeout   atomic.Int64
+	pace              pace
 
 	mu      sync.Mutex
 	pending map[net.Conn]struct{} // of strangers, who have not proved themselves yet
-	from    map[uint64]net.Conn   // on which the messages of a node come in
+	from    map[uint64]net.Conn   // on which the messages of a node without channels come in
+	others  map[uint64]*remote    // the processes of shards
 	out     map[uint64]*outCopy   // copies of the store that other nodes fetch
 }
 
@@ -110,11 +122,13 @@ func Listen(o Options) (*Transport, error) {
 		return nil, fmt.Errorf("listen for other nodes: %w", err)
 	}
 	t := &Transport{opts: o, handshaker: h, listener: l, pending: map[net.Conn]struct{}{}, from: map[uint64]net.Conn{},
-		out: map[uint64]*outCopy{}, started: time.Now()}
+		out: map[uint64]*outCopy{}, others: map[uint64]*remote{}, started: time.Now(), boot: rand.Text(),
+		handshakes: make(chan struct{}, maxHandshakes)}
+	t.Tune(o.ElectionTimeout, cmp.Or(o.SnapshotRate, defaultCopyRate))
 	t.ctx, t.end = context.WithCancel(context.Background())
 	t.log.print = o.Logf
 	t.self.Store(&o.Self)
-	t.links.Store(&map[uint64]*link{})
+	t.group.Store(&map[uint64]*remote{})
 	t.running.Go(t.accept)
 	return t, nil
 }
@@ -133,17 +147,23 @@ func (t *Transport) Self() Self { return *t.self.Load() }
 // Node returns this node's id and address.
 func (t *Transport) Node() cluster.Node { return t.self.Load().Node() }
 
+// Tune changes what follows from the node's parameters. Silence that Raft tolerates resets no connection. snapshotRate bounds the bytes
+// per second of all snapshots that this node sends; 0 is no limit.
+func (t *Transport) Tune(electionTimeout time.Duration, snapshotRate int64) {
+	t.electionTimeout.Store(int64(electionTimeout))
+	t.pace.rate.Store(snapshotRate)
+}
+
+// Stalls returns how many connections were reset because they made no progress while others to the same node did.
+func (t *Transport) Stalls() int64 { return t.stalls.Load() }
+
 // Dial connects this node's server to that of another member.
 func (t *Transport) Dial(node uint64) (net.Conn, error) {
-	l := (*t.links.Load())[node]
-	if l == nil {
-		return nil, fmt.Errorf("node %x is not a member", node)
-	}
-	c, _, err := t.dial(l.ctx, l.node, wantClients, node)
+	r, err := t.member(node)
 	if err != nil {
 		return nil, err
 	}
-	return c, nil
+	return r.open(r.ctx, classStreams, wantClients)
 }
 
 // Accept names the function that takes the connections which other servers have dialled. f runs on a goroutine of its own
@@ -244,93 +264,34 @@ func (t *Transport) serve(nc net.Conn) (taken bool) {
 	if err != nil {
 		return false
 	}
-	if theirs.Session != "" {
-		t.accepted.get(theirs.Session).add(c)
+	if theirs.Want != wantChannel {
+		return t.serveReleased(c, theirs)
 	}
-	defer func() {
-		if !taken {
-			c.Close()
-		}
-	}()
-	switch theirs.Want {
-	case wantHeartbeats:
-		if c.session != nil {
-			_ = c.session.beat(c, false) // the dialer logs it
-		}
-	case wantMessages:
-		t.receive(c, theirs.Node())
-	case wantCopy:
-		t.sendCopy(c, theirs)
-	case wantShard:
-		(*t.shards.Load())(c)
-		return true
-	case wantClients:
-		if f := t.clients.Load(); f != nil {
-			(*f)(c)
-			return true
-		}
-	}
-	return false
+	theirs.remote.add(c, theirs.Class, false, theirs.Boot)
+	return true
 }
 
-// dial connects to another node, and says what this one wants of it. The connection closes when ctx ends.
-func (t *Transport) dial(ctx context.Context, n cluster.Node, want string, to uint64) (*secured, hello, error) {
-	return t.connect(ctx, ctx, n, want, to)
+// serveStream answers a stream that another node has opened.
+func (t *Transport) serveStream(r *remote, s *stream) {
+	switch clients := t.clients.Load(); {
+	case r.shard && t.shards.Load() != nil:
+		(*t.shards.Load())(s)
+	case !r.shard && s.channel.class == classBulk:
+		t.sendCopy(s, r.address())
+		s.Close()
+	case !r.shard && clients != nil:
+		(*clients)(timelyStream{s})
+	default:
+		s.Abort()
+	}
 }
 
-// connect is dial with one context for the handshake, and another for the connection's life.
-func (t *Transport) connect(ctx, life context.Context, n cluster.Node, want string, to uint64) (*secured, hello, error) {
-	if want == "" || want == wantToJoin { // the hellos are all that is said
-		return t.greet(ctx, life, n, want, to, "")
-	}
-	s := t.dialled.get(n.FullAddr())
-	c, theirs, err := t.greet(ctx, life, n, want, to, s.id)
-	if err != nil {
-		return nil, theirs, err
-	}
-	t.joinDialled(s, c, theirs, func() (*secured, hello, error) {
-		c, theirs, err := t.greet(t.ctx, t.ctx, n, wantHeartbeats, 0, s.id)
-		if err == nil {
-			s.add(c)
-		}
-		return c, theirs, err
+// greet opens a connection that is no channel, and exchanges the hellos. ctx bounds that, and life the connection.
+func (t *Transport) greet(ctx, life context.Context, n cluster.Node, request hello) (c *secured, theirs hello, err error) {
+	err = t.reach(ctx, life, n, func(conn *secured) (err error) {
+		c = conn
+		theirs, err = t.introduce(c, request)
+		return err
 	})
-	if c.version == legacyProtocol && want == wantMessages {
-		t.log.printf("using the legacy handshake with %s: upgrade it, then set cluster-legacy-handshake no", theirs.Addr())
-	}
-	return c, theirs, nil
-}
-
-// greet opens a connection, authenticates it and exchanges the hellos.
-func (t *Transport) greet(ctx, life context.Context, n cluster.Node, want string, to uint64, session string) (*secured, hello, error) {
-	nc, err := redial.TCP(ctx, address(n.Host, n.Peer()), dialTime)
-	if err != nil {
-		return nil, hello{}, cause(err)
-	}
-	nc = own(life, nc)
-	defer context.AfterFunc(ctx, func() { nc.Close() })()
-	var theirs hello
-	c, err := t.handshaker.authenticate(ctx, nc, n.Host, true)
-	if err == nil {
-		theirs, err = t.introduce(c, want, to, session)
-	}
-	if err != nil {
-		nc.Close()
-		return nil, theirs, err
-	}
-	return c, theirs, nil
-}
-
-func address(host string, port int) string { return net.JoinHostPort(host, strconv.Itoa(port)) }
-
-// dialTime is short because the next attempt may find that the network is whole again.
-const dialTime = time.Second
-
-// cause takes the cause out of a network error, whose other parts repeat the address.
-func cause(err error) error {
-	var op *net.OpError
-	if errors.As(err, &op) {
-		return op.Err
-	}
-	return err
+	return c, theirs, err
 }

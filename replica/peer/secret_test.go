@@ -43,7 +43,7 @@ func key(t testing.TB, secret string) *handshaker {
 // eachProtocol runs a test for nodes whose newest protocol is each of the versions.
 func eachProtocol(t *testing.T, test func(t *testing.T, secret *handshaker)) {
 	h := key(t, "s")
-	for _, h.newest = range []byte{legacyProtocol, protocol} {
+	for _, h.newest = range []byte{legacyProtocol, sessionProtocol, protocol} {
 		t.Run(fmt.Sprint("protocol ", h.newest), func(t *testing.T) { test(t, h) })
 	}
 }

@@ -82,6 +82,14 @@ func (c *secured) Close() error {
 	return c.Conn.Close()
 }
 
+// disown keeps the connection open beyond the context that owns it. It returns false if that has ended already.
+func (c *secured) disown() bool {
+	o, ok := c.Conn.(*owned)
+	return !ok || o.release()
+}
+
+func (c *secured) idle() bool { return len(c.rest) == 0 }
+
 // CloseWrite tells the other node that nothing more will be written.
 func (c *secured) CloseWrite() error {
 	if tcp := c.tcp(); tcp != nil {

@@ -1,6 +1,6 @@
 package peer
 
-// How every connection between two nodes notices silence.
+// How a connection that is no channel notices silence (released.go).
 //
 // TCP needs minutes to give up on a peer that is gone. And when the network returns, it waits out its retransmission backoff, and then
 // delivers bytes that are long outdated. So all connections that a node dials to one address form a session, whose id is in their hellos.

@@ -17,20 +17,104 @@ func IsWrongSecret(err error) bool { return errors.Is(err, errSecret) }
 // AcceptShards sets the function that owns each connection made by DialNode. It runs on a goroutine of its own.
 func (t *Transport) AcceptShards(f func(net.Conn)) { t.shards.Store(&f) }
 
-// DialNode connects to the shard process with the address of n, whichever Raft group it is in. ctx limits only the handshake.
+// DialNode connects to the shard process n, whichever Raft group it is in. If n has no ID, any process at its address will do. ctx limits
+// only the dialling.
 func (t *Transport) DialNode(ctx context.Context, n cluster.Node) (net.Conn, error) {
-	c, _, err := t.connect(ctx, t.ctx, n, wantShard, 0)
+	return t.dialShard(ctx, n, classStreams)
+}
+
+// DialBulk is DialNode for a large transfer, which must not delay the other connections.
+func (t *Transport) DialBulk(ctx context.Context, n cluster.Node) (net.Conn, error) {
+	c, err := t.dialShard(ctx, n, classBulk)
+	if err != nil && ctx.Err() == nil { // perhaps only the other node can dial
+		return t.dialShard(ctx, n, classStreams)
+	}
+	return c, err
+}
+
+func (t *Transport) dialShard(ctx context.Context, n cluster.Node, c class) (net.Conn, error) {
+	if n.ID == 0 {
+		return t.dialByName(ctx, n)
+	}
+	t.mu.Lock()
+	r := t.other(n)
+	t.mu.Unlock()
+	if !r.released.Load() {
+		// A process that has taken the name of n gets the call, and so learns that n's cluster is still running.
+		if ch, err := r.connect(ctx, c); err == nil {
+			return ch.open(ctx)
+		} else if !errors.Is(err, errReleased) && !errors.Is(err, errReplaced) {
+			return nil, err
+		}
+	}
+	conn, err := t.dialByName(ctx, n)
+	if err == nil && conn.(*secured).version >= channelProtocol {
+		r.released.Store(false)
+	}
+	return conn, err
+}
+
+// dialByName opens a connection of its own, as releases without channels do.
+func (t *Transport) dialByName(ctx context.Context, n cluster.Node) (net.Conn, error) {
+	c, theirs, err := t.connect(ctx, t.ctx, n, wantShard, 0)
 	if err != nil {
 		return nil, err
+	}
+	if n.ID != 0 && theirs.ID != n.ID && theirs.Host != "" && theirs.Addr() != n.Addr() {
+		defer c.Close()
+		return nil, misdirected(n, c, theirs)
 	}
 	return c, nil
 }
 
+// other returns the remote of a shard process, and notes its address. t.mu is held.
+func (t *Transport) other(n cluster.Node) *remote {
+	r := t.others[n.ID]
+	if r == nil {
+		r = t.newRemote(n, true)
+		t.others[n.ID] = r
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.node, r.used = n, time.Now()
+	return r
+}
+
+// forgetIdle ends the remote of a shard process that has not been used for a while.
+func (t *Transport) forgetIdle(r *remote) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if time.Since(r.used) > idleTime && t.others[r.id] == r {
+		delete(t.others, r.id)
+		r.end()
+	}
+}
+
+// RoundTrip returns the longest round trip to a shard process that is connected.
+func (t *Transport) RoundTrip() (longest time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, r := range t.others {
+		longest = max(longest, r.roundTrip())
+	}
+	return longest
+}
+
 // welcomeAnyGroup answers a node that may belong to another Raft group.
-func (t *Transport) welcomeAnyGroup(c *secured, mine hello, want string) error {
+func (t *Transport) welcomeAnyGroup(c *secured, mine hello, theirs *hello) error {
 	mine.Member = false // member lists of different groups are not comparable
-	if want == wantShard && t.shards.Load() == nil {
+	switch {
+	case theirs.Want != wantHeartbeats && t.shards.Load() == nil:
 		mine.Refusal = "it is starting, or runs without --shards"
+	case theirs.Want != wantChannel:
+	case theirs.To != mine.ID:
+		mine.Refusal = errReplaced.Error()
+	default:
+		mine.Refusal = t.admitChannel(theirs)
+	}
+	if mine.Refusal != "" {
 		return errors.Join(writeJSON(c, mine), refused{mine.Refusal})
 	}
 	return errors.Join(writeJSON(c, mine), c.SetDeadline(time.Time{}))

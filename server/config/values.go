@@ -26,6 +26,8 @@ type Values struct {
 	ClusterSecret, ClusterReads, ClusterRedirect string
 	ClusterAnnounceIP                            string
 	ReplicaMaxLag                                int // ms
+	ElectionTimeout                              int // ms
+	SnapshotRate                                 int // bytes per second
 	SentinelMasterNames                          string
 	ClusterLegacyHandshake                       bool
 	ClusterPort, SentinelPort                    int

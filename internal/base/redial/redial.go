@@ -3,6 +3,7 @@ package redial
 
 import (
 	"context"
+	"math/rand/v2"
 	"net"
 	"time"
 )
@@ -43,13 +44,18 @@ func TCP(ctx context.Context, address string, timeout time.Duration) (net.Conn, 
 // A Backoff is the last pause. Set it to 0 after a success.
 type Backoff time.Duration
 
-// Wait pauses a little longer than the last time. It returns false if ctx has ended.
-func (b *Backoff) Wait(ctx context.Context) bool {
+// Next returns a pause that is a little longer than the last one, with jitter.
+func (b *Backoff) Next() time.Duration {
 	*b = min(*b+*b/4+Backoff(10*time.Millisecond), Backoff(Max))
+	return time.Duration(*b - rand.N(*b/4))
+}
+
+// Wait makes the next pause. It returns false if ctx has ended.
+func (b *Backoff) Wait(ctx context.Context) bool {
 	select {
 	case <-ctx.Done():
 		return false
-	case <-time.After(time.Duration(*b)):
+	case <-time.After(b.Next()):
 		return true
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/evald/evald/internal/base/tcpconn"
 	"github.com/evald/evald/internal/shard"
 	"github.com/evald/evald/internal/slots"
 )
@@ -25,11 +26,12 @@ import (
 const Service = "backup"
 
 const (
-	// PauseTime is how long a leader waits for Checkpoint after Pause.
-	PauseTime      = 2 * time.Second
-	settleTime     = 3 * time.Second
-	checkpointTime = time.Hour // without hard links it copies the store
+	pauseTime  = 2 * time.Second
+	settleTime = 3 * time.Second
 )
+
+// PauseTime returns how long a leader waits for Checkpoint after Pause.
+func PauseTime(n shard.Network) time.Duration { return shard.Timeout(n, pauseTime) }
 
 // A Step is what a leader is asked to do. All but Pause fail unless the pause has lasted.
 type Step int
@@ -68,8 +70,7 @@ type Shard interface {
 func Serve(term context.Context, c net.Conn, s Shard) {
 	defer c.Close()
 	var r Request
-	c.SetReadDeadline(time.Now().Add(settleTime + 3*PauseTime))
-	for in := json.NewDecoder(c); in.Decode(&r) == nil; {
+	for in := json.NewDecoder(tcpconn.WithProgress(c, settleTime+3*pauseTime)); in.Decode(&r) == nil; {
 		state, err := s.Do(term, r)
 		if err == nil && r.Step == Checkpoint {
 			err = writeFile(r.Dir, partFile, []byte(r.ID))
@@ -86,6 +87,7 @@ func Serve(term context.Context, c net.Conn, s Shard) {
 
 type coordinator struct {
 	id, dir string
+	pause   time.Duration
 	known   int   // shard numbers in use
 	numbers []int // of the shards that were not removed
 	absent  []int // of those that a partial backup leaves out
@@ -100,7 +102,7 @@ func Take(ctx context.Context, network shard.Network, dir string, partial bool) 
 		return nil, fmt.Errorf("%s is not empty", dir)
 	}
 	shards := network.Topology().Shards
-	co := &coordinator{id: rand.Text(), dir: dir, known: len(shards), numbers: []int{0}}
+	co := &coordinator{id: rand.Text(), dir: dir, pause: PauseTime(network), known: len(shards), numbers: []int{0}}
 	for i := 1; i < len(shards); i++ {
 		if !shards[i].Removed {
 			co.numbers = append(co.numbers, i)
@@ -109,7 +111,7 @@ func Take(ctx context.Context, network shard.Network, dir string, partial bool) 
 	co.conns, co.states = make([]net.Conn, len(co.numbers)), make([]State, len(co.numbers))
 	ctx, hangUp := context.WithCancel(ctx)
 	defer hangUp()
-	dialing, cancel := context.WithTimeout(ctx, PauseTime)
+	dialing, cancel := context.WithTimeout(ctx, co.pause)
 	defer cancel()
 	err := co.each(func(i int) (err error) {
 		if co.conns[i], err = network.Dial(dialing, co.numbers[i], 0, Service); err == nil {
@@ -153,17 +155,17 @@ func (co *coordinator) dropAbsent() {
 
 // run pauses again until it finds no handover of slots in flight, except with an absent shard. None begins during a pause.
 func (co *coordinator) run() error {
-	for end := time.Now().Add(settleTime); ; time.Sleep(20 * time.Millisecond) {
+	for end := time.Now().Add(settleTime + co.pause - pauseTime); ; time.Sleep(20 * time.Millisecond) {
 		for _, step := range []Step{Pause, Report} {
-			if err := co.ask(step, PauseTime); err != nil {
+			if err := co.ask(step, co.pause); err != nil {
 				return err
 			}
 		}
 		unsettled := co.settled()
 		if unsettled == nil {
-			return cmp.Or(co.ask(Checkpoint, checkpointTime), co.settled())
+			return cmp.Or(co.ask(Checkpoint, 0), co.settled()) // without hard links it copies the store
 		}
-		if err := co.ask(Resume, PauseTime); err != nil || time.Now().After(end) {
+		if err := co.ask(Resume, co.pause); err != nil || time.Now().After(end) {
 			return cmp.Or(err, unsettled)
 		}
 	}
@@ -199,10 +201,13 @@ func partition(owned []slots.Set) error {
 	return nil
 }
 
+// ask has no time limit if limit is 0. A shard that goes silent or loses its leader still ends it.
 func (co *coordinator) ask(step Step, limit time.Duration) error {
 	return co.each(func(i int) error {
 		c, state := co.conns[i], &co.states[i]
-		c.SetDeadline(time.Now().Add(limit))
+		if c.SetDeadline(time.Time{}); limit != 0 {
+			c.SetDeadline(time.Now().Add(limit))
+		}
 		*state = State{}
 		if err := json.NewEncoder(c).Encode(Request{step, co.id, Dir(co.dir, i)}); err != nil {
 			return err

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/evald/evald/internal/shard"
 	"github.com/evald/evald/internal/slots"
@@ -27,6 +28,8 @@ type leader struct {
 	*leaders
 	number, reports int
 }
+
+func (*leaders) RoundTrip() time.Duration { return 0 }
 
 func (*leaders) Topology() *shard.Topology {
 	return &shard.Topology{Shards: []shard.Shard{{}, {Removed: true}, {}}}

@@ -91,7 +91,7 @@ func (s *Service) hear() {
 // Silence returns for how long an answer of shard 0 has been overdue.
 func (s *Service) Silence() time.Duration {
 	if at := s.heard.Load(); at != nil {
-		return max(0, time.Since(*at)-pollTime)
+		return max(0, time.Since(*at)-pollTime-2*s.Network.RoundTrip())
 	}
 	return 0
 }
@@ -126,9 +126,7 @@ func (s *Service) serve(ctx context.Context, from int, c net.Conn) {
 
 // pull follows shard 0 until something fails.
 func (s *Service) pull(ctx context.Context) {
-	dialing, cancel := context.WithTimeout(ctx, pollTime)
-	defer cancel()
-	c, err := s.Network.Dial(dialing, 0, 0, serviceName)
+	c, err := s.Network.Dial(ctx, 0, 0, serviceName)
 	if err != nil {
 		return
 	}
@@ -160,7 +158,7 @@ func (s *Service) Lagging(src *Source, number uint64) []int {
 
 // Await returns on shard 0 when every shard has a version. ctx must end with the leader's term.
 func (s *Service) Await(ctx context.Context, number uint64, limit time.Duration) error {
-	for timeout := time.After(limit); ; {
+	for timeout := time.After(shard.Timeout(s.Network, limit)); ; {
 		var lagging LagError
 		acked := s.acked.next()
 		if err := s.Host.Lead(ctx, func(src *Source) { lagging = s.Lagging(src, number) }); err != nil {

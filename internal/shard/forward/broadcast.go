@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/evald/evald/internal/base/tcpconn"
 	"github.com/evald/evald/internal/shard"
 )
 
@@ -109,8 +110,7 @@ func (b *Broadcaster) write(ctx context.Context, to process, q *queue, batches n
 		}()
 		q.conn, q.open = c, open
 	}
-	q.conn.SetWriteDeadline(time.Now().Add(writeTime))
-	_, err := batches.WriteTo(q.conn)
+	_, err := batches.WriteTo(tcpconn.WithProgress(q.conn, shard.Timeout(b.Network, writeTime)))
 	if err != nil {
 		q.conn.Close()
 		q.conn = nil

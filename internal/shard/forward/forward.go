@@ -10,6 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/evald/evald/internal/base/redial"
+	"github.com/evald/evald/internal/base/tcpconn"
 	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/internal/shard"
 )
@@ -22,7 +24,7 @@ const Misdirected = "TRYAGAIN this node does not serve the forwarded command"
 
 const (
 	retryTime = 20 * time.Millisecond
-	dialTime  = time.Second
+	dialTime  = 2 * time.Second // after which the connections to a silent process are reset
 	idleTime  = 2 * time.Second
 )
 
@@ -33,6 +35,7 @@ type Call struct {
 	Command   []byte
 	ReadOnly  bool          // it may run twice
 	Search    time.Duration // how long to look for the leader
+	Timeout   time.Duration // without progress, on a local network
 }
 
 // Forwarder sends calls. It keeps a client's connection for its next read.
@@ -53,11 +56,14 @@ type idleConn struct {
 
 // Do returns the leader's reply. An error says whether the command may have run.
 func (f *Forwarder) Do(ctx context.Context, call Call) ([]byte, error) {
-	for end := time.Now().Add(call.Search); ; time.Sleep(retryTime) {
+	timeout := shard.Timeout(f.Network, call.Timeout)
+	for end, retry := time.Now().Add(call.Search), redial.Backoff(0); ; retry.Wait(ctx) {
 		to := route{call.Shard(), call.Handshake}
-		if c, err := f.connect(ctx, to, call.ReadOnly); err == nil {
+		dialing, cancel := context.WithTimeout(ctx, min(timeout, shard.Timeout(f.Network, dialTime)))
+		c, err := f.connect(dialing, to, call.ReadOnly)
+		if cancel(); err == nil {
 			stop := context.AfterFunc(ctx, func() { c.Close() })
-			answer, err := Exchange(c, call.Command)
+			answer, err := Exchange(tcpconn.WithProgress(c, timeout), call.Command)
 			served := err == nil && string(answer) != "-"+Misdirected+"\r\n"
 			if stop() && served && call.ReadOnly {
 				f.keep(to, c)
@@ -96,8 +102,6 @@ func (f *Forwarder) keep(to route, c net.Conn) {
 }
 
 func dial(ctx context.Context, network shard.Network, to int, node uint64, handshake string) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, dialTime)
-	defer cancel()
 	c, err := network.Dial(ctx, to, node, Service)
 	if err != nil {
 		return nil, err

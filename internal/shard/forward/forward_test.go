@@ -20,6 +20,8 @@ type pipes struct {
 	serve func(to int, c net.Conn)
 }
 
+func (pipes) RoundTrip() time.Duration { return 0 }
+
 func (pipes) Self() int { return 0 }
 
 func (pipes) Topology() *shard.Topology {
@@ -44,7 +46,7 @@ func TestOnlyReadsAreRepeatedAfterALostReply(t *testing.T) {
 			io.WriteString(c, []string{"-" + Misdirected + "\r\n", "*2\r\n:0\r\n", ":1\r\n"}[attempts.Add(1)-1])
 			c.Close()
 		}}}
-		got, err := f.Do(t.Context(), Call{func() int { return 1 }, "h", []byte("c"), readOnly, time.Minute})
+		got, err := f.Do(t.Context(), Call{func() int { return 1 }, "h", []byte("c"), readOnly, time.Minute, time.Minute})
 		if err != nil {
 			got = []byte(err.Error())
 		}

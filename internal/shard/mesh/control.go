@@ -93,7 +93,7 @@ func (m *Mesh) call(ctx context.Context, p topo.Peer, q Request) (a answer, err 
 		return a, err
 	}
 	defer c.Close()
-	if err = exchange(ctx, c, q, &a); err == nil && a.Retry {
+	if err = m.exchange(ctx, c, q, &a); err == nil && a.Retry {
 		err = ErrRetry
 	}
 	return a, err

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/cluster"
+	"github.com/evald/evald/internal/base/tcpconn"
 	"github.com/evald/evald/internal/shard"
 	"github.com/evald/evald/internal/shard/topo"
 )
@@ -24,7 +25,9 @@ import (
 // A Transport makes authenticated, encrypted connections.
 type Transport interface {
 	DialNode(ctx context.Context, n cluster.Node) (net.Conn, error)
+	DialBulk(ctx context.Context, n cluster.Node) (net.Conn, error)
 	AcceptShards(func(net.Conn))
+	RoundTrip() time.Duration
 }
 
 // Options describe one process.
@@ -138,8 +141,32 @@ func (m *Mesh) Dial(ctx context.Context, number int, node uint64, service string
 	if err != nil {
 		return nil, err
 	}
+	if node == 0 { // the caller should not wait for a silent leader once there is another
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithCancel(ctx)
+		defer cancel()
+		go m.cancelIfDeposed(ctx, cancel, p)
+	}
 	return m.dial(ctx, p, service)
 }
+
+func (m *Mesh) cancelIfDeposed(ctx context.Context, cancel func(), leader topo.Peer) {
+	defer cancel()
+	for {
+		changed := m.changes()
+		if p, err := find(m.Topology(), leader.Shard, 0); err != nil || p != leader {
+			return
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// RoundTrip implements shard.Network.
+func (m *Mesh) RoundTrip() time.Duration { return m.opts.Transport.RoundTrip() }
 
 func find(t *shard.Topology, number int, node uint64) (topo.Peer, error) {
 	if number >= 0 && number < len(t.Shards) {
@@ -173,16 +200,19 @@ func readHeader(c net.Conn) (h header, err error) {
 }
 
 const (
-	callTimeout = 5 * time.Second
+	callTimeout = 5 * time.Second // without progress
 	maxFrame    = 16 << 20
 	superseded  = "this shard was removed or replaced"
 )
 
 func (m *Mesh) dial(ctx context.Context, p topo.Peer, service string) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	ctx, cancel := context.WithTimeout(ctx, shard.Timeout(m, callTimeout))
 	defer cancel()
-	n := p.Node()
-	c, err := m.opts.Transport.DialNode(ctx, n)
+	n, dial := p.Node(), m.opts.Transport.DialNode
+	if service == shard.BulkService {
+		dial = m.opts.Transport.DialBulk
+	}
+	c, err := dial(ctx, n)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", n.FullAddr(), err)
 	}
@@ -192,7 +222,7 @@ func (m *Mesh) dial(ctx context.Context, p topo.Peer, service string) (net.Conn,
 		h.Cluster, h.Incarnation, h.Generation = r.Cluster, r.Incarnation, m.generation(r)
 	}
 	var refusal string
-	if err = exchange(ctx, c, h, &refusal); err == nil && refusal == "" {
+	if err = m.exchange(ctx, c, h, &refusal); err == nil && refusal == "" {
 		return c, nil
 	}
 	c.Close()
@@ -272,11 +302,11 @@ func receive(r io.Reader, v any) error {
 	return json.Unmarshal(text, v)
 }
 
-// exchange sends a message and reads the answer. It closes c if that takes too long.
-func exchange(ctx context.Context, c net.Conn, question, answer any) error {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
+// exchange sends a message and reads the answer. It closes c if ctx ends.
+func (m *Mesh) exchange(ctx context.Context, c net.Conn, question, answer any) error {
 	defer context.AfterFunc(ctx, func() { c.Close() })()
+	defer c.SetDeadline(time.Time{})
+	c = tcpconn.WithProgress(c, shard.Timeout(m, callTimeout))
 	if err := send(c, question); err != nil {
 		return err
 	}

@@ -27,6 +27,7 @@ type State struct {
 	Starts     uint64 // the term of an unreplicated shard
 	Divide     int    // shard 0 was created empty, and divides the slots among this many shards
 	Contested  bool   `json:",omitempty"` // it has stopped for another cluster, so the next start listens for that one
+	Moved      bool   `json:",omitempty"` // its address has changed since its first start
 	// HasPeerPort is false if a release that ignored cluster-port wrote the state, and as long as that parameter stays set.
 	HasPeerPort bool `json:",omitempty"`
 	Known       topo.Update

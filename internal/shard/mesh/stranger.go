@@ -63,15 +63,16 @@ func (m *Mesh) listenForStrangers(ctx context.Context) error {
 	}
 }
 
-// noteStranger is called with the lock held. A restored cluster continues: the operator has chosen it over the original, one of
-// whose machines may merely have come back.
+// noteStranger is called with the lock held. Only a cluster that was created at this address stops. A process that has joined a cluster,
+// or has moved here, has merely inherited the address. A restored cluster continues too: the operator has chosen it over the original,
+// one of whose machines may have come back.
 func (m *Mesh) noteStranger(h *header, r *topo.Registry) {
 	if time.Since(m.stranger.heard) > strangerTime {
 		m.opts.Log.Error("A node of another cluster expects one of its shards at this address, and may serve the same slots: stop it",
 			"node", h.Addr)
 	}
 	m.stranger.addr, m.stranger.heard = h.Addr, time.Now()
-	if h.unrelated(r) {
+	if h.unrelated(r) && m.opts.Machines == "" && !m.opts.Moved {
 		m.stranger.err = cmp.Or(m.stranger.err, h.errContested())
 	}
 }

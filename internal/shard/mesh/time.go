@@ -14,7 +14,9 @@ import (
 
 const (
 	clockInterval = 2 * time.Second
-	maxRoundTrip  = 20 * time.Millisecond // a sample can be wrong by half of it
+	// maxDelay is how much longer than the link's round trip a sample may take. It is wrong by up to half of that, and by half the
+	// difference between the delays of the link's two directions.
+	maxDelay = 20 * time.Millisecond
 	// How long a reading is used. The server renews its own ten times a second, unless it is loading or stalled.
 	ownLifetime, sampleLifetime = time.Second, time.Minute
 )
@@ -40,7 +42,8 @@ func (r *reading) now(lifetime time.Duration) *clock.Guide {
 // times are the newest readings of this shard and of shard 0.
 type times struct {
 	own, first atomic.Pointer[reading]
-	start      atomic.Pointer[reading] // from the answer that enrolled this shard
+	asking     atomic.Pointer[time.Time] // since when this process has been a leader that wants samples; nil: it is none
+	start      atomic.Pointer[reading]   // from the answer that enrolled this shard
 }
 
 func (t *times) enrolled(a answer) {
@@ -57,6 +60,16 @@ func (m *Mesh) Clock(c *clock.Clock) *clock.Guide {
 	own := c.Guide()
 	m.clock.own.Store(&reading{own, time.Now()})
 	return m.clock.first.Load().now(sampleLifetime)
+}
+
+// TimeOffset returns how far this shard's time is ahead of shard 0's, if this process compares them. follows is false if it has tried for
+// several intervals, and has no sample.
+func (m *Mesh) TimeOffset() (offset time.Duration, follows bool) {
+	since, own, first := m.clock.asking.Load(), m.clock.own.Load().now(sampleLifetime), m.clock.first.Load().now(sampleLifetime)
+	if since != nil && own != nil && first != nil {
+		return time.Duration(own.Time - first.Time), true
+	}
+	return 0, since == nil || time.Since(*since) < 5*clockInterval
 }
 
 func (m *Mesh) tellTime() answer {
@@ -76,8 +89,10 @@ func (m *Mesh) leads() (yes bool) {
 func (m *Mesh) followClock() {
 	for retry := redial.Backoff(0); retry.Wait(m.ctx); {
 		if !m.leads() {
+			m.clock.asking.Store(nil)
 			continue
 		}
+		m.clock.asking.CompareAndSwap(nil, new(time.Now()))
 		c, err := m.Dial(m.ctx, 0, 0, controlService)
 		if err != nil {
 			continue
@@ -92,10 +107,14 @@ func (m *Mesh) followClock() {
 func (m *Mesh) sampleClock(c net.Conn) bool {
 	var a answer
 	start := time.Now()
-	if m.ctx.Err() != nil || exchange(m.ctx, c, Request{Clock: true}, &a) != nil || a.Retry {
+	if m.ctx.Err() != nil || m.exchange(m.ctx, c, Request{Clock: true}, &a) != nil || a.Retry {
 		return false
 	}
-	if trip := time.Since(start); trip <= maxRoundTrip {
+	limit := maxDelay
+	if link, ok := c.(interface{ RoundTrip() time.Duration }); ok {
+		limit += link.RoundTrip() * 9 / 8 // a long route also has more jitter
+	}
+	if trip := time.Since(start); trip <= limit {
 		m.clock.first.Store(&reading{clock.Guide{Time: a.Time, Remaining: a.Remaining}, start.Add(trip / 2)})
 	}
 	return true

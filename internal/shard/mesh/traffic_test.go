@@ -42,6 +42,12 @@ func (e endpoint) Wake()                         {}
 func (e endpoint) Decide(Request) error          { return nil }
 func (e endpoint) AcceptShards(f func(net.Conn)) { e.listeners.Store(e.port, f) }
 
+func (e endpoint) RoundTrip() time.Duration { return 0 }
+
+func (e endpoint) DialBulk(ctx context.Context, n cluster.Node) (net.Conn, error) {
+	return e.DialNode(ctx, n)
+}
+
 func (e endpoint) DialNode(_ context.Context, n cluster.Node) (net.Conn, error) {
 	accept, ok := e.listeners.Load(n.Port)
 	if !ok {

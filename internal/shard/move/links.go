@@ -12,16 +12,14 @@ import (
 	"io"
 	"math"
 	"net"
-	"time"
 
 	"github.com/evald/evald/internal/shard"
 )
 
 const (
-	service     = "move"
+	service     = shard.BulkService
 	queueLength = 4 * windowCount
 	maxHeader   = 1 << 20
-	dialTimeout = time.Second
 )
 
 // An Arrival is a message with its sender.
@@ -102,9 +100,7 @@ func (l *Links) run(ctx context.Context, to int, queue chan Message) {
 		case <-ctx.Done():
 			return
 		case m := <-queue:
-			dialing, cancel := context.WithTimeout(ctx, dialTimeout)
-			c, err := l.network.Dial(dialing, to, 0, service)
-			cancel()
+			c, err := l.network.Dial(ctx, to, 0, service)
 			if err == nil {
 				pump(ctx, c, m, queue)
 				continue

@@ -60,8 +60,9 @@ type Message struct {
 // Host is the leader of a shard.
 type Host interface {
 	Uptime() time.Duration
-	NowMicros() int64 // server time
-	LastWrite() int64 // the server time of the newest write, which a copy of the store has as its timestamp
+	RoundTrip() time.Duration // to the other shards
+	NowMicros() int64         // server time
+	LastWrite() int64         // the server time of the newest write, which a copy of the store has as its timestamp
 	Random() uint64
 	Catalog() uint64 // version
 	// Send must not block.
@@ -146,6 +147,11 @@ type Machine struct {
 	history []*Status // oldest first
 	outbox  []heldMessage
 	purging bool // there may be something to purge
+}
+
+// allow extends a time that suits a local network by so many round trips.
+func (m *Machine) allow(local time.Duration, trips int) time.Duration {
+	return local + time.Duration(trips)*m.host.RoundTrip()
 }
 
 type heldMessage struct {

@@ -141,6 +141,7 @@ func (n *node) write(op *operation) {
 	n.log = append(n.log, entry{n.live, op, n.now})
 }
 
+func (n *node) RoundTrip() time.Duration     { return 0 }
 func (n *node) Uptime() time.Duration        { return n.now }
 func (n *node) Random() uint64               { return n.rng.Uint64() }
 func (n *node) Ownership() *engine.Ownership { return n.live.own }

@@ -33,7 +33,8 @@ const (
 	maxFreezes    = 10
 	offerInterval = 20 * time.Millisecond
 	maxSkew       = 20 * time.Millisecond
-	// A slow answer can hide a skew as long as its delay. The target's time may not be further than this after the question's.
+	// A slow answer can hide a skew as long as its delay. The target's time may not be further than this and a round trip after the
+	// question's.
 	maxLead = 250 * time.Millisecond
 )
 
@@ -147,7 +148,7 @@ func (m *Machine) stepExport(e *export) (more bool) {
 			e.resend = now + heartbeat
 			m.tell(e.Status, Message{Kind: Commit, Epoch: m.host.Ownership().Epoch, Time: e.Time})
 		}
-	case now-e.heard > timeout:
+	case now-e.heard > m.allow(timeout, 10):
 		m.abort(e, Failed, "the target does not answer")
 	case e.State != Connecting:
 		return m.copy(e, now)
@@ -178,23 +179,23 @@ func (m *Machine) copy(e *export, now time.Duration) (more bool) {
 		p, _ = e.data.Progress()
 	}
 	e.KeysCopied, e.Keys = p.Keys, max(e.Keys, p.Keys)
-	e.throttled = p.Changed > maxChanged && now-e.heard < maxThrottle
+	e.throttled = p.Changed > maxChanged && now-e.heard < m.allow(maxThrottle, 2)
 	if e.catalog >= m.host.Catalog() {
 		e.catalogOK = now
 	}
 	switch {
-	case e.State == Frozen && now-e.frozenAt > maxFreeze:
-		m.thaw(e, "the target did not prepare within 1 s")
+	case e.State == Frozen && now-e.frozenAt > m.allow(maxFreeze, 8):
+		m.thaw(e, "the target did not prepare in time")
 	case e.State == Frozen:
 		if drained(p) && (e.asked == 0 || e.asked != e.seq) {
 			m.send(e, Message{Kind: Prepare, Usage: m.host.Usage(&e.Slots), LastWrite: m.host.LastWrite()})
 			e.asked = e.seq
 		}
-	case now-e.catalogOK > timeout:
+	case now-e.catalogOK > m.allow(timeout, 10):
 		m.abort(e, Failed, "the target's catalog is behind the source's")
 	case e.budget < 0:
 		m.abort(e, Failed, "big keys are replaced faster than they can be copied")
-	case p.Scanned && e.caughtUp(p) && e.catalog >= m.host.Catalog() && now >= e.refreeze && now-e.heard < heartbeat:
+	case p.Scanned && e.caughtUp(p) && e.catalog >= m.host.Catalog() && now >= e.refreeze && now-e.heard < m.allow(heartbeat, 1):
 		e.frozenAt, e.freezes = now, e.freezes+1
 		m.host.Freeze(&e.Slots)
 		m.enter(e.Status, Frozen, "")
@@ -257,7 +258,7 @@ func (m *Machine) fromTarget(from int, msg *Message) {
 // waits for a while: clocks converge after a failover.
 func (m *Machine) clocksAgree(e *export, msg *Message) bool {
 	skew := time.Duration(max(msg.Echo-msg.Time, msg.Time-m.host.NowMicros())) * time.Microsecond
-	if lead := time.Duration(msg.Time-msg.Echo) * time.Microsecond; lead > maxLead {
+	if lead := time.Duration(msg.Time-msg.Echo) * time.Microsecond; lead > m.allow(maxLead, 1) {
 		skew = lead
 	}
 	if skew <= maxSkew {

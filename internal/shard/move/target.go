@@ -146,7 +146,7 @@ func (m *Machine) stepImport(in *imported) {
 		m.tell(in.Status, Message{Kind: Done})
 	case in.commit != nil:
 		in.Message = "waiting for the clock to pass the time of the release"
-	case in.State != InDoubt && now-in.heard > timeout:
+	case in.State != InDoubt && now-in.heard > m.allow(timeout, 10):
 		m.giveUp(in, "the source does not answer")
 	case now >= in.resend:
 		in.resend = now + heartbeat

@@ -13,6 +13,7 @@ import (
 	"github.com/tidwall/resp"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/base/tcpconn"
 	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/internal/tool/remote"
 )
@@ -36,9 +37,8 @@ func refused(err error) bool { return errors.As(err, new(respclient.Error)) }
 // pipeline returns a reply for each command, and the first error.
 func (s *Server) pipeline(commands [][]string) (replies []resp.Value, first error) {
 	if s.client == nil {
-		s.client = respclient.New(s.Conn)
+		s.client = respclient.New(tcpconn.WithProgress(s.Conn, replyTimeout))
 	}
-	s.Conn.SetDeadline(time.Now().Add(replyTimeout))
 	if s.lost == nil {
 		for _, args := range commands {
 			s.client.Send(args...)

@@ -7,13 +7,16 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/cluster"
+	"github.com/evald/evald/internal/base/tcpconn"
 	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/internal/shard"
 	"github.com/evald/evald/internal/slots"
@@ -74,6 +77,26 @@ func (dial Dial) With(ctx context.Context, addr string, use func(*respclient.Cli
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	if err = use(respclient.New(conn)); err != nil && ctx.Err() == context.DeadlineExceeded {
+		return fmt.Errorf("%s did not answer in time", addr)
+	}
+	return err
+}
+
+// Within is With, but fails if connecting takes longer than timeout, or if the node then makes no progress for that long.
+func (dial Dial) Within(ctx context.Context, timeout time.Duration, addr string, use func(*respclient.Client) error) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	watchdog := time.AfterFunc(timeout, func() { cancel(os.ErrDeadlineExceeded) })
+	defer watchdog.Stop()
+	err := Dial(func(ctx context.Context, addr string) (net.Conn, error) {
+		conn, err := dial(ctx, addr)
+		if err != nil {
+			return nil, err
+		}
+		watchdog.Stop()
+		return tcpconn.WithProgress(conn, timeout), nil
+	}).With(ctx, addr, use)
+	if err != nil && (errors.Is(err, os.ErrDeadlineExceeded) || context.Cause(ctx) == os.ErrDeadlineExceeded) {
 		return fmt.Errorf("%s did not answer in time", addr)
 	}
 	return err

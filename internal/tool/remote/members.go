@@ -47,9 +47,7 @@ type member struct {
 }
 
 func (dial Dial) askMember(ctx context.Context, addr string) (m member) {
-	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
-	defer cancel()
-	_ = dial.With(ctx, addr, func(conn *respclient.Client) (err error) { // whether enough nodes answer is another check
+	_ = dial.Within(ctx, memberTimeout, addr, func(conn *respclient.Client) (err error) { // whether enough nodes answer is another check
 		if m.identity, m.shards, err = identify(conn); err == nil {
 			m.info, err = ReadInfo(conn, "cluster", "replication")
 		}
@@ -62,7 +60,8 @@ func (dial Dial) askMember(ctx context.Context, addr string) (m member) {
 var ErrPartitioned = errors.New("the shards cannot all reach each other")
 
 // CheckMembers asks every node that the one at addr lists. It returns a line for each node that cannot reach another. It returns an
-// error if one belongs to another cluster, is wanted by another one, or leads a shard and cannot reach another shard.
+// error if one belongs to another cluster, is wanted by another one, or leads a shard and cannot reach another shard or follow
+// shard 0's time.
 func (dial Dial) CheckMembers(ctx context.Context, addr string) (unreachable []string, err error) {
 	differ := func(a, b string) bool { return a != "" && b != "" && a != b }
 	own := dial.askMember(ctx, addr)
@@ -85,6 +84,9 @@ func (dial Dial) CheckMembers(ctx context.Context, addr string) (unreachable []s
 			err = errors.Join(err, fmt.Errorf("%s belongs to another cluster than %s", addrs[i], addr))
 		case m.stranger != "":
 			err = errors.Join(err, fmt.Errorf("%s belongs to another cluster, which also claims %s", m.stranger, addrs[i]))
+		}
+		if m.info["shard_time_offset_ms"] == "unknown" && m.info["unreachable_shards"] == "" {
+			err = errors.Join(err, fmt.Errorf("%s cannot follow the time of shard 0, so slots may fail to move", addrs[i]))
 		}
 		peers := strings.FieldsFunc(m.info["unreachable_nodes"], func(r rune) bool { return r == ',' })
 		if shards := m.info["unreachable_shards"]; shards != "" {

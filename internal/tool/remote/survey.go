@@ -138,9 +138,7 @@ func (c *Cluster) findLeader(ctx context.Context, sh *shard.Shard) (s State, vie
 }
 
 func (c *Cluster) ask(ctx context.Context, addr string, use func(*respclient.Client) error) error {
-	ctx, cancel := context.WithTimeout(ctx, replyTimeout)
-	defer cancel()
-	return c.dial.With(ctx, addr, use)
+	return c.dial.Within(ctx, replyTimeout, addr, use)
 }
 
 // Do runs one quick command on a node.

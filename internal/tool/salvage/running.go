@@ -68,9 +68,7 @@ func (s *survey) same(other *survey) bool {
 }
 
 func (j *Job) do(ctx context.Context, limit time.Duration, addr string, use func(*respclient.Client) error) error {
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	return j.Dial.With(ctx, addr, use)
+	return j.Dial.Within(ctx, limit, addr, use)
 }
 
 func readJSON(conn *respclient.Client, into any, args ...string) error {

@@ -72,7 +72,8 @@ func (b *backupPause) step(r backup.Request) error {
 		return errors.New("another backup is in progress")
 	case r.Step == backup.Pause:
 		until, ended := h.Clients.Paused()
-		*b = backupPause{sh, r.ID, h.Clock.Uptime + backup.PauseTime.Milliseconds(), until != 0, ended, sh.catalog.version.Number, nil}
+		end := h.Clock.Uptime + backup.PauseTime(sh.network).Milliseconds()
+		*b = backupPause{sh, r.ID, end, until != 0, ended, sh.catalog.version.Number, nil}
 		h.Clients.Pause(b.until)
 	case !b.holds():
 		h.Clients.Unpark()

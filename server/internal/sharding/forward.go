@@ -24,12 +24,18 @@ const (
 		"give the script or transaction a key with their hash tag"
 )
 
+// These are extended by shard.Timeout, and count from the last byte that has arrived.
 const (
 	confirmTime    = 5 * time.Second  // for all shards to confirm a change
 	scriptLoadTime = time.Second      // the same for SCRIPT LOAD, which succeeds anyway
 	changeTime     = 10 * time.Second // for shard 0 to answer a change
-	leaderSearch   = 2 * time.Second  // as long as a command waits for the leader of its own group
+	queryTime      = time.Minute      // for another shard to answer a query
 )
+
+// leaderSearch returns how long a command waits for the leader of another shard: as long as for that of its own group.
+func (sh *Shard) leaderSearch() time.Duration {
+	return 4 * (time.Duration(sh.electionTimeout.Load()) + 4*sh.network.RoundTrip())
+}
 
 // A destination is where one call runs.
 type destination struct {
@@ -144,23 +150,22 @@ func (sh *Shard) Forward(x *command.Ctx) func() (reply []byte, err error) {
 func (sh *Shard) call(c Client, d destination, args [][]byte) func() ([]byte, error) {
 	handshake, encoded := c.Forwarding(args)
 	call := forward.Call{Handshake: handshake, Command: encoded,
-		ReadOnly: d.kind == command.WithIndex, Search: leaderSearch,
+		ReadOnly: d.kind == command.WithIndex, Search: sh.leaderSearch(), Timeout: queryTime,
 		Shard: func() int {
 			if d.slot == search.AllSlots {
 				return 0
 			}
 			return int(sh.network.Topology().Owner[d.slot])
 		}}
-	limit := time.Minute
 	switch d.kind {
 	case command.HereThenCatalog:
-		call.Search, limit = 0, scriptLoadTime
+		call.Search, call.Timeout = 0, scriptLoadTime
 	case command.OnCatalog:
-		limit = changeTime
+		call.Timeout = changeTime
 	}
 	catchUp := sh.host.Group.CatchUp()
 	return func() ([]byte, error) {
-		ctx, cancel := context.WithTimeout(sh.life, limit)
+		ctx, cancel := context.WithCancel(sh.life)
 		defer cancel()
 		reply, err := sh.forwarder.Do(ctx, call)
 		if err != nil {

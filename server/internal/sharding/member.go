@@ -4,6 +4,8 @@ package sharding
 
 import (
 	"context"
+	"sync/atomic"
+	"time"
 
 	"github.com/evald/evald/internal/base/namedrow"
 	"github.com/evald/evald/internal/shard"
@@ -31,6 +33,8 @@ type Shard struct {
 
 	life, term    context.Context // of the server; of its leadership, else nil
 	stop, endTerm context.CancelFunc
+
+	electionTimeout atomic.Int64 // the parameter, for other goroutines
 
 	admitted  bool // clients are served: the shard has a catalog
 	listens   bool // and so are other shards
@@ -65,6 +69,7 @@ func (sh *Shard) Check() error { return sh.state.Check() }
 // Join starts to answer the other shards, before the store is loaded. handshake introduces this server's published messages.
 func (sh *Shard) Join(handshake string) {
 	sh.life, sh.stop = context.WithCancel(context.Background())
+	sh.electionTimeout.Store(int64(sh.host.Config.ElectionTimeout) * int64(time.Millisecond))
 	sh.admitted = sh.network.Self() == 0
 	sh.forwarder.Network, sh.messages.Network, sh.messages.Handshake = sh.network, sh.network, handshake
 	sh.catalog.service.Network, sh.catalog.service.Host = sh.network, &sh.catalog
@@ -174,6 +179,7 @@ func (sh *Shard) Cron() {
 	if links == nil {
 		return
 	}
+	sh.electionTimeout.Store(int64(h.Config.ElectionTimeout) * int64(time.Millisecond))
 	own := h.KS.Ownership()
 	h.Clock.SetGuide(links.Clock(h.Clock))
 	h.Clock.Unobserved = own != nil && own.Slots.Len() == 0 && own.Prepared == nil
@@ -194,6 +200,10 @@ func (sh *Shard) Cron() {
 		go links.AskToLead()
 	}
 }
+
+// TimeOffset returns how far this shard's time is ahead of shard 0's. follows is false on a leader that should have a recent sample of that,
+// and has none.
+func (sh *Shard) TimeOffset() (offset time.Duration, follows bool) { return sh.host.Mesh.TimeOffset() }
 
 // Forming reports whether some slots belong to a shard that this process has never heard.
 func (sh *Shard) Forming() bool {

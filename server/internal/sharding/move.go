@@ -182,6 +182,7 @@ func flushes(name string, args [][]byte) bool {
 }
 
 func (mv *slotMoves) Uptime() time.Duration       { return time.Duration(mv.sh.host.Clock.Now()) }
+func (mv *slotMoves) RoundTrip() time.Duration    { return mv.sh.network.RoundTrip() }
 func (mv *slotMoves) Random() uint64              { return rand.Uint64() }
 func (mv *slotMoves) Catalog() uint64             { return mv.sh.catalog.version.Number }
 func (mv *slotMoves) Send(to int, m move.Message) { mv.links.Send(to, m) }

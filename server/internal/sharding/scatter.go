@@ -4,7 +4,6 @@ package sharding
 // moment. The parts are used only if they cover every slot exactly once, so a move in between cannot lose or double a key.
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"sync"
@@ -55,9 +54,8 @@ func (sh *Shard) PartHeader() []byte {
 
 // Gather returns the parts of all shards that own slots, in the order of their numbers. Any goroutine may call it.
 func (sh *Shard) Gather(handshake string, encoded []byte) ([]reply.Value, error) {
-	ctx, cancel := context.WithTimeout(sh.life, time.Minute)
-	defer cancel()
-	for attempt, end := 1, time.Now().Add(leaderSearch); ; attempt++ {
+	search := sh.leaderSearch()
+	for attempt, end := 1, time.Now().Add(search); ; attempt++ {
 		owners := sh.network.Topology().Owner
 		slices.Sort(owners[:])
 		numbers := slices.Compact(owners[:])
@@ -65,8 +63,8 @@ func (sh *Shard) Gather(handshake string, encoded []byte) ([]reply.Value, error)
 		var calls sync.WaitGroup
 		for i, number := range numbers {
 			calls.Go(func() {
-				answers[i], errs[i] = sh.forwarder.Do(ctx, forward.Call{Handshake: handshake, Command: encoded, ReadOnly: true,
-					Search: leaderSearch, Shard: func() int { return int(number) }})
+				answers[i], errs[i] = sh.forwarder.Do(sh.life, forward.Call{Handshake: handshake, Command: encoded, ReadOnly: true,
+					Search: search, Timeout: queryTime, Shard: func() int { return int(number) }})
 			})
 		}
 		calls.Wait()

@@ -53,7 +53,7 @@ func (l *CommandLog) TrimAll() error {
 
 // CommandLogSpec declares COMMANDLOG.
 func (l *CommandLog) CommandLogSpec() command.Spec {
-	const flags, types = command.Admin | command.Loading | command.Stale, "<SLOW | LARGE-REQUEST | LARGE-REPLY>"
+	const flags, types = command.Admin | command.Loading | command.Stale | command.NodeLocal, "<SLOW | LARGE-REQUEST | LARGE-REPLY>"
 	return command.Spec{Name: "commandlog", Arity: -2, Since: "8.1.0",
 		Summary:    "A container for the logs of slow commands, large requests and large replies.",
 		Complexity: "Depends on subcommand.",

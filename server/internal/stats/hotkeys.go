@@ -40,7 +40,7 @@ const maxHot = 64
 
 // Spec declares HOTKEYS.
 func (k *HotKeys) Spec() command.Spec {
-	const flags = command.Admin | command.NoScript
+	const flags = command.Admin | command.NoScript | command.NodeLocal
 	return command.Spec{Name: "hotkeys", Arity: -2, Since: "8.6.0",
 		Summary:    "Finds the keys that cost the most CPU time or traffic.",
 		Complexity: "Depends on subcommand.",

@@ -66,7 +66,7 @@ func (e *latencyEvent) inOrder() []latencySample {
 
 // Spec declares LATENCY.
 func (l *Latency) Spec() command.Spec {
-	const flags = command.Admin | command.NoScript | command.Loading | command.Stale
+	const flags = command.Admin | command.NoScript | command.Loading | command.Stale | command.NodeLocal
 	read := []string{"nondeterministic_output", "request_policy:all_nodes", "response_policy:special"}
 	return command.Spec{Name: "latency", Arity: -2, Since: "2.8.13",
 		Summary:    "A container for latency diagnostics commands.",

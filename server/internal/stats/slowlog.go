@@ -68,7 +68,7 @@ func (l *SlowLog) Trim() {
 
 // Spec declares SLOWLOG.
 func (l *SlowLog) Spec() command.Spec {
-	const flags = command.Admin | command.Loading | command.Stale
+	const flags = command.Admin | command.Loading | command.Stale | command.NodeLocal
 	return command.Spec{Name: "slowlog", Arity: -2, Since: "2.2.12",
 		Summary:    "A container for slow log commands.",
 		Complexity: "Depends on subcommand.",

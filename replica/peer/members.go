@@ -1,0 +1,122 @@
+package peer
+
+// The remotes of this node's Raft group.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"time"
+
+	"github.com/evald/evald/cluster"
+)
+
+// Members says who belongs to the cluster, this node included. Only these get messages, and nodes that are connected: a new node
+// does not know the members yet, and must answer them.
+func (t *Transport) Members(nodes []cluster.Node) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	old, group := *t.group.Load(), map[uint64]*remote{}
+	for _, n := range nodes {
+		if t.isSelf(n) {
+			continue
+		}
+		r := old[n.ID]
+		if r == nil || r.name() != n.FullAddr() {
+			r = t.newRemote(n, false)
+		}
+		r.member = true
+		group[n.ID] = r
+	}
+	for id, r := range old {
+		switch from := t.from[id]; {
+		case group[id] == r:
+		case group[id] == nil && !r.member && t.connected(r):
+			group[id] = r
+		default:
+			r.end() // if it was removed and connects again, it is told so
+			if group[id] == nil && from != nil {
+				from.Close()
+			}
+		}
+	}
+	t.group.Store(&group)
+}
+
+// connected reports whether the other node has a connection with this one. t.mu is held.
+func (t *Transport) connected(r *remote) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.channels) > 0 || t.from[r.id] != nil
+}
+
+// answerable returns the remote of a node that has connected, or nil if that is this node. t.mu is held.
+func (t *Transport) answerable(n cluster.Node) *remote {
+	group := *t.group.Load()
+	if group[n.ID] == nil && !t.isSelf(n) {
+		group = maps.Clone(group)
+		group[n.ID] = t.newRemote(n, false)
+		t.group.Store(&group)
+	}
+	return group[n.ID]
+}
+
+// forgetStranger ends the remote of a node that is no member and has gone.
+func (t *Transport) forgetStranger(r *remote) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if group := *t.group.Load(); time.Since(r.born) > idleTime && !r.member && !t.connected(r) && group[r.id] == r {
+		group = maps.Clone(group)
+		delete(group, r.id)
+		t.group.Store(&group)
+		r.end()
+	}
+}
+
+// isSelf reports whether a node is this one, or what this one was before its directory was emptied.
+func (t *Transport) isSelf(n cluster.Node) bool {
+	self := t.self.Load()
+	return n.ID == self.ID || n.Host == self.Host && n.Port == self.Port
+}
+
+// member returns the remote of a node of the group.
+func (t *Transport) member(id uint64) (*remote, error) {
+	if r := (*t.group.Load())[id]; r != nil {
+		return r, nil
+	}
+	return nil, fmt.Errorf("node %x is not a member", id)
+}
+
+// open returns a stream to a node of the group. To a node without channels it dials a connection, with the hello want.
+func (r *remote) open(ctx context.Context, c class, want string) (net.Conn, error) {
+	if !r.released.Load() {
+		ch, err := r.connect(ctx, c)
+		if err == nil {
+			return ch.open(ctx)
+		}
+		if !errors.Is(err, errReleased) {
+			return nil, err
+		}
+	}
+	return r.dialReleased(ctx, want)
+}
+
+// A linkedReplica is a Replica that adapts to the network.
+type linkedReplica interface {
+	// RoundTrip is called with the recent minimum whenever Heard is.
+	RoundTrip(node uint64, d time.Duration)
+}
+
+// heard tells the replica that a node is alive. roundTrip is 0 if it is not known.
+func (t *Transport) heard(node uint64, roundTrip time.Duration) {
+	r := t.replica.Load()
+	if r == nil {
+		return
+	}
+	if linked, ok := (*r).(linkedReplica); ok && roundTrip != 0 {
+		linked.RoundTrip(node, roundTrip)
+	}
+	(*r).Heard(node)
+}

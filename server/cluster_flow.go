@@ -1,0 +1,151 @@
+package server
+
+// Backpressure for writers that outrun the links to the followers. Their commands wait, and their sockets are not read, while readers and
+// clients with one small write at a time continue. Without it the backlog would grow until the store blocks the whole loop.
+//
+// The loop runs this file.
+
+import (
+	"slices"
+	"time"
+
+	"github.com/evald/evald/command"
+	"github.com/evald/evald/internal/delay"
+	"github.com/evald/evald/server/config"
+)
+
+const (
+	// smallWrite is the size of a command, in bytes, from which on it waits for the backlog even if it is its client's only one.
+	smallWrite = 16 << 10
+	// maxExcess is the excess at which all writes wait.
+	maxExcess = 24 << 20
+)
+
+// A linkedStore is a ClusterStore on a network.
+type linkedStore interface {
+	// Excess returns by how many bytes the uncommitted rows exceed what keeps the links busy. Notify's function is called when it falls.
+	Excess() int64
+	// Tune takes cluster-election-timeout and cluster-snapshot-rate.
+	Tune(electionTimeout time.Duration, snapshotRate int64)
+	// Stalls counts the peer connections that were reset for lack of progress while their node was alive.
+	Stalls() int64
+}
+
+// flowWait says what a client's next command waits for.
+type flowWait uint8
+
+const (
+	notDelayed     flowWait = iota
+	untilOwnCommit          // its earlier writes are durable
+	untilDrained            // there is no excess, or its turn in the queue has come
+	admitted                // the wait is over, and the command runs whatever the excess is
+)
+
+type backpressure struct {
+	clients *clients
+	gate    *gate
+	commits *commits
+	delays  *delays
+	specs   *special
+
+	store   linkedStore // nil: writes never wait
+	waiting []*conn     // in the order of their arrival
+	turn    uint64      // the first of them is admitted when this one is durable, so that small writes cannot starve large ones
+	seen    [2]int64    // the durable turn and the excess at the last release
+}
+
+// delaysWrite postpones a command that must wait for the followers, and reports whether it has.
+func (b *backpressure) delaysWrite(c *conn, x *command.Ctx) bool {
+	if c.flowWait == admitted {
+		c.flowWait = notDelayed
+		return false
+	}
+	excess := b.store.Excess()
+	if excess == 0 || c.flags&hungUp != 0 || x.Mode != command.FromClient && x.Spec != b.specs.exec || !b.specs.mayWriteNow(c, x) {
+		return false
+	}
+	size := c.tx.bytes
+	for _, arg := range x.Args {
+		size += len(arg)
+	}
+	switch {
+	case excess > maxExcess || size >= smallWrite:
+		b.delay(c, x.Args, untilDrained)
+	case len(c.holds) > 0:
+		b.delay(c, x.Args, untilOwnCommit)
+	default:
+		return false
+	}
+	return true
+}
+
+func (b *backpressure) delay(c *conn, args [][]byte, until flowWait) {
+	if len(b.waiting) == 0 {
+		b.turn = b.commits.newest
+	}
+	c.postpone(args)
+	c.flowWait, b.waiting = until, append(b.waiting, c)
+	b.delays.park(c, delay.Raft)
+}
+
+// release resumes the clients whose wait is over.
+func (b *backpressure) release() {
+	if len(b.waiting) == 0 {
+		return
+	}
+	excess := int64(0)
+	if b.store != nil {
+		excess = b.store.Excess()
+	}
+	now := [2]int64{int64(b.gate.durable), excess}
+	if now == b.seen && excess > 0 {
+		return
+	}
+	b.seen = now
+	b.waiting = slices.DeleteFunc(b.waiting, func(c *conn) bool {
+		switch {
+		case !c.delayed(): // gone, or resumed by the end of a pause
+			return true
+		case c.flowWait == untilOwnCommit && len(c.holds) == 0, c.flowWait == untilDrained && excess == 0:
+			c.flowWait = notDelayed
+		case c.flowWait == untilDrained && excess <= maxExcess && b.gate.durable > b.turn:
+			c.flowWait, b.turn = admitted, b.commits.newest
+		default:
+			return false
+		}
+		b.clients.resumeLater(c)
+		return true
+	})
+}
+
+// delayed reports whether c is on the list of backpressure.
+func (c *conn) delayed() bool {
+	return c.flags&isPaused != 0 && (c.flowWait == untilOwnCommit || c.flowWait == untilDrained)
+}
+
+// paceInput stops reading from a client that has enough commands waiting, and resumes later. The rest then waits in the client's socket.
+func (l *clients) paceInput(c *conn) {
+	full := c.in.Pending() >= readSize && (c.delayed() || c.flags&isResumed != 0 && (c.inputPaused || c.stream != nil))
+	if full == c.inputPaused {
+		return
+	}
+	if c.inputPaused = full; c.fd >= 0 {
+		l.watchSocket(c)
+	} else if c.stream != nil && !full {
+		c.stream.resumeReader()
+	}
+}
+
+// applyClusterTuning passes the parameters of Raft and the transport on.
+func (s *Server) applyClusterTuning() error {
+	if rate := s.config.SnapshotRate; rate != 0 && rate < minSnapshotRate {
+		return config.Error("argument must be 0 or at least 64kb")
+	}
+	if store := s.flow.store; store != nil {
+		store.Tune(time.Duration(s.config.ElectionTimeout)*time.Millisecond, int64(s.config.SnapshotRate))
+	}
+	return nil
+}
+
+// minSnapshotRate keeps the pauses of a paced snapshot well below the receiver's timeout.
+const minSnapshotRate = 64 << 10

@@ -1,0 +1,206 @@
+package server
+
+// Commands that concern one node (command.NodeLocal) act on the node that the client has dialled, also after its connection has been
+// proxied. The leader, which parses that connection, sends such a command back to the follower and passes the reply on.
+//
+// The follower keeps a stand-in for each proxied client, for CLIENT LIST and CLIENT KILL. The client's state changes at the leader, so
+// these commands first refresh the stand-ins from there. The loop runs this file.
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/evald/evald/command"
+	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/internal/shard/forward"
+	"github.com/evald/evald/server/internal/proxy"
+)
+
+const (
+	errMixedParameters command.Error = "ERR set per-node parameters and those that all nodes share in separate commands"
+	errProxiedMonitor  command.Error = "ERR this connection is proxied to the leader: send MONITOR on a new connection"
+)
+
+// proxied is the part of a stand-in that other connections lack.
+type proxied struct {
+	relay       *proxy.Relay[*conn]
+	line, flags string // of CLIENT LIST at the leader; "": not known
+}
+
+// standIn returns a conn that only describes c. It is not in the registry of clients.
+func (c *conn) standIn() *conn {
+	return &conn{s: c.s, id: c.id, fd: -1, proxied: new(proxied), unix: c.unix, remote: c.remote, addr: c.addr, laddr: c.laddr, db: c.db,
+		user: c.user, name: c.name, libName: c.libName, libVer: c.libVer, created: c.created, active: c.active, last: c.last}
+}
+
+// standIns returns those of the clients that other nodes serve, oldest first.
+func (m *member) standIns() (list []*conn) {
+	for _, r := range m.relays.All() {
+		if m.clients.byID[r.Client.id] == nil { // else this node has become the leader
+			list = append(list, r.Client)
+		}
+	}
+	slices.SortFunc(list, func(a, b *conn) int { return int(int64(a.id - b.id)) })
+	return list
+}
+
+// listedClients returns, in a new slice, all clients of this node.
+func (s *Server) listedClients() []*conn {
+	own := slices.DeleteFunc(slices.Clone(s.clients.all), func(c *conn) bool { return c.actsFor != 0 })
+	return append(own, s.member.standIns()...)
+}
+
+// routeNodeCommand deals with a NodeLocal command that must not run here and now, and reports whether it has.
+func (s *Server) routeNodeCommand(c *conn, x *command.Ctx) bool {
+	if c.origin.node != 0 && c.origin.node != s.member.view.Self {
+		return s.returnToOrigin(c, x)
+	}
+	if c.actsFor != 0 && !s.member.leads && c.confirmation() != nil { // the client must see its own changes, as after CONFIG SET
+		s.router.confirm(c, x.Args)
+		return true
+	}
+	lists := x.Spec == s.specs.clientList || x.Spec == s.specs.clientKill
+	if lists && x.Mode == command.FromClient && !c.refreshed && !s.member.leads && s.member.relays.Len() > 0 && s.busy.depth == 0 {
+		s.refreshStandIns(c, x.Args)
+		return true
+	}
+	c.refreshed = false
+	return false
+}
+
+// returnToOrigin lets the follower of a proxied client run a command. It returns false if the command is for all nodes after all.
+func (s *Server) returnToOrigin(c *conn, x *command.Ctx) bool {
+	var err error
+	switch own, shared := s.router.parameterScopes(x); {
+	case shared && !own:
+		return false
+	case shared:
+		err = errMixedParameters
+	case x.Spec.FullName() == "monitor":
+		err = errProxiedMonitor
+	case x.Mode != command.FromClient:
+		err = command.Error("ERR " + strings.ToUpper(x.Spec.FullName()) + " concerns one node, and this transaction runs on the leader: " +
+			"send it outside MULTI, or connect to the leader")
+	case s.busy.depth > 0:
+		err = s.busy.refusal
+	case len(c.holds) > 0: // its earlier writes come first
+		s.flow.delay(c, x.Args, untilOwnCommit)
+		return true
+	}
+	if err != nil {
+		x.Spec.Usage().Rejected++
+		s.reject(c, x.Spec, err.Error())
+		return true
+	}
+	request := appendCall(nil, []byte("FOR"), decimal(c.origin.id))
+	request = appendCall(appendCall(request, introduction(c)...), x.Args...)
+	store, node := s.member.store, c.origin.node
+	s.replyLater(c, x, func() (answer []byte, err error) {
+		nc, err := store.Dial(node)
+		if err == nil {
+			defer nc.Close()
+			answer, err = forward.Exchange(nc, request) // without a deadline: SAVE takes long, and a silent node is noticed
+		}
+		if err != nil { // the follower has gone, as after SHUTDOWN
+			s.inbox.post(func() { s.clients.close(c) })
+		}
+		return answer, err
+	})
+	return true
+}
+
+// actFor gives the connection of a returned command the place of its client, on which DEBUG and protected parameters depend.
+func (m *member) actFor(c *conn) {
+	for _, r := range m.relays.All() {
+		if r.Client.id == c.actsFor {
+			c.remote, c.unix = r.Client.remote, r.Client.unix
+		}
+	}
+}
+
+// refreshStandIns postpones a command until the leader has described this node's proxied clients. If it does not, their last known state
+// serves.
+func (s *Server) refreshStandIns(c *conn, args [][]byte) {
+	c.postpone(args)
+	store, view, timeout := s.member.store, s.member.view, s.member.askTimeout()
+	go func() {
+		answer, _ := s.ask(store, view.Leader, appendCall(nil, []byte("PROXIED"), decimal(view.Self)), timeout)
+		values, _ := reply.Parse(answer)
+		s.inbox.post(func() {
+			if len(values) == 1 {
+				s.updateStandIns(values[0].Elems)
+			}
+			if c.flags&isPaused != 0 {
+				c.refreshed = true
+				s.clients.resumeLater(c)
+			}
+		})
+	}()
+}
+
+// describeProxied replies the origin's ID and the line of CLIENT LIST for each client that a node proxies.
+func (s *Server) describeProxied(c *conn, node uint64) {
+	list := slices.DeleteFunc(slices.Clone(s.clients.all), func(other *conn) bool { return other.origin.node != node })
+	c.out.Array(2 * len(list))
+	for _, other := range list {
+		c.out.Bulk(decimal(other.origin.id))
+		c.out.BulkString(other.describe())
+	}
+}
+
+func (s *Server) updateStandIns(described []reply.Value) {
+	lines := map[string]string{}
+	for i := 0; i+1 < len(described); i += 2 {
+		lines[described[i].Text] = described[i+1].Text
+	}
+	for _, c := range s.member.standIns() {
+		line := lines[strconv.FormatUint(c.id, 10)]
+		c.proxied.line = line
+		for field := range strings.FieldsSeq(line) {
+			name, value, _ := strings.Cut(field, "=")
+			switch n, _ := strconv.Atoi(value); {
+			case name == "name":
+				c.name = value
+			case name == "lib-name":
+				c.libName = value
+			case name == "lib-ver":
+				c.libVer = value
+			case name == "flags":
+				c.proxied.flags = value
+			case name == "user":
+				c.user = s.acl.users[value]
+			case name == "idle":
+				c.active = s.clock.Uptime - int64(n)*1000
+			case name == "db" && n >= 0 && n < s.ks.Databases():
+				c.db = s.ks.DB(n)
+			}
+		}
+	}
+}
+
+// killStandIn closes a proxied client. If that has sent the command itself, its reply gets the time to arrive.
+func (m *member) killStandIn(c, caller *conn) {
+	if caller.actsFor == c.id {
+		time.AfterFunc(m.electionTimeout(), c.proxied.relay.End)
+	} else {
+		c.proxied.relay.End()
+	}
+}
+
+// parameterScopes reports whether a CONFIG SET names parameters that each node has for itself, and others. For another command both are
+// false.
+func (rt *router) parameterScopes(x *command.Ctx) (own, shared bool) {
+	if x.Spec.FullName() != "config|set" {
+		return false, false
+	}
+	for i := 2; i < len(x.Args); i += 2 {
+		if p := rt.config.Find(strings.ToLower(string(x.Args[i]))); p != nil && p.PerNode {
+			own = true
+		} else {
+			shared = true
+		}
+	}
+	return own, shared
+}

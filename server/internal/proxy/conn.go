@@ -1,0 +1,118 @@
+package proxy
+
+// The connection between a relay and the leader. It carries the client's bytes in records, so that either side can also say that it has
+// finished, and still reset the connection afterwards. A record is a kind u8, a length u16 and as many bytes.
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"sync"
+)
+
+const (
+	recordData = 1 + iota
+	recordEnd
+	recordHandBack
+
+	headerSize = 3
+	maxRecord  = 32 << 10
+)
+
+// ErrHandBack is what Read returns where the other side has called HandBack. More data follows.
+var ErrHandBack = errors.New("the node is no longer the leader")
+
+// A Conn reads and writes records. One goroutine may read while another writes.
+type Conn struct {
+	net.Conn
+	header [headerSize]byte
+	have   int // bytes of header
+	left   int // bytes of the current record
+	ended  bool
+}
+
+// Accept reads the first byte of a connection from another server. It returns a *Conn if that server is a relay, and otherwise a connection
+// that yields the same bytes as nc.
+func Accept(nc net.Conn) (net.Conn, error) {
+	c := &Conn{Conn: nc, have: 1}
+	if _, err := io.ReadFull(nc, c.header[:1]); err != nil {
+		return nil, err
+	}
+	if c.header[0] == recordData {
+		return c, nil
+	}
+	return &peeked{nc, c.header[:1]}, nil
+}
+
+type peeked struct {
+	net.Conn
+	first []byte
+}
+
+func (c *peeked) Read(p []byte) (int, error) {
+	if n := copy(p, c.first); n > 0 {
+		c.first = nil
+		return n, nil
+	}
+	return c.Conn.Read(p)
+}
+
+// Read returns io.EOF only where the other side has called CloseWrite.
+func (c *Conn) Read(p []byte) (n int, err error) {
+	for c.left == 0 && err == nil {
+		if c.ended {
+			return 0, io.EOF
+		}
+		if _, err = io.ReadFull(c.Conn, c.header[c.have:]); err != nil {
+			break
+		}
+		switch c.have = 0; c.header[0] {
+		case recordData:
+			c.left = int(binary.BigEndian.Uint16(c.header[1:]))
+		case recordEnd:
+			c.ended = true
+		case recordHandBack:
+			err = ErrHandBack
+		default:
+			err = fmt.Errorf("proxy record of unknown kind %d", c.header[0])
+		}
+	}
+	if err == nil {
+		n, err = c.Conn.Read(p[:min(len(p), c.left)])
+		c.left -= n
+	}
+	if err == io.EOF {
+		err = io.ErrUnexpectedEOF
+	}
+	return n, err
+}
+
+// records has the buffers in which Write puts a header before its data. Idle clients then hold none.
+var records = sync.Pool{New: func() any { return new([headerSize + maxRecord]byte) }}
+
+func (c *Conn) Write(p []byte) (n int, err error) {
+	buf := records.Get().(*[headerSize + maxRecord]byte)
+	defer records.Put(buf)
+	for chunk := range slices.Chunk(p, maxRecord) {
+		record := binary.BigEndian.AppendUint16(append(buf[:0], recordData), uint16(len(chunk)))
+		if _, err := c.Conn.Write(append(record, chunk...)); err != nil {
+			return n, err
+		}
+		n += len(chunk)
+	}
+	return n, nil
+}
+
+// CloseWrite says that no more data follows.
+func (c *Conn) CloseWrite() error { return c.mark(recordEnd) }
+
+// HandBack says that the replies have ended. What follows is for the next leader: the client's state, and its commands that have not run.
+func (c *Conn) HandBack() error { return c.mark(recordHandBack) }
+
+func (c *Conn) mark(kind byte) error {
+	_, err := c.Conn.Write([]byte{kind, 0, 0})
+	return err
+}

@@ -1,0 +1,327 @@
+// Package proxy passes the connections of a follower's clients on to the leader.
+//
+// From a client's first command that only the leader can run, a relay copies all its bytes there, and all replies back. It does not parse
+// them, and it has its own goroutines, so it never holds up the follower's loop.
+//
+// A leader that steps down hands each client back: it returns the client's state and the input that it has not executed. The relay
+// takes these to the next leader, so no command runs twice. If the leader fails instead, or the client has state that cannot move, the
+// relay closes the client, as the restart of a single server would.
+package proxy
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"net"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/evald/evald/internal/base/redial"
+)
+
+const (
+	relayBuffer = 8 << 10 // bytes, one for each direction
+	// relayDelay is how long the commands of a client that has closed its connection may still be sent. A client that has given up may write
+	// newer values through another node, which they must not overwrite.
+	relayDelay = 200 * time.Millisecond
+	// maxReadAhead bounds what a relay reads while it has no leader.
+	maxReadAhead = 1 << 20
+)
+
+// A Leader is what a follower knows of the leader.
+type Leader struct {
+	Node, Term uint64        // Node 0: there is none
+	Timeout    time.Duration // for which a relay looks for one
+}
+
+// A Set has the relays of one server. T is what the server remembers of each client. Any goroutine may use it.
+type Set[T any] struct {
+	// Dial connects to the server of a node.
+	Dial func(node uint64) (net.Conn, error)
+
+	sockets atomic.Int64
+
+	mu      sync.Mutex
+	open    map[*Relay[T]]struct{}
+	leader  Leader
+	changed chan struct{} // closed when leader changes; nil: no relay waits
+}
+
+// A Relay serves one client.
+type Relay[T any] struct {
+	Client T
+
+	set            *Set[T]
+	socket, client net.Conn // client is socket, or TLS on it
+	ctx            context.Context
+	cancel         context.CancelFunc
+
+	// The mutex of the set guards these.
+	upstream net.Conn // nil: none
+	node     uint64   // at its other end
+}
+
+// A Handover is a client as the loop gives it away.
+type Handover struct {
+	Socket, Conn net.Conn // Conn is Socket, or TLS on it
+	Output       []byte   // replies that the client has not got yet
+	Greeting     []byte   // precedes Input at every leader that understands records
+	Input        []byte   // for the leader
+}
+
+// Start relays a client until either side closes.
+func (s *Set[T]) Start(client T, h Handover) *Relay[T] {
+	r := &Relay[T]{Client: client, set: s, socket: h.Socket, client: h.Conn}
+	r.ctx, r.cancel = context.WithCancel(context.Background())
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.open == nil {
+		s.open = map[*Relay[T]]struct{}{}
+	}
+	s.open[r] = struct{}{}
+	s.sockets.Add(1)
+	go r.run(h)
+	return r
+}
+
+// Len returns the number of relays.
+func (s *Set[T]) Len() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.open)
+}
+
+// Sockets returns how many file descriptors the relays have: one each, and a second one to a leader of 0.4.0 or older.
+func (s *Set[T]) Sockets() int { return int(s.sockets.Load()) }
+
+// All returns the relays in a new slice.
+func (s *Set[T]) All() []*Relay[T] {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	all := make([]*Relay[T], 0, len(s.open))
+	for r := range s.open {
+		all = append(all, r)
+	}
+	return all
+}
+
+// SetLeader says where new connections go.
+func (s *Set[T]) SetLeader(l Leader) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if l != s.leader && s.changed != nil {
+		close(s.changed)
+		s.changed = nil
+	}
+	s.leader = l
+}
+
+// EndStragglers ends, after a while, the relays that are now connected to another node than the leader and still are then.
+func (s *Set[T]) EndStragglers(after time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	stragglers := map[*Relay[T]]net.Conn{}
+	for r := range s.open {
+		if r.upstream != nil && r.node != s.leader.Node {
+			stragglers[r] = r.upstream
+		}
+	}
+	time.AfterFunc(after, func() {
+		for r, upstream := range stragglers {
+			s.mu.Lock()
+			stays := r.upstream == upstream && r.node != s.leader.Node
+			s.mu.Unlock()
+			if stays {
+				r.End()
+			}
+		}
+	})
+}
+
+// End closes the client, and discards its commands that have not reached the leader. It does not wait.
+func (r *Relay[T]) End() {
+	s := r.set
+	s.mu.Lock()
+	if _, open := s.open[r]; open {
+		delete(s.open, r)
+		s.sockets.Add(-1)
+	}
+	r.cancel()
+	upstream := r.upstream
+	s.mu.Unlock()
+	r.socket.Close()
+	if upstream != nil {
+		abort(upstream)
+	}
+}
+
+func (r *Relay[T]) run(h Handover) {
+	defer r.End()
+	if _, err := r.client.Write(h.Output); err != nil {
+		return
+	}
+	input, greeting := h.Input, h.Greeting
+	for former := (Leader{}); input != nil; {
+		began, stop := time.Now(), r.readAhead(input)
+		upstream, leader := r.connect(former)
+		all, left := stop()
+		if upstream == nil || left && time.Since(began) >= relayDelay {
+			return
+		}
+		if Released(upstream) {
+			r.set.sockets.Add(1)
+			input = r.copy(upstream, upstream, all)
+			r.set.sockets.Add(-1)
+		} else {
+			input = r.copy(upstream, &Conn{Conn: upstream}, append(greeting[:len(greeting):len(greeting)], all...))
+		}
+		former = leader
+	}
+}
+
+// connect returns a connection to the leader, or nil. It waits for another one than former, which has handed the client back.
+// A failed Dial is no attempt on the network: the transport shares one among all callers.
+func (r *Relay[T]) connect(former Leader) (net.Conn, Leader) {
+	s := r.set
+	for start, retry := time.Now(), redial.Backoff(0); ; {
+		s.mu.Lock()
+		if s.changed == nil {
+			s.changed = make(chan struct{})
+		}
+		leader, changed := s.leader, s.changed
+		r.upstream = nil
+		s.mu.Unlock()
+		pause := leader.Timeout - time.Since(start)
+		if pause <= 0 {
+			return nil, leader
+		}
+		if leader.Node != 0 && (leader.Node != former.Node || leader.Term != former.Term) {
+			if upstream, err := s.Dial(leader.Node); err == nil {
+				return r.attach(upstream, leader.Node), leader
+			}
+			pause = retry.Next()
+		}
+		select {
+		case <-changed:
+		case <-time.After(pause):
+		case <-r.ctx.Done():
+			return nil, leader
+		}
+	}
+}
+
+// attach returns upstream, or closes it and returns nil if the relay has ended.
+func (r *Relay[T]) attach(upstream net.Conn, node uint64) net.Conn {
+	r.set.mu.Lock()
+	defer r.set.mu.Unlock()
+	if r.ctx.Err() != nil {
+		abort(upstream)
+		return nil
+	}
+	r.upstream, r.node = upstream, node
+	return upstream
+}
+
+// readAhead appends what the client sends to input, until stop is called. That is how a relay notices that its client has left while it
+// connects to the leader.
+func (r *Relay[T]) readAhead(input []byte) (stop func() (all []byte, left bool)) {
+	all, left := bytes.NewBuffer(input), make(chan bool)
+	go func() {
+		n, err := all.ReadFrom(io.LimitReader(r.client, maxReadAhead))
+		left <- n < maxReadAhead && !errors.Is(err, os.ErrDeadlineExceeded)
+	}()
+	return func() ([]byte, bool) {
+		r.interruptRead()
+		defer r.client.SetReadDeadline(time.Time{})
+		gone := <-left
+		return all.Bytes(), gone
+	}
+}
+
+func (r *Relay[T]) interruptRead() { _ = r.client.SetReadDeadline(time.Unix(1, 0)) } // fails only if it is closed
+
+// copy copies bytes in both directions, beginning with input. leader is upstream, or records on it. If the leader hands the client back,
+// copy returns the input for the next one.
+func (r *Relay[T]) copy(upstream, leader net.Conn, input []byte) (next []byte) {
+	replies := make(chan struct{})
+	go func() {
+		defer close(replies)
+		if err := copyBytes(r.client, leader); err != ErrHandBack {
+			r.client.Close()
+			return
+		}
+		r.interruptRead()
+		if rest, err := io.ReadAll(leader); err == nil {
+			next = rest
+		}
+	}()
+	toLeader := &timedWriter{Writer: leader}
+	_, err := toLeader.Write(input)
+	if err == nil {
+		err = copyBytes(toLeader, r.client)
+	}
+	handedBack := errors.Is(err, os.ErrDeadlineExceeded)
+	if c, ok := leader.(interface{ CloseWrite() error }); ok && c.CloseWrite() == nil { // at once, or the leader might pop an element
+		var late <-chan time.Time
+		if !handedBack {
+			late = time.After(time.Until(toLeader.last.Add(relayDelay + roundTrip(upstream))))
+		}
+		select {
+		case <-replies:
+		case <-late:
+		}
+	}
+	abort(upstream)
+	if !handedBack {
+		r.socket.Close() // the other goroutine may be waiting for the client
+	}
+	if <-replies; !handedBack || r.client.SetReadDeadline(time.Time{}) != nil {
+		return nil
+	}
+	return next
+}
+
+// A timedWriter knows when its last write has ended.
+type timedWriter struct {
+	io.Writer
+	last time.Time
+}
+
+func (w *timedWriter) Write(p []byte) (int, error) {
+	n, err := w.Writer.Write(p)
+	w.last = time.Now()
+	return n, err
+}
+
+// copyBytes hides the methods by which io.Copy would use a pipe of the system: it takes two file descriptors.
+func copyBytes(to io.Writer, from io.Reader) error {
+	_, err := io.CopyBuffer(struct{ io.Writer }{to}, struct{ io.Reader }{from}, make([]byte, relayBuffer))
+	return err
+}
+
+// The connections of package peer have further methods.
+
+// Released reports whether a connection leads to a server of 0.4.0 or older, which knows no records.
+func Released(nc net.Conn) bool {
+	_, ok := nc.(interface{ Released() })
+	return ok
+}
+
+// abort closes a connection, and discards what the other node has not read.
+func abort(nc net.Conn) {
+	if c, ok := nc.(interface{ Abort() }); ok {
+		c.Abort()
+	} else {
+		nc.Close()
+	}
+}
+
+func roundTrip(nc net.Conn) time.Duration {
+	if c, ok := nc.(interface{ RoundTrip() time.Duration }); ok {
+		return c.RoundTrip()
+	}
+	return 0
+}
