@@ -185,6 +185,12 @@ func (r *run) boot() {
 
 // addMachine starts the next machine, with further arguments of evald serve.
 func (r *run) addMachine(args ...string) *node {
+	n := r.newMachine(args...)
+	r.restart(n)
+	return n
+}
+
+func (r *run) newMachine(args ...string) *node {
 	i := len(r.nodes)
 	n := &node{index: i, addr: r.lab.Host(i) + ":6379", dir: r.t.TempDir()}
 	n.args = append([]string{"serve", "--addr", n.addr, "--dir", n.dir, "--set", "cluster-secret=chaos", "--set", "protected-mode=no",
@@ -196,9 +202,6 @@ func (r *run) addMachine(args ...string) *node {
 	}
 	r.lab.Run(netlab.Outside, "mount -t tmpfs -o size=%dg none %s", max(1, *shards), n.dir) // each shard has its own Raft log
 	r.t.Cleanup(func() { _ = exec.Command("umount", "-l", n.dir).Run() })
-	if err := n.run(); err != nil {
-		r.t.Fatal(err)
-	}
 	r.t.Cleanup(n.kill)
 	r.nodes = append(r.nodes, n)
 	return n
@@ -450,8 +453,7 @@ func (r *run) faults() map[string]func(*node) (mend func()) {
 		},
 		"hand over": func(n *node) func() { _, _ = n.ask("CLUSTER", "FAILOVER"); return nothing },
 		"stop": func(n *node) func() {
-			_ = n.cmd.Process.Signal(syscall.SIGTERM)
-			<-n.done
+			n.stop()
 			return start(n)
 		},
 		"fill the disk": func(n *node) func() {

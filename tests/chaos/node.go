@@ -77,6 +77,13 @@ func (n *node) kill() {
 	<-n.done
 }
 
+// stop shuts the node down.
+func (n *node) stop() {
+	n.killed = true
+	_ = n.cmd.Process.Signal(syscall.SIGTERM)
+	<-n.done
+}
+
 // signal reaches all processes of the machine.
 func (n *node) signal(s syscall.Signal) {
 	if !n.ended() {

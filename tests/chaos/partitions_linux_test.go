@@ -1,7 +1,7 @@
 package chaos
 
 // make partitions: the clients and checks of TestChaos, with long silent partitions as the only fault. After each, everything must work
-// again within seconds, and nothing outdated may arrive.
+// again within seconds, and nothing outdated may arrive. In between, the links are slow but healthy, and no leader may be deposed.
 
 import (
 	"context"
@@ -75,6 +75,9 @@ func (r *run) partition(ctx context.Context) {
 			lasts.Round(10*time.Millisecond), took.Round(10*time.Millisecond))
 		count[name], slowest = count[name]+1, max(slowest, took)
 		rest(ctx, r.some(3*time.Second))
+		if round%3 == 0 {
+			r.strain(ctx)
+		}
 	}
 	r.t.Logf("partitions: %v; slowest recovery %v", count, slowest.Round(10*time.Millisecond))
 }

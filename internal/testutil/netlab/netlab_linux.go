@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 )
@@ -44,7 +45,8 @@ const Outside = 253
 // A Lab is machines on one bridge. Any goroutine may use it.
 type Lab struct {
 	t    testing.TB
-	pids []int // a process in each machine's network namespace, which keeps it
+	pids []int                // a process in each machine's network namespace, which keeps it
+	link atomic.Pointer[Link] // nil before Shape
 
 	mu   sync.Mutex
 	undo []func()
@@ -102,9 +104,8 @@ func (l *Lab) Run(i int, format string, args ...any) {
 // Drop loses every packet from one machine to another, by sending it to a hardware address that no machine has. The sender gets no error,
 // so TCP backs off as on a real network. The opposite direction stays open.
 func (l *Lab) Drop(from, to int) {
-	const entry = "ip neigh replace %s lladdr %s dev eth0 nud permanent"
-	l.Run(from, entry, l.Host(to), mac(Outside+1))
-	l.later(func() { l.Run(from, entry, l.Host(to), mac(to)) })
+	l.Run(from, neighbour, l.Host(to), mac(Outside+1))
+	l.later(func() { l.Run(from, neighbour, l.Host(to), l.nextHop(to)) })
 }
 
 // Cut drops the packets between a machine and others, in both directions.
