@@ -58,7 +58,7 @@ func rooms() []room {
 			"github.com/cockroachdb/pebble/v2/...", "github.com/cespare/xxhash/v2", "golang.org/x/sys/unix"}},
 		{"cluster", nil},
 		{"replica/peer", []string{"cluster", "internal/base/files", "internal/base/handoff", "github.com/cespare/xxhash/v2",
-			"internal/base/redial", "internal/base/tcpconn", "github.com/libp2p/go-yamux/v5",
+			"internal/base/redial", "internal/base/tcpconn", "github.com/xtaci/smux",
 			"go.etcd.io/raft/v3/raftpb", "google.golang.org/protobuf/proto"}},
 		{"replica", []string{"cluster", "internal/base/storeformat", "internal/base/bigcopy", "engine", "persistence/...", "internal/base/files",
 			"github.com/cockroachdb/pebble/v2/...",

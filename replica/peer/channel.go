@@ -22,8 +22,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/libp2p/go-yamux/v5"
-
 	"github.com/evald/evald/internal/base/tcpconn"
 )
 
@@ -31,6 +29,8 @@ const (
 	frameData = iota // without a payload, it is a heartbeat
 	framePing        // asks for a framePong at once
 	framePong
+	frameClose // of the stream whose ID is in the place of the length
+	frameAbort // likewise
 
 	frameHeader = 1 + 4 + 8 + 8
 
@@ -41,11 +41,11 @@ const (
 type channel struct {
 	conn    *secured
 	class   class
-	dialled bool           // by this node
-	boot    string         // see hello.Boot
-	mux     *yamux.Session // nil for Raft messages
-	start   time.Time      // of this node's clock
-	done    chan struct{}  // closed by abort
+	dialled bool          // by this node
+	boot    string        // see hello.Boot
+	mux     *multiplexer  // nil for Raft messages
+	start   time.Time     // of this node's clock
+	done    chan struct{} // closed by abort
 	once    sync.Once
 
 	heard     atomic.Int64 // when bytes last arrived
@@ -95,13 +95,17 @@ func (c *channel) abort() {
 
 // enqueue adds a frame. It never waits, so a frame's time is that of the write. The callers bound the queue.
 func (c *channel) enqueue(kind byte, payload []byte) {
+	c.enqueueFrame(kind, uint32(len(payload)), payload)
+}
+
+func (c *channel) enqueueFrame(kind byte, length uint32, payload []byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now, yours := c.now(), int64(0)
 	if offset := c.offset.Load(); offset != unknownOffset {
 		yours = now + offset
 	}
-	b := binary.BigEndian.AppendUint32(append(c.pending, kind), uint32(len(payload)))
+	b := binary.BigEndian.AppendUint32(append(c.pending, kind), length)
 	b = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, uint64(now)), uint64(yours))
 	c.pending = append(b, payload...)
 	c.unsent.Store(true)
@@ -110,6 +114,12 @@ func (c *channel) enqueue(kind byte, payload []byte) {
 // post is enqueue for a frame that flushLoop sends, together with whatever else is posted until it runs.
 func (c *channel) post(kind byte, payload []byte) {
 	c.enqueue(kind, payload)
+	signal(c.wake)
+}
+
+// postEnd posts a frameClose or frameAbort.
+func (c *channel) postEnd(kind byte, stream uint32) {
+	c.enqueueFrame(kind, stream, nil)
 	signal(c.wake)
 }
 
@@ -216,7 +226,14 @@ func (c *channel) more() bool { return c.left > 0 || c.conn.more() }
 func (c *channel) arrived() {
 	h, now := c.header[:], c.now()
 	kind, sent, ours := h[0], int64(binary.BigEndian.Uint64(h[5:])), int64(binary.BigEndian.Uint64(h[13:]))
-	c.left = int(binary.BigEndian.Uint32(h[1:]))
+	switch length := binary.BigEndian.Uint32(h[1:]); {
+	case kind == frameClose && c.mux != nil:
+		c.mux.ended(length, streamDraining)
+	case kind == frameAbort && c.mux != nil:
+		c.mux.ended(length, streamReset)
+	default:
+		c.left = int(length)
+	}
 	c.heard.Store(now)
 	c.offset.Store(-c.lags.add(now, now-sent))
 	if ours != 0 {

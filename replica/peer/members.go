@@ -94,7 +94,7 @@ func (r *remote) open(ctx context.Context, c class, want string) (net.Conn, erro
 	if !r.released.Load() {
 		ch, err := r.connect(ctx, c)
 		if err == nil {
-			return ch.open(ctx)
+			return ch.mux.open()
 		}
 		if !errors.Is(err, errReleased) {
 			return nil, err

@@ -94,7 +94,6 @@ type Transport struct {
 	boot              string       // see hello.Boot
 	names             redial.Resolver
 	handshakes        chan struct{} // a semaphore, see maxHandshakes
-	windows           atomic.Int64  // see maxGrowth
 	stalls            atomic.Int64
 	electionTimeout   atomic.Int64
 	pace              pace

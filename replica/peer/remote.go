@@ -243,7 +243,7 @@ func (r *remote) add(c *secured, class class, dialled bool, boot string) {
 	}
 	ch := newChannel(c, class, dialled, boot, t.started)
 	if class >= classStreams {
-		ch.multiplex(&t.windows)
+		ch.multiplex()
 	}
 	r.released.Store(false)
 	r.change(func() {
@@ -279,7 +279,7 @@ func (r *remote) serve(ch *channel) {
 	if ch.mux == nil {
 		r.t.receive(ch, r.id)
 	} else {
-		_ = ch.serveStreams(func(s *stream) { r.t.running.Go(func() { r.t.serveStream(r, s) }) }) // keep logs it if the node stays away
+		ch.mux.serve(func(s *stream) { r.t.running.Go(func() { r.t.serveStream(r, s) }) })
 	}
 	ch.abort()
 	r.change(func() { r.channels = slices.DeleteFunc(r.channels, func(other *channel) bool { return other == ch }) })
@@ -312,7 +312,7 @@ func (r *remote) watch() {
 		}
 		r.mu.Lock()
 		channels := slices.Clone(r.channels)
-		if slices.ContainsFunc(channels, func(ch *channel) bool { return ch.mux != nil && ch.mux.NumStreams() > 0 }) {
+		if slices.ContainsFunc(channels, func(ch *channel) bool { return ch.mux != nil && ch.mux.count() > 0 }) {
 			r.used = time.Now()
 		}
 		r.mu.Unlock()

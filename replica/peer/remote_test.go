@@ -164,9 +164,7 @@ func TestManyStreamsAndASlowReader(t *testing.T) {
 	clients.Wait()
 	r, _ := a.member2()
 	ch, _ := r.channel(classStreams)
-	eventually(t, "only the slow stream to be left", func() bool { return ch.mux.NumStreams() == 1 })
-	slow.Close()
-	eventually(t, "the windows to be released", func() bool { return a.windows.Load() == 0 && b.windows.Load() == 0 })
+	eventually(t, "only the slow stream to be left", func() bool { return ch.mux.count() == 1 && ch.mux.session.NumStreams() == 1 })
 }
 
 func (n *node) member2() (*remote, error) { return n.Transport.member(2) }

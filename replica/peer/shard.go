@@ -42,7 +42,7 @@ func (t *Transport) dialShard(ctx context.Context, n cluster.Node, c class) (net
 	if !r.released.Load() {
 		// A process that has taken the name of n gets the call, and so learns that n's cluster is still running.
 		if ch, err := r.connect(ctx, c); err == nil {
-			return ch.open(ctx)
+			return ch.mux.open()
 		} else if !errors.Is(err, errReleased) && !errors.Is(err, errReplaced) {
 			return nil, err
 		}
