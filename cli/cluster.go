@@ -278,9 +278,9 @@ func clientAddress(ctx context.Context, e endpoint, node string) string {
 }
 
 // failOver asks the node itself, as clients of Redis do.
-func failOver(ctx context.Context, e endpoint, node string) error {
-	const limit = 15 * time.Second // the server gives up after 5
-	ctx, cancel := context.WithTimeout(ctx, limit)
+func failOver(parent context.Context, e endpoint, node string) error {
+	limit := 15 * time.Second
+	ctx, cancel := context.WithTimeout(parent, limit)
 	defer cancel()
 	node, _, _ = strings.Cut(node, "@")
 	if c, err := e.dial(ctx); err == nil { // the request itself needs only the target
@@ -291,8 +291,15 @@ func failOver(ctx context.Context, e endpoint, node string) error {
 		}
 	}
 	e.addr = node
-	if info, err := clusterInfo(ctx, e); err == nil && info["role"] == "master" {
+	info, _ := clusterInfo(ctx, e)
+	if info["role"] == "master" {
 		return nil // the command would make the leader step down
+	}
+	// The leader gives up after 10 election timeouts, and a follower waits 20 for its answer.
+	if ms, _ := strconv.Atoi(info["election_timeout_ms"]); 30*time.Duration(ms)*time.Millisecond > limit {
+		limit = 30 * time.Duration(ms) * time.Millisecond
+		ctx, cancel = context.WithTimeout(parent, limit)
+		defer cancel()
 	}
 	err := do(ctx, e, "CLUSTER", "FAILOVER")
 	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {

@@ -58,7 +58,8 @@ func (f *fake) follow(addr, link string) {
 func bulk(s string) string         { return string(respclient.AppendBulk(nil, s)) }
 func array(items ...string) string { return string(respclient.AppendCommand(nil, items...)) }
 
-func (f *fake) SetDeadline(time.Time) error { return nil }
+func (f *fake) SetReadDeadline(time.Time) error  { return nil }
+func (f *fake) SetWriteDeadline(time.Time) error { return nil }
 func (f *fake) Read(b []byte) (int, error)  { return f.out.Read(b) }
 
 func (f *fake) Write(b []byte) (int, error) {
