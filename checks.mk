@@ -195,9 +195,12 @@ alerts: ## [checks/features] cause the condition of every alert, and see Prometh
 chaos: ## [checks/cluster] inject faults into a real cluster for an hour; the history must be linearizable
 	$(GO) test -count=1 -v -timeout 120m ./tests/chaos -args -minutes 60 -seed 0
 .PHONY: partitions chaos-shards clients-shards
-partitions: ## [checks/cluster] drop packets for up to 2 minutes, in a group and in shards; all must work 3 s after each heal: MINUTES=20
-	$(GO) test -pgo=off -count=1 -v -timeout 0 -parallel 4 -run 'TestPartitions|TestCut' ./tests/chaos \
+partitions: ## [checks/cluster] drop packets for up to 2 minutes, and strain slow links; all must work 3 s after each heal: MINUTES=20
+	$(GO) test -pgo=off -count=1 -v -timeout 0 -parallel 4 -run 'TestPartitions|TestCut|Link|Storm|Distant|DNS|Address' ./tests/chaos \
 	  -args -minutes $(or $(MINUTES),20) -seed $(or $(SEED),0) -longest-cut 2m -recovery 3s
+.PHONY: bench-links
+bench-links: ## [benchmarks/cluster] 10,000 new clients through a follower; bulk loads and a snapshot on slow and lossy links
+	$(GO) test -pgo=off -count=1 -v -timeout 60m -run 'Storm|BulkLoad|LossyLink' ./tests/chaos -args -measure
 chaos-shards: ## [checks/cluster] the same for three replicated shards, with continuous moves and catalog changes: MINUTES=20
 	$(GO) test -pgo=off -count=1 -v -timeout 0 -run TestChaos ./tests/chaos -args -shards 3 -minutes $(or $(MINUTES),20) -seed $(or $(SEED),0)
 .PHONY: clients-connections

@@ -8,6 +8,7 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"regexp"
 	"slices"
 	"strconv"
@@ -196,8 +197,10 @@ func (r *run) storm(n *node, count int) (clients []*respclient.Client, took time
 	began := time.Now()
 	for i := range clients {
 		all.Go(func() {
-			c, err := respclient.Dial(ctx, n.addr)
+			nc, err := new(net.Dialer).DialContext(ctx, "tcp", n.addr)
 			if err == nil {
+				_ = nc.(*net.TCPConn).SetLinger(0) // else TIME_WAIT uses up the ports
+				c := respclient.New(nc)
 				clients[i] = c
 				defer context.AfterFunc(ctx, func() { c.Close() })()
 				_, err = c.Do("SET", fmt.Sprint("storm", i%100), "1")
