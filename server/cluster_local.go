@@ -54,7 +54,7 @@ func (s *Server) listedClients() []*conn {
 
 // routeNodeCommand deals with a NodeLocal command that must not run here and now, and reports whether it has.
 func (s *Server) routeNodeCommand(c *conn, x *command.Ctx) bool {
-	if c.origin.node != 0 && c.origin.node != s.member.view.Self {
+	if c.origin.node != 0 && c.origin.node != s.member.view.Self && !c.origin.wantsLeader {
 		return s.returnToOrigin(c, x)
 	}
 	if c.actsFor != 0 && !s.member.leads && c.confirmation() != nil { // the client must see its own changes, as after CONFIG SET

@@ -17,7 +17,10 @@ import (
 )
 
 // origin says, at the leader, where a proxied client is connected.
-type origin struct{ node, id uint64 }
+type origin struct {
+	node, id    uint64
+	wantsLeader bool // see clientCapa
+}
 
 // relay hands c over to a relay, or back to the one that it has come through. args is the command that the leader must run first.
 func (s *Server) relay(c *conn, args [][]byte) error {
@@ -78,7 +81,7 @@ func takeSocket(fd int) (net.Conn, error) {
 func (c *conn) portable() bool {
 	const begun = inMulti | dirtyCAS | dirtyExec | monitoring | replyOff | replySkip | replySkipNext | wantWrite | closeAfter
 	return c.secure.unsent() == 0 && c.flags&begun == 0 && c.subs.count() == 0 && c.authed && !c.isReplica() &&
-		len(c.watched) == 0 && c.tracking == nil && len(c.holds) == 0 && c.triggers == 0
+		len(c.watched) == 0 && c.tracking == nil && len(c.holds) == 0 && c.triggers == 0 && !c.origin.wantsLeader
 }
 
 // handBack returns a portable client to its relay. args is as for remainingInput.

@@ -76,7 +76,7 @@ func (s *Server) fromNode(c *conn, args [][]byte) {
 	_, isRelay := c.stream.net.(*proxy.Conn)
 	switch kind := string(args[0]); {
 	case isRelay && len(args) == 5 && kind == "PROXY":
-		c.origin, c.laddr = origin{at(1), at(2)}, string(args[3])
+		c.origin, c.laddr = origin{node: at(1), id: at(2)}, string(args[3])
 		c.created -= max(0, s.clock.Millis-int64(at(4)))
 		s.clients.renumber(c, c.origin.id)
 	case c.flags&link == 0 && len(args) == 2 && kind == "FOR":

@@ -298,10 +298,14 @@ func setFlag(x *command.Ctx, flag connFlags) error {
 func clientNoEvict(x *command.Ctx) error { return setFlag(x, noEvict) }
 
 // clientCapa notes Valkey's one capability, for the CAPA filter only. It allows REDIRECT errors, which evald never sends.
+// The capability "leader" is evald's: the leader then runs a proxied client's NodeLocal commands itself.
 func clientCapa(x *command.Ctx) error {
 	for i := 2; i < len(x.Args); i++ {
 		if x.Is(i, "redirect") {
 			x.Client.(*conn).redirects = true
+		} else if x.Is(i, "leader") {
+			c := x.Client.(*conn)
+			c.origin.wantsLeader = c.origin.node != 0
 		}
 	}
 	x.Reply.Status("OK")

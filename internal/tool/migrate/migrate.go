@@ -146,6 +146,9 @@ func (m *Migration) reachLeader(ctx context.Context, s *Server) {
 		err := s.run("DBSIZE")
 		return err == nil || !strings.Contains(err.Error(), "CLUSTERDOWN"), nil
 	})
+	if f, _ := s.info("replication"); f["leader"] != "" && f["role"] != "master" {
+		_ = s.run("CLIENT", "CAPA", "leader")
+	}
 }
 
 // authorize gives replica the login of primary.
