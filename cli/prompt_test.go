@@ -198,7 +198,7 @@ func TestReports(t *testing.T) {
 	if out, code := evaldCLI(seed.String(), "-p", port, "-e"); code != 0 {
 		t.Fatal(out)
 	}
-	evaldCLI("200 GET key:7\n", "-p", port)
+	evaldCLI("2000 GET key:7\n", "-p", port)
 	for line := range strings.Lines(`--scan
 --scan --pattern key:1*
 --no-raw --scan --pattern a*

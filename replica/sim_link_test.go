@@ -122,10 +122,11 @@ func TestSimulateProbeOnSlowLink(t *testing.T) {
 	leader.core.lead.batch.size = 1 << 20
 	c.net.links.rate, c.net.links.roundTrip, c.largeWrite, c.reading = 100_000, 200*time.Millisecond, 200_000, false
 	for c.largeWrite > 0 {
-		for _, m := range c.machines {
-			leader.core.unreachable(m.id)
-		}
 		w.runFor(time.Millisecond)
+	}
+	w.runFor(300 * time.Millisecond) // the entry is on its way
+	for _, m := range c.machines {
+		leader.core.unreachable(m.id)
 	}
 	w.runFor(3 * time.Second)
 	if sent, most := c.net.links.bytes, (len(c.machines)-1)*500_000; sent > most || len(w.failed) > 0 {

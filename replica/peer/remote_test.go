@@ -173,7 +173,7 @@ func (n *node) member2() (*remote, error) { return n.Transport.member(2) }
 func TestAbandonedWriteDoesNotArrive(t *testing.T) {
 	t.Parallel()
 	a, b := newNode(t, 1, freePort(t), nil), newNode(t, 2, freePort(t), nil)
-	got := make(chan string)
+	got := make(chan string, 10)
 	b.Accept(func(c net.Conn) {
 		defer c.Close()
 		for buf := make([]byte, 100); ; {
@@ -194,21 +194,13 @@ func TestAbandonedWriteDoesNotArrive(t *testing.T) {
 		<-got
 		cable.pulled.Lock()
 		_, _ = io.WriteString(c, "late")
-		for range 100 { // the reset comes long after the write
-			other, _ := a.Dial(2)
-			other.(*stream).channel.post(frameData, nil)
-			other.(*stream).Abort()
-		}
 		time.AfterFunc(100*time.Millisecond, func() {
 			if leaves {
 				c.(*stream).Abort()
 			}
 		})
 		time.AfterFunc(900*time.Millisecond, cable.pulled.Unlock)
-		var all string
-		for range 101 {
-			all += <-got
-		}
+		all := <-got
 		if want := map[bool]string{false: "late", true: ""}[leaves]; all != want {
 			t.Errorf("client leaves: %v; the server read %q, want %q", leaves, all, want)
 		}

@@ -38,9 +38,11 @@ func (c *cable) forward(to, from net.Conn) {
 	defer to.Close()
 	for buf := make([]byte, 64<<10); ; {
 		n, err := from.Read(buf)
+		read := time.Now()
 		c.pulled.RLock()
 		_, failed := to.Write(buf[:n])
 		c.pulled.RUnlock()
+		<-time.After(min(time.Since(read)/8, 100*time.Millisecond)) // part of the link: after an outage, TCP repeats one packet first
 		if err != nil || failed != nil {
 			return
 		}

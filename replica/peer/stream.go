@@ -256,6 +256,9 @@ func (s *stream) close(kind byte) {
 	s.end(streamClosed)
 }
 
+// StreamID tells the server that the connection has no socket of its own.
+func (s *stream) StreamID() uint32 { return s.inner.ID() }
+
 // RoundTrip returns that of the channel, or 0 if it is not known yet.
 func (s *stream) RoundTrip() time.Duration { return time.Duration(s.channel.roundTrip.Load()) }
 

@@ -4,9 +4,17 @@ import (
 	"io"
 	"net"
 	"testing"
+	"time"
 
 	"github.com/evald/evald/cluster"
 )
+
+// The server and its proxy look for these methods.
+var _ interface {
+	StreamID() uint32
+	RoundTrip() time.Duration
+	Abort()
+} = timelyStream{}
 
 // bothEnds opens a stream from a to b.
 func bothEnds(t *testing.T) (near, far *stream) {

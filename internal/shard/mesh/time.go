@@ -95,6 +95,7 @@ func (m *Mesh) followClock() {
 		m.clock.asking.CompareAndSwap(nil, new(time.Now()))
 		c, err := m.Dial(m.ctx, 0, 0, controlService)
 		if err != nil {
+			m.clock.asking.Store(nil) // an unreachable shard is reported as that
 			continue
 		}
 		for m.leads() && m.sampleClock(c) {
