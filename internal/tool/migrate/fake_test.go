@@ -60,7 +60,7 @@ func array(items ...string) string { return string(respclient.AppendCommand(nil,
 
 func (f *fake) SetReadDeadline(time.Time) error  { return nil }
 func (f *fake) SetWriteDeadline(time.Time) error { return nil }
-func (f *fake) Read(b []byte) (int, error)  { return f.out.Read(b) }
+func (f *fake) Read(b []byte) (int, error)       { return f.out.Read(b) }
 
 func (f *fake) Write(b []byte) (int, error) {
 	for in := bufio.NewReader(bytes.NewReader(b)); ; {
