@@ -149,7 +149,7 @@ func TestProxiedClientsSurviveTransfers(t *testing.T) {
 			admin.do("PING")
 		}
 		leader := c.dial((transfer - 1) % 3)
-		leader.until("OK", "CLUSTER FAILOVER TO "+c.nodes[transfer%3].view.Nodes[transfer%3].Name())
+		leader.until("OK", "CLUSTER FAILOVER TO "+c.nodes[transfer%3].View().Nodes[transfer%3].Name())
 	}
 	stop.Store(true)
 	clients.Wait()

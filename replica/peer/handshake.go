@@ -2,6 +2,7 @@ package peer
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"crypto/ecdh"
 	"crypto/ed25519"
@@ -68,7 +69,7 @@ func newHandshaker(o Options) (*handshaker, error) {
 	if err != nil {
 		return nil, err
 	}
-	h := &handshaker{keys: o.keys, oldest: legacyProtocol, newest: protocol, certified: o.TLS, anonymous: &tls.Config{
+	h := &handshaker{keys: o.keys, oldest: legacyProtocol, newest: cmp.Or(o.newest, protocol), certified: o.TLS, anonymous: &tls.Config{
 		Certificates:                []tls.Certificate{{Certificate: [][]byte{certificate}, PrivateKey: private}},
 		InsecureSkipVerify:          true, // prove authenticates the session
 		MinVersion:                  tls.VersionTLS13,

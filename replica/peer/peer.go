@@ -71,7 +71,8 @@ type Options struct {
 	ElectionTimeout time.Duration
 	SnapshotRate    int64
 
-	keys *keyring // of Secret, if a test has them already
+	keys   *keyring // of Secret, if a test has them already
+	newest byte     // protocol, for tests; 0: that of this release
 }
 
 // Transport is a node's end of all connections with the other nodes.

@@ -96,8 +96,7 @@ func TestOneWorkingDirection(t *testing.T) {
 
 func TestWithReleasedProtocol(t *testing.T) {
 	t.Parallel()
-	old := newNode(t, 2, freePort(t), nil)
-	old.handshaker.newest = sessionProtocol
+	old := newNode(t, 2, freePort(t), func(o *Options) { o.newest = sessionProtocol })
 	a := newNode(t, 1, freePort(t), nil)
 	for _, n := range []*node{a, old} {
 		n.store = writeStore(t, 1)
