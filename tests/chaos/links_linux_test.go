@@ -3,6 +3,7 @@ package chaos
 // Links that are slow, distant or lossy, but healthy, and thousands of clients at once. Work then takes longer, and nothing else happens.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -72,16 +73,22 @@ func (r *run) shape(link netlab.Link) {
 // withoutElection runs work, and fails if a leader is deposed meanwhile.
 func (r *run) withoutElection(what string, work func()) {
 	r.t.Helper()
+	if line := r.electionDuring(work); line != "" {
+		r.fail("%s has caused an election: %s", what, line)
+	}
+}
+
+// electionDuring runs work, and returns a log line about a leader that was deposed meanwhile, or "".
+func (r *run) electionDuring(work func()) (line string) {
 	var before []int
 	for _, n := range r.nodes {
 		before = append(before, len(n.log.String()))
 	}
 	work()
 	for i, n := range r.nodes {
-		if line := forcedElection.FindString(n.log.String()[before[i]:]); line != "" {
-			r.fail("%s has caused an election: %s", what, line)
-		}
+		line = cmp.Or(line, forcedElection.FindString(n.log.String()[before[i]:]))
 	}
+	return line
 }
 
 // connect returns a connection that ends after a while, or with the test.
@@ -188,13 +195,21 @@ func TestBulkLoadOnSlowLink(t *testing.T) {
 
 // storm connects so many clients at once, each of which sends one SET. It returns them, and how long that took.
 func (r *run) storm(n *node, count int) (clients []*respclient.Client, took time.Duration) {
+	began := time.Now()
+	clients, err := r.tryStorm(n, count)
+	if err != nil {
+		r.fail("%v", err)
+	}
+	return clients, time.Since(began)
+}
+
+func (r *run) tryStorm(n *node, count int) (clients []*respclient.Client, err error) {
 	ctx, cancel := context.WithTimeout(r.t.Context(), time.Minute)
 	defer cancel()
 	clients = make([]*respclient.Client, count)
 	var all sync.WaitGroup
 	var failed atomic.Int64
 	var cause atomic.Pointer[error]
-	began := time.Now()
 	for i := range clients {
 		all.Go(func() {
 			nc, err := new(net.Dialer).DialContext(ctx, "tcp", n.addr)
@@ -212,14 +227,16 @@ func (r *run) storm(n *node, count int) (clients []*respclient.Client, took time
 		})
 	}
 	if all.Wait(); failed.Load() > 0 {
-		r.fail("%d of %d clients of %s have failed, for example with: %v", failed.Load(), count, n.addr, *cause.Load())
+		err = fmt.Errorf("%d of %d clients of %s have failed, for example with: %w", failed.Load(), count, n.addr, *cause.Load())
 	}
-	return clients, time.Since(began)
+	return clients, err
 }
 
 func closeAll(clients []*respclient.Client) {
 	for _, c := range clients {
-		c.Close()
+		if c != nil {
+			c.Close()
+		}
 	}
 }
 
@@ -410,21 +427,39 @@ func (r *run) strain(ctx context.Context) {
 	r.shape(link)
 	defer r.lab.Shape(netlab.Link{})
 	began := time.Now()
-	r.withoutElection(fmt.Sprintf("work on %+v", link), func() {
-		clients, _ := r.storm(n, 1000)
+	r.lab.Lateness()
+	var err error
+	election := r.electionDuring(func() {
+		var clients []*respclient.Client
+		clients, err = r.tryStorm(n, 1000)
 		closeAll(clients)
-		for at, tries := n, 0; ; tries++ {
-			c := r.connect(at, 3*time.Minute)
-			_, err := c.Do("SET", "large", noise(size))
-			if c.Close(); err == nil {
-				break
-			} else if !r.sharded || tries == 10 { // shards redirect, and their preferred nodes take the leadership back
-				r.fail("SET of %d bytes through %s on %+v: %v", size, at.addr, link, err)
-			} else if words := strings.Fields(err.Error()); words[0] == "MOVED" {
-				at = &node{addr: words[2]}
-			}
-		}
+		err = errors.Join(err, r.setLarge(n, size))
 		rest(ctx, r.some(3*time.Second))
 	})
-	r.t.Logf("%6.2f s: %+v for %v, without an election", began.Sub(r.start).Seconds(), link, time.Since(began).Round(time.Second))
+	switch late := r.lab.Lateness().Round(time.Millisecond); {
+	case err == nil && election == "":
+		r.t.Logf("%6.2f s: %+v for %v, without an election; late by %v", began.Sub(r.start).Seconds(), link,
+			time.Since(began).Round(time.Second), late)
+	case election != "" && late > healthyLateness:
+		r.t.Logf("%6.2f s: an election, but the test itself has held packets back for %v", began.Sub(r.start).Seconds(), late)
+	default:
+		r.fail("work on %+v, late by %v: %v; election: %q", link, late, err, election)
+	}
+}
+
+// healthyLateness is the election timeout, less a heartbeat's interval and a router's queue. A link that stops for longer is not healthy.
+const healthyLateness = 300 * time.Millisecond
+
+func (r *run) setLarge(n *node, size int) error {
+	for tries := 0; ; tries++ {
+		c := r.connect(n, 3*time.Minute)
+		_, err := c.Do("SET", "large", noise(size))
+		if c.Close(); err == nil {
+			return nil
+		} else if !r.sharded || tries == 10 { // shards redirect, and their preferred nodes take the leadership back
+			return fmt.Errorf("SET of %d bytes through %s: %w", size, n.addr, err)
+		} else if words := strings.Fields(err.Error()); words[0] == "MOVED" {
+			n = &node{addr: words[2]}
+		}
+	}
 }

@@ -76,6 +76,22 @@ func (l *Lab) openWire() {
 	wire := os.NewFile(uintptr(fd), "wire")
 	l.t.Cleanup(func() { wire.Close() })
 	go l.forward(wire, device.HardwareAddr)
+	go func() { // packets wait in the socket while this process does not run
+		for last := time.Now(); l.t.Context().Err() == nil; last = time.Now() {
+			time.Sleep(10 * time.Millisecond)
+			l.noteLateness(time.Since(last))
+		}
+	}()
+}
+
+// Lateness returns the longest time since its last call for which this process has held packets back beyond what the Link says, for lack of
+// CPU time.
+func (l *Lab) Lateness() time.Duration { return time.Duration(l.late.Swap(0)) }
+
+func (l *Lab) noteLateness(d time.Duration) {
+	for old := l.late.Load(); int64(d) > old && !l.late.CompareAndSwap(old, int64(d)); {
+		old = l.late.Load()
+	}
 }
 
 type packet struct {
@@ -109,7 +125,7 @@ func (l *Lab) forward(wire *os.File, own net.HardwareAddr) {
 		if d == nil {
 			d = &direction{packets: make(chan packet, 1<<16)}
 			directions[hosts] = d
-			go d.deliver(wire)
+			go l.deliver(d, wire)
 		}
 		now := time.Now()
 		if d.free.Before(now) {
@@ -126,9 +142,10 @@ func (l *Lab) forward(wire *os.File, own net.HardwareAddr) {
 	}
 }
 
-func (d *direction) deliver(wire *os.File) {
+func (l *Lab) deliver(d *direction, wire *os.File) {
 	for p := range d.packets {
 		time.Sleep(time.Until(p.due))
 		_, _ = wire.Write(p.frame) // or it is lost
+		l.noteLateness(time.Since(p.due))
 	}
 }

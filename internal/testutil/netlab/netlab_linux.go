@@ -47,6 +47,7 @@ type Lab struct {
 	t    testing.TB
 	pids []int                // a process in each machine's network namespace, which keeps it
 	link atomic.Pointer[Link] // nil before Shape
+	late atomic.Int64         // see Lateness
 
 	mu   sync.Mutex
 	undo []func()
