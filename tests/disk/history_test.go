@@ -109,6 +109,7 @@ func (h *history) run(seed uint64) {
 // catchUp waits until every node has all entries, also one that has filled its disk and lacks room even for a small snapshot.
 func (h *history) catchUp() {
 	h.within(recoveryTime, "the followers to catch up", func() bool {
+		h.disconnect() // its node may have stepped down, and would describe itself
 		return strings.Count(h.do("INFO", "replication").String(), "has everything") == len(h.nodes)-1
 	})
 	for _, p := range h.nodes {
