@@ -64,7 +64,8 @@ func TestUnixSocket(t *testing.T) {
 // Who has been disconnected by a shutdown is refused, and not accepted by a server that is about to end.
 func TestNobodyConnectsToAServerThatEnds(t *testing.T) {
 	s := startServer(t, func(o *Options) { o.Addr = "127.0.0.1:0" })
-	addr := s.Addr()
+	var addr string
+	s.Do(func() { addr = s.Addr() }) // on the loop, which will close the listeners
 	var last *wire
 	for range 500 { // closing them takes longer than to connect again
 		last = dialTCP(t, addr)
