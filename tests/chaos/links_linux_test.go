@@ -436,19 +436,13 @@ func (r *run) strain(ctx context.Context) {
 		err = errors.Join(err, r.setLarge(n, size))
 		rest(ctx, r.some(3*time.Second))
 	})
-	switch late := r.lab.Lateness().Round(time.Millisecond); {
-	case err == nil && election == "":
-		r.t.Logf("%6.2f s: %+v for %v, without an election; late by %v", began.Sub(r.start).Seconds(), link,
-			time.Since(began).Round(time.Second), late)
-	case election != "" && late > healthyLateness:
-		r.t.Logf("%6.2f s: an election, but the test itself has held packets back for %v", began.Sub(r.start).Seconds(), late)
-	default:
-		r.fail("work on %+v, late by %v: %v; election: %q", link, late, err, election)
+	late := r.lab.Lateness().Round(time.Millisecond)
+	if err != nil || election != "" {
+		r.fail("work on %+v, which the test itself has delayed by up to %v: %v; election: %q", link, late, err, election)
 	}
+	r.t.Logf("%6.2f s: %+v for %v, without an election; late by %v", began.Sub(r.start).Seconds(), link,
+		time.Since(began).Round(time.Second), late)
 }
-
-// healthyLateness is the election timeout, less a heartbeat's interval and a router's queue. A link that stops for longer is not healthy.
-const healthyLateness = 300 * time.Millisecond
 
 func (r *run) setLarge(n *node, size int) error {
 	for tries := 0; ; tries++ {
