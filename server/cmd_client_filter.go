@@ -30,7 +30,8 @@ type clientFilter struct {
 
 func (s *Server) parseClientFilter(x *command.Ctx, kill bool) (clientFilter, error) {
 	me, skipMe := x.Client.(*conn), kill
-	f := clientFilter{me: me, conditions: map[string]func(*conn) bool{"skipme": func(c *conn) bool { return !skipMe || c != me && c.id != me.actsFor }}}
+	notSkipped := func(c *conn) bool { return !skipMe || c != me && c.id != me.actsFor }
+	f := clientFilter{me: me, conditions: map[string]func(*conn) bool{"skipme": notSkipped}}
 	for i := 2; i < len(x.Args); i += 2 {
 		if i+1 == len(x.Args) {
 			return f, command.ErrSyntax
