@@ -66,7 +66,7 @@ func TestRelayedRights(t *testing.T) {
 	}
 }
 
-// TestRelayEnds: a client whose state cannot move is closed when the lead changes, and a new connection reaches the new leader.
+// TestRelayEnds: a client whose state cannot move is closed when the leader changes, and a new connection reaches the new leader.
 func TestRelayEnds(t *testing.T) {
 	c := newFakeCluster(t, 3, nil)
 	w := c.dial(1)

@@ -86,6 +86,6 @@ type Network interface {
 // BulkService is the service whose connections do not share a socket with the others: that of slot moves.
 const BulkService = "move"
 
-// Timeout extends a timeout that suits a local network by ten round trips. That covers the few that an exchange takes, a commit at the other
-// shard, and lost packets.
+// Timeout extends a timeout that suits a local network by ten round trips.
+// That covers an exchange, a commit at the other shard, and lost packets.
 func Timeout(n Network, local time.Duration) time.Duration { return local + 10*n.RoundTrip() }

@@ -201,8 +201,8 @@ func (sh *Shard) Cron() {
 	}
 }
 
-// TimeOffset returns how far this shard's time is ahead of shard 0's. follows is false on a leader that should have a recent sample of that,
-// and has none.
+// TimeOffset returns how far this shard's time is ahead of shard 0's.
+// follows is false on a leader that lacks a recent sample.
 func (sh *Shard) TimeOffset() (offset time.Duration, follows bool) { return sh.host.Mesh.TimeOffset() }
 
 // Forming reports whether some slots belong to a shard that this process has never heard.
