@@ -235,7 +235,7 @@ func (s *service) pipeline(commands ...[]string) []result {
 		if r.err = lost; lost == nil {
 			r.Value, r.err = s.client.Receive()
 		}
-		if timeout := net.Error(nil); errors.As(r.err, &timeout) && timeout.Timeout() {
+		if timeout := net.Error(nil); errors.As(r.err, &timeout) && timeout.Timeout() && lost == nil && !s.lacksMajority() {
 			s.t.Fatalf("no reply to %s within %v", brief(commands[i]), replyTime)
 		}
 		if r.unknown() {
@@ -247,6 +247,24 @@ func (s *service) pipeline(commands ...[]string) []result {
 		s.disconnect()
 	}
 	return results
+}
+
+// lacksMajority reports whether one node of a group has stopped, and another one reports a full disk. Writes that are in flight then wait for
+// either to return.
+func (s *service) lacksMajority() bool {
+	stopped, full := false, false
+	for i, p := range s.nodes {
+		select {
+		case <-p.Done:
+			stopped = true
+		default:
+			if s.group != nil && i != s.leader() {
+				info, _ := s.group.Do(i, "INFO", "persistence")
+				full = full || strings.Contains(info, "store_refusing_writes:1")
+			}
+		}
+	}
+	return stopped && full
 }
 
 // do runs a command that may be repeated. Only a group may need several attempts, while its leader changes.
