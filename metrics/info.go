@@ -190,6 +190,8 @@ func fields() []field {
 		{info: "election_timeout_ms", unit: milli, name: "election_timeout_seconds", help: "Election timeout, including round trips."},
 		{info: "relayed_clients", name: "clients_proxied", help: "Clients that this node proxies to the leader."},
 		{info: "peer_connection_stalls", name: "peer_connection_stalls_total", help: "Stuck connections to live nodes that were reset."},
+		{info: "keyspace_repairs", name: "keyspace_repairs_total", help: "Times that this node discarded uncommitted writes in place."},
+		{info: "keyspace_reloads", name: "keyspace_reloads_total", help: "Times that this node had to load its data again."},
 		{info: "link_down", name: "link_down", help: "1 while this server has a primary but does not receive its stream."},
 		{info: "link_stopped", name: "link_stopped", help: "1 if an error has stopped replication from the primary."},
 		{info: "link_offset", name: "link_offset_bytes", help: "Applied offset in the primary's stream."},

@@ -207,6 +207,11 @@ func (s *Store) ReadRows(read func(engine.RowScanner) error) error {
 
 // ReadApplied calls read with a snapshot of the rows that the tables have been given. Any goroutine may call it.
 func (t *Tables) ReadApplied(read func(engine.RowScanner) error) error {
+	return t.ReadAt(func(_ uint64, scan engine.RowScanner) error { return read(scan) })
+}
+
+// ReadAt is ReadApplied, and also gives the index of the newest entry that the snapshot has.
+func (t *Tables) ReadAt(read func(index uint64, scan engine.RowScanner) error) error {
 	newest, _ := t.Applied()
 	if err := t.applyThrough(newest); err != nil {
 		return err
@@ -214,7 +219,13 @@ func (t *Tables) ReadApplied(read func(engine.RowScanner) error) error {
 	t.applier.applying.Lock()
 	rows := t.snapshot()
 	t.applier.applying.Unlock()
-	return t.readSnapshot(rows, read)
+	return t.readSnapshot(rows, func(scan engine.RowScanner) error {
+		index, err := t.readNumber(rows, commitRow)
+		if err != nil {
+			return err
+		}
+		return read(index, scan)
+	})
 }
 
 // snapshot returns the rows as they are now. It holds on to the present tables. Pebble's plain snapshot would instead make compactions

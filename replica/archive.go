@@ -5,5 +5,5 @@ package replica
 func (s *Store) CommittedIndex() uint64 {
 	s.n.mu.Lock()
 	defer s.n.mu.Unlock()
-	return s.n.core.lead.last
+	return s.n.core.lead.lastApplied
 }

@@ -11,7 +11,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// core decides for one replica. Its caller tells it what has happened: tick, step, finished, and what the server asks (lead.go,
+// core decides for one replica. Its caller tells it what has happened: tick, step, finished, and what the server asks (leader.go,
 // reads.go). After each of these it calls ready, and does what that returns:
 //
 //	messages  -> other nodes, at once
@@ -40,22 +40,22 @@ type core struct {
 
 	// refuses is the tick until which this node votes for nobody: the leader that it has heard may hold a lease for so long.
 	// After a start this node no longer knows whom it heard.
-	refuses int64
-	fit     bool // the server has a keyspace, so this node may lead
-	full    bool // the disk has no room for the leader's entries
+	refuses     int64
+	hasKeyspace bool // so this node may become a candidate
+	full        bool // the disk has no room for the leader's entries
 
-	members members
-	lead    lead
-	figures figures
-	large   large
-	reads   reads
-	disk    disk
-	change  change
-	moving  moving
-	spares  []uint64         // see spare.go
-	heard   map[uint64]int64 // when a message of a node came last
-	pulses  map[uint64]int64 // when its process gave another sign of life
-	news    news
+	members      members
+	lead         leaderState
+	figures      figures
+	large        large
+	reads        reads
+	disk         disk
+	change       change
+	transferring transferState
+	spares       []uint64         // see spare.go
+	heard        map[uint64]int64 // when a message of a node came last
+	pulses       map[uint64]int64 // when its process gave another sign of life
+	news         news
 
 	timing     timing
 	flow       flow
@@ -178,7 +178,7 @@ func (c *core) step(now int64, m *raftpb.Message) {
 		c.space.hear(m, c.inFlight())
 		c.formats[m.GetFrom()] = formatReport{term: m.GetTerm(), format: m.GetRejectHint()}
 	case raftpb.MsgTimeoutNow:
-		if !c.fit {
+		if !c.hasKeyspace {
 			return
 		}
 	case raftpb.MsgApp, raftpb.MsgHeartbeat, raftpb.MsgSnap:
@@ -203,7 +203,7 @@ func (c *core) step(now int64, m *raftpb.Message) {
 // followers often lack the newest entries, and nobody should have to wait until this node's own time has come.
 func (c *core) stand(m *raftpb.Message) {
 	last, err := c.log.LastIndex()
-	if err == nil && m.GetIndex() < last && c.fit && c.state == raft.StateFollower {
+	if err == nil && m.GetIndex() < last && c.hasKeyspace && c.state == raft.StateFollower {
 		_ = c.raw.Campaign()
 	}
 }
@@ -234,7 +234,7 @@ func (c *core) ready() (w work) {
 	c.sealChange()
 	c.propose()
 	c.askForTurns()
-	c.move()
+	c.advanceTransfer()
 	if c.raw.HasReady() {
 		rd := c.raw.Ready()
 		c.note(&rd)
@@ -277,7 +277,9 @@ func (c *core) note(rd *raft.Ready) {
 		}
 		c.state = s.RaftState
 		if c.state != raft.StateLeader {
-			c.lead.lost = c.lead.lost || c.lead.term != 0 && c.large.left() // the rest of that batch will never be proposed
+			if c.lead.term != 0 && c.large.left() { // the rest of that batch will never be proposed
+				c.lead.lost, c.lead.tail = true, c.large.data[entryHead+c.large.at:]
+			}
 			c.first, c.reads.lease, c.large = 0, 0, large{}
 			c.change.end(c, errLost)
 		}
@@ -298,7 +300,7 @@ func (c *core) route(w *work, m *raftpb.Message) {
 		c.readable = m.GetEntries()[len(m.GetEntries())-1].GetIndex()
 		w.applies = append(w.applies, m)
 	default:
-		if m.GetType() == raftpb.MsgPreVote && !c.fit {
+		if m.GetType() == raftpb.MsgPreVote && !c.hasKeyspace {
 			return // without a keyspace it would lead, and serve nobody
 		}
 		if m.GetType() == raftpb.MsgHeartbeatResp {
@@ -331,6 +333,7 @@ func (c *core) appending(m *raftpb.Message) {
 		}
 		if turn, own := ownTurn(e, c.id); own && c.leads() {
 			c.lead.flights = append(c.lead.flights, flight{index: e.GetIndex(), turn: turn, bytes: len(e.GetData()), began: c.now})
+			c.lead.proposed = append(c.lead.proposed, e)
 		}
 	}
 }
@@ -364,7 +367,7 @@ func (c *core) offersLead() bool { return c.elected() && (c.lead.term == 0 || c.
 
 // needed returns the newest entry that neither another node nor the server will ask for.
 func (c *core) needed() uint64 {
-	least := c.lead.last
+	least := c.lead.lastApplied
 	if c.state != raft.StateLeader {
 		return min(least, c.marks[len(c.marks)-1]) // should this node lead next, others that were away for a moment need no copy
 	}

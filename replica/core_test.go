@@ -102,7 +102,7 @@ func (c *testCluster) start(n *testNode, id uint64) {
 		c.t.Fatal(err)
 	}
 	n.core = core
-	n.setFit(true)
+	n.setHasKeyspace(true)
 }
 
 // run does what all cores want done, until they want nothing.
@@ -196,7 +196,7 @@ func (c *testCluster) elect() *testNode {
 	for range 100 {
 		c.pass(1)
 		for _, n := range c.nodes {
-			if !n.cut && n.offersLead() && n.takeLead(n.readable) {
+			if !n.cut && n.offersLead() && n.becomeLeader(n.readable) {
 				return n
 			}
 		}
@@ -270,7 +270,7 @@ func TestFailover(t *testing.T) {
 	c.run()
 	old.cut = false
 	c.pass(electionTicks)
-	if clean, _ := old.resign(); clean {
+	if clean, _ := old.stepDown(); clean {
 		t.Error("the old leader has lost a turn, and thinks that its keyspace is right")
 	}
 	if old.lead.durable != 0 {
@@ -350,7 +350,7 @@ func TestTransfer(t *testing.T) {
 	if next := c.elect(); next.id != to || !slices.Equal(done, []error{nil}) {
 		t.Errorf("node %d leads and the answer is %v, want node %d", next.id, done, to)
 	}
-	if clean, _ := n.resign(); !clean {
+	if clean, _ := n.stepDown(); !clean {
 		t.Error("the old leader must load its keyspace after a transfer")
 	}
 	if why := n.view(time.Time{}).Why; !strings.Contains(why, "it transferred leadership") {

@@ -55,7 +55,7 @@ func (d *disk) lacks(commit uint64) (bytes int) {
 
 // watchDisk gives the lead away if this node's disk stalls while those of the others do not.
 func (c *core) watchDisk() {
-	if len(c.disk.writes) == 0 || c.disk.writes[0].last > c.commit || c.moving.to != 0 {
+	if len(c.disk.writes) == 0 || c.disk.writes[0].last > c.commit || c.transferring.to != 0 {
 		return
 	}
 	waits := time.Duration(c.now - c.disk.writes[0].began)
@@ -65,7 +65,7 @@ func (c *core) watchDisk() {
 	if c.successor(0) != 0 {
 		c.say("transferring leadership: the disk has stalled for %v", waits.Round(time.Millisecond))
 		c.transfer(0, func(error) {})
-		c.moving.began -= drainTicks // the server goes on writing, so there is nothing to wait for
+		c.transferring.began -= drainTicks // the server goes on writing, so there is nothing to wait for
 	}
 }
 

@@ -39,7 +39,7 @@ func TestStaleness(t *testing.T) {
 			turn++
 			n.turn(turn, "x")
 			c.pass(1)
-			f.followed(f.readable)
+			f.setLastApplied(f.readable)
 		}
 		return f.view(time.Time{}).Stale, n.view(time.Time{}).Node(f.id).Behind
 	}
@@ -48,7 +48,7 @@ func TestStaleness(t *testing.T) {
 	turn++
 	c.run()
 	f.attach() // a restart
-	f.setFit(true)
+	f.setHasKeyspace(true)
 	if after(); !f.view(time.Time{}).Syncing {
 		t.Error("a follower that has only had heartbeats counts as synced")
 	}

@@ -223,7 +223,7 @@ func (c *core) proposeChange(add []member, list ...*raftpb.ConfChangeSingle) err
 	switch {
 	case c.state != raft.StateLeader:
 		return errNotLeader
-	case !c.membersSettled() || c.large.left() || c.moving.to != 0:
+	case !c.membersSettled() || c.large.left() || c.transferring.to != 0:
 		return errChanging
 	}
 	context, err := json.Marshal(add)
@@ -286,7 +286,7 @@ func (c *core) sealChange() {
 // not while the lead is being given away.
 func (c *core) endChange() {
 	applied := c.first != 0 && c.applied >= max(c.first, c.change.last)
-	if applied && len(c.members.Outgoing) > 0 && c.moving.to == 0 && c.ticks%electionTicks == 0 {
+	if applied && len(c.members.Outgoing) > 0 && c.transferring.to == 0 && c.ticks%electionTicks == 0 {
 		_ = c.raw.ProposeConfChange(&raftpb.ConfChangeV2{}) // else half a second later
 	}
 }

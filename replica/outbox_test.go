@@ -93,7 +93,7 @@ func TestOutbox(t *testing.T) {
 			expect(o.send(3, 11, 11, few), "3:10,11,c9 3:11,c9")
 		},
 		"nobody is spare while the lead is given away": func(o *outboxTest, expect func(got, want string)) {
-			o.core.moving.to = 2
+			o.core.transferring.to = 2
 			expect(o.send(3, 10, 10, many), "3:10,c9")
 		},
 	} {

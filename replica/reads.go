@@ -125,11 +125,13 @@ func (c *core) readIndex(now int64, ready func(ok bool)) {
 	c.reads.asks = append(c.reads.asks, ask{round: c.ask(), began: now, until: c.ticks + 2*c.timing.ticks(), ready: ready})
 }
 
-// followed says that the server's keyspace has all entries up to index.
-func (c *core) followed(index uint64) { c.lead.last = index }
+// setLastApplied says that the server's keyspace has all entries up to index.
+func (c *core) setLastApplied(index uint64) { c.lead.lastApplied = index }
 
 // answered reports whether the server's keyspace has what a was about.
-func (c *core) answered(a *ask) bool { return a.index != 0 && (a.index <= c.lead.last || c.leads()) }
+func (c *core) answered(a *ask) bool {
+	return a.index != 0 && (a.index <= c.lead.lastApplied || c.leads())
+}
 
 // expireReads gives up questions that nobody has answered: messages can be lost.
 func (c *core) expireReads() {

@@ -26,7 +26,7 @@ func (c *core) retain(now int64, id, index uint64) { c.retentions[id] = retentio
 func (c *core) retained() uint64 {
 	least := uint64(math.MaxUint64)
 	if c.lead.term == 0 && c.lead.loads {
-		least = max(c.lead.loadsFrom, c.lead.last)
+		least = max(c.lead.loadsFrom, c.lead.lastApplied)
 	}
 	if len(c.retentions) == 0 {
 		return least

@@ -169,7 +169,7 @@ func (c *simCluster) describe() string {
 		text += fmt.Sprintf("\nmachine %d: %v in term %d, log to %d, committed %d, tables %d, joining %v, server leads %v with %d, "+
 			"moving to %x, %d flights, members %s",
 			m.number, p.core.state, p.core.term, last, p.core.commit, m.tables.rows.index, m.joining, p.server.ks != nil && p.server.leads(),
-			p.server.feed.index, p.core.moving.to, len(p.core.lead.flights), p.core.members.row())
+			p.server.feed.index, p.core.transferring.to, len(p.core.lead.flights), p.core.members.row())
 	}
 	return text
 }

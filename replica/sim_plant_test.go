@@ -32,6 +32,7 @@ const (
 	entryIsNow         bug = "a node takes the timestamp of an applied entry for the leader's present time"
 	outageIgnored      bug = "time resumes after an outage where it stopped"
 	ownWallClock       bug = "a new leader takes the time from its wall clock"
+	forgottenBatch     bug = "a repair ignores the entries in flight"
 	timeNotStored      bug = "TIME does not wait for a recent timestamp to be durable"
 )
 
@@ -57,6 +58,7 @@ var plants = []struct {
 	{reusedID, 10, nil},
 	{entryIsNow, 566, (*simCluster).crashAny},
 	{outageIgnored, 9, (*simCluster).outage},
+	{forgottenBatch, 1, nil},
 	{ownWallClock, 25, nil},
 	{timeNotStored, 510, (*simCluster).outage},
 }

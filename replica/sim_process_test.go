@@ -87,7 +87,7 @@ func (p *process) begin() {
 	s := p.server
 	p.after(p.w.between(0, 50*time.Millisecond), func() {
 		s.load()
-		p.core.setFit(true)
+		p.core.setHasKeyspace(true)
 		s.wake()
 	})
 }

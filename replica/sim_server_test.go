@@ -65,7 +65,7 @@ func (s *simServer) load() {
 	s.ks, s.applier = ks, ks.NewApplier()
 	s.feed.start(s.p.log, s.p.m.tables.rows.index)
 	s.startClock()
-	s.p.core.followed(s.feed.index)
+	s.p.core.setLastApplied(s.feed.index)
 }
 
 // wake makes the loop run a turn soon.
@@ -163,14 +163,14 @@ func (s *simServer) takeRole() bool {
 	c := s.p.core
 	elected := c.offersLead()
 	if s.leads() && !elected {
-		clean, followed := c.resign()
+		clean, followed := c.stepDown()
 		s.p.w.note("machine %d: the server has lost the lead, clean: %v", s.p.m.number, clean)
-		if !clean {
+		s.feed.index, s.applier = followed, s.ks.NewApplier()
+		if !clean && !s.repair() {
 			s.close()
 			s.p.begin()
 			return false
 		}
-		s.feed.index, s.applier = followed, s.ks.NewApplier()
 		s.clock.SetLeads(false)
 		s.closeHeld()
 	}
@@ -184,15 +184,37 @@ func (s *simServer) takeRole() bool {
 		return false
 	}
 	if s.p.w.bug == leadsTooEarly && c.state == raft.StateLeader {
-		elected, c.lead.term, c.lead.last, s.applier = true, c.term, s.feed.index, nil
+		elected, c.lead.term, c.lead.lastApplied, s.applier = true, c.term, s.feed.index, nil
 		return true
 	}
-	if elected && s.mayLead() && c.takeLead(s.feed.index) {
+	if elected && s.mayLead() && c.becomeLeader(s.feed.index) {
 		s.p.w.note("machine %d: the server leads from entry %d on", s.p.m.number, s.feed.index)
 		s.applier = nil
 		s.clock.SetLeads(true)
 		s.p.w.checkResumed(s)
 	}
+	return true
+}
+
+// repair discards the uncommitted turns. It returns false if the keyspace must be loaded again.
+func (s *simServer) repair() bool {
+	u, rows := s.p.core.takeUncommitted(), &s.p.m.tables.rows
+	if s.p.w.bug == forgottenBatch {
+		u.entries = nil
+	}
+	d, err := u.divergence(s.p.log, rows.index)
+	if rows.index < u.lastApplied || err != nil {
+		return false
+	}
+	s.applier.Begin()
+	if err := errors.Join(s.applier.Repair(d, rows.Scan), s.applier.End(), errors.Join(s.ks.Check()...)); err != nil {
+		s.p.w.violation("machine %d: repair the keyspace: %v", s.p.m.number, err)
+	}
+	s.p.w.note("machine %d: the keyspace is repaired to entry %d", s.p.m.number, rows.index)
+	s.feed, s.wrote = feed{}, [groups]uint64{}
+	s.feed.start(s.p.log, rows.index)
+	s.p.core.repaired(rows.index)
+	s.p.w.compare(s)
 	return true
 }
 
@@ -214,7 +236,7 @@ func (s *simServer) follow() bool {
 	if err = errors.Join(err, s.applier.End()); err != nil {
 		s.p.w.violation("machine %d: apply entries %d to %d to the keyspace: %v", s.p.m.number, from+1, c.readable, err)
 	}
-	c.followed(s.feed.index)
+	c.setLastApplied(s.feed.index)
 	if at := s.applier.Time(); at != 0 && (s.heard == 0 || at*1000-s.p.m.now() > s.heard) {
 		s.heard = at*1000 - s.p.m.now()
 	}

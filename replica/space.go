@@ -167,7 +167,7 @@ func (c *core) growthLeft() int64 {
 // watchSpace transfers leadership if this node refuses writes and a follower could take them. If all nodes are low on
 // space, the leader stays, and serves reads and deletions.
 func (c *core) watchSpace() {
-	if !c.space.low || c.moving.to != 0 || c.ticks%electionTicks != 0 {
+	if !c.space.low || c.transferring.to != 0 || c.ticks%electionTicks != 0 {
 		return
 	}
 	to := c.bestVoter(func(p progress) bool {

@@ -28,5 +28,5 @@ func (c *core) chooseSpares() {
 
 // isSpare reports whether the others are a majority without a follower.
 func (c *core) isSpare(id uint64) bool {
-	return c.ticks%raceEvery != 0 && c.moving.to == 0 && slices.Contains(c.spares, id)
+	return c.ticks%raceEvery != 0 && c.transferring.to == 0 && slices.Contains(c.spares, id)
 }

@@ -38,7 +38,7 @@ func (c *core) resetStaleness() {
 func (c *core) probe() {
 	s := &c.staleness
 	s.probes = slices.DeleteFunc(s.probes, func(a ask) bool { return a.index == 0 && a.until <= c.ticks })
-	if c.leader == 0 || c.leader == c.id || !c.fit || c.ticks%probeTicks != 0 && s.synced {
+	if c.leader == 0 || c.leader == c.id || !c.hasKeyspace || c.ticks%probeTicks != 0 && s.synced {
 		return
 	}
 	s.probes = append(s.probes[:min(len(s.probes), maxProbes-1)],
@@ -51,7 +51,7 @@ func (c *core) settleProbes() {
 	if c.leads() {
 		*s = staleness{synced: true, asOf: c.now}
 	}
-	if s.resume != nil && c.fit && c.answered(s.resume) {
+	if s.resume != nil && c.hasKeyspace && c.answered(s.resume) {
 		s.synced, s.asOf, s.resume = true, s.resume.began, nil
 	}
 	for i, a := range slices.Backward(s.probes) {

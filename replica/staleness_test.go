@@ -9,9 +9,9 @@ func TestReloadedKeyspaceResumesWithoutALeader(t *testing.T) {
 	c := &core{commit: 10, now: int64(time.Minute), staleness: staleness{synced: true, asOf: int64(time.Second)}}
 	c.resetStaleness() // the old server closes,
 	c.resetStaleness() // and the next one attaches
-	c.setFit(true)
+	c.setHasKeyspace(true)
 	for _, loaded := range []uint64{9, 10} {
-		c.followed(loaded)
+		c.setLastApplied(loaded)
 		if c.settleProbes(); c.staleness.synced != (loaded == 10) {
 			t.Errorf("a keyspace at entry %d of 10: synced = %v", loaded, c.staleness.synced)
 		}

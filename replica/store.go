@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"fmt"
 	"net"
 	"sync/atomic"
 	"time"
@@ -59,6 +60,7 @@ func (s *Store) Load(ks *engine.Keyspace, progress func(done, total int) error) 
 	n := s.n
 	n.mu.Lock()
 	n.core.lead.loads, n.core.lead.loadsFrom = true, n.core.applied
+	n.core.figures.loads++
 	n.mu.Unlock()
 	index, err := n.tables.Load(ks, progress)
 	if err != nil {
@@ -66,8 +68,8 @@ func (s *Store) Load(ks *engine.Keyspace, progress func(done, total int) error) 
 	}
 	s.feed.start(n.log, index)
 	n.lock()
-	n.core.followed(index)
-	n.core.setFit(true)
+	n.core.setLastApplied(index)
+	n.core.setHasKeyspace(true)
 	n.unlock()
 	return nil
 }
@@ -116,7 +118,7 @@ func (s *Store) Follow(w engine.RowWriter) (rest bool, err error) {
 	}
 	rest, err = s.feed.next(n.log, readable, w)
 	n.lock()
-	n.core.followed(s.feed.index)
+	n.core.setLastApplied(s.feed.index)
 	n.unlock()
 	return rest, err
 }
@@ -126,7 +128,7 @@ func (s *Store) Lead() bool {
 	s.n.lock()
 	defer s.n.unlock()
 	s.term = s.n.core.term
-	return s.n.core.takeLead(s.feed.index)
+	return s.n.core.becomeLeader(s.feed.index)
 }
 
 // Time estimates the leader's server time, in unix ns. stored is the keyspace's timestamp. If known is false, this node has not
@@ -145,9 +147,9 @@ func (s *Store) PublishTime(now, wall int64) (earliest, latest int64) {
 func (s *Store) Resign() (clean bool) {
 	s.n.lock()
 	defer s.n.unlock()
-	clean, followed := s.n.core.resign()
+	clean, lastApplied := s.n.core.stepDown()
 	s.feed = feed{}
-	s.feed.start(s.n.log, followed)
+	s.feed.start(s.n.log, lastApplied)
 	return clean
 }
 
@@ -262,7 +264,7 @@ func (s *Store) settle() error {
 	n.taker.more.Signal()
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for last := n.core.lead.last; n.core.applied < last; n.changed.Wait() {
+	for last := n.core.lead.lastApplied; n.core.applied < last; n.changed.Wait() {
 		if n.Err() != nil {
 			return n.Err()
 		}
@@ -295,7 +297,7 @@ func (s *Store) AppendInfo(dst []byte) []byte {
 	if f.commits > 0 {
 		m.MeanCommit = time.Duration(f.sum / f.commits)
 	}
-	return m.AppendInfo(dst)
+	return fmt.Appendf(m.AppendInfo(dst), "keyspace_repairs:%d\r\nkeyspace_reloads:%d\r\n", f.repairs, max(0, f.loads-1))
 }
 
 // Close ends the server's use of the node, which goes on as a follower. A next server may Attach.

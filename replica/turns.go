@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"slices"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -21,6 +22,7 @@ type flight struct {
 // figures count the turns of this node's servers, for INFO. Times are in ns.
 type figures struct {
 	turns, commits, bytes int64
+	loads, repairs        int64 // of the keyspace
 	last, longest, sum    int64 // times that commits took
 	times                 persistence.CommitTimes
 }
@@ -104,7 +106,7 @@ func (c *core) proposeRows(data []byte) (ok bool) {
 }
 
 // overwritten says that the log gets new entries from index on.
-func (l *lead) overwritten(index uint64) {
+func (l *leaderState) overwritten(index uint64) {
 	for i, f := range l.flights {
 		if f.index >= index {
 			l.flights, l.lost = l.flights[:i], true
@@ -121,8 +123,9 @@ func (c *core) settle() {
 	for ; n < len(l.flights) && l.flights[n].index <= c.commit; n++ {
 		f := l.flights[n]
 		if c.figures.bytes += int64(f.bytes); f.turn != 0 {
-			l.durable, l.last, l.slowest = f.turn, f.index, max(l.slowest, c.now-f.began)
+			l.durable, l.lastApplied, l.slowest = f.turn, f.index, max(l.slowest, c.now-f.began)
 			c.figures.committed(c.now - f.began)
+			l.proposed = slices.Delete(l.proposed, 0, 1+slices.IndexFunc(l.proposed, func(e *raftpb.Entry) bool { return e.GetIndex() == f.index }))
 		}
 	}
 	l.flights = l.flights[:copy(l.flights, l.flights[n:])]

@@ -84,7 +84,7 @@ func TestLargeBatchWaits(t *testing.T) {
 	}
 	n.step(c.now, &raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: &to.id, To: &n.id, Term: new(n.term + 1)})
 	c.run()
-	if clean, _ := n.resign(); clean {
+	if clean, _ := n.stepDown(); clean {
 		t.Error("the batch is lost, and the server goes on with its rows")
 	}
 }

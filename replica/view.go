@@ -79,7 +79,7 @@ func (c *core) noteLeader() {
 // noteLoss is called when this node has lost the lead. deposed says that there is a newer term.
 func (c *core) noteLoss(deposed bool) {
 	switch {
-	case c.moving.asked:
+	case c.transferring.asked:
 		c.news.why = "it transferred leadership"
 	case deposed:
 		c.news.why = "another node was elected"

@@ -1,53 +1,61 @@
 package server
 
-import "github.com/evald/evald/engine"
+// A server's Raft role. A follower applies committed entries to its keyspace in every turn. It expires and evicts nothing: the leader's
+// deletions are entries too.
+//
+//	           elected, and has applied the whole log
+//	follower ------------------------------------------> leader
+//	   ^                                                   | steps down
+//	   +<------ everything is committed -------------------+
+//	   +<------ repair: read the uncommitted rows back ----+
+//	   +<------ reload: a new server loads the keyspace ---+  if a repair is not possible
+//
+// A leader's keyspace is ahead of the commit index. No client has seen that (gate.go), so nobody misses what is discarded.
 
-// A server of a cluster follows until its node is elected. In every turn it takes the rows that the leader has committed
-// into its keyspace. It deletes nothing by itself: the leader's deletions are rows, too.
-//
-//	         elected, and the keyspace has everything
-//	follows -----------------------------------------> leads
-//	   ^  ^                                              |
-//	   |  |     the lead is lost, all is committed       |
-//	   |  +----------------------------------------------+
-//	   |                                                 |
-//	   |        the lead is lost, something is not       v
-//	   +------------------------------------------- ErrReload: a new server loads the keyspace
-//
-// A leader runs ahead of what is committed. No client has seen that (gate.go), so nobody misses what a reload drops.
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/evald/evald/engine"
+)
 
 // following is the part of member that only this file uses.
 type following struct {
-	applier *engine.Applier // nil while this node leads
-	rest    bool            // the leader has committed more than the keyspace has
-	term    uint64          // in which this node has taken the lead
+	applier *engine.Applier // nil on the leader
+	rest    bool            // more committed entries are waiting to be applied
+	term    uint64          // in which this node became the leader
 }
 
-// follow takes new rows from the leader, or begins or ends this node's own lead.
-func (s *Server) follow() {
+// A repairStore is a ClusterStore that can undo uncommitted turns.
+type repairStore interface {
+	// Repair is called after a Resign that was not clean, between Begin and End of a. From then on those turns count as durable, and Follow
+	// continues with the next committed entry. After an error the keyspace must be loaded again.
+	Repair(a *engine.Applier) error
+}
+
+// updateRole applies committed entries, becomes the leader, or steps down.
+func (s *Server) updateRole() {
 	m := &s.member
 	if m.store == nil || m.leads && m.view.Elected && m.view.Term == m.term {
 		return
 	}
-	if m.leads && !s.resign() {
-		return
+	if m.leads {
+		if s.stepDown(); s.ending.stopped {
+			return
+		}
 	}
-	if err := s.takeRows(); err != nil {
+	if err := s.apply(func(a *engine.Applier) (err error) { m.rest, err = m.store.Follow(a); return err }); err != nil {
 		s.ending.err, s.ending.stopped = err, true
 		return
 	}
 	if m.view.Elected && !m.rest && s.clock.MayLead(s.ks, engine.TimeWindow) && m.store.Lead() {
-		m.applier, m.term = nil, m.view.Term
-		s.setLeads(true)
-		if s.shards.Enabled() {
-			s.shards.Lead()
-		}
-		s.opts.Log.Info("this node is now the leader", "why", m.view.Why)
+		s.becomeLeader()
 	}
 }
 
-// takeRows puts committed rows into the keyspace.
-func (s *Server) takeRows() error {
+// apply runs f as one unit of a follower.
+func (s *Server) apply(f func(*engine.Applier) error) error {
 	m := &s.member
 	if m.applier == nil {
 		m.applier = s.ks.NewApplier()
@@ -57,47 +65,39 @@ func (s *Server) takeRows() error {
 		}
 	}
 	m.applier.Begin()
-	rest, err := m.store.Follow(m.applier)
+	err := f(m.applier)
 	if end := m.applier.End(); err == nil {
 		err = end
 	}
-	m.rest = rest
 	return err
 }
 
-// resign ends this node's lead. It returns false if the keyspace must be loaded again.
-func (s *Server) resign() bool {
+func (s *Server) becomeLeader() {
+	m := &s.member
+	m.applier, m.term = nil, m.view.Term
+	s.setLeads(true)
+	if s.shards.Enabled() {
+		s.shards.Lead()
+	}
+	s.opts.Log.Info("this node is now the leader", "why", m.view.Why)
+}
+
+// stepDown makes the leader a follower, or stops the server.
+func (s *Server) stepDown() {
 	s.freezer.wait() // a checkpoint must still find out that its turn was not committed
 	if s.shards.Enabled() {
 		s.shards.Resign()
 	}
 	if s.ks.TurnTouched() {
-		s.commit() // it comes too late: the store will say that not everything was committed
+		s.commit() // too late to be proposed, but the store must know its rows
 	}
 	clean := s.member.store.Resign()
 	s.opts.Log.Info("this node is no longer the leader")
 	if clean {
 		s.acknowledge()
 	}
-	for _, c := range append([]*conn(nil), s.clients.all...) {
-		switch {
-		case len(c.holds) > 0: // nobody knows what became of the command
-			s.clients.flush(c)
-			s.clients.close(c)
-		case c.wait != nil && c.wait.anyLead, c.actsFor != 0:
-		case c.origin.node != 0 && c.portable() && c.wait != nil:
-			s.handBack(c, c.wait.args)
-		case c.origin.node != 0 && c.portable():
-			s.handBack(c, c.paused)
-		case !clean:
-		case c.flags&relayed != 0: // the other node takes it to the new leader when it comes back
-			c.paused, c.flags = nil, c.flags&^isPaused|closeAfter
-			s.clients.wrote(c)
-		case c.wait != nil: // it goes on waiting at the new leader
-			args := c.wait.args
-			s.waits.remove(c)
-			s.router.park(c, args)
-		}
+	for _, c := range slices.Clone(s.clients.all) {
+		s.releaseClient(c, clean)
 	}
 	s.sendReplies()
 	switch {
@@ -106,10 +106,48 @@ func (s *Server) resign() bool {
 	case s.ending.leaving:
 		s.ending.stopped = true
 	default:
-		s.opts.Log.Warn("reloading the keyspace to discard uncommitted changes")
-		s.ending.err, s.ending.stopped = ErrReload, true
+		if err := s.repair(); err != nil {
+			s.opts.Log.Warn("reloading the keyspace to discard uncommitted changes", "why", err)
+			s.ending.err, s.ending.stopped = ErrReload, true
+		}
 	}
-	return clean
+}
+
+// releaseClient lets a client of a leader that steps down continue elsewhere, or closes it. clean says that all writes are committed.
+func (s *Server) releaseClient(c *conn, clean bool) {
+	switch {
+	case len(c.holds) > 0, !clean && c.flags&replyOff != 0: // the outcome of its command is unknown
+		s.clients.flush(c)
+		s.clients.close(c)
+	case c.wait != nil && c.wait.anyLead, c.actsFor != 0:
+	case c.origin.node != 0 && c.portable() && c.wait != nil:
+		s.handBack(c, c.wait.args)
+	case c.origin.node != 0 && c.portable():
+		s.handBack(c, c.paused)
+	case c.flags&relayed != 0: // its follower takes it to the new leader when it reconnects
+		c.paused, c.flags = nil, c.flags&^isPaused|closeAfter
+		s.clients.wrote(c)
+	case c.wait != nil: // it continues to wait at the new leader
+		args := c.wait.args
+		s.waits.remove(c)
+		s.router.park(c, args)
+	}
+}
+
+// repair discards the uncommitted changes, and makes the server a follower. It serves no client meanwhile.
+func (s *Server) repair() error {
+	store, ok := s.member.store.(repairStore)
+	if !ok {
+		return errors.ErrUnsupported
+	}
+	began := time.Now()
+	s.setLeads(false)
+	if err := s.apply(store.Repair); err != nil {
+		return err
+	}
+	s.acknowledge()
+	s.opts.Log.Info("discarded uncommitted changes", "took", time.Since(began).Round(time.Millisecond))
+	return nil
 }
 
 // aboveLimit reports whether a follower's data take clearly more than maxmemory. It does not evict: its data are those of the

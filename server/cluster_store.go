@@ -23,7 +23,7 @@ type ClusterStore interface {
 	// now: the keyspace may write, and every turn handed over is proposed to the other nodes.
 	Lead() bool
 	// Resign is called when the loop sees that this node has lost the lead. If clean is true, every turn handed over was
-	// committed, and Follow goes on from there. Otherwise the keyspace holds what no majority has: see ErrReload.
+	// committed, and Follow goes on from there. Otherwise the keyspace has uncommitted changes: see repairStore and ErrReload.
 	Resign() (clean bool)
 	// MayRead reports whether replies that show only durable data may leave now: this node holds a lease. If it does not, the
 	// loop ends the turn by a Commit without rows, and these replies wait for that turn. It is durable when a majority has

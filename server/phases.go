@@ -95,7 +95,7 @@ func (s *Server) beginTurn() {
 }
 
 func (s *Server) takeRole() flow {
-	s.follow()
+	s.updateRole()
 	return proceedIf(!s.ending.stopped)
 }
 

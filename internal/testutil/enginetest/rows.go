@@ -55,6 +55,16 @@ func (r *Rows) Len() int { return len(r.keys) }
 // Row returns row i in the order of the keys.
 func (r *Rows) Row(i int) (key, value []byte) { return r.keys[i], r.values[i] }
 
+// Scan is an engine.RowScanner.
+func (r *Rows) Scan(from, to []byte, f func(key, value []byte) error) error {
+	for i, _ := r.find(from); i < len(r.keys) && bytes.Compare(r.keys[i], to) < 0; i++ {
+		if err := f(r.keys[i], r.values[i]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // Load fills ks from the rows.
 func (r *Rows) Load(ks *engine.Keyspace) error {
 	l := ks.NewLoader()

@@ -47,7 +47,12 @@ func (sc *sharedCatalog) LoadRow(name, value []byte) (err error) {
 }
 
 func (sc *sharedCatalog) SetRow(name, value []byte) { _ = sc.LoadRow(name, value) }
-func (sc *sharedCatalog) DropRow(name []byte)       { delete(sc.rows, string(name)) }
+
+func (sc *sharedCatalog) DropRow(name []byte) {
+	if delete(sc.rows, string(name)); string(name) == versionRow { // the first version was not committed
+		sc.version = catalog.Version{}
+	}
+}
 
 func (sc *sharedCatalog) store(name string, value []byte) {
 	sc.rows[name] = value
