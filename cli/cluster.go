@@ -53,7 +53,7 @@ func (a *App) clusterCommand() *cli.Command {
 			{Name: "status", Usage: "show the leader, the last election and each follower's lag; or every shard",
 				Flags: append([]cli.Flag{&cli.BoolFlag{Name: "check",
 					Usage: "exit with code 1 unless every slot has one reachable owner, all shards reach each other " +
-						"and all nodes belong to one cluster"}}, flags...),
+						"and all nodes belong to one cluster and are not loading"}}, flags...),
 				Action: func(c *cli.Context) error {
 					if err := noArgs(c); err != nil {
 						return err
@@ -71,6 +71,7 @@ func (a *App) clusterCommand() *cli.Command {
 				"Start the node first: evald serve --cluster with the addresses of all nodes, including its own.", addNode),
 			change("remove", "remove a node from the cluster", "Stop its process afterwards. To rejoin, it needs an empty data directory.", removeNode),
 			change("failover", "transfer leadership to a node", "Writes pause during the transfer. None is lost.", failOver),
+			a.canStopCommand(flags),
 			a.recoverCommand(),
 			a.rebalanceCommand(flags),
 		},
@@ -139,7 +140,8 @@ func (a *App) worded(state string) string {
 
 func standardTerms(state string) string {
 	return strings.NewReplacer("no node leads", "no leader", "leads", "leader", "follows, and has everything", "follower, up to date",
-		"follows, and lacks", "follower, behind by", "follows", "follower", "is silent for", "unreachable for",
+		"loads its data", "loading", "follows without a vote", "non-voting replica", "follows, and is", "follower,", "follows, and lacks",
+		"follower, behind by", "follows", "follower", "is silent for", "unreachable for",
 		"copies the data, and has no vote yet", "learner, catching up").Replace(state)
 }
 

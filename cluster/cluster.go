@@ -29,6 +29,8 @@ type View struct {
 	Format uint64
 	// ElectionTimeout is the one in effect: the parameter, plus what the round trips require.
 	ElectionTimeout time.Duration
+	// Preferred is a ready node with a better priority, to which the leader should transfer leadership, or 0.
+	Preferred uint64
 }
 
 // A Node is one member of a cluster.
@@ -36,7 +38,7 @@ type Node struct {
 	ID      uint64 // never used again, not even by the same machine after its directory was lost
 	Host    string
 	Port    int           // for clients
-	Learner bool          // it does not vote yet, because it still copies the data
+	Learner bool          // it does not vote: it still copies the data, or has NoVote
 	Match   uint64        // the newest log entry that it has on disk. Only the leader knows
 	Lag     time.Duration // since this node heard from it
 	Alive   bool          // this node heard from it within the last second
@@ -45,6 +47,13 @@ type Node struct {
 	PeerPort int `json:",omitempty"` // for other nodes; 0: Port + PeerOffset. See Peer and WithPeer
 
 	RoundTrip time.Duration `json:"-"` // from this node, in whole ms
+
+	// What the node says of itself. Only the leader knows that of others.
+	Priority int  `json:"-"` // replica-priority
+	NoVote   bool `json:"-"` // it wants none
+	Loading  bool `json:"-"` // it has no keyspace
+	Applying bool `json:"-"` // its keyspace lags
+	DiskFull bool `json:"-"`
 }
 
 // Node returns the node with an id, nil if the view has none.
@@ -55,6 +64,11 @@ func (v *View) Node(id uint64) *Node {
 		}
 	}
 	return nil
+}
+
+// Outranks reports whether n has a better priority than other. As in Redis, lower is better, and 0 is the worst.
+func (n *Node) Outranks(other *Node) bool {
+	return n.Priority != 0 && (other.Priority == 0 || n.Priority < other.Priority)
 }
 
 // Name is the id as clients know it: 40 hex digits, of which people see the first.

@@ -57,6 +57,7 @@ type core struct {
 	pulses       map[uint64]int64 // when its process gave another sign of life
 	news         news
 
+	placement  placement
 	timing     timing
 	flow       flow
 	retentions map[uint64]retention // by node
@@ -84,6 +85,7 @@ type config struct {
 	now     int64
 	wall    int64         // unix ns
 	timeout time.Duration // of elections; 0: the default
+	noVote  bool
 }
 
 func newCore(o config) (*core, error) {
@@ -91,6 +93,7 @@ func newCore(o config) (*core, error) {
 		refuses: electionTicks, heard: map[uint64]int64{}, pulses: map[uint64]int64{}, renewed: true,
 		formats: map[uint64]formatReport{}, retentions: map[uint64]retention{}}
 	c.timing = timing{configured: o.timeout, timeout: max(o.timeout, minElectionTimeout), roundTrips: map[uint64]time.Duration{}}
+	c.placement = placement{priority: defaultPriority, noVote: o.noVote, willing: o.now + int64(steadyTime), distrust: map[uint64]distrust{}}
 	c.space = space{reports: map[uint64]spaceReport{}, growth: unlimited, removals: unlimited}
 	c.time = &timekeeper{appended: o.now, wall: o.wall - o.now, reports: map[uint64]wallReport{}}
 	if err := c.members.read(o.members); err != nil {
@@ -132,6 +135,7 @@ func (c *core) tick(now int64) {
 	}
 	c.tickRaft()
 	c.measureFlow()
+	c.watchReadiness()
 	c.time.compareWalls(now, c.id, c.members.Voters)
 	c.expireReads()
 	if c.state == raft.StateLeader && c.ticks%heartbeatTicks == 0 {
@@ -141,6 +145,7 @@ func (c *core) tick(now int64) {
 		c.retryCopies()
 		c.endChange()
 		c.promote()
+		c.demote()
 		c.watchDisk()
 		c.watchSpace()
 		c.chooseSpares()
@@ -176,7 +181,7 @@ func (c *core) step(now int64, m *raftpb.Message) {
 		}
 	case raftpb.MsgHeartbeatResp:
 		c.space.hear(m, c.inFlight())
-		c.formats[m.GetFrom()] = formatReport{term: m.GetTerm(), format: m.GetRejectHint()}
+		c.formats[m.GetFrom()] = formatReport{term: m.GetTerm(), format: m.GetRejectHint(), status: nodeStatus(m.GetIndex())}
 	case raftpb.MsgTimeoutNow:
 		if !c.hasKeyspace {
 			return
@@ -304,7 +309,7 @@ func (c *core) route(w *work, m *raftpb.Message) {
 			return // without a keyspace it would lead, and serve nobody
 		}
 		if m.GetType() == raftpb.MsgHeartbeatResp {
-			m.RejectHint = new(newestFormat)
+			m.RejectHint, m.Index = new(newestFormat), new(uint64(c.status(c.id)))
 			c.space.report(m)
 		}
 		c.shrinkProbe(m)

@@ -7,7 +7,10 @@ const newestFormat uint64 = storeformat.Current
 
 // A formatReport is a follower's newestFormat. It travels in the RejectHint field of heartbeat responses, which the
 // Raft library neither sets nor reads. Releases up to store format 4 leave it 0.
-type formatReport struct{ term, format uint64 }
+type formatReport struct {
+	term, format uint64
+	status       nodeStatus // of the same message
+}
 
 // commonFormat returns the newest store format that all members read, learners included. It is 0 while one of them is
 // down, because that one may come back with an older release.

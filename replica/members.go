@@ -297,7 +297,8 @@ func (n *member) takesPlaceOf(old member) bool {
 	return old.ID != n.ID && (old.ID == n.Replaces || old.Host == n.Host && old.Port == n.Port)
 }
 
-// promote gives a learner its vote when it has all that was committed one to two seconds ago, and before this node's lead.
+// promote gives a learner its vote when it has all that was committed one to two seconds ago, and before this node's lead. One
+// that wants no vote only takes the place of its predecessors.
 func (c *core) promote() {
 	past := max(c.marks[1], c.first)
 	if len(c.members.Learners) == 0 || c.first == 0 {
@@ -305,11 +306,17 @@ func (c *core) promote() {
 	}
 	for _, p := range c.progress() {
 		n := c.members.node(p.id)
-		if p.votes || !p.active || p.match < past || n == nil {
+		if p.votes || !p.active || p.match < past || n == nil || c.formats[p.id].term != c.term {
 			continue
 		}
+		if slices.ContainsFunc(c.members.Nodes, func(m member) bool { return m.Replaces == n.ID }) {
+			continue // it has only just stopped, and must not remove its successor
+		}
 		vote, remove := raftpb.ConfChangeAddNode, raftpb.ConfChangeRemoveNode
-		list := []*raftpb.ConfChangeSingle{{Type: &vote, NodeId: &n.ID}}
+		var list []*raftpb.ConfChangeSingle
+		if c.status(n.ID)&statusNoVote == 0 {
+			list = append(list, &raftpb.ConfChangeSingle{Type: &vote, NodeId: &n.ID})
+		}
 		for _, old := range c.members.Nodes {
 			switch {
 			case !n.takesPlaceOf(old):
@@ -320,7 +327,9 @@ func (c *core) promote() {
 				list = append(list, &raftpb.ConfChangeSingle{Type: &remove, NodeId: &old.ID})
 			}
 		}
-		_ = c.proposeChange([]member{memberOf(n.clusterNode())}, list...) // else at the next tick
-		return
+		if len(list) > 0 {
+			_ = c.proposeChange([]member{memberOf(n.clusterNode())}, list...) // else at the next tick
+			return
+		}
 	}
 }

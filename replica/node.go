@@ -78,6 +78,8 @@ type Options struct {
 	Tap persistence.Tap
 	// ElectionTimeout applies until Store.Tune is called. It is at least the default of 500 ms.
 	ElectionTimeout time.Duration
+	// NoVote makes this node a permanent learner.
+	NoVote bool
 	// Events takes what is worth knowing. Default: discarded.
 	Events *slog.Logger
 	// Fatal ends the process after an error of the disk, for nothing may be acknowledged after it. It must not return.
@@ -150,7 +152,7 @@ func Open(o Options) (*Node, error) {
 	applied, _ := n.tables.Applied()
 	var err error
 	n.core, err = newCore(config{id: o.ID, log: n.log, applied: applied, members: n.tables.Members(),
-		now: n.now(), wall: time.Now().UnixNano(), timeout: o.ElectionTimeout})
+		now: n.now(), wall: time.Now().UnixNano(), timeout: o.ElectionTimeout, noVote: o.NoVote})
 	if err != nil {
 		return nil, err
 	}

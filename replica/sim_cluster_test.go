@@ -167,7 +167,7 @@ func (c *simCluster) describe() string {
 		p := m.process
 		last, _ := p.log.LastIndex()
 		text += fmt.Sprintf("\nmachine %d: %v in term %d, log to %d, committed %d, tables %d, joining %v, server leads %v with %d, "+
-			"moving to %x, %d flights, members %s",
+			"transferring to %x, %d flights, members %s",
 			m.number, p.core.state, p.core.term, last, p.core.commit, m.tables.rows.index, m.joining, p.server.ks != nil && p.server.leads(),
 			p.server.feed.index, p.core.transferring.to, len(p.core.lead.flights), p.core.members.row())
 	}

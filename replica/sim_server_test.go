@@ -92,6 +92,9 @@ func (s *simServer) turn() {
 	if s != s.p.server || !s.takeRole() {
 		return
 	}
+	if to := s.p.core.preferredLeader(); to != 0 {
+		s.p.core.transfer(to, func(error) {})
+	}
 	s.tick()
 	began := s.p.m.now()
 	var reads []held

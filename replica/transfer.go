@@ -59,20 +59,6 @@ func (c *core) successor(to uint64) uint64 {
 		c.bestVoter(func(progress) bool { return true }))
 }
 
-// bestVoter returns the eligible live voter with the longest log, 0 if there is none.
-func (c *core) bestVoter(eligible func(progress) bool) uint64 {
-	best := progress{}
-	for _, p := range c.progress() {
-		if p.id == c.id || !p.votes || !p.active || !eligible(p) {
-			continue
-		}
-		if best.id == 0 || best.id == c.transferring.failed || p.match > best.match && p.id != c.transferring.failed {
-			best = p
-		}
-	}
-	return best.id
-}
-
 func (c *core) advanceTransfer() {
 	t := &c.transferring
 	switch {
@@ -86,6 +72,7 @@ func (c *core) advanceTransfer() {
 	case !t.asked && (c.drained() || c.ticks-t.began >= drainTicks):
 		t.asked, t.began = true, c.ticks
 		c.endLeases() // only now: this node may have been deposed and re-elected since the request
+		c.noteTransfer(t.to)
 		c.raw.TransferLeader(t.to)
 	case t.asked && c.ticks-t.began > c.timing.ticks(): // the library has given up
 		c.finishTransfer(errRefused)
@@ -99,6 +86,7 @@ func (c *core) finishTransfer(err error) {
 	failed := uint64(0)
 	if err != nil {
 		failed = c.transferring.to
+		c.noteFailure(failed)
 	}
 	c.transferring = transferState{failed: failed}
 }

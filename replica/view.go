@@ -61,6 +61,10 @@ func (c *core) noteLeader() {
 		}
 		return
 	}
+	// A follower can learn of the new leader before its own election timeout has passed.
+	if n.leader != c.leader && n.leader != c.id && n.leader != 0 && max(n.silent, c.silence(n.leader)) >= leaseTicks*tickEvery/2 {
+		c.noteFailure(n.leader)
+	}
 	switch {
 	case c.leader == n.leader:
 		n.why = "it was re-elected"
@@ -107,7 +111,7 @@ func (c *core) view(start time.Time) *cluster.View {
 	}
 	match := map[uint64]uint64{}
 	if c.state == raft.StateLeader {
-		v.Format = c.commonFormat()
+		v.Format, v.Preferred = c.commonFormat(), c.preferredLeader()
 		for _, p := range c.progress() {
 			match[p.id] = p.match
 		}
@@ -115,7 +119,11 @@ func (c *core) view(start time.Time) *cluster.View {
 	for _, n := range c.members.Nodes {
 		node := n.clusterNode()
 		node.Match, node.Learner, node.Alive = match[n.ID], !c.members.votes(n.ID), c.hears(n.ID)
+		status := c.status(n.ID)
+		node.Priority, node.NoVote = status.priority(), status&statusNoVote != 0
+		node.Loading, node.Applying = status&statusLoading != 0, status&statusBehind != 0
 		if n.ID != c.id {
+			node.DiskFull = c.state == raft.StateLeader && c.space.reports[n.ID].low
 			node.Lag, node.RoundTrip = c.silence(n.ID), c.timing.roundTrips[n.ID].Truncate(time.Millisecond)
 			if n.ID != c.leader { // a leader that does not lead any more may be alive
 				node.Lag = min(node.Lag, time.Duration(c.now-c.pulses[n.ID]))
@@ -134,5 +142,5 @@ func (c *core) view(start time.Time) *cluster.View {
 func same(a, b *cluster.View) bool {
 	return a.Leader == b.Leader && a.Elected == b.Elected && a.Term == b.Term && a.Why == b.Why && a.Format == b.Format &&
 		a.Commit == b.Commit && a.Stale == b.Stale && a.Syncing == b.Syncing && a.ElectionTimeout == b.ElectionTimeout &&
-		slices.Equal(a.Nodes, b.Nodes)
+		a.Preferred == b.Preferred && slices.Equal(a.Nodes, b.Nodes)
 }

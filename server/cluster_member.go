@@ -28,6 +28,7 @@ type member struct {
 	following
 	memoryWarning clock.Limiter
 
+	placeAt    int64            // uptime before which leadership is not passed to a preferred node
 	lastLeader uint64           // the newest that was known
 	handover   *handover        // nil: none is under way
 	relays     proxy.Set[*conn] // of clients that only the leader can serve, each with its stand-in

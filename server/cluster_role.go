@@ -93,7 +93,8 @@ func (m *member) infoMaster(b *strings.Builder) {
 	}
 	writeFields(b, "role", "slave", "master_host", master.Host, "master_port", master.Port, "master_link_status", link,
 		"master_last_io_seconds_ago", int(master.Lag.Seconds()), "master_sync_in_progress", 0, "slave_read_repl_offset", m.view.Commit,
-		"slave_repl_offset", m.view.Commit, "slave_priority", 100, "slave_read_only", 1, "replica_announced", 1, "connected_slaves", 0,
+		"slave_repl_offset", m.view.Commit, "slave_priority", m.config.ReplicaPriority, "slave_read_only", 1,
+		"replica_announced", 1, "connected_slaves", 0,
 		"replica_stale_ms", m.view.Stale.Milliseconds())
 }
 
@@ -125,8 +126,18 @@ func (m *member) condition(n *cluster.Node) string {
 		return "leads"
 	case !n.Alive:
 		return fmt.Sprintf("is silent for %v", n.Lag.Round(time.Second))
+	case n.Loading:
+		return "loads its data"
+	case n.DiskFull:
+		return "follows, but its disk is full"
+	case n.Learner && n.NoVote && !n.Applying:
+		return "follows without a vote"
+	case n.Learner && n.NoVote:
+		return "follows without a vote, and is catching up"
 	case n.Learner:
 		return "copies the data, and has no vote yet"
+	case n.Applying && (!m.leads || n.Match >= m.view.Commit):
+		return "follows, and is catching up"
 	case !m.leads:
 		return "follows"
 	case n.Match >= m.view.Commit:

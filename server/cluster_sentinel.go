@@ -216,6 +216,14 @@ func (t *sentinel) replyMaster(r command.Reply, name string) {
 		"failover-timeout", transferTimeouts*m.electionTimeout().Milliseconds(), "parallel-syncs", 1)
 }
 
+// priority returns that of a node if this one knows it, and else the default.
+func (t *sentinel) priority(n *cluster.Node) int {
+	if _, ok := t.member.store.(placedStore); ok {
+		return n.Priority
+	}
+	return 100
+}
+
 func (t *sentinel) replyReplica(r command.Reply, n *cluster.Node) {
 	m := t.member
 	master, status := m.master(), "ok"
@@ -225,7 +233,7 @@ func (t *sentinel) replyReplica(r command.Reply, n *cluster.Node) {
 	t.replyNode(r, fmt.Sprintf("%s:%d", n.Host, n.Port), n, n.Port, "slave", "info-refresh", n.Lag.Milliseconds(),
 		"role-reported", "slave", "role-reported-time", max(0, t.clock.Millis-m.view.Since.UnixMilli()),
 		"master-link-down-time", 0, "master-link-status", status, "master-host", master.Host, "master-port", master.Port,
-		"slave-priority", 100, "slave-repl-offset", m.offset(n), "replica-announced", 1)
+		"slave-priority", t.priority(n), "slave-repl-offset", m.offset(n), "replica-announced", 1)
 }
 
 func (t *sentinel) replySentinel(r command.Reply, n *cluster.Node) {

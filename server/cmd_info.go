@@ -25,7 +25,12 @@ var infoSections = []struct {
 	{"memory", false, (*Server).infoMemory, "Memory"},
 	{"persistence", false, (*Server).infoPersistence, "Persistence"},
 	{"stats", false, (*Server).infoStats, "Stats"},
-	{"replication", false, func(s *Server, b *strings.Builder) { s.repl.info(b, s.runID) }, "Replication"},
+	{"replication", false, func(s *Server, b *strings.Builder) {
+		s.repl.info(b, s.runID)
+		if why := s.unready(); why != "" {
+			writeFields(b, "unready_because", why)
+		}
+	}, "Replication"},
 	{"cpu", false, (*Server).infoCPU, "CPU"},
 	{"modules", false, infoModulesAndCounters, "Modules"},
 	{"commandstats", true, (*Server).infoCommandStats, "Commandstats"},

@@ -39,6 +39,7 @@ func (s *Server) cron() {
 	s.tls.watchCertificates()
 	s.keepLinks()
 	s.shards.Cron()
+	s.placeLeader()
 	s.endParking()
 	s.indexes.ExpireCursors(s.env.Nanotime())
 	s.clients.cron()

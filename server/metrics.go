@@ -50,26 +50,29 @@ func copyUsage(u *command.Usage) command.Usage {
 
 // Trouble returns why clients should use another server now, "" if there is no reason. ok is false if the server has ended.
 func (s *Server) Trouble() (why string, ok bool) {
-	ok = s.Do(func() {
-		m := &s.member
-		switch {
-		case m.awaitsStore():
-			why = "waiting for the cluster to form, for a snapshot or for the store to open"
-		case s.env.Loading:
-			why = fmt.Sprintf("loading the data: %d of about %d rows", s.progress.done, s.progress.total)
-		case s.shards.Enabled() && !s.shards.Admitted():
-			why = "the catalog has not arrived from shard 0 yet"
-		case s.repl.loading():
-			why = "the full sync from the primary is incomplete"
-		case m.store != nil && m.leader() == nil:
-			why = "the cluster has no leader"
-		case s.shards.Forming():
-			why = "some slots belong to a shard that has not started yet"
-		case s.diskError != nil:
-			why = "writes are refused: " + strings.TrimPrefix(s.diskError.Error(), "MISCONF ")
-		case m.store != nil && (m.rest && m.view.Elected || !m.leads && !m.fresh(s.config.ReplicaMaxLag)):
-			why = "this node is still catching up with the cluster"
-		}
-	})
+	ok = s.Do(func() { why = s.unready() })
 	return why, ok
+}
+
+func (s *Server) unready() (why string) {
+	m := &s.member
+	switch {
+	case m.awaitsStore():
+		why = "waiting for the cluster to form, for a snapshot or for the store to open"
+	case s.env.Loading:
+		why = fmt.Sprintf("loading the data: %d of about %d rows", s.progress.done, s.progress.total)
+	case s.shards.Enabled() && !s.shards.Admitted():
+		why = "the catalog has not arrived from shard 0 yet"
+	case s.repl.loading():
+		why = "the full sync from the primary is incomplete"
+	case m.store != nil && m.leader() == nil:
+		why = "the cluster has no leader"
+	case s.shards.Forming():
+		why = "some slots belong to a shard that has not started yet"
+	case s.diskError != nil:
+		why = "writes are refused: " + strings.TrimPrefix(s.diskError.Error(), "MISCONF ")
+	case m.store != nil && (m.rest && m.view.Elected || !m.leads && !m.fresh(s.config.ReplicaMaxLag)):
+		why = "this node is still catching up with the cluster"
+	}
+	return why
 }

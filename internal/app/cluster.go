@@ -73,6 +73,10 @@ func serveMember(ctx context.Context, o cli.ServeOptions, so *server.Options, pr
 	if err != nil {
 		return err
 	}
+	start, err := so.Parameters()
+	if err != nil {
+		return err
+	}
 	po.Outgrown, po.AwaitsAdd = outgrown, process.awaitsAdd
 	if shard != nil {
 		po.Salt = shard.Salt
@@ -101,7 +105,7 @@ func serveMember(ctx context.Context, o cli.ServeOptions, so *server.Options, pr
 		}
 		so.Shard = links
 	}
-	return runServers(ctx, &localReplica{transport: transport, options: so, electionTimeout: po.ElectionTimeout})
+	return runServers(ctx, &localReplica{transport: transport, options: so, electionTimeout: po.ElectionTimeout, noVote: !start.ClusterVote})
 }
 
 // peerOptions finds out who this node is, and completes the options of its servers.
@@ -239,6 +243,7 @@ type localReplica struct {
 	node      *replica.Node // nil: not open
 
 	electionTimeout time.Duration // of the configuration
+	noVote          bool
 }
 
 // await returns when the replica is open and has the cluster's data. It installs the snapshots that arrive until then.
@@ -279,7 +284,7 @@ func (r *localReplica) open() error {
 	node, err := replica.OpenDirectory(replica.Directory{Path: r.options.Dir, Founder: self.Founder, Member: self.Member,
 		Self: cluster.Node{ID: self.ID, Host: self.Host, Port: self.Port}},
 		replica.Options{Cluster: self.Cluster, Transport: r.transport, Events: r.options.Log, Tap: tapOf(r.options),
-			ElectionTimeout: r.electionTimeout})
+			ElectionTimeout: r.electionTimeout, NoVote: r.noVote})
 	if err != nil {
 		return err
 	}

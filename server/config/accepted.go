@@ -88,7 +88,6 @@ func replication() []Parameter {
 		{Name: "replica-ignore-disk-write-errors", Default: "no", Value: Bool{new(bool)}},
 		{Name: "replica-ignore-maxmemory", Alias: "slave-ignore-maxmemory", Default: "yes", Value: Bool{new(bool)}},
 		{Name: "replica-lazy-flush", Alias: "slave-lazy-flush", Default: "no", Value: Bool{new(bool)}},
-		{Name: "replica-priority", Alias: "slave-priority", Default: "100", Value: Int{To: new(int), Max: maxInt32}},
 		{Name: "replica-read-only", Alias: "slave-read-only", Default: "yes", Value: Bool{new(bool)}},
 	}
 }

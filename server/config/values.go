@@ -28,6 +28,8 @@ type Values struct {
 	ReplicaMaxLag                                int // ms
 	ElectionTimeout                              int // ms
 	SnapshotRate                                 int // bytes per second
+	ReplicaPriority                              int
+	ClusterVote                                  bool
 	SentinelMasterNames                          string
 	ClusterLegacyHandshake                       bool
 	ClusterPort, SentinelPort                    int

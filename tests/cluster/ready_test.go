@@ -152,7 +152,7 @@ func TestNodeIsNotReadyBeforeItsSnapshot(t *testing.T) {
 	r.expect("OK", "SET", "k", "v")
 }
 
-// A leader with an uncommitted write loses its majority, and reloads. All its ports stay open, also one that CONFIG SET has opened.
+// A leader with an uncommitted flush loses its majority, and reloads. All its ports stay open, also one that CONFIG SET has opened.
 func TestReloadRefusesNoConnection(t *testing.T) {
 	t.Parallel()
 	dir, err := os.MkdirTemp("", "evald") // the path of a socket must be short
@@ -174,10 +174,11 @@ func TestReloadRefusesNoConnection(t *testing.T) {
 	}
 	r, secure := connect(t, c.Addrs[0]), proctest.FreePort(t)
 	r.expect("OK", "CONFIG", "SET", "tls-port", secure)
+	r.expect("OK", "SET", "k", "v")
 	loads := func() int { return strings.Count(c.Nodes[0].Log(), "Loaded the data") }
 	before := loads()
 	c.Nodes[1].Kill()
-	r.Send("SET", "k", "never committed")
+	r.Send("FLUSHALL")
 	if err := r.Flush(); err != nil {
 		t.Fatal(err)
 	}

@@ -48,9 +48,8 @@ type member struct {
 
 func (dial Dial) askMember(ctx context.Context, addr string) (m member) {
 	_ = dial.Within(ctx, memberTimeout, addr, func(conn *respclient.Client) (err error) { // whether enough nodes answer is another check
-		if m.identity, m.shards, err = identify(conn); err == nil {
-			m.info, err = ReadInfo(conn, "cluster", "replication")
-		}
+		m.info, _ = ReadInfo(conn, "cluster", "replication", "persistence") // the user may lack the permission
+		m.identity, m.shards, err = identify(conn)
 		return err
 	})
 	return m
@@ -60,7 +59,7 @@ func (dial Dial) askMember(ctx context.Context, addr string) (m member) {
 var ErrPartitioned = errors.New("the shards cannot all reach each other")
 
 // CheckMembers asks every node that the one at addr lists. It returns a line for each node that cannot reach another. It returns an
-// error if one belongs to another cluster, is wanted by another one, or leads a shard and cannot reach another shard or follow
+// error if one is loading, belongs to another cluster, is wanted by another one, or leads a shard and cannot reach another shard or follow
 // shard 0's time.
 func (dial Dial) CheckMembers(ctx context.Context, addr string) (unreachable []string, err error) {
 	differ := func(a, b string) bool { return a != "" && b != "" && a != b }
@@ -84,6 +83,9 @@ func (dial Dial) CheckMembers(ctx context.Context, addr string) (unreachable []s
 			err = errors.Join(err, fmt.Errorf("%s belongs to another cluster than %s", addrs[i], addr))
 		case m.stranger != "":
 			err = errors.Join(err, fmt.Errorf("%s belongs to another cluster, which also claims %s", m.stranger, addrs[i]))
+		}
+		if m.info["loading"] == "1" {
+			err = errors.Join(err, fmt.Errorf("%s is loading its data", addrs[i]))
 		}
 		if m.info["shard_time_offset_ms"] == "unknown" && m.info["unreachable_shards"] == "" {
 			err = errors.Join(err, fmt.Errorf("%s cannot follow the time of shard 0, so slots may fail to move", addrs[i]))

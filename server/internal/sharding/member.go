@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/internal/base/namedrow"
 	"github.com/evald/evald/internal/shard"
 	"github.com/evald/evald/internal/shard/forward"
@@ -140,7 +141,7 @@ func (sh *Shard) Decide(q mesh.Request) error {
 			done(mesh.ErrRetry)
 		case q.Lead == 0:
 			sh.state.Decide(q, done)
-		case !sh.replicated() || sh.moves.active() || sh.paused():
+		case !sh.replicated() || sh.moves.active() || sh.paused() || outranks(h.Group.View(), q.Lead):
 			done(mesh.ErrRetry)
 		default:
 			h.Group.Transfer(q.Lead, done)
@@ -153,6 +154,12 @@ func (sh *Shard) Decide(q mesh.Request) error {
 	case <-h.Loop.Done():
 		return mesh.ErrRetry
 	}
+}
+
+// outranks reports whether this node has a better replica-priority than another, which then is not preferred after all.
+func outranks(v *cluster.View, id uint64) bool {
+	self, other := v.Node(v.Self), v.Node(id)
+	return self != nil && other != nil && self.Outranks(other)
 }
 
 func (sh *Shard) paused() bool {

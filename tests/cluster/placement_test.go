@@ -1,0 +1,99 @@
+package cluster
+
+import (
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/evald/evald/internal/testutil/proctest"
+)
+
+func TestPriorityAndNonVotingReplica(t *testing.T) {
+	bin := proctest.Build(t)
+	c := proctest.NewCluster(t, bin, 4)
+	const replica = 0 // it bootstraps the cluster, or else joins it
+	for i, setting := range []string{"cluster-vote=no", "replica-priority=0", "replica-priority=100", "replica-priority=10"} {
+		c.Start(t, i, "--set", setting)
+	}
+	placed := func(leader int) func() bool {
+		return func() bool {
+			state, _ := c.Do(leader, "INFO", "replication")
+			return strings.Contains(state, "role:master") && strings.Count(state, "voter=1") == 2 && strings.Count(state, "voter=0") == 1 &&
+				strings.Contains(state, c.Addrs[replica]+" follows without a vote")
+		}
+	}
+	proctest.Await(t, "the preferred node leads", placed(3))
+	if got, err := c.Do(2, "CONFIG", "SET", "replica-priority", "5"); got != "OK" {
+		t.Fatal(got, err)
+	}
+	proctest.Await(t, "the new priority applies", placed(2))
+
+	c.Nodes[replica].Kill()
+	if err := os.RemoveAll(c.Dir(replica)); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := c.Do(2, "SET", "k", "v"); got != "OK" {
+		t.Fatal(got, err)
+	}
+	c.Start(t, replica, "--set", "cluster-vote=no")
+	if err := c.Nodes[replica].Ready(time.Minute); err != nil {
+		t.Fatal(err)
+	}
+	proctest.Await(t, "the replica has replaced its former self", placed(2))
+	proctest.Await(t, "the replica serves reads", func() bool {
+		conn := dial(t, c.Addrs[replica])
+		defer conn.Close()
+		_, _ = conn.Do("READONLY")
+		v, _ := conn.Do("GET", "k")
+		return v.String() == "v" && info(c, replica).Int("relayed_clients") == 0
+	})
+
+	for _, node := range c.Nodes {
+		node.Kill()
+	}
+	restored := t.TempDir() + "/restored"
+	if out, err := proctest.Command(bin, "cluster", "recover", "--from", c.Dir(replica), "--dir", restored).CombinedOutput(); err != nil {
+		t.Fatalf("recover from the replica: %v: %s", err, out)
+	}
+}
+
+// While one node loads its data, no other may stop.
+func TestCanStop(t *testing.T) {
+	bin := proctest.Build(t)
+	c := proctest.StartCluster(t, bin, 3)
+	leader := c.Leader(t)
+	slow, other := (leader+1)%3, (leader+2)%3
+	run := func(args ...string) (string, bool) {
+		out, err := proctest.Command(bin, append([]string{"cluster", args[0], "--addr", c.Addrs[leader]}, args[1:]...)...).CombinedOutput()
+		return string(out), err == nil
+	}
+	if out, ok := run("can-stop", "--timeout", "20s", c.Addrs[other]); !ok {
+		t.Fatal(out)
+	}
+	if out, ok := run("can-stop", "127.0.0.1:1"); ok || !strings.Contains(out, "no such node") {
+		t.Error(out)
+	}
+	const slowToLoad = "#!lua name=slow\nlocal n = 0 for i = 1, 2e6 do n = n + #(i .. '') end redis.register_function('f', function() end)"
+	for i := range 20 {
+		name := string(rune('a' + i))
+		library := strings.NewReplacer("name=slow", "name="+name, "'f'", "'"+name+"'").Replace(slowToLoad)
+		if got, err := c.Do(leader, "FUNCTION", "LOAD", library); got != name {
+			t.Fatal(got, err)
+		}
+	}
+	c.Nodes[slow].Kill()
+	if out, ok := run("can-stop", "--timeout", "0s", c.Addrs[other]); ok || !strings.Contains(out, c.Addrs[slow]) {
+		t.Errorf("a second node may stop: %s", out)
+	}
+	if out, ok := run("can-stop", "--timeout", "0s", c.Addrs[slow]); !ok {
+		t.Errorf("the node that is down may not stop: %s", out)
+	}
+	c.Start(t, slow)
+	if out, ok := run("can-stop", "--timeout", "1m", c.Addrs[other]); !ok {
+		t.Fatal(out)
+	}
+	if got, err := c.Do(slow, "PING"); got != "PONG" {
+		t.Errorf("a node may stop while another answers %s, %v", got, err)
+	}
+}
