@@ -28,7 +28,15 @@ func (t *Transport) reach(ctx, life context.Context, n cluster.Node, greet func(
 		if nc, i, err = redial.First(ctx, hosts, strconv.Itoa(n.Peer()), dialTime); err != nil {
 			break
 		}
-		if refusal = t.handshake(ctx, own(life, nc), n.Host, greet); refusal == nil || errors.Is(refusal, errReleased) {
+		refusal = t.handshaker.dial(ctx, own(life, nc), n.Host, greet)
+		if alternate := t.handshaker.alternate; alternate != nil && errors.Is(refusal, errSecret) {
+			if nc, _, err = redial.First(ctx, hosts[i:i+1], strconv.Itoa(n.Peer()), dialTime); err != nil {
+				refusal = cause(err) // a node that dies in the handshake seems to refuse the secret
+			} else {
+				refusal = alternate.dial(ctx, own(life, nc), n.Host, greet)
+			}
+		}
+		if refusal == nil || errors.Is(refusal, errReleased) {
 			return refusal
 		}
 		hosts = slices.Delete(slices.Clone(hosts), i, i+1)
@@ -39,9 +47,10 @@ func (t *Transport) reach(ctx, life context.Context, n cluster.Node, greet func(
 	return cause(err)
 }
 
-func (t *Transport) handshake(ctx context.Context, nc net.Conn, host string, greet func(*secured) error) error {
+// dial runs the dialer's handshake on nc, and then greet. If either fails, it closes nc.
+func (h *handshaker) dial(ctx context.Context, nc net.Conn, host string, greet func(*secured) error) error {
 	defer context.AfterFunc(ctx, func() { nc.Close() })()
-	c, err := t.handshaker.authenticate(ctx, nc, host, true)
+	c, err := h.authenticate(ctx, nc, host, true)
 	if err == nil {
 		err = greet(c)
 	}

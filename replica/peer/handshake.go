@@ -58,6 +58,7 @@ type handshaker struct {
 	oldest, newest byte        // protocol versions
 	certified      *tls.Config // of tls-cluster, or nil
 	anonymous      *tls.Config
+	alternate      *handshaker // the same with the keys of Options.AlternateSecret, or nil; see rotation.go
 }
 
 func newHandshaker(o Options) (*handshaker, error) {
@@ -80,7 +81,12 @@ func newHandshaker(o Options) (*handshaker, error) {
 		h.oldest = sessionProtocol
 	}
 	if h.keys == nil {
-		h.keys, err = newKeyring(o.Secret, o.Salt)
+		if h.keys, err = newKeyring(o.Secret, o.Salt); err != nil {
+			return nil, err
+		}
+	}
+	if o.AlternateSecret != "" && o.AlternateSecret != o.Secret {
+		h.alternate, err = h.withSecret(o.AlternateSecret)
 	}
 	return h, err
 }
@@ -114,12 +120,13 @@ func (h *handshaker) authenticate(ctx context.Context, nc net.Conn, host string,
 		greetings = slices.Concat(theirs, mine)
 	}
 	if c.version == legacyProtocol {
-		c.stream, err = h.legacy(inner, own, theirs, greetings, dialer)
+		c.stream, c.keys, err = h.legacy(inner, own, theirs, greetings, dialer)
 	} else {
 		if h.certified == nil {
 			inner = startTLS(inner, h.anonymous, host, dialer)
 		}
-		c.stream, err = inner, h.prove(ctx, inner.(*tls.Conn), greetings, dialer)
+		c.stream = inner
+		c.keys, err = h.prove(ctx, inner.(*tls.Conn), greetings, dialer)
 	}
 	if err != nil {
 		return nil, err
@@ -171,59 +178,93 @@ func (h *handshaker) negotiate(first, last byte) (byte, error) {
 	return min(last, h.newest), nil
 }
 
-// prove checks that both ends of a TLS session know the secret, and saw the same greetings.
-func (h *handshaker) prove(ctx context.Context, c *tls.Conn, greetings []byte, dialer bool) error {
+// prove checks that both ends of a TLS session know a secret, and saw the same greetings. It returns the keys of that secret.
+func (h *handshaker) prove(ctx context.Context, c *tls.Conn, greetings []byte, dialer bool) (*keyring, error) {
 	if err := c.Handshake(); err != nil {
-		return err
+		return nil, err
 	}
 	state := c.ConnectionState()
 	binding, err := state.ExportKeyingMaterial("EXPERIMENTAL evald peer", greetings, 32)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	salt, key := h.keys.salt, h.keys.own
+	salt := h.keys.salt
 	if dialer {
 		_, err = c.Write(salt[:])
-	} else if _, err = io.ReadFull(c, salt[:]); err == nil {
-		key, err = h.keys.key(ctx, salt)
+	} else {
+		_, err = io.ReadFull(c, salt[:])
 	}
 	if err != nil {
-		return err
+		return nil, err
 	}
-	proof := func(role string) []byte {
-		mac := hmac.New(sha256.New, key)
-		mac.Write(append([]byte(role), binding...))
-		return mac.Sum(nil)
+	derived := map[*keyring][]byte{}
+	proven, err := h.exchangeProofs(c, dialer, func(k *keyring) (proofs, error) {
+		key, err := k.key(ctx, salt)
+		if err != nil {
+			return proofs{}, err
+		}
+		derived[k] = key
+		proof := func(role string) []byte {
+			mac := hmac.New(sha256.New, key)
+			mac.Write(append([]byte(role), binding...))
+			return mac.Sum(nil)
+		}
+		return proofs{proof("dialer"), proof("listener")}, nil
+	})
+	if err != nil {
+		return nil, err
 	}
-	if err := exchangeProofs(c, proof("dialer"), proof("listener"), dialer); err != nil {
-		return err
+	for k, key := range derived { // also one that did not match, or each connection of this dialer would derive it again
+		k.remember(salt, key)
 	}
-	h.keys.remember(salt, key)
-	return nil
+	return proven, nil
 }
 
-// exchangeProofs sends the dialer's proof first, so that an unauthenticated dialer learns nothing that depends on the
-// secret. A listener that refuses the proof closes the connection.
-func exchangeProofs(nc net.Conn, ofDialer, ofListener []byte, dialer bool) error {
-	want := ofDialer
+// proofs are what the two ends of one connection send if they know one secret.
+type proofs struct{ dialer, listener []byte }
+
+// exchangeProofs returns the keys of the secret that both ends have proved. Its last call of compute was for these.
+//
+// The dialer's proof comes first, so that an unauthenticated dialer learns nothing that depends on a secret. A listener that
+// refuses the proof closes the connection.
+func (h *handshaker) exchangeProofs(nc net.Conn, dialer bool, compute func(*keyring) (proofs, error)) (*keyring, error) {
 	if dialer {
-		want = ofListener
-		if _, err := nc.Write(ofDialer); err != nil {
-			return err
+		p, err := compute(h.keys)
+		if err != nil {
+			return nil, err
+		}
+		return h.keys, offerProof(nc, p)
+	}
+	theirs := make([]byte, proofSize)
+	if _, err := io.ReadFull(nc, theirs); err != nil {
+		return nil, err
+	}
+	for _, k := range h.accepted() {
+		p, err := compute(k)
+		if err != nil {
+			return nil, err
+		}
+		if hmac.Equal(theirs, p.dialer) {
+			_, err := nc.Write(p.listener)
+			return k, err
 		}
 	}
-	proof := make([]byte, proofSize)
-	switch _, err := io.ReadFull(nc, proof); {
-	case errors.Is(err, io.EOF) && dialer:
+	return nil, errSecret
+}
+
+// offerProof is the dialer's half of exchangeProofs.
+func offerProof(nc net.Conn, p proofs) error {
+	if _, err := nc.Write(p.dialer); err != nil {
+		return err
+	}
+	theirs := make([]byte, proofSize)
+	switch _, err := io.ReadFull(nc, theirs); {
+	case errors.Is(err, io.EOF):
 		return errSecret
 	case err != nil:
 		return err
-	case !hmac.Equal(proof, want):
+	case !hmac.Equal(theirs, p.listener):
 		return errSecret
-	}
-	if !dialer {
-		_, err := nc.Write(ofListener)
-		return err
 	}
 	return nil
 }

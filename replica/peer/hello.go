@@ -89,6 +89,7 @@ func (t *Transport) introduce(c *secured, request hello) (hello, error) {
 	if err := errors.Join(c.SetDeadline(time.Now().Add(helloTime)), writeJSON(c, mine), readJSON(c, &theirs)); err != nil {
 		return theirs, err
 	}
+	t.noteSecret(c, theirs)
 	if theirs.Cluster == mine.Cluster {
 		t.compare(theirs)
 	}
@@ -104,6 +105,7 @@ func (t *Transport) welcome(c *secured, from string) (hello, error) {
 	if err := errors.Join(c.SetDeadline(time.Now().Add(helloTime)), readJSON(c, &theirs)); err != nil {
 		return theirs, err
 	}
+	t.noteSecret(c, theirs)
 	mine := t.hello()
 	if mine.Session = theirs.Session; theirs.Want == wantShard || theirs.Want == wantHeartbeats || theirs.Shard {
 		err := t.welcomeAnyGroup(c, mine, &theirs)

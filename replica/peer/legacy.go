@@ -26,45 +26,54 @@ const (
 
 var errTampered = errors.New("peer message failed its integrity check")
 
-// legacy runs the handshake after the greetings, and returns the encrypted stream.
-func (h *handshaker) legacy(nc net.Conn, own *ecdh.PrivateKey, theirs, greetings []byte, dialer bool) (*records, error) {
-	secret, err := h.keys.legacy()
-	if err != nil {
-		return nil, err
-	}
+// legacy runs the handshake after the greetings. It returns the encrypted stream, and the keys of the secret that was proved.
+func (h *handshaker) legacy(nc net.Conn, own *ecdh.PrivateKey, theirs, greetings []byte, dialer bool) (*records, *keyring, error) {
 	public, err := ecdh.X25519().NewPublicKey(theirs[greetingSize-32:])
 	if err != nil {
-		return nil, errForeign
+		return nil, nil, errForeign
 	}
 	shared, err := own.ECDH(public)
 	if err != nil {
-		return nil, errForeign
-	}
-	master, err := hkdf.Extract(sha256.New, slices.Concat(shared, secret), greetings)
-	if err != nil {
-		return nil, err
+		return nil, nil, errForeign
 	}
 	var derived [4][]byte
-	for i, use := range []string{"dialer's proof", "listener's proof", "dialer sends", "listener sends"} {
-		if derived[i], err = hkdf.Expand(sha256.New, master, use, 32); err != nil {
-			return nil, err
-		}
+	proven, err := h.exchangeProofs(nc, dialer, func(k *keyring) (_ proofs, err error) {
+		derived, err = deriveLegacy(k, shared, greetings)
+		return proofs{derived[0], derived[1]}, err
+	})
+	if err != nil {
+		return nil, nil, err
 	}
 	out, err := newCipher(derived[2])
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	in, err := newCipher(derived[3])
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if !dialer {
 		in, out = out, in
 	}
-	if err := exchangeProofs(nc, derived[0], derived[1], dialer); err != nil {
-		return nil, err
+	return &records{writer: nc, reader: bufio.NewReaderSize(nc, 2*recordSize), out: out, in: in}, proven, nil
+}
+
+// deriveLegacy returns the two proofs and the two record keys of a connection, the dialer's first.
+func deriveLegacy(k *keyring, shared, greetings []byte) (derived [4][]byte, err error) {
+	secret, err := k.legacy()
+	if err != nil {
+		return derived, err
 	}
-	return &records{writer: nc, reader: bufio.NewReaderSize(nc, 2*recordSize), out: out, in: in}, nil
+	master, err := hkdf.Extract(sha256.New, slices.Concat(shared, secret), greetings)
+	if err != nil {
+		return derived, err
+	}
+	for i, use := range []string{"dialer's proof", "listener's proof", "dialer sends", "listener sends"} {
+		if derived[i], err = hkdf.Expand(sha256.New, master, use, 32); err != nil {
+			return derived, err
+		}
+	}
+	return derived, nil
 }
 
 func newCipher(key []byte) (cipher.AEAD, error) {

@@ -61,6 +61,8 @@ type Options struct {
 	// Logf takes one line for each event worth knowing.
 	Logf func(format string, args ...any)
 
+	// AlternateSecret, if not empty, is accepted too, and is tried with a node that refuses Secret. See rotation.go.
+	AlternateSecret string
 	// RefuseLegacy refuses nodes that only speak peer protocol 1.
 	RefuseLegacy bool
 	// Salt must be random, or zero to have one chosen. The shards of a machine share one, so that a listener derives a
@@ -98,6 +100,7 @@ type Transport struct {
 	stalls            atomic.Int64
 	electionTimeout   atomic.Int64
 	pace              pace
+	alternates        alternateConns
 
 	mu      sync.Mutex
 	pending map[net.Conn]struct{} // of strangers, who have not proved themselves yet

@@ -35,7 +35,7 @@ func newKeyring(secret string, s salt) (k *keyring, err error) {
 		rand.Read(k.salt[:])
 	}
 	k.own, err = k.derive(k.salt[:])
-	k.verified = map[salt][]byte{k.salt: k.own}
+	k.verified = map[salt][]byte{}
 	k.legacy = sync.OnceValues(func() ([]byte, error) { return k.derive([]byte(legacySalt)) })
 	return k, err
 }
@@ -47,6 +47,9 @@ func (k *keyring) derive(salt []byte) ([]byte, error) {
 
 // key returns the key for a dialer's salt.
 func (k *keyring) key(ctx context.Context, s salt) ([]byte, error) {
+	if s == k.salt {
+		return k.own, nil
+	}
 	if key := k.cached(s); key != nil {
 		return key, nil
 	}

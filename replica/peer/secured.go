@@ -16,6 +16,7 @@ import (
 type secured struct {
 	net.Conn               // the TCP connection, for addresses, deadlines and Close
 	version  byte          // of the protocol
+	keys     *keyring      // of the secret that both ends have proved
 	stream   io.ReadWriter // plaintext: a *tls.Conn over socket, or *records
 	reader   *bufio.Reader // of stream
 	socket   socket
