@@ -35,6 +35,8 @@ type Loaded struct {
 
 	Server, Client *x509.Certificate // Client is nil if it is the same
 	CAs            []*x509.Certificate
+
+	source *source // nil unless Load has made it
 }
 
 var errNoCA = errors.New("tls-ca-cert-file or tls-ca-cert-dir must name the CA for client and node certificates, or " +
@@ -43,11 +45,13 @@ var errNoCA = errors.New("tls-ca-cert-file or tls-ca-cert-dir must name the CA f
 // Load reads the files. The error names the file that is wrong. node says that the other side of connections may be a node
 // of a cluster, whose certificate is always verified.
 func Load(s Settings, node bool) (*Loaded, error) {
+	// The digest comes first. If a file changes during the load, a watcher then sees a difference, and loads again.
+	from := &source{settings: s, node: node, digest: scan(s).digest}
 	own, err := loadPair("tls-cert-file", s.CertFile, "tls-key-file", s.KeyFile, s.KeyPass)
 	if err != nil {
 		return nil, err
 	}
-	l := &Loaded{Server: own.Leaf}
+	l := &Loaded{Server: own.Leaf, source: from}
 	dialled := own
 	if s.ClientCertFile != "" {
 		dialled, err = loadPair("tls-client-cert-file", s.ClientCertFile, "tls-client-key-file", s.ClientKeyFile, s.ClientKeyPass)
