@@ -30,6 +30,7 @@ type encryption struct {
 	active                        *certs.InForce
 	handshakes                    handshakes
 	failureWarning, expiryWarning clock.Limiter
+	expiryOf                      *certs.Loaded // the certificates to which expiryWarning applies
 }
 
 // needsCertificates reports whether anything speaks TLS.
@@ -76,7 +77,6 @@ func (e *encryption) loadCertificates() error {
 	}
 	e.allocate()
 	e.active.Set(loaded)
-	e.expiryWarning = clock.Limiter{}
 	return nil
 }
 
@@ -96,11 +96,14 @@ const certificateWarnings = 24 * 3600_000
 // watchCertificates says so in the log if a certificate ends soon.
 func (e *encryption) watchCertificates() {
 	loaded := e.active.Loaded()
+	if loaded != e.expiryOf {
+		e.expiryOf, e.expiryWarning = loaded, clock.Limiter{}
+	}
 	if loaded == nil || !e.expiryWarning.Due(e.clock.Uptime, certificateWarnings) {
 		return
 	}
 	if c := loaded.Expiring(time.UnixMilli(e.clock.Millis)); c != nil {
-		e.log.Warn("a TLS certificate expires soon: replace the file, and send the process SIGHUP",
+		e.log.Warn("a TLS certificate expires soon: replace the file",
 			"subject", c.Subject.String(), "end", c.NotAfter.Format(time.DateTime))
 	}
 }

@@ -36,7 +36,7 @@ type Options struct {
 	Settings map[string]string
 
 	// Certificates are shared with what else speaks TLS in this process. The server changes them when CONFIG SET does. nil
-	// stands for its own.
+	// stands for its own. Their Watch method reloads them when the files change.
 	Certificates *certs.InForce
 
 	// Listeners, if set, keeps the listening sockets open from one server to the next. The servers need fixed ports, and must share

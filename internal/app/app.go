@@ -145,6 +145,7 @@ func serveWith(ctx context.Context, o cli.ServeOptions, so server.Options, start
 	if process.shard != nil {
 		so.Log = slog.New(shardLog{log.Handler(), process.shard})
 	}
+	defer so.Certificates.Watch(so.Log)()
 	archiver, err := openArchive(start, durable, so.Log)
 	if err != nil {
 		return start.Blame("archive-url", err)

@@ -73,6 +73,7 @@ func superviseShards(ctx context.Context, o cli.ServeOptions, start *config.Tabl
 			return start.Blame("http-port", err)
 		}
 		defer web.site.Close()
+		defer web.certificates.Watch(log.Logger)()
 	}
 	defer onHangup(func() {
 		log.Reopen()

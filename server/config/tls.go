@@ -45,6 +45,8 @@ func tls(t *TLS) []Parameter {
 			Summary: "Uses TLS to connect to a primary. It also implies tls-cluster."},
 		{Name: "tls-ciphersuites", Default: "", Value: List{new(string), checkCiphersuites},
 			NoEffect: "All three TLS 1.3 cipher suites are always enabled."},
+		{Name: "tls-auto-reload-interval", Default: "0", Value: Int{To: new(int), Max: maxInt32},
+			NoEffect: "Certificates are always reloaded when their files change."},
 		{Name: "tls-dh-params-file", Default: "", Value: Text{new(string)},
 			NoEffect: "Key exchange uses elliptic curves, which need no DH parameters."},
 		{Name: "tls-prefer-server-ciphers", Default: "no", Value: Bool{new(bool)},
