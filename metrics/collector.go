@@ -32,7 +32,7 @@ type collector struct {
 // descriptions are those of the metrics that have labels, or more than one number.
 type descriptions struct {
 	build, errors, dbKeys, dbExpiring, dbTTL, replicaLag, replicaOffset *prometheus.Desc
-	replicaUp, unreachable, turns, commits                              *prometheus.Desc
+	replicaUp, unreachable, alternate, turns, commits                   *prometheus.Desc
 	command, commandRejected, commandFailed                             *prometheus.Desc
 	script, scriptErrors, scriptRollbacks, scriptKills                  *prometheus.Desc
 	scriptWait, scriptWaitMax, scriptLongWaits                          *prometheus.Desc
@@ -54,6 +54,7 @@ func newCollector(figures func(context.Context) (server.Figures, error)) *collec
 		replicaUp:     desc("replica_up", "1 if the leader has heard from a follower within the last second.", "replica"),
 		replicaOffset: desc("replica_offset", "Last Raft log index replicated to a follower.", "replica"),
 		unreachable:   desc("peer_unreachable", "1 for each member of its Raft group, and each shard, that this node does not hear.", "peer"),
+		alternate:     desc("peer_alternate_secret", "1 for each node that is connected by cluster-secret-alternate.", "peer"),
 		turns: desc("loop_turn_duration_seconds",
 			"Duration of event-loop iterations. A new command waits for the current iteration."),
 		commits:         desc("store_commit_duration_seconds", "Commit duration, including fsync with appendfsync always."),
@@ -153,6 +154,10 @@ func (c *collector) collectInfo(p page, in info) {
 			prefix := map[string]string{"unreachable_shards": "shard "}[name]
 			for _, peer := range slices.Compact(slices.Sorted(strings.SplitSeq(value, ","))) { // a replaced node has two identities
 				p.gauge(c.d.unreachable, 1, prefix+peer)
+			}
+		case name == "alternate_secret_peers" && value != "":
+			for peer := range strings.SplitSeq(value, ",") {
+				p.gauge(c.d.alternate, 1, peer)
 			}
 		case name == "store_commit_times":
 			sum, _ := in.number("store_commit_usec")

@@ -37,7 +37,7 @@ var infoSections = []struct {
 	{"errorstats", false, (*Server).infoErrorStats, "Errorstats"},
 	{"latencystats", true, (*Server).infoLatencyStats, "Latencystats"},
 	{"tls", false, func(s *Server, b *strings.Builder) { s.tls.info(b) }, "TLS"},
-	{"cluster", false, func(s *Server, b *strings.Builder) { s.member.infoCluster(b) }, "Cluster"},
+	{"cluster", false, (*Server).infoCluster, "Cluster"},
 	{"keyspace", false, (*Server).infoKeyspace, "Keyspace"},
 	{"search", true, func(s *Server, b *strings.Builder) { writeFields(b, "search_version", RedisVersion) }, "search_version"},
 	{"search", true, func(s *Server, b *strings.Builder) {
@@ -58,6 +58,13 @@ func (s *Server) info(x *command.Ctx) error {
 		return want[name] || want["all"] || want["everything"] || (len(want) == 0 || want["default"]) && !extra
 	}))
 	return nil
+}
+
+func (s *Server) infoCluster(b *strings.Builder) {
+	s.member.infoCluster(b)
+	if s.opts.AlternatePeers != nil {
+		writeFields(b, "alternate_secret_peers", strings.Join(s.opts.AlternatePeers(), ","))
+	}
 }
 
 // infoText returns the sections that are wanted. extra says that a section is shown only on request.

@@ -99,6 +99,9 @@ type Options struct {
 	// CONFIG REWRITE writes these values.
 	SharedValues map[string]string
 
+	// AlternatePeers, if set, returns the nodes that are connected by cluster-secret-alternate, for INFO. It is called on the loop.
+	AlternatePeers func() []string
+
 	// Archive, if set, archives the commits of the store. Only `evald serve` can set it.
 	Archive host.Archiver
 

@@ -24,6 +24,7 @@ func TestSecretsAreNowhere(t *testing.T) {
 		"AUTH s3cret", "AUTH default s3cret", "AUTH nobody s3cret", "AUTH a b s3cret",
 		"HELLO 2 AUTH default s3cret", "HELLO 2 SETNAME x AUTH default s3cret", "HELLO 2 AUTH s3cret", "HELLO 2 nosuch AUTH default s3cret",
 		"ACL SETUSER bob on >s3cret", "ACL SETUSER bob <s3cret", "ACL SETUSER bob nosuch >s3cret",
+		"CONFIG SET cluster-secret-alternate s3cret",
 		"CONFIG SET masterauth s3cret", "CONFIG SET cluster-secret s3cret", "CONFIG SET hz 10 MASTERUSER s3cret", "CONFIG SET nosuch 1 requirepass s3cret",
 		"CONFIG SET tls-key-file-pass s3cret", "CONFIG SET tls-client-key-file-pass s3cret", "CONFIG SET trace-headers s3cret",
 		"MIGRATE 127.0.0.1 1 k 0 10 AUTH s3cret", "MIGRATE 127.0.0.1 1 k 0 10 COPY AUTH2 s3cret s3cret", "MIGRATE 127.0.0.1 1 '' 0 10 auth s3cret KEYS auth x",

@@ -86,6 +86,7 @@ func serveMember(ctx context.Context, o cli.ServeOptions, so *server.Options, pr
 		return err
 	}
 	defer transport.Close()
+	so.AlternatePeers = transport.AlternatePeers
 	if shard != nil {
 		// A server needs its mesh from the start, so another one answers until then.
 		var links *mesh.Mesh
@@ -142,7 +143,7 @@ func peerOptions(ctx context.Context, o cli.ServeOptions, so *server.Options) (p
 	}
 	po.ElectionTimeout, po.SnapshotRate = time.Duration(start.ElectionTimeout)*time.Millisecond, int64(start.SnapshotRate)
 	po.RefuseLegacy = !start.ClusterLegacyHandshake
-	po.Secret = cmp.Or(start.ClusterSecret, start.RequirePass)
+	po.Secret, po.AlternateSecret = cmp.Or(start.ClusterSecret, start.RequirePass), start.ClusterSecretAlternate
 	if po.Secret == "" && !peer.OnlyLoopback(list) {
 		return po, errors.New("a cluster needs a secret: use the same --set cluster-secret=... on every node")
 	}

@@ -36,7 +36,7 @@ func isAuth(a string) bool { return strings.EqualFold(a, "auth") || strings.Equa
 
 var (
 	secretParameter = regexp.MustCompile(`(?i)^(--?a|--?pass|(--?set=)?(--)?` +
-		`(requirepass|masterauth|cluster-secret|http-password|trace-headers|tls-(client-)?key-file-pass|` +
+		`(requirepass|masterauth|cluster-secret(-alternate)?|http-password|trace-headers|tls-(client-)?key-file-pass|` +
 		`archive-s3-(access-key|secret-key|session-token)))=`)
 	secretInURL = regexp.MustCompile(`://[^:@/]*:([^/]*)@`) // up to the last @, as url.Parse reads it
 )

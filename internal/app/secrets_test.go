@@ -14,6 +14,7 @@ func TestHideSecrets(t *testing.T) {
 		"--archive-s3-secret-key pw":         "--archive-s3-secret-key **",
 		"--set archive-s3-session-token=pw":  "--set archive-s3-session-token=**",
 		"--trace-headers a=pw":               "--trace-headers ****",
+		"--set cluster-secret-alternate=pw":  "--set cluster-secret-alternate=**",
 		"--set http-password=pw":             "--set http-password=**",
 		"--Tls-Key-File-Pass pw --port 1":    "--Tls-Key-File-Pass ** --port 1",
 		"--addr redis://ann:pw@host":         "--addr redis://ann:**@host",

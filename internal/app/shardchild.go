@@ -171,9 +171,9 @@ func (l shardLog) WithAttrs(a []slog.Attr) slog.Handler {
 // serveAlone runs an unreplicated shard.
 func (c *shardChild) serveAlone(ctx context.Context, so server.Options, start *config.Table) error {
 	own := c.self()
-	po := peer.Options{Listen: net.JoinHostPort(c.Listen, strconv.Itoa(own.Peer())), Secret: c.Secret,
+	po := peer.Options{Listen: net.JoinHostPort(c.Listen, strconv.Itoa(own.Peer())), Secret: c.Secret, AlternateSecret: c.AlternateSecret,
 		Salt: c.Salt, RefuseLegacy: true, Logf: func(format string, args ...any) { so.Log.Info(fmt.Sprintf(format, args...)) }}
-	if start.TLS.Nodes() && c.Secret == start.ClusterSecret {
+	if start.TLS.Nodes() && !c.Private {
 		loaded, err := start.TLS.Load()
 		if err != nil {
 			return err
@@ -196,6 +196,7 @@ func (c *shardChild) serveAlone(ctx context.Context, so server.Options, start *c
 		return err
 	}
 	defer transport.Close()
+	so.AlternatePeers = transport.AlternatePeers
 	if so.Shard, err = c.openMesh(ctx, transport, self, so.Log); err != nil {
 		return err
 	}

@@ -38,6 +38,8 @@ type shardPlan struct {
 	Salt    [16]byte
 	Token   string // of the supervisor's HTTP requests
 
+	AlternateSecret string // of Secret; never with Private
+
 	PeerPorts   map[string]int // by client address: of this machine, Members and --join. 0 stands for the default
 	IgnoresPort bool           // see clusterPort
 }
@@ -191,6 +193,7 @@ func (p *shardPlan) locate(start *config.Table) error {
 		p.Secret, p.Private = rand.Text(), true
 		return nil
 	}
+	p.AlternateSecret = start.ClusterSecretAlternate
 	for i, host := range hosts {
 		if host = strings.TrimPrefix(host, "-"); i == 0 || peer.IsLoopback(p.Listen) && !peer.IsLoopback(host) {
 			p.Listen = host

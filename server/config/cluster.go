@@ -5,6 +5,8 @@ func cluster(v *Values) []Parameter {
 	return []Parameter{
 		{Name: "cluster-secret", Default: "", Value: Text{&v.ClusterSecret}, Mode: Immutable,
 			Summary: "The shared secret with which cluster nodes authenticate each other. Defaults to requirepass."},
+		{Name: "cluster-secret-alternate", PerNode: true, Value: Text{&v.ClusterSecretAlternate}, Mode: Immutable, Secret: true,
+			Summary: "A second secret, for a rotation: accepted too, and tried if a node refuses cluster-secret. Hidden from CONFIG GET."},
 		{Name: "cluster-port", Default: "0", Value: Int{To: &v.ClusterPort, Max: 65535}, Mode: Immutable,
 			Summary: "With --cluster or --shards: the port for other nodes; 0 for the one in --cluster, or else port + 10000."},
 		{Name: "cluster-legacy-handshake", PerNode: true, Default: "yes", Value: Bool{&v.ClusterLegacyHandshake}, Mode: Immutable,

@@ -24,6 +24,7 @@ type Values struct {
 
 	// cluster
 	ClusterSecret, ClusterReads, ClusterRedirect string
+	ClusterSecretAlternate                       string
 	ClusterAnnounceIP                            string
 	ReplicaMaxLag                                int // ms
 	ElectionTimeout                              int // ms

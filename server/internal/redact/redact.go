@@ -51,7 +51,7 @@ func followsAuth(options [][]byte, i, n int) bool {
 func secretParam(name []byte) bool {
 	for _, s := range []string{"requirepass", "cluster-secret", "http-password", "masterauth", "masteruser", "tls-key-file-pass",
 		"tls-client-key-file-pass", "trace-headers", "primaryauth", "primaryuser", "archive-s3-access-key", "archive-s3-secret-key",
-		"archive-s3-session-token"} {
+		"archive-s3-session-token", "cluster-secret-alternate"} {
 		if command.EqualFold(name, s) {
 			return true
 		}
