@@ -37,6 +37,7 @@ func TestSecretRotation(t *testing.T) {
 
 // testSecretRotation needs a key of each shard.
 func testSecretRotation(t *testing.T, shards int, keys ...string) {
+	t.Parallel()
 	current, link := proctest.Build(t), t.TempDir()+"/evald"
 	install := func(bin string) {
 		os.Remove(link)
