@@ -32,13 +32,15 @@ test: ## run the quick tests, which need only Go; unchanged packages come from G
 	$(GO) run ./internal/testutil/testreport quick -p 3 -vet=off
 test-all: test ## also run the tests with browsers, other languages, Redis and clusters of processes
 	$(GO) run ./internal/testutil/testreport slow -count=1 -timeout 20m -p 3 -vet=off
-peers: .peers/redis88 .peers/valkey91 .peers/seaweedfs ## install Redis 8.8, Valkey 9.1 and an S3 server for the tests (needs micromamba)
+peers: .peers/redis88 .peers/valkey91 .peers/seaweedfs .peers/helm ## install Redis 8.8, Valkey 9.1, an S3 server and Helm for the tests (needs micromamba)
 .peers/redis88:
 	micromamba create -y -q -p "$(CURDIR)/$@" -c conda-forge redis-server=8.8 >/dev/null
 .peers/valkey91:
 	micromamba create -y -q -p "$(CURDIR)/$@" -c conda-forge valkey-server=9.1 >/dev/null
 .peers/seaweedfs:
 	micromamba create -y -q -p "$(CURDIR)/$@" -c conda-forge seaweedfs=4.18 >/dev/null
+.peers/helm:
+	micromamba create -y -q -p "$(CURDIR)/$@" -c conda-forge $(filter kubernetes-helm=%,$(RELEASE_TOOLS)) >/dev/null
 race: ## [checks/static] run the tests of what has goroutines under the race detector
 	CGO_ENABLED=1 $(GO) test -race -short -vet=off -timeout 20m -skip '^TestSimulate' \
 	  ./server/... ./persistence/... ./console ./replica/... ./internal/base/handoff ./internal/shard/... ./internal/archive/... ./internal/search/ann \

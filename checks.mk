@@ -1,7 +1,7 @@
 # The longer checks and the benchmarks: `make checks` and `make benchmarks` list them. Those that compare need redis-server in PATH.
 .PHONY: console console-pictures serial restart-memory bench-growth bench-scheduler bench-beside clients-cluster bench-cluster chaos cluster reload monkey monkey-race metamorphic example profile bench-patterns patterns-models bench-types diff acl-diff crash crash-clone simulate faults lua-conformance lua-diff lua-bench lua-hostile rollback script-kill script-memory patterns patterns-guide config-page bench-memory bench-recovery bench-durability bench-tls clients
 
-.PHONY: dist dist-clean release-tools release-check packages deb-test image-test tzdata tzdata-check
+.PHONY: dist dist-clean release-tools release-check packages deb-test image-test rollout tzdata tzdata-check
 ZONEINFO_DIR ?= /usr/share/zoneinfo
 tzdata: ## [checks/generate] replace the built-in time zone data with that of an up-to-date tzdata package: ZONEINFO_DIR=/usr/share/zoneinfo
 	$(GO) test -count=1 -run TestSystemData ./internal/base/calendar -args -zoneinfo $(abspath $(ZONEINFO_DIR)) -write
@@ -32,8 +32,11 @@ install-test: ## [checks/release] install the clients of HEAD outside the checko
 	$(GO) test -count=1 -v -pgo=off -run 'TestInstall$$' ./tests/generated -args -install
 deb-test: dist ## [checks/release] install, run, upgrade, remove and purge the Debian package in an empty directory tree; needs root
 	packaging/test-deb.sh
-image-test: dist ## [checks/release] run the image without a daemon, alone and as the three nodes of the Helm chart; needs root
+image-test: dist ## [checks/release] run the image without a daemon, alone, as the three nodes of the Helm chart, and through a rollout; needs root
 	packaging/test-image.sh
+rollout: build .peers/helm ## [checks/release] roll out the Helm chart's pods under writes, and print the longest pause: KEYS=4000000 RUN=TestRolloutOfShards
+	$(GO) test -count=1 -v -pgo=off -timeout 60m -run '^$(or $(RUN),TestRollout)$$' ./tests/kubernetes \
+	  -args -evald $(CURDIR)/evald -real-time -keys $(or $(KEYS),100000)
 clients: build ## [checks/peers] run redis-cli, redis-benchmark, go-redis and ioredis against evald
 	tests/clients/run.sh ./evald
 clients-cluster: ## [checks/cluster] go-redis, ioredis and BullMQ against three nodes, whose leader dies every 5 seconds for a minute

@@ -1,6 +1,8 @@
-# A three-node cluster on three machines (docs/operate/cluster.md). First create the cluster secret and the client password:
+# A three-node cluster on three machines (docs/operate/kubernetes.md). First create the cluster secret and the client password:
 #   kubectl create secret generic evald --from-literal=cluster=... --from-literal=password=...
-# The Helm chart in packaging/chart renders the same objects, and `make image-test` compares the two.
+# The Helm chart in packaging/chart renders the same objects, and tests/kubernetes compares the two.
+
+# Gives the pods their names. It includes unready pods, because the nodes must find each other to become ready.
 apiVersion: v1
 kind: Service
 metadata: {name: evald}
@@ -10,13 +12,21 @@ spec:
   selector: {app: evald}
   ports: [{name: redis, port: 6379}, {name: nodes, port: 16379}, {name: sentinel, port: 26379}]
 ---
+# For clients: only the pods that are ready.
+apiVersion: v1
+kind: Service
+metadata: {name: evald-client}
+spec:
+  selector: {app: evald}
+  ports: [{name: redis, port: 6379}, {name: sentinel, port: 26379}]
+---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata: {name: evald}
 spec:
   serviceName: evald
   replicas: 3
-  podManagementPolicy: Parallel
+  podManagementPolicy: Parallel # the first pod cannot become ready alone
   selector: {matchLabels: {app: evald}}
   template:
     metadata: {labels: {app: evald}}
@@ -39,22 +49,32 @@ spec:
         resources: # no CPU limit: throttling delays heartbeats and causes elections
           requests: {cpu: "1", memory: 3Gi}
           limits: {memory: 3Gi}
+        ports: [{name: http, containerPort: 9121}]
         env:
         - {name: NS, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
         - {name: EVALD_MAXMEMORY, value: 1gb} # docs/operate/memory.md says how much more the limit must allow
         # Uncomment unless a pod still runs evald 0.1 (docs/operate/security.md):
         # - {name: EVALD_CLUSTER_LEGACY_HANDSHAKE, value: "no"}
         - {name: EVALD_CLUSTER_SECRET, valueFrom: {secretKeyRef: {name: evald, key: cluster}}}
+        - {name: EVALD_CLUSTER_SECRET_ALTERNATE, valueFrom: {secretKeyRef: {name: evald, key: cluster-alternate, optional: true}}}
         - {name: EVALD_REQUIREPASS, valueFrom: {secretKeyRef: {name: evald, key: password}}}
-        - {name: REDISCLI_AUTH, valueFrom: {secretKeyRef: {name: evald, key: password}}} # for the probes, and for kubectl exec
-        # For shards, uncomment the next five lines, delete the other readinessProbe, and multiply the resources by their number.
-        # - {name: EVALD_SHARDS, value: "4"} # on ports 6379 to 6382, which a headless service need not list
-        # - {name: EVALD_HTTP_PORT, value: "9121"}
-        # - {name: EVALD_HTTP_BIND, value: "*"}
-        # - {name: EVALD_HTTP_PASSWORD, valueFrom: {secretKeyRef: {name: evald, key: password}}}
-        # readinessProbe: {httpGet: {path: /readyz, port: 9121}, periodSeconds: 5, timeoutSeconds: 3}
-        # Followers serve clients too. A node is ready when it has loaded its data and knows a leader.
-        readinessProbe: {exec: {command: [/evald, cli, -e, GET, probe]}, periodSeconds: 5, timeoutSeconds: 3}
+        - {name: REDISCLI_AUTH, valueFrom: {secretKeyRef: {name: evald, key: password}}} # for kubectl exec
+        # For shards, uncomment the next line, and multiply the resources by their number.
+        # - {name: EVALD_SHARDS, value: "4"} # on ports 6379 to 6382, which the Services need not list
+        # The HTTP port serves the readiness probe, and /metrics with a password.
+        - {name: EVALD_HTTP_PORT, value: "9121"}
+        - {name: EVALD_HTTP_TLS, value: "no"}
+        - {name: EVALD_HTTP_BIND, value: "*"}
+        - {name: EVALD_HTTP_PASSWORD, valueFrom: {secretKeyRef: {name: evald, key: password}}}
+        - {name: EVALD_CONSOLE, value: "no"}
+        # /readyz describes this node. A command would test the leader, to which followers proxy it.
+        readinessProbe:
+          httpGet: {path: /readyz, port: http, scheme: HTTP}
+          # DNS can give a pod's old address for 30 s, and two pods that restart within that time cannot find each other.
+          # Unlike minReadySeconds, this delay also holds back evictions and parallel StatefulSets.
+          initialDelaySeconds: 35
+          periodSeconds: 2
+          timeoutSeconds: 3
         # A node without a leader waits for the others: a restart would not help it. So this probes only the peer port,
         # which opens before the client port.
         livenessProbe: {tcpSocket: {port: 16379}, periodSeconds: 10, failureThreshold: 6}

@@ -1,12 +1,15 @@
 #!/usr/bin/env bash
 # Runs the image in dist/ as its own user, without capabilities and on a read-only root. Then lints the chart, and runs its
-# commands and probes as three pods. Needs root, iproute2 and curl. All of it happens in private namespaces, without a route out.
+# commands and probes as three pods. Last come the tests of tests/kubernetes with this chart and the image's executable, and a rollout
+# in real time, for which KEYS sets the number of keys. Needs root, Go, iproute2 and curl. All of it happens in private namespaces,
+# without a route out.
 set -euo pipefail
 shopt -s inherit_errexit
 cd "$(dirname "$0")/.."
 if [ $$ != 1 ]; then
   work=$(mktemp -d)
-  trap 'rmdir "$work"' EXIT
+  trap 'rm -f "$work.test"; rmdir "$work"' EXIT
+  go test -c -vet=off -pgo=off -o "$work.test" ./tests/kubernetes # it may have to download modules
   unshare --net --mount --pid --fork --kill-child --mount-proc packaging/test-image.sh "$work"
   exit
 fi
@@ -98,49 +101,34 @@ alone() {
 
 render() { helm template "$1" "$chart" --set image.repository=your-registry/evald "${@:2}"; }
 objects() { yq -o json | jq -sS 'sort_by(.kind)'; }
-refused() { local output; ! output=$(render evald --set "$1" 2>&1) && grep -q "$2" <<<"$output"; } # VALUE MESSAGE
 
 lint() {
   check "Helm lints the chart" helm lint --quiet --strict "$chart" --set image.repository=your-registry/evald
   check "the chart names this image" grep -qF "/evald:$(tar -xOf "$image" index.json |
     jq -r '.manifests[0].annotations["org.opencontainers.image.ref.name"]')\"" <<<"$(render evald)"
-  check "its defaults equal kubernetes.yaml" diff <(objects <packaging/kubernetes.yaml) \
-    <(render evald --set "image.tag=$(yq .appVersion packaging/chart/Chart.yaml)" | objects)
-  local value message
-  while read -r value message; do check "it refuses $value" refused "$value" "$message"; done <<'VALUES'
-image.repository= set image.repository
-image.repository=evald:1 /image/repository
-shards=-1 /shards
-shards=3 at least 3684Mi
-maxmemory=1 /maxmemory
-resources.limits.memory=2Gi at least resources.requests.memory
-storage.size=big /storage/size
-secretName=No_Name /secretName
-replicas=2 replicas
-env[0].name=EVALD_SHARDS must not set
-VALUES
 }
 
 container() { jq -r ".[] | select(.kind == \"StatefulSet\").spec.template.spec.containers[0] | $1" "$work/objects.json"; }
-# probe does what the kubelet does: it runs a command in the container, or connects to the pod's address.
+# probe does what the kubelet does: it connects to the pod's address.
 probe() { # POD readinessProbe|livenessProbe
-  local command net=--net=$work/$1/net address
+  local net=--net=$work/$1/net address
   address=$(awk -v pod="$1." 'index($2, pod) == 1 { print $1 }' "$root/etc/hosts")
-  case $(container ".$2 | keys[] | select(IN(\"exec\", \"httpGet\", \"tcpSocket\"))") in
-  exec) mapfile -t command < <(container ".$2.exec.command[]") && run "$1" "${command[@]}" ;;
-  httpGet) nsenter "$net" curl -fsS -m 3 --noproxy '*' "http://$address:$(container ".$2.httpGet | \"\(.port)\(.path)\"")" ;;
+  case $(container ".$2 | keys[] | select(IN(\"httpGet\", \"tcpSocket\"))") in
+  httpGet) nsenter "$net" curl -fsS -m 3 --noproxy '*' \
+    "http://$address:$(container ".$2.httpGet as \$get | .ports[] | select(.name == \$get.port) | \"\(.containerPort)\(\$get.path)\"")" ;;
   tcpSocket) nsenter "$net" bash -c ": </dev/tcp/$address/$(container ".$2.tcpSocket.port")" ;;
   *) return 1 ;;
   esac
 }
 
-# cluster runs a release in the namespace "test". A secret's value is its name and key.
+# cluster runs a release in the namespace "test". A secret's value is its name and key, and optional keys are absent.
 cluster() { # RELEASE FIRST_NUMBER HELM_OPTION...
   local name=$1 arguments environment service i
   render "$name" "${@:3}" | objects >"$work/objects.json"
   mapfile -t arguments < <(container '.args[] | gsub("\\$\\(NS\\)"; "test")')
-  mapfile -t environment < <(container '.env[] | "\(.name)=\(.value // (.valueFrom.secretKeyRef | values | .name + "-" + .key) // "test")"')
-  service=$(jq -r '.[] | select(.kind == "Service").metadata.name' "$work/objects.json")
+  mapfile -t environment < <(container '.env[] | select(.valueFrom.secretKeyRef.optional | not)
+    | "\(.name)=\(.value // (.valueFrom.secretKeyRef | values | .name + "-" + .key) // "test")"')
+  service=$(jq -r '.[] | select(.kind == "StatefulSet").spec.serviceName' "$work/objects.json")
   for i in 0 1 2; do
     pod "$name-$i" $(($2 + i)) "${environment[@]}"
     echo "10.0.0.$(($2 + i)) $name-$i.$service.test.svc" >>"$root/etc/hosts"
@@ -160,8 +148,12 @@ cluster() { # RELEASE FIRST_NUMBER HELM_OPTION...
   check "$name: and stops" stop "$name-0"
 }
 
+go_tests() { (cd tests/kubernetes && "$work.test" -chart "../../$chart" -evald "$root/evald" -test.timeout 30m "$@"); }
+
 unpack
 alone
 lint
 cluster evald 10
 cluster sharded 20 --set shards=2,maxmemory=100mb,secretName=other,antiAffinity=false,storage.className=fast
+check "tests/kubernetes passes" go_tests
+check "a rollout loses nothing" go_tests -test.v -test.run '^TestRollout$' -real-time -keys "${KEYS:-100000}"

@@ -1,4 +1,7 @@
+{{- if include "evald.enabled" . -}}
+{{- $name := include "evald.name" . | quote -}}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
-metadata: {name: {{ quote .Release.Name }}}
-spec: {maxUnavailable: 1, selector: {matchLabels: {app: {{ quote .Release.Name }}}}}
+metadata: {name: {{ $name }}}
+spec: {maxUnavailable: 1, selector: {matchLabels: {app: {{ $name }}}}}
+{{- end }}

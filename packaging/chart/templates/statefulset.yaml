@@ -1,10 +1,19 @@
 {{- /* With the default values this equals packaging/kubernetes.yaml, whose comments give the reasons. */ -}}
+{{- if include "evald.enabled" . -}}
 {{- include "evald.check" . -}}
-{{- $name := quote .Release.Name -}}
-{{- $secret := quote (.Values.secretName | default .Release.Name) -}}
+{{- $plain := include "evald.name" . -}}
+{{- $name := quote $plain -}}
 {{- $nodes := list -}}
 {{- range until 3 -}}
-  {{- $nodes = append $nodes (printf "%s-%d.%s.$(NS).svc:6379" $.Release.Name . $.Release.Name) -}}
+  {{- $nodes = append $nodes (printf "%s-%d.%s.$(NS).svc:6379" $plain . $plain) -}}
+{{- end -}}
+{{- $args := concat (list "serve" "--dir" "/data" "--cluster" (join "," $nodes)) (.Values.extraArgs | default list) -}}
+{{- $volumes := .Values.extraVolumes | default list -}}
+{{- $mounts := prepend (.Values.extraVolumeMounts | default list) (dict "name" "data" "mountPath" "/data") -}}
+{{- if (.Values.tls).enabled -}}
+  {{- /* The whole Secret is mounted: the kubelet would not renew a file under subPath. */ -}}
+  {{- $volumes = append $volumes (dict "name" "tls" "secret" (dict "secretName" .Values.tls.secretName)) -}}
+  {{- $mounts = append $mounts (dict "name" "tls" "mountPath" "/tls" "readOnly" true) -}}
 {{- end -}}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -15,7 +24,11 @@ spec:
   podManagementPolicy: Parallel
   selector: {matchLabels: {app: {{ $name }}}}
   template:
-    metadata: {labels: {app: {{ $name }}}}
+    metadata:
+      labels: {{ merge (dict "app" $plain) (.Values.podLabels | default dict) | toJson }}
+      {{- with .Values.podAnnotations }}
+      annotations: {{ toJson . }}
+      {{- end }}
     spec:
       terminationGracePeriodSeconds: 60
       securityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532, seccompProfile: {type: RuntimeDefault}}
@@ -24,6 +37,17 @@ spec:
       {{- range . }}
       - name: {{ quote . }}
       {{- end }}
+      {{- end }}
+      {{- with include "evald.serviceAccountName" . }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
+      {{- range $field := list "nodeSelector" "tolerations" "priorityClassName" }}
+      {{- with get $.Values $field }}
+      {{ $field }}: {{ toJson . }}
+      {{- end }}
+      {{- end }}
+      {{- with $volumes }}
+      volumes: {{ toJson . }}
       {{- end }}
       {{- if .Values.antiAffinity }}
       affinity:
@@ -36,30 +60,30 @@ spec:
       {{- end }}
       containers:
       - name: evald
-        image: "{{ required "set image.repository" .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
-        args: [serve, --dir, /data, --cluster, {{ join "," $nodes | quote }}]
+        image: {{ include "evald.image" . | quote }}
+        {{- with .Values.image.pullPolicy }}
+        imagePullPolicy: {{ quote . }}
+        {{- end }}
+        args: {{ toJson $args }}
         resources: {{ toJson .Values.resources }}
+        ports: [{name: http, containerPort: {{ include "evald.httpPort" . }}}]
+        {{- with .Values.envFrom }}
+        envFrom: {{ toJson . }}
+        {{- end }}
         env:
-        - {name: NS, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
-        - {name: EVALD_MAXMEMORY, value: {{ quote .Values.maxmemory }}}
-        - {name: EVALD_CLUSTER_SECRET, valueFrom: {secretKeyRef: {name: {{ $secret }}, key: cluster}}}
-        - {name: EVALD_REQUIREPASS, valueFrom: {secretKeyRef: {name: {{ $secret }}, key: password}}}
-        - {name: REDISCLI_AUTH, valueFrom: {secretKeyRef: {name: {{ $secret }}, key: password}}}
+        {{- include "evald.fixedEnv" . | nindent 8 }}
+        {{- include "evald.httpEnv" . | trim | nindent 8 }}
         {{- range .Values.env }}
         - {{ toJson . }}
         {{- end }}
-        {{- if .Values.shards }}
-        - {name: EVALD_SHARDS, value: {{ quote .Values.shards }}}
-        - {name: EVALD_HTTP_PORT, value: "9121"}
-        - {name: EVALD_HTTP_BIND, value: "*"}
-        - {name: EVALD_HTTP_PASSWORD, valueFrom: {secretKeyRef: {name: {{ $secret }}, key: password}}}
-        readinessProbe: {httpGet: {path: /readyz, port: 9121}, periodSeconds: 5, timeoutSeconds: 3}
-        {{- else }}
-        readinessProbe: {exec: {command: [/evald, cli, -e, GET, probe]}, periodSeconds: 5, timeoutSeconds: 3}
-        {{- end }}
+        readinessProbe:
+          httpGet: {path: /readyz, port: http, scheme: {{ include "evald.httpScheme" . }}}
+          initialDelaySeconds: {{ ternary .Values.readinessDelaySeconds 35 (hasKey .Values "readinessDelaySeconds") }}
+          periodSeconds: 2
+          timeoutSeconds: 3
         livenessProbe: {tcpSocket: {port: 16379}, periodSeconds: 10, failureThreshold: 6}
         securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
-        volumeMounts: [{name: data, mountPath: /data}]
+        volumeMounts: {{ toJson $mounts }}
   volumeClaimTemplates:
   - metadata: {name: data}
     spec:
@@ -68,3 +92,4 @@ spec:
       {{- with .Values.storage.className }}
       storageClassName: {{ quote . }}
       {{- end }}
+{{- end }}

@@ -1,0 +1,4 @@
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {name: {{ quote .Release.Name }}}
+spec: {maxUnavailable: 1, selector: {matchLabels: {app: {{ quote .Release.Name }}}}}
