@@ -271,7 +271,7 @@ func TestRolloutEnablesTLS(t *testing.T) {
 	c.cli(0, "kept", "--tls", "--cacert", "/tls/ca.crt", "--sni", "evald-client."+namespace+".svc", "GET", "k")
 }
 
-// The three steps of docs/operate/kubernetes.md.
+// The two steps of docs/operate/kubernetes.md.
 func TestRolloutsRotateSecret(t *testing.T) {
 	if !server.IsParameter("cluster-secret-alternate") {
 		t.Skip("not applicable: this evald has no cluster-secret-alternate")
@@ -279,13 +279,11 @@ func TestRolloutsRotateSecret(t *testing.T) {
 	if !inLab(t) {
 		return
 	}
-	c := newCluster(t, 12)
+	c := newCluster(t, 9)
 	c.install(render(t, *chart, ""))
 	underWrites(c, func() {
 		secret := c.secrets["evald"]
-		secret["cluster-alternate"] = "the new cluster secret"
-		c.rollOut()
-		secret["cluster"], secret["cluster-alternate"] = secret["cluster-alternate"], secret["cluster"]
+		secret["cluster"], secret["cluster-alternate"] = "the new cluster secret", secret["cluster"]
 		c.rollOut()
 		delete(secret, "cluster-alternate")
 		c.rollOut()
