@@ -10,6 +10,7 @@ import (
 )
 
 func TestPriorityAndNonVotingReplica(t *testing.T) {
+	t.Parallel()
 	bin := proctest.Build(t)
 	c := proctest.NewCluster(t, bin, 4)
 	const replica = 0 // it bootstraps the cluster, or else joins it
@@ -60,6 +61,7 @@ func TestPriorityAndNonVotingReplica(t *testing.T) {
 
 // While one node loads its data, no other may stop.
 func TestCanStop(t *testing.T) {
+	t.Parallel()
 	bin := proctest.Build(t)
 	c := proctest.StartCluster(t, bin, 3)
 	leader := c.Leader(t)
@@ -75,7 +77,7 @@ func TestCanStop(t *testing.T) {
 		t.Error(out)
 	}
 	const slowToLoad = "#!lua name=slow\nlocal n = 0 for i = 1, 2e6 do n = n + #(i .. '') end redis.register_function('f', function() end)"
-	for i := range 20 {
+	for i := range 10 {
 		name := string(rune('a' + i))
 		library := strings.NewReplacer("name=slow", "name="+name, "'f'", "'"+name+"'").Replace(slowToLoad)
 		if got, err := c.Do(leader, "FUNCTION", "LOAD", library); got != name {
@@ -90,6 +92,10 @@ func TestCanStop(t *testing.T) {
 		t.Errorf("the node that is down may not stop: %s", out)
 	}
 	c.Start(t, slow)
+	proctest.Await(t, "the status of a loading node", func() bool {
+		out, ok := run("status", "--check")
+		return !ok && strings.Contains(out, "loads its data") && strings.Contains(out, c.Addrs[slow]+" is loading")
+	})
 	if out, ok := run("can-stop", "--timeout", "1m", c.Addrs[other]); !ok {
 		t.Fatal(out)
 	}

@@ -19,7 +19,6 @@ import (
 	"github.com/tidwall/resp"
 
 	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/server"
 )
 
 // A client connects through the client Service, and again after an error. It follows redirects, which only shards send.
@@ -273,9 +272,6 @@ func TestRolloutEnablesTLS(t *testing.T) {
 
 // The two steps of docs/operate/kubernetes.md.
 func TestRolloutsRotateSecret(t *testing.T) {
-	if !server.IsParameter("cluster-secret-alternate") {
-		t.Skip("not applicable: this evald has no cluster-secret-alternate")
-	}
 	if !inLab(t) {
 		return
 	}

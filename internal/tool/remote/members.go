@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -58,6 +59,11 @@ func (dial Dial) askMember(ctx context.Context, addr string) (m member) {
 // ErrPartitioned says that the leaders of two shards cannot reach each other.
 var ErrPartitioned = errors.New("the shards cannot all reach each other")
 
+// seesLoading reports whether m is a leader that has heard that the node at addr is loading. That node may be too busy to answer.
+func (m member) seesLoading(addr string) bool {
+	return slices.Contains(slices.Collect(maps.Values(m.info)), addr+" loads its data")
+}
+
 // CheckMembers asks every node that the one at addr lists. It returns a line for each node that cannot reach another. It returns an
 // error if one is loading, belongs to another cluster, is wanted by another one, or leads a shard and cannot reach another shard or follow
 // shard 0's time.
@@ -84,7 +90,7 @@ func (dial Dial) CheckMembers(ctx context.Context, addr string) (unreachable []s
 		case m.stranger != "":
 			err = errors.Join(err, fmt.Errorf("%s belongs to another cluster, which also claims %s", m.stranger, addrs[i]))
 		}
-		if m.info["loading"] == "1" {
+		if m.info["loading"] == "1" || slices.ContainsFunc(members, func(other member) bool { return other.seesLoading(addrs[i]) }) {
 			err = errors.Join(err, fmt.Errorf("%s is loading its data", addrs[i]))
 		}
 		if m.info["shard_time_offset_ms"] == "unknown" && m.info["unreachable_shards"] == "" {
