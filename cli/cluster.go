@@ -122,6 +122,9 @@ func (a *App) clusterStatus(ctx context.Context, e endpoint, mode statusMode) er
 		fmt.Fprintln(harmlessWriter{a.Out}, line)
 	}
 	if mode != checkStatus {
+		if trouble != nil && info["leader"] != "nobody" {
+			fmt.Fprintln(harmlessWriter{a.Out}, trouble)
+		}
 		return nil
 	}
 	if info["leader"] == "nobody" || info["master_link_status"] == "down" {

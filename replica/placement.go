@@ -60,6 +60,7 @@ func (s nodeStatus) rank() int64 {
 type placement struct {
 	priority int
 	noVote   bool
+	starting bool  // the server does not serve yet: after the rows, it compiles the libraries
 	busy     bool  // the server would be a poor leader now
 	willing  int64 // when this node becomes willing, if it stays ready
 	distrust map[uint64]distrust
@@ -81,7 +82,7 @@ func (c *core) status(id uint64) nodeStatus {
 	p := &c.placement
 	s := statusKnown | nodeStatus(p.priority)<<priorityShift
 	switch {
-	case !c.hasKeyspace:
+	case !c.hasKeyspace || p.starting:
 		s |= statusLoading
 	case !c.staleness.synced || c.stale() > readyStale:
 		s |= statusBehind
@@ -166,7 +167,7 @@ func (c *core) demote() {
 	}
 }
 
-// Prefer takes the parameter replica-priority. busy says that the server would be a poor leader now.
+// Prefer takes the parameter replica-priority. A server calls it regularly once it serves. busy says that it would be a poor leader now.
 func (s *Store) Prefer(priority int, busy bool) {
 	s.n.mu.Lock()
 	defer s.n.mu.Unlock()
@@ -174,5 +175,5 @@ func (s *Store) Prefer(priority int, busy bool) {
 	if p := &c.placement; p.priority != priority { // the operator's decision ends a delay
 		p.priority, p.willing = priority, min(p.willing, c.now+int64(steadyTime))
 	}
-	c.placement.busy = busy
+	c.placement.starting, c.placement.busy = false, busy
 }

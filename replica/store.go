@@ -61,6 +61,7 @@ func (s *Store) Load(ks *engine.Keyspace, progress func(done, total int) error) 
 	n.mu.Lock()
 	n.core.lead.loads, n.core.lead.loadsFrom = true, n.core.applied
 	n.core.figures.loads++
+	n.core.placement.starting = true
 	n.mu.Unlock()
 	index, err := n.tables.Load(ks, progress)
 	if err != nil {

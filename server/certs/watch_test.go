@@ -2,6 +2,7 @@ package certs
 
 import (
 	"bytes"
+	"crypto/x509"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -9,6 +10,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/evald/evald/internal/testutil/certtest"
 )
@@ -177,4 +179,12 @@ func TestWatchFollowsEveryFile(t *testing.T) {
 	if now := w.active.Loaded(); now.Client.Equal(before.Client) || len(now.CAs) != 4 {
 		t.Errorf("client certificate unchanged = %v, and %d CAs; want false and 4", now.Client.Equal(before.Client), len(now.CAs))
 	}
+}
+
+func TestWatchKeepsValidCertificate(t *testing.T) {
+	w := newWatched(t)
+	cert, key := w.authority.Issue("expired", func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) })
+	w.write("tls.crt", w.read(cert))
+	w.write("tls.key", w.read(key))
+	w.expect("first", 0, 1)
 }

@@ -92,10 +92,13 @@ func TestCanStop(t *testing.T) {
 		t.Errorf("the node that is down may not stop: %s", out)
 	}
 	c.Start(t, slow)
-	proctest.Await(t, "the status of a loading node", func() bool {
-		out, ok := run("status", "--check")
-		return !ok && strings.Contains(out, "loads its data") && strings.Contains(out, c.Addrs[slow]+" is loading")
+	proctest.Await(t, "the leader to hear of the load", func() bool {
+		state, _ := c.Do(leader, "INFO", "replication")
+		return strings.Contains(state, c.Addrs[slow]+" loads its data")
 	})
+	if out, ok := run("status", "--check"); ok && !strings.Contains(c.Nodes[slow].Log(), readyLine) {
+		t.Errorf("the check passes while a node is loading: %s", out)
+	}
 	if out, ok := run("can-stop", "--timeout", "1m", c.Addrs[other]); !ok {
 		t.Fatal(out)
 	}

@@ -158,6 +158,8 @@ func TestRefusedValues(t *testing.T) {
 		"readinessDelaySeconds: -1":          "/readinessDelaySeconds",
 		"tls: {enabled: true}":               "needs tls.secretName",
 		"tls: {authClients: true}":           "needs tls.enabled",
+		"tls: {secretName: a}":               "needs tls.enabled",
+		"metrics: {passwordKey: cluster}":    "must not name the cluster secret",
 		"podLabels: {app: other}":            "must not set app",
 		"podLabels: {team: a b}":             "/podLabels/team",
 		"podAnnotations: {port: 9121}":       "/podAnnotations/port",

@@ -9,7 +9,11 @@
 {{- end -}}
 {{- with .Values.tls -}}
   {{- if and .enabled (not .secretName) -}}{{- fail "tls.enabled needs tls.secretName" -}}{{- end -}}
+  {{- if and .secretName (not .enabled) -}}{{- fail "tls.secretName needs tls.enabled" -}}{{- end -}}
   {{- if and .authClients (not .enabled) -}}{{- fail "tls.authClients needs tls.enabled" -}}{{- end -}}
+{{- end -}}
+{{- if eq (include "evald.passwordKey" .) "cluster" "cluster-alternate" -}}
+  {{- fail "metrics.passwordKey must not name the cluster secret: Prometheus would get it" -}}
 {{- end -}}
 {{- if and (.Values.serviceAccount).annotations (not .Values.serviceAccount.create) -}}
   {{- fail "serviceAccount.annotations needs serviceAccount.create" -}}
