@@ -15,7 +15,7 @@ import (
 func (a *App) canStopCommand(flags []cli.Flag) *cli.Command {
 	return &cli.Command{Name: "can-stop", Usage: "wait until a node can stop without loss of service", ArgsUsage: "HOST:PORT",
 		Description: "Exits with 0 once every shard on that machine has a majority of ready voters without it. Stop one node at a time.",
-		Flags: append([]cli.Flag{&cli.DurationFlag{Name: "timeout", Usage: "give up after this `TIME`; 0 checks once",
+		Flags: append([]cli.Flag{&cli.DurationFlag{Name: "timeout", Usage: "give up after this `TIME`, such as 5m; 0s checks once",
 			DefaultText: "wait forever"}}, flags...),
 		Action: a.canStop}
 }

@@ -108,7 +108,7 @@ func (a *App) clusterStatus(ctx context.Context, e endpoint, mode statusMode) er
 		}
 	}
 	if info["leader"] == "nobody" {
-		fmt.Fprintln(a.Out, a.worded("no node leads")+": "+info["leader_because"])
+		fmt.Fprintln(a.Out, a.worded("no node leads")+": "+cmp.Or(info["leader_because"], e.addr+" has just started, and has heard of none"))
 	} else {
 		fmt.Fprintf(a.Out, "%s %s%s: %s\n", info["leader"], a.worded("leads"), leadsSince(info["leader_since"], time.Now()),
 			info["leader_because"])

@@ -207,25 +207,41 @@ func (s *Store) ReadRows(read func(engine.RowScanner) error) error {
 
 // ReadApplied calls read with a snapshot of the rows that the tables have been given. Any goroutine may call it.
 func (t *Tables) ReadApplied(read func(engine.RowScanner) error) error {
-	return t.ReadAt(func(_ uint64, scan engine.RowScanner) error { return read(scan) })
-}
-
-// ReadAt is ReadApplied, and also gives the index of the newest entry that the snapshot has.
-func (t *Tables) ReadAt(read func(index uint64, scan engine.RowScanner) error) error {
-	newest, _ := t.Applied()
-	if err := t.applyThrough(newest); err != nil {
+	rows, err := t.appliedSnapshot()
+	if err != nil {
 		return err
 	}
+	return t.readSnapshot(rows, read)
+}
+
+// ReadAt is ReadApplied for many small ranges, each with both bounds. It also gives the index of the newest entry that the snapshot has.
+func (t *Tables) ReadAt(read func(index uint64, scan engine.RowScanner) error) error {
+	rows, err := t.appliedSnapshot()
+	if err != nil {
+		return err
+	}
+	defer rows.Close()
+	index, err := t.readNumber(rows, commitRow)
+	if err != nil {
+		return err
+	}
+	it, err := rows.NewIter(&pebble.IterOptions{UpperBound: []byte{pieceRow}})
+	if err != nil {
+		return t.openError(err)
+	}
+	defer it.Close()
+	return read(index, (&seeker{t: t, rows: rows, it: it}).scan)
+}
+
+// appliedSnapshot flushes the write buffer, and returns a snapshot.
+func (t *Tables) appliedSnapshot() (pebble.Reader, error) {
+	newest, _ := t.Applied()
+	if err := t.applyThrough(newest); err != nil {
+		return nil, err
+	}
 	t.applier.applying.Lock()
-	rows := t.snapshot()
-	t.applier.applying.Unlock()
-	return t.readSnapshot(rows, func(scan engine.RowScanner) error {
-		index, err := t.readNumber(rows, commitRow)
-		if err != nil {
-			return err
-		}
-		return read(index, scan)
-	})
+	defer t.applier.applying.Unlock()
+	return t.snapshot(), nil
 }
 
 // snapshot returns the rows as they are now. It holds on to the present tables. Pebble's plain snapshot would instead make compactions

@@ -3,8 +3,8 @@ package replica
 // This file decides which node should be the leader, and which nodes vote.
 //
 // Priorities never affect an election, so they cannot leave a majority without a leader. Whoever wins then transfers leadership to a better
-// node that has been ready for a while. Two delays prevent flapping: a node that has handed leadership over on request does not ask for it
-// back soon, and the others distrust a node that has failed as the leader, for longer each time.
+// node that has been ready for a while. Two delays prevent flapping. A node that has passed leadership to a worse one, for example on
+// request, tells that leader to keep it for a while. And the others distrust a node that has failed as the leader, for longer each time.
 
 import (
 	"cmp"
@@ -20,9 +20,10 @@ const (
 	defaultPriority = 100
 
 	readyStale  = time.Second     // a follower that lags by more is not ready
+	reportTime  = time.Second     // in which a new leader hears from all nodes
 	steadyTime  = 3 * time.Second // for which a node must have been ready
 	minDistrust = 10 * time.Second
-	maxDistrust = 10 * time.Minute // also how long a node declines after a requested transfer
+	maxDistrust = 10 * time.Minute // also how long a worse node keeps leadership that it was given
 )
 
 // A nodeStatus is what a follower says of itself. It travels in the Index field of heartbeat responses, which the Raft library neither sets
@@ -35,6 +36,7 @@ const (
 	statusBehind             // its keyspace lags
 	statusWilling            // to become the leader
 	statusNoVote
+	statusHolds // it has made this node the leader although another one is better
 
 	priorityShift = 32
 )
@@ -64,6 +66,9 @@ type placement struct {
 	busy     bool  // the server would be a poor leader now
 	willing  int64 // when this node becomes willing, if it stays ready
 	distrust map[uint64]distrust
+
+	chosen    uint64 // the node for which statusHolds is set,
+	holdUntil int64  // until then
 }
 
 type distrust struct {
@@ -92,20 +97,27 @@ func (c *core) status(id uint64) nodeStatus {
 	if p.noVote {
 		s |= statusNoVote
 	}
+	if c.leader == p.chosen && c.now < p.holdUntil {
+		s |= statusHolds
+	}
 	return s
 }
 
 // watchReadiness is called at each tick.
 func (c *core) watchReadiness() {
 	if p := &c.placement; c.status(c.id)&(statusLoading|statusBehind) != 0 || p.busy || c.space.low {
-		p.willing = max(p.willing, c.now+int64(steadyTime))
+		p.willing = c.now + int64(steadyTime)
 	}
 }
 
 // noteTransfer is called when this node passes leadership to another one.
 func (c *core) noteTransfer(to uint64) {
-	if c.status(to).rank() >= c.status(c.id).rank() {
-		c.placement.willing = c.now + int64(maxDistrust)
+	better := func(id uint64) bool {
+		s := c.status(id)
+		return s.rank() < c.status(to).rank() && (id == c.id || s&statusWilling != 0 && c.hears(id))
+	}
+	if c.placement.chosen = 0; slices.ContainsFunc(c.members.Voters, better) {
+		c.placement.chosen, c.placement.holdUntil = to, c.now+int64(maxDistrust)
 	}
 }
 
@@ -122,7 +134,12 @@ func (c *core) noteFailure(id uint64) {
 // preferredLeader returns the node to which the leader should transfer leadership, or 0.
 func (c *core) preferredLeader() uint64 {
 	own := c.status(c.id).rank()
-	if !c.leads() || c.transferring.to != 0 || !slices.ContainsFunc(c.members.Voters, func(id uint64) bool { return c.status(id).rank() < own }) {
+	better := func(id uint64) bool { return c.status(id).rank() < own }
+	holds := func(id uint64) bool { return c.status(id)&statusHolds != 0 && c.hears(id) }
+	if !c.leads() || c.transferring.to != 0 || !slices.ContainsFunc(c.members.Voters, better) {
+		return 0
+	}
+	if c.now-c.news.since < int64(reportTime) || slices.ContainsFunc(c.members.Voters, holds) {
 		return 0
 	}
 	return c.bestVoter(func(p progress) bool {
@@ -161,7 +178,8 @@ func (c *core) demote() {
 		}
 		alive := slices.DeleteFunc(slices.Clone(c.members.Voters), func(other uint64) bool { return other == id || !c.hears(other) })
 		if len(alive) > (len(c.members.Voters)-1)/2 && c.state == raft.StateLeader {
-			_ = c.proposeChange(nil, &raftpb.ConfChangeSingle{Type: raftpb.ConfChangeAddLearnerNode.Enum(), NodeId: &id}) // else at the next tick
+			change := &raftpb.ConfChangeSingle{Type: raftpb.ConfChangeAddLearnerNode.Enum(), NodeId: &id}
+			_ = c.proposeChange(nil, change) // else at the next tick
 		}
 		return
 	}
@@ -173,7 +191,7 @@ func (s *Store) Prefer(priority int, busy bool) {
 	defer s.n.mu.Unlock()
 	c := s.n.core
 	if p := &c.placement; p.priority != priority { // the operator's decision ends a delay
-		p.priority, p.willing = priority, min(p.willing, c.now+int64(steadyTime))
+		p.priority, p.holdUntil = priority, 0
 	}
 	c.placement.starting, c.placement.busy = false, busy
 }

@@ -60,11 +60,16 @@ func TestSimulateRequestedTransferLasts(t *testing.T) {
 	withoutChance(t)
 	w, c := settledCluster(t, 1)
 	c.quiet = true
-	preferred := c.leader()
-	preferred.core.placement.priority = 1
-	c.transfer()
-	if w.runFor(30 * time.Second); c.leader() == preferred {
-		t.Error("leadership has returned at once")
+	worst := c.anyFollower().process
+	for _, m := range c.machines {
+		m.process.core.placement.priority = 1
+	}
+	worst.core.placement.priority = 2
+	w.runFor(5 * time.Second)
+	old := c.leader()
+	old.run(func() { old.core.transfer(worst.core.id, func(error) {}) })
+	if w.runFor(30 * time.Second); c.leader() != worst {
+		t.Error("leadership has moved on at once")
 	}
 }
 

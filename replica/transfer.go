@@ -5,6 +5,7 @@ package replica
 import (
 	"cmp"
 	"errors"
+	"slices"
 
 	"go.etcd.io/raft/v3"
 )
@@ -13,6 +14,7 @@ var (
 	errNotLeader    = errors.New("this node is not the leader")
 	errLost         = errors.New("leadership lost, outcome unknown: check evald cluster status")
 	errNobody       = errors.New("no other node is ready to become the leader")
+	errLearner      = errors.New("that node has no vote, so it cannot become the leader")
 	errRefused      = errors.New("leadership transfer timed out")
 	errTransferring = errors.New("a leadership transfer is already in progress")
 )
@@ -43,6 +45,8 @@ func (c *core) transfer(to uint64, done func(error)) {
 		t.done = append(t.done, done)
 	case t.to != 0:
 		c.report(done, errTransferring)
+	case slices.Contains(c.members.Learners, to):
+		c.report(done, errLearner)
 	case c.successor(to) == 0:
 		c.report(done, errNobody)
 	default:

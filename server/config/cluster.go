@@ -23,7 +23,7 @@ func cluster(v *Values) []Parameter {
 		{Name: "cluster-snapshot-rate", Default: "67108864", Value: Int{To: &v.SnapshotRate, Unit: Bytes},
 			Summary: "Bytes per second at which a node sends snapshots to new or lagging nodes, in total; 0 for no limit."},
 		{Name: "cluster-vote", PerNode: true, Default: "yes", Value: Bool{&v.ClusterVote}, Mode: Immutable,
-			Summary: "With no, this node replicates and serves reads, but neither votes nor becomes the leader."},
+			Summary: "With no, this node gives up its vote as soon as another can lead. It still replicates and serves reads."},
 		{Name: "replica-priority", Alias: "slave-priority", PerNode: true, Default: "100", Value: Int{To: &v.ReplicaPriority, Max: maxInt32},
 			Summary: "In a cluster, leadership moves to the ready node with the lowest priority. One with 0 leads only if no other can."},
 		{Name: "replica-max-lag", Default: "1000", Value: Int{To: &v.ReplicaMaxLag, Min: 1, Max: maxInt32},

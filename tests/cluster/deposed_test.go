@@ -42,6 +42,7 @@ func TestDeposedLeader(t *testing.T) {
 	for _, round := range []struct{ counter, command string }{
 		{"keyspace_repairs", "SET key:1 lost"},
 		{"keyspace_repairs", "SET large " + strings.Repeat("x", 20<<20)}, // several entries
+		{"keyspace_repairs", "EVAL for\ni=1,200000\ndo\nredis.call('SET','{x}'..i,1)end 0"},
 		{"keyspace_reloads", "FLUSHDB"},
 	} {
 		c.AwaitWhole(t)
@@ -52,7 +53,7 @@ func TestDeposedLeader(t *testing.T) {
 			c.Nodes[(old+2)%3].Signal(s)
 		}
 		signal(syscall.SIGSTOP)
-		if v, err := writer.Do(strings.Fields(round.command)...); err == nil {
+		if v, err := writer.Do(strings.Split(round.command, " ")...); err == nil {
 			t.Fatalf("a write without a quorum has replied %v", v)
 		}
 		began := time.Now()
@@ -60,7 +61,7 @@ func TestDeposedLeader(t *testing.T) {
 		if repairs := round.counter == "keyspace_repairs"; repairs && err != nil {
 			t.Errorf("an idle client of the deposed leader gets %v", err)
 		} else if repairs {
-			t.Logf("%d keys, %.12s: the deposed leader serves again after %v", *deposedKeys, round.command, time.Since(began))
+			t.Logf("%d keys, %.12q: the deposed leader serves again after %v", *deposedKeys, round.command, time.Since(began))
 		}
 		signal(syscall.SIGCONT)
 		proctest.Await(t, round.counter+" has grown", func() bool { return info(c, old).Int(round.counter) == before+1 })

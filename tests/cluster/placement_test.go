@@ -30,6 +30,11 @@ func TestPriorityAndNonVotingReplica(t *testing.T) {
 	}
 	proctest.Await(t, "the new priority applies", placed(2))
 
+	if out, _ := proctest.Command(bin, "cluster", "failover", "--addr", c.Addrs[2], c.Addrs[replica]).CombinedOutput(); !strings.Contains(
+		string(out), "has no vote") {
+		t.Errorf("failover to the replica: %s", out)
+	}
+
 	c.Nodes[replica].Kill()
 	if err := os.RemoveAll(c.Dir(replica)); err != nil {
 		t.Fatal(err)

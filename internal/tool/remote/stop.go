@@ -48,7 +48,7 @@ func (dial Dial) CanStop(ctx context.Context, addr, node string) error {
 		}
 	}
 	asking.Wait()
-	if err := errors.Join(errs...); err == nil || slices.ContainsFunc(errs, func(err error) bool { return errors.Is(err, errNoMajority) }) {
+	if err := errors.Join(errs...); err == nil || errors.Is(err, errNoMajority) || errors.Is(err, errPermission) {
 		return err
 	}
 	return NeededError{errors.Join(errs...)}
@@ -80,7 +80,20 @@ func processesAt(shards []shard.Shard, node string) map[int]string {
 	}
 }
 
-var errNoMajority = errors.New("add nodes first")
+var (
+	errNoMajority = errors.New("add voters first")
+	errPermission = errors.New("the user needs +info, +cluster|topology and +cluster|myid")
+)
+
+// awaitsVote reports whether a learner may still be promoted.
+func (dial Dial) awaitsVote(ctx context.Context, n cluster.Node) bool {
+	for _, value := range dial.askMember(ctx, Addr(&n)).info {
+		if strings.HasPrefix(value, Addr(&n)+" follows without a vote") {
+			return false
+		}
+	}
+	return true
+}
 
 // survives returns nil if a shard has a ready majority without the process at addr.
 func (dial Dial) survives(ctx context.Context, s shard.Shard, addr string) error {
@@ -90,7 +103,7 @@ func (dial Dial) survives(ctx context.Context, s shard.Shard, addr string) error
 	switch {
 	case len(others) == len(voters), len(s.Nodes) == 1 && s.Slots.Len() == 0 && s.Number != 0: // nothing depends on it
 		return nil
-	case len(others) < quorum && len(voters) == len(s.Nodes):
+	case len(others) < quorum && !slices.ContainsFunc(s.Nodes, func(n cluster.Node) bool { return n.Learner && dial.awaitsVote(ctx, n) }):
 		return fmt.Errorf("shard %d has %d of the %d voters that it needs without this node: %w", s.Number, len(others), quorum, errNoMajority)
 	}
 	reasons := make([]string, len(others))
@@ -104,7 +117,14 @@ func (dial Dial) survives(ctx context.Context, s shard.Shard, addr string) error
 	}
 	asking.Wait()
 	reasons = slices.DeleteFunc(reasons, func(why string) bool { return why == "" })
-	if ready := len(others) - len(reasons); ready < quorum {
+	ready := len(others) - len(reasons)
+	if slices.ContainsFunc(reasons, func(why string) bool { return strings.Contains(why, "NOPERM") }) {
+		return errPermission
+	}
+	if len(others) < quorum {
+		reasons = append(reasons, "; a new node has no vote yet")
+	}
+	if ready < quorum {
 		return fmt.Errorf("shard %d would have %d of the %d ready voters that it needs%s", s.Number, ready, quorum, strings.Join(reasons, ""))
 	}
 	return nil
