@@ -81,8 +81,8 @@ func (c *checker) touched(touches []touch, arena, undo []byte) {
 // recount computes the memory of all objects anew. A change that was cut off has not counted its own.
 func (t *objectTable) recount() {
 	t.used = 0
-	for i := range t.slots {
-		if o := &t.slots[i]; o.v != nil {
+	for i := range t.slots.Len() {
+		if o := t.slots.At(i); o.v != nil {
 			t.used += o.memory()
 		}
 	}

@@ -51,8 +51,8 @@ type openObject struct {
 // NewApplier returns an applier for ks, which may hold data.
 func (ks *Keyspace) NewApplier() *Applier {
 	a := &Applier{ks: ks, objects: map[uint64]uint32{}, waiting: map[string][]byte{}}
-	for i := range ks.objects.slots {
-		if o := &ks.objects.slots[i]; o.v != nil {
+	for i := range ks.objects.slots.Len() {
+		if o := ks.objects.slots.At(i); o.v != nil {
 			a.objects[o.id] = uint32(i)
 		}
 	}
@@ -181,8 +181,8 @@ func (a *Applier) DeleteRange(from, to []byte) {
 func (a *Applier) flush(db *DB) {
 	ks := a.ks
 	ks.record(touch{kind: touchFlush, db: uint8(db.id)})
-	for i := range ks.objects.slots {
-		if o := &ks.objects.slots[i]; o.v != nil && o.owner == uint8(db.id) {
+	for i := range ks.objects.slots.Len() {
+		if o := ks.objects.slots.At(i); o.v != nil && o.owner == uint8(db.id) {
 			a.loosen(uint32(i))
 		}
 	}

@@ -207,7 +207,7 @@ func (h *bigHash) each(f func(field, val []byte) bool) {
 
 func (h *bigHash) length() int { return h.d.Len() }
 func (h *bigHash) memory() int64 {
-	return h.used + int64(h.d.MemUsage()) + int64(len(h.times.items))*16 + 88
+	return h.used + int64(h.d.MemUsage()) + int64(h.times.items.Len())*16 + 88
 }
 func (h *bigHash) mustNotBeEmpty() bool { return true }
 

@@ -2,6 +2,8 @@ package engine
 
 import (
 	"unsafe"
+
+	"github.com/evald/evald/engine/chunked"
 )
 
 // blocks are the memory of a database's entries. Go's collector would give a removed entry's memory back only when it has
@@ -13,15 +15,15 @@ import (
 //
 // Only blocks keeps the entries alive. The table is weak: the collector would need seconds to follow 10 million pointers.
 type blocks struct {
-	large    []entry           // by largeNumber; nil: none
-	vacant   []uint32          // numbers without an entry
-	pages    []*page           // by page.index; nil: none
-	unused   []uint32          // indexes of pages without a page
-	room     [len(paged)]*page // by size: pages with room, linked by next and prev
-	places   [len(paged)]int   // by size: places in all pages
-	unfilled [len(paged)]int   // by size: places without an entry
-	loose    int               // 1 + the index of a size that needs compaction, or 0
-	dropped  []*page           // given up since the last sweep: retired may refer to them
+	large    chunked.List[entry]  // by largeNumber; nil: none
+	vacant   chunked.List[uint32] // numbers without an entry
+	pages    []*page              // by page.index; nil: none
+	unused   []uint32             // indexes of pages without a page
+	room     [len(paged)]*page    // by size: pages with room, linked by next and prev
+	places   [len(paged)]int      // by size: places in all pages
+	unfilled [len(paged)]int      // by size: places without an entry
+	loose    int                  // 1 + the index of a size that needs compaction, or 0
+	dropped  []*page              // given up since the last sweep: retired may refer to them
 	spare    spare
 	lent     bool    // a Decoder's
 	retired  []entry // made or removed in this turn
@@ -146,14 +148,13 @@ func largeSize(e entry) *uint32   { return (*uint32)(unsafe.Add(e, 4-largeBytes)
 
 // keep gives a large entry its number.
 func (b *blocks) keep(e entry) {
-	if n := len(b.vacant); n > 0 {
-		*largeNumber(e) = b.vacant[n-1]
-		b.vacant = b.vacant[:n-1]
-		b.large[*largeNumber(e)] = e
+	if b.vacant.Len() > 0 {
+		*largeNumber(e) = b.vacant.Pop()
+		*b.large.At(int(*largeNumber(e))) = e
 		return
 	}
-	*largeNumber(e) = uint32(len(b.large))
-	b.large = append(b.large, e)
+	*largeNumber(e) = uint32(b.large.Len())
+	b.large.Append(e)
 }
 
 // retire notes that e is not in the table.
@@ -238,8 +239,8 @@ func (b *blocks) sweep() {
 
 func (b *blocks) free(e entry) {
 	if *entryBlockWord(e)&blockPlace == 0 {
-		b.large[*largeNumber(e)] = nil
-		b.vacant = append(b.vacant, *largeNumber(e))
+		*b.large.At(int(*largeNumber(e))) = nil
+		b.vacant.Append(*largeNumber(e))
 		b.spare.putLarge(e)
 		return
 	}
@@ -349,7 +350,7 @@ func (b *blocks) unlink(p *page) {
 
 // entries returns how many entries are in the table.
 func (b *blocks) entries() int {
-	n := len(b.large) - len(b.vacant)
+	n := b.large.Len() - b.vacant.Len()
 	for _, p := range b.pages {
 		if p != nil {
 			n += int(p.used)

@@ -34,14 +34,14 @@ func (ks *Keyspace) CheckData() []error {
 	}
 	c.database(ks.byID[hiddenID])
 	c.objects()
-	if err := ks.objects.terms.check(ks.objects.slots); err != nil {
+	if err := ks.objects.terms.check(&ks.objects); err != nil {
 		c.fault("%v", err)
 	}
-	if err := ks.objects.deadlines.check(ks.objects.slots); err != nil {
+	if err := ks.objects.deadlines.check(&ks.objects); err != nil {
 		c.fault("%v", err)
 	}
-	if c.timed != len(ks.hashes.items) {
-		c.fault("%d hashes with fields that expire, %d in the heap", c.timed, len(ks.hashes.items))
+	if c.timed != ks.hashes.items.Len() {
+		c.fault("%d hashes with fields that expire, %d in the heap", c.timed, ks.hashes.items.Len())
 	}
 	return c.faults
 }
@@ -113,8 +113,8 @@ func (c *checker) database(db *DB) {
 	if used != db.used {
 		c.fault("db %d: entries take %d bytes, counted as %d", db.index, used, db.used)
 	}
-	for i := 1; i < len(db.ttl.items); i++ {
-		if db.ttl.items[(i-1)/4].when > db.ttl.items[i].when {
+	for i := 1; i < db.ttl.items.Len(); i++ {
+		if db.ttl.items.At((i-1)/4).when > db.ttl.items.At(i).when {
 			c.fault("db %d: the expiry heap is out of order at %d", db.index, i)
 		}
 	}
@@ -130,8 +130,8 @@ func (c *checker) entry(db *DB, e entry) {
 		c.fault("%s: not found under its key", name)
 	}
 	if entryHas(e, flagTTL) {
-		if i, items := entryHeapIndex(e), db.heap(e).items; i >= len(items) || items[i].t.entry() != e ||
-			items[i].when != entryExpire(e) && !(items[i].when == Never && db.idle(e)) {
+		if i, items := entryHeapIndex(e), &db.heap(e).items; i >= items.Len() || items.At(i).t.entry() != e ||
+			items.At(i).when != entryExpire(e) && !(items.At(i).when == Never && db.idle(e)) {
 			c.fault("%s: its place %d in the expiry heap is another's", name, i)
 		}
 	}
@@ -150,7 +150,7 @@ func (c *checker) value(db *DB, e entry, name string) error {
 		return checkInline(k, entryValue(e))
 	}
 	i := entryObject(e)
-	if int(i) >= len(c.ks.objects.slots) || c.ks.objects.at(i).v == nil {
+	if int(i) >= c.ks.objects.slots.Len() || c.ks.objects.at(i).v == nil {
 		return fmt.Errorf("its object %d does not exist", i)
 	}
 	o := c.ks.objects.at(i)
@@ -184,8 +184,8 @@ func (c *checker) hash(h *bigHash, idle bool) error {
 	if (first != 0) != (h.timer > 0) {
 		return fmt.Errorf("its first field expires at %d, its place among the hashes is %d", first, h.timer)
 	}
-	if first != 0 && (h.timer > len(c.ks.hashes.items) || c.ks.hashes.items[h.timer-1].t.h != h ||
-		c.ks.hashes.items[h.timer-1].when != first && !(idle && c.ks.hashes.items[h.timer-1].when == Never)) {
+	if first != 0 && (h.timer > c.ks.hashes.items.Len() || c.ks.hashes.items.At(h.timer-1).t.h != h ||
+		c.ks.hashes.items.At(h.timer-1).when != first && !(idle && c.ks.hashes.items.At(h.timer-1).when == Never)) {
 		return fmt.Errorf("its place %d among the hashes is another's", h.timer)
 	}
 	if first != 0 {
@@ -261,12 +261,12 @@ func checkObject(k Kind, o object) error {
 
 func (h *bigHash) check() error {
 	n := 0
-	for i := range h.times.items {
-		it := &h.times.items[i]
+	for i := range h.times.items.Len() {
+		it := h.times.items.At(i)
 		if hashFieldIndex(it.t.e) != i || fieldExpire(it.t.e) != it.when || h.d.Find(hashField(it.t.e)) != it.t.e {
 			return fmt.Errorf("expiry %d is not that of a field", i)
 		}
-		if i > 0 && h.times.items[(i-1)/4].when > it.when {
+		if i > 0 && h.times.items.At((i-1)/4).when > it.when {
 			return fmt.Errorf("expiries are out of order at %d", i)
 		}
 	}
@@ -276,8 +276,8 @@ func (h *bigHash) check() error {
 		}
 		return true
 	})
-	if n != len(h.times.items) {
-		return fmt.Errorf("%d fields with an expiry, %d in the heap", n, len(h.times.items))
+	if n != h.times.items.Len() {
+		return fmt.Errorf("%d fields with an expiry, %d in the heap", n, h.times.items.Len())
 	}
 	return checkDict(h.d, h.used, hashEntrySize)
 }
@@ -304,14 +304,14 @@ func checkDict(d *dict.Dict, used int64, size func(dict.Entry) int64) error {
 // objects checks the object table against the owners that the entries named.
 func (c *checker) objects() {
 	t, used, free := &c.ks.objects, int64(0), map[uint32]bool{}
-	for _, i := range t.free {
+	for _, i := range t.free.Slice(0) {
 		if free[i] {
 			c.fault("object place %d is free twice", i)
 		}
 		free[i] = true
 	}
-	for i := range t.slots {
-		o, i := &t.slots[i], uint32(i)
+	for i := range t.slots.Len() {
+		o, i := t.slots.At(i), uint32(i)
 		if (o.v == nil) != free[i] {
 			c.fault("object place %d: free %v, empty %v", i, free[i], o.v == nil)
 		}

@@ -71,7 +71,7 @@ func (db *DB) relocate(e entry) {
 	*db.dict.FindSlot(entryKey(e)) = c
 	revive(c)
 	if entryHas(c, flagTTL) {
-		db.heap(c).items[entryHeapIndex(c)].t = timerOf(c)
+		db.heap(c).items.At(entryHeapIndex(c)).t = timerOf(c)
 	}
 }
 

@@ -20,7 +20,7 @@ func (db *DB) find(key []byte) entry {
 	if e != nil && entryHas(e, flagTTL) && db.expired(e) {
 		return nil
 	}
-	if e != nil && entryKind(e) == KindHashBig && len(db.ks.hashes.items) > 0 && db.ks.unit.active {
+	if e != nil && entryKind(e) == KindHashBig && db.ks.hashes.items.Len() > 0 && db.ks.unit.active {
 		_, e = db.expireFields(key, e, math.MaxInt)
 	}
 	return e

@@ -160,7 +160,7 @@ const maxDraws = 256
 func (db *DB) sample(policy EvictPolicy) entry {
 	n, protected := db.dict.Len(), db.protected.keys+int(db.slots.idle.evictable)
 	if policy.volatile() {
-		n, protected = len(db.ttl.items), db.protected.volatile+int(db.slots.idle.evictableVolatile)
+		n, protected = db.ttl.items.Len(), db.protected.volatile+int(db.slots.idle.evictableVolatile)
 	}
 	if n == protected {
 		return nil
@@ -168,7 +168,7 @@ func (db *DB) sample(policy EvictPolicy) entry {
 	for range maxDraws {
 		var e entry
 		if policy.volatile() {
-			e = db.ttl.items[db.ks.random()%uint64(n)].t.entry()
+			e = db.ttl.items.At(int(db.ks.random() % uint64(n))).t.entry()
 		} else {
 			e = db.dict.Random(db.ks.random)
 		}

@@ -28,8 +28,8 @@ func (db *DB) Flush() int {
 	}
 	old := &flushed{dict: db.dict, blocks: db.blocks, ttl: db.ttl, used: db.used}
 	movedOut := false
-	for i := range ks.objects.slots {
-		switch o := &ks.objects.slots[i]; {
+	for i := range ks.objects.slots.Len() {
+		switch o := ks.objects.slots.At(i); {
 		case o.v == nil || o.gone:
 		case o.owner == uint8(db.id):
 			old.objects = append(old.objects, uint32(i))

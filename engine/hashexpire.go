@@ -62,7 +62,7 @@ func (h *Hash) Expiring() bool {
 		return false
 	}
 	_, o := h.object()
-	return len(o.(*bigHash).times.items) > 0
+	return o.(*bigHash).times.items.Len() > 0
 }
 
 // retime updates the place of object i in Keyspace.hashes, which orders hashes by their next expiry. It
@@ -84,7 +84,7 @@ func (ks *Keyspace) retime(i uint32) {
 		h.timer = 0
 	case when != 0 && h.timer == 0:
 		ks.hashes.put(t, when)
-	case when != 0 && ks.hashes.items[t.index()].when != when:
+	case when != 0 && ks.hashes.items.At(t.index()).when != when:
 		ks.hashes.change(t.index(), t, when)
 	}
 }
@@ -99,7 +99,7 @@ func (db *DB) expireFields(key []byte, e entry, max int) (int, entry) {
 	var field []byte
 	n, first := 0, ks.turn.touches.Len()
 	for next := big.times.next(); (n < max || ks.Watched) && next != 0 && next < ks.now; next = big.times.next() {
-		field = append(field[:0], hashField(big.times.items[0].t.e)...)
+		field = append(field[:0], hashField(big.times.items.At(0).t.e)...)
 		h.Delete(field)
 		h.NotifyField(field)
 		n++
@@ -120,7 +120,7 @@ func (ks *Keyspace) expireDueFields(max int) (n int) {
 		if when == 0 || when >= ks.now {
 			break
 		}
-		o := ks.objects.at(ks.hashes.items[0].t.h.obj)
+		o := ks.objects.at(ks.hashes.items.At(0).t.h.obj)
 		db := ks.byID[o.owner]
 		key := ks.span(ks.save(o.name))
 		e := db.dict.Find(key)
@@ -140,8 +140,8 @@ func (ks *Keyspace) expireDueFields(max int) (n int) {
 
 // FieldExpires returns the number of hashes with expiring fields. It walks those of all databases.
 func (db *DB) FieldExpires() (n int) {
-	for i := range db.ks.hashes.items {
-		if o := db.ks.objects.at(db.ks.hashes.items[i].t.h.obj); o.owner == uint8(db.id) && !db.ks.foreignKey(o.name) {
+	for i := range db.ks.hashes.items.Len() {
+		if o := db.ks.objects.at(db.ks.hashes.items.At(i).t.h.obj); o.owner == uint8(db.id) && !db.ks.foreignKey(o.name) {
 			n++
 		}
 	}
@@ -151,11 +151,11 @@ func (db *DB) FieldExpires() (n int) {
 // allFieldsOver reports whether every field of the hash e has expired.
 func (db *DB) allFieldsOver(e entry) bool {
 	h := db.ks.objects.at(entryObject(e)).v.(*bigHash)
-	if len(h.times.items) < h.d.Len() {
+	if h.times.items.Len() < h.d.Len() {
 		return false
 	}
-	for i := range h.times.items {
-		if h.times.items[i].when >= db.ks.now {
+	for i := range h.times.items.Len() {
+		if h.times.items.At(i).when >= db.ks.now {
 			return false
 		}
 	}

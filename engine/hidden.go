@@ -133,7 +133,7 @@ func (db *DB) timed() int {
 	if db.id == hiddenID {
 		return db.dict.Len()
 	}
-	return len(db.ttl.items)
+	return db.ttl.items.Len()
 }
 
 func (q *Queue) find(key []byte) (name []byte, e entry) {
@@ -202,10 +202,10 @@ func (q *Queue) Park(key []byte) bool {
 }
 
 // Foreign reports whether record i < Len is in a slot that the shard does not own.
-func (q *Queue) Foreign(i int) bool { return q.db.foreign(q.heap.items[i].t.entry()) }
+func (q *Queue) Foreign(i int) bool { return q.db.foreign(q.heap.items.At(i).t.entry()) }
 
 // Len returns the number of records. Like Next and At, it sees foreign ones, and the changes of preempted units.
-func (q *Queue) Len() int { return len(q.heap.items) }
+func (q *Queue) Len() int { return q.heap.items.Len() }
 
 // Memory returns the bytes of the records, with an estimate for their places in the table and the heap.
 func (q *Queue) Memory() int64 { return q.used + 32*int64(q.Len()) }
@@ -214,22 +214,22 @@ func (q *Queue) Memory() int64 { return q.used + 32*int64(q.Len()) }
 func (q *Queue) Next() int64 { return q.heap.next() }
 
 // At returns record i < Len. The first is the earliest, and the others have no order.
-func (q *Queue) At(i int) Record { return q.record(q.heap.items[i].t.entry()) }
+func (q *Queue) At(i int) Record { return q.record(q.heap.items.At(i).t.entry()) }
 
 // Earliest copies the keys of records with the earliest time into keys, whose buffers it reuses, and returns how many.
 // It prefetches these records, and the keys of the same names. They come deepest first, which is cheapest to delete.
 func (q *Queue) Earliest(keys *[PrefetchBatch][]byte) (n int) {
 	var names [PrefetchBatch][]byte
 	var visit func(i int)
-	items := q.heap.items
+	items := &q.heap.items
 	visit = func(i int) {
-		for child := min(4*i+4, len(items)-1); child > 4*i && n < len(names); child-- {
-			if items[child].when == items[0].when {
+		for child := min(4*i+4, items.Len()-1); child > 4*i && n < len(names); child-- {
+			if items.At(child).when == items.At(0).when {
 				visit(child)
 			}
 		}
-		if n < len(names) && i < len(items) {
-			names[n] = entryKey(items[i].t.entry())
+		if n < len(names) && i < items.Len() {
+			names[n] = entryKey(items.At(i).t.entry())
 			n++
 		}
 	}

@@ -183,8 +183,8 @@ func New(o Options) *Keyspace {
 // Discard drops all data, so that a remaining reference to the keyspace or a database keeps little memory. Neither may be
 // used afterwards.
 func (ks *Keyspace) Discard() {
-	for i := range ks.objects.slots {
-		if o, ok := ks.objects.slots[i].v.(*moduleObject); ok {
+	for i := range ks.objects.slots.Len() {
+		if o, ok := ks.objects.slots.At(i).v.(*moduleObject); ok {
 			o.closeIndexes()
 		}
 	}
@@ -214,7 +214,7 @@ func (ks *Keyspace) Stats() *Stats { return &ks.stats }
 
 // UsedMemory returns the bytes of all entries, objects and views.
 func (ks *Keyspace) UsedMemory() int64 {
-	n := ks.objects.used + int64(len(ks.hashes.items))*16
+	n := ks.objects.used + int64(ks.hashes.items.Len())*16
 	if ks.observer != nil {
 		n += ks.observer.Memory()
 	}
@@ -254,19 +254,19 @@ func (db *DB) Index() int { return db.index }
 func (db *DB) Len() int { return db.dict.Len() - int(db.slots.foreign.keys) }
 
 // Expires returns the number of keys with an expiry.
-func (db *DB) Expires() int { return len(db.ttl.items) - int(db.slots.foreign.volatile) }
+func (db *DB) Expires() int { return db.ttl.items.Len() - int(db.slots.foreign.volatile) }
 
 // Overhead returns the size of the tables without the entries: of the table of all keys, and of the heap of
 // expiries.
 func (db *DB) Overhead() (main, expires int64) {
-	return int64(db.dict.MemUsage()), int64(len(db.ttl.items)) * 16
+	return int64(db.dict.MemUsage()), int64(db.ttl.items.Len()) * 16
 }
 
 // AvgTTL returns the mean time to live in ms over at most 64 keys of the heap, as an estimate for INFO.
 func (db *DB) AvgTTL() int64 {
 	n, sum := 0, int64(0)
-	for _, it := range db.ttl.items[:min(64, len(db.ttl.items))] {
-		if !db.idle(it.t.entry()) {
+	for i := range min(64, db.ttl.items.Len()) {
+		if it := db.ttl.items.At(i); !db.idle(it.t.entry()) {
 			n, sum = n+1, sum+max(0, it.when-db.ks.now)
 		}
 	}

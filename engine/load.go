@@ -241,8 +241,8 @@ func (l *Loader) Finish() error {
 		db.blocks.loaded()
 	}
 	l.ks.objects.used = 0
-	for i := range l.ks.objects.slots {
-		if o := &l.ks.objects.slots[i]; o.v != nil {
+	for i := range l.ks.objects.slots.Len() {
+		if o := l.ks.objects.slots.At(i); o.v != nil {
 			if o.v.length() == 0 && o.v.mustNotBeEmpty() {
 				return fmt.Errorf("object %d has no elements", o.id)
 			}

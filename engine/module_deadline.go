@@ -158,10 +158,10 @@ func (ks *Keyspace) RetryWakes() {
 }
 
 // check verifies that the queue has the objects with a deadline, and no others.
-func (q *deadlineQueue) check(slots []objectSlot) error {
+func (q *deadlineQueue) check(t *objectTable) error {
 	n := 0
-	for i := range slots {
-		o, ok := slots[i].v.(*moduleObject)
+	for i := range t.slots.Len() {
+		o, ok := t.slots.At(i).v.(*moduleObject)
 		if !ok {
 			continue
 		}

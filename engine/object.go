@@ -1,5 +1,7 @@
 package engine
 
+import "github.com/evald/evald/engine/chunked"
+
 // object is a big collection. Each element has a sub-key: the field in a hash, the member in a set or
 // sorted set, the position in a list, a letter and an id in a stream. One codec serves durable rows,
 // recovery, undo and COPY.
@@ -57,8 +59,8 @@ func (o *objectSlot) memory() int64 { return o.v.memory() + int64(cap(o.name)) }
 
 // objectTable holds the big collections; entries refer to them by index.
 type objectTable struct {
-	slots []objectSlot
-	free  []uint32
+	slots chunked.List[objectSlot]
+	free  chunked.List[uint32]
 	next  uint64 // next id
 	used  int64  // bytes
 
@@ -82,39 +84,40 @@ func (t *objectTable) newID() uint64 {
 	return t.next - 1
 }
 
-func (t *objectTable) at(i uint32) *objectSlot { return &t.slots[i] }
+func (t *objectTable) at(i uint32) *objectSlot { return t.slots.At(int(i)) }
 
 // nextFree returns the index that add will use.
 func (t *objectTable) nextFree() uint32 {
-	if n := len(t.free); n > 0 {
-		return t.free[n-1]
+	if n := t.free.Len(); n > 0 {
+		return *t.free.At(n - 1)
 	}
-	return uint32(len(t.slots))
+	return uint32(t.slots.Len())
 }
 
 func (t *objectTable) add(id uint64, h home, owner uint8, v object) uint32 {
+	i := t.nextFree()
 	t.used += v.memory()
-	t.attach(v, t.nextFree(), true)
-	if n := len(t.free); n > 0 {
-		i := t.free[n-1]
-		t.free = t.free[:n-1]
-		t.slots[i] = objectSlot{id: id, home: h, owner: owner, v: v}
-		return i
+	t.attach(v, i, true)
+	if t.free.Len() > 0 {
+		t.free.Pop()
+	} else {
+		t.slots.Append(objectSlot{})
 	}
-	t.slots = append(t.slots, objectSlot{id: id, home: h, owner: owner, v: v})
-	return uint32(len(t.slots) - 1)
+	*t.at(i) = objectSlot{id: id, home: h, owner: owner, v: v}
+	return i
 }
 
 func (t *objectTable) remove(i uint32) {
-	t.used -= t.slots[i].memory()
+	o := t.at(i)
+	t.used -= o.memory()
 	if t.shard != nil {
-		t.shard.countObject(&t.slots[i], 0)
+		t.shard.countObject(o, 0)
 	}
-	t.attach(t.slots[i].v, i, false)
-	t.strings.put(t.slots[i].v)
-	t.slots[i] = objectSlot{}
+	t.attach(o.v, i, false)
+	t.strings.put(o.v)
+	*o = objectSlot{}
 	delete(t.protected, i)
-	t.free = append(t.free, i)
+	t.free.Append(i)
 }
 
 // attach indexes the terms and the deadline of v, if it is a module's value, under a slot. Without add it drops all that is derived from v.

@@ -88,7 +88,7 @@ func (ks *Keyspace) adopt(fresh *Keyspace) (err error) {
 			ks.objects.used += v.memory() - o.v.memory()
 			if h, ok := o.v.(*bigHash); ok {
 				packed := h.packed
-				h.times.items = nil
+				h.times = timeHeap[fieldTimer]{}
 				ks.retime(at) // takes it out of the heap of hashes
 				v.(*bigHash).timer, v.(*bigHash).packed = 0, packed
 			}

@@ -159,8 +159,8 @@ func (ix *slotIndex) placeObject(o *objectSlot) {
 
 // measure updates the count of an object that has changed.
 func (t *objectTable) measure(i uint32) {
-	if t.shard != nil && t.slots[i].v != nil {
-		t.shard.countObject(&t.slots[i], t.slots[i].memory())
+	if t.shard != nil && t.at(i).v != nil {
+		t.shard.countObject(t.at(i), t.at(i).memory())
 	}
 }
 
@@ -213,8 +213,8 @@ func (ks *Keyspace) indexSlots(ix *slotIndex) {
 	for _, db := range ks.stored {
 		db.recountProtected()
 	}
-	for i := range ks.objects.slots {
-		if o := &ks.objects.slots[i]; o.v != nil && ix != nil {
+	for i := range ks.objects.slots.Len() {
+		if o := ks.objects.slots.At(i); o.v != nil && ix != nil {
 			o.counted = 0
 			ix.placeObject(o)
 		}

@@ -197,10 +197,10 @@ func (db *DB) FindByTerms(q TermQuery) (keys [][]byte, visited int) {
 }
 
 // check verifies that the index has the terms of the objects, and no others.
-func (x *termIndex) check(slots []objectSlot) error {
+func (x *termIndex) check(t *objectTable) error {
 	var want termIndex
-	for i := range slots {
-		if o, ok := slots[i].v.(*moduleObject); ok {
+	for i := range t.slots.Len() {
+		if o, ok := t.slots.At(i).v.(*moduleObject); ok {
 			if o.table == nil || &o.table.terms != x || o.slot != uint32(i) {
 				return errors.New("a module value is not attached to the index of terms")
 			}

@@ -3,6 +3,7 @@ package engine
 import (
 	"unsafe"
 
+	"github.com/evald/evald/engine/chunked"
 	"github.com/evald/evald/engine/dict"
 )
 
@@ -15,7 +16,7 @@ type timed interface {
 
 // timeHeap is a 4-ary heap that orders items by time.
 type timeHeap[T timed] struct {
-	items []timeItem[T]
+	items chunked.List[timeItem[T]]
 }
 
 type timeItem[T timed] struct {
@@ -24,40 +25,41 @@ type timeItem[T timed] struct {
 }
 
 func (h *timeHeap[T]) place(i int, it timeItem[T]) {
-	h.items[i] = it
+	*h.items.At(i) = it
 	it.t.setIndex(i)
 }
 
 func (h *timeHeap[T]) up(i int) {
-	it := h.items[i]
+	it := *h.items.At(i)
 	for i > 0 {
 		p := (i - 1) / 4
-		if h.items[p].when <= it.when {
+		parent := h.items.At(p)
+		if parent.when <= it.when {
 			break
 		}
-		h.place(i, h.items[p])
+		h.place(i, *parent)
 		i = p
 	}
 	h.place(i, it)
 }
 
 func (h *timeHeap[T]) down(i int) {
-	it := h.items[i]
+	it := *h.items.At(i)
 	for {
 		c := 4*i + 1
-		if c >= len(h.items) {
+		if c >= h.items.Len() {
 			break
 		}
-		least := c
-		for j := c + 1; j < min(c+4, len(h.items)); j++ {
-			if h.items[j].when < h.items[least].when {
-				least = j
+		least, first := c, h.items.At(c)
+		for j := c + 1; j < min(c+4, h.items.Len()); j++ {
+			if child := h.items.At(j); child.when < first.when {
+				least, first = j, child
 			}
 		}
-		if h.items[least].when >= it.when {
+		if first.when >= it.when {
 			break
 		}
-		h.place(i, h.items[least])
+		h.place(i, *first)
 		i = least
 	}
 	h.place(i, it)
@@ -65,26 +67,21 @@ func (h *timeHeap[T]) down(i int) {
 
 // put inserts t.
 func (h *timeHeap[T]) put(t T, when int64) {
-	h.items = append(h.items, timeItem[T]{when, t})
-	h.up(len(h.items) - 1)
+	h.items.Append(timeItem[T]{when, t})
+	h.up(h.items.Len() - 1)
 }
 
 // take removes the item at index i.
 func (h *timeHeap[T]) take(i int) {
-	last := len(h.items) - 1
-	moved := h.items[last]
-	h.items[last] = timeItem[T]{}
-	h.items = h.items[:last]
-	if i == last {
-		return
+	if moved := h.items.Pop(); i < h.items.Len() {
+		h.change(i, moved.t, moved.when)
 	}
-	h.change(i, moved.t, moved.when)
 }
 
 // change replaces the item at index i by t with the given time.
 func (h *timeHeap[T]) change(i int, t T, when int64) {
-	h.items[i] = timeItem[T]{when, t}
-	if i > 0 && h.items[(i-1)/4].when > when {
+	*h.items.At(i) = timeItem[T]{when, t}
+	if i > 0 && h.items.At((i-1)/4).when > when {
 		h.up(i)
 	} else {
 		h.down(i)
@@ -93,15 +90,15 @@ func (h *timeHeap[T]) change(i int, t T, when int64) {
 
 // next returns the earliest time, 0 if there is none.
 func (h *timeHeap[T]) next() int64 {
-	if len(h.items) == 0 {
+	if h.items.Len() == 0 {
 		return 0
 	}
-	return h.items[0].when
+	return h.items.At(0).when
 }
 
 // countBefore returns how many items at and below index i are earlier than when.
 func (h *timeHeap[T]) countBefore(when int64, i int) int {
-	if i >= len(h.items) || h.items[i].when >= when {
+	if i >= h.items.Len() || h.items.At(i).when >= when {
 		return 0
 	}
 	n := 1
@@ -136,10 +133,10 @@ func (h *expiryHeap) moved(e entry) { h.change(entryHeapIndex(e), timerOf(e), en
 
 // first returns the entry that expires first, or nil, with its expiry.
 func (h *expiryHeap) first() (entry, int64) {
-	if len(h.items) == 0 {
+	if h.items.Len() == 0 {
 		return nil, 0
 	}
-	return h.items[0].t.entry(), h.items[0].when
+	return h.items.At(0).t.entry(), h.items.At(0).when
 }
 
 // fieldTimer is a field of a hash with an expiry. It keeps its index in its block.

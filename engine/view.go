@@ -198,7 +198,7 @@ func (db *DB) Peek(key []byte, moduleType string) (p Peeked) {
 	}
 	expires(entryExpire(e))
 	if entryKind(e) == KindHashBig {
-		for _, field := range db.ks.objects.at(entryObject(e)).v.(*bigHash).times.items {
+		for _, field := range db.ks.objects.at(entryObject(e)).v.(*bigHash).times.items.All {
 			expires(field.when)
 			if !p.Lapsed { // the heap's first item is the earliest
 				break

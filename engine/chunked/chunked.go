@@ -50,6 +50,29 @@ func (l *List[T]) appendMore(v T) {
 	*l.At(l.n - 1) = v
 }
 
+// Pop removes and returns the last element. It gives memory back as the list shrinks, and keeps one empty chunk.
+func (l *List[T]) Pop() T {
+	l.n--
+	var zero T
+	p := l.At(l.n)
+	v := *p
+	*p = zero
+	if l.n < size {
+		l.first = l.first[:l.n]
+	}
+	if last := len(l.more) - 1; last >= 0 && l.n <= last*size {
+		l.more[last] = nil
+		l.more = l.more[:last]
+	}
+	return v
+}
+
+// All yields the indexes and elements in order.
+func (l *List[T]) All(yield func(int, T) bool) {
+	for i := 0; i < l.n && yield(i, *l.At(i)); i++ {
+	}
+}
+
 // Truncate drops the elements from n on.
 func (l *List[T]) Truncate(n int) {
 	if n >= l.n {

@@ -17,6 +17,13 @@ func TestList(t *testing.T) {
 				l.Append(step)
 				want = append(want, step)
 			}
+		} else if r.IntN(2) == 0 {
+			for range r.IntN(min(len(want), 3*size) + 1) {
+				if got := l.Pop(); got != want[len(want)-1] {
+					t.Fatalf("step %d: Pop = %d, want %d", step, got, want[len(want)-1])
+				}
+				want = want[:len(want)-1]
+			}
 		} else {
 			n := r.IntN(len(want) + size)
 			l.Truncate(n)

@@ -12,6 +12,7 @@ import (
 	"github.com/tidwall/btree"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/engine/chunked"
 	"github.com/evald/evald/internal/search/ann"
 )
 
@@ -42,13 +43,13 @@ type content struct {
 	recent     termCache
 	all        *roaring.Bitmap // change it through changeAll
 	allShared  bool
-	retired    []uint32          // removed documents that a snapshot may have
-	lengths    []uint32          // words, by document
-	byLength   []*roaring.Bitmap // see lengthClass
-	terms      []*dictionary     // by column
-	stores     []*dictionary     // those of vector fields
-	words      int               // in all TEXT fields
-	records    int               // terms of all documents
+	retired    []uint32             // removed documents that a snapshot may have
+	lengths    chunked.List[uint32] // words, by document
+	byLength   []*roaring.Bitmap    // see lengthClass
+	terms      []*dictionary        // by column
+	stores     []*dictionary        // those of vector fields
+	words      int                  // in all TEXT fields
+	records    int                  // terms of all documents
 	termBytes  int
 	docBytes   int
 

@@ -14,10 +14,10 @@ func (d *document) size() int { return documentSize + len(d.key) + cellSize*int(
 func (ix *index) add(key string, values [][]string) *document {
 	d := ix.docs.insert(key)
 	d.fields = uint32(len(values))
-	if int(d.id) >= len(ix.lengths) {
-		ix.lengths = append(ix.lengths, make([]uint32, 1+int(d.id)-len(ix.lengths))...)
+	for int(d.id) >= ix.lengths.Len() {
+		ix.lengths.Append(0)
 	}
-	ix.lengths[d.id] = 0
+	*ix.lengths.At(int(d.id)) = 0
 	var scratch [256]uint32
 	cells := append(scratch[:0], make([]uint32, len(values))...)
 	for i, f := range ix.columns {
@@ -32,7 +32,7 @@ func (ix *index) add(key string, values [][]string) *document {
 	d.cells = append(d.cells, cells...)
 	ix.records += len(cells) - len(values)
 	ix.changeAll().Add(d.id)
-	words := ix.lengths[d.id]
+	words := *ix.lengths.At(int(d.id))
 	for len(ix.byLength) <= lengthClass(words) {
 		ix.byLength = append(ix.byLength, roaring.New())
 	}
@@ -116,7 +116,7 @@ func (ix *index) postWords(cell []uint32, d *document, f *field, words []string)
 			ix.recent.misses++
 		}
 		cell = append(cell, id)
-		ix.lengths[d.id]++
+		*ix.lengths.At(int(d.id))++
 	}
 	ix.recent.grow(int(ix.vocabulary.last))
 	return cell
@@ -171,7 +171,7 @@ func (ix *index) unlist(d *document) {
 	if d != nil {
 		ix.changeAll().Remove(d.id)
 		ix.records -= len(d.cells) - len(ix.columns)
-		ix.words, ix.docBytes = ix.words-int(ix.lengths[d.id]), ix.docBytes-d.size()
+		ix.words, ix.docBytes = ix.words-int(*ix.lengths.At(int(d.id))), ix.docBytes-d.size()
 		ix.docs.unlink(d)
 	}
 }
@@ -195,7 +195,7 @@ func (ix *index) purge(d *document) {
 			}
 		}
 	}
-	ix.byLength[lengthClass(ix.lengths[d.id])].Remove(d.id)
+	ix.byLength[lengthClass(*ix.lengths.At(int(d.id)))].Remove(d.id)
 	ix.docs.release(d.id)
 }
 

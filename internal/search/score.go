@@ -147,7 +147,7 @@ func (s *scorer) scores(part *roaring.Bitmap) ([]uint32, []float64) {
 	s.afford(64 * int(part.GetCardinality()))
 	s.part, s.ids, s.norms = part, part.ToArray(), s.norms[:0]
 	for _, id := range s.ids {
-		s.norms = append(s.norms, s.norm(s.ix.lengths[id]))
+		s.norms = append(s.norms, s.norm(*s.ix.lengths.At(int(id))))
 	}
 	out := s.evaluate(s.root)
 	s.spare = append(s.spare, out)
@@ -299,7 +299,7 @@ func (s *scorer) finish(d *document, sum float64) float64 {
 	case "TFIDF":
 		sum /= float64(s.maxFrequency(d))
 	case "TFIDF.DOCNORM":
-		sum /= float64(max(1, s.ix.lengths[d.id]))
+		sum /= float64(max(1, *s.ix.lengths.At(int(d.id))))
 	}
 	return sum * s.ix.score
 }
