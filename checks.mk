@@ -120,7 +120,11 @@ rollback: ## [checks/scripting] 100,000 random scripts that fail: each must roll
 	$(GO) test -count=1 -v -timeout 60m ./tests/rollback -args -rounds 100000 -seed 0
 script-kill: ## [checks/scripting] hostile scripts are stopped within 20 ms, and others answered within 2
 	$(GO) test -count=1 -v -timeout 20m ./tests/kill -args -strict
-.PHONY: large-values bench-copy
+.PHONY: large-values bench-copy bench-waits
+bench-waits: build ## [benchmarks/scripts] the longest wait of a lock beside bulk commands, growth, expiry and backups: KEYS=20000000 ON=evald,group,peer
+	$(GO) test -count=1 -v -pgo=off -timeout 120m -run TestWaits ./tests/scale -args -binary $(CURDIR)/evald -peer $(or $(PEER),redis-server) \
+	  -waits $(or $(ON),evald$(comma)group$(comma)peer) -keys $(or $(KEYS),2000000) -commands '$(or $(COMMANDS),.)'
+comma := ,
 large-values: ## [checks/durability] the default limits accept what Redis accepts, on one server and in a cluster; needs 12 GB of memory
 	$(GO) test -count=1 -v -timeout 30m -run TestDefaults ./tests/scale -args -large
 bench-copy: build ## [benchmarks/commands] CPU time of COPY and RESTORE of a million elements: make bench-copy PEER=path/to/redis-server

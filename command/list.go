@@ -181,7 +181,7 @@ func popMany(c *Ctx, l *engine.List, head bool, count int64) {
 	c.Reply.Array(n)
 	reply := func(elem []byte) bool { c.Reply.Bulk(elem); return true }
 	for left := n; left > 0; {
-		step := min(left, 256) // Trim has no yield point inside
+		step := min(left, 256)
 		if head {
 			l.Walk(0, step, false, reply)
 			l.Trim(step, l.Len())

@@ -23,6 +23,9 @@ import (
 // for WATCH, blocked clients and client tracking. They leave nothing for EncodeTurn. To apply the newest entry again does
 // no harm.
 //
+// The unit has a yield point before each row. It can be suspended there, once its owner has called TrackReads: readers then see the state
+// before the entry, or wait if they need a key that it has changed.
+//
 // Only the Applier may change the keyspace as long as it is in use. Whoever changes the keyspace otherwise makes a new
 // Applier afterwards.
 type Applier struct {
@@ -45,6 +48,7 @@ type openObject struct {
 	id     uint64 // 0: none
 	index  uint32
 	before int64 // its size when it was opened
+	aside  bool  // a change of only its consumer groups is recorded
 	told   bool  // the change of its key is recorded
 }
 
@@ -62,6 +66,9 @@ func (ks *Keyspace) NewApplier() *Applier {
 // Time returns the time of the newest turn since Begin, in unix us, 0 if there was none.
 func (a *Applier) Time() int64 { return a.time }
 
+// YieldPoint is Keyspace.YieldPoint, for long work between two rows.
+func (a *Applier) YieldPoint(bytes int) { a.ks.YieldPoint(bytes) }
+
 // Begin starts an entry.
 func (a *Applier) Begin() {
 	a.time = 0
@@ -69,7 +76,7 @@ func (a *Applier) Begin() {
 		a.ks.turn.seq = 1
 	}
 	a.ks.Begin(false)
-	a.ks.unit.applied = true
+	a.ks.unit.applied, a.ks.unit.follows = true, true
 }
 
 // End completes the entry. An error says that the rows do not fit the keyspace, which is then of no use any more.
@@ -127,6 +134,7 @@ func (a *Applier) fail(row []byte, err error) {
 
 // Set implements RowWriter.
 func (a *Applier) Set(key, value []byte) {
+	a.ks.YieldPoint(len(value))
 	if len(key) == 0 {
 		a.fail(key, errShortRow)
 		return
@@ -145,6 +153,7 @@ func (a *Applier) Set(key, value []byte) {
 
 // Delete implements RowWriter.
 func (a *Applier) Delete(key []byte) {
+	a.ks.YieldPoint(0)
 	if len(key) == 0 {
 		a.fail(key, errShortRow)
 		return
@@ -161,16 +170,17 @@ func (a *Applier) Delete(key []byte) {
 	}
 }
 
-// DeleteRange implements RowWriter. Of the ranges that EncodeTurn makes, only that of all keys of a database needs work:
-// objects go with their keys.
+// DeleteRange implements RowWriter. Of the ranges that EncodeTurn makes, that of an object's rows needs no work: objects go with their keys.
 func (a *Applier) DeleteRange(from, to []byte) {
 	maps.DeleteFunc(a.waiting, func(row string, _ []byte) bool { return row >= string(from) && row < string(to) })
 	switch {
 	case len(from) == 2 && from[0] == rowHeader && int(from[1]) < len(a.ks.dbs):
 		a.flush(a.ks.byID[from[1]])
+	case isElementRange(from):
+		a.dropElements(from, to)
 	case len(from) == elementPrefix && from[0] == rowChunk:
 		if o := a.openFor(from); o != nil {
-			o.rows, o.unchunked = elementRows, nil
+			o.rows, o.unchunked, o.tombstones = elementRows, nil, 0
 		}
 	case len(from) < 2 || !ofObject(from):
 		a.fail(from, errors.New("unknown range of rows"))
@@ -199,6 +209,7 @@ func (a *Applier) state(key, value []byte) error {
 		a.time = int64(binary.BigEndian.Uint64(value))
 		return nil
 	case ownershipRow:
+		a.ks.unit.alone = true // no write set covers the slots
 		return a.ks.applyOwnership(value)
 	case linkRow:
 		return a.ks.applyLink(value)
@@ -211,6 +222,7 @@ func (a *Applier) state(key, value []byte) error {
 }
 
 func (a *Applier) named(key, value []byte, set bool) {
+	a.ks.unit.alone = true // no write set covers named rows
 	a.ks.announceRow(key)
 	src := a.ks.named[key[0]]
 	switch {
@@ -388,8 +400,9 @@ func (a *Applier) tell(o *objectSlot, sub []byte, set bool) {
 		return
 	}
 	if _, ok := o.v.(*bigStream); ok && sub[0] >= stream.RowGroup && (set || sub[0] != stream.RowGroup) {
-		if a.ks.OnChange != nil { // live queries do
-			a.ks.OnChange(Dependency(a.ks.keyHash(o.owner, o.name)))
+		if !a.open.aside {
+			a.open.aside = true
+			a.ks.byID[o.owner].aside(o.name)
 		}
 		return
 	}

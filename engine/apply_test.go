@@ -55,6 +55,7 @@ func TestApplierFollows(t *testing.T) {
 	for seed := range seeds {
 		leader, follower, stored := enginetest.New(seed), enginetest.New(seed+1), &enginetest.Rows{}
 		w, rng := enginetest.NewWorkload(leader, seed), rand.New(rand.NewPCG(seed, 4))
+		w.Prepares = true
 		w.Fault = func(what string) { t.Fatalf("seed %d: %s", seed, what) }
 		applier := follower.NewApplier()
 		for turn := 0; turn < turns; {

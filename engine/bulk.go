@@ -49,10 +49,13 @@ func (db *DB) insertBig(key []byte, kind Kind, i uint32, expire int64) entry {
 
 // encodeWhole writes every element row of the object of a touchWhole.
 func (ks *Keyspace) encodeWhole(w RowWriter, t *touch) {
-	b, o := &ks.rowBuf, ks.objects.at(t.obj)
-	if o.v == nil || o.id != t.id || o.gone || o.rows == chunksDue {
-		return
+	if o := ks.objects.at(t.obj); o.v != nil && o.id == t.id && !o.gone && o.rows != chunksDue {
+		ks.encodeElements(w, o)
 	}
+}
+
+func (ks *Keyspace) encodeElements(w RowWriter, o *objectSlot) {
+	b := &ks.rowBuf
 	b.key = o.home.rowPrefix(b.key[:0], o.id)
 	o.v.elements(func(sub, val []byte) bool {
 		b.key = append(b.key[:elementPrefix], sub...)

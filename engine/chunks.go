@@ -4,17 +4,21 @@ package engine
 // element. Since ChunkedFormat. Its rows with the prefix rowChunk are, by sub-key:
 //
 //	'c' number u32   a chunk: for each element its sub-key and its value, each after its length as a varint
+//	'r' first last   a range tombstone: the elements in the chunks from sub-key first to last are removed. Since format 9
 //	't' sub          a tombstone: the element in the chunks, if there is one, is removed
 //
 // A load applies the chunks, then the tombstones, then the element rows. So a later change writes its element row as usual, and
 // a removal also writes a tombstone. Tombstones would pile up without end. Therefore each one also copies a few elements to
-// rows of their own, and when all have one, the chunks and tombstones are deleted. A restart begins that copy again.
+// rows of their own, and when all have one, the chunks and tombstones are deleted. A restart begins that copy again. A large
+// unit copies nothing, but may rewrite the collection (prepare.go). Once a collection has doubled, new elements copy too: otherwise a few
+// chunks from its first commit would make every later removal write a tombstone.
 //
 // All of this is decided while a turn is encoded, so undo knows nothing of it. Of a stream, only the entries are in chunks.
 
 import (
 	"encoding/binary"
 	"errors"
+	"math"
 	"slices"
 
 	"github.com/evald/evald/engine/stream"
@@ -22,6 +26,7 @@ import (
 
 const (
 	subChunk     = 'c'
+	subRange     = 'r'
 	subTombstone = 't'
 
 	chunkBytes         = 32 << 10
@@ -57,11 +62,15 @@ func (ks *Keyspace) chooseChunks(t *touch) {
 	if o.v == nil || o.id != t.id || o.gone || !chunkable(o.v) {
 		return
 	}
-	if o.v.length() >= max(ks.MinChunked, int(o.minChunked)) && o.v.memory() <= maxChunkedElement*int64(o.v.length()) &&
-		ks.RequireFormat(ChunkedFormat) == nil {
+	if ks.suitsChunks(o) {
 		o.rows = chunksDue
 		ks.rowBuf.chunked = append(ks.rowBuf.chunked, t.obj)
 	}
+}
+
+func (ks *Keyspace) suitsChunks(o *objectSlot) bool {
+	return o.v.length() >= max(ks.MinChunked, int(o.minChunked)) && o.v.memory() <= maxChunkedElement*int64(o.v.length()) &&
+		ks.RequireFormat(ChunkedFormat) == nil
 }
 
 // encodeChunks writes the objects that chooseChunks has chosen, and continues the copies that the turn's tombstones pay for.
@@ -86,7 +95,7 @@ func (ks *Keyspace) encodeChunked(w RowWriter, o *objectSlot) {
 		w.Set(b.key, b.val)
 		b.val, number = b.val[:0], number+1
 	}
-	b.val, o.rows = b.val[:0], chunkRows
+	b.val, o.rows, o.outgrown = b.val[:0], chunkRows, uint32(min(2*o.v.length(), math.MaxUint32))
 	o.v.elements(func(sub, val []byte) bool {
 		if !inChunks(o.v, sub) {
 			b.key = append(o.home.rowPrefix(b.key[:0], o.id), sub...)
@@ -127,7 +136,7 @@ func (ks *Keyspace) unchunk(w RowWriter, i uint32, n int) {
 		b.key = o.chunkPrefix(b.key[:0])
 		b.end = prefixEnd(b.end[:0], b.key)
 		w.DeleteRange(b.key, b.end)
-		o.rows, o.unchunked = elementRows, nil
+		o.rows, o.unchunked, o.tombstones = elementRows, nil, 0
 	}
 }
 
@@ -142,12 +151,15 @@ func (ks *Keyspace) dropChunks(o *objectSlot) {
 var errBadChunk = errors.New("bad chunk or tombstone")
 
 // readChunkRow takes a row with the prefix rowChunk apart: it calls put for each element of a chunk, or drop for a tombstone.
+// It leaves a range tombstone to its caller.
 func readChunkRow(o object, sub, value []byte, put func(sub, val []byte) error, drop func(sub []byte)) error {
 	switch {
 	case len(sub) == 0 || !chunkable(o):
 		return errBadChunk
 	case sub[0] == subTombstone && validSub(o, sub[1:]):
 		drop(sub[1:])
+		return nil
+	case sub[0] == subRange:
 		return nil
 	case sub[0] != subChunk:
 		return errBadChunk

@@ -166,9 +166,26 @@ func TestCollectionOutgrowsItsChunks(t *testing.T) {
 			if err := r.stored.Load(loaded); err != nil || loaded.Digest() != r.leader.Digest() || loaded.Check() != nil {
 				t.Fatalf("%s, turn %d: the store differs: %v, %v", name, turn, err, loaded.Check())
 			}
+			r.leader = loaded // it does not know how long the collection was when it got its chunks
 		}
 		if countRows(&r.stored, 'n') == 0 {
 			t.Errorf("%s: there are no chunks", name)
+		}
+	}
+}
+
+func TestGrowingCollectionLosesItsChunks(t *testing.T) {
+	for name, change := range collections() {
+		r := newReplicated(t)
+		for turn := range 4 {
+			r.turn(func(db *engine.DB) {
+				for i := range 300 {
+					change(db, []byte("c"), turn*300+i, true)
+				}
+			})
+			if chunked := countRows(&r.stored, 'n') > 0; chunked != (turn < 2) {
+				t.Errorf("%s, turn %d: it has chunks: %v", name, turn, chunked)
+			}
 		}
 	}
 }

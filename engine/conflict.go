@@ -44,6 +44,7 @@ type Suspended struct {
 	others   uint64 // changes by units that ran while it was suspended
 	objects  int64  // bytes of all objects when it was suspended
 	walks    walks
+	rowBuf   rowBuffers
 	detached bool // the unit's touches are separated from those of the turn
 }
 
@@ -232,7 +233,7 @@ func (ks *Keyspace) updateSets() *accessSets {
 // would store an unfinished value. The caller may then roll the unit back, commit the turn and retry.
 func (ks *Keyspace) Suspend(inCommand bool) (a *Suspended, final bool) {
 	u := &ks.unit
-	if !u.active || !u.tracksReads || u.applied || u.alone {
+	if !u.active || !u.tracksReads || u.applied && !u.follows || u.alone {
 		return nil, true
 	}
 	f := ks.updateSets()
@@ -300,6 +301,7 @@ func (a *Suspended) swap(ks *Keyspace) {
 	ks.events.list, a.events = a.events, ks.events.list
 	ks.reads, a.reads = a.reads, ks.reads
 	ks.walks, a.walks = a.walks, ks.walks
+	ks.rowBuf, a.rowBuf = a.rowBuf, ks.rowBuf
 }
 
 // Resume continues the unit that was suspended last. No other unit may be running.

@@ -200,6 +200,9 @@ func (d *Decoder) element(key, value []byte) error {
 	if key[0] == rowElement {
 		return d.put(key[elementPrefix:], value)
 	}
+	if sub := key[elementPrefix:]; len(sub) > 0 && sub[0] == subRange {
+		return dropRange(d.obj, sub[1:])
+	}
 	return readChunkRow(d.obj, key[elementPrefix:], value, d.put, func(sub []byte) {
 		d.fill()
 		d.obj.dropElement(sub)

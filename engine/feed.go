@@ -93,7 +93,7 @@ func (f *Feed) Read(first int) int {
 	var id uint64
 	for i := ks.unit.first + first; i < ks.turn.touches.Len(); i++ {
 		switch t := ks.turn.touches.At(i); t.kind {
-		case touchElement, touchPatch, touchObject, touchWhole, touchBase, touchBuffer:
+		case touchElement, touchRange, touchPatch, touchObject, touchWhole, touchBase, touchBuffer:
 			o := ks.objects.at(t.obj)
 			if o.v == nil || o.id != t.id || o.gone {
 				continue

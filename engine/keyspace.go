@@ -142,6 +142,10 @@ type Keyspace struct {
 	ShardsFormat byte
 	// MinChunked is the length from which a new collection is stored in chunks. Tests lower it.
 	MinChunked int
+	// MinBulk is the number of elements from which a trim is stored as a range, and a unit prepares its rows. Tests lower it.
+	MinBulk int
+	// FeedsChanges is set while a Feed reads every unit.
+	FeedsChanges bool
 	// Replaying is set while the commands of a Redis primary run. They may arrive late, so nothing has expired for them.
 	Replaying bool
 	// Watched is set while a History reads every unit. The due fields of a hash then expire together, and not while
@@ -173,7 +177,8 @@ func New(o Options) *Keyspace {
 	if o.Random == nil {
 		panic("engine: Options.Random is required")
 	}
-	ks := &Keyspace{Limits: DefaultLimits(), random: o.Random, ActiveExpire: true, MinChunked: 128, named: map[byte]RowSource{}}
+	ks := &Keyspace{Limits: DefaultLimits(), random: o.Random, ActiveExpire: true, MinChunked: 128, MinBulk: defaultMinBulk,
+		named: map[byte]RowSource{}}
 	ks.objects.next = 1
 	ks.objects.protected = map[uint32]struct{}{}
 	ks.makeDatabases(min(o.Databases, hiddenID))

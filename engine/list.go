@@ -203,9 +203,23 @@ func (l *List) Trim(from, to int) {
 		l.setInline(KindListCompact, b)
 		return
 	}
-	big, before := l.begin()
-	big.l.Trim(from, to-1, big.record)
-	l.end(big, before)
+	l.trimEnd(n-to, false)
+	l.trimEnd(from, true)
+}
+
+// trimEnd removes n elements from an end of a big list.
+func (l *List) trimEnd(n int, front bool) {
+	for n -= l.cutEnd(n, front); n > 0; {
+		step, first := min(n, trimAtOnce), 0
+		if !front {
+			first = l.Len() - step
+		}
+		big, before := l.begin()
+		big.l.DeleteRange(first, first+step-1, big.record)
+		l.db.ks.effort += step * elementEffort
+		l.end(big, before)
+		n -= step
+	}
 }
 
 // Remove removes up to count elements equal to elem and returns how many. A negative count begins at the
@@ -216,7 +230,7 @@ func (l *List) Remove(elem []byte, count int) (n int) {
 	}
 	if !l.small() {
 		big, before := l.begin()
-		n = big.l.Remove(elem, count, big.record)
+		n = big.l.RemoveInSteps(elem, count, big.record, l.db.ks.YieldPoint)
 		l.end(big, before)
 		return n
 	}
@@ -347,9 +361,11 @@ func newBigList() *bigList {
 // in as many changes as there are chunks. Until then the count lacks at most the bytes of one change per chunk.
 func (l *bigList) changed() {
 	if l.changes--; l.changes <= 0 {
-		l.used, l.changes = int64(l.l.MemUsage())+16, l.l.Chunks()
+		l.recount()
 	}
 }
+
+func (l *bigList) recount() { l.used, l.changes = int64(l.l.MemUsage())+16, l.l.Chunks() }
 
 // posBits maps positions to integers whose big-endian bytes sort like them.
 func posBits(pos int64) uint64 { return uint64(pos) ^ 1<<63 }

@@ -42,6 +42,8 @@ type objectSlot struct {
 
 	rows       rowLayout
 	minChunked uint32         // length from which chunks pay, for an object that will probably keep growing
+	outgrown   uint32         // length from which new elements pay for copying its chunks; 0: never
+	tombstones int            // that prepared rows have added to its chunks
 	unchunked  *elementCursor // how far its chunks are copied to element rows, or nil
 }
 

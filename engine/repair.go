@@ -3,7 +3,7 @@ package engine
 // A deposed leader's keyspace has changes that were never committed. A repair reads the rows that they wrote back from the committed store.
 //
 // Hashes, sets, sorted sets and lists are repaired element by element. The rows of other big values depend on each other, so such a value is
-// loaded again. So is one whose object ID the next leader may have given to another value.
+// loaded again. So is a list that has lost a range, and a value whose object ID the next leader may have given to another one.
 
 import (
 	"bytes"
@@ -28,6 +28,7 @@ type Divergence struct {
 }
 
 type divergedObject struct {
+	trimmed  bool                // it has lost a range of elements
 	changed  bool                // more than its header
 	elements map[string]struct{} // sub-keys
 	named    [2]bool             // by a header among the uncommitted rows, and among the committed ones
@@ -100,7 +101,8 @@ func (d *Divergence) Delete(key []byte) {
 // DeleteRange implements RowWriter.
 func (d *Divergence) DeleteRange(from, _ []byte) {
 	if ofObject(from) && len(from) >= elementPrefix {
-		d.object(binary.BigEndian.Uint64(from[4:])).changed = true
+		o := d.object(binary.BigEndian.Uint64(from[4:]))
+		o.changed, o.trimmed = true, o.trimmed || isElementRange(from)
 	} else if d.err == nil {
 		d.err = errors.New("a database was flushed")
 	}
@@ -154,7 +156,7 @@ func (r repair) discardObjects(d *Divergence) {
 			continue
 		}
 		o, diverged := r.ks.objects.at(i), d.objects[id]
-		if diverged.named == [2]bool{true, true} || diverged.changed && !independentElements(o.v) {
+		if diverged.named == [2]bool{true, true} || diverged.trimmed || diverged.changed && !independentElements(o.v) {
 			key := headerKey(nil, int(o.owner), o.name)
 			d.rows[string(key)] = struct{}{}
 			r.Delete(key)
@@ -198,7 +200,9 @@ func (r repair) restore(d *Divergence, key, value []byte) {
 	prefix := r.ks.objects.at(r.objects[id]).home.rowPrefix(nil, id)
 	o := r.openFor(prefix)
 	r.each(o.chunkPrefix(nil), func(sub, value []byte) error {
-		o.rows = chunkRows
+		if o.rows = chunkRows; len(sub) > 0 && sub[0] == subRange {
+			return dropRange(o.v, sub[1:])
+		}
 		return readChunkRow(o.v, sub, value, o.v.putElement, o.v.dropElement)
 	})
 	r.each(prefix, o.v.putElement)
@@ -231,6 +235,11 @@ func (r repair) patch(o *objectSlot, elements map[string]struct{}) {
 		}
 	}
 	if len(inChunks) > 0 {
+		r.each(append(chunks, subRange), func(bounds, _ []byte) error {
+			first, last := string(bounds[:len(bounds)/2]), string(bounds[len(bounds)/2:])
+			maps.DeleteFunc(inChunks, func(sub string, _ bool) bool { return first <= sub && sub <= last })
+			return nil
+		})
 		r.each(append(chunks, subChunk), func(_, chunk []byte) error {
 			return readChunkRow(o.v, []byte{subChunk}, chunk, func(sub, value []byte) error {
 				if !inChunks[string(sub)] {

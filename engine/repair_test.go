@@ -27,7 +27,7 @@ func TestRepair(t *testing.T) {
 		rng, now := rand.New(rand.NewPCG(seed, 5)), int64(1_700_000_000_000_000)
 		turns := func(ks *engine.Keyspace, n int) (e entry) {
 			w := enginetest.NewWorkload(ks, rng.Uint64())
-			w.Now, w.NoFlush = now, true
+			w.Now, w.NoFlush, w.Prepares = now, true, true
 			for range n {
 				w.Turn()
 				ks.EncodeTurn(&e)

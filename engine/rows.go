@@ -15,7 +15,7 @@ import (
 //	"!slots"                               the slots of a shard, see ownership.go
 //	'k' db u8, slot u16, key               header: kind u8, flags u8, [expiry u64 ms], inline value or home db u8, slot u16, object id u64
 //	'k' 255, slot u16, queue, key          a record of the hidden database, see hidden.go
-//	'n' db u8, slot u16, object id u64, sub  many elements at once, or the removal of one of them: see chunks.go
+//	'n' db u8, slot u16, object id u64, sub  many elements at once, or the removal of some of them: see chunks.go
 //	'o' db u8, slot u16, object id u64, sub  element: what object.element gives; for strings see longstring.go
 //	'A'..'Z' name                          rows of other rooms (functions, scripts, users ...), see RowSource
 //
@@ -69,7 +69,7 @@ type rowBuffers struct {
 	key, end, val []byte
 	written       stringRows
 	chunked       []uint32 // objects that this turn stores in chunks
-	tombstones    []uint32 // the object of each tombstone of this turn
+	tombstones    []uint32 // the object of each tombstone of this turn, and of each other row that pays for copies
 }
 
 // rowPrefix appends the prefix that all element rows of object id share.
@@ -103,7 +103,9 @@ func prefixEnd(dst, p []byte) []byte {
 }
 
 // TurnTouched reports whether EncodeTurn has anything to write.
-func (ks *Keyspace) TurnTouched() bool { return ks.turn.touches.Len() > 0 || ks.turn.timed }
+func (ks *Keyspace) TurnTouched() bool {
+	return ks.turn.touches.Len() > 0 || ks.turn.timed || ks.turn.prepared != nil
+}
 
 // TurnBytes estimates the size of the turn's rows so far.
 func (ks *Keyspace) TurnBytes() int { return ks.turn.bytes + ks.turn.touches.Len()*16 }
@@ -127,13 +129,7 @@ func (ks *Keyspace) UnitExceeds(limit int) bool {
 	for i := ks.unit.first; i < ts.Len(); i++ {
 		ks.encodeTouch(&c, ts.At(i))
 	}
-	for i := ks.unit.first; i < ts.Len(); i++ { // encoding has cleared the dirty flags
-		if t := ts.At(i); t.kind == touchEntry {
-			if e := ks.byID[t.db].dict.Find(ks.span(t.name)); e != nil {
-				*entryMeta(e) |= flagDirty
-			}
-		}
-	}
+	ks.markHeadersDirty()
 	ks.unit.bytes = c.bytes
 	return c.bytes > limit
 }
@@ -164,7 +160,7 @@ func (ks *Keyspace) EncodeTurn(w RowWriter) uint64 {
 		w.Set(stateRow, ks.stateValue())
 		ks.stamps.add(ks.nowUs, seq)
 	}
-	ks.turn.timed = false
+	ks.turn.timed, ks.turn.prepared = false, nil
 	ks.turn.touches.Truncate(0)
 	if ks.turn.arena = ks.turn.arena[:0]; cap(ks.turn.arena) > maxKeptArena {
 		ks.turn.arena = nil
@@ -218,6 +214,9 @@ func (ks *Keyspace) encodeRanges(w RowWriter) {
 	for i := range ks.turn.touches.Len() {
 		t := ks.turn.touches.At(i)
 		switch {
+		case t.encoded:
+		case t.kind == touchRange:
+			ks.encodeRange(w, t)
 		case t.single:
 			w.Delete(ks.span(t.name))
 		case t.kind == touchRows, t.kind == touchChunks, t.kind == touchObject && t.had:
@@ -244,15 +243,19 @@ func (ks *Keyspace) encodeRanges(w RowWriter) {
 func (ks *Keyspace) encodeTouches(w RowWriter) {
 	ts := &ks.turn.touches
 	first := ts.Len() // of the touches that have to wait
+	p := ks.turn.prepared
 	for i := range ts.Len() {
-		if i%PrefetchBatch == 0 && i+PrefetchBatch <= ts.Len() {
+		if p == nil && i%PrefetchBatch == 0 && i+PrefetchBatch <= ts.Len() {
 			ks.prefetchTouches(i)
 		}
-		if t := ts.At(i); t.kind < touchWhole {
-			ks.encodeTouch(w, t)
-		} else {
+		if t := ts.At(i); t.kind >= touchWhole {
 			first = min(first, i)
+		} else if !t.encoded {
+			ks.encodeTouch(w, t)
 		}
+	}
+	if p != nil {
+		writeBlock(w, p.block)
 	}
 	for kind := touchWhole; kind <= touchBuffer; kind++ {
 		for i := first; i < ts.Len(); i++ {
@@ -287,6 +290,9 @@ func (ks *Keyspace) encodeTouch(w RowWriter, t *touch) {
 		b.key = append(o.home.rowPrefix(b.key[:0], o.id), ks.span(t.name)...)
 		if b.val, ok = o.v.element(b.val[:0], ks.span(t.name)); ok {
 			w.Set(b.key, b.val)
+			if o.rows == chunkRows && o.outgrown != 0 && o.v.length() > int(o.outgrown) {
+				b.tombstones = append(b.tombstones, t.obj)
+			}
 			return
 		}
 		w.Delete(b.key)

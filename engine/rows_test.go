@@ -18,6 +18,7 @@ func TestRowsGiveTheKeyspace(t *testing.T) {
 	for seed := range seeds {
 		ks, rows := enginetest.New(seed), &enginetest.Rows{}
 		w := enginetest.NewWorkload(ks, seed)
+		w.Prepares = true
 		w.Fault = func(what string) { t.Fatalf("seed %d: %s", seed, what) }
 		for turn := range turns {
 			w.Turn()

@@ -165,14 +165,14 @@ func (x *Exporter) note(t *touch) {
 			}
 			x.mark(db, key)
 		}
-	case touchElement, touchWhole, touchBase, touchPatch, touchBuffer:
+	case touchElement, touchRange, touchWhole, touchBase, touchPatch, touchBuffer:
 		o := ks.objects.at(t.obj)
 		if o.v == nil || o.id != t.id || o.gone || !x.slots.Has(int(o.slot)) {
 			return
 		}
 		db := ks.byID[o.owner]
 		c := x.big[string(x.nameOf(db, o.name))]
-		if c != nil && c.id == o.id && t.kind != touchWhole && t.kind != touchBase {
+		if c != nil && c.id == o.id && t.kind != touchWhole && t.kind != touchBase && t.kind != touchRange {
 			x.noteElements(c, o.v, t)
 			return
 		}

@@ -169,7 +169,7 @@ func (ks *Keyspace) endShardUnit() {
 	for i := ks.unit.first; i < ks.turn.touches.Len(); i++ {
 		t := ks.turn.touches.At(i)
 		switch t.kind {
-		case touchElement, touchWhole, touchBase, touchPatch, touchBuffer:
+		case touchElement, touchRange, touchWhole, touchBase, touchPatch, touchBuffer:
 			ks.objects.measure(t.obj)
 		case touchFlush, touchSwap:
 			ks.shard.flushes++

@@ -52,9 +52,12 @@ func TestExportUnderWrites(t *testing.T) {
 		}
 		source, target, follower := enginetest.New(seed), own(enginetest.New(1), slots.Set{}), enginetest.New(2)
 		w, rng := enginetest.NewWorkload(source, seed), rand.New(rand.NewPCG(seed, 5))
+		w.Prepares = true
 		w.NoFlush = seed%8 != 0
 		write := func() {
-			w.Turn()
+			if w.Turn(); source.TurnPrepared() {
+				source.EncodeTurn(nil)
+			}
 			inUnit(source, func() {
 				q, key := source.Queue('x', 0, "q"), fmt.Appendf(nil, "key:%d", rng.IntN(12))
 				place := []engine.Place{0, 0, engine.Stays, engine.With([]byte("key:1")), engine.With([]byte("key:9"))}[rng.IntN(5)]

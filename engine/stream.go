@@ -125,11 +125,16 @@ func (s *Stream) Delete(id stream.ID) bool {
 	return true
 }
 
-// trimAtOnce is how many entries are removed between two yield points.
+// trimAtOnce is how many elements of a stream or list are removed between two yield points.
 const trimAtOnce = 1000
 
 // Trim removes entries from the front and returns how many.
 func (s *Stream) Trim(spec stream.TrimSpec) (n int) {
+	if n = s.cutFront(spec); spec.Limit > 0 {
+		if spec.Limit -= int64(n); spec.Limit == 0 {
+			return n
+		}
+	}
 	step := spec // takes whole nodes, which go in any case
 	step.Approximate, step.Limit = true, trimAtOnce
 	for spec.Limit == 0 && (spec.ByID || uint64(s.Data().Len()) > spec.MaxLen+trimAtOnce) {
@@ -204,7 +209,10 @@ func (s *Stream) SetGroup(g *stream.Group, last stream.ID, entriesRead int64) {
 // DestroyGroup removes a group with its consumers and pending entries. Unlike other changes of a group, it
 // wakes the clients that wait for the group.
 func (s *Stream) DestroyGroup(g *stream.Group) {
-	eachPending(g, func(p stream.Pending) { s.asidePending(g, p.ID) })
+	eachPending(g, func(p stream.Pending) {
+		s.asidePending(g, p.ID)
+		s.db.ks.YieldPoint(0)
+	})
 	for _, c := range g.Consumers() {
 		s.asideConsumer(g.Name, c.Name)
 	}
@@ -254,6 +262,7 @@ func (s *Stream) DeleteConsumer(g *stream.Group, c *stream.Consumer) int {
 	p, ok := g.NextPendingOf(c, stream.ID{})
 	for ok {
 		s.asidePending(g, p.ID)
+		s.db.ks.YieldPoint(0)
 		next, more := p.ID.Next()
 		if !more {
 			break

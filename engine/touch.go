@@ -24,6 +24,7 @@ const (
 	touchShape                     // something beside the value changed, such as an encoding's name: only undo needs it
 	touchNamed                     // a named row that is not a key: function library, script, ACL user ...
 	touchPin                       // a key was pinned, or unpinned (had): its pin row
+	touchRange                     // a range of elements of a list or stream was removed: see ranges.go
 	touchWhole                     // an object was made with its elements: all their rows
 	touchBase                      // a long string was written as a whole: its base row
 	touchPatch                     // a part of a long string changed: its pages and length
@@ -33,31 +34,33 @@ const (
 // A touch records one change. name points into the turn's arena and prev into the unit's, so that recording
 // allocates nothing.
 type touch struct {
-	kind   touchKind
-	db     uint8  // id of the database
-	had    bool   // element: it existed before; object, entry: it was removed (not made or changed); patch: prev is set
-	made   bool   // entry: the key was absent
-	mute   bool   // entry: its value stays, so WATCH, blocked clients and tracking do not see it
-	part   bool   // entry: prev holds the part of a large string that changes, see changePart
-	single bool   // removed object: its only row is the prefix itself, so it needs no range delete
-	cause  Cause  // see blame
-	obj    uint32 // object index
-	id     uint64 // object id; swap: id of the other database
-	name   span   // key, element or row name
-	prev   span   // element: its previous row value; entry: its previous block, or empty, see old; only under undo
-	old    entry  // entry: the previous one, unless prev has its block, or nil; only under undo
-	undo   any    // flush: the database's previous content; named, shape: func() that restores
+	kind    touchKind
+	db      uint8  // id of the database
+	had     bool   // element: it existed before; object, entry: it was removed (not made or changed); patch: prev is set
+	made    bool   // entry: the key was absent
+	mute    bool   // entry: its value stays, so WATCH, blocked clients and tracking do not see it
+	part    bool   // entry: prev holds the part of a large string that changes, see changePart
+	single  bool   // removed object: its only row is the prefix itself, so it needs no range delete
+	cause   Cause  // see blame
+	obj     uint32 // object index
+	encoded bool   // Prepare has dealt with its row
+	id      uint64 // object id; swap: id of the other database
+	name    span   // key, element or row name
+	prev    span   // element: its previous row value; entry: its previous block, or empty, see old; only under undo
+	old     entry  // entry: the previous one, unless prev has its block, or nil; only under undo
+	undo    any    // flush: the database's previous content; named, shape, range: func() that restores
 }
 
 type span struct{ from, to uint32 }
 
 // turn holds the changes since the last EncodeTurn.
 type turn struct {
-	seq     uint64 // number of the turn, by which the committer acknowledges it
-	touches chunked.List[touch]
-	arena   []byte
-	bytes   int  // estimated size of its units' rows
-	timed   bool // it must store its timestamp: see ShowTime
+	seq      uint64 // number of the turn, by which the committer acknowledges it
+	touches  chunked.List[touch]
+	arena    []byte
+	bytes    int       // estimated size of its units' rows
+	prepared *prepared // rows of its last unit
+	timed    bool      // it must store its timestamp: see ShowTime
 }
 
 // unit is the running unit: one command, one MULTI or one script.
@@ -81,6 +84,8 @@ type unit struct {
 	alone       bool       // see RunAlone
 	once        bool       // see RunOnce
 	suspension  *Suspended // its read and write sets and saved state, or nil
+	follows     bool       // an Applier runs it
+	prepared    *prepared  // see Prepare
 	reads       *Reads     // see RecordReads
 
 	viewsRead, viewsKept, viewsChanged ViewSet // kept: see ReadSnapshot
@@ -113,8 +118,8 @@ func (ks *Keyspace) Turn() uint64 { return ks.turn.seq }
 
 // Begin starts a unit. With undo every touch also records the previous value, so that Rollback can restore it.
 func (ks *Keyspace) Begin(undo bool) {
-	if ks.unit.active {
-		panic("engine: Begin inside a unit")
+	if ks.unit.active || ks.turn.prepared != nil {
+		panic("engine: Begin inside a unit, or before its prepared rows are encoded")
 	}
 	ks.unit = unit{active: true, applied: ks.Following, undo: undo, undone: undo, first: ks.turn.touches.Len(), arena: len(ks.turn.arena),
 		events: len(ks.events.list), dirty: ks.stats.Dirty, objects: ks.objects.used, saw: ks.SawNamed()}
@@ -135,6 +140,10 @@ func (ks *Keyspace) End() Outcome {
 	if !u.active {
 		panic("engine: End outside a unit")
 	}
+	touched := ks.UnitTouched()
+	if u.prepared != nil {
+		ks.adoptPrepared(u.prepared)
+	}
 	if u.reads != nil {
 		ks.completeReads(u)
 	}
@@ -145,10 +154,10 @@ func (ks *Keyspace) End() Outcome {
 		ks.turn.touches.Truncate(u.first)
 		ks.turn.arena = ks.turn.arena[:u.arena]
 	}
-	o := Outcome{Touched: ks.UnitTouched(), Saw: u.saw}
+	o := Outcome{Touched: touched && !u.applied, Saw: u.saw}
 	if o.Touched {
 		ks.turn.bytes += u.bytes
-		if ks.shard != nil {
+		if ks.shard != nil && !(ks.TurnPrepared() && ks.exporting()) { // adoptPrepared has done it
 			ks.endShardUnit()
 		}
 		ks.finishTouches(u)
@@ -299,6 +308,9 @@ const undoYieldTouches = 256
 
 // undoTo undoes the touches from index first on, newest first.
 func (ks *Keyspace) undoTo(first, arena, events int, dirty uint64) {
+	if ks.unit.prepared != nil {
+		ks.discardPrepared()
+	}
 	var stand [][]byte // named rows whose changes cannot be undone
 	for i := ks.turn.touches.Len() - 1; i >= first; i-- {
 		if i%undoYieldTouches == 0 && ks.Meanwhile != nil {
@@ -347,7 +359,7 @@ func (ks *Keyspace) undoTo(first, arena, events int, dirty uint64) {
 			ks.byID[t.db].setPin(ks.span(t.name), t.had)
 		case touchSwap:
 			ks.swap(ks.byID[t.db], ks.byID[t.id])
-		case touchShape, touchNamed:
+		case touchShape, touchNamed, touchRange:
 			if f, _ := t.undo.(func()); f != nil {
 				f()
 			} else if t.kind == touchNamed {

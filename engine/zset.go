@@ -198,14 +198,31 @@ func (z *ZSet) RemoveRange(from, to int) int {
 		z.setInline(KindZSetCompact, compact.Delete(b, compact.Index(b, 2*from), 2*(to-from)))
 		return to - from
 	}
-	var member []byte
-	for range to - from {
-		m, _ := z.big().At(from)
-		member = append(member[:0], m...)
-		z.Remove(member)
+	ks := z.db.ks
+	if !z.touched {
+		z.touched = true
+		z.db.modified(z.key)
+	}
+	for left := to - from; left > 0; left -= removeAtOnce {
+		n := min(left, removeAtOnce)
+		i, o := z.object()
+		cur, before := z.big().Seek(from), o.memory()
+		cur.Prefetch(min(n, PrefetchBatch))
+		for range n {
+			var score [8]byte
+			binary.BigEndian.PutUint64(score[:], math.Float64bits(cur.Score()))
+			ks.touchWith(i, cur.Member(), score[:], true)
+			cur.Next()
+		}
+		z.big().DeleteRange(from, from+n-1, nil)
+		ks.effort += n * elementEffort
+		z.grew(o, before)
 	}
 	return to - from
 }
+
+// removeAtOnce is how many members RemoveRange removes between two yield points.
+const removeAtOnce = 32
 
 // Rank returns the rank and score of a member.
 func (z *ZSet) Rank(member []byte) (rank int, score float64, ok bool) {

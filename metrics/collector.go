@@ -33,6 +33,7 @@ type collector struct {
 type descriptions struct {
 	build, errors, dbKeys, dbExpiring, dbTTL, replicaLag, replicaOffset *prometheus.Desc
 	replicaUp, unreachable, alternate, turns, commits                   *prometheus.Desc
+	userCalls, userTime                                                 *prometheus.Desc
 	command, commandRejected, commandFailed                             *prometheus.Desc
 	script, scriptErrors, scriptRollbacks, scriptKills                  *prometheus.Desc
 	scriptWait, scriptWaitMax, scriptLongWaits                          *prometheus.Desc
@@ -47,6 +48,8 @@ func newCollector(figures func(context.Context) (server.Figures, error)) *collec
 		build: desc("build_info", "Always 1. Labels give the evald version and the compatible Redis version.",
 			"version", "redis"),
 		errors:        desc("errors_total", "Error replies, by code.", "code"),
+		userCalls:     desc("user_script_calls_total", "Runs of scripts and functions, for the 100 users with the most time.", "user"),
+		userTime:      desc("user_script_seconds_total", "Run time of scripts and functions, for the 100 users with the most.", "user"),
 		dbKeys:        desc("db_keys", "Keys per database.", "db"),
 		dbExpiring:    desc("db_keys_expiring", "Keys with a TTL per database.", "db"),
 		dbTTL:         desc("db_ttl_average_seconds", "Average TTL of keys that have one.", "db"),
@@ -136,6 +139,11 @@ func (c *collector) collectInfo(p page, in info) {
 		switch {
 		case strings.HasPrefix(name, "errorstat_"):
 			codes[strings.TrimPrefix(name, "errorstat_")] = uint64(pairs(value)["count"])
+		case strings.HasPrefix(name, "script_user"):
+			numbers, user, _ := strings.Cut(value, ",name=")
+			user = strings.ToValidUTF8(user, "?")
+			p.counter(c.d.userCalls, uint64(pairs(numbers)["calls"]), user)
+			p.put(prometheus.NewConstMetric(c.d.userTime, prometheus.CounterValue, pairs(numbers)["usec"]/1e6, user))
 		case database.MatchString(name):
 			db := pairs(value)
 			p.gauge(c.d.dbKeys, db["keys"], name[2:])

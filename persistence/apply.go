@@ -33,8 +33,9 @@ type applier struct {
 	stuck      bool      // the flush waits for disk space
 	closing    bool
 	ended      bool
-	wrote      bool // rows came since the last call of rest
+	wrote      int // bytes of rows since the last call of rest
 
+	most       atomic.Int64 // limit, for callers that must not wait for mu
 	held       atomic.Int64 // bytes of both buffers and the pool
 	unflushed  atomic.Int64 // bytes of both buffers
 	needed     atomic.Int64 // free space that the last flush has lacked
@@ -74,7 +75,7 @@ func (t *Tables) gather(batch []byte, logged int, number, term uint64) {
 	if a.active.size >= a.capacity && a.capacity < a.limit && time.Since(a.began) < quickFill {
 		a.resize(2*a.active.size, 0)
 	}
-	a.number, a.term, a.wrote = number, term, a.wrote || len(batch) > emptyBatch
+	a.number, a.term, a.wrote = number, term, a.wrote+len(batch)-emptyBatch
 	a.logged += int64(logged)
 	a.measure()
 	t.countRows(len(batch))
@@ -146,6 +147,21 @@ func (t *Tables) awaitFlush(number uint64, patient bool) error {
 		a.change.Wait()
 	}
 	return nil
+}
+
+// aheadBytes is the size of a write buffer whose flush takes about as long as its fsyncs.
+const aheadBytes = 4 << 20
+
+// FlushAhead returns a function that flushes the write buffer, or nil if that holds little. A checkpoint or snapshot right after it then
+// pauses writes only briefly, because it must flush only what has come meanwhile. Any goroutine may call both.
+func (t *Tables) FlushAhead() (flush func()) {
+	if t.applier.unflushed.Load() < aheadBytes {
+		return nil
+	}
+	return func() {
+		newest, _ := t.Applied()
+		_ = t.applyThrough(newest) // the checkpoint reports a full disk
+	}
 }
 
 // applySoon starts a flush without waiting for it.
@@ -237,15 +253,17 @@ func (t *Tables) flushPatiently(w *writeBuffer, number uint64) (uint64, error) {
 	}
 }
 
-// rest is called once a second. After a second without writes it returns the buffers' memory. A few rows stay in the active
-// buffer, or a trickle of writes would make a table each.
+// trickle is in bytes per second.
+const trickle = 128 << 10
+
+// rest is called once a second. After a second with at most a trickle of writes it returns the buffers' memory. A few rows stay in the
+// active buffer, or the trickle would make a table each second.
 func (t *Tables) rest() {
 	a := &t.applier
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	switch {
-	case a.wrote || a.spare == nil:
-		a.wrote = false
+	case a.wrote > trickle || a.spare == nil:
 	case int64(a.active.size) > t.opts.Memory/4:
 		a.asked = a.number
 		a.change.Broadcast()
@@ -254,6 +272,7 @@ func (t *Tables) rest() {
 	default:
 		a.pool, a.heads, *a.spare = pagePool{}, nil, writeBuffer{pool: &a.pool}
 	}
+	a.wrote = 0
 	a.measure()
 }
 

@@ -54,15 +54,15 @@ func (t *Tables) FitBuffers(maxMemory int) {
 	t.applier.mu.Lock()
 	defer t.applier.mu.Unlock()
 	t.applier.limit = int(size)
+	t.applier.most.Store(size)
 	t.applier.resize(t.applier.capacity, t.compactor.live.Load())
+	t.applier.change.Broadcast() // a flush may be due now, and commits wait for it
 }
 
 // Memory returns what the buffers take, and what they may take.
 func (t *Tables) Memory() (used, limit int64) {
 	m := t.pebbleMetrics.Load()
 	a := &t.applier
-	a.mu.Lock()
-	defer a.mu.Unlock()
 	used = int64(m.MemTable.Size+m.MemTable.ZombieSize) + m.BlockCache.Size + a.held.Load()
-	return used, max(t.opts.Memory, int64(a.limit)*5/3)
+	return used, max(t.opts.Memory, a.most.Load()*5/3)
 }

@@ -8,8 +8,10 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/batchrepr"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/base/rowblock"
 )
 
 // The commit path:
@@ -47,6 +49,7 @@ type queue struct {
 	}
 
 	rows       rows
+	late       lateQueue
 	deltas     deltas
 	logged     int       // size of the newest commit in the WAL
 	committing int       // bytes of the batch that is being committed
@@ -57,7 +60,7 @@ type queue struct {
 }
 
 func (s *Store) start() {
-	s.work.L, s.room.L, s.advanced.L = &s.mu, &s.mu, &s.mu
+	s.work.L, s.room.L, s.advanced.L, s.late.shorter.L = &s.mu, &s.mu, &s.mu, &s.late.mu
 	s.growing, s.spare = s.newBatch(), s.newBatch()
 	s.inline.write = s.commitInline
 	s.notify = func() {}
@@ -90,6 +93,16 @@ func (r *rows) Set(key, value []byte) {
 	copy(op.Key, key)
 	copy(op.Value, value)
 	_ = op.Finish() // only indexed batches have errors
+}
+
+// WriteBlock adds rows that were encoded in advance. The block's memory usually becomes that of the batch.
+func (r *rows) WriteBlock(block rowblock.Block) {
+	data := block.AppendTo(r.b.Repr())
+	count := r.b.Count() + uint32(block.Count)
+	if batchrepr.SetCount(data, count); count >= lateRows {
+		r.b = new(pebble.Batch) // SetRepr reads every row of a batch that has a database. bufferLater keeps this one from being reused
+	}
+	_ = r.b.SetRepr(data) // it fails only for rows of an unknown kind
 }
 
 func (r *rows) Delete(key []byte) {
@@ -144,8 +157,9 @@ func (s *Store) handOver(seq uint64) {
 	}
 	s.encoding = false
 	s.last = seq
+	s.growing = s.rows.b // WriteBlock replaces it
 	s.counters.turns.Add(1)
-	s.SetUnapplied(int64(s.committing + s.growing.Len()))
+	s.SetUnapplied(int64(s.committing+s.growing.Len()) + s.late.bytes.Load())
 }
 
 // CommitInline is Commit for a caller that may write to the disk itself. If the store expects that to be quick, it
@@ -185,7 +199,7 @@ func (s *Store) quick(maySync bool) bool {
 	if Policy(s.policy.Load()) == Always && !(maySync && s.wal.syncsWithin(inlineSync)) {
 		return false
 	}
-	return s.growing.Len() <= inlineBytes && s.wal.fits(s.growing.Len()) && !s.applier.full.Load() && !s.Throttles()
+	return s.rows.b.Len() <= inlineBytes && s.wal.fits(s.rows.b.Len()) && !s.applier.full.Load() && !s.Throttles()
 }
 
 // SyncTime returns how long the newest sync has taken. Any goroutine may call it.
@@ -201,13 +215,21 @@ func (s *Store) takeBatch() (b *pebble.Batch, seq uint64) {
 
 // giveBack ends a commit: it hands the rows to the applier, and the batch becomes the spare.
 func (s *Store) giveBack(b *pebble.Batch, number uint64) {
+	queued, taken := false, false
 	if number > 0 {
-		s.gather(b.Repr(), s.logged, number, 0)
+		if queued, taken = s.bufferLater(b, number); !queued {
+			s.gather(b.Repr(), s.logged, number, 0)
+		}
 	}
-	b = s.recycled(b)
+	if taken {
+		b = s.newBatch()
+	} else {
+		b = s.recycled(b)
+	}
 	s.mu.Lock()
-	s.spare = b
-	s.disk.unapplied.Add(-min(int64(s.committing), s.disk.unapplied.Load()))
+	if s.spare = b; !queued {
+		s.disk.unapplied.Add(-min(int64(s.committing), s.disk.unapplied.Load()))
+	}
 	s.committing = 0
 	more := s.closing || s.last != s.durable.Load()
 	s.mu.Unlock()
@@ -215,6 +237,13 @@ func (s *Store) giveBack(b *pebble.Batch, number uint64) {
 		s.work.Signal()
 	}
 	s.advanced.Broadcast()
+}
+
+// settled notes that the write buffer has got so many bytes of queued commits.
+func (s *Store) settled(bytes int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.disk.unapplied.Add(-min(int64(bytes), s.disk.unapplied.Load()))
 }
 
 // newBatch returns an empty batch. The write buffer may keep one of largeBatch bytes, so Reset must not reuse that.
@@ -237,6 +266,9 @@ func (s *Store) recycled(b *pebble.Batch) *pebble.Batch {
 
 // walRecord returns what the WAL gets for a batch.
 func (s *Store) walRecord(b *pebble.Batch) []byte {
+	if b.Count() >= lateRows || s.late.bytes.Load() > 0 {
+		return b.Repr()
+	}
 	s.applier.mu.Lock()
 	defer s.applier.mu.Unlock()
 	return s.deltas.encode(b.Repr(), s.applier.active)
@@ -387,6 +419,7 @@ func (s *Store) finish() {
 	s.mu.Unlock()
 	s.work.Signal()
 	s.run.Wait()
+	s.late.wait()
 	if !s.failed.Load() {
 		s.syncLog()
 	}

@@ -66,6 +66,7 @@ func (r *crashRun) generation(ks *engine.Keyspace) (*engine.Keyspace, error) {
 		return nil, err
 	}
 	r.work = enginetest.NewWorkload(ks, r.rng.Uint64())
+	r.work.Prepares = true
 	r.work.Now = max(r.work.Now, ks.NowMicros())
 	r.states, r.turns, r.floor = [][32]byte{ks.Digest()}, []uint64{0}, 0
 	for range r.rng.IntN(60) {

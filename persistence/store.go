@@ -146,6 +146,7 @@ func (s *Store) open() error {
 	s.disk.size(&s.Tables)
 	s.applier.capacity, s.applier.maxLog = int(min(s.opts.MemTableSize, s.opts.Memory/2)), 2*s.opts.LogBytes
 	s.applier.limit = s.applier.capacity
+	s.applier.most.Store(int64(s.applier.limit))
 	s.applier.maxBacklog = min(maxBacklog, max(2*s.opts.QueueBytes, int(s.opts.MemTableSize)))
 	s.live.known = !exists
 	if s.opts.ReadOnly {

@@ -5,11 +5,13 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/evald/evald/internal/base/bigcopy"
+	"github.com/evald/evald/internal/base/rowblock"
 	"github.com/evald/evald/internal/base/storeformat"
 )
 
@@ -74,6 +76,11 @@ func (b *batch) Set(key, value []byte) {
 	}
 	b.row(pebble.InternalKeyKindSet, key)
 	b.data = bigcopy.Append(binary.AppendUvarint(b.data, uint64(len(value))), value)
+}
+
+// WriteBlock adds rows that were encoded in advance.
+func (b *batch) WriteBlock(block rowblock.Block) {
+	b.data, b.count = block.AppendTo(b.data), b.count+uint32(block.Count)
 }
 
 func (b *batch) Delete(key []byte) { b.row(pebble.InternalKeyKindDelete, key) }
@@ -147,10 +154,15 @@ func rowCount(e *raftpb.Entry) int {
 	return int(binary.LittleEndian.Uint32(d[entryHead+8:]))
 }
 
+// joinStep is how many bytes a reader copies at once.
+const joinStep = 128 << 10
+
 // reader takes committed entries in order, and puts parts together.
 type reader struct {
 	parts [][]byte
 	term  uint64 // of the parts
+
+	yield func(bytes int) // if set, it is called while parts are joined
 }
 
 // next returns the rows that e completes, as a batch of Pebble's; nil if it carries none. If part is true, more entries must
@@ -178,7 +190,11 @@ func (r *reader) next(e *raftpb.Entry) (rows []byte, part bool, err error) {
 	}
 	rows = make([]byte, 0, len(r.parts)*len(r.parts[0])+len(d))
 	for _, part := range append(r.parts, d[entryHead:]) {
-		rows = bigcopy.Append(rows, part)
+		for piece := range slices.Chunk(part, joinStep) {
+			if rows = append(rows, piece...); r.yield != nil {
+				r.yield(len(piece))
+			}
+		}
 	}
 	r.parts = nil
 	return rows, false, nil

@@ -51,6 +51,10 @@ func (f *feed) next(log raft.Storage, readable uint64, w engine.RowWriter) (rest
 	if err != nil {
 		return false, fmt.Errorf("read log entry %d: %w", f.index+1, err)
 	}
+	if a, ok := w.(*engine.Applier); ok && f.reader.parts != nil {
+		f.reader.yield = a.YieldPoint
+		defer func() { f.reader.yield = nil }()
+	}
 	for _, e := range entries {
 		rows, _, err := f.reader.next(e)
 		if err == nil && rows != nil {

@@ -242,6 +242,14 @@ func (s *Store) Checkpoint(dir string) error {
 	return s.n.tables.Checkpoint(dir)
 }
 
+// FlushAhead is persistence.Tables.FlushAhead.
+func (s *Store) FlushAhead() (flush func()) {
+	if tables, ok := s.n.tables.(interface{ FlushAhead() func() }); ok {
+		return tables.FlushAhead()
+	}
+	return nil
+}
+
 // ReadCommitted calls read with a snapshot of the rows that has every turn handed over so far. Any goroutine may call it.
 func (s *Store) ReadCommitted(read func(engine.RowScanner) error) error {
 	if err := s.settle(); err != nil {

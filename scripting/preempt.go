@@ -38,6 +38,20 @@ func Quantum(pause int64) int64 {
 	return min(max(4*pause, shortQuantum), longQuantum)
 }
 
+// Whether a run is slow is decided by its work, in steps of the VM. By the clock, a lock script would count as slow whenever the process loses
+// the CPU for a moment, and then wait for all slow scripts.
+const (
+	heavyWork = 50_000 // from which a run that has taken DefaultPreemptAfter is slow
+	callWork  = 50     // of a redis.call
+	yieldWork = 3000   // between two yield points inside a command
+	stepBytes = 64     // of memory, for commands that copy long strings
+)
+
+// work returns what the running script has done so far.
+func (r *Runtime) work() int64 {
+	return r.state.Steps() + int64(r.run.calls)*callWork + r.run.yields*yieldWork + r.state.Memory()/stepBytes
+}
+
 // eagerSlice is the number of steps in a slice if tests want scripts to be preempted earlier.
 const eagerSlice = 100
 
@@ -72,7 +86,8 @@ func (r *Runtime) maybePreempt(now int64) bool {
 	if now-max(u.started, u.yielded) < min(after, quantum) {
 		return false
 	}
-	if u.slow = u.slow || now-u.started >= DefaultPreemptAfter; u.slow && !r.state.Waits() {
+	work := r.work()
+	if u.slow = u.slow || now-u.started >= DefaultPreemptAfter && work >= heavyWork; u.slow && !r.state.Waits() {
 		// Let Go's garbage collector take its share of this CPU in small steps. Otherwise it takes up to 6 ms at once when Go
 		// preempts the loop, which happens every 10 ms.
 		r.unmetered(runtime.Gosched)
@@ -82,7 +97,7 @@ func (r *Runtime) maybePreempt(now int64) bool {
 	}
 	short := now-u.started < after
 	u.pause = 0
-	return r.canPreempt() && (!r.opt.Waiting(0, short) || r.preempt(short))
+	return r.canPreempt() && (!r.opt.Waiting(0, short) || r.preempt(short || work < heavyWork && after >= DefaultPreemptAfter))
 }
 
 // YieldInCall is the yield hook for a long command inside redis.call: it may preempt the script. It can raise engine.Conflict,
@@ -90,6 +105,7 @@ func (r *Runtime) maybePreempt(now int64) bool {
 func (r *Runtime) YieldInCall() {
 	r.stopOvertime()
 	r.run.inCall = true
+	r.run.yields++
 	if r.maybePreempt(r.opt.Env.Nanotime()) {
 		now := r.opt.Env.Nanotime()
 		r.run.yielded, r.run.sliced = now, now

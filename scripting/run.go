@@ -48,7 +48,7 @@ type run struct {
 	native   *lua.Call // the redis.call under way
 	inCall   bool      // its command is at a yield point
 	depth    int       // of custom commands that call each other
-	slow     bool      // it has run for Limits.AsideAfter
+	slow     bool      // it has run for DefaultPreemptAfter, and done heavyWork
 	once     bool      // it cannot be undone and run again
 
 	nonPreemptible bool
@@ -60,6 +60,7 @@ type run struct {
 	starved    bool  // Options.Afford has refused it
 	exact      int   // bytes held outside of Lua up to which an estimate is enough
 	calls      uint64
+	yields     int64 // inside its commands
 	touches    int
 	bytes      int64
 	stats      *stats // nil: not counted
@@ -84,7 +85,7 @@ func (r *Runtime) begin(c *command.Ctx, name string, l scriptLimits, readOnly bo
 		AnyCommand: r.AnyCommand,
 		AnySlot:    l.flags&(flagCompat|flagCrossSlot) != 0,
 	}
-	u.killed, u.steps, u.calls, u.depth = false, 0, 0, 0
+	u.killed, u.steps, u.calls, u.yields, u.depth = false, 0, 0, 0, 0
 	u.caller, u.out, u.args, u.stats = c, c.Reply, c.Args, st
 	x := &u.ctx
 	x.KS, x.Env, x.DB, x.Client, x.Mode, x.Reply = c.KS, c.Env, c.DB, c.Client, c.Mode|command.InScript, &u.sink

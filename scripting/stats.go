@@ -27,7 +27,7 @@ type stats struct {
 	rolled   uint64 // runs undone
 	killed   uint64
 	listed   bool // it is among the busiest, or can never be
-	slow     int8 // rises with runs that took DefaultPreemptAfter, and falls with others
+	slow     int8 // rises with slow runs, and falls with others
 }
 
 // A run that took long counts twice. So a script is slow if a third of its runs are. One run may have been held up by chance.

@@ -45,7 +45,7 @@ func (s *Server) updateRole() {
 			return
 		}
 	}
-	if err := s.apply(func(a *engine.Applier) (err error) { m.rest, err = m.store.Follow(a); return err }); err != nil {
+	if err := s.apply(s.follow); err != nil {
 		s.ending.err, s.ending.stopped = err, true
 		return
 	}

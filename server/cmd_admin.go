@@ -132,6 +132,7 @@ func (s *Server) backup(x *command.Ctx) error {
 	case !filepath.IsAbs(dir):
 		dir = filepath.Join(s.config.Dir, dir)
 	}
+	s.beforeFreeze()
 	if s.shards.Enabled() {
 		if all, err := s.shards.BackUp(x, dir, partial); all {
 			return err

@@ -186,6 +186,7 @@ func (s *Server) configResetStat(x *command.Ctx) error {
 	}
 	s.stats = stats.Counters{PeakMemory: s.usedMemory()}
 	s.saving.finished, s.live.Stats = 0, live.Stats{}
+	s.sched.shares.resetStats()
 	*s.ks.Stats() = engine.Stats{Dirty: s.ks.Stats().Dirty}
 	x.Reply.Status("OK")
 	return nil

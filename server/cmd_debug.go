@@ -79,6 +79,9 @@ SET-ACTIVE-EXPIRE <0|1>
 SET-ASIDE-AFTER <microseconds>
     Preempt a script or command after it has run for this long: an
     extension, for tests. With 0, preempt at every opportunity.
+SET-BULK-THRESHOLD <elements>
+    Treat a change of this many elements as a bulk change: an extension, for
+    tests.
 SET-DISABLE-DENY-SCRIPTS <0|1>
     Let scripts call the commands that are denied to them, or not.
 SLEEP <seconds>
@@ -153,6 +156,13 @@ func (s *Server) debug(x *command.Ctx) error {
 			return command.ErrOutOfRange
 		}
 		s.scripts.Limits.AsideAfter = us * 1000
+		r.Status("OK")
+	case name == "set-bulk-threshold" && n == 3:
+		elements, err := x.Int(2)
+		if err != nil || elements < 1 || elements > 1<<24 {
+			return command.ErrOutOfRange
+		}
+		s.ks.MinBulk = int(elements)
 		r.Status("OK")
 	case name == "sleep" && n == 3:
 		seconds, err := x.Float(2)

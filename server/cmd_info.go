@@ -36,6 +36,7 @@ var infoSections = []struct {
 	{"commandstats", true, (*Server).infoCommandStats, "Commandstats"},
 	{"errorstats", false, (*Server).infoErrorStats, "Errorstats"},
 	{"latencystats", true, (*Server).infoLatencyStats, "Latencystats"},
+	{"scriptusers", true, func(s *Server, b *strings.Builder) { s.sched.shares.info(b) }, "Scriptusers"},
 	{"tls", false, func(s *Server, b *strings.Builder) { s.tls.info(b) }, "TLS"},
 	{"cluster", false, (*Server).infoCluster, "Cluster"},
 	{"keyspace", false, (*Server).infoKeyspace, "Keyspace"},

@@ -86,6 +86,7 @@ type conn struct {
 	holds     []hold      // replies in out that wait for a commit
 	db        *engine.DB
 	user      *acl.User
+	userTime  *userTime // of user; nil until it is needed
 	authed    bool
 	password  string       // of a login during the load, until usersLoaded has checked it again
 	triggers  trigger.Mode // CLIENT TRIGGERS
@@ -157,7 +158,7 @@ func (s *Server) newConn(fd int) *conn {
 
 // setUser makes u the client's user.
 func (c *conn) setUser(u *acl.User, authenticated bool) {
-	c.user, c.authed = u, authenticated
+	c.user, c.authed, c.userTime = u, authenticated, nil
 	c.in.Unauthenticated = !authenticated
 	if c.live != nil {
 		c.s.live.userChanged(c)

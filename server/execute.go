@@ -21,6 +21,7 @@ type running struct {
 	client      *conn
 	parsing     bool   // a connection's input is being cut into commands
 	replyAt     int    // where the unit's reply begins in its client's output
+	follows     bool   // the unit applies a leader's entries
 	late        bool   // a command of the unit took clockGrain or longer: the turn's time is old
 	invalidated int    // touches of the unit that tracking clients have been told of
 	units       uint64 // finished
@@ -226,6 +227,7 @@ func (s *Server) runUnit(c *conn, x *command.Ctx, from int) {
 		s.callbacks.fire(c, x.Spec, db)
 	}
 	s.admitToDisk(c, spec, db)
+	s.prepareRows(spec)
 	s.endUnit(c, from)
 }
 
@@ -353,6 +355,9 @@ func (s *Server) endUnit(c *conn, from int) {
 	if s.pushes.list.len() > 0 {
 		s.pushes.deliver(seq)
 	}
+	if s.ks.TurnPrepared() {
+		s.commit()
+	}
 	if len(s.waits.ready) > 0 {
 		s.serveWaits()
 	}
@@ -377,7 +382,7 @@ func (s *Server) touched(db int, key []byte) {
 func (s *Server) continueClient(c *conn) {
 	if args := c.paused; args != nil {
 		if c.flags&waitsSlow != 0 && s.scripts.SlowMustWait() {
-			s.preempt.waits = append(s.preempt.waits, yielded{c, args})
+			s.preempt.waits = append(s.preempt.waits, yielded{c, args, s.preempt.depth})
 			return
 		}
 		if c.flags&commitsFirst != 0 {

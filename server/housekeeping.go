@@ -20,6 +20,7 @@ func (s *Server) cron() {
 	if s.preempt.depth == 0 && !s.env.Loading { // a running script confines the collector, and a load has its own pace
 		s.gc.Clustered = s.member.inCluster()
 		s.gc.Tick(calls, s.config.MaxMemory)
+		s.gc.Trim(s.usedMemory())
 	}
 	s.stats.CommandsRate.Sample(s.clock.Uptime, calls)
 	s.stats.InRate.Sample(s.clock.Uptime, s.stats.BytesIn)
@@ -48,5 +49,6 @@ func (s *Server) cron() {
 		s.sockets.spareIn.Release()
 		s.sockets.spareOut.Release()
 		s.ks.DropSpare()
+		s.sched.shares.forget(func(name string) bool { return s.acl.users[name] != nil })
 	}
 }

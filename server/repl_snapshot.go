@@ -38,12 +38,15 @@ type tempFile struct {
 	err  error
 }
 
-// takeFile returns the file for the next snapshot. Until a goroutine has created it, ok is false.
+// takeFile returns the file for the next snapshot. Until a goroutine has flushed the store and created it, ok is false.
 func (d *downstream) takeFile() (f tempFile, ok bool) {
 	if d.nextFile == nil {
-		created, dir := make(chan tempFile, 1), d.config.Dir
+		created, dir, flush := make(chan tempFile, 1), d.config.Dir, flushAhead(*d.store)
 		d.nextFile = created
 		d.snapshots.Go(func() {
+			if flush != nil {
+				flush()
+			}
 			file, err := redisrepl.TempFile(dir)
 			created <- tempFile{file, err}
 			d.wake()

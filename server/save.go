@@ -109,6 +109,7 @@ func (s *Server) bgsave(x *command.Ctx) error {
 	if len(x.Args) > 2 || len(x.Args) == 2 && !x.Is(1, "schedule") {
 		return command.ErrSyntax
 	}
+	s.beforeFreeze()
 	if err := sv.refusal(); err != nil {
 		return err
 	}

@@ -38,6 +38,7 @@ type scheduler struct {
 	owed     int64 // ns that the next turn gives to slow clients
 	lastLong int   // descriptor of the slow client that was served last
 	bulk     bulk
+	shares   scriptShares
 }
 
 // worker is what the scheduler can have the loop do.

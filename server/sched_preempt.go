@@ -27,8 +27,9 @@ type preemption struct {
 
 // yielded is a command that waits for the end of a script. args are c.paused, unless something else has ended the wait.
 type yielded struct {
-	c    *conn
-	args [][]byte
+	c     *conn
+	args  [][]byte
+	depth int // so many units were preempted: it cannot run before the last of them has ended
 }
 
 func (y yielded) waits() bool { return len(y.c.paused) > 0 && &y.c.paused[0] == &y.args[0] }
@@ -37,7 +38,7 @@ func (y yielded) waits() bool { return len(y.c.paused) > 0 && &y.c.paused[0] == 
 type level struct {
 	readBuf []byte
 	events  []poll.Event
-	client  *conn  // whose script is preempted
+	client  *conn  // whose script is preempted; nil for a follower's applier
 	output  output // of that client
 	began   int64  // ns
 
@@ -159,11 +160,13 @@ func (s *Server) nestedTurn() {
 		s.running.preemptedAt = began
 	}
 	l.client, l.ctx, l.running, l.pushes, l.buf = s.running.client, s.ctx, s.running, s.pushes.pushes, s.sockets.readBuf
-	l.client.flags |= isPreempted
-	if late := l.client.late; late != nil { // all messages together must keep the client's limit
-		l.output, l.client.late = *late, nil
+	if c := l.client; c != nil {
+		c.flags |= isPreempted
+		if c.late != nil { // all messages together must keep the client's limit
+			l.output, c.late = *c.late, nil
+		}
+		c.swapOutput(&l.output)
 	}
-	l.client.swapOutput(&l.output)
 	l.began = began
 	s.preempt.depth++
 	s.stats.Preemptions++
@@ -172,12 +175,14 @@ func (s *Server) nestedTurn() {
 	s.delays.BeginNested(began)
 	s.phases.run(nested)
 
-	s.gate.restoreOutput(l.client, &l.output)
+	if c := l.client; c != nil {
+		s.gate.restoreOutput(c, &l.output)
+		c.flags &^= isPreempted
+	}
 	units := s.running.units // not restored: a watch identifies its execution unit by this number
 	s.ctx, s.running, s.pushes.pushes, s.sockets.readBuf = l.ctx, l.running, l.pushes, l.buf
 	s.running.units = units
 	s.preempt.depth--
-	l.client.flags &^= isPreempted
 	l.client, l.ctx, l.running, l.pushes, l.buf = nil, command.Ctx{}, running{}, pushes{}, nil
 	s.preempt.turned = s.env.Nanotime()
 	s.delays.End(s.preempt.turned)
@@ -238,7 +243,7 @@ func (s *Server) conflicts(c *conn, x *command.Ctx, db *engine.DB, from int) {
 	if s.ks.HasSuspended() {
 		s.stats.WaitedForScript++
 		s.delays.park(c, delay.Script)
-		s.preempt.waits = append(s.preempt.waits, yielded{c, c.paused})
+		s.preempt.waits = append(s.preempt.waits, yielded{c, c.paused, s.preempt.depth})
 		return
 	}
 	c.flags |= commitsFirst
@@ -287,8 +292,14 @@ func (s *Server) takeYielded() []yielded {
 // scriptEnded lets the commands run that have waited for a script.
 func (s *Server) scriptEnded() {
 	s.expireAgain = 0 // a trigger may have needed one of its keys
-	for _, y := range s.takeYielded() {
-		s.clients.resumeLater(y.c)
+	waiting := s.takeYielded()
+	s.sched.shares.order(waiting)
+	for _, y := range waiting {
+		if y.depth <= s.preempt.depth && s.ks.HasSuspended() {
+			s.preempt.waits = append(s.preempt.waits, y)
+		} else {
+			s.clients.resumeLater(y.c)
+		}
 	}
 	if s.ks.HasSuspended() { // an outer script may still have their keys
 		return

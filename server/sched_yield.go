@@ -20,6 +20,10 @@ type yielding struct {
 
 // yieldPoint lets other clients be served if the running command has taken long enough.
 func (s *Server) yieldPoint() {
+	if s.running.follows {
+		s.yieldToReaders()
+		return
+	}
 	if s.scripts.Running() {
 		if s.busy.depth > 0 {
 			return

@@ -35,7 +35,7 @@ func (s *Server) openScripting() {
 		Failed:        s.opts.ScriptFailed,
 		Caller:        s.describeCaller,
 		Slow:          s.noteSlowRun,
-		Ran:           s.delays.scriptRan,
+		Ran:           s.scriptRan,
 		Waiting:       s.othersWait,
 		Beside:        s.nestedTurn,
 		WhileBusy:     s.whileBusy,

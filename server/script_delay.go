@@ -41,7 +41,7 @@ func (d *delays) at(uptime int64) int64 {
 	return uptime - d.offset
 }
 
-// scriptRan implements scripting.Options.Ran. Any run can delay others, but only a client's request has waits of its own.
+// scriptRan notes a run that has ended. Any run can delay others, but only a client's request has waits of its own.
 func (d *delays) scriptRan(stats *delay.Stats, began, nanos int64) {
 	r, collected := d.running, int64(0)
 	if r.collected != nil {

@@ -56,6 +56,22 @@ func (f *freezer) checkpoint(store Store, dir string, done func(error)) {
 	}()
 }
 
+// flushAhead returns the work that makes the next freeze short, or nil.
+func flushAhead(store Store) func() {
+	if buffered, ok := store.(interface{ FlushAhead() func() }); ok {
+		return buffered.FlushAhead()
+	}
+	return nil
+}
+
+// beforeFreeze does that work for the running command, and serves other clients meanwhile. It can raise engine.Conflict.
+func (s *Server) beforeFreeze() {
+	if flush := flushAhead(s.store); flush != nil && s.member.leads && s.isClientCommand() {
+		s.serveDuring(flush)
+		s.scriptEnded() // such a command ends its unit itself, so endUnit does not know that it was preempted
+	}
+}
+
 // A syncer puts turns on disk in the background, for those that must survive a power failure whatever appendfsync says.
 type syncer struct {
 	below   atomic.Uint64 // the turns below this one are on disk

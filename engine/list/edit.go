@@ -134,12 +134,16 @@ func (l *List) DeleteRange(from, to int, ch Changes) {
 		switch {
 		case whole == 0:
 			left -= l.cut(s, 0, left, ch)
-		case s == l.lo && whole == 1:
-			l.n -= l.head().len()
-			l.dropFront()
-		case s+1 == l.hi && whole == 1:
-			l.n -= l.tail().len()
-			l.dropBack()
+		case s == l.lo:
+			for range whole {
+				l.n -= l.head().len()
+				l.dropFront()
+			}
+		case s+whole == l.hi:
+			for range whole {
+				l.n -= l.tail().len()
+				l.dropBack()
+			}
 		default:
 			for _, c := range l.slots[s : s+whole] {
 				l.n -= c.len()
@@ -185,7 +189,18 @@ func (l *List) report(c *chunk, k, m int, ch Changes) {
 // Remove removes elements equal to elem: the first count of them, the last -count if count is negative, or
 // all if it is 0. It returns how many.
 func (l *List) Remove(elem []byte, count int, ch Changes) int {
+	return l.RemoveInSteps(elem, count, ch, func(int) {})
+}
+
+// RemoveInSteps is Remove, and calls progress with the bytes of each chunk. That may panic, which leaves the list intact. It may read the
+// list only until the first element is removed.
+func (l *List) RemoveInSteps(elem []byte, count int, ch Changes, progress func(bytes int)) int {
 	removed, untidy := 0, false
+	defer func() {
+		if untidy {
+			l.sweep()
+		}
+	}()
 	limit := count
 	if limit <= 0 {
 		limit = -limit
@@ -194,6 +209,7 @@ func (l *List) Remove(elem []byte, count int, ch Changes) int {
 		limit = l.n
 	}
 	for i := l.lo; i < l.hi && removed < limit; i++ {
+		progress(chunkCap)
 		s := i
 		var m int
 		if count < 0 {
@@ -207,9 +223,6 @@ func (l *List) Remove(elem []byte, count int, ch Changes) int {
 			removed += m
 			untidy = untidy || l.untidy(s)
 		}
-	}
-	if untidy {
-		l.sweep()
 	}
 	return removed
 }

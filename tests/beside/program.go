@@ -12,7 +12,7 @@ import (
 )
 
 // keys are few, so that clients meet.
-const keys = 4
+const keys = 5
 
 // documentKey is the key that holds a JSON document. Its member v is the value. A set makes it large, and a merge, which
 // stands in for append, changes it in place.
@@ -22,6 +22,49 @@ const documentKey = keys - 1
 // while they hold a handle. A map has the text too, and a read finds the key by a term. Each text is also the id of a vector,
 // and each write sets a deadline, which must fire exactly once.
 const cell = keys - 2
+
+// bulk is the key that holds a list or a sorted set with many elements, the last of which is the text. A write replaces them all, with one
+// trim. So it is preempted while it changes elements, and while it encodes their rows.
+const bulk = keys - 3
+
+const bulkLibrary = `#!lua name=bulk
+local size = 60
+local function filling()
+  local json = ''
+  for i = 1, size / 2 do json = json .. '"0", "' .. ('x'):rep(300) .. i .. '",' end
+  return json
+end
+local filler = filling()
+local function get(keys)
+  local list = redis.call('TYPE', keys[1]).ok == 'list'
+  local n, text = redis.call(list and 'LLEN' or 'ZCARD', keys[1]), redis.call(list and 'LRANGE' or 'ZRANGE', keys[1], -1, -1)[1]
+  return text and (n == (list and size or size / 2) + 1 and text or 'torn')
+end
+local function append(keys, args)
+  local text, kind = (get(keys) or '') .. args[1], redis.call('TYPE', keys[1]).ok
+  local elements = cjson.decode('[' .. filler .. '"1"]')
+  if kind == 'list' or kind == 'none' and #text % 2 == 0 then
+    elements[size + 1] = text
+    redis.call('RPUSH', keys[1], unpack(elements))
+    redis.call('LTRIM', keys[1], -size - 1, -1)
+  else
+    elements[size + 2] = text
+    redis.call('ZREMRANGEBYRANK', keys[1], 1, -1)
+    redis.call('ZADD', keys[1], unpack(elements))
+  end
+  return #text
+end
+local function set(keys, args)
+  redis.call('DEL', keys[1])
+  append(keys, args)
+  return redis.status_reply('OK')
+end
+local function register(name, callback)
+  redis.register_command{name = 'bulk.' .. name, arity = -2, keys = {first = 1, last = 1, step = 1}, callback = callback, flags = {'rollback'}}
+end
+register('get', get)
+register('set', set)
+register('append', append)`
 
 const cellModule = `#!lua name=cell
 local module = redis.register_module{}
@@ -78,7 +121,7 @@ type program struct {
 const source = `local out = {}
 for i = 1, #ARGV, 3 do
   local op, key, value = ARGV[i], ARGV[i + 1], ARGV[i + 2]
-  local family = key == 'm' and 'CELL.' or ''
+  local family = key == 'm' and 'CELL.' or key == 'l' and 'BULK.' or ''
   if op == 'spin' then
     local n = tonumber(value)
     if n % 2 == 0 then while n > 0 do n = n - 1 end

@@ -105,7 +105,9 @@ func (l *lab) start() {
 	for _, args := range [][]string{
 		{"FUNCTION", "LOAD", "REPLACE", library},
 		{"FUNCTION", "LOAD", "REPLACE", cellModule},
+		{"FUNCTION", "LOAD", "REPLACE", bulkLibrary},
 		{"DEBUG", "SET-ASIDE-AFTER", "0"},
+		{"DEBUG", "SET-BULK-THRESHOLD", "16"},
 		{"CONFIG", "SET", "slowlog-log-slower-than", "0", "slowlog-max-len", "100000"},
 	} {
 		if _, err := c.Do(args...); err != nil {
@@ -289,7 +291,7 @@ func (p program) requests() [][]string {
 	return list
 }
 
-func name(key int) string { return string(rune('k' + key)) }
+func name(key int) string { return string(rune('j' + key)) }
 
 func (s step) command() []string {
 	switch {
@@ -297,6 +299,8 @@ func (s step) command() []string {
 		return []string{"CELL.GET", name(s.key)}
 	case s.key == cell && (s.op == "set" || s.op == "append"):
 		return []string{"CELL." + s.op, name(s.key), s.value}
+	case s.key == bulk && (s.op == "get" || s.op == "set" || s.op == "append"):
+		return []string{"BULK." + s.op, name(s.key), s.value}
 	case s.key == documentKey && s.op == "get":
 		return []string{"JSON.RESP", name(s.key), ".v"}
 	case s.key == documentKey && s.op == "set": // enough elements for the command to be preempted

@@ -67,7 +67,9 @@ func (c *client) next() *op {
 	n := strconv.Itoa(c.n)
 	one := func(apply func(m *model), args ...string) *op { return &op{[][]string{args}, apply} }
 	key, field := fmt.Sprintf("k%d", c.rng.IntN(30)), fmt.Sprintf("f%d", c.rng.IntN(300))
-	switch c.rng.IntN(29) {
+	switch c.rng.IntN(31) {
+	case 29, 30:
+		return c.bulk(n)
 	case 27, 28:
 		return c.sketches()
 	case 24, 25, 26:

@@ -22,7 +22,7 @@ var rounds = flag.Int("rounds", 9, "how often the server is killed")
 // start runs the server and waits until it has loaded its store.
 func start(t *testing.T, binary, dir, policy string) *proctest.Process {
 	t.Helper()
-	s, err := proctest.Run(binary, "--dir", dir, "--appendfsync", policy)
+	s, err := proctest.Run(binary, "--dir", dir, "--appendfsync", policy, "--set", "enable-debug-command=local")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -55,6 +55,9 @@ func TestKillLosesNothing(t *testing.T) {
 				if round%8 == 7 {
 					s = flushAll(t, s, all, binary, dir, policy, rng.IntN(2) == 0)
 				}
+				if round%2 == 0 {
+					preemptOften(t, s)
+				}
 				load(t, s, all, 50+rng.IntN(3000))
 			}
 			s := start(t, binary, dir, policy)
@@ -66,6 +69,15 @@ func TestKillLosesNothing(t *testing.T) {
 			}
 			t.Logf("%d rounds, %d acknowledged writes", rounds, acked)
 		})
+	}
+}
+
+// preemptOften makes every change of a few dozen elements a bulk change, and preempts it at each opportunity.
+func preemptOften(t *testing.T, s *proctest.Process) {
+	for _, args := range [][]string{{"DEBUG", "SET-ASIDE-AFTER", "0"}, {"DEBUG", "SET-BULK-THRESHOLD", "32"}} {
+		if _, err := proctest.Do(s.Addr, args...); err != nil {
+			t.Fatal(err)
+		}
 	}
 }
 

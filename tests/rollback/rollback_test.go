@@ -405,6 +405,7 @@ func TestFailedScriptsLeaveNoTrace(t *testing.T) {
 // era makes attempts while ordinary commands change the data between them.
 func (w *world) era(m *maker, rounds int) bool {
 	w.caller.all(m.c.Setup()...)
+	w.caller.all([]string{"DEBUG", "SET-BULK-THRESHOLD", "32"}, []string{"DEBUG", "SET-ASIDE-AFTER", m.pick("0", "1500")})
 	for range rounds {
 		var list [][]string
 		for range m.rng.IntN(3) {
@@ -412,6 +413,9 @@ func (w *world) era(m *maker, rounds int) bool {
 		}
 		if m.rng.IntN(8) == 0 {
 			list = append(list, m.document(), m.sketch(), m.sketch(), []string{"SHELF.ADD", "shelf"})
+		}
+		if m.rng.IntN(8) == 0 {
+			list = append(list, []string{"EVAL", m.bulk(), "0"})
 		}
 		if m.rng.IntN(8) == 0 { // a string that is stored in pages
 			list = append(list, []string{m.pick("SET", "APPEND"), m.c.Key(), strings.Repeat("long", 1100)})

@@ -121,7 +121,9 @@ func (m *maker) fcall(n int, failure string) []string {
 func (m *maker) lua(n int) string {
 	var b strings.Builder
 	for range n {
-		switch m.rng.IntN(20) {
+		switch m.rng.IntN(22) {
+		case 20, 21:
+			b.WriteString(m.bulk())
 		case 18, 19:
 			fmt.Fprintf(&b, "redis.pcall('%s') ", strings.Join(m.sketch(), "', '"))
 		case 16, 17:
@@ -154,4 +156,14 @@ func (m *maker) lua(n int) string {
 		}
 	}
 	return b.String()
+}
+
+// bulk returns Lua that adds or removes hundreds of elements.
+func (m *maker) bulk() string {
+	return strings.ReplaceAll(m.pick(
+		"for i = 1, N do redis.pcall('rpush', 'bulk:l', string.rep('x', 60) .. i) end ", "redis.pcall('ltrim', 'bulk:l', -N, -1) ",
+		"redis.pcall('ltrim', 'bulk:l', 0, N) ", "redis.pcall('lrem', 'bulk:l', 0, string.rep('x', 60) .. N % 9) ",
+		"for i = 1, N do redis.pcall('xadd', 'bulk:x', '*', 'f', i) end ", "redis.pcall('xtrim', 'bulk:x', 'maxlen', N) ",
+		"for i = 1, N do redis.pcall('zadd', 'bulk:z', i, i) end ", "redis.pcall('zremrangebyrank', 'bulk:z', 3, N) ",
+	), "N", strconv.Itoa(1+m.rng.IntN(300)))
 }

@@ -4,6 +4,7 @@ package enginetest
 
 import (
 	"bytes"
+	"math"
 	"math/rand/v2"
 	"strconv"
 
@@ -18,7 +19,7 @@ const Databases = 4
 func New(seed uint64) *engine.Keyspace {
 	ks := engine.New(engine.Options{Databases: Databases, Random: rand.New(rand.NewPCG(seed, 1)).Uint64})
 	LowLimits(&ks.Limits)
-	ks.MinChunked = 3
+	ks.MinChunked, ks.MinBulk = 3, 3
 	ks.ProtectPrefixes([]string{"key:1"})
 	return ks
 }
@@ -43,6 +44,8 @@ type Workload struct {
 	KeepOthers bool
 	// NoFlush leaves out what changes whole databases.
 	NoFlush bool
+	// Prepares lets the last unit of every other turn prepare its rows. EncodeTurn must then follow each Turn at once.
+	Prepares bool
 	// Fault is called if something is wrong after a unit was rolled back.
 	Fault func(what string)
 
@@ -60,12 +63,12 @@ func NewWorkload(ks *engine.Keyspace, seed uint64) *Workload {
 func (w *Workload) Turn() {
 	w.Now += w.rng.Int64N(200_000)
 	w.KS.BeginTurn(w.Now)
-	for range 1 + w.rng.IntN(w.MaxUnits) {
-		w.unit()
+	for left := 1 + w.rng.IntN(w.MaxUnits); left > 0; left-- {
+		w.unit(left == 1 && w.Prepares && w.Now%2 == 0)
 	}
 }
 
-func (w *Workload) unit() {
+func (w *Workload) unit(prepare bool) {
 	undo := w.rng.IntN(3) == 0
 	rollback := undo && w.rng.IntN(2) == 0
 	var before [32]byte
@@ -78,6 +81,9 @@ func (w *Workload) unit() {
 			w.savepoint()
 		}
 		w.op()
+	}
+	if prepare {
+		w.KS.Prepare(math.MaxInt64)
 	}
 	if !rollback {
 		w.KS.End()

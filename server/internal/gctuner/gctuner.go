@@ -16,7 +16,8 @@ import (
 //
 // Without maxmemory the headroom follows the allocation rate and the heap's size, up to a bound. With maxmemory it is small, because
 // the data themselves leave no garbage (engine/blocks.go), and it grows only if collections take much of the CPU time. An idle server
-// collects all garbage and returns the pages to the system. GOGC in the environment switches these rules off.
+// collects all garbage and returns the pages to the system, and so does a busy one that is far larger than its data (trim.go). GOGC
+// in the environment switches these rules off.
 type Tuner struct {
 	// Clustered gives a node without maxmemory more headroom. An allocation beyond the headroom makes every goroutine that
 	// allocates wait for the end of the collection, the one that sends Raft heartbeats included.
@@ -45,6 +46,7 @@ type Tuner struct {
 	base      int64 // bytes of the process when that script was first confined; 0: a collection is awaited
 	grown     int64 // by how much the script has exceeded base
 	ceiling   ceiling
+	trimmer   trimmer
 	total     []metrics.Sample
 }
 
@@ -130,10 +132,7 @@ func (g *Tuner) Tick(calls uint64, maxMemory int) {
 	if calls != g.calls {
 		g.calls, g.idle = calls, 0
 	} else if g.idle++; g.idle == idleRounds {
-		go func() {
-			runtime.GC() // a sync.Pool keeps its contents through one collection
-			debug.FreeOSMemory()
-		}()
+		go freeMemory()
 	}
 	metrics.Read(g.samples)
 	live := max(g.samples[0].Value.Uint64(), 1<<20)

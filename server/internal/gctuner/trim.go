@@ -1,0 +1,49 @@
+package gctuner
+
+// Returning memory while the server is in use. Deleted data becomes garbage without any allocation, so under a light load nothing starts a
+// collection for minutes, and Go then returns the pages slowly.
+
+import (
+	"runtime"
+	"runtime/debug"
+)
+
+const (
+	leastExcess = 32 << 20
+	firstTrim   = 50   // ticks for which the process must have been too large
+	lastTrim    = 1200 // ticks between two attempts, if it needs that memory after all
+)
+
+// trimmer decides when to force a collection.
+type trimmer struct {
+	waited, delay int   // ticks
+	used          int64 // at the last attempt
+}
+
+// due is called at each tick with the bytes of the process, of the data, and of the garbage that the present load needs room for.
+func (t *trimmer) due(mapped, used, garbage int64) bool {
+	if mapped-used-garbage < max(leastExcess, used/4) {
+		*t = trimmer{}
+		return false
+	}
+	if t.delay == 0 || used < t.used-t.used/8 { // an attempt that found nothing says nothing about a new deletion
+		t.delay, t.used = firstTrim, used
+	}
+	if t.waited++; t.waited < t.delay {
+		return false
+	}
+	t.waited, t.delay, t.used = 0, min(2*t.delay, lastTrim), used
+	return true
+}
+
+// Trim must be called after each Tick, with the bytes of the data. If the process has far more, it returns what it can to the system.
+func (g *Tuner) Trim(used int64) {
+	if !g.off && g.confined == 0 && g.trimmer.due(g.mapped(), used, int64(g.demand)) {
+		go freeMemory()
+	}
+}
+
+func freeMemory() {
+	runtime.GC() // a sync.Pool keeps its contents through one collection
+	debug.FreeOSMemory()
+}

@@ -1,0 +1,94 @@
+package server
+
+// Script time by ACL user. Slow scripts run one at a time, and users share that time by start-time fair queuing: each user has a virtual
+// clock that its slow scripts advance, and the waiting script of the user whose clock is earliest runs next.
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/evald/evald/internal/delay"
+	"github.com/evald/evald/scripting"
+)
+
+// userTime is what the scripts and functions of one user have taken. Times are in ns.
+type userTime struct {
+	name         string
+	calls, nanos int64
+	clock        int64 // virtual: when its last slow script has ended
+}
+
+// scriptShares belongs to the loop.
+type scriptShares struct {
+	users map[string]*userTime
+	clock int64 // virtual: when the last slow script began. A user who was idle continues from here
+}
+
+// maxShownUsers bounds the lines of INFO, and so the labels of metrics.
+const maxShownUsers = 100
+
+// of returns the record of a client's user.
+func (sh *scriptShares) of(c *conn) *userTime {
+	if c.userTime == nil {
+		if sh.users[c.user.Name] == nil {
+			if sh.users == nil {
+				sh.users = map[string]*userTime{}
+			}
+			sh.users[c.user.Name] = &userTime{name: c.user.Name}
+		}
+		c.userTime = sh.users[c.user.Name]
+	}
+	return c.userTime
+}
+
+func (sh *scriptShares) charge(c *conn, nanos int64) {
+	u := sh.of(c)
+	u.calls, u.nanos = u.calls+1, u.nanos+nanos
+	if nanos >= scripting.DefaultPreemptAfter {
+		sh.clock = max(sh.clock, u.clock)
+		u.clock = sh.clock + nanos
+	}
+}
+
+// order sorts waiting commands: those that only waited for a key come first, and then slow scripts by their users' clocks.
+func (sh *scriptShares) order(waiting []yielded) {
+	start := func(y yielded) int64 {
+		if y.c.flags&waitsSlow == 0 {
+			return -1
+		}
+		return max(sh.clock, sh.of(y.c).clock)
+	}
+	slices.SortStableFunc(waiting, func(a, b yielded) int { return cmp.Compare(start(a), start(b)) })
+}
+
+// forget drops the records of deleted users.
+func (sh *scriptShares) forget(exists func(name string) bool) {
+	maps.DeleteFunc(sh.users, func(name string, _ *userTime) bool { return !exists(name) })
+}
+
+func (sh *scriptShares) resetStats() {
+	for _, u := range sh.users {
+		u.calls, u.nanos = 0, 0
+	}
+}
+
+// info writes the users with the most script time. The name comes last, because it may contain commas.
+func (sh *scriptShares) info(b *strings.Builder) {
+	busiest := slices.SortedFunc(maps.Values(sh.users), func(a, b *userTime) int {
+		return cmp.Or(cmp.Compare(b.nanos, a.nanos), strings.Compare(a.name, b.name))
+	})
+	for i, u := range busiest[:min(len(busiest), maxShownUsers)] {
+		fmt.Fprintf(b, "script_user%d:calls=%d,usec=%d,name=%s\r\n", i, u.calls, u.nanos/1000, u.name)
+	}
+}
+
+// scriptRan implements scripting.Options.Ran. A trigger's time is part of its client's command, and a job has no client.
+func (s *Server) scriptRan(waits *delay.Stats, began, nanos int64) {
+	s.delays.scriptRan(waits, began, nanos)
+	if c := s.running.client; waits != nil && c != nil && c.user != nil {
+		s.sched.shares.charge(c, nanos)
+	}
+}
