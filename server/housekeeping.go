@@ -6,6 +6,7 @@ import "github.com/evald/evald/server/internal/stats"
 
 // cron runs the housekeeping if it is due.
 func (s *Server) cron() {
+	s.tuneCollector()
 	if s.clock.Uptime < s.nextCron {
 		if s.ending.quit.Load() != nil {
 			s.stopRequested()
@@ -17,11 +18,8 @@ func (s *Server) cron() {
 		s.stopRequested()
 	}
 	calls := stats.TotalCommands(s.table)
-	if s.preempt.depth == 0 && !s.env.Loading { // a running script confines the collector, and a load has its own pace
-		s.gc.Clustered = s.member.inCluster()
-		s.gc.Tick(calls, s.config.MaxMemory)
-		s.gc.Trim(s.usedMemory())
-	}
+	s.tuningDue = true
+	s.tuneCollector()
 	s.stats.CommandsRate.Sample(s.clock.Uptime, calls)
 	s.stats.InRate.Sample(s.clock.Uptime, s.stats.BytesIn)
 	s.stats.OutRate.Sample(s.clock.Uptime, s.stats.BytesOut)
@@ -51,4 +49,15 @@ func (s *Server) cron() {
 		s.ks.DropSpare()
 		s.sched.shares.forget(func(name string) bool { return s.acl.users[name] != nil })
 	}
+}
+
+// tuneCollector takes the garbage collector's tick. A running script confines the collector, and a load has its own pace, so the tick
+// waits for their end. It is not skipped, because slow scripts can follow each other without a pause.
+func (s *Server) tuneCollector() {
+	if !s.tuningDue || s.preempt.depth > 0 || s.env.Loading {
+		return
+	}
+	s.tuningDue, s.gc.Clustered = false, s.member.inCluster()
+	s.gc.Tick(stats.TotalCommands(s.table), s.config.MaxMemory)
+	s.gc.Trim(s.usedMemory())
 }

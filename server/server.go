@@ -53,6 +53,7 @@ type Server struct {
 	turnBegan   int64 // uptime in ns
 	progress    loadProgress
 	nextCron    int64 // uptime
+	tuningDue   bool  // of the garbage collector
 	nextRelease int64 // ms of uptime at which spare memory is given back if nobody has needed it
 
 	sockets   sockets // the poller and what it watches

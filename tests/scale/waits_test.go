@@ -191,7 +191,9 @@ func (s *subject) wholeServer(n int) {
 	at := time.Now().Add(2*time.Second + time.Duration(n/4)*8*time.Microsecond)
 	s.repeat(n/4, fmt.Sprintf("'PEXPIREAT', 'session:' .. i, '%d'", at.UnixMilli()))
 	s.until(func() bool { return time.Until(at) < 200*time.Millisecond })
-	s.measure("expiry of a quarter", func() { s.until(func() bool { return s.keys() <= n-n/5 }) }) // Redis is slow with the last ones
+	s.measure("expiry of a quarter", func() { // Redis samples, and leaves most of them for minutes
+		s.until(func() bool { return s.keys() <= n-n/4+1 || time.Since(at) > 30*time.Second })
+	})
 
 	limit := s.info("memory", "used_memory") * 3 / 4
 	s.measure("eviction of a quarter", func() {
