@@ -21,6 +21,6 @@ func TestShardThatIsDownHoldsNoFormatBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := talkTo(t, first.Addrs[0])
-	c.want("usable_store_format:8", "INFO persistence")
+	c.want("usable_store_format:9", "INFO persistence")
 	c.want("^1$", "TS.ADD series 1 1")
 }
