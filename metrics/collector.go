@@ -7,6 +7,7 @@ package metrics
 import (
 	"cmp"
 	"context"
+	"encoding/hex"
 	"maps"
 	"math"
 	"regexp"
@@ -14,6 +15,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -141,7 +143,9 @@ func (c *collector) collectInfo(p page, in info) {
 			codes[strings.TrimPrefix(name, "errorstat_")] = uint64(pairs(value)["count"])
 		case strings.HasPrefix(name, "script_user"):
 			numbers, user, _ := strings.Cut(value, ",name=")
-			user = strings.ToValidUTF8(user, "?")
+			if !utf8.ValidString(user) {
+				user = "hex " + hex.EncodeToString([]byte(user)) // no user's name has a space
+			}
 			p.counter(c.d.userCalls, uint64(pairs(numbers)["calls"]), user)
 			p.put(prometheus.NewConstMetric(c.d.userTime, prometheus.CounterValue, pairs(numbers)["usec"]/1e6, user))
 		case database.MatchString(name):

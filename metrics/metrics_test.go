@@ -120,6 +120,19 @@ func TestPage(t *testing.T) {
 	}
 }
 
+func TestScriptTimeByUser(t *testing.T) {
+	site, s := newSite(t, nil)
+	for _, user := range []string{"\xff", "\xfe", "a,calls=7"} {
+		do(t, s, []string{"ACL", "SETUSER", user, "on", "nopass", "+@all"}, []string{"AUTH", user, "any"}, []string{"EVAL", "return 1", "0"})
+	}
+	_, text := site.get(t.Context(), "/metrics")
+	for _, label := range []string{"hex ff", "hex fe", "a,calls=7"} {
+		if want := "\nevald_user_script_calls_total{user=\"" + label + "\"} 1\n"; !strings.Contains(text, want) {
+			t.Errorf("the page has no %q", want)
+		}
+	}
+}
+
 func TestWhoMayRead(t *testing.T) {
 	site, _ := newSite(t, func(o *Options) { o.Hosts, o.Password = []string{"db1.example.com"}, "s3cret" })
 	basic := "Basic " + "dXNlcjpzM2NyZXQ=" // user:s3cret

@@ -178,3 +178,16 @@ func TestUsersShareTheTimeOfSlowScripts(t *testing.T) {
 		t.Errorf("INFO scriptusers = %s", got)
 	}
 }
+
+func TestCollectorTicksAfterAScript(t *testing.T) {
+	s := startServer(t, nil)
+	s.Do(func() {
+		s.preempt.depth, s.nextCron = 1, 0
+		s.cron()
+		during := s.tuningDue
+		s.preempt.depth = 0
+		if s.cron(); !during || s.tuningDue {
+			t.Errorf("a tick is due during the script: %v, and after it: %v", during, s.tuningDue)
+		}
+	})
+}
