@@ -86,14 +86,14 @@ func (r *Runtime) maybePreempt(now int64) bool {
 	if now-max(u.started, u.yielded) < min(after, quantum) {
 		return false
 	}
-	work := r.work()
+	work, wasSlow := r.work(), u.slow
 	if u.slow = u.slow || now-u.started >= DefaultPreemptAfter && work >= heavyWork; u.slow && !r.state.Waits() {
 		// Let Go's garbage collector take its share of this CPU in small steps. Otherwise it takes up to 6 ms at once when Go
 		// preempts the loop, which happens every 10 ms.
 		r.unmetered(runtime.Gosched)
 	}
-	if u.slow && r.numSuspended == maxSuspended {
-		panic(engine.Conflict{Slow: true}) // it would block all clients, so it restarts after the others have ended
+	if u.slow && (r.numSuspended == maxSuspended || !wasSlow && r.outranked()) {
+		panic(engine.Conflict{Slow: true}) // it would block all clients or jump the queue, so it restarts after the others have ended
 	}
 	short := now-u.started < after
 	u.pause = 0
@@ -199,6 +199,11 @@ func (r *Runtime) deferIfSlow(st *stats) {
 	if st != nil && st.slow >= slowFrom && r.SlowMustWait() {
 		panic(engine.Conflict{Slow: true})
 	}
+}
+
+// outranked reports whether a run that began beside a suspended unit, and has turned out slow, must wait for its turn.
+func (r *Runtime) outranked() bool {
+	return r.SlowMustWait() && r.run.stats != nil && r.opt.Outranked != nil && r.opt.Outranked()
 }
 
 // SlowMustWait reports whether a slow script cannot begin now.

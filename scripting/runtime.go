@@ -72,6 +72,8 @@ type Options struct {
 	// every script runs alone.
 	Waiting func(wait int, short bool) bool
 	Beside  func()
+	// Outranked, if set, reports whether a suspended or waiting slow script has the right to run before the running one.
+	Outranked func() bool
 	// WhileBusy is called between the slices of a script that has run for longer than BusyAfter. The server
 	// answers other clients in it, and may call Stop.
 	WhileBusy func()

@@ -179,6 +179,23 @@ func TestUsersShareTheTimeOfSlowScripts(t *testing.T) {
 	}
 }
 
+// A script without a history starts at once. If it turns out slow, it waits for the users who have had less time.
+func TestNewScriptsDoNotJumpTheQueue(t *testing.T) {
+	s := startServer(t, nil)
+	const slow = `EVAL "local t = os.clock() repeat for i = 1, 3000 do redis.call('PING') end until os.clock() > t + 0.02 ` +
+		`return redis.call('INCR', 'order') + 0 * %d" 0`
+	w, busy := newWire(t, s.Dial()), newWire(t, s.Dial())
+	w.do("ACL SETUSER busy on nopass +@all ~*")
+	busy.expect("AUTH busy x", "OK")
+	busy.expect(fmt.Sprintf(slow, 1), "1")
+	first := startSlow(t, s, "", "return redis.call('INCR', 'order')")
+	busy.send(fmt.Sprintf(slow, 2))
+	w.untilContains("commands_waited_for_script:1\\r", "INFO stats", 1)
+	if got := first.end() + busy.read(); got != "23" {
+		t.Errorf("the scripts ended in the order %s, want 23", got)
+	}
+}
+
 func TestCollectorTicksAfterAScript(t *testing.T) {
 	s := startServer(t, nil)
 	s.Do(func() {

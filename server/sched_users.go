@@ -53,15 +53,23 @@ func (sh *scriptShares) charge(c *conn, nanos int64) {
 	}
 }
 
-// order sorts waiting commands: those that only waited for a key come first, and then slow scripts by their users' clocks.
+// start returns the virtual time at which a slow script of c would begin.
+func (sh *scriptShares) start(c *conn) int64 { return max(sh.clock, sh.of(c).clock) }
+
+// order sorts waiting commands by their users' clocks. Among equals, those that only waited for a key come before slow scripts.
 func (sh *scriptShares) order(waiting []yielded) {
-	start := func(y yielded) int64 {
-		if y.c.flags&waitsSlow == 0 {
-			return -1
-		}
-		return max(sh.clock, sh.of(y.c).clock)
-	}
-	slices.SortStableFunc(waiting, func(a, b yielded) int { return cmp.Compare(start(a), start(b)) })
+	slices.SortStableFunc(waiting, func(a, b yielded) int {
+		return cmp.Or(cmp.Compare(sh.start(a.c), sh.start(b.c)), cmp.Compare(a.c.flags&waitsSlow, b.c.flags&waitsSlow))
+	})
+}
+
+// outranked implements scripting.Options.Outranked. Without it, a user whose scripts are all new would never have to queue.
+func (s *Server) outranked() bool {
+	sh, running := &s.sched.shares, s.running.client
+	earlier := func(c *conn) bool { return c != nil && c.user != nil && sh.start(c) < sh.start(running) }
+	return running != nil && running.user != nil &&
+		(slices.ContainsFunc(s.preempt.levels[:s.preempt.depth], func(l *level) bool { return earlier(l.client) }) ||
+			slices.ContainsFunc(s.preempt.waits, func(y yielded) bool { return y.c.flags&waitsSlow != 0 && earlier(y.c) }))
 }
 
 // forget drops the records of deleted users.

@@ -38,6 +38,7 @@ func (s *Server) openScripting() {
 		Ran:           s.scriptRan,
 		Waiting:       s.othersWait,
 		Beside:        s.nestedTurn,
+		Outranked:     s.outranked,
 		WhileBusy:     s.whileBusy,
 		Mark:          func() int { return s.pushes.list.len() },
 		Unwind:        s.pushes.drop,
