@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -81,9 +82,9 @@ func TestCanStop(t *testing.T) {
 	if out, ok := run("can-stop", "127.0.0.1:1"); ok || !strings.Contains(out, "no such node") {
 		t.Error(out)
 	}
-	const slowToLoad = "#!lua name=slow\nlocal n = 0 for i = 1, 2e6 do n = n + #(i .. '') end redis.register_function('f', function() end)"
-	for i := range 10 {
-		name := string(rune('a' + i))
+	const slowToLoad = "#!lua name=slow\nlocal n = 0 for i = 1, 5e5 do n = n + #(i .. '') end redis.register_function('f', function() end)"
+	for i := range 40 { // each stays far below the time limit of a load
+		name := fmt.Sprint("lib", i)
 		library := strings.NewReplacer("name=slow", "name="+name, "'f'", "'"+name+"'").Replace(slowToLoad)
 		if got, err := c.Do(leader, "FUNCTION", "LOAD", library); got != name {
 			t.Fatal(got, err)
@@ -93,7 +94,7 @@ func TestCanStop(t *testing.T) {
 	if out, ok := run("can-stop", "--timeout", "0s", c.Addrs[other]); ok || !strings.Contains(out, c.Addrs[slow]) {
 		t.Errorf("a second node may stop: %s", out)
 	}
-	if out, ok := run("can-stop", "--timeout", "0s", c.Addrs[slow]); !ok {
+	if out, ok := run("can-stop", "--timeout", "1m", c.Addrs[slow]); !ok { // the other follower may still be loading the libraries
 		t.Errorf("the node that is down may not stop: %s", out)
 	}
 	c.Start(t, slow)
