@@ -22,7 +22,9 @@ func (s *Stream) PlanCut(spec TrimSpec, least int) (c Cut) {
 	for ; k < len(s.nodes); k++ {
 		n, left := &s.nodes[k], s.length-c.Len
 		live := n.live()
-		if !spec.covers(n.lastID(), left-live+1) || spec.Limit > 0 && int64(c.Len+live) > spec.Limit || !spec.ByID && uint64(left) <= spec.MaxLen {
+		overLimit := spec.Limit > 0 && int64(c.Len+live) > spec.Limit
+		shortEnough := !spec.ByID && uint64(left) <= spec.MaxLen
+		if !spec.covers(n.lastID(), left-live+1) || overLimit || shortEnough {
 			break
 		}
 		c.Len, c.bytes = c.Len+live, c.bytes+len(n.lp)
