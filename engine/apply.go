@@ -170,7 +170,7 @@ func (a *Applier) Delete(key []byte) {
 	}
 }
 
-// DeleteRange implements RowWriter. Of the ranges that EncodeTurn makes, that of an object's rows needs no work: objects go with their keys.
+// DeleteRange implements RowWriter. The range of all rows of an object needs no work, because an object is removed with its key.
 func (a *Applier) DeleteRange(from, to []byte) {
 	maps.DeleteFunc(a.waiting, func(row string, _ []byte) bool { return row >= string(from) && row < string(to) })
 	switch {

@@ -3,8 +3,8 @@ package engine
 // Encoding the rows of a large unit while it can still be preempted.
 //
 // EncodeTurn runs between units, and blocks every client. So before a large unit ends, Prepare encodes its rows into a private block, with
-// yield points. End then replaces the unit's element touches by that block, and EncodeTurn only hands it over. Until End nothing has changed
-// for undo, the change feed or other units.
+// yield points. End then replaces the unit's element touches by that block, and EncodeTurn only hands it over. Until End nothing has
+// changed for undo, the change feed or other units.
 //
 // Prepared rows are current only until the next change, so EncodeTurn must follow before another unit begins.
 //

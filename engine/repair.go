@@ -2,8 +2,8 @@ package engine
 
 // A deposed leader's keyspace has changes that were never committed. A repair reads the rows that they wrote back from the committed store.
 //
-// Hashes, sets, sorted sets and lists are repaired element by element. The rows of other big values depend on each other, so such a value is
-// loaded again. So is a list that has lost a range, and a value whose object ID the next leader may have given to another one.
+// Hashes, sets, sorted sets and lists are repaired element by element. The rows of other big values depend on each other, so such a value
+// is loaded again. So is a list that has lost a range, and a value whose object ID the next leader may have given to another one.
 
 import (
 	"bytes"
@@ -17,8 +17,8 @@ import (
 // maxRepairRows bounds the rows of a Divergence. Each costs a lookup in the store, during which the loop serves nobody.
 const maxRepairRows = 250_000
 
-// A Divergence names the rows in which a keyspace may differ from a store. It is a RowWriter. It first takes the uncommitted rows, and after
-// Committed those that the store has and the keyspace lacks. The zero value is ready.
+// A Divergence names the rows in which a keyspace may differ from a store. It is a RowWriter. It first takes the uncommitted rows, and
+// after Committed those that the store has and the keyspace lacks. The zero value is ready.
 type Divergence struct {
 	rows      map[string]struct{} // all but those of elements
 	objects   map[uint64]*divergedObject

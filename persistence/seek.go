@@ -6,8 +6,8 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// A seeker scans many small ranges with one iterator. The tables have large blocks and hardly any cache, so an iterator for each range would
-// decompress the same blocks again and again. Ranges in ascending order read each block once.
+// A seeker scans many small ranges with one iterator. The tables have large blocks and hardly any cache, so an iterator for each range
+// would decompress the same blocks again and again. Ranges in ascending order read each block once.
 type seeker struct {
 	t    *Tables
 	rows pebble.Reader

@@ -65,7 +65,7 @@ func (c *core) watchDisk() {
 	if c.successor(0) != 0 {
 		c.say("transferring leadership: the disk has stalled for %v", waits.Round(time.Millisecond))
 		c.transfer(0, func(error) {})
-		c.transferring.began -= drainTicks // the server goes on writing, so there is nothing to wait for
+		c.transferring.began -= drainTicks // the server keeps writing, so there is nothing to wait for
 	}
 }
 

@@ -2,8 +2,8 @@ package replica
 
 // This file has the beginning and the end of a server's leadership.
 //
-// Unlike in the Raft paper, a leader applies a write to its keyspace before the entry is committed. No client sees that, because replies wait
-// for the commit. If it steps down with uncommitted entries, the keyspace must be repaired (repair.go).
+// Unlike in the Raft paper, a leader applies a write to its keyspace before the entry is committed. No client sees that, because replies
+// wait for the commit. If it steps down with uncommitted entries, the keyspace must be repaired (repair.go).
 
 import (
 	"go.etcd.io/raft/v3"
@@ -46,8 +46,8 @@ func (c *core) attach() {
 // setHasKeyspace says whether the server has a usable keyspace. Without one this node does not become a candidate.
 func (c *core) setHasKeyspace(has bool) { c.hasKeyspace = has }
 
-// becomeLeader lets the server of an elected node write. It must have applied the whole log, which may end with entries of an earlier server
-// in this process.
+// becomeLeader lets the server of an elected node write. It must have applied the whole log, which may end with entries of an earlier
+// server in this process.
 func (c *core) becomeLeader(lastApplied uint64) bool {
 	last, err := c.log.LastIndex()
 	if err != nil || !c.elected() || c.large.left() || lastApplied < max(last, c.disk.last()) {

@@ -2,7 +2,7 @@ package replica
 
 // This file decides which node should be the leader, and which nodes vote.
 //
-// Priorities never affect an election, so they cannot leave a majority without a leader. Whoever wins then transfers leadership to a better
+// Priorities never affect an election, so they cannot leave a majority without a leader. The winner then transfers leadership to a better
 // node that has been ready for a while. Two delays prevent flapping. A node that has passed leadership to a worse one, for example on
 // request, tells that leader to keep it for a while. And the others distrust a node that has failed as the leader, for longer each time.
 

@@ -1,7 +1,7 @@
 package replica
 
-// This file finds the rows in which a deposed leader's keyspace differs from the tables. Those are the rows of its uncommitted turns, and of
-// the entries that the tables have got since. Once engine.Applier.Repair has read them back, the keyspace is that of any follower.
+// This file finds the rows in which a deposed leader's keyspace differs from the tables. Those are the rows of its uncommitted turns, and
+// of the entries that the tables have got since. Once engine.Applier.Repair has read them back, the keyspace is that of any follower.
 
 import (
 	"bytes"

@@ -38,8 +38,8 @@ func Quantum(pause int64) int64 {
 	return min(max(4*pause, shortQuantum), longQuantum)
 }
 
-// Whether a run is slow is decided by its work, in steps of the VM. By the clock, a lock script would count as slow whenever the process loses
-// the CPU for a moment, and then wait for all slow scripts.
+// Whether a run is slow is decided by its work, in steps of the VM. By the clock, a lock script would count as slow whenever the process
+// loses the CPU for a moment, and then wait for all slow scripts.
 const (
 	heavyWork = 50_000 // from which a run that has taken DefaultPreemptAfter is slow
 	callWork  = 50     // of a redis.call

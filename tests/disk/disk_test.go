@@ -249,8 +249,8 @@ func (s *service) pipeline(commands ...[]string) []result {
 	return results
 }
 
-// lacksMajority reports whether one node of a group has stopped, and another one reports a full disk. Writes that are in flight then wait for
-// either to return.
+// lacksMajority reports whether one node of a group has stopped, and another one reports a full disk. Writes that are in flight then wait
+// for either to return.
 func (s *service) lacksMajority() bool {
 	stopped, full := false, false
 	for i, p := range s.nodes {

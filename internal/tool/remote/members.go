@@ -65,8 +65,8 @@ func (m member) seesLoading(addr string) bool {
 }
 
 // CheckMembers asks every node that the one at addr lists. It returns a line for each node that cannot reach another. It returns an
-// error if that one knows no leader, or if any is loading, belongs to another cluster, is wanted by another one, or leads a shard and cannot
-// reach another shard or follow shard 0's time.
+// error if that one knows no leader, or if any is loading, belongs to another cluster, is wanted by another one, or leads a shard and
+// cannot reach another shard or follow shard 0's time.
 func (dial Dial) CheckMembers(ctx context.Context, addr string) (unreachable []string, err error) {
 	differ := func(a, b string) bool { return a != "" && b != "" && a != b }
 	own := dial.askMember(ctx, addr)

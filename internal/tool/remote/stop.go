@@ -20,8 +20,8 @@ import (
 // A NeededError says why a node cannot stop now, although it may later.
 type NeededError struct{ error }
 
-// CanStop returns nil if each shard with a process in the `evald serve` at node has a majority of ready voters without it. It asks the node at
-// addr for the members.
+// CanStop returns nil if each shard with a process in the `evald serve` at node has a majority of ready voters without it. It asks the node
+// at addr for the members.
 func (dial Dial) CanStop(ctx context.Context, addr, node string) error {
 	var shards []shard.Shard
 	err := dial.Within(ctx, replyTimeout, addr, func(conn *respclient.Client) (err error) {
