@@ -392,7 +392,7 @@ func (d drill) lagged(s *proctest.Shards, stalled int) (survivor string) {
 	}
 	pid, err := strconv.Atoi(regexp.MustCompile(`process_id:(\d+)`).FindStringSubmatch(call(s.Addr(stalled, 2), "INFO", "server"))[1])
 	d.must(err)
-	d.must(syscall.Kill(pid, syscall.SIGSTOP))
+	d.must(proctest.Suspend(pid))
 	kill := func() { // once, because the id may be used again
 		if pid != 0 {
 			syscall.Kill(pid, syscall.SIGKILL)

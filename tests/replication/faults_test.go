@@ -106,7 +106,6 @@ func TestRaftGroup(t *testing.T) {
 		}
 		catchUp(old, own)
 		signalFollowers(syscall.SIGSTOP)
-		old.do("BLPOP nothing 0.05") // signals are asynchronous
 		old.do("INCR n")
 		old.expect("WAIT 1 100", "0")
 		signalFollowers(syscall.SIGCONT)

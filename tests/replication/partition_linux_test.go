@@ -56,7 +56,7 @@ func TestDroppedPackets(t *testing.T) {
 	primary.awaitInfo("blocked_clients", "1")
 	stalled.awaitInfo("blocked_clients", "1")
 
-	check(t, stalled.cmd.Process.Signal(syscall.SIGSTOP))
+	check(t, proctest.Suspend(stalled.cmd.Process.Pid))
 	lab.Cut(far, near)
 	healAt := time.After(*cutTime)
 	primary.do("SET k during")

@@ -1,12 +1,10 @@
 package shards
 
 import (
-	"bytes"
 	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
-	"runtime"
 	"strconv"
 	"strings"
 	"syscall"
@@ -70,13 +68,7 @@ func (d dialogue) await(pattern, line string) {
 func (d dialogue) suspend() (resume func()) {
 	v, _ := d.Do("INFO", "server")
 	pid, _ := strconv.Atoi(regexp.MustCompile(`process_id:(\d+)`).FindStringSubmatch(v.String())[1])
-	syscall.Kill(pid, syscall.SIGSTOP)
-	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid)) // they stop one by one, and can still reply until then
-	for _, thread := range threads {
-		for stat, err := os.ReadFile(thread); err == nil && !bytes.Contains(stat, []byte(") T ")); stat, err = os.ReadFile(thread) {
-			runtime.Gosched()
-		}
-	}
+	proctest.Suspend(pid)
 	return func() { syscall.Kill(pid, syscall.SIGCONT) }
 }
 

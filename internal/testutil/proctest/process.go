@@ -9,6 +9,7 @@ import (
 	"runtime"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/evald/evald/client/respclient"
@@ -106,8 +107,12 @@ func (p *Process) Kill() {
 	<-p.Done
 }
 
-// Signal sends a signal to the server.
-func (p *Process) Signal(s os.Signal) { _ = p.cmd.Process.Signal(s) }
+// Signal sends a signal to the server. After SIGSTOP it waits until the server has stopped.
+func (p *Process) Signal(s os.Signal) {
+	if err := p.cmd.Process.Signal(s); err == nil && s == syscall.SIGSTOP {
+		awaitStopped(p.PID())
+	}
+}
 
 // PID returns the process id.
 func (p *Process) PID() int { return p.cmd.Process.Pid }
