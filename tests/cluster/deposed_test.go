@@ -45,26 +45,11 @@ func TestDeposedLeader(t *testing.T) {
 		{"keyspace_repairs", "EVAL for\ni=1,200000\ndo\nredis.call('SET','{x}'..i,1)end 0"},
 		{"keyspace_reloads", "FLUSHDB"},
 	} {
-		c.AwaitWhole(t)
-		old := c.Leader(t)
-		idle, writer, before := dial(t, c.Addrs[old]), dial(t, c.Addrs[old]), info(c, old).Int(round.counter)
-		signal := func(s syscall.Signal) {
-			c.Nodes[(old+1)%3].Signal(s)
-			c.Nodes[(old+2)%3].Signal(s)
+		for attempt := 1; !deposeDuring(t, c, round.command, round.counter); attempt++ {
+			if attempt == 10 {
+				t.Fatalf("%.12q: the leader always stepped down before it ran the write", round.command)
+			}
 		}
-		signal(syscall.SIGSTOP)
-		if v, err := writer.Do(strings.Split(round.command, " ")...); err == nil {
-			t.Fatalf("a write without a quorum has replied %v", v)
-		}
-		began := time.Now()
-		_, err := idle.Do("PING")
-		if repairs := round.counter == "keyspace_repairs"; repairs && err != nil {
-			t.Errorf("an idle client of the deposed leader gets %v", err)
-		} else if repairs {
-			t.Logf("%d keys, %.12q: the deposed leader serves again after %v", *deposedKeys, round.command, time.Since(began))
-		}
-		signal(syscall.SIGCONT)
-		proctest.Await(t, round.counter+" has grown", func() bool { return info(c, old).Int(round.counter) == before+1 })
 		proctest.Await(t, "the digests are equal", func() bool {
 			digests := map[string]bool{}
 			for _, addr := range c.Addrs {
@@ -78,4 +63,35 @@ func TestDeposedLeader(t *testing.T) {
 			return len(digests) == 1
 		})
 	}
+}
+
+// deposeDuring pauses the followers, sends a write to the leader, and checks that the counter grows by one. It returns false if
+// the leader stepped down first and refused the write, as it can on a busy machine. Nothing is then left to discard.
+func deposeDuring(t *testing.T, c *proctest.Cluster, command, counter string) bool {
+	c.AwaitWhole(t)
+	old := c.Leader(t)
+	idle, writer, before := dial(t, c.Addrs[old]), dial(t, c.Addrs[old]), info(c, old).Int(counter)
+	signal := func(s syscall.Signal) {
+		c.Nodes[(old+1)%3].Signal(s)
+		c.Nodes[(old+2)%3].Signal(s)
+	}
+	signal(syscall.SIGSTOP)
+	v, err := writer.Do(strings.Split(command, " ")...)
+	if err == nil {
+		t.Fatalf("a write without a quorum has replied %v", v)
+	}
+	if strings.HasPrefix(err.Error(), "CLUSTERDOWN") {
+		signal(syscall.SIGCONT)
+		return false
+	}
+	began := time.Now()
+	_, err = idle.Do("PING")
+	if repairs := counter == "keyspace_repairs"; repairs && err != nil {
+		t.Errorf("an idle client of the deposed leader gets %v", err)
+	} else if repairs {
+		t.Logf("%d keys, %.12q: the deposed leader serves again after %v", *deposedKeys, command, time.Since(began))
+	}
+	signal(syscall.SIGCONT)
+	proctest.Await(t, counter+" has grown", func() bool { return info(c, old).Int(counter) == before+1 })
+	return true
 }
