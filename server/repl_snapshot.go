@@ -11,6 +11,7 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/rdb"
+	"github.com/evald/evald/internal/base/files"
 	"github.com/evald/evald/internal/redisrepl"
 	"github.com/evald/evald/scripting"
 	"github.com/evald/evald/server/internal/rdbfile"
@@ -103,7 +104,11 @@ func (d *downstream) write(p *redisReplica) {
 	if !p.evald {
 		libraries = d.portable(libraries, p.dialect)
 	}
-	file := rdb.NewFileWriterFor(snap.file, p.dialect)
+	var dst io.ReadWriteSeeker = snap.file
+	if *d.store != nil {
+		dst = files.Pace(snap.file)
+	}
+	file := rdb.NewFileWriterFor(dst, p.dialect)
 	file.Records = p.records && !p.rdbOnly
 	if !p.evald && !p.rdbOnly { // Redis drops its data before it finds out that it cannot load a snapshot
 		file.Lacks = strings.Fields(d.config.Replication.ReplicaLacks)

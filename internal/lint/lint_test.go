@@ -81,7 +81,7 @@ func rooms() []room {
 			"internal/base/searchsetting", "internal/base/textfile", "server/certs", "server/resp"}},
 		{"server/poll", []string{"golang.org/x/sys/unix"}},
 		{"server", []string{"internal/delay", "internal/base/tcpconn", "internal/reply", "internal/base/textfile",
-			"internal/base/storeformat",
+			"internal/base/storeformat", "internal/base/files",
 			"internal/base/clock", "internal/base/namedrow", "internal/modules", "internal/shard/...", "internal/slots",
 			"internal/jsondoc", "engine/...", "cluster", "command", "scripting", "scripting/check", "scripting/lua", "persistence",
 			"server/...", "scripts", "internal/base/bigcopy", "internal/base/handoff", "internal/base/version", "golang.org/x/sys/unix",

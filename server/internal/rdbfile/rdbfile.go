@@ -22,7 +22,7 @@ func Write(path, redisVersion string, libraries []byte, keys func(*rdb.FileWrite
 				return err
 			}
 		}
-		return Encode(rdb.NewFileWriter(f), redisVersion, libraries, keys)
+		return Encode(rdb.NewFileWriter(files.Pace(f)), redisVersion, libraries, keys)
 	})
 	if err != nil {
 		return fmt.Errorf("write %s: %w", path, err)
