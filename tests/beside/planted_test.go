@@ -4,12 +4,12 @@ import (
 	"encoding/json"
 	"flag"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/anishathalye/porcupine"
-	"github.com/evald/evald/internal/testutil/proctest"
 )
 
 var plant = flag.Bool("planted", false, "build servers with a bug each, and see whether their histories tell")
@@ -78,6 +78,10 @@ func buildWith(t *testing.T, path, source string) string {
 			t.Fatal(err)
 		}
 	}
-	t.Setenv("GOFLAGS", "-overlay="+list)
-	return proctest.Build(t)
+	// Not proctest.Build, which builds once for all tests of the process.
+	bin := filepath.Join(dir, "evald")
+	if out, err := exec.Command("go", "build", "-pgo=off", "-overlay", list, "-o", bin, "github.com/evald/evald").CombinedOutput(); err != nil {
+		t.Fatalf("build: %v\n%s", err, out)
+	}
+	return bin
 }
