@@ -417,8 +417,12 @@ func TestDistantShards(t *testing.T) {
 	}
 }
 
-// strain makes the links bad but healthy, and sends large values and many clients over them.
-func (r *run) strain(ctx context.Context) {
+// stalledLink is a delay which, in both directions and after a heartbeat interval, amounts to the shortest election timeout.
+const stalledLink = 200 * time.Millisecond
+
+// strain makes the links bad but healthy, and sends large values and many clients over them. This process also forwards the packets, and
+// on a busy machine its clients can starve that. If an election then follows, strain returns an error: the links were not healthy.
+func (r *run) strain(ctx context.Context) error {
 	link := []netlab.Link{narrowLink, distantLink, {RoundTrip: 30 * time.Millisecond, Loss: 0.001}}[r.rng.IntN(3)]
 	n, size := r.nodes[r.rng.IntN(machines)], 1<<20
 	if link == narrowLink {
@@ -437,11 +441,15 @@ func (r *run) strain(ctx context.Context) {
 		rest(ctx, r.some(3*time.Second))
 	})
 	late := r.lab.Lateness().Round(time.Millisecond)
+	if election != "" && late >= stalledLink {
+		return fmt.Errorf("the test itself has stalled %+v for %v: %s", link, late, election)
+	}
 	if err != nil || election != "" {
 		r.fail("work on %+v, which the test itself has delayed by up to %v: %v; election: %q", link, late, err, election)
 	}
 	r.t.Logf("%6.2f s: %+v for %v, without an election; late by %v", began.Sub(r.start).Seconds(), link,
 		time.Since(began).Round(time.Second), late)
+	return nil
 }
 
 func (r *run) setLarge(n *node, size int) error {

@@ -75,8 +75,16 @@ func (r *run) partition(ctx context.Context) {
 			lasts.Round(10*time.Millisecond), took.Round(10*time.Millisecond))
 		count[name], slowest = count[name]+1, max(slowest, took)
 		rest(ctx, r.some(3*time.Second))
-		if round%3 == 0 {
-			r.strain(ctx)
+		for attempt := 1; round%3 == 0; attempt++ {
+			err := r.strain(ctx)
+			if err == nil {
+				break
+			}
+			if attempt == 4 {
+				r.fail("%v", err)
+			}
+			r.t.Logf("repeated, because %v", err)
+			r.recovers(o, *recovery)
 		}
 	}
 	r.t.Logf("partitions: %v; slowest recovery %v", count, slowest.Round(10*time.Millisecond))
