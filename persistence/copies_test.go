@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"github.com/evald/evald/internal/testutil/crashfs"
 	"github.com/evald/evald/internal/testutil/enginetest"
 )
 
@@ -159,7 +160,7 @@ func copyNames(t *testing.T, fs vfs.FS, dir string) []string {
 
 // TestSaveCopyKeepsTheNewest: older copies go, and so do those that a crash has left half made. Other files stay.
 func TestSaveCopyKeepsTheNewest(t *testing.T) {
-	fs := vfs.NewCrashableMem()
+	fs := crashfs.New()
 	o := testOptions(t, fs)
 	s, ks := mustOpen(t, o), enginetest.New(1)
 	w := enginetest.NewWorkload(ks, 1)

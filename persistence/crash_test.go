@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/testutil/crashfs"
 	"github.com/evald/evald/internal/testutil/enginetest"
 )
 
@@ -24,7 +25,7 @@ type crashRun struct {
 	percent  int // of the unsynced data that survives
 	policy   Policy
 
-	fs    *crashableFS
+	fs    *crashfs.FS
 	store *Store
 	work  *enginetest.Workload
 	// states[i] is the keyspace after turns[i]; the first is what the store was opened with.
@@ -34,7 +35,7 @@ type crashRun struct {
 }
 
 func newCrashRun(seed uint64) *crashRun {
-	r := &crashRun{seed: seed, rng: rand.New(rand.NewPCG(seed, 7)), fs: &crashableFS{MemFS: vfs.NewCrashableMem()}}
+	r := &crashRun{seed: seed, rng: rand.New(rand.NewPCG(seed, 7)), fs: crashfs.New()}
 	r.percent = []int{0, 10, 50, 90, 100}[r.rng.IntN(5)]
 	r.policy = Policy(r.rng.IntN(3))
 	return r
@@ -77,7 +78,7 @@ func (r *crashRun) generation(ks *engine.Keyspace) (*engine.Keyspace, error) {
 	if err := r.store.Close(); err != nil {
 		return nil, err
 	}
-	r.fs = &crashableFS{MemFS: crashed}
+	r.fs = crashed
 	return r.check()
 }
 
@@ -114,7 +115,7 @@ func (r *crashRun) synced(f func()) {
 }
 
 // crash clones the file system while the committer may be at work.
-func (r *crashRun) crash() *vfs.MemFS {
+func (r *crashRun) crash() *crashfs.FS {
 	acknowledged := r.store.Durable()
 	if r.policy == Always || r.percent == 100 || r.sabotage == "acknowledge before sync" {
 		r.floor = max(r.floor, acknowledged)

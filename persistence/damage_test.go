@@ -14,6 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/testutil/crashfs"
 	"github.com/evald/evald/internal/testutil/enginetest"
 	"github.com/evald/evald/persistence/wal"
 )
@@ -21,8 +22,8 @@ import (
 // Damage: flipped bits, cut and zeroed files. It must be found, or not matter; never may a store give another state without a word.
 
 // storeToDamage makes a store with tables and a log, and returns the states that it went through.
-func storeToDamage(t *testing.T) (*vfs.MemFS, [][32]byte, Options) {
-	fs := vfs.NewCrashableMem()
+func storeToDamage(t *testing.T) (*crashfs.FS, [][32]byte, Options) {
+	fs := crashfs.New()
 	o := testOptions(t, fs)
 	o.MemTableSize = 64 << 10
 	s, ks := mustOpen(t, o), enginetest.New(1)
@@ -71,7 +72,7 @@ func newestRecord(file []byte) (newest []byte) {
 }
 
 // damage changes one file of the store and says what it did. ok is false if there was nothing to change.
-func damage(t *testing.T, fs *vfs.MemFS, rng *rand.Rand) (what, file string, ok bool) {
+func damage(t *testing.T, fs *crashfs.FS, rng *rand.Rand) (what, file string, ok bool) {
 	names, err := fs.List("d/store")
 	if err != nil {
 		t.Fatal(err)

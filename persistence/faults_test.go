@@ -16,6 +16,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"github.com/evald/evald/internal/testutil/crashfs"
 	"github.com/evald/evald/internal/testutil/enginetest"
 )
 
@@ -32,7 +33,7 @@ type faultRun struct {
 	percent int // of the unsynced data that survives the end
 
 	calls atomic.Int64
-	fs    *crashableFS
+	fs    *crashfs.FS
 	floor uint64
 	fatal atomic.Bool
 	end   chan struct{}
@@ -56,7 +57,7 @@ func (f *faultRun) MaybeError(op errorfs.Op) error {
 
 // run returns an error if the trace was acknowledged more than is there afterwards. failed tells whether the fault had any effect.
 func (f *faultRun) run() (failed bool, err error) {
-	f.fs, f.end = &crashableFS{MemFS: vfs.NewCrashableMem()}, make(chan struct{})
+	f.fs, f.end = crashfs.New(), make(chan struct{})
 	var opened error
 	go func() {
 		defer f.once.Do(func() { close(f.end) }) // also when Fatal ends this goroutine
@@ -137,7 +138,7 @@ func recordTurns(n int) []recordedTurn {
 	return turns
 }
 
-func (f *faultRun) check(fs *vfs.MemFS) error {
+func (f *faultRun) check(fs *crashfs.FS) error {
 	floor := atomic.LoadUint64(&f.floor)
 	s, err := Open(f.options(fs))
 	if err != nil {
@@ -233,22 +234,4 @@ func TestLostLogWriteIsNotAcknowledged(t *testing.T) {
 	if s.Durable() != 0 {
 		t.Error("a lost turn was acknowledged")
 	}
-}
-
-// A crashableFS can be cloned while a store is using it. MemFS.Link takes a read lock twice, and deadlocks if a clone comes between.
-type crashableFS struct {
-	*vfs.MemFS
-	linking sync.Mutex
-}
-
-func (f *crashableFS) Link(from, to string) error {
-	f.linking.Lock()
-	defer f.linking.Unlock()
-	return f.MemFS.Link(from, to)
-}
-
-func (f *crashableFS) CrashClone(cfg vfs.CrashCloneCfg) *vfs.MemFS {
-	f.linking.Lock()
-	defer f.linking.Unlock()
-	return f.MemFS.CrashClone(cfg)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/testutil/crashfs"
 	"github.com/evald/evald/internal/testutil/enginetest"
 )
 
@@ -39,7 +40,7 @@ func TestRowsAgainstModel(t *testing.T) {
 		seeds = 4 // one for each choice of sizes
 	}
 	for seed := range seeds {
-		rng, fs := rand.New(rand.NewPCG(seed, 1)), vfs.NewCrashableMem()
+		rng, fs := rand.New(rand.NewPCG(seed, 1)), crashfs.New()
 		o := testOptions(t, fs)
 		o.MemTableSize, o.Memory, o.LargeBytes = 16<<10<<rng.IntN(13), 128<<20, 1<<10<<rng.IntN(10)
 		sizes := []int{0, 5, 300, 3000, 3000}
@@ -129,7 +130,7 @@ func TestRangeDeleteAcrossTables(t *testing.T) {
 
 // TestHotRowsAreCheap: a field of a 3 KB hash changes 5,000 times. The WAL gets little more than the field, and Pebble nothing yet.
 func TestHotRowsAreCheap(t *testing.T) {
-	fs := vfs.NewCrashableMem()
+	fs := crashfs.New()
 	o := testOptions(t, fs)
 	o.MemTableSize = 4 << 20
 	s, ks, rng := mustOpen(t, o), enginetest.New(1), rand.New(rand.NewPCG(1, 2))

@@ -9,6 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/testutil/crashfs"
 	"github.com/evald/evald/internal/testutil/enginetest"
 )
 
@@ -63,7 +64,7 @@ func (g *gateRun) unit(now int64) {
 // run returns the first reply that was released and is not true after the crash.
 func (g *gateRun) run(seed uint64) error {
 	g.rng = rand.New(rand.NewPCG(seed, 11))
-	fs := &crashableFS{MemFS: vfs.NewCrashableMem()}
+	fs := crashfs.New()
 	o := Options{Dir: "d", FS: fs, MemTableSize: 64 << 10, BallastBytes: -1, SyncEvery: -1, Fatal: func(line string) { panic(line) }}
 	var err error
 	if g.store, err = Open(o); err != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/testutil/crashfs"
 	"github.com/evald/evald/internal/testutil/enginetest"
 )
 
@@ -202,7 +203,7 @@ func TestNoInlineCommitBehindAStall(t *testing.T) {
 // TestInlineCommitsBesideEverything commits inline while another goroutine changes the policy and syncs, and loads what
 // is left. It is meant for the race detector.
 func TestInlineCommitsBesideEverything(t *testing.T) {
-	fs := vfs.NewCrashableMem()
+	fs := crashfs.New()
 	o := testOptions(t, fs)
 	o.Policy, o.LogBytes, o.MemTableSize = No, 64<<10, 64<<10
 	s, ks := mustOpen(t, o), enginetest.New(1)

@@ -13,14 +13,15 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"github.com/evald/evald/internal/testutil/crashfs"
 	"github.com/evald/evald/internal/testutil/enginetest"
 	"github.com/evald/evald/persistence/wal"
 )
 
 // oldStore returns a store of version 1 or 2 as a power failure leaves it, with everything in its log, and its state.
-func oldStore(t *testing.T, version byte) (*vfs.MemFS, [32]byte) {
+func oldStore(t *testing.T, version byte) (*crashfs.FS, [32]byte) {
 	t.Helper()
-	fs := vfs.NewCrashableMem()
+	fs := crashfs.New()
 	s, ks := mustOpen(t, testOptions(t, fs)), enginetest.New(1)
 	if err := errors.Join(s.db.Set(formatRow, []byte{version}, pebble.NoSync), s.db.Flush()); err != nil {
 		t.Fatal(err)
@@ -66,7 +67,7 @@ func oldStore(t *testing.T, version byte) (*vfs.MemFS, [32]byte) {
 func TestStoresOfOldVersions(t *testing.T) {
 	for _, version := range []byte{1, 2} {
 		fs, want := oldStore(t, version)
-		var failures []*vfs.MemFS
+		var failures []*crashfs.FS
 		var mu sync.Mutex // Pebble works in the background, too
 		o := testOptions(t, errorfs.Wrap(fs, errorfs.InjectorFunc(func(op errorfs.Op) error {
 			if op.Kind.ReadOrWrite() == errorfs.OpIsWrite {

@@ -7,14 +7,15 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/evald/evald/internal/testutil/crashfs"
 	"github.com/evald/evald/internal/testutil/enginetest"
 )
 
 // Files of a store that were deleted, emptied, or taken from another store by hand.
 
 // storeOf makes a store of so many turns and returns the disk as a power failure leaves it, and the state.
-func storeOf(t *testing.T, seed uint64, turns int) (*vfs.MemFS, [32]byte) {
-	fs := vfs.NewCrashableMem()
+func storeOf(t *testing.T, seed uint64, turns int) (*crashfs.FS, [32]byte) {
+	fs := crashfs.New()
 	o := testOptions(t, fs)
 	s, ks := mustOpen(t, o), enginetest.New(1)
 	w := enginetest.NewWorkload(ks, seed)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/evald/evald/internal/testutil/crashfs"
 	"github.com/evald/evald/internal/testutil/enginetest"
 )
 
@@ -28,7 +29,7 @@ func TestDiskStalledFor30Seconds(t *testing.T) {
 	for _, policy := range []Policy{Always, EverySec} {
 		t.Run(policy.String(), func(t *testing.T) {
 			t.Parallel()
-			mem := vfs.NewCrashableMem()
+			mem := crashfs.New()
 			fs := &stalledFS{FS: mem}
 			var slow atomic.Int64
 			o := testOptions(t, fs)

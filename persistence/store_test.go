@@ -15,6 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/testutil/crashfs"
 	"github.com/evald/evald/internal/testutil/enginetest"
 )
 
@@ -218,7 +219,7 @@ func TestQueueIsBounded(t *testing.T) {
 
 // TestLargeUnits commits units of many megabytes between small ones. They take other ways than usual, so that their rows are not copied.
 func TestLargeUnits(t *testing.T) {
-	fs := vfs.NewCrashableMem()
+	fs := crashfs.New()
 	o := testOptions(t, fs)
 	o.MemTableSize = 8 << 20
 	s, ks := mustOpen(t, o), enginetest.New(1)

@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/testutil/crashfs"
 	"github.com/evald/evald/internal/testutil/enginetest"
 	"github.com/evald/evald/persistence/wal"
 )
@@ -64,7 +65,7 @@ func digestOf(t *testing.T, tables *Tables) (digest [32]byte, index uint64) {
 
 // TestFromServerToClusterAndBack: the store of a single server becomes that of a node, and a copy of the node's becomes a server's.
 func TestFromServerToClusterAndBack(t *testing.T) {
-	fs := vfs.NewCrashableMem()
+	fs := crashfs.New()
 	o := testOptions(t, fs)
 	s, ks := mustOpen(t, o), enginetest.New(1)
 	w := enginetest.NewWorkload(ks, 1)
@@ -126,7 +127,7 @@ func TestFromServerToClusterAndBack(t *testing.T) {
 
 // TestTablesAfterACrash: what Persist has confirmed is there, and no part of an entry.
 func TestTablesAfterACrash(t *testing.T) {
-	fs := vfs.NewCrashableMem()
+	fs := crashfs.New()
 	o := testOptions(t, fs)
 	tables, ks := mustOpenTables(t, o), enginetest.New(1)
 	w := enginetest.NewWorkload(ks, 2)
@@ -156,7 +157,7 @@ func TestTablesAfterACrash(t *testing.T) {
 }
 
 func TestHasData(t *testing.T) {
-	fs := vfs.NewCrashableMem()
+	fs := crashfs.New()
 	o := testOptions(t, fs)
 	expect := func(when string, want bool) {
 		t.Helper()
@@ -213,7 +214,7 @@ func TestReplicaOnAFullDisk(t *testing.T) {
 
 // TestCopyAsServerAsNode: a copy serves by itself for a while, and the power fails. Then its store founds another cluster.
 func TestCopyAsServerAsNode(t *testing.T) {
-	fs := vfs.NewCrashableMem()
+	fs := crashfs.New()
 	o := testOptions(t, fs)
 	tables, ks := mustOpenTables(t, o), enginetest.New(1)
 	w := enginetest.NewWorkload(ks, 5)

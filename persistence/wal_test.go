@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/testutil/crashfs"
 	"github.com/evald/evald/internal/testutil/enginetest"
 	"github.com/evald/evald/persistence/wal"
 )
@@ -19,8 +20,8 @@ import (
 // The log by itself, and a disk that stands still.
 
 // logged returns a file system as a kill leaves it after n turns under everysec, with everything in the log only, and the states.
-func logged(t *testing.T, n int) (*vfs.MemFS, [][32]byte) {
-	fs := vfs.NewCrashableMem()
+func logged(t *testing.T, n int) (*crashfs.FS, [][32]byte) {
+	fs := crashfs.New()
 	o := testOptions(t, fs)
 	o.Policy = EverySec
 	s, ks := mustOpen(t, o), enginetest.New(1)
@@ -105,7 +106,7 @@ func TestTornLog(t *testing.T) {
 
 // TestDamagedLogIsRefused flips bits in a log of which each record was on disk before the next was written.
 func TestDamagedLogIsRefused(t *testing.T) {
-	fs := vfs.NewCrashableMem()
+	fs := crashfs.New()
 	s, ks := mustOpen(t, testOptions(t, fs)), enginetest.New(1)
 	var ends []int64
 	for i := range 4 {
@@ -143,7 +144,7 @@ func TestDamagedLogIsRefused(t *testing.T) {
 // TestSeal damages the newest commit. In a log that was not sealed this looks like the end that a crash leaves.
 func TestSeal(t *testing.T) {
 	for _, ticks := range []int{0, 1, 2, 9} {
-		fs := vfs.NewCrashableMem()
+		fs := crashfs.New()
 		s, ks := mustOpen(t, testOptions(t, fs)), enginetest.New(1)
 		set := func(v string) {
 			ks.BeginTurn(1)
@@ -182,7 +183,7 @@ func TestSeal(t *testing.T) {
 
 // TestForgedRecords stores values that look like records of the log, and cuts the log within one.
 func TestForgedRecords(t *testing.T) {
-	fs := vfs.NewCrashableMem()
+	fs := crashfs.New()
 	s, ks := mustOpen(t, testOptions(t, fs)), enginetest.New(1)
 	set := func(key string, value []byte) {
 		ks.BeginTurn(1)
@@ -219,7 +220,7 @@ func TestForgedRecords(t *testing.T) {
 
 // TestLogGoesRound fills the log's files many times over: they stay small, and what is left behind in them is never taken for new.
 func TestLogGoesRound(t *testing.T) {
-	fs := vfs.NewCrashableMem()
+	fs := crashfs.New()
 	o := testOptions(t, fs)
 	o.LogBytes, o.MemTableSize = 8<<10, 64<<10
 	s, ks := mustOpen(t, o), enginetest.New(1)

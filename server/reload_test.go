@@ -13,6 +13,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/evald/evald/internal/testutil/crashfs"
 	"github.com/evald/evald/persistence"
 	"github.com/evald/evald/server/logs"
 )
@@ -22,7 +23,7 @@ var reloadRounds = flag.Int("reloads", 150, "rounds of TestWhatWasAcceptedLoadsA
 // life is a server on a disk in memory, which is killed and started again.
 type life struct {
 	t      *testing.T
-	fs     *vfs.MemFS
+	fs     *crashfs.FS
 	config map[string]string
 	file   string // the configuration file; "": none
 	server *Server
@@ -31,7 +32,7 @@ type life struct {
 }
 
 func newLife(t *testing.T) *life {
-	l := &life{t: t, fs: vfs.NewCrashableMem(), config: map[string]string{}}
+	l := &life{t: t, fs: crashfs.New(), config: map[string]string{}}
 	l.start("PING")
 	l.must("ACL SETUSER tester on nopass allkeys allchannels +@all", "AUTH tester x")
 	return l

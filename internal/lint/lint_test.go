@@ -187,6 +187,7 @@ func rooms() []room {
 		{"internal/base/cputime", []string{"golang.org/x/sys/unix"}},
 		{"internal/base/handoff", []string{"golang.org/x/sys/unix"}},
 		{"internal/base/version", nil},
+		{"internal/testutil/crashfs", []string{"github.com/cockroachdb/pebble/v2/vfs"}},
 		{"internal/testutil/netlab", []string{"golang.org/x/sys/unix", "golang.org/x/net/dns/dnsmessage"}},
 		{"internal/testutil/redistest", []string{"client/respclient", "internal/testutil/proctest"}},
 		{"internal/testutil/exampletest", []string{"internal/testutil/redistest", "client/...", "github.com/redis/go-redis/v9/..."}},
