@@ -211,7 +211,7 @@ func fields() []field {
 
 // infoWords are the words in INFO that stand for a number.
 var infoWords = map[string]float64{"ok": 1, "err": 0, "up": 1, "down": 0, "master": 1, "slave": 0,
-	"active": 1, "off": 0, "memory_full": 0, "unsupported_platform": 0, "executable_memory_denied": 0}
+	"active": 1, "off": 0, "memory_full": 0, "unsupported_platform": 0, "executable_memory_denied": 0, "untested_go_version": 0}
 
 // info is the text of INFO, by field.
 type info map[string]string

@@ -78,7 +78,7 @@ func (s *State) SetCompile(what Compile) {
 
 // CompilerInfo describes the loop compiler of a State.
 type CompilerInfo struct {
-	// Status is active, off, memory_full, unsupported_platform or executable_memory_denied.
+	// Status is active, off, memory_full, unsupported_platform, untested_go_version or executable_memory_denied.
 	Status string
 	// Bytes of code and its metadata; compiled paths; loops that went back to the interpreter; compilations that failed.
 	Bytes, Traces, Abandoned, Failures int64

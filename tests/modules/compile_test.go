@@ -5,6 +5,7 @@ package modules
 // The loop compiler in a server. Machine code does not run while the collector is marking, so the tests repeat a call until it has.
 
 import (
+	"regexp"
 	"runtime"
 	"strings"
 	"testing"
@@ -34,7 +35,7 @@ const countingScript = "local n, to = 0, tonumber(... or ARGV[1]) while n ~= to 
 
 func serveCounting(t *testing.T) conn {
 	c := serve(t)
-	if info := c.do("INFO memory"); strings.Contains(info, "unsupported_platform") || strings.Contains(info, "executable_memory_denied") {
+	if regexp.MustCompile("unsupported_platform|untested_go_version|executable_memory_denied").MatchString(c.do("INFO memory")) {
 		t.Skip("this system runs no machine code")
 	}
 	c.want("counting", "FUNCTION LOAD", counting)

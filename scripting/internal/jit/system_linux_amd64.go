@@ -3,16 +3,20 @@ package jit
 // Executable memory, and the call into it.
 
 import (
+	"runtime"
 	"syscall"
 	_ "unsafe" // for go:linkname
 
 	"golang.org/x/sys/cpu"
 )
 
-// Unavailable returns why this machine cannot run generated code, or "".
+// Unavailable returns why this machine or build cannot run generated code, or "".
 func Unavailable() string {
 	if !cpu.X86.HasSSE41 {
 		return "unsupported_platform"
+	}
+	if !isTested(runtime.Version()) {
+		return "untested_go_version"
 	}
 	page, err := mapCode(syscall.Getpagesize())
 	if err == nil {
