@@ -60,6 +60,7 @@ fuzz-smoke: ## [checks/static] fuzz every fuzz target for 5 seconds
 	    echo "$$pkg $$f"; $(GO) test -run '^$$' -fuzz "^$$f\$$" -fuzztime 5s $$pkg; done; done
 bench: build ## compare with Redis, Valkey and the previous release (paths: REDIS=, VALKEY=, PREVIOUS=)
 	bench/compare.sh ./evald --rounds 11 --requests 50000
+	@if command -v valgrind >/dev/null; then bench/instructions.sh ./evald; else echo "Install valgrind to also count instructions."; fi
 # These compare with the servers of `make peers` if they are installed.
 bench bench-latency bench-types bench-patterns bench-memory bench-recovery bench-copy bench-tls bench-durability bench-beside bench-cluster lua-bench: \
   export PATH := $(CURDIR)/.peers/redis88/bin:$(CURDIR)/.peers/valkey91/bin:$(PATH)

@@ -120,7 +120,9 @@ rollback: ## [checks/scripting] 100,000 random scripts that fail: each must roll
 	$(GO) test -count=1 -v -timeout 60m ./tests/rollback -args -rounds 100000 -seed 0
 script-kill: ## [checks/scripting] hostile scripts are stopped within 20 ms, and others answered within 2
 	$(GO) test -count=1 -v -timeout 20m ./tests/kill -args -strict
-.PHONY: large-values bench-copy bench-waits
+.PHONY: large-values bench-copy bench-waits bench-instructions
+bench-instructions: build ## [benchmarks/scripts] instructions per request against the previous release; needs valgrind: WORKLOADS= PREVIOUS=
+	bench/instructions.sh ./evald $(WORKLOADS)
 bench-waits: build ## [benchmarks/scripts] the longest wait of a lock beside bulk commands, growth, expiry and backups: KEYS=20000000 ON=evald,group,peer
 	$(GO) test -count=1 -v -pgo=off -timeout 120m -run TestWaits ./tests/scale -args -binary $(CURDIR)/evald -peer $(or $(PEER),redis-server) \
 	  -waits $(or $(ON),evald$(comma)group$(comma)peer) -keys $(or $(KEYS),2000000) -commands '$(or $(COMMANDS),.)'

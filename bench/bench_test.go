@@ -293,6 +293,9 @@ func TestWorkloads(t *testing.T) {
 		// Each of the 10 limiters was called about 200 times and admitted 100.
 		"100": {"ZCARD", limiters + number(3)},
 		"500": {"ZCARD", "bench:board"},
+		// The 33 short windows were called about 60 times each, and the fullest has stopped at its limit.
+		"60": {"EVAL", `local n = 0
+			for _, k in ipairs(redis.call('KEYS', 'bench:short:*')) do n = math.max(n, redis.call('ZCARD', k)) end return n`, "0"},
 		"10":  {"HLEN", "bench:hash:" + number(0)},
 		"xxx": {"GET", "bench:str:" + number(499)},
 	} {

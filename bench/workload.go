@@ -8,6 +8,7 @@ import (
 	"crypto/sha1"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -46,7 +47,7 @@ const (
 func limiterCount(o Options) int { return max(1, o.Requests/callsPerLimiter) }
 
 func workloads() []workload {
-	return append([]workload{
+	return slices.Concat([]workload{
 		// Every request releases a lock that is held, as a lock's owner does.
 		{name: "lock_release", function: "lock_release", evalsha: true, everyRound: true,
 			command: func(o Options) []arg {
@@ -97,7 +98,7 @@ func workloads() []workload {
 				return []arg{text("2"), key(o), counterOf(o), text(value(o))}
 			}},
 		{name: "return_1", script: "return 1", command: func(o Options) []arg { return []arg{text("0")} }},
-	}, typeWorkloads()...)
+	}, typeWorkloads(), shortWorkloads())
 }
 
 func text(s string) arg { return arg{text: s} }
