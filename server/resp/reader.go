@@ -178,10 +178,42 @@ func (r *Reader) Next() ([][]byte, error) {
 			if n <= 0 {
 				continue
 			}
+			if args := r.arrived(n); args != nil {
+				return args, nil
+			}
 			r.left, r.spans = n, r.spans[:0]
 		}
 		return r.multibulk()
 	}
+}
+
+// arrived is multibulk for the usual command: all its n arguments are in the buffer, with valid lengths of up to five digits. For any
+// other it returns nil and consumes nothing.
+func (r *Reader) arrived(n int) [][]byte {
+	if n > min(cap(r.args), keepArgs) || r.Unauthenticated {
+		return nil
+	}
+	args, rest := r.args[:n], r.buf[r.pos:]
+	for i := range args {
+		if len(rest) < len("$12345\r") || rest[0] != '$' || rest[1]-'0' > 9 {
+			return nil
+		}
+		size, at := int(rest[1]-'0'), 2
+		for ; rest[at] != '\r'; at++ {
+			if rest[at]-'0' > 9 || size == 0 || at == len("$12345") {
+				return nil
+			}
+			size = 10*size + int(rest[at]-'0')
+		}
+		end := at + 2 + size
+		if end+2 > len(rest) || size > r.MaxBulk {
+			return nil
+		}
+		args[i], rest = rest[at+2:end:end], rest[end+2:]
+	}
+	r.pos = len(r.buf) - len(rest)
+	r.base = r.pos
+	return args
 }
 
 // multibulk parses the arguments of the current command, as far as they have arrived.

@@ -210,6 +210,10 @@ func FuzzReader(f *testing.F) {
 		"*-1\r\n*0\r\n*x", "*1\r\n$x\r\n", "*1\r\n:1\r\n"} {
 		f.Add([]byte(s))
 	}
+	// A connection's later commands take another path if they arrive whole.
+	for _, length := range []string{"$0", "$00", "$01", "$1", "$12", "$1x", "$x", "$-1", "$", ":1", "$99999", "$100000", "$9999999999"} {
+		f.Add([]byte("*1\r\n$4\r\nPING\r\n*2\r\n$1\r\na\r\n" + length + "\r\n123456789012\r\n*1\r\n$0\r\n\r\n"))
+	}
 	f.Fuzz(func(t *testing.T, in []byte) {
 		want, wantErr := parseAll(in)
 		for i := range min(len(in), 200) {
@@ -226,6 +230,19 @@ func FuzzReader(f *testing.F) {
 			t.Fatalf("byte by byte: %v %v, whole: %v %v", got, err, want, wantErr)
 		}
 	})
+}
+
+func TestLimitsApplyToLaterCommands(t *testing.T) {
+	long := "*1\r\n$20000\r\n" + strings.Repeat("x", 20000) + "\r\n"
+	for _, r := range []*Reader{{MaxBulk: 19999}, {MaxBulk: DefaultMaxBulk, Unauthenticated: true}} {
+		r.Feed([]byte("*1\r\n$4\r\nPING\r\n" + long))
+		if args, err := r.Next(); len(args) != 1 || err != nil {
+			t.Fatalf("the first command = %q, %v", args, err)
+		}
+		if _, err := r.Next(); err == nil {
+			t.Errorf("MaxBulk %d, Unauthenticated %v: an argument of 20,000 bytes was accepted", r.MaxBulk, r.Unauthenticated)
+		}
+	}
 }
 
 func TestReaderAllocs(t *testing.T) {
