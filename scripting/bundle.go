@@ -3,6 +3,7 @@ package scripting
 // The scripts and function libraries that come with the server.
 
 import (
+	"cmp"
 	"crypto/sha1"
 	"slices"
 	"strings"
@@ -83,6 +84,10 @@ func (r *Runtime) script(sha []byte) *script {
 	if s := r.scripts.get(sha); s != nil || len(sha) != 2*sha1.Size {
 		return s
 	}
+	b := r.bundle()
+	if s := b.scripts[string(sha)]; s != nil {
+		return s
+	}
 	var low [2 * sha1.Size]byte
 	for i, c := range sha {
 		if 'A' <= c && c <= 'Z' {
@@ -90,11 +95,7 @@ func (r *Runtime) script(sha []byte) *script {
 		}
 		low[i] = c
 	}
-	b := r.bundle()
-	if s := b.scripts[string(low[:])]; s != nil {
-		return s
-	}
-	return b.scripts[b.former[string(low[:])]]
+	return cmp.Or(r.scripts.get(low[:]), b.scripts[string(low[:])], b.scripts[b.former[string(low[:])]])
 }
 
 // openScript compiles a bundled script that runs for the first time.

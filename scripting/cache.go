@@ -40,19 +40,9 @@ func newCache() *cache {
 	return &cache{bySHA: map[string]*script{}, recent: list.New(), aside: map[string]error{}}
 }
 
-// get finds a script by its SHA1, in upper or lower case, and marks it as used. It does not allocate.
+// get finds a script by its SHA1 in lower case, and marks it as used. It does not allocate.
 func (c *cache) get(sha []byte) *script {
-	var low [2 * sha1.Size]byte
-	if len(sha) != len(low) {
-		return nil
-	}
-	for i, b := range sha {
-		if 'A' <= b && b <= 'Z' {
-			b += 'a' - 'A'
-		}
-		low[i] = b
-	}
-	s := c.bySHA[string(low[:])]
+	s := c.bySHA[string(sha)]
 	if s != nil && s.lru != nil {
 		c.recent.MoveToFront(s.lru)
 	}

@@ -3,6 +3,7 @@ package scripting
 // redis.call and redis.pcall: running a command for a script.
 
 import (
+	"slices"
 	"strconv"
 
 	"github.com/evald/evald/command"
@@ -35,28 +36,12 @@ func (r *Runtime) invoke(c *lua.Call, form replyForm) lua.Value {
 	u := &r.run
 	u.sink.reset(&r.interpreter, u.sink.proto)
 	u.sink.form = form
-	u.argv, u.text = u.argv[:0], u.text[:0]
+	u.argv = u.argv[:0]
 	if c.N() == 0 {
 		return r.fail(textNoArgs)
 	}
-	for i := 1; i <= c.N(); i++ {
-		switch v := c.Arg(i); {
-		case v.IsString():
-			u.argv = append(u.argv, v.Bytes())
-		case v.IsNumber():
-			from, n := len(u.text), v.Number()
-			if n == 0 {
-				n = 0 // Redis passes -0 as 0
-			}
-			u.text = double.Append(u.text, n)
-			u.argv = append(u.argv, u.text[from:len(u.text):len(u.text)])
-		case v.IsInt64():
-			from := len(u.text)
-			u.text = strconv.AppendInt(u.text, v.Int64(), 10)
-			u.argv = append(u.argv, u.text[from:len(u.text):len(u.text)])
-		default:
-			return r.fail(textArgType)
-		}
+	if !u.takeArgs(c) {
+		return r.fail(textArgType)
 	}
 	d := r.stepping()
 	if d != nil {
@@ -72,6 +57,32 @@ func (r *Runtime) invoke(c *lua.Call, form replyForm) lua.Value {
 		return r.reject(nil, textUnknown)
 	}
 	return r.execute(c, spec, d)
+}
+
+// takeArgs sets argv to the text of the arguments. It returns false if one is neither a string nor a number.
+func (u *run) takeArgs(c *lua.Call) bool {
+	argv, text := slices.Grow(u.argv, c.N())[:c.N()], u.text[:0]
+	for i := range argv {
+		v, from := c.Arg(i+1), len(text)
+		switch {
+		case v.IsString():
+			argv[i] = v.Bytes()
+			continue
+		case v.IsNumber():
+			n := v.Number()
+			if n == 0 {
+				n = 0 // Redis passes -0 as 0
+			}
+			text = double.Append(text, n)
+		case v.IsInt64():
+			text = strconv.AppendInt(text, v.Int64(), 10)
+		default:
+			return false
+		}
+		argv[i] = text[from:len(text):len(text)]
+	}
+	u.argv, u.text = argv, text
+	return true
 }
 
 // execute is the rest of invoke, once the arguments are in run.argv.
