@@ -1,6 +1,8 @@
 package command
 
 import (
+	"strconv"
+
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/hll"
 	"github.com/evald/evald/engine/stream"
@@ -152,3 +154,6 @@ type Env struct {
 
 // Notify sends a keyspace event about key in the selected database.
 func (c *Ctx) Notify(class engine.EventClass, name string, key []byte) { c.DB.Notify(class, name, key) }
+
+// ReplyDecimal replies n as a string, without allocating.
+func (c *Ctx) ReplyDecimal(n int64) { c.Reply.Bulk(strconv.AppendInt(c.scratch[:0], n, 10)) }

@@ -2,7 +2,6 @@ package server
 
 import (
 	"path/filepath"
-	"strconv"
 	"strings"
 
 	"github.com/evald/evald/command"
@@ -103,10 +102,9 @@ func (s *Server) administration() []command.Spec {
 
 func timeCmd(x *command.Ctx) error {
 	us := x.KS.ShowTime()
-	var sec, frac [20]byte
 	x.Reply.Array(2)
-	x.Reply.Bulk(strconv.AppendInt(sec[:0], us/1e6, 10))
-	x.Reply.Bulk(strconv.AppendInt(frac[:0], us%1e6, 10))
+	x.ReplyDecimal(us / 1e6)
+	x.ReplyDecimal(us % 1e6)
 	return nil
 }
 

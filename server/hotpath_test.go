@@ -48,6 +48,7 @@ func TestHotPathAllocs(t *testing.T) {
 	run("ZADD z 1.5 m")
 	run("ZSCORE z m")
 	run("INCR k")
+	run("TIME")
 	run("PING")
 	run("EVALSHA e0e1f9fabfc9d4800c877a703b823ac0578ff8db 0") // NOSCRIPT: an error costs nothing either
 }
