@@ -372,7 +372,11 @@ func getex(c *Ctx) error {
 
 func mget(c *Ctx) error {
 	c.Reply.Array(len(c.Args) - 1)
-	for _, key := range c.Args[1:] {
+	keys := c.Args[1:]
+	for i, key := range keys {
+		if i%engine.PrefetchBatch == 0 && i+1 < len(keys) && c.DB.OutgrowsCache() {
+			c.DB.Prefetch(keys[i:min(len(keys), i+engine.PrefetchBatch)])
+		}
 		v, ok, err := c.DB.String(key, c.scratch[:])
 		bulkOrNil(c, v, ok && err == nil)
 		c.KS.YieldPoint(len(v))
