@@ -100,7 +100,7 @@ func (h *Hash) setAllCompact(pairs [][]byte) (created int, ok bool) {
 			return 0, false
 		}
 	}
-	b := h.edit()
+	b := h.editInPlace(pairs...)
 	for i := 0; i < len(pairs); i += 2 {
 		field, val := pairs[i], pairs[i+1]
 		if off := compact.Find(b, compact.First(b), field, 1); off >= 0 {
@@ -159,13 +159,14 @@ func (h *Hash) setCompact(field, val []byte, maxEntries int) (created, ok bool) 
 		if compact.Len(b)/2 >= maxEntries {
 			return false, false
 		}
-		h.setInline(KindHashCompact, compact.Append(compact.Append(h.edit(), field), val))
+		h.setInline(KindHashCompact, compact.Append(compact.Append(h.editInPlace(field, val), field), val))
 		return true, true
 	}
 	if compact.Len(b)/2 > maxEntries {
 		return false, false // the limit was lowered
 	}
-	h.setInline(KindHashCompact, compact.Replace(h.edit(), compact.Next(b, off), val))
+	off = compact.Next(b, off)
+	h.setInline(KindHashCompact, compact.Replace(h.editInPlace(val), off, val))
 	return false, true
 }
 
@@ -195,7 +196,7 @@ func (h *Hash) Delete(field []byte) bool {
 		if off < 0 {
 			return false
 		}
-		h.setInline(KindHashCompact, compact.Delete(h.edit(), off, 2))
+		h.setInline(KindHashCompact, compact.Delete(h.editInPlace(), off, 2))
 		return true
 	}
 	i, o := h.object()

@@ -85,7 +85,7 @@ func (l *List) end(big *bigList, before int64) {
 // PushTail appends an element. It makes the key if it is absent.
 func (l *List) PushTail(elem []byte) {
 	if l.room(elem); l.small() {
-		l.setInline(KindListCompact, compact.Append(l.edit(), elem))
+		l.setInline(KindListCompact, compact.Append(l.editInPlace(elem), elem))
 		return
 	}
 	big, before := l.begin()
@@ -97,7 +97,7 @@ func (l *List) PushTail(elem []byte) {
 // PushHead puts an element in front. It makes the key if it is absent.
 func (l *List) PushHead(elem []byte) {
 	if l.room(elem); l.small() {
-		b := l.edit()
+		b := l.editInPlace(elem)
 		if off := compact.First(b); off >= 0 {
 			b = compact.InsertBefore(b, off, elem)
 		} else {
@@ -125,7 +125,7 @@ func (l *List) Pop(head bool, dst []byte) ([]byte, bool) {
 			off = compact.First(b)
 		}
 		dst = compact.Get(b, off).AppendTo(dst)
-		l.setInline(KindListCompact, compact.Delete(l.edit(), off, 1))
+		l.setInline(KindListCompact, compact.Delete(l.editInPlace(), off, 1))
 		return dst, true
 	}
 	big, before := l.begin()
@@ -155,7 +155,7 @@ func (l *List) Set(i int, elem []byte) {
 		b := l.inline()
 		off := compact.Index(b, i)
 		if old := compact.Get(b, off).Len(); len(elem) <= old || l.fits(0, len(elem)-old) {
-			l.setInline(KindListCompact, compact.Replace(l.edit(), off, elem))
+			l.setInline(KindListCompact, compact.Replace(l.editInPlace(elem), off, elem))
 			return
 		}
 		l.convert()
@@ -173,7 +173,7 @@ func (l *List) Insert(i int, elem []byte) {
 		return
 	}
 	if l.room(elem); l.small() {
-		b := l.edit()
+		b := l.editInPlace(elem)
 		l.setInline(KindListCompact, compact.InsertBefore(b, compact.Index(b, i), elem))
 		return
 	}
@@ -193,7 +193,7 @@ func (l *List) Trim(from, to int) {
 		return
 	}
 	if l.small() {
-		b := l.edit()
+		b := l.editInPlace()
 		if to < n {
 			b = compact.Delete(b, compact.Index(b, to), n-to)
 		}

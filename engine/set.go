@@ -77,7 +77,7 @@ func (s *Set) Add(m []byte) bool {
 		}
 	}
 	if kind == KindSetCompact && s.compactWith(m) {
-		s.setInline(KindSetCompact, compact.Append(s.edit(), m))
+		s.setInline(KindSetCompact, compact.Append(s.editInPlace(m), m))
 		return true
 	}
 	s.convert()
@@ -122,8 +122,8 @@ func (s *Set) Remove(m []byte) bool {
 		b, _ := intset.Remove(s.edit(), n)
 		s.setInline(KindSetInts, b)
 	case KindSetCompact:
-		b := s.edit()
-		s.setInline(KindSetCompact, compact.Delete(b, compact.Find(b, compact.First(b), m, 0), 1))
+		off := compact.Find(s.inline(), compact.First(s.inline()), m, 0)
+		s.setInline(KindSetCompact, compact.Delete(s.editInPlace(), off, 1))
 	default:
 		s.touch(m)
 		o := s.big()

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"encoding/binary"
+	"unsafe"
 
 	"github.com/evald/evald/engine/compact"
 	"github.com/evald/evald/engine/intset"
@@ -47,9 +48,37 @@ func (v *value) edit() []byte {
 	return ks.scratch
 }
 
-// setInline stores b, which may be edit's buffer, as a small value of kind k. It makes the key if it is absent.
+// editInPlace is edit for a compact sequence that will certainly change, and gains at most the given elements and one number. If the
+// key's block has room for those, it records the change and returns the value itself instead of a copy. setInline must follow.
+func (v *value) editInPlace(added ...[]byte) []byte {
+	if v.e == nil || len(v.inline()) == 0 {
+		return v.edit()
+	}
+	size, need := entrySize(v.e), len(entryBlock(v.e))
+	if len(added) > 0 {
+		need += compact.MaxOverhead
+	}
+	for _, a := range added {
+		if uintptr(unsafe.Pointer(unsafe.SliceData(a)))-uintptr(v.e) < uintptr(size) { // the edit would move it
+			return v.edit()
+		}
+		need += len(a) + compact.MaxOverhead
+	}
+	if need > size {
+		return v.edit()
+	}
+	v.e = v.db.change(v.e)
+	from := entryValueOffset(v.e)
+	return blockBytes(v.e, from, size-from)[:len(entryValue(v.e))]
+}
+
+// setInline stores b, which may be an edit's buffer, as a small value of kind k. It makes the key if it is absent.
 func (v *value) setInline(k Kind, b []byte) {
 	ks := v.db.ks
+	if v.e != nil && unsafe.SliceData(b) == unsafe.SliceData(entryValue(v.e)) { // edited in place
+		v.e, v.touched = v.db.resize(v.e, k, len(b), len(b)), true
+		return
+	}
 	if cap(b) > cap(ks.scratch) && cap(b) <= maxScratch {
 		ks.scratch = b[:0]
 	}

@@ -122,7 +122,7 @@ func (z *ZSet) Fill(members [][]byte, scores []float64) {
 
 // setCompact puts the pair at its place in the small encoding.
 func (z *ZSet) setCompact(member []byte, score float64, existed bool) {
-	b := z.edit()
+	b := z.editInPlace(member)
 	if existed {
 		b = compact.Delete(b, compact.Find(b, compact.First(b), member, 1), 2)
 	}
@@ -173,7 +173,7 @@ func (z *ZSet) Remove(member []byte) bool {
 		if off < 0 {
 			return false
 		}
-		z.setInline(KindZSetCompact, compact.Delete(z.edit(), off, 2))
+		z.setInline(KindZSetCompact, compact.Delete(z.editInPlace(), off, 2))
 		return true
 	}
 	if _, ok := z.big().Score(member); !ok {
@@ -194,7 +194,7 @@ func (z *ZSet) RemoveRange(from, to int) int {
 		return 0
 	}
 	if z.small() {
-		b := z.edit()
+		b := z.editInPlace()
 		z.setInline(KindZSetCompact, compact.Delete(b, compact.Index(b, 2*from), 2*(to-from)))
 		return to - from
 	}

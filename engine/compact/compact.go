@@ -33,6 +33,9 @@ const (
 	uncounted  = math.MaxUint16
 )
 
+// MaxOverhead is the most that an element takes beyond the bytes of its string. A float takes no more in all.
+const MaxOverhead = 10
+
 // Len returns the number of elements.
 func Len(b []byte) int {
 	if len(b) == 0 {
@@ -139,15 +142,9 @@ func Find(b []byte, off int, key []byte, skip int) int {
 				return off
 			}
 		}
-		for i := 0; i <= skip && off < len(b); i++ {
-			switch tag := b[off]; { // after, without a call for the common encodings
-			case tag < 0x80:
-				off += 2
-			case tag < tagInt13:
-				off += 2 + int(tag&0x3f)
-			default:
-				off = after(b, off)
-			}
+		off = after(b, off)
+		for i := 0; i < skip && off < len(b); i++ {
+			off = after(b, off)
 		}
 	}
 	return -1

@@ -131,6 +131,23 @@ func Get(b []byte, off int) Elem {
 
 // after returns the offset just behind the element at off.
 func after(b []byte, off int) int {
+	if n := strides[b[off]]; n != 0 {
+		return off + int(n)
+	}
+	return afterLong(b, off)
+}
+
+// strides are the whole sizes of elements by their first byte, or 0 if that byte does not tell.
+var strides = func() (t [256]uint8) {
+	for tag := range tagFloat64 + 1 {
+		if tag < tagString12 || tag > tagString32 {
+			t[tag] = uint8(afterLong([]byte{byte(tag)}, 0))
+		}
+	}
+	return t
+}()
+
+func afterLong(b []byte, off int) int {
 	size := encodedSize(b, off)
 	return off + size + backSize(size)
 }
