@@ -20,16 +20,16 @@ const pinOverhead = 40
 
 // prefixSet matches names against a few prefixes.
 type prefixSet struct {
-	list  []string
-	first [256]bool // first bytes of the prefixes, which rule out most names
+	list    []string
+	byFirst [256][]string // the list, by first byte
 }
 
 func (p *prefixSet) matches(key []byte) bool {
-	if len(key) == 0 || !p.first[key[0]] {
+	if len(key) == 0 {
 		return false
 	}
-	for _, prefix := range p.list {
-		if prefix[0] == key[0] && len(key) >= len(prefix) && string(key[:len(prefix)]) == prefix {
+	for _, prefix := range p.byFirst[key[0]] {
+		if len(key) >= len(prefix) && string(key[:len(prefix)]) == prefix {
 			return true
 		}
 	}
@@ -117,7 +117,7 @@ func (ks *Keyspace) ProtectPrefixes(prefixes []string) {
 	}
 	ks.prefixes = prefixSet{list: slices.Clone(prefixes)}
 	for _, prefix := range prefixes {
-		ks.prefixes.first[prefix[0]] = true
+		ks.prefixes.byFirst[prefix[0]] = append(ks.prefixes.byFirst[prefix[0]], prefix)
 	}
 	for _, db := range ks.dbs {
 		db.recountProtected()

@@ -14,23 +14,25 @@ func Slot(key []byte) uint16 {
 		}
 	}
 	crc := uint16(0)
+	for ; len(key) >= 4; key = key[4:] {
+		crc = crc16Table[3][byte(crc>>8)^key[0]] ^ crc16Table[2][byte(crc)^key[1]] ^ crc16Table[1][key[2]] ^ crc16Table[0][key[3]]
+	}
 	for _, c := range key {
-		crc = crc<<8 ^ crc16Table[byte(crc>>8)^c]
+		crc = crc<<8 ^ crc16Table[0][byte(crc>>8)^c]
 	}
 	return crc & (Slots - 1)
 }
 
-var crc16Table = func() (t [256]uint16) {
-	for i := range t {
+// crc16Table[n][b] is the CRC of byte b followed by n zero bytes.
+var crc16Table = func() (t [4][256]uint16) {
+	for i := range 256 {
 		c := uint16(i) << 8
-		for range 8 {
-			if c&0x8000 != 0 {
-				c = c<<1 ^ 0x1021
-			} else {
-				c <<= 1
+		for n := range t {
+			for range 8 {
+				c = c<<1 ^ 0x1021*(c>>15)
 			}
+			t[n][i] = c
 		}
-		t[i] = c
 	}
 	return t
 }()
