@@ -122,13 +122,19 @@ func nextCopy(base, value []byte, done, shift int) (at, from, n int) {
 	return 0, 0, 0
 }
 
-// compareBlock is how many bytes the vectorized comparison takes at once.
-const compareBlock = 256
+// Equal stretches are passed in large blocks, then in small ones. Comparing strings is vectorized.
+const (
+	largeBlock = 512
+	smallBlock = 64
+)
 
 func commonPrefix(a, b []byte) (n int) {
 	end := min(len(a), len(b))
-	for n+compareBlock <= end && string(a[n:n+compareBlock]) == string(b[n:n+compareBlock]) {
-		n += compareBlock
+	for n+largeBlock <= end && string(a[n:n+largeBlock]) == string(b[n:n+largeBlock]) {
+		n += largeBlock
+	}
+	for n+smallBlock <= end && string(a[n:n+smallBlock]) == string(b[n:n+smallBlock]) {
+		n += smallBlock
 	}
 	for ; n+8 <= end; n += 8 {
 		if x := binary.LittleEndian.Uint64(a[n:]) ^ binary.LittleEndian.Uint64(b[n:]); x != 0 {
@@ -145,8 +151,11 @@ func commonSuffix(a, b []byte) int {
 	end := min(len(a), len(b))
 	a, b = a[len(a)-end:], b[len(b)-end:]
 	i := end
-	for i >= compareBlock && string(a[i-compareBlock:i]) == string(b[i-compareBlock:i]) {
-		i -= compareBlock
+	for i >= largeBlock && string(a[i-largeBlock:i]) == string(b[i-largeBlock:i]) {
+		i -= largeBlock
+	}
+	for i >= smallBlock && string(a[i-smallBlock:i]) == string(b[i-smallBlock:i]) {
+		i -= smallBlock
 	}
 	for ; i >= 8; i -= 8 {
 		if x := binary.LittleEndian.Uint64(a[i-8:]) ^ binary.LittleEndian.Uint64(b[i-8:]); x != 0 {
