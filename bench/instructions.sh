@@ -5,6 +5,7 @@
 set -euo pipefail
 evald=$(realpath "$1")
 shift
+# shellcheck source=tests/clients/lib.sh
 . "$(dirname "$0")/../tests/clients/lib.sh"
 command -v valgrind >/dev/null || { echo "valgrind is not installed" >&2; exit 1; }
 previous=${PREVIOUS:-$("$(dirname "$0")/previous.sh")}

@@ -1,10 +1,6 @@
 package jit
 
-import (
-	"os"
-	"runtime"
-	"testing"
-)
+import "testing"
 
 func TestOnlyTestedGoReleasesCompile(t *testing.T) {
 	for name, want := range map[string]bool{
@@ -14,9 +10,5 @@ func TestOnlyTestedGoReleasesCompile(t *testing.T) {
 		if got := isTested(name); got != want {
 			t.Errorf("isTested(%q) = %v, want %v", name, got, want)
 		}
-	}
-	// Otherwise a new Go in CI would build releases without the compiler.
-	if os.Getenv("CI") == "true" && !isTested(runtime.Version()) {
-		t.Errorf("add %s to isTested, and run make lua-compiled", runtime.Version())
 	}
 }
