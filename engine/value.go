@@ -64,7 +64,7 @@ func (v *value) editInPlace(added ...[]byte) []byte {
 		}
 		need += len(a) + compact.MaxOverhead
 	}
-	if need > size {
+	if need > size || size > maxPaged { // the size of a large block includes a header before the entry
 		return v.edit()
 	}
 	v.e = v.db.change(v.e)
