@@ -137,6 +137,9 @@ func TestMessages(t *testing.T) {
 	former.ID = 9
 	members := []cluster.Node{a.member(), b.member(), former}
 	a.Members(members)
+	// If both nodes dialled at once, one connection would replace the other, and the messages in flight would be lost.
+	a.Send([]*raftpb.Message{message(1, 2, 0, "connected")})
+	<-b.messages
 	b.Members(members)
 	if links := *a.group.Load(); len(links) != 1 || links[2] == nil {
 		t.Errorf("a connects to %v", links)
@@ -179,10 +182,14 @@ func TestMore(t *testing.T) {
 	a.Attach(a)
 	b.Attach(curious{b, more})
 	a.Members([]cluster.Node{a.member(), b.member()})
-	a.Send([]*raftpb.Message{message(1, 2, 0, ""), message(1, 2, 1, ""), message(1, 2, 2, "")})
-	if got := []bool{<-more, <-more, <-more}; !slices.Equal(got, []bool{true, true, false}) {
-		t.Errorf("more messages follow the three: %v", got)
+	var got []bool
+	for range 20 { // a frame of the connection itself may follow the third message
+		a.Send([]*raftpb.Message{message(1, 2, 0, ""), message(1, 2, 1, ""), message(1, 2, 2, "")})
+		if got = []bool{<-more, <-more, <-more}; slices.Equal(got, []bool{true, true, false}) {
+			return
+		}
 	}
+	t.Errorf("more messages follow the three: %v", got)
 }
 
 // slow is a replica that waits for its disk with the first message.
