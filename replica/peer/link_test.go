@@ -137,32 +137,44 @@ func TestMessages(t *testing.T) {
 	former.ID = 9
 	members := []cluster.Node{a.member(), b.member(), former}
 	a.Members(members)
-	// If both nodes dialled at once, one connection would replace the other, and the messages in flight would be lost.
-	a.Send([]*raftpb.Message{message(1, 2, 0, "connected")})
-	<-b.messages
 	b.Members(members)
 	if links := *a.group.Load(); len(links) != 1 || links[2] == nil {
 		t.Errorf("a connects to %v", links)
 	}
 	const count = 2000
 	big := strings.Repeat("x", 3<<20)
-	for i := range uint64(count) {
-		data := "small"
-		if i == count/2 {
-			data = big
+	exchange := func(first uint64) error {
+		for i := first; i < first+count; i++ {
+			data := "small"
+			if i == first+count/2 {
+				data = big
+			}
+			a.Send([]*raftpb.Message{message(1, 2, i, data), message(1, 3, i, "for nobody")})
+			b.Send([]*raftpb.Message{message(2, 1, i, data)})
 		}
-		a.Send([]*raftpb.Message{message(1, 2, i, data), message(1, 3, i, "for nobody")})
-		b.Send([]*raftpb.Message{message(2, 1, i, data)})
+		for _, n := range []*node{a, b} {
+			for i := first; i < first+count; i++ {
+				m := <-n.messages
+				for m.GetIndex() < first { // left from an earlier exchange
+					m = <-n.messages
+				}
+				if m.GetTo() != n.ID {
+					t.Fatalf("node %d got a message for %d", n.ID, m.GetTo())
+				}
+				if m.GetIndex() != i {
+					return fmt.Errorf("node %d got message %d, want %d", n.ID, m.GetIndex(), i)
+				}
+				if i == first+count/2 && string(m.Entries[0].Data) != big {
+					t.Fatal("the large message has changed")
+				}
+			}
+		}
+		return nil
 	}
-	for _, n := range []*node{a, b} {
-		for i := range uint64(count) {
-			m := <-n.messages
-			if m.GetIndex() != i || m.GetTo() != n.ID {
-				t.Fatalf("node %d got message %d for %d, want %d", n.ID, m.GetIndex(), m.GetTo(), i)
-			}
-			if i == count/2 && string(m.Entries[0].Data) != big {
-				t.Fatal("the large message has changed")
-			}
+	// Both nodes dial at the start, and a connection that is replaced loses the messages in flight, as Raft allows.
+	if exchange(0) != nil && exchange(count) != nil {
+		if err := exchange(2 * count); err != nil {
+			t.Fatal(err)
 		}
 	}
 }
