@@ -188,8 +188,12 @@ type String struct {
 
 const stringHeader = unsafe.Sizeof(String{})
 
-// emptyString is the shared empty string.
-var emptyString = allocString(0)
+// emptyString is shared by all states and goroutines, so its hash is computed in advance.
+var emptyString = func() *String {
+	s := allocString(0)
+	s.hashOf()
+	return s
+}()
 
 // allocString returns a new string of n zero bytes. The caller fills them through bytes() before anything
 // else sees it.
