@@ -171,9 +171,13 @@ func TestMessages(t *testing.T) {
 		}
 		return nil
 	}
-	// Both nodes dial at the start, and a connection that is replaced loses the messages in flight, as Raft allows.
-	if exchange(0) != nil && exchange(count) != nil {
-		if err := exchange(2 * count); err != nil {
+	// Both nodes dial at the start, and a connection that is replaced loses the messages in flight. Raft allows that if it is told.
+	for attempt := uint64(0); ; attempt++ {
+		err := exchange(attempt * count)
+		if err == nil {
+			return
+		}
+		if attempt == 2 || len(a.lostOnes)+len(b.lostOnes) == 0 {
 			t.Fatal(err)
 		}
 	}
@@ -199,6 +203,8 @@ func TestMore(t *testing.T) {
 		a.Send([]*raftpb.Message{message(1, 2, 0, ""), message(1, 2, 1, ""), message(1, 2, 2, "")})
 		if got = []bool{<-more, <-more, <-more}; slices.Equal(got, []bool{true, true, false}) {
 			return
+		} else if !got[0] || !got[1] {
+			break
 		}
 	}
 	t.Errorf("more messages follow the three: %v", got)
