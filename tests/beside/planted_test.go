@@ -80,7 +80,8 @@ func buildWith(t *testing.T, path, source string) string {
 	}
 	// Not proctest.Build, which builds once for all tests of the process.
 	bin := filepath.Join(dir, "evald")
-	if out, err := exec.Command("go", "build", "-pgo=off", "-overlay", list, "-o", bin, "github.com/evald/evald").CombinedOutput(); err != nil {
+	build := exec.Command("go", "build", "-pgo=off", "-overlay", list, "-o", bin, "github.com/evald/evald")
+	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("build: %v\n%s", err, out)
 	}
 	return bin
