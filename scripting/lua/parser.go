@@ -42,10 +42,8 @@ func (s *State) compile(source, chunk string, levels int) (p *Proto, err error) 
 			switch e := recover().(type) {
 			case syntaxError:
 				err = &SyntaxError{e.text, e.offset}
-			case thrown: // the run is being stopped
+			default: // the run is being stopped, or the host rolls it back
 				panic(e)
-			default:
-				panic("lua: the parser failed on " + shortSource(chunk))
 			}
 		}
 	}()

@@ -175,3 +175,37 @@ func TestWaits(t *testing.T) {
 		t.Error("the next run seems to wait")
 	}
 }
+
+// TestHostPanicPassesThrough: the host rolls a preempted run back by a panic in OnSlice. No operation may replace or catch it.
+func TestHostPanicPassesThrough(t *testing.T) {
+	type conflict struct{}
+	r := newInterrupter(t)
+	for _, script := range longOperations {
+		r.add(script)
+		r.add("return pcall(function() " + script + " end)")
+	}
+	for i, p := range r.scripts {
+		for part := range 8 {
+			left := r.slices[i] * part / 10
+			r.s.SetBudget(Budget{Slice: 1, OnSlice: func() error {
+				if left--; left < 0 {
+					panic(conflict{})
+				}
+				return nil
+			}})
+			func() {
+				defer func() {
+					if got := recover(); got != (conflict{}) && left < 0 {
+						t.Errorf("script %d: the host got %v", i, got)
+					}
+				}()
+				r.answer(p)
+			}()
+			r.s.Reset()
+		}
+		r.s.SetBudget(Budget{})
+		if got := r.answer(p); got != r.answers[i] {
+			t.Errorf("script %d after the panics\n\tgot  %.100s\n\twant %.100s", i, got, r.answers[i])
+		}
+	}
+}
