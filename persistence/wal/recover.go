@@ -60,7 +60,7 @@ func (l *Log) Recover(first uint64, f func(Record) error) error {
 	if err := l.missingFile(runs); err != nil {
 		return err
 	}
-	next, goesOn := first, -1
+	next, newest, goesOn := first, uint64(0), -1
 	for _, r := range runs {
 		if r.first > next {
 			l.torn = append(l.torn, r)
@@ -72,12 +72,14 @@ func (l *Log) Recover(first uint64, f func(Record) error) error {
 			}
 			next = r.last + 1
 		}
-		r.file.last, r.file.end, goesOn = r.last, r.to, r.next
+		r.file.last, r.file.end, newest, goesOn = r.last, r.to, r.last, r.next
 	}
 	if next <= most.synced {
 		return Damage(fmt.Sprintf("record %d is missing", next))
 	}
-	l.number, l.first, l.unneeded = next-1, first, first
+	// The file with the newest record stays until a later record is on disk. Otherwise the old records of a recycled file would
+	// be the newest at the next start, and would name a file that is gone.
+	l.number, l.first, l.unneeded = next-1, first, min(first, newest)
 	l.released.Store(first)
 	l.arrange(goesOn)
 	return nil
