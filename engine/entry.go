@@ -135,6 +135,15 @@ func entryValue(e entry) []byte {
 
 func entrySize(e entry) int { return blockSize(entryValueOffset(e) + int(*word(e, 8))) }
 
+// entryCapacity returns how many bytes from e on belong to its block.
+func entryCapacity(e entry) int {
+	size := entrySize(e)
+	if size > maxPaged {
+		return size - largeBytes
+	}
+	return size
+}
+
 func ttlBytes(e entry) []byte {
 	return unsafe.Slice((*byte)(unsafe.Add(e, keyOffset+entryKeyLen(e))), ttlSize)
 }

@@ -54,7 +54,7 @@ func (v *value) editInPlace(added ...[]byte) []byte {
 	if v.e == nil || len(v.inline()) == 0 {
 		return v.edit()
 	}
-	size, need := entrySize(v.e), len(entryBlock(v.e))
+	size, need := entryCapacity(v.e), len(entryBlock(v.e))
 	if len(added) > 0 {
 		need += compact.MaxOverhead
 	}
@@ -64,7 +64,7 @@ func (v *value) editInPlace(added ...[]byte) []byte {
 		}
 		need += len(a) + compact.MaxOverhead
 	}
-	if need > size || size > maxPaged { // the size of a large block includes a header before the entry
+	if need > size {
 		return v.edit()
 	}
 	v.e = v.db.change(v.e)

@@ -52,3 +52,24 @@ func TestEditInPlace(t *testing.T) {
 		}
 	}
 }
+
+// The room that an edit gets ends with its block. That of a large block begins after a header.
+func TestEditStaysInItsBlock(t *testing.T) {
+	ks, key, large := newTest(t), []byte("k"), 0
+	ks.Begin(true)
+	defer ks.End()
+	l, _ := ks.DB(0).ListForUpdate(key)
+	for l.PushTail(key); l.small(); l.PushTail(key) {
+		b := l.editInPlace(key)
+		if &b[0] == &l.inline()[0] && *entryBlockWord(l.e)&blockPlace == 0 {
+			large++
+			if end, size := largeBytes+entryValueOffset(l.e)+cap(b), 8*int(*largeSize(l.e)); end != size {
+				t.Fatalf("the edit ends at byte %d of a block of %d", end, size)
+			}
+		}
+		l.setInline(KindListCompact, b)
+	}
+	if large < 1000 {
+		t.Errorf("only %d edits were made in a large block", large)
+	}
+}
