@@ -100,9 +100,9 @@ func (ks *Keyspace) keyHash(db uint8, key []byte) uint64 {
 	return maphash.Bytes(ks.hashSeed, key) + uint64(db)*0x9e3779b97f4a7c15
 }
 
-// checkRead adds key to the running unit's read set. It panics with Conflict if the key is in a suspended unit's write set.
-func (ks *Keyspace) checkRead(db uint8, key []byte) {
-	h := ks.keyHash(db, key)
+// checkRead adds key, whose keyHash is h, to the running unit's read set. It panics with Conflict if the key is in a suspended unit's
+// write set.
+func (ks *Keyspace) checkRead(db uint8, key []byte, h uint64) {
 	if r := ks.unit.reads; r != nil {
 		r.addKey(ks.byID[db], key, h)
 	}

@@ -1,13 +1,10 @@
 package engine
 
-import "hash/maphash"
-
 // gate reports whether a read saw a write that is not yet durable. For a hash of every key it keeps the last
 // turn that wrote the key. Two keys that share one of the 65,536 places make a reply wait for at most one
 // commit too many, never too few.
 type gate struct {
-	seed      maphash.Seed
-	places    []uint64
+	places    *[gatePlaces]uint64
 	all       uint64 // last turn that wrote a whole database
 	named     uint64 // last turn that wrote a named row
 	last      uint64 // last turn that wrote anything
@@ -17,19 +14,19 @@ type gate struct {
 
 const gatePlaces = 1 << 16
 
-func (g *gate) place(db uint8, key []byte) *uint64 {
+// place returns the place of the key with that keyHash.
+func (g *gate) place(hash uint64) *uint64 {
 	if g.places == nil {
-		g.places, g.seed = make([]uint64, gatePlaces), maphash.MakeSeed()
+		g.places = new([gatePlaces]uint64)
 	}
-	return &g.places[(maphash.Bytes(g.seed, key)+uint64(db)*0x9e37)&(gatePlaces-1)]
+	return &g.places[hash%gatePlaces]
 }
 
-func (g *gate) wrote(db uint8, key []byte, turn uint64) {
-	if g.off {
-		return
+// wrote notes that this turn has changed key.
+func (ks *Keyspace) wrote(db uint8, key []byte) {
+	if g := &ks.gate; !g.off {
+		*g.place(ks.keyHash(db, key)), g.last = ks.turn.seq, ks.turn.seq
 	}
-	*g.place(db, key) = turn
-	g.last = turn
 }
 
 func (g *gate) wroteAll(turn uint64) {
@@ -56,14 +53,18 @@ func (ks *Keyspace) SawNamed() uint64 {
 
 // read notes that the unit looked at key.
 func (ks *Keyspace) read(db *DB, key []byte) {
-	if ks.checksReads {
-		ks.checkRead(uint8(db.id), key)
-	}
 	g := &ks.gate
+	if !ks.checksReads && g.last <= g.committed {
+		return
+	}
+	hash := ks.keyHash(uint8(db.id), key)
+	if ks.checksReads {
+		ks.checkRead(uint8(db.id), key, hash)
+	}
 	if g.last <= g.committed {
 		return
 	}
-	if t := max(*g.place(uint8(db.id), key), g.all); t > g.committed && t > ks.unit.saw {
+	if t := max(*g.place(hash), g.all); t > g.committed && t > ks.unit.saw {
 		ks.unit.saw = t
 	}
 }

@@ -37,7 +37,7 @@ func (ks *Keyspace) prefetchTouches(first int) {
 func (db *DB) prefetchGate(keys [][]byte) (sum uint64) {
 	var places [PrefetchBatch]*uint64
 	for i, key := range keys {
-		places[i] = db.ks.gate.place(uint8(db.id), key)
+		places[i] = db.ks.gate.place(db.ks.keyHash(uint8(db.id), key))
 	}
 	for _, p := range places[:len(keys)] {
 		sum += *p

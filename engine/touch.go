@@ -189,7 +189,7 @@ func (ks *Keyspace) finishTouches(u *unit) {
 		switch t.kind {
 		case touchElement, touchBuffer: // there may be a million of them, and nothing is to be done
 		case touchEntry, touchModified, touchAside:
-			ks.gate.wrote(t.db, ks.span(t.name), ks.turn.seq)
+			ks.wrote(t.db, ks.span(t.name))
 			if u.undone {
 				t.old = nil
 			}
