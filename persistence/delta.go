@@ -31,6 +31,7 @@ const (
 	minCopy    = 24  // bytes worth a copy
 	maxCopies  = 16
 	probeBytes = 48
+	nearShift  = 128  // about one element: searched first
 	maxShift   = 1024 // how far a part of the value is searched from its expected place
 )
 
@@ -110,9 +111,11 @@ func nextCopy(base, value []byte, done, shift int) (at, from, n int) {
 		at, from = done+skip, done+skip+shift
 		probe := value[at : at+probeBytes]
 		if !bytes.HasPrefix(base[min(from, len(base)):], probe) {
-			low := min(max(done+shift-maxShift, 0), len(base))
-			i := bytes.Index(base[low:min(from+maxShift, len(base))], probe)
-			if from = low + i; i < 0 {
+			near := from
+			if from = indexIn(base, near-nearShift, near+nearShift+probeBytes, probe); from < 0 {
+				from = indexIn(base, done+shift-maxShift, near+maxShift, probe)
+			}
+			if from < 0 {
 				continue
 			}
 		}
@@ -120,6 +123,15 @@ func nextCopy(base, value []byte, done, shift int) (at, from, n int) {
 		return at - back, from - back, back + commonPrefix(base[from:], value[at:])
 	}
 	return 0, 0, 0
+}
+
+// indexIn returns the offset in b of the first probe between from and to, which may lie outside of b, or -1.
+func indexIn(b []byte, from, to int, probe []byte) int {
+	from = min(max(from, 0), len(b))
+	if i := bytes.Index(b[from:min(to, len(b))], probe); i >= 0 {
+		return from + i
+	}
+	return -1
 }
 
 // Equal stretches are passed in large blocks, then in small ones. Comparing strings is vectorized.
