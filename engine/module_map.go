@@ -105,7 +105,9 @@ func (m *ModuleValue) Map(id uint32) ModuleMap { return ModuleMap{m, id} }
 func (m *ModuleValue) Maps() iter.Seq2[uint32, ModuleMap] {
 	var ids []uint32
 	if m.o != nil {
-		ids = slices.Sorted(maps.Keys(m.o.allMaps()))
+		if all := m.o.allMaps(); len(all) > 0 {
+			ids = slices.Sorted(maps.Keys(all))
+		}
 	} else {
 		for id := range inlineRecords(m.v.inline()) {
 			if id >= mapRecord {

@@ -12,7 +12,6 @@ package engine
 import (
 	"bytes"
 	"encoding/binary"
-	"maps"
 	"slices"
 
 	"github.com/evald/evald/engine/omap"
@@ -103,7 +102,13 @@ func (o *moduleObject) buffer(id uint32) []byte {
 func (o *moduleObject) fill(id uint32, b []byte) { bigcopy.Copy(o.resize(id, len(b)), b) }
 
 func (o *moduleObject) each(f func(uint32, []byte) bool) {
-	ids := slices.AppendSeq(slices.Collect(maps.Keys(o.buffers)), maps.Keys(o.reverted))
+	ids := make([]uint32, 0, 8)
+	for id := range o.buffers {
+		ids = append(ids, id)
+	}
+	for id := range o.reverted {
+		ids = append(ids, id)
+	}
 	slices.Sort(ids)
 	for _, id := range slices.Compact(ids) {
 		if b := o.buffer(id); len(b) > 0 && !f(id, b) {

@@ -4,13 +4,7 @@
 local module = redis.register_module{name = 'array', version = 80800, category = 'array'}
 local check, int64 = module.check, redis.int64
 local array = redis.require('array')
-local each_batch, byte = array.each_batch, redis.lua.string.byte
-
--- tonumber alone would allow NaN, and spaces around the number.
-local function to_number(text)
-  local x = tonumber(text)
-  return x and x == x and byte(text) > 32 and byte(text, -1) > 32 and not text:find('\0', 1, true) and x
-end
+local each_batch, to_number = array.each_batch, module.number
 
 -- Drops the fraction. Returns nil for a number that does not fit 64 bits.
 local function to_integer(text)

@@ -36,6 +36,9 @@ func appendNonFinite(dst []byte, f float64) []byte {
 
 func isFinite(f float64) bool { return f-f == 0 }
 
+// ParseNumber is tonumber for a short string. It draws no steps.
+func ParseNumber(b []byte) (float64, bool) { return parseNumber(b) }
+
 // parseNumber reads the whole of b as a number, by the rules of PUC's luaO_str2d. These are the rules of
 // strtod, with white space allowed around the number, and the text ends at the first NUL byte. Numbers may be
 // decimal, hexadecimal (with fraction and p exponent), inf or nan.

@@ -300,3 +300,14 @@ func tool(t *testing.T, bin string, args ...string) {
 		t.Fatalf("%v: %v\n%s", args, err, out)
 	}
 }
+
+// A call has a shortcut for short texts, which pcall avoids.
+func TestStrictNumber(t *testing.T) {
+	c := serve(t)
+	c.want("lab", "FUNCTION LOAD", lab)
+	for text, want := range map[string]string{"12": "12", "-1.5e1": "-15", "0x10": "16", "inf": "inf", strings.Repeat("0", 900) + "7": "7",
+		"": "nil", " 1": "nil", `1\n`: "nil", `1\0002`: "nil", "nan": "nil", "1x": "nil", strings.Repeat("0", 900) + " ": "nil"} {
+		c.want("["+want+" "+want+"]", "LAB k",
+			"local s = '"+text+"' local x, _, y = module.number(s), pcall(module.number, s) return {tostring(x), tostring(y)}")
+	}
+}

@@ -1,8 +1,9 @@
 package module
 
-// Hashes and 64-bit arithmetic for modules. A 64-bit integer is two Lua numbers: its high and its low 32 bits.
+// Hashes, numbers and 64-bit arithmetic for modules. A 64-bit integer is two Lua numbers: its high and its low 32 bits.
 
 import (
+	"bytes"
 	"math"
 
 	"github.com/zeebo/xxh3"
@@ -19,6 +20,7 @@ func arithmetic() []lua.Function {
 		}},
 		{Name: "murmur64a", Fn: func(c *lua.Call) int { return return64(c, murmur.Sum64A(checkHashed(c), check64(c, 2))) }},
 		{Name: "xxh3", Fn: func(c *lua.Call) int { return return64(c, xxh3.HashSeed(checkHashed(c), check64(c, 2))) }},
+		{Name: "number", Fn: number},
 		{Name: "add64", Fn: func(c *lua.Call) int { return return64(c, check64(c, 1)+check64(c, 3)) }},
 		{Name: "mul64", Fn: func(c *lua.Call) int { return return64(c, check64(c, 1)*check64(c, 3)) }},
 		{Name: "xor64", Fn: func(c *lua.Call) int { return return64(c, check64(c, 1)^check64(c, 3)) }},
@@ -26,6 +28,21 @@ func arithmetic() []lua.Function {
 			return c.Return1(lua.Int(int(check64(c, 1) % uint64(checkInteger(c, 3, 1, signature.MaxInteger)))))
 		}},
 	}
+}
+
+// number is module.number(s).
+func number(c *lua.Call) int {
+	b := checkHashed(c)
+	x, ok := c.ToNumber(c.Arg(1))
+	return c.Return1(strictNumber(b, x, ok))
+}
+
+// strictNumber returns x, which tonumber has made of b, unless it is NaN or tonumber has skipped a part of b.
+func strictNumber(b []byte, x float64, ok bool) lua.Value {
+	if !ok || math.IsNaN(x) || b[0] <= ' ' || b[len(b)-1] <= ' ' || bytes.IndexByte(b, 0) >= 0 {
+		return lua.Nil
+	}
+	return lua.Number(x)
 }
 
 func checkHashed(c *lua.Call) []byte {

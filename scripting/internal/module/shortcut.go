@@ -38,6 +38,13 @@ func (hs *API) setMethodShortcuts() {
 func setFunctionShortcuts(api *lua.Table) {
 	const shortText = 64
 	api.GetStr("check").SetShortcut(func(n int, v, _ lua.Value) (lua.Value, bool) { return v, n > 0 && v.Truthy() })
+	api.GetStr("number").SetShortcut(func(n int, text, _ lua.Value) (lua.Value, bool) {
+		if n != 1 || !text.IsString() || len(text.Bytes()) > shortText {
+			return lua.Nil, false
+		}
+		x, ok := lua.ParseNumber(text.Bytes())
+		return strictNumber(text.Bytes(), x, ok), true
+	})
 	api.GetStr("murmur2").SetShortcut(func(n int, text, seed lua.Value) (lua.Value, bool) {
 		if i, ok := smallInteger(seed); ok && n == 2 && text.IsString() && len(text.Bytes()) <= shortText {
 			return lua.Int(int(murmur.Sum32(text.Bytes(), uint32(i)))), true

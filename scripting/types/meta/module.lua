@@ -25,6 +25,7 @@
 ---@field buffer fun(size_or_string: integer|string): redis.Buffer a scratch buffer of zeros, or a read-only view of a string
 ---@field array fun(type: redis.ElementType, from: integer|string|number[]): redis.Array a scratch array, or a view of a string
 ---@field unpack fun(type: redis.ElementType, s: string, offset?: integer): redis.Array, integer a packed column, and its end
+---@field number fun(s: string): number? tonumber, but nil for NaN and for text with spaces or zero bytes
 ---@field murmur2 fun(s: string, seed: integer): integer
 ---@field murmur64a fun(s: string, seed_high: integer, seed_low: integer): integer, integer
 ---@field xxh3 fun(s: string, seed_high: integer, seed_low: integer): integer, integer
