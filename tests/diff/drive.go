@@ -152,7 +152,8 @@ func (p *pair) contents() (list [][]string, err error) {
 	for db := range 3 {
 		selected := []string{"SELECT", fmt.Sprint(db)}
 		list = append(list, selected, []string{"KEYS", "*"}, []string{"DBSIZE"})
-		v, err := c.do([][]string{selected, {"KEYS", "*"}})
+		// Redis's DBSIZE counts expired keys, such as those of MSETEX with a time in the past, until SCAN or its timer removes them.
+		v, err := c.do([][]string{selected, {"KEYS", "*"}, {"SCAN", "0", "COUNT", "100000"}})
 		if err != nil {
 			return nil, err
 		}
