@@ -34,4 +34,6 @@ func (ks *Keyspace) yield() {
 func (ks *Keyspace) TracksReads() bool { return ks.unit.tracksReads }
 
 // TrackRead adds a key that the unit may have read before TrackReads to its read set. It can raise Conflict.
-func (db *DB) TrackRead(key []byte) { db.ks.checkRead(uint8(db.id), key, db.ks.keyHash(uint8(db.id), key)) }
+func (db *DB) TrackRead(key []byte) {
+	db.ks.checkRead(uint8(db.id), key, db.ks.keyHash(uint8(db.id), key))
+}
