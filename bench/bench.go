@@ -20,7 +20,6 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/tool/remote"
-	"github.com/evald/evald/internal/tool/reqgen"
 )
 
 // Options say what to run. The zero value of a field stands for its default.
@@ -28,7 +27,7 @@ type Options struct {
 	Addrs []string // one server, or several that take turns; host:port or path of a Unix socket
 	// Dial opens a connection to one of Addrs, logged in if that is needed. nil stands for plain ones.
 	Dial      func(ctx context.Context, addr string) (net.Conn, error)
-	Workloads []string // names, default: the three scripts, get and set; "all" for every workload
+	Workloads []string // names, default: the three scripts, get and set; "recipes" for those, "all" for every workload
 	// Patterns names functions and areas of the pattern library to measure instead of Workloads; "all" for
 	// every function. They have defaults of their own: they measure the server's time per call, and few
 	// clients keep the server busy.
@@ -49,7 +48,9 @@ type Options struct {
 	// total requests are done. In a closed loop with a Duration, total is an estimate.
 	Progress func(step string, done, total int)
 
-	Calls     []Call    // a weighted mix to measure instead of Workloads; its keys stay on the servers
+	Calls []Call // a weighted mix to measure instead of Workloads; its keys stay on the servers
+	// Replay, if set, has the requests in their order. Calls then only name the rows of the report, and the scripts to load.
+	Replay    []Recorded
 	Libraries []Library // loaded before the run, and restored after it
 	// Setup is a Lua script that runs before each round. Teardown runs after the whole run, unless Keep is set.
 	// ARGV holds Keyspace and DataSize.
@@ -201,6 +202,7 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 	report, err := runAll(ctx, o, loads)
 	if err == nil {
 		report.Servers = servers
+		report.warnOfPersistence()
 	}
 	if o.Keep {
 		return report, err
@@ -289,7 +291,9 @@ func measure(ctx context.Context, o Options, load workload, addr string, rate, r
 		return Result{}, err
 	}
 	d := roundDriver(o, addr, cmd, rate, round)
-	if load.custom {
+	if len(o.Replay) > 0 {
+		d.mix = &replayer{requests: o.Replay}
+	} else if load.custom {
 		if d.mix, err = compile(o, d.seed); err != nil {
 			return Result{}, err
 		}
@@ -303,7 +307,7 @@ func measure(ctx context.Context, o Options, load workload, addr string, rate, r
 		return Result{}, err
 	}
 	stop := d.watch(o.reporter(step))
-	before, err := s.usage(cmd[0].text)
+	before, err := s.usage()
 	if err == nil {
 		err = d.run(ctx)
 	}
@@ -311,7 +315,7 @@ func measure(ctx context.Context, o Options, load workload, addr string, rate, r
 	if err != nil {
 		return Result{}, err
 	}
-	after, err := s.usage(cmd[0].text)
+	after, err := s.usage()
 	if err != nil {
 		return Result{}, err
 	}
@@ -324,11 +328,13 @@ func measure(ctx context.Context, o Options, load workload, addr string, rate, r
 		return Result{}, err
 	}
 	r := d.result(load.name)
-	r.Detail.waits = waited.since(waitedBefore)
+	r.Detail.waits = waited.since(waitedBefore, o.Calls)
 	r.CallbackErrors, r.CallbackError = failed.since(failedBefore)
-	r.ServerTime, r.CPU = after.since(before), max(0, after.cpu-before.cpu)/float64(r.Requests)
+	r.ServerTime = after.runTime(cmd[0].text).since(before.runTime(cmd[0].text))
+	r.CPU = max(0, after.cpu-before.cpu) / float64(r.Requests)
 	for i, h := range d.calls {
-		r.Detail.Calls = append(r.Detail.Calls, CallLatency{o.Calls[i].label(), latencyOf(h)})
+		run := runTime(o.Calls[i], o.Calls, counters{before, waitedBefore}, counters{after, waited})
+		r.Detail.Calls = append(r.Detail.Calls, CallLatency{o.Calls[i].label(), latencyOf(h), run})
 	}
 	if load.clean != nil {
 		if err := load.clean(setup{ctx: ctx, c: c, o: o, progress: o.reporter("clean " + step)}); err != nil {
@@ -355,7 +361,7 @@ type driver struct {
 	clients  int
 	timeout  time.Duration
 	seed     uint64
-	mix      *reqgen.Mix   // replaces the bytes of tmpl in a custom workload
+	mix      generator     // replaces the bytes of tmpl in a custom workload
 	rate     int           // requests per second; 0 for a closed loop
 	arrivals []float64     // see randomArrivals; nil for even intervals
 	cutoff   time.Duration // if set, nothing is sent after it
@@ -443,7 +449,7 @@ func choose(names []string) ([]workload, error) {
 		}
 		found := false
 		for _, w := range all {
-			if w.name == name {
+			if w.name == name || name == "recipes" && strings.HasPrefix(w.name, "recipe_") {
 				chosen, found = append(chosen, w), true
 			}
 		}

@@ -289,13 +289,14 @@ func TestWorkloads(t *testing.T) {
 	}
 	defer c.Close()
 	for want, cmd := range map[string][]string{
-		"0": {"EXISTS", "bench:lock:" + number(0), "bench:lock:" + number(1999)}, // every lock was released
+		"0": {"EXISTS", "bench:lock:" + number(0), "bench:lock:" + number(1999), "bench:mutex:" + number(1999)}, // every lock was released
 		// Each of the 10 limiters was called about 200 times and admitted 100.
 		"100": {"ZCARD", limiters + number(3)},
+		"2":   {"EXISTS", "bench:entry:{" + number(1999) + "}", "bench:bucket:" + number(0)},
 		"500": {"ZCARD", "bench:board"},
-		// The 33 short windows were called about 60 times each, and the fullest has stopped at its limit.
+		// The recipe's 33 windows were called about 60 times each, and the fullest has stopped at its limit.
 		"60": {"EVAL", `local n = 0
-			for _, k in ipairs(redis.call('KEYS', 'bench:short:*')) do n = math.max(n, redis.call('ZCARD', k)) end return n`, "0"},
+			for _, k in ipairs(redis.call('KEYS', 'bench:log:*')) do n = math.max(n, redis.call('ZCARD', k)) end return n`, "0"},
 		"10":  {"HLEN", "bench:hash:" + number(0)},
 		"xxx": {"GET", "bench:str:" + number(499)},
 	} {

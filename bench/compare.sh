@@ -14,7 +14,7 @@ need REDIS "$redis"
 previous=${PREVIOUS:-$("$(dirname "$0")/previous.sh")}
 [ "$previous" = none ] || need PREVIOUS "$previous"
 
-workloads=(--script 'lock_release,sliding_window,leaderboard_page,short_lock,short_window,short_page,get,set,two_writes')
+workloads=(--script 'lock_release,sliding_window,leaderboard_page,recipes,get,set,two_writes')
 for flag in "$@"; do
   case ${flag%%=*} in --script | --function | --command | --pattern) workloads=() MIXES=${MIXES:-none} ;; esac
 done

@@ -30,8 +30,10 @@ func (c Call) words() []string {
 	if c.Script == "" {
 		return c.Args
 	}
-	return append([]string{"EVALSHA", fmt.Sprintf("%x", sha1.Sum([]byte(c.Script)))}, c.Args...)
+	return append([]string{"EVALSHA", sha1Of(c.Script)}, c.Args...)
 }
+
+func sha1Of(script string) string { return fmt.Sprintf("%x", sha1.Sum([]byte(script))) }
 
 func (c Call) label() string { return cmp.Or(c.Name, c.words()[0]) }
 
@@ -51,6 +53,9 @@ func (o *Options) Mix() string {
 // compile validates the calls and returns their generator.
 func compile(o Options, seed uint64) (*reqgen.Mix, error) {
 	mix := reqgen.New(seed, o.Keyspace, o.DataSize)
+	if len(o.Replay) > 0 {
+		return mix, nil
+	}
 	for i, c := range o.Calls {
 		words := c.words()
 		switch {
@@ -76,7 +81,7 @@ func changesMode(words []string) bool {
 		name == "CLIENT" && len(words) > 1 && strings.EqualFold(words[1], "REPLY")
 }
 
-// customWorkload returns the mix of o.Calls. Its command only names the row of INFO commandstats, if there is just one.
+// customWorkload returns the mix of o.Calls. Its command only names the row of INFO commandstats, or is "" for those of scripts.
 func customWorkload(o Options) (workload, error) {
 	if _, err := compile(o, 0); err != nil {
 		return workload{}, err
@@ -87,6 +92,9 @@ func customWorkload(o Options) (workload, error) {
 		if !strings.EqualFold(c.words()[0], command) {
 			command = ""
 		}
+	}
+	if slices.Contains(scriptCommands[:], strings.ToLower(command)) { // a replay may call one script in several ways
+		command = ""
 	}
 	return workload{name: name, custom: true,
 		command: func(Options) []arg { return []arg{text(command)} },

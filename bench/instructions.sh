@@ -10,7 +10,7 @@ shift
 command -v valgrind >/dev/null || { echo "valgrind is not installed" >&2; exit 1; }
 previous=${PREVIOUS:-$("$(dirname "$0")/previous.sh")}
 [ "$previous" = none ] || command -v "$previous" >/dev/null || { echo "PREVIOUS: $previous is not an executable" >&2; exit 1; }
-[ $# -gt 0 ] || set -- short_lock short_window short_page get set
+[ $# -gt 0 ] || set -- recipe_lock_release recipe_sliding_window recipe_leaderboard_page get set
 
 tmp=$(mktemp -d)
 pid=

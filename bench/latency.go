@@ -43,6 +43,7 @@ type Interval struct {
 type CallLatency struct {
 	Name string `json:"name"`
 	Latency
+	RunTime float64 `json:"server_us,omitempty"` // the mean time of a call in the server; 0 if that does not tell
 }
 
 const maxLatency = 48 * time.Hour

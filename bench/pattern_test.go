@@ -132,14 +132,15 @@ func TestChoosePatterns(t *testing.T) {
 
 func TestServerTime(t *testing.T) {
 	const info = "# Commandstats\r\ncmdstat_fcall:calls=4,usec=100,usec_per_call=25.00,rejected_calls=0,failed_calls=0\r\ncmdstat_fcall_ro:calls=1,usec=1,usec_per_call=1\r\n"
-	u := parseCalls(info, "FCALL")
-	if u != (usage{calls: 4, usec: 100}) || parseCalls(info, "get") != (usage{}) || parseCalls("", "get") != (usage{}) {
+	all := usage{commands: parseCalls(info)}
+	u := all.runTime("FCALL")
+	if u != (runTotal{4, 100}) || all.runTime("") != (runTotal{5, 101}) || all.runTime("get") != (runTotal{}) || len(parseCalls("")) > 0 {
 		t.Errorf("%+v", u)
 	}
-	if got := u.since(usage{calls: 2, usec: 20}); got != 40 {
+	if got := u.since(runTotal{calls: 2, usec: 20}); got != 40 {
 		t.Errorf("%v us a call, want 40", got)
 	}
-	if got := u.since(usage{calls: 2, usec: 200}); got != 0 {
+	if got := u.since(runTotal{calls: 2, usec: 200}); got != 0 {
 		t.Errorf("%v us after a reset", got)
 	}
 	if got := u.since(u); got != 0 {

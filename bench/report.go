@@ -12,6 +12,8 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
+
+	"github.com/evald/evald/internal/reply"
 )
 
 // Report is the result of Run.
@@ -66,7 +68,7 @@ type Stats struct {
 	Max       float64 `json:"max_us"`
 	Busy      float64 `json:"generator_busy"` // share of the time in which the generator's thread ran; near 1 it is the bottleneck
 	// ServerTime is the time of a call in the server, from its INFO commandstats; 0 if the server does not
-	// report it.
+	// report it. For a mix of several commands it covers the scripts and functions.
 	ServerTime float64 `json:"server_us"`
 	// CPU is the processor time of a request in the server, the kernel's work for its sockets included, from INFO
 	// cpu. It tells servers apart also where the generator is the bottleneck.
@@ -169,7 +171,11 @@ func (s *Summary) addServer(rounds []Result) {
 		if i == len(s.Calls) {
 			s.Calls = append(s.Calls, Summary{Workload: call.Name})
 		}
-		stats := median(func(r Result) Stats { return r.Detail.Calls[i].stats(r.Seconds) })
+		stats := median(func(r Result) Stats {
+			stats := r.Detail.Calls[i].stats(r.Seconds)
+			stats.ServerTime = r.Detail.Calls[i].RunTime
+			return stats
+		})
 		s.Calls[i].Servers = append(s.Calls[i].Servers, stats)
 	}
 }
@@ -248,12 +254,18 @@ func medians(rounds []Stats) Stats {
 		for _, r := range rounds {
 			values = append(values, *r.figures()[i])
 		}
-		slices.Sort(values)
-		if n := len(values); n > 0 {
-			*f = (values[(n-1)/2] + values[n/2]) / 2
-		}
+		*f = median(values)
 	}
 	return m
+}
+
+// median is 0 without values.
+func median(values []float64) float64 {
+	sorted, n := slices.Sorted(slices.Values(values)), len(values)
+	if n == 0 {
+		return 0
+	}
+	return (sorted[(n-1)/2] + sorted[n/2]) / 2
 }
 
 // WriteJSON writes the report as one indented JSON object.
@@ -273,26 +285,42 @@ func (r *Report) WriteText(w io.Writer) error {
 	}
 	fmt.Fprintf(w, "%s\n\n", r.Settings())
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(t, "workload\tserver\treq/s\tp50 ms\tp99 ms\tp99.9 ms\tmax ms\tcpu us\tgenerator\t")
+	fmt.Fprintln(t, "workload\tserver\treq/s\tp50 ms\tp99 ms\tp99.9 ms\tmax ms\tcpu us\tgenerator\trun us\t")
 	for _, s := range r.Summary {
 		for i, st := range s.Servers {
-			fmt.Fprintf(t, "%s\t%s\t%.0f\t%.3f\t%.3f\t%.3f\t%.3f\t%.2f\t%.0f%%\t\n", s.Label(), r.Addrs[i],
-				st.PerSecond, st.P50/1e3, st.P99/1e3, st.P999/1e3, st.Max/1e3, st.CPU, st.Busy*100)
+			fmt.Fprintf(t, "%s\t%s\t%.0f\t%.3f\t%.3f\t%.3f\t%.3f\t%.2f\t%.0f%%\t%s\t\n", s.Label(), r.Addrs[i],
+				st.PerSecond, st.P50/1e3, st.P99/1e3, st.P999/1e3, st.Max/1e3, st.CPU, st.Busy*100, ifKnown("%.2f", st.ServerTime))
 			for _, call := range s.Calls {
 				st := call.Servers[i]
-				fmt.Fprintf(t, "%s\t\t%.0f\t%.3f\t%.3f\t%.3f\t%.3f\t\t\t\n", call.Workload,
-					st.PerSecond, st.P50/1e3, st.P99/1e3, st.P999/1e3, st.Max/1e3)
+				fmt.Fprintf(t, "%s\t\t%.0f\t%.3f\t%.3f\t%.3f\t%.3f\t\t\t%s\t\n", reply.Harmless(call.Workload),
+					st.PerSecond, st.P50/1e3, st.P99/1e3, st.P999/1e3, st.Max/1e3, ifKnown("%.2f", st.ServerTime))
 			}
 		}
 		for i, ratio := range s.Ratios {
-			fmt.Fprintf(t, "%s\tratio to %s\t%.2fx\t%.2fx\t%.2fx\t%.2fx\t%.2fx\t%.2fx\t\t\n", s.Label(), r.Addrs[i+1],
-				ratio.PerSecond, ratio.P50, ratio.P99, ratio.P999, ratio.Max, ratio.CPU)
+			fmt.Fprintf(t, "%s\tratio to %s\t%.2fx\t%.2fx\t%.2fx\t%.2fx\t%.2fx\t%.2fx\t\t%s\t\n", s.Label(), r.Addrs[i+1],
+				ratio.PerSecond, ratio.P50, ratio.P99, ratio.P999, ratio.Max, ratio.CPU, ifKnown("%.2fx", s.runRatio(i+1)))
 		}
 	}
 	if err := t.Flush(); err != nil {
 		return fmt.Errorf("write report: %w", err)
 	}
 	return r.writeWaits(w)
+}
+
+// runRatio returns the first server's run time divided by the i-th's, or 0 if one is unknown.
+func (s Summary) runRatio(i int) float64 {
+	if s.Servers[i].ServerTime == 0 {
+		return 0
+	}
+	return s.Servers[0].ServerTime / s.Servers[i].ServerTime
+}
+
+// ifKnown formats a value, or returns "-" for 0.
+func ifKnown(format string, v float64) string {
+	if v == 0 {
+		return "-"
+	}
+	return fmt.Sprintf(format, v)
 }
 
 // writePatterns writes the summary of patterns as a Markdown table.

@@ -11,15 +11,33 @@ import (
 	"github.com/evald/evald/internal/reply"
 )
 
-// usage is one command's row of INFO commandstats, and INFO cpu. What the server does not report is zero.
+// runTotal counts calls and their time in the server.
+type runTotal struct{ calls, usec int64 }
+
+// usage is INFO commandstats and INFO cpu. What the server does not report is zero.
 type usage struct {
-	calls, usec int64
-	cpu         float64 // us that all of the server's threads have run, in the kernel too
+	commands map[string]runTotal // by lower-case name
+	cpu      float64             // us that all of the server's threads have run, in the kernel too
 }
 
-// readUsage reads the row of a command. Commands that a script calls have rows of their own, and count in
+// runTime returns the row of a command. For "" it returns the sum of the commands that run scripts and functions.
+func (u usage) runTime(command string) (sum runTotal) {
+	if command != "" {
+		return u.commands[strings.ToLower(command)]
+	}
+	for _, name := range scriptCommands {
+		sum = sum.plus(u.commands[name])
+	}
+	return sum
+}
+
+func (t runTotal) plus(other runTotal) runTotal {
+	return runTotal{t.calls + other.calls, t.usec + other.usec}
+}
+
+// readUsage reads a server's usage. Commands that a script calls have rows of their own, and count in
 // the script's row, too. A user without permission for INFO gets zeros.
-func readUsage(c *respclient.Client, command string) (usage, error) {
+func readUsage(c *respclient.Client) (usage, error) {
 	calls, err := c.Do("INFO", "commandstats")
 	if err != nil && !errors.As(err, new(respclient.Error)) {
 		return usage{}, fmt.Errorf("INFO commandstats: %w", err)
@@ -28,9 +46,7 @@ func readUsage(c *respclient.Client, command string) (usage, error) {
 	if err != nil && !errors.As(err, new(respclient.Error)) {
 		return usage{}, fmt.Errorf("INFO cpu: %w", err)
 	}
-	u := parseCalls(calls.String(), command)
-	u.cpu = parseCPU(cpu.String())
-	return u, nil
+	return usage{parseCalls(calls.String()), parseCPU(cpu.String())}, nil
 }
 
 // parseCPU adds up "used_cpu_sys:1.5" and "used_cpu_user:0.5", which are seconds.
@@ -39,14 +55,20 @@ func parseCPU(text string) (us float64) {
 	return info.Float("used_cpu_sys")*1e6 + info.Float("used_cpu_user")*1e6
 }
 
-// parseCalls finds "cmdstat_get:calls=3,usec=12,...".
-func parseCalls(info, command string) usage {
-	row := reply.ParseInfo(info).Parts("cmdstat_" + strings.ToLower(command))
-	return usage{calls: row.Int("calls"), usec: row.Int("usec")}
+// parseCalls reads rows such as "cmdstat_get:calls=3,usec=12,...".
+func parseCalls(text string) map[string]runTotal {
+	info, rows := reply.ParseInfo(text), map[string]runTotal{}
+	for field := range info {
+		if command, ok := strings.CutPrefix(field, "cmdstat_"); ok {
+			row := info.Parts(field)
+			rows[command] = runTotal{row.Int("calls"), row.Int("usec")}
+		}
+	}
+	return rows
 }
 
 // since returns the mean time of the calls after before, in microseconds, or 0 if the server has reset its figures.
-func (u usage) since(before usage) float64 {
+func (u runTotal) since(before runTotal) float64 {
 	if u.calls <= before.calls || u.usec < before.usec {
 		return 0
 	}

@@ -51,10 +51,14 @@ func (s setup) everywhere(use func(*respclient.Client) error) error {
 }
 
 // usage adds up readUsage of all shards.
-func (s setup) usage(command string) (sum usage, err error) {
+func (s setup) usage() (sum usage, err error) {
+	sum.commands = map[string]runTotal{}
 	err = s.everywhere(func(c *respclient.Client) error {
-		u, err := readUsage(c, command)
-		sum = usage{sum.calls + u.calls, sum.usec + u.usec, sum.cpu + u.cpu}
+		u, err := readUsage(c)
+		for name, row := range u.commands {
+			sum.commands[name] = sum.commands[name].plus(row)
+		}
+		sum.cpu += u.cpu
 		return err
 	})
 	return sum, err

@@ -3,6 +3,7 @@ package bench
 // This file reports what the calls of scripts waited for, from the difference in evald's SCRIPT STATS over a round.
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"maps"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/delay"
+	"github.com/evald/evald/internal/reply"
 )
 
 // Wait says how long the calls of one script or function waited for one cause inside an evald server.
@@ -22,11 +24,16 @@ type Wait struct {
 	Mean    float64 `json:"mean_us"`
 	Over1ms int     `json:"over_1ms"` // calls
 	// Max is 0 if it is unknown: the server keeps only its all-time maximum, which may be older than the measurement.
-	Max float64 `json:"max_us,omitempty"`
+	Max  float64 `json:"max_us,omitempty"`
+	Name string  `json:"name"` // what people call it
 }
 
 // waitCounters are a server's counters by script and cause.
-type waitCounters map[string][delay.Causes]struct{ calls, usec, max, long int }
+type waitCounters map[string]struct {
+	name string
+	run  runTotal
+	by   [delay.Causes]struct{ usec, max, long int }
+}
 
 // waits adds up SCRIPT STATS of all shards. It is empty for other products, and if the server refuses the command.
 func (s setup) waits(addr string) (waitCounters, error) {
@@ -42,16 +49,15 @@ func (s setup) waits(addr string) (waitCounters, error) {
 		for name, v := range respclient.Fields(all) {
 			stats, counters := respclient.Fields(v), sum[name]
 			causes := respclient.Fields(stats["waits"])
+			counters.name = stats["name"].String()
+			counters.run = counters.run.plus(runTotal{int64(stats["calls"].Integer()), int64(stats["usec"].Integer())})
 			for cause := range delay.Causes {
-				f, n := respclient.Fields(causes[cause.String()]), &counters[cause]
-				n.calls += stats["calls"].Integer()
+				f, n := respclient.Fields(causes[cause.String()]), &counters.by[cause]
 				n.usec += f["usec"].Integer()
 				n.long += f["over_1ms"].Integer()
 				n.max = max(n.max, f["max_usec"].Integer())
 			}
-			if len(causes) > 0 { // earlier releases have none
-				sum[name] = counters
-			}
+			sum[name] = counters
 		}
 		return err
 	})
@@ -59,15 +65,21 @@ func (s setup) waits(addr string) (waitCounters, error) {
 }
 
 // since returns the waits of the scripts that were called after before.
-func (w waitCounters) since(before waitCounters) (list []Wait) {
+func (w waitCounters) since(before waitCounters, mix []Call) (list []Wait) {
+	labels := map[string]string{}
+	for _, call := range mix {
+		if call.Script != "" {
+			labels[call.statsName()] = call.Name
+		}
+	}
 	for _, name := range slices.Sorted(maps.Keys(w)) {
 		for cause := range delay.Causes {
-			now, old := w[name][cause], before[name][cause]
-			calls := now.calls - old.calls
+			now, old := w[name].by[cause], before[name].by[cause]
+			calls := int(w[name].run.calls - before[name].run.calls)
 			if calls <= 0 || now.usec < old.usec || now.long < old.long { // not called, or reset
 				continue
 			}
-			wait := Wait{Script: name, Cause: cause.String(), Calls: calls, Over1ms: now.long - old.long,
+			wait := Wait{Script: name, Name: cmp.Or(labels[name], w[name].name, name), Cause: cause.String(), Calls: calls, Over1ms: now.long - old.long,
 				Mean: float64(now.usec-old.usec) / float64(calls)}
 			if now.max > old.max {
 				wait.Max = float64(now.max)
@@ -87,7 +99,7 @@ func sumWaits(rounds []Result) (list []Wait) {
 		for _, w := range r.Detail.waits {
 			i := slices.IndexFunc(list, func(o Wait) bool { return o.Script == w.Script && o.Cause == w.Cause })
 			if i < 0 {
-				i, list = len(list), append(list, Wait{Server: r.Server, Script: w.Script, Cause: w.Cause})
+				i, list = len(list), append(list, Wait{Server: r.Server, Script: w.Script, Name: w.Name, Cause: w.Cause})
 			}
 			sum := &list[i]
 			sum.Calls += w.Calls
@@ -113,7 +125,7 @@ func (r *Report) writeWaits(w io.Writer) error {
 			if wait.Max > 0 {
 				longest = fmt.Sprintf("%.3f", wait.Max/1e3)
 			}
-			fmt.Fprintf(t, "%s\t%s\t%.24s\t%s\t%.3f\t%s\t%d\t\n", r.Addrs[wait.Server], s.Label(), wait.Script, wait.Cause,
+			fmt.Fprintf(t, "%s\t%s\t%.24s\t%s\t%.3f\t%s\t%d\t\n", r.Addrs[wait.Server], s.Label(), reply.Harmless(cmp.Or(wait.Name, wait.Script)), wait.Cause,
 				wait.Mean/1e3, longest, wait.Over1ms)
 		}
 	}

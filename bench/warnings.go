@@ -77,3 +77,13 @@ func warnings(rounds []Result) (list []Warning) {
 	}
 	return list
 }
+
+// warnOfPersistence points out servers that are compared although they make different promises about writes.
+func (r *Report) warnOfPersistence() {
+	for i, s := range r.Servers[1:] {
+		if first := r.Servers[0].Fsync; first != "" && s.Fsync != "" && s.Fsync != first {
+			r.Warnings = append(r.Warnings, fmt.Sprintf("the fsync mode is %s on %s, but %s on %s: writes are not comparable",
+				first, r.Addrs[0], s.Fsync, r.Addrs[i+1]))
+		}
+	}
+}

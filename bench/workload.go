@@ -5,7 +5,6 @@ package bench
 
 import (
 	"context"
-	"crypto/sha1"
 	"errors"
 	"fmt"
 	"slices"
@@ -98,7 +97,7 @@ func workloads() []workload {
 				return []arg{text("2"), key(o), counterOf(o), text(value(o))}
 			}},
 		{name: "return_1", script: "return 1", command: func(o Options) []arg { return []arg{text("0")} }},
-	}, typeWorkloads(), shortWorkloads())
+	}, typeWorkloads(), recipeWorkloads())
 }
 
 func text(s string) arg { return arg{text: s} }
@@ -192,7 +191,7 @@ func (w workload) load(s setup) ([]arg, error) {
 	} else if _, err := s.c.Do("EVAL", source, "0"); err != nil && !errors.As(err, new(respclient.Error)) {
 		return nil, fmt.Errorf("EVAL: %w", err)
 	}
-	return []arg{text("EVALSHA"), text(fmt.Sprintf("%x", sha1.Sum([]byte(source))))}, nil
+	return []arg{text("EVALSHA"), text(sha1Of(source))}, nil
 }
 
 // each sends command(0) to command(n-1), pipelined, and checks every reply.

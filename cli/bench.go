@@ -22,9 +22,12 @@ const benchHelp = `Measures a Lua script, a function, any command, or built-in w
   evald bench --script limit.lua --keys 'user:%{zipf}' --args '100 60' --rate 5000 --duration 30s
   evald bench --library shop.lua --function reserve --keys 'item:%{uniform:1000}'
   evald bench --command '9 GET k:%{zipf}' --command '1 SET k:%{zipf} %{data}' --html report.html
+  evald bench --script new.lua --against old.lua --setup fill.lua 'user=%{zipf}' limit=100
+  evald bench --monitor traffic.log --dir lua --addr 127.0.0.1:6379,127.0.0.1:7000
 
-Placeholders: %{uniform:RANGE}, %{zipf:RANGE:EXPONENT}, %{seq:RANGE}, %{data:BYTES}, %{random:BYTES}, and %{same},
-which repeats the request's first number. RANGE is COUNT or MIN..MAX. All parameters are optional.
+Placeholders: %{uniform:RANGE}, %{zipf:RANGE:EXPONENT}, %{seq:RANGE}, %{data:BYTES}, %{random:BYTES}, %{now:UNIT}, and
+%{same:N}, which repeats the request's N-th number. RANGE is COUNT or MIN..MAX. All parameters are optional.
+NAME=VALUE words replace --keys and --args if the script or function has a header.
 
 Use --rate to measure latency: without it, clients wait for replies, which hides stalls.
 Exit status: 0 success, 1 failed run or error replies, 2 threshold exceeded.
@@ -34,12 +37,13 @@ start with "bench:" and delete them afterwards:`
 
 func (a *App) benchCommand() *cli.Command {
 	help := benchHelp
-	for names := range slices.Chunk(bench.Names(), 9) {
+	for names := range slices.Chunk(bench.Names(), 6) {
 		help += "\n  " + strings.Join(names, " ")
 	}
 	return &cli.Command{
 		Name:        "bench",
 		Usage:       "measure the latency and throughput of scripts, functions and commands",
+		ArgsUsage:   "[NAME=VALUE...]",
 		Description: help,
 		Flags:       append(benchFlags(), accessFlags()...),
 		Action:      a.bench,
@@ -49,12 +53,16 @@ func (a *App) benchCommand() *cli.Command {
 func benchFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Name: "addr", Usage: addressForms + ", or several separated by commas", Value: defaultAddr},
-		repeatable("script", "Lua `FILE`, or comma-separated built-in workloads, or all (default: three scripts, get, set)"),
+		repeatable("script", "Lua `FILE`, or comma-separated built-in workloads, recipes or all (default: three scripts, get, set)"),
 		repeatable("function", "call the function `NAME` with FCALL"),
 		repeatable("keys", "space-separated key `TEMPLATES` for the Lua file or function"),
 		repeatable("args", "space-separated argument `TEMPLATES` for the Lua file or function"),
 		repeatable("command", "send `'[WEIGHT] COMMAND ARG...'`; repeat for a mix; EVAL accepts a .lua file name"),
 		repeatable("library", "load the function library in `FILE` for the run; repeatable"),
+		&cli.StringFlag{Name: "monitor", Usage: "replay the saved output of redis-cli MONITOR in `FILE` (defaults to 1 client)"},
+		&cli.StringFlag{Name: "dir", Usage: "with --monitor, take the text and names of scripts from `DIR`"},
+		&cli.StringFlag{Name: "against", Usage: "compare the run time with that of the older script, library or directory in `PATH`; " +
+			"needs an empty database, and without --addr starts its own server"},
 		repeatable("setup", "run the Lua script in `FILE` before each round"),
 		repeatable("teardown", "run the Lua script in `FILE` after the run"),
 		repeatable("pattern", "comma-separated `NAMES` of bundled functions or libraries, or all "+
@@ -95,15 +103,47 @@ func repeatable(name, usage string) cli.Flag {
 func repeated(c *cli.Context, name string) []string { return *c.Generic(name).(*flagValues) }
 
 func (a *App) bench(c *cli.Context) error {
-	if err := noArgs(c); err != nil {
-		return err
-	}
 	o, err := benchOptions(c)
 	if err != nil {
 		return err
 	}
-	if err := a.benchServers(c, &o); err != nil {
+	server, err := a.benchServers(c, &o)
+	if err != nil {
 		return fmt.Errorf("--addr: %w", err)
+	}
+	if c.IsSet("against") && !c.IsSet("addr") {
+		server = nil
+	}
+	if err := benchWorkload(c, &o, server); err != nil {
+		return err
+	}
+	o.CountErrors = len(o.Calls) > 0 || c.IsSet("monitor") || c.IsSet("max-errors")
+	if isTerminal(a.Err) {
+		var bar *progress
+		a, bar = a.withProgress()
+		o.Progress = bar.show
+		defer bar.clear()
+	}
+	if !c.IsSet("against") {
+		return a.benchRun(c, o)
+	}
+	var old bench.Options
+	if c.IsSet("monitor") {
+		err = a.benchMonitor(c, &o, &old)
+	} else if old, err = earlierVersion(c, o); err != nil {
+		err = fmt.Errorf("--against: %w", err)
+	}
+	if err != nil {
+		return err
+	}
+	return a.benchAgainst(c, old, o)
+}
+
+func (a *App) benchRun(c *cli.Context, o bench.Options) error {
+	if c.IsSet("monitor") {
+		if err := a.benchMonitor(c, &o, nil); err != nil {
+			return err
+		}
 	}
 	if err := o.EnsureDefaults(); err != nil {
 		return err
@@ -111,12 +151,6 @@ func (a *App) bench(c *cli.Context) error {
 	output, err := newBenchOutput(c, o)
 	if err != nil {
 		return err
-	}
-	if isTerminal(a.Err) {
-		var bar *progress
-		a, bar = a.withProgress()
-		o.Progress = bar.show
-		defer bar.clear()
 	}
 	report, err := bench.Run(c.Context, o)
 	if c.Context.Err() != nil {
@@ -132,10 +166,11 @@ func (a *App) bench(c *cli.Context) error {
 	return written
 }
 
-func (a *App) benchServers(c *cli.Context, o *bench.Options) error {
+// benchServers sets the servers of o, and returns the first.
+func (a *App) benchServers(c *cli.Context, o *bench.Options) (*endpoint, error) {
 	servers, err := a.servers(c, strings.Split(c.String("addr"), ",")...)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	byAddr := map[string]endpoint{}
 	for _, e := range servers {
@@ -149,15 +184,19 @@ func (a *App) benchServers(c *cli.Context, o *bench.Options) error {
 	o.DialShard = func(ctx context.Context, addr, node string) (net.Conn, error) {
 		return byAddr[addr].at(node).openDatabase(ctx)
 	}
-	return nil
+	return &servers[0], nil
 }
 
 func benchOptions(c *cli.Context) (o bench.Options, err error) {
 	for _, pair := range [][2]string{{"script", "pattern"}, {"function", "pattern"}, {"command", "pattern"},
-		{"script", "command"}, {"function", "command"}, {"requests", "duration"}, {"keep", "teardown"}} {
+		{"script", "command"}, {"function", "command"}, {"requests", "duration"}, {"keep", "teardown"},
+		{"monitor", "script"}, {"monitor", "function"}, {"monitor", "command"}, {"monitor", "pattern"}} {
 		if c.IsSet(pair[0]) && c.IsSet(pair[1]) && c.String(pair[1]) != "" {
 			return o, fmt.Errorf("--%s and --%s are mutually exclusive", pair[0], pair[1])
 		}
+	}
+	if c.IsSet("dir") && !c.IsSet("monitor") {
+		return o, errors.New("--dir requires --monitor")
 	}
 	if len(repeated(c, "setup")) > 1 || len(repeated(c, "teardown")) > 1 {
 		return o, errors.New("--setup and --teardown take one file each")
@@ -186,9 +225,7 @@ func benchOptions(c *cli.Context) (o bench.Options, err error) {
 		}
 	}
 	o.RandomArrivals = c.Bool("random-arrivals")
-	err = benchWorkload(c, &o)
-	o.CountErrors = len(o.Calls) > 0 || c.IsSet("max-errors")
-	return o, err
+	return o, nil
 }
 
 // parseRates parses a comma-separated list of RATE and FROM..TO:STEP.

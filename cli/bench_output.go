@@ -32,10 +32,8 @@ type benchOutput struct {
 // newBenchOutput validates the flags before the run, so that a typo does not waste a measurement.
 func newBenchOutput(c *cli.Context, o bench.Options) (b benchOutput, err error) {
 	b = benchOutput{json: c.Bool("json"), save: c.String("save"), html: c.String("html")}
-	number, percent := strings.CutSuffix(cmp.Or(c.String("max-errors"), "0"), "%")
-	b.maxErrors, err = strconv.ParseFloat(number, 64)
-	if err != nil || !(b.maxErrors >= 0 && b.maxErrors <= 100) || !percent && b.maxErrors != 0 {
-		return b, errors.New("--max-errors must be a percentage from 0% to 100%")
+	if b.maxErrors, err = parseMaxErrors(c); err != nil {
+		return b, err
 	}
 	limits := c.String("threshold")
 	if c.IsSet("baseline") {
@@ -60,6 +58,16 @@ func newBenchOutput(c *cli.Context, o bench.Options) (b benchOutput, err error) 
 		b.thresholds = append(b.thresholds, t)
 	}
 	return b, checkReportPaths(c)
+}
+
+// parseMaxErrors returns a percentage.
+func parseMaxErrors(c *cli.Context) (float64, error) {
+	number, percent := strings.CutSuffix(cmp.Or(c.String("max-errors"), "0"), "%")
+	limit, err := strconv.ParseFloat(number, 64)
+	if err != nil || !(limit >= 0 && limit <= 100) || !percent && limit != 0 {
+		return 0, errors.New("--max-errors must be a percentage from 0% to 100%")
+	}
+	return limit, nil
 }
 
 func checkReportPaths(c *cli.Context) error {

@@ -18,7 +18,8 @@ import (
 	"github.com/evald/evald/project"
 )
 
-func benchWorkload(c *cli.Context, o *bench.Options) (err error) {
+// benchWorkload sets the workload of o. server has the headers of functions that no --library has, and may be nil.
+func benchWorkload(c *cli.Context, o *bench.Options, server *endpoint) (err error) {
 	if s := c.String("pattern"); s != "" {
 		o.Patterns = strings.Split(s, ",")
 	}
@@ -35,28 +36,28 @@ func benchWorkload(c *cli.Context, o *bench.Options) (err error) {
 		libraries = append(libraries, repeated(c, "script")...)
 	}
 	for _, path := range libraries {
-		source, err := project.ReadSource(path)
+		lib, err := benchLibrary(path)
 		if err != nil {
 			return err
 		}
-		name := project.LibraryName(source)
-		if name == "" {
-			return fmt.Errorf("%s is not a function library: it must begin with #!lua name=NAME", path)
-		}
-		o.Libraries = append(o.Libraries, bench.Library{Name: name, Source: source})
+		o.Libraries = append(o.Libraries, lib)
 	}
+	headers := benchHeaders{c.Context, o.Libraries, server}
 	for _, line := range repeated(c, "command") {
 		call, err := parseBenchCommand(line)
+		if err == nil {
+			call, err = headers.byName(call)
+		}
 		if err != nil {
 			return fmt.Errorf("--command %q: %w", line, err)
 		}
 		o.Calls = append(o.Calls, call)
 	}
-	if err := benchTarget(c, o); err != nil {
+	if err := benchTarget(c, o, headers); err != nil {
 		return err
 	}
 	switch {
-	case len(o.Calls) == 0 && len(libraries) > 0:
+	case len(o.Calls) == 0 && len(libraries) > 0 && !c.IsSet("monitor"):
 		return errors.New("--library requires --function, --command or a Lua file")
 	case len(o.Calls) > 0 && o.EvalSHA:
 		return errors.New("--evalsha applies only to --pattern")
@@ -65,7 +66,7 @@ func benchWorkload(c *cli.Context, o *bench.Options) (err error) {
 }
 
 // benchTarget handles --script and --function, with their --keys and --args.
-func benchTarget(c *cli.Context, o *bench.Options) error {
+func benchTarget(c *cli.Context, o *bench.Options, headers benchHeaders) error {
 	scripts, functions := repeated(c, "script"), repeated(c, "function")
 	if len(functions) == 0 && !slices.ContainsFunc(scripts, namesFile) {
 		if c.IsSet("keys") || c.IsSet("args") {
@@ -74,7 +75,7 @@ func benchTarget(c *cli.Context, o *bench.Options) error {
 		if s := c.String("script"); s != "" {
 			o.Workloads = strings.Split(s, ",")
 		}
-		return nil
+		return noArgs(c)
 	}
 	if len(scripts) > 1 || len(functions) > 1 {
 		return errors.New("to mix scripts or functions, repeat --command with EVAL FILE.lua or FCALL")
@@ -88,20 +89,42 @@ func benchTarget(c *cli.Context, o *bench.Options) error {
 		return errors.New("unbalanced quotes in --keys or --args")
 	}
 	call := bench.Call{Args: slices.Concat([]string{strconv.Itoa(len(keys))}, keys, args)}
+	if c.Args().Present() {
+		if call.Args = c.Args().Slice(); !allNamed(call.Args) {
+			return fmt.Errorf("unexpected arguments %q: want NAME=VALUE, or --keys and --args", call.Args)
+		}
+		if len(keys)+len(args) > 0 {
+			return errors.New("NAME=VALUE cannot be combined with --keys or --args")
+		}
+	}
 	if len(functions) > 0 {
 		call.Name, call.Args = functions[0], append([]string{"FCALL", functions[0]}, call.Args...)
 	} else {
 		call.Name = filepath.Base(scripts[0])
 		call.Script, err = benchScript(scripts[0])
 	}
+	if err == nil && len(keys) == 0 && allNamed(args) {
+		call, err = headers.byNameIfDeclared(call, args)
+	} else if err == nil {
+		call, err = headers.byName(call)
+	}
 	o.Calls = append(o.Calls, call)
 	return err
+}
+
+// benchLibrary reads a file that must be a library.
+func benchLibrary(path string) (bench.Library, error) {
+	source, err := project.ReadSource(path)
+	if err == nil && project.LibraryName(source) == "" {
+		err = fmt.Errorf("%s is not a function library: it must begin with #!lua name=NAME", path)
+	}
+	return bench.Library{Name: project.LibraryName(source), Source: source}, err
 }
 
 // namesFile reports whether a value of --script is a file. Built-in names take precedence.
 func namesFile(s string) bool {
 	_, err := os.Stat(s)
-	return strings.ContainsAny(s, "./") || err == nil && s != "all" && !slices.Contains(bench.Names(), s)
+	return strings.ContainsAny(s, "./") || err == nil && s != "all" && s != "recipes" && !slices.Contains(bench.Names(), s)
 }
 
 // parseBenchCommand parses "[WEIGHT] COMMAND ARG...".

@@ -59,7 +59,7 @@ func (a *App) checkPaths(c *cli.Context, paths []string) error {
 	if err := validSeverities(o.overrides); err != nil {
 		return fmt.Errorf("--severity: %w", err)
 	}
-	all := candidate{policies: map[string]*lintPolicy{}}
+	all, isIncluded := candidate{policies: map[string]*lintPolicy{}}, map[string]bool{}
 	for _, path := range paths {
 		policy, err := o.policyOf(path)
 		if err != nil {
@@ -69,7 +69,7 @@ func (a *App) checkPaths(c *cli.Context, paths []string) error {
 			policy.listRules(a.Out)
 			return nil
 		}
-		files, err := sourcesIn(path)
+		files, included, err := sourcesIn(path)
 		if err != nil {
 			return err
 		}
@@ -80,7 +80,14 @@ func (a *App) checkPaths(c *cli.Context, paths []string) error {
 			all.files, all.policies[file.path] = append(all.files, file), policy
 			all.partial = all.partial || file.path == path
 		}
+		for _, file := range included {
+			if !isIncluded[file.path] {
+				all.included, all.policies[file.path], isIncluded[file.path] = append(all.included, file), policy, true
+			}
+		}
 	}
+	// A glob also names included files, which mean nothing alone.
+	all.files = slices.DeleteFunc(all.files, func(f sourceFile) bool { return isIncluded[filepath.Clean(f.path)] })
 	return a.checkSources(all, o)
 }
 
@@ -90,23 +97,31 @@ func holdsStore(dir string) bool {
 	return len(names) > 0 && !slices.ContainsFunc(names, project.IsLua)
 }
 
-// sourcesIn reads a Lua file, or those of a folder of functions.
-func sourcesIn(path string) ([]sourceFile, error) {
+// sourcesIn reads a Lua file, or those of a folder of functions, and what they include.
+func sourcesIn(path string) (files, included []sourceFile, err error) {
 	info, err := os.Stat(path)
 	if errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("there is no %s", path)
+		return nil, nil, fmt.Errorf("there is no %s", path)
 	} else if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	if !info.IsDir() {
-		source, err := project.ReadSource(path)
-		return []sourceFile{{path, source}}, err
+	if info.IsDir() {
+		p, err := project.Read(path)
+		if err != nil {
+			return nil, nil, err
+		}
+		return projectSources(p), includedSources(p), nil
 	}
-	p, err := project.Read(path)
+	p, f, err := project.ReadFile(path)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	return projectSources(p), nil
+	for _, part := range p.Included { // as seen from path, like the findings
+		part.Path, _ = filepath.Rel(filepath.Dir(f.Path), part.Path)
+		included = append(included, sourceIn(filepath.Dir(path), part))
+	}
+	f.Path = path
+	return []sourceFile{{path, f.Source, f}}, included, nil
 }
 
 // write prints a problem with its line. The rule's name tells what to write to switch it off.
@@ -117,6 +132,9 @@ func (p problem) write(w io.Writer, colour project.Colour) {
 	}
 	f.Write(w, p.source, colour)
 }
+
+// manyProblems is the number of errors that suggests code which has never been linted.
+const manyProblems = 10
 
 // checkSources prints the mistakes of all files. With o.redis set, the same files are to run on Redis 7.0.
 func (a *App) checkSources(c candidate, o *lintOptions) error {
@@ -166,13 +184,16 @@ func (a *App) checkSources(c candidate, o *lintOptions) error {
 	if err := o.finish(notes); err != nil {
 		return err
 	}
+	if wrong >= manyProblems {
+		fmt.Fprintln(notes, "To accept these in existing code and report only new ones, run evald check --write-baseline.")
+	}
 	if wrong > 0 {
-		return fmt.Errorf("%s in %d of %s", number(wrong, "problem"), len(broken), number(len(c.files), "file"))
+		return fmt.Errorf("%s in %d of %s", number(wrong, "problem"), len(broken), number(len(c.files)+len(c.included), "file"))
 	}
 	if o.asJSON {
 		return nil
 	}
-	fmt.Fprintf(a.Out, "%s, no problems\n", number(len(c.files), "file"))
+	fmt.Fprintf(a.Out, "%s, no problems\n", number(len(c.files)+len(c.included), "file"))
 	if warnings > 0 {
 		fmt.Fprintln(a.Out, number(warnings, "warning"))
 	}

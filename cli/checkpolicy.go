@@ -124,7 +124,7 @@ func (p *lintPolicy) apply(file sourceFile, found []check.Finding, redis, accept
 		}
 	}
 	for _, f := range found {
-		code := strings.Join(strings.Fields(lines[f.Line-1]), " ")
+		code := strings.Join(strings.Fields(lines[min(max(f.Line, 1), len(lines))-1]), " ")
 		e := baselineEntry{name, f.Rule, strings.ToValidUTF8(code[:min(len(code), 200)], "?")}
 		f.Warning = p.severity(f.Rule) == "warning"
 		switch {

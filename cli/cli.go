@@ -90,7 +90,7 @@ func (a *App) runCommand(ctx context.Context, args []string) error {
 		OnUsageError:    func(_ *cli.Context, err error, _ bool) error { return err },
 		Action:          refuseUnknown,
 		Commands: []*cli.Command{a.serveCommand(), a.promptCommand(), a.newCommand(), a.devCommand(), a.testCommand(), a.typesCommand(),
-			a.generateCommand(), a.deployCommand(), a.profileCommand(), a.debugCommand(), a.replayCommand(),
+			a.generateCommand(), a.flattenCommand(), a.deployCommand(), a.profileCommand(), a.debugCommand(), a.replayCommand(),
 			a.scriptsCommand(), a.clusterCommand(), a.backupCommand(), a.restoreCommand(), a.checkCommand(), a.importCommand(),
 			a.exportCommand(), a.migrateCommand(), a.tzdataCommand(), a.benchCommand(),
 			a.completionCommand(), a.manualCommand(), a.versionCommand()},

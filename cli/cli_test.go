@@ -77,7 +77,7 @@ func TestHarmless(t *testing.T) {
 	line := resp.ArrayValue([]resp.Value{resp.StringValue("line"), resp.IntegerValue(1), resp.StringValue("usec"), resp.StringValue("1")})
 	report := resp.ArrayValue([]resp.Value{resp.StringValue("measured"), resp.IntegerValue(1),
 		resp.StringValue("lines"), resp.ArrayValue([]resp.Value{line})})
-	if err := writeProfile(&out, "f", source, report); err != nil {
+	if err := writeProfile(&out, "f", profiled{}.listing(source), report); err != nil {
 		t.Fatal(err)
 	}
 	here, there := net.Pipe()

@@ -13,43 +13,59 @@ import (
 	"github.com/tidwall/resp"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/luasource"
 	"github.com/evald/evald/project"
 )
 
 // coverage has the lines with code of every file by its path, and whether they have run.
 type coverage map[string]map[int]bool
 
-// collect adds what a server knows.
+// collect adds what a server knows. It first loads every script, so that those which no test has run count too. A line of an included
+// file has run if it has in any script.
 func (c coverage) collect(conn *respclient.Client, p *project.Project) error {
-	files := map[string]string{}
+	files := map[string][]project.File{}
 	for _, f := range p.Libraries {
-		files[f.Name] = f.Path
+		files[f.Name] = append(files[f.Name], f)
 	}
 	for _, f := range p.Scripts {
-		files[f.SHA1()] = f.Path
+		files[f.SHA1()] = append(files[f.SHA1()], f)
+		if _, err := conn.Do("SCRIPT", "LOAD", f.Source); isRefusal(err) { // it does not compile, so nothing of it has run
+			c.add(f, luasource.CodeLines(f.Source), false)
+		} else if err != nil {
+			return err
+		}
 	}
 	reply, err := conn.Do("SCRIPT", "COVERAGE", "REPORT")
 	if err != nil {
 		return err
 	}
 	for _, source := range reply.Array() {
-		fields := source.Array() // name, ran, missed, each with its title before it
-		file, ok := files[fields[1].String()]
-		if !ok {
-			continue
-		}
-		lines := c[file]
-		if lines == nil {
-			lines = map[int]bool{}
-			c[file] = lines
-		}
-		for i, list := range [][]resp.Value{fields[5].Array(), fields[3].Array()} {
-			for _, line := range list {
-				lines[line.Integer()] = lines[line.Integer()] || i == 1
-			}
+		fields := respclient.Fields(source)
+		for _, f := range files[fields["name"].String()] {
+			c.add(f, integers(fields["ran"]), true)
+			c.add(f, integers(fields["missed"]), false)
 		}
 	}
 	return nil
+}
+
+// add notes lines of a file's flattened source.
+func (c coverage) add(f project.File, lines []int, ran bool) {
+	origin := f.Origins()
+	for _, flat := range lines {
+		file, line := origin(flat)
+		if c[file] == nil {
+			c[file] = map[int]bool{}
+		}
+		c[file][line] = c[file][line] || ran
+	}
+}
+
+func integers(v resp.Value) (list []int) {
+	for _, e := range v.Array() {
+		list = append(list, e.Integer())
+	}
+	return list
 }
 
 // count returns the lines that have run, and those with code.
@@ -70,14 +86,19 @@ func (r *report) coverage(c coverage) {
 		width = max(width, len(r.path(file)))
 	}
 	fmt.Fprintln(r.w)
+	totalRan, total := 0, 0
 	for _, file := range slices.Sorted(maps.Keys(c)) {
 		ran, all := countLines(c[file])
+		totalRan, total = totalRan+ran, total+all
 		percent, missed := fmt.Sprintf("%3d%%", 100*ran/max(1, all)), missedLines(c[file])
 		if missed == "" {
 			fmt.Fprintf(r.w, "%-*s  %s of %d lines\n", width, r.path(file), r.colour.Green(percent), all)
 			continue
 		}
 		fmt.Fprintf(r.w, "%-*s  %s of %d lines  %s\n", width, r.path(file), r.colour.Yellow(percent), all, r.colour.Dim("not covered: "+missed))
+	}
+	if len(c) > 1 {
+		fmt.Fprintf(r.w, "%-*s  %3d%% of %d lines\n", width, "total", 100*totalRan/max(1, total), total)
 	}
 }
 

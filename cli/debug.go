@@ -29,8 +29,9 @@ func (a *App) debugCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "debug",
 		Usage:     "step through a script, function or Lua command and inspect its variables",
-		ArgsUsage: "FILE|FUNCTION [KEY...] [, ARG...] | COMMAND [ARG...]",
-		Description: "Separate keys from arguments with \" , \", as in redis-cli --eval. Writes are rolled back at the end.\n" +
+		ArgsUsage: "FILE|NAME [KEY...] [, ARG...] | FILE|NAME NAME=VALUE... | COMMAND [ARG...]",
+		Description: "Separate keys from arguments with \" , \", as in redis-cli --eval, or name them as the header does.\n" +
+			"NAME is a function, or a script on the server. Writes are rolled back at the end.\n" +
 			"Use a development server: commands that use the same keys wait. Debugging a function requires evald.",
 		Flags: append([]cli.Flag{
 			&cli.StringFlag{Name: "addr", Usage: "the server: " + addressForms, Value: defaultAddr},
@@ -49,22 +50,36 @@ func (a *App) debugCommand() *cli.Command {
 }
 
 func (a *App) debug(c *cli.Context) error {
-	what, keys := c.Args().First(), c.Args().Tail()
-	source, err := project.ReadSource(what)
-	script := source
-	switch {
-	case errors.Is(err, os.ErrNotExist) && !strings.ContainsAny(what, "/\\ ") && !strings.HasSuffix(what, ".lua"):
-		script = "#!lua function=" + what
-	case err != nil:
+	what, words := c.Args().First(), c.Args().Tail()
+	e, err := a.server(c, "addr")
+	if err != nil {
 		return err
-	case project.LibraryName(script) != "":
+	}
+	source, err := project.ReadSource(what)
+	if errors.Is(err, os.ErrNotExist) && !strings.ContainsAny(what, "\\ ") && !strings.HasSuffix(what, ".lua") {
+		if source = servedScript(c.Context, e, what); source != "" || !strings.Contains(what, "/") {
+			err = nil
+		}
+	}
+	if err != nil {
+		return err
+	}
+	if project.LibraryName(source) != "" {
 		return fmt.Errorf("%s is a function library: load it, and debug one of its functions by name", what)
 	}
-	var args []string
-	if i := slices.Index(keys, ","); i >= 0 {
-		keys, args = keys[:i], keys[i+1:]
+	script, header := source, scriptHeader(what, source)
+	if source == "" {
+		script = "#!lua function=" + what
+		if allNamed(words) || len(words) == 0 {
+			if header, err = functionHeader(c.Context, what, nil, &e); err != nil && len(words) > 0 {
+				return err
+			}
+		}
 	}
-	e, err := a.server(c, "addr")
+	if header == nil && allNamed(words) {
+		fmt.Fprintf(a.Err, "%s has no valid header with @key or @arg, so %q is passed as it is\n", what, words[0])
+	}
+	keys, args, err := splitCall(header, words)
 	if err != nil {
 		return err
 	}
@@ -82,6 +97,15 @@ func (a *App) debug(c *cli.Context) error {
 	return err
 }
 
+// servedScript returns the source of the script that evald knows by a name or SHA1, or "".
+func servedScript(ctx context.Context, e endpoint, name string) string {
+	v, err := e.do(ctx, "SCRIPT", "SHOW", name)
+	if err != nil || project.LibraryName(v.String()) != "" {
+		return ""
+	}
+	return v.String()
+}
+
 func (a *App) debugOn(c *cli.Context, e endpoint, call []string) error {
 	conn, err := e.openDatabase(c.Context)
 	if err != nil {
@@ -95,7 +119,7 @@ func (a *App) debugOn(c *cli.Context, e endpoint, call []string) error {
 	}
 	d := &debugScreen{
 		App: a, conn: conn, replies: bufio.NewReader(conn), in: textfile.NewLines(a.In),
-		terminal: isTerminal(a.In) && isTerminal(a.Out),
+		terminal: isTerminal(a.In) && isTerminal(a.Out), lines: debugLines{own: c.Args().First()},
 	}
 	if v, err := d.do("SCRIPT", "DEBUG", mode); err != nil {
 		return err
@@ -114,8 +138,9 @@ type debugScreen struct {
 	terminal bool
 	begun    bool // the script has stopped at its first line
 	ended    bool
-	failed   bool   // the script has stopped at an error
-	replied  bool   // it has run to its end
+	failed   bool // the script has stopped at an error
+	replied  bool // it has run to its end
+	lines    debugLines
 	title    string // a line above the source, or ""
 }
 
@@ -124,6 +149,15 @@ b N    break at line N (-N: clear)  e CODE    evaluate Lua, such as e #KEYS
 t      show the stack trace         r COMMAND run a server command
 w      list the whole source        q         abort the script and roll back
 `
+
+const debugIncludes = "b FILE:N breaks in another file than the current one\n"
+
+func (d *debugScreen) keys() string {
+	if d.lines.origins != nil {
+		return debugKeys + debugIncludes
+	}
+	return debugKeys
+}
 
 func (d *debugScreen) run(script ...string) error {
 	lines, err := d.ask(script...)
@@ -134,8 +168,14 @@ func (d *debugScreen) run(script ...string) error {
 	if _, err := d.ask("catch"); err != nil { // Redis answers that it has no such command
 		return err
 	}
+	listing, err := d.ask("whole")
+	if err != nil {
+		return err
+	}
+	d.lines.learn(listing)
+	lines = d.lines.translate(lines)
 	if !d.terminal {
-		fmt.Fprint(d.Out, d.title, debugKeys)
+		fmt.Fprint(d.Out, d.title, d.keys())
 	}
 	d.stopped(lines)
 	for {
@@ -153,12 +193,15 @@ func (d *debugScreen) run(script ...string) error {
 			return nil
 		}
 		words, err := debugWords(typed)
+		if err == nil {
+			words, err = d.lines.command(words)
+		}
 		if err != nil {
 			fmt.Fprintln(d.Out, err)
 			continue
 		}
 		if words[0] == "help" {
-			fmt.Fprint(d.Out, debugKeys)
+			fmt.Fprint(d.Out, d.keys())
 			continue
 		}
 		goesOn := slices.Contains([]string{"s", "step", "n", "next", "c", "continue", "abort"}, words[0])
@@ -228,7 +271,7 @@ func (d *debugScreen) ask(words ...string) ([]string, error) {
 		}
 		lines = append(lines, reply.Harmless(e.Text))
 	}
-	return lines, nil
+	return d.lines.translate(lines), nil
 }
 
 // stopped shows where the script is.
@@ -238,7 +281,8 @@ func (d *debugScreen) stopped(said []string) {
 	}
 	for _, line := range said {
 		d.failed = d.failed || strings.HasPrefix(line, "* Stopped at ") && strings.Contains(line, "stop reason = error")
-		if !strings.HasPrefix(line, "->") && !strings.Contains(line, "stop reason = step over") {
+		heading := d.lines.origins != nil && line == d.lines.name(d.lines.current)+":"
+		if !heading && !strings.HasPrefix(line, "->") && !strings.Contains(line, "stop reason = step over") {
 			fmt.Fprintln(d.Out, line)
 		}
 	}

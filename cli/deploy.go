@@ -3,12 +3,12 @@ package cli
 // This file has `evald deploy`, which loads a folder's function libraries into a server or cluster in one step.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,6 +16,7 @@ import (
 	"github.com/rogpeppe/go-internal/diff"
 	"github.com/urfave/cli/v2"
 
+	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/project"
 )
@@ -23,9 +24,10 @@ import (
 func (a *App) deployCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "deploy",
-		Usage:     "load a directory's function libraries into a server atomically",
+		Usage:     "load a directory's function libraries and scripts into a server",
 		ArgsUsage: "[DIR]",
-		Description: "Prints the changes, and keeps libraries that exist only on the server. Also works with Redis 7.\n" +
+		Description: "Loads all libraries atomically, and then all scripts, which get names for statistics and metrics.\n" +
+			"Prints the changes, and keeps code that exists only on the server. Also works with Redis 7.\n" +
 			"On a Redis Cluster it deploys to every primary, and rolls back the others if one refuses.\n" +
 			"A change that would break running callers is a warning, or an error if " + project.SettingsFile + " says so.",
 		Flags: append([]cli.Flag{
@@ -59,11 +61,14 @@ func (a *App) deployCommand() *cli.Command {
 
 func (a *App) deploy(c *cli.Context, dir string) error {
 	p, err := project.Read(dir)
-	if err != nil {
+	history := c.Bool("back") || c.Bool("versions") // these need only the names of the libraries
+	switch {
+	case err != nil && (p == nil || !history):
 		return err
-	}
-	if len(p.Libraries) == 0 {
-		return fmt.Errorf("no function library in %s: a library starts with #!lua name=NAME", dir)
+	case len(p.Libraries) == 0 && history:
+		return fmt.Errorf("no function library in %s: scripts have no versions, because callers choose them by SHA1", dir)
+	case len(p.Libraries)+len(p.Scripts) == 0:
+		return fmt.Errorf("no script or function library in %s", dir)
 	}
 	e, err := a.server(c, "addr")
 	if err != nil {
@@ -94,17 +99,34 @@ func (a *App) deploy(c *cli.Context, dir string) error {
 		}
 		return primaries[0].listVersions(p.Libraries, a.Out)
 	}
-	changed, err := a.changes(c, p, primaries)
+	var scripts []project.File
+	if !history {
+		scripts = unloadedScripts(p, primaries)
+	}
+	changed, err := a.changes(c, p, primaries, scripts)
 	if err == nil {
 		err = a.refuseBreaking(c, dir, settings, a.breakingChanges(primaries, changed))
 	}
-	if err != nil || len(changed) == 0 {
+	if err != nil {
 		return err
 	}
 	if c.Bool("dry-run") {
-		return a.rehearse(dir, primaries, changed)
+		return a.rehearse(dir, primaries, changed, scripts)
 	}
-	err = a.prepare(primaries, changed)
+	if len(changed) > 0 {
+		if err := a.deployLibraries(dir, primaries, changed, hold); err != nil {
+			return err
+		}
+	}
+	if len(scripts) == 0 {
+		return nil
+	}
+	return a.deployScripts(dir, scripts, primaries, len(p.Libraries) > 0)
+}
+
+// deployLibraries loads libraries into every primary, and reports it. hold ends the time in which the command can be interrupted.
+func (a *App) deployLibraries(dir string, primaries []*deployTarget, changed []project.File, hold func() bool) error {
+	err := a.prepare(primaries, changed)
 	if !hold() {
 		err = errInterrupted
 	}
@@ -121,7 +143,9 @@ func (a *App) deploy(c *cli.Context, dir string) error {
 }
 
 // changes returns the libraries that are to be loaded, and shows what changes.
-func (a *App) changes(c *cli.Context, p *project.Project, primaries []*deployTarget) (changed []project.File, err error) {
+func (a *App) changes(c *cli.Context, p *project.Project, primaries []*deployTarget, scripts []project.File) (
+	changed []project.File, err error,
+) {
 	wanted := p.Libraries
 	if c.Bool("back") {
 		if wanted, err = primaries[0].before(p.Libraries, a.Out); err != nil {
@@ -133,12 +157,13 @@ func (a *App) changes(c *cli.Context, p *project.Project, primaries []*deployTar
 			changed = append(changed, lib)
 		}
 	}
-	if len(changed) == 0 {
+	if len(changed)+len(scripts) == 0 {
 		fmt.Fprintln(a.Out, "nothing to change: the server has this code")
 	}
 	for _, lib := range changed {
 		showChange(a.Out, lib, primaries[0].libraries[lib.Name], c.Bool("diff"))
 	}
+	showScripts(a.Out, scripts)
 	if !primaries[0].redis {
 		warnOfOrphans(a.Out, primaries[0].conn, changed)
 	}
@@ -179,15 +204,29 @@ func (a *App) refuseProblems(p *project.Project, primaries []*deployTarget) erro
 }
 
 // rehearse is the last step of a dry run. It stands in for the server, whose refusal neither --unchecked nor a severity can switch off.
-func (a *App) rehearse(dir string, primaries []*deployTarget, libs []project.File) error {
+func (a *App) rehearse(dir string, primaries []*deployTarget, libs, scripts []project.File) error {
 	for _, s := range primaries {
 		_, refusal, err := a.trialLoad(s.libraries, byName(dir, libs))
 		if err != nil {
 			return err
 		}
 		if refusal != nil {
-			return fmt.Errorf("the server would refuse %s:%d: %s", refusal.path, refusal.Line, refusal.Text)
+			path, line := refusal.file.Origin(refusal.Line)
+			return fmt.Errorf("the server would refuse %s:%d: %s", cmp.Or(path, refusal.path), line, refusal.Text)
 		}
+	}
+	if a.Local == nil || len(scripts) == 0 {
+		return nil
+	}
+	server, err := a.Local(LocalOptions{Addr: "none"})
+	if err != nil {
+		return err
+	}
+	defer server.Close()
+	trial := &deployTarget{conn: respclient.New(server.Dial())}
+	defer trial.conn.Close()
+	if _, err := trial.loadScripts(dir, scripts); err != nil {
+		return fmt.Errorf("the server would refuse %w", err)
 	}
 	return nil
 }
@@ -249,8 +288,8 @@ func explainRefusal(dir string, libs []project.File, primaries []*deployTarget, 
 		if len(libs) > 1 && !strings.Contains(err.Error(), "Library '"+lib.Name+"':") {
 			continue
 		}
-		if f, _, ok := project.Locate(filepath.Join(dir, lib.Path), lib.Source, err.Error()); ok {
-			return errors.New(f.String())
+		if f, _, ok := project.Locate(lib.Path, lib.Source, err.Error()); ok {
+			return errors.New(sourceIn(dir, lib).file.Relocate(f).String())
 		}
 	}
 	if where := takenBy(err.Error(), primaries); where != "" {
@@ -278,12 +317,16 @@ func (s *deployTarget) report(w io.Writer, libs []project.File, servers int) {
 		}
 		words = append(words, word)
 	}
-	where := s.addr
-	if servers > 1 {
-		where = strconv.Itoa(servers) + " primaries"
-	}
-	fmt.Fprintf(w, "deployed to %s: %s\n", where, strings.Join(words, ", "))
+	fmt.Fprintf(w, "deployed to %s: %s\n", s.where(servers), strings.Join(words, ", "))
 	s.warnOfUnreadable(w, libs)
+}
+
+// where names the target of a deployment to so many primaries.
+func (s *deployTarget) where(servers int) string {
+	if servers > 1 {
+		return strconv.Itoa(servers) + " primaries"
+	}
+	return s.addr
 }
 
 // warnOfUnreadable names the types of modules that a rollback has left with values of a newer version.

@@ -3,6 +3,7 @@ package cli
 // This file has `evald dev`: a server that takes every change to a folder of functions when it is saved.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -151,7 +152,7 @@ func (d *dev) update(ctx context.Context) error {
 	}
 	d.keepEmptied(p)
 	var changed []project.File
-	for _, f := range slices.Concat(p.Libraries, p.Scripts, p.Tests) {
+	for _, f := range slices.Concat(p.Libraries, p.Scripts, p.Tests, p.Included) {
 		if source, known := d.loaded[f.Path]; !known || source != f.Source || d.broken[f.Path] {
 			changed = append(changed, f)
 		}
@@ -170,13 +171,14 @@ func (d *dev) update(ctx context.Context) error {
 		return err
 	}
 	d.broken = broken
+	d.loadScripts(target, p, changed)
 	d.showVerdict(p, changed, target.libraries)
 	if len(broken) == 0 {
 		d.serving.Store(p)
 		d.generateClients(p)
 	}
 	d.loaded = map[string]string{}
-	for _, f := range slices.Concat(p.Libraries, p.Scripts, p.Tests) {
+	for _, f := range slices.Concat(p.Libraries, p.Scripts, p.Tests, p.Included) {
 		d.loaded[f.Path] = f.Source
 	}
 	if len(broken) > 0 || len(changed) == 0 {
@@ -281,6 +283,24 @@ func (d *dev) load(c *respclient.Client, p *project.Project, changed []project.F
 	return broken, nil
 }
 
+// loadScripts loads the changed scripts under their names. The verdict shows why one does not compile.
+func (d *dev) loadScripts(target *deployTarget, p *project.Project, changed []project.File) {
+	loaded := 0
+	for _, f := range p.Scripts {
+		if f.Source == "" || !slices.Contains(changed, f) {
+			continue
+		}
+		if _, err := target.loadScripts(p.Dir, []project.File{f}); err == nil {
+			loaded++
+		} else if isRefusal(err) {
+			d.say("%s %s not loaded: %s", d.colour.Red("✗"), f.Path, oneLine(err))
+		}
+	}
+	if loaded > 0 {
+		d.say("%s %s loaded", d.colour.Green("✓"), number(loaded, "script"))
+	}
+}
+
 // took notes the source that the server has of a library. Errors of calls are shown in it.
 func (d *dev) took(lib project.File) {
 	p := *d.serving.Load()
@@ -329,7 +349,7 @@ func concerned(p *project.Project, changed []project.File) (tests []project.File
 	names := map[string]bool{} // of functions; true if changed
 	for _, f := range slices.Concat(p.Libraries, p.Scripts) {
 		isChanged[f.Name] = isChanged[f.Name] || slices.ContainsFunc(f.Requires(), func(lib string) bool { return isChanged[lib] })
-		names[f.Name] = isChanged[f.Name]
+		names[f.Name], names[cmp.Or(f.ScriptName(), f.Name)] = isChanged[f.Name], isChanged[f.Name]
 		for _, m := range registered.FindAllStringSubmatch(f.Source, -1) {
 			names[m[1]] = isChanged[f.Name]
 		}

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 
 	"github.com/urfave/cli/v2"
@@ -68,13 +69,13 @@ func describedIn(p *project.Project, skipped io.Writer) ([]generate.Library, err
 		file := filepath.Join(p.Dir, lib.Path)
 		headers, bare, err := check.Headers(lib.Source)
 		if err != nil {
-			return nil, fmt.Errorf("%s:%w", file, err)
+			return nil, inOriginal(p.Dir, lib, err)
 		}
 		var functions []scripts.Pattern
 		for _, h := range headers {
 			switch {
 			case len(h.Problems) > 0:
-				return nil, fmt.Errorf("%s:%w", file, h.Problems[0])
+				return nil, inOriginal(p.Dir, lib, h.Problems[0])
 			case len(h.Reply.Values) == 0:
 				bare = append(bare, h.Name)
 			default:
@@ -92,4 +93,12 @@ func describedIn(p *project.Project, skipped io.Writer) ([]generate.Library, err
 		return nil, errors.New("no function in " + p.Dir + " has a header with @reply")
 	}
 	return libs, nil
+}
+
+// inOriginal puts the original file before an error of check.Headers, which begins with a line of the flattened source.
+func inOriginal(dir string, lib project.File, err error) error {
+	number, text, _ := strings.Cut(err.Error(), ":")
+	flat, _ := strconv.Atoi(number)
+	file, line := sourceIn(dir, lib).file.Origin(flat)
+	return fmt.Errorf("%s:%d:%s", file, line, text)
 }

@@ -140,7 +140,7 @@ func loadLibrary(c *respclient.Client, lib project.File) (*project.Finding, erro
 		return nil, err
 	}
 	f, _, _ := project.Locate(lib.Path, lib.Source, err.Error())
-	return &f, nil
+	return new(lib.Relocate(f)), nil
 }
 
 // sharedServer is a server that exists without the tests: any Redis 7 or evald.

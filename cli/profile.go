@@ -24,9 +24,10 @@ func (a *App) profileCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "profile",
 		Usage:     "profile a script or function line by line",
-		ArgsUsage: "NAME",
-		Description: "NAME is a function, a custom command or a script's SHA1. Samples live calls, then prints the source\n" +
-			"with the time and call count of each line, and says which loops run as machine code.",
+		ArgsUsage: "NAME | FILE.lua",
+		Description: "NAME is a function, a custom command, or a script's name, SHA1 or first 6 or more digits of that.\n" +
+			"Samples live calls, then prints the source with the time and the runs per call of each line, and says which\n" +
+			"loops run as machine code. Of a script's versions, it profiles the one that was called last.",
 		Flags: append([]cli.Flag{
 			&cli.StringFlag{Name: "addr", Usage: "the server: " + addressForms, Value: defaultAddr},
 			&cli.DurationFlag{Name: "for", Usage: "profile for this `TIME`; Ctrl-C stops early", Value: 10 * time.Second},
@@ -55,7 +56,11 @@ func (a *App) profile(c *cli.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	source, servers, err := startProfile(ctx, servers, name)
+	code, err := findProfiled(ctx, servers, name)
+	if err != nil {
+		return err
+	}
+	source, servers, err := startProfile(ctx, servers, code.id)
 	if err == nil {
 		fmt.Fprintf(a.Err, "profiling %s for %v\n", name, c.Duration("for"))
 		select {
@@ -65,16 +70,16 @@ func (a *App) profile(c *cli.Context, name string) error {
 	}
 	var reports []resp.Value
 	for _, e := range servers {
-		report, failed := e.do(ctx, "SCRIPT", "PROFILE", name, "REPORT")
-		if off := do(ctx, e, "SCRIPT", "PROFILE", name, "OFF"); off != nil {
-			failed = fmt.Errorf("%w. SCRIPT PROFILE %s OFF ends the profile", off, name)
+		report, failed := e.do(ctx, "SCRIPT", "PROFILE", code.id, "REPORT")
+		if off := do(ctx, e, "SCRIPT", "PROFILE", code.id, "OFF"); off != nil {
+			failed = fmt.Errorf("%w. SCRIPT PROFILE %s OFF ends the profile", off, code.id)
 		}
 		reports, err = append(reports, report), cmp.Or(err, failed)
 	}
 	if err != nil {
 		return err
 	}
-	return writeProfile(a.Out, name, source, reports...)
+	return writeProfile(a.Out, name, code.listing(source), reports...)
 }
 
 var errNoSuchCode = errors.New("the server has no function, command or script")
@@ -138,11 +143,11 @@ type profiledLine struct {
 const around = 2
 
 // writeProfile prints the sum of the reports.
-func writeProfile(w io.Writer, name, source string, reports ...resp.Value) error {
-	lines, total, runs, measured := map[int]profiledLine{}, 0.0, 0, 0
+func writeProfile(w io.Writer, name string, source listing, reports ...resp.Value) error {
+	lines, total, runs, measured, uncounted := map[int]profiledLine{}, 0.0, 0, 0, 0
 	for _, report := range reports {
 		p := respclient.Fields(report)
-		runs, measured = runs+p["runs"].Integer(), measured+p["measured"].Integer()
+		runs, measured, uncounted = runs+p["runs"].Integer(), measured+p["measured"].Integer(), uncounted+p["uncounted_usec"].Integer()
 		for _, e := range p["lines"].Array() {
 			f := respclient.Fields(e)
 			usec, err := strconv.ParseFloat(f["usec"].String(), 64)
@@ -159,24 +164,40 @@ func writeProfile(w io.Writer, name, source string, reports ...resp.Value) error
 		return nil
 	}
 	fmt.Fprintf(w, "%s: %d calls, of which %d were measured: %.1f us each\n\n", name, runs, measured, total/float64(measured))
-	fmt.Fprintf(w, "%6s %9s %8s %8s\n", "share", "us/call", "runs", "commands")
-	skipped := false
-	for i, text := range strings.Split(strings.TrimRight(source, "\n"), "\n") {
+	fmt.Fprintf(w, "%6s %9s %10s %10s\n", "share", "us/call", "runs/call", "cmds/call")
+	undercounted := float64(uncounted) > total/20
+	skipped, file := false, source.own
+	for i, text := range source.lines {
 		n := i + 1
+		at := source.origins.At(n)
+		if at.Line == 0 {
+			continue
+		}
 		if !nearProfiled(lines, n) {
 			skipped = true
 			continue
 		}
-		if skipped {
+		if name := source.file(at); name != file {
+			fmt.Fprintf(w, "%46s%s:\n", "", reply.Harmless(name))
+			file = name
+		} else if skipped {
 			fmt.Fprintln(w, "   ...")
-			skipped = false
 		}
-		figures := strings.Repeat(" ", 34)
+		skipped = false
+		figures := strings.Repeat(" ", 38)
 		if l, ok := lines[n]; ok {
+			count := perCall(l.runs, measured)
+			if undercounted {
+				count = ">=" + cmp.Or(count, "0")
+			}
 			share, each := 100*l.usec/max(total, 1e-9), l.usec/float64(measured)
-			figures = fmt.Sprintf("%5.1f%% %9.2f %8s %8s", share, each, blankZero(l.runs), blankZero(l.calls))
+			figures = fmt.Sprintf("%5.1f%% %9.2f %10s %10s", share, each, count, perCall(l.calls, measured))
 		}
-		fmt.Fprintf(w, "%s %5d  %s\n", figures, n, strings.TrimRight(reply.Harmless(text), "\r"))
+		fmt.Fprintf(w, "%s %5d  %s\n", figures, at.Line, strings.TrimRight(reply.Harmless(text), "\r"))
+	}
+	if undercounted {
+		fmt.Fprintf(w, "\nLines are counted only in a call's first millisecond, and %.0f%% of the time came after that. So the runs are\n"+
+			"lower bounds, and can be far too low. Times and commands cover whole calls.\n", min(100, 100*float64(uncounted)/total))
 	}
 	writeLoops(w, source, profiledLoops(lines, reports))
 	return nil
@@ -192,9 +213,14 @@ func nearProfiled(lines map[int]profiledLine, n int) bool {
 	return false
 }
 
-func blankZero(n int) string {
-	if n == 0 {
+// perCall returns the mean of a count, or "" for 0.
+func perCall(n, calls int) string {
+	switch mean := float64(n) / float64(calls); {
+	case n == 0:
 		return ""
+	case mean < 100:
+		return strconv.FormatFloat(mean, 'g', 3, 64)
+	default:
+		return strconv.FormatFloat(mean, 'f', 0, 64)
 	}
-	return strconv.Itoa(n)
 }

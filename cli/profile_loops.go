@@ -39,14 +39,14 @@ func profiledLoops(lines map[int]profiledLine, reports []resp.Value) (loops []pr
 	return loops
 }
 
-func writeLoops(w io.Writer, source string, loops []profiledLoop) {
+func writeLoops(w io.Writer, source listing, loops []profiledLoop) {
 	if len(loops) == 0 {
 		return
 	}
-	lines := strings.Split(source, "\n")
+	lines := source.lines
 	row := func(label string, n int) {
 		if n >= 1 && n <= len(lines) {
-			fmt.Fprintf(w, "%-11s %5d  %s\n", reply.Harmless(label), n, reply.Harmless(strings.TrimSpace(lines[n-1])))
+			fmt.Fprintf(w, "%-11s %5s  %s\n", reply.Harmless(label), reply.Harmless(source.place(n)), reply.Harmless(strings.TrimSpace(lines[n-1])))
 		}
 	}
 	fmt.Fprintln(w, "\nloops:")
@@ -63,7 +63,6 @@ func writeLoops(w io.Writer, source string, loops []profiledLoop) {
 		}
 	}
 	if anyCompiled {
-		fmt.Fprintln(w, "\nA measured call is interpreted for its first millisecond, so compiled loops take less time than shown.\n"+
-			"Lines are counted only during that millisecond.")
+		fmt.Fprintln(w, "\nA measured call is interpreted for its first millisecond, so compiled loops take less time than shown.")
 	}
 }

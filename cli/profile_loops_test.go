@@ -30,7 +30,7 @@ func TestProfileShowsLoops(t *testing.T) {
 		"\ninterpreted     1  while a do\n  reason: a call\n  at            2  f()\n": {older, newer, newer, idle},
 	} {
 		var out strings.Builder
-		err := writeProfile(&out, "f", source, reports...)
+		err := writeProfile(&out, "f", profiled{}.listing(source), reports...)
 		if _, got, _ := strings.Cut(out.String(), "loops:"); err != nil || got != want {
 			t.Errorf("loops = %q, %v; want %q", got, err, want)
 		}

@@ -25,6 +25,7 @@ import (
 type projectSettings struct {
 	BreakingChanges *string      `json:"breaking_changes"` // "refuse" or "warn"; a pointer, so that null does not pass for the default
 	Clients         []clientFile `json:"clients"`
+	Prelude         string       `json:"prelude"` // package project applies it
 }
 
 func (s *projectSettings) refusesBreaking() bool {

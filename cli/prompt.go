@@ -373,9 +373,9 @@ func evalFile(file string, args []string) ([]string, error) {
 	if err != nil {
 		return nil, fmt.Errorf("--eval: %w", err)
 	}
-	keys, rest := args, []string(nil)
-	if i := slices.Index(args, ","); i >= 0 {
-		keys, rest = args[:i], args[i+1:]
+	keys, rest, err := splitCall(scriptHeader(file, script), args)
+	if err != nil {
+		return nil, fmt.Errorf("--eval: %w", err)
 	}
 	return slices.Concat([]string{"EVAL", script, strconv.Itoa(len(keys))}, keys, rest), nil
 }

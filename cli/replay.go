@@ -25,7 +25,7 @@ func (a *App) replayCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "replay",
 		Usage:     "step through a recorded failure of a script, function or Lua command",
-		ArgsUsage: "ID | FUNCTION | FILE.json",
+		ArgsUsage: "ID | NAME | FILE.json",
 		Description: "Enable recording with SCRIPT RECORD FUNCTION ON. ID comes from SCRIPT ERRORS; a name selects its newest\n" +
 			"recorded error. The code runs in this process with the recorded replies. A file needs no server.\n" +
 			"A name is looked up on all shards, an ID on the one that --addr names.",
@@ -69,7 +69,7 @@ func (a *App) replay(c *cli.Context) error {
 	defer conn.Close()
 	defer context.AfterFunc(c.Context, func() { conn.Close() })()
 	d := &debugScreen{App: a, conn: conn, replies: bufio.NewReader(conn), in: textfile.NewLines(a.In),
-		terminal: isTerminal(a.In) && isTerminal(a.Out),
+		terminal: isTerminal(a.In) && isTerminal(a.Out), lines: debugLines{own: p.Name},
 		title: reply.Harmless(fmt.Sprintf("%s failed at %s UTC: %s", p.Name, p.Time.UTC().Format("2006-01-02 15:04:05.000"),
 			p.Error)) + "\n"}
 	if err := d.run("start"); err != nil || !d.replied {
@@ -82,7 +82,7 @@ func (a *App) replay(c *cli.Context) error {
 func (a *App) readRecording(c *cli.Context, what string) (string, error) {
 	info, err := os.Stat(what)
 	exists, json := err == nil && !info.IsDir(), strings.HasSuffix(what, ".json") // a Lua command's name can end so, too
-	if exists && json || (exists || json) && !c.IsSet("addr") || strings.Contains(what, "/") {
+	if exists && json || (exists || json) && !c.IsSet("addr") || strings.Contains(what, "/") && (exists || json) {
 		return project.ReadText(what)
 	}
 	e, err := a.server(c, "addr")
@@ -112,7 +112,9 @@ func newestRecorded(ctx context.Context, e endpoint, name string) (at endpoint, 
 		}
 		for _, group := range groups.Array() {
 			g := respclient.Fields(group)
-			if strings.EqualFold(g["name"].String(), name) && g["recorded"].Integer() == 1 && g["last_ms"].Integer() > newest {
+			short := len(name) >= 6 && len(g["name"].String()) == 40 && strings.HasPrefix(g["name"].String(), name)
+			matches := strings.EqualFold(g["name"].String(), name) || g["label"].String() == name || short
+			if matches && g["recorded"].Integer() == 1 && g["last_ms"].Integer() > newest {
 				at, id, newest = server, g["id"].String(), g["last_ms"].Integer()
 			}
 		}

@@ -18,16 +18,26 @@ import (
 func (a *App) scriptsCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "scripts",
-		Usage: "list, show or load the pattern library",
+		Usage: "list, show or load the pattern library and the recipes",
+		Action: func(c *cli.Context) error {
+			if c.Args().Present() {
+				return refuseUnknown(c)
+			}
+			if err := cli.ShowSubcommandHelp(c); err != nil {
+				return err
+			}
+			fmt.Fprint(a.Out, "\nRecipes are short scripts on plain keys, to copy into an application:\n\n")
+			return listScripts(a.Out, scripts.Recipes())
+		},
 		Subcommands: []*cli.Command{
 			{
 				Name:  "list",
-				Usage: "print each function's name, keys, arguments and purpose",
+				Usage: "print the name, keys, arguments and purpose of each function and recipe",
 				Action: func(c *cli.Context) error {
 					if err := noArgs(c); err != nil {
 						return err
 					}
-					return listScripts(a.Out)
+					return listScripts(a.Out, append(all(), scripts.Recipes()...))
 				},
 			},
 			{
@@ -48,7 +58,7 @@ func (a *App) scriptsCommand() *cli.Command {
 			},
 			{
 				Name:  "load",
-				Usage: "load all scripts, or those named, with SCRIPT LOAD and print their SHA1",
+				Usage: "load the scripts of all functions, or those named, with SCRIPT LOAD and print their SHA1",
 				Description: "With --functions the libraries, or those named, are loaded with FUNCTION LOAD REPLACE instead;\n" +
 					"their functions are called with FCALL. A newer library on the server stays, unless --force is given.",
 				ArgsUsage: "[NAME...]",
@@ -85,7 +95,7 @@ func all() []scripts.Function {
 func fullName(f scripts.Function) string { return f.Library + "/" + f.Name }
 
 // find returns the functions of these names, or all functions if there are no names. A name may leave out
-// the library.
+// the library, and then means a function before a recipe.
 func find(names []string) ([]scripts.Function, error) {
 	if len(names) == 0 {
 		return all(), nil
@@ -93,6 +103,11 @@ func find(names []string) ([]scripts.Function, error) {
 	var list []scripts.Function
 	for _, name := range names {
 		f, _, ok := scripts.LookupFunction(name[strings.LastIndexByte(name, '/')+1:])
+		for _, recipe := range scripts.Recipes() {
+			if name == fullName(recipe) || !ok && name == recipe.Name {
+				f, ok = recipe, true
+			}
+		}
 		if !ok || name != f.Name && name != fullName(f) {
 			return nil, fmt.Errorf("no script %q, see evald scripts list", name)
 		}
@@ -115,10 +130,10 @@ func sourceOf(name string) (string, error) {
 	return "", err
 }
 
-func listScripts(w io.Writer) error {
+func listScripts(w io.Writer, list []scripts.Function) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, "NAME\tKEYS\tARGV\tPURPOSE")
-	for _, f := range all() {
+	for _, f := range list {
 		purpose := f.Purpose
 		if f.Deprecated != "" {
 			purpose += " Deprecated: " + f.Deprecated

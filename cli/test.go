@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -62,7 +63,7 @@ func (a *App) testCommand() *cli.Command {
 type testRun struct {
 	app         *App
 	dir         string
-	file        string // the only test file to run, "" for all
+	file        string // the only test file or directory to run, from dir; "" for all
 	options     luatest.Options
 	redis       *endpoint // nil: a server of their own
 	coverage    bool
@@ -77,12 +78,13 @@ func (a *App) testRun(c *cli.Context) (*testRun, error) {
 		return nil, fmt.Errorf("test takes one directory or file")
 	}
 	if c.NArg() == 1 {
-		t.dir = c.Args().First()
-		if project.IsTest(t.dir) {
-			t.dir, t.file = filepath.Split(t.dir)
-			t.dir = filepath.Clean(t.dir)
-		} else if project.IsLua(t.dir) {
-			return nil, fmt.Errorf("%s is not a test file: the name must end in %s", t.dir, project.TestSuffix)
+		name := c.Args().First()
+		if project.IsLua(name) && !project.IsTest(name) {
+			return nil, fmt.Errorf("%s is not a test file: the name must end in %s", name, project.TestSuffix)
+		}
+		t.dir = projectOfTests(name)
+		if t.file, _ = project.Within(t.dir, name); t.file == "." {
+			t.dir, t.file = name, ""
 		}
 	}
 	if name := c.String("run"); name != "" {
@@ -119,10 +121,10 @@ func (t *testRun) runProject(ctx context.Context, p *project.Project) error {
 	start := time.Now()
 	tests := p.Tests
 	if t.file != "" {
-		tests = slices.DeleteFunc(slices.Clone(tests), func(f project.File) bool { return f.Path != t.file })
+		tests = slices.DeleteFunc(slices.Clone(tests), func(f project.File) bool { return !strings.HasPrefix(f.Path+"/", t.file+"/") })
 	}
 	if len(tests) == 0 {
-		return exitCode{testsBroken, fmt.Errorf("no tests in %s: test file names end in %s", t.dir, project.TestSuffix)}
+		return exitCode{testsBroken, fmt.Errorf("no tests in %s: test file names end in %s", filepath.Join(t.dir, t.file), project.TestSuffix)}
 	}
 	r := &report{w: t.app.Out, colour: project.Colour(isTerminal(t.app.Out)), project: p, single: len(tests) == 1}
 	if err := t.on(ctx, p, tests, r); err != nil {

@@ -4,7 +4,6 @@ package cli
 
 import (
 	"maps"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -101,7 +100,7 @@ func loadProblem(file sourceFile, refusal error) *problem {
 func byName(dir string, libs []project.File) map[string]sourceFile {
 	files := map[string]sourceFile{}
 	for _, lib := range libs {
-		files[lib.Name] = sourceFile{filepath.Join(dir, lib.Path), lib.Source}
+		files[lib.Name] = sourceIn(dir, lib)
 	}
 	return files
 }

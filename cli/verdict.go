@@ -4,7 +4,6 @@ package cli
 
 import (
 	"maps"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -14,11 +13,15 @@ import (
 )
 
 // sourceFile is a Lua file, named as the user can open it.
-type sourceFile struct{ path, source string }
+type sourceFile struct {
+	path, source string
+	file         project.File // leads from source to the original files; zero if source is not flattened
+}
 
 // candidate is code to be judged.
 type candidate struct {
 	files    []sourceFile
+	included []sourceFile           // by files
 	policies map[string]*lintPolicy // by path
 	partial  bool                   // single files were named, so the libraries that they require may be missing
 	// served has the libraries of the server that is to get the code. It is nil if there is no server to ask.
@@ -46,10 +49,10 @@ func (a *App) judge(c candidate, o *lintOptions) (problems []problem, err error)
 		}
 	}
 	checker := a.checker(after, !c.partial)
-	for _, file := range c.files {
-		found := checker.Source(check.KindOf(file.path, file.source), file.source)
-		for _, f := range c.policies[file.path].apply(file, found, o.redis, o.accept) {
-			problems = append(problems, problem{file, f})
+	found := c.lint(checker)
+	for _, file := range slices.Concat(c.files, c.included) {
+		for _, f := range c.policies[file.path].apply(file.original(), found[file.path], o.redis, o.accept) {
+			problems = append(problems, problem{file.original(), f})
 		}
 	}
 	problems = append(problems, a.brokenCallers(before, own, checker)...)
@@ -63,7 +66,7 @@ func (a *App) judge(c candidate, o *lintOptions) (problems []problem, err error)
 			severity = policy.severity(refusal.Rule)
 		}
 		if refusal.Warning = severity == "warning"; severity != "off" {
-			problems = append(problems, *refusal)
+			problems = append(problems, c.relocate(*refusal))
 		}
 	}
 	return problems, err
@@ -76,8 +79,8 @@ func (a *App) judgeProject(p *project.Project, served map[string]loadedLibrary) 
 	if err != nil {
 		return nil, err
 	}
-	c := candidate{files: projectSources(p), policies: map[string]*lintPolicy{}, served: served}
-	for _, file := range c.files {
+	c := candidate{files: projectSources(p), included: includedSources(p), policies: map[string]*lintPolicy{}, served: served}
+	for _, file := range slices.Concat(c.files, c.included) {
 		c.policies[file.path] = policy
 	}
 	problems, err := a.judge(c, o)
@@ -125,7 +128,7 @@ func (a *App) checker(sources map[string]string, complete bool) *check.Checker {
 }
 
 func servedFile(name, source string) sourceFile {
-	return sourceFile{"(library " + name + " on the server)", source}
+	return sourceFile{path: "(library " + name + " on the server)", source: source}
 }
 
 func librarySources(libraries map[string]loadedLibrary) map[string]string {
@@ -139,7 +142,7 @@ func librarySources(libraries map[string]loadedLibrary) map[string]string {
 // projectSources returns all files of a project, sorted by path.
 func projectSources(p *project.Project) (files []sourceFile) {
 	for _, f := range slices.Concat(p.Libraries, p.Scripts, p.Tests) {
-		files = append(files, sourceFile{filepath.Join(p.Dir, f.Path), f.Source})
+		files = append(files, sourceIn(p.Dir, f))
 	}
 	slices.SortFunc(files, func(a, b sourceFile) int { return strings.Compare(a.path, b.path) })
 	return files

@@ -227,7 +227,7 @@ func (f *findings) loop(p *point, costs []cost) {
 		text := fmt.Sprintf("The event loop is busy %.0f %% of the time.", 100*min(share, 1))
 		view := "functions"
 		if i := slices.IndexFunc(costs, func(c cost) bool { return c.Script }); i >= 0 && costs[i].Share > dominant*float64(share) {
-			text += fmt.Sprintf(" %.0f %% of that is %s.", 100*min(1, costs[i].Share/float64(share)), title(costs[i].Name))
+			text += fmt.Sprintf(" %.0f %% of that is %s.", 100*min(1, costs[i].Share/float64(share)), title(costs[i]))
 			view = "functions/" + costs[i].Name
 		}
 		f.since(f.add(share > 0.9, view, "%s", text), busy, busyLoop)
@@ -255,7 +255,7 @@ func (f *findings) clients(p *point, now *reading) {
 func (f *findings) scripts(costs []cost) {
 	for _, c := range costs { // the dearest of them
 		if c.Script && c.Failed > failingShare*c.Calls && c.Failed > 0.1 {
-			f.add(false, "functions/"+c.Name, "%s fails in %.0f %% of its calls.", title(c.Name), min(100, 100*c.Failed/c.Calls))
+			f.add(false, "functions/"+c.Name, "%s fails in %.0f %% of its calls.", title(c), min(100, 100*c.Failed/c.Calls))
 			return
 		}
 	}
@@ -273,12 +273,12 @@ func (f *findings) cluster(p *point, now *reading) {
 	}
 }
 
-// title shortens the SHA1 of a script, which has no better name.
-func title(name string) string {
-	if len(name) == 40 {
-		return "the script " + name[:8]
+// title returns what a sentence calls a script or function.
+func title(c cost) string {
+	if len(c.Name) == 40 {
+		return "the script " + cmp.Or(c.Label, c.Name[:8])
 	}
-	return name
+	return c.Name
 }
 
 func count(n float64, what string) string {

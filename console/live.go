@@ -26,6 +26,7 @@ type snapshot struct {
 // cost is what a function, a script or a command has cost in the last minute.
 type cost struct {
 	Name   string  `json:"name"`
+	Label string `json:"label"` // what people call it
 	Script bool    `json:"script"` // or function
 	Calls  float64 `json:"calls"`  // a second
 	Share  float64 `json:"share"`  // of the loop's time, 0 to 1
@@ -56,10 +57,10 @@ func costs(a, b *reading) []cost {
 		return []cost{}
 	}
 	list := []cost{} // the page needs an array, not null
-	add := func(name string, script bool, was, is *command.Usage, failed uint64) {
+	add := func(name, label string, script bool, was, is *command.Usage, failed uint64) {
 		u := since(was, is)
 		if u.Calls > 0 {
-			list = append(list, cost{name, script, float64(u.Calls) / seconds, float64(u.Nanos) / 1e9 / seconds,
+			list = append(list, cost{name, label, script, float64(u.Calls) / seconds, float64(u.Nanos) / 1e9 / seconds,
 				float64(u.Percentile(99)) / 1000, float64(failed) / seconds})
 		}
 	}
@@ -72,7 +73,7 @@ func costs(a, b *reading) []cost {
 		if j, ok := scripts[s.Name]; ok {
 			was, before = &a.Scripts[j].Usage, sum(a.Scripts[j].Errors)
 		}
-		add(s.Name, true, was, &s.Usage, max(sum(s.Errors), before)-before)
+		add(s.Name, s.Label, true, was, &s.Usage, max(sum(s.Errors), before)-before)
 	}
 	commands := map[string]*command.Usage{}
 	for i := range a.Commands {
@@ -88,7 +89,7 @@ func costs(a, b *reading) []cost {
 		if was == nil {
 			was = &command.Usage{}
 		}
-		add(c.Name, false, was, &c.Usage, since(was, &c.Usage).Failed)
+		add(c.Name, c.Name, false, was, &c.Usage, since(was, &c.Usage).Failed)
 	}
 	slices.SortFunc(list, func(a, b cost) int { return cmp.Compare(b.Share, a.Share) })
 	return list

@@ -133,7 +133,7 @@ func (ks *Keyspace) announceUnit(u *unit) {
 
 // announceRow tells OnChange of a named row. Cached scripts change often, and no function can read them.
 func (ks *Keyspace) announceRow(name []byte) {
-	if ks.OnChange != nil && name[0] != namedrow.Script && name[0] != namedrow.Catalog {
+	if ks.OnChange != nil && name[0] != namedrow.Script && name[0] != namedrow.ScriptName && name[0] != namedrow.Catalog {
 		ks.OnChange(OnEverything)
 	}
 }

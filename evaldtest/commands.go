@@ -48,28 +48,33 @@ func value(v resp.Value) any {
 	return v.String()
 }
 
-// load loads every .lua file of a folder.
+// load loads every .lua file of a folder, except tests and included files.
 func (s *Server) load(folder fs.FS) error {
-	return fs.WalkDir(folder, ".", func(name string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() || !project.IsLua(name) {
+	p, err := project.ReadFS(folder)
+	if err != nil {
+		return err
+	}
+	for _, f := range p.Libraries {
+		s.callbacks.loaded(f)
+		if err := s.loadFile(f, "FUNCTION", "LOAD", "REPLACE", f.Source); err != nil {
 			return err
 		}
-		data, err := fs.ReadFile(folder, name)
-		if err != nil {
+	}
+	for _, f := range p.Scripts {
+		if err := s.loadFile(f, "SCRIPT", "DEPLOY", f.ScriptName(), f.Source); err != nil {
 			return err
 		}
-		source, err := project.Decode(name, data)
-		if err != nil {
-			return err
-		}
-		load := []string{"SCRIPT", "LOAD", source}
-		if project.LibraryName(source) != "" {
-			load = []string{"FUNCTION", "LOAD", "REPLACE", source}
-			s.callbacks.loaded(project.File{Path: name, Source: source})
-		}
-		if _, err := s.Do(load...); err != nil {
-			return fmt.Errorf("load %s: %w", name, err)
-		}
+	}
+	return nil
+}
+
+func (s *Server) loadFile(f project.File, command ...string) error {
+	_, err := s.Do(command...)
+	if err == nil {
 		return nil
-	})
+	}
+	if at, _, ok := project.Locate(f.Path, f.Source, err.Error()); ok && f.Original() != f.Source {
+		return fmt.Errorf("load %s: %s", f.Path, f.Relocate(at))
+	}
+	return fmt.Errorf("load %s: %w", f.Path, err)
 }

@@ -67,15 +67,17 @@ func newCollector(figures func(context.Context) (server.Figures, error)) *collec
 		commandRejected: desc("command_rejected_total", "Calls refused before the command ran.", "command"),
 		commandFailed:   desc("command_failed_total", "Calls that ended with an error.", "command"),
 		script: desc("script_duration_seconds",
-			"Runs per script SHA1 or function name, limited to those with the highest total time.", "script"),
-		scriptErrors:    desc("script_errors_total", "Runs that ended with an error, by code.", "script", "code"),
-		scriptRollbacks: desc("script_rollbacks_total", "Runs rolled back.", "script"),
+			"Runs per script SHA1 or function name, limited to those with the highest total time.", "script", "script_name"),
+		scriptErrors:    desc("script_errors_total", "Runs that ended with an error, by code.", "script", "script_name", "code"),
+		scriptRollbacks: desc("script_rollbacks_total", "Runs rolled back.", "script", "script_name"),
 		memory:          desc("memory_share_bytes", "Process memory by component, as in MEMORY STATS.", "share"),
 		memoryLimit:     desc("memory_share_max_bytes", "Memory limit per component; absent if unlimited.", "share"),
-		scriptKills:     desc("script_kills_total", "Runs ended by SCRIPT KILL or FUNCTION KILL.", "script"),
-		scriptWait:      desc("script_wait_seconds_total", "Time that calls waited, by cause.", "script", "cause"),
-		scriptWaitMax:   desc("script_wait_max_seconds", "Longest wait of a call since SCRIPT STATS RESET, by cause.", "script", "cause"),
-		scriptLongWaits: desc("script_long_waits_total", "Calls that waited over 1 ms, by cause.", "script", "cause"),
+		scriptKills:     desc("script_kills_total", "Runs ended by SCRIPT KILL or FUNCTION KILL.", "script", "script_name"),
+		scriptWait:      desc("script_wait_seconds_total", "Time that calls waited, by cause.", "script", "script_name", "cause"),
+		scriptWaitMax: desc("script_wait_max_seconds",
+			"Longest wait of a call since SCRIPT STATS RESET, by cause.", "script", "script_name", "cause"),
+		scriptLongWaits: desc("script_long_waits_total",
+			"Calls that waited over 1 ms, by cause.", "script", "script_name", "cause"),
 	}}
 }
 
@@ -112,23 +114,23 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 		}
 	}
 	for _, s := range f.Scripts {
-		p.histogram(c.d.script, &s.Usage, s.Name)
-		p.counter(c.d.scriptRollbacks, s.RolledBack, s.Name)
-		p.counter(c.d.scriptKills, s.Killed, s.Name)
-		c.collectWaits(p, s.Name, &s.Waits)
+		p.histogram(c.d.script, &s.Usage, s.Name, s.Label)
+		p.counter(c.d.scriptRollbacks, s.RolledBack, s.Name, s.Label)
+		p.counter(c.d.scriptKills, s.Killed, s.Name, s.Label)
+		c.collectWaits(p, s.Name, s.Label, &s.Waits)
 		for code, n := range byCode(s.Errors, maxScriptCodes) {
-			p.counter(c.d.scriptErrors, n, s.Name, code)
+			p.counter(c.d.scriptErrors, n, s.Name, s.Label, code)
 		}
 	}
 }
 
 // collectWaits shows what the calls of one script waited for.
-func (c *collector) collectWaits(p page, script string, waits *delay.Stats) {
+func (c *collector) collectWaits(p page, script, name string, waits *delay.Stats) {
 	for i, w := range waits.By {
 		cause := delay.Cause(i).String()
-		p.put(prometheus.NewConstMetric(c.d.scriptWait, prometheus.CounterValue, float64(w.Total)/1e9, script, cause))
-		p.gauge(c.d.scriptWaitMax, float64(w.Max)/1e9, script, cause)
-		p.counter(c.d.scriptLongWaits, uint64(w.Long), script, cause)
+		p.put(prometheus.NewConstMetric(c.d.scriptWait, prometheus.CounterValue, float64(w.Total)/1e9, script, name, cause))
+		p.gauge(c.d.scriptWaitMax, float64(w.Max)/1e9, script, name, cause)
+		p.counter(c.d.scriptLongWaits, uint64(w.Long), script, name, cause)
 	}
 }
 

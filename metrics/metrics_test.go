@@ -103,7 +103,7 @@ func TestPage(t *testing.T) {
 		"\nevald_db_keys{db=\"0\"} 1\n", "\nevald_keyspace_hits_total 1\n", "\nevald_leader 1\n",
 		"\nevald_command_duration_seconds_count{command=\"set\"} 1\n", "\nevald_errors_total{code=\"MINE\"} 1\n",
 		"\nevald_memory_share_bytes{share=\"data\"} ", "\nevald_memory_share_max_bytes{share=\"scripts\"} ",
-		"\nevald_errors_total{code=\"other\"} 3\n", "\nevald_script_errors_total{code=\"MINE\",script=\"",
+		"\nevald_errors_total{code=\"other\"} 3\n", ",script_name=\"", "\nevald_script_errors_total{code=\"MINE\",script=\"",
 		"\nevald_script_wait_seconds_total{cause=\"loop\",script=\"", "\nevald_script_wait_max_seconds{cause=\"fsync\",script=\"",
 		"\nevald_script_long_waits_total{cause=\"gc\",script=\"",
 		"\ngo_goroutines ", "\nprocess_open_fds ",

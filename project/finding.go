@@ -73,7 +73,7 @@ var word = regexp.MustCompile(`^(redis\.|server\.)?\w+`)
 var (
 	placeBefore = regexp.MustCompile(`(?s)^.*?\buser_(?:function|script):(\d+): (.*)$`)
 	placeBehind = regexp.MustCompile(`(?s)^(.*) script: ([^,]*), on @?user_(?:function|script):(\d+)\.` +
-		`(?: \(library (\w+)\))?(?: \(\w+ [^ ]+\))?$`)
+		`(?: \(library (\w+)\))?(?: \(script [^ ]+\))?(?: \(at .+?\))?(?: \(\w+ [^ ]+\))?$`)
 	callbackEnd = regexp.MustCompile(`(?s)^(.*) \((?:trigger|timer|cron|consumer) ([^ ]+)\)$`)
 	quoted      = regexp.MustCompile(`(?:near|variable|global|local|field|method|upvalue) '([^'\n]+)'`)
 )
@@ -106,10 +106,10 @@ func Cause(files []File, reply string) *Finding {
 	for _, file := range files {
 		cause, function, ok := Locate(file.Path, file.Source, reply)
 		if ok && (file.lineOfName(function) > 0 || file.SHA1() == function) {
-			return &cause
+			return new(file.Relocate(cause))
 		}
 		if m := callbackEnd.FindStringSubmatch(reply); !ok && m != nil && file.lineOfName(m[2]) > 0 {
-			return &Finding{File: file.Path, Line: file.lineOfName(m[2]), Text: m[1]}
+			return new(file.Relocate(Finding{Line: file.lineOfName(m[2]), Text: m[1]}))
 		}
 	}
 	return nil
@@ -124,13 +124,12 @@ func causeInRequired(files []File, text, function, line, library string) *Findin
 	for _, file := range files {
 		if LibraryName(file.Source) == library {
 			n, _ := strconv.Atoi(line)
-			cause := At(file.Path, file.Source, n, text)
-			return &cause
+			return new(file.Relocate(At(file.Path, file.Source, n, text)))
 		}
 	}
 	for _, file := range files {
 		if n := file.lineOfName(function); n > 0 || file.SHA1() == function {
-			return &Finding{File: file.Path, Line: n, Text: fmt.Sprintf("%s (library %s, line %s)", text, library, line)}
+			return new(file.Relocate(Finding{Line: n, Text: fmt.Sprintf("%s (library %s, line %s)", text, library, line)}))
 		}
 	}
 	return nil

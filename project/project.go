@@ -6,7 +6,8 @@
 //	coupons.lua         "#!lua name=coupons" in the first line: a library, for FUNCTION LOAD
 //	report.lua          any other file: a script, for EVAL and EVALSHA
 //	coupons_test.lua    tests, which evald test runs; no server gets them
-//	evald-project.json  settings for evald deploy and evald dev
+//	includes/keys.lua   a file that others include; it is no script itself
+//	evald-project.json  settings
 //
 // This package is implementation, not part of evald's supported Go API; its exported names keep working.
 package project
@@ -36,49 +37,70 @@ type Project struct {
 	Libraries []File // in the order in which to load them: first those that others require
 	Scripts   []File
 	Tests     []File
+	Included  []File // the files that others include, as they were read
 }
 
 // File is one Lua file.
 type File struct {
 	Path   string // from the project's folder, with slashes
 	Name   string // of the library; of others the path without .lua
-	Source string
+	Source string // with its includes inserted
+
+	original string // Source before that; "" if it has none
+	label    string // see ScriptName
 }
 
 // Read reads a folder and those below it. Hidden folders and node_modules are left out. An error names the file.
+// If only an include or the kind of a file is wrong, the project is returned too.
 func Read(dir string) (*Project, error) {
+	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
+		return nil, fmt.Errorf("there is no directory %s", dir)
+	}
 	p := &Project{Dir: dir}
-	root := os.DirFS(dir)
-	err := fs.WalkDir(root, ".", func(name string, d fs.DirEntry, err error) error {
-		switch {
-		case err != nil && name == ".":
-			return fmt.Errorf("there is no directory %s", dir)
-		case err != nil:
-			return err
-		case d.IsDir() && Skips(d.Name()):
-			return fs.SkipDir
-		case d.IsDir() || !IsLua(name) || strings.HasPrefix(d.Name(), "."):
-			return nil
-		}
-		data, err := fs.ReadFile(root, name)
-		if err != nil {
-			return err
-		}
-		source, err := Decode(filepath.Join(dir, name), data)
-		if err != nil {
-			return err
-		}
-		p.add(File{Path: name, Source: source})
-		return nil
-	})
+	files, err := readAll(dir, os.DirFS(dir), Skips)
 	if err != nil {
 		return nil, err
 	}
+	err = p.addAll(files, confined(dir))
 	if err := p.unique(); err != nil {
 		return nil, err
 	}
 	p.Libraries = inOrder(p.Libraries)
-	return p, nil
+	return p, err
+}
+
+// ReadFS reads every Lua file of a file system as a project.
+func ReadFS(fsys fs.FS) (*Project, error) {
+	files, err := readAll("", fsys, func(string) bool { return false })
+	if err != nil {
+		return nil, err
+	}
+	p := new(Project)
+	err = p.addAll(files, fsys)
+	p.Libraries = inOrder(p.Libraries)
+	return p, err
+}
+
+// readAll returns the Lua files, except those whose own or whose folder's name skip reports.
+func readAll(dir string, fsys fs.FS, skip func(name string) bool) (files []File, err error) {
+	err = fs.WalkDir(fsys, ".", func(name string, d fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case d.IsDir() && skip(d.Name()):
+			return fs.SkipDir
+		case d.IsDir() || !IsLua(name) || skip(d.Name()):
+			return nil
+		}
+		data, err := fs.ReadFile(fsys, name)
+		if err != nil {
+			return err
+		}
+		source, err := decode(filepath.Join(dir, name), data)
+		files = append(files, File{Path: name, Source: source})
+		return err
+	})
+	return files, err
 }
 
 // Skips reports whether Read leaves out folders of that name.
@@ -133,11 +155,11 @@ func (f File) SHA1() string {
 	return hex.EncodeToString(sum[:])
 }
 
-// Source returns the source of the file with that path, "" if there is none.
+// Source returns the text of the file with that path, without what it includes. It is "" if there is none.
 func (p *Project) Source(path string) string {
-	for _, f := range slices.Concat(p.Libraries, p.Scripts, p.Tests) {
+	for _, f := range slices.Concat(p.Libraries, p.Scripts, p.Tests, p.Included) {
 		if f.Path == path {
-			return f.Source
+			return f.Original()
 		}
 	}
 	return ""

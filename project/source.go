@@ -22,13 +22,10 @@ func IsTest(name string) bool {
 		strings.HasSuffix(name, strings.ToUpper(TestSuffix))
 }
 
-// ReadSource reads one Lua file and decodes it.
+// ReadSource reads one Lua file, decodes it and inserts its includes.
 func ReadSource(name string) (string, error) {
-	data, err := os.ReadFile(name)
-	if err != nil {
-		return "", err
-	}
-	return Decode(name, data)
+	_, f, err := ReadFile(name)
+	return f.Source, err
 }
 
 // ReadText reads a file that is not Lua, in the encodings that Decode accepts.
@@ -45,21 +42,45 @@ func ReadText(name string) (string, error) {
 //
 // A file that is meant as a library but would not load as one is an error, which names the file.
 func Decode(name string, data []byte) (string, error) {
+	source, err := decode(name, data)
+	if err == nil {
+		err = File{Path: name, Source: source}.checkKind(name)
+	}
+	if err != nil {
+		return "", err
+	}
+	return source, nil
+}
+
+func decode(name string, data []byte) (string, error) {
 	source, err := textfile.Decode(data)
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", name, err)
 	}
-	clean := textfile.ToLF(source)
-	if _, body, _ := strings.Cut(clean, "\n"); IsTest(name) && LibraryName(clean) != "" && libraryLine(body) > 0 {
-		return "", fmt.Errorf("%s: a library's file name must not end in %s, which marks tests: rename it", name, TestSuffix)
-	}
-	if IsTest(name) || LibraryName(clean) != "" {
+	if clean := textfile.ToLF(source); IsTest(name) || LibraryName(clean) != "" {
 		return clean, nil
 	}
-	if line := libraryLine(clean); line > 0 {
-		return "", fmt.Errorf("%s:%d: a library must begin with #!lua name=NAME, with nothing before it", name, line)
-	}
 	return source, nil
+}
+
+// checkKind returns an error if the file is meant as a library but is none. name is its path as the user knows it.
+func (f File) checkKind(name string) error {
+	clean := textfile.ToLF(f.Source)
+	if _, body, _ := strings.Cut(clean, "\n"); IsTest(name) && LibraryName(clean) != "" && libraryLine(body) > 0 {
+		return fmt.Errorf("%s: a library's file name must not end in %s, which marks tests: rename it", name, TestSuffix)
+	}
+	if IsTest(name) || LibraryName(clean) != "" {
+		return nil
+	}
+	if line := libraryLine(clean); line > 0 {
+		if file, at := f.Origin(line); file == f.Path {
+			line = at
+		} else {
+			line = 1
+		}
+		return fmt.Errorf("%s:%d: a library must begin with #!lua name=NAME, with nothing before it", name, line)
+	}
+	return nil
 }
 
 var libraryMark = regexp.MustCompile(`(?im)^[^\w\n-]*#.*\bname\b|\b(redis|server)\.(register_(function|command|module|trigger|timer|cron|consumer)|export)\b`)

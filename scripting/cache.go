@@ -23,8 +23,9 @@ type script struct {
 	lru    *list.Element // nil for a script of SCRIPT LOAD, which is never evicted
 	sender string        // the user whose EVAL has added it
 
-	stats   stats
-	profile *profile // nil: off
+	identity *identity // nil until it is needed
+	stats    stats
+	profile  *profile // nil: off
 }
 
 // cache holds the compiled scripts by SHA1.

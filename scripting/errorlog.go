@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/internal/disclose"
+	"github.com/evald/evald/internal/luasource"
 	"github.com/evald/evald/scripting/lua"
 )
 
@@ -38,7 +39,9 @@ type errorLog struct {
 // errorLogHost looks up code for the error log. Runtime implements it.
 type errorLogHost interface {
 	callee() callee
-	script(sha []byte) *script
+	scriptsCalled(word []byte) []*script
+	label(s *script) string
+	origin(s *script, line int) luasource.Place
 	customCommand(name []byte) *customCommand
 	measured(name []byte) *function
 	bundledLibrary(name string) *library
@@ -61,6 +64,7 @@ type errorGroup struct {
 	recording   *recording     // of the last recorded failure, or nil
 
 	// of the last failure
+	label              string // see Runtime.label
 	user, addr, client string
 	db                 int
 	keys, args, stack  []string
@@ -168,6 +172,9 @@ func (l *errorLog) add(err *lua.Error) {
 	}
 	g := l.group(place, now)
 	g.count++
+	if g.label = g.name; c.script != nil {
+		g.label = l.host.label(c.script)
+	}
 	g.addMessage(message)
 	g.last, g.db, g.stack, g.rolledBack = now, u.caller.DB.Index(), stack, err != nil && u.undo && u.script.Wrote || u.callback != nil
 	g.keys, g.args = clipWords(c.keys), clipWords(c.args)
@@ -181,19 +188,24 @@ func (l *errorLog) add(err *lua.Error) {
 	}
 }
 
-// describeStack returns entries such as "shop:12 in pay", and the innermost line of the callee's own source.
+// describeStack returns entries such as "shop:12 in pay", with the lines of the original files. line is the innermost one of the
+// callee's own source, as the server has it.
 func (l *errorLog) describeStack(c callee, stack []lua.StackEntry) (entries []string, line int) {
 	for _, e := range stack {
 		source := "loadstring" // its chunk name is its text, which may be data
+		var origin luasource.Place
 		switch {
 		case e.Source == "@user_script":
 			source, line = "script", cmp.Or(line, e.Line)
+			if c.script != nil {
+				origin = l.host.origin(c.script, e.Line)
+			}
 		case c.lib != nil && c.lib.proto.Contains(e.Proto):
-			source, line = c.lib.name, cmp.Or(line, e.Line)
+			source, line, origin = c.lib.name, cmp.Or(line, e.Line), c.lib.origin(e.Line)
 		case e.Source == "@user_function":
 			source = cmp.Or(c.lib.partWith(e.Proto), l.libraryOf(e.Proto), "user_function")
 		}
-		entry := fmt.Sprintf("%s:%d", source, e.Line)
+		entry := fmt.Sprintf("%s:%d", cmp.Or(origin.File, source), cmp.Or(origin.Line, e.Line))
 		if e.Name != "" {
 			entry += " in " + e.Name
 		}

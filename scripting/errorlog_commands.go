@@ -67,7 +67,14 @@ func (l *errorLog) scriptErrors(c *command.Ctx) error {
 	if len(names) > 1 {
 		return command.ErrSyntax
 	}
-	matches := func(g *errorGroup) bool { return len(names) == 0 || strings.EqualFold(g.name, string(names[0])) }
+	var versions []*script
+	if len(names) > 0 {
+		versions = l.host.scriptsCalled(names[0])
+	}
+	matches := func(g *errorGroup) bool {
+		return len(names) == 0 || strings.EqualFold(g.name, string(names[0])) || g.label == string(names[0]) ||
+			slices.ContainsFunc(versions, func(s *script) bool { return s.sha == g.name })
+	}
 	if reset {
 		l.groups = slices.DeleteFunc(l.groups, matches)
 		c.Reply.Status("OK")
@@ -95,7 +102,7 @@ func (g *errorGroup) reply(out command.Reply) {
 			out.BulkString(w)
 		}
 	}
-	out.Map(18)
+	out.Map(19)
 	field("id").Int(g.id)
 	field("name").BulkString(g.name)
 	field("library").BulkString(g.library)
@@ -117,13 +124,14 @@ func (g *errorGroup) reply(out command.Reply) {
 	list("stack", g.stack)
 	field("rolled_back").Bool(g.rolledBack)
 	field("recorded").Bool(g.recording != nil)
+	field("label").BulkString(g.label)
 }
 
 // scriptRecord is SCRIPT RECORD name ON | OFF | STATUS. The switch belongs to the name, so it outlasts a deployment.
 func (l *errorLog) scriptRecord(c *command.Ctx) error {
 	name := string(c.Args[2])
-	if s := l.host.script(c.Args[2]); s != nil {
-		name = s.sha
+	if versions := l.host.scriptsCalled(c.Args[2]); versions != nil {
+		name = versions[0].sha
 	} else if f := l.host.measured(c.Args[2]); f != nil {
 		name = f.name
 	} else if cmd := l.host.customCommand(c.Args[2]); cmd != nil {

@@ -1,6 +1,7 @@
 package scripting
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/evald/evald/command"
@@ -14,6 +15,7 @@ type Figures struct {
 	Errors             map[string]uint64 // by code
 	RolledBack, Killed uint64
 	Waits              delay.Stats // what the calls waited for
+	Label              string      // what people call it; the versions of a named script share it
 }
 
 // maxBusiest is how many scripts a monitoring system is told of. Clients can load any number of scripts.
@@ -21,14 +23,19 @@ const maxBusiest = 100
 
 // busiest has the names of the scripts and functions that have run for the longest time in all.
 type busiest struct {
-	names []string
-	least uint64 // ns; no script in the list has less
+	names  []string
+	least  uint64 // ns; no script in the list has less
+	pruned int64  // unix ms of the last dropSuperseded
 }
 
 // offer puts a script into the list if it has run for clearly longer than the last one there, in whose place it comes. So two
 // scripts do not take turns.
 func (r *Runtime) offer(name string, st *stats) {
 	b := &r.busiest
+	if len(b.names) == maxBusiest && st.lastUse-b.pruned >= 1000 {
+		b.pruned = st.lastUse
+		r.dropSuperseded(name)
+	}
 	if len(b.names) == maxBusiest && st.usage.Nanos/5*4 <= b.least {
 		return
 	}
@@ -61,12 +68,35 @@ func (r *Runtime) offer(name string, st *stats) {
 	b.names[last], st.listed = name, true
 }
 
+// supersededAfter is how long a version of a script is idle, while another one runs, before it leaves a full list. It is in ms.
+const supersededAfter = 60_000
+
+// dropSuperseded removes the old versions of named scripts from the list. Otherwise their total time would keep their successors out.
+func (r *Runtime) dropSuperseded(candidate string) {
+	b, lastUse := &r.busiest, map[string]int64{}
+	for _, sha := range append(slices.Clip(b.names), candidate) {
+		if s := r.cachedScript(sha); s != nil && r.identify(s).name != "" {
+			lastUse[s.identity.name] = max(lastUse[s.identity.name], s.stats.lastUse)
+		}
+	}
+	b.names = slices.DeleteFunc(b.names, func(sha string) bool {
+		s := r.cachedScript(sha)
+		if s == nil || lastUse[s.identity.name]-s.stats.lastUse < supersededAfter {
+			return false
+		}
+		s.stats.listed = false
+		return true
+	})
+}
+
+// cachedScript is like script, but does not count as a use. It does not read the bundle, none of whose scripts has run while it is unread.
+func (r *Runtime) cachedScript(sha string) *script {
+	return cmp.Or(r.scripts.bySHA[sha], r.bundled.scripts[sha])
+}
+
 // statsOf returns the counters of a script or function, nil if there is none of that name.
 func (r *Runtime) statsOf(name string) *stats {
-	if s := r.scripts.bySHA[name]; s != nil { // not by script, which would count as a use
-		return &s.stats
-	}
-	if s := r.bundled.scripts[name]; s != nil { // not by bundle: none of its scripts has run while it is unread
+	if s := r.cachedScript(name); s != nil {
 		return &s.stats
 	}
 	if f := r.measured([]byte(name)); f != nil {
@@ -81,7 +111,10 @@ func (r *Runtime) Busiest() []Figures {
 	for _, name := range r.busiest.names {
 		if st := r.statsOf(name); st != nil && st.usage.Calls > 0 {
 			f := Figures{Name: name, Usage: st.usage, Errors: map[string]uint64{}, RolledBack: st.rolled, Killed: st.killed}
-			f.Waits = st.waits
+			f.Waits, f.Label = st.waits, name
+			if s := r.cachedScript(name); s != nil {
+				f.Label = r.label(s)
+			}
 			f.Usage.Buckets = slices.Clone(f.Usage.Buckets)
 			for code, e := range r.shownErrors(st, func(string) bool { return true }) {
 				f.Errors[code] = e.count

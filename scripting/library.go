@@ -9,12 +9,14 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/base/cputime"
+	"github.com/evald/evald/internal/luasource"
 	"github.com/evald/evald/scripting/internal/module"
 	"github.com/evald/evald/scripting/lua"
 )
 
 // library is a loaded FUNCTION library.
 type library struct {
+	origins   *luasource.Map // nil until it is needed
 	name      string
 	source    string
 	proto     *lua.Proto

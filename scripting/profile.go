@@ -16,6 +16,7 @@ import (
 // it does for a debugger. After measureMost it is only looked at now and then.
 type profile struct {
 	runs, measured uint64
+	uncounted      int64 // ns that measured runs took after measureMost, when their lines were no longer counted
 	lines          map[int]*lineProfile
 	after          int64 // when the next run may be measured, ns
 	cold           []int // the lines of loops that may yet be compiled
@@ -53,6 +54,7 @@ type measurement struct {
 	*profile       // nil: none
 	at       int   // the line that is running
 	since    int64 // ns
+	cutAt    int64 // when the counting of lines ended, ns; 0: it has not
 	code     *lua.Proto
 }
 
@@ -86,6 +88,7 @@ func (r *Runtime) measureLines(p *lua.Proto) {
 		u.measured.pass(c.Line(), now)
 		u.measured.line(u.measured.at).runs++
 		if now-u.began > measureMost {
+			u.measured.cutAt = now
 			r.state.UnhookLines()
 			u.slice = profileSlice
 			r.state.SetSlice(profileSlice)
@@ -103,6 +106,9 @@ func (r *Runtime) endMeasurement() {
 	now := r.opt.Env.Nanotime()
 	r.state.UnhookLines()
 	m.pass(0, now)
+	if m.cutAt != 0 {
+		m.uncounted += now - m.cutAt
+	}
 	m.after = now + measureRest*(now-r.run.began)
 	if m.code != nil {
 		m.findColdLoops(r.state, m.code)
@@ -129,7 +135,7 @@ func (r *Runtime) profileCall(spec *command.Spec, before int64) {
 func (r *Runtime) scriptProfile(c *command.Ctx) error {
 	var slot **profile
 	var code *lua.Proto
-	if s := r.script(c.Args[2]); s != nil {
+	if s := r.scriptCalled(c.Args[2]); s != nil {
 		slot, code = &s.profile, s.proto
 	} else if f := r.measured(c.Args[2]); f != nil {
 		slot, code = &f.profile, f.lib.proto
@@ -157,7 +163,7 @@ func (r *Runtime) scriptProfile(c *command.Ctx) error {
 }
 
 func (p *profile) reply(out command.Reply, s *lua.State, code *lua.Proto) {
-	out.Map(4)
+	out.Map(5)
 	out.BulkString("runs")
 	out.Int(int64(p.runs))
 	out.BulkString("measured")
@@ -186,4 +192,6 @@ func (p *profile) reply(out command.Reply, s *lua.State, code *lua.Proto) {
 	}
 	out.BulkString("loops")
 	p.replyLoops(out, s, code)
+	out.BulkString("uncounted_usec")
+	out.Int(p.uncounted / 1000)
 }

@@ -37,6 +37,9 @@ func (s *scriptSource) LoadRow(name, value []byte) error {
 // SetRow does what SCRIPT LOAD has done, on another node or before a restart.
 func (s *scriptSource) SetRow(name, value []byte) {
 	sha := string(name[1:])
+	if _, deployed := s.names.bySHA[sha]; deployed { // its name has come first
+		s.names.changed()
+	}
 	if known := s.scripts.bySHA[sha]; known != nil {
 		s.scripts.pin(known)
 		return
@@ -168,6 +171,7 @@ func (r *Runtime) FlushScripts() {
 	for sha := range old.aside {
 		r.touchScript(sha)
 	}
+	r.flushNames()
 	r.scripts = newCache()
 	r.scripts.evicted = old.evicted
 }
@@ -177,6 +181,7 @@ func (r *Runtime) RowNames(scripts bool) []string {
 	names := append((*librarySource)(r).RowNames(), (*versionSource)(r).RowNames()...)
 	if scripts {
 		names = append(names, (*scriptSource)(r).RowNames()...)
+		names = append(names, r.names.RowNames()...)
 	}
 	return names
 }

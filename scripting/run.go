@@ -9,6 +9,7 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/cputime"
+	"github.com/evald/evald/internal/luasource"
 	"github.com/evald/evald/internal/trigger"
 	"github.com/evald/evald/scripting/internal/module"
 	"github.com/evald/evald/scripting/lua"
@@ -305,19 +306,34 @@ func (r *Runtime) settle(undo bool) {
 
 // scriptError returns the reply for a run that ended with an error: the text, the script's name, and the
 // place. All libraries have one chunk name, so the reply names the library if the place is in a required one.
+// After Redis's text come the script's name, and the place in the original files if that differs.
 func (r *Runtime) scriptError(e *lua.Error) error {
 	msg := r.errorMessage(e)
 	if e.Trace.Line > 0 {
 		msg += " script: " + r.run.name + ", on " + e.Trace.Source + ":" + strconv.Itoa(e.Trace.Line) + "."
+	}
+	origin, s := luasource.Place{}, r.cachedScript(r.run.name)
+	if s != nil && e.Trace.Source == "@user_script" {
+		origin = r.origin(s, e.Trace.Line)
 	}
 	if stack := e.Stack(); len(stack) > 0 && stack[0].Source == libraryChunk {
 		own := r.callee().lib
 		if f := r.function([]byte(r.run.name)); own == nil && r.run.function && f != nil { // as in a debug session
 			own = f.lib
 		}
-		if name := r.errors.libraryOf(stack[0].Proto); name != "" && (own == nil || own.name != name) {
+		name := r.errors.libraryOf(stack[0].Proto)
+		if name != "" && (own == nil || own.name != name) {
 			msg += " (library " + name + ")"
 		}
+		if lib := r.libs.byName[name]; lib != nil {
+			origin = lib.origin(e.Trace.Line)
+		}
+	}
+	if s != nil && e.Trace.Line > 0 && r.identify(s).name != "" && r.bundled.scripts[s.sha] == nil {
+		msg += " (script " + s.identity.name + ")"
+	}
+	if origin.Line > 0 && origin != (luasource.Place{Line: e.Trace.Line}) {
+		msg += " (at " + origin.String() + ")"
 	}
 	return command.Error(oneLine(msg))
 }

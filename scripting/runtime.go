@@ -122,6 +122,7 @@ type Runtime struct {
 	errors    errorLog
 
 	scripts      *cache
+	names        scriptNames
 	libs         *libraries                // never replaced: the parts above keep the pointer
 	registered   map[string]*customCommand // in the command table; differs from libs.commands during an edit
 	resolving    *libraries                // in which redis.require finds others while a library is loading
@@ -175,6 +176,8 @@ func New(o Options) *Runtime {
 	r.openRedis()
 	r.openLoading()
 	o.KS.RegisterRows(scriptRows, (*scriptSource)(r))
+	r.names.bySHA = map[string]deployment{}
+	o.KS.RegisterRows(namedrow.ScriptName, &r.names)
 	o.KS.RegisterRows(libraryRows, (*librarySource)(r))
 	o.KS.RegisterRows(versionRows, (*versionSource)(r))
 	o.KS.RegisterRows(namedrow.Layout, r.modules.api.Layouts)

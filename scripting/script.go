@@ -49,6 +49,11 @@ func (r *Runtime) scriptSubcommands() []command.Spec {
 			Syntax:     "<ON | OFF | REPORT>",
 			Summary:    "Records or returns line coverage for code loaded after it is enabled.",
 			Complexity: "O(N) with N being the number of lines"},
+		{Name: "deploy", Arity: -4, Since: "extension", Do: r.scriptDeploy, Placement: command.OnCatalog,
+			Flags:      command.NoScript | command.NoMulti | command.ClusterWide,
+			Syntax:     "name script [name script ...]",
+			Summary:    "Loads scripts atomically and names them. evald deploy sends it.",
+			Complexity: "O(N) with N being the length in bytes of the scripts."},
 		{Name: "explain", Arity: -4, Since: "extension", Do: r.scriptExplain,
 			Flags:      command.NoScript | command.Write,
 			Syntax:     "<script | sha1 | function> numkeys [key [key ...]] [arg [arg ...]]",
@@ -86,14 +91,21 @@ func (r *Runtime) scriptLoad(c *command.Ctx) error {
 		if s, err = r.compile(string(sha[:]), c.Args[2], r.Limits.MaxSource); err != nil {
 			return err
 		}
+	}
+	r.keepScript(s)
+	c.Reply.Bulk(sha[:])
+	return nil
+}
+
+// keepScript stores a script, which is then never evicted.
+func (r *Runtime) keepScript(s *script) {
+	if known := r.scripts.bySHA[s.sha]; known == nil {
 		r.touchScript(s.sha)
 		r.scripts.add(s, false)
 		r.tellLoaded(s.sha, s.source)
-	} else if r.scripts.pin(s) {
+	} else if r.scripts.pin(known) {
 		r.touchScript(s.sha)
 	}
-	c.Reply.Bulk(sha[:])
-	return nil
 }
 
 func (r *Runtime) tellLoaded(name, source string) {
@@ -127,7 +139,7 @@ func (r *Runtime) scriptFlush(c *command.Ctx) error {
 }
 
 func (r *Runtime) scriptShow(c *command.Ctx) error {
-	if s := r.script(c.Args[2]); s != nil && !r.seesSource(c, s) {
+	if s := r.scriptCalled(c.Args[2]); s != nil && !r.seesSource(c, s) {
 		return command.Error("NOPERM Another user has sent this script with EVAL: showing it needs permission to read all keys")
 	} else if s != nil {
 		c.Reply.BulkString(s.source)
@@ -172,11 +184,12 @@ func scriptHelp(c *command.Ctx) error {
 		"LOAD <script>", "    Load a script into the scripts cache without executing it.",
 		"evald extensions:",
 		"COVERAGE (ON|OFF|REPORT)", "    Record or return line coverage for code loaded from now on.",
+		"DEPLOY <name> <script> [<name> <script> ...]", "    Load scripts and name them. The name then works in place of <sha1> below.",
 		"ERRORS [<sha1>|<function>] [RESET]", "    Return or clear the log of failed runs.",
 		"EXPLAIN <script>|<sha1>|<function> <numkeys> [<key> ...] [<arg> ...]",
 		"    Run it and roll back. Return its result and the write commands that it called.",
 		"KILL FORCE", "    Kill the currently executing Lua script even if it has written, and undo its writes.",
-		"LIST", "    List the cached scripts with their purposes.",
+		"LIST", "    List the cached scripts with their names and purposes.",
 		"PROFILE <sha1>|<function> (ON|OFF|REPORT)", "    Measure time and calls of each line, or return them.",
 		"RECORD <sha1>|<function> (ON|OFF|STATUS)", "    Record the inputs of failed runs.",
 		"RECORDING <id>", "    Return the recording of an entry of ERRORS, for evald replay.",

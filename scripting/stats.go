@@ -3,6 +3,7 @@ package scripting
 // SCRIPT STATS and SCRIPT LIST, both extensions.
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"sort"
@@ -70,7 +71,7 @@ func (r *Runtime) account(c *command.Ctx, nanos int64) {
 		r.offer(u.name, st)
 	}
 	if after := r.Limits.SlowAfter; after > 0 && nanos >= after {
-		r.opt.Slow(c, u.name, u.failure, nanos)
+		r.opt.Slow(c, cmp.Or(r.ScriptName(c), u.name), u.failure, nanos)
 	}
 	u.failure = ""
 }
@@ -163,8 +164,10 @@ func (r *Runtime) scriptStats(c *command.Ctx) error {
 	}
 	var all []named
 	if len(args) == 1 {
-		if s := r.script(args[0]); s != nil {
-			all = append(all, named{s.sha, &s.stats})
+		if versions := r.scriptsCalled(args[0]); versions != nil {
+			for _, s := range versions {
+				all = append(all, named{s.sha, &s.stats})
+			}
 		} else if f := r.measured(args[0]); f != nil {
 			all = append(all, named{f.name, f.stats})
 		} else if cmd := r.customCommand(args[0]); cmd != nil {
@@ -212,14 +215,21 @@ func (r *Runtime) scriptStats(c *command.Ctx) error {
 		c.KS.YieldPoint(describedEffort)
 		c.Reply.BulkString(s.name)
 		s.reply(c.Reply, r.shownErrors(s.stats, sees), len(args) == 1)
+		c.Reply.BulkString("name")
+		if script := r.cachedScript(s.name); script != nil {
+			c.Reply.BulkString(r.title(c, script))
+		} else {
+			c.Reply.BulkString(s.name)
+		}
 	}
 	return nil
 }
 
+// reply writes all fields but the last, which is the name.
 func (s *stats) reply(out command.Reply, errors map[string]failure, details bool) {
-	fields := 15
+	fields := 16
 	if details {
-		fields = 17
+		fields = 18
 	}
 	out.Map(fields)
 	count := func(name string, n int64) {
@@ -265,7 +275,7 @@ func (s *stats) reply(out command.Reply, errors map[string]failure, details bool
 	s.replyWaits(out)
 }
 
-// replyWaits writes the field "waits". It comes last, so that the older fields keep their positions.
+// replyWaits writes the field "waits".
 func (s *stats) replyWaits(out command.Reply) {
 	out.BulkString("waits")
 	out.Map(len(s.waits.By))
@@ -313,21 +323,25 @@ func (r *Runtime) scriptList(c *command.Ctx) error {
 	c.Reply.Array(len(scripts))
 	for _, s := range scripts {
 		c.KS.YieldPoint(describedEffort)
-		c.Reply.Map(5)
+		c.Reply.Map(7)
 		c.Reply.BulkString("sha1")
 		c.Reply.BulkString(s.sha)
 		c.Reply.BulkString("name")
-		if r.seesSource(c, s) {
-			c.Reply.BulkString(s.title())
-		} else {
-			c.Reply.BulkString(redacted)
-		}
+		c.Reply.BulkString(r.title(c, s))
 		c.Reply.BulkString("size")
 		c.Reply.Int(int64(len(s.source)))
 		c.Reply.BulkString("loaded")
 		c.Reply.Bool(s.lru == nil)
 		c.Reply.BulkString("last_use")
 		c.Reply.Int(s.stats.lastUse / 1000)
+		c.Reply.BulkString("deployed")
+		c.Reply.Int(r.names.bySHA[s.sha].at / 1000)
+		c.Reply.BulkString("purpose")
+		if r.seesSource(c, s) {
+			c.Reply.BulkString(s.heading().Purpose)
+		} else {
+			c.Reply.BulkString(redacted)
+		}
 	}
 	return nil
 }
@@ -335,24 +349,6 @@ func (r *Runtime) scriptList(c *command.Ctx) error {
 // seesSource reports whether the client may see a script. Loaded code is shared, but the text of an EVAL often has data in it.
 func (r *Runtime) seesSource(c *command.Ctx, s *script) bool {
 	return s.lru == nil || c.Client.ReadsAllKeys(c) || s.sender == r.userOf(c)
-}
-
-// title tells people in SCRIPT LIST which script it is. It is the purpose in the script's header, or else the first
-// comment or line.
-func (s *script) title() string {
-	if _, purpose, ok := strings.Cut(s.source, "\n-- @purpose "); ok {
-		purpose, _, _ = strings.Cut(purpose, "\n")
-		return strings.TrimSpace(purpose[:min(len(purpose), 200)])
-	}
-	for line := range strings.Lines(s.source) {
-		line = strings.TrimSpace(line)
-		if line == "" || strings.HasPrefix(line, "#!") {
-			continue
-		}
-		line = strings.TrimSpace(strings.TrimLeft(line, "-"))
-		return line[:min(len(line), 80)]
-	}
-	return ""
 }
 
 // measured finds a callback or function for statistics and profiles.

@@ -49,7 +49,7 @@ func TestShake(t *testing.T) {
 		"\n-- second is first twice.\nlocal function second(n)\n  return first(first(n))\nend\n\nlocal t = {}\n\nfunction t.used(n) -- ONE\n  return n\nend\n\nfunction t.unused(n)\n  return ONE\nend\n" +
 		"\nlocal names = {\n  a = t,\n}\n"
 	for code, want := range map[string]string{
-		"return 1":                         "-- About this file.\n\n",
+		"return 1":                         "\n\n",
 		"return first(1)":                  "-- About this file.\n\nlocal TWO = 2 -- ONE + ONE\n\n-- first adds.\nlocal function first(n)\n  return n + TWO\nend\n\n",
 		"return names.a.used(1) -- second": "-- About this file.\n\nlocal t = {}\n\nfunction t.used(n) -- ONE\n  return n\nend\n\nlocal names = {\n  a = t,\n}\n",
 	} {

@@ -5,6 +5,7 @@ package scripts
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -61,6 +62,30 @@ func split(code string) (parts []definition) {
 	return parts
 }
 
+// isComment reports whether a text has comments and nothing else.
+func isComment(text string) bool {
+	for line := range strings.Lines(text) {
+		if strings.TrimSpace(line) != "" && !strings.HasPrefix(line, "--") {
+			return false
+		}
+	}
+	return strings.TrimSpace(text) != ""
+}
+
+// keepHeadings keeps a comment that stands alone if something is kept between it and the next such comment.
+func keepHeadings(parts []definition, kept []bool) {
+	heads := false
+	for i, p := range slices.Backward(parts) {
+		switch {
+		case strings.TrimSpace(p.text) == "":
+		case p.name == "" && isComment(p.text):
+			kept[i], heads = heads, false
+		default:
+			heads = heads || kept[i]
+		}
+	}
+}
+
 // shake returns the shared code with only those definitions that code uses, directly or through others.
 func shake(shared, code string) string {
 	parts := split(shared)
@@ -76,15 +101,18 @@ func shake(shared, code string) string {
 	}
 	use(code)
 	for i := len(parts) - 1; i >= 0; i-- { // a definition is used only below it
-		if name := parts[i].name; name == "" || used[name] {
+		if name := parts[i].name; name == "" && !isComment(parts[i].text) || used[name] {
 			kept[i] = true
 			use(parts[i].text)
 		}
 	}
+	keepHeadings(parts, kept)
 	var out strings.Builder
 	for i, p := range parts {
 		if kept[i] {
 			out.WriteString(p.text)
+		} else if p.name == "" {
+			out.WriteString("\n")
 		}
 	}
 	text := out.String()

@@ -59,6 +59,7 @@ func (s *Server) openScripting() {
 		Parameter:          func(name string) string { return s.config.Expect(name).Value.String() },
 		Fits:               s.fits,
 	})
+	s.slow.ScriptName = s.scripts.ScriptName
 	read := sync.OnceValue(bundle)
 	if !s.opts.Guest { // a test may never use it
 		go read()

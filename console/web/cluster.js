@@ -1,7 +1,7 @@
 // Cluster: its nodes, who leads and since when, how far each follower is, and a button that lets another node lead.
 
 import {run, command, session, Reply} from './api.js';
-import {h, attempt, note, toast} from './dom.js';
+import {h, attempt, note, toast, poll, thead} from './dom.js';
 import {number, seconds, clock} from './format.js';
 import {shard, shardTable} from './shards.js';
 
@@ -42,8 +42,8 @@ export function open(main) {
     }
     box.replaceChildren(h('p', {class: info.leader === 'nobody' ? 'note bad' : 'note'}, info.leader === 'nobody' ? `No leader: ${info.leader_because}`
       : `${info.leader} has been the leader since ${clock(Date.parse(info.leader_since), true)}, because ${info.leader_because}.`),
-    h('section', {}, h('div', {class: 'scroll'}, h('table', {}, h('thead', {}, h('tr', {}, ['Node', 'State', 'Entries behind', 'Last contact', ''].map((t, i) =>
-      h('th', {scope: 'col', class: i > 1 && 'number'}, t)))), h('tbody', {}, rows)))));
+    h('section', {}, h('div', {class: 'scroll'}, h('table', {}, thead(['Node', 'State', 'Entries behind', 'Last contact', ''], i => i > 1),
+      h('tbody', {}, rows)))));
   }
 
   // ask says what will happen before it does.
@@ -64,6 +64,5 @@ export function open(main) {
   }
 
   attempt(result, load);
-  const timer = setInterval(() => { if (!document.hidden) attempt(result, load); }, 2000);
-  return () => clearInterval(timer);
+  return poll(2000, () => attempt(result, load));
 }

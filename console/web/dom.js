@@ -54,3 +54,12 @@ export function toast(text, {action, run, seconds = 6, bad = false} = {}) {
   const timer = setTimeout(close, seconds * 1000);
   return close;
 }
+
+// poll repeats f while the page is visible, until its result is called.
+export function poll(ms, f) {
+  const timer = setInterval(() => document.hidden || f(), ms);
+  return () => clearInterval(timer);
+}
+
+// thead is a row of titles. isNumber(i, title) aligns a column.
+export const thead = (titles, isNumber) => h('thead', {}, h('tr', {}, titles.map((t, i) => h('th', {scope: 'col', class: isNumber(i, t) && 'number'}, t))));

@@ -2,7 +2,7 @@
 
 import {run, command, map, session, Reply} from './api.js';
 import {h, attempt, show} from './dom.js';
-import {link} from './route.js';
+import {scriptLink} from './header.js';
 import {number, ago} from './format.js';
 
 /** How many errors are shown at first. */
@@ -63,9 +63,10 @@ export function errorLog(name, declared) {
 function group(g, named, opened) {
   /** @type {(title: string, words: string[]) => unknown} */
   const row = (title, words) => words.length > 0 && [h('dt', {}, title), h('dd', {}, words.map(w => h('div', {}, h('code', {}, show(w)))))];
-  const line = g.line ? `line ${g.line}` : g.stack.length > 0 ? `at ${show(g.stack[0])}` : 'returned';
+  const included = /^.*?\.lua:\d+/i.exec(g.stack[0]);
+  const line = g.line ? `line ${g.line}${included ? ` (${show(included[0])})` : ''}` : g.stack.length > 0 ? `at ${show(g.stack[0])}` : 'returned';
   const place = [line, g.version && `version ${g.version}`, times(g.count), `last ${ago(g.last_ms / 1000)}`];
-  return h('li', {}, h('p', {class: 'soft'}, named && [h('a', {href: link('functions', g.name)}, g.name), ', '], place.filter(Boolean).join(', ')),
+  return h('li', {}, h('p', {class: 'soft'}, named && [scriptLink(g.name, g.label), ', '], place.filter(Boolean).join(', ')),
     /** @type {any[]} */ (g.messages).map((text, i) => i % 2 === 0 && message(text, g.declared, h('small', {}, ` ${times(g.messages[i + 1])}`))),
     h('details', {open: opened.has(g.id), ontoggle: (/** @type {ToggleEvent} */ e) => e.newState === 'open' ? opened.add(g.id) : opened.delete(g.id)}, h('summary', {}, 'Last call'),
       h('dl', {}, row('Caller', [[g.user, g.addr, g.client, `database ${g.db}`].filter(Boolean).join(', ')]), row('Keys', g.keys),

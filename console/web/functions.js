@@ -1,14 +1,14 @@
 // Functions and scripts: what each costs, its source with the time of each line, and a place to try it.
 
 import {run, command, map, session, Reply} from './api.js';
-import {h, attempt} from './dom.js';
+import {h, attempt, show, poll} from './dom.js';
 import {bars} from './chart.js';
 import {link} from './route.js';
 import {table} from './table.js';
 import {source} from './source.js';
 import {number, micros, ago, bytes} from './format.js';
 import {errorLog} from './errors.js';
-import {header, isScript, declaredErrors} from './header.js';
+import {header, isScript, scriptLink, declaredErrors} from './header.js';
 import {tryIt} from './try.js';
 
 export function open(main, [name]) {
@@ -20,7 +20,7 @@ function all(main) {
   const declared = declaredErrors();
   const list = table({search: 'Filter functions and scripts', sort: '-time', empty: 'No function or script has been called or loaded yet.',
     more: !session.readOnly && h('a', {href: link('library')}, 'New library'), columns: [
-    {name: 'name', title: 'Name', value: f => f.title, cell: f => h('a', {href: link('functions', f.name)}, f.title)},
+    {name: 'name', title: 'Name', value: f => `${f.title} ${f.name}`, cell: f => scriptLink(f.name, f.title)},
     {name: 'library', title: 'Library', cell: f => f.own ? h('a', {href: link('library', f.library)}, f.library) : f.library},
     {name: 'time', title: 'Time', number: true, class: 'share', cell: f => {
       const bar = h('i', {class: 'bar'});
@@ -36,10 +36,9 @@ function all(main) {
   const result = h('div', {}), log = errorLog(undefined, declared);
   main.append(h('h1', {}, 'Functions and scripts'), result, list.element, h('h2', {class: 'next'}, 'Error log'), h('section', {}, log.element));
   const load = () => attempt(result, async () => {
-    const [stats, scripts, libraries, callbacks] = await run([['SCRIPT', 'STATS'], ['SCRIPT', 'LIST'], ['FUNCTION', 'LIST'], ['TRIGGER', 'LIST']]);
+    const [stats, libraries, callbacks] = await run([['SCRIPT', 'STATS'], ['FUNCTION', 'LIST'], ['TRIGGER', 'LIST']]);
     if (stats instanceof Reply) throw stats;
-    const titles = {}, owners = {};
-    if (Array.isArray(scripts)) for (const s of scripts.map(map)) titles[s.sha1] = s.name;
+    const owners = {};
     if (Array.isArray(libraries)) for (const l of libraries.map(map)) for (const f of l.functions.map(map)) owners[f.name] = l.library_name;
     if (Array.isArray(callbacks)) for (const c of callbacks.map(map)) owners[c.name] ??= c.library;
     if (Object.keys(map(stats)).some(name => name.includes('.'))) { // ALL compiles the bundled libraries
@@ -48,19 +47,19 @@ function all(main) {
     }
     const rows = Object.entries(map(stats)).map(([name, fields]) => {
       const s = map(fields), errors = map(s.errors);
-      return {name, title: isScript(name) ? `${name.slice(0, 8)} ${titles[name] ?? ''}` : name, library: isScript(name) ? 'script' : owners[name] ?? 'evald', own: name in owners,
+      return {name, title: s.name, library: isScript(name) ? 'script' : owners[name] ?? 'evald', own: name in owners,
         calls: s.calls, time: s.usec, p50: Number(s.p50_usec), p99: Number(s.p99_usec), used: s.last_use, codes: Object.keys(errors),
         errors: Object.values(errors).reduce((a, b) => a + b, 0)};
     });
     for (const r of rows) r.undeclared = r.codes.includes('ERR') || r.errors && (await declared(r.name).then(d => r.codes.some(c => !d.includes(c))));
     total = rows.reduce((sum, r) => sum + r.time, 0) || 1;
-    list.show(rows);
+    const called = new Set(rows.filter(r => r.calls).map(r => r.title));
+    list.show(rows.filter(r => r.calls || !isScript(r.name) || !called.has(r.title))); // hides idle versions
     result.replaceChildren();
     await log.load();
   });
   load();
-  const timer = setInterval(() => { if (!document.hidden) load(); }, 5000);
-  return () => clearInterval(timer);
+  return poll(5000, load);
 }
 
 const causes = {loop: 'Event loop', script: 'Another script', fsync: 'Disk (fsync)', raft: 'Raft', gc: 'Garbage collector'};
@@ -83,10 +82,10 @@ function one(main, name) {
     await command('SCRIPT', 'PROFILE', name, measuring ? 'OFF' : 'ON');
     await load();
   })});
-  const edit = h('span', {class: 'soft'});
+  const edit = h('span', {class: 'soft'}), heading = h('h1', {}, name);
   let measuring = false, own = false;
   main.append(h('p', {class: 'path'}, h('a', {href: link('functions')}, 'Functions'), ' / '),
-    h('h1', {}, isScript(name) ? 'Script ' + name.slice(0, 12) : name), result, figures,
+    heading, result, figures,
     h('div', {class: 'pair'}, h('section', {}, h('h2', {}, 'Run time'), histogram), h('section', {}, h('h2', {}, 'Waits'), waits)),
     h('div', {class: 'pair'}, h('section', {}, h('h2', {}, 'Last errors'), errors.element)),
     h('div', {class: 'pair wide'}, h('section', {}, h('div', {class: 'tools'}, h('h2', {}, 'Source'), edit, measure), code.element, calls), trial.element));
@@ -96,6 +95,7 @@ function one(main, name) {
     const library = !isScript(name) && /^#!lua\s.*\bname=(\S+)/.exec(text)?.[1];
     if (stats instanceof Reply) throw stats;
     const s = map(stats[1]), changed = !(text instanceof Reply) && text !== code.text();
+    if (isScript(name)) heading.textContent = `${show(s.name)} (${name.slice(0, 8)})`;
     // Both come before the source is shown, so that the page does not move afterwards. A very long source gets no hints.
     if (changed) await header(name, text).then(trial.describe, () => {});
     await errors.load(s);
@@ -112,7 +112,7 @@ function one(main, name) {
     }
     histogram.replaceChildren(steps.length ? bars(steps) : h('p', {class: 'empty'}, 'It has not run yet.'));
     measuring = !(profile instanceof Reply);
-    const {lines: measured = [], measured: runs = 1} = measuring ? map(profile) : {}, lines = measured.map(map);
+    const {lines: measured = [], measured: runs = 1, uncounted_usec: uncounted} = measuring ? map(profile) : {}, lines = measured.map(map);
     measure.textContent = measuring ? 'Stop profiling' : 'Profile lines';
     if (library && !own) {
       const [list] = await run([['FUNCTION', 'LIST', 'LIBRARYNAME', library]]);
@@ -128,7 +128,7 @@ function one(main, name) {
         const [callback] = await run([['TRIGGER', 'LIST', name]]);
         if (Array.isArray(callback)) trial.element.remove(); // no client can call it
       }
-      code.show(text, isScript(name) ? '' : name, lines, runs || 1);
+      code.show(text, isScript(name) ? '' : name, lines, runs || 1, uncounted);
     }
     const called = {};
     for (const l of lines) for (const [c, n] of Object.entries(map(l.commands))) called[c] = (called[c] ?? 0) + n;
@@ -136,6 +136,5 @@ function one(main, name) {
       .map(([c, n]) => [h('code', {}, c.toUpperCase()), ` ${number(n / (runs || 1))} `]))] : []));
   }
   attempt(result, load);
-  const timer = setInterval(() => { if (!document.hidden) attempt(result, load); }, 5000);
-  return () => clearInterval(timer);
+  return poll(5000, () => attempt(result, load));
 }

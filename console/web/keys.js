@@ -1,7 +1,7 @@
 // Keys: browse them by what their names begin with. SCAN looks at a few at a time, so the server never waits.
 
-import {run, command, map, session, Reply} from './api.js';
-import {h, attempt, show} from './dom.js';
+import {run, map, session, Reply} from './api.js';
+import {h, attempt, show, thead} from './dom.js';
 import {link, where, setParameter} from './route.js';
 import {prefixLink, parseSearch} from './prefix.js';
 import {number, bytes, seconds} from './format.js';
@@ -27,8 +27,7 @@ function browse(main, db) {
   let timer = 0, cursor = '0', seen = 0, total = 0, found = new Set(), groups = new Map(), search_ = 0, prefix = '', pattern = '*';
 
   main.append(h('h1', {}, 'Keys'), h('div', {class: 'table'}, h('div', {class: 'tools'}, search, databases, state, on, create), path, result,
-    h('div', {class: 'scroll'}, h('table', {class: 'keys'}, h('thead', {}, h('tr', {},
-      ['Name', 'Type', 'TTL', 'Memory', 'Keys'].map((t, i) => h('th', {scope: 'col', class: i > 1 && 'number'}, t)))), body))));
+    h('div', {class: 'scroll'}, h('table', {class: 'keys'}, thead(['Name', 'Type', 'TTL', 'Memory', 'Keys'], i => i > 1), body))));
 
   async function begin() {
     search_++;
@@ -59,8 +58,8 @@ function browse(main, db) {
         if (reply instanceof Reply) throw reply;
         if (exact === 1) add(name);
         cursor = reply[0];
-        seen += step;
         reply[1].forEach(add);
+        seen = pattern === '*' ? found.size || 1 : seen + Math.max(step, reply[1].length);
         state.textContent = progress();
         if (search.value && found.size > drawn && performance.now() > next) {
           drawn = found.size;
@@ -76,7 +75,8 @@ function browse(main, db) {
     });
   }
   const progress = () => cursor === '0' ? `${number(found.size)} of ${number(Math.max(total, found.size))} keys`
-    : `${number(found.size)} found among the first ${number(Math.min(seen, total))} of ${number(total)}`;
+    : pattern === '*' ? `The first ${number(found.size)} of ${number(total)} keys`
+      : `${number(found.size)} found in about ${Math.min(99, Math.round(100 * seen / total))} % of ${number(total)} keys`;
 
   // add groups a key with those whose names go on in the same way up to the next separator.
   function add(key) {

@@ -1,9 +1,10 @@
 // Now: what the server does at the moment and in the last hours, and what is wrong with it.
 
 import {request, command, map, session} from './api.js';
-import {h, attempt, show} from './dom.js';
+import {h, attempt, show, thead} from './dom.js';
 import {listen, latest} from './live.js';
 import {chart} from './chart.js';
+import {scriptLink} from './header.js';
 import {link, where, setParameter} from './route.js';
 import {number, bytes, micros, percent, clock} from './format.js';
 
@@ -83,18 +84,7 @@ function showFindings(box, {findings, point}, hot) {
 
 function costs(title, body) {
   return h('section', {}, h('h2', {}, title), h('div', {class: 'scroll'}, h('table', {class: 'costs'},
-    h('thead', {}, h('tr', {}, ['Name', 'Time', 'Calls', 'p99'].map((t, i) => h('th', {scope: 'col', class: i && 'number'}, t)))), body)));
-}
-
-const titles = {}; // of scripts, by SHA1
-
-// title returns a script's first comment or line. It is asked for once.
-function title(sha) {
-  if (!(sha in titles)) {
-    titles[sha] = '';
-    command('SCRIPT', 'LIST').then(list => { for (const s of list.map(map)) titles[s.sha1] = s.name; }, () => {});
-  }
-  return `${sha.slice(0, 8)} ${titles[sha]}`;
+    thead(['Name', 'Time', 'Calls', 'p99'], i => i > 0), body)));
 }
 
 function showCosts(body, list, empty) {
@@ -102,7 +92,7 @@ function showCosts(body, list, empty) {
   body.replaceChildren(...list.slice(0, 8).map(c => {
     const bar = h('i', {class: 'bar'});
     bar.style.width = 100 * c.share / most + '%';
-    const name = c.script ? h('a', {href: link('functions', c.name)}, /^[0-9a-f]{40}$/.test(c.name) ? title(c.name) : c.name)
+    const name = c.script ? scriptLink(c.name, c.label)
       : c.name.replace('|', ' ').toUpperCase();
     return h('tr', {}, h('td', {}, name, c.failed > 0 && [' ', h('span', {class: 'tag bad'}, `${perSecond(c.failed)} fail`)]),
       h('td', {class: 'number share'}, percent(c.share), bar), h('td', {class: 'number'}, perSecond(c.calls)), h('td', {class: 'number'}, micros(c.p99)));

@@ -1,7 +1,7 @@
 // Live queries: their totals, and those that have taken the most time.
 
 import {command, map} from './api.js';
-import {h, attempt, show} from './dom.js';
+import {h, attempt, show, poll} from './dom.js';
 import {link} from './route.js';
 import {table} from './table.js';
 import {number, micros, bytes, percent} from './format.js';
@@ -64,6 +64,5 @@ export function open(main) {
   };
   main.append(h('h1', {}, 'Live queries'), result, summary, list.element);
   attempt(result, load);
-  const timer = setInterval(() => { if (!document.hidden) attempt(result, load); }, 2000);
-  return () => clearInterval(timer);
+  return poll(2000, () => attempt(result, load));
 }

@@ -11,7 +11,7 @@ const parts = ['ready', 'delayed', 'leased', 'body', 'dead'];
 export function queues(db, name) {
   /** @type {(name: string, title: string) => object} */
   const count = (name, title) => ({name, title, number: true, cell: (/** @type {any} */ q) => number(q[name])});
-  const list = table(/** @type {any} */ ({id: 'queues-', search: 'Filter queues', sort: '-dead', empty: 'None.', columns: [
+  const list = table(/** @type {any} */ ({id: 'queues-', search: 'Filter queues', sort: '-dead', empty: 'None found.', columns: [
     {name: 'queue', title: 'Queue'}, count('ready', 'Waiting'), count('delayed', 'Delayed'), count('leased', 'Leased'), count('dead', 'Dead')]}));
   const dead = table(/** @type {any} */ ({id: 'dead-', search: 'Filter dead jobs', sort: '-at', columns: [
     {name: 'id', title: 'Dead job', cell: (/** @type {any} */ j) => show(j.id)}, {name: 'queue', title: 'Queue'},

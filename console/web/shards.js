@@ -1,7 +1,7 @@
 // The bar that says which shard the console shows, with links to the other shards of the machine.
 
 import {command, request, toBytes} from './api.js';
-import {h} from './dom.js';
+import {h, thead} from './dom.js';
 
 /** The number of this page's shard; undefined on an unsharded server. @type {string | undefined} */
 export const shard = /\/shard\/(\d+)\/console\//.exec(location.pathname)?.[1];
@@ -55,5 +55,5 @@ export async function shardTable() {
     return h('tr', {}, cells.map(c => h('td', {}, c)));
   });
   return h('section', {}, h('div', {class: 'scroll'}, h('table', {},
-    h('thead', {}, h('tr', {}, ['Shard', 'Leader', 'Nodes up', 'Slots'].map(t => h('th', {scope: 'col'}, t)))), h('tbody', {}, rows))));
+    thead(['Shard', 'Leader', 'Nodes up', 'Slots'], () => false), h('tbody', {}, rows))));
 }

@@ -31,7 +31,7 @@ export function source() {
     element: body,
     text: () => shown ?? '',
     // show shows a library or script. It begins where a function is defined. lines are those of SCRIPT PROFILE, of so many runs.
-    show(text, name, lines, runs) {
+    show(text, name, lines, runs, uncounted) {
       if (text !== shown) {
         shown = text;
         times = [];
@@ -49,7 +49,7 @@ export function source() {
         const t = times[l.line - 1], share = l.usec / total;
         if (!t) continue;
         t.textContent = micros(l.usec / runs);
-        t.title = `${percent(share)} of the time; it ran ${number(l.runs / runs)} times per call` + (l.calls ? `, ${micros(l.call_usec / runs)} of it in commands` : '');
+        t.title = `${percent(share)} of the time; it ran ${uncounted > total / 20 ? 'at least ' : ''}${number(l.runs / runs)} times per call` + (l.calls ? `, ${micros(l.call_usec / runs)} of it in commands` : '');
         t.className = share > .25 ? 'time hot' : share > .08 ? 'time warm' : 'time';
       }
       body.classList.toggle('measured', lines.length > 0);

@@ -1,7 +1,7 @@
 // Slow log, clients and users: tables that one can filter.
 
 import {run, command, map, session, Reply} from './api.js';
-import {h, attempt, show, toast} from './dom.js';
+import {h, attempt, show, toast, poll} from './dom.js';
 import {link} from './route.js';
 import {table} from './table.js';
 import {micros, seconds, bytes, clock, number} from './format.js';
@@ -15,8 +15,7 @@ function view(main, title, list, load, every, intro) {
   const refresh = () => attempt(result, async () => { list.show(rows = await load()); result.replaceChildren(); });
   main.append(h('h1', {}, title), intro ?? '', result, list.element);
   refresh();
-  const timer = setInterval(() => { if (!document.hidden && rows.length <= few && !main.querySelector('table :focus')) refresh(); }, every);
-  return {refresh, close: () => clearInterval(timer)};
+  return {refresh, close: poll(every, () => rows.length <= few && !main.querySelector('table :focus') && refresh())};
 }
 
 export const slow = {open(main) {
@@ -25,12 +24,14 @@ export const slow = {open(main) {
   const list = table({search: 'Filter slow commands', sort: '-at', empty: 'No command was slow.', more: forget, columns: [
     {name: 'at', title: 'When', number: true, cell: e => clock(e.at * 1000, true)},
     {name: 'took', title: 'Duration', number: true, cell: e => micros(e.took)},
-    {name: 'call', title: 'Command', class: 'value', cell: e => e.name ? [e.call.split(' ')[0], ' ', h('a', {href: link('functions', e.name.split('@')[0])}, e.name), e.rest] : e.call},
+    {name: 'call', title: 'Command', class: 'value', cell: e => e.name ? [e.call.split(' ')[0], ' ', h('a', {href: link('functions', e.name.split('@')[0])}, e.label ?? e.name), e.rest] : e.call},
     {name: 'client', title: 'Client'},
   ]});
   const v = view(main, 'Slow log', list, async () => (await command('SLOWLOG', 'GET', 500)).map(([id, at, took, args, addr, name]) => {
     const words = args.map(show), calls = /^(fcall|evalsha)(_ro)?$/i.test(words[0]);
-    return {id, at, took, call: words.join(' ').slice(0, 600), name: calls && words[1], rest: ' ' + words.slice(2).join(' ').slice(0, 500), client: name ? `${show(name)} ${addr}` : addr};
+    const label = /^eval.*\(script (\S+)\)$/is.exec(words.join())?.[1];
+    if (label) words.pop();
+    return {id, at, took, label, call: (label ? words.with(1, label) : words).join(' ').slice(0, 600), name: calls && words[1], rest: ' ' + words.slice(2).join(' ').slice(0, 500), client: name ? `${show(name)} ${addr}` : addr};
   }), 5000, limit);
   command('CONFIG', 'GET', 'slowlog-log-slower-than').then(r => {
     limit.textContent = r[1] < 0 ? 'slowlog-log-slower-than is off: nothing is logged.' : `Commands that took ${micros(Number(r[1]))} or longer (slowlog-log-slower-than).`;

@@ -1,7 +1,7 @@
 // Triggers, timers, cron jobs and stream consumers, and the dead letters of one of them.
 
 import {run, command, map, session} from './api.js';
-import {h, attempt, show, toast} from './dom.js';
+import {h, attempt, show, toast, poll} from './dom.js';
 import {link} from './route.js';
 import {table} from './table.js';
 import {number, micros, seconds, ago} from './format.js';
@@ -102,6 +102,5 @@ export function open(main, [name, after = '0']) {
   };
   main.append(h('h1', {}, name ? `Dead letters of ${name}` : 'Triggers and jobs'), result, list.element, pages);
   attempt(result, load);
-  const timer = setInterval(() => { if (!document.hidden && !name) attempt(result, load); }, 5000);
-  return () => clearInterval(timer);
+  return poll(5000, () => name || attempt(result, load));
 }

@@ -1,13 +1,13 @@
 // The five uses: what the pattern library keeps, found by the names of its keys, whoever wrote them.
 
 import {run, Reply} from './api.js';
-import {h, attempt, show} from './dom.js';
+import {h, attempt, show, poll, thead} from './dom.js';
 import {link, where, setParameter} from './route.js';
 import {number, seconds, percent, clock} from './format.js';
 import {queues} from './queues.js';
 
 const most = 200;     // keys of each use that are read
-const budget = 200e3; // keys looked at, until somebody wants more
+const budget = 2e6;   // keys scanned before the user is asked to continue
 
 // name returns what a key is about: the part in braces, and what else stands there.
 const name = key => key.replace(/(^|:)(r?lock|rl|lb|sess|cache|q):/, '$1').replace(/[{}]/g, '').replace(/:(idx|stats|body)$/, '');
@@ -58,34 +58,42 @@ export function open(main, [db = '0']) {
     onchange: () => { setParameter('rule', field.value.trim()); attempt(result, read); }});
   const found = Object.fromEntries(uses.map(u => [u.id, new Set()]));
   const jobs = queues(Number(db), name), bodies = new Set();
-  let cursor = '0', seen = 0, closed = false;
+  let cursor = '0', seen = 0, complete = false, closed = false;
 
   main.append(h('h1', {}, 'Patterns'), h('p', {class: 'tools'}, state, on), result, jobs.element, h('div', {class: 'cards'}, uses.map(u => {
     boxes[u.id] = h('tbody', {});
     return h('section', {id: u.id}, h('h2', {}, u.title), u.id === 'limits' && h('label', {}, 'Name, algorithm and parameters, as for rl_peek', field),
-      h('div', {class: 'scroll'}, h('table', {}, h('thead', {}, h('tr', {}, u.heads.map((t, i) => h('th', {scope: 'col', class: (i === 2 || t === 'Remaining' || t === 'Hits') && 'number'}, t)))), boxes[u.id])));
+      h('div', {class: 'scroll'}, h('table', {}, thead(u.heads, (i, t) => i === 2 || t === 'Remaining' || t === 'Hits'), boxes[u.id])));
   })));
 
+  // Sorted sets are listed separately, so that other keys with such names cannot crowd them out.
   async function search() {
     const end = seen + budget, [size] = await run([['DBSIZE']], Number(db));
+    let next = performance.now() + 1000;
     on.disabled = true;
     do {
-      const [reply] = await run([['SCAN', cursor, 'COUNT', 250]], Number(db));
+      const scan = ['SCAN', cursor, 'COUNT', 500], [reply, sorted] = await run([scan, [...scan, 'TYPE', 'zset']], Number(db));
       if (closed) return;
       if (reply instanceof Reply) throw reply;
       cursor = reply[0];
-      seen += 250;
-      for (const key of reply[1]) for (const u of uses) if (found[u.id].size < most && u.pattern.test(key)) found[u.id].add(key);
+      seen += reply[1].length;
+      complete = cursor === '0';
+      for (const u of uses) for (const key of (u.type === 'zset' ? sorted : reply)[1]) if (found[u.id].size < most && u.pattern.test(key)) found[u.id].add(key);
       for (const key of reply[1]) if (bodies.size < most && /(^|:)q:\{[^}]*\}:body$/.test(key)) bodies.add(key);
-      state.textContent = cursor === '0' ? `All ${number(size)} keys were scanned.` : `The first ${number(Math.min(seen, size))} of ${number(size)} keys were scanned.`;
-    } while (cursor !== '0' && seen < end);
-    on.hidden = cursor === '0';
+      state.textContent = complete ? `All ${number(size)} keys were scanned.` : `The first ${number(Math.min(seen, size))} of ${number(size)} keys were scanned.`;
+      if (performance.now() > next) {
+        await read();
+        next = performance.now() + 1000;
+      }
+    } while (!complete && seen < end);
+    on.hidden = complete;
     on.disabled = false;
     await read();
   }
 
   // read asks for the facts of the keys that were found: first the type, then what fits it.
   async function read() {
+    const none = complete ? 'None.' : 'None found so far.';
     await jobs.load([...bodies]);
     for (const u of uses) {
       const keys = [...found[u.id]].map(key => ({key}));
@@ -98,11 +106,11 @@ export function open(main, [db = '0']) {
       const rows = there.filter(k => k.facts != null && !(k.facts instanceof Reply)).sort((a, b) => u.order(a) - u.order(b));
       const refused = there.find(k => k.facts instanceof Reply);
       boxes[u.id].replaceChildren(...rows.slice(0, 50).map(k => u.row(k, db)));
-      if (!rows.length) boxes[u.id].append(h('tr', {}, h('td', {class: 'empty', colspan: 3}, refused ? refused.facts.message : 'None.')));
+      if (!rows.length) boxes[u.id].append(h('tr', {}, h('td', {class: 'empty', colspan: 3}, refused ? refused.facts.message : none)));
     }
   }
 
   attempt(result, search);
-  const timer = setInterval(() => { if (!document.hidden) attempt(result, read); }, 5000);
-  return () => { closed = true; clearInterval(timer); };
+  const stop = poll(5000, () => attempt(result, read));
+  return () => { closed = true; stop(); };
 }

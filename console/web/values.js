@@ -2,7 +2,7 @@
 // @ts-nocheck: not annotated, but imported by files that are.
 
 import {run, one, Reply} from './api.js';
-import {h, attempt, show, note} from './dom.js';
+import {h, attempt, show, note, thead} from './dom.js';
 import {number, clock, bytes, seconds} from './format.js';
 import {decodeMessagePack} from './msgpack.js';
 import {searchable} from './search.js';
@@ -35,7 +35,7 @@ export function pages({box, title, heads, start = null, first = start, read, mor
   }
   const buttons = h('p', {class: 'pages'}, back, ' ', on);
   box.replaceChildren(h('div', {class: 'tools'}, h('h2', {}, title), more, start != null && search.field), result, h('div', {class: 'scroll'}, h('table', {class: 'value'},
-    h('thead', {}, h('tr', {}, heads.map(([text, isNumber]) => h('th', {scope: 'col', class: isNumber && 'number'}, text)))), body)), buttons);
+    thead(heads.map(([text]) => text), i => heads[i][1]), body)), buttons);
   return go(first);
 }
 

@@ -56,17 +56,17 @@ groups:
         annotations:
           summary: "The p99 commit latency of {{ $labels.instance }}{{ with $labels.shard }} (shard {{ . }}){{ end }} is {{ $value | humanizeDuration }}"
       - alert: EvaldScriptFails
-        expr: sum by (instance, shard, script) (rate(evald_script_errors_total[5m])) / sum by (instance, shard, script) (rate(evald_script_duration_seconds_count[5m])) > 0.05
+        expr: sum by (instance, shard, script, script_name) (rate(evald_script_errors_total[5m])) / sum by (instance, shard, script, script_name) (rate(evald_script_duration_seconds_count[5m])) > 0.05
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "Script {{ $labels.script }} has an error rate above 5% on {{ $labels.instance }}{{ with $labels.shard }} (shard {{ . }}){{ end }}"
+          summary: "Script {{ or $labels.script_name $labels.script }} has an error rate above 5% on {{ $labels.instance }}{{ with $labels.shard }} (shard {{ . }}){{ end }}"
       - alert: EvaldScriptKilled
         # The series of a script that is killed in its first run starts at 1, which increase() misses.
         expr: increase(evald_script_kills_total[10m]) > 0 or (evald_script_kills_total > 0 unless evald_script_kills_total offset 10m)
         labels: {severity: warning}
         annotations:
-          summary: "Script {{ $labels.script }} was killed on {{ $labels.instance }}{{ with $labels.shard }} (shard {{ . }}){{ end }}"
+          summary: "Script {{ or $labels.script_name $labels.script }} was killed on {{ $labels.instance }}{{ with $labels.shard }} (shard {{ . }}){{ end }}"
       - alert: EvaldInternalError
         expr: increase(evald_internal_errors_total[10m]) > 0
         labels: {severity: warning}

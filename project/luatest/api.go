@@ -5,6 +5,7 @@ package luatest
 import (
 	"fmt"
 	"math"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -55,14 +56,25 @@ func (r *runner) calls(in func() *session) []lua.Function {
 		{Name: "start", Fn: func(c *lua.Call) int { return r.start(c, in()) }},
 		{Name: "watch", Fn: func(c *lua.Call) int { return r.watch(c, in()) }},
 		{Name: "eval", Fn: func(c *lua.Call) int {
-			name := strings.TrimSuffix(c.CheckString(1), ".lua")
-			i := slices.IndexFunc(r.project.Scripts, func(f project.File) bool { return f.Name == name })
-			if i < 0 {
-				c.Errorf("there is no script %s.lua", name)
-			}
-			return r.call(c, in(), r.withKeys(c, "EVAL", r.project.Scripts[i].Source))
+			return r.call(c, in(), r.withKeys(c, "EVAL", r.script(c).Source))
 		}},
 	}
+}
+
+// script returns the script that the first argument names: by its path from the project or from the test, or by its deployed name.
+func (r *runner) script(c *lua.Call) project.File {
+	name := strings.TrimSuffix(c.CheckString(1), ".lua")
+	for _, matches := range []func(f project.File) bool{
+		func(f project.File) bool { return f.Name == name },
+		func(f project.File) bool { return f.Name == path.Join(path.Dir(r.run.file.Path), name) },
+		func(f project.File) bool { return f.ScriptName() == name },
+	} {
+		if i := slices.IndexFunc(r.project.Scripts, matches); i >= 0 {
+			return r.project.Scripts[i]
+		}
+	}
+	c.Errorf("there is no script %s.lua", name)
+	return project.File{}
 }
 
 // declare is test(name, function).

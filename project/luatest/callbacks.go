@@ -70,7 +70,7 @@ func (r *runner) addCallbackFailure(t *Result) {
 	case err != nil:
 		r.lost = err
 	case e != nil && t.Failure == nil:
-		e.line = t.Line
+		e.line = r.run.declared
 		t.Failure = r.unexpected(e)
 	case e != nil:
 		t.Failure.Cause = Cause(r.project, e.text)

@@ -134,7 +134,11 @@ func (r *runner) differ(c *lua.Call, e *expectation, word, want string) {
 
 // point moves the caret of a failure to a word in its line.
 func (r *runner) point(f *Failure, word string) {
-	lines := strings.Split(r.run.file.Source, "\n")
+	source := r.run.file.Original()
+	if f.File != r.run.file.Path {
+		source = r.project.Source(f.File)
+	}
+	lines := strings.Split(source, "\n")
 	if f.Line < 1 || f.Line > len(lines) {
 		return
 	}

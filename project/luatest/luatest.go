@@ -114,6 +114,7 @@ type runner struct {
 type run struct {
 	file     project.File
 	tests    []testCase // those that the file has named
+	declared int        // the line of the running test in the file's flattened source
 	started  time.Time  // zero while the file itself runs
 	deadline time.Time
 	users    []string       // made by user()
@@ -171,9 +172,11 @@ func (r *runner) test(t testCase) error {
 	}
 	start := time.Now()
 	r.run.started, r.run.deadline = start, start.Add(r.options.Timeout)
+	r.run.declared = t.line
 	r.run.open, r.run.failed, r.run.changed, r.run.spoiled = nil, nil, false, false
 	e := r.state.CallFunction(t.body, r.finish)
-	result := Result{File: r.run.file.Path, Name: t.name, Line: t.line, Took: time.Since(start)}
+	_, line := r.run.file.Origin(t.line)
+	result := Result{File: r.run.file.Path, Name: t.name, Line: line, Took: time.Since(start)}
 	result.Failure, result.Skipped = r.verdict(e)
 	r.unblock()
 	r.addCallbackFailure(&result)
@@ -229,7 +232,7 @@ func (r *runner) syntaxError(err error) *Failure {
 
 // place returns a finding in the file of the test. Lua's texts begin with the place, which the finding says itself.
 func (r *runner) place(line int, text string) project.Finding {
-	return project.At(r.run.file.Path, r.run.file.Source, line, chunkPlace.ReplaceAllString(text, ""))
+	return r.run.file.Relocate(project.At(r.run.file.Path, r.run.file.Source, line, chunkPlace.ReplaceAllString(text, "")))
 }
 
 var chunkPlace = regexp.MustCompile(`^\S*\.lua:\d+: `)

@@ -130,7 +130,7 @@ func (u *unit) ownArguments(call *syntax.Call, f *syntax.Function, n int, more b
 	name := cmp.Or(u.source[call.Pos():nameEnd(u.source, call.Pos())], "this function")
 	if n > len(f.Params) && !f.Vararg {
 		u.report(call.Args[len(f.Params)].Pos(), "arguments",
-			fmt.Sprintf("%s takes %s (line %d), this call has %d", name, plural(len(f.Params)), u.line(f.Pos()), n))
+			fmt.Sprintf("%s takes %s (%s), this call has %d", name, plural(len(f.Params)), u.cite(f.Pos(), call.Pos()), n))
 		return
 	}
 	if more || n >= len(f.Params) {
@@ -144,7 +144,7 @@ func (u *unit) ownArguments(call *syntax.Call, f *syntax.Function, n int, more b
 	for _, p := range f.Params[n:] {
 		if use := uses[p]; use != nil {
 			u.report(call.Pos(), "arguments",
-				fmt.Sprintf("%s needs '%s' in line %d, and this call does not pass it", name, use.Name, u.line(use.Pos())))
+				fmt.Sprintf("%s needs '%s' in %s, and this call does not pass it", name, use.Name, u.cite(use.Pos(), call.Pos())))
 			return
 		}
 	}

@@ -23,6 +23,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/internal/luasource"
 	"github.com/evald/evald/project"
 	"github.com/evald/evald/scripting/lua"
 	"github.com/evald/evald/scripting/lua/syntax"
@@ -155,6 +156,8 @@ type unit struct {
 	tree      *syntax.Tree
 	lines     []int // offset of each line
 	ignored   map[int][]string
+	ignoredIn map[string][]string // by the file of lineMap
+	lineMap   luasource.Map
 	functions []registered
 	params    map[*syntax.Variable]origin // of callbacks: their keys and arguments
 	origins   map[*syntax.Variable]origin
@@ -178,6 +181,7 @@ func (c *Checker) parse(kind Kind, source string) *unit {
 			u.lines = append(u.lines, i+1)
 		}
 	}
+	u.lineMap = luasource.MapOf(source)
 	tree, err := syntax.Parse(source, "@source")
 	if err != nil {
 		place, text := 0, err.Error()
@@ -225,7 +229,7 @@ func (c *Checker) Source(kind Kind, source string) []Finding {
 // report adds a finding, unless a comment switches the rule off.
 func (u *unit) report(place int, rule, text string) {
 	line := sort.SearchInts(u.lines, place+1)
-	for _, ignored := range [][]string{u.ignored[line], u.ignored[0]} {
+	for _, ignored := range [][]string{u.ignored[line], u.ignoredIn[u.lineMap.At(line).File]} {
 		if slices.Contains(ignored, rule) || slices.Contains(ignored, "all") {
 			return
 		}
@@ -236,12 +240,24 @@ func (u *unit) report(place int, rule, text string) {
 	}
 }
 
+// cite returns "line 12" for a place that a finding at from refers to, with the file if that is another one.
+func (u *unit) cite(place, from int) string {
+	at := u.lineMap.At(u.line(place))
+	switch {
+	case at.File == u.lineMap.At(u.line(from)).File:
+		at.File = ""
+	case at.File == "":
+		return at.String() + " of the including file"
+	}
+	return at.String()
+}
+
 // full reports whether there is no room for another finding.
 func (u *unit) full() bool { return !u.Unlimited && len(u.findings) == maxFindings }
 
-// readIgnores reads the comments that switch off rules. Those for the whole file are at line 0.
+// readIgnores reads the comments that switch off rules.
 func (u *unit) readIgnores() {
-	u.ignored = map[int][]string{}
+	u.ignored, u.ignoredIn = map[int][]string{}, map[string][]string{}
 	for _, c := range u.tree.Comments {
 		text, ok := strings.CutPrefix(strings.TrimSpace(c.Text), "check: ")
 		if !ok {
@@ -252,7 +268,6 @@ func (u *unit) readIgnores() {
 		words := strings.FieldsFunc(text, func(r rune) bool { return r == ' ' || r == ',' })
 		switch {
 		case len(words) > 0 && words[0] == "ignore-file":
-			line = 0
 		case len(words) == 0 || words[0] != "ignore":
 			u.report(c.Start, "ignore", "write check: ignore, or check: ignore-file, and the names of rules")
 			continue
@@ -267,6 +282,10 @@ func (u *unit) readIgnores() {
 				u.report(c.Start, "ignore", "there is no rule '"+rule+"'"+similar(rule, keysOf(Rules())))
 			}
 		}
-		u.ignored[line] = append(u.ignored[line], words[1:]...)
+		if file := u.lineMap.At(line).File; words[0] == "ignore-file" {
+			u.ignoredIn[file] = append(u.ignoredIn[file], words[1:]...)
+		} else {
+			u.ignored[line] = append(u.ignored[line], words[1:]...)
+		}
 	}
 }

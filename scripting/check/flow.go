@@ -15,7 +15,7 @@ func (u *unit) flow(list []syntax.Stat) {
 			return
 		}
 		if i > 0 && leaves(list[i-1]) {
-			u.report(s.Pos(), "unreachable", fmt.Sprintf("unreachable code: execution always ends at line %d", u.line(end(list[i-1]))))
+			u.report(s.Pos(), "unreachable", fmt.Sprintf("unreachable code: execution always ends at %s", u.cite(end(list[i-1]), s.Pos())))
 			return
 		}
 		syntax.Walk(s, func(n syntax.Node) bool {

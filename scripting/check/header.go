@@ -39,10 +39,15 @@ func (u *unit) readHeaders() (all []scripts.Header, above map[int]*scripts.Heade
 		}
 		block = block[:0]
 	}
+	included := func(place int) bool { return u.lineMap.At(u.line(place)).File != "" }
+	first := slices.IndexFunc(u.tree.Main.Body, func(s syntax.Stat) bool { return !included(s.Pos()) })
 	for _, c := range u.tree.Comments {
 		line := u.line(c.Start)
-		if body := u.tree.Main.Body; u.kind == Script && len(body) > 0 && c.Start > body[0].Pos() {
+		if u.kind == Script && first >= 0 && c.Start > u.tree.Main.Body[first].Pos() {
 			break
+		}
+		if marker := u.lineMap.At(line).Line == 0; marker || u.kind == Script && included(c.Start) {
+			continue
 		}
 		if strings.TrimSpace(u.source[u.lines[line-1]:c.Start]) != "" {
 			continue

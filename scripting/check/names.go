@@ -104,7 +104,7 @@ func (u *unit) undefined(g *syntax.Name) string {
 	var near []string
 	for _, v := range u.tree.Variables {
 		if v.Name == g.Name {
-			return fmt.Sprintf("'%s' is not visible here: line %d declares it local to another block, or too late", g.Name, u.line(v.Pos()))
+			return fmt.Sprintf("'%s' is not visible here: %s declares it local to another block, or too late", g.Name, u.cite(v.Pos(), g.Pos()))
 		}
 		near = append(near, v.Name)
 	}

@@ -53,8 +53,8 @@ func (w writeFlow) block(list []syntax.Stat, wrote syntax.Node) syntax.Node {
 		case *syntax.Return:
 			if wrote != nil && len(s.Values) > 0 && w.isError(s.Values[0], true) && !w.named[s] {
 				w.named[s] = true
-				w.report(s.Pos(), "rollback", fmt.Sprintf("returning an error keeps the write in line %d, despite the flag "+
-					"rollback: call redis.rollback('CODE message') to undo it", w.line(wrote.Pos())))
+				w.report(s.Pos(), "rollback", fmt.Sprintf("returning an error keeps the write in %s, despite the flag "+
+					"rollback: call redis.rollback('CODE message') to undo it", w.cite(wrote.Pos(), s.Pos())))
 			}
 			return nil
 		default:

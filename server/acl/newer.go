@@ -13,7 +13,7 @@ const newer = `client|capa client|triggers cluster|forgetshard cluster|topology
 commandlog failover increx msetex psync replconf script|errors script|record
 script|recording sync trigger xackdel xdelex xnack
 cluster|cancelslotmigrations cluster|getslotmigrations cluster|migrateslots cluster|slot-stats
-` + latest + " " + since040 + " " + formerlyAbsent
+` + latest + " " + since040 + " " + since050 + " " + formerlyAbsent
 
 // formerlyAbsent came with release 0.4.0, but 0.2.0 and 0.3.0 accept rules about them: see Absent.
 const formerlyAbsent = `arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems arlen armget armset
@@ -26,10 +26,15 @@ const latest = `cluster|assign cluster|inspect pubsub|live`
 // since040 are those of them that release 0.3.0 lacks too.
 const since040 = `blmovem lmovem sdiffcard sunioncard tzdata`
 
+// since050 are those of them that release 0.4.0 lacks too.
+const since050 = `script|deploy`
+
 // Format returns the store format of the oldest release that accepts all of u's rules, or 0 if every release with clustering does.
 // A node of an older release would lock the user out.
 func (u *User) Format() byte {
 	switch {
+	case u.hasRule(func(rule string) bool { return namesOneOf(rule, since050) }):
+		return storeformat.V9
 	case u.hasRule(func(rule string) bool { return namesOneOf(rule, since040) }):
 		return storeformat.V8
 	case u.HasLatestRules():
@@ -56,7 +61,7 @@ func (u *User) HasNewerRules() bool { return u.hasRule(isNewer) }
 // HasLatestRules is HasNewerRules for release 0.2.0, which also cannot deny a subcommand of a command that it lacks.
 func (u *User) HasLatestRules() bool {
 	return u.hasRule(func(rule string) bool {
-		return namesOneOf(rule, latest+" "+since040) || strings.HasPrefix(rule, "-ft.cursor|")
+		return namesOneOf(rule, latest+" "+since040+" "+since050) || strings.HasPrefix(rule, "-ft.cursor|")
 	})
 }
 

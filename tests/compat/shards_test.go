@@ -3,6 +3,7 @@ package compat
 // A backup of two shards for each store format: its manifest, and the rows that only shards have.
 
 import (
+	"fmt"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -19,7 +20,7 @@ func TestRecordFixtureOfShards(t *testing.T) {
 	s, dir := proctest.StartShards(t, buildCommit(t, *record).bin, 2, 1), t.TempDir()
 	for _, call := range [][]string{{"SET", "a", "kept"}, {"SCRIPT", "FLUSH"},
 		{"FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('read', function(k) return redis.call('GET', k[1]) end)"},
-		{"BACKUP", dir}} {
+		{"SCRIPT", "DEPLOY", "one", "return 1"}, {"BACKUP", dir}} {
 		_, err := proctest.Do(s.Addr(1, 0), call...)
 		check(t, err)
 	}
@@ -40,6 +41,11 @@ func TestBackupsOfShards(t *testing.T) {
 		s.AwaitWhole(t)
 		if got, err := proctest.Do(s.Addr(1, 0), "FCALL", "read", "1", "a"); got != "kept" {
 			t.Errorf("%s: %q, %v", file, got, err)
+		}
+		var format int
+		fmt.Sscanf(filepath.Base(file), "store-%d", &format)
+		if got, err := proctest.Do(s.Addr(1, 0), "SCRIPT", "SHOW", "one"); format >= 9 && got != "return 1" {
+			t.Errorf("%s: the script named one is %q, %v", file, got, err)
 		}
 		_, err := proctest.Do(s.Addr(1, 0), "FUNCTION", "FLUSH")
 		check(t, err)

@@ -75,6 +75,7 @@ func TestConsole(t *testing.T) {
 	t.Run("BoardExample", func(t *testing.T) { testBoardExample(t, browser, bin) })
 	t.Run("Module", func(t *testing.T) { testModule(t, browser, newSite(t, bin)) })
 	t.Run("Library", func(t *testing.T) { testLibrary(t, browser, newSite(t, bin)) })
+	t.Run("Scripts", func(t *testing.T) { testScripts(t, browser, newSite(t, bin, "--set", "enable-debug-command=yes")) })
 	t.Run("Errors", func(t *testing.T) { testErrors(t, browser, newSite(t, bin)) })
 	t.Run("Application", func(t *testing.T) { testApplication(t, browser, newSite(t, bin)) })
 	t.Run("FewRights", func(t *testing.T) { testFewRights(t, browser, newSite(t, bin)) })

@@ -129,10 +129,13 @@ func TestCatalog(t *testing.T) {
 
 	middle.want(returnOneSHA, `SCRIPT LOAD "return 1"`)
 	all("^1", "EVALSHA", returnOneSHA, "0")
+	last.want(returnOneSHA, `SCRIPT DEPLOY one "return 1"`)
+	all("return 1", "SCRIPT SHOW one")
 	for range 2 { // the second time, only EVAL has cached it
 		middle.want("OK", "SCRIPT FLUSH")
 		all("NOSCRIPT", "EVALSHA", returnOneSHA, "0")
 		all("^1", `EVAL "return 1" 0`)
+		all("NOSCRIPT", "SCRIPT SHOW one")
 	}
 
 	last.want("OK", "ACL SETUSER app on >old >new +@all -trigger ~{a}mine:*")

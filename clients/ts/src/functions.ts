@@ -7767,8 +7767,6 @@ local function legacy_lb_trim(run, keys, args)
   return forward(run, keys, args, {'order', 'keep', 'limit'})
 end
 
--- Keys that must outlast memory pressure.
-
 -- What the locks kept in one string have in common.
 
 -- distinct says whether no key is named twice.

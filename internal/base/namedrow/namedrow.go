@@ -8,17 +8,18 @@ import "github.com/evald/evald/internal/base/storeformat"
 
 // The prefixes.
 const (
-	Catalog   = 'C'
-	TimeZones = 'D'
-	Library   = 'F'
-	Search    = 'I'
-	Layout    = 'L'
-	Member    = 'N'
-	Parameter = 'P'
-	Script    = 'S'
-	Trigger   = 'T'
-	User      = 'U'
-	Version   = 'V'
+	Catalog    = 'C'
+	TimeZones  = 'D'
+	Library    = 'F'
+	Search     = 'I'
+	Layout     = 'L'
+	ScriptName = 'M'
+	Member     = 'N'
+	Parameter  = 'P'
+	Script     = 'S'
+	Trigger    = 'T'
+	User       = 'U'
+	Version    = 'V'
 )
 
 // Sharing says which rows of a kind all shards have in common. Shard 0 owns those, and the others copy them.
@@ -49,6 +50,7 @@ func Kinds() []Kind {
 		{Library, "scripting", Shared},                // the active source of each function library
 		{Search, "internal/search", Shared},           // indexes, aliases, settings and dictionaries
 		{Layout, "scripting", PerShard},               // earlier fields of modules' types; shard 0 checks deployments
+		{ScriptName, "scripting", Shared},             // the names that SCRIPT DEPLOY has stored
 		{Member, "internal/shard/mesh", PerShard},     // a shard's place in its cluster
 		{Parameter, "server", Partly},                 // what CONFIG SET has stored
 		{Script, "scripting", Cached},                 // what SCRIPT LOAD has stored
@@ -70,8 +72,11 @@ func Of(name string) Kind {
 
 // Format returns the store format that a shared row needs, if that is later than the format of shards. Otherwise it returns 0.
 func Format(name string) byte {
-	if name[0] == TimeZones {
+	switch name[0] {
+	case TimeZones:
 		return storeformat.V8
+	case ScriptName:
+		return storeformat.V9
 	}
 	return 0
 }

@@ -12,7 +12,7 @@ const (
 	// In the WAL of a single server, deltas have a checksum.
 	// Streams have idempotent producers.
 	V8 = 8
-	// V9 is the format of 0.5.0. It adds range deletions and range tombstones within lists and streams.
+	// V9 is the format of 0.5.0. It adds range deletions and range tombstones within lists and streams, and the names of scripts.
 	V9 = 9
 
 	// Current is the format that this program writes, and the newest that it reads.

@@ -30,14 +30,14 @@ type Verdict struct {
 
 func metrics(s bench.Stats) map[string]float64 {
 	return map[string]float64{"throughput": s.PerSecond, "p50": s.P50, "p99": s.P99, "p99.9": s.P999, "max": s.Max,
-		"cpu": s.CPU}
+		"cpu": s.CPU, "run": s.ServerTime}
 }
 
 // ParseThreshold parses "p99=20%", "p99=5ms" or "throughput=50000".
 func ParseThreshold(s string) (t Threshold, err error) {
 	metric, limit, _ := strings.Cut(strings.TrimSpace(s), "=")
 	if _, ok := metrics(bench.Stats{})[metric]; !ok {
-		return t, fmt.Errorf("%q: want METRIC=LIMIT with throughput, p50, p99, p99.9, max or cpu", s)
+		return t, fmt.Errorf("%q: want METRIC=LIMIT with throughput, p50, p99, p99.9, max, cpu or run", s)
 	}
 	t.Metric = metric
 	limit, t.Relative = strings.CutSuffix(limit, "%")
@@ -94,10 +94,29 @@ func Check(r, baseline *bench.Report, thresholds []Threshold) (verdicts []Verdic
 			if err != nil {
 				return nil, err
 			}
-			verdicts = append(verdicts, v)
+			verdicts = append(append(verdicts, v), t.checkCalls(s, baseline)...)
 		}
 	}
 	return verdicts, nil
+}
+
+// checkCalls applies a limit of the run time to each call of a mix that has one. The mean of the mix would hide a rare script.
+func (t Threshold) checkCalls(s bench.Summary, baseline *bench.Report) (verdicts []Verdict) {
+	if t.Metric != "run" {
+		return nil
+	}
+	var before bench.Report
+	if baseline != nil {
+		if i := slices.IndexFunc(baseline.Summary, func(b bench.Summary) bool { return b.Label() == s.Label() }); i >= 0 {
+			before.Summary = baseline.Summary[i].Calls
+		}
+	}
+	for _, call := range s.Calls {
+		if v, err := t.check(call, &before); err == nil {
+			verdicts = append(verdicts, v)
+		}
+	}
+	return verdicts
 }
 
 func (t Threshold) check(s bench.Summary, baseline *bench.Report) (Verdict, error) {
@@ -112,7 +131,7 @@ func (t Threshold) check(s bench.Summary, baseline *bench.Report) (Verdict, erro
 	if t.Relative {
 		before := 0.0
 		for _, b := range baseline.Summary {
-			if b.Label() == s.Label() {
+			if b.Label() == s.Label() && len(b.Servers) > 0 {
 				before = metrics(b.Servers[0])[t.Metric]
 			}
 		}

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/evald/evald/client/respclient"
 )
@@ -21,8 +22,9 @@ type Mix struct {
 	keyspace, dataSize int
 	rng                *rand.Rand
 	commands           [][]word
-	weights            []int // cumulative
-	first              int64 // first number of the current request
+	weights            []int   // cumulative
+	numbers            []int64 // of the current request
+	madeAt             int64   // Unix ns of the current request; 0 until it is needed
 	scratch            []byte
 }
 
@@ -34,6 +36,7 @@ type part struct {
 	text   string
 	next   func() int64
 	random int
+	copied bool // next draws no number of its own, so %{same} does not count it
 }
 
 // New returns an empty mix. keyspace and dataSize are the defaults of the placeholders.
@@ -43,7 +46,7 @@ func New(seed uint64, keyspace, dataSize int) *Mix {
 
 // Add compiles a command. weight must be positive.
 func (m *Mix) Add(weight int, args []string) error {
-	command, numbered := make([]word, len(args)), false
+	command, numbered := make([]word, len(args)), 0
 	for i, arg := range args {
 		for rest := arg; rest != ""; {
 			text, after, found := strings.Cut(rest, "%{")
@@ -62,7 +65,9 @@ func (m *Mix) Add(weight int, args []string) error {
 			if err != nil {
 				return fmt.Errorf("placeholder %%{%s}: %w", spec, err)
 			}
-			command[i], rest, numbered = append(command[i], p), after, numbered || p.next != nil
+			if command[i], rest = append(command[i], p), after; p.next != nil && !p.copied {
+				numbered++
+			}
 		}
 	}
 	if n := len(m.weights); n > 0 {
@@ -72,19 +77,19 @@ func (m *Mix) Add(weight int, args []string) error {
 	return nil
 }
 
-// placeholder compiles NAME[:PARAMETER...]. numbered reports whether the command already has a number.
-func (m *Mix) placeholder(spec []string, numbered bool) (p part, err error) {
+// placeholder compiles NAME[:PARAMETER...]. numbered is how many numbers the command has drawn before it.
+func (m *Mix) placeholder(spec []string, numbered int) (p part, err error) {
 	name, params := spec[0], spec[1:]
-	most, known := map[string]int{"uniform": 1, "zipf": 2, "seq": 1, "same": 0, "data": 1, "random": 1}[name]
+	most, known := map[string]int{"uniform": 1, "zipf": 2, "seq": 1, "same": 1, "now": 1, "data": 1, "random": 1}[name]
 	switch {
 	case !known:
-		return p, errors.New("unknown name: use uniform, zipf, seq, same, data or random")
+		return p, errors.New("unknown name: use uniform, zipf, seq, same, now, data or random")
 	case len(params) > most:
 		return p, errors.New("too many parameters")
-	case name == "same" && !numbered:
-		return p, errors.New("the command has no earlier number to repeat")
 	case name == "same":
-		return part{next: func() int64 { return m.first }}, nil
+		return m.same(params, numbered)
+	case name == "now":
+		return m.now(params)
 	case name == "data" || name == "random":
 		size := m.dataSize
 		m.UsesDataSize = m.UsesDataSize || len(params) == 0
@@ -101,6 +106,38 @@ func (m *Mix) placeholder(spec []string, numbered bool) (p part, err error) {
 	}
 	p.next, err = m.distribution(name, params)
 	return p, err
+}
+
+// same compiles %{same:N}, the N-th number of the request.
+func (m *Mix) same(params []string, numbered int) (p part, err error) {
+	n := 1
+	if len(params) > 0 {
+		n, err = strconv.Atoi(params[0])
+	}
+	switch {
+	case numbered == 0:
+		return p, errors.New("the command has no earlier number to repeat")
+	case err != nil || n < 1 || n > numbered:
+		return p, fmt.Errorf("want the position of an earlier number, from 1 to %d", numbered)
+	}
+	return part{next: func() int64 { return m.numbers[n-1] }, copied: true}, nil
+}
+
+// now compiles %{now:UNIT}, the Unix time at which the request is made.
+func (m *Mix) now(params []string) (p part, err error) {
+	unit := time.Millisecond
+	if len(params) > 0 {
+		unit = map[string]time.Duration{"s": time.Second, "ms": time.Millisecond, "us": time.Microsecond}[params[0]]
+	}
+	if unit == 0 {
+		return p, errors.New("the unit must be s, ms or us")
+	}
+	return part{copied: true, next: func() int64 {
+		if m.madeAt == 0 {
+			m.madeAt = time.Now().UnixNano()
+		}
+		return m.madeAt / int64(unit)
+	}}, nil
 }
 
 // maxNumber keeps every number exact in a float64, which Lua and the Zipf sampler use.
@@ -157,7 +194,7 @@ func parseRange(s string) (low, count int64, err error) {
 func (m *Mix) Append(b []byte) ([]byte, int) {
 	index, _ := slices.BinarySearch(m.weights, 1+m.rng.IntN(m.weights[len(m.weights)-1]))
 	b = respclient.AppendArray(b, len(m.commands[index]))
-	numbered := false
+	m.numbers, m.madeAt = m.numbers[:0], 0
 	for _, w := range m.commands[index] {
 		m.scratch = m.scratch[:0]
 		for _, p := range w {
@@ -166,8 +203,8 @@ func (m *Mix) Append(b []byte) ([]byte, int) {
 				continue
 			}
 			n := p.next()
-			if !numbered {
-				m.first, numbered = n, true
+			if !p.copied {
+				m.numbers = append(m.numbers, n)
 			}
 			m.scratch = strconv.AppendInt(m.scratch, n, 10)
 		}

@@ -12,11 +12,13 @@ import (
 
 // SlowLog keeps the latest slow commands, newest last.
 type SlowLog struct {
-	Config  *config.Table
-	Clock   *clock.Clock
-	maxLen  *int // in Config
-	entries []slowEntry
-	nextID  int64
+	Config *config.Table
+	Clock  *clock.Clock
+	// ScriptName, if set, returns the name of the script that a call has run, or "".
+	ScriptName func(*command.Ctx) string
+	maxLen     *int // in Config
+	entries    []slowEntry
+	nextID     int64
 }
 
 type slowEntry struct {
@@ -49,6 +51,9 @@ func (l *SlowLog) Add(x *command.Ctx, micros int64, addr, name string) {
 		default:
 			e.args = append(e.args, Shorten(a, l.Config.SlowlogMaxArgBytes))
 		}
+	}
+	if l.ScriptName != nil && l.ScriptName(x) != "" { // clients refuse an entry with a further field
+		e.args = append(e.args, "(script "+l.ScriptName(x)+")")
 	}
 	l.entries = append(l.entries, e)
 	l.Trim()

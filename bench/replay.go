@@ -1,0 +1,29 @@
+package bench
+
+// This file sends recorded requests in their order.
+
+import "github.com/evald/evald/client/respclient"
+
+// Recorded is one request of Options.Replay.
+type Recorded struct {
+	Call int      // the index in Options.Calls under which it is reported
+	Args []string // the command and its arguments, sent as they are
+}
+
+// generator makes the requests of a custom workload.
+type generator interface {
+	// Append appends the next request to b, and returns the index of its call.
+	Append(b []byte) ([]byte, int)
+}
+
+// replayer is a generator that starts again after the last request.
+type replayer struct {
+	requests []Recorded
+	next     int
+}
+
+func (r *replayer) Append(b []byte) ([]byte, int) {
+	request := r.requests[r.next]
+	r.next = (r.next + 1) % len(r.requests)
+	return respclient.AppendCommand(b, request.Args...), request.Call
+}

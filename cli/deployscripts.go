@@ -1,0 +1,125 @@
+package cli
+
+// This file loads a project's EVAL scripts into a server under their names, for `evald deploy` and `evald dev`.
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/project"
+)
+
+// unloadedScripts returns the scripts that a primary lacks, or has under another name. Of files with the same text, only the first
+// counts, because a SHA1 has one name.
+func unloadedScripts(p *project.Project, primaries []*deployTarget) (list []project.File) {
+	var scripts []project.File
+	for _, f := range p.Scripts {
+		if !slices.ContainsFunc(scripts, func(other project.File) bool { return other.Source == f.Source }) {
+			scripts = append(scripts, f)
+		}
+	}
+	stale := map[string]bool{}
+	for _, s := range primaries {
+		loaded := s.loadedScripts(scripts)
+		for _, f := range scripts {
+			stale[f.Path] = stale[f.Path] || !loaded[f.Path]
+		}
+	}
+	return slices.DeleteFunc(scripts, func(f project.File) bool { return !stale[f.Path] })
+}
+
+// loadedScripts returns the paths of the scripts that need no deployment. A server that does not tell gets all of them again.
+func (s *deployTarget) loadedScripts(scripts []project.File) map[string]bool {
+	loaded := map[string]bool{}
+	if len(scripts) == 0 {
+		return loaded
+	}
+	if s.redis {
+		for _, f := range scripts {
+			v, err := s.conn.Do("SCRIPT", "EXISTS", f.SHA1())
+			loaded[f.Path] = err == nil && len(v.Array()) == 1 && v.Array()[0].Integer() == 1
+		}
+		return loaded
+	}
+	list, _ := s.conn.Do("SCRIPT", "LIST")
+	names := map[string]string{}
+	for _, e := range list.Array() {
+		if f := respclient.Fields(e); f["deployed"].Integer() > 0 {
+			names[f["sha1"].String()] = f["name"].String()
+		}
+	}
+	for _, f := range scripts {
+		loaded[f.Path] = names[f.SHA1()] == f.ScriptName()
+	}
+	return loaded
+}
+
+func showScripts(w io.Writer, scripts []project.File) {
+	for _, f := range scripts {
+		fmt.Fprintf(w, "script %s is new or changed (%s, %.8s)\n", f.ScriptName(), f.Path, f.SHA1())
+	}
+}
+
+// loadScripts loads scripts atomically and names them. A server that cannot store names gets them one by one, and unnamed says why.
+func (s *deployTarget) loadScripts(dir string, scripts []project.File) (unnamed string, err error) {
+	if unnamed = "Redis stores no names, and forgets scripts at a restart"; !s.redis {
+		command := []string{"SCRIPT", "DEPLOY"}
+		for _, f := range scripts {
+			command = append(command, f.ScriptName(), f.Source)
+		}
+		_, err := s.do(command...)
+		text := fmt.Sprint(err)
+		if !isRefusal(err) || !strings.Contains(text, "unknown subcommand") && !strings.Contains(text, "needs store format") {
+			return "", explainScript(dir, scripts, err)
+		}
+		unnamed = "names need evald 0.5.0 on every node: deploy again after the upgrade"
+	}
+	for _, f := range scripts {
+		if _, err := s.do("SCRIPT", "LOAD", f.Source); err != nil {
+			return "", explainScript(dir, []project.File{f}, err)
+		}
+	}
+	return unnamed, nil
+}
+
+// explainScript names the file and line of a script that does not compile.
+func explainScript(dir string, scripts []project.File, err error) error {
+	for _, f := range scripts {
+		text, named := strings.CutSuffix(fmt.Sprint(err), " (script "+f.ScriptName()+")")
+		if at, _, ok := project.Locate(f.Path, f.Source, text); ok && (named || len(scripts) == 1) {
+			at = f.Relocate(at)
+			at.File = filepath.Join(dir, at.File)
+			return errors.New(at.String())
+		}
+	}
+	return err
+}
+
+// deployScripts loads scripts into every primary, and reports it. withLibraries says whether the project has libraries too. Such a
+// deployment needs no permission for scripts, because applications send theirs with EVAL anyway.
+func (a *App) deployScripts(dir string, scripts []project.File, primaries []*deployTarget, withLibraries bool) error {
+	unnamed := ""
+	for _, s := range primaries {
+		var err error
+		unnamed, err = s.loadScripts(dir, scripts)
+		if isRefusal(err) && strings.HasPrefix(err.Error(), "NOPERM") && withLibraries {
+			fmt.Fprintf(a.Out, "warning: %s not deployed: %s\n", number(len(scripts), "script"), oneLine(err))
+			return nil
+		} else if err != nil {
+			return fmt.Errorf("the scripts are not deployed: %w", s.named(err))
+		}
+		if unnamed == "" { // evald's shards share them
+			break
+		}
+	}
+	fmt.Fprintf(a.Out, "deployed to %s: %s\n", primaries[0].where(len(primaries)), number(len(scripts), "script"))
+	if unnamed != "" {
+		fmt.Fprintln(a.Out, "note: "+unnamed)
+	}
+	return nil
+}

@@ -1,0 +1,81 @@
+package app
+
+// Tests of the recipes, and of the page for people who have scripts already.
+
+import (
+	"crypto/sha1"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/redistest"
+)
+
+func wantEvald(t *testing.T, want string, args ...string) {
+	t.Helper()
+	if out, err := exec.Command("evald", args...).CombinedOutput(); err != nil || !strings.Contains(string(out), want) {
+		t.Errorf("evald %v: %v, want %q in\n%s", args, err, want, out)
+	}
+}
+
+func TestRecipesOnEvald(t *testing.T) {
+	wantEvald(t, " 100% of 41 lines\n\n8 passed in", "test", "--coverage", "../../scripts/recipes")
+	wantEvald(t, "no problems", "check", "--strict", "--redis", "../../scripts/recipes")
+	wantEvald(t, "recipes/token_bucket ", "scripts")
+	wantEvald(t, "-- Releases a lock", "scripts", "show", "recipes/lock_release")
+	wantEvald(t, "-- @name lock_release", "scripts", "show", "lock_release")
+}
+
+func TestRecipesOnRedis(t *testing.T) {
+	addr := redistest.Start(t)
+	wantEvald(t, "8 scripts\nnote: Redis stores no names", "deploy", "--to", addr, "../../scripts/recipes")
+	wantEvald(t, "nothing to change", "deploy", "--to", addr, "../../scripts/recipes")
+	wantEvald(t, "\n8 passed in", "test", "--redis", addr, "../../scripts/recipes")
+}
+
+// TestBringYourScripts saves the Lua blocks of docs/start/bring-your-scripts.md, and runs its shell blocks.
+func TestBringYourScripts(t *testing.T) {
+	page, err := os.ReadFile("../../docs/start/bring-your-scripts.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir, addr := t.TempDir(), proctest.FreeAddr(t)
+	port := func(addr string) string { return addr[strings.LastIndexByte(addr, ':')+1:] }
+	real := strings.NewReplacer("7000", port(addr), "8080", port(proctest.FreeAddr(t)), "--for 1s", "--for 1ms", "--against",
+		"--rounds 8 --threshold run=1000% --against") // timings are not tested
+	save := func(name, text string) {
+		os.MkdirAll(filepath.Join(dir, filepath.Dir(name)), 0o755)
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var printed strings.Builder
+	for _, block := range fenced.FindAllStringSubmatch(string(page), -1) {
+		text := real.Replace(block[3])
+		switch {
+		case block[2] == "lua":
+			save(luaFile.FindStringSubmatch(block[1])[1], text)
+		case strings.Contains(text, "MONITOR"):
+			flat, _ := exec.Command("evald", "flatten", filepath.Join(dir, "lua/take.lua")).Output()
+			save("traffic.log", fmt.Sprintf("OK\n1.1 [0 a:1] \"evalsha\" \"%x\" \"1\" \"k\" \"1\"\n1.2 [0 lua] \"GET\" \"k\"\n", sha1.Sum(flat)))
+		case strings.HasPrefix(text, "evald serve"):
+			startProgram(t, dir, strings.Fields(text)[1:]...).until("Ready to accept")
+		case block[2] == "sh":
+			cmd := exec.Command("bash", "-ec", text)
+			cmd.Dir, cmd.Stdout, cmd.Stderr = dir, &printed, &printed
+			if err := cmd.Run(); err != nil {
+				t.Fatalf("%s: %v\n%s", text, err, &printed)
+			}
+		}
+	}
+	for _, want := range []string{"1 passed", "99% interval", "1 commands to replay, 1 skipped", "script take is new", "dist/take.lua",
+		"name\ntake\n", "take was not called"} {
+		if !strings.Contains(printed.String(), want) {
+			t.Errorf("the steps did not print %q:\n%s", want, &printed)
+		}
+	}
+}

@@ -1,0 +1,85 @@
+-- These run on Redis too, so they age the stored state instead of moving the clock.
+
+local function now()
+  local time = redis.call('TIME')
+  return time[1] * 1000 + math.floor(time[2] / 1000)
+end
+
+local HOUR = 3600000
+
+test('a lock has one holder, who may retry', function()
+  expect(redis.eval('lock_acquire', {lock = 'l', token = 'a', ttl = HOUR})).equals(1)
+  expect(redis.eval('lock_acquire', {lock = 'l', token = 'b', ttl = 2 * HOUR})).equals(0)
+  expect(redis.call('PTTL', 'l')).between(1, HOUR)
+  expect(redis.eval('lock_acquire', {lock = 'l', token = 'a', ttl = 2 * HOUR})).equals(1)
+  expect(redis.call('PTTL', 'l')).between(HOUR + 1, 2 * HOUR)
+  expect(redis.call('GET', 'l')).equals('a')
+end)
+
+test('only the holder extends a lock', function()
+  expect(redis.eval('lock_extend', 'l', {'a', HOUR})).equals(0)
+  redis.eval('lock_acquire', 'l', {'a', HOUR})
+  expect(redis.eval('lock_extend', 'l', {'b', 2 * HOUR})).equals(0)
+  expect(redis.eval('lock_extend', 'l', {'a', 0})).fails('invalid expire time')
+  expect(redis.call('PTTL', 'l')).between(1, HOUR)
+  expect(redis.eval('lock_extend', 'l', {'a', 2 * HOUR})).equals(1)
+  expect(redis.call('PTTL', 'l')).between(HOUR + 1, 2 * HOUR)
+end)
+
+test('only the holder releases a lock', function()
+  redis.eval('lock_acquire', 'l', {'a', HOUR})
+  expect(redis.eval('lock_release', 'l', 'b')).equals(0)
+  expect(redis.eval('lock_release', 'l', 'a')).equals(1)
+  expect(redis.eval('lock_release', 'l', 'a')).equals(0)
+  expect(redis.eval('lock_acquire', 'l', {'b', HOUR})).equals(1)
+end)
+
+test('a window admits its limit, and counts a retry once', function()
+  local function hit(id) return redis.eval('sliding_window', {log = 'w', limit = 2, window = HOUR, request = id}) end
+  expect({hit('a'), hit('a'), hit('b'), hit('c'), hit('b')}).equals({1, 1, 1, 0, 1})
+  redis.call('ZADD', 'w', now() - HOUR, 'a')
+  expect({hit('c'), hit('d')}).equals({1, 0})
+  expect(redis.call('PTTL', 'w')).between(1, HOUR)
+end)
+
+test('a bucket refills at its rate, up to its capacity', function()
+  local function take() return redis.eval('token_bucket', {bucket = 'b', capacity = 2, rate = 0.001}) end
+  expect({take(), take(), take()}).equals({1, 1, 0})
+  redis.call('HSET', 'b', 'at', now() - 1500000)
+  expect({take(), take()}).equals({1, 0})
+  redis.call('HSET', 'b', 'at', now() - 100 * HOUR)
+  expect({take(), take(), take()}).equals({1, 1, 0})
+  expect(redis.call('PTTL', 'b')).between(1000000, 2000000)
+  expect(redis.eval('token_bucket', 'b', {2, 0})).fails('rate')
+end)
+
+test('a page has the total and its rows', function()
+  expect(redis.eval('leaderboard_page', 'board', {0, 10})).equals({0})
+  redis.call('ZADD', 'board', 10, 'ann', 30, 'bob', 20.5, 'eve')
+  expect(redis.eval('leaderboard_page', {board = 'board', offset = 0, count = 2})).equals({3, 'bob', '30', 'eve', '20.5'})
+  expect(redis.eval('leaderboard_page', 'board', {2, 2})).equals({3, 'ann', '10'})
+  expect(redis.eval('leaderboard_page', 'board', {0, 0})).fails('count')
+end)
+
+test('a session is renewed up to its deadline', function()
+  expect(redis.eval('session_touch', 's', HOUR)).equals(0)
+  redis.call('HSET', 's', 'user', 'ann')
+  expect(redis.eval('session_touch', {session = 's', idle = HOUR})).equals(HOUR)
+  redis.call('HSET', 's', 'deadline', now() + HOUR / 2)
+  expect(redis.eval('session_touch', 's', HOUR)).between(1, HOUR / 2)
+  expect(redis.call('PTTL', 's')).between(1, HOUR / 2)
+  redis.call('HSET', 's', 'deadline', now() - 1)
+  expect(redis.eval('session_touch', 's', HOUR)).equals(0)
+  expect(redis.call('EXISTS', 's')).equals(0)
+end)
+
+test('an invalidated load is not stored', function()
+  local function fill(token) return redis.eval('cache_fill', {entry = 'e', lease = 'l', token = token, value = token, ttl = HOUR}) end
+  redis.call('SET', 'l', 'slow', 'NX', 'PX', HOUR)
+  redis.call('DEL', 'e', 'l')
+  redis.call('SET', 'l', 'fresh', 'NX', 'PX', HOUR)
+  expect({fill('slow'), fill('fresh'), fill('slow')}).equals({0, 1, 0})
+  expect(redis.call('GET', 'e')).equals('fresh')
+  expect(redis.call('PTTL', 'e')).between(1, HOUR)
+  expect(redis.call('EXISTS', 'l')).equals(0)
+end)
