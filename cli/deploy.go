@@ -164,6 +164,9 @@ func (a *App) changes(c *cli.Context, p *project.Project, primaries []*deployTar
 		showChange(a.Out, lib, primaries[0].libraries[lib.Name], c.Bool("diff"))
 	}
 	showScripts(a.Out, scripts)
+	if len(scripts) > 0 {
+		warnOfNames(a.Out, p.Scripts)
+	}
 	if !primaries[0].redis {
 		warnOfOrphans(a.Out, primaries[0].conn, changed)
 	}

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/luasource"
 	"github.com/evald/evald/project"
 )
 
@@ -57,6 +58,24 @@ func (s *deployTarget) loadedScripts(scripts []project.File) map[string]bool {
 		loaded[f.Path] = names[f.SHA1()] == f.ScriptName()
 	}
 	return loaded
+}
+
+// warnOfNames points out the scripts that statistics cannot tell apart, or that do not get their @name.
+func warnOfNames(w io.Writer, scripts []project.File) {
+	byName, bySource := map[string]project.File{}, map[string]project.File{}
+	for _, f := range scripts {
+		name, wanted := f.ScriptName(), luasource.HeadingOf(f.Source).Name
+		if other, ok := bySource[f.Source]; ok {
+			fmt.Fprintf(w, "warning: %s has the same text as %s, so both are called %s\n", f.Path, other.Path, other.ScriptName())
+			continue
+		}
+		if other, ok := byName[name]; ok {
+			fmt.Fprintf(w, "warning: %s and %s are both called %s: give one an @name\n", other.Path, f.Path, name)
+		} else if wanted != "" && wanted != name {
+			fmt.Fprintf(w, "warning: %s is called %s, because another script wants the name %s too\n", f.Path, name, wanted)
+		}
+		byName[name], bySource[f.Source] = f, f
+	}
 }
 
 func showScripts(w io.Writer, scripts []project.File) {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/base/textfile"
+	"github.com/evald/evald/internal/luasource"
 	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/internal/tool/replay"
 	"github.com/evald/evald/project"
@@ -65,12 +66,16 @@ func (a *App) replay(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
+	name, given := p.Name, c.Args().First()
+	if isSHA1 := len(name) == 40 && luasource.IsHex(name); isSHA1 && !luasource.IsHex(given) { // a recording has only a script's SHA1
+		name = given
+	}
 	conn, verdict := replay.Serve(p)
 	defer conn.Close()
 	defer context.AfterFunc(c.Context, func() { conn.Close() })()
 	d := &debugScreen{App: a, conn: conn, replies: bufio.NewReader(conn), in: textfile.NewLines(a.In),
-		terminal: isTerminal(a.In) && isTerminal(a.Out), lines: debugLines{own: p.Name},
-		title: reply.Harmless(fmt.Sprintf("%s failed at %s UTC: %s", p.Name, p.Time.UTC().Format("2006-01-02 15:04:05.000"),
+		terminal: isTerminal(a.In) && isTerminal(a.Out), lines: debugLines{own: name},
+		title: reply.Harmless(fmt.Sprintf("%s failed at %s UTC: %s", name, p.Time.UTC().Format("2006-01-02 15:04:05.000"),
 			p.Error)) + "\n"}
 	if err := d.run("start"); err != nil || !d.replied {
 		return err
@@ -119,7 +124,10 @@ func newestRecorded(ctx context.Context, e endpoint, name string) (at endpoint, 
 			}
 		}
 	}
-	if id == "" {
+	if id == "" && len(servers) > 1 {
+		err = fmt.Errorf("no recorded failure: use SCRIPT RECORD %s ON on the leader of each of the %d shards, and wait for the next one",
+			name, len(servers))
+	} else if id == "" {
 		err = fmt.Errorf("no recorded failure: use SCRIPT RECORD %s ON, and wait for the next one", name)
 	}
 	return at, id, err

@@ -34,8 +34,8 @@ type deployment struct {
 // scriptNames has the deployments. It is the engine.RowSource of their rows.
 type scriptNames struct {
 	bySHA      map[string]deployment
-	byCode     map[luasource.Fingerprint]*script // the newest deployed script; nil until it is needed
-	generation int                               // counts the changes
+	byCode     map[luasource.Fingerprint][]*script // the deployed scripts, newest first; nil until it is needed
+	generation int                                 // counts the changes
 }
 
 func (n *scriptNames) changed() { n.byCode, n.generation = nil, n.generation+1 }
@@ -90,7 +90,7 @@ func (r *Runtime) identify(s *script) *identity {
 	}
 	id.generation, id.original, id.mapped = r.names.generation, s, false
 	if _, deployed := r.names.bySHA[s.sha]; !deployed && len(r.names.bySHA) > 0 {
-		id.original = cmp.Or(r.deployedCode()[s.fingerprint()], s)
+		id.original = r.originalOf(s)
 	}
 	if id.deployment = r.names.bySHA[id.original.sha]; id.name == "" {
 		id.name = id.Name
@@ -114,21 +114,39 @@ func (s *script) fingerprint() luasource.Fingerprint {
 }
 
 // deployedCode returns the deployed scripts by fingerprint. Ties go to the lower SHA1, so that all nodes agree.
-func (r *Runtime) deployedCode() map[luasource.Fingerprint]*script {
+func (r *Runtime) deployedCode() map[luasource.Fingerprint][]*script {
 	n := &r.names
 	if n.byCode != nil {
 		return n.byCode
 	}
-	n.byCode = map[luasource.Fingerprint]*script{}
-	for sha, d := range n.bySHA {
+	n.byCode = map[luasource.Fingerprint][]*script{}
+	for sha := range n.bySHA {
 		if s := r.scripts.bySHA[sha]; s != nil {
-			other := n.byCode[s.fingerprint()]
-			if other == nil || cmp.Or(cmp.Compare(d.at, n.bySHA[other.sha].at), strings.Compare(other.sha, sha)) > 0 {
-				n.byCode[s.fingerprint()] = s
-			}
+			n.byCode[s.fingerprint()] = append(n.byCode[s.fingerprint()], s)
 		}
 	}
+	for _, list := range n.byCode {
+		slices.SortFunc(list, func(a, b *script) int {
+			return cmp.Or(cmp.Compare(n.bySHA[b.sha].at, n.bySHA[a.sha].at), strings.Compare(a.sha, b.sha))
+		})
+	}
 	return n.byCode
+}
+
+// originalOf returns the deployed script of which s is a copy, or else s. If scripts of different names have its code, the first comment
+// decides. If that does not, s has no original: a wrong name would mislead.
+func (r *Runtime) originalOf(s *script) *script {
+	candidates := r.deployedCode()[s.fingerprint()]
+	alike := slices.DeleteFunc(slices.Clone(candidates), func(c *script) bool { return c.heading().Heading != s.heading().Heading })
+	if len(alike) > 0 {
+		candidates = alike
+	}
+	names := r.names.bySHA
+	otherName := func(c *script) bool { return names[c.sha].name != names[candidates[0].sha].name }
+	if candidates == nil || slices.ContainsFunc(candidates, otherName) {
+		return s
+	}
+	return candidates[0]
 }
 
 // origin returns the place in the original files of a line of a script.

@@ -72,7 +72,7 @@ export function open(main, [db = '0']) {
     let next = performance.now() + 1000;
     on.disabled = true;
     do {
-      const scan = ['SCAN', cursor, 'COUNT', 500], [reply, sorted] = await run([scan, [...scan, 'TYPE', 'zset']], Number(db));
+      const scan = ['SCAN', cursor, 'COUNT', 250], [reply, sorted] = await run([scan, [...scan, 'TYPE', 'zset']], Number(db));
       if (closed) return;
       if (reply instanceof Reply) throw reply;
       cursor = reply[0];

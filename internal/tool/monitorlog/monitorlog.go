@@ -21,7 +21,7 @@ const (
 	ofConnection   = "connection, transaction or subscription"
 	blocking       = "blocking"
 	repeatedAsEval = "EVALSHA repeated as EVAL"
-	incomplete     = "incomplete last line"
+	incomplete     = "incomplete first or last line"
 	unknownScript  = "EVALSHA of an unknown script"
 )
 
@@ -41,7 +41,7 @@ var entry = regexp.MustCompile(`^\+?\d+\.\d+ \[(\d+) (.*?)\] "`)
 // Read reads a log. commands tells which of them are administrative or block. An error names its line.
 func Read(r io.Reader, commands *command.Table) (*Log, error) {
 	l := &Log{Skipped: map[string]int{}, Databases: map[string]bool{}, texts: map[string]string{}, previous: map[string]int{}}
-	var malformed error // it is tolerated in the last line, which Ctrl-C may have cut off
+	var malformed error // it is tolerated in the first and the last line, which tail or Ctrl-C may have cut
 	lines := textfile.NewLines(r)
 	for number := 1; ; number++ {
 		line, err := lines.Next()
@@ -53,10 +53,13 @@ func Read(r io.Reader, commands *command.Table) (*Log, error) {
 		if line = strings.TrimSpace(line); line == "" || strings.TrimPrefix(line, "+") == "OK" {
 			continue
 		}
-		if malformed != nil {
+		isEntry := l.add(line, commands)
+		if malformed != nil && (number > 2 || !isEntry) {
 			return nil, malformed
+		} else if malformed != nil {
+			l.Skipped[incomplete]++
 		}
-		if !l.add(line, commands) {
+		if malformed = nil; !isEntry {
 			malformed = fmt.Errorf("line %d is not from MONITOR: %.60q", number, line)
 		}
 	}

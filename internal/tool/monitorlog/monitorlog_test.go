@@ -88,6 +88,13 @@ func TestOtherFilesAreRefused(t *testing.T) {
 	}
 }
 
+func TestLogCutAtBothEnds(t *testing.T) {
+	l, err := Read(strings.NewReader("et\" \"a\"\n1.0 [0 a:1] \"get\" \"a\"\n1.0 [0"), table())
+	if err != nil || len(l.requests) != 1 || l.Skipped[incomplete] != 2 {
+		t.Errorf("%+v, %v", l, err)
+	}
+}
+
 func FuzzRead(f *testing.F) {
 	f.Add("1.0 [0 a:1] \"evalsha\" \"x\" \"0\"\n1.0 [0 a:1] \"eval\" \"\" \"0\"\n1.0 [0 a:1] \"fcall\"\n1.0 [0 a:1] \"xread\"")
 	commands := table()
