@@ -52,7 +52,10 @@ const (
 const smallValue = 8 << 10 // bytes
 
 func dump(c *Ctx) error {
-	payload, ok := c.DB.Dump(c.Args[1])
+	payload, ok, err := c.DB.Export(c.Args[1])
+	if err != nil {
+		return Error("ERR " + err.Error())
+	}
 	bulkOrNil(c, payload, ok)
 	return nil
 }
@@ -118,9 +121,9 @@ func restore(c *Ctx) error {
 		codecs = codecs.ForPrimary(c.Args[3])
 	}
 	// As for any command, what is not much larger than the request is covered by the check before the call.
-	v, err := codecs.DecodeWithin(c.Args[3], func(bytes int64) bool {
+	v, err := codecs.DecodeInSteps(c.Args[3], func(bytes int64) bool {
 		return bytes <= int64(2*len(c.Args[3])+smallValue) || c.KS.Replaying || c.Env.Fits == nil || c.Env.Fits(bytes, bytes)
-	})
+	}, c.KS.YieldPoint)
 	switch {
 	case err == rdb.ErrTooLarge:
 		return errDumpSize

@@ -26,7 +26,7 @@ type snapshot struct {
 // cost is what a function, a script or a command has cost in the last minute.
 type cost struct {
 	Name   string  `json:"name"`
-	Label string `json:"label"` // what people call it
+	Label  string  `json:"label"`  // what people call it
 	Script bool    `json:"script"` // or function
 	Calls  float64 `json:"calls"`  // a second
 	Share  float64 `json:"share"`  // of the loop's time, 0 to 1

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/evald/evald/engine/chunked"
+	"github.com/evald/evald/engine/rdb"
 )
 
 // Suspending and resuming execution units, and detecting conflicts with them. It runs on the goroutine that owns the keyspace.
@@ -45,6 +46,7 @@ type Suspended struct {
 	objects  int64  // bytes of all objects when it was suspended
 	walks    walks
 	rowBuf   rowBuffers
+	dumper   rdb.Writer
 	detached bool // the unit's touches are separated from those of the turn
 }
 
@@ -302,6 +304,7 @@ func (a *Suspended) swap(ks *Keyspace) {
 	ks.reads, a.reads = a.reads, ks.reads
 	ks.walks, a.walks = a.walks, ks.walks
 	ks.rowBuf, a.rowBuf = a.rowBuf, ks.rowBuf
+	ks.dumper, a.dumper = a.dumper, ks.dumper
 }
 
 // Resume continues the unit that was suspended last. No other unit may be running.

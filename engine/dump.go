@@ -15,16 +15,35 @@ import (
 
 // DUMP and RESTORE: one value as Redis serialises it.
 
-// Dump returns the payload of key's value, valid until the next call; false if the key does not exist.
+// Dump is Export, but ignores the failure of a module's save callback. The payload then has evald's own format.
 func (db *DB) Dump(key []byte) ([]byte, bool) {
-	e := db.findRead(key)
-	if e == nil {
-		return nil, false
-	}
-	return db.dumpEntry(key, e), true
+	payload, ok, _ := db.Export(key)
+	return payload, ok
 }
 
-func (db *DB) dumpEntry(key []byte, e entry) []byte {
+// Export returns the payload of key's value, valid until the unit's next call; false if the key does not exist.
+func (db *DB) Export(key []byte) ([]byte, bool, error) {
+	e := db.findRead(key)
+	if e == nil {
+		return nil, false, nil
+	}
+	payload, err := db.dumpEntry(key, e)
+	return payload, true, err
+}
+
+// dumpEntry returns a payload even with an error: see ModuleCodecs.dump.
+func (db *DB) dumpEntry(key []byte, e entry) ([]byte, error) {
+	if entryKind(e).Type() != TypeModule {
+		return db.dumpBuiltIn(key, e), nil
+	}
+	m, yield := db.moduleAt(key, e), noYield
+	if m.o != nil { // an inline value may move while other units run
+		yield = db.ks.YieldPoint
+	}
+	return db.ks.Codecs.dump(&m, &db.ks.dumper, yield)
+}
+
+func (db *DB) dumpBuiltIn(key []byte, e entry) []byte {
 	w, v := &db.ks.dumper, value{db: db, key: key, e: e}
 	switch entryKind(e).Type() {
 	case TypeString:
@@ -55,9 +74,6 @@ func (db *DB) dumpEntry(key []byte, e entry) []byte {
 	case TypeList:
 		l := List{v}
 		return w.List(func(f func([]byte) bool) { l.Walk(0, l.Len(), false, f) }, db.ks.Limits.ListMaxListpackSize)
-	case TypeModule:
-		m := db.moduleAt(key, e)
-		return w.Module(db.ks.Codecs.save(&m))
 	default:
 		return w.Stream((&Stream{value: v}).Data())
 	}

@@ -18,6 +18,9 @@ type Feed struct {
 	Rows    [][]byte // named rows, see TouchRow; a name may repeat
 	Records [][]byte // hidden records, see AppendRecord; a name may repeat
 
+	// Transfers may be applied before Keys, in their order. Then the Keys that are Transferred need only their expiry.
+	Transfers []Transfer
+
 	ks    *Keyspace
 	index map[uint64]int // key hash to position in Keys; empty while there are few
 }
@@ -39,8 +42,13 @@ type Change struct {
 
 	// Covered is set if the Commands of one key account for several keys, including this one. See NoteEffects.
 	Covered bool
+	// NewExpiry is set if the expiry of a big module value may have changed, which Commands do not account for.
+	NewExpiry bool
+	// Transferred is set for the target of one of the feed's Transfers.
+	Transferred bool
 
 	made          bool // it was created, perhaps after a removal
+	edited        bool // the contents of its object have changed
 	patchable     bool // moduleTouches has all changes of a module's value
 	moduleTouches []*touch
 	unexplained   int // touches of the key that no command accounts for
@@ -74,10 +82,17 @@ func (f *Feed) Read(first int) int {
 	f.Swaps, f.Flushed, f.Keys, f.Rows, f.Records = f.Swaps[:0], f.Flushed[:0], f.Keys[:0], f.Rows[:0], f.Records[:0]
 	clear(f.index)
 	var notes []*touch
+	var transfers []*transferNote
+	f.Transfers = nil
 	joint := false
 	for i := ks.unit.first + first; i < ks.turn.touches.Len(); i++ {
 		t := ks.turn.touches.At(i)
 		f.readKey(t)
+		if n, ok := t.undo.(*transferNote); ok {
+			if c := f.change(n.src, n.from, true); c.unexplained == 0 && !c.NewExpiry {
+				transfers = append(transfers, n)
+			}
+		}
 		if n, ok := t.undo.(*notedCommand); ok {
 			if notes, joint = append(notes, t), joint || n.touched != nil; n.touched == nil {
 				c := f.change(ks.byID[t.db], n.key, true)
@@ -104,6 +119,9 @@ func (f *Feed) Read(first int) int {
 			c.readObject(t)
 		}
 	}
+	if notes == nil { // a command may have read a key before its transfer
+		f.keepTransfers(transfers)
+	}
 	f.numberSwaps()
 	f.keep((*Change).finish)
 	return ks.UnitTouches()
@@ -124,7 +142,7 @@ func (db *DB) NoteCommand(args [][]byte, first int) { db.NoteCommands([][][]byte
 func (db *DB) NoteCommands(commands [][][]byte, first int) {
 	ks, n := db.ks, &notedCommand{commands: commands, key: commands[0][1]}
 	for i := ks.unit.first + first; i < ks.turn.touches.Len(); i++ {
-		if kind := ks.turn.touches.At(i).kind; kind == touchEntry || kind == touchModified {
+		if t := ks.turn.touches.At(i); (t.kind == touchEntry || t.kind == touchModified) && !t.expiry {
 			n.touches++
 		}
 	}
@@ -153,7 +171,9 @@ func (f *Feed) readKey(t *touch) {
 			return
 		}
 		c := f.change(ks.byID[t.db], ks.span(t.name), !t.made)
-		c.unexplained++
+		if c.NewExpiry = c.NewExpiry || t.expiry; !t.expiry {
+			c.unexplained++
+		}
 		c.Whole, c.made = c.Whole || t.made || t.had, c.made || t.made
 		c.Header = c.Header || t.kind == touchEntry
 		c.Quiet = c.Quiet && (t.mute || t.kind == touchAside)
@@ -171,6 +191,7 @@ func (f *Feed) readKey(t *touch) {
 }
 
 func (c *Change) readObject(t *touch) {
+	c.edited = true
 	switch ks := c.db.ks; {
 	case c.Whole:
 	case t.kind == touchBuffer, t.kind == touchElement && isModule(ks.objects.at(t.obj).v):
@@ -316,7 +337,8 @@ func (c *Change) Dump() []byte {
 	ks := c.db.ks
 	defer func(onRest func()) { ks.OnRest = onRest }(ks.OnRest)
 	ks.OnRest = nil
-	return c.db.dumpEntry(c.Key, c.e)
+	payload, _ := c.db.dumpEntry(c.Key, c.e) // a codec logs its failures
+	return payload
 }
 
 // Text returns a string. The bytes lie in the keyspace, or in scratch.

@@ -12,7 +12,7 @@ func (db *DB) NoteEffects(commands [][][]byte, first int) {
 	ks, n := db.ks, &notedCommand{commands: commands}
 	for i := ks.unit.first + first; i < ks.turn.touches.Len(); i++ {
 		switch t := ks.turn.touches.At(i); {
-		case t.kind != touchEntry && t.kind != touchModified || t.db == hiddenID:
+		case t.kind != touchEntry && t.kind != touchModified || t.db == hiddenID || t.expiry:
 		case t.db != uint8(db.id):
 			return
 		default:

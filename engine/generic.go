@@ -93,7 +93,11 @@ func (db *DB) SetExpire(key []byte, at int64) {
 	if e == nil {
 		panic("engine: SetExpire of an absent key")
 	}
+	first, kind := db.ks.turn.touches.Len(), entryKind(e)
 	db.setExpire(db.change(db.upgrade(key, e)), at)
+	if kind == kindModuleBig {
+		db.ks.markExpiry(first)
+	}
 	db.ks.stats.Dirty++
 }
 
@@ -115,6 +119,7 @@ func (db *DB) transfer(from []byte, dst *DB, to []byte) {
 	}
 	if entryKind(e).big() {
 		db.ks.addsTerms(db.ks.objects.at(entryObject(e)).v)
+		db.noteTransfer(from, e, dst, to)
 	}
 	if old := dst.find(to); old != nil {
 		dst.remove(to, old)
@@ -301,7 +306,9 @@ func (db *DB) InspectLeft(key []byte) (in Info, dump int, ok bool) {
 	if e == nil {
 		return Info{}, 0, false
 	}
-	return db.describe(e), len(db.dumpEntry(key, e)), true
+	in = db.describe(e)
+	payload, _ := db.dumpEntry(key, e)
+	return in, len(payload), true
 }
 
 func (db *DB) describe(e entry) Info {

@@ -14,13 +14,17 @@ import (
 // ModuleCodec converts between the buffers of a type and the fields that its Redis module stores. Background saves
 // call it too, so it must be safe for concurrent use.
 type ModuleCodec struct {
-	// Save must not change m. The fields may alias its buffers. If Save fails, the value is written in evald's own format.
+	// Save must not change m. The fields may alias its buffers.
 	Save func(m *ModuleValue) (rdb.ModuleData, error)
 	// Load validates untrusted fields and returns a value made by NewModuleValue.
 	Load func(d rdb.ModuleData) (*ModuleValue, error)
 	// LoadWithin is optional. It is Load for a type whose values can be much larger than their fields: it fails rather than
 	// let the value grow to a size that fits refuses.
 	LoadWithin func(d rdb.ModuleData, fits func(bytes int64) bool) (*ModuleValue, error)
+	// Write and Read are optional. They are Save and LoadWithin without a list of all fields. Write calls out.BeginModule and
+	// out.ModuleField. Both call yield as they go, which may panic. fits may be nil.
+	Write func(m *ModuleValue, out *rdb.Writer, yield func(bytes int)) error
+	Read  func(in *rdb.ModuleReader, fits func(bytes int64) bool, yield func(bytes int)) (*ModuleValue, error)
 	// Copy is optional. It adjusts the value that COPY or RESTORE has made, before that gets its key. restoredAs is the key of a
 	// RESTORE, and nil for COPY.
 	Copy func(m *ModuleValue, restoredAs []byte) error
@@ -65,25 +69,49 @@ func CanHaveCodec(name string) bool {
 	return len(name) == rdb.ModuleNameLength && name != rawModuleType && err == nil
 }
 
-func (c ModuleCodecs) save(m *ModuleValue) rdb.ModuleData {
-	h := m.header()
-	if codec, ok := c[string(h.name())]; ok {
-		if d, err := codec.Save(m); err == nil {
-			return d
-		}
+func noYield(int) {}
+
+// dump returns the payload of a value. If its codec fails, it returns the cause, and a payload in evald's own format.
+func (c ModuleCodecs) dump(m *ModuleValue, w *rdb.Writer, yield func(bytes int)) ([]byte, error) {
+	name := string(m.header().name())
+	codec, ok := c[name]
+	if !ok {
+		return dumpRaw(m, w, yield), nil
 	}
-	d := rdb.ModuleData{Name: rawModuleType, Fields: []rdb.ModuleField{{Tag: rdb.StringField, String: h[:h.size()]}}}
+	payload, err := codec.dump(m, w, yield)
+	if err != nil {
+		return dumpRaw(m, w, yield), fmt.Errorf("the save callback of %s failed: %w", name, err)
+	}
+	return payload, nil
+}
+
+func (c ModuleCodec) dump(m *ModuleValue, w *rdb.Writer, yield func(bytes int)) ([]byte, error) {
+	if c.Write == nil {
+		d, err := c.Save(m)
+		return w.Module(d), err
+	}
+	if err := c.Write(m, w, yield); err != nil {
+		return nil, err
+	}
+	return w.EndModule(), nil
+}
+
+func dumpRaw(m *ModuleValue, w *rdb.Writer, yield func(bytes int)) []byte {
+	h := m.header()
+	w.BeginModule(rawModuleType, 0)
+	w.ModuleField(rdb.ModuleField{Tag: rdb.StringField, String: h[:h.size()]})
+	record := func(id uint64, b []byte) {
+		w.ModuleField(rdb.ModuleField{Tag: rdb.IntField, Int: id})
+		w.ModuleField(rdb.ModuleField{Tag: rdb.StringField, String: b})
+		yield(len(b))
+	}
 	for id, b := range m.Buffers() {
-		d.Fields = append(d.Fields, rdb.ModuleField{Tag: rdb.IntField, Int: uint64(id)},
-			rdb.ModuleField{Tag: rdb.StringField, String: b})
+		record(uint64(id), b)
 	}
 	for id, x := range m.Maps() {
-		x.pack(1<<20, func(p packedMap) {
-			d.Fields = append(d.Fields, rdb.ModuleField{Tag: rdb.IntField, Int: mapRecord + uint64(id)},
-				rdb.ModuleField{Tag: rdb.StringField, String: p})
-		})
+		x.pack(1<<20, func(p packedMap) { record(mapRecord+uint64(id), p) })
 	}
-	return d
+	return w.EndModule()
 }
 
 // Decode is rdb.DecodePacked for DB.Restore: it also converts a module's value. A type without a codec gives an
@@ -93,36 +121,50 @@ func (c ModuleCodecs) Decode(payload []byte) (rdb.Value, error) { return c.Decod
 // DecodeWithin is Decode, but fails with rdb.ErrTooLarge if fits refuses the expanded size of the payload, or the size of
 // a module's value. fits may be nil.
 func (c ModuleCodecs) DecodeWithin(payload []byte, fits func(bytes int64) bool) (rdb.Value, error) {
-	v, err := rdb.DecodeWithin(payload, fits)
+	return c.DecodeInSteps(payload, fits, noYield)
+}
+
+// DecodeInSteps is DecodeWithin for a unit: it calls yield while it converts a module's value.
+func (c ModuleCodecs) DecodeInSteps(payload []byte, fits func(bytes int64) bool, yield func(bytes int)) (rdb.Value, error) {
+	v, err := rdb.DecodeLazily(payload, fits, yield)
 	if err != nil || v.Kind != rdb.Module {
 		return v, err
 	}
 	codec, ok := c[v.Module.Name]
 	if v.Module.Name == rawModuleType {
-		codec.Load = c.loadRaw
+		codec.Load = func(d rdb.ModuleData) (*ModuleValue, error) { return c.loadRaw(d, yield) }
 	} else if !ok {
 		return v, rdb.UnsupportedError{What: "a value of the module type " + v.Module.Name}
 	}
-	if v.Loaded, err = codec.load(*v.Module, fits); err != nil && err != rdb.ErrFormat && err != rdb.ErrTooLarge {
+	if v.Loaded, err = codec.load(v.Module, fits, yield); err != nil && err != rdb.ErrFormat && err != rdb.ErrTooLarge {
 		err = codecError{v.Module.Name, err}
 	}
 	return v, err
 }
 
-func (c ModuleCodec) load(d rdb.ModuleData, fits func(bytes int64) bool) (m *ModuleValue, err error) {
-	if fits == nil {
-		return c.Load(d)
-	}
-	refused := false
-	if c.LoadWithin == nil {
-		m, err = c.Load(d)
-	} else {
-		m, err = c.LoadWithin(d, func(bytes int64) bool {
+// load fills the fields of d, unless the codec reads them one by one.
+func (c ModuleCodec) load(d *rdb.ModuleData, fits func(bytes int64) bool, yield func(bytes int)) (m *ModuleValue, err error) {
+	refused, within := false, fits
+	if fits != nil {
+		within = func(bytes int64) bool {
 			refused = refused || !fits(bytes)
 			return !refused
-		})
+		}
 	}
-	if refused || err == nil && !fits(m.o.memory()) {
+	if c.Read == nil {
+		if *d, err = d.Reader().All(); err != nil {
+			return nil, err
+		}
+	}
+	switch {
+	case c.Read != nil:
+		m, err = c.Read(d.Reader(), within, yield)
+	case c.LoadWithin != nil && fits != nil:
+		m, err = c.LoadWithin(*d, within)
+	default:
+		m, err = c.Load(*d)
+	}
+	if refused || err == nil && fits != nil && !fits(m.o.memory()) {
 		return nil, rdb.ErrTooLarge
 	}
 	return m, err
@@ -177,7 +219,7 @@ func (e codecError) Error() string {
 }
 func (codecError) Is(target error) bool { return target == rdb.ErrFormat }
 
-func (c ModuleCodecs) loadRaw(d rdb.ModuleData) (*ModuleValue, error) {
+func (c ModuleCodecs) loadRaw(d rdb.ModuleData, yield func(bytes int)) (*ModuleValue, error) {
 	if d.Version != 0 || len(d.Fields)%2 == 0 || !typeHeader(d.Fields[0].String).valid() {
 		return nil, rdb.ErrFormat
 	}
@@ -188,6 +230,7 @@ func (c ModuleCodecs) loadRaw(d rdb.ModuleData) (*ModuleValue, error) {
 			len(f[1].String) > MaxModuleBuffer {
 			return nil, rdb.ErrFormat
 		}
+		yield(len(f[1].String))
 		switch id, b := f[0].Int, f[1].String; {
 		case id < mapRecord:
 			m.o.fill(uint32(id), b)

@@ -90,6 +90,51 @@ func (o *moduleObject) changedReserved(key, value []byte, added int) {
 		s.tellIndex(id, value)
 	}
 	o.used += s.memory()
+	o.askForIndexes()
+}
+
+func (s *vectorSet) lacksIndex() bool {
+	return s.index == nil && s.count >= reserved.MinIndexed && s.indexBytes > 0
+}
+
+// askForIndexes notes a stored value that has a large set without an index.
+func (o *moduleObject) askForIndexes() {
+	for i := range o.vectors {
+		if t := o.table; t != nil && o.vectors[i].lacksIndex() {
+			if t.unindexed == nil {
+				t.unindexed = map[*moduleObject]struct{}{}
+			}
+			t.unindexed[o] = struct{}{}
+		}
+	}
+}
+
+// LacksVectorIndexes reports whether StartVectorIndexes may have work.
+func (ks *Keyspace) LacksVectorIndexes() bool { return len(ks.objects.unindexed) > 0 }
+
+// UnindexedVectors returns the number of vectors in large sets without an index.
+func (ks *Keyspace) UnindexedVectors() (n int) {
+	for o := range ks.objects.unindexed {
+		for i := range o.vectors {
+			if o.vectors[i].lacksIndex() {
+				n += o.vectors[i].count
+			}
+		}
+	}
+	return n
+}
+
+// StartVectorIndexes gives an index to the large sets of one value that lack it. start is as for ModuleValue.VectorIndex.
+func (ks *Keyspace) StartVectorIndexes(start func(entries ModuleMap, set byte) VectorIndex) {
+	for o := range ks.objects.unindexed {
+		delete(ks.objects.unindexed, o)
+		for i := range o.vectors {
+			if s := &o.vectors[i]; s.lacksIndex() {
+				s.index = start((&ModuleValue{o: o}).Map(reserved.Map), s.number)
+			}
+		}
+		return
+	}
 }
 
 // hasReserved reports whether the value has a deadline or vectors. Their keys sort last.

@@ -70,7 +70,8 @@ type objectTable struct {
 	strings   stringPool
 	terms     termIndex
 	deadlines deadlineQueue
-	protected map[uint32]struct{} // indexes of the objects of protected keys
+	unindexed map[*moduleObject]struct{} // see askForIndexes
+	protected map[uint32]struct{}        // indexes of the objects of protected keys
 }
 
 // maxObject is the highest id of an object. The upper 16 bits of an id are the number of the group that made
@@ -133,10 +134,12 @@ func (t *objectTable) attach(v object, slot uint32, add bool) {
 	if add {
 		o.table, o.slot, o.due = t, slot, 0
 		t.deadlines.schedule(o, o.deadline)
+		o.askForIndexes()
 		return
 	}
 	t.deadlines.schedule(o, 0)
 	o.table = nil
+	delete(t.unindexed, o)
 	o.closeIndexes()
 }
 

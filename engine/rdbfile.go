@@ -4,6 +4,7 @@ package engine
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
@@ -37,10 +38,10 @@ func (ks *Keyspace) writeRDB(w *rdb.FileWriter, owned *slots.Set) (err error) {
 				expire = entryExpire(e)
 			}
 			key := entryKey(e)
-			payload := db.dumpEntry(key, e)
+			payload, cause := db.dumpEntry(key, e)
 			if entryKind(e).Type() != TypeString { // any string loads
 				if _, err = ks.Codecs.Decode(payload); err != nil {
-					err = fmt.Errorf("key %.80q of database %d could not be loaded again: %w", key, db.index, err)
+					err = fmt.Errorf("key %.80q of database %d could not be loaded again: %w", key, db.index, cmp.Or(cause, err))
 					return false
 				}
 			}

@@ -43,6 +43,7 @@ type touch struct {
 	single  bool   // removed object: its only row is the prefix itself, so it needs no range delete
 	cause   Cause  // see blame
 	obj     uint32 // object index
+	expiry  bool   // entry of a big module value: only its expiry changes
 	encoded bool   // Prepare has dealt with its row
 	id      uint64 // object id; swap: id of the other database
 	name    span   // key, element or row name

@@ -32,8 +32,8 @@ func CreateModule(dir string) (files []string, err error) {
 
 // builtinNames are the server's own types, ACL categories and prefixes of commands. TestNewModulesCoexist checks the categories.
 const builtinNames = `admin all array bf bitmap blocking bloom cf cms connection cuckoo dangerous fast ft geo hash hyperloglog json
-	keyspace list module none pubsub ratelimit read scripting search set slow sortedset stream string tdigest timeseries topk
-	transaction ts vectorset write zset`
+	keyspace list module none pubsub r r64 ratelimit read reroaring roaring roaring64 scripting search set slow sortedset stream string
+	tdigest timeseries topk transaction ts vectorset write zset`
 
 // moduleName returns a library's name, changed if necessary so that a type, its commands and their ACL category can have it.
 func moduleName(library string) string {

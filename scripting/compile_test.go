@@ -94,7 +94,7 @@ func TestRDBCallbacksFollowLuaCompile(t *testing.T) {
 	for _, mode := range []lua.Compile{lua.CompileNothing, lua.CompileLibraries} {
 		w.r.SetCompile(mode)
 		var info lua.CompilerInfo
-		err := k.run(0, func(_ *module.API, c *lua.Call, typ *module.Type) {
+		err := k.run(0, func(int) {}, func(_ *module.API, c *lua.Call, typ *module.Type) {
 			for _, f := range typ.Callbacks() {
 				if !f.IsNil() {
 					c.Call1(f)

@@ -167,8 +167,9 @@ func (ms *modules) callNested(c *command.Ctx, cmd *customCommand) error {
 	if ms.opt.Mark != nil {
 		mark = ms.opt.Mark()
 	}
-	outer := ms.enterNested(cmd)
+	outer, settings := ms.enterNested(cmd), ms.state.TakeSettings()
 	results := outer.native.CallMulti(ms.state.Global("xpcall"), ms.body, ms.errorHandler)
+	ms.state.RestoreSettings(settings)
 	ok, v := ms.leaveNested(&outer, results)
 	if ok && !f.Blocked {
 		ks.Release(save)

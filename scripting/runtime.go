@@ -25,6 +25,8 @@ type Options struct {
 	Env *command.Env
 	// Log writes a redis.log message to the server's log; level is 0 (debug) to 3 (warning).
 	Log func(level int, msg string)
+	// Warn, if set, logs a warning. Any goroutine may call it.
+	Warn func(msg string, attributes ...any)
 	// ReplicatesCommands, if set, reports whether a replica needs the commands that modules name for their changes.
 	ReplicatesCommands func() bool
 	// Failed, if set, hears of every run that ends with an error which the code did not return itself.

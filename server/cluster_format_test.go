@@ -10,7 +10,7 @@ import (
 // A leader must be able to serve and export every value, so a type needs the format of the release that first bundled it.
 func TestBundledTypesHaveAFormat(t *testing.T) {
 	since := map[string]byte{"ReJSON-RL": 6, "MBbloom--": 6, "MBbloomCF": 6, "CMSk-TYPE": 6, "TopK-TYPE": 6, "TDIS-TYPE": 6, "TSDB-TYPE": 7,
-		"array": 8, "vectorset": 8, "trietype0": 8}
+		"array": 8, "vectorset": 8, "trietype0": 8, "reroaring": 9, "roaring64": 9}
 	for name := range Commands().Codecs() {
 		if got := storeformat.OfType(name); got != since[name] {
 			t.Errorf("type %s has format %d, want %d: a new type belongs in storeformat.OfType and in this test", name, got, since[name])

@@ -173,7 +173,11 @@ func (m *migration) send(x *command.Ctx, t net.Conn, keys [][]byte) (taken [][]b
 	}
 	out = out[:0]
 	for _, key := range keys {
-		out = m.appendRestore(out, x, key)
+		payload, _, err := x.DB.Export(key)
+		if err != nil {
+			return nil, command.Error("ERR " + err.Error())
+		}
+		out = m.appendRestore(out, x, key, payload)
 	}
 	if err := w.write(out); err != nil {
 		return nil, err
@@ -191,8 +195,7 @@ func (m *migration) send(x *command.Ctx, t net.Conn, keys [][]byte) (taken [][]b
 	return taken, err
 }
 
-func (m *migration) appendRestore(out []byte, x *command.Ctx, key []byte) []byte {
-	payload, _ := x.DB.Dump(key)
+func (m *migration) appendRestore(out []byte, x *command.Ctx, key, payload []byte) []byte {
 	ttl := int64(0)
 	if at, _ := x.DB.Expire(key); at != 0 {
 		ttl = max(1, at-x.KS.Now())

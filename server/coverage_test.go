@@ -54,7 +54,8 @@ func TestSessionsCoverEveryCommand(t *testing.T) {
 		switch {
 		case spec.Do == nil:
 		case spec.Module == "ReJSON": // internal/jsondoc has a check like this
-		case spec.Module == "bf", spec.Module == "timeseries", spec.Module == "array", spec.Module == "vectorset": // and so has tests/modules
+		case spec.Module == "bf", spec.Module == "timeseries", spec.Module == "array", spec.Module == "vectorset",
+			spec.Module == "REDIS-ROARING": // and so has tests/modules
 		case spec.Module == "search": // and internal/search
 		case strings.Contains(name, "trigger"), strings.HasPrefix(name, "tzdata|"): // see tests/triggers
 		case !called[name] && !other:

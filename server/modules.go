@@ -20,7 +20,7 @@ import (
 func (s *Server) modules() []command.Module {
 	list := []command.Module{redisBloom(s.scripts),
 		jsondoc.ReplicatedModule(func() bool { return s.repl.down.backlog != nil }),
-		rediSearch(s.indexes.Module(), s.scripts), redisTimeSeries(s.scripts),
+		rediSearch(s.indexes.Module(), s.scripts), redisTimeSeries(s.scripts), redisRoaring(s.scripts),
 	}
 	for _, name := range modules.Names() { // those that replace no file of Redis
 		if !slices.ContainsFunc(list, func(m command.Module) bool { return m.Name == name }) {
@@ -62,6 +62,12 @@ func redisBloom(r *scripting.Runtime) command.Module {
 	m.Replaces = []string{"redisbloom", "rebloom"}
 	m.Arguments = map[string]string{"error_rate": "bf-error-rate", "initial_size": "bf-initial-size",
 		"cf_max_expansions": "cf-max-expansions"}
+	return m
+}
+
+func redisRoaring(r *scripting.Runtime) command.Module {
+	m := luaModule(r, "REDIS-ROARING")
+	m.Replaces = []string{"redis-roaring", "redis_roaring"}
 	return m
 }
 

@@ -32,6 +32,7 @@ func (s *Server) openScripting() {
 		Version:       reportedVersion(s.config),
 		Zones:         &s.zones.Active,
 		Log:           s.logScript,
+		Warn:          s.opts.Log.Warn,
 		Failed:        s.opts.ScriptFailed,
 		Caller:        s.describeCaller,
 		Slow:          s.noteSlowRun,

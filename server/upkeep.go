@@ -123,10 +123,16 @@ func (h *callbackHost) wakeFailed(f CallbackFailure, log bool) {
 
 func (u *upkeep) fillPhase() phase {
 	return phase{in: ordinary, step: u.fillIndexes,
-		deadline: func() int64 { return dueIf(u.scripts.VectorIndexes().Filling()) }}
+		deadline: func() int64 { return dueIf(u.scripts.VectorIndexes().Filling() || u.startsIndexes()) }}
 }
 
+// startsIndexes reports whether a set of vectors waits for its index.
+func (u *upkeep) startsIndexes() bool { return u.ks.LacksVectorIndexes() && !u.ks.InUnit() }
+
 func (u *upkeep) fillIndexes() {
+	if u.startsIndexes() {
+		u.scripts.VectorIndexes().StartMissing(u.ks)
+	}
 	if indexes := u.scripts.VectorIndexes(); indexes.Filling() {
 		for end := u.nanotime() + int64(fillBudget); indexes.Filling() && u.nanotime() < end; {
 			indexes.Fill()
@@ -143,5 +149,5 @@ func (u *upkeep) info() []any {
 		lag = max(u.ks.Now()-at, 0)
 	}
 	return []any{"wake_deadlines", deadlines, "wake_failing", failing, "wake_lag_ms", lag, "wake_calls", u.calls, "wake_errors", u.errors,
-		"vector_graphs", graphs, "vector_graph_backlog", backlog}
+		"vector_graphs", graphs, "vector_graph_backlog", backlog + u.ks.UnindexedVectors()}
 }

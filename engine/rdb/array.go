@@ -26,19 +26,36 @@ const (
 	maxArrayInteger   = 1<<61 - 1
 )
 
-func (r *decoder) array() Value {
+// arrayState says which fields of an array are still to come.
+type arrayState struct {
+	header []uint64
+	left   int // indexes and elements
+}
+
+func (r *decoder) arrayHeader() arrayState {
 	n, hasCursor := r.count(3), r.length()
 	if n == 0 || hasCursor > 1 {
 		r.fail()
 	}
-	fields := []ModuleField{{Tag: IntField, Int: uint64(n)}, {Tag: IntField, Int: hasCursor}}
+	s := arrayState{[]uint64{uint64(n), hasCursor}, 2 * n}
 	if hasCursor == 1 {
-		fields = append(fields, ModuleField{Tag: IntField, Int: r.length()})
+		s.header = append(s.header, r.length())
 	}
-	for ; n > 0 && !r.bad; n-- {
-		fields = append(fields, ModuleField{Tag: IntField, Int: r.length()}, ModuleField{Tag: StringField, String: r.arrayElement()})
+	return s
+}
+
+func (r *decoder) arrayField(s *arrayState) (f ModuleField, ok bool) {
+	if len(s.header) > 0 {
+		f, s.header = ModuleField{Tag: IntField, Int: s.header[0]}, s.header[1:]
+		return f, true
 	}
-	return Value{Kind: Module, Module: &ModuleData{Name: arrayName, Fields: fields}}
+	if s.left--; s.left < 0 {
+		return f, false
+	}
+	if s.left%2 == 1 {
+		return ModuleField{Tag: IntField, Int: r.length()}, true
+	}
+	return ModuleField{Tag: StringField, String: r.arrayElement()}, true
 }
 
 func (r *decoder) arrayElement() []byte {
@@ -58,26 +75,21 @@ func (r *decoder) arrayElement() []byte {
 	return nil
 }
 
-// array writes fractions as text, which keeps their digits however the reader would print them.
-func (w *Writer) array(fields []ModuleField) []byte {
-	w.begin(typeArray)
-	for _, f := range fields {
-		switch n, isInt := decimal.ParseInt(f.String); {
-		case f.Tag != StringField:
-			w.length(f.Int)
-		case isInt && n >= -maxArrayInteger-1 && n <= maxArrayInteger:
-			w.length(arrayInteger)
-			w.buf = binary.LittleEndian.AppendUint64(w.buf, uint64(n))
-		case len(f.String) <= maxArrayShortText:
-			w.length(arrayShortText)
-			w.string(f.String)
-		default:
-			w.length(arrayText)
-			w.string(f.String)
-		}
+// arrayField writes fractions as text, which keeps their digits however the reader would print them.
+func (w *Writer) arrayField(f ModuleField) {
+	switch n, isInt := decimal.ParseInt(f.String); {
+	case f.Tag != StringField:
+		w.length(f.Int)
+	case isInt && n >= -maxArrayInteger-1 && n <= maxArrayInteger:
+		w.length(arrayInteger)
+		w.buf = binary.LittleEndian.AppendUint64(w.buf, uint64(n))
+	case len(f.String) <= maxArrayShortText:
+		w.length(arrayShortText)
+		w.string(f.String)
+	default:
+		w.length(arrayText)
+		w.string(f.String)
 	}
-	w.buf = appendFooter(w.buf, typeVersion(typeArray))
-	return w.buf
 }
 
 // array finds the end of an array.

@@ -34,11 +34,14 @@ const (
 	valkeyNoExpiry     = ^uint64(0)
 )
 
-// A VersionError says that a file or an intact payload is newer than this package. It matches ErrFooter.
+// isNewer reports whether a version can have encodings that this package does not know.
+func isNewer(version int) bool { return version > maxVersion && version != valkeyVersion }
+
+// A VersionError says that a file or an intact payload needs something of a version that is newer than this package. It matches ErrFooter.
 type VersionError struct{ Version int }
 
 func (e VersionError) Error() string {
-	return fmt.Sprintf("RDB version %d is newer than this release reads: up to %d (Redis 8.10), and %d (Valkey 9.1)",
+	return fmt.Sprintf("RDB version %d is newer than this release reads in full: up to %d (Redis 8.10), and %d (Valkey 9.1)",
 		e.Version, maxVersion, valkeyVersion)
 }
 
@@ -84,6 +87,11 @@ func (w *Writer) Convert(payload []byte, to Dialect) ([]byte, error) {
 	kind, from := b[0], dialectOf(PayloadVersion(payload))
 	if kind == typeArray && from == Redis && to == Valkey {
 		return nil, UnsupportedError{"in Valkey, an array"}
+	}
+	if isNewer(PayloadVersion(payload)) { // only what is known may get a lower version
+		if _, err := DecodeLazily(payload, nil, func(int) {}); err != nil {
+			return nil, err
+		}
 	}
 	// Redis uses its newest stream type even for a stream that needs nothing of it.
 	if kind >= firstDivergentType && (from != to || kind == typeStreamListpacks4 || kind == typeStreamListpacks5 || carriesTemplate(kind)) {

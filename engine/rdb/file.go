@@ -14,11 +14,13 @@ import (
 
 // The magic, the opcodes and the types of modules in a file.
 const (
-	fileMagic = "REDIS"
+	fileMagic       = "REDIS"
+	compressedMagic = "VCS" // the envelope of Valkey 9.2
 
 	typeModulePre = 6
 	typeModule    = 7
 
+	firstOpcode    = 224 // types count up from 0, and opcodes down from 255
 	opSlotInfo     = 244
 	opFunctionPre  = 246
 	opModuleAux    = 247
@@ -166,6 +168,9 @@ func expiry(at int64) int64 {
 
 // entry reads a key and its value.
 func (f *FileReader) entry(e *Entry, kind byte) {
+	if kind >= firstOpcode {
+		f.failUnknown(fmt.Sprintf("unknown type or opcode %d", kind))
+	}
 	f.item = f.item[:0]
 	f.string()
 	if f.err != nil {
@@ -231,9 +236,11 @@ func (f *FileReader) header() {
 	version, err := strconv.ParseUint(digits, 10, 16)
 	f.version = int(version)
 	switch {
+	case strings.HasPrefix(digits, compressedMagic):
+		f.err = errors.New("rdb: Valkey has compressed the whole file: CONFIG SET rdbcompression yes there, and save again")
 	case f.err != nil || err != nil || !redis && !valkey:
 		f.err = errors.New("rdb: not an RDB file")
-	case redis && version > maxVersion || version > valkeyVersion:
+	case redis && version >= valkeyVersion: // such a number would mean Valkey's types
 		f.err = VersionError{f.version}
 	case version == 0 || valkey && version < valkeyVersion:
 		f.err = fmt.Errorf("rdb: the file has version %d, which does not exist", version)
@@ -278,7 +285,7 @@ func (f *FileReader) end() {
 func (f *FileReader) value(kind byte) {
 	if kind >= firstDivergentType && f.Dialect() == Valkey {
 		if kind != typeValkeyHash {
-			f.fail(fmt.Sprintf("unknown type or opcode %d", kind))
+			f.unknownType(kind)
 		}
 		f.each(func() { f.strings(2); f.raw(8) })
 		return
@@ -323,7 +330,7 @@ func (f *FileReader) value(kind byte) {
 	case typeModulePre: // its fields have no tags, so its end cannot be found
 		f.fail("the value of key " + shortQuote(f.key) + " belongs to a module")
 	default:
-		f.fail(fmt.Sprintf("unknown type or opcode %d", kind))
+		f.unknownType(kind)
 	}
 }
 

@@ -5,7 +5,8 @@
 // of version 10, which Redis 7.0 reads. Hashes with field expiry need version 12 (Redis 7.4), and streams
 // with released entries or producers version 14 (Redis 8.8). Writer.Convert translates between Redis and Valkey.
 //
-// Decode reads Redis's versions up to 15 and Valkey's 80 from untrusted bytes. It checks all that it returns. It
+// Decode reads Redis's versions up to 15 and Valkey's 80, and of newer ones the types that those have: both projects give a changed
+// layout a new type number. It takes untrusted bytes, and checks all that it returns. It
 // allocates in proportion to the bytes at hand, never to a length that they announce. FileReader and
 // FileWriter pass payloads on without decoding them.
 //
@@ -79,7 +80,7 @@ const (
 )
 
 var (
-	// ErrFooter says that a payload's version is too new or its checksum is wrong.
+	// ErrFooter says that a payload's checksum is wrong, or that it has an encoding of a newer version.
 	ErrFooter = errors.New("rdb: version or checksum of the payload is wrong")
 	// ErrFormat says that a payload's value is corrupt, empty or of an unknown type.
 	ErrFormat = errors.New("rdb: bad data format")
@@ -147,9 +148,6 @@ func body(payload []byte) ([]byte, error) {
 	sum := binary.LittleEndian.Uint64(payload[n+2:])
 	if omitted := sum == 0 && carriesTemplate(payload[0]); !omitted && sum != checksum(payload[:n+2]) {
 		return nil, ErrFooter
-	}
-	if v := PayloadVersion(payload); v > maxVersion && v != valkeyVersion {
-		return nil, VersionError{v}
 	}
 	return payload[:n:n], nil
 }

@@ -415,7 +415,7 @@ func TestFooter(t *testing.T) {
 			t.Errorf("cut to %d bytes: %v", i, err)
 		}
 	}
-	if _, err := Decode(appendFooter([]byte{typeString, 1, 'a'}, 16)); err != (VersionError{16}) {
+	if _, err := Decode(appendFooter([]byte{40, 1, 'a'}, 16)); !errors.Is(err, VersionError{16}) {
 		t.Errorf("version 16: %v", err)
 	}
 	if _, err := Decode(appendFooter(nil, 10)); err != ErrFormat {

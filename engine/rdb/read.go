@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"hash/maphash"
 	"math"
 	"math/bits"
@@ -31,6 +32,12 @@ var ErrTooLarge = errors.New("rdb: the value is too large")
 // DecodeWithin is DecodePacked, but before it expands a compressed string it asks fits about the bytes of all so far.
 // fits may be nil.
 func DecodeWithin(payload []byte, fits func(bytes int64) bool) (Value, error) {
+	return DecodeLazily(payload, fits, nil)
+}
+
+// DecodeLazily is DecodeWithin, but unless yield is nil it leaves a module's fields in the payload, for ModuleData.Reader. It calls
+// yield for each of them.
+func DecodeLazily(payload []byte, fits func(bytes int64) bool, yield func(bytes int)) (Value, error) {
 	b, err := body(payload)
 	if err != nil {
 		return Value{}, err
@@ -39,7 +46,7 @@ func DecodeWithin(payload []byte, fits func(bytes int64) bool) (Value, error) {
 		return Value{}, ErrFormat
 	}
 	// Bytes behind the value are ignored, as in Redis.
-	r := &decoder{rest: b[1:], fits: fits}
+	r := &decoder{rest: b[1:], fits: fits, yield: yield}
 	var v Value
 	if b[0] >= firstDivergentType && dialectOf(PayloadVersion(payload)) == Valkey {
 		v = r.valkeyValue(b[0])
@@ -48,6 +55,9 @@ func DecodeWithin(payload []byte, fits func(bytes int64) bool) (Value, error) {
 	}
 	if r.tooLarge {
 		return Value{}, ErrTooLarge
+	}
+	if version := PayloadVersion(payload); r.bad && r.unsupported == "" && isNewer(version) {
+		return Value{}, fmt.Errorf("an encoding of RDB type %d is unknown: %w", b[0], VersionError{version})
 	}
 	if r.unsupported != "" {
 		return Value{}, UnsupportedError{r.unsupported}
@@ -89,6 +99,8 @@ type decoder struct {
 	fits     func(bytes int64) bool // see DecodeWithin
 	expanded int64
 	tooLarge bool
+	yield    func(bytes int) // see DecodeLazily
+	measures bool            // compressed strings are only counted in expanded
 
 	rest   []byte
 	bad    bool
@@ -190,6 +202,9 @@ func (r *decoder) string() []byte {
 			r.fail()
 			return nil
 		}
+		if r.measures {
+			return nil
+		}
 		text, ok := decompress(source, size)
 		if r.bad || !ok {
 			r.fail()
@@ -270,10 +285,8 @@ func (r *decoder) value(kind byte) Value {
 		return r.hash(r.fieldTriples(r.listpack(r.string())))
 	case typeStreamListpacks, typeStreamListpacks2, typeStreamListpacks3, typeStreamListpacks4, typeStreamListpacks5:
 		return Value{Kind: Stream, Stream: r.stream(kind)}
-	case typeModule:
-		return r.module()
-	case typeArray:
-		return r.array()
+	case typeModule, typeArray:
+		return r.module(kind)
 	case typeTemplateListpack, typeTemplateArray:
 		return r.templateHash(kind)
 	case typeGCRA:

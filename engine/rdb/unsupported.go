@@ -3,7 +3,10 @@ package rdb
 // This file has the values that evald cannot hold. FileReader finds their end and returns them like any other value.
 // Decoding decides what is supported, so that its caller can name the key, and skip it.
 
-import "errors"
+import (
+	"errors"
+	"fmt"
+)
 
 // An UnsupportedError says that a value is of a known kind that evald cannot hold. It matches ErrFormat.
 type UnsupportedError struct {
@@ -79,5 +82,18 @@ func (f *FileReader) keyWithMetadata(e *Entry) {
 	f.entry(e, f.byte())
 	if f.err == nil {
 		e.Payload = f.seal(append(metadata, e.Payload[:len(e.Payload)-footerSize]...), uint16(f.version))
+	}
+}
+
+// unknownType ends reading at a value whose end cannot be found.
+func (f *FileReader) unknownType(kind byte) {
+	f.failUnknown(fmt.Sprintf("key %s of database %d has the unknown type or opcode %d", shortQuote(f.key), f.db, kind))
+}
+
+// failUnknown is fail for something that a newer version may have added.
+func (f *FileReader) failUnknown(what string) {
+	first := f.err == nil
+	if f.fail(what); first && isNewer(f.version) {
+		f.err = fmt.Errorf("%w: %w", f.err, VersionError{f.version})
 	}
 }

@@ -96,7 +96,7 @@ func describeValue(payload []byte) string {
 	case v.Kind == rdb.Module:
 		names := map[string]string{"TSDB-TYPE": "a time series", "ReJSON-RL": "a JSON document", "MBbloom--": "a Bloom filter",
 			"MBbloomCF": "a cuckoo filter", "CMSk-TYPE": "a count-min sketch", "TopK-TYPE": "a top-k list", "TDIS-TYPE": "a t-digest",
-			"vectorset": "a vector set"}
+			"vectorset": "a vector set", "reroaring": "a Roaring bitmap", "roaring64": "a Roaring bitmap"}
 		return fmt.Sprintf("%s (module type %s, encoding %d)", cmp.Or(names[v.Module.Name], "a value"), v.Module.Name, v.Module.Version)
 	}
 	what := [...]string{rdb.String: "a string", rdb.List: "a list", rdb.Set: "a set", rdb.ZSet: "a sorted set", rdb.Hash: "a hash",

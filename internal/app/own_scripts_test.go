@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/evald/evald/internal/modules"
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
 )
@@ -78,4 +79,17 @@ func TestBringYourScripts(t *testing.T) {
 			t.Errorf("the steps did not print %q:\n%s", want, &printed)
 		}
 	}
+}
+
+// Module authors are told to imitate it.
+func TestRoaringModuleIsClean(t *testing.T) {
+	dir := t.TempDir()
+	for _, name := range modules.Libraries() {
+		if strings.HasPrefix(name, "roaring") {
+			if err := os.WriteFile(filepath.Join(dir, name+".lua"), []byte(modules.Source(name)), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	wantEvald(t, "5 files, no problems", "check", "--strict", dir)
 }

@@ -106,7 +106,23 @@ local function expression(p, least)
   end
 end
 
--- Returns a function that tests the JSON text of attributes. They fail it if a field that it names is missing, or is an object.
+-- cjson decodes {} and [] alike. So a second look replaces empty objects by this number, which cannot harm a string.
+local EMPTY_OBJECT = -1.25e-307
+
+local function has_object(value)
+  if type(value) ~= 'table' then return value == EMPTY_OBJECT end
+  for key, element in pairs(value) do
+    if type(key) == 'string' or has_object(element) then return true end
+  end
+  return false
+end
+
+-- Tells whether a field that has decoded to a table is a list without objects.
+local function is_list(json, name, value)
+  return not has_object(json:find('{%s*}') and cjson.decode((json:gsub('{%s*}', EMPTY_OBJECT)))[name] or value)
+end
+
+-- Returns a function that tests the JSON text of attributes. They fail it if a field that it names is missing, or has an object.
 local function compile(text)
   local p = {text = text, at = 1, tokens = 0, fields = {}}
   local evaluate, names = expression(p, 1), p.fields
@@ -117,7 +133,7 @@ local function compile(text)
     for i = 1, #names do
       if type(fields) ~= 'table' then return false end
       local v = fields[names[i]]
-      if v == nil or type(v) == 'table' and type((next(v))) == 'string' then return false end
+      if v == nil or type(v) == 'table' and not is_list(json, names[i], v) then return false end
     end
     return truth(evaluate(fields))
   end

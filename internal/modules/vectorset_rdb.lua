@@ -9,50 +9,33 @@ local configure, raw = store.configure, store.raw
 
 local HAS_PROJECTION, HAS_ATTRIBUTES = 1, 2
 
-local function contains(list, wanted)
-  for i = 1, #list do
-    if list[i] == wanted then return true end
-  end
-  return false
-end
+local BATCH = 1000 -- elements that save holds at once
 
--- Returns each element's neighbours by level, as ranks. Redis requires that every link has its reverse. The nearest links are taken first,
--- and an element that has twice its share accepts only those that have hardly any.
-local function mutual_links(set, elements)
-  local vectors, m, ranks, graph = set:vectors(VECTORS), set.m, {}, {}
-  for rank, element in ipairs(elements) do ranks[element], graph[rank] = rank, {{}} end
-  for rank, element in ipairs(elements) do
-    for level, neighbours in ipairs(vectors:links(element)) do
-      for _, neighbour in ipairs(neighbours) do
-        local other = ranks[neighbour]
-        for l = 2, level do graph[rank][l], graph[other][l] = graph[rank][l] or {}, graph[other][l] or {} end
-        local ours, theirs = graph[rank][level], graph[other][level]
-        if other ~= rank and #ours < 4 * m and #theirs < (#ours < 2 and MAX_M or 4 * m) and not contains(ours, other) then
-          ours[#ours + 1], theirs[#theirs + 1] = other, rank
-        end
-      end
-    end
+-- Writes an element with its links, which are ranks by level.
+local function save_element(set, write, element, scale, rank, levels)
+  local m, words = set.m, 3
+  for level = 1, #levels do words = words + 2 + #levels[level] end
+  write('siii', raw(set, element), words, rank, #levels - 1)
+  for level, links in ipairs(levels) do
+    write('ii' .. string.rep('i', #links), #links, math.max(#links, level == 1 and 2 * m or m), unpack(links))
   end
-  return graph
+  local length, range = struct.unpack('<I4I4', scale)
+  write('q', range, length)
 end
 
 local function save(set, write)
-  local attributes, elements, scales = set:map(ATTRIBUTES), set:map(SCALES):range()
+  local attributes, count = set:map(ATTRIBUTES), set:map(SCALES):count()
   local flags = (set.inputs > 0 and HAS_PROJECTION or 0) + (attributes:count() > 0 and HAS_ATTRIBUTES or 0)
-  write('iiii', set.dimensions, #elements, set.quantization + set.m * 256, flags)
+  write('iiii', set.dimensions, count, set.quantization + set.m * 256, flags)
   if set.inputs > 0 then write('is', set.inputs, set:buffer(PROJECTION)) end
-  for rank, levels in ipairs(mutual_links(set, elements)) do
-    local element, words = elements[rank], 3
-    write('s', element)
-    if flags >= HAS_ATTRIBUTES then write('s', attributes:get(element) or '') end
-    for _, links in ipairs(levels) do words = words + 2 + #links end
-    write('siii', raw(set, element), words, rank, #levels - 1)
-    for level, links in ipairs(levels) do
-      write('ii', #links, math.max(#links, level == 1 and 2 * set.m or set.m))
-      for _, other in ipairs(links) do write('i', other) end
+  local links_of = set:vectors(VECTORS):mutual_links() -- Redis requires that every link has its reverse
+  for before = 0, count - 1, BATCH do
+    local elements, scales = set:map(SCALES):slice(before + 1, math.min(before + BATCH, count))
+    for i, element in ipairs(elements) do
+      write('s', element)
+      if flags >= HAS_ATTRIBUTES then write('s', attributes:get(element) or '') end
+      save_element(set, write, element, scales[i], before + i, links_of(before + i))
     end
-    local length, range = struct.unpack('<I4I4', scales[rank])
-    write('q', range, length)
   end
 end
 

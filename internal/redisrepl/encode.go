@@ -95,9 +95,16 @@ func (e *Encoder) Begin(f *engine.Feed) (wholeKeys uint64) {
 		e.use(db)
 		e.begin("FLUSHDB", 1).word("ASYNC")
 	}
+	for _, t := range f.Transfers {
+		e.transfer(t)
+	}
 	for i := range f.Keys {
 		c := &f.Keys[i]
 		e.use(c.DB)
+		if c.Transferred || c.SameContents() && len(c.Commands) == 0 && !c.Covered {
+			e.expiry(c)
+			continue
+		}
 		if e.Patches && c.Scripted() {
 			if !e.patch(c) && c.Big() {
 				wholeKeys++
@@ -115,7 +122,23 @@ func (e *Encoder) Begin(f *engine.Feed) (wholeKeys uint64) {
 			}
 		}
 	}
+	for i := range f.Keys { // after all commands, because those of one key can cover others
+		if c := &f.Keys[i]; c.NewExpiry && (c.Covered || len(c.Commands) > 0) && c.Type() != engine.TypeNone {
+			e.use(c.DB)
+			e.expiry(c)
+		}
+	}
 	return wholeKeys
+}
+
+func (e *Encoder) transfer(t engine.Transfer) {
+	if e.use(t.ToDB); t.FromDB == t.ToDB {
+		e.Add("RENAME", t.From, t.To)
+		return
+	}
+	e.Add("UNLINK", t.To) // it may have expired here
+	e.use(t.FromDB)
+	e.begin("MOVE", 2).bytes(t.From).int(t.ToDB)
 }
 
 // Add adds a command to the unit.

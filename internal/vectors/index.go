@@ -17,6 +17,7 @@ const (
 	maxConstruction = 2000    // bounds the time for linking one vector
 	// briefConstruction is the effort for a graph that a save waits for.
 	briefConstruction = 48
+	linkEffort        = 16 << 10 // of linking one vector, in bytes
 )
 
 // Indexes are the indexes of a keyspace. The zero value has none.
@@ -66,6 +67,11 @@ func (all *Indexes) start(s Set) *Index {
 	return x
 }
 
+// StartMissing starts the indexes of one value that has none yet, as after a restart.
+func (all *Indexes) StartMissing(ks *engine.Keyspace) {
+	ks.StartVectorIndexes(func(entries engine.ModuleMap, set byte) engine.VectorIndex { return all.start(Set{entries, set}) })
+}
+
 // Filling reports whether Fill has work.
 func (all *Indexes) Filling() bool { return len(all.filling) > 0 }
 
@@ -90,15 +96,17 @@ func (all *Indexes) Stats() (indexes, backlog int) {
 
 // Complete returns an index whose graph has all vectors of a set with options, however long that takes. It is the set's own if that is
 // nearly finished. Otherwise it is a temporary one, which is valid until the set changes.
-func Complete(m *engine.ModuleValue, set byte) *Index {
+func Complete(m *engine.ModuleValue, set byte, yield func(bytes int)) *Index {
 	x, _ := m.VectorIndex(set, nil).(*Index)
 	if x == nil || !x.filled.done || x.store.Graph().Backlog() > len(x.slots)/4 {
 		x = newIndex(Set{m.Map(reserved.Map), set}, briefConstruction, nil)
 	}
 	for !x.fill() {
+		yield(fillBytes)
 	}
 	x.store.EndSample()
 	for x.store.Graph().Work() {
+		yield(linkEffort)
 	}
 	return x
 }

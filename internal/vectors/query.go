@@ -15,6 +15,9 @@ import (
 // scanBytes is how much a scan reads between two yields.
 const scanBytes = 32 << 10
 
+// filterMargin is the least number of spare results that a filtered search looks for, because the graph ranks by rounded vectors.
+const filterMargin = 3
+
 // A Query asks for the K nearest vectors. Its callbacks may panic, run other queries and move the value. Accept may also change it.
 type Query struct {
 	Space     reserved.Space
@@ -147,12 +150,16 @@ func (q *Query) search(x *Index) bool {
 	if x.store.Graph().Backlog() > size/4 {
 		return false
 	}
-	slots, ok := x.store.Graph().Search(codes, effort, size, accept, yield)
+	enough := effort
+	if q.Accept != nil {
+		enough = min(effort, q.K+q.K/4+filterMargin)
+	}
+	slots, ok := x.store.Graph().SearchFew(codes, effort, enough, size, accept, yield)
 	if !ok || x.changes != changes {
 		return false
 	}
 	// The graph's own finds come last, nearest first. Taking them first lets the bounds exclude most of the others.
-	split := max(len(slots)-effort, 0)
+	split := max(len(slots)-enough, 0)
 	measured := make(map[ann.Slot]bool, 2*q.K) // a vector that was linked during the search comes twice
 	for i := range slots {
 		slot := slots[(split+i)%len(slots)]

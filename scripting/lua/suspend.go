@@ -10,13 +10,10 @@ type Suspended struct {
 		reuse reuse
 	}
 	library struct {
-		random, unseeded randomState
-		seeded           bool
-		json             jsonConfig
-		changed          bool
-		numbers          []float64
-		values           []Value
-		deepest          int
+		settings Settings
+		numbers  []float64
+		values   []Value
+		deepest  int
 	}
 }
 
@@ -53,15 +50,8 @@ func (s *State) Suspend(a *Suspended) {
 	s.short, s.buffer, s.nC = nil, nil, 0
 
 	l, kept := s.library, &a.library
-	kept.random, kept.unseeded, kept.seeded = l.random, l.unseeded, l.seeded
-	kept.json, kept.changed = l.json, l.changed
+	kept.settings = s.TakeSettings()
 	kept.numbers, kept.values, kept.deepest = l.numbers, l.values, l.deepest
-	if l.seeded {
-		l.random, l.seeded = l.unseeded, false
-	}
-	if l.changed {
-		l.json, l.changed = defaultJSONConfig(), false
-	}
 	l.numbers, l.values, l.deepest = nil, nil, 0
 }
 
@@ -80,12 +70,7 @@ func (s *State) Resume(a *Suspended) {
 	}
 
 	l, kept := s.library, &a.library
-	if kept.seeded {
-		l.unseeded, l.random, l.seeded = l.random, kept.random, true
-	}
-	if kept.changed {
-		l.json, l.changed = kept.json, true
-	}
+	s.RestoreSettings(kept.settings)
 	l.numbers, l.values, l.deepest = kept.numbers, kept.values, kept.deepest
 	kept.numbers, kept.values = nil, nil
 }

@@ -27,7 +27,7 @@ const latest = `cluster|assign cluster|inspect pubsub|live`
 const since040 = `blmovem lmovem sdiffcard sunioncard tzdata`
 
 // since050 are those of them that release 0.4.0 lacks too.
-const since050 = `script|deploy`
+const since050 = `script|deploy @roaring`
 
 // Format returns the store format of the oldest release that accepts all of u's rules, or 0 if every release with clustering does.
 // A node of an older release would lock the user out.

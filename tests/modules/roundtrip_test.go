@@ -62,6 +62,14 @@ var families = []family{
 		VADD KEY REDUCE 2 VALUES 3 %n %p %n %who
 		VSETATTR KEY %who %json
 		VREM KEY %item`, []string{"VRANGE KEY - +", "VDIM KEY", "VEMB KEY a", "VGETATTR KEY a"}},
+	{"reroaring", `R.SETBIT KEY %int 1
+		R.APPENDINTARRAY KEY %items
+		R.SETRANGE KEY %n 100000
+		R.BITOP XOR KEY KEY KEY
+		R.OPTIMIZE KEY`, []string{"R.BITCOUNT KEY", "R.RANGEINTARRAY KEY 0 99", "R.MAX KEY"}},
+	{"roaring64", `R64.SETBIT KEY %index 1
+		R64.DELETEINTARRAY KEY %index %index
+		R64.SETRANGE KEY %n 100000`, []string{"R64.BITCOUNT KEY", "R64.RANGEINTARRAY KEY 0 99", "R64.MAX KEY"}},
 	{"trietype0", `FT.SUGADD KEY %value %f INCR
 		FT.SUGADD KEY %item %p PAYLOAD %value
 		FT.SUGDEL KEY %value`, []string{"FT.SUGLEN KEY", "FT.SUGGET KEY a FUZZY WITHSCORES WITHPAYLOADS"}},
@@ -189,7 +197,8 @@ func (c conn) roundTrip(key string) (string, error) {
 	c.do("PERSIST", key)
 	reads := []string{"DEBUG DIGEST-VALUE KEY"}
 	if i := slices.IndexFunc(families, func(f family) bool { return f.typeName == typeName }); i >= 0 {
-		if reads = families[i].reads; typeName != "TSDB-TYPE" && typeName != "vectorset" { // their payloads have the key's name, or a graph
+		// The payloads of these have the key's name, a graph, or containers that RESTORE may make smaller.
+		if reads = families[i].reads; !slices.Contains([]string{"TSDB-TYPE", "vectorset", "reroaring", "roaring64"}, typeName) {
 			reads = append([]string{"DUMP KEY"}, reads...)
 		}
 	} else if typeName == "hash" {

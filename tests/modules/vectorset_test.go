@@ -234,6 +234,23 @@ func TestVectorSetCost(t *testing.T) {
 			searches[i] = append(searches[i], (cpu(c)-before)*1e6/queries)
 		}
 	}
+	for _, c := range both {
+		c.fillWith(`call('VSETATTR', 'large', i, '{"year":' .. i * 7919 % 101 .. ',"name":"some text"}')`, size-1)
+	}
+	for _, line := range []string{"DUMP large", "VSIM large ELE 5 FILTER .year==7"} {
+		var micros [2][]float64
+		for i := range 2 * rounds {
+			c, calls := both[i%2], map[bool]int{true: 1, false: 100}[line[0] == 'D']
+			before := cpu(c)
+			for n := range calls {
+				c.do(strings.Replace(line, "5", strconv.Itoa(n), 1))
+			}
+			micros[i%2] = append(micros[i%2], (cpu(c)-before)*1e6/float64(calls))
+		}
+		slices.Sort(micros[0])
+		slices.Sort(micros[1])
+		t.Logf("%s: evald %.0f us, Redis %.0f us", line, micros[0][rounds/2], micros[1][rounds/2])
+	}
 	for i, name := range []string{"evald", "Redis"} {
 		slices.Sort(adds[i])
 		slices.Sort(searches[i])

@@ -12,7 +12,8 @@ const (
 	// In the WAL of a single server, deltas have a checksum.
 	// Streams have idempotent producers.
 	V8 = 8
-	// V9 is the format of 0.5.0. It adds range deletions and range tombstones within lists and streams, and the names of scripts.
+	// V9 is the format of 0.5.0. It adds range deletions and range tombstones within lists and streams, the names of scripts,
+	// and Roaring bitmaps.
 	V9 = 9
 
 	// Current is the format that this program writes, and the newest that it reads.
@@ -30,6 +31,8 @@ func OfType(name string) byte {
 		return V7
 	case "array", "vectorset", "trietype0":
 		return V8
+	case "reroaring", "roaring64":
+		return V9
 	}
 	return V6
 }

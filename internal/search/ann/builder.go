@@ -143,7 +143,7 @@ func (b *builder) link(slot Slot) {
 	for level := len(lists) - 1; level >= 0; level-- {
 		found := w.explore(from, level, b.construction, usable, func(int) bool { return true })
 		if len(found) > 0 {
-			from = found[0]
+			from = found[:1]
 		}
 		lists[level] = b.choose(nil, found, b.edges)
 		b.setList(slot, level, lists[level])

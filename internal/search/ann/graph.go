@@ -11,8 +11,6 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-
-	"github.com/evald/evald/internal/base/kernel"
 )
 
 // A Graph links the vectors of a Store to their neighbours.
@@ -170,6 +168,13 @@ func (g *Graph) neighbours(dst []Slot, slot Slot, level int) []Slot {
 //
 // It returns false if it would compare more than budget vectors, or if the codes are too coarse to rank the neighbourhood.
 func (g *Graph) Search(q *Query, ef, budget int, accept func(owner uint32) bool, rest func(compared int)) (slots []Slot, ok bool) {
+	return g.SearchFew(q, ef, ef, budget, accept, rest)
+}
+
+// SearchFew is Search for a costly filter. It considers the ef nearest vectors, and further ones only until it has enough accepted ones.
+func (g *Graph) SearchFew(q *Query, ef, enough, budget int, accept func(owner uint32) bool, rest func(compared int)) (
+	slots []Slot, ok bool,
+) {
 	s, resets := g.store, g.resets.Load()
 	g.mu.Lock()
 	if budget -= len(g.queue) + len(s.uncoded); budget > 0 {
@@ -196,15 +201,21 @@ func (g *Graph) Search(q *Query, ef, budget int, accept func(owner uint32) bool,
 		return nil, false
 	}
 	w.separation = q.separation
-	found := w.explore(w.descend(entry, 0), 0, ef, accepted, func(compared int) bool {
+	more := func(compared int) bool {
 		rest(compared)
 		budget -= compared
 		return budget > 0
-	})
+	}
+	found := w.descend(entry, 0)
+	if enough < ef {
+		found = w.exploreFew(found, ef, enough, accepted, more)
+	} else {
+		found = w.explore(found, 0, ef, accepted, more)
+	}
 	for _, n := range found {
 		slots = append(slots, n.slot)
 	}
-	if len(found) < ef && budget > 0 { // the walk has run out of nodes, but removals can leave some without a path to them
+	if len(found) < min(ef, enough) && budget > 0 { // the walk has run out of nodes, but removals can leave some without a path to them
 		for _, slot := range slots {
 			w.visit(slot)
 		}
@@ -218,124 +229,4 @@ func (g *Graph) Search(q *Query, ef, budget int, accept func(owner uint32) bool,
 		}
 	}
 	return slots, budget > 0 && g.resets.Load() == resets && len(found) > 0 && q.resolves(found[len(found)-1].slot)
-}
-
-type neighbour struct {
-	separation float32
-	slot       Slot
-}
-
-// A walk holds the memory of one search.
-type walk struct {
-	graph      *Graph
-	separation func(code) float32 // from the target
-	visited    []uint64
-	marked     []Slot // the bits of visited that are set
-	frontier   heap   // nearest first
-	best       heap   // farthest first: the separations are negated
-	links      []Slot
-	found      []neighbour
-}
-
-// visit marks a node, and reports whether it was new.
-func (w *walk) visit(slot Slot) bool {
-	word, bit := int(slot/64), uint64(1)<<(slot%64)
-	if word >= len(w.visited) {
-		w.visited = append(w.visited, make([]uint64, word+1-len(w.visited))...)
-	}
-	if w.visited[word]&bit != 0 {
-		return false
-	}
-	w.visited[word] |= bit
-	w.marked = append(w.marked, slot)
-	return true
-}
-
-// descend moves greedily from the entry through the levels above the given one.
-func (w *walk) descend(entry Slot, to int) neighbour {
-	g := w.graph
-	at := neighbour{w.separation(g.store.code(entry)), entry}
-	for level := g.level(entry); level > to; level-- {
-		for from := Slot(0); from != at.slot; {
-			from = at.slot
-			w.links = g.neighbours(w.links[:0], from, level)
-			for _, slot := range w.links {
-				if d := w.separation(g.store.code(slot)); d < at.separation {
-					at = neighbour{d, slot}
-				}
-			}
-		}
-	}
-	return at
-}
-
-// explore returns the ef nearest accepted nodes that it reaches on one level, nearest first. They are valid until the next call.
-func (w *walk) explore(from neighbour, level, ef int, accepted func(Slot) bool, more func(compared int) bool) []neighbour {
-	g := w.graph
-	for _, slot := range w.marked {
-		w.visited[slot/64] = 0
-	}
-	w.marked, w.frontier, w.best = w.marked[:0], w.frontier[:0], w.best[:0]
-	consider := func(n neighbour) {
-		w.frontier.push(n)
-		if accepted(n.slot) {
-			if w.best.push(neighbour{-n.separation, n.slot}); len(w.best) > ef {
-				w.best.pop()
-			}
-		}
-	}
-	w.visit(from.slot)
-	consider(from)
-	for len(w.frontier) > 0 && (len(w.best) < ef || w.frontier[0].separation <= -w.best[0].separation) {
-		w.links = g.neighbours(w.links[:0], w.frontier.pop().slot, level)
-		links := w.links[:0]
-		for _, slot := range w.links {
-			if w.visit(slot) {
-				links = append(links, slot)
-				kernel.Prefetch(g.store.code(slot))
-			}
-		}
-		for _, slot := range links {
-			if d := w.separation(g.store.code(slot)); len(w.best) < ef || d < -w.best[0].separation {
-				consider(neighbour{d, slot})
-			}
-		}
-		if !more(len(links)) {
-			break
-		}
-	}
-	w.found = slices.Grow(w.found[:0], len(w.best))[:len(w.best)]
-	for i := len(w.found) - 1; i >= 0; i-- {
-		n := w.best.pop()
-		w.found[i] = neighbour{-n.separation, n.slot}
-	}
-	return w.found
-}
-
-// A heap has its smallest separation first. container/heap would allocate for each element.
-type heap []neighbour
-
-func (h *heap) push(n neighbour) {
-	*h = append(*h, n)
-	a, i := *h, len(*h)-1
-	for ; i > 0 && n.separation < a[(i-1)/2].separation; i = (i - 1) / 2 {
-		a[i] = a[(i-1)/2]
-	}
-	a[i] = n
-}
-
-func (h *heap) pop() neighbour {
-	a, size := *h, len(*h)-1
-	first, last, i := a[0], a[size], 0
-	for child := 1; child < size; child = 2*i + 1 {
-		if child+1 < size && a[child+1].separation < a[child].separation {
-			child++
-		}
-		if !(a[child].separation < last.separation) {
-			break
-		}
-		a[i], i = a[child], child
-	}
-	a[i], *h = last, a[:size]
-	return first
 }

@@ -65,7 +65,9 @@ type Run struct {
 type API struct {
 	Layouts      Layouts
 	BundledTypes map[string]bool
-	Indexes      vectors.Indexes
+	// Yield reports work of an RDB callback that does not count against its budget. It may raise an error.
+	Yield   func(bytes int)
+	Indexes vectors.Indexes
 	// Fits reports whether maxmemory allows a command to allocate more bytes, total with its earlier ones. It may be nil.
 	Fits func(total, more int64) bool
 

@@ -45,6 +45,7 @@ func (hs *API) bufferMethods() []lua.Function {
 		{Name: "array", Fn: hs.bufferArray}, {Name: "move", Fn: hs.bufferMove},
 		{Name: "bits", Fn: hs.bufferBits}, {Name: "set_bits", Fn: hs.bufferSetBits},
 		{Name: "count_bits", Fn: hs.bufferCountBits}, {Name: "next_bit", Fn: hs.bufferNextBit},
+		{Name: "set_bits_at", Fn: hs.bufferSetBitsAt}, {Name: "bit_positions", Fn: hs.bufferBitPositions},
 		{Name: "i64", Fn: hs.bufferInt64}, {Name: "set_i64", Fn: hs.bufferSetInt64},
 	}
 	for _, s := range []scalar{

@@ -3,6 +3,7 @@ package module
 // The RDB callbacks of a module's types. They run on any goroutine, in a Lua state that the host provides.
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -14,17 +15,20 @@ import (
 )
 
 // An Isolate calls body inside a Lua run that has the type's library but no data. size is that of the input, for the run's budget.
-type Isolate func(size int, body func(hs *API, c *lua.Call, t *Type)) error
+// The run calls yield from time to time, and passes on its panic.
+type Isolate func(size int, yield func(bytes int), body func(hs *API, c *lua.Call, t *Type)) error
 
 type luaCodec struct {
 	typeName string
 	isolate  Isolate
 }
 
+func noYield(int) {}
+
 // NewCodec returns the codec of a type. copies says whether it has the callback copy.
 func NewCodec(typeName string, copies bool, isolate Isolate) engine.ModuleCodec {
 	k := &luaCodec{typeName, isolate}
-	codec := engine.ModuleCodec{Save: k.save, LoadWithin: k.load, Scripted: true,
+	codec := engine.ModuleCodec{Write: k.write, Read: k.read, Save: k.save, LoadWithin: k.load, Scripted: true,
 		Load: func(d rdb.ModuleData) (*engine.ModuleValue, error) { return k.load(d, nil) }}
 	if copies {
 		codec.Copy = k.copy
@@ -33,8 +37,8 @@ func NewCodec(typeName string, copies bool, isolate Isolate) engine.ModuleCodec 
 }
 
 // run calls body with a handle that has a type but no value yet.
-func (k *luaCodec) run(size int, body func(hs *API, c *lua.Call, h *valueHandle)) error {
-	return k.isolate(size, func(hs *API, c *lua.Call, t *Type) {
+func (k *luaCodec) run(size int, yield func(bytes int), body func(hs *API, c *lua.Call, h *valueHandle)) error {
+	return k.isolate(size, yield, func(hs *API, c *lua.Call, t *Type) {
 		h := hs.newValueHandle(hs.run.Frames.Top)
 		h.typ = t
 		body(hs, c, h)
@@ -42,47 +46,56 @@ func (k *luaCodec) run(size int, body func(hs *API, c *lua.Call, h *valueHandle)
 }
 
 func (k *luaCodec) load(d rdb.ModuleData, fits func(bytes int64) bool) (*engine.ModuleValue, error) {
-	size := 0
-	for _, f := range d.Fields {
-		size += 8 + len(f.String)
-	}
+	return k.read(d.Reader(), fits, noYield)
+}
+
+func (k *luaCodec) read(in *rdb.ModuleReader, fits func(bytes int64) bool, yield func(bytes int)) (*engine.ModuleValue, error) {
 	var m engine.ModuleValue
-	err := k.run(size, func(hs *API, c *lua.Call, h *valueHandle) {
-		if d.Version > h.typ.rdbNewest {
-			hs.host.Throw(c, fmt.Sprintf("version %d is newer than %d", d.Version, h.typ.rdbNewest))
+	err := k.run(int(in.Size), yield, func(hs *API, c *lua.Call, h *valueHandle) {
+		if in.Version > h.typ.rdbNewest {
+			hs.host.Throw(c, fmt.Sprintf("version %d is newer than %d", in.Version, h.typ.rdbNewest))
 		}
 		if fits != nil {
 			hs.Fits = func(total, _ int64) bool { return fits(total) }
 		}
 		h.m, h.writable = *engine.NewModuleValue(h.typ.ModuleType), true
-		read := c.NewFunction("read", func(c *lua.Call) int { return hs.readFields(c, &d) })
-		c.Call1(h.typ.load, h.self, read, lua.Int(d.Version))
-		if len(d.Fields) > 0 {
+		read := c.NewFunction("read", func(c *lua.Call) int { return hs.readFields(c, in) })
+		c.Call1(h.typ.load, h.self, read, lua.Int(in.Version))
+		if _, more := in.Next(); more {
 			hs.host.Throw(c, "too many fields")
 		}
 		m = h.m
 	})
-	return &m, err
+	return &m, cmp.Or(in.Err(), err)
 }
 
 func (k *luaCodec) save(m *engine.ModuleValue) (rdb.ModuleData, error) {
-	d := rdb.ModuleData{Name: k.typeName}
-	err := k.run(valueBytes(m), func(hs *API, c *lua.Call, h *valueHandle) {
-		h.m, h.writable, d.Version = *m, false, h.typ.rdbVersion
+	out := rdb.Writer{NoCompression: true}
+	if err := k.write(m, &out, noYield); err != nil {
+		return rdb.ModuleData{}, err
+	}
+	v, err := rdb.Decode(out.EndModule())
+	if err != nil {
+		return rdb.ModuleData{}, err
+	}
+	return *v.Module, nil
+}
+
+func (k *luaCodec) write(m *engine.ModuleValue, out *rdb.Writer, yield func(bytes int)) error {
+	return k.run(max(valueBytes(m), m.Size()), yield, func(hs *API, c *lua.Call, h *valueHandle) {
+		h.m, h.writable = *m, false
 		hs.upgrade(c, h)
-		held := 0
+		out.BeginModule(k.typeName, h.typ.rdbVersion)
 		c.Call1(h.typ.save, h.self, c.NewFunction("write", func(c *lua.Call) int {
-			held += hs.writeFields(c, &d, m.Key())
-			hs.state.Outside(int64(held))
+			hs.state.Outside(int64(hs.writeFields(c, out, m.Key())))
 			hs.state.Settle()
 			return 0
 		}))
 	})
-	return d, err
 }
 
 func (k *luaCodec) copy(m *engine.ModuleValue, restoredAs []byte) error {
-	err := k.run(valueBytes(m), func(hs *API, c *lua.Call, h *valueHandle) {
+	err := k.run(valueBytes(m), noYield, func(hs *API, c *lua.Call, h *valueHandle) {
 		h.m, h.writable = *m, true
 		hs.upgrade(c, h)
 		key := lua.Nil
@@ -106,18 +119,18 @@ func fieldTag(c *lua.Call, letter byte) rdb.ModuleTag {
 	return [...]rdb.ModuleTag{rdb.IntField, rdb.IntField, rdb.DoubleField, rdb.FloatField, rdb.StringField}[i]
 }
 
-// readFields is read(format). It consumes the fields of d.
-func (hs *API) readFields(c *lua.Call, d *rdb.ModuleData) (results int) {
+// readFields is read(format).
+func (hs *API) readFields(c *lua.Call, in *rdb.ModuleReader) (results int) {
 	format := c.CheckBytes(1)
 	if !c.CheckStack(2 * len(format)) {
 		c.ArgError(1, "too many fields at once")
 	}
 	for _, letter := range format {
-		if tag := fieldTag(c, letter); len(d.Fields) == 0 || d.Fields[0].Tag != tag {
+		tag := fieldTag(c, letter)
+		f, ok := in.Next()
+		if !ok || f.Tag != tag {
 			hs.host.Throw(c, "a field is missing or has the wrong type")
 		}
-		f := d.Fields[0]
-		d.Fields = d.Fields[1:]
 		switch letter {
 		case 'i':
 			if n := int64(f.Int); n < -signature.MaxInteger || n > signature.MaxInteger {
@@ -135,14 +148,12 @@ func (hs *API) readFields(c *lua.Call, d *rdb.ModuleData) (results int) {
 	return results
 }
 
-// writeFields is write(format, ...). It appends to the fields of d, and returns their memory.
-func (hs *API) writeFields(c *lua.Call, d *rdb.ModuleData, key []byte) (size int) {
-	const fieldMemory = 48
+// writeFields is write(format, ...). It returns the length of the payload so far.
+func (hs *API) writeFields(c *lua.Call, out *rdb.Writer, key []byte) (size int) {
 	arg := 2
 	for _, letter := range c.CheckBytes(1) {
 		if letter == 'k' {
-			size += fieldMemory + len(key)
-			d.Fields = append(d.Fields, rdb.ModuleField{Tag: rdb.StringField, String: key})
+			size = out.ModuleField(rdb.ModuleField{Tag: rdb.StringField, String: key})
 			continue
 		}
 		f := rdb.ModuleField{Tag: fieldTag(c, letter)}
@@ -154,16 +165,18 @@ func (hs *API) writeFields(c *lua.Call, d *rdb.ModuleData, key []byte) (size int
 			arg++
 		case letter != 's':
 			f.Float = c.CheckNumber(arg)
-		case isBuffer && b.value == nil: // Lua may change it again
-			f.String = append([]byte(nil), b.bytes...)
+		case isBuffer && b.value == nil:
+			f.String = b.bytes
 		case isBuffer:
 			f.String = hs.view(c, b, 0, 0)
 		default:
-			f.String = []byte(c.CheckString(arg))
+			f.String = c.CheckBytes(arg)
 		}
 		arg++
-		size += fieldMemory + len(f.String)
-		d.Fields = append(d.Fields, f)
+		size = out.ModuleField(f)
+		if len(f.String) > 0 {
+			hs.Yield(len(f.String))
+		}
 	}
 	if arg <= c.N() {
 		c.ArgError(arg, "the format has no letter for it")

@@ -33,7 +33,7 @@ func (hs *API) vectorMethods() []lua.Function {
 	return []lua.Function{
 		{Name: "put", Fn: hs.putVector}, {Name: "get", Fn: hs.getVector}, {Name: "remove", Fn: hs.removeVector},
 		{Name: "count", Fn: func(c *lua.Call) int { return c.Return1(lua.Int(hs.liveSet(c, checkVectors(c)).Len())) }},
-		{Name: "nearest", Fn: hs.nearest}, {Name: "links", Fn: hs.links},
+		{Name: "nearest", Fn: hs.nearest}, {Name: "links", Fn: hs.links}, {Name: "mutual_links", Fn: hs.mutualLinks},
 	}
 }
 
@@ -219,7 +219,7 @@ func (hs *API) links(c *lua.Call) int {
 	}
 	var levels [][]string
 	if h := v.value; h.beingSaved() {
-		if levels = h.completeIndex(v.number).Links(id); levels == nil {
+		if levels = hs.completeIndex(h, v.number).Links(id); levels == nil {
 			levels = [][]string{nil}
 		}
 	} else if x := hs.vectorIndex(c, v); x != nil {
@@ -243,12 +243,30 @@ func (h *valueHandle) beingSaved() bool {
 	return h.frame.Cmd.Signature == nil && !h.frame.inScript && !h.writable
 }
 
-func (h *valueHandle) completeIndex(set byte) *vectors.Index {
+func (hs *API) completeIndex(h *valueHandle, set byte) *vectors.Index {
 	if h.complete == nil {
 		h.complete = map[byte]*vectors.Index{}
 	}
 	if h.complete[set] == nil {
-		h.complete[set] = vectors.Complete(&h.m, set)
+		h.complete[set] = vectors.Complete(&h.m, set, hs.Yield)
 	}
 	return h.complete[set]
+}
+
+// mutualLinks is vectors:mutual_links().
+func (hs *API) mutualLinks(c *lua.Call) int {
+	v := checkVectors(c)
+	if !v.value.beingSaved() {
+		c.Errorf("mutual_links is only available in rdb.save")
+	}
+	var graph vectors.Mutual
+	if _, stored := hs.vectorOptions(c, v); stored {
+		graph = hs.completeIndex(v.value, v.number).MutualLinks(hs.Yield)
+	}
+	return c.Return1(c.NewFunction("links", func(c *lua.Call) int {
+		levels := graph[checkInteger(c, 1, 1, len(graph))-1]
+		return c.Return1(hs.list(c, len(levels), func(level int) lua.Value {
+			return hs.list(c, len(levels[level]), func(i int) lua.Value { return lua.Int(int(levels[level][i]) + 1) })
+		}))
+	}))
 }

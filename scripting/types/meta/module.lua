@@ -118,6 +118,7 @@
 ---@field count fun(self: redis.Vectors): integer
 ---@field nearest fun(self: redis.Vectors, blob: string, k: integer, options?: redis.NearestOptions): string[], number[] ids and distances
 ---@field links fun(self: redis.Vectors, id: string): string[][] the neighbours in the graph, from level 0 up
+---@field mutual_links fun(self: redis.Vectors): (fun(rank: integer): integer[][]) in rdb.save: the graph with links in both directions
 
 ---@class redis.Map
 ---@field get fun(self: redis.Map, key: string): string?
@@ -153,6 +154,7 @@
 ---@field sort fun(self: redis.Array, follower?: redis.Array): redis.Array
 ---@field add fun(self: redis.Array, other: redis.Array|redis.Element, weight?: redis.Element, overflow?: 'error'|'saturate'): redis.Array
 ---@field accumulate fun(self: redis.Array): redis.Array replaces each element by the sum up to it
+---@field merge fun(self: redis.Array, other: redis.Array, operation: 'band'|'bor'|'bxor'|'bandnot'): redis.Array of two sorted sets
 ---@field band redis.Combination
 ---@field bor redis.Combination
 ---@field bxor redis.Combination
@@ -178,6 +180,8 @@
 ---@field set_bits fun(self: redis.Buffer, from: integer, width: integer, x: redis.Integer)
 ---@field count_bits fun(self: redis.Buffer, from?: integer, count?: integer): integer
 ---@field next_bit fun(self: redis.Buffer, from: integer, on?: boolean): integer?
+---@field set_bits_at fun(self: redis.Buffer, positions: redis.Array, on: boolean)
+---@field bit_positions fun(self: redis.Buffer, type: redis.ElementType): redis.Array of the bits that are set, in ascending order
 ---@field u64 fun(self: redis.Buffer, offset: integer): integer, integer
 ---@field set_u64 fun(self: redis.Buffer, offset: integer, high: integer, low: integer)
 ---@field i64 fun(self: redis.Buffer, offset: integer): redis.Int64
