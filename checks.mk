@@ -156,11 +156,11 @@ goredis-suite: build ## [checks/peers] a file of go-redis's own tests: FILE=prob
 	tests/clients/goredis-suite.sh ./evald $(or $(FILE),probabilistic_test.go) $(or $(PASSES),62)
 redisbloom: ## [checks/peers] replies, payloads, files and replication against RedisBloom in Redis 8.8: MODULE=path/to/redisbloom.so
 	$(GO) test -count=1 -v -run RedisBloom ./tests/modules -args -module $(abspath $(or $(MODULE),$(error set MODULE)))
-.PHONY: roaring large-values
+.PHONY: roaring large-modules
 roaring: build ## [checks/peers] replies, payloads, migration and CPU time against redis-roaring: MODULE=path/to/libredis-roaring.so
 	$(GO) test -count=1 -v -run Roaring ./tests/modules -args -binary $(CURDIR)/evald -seeds 10 \
 	  -roaring $(abspath $(or $(MODULE),$(error set MODULE)))
-large-values: ## [checks/peers] DUMP and RESTORE of every bundled type with a million elements, beside another client
+large-modules: ## [checks/peers] DUMP and RESTORE of every bundled type with a million elements, beside another client
 	$(GO) test -count=1 -v -timeout 60m -run TestLargeValues ./tests/modules -args -elements 1000000
 bench-modules: build ## [benchmarks/commands] CPU time, memory and WAL bytes of filters and sketches: MODULE=path/to/redisbloom.so
 	$(GO) test -count=1 -v -run 'Cost|LogsLittle' ./tests/modules -args -binary $(CURDIR)/evald \

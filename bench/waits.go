@@ -79,8 +79,9 @@ func (w waitCounters) since(before waitCounters, mix []Call) (list []Wait) {
 			if calls <= 0 || now.usec < old.usec || now.long < old.long { // not called, or reset
 				continue
 			}
-			wait := Wait{Script: name, Name: cmp.Or(labels[name], w[name].name, name), Cause: cause.String(), Calls: calls, Over1ms: now.long - old.long,
-				Mean: float64(now.usec-old.usec) / float64(calls)}
+			wait := Wait{Script: name, Name: cmp.Or(labels[name], w[name].name, name), Cause: cause.String(), Calls: calls,
+				Over1ms: now.long - old.long,
+				Mean:    float64(now.usec-old.usec) / float64(calls)}
 			if now.max > old.max {
 				wait.Max = float64(now.max)
 			}
@@ -125,7 +126,8 @@ func (r *Report) writeWaits(w io.Writer) error {
 			if wait.Max > 0 {
 				longest = fmt.Sprintf("%.3f", wait.Max/1e3)
 			}
-			fmt.Fprintf(t, "%s\t%s\t%.24s\t%s\t%.3f\t%s\t%d\t\n", r.Addrs[wait.Server], s.Label(), reply.Harmless(cmp.Or(wait.Name, wait.Script)), wait.Cause,
+			fmt.Fprintf(t, "%s\t%s\t%.24s\t%s\t%.3f\t%s\t%d\t\n", r.Addrs[wait.Server], s.Label(),
+				reply.Harmless(cmp.Or(wait.Name, wait.Script)), wait.Cause,
 				wait.Mean/1e3, longest, wait.Over1ms)
 		}
 	}

@@ -115,7 +115,8 @@ func (a *App) writeComparison(result *bench.Comparison, limit float64, asJSON bo
 		case c.Significant():
 			verdict = "faster"
 		}
-		fmt.Fprintf(t, "%s\t%.2f\t%.2f\t%+.1f%%\t%+.1f%% to %+.1f%%\t%s\n", c.Name, c.Before, c.After, 100*c.Change, 100*c.Low, 100*c.High, verdict)
+		fmt.Fprintf(t, "%s\t%.2f\t%.2f\t%+.1f%%\t%+.1f%% to %+.1f%%\t%s\n", c.Name, c.Before, c.After,
+			100*c.Change, 100*c.Low, 100*c.High, verdict)
 	}
 	return t.Flush()
 }

@@ -80,7 +80,7 @@ func (c ModuleCodecs) dump(m *ModuleValue, w *rdb.Writer, yield func(bytes int))
 	}
 	payload, err := codec.dump(m, w, yield)
 	if err != nil {
-		return dumpRaw(m, w, yield), fmt.Errorf("the save callback of %s failed: %w", name, err)
+		return dumpRaw(m, w, yield), fmt.Errorf("the save callback of %s failed for key %.80q: %w", name, m.Key(), err)
 	}
 	return payload, nil
 }

@@ -111,7 +111,7 @@ func (d *downstream) write(p *redisReplica) {
 	file := rdb.NewFileWriterFor(dst, p.dialect)
 	file.Records = p.records && !p.rdbOnly
 	if !p.evald && !p.rdbOnly { // Redis drops its data before it finds out that it cannot load a snapshot
-		file.Lacks = strings.Fields(d.config.Replication.ReplicaLacks)
+		file.Lacks = append(strings.Fields(d.config.Replication.ReplicaLacks), "evald")
 	}
 	encode := func(keys func(*rdb.FileWriter) error) error {
 		if p.librariesOnly {

@@ -44,6 +44,7 @@ jobs:
           - { check: install-test, minutes: 30 }
           - { check: json-model, minutes: 75 }
           - { check: large-values, minutes: 45 }
+          - { check: large-modules, minutes: 75 }
           - { check: live, minutes: 135 }
           - { check: lua-compiled, minutes: 120 }
           - { check: lua-conformance, minutes: 30 }

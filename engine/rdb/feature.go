@@ -20,6 +20,8 @@ func feature(value []byte) string {
 			return "timeseries"
 		case "vectorset":
 			return name
+		case "evald-raw":
+			return "evald"
 		}
 		return "other-modules"
 	}

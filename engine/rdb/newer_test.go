@@ -28,7 +28,8 @@ func TestFilesOfNewerVersions(t *testing.T) {
 			t.Errorf("%q: %v, want %s", file, err, want)
 		}
 	}
-	if _, err := NewFileReader(strings.NewReader("VCS\x01\x01\x00\x01\x04\x22\x4d\x18")).Next(); !strings.Contains(err.Error(), "rdbcompression") {
+	_, err := NewFileReader(strings.NewReader("VCS\x01\x01\x00\x01\x04\x22\x4d\x18")).Next()
+	if err == nil || !strings.Contains(err.Error(), "rdbcompression") {
 		t.Errorf("a compressed file: %v", err)
 	}
 }

@@ -18,11 +18,14 @@ local REPLY_BYTES = 32 -- of memory for each integer in a reply
 local FEW = 2 -- so many changes of a container are faster one by one
 local NO_KEY, NOT_A_BIT = 'Roaring: key does not exist', ': must be either 0 or 1'
 
+-- A user's type may have had one of these names first. The high version keeps each from opening the other's values.
+local LAYOUT = 173
+
 local Bitmap32 = module.type{
-  name = 'reroaring', version = 1, fields = {'count', 'buffers'}, rdb = {version = rdb.VERSION, save = rdb.save32, load = rdb.load32},
+  name = 'reroaring', version = LAYOUT, fields = {'count', 'buffers'}, rdb = {version = rdb.VERSION, save = rdb.save32, load = rdb.load32},
 }
 local Bitmap64 = module.type{
-  name = 'roaring64', version = 1, fields = {'count', 'buffers'}, rdb = {version = rdb.VERSION, save = rdb.save64, load = rdb.load64},
+  name = 'roaring64', version = LAYOUT, fields = {'count', 'buffers'}, rdb = {version = rdb.VERSION, save = rdb.save64, load = rdb.load64},
 }
 
 local function check_size(count, limit)
@@ -147,7 +150,7 @@ local function declare_lists(command, Type, split)
     return module.OK
   end)
 
-  command('DELETEINTARRAY key value:N...', 'Removes integers.', {'verbatim'}, function(key, values)
+  command('DELETEINTARRAY key value:N...', 'Removes integers.', {'verbatim', 'allow-oom'}, function(key, values)
     set_all(Type.open(key) or Type.create(key), values, false, split, 'value')
     return module.OK
   end)
@@ -161,7 +164,7 @@ local function declare_lists(command, Type, split)
     function(key, first, last)
       local bitmap, first_chunk, first_low = Type.open(key), split(first, 'start')
       local count = distance(first_chunk, first_low, split(last, 'end')) + 1
-      check_size(count, MAX_REPLY)
+      if count ~= MAX_RANGE then check_size(count, MAX_REPLY) end -- redis-roaring takes all ranks of 32 bits too
       return bitmap and integers_of(bitmap, distance(0, 0, first_chunk, first_low), count) or {}
     end)
 end

@@ -10,8 +10,8 @@ type Mutual [][][]uint32
 // maxMutual bounds the links of a vector to which many others lead.
 const maxMutual = 4096
 
-// MutualLinks adds the reverse to each link of a complete index. The nearest links are taken first. A vector that has twice its share accepts
-// only those that have hardly any.
+// MutualLinks adds the reverse to each link of a complete index. The nearest links are taken first. A vector that has twice its share
+// accepts only those that have hardly any.
 func (x *Index) MutualLinks(yield func(bytes int)) Mutual {
 	slots, ranks := make([]ann.Slot, 0, len(x.slots)), make([]uint32, len(x.ids))
 	for at := (cursor{}); !at.done; {

@@ -26,6 +26,11 @@ func TestRulesThatOldNodesRefuse(t *testing.T) {
 		}
 	}
 
+	denied := parser.NewUser("u")
+	if check(t, parser.Apply(denied, []string{"-@roaring"})); denied.Format() != storeformat.V9 {
+		t.Errorf("-@roaring on 0.4.0: format %d; see server/acl/newer.go", denied.Format())
+	}
+
 	known = promises(t, "server", []string{"8449c9f", "9d09ff5", "4a1e00f3"})
 	known030 := promises(t, "server", []string{"8449c9f", "9d09ff5", "4a1e00f3", "396e59e4"})
 	for _, spec := range parser.Table.All() {

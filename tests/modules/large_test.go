@@ -138,7 +138,12 @@ func TestCallbacksStreamAndArePreempted(t *testing.T) {
 func TestFailedSaveIsReported(t *testing.T) {
 	c := serve(t)
 	c.want("wordy", "FUNCTION LOAD", wordy)
-	c.play("WORDY k -1 => -1\nDUMP k => ERR the save callback of wordytype failed: the count is negative")
+	c.play(`WORDY k -1 => -1
+		DUMP k => ERR the save callback of wordytype failed for key "k": the count is negative`)
+	replica := dial(t, redistest.Redis88.Start(t))
+	replica.play("SET old 1 => OK\nREPLICAOF " + strings.Replace(c.addr, ":", " ", 1) + " => OK")
+	proctest.Await(t, "a refused sync", func() bool { return c.info("feed_dropped_replicas") > 0 })
+	replica.want("1", "GET old")
 	c.want("ERR the save callback...", "MIGRATE "+strings.Replace(serve(t).addr, ":", " ", 1)+" k 0 1000")
 	c.want("1", "EXISTS k")
 }
@@ -190,7 +195,7 @@ func TestGenericCommandsStaySmall(t *testing.T) {
 func TestGraphIsBuiltAfterARestart(t *testing.T) {
 	s := evaldtest.StartWith(t, evaldtest.Options{OpenStore: disk.Open, Config: map[string]string{"appendfsync": "no"}})
 	dial(t, s.Addr()).addVectors(0, 1100, 8)
-	s.Restart()
+	check(t, s.Restart())
 	c := dial(t, s.Addr())
 	proctest.Await(t, "the graph", func() bool { return c.info("vector_graphs") == 1 && c.info("vector_graph_backlog") == 0 })
 }

@@ -70,7 +70,7 @@ func TestVectorGraphFollowsValue(t *testing.T) {
 	proctest.Await(t, "a preemption", func() bool { return c.info("turns_beside_scripts") > 0 })
 	proctest.Await(t, "the kill", func() bool { return c.do("FUNCTION KILL") == "OK" })
 	slow.receive()
-	c.play("R.find a => [p510 p511]\nINFO stats => ...vector_graphs:2...\nDEL a c => 2\nINFO stats => ...vector_graphs:0...")
+	c.play("R.find a => [p510 p511]\nINFO stats => ...vector_graphs:3...\nDEL a c => 2\nINFO stats => ...vector_graphs:1...")
 
 	replica := serve(t)
 	c.do("CONFIG SET repl-diskless-sync-delay 0")

@@ -64,6 +64,7 @@ func TestRoaringReplies(t *testing.T) {
 	c.play(`R.GETINTARRAY full => Roaring: range too large...
 		R.GETBITARRAY full => Roaring: range too large...
 		R.RANGEINTARRAY full 0 99999999 => ...query-max-memory...
+		R.RANGEINTARRAY a 0 4294967295 => [2147483647]
 		R.BITPOS full 0 => -1
 		R64.SETFULL huge => Roaring: range too large...
 		R64.SETRANGE huge 0 99999999999 => Roaring: range too large...
@@ -352,7 +353,8 @@ func TestRoaringCost(t *testing.T) {
 				memory[i] = c.info("used_memory") - before
 			}
 			t.Logf("appendonly %s, %s: memory %.2fx", policy, shape.name, memory[0]/memory[1])
-			for _, line := range []string{"R.BITOP AND c a b", "R.BITOP OR c a b", "R.GETBIT a 1#" + shape.factor, "R.SETBIT a 1#" + shape.factor + " 1"} {
+			for _, line := range []string{"R.BITOP AND c a b", "R.BITOP OR c a b", "R.GETBIT a 1#" + shape.factor,
+				"R.SETBIT a 1#" + shape.factor + " 1"} {
 				var micros [2][]float64
 				for i := range 2 * rounds {
 					micros[i%2] = append(micros[i%2], both[i%2].cpuOf(line, i/2))
@@ -398,4 +400,16 @@ func TestBitPositionsAndMerge(t *testing.T) {
 	} {
 		c.want(want, "LAB k", code)
 	}
+}
+
+// Earlier releases let a library use these names.
+func TestOwnModuleNamedRoaring(t *testing.T) {
+	c := serve(t)
+	c.want("roaring", "FUNCTION LOAD", `#!lua name=roaring
+		local m = redis.register_module{name = 'roaring', category = 'roaring'}
+		local T = m.type{name = 'reroaring', fields = {'n'}}
+		m.command{syntax = 'R.MAX key', callback = function(key) local v = T.open(key) or T.create(key); v.n = v.n + 1; return v.n end}`)
+	c.play("R.MAX k => 1\nR.SETBIT k 1 1 => ERR ...version...\nR.SETBIT b 7 1 => 0\nR.MIN b => 7\nR.MAX b => ERR ...version...")
+	c.want("OK", "RESTORE copy 0", c.do("DUMP k"))
+	c.want("2", "R.MAX copy")
 }

@@ -45,7 +45,8 @@ func TestSearchFewAsksLittle(t *testing.T) {
 	asked, hits := 0, 0
 	for range queries {
 		target := c.random()
-		found, _ := c.graph.SearchFew(c.Query(target), 100, k+3, math.MaxInt, func(owner uint32) bool { asked++; return owner == 1 }, func(int) {})
+		accept := func(owner uint32) bool { asked++; return owner == 1 }
+		found, _ := c.graph.SearchFew(c.Query(target), 100, k+3, math.MaxInt, accept, func(int) {})
 		var accepted heap
 		for slot, v := range c.vectors {
 			if c.owners[slot] == 1 {

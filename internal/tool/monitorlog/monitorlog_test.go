@@ -69,7 +69,8 @@ f: ["fcall" "f@id" "0"]
 func TestRareScriptsShareARow(t *testing.T) {
 	var log strings.Builder
 	for i := range 2 * maxRows {
-		fmt.Fprintf(&log, "1.0 [0 a:1] \"script\" \"load\" \"return %d\"\n1.0 [0 a:1] \"evalsha\" %q \"0\"\n", i, sha1Of(fmt.Sprint("return ", i)))
+		fmt.Fprintf(&log, "1.0 [0 a:1] \"script\" \"load\" \"return %d\"\n1.0 [0 a:1] \"evalsha\" %q \"0\"\n",
+			i, sha1Of(fmt.Sprint("return ", i)))
 	}
 	l, _ := Read(strings.NewReader(log.String()), table())
 	o, text := replayed(t, l, nil, nil)
