@@ -15,6 +15,9 @@ import (
 
 // DUMP and RESTORE: one value as Redis serialises it.
 
+// maxKeptPayload is the largest buffer that the next DUMP reuses.
+const maxKeptPayload = 16 << 20
+
 // Dump is Export, but ignores the failure of a module's save callback. The payload then has evald's own format.
 func (db *DB) Dump(key []byte) ([]byte, bool) {
 	payload, ok, _ := db.Export(key)
@@ -28,6 +31,9 @@ func (db *DB) Export(key []byte) ([]byte, bool, error) {
 		return nil, false, nil
 	}
 	payload, err := db.dumpEntry(key, e)
+	if w := &db.ks.dumper; cap(payload) > maxKeptPayload {
+		*w = rdb.Writer{NoCompression: w.NoCompression}
+	}
 	return payload, true, err
 }
 

@@ -65,7 +65,7 @@ type Run struct {
 type API struct {
 	Layouts      Layouts
 	BundledTypes map[string]bool
-	// Yield reports work of an RDB callback that does not count against its budget. It may raise an error.
+	// Yield, if set, reports work of an RDB callback that does not count against its budget. It may raise an error.
 	Yield   func(bytes int)
 	Indexes vectors.Indexes
 	// Fits reports whether maxmemory allows a command to allocate more bytes, total with its earlier ones. It may be nil.

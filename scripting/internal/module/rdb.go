@@ -25,6 +25,12 @@ type luaCodec struct {
 
 func noYield(int) {}
 
+func (hs *API) yield(bytes int) {
+	if hs.Yield != nil {
+		hs.Yield(bytes)
+	}
+}
+
 // NewCodec returns the codec of a type. copies says whether it has the callback copy.
 func NewCodec(typeName string, copies bool, isolate Isolate) engine.ModuleCodec {
 	k := &luaCodec{typeName, isolate}
@@ -175,7 +181,7 @@ func (hs *API) writeFields(c *lua.Call, out *rdb.Writer, key []byte) (size int) 
 		arg++
 		size = out.ModuleField(f)
 		if len(f.String) > 0 {
-			hs.Yield(len(f.String))
+			hs.yield(len(f.String))
 		}
 	}
 	if arg <= c.N() {

@@ -248,7 +248,7 @@ func (hs *API) completeIndex(h *valueHandle, set byte) *vectors.Index {
 		h.complete = map[byte]*vectors.Index{}
 	}
 	if h.complete[set] == nil {
-		h.complete[set] = vectors.Complete(&h.m, set, hs.Yield)
+		h.complete[set] = vectors.Complete(&h.m, set, hs.yield)
 	}
 	return h.complete[set]
 }
@@ -261,7 +261,7 @@ func (hs *API) mutualLinks(c *lua.Call) int {
 	}
 	var graph vectors.Mutual
 	if _, stored := hs.vectorOptions(c, v); stored {
-		graph = hs.completeIndex(v.value, v.number).MutualLinks(hs.Yield)
+		graph = hs.completeIndex(v.value, v.number).MutualLinks(hs.yield)
 	}
 	return c.Return1(c.NewFunction("links", func(c *lua.Call) int {
 		levels := graph[checkInteger(c, 1, 1, len(graph))-1]
