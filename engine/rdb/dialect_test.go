@@ -88,7 +88,7 @@ func TestOpcode243(t *testing.T) {
 	if _, refusal := Decode(e.Payload); err != nil || string(e.Key) != "k" || !errors.As(refusal, new(UnsupportedError)) {
 		t.Errorf("key %q: %v, %v", e.Key, err, refusal)
 	}
-	for text, want := range map[string]string{"VALKEY080" + key: "slot import", "VALKEY081": "version 81 is newer"} {
+	for text, want := range map[string]string{"VALKEY080" + key: "slot import", "VALKEY081\x17\x01k": "version 81 is newer"} {
 		if _, err := NewFileReader(strings.NewReader(text)).Next(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v", text, err)
 		}

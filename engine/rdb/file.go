@@ -184,7 +184,9 @@ func (f *FileReader) entry(e *Entry, kind byte) {
 	}
 	f.key = append(f.key[:0], key...) // it may alias the item
 	f.item = append(f.item[:0], kind)
-	f.value(kind)
+	if f.value(kind); f.err != nil && isNewer(f.version) && !errors.Is(f.err, ErrFooter) { // it may be a new encoding within a known type
+		f.err = fmt.Errorf("key %s, RDB type %d: %w", shortQuote(f.key), kind, f.err)
+	}
 	e.Key, e.Payload = f.key, f.seal(f.item, f.Dialect().version(f.item[0])) // resolving a template changes the type
 }
 

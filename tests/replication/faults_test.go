@@ -223,7 +223,7 @@ func TestBadInputStopsTheLink(t *testing.T) {
 	for _, c := range [][3]string{
 		{sync + file[:len(file)-3], "connecting", "receive the RDB file"},
 		{sync + strings.Replace(file, "synced", "sinked", 1), "stopped", "checksum"},
-		{sync + "REDIS0042" + file[9:], "stopped", "newer"},
+		{sync + "REDIS0042\x63\x01k" + file[12:], "stopped", "newer"},
 	} {
 		serve(c[0], c[1], c[2])
 		own.do("REPLICAOF NO ONE")
