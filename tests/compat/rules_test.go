@@ -44,7 +44,7 @@ func TestRulesThatOldNodesRefuse(t *testing.T) {
 			t.Errorf("-%s on 0.2.0: want %v; see server/acl/newer.go", name, want)
 		}
 		_, old = known030["command "+name]
-		if want := !old && !accepted && (isSub || !strings.Contains(parent, ".")); (u.Format() == storeformat.V8) != want {
+		if want := !old && !accepted && (isSub || !strings.Contains(parent, ".")); (u.Format() >= storeformat.V8) != want {
 			t.Errorf("-%s on 0.3.0: format %d; see server/acl/newer.go", name, u.Format())
 		}
 	}
