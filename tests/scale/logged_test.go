@@ -13,7 +13,16 @@ import (
 // fill makes those of the large values that a command names, each with ARGV[1] elements or 100 times as many bytes.
 const fill = `
 local n, call = tonumber(ARGV[1]), redis.call
+local function bitmap(prefix, key)
+  return function(i)
+    local integers = {70000 * (i + 1)}
+    for k = 1, i <= 50 and 100 or 0 do integers[k + 1] = 2 * k + 200 * i end
+    call(prefix .. 'APPENDINTARRAY', key, unpack(integers))
+    if i <= 9 then call(prefix .. 'SETBIT', key, 70000 + i, 1) end
+  end
+end
 local add = {
+  rb = bitmap('R.', 'rb'), rb64 = bitmap('R64.', 'rb64'),
   s = function(i) if i == n then call('SET', 's', string.rep('x', 100 * n)) end end,
   h = function(i) call('HSET', 'h', i, i) call('HEXPIRE', 'h', 9999, 'FIELDS', 1, i) end,
   l = function(i) call('RPUSH', 'l', i) end,
@@ -87,15 +96,20 @@ TS.ADD ts * 1; TS.ADD ts 25 1; TS.MADD ts * 1; TS.INCRBY ts 1; TS.DECRBY ts 1; T
 TS.ALTER ts LABELS a b; TS.CREATERULE ts ts2 AGGREGATION avg 9
 ARSET ar 9 v; ARMSET ar 99999 v; ARINSERT ar v; ARRING ar 9999 v; ARSEEK ar 1; ARDEL ar 1; ARDELRANGE ar 1 2
 VADD vs VALUES 2 1 2 new; VREM vs 1; VSETATTR vs 1 {}; FT.SUGADD sug new 1; FT.SUGDEL sug 1
+R.SETBIT rb 1 1; R.CLEARBITS rb 202; R.CLEAR rb; R.SETINTARRAY rb 1; R.APPENDINTARRAY rb 1 3 5; R.DELETEINTARRAY rb 202
+R.SETBITARRAY rb 01; R.SETRANGE rb 1 9; R.OPTIMIZE rb
+R64.SETBIT rb64 1 1; R64.CLEARBITS rb64 202; R64.CLEAR rb64; R64.SETINTARRAY rb64 1; R64.APPENDINTARRAY rb64 1 3 5
+R64.DELETEINTARRAY rb64 202; R64.SETBITARRAY rb64 01; R64.SETRANGE rb64 1 9; R64.OPTIMIZE rb64
 XADD x * f v; XDEL x 5; XTRIM x MINID 3; XSETID x 99999; XACK x g 1; XCLAIM x g d 0 1; XAUTOCLAIM x g d 0 0
 XREADGROUP GROUP g c COUNT 1 STREAMS x >; XGROUP CREATE x new 0; XGROUP CREATECONSUMER x g d
 XGROUP DELCONSUMER x g c; XGROUP DESTROY x g; XGROUP SETID x g 5`
 
 // noSmallChange lists the other write commands.
 var noSmallChange = map[string]string{
-	"store a whole value": "bitop copy restore restore-asking sunionstore zunionstore setnx msetnx pfdebug tdigest.merge",
-	"send a whole value":  "migrate delifeq",
-	"work on a number":    "incr incrby incrbyfloat decr decrby increx gcra cl.throttle",
+	"store a whole value": "bitop copy restore restore-asking sunionstore zunionstore setnx msetnx pfdebug tdigest.merge " +
+		"r.bitop r.diff r.setfull r64.bitop r64.diff r64.setfull",
+	"send a whole value": "migrate delifeq",
+	"work on a number":   "incr incrby incrbyfloat decr decrby increx gcra cl.throttle",
 	"store a definition": "ft.create ft._createifnx ft.alter ft._alterifnx ft.dropindex ft._dropindexifx ft.aliasadd " +
 		"ft._aliasaddifnx ft.aliasupdate ft.aliasdel ft._aliasdelifx ft.config|set ft.dictadd ft.dictdel ft.synupdate ts.deleterule",
 	"change no key": "function|delete function|flush function|load function|restore function|rollback script|explain",
