@@ -46,7 +46,8 @@ func TestSessionsCoverEveryCommand(t *testing.T) {
 		"cluster|cancelslotmigrations": "tests/shards", "cluster|topology": "tests/shards", "cluster|forgetshard": "tests/shards",
 		"migrate": "migrate_test.go", "script|coverage": "testdata/functions.txt", "script|explain": "scripting", "script|list": "scripting", "script|profile": "scripting",
 		"script|errors": "testdata/replay.txt", "script|record": "testdata/replay.txt", "script|recording": "testdata/replay.txt",
-		"script|deploy": "scripting", "script|show": "scripting", "script|stats": "scripting", "function|rollback": "scripting", "function|versions": "scripting",
+		"script|deploy": "scripting", "script|show": "scripting",
+		"script|stats": "scripting", "function|rollback": "scripting", "function|versions": "scripting",
 		"hotkeys|get": "hotkeys_test.go", "hotkeys|reset": "hotkeys_test.go", "hotkeys|start": "hotkeys_test.go", "hotkeys|stop": "hotkeys_test.go", "hotkeys|help": "hotkeys_test.go"}
 	for _, spec := range s.table.All() {
 		name := spec.FullName()

@@ -42,7 +42,7 @@ func (hs *API) arrayMerge(c *lua.Call) int {
 	return c.Return1(result)
 }
 
-// merge goes on until x or y ends, and returns how much it has taken of each. If one is empty, it takes all of the other.
+// merge runs until x or y is exhausted, and returns how many elements it has consumed of each. If one is empty, it consumes the other.
 func (k keeps) merge(out, x, y []array.Word) (i, j int, merged []array.Word) {
 	if len(x) == 0 || len(y) == 0 {
 		return len(x), len(y), append(append(out[:0], x[:k.first*len(x)]...), y[:k.second*len(y)]...)
