@@ -121,12 +121,20 @@ func (c ModuleCodecs) Decode(payload []byte) (rdb.Value, error) { return c.Decod
 // DecodeWithin is Decode, but fails with rdb.ErrTooLarge if fits refuses the expanded size of the payload, or the size of
 // a module's value. fits may be nil.
 func (c ModuleCodecs) DecodeWithin(payload []byte, fits func(bytes int64) bool) (rdb.Value, error) {
-	return c.DecodeInSteps(payload, fits, noYield)
+	return c.DecodeInSteps(payload, fits, nil)
 }
 
-// DecodeInSteps is DecodeWithin for a unit: it calls yield while it converts a module's value.
+// Load is Decode in less memory: the result may lack the list of a module's fields.
+func (c ModuleCodecs) Load(payload []byte) (rdb.Value, error) {
+	return c.DecodeInSteps(payload, nil, noYield)
+}
+
+// DecodeInSteps is DecodeWithin if yield is nil. Otherwise it calls yield while it converts a module's value, and its result is as Load's.
 func (c ModuleCodecs) DecodeInSteps(payload []byte, fits func(bytes int64) bool, yield func(bytes int)) (rdb.Value, error) {
 	v, err := rdb.DecodeLazily(payload, fits, yield)
+	if yield == nil {
+		yield = noYield
+	}
 	if err != nil || v.Kind != rdb.Module {
 		return v, err
 	}

@@ -40,7 +40,7 @@ func (ks *Keyspace) writeRDB(w *rdb.FileWriter, owned *slots.Set) (err error) {
 			key := entryKey(e)
 			payload, cause := db.dumpEntry(key, e)
 			if entryKind(e).Type() != TypeString { // any string loads
-				if _, err = ks.Codecs.Decode(payload); err != nil {
+				if _, err = ks.Codecs.Load(payload); err != nil {
 					err = fmt.Errorf("key %.80q of database %d could not be loaded again: %w", key, db.index, cmp.Or(cause, err))
 					return false
 				}

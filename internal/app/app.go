@@ -356,7 +356,7 @@ func rdbFormat() cli.RDBFormat {
 		},
 		OnlyEvaldReads: engine.OnlyEvaldReads,
 		CheckValue: func(payload []byte) error {
-			_, err := codecs().Decode(payload)
+			_, err := codecs().Load(payload)
 			return err
 		},
 		CheckCode: func(payload []byte) error {

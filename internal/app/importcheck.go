@@ -44,7 +44,7 @@ func newImportCheck(parameters map[string]string) func(cli.RDBEntry) error {
 		return fmt.Errorf("it is too large: raise %s on the target, which is %d", names[i], limits[i])
 	}
 	return func(e cli.RDBEntry) error {
-		v, err := ks.Codecs.Decode(e.Payload)
+		v, err := ks.Codecs.Load(e.Payload)
 		if err != nil {
 			return err
 		}
@@ -66,7 +66,7 @@ func newImportCheck(parameters map[string]string) func(cli.RDBEntry) error {
 func newLoadCheck(libraries []byte) (func([]byte) error, error) {
 	codecs, err := server.Codecs(libraries)
 	return func(payload []byte) error {
-		_, err := codecs.Decode(payload)
+		_, err := codecs.Load(payload)
 		return err
 	}, err
 }

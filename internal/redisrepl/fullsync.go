@@ -114,7 +114,7 @@ func (s *Session) check(file *os.File, at *Position) (libraries []byte, err erro
 		if e.DB >= s.set.Databases {
 			return fmt.Errorf("key %.80q is in database %d, but the parameter databases is %d", e.Key, e.DB, s.set.Databases)
 		}
-		if _, err := s.set.Codecs.ForPrimary(e.Payload).Decode(e.Payload); err != nil {
+		if _, err := s.set.Codecs.ForPrimary(e.Payload).Load(e.Payload); err != nil {
 			return fmt.Errorf("key %.80q of database %d: %w", e.Key, e.DB, err)
 		}
 		return nil

@@ -15,6 +15,7 @@ import (
 	"github.com/evald/evald/evaldtest/disk"
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/server"
 )
 
 var elements = flag.Int("elements", 3000, "elements of each value in TestLargeValues")
@@ -133,6 +134,20 @@ func TestCallbacksStreamAndArePreempted(t *testing.T) {
 	c.want("...script-max-runtime...", "EVAL", "while true do pcall(redis.call, 'DUMP', 'k') end", "0")
 	c.want("4", "WORDY k 4")
 	c.want("OK", "RESTORE small 0", c.do("DUMP k"))
+}
+
+// Released programs may read the fields in the result of Decode.
+func TestOnlyLoadOmitsFields(t *testing.T) {
+	c, codecs := serve(t), server.Commands().Codecs()
+	c.want("OK", "CMS.INITBYDIM k 7 2")
+	payload := []byte(c.do("DUMP k"))
+	decoded, err := codecs.Decode(payload)
+	check(t, err)
+	loaded, err := codecs.Load(payload)
+	check(t, err)
+	if len(decoded.Module.Fields) != 4 || len(loaded.Module.Fields) != 0 || loaded.Loaded == nil {
+		t.Errorf("Decode gives %d fields, and Load %d", len(decoded.Module.Fields), len(loaded.Module.Fields))
+	}
 }
 
 func TestFailedSaveIsReported(t *testing.T) {

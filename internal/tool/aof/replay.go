@@ -164,7 +164,7 @@ func (r *replayer) failed(name string, err error) error {
 	c := &r.call
 	if strings.HasPrefix(name, "restore") {
 		var refusal rdb.UnsupportedError
-		if _, err := c.KS.Codecs.Decode(c.Args[3]); errors.As(err, &refusal) {
+		if _, err := c.KS.Codecs.Load(c.Args[3]); errors.As(err, &refusal) {
 			return r.mark(c.Args[1], refusal.What)
 		}
 	}

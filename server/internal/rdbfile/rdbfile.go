@@ -90,7 +90,7 @@ func restore(ks *engine.Keyspace, e rdb.Entry) error {
 	if e.DB >= ks.Databases() {
 		return fmt.Errorf("it is in database %d, but the parameter databases is %d", e.DB, ks.Databases())
 	}
-	v, err := ks.Codecs.Decode(e.Payload)
+	v, err := ks.Codecs.Load(e.Payload)
 	if err != nil {
 		return err
 	}
