@@ -159,6 +159,7 @@ func (a *App) importLive(c *cli.Context, o importOptions, bar *progress) error {
 	}
 	a.warnOfIndexes(src)
 	warnOfIdleConsumers(a.Err, t.c)
+	warnOfUnowned(a.Err, t.c)
 	_, err = fmt.Fprintf(a.Out, "%d keys written%s\n", t.keys, t.summary()+k.summary())
 	return err
 }

@@ -117,6 +117,14 @@ func (a *App) deploy(c *cli.Context, dir string) error {
 		if err := a.deployLibraries(dir, primaries, changed, hold); err != nil {
 			return err
 		}
+		if s := primaries[0]; !s.redis && !history {
+			if err := s.claim(a.Out, changed); err != nil {
+				return err
+			}
+		}
+	}
+	if !primaries[0].redis {
+		warnOfUnowned(a.Out, primaries[0].conn)
 	}
 	if len(scripts) == 0 {
 		return nil
@@ -169,6 +177,7 @@ func (a *App) changes(c *cli.Context, p *project.Project, primaries []*deployTar
 	}
 	if !primaries[0].redis {
 		warnOfOrphans(a.Out, primaries[0].conn, changed)
+		a.showGainedFlags(primaries[0], changed)
 	}
 	if !c.Bool("back") && !c.Bool("unchecked") {
 		err = a.refuseProblems(p, primaries)

@@ -34,6 +34,7 @@ type loadedLibrary struct {
 	source    string
 	functions []string
 	flags     map[string][]string // by function
+	ownership ownership
 }
 
 // named adds the server's address to an error.
@@ -67,6 +68,13 @@ func (s *deployTarget) open() error {
 	s.dump = v.String()
 	info, err := serverInfo(s.conn) // the user may lack the permission
 	s.redis = err == nil && info["evald_version"] == ""
+	if !s.redis {
+		for name, o := range ownerships(s.conn) {
+			lib := s.libraries[name]
+			lib.ownership = o
+			s.libraries[name] = lib
+		}
+	}
 	return nil
 }
 

@@ -275,6 +275,7 @@ func (a *App) sendFile(c *cli.Context, f *rdbFile, k *keyCheck) error {
 		return t.stopped(c, err)
 	}
 	warnOfIdleConsumers(a.Err, t.c)
+	warnOfUnowned(a.Err, t.c)
 	_, err = fmt.Fprintf(a.Out, "%d keys and %d function libraries written, %d expired keys skipped%s\n", t.keys,
 		k.libraries.written, expired, t.summary()+k.summary())
 	return err

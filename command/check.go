@@ -18,8 +18,19 @@ type Script struct {
 	Wrote      bool // it has written already, so it may go on, whatever memory and disk say
 	Urgent     bool // a callback that must not wait for work in the background
 
+	// Owner is the user whose permissions the script has instead of its client's, or "".
+	Owner string
+
 	// ViewsCaughtUp are the search indexes that a command of the script has brought up to date.
 	ViewsCaughtUp engine.ViewSet
+}
+
+// Owner returns the user whose permissions apply to the call instead of its client's, or "".
+func (c *Ctx) Owner() string {
+	if c.Script == nil {
+		return ""
+	}
+	return c.Script.Owner
 }
 
 // MayUseReserve reports whether the script may add data on a full disk. Freeing space can take that: a job is leased before it is removed.

@@ -28,6 +28,7 @@ func (r *Runtime) openRedis() {
 		{Name: "set_repl", Fn: r.inRun("set_repl", (*Runtime).setRepl)},
 		{Name: "replicate_commands", Fn: func(c *lua.Call) int { return c.Return1(lua.Bool(true)) }},
 		{Name: "acl_check_cmd", Fn: r.inRun("acl_check_cmd", (*Runtime).aclCheckCmd)},
+		{Name: "caller", Fn: r.inRun("caller", (*Runtime).caller)},
 		{Name: "require", Fn: r.require},
 		{Name: "rollback", Fn: r.inRun("rollback", (*Runtime).rollback)},
 		{Name: "protect", Fn: r.inRun("protect", (*Runtime).protect)},

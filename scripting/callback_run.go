@@ -80,7 +80,7 @@ func (cs *callbacks) runEvent(cb *callback, e *trigger.Event) error {
 		limit = cs.opt.Triggers.MaxRuntime()
 	}
 	cs.host.begin(c, cb.name, scriptLimits{flags: flagRollback | flagAllowOOM | flagCrossSlot, maxRuntime: limit}, false, st, p)
-	u.function, u.nonPreemptible, u.explain, u.callback = true, true, e.DryRun, cb
+	u.function, u.nonPreemptible, u.explain, u.callback, u.owned = true, true, e.DryRun, cb, cb.lib
 	u.script.Callback, u.script.Urgent = true, e.Urgent
 	u.script.Wrote = true // its cause was admitted, or cannot be refused
 	cs.host.hook(cb.lib.proto)
@@ -107,14 +107,17 @@ func (cs *callbacks) runEvent(cb *callback, e *trigger.Event) error {
 	return err
 }
 
-// mayUse keeps a callback from running code that someone could replace without the permission to deploy it. cb is nil if
-// no callback is running.
-func (l *libraries) mayUse(cb *callback, lib *library) error {
-	if cb == nil || lib == cb.lib || l.byName[lib.name] != lib || slices.Contains(cb.lib.needs, lib.name) ||
-		slices.Contains(l.dependents(lib.name), cb.lib) {
+// mayUse keeps a run that has an owner's permissions from running code that someone could replace without the permission to deploy it.
+func (l *libraries) mayUse(u *run, lib *library) error {
+	if u.owned == nil || lib == u.owned || l.byName[lib.name] != lib || slices.Contains(u.owned.needs, lib.name) ||
+		slices.Contains(l.dependents(lib.name), u.owned) {
 		return nil
 	}
-	return command.Error("ERR a callback can use library '" + lib.name + "' only if its own library requires it at the top level")
+	what := "a callback"
+	if u.callback == nil {
+		what = "a function that runs as its owner"
+	}
+	return command.Error("ERR " + what + " can use library '" + lib.name + "' only if its own library requires it at the top level")
 }
 
 // checkKey raises an error unless the running script may use a key as spec declares. It leaves the key in run.argv[1].

@@ -184,8 +184,13 @@ func (r *Runtime) callCustom(c *command.Ctx, cmd *customCommand) error {
 	if err := r.admit(c, cmd.flags, false); err != nil {
 		return err
 	}
+	owner, err := r.ownerOf(c, &cmd.function)
+	if err != nil {
+		return err
+	}
 	r.clearArgGlobals()
 	r.begin(c, cmd.name, scriptLimits{flags: cmd.flags}, false, cmd.stats, cmd.profile)
+	r.runAs(owner, &cmd.function)
 	r.run.function = true
 	r.hook(cmd.lib.proto)
 	keys, args := cmd.splitArgs(c.Args, refs)
@@ -229,7 +234,7 @@ func (r *Runtime) callNested(c *command.Ctx, cmd *customCommand, refs []command.
 	if u.depth >= maxNested {
 		return errNesting
 	}
-	if err := r.libs.mayUse(r.run.callback, cmd.lib); err != nil {
+	if err := cmp.Or(r.libs.mayUse(u, cmd.lib), r.checkNested(c, cmd)); err != nil {
 		return err
 	}
 	if cmd.lib.keeps {

@@ -54,6 +54,7 @@ type errorPlace struct {
 	name    string
 	library string
 	code    string
+	owner   string // if the function has the flag run-as-owner
 }
 
 type errorGroup struct {
@@ -159,7 +160,7 @@ func (l *errorLog) add(err *lua.Error) {
 		return
 	}
 	c, now := l.host.callee(), l.opt.KS.Now()
-	place := errorPlace{name: u.name, code: disclose.Code(message)}
+	place := errorPlace{name: u.name, code: disclose.Code(message), owner: u.script.Owner}
 	if c.lib != nil {
 		place.library = c.lib.name
 		if v := l.libs.known(c.lib.name, c.lib.source); v != nil {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/internal/disclose"
 )
 
 const maxRecorded = 1000 // functions
@@ -17,6 +18,7 @@ const (
 	errManyRecorded  command.Error = "ERR Too many scripts and functions are being recorded"
 	errNoErrorGroup  command.Error = "ERR No such id in SCRIPT ERRORS"
 	errNoRecording   command.Error = "ERR This error has no recording: use SCRIPT RECORD name ON, and wait for the next failure"
+	errOwnerData     command.Error = "NOPERM This function runs as the owner of its library: this needs that user, or permission to DUMP all keys"
 	errRecordingKeys command.Error = "NOPERM A recording contains data, and needs permission to read all keys"
 )
 
@@ -83,7 +85,11 @@ func (l *errorLog) scriptErrors(c *command.Ctx) error {
 	mark, n := c.Reply.DeferArray(), 0
 	for _, g := range slices.Backward(l.groups) {
 		if matches(g) {
-			g.reply(c.Reply)
+			shown := *g
+			if !l.seesOwner(c, g.owner) {
+				shown.messages = []errorMessage{{disclose.Error(g.code), g.count}}
+			}
+			shown.reply(c.Reply)
 			n++
 		}
 	}
@@ -173,6 +179,8 @@ func (l *errorLog) scriptRecording(c *command.Ctx) error {
 		return errRecordingKeys
 	case i < 0:
 		return errNoErrorGroup
+	case !l.seesOwner(c, l.groups[i].owner):
+		return errOwnerData
 	case l.groups[i].recording == nil:
 		return errNoRecording
 	}

@@ -140,12 +140,17 @@ func (r *Runtime) explainFunction(c *command.Ctx) (run func() error, err error) 
 		return nil, err
 	}
 	f, n, err := r.openCalled(c, false)
+	if err == nil {
+		err = r.checkInspection(c, f)
+	}
 	if err != nil {
 		return nil, err
 	}
+	owner, _ := r.ownerOf(c, f)
 	return func() error {
 		r.clearArgGlobals()
 		r.begin(c, f.name, scriptLimits{flags: f.flags}, false, nil, nil)
+		r.runAs(owner, f)
 		r.run.function, r.run.explain, r.run.effects = true, true, nil
 		return r.runCallback(f, c.Args[3:3+n], c.Args[3+n:])
 	}, nil

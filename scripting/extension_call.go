@@ -4,6 +4,7 @@ package scripting
 
 import (
 	"bytes"
+	"cmp"
 	"strings"
 
 	"github.com/evald/evald/command"
@@ -62,8 +63,13 @@ func (ms *modules) call(c *command.Ctx, cmd *customCommand) error {
 	if err := ms.host.openLibrary(cmd.lib, nil); err != nil {
 		return err
 	}
+	owner, err := ms.ownerOf(c, &cmd.function)
+	if err != nil {
+		return err
+	}
 	ms.clearArgGlobals()
 	ms.host.begin(c, cmd.name, scriptLimits{flags: cmd.flags}, false, cmd.stats, cmd.profile)
+	ms.runAs(owner, &cmd.function)
 	// The loop cannot nest while it serves blocked clients or replays.
 	u.function, u.nonPreemptible = true, c.Mode&command.Rerun != 0 || c.KS.Replaying
 	if cmd.lib.keeps {
@@ -71,7 +77,7 @@ func (ms *modules) call(c *command.Ctx, cmd *customCommand) error {
 	}
 	f := u.frames.Push()
 	ms.state.Hold()
-	err := ms.bind(f, c, cmd)
+	err = ms.bind(f, c, cmd)
 	ms.state.Lift()
 	if err != nil {
 		ms.state.Reset()
@@ -143,7 +149,7 @@ func (ms *modules) callNested(c *command.Ctx, cmd *customCommand) error {
 	if u.depth >= maxNested {
 		return errNesting
 	}
-	if err := ms.libs.mayUse(ms.run.callback, cmd.lib); err != nil {
+	if err := cmp.Or(ms.libs.mayUse(u, cmd.lib), ms.checkNested(c, cmd)); err != nil {
 		return err
 	}
 	if cmd.callback.IsNil() {

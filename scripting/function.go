@@ -146,8 +146,13 @@ func (r *Runtime) runWithin(c *command.Ctx, readOnly bool, maxRuntime int64) err
 	if err != nil {
 		return err
 	}
+	owner, err := r.ownerOf(c, f)
+	if err != nil {
+		return err
+	}
 	r.clearArgGlobals()
 	r.begin(c, f.name, scriptLimits{flags: f.flags, maxRuntime: maxRuntime}, readOnly, f.stats, f.profile)
+	r.runAs(owner, f)
 	r.run.function = true
 	r.hook(f.lib.proto)
 	return r.runCallback(f, c.Args[3:3+n], c.Args[3+n:])
@@ -180,7 +185,9 @@ func (r *Runtime) functionLoad(c *command.Ctx) error {
 	}
 	var names []string
 	err := r.editDurably(func() (_ []string, err error) {
-		names, err = r.addLibraries([]string{string(c.Args[len(c.Args)-1])}, replace)
+		if names, err = r.addLibraries([]string{string(c.Args[len(c.Args)-1])}, replace); err == nil {
+			r.libs.journal.loaded = names[0]
+		}
 		return names, err
 	})
 	if err != nil {
@@ -344,13 +351,19 @@ func (r *Runtime) functionList(c *command.Ctx) error {
 		if withCode {
 			fields++
 		}
+		var asOwner []string
 		if all {
-			fields += 5
+			if fields, asOwner = fields+5, lib.ownerFunctions(); asOwner != nil {
+				fields += 2
+			}
 		}
 		c.Reply.Map(fields)
 		replyLibrary(c.Reply, lib, withCode)
 		if all {
 			r.replyParts(c.Reply, lib)
+		}
+		if asOwner != nil {
+			r.replyOwner(c.Reply, lib.name, asOwner)
 		}
 	}
 	return nil

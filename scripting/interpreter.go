@@ -49,6 +49,7 @@ func (vm *interpreter) throw(c *lua.Call, msg string) {
 func (vm *interpreter) errorTable(msg string) lua.Value {
 	t := vm.state.NewTable(0, 1)
 	t.Set(vm.state, vm.values.err, vm.state.NewText(msg))
+	vm.run.raised = t
 	return lua.TableValue(t)
 }
 

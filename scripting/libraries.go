@@ -34,6 +34,7 @@ type libraries struct {
 type journal struct {
 	libraries map[string]*library
 	versions  map[string][]*version
+	loaded    string // the library that FUNCTION LOAD has brought, if that is the edit
 }
 
 func newLibraries() *libraries {
@@ -175,7 +176,7 @@ func (l *libraries) revert(j journal) {
 
 // edit runs change, which edits r.libs, and then updates the command table. If change fails or panics, nothing has changed.
 func (r *Runtime) edit(change func() error) error {
-	j, done := journal{map[string]*library{}, map[string][]*version{}}, false
+	j, done := journal{libraries: map[string]*library{}, versions: map[string][]*version{}}, false
 	r.libs.journal = j
 	defer func() {
 		r.libs.journal, r.stored = journal{}, nil
@@ -247,7 +248,7 @@ func (r *Runtime) editDurably(change func() (changed []string, err error)) error
 			}
 		}
 		if err == nil && r.opt.Triggers != nil {
-			err = r.opt.Triggers.Deploy(slices.Sorted(maps.Keys(r.libs.journal.libraries)))
+			err = r.opt.Triggers.Deploy(slices.Sorted(maps.Keys(r.libs.journal.libraries)), r.libs.journal.loaded)
 		}
 		if err == nil {
 			err = r.modules.checkLayouts()

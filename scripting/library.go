@@ -3,6 +3,7 @@ package scripting
 // Function libraries: parsing, loading and replacing them.
 
 import (
+	"cmp"
 	"errors"
 	"strings"
 	"time"
@@ -25,7 +26,7 @@ type library struct {
 	functions []*function     // in the order of registration
 	commands  []*customCommand
 	callbacks []*callback
-	stateIn   string          // a required library that keeps it from having callbacks
+	stateIn   string          // a required library that keeps it from running as its owner
 	module    *module.Module  // nil: it is none
 	counters  []counterName   // of the module
 	exports   lua.Value       // what redis.require returns; nil: nothing
@@ -172,7 +173,7 @@ func (r *Runtime) loadLibrary(libs *libraries, src string, limits loadLimits) (*
 	if e := r.state.RunIn(r.loadEnv, lib.proto, loaded); e != nil {
 		return lib, command.Error(oneLine("ERR Error registering functions: " + r.errorMessage(e)))
 	}
-	if err := lib.checkCallbacks(); err != nil {
+	if err := cmp.Or(lib.checkCallbacks(), lib.checkOwnerCode()); err != nil {
 		return lib, err
 	}
 	if len(lib.functions)+len(lib.commands)+len(lib.callbacks) == 0 && lib.exports.IsNil() && lib.module == nil {
@@ -223,8 +224,10 @@ func (r *Runtime) adopt(libs *libraries, lib *library) {
 	for _, cb := range lib.callbacks {
 		roots = append(roots, cb.callback)
 	}
-	if len(lib.callbacks) > 0 {
-		r.freeze(libs, lib, roots)
+	if len(lib.ownerFunctions()) > 0 {
+		r.freeze(libs, lib, roots, libs.required(lib))
+	} else if len(lib.callbacks) > 0 {
+		r.freeze(libs, lib, roots, lib.needs)
 	}
 	for _, name := range lib.needs { // lib may have passed functions to them
 		if other := libs.byName[name]; other != nil {
@@ -237,13 +240,13 @@ func (r *Runtime) adopt(libs *libraries, lib *library) {
 	lib.keeps = r.state.Adopt(r.loadEnv, roots...)
 }
 
-// freeze makes the tables of a library with registrations read-only, because no rollback could undo a change of them. The
-// tables of the libraries that it requires are not its own to freeze, except for bundled ones, which hold only constants.
-func (r *Runtime) freeze(libs *libraries, lib *library, roots []lua.Value) {
+// freeze makes the tables of a library that runs as its owner read-only, because no rollback could undo a change of them. The
+// tables of the required libraries are not its own to freeze, except for bundled ones, which hold only constants.
+func (r *Runtime) freeze(libs *libraries, lib *library, roots []lua.Value, required []string) {
 	for _, bundled := range r.bundled.libraries { // first: a required library may refer to them
 		r.state.Freeze(bundled.exports)
 	}
-	for _, name := range lib.needs {
+	for _, name := range required {
 		if other := libs.byName[name]; other != nil && r.state.Adopt(r.loadEnv, other.exports) {
 			lib.stateIn = name
 			return

@@ -135,16 +135,19 @@ func (r *Runtime) profileCall(spec *command.Spec, before int64) {
 func (r *Runtime) scriptProfile(c *command.Ctx) error {
 	var slot **profile
 	var code *lua.Proto
+	var err error
 	if s := r.scriptCalled(c.Args[2]); s != nil {
 		slot, code = &s.profile, s.proto
 	} else if f := r.measured(c.Args[2]); f != nil {
-		slot, code = &f.profile, f.lib.proto
+		slot, code, err = &f.profile, f.lib.proto, r.checkInspection(c, f)
 	} else if cmd := r.customCommand(c.Args[2]); cmd != nil {
-		slot, code = &cmd.profile, cmd.lib.proto
+		slot, code, err = &cmd.profile, cmd.lib.proto, r.checkInspection(c, &cmd.function)
 	} else {
 		return errNoCode
 	}
 	switch {
+	case err != nil:
+		return err
 	case c.Is(3, "on"):
 		*slot = newProfile()
 	case c.Is(3, "off"):

@@ -9,6 +9,7 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/cputime"
+	"github.com/evald/evald/internal/disclose"
 	"github.com/evald/evald/internal/luasource"
 	"github.com/evald/evald/internal/trigger"
 	"github.com/evald/evald/scripting/internal/module"
@@ -69,7 +70,9 @@ type run struct {
 	returned   string // the error that it has returned as its whole reply
 	tape       *tape  // nil: it is neither recorded nor replayed
 	measured   measurement
-	callback   *callback // nil: a client has called it
+	callback   *callback  // nil: a client has called it
+	owned      *library   // whose owner's permissions it has: that of a callback, or of a function with the flag run-as-owner; else nil
+	raised     *lua.Table // the newest result of errorTable
 
 	frames module.Frames // of the modules' commands that are running
 }
@@ -86,7 +89,7 @@ func (r *Runtime) begin(c *command.Ctx, name string, l scriptLimits, readOnly bo
 		AnyCommand: r.AnyCommand,
 		AnySlot:    l.flags&(flagCompat|flagCrossSlot) != 0,
 	}
-	u.killed, u.steps, u.calls, u.yields, u.depth = false, 0, 0, 0, 0
+	u.killed, u.steps, u.calls, u.yields, u.depth, u.owned = false, 0, 0, 0, 0, nil
 	u.caller, u.out, u.args, u.stats = c, c.Reply, c.Args, st
 	x := &u.ctx
 	x.KS, x.Env, x.DB, x.Client, x.Mode, x.Reply = c.KS, c.Env, c.DB, c.Client, c.Mode|command.InScript, &u.sink
@@ -240,9 +243,13 @@ func (r *Runtime) finish(err *lua.Error) error {
 	if err != nil {
 		u.undo = u.undo || errors.Is(err.Stop, lua.ErrMemory) // Redis would have run the script to its end
 		u.output.withdraw(r)
-		reply = r.scriptError(err)
+		message := r.errorMessage(err)
+		reply = r.scriptError(message, err)
 		if r.opt.Failed != nil && !chosen {
 			r.opt.Failed(reply)
+		}
+		if r.hidesError(err) {
+			reply = r.scriptError(disclose.Error(message), err)
 		}
 		if v := err.Value; err.Stop == nil && v.IsTable() {
 			u.caller.Counted = v.Table().Get(r.values.ignore).Truthy()
@@ -259,7 +266,7 @@ func (r *Runtime) finish(err *lua.Error) error {
 		r.errors.add(err)
 		u.returned = ""
 	}
-	u.tape = nil
+	u.tape, u.owned, u.raised = nil, nil, nil
 	if u.saved {
 		d := r.session
 		r.settle(err != nil && u.undo || d != nil && !d.sync)
@@ -307,8 +314,7 @@ func (r *Runtime) settle(undo bool) {
 // scriptError returns the reply for a run that ended with an error: the text, the script's name, and the
 // place. All libraries have one chunk name, so the reply names the library if the place is in a required one.
 // After Redis's text come the script's name, and the place in the original files if that differs.
-func (r *Runtime) scriptError(e *lua.Error) error {
-	msg := r.errorMessage(e)
+func (r *Runtime) scriptError(msg string, e *lua.Error) error {
 	if e.Trace.Line > 0 {
 		msg += " script: " + r.run.name + ", on " + e.Trace.Source + ":" + strconv.Itoa(e.Trace.Line) + "."
 	}

@@ -75,7 +75,7 @@ func (r *Runtime) require(c *lua.Call) int {
 		r.throw(c, "ERR Libraries '"+name+"' and '"+r.loading.name+"' require each other")
 	}
 	needed()
-	if err := r.libs.mayUse(r.run.callback, lib); err != nil {
+	if err := r.libs.mayUse(&r.run, lib); err != nil {
 		r.throw(c, err.Error())
 	}
 	if lib.keeps && r.run.active {

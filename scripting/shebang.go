@@ -21,12 +21,13 @@ const (
 	flagNoCluster
 	flagCrossSlot
 	flagRollback // extension: an error undoes everything
+	flagOwner    // extension: a function runs as its library's owner, see owner.go
 	flagCompat   // no shebang: each call of the script is checked by itself
 )
 
 var flagNames = map[string]scriptFlags{
 	"no-writes": flagNoWrites, "allow-oom": flagAllowOOM, "allow-stale": flagAllowStale, "no-cluster": flagNoCluster,
-	"allow-cross-slot-keys": flagCrossSlot, "rollback": flagRollback,
+	"allow-cross-slot-keys": flagCrossSlot, "rollback": flagRollback, "run-as-owner": flagOwner,
 	// Hints of Upstash and Dragonfly. Each permits something that evald always allows, or never needs.
 	"allow-key-locking": 0, "allow-undeclared-keys": 0, "disable-atomicity": 0,
 }
@@ -179,7 +180,7 @@ func parseScript(src string) (l scriptLimits, body string, err error) {
 		}
 		for _, name := range strings.Split(o.value, ",") {
 			f, known := flagNames[name]
-			if !known {
+			if !known || f == flagOwner {
 				return l, "", command.Error("ERR Unexpected flag in script shebang: " + name)
 			}
 			l.flags |= f

@@ -360,9 +360,9 @@ func (r *Runtime) measured(name []byte) *function {
 }
 
 // userOf returns the name of the user of a call, or "".
-func (r *Runtime) userOf(c *command.Ctx) (user string) {
-	if r.opt.Caller != nil {
-		user, _, _ = r.opt.Caller(c.Client)
+func (vm *interpreter) userOf(c *command.Ctx) (user string) {
+	if vm.opt.Caller != nil {
+		user, _, _ = vm.opt.Caller(c.Client)
 	}
 	return user
 }

@@ -207,7 +207,7 @@ func (ac *accounts) aclDelUser(x *command.Ctx) error {
 			return command.Error("ERR The 'default' user cannot be removed")
 		}
 		if library := ac.ownedBy(string(a)); library != "" {
-			return command.Error("ERR the user owns the triggers or jobs of library '" + library + "': see TRIGGER OWNER")
+			return command.Error("ERR the user owns the triggers, jobs or functions of library '" + library + "': see TRIGGER OWNER")
 		}
 		if err := ac.checkReplicated(string(a)); err != nil {
 			return err

@@ -252,6 +252,9 @@ func (tr *tracker) recordRead(c *conn, x *command.Ctx) {
 	tr.refs = refs
 	for _, ref := range refs {
 		key := x.Args[ref.Arg]
+		if x.Owner() != "" && !c.user.MayUseKey(nil, nil, key, command.RO|command.Access) { // an invalidation would name it
+			continue
+		}
 		ids := tr.keys[string(key)]
 		if ids == nil {
 			ids = map[uint64]struct{}{}

@@ -17,9 +17,10 @@ const jobBudget = time.Millisecond
 
 // callbackHost is the server as the dispatcher and the callbacks see it.
 type callbackHost struct {
-	s      *Server
-	client *conn         // whose user changes with each callback; it is not among the clients
-	owner  *command.Spec // TRIGGER OWNER
+	s       *Server
+	client  *conn         // whose user changes with each callback; it is not among the clients
+	owner   *command.Spec // TRIGGER OWNER
+	setUser *command.Spec // ACL SETUSER
 
 	jobClient  *conn // stands in for the client of a job that is preempted
 	preempting bool  // the running job is being preempted
@@ -29,14 +30,14 @@ type callbackHost struct {
 
 // connect must precede the renaming of commands.
 func (h *callbackHost) connect(s *Server) {
-	h.s, h.owner = s, s.table.Find([]byte("trigger|owner"))
+	h.s, h.owner, h.setUser = s, s.table.Find([]byte("trigger|owner")), s.table.Find([]byte("acl|setuser"))
 	h.quietUntil = map[string]int64{}
 	s.env.HasCallbacks = s.triggers.Uses
 	s.triggers.Init(s.ks, &s.env, s.scripts.Callbacks(), trigger.Host{
 		Client: h.clientOf, Deployer: h.deployer, Unit: h.unit, Yield: h.yield, Writable: h.writable,
 		Mark: func() int { return s.pushes.list.len() }, Unwind: s.pushes.drop,
 		MaxRuntime: func() int64 { return int64(s.config.TriggerMaxRuntime) }, MaxLetterMemory: h.maxLetterMemory,
-		Failed: h.failed,
+		Failed: h.failed, HasUser: func(name string) bool { return s.acl.users[name] != nil },
 	})
 }
 
@@ -155,16 +156,17 @@ func (h *callbackHost) clientOf(name string) command.Client {
 	return h.client
 }
 
-func (h *callbackHost) deployer() (user string, permitted bool) {
+func (h *callbackHost) deployer() trigger.Deployer {
 	c := h.s.running.client
 	if c == nil { // an RDB file is being loaded
-		return "default", true
+		return trigger.Deployer{User: "default", Permitted: true, Admin: true}
 	}
-	if c.user.Check(h.owner, [][]byte{[]byte("trigger"), []byte("owner")}) != nil {
+	by := trigger.Deployer{User: c.user.Name, Permitted: c.user.Check(h.owner, [][]byte{[]byte("trigger"), []byte("owner")}) == nil,
+		Admin: c.user.Check(h.setUser, [][]byte{[]byte("acl"), []byte("setuser")}) == nil}
+	if !by.Permitted {
 		h.s.acl.logRefusal(c, command.FromClient, acl.Command, h.owner.FullName(), c.user.Name)
-		return "", false
 	}
-	return c.user.Name, true
+	return by
 }
 
 func (h *callbackHost) writable() bool {

@@ -57,43 +57,62 @@ func (ac *accounts) parser() acl.Parser {
 	}
 }
 
-// Allowed returns nil, or the NOPERM error of the client's user for this call.
+// userIn returns the user whose permissions apply to a call: the client's, or the owner of the function that makes it.
+func (c *conn) userIn(x *command.Ctx) *acl.User {
+	if x.Owner() == "" {
+		return c.user
+	}
+	return c.s.acl.owner(x.Owner())
+}
+
+// owner returns a library's owner. One that ACL LOAD has removed during a preempted call has no permissions.
+func (ac *accounts) owner(name string) *acl.User {
+	if u := ac.users[name]; u != nil {
+		return u
+	}
+	return ac.parser().NewUser(name)
+}
+
+// Allowed returns nil, or the NOPERM error for this call.
 func (c *conn) Allowed(x *command.Ctx) error {
-	refusal := c.user.Check(x.Spec, x.Args)
+	user := c.userIn(x)
+	refusal := user.Check(x.Spec, x.Args)
 	if refusal == nil {
 		return nil
 	}
-	c.s.acl.logRefusal(c, x.Mode, refusal.Reason, refusal.Object, c.user.Name)
+	c.s.acl.logRefusal(c, x.Mode, refusal.Reason, refusal.Object, user.Name)
 	return refusal.Err()
 }
 
 // Permitted is Allowed without logging a refusal, for redis.acl_check_cmd.
-func (c *conn) Permitted(x *command.Ctx) bool { return c.user.Check(x.Spec, x.Args) == nil }
+func (c *conn) Permitted(x *command.Ctx) bool { return c.userIn(x).Check(x.Spec, x.Args) == nil }
 
-// ReadsAllKeys reports whether the client's user may run this call and read every key.
-func (c *conn) ReadsAllKeys(x *command.Ctx) bool { return c.user.ReadsAllKeys(x.Spec, x.Args) }
+// ReadsAllKeys reports whether the call's user may run it and read every key.
+func (c *conn) ReadsAllKeys(x *command.Ctx) bool { return c.userIn(x).ReadsAllKeys(x.Spec, x.Args) }
 
-// AllowedPrefix returns nil, or a NOPERM error unless the client's user may use every key with the prefix in this call.
+// AllowedPrefix returns nil, or a NOPERM error unless the call's user may use every key with the prefix in it.
 func (c *conn) AllowedPrefix(x *command.Ctx, prefix string, use command.KeyUse) error {
-	if c.user.CoversPrefix(x.Spec, x.Args, prefix, use) {
+	user := c.userIn(x)
+	if user.CoversPrefix(x.Spec, x.Args, prefix, use) {
 		return nil
 	}
-	c.s.acl.logRefusal(c, x.Mode, acl.Key, prefix+"*", c.user.Name)
+	c.s.acl.logRefusal(c, x.Mode, acl.Key, prefix+"*", user.Name)
 	return command.Error("NOPERM User does not have the required permissions for all keys of the index")
 }
 
 // UserName returns the name of the client's user, who owns its search cursors.
 func (c *conn) UserName() string { return c.user.Name }
 
-// MayUseKey is acl.User.MayUseKey for the client's user.
-func (c *conn) MayUseKey(spec *command.Spec, args [][]byte, key []byte, use command.KeyUse) bool {
-	return c.user.MayUseKey(spec, args, key, use)
+// MayUseKey is acl.User.MayUseKey for the user of the script that x belongs to.
+func (c *conn) MayUseKey(x *command.Ctx, spec *command.Spec, args [][]byte, key []byte, use command.KeyUse) bool {
+	return c.userIn(x).MayUseKey(spec, args, key, use)
 }
 
 // RefuseKey logs and returns the refusal of a key that a module has opened.
 func (c *conn) RefuseKey(x *command.Ctx, key []byte) error {
-	refusal := c.user.RefusalOfKey(key)
-	c.s.acl.logRefusal(c, x.Mode, acl.Key, refusal.Object, c.user.Name)
+	user := c.userIn(x)
+	refusal := user.RefusalOfKey(key)
+	c.s.acl.logRefusal(c, x.Mode, acl.Key, refusal.Object, user.Name)
 	return refusal.Err()
 }
 

@@ -35,6 +35,14 @@ func Others(c *command.Ctx) bool {
 	return c.Client.ReadsAllKeys(c) && (slowlog == nil || Permitted(c, slowlog, []byte("slowlog"), []byte("get")))
 }
 
+// AllData reports whether the client may read every value, whatever its key and type. Key patterns alone do not say so: a user who
+// may only call one function often has the pattern *.
+func AllData(c *command.Ctx) bool {
+	call := *c
+	call.Spec, call.Args = c.Env.Table.FindDeclared([]byte("dump")), [][]byte{[]byte("dump"), nil}
+	return call.Spec != nil && c.Client.ReadsAllKeys(&call)
+}
+
 // Code returns the first word of an error if that looks like a code, and not like data.
 func Code(message string) string {
 	const longest = 32

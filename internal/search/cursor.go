@@ -4,6 +4,7 @@ package search
 // it keeps neither keys nor index from changing. It lives in the memory of the node that ran the query.
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"time"
@@ -42,7 +43,7 @@ type userNamer interface{ UserName() string }
 
 func (c *call) userName() string {
 	if client, ok := c.x.Client.(userNamer); ok {
-		return client.UserName()
+		return cmp.Or(c.x.Owner(), client.UserName())
 	}
 	return ""
 }

@@ -4,25 +4,30 @@ package trigger
 // it is known even if a library no longer loads.
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/namedrow"
+	"github.com/evald/evald/internal/base/storeformat"
 )
 
-// rowPrefix begins the row of a library with registrations. Its name follows, and the value is a libraryRow in JSON.
+// rowPrefix begins the row of a library that has an owner. Its name follows, and the value is a libraryRow in JSON.
 const rowPrefix = namedrow.Trigger
 
 // libraryRow is replaced, never modified.
 type libraryRow struct {
 	Owner   []byte     `json:"owner"`
 	Entries []entryRow `json:"registrations"`
+
+	// Since store format 9.
+	Functions bool `json:"functions,omitempty"` // it has functions with the flag run-as-owner
+	Granted   bool `json:"granted,omitempty"`   // they may run: see owner.go
+
+	owner string // Owner, for calls that must not allocate
 }
 
 type entryRow struct {
@@ -61,6 +66,8 @@ func (c *catalog) set(library string, row *libraryRow) {
 	c.rows[library], c.stale = row, true
 	if row == nil {
 		delete(c.rows, library)
+	} else {
+		row.owner = string(row.Owner)
 	}
 }
 
@@ -79,19 +86,23 @@ func (d *Dispatcher) store(library string, row *libraryRow) {
 	d.catalog.set(library, row)
 }
 
-// Deploy is called when the running unit has loaded, reloaded or removed these libraries. After an error the caller must
-// restore them. It can raise engine.Conflict.
-func (d *Dispatcher) Deploy(libraries []string) error {
-	libraries = slices.DeleteFunc(libraries, func(name string) bool {
-		return d.catalog.rows[name] == nil && len(d.code.Registrations(name)) == 0
+// Deploy is called when the running unit has loaded, reloaded or removed these libraries. loaded is the one that FUNCTION LOAD has
+// named, or "". After an error the caller must restore them. It can raise engine.Conflict.
+func (d *Dispatcher) Deploy(libraries []string, loaded string) error {
+	waiting := slices.DeleteFunc(d.code.Waiting(libraries), func(name string) bool {
+		return d.catalog.rows[name] == nil || !d.catalog.rows[name].Functions
 	})
-	if len(libraries) == 0 {
+	libraries = slices.DeleteFunc(libraries, func(name string) bool {
+		return d.catalog.rows[name] == nil && len(d.code.Registrations(name)) == 0 && !d.code.RunsAsOwner(name)
+	})
+	if len(libraries)+len(waiting) == 0 {
 		return nil
 	}
-	user, permitted := d.host.Deployer()
-	if !permitted {
-		return command.Error("NOPERM library '" + libraries[0] + "' has triggers or jobs: changing it, or a library " +
-			"that it requires, needs the permission to run TRIGGER OWNER")
+	by := d.host.Deployer()
+	for _, library := range slices.Concat(libraries, waiting) {
+		if err := d.mayChange(by, library); err != nil {
+			return err
+		}
 	}
 	d.ks.RunAlone()
 	taken, paused := map[string]string{}, map[string]bool{}
@@ -105,7 +116,17 @@ func (d *Dispatcher) Deploy(libraries []string) error {
 	}
 	rows := make([]*libraryRow, len(libraries))
 	for i, library := range libraries {
-		row := &libraryRow{Owner: cmp.Or(d.catalog.rows[library], &libraryRow{Owner: []byte(user)}).Owner}
+		old := d.catalog.rows[library]
+		if old == nil || !old.Granted && len(old.Entries) == 0 {
+			old = &libraryRow{Owner: []byte(by.User)}
+		}
+		row := &libraryRow{Owner: old.Owner}
+		if d.code.RunsAsOwner(library) {
+			if err := d.ks.RequireFormat(storeformat.V9); err != nil {
+				return err
+			}
+			row.Functions, row.Granted, rows[i] = true, old.Granted || library == loaded, row
+		}
 		for _, r := range d.code.Registrations(library) {
 			switch {
 			case taken[r.Name] != "":
@@ -130,16 +151,6 @@ func (d *Dispatcher) Deploy(libraries []string) error {
 func (r *Registration) Refusal(why string) error {
 	return command.Error(fmt.Sprintf("ERR Error registering functions: ERR user_function:%d: redis.register_%s: %s",
 		r.Line, r.Kind, why))
-}
-
-// OwnedBy returns a library that the user owns, or "".
-func (d *Dispatcher) OwnedBy(user string) string {
-	for _, library := range slices.Sorted(maps.Keys(d.catalog.rows)) {
-		if string(d.catalog.rows[library].Owner) == user {
-			return library
-		}
-	}
-	return ""
 }
 
 // Uses reports whether a database has registrations, or timers or dead letters that remember its keys.

@@ -34,7 +34,7 @@ func (d *Dispatcher) Commands() []command.Spec {
 			Summary:    "Describes triggers, timers, cron jobs and stream consumers.",
 			Complexity: "O(N) where N is the number of registrations"},
 		{Name: "owner", Arity: 4, Do: d.setOwner, Flags: change, Syntax: "library user", Placement: command.OnCatalog,
-			Summary: "Sets the user whose permissions a library's callbacks have.", Complexity: "O(1)"},
+			Summary: "Sets the user whose permissions a library's callbacks and run-as-owner functions have.", Complexity: "O(1)"},
 		{Name: "pause", Arity: 3, Do: d.setPaused, Flags: change, Syntax: "name", Placement: command.OnCatalog,
 			Summary: "Stops calling a callback.", Complexity: "O(1)"},
 		{Name: "resume", Arity: 3, Do: d.setPaused, Flags: change, Syntax: "name", Placement: command.OnCatalog,
@@ -108,24 +108,13 @@ func (d *Dispatcher) amend(c *command.Ctx, library string, row libraryRow) error
 func (d *Dispatcher) setPaused(c *command.Ctx) error {
 	for library, row := range d.catalog.rows {
 		if i := slices.IndexFunc(row.Entries, func(e entryRow) bool { return e.Name == string(c.Args[2]) }); i >= 0 {
-			entries := slices.Clone(row.Entries)
-			entries[i].Paused = c.Is(1, "pause")
-			return d.amend(c, library, libraryRow{row.Owner, entries})
+			next := *row
+			next.Entries = slices.Clone(row.Entries)
+			next.Entries[i].Paused = c.Is(1, "pause")
+			return d.amend(c, library, next)
 		}
 	}
 	return errNoName
-}
-
-// setOwner is TRIGGER OWNER library user.
-func (d *Dispatcher) setOwner(c *command.Ctx) error {
-	row := d.catalog.rows[string(c.Args[2])]
-	switch {
-	case row == nil:
-		return command.Error("ERR no library of that name has triggers or jobs")
-	case d.host.Client(string(c.Args[3])) == nil:
-		return command.Error("ERR no such user")
-	}
-	return d.amend(c, string(c.Args[2]), libraryRow{bytes.Clone(c.Args[3]), row.Entries})
 }
 
 // scan repeats step from the call's cursor until it has found about 100 items, and returns the next cursor.

@@ -17,14 +17,20 @@ type Code interface {
 	Registrations(library string) []*Registration
 	// Version returns the number of a library's current version.
 	Version(library string) int
+	// RunsAsOwner reports whether a library has a function or command with the flag run-as-owner.
+	RunsAsOwner(library string) bool
+	// Waiting returns the quarantined libraries that require one of these, directly or through each other.
+	Waiting(libraries []string) []string
 }
 
 // Host is what the dispatcher needs of the server.
 type Host struct {
 	// Client returns a client with the present permissions of a user, valid until the next call; nil if the user is gone.
 	Client func(user string) command.Client
-	// Deployer returns the user of the running command, and whether it may run TRIGGER OWNER.
-	Deployer func() (user string, permitted bool)
+	// HasUser reports whether a user exists.
+	HasUser func(user string) bool
+	// Deployer describes the user of the running command. It adds a refusal of TRIGGER OWNER to ACL LOG.
+	Deployer func() Deployer
 	// Unit runs f as a unit. It returns false if a panic or a conflict has undone it.
 	Unit func(f func()) bool
 	// Writable reports whether writes are neither paused nor refused.

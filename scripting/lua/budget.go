@@ -47,9 +47,12 @@ func (s *State) SetBudget(b Budget) {
 	if b.Memory <= 0 {
 		b.Memory = noMemoryLimit
 	}
-	s.budget = b
+	s.budget, s.noCompiling = b, ""
 	s.refill()
 }
+
+// RefuseCompiling makes load and loadstring raise this error, until the next SetBudget.
+func (s *State) RefuseCompiling(why string) { s.noCompiling = why }
 
 // refill starts a run with a full slice and no bytes used.
 func (s *State) refill() {

@@ -308,6 +308,9 @@ func baseLoadString(c *Call) int {
 
 // load pushes the function compiled from text, or nil and the error.
 func (c *Call) load(text, chunk string) int {
+	if why := c.s.noCompiling; why != "" {
+		c.Errorf("%s", why)
+	}
 	if len(text) > 0 && text[0] == 0x1b {
 		// Redis's Lua takes no precompiled code.
 		return c.Return2(Nil, c.NewText("loading of precompiled code is not supported"))

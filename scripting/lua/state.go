@@ -22,6 +22,7 @@ type State struct {
 	lapStart                int64 // bytes that were left at the last call of OnLap
 	outside                 int64 // bytes that the host holds for the run
 	budget                  Budget
+	noCompiling             string // see RefuseCompiling
 
 	compiles Compile // what runs as machine code
 	compiler *compiler

@@ -22,6 +22,8 @@ var ErrUnit = errors.New("ERR Script exceeded max-unit-bytes")
 type Host interface {
 	// Throw raises an error reply. ThrownText is the reply for a thrown value. Abort stops the run and rolls it back.
 	Throw(c *lua.Call, reply string)
+	// Refuse is Throw for a reply that the module's code has worded for its caller.
+	Refuse(c *lua.Call, reply string)
 	ThrownText(v lua.Value) string
 	Abort(err error)
 

@@ -166,7 +166,7 @@ func (u *Frames) Command(c *lua.Call) *Frame {
 // check is module.check(value, message).
 func (hs *API) check(c *lua.Call) int {
 	if !c.Arg(1).Truthy() {
-		hs.host.Throw(c, luaarg.WithCode(c.CheckString(2)))
+		hs.host.Refuse(c, luaarg.WithCode(c.CheckString(2)))
 	}
 	return c.Return1(c.Arg(1))
 }

@@ -32,7 +32,7 @@ const openedKeyBytes = 400
 // keyClient is a command.Client with key permissions and client tracking.
 type keyClient interface {
 	// MayUseKey reports whether one selector of the user allows both the call and this use of the key. A nil spec is any call.
-	MayUseKey(spec *command.Spec, args [][]byte, key []byte, use command.KeyUse) bool
+	MayUseKey(x *command.Ctx, spec *command.Spec, args [][]byte, key []byte, use command.KeyUse) bool
 	// RefuseKey logs and returns the refusal of a key.
 	RefuseKey(x *command.Ctx, key []byte) error
 	// TrackRead notes a read for client tracking.
@@ -153,9 +153,13 @@ func (hs *API) checkAccess(f *Frame, k *frameKey, access *command.Spec, log bool
 }
 
 func (hs *API) mayUse(f *Frame, key []byte, use command.KeyUse) bool {
-	if client, ok := hs.run.Ctx.Client.(keyClient); ok {
-		return client.MayUseKey(f.spec, f.argv, key, use)
-	}
+	x, spec := hs.run.Ctx, f.spec
 	caller, _ := hs.host.Caller()
-	return hs.run.Ctx.Client.ReadsAllKeys(caller)
+	if x.Owner() != "" && spec == caller.Spec { // the owner needs no permission for the caller's command
+		spec = nil
+	}
+	if client, ok := x.Client.(keyClient); ok {
+		return client.MayUseKey(x, spec, f.argv, key, use)
+	}
+	return x.Client.ReadsAllKeys(caller)
 }

@@ -13,6 +13,10 @@ function redis.rollback(message) end
 ---@return boolean ok false if it had no effect: the key does not exist, or the script has not changed it
 function redis.protect(key) end
 
+---Returns the name of the ACL user who made the call, also in a function that runs as its owner.
+---@return string? user nil in a trigger or job
+function redis.caller() end
+
 ---Returns the table that a library exports.
 ---@param library string its name
 ---@return table
