@@ -23,6 +23,8 @@ packages: ## [checks/release] build the packages of the clients for npm and pip 
 	cd clients/ts && npm ci --silent --no-audit --no-fund && mkdir -p ../../dist && npm pack --silent --pack-destination ../../dist
 	cd clients/python && $(or $(PYTHON),python3) -m build --wheel --no-isolation --skip-dependency-check --outdir ../../dist
 .PHONY: client-sources install-test bench-call-ids
+bench-rest: build ## [benchmarks/scripts] CPU time of a call over HTTP, against an empty handler plus the same call over RESP
+	$(GO) test -count=1 -v -pgo=off -run TestRESTCost ./tests/latency -args -binary $(CURDIR)/evald
 bench-call-ids: build ## [benchmarks/scripts] throughput of bundled write functions with and without call ids
 	$(GO) test -count=1 -v -pgo=off -run TestCallIDThroughput ./tests/generated -args -measure $(CURDIR)/evald
 client-sources: ## [checks/generate] regenerate the typed calls in clients/ts and clients/python

@@ -12,6 +12,7 @@ import (
 	"github.com/evald/evald/internal/base/tcpconn"
 	"github.com/evald/evald/internal/shard/forward"
 	"github.com/evald/evald/server/internal/proxy"
+	"github.com/evald/evald/server/internal/rest"
 )
 
 // Servers of a cluster speak to each other on connections that the store has authenticated (ClusterStore.Dial). The first
@@ -25,6 +26,7 @@ import (
 //	PROXY node id local-address created    the client has this ID at that node, and the connection is a proxy.Conn
 //	FOR id                                 one command of a client that this node proxies follows (cluster_local.go)
 //	PROXIED node                           asks for the clients that this node serves for that one
+//	REST token address local-address n     the commands of an HTTP request follow (conn_rest.go)
 //
 // The other node has authenticated its client. So the client is the same user here, with the rights that this user has here.
 
@@ -79,6 +81,9 @@ func (s *Server) fromNode(c *conn, args [][]byte) {
 		c.origin, c.laddr = origin{node: at(1), id: at(2)}, string(args[3])
 		c.created -= max(0, s.clock.Millis-int64(at(4)))
 		s.clients.renumber(c, c.origin.id)
+	case c.flags&link == 0 && len(args) == 5 && kind == rest.Handshake:
+		queued, _ := strconv.Atoi(string(args[4]))
+		c.beginRequest(&rest.Client{Token: string(args[1]), Addr: string(args[2]), LocalAddr: string(args[3]), Queued: queued})
 	case c.flags&link == 0 && len(args) == 2 && kind == "FOR":
 		c.actsFor = at(1)
 	case c.flags&link == 0 && len(args) == 2 && kind == "PROXIED":

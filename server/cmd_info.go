@@ -320,6 +320,9 @@ func (s *Server) infoStats(b *strings.Builder) {
 		"turns_beside_scripts", st.Preemptions, "commands_waited_for_script", st.WaitedForScript,
 	)
 	writeFields(b, s.callIDs.Info()...)
+	if g := s.rest.gateway; g != nil {
+		writeFields(b, g.Info()...)
+	}
 	writeFields(b, s.triggers.Info()...)
 	writeFields(b, s.live.Info()...)
 	writeFields(b, s.upkeep.info()...)

@@ -13,6 +13,7 @@ import (
 	"github.com/evald/evald/internal/live"
 	"github.com/evald/evald/internal/trigger"
 	"github.com/evald/evald/server/acl"
+	"github.com/evald/evald/server/internal/rest"
 	"github.com/evald/evald/server/resp"
 )
 
@@ -72,6 +73,7 @@ type conn struct {
 	shared    bool     // it is a stream from another server, and takes no file descriptor
 	merging   merging
 	internal  *internalClient // nil: it has a socket or a stream
+	request   *rest.Client    // nil: it serves no HTTP request
 	replica   *redisReplica   // nil: it has sent no replication command
 	secure    *secure         // nil: no TLS, or that of a stream
 	unix      bool

@@ -35,7 +35,8 @@ type encryption struct {
 
 // needsCertificates reports whether anything speaks TLS.
 func (e *encryption) needsCertificates() bool {
-	return e.config.TLS.Port != 0 || e.config.TLS.Nodes() || e.config.HTTPPort != 0 && e.config.HTTPTLS
+	return e.config.TLS.Port != 0 || e.config.TLS.Nodes() || e.config.HTTPPort != 0 && e.config.HTTPTLS ||
+		e.config.REST.Port != 0 && e.config.REST.TLS
 }
 
 // ReloadCertificates reads the certificate files again, for connections that begin from now on. If one of them is wrong, the

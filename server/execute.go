@@ -5,6 +5,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/delay"
+	"github.com/evald/evald/server/internal/rest"
 	"github.com/evald/evald/server/internal/route"
 )
 
@@ -154,9 +155,12 @@ func (s *Server) dispatch(c *conn, args [][]byte, from int) {
 func (s *Server) unknown(c *conn, x *command.Ctx) bool {
 	spec, err := s.table.Resolve(x.Args)
 	if err != nil {
-		if isHTTP(x.Args[0]) {
+		switch {
+		case c.request != nil && len(x.Args[0]) == 0: // rest.End
+			c.flags |= closeAfter
+		case c.request == nil && isHTTP(x.Args[0]):
 			s.dropHTTP(c)
-		} else {
+		default:
 			s.reject(c, nil, err.Error())
 		}
 		return true
@@ -177,6 +181,9 @@ func (s *Server) refusedOrRouted(c *conn, x *command.Ctx) bool {
 	err := command.Check(x)
 	if s.env.Loading && (err == errPark || err == errConfirm || err == errClusterDown) {
 		err = command.ErrLoading // no command resumes during a load, however long that takes
+	}
+	if c.request != nil && c.redirectRequest(x, err) {
+		return true
 	}
 	switch err {
 	case nil:
@@ -254,6 +261,10 @@ func (s *Server) call(c *conn, x *command.Ctx, from int) {
 // reject replies an error to a command that has not run. Inside MULTI, EXEC will abort the transaction.
 func (s *Server) reject(c *conn, spec *command.Spec, text string) {
 	s.stats.CountError(text)
+	if c.request != nil && c.request.Queued >= 0 { // the rest must not run outside of the transaction
+		c.endRequest(rest.Refusal, text)
+		return
+	}
 	if c.flags&inMulti != 0 {
 		c.flags |= dirtyExec
 	}
@@ -285,6 +296,11 @@ func skipCode(text string) int {
 // command.Check asks this last.
 func (c *conn) Refuses(x *command.Ctx) error {
 	s, spec := c.s, x.Spec
+	if c.request != nil {
+		if err := c.refuseInRequest(spec); err != nil {
+			return err
+		}
+	}
 	if c.flags&inMulti != 0 && spec == s.specs.exec {
 		if err := s.env.Refuses(c.tx.flags); err != nil {
 			return err

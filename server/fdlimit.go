@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/rest"
 )
 
 // maxclients is lowered if the process may not open enough file descriptors for it. If descriptors run out
@@ -29,6 +30,9 @@ func (s *Server) applyMaxClients() error {
 	files, reserved := int(min(uint64(limit.Cur), 1<<32)), ownFiles+s.opts.StoreFiles
 	if s.config.HTTPPort != 0 {
 		reserved += HTTPFiles
+	}
+	if s.config.REST.Port != 0 {
+		reserved += rest.ConnectionsPerRequest * s.config.REST.MaxRequests
 	}
 	need, allowed := s.config.MaxClients+reserved, files-reserved
 	switch {

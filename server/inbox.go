@@ -37,9 +37,12 @@ func (in *inbox) arrived(a arrival) {
 // post runs f on the loop's goroutine, between two commands, unless the loop ends before. It does not wait.
 func (in *inbox) post(f func()) {
 	in.mu.Lock()
+	first := len(in.calls) == 0
 	in.calls = append(in.calls, f)
 	in.mu.Unlock()
-	in.sockets.wake()
+	if first {
+		in.sockets.wake()
+	}
 }
 
 // Do runs f on the loop's goroutine, between two commands, and returns when it has run. It returns false if

@@ -58,6 +58,7 @@ type Server struct {
 
 	sockets   sockets // the poller and what it watches
 	listeners listen.Set
+	rest      restPort
 	batch     readBatch
 	tls       encryption
 	clients   clients
@@ -166,6 +167,7 @@ func New(o Options) (*Server, error) {
 	s.table = s.env.Table
 	s.ks.Codecs = s.table.Codecs()
 	s.findSpecial()
+	s.rest.findCommands(s.table)
 	s.archive.watch(s.table)
 	s.callbacks.connect(s)
 	s.upkeep = s.newUpkeep()
@@ -246,7 +248,10 @@ func (s *Server) openDir() (err error) {
 	if slices.ContainsFunc(s.listeners.All, func(l *listen.Socket) bool { return l.TLS }) {
 		s.tls.allocate() // CONFIG SET may have opened the port in the previous server
 	}
-	return s.listenSentinel()
+	if err := s.listenSentinel(); err != nil {
+		return err
+	}
+	return s.openREST()
 }
 
 // openStore opens the store, and joins the cluster and the shards that it belongs to.
@@ -507,6 +512,7 @@ func (s *Server) closeAll() error {
 	for _, r := range s.member.relays.All() {
 		r.End()
 	}
+	s.rest.close()
 	s.member.awaitHandBacks()
 	s.sockets.mu.Lock()
 	if s.sockets.poll != nil && !s.sockets.closed {

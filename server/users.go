@@ -156,8 +156,10 @@ func (ac *accounts) dropUser(u *acl.User) {
 	}
 }
 
-// revokeChannels closes the connections of u that are subscribed to a channel that u may no longer hear.
+// revokeChannels closes the connections of u that are subscribed to a channel that u may no longer hear, or with a token
+// that is no longer valid.
 func (ac *accounts) revokeChannels(u *acl.User) {
+	ac.revokeTokens(u)
 	mayHear := func(names map[string]struct{}, arePatterns bool) bool {
 		for name := range names {
 			if !u.MayHear(name, arePatterns) {

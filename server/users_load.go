@@ -90,6 +90,7 @@ func (ac *accounts) newDefaultUser() *acl.User {
 // user needs none.
 func (ac *accounts) applyRequirePass() error {
 	ac.defaultUser.SetPassword(ac.config.RequirePass)
+	ac.revokeTokens(ac.defaultUser)
 	return nil
 }
 

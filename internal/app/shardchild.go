@@ -80,7 +80,7 @@ func (c *shardChild) serve(ctx context.Context) error {
 	}
 	so.SharedValues, so.Told = map[string]string{}, c.tell
 	for _, name := range []string{"port", "tls-port", "bind", "dir", "unixsocket", "sentinel-port", "replicaof", "cluster-announce-ip",
-		"cluster-port"} {
+		"cluster-port", "rest-port"} {
 		so.SharedValues[name] = base.Find(name).Value.String()
 	}
 	if !o.InMemory {
@@ -116,6 +116,9 @@ func (c *shardChild) ownOptions(base *config.Table) cli.ServeOptions {
 	}
 	if base.TLS.Port != 0 {
 		set("tls-port", base.TLS.Port+i)
+	}
+	if base.REST.Port != 0 {
+		set("rest-port", base.REST.Port+i)
 	}
 	if own := c.self(); base.ClusterPort != 0 {
 		set("cluster-port", own.Peer())

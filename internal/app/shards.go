@@ -222,7 +222,8 @@ func (p *shardPlan) checkPorts(start *config.Table) error {
 		first, count int
 	}
 	own := p.node(p.addr(0), 0)
-	spans := []span{{"port", p.Port, n}, {"the peer port", own.Peer(), n}, {"http-port", start.HTTPPort, 1}}
+	spans := []span{{"port", p.Port, n}, {"the peer port", own.Peer(), n}, {"http-port", start.HTTPPort, 1},
+		{"rest-port", start.REST.Port, n}}
 	if start.TLS.Port != p.Port {
 		spans = append(spans, span{"tls-port", start.TLS.Port, n})
 	}

@@ -71,6 +71,7 @@ func rooms() []room {
 		{"internal/base/clock", []string{"golang.org/x/sys/unix"}},
 		{"server/internal/gctuner", nil},
 		{"server/internal/proxy", []string{"internal/base/redial"}},
+		{"server/internal/rest", []string{"internal/base/redial"}},
 		{"server/internal/rdbfile", []string{"engine/...", "persistence", "internal/base/files"}},
 		{"server/internal/sharding", []string{"internal/reply", "cluster", "command", "engine", "internal/base/clock",
 			"internal/base/namedrow", "internal/base/storeformat", "internal/disclose", "internal/search",

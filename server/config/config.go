@@ -72,7 +72,7 @@ func New(ks *engine.Keyspace) *Table {
 	t := &Table{Refused: map[string]error{}, byName: map[string]*Parameter{}}
 	v := &t.Values
 	declared := slices.Concat(network(v), users(v), memory(v, ks), encodings(&ks.Limits), scripts(v), liveQueries(v),
-		operation(v, ks), service(v), logging(v), web(v), tracing(v), cluster(v), tls(&v.TLS),
+		operation(v, ks), service(v), logging(v), web(v), rest(&v.REST), tracing(v), cluster(v), tls(&v.TLS),
 		redisReplication(&v.Replication), probabilistic(), timeSeries(), archiving(&v.Archive),
 		searchParameters(), refused(), accepted())
 	for _, p := range declared {

@@ -79,6 +79,7 @@ type Values struct {
 	SyslogFacility, SyslogIdent  string
 
 	// the HTTP port
+	REST                              REST
 	HTTPPort                          int
 	HTTPBind, HTTPHosts, HTTPPassword string
 	HTTPProfile                       bool

@@ -28,10 +28,10 @@ const retryWindow = 10_000; // ms; it ends well before the server may forget an 
 const retryDelays = [20, 80, 320, 1000, 1000, 1000];
 // Errors with which a server turns a call away without running it.
 const idRejected = /^(NOCALLID |ERR Function not found$|NOPERM .*'fcall')/;
-const transient = /^(LOADING|READONLY|CLUSTERDOWN|TRYAGAIN|MASTERDOWN|NOREPLICAS|ERR max number of) /;
+const transient = /^(LOADING|READONLY|CLUSTERDOWN|TRYAGAIN|MASTERDOWN|NOREPLICAS|ERR max number of|ERR the request was not run:) /;
 const denied = /^(NOPERM|NOAUTH|WRONGPASS|MISCONF|MOVED|BUSY Redis) /;
 // Errors of the drivers that can follow a request.
-const disconnected = /^(Socket closed unexpectedly|Command aborted due to connection close|(read|write) E[A-Z]+$)/;
+const disconnected = /^(Socket closed unexpectedly|Command aborted due to connection close|(read|write) E[A-Z]+$|No answer over HTTP)/;
 const abandoned = /^(Socket timeout|Command timed out|Connection is closed|Reached the max retries|Disconnects client)/;
 
 /** One write. It is lost once an attempt has gone unanswered, and may be resent until the deadline. */
@@ -252,13 +252,13 @@ function liveMessage(json: string): any {
 function liveValue(v: any): unknown {
   if (Array.isArray(v)) return v.map(liveValue);
   if (v === null || typeof v !== 'object') return v;
-  return 'error' in v ? new host.Error(v.error) : decode(host.Buffer.from(v.base64, 'base64'));
+  return 'error' in v ? new host.Error(v.error) : decode(fromBase64(v.base64));
 }
 
 /** Yields the replies of a live query. It subscribes again after a lost connection, a failover or a slot move. */
 async function* follow(client: any, name: string, keys: string[], args: string[], { signal }: watchOptions): updates<unknown> {
   const call = ['FCALL_RO', name, String(keys.length), ...keys, ...args];
-  const wellFormed = (word: string): string => host.Buffer.from(word).toString(); // as the drivers send it
+  const wellFormed = (word: string): string => word.replace(/\p{Surrogate}/gu, '\ufffd'); // as the drivers send it
   const named = keys.map((key) => wellFormed(`${('call' in client && client.options?.keyPrefix) || ''}${key}`));
   const channel = `__live__:${JSON.stringify([name, named, args.map(wellFormed)])}`;
   let newest: any, failure: unknown, stopped = false, established = false, delay = 0, redirects = 0;
@@ -343,7 +343,7 @@ async function* follow(client: any, name: string, keys: string[], args: string[]
 async function* watching<T>(
   call: Call, name: string, keys: string[], args: string[], options: watchOptions, method: (call: Call) => Promise<T>,
 ): updates<T> {
-  if (!call.watch) throw new TypeError('a watch needs a Call that over() has made');
+  if (!call.watch) throw new TypeError('a watch needs a Call that over() or overHttp() has made');
   const replies = call.watch(name, keys, args, options);
   try {
     for (;;) {
@@ -354,6 +354,87 @@ async function* watching<T>(
   } finally {
     await replies.return();
   }
+}
+
+/** `url` is that of a server's rest-port, and `token` is `user:password`. `timeout` is in ms, for each attempt of a call. */
+export type httpOptions = {
+  url: string; token: string; prefix?: string; timeout?: number; fetch?: (url: string, init: any) => Promise<any>;
+};
+
+const noAnswer = (why: any): unknown => Object.assign(new host.Error(`No answer over HTTP: ${why?.message ?? why}`), { cause: why });
+
+/** Decodes a result whose strings are in base64. A long integer arrives as `{ digits }`, so that nothing rounds it. */
+function httpValue(v: any): unknown {
+  if (Array.isArray(v)) return v.map(httpValue);
+  if (typeof v === 'string') return v === 'OK' ? v : decode(fromBase64(v));
+  return v === null || typeof v !== 'object' ? v : v.digits ?? new host.Error(v.error);
+}
+
+/** Returns the result of a response, or throws its error. Only the server's reply proves anything: a proxy may fail after the call. */
+async function httpResult(response: any): Promise<unknown> {
+  let body: any;
+  try {
+    const keepDigits = (token: string) => (token[0] === '"' ? token : `{"digits":"${token}"}`);
+    body = JSON.parse((await response.text()).replace(/"[^"\\]*(?:\\.[^"\\]*)*"|-?\d{16,}/g, keepDigits));
+  } catch (error) {
+    throw noAnswer(response.ok ? error : `status ${response.status}`);
+  }
+  if (response.ok && body?.result !== undefined) return httpValue(body.result);
+  const fromServer = typeof body?.error === 'string' && (response.status < 500 || transient.test(body.error));
+  throw fromServer ? new host.Error(body.error) : noAnswer(body?.error ?? `status ${response.status}`);
+}
+
+/** A subscription over server-sent events, with the methods of node-redis that `subscriber` uses. */
+function httpSubscriber(post: (path: string, signal: unknown) => Promise<any>) {
+  const aborter = new host.AbortController();
+  let end = (_: unknown) => {}, pong = () => {};
+  const read = async (reader: any, message: (text: string) => void) => {
+    const decoder = new host.TextDecoder();
+    for (let rest = '', chunk; !(chunk = await reader.read()).done; pong()) {
+      const lines = (rest + decoder.decode(chunk.value, { stream: true })).split('\n');
+      rest = lines.pop()!;
+      for (const line of lines) {
+        const [start, kind] = /^data: (message|error),[^,]*,/.exec(line) ?? [''];
+        if (kind === 'error') throw new host.Error(line.slice(start.length));
+        if (kind) message(line.slice(start.length));
+      }
+    }
+    throw noAnswer('the stream has ended');
+  };
+  const sub = {
+    on(event: string, f: (error: unknown) => void): unknown {
+      if (event === 'error') end = f;
+      return sub;
+    },
+    connect: async () => {},
+    async subscribe(channel: string, message: (text: string) => void) {
+      const response = await post(`/subscribe/${encodeURIComponent(channel)}`, aborter.signal);
+      if (!response.ok) await httpResult(response);
+      read(response.body.getReader(), message).catch(end);
+    },
+    ping: () => new Promise<void>((resolve) => (pong = resolve)), // the server sends a comment every 5 s
+    destroy: () => aborter.abort(),
+  };
+  return sub;
+}
+
+/** Makes calls over evald's REST port. It needs only fetch, so it works in serverless and edge runtimes. Writes carry call ids. */
+export function overHttp({ url, token, prefix = '', timeout = 5000, fetch = host.fetch }: httpOptions): Call {
+  const headers = { Authorization: `Bearer ${token}`, 'Upstash-Encoding': 'base64' };
+  const post = async (path: string, signal: unknown, body?: string) => {
+    try {
+      return await fetch(url.replace(/\/$/, '') + path, { method: 'POST', headers, body, signal });
+    } catch (error) {
+      throw noAnswer(error);
+    }
+  };
+  const client = {
+    sendCommand: async (words: string[]) => httpResult(await post('/', host.AbortSignal.timeout(timeout), JSON.stringify(words))),
+    duplicate: () => httpSubscriber(post),
+  };
+  new host.URL(url); // these throw for a malformed setting, which would otherwise look like an outage
+  if (!/^[ -~]+$/.test(token ?? '')) throw new TypeError('the token must be ASCII text');
+  return over(client, { prefix });
 }
 
 const recognized = new host.WeakSet();
@@ -465,15 +546,22 @@ export function int64Text(v: unknown): string {
 /** Matches, in Latin-1, what has the shape of a multibyte sequence, or else one byte that is not ASCII. */
 const sequences = /[\xc2-\xdf][\x80-\xbf]|[\xe0-\xef][\x80-\xbf]{2}|[\xf0-\xf4][\x80-\xbf]{3}|[\x80-\xff]/g;
 
-function utf8(buffer: any): string | undefined {
-  const s = buffer.toString();
-  return !s.includes('\ufffd') || host.Buffer.from(s).equals(buffer) ? s : undefined;
+const fromLatin1 = (s: string): unknown => host.Uint8Array.from(s, (c: string) => c.charCodeAt(0));
+const fromBase64 = (s: string): unknown => fromLatin1(host.atob(s));
+
+function utf8(bytes: any): string | undefined {
+  const s = host.Buffer?.isBuffer(bytes) ? bytes.toString() : '\ufffd'; // much faster than a TextDecoder
+  try {
+    return s.includes('\ufffd') ? new host.TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(bytes) : s;
+  } catch {
+    return undefined;
+  }
 }
 
-/** Decodes a Buffer without loss, as Python's surrogateescape does: a byte that is not UTF-8 becomes U+DC00 plus its value. */
-function decode(buffer: any): string {
-  return utf8(buffer) ?? buffer.toString('latin1').replace(sequences, (latin1: string) => {
-    const s = latin1.length > 1 && utf8(host.Buffer.from(latin1, 'latin1'));
+/** Decodes bytes without loss, as Python's surrogateescape does: a byte that is not UTF-8 becomes U+DC00 plus its value. */
+function decode(bytes: any): string {
+  return utf8(bytes) ?? Array.from(bytes, (byte: number) => String.fromCharCode(byte)).join('').replace(sequences, (latin1: string) => {
+    const s = latin1.length > 1 && utf8(fromLatin1(latin1));
     return s || String.fromCharCode(...Array.from(latin1, (byte) => 0xdc00 + byte.charCodeAt(0)));
   });
 }

@@ -13,7 +13,7 @@ const (
 	// Streams have idempotent producers.
 	V8 = 8
 	// V9 is the format of 0.5.0. It adds range deletions and range tombstones within lists and streams, the names of scripts,
-	// and Roaring bitmaps.
+	// Roaring bitmaps, and the owners of functions.
 	V9 = 9
 
 	// Current is the format that this program writes, and the newest that it reads.

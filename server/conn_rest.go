@@ -1,0 +1,251 @@
+package server
+
+// The clients that run the commands of HTTP requests (server/internal/rest). Each serves one request, on the node that has received it or
+// on the one that it was redirected to. The methods of restNode run on the request's goroutine, everything else on the loop.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/evald/evald/command"
+	"github.com/evald/evald/internal/shard/forward"
+	"github.com/evald/evald/server/acl"
+	"github.com/evald/evald/server/internal/proxy"
+	"github.com/evald/evald/server/internal/rest"
+)
+
+// restPort is what the loop has for HTTP requests. A node without a gateway still serves those of other nodes.
+type restPort struct {
+	gateway *rest.Gateway // nil: rest-port is 0
+	closed  chan struct{} // the loop serves no more clients
+	uses    map[*command.Spec]restUse
+}
+
+// A restUse says why a request cannot use a command freely.
+type restUse uint8
+
+const (
+	keepsState  restUse = iota + 1 // in the connection, or breaks the rule of one RESP2 reply for each command
+	subscribes                     // only as a stream of events
+	coversShard                    // a client that cannot choose a shard would take its result for that of all
+	runsScript                     // without keys it runs on shard 0, so that a retry through another node finds its call id
+)
+
+// findCommands must precede the renaming of commands.
+func (p *restPort) findCommands(table *command.Table) {
+	p.uses = map[*command.Spec]restUse{}
+	for use, names := range map[restUse]string{
+		keepsState: `auth hello reset quit select multi exec discard watch unwatch readonly readwrite asking monitor sync psync replconf
+			ssubscribe unsubscribe punsubscribe sunsubscribe script|debug client|reply client|tracking client|caching client|triggers client|capa`,
+		subscribes:  "subscribe psubscribe",
+		coversShard: "dbsize keys scan randomkey flushall flushdb",
+		runsScript:  "eval eval_ro evalsha evalsha_ro fcall fcall_ro",
+	} {
+		for _, name := range strings.Fields(names) {
+			p.uses[table.Find([]byte(name))] = use
+		}
+	}
+}
+
+func (s *Server) openREST() (err error) {
+	c := &s.config.REST
+	if c.Port == 0 {
+		return nil
+	}
+	o := rest.Options{Port: c.Port, Bind: strings.Fields(c.Bind), Log: s.opts.Log, Node: (*restNode)(s),
+		MaxBody: c.MaxBody, MaxCommands: c.MaxCommands, MaxRequests: c.MaxRequests, MaxMemory: c.MaxMemory}
+	if c.TLS {
+		o.TLS = s.tls.active.Site()
+	}
+	s.rest.closed = make(chan struct{})
+	s.rest.gateway, err = rest.Listen(o)
+	return err
+}
+
+// close follows the closing of all clients.
+func (p *restPort) close() {
+	if p.gateway != nil {
+		close(p.closed)
+		p.gateway.Close()
+		p.gateway = nil
+	}
+}
+
+const errToken command.Error = "WRONGPASS invalid token: it must be <user>:<password> of an enabled ACL user that has a password"
+
+// userOfToken returns the user of "name:password", or of the default user's password. If there is none, it returns the name for
+// ACL LOG, which is never a part of a password. Names and passwords may contain colons.
+func (ac *accounts) userOfToken(token string) (user *acl.User, name string) {
+	accepts := func(u *acl.User, password string) bool { return !u.NoPass() && u.Accepts([]byte(password)) }
+	name = ac.defaultUser.Name
+	for i := range len(token) {
+		if token[i] != ':' {
+			continue
+		}
+		if u := ac.users[token[:i]]; u != nil {
+			if name = u.Name; accepts(u, token[i+1:]) {
+				return u, name
+			}
+		}
+	}
+	if accepts(ac.defaultUser, token) {
+		return ac.defaultUser, ac.defaultUser.Name
+	}
+	return nil, name
+}
+
+// revokeTokens closes the subscriptions and blocked requests of u whose token is no longer valid.
+func (ac *accounts) revokeTokens(u *acl.User) {
+	for _, c := range slices.Clone(ac.clients.all) {
+		if c.user == u && c.request != nil && (c.request.Queued == rest.Subscribe || c.wait != nil && len(c.wait.keys) > 0) {
+			if now, _ := ac.userOfToken(c.request.Token); now != u {
+				ac.clients.kill(c, ac.running.client)
+			}
+		}
+	}
+}
+
+// beginRequest makes c the client of a request, or ends it with a refusal.
+func (c *conn) beginRequest(r *rest.Client) {
+	s := c.s
+	c.request, c.addr, c.laddr, c.forwarded = r, r.Addr, r.LocalAddr, false
+	c.flags &^= fromNode | knowsCluster
+	c.remote = net.IPv4zero // never local: the loopback address may be that of a reverse proxy
+	if addr, err := netip.ParseAddrPort(r.Addr); err == nil && !addr.Addr().IsLoopback() {
+		c.remote = addr.Addr().AsSlice()
+	}
+	user, name := s.acl.userOfToken(r.Token)
+	switch {
+	case s.env.Loading, user == nil && s.member.inCluster() && s.member.view.Syncing: // the users are not known yet
+		c.endRequest(rest.Refusal, command.ErrLoading.Error())
+	case user == nil:
+		s.acl.logRefusal(c, command.FromClient, acl.Auth, "AUTH", name)
+		c.endRequest(rest.Refusal, errToken.Error())
+	default:
+		c.setUser(user, true)
+	}
+}
+
+// endRequest ends the client with a frame of package rest. Its remaining commands do not run.
+func (c *conn) endRequest(kind byte, line string) {
+	from := len(c.out.Buf)
+	c.out.Error(line) // which keeps it on one line
+	if from < len(c.out.Buf) {
+		c.out.Buf[from] = kind
+	}
+	c.flags |= closeAfter
+	c.s.clients.wrote(c)
+}
+
+// redirectRequest ends the client of a request if another node must run its command. err is the result of command.Check.
+func (c *conn) redirectRequest(x *command.Ctx, err error) bool {
+	s, shard := c.s, 0
+	if s.shards.Enabled() {
+		shard = s.shards.Network().Self()
+	}
+	switch {
+	case err == errRelay && s.member.leader() != nil && s.member.view.Leader != s.member.view.Self:
+	case err != nil && strings.HasPrefix(err.Error(), "MOVED "):
+		if slot, _ := strconv.Atoi(strings.Fields(err.Error())[1]); s.shards.Enabled() {
+			shard = int(s.shards.Network().Topology().Owner[slot])
+		}
+	case err == nil && shard != 0 && c.slot == noSlot &&
+		(x.Spec == s.specs.exec && c.tx.scripts() || s.rest.uses[x.Spec] == runsScript && c.flags&inMulti == 0):
+		shard = 0
+	default:
+		return false
+	}
+	c.endRequest(rest.Redirect, strconv.Itoa(shard))
+	return true
+}
+
+// refuseInRequest returns an error if an HTTP request cannot use a command.
+func (c *conn) refuseInRequest(spec *command.Spec) error {
+	s, queued := c.s, c.request.Queued
+	switch use := s.rest.uses[spec]; {
+	case spec == s.specs.multi && queued >= 0 && c.flags&inMulti == 0, spec == s.specs.exec && queued == len(c.tx.queued):
+	case use == keepsState:
+		return command.Error("ERR '" + spec.FullName() + "' is not available over HTTP, because a request keeps no connection state")
+	case use == subscribes && queued != rest.Subscribe:
+		return command.Error("ERR over HTTP, subscribe with the path /" + spec.FullName() + "/<channel>")
+	case use == coversShard && s.shards.Enabled() && s.shards.Distributed():
+		return command.Error("ERR '" + spec.FullName() + "' covers only one shard, so it is not available over HTTP")
+	}
+	return nil
+}
+
+// restNode implements rest.Node.
+type restNode Server
+
+// A localRequest is the replySink of a request on the node that has received it.
+type localRequest struct {
+	rest.Client
+	conn *conn
+	out  *rest.Buffer
+	done chan struct{}
+}
+
+func (r *localRequest) closed() { close(r.done) }
+
+func (r *localRequest) replies(b []byte) {
+	if _, err := r.out.Write(b); err != nil {
+		r.conn.flags |= closeAfter
+	}
+}
+
+func (n *restNode) Run(ctx context.Context, client rest.Client, commands []byte, out *rest.Buffer) {
+	s, r := (*Server)(n), &localRequest{Client: client, out: out, done: make(chan struct{})}
+	s.inbox.post(func() {
+		c := s.newConn(-1)
+		r.conn, c.internal, c.shared = c, &internalClient{sink: r}, true
+		c.in.Feed(commands)
+		s.clients.add(c)
+		c.beginRequest(&r.Client)
+		if s.busy.depth > 0 { // no client is resumed now, but this one must get BUSY, or kill the script
+			s.process(c)
+		} else {
+			s.clients.resumeLater(c)
+		}
+	})
+	for cancelled := ctx.Done(); ; cancelled = nil {
+		select {
+		case <-r.done:
+			return
+		case <-s.rest.closed:
+			return
+		case <-cancelled:
+			s.inbox.post(func() { s.clients.close(r.conn) })
+		}
+	}
+}
+
+func (n *restNode) DialSelf() net.Conn {
+	near, far := net.Pipe()
+	go (*Server)(n).acceptNode(far)
+	return near
+}
+
+// Dial follows a redirect of the loop, which has therefore opened the store.
+func (n *restNode) Dial(ctx context.Context, shard int) (nc net.Conn, err error) {
+	if network := n.shards.Network(); network != nil && shard != network.Self() {
+		nc, err = network.Dial(ctx, shard, 0, forward.Service)
+	} else if store := n.member.store; store != nil {
+		if v := store.View(); v.Leader != 0 && v.Leader != v.Self {
+			nc, err = store.Dial(v.Leader)
+		}
+	}
+	if err != nil {
+		return nil, fmt.Errorf("dial shard %d: %w", shard, err)
+	}
+	if nc != nil && proxy.Released(nc) {
+		nc.Close()
+		return nil, errors.New("the node's release knows no HTTP requests")
+	}
+	return nc, nil
+}

@@ -1,0 +1,181 @@
+package rest
+
+// Subscriptions as server-sent events. The stream outlives a failover or a slot move: it subscribes again, and the repeated event
+// "subscribe" tells the client that it may have missed messages.
+
+import (
+	"bytes"
+	"context"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/evald/evald/internal/base/redial"
+)
+
+// keepAlive is the time between two comments on a stream. Proxies close silent connections, and clients notice a dead one by it.
+const keepAlive = 5 * time.Second
+
+// A stream is the response to a subscription. The request's goroutine and a timer write to it.
+type stream struct {
+	*exchange
+	mu    sync.Mutex
+	timer *time.Timer // nil until the response has begun
+	ended bool
+}
+
+// subscribe serves SUBSCRIBE or PSUBSCRIBE until the client leaves or an error is permanent.
+func (x *exchange) subscribe(args []string) error {
+	var list commands
+	list.add(args...)
+	x.client.Queued = Subscribe
+	ctx, s := x.r.Context(), &stream{exchange: x}
+	defer s.end()
+	var retry redial.Backoff
+	for shard, stuck := here, time.Now(); ; {
+		last, served := s.listen(ctx, shard, list.resp)
+		if served {
+			retry, stuck = 0, time.Now()
+		}
+		var err error
+		switch shard = here; {
+		case len(last) > 0 && last[0] == Redirect:
+			shard = shardOf(last)
+		case len(last) > 0:
+			err = replyFailure(firstLine(last))
+		}
+		if err == nil && time.Since(stuck) > searchTime {
+			err = replyFailure(textNoNode)
+		}
+		switch {
+		case err != nil && s.timer == nil:
+			return err
+		case err != nil:
+			s.event([]byte("error"), nil, []byte(err.Error()))
+			return nil
+		case x.g.closing.Load(), retry != 0 && !retry.Wait(ctx), ctx.Err() != nil:
+			return nil
+		}
+		retry = max(retry, 1)
+	}
+}
+
+// listen subscribes at one node, and passes on its messages. It returns the error or redirect that has ended this, if any.
+func (s *stream) listen(ctx context.Context, shard int, command []byte) (last []byte, served bool) {
+	var nc net.Conn
+	if shard != here {
+		dialing, cancel := context.WithTimeout(ctx, searchTime)
+		defer cancel()
+		var err error
+		if nc, err = s.g.Node.Dial(dialing, shard); err != nil {
+			return nil, false
+		}
+	}
+	if nc == nil {
+		nc = s.g.Node.DialSelf()
+	}
+	defer s.connect(ctx, nc, command)()
+	for buf := []byte(nil); ; {
+		buf = slices.Grow(buf, 4<<10)
+		n, err := nc.Read(buf[len(buf):cap(buf)])
+		buf = buf[:len(buf)+n]
+		for len(buf) > 0 {
+			if buf[0] != '*' && firstLine(buf) != "" {
+				return buf, served
+			}
+			rest, ok := skip(buf)
+			if !ok {
+				break
+			}
+			words := wordsOf(buf)
+			if bytes.HasSuffix(words[0], []byte("unsubscribe")) { // the keys of a live query have moved
+				return nil, served
+			}
+			s.event(words...)
+			buf, served = rest, true
+		}
+		if err != nil {
+			return nil, served
+		}
+	}
+}
+
+// wordsOf returns the elements of a Pub/Sub message.
+func wordsOf(b []byte) [][]byte {
+	t, b, _ := next(b)
+	words := make([][]byte, t.length)
+	for i := range words {
+		t, b, _ = next(b)
+		words[i] = t.text
+	}
+	return words
+}
+
+// event sends words with commas between them. The last one is the payload, and those before it are names.
+func (s *stream) event(words ...[]byte) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.timer == nil {
+		s.w.Header().Set("X-Accel-Buffering", "no")
+		s.begin(http.StatusOK, "text/event-stream")
+		s.timer = time.AfterFunc(keepAlive, s.comment)
+	}
+	s.put("data: ")
+	for _, name := range words[:len(words)-1] {
+		s.put(escapeName(string(name)) + ",")
+	}
+	// A further line of the payload continues the event. Upstash's client takes each line that starts with "data: " for an event, so a
+	// publisher could forge one. It ignores the form without the space.
+	for payload := words[len(words)-1]; ; {
+		end := bytes.IndexAny(payload, "\r\n")
+		if end < 0 {
+			s.out = append(s.out, payload...)
+			break
+		}
+		s.out = append(append(s.out, payload[:end]...), "\ndata:"...)
+		if bytes.HasPrefix(payload[end:], []byte("\r\n")) {
+			end++
+		}
+		if payload = payload[end+1:]; bytes.HasPrefix(payload, []byte(" ")) {
+			s.put(" ") // a reader removes one
+		}
+	}
+	s.put("\n\n")
+	s.send()
+}
+
+// escapeName encodes a channel as JavaScript's encodeURIComponent does, if it would break the event otherwise.
+func escapeName(name string) string {
+	if !strings.ContainsAny(name, ",\r\n") {
+		return name
+	}
+	return strings.NewReplacer("+", "%20", "%21", "!", "%27", "'", "%28", "(", "%29", ")", "%2A", "*").Replace(url.QueryEscape(name))
+}
+
+func (s *stream) send() {
+	s.flush()
+	_ = s.control.Flush() // net/http cancels the request after a failed write
+	if cap(s.out) > chunkSize {
+		s.out = nil
+	}
+}
+
+func (s *stream) comment() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.ended {
+		s.put(":\n\n")
+		s.send()
+		s.timer.Reset(keepAlive)
+	}
+}
+
+func (s *stream) end() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.ended = true
+}
