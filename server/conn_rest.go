@@ -5,7 +5,6 @@ package server
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -152,7 +151,12 @@ func (c *conn) redirectRequest(x *command.Ctx, err error) bool {
 	switch {
 	case err == errRelay && s.member.leader() != nil && s.member.view.Leader != s.member.view.Self:
 	case err != nil && strings.HasPrefix(err.Error(), "MOVED "):
-		if slot, _ := strconv.Atoi(strings.Fields(err.Error())[1]); s.shards.Enabled() {
+		slot, _ := strconv.Atoi(strings.Fields(err.Error())[1])
+		if queued := s.router.slotOfAll(c.tx.queued); queued != noSlot && queued != slot { // no shard would accept the transaction
+			c.endRequest(rest.Refusal, errCrossSlot.Error())
+			return true
+		}
+		if s.shards.Enabled() {
 			shard = int(s.shards.Network().Topology().Owner[slot])
 		}
 	case err == nil && shard != 0 && c.slot == noSlot &&
@@ -245,7 +249,7 @@ func (n *restNode) Dial(ctx context.Context, shard int) (nc net.Conn, err error)
 	}
 	if nc != nil && proxy.Released(nc) {
 		nc.Close()
-		return nil, errors.New("the node's release knows no HTTP requests")
+		return nil, rest.ErrOldNode
 	}
 	return nc, nil
 }

@@ -27,7 +27,7 @@ var emptyHandler = flag.String("empty-handler", "", "the address of TestEmptyHan
 // TestEmptyHandler is the process that TestRESTCost compares with.
 func TestEmptyHandler(t *testing.T) {
 	if *emptyHandler == "" {
-		t.Skip("TestRESTCost starts it")
+		t.Skip("a benchmark: make bench-rest")
 	}
 	t.Fatal(http.ListenAndServe(*emptyHandler, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})))
 }
@@ -68,7 +68,7 @@ func cpuPerCall(t *testing.T, pid int, addr string, clients int, caller func(net
 
 func TestRESTCost(t *testing.T) {
 	if *binary == "" {
-		t.Skip("make bench-rest")
+		t.Skip("a benchmark: make bench-rest")
 	}
 	emptyAddr := proctest.FreeAddr(t)
 	empty := proctest.Command(os.Args[0], "-test.run", "TestEmptyHandler", "-empty-handler", emptyAddr)

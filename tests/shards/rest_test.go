@@ -159,6 +159,10 @@ func TestRESTLedger(t *testing.T) {
 	if t.Logf("%d calls, %d repeated requests", l.booked.Load(), l.retried.Load()); l.retried.Load() == 0 {
 		t.Error("no request was interrupted")
 	}
+	across := l.deliver("audit:pw", "/multi-exec", [][]string{{"SET", "{b}", "1"}, {"SET", "{a}", "1"}}) // slots 3300 and 15495
+	if !strings.HasPrefix(across[0].Error, "CROSSSLOT") {
+		t.Errorf("a transaction across shards = %v, want CROSSSLOT", across)
+	}
 	for i := range 12 {
 		got := l.deliver("audit:pw", "/pipeline", [][]string{{"EVAL", "return redis.call('CLUSTER', 'MYSHARDID')", "0"}, {"DBSIZE"}})
 		want := p.do(0, "CLUSTER MYSHARDID").String()

@@ -361,7 +361,9 @@ export type httpOptions = {
   url: string; token: string; prefix?: string; timeout?: number; fetch?: (url: string, init: any) => Promise<any>;
 };
 
-const noAnswer = (why: any): unknown => Object.assign(new host.Error(`No answer over HTTP: ${why?.message ?? why}`), { cause: why });
+function noAnswer(why: any): unknown {
+  return Object.assign(new host.Error(`No answer over HTTP: ${why?.cause?.message || why?.message || why}`), { cause: why });
+}
 
 /** Decodes a result whose strings are in base64. A long integer arrives as `{ digits }`, so that nothing rounds it. */
 function httpValue(v: any): unknown {

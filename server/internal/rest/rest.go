@@ -193,14 +193,14 @@ func (x *exchange) serve() error {
 	if err != nil {
 		return err
 	}
-	inFlight := &g.requests
+	inFlight, limit := &g.requests, "rest-max-requests"
 	if x.endpoint == subscription {
-		inFlight = &g.subscriptions
+		inFlight, limit = &g.subscriptions, "the limit of subscriptions, which is rest-max-requests"
 	}
 	admit := func() error {
 		if inFlight.Add(1) > int64(g.MaxRequests) {
 			inFlight.Add(-1)
-			return g.overLimit(http.StatusTooManyRequests, "rest-max-requests", g.MaxRequests)
+			return g.overLimit(http.StatusTooManyRequests, limit, g.MaxRequests)
 		}
 		return nil
 	}

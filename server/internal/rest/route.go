@@ -9,6 +9,7 @@ package rest
 import (
 	"bytes"
 	"context"
+	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -41,6 +42,9 @@ const (
 	Plain     = -1
 	Subscribe = -2
 )
+
+// ErrOldNode is an error of Node.Dial.
+var ErrOldNode = errors.New("CLUSTERDOWN the command was not run: the leader runs evald 0.4.0 or older, so upgrade every node first")
 
 // Node is the server. Any goroutine may call it.
 type Node interface {
@@ -95,23 +99,23 @@ func (x *exchange) connect(ctx context.Context, nc net.Conn, body []byte) (stop 
 	}
 }
 
-// send runs commands at a shard, and adds to x.replies. It returns false if it has sent nothing.
-func (x *exchange) send(shard int, commands []byte) bool {
+// send runs commands at a shard, and adds to x.replies. It returns an error if it has sent nothing.
+func (x *exchange) send(shard int, commands []byte) error {
 	ctx := x.r.Context()
 	if shard != here {
 		dialing, cancel := context.WithTimeout(ctx, searchTime)
 		nc, err := x.g.Node.Dial(dialing, shard)
 		if cancel(); err != nil {
-			return false
+			return err
 		}
 		if nc != nil {
 			defer x.connect(ctx, nc, commands)()
 			_, _ = io.CopyBuffer(&x.replies, struct{ io.Reader }{nc}, make([]byte, 4<<10)) // run finds what is missing
-			return true
+			return nil
 		}
 	}
 	x.g.Node.Run(ctx, x.client, commands, &x.replies)
-	return true
+	return nil
 }
 
 // run leaves one reply for each command in x.replies, or that of EXEC for a transaction. An error is that of the whole request.
@@ -130,7 +134,9 @@ func (x *exchange) run(list *commands) error {
 	for done < total {
 		from, end := len(out.Bytes), min(total, done+window)
 		n, rest := 0, []byte{Redirect}
-		if x.send(shard, list.batch(done, end)) {
+		if err := x.send(shard, list.batch(done, end)); errors.Is(err, ErrOldNode) {
+			return x.fill(total-done, 1, err.Error())
+		} else if err == nil {
 			n, rest = countReplies(out.Bytes[from:], end-done)
 			out.Bytes = out.Bytes[:len(out.Bytes)-len(rest)]
 		}
