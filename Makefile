@@ -43,13 +43,13 @@ peers: .peers/redis88 .peers/valkey91 .peers/seaweedfs .peers/helm ## install Re
 	micromamba create -y -q -p "$(CURDIR)/$@" -c conda-forge $(filter kubernetes-helm=%,$(RELEASE_TOOLS)) >/dev/null
 race: ## [checks/static] run the tests of what has goroutines under the race detector
 	CGO_ENABLED=1 $(GO) test -race -short -vet=off -timeout 20m -skip '^TestSimulate' \
-	  ./server/... ./persistence/... ./console ./replica/... ./internal/base/handoff ./internal/shard/... ./internal/archive/... ./internal/search/ann \
+	  ./server/... ./persistence/... ./console ./replica/... ./internal/base/handoff ./internal/feature/shard/... ./internal/feature/archive/... ./internal/datatype/search/ann \
 	  ./bench/... ./cli/... ./client/...
 lint: ## vet, gofmt, staticcheck and the house rules
 	$(GO) vet -pgo=off ./...
 	@out=$$(gofmt -l $$(git ls-files '*.go')); test -z "$$out" || { echo "not gofmt-ed: $$out"; exit 1; }
 	$(GO) run honnef.co/go/tools/cmd/staticcheck@v0.8.2 ./...
-	$(GO) test ./internal/lint
+	$(GO) test ./internal/testutil/lint
 lint-scripts: ## [checks/static] ESLint, ruff, shellcheck, tsc and mypy on TypeScript, JavaScript, Python and shell files
 	.ci/lint-scripts
 cross: ## [checks/static] compile for macOS

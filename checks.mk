@@ -64,8 +64,8 @@ simulate: ## [checks/cluster] deterministic simulation of 3 to 7 nodes with faul
 	$(GO) test -count=1 -v -timeout 240m -run 'TestSimulate$$' ./replica -args -seeds 20000
 .PHONY: simulate-shards bench-shards
 simulate-shards: ## [checks/cluster] deterministic simulation of slot moves, recovery from loss and the catalog with fault injection: 10,000 seeds; then 1,000 exports under random writes
-	$(GO) test -count=1 -v -pgo=off -run 'TestSimulate(Loss)?$$' ./internal/shard/move -args -seeds 10000
-	$(GO) test -count=1 -v -pgo=off -run TestSimulate ./internal/shard/catalog -args -seeds 10000
+	$(GO) test -count=1 -v -pgo=off -run 'TestSimulate(Loss)?$$' ./internal/feature/shard/move -args -seeds 10000
+	$(GO) test -count=1 -v -pgo=off -run TestSimulate ./internal/feature/shard/catalog -args -seeds 10000
 	$(GO) test -count=1 -pgo=off -run TestExportUnderWrites ./engine -args -export-seeds 1000
 bench-shards: ## [benchmarks/cluster] speed and freeze time of slot moves, and two shards against two servers: EVALD=binary; needs make peers
 	$(GO) test -count=1 -v -pgo=off -run TestMeasureShards ./tests/shards -args -bench-shards $(abspath $(or $(EVALD),$(error set EVALD)))
@@ -73,7 +73,7 @@ bench-shards: ## [benchmarks/cluster] speed and freeze time of slot moves, and t
 shard-topology: ## [checks/cluster] sharded clusters of real processes: failover, rolling growth, joins, recovery, running as a service
 	$(GO) test -pgo=off -count=1 -run TestTopology ./tests/shards -args -topology-all
 topology-traffic: ## [checks/cluster] simulate the announcements of 3 to 100 shards: messages and bytes when idle, per failover and per move
-	$(GO) test -pgo=off -count=1 -v -run TestTraffic ./internal/shard/mesh -args -shards 3,10,30,100
+	$(GO) test -pgo=off -count=1 -v -run TestTraffic ./internal/feature/shard/mesh -args -shards 3,10,30,100
 crash-clone: ## [checks/durability] crash a store in memory and load what is left, 20,000 times
 	$(GO) test -count=1 -timeout 120m -run 'CrashClone|Released' ./persistence -args -crash-rounds 20000
 reload: ## [checks/durability] random SCRIPT, FUNCTION, ACL and CONFIG commands, a crash and a start: 10,000 times
@@ -146,11 +146,11 @@ bench-overwrites: build ## [benchmarks/storage] rate, disk bytes and longest wai
 	  -peers $(or $(PEERS),redis88) -value-bytes $(or $(BYTES),1024)
 .PHONY: json-conformance json-model bench-json
 json-conformance: ## [checks/features] SUITES=directory with JSONTestSuite's test_parsing and the JSONPath compliance suite's cts.json
-	$(GO) test -count=1 -v -run Conformance ./internal/jsondoc -args -suites $(abspath $(or $(SUITES),$(error set SUITES)))
+	$(GO) test -count=1 -v -run Conformance ./internal/datatype/jsondoc -args -suites $(abspath $(or $(SUITES),$(error set SUITES)))
 json-model: ## [checks/features] random changes of JSON documents against a naive model: 1,000 seeds
-	$(GO) test -count=1 -timeout 60m -run AgainstModel ./internal/jsondoc -args -seeds 1000
+	$(GO) test -count=1 -timeout 60m -run AgainstModel ./internal/datatype/jsondoc -args -seeds 1000
 bench-json: build ## [benchmarks/commands] CPU time, memory and WAL bytes of JSON documents: VALKEY=valkey-server MODULE=path/to/libjson.so
-	$(GO) test -count=1 -v -run LogLittle ./internal/jsondoc
+	$(GO) test -count=1 -v -run LogLittle ./internal/datatype/jsondoc
 	$(GO) test -count=1 -v -run ValkeyJSON ./tests/documents -args -binary $(CURDIR)/evald \
 	  -valkey $(or $(VALKEY),valkey-server) -module $(abspath $(or $(MODULE),$(error set MODULE)))
 .PHONY: goredis-suite redisbloom bench-modules
@@ -184,10 +184,10 @@ bench-timeseries: build ## [benchmarks/commands] CPU time and memory of time ser
 	  -timeseries $(abspath $(or $(MODULE),$(error set MODULE)))
 .PHONY: search-conformance
 search-conformance: ## [checks/features] the replies of Redis Stack that valkey-search has recorded: CHECKOUT=its directory; needs python3
-	$(GO) test -count=1 -v -run Conformance ./internal/search -args -valkey-search $(abspath $(or $(CHECKOUT),$(error set CHECKOUT)))
+	$(GO) test -count=1 -v -run Conformance ./internal/datatype/search -args -valkey-search $(abspath $(or $(CHECKOUT),$(error set CHECKOUT)))
 .PHONY: search-model bench-search
 search-model: ## [checks/features] queries against a full scan under random writes, rollbacks, expiry and crashes: 600 seeds
-	$(GO) test -count=1 -timeout 60m -run AgainstFullScan ./internal/search -args -seeds 600
+	$(GO) test -count=1 -timeout 60m -run AgainstFullScan ./internal/datatype/search -args -seeds 600
 bench-search: build ## [benchmarks/commands] selective queries at two sizes, and writes without an index: BASELINE=an evald without search
 	$(GO) test -count=1 -v -run SearchCost ./tests/documents -args -binary $(CURDIR)/evald \
 	  -baseline $(abspath $(or $(BASELINE),$(error set BASELINE)))
@@ -200,7 +200,7 @@ patterns: build ## [checks/features] the pattern library on evald and on redis-s
 	$(GO) test -count=1 ./scripts ./client
 	$(GO) test -count=1 -timeout 60m ./tests/patterns -args -realtime -binary $(CURDIR)/evald
 .PHONY: modules
-modules: ## [checks/generate] regenerate internal/modules/declared by loading the bundled Lua modules
+modules: ## [checks/generate] regenerate internal/datatype/modules/declared by loading the bundled Lua modules
 	$(GO) test -pgo=off -count=1 -run TestDeclarationsAreFresh ./scripting -args -write-declarations
 .PHONY: reference
 reference: ## regenerate docs/reference: commands, functions and parameters
@@ -281,7 +281,7 @@ bench-triggers: build ## [benchmarks/scripts] speed of triggers and timers again
 	$(GO) test -count=1 -v -run Measure ./tests/triggers -args -binary $(CURDIR)/evald -baseline '$(BASELINE)'
 .PHONY: archive bench-archive
 archive: ## [checks/durability] restore to random instants under writes, kills, failovers and slot moves, against a ledger: ROUNDS=40
-	$(GO) test -pgo=off -count=1 -run TestSimulate ./internal/archive -args -seeds 300
+	$(GO) test -pgo=off -count=1 -run TestSimulate ./internal/feature/archive -args -seeds 300
 	$(GO) test -pgo=off -count=1 -run TestCut ./internal/tool/pitr -args -seeds 5000
 	$(GO) test -pgo=off -count=1 -v -timeout 60m -run TestLedger ./tests/archive -args -rounds $(or $(ROUNDS),40) -seed $(or $(SEED),0)
 bench-archive: build ## [benchmarks/storage] lag of the archive, throughput with and without it, and speed of a restore; needs make peers
@@ -300,6 +300,6 @@ rdb-samples: ## [checks/release] decode the RDB version 15 files of redis/librdb
 arm64: ## [checks/static] the tests of the engine, commands, Lua, kernels and persistence for linux/arm64; needs qemu-user. SHORT=1 for less
 	GOOS=linux GOARCH=arm64 $(GO) test -pgo=off -vet=off -count=1 -timeout 100m $(if $(SHORT),-short) -exec qemu-aarch64 \
 	  -skip TestFirstUseOfBundledLibraryIsNotCharged ./persistence/... \
-	  ./engine/... ./command ./scripting ./scripting/lua ./scripting/internal/... ./internal/base/kernel ./internal/search/ann
+	  ./engine/... ./command ./scripting ./scripting/lua ./scripting/internal/... ./internal/base/kernel ./internal/datatype/search/ann
 vulncheck: ## [checks/release] fail if evald calls code with a known vulnerability; needs access to vuln.go.dev
 	$(GO) run -pgo=off golang.org/x/vuln/cmd/govulncheck@v1.10.0 ./...

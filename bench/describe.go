@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 // Server describes a measured server. What it does not tell is "".

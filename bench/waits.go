@@ -11,8 +11,8 @@ import (
 	"text/tabwriter"
 
 	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/delay"
-	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/internal/feature/delay"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 // Wait says how long the calls of one script or function waited for one cause inside an evald server.

@@ -14,7 +14,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/internal/base/version"
-	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 // asRedis reports whether a command line is one of redis-server's. The program is called so, or its first argument is a

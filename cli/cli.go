@@ -19,7 +19,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/base/version"
-	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 // App is the environment of one invocation.

@@ -15,8 +15,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/internal/tool/remote"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 // This file has `evald cluster`, which shows and changes a cluster by the commands that any client may use.

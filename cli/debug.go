@@ -20,8 +20,8 @@ import (
 	"github.com/evald/evald/cli/prompt"
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/base/textfile"
-	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/internal/tool/remote"
+	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/project"
 )
 

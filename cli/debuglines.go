@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/evald/evald/internal/luasource"
+	"github.com/evald/evald/internal/lua/luasource"
 )
 
 // debugLines translates between the lines of the server and those of the files. The zero value changes nothing.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/evald/evald/internal/breaking"
-	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/internal/lua/breaking"
+	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/project"
 	"github.com/evald/evald/project/luatest"
 )

@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/project"
 )
 

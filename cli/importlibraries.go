@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 // importedLibraries are the libraries that an import is to write.

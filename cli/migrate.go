@@ -11,8 +11,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/internal/tool/migrate"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 func (a *App) migrateCommand() *cli.Command {

@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/luasource"
+	"github.com/evald/evald/internal/lua/luasource"
 	"github.com/evald/evald/project"
 )
 

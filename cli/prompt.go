@@ -22,7 +22,7 @@ import (
 
 	"github.com/evald/evald/cli/line"
 	"github.com/evald/evald/cli/prompt"
-	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/project"
 )
 

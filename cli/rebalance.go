@@ -13,7 +13,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/evald/evald/internal/slots"
+	"github.com/evald/evald/internal/base/slots"
 	"github.com/evald/evald/internal/tool/rebalance"
 	"github.com/evald/evald/internal/tool/remote"
 )

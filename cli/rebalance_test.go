@@ -5,10 +5,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/reply"
-	"github.com/evald/evald/internal/shard"
-	"github.com/evald/evald/internal/slots"
+	"github.com/evald/evald/internal/base/slots"
+	"github.com/evald/evald/internal/feature/shard"
 	"github.com/evald/evald/internal/tool/remote"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 // The topology leaves a released slot with its last owner, so only the shard's own word counts.

@@ -15,9 +15,9 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/base/textfile"
-	"github.com/evald/evald/internal/luasource"
-	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/internal/lua/luasource"
 	"github.com/evald/evald/internal/tool/replay"
+	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/project"
 	"github.com/evald/evald/scripting"
 )

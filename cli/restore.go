@@ -14,7 +14,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/evald/evald/internal/base/files"
-	"github.com/evald/evald/internal/shard/backup"
+	"github.com/evald/evald/internal/feature/shard/backup"
 )
 
 func (a *App) restoreCommand() *cli.Command {

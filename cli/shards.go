@@ -12,9 +12,9 @@ import (
 	"strings"
 
 	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/reply"
-	"github.com/evald/evald/internal/slots"
+	"github.com/evald/evald/internal/base/slots"
 	"github.com/evald/evald/internal/tool/remote"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 const clusterSlots = 16384

@@ -7,7 +7,7 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/evald/evald/internal/safecall"
+	"github.com/evald/evald/internal/wire/safecall"
 )
 
 // Watch yields the first count rows, and again whenever they change, until ctx ends. A caller that is slow gets only the newest.

@@ -52,7 +52,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/evald/evald/internal/safecall"
+	"github.com/evald/evald/internal/wire/safecall"
 	"github.com/evald/evald/scripts"
 )
 

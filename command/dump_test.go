@@ -5,8 +5,8 @@ import (
 	"hash/crc64"
 	"testing"
 
-	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/internal/testutil/inprocess"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 // seal closes the body of a payload with a right version and checksum, so that what stands in it is looked at.

@@ -5,8 +5,8 @@ import (
 	"math"
 	"testing"
 
-	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/internal/testutil/inprocess"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 // TestRandomIsFair draws many times and compares how often each element came with what a fair dice gives: 6 standard deviations are

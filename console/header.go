@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/evald/evald/internal/breaking"
+	"github.com/evald/evald/internal/lua/breaking"
 	"github.com/evald/evald/scripting/check"
 	"github.com/evald/evald/scripts"
 )

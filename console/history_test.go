@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/trigger"
+	"github.com/evald/evald/internal/feature/trigger"
 	"github.com/evald/evald/scripting"
 	"github.com/evald/evald/server"
 )

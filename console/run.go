@@ -14,7 +14,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 // A page is a client of the server. It posts commands, and gets their replies. A string is sent as JSON text whose characters

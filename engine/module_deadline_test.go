@@ -9,8 +9,8 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/reserved"
+	"github.com/evald/evald/internal/base/slots"
 	"github.com/evald/evald/internal/base/storeformat"
-	"github.com/evald/evald/internal/slots"
 	"github.com/evald/evald/internal/testutil/enginetest"
 )
 

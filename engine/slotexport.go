@@ -20,7 +20,7 @@ import (
 	"slices"
 
 	"github.com/evald/evald/engine/stream"
-	"github.com/evald/evald/internal/slots"
+	"github.com/evald/evald/internal/base/slots"
 )
 
 // The flags of a record.

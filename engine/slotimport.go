@@ -10,7 +10,7 @@ import (
 	"math"
 
 	"github.com/evald/evald/engine/stream"
-	"github.com/evald/evald/internal/slots"
+	"github.com/evald/evald/internal/base/slots"
 )
 
 var errBadRecord = errors.New("malformed record")

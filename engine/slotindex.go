@@ -10,7 +10,7 @@ import (
 	"bytes"
 	"math"
 
-	"github.com/evald/evald/internal/slots"
+	"github.com/evald/evald/internal/base/slots"
 )
 
 // Never is the time at which a parked record is due.

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"text/template"
 
-	"github.com/evald/evald/internal/safecall"
+	"github.com/evald/evald/internal/wire/safecall"
 	"github.com/evald/evald/scripts"
 )
 

@@ -20,7 +20,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/delay"
+	"github.com/evald/evald/internal/feature/delay"
 	"github.com/evald/evald/server"
 )
 

@@ -72,7 +72,7 @@ func TestFieldsExist(t *testing.T) {
 	files, _ := filepath.Glob("../server/*.go")
 	shards, _ := filepath.Glob("../server/internal/sharding/*.go")
 	source := ""
-	for _, name := range slices.Concat(files, shards, []string{"../persistence/metrics.go", "../internal/live/status.go",
+	for _, name := range slices.Concat(files, shards, []string{"../persistence/metrics.go", "../internal/feature/live/status.go",
 		"../replica/store.go"}) {
 		text, err := os.ReadFile(name)
 		if err != nil {

@@ -12,7 +12,7 @@ ARG COMMIT=
 RUN CGO_ENABLED=0 go build -trimpath -buildvcs=false \
     -ldflags "-s -w -X github.com/evald/evald/internal/base/version.commit=$COMMIT \
     ${VERSION:+-X github.com/evald/evald/internal/base/version.Number=$VERSION}" -o /evald . && mkdir /data
-RUN go run ./internal/notices >THIRD_PARTY_NOTICES
+RUN go run ./internal/testutil/notices >THIRD_PARTY_NOTICES
 
 FROM scratch
 COPY --from=build /evald /evald

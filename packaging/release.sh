@@ -33,7 +33,7 @@ set +a
 # stage collects the files that accompany the binary.
 stage() {
   mkdir -p "$out" "$files/share"
-  go run -pgo=off ./internal/notices "${platforms[@]}" >"$files/THIRD_PARTY_NOTICES"
+  go run -pgo=off ./internal/testutil/notices "${platforms[@]}" >"$files/THIRD_PARTY_NOTICES"
   cp -R README.md LICENSE NOTICE CHANGELOG.md SECURITY.md CONTRIBUTING.md docs packaging "$files/"
   git ls-files -z examples 'clients/*/README.md' scripting/lua/README.md | xargs -0 cp --parents -t "$files" # the manual links to these
   go build -trimpath -buildvcs=false -pgo="$PGO" -ldflags "$LINK_FLAGS" -o "$work/evald" .

@@ -1,6 +1,6 @@
 package persistence
 
-// What continuous archiving (internal/archive) needs of a store: its commits as they happen, and a way to repeat them.
+// What continuous archiving (internal/feature/archive) needs of a store: its commits as they happen, and a way to repeat them.
 
 import (
 	"encoding/binary"

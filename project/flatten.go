@@ -17,7 +17,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/internal/base/textfile"
-	"github.com/evald/evald/internal/luasource"
+	"github.com/evald/evald/internal/lua/luasource"
 )
 
 // loader flattens the files of one project.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/stream"
-	"github.com/evald/evald/internal/jsondoc"
-	"github.com/evald/evald/internal/trigger"
+	"github.com/evald/evald/internal/datatype/jsondoc"
+	"github.com/evald/evald/internal/feature/trigger"
 	"github.com/evald/evald/scripting/internal/luaarg"
 	"github.com/evald/evald/scripting/lua"
 )

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/evald/evald/internal/disclose"
-	"github.com/evald/evald/internal/luasource"
+	"github.com/evald/evald/internal/feature/disclose"
+	"github.com/evald/evald/internal/lua/luasource"
 	"github.com/evald/evald/scripting/lua"
 )
 

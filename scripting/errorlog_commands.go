@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/disclose"
+	"github.com/evald/evald/internal/feature/disclose"
 )
 
 const maxRecorded = 1000 // functions

@@ -4,8 +4,8 @@ package scripting
 
 import (
 	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/disclose"
-	"github.com/evald/evald/internal/trigger"
+	"github.com/evald/evald/internal/feature/disclose"
+	"github.com/evald/evald/internal/feature/trigger"
 	"github.com/evald/evald/scripting/internal/luaarg"
 	"github.com/evald/evald/scripting/lua"
 )

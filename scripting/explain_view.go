@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/disclose"
+	"github.com/evald/evald/internal/feature/disclose"
 )
 
 // viewer is the caller of a dry run while its triggers fire, unless it may read all keys.

@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/scripting/internal/module"
 	"github.com/evald/evald/scripting/lua"
 )

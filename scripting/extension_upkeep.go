@@ -5,7 +5,7 @@ package scripting
 import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/vectors"
+	"github.com/evald/evald/internal/datatype/vectors"
 )
 
 const errNoWake command.Error = "ERR no loaded library has a wake callback for this type"

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/delay"
+	"github.com/evald/evald/internal/feature/delay"
 )
 
 // Figures are the counters of one script or function, for a monitoring system.

@@ -6,7 +6,7 @@ import (
 	"math"
 	"strings"
 
-	"github.com/evald/evald/internal/jsondoc"
+	"github.com/evald/evald/internal/datatype/jsondoc"
 	"github.com/evald/evald/scripting/lua"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/base/cputime"
-	"github.com/evald/evald/internal/luasource"
+	"github.com/evald/evald/internal/lua/luasource"
 	"github.com/evald/evald/scripting/internal/module"
 	"github.com/evald/evald/scripting/lua"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	sources "github.com/evald/evald/internal/modules"
+	sources "github.com/evald/evald/internal/datatype/modules"
 	"github.com/evald/evald/scripting/types"
 )
 

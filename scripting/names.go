@@ -16,7 +16,7 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/base/namedrow"
 	"github.com/evald/evald/internal/base/storeformat"
-	"github.com/evald/evald/internal/luasource"
+	"github.com/evald/evald/internal/lua/luasource"
 )
 
 // minShortSHA is the length of the shortest prefix that stands for a SHA1.

@@ -13,7 +13,7 @@ import (
 	"slices"
 
 	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/disclose"
+	"github.com/evald/evald/internal/feature/disclose"
 	"github.com/evald/evald/scripting/lua"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/evald/evald/internal/trigger"
+	"github.com/evald/evald/internal/feature/trigger"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/trigger"
+	"github.com/evald/evald/internal/feature/trigger"
 )
 
 // Replay is a failed run, ready to be repeated once.

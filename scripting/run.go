@@ -9,9 +9,9 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/cputime"
-	"github.com/evald/evald/internal/disclose"
-	"github.com/evald/evald/internal/luasource"
-	"github.com/evald/evald/internal/trigger"
+	"github.com/evald/evald/internal/feature/disclose"
+	"github.com/evald/evald/internal/feature/trigger"
+	"github.com/evald/evald/internal/lua/luasource"
 	"github.com/evald/evald/scripting/internal/module"
 	"github.com/evald/evald/scripting/lua"
 )

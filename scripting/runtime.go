@@ -14,8 +14,8 @@ import (
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/calendar"
 	"github.com/evald/evald/internal/base/namedrow"
-	"github.com/evald/evald/internal/delay"
-	"github.com/evald/evald/internal/trigger"
+	"github.com/evald/evald/internal/feature/delay"
+	"github.com/evald/evald/internal/feature/trigger"
 	"github.com/evald/evald/scripting/lua"
 )
 

@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/delay"
-	"github.com/evald/evald/internal/disclose"
+	"github.com/evald/evald/internal/feature/delay"
+	"github.com/evald/evald/internal/feature/disclose"
 )
 
 // stats are the counters of one script or function, since it was loaded or SCRIPT STATS RESET.

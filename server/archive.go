@@ -9,9 +9,9 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/archive/host"
 	"github.com/evald/evald/internal/base/clock"
-	"github.com/evald/evald/internal/shard/mesh"
+	"github.com/evald/evald/internal/feature/archive/host"
+	"github.com/evald/evald/internal/feature/shard/mesh"
 	"github.com/evald/evald/server/config"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/delay"
+	"github.com/evald/evald/internal/feature/delay"
 	"github.com/evald/evald/server/config"
 )
 

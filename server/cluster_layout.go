@@ -10,8 +10,8 @@ import (
 
 	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/shard"
-	"github.com/evald/evald/internal/slots"
+	"github.com/evald/evald/internal/base/slots"
+	"github.com/evald/evald/internal/feature/shard"
 )
 
 // shownShard is a shard with the slots for which clients are sent to it.

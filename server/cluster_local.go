@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/reply"
-	"github.com/evald/evald/internal/shard/forward"
+	"github.com/evald/evald/internal/feature/shard/forward"
+	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/server/internal/proxy"
 )
 

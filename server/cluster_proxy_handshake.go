@@ -10,7 +10,7 @@ import (
 	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/base/tcpconn"
-	"github.com/evald/evald/internal/shard/forward"
+	"github.com/evald/evald/internal/feature/shard/forward"
 	"github.com/evald/evald/server/internal/proxy"
 	"github.com/evald/evald/server/internal/rest"
 )

@@ -12,7 +12,7 @@ import (
 	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/slots"
+	"github.com/evald/evald/internal/base/slots"
 )
 
 // What clients ask about the cluster. In each shard one node leads; the others are its replicas. While no leader is

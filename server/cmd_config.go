@@ -12,7 +12,7 @@ import (
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/storeformat"
 	"github.com/evald/evald/internal/base/textfile"
-	"github.com/evald/evald/internal/live"
+	"github.com/evald/evald/internal/feature/live"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/help"
 	"github.com/evald/evald/server/internal/listen"

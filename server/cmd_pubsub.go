@@ -3,7 +3,7 @@ package server
 import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine/glob"
-	"github.com/evald/evald/internal/disclose"
+	"github.com/evald/evald/internal/feature/disclose"
 	"github.com/evald/evald/server/internal/help"
 )
 

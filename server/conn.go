@@ -9,9 +9,9 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/delay"
-	"github.com/evald/evald/internal/live"
-	"github.com/evald/evald/internal/trigger"
+	"github.com/evald/evald/internal/feature/delay"
+	"github.com/evald/evald/internal/feature/live"
+	"github.com/evald/evald/internal/feature/trigger"
 	"github.com/evald/evald/server/acl"
 	"github.com/evald/evald/server/internal/rest"
 	"github.com/evald/evald/server/resp"

@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/shard/forward"
+	"github.com/evald/evald/internal/feature/shard/forward"
 	"github.com/evald/evald/server/acl"
 	"github.com/evald/evald/server/internal/proxy"
 	"github.com/evald/evald/server/internal/rest"

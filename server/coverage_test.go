@@ -54,10 +54,10 @@ func TestSessionsCoverEveryCommand(t *testing.T) {
 		_, other := elsewhere[name]
 		switch {
 		case spec.Do == nil:
-		case spec.Module == "ReJSON": // internal/jsondoc has a check like this
+		case spec.Module == "ReJSON": // internal/datatype/jsondoc has a check like this
 		case spec.Module == "bf", spec.Module == "timeseries", spec.Module == "array", spec.Module == "vectorset",
 			spec.Module == "REDIS-ROARING": // and so has tests/modules
-		case spec.Module == "search": // and internal/search
+		case spec.Module == "search": // and internal/datatype/search
 		case strings.Contains(name, "trigger"), strings.HasPrefix(name, "tzdata|"): // see tests/triggers
 		case !called[name] && !other:
 			t.Errorf("no session calls %s", name)

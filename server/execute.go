@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 
 	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/delay"
+	"github.com/evald/evald/internal/feature/delay"
 	"github.com/evald/evald/server/internal/rest"
 	"github.com/evald/evald/server/internal/route"
 )

@@ -5,7 +5,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/search"
+	"github.com/evald/evald/internal/datatype/search"
 	"github.com/evald/evald/server/internal/gctuner"
 	"github.com/evald/evald/server/internal/stats"
 )

@@ -11,8 +11,8 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/storeformat"
-	"github.com/evald/evald/internal/jsondoc"
-	"github.com/evald/evald/internal/modules"
+	"github.com/evald/evald/internal/datatype/jsondoc"
+	"github.com/evald/evald/internal/datatype/modules"
 	"github.com/evald/evald/scripting"
 )
 

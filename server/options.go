@@ -6,8 +6,8 @@ import (
 	"math/rand/v2"
 	"net"
 
-	"github.com/evald/evald/internal/archive/host"
-	"github.com/evald/evald/internal/shard/mesh"
+	"github.com/evald/evald/internal/feature/archive/host"
+	"github.com/evald/evald/internal/feature/shard/mesh"
 	"github.com/evald/evald/server/certs"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/listen"

@@ -8,7 +8,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/trigger"
+	"github.com/evald/evald/internal/feature/trigger"
 )
 
 // A bug in a command must not stop the server. Its panic is caught where the command's unit began. The unit

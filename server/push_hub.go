@@ -8,7 +8,7 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/glob"
-	"github.com/evald/evald/internal/live"
+	"github.com/evald/evald/internal/feature/live"
 )
 
 // hub has the subscribers of each channel and pattern. Messages are collected while a unit runs and

@@ -1,6 +1,6 @@
 package server
 
-// Where live queries (internal/live) meet connections, users, roles and the loop.
+// Where live queries (internal/feature/live) meet connections, users, roles and the loop.
 
 import (
 	"fmt"
@@ -12,7 +12,7 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/clock"
-	"github.com/evald/evald/internal/live"
+	"github.com/evald/evald/internal/feature/live"
 	"github.com/evald/evald/server/config"
 )
 

@@ -23,8 +23,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 var (

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 const liveFunctions = `#!lua name=views

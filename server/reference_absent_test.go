@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/internal/testutil/docpage"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 const absentIntro = `# Absent commands and options

@@ -16,7 +16,7 @@ import (
 	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/internal/base/namedrow"
 	"github.com/evald/evald/internal/base/tcpconn"
-	"github.com/evald/evald/internal/redisrepl"
+	"github.com/evald/evald/internal/feature/redisrepl"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/poll"
 )

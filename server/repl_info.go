@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/redisrepl"
+	"github.com/evald/evald/internal/feature/redisrepl"
 )
 
 // On a single server, ROLE and Redis's fields of INFO replication describe replication from and to Redis. In a cluster they

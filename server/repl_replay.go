@@ -8,7 +8,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/redisrepl"
+	"github.com/evald/evald/internal/feature/redisrepl"
 	"github.com/evald/evald/server/internal/sharding"
 )
 

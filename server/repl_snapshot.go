@@ -12,7 +12,7 @@ import (
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/internal/base/files"
-	"github.com/evald/evald/internal/redisrepl"
+	"github.com/evald/evald/internal/feature/redisrepl"
 	"github.com/evald/evald/scripting"
 	"github.com/evald/evald/server/internal/rdbfile"
 )

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/redisrepl"
-	"github.com/evald/evald/internal/trigger"
+	"github.com/evald/evald/internal/feature/redisrepl"
+	"github.com/evald/evald/internal/feature/trigger"
 	"github.com/evald/evald/server/certs"
 	"github.com/evald/evald/server/config"
 )

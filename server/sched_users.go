@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/evald/evald/internal/delay"
+	"github.com/evald/evald/internal/feature/delay"
 	"github.com/evald/evald/scripting"
 )
 

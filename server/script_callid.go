@@ -4,7 +4,7 @@ package server
 
 import (
 	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/callid"
+	"github.com/evald/evald/internal/feature/callid"
 )
 
 // callIDShare limits call ids to 5% of maxmemory, since they displace keys.

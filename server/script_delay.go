@@ -1,6 +1,6 @@
 package server
 
-// The loop's part in measuring what calls of scripts wait for. internal/delay does the accounting, on the clock of Env.Nanotime.
+// The loop's part in measuring what calls of scripts wait for. internal/feature/delay does the accounting, on the clock of Env.Nanotime.
 
 import (
 	"sync/atomic"
@@ -8,7 +8,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/base/clock"
-	"github.com/evald/evald/internal/delay"
+	"github.com/evald/evald/internal/feature/delay"
 )
 
 // delays connects a delay.Tracker with the loop.

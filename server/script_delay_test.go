@@ -10,7 +10,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/delay"
+	"github.com/evald/evald/internal/feature/delay"
 )
 
 // plantedDelay is the length of a planted delay. It passes on the server's clock only, and dwarfs any real delay of the test.

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/internal/testutil/corpus"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 // TestStates compares the refusals of a server with a full disk (misconf) and of a replica (readonly) with those of a real Redis. evald has

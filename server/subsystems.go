@@ -5,7 +5,7 @@ import (
 	"runtime"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/live"
+	"github.com/evald/evald/internal/feature/live"
 	"github.com/evald/evald/server/certs"
 	"github.com/evald/evald/server/internal/listen"
 	"github.com/evald/evald/server/internal/stats"

@@ -1,6 +1,6 @@
 package server
 
-// Where triggers and jobs (internal/trigger) meet connections, users and the loop.
+// Where triggers and jobs (internal/feature/trigger) meet connections, users and the loop.
 
 import (
 	"maps"
@@ -8,7 +8,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/trigger"
+	"github.com/evald/evald/internal/feature/trigger"
 	"github.com/evald/evald/server/acl"
 )
 

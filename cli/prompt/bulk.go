@@ -15,7 +15,7 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/base/textfile"
-	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 // sendInput copies the input byte for byte, except for two forms of text that are not valid RESP: what begins with a byte order

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 // headerLifetime is how long the server's headers are reused, so that a file of calls does not fetch them for every line.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/evald/evald/cli/line"
 	"github.com/evald/evald/internal/base/textfile"
-	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 // Debug says that Args are a script, which is to stop at its first line.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/scripting/check"
 	"github.com/evald/evald/scripts"
 )

@@ -4,7 +4,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 // The scaffold has hints, even if another function of its library has an invalid header.

@@ -16,7 +16,7 @@ import (
 
 	"github.com/evald/evald/cli/line"
 	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 // Terminal is the terminal of a person.

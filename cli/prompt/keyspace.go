@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 // batch is the number of keys that a SCAN looks at. It keeps other clients waiting for less than a millisecond.

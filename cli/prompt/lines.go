@@ -5,7 +5,7 @@ package prompt
 import (
 	"strconv"
 
-	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 // parseLine cuts a line into a command. A number before it says how often it is to be sent: 5 INCR k.

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 const (

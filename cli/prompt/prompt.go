@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/evald/evald/internal/base/textfile"
-	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/internal/tool/remote"
+	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/scripts"
 )
 

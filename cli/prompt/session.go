@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 // Server says where a server is, and how to get in.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/scripts"
 )
 

@@ -8,8 +8,8 @@ import (
 	"strconv"
 
 	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/internal/tool/remote"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 // findShards returns nil unless the server is one of several shards.

@@ -5,7 +5,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 // quoteReadable is reply.Quote, but leaves what people can read as it is, in any language. reply.Words reads both.

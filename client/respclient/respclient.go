@@ -17,7 +17,7 @@ import (
 	"github.com/tidwall/resp"
 
 	"github.com/evald/evald/internal/base/tcpconn"
-	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 // Error is an error reply of the server, without the leading dash.

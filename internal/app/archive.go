@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/evald/evald/internal/archive"
-	"github.com/evald/evald/internal/archive/bucket"
+	"github.com/evald/evald/internal/feature/archive"
+	"github.com/evald/evald/internal/feature/archive/bucket"
 	"github.com/evald/evald/persistence"
 	"github.com/evald/evald/server"
 	"github.com/evald/evald/server/config"

@@ -14,7 +14,7 @@ import (
 	"github.com/evald/evald/cli"
 	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/shard/mesh"
+	"github.com/evald/evald/internal/feature/shard/mesh"
 	"github.com/evald/evald/persistence"
 	"github.com/evald/evald/replica"
 	"github.com/evald/evald/replica/peer"

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/modules"
+	"github.com/evald/evald/internal/datatype/modules"
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
 )

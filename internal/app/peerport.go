@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/evald/evald/cluster"
-	"github.com/evald/evald/internal/shard/mesh"
+	"github.com/evald/evald/internal/feature/shard/mesh"
 	"github.com/evald/evald/replica/peer"
 	"github.com/evald/evald/server/config"
 )

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/evald/evald/internal/shard/supervise"
+	"github.com/evald/evald/internal/feature/shard/supervise"
 	"github.com/evald/evald/server"
 	"github.com/evald/evald/server/config"
 )

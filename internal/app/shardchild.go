@@ -20,9 +20,9 @@ import (
 
 	"github.com/evald/evald/cli"
 	"github.com/evald/evald/cluster"
-	"github.com/evald/evald/internal/shard/mesh"
-	"github.com/evald/evald/internal/shard/supervise"
-	"github.com/evald/evald/internal/shard/topo"
+	"github.com/evald/evald/internal/feature/shard/mesh"
+	"github.com/evald/evald/internal/feature/shard/supervise"
+	"github.com/evald/evald/internal/feature/shard/topo"
 	"github.com/evald/evald/persistence"
 	"github.com/evald/evald/replica/peer"
 	"github.com/evald/evald/server"

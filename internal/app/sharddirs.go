@@ -13,8 +13,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/evald/evald/internal/shard/mesh"
-	"github.com/evald/evald/internal/shard/topo"
+	"github.com/evald/evald/internal/feature/shard/mesh"
+	"github.com/evald/evald/internal/feature/shard/topo"
 	"github.com/evald/evald/persistence"
 	"github.com/evald/evald/replica/peer"
 )

@@ -18,7 +18,7 @@ import (
 	"github.com/evald/evald/cli"
 	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/internal/base/version"
-	"github.com/evald/evald/internal/shard/supervise"
+	"github.com/evald/evald/internal/feature/shard/supervise"
 	"github.com/evald/evald/replica/peer"
 	"github.com/evald/evald/server"
 	"github.com/evald/evald/server/config"

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/evald/evald/internal/shard/supervise"
+	"github.com/evald/evald/internal/feature/shard/supervise"
 	"github.com/evald/evald/metrics"
 	"github.com/evald/evald/server/certs"
 	"github.com/evald/evald/server/config"

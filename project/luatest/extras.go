@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/evald/evald/internal/base/calendar"
-	"github.com/evald/evald/internal/luaextra"
+	"github.com/evald/evald/internal/lua/luaextra"
 	"github.com/evald/evald/scripting/lua"
 )
 

@@ -23,7 +23,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/luasource"
+	"github.com/evald/evald/internal/lua/luasource"
 	"github.com/evald/evald/project"
 	"github.com/evald/evald/scripting/lua"
 	"github.com/evald/evald/scripting/lua/syntax"

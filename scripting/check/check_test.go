@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/jsondoc"
-	"github.com/evald/evald/internal/search"
+	"github.com/evald/evald/internal/datatype/jsondoc"
+	"github.com/evald/evald/internal/datatype/search"
 	"github.com/evald/evald/scripting"
 	"github.com/evald/evald/scripting/check"
 	"github.com/evald/evald/scripts"

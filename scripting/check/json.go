@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/jsondoc"
+	"github.com/evald/evald/internal/datatype/jsondoc"
 	"github.com/evald/evald/scripting/lua/syntax"
 )
 

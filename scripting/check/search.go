@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/search"
+	"github.com/evald/evald/internal/datatype/search"
 	"github.com/evald/evald/scripting/lua/syntax"
 )
 

@@ -14,9 +14,9 @@ import (
 	"github.com/tidwall/resp"
 
 	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/archive/host"
-	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/internal/feature/archive/host"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 // TestMain runs more tests at once than there are cores, because they mostly wait for the archive's next second.

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/archive/host"
+	"github.com/evald/evald/internal/feature/archive/host"
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/s3mock"
 )

@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/archive"
-	"github.com/evald/evald/internal/archive/bucket"
-	"github.com/evald/evald/internal/archive/host"
+	"github.com/evald/evald/internal/feature/archive"
+	"github.com/evald/evald/internal/feature/archive/bucket"
+	"github.com/evald/evald/internal/feature/archive/host"
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/persistence"
 )

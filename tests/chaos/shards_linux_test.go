@@ -22,7 +22,7 @@ import (
 	"github.com/tidwall/resp"
 
 	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/slots"
+	"github.com/evald/evald/internal/base/slots"
 	"github.com/evald/evald/internal/testutil/ledger"
 	"github.com/evald/evald/internal/tool/rebalance"
 	"github.com/evald/evald/internal/tool/remote"

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 var deposedKeys = flag.Int("deposed-keys", 10_000, "keys with which TestDeposedLeader runs")

@@ -11,9 +11,9 @@ import (
 	"testing"
 
 	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/internal/testutil/corpus"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 var binary = flag.String("binary", "", "evald to run; default: it is built")

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/internal/testutil/corpus"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 // What is not compared, or not byte for byte, and why. Everything else must be equal. The server compared with is 7.0.15; the level of

@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 var shortTTL = regexp.MustCompile(` [EP]X [1-9]\d{0,4} `)

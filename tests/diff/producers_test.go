@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 // future is the time of the entries. It keeps the clock out of their IDs.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 // Decisions: may this user run this command, and if not, with which error? Every way to run a command is one to ask.

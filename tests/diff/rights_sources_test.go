@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 // Where users come from: ACL SETUSER, an aclfile, the configuration file. Each source defines some anew and returns their names, none if

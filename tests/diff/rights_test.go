@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/server"
 )
 

@@ -11,8 +11,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 // say is want for a command line.

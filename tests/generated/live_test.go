@@ -25,9 +25,9 @@ import (
 
 	"github.com/evald/evald/client"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 // watchers are the running programs.

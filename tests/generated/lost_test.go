@@ -23,9 +23,9 @@ import (
 
 	"github.com/evald/evald/client"
 	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/scripts"
 )
 

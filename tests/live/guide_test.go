@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 // TestLiveGuide runs the commands and the Lua files of docs/build/live.md.

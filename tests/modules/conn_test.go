@@ -15,7 +15,7 @@ import (
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/evaldtest"
 	"github.com/evald/evald/evaldtest/disk"
-	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 type conn struct {

@@ -17,7 +17,7 @@ import (
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/evaldtest"
-	"github.com/evald/evald/internal/modules"
+	"github.com/evald/evald/internal/datatype/modules"
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
 	"github.com/evald/evald/tests/diff"

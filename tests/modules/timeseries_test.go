@@ -13,8 +13,8 @@ import (
 
 	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/evaldtest"
-	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/server"
 )
 

@@ -13,10 +13,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/redisrepl"
-	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/internal/feature/redisrepl"
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 // awaitProgress waits for new writes of count, and checks that no read sees half of one.

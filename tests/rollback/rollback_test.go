@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/internal/testutil/ledger"
+	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/server"
 	"github.com/evald/evald/tests/diff"
 )

@@ -14,8 +14,8 @@ import (
 
 	"github.com/evald/evald/client"
 	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 // Of two or three shards, the first has the hash tag b and the last has a.

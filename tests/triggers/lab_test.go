@@ -17,8 +17,8 @@ import (
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/evaldtest"
 	"github.com/evald/evald/evaldtest/disk"
-	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 // lab is a server whose clock stands at 1,800,000,000 s, a Friday at 08:00 UTC.

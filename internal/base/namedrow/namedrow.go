@@ -45,18 +45,18 @@ type Kind struct {
 // Kinds returns every kind, in the order of the prefixes.
 func Kinds() []Kind {
 	return []Kind{
-		{Catalog, "server/internal/sharding", Partly}, // the catalog's own version
-		{TimeZones, "internal/tzdata", Shared},        // what TZDATA LOAD has stored
-		{Library, "scripting", Shared},                // the active source of each function library
-		{Search, "internal/search", Shared},           // indexes, aliases, settings and dictionaries
-		{Layout, "scripting", PerShard},               // earlier fields of modules' types; shard 0 checks deployments
-		{ScriptName, "scripting", Shared},             // the names that SCRIPT DEPLOY has stored
-		{Member, "internal/shard/mesh", PerShard},     // a shard's place in its cluster
-		{Parameter, "server", Partly},                 // what CONFIG SET has stored
-		{Script, "scripting", Cached},                 // what SCRIPT LOAD has stored
-		{Trigger, "internal/trigger", Shared},         // the owners and pauses of callbacks
-		{User, "server", Shared},                      // what ACL SETUSER has stored
-		{Version, "scripting", Shared},                // the earlier versions of libraries
+		{Catalog, "server/internal/sharding", Partly},     // the catalog's own version
+		{TimeZones, "internal/feature/tzdata", Shared},    // what TZDATA LOAD has stored
+		{Library, "scripting", Shared},                    // the active source of each function library
+		{Search, "internal/datatype/search", Shared},      // indexes, aliases, settings and dictionaries
+		{Layout, "scripting", PerShard},                   // earlier fields of modules' types; shard 0 checks deployments
+		{ScriptName, "scripting", Shared},                 // the names that SCRIPT DEPLOY has stored
+		{Member, "internal/feature/shard/mesh", PerShard}, // a shard's place in its cluster
+		{Parameter, "server", Partly},                     // what CONFIG SET has stored
+		{Script, "scripting", Cached},                     // what SCRIPT LOAD has stored
+		{Trigger, "internal/feature/trigger", Shared},     // the owners and pauses of callbacks
+		{User, "server", Shared},                          // what ACL SETUSER has stored
+		{Version, "scripting", Shared},                    // the earlier versions of libraries
 	}
 }
 

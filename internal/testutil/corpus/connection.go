@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 type remote struct {

@@ -42,7 +42,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 // File is one test file.

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/internal/testutil/inprocess"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 // Local runs commands on an in-process server.

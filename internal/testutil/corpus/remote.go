@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 // Remote runs commands on a server. Each client has a connection of its own. One more connection, control,

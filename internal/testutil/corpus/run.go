@@ -10,7 +10,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine/double"
-	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 // Target runs the commands of a file.

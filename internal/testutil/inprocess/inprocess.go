@@ -8,8 +8,8 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/nosocket"
 	"github.com/evald/evald/internal/testutil/enginetest"
+	"github.com/evald/evald/internal/tool/nosocket"
 	"github.com/evald/evald/server/resp"
 )
 

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/shard"
+	"github.com/evald/evald/internal/feature/shard"
 )
 
 // Shards is a sharded cluster of real processes. The embedded Cluster has the supervisors, one per machine.

@@ -16,7 +16,7 @@ import (
 
 	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/internal/base/textfile"
-	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 // Convert writes to dst the data of an AOF directory, its manifest, or a single file of Redis 6 or earlier. For each key

@@ -19,7 +19,7 @@ import (
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/engine/stream"
-	"github.com/evald/evald/internal/nosocket"
+	"github.com/evald/evald/internal/tool/nosocket"
 	"github.com/evald/evald/scripting"
 	"github.com/evald/evald/server"
 	"github.com/evald/evald/server/acl"

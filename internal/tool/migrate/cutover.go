@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/evald/evald/internal/redisrepl"
+	"github.com/evald/evald/internal/feature/redisrepl"
 )
 
 // cutover lets From exchange the roles by FAILOVER. That fences it and opens the way back in one step.

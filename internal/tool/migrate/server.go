@@ -14,8 +14,8 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/base/tcpconn"
-	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/internal/tool/remote"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 // A Server is Redis, Valkey, evald or an evald cluster.

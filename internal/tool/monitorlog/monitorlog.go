@@ -11,7 +11,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/base/textfile"
-	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 // Why a command of the log is not replayed.

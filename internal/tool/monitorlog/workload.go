@@ -14,7 +14,7 @@ import (
 
 	"github.com/evald/evald/bench"
 	"github.com/evald/evald/internal/base/textfile"
-	"github.com/evald/evald/internal/luasource"
+	"github.com/evald/evald/internal/lua/luasource"
 )
 
 // maxRows bounds the scripts and commands that are reported separately. Each takes a histogram.

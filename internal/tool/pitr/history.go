@@ -1,4 +1,4 @@
-// Package pitr restores an archive (internal/archive) to a point in time. Times are server time in unix us.
+// Package pitr restores an archive (internal/feature/archive) to a point in time. Times are server time in unix us.
 package pitr
 
 import (
@@ -11,9 +11,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/evald/evald/internal/archive"
-	"github.com/evald/evald/internal/archive/bucket"
-	"github.com/evald/evald/internal/archive/host"
+	"github.com/evald/evald/internal/feature/archive"
+	"github.com/evald/evald/internal/feature/archive/bucket"
+	"github.com/evald/evald/internal/feature/archive/host"
 )
 
 // The reasons for which an instant is refused.

@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/evald/evald/internal/archive"
+	"github.com/evald/evald/internal/feature/archive"
 )
 
 // clockSlack is how far an instant may be after the restoring machine's clock and still count as past, in us.

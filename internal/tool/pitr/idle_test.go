@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/internal/archive"
-	"github.com/evald/evald/internal/archive/host"
+	"github.com/evald/evald/internal/feature/archive"
+	"github.com/evald/evald/internal/feature/archive/host"
 )
 
 const second = 1_000_000

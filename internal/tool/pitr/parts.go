@@ -9,8 +9,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/evald/evald/internal/archive"
-	"github.com/evald/evald/internal/shard/backup"
+	"github.com/evald/evald/internal/feature/archive"
+	"github.com/evald/evald/internal/feature/shard/backup"
 )
 
 // Find returns the history that was written last before an instant, whether or not all its shards reach that instant.

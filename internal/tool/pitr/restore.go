@@ -12,10 +12,10 @@ import (
 	"slices"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/archive"
-	"github.com/evald/evald/internal/archive/bucket"
-	"github.com/evald/evald/internal/archive/host"
-	"github.com/evald/evald/internal/shard/backup"
+	"github.com/evald/evald/internal/feature/archive"
+	"github.com/evald/evald/internal/feature/archive/bucket"
+	"github.com/evald/evald/internal/feature/archive/host"
+	"github.com/evald/evald/internal/feature/shard/backup"
 	"github.com/evald/evald/persistence"
 )
 

@@ -10,10 +10,10 @@ import (
 	"slices"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/archive"
-	"github.com/evald/evald/internal/shard/backup"
-	"github.com/evald/evald/internal/shard/mesh"
-	"github.com/evald/evald/internal/slots"
+	"github.com/evald/evald/internal/base/slots"
+	"github.com/evald/evald/internal/feature/archive"
+	"github.com/evald/evald/internal/feature/shard/backup"
+	"github.com/evald/evald/internal/feature/shard/mesh"
 	"github.com/evald/evald/persistence"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/slots"
+	"github.com/evald/evald/internal/base/slots"
 )
 
 var seeds = flag.Int("seeds", 50, "how many histories of moves TestCut runs")

@@ -9,7 +9,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/evald/evald/internal/slots"
+	"github.com/evald/evald/internal/base/slots"
 )
 
 // MoveBytes bounds a move, unless one slot is larger. It is the work that an abort wastes.

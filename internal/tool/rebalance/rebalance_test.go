@@ -14,7 +14,7 @@ import (
 
 	"github.com/tidwall/resp"
 
-	"github.com/evald/evald/internal/slots"
+	"github.com/evald/evald/internal/base/slots"
 	"github.com/evald/evald/internal/tool/remote"
 )
 

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/internal/reply"
 	"github.com/evald/evald/internal/tool/remote"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 func TestReplicaKeepsItsKeys(t *testing.T) {

@@ -16,10 +16,10 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/cluster"
+	"github.com/evald/evald/internal/base/slots"
 	"github.com/evald/evald/internal/base/tcpconn"
-	"github.com/evald/evald/internal/reply"
-	"github.com/evald/evald/internal/shard"
-	"github.com/evald/evald/internal/slots"
+	"github.com/evald/evald/internal/feature/shard"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 // Dial returns a connection that is logged in.

@@ -17,8 +17,8 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/reply"
-	"github.com/evald/evald/internal/slots"
+	"github.com/evald/evald/internal/base/slots"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 const (

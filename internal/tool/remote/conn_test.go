@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 func FuzzFraming(f *testing.F) {

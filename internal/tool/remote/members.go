@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/reply"
-	"github.com/evald/evald/internal/shard"
+	"github.com/evald/evald/internal/feature/shard"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 // memberTimeout is short, because a node that does not answer passes the check.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/cluster"
-	"github.com/evald/evald/internal/shard"
+	"github.com/evald/evald/internal/feature/shard"
 )
 
 // A NeededError says why a node cannot stop now, although it may later.

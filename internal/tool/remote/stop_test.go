@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/cluster"
-	"github.com/evald/evald/internal/shard"
+	"github.com/evald/evald/internal/feature/shard"
 )
 
 func TestProcessesAt(t *testing.T) {

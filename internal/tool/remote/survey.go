@@ -15,9 +15,9 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/cluster"
-	"github.com/evald/evald/internal/reply"
-	"github.com/evald/evald/internal/shard"
-	"github.com/evald/evald/internal/slots"
+	"github.com/evald/evald/internal/base/slots"
+	"github.com/evald/evald/internal/feature/shard"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
 // A State is one shard. If Err is set, it has only what other shards know.

@@ -5,7 +5,7 @@ import (
 	"bufio"
 	"net"
 
-	"github.com/evald/evald/internal/reply"
+	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/scripting"
 	"github.com/evald/evald/server/resp"
 )

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/evald/evald/internal/shard/recovery"
-	"github.com/evald/evald/internal/shard/topo"
-	"github.com/evald/evald/internal/slots"
+	"github.com/evald/evald/internal/base/slots"
+	"github.com/evald/evald/internal/feature/shard/recovery"
+	"github.com/evald/evald/internal/feature/shard/topo"
 	"github.com/evald/evald/internal/tool/remote"
 )
 

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/internal/shard"
-	"github.com/evald/evald/internal/shard/recovery"
+	"github.com/evald/evald/internal/feature/shard"
+	"github.com/evald/evald/internal/feature/shard/recovery"
 	"github.com/evald/evald/internal/tool/remote"
 )
 

@@ -17,10 +17,10 @@ import (
 	"time"
 
 	"github.com/evald/evald/internal/base/files"
-	"github.com/evald/evald/internal/shard/backup"
-	"github.com/evald/evald/internal/shard/mesh"
-	"github.com/evald/evald/internal/shard/recovery"
-	"github.com/evald/evald/internal/shard/topo"
+	"github.com/evald/evald/internal/feature/shard/backup"
+	"github.com/evald/evald/internal/feature/shard/mesh"
+	"github.com/evald/evald/internal/feature/shard/recovery"
+	"github.com/evald/evald/internal/feature/shard/topo"
 	"github.com/evald/evald/internal/tool/remote"
 )
 

@@ -10,7 +10,7 @@ import (
 	"slices"
 
 	"github.com/evald/evald/internal/base/files"
-	"github.com/evald/evald/internal/shard/recovery"
+	"github.com/evald/evald/internal/feature/shard/recovery"
 )
 
 // checkKinds sets j.unsharded, and refuses a mix of shards and unsharded data.

@@ -7,9 +7,9 @@ import (
 	"net"
 
 	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/search"
-	"github.com/evald/evald/internal/shard/backup"
-	"github.com/evald/evald/internal/shard/forward"
+	"github.com/evald/evald/internal/datatype/search"
+	"github.com/evald/evald/internal/feature/shard/backup"
+	"github.com/evald/evald/internal/feature/shard/forward"
 )
 
 // Serve does the work that other shards wait for. Step includes it. The server also calls it once after loading.

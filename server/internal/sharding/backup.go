@@ -1,6 +1,6 @@
 package sharding
 
-// A shard's part in a backup of all shards (internal/shard/backup).
+// A shard's part in a backup of all shards (internal/feature/shard/backup).
 
 import (
 	"cmp"
@@ -10,7 +10,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/shard/backup"
+	"github.com/evald/evald/internal/feature/shard/backup"
 )
 
 // backupPause implements backup.Shard. It pauses writes as CLIENT PAUSE does, which stops expiry, eviction and jobs too.

@@ -1,6 +1,6 @@
 package sharding
 
-// The named rows as the catalog that all shards share (internal/shard/catalog).
+// The named rows as the catalog that all shards share (internal/feature/shard/catalog).
 
 import (
 	"cmp"
@@ -12,7 +12,7 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/namedrow"
-	"github.com/evald/evald/internal/shard/catalog"
+	"github.com/evald/evald/internal/feature/shard/catalog"
 )
 
 // The catalog's own rows. They sort first, so an update flushes the scripts before it adds any.

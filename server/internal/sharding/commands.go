@@ -4,7 +4,7 @@ package sharding
 
 import (
 	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/shard/move"
+	"github.com/evald/evald/internal/feature/shard/move"
 	"github.com/evald/evald/server/internal/route"
 )
 

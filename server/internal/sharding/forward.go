@@ -10,9 +10,9 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/search"
-	"github.com/evald/evald/internal/shard/catalog"
-	"github.com/evald/evald/internal/shard/forward"
+	"github.com/evald/evald/internal/datatype/search"
+	"github.com/evald/evald/internal/feature/shard/catalog"
+	"github.com/evald/evald/internal/feature/shard/forward"
 	"github.com/evald/evald/server/internal/route"
 )
 

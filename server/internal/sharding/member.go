@@ -1,6 +1,6 @@
 package sharding
 
-// Where a server meets the other shards (internal/shard/mesh).
+// Where a server meets the other shards (internal/feature/shard/mesh).
 
 import (
 	"context"
@@ -9,10 +9,10 @@ import (
 
 	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/internal/base/namedrow"
-	"github.com/evald/evald/internal/shard"
-	"github.com/evald/evald/internal/shard/forward"
-	"github.com/evald/evald/internal/shard/mesh"
-	"github.com/evald/evald/internal/slots"
+	"github.com/evald/evald/internal/base/slots"
+	"github.com/evald/evald/internal/feature/shard"
+	"github.com/evald/evald/internal/feature/shard/forward"
+	"github.com/evald/evald/internal/feature/shard/mesh"
 )
 
 // A Shard is a server's place among the shards. Every server has one, because any store may hold a shard's rows. Unless Enabled,

@@ -1,6 +1,6 @@
 package sharding
 
-// Where slot moves (internal/shard/move) meet the loop, the store and the clients.
+// Where slot moves (internal/feature/shard/move) meet the loop, the store and the clients.
 
 import (
 	"bytes"
@@ -13,9 +13,9 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/shard"
-	"github.com/evald/evald/internal/shard/move"
-	"github.com/evald/evald/internal/slots"
+	"github.com/evald/evald/internal/base/slots"
+	"github.com/evald/evald/internal/feature/shard"
+	"github.com/evald/evald/internal/feature/shard/move"
 	"github.com/evald/evald/server/internal/route"
 )
 

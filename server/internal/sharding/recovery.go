@@ -1,6 +1,6 @@
 package sharding
 
-// A running shard's part in `evald cluster recover` (internal/shard/recovery).
+// A running shard's part in `evald cluster recover` (internal/feature/shard/recovery).
 
 import (
 	"bytes"
@@ -11,11 +11,11 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/base/namedrow"
-	"github.com/evald/evald/internal/disclose"
-	"github.com/evald/evald/internal/shard"
-	"github.com/evald/evald/internal/shard/recovery"
-	"github.com/evald/evald/internal/shard/topo"
-	"github.com/evald/evald/internal/slots"
+	"github.com/evald/evald/internal/base/slots"
+	"github.com/evald/evald/internal/feature/disclose"
+	"github.com/evald/evald/internal/feature/shard"
+	"github.com/evald/evald/internal/feature/shard/recovery"
+	"github.com/evald/evald/internal/feature/shard/topo"
 )
 
 // requirePermissions keeps a user with +cluster from doing what the rules deny under another name.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
-	"github.com/evald/evald/internal/slots"
+	"github.com/evald/evald/internal/base/slots"
 	"github.com/evald/evald/server/internal/route"
 )
 

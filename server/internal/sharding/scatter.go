@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/reply"
-	"github.com/evald/evald/internal/search"
-	"github.com/evald/evald/internal/shard/forward"
-	"github.com/evald/evald/internal/slots"
+	"github.com/evald/evald/internal/base/slots"
+	"github.com/evald/evald/internal/datatype/search"
+	"github.com/evald/evald/internal/feature/shard/forward"
+	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/server/internal/route"
 )
 
