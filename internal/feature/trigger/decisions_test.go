@@ -26,7 +26,8 @@ func newLab(t *testing.T, now int64, registrations ...*Registration) *lab {
 	ks.BeginTurn(now * 1000)
 	l.Init(ks, &command.Env{Nanotime: func() int64 { return 1 }}, fakeCode{"lib": registrations}, Host{
 		Client:          func(string) command.Client { return client },
-		Deployer:        func() (string, bool) { return "default", true },
+		HasUser:         func(string) bool { return true },
+		Deployer:        func() Deployer { return Deployer{User: "default", Permitted: true} },
 		Unit:            func(f func()) bool { l.unit(f); return true },
 		Writable:        func() bool { return l.writable },
 		Yield:           func() bool { return true },

@@ -14,6 +14,8 @@ import (
 type fakeCode map[string][]*Registration
 
 func (c fakeCode) Registrations(library string) []*Registration { return c[library] }
+func (fakeCode) RunsAsOwner(string) bool                        { return false }
+func (fakeCode) Waiting([]string) []string                      { return nil }
 func (fakeCode) Version(string) int                             { return 1 }
 
 // setUp returns a dispatcher, and a function that writes a key in a unit of its own.
@@ -34,7 +36,7 @@ func setUp(code fakeCode) (*Dispatcher, func(key []byte) error) {
 func deploy(d *Dispatcher) error {
 	d.ks.Begin(true)
 	defer d.ks.End()
-	return d.Deploy([]string{"lib"})
+	return d.Deploy([]string{"lib"}, "")
 }
 
 func oneTrigger() fakeCode {
