@@ -13,6 +13,7 @@ import (
 	"github.com/evald/evald/internal/feature/archive/host"
 	"github.com/evald/evald/internal/feature/shard/mesh"
 	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/info"
 )
 
 type archiving struct {
@@ -170,14 +171,14 @@ func (a *archiving) note(x *command.Ctx, e host.Event) {
 // info writes the fields of INFO persistence.
 func (a *archiving) info(b *strings.Builder) {
 	if a.to == nil {
-		writeFields(b, "archive_enabled", 0)
+		info.Fields(b, "archive_enabled", 0)
 		return
 	}
 	s, status, digit := a.to.Status(a.clock.Micros), "ok", map[bool]int{true: 1}
 	if s.Error != "" {
 		status = "err"
 	}
-	writeFields(b, "archive_enabled", 1, "archive_active", digit[s.Active], "archive_status", status, "archive_history", s.History,
+	info.Fields(b, "archive_enabled", 1, "archive_active", digit[s.Active], "archive_status", status, "archive_history", s.History,
 		"archive_lag_ms", s.Lag/1000, "archive_gaps", s.Gaps, "archive_last_gap_time", s.LastGap/1e6,
 		"archive_checkpoint_in_progress", digit[s.Checkpointing], "archive_last_checkpoint_time", s.LastCheckpoint/1e6,
 		"archive_buffer_bytes", s.Buffered, "archive_uploaded_bytes", s.Uploaded, "archive_errors", s.Errors,

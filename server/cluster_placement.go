@@ -23,7 +23,7 @@ func (s *Server) placeLeader() {
 	store.Prefer(s.config.ReplicaPriority, busy)
 	to := m.view.Node(m.view.Preferred)
 	if to == nil || !m.leads || m.handover != nil || s.clock.Uptime < m.placeAt || s.ending.leaving || s.paused.until != 0 ||
-		s.freezer.active() || s.repl.failover != nil || s.busy.depth+s.preempt.depth > 0 || s.shards.Moving() {
+		s.freezer.active() || s.repl.FailingOver() || s.busy.depth+s.preempt.depth > 0 || s.shards.Moving() {
 		return
 	}
 	s.opts.Log.Info("transferring leadership to a preferred node", "host", to.Host, "port", to.Port, "priority", to.Priority)

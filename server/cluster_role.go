@@ -7,6 +7,7 @@ import (
 
 	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/server/internal/info"
 )
 
 // What clients see of replication: ROLE, INFO replication, WAIT and WAITAOF. The offsets that Redis counts in bytes are
@@ -52,7 +53,7 @@ func (m *member) infoReplication(b *strings.Builder) {
 	if m.handover != nil {
 		failover = "failover-in-progress"
 	}
-	writeFields(b,
+	info.Fields(b,
 		"master_failover_state", failover, "master_replid", id, "master_replid2", strings.Repeat("0", 40), "master_repl_offset", offset,
 		"second_repl_offset", -1, "repl_backlog_active", 0, "repl_backlog_size", 1048576,
 		"repl_backlog_first_byte_offset", 0, "repl_backlog_histlen", 0,
@@ -63,7 +64,7 @@ func (m *member) infoReplication(b *strings.Builder) {
 // infoReplicas writes the leader's lines about its followers.
 func (m *member) infoReplicas(b *strings.Builder) {
 	replicas := m.replicas(m.master())
-	writeFields(b, "role", "master", "connected_slaves", len(replicas))
+	info.Fields(b, "role", "master", "connected_slaves", len(replicas))
 	for i, n := range replicas {
 		fmt.Fprintf(b, "slave%d:ip=%s,port=%d,state=online,offset=%d,lag=%d\r\n", i, n.Host, n.Port, n.Match, int(lag(n).Seconds()))
 	}
@@ -91,7 +92,7 @@ func (m *member) infoMaster(b *strings.Builder) {
 	if m.leader() == nil || !master.Alive {
 		link = "down"
 	}
-	writeFields(b, "role", "slave", "master_host", master.Host, "master_port", master.Port, "master_link_status", link,
+	info.Fields(b, "role", "slave", "master_host", master.Host, "master_port", master.Port, "master_link_status", link,
 		"master_last_io_seconds_ago", int(master.Lag.Seconds()), "master_sync_in_progress", 0, "slave_read_repl_offset", m.view.Commit,
 		"slave_repl_offset", m.view.Commit, "slave_priority", m.config.ReplicaPriority, "slave_read_only", 1,
 		"replica_announced", 1, "connected_slaves", 0,
@@ -112,7 +113,7 @@ func (m *member) infoLead(b *strings.Builder) {
 	if m.aboveLimit() {
 		above = 1
 	}
-	writeFields(b, "leader", leader, "leader_since", since, "leader_because", m.view.Why, "relayed_clients", m.relays.Len(),
+	info.Fields(b, "leader", leader, "leader_since", since, "leader_because", m.view.Why, "relayed_clients", m.relays.Len(),
 		"election_timeout_ms", m.electionTimeout().Milliseconds(), "peer_connection_stalls", stalls, "above_maxmemory", above)
 	for i := range m.view.Nodes {
 		fmt.Fprintf(b, "node%d:%s:%d %s\r\n", i, m.view.Nodes[i].Host, m.view.Nodes[i].Port, m.condition(&m.view.Nodes[i]))

@@ -13,6 +13,7 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/slots"
+	"github.com/evald/evald/server/internal/info"
 )
 
 // What clients ask about the cluster. In each shard one node leads; the others are its replicas. While no leader is
@@ -231,7 +232,7 @@ func (m *member) clusterInfo(x *command.Ctx) error {
 		nodes, size, newest = nodes+len(s.Nodes), size+min(1, s.Slots.Len()), max(newest, s.Term+s.Epoch)
 	}
 	var b strings.Builder
-	writeFields(&b, "cluster_state", state, "cluster_slots_assigned", engine.Slots, "cluster_slots_ok", ok,
+	info.Fields(&b, "cluster_state", state, "cluster_slots_assigned", engine.Slots, "cluster_slots_ok", ok,
 		"cluster_slots_pfail", engine.Slots-ok, "cluster_slots_fail", 0, "cluster_known_nodes", nodes, "cluster_size", size,
 		"cluster_current_epoch", newest, "cluster_my_epoch", mine, "cluster_id", id)
 	x.Reply.Verbatim("txt", b.String())
@@ -431,7 +432,7 @@ func (m *member) infoCluster(b *strings.Builder) {
 		m.infoUnreachable(b)
 	}
 	if m.shards != nil {
-		writeFields(b, m.shards.Info()...)
+		info.Fields(b, m.shards.Info()...)
 	}
 }
 
@@ -443,7 +444,7 @@ func (m *member) infoUnreachable(b *strings.Builder) {
 			nodes = append(nodes, net.JoinHostPort(n.Host, strconv.Itoa(n.Port)))
 		}
 	}
-	writeFields(b, "unreachable_nodes", strings.Join(nodes, ","))
+	info.Fields(b, "unreachable_nodes", strings.Join(nodes, ","))
 	if m.shards == nil {
 		return
 	}
@@ -452,10 +453,10 @@ func (m *member) infoUnreachable(b *strings.Builder) {
 			shards = append(shards, strconv.Itoa(s.Number))
 		}
 	}
-	writeFields(b, "unreachable_shards", strings.Join(shards, ","))
+	info.Fields(b, "unreachable_shards", strings.Join(shards, ","))
 	if offset, follows := m.shards.TimeOffset(); follows {
-		writeFields(b, "shard_time_offset_ms", offset.Milliseconds())
+		info.Fields(b, "shard_time_offset_ms", offset.Milliseconds())
 	} else {
-		writeFields(b, "shard_time_offset_ms", "unknown")
+		info.Fields(b, "shard_time_offset_ms", "unknown")
 	}
 }

@@ -20,7 +20,7 @@ type handover struct {
 	done        func(error)
 	transferred bool
 	until       int64  // uptime when it is given up
-	before      paused // CLIENT PAUSE
+	resume      func() // ends its pause
 }
 
 // transferTimeouts is how many election timeouts a handover may take. By default that is as long as Redis gives a manual failover.
@@ -62,8 +62,7 @@ func (s *Server) transferLeadership(to uint64, done func(error)) {
 		return
 	}
 	until := s.clock.Uptime + transferTimeouts*s.member.electionTimeout().Milliseconds()
-	s.member.handover = &handover{to: to, done: done, until: until, before: s.paused.asked}
-	s.paused.pause(s.member.handover.until, false)
+	s.member.handover = &handover{to: to, done: done, until: until, resume: s.paused.interpose(until)}
 	s.Wake()
 }
 
@@ -94,10 +93,7 @@ func (s *Server) advanceTransfer() {
 func (s *Server) endTransfer(err error) {
 	h := s.member.handover
 	s.member.handover = nil
-	s.paused.unpause()
-	if h.before.until > s.clock.Uptime {
-		s.paused.pause(h.before.until, h.before.all)
-	}
+	h.resume()
 	h.done(err)
 }
 

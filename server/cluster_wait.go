@@ -5,6 +5,7 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/server/internal/replication"
 )
 
 // replicaAcks implements WAIT and WAITAOF: clients wait until enough followers have their writes.
@@ -13,7 +14,8 @@ type replicaAcks struct {
 	member  *member
 	commits *commits
 	waits   *waits
-	down    *downstream
+	gate    *gate
+	repl    *replication.Replicator
 	durable bool // the server has a store
 
 	waiters []*waiter
@@ -82,11 +84,11 @@ func (ra *replicaAcks) waitCmd(x *command.Ctx) error {
 	}
 	t := &waiter{want: int(n)}
 	if ra.member.store == nil {
-		if ra.down.backlog == nil || ra.ks.Linked() {
+		if !ra.repl.Streams() || ra.ks.Linked() {
 			x.Reply.Int(0)
 			return nil
 		}
-		t.redis = ra.down.awaitAll(false)
+		t.redis = ra.repl.AwaitAll(false)
 	}
 	ms, _ := command.ParseInt(x.Args[2])
 	ra.wait(x, t, ms, func(r command.Reply, replicas int, _ bool) { r.Int(int64(replicas)) })
@@ -129,13 +131,13 @@ func (ra *replicaAcks) waitaof(x *command.Ctx) error {
 // waitaofSingle counts the replicas by REPLICAOF that report their fsync, as Redis does since 7.2 with appendonly.
 func (ra *replicaAcks) waitaofSingle(x *command.Ctx, want int, local bool, ms int64) {
 	x.KS.SawAll()
-	if ra.down.backlog == nil || ra.ks.Linked() {
+	if !ra.repl.Streams() || ra.ks.Linked() {
 		replyWaitaof(x.Reply, 0, local)
 		return
 	}
-	t := &waiter{want: want, redis: ra.down.awaitAll(true)}
+	t := &waiter{want: want, redis: ra.repl.AwaitAll(true)}
 	ra.wait(x, t, ms, func(r command.Reply, replicas int, _ bool) {
-		replyWaitaof(r, replicas, local && (t.w == nil || ra.down.gate.durable >= t.turn))
+		replyWaitaof(r, replicas, local && (t.w == nil || ra.gate.durable >= t.turn))
 	})
 }
 

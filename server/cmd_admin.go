@@ -63,7 +63,7 @@ func (s *Server) administration() []command.Spec {
 			Flags:      admin | read | command.NodeLocal,
 			Summary:    "Listens for all requests received by the server in real-time.",
 			Complexity: "O(1)"},
-		{Name: "role", Arity: 1, Since: "2.8.12", Do: s.repl.role,
+		{Name: "role", Arity: 1, Since: "2.8.12", Do: s.repl.Role,
 			Flags: command.NoScript | read | command.Fast | command.NodeLocal, Categories: "admin dangerous",
 			Summary:    "Returns the replication role.",
 			Complexity: "O(1)"},

@@ -10,6 +10,7 @@ import (
 	"github.com/evald/evald/internal/base/version"
 	"github.com/evald/evald/server/acl"
 	"github.com/evald/evald/server/internal/gctuner"
+	"github.com/evald/evald/server/internal/info"
 	"github.com/evald/evald/server/internal/stats"
 )
 
@@ -26,9 +27,9 @@ var infoSections = []struct {
 	{"persistence", false, (*Server).infoPersistence, "Persistence"},
 	{"stats", false, (*Server).infoStats, "Stats"},
 	{"replication", false, func(s *Server, b *strings.Builder) {
-		s.repl.info(b, s.runID)
+		s.repl.Info(b, s.runID)
 		if why := s.unready(); why != "" {
-			writeFields(b, "unready_because", why)
+			info.Fields(b, "unready_because", why)
 		}
 	}, "Replication"},
 	{"cpu", false, (*Server).infoCPU, "CPU"},
@@ -40,9 +41,9 @@ var infoSections = []struct {
 	{"tls", false, func(s *Server, b *strings.Builder) { s.tls.info(b) }, "TLS"},
 	{"cluster", false, (*Server).infoCluster, "Cluster"},
 	{"keyspace", false, (*Server).infoKeyspace, "Keyspace"},
-	{"search", true, func(s *Server, b *strings.Builder) { writeFields(b, "search_version", RedisVersion) }, "search_version"},
+	{"search", true, func(s *Server, b *strings.Builder) { info.Fields(b, "search_version", RedisVersion) }, "search_version"},
 	{"search", true, func(s *Server, b *strings.Builder) {
-		writeFields(b, "search_number_of_indexes", s.indexes.Count())
+		info.Fields(b, "search_number_of_indexes", s.indexes.Count())
 	}, "search_indexes"},
 }
 
@@ -64,7 +65,7 @@ func (s *Server) info(x *command.Ctx) error {
 func (s *Server) infoCluster(b *strings.Builder) {
 	s.member.infoCluster(b)
 	if s.opts.AlternatePeers != nil {
-		writeFields(b, "alternate_secret_peers", strings.Join(s.opts.AlternatePeers(), ","))
+		info.Fields(b, "alternate_secret_peers", strings.Join(s.opts.AlternatePeers(), ","))
 	}
 }
 
@@ -99,23 +100,12 @@ func human(n int64) string {
 	}
 }
 
-// writeFields writes lines of INFO from names and values, which take turns. Fractions get two decimals.
-func writeFields(b *strings.Builder, namesAndValues ...any) {
-	for i := 0; i < len(namesAndValues); i += 2 {
-		format := "%s:%v\r\n"
-		if _, ok := namesAndValues[i+1].(float64); ok {
-			format = "%s:%.2f\r\n"
-		}
-		fmt.Fprintf(b, format, namesAndValues[i], namesAndValues[i+1])
-	}
-}
-
 func percent(p float64) string { return fmt.Sprintf("%.2f%%", p) }
 
 func (s *Server) infoServer(b *strings.Builder) {
 	uptime := (s.clock.Uptime - s.started) / 1000
 	exe, _ := os.Executable()
-	writeFields(b,
+	info.Fields(b,
 		"redis_version", reportedVersion(s.config), "evald_version", version.Number, "server_name", "evald",
 		"redis_git_sha1", "00000000", "redis_git_dirty", 0, "redis_build_id", 0, "redis_mode", s.member.mode(),
 		"os", stats.SystemName(), "arch_bits", 32<<(^uint(0)>>63), "monotonic_clock", "go",
@@ -125,7 +115,7 @@ func (s *Server) infoServer(b *strings.Builder) {
 		"lru_clock", s.clock.Millis/1000&(1<<24-1), "executable", exe, "config_file", s.opts.ConfigFile,
 		"io_threads_active", 0, "clock_offset_ms", s.clock.Offset().Milliseconds(),
 	)
-	writeFields(b, s.zones.Info()...)
+	info.Fields(b, s.zones.Info()...)
 }
 
 func (s *Server) infoClients(b *strings.Builder) {
@@ -146,7 +136,7 @@ func (s *Server) infoClients(b *strings.Builder) {
 			watching++
 		}
 	}
-	writeFields(b,
+	info.Fields(b,
 		"connected_clients", len(s.listedClients()), "cluster_connections", 0, "maxclients", s.config.MaxClients,
 		"client_recent_max_input_buffer", maxIn, "client_recent_max_output_buffer", maxOut,
 		"blocked_clients", blocked, "tracking_clients", s.tracked.count, "pubsub_clients", pubsub,
@@ -164,20 +154,20 @@ func (s *Server) infoMemory(b *strings.Builder) {
 	overhead, system := used-data, stats.SystemMemory()
 	policy := s.config.MaxMemoryPolicy
 	ratio := float64(rss) / float64(max(used, 1))
-	writeFields(b,
+	info.Fields(b,
 		"used_memory", used, "used_memory_human", human(used), "used_memory_rss", rss,
 		"used_memory_rss_human", human(rss), "used_memory_peak", peak, "used_memory_peak_human", human(peak),
 		"used_memory_peak_perc", percent(100*float64(used)/float64(max(peak, 1))),
 		"used_memory_overhead", overhead, "used_memory_startup", s.memory.startup, "used_memory_dataset", data,
 		"used_memory_dataset_perc", percent(100*float64(data)/float64(max(used-s.memory.startup, 1))),
 	)
-	writeFields(b,
+	info.Fields(b,
 		"allocator_allocated", h.Allocated, "allocator_active", h.InUse, "allocator_resident", h.Resident,
 		"total_system_memory", system, "total_system_memory_human", human(system),
 	)
 	in := s.scripts.Info()
 	// One VM runs both scripts and functions. Its memory is shown under EVAL.
-	writeFields(b,
+	info.Fields(b,
 		"used_memory_lua", in.Memory, "used_memory_vm_eval", in.Memory,
 		"used_memory_lua_human", human(in.Memory), "used_memory_scripts_eval", in.ScriptBytes,
 		"number_of_cached_scripts", in.Scripts, "number_of_functions", in.Functions,
@@ -191,9 +181,9 @@ func (s *Server) infoMemory(b *strings.Builder) {
 		"lua_compile_abandoned_loops", in.Compiler.Abandoned, "lua_compile_failures", in.Compiler.Failures,
 	)
 	protectedKeys, protectedBytes := s.ks.Protected()
-	writeFields(b, "used_memory_protected", protectedBytes, "protected_keys", protectedKeys,
+	info.Fields(b, "used_memory_protected", protectedBytes, "protected_keys", protectedKeys,
 		"search_stopped_indexes", s.indexes.Stopped(), "search_building_indexes", s.indexes.Building())
-	writeFields(b,
+	info.Fields(b,
 		"maxmemory", s.config.MaxMemory, "maxmemory_human", human(int64(s.config.MaxMemory)),
 		"maxmemory_policy", policy, "allocator_frag_ratio", float64(h.InUse)/float64(max(h.Allocated, 1)),
 		"allocator_frag_bytes", h.InUse-h.Allocated,
@@ -210,7 +200,7 @@ func (s *Server) infoMemory(b *strings.Builder) {
 
 func (s *Server) infoPersistence(b *strings.Builder) {
 	loading, appendOnly := 0, 0
-	if s.env.Loading || s.repl.loading() {
+	if s.env.Loading || s.repl.Loading() {
 		loading = 1
 	}
 	if s.config.AppendOnly {
@@ -230,7 +220,7 @@ func (s *Server) infoPersistence(b *strings.Builder) {
 	if s.saving.last > 0 {
 		last = int(s.saving.last.Seconds())
 	}
-	writeFields(b,
+	info.Fields(b,
 		"loading", loading, "async_loading", 0, "current_cow_peak", 0, "current_cow_size", 0,
 		"current_cow_size_age", 0, "current_fork_perc", 0.0, "current_save_keys_processed", 0,
 		"current_save_keys_total", 0, "rdb_changes_since_last_save", s.ks.Stats().Dirty-s.saving.savedDirty,
@@ -249,7 +239,7 @@ func (s *Server) infoPersistence(b *strings.Builder) {
 		if done > 0 {
 			eta = max(1, float64(s.clock.Micros-s.progress.start)/1e6*(total-done)/done)
 		}
-		writeFields(b,
+		info.Fields(b,
 			"loading_start_time", s.progress.start/1e6, "loading_loaded_rows", s.progress.done,
 			"loading_total_rows", s.progress.total, "loading_loaded_perc", 100*done/total,
 			"loading_eta_seconds", fmt.Sprintf("%.0f", eta),
@@ -264,11 +254,11 @@ func (s *Server) infoPersistence(b *strings.Builder) {
 	if s.ks.Paged() {
 		paged = 1
 	}
-	writeFields(b, "paged_strings", paged)
+	info.Fields(b, "paged_strings", paged)
 	s.infoQuarantined(b)
 	s.archive.info(b)
 	if s.store != nil {
-		writeFields(b,
+		info.Fields(b,
 			"store_format", s.ks.Format(), "usable_store_format", s.ks.UsableFormat(),
 			"durable_turn", s.gate.durable, "current_turn", s.ks.Turn(), "held_clients", len(s.gate.held),
 		)
@@ -277,7 +267,7 @@ func (s *Server) infoPersistence(b *strings.Builder) {
 }
 
 func (s *Server) infoStats(b *strings.Builder) {
-	st, ks := &s.stats, s.ks.Stats()
+	st, ks, repl := &s.stats, s.ks.Stats(), s.repl.Stats()
 	prefixes := 0
 	for c := range s.tracked.bcast {
 		prefixes += len(c.tracking.prefixes)
@@ -286,20 +276,20 @@ func (s *Server) infoStats(b *strings.Builder) {
 	for _, ids := range s.tracked.keys {
 		items += len(ids)
 	}
-	writeFields(b,
+	info.Fields(b,
 		"total_connections_received", st.Connections, "total_commands_processed", stats.TotalCommands(s.table),
 		"instantaneous_ops_per_sec", int(st.CommandsRate.Mean()+0.5), "total_net_input_bytes", st.BytesIn,
-		"total_net_output_bytes", st.BytesOut, "total_net_repl_input_bytes", s.repl.up.stats.Received.Load(),
-		"total_net_repl_output_bytes", s.repl.down.sentBytes, "instantaneous_input_kbps", st.InRate.Mean()/1024,
+		"total_net_output_bytes", st.BytesOut, "total_net_repl_input_bytes", repl.BytesIn,
+		"total_net_repl_output_bytes", repl.BytesOut, "instantaneous_input_kbps", st.InRate.Mean()/1024,
 		"instantaneous_output_kbps", st.OutRate.Mean()/1024, "instantaneous_input_repl_kbps", 0.0,
-		"instantaneous_output_repl_kbps", 0.0, "rejected_connections", st.RejectedConnections, "sync_full", s.repl.down.fullSyncs,
-		"sync_partial_ok", s.repl.down.partialSyncs, "sync_partial_err", s.repl.down.refusedSyncs, "expired_keys", ks.Expired,
+		"instantaneous_output_repl_kbps", 0.0, "rejected_connections", st.RejectedConnections, "sync_full", repl.FullSyncs,
+		"sync_partial_ok", repl.PartialSyncs, "sync_partial_err", repl.RefusedSyncs, "expired_keys", ks.Expired,
 		"expired_subkeys", ks.ExpiredFields, "expired_stale_perc", 0.0,
 		"expired_time_cap_reached_count", ks.ExpiredTimeCapCount, "expire_cycle_cpu_milliseconds", 0,
 		"evicted_keys", ks.Evicted, "evicted_clients", st.EvictedClients, "total_eviction_exceeded_time", 0,
 		"current_eviction_exceeded_time", 0, "keyspace_hits", ks.Hits, "keyspace_misses", ks.Misses,
 	)
-	writeFields(b,
+	info.Fields(b,
 		"eventloop_cycles", st.Turns.Calls, "eventloop_duration_sum", st.Turns.Nanos/1000,
 		"slowlog_commands_count", s.slow.Total(), "pubsub_channels", len(s.hub.channels), "pubsub_patterns", len(s.hub.patterns),
 		"pubsubshard_channels", len(s.hub.shards), "latest_fork_usec", 0, "total_forks", 0,
@@ -319,13 +309,13 @@ func (s *Server) infoStats(b *strings.Builder) {
 		"evicted_scripts", s.scripts.Info().EvictedScripts, "internal_errors", s.defects.panics,
 		"turns_beside_scripts", st.Preemptions, "commands_waited_for_script", st.WaitedForScript,
 	)
-	writeFields(b, s.callIDs.Info()...)
+	info.Fields(b, s.callIDs.Info()...)
 	if g := s.rest.gateway; g != nil {
-		writeFields(b, g.Info()...)
+		info.Fields(b, g.Info()...)
 	}
-	writeFields(b, s.triggers.Info()...)
-	writeFields(b, s.live.Info()...)
-	writeFields(b, s.upkeep.info()...)
+	info.Fields(b, s.triggers.Info()...)
+	info.Fields(b, s.live.Info()...)
+	info.Fields(b, s.upkeep.info()...)
 }
 
 func (s *Server) infoCPU(b *strings.Builder) {

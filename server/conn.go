@@ -13,6 +13,7 @@ import (
 	"github.com/evald/evald/internal/feature/live"
 	"github.com/evald/evald/internal/feature/trigger"
 	"github.com/evald/evald/server/acl"
+	"github.com/evald/evald/server/internal/replication"
 	"github.com/evald/evald/server/internal/rest"
 	"github.com/evald/evald/server/resp"
 )
@@ -42,7 +43,7 @@ const (
 	readsReplica                        // READONLY
 	fromNode                            // another server speaks, see cluster_proxy_handshake.go
 	relayed                             // the client is connected to another node
-	asksSentinel                        // came to the port of cluster_sentinel.go
+	asksSentinel                        // came to the port of conn_sentinel.go
 	overTLS                             // the client speaks TLS, here or to the node that relays it
 	link                                // takes messages for the clients of another node
 	isPreempted                         // its script is preempted, see sched_preempt.go
@@ -72,10 +73,10 @@ type conn struct {
 	refreshed bool     // the stand-ins are new enough for its postponed command
 	shared    bool     // it is a stream from another server, and takes no file descriptor
 	merging   merging
-	internal  *internalClient // nil: it has a socket or a stream
-	request   *rest.Client    // nil: it serves no HTTP request
-	replica   *redisReplica   // nil: it has sent no replication command
-	secure    *secure         // nil: no TLS, or that of a stream
+	internal  *internalClient      // nil: it has a socket or a stream
+	request   *rest.Client         // nil: it serves no HTTP request
+	replica   *replication.Replica // nil: it has sent no replication command
+	secure    *secure              // nil: no TLS, or that of a stream
 	unix      bool
 	inputDone bool   // the client has closed its sending side, and waits for held replies
 	remote    net.IP // nil for Unix sockets and in-process clients
@@ -188,7 +189,7 @@ func (c *conn) closeSocket() {
 func (s *Server) release(c *conn) {
 	s.forget(c)
 	if c.isReplica() {
-		s.repl.down.forget(c.replica)
+		s.repl.Forget(c.replica)
 	}
 	if c.flags&isBulk != 0 {
 		s.sched.bulk.drop(c)

@@ -12,6 +12,7 @@ import (
 	"github.com/evald/evald/server/acl"
 	"github.com/evald/evald/server/certs"
 	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/info"
 	"github.com/evald/evald/server/internal/stats"
 )
 
@@ -144,12 +145,12 @@ func (e *encryption) info(b *strings.Builder) {
 			secured++
 		}
 	}
-	writeFields(b, "tls_connected_clients", secured, "tls_handshakes_in_progress", e.handshakes.all.Len(),
+	info.Fields(b, "tls_connected_clients", secured, "tls_handshakes_in_progress", e.handshakes.all.Len(),
 		"tls_failed_handshakes", e.stats.FailedHandshakes)
 	e.writeCertificates(b, "server", loaded.Server)
 	e.writeCertificates(b, "client", cmp.Or(loaded.Client, loaded.Server))
 	e.writeCertificates(b, "ca", loaded.CAs...)
-	writeFields(b, "tls_ca_cert_count", len(loaded.CAs))
+	info.Fields(b, "tls_ca_cert_count", len(loaded.CAs))
 }
 
 // writeCertificates describes the certificate that ends first.
@@ -163,5 +164,5 @@ func (e *encryption) writeCertificates(b *strings.Builder, role string, list ...
 			serial, left = fmt.Sprintf("%X", c.SerialNumber), ends
 		}
 	}
-	writeFields(b, "tls_"+role+"_cert_serial", serial, "tls_"+role+"_cert_expires_in_seconds", left)
+	info.Fields(b, "tls_"+role+"_cert_serial", serial, "tls_"+role+"_cert_expires_in_seconds", left)
 }

@@ -164,7 +164,7 @@ func (l *clients) limitOutput(c *conn) {
 	if len(c.out.Buf) < keepOutput && !c.out.Refused && c.softSince == 0 && c.stream == nil || c.flags&closed != 0 {
 		return
 	}
-	if c.isReplica() { // see downstream.checkLimits
+	if c.isReplica() { // replication has its own limits
 		return
 	}
 	limit, n := l.config.OutputLimits[c.class()], c.unsent()

@@ -44,7 +44,7 @@ func (s *Server) applyWriteRefusal() error {
 	}
 	err, allowed := s.diskError, command.NoRemovals
 	switch {
-	case s.config.MinReplicas > 0 && s.config.MinReplicasLag > 0 && s.repl.goodReplicas() < s.config.MinReplicas:
+	case s.config.MinReplicas > 0 && s.config.MinReplicasLag > 0 && s.repl.GoodReplicas() < s.config.MinReplicas:
 		if err == nil {
 			err = command.ErrNoReplicas
 		}

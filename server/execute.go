@@ -131,7 +131,7 @@ func (s *Server) dispatch(c *conn, args [][]byte, from int) {
 	case c.flags&asksSentinel != 0:
 		s.sentinel.call(x, c, args)
 	case c.isReplica():
-		s.repl.down.hear(c.replica, args)
+		s.repl.Hear(c.replica, args)
 	case s.unknown(c, x):
 	case s.refusedOrRouted(c, x):
 	case x.Spec.Flags&command.NodeLocal != 0 && s.member.inCluster() && s.routeNodeCommand(c, x):
@@ -307,7 +307,7 @@ func (c *conn) Refuses(x *command.Ctx) error {
 		}
 	}
 	if s.ks.Linked() {
-		if err := s.repl.refusal(spec, c.tx.flags); err != nil {
+		if err := s.repl.Refusal(spec, c.tx.flags); err != nil {
 			return err
 		}
 	}
@@ -341,9 +341,7 @@ func (s *Server) endUnit(c *conn, from int) {
 		s.tracked.invalidateTouched()
 		s.waits.groupsChanged(s.ks)
 	}
-	if s.repl.down.backlog != nil || s.repl.up.changed {
-		s.repl.endUnit()
-	}
+	s.repl.EndUnit()
 	o := s.ks.End()
 	s.triggers.Refresh()
 	s.running.units++

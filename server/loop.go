@@ -52,7 +52,7 @@ func (s *Server) tick() {
 	s.paused.endPause()
 	s.applyWriteRefusal()
 	s.applyStoresTime()
-	s.ks.FeedsChanges = s.repl.down.backlog != nil
+	s.ks.FeedsChanges = s.repl.Streams()
 }
 
 // countTurn notes how long the turn that ends now has taken. It returns the ns since the clock was read.

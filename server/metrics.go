@@ -63,7 +63,7 @@ func (s *Server) unready() (why string) {
 		why = fmt.Sprintf("loading the data: %d of about %d rows", s.progress.done, s.progress.total)
 	case s.shards.Enabled() && !s.shards.Admitted():
 		why = "the catalog has not arrived from shard 0 yet"
-	case s.repl.loading():
+	case s.repl.Loading():
 		why = "the full sync from the primary is incomplete"
 	case m.store != nil && m.leader() == nil:
 		why = "the cluster has no leader"

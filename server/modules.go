@@ -19,7 +19,7 @@ import (
 // modules lists the bundled modules. Commands also calls it, on a zero Server.
 func (s *Server) modules() []command.Module {
 	list := []command.Module{redisBloom(s.scripts),
-		jsondoc.ReplicatedModule(func() bool { return s.repl.down.backlog != nil }),
+		jsondoc.ReplicatedModule(func() bool { return s.repl.Streams() }),
 		rediSearch(s.indexes.Module(), s.scripts), redisTimeSeries(s.scripts), redisRoaring(s.scripts),
 	}
 	for _, name := range modules.Names() { // those that replace no file of Redis

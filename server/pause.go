@@ -65,6 +65,18 @@ func (p *pauser) pause(until int64, all bool) {
 	p.apply()
 }
 
+// interpose pauses writes for the server's own purpose, until the given uptime. resume restores the pause that was asked for before.
+func (p *pauser) interpose(until int64) (resume func()) {
+	before := p.asked
+	p.pause(until, false)
+	return func() {
+		p.unpause()
+		if before.until > p.clock.Uptime {
+			p.pause(before.until, before.all)
+		}
+	}
+}
+
 // freeze pauses writes until thaw is called.
 func (p *pauser) freeze() {
 	p.freezes++

@@ -34,8 +34,8 @@ func (s *Server) declarePhases() []phase {
 		{in: always, step: s.sched.serveBulk, deadline: s.bulkDeadline},
 
 		// Background work, each within a budget.
-		{in: ordinary, step: s.repl.step, deadline: func() int64 { return s.dueSoon(s.repl.ready(), s.repl.polls()) },
-			close: s.repl.close},
+		{in: ordinary, step: s.repl.Step, deadline: func() int64 { return s.dueSoon(s.repl.Ready(), s.repl.Polls()) },
+			close: s.repl.Close},
 		{in: running, step: s.expire, deadline: s.expiryDeadline},
 		{in: running, step: func() { s.triggers.RunDue(jobBudget) }, deadline: s.jobDeadline},
 		s.upkeep.wakePhase(),
@@ -49,7 +49,7 @@ func (s *Server) declarePhases() []phase {
 		// The commit, and what must follow it.
 		{in: running, commits: true, branch: s.commitPhase, deadline: s.commitDeadline},
 		{in: running, step: s.saving.poll, close: s.saving.wait},
-		{in: running, step: s.repl.endTurn},
+		{in: running, step: s.repl.EndTurn},
 		{in: always, step: s.sendReplies},
 		{in: ordinary, step: s.updateIndexes, deadline: func() int64 { return dueIf(s.indexes.Behind() && !s.ks.InUnit()) },
 			close: s.indexes.Close},

@@ -55,7 +55,7 @@ func (s *Server) openScripting() {
 		CallbackBegins: s.callbacks.begins,
 		CallbackEnded:  s.callbacks.ended,
 
-		ReplicatesCommands: s.repl.down.needsCommands,
+		ReplicatesCommands: s.repl.NeedsCommands,
 		DeclareParameters:  s.config.Declare,
 		Parameter:          func(name string) string { return s.config.Expect(name).Value.String() },
 		Fits:               s.fits,

@@ -28,6 +28,7 @@ import (
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/gctuner"
 	"github.com/evald/evald/server/internal/listen"
+	"github.com/evald/evald/server/internal/replication"
 	"github.com/evald/evald/server/internal/sharding"
 	"github.com/evald/evald/server/internal/stats"
 	"github.com/evald/evald/server/poll"
@@ -79,10 +80,10 @@ type Server struct {
 	router    router
 	shards    sharding.Shard
 	acks      replicaAcks
-	repl      replicator // from and to Redis
-	sentinel  *sentinel  // nil: the port is closed
-	commits   commits    // how turns become durable
-	gate      gate       // replies that wait for a commit
+	repl      replication.Replicator // from and to Redis
+	sentinel  *sentinelPort          // nil: the port is closed
+	commits   commits                // how turns become durable
+	gate      gate                   // replies that wait for a commit
 	disk      diskRoom
 	diskError error // why the store takes no writes, or nil
 
@@ -196,7 +197,7 @@ func Commands() *command.Table { return new(Server).commands() }
 // commands builds the table of every command.
 func (s *Server) commands() *command.Table {
 	families := append(command.Families(), s.callIDs.Wrap(s.scripts.Commands()), s.connection(), s.client(), s.transactions(),
-		s.hub.commands(), s.configuration(), s.administration(), s.clusterCommands(), s.repl.commands(), s.triggers.Commands(),
+		s.hub.commands(), s.configuration(), s.administration(), s.clusterCommands(), s.repl.Commands(), s.triggers.Commands(),
 		s.zones.Commands(), command.Family(command.GroupGeneric, []command.Spec{s.migrateSpec()}), command.Docs())
 	table := command.NewTable(families...)
 	for _, m := range s.modules() {
@@ -349,7 +350,7 @@ func (s *Server) Serve() error {
 		if s.shards.Enabled() {
 			s.shards.Serve()
 		}
-		s.repl.up.start()
+		s.repl.Start()
 		s.logReady()
 		s.opts.Told(Ready)
 		err = s.run()

@@ -160,7 +160,7 @@ func (h *shardHost) Leads() bool                          { return h.member.lead
 func (h *shardHost) Fresh() bool                          { return h.member.fresh(h.config.ReplicaMaxLag) }
 func (h *shardHost) Transfer(to uint64, done func(error)) { h.server().transferLeadership(to, done) }
 func (h *shardHost) Transferring() bool                   { return h.member.handover != nil }
-func (h *shardHost) FailingOver() bool                    { return h.repl.failover != nil }
+func (h *shardHost) FailingOver() bool                    { return h.repl.FailingOver() }
 
 func (h *shardHost) CatchUp() func(done func()) {
 	store := h.member.store
@@ -205,7 +205,7 @@ func (h *shardHost) Accept(nc net.Conn) {
 
 // SlotsChanged runs on the leader and on followers.
 func (h *shardHost) SlotsChanged(gone func(key string) bool) {
-	h.repl.down.reset("the shard's slots have changed", false)
+	h.repl.EndStream("the shard's slots have changed")
 	h.live.slotsChanged(gone)
 	if gone == nil {
 		return

@@ -43,7 +43,7 @@ func (s *Server) wire() {
 	s.router = router{config: cfg, clock: clk, clients: &s.clients, member: &s.member, specs: &s.specs, live: &s.live}
 	s.flow = backpressure{clients: &s.clients, gate: &s.gate, commits: &s.commits, delays: &s.delays, specs: &s.specs}
 	s.acks = replicaAcks{ks: ks, member: &s.member, commits: &s.commits, waits: &s.waits,
-		down: &s.repl.down, durable: s.opts.OpenStore != nil}
+		gate: &s.gate, repl: &s.repl, durable: s.opts.OpenStore != nil}
 	s.openShards()
 
 	// Messages to other clients.
@@ -57,15 +57,7 @@ func (s *Server) wire() {
 	s.monitors = monitors{clock: clk, clients: &s.clients, running: &s.running, busy: &s.busy}
 
 	// Replication from and to Redis.
-	repl := &replEnv{config: cfg, clock: clk, log: log, ks: ks, env: &s.env, clients: &s.clients, member: &s.member,
-		gate: &s.gate, commits: &s.commits, waits: &s.waits, wake: s.Wake, commit: s.commit, ownUnit: s.ownUnit,
-		freezer: &s.freezer, synced: s.synced}
-	s.repl = replicator{replEnv: repl, paused: &s.paused,
-		down: downstream{replEnv: repl, pushes: &s.pushes, hub: &s.hub, acks: &s.acks, store: &s.store,
-			libraries: func() []byte { return s.scripts.DumpLibraries() }},
-		up: upstream{replEnv: repl, certs: s.tls.active, triggers: &s.triggers,
-			replay: replayer{replEnv: repl, running: &s.running, pushes: &s.pushes, acl: &s.acl, newConn: s.newConn,
-				usedMemory: s.usedMemory, diskError: &s.diskError, shards: &s.shards}}}
+	s.openReplication()
 
 	// Stored state other than keys.
 	s.callIDs = newCallIDs(s)

@@ -21,7 +21,7 @@ func (fakeCode) Version(string) int                             { return 1 }
 // setUp returns a dispatcher, and a function that writes a key in a unit of its own.
 func setUp(code fakeCode) (*Dispatcher, func(key []byte) error) {
 	ks, d, client := engine.New(engine.Options{Random: rand.Uint64}), new(Dispatcher), &struct{ command.Client }{}
-	d.Init(ks, &command.Env{}, code, Host{Deployer: func() (string, bool) { return "default", true },
+	d.Init(ks, &command.Env{}, code, Host{Deployer: func() Deployer { return Deployer{User: "default", Permitted: true} },
 		Yield: func() bool { return true }, Client: func(string) command.Client { return client }})
 	return d, func(key []byte) error {
 		d.Refresh()

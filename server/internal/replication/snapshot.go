@@ -1,4 +1,4 @@
-package server
+package replication
 
 import (
 	"cmp"
@@ -29,11 +29,6 @@ type snapshot struct {
 	began int64 // uptime
 }
 
-// snapshotStore is a Store that can read its rows as of the turns handed over so far, once these are durable.
-type snapshotStore interface {
-	ReadCommitted(read func(engine.RowScanner) error) error
-}
-
 type tempFile struct {
 	file *os.File
 	err  error
@@ -42,7 +37,7 @@ type tempFile struct {
 // takeFile returns the file for the next snapshot. Until a goroutine has flushed the store and created it, ok is false.
 func (d *downstream) takeFile() (f tempFile, ok bool) {
 	if d.nextFile == nil {
-		created, dir, flush := make(chan tempFile, 1), d.config.Dir, flushAhead(*d.store)
+		created, dir, flush := make(chan tempFile, 1), d.Config.Dir, d.FlushAhead()
 		d.nextFile = created
 		d.snapshots.Go(func() {
 			if flush != nil {
@@ -50,7 +45,7 @@ func (d *downstream) takeFile() (f tempFile, ok bool) {
 			}
 			file, err := redisrepl.TempFile(dir)
 			created <- tempFile{file, err}
-			d.wake()
+			d.Wake()
 		})
 	}
 	select {
@@ -64,8 +59,8 @@ func (d *downstream) takeFile() (f tempFile, ok bool) {
 
 // stepSnapshot begins the next full sync.
 func (d *downstream) stepSnapshot() {
-	i := slices.IndexFunc(d.all, func(p *redisReplica) bool { return p.stage == queuedForSync })
-	if i < 0 || d.writing != nil && !d.writing.done.Load() || d.loading() || d.clock.Uptime < d.nextSnapshot || d.freezer.holdsTurn() {
+	i := slices.IndexFunc(d.all, func(p *Replica) bool { return p.stage == queuedForSync })
+	if i < 0 || d.writing != nil && !d.writing.done.Load() || d.Loading() || d.Clock.Uptime < d.nextSnapshot || d.CommitWaits() {
 		return
 	}
 	next, ok := d.takeFile()
@@ -83,62 +78,54 @@ func (d *downstream) stepSnapshot() {
 		id, p.sent = d.backlog.ID, d.backlog.End
 	}
 	if p.psync {
-		p.c.out.Status(fmt.Sprint("FULLRESYNC ", id, " ", p.sent))
-		d.clients.wrote(p.c)
+		p.c.Output().Status(fmt.Sprint("FULLRESYNC ", id, " ", p.sent))
+		p.c.Wrote()
 	}
-	d.writing = &snapshot{file: next.file, began: d.clock.Uptime}
+	d.writing = &snapshot{file: next.file, began: d.Clock.Uptime}
 	p.stage, p.snapshot = syncing, d.writing
 	d.fullSyncs++
-	d.log.Info("Replica connected", "replica", p.addr(), "sync", "full", "offset", p.sent)
-	d.commit()
+	d.Log.Info("Replica connected", "replica", p.addr(), "sync", "full", "offset", p.sent)
+	d.CommitNow()
 	d.write(p)
 }
 
 // write starts to write the file. Later units do not reach it.
-func (d *downstream) write(p *redisReplica) {
+func (d *downstream) write(p *Replica) {
 	if !p.rdbOnly && d.encoder.Patches {
-		defer func(all engine.ModuleCodecs) { d.ks.Codecs = all }(d.ks.Codecs)
-		d.ks.Codecs = d.ks.Codecs.Native()
+		defer func(all engine.ModuleCodecs) { d.KS.Codecs = all }(d.KS.Codecs)
+		d.KS.Codecs = d.KS.Codecs.Native()
 	}
-	snap, libraries, databases, codecs := p.snapshot, d.libraries(), d.ks.Databases(), d.ks.Codecs
+	snap, libraries, databases, codecs := p.snapshot, d.Libraries(), d.KS.Databases(), d.KS.Codecs
 	if !p.evald {
 		libraries = d.portable(libraries, p.dialect)
 	}
 	var dst io.ReadWriteSeeker = snap.file
-	if *d.store != nil {
+	if d.Persistent() {
 		dst = files.Pace(snap.file)
 	}
 	file := rdb.NewFileWriterFor(dst, p.dialect)
 	file.Records = p.records && !p.rdbOnly
 	if !p.evald && !p.rdbOnly { // Redis drops its data before it finds out that it cannot load a snapshot
-		file.Lacks = append(strings.Fields(d.config.Replication.ReplicaLacks), "evald")
+		file.Lacks = append(strings.Fields(d.Config.Replication.ReplicaLacks), "evald")
 	}
 	encode := func(keys func(*rdb.FileWriter) error) error {
 		if p.librariesOnly {
 			keys = func(*rdb.FileWriter) error { return nil }
 		}
-		return rdbfile.Encode(file, RedisVersion, libraries, keys)
+		return rdbfile.Encode(file, d.RedisVersion, libraries, keys)
 	}
 	finish := func(err error) {
 		snap.size, snap.err = snap.file.Seek(0, io.SeekEnd)
 		snap.err = cmp.Or(err, snap.err)
 		snap.done.Store(true)
-		d.wake()
+		d.Wake()
 	}
-	var read func(func(engine.RowScanner) error) error
-	switch store := (*d.store).(type) {
-	case nil:
-		finish(encode(d.ks.WriteRDB))
-		return
-	case rowStore:
-		read = store.ReadRows
-	case snapshotStore:
-		read = store.ReadCommitted
-	default:
-		finish(cmp.Or(store.Sync(), encode(d.ks.WriteRDB)))
+	read, err := d.RowReader()
+	if read == nil {
+		finish(cmp.Or(err, encode(d.KS.WriteRDB)))
 		return
 	}
-	thaw := d.freezer.freeze()
+	thaw := d.Freeze()
 	d.snapshots.Go(func() {
 		defer thaw()
 		finish(read(func(scan engine.RowScanner) error {
@@ -149,28 +136,28 @@ func (d *downstream) write(p *redisReplica) {
 }
 
 // sendSnapshot sends the next part of the file, or a sign of life while there is none.
-func (d *downstream) sendSnapshot(p *redisReplica) error {
-	c, snap, now := p.c, p.snapshot, d.clock.Uptime
+func (d *downstream) sendSnapshot(p *Replica) error {
+	c, out, snap, now := p.c, p.c.Output(), p.snapshot, d.Clock.Uptime
 	if snap == nil || !snap.done.Load() {
 		if now-p.keptAlive >= 1000 {
-			p.keptAlive, p.heard, c.out.Buf = now, now, append(c.out.Buf, '\n')
+			p.keptAlive, p.heard, out.Buf = now, now, append(out.Buf, '\n')
 		}
 		return nil
 	}
-	d.behind = d.behind || c.flags&wantWrite == 0
+	d.behind = d.behind || !c.Congested()
 	if snap.err != nil {
 		d.nextSnapshot = now + 100 + 10*(now-snap.began) // the replica retries at once, and would keep a core busy
 		return fmt.Errorf("full sync: %w", snap.err)
 	}
-	if c.unsent() >= replicaWindow {
+	if c.Unsent() >= replicaWindow {
 		return nil
 	}
 	if snap.sent == 0 {
-		c.out.Buf = fmt.Appendf(c.out.Buf, "$%d\r\n", snap.size)
+		out.Buf = fmt.Appendf(out.Buf, "$%d\r\n", snap.size)
 	}
-	from, n := len(c.out.Buf), int(min(replicaWindow, snap.size-snap.sent))
-	c.out.Buf = slices.Grow(c.out.Buf, n)[:from+n]
-	if _, err := snap.file.ReadAt(c.out.Buf[from:], snap.sent); err != nil {
+	from, n := len(out.Buf), int(min(replicaWindow, snap.size-snap.sent))
+	out.Buf = slices.Grow(out.Buf, n)[:from+n]
+	if _, err := snap.file.ReadAt(out.Buf[from:], snap.sent); err != nil {
 		return err
 	}
 	snap.sent, p.heard = snap.sent+int64(n), now
@@ -178,9 +165,9 @@ func (d *downstream) sendSnapshot(p *redisReplica) error {
 		go snap.file.Close() // freeing a large file takes long
 		p.stage, p.snapshot = online, nil
 		if p.rdbOnly {
-			c.flags |= closeAfter
+			c.CloseAfterOutput()
 		}
-		d.log.Info("Snapshot sent", "replica", p.addr(), "bytes", snap.size)
+		d.Log.Info("Snapshot sent", "replica", p.addr(), "bytes", snap.size)
 	}
 	return nil
 }
@@ -189,7 +176,7 @@ func (d *downstream) sendSnapshot(p *redisReplica) error {
 func (d *downstream) portable(payload []byte, to rdb.Dialect) []byte {
 	kept, leftOut, _ := scripting.PortableLibraries(payload, to) // the payload is this server's own
 	if len(leftOut) > 0 {
-		d.log.Warn("Replicas do not get libraries that they cannot load", "replicas", to, "libraries", leftOut)
+		d.Log.Warn("Replicas do not get libraries that they cannot load", "replicas", to, "libraries", leftOut)
 	}
 	return kept
 }

@@ -1,4 +1,4 @@
-package server
+package replication
 
 import (
 	"math"
@@ -15,16 +15,16 @@ import (
 // takeover is a failover to this server. A Redis that misses the reply +CONTINUE becomes a primary again. So this server
 // stays read-only until the old primary has acknowledged the new stream.
 type takeover struct {
-	from     *redisReplica // nil: none is in progress
-	deadline int64         // uptime
+	from     *Replica // nil: none is in progress
+	deadline int64    // uptime
 }
 
 // failoverTimeout is how long, in ms, the other side may take to confirm a failover.
 const failoverTimeout = 5000
 
-func (r *replicator) beginTakeover(x *command.Ctx, id string, offset int64) error {
-	switch link := r.ks.Link(); {
-	case !r.ks.Linked():
+func (r *Replicator) beginTakeover(x *command.Ctx, id string, offset int64) error {
+	switch link := r.KS.Link(); {
+	case !r.KS.Linked():
 		return command.Error("ERR PSYNC FAILOVER can't be sent to a master.")
 	case id == "" || id != link.ID:
 		return command.Error("ERR PSYNC FAILOVER replid must match my replid.")
@@ -34,21 +34,21 @@ func (r *replicator) beginTakeover(x *command.Ctx, id string, offset int64) erro
 	r.up.disconnect()
 	r.down.reset("a failover begins", false)
 	r.down.start(offset)
-	r.down.carryRecords(x.Client.(*conn).replica)
+	r.down.carryRecords(r.replicaOf(x))
 	r.down.resume(x, offset)
 	r.down.askAcks()
-	r.takeover = takeover{x.Client.(*conn).replica, r.clock.Uptime + failoverTimeout}
+	r.takeover = takeover{r.replicaOf(x), r.Clock.Uptime + failoverTimeout}
 	return nil
 }
 
-func (r *replicator) stepTakeover() {
+func (r *Replicator) stepTakeover() {
 	switch p := r.takeover.from; {
 	case p == nil:
 		return
 	case p.acked >= 0:
-		r.ownUnit(r.up.promote)
-	case p.c.flags&closed != 0 || r.clock.Uptime > r.takeover.deadline:
-		r.log.Warn("The primary did not confirm its failover, so this server stays a replica", "primary", p.addr())
+		r.Unit(r.up.promote)
+	case p.c.Closed() || r.Clock.Uptime > r.takeover.deadline:
+		r.Log.Warn("The primary did not confirm its failover, so this server stays a replica", "primary", p.addr())
 	default:
 		return
 	}
@@ -59,7 +59,7 @@ func (r *replicator) stepTakeover() {
 type failover struct {
 	to       string // "": any replica
 	deadline int64  // uptime
-	before   paused // what CLIENT PAUSE had set
+	resume   func() // ends the pause of writes
 	asked    int64  // offset after the last GETACK, or -1
 	needed   int64  // offset before it, which is what Redis acknowledges
 
@@ -81,8 +81,8 @@ func (f *failover) state() string {
 }
 
 // candidate returns a replica that may take over and has acknowledged offset, or nil.
-func (f *failover) candidate(all []*redisReplica, offset int64) *redisReplica {
-	i := slices.IndexFunc(all, func(p *redisReplica) bool {
+func (f *failover) candidate(all []*Replica, offset int64) *Replica {
+	i := slices.IndexFunc(all, func(p *Replica) bool {
 		return p.stage == online && p.port != 0 && p.acked >= offset && (f.to == "" || f.to == p.addr())
 	})
 	if i < 0 {
@@ -92,29 +92,28 @@ func (f *failover) candidate(all []*redisReplica, offset int64) *redisReplica {
 }
 
 // FAILOVER [TO host port] [ABORT] [TIMEOUT milliseconds]
-func (r *replicator) failoverCmd(x *command.Ctx) error {
+func (r *Replicator) failoverCmd(x *command.Ctx) error {
 	if len(x.Args) == 2 && x.Is(1, "abort") {
 		return r.abortFailover(x)
 	}
-	f, err := parseFailover(x, r.clock.Uptime)
+	f, err := parseFailover(x, r.Clock.Uptime)
 	switch {
 	case err != nil:
 		return err
 	case r.failover != nil:
 		return command.Error("ERR FAILOVER already in progress.")
-	case r.env.ReadOnlyReplica:
+	case r.Env.ReadOnlyReplica:
 		return command.Error("ERR FAILOVER is not valid when server is a replica.")
 	case r.down.backlog == nil || len(r.down.all) == 0:
 		return command.Error("ERR FAILOVER requires connected replicas.")
 	case f.candidate(r.down.all, -1) == nil:
 		return command.Error("ERR FAILOVER target HOST and PORT is not a replica.")
 	}
-	if err := r.ks.RequireNewestFormat(); err != nil {
+	if err := r.KS.RequireNewestFormat(); err != nil {
 		return err
 	}
-	r.failover, f.before = f, r.paused.asked
-	r.paused.pause(math.MaxInt64, false)
-	r.log.Info("Failover: pausing writes until a replica has caught up", "to", f.to)
+	r.failover, f.resume = f, r.PauseWrites()
+	r.Log.Info("Failover: pausing writes until a replica has caught up", "to", f.to)
 	x.Reply.Status("OK")
 	return nil
 }
@@ -144,7 +143,7 @@ func parseFailover(x *command.Ctx, now int64) (f *failover, err error) {
 	return f, nil
 }
 
-func (r *replicator) abortFailover(x *command.Ctx) error {
+func (r *Replicator) abortFailover(x *command.Ctx) error {
 	switch {
 	case r.failover == nil:
 		return command.Error("ERR No failover in progress.")
@@ -156,26 +155,26 @@ func (r *replicator) abortFailover(x *command.Ctx) error {
 	return nil
 }
 
-func (r *replicator) stepFailover() {
+func (r *Replicator) stepFailover() {
 	switch f := r.failover; {
 	case f == nil:
 	case !f.demoted:
 		r.awaitReplica(f)
 	case f.session == nil:
 		// The demotion must be on disk whatever appendfsync says, or a restart would make this server a second primary.
-		if r.synced(f.turn) {
+		if r.Synced(f.turn) {
 			r.up.connect(true)
-			f.session, f.deadline = r.up.session, r.clock.Uptime+failoverTimeout
+			f.session, f.deadline = r.up.session, r.Clock.Uptime+failoverTimeout
 		}
 	case r.up.streaming:
 		r.endFailover(nil)
-	case r.up.session != f.session || r.clock.Uptime > f.deadline:
+	case r.up.session != f.session || r.Clock.Uptime > f.deadline:
 		var why any = "timeout"
 		if r.up.err != nil {
 			why = r.up.err
 		}
 		if f.session.Withdraw() {
-			r.ownUnit(r.up.promote)
+			r.Unit(r.up.promote)
 		}
 		r.up.disconnect()
 		r.endFailover(why)
@@ -184,9 +183,9 @@ func (r *replicator) stepFailover() {
 
 // awaitReplica demotes this server once a replica has the whole stream. It does not rely on the pause, which CLIENT UNPAUSE
 // can end.
-func (r *replicator) awaitReplica(f *failover) {
+func (r *Replicator) awaitReplica(f *failover) {
 	b := r.down.backlog
-	if b == nil || r.clock.Uptime > f.deadline {
+	if b == nil || r.Clock.Uptime > f.deadline {
 		r.endFailover("no replica caught up in time")
 		return
 	}
@@ -200,33 +199,30 @@ func (r *replicator) awaitReplica(f *failover) {
 		return
 	}
 	var err error
-	r.ownUnit(func() {
+	r.Unit(func() {
 		if err = r.up.follow(p.addr()); err == nil {
-			link := r.ks.Link()
+			link := r.KS.Link()
 			link.ID, link.Offset = b.ID, f.needed
-			r.ks.SetLink(link)
+			r.KS.SetLink(link)
 		}
 	})
 	if err != nil {
 		r.endFailover(err)
 	}
-	f.demoted, f.turn = r.ks.Linked(), r.newestTurn()
+	f.demoted, f.turn = r.KS.Linked(), r.NewestTurn()
 }
 
 // endFailover resumes the paused clients. failure is nil after a success.
-func (r *replicator) endFailover(failure any) {
-	before := r.failover.before
+func (r *Replicator) endFailover(failure any) {
+	resume := r.failover.resume
 	r.failover = nil
-	r.paused.unpause()
-	if before.until > r.clock.Uptime {
-		r.paused.pause(before.until, before.all)
-	}
+	resume()
 	switch {
 	case failure == nil:
-		r.log.Info("Failover complete", "primary", r.ks.Link().Primary)
-	case r.ks.Linked():
-		r.log.Error("Failover unconfirmed, so this server stays a replica. Check the role of the other side", "why", failure)
+		r.Log.Info("Failover complete", "primary", r.KS.Link().Primary)
+	case r.KS.Linked():
+		r.Log.Error("Failover unconfirmed, so this server stays a replica. Check the role of the other side", "why", failure)
 	default:
-		r.log.Warn("Failover aborted", "why", failure)
+		r.Log.Warn("Failover aborted", "why", failure)
 	}
 }

@@ -1,26 +1,22 @@
-package server
+package replication
 
 import (
 	"cmp"
 	"errors"
 	"net"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/feature/redisrepl"
 	"github.com/evald/evald/internal/feature/trigger"
-	"github.com/evald/evald/server/certs"
 	"github.com/evald/evald/server/config"
 )
 
 // upstream is the link to a primary. The keyspace stores what must survive a crash; step makes the connection follow that.
 type upstream struct {
-	*replEnv
-	certs    *certs.InForce
-	replay   replayer
-	triggers *trigger.Dispatcher
+	*Host
+	replay replayer
 
 	configured string // the parameter replicaof as host:port, until it has been obeyed
 	shown      string // the address that the parameter shows
@@ -45,10 +41,10 @@ const (
 
 // start takes the role that the store and the configuration give, before any command can write.
 func (u *upstream) start() {
-	u.configured, _ = config.PrimaryAddr(strings.Fields(u.config.Replication.ReplicaOf))
+	u.configured, _ = config.PrimaryAddr(strings.Fields(u.Config.Replication.ReplicaOf))
 	u.shown = u.configured
 	if u.configured == "" {
-		u.config.Replication.ReplicaOf, u.config.Find("replicaof").Start = "", "" // it may be "no one"
+		u.Config.Replication.ReplicaOf, u.Config.Find("replicaof").Start = "", "" // it may be "no one"
 	}
 	u.obeyConfiguration()
 	u.showRole()
@@ -58,22 +54,22 @@ func (u *upstream) start() {
 // the new primary's data by that of the old one.
 func (u *upstream) obeyConfiguration() {
 	addr := u.configured
-	if addr == "" || !u.member.leads {
+	if addr == "" || !u.Leads() {
 		return
 	}
-	if link := u.ks.Link(); addr == link.Configured || addr == link.Primary {
-		if !u.ks.Linked() || addr != link.Primary {
-			u.log.Warn("Ignoring the parameter replicaof: REPLICAOF or a failover has replaced it", "replicaof", addr)
+	if link := u.KS.Link(); addr == link.Configured || addr == link.Primary {
+		if !u.KS.Linked() || addr != link.Primary {
+			u.Log.Warn("Ignoring the parameter replicaof: REPLICAOF or a failover has replaced it", "replicaof", addr)
 		}
 		u.configured = ""
 		u.showRole()
 		return
 	}
-	u.ownUnit(func() {
+	u.Unit(func() {
 		if u.err = u.follow(addr); u.err == nil { // else the next turn tries again
-			link := u.ks.Link()
+			link := u.KS.Link()
 			link.Configured, u.configured = addr, ""
-			u.ks.SetLink(link)
+			u.KS.SetLink(link)
 		}
 	})
 }
@@ -81,50 +77,45 @@ func (u *upstream) obeyConfiguration() {
 // follow makes this server a replica, within a unit. One that is a replica already keeps its position, which the new
 // primary may know.
 func (u *upstream) follow(addr string) error {
-	if err := u.ks.RequireNewestFormat(); err != nil {
+	if err := u.KS.RequireNewestFormat(); err != nil {
 		return err
 	}
-	link := u.ks.Link()
+	link := u.KS.Link()
 	link.Stage, link.Primary = max(link.Stage, engine.Linked), addr
 	u.change(link)
-	for _, c := range slices.Clone(u.clients.all) {
-		if w := c.wait; w != nil && mayWrite(w.spec, w.args) {
-			u.waits.fail(w, "UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)")
-			c.flags |= closeAfter
-		}
-	}
-	u.log.Info("Replicating from a primary; writes are refused", "primary", addr)
+	u.UnblockWriters()
+	u.Log.Info("Replicating from a primary; writes are refused", "primary", addr)
 	return nil
 }
 
 // promote ends the link, within a unit.
 func (u *upstream) promote() {
-	link := u.ks.Link()
+	link := u.KS.Link()
 	u.change(engine.Link{Primary: link.Primary, Configured: link.Configured})
-	u.log.Info("Promoted to primary", "old_primary", link.Primary, "offset", link.Offset)
+	u.Log.Info("Promoted to primary", "old_primary", link.Primary, "offset", link.Offset)
 }
 
 func (u *upstream) change(link engine.Link) {
 	u.disconnect()
 	u.stopped, u.err, u.retryAt = false, nil, 0
-	u.ks.SetLink(link)
+	u.KS.SetLink(link)
 	u.changed = true
 }
 
 // showRole derives from the stored link whether writes are refused, and what CONFIG GET and REWRITE show.
 func (u *upstream) showRole() {
 	u.changed = false
-	u.env.ReadOnlyReplica = !u.member.leads || u.ks.Linked() || u.configured != ""
+	u.Env.ReadOnlyReplica = !u.Leads() || u.KS.Linked() || u.configured != ""
 	addr := u.configured
-	if u.ks.Linked() {
-		addr = u.ks.Link().Primary
+	if u.KS.Linked() {
+		addr = u.KS.Link().Primary
 	}
 	if addr != u.shown {
-		u.shown, u.config.Replication.ReplicaOf = addr, ""
+		u.shown, u.Config.Replication.ReplicaOf = addr, ""
 		if host, port, err := net.SplitHostPort(addr); err == nil {
-			u.config.Replication.ReplicaOf = host + " " + port
+			u.Config.Replication.ReplicaOf = host + " " + port
 		}
-		u.config.Find("replicaof").Start = u.config.Replication.ReplicaOf // it needs no row of its own
+		u.Config.Find("replicaof").Start = u.Config.Replication.ReplicaOf // it needs no row of its own
 	}
 }
 
@@ -133,11 +124,11 @@ func (u *upstream) step(wanted bool) {
 		u.disconnect()
 		return
 	}
-	if u.session == nil && !u.stopped && u.clock.Uptime >= u.retryAt {
+	if u.session == nil && !u.stopped && u.Clock.Uptime >= u.retryAt {
 		u.connect(false)
 	}
-	for end := u.env.Nanotime() + linkBudget; u.session != nil && len(u.session.Batches) > 0; {
-		if u.marks.Pending() >= linkMaxTurns || u.env.Nanotime() > end {
+	for end := u.Env.Nanotime() + linkBudget; u.session != nil && len(u.session.Batches) > 0; {
+		if u.marks.Pending() >= linkMaxTurns || u.Env.Nanotime() > end {
 			return
 		}
 		session := u.session
@@ -156,21 +147,21 @@ func (u *upstream) ready() bool {
 
 // port is where the primary reaches this server for a failover.
 func (u *upstream) port() int {
-	if u.config.TLS.Replication {
-		return cmp.Or(u.config.Replication.AnnouncePort, u.config.TLS.Port, u.config.Port)
+	if u.Config.TLS.Replication {
+		return cmp.Or(u.Config.Replication.AnnouncePort, u.Config.TLS.Port, u.Config.Port)
 	}
-	return cmp.Or(u.config.Replication.AnnouncePort, u.config.Port)
+	return cmp.Or(u.Config.Replication.AnnouncePort, u.Config.Port)
 }
 
 // connect starts a session. With failover it asks the other side to become the primary.
 func (u *upstream) connect(failover bool) {
-	cfg, link := &u.config.Replication, u.ks.Link()
+	cfg, link := &u.Config.Replication, u.KS.Link()
 	set := redisrepl.Settings{Addr: link.Primary, User: cfg.User, Password: cfg.Password, AnnounceIP: cfg.AnnounceIP,
-		AnnouncePort: u.port(), Timeout: time.Duration(cfg.Timeout) * time.Second, Dir: u.config.Dir,
-		Databases: u.ks.Databases(), From: redisrepl.Position{ID: link.ID, Offset: link.Offset, DB: link.DB},
-		Codecs: u.ks.Codecs, Failover: failover, Wake: u.wake}
-	if u.config.TLS.Replication {
-		set.TLS = u.certs.Loaded().Dialer
+		AnnouncePort: u.port(), Timeout: time.Duration(cfg.Timeout) * time.Second, Dir: u.Config.Dir,
+		Databases: u.KS.Databases(), From: redisrepl.Position{ID: link.ID, Offset: link.Offset, DB: link.DB},
+		Codecs: u.KS.Codecs, Failover: failover, Wake: u.Wake}
+	if u.Config.TLS.Replication {
+		set.TLS = u.Certs.Loaded().Dialer
 	}
 	u.session, u.marks = redisrepl.Connect(set, &u.stats), redisrepl.Watermark{}
 }
@@ -187,8 +178,8 @@ func (u *upstream) take(b *redisrepl.Batch) (err error) {
 	if b.Step == redisrepl.End {
 		return b.Err
 	}
-	ok := u.ownUnit(func() {
-		link := u.ks.Link()
+	ok := u.Unit(func() {
+		link := u.KS.Link()
 		if b.Step == redisrepl.BeginLoad {
 			link.DB = 0
 		}
@@ -205,24 +196,22 @@ func (u *upstream) take(b *redisrepl.Batch) (err error) {
 				u.dropRecords(false)
 			}
 		}
-		u.ks.SetLink(link)
+		u.KS.SetLink(link)
 	})
 	if !ok {
 		return errors.New("internal error, see the log")
 	}
-	link := u.ks.Link()
-	u.marks.Add(u.newestTurn(), link.Offset)
-	if u.ks.TurnBytes() > turnLimit {
-		u.commit()
-	}
+	link := u.KS.Link()
+	u.marks.Add(u.NewestTurn(), link.Offset)
+	u.CommitIfLarge()
 	switch {
 	case err != nil:
 	case b.Step == redisrepl.BeginLoad:
-		u.log.Info("Full sync: replacing the data", "primary", link.Primary, "keys", u.stats.SyncKeys.Load(),
+		u.Log.Info("Full sync: replacing the data", "primary", link.Primary, "keys", u.stats.SyncKeys.Load(),
 			"bytes", u.stats.SyncBytes.Load())
 	case b.Step == redisrepl.EndLoad:
 		if u.stats.SyncIndexes.Load() {
-			u.log.Warn("The full sync did not copy search indexes: create them again with FT.CREATE after the promotion")
+			u.Log.Warn("The full sync did not copy search indexes: create them again with FT.CREATE after the promotion")
 		}
 		u.linkUp("full", &u.fullSyncs)
 	case b.Step == redisrepl.Resume:
@@ -236,37 +225,37 @@ func (u *upstream) take(b *redisrepl.Batch) (err error) {
 // aborted until then. Dead letters never run by themselves, so they stay unless all data is replaced.
 func (u *upstream) dropRecords(letters bool) {
 	dropped := 0
-	for _, q := range u.ks.Queues() {
+	for _, q := range u.KS.Queues() {
 		if letters || !trigger.HoldsLetters(q) {
 			dropped += q.Len()
 			q.Clear()
 		}
 	}
 	if dropped > 0 {
-		u.triggers.Invalidate() // a promotion schedules the cron jobs again
-		u.log.Info("Dropped this server's own jobs and call ids", "count", dropped)
+		u.Triggers.Invalidate() // a promotion schedules the cron jobs again
+		u.Log.Info("Dropped this server's own jobs and call ids", "count", dropped)
 	}
 }
 
 func (u *upstream) linkUp(sync string, count *uint64) {
 	*count++
 	u.streaming, u.err = true, nil
-	link := u.ks.Link()
-	u.log.Info("Replication link is up", "primary", link.Primary, "sync", sync, "offset", link.Offset)
+	link := u.KS.Link()
+	u.Log.Info("Replication link is up", "primary", link.Primary, "sync", sync, "offset", link.Offset)
 }
 
 // fail ends the session. Only errors of the network or the handshake are retried: others would repeat.
 func (u *upstream) fail(err error) {
-	link := u.ks.Link()
+	link := u.KS.Link()
 	u.stopped = !redisrepl.Transient(err)
 	switch {
 	case u.stopped:
-		u.log.Error("Replication stopped. Remove the cause and repeat REPLICAOF", "primary", link.Primary,
+		u.Log.Error("Replication stopped. Remove the cause and repeat REPLICAOF", "primary", link.Primary,
 			"offset", link.Offset, "error", err)
 	case u.err == nil || u.err.Error() != err.Error():
-		u.log.Warn("Replication link is down, reconnecting", "primary", link.Primary, "offset", link.Offset, "error", err)
+		u.Log.Warn("Replication link is down, reconnecting", "primary", link.Primary, "offset", link.Offset, "error", err)
 	}
-	u.err, u.retryAt = err, u.clock.Uptime+linkRetry
+	u.err, u.retryAt = err, u.Clock.Uptime+linkRetry
 	if u.streaming {
 		u.retryAt = 0
 	}
@@ -276,9 +265,9 @@ func (u *upstream) fail(err error) {
 // state is the INFO field link_state.
 func (u *upstream) state() string {
 	switch {
-	case !u.ks.Linked():
+	case !u.KS.Linked():
 		return "none"
-	case !u.member.leads:
+	case !u.Leads():
 		return "follower"
 	case u.stopped:
 		return "stopped"

@@ -1,4 +1,4 @@
-package server
+package replication
 
 import (
 	"errors"
@@ -9,22 +9,14 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/feature/redisrepl"
-	"github.com/evald/evald/server/internal/sharding"
 )
 
 // replayer runs a primary's commands. The primary has accepted them, so this server's users, pauses, size limits and
 // renamed commands do not apply. In return it may only change data and libraries, and publish.
 type replayer struct {
-	*replEnv
-	running    *running
-	pushes     *outbox
-	acl        *accounts
-	newConn    func(fd int) *conn
-	usedMemory func() int64
-	diskError  *error
-	shards     *sharding.Shard
+	*Host
 
-	conn  *conn
+	conn  Conn // stands for the primary
 	ctx   command.Ctx
 	specs map[string]*command.Spec // by the name in the stream
 }
@@ -34,35 +26,33 @@ func (r *replayer) units(units []redisrepl.Unit, link *engine.Link) error {
 	if len(units) == 0 {
 		return nil
 	}
-	if link.DB >= r.ks.Databases() {
-		return fmt.Errorf("the primary uses database %d, but the parameter databases is %d", link.DB, r.ks.Databases())
+	if link.DB >= r.KS.Databases() {
+		return fmt.Errorf("the primary uses database %d, but the parameter databases is %d", link.DB, r.KS.Databases())
 	}
-	if *r.diskError != nil {
-		return *r.diskError
+	if err := r.WriteError(); err != nil {
+		return err
 	}
-	full := r.config.MaxMemory > 0 && r.usedMemory() > int64(r.config.MaxMemory)
-	if r.conn == nil {
-		r.conn, r.specs = r.newConn(-1), map[string]*command.Spec{}
-		r.conn.setUser(r.acl.newDefaultUser(), true) // with all permissions, which SORT BY needs
+	full := r.Config.MaxMemory > 0 && r.UsedMemory() > int64(r.Config.MaxMemory)
+	if r.specs == nil {
+		r.specs = map[string]*command.Spec{}
 	}
-	c, env := r.conn, r.env
-	defer func(maxUnit, maxBulk int) {
-		env.MaxUnit, env.MaxBulk, r.ks.Replaying, r.running.client = maxUnit, maxBulk, false, nil
-		c.out.Release()
-	}(env.MaxUnit, env.MaxBulk)
-	env.MaxUnit, env.MaxBulk, r.ks.Replaying, r.running.client = 0, max(env.MaxBulk, math.MaxInt32), true, c
-	c.db, c.addr, env.Mark, r.running.replyAt, r.ks.NoTouch = r.ks.DB(link.DB), link.Primary, 0, 0, false
+	r.conn = r.BeginReplay(link.Primary, link.DB)
+	defer r.EndReplay()
+	env := r.Env
+	defer func(maxUnit, maxBulk int) { env.MaxUnit, env.MaxBulk, r.KS.Replaying = maxUnit, maxBulk, false }(env.MaxUnit, env.MaxBulk)
+	env.MaxUnit, env.MaxBulk, env.Mark = 0, max(env.MaxBulk, math.MaxInt32), 0
+	r.KS.Replaying, r.KS.NoTouch = true, false
 	for _, unit := range units {
-		save, mark := r.ks.Savepoint(), r.pushes.list.len()
+		save, mark := r.KS.Savepoint(), r.Mark()
 		for _, args := range unit.Commands {
 			if err := r.call(args, full); err != nil {
-				r.ks.RollbackTo(save)
-				r.pushes.drop(mark)
+				r.KS.RollbackTo(save)
+				r.Unwind(mark)
 				return fmt.Errorf("%.40q failed: %w", args[:min(2, len(args))], err)
 			}
 		}
-		r.ks.Release(save)
-		link.Offset, link.DB = link.Offset+unit.Bytes, c.db.Index()
+		r.KS.Release(save)
+		link.Offset, link.DB = link.Offset+unit.Bytes, r.conn.DB().Index()
 	}
 	return nil
 }
@@ -75,16 +65,16 @@ func (r *replayer) call(args [][]byte, full bool) error {
 		if full && len(body) > 0 {
 			return command.ErrOOM
 		}
-		return r.ks.SetRecord(name, body)
+		return r.KS.SetRecord(name, body)
 	}
 	if key, patch, ok := redisrepl.Patch(args); ok {
 		if full {
 			return command.ErrOOM
 		}
-		if err := r.shards.Replayable(&patchSpec, args); err != nil {
+		if err := r.Replayable(&patchSpec, args); err != nil {
 			return err
 		}
-		return r.conn.db.ApplyPatch(key, patch)
+		return r.conn.DB().ApplyPatch(key, patch)
 	}
 	spec := r.lookup(args)
 	switch {
@@ -98,20 +88,20 @@ func (r *replayer) call(args [][]byte, full bool) error {
 	if err := command.CheckArity(spec, args); err != nil {
 		return err
 	}
-	if err := r.shards.Replayable(spec, args); err != nil {
+	if err := r.Replayable(spec, args); err != nil {
 		return err
 	}
-	c, x := r.conn, &r.ctx
-	c.out.Buf = c.out.Buf[:0]
-	x.KS, x.Env, x.DB, x.Client, x.Reply = r.ks, r.env, c.db, c, &c.out
+	c, out, x := r.conn, r.conn.Output(), &r.ctx
+	out.Buf = out.Buf[:0]
+	x.KS, x.Env, x.DB, x.Client, x.Reply = r.KS, r.Env, c.DB(), c.Client(), out
 	x.Spec, x.Args, x.Mode = spec, args, command.InMulti
 	err := command.Call(x)
 	if spec.Group == command.GroupScripting { // libraries can add and remove commands
 		clear(r.specs)
 	}
 	// RedisBloom also sends a BF.ADD that found its filter full. The module returns that error, and raises real failures.
-	if out := c.out.Buf; err == nil && spec.Module != "bf" && len(out) > 0 && out[0] == '-' {
-		err = errors.New(strings.TrimSpace(string(out[1:])))
+	if reply := out.Buf; err == nil && spec.Module != "bf" && len(reply) > 0 && reply[0] == '-' {
+		err = errors.New(strings.TrimSpace(string(reply[1:])))
 	}
 	return err
 }
@@ -119,7 +109,7 @@ func (r *replayer) call(args [][]byte, full bool) error {
 func (r *replayer) lookup(args [][]byte) *command.Spec {
 	spec := r.specs[string(args[0])]
 	if spec == nil {
-		if spec = r.env.Table.FindDeclared(args[0]); spec == nil || spec.Parent() != nil {
+		if spec = r.Env.Table.FindDeclared(args[0]); spec == nil || spec.Parent() != nil {
 			return nil
 		}
 		r.specs[string(args[0])] = spec

@@ -1,4 +1,4 @@
-package server
+package replication
 
 import (
 	"fmt"
@@ -9,19 +9,13 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/internal/feature/redisrepl"
+	"github.com/evald/evald/server/internal/info"
 )
 
 // On a single server, ROLE and Redis's fields of INFO replication describe replication from and to Redis. In a cluster they
 // describe Raft. The fields link_* and feed_* are the same in both.
 
 const noReplicationID = "0000000000000000000000000000000000000000"
-
-func flag01(on bool) int {
-	if on {
-		return 1
-	}
-	return 0
-}
 
 // stream returns the backlog, or an empty one with the given ID.
 func (d *downstream) stream(id string) *redisrepl.Backlog {
@@ -32,7 +26,7 @@ func (d *downstream) stream(id string) *redisrepl.Backlog {
 }
 
 func (u *upstream) primary() (host string, port int) {
-	host, text, _ := net.SplitHostPort(u.ks.Link().Primary)
+	host, text, _ := net.SplitHostPort(u.KS.Link().Primary)
 	port, _ = strconv.Atoi(text)
 	return host, port
 }
@@ -49,11 +43,12 @@ func (u *upstream) syncing() bool {
 	return u.session != nil && !u.streaming && u.session.Phase() != "connecting"
 }
 
-func (r *replicator) role(x *command.Ctx) error {
+// Role is the command ROLE.
+func (r *Replicator) Role(x *command.Ctx) error {
 	switch out := x.Reply; {
-	case r.member.inCluster():
-		return r.member.role(x)
-	case r.ks.Linked():
+	case r.InCluster():
+		return r.RaftRole(x)
+	case r.KS.Linked():
 		host, port := r.up.primary()
 		state := "connect"
 		if r.up.streaming {
@@ -66,7 +61,7 @@ func (r *replicator) role(x *command.Ctx) error {
 		out.BulkString(host)
 		out.Int(int64(port))
 		out.BulkString(state)
-		out.Int(r.ks.Link().Offset)
+		out.Int(r.KS.Link().Offset)
 	default:
 		out.Array(3)
 		out.BulkString("master")
@@ -82,10 +77,20 @@ func (r *replicator) role(x *command.Ctx) error {
 	return nil
 }
 
-func (r *replicator) info(b *strings.Builder, runID string) {
+// Stats are counters for INFO stats.
+type Stats struct{ BytesIn, BytesOut, FullSyncs, PartialSyncs, RefusedSyncs uint64 }
+
+// Stats returns the counters.
+func (r *Replicator) Stats() Stats {
+	d := &r.down
+	return Stats{uint64(r.up.stats.Received.Load()), d.sentBytes, d.fullSyncs, d.partialSyncs, d.refusedSyncs}
+}
+
+// Info writes INFO replication. runID is the replication ID of a server that has no stream.
+func (r *Replicator) Info(b *strings.Builder, runID string) {
 	d, log := &r.down, r.down.stream(runID)
-	if r.member.inCluster() {
-		r.member.infoReplication(b)
+	if r.InCluster() {
+		r.RaftInfo(b)
 	} else {
 		r.infoStandalone(b, log)
 	}
@@ -100,32 +105,32 @@ func (r *replicator) info(b *strings.Builder, runID string) {
 	if r.takeover.from != nil {
 		failover = "taking-over"
 	}
-	writeFields(b, "feed_replicas", len(d.all), "feed_replid", log.ID, "feed_offset", log.End, "feed_lag_bytes", lag,
+	info.Fields(b, "feed_replicas", len(d.all), "feed_replid", log.ID, "feed_offset", log.End, "feed_lag_bytes", lag,
 		"feed_backlog_bytes", log.End-log.Start, "feed_dropped_replicas", d.dropped, "feed_whole_keys", d.wholeKeys,
 		"feed_failover_state", failover)
 	d.infoReplicas(b, "feed_replica")
 }
 
-func (r *replicator) infoStandalone(b *strings.Builder, log *redisrepl.Backlog) {
+func (r *Replicator) infoStandalone(b *strings.Builder, log *redisrepl.Backlog) {
 	id, offset := log.ID, log.End
-	if link, u := r.ks.Link(), &r.up; r.ks.Linked() {
+	if link, u := r.KS.Link(), &r.up; r.KS.Linked() {
 		host, port := u.primary()
 		if offset = link.Offset; link.ID != "" {
 			id = link.ID
 		}
-		writeFields(b, "role", "slave", "master_host", host, "master_port", port,
-			"master_link_status", [...]string{"down", "up"}[flag01(u.streaming)], "master_last_io_seconds_ago", u.silence(),
-			"master_sync_in_progress", flag01(u.syncing()), "slave_read_repl_offset", offset, "slave_repl_offset", offset,
+		info.Fields(b, "role", "slave", "master_host", host, "master_port", port,
+			"master_link_status", [...]string{"down", "up"}[info.Flag(u.streaming)], "master_last_io_seconds_ago", u.silence(),
+			"master_sync_in_progress", info.Flag(u.syncing()), "slave_read_repl_offset", offset, "slave_repl_offset", offset,
 			"slave_priority", 0, "slave_read_only", 1, "replica_announced", 1) // no Sentinel promotes priority 0
 	} else {
-		writeFields(b, "role", "master")
+		info.Fields(b, "role", "master")
 	}
-	writeFields(b, "connected_slaves", len(r.down.all))
+	info.Fields(b, "connected_slaves", len(r.down.all))
 	r.down.infoReplicas(b, "slave")
-	active := flag01(r.down.backlog != nil)
-	writeFields(b, "master_failover_state", r.failover.state(), "master_replid", id, "master_replid2", noReplicationID,
+	active := info.Flag(r.down.backlog != nil)
+	info.Fields(b, "master_failover_state", r.failover.state(), "master_replid", id, "master_replid2", noReplicationID,
 		"master_repl_offset", offset, "second_repl_offset", -1, "repl_backlog_active", active,
-		"repl_backlog_size", r.config.Replication.BacklogSize, "repl_backlog_first_byte_offset", log.Start+int64(active),
+		"repl_backlog_size", r.Config.Replication.BacklogSize, "repl_backlog_first_byte_offset", log.Start+int64(active),
 		"repl_backlog_histlen", log.End-log.Start)
 }
 
@@ -138,16 +143,16 @@ func (d *downstream) infoReplicas(b *strings.Builder, prefix string) {
 }
 
 func (u *upstream) info(b *strings.Builder) {
-	link, reason := u.ks.Link(), ""
+	link, reason := u.KS.Link(), ""
 	if u.err != nil {
 		reason = fmt.Sprintf("%.500s", strings.Join(strings.Fields(u.err.Error()), " "))
 	}
-	writeFields(b, "link_state", u.state(), "link_down", flag01(u.ks.Linked() && u.member.leads && !u.streaming),
-		"link_stopped", flag01(u.stopped), "link_offset", link.Offset, "link_last_io_seconds_ago", u.silence(),
+	info.Fields(b, "link_state", u.state(), "link_down", info.Flag(u.KS.Linked() && u.Leads() && !u.streaming),
+		"link_stopped", info.Flag(u.stopped), "link_offset", link.Offset, "link_last_io_seconds_ago", u.silence(),
 		"link_full_syncs", u.fullSyncs, "link_partial_syncs", u.partialSyncs,
-		"link_carries_jobs", flag01(u.streaming && u.session.Records()))
-	if u.ks.Linked() || reason != "" {
-		writeFields(b, "link_primary", link.Primary, "link_replid", link.ID, "link_sync_bytes", u.stats.SyncBytes.Load(),
+		"link_carries_jobs", info.Flag(u.streaming && u.session.Records()))
+	if u.KS.Linked() || reason != "" {
+		info.Fields(b, "link_primary", link.Primary, "link_replid", link.ID, "link_sync_bytes", u.stats.SyncBytes.Load(),
 			"link_sync_keys", u.stats.SyncKeys.Load(), "link_loaded_keys", u.stats.LoadedKeys.Load(), "link_error", reason)
 	}
 }

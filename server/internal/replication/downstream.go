@@ -1,4 +1,4 @@
-package server
+package replication
 
 import (
 	"bytes"
@@ -18,20 +18,16 @@ import (
 	"github.com/evald/evald/internal/base/tcpconn"
 	"github.com/evald/evald/internal/feature/redisrepl"
 	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/info"
 	"github.com/evald/evald/server/poll"
 )
 
 // downstream feeds Redis replicas. Each unit is encoded into the backlog when it ends, and sent once it is durable.
 // Replicas never delay a commit: one that falls too far behind is disconnected.
 type downstream struct {
-	*replEnv
-	pushes    *outbox
-	hub       *hub
-	acks      *replicaAcks
-	store     *Store
-	libraries func() []byte // the payload of FUNCTION DUMP
+	*Host
 
-	all          []*redisReplica
+	all          []*Replica
 	backlog      *redisrepl.Backlog // nil: nothing is encoded
 	feed         *engine.Feed
 	encoder      *redisrepl.Encoder
@@ -60,9 +56,9 @@ const (
 	online
 )
 
-// redisReplica is the part of a conn that has sent REPLCONF, SYNC or PSYNC.
-type redisReplica struct {
-	c     *conn
+// A Replica is the state of a connection that has sent REPLCONF, SYNC or PSYNC.
+type Replica struct {
+	c     Conn
 	stage replicaStage
 
 	host                   string
@@ -81,25 +77,28 @@ type redisReplica struct {
 	softSince   int64 // uptime since which it exceeds the soft output limit, or 0
 }
 
-func (c *conn) asReplica() *redisReplica {
-	if c.replica == nil {
-		host, _, _ := net.SplitHostPort(c.addr)
-		c.replica = &redisReplica{c: c, host: host, acked: -1, synced: -1}
+// replicaOf returns the state of the command's client, and creates it if necessary.
+func (h *Host) replicaOf(x *command.Ctx) *Replica {
+	c := h.ConnOf(x.Client)
+	p := c.Replica()
+	if *p == nil {
+		host, _, _ := net.SplitHostPort(c.Addr())
+		*p = &Replica{c: c, host: host, acked: -1, synced: -1}
 	}
-	return c.replica
+	return *p
 }
 
-// isReplica reports whether the connection's output is a replication stream, in which no reply may appear.
-func (c *conn) isReplica() bool { return c.replica != nil && c.replica.stage != introducing }
+// Attached reports whether the replica has asked for the stream.
+func (p *Replica) Attached() bool { return p.stage != introducing }
 
-func (p *redisReplica) addr() string { return net.JoinHostPort(p.host, strconv.Itoa(p.port)) }
+func (p *Replica) addr() string { return net.JoinHostPort(p.host, strconv.Itoa(p.port)) }
 
 // REPLCONF [option value ...]
-func replconf(x *command.Ctx) error {
+func (r *Replicator) replconf(x *command.Ctx) error {
 	if len(x.Args)%2 == 0 {
 		return command.ErrSyntax
 	}
-	p := x.Client.(*conn).asReplica()
+	p := r.replicaOf(x)
 	for i := 1; i < len(x.Args); i += 2 {
 		value, valid := string(x.Args[i+1]), true
 		switch strings.ToLower(string(x.Args[i])) {
@@ -137,9 +136,9 @@ func replconf(x *command.Ctx) error {
 }
 
 // SYNC, and PSYNC replicationid offset [FAILOVER]
-func (r *replicator) syncCmd(x *command.Ctx) (err error) {
-	c, d := x.Client.(*conn), &r.down
-	p, id, next := c.asReplica(), "?", int64(0)
+func (r *Replicator) syncCmd(x *command.Ctx) (err error) {
+	d := &r.down
+	p, id, next := r.replicaOf(x), "?", int64(0)
 	if p.psync = len(x.Args) > 1; p.psync {
 		id = string(x.Args[1])
 		if next, err = x.Int(2); err != nil {
@@ -149,9 +148,9 @@ func (r *replicator) syncCmd(x *command.Ctx) (err error) {
 	switch b := d.backlog; {
 	case len(x.Args) > 4 || len(x.Args) == 4 && !x.Is(3, "failover"):
 		return command.ErrSyntax
-	case !r.member.leads:
+	case !r.Leads():
 		return errReplFollower
-	case x.Mode != command.FromClient || c.flags&(monitoring|replyOff|replySkip) != 0 || c.subs.count() > 0 || c.tracking != nil:
+	case x.Mode != command.FromClient || !p.c.Dedicated():
 		return command.Error("ERR a replica needs a connection of its own")
 	case p.librariesOnly && !p.rdbOnly:
 		return command.Error("ERR rdb-filter-only needs rdb-only")
@@ -159,7 +158,7 @@ func (r *replicator) syncCmd(x *command.Ctx) (err error) {
 		return command.Error("NOMASTERLINK Can't SYNC while failing over")
 	case len(x.Args) == 4:
 		return r.beginTakeover(x, id, next-1)
-	case r.env.ReadOnlyReplica && !p.rdbOnly:
+	case r.Env.ReadOnlyReplica && !p.rdbOnly:
 		return command.Error("NOMASTERLINK this server is a replica, and does not pass its stream on")
 	case b != nil && id == b.ID && next > b.Start && next-1 <= d.marks.Durable && !p.rdbOnly && d.suits(p, next):
 		d.resume(x, next-1)
@@ -173,13 +172,13 @@ func (r *replicator) syncCmd(x *command.Ctx) (err error) {
 }
 
 // suits reports whether the stream has the form that a replica needs, from offset next on.
-func (d *downstream) suits(p *redisReplica, next int64) bool {
+func (d *downstream) suits(p *Replica, next int64) bool {
 	return (!p.records || next > d.recordsFrom) && (p.patches || !d.encoder.Patches && next > d.patchesUntil)
 }
 
 // join prepares the stream for a replica that begins a full sync. All replicas share the stream, so the first one that takes
 // no patches ends them for good: from then on the others get values whose bytes may differ from this server's.
-func (d *downstream) join(p *redisReplica) {
+func (d *downstream) join(p *Replica) {
 	if d.backlog == nil || p.patches && !d.encoder.Patches && len(d.all) == 1 {
 		d.start(1) // a replica that is still loading acknowledges 0
 		d.encoder.Patches = p.patches
@@ -191,42 +190,40 @@ func (d *downstream) join(p *redisReplica) {
 	d.carryRecords(p)
 }
 
-// needsCommands reports whether the stream takes the commands that Lua modules name for their changes.
-func (d *downstream) needsCommands() bool { return d.backlog != nil && !d.encoder.Patches }
-
-func (d *downstream) attach(p *redisReplica, stage replicaStage) {
-	p.stage, p.heard, p.keptAlive = stage, d.clock.Uptime, d.clock.Uptime
-	p.c.flags |= noEvict
+func (d *downstream) attach(p *Replica, stage replicaStage) {
+	p.stage, p.heard, p.keptAlive = stage, d.Clock.Uptime, d.Clock.Uptime
+	p.c.Protect()
 	switch {
-	case p.c.fd < 0 || p.c.unix:
+	case p.c.Socket() < 0:
 	case p.evald: // it reconnects after a network fault, and checkLimits drops the old connection
-		poll.SetKeepAlive(p.c.fd, 1)
+		poll.SetKeepAlive(p.c.Socket(), 1)
 	case p.psync: // Redis keeps the connection until repl-timeout, so the stream must resume on it
-		tcpconn.RetransmitOften(p.c.fd)
+		tcpconn.RetransmitOften(p.c.Socket())
 	}
 	d.all = append(d.all, p)
 }
 
 // resume accepts a partial sync.
 func (d *downstream) resume(x *command.Ctx, offset int64) {
-	p := x.Client.(*conn).replica
+	p := d.replicaOf(x)
 	p.sent = offset
 	d.attach(p, online)
 	d.partialSyncs++
 	x.Reply.Status("CONTINUE " + d.backlog.ID)
-	d.log.Info("Replica connected", "replica", p.addr(), "sync", "partial", "offset", offset)
+	d.Log.Info("Replica connected", "replica", p.addr(), "sync", "partial", "offset", offset)
 }
 
 // start begins a stream with a new ID, which no earlier run or leader can have used for other data.
 func (d *downstream) start(offset int64) {
-	id := fmt.Sprintf("%016x%016x%08x", d.ks.Random(), d.ks.Random(), uint32(d.ks.Random()))
+	id := fmt.Sprintf("%016x%016x%08x", d.KS.Random(), d.KS.Random(), uint32(d.KS.Random()))
 	d.backlog, d.marks = &redisrepl.Backlog{ID: id, Start: offset, End: offset}, redisrepl.Watermark{Durable: offset}
-	d.feed, d.encoder, d.pinged = d.ks.NewFeed(), redisrepl.NewEncoder(), d.clock.Uptime
-	d.hub.replicas, d.recordsFrom, d.patchesUntil = &conn{flags: closed}, noRecords, 0
+	d.feed, d.encoder, d.pinged = d.KS.NewFeed(), redisrepl.NewEncoder(), d.Clock.Uptime
+	d.recordsFrom, d.patchesUntil = noRecords, 0
+	d.CollectMessages(true)
 }
 
 // carryRecords is called for a replica that begins at the end of the stream.
-func (d *downstream) carryRecords(p *redisReplica) {
+func (d *downstream) carryRecords(p *Replica) {
 	if p.records {
 		d.recordsFrom = min(d.recordsFrom, d.backlog.End)
 	}
@@ -236,40 +233,42 @@ func (d *downstream) carryRecords(p *redisReplica) {
 func (d *downstream) reset(why string, everyone bool) {
 	for _, p := range slices.Clone(d.all) {
 		if everyone || !p.rdbOnly {
-			d.log.Info("Disconnecting a replica", "replica", p.addr(), "why", why)
-			d.clients.close(p.c)
+			d.Log.Info("Disconnecting a replica", "replica", p.addr(), "why", why)
+			p.c.Close()
 		}
 	}
-	d.backlog, d.feed, d.encoder, d.hub.replicas, d.behind = nil, nil, nil, nil, false
+	d.backlog, d.feed, d.encoder, d.behind = nil, nil, nil, false
+	d.CollectMessages(false)
 }
 
-// forget is called when a replica's connection closes.
-func (d *downstream) forget(p *redisReplica) {
-	d.all = slices.DeleteFunc(d.all, func(q *redisReplica) bool { return q == p })
+// Forget is called when the connection of an attached replica closes.
+func (r *Replicator) Forget(p *Replica) {
+	d := &r.down
+	d.all = slices.DeleteFunc(d.all, func(q *Replica) bool { return q == p })
 	d.behind = d.behind && len(d.all) > 0
 	if p.snapshot != nil {
 		go p.snapshot.file.Close() // which also stops its writer
 	}
-	d.log.Info("Replica disconnected", "replica", p.addr(), "offset", p.acked)
+	d.Log.Info("Replica disconnected", "replica", p.addr(), "offset", p.acked)
 }
 
-func (d *downstream) drop(p *redisReplica, why any) {
+func (d *downstream) drop(p *Replica, why any) {
 	d.dropped++
-	d.log.Warn("Dropping a replica", "replica", p.addr(), "why", why)
-	d.clients.close(p.c)
+	d.Log.Warn("Dropping a replica", "replica", p.addr(), "why", why)
+	p.c.Close()
 }
 
 // capture adds the running unit, which is about to end, to the stream.
 func (d *downstream) capture() {
-	if d.ks.Linked() || !d.ks.UnitTouched() && d.pushes.list.len() == 0 {
+	if d.KS.Linked() || !d.KS.UnitTouched() && d.Mark() == 0 {
 		return
 	}
 	d.feed.Read(0)
-	d.encoder.NoProducers = strings.Contains(d.config.Replication.ReplicaLacks, "xnack")
+	d.encoder.NoProducers = strings.Contains(d.Config.Replication.ReplicaLacks, "xnack")
 	d.wholeKeys += d.encoder.Begin(d.feed)
 	if slices.ContainsFunc(d.feed.Rows, func(name []byte) bool { return name[0] == namedrow.Library }) {
 		// A replica ends with the largest set that it can load: a larger one fails there without an effect.
-		all := d.libraries()
+		all := d.Libraries()
 		for _, set := range slices.CompactFunc([][]byte{d.portable(all, rdb.Redis), d.portable(all, rdb.Valkey), all}, bytes.Equal) {
 			d.encoder.Add("FUNCTION", []byte("RESTORE"), set, []byte("FLUSH"))
 		}
@@ -277,10 +276,8 @@ func (d *downstream) capture() {
 	if d.recordsFrom != noRecords {
 		d.encoder.AddRecords(d.feed)
 	}
-	for i := range d.pushes.list.len() {
-		if m := d.pushes.list.at(i); m.c == d.hub.replicas {
-			d.encoder.Add(m.kind, m.channel, m.payload)
-		}
+	if d.Mark() > 0 {
+		d.EachMessage(func(kind string, channel, payload []byte) { d.encoder.Add(kind, channel, payload) })
 	}
 	d.backlog.Append(d.encoder.Finish())
 }
@@ -290,8 +287,9 @@ func (d *downstream) askAcks() {
 	d.backlog.AppendControl(redisrepl.Command("REPLCONF", "GETACK", "*"))
 }
 
-// awaitAll returns a function that counts the replicas that have all finished units: with synced, on their disks.
-func (d *downstream) awaitAll(synced bool) func() int {
+// AwaitAll returns a function that counts the replicas that have all finished units: with synced, on their disks.
+func (r *Replicator) AwaitAll(synced bool) func() int {
+	d := &r.down
 	b, offset := d.backlog, d.backlog.Written()
 	d.askAcks()
 	return func() int {
@@ -299,18 +297,18 @@ func (d *downstream) awaitAll(synced bool) func() int {
 			return 0
 		}
 		if !synced {
-			return d.count(offset, d.config.Replication.Timeout)
+			return d.count(offset, d.Config.Replication.Timeout)
 		}
 		n := 0
 		for _, p := range d.all {
-			n += flag01(p.synced >= offset)
+			n += info.Flag(p.synced >= offset)
 		}
 		return n
 	}
 }
 
-// hear takes a command that a replica sends after PSYNC.
-func (d *downstream) hear(p *redisReplica, args [][]byte) {
+// Hear takes a command that a replica sends after PSYNC.
+func (r *Replicator) Hear(p *Replica, args [][]byte) {
 	if len(args) < 3 || !command.EqualFold(args[0], "replconf") || !command.EqualFold(args[1], "ack") {
 		return
 	}
@@ -321,7 +319,7 @@ func (d *downstream) hear(p *redisReplica, args [][]byte) {
 				p.synced = max(p.synced, min(synced, offset))
 			}
 		}
-		d.acks.serve()
+		r.Acknowledged()
 	}
 }
 
@@ -336,8 +334,8 @@ func (d *downstream) count(offset int64, maxLag int) (n int) {
 }
 
 // silence is in seconds. A replica that loads a snapshot sends empty lines.
-func (d *downstream) silence(p *redisReplica) int {
-	return int(d.clock.Uptime-max(p.heard, p.c.active)) / 1000
+func (d *downstream) silence(p *Replica) int {
+	return int(d.Clock.Uptime-max(p.heard, p.c.LastActive())) / 1000
 }
 
 // replicaWindow is how much output a replica's connection holds. The remainder stays in the backlog or the snapshot.
@@ -345,14 +343,14 @@ const replicaWindow = 512 << 10
 
 // send gives the replicas what has become durable, and trims the backlog.
 func (d *downstream) send() {
-	b, cfg, now := d.backlog, &d.config.Replication, d.clock.Uptime
+	b, cfg, now := d.backlog, &d.Config.Replication, d.Clock.Uptime
 	if b != nil {
-		if len(d.all) > 0 && now-d.pinged >= int64(cfg.PingPeriod)*1000 && !d.ks.Linked() {
+		if len(d.all) > 0 && now-d.pinged >= int64(cfg.PingPeriod)*1000 && !d.KS.Linked() {
 			d.pinged = now
 			b.AppendControl(redisrepl.Command("PING"))
 		}
-		d.marks.Add(d.newestTurn(), b.End)
-		d.marks.Advance(d.gate.durable)
+		d.marks.Add(d.NewestTurn(), b.End)
+		d.marks.Advance(d.Durable())
 	}
 	d.behind = false
 	keep := d.marks.Durable - int64(cfg.BacklogSize)
@@ -370,43 +368,43 @@ func (d *downstream) send() {
 	}
 }
 
-func (d *downstream) serve(p *redisReplica) {
-	c := p.c
-	before := len(c.out.Buf)
+func (d *downstream) serve(p *Replica) {
+	c, out := p.c, p.c.Output()
+	before := len(out.Buf)
 	var err error
 	if p.stage < online {
 		err = d.sendSnapshot(p)
 	}
 	if p.stage == online && !p.rdbOnly {
-		for p.sent < d.marks.Durable && c.unsent() < replicaWindow {
+		for p.sent < d.marks.Durable && c.Unsent() < replicaWindow {
 			part := d.backlog.Slice(p.sent, d.marks.Durable)
-			c.out.Buf = append(c.out.Buf, part...)
+			out.Buf = append(out.Buf, part...)
 			p.sent += int64(len(part))
 		}
-		d.behind = d.behind || p.sent < d.marks.Durable && c.flags&wantWrite == 0
+		d.behind = d.behind || p.sent < d.marks.Durable && !c.Congested()
 	}
-	if n := len(c.out.Buf) - before; n > 0 {
+	if n := len(out.Buf) - before; n > 0 {
 		d.sentBytes += uint64(n)
-		d.clients.wrote(c)
+		c.Wrote()
 	}
 	if err = cmp.Or(err, d.checkLimits(p)); err != nil {
 		d.drop(p, err)
 	}
 }
 
-func (d *downstream) checkLimits(p *redisReplica) error {
+func (d *downstream) checkLimits(p *Replica) error {
 	acknowledges := p.psync || p.stage < online || p.rdbOnly
-	if acknowledges && d.silence(p) > d.config.Replication.Timeout {
+	if acknowledges && d.silence(p) > d.Config.Replication.Timeout {
 		return config.Error("it was silent for repl-timeout")
 	}
-	if limit := tcpconn.LinkSilence; p.evald && d.silence(p) >= int(limit.Seconds()) && tcpconn.Silent(p.c.fd, limit) {
+	if limit := tcpconn.LinkSilence; p.evald && d.silence(p) >= int(limit.Seconds()) && tcpconn.Silent(p.c.Socket(), limit) {
 		return config.Error("it is unreachable")
 	}
 	if p.stage < syncing || p.rdbOnly {
 		return nil
 	}
-	limit, lag, now := d.config.OutputLimits[config.ClassReplica], int(d.marks.Durable-p.sent), d.clock.Uptime
-	over := func(limit int) bool { return limit > 0 && lag > max(limit, d.config.Replication.BacklogSize) }
+	limit, lag, now := d.Config.OutputLimits[config.ClassReplica], int(d.marks.Durable-p.sent), d.Clock.Uptime
+	over := func(limit int) bool { return limit > 0 && lag > max(limit, d.Config.Replication.BacklogSize) }
 	if !over(limit.Soft) {
 		p.softSince = 0
 	} else if p.softSince == 0 {

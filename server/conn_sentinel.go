@@ -1,0 +1,168 @@
+package server
+
+// The connections of the Sentinel port, whose own commands are in server/internal/sentinel. It runs on the loop.
+//
+// The port needs no password, so it has its own command table and channels. No command there may reveal or affect keys, users or the
+// clients of the other ports.
+
+import (
+	"slices"
+	"time"
+
+	"github.com/evald/evald/cluster"
+	"github.com/evald/evald/command"
+	"github.com/evald/evald/server/internal/sentinel"
+)
+
+// sentinelOffset is the distance between a node's port for clients and its Sentinel port.
+const sentinelOffset = 20000
+
+// sentinelPort is the state of the port.
+type sentinelPort struct {
+	sentinel.Sentinel
+	table *command.Table
+	hub   hub
+	// tracked keeps the options of CLIENT TRACKING. It is told of no key, so it sends no invalidation.
+	tracked tracker
+}
+
+// listenSentinel opens the port, on the same addresses as the port for clients. It speaks TLS if clients must.
+// If it cannot be opened and sentinel-port is not configured, the server runs without it.
+func (s *Server) listenSentinel() error {
+	port := s.config.SentinelPort
+	if port < 0 && s.config.AnyPort() != 0 {
+		port = s.config.AnyPort() + sentinelOffset
+	}
+	if s.member.store == nil || port <= 0 || port > 65535 {
+		return nil
+	}
+	err := s.listeners.OpenSentinel(port)
+	switch {
+	case err == nil:
+	case s.config.SentinelPort < 0:
+		s.opts.Log.Warn("cannot serve Sentinel clients", "error", err)
+		return nil
+	default:
+		return err
+	}
+	t := &sentinelPort{hub: newHub(&s.pushes, s.ks, &s.member), tracked: tracker{clients: &s.clients, bcast: map[*conn]struct{}{}},
+		Sentinel: sentinel.Sentinel{Config: s.config, Clock: &s.clock, Group: (*sentinelGroup)(&s.member), Port: port,
+			Version: reportedVersion(s.config)}}
+	t.table = command.NewTable(t.connectionCommands(s.client(), s.connection(), s.acl.spec()), t.Commands(),
+		onlySpecs(t.hub.commands(), "subscribe", "unsubscribe", "psubscribe", "punsubscribe"))
+	s.sentinel = t
+	return nil
+}
+
+// sentinelGroup implements sentinel.Group.
+type sentinelGroup member
+
+func (g *sentinelGroup) View() *cluster.View   { return g.view }
+func (g *sentinelGroup) Master() *cluster.Node { return (*member)(g).master() }
+func (g *sentinelGroup) Votes() (alive, quorum int) {
+	return (*member)(g).alive(), (*member)(g).quorum()
+}
+func (g *sentinelGroup) Offset(n *cluster.Node) uint64 { return (*member)(g).offset(n) }
+func (g *sentinelGroup) FailoverTimeout() time.Duration {
+	return transferTimeouts * (*member)(g).electionTimeout()
+}
+
+func (g *sentinelGroup) Priority(n *cluster.Node) int {
+	if _, ok := g.store.(placedStore); ok {
+		return n.Priority
+	}
+	return 100 // the default
+}
+
+// announceMaster tells the port's subscribers that another node is the leader. t may be nil.
+func (t *sentinelPort) announceMaster(old, now *cluster.Node) {
+	if t == nil || old == nil || now == nil || old.ID == now.ID {
+		return
+	}
+	t.hub.pushes.immediately(func() {
+		for _, event := range t.SwitchEvents(old, now) {
+			t.hub.publish([]byte("+switch-master"), event)
+		}
+	})
+}
+
+const errSentinelPause command.Error = "ERR CLIENT PAUSE is not supported on the Sentinel port"
+
+// connectionCommands selects from the server's commands those that Redis's Sentinel answers too.
+func (t *sentinelPort) connectionCommands(client, connection []command.Spec, acl command.Spec) []command.Spec {
+	client = onlySpecs(client, "client")
+	client[0].Sub = onlySpecs(client[0].Sub, "caching", "getname", "getredir", "help", "id", "info", "kill", "list", "no-evict",
+		"pause", "reply", "setinfo", "setname", "tracking", "trackinginfo", "unblock", "unpause")
+	for i := range client[0].Sub {
+		switch sub := &client[0].Sub[i]; sub.Name {
+		case "tracking":
+			sub.Do = t.tracked.clientTracking
+		case "pause":
+			sub.Do = func(*command.Ctx) error { return errSentinelPause }
+		case "unpause": // no client of this port is ever paused
+			sub.Do = func(x *command.Ctx) error { x.Reply.Status("OK"); return nil }
+		}
+	}
+	acl.Sub = onlySpecs(acl.Sub, "cat", "genpass", "help", "whoami")
+	return slices.Concat(client, command.Family(command.GroupServer, []command.Spec{acl}), command.Docs(),
+		onlySpecs(connection, "auth", "hello", "ping", "quit"))
+}
+
+func onlySpecs(family []command.Spec, names ...string) []command.Spec {
+	return slices.DeleteFunc(family, func(c command.Spec) bool { return !slices.Contains(names, c.Name) })
+}
+
+// call runs a command that has come to the port.
+func (t *sentinelPort) call(x *command.Ctx, c *conn, args [][]byte) {
+	spec, err := t.table.Resolve(args)
+	if err == nil {
+		err = command.CheckArity(spec, args)
+	}
+	if err == nil {
+		c.last = spec
+		x.DB, x.Client, x.Spec, x.Args, x.Reply, x.Mode = c.db, c, spec, args, &c.out, command.FromClient
+		err = t.permit(x, c)
+	}
+	if err != nil {
+		c.out.Error(err.Error())
+		return
+	}
+	all := x.Env.Table
+	x.Env.Table = t.table // which COMMAND and ACL CAT describe
+	defer func() { x.Env.Table = all }()
+	command.Call(x) // it touches no key
+	c.forgetCaching(spec)
+	c.authed = true
+}
+
+// permit applies the user's permissions to CLIENT, COMMAND and ACL. A client that has not logged in may run those that concern only
+// its own connection, as on a Sentinel without a password. What finding the leader takes is open to every client.
+func (t *sentinelPort) permit(x *command.Ctx, c *conn) error {
+	spec := x.Spec
+	switch spec.FullName() {
+	case "client|getname", "client|id", "client|setinfo", "client|setname":
+		return nil
+	}
+	family := spec
+	if spec.Parent() != nil {
+		family = spec.Parent()
+	}
+	if family.Name != "client" && family.Name != "command" && family.Name != "acl" {
+		return nil
+	}
+	if loggedIn := !c.in.Unauthenticated || c.user.Open(); !loggedIn {
+		if spec.Flags&command.Admin != 0 {
+			return command.ErrNoAuth
+		}
+		return nil
+	}
+	x.Spec = x.Env.Table.FindDeclared([]byte(spec.FullName())) // ACL rules refer to the server's table
+	err := c.Allowed(x)
+	x.Spec = spec
+	return err
+}
+
+// sees reports whether c's CLIENT commands may show or affect other, which may be nil.
+func (c *conn) sees(other *conn) bool {
+	return other != nil && (c.flags&asksSentinel == 0 || other.flags&asksSentinel != 0)
+}

@@ -1,0 +1,261 @@
+// Package sentinel lets clients that find their server through Redis Sentinel use a cluster unchanged. Every node answers their questions
+// on a port of its own. No Sentinel runs behind it: the answers describe the Raft group, whose leader is the master. It runs on the
+// event loop.
+package sentinel
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/evald/evald/cluster"
+	"github.com/evald/evald/command"
+	"github.com/evald/evald/internal/base/clock"
+	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/info"
+)
+
+// maxMasterNames is how many names of the master are remembered.
+const maxMasterNames = 100
+
+// Group is this node's view of its Raft group.
+type Group interface {
+	View() *cluster.View
+	// Master returns the leader, or the node that clients should try while there is none. It is never nil.
+	Master() *cluster.Node
+	// Votes returns how many voters are alive, and how many make a majority.
+	Votes() (alive, quorum int)
+	// Offset returns how much of the log a node has.
+	Offset(n *cluster.Node) uint64
+	// Priority returns a node's replica-priority.
+	Priority(n *cluster.Node) int
+	// FailoverTimeout returns how long a transfer of leadership may take.
+	FailoverTimeout() time.Duration
+}
+
+// A Sentinel answers INFO, ROLE and SENTINEL.
+type Sentinel struct {
+	Config  *config.Table
+	Clock   *clock.Clock
+	Group   Group
+	Port    int
+	Version string // of Redis, as the server reports it
+
+	// names are those that clients use for the master. Any name is accepted, and remembered because events must carry it.
+	names []string
+}
+
+func (t *Sentinel) hasLeader() bool { return t.Group.View().Node(t.Group.View().Leader) != nil }
+func (t *Sentinel) id() string      { return (&cluster.Node{ID: t.Group.View().Self}).Name() }
+
+func (t *Sentinel) myID(x *command.Ctx) error {
+	x.Reply.BulkString(t.id())
+	return nil
+}
+
+// Commands declares the commands.
+func (t *Sentinel) Commands() []command.Spec {
+	return command.Family(command.GroupServer, []command.Spec{
+		{Name: "info", Arity: -1, Since: "2.8.4", Do: t.info,
+			Summary: "Returns information about the Sentinel."},
+		{Name: "role", Arity: 1, Since: "2.8.4", Do: t.role,
+			Summary: "Returns the replication role."},
+		{Name: "sentinel", Arity: -2, Since: "2.8.4",
+			Summary: "A container for Sentinel commands.",
+			Sub: []command.Spec{
+				{Name: "ckquorum", Arity: 3, Since: "2.8.4", Do: t.ckquorum,
+					Summary: "Checks whether another node could become the leader."},
+				{Name: "get-master-addr-by-name", Arity: 3, Since: "2.8.4", Do: t.masterAddr,
+					Summary: "Returns the address of the leader."},
+				{Name: "master", Arity: 3, Since: "2.8.4", Do: t.master,
+					Summary: "Returns the state of the leader."},
+				{Name: "masters", Arity: 2, Since: "2.8.4", Do: t.masters,
+					Summary: "Returns the state of the leader, in a list."},
+				{Name: "myid", Arity: 2, Since: "2.8.4", Do: t.myID,
+					Summary: "Returns the ID of the node."},
+				{Name: "replicas", Arity: 3, Since: "2.8.4", Do: t.replicas,
+					Summary: "Returns the state of the other nodes."},
+				{Name: "sentinels", Arity: 3, Since: "2.8.4", Do: t.sentinels,
+					Summary: "Returns the other nodes as Sentinels."},
+				{Name: "slaves", Arity: 3, Since: "2.8.4", Do: t.replicas,
+					Summary: "Returns the state of the other nodes."},
+			}},
+	})
+}
+
+func (t *Sentinel) info(x *command.Ctx) error {
+	var b strings.Builder
+	n, status := t.Group.Master(), "ok"
+	if !t.hasLeader() {
+		status = "odown"
+	}
+	b.WriteString("# Server\r\n")
+	info.Fields(&b, "redis_version", t.Version, "redis_mode", "sentinel", "run_id", t.id(),
+		"tcp_port", t.Port)
+	b.WriteString("\r\n# Sentinel\r\n")
+	master := fmt.Sprintf("name=%s,status=%s,address=%s:%d,slaves=%d,sentinels=%d",
+		t.name(), status, n.Host, n.Port, len(t.Group.View().Nodes)-1, len(t.Group.View().Nodes))
+	info.Fields(&b, "sentinel_masters", 1, "sentinel_tilt", 0, "sentinel_running_scripts", 0,
+		"sentinel_scripts_queue_length", 0, "sentinel_simulate_failure_flags", 0, "master0", master)
+	x.Reply.Verbatim("txt", b.String())
+	return nil
+}
+
+func (t *Sentinel) role(x *command.Ctx) error {
+	x.Reply.Array(2)
+	x.Reply.BulkString("sentinel")
+	x.Reply.Array(1)
+	x.Reply.BulkString(t.name())
+	return nil
+}
+
+func (t *Sentinel) ckquorum(x *command.Ctx) error {
+	alive, quorum := t.Group.Votes()
+	if alive < quorum {
+		return command.Error(fmt.Sprintf("NOQUORUM %d usable Sentinels. "+
+			"Not enough available Sentinels to reach the majority and authorize a failover", alive))
+	}
+	x.Reply.Status(fmt.Sprintf("OK %d usable Sentinels. Quorum and failover authorization can be reached", alive))
+	return nil
+}
+
+func (t *Sentinel) masterAddr(x *command.Ctx) error {
+	t.learn(string(x.Args[2]))
+	n := t.Group.Master()
+	if n.Host == "" { // this node does not know the others yet
+		x.Reply.NilArray()
+		return nil
+	}
+	x.Reply.Array(2)
+	x.Reply.BulkString(n.Host)
+	x.Reply.BulkString(strconv.Itoa(n.Port))
+	return nil
+}
+
+func (t *Sentinel) master(x *command.Ctx) error {
+	t.learn(string(x.Args[2]))
+	t.replyMaster(x.Reply, string(x.Args[2]))
+	return nil
+}
+
+func (t *Sentinel) masters(x *command.Ctx) error {
+	names := t.withConfigured(t.name())
+	x.Reply.Array(len(names))
+	for _, name := range names {
+		t.replyMaster(x.Reply, name)
+	}
+	return nil
+}
+
+func (t *Sentinel) replicas(x *command.Ctx) error {
+	t.learn(string(x.Args[2]))
+	t.replyNodes(x.Reply, t.Group.Master().ID, t.replyReplica)
+	return nil
+}
+
+func (t *Sentinel) sentinels(x *command.Ctx) error {
+	t.learn(string(x.Args[2]))
+	t.replyNodes(x.Reply, t.Group.View().Self, t.replySentinel)
+	return nil
+}
+
+// learn remembers a name that clients have for the master. The newest is the last one.
+func (t *Sentinel) learn(name string) {
+	if i := slices.Index(t.names, name); i >= 0 {
+		t.names = slices.Delete(t.names, i, i+1)
+	} else if len(t.names) == maxMasterNames {
+		t.names = slices.Delete(t.names, 0, 1)
+	}
+	t.names = append(t.names, name)
+}
+
+// name returns the newest name, else the first configured one, else the one that Redis's documentation uses.
+func (t *Sentinel) name() string {
+	if len(t.names) == 0 {
+		return append(t.withConfigured(), "mymaster")[0]
+	}
+	return t.names[len(t.names)-1]
+}
+
+// withConfigured returns names and the configured ones, each once. A client that searches SENTINEL MASTERS never
+// sends its name, so that name cannot be learned.
+func (t *Sentinel) withConfigured(names ...string) []string {
+	names = slices.Clone(names)
+	for name := range strings.FieldsSeq(t.Config.SentinelMasterNames) {
+		if !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// fields writes a map of texts.
+func fields(r command.Reply, namesAndValues ...any) {
+	r.Map(len(namesAndValues) / 2)
+	for _, v := range namesAndValues {
+		r.BulkString(fmt.Sprint(v))
+	}
+}
+
+// replyNode writes what Sentinel says of any server, and then more.
+func (t *Sentinel) replyNode(r command.Reply, name string, n *cluster.Node, port int, flags string, more ...any) {
+	if !n.Alive {
+		flags += ",s_down,disconnected"
+	}
+	silent := n.Lag.Milliseconds()
+	fields(r, append([]any{"name", name, "ip", n.Host, "port", port, "runid", n.Name(), "flags", flags,
+		"link-pending-commands", 0, "link-refcount", 1, "last-ping-sent", 0, "last-ok-ping-reply", silent,
+		"last-ping-reply", silent, "down-after-milliseconds", 1000}, more...)...)
+}
+
+func (t *Sentinel) replyMaster(r command.Reply, name string) {
+	n := t.Group.Master()
+	flags := "master"
+	if !t.hasLeader() {
+		flags = "master,o_down"
+	}
+	_, quorum := t.Group.Votes()
+	led := max(0, t.Clock.Millis-t.Group.View().Since.UnixMilli())
+	t.replyNode(r, name, n, n.Port, flags, "info-refresh", n.Lag.Milliseconds(),
+		"role-reported", "master", "role-reported-time", led, "config-epoch", t.Group.View().Term,
+		"num-slaves", len(t.Group.View().Nodes)-1, "num-other-sentinels", len(t.Group.View().Nodes)-1, "quorum", quorum,
+		"failover-timeout", t.Group.FailoverTimeout().Milliseconds(), "parallel-syncs", 1)
+}
+
+func (t *Sentinel) replyReplica(r command.Reply, n *cluster.Node) {
+	master, status := t.Group.Master(), "ok"
+	if !t.hasLeader() {
+		status = "err"
+	}
+	t.replyNode(r, fmt.Sprintf("%s:%d", n.Host, n.Port), n, n.Port, "slave", "info-refresh", n.Lag.Milliseconds(),
+		"role-reported", "slave", "role-reported-time", max(0, t.Clock.Millis-t.Group.View().Since.UnixMilli()),
+		"master-link-down-time", 0, "master-link-status", status, "master-host", master.Host, "master-port", master.Port,
+		"slave-priority", t.Group.Priority(n), "slave-repl-offset", t.Group.Offset(n), "replica-announced", 1)
+}
+
+func (t *Sentinel) replySentinel(r command.Reply, n *cluster.Node) {
+	t.replyNode(r, n.Name(), n, n.Port+t.Port-t.Config.AnyPort(), "sentinel",
+		"last-hello-message", n.Lag.Milliseconds(), "voted-leader", "?", "voted-leader-epoch", 0)
+}
+
+// replyNodes writes a list of all nodes but one.
+func (t *Sentinel) replyNodes(r command.Reply, but uint64, write func(command.Reply, *cluster.Node)) {
+	mark, n := r.DeferArray(), 0
+	for i := range t.Group.View().Nodes {
+		if node := &t.Group.View().Nodes[i]; node.ID != but {
+			write(r, node)
+			n++
+		}
+	}
+	r.EndArray(mark, n)
+}
+
+// SwitchEvents returns the messages for the channel +switch-master after a change of the leader.
+func (t *Sentinel) SwitchEvents(old, now *cluster.Node) (events [][]byte) {
+	for _, name := range t.withConfigured(t.names...) {
+		events = append(events, fmt.Appendf(nil, "%s %s %d %s %d", name, old.Host, old.Port, now.Host, now.Port))
+	}
+	return events
+}
