@@ -29,7 +29,7 @@ func (r *Runtime) openRedis() {
 		{Name: "replicate_commands", Fn: func(c *lua.Call) int { return c.Return1(lua.Bool(true)) }},
 		{Name: "acl_check_cmd", Fn: r.inRun("acl_check_cmd", (*Runtime).aclCheckCmd)},
 		{Name: "caller", Fn: r.inRun("caller", (*Runtime).caller)},
-		{Name: "require", Fn: r.require},
+		{Name: "require", Fn: r.loader.require},
 		{Name: "rollback", Fn: r.inRun("rollback", (*Runtime).rollback)},
 		{Name: "protect", Fn: r.inRun("protect", (*Runtime).protect)},
 		{Name: "breakpoint", Fn: r.inRun("breakpoint", func(r *Runtime, c *lua.Call) int { return r.debug.breakpoint(c) })},
@@ -47,7 +47,7 @@ func (r *Runtime) openRedis() {
 	s.SetField(t, "date", lua.TableValue(r.dateAPI()))
 	s.SetField(t, "crypto", lua.TableValue(r.cryptoAPI()))
 	s.SetField(t, "base64", lua.TableValue(luaarg.Natives(r.state, luaextra.Base64())))
-	s.SetField(t, "lua", lua.TableValue(r.standardAPI()))
+	s.SetField(t, "lua", lua.TableValue(r.loader.standardAPI()))
 	r.setVersions(t)
 	s.Protect(t)
 	s.SetGlobal("server", lua.TableValue(t))
@@ -67,45 +67,45 @@ func (r *Runtime) inRun(name string, fn func(*Runtime, *lua.Call) int) lua.Nativ
 
 var logLevels = [...]string{"LOG_DEBUG", "LOG_VERBOSE", "LOG_NOTICE", "LOG_WARNING"}
 
-func (r *Runtime) setVersions(t *lua.Table) {
+func (vm *interpreter) setVersions(t *lua.Table) {
 	var major, minor, patch int
-	fmt.Sscanf(r.opt.Version, "%d.%d.%d", &major, &minor, &patch)
-	r.state.SetField(t, "REDIS_VERSION", r.state.Intern(r.opt.Version))
-	r.state.SetField(t, "REDIS_VERSION_NUM", lua.Int(major<<16|minor<<8|patch))
+	fmt.Sscanf(vm.opt.Version, "%d.%d.%d", &major, &minor, &patch)
+	vm.state.SetField(t, "REDIS_VERSION", vm.state.Intern(vm.opt.Version))
+	vm.state.SetField(t, "REDIS_VERSION_NUM", lua.Int(major<<16|minor<<8|patch))
 }
 
 // singleField returns {field = text(argument)}. It returns an error table unless there is exactly one
 // argument, a string.
-func (r *Runtime) singleField(c *lua.Call, field lua.Value, text func(string) string) int {
+func (vm *interpreter) singleField(c *lua.Call, field lua.Value, text func(string) string) int {
 	if c.N() != 1 || !c.Arg(1).IsString() {
-		if d := r.stepping(); d != nil {
+		if d := vm.stepping(); d != nil {
 			d.logError(textWrongArgs)
 		}
-		return c.Return1(r.errorTable(textWrongArgs))
+		return c.Return1(vm.errorTable(textWrongArgs))
 	}
 	t := c.NewTable(0, 1)
-	t.Set(r.state, field, c.NewText(text(c.Arg(1).Str())))
+	t.Set(vm.state, field, c.NewText(text(c.Arg(1).Str())))
 	return c.Return1(lua.TableValue(t))
 }
 
-func (r *Runtime) statusReply(c *lua.Call) int {
-	return r.singleField(c, r.values.ok, func(s string) string { return s })
+func (vm *interpreter) statusReply(c *lua.Call) int {
+	return vm.singleField(c, vm.values.ok, func(s string) string { return s })
 }
 
 // errorReply returns {err = message}. The '-' in front of the message is optional.
-func (r *Runtime) errorReply(c *lua.Call) int {
-	if d := r.stepping(); d != nil && c.N() == 1 && c.Arg(1).IsString() {
+func (vm *interpreter) errorReply(c *lua.Call) int {
+	if d := vm.stepping(); d != nil && c.N() == 1 && c.Arg(1).IsString() {
 		d.log("<error> -" + strings.TrimPrefix(c.Arg(1).Str(), "-"))
 	}
-	return r.singleField(c, r.values.err, luaarg.WithCode)
+	return vm.singleField(c, vm.values.err, luaarg.WithCode)
 }
 
 // hashPiece is how many bytes sha1hex hashes at a time. Other clients may be served between two pieces.
 const hashPiece = 64 << 10
 
-func (r *Runtime) sha1hex(c *lua.Call) int {
+func (vm *interpreter) sha1hex(c *lua.Call) int {
 	if c.N() != 1 {
-		r.throw(c, "ERR wrong number of arguments")
+		vm.throw(c, "ERR wrong number of arguments")
 	}
 	b, _ := c.ToBytes(c.Arg(1))
 	var text [2 * sha1.Size]byte
@@ -125,16 +125,16 @@ func (r *Runtime) sha1hex(c *lua.Call) int {
 	return c.Return1(c.NewString(text[:]))
 }
 
-func (r *Runtime) log(c *lua.Call) int {
+func (vm *interpreter) log(c *lua.Call) int {
 	if c.N() < 2 {
-		r.throw(c, "ERR redis.log() requires two arguments or more.")
+		vm.throw(c, "ERR redis.log() requires two arguments or more.")
 	}
 	if !c.Arg(1).IsNumber() {
-		r.throw(c, "ERR First argument must be a number (log level).")
+		vm.throw(c, "ERR First argument must be a number (log level).")
 	}
 	level := c.Arg(1).Number()
 	if level < 0 || level > 3 {
-		r.throw(c, "ERR Invalid debug level.")
+		vm.throw(c, "ERR Invalid debug level.")
 	}
 	var msg strings.Builder
 	size := 0
@@ -150,76 +150,76 @@ func (r *Runtime) log(c *lua.Call) int {
 		}
 		msg.Write(b)
 	}
-	if r.opt.Log != nil {
-		r.opt.Log(int(level), msg.String())
+	if vm.opt.Log != nil {
+		vm.opt.Log(int(level), msg.String())
 	}
 	c.Charge(-size)
 	return c.Return0()
 }
 
-func (r *Runtime) setresp(c *lua.Call) int {
+func (vm *interpreter) setresp(c *lua.Call) int {
 	if c.N() != 1 {
-		r.throw(c, "ERR redis.setresp() requires one argument.")
+		vm.throw(c, "ERR redis.setresp() requires one argument.")
 	}
 	n, _ := c.ToNumber(c.Arg(1))
 	if n != 2 && n != 3 {
-		r.throw(c, "ERR RESP version must be 2 or 3.")
+		vm.throw(c, "ERR RESP version must be 2 or 3.")
 	}
-	r.run.sink.proto = int(n)
+	vm.run.sink.proto = int(n)
 	return c.Return0()
 }
 
 // setRepl is redis.set_repl. It only checks its argument, because evald makes every write durable.
-func (r *Runtime) setRepl(c *lua.Call) int {
+func (vm *interpreter) setRepl(c *lua.Call) int {
 	if c.N() != 1 {
-		r.throw(c, "ERR redis.set_repl() requires two arguments.")
+		vm.throw(c, "ERR redis.set_repl() requires two arguments.")
 	}
 	if n, _ := c.ToNumber(c.Arg(1)); n < 0 || n > 3 {
-		r.throw(c, "ERR Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.")
+		vm.throw(c, "ERR Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.")
 	}
 	return c.Return0()
 }
 
 // protect is redis.protect(key). It needs no permission of its own, because it applies only to a key that was written.
-func (r *Runtime) protect(c *lua.Call) int {
+func (vm *interpreter) protect(c *lua.Call) int {
 	if c.N() != 1 || !c.Arg(1).IsString() {
-		r.throw(c, "ERR redis.protect() takes one key")
+		vm.throw(c, "ERR redis.protect() takes one key")
 	}
-	return c.Return1(r.tapeValue(c, "redis.protect", func() lua.Value {
-		if !r.run.script.Wrote {
+	return c.Return1(vm.tapeValue(c, "redis.protect", func() lua.Value {
+		if !vm.run.script.Wrote {
 			return lua.Bool(false)
 		}
-		ok, searched := r.run.ctx.DB.Protect(c.Arg(1).Bytes())
+		ok, searched := vm.run.ctx.DB.Protect(c.Arg(1).Bytes())
 		c.Steps(searched)
 		return lua.Bool(ok)
 	}))
 }
 
-func (r *Runtime) aclCheckCmd(c *lua.Call) int {
+func (vm *interpreter) aclCheckCmd(c *lua.Call) int {
 	if c.N() == 0 {
-		r.throw(c, textNoArgs)
+		vm.throw(c, textNoArgs)
 	}
-	ctx := r.run.ctx
+	ctx := vm.run.ctx
 	ctx.Args = make([][]byte, 0, c.N())
 	for i := 1; i <= c.N(); i++ {
 		b, ok := c.ToBytes(c.Arg(i))
 		if !ok {
-			r.throw(c, textArgType)
+			vm.throw(c, textArgType)
 		}
 		ctx.Args = append(ctx.Args, b)
 	}
-	v := r.tapeValue(c, "redis.acl_check_cmd", func() lua.Value { return r.permitted(&ctx) })
+	v := vm.tapeValue(c, "redis.acl_check_cmd", func() lua.Value { return vm.permitted(&ctx) })
 	if v.IsNil() {
-		r.throw(c, "ERR Invalid command passed to redis.acl_check_cmd()")
+		vm.throw(c, "ERR Invalid command passed to redis.acl_check_cmd()")
 	}
 	return c.Return1(v)
 }
 
 // permitted returns whether the client may run ctx.Args, or nil if there is no such command.
-func (r *Runtime) permitted(ctx *command.Ctx) lua.Value {
-	spec, err := r.opt.Env.Table.Resolve(ctx.Args)
+func (vm *interpreter) permitted(ctx *command.Ctx) lua.Value {
+	spec, err := vm.opt.Env.Table.Resolve(ctx.Args)
 	if err != nil {
-		spec = r.container(ctx.Args)
+		spec = vm.container(ctx.Args)
 	}
 	if spec == nil {
 		return lua.Nil

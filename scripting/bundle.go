@@ -45,35 +45,35 @@ type bundled struct {
 }
 
 // SetBundle installs the bundle. Call it once, before the first command. read is called when something first needs the bundle.
-func (r *Runtime) SetBundle(read func() Bundle) { r.unread, r.bundleSource = read, read }
+func (r *Runtime) SetBundle(read func() Bundle) { r.loader.unread, r.loader.bundleSource = read, read }
 
-func (r *Runtime) bundle() *bundled {
-	if r.unread != nil {
-		r.unmetered(r.readBundle)
+func (ld *loader) bundle() *bundled {
+	if ld.unread != nil {
+		ld.unmetered(ld.readBundle)
 	}
-	return &r.bundled
+	return &ld.bundled
 }
 
-func (r *Runtime) readBundle() {
-	b := r.unread()
-	r.unread = nil
-	r.bundled = bundled{scripts: map[string]*script{}, functions: map[string]*function{}, former: b.Former}
+func (ld *loader) readBundle() {
+	b := ld.unread()
+	ld.unread = nil
+	ld.bundled = bundled{scripts: map[string]*script{}, functions: map[string]*function{}, former: b.Former}
 	for _, src := range b.Scripts {
 		var sha [2 * sha1.Size]byte
 		shaOf(&sha, []byte(src))
 		limits, _, _ := parseScript(src) // compile reports the error
-		r.bundled.scripts[string(sha[:])] = &script{sha: string(sha[:]), source: src, limits: limits}
+		ld.bundled.scripts[string(sha[:])] = &script{sha: string(sha[:]), source: src, limits: limits}
 	}
 	for _, l := range b.Libraries {
 		lib := &library{source: l.Source}
 		lib.name, _, _ = parseLibrary(l.Source) // openLibrary reports the error
-		r.bundled.libraries = append(r.bundled.libraries, lib)
+		ld.bundled.libraries = append(ld.bundled.libraries, lib)
 		for _, d := range l.Functions {
 			f := &function{name: d.Name, lib: lib, flagNames: d.Flags, stats: &stats{}}
 			for _, flag := range d.Flags {
 				f.flags |= flagNames[flag]
 			}
-			r.bundled.functions[strings.ToLower(d.Name)] = f
+			ld.bundled.functions[strings.ToLower(d.Name)] = f
 			lib.functions = append(lib.functions, f)
 		}
 	}
@@ -84,7 +84,7 @@ func (r *Runtime) script(sha []byte) *script {
 	if s := r.scripts.get(sha); s != nil || len(sha) != 2*sha1.Size {
 		return s
 	}
-	b := r.bundle()
+	b := r.loader.bundle()
 	if s := b.scripts[string(sha)]; s != nil {
 		return s
 	}
@@ -109,8 +109,8 @@ func (r *Runtime) openScript(s *script) error {
 }
 
 // openFunction loads the library of a bundled function that is called for the first time.
-func (r *Runtime) openFunction(f *function) error {
-	if err := r.openLibrary(f.lib, nil); err != nil {
+func (ld *loader) openFunction(f *function) error {
+	if err := ld.openLibrary(f.lib, nil); err != nil {
 		return err
 	}
 	if f.callback.IsNil() {
@@ -121,19 +121,19 @@ func (r *Runtime) openFunction(f *function) error {
 
 // openLibrary loads a bundled library that is used for the first time. c is the call of redis.require that needs it, or
 // nil if no code is running.
-func (r *Runtime) openLibrary(b *library, c *lua.Call) (err error) {
+func (ld *loader) openLibrary(b *library, c *lua.Call) (err error) {
 	if b.proto == nil {
-		r.unmetered(func() { err = r.loadBundled(b, c) }) // the first user must not pay for all later ones
+		ld.unmetered(func() { err = ld.loadBundled(b, c) }) // the first user must not pay for all later ones
 	}
 	return err
 }
 
-func (r *Runtime) loadBundled(b *library, c *lua.Call) error {
-	r.keepAlive()           // the library's closures and tables outlive a script that loads it
+func (ld *loader) loadBundled(b *library, c *lua.Call) error {
+	ld.keepAlive()          // the library's closures and tables outlive a script that loads it
 	parts := newLibraries() // all that redis.require finds, apart from the Bundle
 	for _, name := range b.needs {
 		if part := b.parts[name]; part != nil {
-			if err := r.openLibrary(part, c); err != nil {
+			if err := ld.openLibrary(part, c); err != nil {
 				return err
 			}
 			parts.byName[name] = part
@@ -142,13 +142,13 @@ func (r *Runtime) loadBundled(b *library, c *lua.Call) error {
 	var lib *library
 	var err error
 	if c == nil {
-		lib, err = r.loadLibrary(parts, b.source, loadLimits{source: anySource})
-	} else if lib, err = r.compileLibrary(b.source, anySource); err == nil {
-		loading, resolving := r.loading, r.resolving
-		r.loading, r.resolving = lib, parts
-		defer func() { r.loading, r.resolving = loading, resolving }()
-		c.RunIn(r.loadEnv, lib.proto)
-		r.adopt(r.resolving, lib)
+		lib, err = ld.loadLibrary(parts, b.source, loadLimits{source: anySource})
+	} else if lib, err = ld.compileLibrary(b.source, anySource); err == nil {
+		loading, resolving := ld.loading, ld.resolving
+		ld.loading, ld.resolving = lib, parts
+		defer func() { ld.loading, ld.resolving = loading, resolving }()
+		c.RunIn(ld.loadEnv, lib.proto)
+		ld.adopt(ld.resolving, lib)
 	}
 	if err != nil {
 		return err
@@ -157,7 +157,7 @@ func (r *Runtime) loadBundled(b *library, c *lua.Call) error {
 		return command.Error("ERR the bundled library '" + b.name + "' differs from its declarations")
 	}
 	for _, loaded := range lib.functions {
-		if own := r.bundle().functions[strings.ToLower(loaded.name)]; own != nil && own.lib == b {
+		if own := ld.bundle().functions[strings.ToLower(loaded.name)]; own != nil && own.lib == b {
 			own.callback, own.description = loaded.callback, loaded.description
 		}
 	}
@@ -169,10 +169,10 @@ func (r *Runtime) loadBundled(b *library, c *lua.Call) error {
 }
 
 // bundledLibrary returns the bundled library of that name, or nil.
-func (r *Runtime) bundledLibrary(name string) *library {
-	i := slices.IndexFunc(r.bundle().libraries, func(l *library) bool { return l.name == name })
+func (ld *loader) bundledLibrary(name string) *library {
+	i := slices.IndexFunc(ld.bundle().libraries, func(l *library) bool { return l.name == name })
 	if i < 0 {
 		return nil
 	}
-	return r.bundle().libraries[i]
+	return ld.bundle().libraries[i]
 }

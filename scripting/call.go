@@ -179,11 +179,11 @@ func (r *Runtime) resolve(c *lua.Call) *command.Spec {
 
 // container returns the command that argv names if argv is nothing but a name, else nil. Resolve refuses
 // commands with subcommands there.
-func (r *Runtime) container(argv [][]byte) *command.Spec {
+func (vm *interpreter) container(argv [][]byte) *command.Spec {
 	if len(argv) > 1 {
 		return nil
 	}
-	return r.opt.Env.Table.Lookup(argv[0])
+	return vm.opt.Env.Table.Lookup(argv[0])
 }
 
 // fail returns the error for a wrong use of redis.call itself.

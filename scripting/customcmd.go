@@ -29,39 +29,39 @@ type customCommand struct {
 func (cmd *customCommand) isSub() bool { return strings.Contains(cmd.name, "|") }
 
 // registerCommand is redis.register_command. A library calls it while it is loaded.
-func (r *Runtime) registerCommand(c *lua.Call) int {
-	if r.loading == nil {
-		r.throw(c, "ERR redis.register_command can only be called on FUNCTION LOAD command")
+func (ld *loader) registerCommand(c *lua.Call) int {
+	if ld.loading == nil {
+		ld.throw(c, "ERR redis.register_command can only be called on FUNCTION LOAD command")
 	}
 	if c.N() != 1 || !c.Arg(1).IsTable() {
-		r.throw(c, "ERR redis.register_command takes one table of named arguments")
+		ld.throw(c, "ERR redis.register_command takes one table of named arguments")
 	}
 	t := c.Arg(1).Table()
-	cmd := &customCommand{function: function{lib: r.loading}}
+	cmd := &customCommand{function: function{lib: ld.loading}}
 	cmd.spec = command.Spec{Arity: -1, Group: command.GroupScripting, Since: "extension",
-		Summary:    "A command of the function library " + r.loading.name + ".",
+		Summary:    "A command of the function library " + ld.loading.name + ".",
 		Complexity: "Depends on the function that is executed."}
 	luaarg.Each(t, func(k, v lua.Value) {
-		if !k.IsString() || !r.commandField(c, cmd, k.Str(), v) {
-			r.throw(c, "ERR unknown argument given to redis.register_command")
+		if !k.IsString() || !ld.commandField(c, cmd, k.Str(), v) {
+			ld.throw(c, "ERR unknown argument given to redis.register_command")
 		}
 	})
 	switch {
 	case !validCommandName(cmd.name):
-		r.throw(c, "ERR redis.register_command must get a name of letters, digits, '.', '_' and '-' with a '.' in it")
+		ld.throw(c, "ERR redis.register_command must get a name of letters, digits, '.', '_' and '-' with a '.' in it")
 	case cmd.callback.IsNil():
-		r.throw(c, "ERR redis.register_command must get a callback argument")
+		ld.throw(c, "ERR redis.register_command must get a callback argument")
 	}
-	if !r.loading.Claim(cmd.name) {
-		r.throw(c, "ERR Command already exists in the library")
+	if !ld.loading.Claim(cmd.name) {
+		ld.throw(c, "ERR Command already exists in the library")
 	}
-	cmd.finish(r)
-	r.loading.commands = append(r.loading.commands, cmd)
+	cmd.finish(ld.host)
+	ld.loading.commands = append(ld.loading.commands, cmd)
 	return c.Return0()
 }
 
 // finish completes the command's Spec once all arguments are read.
-func (cmd *customCommand) finish(r *Runtime) {
+func (cmd *customCommand) finish(host loaderHost) {
 	s := &cmd.spec
 	s.Name = cmd.name
 	use := command.RW | command.Access | command.Update
@@ -79,8 +79,8 @@ func (cmd *customCommand) finish(r *Runtime) {
 	if s.Syntax == "" {
 		s.Syntax = "[arg [arg ...]]"
 	}
-	s.Do = func(c *command.Ctx) error { return r.callCustom(c, cmd) }
-	s.After = r.account
+	s.Do = func(c *command.Ctx) error { return host.callCustom(c, cmd) }
+	s.After = host.account
 }
 
 func validCommandName(s string) bool {
@@ -93,11 +93,11 @@ func validCommandName(s string) bool {
 }
 
 // commandField reads one named argument. It returns false if no argument has that name.
-func (r *Runtime) commandField(c *lua.Call, cmd *customCommand, field string, v lua.Value) bool {
+func (ld *loader) commandField(c *lua.Call, cmd *customCommand, field string, v lua.Value) bool {
 	text := func() string {
 		b, ok := c.ToBytes(v)
 		if !ok {
-			r.throw(c, "ERR "+field+" argument given to redis.register_command must be a string")
+			ld.throw(c, "ERR "+field+" argument given to redis.register_command must be a string")
 		}
 		return string(b)
 	}
@@ -106,7 +106,7 @@ func (r *Runtime) commandField(c *lua.Call, cmd *customCommand, field string, v 
 		cmd.name = strings.ToLower(text())
 	case "callback":
 		if !v.IsFunction() {
-			r.throw(c, "ERR callback argument given to redis.register_command must be a function")
+			ld.throw(c, "ERR callback argument given to redis.register_command must be a function")
 		}
 		cmd.callback = v
 	case "arity":
@@ -115,17 +115,17 @@ func (r *Runtime) commandField(c *lua.Call, cmd *customCommand, field string, v 
 			n = int(v.Number())
 		}
 		if n == 0 {
-			r.throw(c, "ERR arity argument given to redis.register_command must be a number that is not 0")
+			ld.throw(c, "ERR arity argument given to redis.register_command must be a number that is not 0")
 		}
 		cmd.spec.Arity = n
 	case "flags":
-		r.readFlags(c, &cmd.function, v)
+		ld.readFlags(c, &cmd.function, v)
 	case "summary":
 		cmd.spec.Summary = text()
 	case "args":
 		cmd.spec.Syntax = text()
 	case "keys":
-		r.commandKeys(c, cmd, v)
+		ld.commandKeys(c, cmd, v)
 	default:
 		return false
 	}
@@ -134,9 +134,9 @@ func (r *Runtime) commandField(c *lua.Call, cmd *customCommand, field string, v 
 
 // commandKeys reads keys={first=, last=, step=} or keys={numkeys=position}. Positions count from 1, as in
 // COMMAND INFO.
-func (r *Runtime) commandKeys(c *lua.Call, cmd *customCommand, v lua.Value) {
+func (ld *loader) commandKeys(c *lua.Call, cmd *customCommand, v lua.Value) {
 	if !v.IsTable() {
-		r.throw(c, "ERR keys argument given to redis.register_command must be a table")
+		ld.throw(c, "ERR keys argument given to redis.register_command must be a table")
 	}
 	n := map[string]int{"last": 0, "step": 1}
 	luaarg.Each(v.Table(), func(k, e lua.Value) {
@@ -145,7 +145,7 @@ func (r *Runtime) commandKeys(c *lua.Call, cmd *customCommand, v lua.Value) {
 			name = k.Str()
 		}
 		if !e.IsNumber() || name != "first" && name != "last" && name != "step" && name != "numkeys" {
-			r.throw(c, "ERR keys argument given to redis.register_command has first, last and step, or numkeys")
+			ld.throw(c, "ERR keys argument given to redis.register_command has first, last and step, or numkeys")
 		}
 		n[name] = int(e.Number())
 	})
@@ -163,11 +163,11 @@ func (r *Runtime) commandKeys(c *lua.Call, cmd *customCommand, v lua.Value) {
 		case last >= first:
 			last -= first
 		case last > 0:
-			r.throw(c, "ERR keys argument given to redis.register_command has a last key before the first")
+			ld.throw(c, "ERR keys argument given to redis.register_command has a last key before the first")
 		}
 		cmd.spec.Keys = []command.KeySpec{command.From(first, last, n["step"], 0)}
 	default:
-		r.throw(c, "ERR keys argument given to redis.register_command has first, last and step, or numkeys")
+		ld.throw(c, "ERR keys argument given to redis.register_command has first, last and step, or numkeys")
 	}
 }
 
@@ -198,9 +198,9 @@ func (r *Runtime) callCustom(c *command.Ctx, cmd *customCommand) error {
 }
 
 // customCommand finds a custom command by its name in any case.
-func (r *Runtime) customCommand(name []byte) *customCommand {
+func (ld *loader) customCommand(name []byte) *customCommand {
 	low := strings.ToLower(string(name))
-	if cmd := cmp.Or(r.libs.commands[low], r.modules.bundled[low]); cmd != nil && cmd.spec.Sub == nil {
+	if cmd := cmp.Or(ld.libs.commands[low], ld.modules.bundled[low]); cmd != nil && cmd.spec.Sub == nil {
 		return cmd
 	}
 	return nil
@@ -307,7 +307,9 @@ func (vm *interpreter) leaveNested(o *outerCall, results int) (ok bool, v lua.Va
 
 // errorText is the error handler of nested commands. It turns the thrown value into the text of an error
 // reply.
-func (r *Runtime) errorText(c *lua.Call) int { return c.Return1(c.NewText(r.thrownText(c.Arg(1)))) }
+func (vm *interpreter) errorText(c *lua.Call) int {
+	return c.Return1(c.NewText(vm.thrownText(c.Arg(1))))
+}
 
 // maxNested is how many custom commands may call each other in a chain.
 const maxNested = 32

@@ -45,6 +45,7 @@ const (
 type debugger struct {
 	*interpreter
 	host         debugHost
+	loader       *loader
 	limits       *Limits
 	callFunction lua.Value            // redis.call
 	modes        map[uint64]debugMode // by client id; none for debugOff
@@ -52,11 +53,7 @@ type debugger struct {
 
 // debugHost finds and runs the code of a session. Runtime implements it.
 type debugHost interface {
-	function(name []byte) *function
-	customCommand(name []byte) *customCommand
-	libraryWith(f lua.Value) *library
 	compile(sha string, src []byte, longest int) (*script, error)
-	admit(c *command.Ctx, flags scriptFlags, readOnly bool) error
 	runScript(c *command.Ctx, s *script, readOnly bool) error
 	runFunction(c *command.Ctx, readOnly bool) error
 }
@@ -124,7 +121,7 @@ func (r *Runtime) Debugging(client uint64) bool {
 func (dbg *debugger) eval(c *command.Ctx, readOnly bool) error {
 	src := string(c.Args[1])
 	if name := shebangFunction(src); name != "" {
-		if cmd := dbg.host.customCommand([]byte(name)); cmd != nil && dbg.host.function([]byte(name)) == nil {
+		if cmd := dbg.loader.customCommand([]byte(name)); cmd != nil && dbg.loader.function([]byte(name)) == nil {
 			return dbg.custom(c, cmd, readOnly)
 		}
 		inner := *c
@@ -160,7 +157,7 @@ func (dbg *debugger) custom(c *command.Ctx, cmd *customCommand, readOnly bool) (
 	if err := command.Check(&inner); err != nil {
 		return err
 	}
-	if err := dbg.host.admit(&inner, cmd.flags, readOnly); err != nil {
+	if err := dbg.admit(&inner, cmd.flags, readOnly); err != nil {
 		return err
 	}
 	return dbg.start(c, cmd.lib.source, func() error { return cmd.spec.Do(&inner) })
@@ -169,7 +166,7 @@ func (dbg *debugger) custom(c *command.Ctx, cmd *customCommand, readOnly bool) (
 // fcall is FCALL in the debugger, an extension. The debugger shows the source of the function's library.
 func (dbg *debugger) fcall(c *command.Ctx, readOnly bool) error {
 	src := ""
-	if f := dbg.host.function(c.Args[1]); f != nil {
+	if f := dbg.loader.function(c.Args[1]); f != nil {
 		src = f.lib.source
 	}
 	return dbg.start(c, src, func() error { return dbg.host.runFunction(c, readOnly) })
@@ -258,7 +255,7 @@ func (d *session) atError(c *lua.Call, err lua.Value) {
 		return
 	}
 	reason := "error: " + clip(d.dbg.thrownText(err), keptErrorText)
-	if lib := d.dbg.host.libraryWith(frames[0].Function()); lib != nil && !frames[0].Hooked {
+	if lib := d.dbg.loader.libraryWith(frames[0].Function()); lib != nil && !frames[0].Hooked {
 		reason += " (library " + lib.name + ")"
 	}
 	if i := slices.IndexFunc(frames, func(f lua.Frame) bool { return f.Hooked }); i >= 0 {

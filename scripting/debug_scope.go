@@ -15,12 +15,12 @@ type local struct {
 }
 
 // keepLocals saves the top-level variables of a library whose code has just run. Lua keeps only those that a function uses.
-func (r *Runtime) keepLocals(c *lua.Call, lib *library) {
+func (ld *loader) keepLocals(c *lua.Call, lib *library) {
 	var values []lua.Value
 	c.FinalLocals(lib.proto, func(name string, v lua.Value) {
 		lib.locals, values = append(lib.locals, local{name, v}), append(values, v)
 	})
-	r.state.Adopt(r.loadEnv, values...)
+	ld.state.Adopt(ld.loadEnv, values...)
 }
 
 // outerVariables returns what the running function could see besides its locals. Of equal names, the first applies.
@@ -34,7 +34,7 @@ func (d *session) outerVariables(c *lua.Call) (list []local) {
 		return nil
 	}
 	frames[0].Function().Upvalues(add)
-	lib := d.dbg.host.libraryWith(frames[0].Function())
+	lib := d.dbg.loader.libraryWith(frames[0].Function())
 	if lib == nil {
 		return list
 	}
@@ -54,8 +54,8 @@ func (d *session) outerVariables(c *lua.Call) (list []local) {
 }
 
 // libraryWith returns the library whose code has a Lua function, or nil.
-func (r *Runtime) libraryWith(f lua.Value) *library {
-	for _, lib := range r.libs.byName {
+func (ld *loader) libraryWith(f lua.Value) *library {
+	for _, lib := range ld.libs.byName {
 		if lib.proto.Contains(f.Proto()) {
 			return lib
 		}

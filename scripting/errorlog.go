@@ -24,9 +24,8 @@ const (
 // errorLog records failed runs and implements SCRIPT ERRORS, RECORD and RECORDING.
 type errorLog struct {
 	*interpreter
-	host    errorLogHost
-	libs    *libraries
-	bundled *bundled
+	host   errorLogHost
+	loader *loader
 
 	limit    int // of groups; 0: off
 	redact   bool
@@ -42,9 +41,6 @@ type errorLogHost interface {
 	scriptsCalled(word []byte) []*script
 	label(s *script) string
 	origin(s *script, line int) luasource.Place
-	customCommand(name []byte) *customCommand
-	measured(name []byte) *function
-	bundledLibrary(name string) *library
 }
 
 // errorPlace identifies a group.
@@ -163,7 +159,7 @@ func (l *errorLog) add(err *lua.Error) {
 	place := errorPlace{name: u.name, code: disclose.Code(message), owner: u.script.Owner}
 	if c.lib != nil {
 		place.library = c.lib.name
-		if v := l.libs.known(c.lib.name, c.lib.source); v != nil {
+		if v := l.loader.libs.known(c.lib.name, c.lib.source); v != nil {
 			place.version = v.number
 		}
 	}
@@ -217,12 +213,12 @@ func (l *errorLog) describeStack(c callee, stack []lua.StackEntry) (entries []st
 
 // libraryOf returns the name of the library that has some code, or "".
 func (l *errorLog) libraryOf(p *lua.Proto) string {
-	for _, lib := range l.bundled.libraries {
+	for _, lib := range l.loader.bundled.libraries {
 		if lib.proto.Contains(p) {
 			return lib.name
 		}
 	}
-	for _, lib := range l.libs.byName {
+	for _, lib := range l.loader.libs.byName {
 		if lib.proto.Contains(p) {
 			return lib.name
 		}

@@ -138,9 +138,9 @@ func (l *errorLog) scriptRecord(c *command.Ctx) error {
 	name := string(c.Args[2])
 	if versions := l.host.scriptsCalled(c.Args[2]); versions != nil {
 		name = versions[0].sha
-	} else if f := l.host.measured(c.Args[2]); f != nil {
+	} else if f := l.loader.measured(c.Args[2]); f != nil {
 		name = f.name
-	} else if cmd := l.host.customCommand(c.Args[2]); cmd != nil {
+	} else if cmd := l.loader.customCommand(c.Args[2]); cmd != nil {
 		name = cmd.name
 	} else if !l.recorded[name] {
 		return errNoCode

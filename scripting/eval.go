@@ -132,26 +132,26 @@ func (r *Runtime) runScript(c *command.Ctx, s *script, readOnly bool) error {
 
 // admit refuses to start a script or function whose declared flags do not fit the call or the state of the
 // server. A script without a shebang declares nothing: it starts, and each of its calls is checked.
-func (r *Runtime) admit(c *command.Ctx, flags scriptFlags, readOnly bool) error {
-	if flags&flagNoCluster != 0 && r.opt.Env.Redirect != nil && !r.opt.Env.Standalone {
+func (vm *interpreter) admit(c *command.Ctx, flags scriptFlags, readOnly bool) error {
+	if flags&flagNoCluster != 0 && vm.opt.Env.Redirect != nil && !vm.opt.Env.Standalone {
 		return errNoCluster
 	}
 	if readOnly && flags&(flagCompat|flagNoWrites) == 0 {
 		return errReadOnlyFlags
 	}
-	return r.opt.Env.CheckScript(flags.ofCall(c.Spec.Flags))
+	return vm.opt.Env.CheckScript(flags.ofCall(c.Spec.Flags))
 }
 
 // setArgGlobals sets the globals KEYS and ARGV.
-func (r *Runtime) setArgGlobals(keys, argv [][]byte) {
-	oldKeys, oldArgv := r.keys, r.argv
-	r.keys, r.argv = r.fillArgs(oldKeys, keys), r.fillArgs(oldArgv, argv)
-	if r.argsGlobal && r.keys == oldKeys && r.argv == oldArgv {
+func (vm *interpreter) setArgGlobals(keys, argv [][]byte) {
+	oldKeys, oldArgv := vm.keys, vm.argv
+	vm.keys, vm.argv = vm.fillArgs(oldKeys, keys), vm.fillArgs(oldArgv, argv)
+	if vm.argsGlobal && vm.keys == oldKeys && vm.argv == oldArgv {
 		return // the globals are these tables already
 	}
-	r.argsGlobal = true
-	r.state.SetGlobal("KEYS", lua.TableValue(r.keys))
-	r.state.SetGlobal("ARGV", lua.TableValue(r.argv))
+	vm.argsGlobal = true
+	vm.state.SetGlobal("KEYS", lua.TableValue(vm.keys))
+	vm.state.SetGlobal("ARGV", lua.TableValue(vm.argv))
 }
 
 // runCallback runs a function of a library and writes its reply. begin has been called.

@@ -41,7 +41,7 @@ func (r *Runtime) scriptExplain(c *command.Ctx) error {
 	if name := shebangFunction(string(inner.Args[1])); name != "" {
 		inner.Args = append([][]byte{inner.Args[0], []byte(name)}, inner.Args[2:]...)
 		prepare = r.explainFunction
-	} else if r.function(inner.Args[1]) != nil { // one word is no script that does anything
+	} else if r.loader.function(inner.Args[1]) != nil { // one word is no script that does anything
 		prepare = r.explainFunction
 	}
 	run, err := prepare(&inner)
@@ -158,18 +158,18 @@ func (r *Runtime) explainFunction(c *command.Ctx) (run func() error, err error) 
 
 // rollback is redis.rollback(message). It ends the script with an error that pcall does not catch, and undoes
 // the script's changes.
-func (r *Runtime) rollback(c *lua.Call) int {
+func (vm *interpreter) rollback(c *lua.Call) int {
 	msg := "ERR Script rolled back"
 	if c.Has(1) {
 		b, ok := c.ToBytes(c.Arg(1))
 		if !ok {
-			r.throw(c, "ERR redis.rollback() takes a message")
+			vm.throw(c, "ERR redis.rollback() takes a message")
 		}
 		msg = luaarg.WithCode(string(b))
 	}
-	r.run.undo = true
-	if r.session != nil {
-		c.CallErrorHook(r.errorTable(msg))
+	vm.run.undo = true
+	if vm.session != nil {
+		c.CallErrorHook(vm.errorTable(msg))
 	}
 	c.State().Stop(command.Error(msg))
 	return 0

@@ -18,9 +18,10 @@ import (
 // modules has the modules of a Runtime. It belongs to the command loop.
 type modules struct {
 	*interpreter
-	host moduleHost
-	libs *libraries
-	api  *module.API
+	host   moduleHost
+	loader *loader
+	libs   *libraries
+	api    *module.API
 
 	bundled   map[string]*customCommand
 	published []*library
@@ -37,9 +38,6 @@ type modules struct {
 // moduleHost is what a call of a module's command needs from the Runtime.
 type moduleHost interface {
 	runner
-	admit(c *command.Ctx, flags scriptFlags, readOnly bool) error
-	openLibrary(lib *library, c *lua.Call) error
-	runOnce()
 	recordEffect(spec *command.Spec, args [][]byte)
 	settle(undo bool)
 	deliver(c *lua.Call)
@@ -112,8 +110,8 @@ type TypeInfo struct {
 	LastError         string
 }
 
-func (ms *modules) init(vm *interpreter, host moduleHost, libs *libraries, errorHandler lua.Value) {
-	*ms = modules{interpreter: vm, host: host, libs: libs, onResult: ms.deliver, body: vm.state.NewNative("command", ms.callFrame),
+func (ms *modules) init(vm *interpreter, host moduleHost, ld *loader, errorHandler lua.Value) {
+	*ms = modules{interpreter: vm, host: host, loader: ld, libs: ld.libs, onResult: ms.deliver, body: vm.state.NewNative("command", ms.callFrame),
 		errorHandler: errorHandler}
 	u := &vm.run
 	ms.api = module.New(apiHost{ms}, module.Run{Frames: &u.frames, Ctx: &u.ctx, Script: &u.script, MaxMemory: &u.maxMemory, Calls: &u.calls,

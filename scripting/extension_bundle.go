@@ -46,7 +46,7 @@ type declaredCommand struct {
 func (r *Runtime) BundleModule(sources ...string) command.Module {
 	var bundle func() Bundle
 	if r != nil {
-		bundle = r.bundleSource
+		bundle = r.loader.bundleSource
 	}
 	declared, err := readDeclarations(sources, bundle)
 	if err != nil {
@@ -143,8 +143,8 @@ func (lib *library) partWith(p *lua.Proto) string {
 // readDeclarations loads libraries in a runtime of their own, and returns what each has declared.
 func readDeclarations(sources []string, bundle func() Bundle) (declared []declaredLibrary, err error) {
 	r := isolatedRuntime()
-	commands := r.watchCommands()
-	libs, err := r.loadIsolated(sources, bundle)
+	commands := r.loader.watchCommands()
+	libs, err := r.loader.loadIsolated(sources, bundle)
 	for _, lib := range libs {
 		d := declaredLibrary{Library: lib.name, Requires: lib.needs, Commands: commands[lib]}
 		if m := lib.module; m != nil {
@@ -160,20 +160,20 @@ func readDeclarations(sources []string, bundle func() Bundle) (declared []declar
 }
 
 // watchCommands wraps module.command, because a command does not keep the words that declared it. The result fills as libraries load.
-func (r *Runtime) watchCommands() map[*library][]declaredCommand {
+func (ld *loader) watchCommands() map[*library][]declaredCommand {
 	commands := map[*library][]declaredCommand{}
 	wrap := func(t lua.Value, name string, after func(c *lua.Call, result lua.Value)) {
 		inner := t.Table().GetStr(name)
-		r.state.SetField(t.Table(), name, r.state.NewNative(name, func(c *lua.Call) int {
+		ld.state.SetField(t.Table(), name, ld.state.NewNative(name, func(c *lua.Call) int {
 			result := c.Call1(inner, c.Arg(1))
 			after(c, result)
 			return c.Return1(result)
 		}))
 	}
-	wrap(r.loadEnv.GetStr("redis"), "register_module", func(_ *lua.Call, api lua.Value) {
+	wrap(ld.loadEnv.GetStr("redis"), "register_module", func(_ *lua.Call, api lua.Value) {
 		wrap(api, "command", func(c *lua.Call, _ lua.Value) {
 			d := luaarg.Declare(c, true, "module.command", c.Arg(1), "syntax", "callback", "summary", "flags", "categories", "errors", "merge")
-			commands[r.loading] = append(commands[r.loading], declaredCommand{Syntax: d.Text("syntax"), Summary: d.Text("summary"),
+			commands[ld.loading] = append(commands[ld.loading], declaredCommand{Syntax: d.Text("syntax"), Summary: d.Text("summary"),
 				Flags: d.Names("flags"), Categories: d.Names("categories"), Merges: !d.Get("merge", lua.KindFunction).IsNil()})
 		})
 	})
@@ -182,21 +182,21 @@ func (r *Runtime) watchCommands() map[*library][]declaredCommand {
 
 // loadIsolated loads libraries into an isolated runtime, and returns them in the given order. bundle gives the libraries that they may
 // require besides each other.
-func (r *Runtime) loadIsolated(sources []string, bundle func() Bundle) (libs []*library, err error) {
-	r.unread, r.stored = bundle, map[string]string{}
+func (ld *loader) loadIsolated(sources []string, bundle func() Bundle) (libs []*library, err error) {
+	ld.unread, ld.stored = bundle, map[string]string{}
 	names := make([]string, len(sources))
 	for i, source := range sources {
 		if names[i], _, err = parseLibrary(source); err != nil {
 			return nil, err
 		}
-		r.stored[names[i]] = source
+		ld.stored[names[i]] = source
 	}
-	l := loader{Runtime: r, limits: func(string) loadLimits { return r.isolatedLimits() }}
+	l := loadBatch{loader: ld, limits: func(string) loadLimits { return ld.isolatedLimits() }}
 	for _, name := range names {
 		if l.load(name); l.err != nil {
 			return nil, fmt.Errorf("library %s: %w", name, l.err)
 		}
-		libs = append(libs, r.libs.byName[name])
+		libs = append(libs, ld.libs.byName[name])
 	}
 	return libs, nil
 }

@@ -82,7 +82,7 @@ func TestDeclarationsAreFresh(t *testing.T) {
 
 func TestBundledDeclarations(t *testing.T) {
 	declared := maps.Clone(newModuleWorld(t).r.modules.bundled)
-	libs, err := isolatedRuntime().loadIsolated(bundledSources(), nil)
+	libs, err := isolatedRuntime().loader.loadIsolated(bundledSources(), nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -57,10 +57,10 @@ func (ms *modules) call(c *command.Ctx, cmd *customCommand) error {
 	if u.active {
 		return ms.callNested(c, cmd)
 	}
-	if err := ms.host.admit(c, cmd.flags, false); err != nil && !c.KS.Replaying {
+	if err := ms.admit(c, cmd.flags, false); err != nil && !c.KS.Replaying {
 		return err
 	}
-	if err := ms.host.openLibrary(cmd.lib, nil); err != nil {
+	if err := ms.loader.openLibrary(cmd.lib, nil); err != nil {
 		return err
 	}
 	owner, err := ms.ownerOf(c, &cmd.function)
@@ -73,7 +73,7 @@ func (ms *modules) call(c *command.Ctx, cmd *customCommand) error {
 	// The loop cannot nest while it serves blocked clients or replays.
 	u.function, u.nonPreemptible = true, c.Mode&command.Rerun != 0 || c.KS.Replaying
 	if cmd.lib.keeps {
-		ms.host.runOnce()
+		ms.runOnce()
 	}
 	f := u.frames.Push()
 	ms.state.Hold()
@@ -85,7 +85,7 @@ func (ms *modules) call(c *command.Ctx, cmd *customCommand) error {
 		_ = ms.host.finish(nil)
 		return err
 	}
-	ms.host.hook(cmd.lib.proto)
+	ms.hook(cmd.lib.proto)
 	callback := cmd.callback
 	if u.script.AllShards = !cmd.merge.IsNil(); u.script.AllShards {
 		if u.script.AnySlot = true; !f.Scattered {
@@ -154,14 +154,14 @@ func (ms *modules) callNested(c *command.Ctx, cmd *customCommand) error {
 	}
 	if cmd.callback.IsNil() {
 		ms.state.Release() // a script can catch a stack overflow in here, and must not keep the hold
-		err := ms.host.openLibrary(cmd.lib, u.native)
+		err := ms.loader.openLibrary(cmd.lib, u.native)
 		ms.state.Hold()
 		if err != nil {
 			return err
 		}
 	}
 	if cmd.lib.keeps {
-		ms.host.runOnce()
+		ms.runOnce()
 		ms.keepAlive()
 	}
 	f := u.frames.Push()

@@ -73,8 +73,8 @@ func (k *luaCodec) runtime() (*Runtime, error) {
 		return r, nil
 	}
 	r := isolatedRuntime()
-	r.unread, r.stored, r.opt.Zones = k.bundle, maps.Clone(k.sources), k.zones
-	l := loader{Runtime: r, limits: func(string) loadLimits { return r.isolatedLimits() }}
+	r.loader.unread, r.loader.stored, r.opt.Zones = k.bundle, maps.Clone(k.sources), k.zones
+	l := loadBatch{loader: &r.loader, limits: func(string) loadLimits { return r.loader.isolatedLimits() }}
 	l.load(k.library)
 	return r, l.err
 }

@@ -19,8 +19,8 @@ func (r *Runtime) dateAPI() *lua.Table {
 	return luaarg.Natives(r.state, list)
 }
 
-func (r *Runtime) now(c *lua.Call) int {
-	return c.Return1(r.tapeValue(c, "redis.date.now", func() lua.Value { return lua.Number(float64(r.opt.KS.ShowTime() / 1000)) }))
+func (vm *interpreter) now(c *lua.Call) int {
+	return c.Return1(vm.tapeValue(c, "redis.date.now", func() lua.Value { return lua.Number(float64(vm.opt.KS.ShowTime() / 1000)) }))
 }
 
 func (r *Runtime) cryptoAPI() *lua.Table {
@@ -28,6 +28,6 @@ func (r *Runtime) cryptoAPI() *lua.Table {
 	return luaarg.Natives(r.state, append(luaextra.Crypto(), random))
 }
 
-func (r *Runtime) randomBytes(c *lua.Call) int {
-	return c.Return1(r.tapeValue(c, "redis.crypto.random_bytes", func() lua.Value { return luaextra.RandomBytes(c) }))
+func (vm *interpreter) randomBytes(c *lua.Call) int {
+	return c.Return1(vm.tapeValue(c, "redis.crypto.random_bytes", func() lua.Value { return luaextra.RandomBytes(c) }))
 }

@@ -91,7 +91,7 @@ func (r *Runtime) dropSuperseded(candidate string) {
 
 // cachedScript is like script, but does not count as a use. It does not read the bundle, none of whose scripts has run while it is unread.
 func (r *Runtime) cachedScript(sha string) *script {
-	return cmp.Or(r.scripts.bySHA[sha], r.bundled.scripts[sha])
+	return cmp.Or(r.scripts.bySHA[sha], r.loader.bundled.scripts[sha])
 }
 
 // statsOf returns the counters of a script or function, nil if there is none of that name.
@@ -99,7 +99,7 @@ func (r *Runtime) statsOf(name string) *stats {
 	if s := r.cachedScript(name); s != nil {
 		return &s.stats
 	}
-	if f := r.measured([]byte(name)); f != nil {
+	if f := r.loader.measured([]byte(name)); f != nil {
 		return f.stats
 	}
 	return nil

@@ -49,7 +49,7 @@ func (r *Runtime) shaFlags(s *command.Spec, args [][]byte) command.Flags {
 }
 
 func (r *Runtime) functionFlags(s *command.Spec, args [][]byte) command.Flags {
-	if f := r.function(args[1]); f != nil {
+	if f := r.loader.function(args[1]); f != nil {
 		return f.flags.ofCall(s.Flags)
 	}
 	return s.Flags

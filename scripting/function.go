@@ -34,17 +34,17 @@ func (r *Runtime) functionCommands() []command.Spec {
 			Summary:    "A container for function commands.",
 			Complexity: "Depends on subcommand.",
 			Sub: []command.Spec{
-				{Name: "delete", Arity: 3, Since: "7.0.0", Do: r.functionDelete, Placement: command.OnCatalog,
+				{Name: "delete", Arity: 3, Since: "7.0.0", Do: r.loader.functionDelete, Placement: command.OnCatalog,
 					Flags:      command.NoScript | command.Write,
 					Syntax:     "library-name",
 					Summary:    "Deletes a library and its functions.",
 					Complexity: "O(1)",
 					Tips:       all},
-				{Name: "dump", Arity: 2, Since: "7.0.0", Do: r.functionDump,
+				{Name: "dump", Arity: 2, Since: "7.0.0", Do: r.loader.functionDump,
 					Flags:      command.NoScript,
 					Summary:    "Dumps all libraries into a serialized binary payload.",
 					Complexity: "O(N) where N is the number of functions"},
-				{Name: "flush", Arity: -2, Since: "7.0.0", Do: r.functionFlush, Placement: command.OnCatalog,
+				{Name: "flush", Arity: -2, Since: "7.0.0", Do: r.loader.functionFlush, Placement: command.OnCatalog,
 					Flags:      command.NoScript | command.Write,
 					Syntax:     "[ASYNC | SYNC]",
 					Summary:    "Deletes all libraries and functions.",
@@ -60,31 +60,31 @@ func (r *Runtime) functionCommands() []command.Spec {
 					Summary:    "Terminates a function during execution.",
 					Complexity: "O(1)",
 					Tips:       []string{"request_policy:all_shards", "response_policy:one_succeeded"}},
-				{Name: "list", Arity: -2, Since: "7.0.0", Do: r.functionList,
+				{Name: "list", Arity: -2, Since: "7.0.0", Do: r.loader.functionList,
 					Flags:      command.NoScript,
 					Syntax:     "[LIBRARYNAME library-name-pattern] [WITHCODE] [ALL]",
 					Summary:    "Returns information about all libraries.",
 					Complexity: "O(N) where N is the number of functions",
 					Tips:       []string{"nondeterministic_output_order"}},
-				{Name: "load", Arity: -3, Since: "7.0.0", Do: r.functionLoad, Placement: command.OnCatalog,
+				{Name: "load", Arity: -3, Since: "7.0.0", Do: r.loader.functionLoad, Placement: command.OnCatalog,
 					Flags:      command.NoScript | command.Write | command.DenyOOM,
 					Syntax:     "[REPLACE] function-code",
 					Summary:    "Creates a library.",
 					Complexity: "O(1) (considering compilation time is redundant)",
 					Tips:       all},
-				{Name: "restore", Arity: -3, Since: "7.0.0", Do: r.functionRestore, Placement: command.OnCatalog,
+				{Name: "restore", Arity: -3, Since: "7.0.0", Do: r.loader.functionRestore, Placement: command.OnCatalog,
 					Flags:      command.NoScript | command.Write | command.DenyOOM,
 					Syntax:     "serialized-value [FLUSH | APPEND | REPLACE]",
 					Summary:    "Restores all libraries from a payload.",
 					Complexity: "O(N) where N is the number of functions on the payload",
 					Tips:       all},
-				{Name: "rollback", Arity: -3, Since: "extension", Do: r.functionRollback, Placement: command.OnCatalog,
+				{Name: "rollback", Arity: -3, Since: "extension", Do: r.loader.functionRollback, Placement: command.OnCatalog,
 					Flags:      command.NoScript | command.Write, // also when the new version has filled the memory
 					Syntax:     "library-name [version]",
 					Summary:    "Makes an earlier version of a library current.",
 					Complexity: "O(1) (considering compilation time is redundant)",
 					Tips:       all},
-				{Name: "versions", Arity: -3, Since: "extension", Do: r.functionVersions,
+				{Name: "versions", Arity: -3, Since: "extension", Do: r.loader.functionVersions,
 					Flags:      command.NoScript,
 					Syntax:     "library-name [WITHCODE]",
 					Summary:    "Lists a library's retained versions with per-function statistics.",
@@ -109,7 +109,7 @@ func (r *Runtime) fcall(c *command.Ctx, readOnly bool) error {
 
 // openCalled returns the function that a call names, ready to run, and the number of its keys.
 func (r *Runtime) openCalled(c *command.Ctx, readOnly bool) (f *function, keys int64, err error) {
-	f = r.function(c.Args[1])
+	f = r.loader.function(c.Args[1])
 	if f == nil {
 		return nil, 0, command.Error("ERR Function not found")
 	}
@@ -126,7 +126,7 @@ func (r *Runtime) openCalled(c *command.Ctx, readOnly bool) (f *function, keys i
 		return nil, 0, err
 	}
 	if f.callback.IsNil() {
-		err = r.openFunction(f)
+		err = r.loader.openFunction(f)
 	}
 	return f, n, err
 }
@@ -159,7 +159,7 @@ func (r *Runtime) runWithin(c *command.Ctx, readOnly bool, maxRuntime int64) err
 }
 
 // function finds a function by its name in any case. It does not allocate for names of usual length.
-func (r *Runtime) function(name []byte) *function {
+func (ld *loader) function(name []byte) *function {
 	var buf [64]byte
 	low := buf[:0]
 	for _, b := range name {
@@ -168,14 +168,14 @@ func (r *Runtime) function(name []byte) *function {
 		}
 		low = append(low, b)
 	}
-	if f := r.libs.functions[string(low)]; f != nil {
+	if f := ld.libs.functions[string(low)]; f != nil {
 		return f
 	}
-	return r.bundle().functions[string(low)]
+	return ld.bundle().functions[string(low)]
 }
 
 // functionLoad loads a library. FUNCTION LOAD [REPLACE] code
-func (r *Runtime) functionLoad(c *command.Ctx) error {
+func (ld *loader) functionLoad(c *command.Ctx) error {
 	replace := false
 	for i := 2; i < len(c.Args)-1; i++ {
 		if !c.Is(i, "replace") {
@@ -184,34 +184,34 @@ func (r *Runtime) functionLoad(c *command.Ctx) error {
 		replace = true
 	}
 	var names []string
-	err := r.editDurably(func() (_ []string, err error) {
-		if names, err = r.addLibraries([]string{string(c.Args[len(c.Args)-1])}, replace); err == nil {
-			r.libs.journal.loaded = names[0]
+	err := ld.editDurably(func() (_ []string, err error) {
+		if names, err = ld.addLibraries([]string{string(c.Args[len(c.Args)-1])}, replace); err == nil {
+			ld.libs.journal.loaded = names[0]
 		}
 		return names, err
 	})
 	if err != nil {
 		return err
 	}
-	r.tellLoaded(names[0], r.libs.byName[names[0]].source)
+	ld.tellLoaded(names[0], ld.libs.byName[names[0]].source)
 	c.Reply.BulkString(names[0])
 	return nil
 }
 
-func (r *Runtime) functionDelete(c *command.Ctx) error {
+func (ld *loader) functionDelete(c *command.Ctx) error {
 	name := string(c.Args[2])
-	if r.libs.byName[name] == nil {
-		if !r.distributed() {
+	if ld.libs.byName[name] == nil {
+		if !ld.host.distributed() {
 			return errNoLibrary
 		}
 		c.Reply.Status("OK")
 		return nil
 	}
-	if by := r.libs.dependents(name); len(by) > 0 {
+	if by := ld.libs.dependents(name); len(by) > 0 {
 		return errNeeded(name, by)
 	}
-	err := r.editDurably(func() ([]string, error) {
-		r.libs.remove(name)
+	err := ld.editDurably(func() ([]string, error) {
+		ld.libs.remove(name)
 		return []string{name}, nil
 	})
 	if err != nil {
@@ -221,18 +221,18 @@ func (r *Runtime) functionDelete(c *command.Ctx) error {
 	return nil
 }
 
-func (r *Runtime) functionFlush(c *command.Ctx) error {
+func (ld *loader) functionFlush(c *command.Ctx) error {
 	if len(c.Args) > 3 {
 		return badSubcommand(c)
 	}
 	if len(c.Args) == 3 && !c.Is(2, "sync") && !c.Is(2, "async") {
 		return command.Error("ERR FUNCTION FLUSH only supports SYNC|ASYNC option")
 	}
-	err := r.editDurably(func() ([]string, error) {
-		for name := range r.libs.versions {
-			r.libs.setVersions(name, nil)
+	err := ld.editDurably(func() ([]string, error) {
+		for name := range ld.libs.versions {
+			ld.libs.setVersions(name, nil)
 		}
-		return r.libs.removeAll(), nil
+		return ld.libs.removeAll(), nil
 	})
 	if err != nil {
 		return err
@@ -246,15 +246,17 @@ func badSubcommand(c *command.Ctx) error {
 		"'. Try FUNCTION HELP.")
 }
 
-func (r *Runtime) functionDump(c *command.Ctx) error {
-	c.Reply.Bulk(r.DumpLibraries())
+func (ld *loader) functionDump(c *command.Ctx) error {
+	c.Reply.Bulk(ld.dump())
 	return nil
 }
 
 // DumpLibraries returns the payload of FUNCTION DUMP.
-func (r *Runtime) DumpLibraries() []byte {
+func (r *Runtime) DumpLibraries() []byte { return r.loader.dump() }
+
+func (ld *loader) dump() []byte {
 	return new(rdb.Writer).Functions(func(yield func([]byte) bool) {
-		for _, lib := range r.libs.all() {
+		for _, lib := range ld.libs.all() {
 			if lib.failed == nil && !yield([]byte(lib.source)) {
 				return
 			}
@@ -263,7 +265,7 @@ func (r *Runtime) DumpLibraries() []byte {
 }
 
 // functionRestore loads all libraries of a dump, or none. FUNCTION RESTORE payload [FLUSH | APPEND | REPLACE]
-func (r *Runtime) functionRestore(c *command.Ctx) error {
+func (ld *loader) functionRestore(c *command.Ctx) error {
 	if len(c.Args) > 4 {
 		return badSubcommand(c)
 	}
@@ -291,11 +293,11 @@ func (r *Runtime) functionRestore(c *command.Ctx) error {
 	for i, code := range codes {
 		sources[i] = string(code)
 	}
-	err = r.editDurably(func() (changed []string, _ error) {
+	err = ld.editDurably(func() (changed []string, _ error) {
 		if flush {
-			changed = r.libs.removeAll()
+			changed = ld.libs.removeAll()
 		}
-		names, err := r.addLibraries(sources, replace)
+		names, err := ld.addLibraries(sources, replace)
 		return append(changed, names...), err
 	})
 	var taken errLibraryExists
@@ -311,7 +313,7 @@ func (r *Runtime) functionRestore(c *command.Ctx) error {
 // functionList describes libraries. FUNCTION LIST [LIBRARYNAME pattern] [WITHCODE] [ALL]
 //
 // ALL, an extension, adds the bundled libraries, and fields that clients of Redis do not know.
-func (r *Runtime) functionList(c *command.Ctx) error {
+func (ld *loader) functionList(c *command.Ctx) error {
 	var pattern []byte
 	withCode, all := false, false
 	for i := 2; i < len(c.Args); i++ {
@@ -330,16 +332,16 @@ func (r *Runtime) functionList(c *command.Ctx) error {
 			return command.Error("ERR Unknown argument " + string(c.Args[i]))
 		}
 	}
-	list := r.libs.all()
+	list := ld.libs.all()
 	if all {
-		list = append(list, r.bundle().libraries...)
+		list = append(list, ld.bundle().libraries...)
 	}
 	if pattern != nil {
 		list = slices.DeleteFunc(list, func(l *library) bool { return !glob.MatchFold(pattern, []byte(l.name)) })
 	}
 	for _, lib := range list {
 		if lib.proto == nil && lib.failed == nil {
-			if err := r.openLibrary(lib, nil); err != nil {
+			if err := ld.openLibrary(lib, nil); err != nil {
 				return err
 			}
 		}
@@ -360,17 +362,17 @@ func (r *Runtime) functionList(c *command.Ctx) error {
 		c.Reply.Map(fields)
 		replyLibrary(c.Reply, lib, withCode)
 		if all {
-			r.replyParts(c.Reply, lib)
+			ld.replyParts(c.Reply, lib)
 		}
 		if asOwner != nil {
-			r.replyOwner(c.Reply, lib.name, asOwner)
+			ld.replyOwner(c.Reply, lib.name, asOwner)
 		}
 	}
 	return nil
 }
 
 // replyParts replies where a library comes from, and what it has besides functions.
-func (r *Runtime) replyParts(out command.Reply, lib *library) {
+func (ld *loader) replyParts(out command.Reply, lib *library) {
 	var commands, exports []string
 	for _, cmd := range lib.commands {
 		commands = append(commands, cmd.name)
@@ -379,15 +381,15 @@ func (r *Runtime) replyParts(out command.Reply, lib *library) {
 		luaarg.Each(lib.exports.Table(), func(k, _ lua.Value) { exports = append(exports, luaarg.PlainText(k)) })
 		slices.Sort(exports)
 	}
-	v := r.libs.version(lib.name)
+	v := ld.libs.version(lib.name)
 	out.BulkString("version") // 0: it comes with the server
-	if v == nil || r.libs.byName[lib.name] != lib {
+	if v == nil || ld.libs.byName[lib.name] != lib {
 		out.Int(0)
 	} else {
 		out.Int(int64(v.number))
 	}
 	out.BulkString("bundled")
-	out.Bool(r.libs.byName[lib.name] != lib)
+	out.Bool(ld.libs.byName[lib.name] != lib)
 	for _, part := range []struct {
 		name  string
 		items []string

@@ -31,7 +31,7 @@ func (r *Runtime) Info() Info {
 		Commands:       len(r.libs.commands),
 		Compiler:       r.state.CompilerInfo(),
 
-		BundledLibraries: len(r.bundle().libraries), BundledFunctions: len(r.bundle().functions),
+		BundledLibraries: len(r.loader.bundle().libraries), BundledFunctions: len(r.loader.bundle().functions),
 	}
 	for _, list := range r.libs.versions {
 		in.Versions += len(list)

@@ -31,7 +31,6 @@ type interpreter struct {
 // runner starts and finishes the runs of module commands and callbacks. Runtime implements it.
 type runner interface {
 	begin(c *command.Ctx, name string, l scriptLimits, readOnly bool, st *stats, p *profile)
-	hook(p *lua.Proto)
 	finish(err *lua.Error) error
 	account(c *command.Ctx, nanos int64)
 }

@@ -175,83 +175,83 @@ func (l *libraries) revert(j journal) {
 }
 
 // edit runs change, which edits r.libs, and then updates the command table. If change fails or panics, nothing has changed.
-func (r *Runtime) edit(change func() error) error {
+func (ld *loader) edit(change func() error) error {
 	j, done := journal{libraries: map[string]*library{}, versions: map[string][]*version{}}, false
-	r.libs.journal = j
+	ld.libs.journal = j
 	defer func() {
-		r.libs.journal, r.stored = journal{}, nil
+		ld.libs.journal, ld.stored = journal{}, nil
 		if !done {
-			r.libs.revert(j)
+			ld.libs.revert(j)
 		}
 	}()
 	if err := change(); err != nil {
 		return err
 	}
 	done = true
-	r.publish(j)
-	if r.opt.Triggers != nil {
-		r.opt.Triggers.Invalidate()
+	ld.publish(j)
+	if ld.opt.Triggers != nil {
+		ld.opt.Triggers.Invalidate()
 	}
-	r.modules.publish(r.bundleSource)
+	ld.modules.publish(ld.bundleSource)
 	return nil
 }
 
 // publish makes the command table and the counters follow an edit.
-func (r *Runtime) publish(j journal) {
-	table := r.opt.Env.Table
+func (ld *loader) publish(j journal) {
+	table := ld.opt.Env.Table
 	var added []*command.Spec
 	for _, old := range j.libraries {
 		if old == nil {
 			continue
 		}
 		for _, c := range old.commands {
-			if r.libs.commands[c.name] != c && !c.isSub() {
+			if ld.libs.commands[c.name] != c && !c.isSub() {
 				table.Unregister(c.name)
-				delete(r.registered, c.name)
-				if bundled := table.Lookup([]byte(c.name)); bundled != nil && r.libs.commands[c.name] == nil {
+				delete(ld.registered, c.name)
+				if bundled := table.Lookup([]byte(c.name)); bundled != nil && ld.libs.commands[c.name] == nil {
 					added = append(added, bundled)
 				}
 			}
 		}
 	}
 	for name := range j.libraries {
-		lib := r.libs.byName[name]
+		lib := ld.libs.byName[name]
 		if lib == nil {
 			continue
 		}
-		r.libs.bindCounters(lib)
+		ld.libs.bindCounters(lib)
 		for _, c := range lib.commands {
-			if r.registered[c.name] != c && !c.isSub() {
+			if ld.registered[c.name] != c && !c.isSub() {
 				table.Register(&c.spec)
-				r.registered[c.name] = c
+				ld.registered[c.name] = c
 				added = append(added, &c.spec)
 			}
 		}
 	}
-	if len(added) > 0 && r.opt.CommandsAdded != nil {
-		r.opt.CommandsAdded(added)
+	if len(added) > 0 && ld.opt.CommandsAdded != nil {
+		ld.opt.CommandsAdded(added)
 	}
 }
 
 // editDurably is edit for a command. change returns the names of the libraries whose source has changed. They get versions,
 // and their rows become part of the open unit. It can raise engine.Conflict.
-func (r *Runtime) editDurably(change func() (changed []string, err error)) error {
-	return r.edit(func() error {
+func (ld *loader) editDurably(change func() (changed []string, err error)) error {
+	return ld.edit(func() error {
 		changed, err := change()
 		for _, name := range changed {
-			switch lib := r.libs.byName[name]; { // an older node could not load it
+			switch lib := ld.libs.byName[name]; { // an older node could not load it
 			case err != nil || lib == nil:
-			case lib.extended && (!r.libs.modules[lib] || lib.module.Format() < engine.ChunkedFormat):
-				err = r.opt.KS.RequireFormat(engine.ChunkedFormat)
-			case r.libs.modules[lib]:
-				err = r.opt.KS.RequireFormat(lib.module.Format())
+			case lib.extended && (!ld.libs.modules[lib] || lib.module.Format() < engine.ChunkedFormat):
+				err = ld.opt.KS.RequireFormat(engine.ChunkedFormat)
+			case ld.libs.modules[lib]:
+				err = ld.opt.KS.RequireFormat(lib.module.Format())
 			}
 		}
-		if err == nil && r.opt.Triggers != nil {
-			err = r.opt.Triggers.Deploy(slices.Sorted(maps.Keys(r.libs.journal.libraries)), r.libs.journal.loaded)
+		if err == nil && ld.opt.Triggers != nil {
+			err = ld.opt.Triggers.Deploy(slices.Sorted(maps.Keys(ld.libs.journal.libraries)), ld.libs.journal.loaded)
 		}
 		if err == nil {
-			err = r.modules.checkLayouts()
+			err = ld.modules.checkLayouts()
 		}
 		if err != nil {
 			return err
@@ -259,18 +259,18 @@ func (r *Runtime) editDurably(change func() (changed []string, err error)) error
 		var rows [][]byte
 		for _, name := range changed {
 			rows = append(rows, append([]byte{libraryRows}, name...))
-			if lib := r.libs.byName[name]; lib != nil {
-				r.libs.serve(lib, r.opt.KS.Now())
+			if lib := ld.libs.byName[name]; lib != nil {
+				ld.libs.serve(lib, ld.opt.KS.Now())
 			}
 		}
-		r.libs.trim(r.Limits.Versions)
-		j := r.libs.journal
-		undo := func() { _ = r.edit(func() error { r.libs.revert(j); return nil }) }
-		for _, row := range append(rows, r.libs.changedVersions()...) {
-			r.opt.KS.TouchRow(row, undo)
+		ld.libs.trim(ld.settings.Versions)
+		j := ld.libs.journal
+		undo := func() { _ = ld.edit(func() error { ld.libs.revert(j); return nil }) }
+		for _, row := range append(rows, ld.libs.changedVersions()...) {
+			ld.opt.KS.TouchRow(row, undo)
 			undo = func() {}
 		}
-		r.opt.KS.Stats().Dirty++
+		ld.opt.KS.Stats().Dirty++
 		return nil
 	})
 }

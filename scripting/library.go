@@ -126,8 +126,8 @@ type loadLimits struct {
 }
 
 // limits returns the limits for a new library.
-func (r *Runtime) limits() loadLimits {
-	return loadLimits{cpu: loadTimeout, memory: r.Limits.MaxMemory, source: r.Limits.MaxSource}
+func (ld *loader) limits() loadLimits {
+	return loadLimits{cpu: loadTimeout, memory: ld.settings.MaxMemory, source: ld.settings.MaxSource}
 }
 
 // accepted returns the limits for a library that was accepted earlier. It loads again even if the settings
@@ -142,36 +142,36 @@ func (l loadLimits) accepted() loadLimits {
 
 // loadLibrary compiles a library and runs its code, which registers its functions. redis.require finds other
 // libraries in libs. After an error only the field needs of the result is valid.
-func (r *Runtime) loadLibrary(libs *libraries, src string, limits loadLimits) (*library, error) {
-	lib, err := r.compileLibrary(src, limits.source)
+func (ld *loader) loadLibrary(libs *libraries, src string, limits loadLimits) (*library, error) {
+	lib, err := ld.compileLibrary(src, limits.source)
 	if err != nil {
 		return lib, err
 	}
-	r.clearArgGlobals() // functions that other libraries export would see them
-	r.loading, r.resolving = lib, libs
-	defer func() { r.loading, r.resolving, lib.names = nil, nil, nil }()
-	afford := r.afford
-	r.run.starved = false
+	ld.clearArgGlobals() // functions that other libraries export would see them
+	ld.loading, ld.resolving = lib, libs
+	defer func() { ld.loading, ld.resolving, lib.names = nil, nil, nil }()
+	afford := ld.afford
+	ld.run.starved = false
 	if limits.source == anySource { // a library that was accepted earlier must load
 		afford = nil
 	}
 	var meter cputime.Meter
-	meter.Start(r.opt.Env.Nanotime())
+	meter.Start(ld.opt.Env.Nanotime())
 	defer meter.Stop()
-	r.state.SetBudget(lua.Budget{Memory: limits.memory, Afford: afford, OnSlice: func() error {
-		if limits.cpu > 0 && meter.Exceeds(r.opt.Env.Nanotime(), int64(limits.cpu)) || limits.steps > 0 && r.state.Steps() > limits.steps {
+	ld.state.SetBudget(lua.Budget{Memory: limits.memory, Afford: afford, OnSlice: func() error {
+		if limits.cpu > 0 && meter.Exceeds(ld.opt.Env.Nanotime(), int64(limits.cpu)) || limits.steps > 0 && ld.state.Steps() > limits.steps {
 			return errLoadTimeout
 		}
 		return nil
 	}})
 	loaded := func(c *lua.Call) {
-		if r.playback != nil {
-			r.keepLocals(c, lib)
+		if ld.playback != nil {
+			ld.keepLocals(c, lib)
 		}
-		r.adopt(libs, lib)
+		ld.adopt(libs, lib)
 	}
-	if e := r.state.RunIn(r.loadEnv, lib.proto, loaded); e != nil {
-		return lib, command.Error(oneLine("ERR Error registering functions: " + r.errorMessage(e)))
+	if e := ld.state.RunIn(ld.loadEnv, lib.proto, loaded); e != nil {
+		return lib, command.Error(oneLine("ERR Error registering functions: " + ld.errorMessage(e)))
 	}
 	if err := cmp.Or(lib.checkCallbacks(), lib.checkOwnerCode()); err != nil {
 		return lib, err
@@ -180,7 +180,7 @@ func (r *Runtime) loadLibrary(libs *libraries, src string, limits loadLimits) (*
 		return lib, command.Error("ERR No functions registered")
 	}
 	for _, c := range lib.commands {
-		if libs == r.libs && r.registered[c.name] == nil && !r.opt.Env.Table.CanRegister(c.name) {
+		if libs == ld.libs && ld.registered[c.name] == nil && !ld.opt.Env.Table.CanRegister(c.name) {
 			return lib, command.Error("ERR Command " + c.name + " already exists")
 		}
 	}
@@ -188,19 +188,19 @@ func (r *Runtime) loadLibrary(libs *libraries, src string, limits loadLimits) (*
 }
 
 // compileLibrary returns a library whose code has not run yet.
-func (r *Runtime) compileLibrary(src string, longest int) (*library, error) {
+func (ld *loader) compileLibrary(src string, longest int) (*library, error) {
 	lib := &library{source: src}
 	name, body, err := parseLibrary(src)
 	if err != nil {
 		return lib, err
 	}
 	if strings.Contains(body, "register_module") {
-		r.modules.api.Open()
+		ld.modules.api.Open()
 	}
 	if strings.Contains(body, "register_trigger") { // the compiler then shares the names of the methods
-		r.callbacks.openEvents()
+		ld.callbacks.openEvents()
 	}
-	proto, err := r.parse(body, libraryChunk, longest)
+	proto, err := ld.host.parse(body, libraryChunk, longest)
 	if err != nil {
 		return lib, command.Error("ERR Error compiling function: " + err.Error())
 	}
@@ -210,7 +210,7 @@ func (r *Runtime) compileLibrary(src string, longest int) (*library, error) {
 
 // adopt gives the functions of a library, whose code has just run, the full globals. It also finds out
 // whether these functions can keep their arguments after a run.
-func (r *Runtime) adopt(libs *libraries, lib *library) {
+func (ld *loader) adopt(libs *libraries, lib *library) {
 	roots := []lua.Value{lib.exports}
 	for _, f := range lib.functions {
 		roots = append(roots, f.callback)
@@ -225,9 +225,9 @@ func (r *Runtime) adopt(libs *libraries, lib *library) {
 		roots = append(roots, cb.callback)
 	}
 	if len(lib.ownerFunctions()) > 0 {
-		r.freeze(libs, lib, roots, libs.required(lib))
+		ld.freeze(libs, lib, roots, libs.required(lib))
 	} else if len(lib.callbacks) > 0 {
-		r.freeze(libs, lib, roots, lib.needs)
+		ld.freeze(libs, lib, roots, lib.needs)
 	}
 	for _, name := range lib.needs { // lib may have passed functions to them
 		if other := libs.byName[name]; other != nil {
@@ -235,22 +235,22 @@ func (r *Runtime) adopt(libs *libraries, lib *library) {
 		}
 	}
 	if lib.exports.IsTable() {
-		r.state.Protect(lib.exports.Table())
+		ld.state.Protect(lib.exports.Table())
 	}
-	lib.keeps = r.state.Adopt(r.loadEnv, roots...)
+	lib.keeps = ld.state.Adopt(ld.loadEnv, roots...)
 }
 
 // freeze makes the tables of a library that runs as its owner read-only, because no rollback could undo a change of them. The
 // tables of the required libraries are not its own to freeze, except for bundled ones, which hold only constants.
-func (r *Runtime) freeze(libs *libraries, lib *library, roots []lua.Value, required []string) {
-	for _, bundled := range r.bundled.libraries { // first: a required library may refer to them
-		r.state.Freeze(bundled.exports)
+func (ld *loader) freeze(libs *libraries, lib *library, roots []lua.Value, required []string) {
+	for _, bundled := range ld.bundled.libraries { // first: a required library may refer to them
+		ld.state.Freeze(bundled.exports)
 	}
 	for _, name := range required {
-		if other := libs.byName[name]; other != nil && r.state.Adopt(r.loadEnv, other.exports) {
+		if other := libs.byName[name]; other != nil && ld.state.Adopt(ld.loadEnv, other.exports) {
 			lib.stateIn = name
 			return
 		}
 	}
-	r.state.Freeze(roots...)
+	ld.state.Freeze(roots...)
 }

@@ -6,11 +6,46 @@ import (
 	"strings"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/scripting/lua"
 )
 
-// loader loads the libraries whose sources are in Runtime.stored, each after those that it requires.
+// A loader turns sources into libraries, and keeps the set of them: it runs their top-level code, resolves redis.require, and implements
+// FUNCTION's subcommands that change or list them. It never runs a function. Every change goes through edit, which makes it atomic.
 type loader struct {
-	*Runtime
+	*interpreter
+	host      loaderHost
+	settings  *Limits
+	modules   *modules
+	callbacks *callbacks
+	afford    func(bytes int64, again bool) (ok bool, collect func()) // see lua.Budget; may be nil
+
+	libs       *libraries                // never replaced: other parts of the Runtime keep the pointer
+	registered map[string]*customCommand // in the command table; differs from libs.commands during an edit
+	loadEnv    *lua.Table                // the globals of top-level code
+
+	// The state of a load.
+	stored    map[string]string // sources by name that are yet to be loaded
+	halted    []string          // libraries that wait for one that they require
+	resolving *libraries        // in which redis.require finds others
+
+	// The pattern library.
+	bundled      bundled
+	unread       func() Bundle // gives bundled when something first needs it; nil afterwards
+	bundleSource func() Bundle // unread, for other runtimes
+}
+
+// loaderHost is what a loader needs from the Runtime.
+type loaderHost interface {
+	parse(body, chunk string, longest int) (*lua.Proto, error)
+	distributed() bool
+	// callCustom and account become the handlers of a library's commands.
+	callCustom(c *command.Ctx, cmd *customCommand) error
+	account(c *command.Ctx, nanos int64)
+}
+
+// A loadBatch loads the libraries whose sources are in loader.stored, each after those that it requires.
+type loadBatch struct {
+	*loader
 	limits func(name string) loadLimits
 	aside  bool  // what does not load is set aside
 	err    error // otherwise the first error, and the library that has it
@@ -18,7 +53,7 @@ type loader struct {
 }
 
 // load loads a library after those that it requires. It does nothing if the library is loaded already or being loaded.
-func (l *loader) load(name string) {
+func (l *loadBatch) load(name string) {
 	src := l.stored[name]
 	if src == "" {
 		return
@@ -53,39 +88,39 @@ func (l *loader) load(name string) {
 
 // LoadLibraries adds all libraries or none. A unit must be open.
 func (r *Runtime) LoadLibraries(sources []string) error {
-	return r.editDurably(func() ([]string, error) { return r.addLibraries(sources, false) })
+	return r.loader.editDurably(func() ([]string, error) { return r.loader.addLibraries(sources, false) })
 }
 
 // addLibraries adds libraries within an edit, and returns their names. With replace, they may take the place of others of the
 // same name, whose dependents are then reloaded. The error names the library that does not load.
-func (r *Runtime) addLibraries(sources []string, replace bool) (names []string, err error) {
-	r.stored = map[string]string{}
+func (ld *loader) addLibraries(sources []string, replace bool) (names []string, err error) {
+	ld.stored = map[string]string{}
 	for _, src := range sources {
 		name, _, err := parseLibrary(src)
 		switch {
 		case err != nil:
 			return nil, err
-		case r.libs.byName[name] != nil && !replace && !(r.distributed() && r.libs.byName[name].source == src), r.stored[name] != "":
+		case ld.libs.byName[name] != nil && !replace && !(ld.host.distributed() && ld.libs.byName[name].source == src), ld.stored[name] != "":
 			return nil, errLibraryExists(name) // reported even if src does not compile
 		}
-		r.stored[name] = src
+		ld.stored[name] = src
 		names = append(names, name)
 	}
-	given, all := maps.Clone(r.stored), slices.Clone(names)
-	for _, d := range r.libs.dependents(names...) {
+	given, all := maps.Clone(ld.stored), slices.Clone(names)
+	for _, d := range ld.libs.dependents(names...) {
 		if given[d.name] == "" {
-			r.stored[d.name] = d.source
+			ld.stored[d.name] = d.source
 			all = append(all, d.name)
 		}
 	}
 	for _, name := range all {
-		r.libs.remove(name)
+		ld.libs.remove(name)
 	}
-	l := loader{Runtime: r, limits: func(name string) loadLimits {
-		if given[name] == "" || r.libs.known(name, given[name]) != nil {
-			return r.limits().accepted()
+	l := loadBatch{loader: ld, limits: func(name string) loadLimits {
+		if given[name] == "" || ld.libs.known(name, given[name]) != nil {
+			return ld.limits().accepted()
 		}
-		return r.limits()
+		return ld.limits()
 	}}
 	for _, name := range all {
 		l.load(name)
@@ -101,21 +136,21 @@ func (r *Runtime) addLibraries(sources []string, replace bool) (names []string, 
 		return nil, l.err
 	}
 	for _, name := range names {
-		r.retry(name)
+		ld.retry(name)
 	}
 	return names, nil
 }
 
 // retry loads the libraries that were quarantined because the named one was missing, and then those that wait for these.
-func (r *Runtime) retry(name string) {
-	for _, old := range slices.SortedFunc(maps.Keys(r.libs.neededBy[name]), byLoadOrder) {
-		if !r.libs.failed[old] {
+func (ld *loader) retry(name string) {
+	for _, old := range slices.SortedFunc(maps.Keys(ld.libs.neededBy[name]), byLoadOrder) {
+		if !ld.libs.failed[old] {
 			continue
 		}
-		if lib, err := r.loadLibrary(r.libs, old.source, r.limits().accepted()); err == nil && r.libs.clash(lib) == nil {
-			r.libs.remove(old.name)
-			r.libs.put(lib)
-			r.retry(lib.name)
+		if lib, err := ld.loadLibrary(ld.libs, old.source, ld.limits().accepted()); err == nil && ld.libs.clash(lib) == nil {
+			ld.libs.remove(old.name)
+			ld.libs.put(lib)
+			ld.retry(lib.name)
 		}
 	}
 }

@@ -208,11 +208,11 @@ func (r *Runtime) scriptsCalled(word []byte) (found []*script) {
 		return []*script{s}
 	}
 	name, lower := string(word), strings.ToLower(string(word))
-	if !luasource.ValidName(name) || r.libs.functions[lower] != nil || r.libs.callbacks[lower] != nil || r.customCommand(word) != nil {
+	if !luasource.ValidName(name) || r.libs.functions[lower] != nil || r.libs.callbacks[lower] != nil || r.loader.customCommand(word) != nil {
 		return nil
 	}
 	var byPrefix []*script
-	bundle := r.bundle()
+	bundle := r.loader.bundle()
 	for sha, s := range r.scripts.bySHA {
 		id := r.identify(s)
 		if copyOfBundled := bundle.scripts[sha] != nil || bundle.former[sha] != ""; id.name == name && (id.at != 0 || !copyOfBundled) {

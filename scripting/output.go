@@ -42,35 +42,35 @@ func (r *Runtime) deliver(c *lua.Call) {
 
 // room makes room for a value of n bytes, so that the value can be written in one go. It stops the run if the
 // reply gets too long.
-func (r *Runtime) room(n int) {
-	r.state.Work(1)
-	if b := r.run.output.buf; b != nil && len(*b)+n+frame > cap(*b) {
-		r.growOutput(n + frame)
+func (vm *interpreter) room(n int) {
+	vm.state.Work(1)
+	if b := vm.run.output.buf; b != nil && len(*b)+n+frame > cap(*b) {
+		vm.growOutput(n + frame)
 	}
 }
 
-func (r *Runtime) growOutput(n int) {
-	o := &r.run.output
+func (vm *interpreter) growOutput(n int) {
+	o := &vm.run.output
 	size := max(cap(*o.buf)+cap(*o.buf)/4, len(*o.buf)+n)
 	if size <= smallReply {
 		return
 	}
-	if r.run.out.Full(n) {
-		r.state.Stop(errOutput)
+	if vm.run.out.Full(n) {
+		vm.state.Stop(errOutput)
 	}
 	old := o.held
-	r.hold(size - o.from) // there are two buffers until the old one is copied
-	*o.buf = r.state.GrowBytes(*o.buf, size)
-	r.hold(-old)
+	vm.hold(size - o.from) // there are two buffers until the old one is copied
+	*o.buf = vm.state.GrowBytes(*o.buf, size)
+	vm.hold(-old)
 }
 
 // hold adds n bytes, which may be negative, to the memory of the reply. It stops the run if the limit is
 // exceeded.
-func (r *Runtime) hold(n int) {
-	r.run.output.held += n
-	r.opt.KS.Hold(n)
-	r.countHeld()
-	r.state.Settle()
+func (vm *interpreter) hold(n int) {
+	vm.run.output.held += n
+	vm.opt.KS.Hold(n)
+	vm.countHeld()
+	vm.state.Settle()
 }
 
 // countHeld charges the byte budget for the memory that the run holds outside of Lua: new data, undo,
@@ -94,26 +94,26 @@ func (o *output) withdraw(r *Runtime) {
 }
 
 // replyBulk replies a string. It copies a long one in pieces.
-func (r *Runtime) replyBulk(out command.Reply, b []byte) {
-	r.room(len(b))
-	buf := r.run.output.buf
+func (vm *interpreter) replyBulk(out command.Reply, b []byte) {
+	vm.room(len(b))
+	buf := vm.run.output.buf
 	if buf == nil || len(b) <= smallReply {
 		out.Bulk(b)
 		return
 	}
 	*buf = append(strconv.AppendInt(append(*buf, '$'), int64(len(b)), 10), "\r\n"...)
-	*buf = append(r.state.AppendBytes(*buf, b), "\r\n"...)
+	*buf = append(vm.state.AppendBytes(*buf, b), "\r\n"...)
 }
 
 // replyLine returns a string as one line, and makes room for it in the output.
-func (r *Runtime) replyLine(v lua.Value) string {
+func (vm *interpreter) replyLine(v lua.Value) string {
 	s := v.Str()
-	r.room(len(s))
+	vm.room(len(s))
 	if len(s) <= smallReply {
 		return oneLine(s)
 	}
-	r.hold(2 * len(s)) // oneLine may make two copies
+	vm.hold(2 * len(s)) // oneLine may make two copies
 	s = oneLine(s)
-	r.hold(-2 * len(s))
+	vm.hold(-2 * len(s))
 	return s
 }

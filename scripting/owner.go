@@ -134,12 +134,12 @@ func (vm *interpreter) hidesError(e *lua.Error) bool {
 }
 
 // caller is redis.caller(). It returns the name of the calling ACL user, or nil in a trigger or job.
-func (r *Runtime) caller(c *lua.Call) int {
-	return c.Return1(r.tapeValue(c, "redis.caller", func() lua.Value {
-		if r.run.callback != nil {
+func (vm *interpreter) caller(c *lua.Call) int {
+	return c.Return1(vm.tapeValue(c, "redis.caller", func() lua.Value {
+		if vm.run.callback != nil {
 			return lua.Nil
 		}
-		return c.NewText(r.userOf(r.run.caller))
+		return c.NewText(vm.userOf(vm.run.caller))
 	}))
 }
 

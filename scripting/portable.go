@@ -24,7 +24,7 @@ func PortableLibraries(payload []byte, to rdb.Dialect) (portable []byte, leftOut
 	}
 	r := plainRuntime(to)
 	sources = slices.DeleteFunc(sources, func(source []byte) bool {
-		err := r.loadPlain(string(source))
+		err := r.loader.loadPlain(string(source))
 		if err != nil {
 			name, _, _ := parseLibrary(string(source))
 			leftOut = append(leftOut, name+": "+strings.TrimPrefix(err.Error(), "ERR "))
@@ -45,7 +45,7 @@ func LibraryCodecs(payload []byte, bundle func() Bundle) (engine.ModuleCodecs, e
 	for i, source := range list {
 		sources[i] = string(source)
 	}
-	if _, err := r.loadIsolated(sources, bundle); err != nil {
+	if _, err := r.loader.loadIsolated(sources, bundle); err != nil {
 		return nil, err
 	}
 	codecs := engine.ModuleCodecs{}
@@ -70,16 +70,16 @@ func isolatedRuntime() *Runtime {
 }
 
 // isolatedLimits counts steps, so that the verdict does not depend on the machine.
-func (r *Runtime) isolatedLimits() loadLimits {
-	return loadLimits{steps: 100_000 * lua.DefaultSlice, memory: r.Limits.MaxMemory, source: anySource}
+func (ld *loader) isolatedLimits() loadLimits {
+	return loadLimits{steps: 100_000 * lua.DefaultSlice, memory: ld.settings.MaxMemory, source: anySource}
 }
 
 // plainRuntime returns a runtime that loads libraries without evald's extensions.
 func plainRuntime(d rdb.Dialect) *Runtime {
 	r := isolatedRuntime()
 	s := r.state
-	api := lua.TableValue(s.NewProtected(r.standardLoadingAPI))
-	r.loadEnv = s.NewProtected(func(t *lua.Table) {
+	api := lua.TableValue(s.NewProtected(r.loader.standardLoadingAPI))
+	r.loader.loadEnv = s.NewProtected(func(t *lua.Table) {
 		s.SetField(t, "redis", api)
 		if d == rdb.Valkey {
 			s.SetField(t, "server", api)
@@ -88,8 +88,8 @@ func plainRuntime(d rdb.Dialect) *Runtime {
 	return r
 }
 
-func (r *Runtime) loadPlain(source string) error {
-	lib, err := r.loadLibrary(r.libs, source, r.isolatedLimits())
+func (ld *loader) loadPlain(source string) error {
+	lib, err := ld.loadLibrary(ld.libs, source, ld.isolatedLimits())
 	if err != nil {
 		if _, name, ok := strings.Cut(err.Error(), "nonexistent global variable "); ok {
 			return errors.New("it uses " + name)

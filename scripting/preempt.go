@@ -214,12 +214,12 @@ func (r *Runtime) SlowMustWait() bool {
 // runOnce marks the running function as one that cannot be rolled back, because its library keeps state in Lua. It panics with
 // Conflict if a unit is suspended. The function itself can be preempted: no other run sees its state half changed, because
 // every function of that library calls runOnce too.
-func (r *Runtime) runOnce() {
-	if r.opt.KS.HasSuspended() {
+func (vm *interpreter) runOnce() {
+	if vm.opt.KS.HasSuspended() {
 		panic(engine.Conflict{})
 	}
-	r.run.once = true
-	r.opt.KS.RunOnce()
+	vm.run.once = true
+	vm.opt.KS.RunOnce()
 }
 
 // longest returns the running or suspended script that has taken the most time.

@@ -80,38 +80,38 @@ func (m *measurement) pass(line int, now int64) {
 }
 
 // measureLines makes the machine tell every new line of p.
-func (r *Runtime) measureLines(p *lua.Proto) {
-	u := &r.run
+func (vm *interpreter) measureLines(p *lua.Proto) {
+	u := &vm.run
 	u.measured.code = p
-	r.state.HookLines(p, func(c *lua.Call) int {
-		now := r.opt.Env.Nanotime()
+	vm.state.HookLines(p, func(c *lua.Call) int {
+		now := vm.opt.Env.Nanotime()
 		u.measured.pass(c.Line(), now)
 		u.measured.line(u.measured.at).runs++
 		if now-u.began > measureMost {
 			u.measured.cutAt = now
-			r.state.UnhookLines()
+			vm.state.UnhookLines()
 			u.slice = profileSlice
-			r.state.SetSlice(profileSlice)
+			vm.state.SetSlice(profileSlice)
 		}
 		return 0
 	})
 }
 
 // endMeasurement is called at the end of every run.
-func (r *Runtime) endMeasurement() {
-	m := &r.run.measured
+func (vm *interpreter) endMeasurement() {
+	m := &vm.run.measured
 	if m.profile == nil {
 		return
 	}
-	now := r.opt.Env.Nanotime()
-	r.state.UnhookLines()
+	now := vm.opt.Env.Nanotime()
+	vm.state.UnhookLines()
 	m.pass(0, now)
 	if m.cutAt != 0 {
 		m.uncounted += now - m.cutAt
 	}
-	m.after = now + measureRest*(now-r.run.began)
+	m.after = now + measureRest*(now-vm.run.began)
 	if m.code != nil {
-		m.findColdLoops(r.state, m.code)
+		m.findColdLoops(vm.state, m.code)
 		m.skip = m.hidesLoops()
 	}
 	*m = measurement{}
@@ -119,9 +119,9 @@ func (r *Runtime) endMeasurement() {
 
 // profileCall counts a command, which began at the time before, for the line that called it. No hook tells that a function
 // has returned into the middle of that line.
-func (r *Runtime) profileCall(spec *command.Spec, before int64) {
-	m, now := &r.run.measured, r.opt.Env.Nanotime()
-	m.at = r.state.CurrentLine()
+func (vm *interpreter) profileCall(spec *command.Spec, before int64) {
+	m, now := &vm.run.measured, vm.opt.Env.Nanotime()
+	m.at = vm.state.CurrentLine()
 	m.pass(m.at, now)
 	l := m.line(m.at)
 	l.calls++
@@ -138,9 +138,9 @@ func (r *Runtime) scriptProfile(c *command.Ctx) error {
 	var err error
 	if s := r.scriptCalled(c.Args[2]); s != nil {
 		slot, code = &s.profile, s.proto
-	} else if f := r.measured(c.Args[2]); f != nil {
+	} else if f := r.loader.measured(c.Args[2]); f != nil {
 		slot, code, err = &f.profile, f.lib.proto, r.checkInspection(c, f)
-	} else if cmd := r.customCommand(c.Args[2]); cmd != nil {
+	} else if cmd := r.loader.customCommand(c.Args[2]); cmd != nil {
 		slot, code, err = &cmd.profile, cmd.lib.proto, r.checkInspection(c, &cmd.function)
 	} else {
 		return errNoCode

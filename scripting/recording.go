@@ -135,7 +135,7 @@ func (l *errorLog) recordLibrary(rec *recording, into map[string]rawText, lib *l
 
 func (l *errorLog) recordRequired(rec *recording, names []string) {
 	for _, name := range names {
-		own, bundled := l.libs.byName[name], l.host.bundledLibrary(name)
+		own, bundled := l.loader.libs.byName[name], l.loader.bundledLibrary(name)
 		if own != nil && own.failed == nil && (bundled == nil || !own.exports.IsNil()) {
 			l.recordLibrary(rec, rec.Libraries, own)
 		} else if bundled != nil {

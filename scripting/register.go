@@ -11,26 +11,26 @@ import (
 )
 
 // openLoading makes the globals of a library's own code. Their redis table cannot run commands.
-func (r *Runtime) openLoading() {
-	s := r.state
+func (ld *loader) openLoading() {
+	s := ld.state
 	api := s.NewProtected(func(t *lua.Table) {
-		r.standardLoadingAPI(t)
-		r.callbacks.openRegistrations(t)
-		s.SetField(t, "register_command", s.NewNative("register_command", r.registerCommand))
-		s.SetField(t, "register_module", s.NewNative("register_module", r.modules.register))
-		s.SetField(t, "export", s.NewNative("export", r.export))
-		s.SetField(t, "require", s.NewNative("require", r.require))
+		ld.standardLoadingAPI(t)
+		ld.callbacks.openRegistrations(t)
+		s.SetField(t, "register_command", s.NewNative("register_command", ld.registerCommand))
+		s.SetField(t, "register_module", s.NewNative("register_module", ld.modules.register))
+		s.SetField(t, "export", s.NewNative("export", ld.export))
+		s.SetField(t, "require", s.NewNative("require", ld.require))
 	})
 	s.SupplyMissing(api, func(name string) lua.Value {
 		if !slices.Contains([]string{"int64", "date", "crypto", "base64", "lua"}, name) {
 			return lua.Nil
 		}
-		if r.loading != nil {
-			r.loading.extended = true
+		if ld.loading != nil {
+			ld.loading.extended = true
 		}
 		return s.Global("redis").Table().GetStr(name)
 	})
-	r.loadEnv = s.NewProtected(func(t *lua.Table) {
+	ld.loadEnv = s.NewProtected(func(t *lua.Table) {
 		s.SetField(t, "redis", lua.TableValue(api))
 		s.SetField(t, "server", lua.TableValue(api))
 	})
@@ -39,8 +39,8 @@ func (r *Runtime) openLoading() {
 // standardAPI returns redis.lua: the parts of Lua's library that a library's own code may use. That code runs again on every node
 // and after every start, and must give the same result. So it gets no random numbers, and no pcall that could hide a refused
 // registration.
-func (r *Runtime) standardAPI() *lua.Table {
-	s := r.state
+func (ld *loader) standardAPI() *lua.Table {
+	s := ld.state
 	t := s.NewTable(0, 32)
 	for _, name := range strings.Fields("string table bit struct cjson cmsgpack assert error getmetatable setmetatable ipairs pairs " +
 		"next rawequal rawget rawset select tonumber tostring type unpack") {
@@ -51,7 +51,7 @@ func (r *Runtime) standardAPI() *lua.Table {
 		math.Set(s, name, v)
 	}
 	s.SetField(math, "random", s.NewNative("random", func(c *lua.Call) int {
-		if r.loading != nil {
+		if ld.loading != nil {
 			c.Errorf("math.random cannot be called while a library is loading")
 		}
 		return c.RunAs(random)
@@ -61,11 +61,11 @@ func (r *Runtime) standardAPI() *lua.Table {
 }
 
 // standardLoadingAPI adds to t what Redis offers too.
-func (r *Runtime) standardLoadingAPI(t *lua.Table) {
-	s := r.state
-	s.SetField(t, "register_function", s.NewNative("register_function", r.registerFunction))
-	s.SetField(t, "log", s.NewNative("log", r.log))
-	r.setVersions(t)
+func (ld *loader) standardLoadingAPI(t *lua.Table) {
+	s := ld.state
+	s.SetField(t, "register_function", s.NewNative("register_function", ld.registerFunction))
+	s.SetField(t, "log", s.NewNative("log", ld.log))
+	ld.setVersions(t)
 	for i, name := range logLevels {
 		s.SetField(t, name, lua.Int(i))
 	}
@@ -73,80 +73,80 @@ func (r *Runtime) standardLoadingAPI(t *lua.Table) {
 
 // registerFunction is redis.register_function(name, callback), or with named arguments
 // redis.register_function{function_name=, callback=, description=, flags=}.
-func (r *Runtime) registerFunction(c *lua.Call) int {
-	if r.loading == nil {
-		r.throw(c, "ERR redis.register_function can only be called on FUNCTION LOAD command")
+func (ld *loader) registerFunction(c *lua.Call) int {
+	if ld.loading == nil {
+		ld.throw(c, "ERR redis.register_function can only be called on FUNCTION LOAD command")
 	}
-	f := &function{lib: r.loading}
+	f := &function{lib: ld.loading}
 	switch c.N() {
 	case 1:
-		r.namedArguments(c, f)
+		ld.namedArguments(c, f)
 	case 2:
 		name, ok := c.ToBytes(c.Arg(1))
 		if !ok {
-			r.throw(c, "ERR first argument to redis.register_function must be a string")
+			ld.throw(c, "ERR first argument to redis.register_function must be a string")
 		}
 		if f.name, f.callback = string(name), c.Arg(2); !f.callback.IsFunction() {
-			r.throw(c, "ERR second argument to redis.register_function must be a function")
+			ld.throw(c, "ERR second argument to redis.register_function must be a function")
 		}
 	default:
-		r.throw(c, "ERR wrong number of arguments to redis.register_function")
+		ld.throw(c, "ERR wrong number of arguments to redis.register_function")
 	}
 	if !validName(f.name) {
-		r.throw(c, string(errBadName))
+		ld.throw(c, string(errBadName))
 	}
-	if !r.loading.Claim(f.name) {
-		r.throw(c, "ERR Function already exists in the library")
+	if !ld.loading.Claim(f.name) {
+		ld.throw(c, "ERR Function already exists in the library")
 	}
-	r.loading.functions = append(r.loading.functions, f)
+	ld.loading.functions = append(ld.loading.functions, f)
 	return c.Return0()
 }
 
 // namedArguments reads the arguments of redis.register_function{...}.
-func (r *Runtime) namedArguments(c *lua.Call, f *function) {
+func (ld *loader) namedArguments(c *lua.Call, f *function) {
 	if !c.Arg(1).IsTable() {
-		r.throw(c, "ERR calling redis.register_function with a single argument is only applicable to Lua table (representing named arguments).")
+		ld.throw(c, "ERR calling redis.register_function with a single argument is only applicable to Lua table (representing named arguments).")
 	}
 	named := false
 	luaarg.Each(c.Arg(1).Table(), func(k, v lua.Value) {
 		if !k.IsString() {
-			r.throw(c, "ERR unknown argument given to redis.register_function")
+			ld.throw(c, "ERR unknown argument given to redis.register_function")
 		}
 		switch key := k.Str(); {
 		case strings.EqualFold(key, "function_name"):
 			b, ok := c.ToBytes(v)
 			if !ok {
-				r.throw(c, "ERR function_name argument given to redis.register_function must be a string")
+				ld.throw(c, "ERR function_name argument given to redis.register_function must be a string")
 			}
 			f.name, named = string(b), true
 		case strings.EqualFold(key, "description"):
 			b, ok := c.ToBytes(v)
 			if !ok {
-				r.throw(c, "ERR description argument given to redis.register_function must be a string")
+				ld.throw(c, "ERR description argument given to redis.register_function must be a string")
 			}
 			f.description = string(b)
 		case strings.EqualFold(key, "callback"):
 			if !v.IsFunction() {
-				r.throw(c, "ERR callback argument given to redis.register_function must be a function")
+				ld.throw(c, "ERR callback argument given to redis.register_function must be a function")
 			}
 			f.callback = v
 		case strings.EqualFold(key, "flags"):
-			r.readFlags(c, f, v)
+			ld.readFlags(c, f, v)
 		default:
-			r.throw(c, "ERR unknown argument given to redis.register_function")
+			ld.throw(c, "ERR unknown argument given to redis.register_function")
 		}
 	})
 	if !named {
-		r.throw(c, "ERR redis.register_function must get a function name argument")
+		ld.throw(c, "ERR redis.register_function must get a function name argument")
 	}
 	if f.callback.IsNil() {
-		r.throw(c, "ERR redis.register_function must get a callback argument")
+		ld.throw(c, "ERR redis.register_function must get a callback argument")
 	}
 }
 
-func (r *Runtime) readFlags(c *lua.Call, f *function, v lua.Value) {
+func (ld *loader) readFlags(c *lua.Call, f *function, v lua.Value) {
 	if !v.IsTable() {
-		r.throw(c, "ERR flags argument to redis.register_function must be a table representing function flags")
+		ld.throw(c, "ERR flags argument to redis.register_function must be a table representing function flags")
 	}
 	for i := 1; ; i++ {
 		e := v.Table().GetInt(i)
@@ -159,7 +159,7 @@ func (r *Runtime) readFlags(c *lua.Call, f *function, v lua.Value) {
 		}
 		flag, ok := flagNames[name]
 		if !ok {
-			r.throw(c, "ERR unknown flag given")
+			ld.throw(c, "ERR unknown flag given")
 		}
 		if flag&^f.flags != 0 {
 			f.flags |= flag

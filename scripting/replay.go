@@ -66,14 +66,14 @@ func (p *Replay) loadLibraries() error {
 		}
 		return b
 	})
-	r.stored = map[string]string{}
+	r.loader.stored = map[string]string{}
 	for name, source := range p.rec.Libraries {
-		r.stored[name] = string(source)
+		r.loader.stored[name] = string(source)
 	}
-	l := loader{Runtime: r, limits: func(string) loadLimits {
+	l := loadBatch{loader: &r.loader, limits: func(string) loadLimits {
 		return loadLimits{cpu: 5 * time.Second, memory: r.Limits.MaxMemory, source: anySource}
 	}}
-	for _, name := range slices.Sorted(maps.Keys(r.stored)) {
+	for _, name := range slices.Sorted(maps.Keys(r.loader.stored)) {
 		l.load(name)
 	}
 	return l.err
@@ -82,7 +82,7 @@ func (p *Replay) loadLibraries() error {
 func (p *Replay) prepareCall() error {
 	r, rec := p.runtime, &p.rec
 	words := slices.Concat([]rawText{"replay", rawText(rec.Name), rawText(strconv.Itoa(len(rec.Keys)))}, rec.Keys, rec.Args)
-	switch f, cmd := r.function([]byte(rec.Name)), r.customCommand([]byte(rec.Name)); {
+	switch f, cmd := r.loader.function([]byte(rec.Name)), r.loader.customCommand([]byte(rec.Name)); {
 	case rec.Event != nil:
 		return p.prepareEvent()
 	case rec.Script != "":

@@ -78,10 +78,10 @@ func (s *librarySource) Row(name []byte) ([]byte, bool) {
 // LoadRow keeps the source until Loaded. The library may require another one whose row comes later, and the
 // limits may be in later rows too.
 func (s *librarySource) LoadRow(name, value []byte) error {
-	if s.stored == nil {
-		s.stored = map[string]string{}
+	if s.loader.stored == nil {
+		s.loader.stored = map[string]string{}
 	}
-	s.stored[string(name[1:])] = string(value)
+	s.loader.stored[string(name[1:])] = string(value)
 	return nil
 }
 
@@ -103,27 +103,27 @@ func (r *Runtime) Loaded() { r.Changed() }
 // Changed applies the library rows that have been read since its last call. It also reloads their dependents, and retries
 // the quarantined libraries.
 func (r *Runtime) Changed() {
-	if r.stored == nil {
+	if r.loader.stored == nil {
 		return
 	}
-	again := r.libs.dependents(slices.Collect(maps.Keys(r.stored))...)
+	again := r.libs.dependents(slices.Collect(maps.Keys(r.loader.stored))...)
 	for _, lib := range slices.AppendSeq(again, maps.Keys(r.libs.failed)) {
-		if _, ok := r.stored[lib.name]; !ok {
-			r.stored[lib.name] = lib.source
+		if _, ok := r.loader.stored[lib.name]; !ok {
+			r.loader.stored[lib.name] = lib.source
 		}
 	}
 	var meter cputime.Meter
 	meter.Start(r.opt.Env.Nanotime())
 	defer meter.Stop()
-	l := loader{Runtime: r, aside: true, limits: func(string) loadLimits {
-		limits := r.limits().accepted()
+	l := loadBatch{loader: &r.loader, aside: true, limits: func(string) loadLimits {
+		limits := r.loader.limits().accepted()
 		if meter.Exceeds(r.opt.Env.Nanotime(), int64(startTimeout)) {
 			limits.cpu = minTimeout
 		}
 		return limits
 	}}
-	names := slices.Sorted(maps.Keys(r.stored))
-	_ = r.edit(func() error {
+	names := slices.Sorted(maps.Keys(r.loader.stored))
+	_ = r.loader.edit(func() error {
 		for _, name := range names {
 			r.libs.remove(name)
 		}

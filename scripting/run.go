@@ -285,7 +285,7 @@ func (r *Runtime) Abort() {
 	}
 	r.run.meter.Stop()
 	r.run = run{}
-	r.loading, r.resolving = nil, nil
+	r.loading, r.loader.resolving = nil, nil
 	r.keys, r.argv = nil, nil
 	r.argsGlobal = true
 	r.clearArgGlobals()
@@ -324,7 +324,7 @@ func (r *Runtime) scriptError(msg string, e *lua.Error) error {
 	}
 	if stack := e.Stack(); len(stack) > 0 && stack[0].Source == libraryChunk {
 		own := r.callee().lib
-		if f := r.function([]byte(r.run.name)); own == nil && r.run.function && f != nil { // as in a debug session
+		if f := r.loader.function([]byte(r.run.name)); own == nil && r.run.function && f != nil { // as in a debug session
 			own = f.lib
 		}
 		name := r.errors.libraryOf(stack[0].Proto)
@@ -335,7 +335,7 @@ func (r *Runtime) scriptError(msg string, e *lua.Error) error {
 			origin = lib.origin(e.Trace.Line)
 		}
 	}
-	if s != nil && e.Trace.Line > 0 && r.identify(s).name != "" && r.bundled.scripts[s.sha] == nil {
+	if s != nil && e.Trace.Line > 0 && r.identify(s).name != "" && r.loader.bundled.scripts[s.sha] == nil {
 		msg += " (script " + s.identity.name + ")"
 	}
 	if origin.Line > 0 && origin != (luasource.Place{Line: e.Trace.Line}) {
@@ -361,11 +361,11 @@ func oneLine(s string) string {
 }
 
 // hook makes the debug session or the profile, if there is one, hear of the lines of p.
-func (r *Runtime) hook(p *lua.Proto) {
-	if d := r.session; d != nil {
-		r.state.HookLines(p, d.newLine)
-	} else if r.run.measured.profile != nil {
-		r.measureLines(p)
+func (vm *interpreter) hook(p *lua.Proto) {
+	if d := vm.session; d != nil {
+		vm.state.HookLines(p, d.newLine)
+	} else if vm.run.measured.profile != nil {
+		vm.measureLines(p)
 	}
 }
 
@@ -387,12 +387,12 @@ func (r *Runtime) callee() (c callee) {
 	name := []byte(u.name)
 	if !u.function {
 		c.script = r.script(name)
-	} else if cmd := r.customCommand(name); cmd != nil && cmd.spec.Name == u.caller.Spec.Name {
+	} else if cmd := r.loader.customCommand(name); cmd != nil && cmd.spec.Name == u.caller.Spec.Name {
 		c.lib, c.command, c.args = cmd.lib, true, u.args[1:]
 		refs, _ := cmd.spec.KeyRefs(nil, u.args)
 		c.keys, _ = cmd.splitArgs(u.args, refs)
 		return c
-	} else if f := r.function(name); f != nil && f.stats == u.stats {
+	} else if f := r.loader.function(name); f != nil && f.stats == u.stats {
 		c.lib = f.lib
 	} else {
 		return c

@@ -118,6 +118,7 @@ type Runtime struct {
 	AnyCommand bool
 
 	interpreter
+	loader    loader
 	modules   modules
 	callbacks callbacks
 	debug     debugger
@@ -125,16 +126,8 @@ type Runtime struct {
 
 	scripts      *cache
 	names        scriptNames
-	libs         *libraries                // never replaced: the parts above keep the pointer
-	registered   map[string]*customCommand // in the command table; differs from libs.commands during an edit
-	resolving    *libraries                // in which redis.require finds others while a library is loading
-	stored       map[string]string         // sources of libraries by name that are yet to be loaded
-	halted       []string                  // libraries whose loading waits for one that they require
+	libs         *libraries // the loader's
 	refs         []command.KeyRef
-	bundled      bundled
-	unread       func() Bundle // gives bundled when something first needs it; nil afterwards
-	bundleSource func() Bundle // unread, for other runtimes
-	loadEnv      *lua.Table    // the globals of a library's own code
 	suspended    []*suspendedRun
 	numSuspended int  // how many of suspended are in use
 	covering     bool // SCRIPT COVERAGE is on
@@ -151,8 +144,7 @@ type Runtime struct {
 
 // New returns a runtime. Commands declares its commands.
 func New(o Options) *Runtime {
-	r := &Runtime{Limits: DefaultLimits(), interpreter: interpreter{opt: o, state: lua.New()}, scripts: newCache(), libs: newLibraries(),
-		registered: map[string]*customCommand{}}
+	r := &Runtime{Limits: DefaultLimits(), interpreter: interpreter{opt: o, state: lua.New()}, scripts: newCache(), libs: newLibraries()}
 	r.onSlice, r.onResult = r.slice, r.deliver
 	o.Env.Unmetered, o.KS.OnRestInTriggers = r.unmetered, r.stopOvertime
 	if o.OnLap != nil {
@@ -171,12 +163,14 @@ func New(o Options) *Runtime {
 	r.values.intern(r.state)
 	r.errorHandler = r.state.NewNative("error", r.errorText)
 	vm := &r.interpreter
-	r.modules.init(vm, r, r.libs, r.errorHandler)
+	r.loader = loader{interpreter: vm, host: r, settings: &r.Limits, modules: &r.modules, callbacks: &r.callbacks, afford: r.afford,
+		libs: r.libs, registered: map[string]*customCommand{}}
+	r.modules.init(vm, r, &r.loader, r.errorHandler)
 	r.callbacks.init(vm, r, r.libs, &r.viewer)
-	r.debug = debugger{interpreter: vm, host: r, limits: &r.Limits}
-	r.errors = errorLog{interpreter: vm, host: r, libs: r.libs, bundled: &r.bundled}
+	r.debug = debugger{interpreter: vm, host: r, loader: &r.loader, limits: &r.Limits}
+	r.errors = errorLog{interpreter: vm, host: r, loader: &r.loader}
 	r.openRedis()
-	r.openLoading()
+	r.loader.openLoading()
 	o.KS.RegisterRows(scriptRows, (*scriptSource)(r))
 	r.names.bySHA = map[string]deployment{}
 	o.KS.RegisterRows(namedrow.ScriptName, &r.names)

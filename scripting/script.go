@@ -108,9 +108,9 @@ func (r *Runtime) keepScript(s *script) {
 	}
 }
 
-func (r *Runtime) tellLoaded(name, source string) {
-	if r.opt.Loaded != nil {
-		r.opt.Loaded(name, source)
+func (vm *interpreter) tellLoaded(name, source string) {
+	if vm.opt.Loaded != nil {
+		vm.opt.Loaded(name, source)
 	}
 }
 
@@ -143,9 +143,9 @@ func (r *Runtime) scriptShow(c *command.Ctx) error {
 		return command.Error("NOPERM Another user has sent this script with EVAL: showing it needs permission to read all keys")
 	} else if s != nil {
 		c.Reply.BulkString(s.source)
-	} else if f := r.measured(c.Args[2]); f != nil {
+	} else if f := r.loader.measured(c.Args[2]); f != nil {
 		c.Reply.BulkString(f.lib.source)
-	} else if cmd := r.customCommand(c.Args[2]); cmd != nil {
+	} else if cmd := r.loader.customCommand(c.Args[2]); cmd != nil {
 		c.Reply.BulkString(cmd.lib.source)
 	} else {
 		return command.ErrNoScript

@@ -13,16 +13,16 @@ import (
 
 // export is redis.export(table). redis.require gives this table to other libraries and to scripts. A library
 // calls it once, while it is loaded. The table becomes read-only, with every table in it.
-func (r *Runtime) export(c *lua.Call) int {
+func (ld *loader) export(c *lua.Call) int {
 	switch {
-	case r.loading == nil:
-		r.throw(c, "ERR redis.export can only be called on FUNCTION LOAD command")
+	case ld.loading == nil:
+		ld.throw(c, "ERR redis.export can only be called on FUNCTION LOAD command")
 	case c.N() != 1 || !c.Arg(1).IsTable():
-		r.throw(c, "ERR redis.export takes one table")
-	case !r.loading.exports.IsNil():
-		r.throw(c, "ERR redis.export was called twice")
+		ld.throw(c, "ERR redis.export takes one table")
+	case !ld.loading.exports.IsNil():
+		ld.throw(c, "ERR redis.export was called twice")
 	}
-	r.loading.exports = c.Arg(1)
+	ld.loading.exports = c.Arg(1)
 	return c.Return0()
 }
 
@@ -30,58 +30,58 @@ func (r *Runtime) export(c *lua.Call) int {
 //
 // A library that requires another one depends on it: it is loaded anew when the other is replaced, and the
 // other cannot be deleted before it.
-func (r *Runtime) require(c *lua.Call) int {
+func (ld *loader) require(c *lua.Call) int {
 	if c.N() != 1 || !c.Arg(1).IsString() {
-		r.throw(c, "ERR redis.require takes the name of a library")
+		ld.throw(c, "ERR redis.require takes the name of a library")
 	}
 	name := c.Arg(1).Str()
-	r.tapeRequire(name)
-	libs := r.libs
-	if r.loading != nil {
-		if name == r.loading.name {
-			r.throw(c, "ERR Library '"+name+"' requires itself")
+	ld.tapeRequire(name)
+	libs := ld.libs
+	if ld.loading != nil {
+		if name == ld.loading.name {
+			ld.throw(c, "ERR Library '"+name+"' requires itself")
 		}
-		libs = r.resolving
+		libs = ld.resolving
 	}
 	lib := libs.byName[name]
 	needed := func() { // noted even if it is missing: this library loads anew when it comes
-		if r.loading != nil && !slices.Contains(r.loading.needs, name) {
-			r.loading.needs = append(r.loading.needs, name)
+		if ld.loading != nil && !slices.Contains(ld.loading.needs, name) {
+			ld.loading.needs = append(ld.loading.needs, name)
 		}
 	}
-	if lib == nil && r.stored[name] == "" && !slices.Contains(r.halted, name) || lib != nil && lib.failed == nil && lib.exports.IsNil() {
-		if b := r.bundledLibrary(name); b != nil {
-			if err := r.openLibrary(b, c); err != nil {
-				r.throw(c, err.Error())
+	if lib == nil && ld.stored[name] == "" && !slices.Contains(ld.halted, name) || lib != nil && lib.failed == nil && lib.exports.IsNil() {
+		if b := ld.bundledLibrary(name); b != nil {
+			if err := ld.openLibrary(b, c); err != nil {
+				ld.throw(c, err.Error())
 			}
 			lib = b
 		}
 	}
 	switch {
-	case lib == nil && slices.Contains(r.halted, name):
-		r.throw(c, "ERR Libraries '"+name+"' and '"+r.loading.name+"' require each other")
-	case lib == nil && r.stored[name] != "":
+	case lib == nil && slices.Contains(ld.halted, name):
+		ld.throw(c, "ERR Libraries '"+name+"' and '"+ld.loading.name+"' require each other")
+	case lib == nil && ld.stored[name] != "":
 		needed()
 		c.State().Stop(errLater)
 	case lib == nil:
 		needed()
-		r.throw(c, "ERR Library '"+name+"' not found")
+		ld.throw(c, "ERR Library '"+name+"' not found")
 	case lib.failed != nil:
 		needed()
-		r.throw(c, "ERR Library '"+name+"' is quarantined: "+strings.TrimPrefix(lib.failed.Error(), "ERR "))
+		ld.throw(c, "ERR Library '"+name+"' is quarantined: "+strings.TrimPrefix(lib.failed.Error(), "ERR "))
 	case lib.exports.IsNil() && len(lib.commands) == 0:
-		r.throw(c, "ERR Library '"+name+"' exports nothing")
-	case r.loading != nil && slices.Contains(libs.dependents(r.loading.name), lib):
-		r.throw(c, "ERR Libraries '"+name+"' and '"+r.loading.name+"' require each other")
+		ld.throw(c, "ERR Library '"+name+"' exports nothing")
+	case ld.loading != nil && slices.Contains(libs.dependents(ld.loading.name), lib):
+		ld.throw(c, "ERR Libraries '"+name+"' and '"+ld.loading.name+"' require each other")
 	}
 	needed()
-	if err := r.libs.mayUse(&r.run, lib); err != nil {
-		r.throw(c, err.Error())
+	if err := ld.libs.mayUse(&ld.run, lib); err != nil {
+		ld.throw(c, err.Error())
 	}
-	if lib.keeps && r.run.active {
-		r.runOnce()
+	if lib.keeps && ld.run.active {
+		ld.runOnce()
 	}
-	r.keepAlive() // the library's functions may keep their arguments
+	ld.keepAlive() // the library's functions may keep their arguments
 	return c.Return1(lib.exports)
 }
 

@@ -168,9 +168,9 @@ func (r *Runtime) scriptStats(c *command.Ctx) error {
 			for _, s := range versions {
 				all = append(all, named{s.sha, &s.stats})
 			}
-		} else if f := r.measured(args[0]); f != nil {
+		} else if f := r.loader.measured(args[0]); f != nil {
 			all = append(all, named{f.name, f.stats})
-		} else if cmd := r.customCommand(args[0]); cmd != nil {
+		} else if cmd := r.loader.customCommand(args[0]); cmd != nil {
 			all = append(all, named{cmd.name, cmd.stats})
 		} else {
 			return errNoCode
@@ -190,12 +190,12 @@ func (r *Runtime) scriptStats(c *command.Ctx) error {
 				all = append(all, named{name, cmd.stats})
 			}
 		}
-		for sha, s := range r.bundle().scripts {
+		for sha, s := range r.loader.bundle().scripts {
 			if s.stats.usage.Calls > 0 && r.scripts.bySHA[sha] == nil {
 				all = append(all, named{sha, &s.stats})
 			}
 		}
-		for name, f := range r.bundle().functions {
+		for name, f := range r.loader.bundle().functions {
 			if f.stats.usage.Calls > 0 && r.libs.functions[name] == nil && r.libs.callbacks[name] == nil {
 				all = append(all, named{f.name, f.stats})
 			}
@@ -352,11 +352,11 @@ func (r *Runtime) seesSource(c *command.Ctx, s *script) bool {
 }
 
 // measured finds a callback or function for statistics and profiles.
-func (r *Runtime) measured(name []byte) *function {
-	if f := r.libs.callbacks[strings.ToLower(string(name))]; f != nil {
+func (ld *loader) measured(name []byte) *function {
+	if f := ld.libs.callbacks[strings.ToLower(string(name))]; f != nil {
 		return f
 	}
-	return r.function(name)
+	return ld.function(name)
 }
 
 // userOf returns the name of the user of a call, or "".

@@ -175,17 +175,17 @@ func (v *version) counters(function string) *stats {
 }
 
 // functionVersions lists the kept versions of a library, the newest first. FUNCTION VERSIONS library [WITHCODE]
-func (r *Runtime) functionVersions(c *command.Ctx) error {
+func (ld *loader) functionVersions(c *command.Ctx) error {
 	withCode := len(c.Args) == 4
 	if len(c.Args) > 4 || withCode && !c.Is(3, "withcode") {
 		return badSubcommand(c)
 	}
-	list := slices.Clone(r.libs.versions[string(c.Args[2])])
+	list := slices.Clone(ld.libs.versions[string(c.Args[2])])
 	if len(list) == 0 {
 		return errNoLibrary
 	}
 	current := 0
-	if r.libs.byName[string(c.Args[2])] != nil {
+	if ld.libs.byName[string(c.Args[2])] != nil {
 		current = list[len(list)-1].number
 	}
 	slices.SortFunc(list, func(a, b *version) int { return b.number - a.number })
@@ -229,12 +229,12 @@ func (v *version) reply(out command.Reply, current, withCode bool) {
 
 // functionRollback makes an earlier version of a library current, and replies its number. Without a number it is the
 // version before the current one, or the last one of a deleted library. FUNCTION ROLLBACK library [version]
-func (r *Runtime) functionRollback(c *command.Ctx) error {
+func (ld *loader) functionRollback(c *command.Ctx) error {
 	if len(c.Args) > 4 {
 		return badSubcommand(c)
 	}
 	name := string(c.Args[2])
-	current := r.libs.version(name)
+	current := ld.libs.version(name)
 	if current == nil {
 		return errNoLibrary
 	}
@@ -245,21 +245,21 @@ func (r *Runtime) functionRollback(c *command.Ctx) error {
 		if err != nil {
 			return err
 		}
-		if target = r.libs.numbered(name, int(number)); target == nil {
+		if target = ld.libs.numbered(name, int(number)); target == nil {
 			return command.Error("ERR Version " + strconv.FormatInt(number, 10) + " of library '" + name +
 				"' is not kept, see FUNCTION VERSIONS")
 		}
-	case r.distributed():
+	case ld.host.distributed():
 		return command.Error("ERR With several shards, FUNCTION ROLLBACK needs the version, see FUNCTION VERSIONS")
-	case r.libs.byName[name] == nil: // it was deleted
+	case ld.libs.byName[name] == nil: // it was deleted
 	case current.before == 0:
 		return command.Error("ERR Library '" + name + "' had no version before " + strconv.Itoa(current.number))
 	default:
-		if target = r.libs.numbered(name, current.before); target == nil {
+		if target = ld.libs.numbered(name, current.before); target == nil {
 			return command.Error("ERR Version " + strconv.Itoa(current.before) + " of library '" + name + "' is no longer retained")
 		}
 	}
-	err := r.editDurably(func() ([]string, error) { return r.addLibraries([]string{target.source}, true) })
+	err := ld.editDurably(func() ([]string, error) { return ld.addLibraries([]string{target.source}, true) })
 	if err != nil {
 		return err
 	}

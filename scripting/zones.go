@@ -33,12 +33,12 @@ func (r *Runtime) LoadedZones() map[string]string {
 
 // ZonesChanged announces that Options.Zones has other data. The next call of Changed loads the affected libraries again.
 func (r *Runtime) ZonesChanged() {
-	if r.stored == nil {
-		r.stored = map[string]string{}
+	if r.loader.stored == nil {
+		r.loader.stored = map[string]string{}
 	}
 	for name, lib := range r.libs.byName {
-		if _, replaced := r.stored[name]; !replaced && len(lib.zones) > 0 {
-			r.stored[name] = lib.source
+		if _, replaced := r.loader.stored[name]; !replaced && len(lib.zones) > 0 {
+			r.loader.stored[name] = lib.source
 		}
 	}
 }
