@@ -29,6 +29,7 @@ type archiving struct {
 	store     *Store
 	diskError *error
 	unit      func(func()) bool
+	config    *config.Table
 
 	next   int64 // uptime
 	sample sample
@@ -185,9 +186,9 @@ func (a *archiving) info(b *strings.Builder) {
 		"archive_last_error", strings.Join(strings.Fields(s.Error), " "))
 }
 
-// applyArchiveURL refuses a URL that nothing would write to.
-func (s *Server) applyArchiveURL() error {
-	if s.config.Archive.URL != "" && s.opts.Archive == nil {
+// applyURL refuses a URL that nothing would write to.
+func (a *archiving) applyURL() error {
+	if a.config.Archive.URL != "" && a.to == nil {
 		return config.Error("an embedded server cannot archive: use evald serve")
 	}
 	return nil

@@ -37,10 +37,20 @@ type wait struct {
 
 // waits are all parked commands.
 type waits struct {
-	clock   *clock.Clock
-	stats   *stats.Counters
-	clients *clients
-	inbox   *inbox
+	clock     *clock.Clock
+	stats     *stats.Counters
+	clients   *clients
+	inbox     *inbox
+	ks        *engine.Keyspace
+	env       *command.Env
+	callbacks *callbackHost
+	ending    *ending
+	member    *member
+	paused    *pauser
+	running   *running
+	contain   func(c *conn, x *command.Ctx, db *engine.DB, from int, units uint64)
+	endUnit   func(c *conn, from int)
+	ownUnit   func(f func()) (ok bool)
 
 	awaited map[string]*awaitedKey
 	ready   []string        // keys that have changed, in order
@@ -188,9 +198,8 @@ func (t *waits) flushed(db int) {
 	}
 }
 
-// serveWaits runs the parked commands whose keys have changed, until no change is left to serve.
-func (s *Server) serveWaits() {
-	t := &s.waits
+// serve runs the parked commands whose keys have changed, until no change is left to serve.
+func (t *waits) serve() {
 	if t.serving {
 		return // an outer call is serving, and goes on with the new keys
 	}
@@ -200,40 +209,40 @@ func (s *Server) serveWaits() {
 		t.ready = t.ready[:copy(t.ready, t.ready[1:])]
 		delete(t.isReady, name)
 		if k := t.awaited[name]; k != nil {
-			s.serveKey(k)
+			t.serveKey(k)
 		}
 	}
 	t.serving = false
 }
 
 // rerun runs a parked command again.
-func (s *Server) rerun(w *wait) {
+func (t *waits) rerun(w *wait) {
 	c := w.c
 	from := len(c.out.Buf)
-	x := &s.waits.ctx
+	x := &t.ctx
 	x.DB, x.Client, x.Spec, x.Args, x.Reply, x.Mode = w.db, c, w.spec, w.args, &c.out, command.Rerun
 	w.again = false
-	outer := s.running.client
-	s.running.client = c
-	s.rerunUnit(w, x, from)
-	s.running.client = outer
-	s.clients.wrote(c)
+	outer := t.running.client
+	t.running.client = c
+	t.rerunUnit(w, x, from)
+	t.running.client = outer
+	t.clients.wrote(c)
 }
 
 // rerunUnit runs the command as a unit. The wait ends unless the command must go on waiting.
-func (s *Server) rerunUnit(w *wait, x *command.Ctx, from int) {
-	defer s.contain(w.c, x, w.c.db, from, s.running.units)
-	s.running.replyAt = from
-	s.ks.Begin(true)
-	s.ks.RunOnce() // only the end of a script would wake it again
+func (t *waits) rerunUnit(w *wait, x *command.Ctx, from int) {
+	defer t.contain(w.c, x, w.c.db, from, t.running.units)
+	t.running.replyAt = from
+	t.ks.Begin(true)
+	t.ks.RunOnce() // only the end of a script would wake it again
 	command.Call(x)
-	if s.ks.Watched {
-		s.callbacks.fire(w.c, x.Spec, w.c.db)
+	if t.ks.Watched {
+		t.callbacks.fire(w.c, x.Spec, w.c.db)
 	}
 	if !w.again {
-		s.waits.unblock(w.c)
+		t.unblock(w.c)
 	}
-	s.endUnit(w.c, from)
+	t.endUnit(w.c, from)
 }
 
 // unblock ends a wait and lets the client's next commands run.

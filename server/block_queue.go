@@ -114,8 +114,8 @@ func (k *awaitedKey) oldest() (found *waitQueue) {
 }
 
 // serveKey runs the commands that a change of the key may serve, in the order of their arrival.
-func (s *Server) serveKey(k *awaitedKey) {
-	db, key := s.ks.DB(int(k.name[0])), []byte(k.name[1:])
+func (t *waits) serveKey(k *awaitedKey) {
+	db, key := t.ks.DB(int(k.name[0])), []byte(k.name[1:])
 	for _, q := range k.queues {
 		q.cursor = q.first
 	}
@@ -128,7 +128,7 @@ func (s *Server) serveKey(k *awaitedKey) {
 		case q.fifo != nil && w.blocked > k.changed: // it has already seen this change
 			q.cursor = nil
 		default:
-			s.rerun(w)
+			t.rerun(w)
 			if q.fifo != nil && w.c.wait == w {
 				q.cursor = nil
 			}

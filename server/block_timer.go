@@ -60,47 +60,46 @@ func (h *waitTimers) Pop() any {
 const retryBudget = 1_000_000
 
 // retryPhase runs the parked commands that have asked for it. It precedes the timeouts, so a retry wins if both are due.
-func (s *Server) retryPhase() phase {
-	return phase{in: ordinary | nested, step: s.retryWaits, deadline: s.retryDeadline}
+func (t *waits) retryPhase() phase {
+	return phase{in: ordinary | nested, step: t.retry, deadline: t.retryDeadline}
 }
 
 // mayRetry reports whether there are retries, and they may run. No admitted write has caused them, so they must observe
 // pauses and slot handovers themselves.
-func (s *Server) mayRetry() bool {
-	return len(s.waits.retries) > 0 && !s.waits.serving && s.paused.until == 0 && s.member.handover == nil && !s.ks.Frozen() &&
-		!s.env.Loading && !s.ending.stopped
+func (t *waits) mayRetry() bool {
+	return len(t.retries) > 0 && !t.serving && t.paused.until == 0 && t.member.handover == nil && !t.ks.Frozen() &&
+		!t.env.Loading && !t.ending.stopped
 }
 
-func (s *Server) retryDeadline() int64 {
-	if !s.mayRetry() {
+func (t *waits) retryDeadline() int64 {
+	if !t.mayRetry() {
 		return never
 	}
-	return s.clock.Uptime + max(0, s.waits.retries[0].at-s.clock.Millis)
+	return t.clock.Uptime + max(0, t.retries[0].at-t.clock.Millis)
 }
 
-func (s *Server) retryWaits() {
-	t := &s.waits
-	if !t.retries.due(s.clock.Millis) {
+func (t *waits) retry() {
+	if !t.retries.due(t.clock.Millis) {
 		return
 	}
-	for end := s.env.Nanotime() + retryBudget; s.mayRetry() && t.retries.due(s.clock.Millis) && s.env.Nanotime() < end; {
+	for end := t.env.Nanotime() + retryBudget; t.mayRetry() && t.retries.due(t.clock.Millis) && t.env.Nanotime() < end; {
 		w := t.retries[0].wait
 		// This timer remains if the command does not run to its end.
-		t.retries.set(&w.retry, s.clock.Millis+1)
-		if slices.ContainsFunc(w.keys, func(name string) bool { return !s.ks.Serves([]byte(name[1:])) }) {
+		t.retries.set(&w.retry, t.clock.Millis+1)
+		if slices.ContainsFunc(w.keys, func(name string) bool { return !t.ks.Serves([]byte(name[1:])) }) {
 			continue // SlotsChanged is about to redirect it
 		}
-		s.env.Mark, t.serving = 0, true
-		s.rerun(w)
+		t.env.Mark, t.serving = 0, true
+		t.rerun(w)
 		t.serving = false
-		if !w.again && len(w.keys) > 0 && s.ks.HasSuspended() {
+		if !w.again && len(w.keys) > 0 && t.ks.HasSuspended() {
 			t.retries.set(&w.retry, 0) // after a conflict, scriptEnded marks its keys as changed
 		}
 		if len(t.ready) > 0 {
-			s.ownUnit(func() {}) // the end of a unit serves the keys that it has changed
+			t.ownUnit(func() {}) // the end of a unit serves the keys that it has changed
 		}
 	}
-	s.env.Mark = 0
+	t.env.Mark = 0
 }
 
 // nextTimedEvent returns when the time alone may next run a callback or end a wait, in unix ms, or 0.
@@ -109,7 +108,7 @@ func (s *Server) nextTimedEvent() int64 {
 	if s.waits.count == 0 {
 		return next
 	}
-	left := min(s.retryDeadline(), dueAt(s.waits.nextDeadline()), s.expiryDeadline()) - s.clock.Uptime
+	left := min(s.waits.retryDeadline(), dueAt(s.waits.nextDeadline()), s.expiryDeadline()) - s.clock.Uptime
 	if left > math.MaxInt64/1_000_000-s.clock.Millis { // the clock cannot get there
 		return next
 	}

@@ -77,10 +77,9 @@ func (s *Server) awaitStore() error {
 
 // tendConnections is the part of the housekeeping that needs no store. The wait may last until an operator adds the node.
 func (s *Server) tendConnections() {
-	if s.clock.Uptime < s.nextCron {
+	if !s.housekeeping.due() {
 		return
 	}
-	s.nextCron = s.clock.Uptime + cronInterval
 	s.listeners.Resume()
 	s.tls.endOldHandshakes()
 	s.clients.cron()

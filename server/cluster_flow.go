@@ -47,6 +47,7 @@ type backpressure struct {
 	commits *commits
 	delays  *delays
 	specs   *special
+	config  *config.Table
 
 	store   linkedStore // nil: writes never wait
 	waiting []*conn     // in the order of their arrival
@@ -137,12 +138,12 @@ func (l *clients) paceInput(c *conn) {
 }
 
 // applyClusterTuning passes the parameters of Raft and the transport on.
-func (s *Server) applyClusterTuning() error {
-	if rate := s.config.SnapshotRate; rate != 0 && rate < minSnapshotRate {
+func (b *backpressure) applyClusterTuning() error {
+	if rate := b.config.SnapshotRate; rate != 0 && rate < minSnapshotRate {
 		return config.Error("argument must be 0 or at least 64kb")
 	}
-	if store := s.flow.store; store != nil {
-		store.Tune(time.Duration(s.config.ElectionTimeout)*time.Millisecond, int64(s.config.SnapshotRate))
+	if store := b.store; store != nil {
+		store.Tune(time.Duration(b.config.ElectionTimeout)*time.Millisecond, int64(b.config.SnapshotRate))
 	}
 	return nil
 }

@@ -121,9 +121,9 @@ func (s *Server) releaseClient(c *conn, clean bool) {
 		s.clients.close(c)
 	case c.wait != nil && c.wait.anyLead, c.actsFor != 0:
 	case c.origin.node != 0 && c.portable() && c.wait != nil:
-		s.handBack(c, c.wait.args)
+		s.peers.handBack(c, c.wait.args)
 	case c.origin.node != 0 && c.portable():
-		s.handBack(c, c.paused)
+		s.peers.handBack(c, c.paused)
 	case c.flags&relayed != 0: // its follower takes it to the new leader when it reconnects
 		c.paused, c.flags = nil, c.flags&^isPaused|closeAfter
 		s.clients.wrote(c)

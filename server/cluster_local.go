@@ -46,24 +46,24 @@ func (m *member) standIns() (list []*conn) {
 	return list
 }
 
-// listedClients returns, in a new slice, all clients of this node.
-func (s *Server) listedClients() []*conn {
-	own := slices.DeleteFunc(slices.Clone(s.clients.all), func(c *conn) bool { return c.actsFor != 0 })
-	return append(own, s.member.standIns()...)
+// listed returns, in a new slice, all clients of this node.
+func (cc *connectionCommands) listed() []*conn {
+	own := slices.DeleteFunc(slices.Clone(cc.clients.all), func(c *conn) bool { return c.actsFor != 0 })
+	return append(own, cc.member.standIns()...)
 }
 
 // routeNodeCommand deals with a NodeLocal command that must not run here and now, and reports whether it has.
-func (s *Server) routeNodeCommand(c *conn, x *command.Ctx) bool {
-	if c.origin.node != 0 && c.origin.node != s.member.view.Self && !c.origin.wantsLeader {
-		return s.returnToOrigin(c, x)
+func (p *peers) routeNodeCommand(c *conn, x *command.Ctx) bool {
+	if c.origin.node != 0 && c.origin.node != p.member.view.Self && !c.origin.wantsLeader {
+		return p.returnToOrigin(c, x)
 	}
-	if c.actsFor != 0 && !s.member.leads && c.confirmation() != nil { // the client must see its own changes, as after CONFIG SET
-		s.router.confirm(c, x.Args)
+	if c.actsFor != 0 && !p.member.leads && c.confirmation() != nil { // the client must see its own changes, as after CONFIG SET
+		p.router.confirm(c, x.Args)
 		return true
 	}
-	lists := x.Spec == s.specs.clientList || x.Spec == s.specs.clientKill
-	if lists && x.Mode == command.FromClient && !c.refreshed && !s.member.leads && s.member.relays.Len() > 0 && s.busy.depth == 0 {
-		s.refreshStandIns(c, x.Args)
+	lists := x.Spec == p.specs.clientList || x.Spec == p.specs.clientKill
+	if lists && x.Mode == command.FromClient && !c.refreshed && !p.member.leads && p.member.relays.Len() > 0 && p.busy.depth == 0 {
+		p.refreshStandIns(c, x.Args)
 		return true
 	}
 	c.refreshed = false
@@ -71,9 +71,9 @@ func (s *Server) routeNodeCommand(c *conn, x *command.Ctx) bool {
 }
 
 // returnToOrigin lets the follower of a proxied client run a command. It returns false if the command is for all nodes after all.
-func (s *Server) returnToOrigin(c *conn, x *command.Ctx) bool {
+func (p *peers) returnToOrigin(c *conn, x *command.Ctx) bool {
 	var err error
-	switch own, shared := s.router.parameterScopes(x); {
+	switch own, shared := p.router.parameterScopes(x); {
 	case shared && !own:
 		return false
 	case shared:
@@ -83,28 +83,28 @@ func (s *Server) returnToOrigin(c *conn, x *command.Ctx) bool {
 	case x.Mode != command.FromClient:
 		err = command.Error("ERR " + strings.ToUpper(x.Spec.FullName()) + " concerns one node, and this transaction runs on the leader: " +
 			"send it outside MULTI, or connect to the leader")
-	case s.busy.depth > 0:
-		err = s.busy.refusal
+	case p.busy.depth > 0:
+		err = p.busy.refusal
 	case len(c.holds) > 0: // its earlier writes come first
-		s.flow.delay(c, x.Args, untilOwnCommit)
+		p.flow.delay(c, x.Args, untilOwnCommit)
 		return true
 	}
 	if err != nil {
 		x.Spec.Usage().Rejected++
-		s.reject(c, x.Spec, err.Error())
+		p.reject(c, x.Spec, err.Error())
 		return true
 	}
 	request := appendCall(nil, []byte("FOR"), decimal(c.origin.id))
 	request = appendCall(appendCall(request, introduction(c)...), x.Args...)
-	store, node := s.member.store, c.origin.node
-	s.replyLater(c, x, func() (answer []byte, err error) {
+	store, node := p.member.store, c.origin.node
+	p.replyLater(c, x, func() (answer []byte, err error) {
 		nc, err := store.Dial(node)
 		if err == nil {
 			defer nc.Close()
 			answer, err = forward.Exchange(nc, request) // without a deadline: SAVE takes long, and a silent node is noticed
 		}
 		if err != nil { // the follower has gone, as after SHUTDOWN
-			s.inbox.post(func() { s.clients.close(c) })
+			p.inbox.post(func() { p.clients.close(c) })
 		}
 		return answer, err
 	})
@@ -122,27 +122,27 @@ func (m *member) actFor(c *conn) {
 
 // refreshStandIns postpones a command until the leader has described this node's proxied clients. If it does not, their last known state
 // serves.
-func (s *Server) refreshStandIns(c *conn, args [][]byte) {
+func (p *peers) refreshStandIns(c *conn, args [][]byte) {
 	c.postpone(args)
-	store, view, timeout := s.member.store, s.member.view, s.member.askTimeout()
+	store, view, timeout := p.member.store, p.member.view, p.member.askTimeout()
 	go func() {
-		answer, _ := s.ask(store, view.Leader, appendCall(nil, []byte("PROXIED"), decimal(view.Self)), timeout)
+		answer, _ := p.ask(store, view.Leader, appendCall(nil, []byte("PROXIED"), decimal(view.Self)), timeout)
 		values, _ := reply.Parse(answer)
-		s.inbox.post(func() {
+		p.inbox.post(func() {
 			if len(values) == 1 {
-				s.updateStandIns(values[0].Elems)
+				p.updateStandIns(values[0].Elems)
 			}
 			if c.flags&isPaused != 0 {
 				c.refreshed = true
-				s.clients.resumeLater(c)
+				p.clients.resumeLater(c)
 			}
 		})
 	}()
 }
 
 // describeProxied replies the origin's ID and the line of CLIENT LIST for each client that a node proxies.
-func (s *Server) describeProxied(c *conn, node uint64) {
-	list := slices.DeleteFunc(slices.Clone(s.clients.all), func(other *conn) bool { return other.origin.node != node })
+func (p *peers) describeProxied(c *conn, node uint64) {
+	list := slices.DeleteFunc(slices.Clone(p.clients.all), func(other *conn) bool { return other.origin.node != node })
 	c.out.Array(2 * len(list))
 	for _, other := range list {
 		c.out.Bulk(decimal(other.origin.id))
@@ -150,12 +150,12 @@ func (s *Server) describeProxied(c *conn, node uint64) {
 	}
 }
 
-func (s *Server) updateStandIns(described []reply.Value) {
+func (p *peers) updateStandIns(described []reply.Value) {
 	lines := map[string]string{}
 	for i := 0; i+1 < len(described); i += 2 {
 		lines[described[i].Text] = described[i+1].Text
 	}
-	for _, c := range s.member.standIns() {
+	for _, c := range p.member.standIns() {
 		line := lines[strconv.FormatUint(c.id, 10)]
 		c.proxied.line = line
 		for field := range strings.FieldsSeq(line) {
@@ -170,11 +170,11 @@ func (s *Server) updateStandIns(described []reply.Value) {
 			case name == "flags":
 				c.proxied.flags = value
 			case name == "user":
-				c.user = s.acl.users[value]
+				c.user = p.acl.users[value]
 			case name == "idle":
-				c.active = s.clock.Uptime - int64(n)*1000
-			case name == "db" && n >= 0 && n < s.ks.Databases():
-				c.db = s.ks.DB(n)
+				c.active = p.clock.Uptime - int64(n)*1000
+			case name == "db" && n >= 0 && n < p.ks.Databases():
+				c.db = p.ks.DB(n)
 			}
 		}
 	}

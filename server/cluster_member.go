@@ -28,7 +28,6 @@ type member struct {
 	following
 	memoryWarning clock.Limiter
 
-	placeAt    int64            // uptime before which leadership is not passed to a preferred node
 	lastLeader uint64           // the newest that was known
 	handover   *handover        // nil: none is under way
 	relays     proxy.Set[*conn] // of clients that only the leader can serve, each with its stand-in
@@ -44,12 +43,12 @@ func (s *Server) joinCluster() {
 		return
 	}
 	s.member.store, s.member.view, s.member.links = store, store.View(), map[uint64]*conn{}
-	s.member.relays.Dial = func(node uint64) (net.Conn, error) { return s.dialNode(store, node) }
+	s.member.relays.Dial = func(node uint64) (net.Conn, error) { return s.peers.dialNode(store, node) }
 	s.flow.store, _ = store.(linkedStore)
-	_ = s.applyClusterTuning() // applyAll reports a bad value
+	_ = s.flow.applyClusterTuning() // applyAll reports a bad value
 	// A proxied client keeps its ID at the leader, so each node has its own range. IDs stay below 2^53, for JavaScript and Lua.
 	s.clients.lastID += s.member.view.Self % (1 << 16) << 36
-	store.Accept(s.acceptNode)
+	store.Accept(s.peers.acceptNode)
 	if group, ok := store.(clock.Group); ok {
 		s.clock.Join(group)
 	}

@@ -12,25 +12,25 @@ type placedStore interface {
 // placementRetry is how many ms pass after a transfer to a preferred node has failed.
 const placementRetry = 30_000
 
-// placeLeader runs ten times a second.
-func (s *Server) placeLeader() {
-	m := &s.member
+// place runs ten times a second.
+func (l *leadership) place() {
+	m := l.member
 	store, ok := m.store.(placedStore)
 	if !ok {
 		return
 	}
-	busy := s.env.Loading || s.ending.leaving || s.indexes.Building() > 0 || s.indexes.Stopped() > 0 // queries would wait or fail
-	store.Prefer(s.config.ReplicaPriority, busy)
+	busy := l.env.Loading || l.ending.leaving || l.indexes.Building() > 0 || l.indexes.Stopped() > 0 // queries would wait or fail
+	store.Prefer(l.config.ReplicaPriority, busy)
 	to := m.view.Node(m.view.Preferred)
-	if to == nil || !m.leads || m.handover != nil || s.clock.Uptime < m.placeAt || s.ending.leaving || s.paused.until != 0 ||
-		s.freezer.active() || s.repl.FailingOver() || s.busy.depth+s.preempt.depth > 0 || s.shards.Moving() {
+	if to == nil || !m.leads || m.handover != nil || l.clock.Uptime < l.placeAt || l.ending.leaving || l.paused.until != 0 ||
+		l.freezer.active() || l.repl.FailingOver() || l.busy.depth+l.preempt.depth > 0 || l.shards.Moving() {
 		return
 	}
-	s.opts.Log.Info("transferring leadership to a preferred node", "host", to.Host, "port", to.Port, "priority", to.Priority)
-	s.transferLeadership(to.ID, func(err error) {
+	l.log.Info("transferring leadership to a preferred node", "host", to.Host, "port", to.Port, "priority", to.Priority)
+	l.transfer(to.ID, func(err error) {
 		if err != nil {
-			m.placeAt = s.clock.Uptime + placementRetry
-			s.opts.Log.Warn("the preferred node has not become the leader", "error", err)
+			l.placeAt = l.clock.Uptime + placementRetry
+			l.log.Warn("the preferred node has not become the leader", "error", err)
 		}
 	})
 }

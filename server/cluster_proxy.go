@@ -5,6 +5,7 @@ package server
 
 import (
 	"bytes"
+	"log/slog"
 	"net"
 	"os"
 	"strconv"
@@ -13,6 +14,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/evald/evald/cluster"
+	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/base/clock"
 	"github.com/evald/evald/server/internal/proxy"
 )
 
@@ -22,35 +26,59 @@ type origin struct {
 	wantsLeader bool // see clientCapa
 }
 
+// peers is this node's side of the connections between the servers of a cluster: proxied clients, commands that one node passes to
+// another, and links for messages.
+type peers struct {
+	clock       *clock.Clock
+	log         *slog.Logger
+	ks          *engine.Keyspace
+	env         *command.Env
+	acl         *accounts
+	busy        *busy
+	clients     *clients
+	flow        *backpressure
+	hub         *hub
+	inbox       *inbox
+	member      *member
+	pushes      *outbox
+	router      *router
+	specs       *special
+	waits       *waits
+	isFull      func() bool
+	reject      func(c *conn, spec *command.Spec, text string)
+	replyLater  func(c *conn, x *command.Ctx, work func() ([]byte, error))
+	serveStream func(nc net.Conn, admit func(*conn) bool)
+}
+
 // relay hands c over to a relay, or back to the one that it has come through. args is the command that the leader must run first.
-func (s *Server) relay(c *conn, args [][]byte) error {
+func (p *peers) relay(c *conn, args [][]byte) error {
 	switch {
-	case s.member.leader() == nil || s.member.view.Leader == s.member.view.Self:
+	case p.member.leader() == nil || p.member.view.Leader == p.member.view.Self:
 		return errPark
 	case c.internal != nil, c.stream != nil && c.flags&relayed == 0:
-		return s.router.moved(c, 0) // there is no socket to hand over
+		return p.router.moved(c, 0) // there is no socket to hand over
 	case c.origin.node != 0 && c.portable():
-		s.handBack(c, args)
+		p.handBack(c, args)
 		return nil
 	case c.stream != nil || !c.portable():
-		s.clients.close(c) // what it has begun here cannot continue elsewhere
+		p.clients.close(c) // what it has begun here cannot continue elsewhere
 		return nil
 	}
 	socket, err := takeSocket(c.fd)
 	if err != nil {
-		s.opts.Log.Warn("proxy a client to the leader", "error", err)
-		s.clients.close(c)
+		p.log.Warn("proxy a client to the leader", "error", err)
+		p.clients.close(c)
 		return nil
 	}
 	h := proxy.Handover{Socket: socket, Conn: socket, Output: bytes.Clone(c.out.Buf[c.sent:]), Input: c.remainingInput(args)}
-	h.Greeting = appendCall(nil, []byte("PROXY"), decimal(s.member.view.Self), decimal(c.id), []byte(c.laddr),
-		decimal(uint64(s.clock.Millis-(s.clock.Uptime-c.created))))
+	h.Greeting = appendCall(nil, []byte("PROXY"), decimal(p.member.view.Self), decimal(c.id), []byte(c.laddr),
+		decimal(uint64(p.clock.Millis-(p.clock.Uptime-c.created))))
 	if c.secure != nil {
 		h.Conn, c.secure = c.secure.release(socket), nil
 	}
 	standIn := c.standIn()
-	standIn.proxied.relay = s.member.relays.Start(standIn, h)
-	s.clients.close(c)
+	standIn.proxied.relay = p.member.relays.Start(standIn, h)
+	p.clients.close(c)
 	return nil
 }
 
@@ -85,13 +113,13 @@ func (c *conn) portable() bool {
 }
 
 // handBack returns a portable client to its relay. args is as for remainingInput.
-func (s *Server) handBack(c *conn, args [][]byte) {
+func (p *peers) handBack(c *conn, args [][]byte) {
 	c.stream.write(c.out.Buf[c.sent:])
 	c.sent = len(c.out.Buf)
-	s.member.handBacks.Add(1)
-	c.stream.handBack(c.remainingInput(args), c.received, s.member.handBacks.Done)
+	p.member.handBacks.Add(1)
+	c.stream.handBack(c.remainingInput(args), c.received, p.member.handBacks.Done)
 	c.flags |= closeAfter
-	s.clients.close(c)
+	p.clients.close(c)
 }
 
 // awaitHandBacks keeps a leader that shuts down from ending its connections before the followers have their clients back.
@@ -137,11 +165,11 @@ func (m *member) redirectRelays(former *cluster.Node) {
 }
 
 // dialNode connects to the server of a node, which may be this one. Any goroutine may call it.
-func (s *Server) dialNode(store ClusterStore, node uint64) (net.Conn, error) {
+func (p *peers) dialNode(store ClusterStore, node uint64) (net.Conn, error) {
 	if node != store.View().Self {
 		return store.Dial(node)
 	}
 	near, far := net.Pipe()
-	go s.acceptNode(far)
+	go p.acceptNode(far)
 	return near, nil
 }

@@ -44,7 +44,7 @@ func introduction(c *conn) [][]byte {
 }
 
 // acceptNode serves a connection that the server of another node has dialled.
-func (s *Server) acceptNode(nc net.Conn) {
+func (p *peers) acceptNode(nc net.Conn) {
 	shared := sharesSocket(nc)
 	accepted, err := proxy.Accept(nc)
 	if err != nil {
@@ -52,13 +52,13 @@ func (s *Server) acceptNode(nc net.Conn) {
 		return
 	}
 	_, isRelay := accepted.(*proxy.Conn)
-	s.serveStream(accepted, func(c *conn) bool {
-		if c.shared = shared || isRelay; !c.shared && s.isFull() {
+	p.serveStream(accepted, func(c *conn) bool {
+		if c.shared = shared || isRelay; !c.shared && p.isFull() {
 			c.closeSocket()
 			return false
 		}
 		c.flags |= fromNode
-		s.clients.add(c)
+		p.clients.add(c)
 		return true
 	})
 }
@@ -70,7 +70,7 @@ func sharesSocket(nc net.Conn) bool {
 }
 
 // fromNode handles what another server says.
-func (s *Server) fromNode(c *conn, args [][]byte) {
+func (p *peers) fromNode(c *conn, args [][]byte) {
 	at := func(i int) uint64 {
 		n, _ := strconv.ParseUint(string(args[i]), 10, 64)
 		return n
@@ -79,36 +79,36 @@ func (s *Server) fromNode(c *conn, args [][]byte) {
 	switch kind := string(args[0]); {
 	case isRelay && len(args) == 5 && kind == "PROXY":
 		c.origin, c.laddr = origin{node: at(1), id: at(2)}, string(args[3])
-		c.created -= max(0, s.clock.Millis-int64(at(4)))
-		s.clients.renumber(c, c.origin.id)
+		c.created -= max(0, p.clock.Millis-int64(at(4)))
+		p.clients.renumber(c, c.origin.id)
 	case c.flags&link == 0 && len(args) == 5 && kind == rest.Handshake:
 		queued, _ := strconv.Atoi(string(args[4]))
 		c.beginRequest(&rest.Client{Token: string(args[1]), Addr: string(args[2]), LocalAddr: string(args[3]), Queued: queued})
 	case c.flags&link == 0 && len(args) == 2 && kind == "FOR":
 		c.actsFor = at(1)
 	case c.flags&link == 0 && len(args) == 2 && kind == "PROXIED":
-		s.describeProxied(c, at(1))
+		p.describeProxied(c, at(1))
 	case c.flags&link != 0 && len(args) == 3 && (kind == "PUBLISH" || kind == "SPUBLISH"):
-		s.pushes.immediately(func() {
+		p.pushes.immediately(func() {
 			if kind == "PUBLISH" {
-				s.hub.publish(args[1], args[2])
+				p.hub.publish(args[1], args[2])
 			} else {
-				s.hub.publishShard(args[1], args[2])
+				p.hub.publishShard(args[1], args[2])
 			}
 		})
 	case c.flags&link == 0 && len(args) == 2 && kind == "MESSAGES":
 		c.flags |= link
 		c.name = string(args[1])
 		if c.forwarded {
-			s.clients.replaceLink(c)
+			p.clients.replaceLink(c)
 		}
-	case c.flags&link == 0 && (len(args) == 8 || len(args) == 9) && kind == "CLIENT" && s.introduce(c, args):
+	case c.flags&link == 0 && (len(args) == 8 || len(args) == 9) && kind == "CLIENT" && p.introduce(c, args):
 		c.flags = c.flags&^fromNode | relayed
 		if c.actsFor != 0 {
-			s.member.actFor(c)
+			p.member.actFor(c)
 		}
 	default:
-		s.clients.close(c)
+		p.clients.close(c)
 	}
 }
 
@@ -116,17 +116,17 @@ func (s *Server) fromNode(c *conn, args [][]byte) {
 //
 // c.remote stays the address of the other node, unless the client came from a third machine: a client on the other node's
 // machine must not pass for one on this machine.
-func (s *Server) introduce(c *conn, args [][]byte) bool {
-	u, proto := s.acl.users[string(args[1])], string(args[3])
+func (p *peers) introduce(c *conn, args [][]byte) bool {
+	u, proto := p.acl.users[string(args[1])], string(args[3])
 	db, err := strconv.Atoi(string(args[2]))
-	if u == nil || err != nil || db < 0 || db >= s.ks.Databases() {
+	if u == nil || err != nil || db < 0 || db >= p.ks.Databases() {
 		return false
 	}
 	c.setUser(u, true)
 	if len(args) == 9 {
 		c.flags |= overTLS
 	}
-	c.db, c.out.RESP3 = s.ks.DB(db), proto == "3"
+	c.db, c.out.RESP3 = p.ks.DB(db), proto == "3"
 	if version, ok := strings.CutPrefix(proto, partProtocol); ok {
 		c.merging.proto, _ = strconv.Atoi(version)
 		c.out.RESP3 = true
@@ -144,15 +144,15 @@ func (s *Server) introduce(c *conn, args [][]byte) bool {
 func (m *member) askTimeout() time.Duration { return 2 * transferTimeouts * m.electionTimeout() }
 
 // askLeader lets the leader run a command for the client, and replies what the leader replies.
-func (s *Server) askLeader(x *command.Ctx, args [][]byte) error {
-	if s.member.leader() == nil {
+func (p *peers) askLeader(x *command.Ctx, args [][]byte) error {
+	if p.member.leader() == nil {
 		return errClusterDown
 	}
-	leader, store, timeout := s.member.view.Leader, s.member.store, s.member.askTimeout()
+	leader, store, timeout := p.member.view.Leader, p.member.store, p.member.askTimeout()
 	question := appendCall(appendCall(nil, introduction(x.Client.(*conn))...), args...)
-	return s.waits.later(x, func(done func([]byte, error)) {
+	return p.waits.later(x, func(done func([]byte, error)) {
 		go func() {
-			reply, err := s.ask(store, leader, question, timeout)
+			reply, err := p.ask(store, leader, question, timeout)
 			if err != nil {
 				done(nil, fmt.Errorf("the leader gave no answer: %w", err))
 				return
@@ -163,8 +163,8 @@ func (s *Server) askLeader(x *command.Ctx, args [][]byte) error {
 }
 
 // ask sends commands to a node and returns the reply of the last one. It fails after timeout without progress.
-func (s *Server) ask(store ClusterStore, node uint64, question []byte, timeout time.Duration) ([]byte, error) {
-	nc, err := s.dialNode(store, node)
+func (p *peers) ask(store ClusterStore, node uint64, question []byte, timeout time.Duration) ([]byte, error) {
+	nc, err := p.dialNode(store, node)
 	if err != nil {
 		return nil, err
 	}
@@ -200,9 +200,9 @@ func (m *member) linkTo(c *conn) bool {
 }
 
 // keepLinks keeps a connection for messages to every other node. The loop calls it ten times a second.
-func (s *Server) keepLinks() {
-	m := &s.member
-	if m.store == nil || s.env.Loading {
+func (p *peers) keepLinks() {
+	m := p.member
+	if m.store == nil || p.env.Loading {
 		return
 	}
 	for id, c := range m.links {
@@ -213,25 +213,25 @@ func (s *Server) keepLinks() {
 	for _, n := range m.view.Nodes {
 		if _, has := m.links[n.ID]; n.ID != m.view.Self && n.Alive && !has {
 			m.links[n.ID] = nil
-			go s.dialLink(m.store, n)
+			go p.dialLink(m.store, n)
 		}
 	}
 }
 
 // dialLink opens the connection for messages to a node.
-func (s *Server) dialLink(store ClusterStore, n cluster.Node) {
+func (p *peers) dialLink(store ClusterStore, n cluster.Node) {
 	nc, err := store.Dial(n.ID)
 	if err != nil {
-		s.inbox.post(func() { delete(s.member.links, n.ID) })
+		p.inbox.post(func() { delete(p.member.links, n.ID) })
 		return
 	}
-	s.serveStream(nc, func(c *conn) bool {
+	p.serveStream(nc, func(c *conn) bool {
 		c.flags, c.shared = c.flags|link|fromNode, sharesSocket(nc)
-		s.clients.add(c)
+		p.clients.add(c)
 		c.name = n.Name()
-		c.out.Buf = appendCall(c.out.Buf, []byte("MESSAGES"), []byte(s.member.name()))
-		s.clients.wrote(c)
-		s.member.links[n.ID] = c
+		c.out.Buf = appendCall(c.out.Buf, []byte("MESSAGES"), []byte(p.member.name()))
+		p.clients.wrote(c)
+		p.member.links[n.ID] = c
 		return true
 	})
 }

@@ -14,19 +14,19 @@ const errConfirm command.Error = "run the command when the leader has said how f
 
 // confirmReads holds back the replies of this turn if it is not certain that this node still leads. It returns true if the
 // turn must be committed for them. It runs after all commands of the turn.
-func (s *Server) confirmReads() bool {
-	m := &s.member
-	if m.store == nil || !m.leads || s.config.ClusterReads == "lease" && m.store.MayRead() {
+func (rt *router) confirmReads() bool {
+	m := rt.member
+	if m.store == nil || !m.leads || rt.config.ClusterReads == "lease" && m.store.MayRead() {
 		return false
 	}
 	held := false
-	for _, c := range s.clients.dirty {
+	for _, c := range rt.clients.dirty {
 		from := max(c.sent, c.settled)
 		if n := len(c.holds); n > 0 {
 			from = max(from, c.holds[n-1].from)
 		}
 		if from < len(c.out.Buf) {
-			s.gate.hold(c, from, s.ks.Turn())
+			rt.gate.hold(c, from, rt.ks.Turn())
 			held = true
 		}
 	}
@@ -57,18 +57,18 @@ func (rt *router) confirm(c *conn, args [][]byte) {
 }
 
 // askIndex asks the leader for all commands that confirm has kept in this turn.
-func (s *Server) askIndex() {
-	if len(s.router.asking) == 0 {
+func (rt *router) askIndex() {
+	if len(rt.asking) == 0 {
 		return
 	}
-	list := s.router.asking
-	s.router.asking = nil
+	list := rt.asking
+	rt.asking = nil
 	received := make([]uint64, len(list))
 	for i, c := range list {
 		received[i] = c.received
 	}
-	s.member.store.ReadIndex(func(ok bool) {
-		s.inbox.post(func() {
+	rt.member.store.ReadIndex(func(ok bool) {
+		rt.inbox.post(func() {
 			for i, c := range list {
 				switch {
 				case c.flags&isPaused == 0: // gone
@@ -77,10 +77,10 @@ func (s *Server) askIndex() {
 					c.confirmed = received[i]
 				default:
 					c.paused, c.flags = nil, c.flags&^isPaused
-					s.reject(c, nil, errClusterDown.Error())
-					s.clients.wrote(c)
+					rt.reject(c, nil, errClusterDown.Error())
+					rt.clients.wrote(c)
 				}
-				s.clients.resumeLater(c)
+				rt.clients.resumeLater(c)
 			}
 		})
 	})

@@ -41,6 +41,10 @@ type router struct {
 	member  *member
 	specs   *special
 	live    *liveQueries
+	ks      *engine.Keyspace
+	gate    *gate
+	inbox   *inbox
+	reject  func(c *conn, spec *command.Spec, text string)
 
 	parked []*conn          // with a command that waits for another view
 	asking []*conn          // with a command that waits for a ReadIndex, see cluster_reads.go
@@ -251,20 +255,20 @@ func (rt *router) unpark() {
 func (m *member) parkLimit() int64 { return 4 * m.electionTimeout().Milliseconds() }
 
 // endParking refuses the commands that have waited too long. The loop calls it ten times a second.
-func (s *Server) endParking() {
-	kept := s.router.parked[:0]
-	for _, c := range s.router.parked {
+func (rt *router) endParking() {
+	kept := rt.parked[:0]
+	for _, c := range rt.parked {
 		switch {
 		case c.flags&isPaused == 0: // gone
-		case s.clock.Uptime-c.active < s.member.parkLimit():
+		case rt.clock.Uptime-c.active < rt.member.parkLimit():
 			kept = append(kept, c)
 		default:
 			c.paused, c.flags = nil, c.flags&^isPaused
-			s.reject(c, c.last, errClusterDown.Error())
-			s.clients.wrote(c)
-			s.clients.resumeLater(c)
+			rt.reject(c, c.last, errClusterDown.Error())
+			rt.clients.wrote(c)
+			rt.clients.resumeLater(c)
 		}
 	}
-	clear(s.router.parked[len(kept):])
-	s.router.parked = kept
+	clear(rt.parked[len(kept):])
+	rt.parked = kept
 }

@@ -2,9 +2,16 @@ package server
 
 import (
 	"errors"
+	"log/slog"
 	"time"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/base/clock"
+	"github.com/evald/evald/internal/datatype/search"
+	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/replication"
+	"github.com/evald/evald/server/internal/sharding"
 )
 
 // A planned change of the leader: CLUSTER FAILOVER, and the shutdown of the leader. No acknowledged write waits for an
@@ -26,11 +33,37 @@ type handover struct {
 // transferTimeouts is how many election timeouts a handover may take. By default that is as long as Redis gives a manual failover.
 const transferTimeouts = 10
 
+// leadership transfers the lead: on CLUSTER FAILOVER, before a shutdown, and to the node that replica-priority prefers.
+type leadership struct {
+	config  *config.Table
+	clock   *clock.Clock
+	log     *slog.Logger
+	ks      *engine.Keyspace
+	env     *command.Env
+	busy    *busy
+	commits *commits
+	ending  *ending
+	freezer *freezer
+	inbox   *inbox
+	indexes *search.Catalog
+	member  *member
+	paused  *pauser
+	peers   *peers
+	preempt *preemption
+	repl    *replication.Replicator
+	shards  *sharding.Shard
+	store   *Store
+	waits   *waits
+	wake    func()
+
+	placeAt int64 // uptime before which leadership is not passed to a preferred node
+}
+
 // clusterFailover lets this node lead. The leader itself lets another one lead: the one named, or the one that is furthest.
 // FORCE and TAKEOVER change nothing: only a majority can make a leader.
 // CLUSTER FAILOVER [FORCE | TAKEOVER | TO node-id]
-func (s *Server) clusterFailover(x *command.Ctx) error {
-	m, to := &s.member, uint64(0)
+func (l *leadership) clusterFailover(x *command.Ctx) error {
+	m, to := l.member, uint64(0)
 	switch {
 	case len(x.Args) == 2, len(x.Args) == 3 && (x.Is(2, "force") || x.Is(2, "takeover")):
 	case len(x.Args) == 4 && x.Is(2, "to"):
@@ -46,43 +79,43 @@ func (s *Server) clusterFailover(x *command.Ctx) error {
 	case m.leads && to == m.view.Self:
 		return command.Error("ERR this node is already the leader")
 	case m.leads:
-		return s.waits.laterOK(x, func(done func(error)) { s.transferLeadership(to, done) })
+		return l.waits.laterOK(x, func(done func(error)) { l.transfer(to, done) })
 	case m.view.Node(m.view.Self) == nil: // this node has not joined yet
 		return errClusterDown
 	case to == 0:
 		to = m.view.Self
 	}
-	return s.askLeader(x, [][]byte{[]byte("CLUSTER"), []byte("FAILOVER"), []byte("TO"), []byte(m.view.Node(to).Name())})
+	return l.peers.askLeader(x, [][]byte{[]byte("CLUSTER"), []byte("FAILOVER"), []byte("TO"), []byte(m.view.Node(to).Name())})
 }
 
-// transferLeadership gives the lead to another node. done is called on the loop's goroutine.
-func (s *Server) transferLeadership(to uint64, done func(error)) {
-	if s.member.handover != nil {
+// transfer gives the lead to another node. done is called on the loop's goroutine.
+func (l *leadership) transfer(to uint64, done func(error)) {
+	if l.member.handover != nil {
 		done(errors.New("a leadership transfer is already in progress"))
 		return
 	}
-	until := s.clock.Uptime + transferTimeouts*s.member.electionTimeout().Milliseconds()
-	s.member.handover = &handover{to: to, done: done, until: until, resume: s.paused.interpose(until)}
-	s.Wake()
+	until := l.clock.Uptime + transferTimeouts*l.member.electionTimeout().Milliseconds()
+	l.member.handover = &handover{to: to, done: done, until: until, resume: l.paused.interpose(until)}
+	l.wake()
 }
 
-// advanceTransfer is called in every turn.
-func (s *Server) advanceTransfer() {
-	h := s.member.handover
+// advance is called in every turn.
+func (l *leadership) advance() {
+	h := l.member.handover
 	switch {
 	case h == nil:
-	case !s.member.leads && s.member.leader() != nil:
-		s.endTransfer(nil)
-	case s.clock.Uptime >= h.until:
-		s.endTransfer(errors.New("no other node became the leader in time"))
-	case !h.transferred && !s.ks.TurnTouched() && s.store.Durable() >= s.commits.newest:
+	case !l.member.leads && l.member.leader() != nil:
+		l.end(nil)
+	case l.clock.Uptime >= h.until:
+		l.end(errors.New("no other node became the leader in time"))
+	case !h.transferred && !l.ks.TurnTouched() && (*l.store).Durable() >= l.commits.newest:
 		h.transferred = true
-		s.paused.pause(h.until, true)
-		s.member.store.Transfer(h.to, func(err error) {
+		l.paused.pause(h.until, true)
+		l.member.store.Transfer(h.to, func(err error) {
 			if err != nil {
-				s.inbox.post(func() {
-					if s.member.handover == h {
-						s.endTransfer(err)
+				l.inbox.post(func() {
+					if l.member.handover == h {
+						l.end(err)
 					}
 				})
 			}
@@ -90,30 +123,30 @@ func (s *Server) advanceTransfer() {
 	}
 }
 
-func (s *Server) endTransfer(err error) {
-	h := s.member.handover
-	s.member.handover = nil
+func (l *leadership) end(err error) {
+	h := l.member.handover
+	l.member.handover = nil
 	h.resume()
 	h.done(err)
 }
 
 // stepDownAndStop ends the server. If it leads, another node takes the lead first.
-func (s *Server) stepDownAndStop() {
-	if s.ending.leaving && s.member.handover != nil {
+func (l *leadership) stepDownAndStop() {
+	if l.ending.leaving && l.member.handover != nil {
 		return // one signal may ask twice
 	}
-	s.ending.leaving = true
-	if s.member.store == nil || !s.member.leads || s.busy.depth+s.preempt.depth > 0 || len(s.member.replicas(s.member.master())) == 0 {
-		s.ending.stopped = true
+	l.ending.leaving = true
+	if l.member.store == nil || !l.member.leads || l.busy.depth+l.preempt.depth > 0 || len(l.member.replicas(l.member.master())) == 0 {
+		l.ending.stopped = true
 		return
 	}
 	start := time.Now()
-	s.transferLeadership(0, func(err error) {
+	l.transfer(0, func(err error) {
 		if err != nil {
-			s.opts.Log.Warn("leadership transfer failed before shutdown", "error", err)
+			l.log.Warn("leadership transfer failed before shutdown", "error", err)
 		} else {
-			s.opts.Log.Info("leadership transferred", "took", time.Since(start).Round(time.Millisecond))
+			l.log.Info("leadership transferred", "took", time.Since(start).Round(time.Millisecond))
 		}
-		s.ending.stopped = true
+		l.ending.stopped = true
 	})
 }

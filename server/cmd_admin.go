@@ -14,7 +14,7 @@ func (s *Server) administration() []command.Spec {
 	const read = command.Loading | command.Stale
 	return command.Family(command.GroupServer, []command.Spec{
 		s.acl.spec(),
-		s.debugSpec(),
+		s.debugging.spec(),
 		{Name: "backup", Arity: -2, Since: "extension", Do: s.backup,
 			Flags:      admin | command.NoAsyncLoading | command.NoMulti | command.Internal | command.NodeLocal,
 			Syntax:     "directory [PARTIAL]",
@@ -24,7 +24,7 @@ func (s *Server) administration() []command.Spec {
 			Flags:      admin | command.NoAsyncLoading | command.NodeLocal,
 			Summary:    "Asynchronously rewrites the append-only file to disk.",
 			Complexity: "O(1)"},
-		{Name: "bgsave", Arity: -1, Since: "1.0.0", Do: s.bgsave,
+		{Name: "bgsave", Arity: -1, Since: "1.0.0", Do: s.saving.bgsave,
 			Flags:      admin | command.NoAsyncLoading | command.NodeLocal,
 			Syntax:     "[SCHEDULE]",
 			Summary:    "Asynchronously saves the database(s) to disk.",
@@ -40,7 +40,7 @@ func (s *Server) administration() []command.Spec {
 			Summary:    "Returns the Unix timestamp of the last successful save to disk.",
 			Complexity: "O(1)",
 			Tips:       []string{"nondeterministic_output"}},
-		s.bigkeysSpec(),
+		s.keyScan.spec(),
 		s.hot.Spec(),
 		s.latency.Spec(),
 		{Name: "lolwut", Arity: -1, Since: "5.0.0", Do: s.lolwut,
@@ -67,7 +67,7 @@ func (s *Server) administration() []command.Spec {
 			Flags: command.NoScript | read | command.Fast | command.NodeLocal, Categories: "admin dangerous",
 			Summary:    "Returns the replication role.",
 			Complexity: "O(1)"},
-		{Name: "save", Arity: 1, Since: "1.0.0", Do: s.save,
+		{Name: "save", Arity: 1, Since: "1.0.0", Do: s.saving.save,
 			Flags:      admin | command.NoAsyncLoading | command.NoMulti | command.NodeLocal,
 			Summary:    "Synchronously saves the database(s) to disk.",
 			Complexity: "O(1)"},
@@ -130,7 +130,7 @@ func (s *Server) backup(x *command.Ctx) error {
 	case !filepath.IsAbs(dir):
 		dir = filepath.Join(s.config.Dir, dir)
 	}
-	s.beforeFreeze()
+	s.slowDisk.beforeFreeze()
 	if s.shards.Enabled() {
 		if all, err := s.shards.BackUp(x, dir, partial); all {
 			return err

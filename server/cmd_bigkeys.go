@@ -39,8 +39,18 @@ const maxBigName = 1024
 // walkBudget is how many ns of a turn the walk may take.
 const walkBudget = 50_000
 
-func (s *Server) bigkeysSpec() command.Spec {
-	return command.Spec{Name: "bigkeys", Arity: -1, Since: "8.6.0", Do: s.bigkeys,
+// keyScan runs BIGKEYS, one at a time.
+type keyScan struct {
+	ks      *engine.Keyspace
+	env     *command.Env
+	waits   *waits
+	ownUnit func(f func()) (ok bool)
+
+	current *bigKeys // nil: nobody waits for BIGKEYS
+}
+
+func (k *keyScan) spec() command.Spec {
+	return command.Spec{Name: "bigkeys", Arity: -1, Since: "8.6.0", Do: k.bigkeys,
 		Flags:      command.Admin | command.NoScript | command.NoMulti | command.Blocking | command.NodeLocal,
 		Syntax:     "[COUNT count] [TYPE type]",
 		Summary:    "Returns the keys that use the most memory. An extension.",
@@ -48,11 +58,11 @@ func (s *Server) bigkeysSpec() command.Spec {
 		Tips:       []string{"nondeterministic_output"}}
 }
 
-func (s *Server) bigkeys(x *command.Ctx) error {
-	if s.big != nil && x.Mode == command.Rerun {
+func (k *keyScan) bigkeys(x *command.Ctx) error {
+	if k.current != nil && x.Mode == command.Rerun {
 		x.KS.ReadAll()
-		s.big.reply(x.Reply)
-		s.big = nil
+		k.current.reply(x.Reply)
+		k.current = nil
 		return nil
 	}
 	b := &bigKeys{count: 10}
@@ -72,41 +82,41 @@ func (s *Server) bigkeys(x *command.Ctx) error {
 			return command.ErrSyntax
 		}
 	}
-	if s.big != nil {
+	if k.current != nil {
 		return command.Error("ERR another BIGKEYS scan is in progress")
 	}
 	c := x.Client.(*conn)
 	x.Block(command.Block{Timeout: command.Reply.NilArray})
-	b.wait, s.big = c.wait, b
+	b.wait, k.current = c.wait, b
 	return nil
 }
 
-// walkKeys goes on with the walk, and answers the client at its end.
-func (s *Server) walkKeys() {
-	b := s.big
+// step goes on with the walk, and answers the client at its end.
+func (k *keyScan) step() {
+	b := k.current
 	switch {
 	case b == nil:
 	case b.wait.c.wait != b.wait: // the client has gone
-		s.big = nil
-	case b.db < s.ks.Databases():
-		if !s.ownUnit(func() { b.walk(s) }) {
-			s.waits.fail(b.wait, "ERR the key scan failed: see the server log")
+		k.current = nil
+	case b.db < k.ks.Databases():
+		if !k.ownUnit(func() { b.walk(k.ks, k.env.Nanotime) }) {
+			k.waits.fail(b.wait, "ERR the key scan failed: see the server log")
 		}
 	default:
-		s.rerun(b.wait)
+		k.waits.rerun(b.wait)
 	}
 }
 
-func (b *bigKeys) walk(s *Server) {
-	for start := s.env.Nanotime(); s.env.Nanotime()-start < walkBudget; {
-		db := s.ks.DB(b.db)
+func (b *bigKeys) walk(ks *engine.Keyspace, now func() int64) {
+	for start := now(); now()-start < walkBudget; {
+		db := ks.DB(b.db)
 		b.cursor = db.Scan(b.cursor, func(key []byte, typ engine.Type) {
 			if name := db.TypeName(key, typ); b.typ == "" || strings.EqualFold(b.typ, name) {
 				b.add(db, key, name)
 			}
 		})
 		if b.cursor == 0 {
-			if b.db++; b.db == s.ks.Databases() {
+			if b.db++; b.db == ks.Databases() {
 				return
 			}
 		}

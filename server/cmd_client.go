@@ -4,12 +4,30 @@ import (
 	"strings"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/base/clock"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/help"
+	"github.com/evald/evald/server/internal/sharding"
 )
 
+// connectionCommands has CLIENT, and the commands about the caller's own connection.
+type connectionCommands struct {
+	config  *config.Table
+	clock   *clock.Clock
+	ks      *engine.Keyspace
+	acl     *accounts
+	clients *clients
+	member  *member
+	paused  *pauser
+	shards  *sharding.Shard
+	tracked *tracker
+	waits   *waits
+	forget  func(c *conn)
+}
+
 // client declares CLIENT.
-func (s *Server) client() []command.Spec {
+func (cc *connectionCommands) client() []command.Spec {
 	const base = command.NoScript | command.Loading | command.Stale
 	const admin = base | command.Admin
 	return command.Family(command.GroupConnection, []command.Spec{
@@ -40,12 +58,12 @@ func (s *Server) client() []command.Spec {
 					Summary:    "Returns information about the connection.",
 					Complexity: "O(1)",
 					Tips:       []string{"nondeterministic_output"}},
-				{Name: "kill", Arity: -3, Since: "2.4.0", Do: s.clientKill,
+				{Name: "kill", Arity: -3, Since: "2.4.0", Do: cc.clientKill,
 					Flags:      admin | command.NodeLocal,
 					Syntax:     "<ip:port | " + clientFilterSyntax() + ">",
 					Summary:    "Terminates open connections.",
 					Complexity: "O(N) where N is the number of client connections"},
-				{Name: "list", Arity: -2, Since: "2.4.0", Do: s.clientList,
+				{Name: "list", Arity: -2, Since: "2.4.0", Do: cc.clientList,
 					Flags:      admin | command.NodeLocal,
 					Syntax:     clientFilterSyntax(),
 					Summary:    "Lists open connections.",
@@ -72,7 +90,7 @@ func (s *Server) client() []command.Spec {
 					Summary: "Controls whether commands sent by the client affect the LRU/LFU of accessed " +
 						"keys.",
 					Complexity: "O(1)"},
-				{Name: "pause", Arity: -3, Since: "3.0.0", Do: s.paused.clientPause,
+				{Name: "pause", Arity: -3, Since: "3.0.0", Do: cc.paused.clientPause,
 					Flags:      admin | command.NodeLocal,
 					Syntax:     "timeout [WRITE | ALL]",
 					Summary:    "Suspends commands processing.",
@@ -92,7 +110,7 @@ func (s *Server) client() []command.Spec {
 					Syntax:     "connection-name",
 					Summary:    "Sets the connection name.",
 					Complexity: "O(1)"},
-				{Name: "tracking", Arity: -3, Since: "6.0.0", Do: s.tracked.clientTracking,
+				{Name: "tracking", Arity: -3, Since: "6.0.0", Do: cc.tracked.clientTracking,
 					Flags: base | command.LeaderOnly,
 					Syntax: "<ON | OFF> [REDIRECT client-id] [PREFIX prefix [PREFIX prefix ...]] [BCAST] " +
 						"[OPTIN] [OPTOUT] [NOLOOP]",
@@ -103,12 +121,12 @@ func (s *Server) client() []command.Spec {
 					Summary: "Returns information about server-assisted client-side caching for the " +
 						"connection.",
 					Complexity: "O(1)"},
-				{Name: "unblock", Arity: -3, Since: "5.0.0", Do: s.waits.clientUnblock,
+				{Name: "unblock", Arity: -3, Since: "5.0.0", Do: cc.waits.clientUnblock,
 					Flags:      admin | command.LeaderOnly,
 					Syntax:     "client-id [TIMEOUT | ERROR]",
 					Summary:    "Unblocks a client blocked by a blocking command from a different connection.",
 					Complexity: "O(log N) where N is the number of client connections"},
-				{Name: "unpause", Arity: 2, Since: "6.2.0", Do: s.paused.clientUnpause,
+				{Name: "unpause", Arity: 2, Since: "6.2.0", Do: cc.paused.clientUnpause,
 					Flags:      admin | command.NodeLocal,
 					Summary:    "Resumes processing commands from paused clients.",
 					Complexity: "O(N) Where N is the number of paused clients"},
@@ -242,13 +260,13 @@ func parseClass(b []byte) (class int, err error) {
 }
 
 // clientList replies a line per client. CLIENT LIST [filter value ...]
-func (s *Server) clientList(x *command.Ctx) error {
-	f, err := s.parseClientFilter(x, false)
+func (cc *connectionCommands) clientList(x *command.Ctx) error {
+	f, err := cc.parseClientFilter(x, false)
 	if err != nil {
 		return err
 	}
 	var b strings.Builder
-	for _, c := range f.apply(s.listedClients()) {
+	for _, c := range f.apply(cc.listed()) {
 		b.WriteString(c.describe())
 		b.WriteByte('\n')
 	}
@@ -257,25 +275,25 @@ func (s *Server) clientList(x *command.Ctx) error {
 }
 
 // clientKill closes connections. CLIENT KILL addr | filter value ...
-func (s *Server) clientKill(x *command.Ctx) error {
+func (cc *connectionCommands) clientKill(x *command.Ctx) error {
 	me := x.Client.(*conn)
 	if len(x.Args) == 3 {
-		for _, c := range s.listedClients() {
+		for _, c := range cc.listed() {
 			if me.sees(c) && c.addr == string(x.Args[2]) {
-				s.clients.kill(c, me)
+				cc.clients.kill(c, me)
 				x.Reply.Status("OK")
 				return nil
 			}
 		}
 		return command.Error("ERR No such client")
 	}
-	f, err := s.parseClientFilter(x, true)
+	f, err := cc.parseClientFilter(x, true)
 	if err != nil {
 		return err
 	}
-	list := f.apply(s.listedClients())
+	list := f.apply(cc.listed())
 	for _, c := range list {
-		s.clients.kill(c, me)
+		cc.clients.kill(c, me)
 	}
 	x.Reply.Int(int64(len(list)))
 	return nil

@@ -28,7 +28,7 @@ type clientFilter struct {
 	conditions map[string]func(*conn) bool // by filter name: of a repeated one, the last counts
 }
 
-func (s *Server) parseClientFilter(x *command.Ctx, kill bool) (clientFilter, error) {
+func (cc *connectionCommands) parseClientFilter(x *command.Ctx, kill bool) (clientFilter, error) {
 	me, skipMe := x.Client.(*conn), kill
 	notSkipped := func(c *conn) bool { return !skipMe || c != me && c.id != me.actsFor }
 	f := clientFilter{me: me, conditions: map[string]func(*conn) bool{"skipme": notSkipped}}
@@ -62,7 +62,7 @@ func (s *Server) parseClientFilter(x *command.Ctx, kill bool) (clientFilter, err
 			return f, command.ErrSyntax
 		default:
 			positive, negated := strings.CutPrefix(name, "not-")
-			holds, err := s.clientCondition(positive, x.Args[i+1])
+			holds, err := cc.clientCondition(positive, x.Args[i+1])
 			if err != nil {
 				return f, err
 			}
@@ -84,7 +84,7 @@ func leadingIntegers(args [][]byte) (list []int64) {
 }
 
 // clientCondition parses a filter that has one value.
-func (s *Server) clientCondition(name string, value []byte) (func(*conn) bool, error) {
+func (cc *connectionCommands) clientCondition(name string, value []byte) (func(*conn) bool, error) {
 	text := string(value)
 	n, isInt := command.ParseInt(value)
 	is := func(attribute string) bool { return attribute != "" && attribute == text }
@@ -108,7 +108,7 @@ func (s *Server) clientCondition(name string, value []byte) (func(*conn) bool, e
 		class, err := parseClass(value)
 		return func(c *conn) bool { return c.class() == class }, err
 	case "user":
-		user := s.acl.users[text]
+		user := cc.acl.users[text]
 		if user == nil {
 			return nil, command.Error("ERR No such user '" + text + "'")
 		}
@@ -117,8 +117,8 @@ func (s *Server) clientCondition(name string, value []byte) (func(*conn) bool, e
 		if !isInt {
 			return nil, command.Error("ERR DB is not an integer or out of range")
 		}
-		if n < 0 || n >= int64(s.ks.Databases()) {
-			return nil, command.Error(fmt.Sprint("ERR DB number should be between 0 and ", s.ks.Databases()-1))
+		if n < 0 || n >= int64(cc.ks.Databases()) {
+			return nil, command.Error(fmt.Sprint("ERR DB number should be between 0 and ", cc.ks.Databases()-1))
 		}
 		return func(c *conn) bool { return c.db.Index() == int(n) }, nil
 	case "flags":
@@ -144,9 +144,9 @@ func (s *Server) clientCondition(name string, value []byte) (func(*conn) bool, e
 		case n <= 0:
 			return nil, command.Error("ERR " + name + " should be greater than 0")
 		case name == "idle":
-			return func(c *conn) bool { return (s.clock.Uptime-c.active)/1000 >= n }, nil
+			return func(c *conn) bool { return (cc.clock.Uptime-c.active)/1000 >= n }, nil
 		}
-		return func(c *conn) bool { return (s.clock.Uptime-c.created)/1000 >= n }, nil
+		return func(c *conn) bool { return (cc.clock.Uptime-c.created)/1000 >= n }, nil
 	}
 	return nil, command.ErrSyntax
 }

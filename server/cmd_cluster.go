@@ -5,7 +5,9 @@ import (
 	"strings"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine"
 	"github.com/evald/evald/server/internal/help"
+	"github.com/evald/evald/server/internal/sharding"
 )
 
 // clustered returns the handler of a command that only a member of a cluster has. Other servers reply as a standalone Redis.
@@ -53,23 +55,33 @@ const (
 	clusterChange = clusterAdmin | command.NoAsyncLoading
 )
 
-// clusterCommands declares the CLUSTER commands.
-func (s *Server) clusterCommands() []command.Spec {
+// clusterCommands has CLUSTER and the commands around it.
+type clusterCommands struct {
+	ks         *engine.Keyspace
+	leadership *leadership
+	member     *member
+	peers      *peers
+	shards     *sharding.Shard
+	waits      *waits
+}
+
+// commands declares the CLUSTER commands.
+func (cc *clusterCommands) commands() []command.Spec {
 	return command.Family(command.GroupCluster, []command.Spec{
 		{Name: "cluster", Arity: -2, Since: "3.0.0",
 			Summary:    "A container for Redis Cluster commands.",
 			Complexity: "Depends on subcommand.",
-			Sub: slices.Concat(s.member.clusterQuestions(), s.member.clusterSlotCommands(), s.clusterChanges(),
-				s.member.shardCommands(), s.shards.Commands(s.member.clustered))},
-		{Name: "asking", Arity: 1, Since: "3.0.0", Do: s.member.clustered(s.member.asking),
+			Sub: slices.Concat(cc.member.clusterQuestions(), cc.member.clusterSlotCommands(), cc.changes(),
+				cc.member.shardCommands(), cc.shards.Commands(cc.member.clustered))},
+		{Name: "asking", Arity: 1, Since: "3.0.0", Do: cc.member.clustered(cc.member.asking),
 			Flags: command.Fast, Categories: "connection",
 			Summary:    "Signals that a cluster client is following an -ASK redirect.",
 			Complexity: "O(1)"},
-		{Name: "readonly", Arity: 1, Since: "3.0.0", Do: s.member.clustered(s.member.readOnly),
+		{Name: "readonly", Arity: 1, Since: "3.0.0", Do: cc.member.clustered(cc.member.readOnly),
 			Flags: command.Fast | command.Loading | command.Stale, Categories: "connection",
 			Summary:    "Enables read-only queries for a connection to a Redis Cluster replica node.",
 			Complexity: "O(1)"},
-		{Name: "readwrite", Arity: 1, Since: "3.0.0", Do: s.member.clustered(s.member.readWrite),
+		{Name: "readwrite", Arity: 1, Since: "3.0.0", Do: cc.member.clustered(cc.member.readWrite),
 			Flags: command.Fast | command.Loading | command.Stale, Categories: "connection",
 			Summary:    "Enables read-write queries for a connection to a Redis Cluster replica node.",
 			Complexity: "O(1)"},
@@ -189,44 +201,44 @@ func (m *member) clusterSlotCommands() []command.Spec {
 	}
 }
 
-// clusterChanges declares what changes the nodes, or would in Redis.
-func (s *Server) clusterChanges() []command.Spec {
+// changes declares what changes the nodes, or would in Redis.
+func (cc *clusterCommands) changes() []command.Spec {
 	return []command.Spec{
-		{Name: "failover", Arity: -2, Since: "3.0.0", Do: s.member.replicated(s.clusterFailover),
+		{Name: "failover", Arity: -2, Since: "3.0.0", Do: cc.member.replicated(cc.leadership.clusterFailover),
 			Flags:      clusterChange | command.NodeLocal,
 			Syntax:     "[FORCE | TAKEOVER]",
 			Summary:    "Forces a replica to perform a manual failover of its master.",
 			Complexity: "O(1)"},
-		{Name: "forget", Arity: 3, Since: "3.0.0", Do: s.member.replicated(s.clusterForget),
+		{Name: "forget", Arity: 3, Since: "3.0.0", Do: cc.member.replicated(cc.forget),
 			Flags:      clusterChange,
 			Syntax:     "node-id",
 			Summary:    "Removes a node from the nodes table.",
 			Complexity: "O(1)"},
-		{Name: "meet", Arity: -4, Since: "3.0.0", Do: s.member.replicated(s.clusterMeet),
+		{Name: "meet", Arity: -4, Since: "3.0.0", Do: cc.member.replicated(cc.meet),
 			Flags:      clusterChange,
 			Syntax:     "ip port [cluster-bus-port]",
 			Summary:    "Forces a node to handshake with another node.",
 			Complexity: "O(1)"},
-		{Name: "replicate", Arity: 3, Since: "3.0.0", Do: s.member.never("every follower replicates the leader automatically"),
+		{Name: "replicate", Arity: 3, Since: "3.0.0", Do: cc.member.never("every follower replicates the leader automatically"),
 			Flags:      clusterChange,
 			Syntax:     "node-id",
 			Summary:    unsupported + "every follower replicates the leader automatically.",
 			Complexity: "O(1)"},
-		{Name: "reset", Arity: -2, Since: "3.0.0", Do: s.member.never("to remove a node, send CLUSTER FORGET to the leader"),
+		{Name: "reset", Arity: -2, Since: "3.0.0", Do: cc.member.never("to remove a node, send CLUSTER FORGET to the leader"),
 			Flags:      clusterAdmin | command.NoScript,
 			Syntax:     "[HARD | SOFT]",
 			Summary:    unsupported + "to remove a node, send CLUSTER FORGET to the leader.",
 			Complexity: "O(1)"},
-		{Name: "saveconfig", Arity: 2, Since: "3.0.0", Do: s.member.clustered(func(x *command.Ctx) error { x.Reply.Status("OK"); return nil }),
+		{Name: "saveconfig", Arity: 2, Since: "3.0.0", Do: cc.member.clustered(func(x *command.Ctx) error { x.Reply.Status("OK"); return nil }),
 			Flags:      clusterChange,
 			Summary:    "Does nothing: the cluster configuration is always saved.",
 			Complexity: "O(1)"},
-		{Name: "bumpepoch", Arity: 2, Since: "3.0.0", Do: s.member.never(epochsFixed),
+		{Name: "bumpepoch", Arity: 2, Since: "3.0.0", Do: cc.member.never(epochsFixed),
 			Flags:      clusterChange,
 			Summary:    unsupported + "Raft elects the leader, without epochs.",
 			Complexity: "O(1)",
 			Tips:       []string{"nondeterministic_output"}},
-		{Name: "set-config-epoch", Arity: 3, Since: "3.0.0", Do: s.member.never(epochsFixed),
+		{Name: "set-config-epoch", Arity: 3, Since: "3.0.0", Do: cc.member.never(epochsFixed),
 			Flags:      clusterChange,
 			Syntax:     "config-epoch",
 			Summary:    unsupported + "Raft elects the leader, without epochs.",

@@ -11,30 +11,30 @@ import (
 
 // CLUSTER MEET, FORGET and FAILOVER change the cluster. Only the leader can; a follower passes them on to it.
 
-// clusterMeet adds a node, which must already run and wait for its cluster. CLUSTER MEET host port [peer-port]
-func (s *Server) clusterMeet(x *command.Ctx) error {
+// meet adds a node, which must already run and wait for its cluster. CLUSTER MEET host port [peer-port]
+func (cc *clusterCommands) meet(x *command.Ctx) error {
 	if len(x.Args) > 5 {
 		return command.SubcommandSyntax(x)
 	}
-	n, err := s.member.parseNode(x.Args[2:])
+	n, err := cc.member.parseNode(x.Args[2:])
 	if err != nil {
 		return err
 	}
-	for _, sh := range s.member.reachable() {
-		if sh.Node(s.member.view.Self) == nil && slices.ContainsFunc(sh.Nodes, func(node cluster.Node) bool { return node.Addr() == n.Addr() }) {
+	for _, sh := range cc.member.reachable() {
+		if sh.Node(cc.member.view.Self) == nil && slices.ContainsFunc(sh.Nodes, func(node cluster.Node) bool { return node.Addr() == n.Addr() }) {
 			return errNodeInShard(sh.Number)
 		}
 	}
-	store, ok := s.member.store.(meetStore)
-	if !ok || !s.member.leads {
-		return s.changeCluster(x, cluster.Change{Add: n})
+	store, ok := cc.member.store.(meetStore)
+	if !ok || !cc.member.leads {
+		return cc.change(x, cluster.Change{Add: n})
 	}
 	if n.PeerPort != 0 { // an older release, in any shard, would dial the default
-		if err := s.ks.RequireFormat(storeformat.V8); err != nil {
+		if err := cc.ks.RequireFormat(storeformat.V8); err != nil {
 			return err
 		}
 	}
-	return s.waits.laterOK(x, func(done func(error)) { store.Meet(n, done) })
+	return cc.waits.laterOK(x, func(done func(error)) { store.Meet(n, done) })
 }
 
 // parseNode reads a host, a port and an optional peer port. Without the last, the two ports are as far apart as this node's.
@@ -59,21 +59,21 @@ func (m *member) parseNode(args [][]byte) (cluster.Node, error) {
 	return n, nil
 }
 
-func (s *Server) clusterForget(x *command.Ctx) error {
-	n, err := s.member.findNode(x.Args[2])
+func (cc *clusterCommands) forget(x *command.Ctx) error {
+	n, err := cc.member.findNode(x.Args[2])
 	if err != nil {
 		return err
 	}
-	if n.ID == s.member.view.Leader {
+	if n.ID == cc.member.view.Leader {
 		return command.Error("ERR this node is the leader: transfer leadership first with CLUSTER FAILOVER")
 	}
-	return s.changeCluster(x, cluster.Change{Remove: n.ID})
+	return cc.change(x, cluster.Change{Remove: n.ID})
 }
 
-// changeCluster changes the cluster, and replies when that is done. A follower passes the command on.
-func (s *Server) changeCluster(x *command.Ctx, c cluster.Change) error {
-	if !s.member.leads {
-		return s.askLeader(x, x.Args)
+// change changes the cluster, and replies when that is done. A follower passes the command on.
+func (cc *clusterCommands) change(x *command.Ctx, c cluster.Change) error {
+	if !cc.member.leads {
+		return cc.peers.askLeader(x, x.Args)
 	}
-	return s.waits.laterOK(x, func(done func(error)) { s.member.store.Change(c, done) })
+	return cc.waits.laterOK(x, func(done func(error)) { cc.member.store.Change(c, done) })
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/storeformat"
 	"github.com/evald/evald/internal/base/textfile"
+	"github.com/evald/evald/internal/datatype/search"
 	"github.com/evald/evald/internal/feature/live"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/help"
@@ -20,31 +21,52 @@ import (
 	"github.com/evald/evald/server/internal/stats"
 )
 
-// configuration declares CONFIG.
-func (s *Server) configuration() []command.Spec {
+// configCommands has CONFIG.
+type configCommands struct {
+	config     *config.Table
+	stats      *stats.Counters
+	ks         *engine.Keyspace
+	env        *command.Env
+	acl        *accounts
+	configFile string
+	indexes    *search.Catalog
+	live       *liveQueries
+	member     *member
+	memory     *memoryUse
+	params     *storedParams
+	renames    *renames
+	saving     *saving
+	sched      *scheduler
+	slowDisk   *slowDisk
+	store      *Store
+	tls        *encryption
+}
+
+// commands declares CONFIG.
+func (cc *configCommands) commands() []command.Spec {
 	const flags = command.Admin | command.NoScript | command.Loading | command.Stale
 	return command.Family(command.GroupServer, []command.Spec{
 		{Name: "config", Arity: -2, Since: "2.0.0",
 			Summary:    "A container for server configuration commands.",
 			Complexity: "Depends on subcommand.",
 			Sub: []command.Spec{
-				{Name: "get", Arity: -3, Since: "2.0.0", Do: s.configGet,
+				{Name: "get", Arity: -3, Since: "2.0.0", Do: cc.get,
 					Flags:      flags | command.NodeLocal,
 					Syntax:     "parameter [parameter ...]",
 					Summary:    "Returns the effective values of configuration parameters.",
 					Complexity: "O(N) when N is the number of configuration parameters provided"},
-				{Name: "set", Arity: -4, Since: "2.0.0", Do: s.configSet, Placement: command.OnCatalogIfShared,
+				{Name: "set", Arity: -4, Since: "2.0.0", Do: cc.set, Placement: command.OnCatalogIfShared,
 					Flags:      flags | command.ClusterWide | command.NodeLocal,
 					Syntax:     "parameter value [parameter value ...]",
 					Summary:    "Sets configuration parameters in-flight.",
 					Complexity: "O(N) when N is the number of configuration parameters provided",
 					Tips:       []string{"request_policy:all_nodes", "response_policy:all_succeeded"}},
-				{Name: "resetstat", Arity: 2, Since: "2.0.0", Do: s.configResetStat,
+				{Name: "resetstat", Arity: 2, Since: "2.0.0", Do: cc.resetStat,
 					Flags:      flags | command.NodeLocal,
 					Summary:    "Resets the server's statistics.",
 					Complexity: "O(1)",
 					Tips:       []string{"request_policy:all_nodes", "response_policy:all_succeeded"}},
-				{Name: "rewrite", Arity: 2, Since: "2.8.0", Do: s.configRewrite,
+				{Name: "rewrite", Arity: 2, Since: "2.8.0", Do: cc.rewrite,
 					Flags:      flags | command.NodeLocal,
 					Summary:    "Persists the effective configuration to file.",
 					Complexity: "O(1)",
@@ -58,15 +80,15 @@ func (s *Server) configuration() []command.Spec {
 	})
 }
 
-func (s *Server) configGet(x *command.Ctx) error {
+func (cc *configCommands) get(x *command.Ctx) error {
 	found := map[string]*config.Parameter{}
 	for _, pattern := range x.Args[2:] {
-		maps.Copy(found, s.config.Match(string(pattern)))
+		maps.Copy(found, cc.config.Match(string(pattern)))
 	}
 	x.Reply.Map(len(found))
 	for _, name := range sortedNames(found) {
 		x.Reply.BulkString(name)
-		value := cmp.Or(s.indexes.Override(found[name].Name), found[name].Value.String())
+		value := cmp.Or(cc.indexes.Override(found[name].Name), found[name].Value.String())
 		if found[name].Secret && value != "" {
 			value = redact.Text
 		}
@@ -88,9 +110,9 @@ func (c change) needsFormat8() bool {
 		c.Name == "notify-keyspace-events" && strings.ContainsAny(c.next, "ocSTIV")
 }
 
-// configSet sets all parameters or none.
-func (s *Server) configSet(x *command.Ctx) error {
-	changes, err := s.changes(x)
+// set sets all parameters or none.
+func (cc *configCommands) set(x *command.Ctx) error {
+	changes, err := cc.changes(x)
 	if err != nil {
 		return err
 	}
@@ -100,13 +122,13 @@ func (s *Server) configSet(x *command.Ctx) error {
 			return errNotSet(c.givenName, err)
 		}
 	}
-	if slices.ContainsFunc(changes, func(c change) bool { return s.member.replicates(c.Parameter) && c.needsFormat8() }) {
-		if err := s.ks.RequireFormat(storeformat.V8); err != nil {
+	if slices.ContainsFunc(changes, func(c change) bool { return cc.member.replicates(c.Parameter) && c.needsFormat8() }) {
+		if err := cc.ks.RequireFormat(storeformat.V8); err != nil {
 			restore(changes)
 			return err
 		}
 	}
-	user, certificates := s.acl.defaultUser.Clone(), s.tls.active.Loaded()
+	user, certificates := cc.acl.defaultUser.Clone(), cc.tls.active.Loaded()
 	for i, c := range changes {
 		if err := c.Apply(); err != nil {
 			restore(changes)
@@ -114,43 +136,43 @@ func (s *Server) configSet(x *command.Ctx) error {
 				done.Apply()
 			}
 			// Apply may have given the user the old requirepass only, without the passwords of ACL SETUSER.
-			s.acl.users.Put(user)
+			cc.acl.users.Put(user)
 			// It may also have read certificate files that are others now.
-			s.tls.active.Set(certificates)
+			cc.tls.active.Set(certificates)
 			return errNotSet(c.givenName, err)
 		}
 	}
 	if slices.ContainsFunc(changes, func(c change) bool { return c.Name == "requirepass" }) {
-		s.acl.touchUser("default") // a password outlives a restart, however it was set
+		cc.acl.touchUser("default") // a password outlives a restart, however it was set
 	}
 	for _, c := range changes {
-		s.indexes.UpdateOverride(c.Name, c.Value.String())
-		if s.member.store != nil || s.member.replicates(c.Parameter) {
-			s.params.store(c.Parameter)
+		cc.indexes.UpdateOverride(c.Name, c.Value.String())
+		if cc.member.store != nil || cc.member.replicates(c.Parameter) {
+			cc.params.store(c.Parameter)
 		}
 	}
-	s.live.Changed(engine.OnEverything) // its limits, or a parameter that a module reads
+	cc.live.Changed(engine.OnEverything) // its limits, or a parameter that a module reads
 	x.Reply.Status("OK")
 	return nil
 }
 
 // changes returns the changes that a CONFIG SET asks for, or an error if the client may not make one of them.
-func (s *Server) changes(x *command.Ctx) ([]change, error) {
+func (cc *configCommands) changes(x *command.Ctx) ([]change, error) {
 	if len(x.Args)%2 != 0 {
 		return nil, command.ErrSyntax
 	}
 	var list []change
 	for i := 2; i < len(x.Args); i += 2 {
 		name := strings.ToLower(string(x.Args[i]))
-		p := s.config.Find(name)
+		p := cc.config.Find(name)
 		switch {
 		case p == nil:
 			return nil, command.Error("ERR Unknown option or number of arguments for CONFIG SET - '" + name + "'")
 		case p.Mode == config.Immutable:
 			return nil, errNotSet(name, config.Error("can't set immutable config"))
-		case p.Mode == config.Protected && !s.allowsProtected(x.Client, s.config.EnableProtected):
+		case p.Mode == config.Protected && !allowsProtected(x.Client, cc.config.EnableProtected):
 			return nil, errNotSet(name, config.Error("can't set protected config"))
-		case p.Name == "requirepass" && s.member.sharesUsers() && s.acl.inFile["default"]:
+		case p.Name == "requirepass" && cc.member.sharesUsers() && cc.acl.inFile["default"]:
 			return nil, errNotSet(name, config.Error("a file defines the default user: change the password there, on every node"))
 		case slices.ContainsFunc(list, func(c change) bool { return c.givenName == name }):
 			return nil, errNotSet(name, config.Error("duplicate parameter"))
@@ -175,46 +197,46 @@ func restore(changes []change) {
 
 // allowsProtected reports whether the client may use a protected feature. setting is the value of
 // enable-debug-command or enable-protected-configs.
-func (s *Server) allowsProtected(client command.Client, setting string) bool {
+func allowsProtected(client command.Client, setting string) bool {
 	c, ok := client.(*conn)
 	return setting == "yes" || setting == "local" && ok && (c.remote == nil || c.remote.IsLoopback())
 }
 
-func (s *Server) configResetStat(x *command.Ctx) error {
-	for _, spec := range s.table.All() {
+func (cc *configCommands) resetStat(x *command.Ctx) error {
+	for _, spec := range cc.env.Table.All() {
 		*spec.Usage() = command.Usage{}
 	}
-	s.stats = stats.Counters{PeakMemory: s.usedMemory()}
-	s.saving.finished, s.live.Stats = 0, live.Stats{}
-	s.sched.shares.resetStats()
-	*s.ks.Stats() = engine.Stats{Dirty: s.ks.Stats().Dirty}
+	*cc.stats = stats.Counters{PeakMemory: cc.memory.used()}
+	cc.saving.finished, cc.live.Stats = 0, live.Stats{}
+	cc.sched.shares.resetStats()
+	*cc.ks.Stats() = engine.Stats{Dirty: cc.ks.Stats().Dirty}
 	x.Reply.Status("OK")
 	return nil
 }
 
-// configRewrite writes the present values into the configuration file. Without such a file the store keeps
+// rewrite writes the present values into the configuration file. Without such a file the store keeps
 // what CONFIG SET has changed.
-func (s *Server) configRewrite(x *command.Ctx) error {
-	if s.opts.ConfigFile == "" && s.store != nil {
-		s.params.storeAll()
+func (cc *configCommands) rewrite(x *command.Ctx) error {
+	if cc.configFile == "" && *cc.store != nil {
+		cc.params.storeAll()
 		x.Reply.Status("OK")
 		return nil
 	}
-	if s.opts.ConfigFile == "" {
+	if cc.configFile == "" {
 		return command.Error("ERR The server is running without a config file")
 	}
 	var old []byte
 	var err error
-	path := s.opts.ConfigFile
-	s.useFile(func() { old, err = os.ReadFile(path) })
+	path := cc.configFile
+	cc.slowDisk.useFile(func() { old, err = os.ReadFile(path) })
 	if err == nil {
 		_, err = textfile.Decode(old) // a file that cannot be read stays as it is
 	}
 	if err != nil && !os.IsNotExist(err) {
 		return command.Error("ERR Rewriting config file: " + listen.Cause(err).Error())
 	}
-	text := s.config.Rewrite(string(old), append(s.renameLines(), s.acl.userLines()...))
-	s.useFile(func() { err = config.WriteFile(path, text) })
+	text := cc.config.Rewrite(string(old), append(cc.renames.lines(), cc.acl.userLines()...))
+	cc.slowDisk.useFile(func() { err = config.WriteFile(path, text) })
 	if err != nil {
 		return command.Error("ERR Rewriting config file: " + listen.Cause(err).Error())
 	}

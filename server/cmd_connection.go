@@ -6,10 +6,10 @@ import (
 )
 
 // connection declares the commands about the caller's own connection, except CLIENT.
-func (s *Server) connection() []command.Spec {
+func (cc *connectionCommands) connection() []command.Spec {
 	const base = command.NoScript | command.Loading | command.Stale | command.Fast
 	return command.Family(command.GroupConnection, []command.Spec{
-		{Name: "auth", Arity: -2, Since: "1.0.0", Do: s.acl.auth,
+		{Name: "auth", Arity: -2, Since: "1.0.0", Do: cc.acl.auth,
 			Flags:      base | command.NoAuth | command.AllowBusy,
 			Syntax:     "[username] password",
 			Summary:    "Authenticates the connection.",
@@ -19,7 +19,7 @@ func (s *Server) connection() []command.Spec {
 			Syntax:     "message",
 			Summary:    "Returns the given string.",
 			Complexity: "O(1)"},
-		{Name: "hello", Arity: -1, Since: "6.0.0", Do: s.hello,
+		{Name: "hello", Arity: -1, Since: "6.0.0", Do: cc.hello,
 			Flags:      base | command.NoAuth | command.AllowBusy,
 			Syntax:     "[protover [AUTH username password] [SETNAME clientname]]",
 			Summary:    "Handshakes with the Redis server.",
@@ -34,11 +34,11 @@ func (s *Server) connection() []command.Spec {
 			Flags:      base | command.NoAuth | command.AllowBusy | command.Subscribed,
 			Summary:    "Closes the connection.",
 			Complexity: "O(1)"},
-		{Name: "reset", Arity: 1, Since: "6.2.0", Do: s.resetCmd,
+		{Name: "reset", Arity: 1, Since: "6.2.0", Do: cc.resetCmd,
 			Flags:      base | command.NoAuth | command.AllowBusy | command.Subscribed,
 			Summary:    "Resets the connection.",
 			Complexity: "O(1)"},
-		{Name: "select", Arity: 2, Since: "1.0.0", Do: s.selectCmd, Replication: command.AlwaysAccepted,
+		{Name: "select", Arity: 2, Since: "1.0.0", Do: cc.selectCmd, Replication: command.AlwaysAccepted,
 			Flags:      command.Loading | command.Stale | command.Fast,
 			Syntax:     "index",
 			Summary:    "Changes the selected database.",
@@ -74,12 +74,12 @@ func ping(x *command.Ctx) error {
 	return nil
 }
 
-func (s *Server) selectCmd(x *command.Ctx) error {
+func (cc *connectionCommands) selectCmd(x *command.Ctx) error {
 	n, err := x.Int(1)
 	if err != nil {
 		return err
 	}
-	if n < 0 || n >= int64(s.ks.Databases()) {
+	if n < 0 || n >= int64(cc.ks.Databases()) {
 		return command.ErrDBIndex
 	}
 	x.Client.Select(x, int(n))
@@ -94,14 +94,14 @@ func quitCmd(x *command.Ctx) error {
 }
 
 // resetCmd gives the connection the state of a new one.
-func (s *Server) resetCmd(x *command.Ctx) error {
+func (cc *connectionCommands) resetCmd(x *command.Ctx) error {
 	c := x.Client.(*conn)
-	s.forget(c)
+	cc.forget(c)
 	c.out.RESP3 = false
 	c.flags &^= replyOff | replySkip | replySkipNext | noTouch | noEvict | readsReplica
 	c.name, c.trace = "", ""
-	c.db = s.ks.DB(0)
-	c.setUser(s.acl.defaultUser, s.acl.defaultUser.Open())
+	c.db = cc.ks.DB(0)
+	c.setUser(cc.acl.defaultUser, cc.acl.defaultUser.Open())
 	x.Reply.Status("RESET")
 	return nil
 }
@@ -150,7 +150,7 @@ func (ac *accounts) loginError(err command.Error) error {
 
 // hello describes the server. Its options choose the protocol, log the client in and name it.
 // HELLO [protover [AUTH username password] [SETNAME clientname]]
-func (s *Server) hello(x *command.Ctx) error {
+func (cc *connectionCommands) hello(x *command.Ctx) error {
 	c := x.Client.(*conn)
 	proto := int64(x.Reply.Proto())
 	if len(x.Args) > 1 {
@@ -182,7 +182,7 @@ func (s *Server) hello(x *command.Ctx) error {
 		}
 	}
 	if password != nil {
-		if err := s.acl.authenticate(c, string(name), password, x.Mode); err != nil {
+		if err := cc.acl.authenticate(c, string(name), password, x.Mode); err != nil {
 			return err
 		}
 	}
@@ -196,7 +196,7 @@ func (s *Server) hello(x *command.Ctx) error {
 	}
 	c.out.RESP3 = proto == 3
 	r := x.Reply
-	split := s.shards.Enabled() && s.shards.Distributed()
+	split := cc.shards.Enabled() && cc.shards.Distributed()
 	switch {
 	case c.flags&asksSentinel != 0:
 		r.Map(6)
@@ -208,7 +208,7 @@ func (s *Server) hello(x *command.Ctx) error {
 	r.BulkString("server")
 	r.BulkString("redis")
 	r.BulkString("version")
-	r.BulkString(reportedVersion(s.config))
+	r.BulkString(reportedVersion(cc.config))
 	r.BulkString("proto")
 	r.Int(proto)
 	r.BulkString("id")
@@ -220,9 +220,9 @@ func (s *Server) hello(x *command.Ctx) error {
 		r.Array(0)
 		return nil
 	}
-	r.BulkString(s.member.mode())
+	r.BulkString(cc.member.mode())
 	r.BulkString("role")
-	if s.member.leads && (s.member.inCluster() || !s.ks.Linked()) {
+	if cc.member.leads && (cc.member.inCluster() || !cc.ks.Linked()) {
 		r.BulkString("master")
 	} else {
 		r.BulkString("replica")
@@ -231,7 +231,7 @@ func (s *Server) hello(x *command.Ctx) error {
 	x.Env.Table.ReplyModules(r)
 	if split { // tools learn it here if their user may run neither INFO nor CLUSTER
 		r.BulkString("shard")
-		r.Int(int64(s.shards.Network().Self()))
+		r.Int(int64(cc.shards.Network().Self()))
 	}
 	return nil
 }

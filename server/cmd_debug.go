@@ -1,6 +1,7 @@
 package server
 
 import (
+	"log/slog"
 	"runtime"
 	"strconv"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/glob"
+	"github.com/evald/evald/internal/base/clock"
 	"github.com/evald/evald/scripting"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/help"
@@ -89,8 +91,20 @@ SLEEP <seconds>
 STRINGMATCH-LEN <pattern> <string>
     Match a string with a pattern.`
 
-func (s *Server) debugSpec() command.Spec {
-	return command.Spec{Name: "debug", Arity: -2, Since: "1.0.0", Do: s.debug,
+// debugCommand has DEBUG.
+type debugCommand struct {
+	config         *config.Table
+	clock          *clock.Clock
+	log            *slog.Logger
+	ks             *engine.Keyspace
+	scripts        *scripting.Runtime
+	store          *Store
+	nextTimedEvent func() int64
+	testClock      func() int64
+}
+
+func (d *debugCommand) spec() command.Spec {
+	return command.Spec{Name: "debug", Arity: -2, Since: "1.0.0", Do: d.run,
 		Flags:      command.Admin | command.NoScript | command.Loading | command.Stale | command.Protected | command.NodeLocal,
 		Syntax:     "subcommand [arg [arg ...]]",
 		Summary:    "A container for debugging commands.",
@@ -101,8 +115,8 @@ const errDebugOff command.Error = "ERR DEBUG command not allowed. If the enable-
 	"\"local\", you can run it from a local connection, otherwise you need to set this option in the " +
 	"configuration file, and then restart the server."
 
-func (s *Server) debug(x *command.Ctx) error {
-	if !s.allowsProtected(x.Client, s.config.EnableDebug) {
+func (d *debugCommand) run(x *command.Ctx) error {
+	if !allowsProtected(x.Client, d.config.EnableDebug) {
 		return errDebugOff
 	}
 	n, name := len(x.Args), strings.ToLower(string(x.Args[1]))
@@ -119,17 +133,17 @@ func (s *Server) debug(x *command.Ctx) error {
 		name == "config-rewrite-force-all" && n == 2:
 		r.Status("OK")
 	case name == "clock":
-		return s.debugClock(x)
+		return d.setClock(x)
 	case name == "error" && n == 3:
 		r.Error(string(x.Args[2]))
 	case name == "flushall" && n == 2:
 		x.KS.FlushAll()
 		r.Status("OK")
 	case name == "log" && n == 3:
-		s.opts.Log.Warn("DEBUG LOG: " + string(x.Args[2]))
+		d.log.Warn("DEBUG LOG: " + string(x.Args[2]))
 		r.Status("OK")
 	case name == "maintenance" && n == 2:
-		if store, ok := s.store.(interface{ CompactSoon() }); ok {
+		if store, ok := (*d.store).(interface{ CompactSoon() }); ok {
 			store.CompactSoon()
 		}
 		go runtime.GC()
@@ -140,7 +154,7 @@ func (s *Server) debug(x *command.Ctx) error {
 		return debugPopulate(x)
 	case name == "protocol" && n == 3:
 		return debugProtocol(x)
-	case name == "reload" && s.reloadsOver(x):
+	case name == "reload" && d.reloadsOver(x):
 		return command.Error("ERR Error trying to load the RDB dump")
 	case name == "quicklist-packed-threshold" && n == 3:
 		if size, err := config.ParseBytes(string(x.Args[2])); err != nil || size > 1<<32-1<<20 {
@@ -148,21 +162,21 @@ func (s *Server) debug(x *command.Ctx) error {
 		}
 		r.Status("OK")
 	case name == "set-disable-deny-scripts" && n == 3:
-		s.scripts.AnyCommand = string(x.Args[2]) != "0"
+		d.scripts.AnyCommand = string(x.Args[2]) != "0"
 		r.Status("OK")
 	case name == "set-aside-after" && n == 3:
 		us, err := x.Int(2)
 		if err != nil || us < 0 || us > scripting.DefaultPreemptAfter/1000 {
 			return command.ErrOutOfRange
 		}
-		s.scripts.Limits.AsideAfter = us * 1000
+		d.scripts.Limits.AsideAfter = us * 1000
 		r.Status("OK")
 	case name == "set-bulk-threshold" && n == 3:
 		elements, err := x.Int(2)
 		if err != nil || elements < 1 || elements > 1<<24 {
 			return command.ErrOutOfRange
 		}
-		s.ks.MinBulk = int(elements)
+		d.ks.MinBulk = int(elements)
 		r.Status("OK")
 	case name == "sleep" && n == 3:
 		seconds, err := x.Float(2)
@@ -179,9 +193,9 @@ func (s *Server) debug(x *command.Ctx) error {
 	return nil
 }
 
-// debugClock shows or sets the server's clock. A change takes effect in the next turn.
+// setClock shows or sets the server's clock. A change takes effect in the next turn.
 // DEBUG CLOCK [us | EXPIRE | NEXT | REAL | STEP us]
-func (s *Server) debugClock(x *command.Ctx) error {
+func (d *debugCommand) setClock(x *command.Ctx) error {
 	switch {
 	case len(x.Args) == 2:
 		x.Reply.Int(x.KS.NowMicros())
@@ -191,18 +205,18 @@ func (s *Server) debugClock(x *command.Ctx) error {
 		if err != nil {
 			return err
 		}
-		s.clock.Step += us * 1000
+		d.clock.Step += us * 1000
 	case len(x.Args) > 3:
 		return command.ErrSyntax
 	case x.Is(2, "expire"):
 		if x.KS.NextExpire() == x.KS.Now() {
-			s.clock.Set((x.KS.NowMicros() + 1000) * 1000)
+			d.clock.Set((x.KS.NowMicros() + 1000) * 1000)
 		}
 	case x.Is(2, "next"):
-		x.Reply.Int(s.nextTimedEvent() * 1000)
+		x.Reply.Int(d.nextTimedEvent() * 1000)
 		return nil
 	case x.Is(2, "real"):
-		s.clock.Use(s.opts.Clock)
+		d.clock.Use(d.testClock)
 	default:
 		us, err := x.Int(2)
 		if err != nil {
@@ -211,7 +225,7 @@ func (s *Server) debugClock(x *command.Ctx) error {
 		if us < x.KS.NowMicros() {
 			return command.Error("ERR time cannot run backwards")
 		}
-		s.clock.Set(us * 1000)
+		d.clock.Set(us * 1000)
 	}
 	x.Reply.Status("OK")
 	return nil
@@ -219,7 +233,7 @@ func (s *Server) debugClock(x *command.Ctx) error {
 
 // reloadsOver reports whether DEBUG RELOAD would load data over existing data, as it does with NOFLUSH and
 // without MERGE. Redis then fails at a library that exists, and exits at a key that exists.
-func (s *Server) reloadsOver(x *command.Ctx) bool {
+func (d *debugCommand) reloadsOver(x *command.Ctx) bool {
 	noflush := false
 	for i := 2; i < len(x.Args); i++ {
 		if x.Is(i, "merge") {
@@ -230,7 +244,7 @@ func (s *Server) reloadsOver(x *command.Ctx) bool {
 	if !noflush {
 		return false
 	}
-	keys := s.scripts.Info().Libraries
+	keys := d.scripts.Info().Libraries
 	for i := range x.KS.Databases() {
 		keys += x.KS.DB(i).Len()
 	}

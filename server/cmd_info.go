@@ -137,7 +137,7 @@ func (s *Server) infoClients(b *strings.Builder) {
 		}
 	}
 	info.Fields(b,
-		"connected_clients", len(s.listedClients()), "cluster_connections", 0, "maxclients", s.config.MaxClients,
+		"connected_clients", len(s.connections.listed()), "cluster_connections", 0, "maxclients", s.config.MaxClients,
 		"client_recent_max_input_buffer", maxIn, "client_recent_max_output_buffer", maxOut,
 		"blocked_clients", blocked, "tracking_clients", s.tracked.count, "pubsub_clients", pubsub,
 		"watching_clients", watching, "clients_in_timeout_table", len(s.waits.timers),
@@ -148,8 +148,8 @@ func (s *Server) infoClients(b *strings.Builder) {
 
 func (s *Server) infoMemory(b *strings.Builder) {
 	h := gctuner.ReadHeap()
-	s.measureMemory()
-	used, rss, peak := s.usedMemory(), stats.ResidentSize(), s.stats.PeakMemory
+	s.memory.measure()
+	used, rss, peak := s.memory.used(), stats.ResidentSize(), s.stats.PeakMemory
 	data, normal := s.ks.UsedMemory(), s.clients.memory
 	overhead, system := used-data, stats.SystemMemory()
 	policy := s.config.MaxMemoryPolicy
@@ -214,7 +214,7 @@ func (s *Server) infoPersistence(b *strings.Builder) {
 		status = "err"
 	}
 	written := "ok"
-	if s.diskError != nil {
+	if s.disk.err != nil {
 		written = "err"
 	}
 	if s.saving.last > 0 {
@@ -255,7 +255,7 @@ func (s *Server) infoPersistence(b *strings.Builder) {
 		paged = 1
 	}
 	info.Fields(b, "paged_strings", paged)
-	s.infoQuarantined(b)
+	s.quarantine.info(b)
 	s.archive.info(b)
 	if s.store != nil {
 		info.Fields(b,

@@ -14,14 +14,22 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/tcpconn"
+	"github.com/evald/evald/server/config"
 )
 
 // MIGRATE sends keys to another server by RESTORE, and deletes those that the other server has taken. The
 // loop waits for the other server meanwhile, as in Redis. So nobody sees a key in both places, or in none.
 
-func (s *Server) migrateSpec() command.Spec {
+// A migrator runs MIGRATE.
+type migrator struct {
+	config *config.Table
+	ks     *engine.Keyspace
+	tls    *encryption
+}
+
+func (mg *migrator) spec() command.Spec {
 	const use = command.RW | command.Access | command.Delete
-	return command.Spec{Name: "migrate", Arity: -6, Since: "2.6.0", Do: s.migrate, Replication: command.NeverAccepted,
+	return command.Spec{Name: "migrate", Arity: -6, Since: "2.6.0", Do: mg.migrate, Replication: command.NeverAccepted,
 		Flags: command.Write,
 		Keys: []command.KeySpec{command.At(3, use),
 			{Use: use | command.Incomplete, Keyword: "KEYS", From: -2, Options: 6, Last: -1, Step: 1}},
@@ -93,7 +101,7 @@ func parseMigrate(x *command.Ctx) (m migration, err error) {
 	return m, nil
 }
 
-func (s *Server) migrate(x *command.Ctx) error {
+func (mg *migrator) migrate(x *command.Ctx) error {
 	m, err := parseMigrate(x)
 	if err != nil {
 		return err
@@ -108,11 +116,15 @@ func (s *Server) migrate(x *command.Ctx) error {
 		x.Reply.Status("NOKEY")
 		return nil
 	}
-	s.ks.RunOnce()
-	if !m.copy && s.ks.HasSuspended() {
+	mg.ks.RunOnce()
+	if !m.copy && mg.ks.HasSuspended() {
 		panic(engine.Conflict{}) // the other server would have taken a key that cannot be deleted here
 	}
-	t, err := m.connect(s)
+	var dialer *tls.Config
+	if mg.config.TLS.Nodes() {
+		dialer = mg.tls.active.Loaded().Dialer
+	}
+	t, err := m.connect(dialer)
 	if err != nil {
 		return err
 	}
@@ -133,14 +145,10 @@ func (s *Server) migrate(x *command.Ctx) error {
 	return err
 }
 
-func (m *migration) connect(s *Server) (net.Conn, error) {
-	var config *tls.Config
-	if s.config.TLS.Nodes() {
-		config = s.tls.active.Loaded().Dialer
-	}
+func (m *migration) connect(dialer *tls.Config) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), m.timeout)
 	defer cancel()
-	t, err := tcpconn.Dial(ctx, "tcp", m.addr, config, tcpconn.LinkSilence)
+	t, err := tcpconn.Dial(ctx, "tcp", m.addr, dialer, tcpconn.LinkSilence)
 	var name *net.DNSError
 	var address *net.AddrError
 	var e net.Error

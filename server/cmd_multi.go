@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/evald/evald/command"
+	"github.com/evald/evald/engine"
+	"github.com/evald/evald/server/config"
 )
 
 // transaction holds the commands that MULTI has queued.
@@ -27,15 +29,27 @@ func (t *transaction) queue(spec *command.Spec, args [][]byte) {
 	t.flags |= spec.CallFlags(args)
 }
 
-// transactions declares MULTI, EXEC, WATCH and their counterparts.
-func (s *Server) transactions() []command.Spec {
+// transactions runs MULTI and EXEC.
+type transactions struct {
+	config   *config.Table
+	ks       *engine.Keyspace
+	env      *command.Env
+	monitors *monitors
+	pushes   *outbox
+	running  *running
+	specs    *special
+	watches  *watchTable
+}
+
+// commands declares MULTI, EXEC, WATCH and their counterparts.
+func (t *transactions) commands() []command.Spec {
 	const base = command.NoScript | command.Loading | command.Stale | command.Fast | command.AllowBusy
 	return command.Family(command.GroupTransactions, []command.Spec{
-		{Name: "discard", Arity: 1, Since: "2.0.0", Do: s.watches.discardCmd,
+		{Name: "discard", Arity: 1, Since: "2.0.0", Do: t.watches.discardCmd,
 			Flags:      base,
 			Summary:    "Discards a transaction.",
 			Complexity: "O(N), when N is the number of queued commands"},
-		{Name: "exec", Arity: 1, Since: "1.2.0", Do: s.exec,
+		{Name: "exec", Arity: 1, Since: "1.2.0", Do: t.exec,
 			Flags:      command.NoScript | command.Loading | command.Stale | command.SkipSlowlog,
 			Summary:    "Executes all commands in a transaction.",
 			Complexity: "Depends on commands in the transaction"},
@@ -43,11 +57,11 @@ func (s *Server) transactions() []command.Spec {
 			Flags:      base,
 			Summary:    "Starts a transaction.",
 			Complexity: "O(1)"},
-		{Name: "unwatch", Arity: 1, Since: "2.2.0", Do: s.watches.unwatchCmd,
+		{Name: "unwatch", Arity: 1, Since: "2.2.0", Do: t.watches.unwatchCmd,
 			Flags:      base,
 			Summary:    "Forgets about watched keys of a transaction.",
 			Complexity: "O(1)"},
-		{Name: "watch", Arity: -2, Since: "2.2.0", Do: s.watches.watchCmd,
+		{Name: "watch", Arity: -2, Since: "2.2.0", Do: t.watches.watchCmd,
 			Flags: base, Keys: []command.KeySpec{command.From(1, -1, 1, command.RO)},
 			Syntax:     "key [key ...]",
 			Summary:    "Monitors changes to keys to determine the execution of a transaction.",
@@ -55,9 +69,9 @@ func (s *Server) transactions() []command.Spec {
 	})
 }
 
-// runsInMulti tells whether a command runs at once between MULTI and EXEC instead of being queued.
-func (s *Server) runsInMulti(spec *command.Spec) bool {
-	p := &s.specs
+// runsAtOnce tells whether a command runs at once between MULTI and EXEC instead of being queued.
+func (t *transactions) runsAtOnce(spec *command.Spec) bool {
+	p := t.specs
 	return spec == p.exec || spec == p.discard || spec == p.multi || spec == p.watch || spec == p.quit || spec == p.reset
 }
 
@@ -90,36 +104,36 @@ func (t *watchTable) discard(c *conn) {
 }
 
 // exec runs the queued commands inside the unit that dispatch has begun for EXEC.
-func (s *Server) exec(x *command.Ctx) error {
+func (t *transactions) exec(x *command.Ctx) error {
 	c := x.Client.(*conn)
 	if c.flags&inMulti == 0 {
 		return command.Error("ERR EXEC without MULTI")
 	}
-	s.running.exec = execution{x.Args, c.tx, c.flags, c.watched}
+	t.running.exec = execution{x.Args, c.tx, c.flags, c.watched}
 	if c.tx.scripts() {
-		s.ks.TrackReads()
+		t.ks.TrackReads()
 	}
-	err := s.runTransaction(c, x)
-	if !s.ks.Watched { // else a trigger may yet conflict, and EXEC run again
-		s.running.exec = execution{}
+	err := t.run(c, x)
+	if !t.ks.Watched { // else a trigger may yet conflict, and EXEC run again
+		t.running.exec = execution{}
 	}
 	return err
 }
 
-// runTransaction ends MULTI and runs its commands, unless a watched key has changed or a command was refused.
-func (s *Server) runTransaction(c *conn, x *command.Ctx) error {
+// run ends MULTI and runs its commands, unless a watched key has changed or a command was refused.
+func (t *transactions) run(c *conn, x *command.Ctx) error {
 	queue, flags := c.tx.queued, c.flags
-	expired := s.watches.expired(c)
-	s.watches.discard(c)
+	expired := t.watches.expired(c)
+	t.watches.discard(c)
 	switch {
 	case flags&dirtyExec != 0:
 		return command.ErrExecAbort
 	case flags&dirtyCAS != 0 || expired:
-		s.ks.SawAll() // the reply tells that a watched key has changed
+		t.ks.SawAll() // the reply tells that a watched key has changed
 		x.Reply.NilArray()
 		return nil
 	}
-	return s.runWhole(c, x, queue)
+	return t.runWhole(c, x, queue)
 }
 
 // execution is the state of a connection before EXEC.
@@ -130,13 +144,13 @@ type execution struct {
 	watched []*watch
 }
 
-// resumeMulti takes a connection back to where it was before EXEC, which has been undone.
-func (s *Server) resumeMulti(c *conn, e execution) {
-	s.running.exec = execution{}
+// resume takes a connection back to where it was before EXEC, which has been undone.
+func (t *transactions) resume(c *conn, e execution) {
+	t.running.exec = execution{}
 	c.tx, c.watched = e.tx, e.watched
 	c.flags |= e.flags & (inMulti | dirtyCAS | dirtyExec)
 	for _, w := range e.watched {
-		s.watches.byKey[w.key] = append(s.watches.byKey[w.key], w)
+		t.watches.byKey[w.key] = append(t.watches.byKey[w.key], w)
 		c.names += nameSize(len(w.key))
 	}
 }
@@ -151,7 +165,7 @@ const maxHeld = 8
 
 // runQueue runs the commands of a transaction and writes their replies. It stops when the transaction
 // becomes too large and, if stop is set, at the first error reply. Then it returns the reason.
-func (s *Server) runQueue(c *conn, x *command.Ctx, queue []queued, stop bool) (failed string) {
+func (t *transactions) runQueue(c *conn, x *command.Ctx, queue []queued, stop bool) (failed string) {
 	spec, args := x.Spec, x.Args
 	x.Reply.Array(len(queue))
 	for _, q := range queue {
@@ -161,11 +175,11 @@ func (s *Server) runQueue(c *conn, x *command.Ctx, queue []queued, stop bool) (f
 		if err != nil {
 			x.Reply.Error(c.user.Check(q.spec, q.args).Revoked())
 		} else {
-			s.monitors.script(c, q.spec, q.args)
+			t.monitors.script(c, q.spec, q.args)
 			err = command.Call(x)
 		}
-		if s.env.MaxUnit > 0 && (err == command.ErrUnitTooLarge ||
-			s.ks.UnitExceeds(s.env.MaxUnit) || s.ks.Held() > maxHeld*s.env.MaxUnit) {
+		if t.env.MaxUnit > 0 && (err == command.ErrUnitTooLarge ||
+			t.ks.UnitExceeds(t.env.MaxUnit) || t.ks.Held() > maxHeld*t.env.MaxUnit) {
 			failed = "ERR the transaction exceeds max-unit-bytes"
 			break
 		}
@@ -180,15 +194,15 @@ func (s *Server) runQueue(c *conn, x *command.Ctx, queue []queued, stop bool) (f
 
 // runWhole runs the commands of a transaction. If runQueue stops early, runWhole undoes all that they did
 // to the data, and drops their messages and replies.
-func (s *Server) runWhole(c *conn, x *command.Ctx, queue []queued) error {
-	save, mark, db, from := s.ks.Savepoint(), s.pushes.list.len(), c.db, len(c.out.Buf)
-	failed := s.runQueue(c, x, queue, s.config.MultiRollback)
+func (t *transactions) runWhole(c *conn, x *command.Ctx, queue []queued) error {
+	save, mark, db, from := t.ks.Savepoint(), t.pushes.list.len(), c.db, len(c.out.Buf)
+	failed := t.runQueue(c, x, queue, t.config.MultiRollback)
 	if failed == "" {
-		s.ks.Release(save)
+		t.ks.Release(save)
 		return nil
 	}
-	s.ks.RollbackTo(save)
-	s.pushes.drop(mark)
+	t.ks.RollbackTo(save)
+	t.pushes.drop(mark)
 	c.out.Buf, c.db, x.DB = c.out.Buf[:from], db, db
 	return command.Error(execAborted + failed[skipCode(failed):])
 }

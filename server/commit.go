@@ -52,7 +52,7 @@ func (s *Server) initCommits() {
 	s.commits.inline, _ = s.store.(InlineStore)
 	s.commits.queue, _ = s.store.(QueueStore)
 	s.commits.timed, _ = s.store.(timedStore)
-	s.disk.store, _ = s.store.(measuredStore)
+	s.disk.measured, _ = s.store.(measuredStore)
 	s.commits.loop.Init(func() {
 		s.delays.endInline()
 		s.phases.resume()
@@ -73,8 +73,8 @@ func (s *Server) commit() {
 // the loop now, and the caller must not touch anything that belongs to the loop.
 func (s *Server) commitTurn() bool {
 	s.gate.noteReaders()
-	s.askIndex()
-	confirm, seq := s.confirmReads(), s.ks.Turn()
+	s.router.askIndex()
+	confirm, seq := s.router.confirmReads(), s.ks.Turn()
 	if s.gate.enabled {
 		s.delays.submit(seq, confirm)
 	}
@@ -166,7 +166,7 @@ func (s *Server) commitIfLarge() bool {
 		return false
 	}
 	s.commit()
-	s.applyWriteRefusal()
+	s.disk.applyWriteRefusal()
 	return true
 }
 

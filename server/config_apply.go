@@ -54,10 +54,10 @@ func checkDirectives(given []config.Setting, t *config.Table) (bad error) {
 		case "user":
 			bad = errors.Join(bad, s.acl.define(v))
 		case "rename-command":
-			bad = errors.Join(bad, s.noteRename(v))
+			bad = errors.Join(bad, s.renames.add(v))
 		}
 	}
-	return errors.Join(bad, s.renameCommands(), s.acl.loadUserLines())
+	return errors.Join(bad, s.renames.apply(s.table), s.acl.loadUserLines())
 }
 
 // table returns every parameter at its default.
@@ -105,7 +105,7 @@ func (s *Server) configure() error {
 		case "user":
 			set = s.acl.define
 		case "rename-command":
-			set = s.noteRename
+			set = s.renames.add
 		case "loadmodule":
 			set = func(v config.Setting) error { return loadModule(v, s.config, s.opts.Log) }
 		}
@@ -181,20 +181,20 @@ func databases(given []config.Setting) int {
 func (s *Server) effects() map[string]func() error {
 	effects := map[string]func() error{
 		"cluster-redirect":         s.router.applyRedirect,
-		"cluster-election-timeout": s.applyClusterTuning,
-		"cluster-snapshot-rate":    s.applyClusterTuning,
+		"cluster-election-timeout": s.flow.applyClusterTuning,
+		"cluster-snapshot-rate":    s.flow.applyClusterTuning,
 		"port":                     s.listeners.Rebind,
 		"bind":                     s.listeners.Rebind,
 		"maxclients":               s.applyMaxClients,
 		"proto-max-bulk-len":       s.applyMaxBulk,
 		"tracking-table-max-keys":  func() error { s.tracked.trim(); return nil },
-		"min-replicas-to-write":    s.applyWriteRefusal,
-		"min-replicas-max-lag":     s.applyWriteRefusal,
+		"min-replicas-to-write":    s.disk.applyWriteRefusal,
+		"min-replicas-max-lag":     s.disk.applyWriteRefusal,
 		"requirepass":              s.acl.applyRequirePass,
-		"maxmemory":                s.applyMaxMemory,
-		"maxmemory-policy":         s.applyMaxMemory,
-		"maxmemory-protect":        s.applyMaxMemory,
-		"maxmemory-clients":        func() error { s.nextCron = 0; return nil }, // it evicts clients
+		"maxmemory":                s.memory.applyLimit,
+		"maxmemory-policy":         s.memory.applyLimit,
+		"maxmemory-protect":        s.memory.applyLimit,
+		"maxmemory-clients":        func() error { s.housekeeping.next = 0; return nil }, // it evicts clients
 		"busy-reply-threshold":     s.applyScriptLimits,
 		"script-max-runtime":       s.applyScriptLimits,
 		"script-max-memory":        s.applyScriptLimits,
@@ -210,7 +210,7 @@ func (s *Server) effects() map[string]func() error {
 		"query-max-memory":         func() error { s.env.QueryMemory = s.config.QueryMaxMemory; return nil },
 		"max-unit-bytes":           func() error { s.env.MaxUnit = s.config.MaxUnitBytes; return nil },
 		"dir":                      s.applyDir,
-		"archive-url":              s.applyArchiveURL,
+		"archive-url":              s.archive.applyURL,
 		"appendfsync":              s.applyFsync,
 		"loglevel":                 func() error { s.opts.LogLevel.Set(logs.Level(s.config.LogLevel)); return nil },
 		"appendonly":               s.applyAppendOnly,
@@ -225,7 +225,7 @@ func (s *Server) effects() map[string]func() error {
 	for _, name := range []string{"port", "cert-file", "key-file", "key-file-pass", "client-cert-file", "client-key-file",
 		"client-key-file-pass", "ca-cert-file", "ca-cert-dir", "auth-clients", "protocols", "ciphers", "session-caching",
 		"session-cache-timeout"} {
-		effects["tls-"+name] = s.applyTLS
+		effects["tls-"+name] = s.tls.apply
 	}
 	return effects
 }

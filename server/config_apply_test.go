@@ -74,7 +74,7 @@ func TestRenamedCommands(t *testing.T) {
 			t.Errorf("%s: got %s, want %s", c.line, got, c.want)
 		}
 	}
-	if got := strings.Join(s.renameLines(), ""); !strings.HasPrefix(got, "rename-command GET fetch\nrename-command config \"\"\n") {
+	if got := strings.Join(s.renames.lines(), ""); !strings.HasPrefix(got, "rename-command GET fetch\nrename-command config \"\"\n") {
 		t.Errorf("CONFIG REWRITE would write %q", got)
 	}
 	for line, want := range map[string]string{

@@ -231,7 +231,7 @@ func (n *restNode) Run(ctx context.Context, client rest.Client, commands []byte,
 
 func (n *restNode) DialSelf() net.Conn {
 	near, far := net.Pipe()
-	go (*Server)(n).acceptNode(far)
+	go (*Server)(n).peers.acceptNode(far)
 	return near
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/evald/evald/server/certs"
 	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/info"
+	"github.com/evald/evald/server/internal/listen"
 	"github.com/evald/evald/server/internal/stats"
 )
 
@@ -27,6 +28,7 @@ type encryption struct {
 	inbox       *inbox
 	established func(*conn) // called when a handshake has succeeded
 	receive     func(*conn) // reads from the connection again
+	listeners   *listen.Set
 
 	active                        *certs.InForce
 	handshakes                    handshakes
@@ -56,16 +58,16 @@ func (s *Server) ReloadCertificates() {
 	})
 }
 
-// applyTLS reads the certificates again, and moves the port. Open connections go on as they are. If it fails, the old
+// apply reads the certificates again, and moves the port. Open connections go on as they are. If it fails, the old
 // certificates stay in force.
-func (s *Server) applyTLS() error {
-	if s.sockets.poll == nil {
+func (e *encryption) apply() error {
+	if e.sockets.poll == nil {
 		return nil // New calls loadCertificates once, when it knows every value
 	}
-	if err := s.tls.loadCertificates(); err != nil {
+	if err := e.loadCertificates(); err != nil {
 		return config.Error("Unable to update TLS configuration: " + err.Error())
 	}
-	return s.listeners.Rebind()
+	return e.listeners.Rebind()
 }
 
 // loadCertificates puts what the parameters name into force.

@@ -9,6 +9,8 @@ import (
 
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/replication"
 )
 
 // A measuredStore is a Store that knows how many bytes of rows it can take: of writes that add data, and of those that only remove some.
@@ -16,9 +18,21 @@ type measuredStore interface {
 	Room() (growth, removals int64)
 }
 
-// diskRoom is the store's answer at the start of the turn, or after its last commit.
+// diskRoom refuses the writes that the disk cannot take. It has the store's answer from the start of the turn, or from its last commit.
 type diskRoom struct {
-	store            measuredStore // nil: there is no limit, or only WriteError
+	config  *config.Table
+	ks      *engine.Keyspace
+	env     *command.Env
+	paused  *pauser
+	pushes  *outbox
+	repl    *replication.Replicator
+	running *running
+	specs   *special
+	store   *Store
+	reject  func(c *conn, spec *command.Spec, text string)
+
+	measured         measuredStore // nil: there is no limit, or only WriteError
+	err              error         // why the store takes no writes, or nil
 	growth, removals int64
 }
 
@@ -31,65 +45,64 @@ func (d *diskRoom) reserveBudget(ks *engine.Keyspace) func() bool {
 
 // applyWriteRefusal sets the error that refuses writes, or nil. Writes are refused when the store cannot
 // take them, and when there are fewer replicas than min-replicas-to-write asks for.
-func (s *Server) applyWriteRefusal() error {
-	d := &s.disk
-	s.diskError, d.growth, d.removals = nil, math.MaxInt64, math.MaxInt64
-	if s.store != nil {
-		s.diskError = s.store.WriteError()
+func (d *diskRoom) applyWriteRefusal() error {
+	d.err, d.growth, d.removals = nil, math.MaxInt64, math.MaxInt64
+	if *d.store != nil {
+		d.err = (*d.store).WriteError()
 	}
-	if d.store != nil {
-		d.growth, d.removals = d.store.Room()
-	} else if s.diskError != nil {
+	if d.measured != nil {
+		d.growth, d.removals = d.measured.Room()
+	} else if d.err != nil {
 		d.removals = 0
 	}
-	err, allowed := s.diskError, command.NoRemovals
+	err, allowed := d.err, command.NoRemovals
 	switch {
-	case s.config.MinReplicas > 0 && s.config.MinReplicasLag > 0 && s.repl.GoodReplicas() < s.config.MinReplicas:
+	case d.config.MinReplicas > 0 && d.config.MinReplicasLag > 0 && d.repl.GoodReplicas() < d.config.MinReplicas:
 		if err == nil {
 			err = command.ErrNoReplicas
 		}
-	case d.store != nil && d.removals == 0:
+	case d.measured != nil && d.removals == 0:
 		allowed = command.OnlyFlushes
-	case d.store != nil:
+	case d.measured != nil:
 		allowed = command.AllRemovals
 	}
-	s.env.RefuseWrites, s.env.Removals = err, allowed
-	if s.diskError == nil {
-		s.env.UseReserve = nil
-	} else if s.env.UseReserve == nil {
-		s.env.UseReserve = d.reserveBudget(s.ks)
+	d.env.RefuseWrites, d.env.Removals = err, allowed
+	if d.err == nil {
+		d.env.UseReserve = nil
+	} else if d.env.UseReserve == nil {
+		d.env.UseReserve = d.reserveBudget(d.ks)
 	}
-	s.ks.ExpirePaused = s.paused.until != 0 || d.removals == 0
+	d.ks.ExpirePaused = d.paused.until != 0 || d.removals == 0
 	return nil
 }
 
-// admitToDisk rolls a client's unit back if the disk has no room for its rows. An acknowledged write must fit into the tables, or the
+// admit rolls a client's unit back if the disk has no room for its rows. An acknowledged write must fit into the tables, or the
 // WAL could never be released. spec is the unit's command, which began in db.
-func (s *Server) admitToDisk(c *conn, spec *command.Spec, db *engine.DB) {
-	room := s.disk.growth
-	if s.diskError != nil || spec.Flags&command.Grows == command.Write { // only removals are admitted, or this is one
-		room = s.disk.removals
+func (d *diskRoom) admit(c *conn, spec *command.Spec, db *engine.DB) {
+	room := d.growth
+	if d.err != nil || spec.Flags&command.Grows == command.Write { // only removals are admitted, or this is one
+		room = d.removals
 	}
-	room = max(room-int64(s.ks.TurnBytes()), 0)
-	if int64(s.ks.UnitBytes()) <= room || spec == s.specs.flushall || spec == s.specs.flushdb {
+	room = max(room-int64(d.ks.TurnBytes()), 0)
+	if int64(d.ks.UnitBytes()) <= room || spec == d.specs.flushall || spec == d.specs.flushdb {
 		return
 	}
 	// Other commands write only what expires while they read, or have effects that a rollback would not undo.
-	writes := spec.Flags&command.Write != 0 || spec.Group == command.GroupScripting && len(spec.Keys) > 0 || spec == s.specs.exec
-	if !writes || !s.ks.UnitExceeds(int(room)) {
+	writes := spec.Flags&command.Write != 0 || spec.Group == command.GroupScripting && len(spec.Keys) > 0 || spec == d.specs.exec
+	if !writes || !d.ks.UnitExceeds(int(room)) {
 		return
 	}
 	const mb = 1 << 20
-	s.refuseUnit(c, spec, db, fmt.Sprintf("MISCONF Errors writing to the AOF file: No space left on device: this write of %d MB needs "+
-		"%d MB more free space", (s.ks.UnitBytes()+mb-1)/mb, 2*(int64(s.ks.UnitBytes())-room)/mb+1))
+	d.refuseUnit(c, spec, db, fmt.Sprintf("MISCONF Errors writing to the AOF file: No space left on device: this write of %d MB needs "+
+		"%d MB more free space", (d.ks.UnitBytes()+mb-1)/mb, 2*(int64(d.ks.UnitBytes())-room)/mb+1))
 }
 
 // refuseUnit rolls back the running unit of a client, which began in db, and replaces its reply by an error.
-func (s *Server) refuseUnit(c *conn, spec *command.Spec, db *engine.DB, text string) {
-	s.ks.RollbackTo(s.ks.UnitStart())
-	s.pushes.drop(0)
+func (d *diskRoom) refuseUnit(c *conn, spec *command.Spec, db *engine.DB, text string) {
+	d.ks.RollbackTo(d.ks.UnitStart())
+	d.pushes.drop(0)
 	c.db = db
-	c.takeBack(max(s.running.replyAt, c.sent))
+	c.takeBack(max(d.running.replyAt, c.sent))
 	spec.Usage().Failed++
-	s.reject(c, spec, text)
+	d.reject(c, spec, text)
 }

@@ -11,69 +11,71 @@ const (
 	evictBudget = 500_000 // ns per command or turn, at the default of maxmemory-eviction-tenacity
 )
 
-// applyMaxMemory puts maxmemory, its policy and the protected prefixes into effect.
-func (s *Server) applyMaxMemory() error {
-	s.memory.policy, _ = engine.ParseEvictPolicy(s.config.MaxMemoryPolicy)
-	s.ks.Access().LFU, s.ks.Access().LRM = s.memory.policy.LFU(), s.memory.policy.LRM()
-	s.ks.ProtectPrefixes(strings.Fields(s.config.MaxMemoryProtect))
-	s.sizeStore()
+// applyLimit puts maxmemory, its policy and the protected prefixes into effect.
+func (m *memoryUse) applyLimit() error {
+	m.policy, _ = engine.ParseEvictPolicy(m.config.MaxMemoryPolicy)
+	m.ks.Access().LFU, m.ks.Access().LRM = m.policy.LFU(), m.policy.LRM()
+	m.ks.ProtectPrefixes(strings.Fields(m.config.MaxMemoryProtect))
+	m.sizeStore()
 	return nil
 }
 
 // sizeStore lets the store fit its write buffers to maxmemory.
-func (s *Server) sizeStore() {
-	if store, ok := s.store.(interface{ FitBuffers(maxMemory int) }); ok {
-		store.FitBuffers(s.config.MaxMemory)
+func (m *memoryUse) sizeStore() {
+	if store, ok := (*m.store).(interface{ FitBuffers(maxMemory int) }); ok {
+		store.FitBuffers(m.config.MaxMemory)
 	}
 }
 
 // evict deletes keys until the memory is within maxmemory or the time is used up. It returns false if no
 // key is left that may be evicted. Nothing is evicted during CLIENT PAUSE, while another node leads, or inside a script or
 // transaction: no key may vanish in the middle of a unit.
-func (s *Server) evict() bool {
-	limit := int64(s.config.MaxMemory)
-	full := limit != 0 && s.usedMemory() > limit
-	if !full && !s.triggers.LettersUnchecked() || s.env.Loading || s.ks.InUnit() || s.paused.until != 0 || !s.member.leads ||
-		s.ks.Linked() {
+func (m *memoryUse) evict() bool {
+	limit := int64(m.config.MaxMemory)
+	full := limit != 0 && m.used() > limit
+	if !full && !m.triggers.LettersUnchecked() || m.env.Loading || m.ks.InUnit() || m.paused.until != 0 || !m.member.leads ||
+		m.ks.Linked() {
 		return true
 	}
-	s.triggers.TrimLetters() // before any key is evicted for them
+	m.triggers.TrimLetters() // before any key is evicted for them
 	if !full {
 		return true
 	}
-	s.clients.evict() // first: no key may go for clients that have more than their share
-	_, foreign := s.ks.Foreign()
+	m.clients.evict() // first: no key may go for clients that have more than their share
+	_, foreign := m.ks.Foreign()
 	limit += foreign // no key goes for those of a slot move, which fails instead
-	if s.usedMemory() <= limit {
+	if m.used() <= limit {
 		return true
 	}
-	if s.memory.policy == engine.NoEviction {
-		return false
-	}
-	start := s.env.Nanotime()
+	return m.policy != engine.NoEviction && m.evictTo(limit)
+}
+
+// evictTo is one round of eviction. It returns false if the memory exceeds limit and the round could not lower it.
+func (m *memoryUse) evictTo(limit int64) bool {
+	start := m.env.Nanotime()
 	fits, found := false, true
-	least, futile := s.evictionProgress(), 0 // triggers may add as much as eviction frees
-	before, evicted := least, s.ks.Stats().Evicted
-	budget := evictBudget * int64(s.config.EvictionTenacity+1) / 11
-	for !fits && found && futile < evictBatch && (s.config.EvictionTenacity == 100 || s.env.Nanotime()-start < budget) {
-		found = s.ownUnit(func() {
+	least, futile := m.evictionProgress(), 0 // triggers may add as much as eviction frees
+	before, evicted := least, m.ks.Stats().Evicted
+	budget := evictBudget * int64(m.config.EvictionTenacity+1) / 11
+	for !fits && found && futile < evictBatch && (m.config.EvictionTenacity == 100 || m.env.Nanotime()-start < budget) {
+		found = m.ownUnit(func() {
 			var n int
-			n, fits = s.ks.Evict(s.memory.policy, s.config.MaxMemorySamples, limit-s.memory.startup-s.clients.memory,
-				removalBatch(s.ks, evictBatch))
-			found = n > 0 || s.ks.EvictMissed()
+			n, fits = m.ks.Evict(m.policy, m.config.MaxMemorySamples, limit-m.startup-m.clients.memory,
+				removalBatch(m.ks, evictBatch))
+			found = n > 0 || m.ks.EvictMissed()
 		}) && found
-		if s.ks.Watched {
-			s.triggers.TrimLetters()
-			fits, futile = s.usedMemory() <= limit, futile+1
-			if used := s.evictionProgress(); used < least {
+		if m.ks.Watched {
+			m.triggers.TrimLetters()
+			fits, futile = m.used() <= limit, futile+1
+			if used := m.evictionProgress(); used < least {
 				least, futile = used, 0
 			}
 		}
 	}
-	s.latency.Record("eviction-cycle", s.env.Nanotime()-start)
-	s.memory.stuck = !fits && (!found || s.evictionProgress() >= before && s.ks.Stats().Evicted > evicted && s.ks.Watched)
-	return !s.memory.stuck || s.ks.Frozen()
+	m.latency.Record("eviction-cycle", m.env.Nanotime()-start)
+	m.stuck = !fits && (!found || m.evictionProgress() >= before && m.ks.Stats().Evicted > evicted && m.ks.Watched)
+	return !m.stuck || m.ks.Frozen()
 }
 
 // evictionProgress returns the memory that eviction must lower. It leaves out dead letters, which stop growing at their limit.
-func (s *Server) evictionProgress() int64 { return s.usedMemory() - s.triggers.LetterMemory() }
+func (m *memoryUse) evictionProgress() int64 { return m.used() - m.triggers.LetterMemory() }

@@ -37,7 +37,7 @@ func TestAnnouncedCommandsCount(t *testing.T) {
 		if s.stats.EvictedClients != 1 {
 			t.Errorf("%d clients were evicted, not 1", s.stats.EvictedClients)
 		}
-		if s.measureMemory(); s.clients.awaited != 0 {
+		if s.memory.measure(); s.clients.awaited != 0 {
 			t.Errorf("%d bytes are awaited, and all have come", s.clients.awaited)
 		}
 	})
@@ -47,7 +47,7 @@ func TestAnnouncedCommandsCount(t *testing.T) {
 // housekeeping meanwhile.
 func TestOutputCountsAtOnce(t *testing.T) {
 	s := startServer(t, func(o *Options) { o.Addr = "127.0.0.1:0"; o.Config["maxmemory-clients"] = "3500kb" })
-	s.Do(func() { s.nextCron = s.clock.Uptime + 3_600_000 })
+	s.Do(func() { s.housekeeping.next = s.clock.Uptime + 3_600_000 })
 	c := newWire(t, dialNet(t, s.Addr()))
 	c.do("SETRANGE k 30000000 x")
 	io.WriteString(c.conn, "GET k\r\n")

@@ -127,18 +127,18 @@ func (s *Server) dispatch(c *conn, args [][]byte, from int) {
 	defer s.contain(c, x, c.db, from, s.running.units)
 	switch {
 	case c.flags&fromNode != 0:
-		s.fromNode(c, args)
+		s.peers.fromNode(c, args)
 	case c.flags&asksSentinel != 0:
 		s.sentinel.call(x, c, args)
 	case c.isReplica():
 		s.repl.Hear(c.replica, args)
 	case s.unknown(c, x):
 	case s.refusedOrRouted(c, x):
-	case x.Spec.Flags&command.NodeLocal != 0 && s.member.inCluster() && s.routeNodeCommand(c, x):
+	case x.Spec.Flags&command.NodeLocal != 0 && s.member.inCluster() && s.peers.routeNodeCommand(c, x):
 	case s.paused.until != 0 && s.paused.mustWait(c, x):
 		c.postpone(args)
 	case s.flow.store != nil && s.flow.delaysWrite(c, x):
-	case c.flags&inMulti != 0 && !s.runsInMulti(x.Spec):
+	case c.flags&inMulti != 0 && !s.transactions.runsAtOnce(x.Spec):
 		c.tx.queue(x.Spec, args)
 		c.out.Status("QUEUED")
 		s.gate.hold(c, from, s.ks.SawNamed())
@@ -176,7 +176,7 @@ func (s *Server) unknown(c *conn, x *command.Ctx) bool {
 // refusedOrRouted runs command.Check. If the command cannot run here and now, it is rejected, sent to the leader or parked.
 func (s *Server) refusedOrRouted(c *conn, x *command.Ctx) bool {
 	if s.busy.depth == 0 {
-		s.env.OutOfMemory = !s.evict() // first, so that tracking clients get their invalidations before the reply
+		s.env.OutOfMemory = !s.memory.evict() // first, so that tracking clients get their invalidations before the reply
 	}
 	err := command.Check(x)
 	if s.env.Loading && (err == errPark || err == errConfirm || err == errClusterDown) {
@@ -189,11 +189,11 @@ func (s *Server) refusedOrRouted(c *conn, x *command.Ctx) bool {
 	case nil:
 		return false
 	case errRelay:
-		err = s.relay(c, x.Args)
+		err = s.peers.relay(c, x.Args)
 	case route.ErrForward:
 		err = s.forward(c, x)
 	case errAsk:
-		err = s.askLeader(x, x.Args)
+		err = s.peers.askLeader(x, x.Args)
 	}
 	switch err {
 	case nil:
@@ -233,7 +233,7 @@ func (s *Server) runUnit(c *conn, x *command.Ctx, from int) {
 	if s.ks.Watched {
 		s.callbacks.fire(c, x.Spec, db)
 	}
-	s.admitToDisk(c, spec, db)
+	s.disk.admit(c, spec, db)
 	s.prepareRows(spec)
 	s.endUnit(c, from)
 }
@@ -311,8 +311,8 @@ func (c *conn) Refuses(x *command.Ctx) error {
 			return err
 		}
 	}
-	if spec == s.specs.ping && s.diskError != nil {
-		return s.diskError // health checks send PING
+	if spec == s.specs.ping && s.disk.err != nil {
+		return s.disk.err // health checks send PING
 	}
 	if c.subs != nil && !c.out.RESP3 && c.subs.count() > 0 && spec.Flags&command.Subscribed == 0 {
 		return command.Error("ERR Can't execute '" + spec.FullName() +
@@ -322,7 +322,7 @@ func (c *conn) Refuses(x *command.Ctx) error {
 		return s.busy.refusal
 	}
 	if c.flags&monitoring != 0 {
-		return s.refuseMonitor(c, spec)
+		return s.monitors.refusal(c, spec)
 	}
 	return nil
 }
@@ -373,7 +373,7 @@ func (s *Server) endUnit(c *conn, from int) {
 		s.commit()
 	}
 	if len(s.waits.ready) > 0 {
-		s.serveWaits()
+		s.waits.serve()
 	}
 	if o.Apart && !s.freezer.holdsTurn() {
 		s.commit() // the next long script can be preempted only if it changes no key that this turn has changed

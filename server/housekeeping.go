@@ -1,63 +1,64 @@
 package server
 
-import "github.com/evald/evald/server/internal/stats"
+import (
+	"github.com/evald/evald/command"
+	"github.com/evald/evald/internal/base/clock"
+	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/gctuner"
+	"github.com/evald/evald/server/internal/stats"
+)
 
-// Housekeeping is the work that the loop does ten times a second.
+// housekeeping is the work that the loop does ten times a second. Server.declareChores lists it.
+type housekeeping struct {
+	config  *config.Table
+	clock   *clock.Clock
+	env     *command.Env
+	gc      *gctuner.Tuner
+	member  *member
+	memory  *memoryUse
+	preempt *preemption
 
-// cron runs the housekeeping if it is due.
-func (s *Server) cron() {
-	s.tuneCollector()
-	if s.clock.Uptime < s.nextCron {
-		if s.ending.quit.Load() != nil {
-			s.stopRequested()
-		}
+	chores  []func() // of each round
+	release func()   // gives back spare memory that nobody has needed since the last call
+
+	next        int64 // uptime of the next round
+	nextRelease int64 // uptime
+	tuningDue   bool  // of the garbage collector
+}
+
+// due reports whether a round is due, and if so schedules the one after it.
+func (h *housekeeping) due() bool {
+	if h.clock.Uptime < h.next {
+		return false
+	}
+	h.next = h.clock.Uptime + cronInterval
+	return true
+}
+
+// run does a round if one is due.
+func (h *housekeeping) run() {
+	due := h.due()
+	h.tuningDue = h.tuningDue || due
+	h.tuneCollector()
+	if !due {
 		return
 	}
-	s.nextCron = s.clock.Uptime + cronInterval
-	if s.ending.quit.Load() != nil {
-		s.stopRequested()
+	for _, chore := range h.chores {
+		chore()
 	}
-	calls := stats.TotalCommands(s.table)
-	s.tuningDue = true
-	s.tuneCollector()
-	s.stats.CommandsRate.Sample(s.clock.Uptime, calls)
-	s.stats.InRate.Sample(s.clock.Uptime, s.stats.BytesIn)
-	s.stats.OutRate.Sample(s.clock.Uptime, s.stats.BytesOut)
-	if s.config.MaxMemory != 0 || s.config.MaxMemoryClients != 0 { // it walks all clients
-		s.measureMemory()
-		s.clients.evict()
-	}
-	s.stats.PeakMemory = max(s.stats.PeakMemory, s.usedMemory())
-	s.watchStore()
-	expireCallIDs(s)
-	s.member.watchLimit()
-	s.offsetLog.watch(&s.clock, s.opts.Log)
-	s.saving.schedule()
-	s.listeners.Resume()
-	s.tls.endOldHandshakes()
-	s.tls.watchCertificates()
-	s.keepLinks()
-	s.shards.Cron()
-	s.placeLeader()
-	s.endParking()
-	s.indexes.ExpireCursors(s.env.Nanotime())
-	s.clients.cron()
-	if s.clock.Uptime >= s.nextRelease {
-		s.nextRelease = s.clock.Uptime + releaseInterval
-		s.sockets.spareIn.Release()
-		s.sockets.spareOut.Release()
-		s.ks.DropSpare()
-		s.sched.shares.forget(func(name string) bool { return s.acl.users[name] != nil })
+	if h.clock.Uptime >= h.nextRelease {
+		h.nextRelease = h.clock.Uptime + releaseInterval
+		h.release()
 	}
 }
 
 // tuneCollector takes the garbage collector's tick. A running script confines the collector, and a load has its own pace, so the tick
 // waits for their end. It is not skipped, because slow scripts can follow each other without a pause.
-func (s *Server) tuneCollector() {
-	if !s.tuningDue || s.preempt.depth > 0 || s.env.Loading {
+func (h *housekeeping) tuneCollector() {
+	if !h.tuningDue || h.preempt.depth > 0 || h.env.Loading {
 		return
 	}
-	s.tuningDue, s.gc.Clustered = false, s.member.inCluster()
-	s.gc.Tick(stats.TotalCommands(s.table), s.config.MaxMemory)
-	s.gc.Trim(s.usedMemory())
+	h.tuningDue, h.gc.Clustered = false, h.member.inCluster()
+	h.gc.Tick(stats.TotalCommands(h.env.Table), h.config.MaxMemory)
+	h.gc.Trim(h.memory.used())
 }

@@ -50,7 +50,7 @@ func (s *Server) tick() {
 	s.clock.Tick(s.ks)
 	s.refreshView()
 	s.paused.endPause()
-	s.applyWriteRefusal()
+	s.disk.applyWriteRefusal()
 	s.applyStoresTime()
 	s.ks.FeedsChanges = s.repl.Streams()
 }

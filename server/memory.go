@@ -6,45 +6,63 @@ import (
 	"github.com/evald/evald/command"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/datatype/search"
+	"github.com/evald/evald/internal/feature/trigger"
+	"github.com/evald/evald/scripting"
+	"github.com/evald/evald/server/config"
 	"github.com/evald/evald/server/internal/gctuner"
 	"github.com/evald/evald/server/internal/stats"
 )
 
-// memoryUse has the sizes and rules that maxmemory and INFO need.
+// memoryUse counts the memory that maxmemory limits, reports it to INFO and MEMORY, and evicts keys (evict.go).
 type memoryUse struct {
+	config   *config.Table
+	stats    *stats.Counters
+	ks       *engine.Keyspace
+	env      *command.Env
+	clients  *clients
+	gc       *gctuner.Tuner
+	latency  *stats.Latency
+	live     *liveQueries
+	member   *member
+	paused   *pauser
+	scripts  *scripting.Runtime
+	store    *Store
+	triggers *trigger.Dispatcher
+	ownUnit  func(f func()) (ok bool)
+
 	stuck   bool // the last round of eviction could free nothing
 	policy  engine.EvictPolicy
 	startup int64 // bytes of the heap when the server was made
 }
 
-// usedMemory returns the bytes that maxmemory limits: the data, the clients' buffers, live queries, and what an empty server
+// used returns the bytes that maxmemory limits: the data, the clients' buffers, live queries, and what an empty server
 // takes. They are counted, not measured. The process takes more: docs/operate/memory.md says what for.
-func (s *Server) usedMemory() int64 {
-	return s.memory.startup + s.ks.UsedMemory() + s.clients.memory + s.live.Memory()
+func (m *memoryUse) used() int64 {
+	return m.startup + m.ks.UsedMemory() + m.clients.memory + m.live.Memory()
 }
 
 // fits implements command.Env.Fits. With an eviction policy, other keys make room afterwards.
-func (s *Server) fits(total, more int64) bool {
-	if s.config.MaxMemory == 0 {
+func (m *memoryUse) fits(total, more int64) bool {
+	if m.config.MaxMemory == 0 {
 		return true
 	}
-	if s.memory.policy == engine.NoEviction {
-		total = s.usedMemory() + more
+	if m.policy == engine.NoEviction {
+		total = m.used() + more
 	}
-	return total <= int64(s.config.MaxMemory)
+	return total <= int64(m.config.MaxMemory)
 }
 
 // indexRoom implements search.Catalog.Room.
-func (s *Server) indexRoom() search.Room {
-	r := search.Room{Limit: int64(s.config.MaxMemory), Follower: !s.member.leads || s.ks.Linked(), Stuck: s.memory.stuck}
+func (m *memoryUse) indexRoom() search.Room {
+	r := search.Room{Limit: int64(m.config.MaxMemory), Follower: !m.member.leads || m.ks.Linked(), Stuck: m.stuck}
 	if r.Limit == 0 {
 		return r
 	}
-	if s.memory.policy != engine.NoEviction && !r.Follower && s.paused.until == 0 {
-		r.Policy = s.config.MaxMemoryPolicy
+	if m.policy != engine.NoEviction && !r.Follower && m.paused.until == 0 {
+		r.Policy = m.config.MaxMemoryPolicy
 	}
-	_, foreign := s.ks.Foreign() // eviction does not make room for the keys of a slot move
-	r.Used = s.usedMemory() - foreign
+	_, foreign := m.ks.Foreign() // eviction does not make room for the keys of a slot move
+	r.Used = m.used() - foreign
 	return r
 }
 
@@ -52,32 +70,37 @@ func (s *Server) indexRoom() search.Room {
 // test itself has.
 const emptyServer = 4 << 20
 
-// measureMemory counts the buffers of all clients again, since some may have got messages, and notes the peak.
-func (s *Server) measureMemory() {
-	for _, c := range s.clients.all {
-		s.clients.recount(c)
+// measure counts the buffers of all clients again, since some may have got messages, and notes the peak.
+func (m *memoryUse) measure() {
+	for _, c := range m.clients.all {
+		m.clients.recount(c)
 	}
-	s.stats.PeakMemory = max(s.stats.PeakMemory, s.usedMemory())
+	m.stats.PeakMemory = max(m.stats.PeakMemory, m.used())
 }
 
-// memoryReport gives the MEMORY command the sizes of the process.
-type memoryReport Server
+// watch is a step of the housekeeping. It notes the peak, and closes clients that have more than maxmemory-clients allows.
+func (m *memoryUse) watch() {
+	if m.config.MaxMemory != 0 || m.config.MaxMemoryClients != 0 { // it walks all clients
+		m.measure()
+		m.clients.evict()
+	}
+	m.stats.PeakMemory = max(m.stats.PeakMemory, m.used())
+}
 
 // Usage implements command.Memory.
-func (m *memoryReport) Usage() command.MemoryUsage {
-	s := (*Server)(m)
+func (m *memoryUse) Usage() command.MemoryUsage {
 	h := gctuner.ReadHeap()
-	s.measureMemory()
+	m.measure()
 	return command.MemoryUsage{
-		Peak:      s.stats.PeakMemory,
-		Used:      s.usedMemory(),
-		Startup:   s.memory.startup,
-		Clients:   s.clients.memory,
+		Peak:      m.stats.PeakMemory,
+		Used:      m.used(),
+		Startup:   m.startup,
+		Clients:   m.clients.memory,
 		Allocated: h.Allocated,
 		Active:    h.InUse,
 		Resident:  h.Resident,
 		RSS:       stats.ResidentSize(),
-		Shares:    s.memoryShares(),
+		Shares:    m.shares(),
 	}
 }
 
@@ -86,28 +109,28 @@ type StoreMemory interface {
 	Memory() (used, limit int64)
 }
 
-// memoryShares returns what the memory of the process is for, beside its program.
-func (s *Server) memoryShares() []command.MemoryShare {
-	maxMemory, clients := int64(s.config.MaxMemory), int64(s.config.MaxMemoryClients)
+// shares returns what the memory of the process is for, beside its program.
+func (m *memoryUse) shares() []command.MemoryShare {
+	maxMemory, clients := int64(m.config.MaxMemory), int64(m.config.MaxMemoryClients)
 	if clients < 0 { // a percentage
 		clients = maxMemory / 100 * -clients
 	}
 	list := []command.MemoryShare{
-		{Name: "data", Bytes: s.ks.UsedMemory(), Limit: maxMemory},
-		{Name: "clients", Bytes: s.clients.memory, Limit: clients},
-		{Name: "scripts", Bytes: int64(s.scripts.Info().Memory), Limit: int64(s.config.ScriptMaxMemory)},
-		{Name: "undo", Bytes: int64(s.ks.TurnMemory()), Limit: int64(s.config.ScriptMaxMemory)},
-		{Name: "garbage", Bytes: s.gc.Garbage(), Limit: s.gc.Headroom()},
+		{Name: "data", Bytes: m.ks.UsedMemory(), Limit: maxMemory},
+		{Name: "clients", Bytes: m.clients.memory, Limit: clients},
+		{Name: "scripts", Bytes: int64(m.scripts.Info().Memory), Limit: int64(m.config.ScriptMaxMemory)},
+		{Name: "undo", Bytes: int64(m.ks.TurnMemory()), Limit: int64(m.config.ScriptMaxMemory)},
+		{Name: "garbage", Bytes: m.gc.Garbage(), Limit: m.gc.Headroom()},
 	}
-	if m, ok := s.store.(StoreMemory); ok {
-		used, limit := m.Memory()
+	if store, ok := (*m.store).(StoreMemory); ok {
+		used, limit := store.Memory()
 		list = append(list, command.MemoryShare{Name: "store", Bytes: used, Limit: limit})
 	}
 	return list
 }
 
 // Purge implements command.Memory. It takes as long as a collection.
-func (m *memoryReport) Purge() { debug.FreeOSMemory() }
+func (*memoryUse) Purge() { debug.FreeOSMemory() }
 
 // Report implements command.Memory.
-func (m *memoryReport) Report() string { return gctuner.Report() }
+func (*memoryUse) Report() string { return gctuner.Report() }

@@ -103,11 +103,11 @@ func TestEvictionDoesNotFeedItself(t *testing.T) {
 	for _, c := range p.clients.all {
 		p.replies(c)
 	}
-	p.measureMemory()
-	p.send(admin, fmt.Sprintf("CONFIG SET maxmemory %d maxmemory-policy allkeys-lru", p.usedMemory()-40_000))
+	p.memory.measure()
+	p.send(admin, fmt.Sprintf("CONFIG SET maxmemory %d maxmemory-policy allkeys-lru", p.memory.used()-40_000))
 	for range 10 {
-		p.measureMemory()
-		p.evict()
+		p.memory.measure()
+		p.memory.evict()
 	}
 	if n := p.ks.DB(0).Len(); n < 200 || n > 290 {
 		t.Errorf("%d of 300 keys are left", n)
@@ -167,7 +167,7 @@ func TestCommandsThatWaitCount(t *testing.T) {
 	waiting.send("SET k " + strings.Repeat("x", 1<<20))
 	c.untilContains("blocked_clients:1", "INFO clients", 1)
 	count := func() (n int64) {
-		s.Do(func() { s.measureMemory(); n = s.clients.memory })
+		s.Do(func() { s.memory.measure(); n = s.clients.memory })
 		return n
 	}
 	if n := count(); n < 1<<20 || n > 3<<20 {

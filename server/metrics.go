@@ -36,7 +36,7 @@ func (s *Server) Figures() (f Figures, ok bool) {
 				f.Commands = append(f.Commands, CommandFigures{spec.FullName(), copyUsage(u)})
 			}
 		}
-		f.Memory, f.Triggers = s.memoryShares(), s.triggers.Statuses()
+		f.Memory, f.Triggers = s.memory.shares(), s.triggers.Statuses()
 		f.Scripts, f.Turns = s.scripts.Busiest(), copyUsage(&s.stats.Turns)
 	})
 	return f, ok
@@ -69,8 +69,8 @@ func (s *Server) unready() (why string) {
 		why = "the cluster has no leader"
 	case s.shards.Forming():
 		why = "some slots belong to a shard that has not started yet"
-	case s.diskError != nil:
-		why = "writes are refused: " + strings.TrimPrefix(s.diskError.Error(), "MISCONF ")
+	case s.disk.err != nil:
+		why = "writes are refused: " + strings.TrimPrefix(s.disk.err.Error(), "MISCONF ")
 	case m.store != nil && (m.rest && m.view.Elected || !m.leads && !m.fresh(s.config.ReplicaMaxLag)):
 		why = "this node is still catching up with the cluster"
 	}

@@ -14,6 +14,8 @@ import (
 	"github.com/evald/evald/internal/datatype/jsondoc"
 	"github.com/evald/evald/internal/datatype/modules"
 	"github.com/evald/evald/scripting"
+	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/sharding"
 )
 
 // modules lists the bundled modules. Commands also calls it, on a zero Server.
@@ -96,7 +98,7 @@ func infoModules(s *Server, b *strings.Builder) {
 		fmt.Fprintf(b, "module:name=%s,ver=%d,api=1,filters=0,usedby=[],using=[],options=[]\r\n", m.Name, m.Version)
 	}
 	for _, t := range s.scripts.Types() {
-		if t.Conversion == "running" && !s.mayConvert() {
+		if t.Conversion == "running" && !s.converter.allowed() {
 			t.Conversion = "waiting"
 		}
 		fmt.Fprintf(b, "type_%s:library=%s,version=%d,unreadable_version=%d,conversion=%s,scanned=%d,converted=%d,failed=%d\r\n",
@@ -115,22 +117,36 @@ func moduleList(x *command.Ctx) error {
 // convertBudget is how long, in ns, one iteration converts the values of modules. It finishes the value that it has begun.
 const convertBudget = 250_000
 
-// mayConvert reports whether this node may write on its own account now.
-func (s *Server) mayConvert() bool {
-	return s.member.leads && s.member.handover == nil && !s.env.Loading && !s.ks.Linked() && !s.env.ReadOnlyReplica &&
-		s.env.RefuseWrites == nil && s.paused.until == 0 && !s.ending.stopped && !s.ending.leaving && !s.shards.Moving() &&
-		(s.config.MaxMemory == 0 || s.usedMemory() <= int64(s.config.MaxMemory))
+// A converter brings the stored values of Lua types to the version of their type, in the background.
+type converter struct {
+	config  *config.Table
+	ks      *engine.Keyspace
+	env     *command.Env
+	ending  *ending
+	member  *member
+	memory  *memoryUse
+	paused  *pauser
+	scripts *scripting.Runtime
+	shards  *sharding.Shard
+	ownUnit func(f func()) (ok bool)
 }
 
-func (s *Server) converts() bool { return s.scripts.Converting() && s.mayConvert() }
+// allowed reports whether this node may write on its own account now.
+func (c *converter) allowed() bool {
+	return c.member.leads && c.member.handover == nil && !c.env.Loading && !c.ks.Linked() && !c.env.ReadOnlyReplica &&
+		c.env.RefuseWrites == nil && c.paused.until == 0 && !c.ending.stopped && !c.ending.leaving && !c.shards.Moving() &&
+		(c.config.MaxMemory == 0 || c.memory.used() <= int64(c.config.MaxMemory))
+}
 
-// convertValues brings stored values to the version of their type.
-func (s *Server) convertValues() {
-	if !s.converts() {
+func (c *converter) due() bool { return c.scripts.Converting() && c.allowed() }
+
+// step brings stored values to the version of their type.
+func (c *converter) step() {
+	if !c.due() {
 		return
 	}
-	s.ks.NoTouch = true
-	for end := s.env.Nanotime() + convertBudget; s.ownUnit(s.scripts.Convert) && s.scripts.Converting() && s.env.Nanotime() < end; {
+	c.ks.NoTouch = true
+	for end := c.env.Nanotime() + convertBudget; c.ownUnit(c.scripts.Convert) && c.scripts.Converting() && c.env.Nanotime() < end; {
 	}
-	s.ks.NoTouch = false
+	c.ks.NoTouch = false
 }

@@ -7,21 +7,7 @@ import "github.com/evald/evald/command"
 // afterCall runs after every call, for SLOWLOG, LATENCY, MONITOR and client tracking.
 func (s *Server) afterCall(x *command.Ctx, nanos int64) {
 	s.running.late = s.running.late || nanos >= clockGrain
-	limit := int64(s.config.SlowlogSlowerThan)
-	if limit >= 0 && nanos >= limit*1000 && x.Spec.Flags&command.SkipSlowlog == 0 {
-		addr, name := "", ""
-		if c := s.running.client; c != nil {
-			addr, name = c.addr, c.name
-		}
-		s.slow.Add(x, nanos/1000, addr, name)
-	}
-	if r := &s.running; r.client != nil && x.Mode&command.InScript == 0 && s.busy.depth == 0 {
-		replied := len(r.client.out.Buf) - r.replyAt
-		if x.Mode&command.InMulti != 0 {
-			replied = 0 // it counts for EXEC
-		}
-		s.slow.AddIfLarge(x, replied, r.client.addr, r.client.name)
-	}
+	s.slow.noteCall(x, nanos)
 	if s.config.LatencyThreshold > 0 {
 		event := "command"
 		if x.Spec.Flags&command.Fast != 0 {
@@ -55,15 +41,15 @@ func (s *Server) afterCall(x *command.Ctx, nanos int64) {
 	}
 }
 
-// watchStore records slow commits under the names that Redis has for them. With appendfsync always, replies
+// recordLatency records slow commits under the names that Redis has for them. With appendfsync always, replies
 // wait for the write and the sync. With the other policies, they wait for the write.
-func (s *Server) watchStore() {
-	if s.store == nil {
+func (d *slowDisk) recordLatency() {
+	if *d.store == nil {
 		return
 	}
 	event := "aof-write"
-	if s.config.AppendFsync == "always" {
+	if d.config.AppendFsync == "always" {
 		event = "aof-fsync-always"
 	}
-	s.latency.Record(event, int64(s.store.SlowestCommit()))
+	d.latency.Record(event, int64((*d.store).SlowestCommit()))
 }

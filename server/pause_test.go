@@ -148,7 +148,7 @@ func TestPauseKeepsKeys(t *testing.T) {
 	p.now += 10_000
 	p.tick()
 	p.expire()
-	p.evict()
+	p.memory.evict()
 	p.replies(c)
 	for _, line := range []string{"EXISTS k", "DBSIZE", "CLIENT UNPAUSE", "EXISTS k", "DBSIZE"} {
 		p.send(c, line)

@@ -2,6 +2,8 @@ package server
 
 // The only list of the loop's work. CONTRIBUTING.md has the recipe for adding a subsystem.
 
+import "github.com/evald/evald/server/internal/stats"
+
 // declarePhases returns the phases of a turn, in order.
 func (s *Server) declarePhases() []phase {
 	const running, always = ordinary | nested, ordinary | nested | restricted
@@ -12,7 +14,7 @@ func (s *Server) declarePhases() []phase {
 		{in: nested, step: s.tick},
 		{in: ordinary, branch: s.takeRole, deadline: s.roleDeadline},
 		{in: nested, step: s.stopIfDeposed},
-		{in: ordinary, step: s.advanceTransfer},
+		{in: ordinary, step: s.leadership.advance},
 		{in: ordinary, step: s.raiseFormat},
 
 		// Results of other goroutines.
@@ -26,9 +28,10 @@ func (s *Server) declarePhases() []phase {
 		{in: ordinary, step: func() { s.sched.serve(s.sockets.events) }},
 		{in: nested, step: s.serveNested},
 		{in: restricted, step: s.serveRestricted},
-		s.retryPhase(),
+		s.waits.retryPhase(),
 		{in: running, step: s.waits.expire, deadline: func() int64 { return dueAt(s.waits.nextDeadline()) }},
-		{in: running, step: s.cron, deadline: func() int64 { return s.nextCron }, close: func() { s.gc.Close() }},
+		{in: running, step: s.stopIfAsked},
+		{in: running, step: s.housekeeping.run, deadline: func() int64 { return s.housekeeping.next }, close: func() { s.gc.Close() }},
 		{in: nested, step: s.refuseOverdue},
 		{in: running, step: s.sched.resume, deadline: s.resumeDeadline},
 		{in: always, step: s.sched.serveBulk, deadline: s.bulkDeadline},
@@ -39,9 +42,9 @@ func (s *Server) declarePhases() []phase {
 		{in: running, step: s.expire, deadline: s.expiryDeadline},
 		{in: running, step: func() { s.triggers.RunDue(jobBudget) }, deadline: s.jobDeadline},
 		s.upkeep.wakePhase(),
-		{in: running, step: func() { s.evict() }},
-		{in: ordinary, step: s.walkKeys, deadline: func() int64 { return dueIf(s.big != nil) }},
-		{in: ordinary, step: s.convertValues, deadline: func() int64 { return dueIf(!s.ks.InUnit() && s.converts()) }},
+		{in: running, step: func() { s.memory.evict() }},
+		{in: ordinary, step: s.keyScan.step, deadline: func() int64 { return dueIf(s.keyScan.current != nil) }},
+		{in: ordinary, step: s.converter.step, deadline: func() int64 { return dueIf(!s.ks.InUnit() && s.converter.due()) }},
 		{in: running, off: unsharded, step: s.shards.StepMoves, deadline: s.moveDeadline},
 		s.archive.phase(),
 		s.live.phase(),
@@ -54,6 +57,46 @@ func (s *Server) declarePhases() []phase {
 		{in: ordinary, step: s.updateIndexes, deadline: func() int64 { return dueIf(s.indexes.Behind() && !s.ks.InUnit()) },
 			close: s.indexes.Close},
 		s.upkeep.fillPhase(),
+	}
+}
+
+// declareChores returns the steps of a round of housekeeping, in order.
+func (s *Server) declareChores() []func() {
+	return []func(){
+		func() {
+			s.stats.CommandsRate.Sample(s.clock.Uptime, stats.TotalCommands(s.table))
+			s.stats.InRate.Sample(s.clock.Uptime, s.stats.BytesIn)
+			s.stats.OutRate.Sample(s.clock.Uptime, s.stats.BytesOut)
+		},
+		s.memory.watch,
+		s.slowDisk.recordLatency,
+		func() { expireCallIDs(s) },
+		s.member.watchLimit,
+		func() { s.offsetLog.watch(&s.clock, s.opts.Log) },
+		s.saving.schedule,
+		s.listeners.Resume,
+		s.tls.endOldHandshakes,
+		s.tls.watchCertificates,
+		s.peers.keepLinks,
+		s.shards.Cron,
+		s.leadership.place,
+		s.router.endParking,
+		func() { s.indexes.ExpireCursors(s.env.Nanotime()) },
+		s.clients.cron,
+	}
+}
+
+// releaseSpare gives back the buffers and counters that nobody has needed since the last call.
+func (s *Server) releaseSpare() {
+	s.sockets.spareIn.Release()
+	s.sockets.spareOut.Release()
+	s.ks.DropSpare()
+	s.sched.shares.forget(func(name string) bool { return s.acl.users[name] != nil })
+}
+
+func (s *Server) stopIfAsked() {
+	if s.ending.quit.Load() != nil {
+		s.stopRequested()
 	}
 }
 

@@ -17,6 +17,7 @@ type monitors struct {
 	clients *clients
 	running *running
 	busy    *busy
+	specs   *special
 
 	all []*conn // nil if there are none
 }
@@ -32,10 +33,10 @@ func (m *monitors) start(x *command.Ctx) error {
 	return nil
 }
 
-// refuseMonitor refuses the commands that use keys or publish messages. In Redis, a monitor counts as a replica.
-func (s *Server) refuseMonitor(c *conn, spec *command.Spec) error {
+// refusal refuses the commands that use keys or publish messages. In Redis, a monitor counts as a replica.
+func (m *monitors) refusal(c *conn, spec *command.Spec) error {
 	flags := spec.Flags
-	if spec == s.specs.exec {
+	if spec == m.specs.exec {
 		flags |= c.tx.flags
 	}
 	if flags&(command.Write|command.ReadOnly|command.MayReplicate) != 0 {

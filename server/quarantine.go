@@ -6,27 +6,39 @@ package server
 
 import (
 	"fmt"
+	"log/slog"
 	"strings"
 
+	"github.com/evald/evald/command"
 	"github.com/evald/evald/scripting"
+	"github.com/evald/evald/server/config"
 )
 
-// quarantined lists what is set aside now.
-func (s *Server) quarantined() []scripting.SetAside {
-	list := s.scripts.SetAside()
-	for _, name := range sortedNames(s.acl.users) {
-		if err := s.acl.refused[name]; err != nil {
+// quarantine reports those rows.
+type quarantine struct {
+	config  *config.Table
+	log     *slog.Logger
+	env     *command.Env
+	acl     *accounts
+	scripts *scripting.Runtime
+}
+
+// list lists what is set aside now.
+func (q *quarantine) list() []scripting.SetAside {
+	list := q.scripts.SetAside()
+	for _, name := range sortedNames(q.acl.users) {
+		if err := q.acl.refused[name]; err != nil {
 			list = append(list, scripting.SetAside{Kind: "user", Name: name, Reason: err.Error()})
 		}
-		for _, rule := range s.acl.users[name].MissingCommands(s.table) {
+		for _, rule := range q.acl.users[name].MissingCommands(q.env.Table) {
 			missing := scripting.SetAside{Kind: "rule", Name: name + " " + rule, Reason: "there is no such command"}
 			list = append(list, missing)
 		}
 	}
-	for _, name := range sortedNames(s.config.Refused) {
-		list = append(list, scripting.SetAside{Kind: "parameter", Name: name, Reason: s.config.Refused[name].Error()})
+	for _, name := range sortedNames(q.config.Refused) {
+		list = append(list, scripting.SetAside{Kind: "parameter", Name: name, Reason: q.config.Refused[name].Error()})
 	}
-	for _, p := range s.config.All() {
+	for _, p := range q.config.All() {
 		if err := p.Inactive(); err != nil {
 			list = append(list, scripting.SetAside{Kind: "parameter", Name: p.Name, Reason: err.Error()})
 		}
@@ -34,18 +46,18 @@ func (s *Server) quarantined() []scripting.SetAside {
 	return list
 }
 
-// logQuarantined logs this list at the end of a load.
-func (s *Server) logQuarantined() {
-	for _, a := range s.quarantined() {
-		s.opts.Log.Warn("quarantined: kept in the store but inactive", "kind", a.Kind, "name", a.Name, "reason", a.Reason)
+// warn logs this list at the end of a load.
+func (q *quarantine) warn() {
+	for _, a := range q.list() {
+		q.log.Warn("quarantined: kept in the store but inactive", "kind", a.Kind, "name", a.Name, "reason", a.Reason)
 	}
 }
 
 // shownAside is how many entries of this list INFO shows. It counts all of them.
 const shownAside = 20
 
-func (s *Server) infoQuarantined(b *strings.Builder) {
-	list := s.quarantined()
+func (q *quarantine) info(b *strings.Builder) {
+	list := q.list()
 	fmt.Fprintf(b, "set_aside:%d\r\n", len(list))
 	for i, a := range list[:min(len(list), shownAside)] {
 		fmt.Fprintf(b, "set_aside_%d:kind=%s,name=%q,reason=%q\r\n", i, a.Kind, a.Name, a.Reason)

@@ -346,7 +346,7 @@ func (w *wire) args(args ...string) string {
 
 // state is what must be the same after a start.
 func (g *accepted) state() map[string]string {
-	s := map[string]string{"ACL LIST": g.do("ACL LIST"), "INFO": fmt.Sprint(g.server.quarantined())}
+	s := map[string]string{"ACL LIST": g.do("ACL LIST"), "INFO": fmt.Sprint(g.server.quarantine.list())}
 	if g.file != "" { // a "user default" line stands for a reset, which sets this flag, as in Redis
 		s["ACL LIST"] = strings.ReplaceAll(s["ACL LIST"], " sanitize-payload", "")
 	}

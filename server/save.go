@@ -34,6 +34,8 @@ type saving struct {
 	rdbFile   bool          // Options.RDBFile
 	noSave    string        // Options.NoSave
 	libraries func() []byte // returns the payload of FUNCTION DUMP
+	slowDisk  *slowDisk
+	waits     *waits
 
 	store    Store         // nil: nothing is durable
 	asked    bool          // BGSAVE was called in this turn
@@ -55,11 +57,11 @@ const saveFolder = "backup"
 const errSaveInProgress command.Error = "ERR Background save already in progress"
 
 // save makes a copy and replies when it is there. SAVE
-func (s *Server) save(x *command.Ctx) error {
-	if err := s.saving.refusal(); err != nil {
+func (sv *saving) save(x *command.Ctx) error {
+	if err := sv.refusal(); err != nil {
 		return err
 	}
-	if err := s.saveInCommand(); err != nil {
+	if err := sv.saveInCommand(); err != nil {
 		return command.Error("ERR " + err.Error())
 	}
 	x.Reply.Status("OK")
@@ -78,23 +80,23 @@ func (sv *saving) refusal() error {
 }
 
 // saveInCommand saves and waits for the result.
-func (s *Server) saveInCommand() error {
-	s.beginSave()
-	return s.saving.finish(<-s.saving.done)
+func (sv *saving) saveInCommand() error {
+	sv.beginInCommand()
+	return sv.finish(<-sv.done)
 }
 
-// beginSave is saving.begin inside a command. It raises engine.Conflict if it must wait for a preempted script. The channel is
+// beginInCommand is saving.begin inside a command. It raises engine.Conflict if it must wait for a preempted script. The channel is
 // closed when later writes can no longer reach the result.
-func (s *Server) beginSave() <-chan struct{} {
-	if s.store == nil && s.ks.HasSuspended() {
+func (sv *saving) beginInCommand() <-chan struct{} {
+	if sv.store == nil && sv.ks.HasSuspended() {
 		panic(engine.Conflict{})
 	}
-	s.saving.wait()
-	s.ks.End()
-	thaw := s.freezer.freeze()
-	s.ks.Begin(true)
+	sv.wait()
+	sv.ks.End()
+	thaw := sv.freezer.freeze()
+	sv.ks.Begin(true)
 	pinned := make(chan struct{})
-	s.saving.begin(sync.OnceFunc(func() {
+	sv.begin(sync.OnceFunc(func() {
 		thaw()
 		close(pinned)
 	}))
@@ -104,27 +106,26 @@ func (s *Server) beginSave() <-chan struct{} {
 // bgsave has a copy made beside the loop. BGSAVE [SCHEDULE]
 //
 // On a single server it replies once the snapshot exists, as Redis does after its fork. Writes wait until then, and reads do not.
-func (s *Server) bgsave(x *command.Ctx) error {
-	sv := &s.saving
+func (sv *saving) bgsave(x *command.Ctx) error {
 	if len(x.Args) > 2 || len(x.Args) == 2 && !x.Is(1, "schedule") {
 		return command.ErrSyntax
 	}
-	s.beforeFreeze()
+	sv.slowDisk.beforeFreeze()
 	if err := sv.refusal(); err != nil {
 		return err
 	}
 	const started = "Background saving started"
-	switch _, local := s.store.(rowStore); {
+	switch _, local := sv.store.(rowStore); {
 	case x.Mode == command.FromClient && local:
-		pinned := s.beginSave()
-		return s.waits.later(x, func(done func([]byte, error)) {
+		pinned := sv.beginInCommand()
+		return sv.waits.later(x, func(done func([]byte, error)) {
 			go func() {
 				<-pinned
 				done([]byte("+"+started+"\r\n"), nil)
 			}()
 		})
-	case x.Mode == command.FromClient && s.store == nil && sv.rdbFile:
-		s.beginSave()
+	case x.Mode == command.FromClient && sv.store == nil && sv.rdbFile:
+		sv.beginInCommand()
 	default:
 		sv.asked = true
 	}

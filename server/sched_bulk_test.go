@@ -199,12 +199,12 @@ func TestNewScriptsDoNotJumpTheQueue(t *testing.T) {
 func TestCollectorTicksAfterAScript(t *testing.T) {
 	s := startServer(t, nil)
 	s.Do(func() {
-		s.preempt.depth, s.nextCron = 1, 0
-		s.cron()
-		during := s.tuningDue
+		s.preempt.depth, s.housekeeping.next = 1, 0
+		s.housekeeping.run()
+		during := s.housekeeping.tuningDue
 		s.preempt.depth = 0
-		if s.cron(); !during || s.tuningDue {
-			t.Errorf("a tick is due during the script: %v, and after it: %v", during, s.tuningDue)
+		if s.housekeeping.run(); !during || s.housekeeping.tuningDue {
+			t.Errorf("a tick is due during the script: %v, and after it: %v", during, s.housekeeping.tuningDue)
 		}
 	})
 }

@@ -235,7 +235,7 @@ func (s *Server) conflicts(c *conn, x *command.Ctx, db *engine.DB, from int) {
 	}
 	c.postpone(x.Args)
 	if e := s.running.exec; e.args != nil {
-		s.resumeMulti(c, e)
+		s.transactions.resume(c, e)
 		c.postpone(e.args)
 	}
 	now, before := s.running.told, s.running.toldBefore

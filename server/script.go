@@ -35,7 +35,7 @@ func (s *Server) openScripting() {
 		Warn:          s.opts.Log.Warn,
 		Failed:        s.opts.ScriptFailed,
 		Caller:        s.describeCaller,
-		Slow:          s.noteSlowRun,
+		Slow:          s.slow.traceRun,
 		Ran:           s.scriptRan,
 		Waiting:       s.othersWait,
 		Beside:        s.nestedTurn,
@@ -58,7 +58,7 @@ func (s *Server) openScripting() {
 		ReplicatesCommands: s.repl.NeedsCommands,
 		DeclareParameters:  s.config.Declare,
 		Parameter:          func(name string) string { return s.config.Expect(name).Value.String() },
-		Fits:               s.fits,
+		Fits:               s.memory.fits,
 	})
 	s.slow.ScriptName = s.scripts.ScriptName
 	read := sync.OnceValue(bundle)

@@ -21,18 +21,18 @@ type SlowRun struct {
 	Parent             string // the client's W3C traceparent, or ""
 }
 
-// noteSlowRun hands over a run that has just ended.
-func (s *Server) noteSlowRun(x *command.Ctx, script, failure string, nanos int64) {
+// traceRun hands over a run that has just ended.
+func (l *slowLog) traceRun(x *command.Ctx, script, failure string, nanos int64) {
 	keys, _ := x.Spec.KeyRefs(nil, x.Args)
 	code, _, _ := strings.Cut(failure[:min(len(failure), slowRunText)], " ")
-	r := SlowRun{Command: strings.ToUpper(x.Spec.Name), Script: brief(script), Waited: time.Duration(s.running.away),
+	r := SlowRun{Command: strings.ToUpper(x.Spec.Name), Script: brief(script), Waited: time.Duration(l.running.away),
 		Error: brief(code), DB: x.DB.Index(), Keys: len(keys)}
 	r.Took = time.Duration(nanos) + r.Waited
 	r.Start = time.Now().Add(-r.Took) // other services report by the same clock
 	if c, ok := x.Client.(*conn); ok {
 		r.User, r.Client, r.Addr, r.Parent = brief(c.user.Name), brief(c.name), c.addr, c.trace
 	}
-	s.opts.SlowRun(r)
+	l.trace(r)
 }
 
 // describeCaller names the client of a failed run. For a trigger that is the client whose command fired it.

@@ -44,18 +44,24 @@ type Server struct {
 
 	table   *command.Table
 	specs   special
-	renames []config.Setting // the lines of the configuration that rename commands
+	renames renames // the lines of the configuration that rename commands
 	env     command.Env
 	ctx     command.Ctx // of the command that runs for a client
 
-	phases      schedule
-	clock       clock.Clock
-	started     int64 // uptime of the first turn
-	turnBegan   int64 // uptime in ns
-	progress    loadProgress
-	nextCron    int64 // uptime
-	tuningDue   bool  // of the garbage collector
-	nextRelease int64 // ms of uptime at which spare memory is given back if nobody has needed it
+	transactions transactions
+	connections  connectionCommands
+	cluster      clusterCommands
+	configs      configCommands
+	keyScan      keyScan
+	debugging    debugCommand
+	migrator     migrator
+
+	phases       schedule
+	clock        clock.Clock
+	started      int64 // uptime of the first turn
+	turnBegan    int64 // uptime in ns
+	progress     loadProgress
+	housekeeping housekeeping
 
 	sockets   sockets // the poller and what it watches
 	listeners listen.Set
@@ -71,25 +77,26 @@ type Server struct {
 	paused    pauser // CLIENT PAUSE
 	flow      backpressure
 	freezer   freezer
-	syncer    syncer
-	usingFile bool // a command is preempted in useFile
+	slowDisk  slowDisk
 	ending    ending
 
-	store     Store  // nil: nothing is durable
-	member    member // its place in a cluster
-	router    router
-	shards    sharding.Shard
-	acks      replicaAcks
-	repl      replication.Replicator // from and to Redis
-	sentinel  *sentinelPort          // nil: the port is closed
-	commits   commits                // how turns become durable
-	gate      gate                   // replies that wait for a commit
-	disk      diskRoom
-	diskError error // why the store takes no writes, or nil
+	store      Store  // nil: nothing is durable
+	member     member // its place in a cluster
+	router     router
+	peers      peers
+	leadership leadership
+	shards     sharding.Shard
+	acks       replicaAcks
+	repl       replication.Replicator // from and to Redis
+	sentinel   *sentinelPort          // nil: the port is closed
+	commits    commits                // how turns become durable
+	gate       gate                   // replies that wait for a commit
+	disk       diskRoom
 
 	triggers  trigger.Dispatcher
 	callbacks callbackHost
 	upkeep    upkeep
+	converter converter
 
 	hub      hub // channels and who listens to them
 	live     liveQueries
@@ -102,15 +109,15 @@ type Server struct {
 	indexes     search.Catalog
 	acl         accounts
 	params      storedParams
+	quarantine  quarantine
 	zones       tzdata.Store
 	memory      memoryUse
 	gc          gctuner.Tuner
 	stats       stats.Counters
 	saving      saving
 	archive     archiving
-	slow        stats.CommandLog
+	slow        slowLog
 	hot         stats.HotKeys
-	big         *bigKeys // nil: nobody waits for BIGKEYS
 	latency     stats.Latency
 	delays      delays
 	defects     defects
@@ -149,18 +156,19 @@ func New(o Options) (*Server, error) {
 		QueryMemory: s.config.QueryMaxMemory,
 		OnError:     s.stats.CountError,
 		AfterCall:   s.afterCall,
-		Memory:      (*memoryReport)(s),
-		Fits:        s.fits,
+		Memory:      &s.memory,
+		Fits:        s.memory.fits,
 		Redis74:     reports74(s.config),
 	}
 	s.ks.RegisterRows(userRows, &s.acl)
 	s.ks.RegisterRows(paramRows, &s.params)
 	s.indexes.Attach(s.ks)
-	s.indexes.Room, s.indexes.Log = s.indexRoom, s.opts.Log
+	s.indexes.Room, s.indexes.Log = s.memory.indexRoom, s.opts.Log
 	s.indexes.ExactVectors = func() bool { return s.config.SearchExactVectors }
 	s.indexes.Parameter = func(name string) int { return *s.config.Find(name).Value.(config.Int).To }
 	s.gc = gctuner.New(o.Guest)
 	s.openScripting()
+	s.wireServices()
 	s.zones.Log, s.zones.Libraries = s.opts.Log, s.scripts
 	s.ks.RegisterRows(namedrow.TimeZones, &s.zones)
 	s.ks.OnRest, s.env.Offload, s.env.Postponed = s.yieldPoint, s.offload, s.postponed
@@ -174,7 +182,7 @@ func New(o Options) (*Server, error) {
 	s.upkeep = s.newUpkeep()
 	s.ctx = command.Ctx{KS: s.ks, Env: &s.env}
 	s.waits.ctx = s.ctx
-	if err := errors.Join(s.renameCommands(), s.acl.loadUsers()); err != nil {
+	if err := errors.Join(s.renames.apply(s.table), s.acl.loadUsers()); err != nil {
 		return nil, err
 	}
 	if err := s.applyAll(); err != nil {
@@ -192,13 +200,17 @@ func New(o Options) (*Server, error) {
 }
 
 // Commands returns a table of every command, for tools that look up what there is. Nothing can be run by it.
-func Commands() *command.Table { return new(Server).commands() }
+func Commands() *command.Table {
+	s := new(Server)
+	s.cluster.shards = &s.shards // it declares some of CLUSTER's subcommands
+	return s.commands()
+}
 
 // commands builds the table of every command.
 func (s *Server) commands() *command.Table {
-	families := append(command.Families(), s.callIDs.Wrap(s.scripts.Commands()), s.connection(), s.client(), s.transactions(),
-		s.hub.commands(), s.configuration(), s.administration(), s.clusterCommands(), s.repl.Commands(), s.triggers.Commands(),
-		s.zones.Commands(), command.Family(command.GroupGeneric, []command.Spec{s.migrateSpec()}), command.Docs())
+	families := append(command.Families(), s.callIDs.Wrap(s.scripts.Commands()), s.connections.connection(), s.connections.client(), s.transactions.commands(),
+		s.hub.commands(), s.configs.commands(), s.administration(), s.cluster.commands(), s.repl.Commands(), s.triggers.Commands(),
+		s.zones.Commands(), command.Family(command.GroupGeneric, []command.Spec{s.migrator.spec()}), command.Docs())
 	table := command.NewTable(families...)
 	for _, m := range s.modules() {
 		if !s.env.Redis74 {
@@ -435,7 +447,7 @@ func (s *Server) load() error {
 	if s.store == nil {
 		s.acl.reading = false
 		s.ks.OpenGate()
-		if err := s.usersLoaded(); err != nil || !s.opts.RDBFile {
+		if err := s.acl.loaded(); err != nil || !s.opts.RDBFile {
 			return err
 		}
 		return s.loadRDB()
@@ -464,15 +476,15 @@ func (s *Server) load() error {
 		return err
 	}
 	s.params.loaded()
-	s.sizeStore()
+	s.memory.sizeStore()
 	s.params.takeSettings()
-	if err := s.usersLoaded(); err != nil {
+	if err := s.acl.loaded(); err != nil {
 		return err
 	}
 	s.scripts.Loaded()
 	s.passShownTimes()
 	s.acl.reading, s.env.Loading = false, false
-	s.logQuarantined()
+	s.quarantine.warn()
 	keys := 0
 	for i := range s.ks.Databases() {
 		keys += s.ks.DB(i).Len()
@@ -489,7 +501,7 @@ func (s *Server) closeAll() error {
 	s.phases.close()
 	s.commits.loop.Close()
 	s.freezer.wait()
-	s.syncer.done.Wait()
+	s.slowDisk.syncer.done.Wait()
 	if s.ending.save { // a failure loses nothing: the store has the data
 		if err := s.saving.rdbWriter(func() {})(); err != nil {
 			s.opts.Log.Warn("save failed", "error", err)

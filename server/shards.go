@@ -140,10 +140,10 @@ func (h *shardHost) Done() <-chan struct{} { return h.ending.done }
 func (h *shardHost) Persistent() bool        { return h.store != nil }
 func (h *shardHost) Committed() uint64       { return h.commits.newest }
 func (h *shardHost) Durable() uint64         { return h.gate.durable }
-func (h *shardHost) Synced(turn uint64) bool { return h.server().synced(turn) }
+func (h *shardHost) Synced(turn uint64) bool { return h.server().slowDisk.synced(turn) }
 func (h *shardHost) Frozen() bool            { return h.freezer.active() }
-func (h *shardHost) WriteError() error       { return h.diskError }
-func (h *shardHost) UsedMemory() int64       { return h.server().usedMemory() }
+func (h *shardHost) WriteError() error       { return h.disk.err }
+func (h *shardHost) UsedMemory() int64       { return h.server().memory.used() }
 
 func (h *shardHost) Commit() {
 	if !h.freezer.holdsTurn() {
@@ -158,7 +158,7 @@ func (h *shardHost) Checkpoint(dir string, done func(error)) {
 func (h *shardHost) View() *cluster.View                  { return h.member.view }
 func (h *shardHost) Leads() bool                          { return h.member.leads }
 func (h *shardHost) Fresh() bool                          { return h.member.fresh(h.config.ReplicaMaxLag) }
-func (h *shardHost) Transfer(to uint64, done func(error)) { h.server().transferLeadership(to, done) }
+func (h *shardHost) Transfer(to uint64, done func(error)) { h.server().leadership.transfer(to, done) }
 func (h *shardHost) Transferring() bool                   { return h.member.handover != nil }
 func (h *shardHost) FailingOver() bool                    { return h.repl.FailingOver() }
 

@@ -47,13 +47,13 @@ func (s *Server) shutdownCmd(x *command.Ctx) error {
 		panic(engine.Conflict{}) // it waits for the script
 	}
 	if seen["save"] && s.opts.RDBFile && s.saving.complete() {
-		if err := s.saveInCommand(); err != nil && !seen["force"] {
+		if err := s.saving.saveInCommand(); err != nil && !seen["force"] {
 			return command.Error("ERR Errors trying to SHUTDOWN. Check logs.")
 		}
 	}
 	s.ending.save = !seen["save"] && !seen["nosave"] && s.saving.savesAtExit()
 	s.opts.Log.Info("Shutting down: SHUTDOWN was called", "client", s.running.client)
-	s.stepDownAndStop()
+	s.leadership.stepDownAndStop()
 	return nil
 }
 
@@ -61,7 +61,7 @@ func (s *Server) shutdownCmd(x *command.Ctx) error {
 func (s *Server) stopRequested() {
 	s.opts.Log.Info("Shutting down: " + *s.ending.quit.Swap(nil))
 	s.ending.save = s.saving.savesAtExit()
-	s.stepDownAndStop()
+	s.leadership.stepDownAndStop()
 }
 
 // savesAtExit reports whether a shutdown writes dbfilename. As in Redis it does so if there are save points.

@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/stats"
 )
 
 // A freezer keeps the store's rows unchanged while another goroutine takes a checkpoint or a snapshot of them. Reads are served
@@ -64,11 +66,27 @@ func flushAhead(store Store) func() {
 	return nil
 }
 
+// slowDisk has flushes, syncs and configuration files handled by other goroutines, while the loop serves other clients.
+type slowDisk struct {
+	config          *config.Table
+	gate            *gate
+	member          *member
+	store           *Store
+	isClientCommand func() bool
+	scriptEnded     func()
+	serveDuring     func(work func())
+	wake            func()
+	latency         *stats.Latency
+
+	syncer    syncer
+	usingFile bool // a command is preempted in useFile
+}
+
 // beforeFreeze does that work for the running command, and serves other clients meanwhile. It can raise engine.Conflict.
-func (s *Server) beforeFreeze() {
-	if flush := flushAhead(s.store); flush != nil && s.member.leads && s.isClientCommand() {
-		s.serveDuring(flush)
-		s.scriptEnded() // such a command ends its unit itself, so endUnit does not know that it was preempted
+func (d *slowDisk) beforeFreeze() {
+	if flush := flushAhead(*d.store); flush != nil && d.member.leads && d.isClientCommand() {
+		d.serveDuring(flush)
+		d.scriptEnded() // such a command ends its unit itself, so endUnit does not know that it was preempted
 	}
 }
 
@@ -80,19 +98,19 @@ type syncer struct {
 }
 
 // synced reports whether turn is on disk. If not, the caller asks again in a later turn: the end of a sync wakes the loop.
-func (s *Server) synced(turn uint64) bool {
-	y := &s.syncer
+func (d *slowDisk) synced(turn uint64) bool {
+	y := &d.syncer
 	switch {
-	case s.store == nil:
+	case *d.store == nil:
 		return true
-	case s.gate.durable < turn:
+	case d.gate.durable < turn:
 		return false
-	case s.member.inCluster() || s.config.AppendFsync == "always" || turn < y.below.Load():
+	case d.member.inCluster() || d.config.AppendFsync == "always" || turn < y.below.Load():
 		return true
 	case y.running.Swap(true):
 		return false
 	}
-	store, durable := s.store, s.gate.durable
+	store, durable := *d.store, d.gate.durable
 	y.done.Go(func() {
 		if store.Sync() != nil { // the disk is full, and waking the loop would retry at once
 			y.running.Store(false)
@@ -100,22 +118,22 @@ func (s *Server) synced(turn uint64) bool {
 		}
 		y.below.Store(durable + 1)
 		y.running.Store(false)
-		s.Wake()
+		d.wake()
 	})
 	return false
 }
 
 // useFile runs work, with which the running command reads or replaces a configuration file, and serves other clients meanwhile if the
 // command can be preempted. work must not touch the server. useFile can raise engine.Conflict, also after work has run.
-func (s *Server) useFile(work func()) {
-	if s.usingFile { // such commands run one after the other, so that the file ends with the newest state
+func (d *slowDisk) useFile(work func()) {
+	if d.usingFile { // such commands run one after the other, so that the file ends with the newest state
 		panic(engine.Conflict{})
 	}
-	if !s.isClientCommand() {
+	if !d.isClientCommand() {
 		work()
 		return
 	}
-	s.usingFile = true
-	defer func() { s.usingFile = false }()
-	s.serveDuring(work)
+	d.usingFile = true
+	defer func() { d.usingFile = false }()
+	d.serveDuring(work)
 }

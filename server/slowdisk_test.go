@@ -23,7 +23,7 @@ func TestSyncRunsInTheBackground(t *testing.T) {
 	defer close(store.results)
 	w := newWire(t, s.Dial())
 	synced := func() (ok bool) {
-		s.Do(func() { ok = s.synced(s.commits.newest) })
+		s.Do(func() { ok = s.slowDisk.synced(s.commits.newest) })
 		return ok
 	}
 	for range 2 { // the second write needs a sync of its own
@@ -36,7 +36,7 @@ func TestSyncRunsInTheBackground(t *testing.T) {
 				t.Fatalf("GET during a sync = %s, want v", got)
 			}
 			store.results <- result
-			s.syncer.done.Wait()
+			s.slowDisk.syncer.done.Wait()
 		}
 		if !synced() {
 			t.Fatal("the turn does not count as synced after a sync")

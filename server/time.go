@@ -20,7 +20,7 @@ func (s *Server) tickIfStale() {
 
 // applyStoresTime decides whether TIME may ask for a commit. During a leadership transfer the Raft messages carry the time.
 func (s *Server) applyStoresTime() {
-	s.ks.StoresTime = s.gate.enabled && s.member.leads && s.diskError == nil && s.member.handover == nil && !s.env.Loading
+	s.ks.StoresTime = s.gate.enabled && s.member.leads && s.disk.err == nil && s.member.handover == nil && !s.env.Loading
 }
 
 // passShownTimes waits, after a single server has loaded its data, until its time is past any that clients can have seen before

@@ -177,7 +177,7 @@ func (h *callbackHost) writable() bool {
 // full reports whether memory exceeds maxmemory, and eviction will not change that.
 func (h *callbackHost) full() bool {
 	s := h.s
-	return s.config.MaxMemory > 0 && s.usedMemory() > int64(s.config.MaxMemory) && (s.memory.policy == engine.NoEviction || s.memory.stuck)
+	return s.config.MaxMemory > 0 && s.memory.used() > int64(s.config.MaxMemory) && (s.memory.policy == engine.NoEviction || s.memory.stuck)
 }
 
 func (h *callbackHost) begins(x *command.Ctx) {
@@ -191,9 +191,7 @@ func (h *callbackHost) begins(x *command.Ctx) {
 func (h *callbackHost) ended(x *command.Ctx, nanos int64) {
 	s := h.s
 	s.running.late = s.running.late || nanos >= clockGrain
-	if limit := int64(s.config.SlowlogSlowerThan); limit >= 0 && nanos >= limit*1000 {
-		s.slow.Add(x, nanos/1000, h.client.addr, h.client.name)
-	}
+	s.slow.noteDuration(x, nanos, h.client)
 	if c := s.running.client; c != nil && nanos >= clockGrain {
 		s.sched.classify(c, nanos)
 	}
@@ -204,7 +202,7 @@ func (h *callbackHost) fire(c *conn, spec *command.Spec, db *engine.DB) {
 	s := h.s
 	if s.ks.UnitTouched() {
 		if err := s.triggers.Fire(0, c.triggers); err != nil {
-			s.refuseUnit(c, spec, db, err.Error())
+			s.disk.refuseUnit(c, spec, db, err.Error())
 		}
 	}
 	if spec == s.specs.exec {

@@ -31,6 +31,7 @@ type accounts struct {
 	ownedBy func(user string) (library string)
 	changed func() // a user is changing, possibly without a row
 	useFile func(work func())
+	endUnit func(c *conn, from int)
 
 	distributed func() bool                  // see scripting.Runtime.Distributed; nil unless this is a shard
 	lastSet     map[string][sha256.Size]byte // by user: the last ACL SETUSER with its result, while distributed

@@ -94,29 +94,29 @@ func (ac *accounts) applyRequirePass() error {
 	return nil
 }
 
-// usersLoaded puts the users into effect after the store has been read. Clients that connected meanwhile
+// loaded puts the users into effect after the store has been read. Clients that connected meanwhile
 // must give the password, unless they have given one that is still valid.
-func (s *Server) usersLoaded() error {
-	if err := s.acl.startRequirePass(); err != nil {
+func (ac *accounts) loaded() error {
+	if err := ac.startRequirePass(); err != nil {
 		return err
 	}
-	u := s.acl.defaultUser
-	for _, c := range s.clients.all {
+	u := ac.defaultUser
+	for _, c := range ac.clients.all {
 		if c.user == u && !u.Open() {
 			c.setUser(u, c.authed && c.password != "" && u.Accepts([]byte(c.password)))
 		}
 		c.password = ""
 	}
-	if len(s.acl.replaced) == 0 {
+	if len(ac.replaced) == 0 {
 		return nil
 	}
-	s.ks.Begin(false)
-	for _, name := range s.acl.replaced {
-		s.opts.Log.Info("the configuration overrides a user stored by ACL SETUSER; removing the stored user", "user", name)
-		s.ks.TouchRow(append([]byte{userRows}, name...), nil)
+	ac.ks.Begin(false)
+	for _, name := range ac.replaced {
+		ac.log.Info("the configuration overrides a user stored by ACL SETUSER; removing the stored user", "user", name)
+		ac.ks.TouchRow(append([]byte{userRows}, name...), nil)
 	}
-	s.endUnit(nil, 0)
-	s.acl.replaced = nil
+	ac.endUnit(nil, 0)
+	ac.replaced = nil
 	return nil
 }
 
