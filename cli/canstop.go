@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/evald/evald/internal/base/ctxtime"
 	"github.com/evald/evald/internal/tool/remote"
 )
 
@@ -42,10 +43,8 @@ func (a *App) canStop(c *cli.Context) error {
 			said = why
 			fmt.Fprintf(harmlessWriter{a.Out}, "waiting: %v\n", err)
 		}
-		select {
-		case <-c.Context.Done():
+		if !ctxtime.Sleep(c.Context, 200*time.Millisecond) {
 			return c.Context.Err()
-		case <-time.After(200 * time.Millisecond):
 		}
 	}
 }

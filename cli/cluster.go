@@ -15,6 +15,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/base/ctxtime"
 	"github.com/evald/evald/internal/tool/remote"
 	"github.com/evald/evald/internal/wire/reply"
 )
@@ -170,10 +171,7 @@ func awaitLeader(ctx context.Context, e endpoint) {
 		if info, err := clusterInfo(ctx, e); err == nil && info["leader"] != "nobody" {
 			return
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(20 * time.Millisecond):
-		}
+		ctxtime.Sleep(ctx, 20*time.Millisecond)
 	}
 }
 

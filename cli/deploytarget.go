@@ -16,6 +16,7 @@ import (
 	"github.com/tidwall/resp"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/base/ctxtime"
 	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/project"
 )
@@ -91,8 +92,6 @@ func isStarting(err error) bool {
 
 // awaitPrimaries is primaries, but waits for servers that are starting, and says so on w. Such a server may also drop a connection.
 func (e endpoint) awaitPrimaries(ctx context.Context, w io.Writer) ([]*deployTarget, error) {
-	retry := time.NewTicker(100 * time.Millisecond)
-	defer retry.Stop()
 	for start, waiting := time.Now(), false; ; waiting = true {
 		list, err := e.primaries(ctx)
 		if !isStarting(err) && (err == nil || !waiting || isRefusal(err)) {
@@ -107,9 +106,7 @@ func (e endpoint) awaitPrimaries(ctx context.Context, w io.Writer) ([]*deployTar
 		if !waiting {
 			fmt.Fprintf(w, "waiting up to %v: %s\n", startTime, reply.Harmless(err.Error()))
 		}
-		select {
-		case <-retry.C:
-		case <-ctx.Done():
+		if !ctxtime.Sleep(ctx, 100*time.Millisecond) {
 			return nil, ctx.Err()
 		}
 	}

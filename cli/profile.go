@@ -17,6 +17,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/base/ctxtime"
 	"github.com/evald/evald/internal/wire/reply"
 )
 
@@ -63,10 +64,7 @@ func (a *App) profile(c *cli.Context, name string) error {
 	source, servers, err := startProfile(ctx, servers, code.id)
 	if err == nil {
 		fmt.Fprintf(a.Err, "profiling %s for %v\n", name, c.Duration("for"))
-		select {
-		case <-time.After(c.Duration("for")):
-		case <-c.Context.Done():
-		}
+		ctxtime.Sleep(c.Context, c.Duration("for"))
 	}
 	var reports []resp.Value
 	for _, e := range servers {

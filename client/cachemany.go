@@ -5,6 +5,8 @@ import (
 	"errors"
 	mathrand "math/rand/v2"
 	"time"
+
+	"github.com/evald/evald/internal/base/ctxtime"
 )
 
 // GetMany returns the values of up to 1000 keys of one group, which decides the cluster slot. Keys that do
@@ -37,10 +39,8 @@ func (c *Cache[T]) GetMany(ctx context.Context, group string, keys []string, loa
 			return found, nil
 		}
 		keys = waiting
-		select {
-		case <-ctx.Done():
+		if !ctxtime.Sleep(ctx, 10*time.Millisecond+time.Duration(mathrand.Int64N(int64(20*time.Millisecond)))) {
 			return nil, ctx.Err()
-		case <-time.After(10*time.Millisecond + time.Duration(mathrand.Int64N(int64(20*time.Millisecond)))):
 		}
 	}
 }

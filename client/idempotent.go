@@ -3,6 +3,8 @@ package client
 import (
 	"context"
 	"time"
+
+	"github.com/evald/evald/internal/base/ctxtime"
 )
 
 // Idempotent runs a request that must take effect once. The first caller with a key runs f, and its status
@@ -52,9 +54,6 @@ func (c *Client) Idempotent(ctx context.Context, key, fingerprint string, lock, 
 		if err == nil || ctx.Err() != nil {
 			return status, body, err
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(20 * time.Millisecond):
-		}
+		ctxtime.Sleep(ctx, 20*time.Millisecond)
 	}
 }

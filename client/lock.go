@@ -11,6 +11,8 @@ import (
 	"fmt"
 	mathrand "math/rand/v2"
 	"time"
+
+	"github.com/evald/evald/internal/base/ctxtime"
 )
 
 // LockOptions are the options of every kind of lock. A field that is zero has the value named beside it.
@@ -133,10 +135,7 @@ func (l *Lock) keep(o LockOptions, start time.Time) {
 	expiry := time.AfterFunc(validity(o.TTL)-time.Since(start), func() { l.end(ErrLost) })
 	defer expiry.Stop()
 	for pause := o.renewal() - time.Since(start); ; {
-		select {
-		case <-l.ctx.Done():
-		case <-time.After(pause):
-		}
+		ctxtime.Sleep(l.ctx, pause)
 		if l.ctx.Err() != nil || o.MaxLife > 0 && time.Since(start)+o.TTL > o.MaxLife {
 			<-l.ctx.Done()
 			return

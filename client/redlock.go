@@ -8,6 +8,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/evald/evald/internal/base/ctxtime"
 )
 
 // Redlock is a mutex over several independent servers. It is held when a majority granted it and enough of
@@ -74,12 +76,8 @@ func (m *Redlock) Lock(ctx context.Context) (*Lock, error) {
 			return l, err
 		}
 		// The pause is random, so that two candidates do not split the servers between them again and again.
-		timer := time.NewTimer(m.o.MinWait + time.Duration(mathrand.Int64N(int64(m.o.MaxWait-m.o.MinWait)+1)))
-		select {
-		case <-ctx.Done():
-			timer.Stop()
+		if !ctxtime.Sleep(ctx, m.o.MinWait+time.Duration(mathrand.Int64N(int64(m.o.MaxWait-m.o.MinWait)+1))) {
 			return nil, fmt.Errorf("%w: %w", ErrTaken, context.Cause(ctx))
-		case <-timer.C:
 		}
 	}
 }

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/evald/evald/internal/base/ctxtime"
 )
 
 const (
@@ -275,10 +277,8 @@ func (w *Worker) report(j Job, outcome jobOutcome) (err error) {
 		if err == nil || errors.Is(err, ErrLost) || time.Now().After(end) {
 			return err
 		}
-		select {
-		case <-w.jobs.Done():
+		if !ctxtime.Sleep(w.jobs, errorPause) {
 			return err
-		case <-time.After(errorPause):
 		}
 	}
 }
@@ -294,10 +294,7 @@ func (w *Worker) listen(ctx context.Context) {
 		case err != nil && !errors.Is(err, redis.Nil) && ctx.Err() == nil:
 			w.q.c.logFailure("evald: a worker cannot wait for new jobs and checks at intervals", err)
 			last = "0" // the next server may have other entries
-			select {
-			case <-ctx.Done():
-			case <-time.After(errorPause):
-			}
+			ctxtime.Sleep(ctx, errorPause)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/evald/evald/internal/base/ctxtime"
 	"github.com/evald/evald/internal/wire/reply"
 )
 
@@ -43,7 +44,7 @@ func (c *client) visitServer(ctx context.Context, f func(keys []string) error) e
 		if c.Report != "scan" && rounds%100 != 0 {
 			pause = 0
 		}
-		if cursor == "0" || !sleep(ctx, pause) {
+		if cursor == "0" || !ctxtime.Sleep(ctx, pause) {
 			return nil
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/evald/evald/internal/base/ctxtime"
 	"github.com/evald/evald/internal/wire/reply"
 )
 
@@ -66,7 +67,7 @@ func (c *client) watchFunction(ctx context.Context, words []string) error {
 			c.warn(err.Error() + "; subscribing again")
 		}
 		c.drop()
-		if !sleep(ctx, watchRetry) {
+		if !ctxtime.Sleep(ctx, watchRetry) {
 			return nil
 		}
 		c.Addr = first // the node of a redirect may be gone

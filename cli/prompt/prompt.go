@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/evald/evald/internal/base/ctxtime"
 	"github.com/evald/evald/internal/base/textfile"
 	"github.com/evald/evald/internal/tool/remote"
 	"github.com/evald/evald/internal/wire/reply"
@@ -114,7 +115,7 @@ func Run(ctx context.Context, o Options) error {
 	}
 	times := max(1, o.Repeat)
 	for i := 0; i < times || o.Repeat < 0; i++ {
-		if i > 0 && !sleep(ctx, o.Interval) {
+		if i > 0 && !ctxtime.Sleep(ctx, o.Interval) {
 			return ctx.Err()
 		}
 		if err := c.once(ctx, o.Args); err != nil {
@@ -150,17 +151,6 @@ func (c *client) report(ctx context.Context) (err error) {
 		return c.bulk(ctx)
 	}
 	return fmt.Errorf("no report %q", c.Report)
-}
-
-// sleep waits. It reports false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	if d > 0 {
-		select {
-		case <-time.After(d):
-		case <-ctx.Done():
-		}
-	}
-	return ctx.Err() == nil
 }
 
 // once runs a command that stands on the command line.

@@ -8,6 +8,8 @@ import (
 	"math"
 	"strconv"
 	"time"
+
+	"github.com/evald/evald/internal/base/ctxtime"
 )
 
 // stat prints a line with the server's load each second.
@@ -44,7 +46,7 @@ func (c *client) stat(ctx context.Context) error {
 		fmt.Fprintf(c.Out, "%-11d%-9s%-8s%-8s%-20s%-12s%s\n", keys, human(number("used_memory")), info["connected_clients"],
 			info["blocked_clients"], fmt.Sprintf("%d (+%d)", requests, requests-before), info["total_connections_received"], child)
 		before = requests
-		if !sleep(ctx, interval) {
+		if !ctxtime.Sleep(ctx, interval) {
 			return nil
 		}
 	}
@@ -85,7 +87,7 @@ func (c *client) latency(ctx context.Context, history bool) error {
 			if person {
 				fmt.Fprintf(c.Out, "\r\x1b[Kmin: %.2f, max: %.2f, avg: %.3f ms (%d samples)", ms(least), ms(most), ms(sum)/float64(count), count)
 			}
-			ended := !sleep(ctx, 10*time.Millisecond)
+			ended := !ctxtime.Sleep(ctx, 10*time.Millisecond)
 			if passed := time.Since(begun); ended || passed >= limit && (history || !person) {
 				if !person {
 					c.latencyLine(least, most, sum, count)

@@ -20,6 +20,7 @@ import (
 
 	"github.com/evald/evald/cli"
 	"github.com/evald/evald/cluster"
+	"github.com/evald/evald/internal/base/ctxtime"
 	"github.com/evald/evald/internal/feature/shard/mesh"
 	"github.com/evald/evald/internal/feature/shard/supervise"
 	"github.com/evald/evald/internal/feature/shard/topo"
@@ -274,10 +275,8 @@ func (c *shardChild) prepare(ctx context.Context, o *mesh.Options) (err error) {
 			o.Machines = before.Machines
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !ctxtime.Sleep(ctx, 20*time.Millisecond) {
 			return ctx.Err()
-		case <-time.After(20 * time.Millisecond):
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/evald/evald/internal/base/ctxtime"
 	"github.com/evald/evald/internal/base/files"
 )
 
@@ -104,10 +105,7 @@ func (t *Transport) FetchCopy(from uint64) error {
 		c.Close()
 		err = errors.Join(err, os.RemoveAll(dir))
 		t.considerRejoin(err)
-		select {
-		case <-time.After(copyRetry):
-		case <-ctx.Done():
-		}
+		ctxtime.Sleep(ctx, copyRetry)
 	}
 	if err != nil {
 		return fmt.Errorf("after %d MB: %w", n>>20, err)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/cluster"
+	"github.com/evald/evald/internal/base/ctxtime"
 )
 
 // How a node finds its place. Of the nodes that --cluster lists, one founds the cluster: the only one that has data, or else
@@ -71,10 +72,8 @@ func (t *Transport) Settle(ctx context.Context) error {
 		} else {
 			waiting.say(why)
 		}
-		select {
-		case <-ctx.Done():
+		if !ctxtime.Sleep(ctx, rest) {
 			return ctx.Err()
-		case <-time.After(rest):
 		}
 		if next == refuse {
 			return errors.New(why)
@@ -136,10 +135,8 @@ func (t *Transport) join() {
 		if why != "" {
 			waiting.say(why)
 		}
-		select {
-		case <-t.ctx.Done():
+		if !ctxtime.Sleep(t.ctx, askEvery) {
 			return
-		case <-time.After(askEvery):
 		}
 	}
 }

@@ -24,6 +24,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/evald/evald/cluster"
+	"github.com/evald/evald/internal/base/ctxtime"
 	"github.com/evald/evald/internal/base/redial"
 )
 
@@ -219,10 +220,7 @@ func (t *Transport) accept() {
 			return
 		case err != nil: // no free file descriptor, most likely
 			t.log.printf("accept a peer connection: %v", err)
-			select {
-			case <-t.ctx.Done():
-			case <-time.After(100 * time.Millisecond):
-			}
+			ctxtime.Sleep(t.ctx, 100*time.Millisecond)
 			continue
 		}
 		nc = own(t.ctx, nc)

@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"net"
 	"time"
+
+	"github.com/evald/evald/internal/base/ctxtime"
 )
 
 // Max is the longest time between two attempts. So a connection is back soon after the network, however long that was gone.
@@ -51,11 +53,4 @@ func (b *Backoff) Next() time.Duration {
 }
 
 // Wait makes the next pause. It returns false if ctx has ended.
-func (b *Backoff) Wait(ctx context.Context) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(b.Next()):
-		return true
-	}
-}
+func (b *Backoff) Wait(ctx context.Context) bool { return ctxtime.Sleep(ctx, b.Next()) }

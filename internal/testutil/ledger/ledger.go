@@ -14,6 +14,7 @@ import (
 	"github.com/tidwall/resp"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/base/ctxtime"
 )
 
 // Library is the source of the callbacks.
@@ -92,10 +93,7 @@ func (l *Ledger) Work(ctx context.Context, addr string, pause time.Duration) {
 	}
 	defer c.Close()
 	for ctx.Err() == nil && l.Step(c.Do) == nil {
-		select {
-		case <-ctx.Done():
-		case <-time.After(pause):
-		}
+		ctxtime.Sleep(ctx, pause)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/base/ctxtime"
 )
 
 // A Migration makes To a replica of From, and optionally exchanges their roles. The way back is one with both swapped.
@@ -193,10 +194,8 @@ func poll(ctx context.Context, done func() (bool, error)) error {
 		if ok, err := done(); ok || err != nil {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !ctxtime.Sleep(ctx, min(time.Millisecond+time.Since(began)/20, 100*time.Millisecond)) {
 			return ctx.Err()
-		case <-time.After(min(time.Millisecond+time.Since(began)/20, 100*time.Millisecond)):
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/cluster"
+	"github.com/evald/evald/internal/base/ctxtime"
 	"github.com/evald/evald/internal/base/slots"
 	"github.com/evald/evald/internal/tool/remote"
 	"github.com/evald/evald/internal/wire/reply"
@@ -155,7 +156,7 @@ func (j *Job) execute(ctx context.Context, plan []*Move) error {
 			return fmt.Errorf("no progress for %v: %w", j.Timeout, cause)
 		}
 		fmt.Fprintf(j.Out, "retrying: %v\n", cause)
-		sleep(ctx, min(100*time.Millisecond<<failures, j.Timeout/maxAttempts))
+		ctxtime.Sleep(ctx, min(100*time.Millisecond<<failures, j.Timeout/maxAttempts))
 		if plan, err = j.replan(ctx); err != nil {
 			return err
 		}
@@ -201,18 +202,11 @@ func (j *Job) start(ctx context.Context, m *Move) error {
 	return err
 }
 
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-}
-
 // replan waits until every shard has a leader and no move is in flight, and returns the moves that are left.
 func (j *Job) replan(ctx context.Context) ([]*Move, error) {
 	began := time.Now()
 	shown := began
-	for copied := map[string]int{}; ; sleep(ctx, min(5*time.Millisecond+time.Since(began)/10, time.Second/2)) {
+	for copied := map[string]int{}; ; ctxtime.Sleep(ctx, min(5*time.Millisecond+time.Since(began)/10, time.Second/2)) {
 		l, active, err := j.observe(ctx)
 		for _, m := range active { // a new attempt or another message is no progress
 			if m.Bytes > copied[m.Name] {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/base/ctxtime"
 	"github.com/evald/evald/internal/feature/shard"
 	"github.com/evald/evald/internal/feature/shard/recovery"
 	"github.com/evald/evald/internal/tool/remote"
@@ -21,17 +22,9 @@ import (
 const (
 	inspectTime = 5 * time.Second
 	changeTime  = time.Minute // also for a large catalog
-	maxAttempts = 50          // of something that settles by itself
+	retryDelay  = 200 * time.Millisecond
+	maxAttempts = 50 // of something that settles by itself
 )
-
-func pause(ctx context.Context) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(200 * time.Millisecond):
-		return true
-	}
-}
 
 // A node is a process that has answered.
 type node struct {
@@ -91,7 +84,7 @@ func (j *Job) survey(ctx context.Context) (*survey, error) {
 		if next, err = j.crawl(ctx); err == nil && next.same(last) {
 			return next, nil
 		}
-		if last = next; err == nil && (attempt == maxAttempts || !pause(ctx)) {
+		if last = next; err == nil && (attempt == maxAttempts || !ctxtime.Sleep(ctx, retryDelay)) {
 			err = errors.New("slots keep moving: stop the rebalance first")
 		}
 	}
@@ -231,7 +224,7 @@ func (j *Job) changeRunning(ctx context.Context, plan *recovery.Plan) error {
 			if err = j.change(ctx, now.leader(0).addr, "CLUSTER", "FORGETSHARD", strconv.Itoa(s.Shard), "FORCE"); err == nil {
 				break
 			}
-			if attempt == maxAttempts || !pause(ctx) {
+			if attempt == maxAttempts || !ctxtime.Sleep(ctx, retryDelay) {
 				return fmt.Errorf("remove shard %d: %w", s.Shard, err)
 			}
 		}

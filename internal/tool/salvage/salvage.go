@@ -16,6 +16,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/evald/evald/internal/base/ctxtime"
 	"github.com/evald/evald/internal/base/files"
 	"github.com/evald/evald/internal/feature/shard/backup"
 	"github.com/evald/evald/internal/feature/shard/mesh"
@@ -113,7 +114,7 @@ func (j *Job) plan(ctx context.Context) (*recovery.Plan, error) {
 		}
 		j.mergeTopologies(stored)
 		plan, err := recovery.New(copies, &j.known, j.Dir != "")
-		if !errors.Is(err, recovery.ErrMoving) || attempt == maxAttempts || !pause(ctx) {
+		if !errors.Is(err, recovery.ErrMoving) || attempt == maxAttempts || !ctxtime.Sleep(ctx, retryDelay) {
 			return plan, err
 		}
 	}

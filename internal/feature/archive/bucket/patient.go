@@ -7,6 +7,8 @@ import (
 	"errors"
 	"math/rand/v2"
 	"time"
+
+	"github.com/evald/evald/internal/base/ctxtime"
 )
 
 // ErrTemporary is matched by the errors of a throttled, overloaded, silent or unreachable service, and by that of a truncated response.
@@ -33,10 +35,8 @@ func (p *patient) repeat(ctx context.Context, request func() error) error {
 			return err
 		}
 		p.retrying(err)
-		select {
-		case <-ctx.Done():
+		if !ctxtime.Sleep(ctx, pause/2+rand.N(pause/2)) {
 			return context.Cause(ctx)
-		case <-time.After(pause/2 + rand.N(pause/2)):
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/base/ctxtime"
 	"github.com/evald/evald/internal/base/namedrow"
 	"github.com/evald/evald/internal/base/storeformat"
 	"github.com/evald/evald/internal/feature/shard"
@@ -287,7 +288,7 @@ func (m *Member) allSharded(view *cluster.View) bool {
 	if !m.KS.KeepFormat && !m.probing.Swap(true) {
 		go func() {
 			m.reached.Store(m.Mesh.Reach(view.Nodes) == nil)
-			sleep(m.Mesh.ctx, 250*time.Millisecond)
+			ctxtime.Sleep(m.Mesh.ctx, 250*time.Millisecond)
 			m.probing.Store(false)
 		}()
 	}

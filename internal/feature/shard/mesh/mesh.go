@@ -312,12 +312,3 @@ func (m *Mesh) exchange(ctx context.Context, c net.Conn, question, answer any) e
 	}
 	return receive(c, answer)
 }
-
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
-}

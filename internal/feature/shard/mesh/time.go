@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/internal/base/clock"
+	"github.com/evald/evald/internal/base/ctxtime"
 	"github.com/evald/evald/internal/base/redial"
 	"github.com/evald/evald/internal/feature/shard/topo"
 )
@@ -99,7 +100,7 @@ func (m *Mesh) followClock() {
 			continue
 		}
 		for m.leads() && m.sampleClock(c) {
-			sleep(m.ctx, clockInterval)
+			ctxtime.Sleep(m.ctx, clockInterval)
 		}
 		c.Close()
 	}

@@ -19,6 +19,7 @@ import (
 
 	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/internal/base/clock"
+	"github.com/evald/evald/internal/base/ctxtime"
 	"github.com/evald/evald/internal/base/slots"
 	"github.com/evald/evald/internal/feature/shard"
 	"github.com/evald/evald/internal/feature/shard/topo"
@@ -104,7 +105,7 @@ func (sim *simulation) open(t *testing.T, r *topo.Registry, number int, node clu
 	}
 	m.Attach(e)
 	m.running.Go(func() { // as the server's housekeeping does
-		for c := clock.New(nil); m.ctx.Err() == nil; sleep(m.ctx, 100*time.Millisecond) {
+		for c := clock.New(nil); m.ctx.Err() == nil; ctxtime.Sleep(m.ctx, 100*time.Millisecond) {
 			m.Clock(&c)
 		}
 	})
@@ -119,7 +120,7 @@ type traffic struct{ Connections, Messages, Bytes int64 }
 // measure returns the traffic of an event and the time after it, by when every process must know the truth.
 func (sim *simulation) measure(t *testing.T, d time.Duration, event func()) traffic {
 	event()
-	sleep(t.Context(), d)
+	ctxtime.Sleep(t.Context(), d)
 	synctest.Wait()
 	for _, want := range sim.shards {
 		ranges := want.Slots.Ranges()
