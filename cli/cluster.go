@@ -17,7 +17,6 @@ import (
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/base/ctxtime"
 	"github.com/evald/evald/internal/tool/remote"
-	"github.com/evald/evald/internal/wire/reply"
 )
 
 // This file has `evald cluster`, which shows and changes a cluster by the commands that any client may use.
@@ -100,7 +99,7 @@ func (a *App) clusterStatus(ctx context.Context, e endpoint, mode statusMode) er
 		return err
 	}
 	first := e
-	if leader := info["leader"]; leader != "nobody" && leader != e.addr {
+	if leader := remote.ParseAddr(e.addr, info["leader"]); leader != "" && leader != e.addr {
 		e.addr = clientAddress(ctx, e, leader)
 		if at, err := clusterInfo(ctx, e); err == nil {
 			info = at
@@ -237,14 +236,14 @@ func removeNode(ctx context.Context, e endpoint, node string) error {
 
 // findNode returns the id of a node, and its address for clients like c.
 func findNode(c *respclient.Client, node string) (id, addr string, err error) {
-	nodes, err := remote.ReadNodes(c)
+	nodes, err := remote.ReadNodes(c, "")
 	if err != nil {
 		return "", "", err
 	}
 	node, _, _ = strings.Cut(node, "@")
 	host, text, _ := net.SplitHostPort(node)
 	port, _ := strconv.Atoi(text)
-	at := func(n reply.Node) bool { return n.Host == host && n.Port == port }
+	at := func(n remote.Node) bool { return n.Host == host && n.Port == port }
 	if !slices.ContainsFunc(nodes, at) {
 		port += tlsOffset(c, nodes)
 	}
@@ -257,10 +256,10 @@ func findNode(c *respclient.Client, node string) (id, addr string, err error) {
 
 // tlsOffset returns how far the ports in CLUSTER NODES are from those that name the nodes: a client with TLS is shown the TLS ports.
 // It returns 0 if the server does not say.
-func tlsOffset(c *respclient.Client, nodes []reply.Node) int {
+func tlsOffset(c *respclient.Client, nodes []remote.Node) int {
 	info, _ := remote.ReadInfo(c, "server")
 	port, err := strconv.Atoi(info["tcp_port"])
-	i := slices.IndexFunc(nodes, func(n reply.Node) bool { return n.Myself })
+	i := slices.IndexFunc(nodes, func(n remote.Node) bool { return n.Myself })
 	if err != nil || i < 0 {
 		return 0
 	}
@@ -289,7 +288,7 @@ func failOver(parent context.Context, e endpoint, node string) error {
 	if c, err := e.dial(ctx); err == nil { // the request itself needs only the target
 		if _, addr, err := findNode(c, node); err == nil {
 			node = addr
-		} else if !isRefusal(err) && !sameCluster(ctx, c, e, node) {
+		} else if !remote.Refused(err) && !sameCluster(ctx, c, e, node) {
 			return err
 		}
 	}
@@ -319,8 +318,8 @@ func sameCluster(ctx context.Context, c *respclient.Client, e endpoint, node str
 		return false
 	}
 	id, err := other.Do("CLUSTER", "MYID")
-	members, _ := remote.ReadNodes(c)
-	return err == nil && slices.ContainsFunc(members, func(n reply.Node) bool { return n.ID == id.String() })
+	members, _ := remote.ReadNodes(c, "")
+	return err == nil && slices.ContainsFunc(members, func(n remote.Node) bool { return n.ID == id.String() })
 }
 
 // do runs a command on the server at e.

@@ -187,7 +187,7 @@ func (a *App) connectBoth(c *cli.Context, from endpoint, o importOptions, resume
 	}()
 	var info map[string]string
 	admit := func(out *respclient.Client) (err error) {
-		info, err = serverInfo(out)
+		info, err = remote.ReadInfo(out, "server")
 		switch {
 		case err != nil:
 			return fmt.Errorf("%s: %w", o.to.addr, err)

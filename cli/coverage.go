@@ -14,6 +14,7 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/lua/luasource"
+	"github.com/evald/evald/internal/tool/remote"
 	"github.com/evald/evald/project"
 )
 
@@ -29,7 +30,7 @@ func (c coverage) collect(conn *respclient.Client, p *project.Project) error {
 	}
 	for _, f := range p.Scripts {
 		files[f.SHA1()] = append(files[f.SHA1()], f)
-		if _, err := conn.Do("SCRIPT", "LOAD", f.Source); isRefusal(err) { // it does not compile, so nothing of it has run
+		if _, err := conn.Do("SCRIPT", "LOAD", f.Source); remote.Refused(err) { // it does not compile, so nothing of it has run
 			c.add(f, luasource.CodeLines(f.Source), false)
 		} else if err != nil {
 			return err

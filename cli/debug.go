@@ -85,8 +85,8 @@ func (a *App) debug(c *cli.Context) error {
 	}
 	call := slices.Concat([]string{"EVAL", script, strconv.Itoa(len(keys))}, keys, args)
 	err = a.debugOn(c, e, call)
-	if _, owner, moved := remote.ParseMoved(fmt.Sprint(err)); moved {
-		err = a.debugOn(c, e.at(owner), call)
+	if to, moved := remote.ParseMoved(e.addr, fmt.Sprint(err)); moved {
+		err = a.debugOn(c, e.at(to.Addr), call)
 	}
 	if c.Context.Err() != nil {
 		return errInterrupted

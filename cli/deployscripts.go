@@ -12,6 +12,7 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/lua/luasource"
+	"github.com/evald/evald/internal/tool/remote"
 	"github.com/evald/evald/project"
 )
 
@@ -93,7 +94,7 @@ func (s *deployTarget) loadScripts(dir string, scripts []project.File) (unnamed 
 		}
 		_, err := s.do(command...)
 		text := fmt.Sprint(err)
-		if !isRefusal(err) || !strings.Contains(text, "unknown subcommand") && !strings.Contains(text, "needs store format") {
+		if !remote.Refused(err) || !strings.Contains(text, "unknown subcommand") && !strings.Contains(text, "needs store format") {
 			return "", explainScript(dir, scripts, err)
 		}
 		unnamed = "names need evald 0.5.0 on every node: deploy again after the upgrade"
@@ -126,7 +127,7 @@ func (a *App) deployScripts(dir string, scripts []project.File, primaries []*dep
 	for _, s := range primaries {
 		var err error
 		unnamed, err = s.loadScripts(dir, scripts)
-		if isRefusal(err) && strings.HasPrefix(err.Error(), "NOPERM") && withLibraries {
+		if remote.Refused(err) && strings.HasPrefix(err.Error(), "NOPERM") && withLibraries {
 			fmt.Fprintf(a.Out, "warning: %s not deployed: %s\n", number(len(scripts), "script"), oneLine(err))
 			return nil
 		} else if err != nil {

@@ -7,9 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"regexp"
-	"strconv"
 	"strings"
 	"time"
 
@@ -17,6 +15,7 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/base/ctxtime"
+	"github.com/evald/evald/internal/tool/remote"
 	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/project"
 )
@@ -67,7 +66,7 @@ func (s *deployTarget) open() error {
 		return s.named(err)
 	}
 	s.dump = v.String()
-	info, err := serverInfo(s.conn) // the user may lack the permission
+	info, err := remote.ReadInfo(s.conn, "server") // the user may lack the permission
 	s.redis = err == nil && info["evald_version"] == ""
 	if !s.redis {
 		for name, o := range ownerships(s.conn) {
@@ -94,7 +93,7 @@ func isStarting(err error) bool {
 func (e endpoint) awaitPrimaries(ctx context.Context, w io.Writer) ([]*deployTarget, error) {
 	for start, waiting := time.Now(), false; ; waiting = true {
 		list, err := e.primaries(ctx)
-		if !isStarting(err) && (err == nil || !waiting || isRefusal(err)) {
+		if !isStarting(err) && (err == nil || !waiting || remote.Refused(err)) {
 			return list, err
 		}
 		for _, s := range list {
@@ -128,25 +127,23 @@ func (e endpoint) primaries(ctx context.Context) ([]*deployTarget, error) {
 			return list, err
 		}
 	}
-	slots, err := slotMap(conn, e.addr)
+	slots, err := remote.ReadSlotMap(conn, e.addr)
 	if isStarting(err) {
 		return list, first.named(err)
 	}
-	if err != nil && !isRefusal(err) {
+	if err != nil && !remote.Refused(err) {
 		return list, err
 	}
 	if err != nil {
-		if info, _ := serverInfo(conn); sharded(info) {
+		if info, _ := remote.ReadInfo(conn, "server"); remote.IsRedisCluster(info) {
 			return list, fmt.Errorf("%s is a Redis Cluster node, and its primaries cannot be listed: %w", e.addr, err)
 		}
 	}
 	if len(slots) > 0 {
 		conn.Close()
 		list = nil
-		for _, addr := range primaryAddrs(slots) {
-			node := e
-			node.addr = addr
-			conn, err := node.dial(ctx)
+		for _, addr := range slots.Primaries() {
+			conn, err := e.at(addr).dial(ctx)
 			if err != nil {
 				return list, err
 			}
@@ -167,14 +164,6 @@ func isStandalone(conn *respclient.Client) bool {
 	return respclient.Fields(hello)["mode"].String() == "standalone"
 }
 
-// nodeAddress is the address of a node that CLUSTER SLOTS names. Without a host it is the one that was asked.
-func nodeAddress(asked, host string, port int) string {
-	if host == "" || host == "?" {
-		host, _, _ = net.SplitHostPort(asked)
-	}
-	return net.JoinHostPort(host, strconv.Itoa(port))
-}
-
 // prepare sends the libraries to every primary, in a transaction that is yet to run. So a primary that is out of reach, or
 // refuses the user, is found before anything changes.
 func (a *App) prepare(primaries []*deployTarget, libs []project.File) error {
@@ -189,7 +178,7 @@ func (a *App) prepare(primaries []*deployTarget, libs []project.File) error {
 		}
 		restore := []string{"FUNCTION", "RESTORE", payload, "REPLACE"}
 		_, err := s.conn.Do(restore...)
-		if s == primaries[0] && isRefusal(err) && strings.Contains(err.Error(), "changes all shards") {
+		if s == primaries[0] && remote.Refused(err) && strings.Contains(err.Error(), "changes all shards") {
 			s.direct = restore
 			_, err = s.conn.Do("DISCARD")
 			return err
@@ -227,7 +216,7 @@ func commit(primaries []*deployTarget) error {
 		case strings.HasPrefix(err.Error(), "UNCONFIRMED "):
 			return changedError{err}
 		}
-		certain := isRefusal(err)
+		certain := remote.Refused(err)
 		if !certain {
 			err = fmt.Errorf("%w. Whether it has the new code is unknown: deploy again", err)
 		}

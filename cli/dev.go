@@ -21,6 +21,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/tool/remote"
 	"github.com/evald/evald/project"
 	"github.com/evald/evald/project/luatest"
 )
@@ -292,7 +293,7 @@ func (d *dev) loadScripts(target *deployTarget, p *project.Project, changed []pr
 		}
 		if _, err := target.loadScripts(p.Dir, []project.File{f}); err == nil {
 			loaded++
-		} else if isRefusal(err) {
+		} else if remote.Refused(err) {
 			d.say("%s %s not loaded: %s", d.colour.Red("✗"), f.Path, oneLine(err))
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/evald/evald/internal/base/files"
+	"github.com/evald/evald/internal/tool/remote"
 	"github.com/evald/evald/internal/wire/reply"
 )
 
@@ -133,7 +134,7 @@ type exporter struct {
 // Without --for it writes all, since the file may be meant for evald. A file of one database has none.
 func (x *exporter) functions(w RDBWriter) error {
 	payload, err := x.src.functions(x.format)
-	if err != nil && !(x.partial && isRefusal(err)) {
+	if err != nil && !(x.partial && remote.Refused(err)) {
 		return err
 	}
 	if x.src.shards[0].evald && x.format.NewLoadCheck != nil {

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/evald/evald/internal/tool/remote"
 	"github.com/evald/evald/internal/wire/reply"
 )
 
@@ -53,7 +54,7 @@ func (l *importedLibraries) decode(payload []byte) error {
 var notAboutCode = regexp.MustCompile(`already exists|(?i:timeout)`)
 
 func refusesCode(err error) bool {
-	return isRefusal(err) && strings.HasPrefix(err.Error(), "ERR ") && !notAboutCode.MatchString(err.Error())
+	return remote.Refused(err) && strings.HasPrefix(err.Error(), "ERR ") && !notAboutCode.MatchString(err.Error())
 }
 
 // send writes the libraries. With skip it leaves out those that the target cannot load, and names them in log.

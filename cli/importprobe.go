@@ -10,6 +10,7 @@ import (
 	"regexp"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/tool/remote"
 )
 
 // prober probes one server. It connects when it is first asked.
@@ -78,7 +79,7 @@ func (p *prober) check(e RDBEntry) error {
 	switch err := p.probe(e); {
 	case err == nil:
 		r.accepted++
-	case !isRefusal(err):
+	case !remote.Refused(err):
 		return fmt.Errorf("ask %s whether it loads this type: %w", p.to.addr, err)
 	case cannotDecode.MatchString(err.Error()):
 		what := "this type"
@@ -107,7 +108,7 @@ func (p *prober) probe(e RDBEntry) error {
 		p.conn = t.c
 	}
 	_, err := p.conn.Do("RESTORE", string(e.Key)+"\x00check", "1", string(e.Payload), "ABSTTL")
-	if err != nil && !isRefusal(err) {
+	if err != nil && !remote.Refused(err) {
 		p.close()
 		if reused { // it may have met the server's idle timeout
 			return p.probe(e)

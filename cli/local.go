@@ -17,6 +17,7 @@ import (
 	"github.com/tidwall/resp"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/tool/remote"
 	"github.com/evald/evald/project"
 	"github.com/evald/evald/project/luatest"
 	"github.com/evald/evald/scripts"
@@ -160,7 +161,7 @@ func (s *sharedServer) CallbackFailures(ctx context.Context) (list []luatest.Cal
 	}
 	defer c.Close()
 	all, err := c.Do("TRIGGER", "LIST")
-	if errors.As(err, new(respclient.Error)) { // Redis
+	if remote.Refused(err) { // Redis
 		return nil, nil
 	}
 	before := s.failed

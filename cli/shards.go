@@ -11,53 +11,14 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/base/slots"
 	"github.com/evald/evald/internal/tool/remote"
-	"github.com/evald/evald/internal/wire/reply"
 )
-
-const clusterSlots = 16384
-
-// slotRange is one element of the reply to CLUSTER SLOTS.
-type slotRange struct {
-	first, last int
-	primary     string
-}
-
-// slotMap asks the server at addr which primary serves which slots. The ranges are sorted.
-func slotMap(c *respclient.Client, addr string) ([]slotRange, error) {
-	v, err := c.Do("CLUSTER", "SLOTS")
-	if err != nil {
-		return nil, err
-	}
-	var ranges []slotRange
-	for _, e := range v.Array() {
-		r := e.Array()
-		if len(r) < 3 || len(r[2].Array()) < 2 {
-			return nil, errors.New("malformed reply to CLUSTER SLOTS")
-		}
-		node := r[2].Array()
-		ranges = append(ranges, slotRange{r[0].Integer(), r[1].Integer(), nodeAddress(addr, node[0].String(), node[1].Integer())})
-	}
-	slices.SortFunc(ranges, func(a, b slotRange) int { return a.first - b.first })
-	return ranges, nil
-}
-
-// primaryAddrs returns the primaries of a slot map, sorted.
-func primaryAddrs(ranges []slotRange) []string {
-	var addrs []string
-	for _, r := range ranges {
-		addrs = append(addrs, r.primary)
-	}
-	slices.Sort(addrs)
-	return slices.Compact(addrs)
-}
 
 // dataset is the set of servers that together hold all keys.
 type dataset struct {
 	shards []*source
-	slots  []slotRange // of a Redis Cluster
+	slots  remote.SlotMap // of a Redis Cluster
 
 	stamp     string // of evald's shards
 	unchanged func() error
@@ -84,18 +45,14 @@ func (d *dataset) open(ctx context.Context, e endpoint) (_ *dataset, err error) 
 	if d.partial {
 		return nil, errors.New("--partial is for the shards of evald, not for a Redis Cluster")
 	}
-	if d.slots, err = slotMap(first.c, e.addr); err != nil {
+	if d.slots, err = remote.ReadSlotMap(first.c, e.addr); err != nil {
 		return nil, fmt.Errorf("%s is a Redis Cluster node, and its primaries cannot be listed: %w", e.addr, err)
 	}
-	served := 0
-	for _, r := range d.slots {
-		served += r.last - r.first + 1
-	}
-	if served != clusterSlots {
-		return nil, fmt.Errorf("only %d of the %d slots have a primary: repair the cluster of %s first", served, clusterSlots, e.addr)
+	if served := d.slots.Served(); served != slots.Count {
+		return nil, fmt.Errorf("only %d of the %d slots have a primary: repair the cluster of %s first", served, slots.Count, e.addr)
 	}
 	d.close()
-	for _, addr := range primaryAddrs(d.slots) {
+	for _, addr := range d.slots.Primaries() {
 		e.addr = addr
 		if err := d.connect(ctx, e); err != nil {
 			return nil, err
@@ -172,15 +129,15 @@ func (d *dataset) checkStable() error {
 		return nil
 	}
 	for _, s := range d.shards {
-		now, err := slotMap(s.c, s.addr)
+		now, err := remote.ReadSlotMap(s.c, s.addr)
 		if err != nil {
 			return s.wrap(err)
 		}
-		nodes, err := remote.ReadNodes(s.c)
+		nodes, err := remote.ReadNodes(s.c, s.addr)
 		if err != nil {
 			return s.wrap(err)
 		}
-		if !slices.Equal(now, d.slots) || slices.ContainsFunc(nodes, func(n reply.Node) bool { return n.Moving }) {
+		if !slices.Equal(now, d.slots) || slices.ContainsFunc(nodes, func(n remote.Node) bool { return n.Moving }) {
 			return s.wrap(remote.ErrMoved)
 		}
 	}

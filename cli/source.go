@@ -15,7 +15,6 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/tool/remote"
-	"github.com/evald/evald/internal/wire/reply"
 )
 
 // source reads a server.
@@ -41,37 +40,24 @@ const scanCount = 256
 
 func newSource(c *respclient.Client, addr string) (*source, error) {
 	s := &source{c: c, addr: addr}
-	info, err := serverInfo(c)
+	info, err := remote.ReadInfo(c, "server")
 	if err != nil {
 		return nil, s.wrap(err)
 	}
-	s.runID, s.version, s.sharded = info["run_id"], info["redis_version"], sharded(info)
+	s.runID, s.version, s.sharded = info["run_id"], info["redis_version"], remote.IsRedisCluster(info)
 	s.evald = info["evald_version"] != ""
 	_, err = c.Do("PEXPIRETIME", "")
-	if s.absolute = err == nil || strings.HasPrefix(err.Error(), "MOVED "); s.absolute || isRefusal(err) {
+	if s.absolute = err == nil || strings.HasPrefix(err.Error(), "MOVED "); s.absolute || remote.Refused(err) {
 		return s, nil
 	}
 	return nil, s.wrap(err)
 }
 
 func (s *source) wrap(err error) error {
-	if _, _, moved := remote.ParseMoved(err.Error()); moved {
+	if _, moved := remote.ParseMoved(s.addr, err.Error()); moved {
 		err = fmt.Errorf("%w: %w", err, remote.ErrMoved)
 	}
 	return fmt.Errorf("%s: %w", s.addr, err)
-}
-
-func isRefusal(err error) bool {
-	var refused respclient.Error
-	return errors.As(err, &refused)
-}
-
-// serverInfo returns the fields of INFO server.
-func serverInfo(c *respclient.Client) (reply.Info, error) { return remote.ReadInfo(c, "server") }
-
-// sharded reports whether INFO server describes a node of a Redis or Valkey cluster.
-func sharded(info map[string]string) bool {
-	return (info["redis_mode"] == "cluster" || info["server_mode"] == "cluster") && info["evald_version"] == ""
 }
 
 // databases returns the databases that have keys, in order. If only is not allDatabases, it returns only
@@ -97,7 +83,7 @@ func (s *source) functions() ([]byte, error) {
 	const footer = 10 // without libraries the payload has only its footer
 	v, err := s.c.Do("FUNCTION", "DUMP")
 	switch {
-	case err != nil && isRefusal(err) && strings.Contains(err.Error(), "unknown command"):
+	case err != nil && remote.Refused(err) && strings.Contains(err.Error(), "unknown command"):
 		return nil, nil
 	case err != nil:
 		return nil, s.wrap(err)

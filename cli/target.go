@@ -218,7 +218,7 @@ func (t *target) receive(n int) {
 		t.onTheWay--
 		if d.batch != nil {
 			t.receiveBatch(d.batch)
-		} else if err := t.c.Discard(); t.missing && isRefusal(err) && strings.HasPrefix(err.Error(), "BUSYKEY") {
+		} else if err := t.c.Discard(); t.missing && remote.Refused(err) && strings.HasPrefix(err.Error(), "BUSYKEY") {
 			t.existing++
 		} else if err != nil {
 			t.fail(d.String(), err)

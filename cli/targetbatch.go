@@ -4,6 +4,8 @@ package cli
 // each (make bench-import). Both commands write all keys or none. So a refused batch is sent again by RESTORE, which
 // either succeeds or names the key.
 
+import "github.com/evald/evald/internal/tool/remote"
+
 const (
 	batchKeys    = 256
 	maxBatchItem = 512 // bytes of key and payload
@@ -68,7 +70,7 @@ func (t *target) receiveBatch(b *stringBatch) {
 	switch v, err := t.c.Receive(); {
 	case err == nil && v.String() != "0":
 		t.keys += len(b.ends)
-	case err == nil || isRefusal(err):
+	case err == nil || remote.Refused(err):
 		t.stringOf = nil
 		b.each(func(key, _, payload string) {
 			t.queueRestore(RDBEntry{DB: t.db, Key: []byte(key), Payload: []byte(payload), Idle: -1, Freq: -1})

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/tool/remote"
 	"github.com/evald/evald/project"
 	"github.com/evald/evald/scripting/check"
 )
@@ -50,7 +51,7 @@ func (a *App) trialLoad(served map[string]loadedLibrary, libs map[string]sourceF
 		culprit, err := a.restoreLibraries(trial.conn, left)
 		if err == nil {
 			break
-		} else if !isRefusal(err) {
+		} else if !remote.Refused(err) {
 			return nil, nil, err
 		}
 		file, own := left[culprit]

@@ -241,7 +241,7 @@ func (c *client) run(ctx context.Context, args []string) (reply.Value, error) {
 		}
 		follow := c.Follow
 		if !follow && !c.inMulti && !c.watches && isError(v) && strings.HasPrefix(v.Text, "MOVED ") {
-			follow = c.onShard()
+			follow = c.onShard(ctx)
 		}
 		c.note(args, v)
 		if !follow || n == most {

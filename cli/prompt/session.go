@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/tool/remote"
 	"github.com/evald/evald/internal/wire/reply"
 )
 
@@ -231,30 +232,23 @@ func (s *session) note(args []string, v reply.Value) {
 // redirect follows a reply that names the node of a cluster that has the key. again says that the command is to be sent
 // once more, to that node. If the node cannot be reached, the session stays where it was.
 func (s *session) redirect(ctx context.Context, v reply.Value) (told string, again bool, err error) {
-	words := strings.Fields(v.Text)
-	if !isError(v) || len(words) != 3 || words[0] != "MOVED" && words[0] != "ASK" {
+	here := s.Addr
+	to, ok := remote.ParseRedirect(here, v.Text)
+	if !isError(v) || !ok {
 		return "", false, nil
 	}
-	here, addr := s.Addr, words[2]
-	if strings.HasPrefix(addr, ":") { // the host is that of the node that answers
-		host, _, err := net.SplitHostPort(here)
-		if err != nil {
-			return "", false, nil
-		}
-		addr = net.JoinHostPort(host, addr[1:])
-	}
-	s.Addr = addr
+	s.Addr = to.Addr
 	if err := s.connect(ctx); err != nil {
 		s.warn("cannot follow the redirect: " + err.Error())
 		s.Addr = here
 		return "", false, s.connect(ctx)
 	}
-	if words[0] == "ASK" {
+	if to.Ask {
 		if err := s.must("ASKING"); err != nil {
 			return "", false, err
 		}
 	}
-	return fmt.Sprintf("-> Redirected to slot [%s] located at %s", words[1], addr), true, nil
+	return fmt.Sprintf("-> Redirected to slot [%d] located at %s", to.Slot, to.Addr), true, nil
 }
 
 func isError(v reply.Value) bool { return v.Kind == '-' || v.Kind == '!' }

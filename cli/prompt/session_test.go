@@ -220,3 +220,24 @@ func TestHarmless(t *testing.T) {
 		}
 	}
 }
+
+// TestRedirectToIPv6: Redis and evald write an IPv6 host without brackets, which cannot be dialed as it is.
+func TestRedirectToIPv6(t *testing.T) {
+	owner := serve(t, func() func(string) string { return func(string) string { return "+value" } })
+	for _, redirect := range []string{"-MOVED 5 ::1:7001", "-ASK 5 ::1:7001", "-MOVED 5 [::1]:7001", "-MOVED 5 :7001"} {
+		first := serve(t, func() func(string) string { return func(string) string { return redirect } })
+		listeners := map[string]string{"[::1]:7000": first, "[::1]:7001": owner} // so that the test needs no IPv6 interface
+		dial := func(ctx context.Context, addr string) (net.Conn, error) {
+			if listeners[addr] == "" {
+				return nil, &net.AddrError{Err: "no such node", Addr: addr}
+			}
+			return new(net.Dialer).DialContext(ctx, "tcp", listeners[addr])
+		}
+		var out bytes.Buffer
+		err := Run(t.Context(), Options{Server: Server{Addr: "[::1]:7000", Dial: dial}, Follow: true, Args: []string{"GET", "k"},
+			Out: &out, Err: &out, After: "\n"})
+		if err != nil || out.String() != "value\n" {
+			t.Errorf("after %q: got %q, %v, want the owner's value", redirect, &out, err)
+		}
+	}
+}

@@ -12,35 +12,29 @@ import (
 	"github.com/evald/evald/internal/wire/reply"
 )
 
-// findShards returns nil unless the server is one of several shards.
+// dialNode logs in to a node as the session has. It speaks RESP2, so no push message comes between the replies.
+func (c *client) dialNode(ctx context.Context, addr string) (net.Conn, error) {
+	s := session{Server: c.session.Server, warn: func(string) {}}
+	s.Addr, s.RESP3 = addr, false
+	err := s.connect(ctx)
+	return s.conn, err
+}
+
+// findShards returns nil unless the server is one of several shards. If INFO rules that out, it opens no second connection.
 func (c *client) findShards(ctx context.Context) (*remote.Cluster, error) {
-	if info, err := c.do("INFO", "cluster"); err != nil || !isError(info) && !isShard(info.Text) {
+	if info, err := c.do("INFO", "cluster"); err != nil || !isError(info) && reply.ParseInfo(info.Text).Int("shards") <= 1 {
 		return nil, err
 	}
-	return remote.Open(ctx, c.Addr, func(ctx context.Context, addr string) (net.Conn, error) {
-		s := session{Server: c.session.Server, warn: func(string) {}}
-		s.Addr, s.RESP3 = addr, false
-		err := s.connect(ctx)
-		return s.conn, err
+	return remote.Open(ctx, c.Addr, c.dialNode)
+}
+
+// onShard reports whether the server is one of several shards.
+func (c *client) onShard(ctx context.Context) (yes bool) {
+	_ = remote.Dial(c.dialNode).With(ctx, c.Addr, func(conn *respclient.Client) error { // after an error, the user gets the MOVED
+		yes = remote.IsShard(conn)
+		return nil
 	})
-}
-
-// onShard reports whether the server is one of several shards. HELLO tells a user who may not run INFO.
-func (c *client) onShard() bool {
-	if info, _ := c.do("INFO", "cluster"); !isError(info) {
-		return isShard(info.Text)
-	}
-	hello, _ := c.do("HELLO")
-	for i := 0; i < len(hello.Elems); i += 2 {
-		if hello.Elems[i].Text == "shard" {
-			return true
-		}
-	}
-	return false
-}
-
-func isShard(info string) bool {
-	return reply.ParseInfo(info).Int("shards") > 1
+	return yes
 }
 
 // visit is visitServer for every shard. It fails if slots move meanwhile.

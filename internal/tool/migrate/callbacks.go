@@ -14,6 +14,7 @@ import (
 	"github.com/tidwall/resp"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/tool/remote"
 	"github.com/evald/evald/internal/wire/reply"
 )
 
@@ -36,7 +37,7 @@ func parseRegistrations(list resp.Value) map[string]registration {
 // registrations returns them by name. Redis has none, and neither has a server that is still loading.
 func (s *Server) registrations() (map[string]registration, error) {
 	list, err := s.do("TRIGGER", "LIST")
-	if refused(err) && !strings.Contains(err.Error(), "NOPERM") {
+	if remote.Refused(err) && !strings.Contains(err.Error(), "NOPERM") {
 		return nil, nil
 	}
 	return parseRegistrations(list), err

@@ -8,25 +8,14 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/base/slots"
 	"github.com/evald/evald/internal/tool/rebalance"
 	"github.com/evald/evald/internal/tool/remote"
-	"github.com/evald/evald/internal/wire/reply"
 )
-
-// A sourceNode is a line of CLUSTER NODES.
-type sourceNode struct {
-	addr   string
-	slots  slots.Set
-	failed bool
-}
 
 type pair struct {
 	Migration
@@ -38,8 +27,8 @@ type pair struct {
 type clusterMigration struct {
 	*Migration
 	shards    *remote.Cluster
-	primaries []sourceNode
-	standbys  []sourceNode // the nodes without slots
+	primaries []remote.Node
+	standbys  []remote.Node // the nodes without slots
 	pairs     []*pair
 	mark      int64 // see fence.go
 }
@@ -83,32 +72,30 @@ func (s *Server) node(ctx context.Context, addr string) (*Server, error) {
 }
 
 // clusterNodes returns the primaries in the order of their slots, and the other nodes.
-func (s *Server) clusterNodes() (primaries, others []sourceNode, err error) {
+func (s *Server) clusterNodes() (primaries, others []remote.Node, err error) {
 	v, err := s.do("CLUSTER", "NODES")
 	if err != nil {
 		return nil, nil, err
 	}
-	nodes, err := reply.ParseNodes(v.String())
+	nodes, err := remote.ParseNodes(s.Addr, v.String())
 	if err != nil {
 		return nil, nil, fmt.Errorf("%s: %w", s.Addr, err)
 	}
-	asked, _, _ := net.SplitHostPort(s.Addr)
 	var all slots.Set
-	for _, node := range nodes {
-		n := sourceNode{addr: net.JoinHostPort(cmp.Or(node.Host, asked), strconv.Itoa(node.Port)), failed: node.Failed}
+	for _, n := range nodes {
 		switch {
-		case node.Moving || n.slots.UnmarshalText([]byte(strings.Join(node.Slots, ","))) != nil:
-			return nil, nil, fmt.Errorf("the source is resharding on %s: wait until that has finished", n.addr)
-		case len(node.Slots) == 0:
+		case n.Moving:
+			return nil, nil, fmt.Errorf("the source is resharding on %s: wait until that has finished", n.Addr)
+		case len(n.Slots) == 0:
 			others = append(others, n)
 		default:
-			primaries, all = append(primaries, n), all.With(n.slots)
+			primaries, all = append(primaries, n), all.With(n.Owned)
 		}
 	}
 	if all.Len() < slots.Count {
 		return nil, nil, fmt.Errorf("only %d slots of the source have a primary: repair it first", all.Len())
 	}
-	slices.SortFunc(primaries, func(a, b sourceNode) int { return a.slots.Ranges()[0].First - b.slots.Ranges()[0].First })
+	slices.SortFunc(primaries, func(a, b remote.Node) int { return a.Owned.Ranges()[0].First - b.Owned.Ranges()[0].First })
 	return primaries, others, nil
 }
 
@@ -200,9 +187,9 @@ func (c *clusterMigration) connect(ctx context.Context) (err error) {
 	}
 	c.anyShard = &Server{Addr: c.To.Addr, Conn: routed}
 	for i, n := range c.primaries {
-		p := &pair{Migration: *c.Migration, slots: n.slots, shard: states[i]}
-		p.LinkAddr = n.addr
-		if p.From, err = c.From.node(ctx, n.addr); err != nil {
+		p := &pair{Migration: *c.Migration, slots: n.Owned, shard: states[i]}
+		p.LinkAddr = n.Addr
+		if p.From, err = c.From.node(ctx, n.Addr); err != nil {
 			return err
 		}
 		if p.To, err = c.To.node(ctx, p.shard.Addr); err != nil {
@@ -247,9 +234,9 @@ func (c *clusterMigration) stable(p *pair) error {
 	switch {
 	case err != nil:
 		return err
-	case !slices.EqualFunc(now, c.primaries, func(a, b sourceNode) bool { return a.slots == b.slots }):
+	case !slices.EqualFunc(now, c.primaries, func(a, b remote.Node) bool { return a.Owned == b.Owned }):
 		return errResharded
-	case !slices.Equal(now, c.primaries):
+	case !slices.EqualFunc(now, c.primaries, func(a, b remote.Node) bool { return a.Addr == b.Addr && a.Failed == b.Failed }):
 		return errors.New("a primary of the source has failed: run the command again")
 	}
 	return nil

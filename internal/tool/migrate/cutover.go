@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/internal/feature/redisrepl"
+	"github.com/evald/evald/internal/tool/remote"
 )
 
 // cutover lets From exchange the roles by FAILOVER. That fences it and opens the way back in one step.
@@ -178,7 +179,7 @@ func ports(config fields) []string {
 
 // hosts returns the addresses under which From may know To.
 func (m *Migration) hosts(ctx context.Context, to role, config fields) []string {
-	host, _, _ := net.SplitHostPort(cmp.Or(to.fields["leader"], m.To.Addr))
+	host, _, _ := net.SplitHostPort(cmp.Or(remote.ParseAddr(m.To.Addr, to.fields["leader"]), m.To.Addr))
 	list, _ := net.DefaultResolver.LookupHost(ctx, host)
 	return append(list, config["replica-announce-ip"])
 }

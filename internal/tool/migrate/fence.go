@@ -56,11 +56,11 @@ func (c *clusterMigration) prepareFence(ctx context.Context) (fence, error) {
 		f[p.From] = 0
 	}
 	for _, n := range c.standbys {
-		if n.failed {
-			c.say("warning: %s is down and cannot be fenced: do not start it again", n.addr)
+		if n.Failed {
+			c.say("warning: %s is down and cannot be fenced: do not start it again", n.Addr)
 			continue
 		}
-		s, err := c.From.node(ctx, n.addr)
+		s, err := c.From.node(ctx, n.Addr)
 		if err != nil {
 			return nil, err
 		}

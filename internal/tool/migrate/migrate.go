@@ -14,6 +14,7 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/base/ctxtime"
+	"github.com/evald/evald/internal/tool/remote"
 )
 
 // A Migration makes To a replica of From, and optionally exchanges their roles. The way back is one with both swapped.
@@ -155,7 +156,7 @@ func (m *Migration) reachLeader(ctx context.Context, s *Server) {
 // authorize gives replica the login of primary.
 func authorize(replica, primary *Server) error {
 	user, password := primary.User, primary.Password
-	if user == "" && password != "" && refused(primary.run("AUTH", password)) {
+	if user == "" && password != "" && remote.Refused(primary.run("AUTH", password)) {
 		password = "" // it came from the environment, and this server has none
 	}
 	return replica.run("CONFIG", "SET", "masteruser", user, "masterauth", password)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/tool/remote"
 )
 
 // The preflight changes nothing. It asks the target what it supports, so it works with any release on either side.
@@ -243,7 +244,7 @@ func (r *report) offer(key, typeName string) error {
 	if err != nil || payload.IsNull() {
 		return err
 	}
-	if err = cmp.Or(r.anyShard, r.To).run("RESTORE", rand.Text(), "1", payload.String(), "ABSTTL"); !refused(err) {
+	if err = cmp.Or(r.anyShard, r.To).run("RESTORE", rand.Text(), "1", payload.String(), "ABSTTL"); !remote.Refused(err) {
 		return err
 	}
 	// A replica cannot be asked. Its link reports a refusal.

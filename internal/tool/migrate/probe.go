@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/evald/evald/internal/tool/remote"
 )
 
 const invalidWord = "evald-preflight"
@@ -41,7 +43,7 @@ func (r *report) checkPermissions(up bool) error {
 		err := need.server.run(append(strings.Fields(need.prefix), invalidWord)...)
 		const format = "%s forbids %s, which %s needs: allow it, or stop the writers and use evald import --from (%.160v)"
 		switch {
-		case err != nil && !refused(err):
+		case err != nil && !remote.Refused(err):
 			return err
 		case err == nil || !forbidden.MatchString(err.Error()):
 		case need.now:
@@ -68,7 +70,7 @@ func (r *report) checkUsers() error {
 			continue
 		}
 		err := r.To.run(slices.Concat([]string{"ACL", "SETUSER", name}, from[name], []string{invalidWord})...)
-		if err != nil && !refused(err) {
+		if err != nil && !remote.Refused(err) {
 			return err
 		}
 		r.problem(err != nil && !strings.Contains(err.Error(), "'"+invalidWord+"'"),

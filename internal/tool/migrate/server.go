@@ -1,7 +1,7 @@
 package migrate
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
 	"maps"
 	"net"
@@ -32,8 +32,6 @@ type Server struct {
 
 const replyTimeout = time.Minute
 
-func refused(err error) bool { return errors.As(err, new(respclient.Error)) }
-
 // pipeline returns a reply for each command, and the first error.
 func (s *Server) pipeline(commands [][]string) (replies []resp.Value, first error) {
 	if s.client == nil {
@@ -51,7 +49,7 @@ func (s *Server) pipeline(commands [][]string) (replies []resp.Value, first erro
 		if err == nil {
 			replies[i], err = s.client.Receive()
 		}
-		if !refused(err) {
+		if !remote.Refused(err) {
 			s.lost = err
 		}
 		if err != nil && first == nil {
@@ -183,7 +181,8 @@ func (s *Server) role() (role, error) {
 	}
 	r.failingOver = f["feed_failover_state"] != "no-failover"
 	if f["leader"] != "" && f["role"] != "master" {
-		err = fmt.Errorf("%s is not the Raft leader: run the command again, with the leader's address (%s)", s.Addr, f["leader"])
+		err = fmt.Errorf("%s is not the Raft leader: run the command again, with the leader's address (%s)", s.Addr,
+			cmp.Or(remote.ParseAddr(s.Addr, f["leader"]), f["leader"]))
 	}
 	return r, err
 }
@@ -199,6 +198,6 @@ func (s *Server) hasMember(addr string) bool {
 		return false // it would count CLUSTER NODES as an error
 	}
 	v, _ := s.do("CLUSTER", "NODES")
-	nodes, _ := reply.ParseNodes(v.String())
-	return slices.ContainsFunc(nodes, func(n reply.Node) bool { return net.JoinHostPort(n.Host, strconv.Itoa(n.Port)) == addr })
+	nodes, _ := remote.ParseNodes(s.Addr, v.String())
+	return slices.ContainsFunc(nodes, func(n remote.Node) bool { return n.Addr == addr })
 }

@@ -1,4 +1,5 @@
-// Package remote is a sharded cluster as the command-line tools see it, through commands that any client may send.
+// Package remote is a cluster as the command-line tools see it, through commands that any client may send. It discovers the shards
+// of evald and the primaries of a Redis Cluster, and reads and follows redirections.
 package remote
 
 import (
@@ -9,13 +10,10 @@ import (
 	"net"
 	"os"
 	"slices"
-	"strconv"
-	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/evald/evald/client/respclient"
-	"github.com/evald/evald/cluster"
 	"github.com/evald/evald/internal/base/slots"
 	"github.com/evald/evald/internal/base/tcpconn"
 	"github.com/evald/evald/internal/feature/shard"
@@ -32,16 +30,17 @@ type Cluster struct {
 	owner  [slots.Count]atomic.Pointer[string] // address
 }
 
-func refused(err error) bool { return errors.As(err, new(respclient.Error)) }
+// Refused reports whether err is an error reply, after which the connection is still usable.
+func Refused(err error) bool { return errors.As(err, new(respclient.Error)) }
 
 // Discover returns the cluster of the server behind conn, or nil if that is not a shard of evald.
 func Discover(conn *respclient.Client, dial Dial) (*Cluster, error) {
 	info, err := ReadInfo(conn, "cluster")
-	if !refused(err) && info["shards"] == "" {
+	if !Refused(err) && info["shards"] == "" {
 		return nil, err
 	}
 	list, err := readTopology(conn)
-	if info["shards"] == "" && (refused(err) && !greetsAsShard(conn) || len(list) == 1) { // the user may not run INFO
+	if info["shards"] == "" && (Refused(err) && !greetsAsShard(conn) || len(list) == 1) { // the user may not run INFO
 		return nil, nil
 	}
 	if err != nil {
@@ -52,7 +51,13 @@ func Discover(conn *respclient.Client, dial Dial) (*Cluster, error) {
 	return c, nil
 }
 
-// greetsAsShard needs no permission.
+// IsShard reports whether the server behind conn is one of several shards of evald. Unlike Discover, it needs no permission.
+func IsShard(conn *respclient.Client) bool {
+	info, err := ReadInfo(conn, "cluster")
+	return info.Int("shards") > 1 || Refused(err) && greetsAsShard(conn)
+}
+
+// greetsAsShard asks HELLO, which every user may run.
 func greetsAsShard(conn *respclient.Client) bool {
 	v, _ := conn.Do("HELLO") // a lost connection fails the next command
 	_, ok := respclient.Fields(v)["shard"]
@@ -136,14 +141,6 @@ func (c *Cluster) learn(list []shard.Shard) {
 	}
 }
 
-// Addr returns the address of a node for clients, or "" for nil.
-func Addr(n *cluster.Node) string {
-	if n == nil {
-		return ""
-	}
-	return net.JoinHostPort(n.Host, strconv.Itoa(n.Port))
-}
-
 // Shards returns the shards in the order of their numbers, which may have gaps.
 func (c *Cluster) Shards() []shard.Shard { return *c.shards.Load() }
 
@@ -192,7 +189,7 @@ func (c *Cluster) Available(ctx context.Context) (addrs []string, missing slots.
 	missing = slots.All()
 	for i := range states {
 		switch s := &states[i]; {
-		case refused(s.Err):
+		case Refused(s.Err):
 			return nil, missing, "", fmt.Errorf("shard %d: %w", s.Number, s.Err)
 		case s.Err == nil && s.Info["loading"] != "1" && s.Owned().Len() > 0:
 			addrs, missing = append(addrs, s.Addr), missing.Without(s.Owned())
@@ -212,25 +209,6 @@ func (c *Cluster) Unchanged(ctx context.Context, stamp string) error {
 		return ErrMoved
 	}
 	return err
-}
-
-// ParseMoved reads the text of a MOVED error.
-func ParseMoved(text string) (slot int, addr string, ok bool) {
-	_, err := fmt.Sscanf(text, "MOVED %d %s", &slot, &addr)
-	colon := strings.LastIndexByte(addr, ':') // an IPv6 host has no brackets
-	if err != nil || slot < 0 || slot >= slots.Count || colon <= 0 {
-		return 0, "", false
-	}
-	return slot, net.JoinHostPort(addr[:colon], addr[colon+1:]), true
-}
-
-// ReadNodes runs CLUSTER NODES.
-func ReadNodes(conn *respclient.Client) ([]reply.Node, error) {
-	v, err := conn.Do("CLUSTER", "NODES")
-	if err != nil {
-		return nil, err
-	}
-	return reply.ParseNodes(v.String())
 }
 
 // ReadInfo runs INFO.

@@ -241,15 +241,15 @@ func (r *routedConn) answer(q request) (err error) {
 		if r.replies, err = appendReply(r.replies[:start], q.link.in); err != nil || r.replies[start] != '-' {
 			return err
 		}
-		slot, addr, moved := ParseMoved(string(r.replies[start+1:]))
+		to, moved := ParseMoved(q.link.addr, string(r.replies[start+1:]))
 		if !moved || hops == maxRedirects {
 			return nil
 		}
 		time.Sleep(time.Duration(hops*hops) * time.Millisecond) // the nodes disagree
-		if q.link, err = r.link(linkName{addr, true}); err != nil {
+		if q.link, err = r.link(linkName{to.Addr, true}); err != nil {
 			return err
 		}
-		r.correct(q, slot)
+		r.correct(q, to.Slot)
 		if _, err := q.link.Write(q.bytes); err != nil {
 			return err
 		}

@@ -15,7 +15,7 @@ func FuzzFraming(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		cutRequest(nil, b)
-		ParseMoved(string(b))
+		ParseRedirect("", string(b))
 		args, rest := cutRequest(nil, append(respclient.AppendCommand(nil, "GET", string(b)), b...))
 		if len(args) != 2 || !bytes.Equal(args[1], b) || !bytes.Equal(rest, b) {
 			t.Errorf("request: %q and %q", args, rest)

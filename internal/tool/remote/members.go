@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -25,7 +24,7 @@ type identity struct{ cluster, incarnation, stranger string }
 
 func identify(conn *respclient.Client) (id identity, list []shard.Shard, err error) {
 	if list, err = readTopology(conn); err != nil {
-		if refused(err) && strings.Contains(err.Error(), "cluster support disabled") {
+		if Refused(err) && strings.Contains(err.Error(), "cluster support disabled") {
 			return identity{cluster: "none", incarnation: "none"}, nil, nil
 		}
 		return id, nil, err
@@ -61,7 +60,12 @@ var ErrPartitioned = errors.New("the shards cannot all reach each other")
 
 // seesLoading reports whether m is a leader that has heard that the node at addr is loading. That node may be too busy to answer.
 func (m member) seesLoading(addr string) bool {
-	return slices.Contains(slices.Collect(maps.Values(m.info)), addr+" loads its data")
+	for _, line := range m.info {
+		if node, ok := strings.CutSuffix(line, " loads its data"); ok && ParseAddr("", node) == addr {
+			return true
+		}
+	}
+	return false
 }
 
 // CheckMembers asks every node that the one at addr lists. It returns a line for each node that cannot reach another. It returns an

@@ -29,7 +29,7 @@ func (dial Dial) CanStop(ctx context.Context, addr, node string) error {
 		return err
 	})
 	switch {
-	case refused(err) && !strings.Contains(err.Error(), "LOADING") && !strings.Contains(err.Error(), "CLUSTERDOWN"):
+	case Refused(err) && !strings.Contains(err.Error(), "LOADING") && !strings.Contains(err.Error(), "CLUSTERDOWN"):
 		return err
 	case err != nil:
 		return NeededError{err}

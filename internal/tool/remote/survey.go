@@ -82,7 +82,7 @@ func readState(conn *respclient.Client) (s State, list []shard.Shard, err error)
 
 func readMoves(conn *respclient.Client) (list []Move, err error) {
 	v, err := conn.Do("CLUSTER", "GETSLOTMIGRATIONS")
-	if refused(err) {
+	if Refused(err) {
 		return nil, nil
 	}
 	for _, e := range v.Array() {

@@ -113,7 +113,7 @@ func (j *Job) crawl(ctx context.Context) (*survey, error) {
 		addrs = nil
 		for i := range nodes {
 			switch n, err := &nodes[i], errs[i]; {
-			case errors.As(err, new(respclient.Error)): // whatever it is, it is not lost
+			case remote.Refused(err): // whatever it is, it is not lost
 				return nil, fmt.Errorf("%s cannot be examined (it must be a shard of this release that has finished loading): %w", n.addr, err)
 			case err != nil && len(seen) == 0:
 				return nil, fmt.Errorf("--addr must name a running node: %w", err)
