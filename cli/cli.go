@@ -67,7 +67,7 @@ func (a *App) Run(ctx context.Context, args []string) int {
 		code, err = exit.code, exit.error
 	}
 	if err != nil {
-		fmt.Fprintln(a.Err, "evald: "+oneLine(err))
+		fmt.Fprintln(a.Err, "evald: "+reply.OneLine(err))
 	}
 	return code
 }
@@ -134,11 +134,6 @@ func noArgs(c *cli.Context) error {
 		return fmt.Errorf("unexpected argument %q", c.Args().First())
 	}
 	return nil
-}
-
-// oneLine renders an error, which may join several, as one line.
-func oneLine(err error) string {
-	return strings.Join(strings.FieldsFunc(reply.Harmless(err.Error()), func(r rune) bool { return r == '\n' || r == '\r' }), "; ")
 }
 
 func (a *App) versionCommand() *cli.Command {

@@ -20,6 +20,7 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/redistest"
+	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/project"
 )
 
@@ -89,7 +90,7 @@ func TestHarmless(t *testing.T) {
 	d := &debugScreen{App: &App{Out: &out}, conn: here, replies: bufio.NewReader(here)}
 	lines, err := d.ask("list")
 	d.show(lines)
-	out.WriteString(oneLine(respclient.Error(source)))
+	out.WriteString(reply.OneLine(respclient.Error(source)))
 	if got := out.String(); err != nil || strings.Count(got, "-- ?[2J") != 4 || strings.Contains(got, "\x1b") {
 		t.Errorf("%v, %q", err, got)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/tool/remote"
 	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/project"
 )
@@ -124,7 +125,7 @@ func (a *App) deploy(c *cli.Context, dir string) error {
 		}
 	}
 	if !primaries[0].redis {
-		warnOfUnowned(a.Out, primaries[0].conn)
+		remote.WarnOfUnowned(a.Out, primaries[0].conn)
 	}
 	if len(scripts) == 0 {
 		return nil

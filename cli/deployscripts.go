@@ -13,6 +13,7 @@ import (
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/lua/luasource"
 	"github.com/evald/evald/internal/tool/remote"
+	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/project"
 )
 
@@ -128,7 +129,7 @@ func (a *App) deployScripts(dir string, scripts []project.File, primaries []*dep
 		var err error
 		unnamed, err = s.loadScripts(dir, scripts)
 		if remote.Refused(err) && strings.HasPrefix(err.Error(), "NOPERM") && withLibraries {
-			fmt.Fprintf(a.Out, "warning: %s not deployed: %s\n", number(len(scripts), "script"), oneLine(err))
+			fmt.Fprintf(a.Out, "warning: %s not deployed: %s\n", number(len(scripts), "script"), reply.OneLine(err))
 			return nil
 		} else if err != nil {
 			return fmt.Errorf("the scripts are not deployed: %w", s.named(err))

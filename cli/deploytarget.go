@@ -34,7 +34,7 @@ type loadedLibrary struct {
 	source    string
 	functions []string
 	flags     map[string][]string // by function
-	ownership ownership
+	ownership remote.Ownership
 }
 
 // named adds the server's address to an error.
@@ -69,7 +69,7 @@ func (s *deployTarget) open() error {
 	info, err := remote.ReadInfo(s.conn, "server") // the user may lack the permission
 	s.redis = err == nil && info["evald_version"] == ""
 	if !s.redis {
-		for name, o := range ownerships(s.conn) {
+		for name, o := range remote.Ownerships(s.conn) {
 			lib := s.libraries[name]
 			lib.ownership = o
 			s.libraries[name] = lib

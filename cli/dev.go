@@ -22,6 +22,7 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/tool/remote"
+	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/project"
 	"github.com/evald/evald/project/luatest"
 )
@@ -294,7 +295,7 @@ func (d *dev) loadScripts(target *deployTarget, p *project.Project, changed []pr
 		if _, err := target.loadScripts(p.Dir, []project.File{f}); err == nil {
 			loaded++
 		} else if remote.Refused(err) {
-			d.say("%s %s not loaded: %s", d.colour.Red("✗"), f.Path, oneLine(err))
+			d.say("%s %s not loaded: %s", d.colour.Red("✗"), f.Path, reply.OneLine(err))
 		}
 	}
 	if loaded > 0 {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/evald/evald/generate"
 	"github.com/evald/evald/internal/base/files"
+	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/project"
 )
 
@@ -43,7 +44,7 @@ func (d *dev) openConsole(c *cli.Context, s LocalServer) (stop func(), err error
 // generateClients updates the clients that the project's settings list. It shows errors, and keeps the previous file after one.
 func (d *dev) generateClients(p *project.Project) {
 	fail := func(what string, err error) {
-		d.say("%s %s not generated: %s", d.colour.Red("✗"), what, oneLine(err))
+		d.say("%s %s not generated: %s", d.colour.Red("✗"), what, reply.OneLine(err))
 	}
 	settings, err := readSettings(d.dir)
 	var libs []generate.Library

@@ -22,6 +22,7 @@ import (
 	"github.com/evald/evald/internal/base/tcpconn"
 	"github.com/evald/evald/internal/base/textfile"
 	"github.com/evald/evald/internal/tool/remote"
+	"github.com/evald/evald/internal/tool/transfer"
 )
 
 // endpoint is the address of a server, and how to get in.
@@ -34,7 +35,7 @@ type endpoint struct {
 	db             int         // the database the URL names, allDatabases if it names none
 }
 
-const allDatabases = -1
+const allDatabases = transfer.AllDatabases
 
 // addressForms says in the help of a flag what it takes.
 const addressForms = "`HOST:PORT`, the path of a Unix socket or redis[s]://[user[:password]@]host[:port]"

@@ -164,7 +164,7 @@ func (a *App) restoreUneven(c *cli.Context, r ShardRecovery, s *archiveSource, c
 	})
 	switch {
 	case err != nil && !planned && c.Context.Err() == nil:
-		fmt.Fprintf(a.Err, "warning: restoring all shards to one instant instead: %s\n", oneLine(err))
+		fmt.Fprintf(a.Err, "warning: restoring all shards to one instant instead: %s\n", reply.OneLine(err))
 		return errNoPlan
 	case err != nil:
 		return err
@@ -222,7 +222,7 @@ func (a *App) patient(b bucket.Bucket) bucket.Bucket {
 		defer mu.Unlock()
 		if time.Since(warned) > 10*time.Second {
 			warned = time.Now()
-			fmt.Fprintln(a.Err, "warning: retrying: "+oneLine(err))
+			fmt.Fprintln(a.Err, "warning: retrying: "+reply.OneLine(err))
 		}
 	})
 }
@@ -261,7 +261,7 @@ func (a *App) showProgress(o *pitr.Options) (_ *App, done func()) {
 		done = func() { bar.clear() }
 		o.Progress = func(step string, done, total int64) { bar.show(step, int(done), int(total)) }
 	}
-	o.Warn = func(err error) { fmt.Fprintln(a.Err, "warning: "+oneLine(err)) }
+	o.Warn = func(err error) { fmt.Fprintln(a.Err, "warning: "+reply.OneLine(err)) }
 	return a, done
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/project"
 	"github.com/evald/evald/project/luatest"
 )
@@ -197,7 +198,7 @@ func (t *testRun) watch(ctx context.Context) error {
 		var exit exitCode
 		err := t.run(ctx)
 		if errors.As(err, &exit) && exit.error != nil && ctx.Err() == nil {
-			fmt.Fprintln(t.app.Err, "evald: "+oneLine(exit.error))
+			fmt.Fprintln(t.app.Err, "evald: "+reply.OneLine(exit.error))
 		}
 		fmt.Fprintln(t.app.Out)
 		return nil

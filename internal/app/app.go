@@ -26,6 +26,7 @@ import (
 	"github.com/evald/evald/internal/feature/trigger"
 	"github.com/evald/evald/internal/tool/aof"
 	"github.com/evald/evald/internal/tool/pitr"
+	"github.com/evald/evald/internal/tool/transfer"
 	"github.com/evald/evald/metrics"
 	"github.com/evald/evald/persistence"
 	"github.com/evald/evald/scripting"
@@ -332,12 +333,12 @@ func profile(file string) (stop func(), err error) {
 }
 
 // rdbFormat is Redis's file format for import and export.
-func rdbFormat() cli.RDBFormat {
+func rdbFormat() transfer.RDBFormat {
 	codecs := sync.OnceValue(func() engine.ModuleCodecs { return server.Commands().Codecs() })
-	return cli.RDBFormat{
-		Read:         func(r io.Reader) cli.RDBReader { return rdbReader{rdb.NewFileReader(r)} },
-		Write:        func(w io.ReadWriteSeeker) cli.RDBWriter { return rdb.NewFileWriter(w) },
-		WriteValkey:  func(w io.ReadWriteSeeker) cli.RDBWriter { return rdb.NewFileWriterFor(w, rdb.Valkey) },
+	return transfer.RDBFormat{
+		Read:         func(r io.Reader) transfer.RDBReader { return rdbReader{rdb.NewFileReader(r)} },
+		Write:        func(w io.ReadWriteSeeker) transfer.RDBWriter { return rdb.NewFileWriter(w) },
+		WriteValkey:  func(w io.ReadWriteSeeker) transfer.RDBWriter { return rdb.NewFileWriterFor(w, rdb.Valkey) },
 		NewCheck:     newImportCheck,
 		NewLoadCheck: newLoadCheck,
 		ReadCode:     readCode,
@@ -378,7 +379,7 @@ func rdbFormat() cli.RDBFormat {
 // rdbReader gives a file's entries the type the command line knows.
 type rdbReader struct{ *rdb.FileReader }
 
-func (r rdbReader) Next() (cli.RDBEntry, error) {
+func (r rdbReader) Next() (transfer.RDBEntry, error) {
 	e, err := r.FileReader.Next()
-	return cli.RDBEntry(e), err
+	return transfer.RDBEntry(e), err
 }

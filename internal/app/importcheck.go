@@ -10,15 +10,15 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/evald/evald/cli"
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/engine/rdb"
+	"github.com/evald/evald/internal/tool/transfer"
 	"github.com/evald/evald/server"
 	"github.com/evald/evald/server/config"
 )
 
-// newImportCheck implements cli.RDBFormat.NewCheck.
-func newImportCheck(parameters map[string]string) func(cli.RDBEntry) error {
+// newImportCheck implements transfer.RDBFormat.NewCheck.
+func newImportCheck(parameters map[string]string) func(transfer.RDBEntry) error {
 	ks := engine.New(engine.Options{Random: func() uint64 { return 0 }})
 	ks.SetClock(time.Now().UnixMicro())
 	ks.Codecs = server.Commands().Codecs()
@@ -43,7 +43,7 @@ func newImportCheck(parameters map[string]string) func(cli.RDBEntry) error {
 		}
 		return fmt.Errorf("it is too large: raise %s on the target, which is %d", names[i], limits[i])
 	}
-	return func(e cli.RDBEntry) error {
+	return func(e transfer.RDBEntry) error {
 		v, err := ks.Codecs.Load(e.Payload)
 		if err != nil {
 			return err
@@ -62,7 +62,7 @@ func newImportCheck(parameters map[string]string) func(cli.RDBEntry) error {
 	}
 }
 
-// newLoadCheck implements cli.RDBFormat.NewLoadCheck.
+// newLoadCheck implements transfer.RDBFormat.NewLoadCheck.
 func newLoadCheck(libraries []byte) (func([]byte) error, error) {
 	codecs, err := server.Codecs(libraries)
 	return func(payload []byte) error {
@@ -71,7 +71,7 @@ func newLoadCheck(libraries []byte) (func([]byte) error, error) {
 	}, err
 }
 
-// readCode implements cli.RDBFormat.ReadCode.
+// readCode implements transfer.RDBFormat.ReadCode.
 func readCode(payload []byte) (sources []string, err error) {
 	list, err := rdb.DecodeFunctions(payload)
 	for _, source := range list {
@@ -80,7 +80,7 @@ func readCode(payload []byte) (sources []string, err error) {
 	return sources, err
 }
 
-// describeValue implements cli.RDBFormat.Describe.
+// describeValue implements transfer.RDBFormat.Describe.
 func describeValue(payload []byte) string {
 	v, err := rdb.DecodePacked(payload)
 	var unsupported rdb.UnsupportedError
@@ -135,7 +135,7 @@ func rowsBound(v *rdb.Value) int {
 }
 
 // restoreExceeds restores a value into the empty ks, measures it as the server would, and rolls it back.
-func restoreExceeds(ks *engine.Keyspace, e cli.RDBEntry, v rdb.Value, limit int) bool {
+func restoreExceeds(ks *engine.Keyspace, e transfer.RDBEntry, v rdb.Value, limit int) bool {
 	db := ks.DB(0)
 	ks.Begin(true)
 	save := ks.Savepoint()

@@ -138,7 +138,8 @@ func addFields(api facts, name string, s *types.Struct) {
 func typeText(typ types.Type) string {
 	sig, ok := typ.(*types.Signature)
 	if !ok {
-		return types.TypeString(typ, (*types.Package).Name)
+		// The cli.RDB types are aliases, so both names denote the same type.
+		return strings.ReplaceAll(types.TypeString(typ, (*types.Package).Name), "transfer.RDB", "cli.RDB")
 	}
 	list := func(tuple *types.Tuple) string {
 		var texts []string

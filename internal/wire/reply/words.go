@@ -122,3 +122,8 @@ func plain(w string) bool {
 	}
 	return w != ""
 }
+
+// OneLine returns the text of an error as one Harmless line.
+func OneLine(err error) string {
+	return strings.Join(strings.FieldsFunc(Harmless(err.Error()), func(r rune) bool { return r == '\n' || r == '\r' }), "; ")
+}

@@ -1,4 +1,4 @@
-package cli
+package transfer
 
 // This file has the function libraries of an import. They are written before any key, and in one command, which loads all or none.
 // So a target that refuses one is left unchanged, and libraries may require each other in any order.
@@ -91,7 +91,7 @@ func (l *importedLibraries) sendEach(t *target, log io.Writer) error {
 			case err == nil:
 				l.written++
 			case refusesCode(err):
-				refused, reasons = append(refused, source), append(reasons, oneLine(err))
+				refused, reasons = append(refused, source), append(reasons, reply.OneLine(err))
 			default:
 				return t.refusedFunctions(err)
 			}

@@ -1,7 +1,6 @@
-package cli
+package transfer
 
-// This file finds all servers that `evald import --from` and `evald export` must read: one, or every primary of a
-// Redis Cluster, or every shard of evald.
+// This file connects to all servers that a copy or an export must read: one, every primary of a Redis Cluster, or every shard of evald.
 
 import (
 	"context"
@@ -11,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/base/slots"
 	"github.com/evald/evald/internal/tool/remote"
 )
@@ -20,22 +20,21 @@ type dataset struct {
 	shards []*source
 	slots  remote.SlotMap // of a Redis Cluster
 
-	stamp     string // of evald's shards
-	unchanged func() error
-	partial   bool      // shards that are down are left out,
-	missing   slots.Set // and these are their slots
+	stamp     string       // of evald's shards
+	unchanged func() error // fails if stamp is out of date
+	partial   bool         // shards that are down are left out,
+	missing   slots.Set    // and these are their slots
 }
 
-// openDataset connects to e or, if e is a node of a Redis Cluster, to all its primaries.
-func openDataset(ctx context.Context, e endpoint) (*dataset, error) { return new(dataset).open(ctx, e) }
-
-func (d *dataset) open(ctx context.Context, e endpoint) (_ *dataset, err error) {
+// openDataset connects to e or, if e is a node of a cluster, to all nodes that own slots. partial leaves out evald's shards that are down.
+func openDataset(ctx context.Context, e Server, partial bool) (_ *dataset, err error) {
+	d := &dataset{partial: partial}
 	defer func() {
 		if err != nil {
 			d.close()
 		}
 	}()
-	if err := d.connect(ctx, e); err != nil {
+	if err := d.connect(ctx, e.Dial, e.Addr); err != nil {
 		return nil, err
 	}
 	first := d.shards[0]
@@ -45,16 +44,15 @@ func (d *dataset) open(ctx context.Context, e endpoint) (_ *dataset, err error) 
 	if d.partial {
 		return nil, errors.New("--partial is for the shards of evald, not for a Redis Cluster")
 	}
-	if d.slots, err = remote.ReadSlotMap(first.c, e.addr); err != nil {
-		return nil, fmt.Errorf("%s is a Redis Cluster node, and its primaries cannot be listed: %w", e.addr, err)
+	if d.slots, err = remote.ReadSlotMap(first.c, e.Addr); err != nil {
+		return nil, fmt.Errorf("%s is a Redis Cluster node, and its primaries cannot be listed: %w", e.Addr, err)
 	}
 	if served := d.slots.Served(); served != slots.Count {
-		return nil, fmt.Errorf("only %d of the %d slots have a primary: repair the cluster of %s first", served, slots.Count, e.addr)
+		return nil, fmt.Errorf("only %d of the %d slots have a primary: repair the cluster of %s first", served, slots.Count, e.Addr)
 	}
 	d.close()
 	for _, addr := range d.slots.Primaries() {
-		e.addr = addr
-		if err := d.connect(ctx, e); err != nil {
+		if err := d.connect(ctx, e.Dial, addr); err != nil {
 			return nil, err
 		}
 	}
@@ -67,8 +65,8 @@ type shardsUnavailable struct{ error }
 func (e shardsUnavailable) Unwrap() error { return e.error }
 
 // connectShards replaces the connection to a shard of evald by one to each.
-func (d *dataset) connectShards(ctx context.Context, e endpoint) error {
-	shards, err := remote.Discover(d.shards[0].c, e.openNode)
+func (d *dataset) connectShards(ctx context.Context, e Server) error {
+	shards, err := remote.Discover(d.shards[0].c, e.Dial)
 	if shards == nil {
 		return err
 	}
@@ -91,19 +89,19 @@ func (d *dataset) connectShards(ctx context.Context, e endpoint) error {
 	}
 	d.close()
 	for _, addr := range addrs {
-		if err := d.connect(ctx, e.at(addr)); err != nil {
+		if err := d.connect(ctx, e.Dial, addr); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (d *dataset) connect(ctx context.Context, e endpoint) error {
-	c, err := e.dial(ctx)
+func (d *dataset) connect(ctx context.Context, dial remote.Dial, addr string) error {
+	c, err := Server{Addr: addr, Dial: dial}.connect(ctx)
 	if err != nil {
 		return err
 	}
-	s, err := newSource(c, e.addr)
+	s, err := newSource(c, addr)
 	if err != nil {
 		c.Close()
 		return err
@@ -189,15 +187,17 @@ func (d *dataset) functions(format RDBFormat) ([]byte, error) {
 		if payload == nil {
 			continue
 		}
-		node := deployTarget{conn: s.c, addr: s.addr}
-		if err := node.open(); err != nil {
-			return nil, err
+		list, err := s.c.Do("FUNCTION", "LIST", "WITHCODE")
+		if err != nil {
+			return nil, s.wrap(err)
 		}
-		for name, lib := range node.libraries {
-			if other, ok := code[name]; ok && other != lib.source {
+		for _, e := range list.Array() {
+			lib := respclient.Fields(e)
+			name, text := lib["library_name"].String(), lib["library_code"].String()
+			if other, ok := code[name]; ok && other != text {
 				return nil, s.wrap(fmt.Errorf("library %s differs between the primaries: load one version on all of them", name))
 			}
-			code[name] = lib.source
+			code[name] = text
 		}
 	}
 	if len(code) == 0 {

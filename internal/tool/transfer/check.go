@@ -1,4 +1,4 @@
-package cli
+package transfer
 
 // This file has the first pass of an import, which finds the keys that the target cannot take.
 
@@ -7,7 +7,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -16,15 +15,16 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/engine/glob"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
-// keyCheck checks the keys of one import.
+// keyCheck decides for each key of an import whether to send it, skip it or fail. It collects the unsupported keys, so that one
+// error can list them all.
 type keyCheck struct {
-	importOptions
-	value       func(RDBEntry) error
-	target      *prober // nil if there is none
+	Import
+	value       func(RDBEntry) error // decodes a value locally
+	target      *prober              // nil without a target
 	libraries   importedLibraries
-	log         io.Writer
 	now         int64     // unix ms
 	unsupported *keySet   // the keys to leave out, by keyID
 	refusals    []refusal // the same keys by reason, unless they may be skipped
@@ -38,20 +38,20 @@ type refusal struct {
 }
 
 func (r refusal) String() string {
-	return fmt.Sprintf("%s (%s, such as %s)", r.why, number(r.keys, "key"), strings.Join(r.examples, ", "))
+	return fmt.Sprintf("%s (%s, such as %s)", r.why, count(r.keys, "key"), strings.Join(r.examples, ", "))
 }
 
 func keyID(db int, key []byte) []byte { return append(binary.AppendUvarint(nil, uint64(db)), key...) }
 
 // newKeyCheck checks against a server's parameters, or against evald's defaults if they are nil.
-func (a *App) newKeyCheck(o importOptions, parameters map[string]string) *keyCheck {
-	k := &keyCheck{importOptions: o, libraries: importedLibraries{format: a.RDB}, log: a.Err, now: time.Now().UnixMilli(),
-		unsupported: newKeySet(), value: func(e RDBEntry) error { return a.RDB.CheckValue(e.Payload) }}
-	if a.RDB.NewCheck != nil {
-		k.value = a.RDB.NewCheck(parameters)
+func (o Import) newKeyCheck(parameters map[string]string) *keyCheck {
+	k := &keyCheck{Import: o, libraries: importedLibraries{format: o.Format}, now: time.Now().UnixMilli(),
+		unsupported: newKeySet(), value: func(e RDBEntry) error { return o.Format.CheckValue(e.Payload) }}
+	if o.Format.NewCheck != nil {
+		k.value = o.Format.NewCheck(parameters)
 	}
 	if parameters != nil {
-		k.target = &prober{to: o.to, describe: a.RDB.Describe, seen: map[valueEncoding]*probeResults{}}
+		k.target = &prober{to: o.To, describe: o.Format.Describe, seen: map[valueEncoding]*probeResults{}}
 	}
 	return k
 }
@@ -68,12 +68,12 @@ func limitsOf(c *respclient.Client) map[string]string {
 	return parameters
 }
 
-func (o *importOptions) wants(db int, key []byte) bool {
-	return (o.db == allDatabases || o.db == db) && (o.match == "" || glob.Match([]byte(o.match), key))
+func (o *Import) wants(db int, key []byte) bool {
+	return (o.DB == AllDatabases || o.DB == db) && (o.Match == "" || glob.Match([]byte(o.Match), key))
 }
 
-func (o *importOptions) wantsLibraries() bool {
-	return o.db == allDatabases && o.match == "" && !o.missing
+func (o *Import) wantsLibraries() bool {
+	return o.DB == AllDatabases && o.Match == "" && !o.Missing
 }
 
 func (k *keyCheck) expired(e RDBEntry) bool { return e.ExpireAt != 0 && e.ExpireAt <= k.now }
@@ -110,14 +110,14 @@ func (k *keyCheck) loadable(e RDBEntry) error {
 
 func (k *keyCheck) refused(db int, key []byte, why error) error {
 	const mostReasons, mostExamples = 20, 3
-	what := dispatch{key: string(key), db: db}
+	what := subject{key: string(key), db: db}
 	switch {
 	case !errors.Is(why, errors.ErrUnsupported):
 		return fmt.Errorf("%s: %w", what, why)
 	case !k.wants(db, key) || !k.unsupported.add(keyID(db, key)):
 		return nil
-	case k.skipUnsupported:
-		fmt.Fprintf(k.log, "skipping %s: %s\n", what, oneLine(why))
+	case k.SkipUnsupported:
+		fmt.Fprintf(k.Err, "skipping %s: %s\n", what, reply.OneLine(why))
 		return nil
 	}
 	reason := why.Error()
@@ -168,8 +168,8 @@ func (k *keyCheck) summary() (text string) {
 }
 
 // dataset checks every key of a running server.
-func (k *keyCheck) dataset(src *dataset, t *target, bar *progress) error {
-	parts, total, err := src.parts(k.db)
+func (k *keyCheck) dataset(src *dataset, t *target) error {
+	parts, total, err := src.parts(k.DB)
 	if err != nil {
 		return err
 	}
@@ -187,9 +187,7 @@ func (k *keyCheck) dataset(src *dataset, t *target, bar *progress) error {
 				_, _ = t.c.Do("PING") // a lost connection fails the first write
 				pinged = time.Now()
 			}
-			if bar != nil {
-				bar.show("check", min(done, total), total)
-			}
+			k.Progress("check", min(done, total), total)
 		}
 	}
 	return k.verdict()
@@ -206,23 +204,23 @@ func (k *keyCheck) sending(t *target) func(RDBEntry) error {
 }
 
 // openRDB opens an RDB file, or converts append-only files or a data directory to a temporary one.
-func (a *App) openRDB(ctx context.Context, path string, k *keyCheck) (*os.File, error) {
+func (k *keyCheck) openRDB(ctx context.Context, path string, stores []string) (*os.File, error) {
 	info, err := os.Stat(path)
 	switch ext := filepath.Ext(path); {
 	case err == nil && !info.IsDir() && !info.Mode().IsRegular():
 		return nil, fmt.Errorf("%s is not a regular file: it must be read twice", path)
-	case err != nil || a.RDB.ConvertAOF == nil || !info.IsDir() && ext != ".aof" && ext != ".manifest":
+	case err != nil || k.Format.ConvertAOF == nil || !info.IsDir() && ext != ".aof" && ext != ".manifest":
 		return os.Open(path)
 	}
-	f, err := os.CreateTemp(a.RDB.TempDir, "evald-import-")
+	f, err := os.CreateTemp(k.Format.TempDir, "evald-import-")
 	if err != nil {
 		return nil, fmt.Errorf("create a temporary file (set TMPDIR to a writable directory): %w", err)
 	}
 	err = os.Remove(f.Name()) // so nothing is left, however the process ends
-	if stores := storesOf(path); err == nil && stores != nil && a.RDB.ConvertStores != nil {
-		err = a.convertStores(ctx, stores, f, k)
+	if err == nil && stores != nil && k.Format.ConvertStores != nil {
+		err = k.convertStores(ctx, stores, f)
 	} else if err == nil {
-		err = a.RDB.ConvertAOF(ctx, path, f, k.refused)
+		err = k.Format.ConvertAOF(ctx, path, f, k.refused)
 	}
 	if err != nil {
 		f.Close()
@@ -232,16 +230,16 @@ func (a *App) openRDB(ctx context.Context, path string, k *keyCheck) (*os.File, 
 }
 
 // convertStores writes the keys of a data directory as an RDB file.
-func (a *App) convertStores(ctx context.Context, stores []string, f *os.File, k *keyCheck) error {
+func (k *keyCheck) convertStores(ctx context.Context, stores []string, f *os.File) error {
 	if k.wantsLibraries() {
 		return errors.New("only keys can be imported from a data directory: add --missing, --match or --db")
 	}
-	if err := a.RDB.ConvertStores(ctx, stores, f); err != nil || a.RDB.CountJobs == nil {
+	if err := k.Format.ConvertStores(ctx, stores, f); err != nil || k.Format.CountJobs == nil {
 		return err
 	}
-	jobs, err := a.RDB.CountJobs(stores)
+	jobs, err := k.Format.CountJobs(stores)
 	if jobs > 0 {
-		fmt.Fprintf(a.Err, "warning: waiting timer jobs are not copied, and %s has %d. To list them, serve a copy of it and use "+
+		fmt.Fprintf(k.Err, "warning: waiting timer jobs are not copied, and %s has %d. To list them, serve a copy of it and use "+
 			"TRIGGER JOBS\n", stores[0], jobs)
 	}
 	return err

@@ -1,4 +1,4 @@
-package cli
+package transfer
 
 // This file sends short strings without an expiry by MSETNX or MSET, which costs the target far less than a RESTORE
 // each (make bench-import). Both commands write all keys or none. So a refused batch is sent again by RESTORE, which
@@ -62,7 +62,7 @@ func (t *target) queueBatch() {
 	}
 	t.batch.each(func(key, value, _ string) { args = append(args, key, value) })
 	t.c.Send(args...)
-	t.waiting, t.batch = append(t.waiting, dispatch{batch: t.batch}), nil
+	t.waiting, t.batch = append(t.waiting, subject{batch: t.batch}), nil
 }
 
 // receiveBatch reads the reply to a batch. After a refusal no more batches are begun.

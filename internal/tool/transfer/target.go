@@ -1,8 +1,9 @@
-package cli
+package transfer
 
 // This file is the target side of import. It sends keys to a server by RESTORE, in pipelines.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,13 +24,13 @@ type target struct {
 	missing bool // leave what exists; it wins over replace
 	evald   bool // known only in a live copy
 
-	db       int        // the selected database
-	waiting  []dispatch // commands queued or sent that have no reply yet
-	onTheWay int        // how many of them have been sent
-	err      error      // the first error
-	broken   bool       // the connection ended: replies are missing
-	keys     int        // acknowledged
-	existing int        // keys that missing has left
+	db       int       // the selected database
+	waiting  []subject // commands queued or sent that have no reply yet
+	inFlight int       // how many of them have been sent
+	err      error     // the first error
+	broken   bool      // the connection ended: replies are missing
+	keys     int       // acknowledged
+	existing int       // keys that missing has left
 
 	stringOf func(payload []byte) ([]byte, bool) // nil: strings are not batched
 	batch    *stringBatch                        // not queued yet
@@ -37,15 +38,15 @@ type target struct {
 	connect func(db int) (net.Conn, error) // to all shards; nil for one server
 }
 
-// dispatch says what a command is about, for error messages.
-type dispatch struct {
+// A subject says what a command writes, for error messages.
+type subject struct {
 	key      string
 	db       int
 	function bool
 	batch    *stringBatch
 }
 
-func (d dispatch) String() string {
+func (d subject) String() string {
 	const most = 64
 	switch {
 	case d.function:
@@ -75,7 +76,7 @@ func (t *target) key(e RDBEntry) error {
 	if !t.addToBatch(e) {
 		t.queueRestore(e)
 	}
-	if len(t.waiting)-t.onTheWay >= pipelineCommands || t.c.Queued() >= pipelineBytes {
+	if len(t.waiting)-t.inFlight >= pipelineCommands || t.c.Queued() >= pipelineBytes {
 		t.advance()
 	}
 	return t.err
@@ -97,17 +98,17 @@ func (t *target) queueRestore(e RDBEntry) {
 		args = append(args, "REPLACE")
 	}
 	t.c.Send(args...)
-	t.waiting = append(t.waiting, dispatch{key: key, db: e.DB})
+	t.waiting = append(t.waiting, subject{key: key, db: e.DB})
 }
 
 // advance sends the queued pipeline, and receives the replies that fall out of the window.
 func (t *target) advance() {
-	window := (len(t.waiting) - t.onTheWay) * min(1+(t.keys+t.existing)/1024, maxInFlight)
+	window := (len(t.waiting) - t.inFlight) * min(1+(t.keys+t.existing)/1024, maxInFlight)
 	t.flush()
-	t.receive(t.onTheWay - window)
+	t.receive(t.inFlight - window)
 }
 
-// selectDB changes the database when no command is on its way. So no key can land in the previous database
+// selectDB changes the database when no command is in flight. So no key can land in the previous database
 // if the server refuses.
 func (t *target) selectDB(db int) error {
 	if err := t.drain(); err != nil {
@@ -136,30 +137,36 @@ func (t *target) use(db int) error {
 
 func (t *target) close() { t.c.Close() }
 
-// spread makes a target that is a shard send each key to its owner.
-func (t *target) spread(ctx context.Context, e endpoint) error {
-	shards, err := remote.Discover(t.c, e.openNode)
+// routeToShards makes a target that is a shard send each key to its owner. It leaves any other target as it is.
+func (t *target) routeToShards(ctx context.Context, to Server) error {
+	shards, err := remote.Discover(t.c, to.Dial)
 	if shards == nil {
 		return err
 	}
 	t.stringOf = nil // a batch has keys of several slots
-	t.connect = func(db int) (net.Conn, error) {
-		e.db = db
-		return shards.Connect(ctx, e.openMuted)
-	}
+	t.connect = func(db int) (net.Conn, error) { return shards.Connect(ctx, dialForImport(to.Dial, db)) }
 	return t.use(0)
 }
 
-func (e endpoint) openMuted(ctx context.Context, addr string) (net.Conn, error) {
-	conn, err := e.at(addr).openDatabase(ctx)
-	if err != nil {
-		return nil, err
+// dialForImport returns a Dial whose connections have db selected and fire no triggers.
+func dialForImport(dial remote.Dial, db int) remote.Dial {
+	return func(ctx context.Context, addr string) (net.Conn, error) {
+		conn, err := dial(ctx, addr)
+		if err != nil {
+			return nil, err
+		}
+		c := respclient.New(conn)
+		if db > 0 {
+			if _, err = c.Do("SELECT", strconv.Itoa(db)); err != nil {
+				err = fmt.Errorf("select database %d on %s: %w", db, addr, err)
+			}
+		}
+		if err = cmp.Or(err, muteTriggers(c)); err != nil {
+			conn.Close()
+			return nil, err
+		}
+		return conn, nil
 	}
-	if err := muteTriggers(respclient.New(conn)); err != nil {
-		conn.Close()
-		return nil, err
-	}
-	return conn, nil
 }
 
 // functions sends FUNCTION DUMP's payload, and returns the server's error. No command may be waiting.
@@ -174,7 +181,7 @@ func (t *target) functions(payload []byte) error {
 
 // refusedFunctions ends the import because of an error of functions.
 func (t *target) refusedFunctions(err error) error {
-	t.fail(dispatch{function: true}.String(), err)
+	t.fail(subject{function: true}.String(), err)
 	return t.err
 }
 
@@ -183,7 +190,7 @@ func (t *target) drain() error {
 	t.queueBatch()
 	for more := true; more; more = t.err == nil && len(t.waiting) > 0 { // a refused batch queues its keys again
 		t.flush()
-		t.receive(t.onTheWay)
+		t.receive(t.inFlight)
 	}
 	return t.err
 }
@@ -204,10 +211,10 @@ func (t *target) flush() {
 		t.fail("", err)
 		return
 	}
-	t.onTheWay = len(t.waiting)
+	t.inFlight = len(t.waiting)
 }
 
-// receive reads n replies. After an error it reads all replies that are on their way, because the commands
+// receive reads n replies. After an error it reads all replies that are in flight, because the commands
 // behind it may have been executed.
 func (t *target) receive(n int) {
 	done := 0
@@ -215,14 +222,14 @@ func (t *target) receive(n int) {
 	for ; n > 0 && !t.broken; n-- {
 		d := t.waiting[done]
 		done++
-		t.onTheWay--
+		t.inFlight--
 		if d.batch != nil {
 			t.receiveBatch(d.batch)
 		} else if err := t.c.Discard(); t.missing && remote.Refused(err) && strings.HasPrefix(err.Error(), "BUSYKEY") {
 			t.existing++
 		} else if err != nil {
 			t.fail(d.String(), err)
-			n = t.onTheWay + 1
+			n = t.inFlight + 1
 		} else {
 			t.keys++
 		}

@@ -1,16 +1,14 @@
-package cli
+package transfer
 
-// This file has `evald import --from`, which copies a running server. It keeps the state of a copy in a
-// file, from which a copy that broke off can go on.
+// This file copies a running server. It saves its progress in a file, from which an interrupted copy resumes.
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"strings"
-
-	"github.com/urfave/cli/v2"
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/base/files"
@@ -18,12 +16,12 @@ import (
 	"github.com/evald/evald/internal/tool/remote"
 )
 
-// copying is the state of a live copy. Everything before Cursor is acknowledged. Keys that were written
+// A copyState is the progress of a live copy. Everything before Cursor is acknowledged. Keys that were written
 // after the state was saved are written again.
-type copying struct {
+type copyState struct {
 	From      string `json:"from"`
 	To        string `json:"to"`
-	Only      int    `json:"only"` // the one database asked for, or allDatabases
+	Only      int    `json:"only"` // the one database asked for, or AllDatabases
 	Match     string `json:"match,omitempty"`
 	Missing   bool   `json:"missing,omitempty"`
 	RunID     string `json:"run_id"` // of the source: another run has other cursors
@@ -42,8 +40,8 @@ const savedEvery = 10_000
 // scanStart is the cursor that starts and ends a SCAN.
 const scanStart = "0"
 
-// loadCopying returns the state that an earlier import has left in path, or the state of a new copy.
-func loadCopying(path string, s copying) (_ copying, resumed bool, err error) {
+// loadCopyState returns the state that an earlier import has left in path, or the state of a new copy.
+func loadCopyState(path string, s copyState) (_ copyState, resumed bool, err error) {
 	s.path, s.Cursor = path, scanStart
 	if path == "" {
 		return s, false, nil
@@ -55,7 +53,7 @@ func loadCopying(path string, s copying) (_ copying, resumed bool, err error) {
 	if err != nil {
 		return s, false, err
 	}
-	old := copying{path: path}
+	old := copyState{path: path}
 	if err := json.Unmarshal(text, &old); err != nil || old.From == "" || old.Cursor == "" || old.DB < 0 {
 		return s, false, fmt.Errorf("%s is not an import progress file", path)
 	}
@@ -66,7 +64,7 @@ func loadCopying(path string, s copying) (_ copying, resumed bool, err error) {
 }
 
 // save writes the state to disk.
-func (s *copying) save() error {
+func (s *copyState) save() error {
 	if s.path == "" {
 		return nil
 	}
@@ -80,22 +78,21 @@ func (s *copying) save() error {
 	})
 }
 
-// importLive copies a running server.
-func (a *App) importLive(c *cli.Context, o importOptions, bar *progress) error {
-	from := o.from
-	if from.db != allDatabases {
-		if o.db != allDatabases && o.db != from.db {
-			return fmt.Errorf("--from names database %d, --db %d", from.db, o.db)
+// Copy imports the keys and libraries of a running server. An error says how many keys were written.
+func (o Import) Copy(ctx context.Context, from Server) error {
+	if from.DB != AllDatabases {
+		if o.DB != AllDatabases && o.DB != from.DB {
+			return fmt.Errorf("--from names database %d, --db %d", from.DB, o.DB)
 		}
-		o.db = from.db
+		o.DB = from.DB
 	}
-	state, resumed, err := loadCopying(o.resume, copying{From: from.addr, To: o.to.addr, Only: o.db, Match: o.match, Missing: o.missing})
+	state, resumed, err := loadCopyState(o.Resume, copyState{From: from.Addr, To: o.To.Addr, Only: o.DB, Match: o.Match, Missing: o.Missing})
 	if err != nil {
 		return err
 	}
-	src, t, err := a.connectBoth(c, from, o, resumed)
+	src, t, err := o.connectBoth(ctx, from, resumed)
 	if err != nil {
-		return nothingWritten(c, err)
+		return nothingWritten(ctx, err)
 	}
 	defer src.close()
 	defer t.close()
@@ -103,16 +100,16 @@ func (a *App) importLive(c *cli.Context, o importOptions, bar *progress) error {
 		if src.slots != nil || src.stamp != "" { // keys of any database may have changed shards
 			state.DB = 0
 		}
-		fmt.Fprintf(a.Err, "%s has restarted: rescanning database %d\n", from.addr, state.DB)
+		fmt.Fprintf(o.Err, "%s has restarted: rescanning database %d\n", from.Addr, state.DB)
 		state.Shard, state.Cursor = 0, scanStart
 	}
 	state.RunID = src.runID()
-	k := a.newKeyCheck(o, limitsOf(t.c))
-	if !t.evald && !o.skipUnsupported { // another server may have types that evald lacks, so only it is asked
+	k := o.newKeyCheck(limitsOf(t.c))
+	if !t.evald && !o.SkipUnsupported { // another server may have types that evald lacks, so only it is asked
 		k.value = func(RDBEntry) error { return nil }
 	}
 	send := k.sending(t)
-	if sendAny := send; o.match != "" {
+	if sendAny := send; o.Match != "" {
 		send = func(e RDBEntry) error {
 			if !o.wants(e.DB, e.Key) {
 				return nil
@@ -122,52 +119,52 @@ func (a *App) importLive(c *cli.Context, o importOptions, bar *progress) error {
 	}
 	state.Functions = state.Functions || !o.wantsLibraries()
 	if !state.Functions {
-		payload, err := src.functions(a.RDB)
+		payload, err := src.functions(o.Format)
 		if err == nil && payload != nil {
 			err = k.libraries.add(payload)
 		}
 		if err != nil {
-			return nothingWritten(c, err)
+			return nothingWritten(ctx, err)
 		}
 	}
-	if !resumed && !c.Bool("single-pass") {
-		if err := k.dataset(src, t, bar); err != nil {
-			return nothingWritten(c, err)
+	if !resumed && !o.SinglePass {
+		if err := k.dataset(src, t); err != nil {
+			return nothingWritten(ctx, err)
 		}
 	}
-	if err := t.spread(c.Context, o.to); err != nil {
-		return nothingWritten(c, err)
+	if err := t.routeToShards(ctx, o.To); err != nil {
+		return nothingWritten(ctx, err)
 	}
 	if err := state.save(); err != nil { // from now on the target may hold keys
-		return nothingWritten(c, err)
+		return nothingWritten(ctx, err)
 	}
-	if err = k.libraries.send(t, o.skipUnsupported, a.Err); err == nil {
+	if err = k.libraries.send(t, o.SkipUnsupported, o.Err); err == nil {
 		state.Functions = true
-		err = copyAll(src, t, send, &state, bar)
+		err = copyAll(src, t, send, &state, o.Progress)
 	}
 	if err != nil {
-		err = t.stopped(c, errors.Join(err, state.save()))
-		if o.resume != "" {
+		err = t.stopped(ctx, errors.Join(err, state.save()))
+		if o.Resume != "" {
 			err = fmt.Errorf("%w; run the same command again to resume", err)
 		}
 		return err
 	}
-	if o.resume != "" {
-		if err := os.Remove(o.resume); err != nil && !errors.Is(err, os.ErrNotExist) {
+	if o.Resume != "" {
+		if err := os.Remove(o.Resume); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err
 		}
 	}
-	a.warnOfIndexes(src)
-	warnOfIdleConsumers(a.Err, t.c)
-	warnOfUnowned(a.Err, t.c)
-	_, err = fmt.Fprintf(a.Out, "%d keys written%s\n", t.keys, t.summary()+k.summary())
+	warnOfIndexes(o.Err, src)
+	warnOfIdleConsumers(o.Err, t.c)
+	remote.WarnOfUnowned(o.Err, t.c)
+	_, err = fmt.Fprintf(o.Out, "%d keys written%s\n", t.keys, t.summary()+k.summary())
 	return err
 }
 
 // connectBoth connects to both servers. It refuses a target that holds keys unless they may be overwritten.
 // SCAN may give a key twice, so every RESTORE of a live copy overwrites.
-func (a *App) connectBoth(c *cli.Context, from endpoint, o importOptions, resumed bool) (_ *dataset, _ *target, err error) {
-	out, err := o.to.dial(c.Context)
+func (o Import) connectBoth(ctx context.Context, from Server, resumed bool) (_ *dataset, _ *target, err error) {
+	out, err := o.To.connect(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -176,7 +173,7 @@ func (a *App) connectBoth(c *cli.Context, from endpoint, o importOptions, resume
 			out.Close()
 		}
 	}()
-	src, err := openDataset(c.Context, from)
+	src, err := openDataset(ctx, from, false)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -190,23 +187,23 @@ func (a *App) connectBoth(c *cli.Context, from endpoint, o importOptions, resume
 		info, err = remote.ReadInfo(out, "server")
 		switch {
 		case err != nil:
-			return fmt.Errorf("%s: %w", o.to.addr, err)
+			return fmt.Errorf("%s: %w", o.To.Addr, err)
 		case info["run_id"] != "" && strings.Contains(src.runID(), info["run_id"]):
 			return errors.New("--from and --to are the same server")
 		}
-		held, err := databases(out, o.db)
+		held, err := databases(out, o.DB)
 		if err != nil {
-			return fmt.Errorf("%s: %w", o.to.addr, err)
+			return fmt.Errorf("%s: %w", o.To.Addr, err)
 		}
-		if len(held) > 0 && !o.replace && !o.missing && !resumed {
+		if len(held) > 0 && !o.Replace && !o.Missing && !resumed {
 			return fmt.Errorf("%s holds %d keys in database %d already (--replace overwrites those of the same name)",
-				o.to.addr, held[0].keys, held[0].number)
+				o.To.Addr, held[0].keys, held[0].number)
 		}
 		return nil
 	}
-	shards, err := remote.Discover(out, o.to.openNode)
+	shards, err := remote.Discover(out, o.To.Dial)
 	if shards != nil {
-		err = shards.Each(c.Context, admit)
+		err = shards.Each(ctx, admit)
 	} else if err == nil {
 		err = admit(out)
 	}
@@ -214,14 +211,14 @@ func (a *App) connectBoth(c *cli.Context, from endpoint, o importOptions, resume
 		return nil, nil, err
 	}
 	if err := muteTriggers(out); err != nil {
-		return nil, nil, fmt.Errorf("%s: %w", o.to.addr, err)
+		return nil, nil, fmt.Errorf("%s: %w", o.To.Addr, err)
 	}
-	return src, &target{c: out, addr: o.to.addr, replace: o.replace || resumed, missing: o.missing,
+	return src, &target{c: out, addr: o.To.Addr, replace: o.Replace || resumed, missing: o.Missing,
 		evald: info["evald_version"] != ""}, nil
 }
 
 // copyAll copies the keys that are left according to the state. It saves the state from time to time.
-func copyAll(src *dataset, t *target, send func(RDBEntry) error, state *copying, bar *progress) error {
+func copyAll(src *dataset, t *target, send func(RDBEntry) error, state *copyState, progress func(string, int, int)) error {
 	parts, total, err := src.parts(state.Only)
 	if err != nil {
 		return err
@@ -234,11 +231,7 @@ func copyAll(src *dataset, t *target, send func(RDBEntry) error, state *copying,
 		if p.number != state.DB || p.shard != state.Shard {
 			state.DB, state.Shard, state.Cursor = p.number, p.shard, scanStart
 		}
-		show := func(done int) {
-			if bar != nil {
-				bar.show("copy", min(done, total), total)
-			}
-		}
+		show := func(done int) { progress("copy", min(done, total), total) }
 		if err := copyDatabase(src.shards[p.shard], t, send, state, show); err != nil {
 			return err
 		}
@@ -251,7 +244,7 @@ func copyAll(src *dataset, t *target, send func(RDBEntry) error, state *copying,
 }
 
 // copyDatabase copies the rest of the state's database.
-func copyDatabase(src *source, t *target, send func(RDBEntry) error, state *copying, show func(done int)) error {
+func copyDatabase(src *source, t *target, send func(RDBEntry) error, state *copyState, show func(done int)) error {
 	if err := src.selectDB(state.DB); err != nil {
 		return err
 	}

@@ -1,4 +1,4 @@
-package cli
+package transfer
 
 // This file asks the target of an import which types and encodings it can load. A probe is a RESTORE with an expiry in the past:
 // the server decodes the value, but stores nothing and sends no event.
@@ -15,7 +15,7 @@ import (
 
 // prober probes one server. It connects when it is first asked.
 type prober struct {
-	to       endpoint
+	to       Server
 	describe func(payload []byte) string // may be nil
 	conn     *respclient.Client
 	seen     map[valueEncoding]*probeResults
@@ -80,14 +80,14 @@ func (p *prober) check(e RDBEntry) error {
 	case err == nil:
 		r.accepted++
 	case !remote.Refused(err):
-		return fmt.Errorf("ask %s whether it loads this type: %w", p.to.addr, err)
+		return fmt.Errorf("ask %s whether it loads this type: %w", p.to.Addr, err)
 	case cannotDecode.MatchString(err.Error()):
 		what := "this type"
 		if p.describe != nil {
 			what = p.describe(e.Payload)
 		}
 		r.refused++
-		r.why = unsupportedByTarget{fmt.Errorf("%s cannot load %s: %w", p.to.addr, what, err)}
+		r.why = unsupportedByTarget{fmt.Errorf("%s cannot load %s: %w", p.to.Addr, what, err)}
 		return r.why
 	default:
 		r.unclear++
@@ -99,12 +99,12 @@ func (p *prober) check(e RDBEntry) error {
 func (p *prober) probe(e RDBEntry) error {
 	reused := p.conn != nil
 	if !reused {
-		conn, err := p.to.dial(context.Background())
+		conn, err := p.to.connect(context.Background())
 		if err != nil {
 			return err
 		}
 		t := target{c: conn}
-		_ = t.spread(context.Background(), p.to) // if a shard is down, the import fails later
+		_ = t.routeToShards(context.Background(), p.to) // if a shard is down, the import fails later
 		p.conn = t.c
 	}
 	_, err := p.conn.Do("RESTORE", string(e.Key)+"\x00check", "1", string(e.Payload), "ABSTTL")

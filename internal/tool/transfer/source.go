@@ -1,4 +1,4 @@
-package cli
+package transfer
 
 // This file is the source side of a live copy. It reads the keys of a server by SCAN, each with DUMP and
 // its expiry.
@@ -60,7 +60,7 @@ func (s *source) wrap(err error) error {
 	return fmt.Errorf("%s: %w", s.addr, err)
 }
 
-// databases returns the databases that have keys, in order. If only is not allDatabases, it returns only
+// databases returns the databases that have keys, in order. If only is not AllDatabases, it returns only
 // that one.
 func databases(c *respclient.Client, only int) ([]database, error) {
 	info, err := remote.ReadInfo(c, "keyspace")
@@ -69,7 +69,7 @@ func databases(c *respclient.Client, only int) ([]database, error) {
 	}
 	var out []database
 	for number, db := range info.Databases() {
-		if only == allDatabases || only == number {
+		if only == AllDatabases || only == number {
 			out = append(out, database{number: number, keys: int(db.Int("keys")), expiring: int(db.Int("expires"))})
 		}
 	}

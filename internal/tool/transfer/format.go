@@ -1,6 +1,6 @@
-package cli
+package transfer
 
-// This file has Redis's file format as import and export see it. main passes in the implementation.
+// This file has Redis's file format as import and export see it. internal/app passes in the implementation.
 
 import (
 	"context"

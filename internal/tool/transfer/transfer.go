@@ -1,0 +1,81 @@
+// Package transfer moves keys and function libraries between RDB files and running servers: it is `evald import` and `evald export`.
+//
+// A running server is read with SCAN and DUMP, so the result is no snapshot, and is written with pipelined RESTORE. It may be
+// evald, Redis or Valkey. An import reads its source twice: the first pass checks every value, so that a corrupt or unsupported
+// one is found while the target is still unchanged. The caller's goroutine does all the work.
+package transfer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/tool/remote"
+)
+
+// AllDatabases stands where a database's number would select only that one.
+const AllDatabases = -1
+
+// A Server is a source or a target. If it is a node of a cluster, the others are discovered from it.
+type Server struct {
+	Addr string
+	DB   int         // the only database to read from a source, or AllDatabases
+	Dial remote.Dial // to Addr and to the other nodes
+}
+
+// connect opens a connection to Addr, which closes when ctx ends.
+func (s Server) connect(ctx context.Context) (*respclient.Client, error) {
+	conn, err := s.Dial(ctx, s.Addr)
+	if err != nil {
+		return nil, err
+	}
+	context.AfterFunc(ctx, func() { conn.Close() })
+	return respclient.New(conn), nil
+}
+
+// Output is where an import or export reports. No field may be nil.
+type Output struct {
+	Out      io.Writer // gets one line of summary
+	Err      io.Writer // gets warnings, and the names of what is skipped
+	Progress func(step string, done, total int)
+}
+
+// An Import says what to write to which server. File and Copy run it.
+type Import struct {
+	Output
+	Format RDBFormat
+	To     Server // may be zero with CheckOnly: the values are then checked against evald's default limits
+
+	DB              int    // the only database to copy, or AllDatabases
+	Match           string // glob pattern of the keys to copy; "" for all
+	Replace         bool   // overwrite keys and libraries that exist
+	Missing         bool   // leave keys that exist unchanged
+	SkipUnsupported bool   // leave out what the target cannot load, instead of failing
+
+	CheckOnly  bool   // File stops after the first pass
+	SinglePass bool   // Copy omits the first pass
+	Resume     string // the file in which Copy keeps its progress; "" for none
+}
+
+// An Export says how to write an RDB file. Run writes it.
+type Export struct {
+	Output
+	Format          RDBFormat
+	For             string // the server that will load the file: "redis", "valkey", or "" if that may be evald
+	SkipUnsupported bool   // leave out the keys that For cannot load, instead of failing
+	Replace         bool   // overwrite the file
+	Partial         bool   // leave out the shards that are down
+}
+
+// errInterrupted replaces whatever error the end of the context has caused, such as a closed connection.
+var errInterrupted = errors.New("interrupted")
+
+// count returns "1 file" or "2 files".
+func count(n int, what string) string {
+	if n != 1 {
+		what += "s"
+	}
+	return fmt.Sprintf("%d %s", n, what)
+}
