@@ -6,10 +6,10 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/batchrepr"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/base/rowbatch"
 )
 
 // Format is the store format of 0.3.0.
@@ -88,39 +88,19 @@ func CheckpointPosition(dir string) (Position, error) {
 }
 
 // WriteRows gives w the rows of a commit that a Tap has received.
-func WriteRows(w engine.RowWriter, rows []byte) error {
-	for r := batchrepr.Read(rows); ; {
-		kind, key, value, ok, err := r.Next()
-		if err != nil || !ok {
-			return err
-		}
-		switch kind {
-		case pebble.InternalKeyKindSet:
-			w.Set(key, value)
-		case pebble.InternalKeyKindDelete:
-			w.Delete(key)
-		case pebble.InternalKeyKindRangeDelete:
-			w.DeleteRange(key, value)
-		default:
-			return fmt.Errorf("a commit has a row of the unknown kind %d", kind)
-		}
-	}
-}
+func WriteRows(w engine.RowWriter, rows []byte) error { return rowbatch.Apply(w, rows) }
 
 // HasRows reports whether a commit changes anything.
 func HasRows(rows []byte) bool { return !batchrepr.IsEmpty(rows) }
 
 // LastValue returns the value that a commit gives a row, or nil.
 func LastValue(rows []byte, row string) (last []byte) {
-	for r := batchrepr.Read(rows); ; {
-		kind, key, value, ok, err := r.Next()
-		if err != nil || !ok {
-			return last
-		}
-		if kind == pebble.InternalKeyKindSet && string(key) == row {
-			last = value
+	for r := rowbatch.Read(rows); r.Next(); {
+		if r.Kind == rowbatch.Set && string(r.Key) == row {
+			last = r.Value
 		}
 	}
+	return last
 }
 
 // CommitTime returns the server time of a commit in unix us, or 0 if it has no rows.

@@ -22,8 +22,7 @@ import (
 	"hash/crc32"
 	"math/bits"
 
-	"github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/batchrepr"
+	"github.com/evald/evald/internal/base/rowbatch"
 )
 
 const (
@@ -45,23 +44,22 @@ func (d *deltas) encode(batch []byte, bases *writeBuffer) []byte {
 	}
 	d.out = d.out[:0]
 	done := 0 // bytes of the batch that out stands for
-	for rows := batchrepr.Read(batch); len(rows) >= minDelta; {
-		at := len(batch) - len(rows)
-		kind, key, value, _, err := rows.Next()
-		if err != nil {
-			panic(err)
+	for rows := rowbatch.Read(batch); rows.Len() >= minDelta; {
+		at := len(batch) - rows.Len()
+		if !rows.Next() {
+			panic(rows.Err)
 		}
-		if kind != pebble.InternalKeyKindSet || len(value) < minDelta || len(value) > maxPaged {
+		if rows.Kind != rowbatch.Set || len(rows.Value) < minDelta || len(rows.Value) > maxPaged {
 			continue
 		}
-		base, ok := bases.current(key)
+		base, ok := bases.current(rows.Key)
 		if !ok {
 			continue
 		}
-		if d.delta, ok = appendDelta(d.delta[:0], base, value); ok {
-			d.out = append(append(d.out, batch[done:at]...), byte(pebble.InternalKeyKindMerge))
-			d.out = appendCounted(appendCounted(d.out, key), d.delta)
-			done = len(batch) - len(rows)
+		if d.delta, ok = appendDelta(d.delta[:0], base, rows.Value); ok {
+			d.out = append(append(d.out, batch[done:at]...), byte(rowbatch.Delta))
+			d.out = appendCounted(appendCounted(d.out, rows.Key), d.delta)
+			done = len(batch) - rows.Len()
 		}
 	}
 	if done == 0 {
@@ -224,25 +222,24 @@ func applyDelta(dst, base, delta []byte) ([]byte, error) {
 func (d *deltas) decode(record []byte, base func(key []byte) ([]byte, error)) ([]byte, error) {
 	d.out = d.out[:0]
 	done := 0
-	for rows := batchrepr.Read(record); len(rows) > 0; {
-		at := len(record) - len(rows)
-		kind, key, delta, _, err := rows.Next()
-		if err != nil {
-			return nil, err
+	for rows := rowbatch.Read(record); rows.Len() > 0; {
+		at := len(record) - rows.Len()
+		if !rows.Next() {
+			return nil, rows.Err
 		}
-		if kind != pebble.InternalKeyKindMerge {
+		if rows.Kind != rowbatch.Delta {
 			continue
 		}
-		old, err := base(key)
+		old, err := base(rows.Key)
 		if err != nil {
 			return nil, err
 		}
-		if d.delta, err = applyDelta(d.delta[:0], old, delta); err != nil {
-			return nil, fmt.Errorf("row %.80q: %w", key, err)
+		if d.delta, err = applyDelta(d.delta[:0], old, rows.Value); err != nil {
+			return nil, fmt.Errorf("row %.80q: %w", rows.Key, err)
 		}
-		d.out = append(append(d.out, record[done:at]...), byte(pebble.InternalKeyKindSet))
-		d.out = appendCounted(appendCounted(d.out, key), d.delta)
-		done = len(record) - len(rows)
+		d.out = append(append(d.out, record[done:at]...), byte(rowbatch.Set))
+		d.out = appendCounted(appendCounted(d.out, rows.Key), d.delta)
+		done = len(record) - rows.Len()
 	}
 	if done == 0 {
 		return record, nil

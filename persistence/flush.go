@@ -10,15 +10,15 @@ import (
 	"slices"
 	"syscall"
 
-	"github.com/cockroachdb/pebble/v2"
+	"github.com/evald/evald/internal/base/rowbatch"
 )
 
 // stamp adds the number of the newest commit in the buffer, and its term in a replica.
 func (w *writeBuffer) stamp(number, term uint64) {
 	w.reserve(2)
-	w.put(&batchRow{pebble.InternalKeyKindSet, commitRow, u64(number), rowHash(commitRow)}, false)
+	w.put(&batchRow{rowbatch.Set, commitRow, u64(number), rowHash(commitRow)}, false)
 	if term > 0 {
-		w.put(&batchRow{pebble.InternalKeyKindSet, termRow, u64(term), rowHash(termRow)}, false)
+		w.put(&batchRow{rowbatch.Set, termRow, u64(term), rowHash(termRow)}, false)
 	}
 }
 

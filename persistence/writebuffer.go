@@ -11,9 +11,9 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 	"github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/batchrepr"
 
 	"github.com/evald/evald/internal/base/bigcopy"
+	"github.com/evald/evald/internal/base/rowbatch"
 )
 
 const (
@@ -129,22 +129,21 @@ type batchRow struct {
 // add takes the rows of a batch. With borrow, the caller never changes the batch again.
 func (w *writeBuffer) add(batch []byte, borrow bool) error {
 	var group [16]batchRow
-	for rows := batchrepr.Read(batch); len(rows) > 0; {
+	for rows := rowbatch.Read(batch); rows.Len() > 0; {
 		n := 0
-		for ; n < len(group) && len(rows) > 0; n++ {
-			kind, key, value, _, err := rows.Next()
-			if err != nil {
-				return err
+		for ; n < len(group) && rows.Len() > 0; n++ {
+			if !rows.Next() {
+				return rows.Err
 			}
-			group[n] = batchRow{kind, key, value, rowHash(key)}
+			group[n] = batchRow{rows.Kind, rows.Key, rows.Value, rowHash(rows.Key)}
 		}
 		w.reserve(n)
 		w.prefetch(group[:n])
 		for i := range n {
 			switch r := &group[i]; r.kind {
-			case pebble.InternalKeyKindSet, pebble.InternalKeyKindDelete:
+			case rowbatch.Set, rowbatch.Delete:
 				w.put(r, borrow)
-			case pebble.InternalKeyKindRangeDelete:
+			case rowbatch.DeleteRange:
 				w.deleteRange(r.key, r.value)
 			default:
 				return pebble.ErrInvalidBatch
@@ -202,7 +201,7 @@ func (w *writeBuffer) put(row *batchRow, borrow bool) {
 		w.outside[outside] = outsideValue{}
 	}
 	r.setField(2, uint32(copy(r.room(), row.value)))
-	if row.kind == pebble.InternalKeyKindDelete {
+	if row.kind == rowbatch.Delete {
 		r.setField(2, valueDeleted)
 	}
 }
@@ -326,9 +325,9 @@ func (w *writeBuffer) absorb(later *writeBuffer) {
 			continue
 		}
 		r := later.record(uint32(slot))
-		row := batchRow{kind: pebble.InternalKeyKindDelete, key: r.key(), hash: uint32(slot >> 32)}
+		row := batchRow{kind: rowbatch.Delete, key: r.key(), hash: uint32(slot >> 32)}
 		if value, set := later.value(r); set {
-			row.kind, row.value = pebble.InternalKeyKindSet, value
+			row.kind, row.value = rowbatch.Set, value
 		}
 		w.reserve(1)
 		w.put(&row, true)

@@ -11,6 +11,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/evald/evald/internal/base/bigcopy"
+	"github.com/evald/evald/internal/base/rowbatch"
 	"github.com/evald/evald/internal/base/rowblock"
 	"github.com/evald/evald/internal/base/storeformat"
 )
@@ -74,7 +75,7 @@ func (b *batch) Set(key, value []byte) {
 	if string(key) == storeformat.Row && value[0] >= storeformat.V8 {
 		b.version = value[0]
 	}
-	b.row(pebble.InternalKeyKindSet, key)
+	b.row(rowbatch.Set, key)
 	b.data = bigcopy.Append(binary.AppendUvarint(b.data, uint64(len(value))), value)
 }
 
@@ -83,10 +84,10 @@ func (b *batch) WriteBlock(block rowblock.Block) {
 	b.data, b.count = block.AppendTo(b.data), b.count+uint32(block.Count)
 }
 
-func (b *batch) Delete(key []byte) { b.row(pebble.InternalKeyKindDelete, key) }
+func (b *batch) Delete(key []byte) { b.row(rowbatch.Delete, key) }
 
 func (b *batch) DeleteRange(from, to []byte) {
-	b.row(pebble.InternalKeyKindRangeDelete, from)
+	b.row(rowbatch.DeleteRange, from)
 	b.data = append(binary.AppendUvarint(b.data, uint64(len(to))), to...)
 }
 

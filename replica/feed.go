@@ -4,11 +4,10 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/batchrepr"
 	"go.etcd.io/raft/v3"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/base/rowbatch"
 )
 
 // feed gives a server's keyspace the committed entries that it lacks. They come from the log.
@@ -69,22 +68,11 @@ func (f *feed) next(log raft.Storage, readable uint64, w engine.RowWriter) (rest
 	return f.index < readable, nil
 }
 
-// writeRows gives w the rows of a batch in Pebble's format.
+// writeRows gives w the rows of a log entry. An unknown kind of row means that a newer release wrote the entry.
 func writeRows(w engine.RowWriter, batch []byte) error {
-	for r := batchrepr.Read(batch); ; {
-		kind, key, value, ok, err := r.Next()
-		if err != nil || !ok {
-			return err
-		}
-		switch kind {
-		case pebble.InternalKeyKindSet:
-			w.Set(key, value)
-		case pebble.InternalKeyKindDelete:
-			w.Delete(key)
-		case pebble.InternalKeyKindRangeDelete:
-			w.DeleteRange(key, value)
-		default:
-			return fmt.Errorf("a log entry has a row of kind %d: %w", kind, errNewer)
-		}
+	err := rowbatch.Apply(w, batch)
+	if errors.Is(err, rowbatch.ErrUnknownKind) {
+		return fmt.Errorf("%w: %w", err, errNewer)
 	}
+	return err
 }

@@ -1,0 +1,67 @@
+// Package rowbatch decodes the rows of a commit. They are in Pebble's batch encoding, which WAL records, Raft entries and the archive
+// share. Decoding neither copies nor allocates.
+package rowbatch
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/batchrepr"
+)
+
+// The kinds of rows.
+const (
+	Set         = pebble.InternalKeyKindSet
+	Delete      = pebble.InternalKeyKindDelete
+	DeleteRange = pebble.InternalKeyKindRangeDelete // from Key up to, but not including, Value
+	Delta       = pebble.InternalKeyKindMerge       // only in the WAL: Value describes a change to the row's previous value
+)
+
+// A Reader is a cursor over the rows of a batch. Key and Value point into the batch.
+type Reader struct {
+	Kind       pebble.InternalKeyKind
+	Key, Value []byte
+	Err        error // set if the batch is corrupt
+	rest       batchrepr.Reader
+}
+
+// Read returns a Reader that stands before the first row.
+func Read(batch []byte) Reader { return Reader{rest: batchrepr.Read(batch)} }
+
+// Next advances to the next row. It returns false at the end, or after setting Err.
+func (r *Reader) Next() (ok bool) {
+	r.Kind, r.Key, r.Value, ok, r.Err = r.rest.Next()
+	return ok
+}
+
+// Len returns the number of bytes after the current row.
+func (r *Reader) Len() int { return len(r.rest) }
+
+// A Writer receives rows, as an engine.RowWriter does.
+type Writer interface {
+	Set(key, value []byte)
+	Delete(key []byte)
+	DeleteRange(from, to []byte)
+}
+
+// ErrUnknownKind is wrapped by the error about a row that a Writer has no method for.
+var ErrUnknownKind = errors.New("a commit has a row of the unknown kind")
+
+// Apply gives w the rows of a batch in order. After an error, w has the rows before the bad one.
+func Apply(w Writer, batch []byte) error {
+	r := Read(batch)
+	for r.Next() {
+		switch r.Kind {
+		case Set:
+			w.Set(r.Key, r.Value)
+		case Delete:
+			w.Delete(r.Key)
+		case DeleteRange:
+			w.DeleteRange(r.Key, r.Value)
+		default:
+			return fmt.Errorf("%w %d", ErrUnknownKind, r.Kind)
+		}
+	}
+	return r.Err
+}
