@@ -1,4 +1,4 @@
-package cli
+package transfer
 
 // This file has the function libraries of an import. They are written before any key, and in one command, which loads all or none.
 // So a target that refuses one is left unchanged, and libraries may require each other in any order.
@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/evald/evald/internal/tool/remote"
 	"github.com/evald/evald/internal/wire/reply"
 )
 
@@ -53,7 +54,7 @@ func (l *importedLibraries) decode(payload []byte) error {
 var notAboutCode = regexp.MustCompile(`already exists|(?i:timeout)`)
 
 func refusesCode(err error) bool {
-	return isRefusal(err) && strings.HasPrefix(err.Error(), "ERR ") && !notAboutCode.MatchString(err.Error())
+	return remote.Refused(err) && strings.HasPrefix(err.Error(), "ERR ") && !notAboutCode.MatchString(err.Error())
 }
 
 // send writes the libraries. With skip it leaves out those that the target cannot load, and names them in log.
@@ -90,7 +91,7 @@ func (l *importedLibraries) sendEach(t *target, log io.Writer) error {
 			case err == nil:
 				l.written++
 			case refusesCode(err):
-				refused, reasons = append(refused, source), append(reasons, oneLine(err))
+				refused, reasons = append(refused, source), append(reasons, reply.OneLine(err))
 			default:
 				return t.refusedFunctions(err)
 			}

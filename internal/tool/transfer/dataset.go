@@ -1,7 +1,6 @@
-package cli
+package transfer
 
-// This file finds all servers that `evald import --from` and `evald export` must read: one, or every primary of a
-// Redis Cluster, or every shard of evald.
+// This file connects to all servers that a copy or an export must read: one, every primary of a Redis Cluster, or every shard of evald.
 
 import (
 	"context"
@@ -14,67 +13,28 @@ import (
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/base/slots"
 	"github.com/evald/evald/internal/tool/remote"
-	"github.com/evald/evald/internal/wire/reply"
 )
-
-const clusterSlots = 16384
-
-// slotRange is one element of the reply to CLUSTER SLOTS.
-type slotRange struct {
-	first, last int
-	primary     string
-}
-
-// slotMap asks the server at addr which primary serves which slots. The ranges are sorted.
-func slotMap(c *respclient.Client, addr string) ([]slotRange, error) {
-	v, err := c.Do("CLUSTER", "SLOTS")
-	if err != nil {
-		return nil, err
-	}
-	var ranges []slotRange
-	for _, e := range v.Array() {
-		r := e.Array()
-		if len(r) < 3 || len(r[2].Array()) < 2 {
-			return nil, errors.New("malformed reply to CLUSTER SLOTS")
-		}
-		node := r[2].Array()
-		ranges = append(ranges, slotRange{r[0].Integer(), r[1].Integer(), nodeAddress(addr, node[0].String(), node[1].Integer())})
-	}
-	slices.SortFunc(ranges, func(a, b slotRange) int { return a.first - b.first })
-	return ranges, nil
-}
-
-// primaryAddrs returns the primaries of a slot map, sorted.
-func primaryAddrs(ranges []slotRange) []string {
-	var addrs []string
-	for _, r := range ranges {
-		addrs = append(addrs, r.primary)
-	}
-	slices.Sort(addrs)
-	return slices.Compact(addrs)
-}
 
 // dataset is the set of servers that together hold all keys.
 type dataset struct {
 	shards []*source
-	slots  []slotRange // of a Redis Cluster
+	slots  remote.SlotMap // of a Redis Cluster
 
-	stamp     string // of evald's shards
-	unchanged func() error
-	partial   bool      // shards that are down are left out,
-	missing   slots.Set // and these are their slots
+	stamp     string       // of evald's shards
+	unchanged func() error // fails if stamp is out of date
+	partial   bool         // shards that are down are left out,
+	missing   slots.Set    // and these are their slots
 }
 
-// openDataset connects to e or, if e is a node of a Redis Cluster, to all its primaries.
-func openDataset(ctx context.Context, e endpoint) (*dataset, error) { return new(dataset).open(ctx, e) }
-
-func (d *dataset) open(ctx context.Context, e endpoint) (_ *dataset, err error) {
+// openDataset connects to e or, if e is a node of a cluster, to all nodes that own slots. partial leaves out evald's shards that are down.
+func openDataset(ctx context.Context, e Server, partial bool) (_ *dataset, err error) {
+	d := &dataset{partial: partial}
 	defer func() {
 		if err != nil {
 			d.close()
 		}
 	}()
-	if err := d.connect(ctx, e); err != nil {
+	if err := d.connect(ctx, e.Dial, e.Addr); err != nil {
 		return nil, err
 	}
 	first := d.shards[0]
@@ -84,20 +44,15 @@ func (d *dataset) open(ctx context.Context, e endpoint) (_ *dataset, err error) 
 	if d.partial {
 		return nil, errors.New("--partial is for the shards of evald, not for a Redis Cluster")
 	}
-	if d.slots, err = slotMap(first.c, e.addr); err != nil {
-		return nil, fmt.Errorf("%s is a Redis Cluster node, and its primaries cannot be listed: %w", e.addr, err)
+	if d.slots, err = remote.ReadSlotMap(first.c, e.Addr); err != nil {
+		return nil, fmt.Errorf("%s is a Redis Cluster node, and its primaries cannot be listed: %w", e.Addr, err)
 	}
-	served := 0
-	for _, r := range d.slots {
-		served += r.last - r.first + 1
-	}
-	if served != clusterSlots {
-		return nil, fmt.Errorf("only %d of the %d slots have a primary: repair the cluster of %s first", served, clusterSlots, e.addr)
+	if served := d.slots.Served(); served != slots.Count {
+		return nil, fmt.Errorf("only %d of the %d slots have a primary: repair the cluster of %s first", served, slots.Count, e.Addr)
 	}
 	d.close()
-	for _, addr := range primaryAddrs(d.slots) {
-		e.addr = addr
-		if err := d.connect(ctx, e); err != nil {
+	for _, addr := range d.slots.Primaries() {
+		if err := d.connect(ctx, e.Dial, addr); err != nil {
 			return nil, err
 		}
 	}
@@ -110,8 +65,8 @@ type shardsUnavailable struct{ error }
 func (e shardsUnavailable) Unwrap() error { return e.error }
 
 // connectShards replaces the connection to a shard of evald by one to each.
-func (d *dataset) connectShards(ctx context.Context, e endpoint) error {
-	shards, err := remote.Discover(d.shards[0].c, e.openNode)
+func (d *dataset) connectShards(ctx context.Context, e Server) error {
+	shards, err := remote.Discover(d.shards[0].c, e.Dial)
 	if shards == nil {
 		return err
 	}
@@ -134,19 +89,19 @@ func (d *dataset) connectShards(ctx context.Context, e endpoint) error {
 	}
 	d.close()
 	for _, addr := range addrs {
-		if err := d.connect(ctx, e.at(addr)); err != nil {
+		if err := d.connect(ctx, e.Dial, addr); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (d *dataset) connect(ctx context.Context, e endpoint) error {
-	c, err := e.dial(ctx)
+func (d *dataset) connect(ctx context.Context, dial remote.Dial, addr string) error {
+	c, err := Server{Addr: addr, Dial: dial}.connect(ctx)
 	if err != nil {
 		return err
 	}
-	s, err := newSource(c, e.addr)
+	s, err := newSource(c, addr)
 	if err != nil {
 		c.Close()
 		return err
@@ -172,15 +127,15 @@ func (d *dataset) checkStable() error {
 		return nil
 	}
 	for _, s := range d.shards {
-		now, err := slotMap(s.c, s.addr)
+		now, err := remote.ReadSlotMap(s.c, s.addr)
 		if err != nil {
 			return s.wrap(err)
 		}
-		nodes, err := remote.ReadNodes(s.c)
+		nodes, err := remote.ReadNodes(s.c, s.addr)
 		if err != nil {
 			return s.wrap(err)
 		}
-		if !slices.Equal(now, d.slots) || slices.ContainsFunc(nodes, func(n reply.Node) bool { return n.Moving }) {
+		if !slices.Equal(now, d.slots) || slices.ContainsFunc(nodes, func(n remote.Node) bool { return n.Moving }) {
 			return s.wrap(remote.ErrMoved)
 		}
 	}
@@ -232,15 +187,17 @@ func (d *dataset) functions(format RDBFormat) ([]byte, error) {
 		if payload == nil {
 			continue
 		}
-		node := deployTarget{conn: s.c, addr: s.addr}
-		if err := node.open(); err != nil {
-			return nil, err
+		list, err := s.c.Do("FUNCTION", "LIST", "WITHCODE")
+		if err != nil {
+			return nil, s.wrap(err)
 		}
-		for name, lib := range node.libraries {
-			if other, ok := code[name]; ok && other != lib.source {
+		for _, e := range list.Array() {
+			lib := respclient.Fields(e)
+			name, text := lib["library_name"].String(), lib["library_code"].String()
+			if other, ok := code[name]; ok && other != text {
 				return nil, s.wrap(fmt.Errorf("library %s differs between the primaries: load one version on all of them", name))
 			}
-			code[name] = lib.source
+			code[name] = text
 		}
 	}
 	if len(code) == 0 {

@@ -1,8 +1,10 @@
-package cli
+package transfer
 
 // This file sends short strings without an expiry by MSETNX or MSET, which costs the target far less than a RESTORE
 // each (make bench-import). Both commands write all keys or none. So a refused batch is sent again by RESTORE, which
 // either succeeds or names the key.
+
+import "github.com/evald/evald/internal/tool/remote"
 
 const (
 	batchKeys    = 256
@@ -60,7 +62,7 @@ func (t *target) queueBatch() {
 	}
 	t.batch.each(func(key, value, _ string) { args = append(args, key, value) })
 	t.c.Send(args...)
-	t.waiting, t.batch = append(t.waiting, dispatch{batch: t.batch}), nil
+	t.waiting, t.batch = append(t.waiting, subject{batch: t.batch}), nil
 }
 
 // receiveBatch reads the reply to a batch. After a refusal no more batches are begun.
@@ -68,7 +70,7 @@ func (t *target) receiveBatch(b *stringBatch) {
 	switch v, err := t.c.Receive(); {
 	case err == nil && v.String() != "0":
 		t.keys += len(b.ends)
-	case err == nil || isRefusal(err):
+	case err == nil || remote.Refused(err):
 		t.stringOf = nil
 		b.each(func(key, _, payload string) {
 			t.queueRestore(RDBEntry{DB: t.db, Key: []byte(key), Payload: []byte(payload), Idle: -1, Freq: -1})

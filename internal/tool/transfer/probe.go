@@ -1,4 +1,4 @@
-package cli
+package transfer
 
 // This file asks the target of an import which types and encodings it can load. A probe is a RESTORE with an expiry in the past:
 // the server decodes the value, but stores nothing and sends no event.
@@ -10,11 +10,12 @@ import (
 	"regexp"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/tool/remote"
 )
 
 // prober probes one server. It connects when it is first asked.
 type prober struct {
-	to       endpoint
+	to       Server
 	describe func(payload []byte) string // may be nil
 	conn     *respclient.Client
 	seen     map[valueEncoding]*probeResults
@@ -78,15 +79,15 @@ func (p *prober) check(e RDBEntry) error {
 	switch err := p.probe(e); {
 	case err == nil:
 		r.accepted++
-	case !isRefusal(err):
-		return fmt.Errorf("ask %s whether it loads this type: %w", p.to.addr, err)
+	case !remote.Refused(err):
+		return fmt.Errorf("ask %s whether it loads this type: %w", p.to.Addr, err)
 	case cannotDecode.MatchString(err.Error()):
 		what := "this type"
 		if p.describe != nil {
 			what = p.describe(e.Payload)
 		}
 		r.refused++
-		r.why = unsupportedByTarget{fmt.Errorf("%s cannot load %s: %w", p.to.addr, what, err)}
+		r.why = unsupportedByTarget{fmt.Errorf("%s cannot load %s: %w", p.to.Addr, what, err)}
 		return r.why
 	default:
 		r.unclear++
@@ -98,16 +99,16 @@ func (p *prober) check(e RDBEntry) error {
 func (p *prober) probe(e RDBEntry) error {
 	reused := p.conn != nil
 	if !reused {
-		conn, err := p.to.dial(context.Background())
+		conn, err := p.to.connect(context.Background())
 		if err != nil {
 			return err
 		}
 		t := target{c: conn}
-		_ = t.spread(context.Background(), p.to) // if a shard is down, the import fails later
+		_ = t.routeToShards(context.Background(), p.to) // if a shard is down, the import fails later
 		p.conn = t.c
 	}
 	_, err := p.conn.Do("RESTORE", string(e.Key)+"\x00check", "1", string(e.Payload), "ABSTTL")
-	if err != nil && !isRefusal(err) {
+	if err != nil && !remote.Refused(err) {
 		p.close()
 		if reused { // it may have met the server's idle timeout
 			return p.probe(e)
