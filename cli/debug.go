@@ -85,7 +85,7 @@ func (a *App) debug(c *cli.Context) error {
 	}
 	call := slices.Concat([]string{"EVAL", script, strconv.Itoa(len(keys))}, keys, args)
 	err = a.debugOn(c, e, call)
-	if to, moved := remote.ParseMoved(e.addr, fmt.Sprint(err)); moved {
+	if to, ok := remote.ParseRedirect(e.addr, fmt.Sprint(err)); ok && !to.Ask {
 		err = a.debugOn(c, e.at(to.Addr), call)
 	}
 	if c.Context.Err() != nil {

@@ -161,12 +161,7 @@ func parseEndpoint(s string) (endpoint, error) {
 
 // dial connects and logs in. The connection closes when ctx ends.
 func (e endpoint) dial(ctx context.Context) (*respclient.Client, error) {
-	conn, err := e.open(ctx)
-	if err != nil {
-		return nil, err
-	}
-	context.AfterFunc(ctx, func() { conn.Close() })
-	return respclient.New(conn), nil
+	return remote.Dial(e.openNode).Client(ctx, e.addr)
 }
 
 // open returns a connection that is logged in.

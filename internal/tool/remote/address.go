@@ -58,9 +58,3 @@ func ParseRedirect(asked, text string) (r Redirect, ok bool) {
 	r = Redirect{Slot: slot, Addr: ParseAddr(asked, words[2]), Ask: words[0] == "ASK"}
 	return r, err == nil && slot >= 0 && slot < slots.Count && r.Addr != ""
 }
-
-// ParseMoved is ParseRedirect for a caller that does not follow ASK.
-func ParseMoved(asked, text string) (r Redirect, ok bool) {
-	r, ok = ParseRedirect(asked, text)
-	return r, ok && !r.Ask
-}

@@ -73,6 +73,16 @@ func Open(ctx context.Context, addr string, dial Dial) (c *Cluster, err error) {
 	return c, err
 }
 
+// Client returns a connection that closes when ctx ends.
+func (dial Dial) Client(ctx context.Context, addr string) (*respclient.Client, error) {
+	conn, err := dial(ctx, addr)
+	if err != nil {
+		return nil, err
+	}
+	context.AfterFunc(ctx, func() { conn.Close() })
+	return respclient.New(conn), nil
+}
+
 // With calls use with a new connection, which closes when ctx ends.
 func (dial Dial) With(ctx context.Context, addr string, use func(*respclient.Client) error) error {
 	conn, err := dial(ctx, addr)

@@ -241,8 +241,8 @@ func (r *routedConn) answer(q request) (err error) {
 		if r.replies, err = appendReply(r.replies[:start], q.link.in); err != nil || r.replies[start] != '-' {
 			return err
 		}
-		to, moved := ParseMoved(q.link.addr, string(r.replies[start+1:]))
-		if !moved || hops == maxRedirects {
+		to, ok := ParseRedirect(q.link.addr, string(r.replies[start+1:]))
+		if !ok || to.Ask || hops == maxRedirects {
 			return nil
 		}
 		time.Sleep(time.Duration(hops*hops) * time.Millisecond) // the nodes disagree

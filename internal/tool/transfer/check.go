@@ -174,20 +174,16 @@ func (k *keyCheck) dataset(src *dataset, t *target) error {
 		return err
 	}
 	done, pinged := 0, time.Now()
-	for _, p := range parts {
-		shard := src.shards[p.shard]
-		if err := shard.selectDB(p.number); err != nil {
-			return err
+	afterPage := func() {
+		if time.Since(pinged) > time.Second/2 { // against the idle timeout
+			_, _ = t.c.Do("PING") // a lost connection fails the first write
+			pinged = time.Now()
 		}
-		for cursor, more := scanStart, true; more; more = cursor != scanStart {
-			if cursor, err = shard.page(cursor, func(e RDBEntry) error { done++; return k.key(e) }); err != nil {
-				return err
-			}
-			if time.Since(pinged) > time.Second/2 { // against the idle timeout
-				_, _ = t.c.Do("PING") // a lost connection fails the first write
-				pinged = time.Now()
-			}
-			k.Progress("check", min(done, total), total)
+		k.Progress("check", min(done, total), total)
+	}
+	for _, p := range parts {
+		if err := src.shards[p.shard].scan(p.number, func(e RDBEntry) error { done++; return k.key(e) }, afterPage); err != nil {
+			return err
 		}
 	}
 	return k.verdict()

@@ -164,7 +164,7 @@ func (o Import) Copy(ctx context.Context, from Server) error {
 // connectBoth connects to both servers. It refuses a target that holds keys unless they may be overwritten.
 // SCAN may give a key twice, so every RESTORE of a live copy overwrites.
 func (o Import) connectBoth(ctx context.Context, from Server, resumed bool) (_ *dataset, _ *target, err error) {
-	out, err := o.To.connect(ctx)
+	out, err := o.To.Dial.Client(ctx, o.To.Addr)
 	if err != nil {
 		return nil, nil, err
 	}

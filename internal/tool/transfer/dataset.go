@@ -97,7 +97,7 @@ func (d *dataset) connectShards(ctx context.Context, e Server) error {
 }
 
 func (d *dataset) connect(ctx context.Context, dial remote.Dial, addr string) error {
-	c, err := Server{Addr: addr, Dial: dial}.connect(ctx)
+	c, err := dial.Client(ctx, addr)
 	if err != nil {
 		return err
 	}

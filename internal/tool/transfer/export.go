@@ -130,13 +130,11 @@ func (x *exporter) write(w RDBWriter, only int) error {
 	if err != nil {
 		return err
 	}
+	progress := func() { x.Progress("export", min(x.keys, total), total) }
 	for _, p := range parts {
-		src := x.src.shards[p.shard]
-		if err := src.selectDB(p.number); err != nil {
-			return err
-		}
 		w.SelectDB(p.number, uint64(p.keys), uint64(p.expiring))
-		if err := x.database(src, w, total); err != nil {
+		seen := newKeySet()
+		if err := x.src.shards[p.shard].scan(p.number, func(e RDBEntry) error { return x.entry(w, e, seen) }, progress); err != nil {
 			return err
 		}
 	}
@@ -147,41 +145,28 @@ func (x *exporter) write(w RDBWriter, only int) error {
 	return err
 }
 
-// database writes the keys of the selected database. SCAN may give a key twice, but Redis refuses a file
-// that has a key twice, so a repeated key is left out.
-func (x *exporter) database(src *source, w RDBWriter, total int) error {
-	seen := newKeySet()
-	for cursor := scanStart; ; {
-		next, err := src.page(cursor, func(e RDBEntry) error {
-			if !seen.add(e.Key) {
-				return nil
-			}
-			if bytes.HasPrefix(e.Payload, []byte{rdbModuleType}) {
-				key := subject{key: string(e.Key), db: e.DB}
-				if x.For != "" && x.Format.OnlyEvaldReads != nil && x.Format.OnlyEvaldReads(e.Payload) {
-					return x.leaveOut(key)
-				}
-				x.moduleKey = &key
-			}
-			if x.SkipUnsupported && x.For == "valkey" && bytes.HasPrefix(e.Payload, []byte{rdbArrayType}) {
-				x.arrays++
-				return nil
-			}
-			x.keys++
-			if err := x.key(w, e); err != nil {
-				return fmt.Errorf("%s: %w", subject{key: string(e.Key), db: e.DB}, err)
-			}
-			return nil
-		})
-		if err != nil {
-			return err
-		}
-		x.Progress("export", min(x.keys, total), total)
-		if next == scanStart {
-			return nil
-		}
-		cursor = next
+// entry writes a key, unless it is left out. SCAN may give a key twice, but Redis refuses a file that has it twice, so seen
+// has the database's earlier keys.
+func (x *exporter) entry(w RDBWriter, e RDBEntry, seen *keySet) error {
+	if !seen.add(e.Key) {
+		return nil
 	}
+	if bytes.HasPrefix(e.Payload, []byte{rdbModuleType}) {
+		key := subject{key: string(e.Key), db: e.DB}
+		if x.For != "" && x.Format.OnlyEvaldReads != nil && x.Format.OnlyEvaldReads(e.Payload) {
+			return x.leaveOut(key)
+		}
+		x.moduleKey = &key
+	}
+	if x.SkipUnsupported && x.For == "valkey" && bytes.HasPrefix(e.Payload, []byte{rdbArrayType}) {
+		x.arrays++
+		return nil
+	}
+	x.keys++
+	if err := x.key(w, e); err != nil {
+		return fmt.Errorf("%s: %w", subject{key: string(e.Key), db: e.DB}, err)
+	}
+	return nil
 }
 
 // key writes a key, unless evald could not load it again. The user who exports one database may be denied the libraries,

@@ -86,7 +86,7 @@ func (o Import) File(ctx context.Context, path string, stores []string) error {
 	var unreachable error // what is wrong with the file is reported first
 	if o.To.Dial != nil {
 		var conn *respclient.Client
-		if conn, unreachable = o.To.connect(ctx); unreachable == nil {
+		if conn, unreachable = o.To.Dial.Client(ctx, o.To.Addr); unreachable == nil {
 			limits = limitsOf(conn)
 			conn.Close() // the check may outlast the server's idle timeout
 		}
@@ -117,7 +117,7 @@ func (o Import) File(ctx context.Context, path string, stores []string) error {
 
 // sendFile sends what has passed the check.
 func (k *keyCheck) sendFile(ctx context.Context, f *rdbFile) error {
-	conn, err := k.To.connect(ctx)
+	conn, err := k.To.Dial.Client(ctx, k.To.Addr)
 	if err != nil {
 		return nothingWritten(ctx, err)
 	}

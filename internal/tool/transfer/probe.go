@@ -99,7 +99,7 @@ func (p *prober) check(e RDBEntry) error {
 func (p *prober) probe(e RDBEntry) error {
 	reused := p.conn != nil
 	if !reused {
-		conn, err := p.to.connect(context.Background())
+		conn, err := p.to.Dial.Client(context.Background(), p.to.Addr)
 		if err != nil {
 			return err
 		}

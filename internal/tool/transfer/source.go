@@ -54,7 +54,7 @@ func newSource(c *respclient.Client, addr string) (*source, error) {
 }
 
 func (s *source) wrap(err error) error {
-	if _, moved := remote.ParseMoved(s.addr, err.Error()); moved {
+	if to, ok := remote.ParseRedirect(s.addr, err.Error()); ok && !to.Ask {
 		err = fmt.Errorf("%w: %w", err, remote.ErrMoved)
 	}
 	return fmt.Errorf("%s: %w", s.addr, err)
@@ -99,6 +99,16 @@ func (s *source) selectDB(db int) error {
 	}
 	s.db = db
 	return nil
+}
+
+// scan selects a database and calls visit for each of its keys, and afterPage between the steps of SCAN. A key may come twice.
+func (s *source) scan(db int, visit func(RDBEntry) error, afterPage func()) error {
+	err := s.selectDB(db)
+	for cursor, more := scanStart, true; more && err == nil; more = cursor != scanStart {
+		cursor, err = s.page(cursor, visit)
+		afterPage()
+	}
+	return err
 }
 
 // page calls visit for the keys of one step of SCAN. It returns the cursor of the next step, or "0" after

@@ -6,12 +6,10 @@
 package transfer
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
 
-	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/tool/remote"
 )
 
@@ -23,16 +21,6 @@ type Server struct {
 	Addr string
 	DB   int         // the only database to read from a source, or AllDatabases
 	Dial remote.Dial // to Addr and to the other nodes
-}
-
-// connect opens a connection to Addr, which closes when ctx ends.
-func (s Server) connect(ctx context.Context) (*respclient.Client, error) {
-	conn, err := s.Dial(ctx, s.Addr)
-	if err != nil {
-		return nil, err
-	}
-	context.AfterFunc(ctx, func() { conn.Close() })
-	return respclient.New(conn), nil
 }
 
 // Output is where an import or export reports. No field may be nil.
