@@ -9,18 +9,21 @@ STAMP = -ldflags "-X github.com/evald/evald/internal/base/version.commit=$(COMMI
 # optimization, no debug information, no inlining in go-redis, and fewer garbage collections in the toolchain.
 QUICK_FLAGS := $(shell $(GO) env GOFLAGS) -pgo=off -gcflags=all=-dwarf=false '-gcflags=github.com/redis/go-redis/v9=-dwarf=false -l' '-toolexec=env GOGC=400'
 run test test-all: export GOFLAGS := $(QUICK_FLAGS)
-.PHONY: help checks benchmarks run build test test-all peers race lint lint-scripts cross fuzz-smoke bench ci
+.PHONY: help checks benchmarks run build test test-all peers race lint lint-scripts cross fuzz-smoke bench lua-bench ci
 
 .DEFAULT_GOAL := help
 include checks.mk
 
-# A comment "## text" puts a target into make help. "## [checks/group] text" puts it into make checks, and likewise for benchmarks.
+# A comment "## text" puts a target into make help. "## [checks/group] text" puts it into make checks.
 help:
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## [^[]/{printf "%-10s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
-	@printf '\nmake checks and make benchmarks list the other targets.\n'
-checks benchmarks:
+	@printf '\nmake checks lists the other targets, and make benchmarks the benchmarks.\n'
+checks:
 	@sed -nE 's|^([a-z0-9-]+):.*## \[$@/([a-z]+)\] |\2 \1 |p' $(MAKEFILE_LIST) | sort | \
 	  awk '$$1 != group {group = $$1; printf "%s%s:\n", (NR > 1 ? "\n" : ""), group} {name = $$2; $$1 = $$2 = ""; printf "  %-17s%s\n", name, $$0}'
+benchmarks:
+	@echo "make bench NAME=name [PEERS=redis88,valkey91,previous] [ROWS=regexp] [ROUNDS=5] [TIME=1s] [SCALE=0.1] [MODULE=] [BINARY=] [PREVIOUS=]"
+	@awk -F '"|// ' '/^\t"[a-z-]+":/{printf "  %-14s%s\n", $$2, $$NF}' tests/benchmarks/benchmarks_test.go
 run: ## build ./evald quickly and serve on 127.0.0.1:6379, data in ./data
 	$(GO) build $(STAMP) -o evald .
 	./evald serve
@@ -58,11 +61,18 @@ fuzz-smoke: ## [checks/static] fuzz every fuzz target for 5 seconds
 	@set -e; for pkg in $$($(GO) list ./...); do \
 	  for f in $$($(GO) test -list '^Fuzz' $$pkg | grep '^Fuzz' || true); do \
 	    echo "$$pkg $$f"; $(GO) test -run '^$$' -fuzz "^$$f\$$" -fuzztime 5s $$pkg; done; done
-bench: build ## compare with Redis, Valkey and the previous release (paths: REDIS=, VALKEY=, PREVIOUS=)
-	bench/compare.sh ./evald --rounds 11 --requests 50000
-	@if command -v valgrind >/dev/null; then bench/instructions.sh ./evald; else echo "Install valgrind to also count instructions."; fi
-# These compare with the servers of `make peers` if they are installed.
-bench bench-latency bench-types bench-patterns bench-memory bench-recovery bench-copy bench-tls bench-durability bench-beside bench-cluster lua-bench: \
-  export PATH := $(CURDIR)/.peers/redis88/bin:$(CURDIR)/.peers/valkey91/bin:$(PATH)
+option = $(if $(value $(1)),-$(2) '$(value $(1))')
+# The benchmark of Lua alone takes its Redis from PATH.
+bench: export PATH := $(CURDIR)/.peers/redis88/bin:$(PATH)
+bench: $(if $(BINARY),,build) ## compare throughput with Redis, Valkey and the previous release; NAME= runs another of make benchmarks
+	$(if $(filter latency,$(NAME)),cd tests/clients && npm ci --silent --no-audit --no-fund)
+	@$(GO) test -C tests/benchmarks -pgo=off -vet=off -timeout 0 -run TestBenchmark -args -measure $(or $(NAME),throughput) \
+	  -binary $(abspath $(or $(BINARY),evald)) $(call option,PEERS,peers) $(call option,PREVIOUS,previous) $(call option,MODULE,module) \
+	  $(call option,ROWS,rows) $(call option,ROUNDS,rounds) $(call option,TIME,time) $(call option,SCALE,scale)
+	@$(if $(NAME),,if command -v valgrind >/dev/null; then $(MAKE) bench-instructions BINARY=$(or $(BINARY),evald) PEERS=previous; \
+	  else echo "Install valgrind to also count instructions."; fi)
+bench-%:
+	@$(MAKE) --no-print-directory bench NAME=$*
+lua-bench: bench-lua
 ci: ## what CI runs
 	.ci/run

@@ -148,7 +148,7 @@ cluster() { # RELEASE FIRST_NUMBER HELM_OPTION...
   check "$name: and stops" stop "$name-0"
 }
 
-go_tests() { (cd tests/kubernetes && "$work.test" -chart "../../$chart" -evald "$root/evald" -test.timeout 30m "$@"); }
+go_tests() { (cd tests/kubernetes && "$work.test" -chart "../../$chart" -binary "$root/evald" -test.timeout 30m "$@"); }
 
 unpack
 alone

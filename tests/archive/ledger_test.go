@@ -17,14 +17,12 @@ import (
 
 	"github.com/evald/evald/engine"
 	"github.com/evald/evald/internal/feature/archive/host"
+	"github.com/evald/evald/internal/testutil/measure"
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/s3mock"
 )
 
-var (
-	rounds = flag.Int("rounds", 2, "of TestLedger, each with a fault and a random instant, and of TestMeasure")
-	seed   = flag.Uint64("seed", 1, "of the faults and the instants; 0 takes a new one")
-)
+var seed = flag.Uint64("seed", 1, "of the faults and the instants; 0 takes a new one")
 
 // appendEntry adds "number:server time" to a list, and counts it.
 const appendEntry = `local t = redis.call('TIME')
@@ -164,7 +162,7 @@ func runLedger(t *testing.T, bin string, restore []string, d deployment, r *rand
 		proctest.Await(t, "writes", func() bool { return a.count.Load() >= goal })
 	}
 	began, instants := serverTime(t, d.leaders()[0]), []int64{}
-	for round := range *rounds {
+	for round := range measure.Rounds(2) {
 		progress()
 		instants = append(instants, d.fault(round, r, accounts[r.IntN(len(accounts))])...)
 	}
@@ -176,7 +174,7 @@ func runLedger(t *testing.T, bin string, restore []string, d deployment, r *rand
 		a.final = a.read(t, d.leaders()[0])
 	}
 	settle()
-	for range *rounds {
+	for range measure.Rounds(2) {
 		a := accounts[r.IntN(len(accounts))]
 		instants = append(instants, []int64{began + r.Int64N(ended-began), entryTime(a.acked[r.IntN(len(a.acked))])}[r.IntN(2)])
 	}

@@ -4,9 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/hex"
-	"flag"
-	"regexp"
-	"slices"
+	"fmt"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -14,53 +12,52 @@ import (
 	"time"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/testutil/measure"
+	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/s3mock"
+	"github.com/evald/evald/internal/wire/reply"
 )
 
-var (
-	binary  = flag.String("binary", "", "the evald that TestMeasure measures")
-	seconds = flag.Int("seconds", 3, "of each load in TestMeasure")
-)
+func archivingServer(t *testing.T, settings ...string) *measure.Server {
+	c := measure.Config{Fsync: "always"}
+	for _, s := range settings {
+		c.Evald = append(c.Evald, "--set", s)
+	}
+	return c.Start(t, "evald")
+}
+
+// restoreSpeed restores the writes of a period, and returns how many times as fast that is.
+func restoreSpeed(t *testing.T, url string, settings []string, period time.Duration) measure.Ratio {
+	began := time.Now()
+	measure.Run(t, measure.Evald(t), "restore", "--from", url, "--config", writeConfig(t, settings), "--dir", t.TempDir())
+	return measure.Ratio(period.Seconds() / time.Since(began).Seconds())
+}
 
 // TestMeasure prints the lag, the throughput and the restore speed under a saturating load. Rounds alternate between the servers.
 func TestMeasure(t *testing.T) {
-	if *binary == "" {
-		t.Skip("runs only with -args -binary")
-	}
-	endpoint := "http://" + startS3(t)
-	rounds := *rounds
+	measure.Only(t, "archive")
+	endpoint, rounds, length := "http://"+startS3(t), measure.Rounds(3), measure.Time(3*time.Second)
+	measure.Header("archive | pipeline | SET/s | to no archive | largest lag ms | gaps | restore speed, relative to the writes")
 	for _, pipeline := range []string{"1", "16"} {
-		s3, file := s3Settings(endpoint, pipeline), "file://"+t.TempDir()
-		setups := []struct {
-			name, url string
-			settings  []string
-		}{{"off", "", nil}, {"file", file, []string{"archive-url=" + file}}, {"s3", "s3://backups/" + pipeline, s3}}
-		rates, lags, addrs := make([][]float64, len(setups)), make([]int64, len(setups)), make([]string, len(setups))
-		var stops []func()
-		for i, s := range setups {
-			p := serve(t, *binary, t.TempDir(), s.settings...)
-			if addrs[i], stops = p.Addr, append(stops, p.Kill); s.url != "" {
-				archived(t, p.Addr)
-			}
+		s3, urls := s3Settings(endpoint, pipeline), []string{"file://" + t.TempDir(), "s3://backups/" + pipeline}
+		servers := []*measure.Server{archivingServer(t, "archive-url="+urls[0]), archivingServer(t, s3...), archivingServer(t)}
+		archived(t, servers[0].Addr)
+		archived(t, servers[1].Addr)
+		results := measure.Alternate(rounds, servers, func(s *measure.Server, _ int) []float64 {
+			sets := func() float64 { return s.Section("commandstats").Parts("cmdstat_set").Float("calls") }
+			largestLag, before := watchLag(t, s.Addr), sets()
+			measure.Run(t, s.Path, "bench", "--addr", s.Addr, "--command", "SET k:%{uniform:100000} %{data:100}", "--pipeline", pipeline,
+				"--duration", length.String())
+			return []float64{(sets() - before) / length.Seconds(), float64(largestLag())}
+		})
+		for i, name := range []string{"directory", "S3"} {
+			archived(t, servers[i].Addr)
+			rates := results[i][0]
+			measure.Row(name, pipeline, rates.Median(), measure.Higher("").Ratio(rates, results[2][0]), results[i][1].Quantile(1),
+				servers[i].Info("archive_gaps"), restoreSpeed(t, urls[i], s3, time.Duration(rounds)*length))
 		}
-		for range rounds {
-			for i := range setups {
-				rate, lag := load(t, addrs[i], pipeline)
-				rates[i], lags[i] = append(rates[i], rate), max(lags[i], lag)
-			}
-		}
-		median := func(i int) float64 { return slices.Sorted(slices.Values(rates[i]))[rounds/2] }
-		t.Logf("pipeline %2s  off   %7.0f SET/s", pipeline, median(0))
-		for i := 1; i < len(setups); i++ {
-			archived(t, addrs[i])
-			gaps, began := info(addrs[i])["archive_gaps"], time.Now()
-			evald(t, *binary, "restored", "restore", "--from", setups[i].url, "--config", writeConfig(t, s3), "--dir", t.TempDir())
-			t.Logf("pipeline %2s  %-4s  %7.0f SET/s = %.2fx (target 0.9x), largest lag %d ms (2000), %s gaps, "+
-				"restore %.1fx as fast as the writes (1x)", pipeline, setups[i].name,
-				median(i), median(i)/median(0), lags[i], gaps, float64(rounds*(*seconds))/time.Since(began).Seconds())
-		}
-		for _, stop := range stops {
-			stop()
+		for _, s := range servers {
+			s.Stop()
 		}
 	}
 }
@@ -68,14 +65,12 @@ func TestMeasure(t *testing.T) {
 // TestMeasureSlowBucket prints the gaps and the lag at 50 MB of rows a second, on a bucket with 200 ms per request and 5% errors.
 // The values compress to about half. The bucket is in memory.
 func TestMeasureSlowBucket(t *testing.T) {
-	if *binary == "" {
-		t.Skip("runs only with -args -binary")
-	}
+	measure.Only(t, "archive")
 	const bytesPerSecond, valueSize, keys, clients = 50e6, 50_000, 1000, 8
 	mock := s3mock.Start(t, *seed)
 	mock.SetFaults(s3mock.Faults{Latency: 200 * time.Millisecond, Errors: 0.05})
 	settings := s3Settings(mock.URL, "slow")
-	p := serve(t, *binary, t.TempDir(), settings...)
+	p := archivingServer(t, settings...)
 	archived(t, p.Addr)
 	values := make([]string, keys+1) // one more, so that each write changes its key
 	for i := range values {
@@ -83,15 +78,12 @@ func TestMeasureSlowBucket(t *testing.T) {
 		rand.Read(random)
 		values[i] = hex.EncodeToString(random)
 	}
-	duration := time.Duration(*rounds**seconds) * time.Second
+	duration := time.Duration(measure.Rounds(3)) * measure.Time(3*time.Second)
 	largestLag, began := watchLag(t, p.Addr), time.Now()
 	var written atomic.Int64
 	var writers sync.WaitGroup
 	for range clients {
-		c, err := respclient.Dial(t.Context(), p.Addr)
-		if err != nil {
-			t.Fatal(err)
-		}
+		c := respclient.New(proctest.Dial(t, p.Addr).Conn)
 		writers.Go(func() {
 			defer c.Close()
 			pace := time.NewTicker(time.Millisecond)
@@ -111,13 +103,11 @@ func TestMeasureSlowBucket(t *testing.T) {
 	}
 	writers.Wait()
 	archived(t, p.Addr)
-	t.Logf("%.1f MB of rows a second (target 50) for %v: %s gaps (0), largest lag %d ms (5000), %d of %d requests failed",
-		float64(written.Load()*valueSize)/1e6/duration.Seconds(), duration, info(p.Addr)["archive_gaps"], largestLag(),
-		mock.Injected(), mock.Requests(""))
-	p.Kill()
-	began = time.Now()
-	evald(t, *binary, "restored", "restore", "--from", "s3://backups/slow", "--config", writeConfig(t, settings), "--dir", t.TempDir())
-	t.Logf("restore %.1fx as fast as the writes", duration.Seconds()/time.Since(began).Seconds())
+	gaps, lag, failed := p.Info("archive_gaps"), largestLag(), fmt.Sprint(mock.Injected(), " of ", mock.Requests(""))
+	p.Stop()
+	measure.Header("MB of rows a second | gaps | largest lag ms | failed requests | restore speed, relative to the writes")
+	measure.Row(float64(written.Load()*valueSize)/1e6/duration.Seconds(), gaps, lag, failed,
+		restoreSpeed(t, "s3://backups/slow", settings, duration))
 }
 
 // watchLag polls the lag until the function that it returns is called, which returns the largest in ms.
@@ -128,7 +118,8 @@ func watchLag(t *testing.T, addr string) func() int64 {
 		poll, most := time.NewTicker(50*time.Millisecond), int64(0)
 		defer poll.Stop()
 		for ; ctx.Err() == nil; <-poll.C {
-			most = max(most, int64(info(addr).Int("archive_lag_ms")))
+			text, _ := proctest.Do(addr, "INFO", "persistence")
+			most = max(most, reply.ParseInfo(text).Int("archive_lag_ms"))
 		}
 		largest <- most
 	}()
@@ -136,19 +127,4 @@ func watchLag(t *testing.T, addr string) func() int64 {
 		stop()
 		return <-largest
 	}
-}
-
-// load returns the writes a second, and the largest lag meanwhile in ms.
-func load(t *testing.T, addr, pipeline string) (rate float64, lag int64) {
-	largestLag := watchLag(t, addr)
-	sets := func() float64 {
-		v, _, _ := call(addr, "INFO", "commandstats")
-		n, _ := strconv.ParseFloat(append(regexp.MustCompile(`cmdstat_set:calls=(\d+)`).FindStringSubmatch(v.String()), "", "0")[1], 64)
-		return n
-	}
-	before := sets()
-	evald(t, *binary, "", "bench", "--addr", addr, "--command", "SET k:%{uniform:100000} %{data:100}", "--pipeline", pipeline,
-		"--duration", strconv.Itoa(*seconds)+"s")
-	lag = largestLag()
-	return (sets() - before) / float64(*seconds), lag
 }

@@ -30,16 +30,12 @@ var (
 	restarts  = flag.Int("restarts", 25, "kill -9 and a start come after so many histories")
 	patience  = flag.Duration("patience", 10*time.Second, "how long an order is looked for; a start may take twice as long")
 	triggers  = flag.Bool("triggers", false, "run a trigger on every key")
-	evald     = flag.String("evald", "", "the executable; empty: it is built")
 )
 
 // TestSerial lets clients run random programs at the same time, some of which take long, fail or are killed, and finds an
 // order that explains every reply. Now and then the server is killed in the middle.
 func TestSerial(t *testing.T) {
-	bin := *evald
-	if bin == "" {
-		bin = proctest.Build(t)
-	}
+	bin := proctest.Build(t)
 	l := newLab(t, bin)
 	began := time.Now()
 	for i := range *histories {

@@ -31,7 +31,6 @@ import (
 var (
 	minutes = flag.Float64("minutes", 0.25, "how long the cluster is broken and mended")
 	seed    = flag.Uint64("seed", 1, "of the faults and the clients; 0 is a new seed")
-	evald   = flag.String("evald", "", "the executable; empty: it is built")
 	only    = flag.String("faults", "", "names of faults, separated by commas; empty: all")
 	shards  = flag.Int("shards", 0, "shards on each machine, at least 2; 0: one unsharded group")
 )
@@ -54,15 +53,8 @@ func TestChaos(t *testing.T) {
 // rerun runs the test in namespaces of its own. flags override those that it passes on.
 func rerun(t *testing.T, flags ...string) {
 	seed := cmp.Or(*seed, uint64(time.Now().UnixNano()))
-	bin := *evald
-	if bin == "" {
-		bin = proctest.Build(t)
-	}
-	bin, err := filepath.Abs(bin)
-	if err != nil {
-		t.Fatal(err)
-	}
-	netlab.Rerun(t, append([]string{"-evald", bin, "-faults", *only, fmt.Sprint("-minutes=", *minutes), fmt.Sprint("-seed=", seed),
+	bin := proctest.Build(t)
+	netlab.Rerun(t, append([]string{"-binary", bin, "-faults", *only, fmt.Sprint("-minutes=", *minutes), fmt.Sprint("-seed=", seed),
 		fmt.Sprint("-shards=", *shards), fmt.Sprint("-longest-cut=", *longestCut), fmt.Sprint("-recovery=", *recovery)}, flags...)...)
 }
 
@@ -196,7 +188,7 @@ func (r *run) newMachine(args ...string) *node {
 	n.args = append([]string{"serve", "--addr", n.addr, "--dir", n.dir, "--set", "cluster-secret=chaos", "--set", "protected-mode=no",
 		"--set", "enable-debug-command=yes"}, args...)
 	n.start = func(args ...string) *exec.Cmd {
-		cmd := r.lab.Command(i, append([]string{*evald}, args...)...)
+		cmd := r.lab.Command(i, append([]string{*proctest.Binary}, args...)...)
 		cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 		return cmd
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/netlab"
+	"github.com/evald/evald/internal/testutil/proctest"
 )
 
 func (r *run) must(n *node, args ...string) string {
@@ -30,7 +31,7 @@ func (r *run) must(n *node, args ...string) string {
 
 // status runs evald cluster status --check.
 func status(n *node) (output string, ok bool) {
-	out, err := exec.Command(*evald, "cluster", "status", "--check", "--addr", n.addr).CombinedOutput()
+	out, err := exec.Command(*proctest.Binary, "cluster", "status", "--check", "--addr", n.addr).CombinedOutput()
 	return string(out), err == nil
 }
 

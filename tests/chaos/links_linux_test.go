@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -20,10 +19,13 @@ import (
 	"time"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/testutil/measure"
 	"github.com/evald/evald/internal/testutil/netlab"
+	"github.com/evald/evald/internal/testutil/proctest"
 )
 
-var measure = flag.Bool("measure", false, "use the full sizes on slow links, and print the results")
+// fullSize reports whether these tests run as the benchmark links.
+func fullSize() bool { return measure.Name() == "links" }
 
 var (
 	narrowLink  = netlab.Link{RoundTrip: 2 * time.Millisecond, Mbits: 50}
@@ -34,11 +36,11 @@ var (
 
 // inLab returns false after it has run the test in namespaces of its own.
 func inLab(t *testing.T, flags ...string) bool {
-	if !*measure {
+	if !fullSize() {
 		t.Parallel()
 	}
 	if !netlab.Inside() {
-		rerun(t, append([]string{"-shards=0", fmt.Sprint("-measure=", *measure)}, flags...)...)
+		rerun(t, slices.Concat([]string{"-shards=0", "-measure=" + measure.Name()}, measure.Options(), flags)...)
 	}
 	return netlab.Inside()
 }
@@ -159,7 +161,7 @@ func TestBulkLoadOnSlowLink(t *testing.T) {
 	r := newRun(t)
 	leader, _ := r.roles()
 	links, lasts := []netlab.Link{narrowLink}, 3*time.Second
-	if *measure {
+	if fullSize() {
 		links, lasts = append(links, netlab.Link{RoundTrip: 200 * time.Millisecond, Mbits: 50}, distantLink), 20*time.Second
 	}
 	for _, link := range links {
@@ -247,30 +249,28 @@ func TestConnectionStorm(t *testing.T) {
 	r := newRun(t)
 	leader, follower := r.roles()
 	count, rounds := 3000, 1
-	if *measure {
-		count, rounds = 10_000, 5
+	if fullSize() {
+		count, rounds = measure.Scaled(10_000), measure.Rounds(5)
 	}
 	for _, n := range r.nodes {
 		r.must(n, "CONFIG", "SET", "maxclients", strconv.Itoa(count+1000))
 	}
-	for range rounds {
-		var took [2]time.Duration
-		for i, n := range []*node{leader, follower} {
-			r.withoutElection("a storm of connections", func() {
-				var clients []*respclient.Client
-				clients, took[i] = r.storm(n, count)
-				closeAll(clients)
-			})
-			r.wait("the clients stay", func() error {
-				if list := r.must(leader, "CLIENT", "LIST"); strings.Count(list, "\n") > 20 {
-					return errors.New("there are many")
-				}
-				return nil
-			})
-		}
-		t.Logf("%d clients: %v at the leader, %v through a follower: %.2fx", count, took[0].Round(time.Millisecond),
-			took[1].Round(time.Millisecond), took[1].Seconds()/took[0].Seconds())
-	}
+	table := measure.NewTable("new clients", []string{"through a follower", "the leader"}, measure.Lower("s").Paired())
+	table.Row(measure.Alternate(rounds, []*node{follower, leader}, func(n *node, _ int) []float64 {
+		var took time.Duration
+		r.withoutElection("a storm of connections", func() {
+			var clients []*respclient.Client
+			clients, took = r.storm(n, count)
+			closeAll(clients)
+		})
+		r.wait("the clients stay", func() error {
+			if list := r.must(leader, "CLIENT", "LIST"); strings.Count(list, "\n") > 20 {
+				return errors.New("there are many")
+			}
+			return nil
+		})
+		return []float64{took.Seconds()}
+	}), count)
 
 	// No client of any node notices a planned failover, nor the stop of a leader that is not its own node.
 	var clients [machines][]*respclient.Client
@@ -350,7 +350,7 @@ func TestSnapshotOnLossyLink(t *testing.T) {
 	r := newRun(t)
 	leader, follower := r.roles()
 	values := 10
-	if *measure {
+	if fullSize() {
 		values = 300
 	}
 	for i := range values {
@@ -408,7 +408,7 @@ func TestDistantShards(t *testing.T) {
 	slot := do(first, "CLUSTER", "KEYSLOT", "moving")
 	do(first, "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot, slot, "NODE", do(second, "CLUSTER", "MYID"))
 	r.wait("the slot does not move", func() error { _, err := second.ask("STRLEN", "moving"); return err })
-	backup := r.lab.Command(0, *evald, "backup", "--addr", "127.0.0.1:6379", "--to", t.TempDir()+"/backup")
+	backup := r.lab.Command(0, *proctest.Binary, "backup", "--addr", "127.0.0.1:6379", "--to", t.TempDir()+"/backup")
 	if out, err := backup.CombinedOutput(); err != nil {
 		r.fail("backup: %v: %s", err, out)
 	}

@@ -18,10 +18,7 @@ import (
 	"github.com/evald/evald/internal/testutil/proctest"
 )
 
-var (
-	binary = flag.String("binary", "", "evald for TestBlackHoledLeader; default: it is built")
-	driver = flag.String("driver", "", "a further program for TestBlackHoledLeader, which behaves like blackhole.py")
-)
+var driver = flag.String("driver", "", "a further program for TestBlackHoledLeader, which behaves like blackhole.py")
 
 // writes has the start of each client's latest successful write. The drivers' goroutines share it with the test.
 type writes struct {
@@ -52,10 +49,7 @@ func (w *writes) since(at time.Time) (clients []string) {
 func TestBlackHoledLeader(t *testing.T) {
 	if !netlab.Inside() {
 		interpreter := findDrivers(t)
-		if *binary == "" {
-			*binary = proctest.Build(t)
-		}
-		netlab.Rerun(t, "-binary", *binary, "-python", interpreter, "-driver", *driver)
+		netlab.Rerun(t, "-binary", proctest.Build(t), "-python", interpreter, "-driver", *driver)
 		return
 	}
 	lab := netlab.New(t, 3)
@@ -118,7 +112,7 @@ func start(t *testing.T, cmd *exec.Cmd) {
 func startLabCluster(t *testing.T, lab *netlab.Lab) (leader int) {
 	c := proctest.Cluster{Addrs: []string{lab.Host(0) + ":6379", lab.Host(1) + ":6379", lab.Host(2) + ":6379"}}
 	for i, addr := range c.Addrs {
-		start(t, lab.Command(i, *binary, "serve", "--addr", addr, "--cluster", strings.Join(c.Addrs, ","), "--dir", t.TempDir(),
+		start(t, lab.Command(i, *proctest.Binary, "serve", "--addr", addr, "--cluster", strings.Join(c.Addrs, ","), "--dir", t.TempDir(),
 			"--set", "cluster-secret=only-for-this-test", "--set", "protected-mode=no"))
 	}
 	c.AwaitWhole(t)

@@ -1,5 +1,5 @@
 // Adds jobs to a BullMQ queue while a worker runs them, and keeps the completed ones. Usage: node jobs.mjs PORT JOBS.
-// tests/latency measures the server's memory meanwhile.
+// make bench NAME=latency measures the server's memory meanwhile.
 import { Queue, Worker } from "bullmq";
 
 const connection = { host: "127.0.0.1", port: Number(process.argv[2]), maxRetriesPerRequest: null };

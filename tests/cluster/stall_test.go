@@ -11,15 +11,14 @@ import (
 	"time"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/testutil/measure"
 	"github.com/evald/evald/internal/testutil/proctest"
 )
 
 // TestStalledDisk freezes the file system of the leader for 4 seconds while 50 clients write, and measures the longest time
 // without an acknowledged write.
 func TestStalledDisk(t *testing.T) {
-	if !*measure {
-		t.Skip("measures only with -args -measure")
-	}
+	measure.Only(t, "cluster")
 	c := proctest.NewCluster(t, proctest.Build(t), 3)
 	dir := c.Dir(0)
 	mount := fmt.Sprintf("truncate -s 600M %[1]s && mkfs.ext4 -q %[1]s && mkdir -p %[2]s && mount -o loop %[1]s %[2]s && rmdir %[2]s/lost+found",

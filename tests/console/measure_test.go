@@ -1,20 +1,18 @@
 package console
 
 import (
+	"encoding/json"
 	"flag"
 	"fmt"
-	"os"
-	"os/exec"
 	"strings"
 	"testing"
 
+	"github.com/evald/evald/bench"
+	"github.com/evald/evald/internal/testutil/measure"
 	"github.com/evald/evald/internal/testutil/proctest"
 )
 
-var (
-	keys    = flag.Int("keys", 100_000, "keys of TestManyKeys")
-	measure = flag.Bool("measure", false, "run TestCost, which wants a quiet machine")
-)
+var keys = flag.Int("keys", 100_000, "keys of TestManyKeys")
 
 // TestManyKeys looks at a server with many keys, and tells how long its commands held the loop.
 func TestManyKeys(t *testing.T) {
@@ -58,19 +56,22 @@ func TestManyKeys(t *testing.T) {
 
 // TestCost compares a server whose first page is open with one that has no console. The ratios of CPU time count.
 func TestCost(t *testing.T) {
-	if !*measure {
-		t.Skip("wants -args -measure and a quiet machine")
-	}
+	measure.Only(t, "console")
 	browser, bin := newBrowser(t), proctest.Build(t)
 	watched, alone := newSite(t, bin, "--in-memory"), newSite(t, bin, "--in-memory", "--set", "console=no")
 	p := newTab(t, browser)
 	p.open(watched.url)
 	p.sees("No problems detected", "From ")
 	p.awaits("!document.querySelector('#hot button').disabled") // it watches keys for some seconds
-	cmd := exec.Command(bin, "bench", "--addr", watched.Addr+","+alone.Addr, "--script", "get,set,lock_release",
-		"--rounds", "9", "--requests", "30000", "--warmup")
-	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
-	if err := cmd.Run(); err != nil {
+	out := measure.Run(t, bin, "bench", "--json", "--addr", watched.Addr+","+alone.Addr, "--script", "get,set,lock_release",
+		"--rounds", fmt.Sprint(measure.Rounds(9)), "--requests", fmt.Sprint(measure.Scaled(30_000)), "--warmup")
+	var report bench.Report
+	if err := json.Unmarshal([]byte(out), &report); err != nil {
 		t.Fatal(err)
+	}
+	table := measure.NewTable("workload", []string{"an open page", "no console"}, measure.Lower("CPU us"), measure.Higher("req/s"))
+	for _, s := range report.Summary {
+		a, b := s.Servers[0], s.Servers[1]
+		table.Row([]measure.Result{{{a.CPU}, {a.PerSecond}}, {{b.CPU}, {b.PerSecond}}}, s.Workload)
 	}
 }

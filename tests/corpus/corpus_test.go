@@ -3,7 +3,6 @@ package corpus
 
 import (
 	"errors"
-	"flag"
 	"math"
 	"path/filepath"
 	"strconv"
@@ -15,8 +14,6 @@ import (
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/wire/reply"
 )
-
-var binary = flag.String("binary", "", "evald to run; default: it is built")
 
 const files = "../../command/testdata"
 
@@ -79,10 +76,7 @@ func wrappable(args []string) bool {
 }
 
 func TestOverTCP(t *testing.T) {
-	bin := *binary
-	if bin == "" {
-		bin = proctest.Build(t)
-	}
+	bin := proctest.Build(t)
 	list, err := corpus.Glob(files)
 	if err != nil {
 		t.Fatal(err)

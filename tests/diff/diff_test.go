@@ -16,7 +16,6 @@ import (
 var (
 	commands = flag.Int("commands", 5000, "how many commands to compare")
 	seed     = flag.Uint64("seed", 1, "of the first round; 0: by the clock")
-	binary   = flag.String("binary", "", "evald to run; default: it is built")
 	rounds   = flag.Int("differences", 20, "stop after so many differing rounds")
 )
 
@@ -37,10 +36,7 @@ var rareSeeds = []uint64{
 const roundLen = 600
 
 func TestSameReplies(t *testing.T) {
-	bin := *binary
-	if bin == "" {
-		bin = proctest.Build(t)
-	}
+	bin := proctest.Build(t)
 	own := proctest.Start(t, bin, "--set", "enable-debug-command=yes")
 	for _, peer := range redistest.Peers {
 		t.Run(peer.Name, func(t *testing.T) {

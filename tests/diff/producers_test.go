@@ -48,11 +48,7 @@ func withoutIdleTimes(v reply.Value) {
 }
 
 func TestProducersAndClaims(t *testing.T) {
-	p := &pair{redis: redistest.Redis88.Start(t), own: *binary}
-	if p.own == "" {
-		p.own = proctest.Build(t)
-	}
-	p.own = proctest.Start(t, p.own)
+	p := &pair{redis: redistest.Redis88.Start(t), own: proctest.Start(t, proctest.Build(t))}
 	servers, err := p.dial()
 	if err != nil {
 		t.Fatal(err)

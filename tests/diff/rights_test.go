@@ -32,10 +32,7 @@ type rights struct {
 
 // TestSameRights gives the same users to both servers, asks both for what the users may do, in every way, and compares the answers.
 func TestSameRights(t *testing.T) {
-	r := &rights{bin: *binary, reviewed: reviewedRights()}
-	if r.bin == "" {
-		r.bin = proctest.Build(t)
-	}
+	r := &rights{bin: proctest.Build(t), reviewed: reviewedRights()}
 	r.startWithFile(t)
 	r.findCommands(t)
 	first := firstSeed()

@@ -4,7 +4,6 @@ package disk
 
 import (
 	"errors"
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -20,8 +19,6 @@ import (
 	"github.com/evald/evald/internal/testutil/proctest"
 )
 
-var binary = flag.String("binary", "", "the evald to test, instead of a build of the working tree")
-
 const (
 	kb = 1 << 10
 	mb = 1 << 20
@@ -30,12 +27,7 @@ const (
 	replyTime    = 30 * time.Second // for a pipeline, a start, a shutdown or an election
 )
 
-func build(t *testing.T) string {
-	if *binary != "" {
-		return *binary
-	}
-	return proctest.Build(t)
-}
+func build(t *testing.T) string { return proctest.Build(t) }
 
 // noise is incompressible. Values are slices of it, so a ledger of them takes no memory.
 var noise = sync.OnceValue(func() string {

@@ -20,7 +20,6 @@ import (
 )
 
 var (
-	binary   = flag.String("evald", "", "the executable in the pods; by default it is built")
 	realTime = flag.Bool("real-time", false, "do not shorten the readiness probe's intervals and the time for which DNS is stale")
 	keys     = flag.Int("keys", 1000, "keys to load before a rollout")
 )
@@ -39,12 +38,9 @@ func inLab(t *testing.T) bool {
 		return true
 	}
 	findHelm(t)
-	bin := *binary
-	if bin == "" {
-		bin = proctest.Build(t)
-	}
+	bin := proctest.Build(t)
 	t.Parallel()
-	netlab.Rerun(t, "-evald", bin, "-chart", *chart, fmt.Sprint("-real-time=", *realTime), fmt.Sprint("-keys=", *keys))
+	netlab.Rerun(t, "-binary", bin, "-chart", *chart, fmt.Sprint("-real-time=", *realTime), fmt.Sprint("-keys=", *keys))
 	return false
 }
 

@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/evald/evald/internal/testutil/netlab"
+	"github.com/evald/evald/internal/testutil/proctest"
 )
 
 type pod struct {
@@ -179,7 +180,7 @@ exec unshare --root "$root" "$@"`
 // command returns a command that runs in the container, as with kubectl exec.
 func (p *pod) command(args ...string) *exec.Cmd {
 	cmd := p.c.lab.Command(p.machine,
-		append([]string{"unshare", "--mount", "--uts", "sh", "-ec", enter, "sh", p.name, p.root, p.volume, *binary}, args...)...)
+		append([]string{"unshare", "--mount", "--uts", "sh", "-ec", enter, "sh", p.name, p.root, p.volume, *proctest.Binary}, args...)...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 	cmd.Env = []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin"}
 	for name, value := range p.env {

@@ -1,3 +1,4 @@
+// Package live runs the guide to live queries. The model test is in package server.
 package live
 
 import (
@@ -49,5 +50,11 @@ func TestLiveGuide(t *testing.T) {
 		if err != nil || !strings.Contains(string(out), want) {
 			t.Errorf("evald %s: %v: %.500s", args, err, out)
 		}
+	}
+}
+
+func must(t *testing.T, err error) {
+	if t.Helper(); err != nil {
+		t.Fatal(err)
 	}
 }

@@ -5,27 +5,17 @@
 package loops
 
 import (
-	"flag"
 	"fmt"
-	"math"
 	"os"
+	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/evald/evald/internal/testutil/measure"
 	"github.com/evald/evald/internal/testutil/proctest"
-	"github.com/evald/evald/internal/testutil/redistest"
-)
-
-var (
-	binary   = flag.String("binary", "", "the evald `binary` to measure")
-	previous = flag.String("previous", "none", "the `binary` of the previous release")
-	only     = flag.String("programs", "", "a `regexp` that selects programs")
-	rounds   = flag.Int("rounds", 5, "rounds of the benchmark")
-	duration = flag.Duration("time", 30*time.Millisecond, "how long a program runs in one round")
 )
 
 // driver wraps a program. measure warms it up, repeats it, and returns its checksum and the milliseconds per run.
@@ -94,7 +84,7 @@ func programs(t *testing.T) (list []program) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if name := strings.TrimSuffix(filepath.Base(path), ".lua"); regexp.MustCompile(*only).MatchString(name) {
+		if name := strings.TrimSuffix(filepath.Base(path), ".lua"); measure.Selected(name) {
 			list = append(list, program{name, fmt.Sprintf(driver, source)})
 		}
 	}
@@ -153,10 +143,7 @@ func luaJIT(t *testing.T) runner {
 }
 
 func TestCompiledMatchesInterpreted(t *testing.T) {
-	bin := *binary
-	if bin == "" {
-		bin = proctest.Build(t)
-	}
+	bin := proctest.Build(t)
 	compiled, interpreted := evald(t, bin), interpreter(t, bin)
 	for _, p := range programs(t) {
 		if got, want := compiled(p, 0).checksum, interpreted(p, 0).checksum; got != want {
@@ -166,43 +153,40 @@ func TestCompiledMatchesInterpreted(t *testing.T) {
 }
 
 func TestSpeed(t *testing.T) {
-	if *binary == "" {
-		t.Skip("measures: make bench-loops")
+	measure.Only(t, "loops")
+	var names []string
+	var runners []runner
+	for _, s := range (measure.Config{}).StartAll(t, "previous", "redis88") {
+		names, runners = append(names, s.Name), append(runners, server(t, s.Addr, map[bool]string{true: withModule, false: withTables}[s.Evald]))
 	}
-	names := []string{"evald", "`lua-compile no`", "Redis 8.8", "LuaJIT"}
-	runners := []runner{evald(t, *binary), interpreter(t, *binary),
-		server(t, redistest.Redis88.Start(t), withTables), luaJIT(t)}
-	if *previous != "none" {
-		names, runners = slices.Insert(names, 2, "previous release"), slices.Insert(runners, 2, evald(t, *previous))
+	names, runners = slices.Insert(names, 1, "`lua-compile no`"), slices.Insert(runners, 1, interpreter(t, measure.Evald(t)))
+	if _, err := exec.LookPath("luajit"); err == nil {
+		names, runners = append(names, "LuaJIT"), append(runners, luaJIT(t))
 	}
-	fmt.Printf("| ms per run (relative to evald) | %s |\n|---|%s\n", strings.Join(names, " | "), strings.Repeat("---|", len(names)))
-	list, means := programs(t), slices.Repeat([]float64{1}, len(runners))
-	for _, p := range list {
-		want, millis := runners[0](p, 0).checksum, make([][]float64, len(runners))
-		for range *rounds {
-			for i, run := range runners {
-				r := run(p, *duration)
-				if r.checksum != want {
-					t.Fatalf("%s: checksum on %s = %d, on evald %d", p.name, names[i], r.checksum, want)
-				}
-				millis[i] = append(millis[i], r.millis)
+	measure.Header("ms per run (ratio) | " + strings.Join(names, " | "))
+	row := func(name string, millis measure.Result, of func(measure.Sample) float64) {
+		cells := []any{name, of(millis[0])}
+		for _, ms := range millis[1:] {
+			cells = append(cells, fmt.Sprintf("%.2f (%.2fx)", of(ms), of(ms)/of(millis[0])))
+		}
+		measure.Row(cells...)
+	}
+	var medians measure.Result
+	for _, p := range programs(t) {
+		want := runners[0](p, 0).checksum
+		var millis measure.Result
+		var middle []float64
+		for _, r := range measure.Alternate(measure.Rounds(5), runners, func(run runner, _ int) []float64 {
+			r := run(p, measure.Time(30*time.Millisecond))
+			if r.checksum != want {
+				t.Fatalf("%s: checksum = %d, on evald %d", p.name, r.checksum, want)
 			}
+			return []float64{r.millis}
+		}) {
+			millis, middle = append(millis, r[0]), append(middle, r[0].Median())
 		}
-		medians := make([]float64, len(runners))
-		for i := range runners {
-			slices.Sort(millis[i])
-			medians[i] = millis[i][*rounds/2]
-			means[i] *= math.Pow(medians[i], 1/float64(len(list)))
-		}
-		printRow(p.name, medians)
+		row(p.name, millis, measure.Sample.Median)
+		medians.Add(middle...)
 	}
-	printRow("geometric mean", means)
-}
-
-func printRow(name string, millis []float64) {
-	fmt.Printf("| %s | %.2f |", name, millis[0])
-	for _, ms := range millis[1:] {
-		fmt.Printf(" %.2f (%.2fx) |", ms, ms/millis[0])
-	}
-	fmt.Println()
+	row("geometric mean", medians, measure.Sample.GeometricMean)
 }

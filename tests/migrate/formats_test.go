@@ -1,7 +1,6 @@
 package migrate
 
 import (
-	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -196,35 +195,5 @@ func refusedBatches(t *testing.T, bin string) {
 	succeeds(t, bin, []string{"710 keys"}, args...)
 	if own.script("DEBUG DIGEST") != src.script("DEBUG DIGEST") {
 		t.Error("the data differ")
-	}
-}
-
-var importBuilds = flag.String("import-builds", "", "the binaries that TestImportSpeed compares, separated by commas")
-
-// TestImportSpeed imports a million small keys. Each binary sends them to a durable server of its own build.
-func TestImportSpeed(t *testing.T) {
-	if *importBuilds == "" {
-		t.Skip("it measures: make bench-import")
-	}
-	const rounds = 5
-	dir := t.TempDir()
-	startRedis(t, "--dir", dir).script("DEBUG POPULATE 1000000 key 16;SAVE;FLUSHDB")
-	builds, times := strings.Split(strings.Trim(*importBuilds, ","), ","), map[string][]time.Duration{}
-	for _, bin := range slices.Repeat(builds, rounds) {
-		p, err := proctest.Run(bin, "--dir", t.TempDir())
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := p.Ready(time.Minute); err != nil {
-			t.Fatal(err)
-		}
-		start := time.Now()
-		succeeds(t, bin, []string{"1000000 keys"}, "import", "--to", p.Addr, filepath.Join(dir, "dump.rdb"))
-		times[bin] = append(times[bin], time.Since(start).Round(time.Millisecond))
-		p.Kill()
-	}
-	for _, bin := range builds {
-		slices.Sort(times[bin])
-		t.Logf("%s: median %v of %v", bin, times[bin][rounds/2], times[bin])
 	}
 }

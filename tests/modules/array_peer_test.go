@@ -6,7 +6,6 @@ import (
 	"math"
 	"math/rand/v2"
 	"os"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -137,31 +136,4 @@ func arrayFiles(t *testing.T, theirs, ours conn, dir string) {
 	}
 	tool(t, bin, append(export, "redis")...)
 	dial(t, redistest.Redis88.Start(t, "--dir", back)).sameArray(theirs, "a")
-}
-
-// TestArrayCost prints the server's CPU time per call, as medians of alternating rounds, and the memory of an array.
-func TestArrayCost(t *testing.T) {
-	if *binary == "" {
-		t.Skip("measures: make bench-arrays")
-	}
-	const rounds, calls = 5, 16_000
-	both := [2]conn{dial(t, redistest.Redis88.Start(t)), dial(t, proctest.Start(t, *binary))}
-	for _, c := range both {
-		c.do("ARSET full 0", items(1e6, rounds*calls)...)
-	}
-	t.Logf("80,000 integers: evald %s bytes, Redis %s", both[1].do("MEMORY USAGE full"), both[0].do("MEMORY USAGE full"))
-	for _, line := range []string{"ARGET full #", "ARSET dense # value:#", "ARSET sparse #0000 value:#", "ARINSERT log value:#",
-		"ARRING ring 1000 value:#", "ARGETRANGE full 500 519", "AROP full 500 519 SUM", "ARGREP full 500 519 MATCH 77"} {
-		if !measured(line) {
-			continue
-		}
-		var micros [2][]float64
-		for i := range 2 * rounds {
-			micros[i%2] = append(micros[i%2], both[i%2].cpuPerCall(line, i/2*calls, calls))
-		}
-		slices.Sort(micros[0])
-		slices.Sort(micros[1])
-		a, b := micros[1][rounds/2], micros[0][rounds/2]
-		t.Logf("%-32s evald %6.2f µs, Redis %6.2f µs: %.2fx", line, a, b, a/b)
-	}
 }

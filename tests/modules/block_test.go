@@ -1,9 +1,7 @@
 package modules
 
 import (
-	"flag"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
@@ -196,48 +194,4 @@ func TestBlockingGuide(t *testing.T) {
 		DELAY.PUSH q -60000 a => OK
 		DELAY.BPOP q 0 => a
 		DELAY.BPOP q 0 => b`)
-}
-
-var blockedClients = flag.Int("waiters", 0, "the `number` of blocked clients that TestCostOfBlocking measures")
-
-// TestCostOfBlocking compares the server's CPU time for a job of the guide's delay queue with ZADD and BZPOPMIN.
-// A job is a push, its delivery, and the worker's next blocking call.
-func TestCostOfBlocking(t *testing.T) {
-	if *binary == "" || *blockedClients == 0 {
-		t.Skip("measures: make bench-blocking")
-	}
-	const rounds, jobs = 5, 2000
-	c := dial(t, proctest.Start(t, *binary))
-	c.want("delay", "FUNCTION LOAD", blocks(t, "module-blocking.md")[0])
-	push, pop := [2]string{"DELAY.PUSH q 0 job", "ZADD z 0 job"}, [2]string{"DELAY.BPOP q 0", "BZPOPMIN z 0"}
-	served := make(chan conn, 2**blockedClients)
-	work := func(w conn, line string) {
-		w.send(line)
-		go func() {
-			_, _ = w.in.Peek(1) // receive reports an error
-			served <- w
-		}()
-	}
-	for i := range 2 * *blockedClients {
-		work(dial(t, c.addr), pop[i%2])
-	}
-	proctest.Await(t, "the waiters", func() bool { return int(c.info("blocked_clients")) == 2**blockedClients })
-	cpu := func() float64 { return c.info("used_cpu_sys") + c.info("used_cpu_user") }
-	var micros [2][]float64
-	for i := range 2 * rounds {
-		before := cpu()
-		for range jobs {
-			c.do(push[i%2])
-			w := <-served
-			if got := flat(w.receive()); !strings.Contains(got, "job") {
-				t.Fatalf("%s = %s, want a job", pop[i%2], got)
-			}
-			work(w, pop[i%2])
-		}
-		micros[i%2] = append(micros[i%2], (cpu()-before)*1e6/jobs)
-	}
-	slices.Sort(micros[0])
-	slices.Sort(micros[1])
-	a, b := micros[0][rounds/2], micros[1][rounds/2]
-	t.Logf("%d waiters: module %.1f µs per job, BZPOPMIN %.1f µs: %.2fx", *blockedClients, a, b, a/b)
 }

@@ -4,27 +4,16 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"reflect"
-	"regexp"
 	"slices"
-	"strconv"
-	"strings"
 	"testing"
 
-	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/engine/rdb"
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
 )
 
-var (
-	module = flag.String("module", "", "the `path` of redisbloom.so")
-	binary = flag.String("binary", "", "the evald `binary` to measure")
-	only   = flag.String("commands", "", "a `regexp` that selects the commands to measure")
-)
-
-func measured(line string) bool { return regexp.MustCompile(*only).MatchString(line) }
+var module = flag.String("module", "", "the `path` of redisbloom.so")
 
 func redisBloom(t *testing.T, args ...string) conn {
 	if *module == "" {
@@ -103,94 +92,4 @@ func TestRedisBloomFiles(t *testing.T) {
 	tool(t, bin, "export", "--addr", ours.addr, "--rdb", back+"/dump.rdb")
 	redisBloom(t, "--dir", back).agrees(theirs)
 	tool(t, bin, "migrate", "--from", theirs.addr, "--to", serve(t).addr)
-}
-
-// TestCost prints the server's CPU time per call, as medians of alternating rounds, and the memory of each key.
-func TestCost(t *testing.T) {
-	if *binary == "" {
-		t.Skip("measures: make bench-modules")
-	}
-	const rounds = 5
-	both := [2]conn{dial(t, proctest.Start(t, *binary)), redisBloom(t)}
-	for _, c := range both {
-		c.play(`BF.RESERVE bf 0.01 1000000 => OK
-			CF.RESERVE cf 1000000 => OK
-			CMS.INITBYDIM cms 20000 5 => OK
-			TOPK.RESERVE top 50 2000 5 0.9 => OK
-			CMS.INITBYDIM sum 20000 5 => OK
-			TDIGEST.CREATE td => OK`)
-	}
-	for _, w := range []struct {
-		line  string
-		calls int
-	}{{"BF.ADD bf #", 128_000}, {"BF.EXISTS bf #", 128_000}, {"BF.EXISTS bf absent#", 128_000}, {"CF.ADD cf #", 32_000},
-		{"CMS.INCRBY cms # 1", 32_000}, {"TOPK.ADD top #", 32_000}, {"TDIGEST.ADD td #", 32_000},
-		{"TDIGEST.QUANTILE td 0.9", 32_000}, {"CMS.MERGE sum 2 cms cms", 800}} {
-		if !measured(w.line) {
-			continue
-		}
-		var micros [2][]float64
-		var memory [2]float64
-		for i := range 2 * rounds {
-			micros[i%2] = append(micros[i%2], both[i%2].cpuPerCall(w.line, i/2*w.calls, w.calls))
-		}
-		for i, c := range both {
-			slices.Sort(micros[i])
-			memory[i] = number(t, c.do("MEMORY USAGE", strings.Fields(w.line)[1]))
-		}
-		a, b := micros[0][rounds/2], micros[1][rounds/2]
-		t.Logf("%-24s evald %6.2f µs, RedisBloom %5.2f µs: %5.2fx; memory %.2fx", w.line, a, b, a/b, memory[0]/memory[1])
-	}
-}
-
-// TestCostOfExamples compares the example leaderboard with a sorted set in Redis, on 100,000 members.
-func TestCostOfExamples(t *testing.T) {
-	if *binary == "" {
-		t.Skip("measures: make bench-modules")
-	}
-	const rounds, calls = 5, 100_000
-	both := [2]conn{dial(t, proctest.Start(t, *binary)), redisBloom(t)}
-	source, err := os.ReadFile("../../examples/modules/multiboard.lua")
-	check(t, err)
-	both[0].want("multiboard", "FUNCTION LOAD", string(source))
-	var micros [2][]float64
-	for i := range 2 * rounds {
-		score := strconv.Itoa(i/2*7%5) + "e-3"
-		line := [2]string{"MB.ADD board member:# #" + score + " 1", "ZADD board #" + score + " member:#"}[i%2]
-		micros[i%2] = append(micros[i%2], both[i%2].cpuPerCall(line, 0, calls))
-	}
-	slices.Sort(micros[0])
-	slices.Sort(micros[1])
-	a, b := micros[0][rounds/2], micros[1][rounds/2]
-	t.Logf("MB.ADD: evald %.2f µs, ZADD in Redis %.2f µs: %.2fx", a, b, a/b)
-}
-
-// cpuPerCall returns µs with 50 clients and pipelines of 16. # becomes the numbers from first on.
-func (c conn) cpuPerCall(line string, first, calls int) float64 {
-	const pipeline = 16
-	var clients [50]conn
-	for i := range clients {
-		clients[i] = dial(c.t, c.addr)
-		defer clients[i].net.Close()
-	}
-	cpu := func() float64 { return c.info("used_cpu_sys") + c.info("used_cpu_user") }
-	before := cpu()
-	for n := first; n < first+calls; {
-		var batches [len(clients)][]byte
-		for i := range len(clients) * pipeline {
-			words := strings.Fields(strings.ReplaceAll(line, "#", strconv.Itoa(n)))
-			batches[i/pipeline] = respclient.AppendCommand(batches[i/pipeline], words...)
-			n++
-		}
-		for i, client := range clients {
-			_, err := client.net.Write(batches[i])
-			check(c.t, err)
-		}
-		for i := range len(clients) * pipeline {
-			if v := clients[i/pipeline].receive(); v.Kind == '-' {
-				c.t.Fatal(v.Text)
-			}
-		}
-	}
-	return (cpu() - before) * 1e6 / float64(calls)
 }

@@ -9,7 +9,6 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -321,64 +320,6 @@ func TestRoaringMigration(t *testing.T) {
 	target := serve(t)
 	tool(t, bin, "migrate", "--from", theirs.addr, "--to", target.addr)
 	target.play("R.BITCOUNT full => 4294967296\nR.GETINTARRAY few => [1 70000]\nTYPE empty => reroaring")
-}
-
-// TestRoaringCost prints the CPU time per call, as medians of alternating rounds, and the memory of a million integers.
-func TestRoaringCost(t *testing.T) {
-	if *binary == "" {
-		t.Skip("measures: make roaring")
-	}
-	const rounds = 5
-	for _, policy := range []string{"no", "everysec"} {
-		both := [2]conn{dial(t, proctest.Start(t, *binary)), redisRoaring(t)}
-		if policy != "no" {
-			addr := proctest.Start(t, *binary, "--in-memory=false", "--appendfsync", policy)
-			both = [2]conn{dial(t, addr), redisRoaring(t, "--dir", t.TempDir(), "--appendonly", "yes", "--appendfsync", policy)}
-		}
-		for _, shape := range []struct {
-			name, factor string
-			span         int
-		}{{"dense", "", 4e6}, {"sparse", "000", 4e8}} {
-			var memory [2]float64
-			for i, c := range both {
-				c.do("FLUSHALL")
-				before, rng := c.info("used_memory"), rand.New(rand.NewPCG(1, 2))
-				for batch := range 200 {
-					list := make([]string, 10_000)
-					for j := range list {
-						list[j] = strconv.Itoa(rng.IntN(shape.span))
-					}
-					c.want("OK", "R.APPENDINTARRAY "+bitmapKeys[batch%2], list...)
-				}
-				memory[i] = c.info("used_memory") - before
-			}
-			t.Logf("appendonly %s, %s: memory %.2fx", policy, shape.name, memory[0]/memory[1])
-			for _, line := range []string{"R.BITOP AND c a b", "R.BITOP OR c a b", "R.GETBIT a 1#" + shape.factor,
-				"R.SETBIT a 1#" + shape.factor + " 1"} {
-				var micros [2][]float64
-				for i := range 2 * rounds {
-					micros[i%2] = append(micros[i%2], both[i%2].cpuOf(line, i/2))
-				}
-				slices.Sort(micros[0])
-				slices.Sort(micros[1])
-				t.Logf("  %-22s %8.1f us, C %8.1f us: %.1fx", line, micros[0][rounds/2], micros[1][rounds/2], micros[0][rounds/2]/micros[1][rounds/2])
-			}
-		}
-	}
-}
-
-// cpuOf measures one round of a command: pipelined if it has a number, and otherwise alone.
-func (c conn) cpuOf(line string, round int) float64 {
-	const pipelined, single = 16_000, 10
-	if strings.Contains(line, "#") {
-		return c.cpuPerCall(line, round*pipelined, pipelined)
-	}
-	before := c.info("used_cpu_sys") + c.info("used_cpu_user")
-	for range single {
-		c.do("DEL c")
-		c.do(line)
-	}
-	return (c.info("used_cpu_sys") + c.info("used_cpu_user") - before) * 1e6 / single
 }
 
 func TestBitPositionsAndMerge(t *testing.T) {

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
 )
@@ -125,60 +124,4 @@ func TestRedisTimeSeriesFiles(t *testing.T) {
 	tool(t, bin, "export", "--addr", ours.addr, "--rdb", back+"/dump.rdb")
 	redisTimeSeries(t, "--dir", back).sameSeries(theirs)
 	tool(t, bin, "migrate", "--from", theirs.addr, "--to", serve74(t).addr)
-}
-
-// TestSeriesCost prints the server's CPU time per call, as medians of alternating rounds, and the memory of series.
-func TestSeriesCost(t *testing.T) {
-	if *binary == "" {
-		t.Skip("measures: make bench-timeseries")
-	}
-	const rounds = 5
-	both := [2]conn{redisTimeSeries(t), dial(t, proctest.Start(t, *binary))}
-	for key, value := range map[string]string{"flat": "1", "counter": "i",
-		"gauge": "math.floor(200 + 50 * math.sin(i / 99) + i * i % 7) / 10"} {
-		var memory [2]float64
-		for i, c := range both {
-			c.want("nil", "EVAL", "for i = 1, 100000 do redis.call('TS.ADD', KEYS[1], i * 1000, "+value+") end", "1", key)
-			memory[i] = number(t, c.do("MEMORY USAGE", key))
-		}
-		t.Logf("100,000 samples of a %-8s evald %7.0f bytes, RedisTimeSeries %7.0f: %.2fx", key, memory[1], memory[0], memory[1]/memory[0])
-	}
-	for _, w := range []struct {
-		line  string
-		calls int
-	}{{"TS.ADD add # 21.5", 128_000}, {"TS.RANGE gauge 1000 10000000 AGGREGATION avg 10000000", 800},
-		{"TS.RANGE gauge 1000 10000000 AGGREGATION avg 100000", 800}} {
-		if !measured(w.line) {
-			continue
-		}
-		var micros [2][]float64
-		for i := range 2 * rounds {
-			micros[i%2] = append(micros[i%2], both[i%2].cpuInOrder(w.line, i/2*w.calls, w.calls))
-		}
-		slices.Sort(micros[0])
-		slices.Sort(micros[1])
-		a, b := micros[1][rounds/2], micros[0][rounds/2]
-		t.Logf("%-54s evald %6.2f µs, RedisTimeSeries %6.2f µs: %.2fx", w.line, a, b, a/b)
-	}
-}
-
-// cpuInOrder is cpuPerCall with one client and pipelines of 400, so that samples arrive in order.
-func (c conn) cpuInOrder(line string, first, calls int) float64 {
-	const pipeline = 400
-	cpu := func() float64 { return c.info("used_cpu_sys") + c.info("used_cpu_user") }
-	before := cpu()
-	for n := first; n < first+calls; n += pipeline {
-		var batch []byte
-		for _, item := range items(n, pipeline) {
-			batch = respclient.AppendCommand(batch, strings.Fields(strings.Replace(line, "#", item, 1))...)
-		}
-		_, err := c.net.Write(batch)
-		check(c.t, err)
-		for range pipeline {
-			if v := c.receive(); v.Kind == '-' {
-				c.t.Fatal(v.Text)
-			}
-		}
-	}
-	return (cpu() - before) * 1e6 / float64(calls)
 }

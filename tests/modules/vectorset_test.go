@@ -10,7 +10,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
@@ -203,60 +202,6 @@ func (c conn) recall(dimensions int) (share float64) {
 		}
 	}
 	return share
-}
-
-// TestVectorSetCost prints the CPU time of all threads per call. That of VADD includes building the graph in the background.
-func TestVectorSetCost(t *testing.T) {
-	if *binary == "" {
-		t.Skip("measures: make bench-vector-sets")
-	}
-	const size, dimensions, rounds, queries = 100_000, 128, 5, 1000
-	cpu := func(c conn) float64 { return c.info("used_cpu_sys") + c.info("used_cpu_user") }
-	both := []conn{dial(t, proctest.Start(t, *binary)), dial(t, redistest.Redis88.Start(t))}
-	var adds, searches [2][]float64
-	for round := range rounds {
-		for i, c := range both {
-			before := cpu(c)
-			c.addVectors(round*size/rounds, (round+1)*size/rounds, dimensions)
-			c.do("VSIM large ELE 0")
-			for last := before; cpu(c) > last+0.03; <-time.After(200 * time.Millisecond) {
-				last = cpu(c)
-			}
-			adds[i] = append(adds[i], (cpu(c)-before)*1e6*rounds/size)
-		}
-	}
-	for range rounds {
-		for i, c := range both {
-			before := cpu(c)
-			for q := range queries {
-				c.do("VSIM large FP32", clusteredVector(1e9+q, dimensions))
-			}
-			searches[i] = append(searches[i], (cpu(c)-before)*1e6/queries)
-		}
-	}
-	for _, c := range both {
-		c.fillWith(`call('VSETATTR', 'large', i, '{"year":' .. i * 7919 % 101 .. ',"name":"some text"}')`, size-1)
-	}
-	for _, line := range []string{"DUMP large", "VSIM large ELE 5 FILTER .year==7"} {
-		var micros [2][]float64
-		for i := range 2 * rounds {
-			c, calls := both[i%2], map[bool]int{true: 1, false: 100}[line[0] == 'D']
-			before := cpu(c)
-			for n := range calls {
-				c.do(strings.Replace(line, "5", strconv.Itoa(n), 1))
-			}
-			micros[i%2] = append(micros[i%2], (cpu(c)-before)*1e6/float64(calls))
-		}
-		slices.Sort(micros[0])
-		slices.Sort(micros[1])
-		t.Logf("%s: evald %.0f us, Redis %.0f us", line, micros[0][rounds/2], micros[1][rounds/2])
-	}
-	for i, name := range []string{"evald", "Redis"} {
-		slices.Sort(adds[i])
-		slices.Sort(searches[i])
-		t.Logf("%s: VADD %.0f us, VSIM %.0f us, recall %.3f, %.0f MB", name, adds[i][rounds/2], searches[i][rounds/2],
-			both[i].recall(dimensions), both[i].info("used_memory")/1e6)
-	}
 }
 
 // Earlier releases let a library use the name.

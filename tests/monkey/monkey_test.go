@@ -18,7 +18,6 @@ import (
 var (
 	minutes = flag.Float64("minutes", 0.17, "how long the monkeys play")
 	seed    = flag.Uint64("seed", 1, "where the dice begin; 0 is a new seed")
-	evald   = flag.String("evald", "", "the executable; empty: it is built")
 	race    = flag.Bool("race", false, "build the server with the race detector")
 	avoid   = flag.String("avoid", "", "never send commands that match this regular expression: goes past a defect that is known")
 )
@@ -29,7 +28,7 @@ func TestMonkey(t *testing.T) {
 	}
 	t.Setenv("GOTRACEBACK", "crash") // a server that hangs shows the stack of every thread
 	limit := time.Second
-	bin := *evald
+	bin := *proctest.Binary
 	switch {
 	case bin == "" && *race:
 		bin, limit = filepath.Join(t.TempDir(), "evald"), 10*time.Second

@@ -25,7 +25,7 @@ func durable() map[string]func(port, dir string) *exec.Cmd {
 		}
 	}
 	list["evald"] = func(port, dir string) *exec.Cmd {
-		return proctest.Command(*binary, "serve", "--addr", "127.0.0.1:"+port, "--dir", dir)
+		return proctest.Command(*proctest.Binary, "serve", "--addr", "127.0.0.1:"+port, "--dir", dir)
 	}
 	return list
 }

@@ -32,7 +32,6 @@ type server struct {
 }
 
 var (
-	binary   = flag.String("binary", "", "evald to run; default: it is built")
 	more     = flag.String("servers", "", "further servers to test: name=host:port,...")
 	realtime = flag.Bool("realtime", false, "run the models on servers whose clock cannot be moved, too")
 	steps    = flag.Int("steps", 2000, "how many calls the model of each area makes")
@@ -79,18 +78,18 @@ func startServers() (stop func(), err error) {
 			return stop, err
 		}
 	}
-	if *binary == "" {
+	if *proctest.Binary == "" {
 		dir, err := os.MkdirTemp("", "patterns-build")
 		if err != nil {
 			return stop, err
 		}
 		stops = append(stops, func() { os.RemoveAll(dir) })
-		*binary = filepath.Join(dir, "evald")
-		if out, err := exec.Command("go", "build", "-pgo=off", "-o", *binary, "../..").CombinedOutput(); err != nil {
+		*proctest.Binary = filepath.Join(dir, "evald")
+		if out, err := exec.Command("go", "build", "-pgo=off", "-o", *proctest.Binary, "../..").CombinedOutput(); err != nil {
 			return stop, fmt.Errorf("build evald: %w: %s", err, out)
 		}
 	}
-	if err = start("evald", *binary, evaldArgs); err != nil {
+	if err = start("evald", *proctest.Binary, evaldArgs); err != nil {
 		return stop, err
 	}
 	for pair := range strings.SplitSeq(*more, ",") {

@@ -25,9 +25,8 @@ import (
 )
 
 var (
-	long   = flag.Bool("long", false, "run every test against every peer, with more rounds")
-	seed   = flag.Uint64("seed", 1, "of the first round")
-	binary = flag.String("binary", "", "evald to run; default: it is built")
+	long = flag.Bool("long", false, "run every test against every peer, with more rounds")
+	seed = flag.Uint64("seed", 1, "of the first round")
 
 	buildDir string
 	built    sync.Once
@@ -40,13 +39,9 @@ func TestMain(m *testing.M) {
 }
 
 func evald(t *testing.T) string {
-	built.Do(func() {
-		if *binary == "" {
-			*binary = filepath.Join(buildDir, "evald")
-			check(t, os.Rename(proctest.Build(t), *binary))
-		}
-	})
-	return *binary
+	path := filepath.Join(buildDir, "evald")
+	built.Do(func() { check(t, os.Rename(proctest.Build(t), path)) })
+	return path
 }
 
 func check(t *testing.T, err error) {

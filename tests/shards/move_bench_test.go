@@ -1,7 +1,6 @@
 package shards
 
 import (
-	"flag"
 	"fmt"
 	"os/exec"
 	"slices"
@@ -13,25 +12,17 @@ import (
 	"time"
 
 	"github.com/evald/evald/engine"
+	"github.com/evald/evald/internal/testutil/measure"
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
 )
 
-var benchShards = flag.String("bench-shards", "", "measure moves and throughput with this `binary`")
-
-func quantile(list []float64, q float64) float64 {
-	slices.Sort(list)
-	return list[int(q*float64(len(list)-1)+0.5)]
-}
-
 // Subtests stop their servers, so that they do not disturb each other.
 func TestMeasureShards(t *testing.T) {
-	if *benchShards == "" {
-		t.Skip("a measurement: make bench-shards")
-	}
+	measure.Only(t, "shards")
 	t.Run("move", measureMove)
-	t.Run("freeze", func(t *testing.T) { measureFreeze(startMovePair(t, *benchShards, 1)) })
-	t.Run("freeze with Raft", func(t *testing.T) { measureFreeze(startMovePair(t, *benchShards, 3)) })
+	t.Run("freeze", func(t *testing.T) { measureFreeze(startMovePair(t, measure.Evald(t), 1)) })
+	t.Run("freeze with Raft", func(t *testing.T) { measureFreeze(startMovePair(t, measure.Evald(t), 3)) })
 	t.Run("throughput", measureThroughput)
 }
 
@@ -57,8 +48,8 @@ func (p movePair) fill(addr string, n int, first, last uint16) {
 
 // measureMove moves 512 slots with half of the keys there and back, including the purge. evald syncs every commit; Redis has no persistence.
 func measureMove(t *testing.T) {
-	const keys, rounds = 100_000, 3
-	p := startMovePair(t, *benchShards, 1)
+	keys := measure.Scaled(100_000)
+	p := startMovePair(t, measure.Evald(t), 1)
 	var addrs, ids [2]string
 	redis := func(i int, line string) string {
 		text, err := proctest.Do(addrs[i], strings.Fields(line)...)
@@ -80,8 +71,8 @@ func measureMove(t *testing.T) {
 	}
 	p.fill(addrs[0], keys, 0, 1023)
 	p.fill(p.Addr(0, 0), keys, 0, 1023)
-	var ours, theirs []float64
-	for round := range rounds {
+	var ours, theirs measure.Sample
+	for round := range measure.Rounds(3) {
 		from, start := round%2, time.Now()
 		n := float64(p.move(from, "0 511", "success")["keys_total"].Integer())
 		ours, start = append(ours, n/time.Since(start).Seconds()), time.Now()
@@ -93,14 +84,13 @@ func measureMove(t *testing.T) {
 		}
 		p.want(0, "DBSIZE", "^"+redis(0, "DBSIZE")+"$")
 	}
-	a, b := quantile(ours, 0.5), quantile(theirs, 0.5)
-	t.Logf("keys/s: evald %.0f, redis-cli --cluster reshard %.0f: %.2fx (target 1x)", a, b, a/b)
+	measure.NewTable("move", []string{"evald", "Redis"}, measure.Higher("keys/s")).Row([]measure.Result{{ours}, {theirs}}, "512 slots")
 }
 
 // measureFreeze moves 256 slots 100 times while four clients write to one of them.
 func measureFreeze(p movePair) {
 	p.awaitPreferredLeader()
-	p.fill(p.LeaderAddr(p.t, 0), 50_000, 0, 8191)
+	p.fill(p.LeaderAddr(p.t, 0), measure.Scaled(50_000), 0, 8191)
 	var stop, killing atomic.Bool
 	var slowest atomic.Int64
 	var writers sync.WaitGroup
@@ -119,31 +109,31 @@ func measureFreeze(p movePair) {
 			}
 		})
 	}
-	var frozen, waited []float64
-	for round := range 100 {
+	var frozen, waited measure.Sample
+	for round := range measure.Rounds(100) {
 		frozen = append(frozen, float64(p.move(round%2, "3200 3455", "success")["freeze_us"].Integer())/1e3)
 		waited = append(waited, float64(slowest.Swap(0))/1e6)
 	}
-	p.t.Logf("ms: freeze p50 %.1f, p99 %.1f (target 100); slowest call of a move, with its redirect, p50 %.1f, p99 %.1f",
-		quantile(frozen, 0.5), quantile(frozen, 0.99), quantile(waited, 0.5), quantile(waited, 0.99))
+	measure.Header("nodes per shard | freeze p50 ms | p99 ms | slowest call of a move with its redirect, p50 ms | p99 ms")
+	measure.Row(len(p.Addrs), frozen.Median(), frozen.Quantile(0.99), waited.Median(), waited.Quantile(0.99))
 }
 
 // measureThroughput runs in memory with deep pipelines, where routing weighs most.
 func measureThroughput(t *testing.T) {
-	p := startMovePair(t, *benchShards, 1, "--in-memory")
-	plain := []string{proctest.Start(t, *benchShards), proctest.Start(t, *benchShards)}
+	p := startMovePair(t, measure.Evald(t), 1, "--in-memory")
+	pairs := [][]string{{p.Addr(0, 0), p.Addr(1, 0)}, {proctest.Start(t, measure.Evald(t)), proctest.Start(t, measure.Evald(t))}}
+	table := measure.NewTable("command", []string{"two shards", "two servers"}, measure.Higher("req/s").Paired())
 	for _, line := range []string{"SET # value", "GET #", "EVAL return(redis.call('GET',KEYS[1])) 1 #"} {
-		var ratios []float64
-		for range 7 {
-			ratios = append(ratios, p.rate(line, p.Addr(0, 0), p.Addr(1, 0))/p.rate(line, plain...))
-		}
-		t.Logf("%.4s: two shards reach %.2fx of two servers (target 0.9x)", line, quantile(ratios, 0.5))
+		table.Row(measure.Alternate(measure.Rounds(7), pairs, func(addrs []string, _ int) []float64 {
+			return []float64{p.rate(line, addrs...)}
+		}), strings.Fields(line)[0])
 	}
 }
 
 // rate returns the calls per second of eight clients per server, with pipelines of 16.
 func (p movePair) rate(line string, addrs ...string) float64 {
-	const pipeline, duration = 16, 400 * time.Millisecond
+	const pipeline = 16
+	duration := measure.Time(400 * time.Millisecond)
 	var calls atomic.Int64
 	var clients sync.WaitGroup
 	start := time.Now()

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/evald/evald/command"
-	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/testutil/measure"
 	"github.com/evald/evald/internal/testutil/redistest"
 	"github.com/evald/evald/server"
 )
@@ -140,8 +140,8 @@ func TestEveryDataCommandHasACase(t *testing.T) {
 // A case whose command finds nothing, or changes nothing, would measure the wrong thing.
 func TestCasesDoWork(t *testing.T) {
 	rows, _ := parseCases(t, casesText)
-	s := connect(t, "evald", proctest.Start(t, proctest.Build(t)))
-	changes := func() float64 { return s.info("persistence")["rdb_changes_since_last_save"] }
+	s := connect(measure.Config{}.Start(t, "evald"))
+	changes := func() float64 { return s.Section("persistence").Float("rdb_changes_since_last_save") }
 	for _, r := range rows {
 		if r.size.name == "medium" || r.size.name == "large" {
 			continue
@@ -173,7 +173,7 @@ func TestPeersRunOrLackEachCase(t *testing.T) {
 	rows, _ := parseCases(t, casesText)
 	for _, peer := range redistest.Peers {
 		t.Run(peer.Name, func(t *testing.T) {
-			s := connect(t, peer.Name, peer.Start(t))
+			s := connect(measure.Connect(t, measure.Program{Name: peer.Name}, peer.Start(t)))
 			ran, lacked := 0, 0
 			for _, r := range rows {
 				if r.size.name == "medium" || r.size.name == "large" {

@@ -8,34 +8,26 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/tidwall/resp"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/testutil/measure"
 	"github.com/evald/evald/internal/testutil/proctest"
-	"github.com/evald/evald/internal/testutil/redistest"
 )
 
 type subject struct {
-	t       *testing.T
-	name    string
-	c       *respclient.Client
+	*measure.Server
+	c       *respclient.Client // for pipelines
 	durable bool
-	evald   bool
 	// flushCost is the CPU time of a flush of one key. A server that runs for long does not pay it for each row.
 	flushCost time.Duration
 }
 
-func connect(t *testing.T, name, addr string) *subject {
-	c, err := respclient.Dial(t.Context(), addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { c.Close() })
-	s := &subject{t: t, name: name, c: c}
+func connect(server *measure.Server) *subject {
+	s := &subject{Server: server, c: respclient.New(proctest.Dial(server.TB, server.Addr).Conn)}
 	for _, source := range scripts {
 		s.do("SCRIPT", "LOAD", source)
 	}
@@ -43,20 +35,16 @@ func connect(t *testing.T, name, addr string) *subject {
 	return s
 }
 
-// startAll starts evald and then the peers that -peers names.
-func startAll(t *testing.T, durable bool) []*subject {
-	all := []*subject{startEvald(t, "evald", *binary, durable, *profile)}
-	for name := range strings.SplitSeq(*peers, ",") {
-		switch i := slices.IndexFunc(redistest.Peers, func(p redistest.Peer) bool { return p.Name == name }); {
-		case i >= 0:
-			aof := map[bool]string{false: "no", true: "yes"}[durable]
-			all = append(all, connect(t, name, redistest.Peers[i].Start(t, "--appendonly", aof, "--appendfsync", "everysec")))
-		case strings.Contains(name, "/"):
-			all = append(all, startEvald(t, "other", name, durable, ""))
-		case name != "none":
-			t.Fatalf("unknown peer %q: want redis70, redis88, valkey91, the path of another evald, or none", name)
+// startAll starts evald and then the peers.
+func startAll(t *testing.T, durable bool, peers ...string) (all []*subject) {
+	for i, program := range measure.Programs(peers...) {
+		c := measure.Config{Fsync: map[bool]string{true: "everysec"}[durable]}
+		if i == 0 && *profile != "" {
+			c.Evald = []string{"--cpuprofile", *profile}
 		}
+		all = append(all, connect(c.Start(t, program)))
 	}
+	t.Cleanup(all[0].Stop)
 	for _, s := range all {
 		s.durable = durable
 		var costs []time.Duration
@@ -69,48 +57,18 @@ func startAll(t *testing.T, durable bool) []*subject {
 	return all
 }
 
-func startEvald(t *testing.T, name, bin string, durable bool, profile string) *subject {
-	args := []string{"--in-memory"}
-	if durable {
-		args = []string{"--dir", t.TempDir(), "--appendfsync", "everysec"}
-	}
-	if profile != "" {
-		args = append(args, "--cpuprofile", profile)
-	}
-	p, err := proctest.Run(bin, args...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { p.Signal(syscall.SIGTERM); <-p.Done })
-	if err := p.Ready(30 * time.Second); err != nil {
-		t.Fatal(err)
-	}
-	s := connect(t, name, p.Addr)
-	s.evald = true
-	return s
-}
-
 func (s *subject) do(words ...string) resp.Value {
 	v, err := s.c.Do(words...)
 	if err != nil {
-		s.t.Fatalf("%s: %.60q: %v", s.name, words[:min(len(words), 8)], err)
+		s.TB.Fatalf("%s: %.60q: %v", s.Name, words[:min(len(words), 8)], err)
 	}
 	return v
 }
 
-func (s *subject) info(section string) map[string]float64 {
-	fields := map[string]float64{}
-	for line := range strings.Lines(s.do("INFO", section).String()) {
-		name, value, _ := strings.Cut(strings.TrimSpace(line), ":")
-		fields[name], _ = strconv.ParseFloat(value, 64)
-	}
-	return fields
-}
-
 // cpu returns the time that all threads have used, and the child processes that have ended.
 func (s *subject) cpu() time.Duration {
-	f := s.info("cpu")
-	return time.Duration(1e9 * (f["used_cpu_sys"] + f["used_cpu_user"] + f["used_cpu_sys_children"] + f["used_cpu_user_children"]))
+	f := s.Section("cpu").Float
+	return time.Duration(1e9 * (f("used_cpu_sys") + f("used_cpu_user") + f("used_cpu_sys_children") + f("used_cpu_user_children")))
 }
 
 // flush completes the work that writes have left behind, and returns the CPU time used so far. evald moves all rows to
@@ -119,7 +77,7 @@ func (s *subject) flush() time.Duration {
 	if !s.durable {
 		return s.cpu()
 	}
-	if s.evald {
+	if s.Evald {
 		s.do("INCR", "flushes")
 		s.do("SAVE")
 	} else {
@@ -131,7 +89,7 @@ func (s *subject) flush() time.Duration {
 	defer poll.Stop()
 	for last := s.cpu(); ; {
 		<-poll.C
-		rewriting := !s.evald && s.info("persistence")["aof_rewrite_in_progress"] != 0
+		rewriting := !s.Evald && s.Section("persistence").Float("aof_rewrite_in_progress") != 0
 		now := s.cpu()
 		if !rewriting && now-last < 500*time.Microsecond { // no compaction is running
 			return now
@@ -143,11 +101,11 @@ func (s *subject) flush() time.Duration {
 // receive sends what is queued and reads n replies. It returns the first error reply.
 func (s *subject) receive(n int) (refused error) {
 	if err := s.c.Flush(); err != nil {
-		s.t.Fatalf("%s: %v", s.name, err)
+		s.TB.Fatalf("%s: %v", s.Name, err)
 	}
 	for range n {
 		if err := s.c.Discard(); err != nil && !errors.As(err, new(respclient.Error)) {
-			s.t.Fatalf("%s: %v", s.name, err)
+			s.TB.Fatalf("%s: %v", s.Name, err)
 		} else if refused == nil {
 			refused = err
 		}
@@ -168,8 +126,8 @@ func (s *subject) prepare(r row) *generator {
 	}
 	// A server that does not know an option of XADD reads it as the ID.
 	unsupported := []string{"unknown command", "syntax error", "Invalid stream ID"}
-	if s.name == "evald" || !slices.ContainsFunc(unsupported, func(text string) bool { return strings.Contains(err.Error(), text) }) {
-		s.t.Fatalf("%s: %s, %s: %v", s.name, r.name, r.size.name, err)
+	if s.Name == "evald" || !slices.ContainsFunc(unsupported, func(text string) bool { return strings.Contains(err.Error(), text) }) {
+		s.TB.Fatalf("%s: %s, %s: %v", s.Name, r.name, r.size.name, err)
 	}
 	return nil
 }

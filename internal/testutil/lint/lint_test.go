@@ -194,6 +194,8 @@ func rooms() []room {
 		{"internal/base/version", nil},
 		{"internal/testutil/crashfs", []string{"github.com/cockroachdb/pebble/v2/vfs"}},
 		{"internal/testutil/netlab", []string{"golang.org/x/net/dns/dnsmessage", "golang.org/x/sys/unix"}},
+		{"internal/testutil/measure", []string{"internal/testutil/proctest", "internal/testutil/redistest", "internal/wire/reply",
+			"golang.org/x/sys/unix"}},
 		{"internal/testutil/redistest", []string{"client/respclient", "internal/testutil/proctest"}},
 		{"internal/testutil/exampletest", []string{"client/...", "internal/testutil/redistest", "github.com/redis/go-redis/v9/..."}},
 		{"internal", []string{"client/...", "command", "engine/...", "internal/...", "persistence", "scripting/...", "scripts",

@@ -2,6 +2,7 @@
 package proctest
 
 import (
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -12,18 +13,23 @@ import (
 	"time"
 )
 
+// Binary is the flag -binary, which replaces the build of the working tree in every test. Most tests call Build instead of reading it.
+var Binary = flag.String("binary", "", "the absolute `path` of the evald to run; default: the working tree is built")
+
 // Build copies the evald executable into the test's own folder and returns its path.
 // The build does without default.pgo, which changes no behaviour but would compile everything a second time.
 func Build(tb testing.TB) string {
 	tb.Helper()
-	dependOnSources(tb)
-	bin := filepath.Join(tb.TempDir(), "evald")
-	cached, err := cachedExecutable()
-	if err != nil {
-		tb.Fatal(err)
+	bin, source := filepath.Join(tb.TempDir(), "evald"), *Binary
+	if source == "" {
+		dependOnSources(tb)
+		var err error
+		if source, err = cachedExecutable(); err != nil {
+			tb.Fatal(err)
+		}
 	}
 	// If this process wrote the copy, a concurrent fork could inherit the descriptor, and exec would fail with ETXTBSY.
-	if out, err := exec.Command("cp", cached, bin).CombinedOutput(); err != nil {
+	if out, err := exec.Command("cp", source, bin).CombinedOutput(); err != nil {
 		tb.Fatalf("copy the executable: %v\n%s", err, out)
 	}
 	return bin

@@ -1,4 +1,4 @@
-package beside
+package benchmarks
 
 import (
 	"bytes"
@@ -12,29 +12,25 @@ import (
 	"time"
 )
 
-// document puts the measurement into the docs: the table in bench.md, and the picture beside it.
+// document puts the measurement into the docs: the rows of the table in bench.md, and the picture beside it.
 func document(t *testing.T, dir string, rows []string, bars []bar) {
 	page := filepath.Join(dir, "bench.md")
 	text, err := os.ReadFile(page)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	before, rest, found := strings.Cut(string(text), measured)
 	_, after, ended := strings.Cut(rest, "|\n\n")
 	if !found || !ended {
 		t.Fatalf("%s has no table after %q", page, measured)
 	}
-	text = fmt.Appendf(nil, "%s%s%d cores, %g s each.\n\n%s\n\n%s", before, measured,
-		runtime.NumCPU(), *seconds, strings.Join(rows, "\n"), after)
+	text = fmt.Appendf(nil, "%s%s%d cores, 3 s each.\n\n%s\n%s\n\n%s", before, measured, runtime.NumCPU(),
+		strings.Join(strings.Split(rest, "\n")[2:4], "\n"), strings.Join(rows, "\n"), after)
 	for name, data := range map[string][]byte{page: text, filepath.Join(dir, "beside.svg"): draw(bars)} {
-		if err := os.WriteFile(name, data, 0o644); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.WriteFile(name, data, 0o644))
 	}
 }
 
 // measured begins the line above the table.
-const measured = "Measured by `make bench-beside` on "
+const measured = "Measured by `make bench NAME=beside` on "
 
 // The picture: one bar for each server and length of script, on a logarithmic scale.
 
@@ -46,16 +42,15 @@ type bar struct {
 }
 
 // colours are those of docs/internals/figures.svg.
-var colours = map[string]string{"evald": "#1f6fb2", "redis-server": "#d0a3a0", "valkey-server": "#c9c2a0"}
-
-const (
-	left, right = 170.0, 660.0
-	shortest    = 0.1 // ms, at the left end of the scale
-	longest     = 100_000.0
-)
+var colours = map[string]string{"evald": "#1f6fb2", "Redis": "#d0a3a0", "Valkey": "#c9c2a0"}
 
 // draw returns an SVG file.
 func draw(bars []bar) []byte {
+	const (
+		left, right = 170.0, 660.0
+		shortest    = 0.1 // ms, at the left end of the scale
+		longest     = 100_000.0
+	)
 	var rows bytes.Buffer
 	y, group := 62, time.Duration(0)
 	for _, b := range bars {

@@ -1,0 +1,130 @@
+// Package benchmarks runs one benchmark by its name: make bench NAME=tls. docs/build/benchmark-tool.md describes the options.
+package benchmarks
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/evald/evald/internal/testutil/measure"
+	"github.com/evald/evald/internal/testutil/proctest"
+)
+
+// make benchmarks prints the name and the comment of each line.
+var benchmarks = map[string]func(*testing.T){
+	"archive":      in("archive", "TestMeasure"),            // lag of the archive, throughput with and without it, and speed of a restore
+	"arrays":       arrays,                                  // CPU time and memory of arrays
+	"beside":       beside,                                  // latency beside slow scripts; without options it updates docs/
+	"blocking":     blocking,                                // CPU time of a module's blocking pop with 1,000 waiters, against BZPOPMIN
+	"call-ids":     callIDs,                                 // throughput of bundled write functions with and without call ids
+	"cluster":      cluster,                                 // three nodes against one and against Redis; failovers; a stalled disk
+	"console":      in("console", "TestCost"),               // what an open page of the console costs the server; needs chromium
+	"copy":         copyAndRestore,                          // CPU time of COPY and RESTORE of a million elements
+	"disk-bytes":   in("sweep", "TestDiskBytes"),            // bytes written to disk by a script that updates a million session hashes
+	"durability":   durability,                              // writes and scripts under always, everysec and no, with 1 to 500 clients
+	"growth":       growth,                                  // CPU time of 2,000 and 20,000 libraries, scripts, users and subscriptions
+	"import":       importKeys,                              // import of a million small keys
+	"instructions": instructions,                            // instructions per request against the previous release; needs valgrind
+	"json":         documents,                               // CPU time, memory and WAL bytes of JSON documents: MODULE=libjson.so
+	"latency":      latency,                                 // tail latency, CPU time and memory at ordinary load; needs Node
+	"links":        in("chaos", "Storm|BulkLoad|LossyLink"), // 10,000 new clients; bulk loads and a snapshot on slow and lossy links
+	"live":         live,                                    // latency of live queries, and what idle ones cost other writes
+	"loops":        in("loops", "TestSpeed"),                // Lua loops, compiled and interpreted, and in luajit if it is installed
+	"lua":          lua,                                     // Lua alone against EVAL on Redis, and gopher-lua's VM
+	"memory":       memory,                                  // memory of four shapes of data, in memory and on disk
+	"modules":      sketches,                                // CPU time, memory and WAL bytes of filters and sketches: MODULE=redisbloom.so
+	"overwrites":   in("sweep", "TestOverwrites"),           // rate, disk bytes and longest wait when 2 million keys are overwritten
+	"patterns":     patterns,                                // server time per call of every function of the pattern library
+	"profile":      profile,                                 // regenerates default.pgo
+	"queries":      queries,                                 // vector and text queries: needs a python3 with numpy, hnswlib and redis-py
+	"recovery":     startup,                                 // start with 1M and 10M keys on disk, against Redis loading its RDB file
+	"replication":  replication,                             // lag, cutover pauses and CPU cost of replication from and to Redis
+	"rest":         rest,                                    // CPU time of a call over HTTP, against an empty handler plus RESP
+	"roaring":      roaring,                                 // CPU time and memory of bitmaps: MODULE=libredis-roaring.so
+	"scheduler":    scheduler,                               // GET latency under the loads that the scheduler's rules exist for
+	"search":       search,                                  // selective queries at two sizes, and writes without an index
+	"shards":       in("shards", "TestMeasureShards"),       // speed and freeze time of slot moves, and two shards against two servers
+	"sweep":        in("sweep", "TestSweep"),                // CPU time of every data command
+	"throughput":   throughput,                              // scripts, GET, SET and application mixes; the default
+	"timeseries":   timeSeries,                              // CPU time and memory of time series: MODULE=redistimeseries.so
+	"tls":          overTLS,                                 // GET and SET over TLS; needs openssl
+	"triggers":     triggers,                                // speed of triggers and timers against FCALL, and memory of timers
+	"types":        types,                                   // throughput of a read and a write of every type
+	"vector-sets":  vectorSets,                              // CPU time, recall and memory of vector sets
+	"waits":        waits,                                   // the longest wait of a lock beside bulk commands, growth, expiry and backups
+}
+
+func TestBenchmark(t *testing.T) {
+	if measure.Name() == "" {
+		t.Skip("the benchmarks: make bench")
+	}
+	run := benchmarks[measure.Name()]
+	if run == nil {
+		t.Fatalf("there is no benchmark %q: make benchmarks lists them", measure.Name())
+	}
+	cpus, _ := os.ReadFile("/proc/cpuinfo")
+	load, _ := os.ReadFile("/proc/loadavg")
+	fmt.Printf("%s %s\n%d CPUs%s, %s, %s, load %.4s\n", measure.Run(t, measure.Evald(t), "version"), strings.Join(measure.Options(), " "),
+		runtime.NumCPU(), strings.TrimPrefix(regexp.MustCompile(`model name\t: .*`).FindString(string(cpus)), "model name\t"),
+		measure.Run(t, "uname", "-sr"), time.Now().UTC().Format(time.DateOnly), load)
+	run(t)
+}
+
+// in returns a benchmark that shares the fixtures of another package in tests/, and is therefore among its tests.
+func in(pkg, tests string) func(*testing.T) {
+	return func(t *testing.T) {
+		goTest(t, "tests/"+pkg, tests, append(measure.Options(), "-measure", measure.Name(), "-binary", measure.Evald(t))...)
+	}
+}
+
+func goTest(t *testing.T, pkg, tests string, flags ...string) {
+	show(t, "go", slices.Concat([]string{"test", "-C", measure.Root + "/" + pkg, "-v", "-vet=off", "-timeout=0", "-run", tests}, flags)...)
+}
+
+// show runs a program that prints its own results.
+func show(t *testing.T, program string, args ...string) {
+	cmd := proctest.Command(program, args...)
+	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
+	must(t, cmd.Run())
+}
+
+// lua measures the VM in its own package, without a server around it.
+func lua(t *testing.T) {
+	goTest(t, "scripting/lua", "TestLuaBench", "-pgo="+measure.Root+"/default.pgo", "-bench-gopher",
+		"-bench-rounds", strconv.Itoa(measure.Rounds(21)))
+}
+
+// queries runs in Python, like the libraries that it compares with.
+func queries(t *testing.T) {
+	args := []string{"../documents/query_cost.py"}
+	for _, program := range measure.Programs() {
+		args = append(args, measure.Find(t, program).Path)
+	}
+	show(t, "python3", args...)
+}
+
+func must(t testing.TB, err error) {
+	if t.Helper(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// section runs a part of a benchmark if -rows selects its label. The servers that it starts end with it.
+func section(t *testing.T, run func(t *testing.T), label ...any) {
+	if measure.Selected(label...) {
+		scope(t, run)
+	}
+}
+
+// scope ends the servers that run starts. A failure ends the benchmark.
+func scope(t *testing.T, run func(t *testing.T)) {
+	if !t.Run("servers", run) {
+		t.FailNow()
+	}
+}

@@ -1,0 +1,50 @@
+package benchmarks
+
+import (
+	"os"
+	"regexp"
+	"strconv"
+	"testing"
+
+	"github.com/evald/evald/internal/testutil/measure"
+	"github.com/evald/evald/internal/testutil/proctest"
+)
+
+// instructions counts the user-space instructions of a request under Valgrind. Unlike a timing, the count hardly depends on the
+// machine's load. It fails if a workload takes 3% more than on a peer.
+func instructions(t *testing.T) {
+	few, many, names := measure.Scaled(8000), measure.Scaled(40_000), measure.Names(t, "previous")
+	table := measure.NewTable("workload | persistence", names, measure.Lower("instructions"))
+	for _, c := range []measure.Config{{}, {Fsync: "everysec"}} {
+		for _, workload := range []string{"recipe_lock_release", "recipe_sliding_window", "recipe_leaderboard_page", "get", "set"} {
+			if !measure.Selected(workload, c) {
+				continue
+			}
+			results := single(measure.Programs("previous"), func(program string) []float64 {
+				p := measure.Find(t, program) // the difference of two runs leaves out the start and the shutdown
+				return []float64{(countInstructions(t, p, c, workload, many) - countInstructions(t, p, c, workload, few)) / float64(many-few)}
+			})
+			table.Row(results, workload, c)
+			for i, r := range results {
+				if results[0][0].Median() > 1.03*r[0].Median() {
+					t.Errorf("%s, %v: over 3%% more instructions than %s", workload, c, names[i])
+				}
+			}
+		}
+	}
+}
+
+// countInstructions covers a server from its start to its end. The garbage collector is off, because the number of its cycles would vary.
+func countInstructions(t *testing.T, p measure.Program, c measure.Config, workload string, requests int) float64 {
+	addr, dir := proctest.FreeAddr(t), t.TempDir()
+	stop := launch(t, addr, "env", append([]string{"GOGC=off", "GODEBUG=asyncpreemptoff=1", "valgrind", "-q", "--tool=cachegrind",
+		"--cache-sim=no", "--cachegrind-out-file=" + dir + "/counts", p.Path, "serve", "--addr", addr, "--dir", dir + "/data"},
+		c.Args(t, p)...)...)
+	generate(t, []string{addr}, "--script", workload, "--requests", requests, "--keyspace", 2000, "--clients", 1, "--pipeline", 16, "--keep")
+	stop()
+	counts, err := os.ReadFile(dir + "/counts")
+	must(t, err)
+	total, err := strconv.ParseFloat(string(regexp.MustCompile(`(?m)^summary: (\d+)`).FindSubmatch(counts)[1]), 64)
+	must(t, err)
+	return total
+}

@@ -1,0 +1,131 @@
+package benchmarks
+
+// The ways to put load on a server.
+
+import (
+	"encoding/json"
+	"fmt"
+	"net"
+	"os"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/evald/evald/bench"
+	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/testutil/measure"
+	"github.com/evald/evald/internal/testutil/proctest"
+	"github.com/evald/evald/internal/wire/reply"
+)
+
+// generate runs evald bench, which alternates between the servers.
+func generate(t *testing.T, addrs []string, flags ...any) (report *bench.Report) {
+	args := []string{"bench", "--json", "--addr", strings.Join(addrs, ",")}
+	for _, f := range flags {
+		args = append(args, fmt.Sprint(f))
+	}
+	must(t, json.Unmarshal([]byte(measure.Run(t, measure.Evald(t), args...)), &report))
+	for _, warning := range report.Warnings {
+		fmt.Fprintln(os.Stderr, warning)
+	}
+	return report
+}
+
+// A pipeline is a load that is encoded in advance, so that the client takes little CPU time from the server.
+type pipeline struct {
+	clients, depth int
+	batches        [][]byte
+}
+
+// newPipeline rounds the calls up, so that every client sends the same number of whole batches.
+func newPipeline(clients, depth, calls int, command func(i int) []string) pipeline {
+	p := pipeline{clients, depth, make([][]byte, (calls+clients*depth-1)/(clients*depth)*clients)}
+	for i := range p.calls() {
+		p.batches[i/depth] = respclient.AppendCommand(p.batches[i/depth], command(i)...)
+	}
+	return p
+}
+
+func (p pipeline) calls() int { return len(p.batches) * p.depth }
+
+// numbered returns the commands of a line in which # becomes the numbers from first on.
+func numbered(line string, first int) func(i int) []string {
+	return func(i int) []string { return strings.Fields(strings.ReplaceAll(line, "#", strconv.Itoa(first+i))) }
+}
+
+// run returns the server's CPU time and the elapsed time, in microseconds per call. An error reply ends the benchmark.
+func (p pipeline) run(s *measure.Server) (cpu, elapsed float64) {
+	conns, buf := make([]net.Conn, p.clients), make([]byte, 64<<10)
+	for i := range conns {
+		conns[i] = proctest.Dial(s.TB, s.Addr).Conn
+		defer conns[i].Close()
+	}
+	cpu = s.Cost(p.calls(), func() {
+		began := time.Now()
+		for first := 0; first < len(p.batches); first += p.clients {
+			for i, c := range conns {
+				_, err := c.Write(p.batches[first+i])
+				must(s.TB, err)
+			}
+			for _, c := range conns {
+				left := p.depth
+				must(s.TB, readReplies(c, buf, func(n int) bool { left -= n; return left > 0 }))
+			}
+		}
+		elapsed = measure.Micros(time.Since(began)) / float64(p.calls())
+	})
+	return cpu, elapsed
+}
+
+// cost is the CPU time of run.
+func (p pipeline) cost(s *measure.Server) float64 {
+	cpu, _ := p.run(s)
+	return cpu
+}
+
+// readReplies calls more with the number of replies in each read, until it returns false.
+func readReplies(c net.Conn, buf []byte, more func(n int) bool) error {
+	var counter reply.Counter
+	for kept := 0; ; {
+		n, err := c.Read(buf[kept:])
+		if err != nil {
+			return err
+		}
+		used, replies, err := counter.Feed(buf[:kept+n])
+		if counter.Errors > 0 {
+			err = respclient.Error(counter.FirstError)
+		}
+		if err != nil || !more(replies) {
+			return err
+		}
+		kept = copy(buf, buf[used:kept+n])
+	}
+}
+
+// fill runs a Lua statement for i from first to last, in a pipeline of short scripts.
+func fill(s *measure.Server, first, last int, statement string) {
+	const step, depth = 500, 20
+	script := "for i = tonumber(ARGV[1]), tonumber(ARGV[2]) do " + statement + " end"
+	for first <= last {
+		sent := 0
+		for ; sent < depth && first <= last; sent, first = sent+1, first+step {
+			s.Send("EVAL", script, "0", strconv.Itoa(first), strconv.Itoa(min(last, first+step-1)))
+		}
+		for range sent {
+			if v := s.Receive(); v.Kind == '-' {
+				s.TB.Fatalf("%s: %s", s.Name, v.Text)
+			}
+		}
+	}
+}
+
+// client returns a connection for another goroutine, which must not end the test as a proctest.Conn does.
+func client(t testing.TB, addr string) *respclient.Client {
+	return respclient.New(proctest.Dial(t, addr).Conn)
+}
+
+// single returns the results of a comparison that has one round.
+func single[T any](contenders []T, run func(T) []float64) []measure.Result {
+	return measure.Alternate(1, contenders, func(c T, _ int) []float64 { return run(c) })
+}
