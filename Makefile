@@ -62,9 +62,12 @@ fuzz-smoke: ## [checks/static] fuzz every fuzz target for 5 seconds
 	  for f in $$($(GO) test -list '^Fuzz' $$pkg | grep '^Fuzz' || true); do \
 	    echo "$$pkg $$f"; $(GO) test -run '^$$' -fuzz "^$$f\$$" -fuzztime 5s $$pkg; done; done
 option = $(if $(value $(1)),-$(2) '$(value $(1))')
+# make would ignore a variable that no benchmark reads, and measure something other than what was asked for.
+not-options = $(foreach v,CASES SIZES MODES POLICIES MIXES KEYS REQUESTS BASELINE BUILDS REDIS VALKEY AOF,$(if $(filter command,$(origin $(v))),$(v)))
 # The benchmark of Lua alone takes its Redis from PATH.
 bench: export PATH := $(CURDIR)/.peers/redis88/bin:$(PATH)
 bench: $(if $(BINARY),,build) ## compare throughput with Redis, Valkey and the previous release; NAME= runs another of make benchmarks
+	$(if $(strip $(not-options)),$(error benchmarks have no option $(strip $(not-options)): see make benchmarks))
 	$(if $(filter latency,$(NAME)),cd tests/clients && npm ci --silent --no-audit --no-fund)
 	@$(GO) test -C tests/benchmarks -pgo=off -vet=off -timeout 0 -run TestBenchmark -args -measure $(or $(NAME),throughput) \
 	  -binary $(abspath $(or $(BINARY),evald)) $(call option,PEERS,peers) $(call option,PREVIOUS,previous) $(call option,MODULE,module) \
