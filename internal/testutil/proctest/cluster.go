@@ -85,6 +85,18 @@ func (c *Cluster) Leader(tb testing.TB) int {
 	return c.await(tb, func(string) bool { return true })
 }
 
+// Dial opens a new connection to a node.
+func (c *Cluster) Dial(tb testing.TB, i int) *Conn {
+	tb.Helper()
+	return Dial(tb, c.Addrs[i])
+}
+
+// DialLeader waits until a node is the leader, and opens a new connection to it.
+func (c *Cluster) DialLeader(tb testing.TB) *Conn {
+	tb.Helper()
+	return c.Dial(tb, c.Leader(tb))
+}
+
 // await waits until INFO replication of a leader fits, and returns the leader's number.
 func (c *Cluster) await(tb testing.TB, fits func(state string) bool) int {
 	tb.Helper()
@@ -127,4 +139,12 @@ func (c *Cluster) Do(i int, args ...string) (string, error) {
 		return "", fmt.Errorf("%s: %w", c.Addrs[i], err)
 	}
 	return v.String(), nil
+}
+
+// Want ends the test unless Do succeeds with exactly this reply.
+func (c *Cluster) Want(tb testing.TB, i int, want string, args ...string) {
+	tb.Helper()
+	if got, err := c.Do(i, args...); err != nil || got != want {
+		tb.Fatalf("node %d: %.60q = %q, %v; want %q", i, args, got, err, want)
+	}
 }

@@ -33,8 +33,31 @@ func Dial(tb testing.TB, addr string) *Conn {
 	if err != nil {
 		tb.Fatal(err)
 	}
+	return NewConn(tb, addr, nc)
+}
+
+// DialWhenUp is Dial for a server that may not listen yet.
+func DialWhenUp(tb testing.TB, addr string) *Conn {
+	tb.Helper()
+	var nc net.Conn
+	network, address := respclient.Network(addr)
+	Eventually(tb, func() (err error) {
+		nc, err = net.Dial(network, address)
+		return err
+	})
+	return NewConn(tb, addr, nc)
+}
+
+// NewConn takes over an open connection to addr, such as one with TLS, until the test ends.
+func NewConn(tb testing.TB, addr string, nc net.Conn) *Conn {
 	tb.Cleanup(func() { nc.Close() })
 	return &Conn{Conn: nc, Addr: addr, TB: tb, Timeout: 2 * time.Minute, in: bufio.NewReader(nc)}
+}
+
+// DialClient is Dial for a caller that must outlive a failure of the connection. The client returns errors and has no timeout.
+func DialClient(tb testing.TB, addr string) *respclient.Client {
+	tb.Helper()
+	return respclient.New(Dial(tb, addr).Conn)
 }
 
 func (c *Conn) check(err error) {

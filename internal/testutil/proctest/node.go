@@ -24,6 +24,12 @@ const readyTimeout = 2 * time.Minute
 // killed when the test ends. A panic in its log fails the test, and a failed test prints the end of the log.
 func StartNode(tb testing.TB, bin string, args ...string) *Node {
 	tb.Helper()
+	return StartNodeAt(tb, bin, FreeAddr(tb), args...)
+}
+
+// StartNodeAt is StartNode with an address of the caller's choice.
+func StartNodeAt(tb testing.TB, bin, addr string, args ...string) *Node {
+	tb.Helper()
 	n := &Node{tb: tb, bin: bin, args: slices.Clone(args)}
 	if i := slices.Index(args, "--dir"); i >= 0 {
 		n.Dir = args[i+1]
@@ -31,7 +37,7 @@ func StartNode(tb testing.TB, bin string, args ...string) *Node {
 		n.Dir = tb.TempDir()
 		n.args = append(n.args, "--dir", n.Dir)
 	}
-	n.start(FreeAddr(tb), nil)
+	n.start(addr, nil)
 	return n
 }
 

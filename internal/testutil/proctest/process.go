@@ -10,12 +10,13 @@ import (
 	"strings"
 	"sync"
 	"syscall"
+	"testing"
 	"time"
 
 	"github.com/evald/evald/client/respclient"
 )
 
-// Process is one run of `evald serve`. Its methods may be called from any goroutine.
+// Process is one run of `evald serve`. Its methods may be called from any goroutine, except those that take the test.
 type Process struct {
 	Addr string
 	Done chan struct{} // closed when the process has ended
@@ -119,6 +120,25 @@ func (p *Process) PID() int { return p.cmd.Process.Pid }
 
 // Log returns what the server has written so far.
 func (p *Process) Log() string { return p.log.String() }
+
+// AwaitLog waits until the server has logged a text.
+func (p *Process) AwaitLog(tb testing.TB, text string) {
+	tb.Helper()
+	Await(tb, fmt.Sprintf("%q in the log of %s", text, p.Addr), func() bool { return strings.Contains(p.Log(), text) })
+}
+
+// AwaitExit waits until the server has ended, and checks that its log has the reason.
+func (p *Process) AwaitExit(tb testing.TB, reason string) {
+	tb.Helper()
+	select {
+	case <-p.Done:
+	case <-time.After(30 * time.Second):
+		tb.Fatalf("%s still runs, want an exit with %q", p.Addr, reason)
+	}
+	if !strings.Contains(p.Log(), reason) {
+		tb.Fatalf("the log of %s lacks %q:\n%s", p.Addr, reason, p.Log())
+	}
+}
 
 // logBuffer is a buffer that may be read while the server writes.
 type logBuffer struct {

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 )
 
 // Build copies the evald executable into the test's own folder and returns its path.
@@ -73,18 +72,5 @@ var sources sync.Once
 // its address. A panic in its log fails the test.
 func Start(tb testing.TB, bin string, args ...string) string {
 	tb.Helper()
-	p, err := Run(bin, append([]string{"--in-memory", "--dir", tb.TempDir()}, args...)...)
-	if err != nil {
-		tb.Fatal(err)
-	}
-	tb.Cleanup(func() {
-		p.Kill()
-		if log := p.Log(); strings.Contains(log, "panic") {
-			tb.Errorf("evald: %s", log)
-		}
-	})
-	if err := p.Ready(20 * time.Second); err != nil {
-		tb.Fatal(err)
-	}
-	return p.Addr
+	return StartNode(tb, bin, append([]string{"--in-memory"}, args...)...).Addr
 }

@@ -102,6 +102,18 @@ func (s *Shards) LeaderAddr(tb testing.TB, index int) (addr string) {
 	return addr
 }
 
+// DialShard opens a new connection to a shard's process on a machine, as soon as that listens.
+func (s *Shards) DialShard(tb testing.TB, index, machine int) *Conn {
+	tb.Helper()
+	return DialWhenUp(tb, s.Addr(index, machine))
+}
+
+// DialLeader waits until a shard has a leader, and opens a new connection to it.
+func (s *Shards) DialLeader(tb testing.TB, index int) *Conn {
+	tb.Helper()
+	return DialWhenUp(tb, s.LeaderAddr(tb, index))
+}
+
 // KillShard ends the shard process at addr as kill -9 does. Its supervisor restarts it.
 func (s *Shards) KillShard(tb testing.TB, addr string) {
 	tb.Helper()
