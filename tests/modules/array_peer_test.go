@@ -51,7 +51,7 @@ func TestArraysAgainstRedis(t *testing.T) {
 	run := func(name string, test func(t *testing.T, theirs, ours conn)) {
 		t.Run(name, func(t *testing.T) {
 			theirs := dial(t, addr)
-			theirs.want("OK", "FLUSHALL")
+			theirs.Want("OK", "FLUSHALL")
 			test(t, theirs, serve(t))
 		})
 	}
@@ -71,7 +71,7 @@ func recordedArrays(t *testing.T, theirs, _ conn) {
 	replies := theirs.answersAs(conn.typed, recorded)
 	if *recordArrays {
 		theirs.fillArray("made")
-		check(t, os.WriteFile(arrayPayload, []byte(hex.EncodeToString([]byte(theirs.do("DUMP made")))+"\n"), 0o644))
+		check(t, os.WriteFile(arrayPayload, []byte(hex.EncodeToString([]byte(theirs.Try("DUMP made")))+"\n"), 0o644))
 		check(t, os.WriteFile(arrayReplies, []byte(replies), 0o644))
 	} else if replies != recorded {
 		t.Error("the replies differ: record them with -record-arrays")
@@ -88,15 +88,15 @@ func randomArrays(t *testing.T, theirs, ours conn) {
 		for step := range 500 {
 			args := f.command(r)
 			key := args[1]
-			ours.send("", args...)
-			theirs.send("", args...)
-			if got, want := typed(ours.receive())+ours.arrayState(key), typed(theirs.receive())+theirs.arrayState(key); got != want {
+			ours.Send("", args...)
+			theirs.Send("", args...)
+			if got, want := typed(ours.Receive())+ours.arrayState(key), typed(theirs.Receive())+theirs.arrayState(key); got != want {
 				t.Fatalf("seed %d, step %d: the reply and state after %.40q are\n%.900s, want\n%.900s", seed, step, args, got, want)
 			}
-			if step%20 == 0 && ours.do("EXISTS", key) == "1" { // each continues with the other's value
-				a, b := ours.do("DUMP", key), theirs.do("DUMP", key)
-				theirs.want("OK", "RESTORE", key, "0", a, "REPLACE")
-				ours.want("OK", "RESTORE", key, "0", b, "REPLACE")
+			if step%20 == 0 && ours.Try("EXISTS", key) == "1" { // each continues with the other's value
+				a, b := ours.Try("DUMP", key), theirs.Try("DUMP", key)
+				theirs.Want("OK", "RESTORE", key, "0", a, "REPLACE")
+				ours.Want("OK", "RESTORE", key, "0", b, "REPLACE")
 				ours.sameArray(theirs, key)
 			}
 		}
@@ -109,10 +109,10 @@ func arrayFractions(t *testing.T, theirs, ours conn) {
 	for i := range values {
 		values[i] = strconv.FormatFloat(r.NormFloat64()*math.Pow10(r.IntN(30)-9), 'f', max(-1, r.IntN(24)-6), 64)
 	}
-	theirs.do("ARSET a 0", values...)
-	ours.want("OK", "RESTORE a 0", theirs.do("DUMP a"))
-	ours.send("ARLASTITEMS a", strconv.Itoa(len(values)))
-	for i, got := range ours.receive().Elems {
+	theirs.Try("ARSET a 0", values...)
+	ours.Want("OK", "RESTORE a 0", theirs.Try("DUMP a"))
+	ours.Send("ARLASTITEMS a", strconv.Itoa(len(values)))
+	for i, got := range ours.Receive().Elems {
 		if got.Text != values[i] {
 			t.Errorf("%s arrives as %s", values[i], got.Text)
 		}
@@ -123,13 +123,13 @@ func arrayFractions(t *testing.T, theirs, ours conn) {
 func arrayFiles(t *testing.T, theirs, ours conn, dir string) {
 	bin, back := proctest.Build(t), t.TempDir()
 	theirs.fillArray("a")
-	theirs.want("OK", "SAVE")
-	for _, source := range []string{dir + "/dump.rdb", dir + "/appendonlydir", "--from=" + theirs.addr} {
-		ours.do("FLUSHALL")
-		tool(t, bin, "import", "--to", ours.addr, source)
+	theirs.Want("OK", "SAVE")
+	for _, source := range []string{dir + "/dump.rdb", dir + "/appendonlydir", "--from=" + theirs.Addr} {
+		ours.Try("FLUSHALL")
+		tool(t, bin, "import", "--to", ours.Addr, source)
 		ours.sameArray(theirs, "a")
 	}
-	export := []string{"export", "--addr", ours.addr, "--rdb", back + "/dump.rdb", "--for"}
+	export := []string{"export", "--addr", ours.Addr, "--rdb", back + "/dump.rdb", "--for"}
 	for _, args := range [][]string{append(export, "valkey"), {"import", "--to", redistest.Valkey91.Start(t), dir + "/dump.rdb"}} {
 		if out, err := proctest.Command(bin, args...).CombinedOutput(); err == nil || !strings.Contains(string(out), "an array") {
 			t.Errorf("%s for a server without arrays: %v: %s", args[0], err, out)
@@ -147,9 +147,9 @@ func TestArrayCost(t *testing.T) {
 	const rounds, calls = 5, 16_000
 	both := [2]conn{dial(t, redistest.Redis88.Start(t)), dial(t, proctest.Start(t, *binary))}
 	for _, c := range both {
-		c.do("ARSET full 0", items(1e6, rounds*calls)...)
+		c.Try("ARSET full 0", items(1e6, rounds*calls)...)
 	}
-	t.Logf("80,000 integers: evald %s bytes, Redis %s", both[1].do("MEMORY USAGE full"), both[0].do("MEMORY USAGE full"))
+	t.Logf("80,000 integers: evald %s bytes, Redis %s", both[1].Try("MEMORY USAGE full"), both[0].Try("MEMORY USAGE full"))
 	for _, line := range []string{"ARGET full #", "ARSET dense # value:#", "ARSET sparse #0000 value:#", "ARINSERT log value:#",
 		"ARRING ring 1000 value:#", "ARGETRANGE full 500 519", "AROP full 500 519 SUM", "ARGREP full 500 519 MATCH 77"} {
 		if !measured(line) {

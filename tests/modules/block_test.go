@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/evald/evald/evaldtest"
 	"github.com/evald/evald/internal/testutil/proctest"
@@ -47,35 +48,28 @@ type waitingRoom struct {
 func newWaitingRoom(t *testing.T) *waitingRoom {
 	s := evaldtest.StartWith(t, evaldtest.Options{Config: map[string]string{"enable-debug-command": "yes"}})
 	r := &waitingRoom{conn: dial(t, s.Addr()), test: t}
-	r.now = int64(number(t, r.do("DEBUG CLOCK"))) / 1000
+	r.now = int64(number(t, r.Try("DEBUG CLOCK"))) / 1000
 	r.advance(60_000)
-	r.want("w", "FUNCTION LOAD", waitingModule)
+	r.Want("w", "FUNCTION LOAD", waitingModule)
 	return r
 }
 
 func (r *waitingRoom) advance(ms int64) {
 	r.now += ms
-	r.want("OK", fmt.Sprint("DEBUG CLOCK ", r.now*1000))
-	r.do("PING") // the next iteration reads the clock
+	r.Want("OK", fmt.Sprint("DEBUG CLOCK ", r.now*1000))
+	r.Try("PING") // the next iteration reads the clock
 }
 
 func (r *waitingRoom) push(key string, delay int64, job string) {
-	r.want("1", "ZADD", key, fmt.Sprint(r.now+delay), job)
+	r.Want("1", "ZADD", key, fmt.Sprint(r.now+delay), job)
 }
 
 // block returns a new client once its command has blocked.
 func (r *waitingRoom) block(line string) conn {
-	c, before := dial(r.t, r.addr), r.info("blocked_clients")
-	c.send(line)
-	proctest.Await(r.test, line, func() bool { return r.info("blocked_clients") > before })
+	c, before := dial(r.TB, r.Addr), r.Number("blocked_clients")
+	c.Send(line)
+	proctest.Await(r.test, line, func() bool { return r.Number("blocked_clients") > before })
 	return c
-}
-
-func (c conn) gets(want string) {
-	c.t.Helper()
-	if got := flat(c.receive()); got != want {
-		c.t.Errorf("a blocked client got %s, want %s", got, want)
-	}
 }
 
 func TestBlockedCallbacksPerJob(t *testing.T) {
@@ -85,15 +79,15 @@ func TestBlockedCallbacksPerJob(t *testing.T) {
 		for range 10 {
 			waiters = append(waiters, r.block(name+" 0 q q"))
 		}
-		r.do("CONFIG RESETSTAT")
+		r.Try("CONFIG RESETSTAT")
 		r.push("q", 0, "now")
-		waiters[0].gets("now")
+		waiters[0].WantNext("now")
 		r.push("q", 50, "later")
 		r.advance(49)
-		r.want("1", "ZCARD q")
+		r.Want("1", "ZCARD q")
 		r.advance(1)
-		waiters[1].gets("later")
-		r.want(fmt.Sprintf("...cmdstat_echo:calls=%d,...", runs), "INFO commandstats")
+		waiters[1].WantNext("later")
+		r.Want(fmt.Sprintf("...cmdstat_echo:calls=%d,...", runs), "INFO commandstats")
 	}
 }
 
@@ -104,28 +98,28 @@ func TestBlockedRetriesCauseNoHerd(t *testing.T) {
 	for range 5 {
 		r.block("W.POP 0 q")
 	}
-	r.do("CONFIG RESETSTAT")
+	r.Try("CONFIG RESETSTAT")
 	r.advance(50)
-	first.gets("job")
-	r.want("...cmdstat_echo:calls=2,...", "INFO commandstats")
+	first.WantNext("job")
+	r.Want("...cmdstat_echo:calls=2,...", "INFO commandstats")
 }
 
 func TestBlockedSuccessorTakesOver(t *testing.T) {
 	for name, leave := range map[string]func(*waitingRoom, conn){
-		"disconnect":  func(_ *waitingRoom, c conn) { c.net.Close() },
-		"timeout":     func(r *waitingRoom, c conn) { r.advance(1000); c.gets("[early 1]") },
-		"another key": func(r *waitingRoom, c conn) { r.push("other", 0, "x"); c.gets("x") },
-		"error":       func(r *waitingRoom, _ conn) { r.do("SET other text") },
+		"disconnect":  func(_ *waitingRoom, c conn) { c.Close() },
+		"timeout":     func(r *waitingRoom, c conn) { r.advance(1000); c.WantNext("[early 1]") },
+		"another key": func(r *waitingRoom, c conn) { r.push("other", 0, "x"); c.WantNext("x") },
+		"error":       func(r *waitingRoom, _ conn) { r.Try("SET other text") },
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newWaitingRoom(t)
 			first, second := r.block("W.POP 1 q other"), r.block("W.POP 0 q")
 			r.push("q", 5000, "job")
 			leave(r, first)
-			proctest.Await(t, "one waiter", func() bool { return r.info("blocked_clients") == 1 })
+			proctest.Await(t, "one waiter", func() bool { return r.Number("blocked_clients") == 1 })
 			r.advance(5000)
-			second.gets("job")
-			r.want("...clients_in_timeout_table:0...total_blocking_keys:0...", "INFO clients")
+			second.WantNext("job")
+			r.Want("...clients_in_timeout_table:0...total_blocking_keys:0...", "INFO clients")
 		})
 	}
 }
@@ -136,11 +130,11 @@ func TestBlockedQueuesOfOneKey(t *testing.T) {
 	r.block("W.MOVE empty q")
 	a, b, c, d := r.block("W.POP 0 q"), r.block("BZPOPMIN q 0"), r.block("W.POP 0 q"), r.block("W.POP 0 next")
 	r.block("W.MOVE q next")
-	r.do("ZADD q 1 a 2 b 3 c 4 d")
-	a.gets("a")
-	b.gets("[q b 2]")
-	c.gets("c")
-	d.gets("d")
+	r.Try("ZADD q 1 a 2 b 3 c 4 d")
+	a.WantNext("a")
+	b.WantNext("[q b 2]")
+	c.WantNext("c")
+	d.WantNext("d")
 }
 
 func TestBlockedRetryObservesPause(t *testing.T) {
@@ -148,25 +142,25 @@ func TestBlockedRetryObservesPause(t *testing.T) {
 	r.push("q", 50, "job")
 	r.block("W.MOVE q next")
 	c := r.block("BZPOPMIN next 0")
-	r.do("CLIENT PAUSE 1000 WRITE")
+	r.Try("CLIENT PAUSE 1000 WRITE")
 	r.advance(999)
-	r.want("1", "ZCARD q")
+	r.Want("1", "ZCARD q")
 	r.advance(1)
-	c.gets("[next job 0]")
+	c.WantNext("[next job 0]")
 }
 
 func TestBlockedRetryWaitsForAScript(t *testing.T) {
 	c := serve(t)
-	c.want("w", "FUNCTION LOAD", waitingModule)
-	worker := dial(t, c.addr)
-	worker.send("W.POP 0 q")
-	proctest.Await(t, "the waiter", func() bool { return c.info("blocked_clients") == 1 })
-	c.want("1", "EVAL", "return redis.call('ZADD', 'q', redis.date.now() + 20, 'job')", "0")
-	c.want("UNDONE...", "EVAL", `redis.call('ZADD', 'q', 0, 'never')
+	c.Want("w", "FUNCTION LOAD", waitingModule)
+	worker := dial(t, c.Addr)
+	worker.Send("W.POP 0 q")
+	proctest.Await(t, "the waiter", func() bool { return c.Number("blocked_clients") == 1 })
+	c.Want("1", "EVAL", "return redis.call('ZADD', 'q', redis.date.now() + 20, 'job')", "0")
+	c.Want("UNDONE...", "EVAL", `redis.call('ZADD', 'q', 0, 'never')
 		local stop = os.clock() + 0.05
 		while os.clock() < stop do end
 		redis.rollback('UNDONE now')`, "0")
-	worker.gets("job")
+	worker.WantNext("job")
 }
 
 func TestBlockOptions(t *testing.T) {
@@ -180,17 +174,17 @@ func TestBlockOptions(t *testing.T) {
 		W.POP 0 q => QUEUED
 		W.BLOCK {} => QUEUED
 		EXEC => [[empty t] nil]`)
-	r.want("ERR ...exceeds 64 KB...", "W.BLOCK", `{"on_timeout":"`+strings.Repeat("x", 300_000)+`"}`)
+	r.Want("ERR ...exceeds 64 KB...", "W.BLOCK", `{"on_timeout":"`+strings.Repeat("x", 300_000)+`"}`)
 	c := r.block(`W.BLOCK '{"retry_at":0,"on_timeout":{"err":"LATE no job"}}'`)
 	r.advance(999)
 	r.advance(1)
-	c.gets("LATE no job")
-	r.want("0", "EXISTS written")
+	c.WantNext("LATE no job")
+	r.Want("0", "EXISTS written")
 }
 
 func TestBlockingGuide(t *testing.T) {
 	r := newWaitingRoom(t)
-	r.want("delay", "FUNCTION LOAD", blocks(t, "module-blocking.md")[0])
+	r.Want("delay", "FUNCTION LOAD", blocks(t, "module-blocking.md")[0])
 	r.play(`DEBUG CLOCK REAL => OK
 		DELAY.PUSH q 20 b => OK
 		DELAY.PUSH q -60000 a => OK
@@ -208,28 +202,28 @@ func TestCostOfBlocking(t *testing.T) {
 	}
 	const rounds, jobs = 5, 2000
 	c := dial(t, proctest.Start(t, *binary))
-	c.want("delay", "FUNCTION LOAD", blocks(t, "module-blocking.md")[0])
+	c.Want("delay", "FUNCTION LOAD", blocks(t, "module-blocking.md")[0])
 	push, pop := [2]string{"DELAY.PUSH q 0 job", "ZADD z 0 job"}, [2]string{"DELAY.BPOP q 0", "BZPOPMIN z 0"}
 	served := make(chan conn, 2**blockedClients)
 	work := func(w conn, line string) {
-		w.send(line)
+		w.Send(line)
 		go func() {
-			_, _ = w.in.Peek(1) // receive reports an error
+			w.Peek(time.Hour)
 			served <- w
 		}()
 	}
 	for i := range 2 * *blockedClients {
-		work(dial(t, c.addr), pop[i%2])
+		work(dial(t, c.Addr), pop[i%2])
 	}
-	proctest.Await(t, "the waiters", func() bool { return int(c.info("blocked_clients")) == 2**blockedClients })
-	cpu := func() float64 { return c.info("used_cpu_sys") + c.info("used_cpu_user") }
+	proctest.Await(t, "the waiters", func() bool { return int(c.Number("blocked_clients")) == 2**blockedClients })
+	cpu := func() float64 { return c.Number("used_cpu_sys") + c.Number("used_cpu_user") }
 	var micros [2][]float64
 	for i := range 2 * rounds {
 		before := cpu()
 		for range jobs {
-			c.do(push[i%2])
+			c.Try(push[i%2])
 			w := <-served
-			if got := flat(w.receive()); !strings.Contains(got, "job") {
+			if got := proctest.Text(w.Receive()); !strings.Contains(got, "job") {
 				t.Fatalf("%s = %s, want a job", pop[i%2], got)
 			}
 			work(w, pop[i%2])

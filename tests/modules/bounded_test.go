@@ -10,12 +10,12 @@ import (
 func TestCuckooShrinksInSteps(t *testing.T) {
 	const n, kept = 24_000, 2000
 	c := serve(t)
-	c.want("OK", "CF.RESERVE cf 16384 EXPANSION 16")
-	c.do("CF.INSERT cf ITEMS", items(0, n)...)
-	c.want("...filters:2...", "CF.DEBUG cf")
-	large, most := number(t, c.do("MEMORY USAGE cf")), 0.0
+	c.Want("OK", "CF.RESERVE cf 16384 EXPANSION 16")
+	c.Try("CF.INSERT cf ITEMS", items(0, n)...)
+	c.Want("...filters:2...", "CF.DEBUG cf")
+	large, most := number(t, c.Try("MEMORY USAGE cf")), 0.0
 	for i := kept; i < n; i += 500 {
-		steps := c.do("EVAL", `local most = 0
+		steps := c.Try("EVAL", `local most = 0
 			for i = ARGV[1], ARGV[1] + 499 do
 				local before = redis.call('MEMORY', 'USAGE', KEYS[1])
 				redis.call('CF.DEL', KEYS[1], i)
@@ -24,18 +24,18 @@ func TestCuckooShrinksInSteps(t *testing.T) {
 			return most`, "1", "cf", strconv.Itoa(i))
 		most = max(most, number(t, steps))
 	}
-	c.want("...filters:1...", "CF.DEBUG cf")
-	if small := number(t, c.do("MEMORY USAGE cf")); small > large/10 || most > large*0.6 {
+	c.Want("...filters:1...", "CF.DEBUG cf")
+	if small := number(t, c.Try("MEMORY USAGE cf")); small > large/10 || most > large*0.6 {
 		t.Errorf("from %v to %v bytes, at most %v in one call", large, small, most)
 	}
-	if strings.Contains(c.do("CF.MEXISTS cf", items(0, kept)...), "0") {
+	if strings.Contains(c.Try("CF.MEXISTS cf", items(0, kept)...), "0") {
 		t.Error("an item is lost")
 	}
 }
 
 func TestMemo(t *testing.T) {
 	c := serve(t)
-	c.want("memo", "FUNCTION LOAD", `#!lua name=memo
+	c.Want("memo", "FUNCTION LOAD", `#!lua name=memo
 		local module = redis.register_module{}
 		local T = module.type{name = 'memo', fields = {'n'}}
 		local function describe(v)

@@ -10,9 +10,9 @@ const overBudget = "...ERR the command needs more memory than query-max-memory a
 
 // wantDirectAndScripted expects a reply to a command, also when a script calls it.
 func (c conn) wantDirectAndScripted(want string, args ...string) {
-	c.t.Helper()
-	c.want(want, "", args...)
-	c.want(want, `EVAL "return redis.call(unpack(ARGV))" 0`, args...)
+	c.TB.Helper()
+	c.Want(want, "", args...)
+	c.Want(want, `EVAL "return redis.call(unpack(ARGV))" 0`, args...)
 }
 
 func repeated(word string, n int) []string { return strings.Fields(strings.Repeat(word+" ", n)) }
@@ -23,9 +23,9 @@ func TestSmallRequestsAreBounded(t *testing.T) {
 		FT.CREATE i PREFIX 1 h: SCHEMA t TEXT => OK
 		TS.ADD gap 0 1 LABELS a b => 0
 		TS.ADD gap 1000000 1 => 1000000`)
-	c.want("1", "HSET h:1 t", text)
-	c.want("OK", "JSON.SET j $", `[{"`+text+`":1},["`+text+`"],[`+strings.Repeat("1,", 2000)+`1]]`)
-	c.want("100", `EVAL "for i = 1, 100 do redis.call('TS.CREATE', 's' .. i, 'LABELS', 'a', 'many', 'l', ARGV[1]) end return 100" 0`, text)
+	c.Want("1", "HSET h:1 t", text)
+	c.Want("OK", "JSON.SET j $", `[{"`+text+`":1},["`+text+`"],[`+strings.Repeat("1,", 2000)+`1]]`)
+	c.Want("100", `EVAL "for i = 1, 100 do redis.call('TS.CREATE', 's' .. i, 'LABELS', 'a', 'many', 'l', ARGV[1]) end return 100" 0`, text)
 	long, doubling := strings.Repeat("x", 20_000), strings.Fields(strings.Repeat(`APPLY format("%s%s",@t,@t) AS t `, 11))
 	union := func(index string) string { return "$[" + strings.Repeat(index+",", 2000) + index + "]" }
 	for _, args := range [][]string{
@@ -44,35 +44,35 @@ func TestSmallRequestsAreBounded(t *testing.T) {
 	} {
 		c.wantDirectAndScripted(overBudget, args...)
 	}
-	c.want(overBudget, `EVAL "return #redis.json.query('j', ARGV[1])" 0`, union("1"))
-	c.want("1", `EVAL "return #redis.json.get('j', ARGV[1])" 0`, union("1"))
-	c.want("OOM ...", "JSON.SET j $[2][*]", `"`+text+text+`"`)
-	c.want("[1 2001]", "JSON.ARRLEN j $[1,2]")
+	c.Want(overBudget, `EVAL "return #redis.json.query('j', ARGV[1])" 0`, union("1"))
+	c.Want("1", `EVAL "return #redis.json.get('j', ARGV[1])" 0`, union("1"))
+	c.Want("OOM ...", "JSON.SET j $[2][*]", `"`+text+text+`"`)
+	c.Want("[1 2001]", "JSON.ARRLEN j $[1,2]")
 
 	const small = "TS.RANGE gap 0 9999 AGGREGATION count 1 EMPTY"
-	c.want("[[0 1] [1 0] ... [9999 0]]", small)
-	c.want("OK", "CONFIG SET query-max-memory 1mb")
-	c.want(overBudget, small)
-	c.want("OK", "CONFIG SET query-max-memory 0")
-	c.want("[[0 1] [1 0] ... [9999 0]]", small)
+	c.Want("[[0 1] [1 0] ... [9999 0]]", small)
+	c.Want("OK", "CONFIG SET query-max-memory 1mb")
+	c.Want(overBudget, small)
+	c.Want("OK", "CONFIG SET query-max-memory 0")
+	c.Want("[[0 1] [1 0] ... [9999 0]]", small)
 }
 
 func TestProportionalRepliesNeedNoBudget(t *testing.T) {
 	c := serve(t)
-	c.want("OK", "CONFIG SET query-max-memory 4kb")
+	c.Want("OK", "CONFIG SET query-max-memory 4kb")
 	keys := []string{"JSON.MGET"}
 	for i := range 20 {
 		keys = append(keys, "j"+strconv.Itoa(i))
-		c.want("OK", "JSON.SET", keys[i+1], "$", "["+strings.Repeat(`{"a":[1,2,{}],"b":"\u0001\u0001"},`, 1000)+"[7]]")
+		c.Want("OK", "JSON.SET", keys[i+1], "$", "["+strings.Repeat(`{"a":[1,2,{}],"b":"\u0001\u0001"},`, 1000)+"[7]]")
 	}
-	c.want("nil", `EVAL "for i = 1, 3000 do redis.call('TS.ADD', 's', 4 * i, 1) end" 0`)
-	c.want("nil", `EVAL "for i = 1, 3000 do redis.call('TS.CREATE', 's' .. i, 'LABELS', 'a', 'b') end" 0`)
+	c.Want("nil", `EVAL "for i = 1, 3000 do redis.call('TS.ADD', 's', 4 * i, 1) end" 0`)
+	c.Want("nil", `EVAL "for i = 1, 3000 do redis.call('TS.CREATE', 's' .. i, 'LABELS', 'a', 'b') end" 0`)
 	c.wantDirectAndScripted("[...7...]", "JSON.GET", "j0", "INDENT", "    ", "NEWLINE", "\n", "SPACE", " ")
 	c.wantDirectAndScripted("[...7]", "JSON.GET", "j0", "$..*")
 	c.wantDirectAndScripted("[...7]]]]", append(keys, "$")...)
 	c.wantDirectAndScripted("[...7]", "JSON.RESP", "j0", "$..*")
 	c.wantDirectAndScripted("[[a b] ...]", "JSON.OBJKEYS", "j0", "$..*")
-	c.want("1001", `EVAL "return #redis.json.query('j0', '$[*]')" 0`)
+	c.Want("1001", `EVAL "return #redis.json.query('j0', '$[*]')" 0`)
 	c.play(`TS.RANGE s - + => [[4 1] ... [12000 1]]
 		TS.RANGE s - + AGGREGATION count 1 EMPTY => [[4 1] [5 0] ... [12000 1]]
 		TS.MGET SELECTED_LABELS a x y z FILTER a=b => [[s1 [[a b] [x nil] [y nil] [z nil]] []] ...]`)
@@ -80,7 +80,7 @@ func TestProportionalRepliesNeedNoBudget(t *testing.T) {
 
 func TestModuleCharge(t *testing.T) {
 	c := serve(t)
-	c.want("twice", "FUNCTION LOAD", `#!lua name=twice
+	c.Want("twice", "FUNCTION LOAD", `#!lua name=twice
 		local module = redis.register_module{}
 		module.command{syntax = 'TWICE key bytes:number input:number', callback = function(key, bytes, input)
 			redis.call('INCR', key)

@@ -14,7 +14,7 @@ const callerHead = "#!lua name=m\nlocal module = redis.register_module{}\n"
 
 func TestCallerAndWriteKeys(t *testing.T) {
 	c := serve(t)
-	c.want("m", "FUNCTION LOAD", callerHead+`local T = module.type{name = 't'}
+	c.Want("m", "FUNCTION LOAD", callerHead+`local T = module.type{name = 't'}
 		module.command{syntax = 'M.WHO', callback = function() return {module.db(), module.user()} end}
 		module.command{syntax = 'M.PUT to:writekey [ALSO other:key]', callback = function(to) T.create(to) return 1 end}`)
 	c.play(`M.WHO => [0 default]
@@ -31,28 +31,28 @@ func TestCallerAndWriteKeys(t *testing.T) {
 
 func TestGlobMatch(t *testing.T) {
 	c := serve(t)
-	c.want("m", "FUNCTION LOAD", callerHead+`module.command{syntax = 'M.MATCH p s', callback = function(p, s) return module.match(p, s) end}`)
+	c.Want("m", "FUNCTION LOAD", callerHead+`module.command{syntax = 'M.MATCH p s', callback = function(p, s) return module.match(p, s) end}`)
 	c.play(`M.MATCH h[a-e]l*? hello => 1
 		M.MATCH h[^e]* hello => 0
 		M.MATCH * "" => 1`)
 	long := strings.Repeat("a", 10_000)
-	c.want("ERR ...pattern is too long...", "M.MATCH", "*"+long, long)
+	c.Want("ERR ...pattern is too long...", "M.MATCH", "*"+long, long)
 }
 
 func TestInfoCounters(t *testing.T) {
 	c := serve(t)
 	const source = callerHead + `local calls, sum = module.counter{name = 'calls'}, module.counter{name = 'sum'}
 		module.command{syntax = 'M.ADD n:number', callback = function(n) sum(n) calls() end}`
-	c.want("m", "FUNCTION LOAD", source)
+	c.Want("m", "FUNCTION LOAD", source)
 	c.play(`M.ADD 5 => nil
 		M.ADD -1 => ERR ...a counter takes an integer...
 		M.ADD 0.5 => ERR ...a counter takes an integer...`)
-	c.want("ERR...", "FUNCTION LOAD REPLACE", source+" error()")
-	c.want("m", "FUNCTION LOAD REPLACE", source+" calls()")
-	c.want("...counters_m:calls=1,sum=5\r\n...", "INFO modules")
-	c.do("FUNCTION DELETE m")
-	c.want("m", "FUNCTION LOAD", source)
-	c.want("...counters_m:calls=0,sum=0\r\n...", "INFO modules")
+	c.Want("ERR...", "FUNCTION LOAD REPLACE", source+" error()")
+	c.Want("m", "FUNCTION LOAD REPLACE", source+" calls()")
+	c.Want("...counters_m:calls=1,sum=5\r\n...", "INFO modules")
+	c.Try("FUNCTION DELETE m")
+	c.Want("m", "FUNCTION LOAD", source)
+	c.Want("...counters_m:calls=0,sum=0\r\n...", "INFO modules")
 }
 
 func TestInvalidTopLevelCalls(t *testing.T) {
@@ -64,23 +64,23 @@ func TestInvalidTopLevelCalls(t *testing.T) {
 		"module.counter{name = 'a'} module.counter{name = 'a'}":              "already exists",
 		"module.user()": "there is no caller",
 	} {
-		c.want("ERR ..."+want+"...", "FUNCTION LOAD", callerHead+code)
+		c.Want("ERR ..."+want+"...", "FUNCTION LOAD", callerHead+code)
 	}
 }
 
 // A new module must not take the name of another's type, commands or ACL category.
 func TestNewModulesCoexist(t *testing.T) {
 	c, dir := serve(t), t.TempDir()
-	categories := strings.Fields(strings.Trim(c.do("ACL CAT"), "[]"))
+	categories := strings.Fields(strings.Trim(c.Try("ACL CAT"), "[]"))
 	for _, name := range append(categories, "one", "two", "_x", "zset", "none", "TS", strings.Repeat("n", 40), strings.Repeat("n", 41)) {
 		_, err := project.CreateModule(filepath.Join(dir, name))
 		check(t, err)
 		source, err := os.ReadFile(filepath.Join(dir, name, name+".lua"))
 		check(t, err)
-		c.want(name, "FUNCTION LOAD", string(source))
+		c.Want(name, "FUNCTION LOAD", string(source))
 	}
 	for _, name := range categories {
-		if strings.Contains(" "+c.do("ACL CAT", name)[1:], " "+name+".push") {
+		if strings.Contains(" "+c.Try("ACL CAT", name)[1:], " "+name+".push") {
 			t.Errorf("the module %s has joined the built-in category", name)
 		}
 	}
@@ -92,12 +92,12 @@ func TestNewModulesCoexist(t *testing.T) {
 
 func TestKillRollsBackACommand(t *testing.T) {
 	c := serve(t)
-	c.want("m", "FUNCTION LOAD", callerHead+`local T = module.type{name = 't'}
+	c.Want("m", "FUNCTION LOAD", callerHead+`local T = module.type{name = 't'}
 		module.command{syntax = 'M.SPIN key', callback = function(key) T.create(key) while true do end end}`)
-	c.do("CONFIG SET busy-reply-threshold 1")
-	spinner := dial(t, c.addr)
-	spinner.send("M.SPIN k")
-	proctest.Await(t, "FUNCTION KILL", func() bool { return c.do("FUNCTION KILL") == "OK" })
-	spinner.receive()
-	c.want("0", "EXISTS k")
+	c.Try("CONFIG SET busy-reply-threshold 1")
+	spinner := dial(t, c.Addr)
+	spinner.Send("M.SPIN k")
+	proctest.Await(t, "FUNCTION KILL", func() bool { return c.Try("FUNCTION KILL") == "OK" })
+	spinner.Receive()
+	c.Want("0", "EXISTS k")
 }

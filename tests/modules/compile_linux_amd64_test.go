@@ -31,7 +31,7 @@ func TestCompilerWithoutExecutableMemory(t *testing.T) {
 		t.Skip(errno)
 	}
 	c := serve(t)
-	c.want("counting", "FUNCTION LOAD", counting)
+	c.Want("counting", "FUNCTION LOAD", counting)
 	c.play(`FCALL count 0 5000 => 5000
 		CONFIG SET lua-compile all => OK
 		COUNT.TO k 5000 => 5000

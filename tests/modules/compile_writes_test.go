@@ -71,34 +71,34 @@ func testCompiledWrites(t *testing.T, rng *rand.Rand) {
 	s := evaldtest.StartWith(t, evaldtest.Options{OpenStore: disk.Open,
 		Config: map[string]string{"appendfsync": "no", "enable-debug-command": "yes"}})
 	c, other, model, replica := dial(t, s.Addr()), dial(t, s.Addr()), serve(t), serve(t)
-	model.want("OK", "CONFIG SET lua-compile no")
+	model.Want("OK", "CONFIG SET lua-compile no")
 	for _, c := range []conn{c, model} {
-		c.want("writes", "FUNCTION LOAD", source)
+		c.Want("writes", "FUNCTION LOAD", source)
 		for i, size := range []string{"200", "230", "1000", "5001", "20000"} {
-			c.want("nil", "W.NEW", keys[i], size)
+			c.Want("nil", "W.NEW", keys[i], size)
 		}
 	}
 	agrees := func(c conn, when string) {
 		for _, key := range keys {
-			if got, want := c.do("W.DIGEST", key), model.do("W.DIGEST", key); got != want || len(want) != 40 {
+			if got, want := c.Try("W.DIGEST", key), model.Try("W.DIGEST", key); got != want || len(want) != 40 {
 				t.Fatalf("digest of %s %s = %s, want %s", key, when, got, want)
 			}
 		}
 	}
 	replicated := func() {
-		n := c.do("INCR mark")
-		proctest.Await(t, "the replica", func() bool { return replica.do("GET mark") == n })
+		n := c.Try("INCR mark")
+		proctest.Await(t, "the replica", func() bool { return replica.Try("GET mark") == n })
 		agrees(replica, "on the replica")
 	}
-	replica.want("OK", "REPLICAOF "+strings.Replace(c.addr, ":", " ", 1))
+	replica.Want("OK", "REPLICAOF "+strings.Replace(c.Addr, ":", " ", 1))
 	replicated()
 	c.play("W.NEW other 300 => nil\nDEBUG SET-ASIDE-AFTER 30 => OK")
 	for round := range 200 {
 		fail := rng.IntN(2)
 		line := fmt.Sprintf("W.RUN%d %s %d %d", rng.IntN(commands), keys[1+rng.IntN(4)], rng.IntN(20000), fail)
-		c.send(line)
-		other.want("nil", "W.BUMP other")
-		if got, want := flat(c.receive()), model.do(line); got != want || strings.Contains(got, "ERR") && !strings.Contains(got, "UNDONE") {
+		c.Send(line)
+		other.Want("nil", "W.BUMP other")
+		if got, want := proctest.Text(c.Receive()), model.Try(line); got != want || strings.Contains(got, "ERR") && !strings.Contains(got, "UNDONE") {
 			t.Fatalf("%s = %s, want %s without an error", line, got, want)
 		}
 		agrees(c, "after "+line)
@@ -106,13 +106,13 @@ func testCompiledWrites(t *testing.T, rng *rand.Rand) {
 			replicated()
 		}
 	}
-	if strings.Contains(c.do("INFO"), "lua_compile_status:active") && c.info("lua_compile_traces") == 0 {
+	if strings.Contains(c.Try("INFO"), "lua_compile_status:active") && c.Number("lua_compile_traces") == 0 {
 		t.Error("no loop was compiled")
 	}
-	if c.info("turns_beside_scripts") == 0 {
+	if c.Number("turns_beside_scripts") == 0 {
 		t.Error("no command was preempted")
 	}
-	replica.want("OK", "REPLICAOF NO ONE")
+	replica.Want("OK", "REPLICAOF NO ONE")
 	check(t, s.Restart())
 	agrees(dial(t, s.Addr()), "after a restart")
 }

@@ -2,34 +2,24 @@
 package modules
 
 import (
-	"bufio"
-	"fmt"
 	"log/slog"
-	"net"
-	"regexp"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/evaldtest"
 	"github.com/evald/evald/evaldtest/disk"
-	"github.com/evald/evald/internal/wire/reply"
+	"github.com/evald/evald/internal/testutil/proctest"
 )
 
-type conn struct {
-	t    testing.TB
-	addr string
-	net  net.Conn
-	in   *bufio.Reader
-}
+// conn has the commands and checks that several files of this package share.
+type conn struct{ *proctest.Conn }
 
 func dial(t testing.TB, addr string) conn {
-	nc, err := net.Dial("tcp", addr)
-	check(t, err)
-	t.Cleanup(func() { nc.Close() })
-	return conn{t, addr, nc, bufio.NewReader(nc)}
+	c := proctest.Dial(t, addr)
+	c.Timeout = 30 * time.Second
+	return conn{c}
 }
 
 func serve(t testing.TB) conn {
@@ -48,62 +38,13 @@ func check(t testing.TB, err error) {
 	}
 }
 
-// send sends the words of line, followed by more arguments.
-func (c conn) send(line string, more ...string) {
-	words, err := reply.Words(line)
-	check(c.t, err)
-	c.net.SetWriteDeadline(time.Now().Add(30 * time.Second))
-	_, err = c.net.Write(respclient.AppendCommand(nil, append(words, more...)...))
-	check(c.t, err)
-}
-
-func (c conn) receive() reply.Value {
-	c.net.SetDeadline(time.Now().Add(30 * time.Second))
-	v, err := reply.Read(c.in)
-	check(c.t, err)
-	return v
-}
-
-func flat(v reply.Value) string {
-	switch {
-	case v.IsNull():
-		return "nil"
-	case !v.IsAggregate():
-		return v.Text
-	}
-	var list []string
-	for _, e := range v.Elems {
-		list = append(list, flat(e))
-	}
-	return fmt.Sprint(list)
-}
-
-func (c conn) do(line string, more ...string) string {
-	c.send(line, more...)
-	return flat(c.receive())
-}
-
-// want compares a reply with a text in which ... stands for anything.
-func (c conn) want(want, line string, more ...string) {
-	c.t.Helper()
-	got, pattern := c.do(line, more...), strings.ReplaceAll(regexp.QuoteMeta(want), `\.\.\.`, ".*")
-	if !regexp.MustCompile("(?s)^" + pattern + "$").MatchString(got) {
-		c.t.Errorf("%.200s %.100q\n got %.400s\nwant %.400s", line, more[:min(2, len(more))], got, want)
-	}
-}
-
 // play runs lines of the form "command => reply".
 func (c conn) play(lines string) {
-	c.t.Helper()
+	c.TB.Helper()
 	for line := range strings.Lines(lines) {
 		command, want, _ := strings.Cut(strings.TrimSpace(line), " => ")
-		c.want(want, command)
+		c.Want(want, command)
 	}
-}
-
-func (c conn) info(field string) float64 {
-	_, rest, _ := strings.Cut(c.do("INFO"), "\n"+field+":")
-	return number(c.t, strings.Fields(rest)[0])
 }
 
 func number(t testing.TB, text string) float64 {

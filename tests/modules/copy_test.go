@@ -17,9 +17,9 @@ module.command{syntax = 'LINEAGE.GET key', callback = function(key) return T.ope
 
 func TestCopyCallback(t *testing.T) {
 	c := serve(t)
-	c.want("lineage", "FUNCTION LOAD", lineage)
+	c.Want("lineage", "FUNCTION LOAD", lineage)
 	c.steps("LINEAGE.SET a new|COPY a b|DUMP b|RESTORE c|RENAME c d|LINEAGE.SET u unique")
-	c.want("ERR ...there is only one", "RESTORE a 0", c.do("DUMP u"), "REPLACE")
+	c.Want("ERR ...there is only one", "RESTORE a 0", c.Try("DUMP u"), "REPLACE")
 	c.play(`COPY u a REPLACE => ERR the copy callback of a-lineage failed: ...there is only one
 		LINEAGE.GET a => new
 		LINEAGE.GET b => new, copied

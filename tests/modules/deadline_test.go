@@ -50,22 +50,22 @@ func serveAlarms(t *testing.T) (*evaldtest.Server, conn) {
 	s := evaldtest.StartWith(t, evaldtest.Options{Time: time.Unix(2e9, 0), OpenStore: disk.Open, Log: slog.New(slog.DiscardHandler),
 		Config: map[string]string{"appendfsync": "no", "repl-diskless-sync-delay": "0"}})
 	c := dial(t, s.Addr())
-	c.want("alarm", "FUNCTION LOAD", alarmModule)
+	c.Want("alarm", "FUNCTION LOAD", alarmModule)
 	return s, c
 }
 
 func TestGuideOfDeadlines(t *testing.T) {
 	s, c := serveAlarms(t)
 	playGuide(c, blocks(t, "module-deadlines.md"))
-	c.want("OK", "RESTORE restored 0", c.do("DUMP guests"))
-	c.want("OK", "CONFIG SET notify-keyspace-events Kd")
+	c.Want("OK", "RESTORE restored 0", c.Try("DUMP guests"))
+	c.Want("OK", "CONFIG SET notify-keyspace-events Kd")
 	subscriber := dial(t, s.Addr())
-	subscriber.do("SUBSCRIBE __keyspace@0__:guests")
+	subscriber.Try("SUBSCRIBE __keyspace@0__:guests")
 	s.Advance(90*time.Second - time.Millisecond)
-	c.want("2", "DBSIZE")
+	c.Want("2", "DBSIZE")
 	s.Advance(time.Millisecond)
-	c.want("0", "DBSIZE")
-	if got := flat(subscriber.receive()); !strings.Contains(got, "recent.expired") {
+	c.Want("0", "DBSIZE")
+	if got := proctest.Text(subscriber.Receive()); !strings.Contains(got, "recent.expired") {
 		t.Errorf("the subscriber got %s, want recent.expired", got)
 	}
 }
@@ -83,24 +83,24 @@ func TestDeadlinesAgainstModel(t *testing.T) {
 			check(t, s.Restart())
 			c = dial(t, s.Addr())
 		case n < 2 || !exists:
-			c.want("OK", fmt.Sprint("ALARM ", key, " count ", delay))
+			c.Want("OK", fmt.Sprint("ALARM ", key, " count ", delay))
 			db[key] = [2]int{v[0], delay}
 		case n == 2:
-			c.want("ERR undone", fmt.Sprint("ALARM ", key, " count ", delay, " UNDO"))
+			c.Want("ERR undone", fmt.Sprint("ALARM ", key, " count ", delay, " UNDO"))
 		case n == 3:
-			c.do("RENAME", key, other)
+			c.Try("RENAME", key, other)
 			db[other] = v
 			delete(db, key)
 		case n == 4:
-			c.do("COPY", key, other, "REPLACE")
+			c.Try("COPY", key, other, "REPLACE")
 			db[other] = v
 		case n == 5:
-			c.do("RESTORE", other, "0", c.do("DUMP", key), "REPLACE")
+			c.Try("RESTORE", other, "0", c.Try("DUMP", key), "REPLACE")
 			db[other] = v
 		case n == 6:
-			c.want("OK", "SWAPDB 0 1")
+			c.Want("OK", "SWAPDB 0 1")
 			model[0], model[1] = model[1], model[0]
-		case n == 7 && c.do("MOVE", key, "1") == "1":
+		case n == 7 && c.Try("MOVE", key, "1") == "1":
 			model[1][key] = v
 			delete(db, key)
 		default:
@@ -115,7 +115,7 @@ func TestDeadlinesAgainstModel(t *testing.T) {
 			}
 		}
 		for key, v := range model[0] {
-			c.want(fmt.Sprint(v), "RUNG", key)
+			c.Want(fmt.Sprint(v), "RUNG", key)
 		}
 	}
 }
@@ -135,19 +135,19 @@ func TestWakeFailures(t *testing.T) {
 	c.play("RUNG bad => [0 -999]\nRUNG good => [1 0]\nINFO stats => ...wake_failing:1...wake_errors:4...\nFUNCTION DELETE alarm => OK")
 	s.Advance(time.Second)
 	wantCallbackErrors(t, s, "no loaded library")
-	c.want("alarm", "FUNCTION LOAD", strings.Replace(alarmModule, "error('broken')", "", 1))
+	c.Want("alarm", "FUNCTION LOAD", strings.Replace(alarmModule, "error('broken')", "", 1))
 	s.Advance(time.Millisecond)
 	c.play("RUNG bad => [1 0]\nINFO stats => ...wake_deadlines:0...wake_failing:0...")
 	for action, want := range map[string]string{"call": "only its own value", "open": "No permissions"} {
-		c.do("ALARM k", action, "1")
+		c.Try("ALARM k", action, "1")
 		s.Advance(time.Millisecond)
 		wantCallbackErrors(t, s, want)
-		c.want("1", "DEL k other")
+		c.Want("1", "DEL k other")
 	}
 	c.play("CONFIG SET trigger-max-runtime 20 => OK\nALARM a loop 1 => OK\nALARM b loop 1 => OK\nALARM c count 2 => OK")
-	before := c.info("wake_errors")
+	before := c.Number("wake_errors")
 	s.Advance(2 * time.Millisecond)
-	if n := c.info("wake_errors") - before; n != 1 {
+	if n := c.Number("wake_errors") - before; n != 1 {
 		t.Errorf("%v endless loops ran in a row, want 1", n)
 	}
 	s.Advance(time.Second / 2)
@@ -157,7 +157,7 @@ func TestWakeFailures(t *testing.T) {
 
 func TestWakeLimitsAndTriggers(t *testing.T) {
 	s, c := serveAlarms(t)
-	c.want("seen", "FUNCTION LOAD", `#!lua name=seen
+	c.Want("seen", "FUNCTION LOAD", `#!lua name=seen
 		redis.register_trigger{name = 'seen', prefix = 'seen:', callback = function(e) redis.call('RPUSH', 'changes', e.kind) end}`)
 	c.play("ALARM seen:a count 1 => OK\nALARM seen:b delete 2 => OK\nALARM busy again 1 => OK\nALARM old fail 4 => OK\nPEXPIRE old 1 => 1")
 	s.Advance(5 * time.Millisecond)
@@ -171,17 +171,17 @@ func TestWakeLimitsAndTriggers(t *testing.T) {
 	wantCallbackErrors(t, s, "maxmemory")
 	c.play("RUNG more => [0 0]\nRUNG less => nil\nCONFIG SET maxmemory 0 => OK")
 	s.Advance(time.Second)
-	c.want("[1 0]", "RUNG more")
+	c.Want("[1 0]", "RUNG more")
 }
 
 func TestOnlyPrimaryWakes(t *testing.T) {
 	_, primary := serveAlarms(t)
 	s, replica := serveAlarms(t)
 	primary.play("ALARM synced count 10 => OK\nALARM patched count 0 => OK")
-	replica.want("OK", "REPLICAOF "+strings.Replace(primary.addr, ":", " ", 1))
-	proctest.Await(t, "the first sync", func() bool { return replica.do("RUNG synced") == "[0 10]" })
-	primary.want("OK", "ALARM patched count 10")
-	proctest.Await(t, "the patch", func() bool { return replica.do("RUNG patched") == "[0 10]" })
+	replica.Want("OK", "REPLICAOF "+strings.Replace(primary.Addr, ":", " ", 1))
+	proctest.Await(t, "the first sync", func() bool { return replica.Try("RUNG synced") == "[0 10]" })
+	primary.Want("OK", "ALARM patched count 10")
+	proctest.Await(t, "the patch", func() bool { return replica.Try("RUNG patched") == "[0 10]" })
 	s.Advance(20 * time.Millisecond)
 	replica.play("RUNG synced => [0 -10]\nREPLICAOF NO ONE => OK")
 	s.Advance(time.Millisecond)

@@ -22,8 +22,8 @@ var elements = flag.Int("elements", 3000, "elements of each value in TestLargeVa
 
 // follow waits until a replica has all writes of its primary.
 func (c conn) follow(primary conn) {
-	mark := primary.do("INCR mark")
-	proctest.Await(c.t, "the replica", func() bool { return c.do("GET mark") == mark })
+	mark := primary.Try("INCR mark")
+	proctest.Await(c.TB, "the replica", func() bool { return c.Try("GET mark") == mark })
 }
 
 // fillWith runs a Lua statement for each i from 1 to n.
@@ -31,27 +31,26 @@ func (c conn) fillWith(statement string, n int) {
 	const batch = 5000
 	script := "local call = redis.call for i = tonumber(ARGV[1]), tonumber(ARGV[2]) do " + statement + " end return 1"
 	for from := 1; from <= n; from += batch {
-		c.want("1", "EVAL", script, "0", strconv.Itoa(from), strconv.Itoa(min(from+batch-1, n)))
+		c.Want("1", "EVAL", script, "0", strconv.Itoa(from), strconv.Itoa(min(from+batch-1, n)))
 	}
 }
 
 // besidePings returns a command's reply, and the longest time that another client has waited meanwhile.
 func (c conn) besidePings(args ...string) (text string, longest time.Duration) {
-	other, done := dial(c.t, c.addr), make(chan struct{})
-	defer other.net.Close()
-	c.send("", args...)
+	other, done := dial(c.TB, c.Addr), make(chan struct{})
+	defer other.Close()
+	c.Send("", args...)
 	go func() {
 		defer close(done)
-		_ = c.net.SetDeadline(time.Now().Add(20 * time.Minute))
-		_, _ = c.in.Peek(1) // receive reports an error
+		c.Peek(20 * time.Minute)
 	}()
 	for {
 		select {
 		case <-done:
-			return flat(c.receive()), longest
+			return proctest.Text(c.Receive()), longest
 		case <-time.After(time.Millisecond):
 			began := time.Now()
-			other.do("PING")
+			other.Try("PING")
 			longest = max(longest, time.Since(began))
 		}
 	}
@@ -76,7 +75,7 @@ func TestLargeValues(t *testing.T) {
 		t.Run(v.name, func(t *testing.T) {
 			c := serve(t)
 			if v.create != "" {
-				c.want("OK", strings.ReplaceAll(v.create, "SIZE", strconv.Itoa(*elements)))
+				c.Want("OK", strings.ReplaceAll(v.create, "SIZE", strconv.Itoa(*elements)))
 			}
 			c.fillWith(v.add, *elements)
 			began := time.Now()
@@ -88,7 +87,7 @@ func TestLargeValues(t *testing.T) {
 			}
 			t.Logf("%d MB: DUMP %v, others waited up to %v; RESTORE %v, %v", len(payload)>>20, dumped.Sub(began).Round(time.Millisecond),
 				dumpWait.Round(time.Millisecond), time.Since(dumped).Round(time.Millisecond), restoreWait.Round(time.Millisecond))
-			c.want(c.do(strings.Replace(v.read, "KEY", "k", 1)), strings.Replace(v.read, "KEY", "copy", 1))
+			c.Want(c.Try(strings.Replace(v.read, "KEY", "k", 1)), strings.Replace(v.read, "KEY", "copy", 1))
 		})
 	}
 }
@@ -116,31 +115,31 @@ const wordy = `#!lua name=wordy
 // A list of these fields would exceed the memory of a callback.
 func TestCallbacksStreamAndArePreempted(t *testing.T) {
 	c := serve(t)
-	c.want("wordy", "FUNCTION LOAD", wordy)
-	c.want("6000000", "WORDY k 6000000")
+	c.Want("wordy", "FUNCTION LOAD", wordy)
+	c.Want("6000000", "WORDY k 6000000")
 	payload := ""
 	for _, command := range []string{"DUMP", "RESTORE"} {
-		args, before := []string{command, "k"}, c.info("turns_beside_scripts")
+		args, before := []string{command, "k"}, c.Number("turns_beside_scripts")
 		if payload != "" {
 			args = []string{command, "copy", "0", payload}
 		}
 		got, _ := c.besidePings(args...)
-		if c.info("turns_beside_scripts") == before || payload == "" && len(got) < 12e6 || payload != "" && got != "OK" {
-			t.Fatalf("%s replied %.50q after %v preemptions", command, got, c.info("turns_beside_scripts")-before)
+		if c.Number("turns_beside_scripts") == before || payload == "" && len(got) < 12e6 || payload != "" && got != "OK" {
+			t.Fatalf("%s replied %.50q after %v preemptions", command, got, c.Number("turns_beside_scripts")-before)
 		}
 		payload = got
 	}
-	c.want("OK", "CONFIG SET script-max-runtime 5")
-	c.want("...script-max-runtime...", "EVAL", "while true do pcall(redis.call, 'DUMP', 'k') end", "0")
-	c.want("4", "WORDY k 4")
-	c.want("OK", "RESTORE small 0", c.do("DUMP k"))
+	c.Want("OK", "CONFIG SET script-max-runtime 5")
+	c.Want("...script-max-runtime...", "EVAL", "while true do pcall(redis.call, 'DUMP', 'k') end", "0")
+	c.Want("4", "WORDY k 4")
+	c.Want("OK", "RESTORE small 0", c.Try("DUMP k"))
 }
 
 // Released programs may read the fields in the result of Decode.
 func TestOnlyLoadOmitsFields(t *testing.T) {
 	c, codecs := serve(t), server.Commands().Codecs()
-	c.want("OK", "CMS.INITBYDIM k 7 2")
-	payload := []byte(c.do("DUMP k"))
+	c.Want("OK", "CMS.INITBYDIM k 7 2")
+	payload := []byte(c.Try("DUMP k"))
 	decoded, err := codecs.Decode(payload)
 	check(t, err)
 	loaded, err := codecs.Load(payload)
@@ -152,30 +151,30 @@ func TestOnlyLoadOmitsFields(t *testing.T) {
 
 func TestFailedSaveIsReported(t *testing.T) {
 	c := serve(t)
-	c.want("wordy", "FUNCTION LOAD", wordy)
+	c.Want("wordy", "FUNCTION LOAD", wordy)
 	c.play(`WORDY k -1 => -1
 		DUMP k => ERR the save callback of wordytype failed for key "k": the count is negative`)
 	replica := dial(t, redistest.Redis88.Start(t))
-	replica.play("SET old 1 => OK\nREPLICAOF " + strings.Replace(c.addr, ":", " ", 1) + " => OK")
-	proctest.Await(t, "a refused sync", func() bool { return c.info("feed_dropped_replicas") > 0 })
-	replica.want("1", "GET old")
-	c.want("ERR the save callback...", "MIGRATE "+strings.Replace(serve(t).addr, ":", " ", 1)+" k 0 1000")
-	c.want("1", "EXISTS k")
+	replica.play("SET old 1 => OK\nREPLICAOF " + strings.Replace(c.Addr, ":", " ", 1) + " => OK")
+	proctest.Await(t, "a refused sync", func() bool { return c.Number("feed_dropped_replicas") > 0 })
+	replica.Want("1", "GET old")
+	c.Want("ERR the save callback...", "MIGRATE "+strings.Replace(serve(t).Addr, ":", " ", 1)+" k 0 1000")
+	c.Want("1", "EXISTS k")
 }
 
 // The DUMP of another client runs while the first is preempted.
 func TestDumpsDoNotShareTheirBuffer(t *testing.T) {
 	c := serve(t)
 	c.fillWith("call('HSET', 'k', i, 'a value to compress, to compress ' .. i)", 100_000)
-	other := dial(t, c.addr)
-	other.want("OK", "SET small x")
-	want := c.do("DUMP k")
-	for before := c.info("turns_beside_scripts"); c.info("turns_beside_scripts") < before+3; {
-		c.send("DUMP k")
+	other := dial(t, c.Addr)
+	other.Want("OK", "SET small x")
+	want := c.Try("DUMP k")
+	for before := c.Number("turns_beside_scripts"); c.Number("turns_beside_scripts") < before+3; {
+		c.Send("DUMP k")
 		for range 20 {
-			other.do("DUMP small")
+			other.Try("DUMP small")
 		}
-		if got := flat(c.receive()); got != want {
+		if got := proctest.Text(c.Receive()); got != want {
 			t.Fatalf("the payload has %d bytes, and alone %d", len(got), len(want))
 		}
 	}
@@ -187,20 +186,20 @@ func TestGenericCommandsStaySmall(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			primary, replica := serve(t), start(t)
 			primary.addVectors(0, 500, 16)
-			replica.want("OK", "REPLICAOF "+strings.Replace(primary.addr, ":", " ", 1))
+			replica.Want("OK", "REPLICAOF "+strings.Replace(primary.Addr, ":", " ", 1))
 			add := "redis.call('VADD', 'large', 'VALUES', 16, " + strings.Repeat("1, ", 16) + "'new')"
 			for _, line := range []string{"EXPIRE large 1000", "PEXPIREAT large 4000000000000", "PERSIST large", "TOUCH large", "RENAME large b",
 				"EXPIRE b 50", "RENAMENX b large", `EVAL "redis.call('EXPIRE', 'large', 70) ` + add + ` redis.call('EXPIRE', 'large', 90)" 0`,
 				`EVAL "redis.call('RENAME', 'large', 'b') redis.call('PERSIST', 'b') redis.call('SET', 'large', 1)" 0`, "MOVE b 1", "UNLINK large"} {
 				replica.follow(primary)
-				before := primary.info("master_repl_offset")
-				primary.do(line)
+				before := primary.Number("master_repl_offset")
+				primary.Try(line)
 				replica.follow(primary)
-				if n := primary.info("master_repl_offset") - before; n > 1000 {
+				if n := primary.Number("master_repl_offset") - before; n > 1000 {
 					t.Errorf("%s sent %v bytes", line, n)
 				}
 				for _, read := range []string{"SELECT 1", "VCARD b", "SELECT 0", "VCARD b", "TYPE large", "PEXPIRETIME b", "PEXPIRETIME large"} {
-					replica.want(primary.do(read), read)
+					replica.Want(primary.Try(read), read)
 				}
 			}
 		})
@@ -212,7 +211,7 @@ func TestGraphIsBuiltAfterARestart(t *testing.T) {
 	dial(t, s.Addr()).addVectors(0, 1100, 8)
 	check(t, s.Restart())
 	c := dial(t, s.Addr())
-	proctest.Await(t, "the graph", func() bool { return c.info("vector_graphs") == 1 && c.info("vector_graph_backlog") == 0 })
+	proctest.Await(t, "the graph", func() bool { return c.Number("vector_graphs") == 1 && c.Number("vector_graph_backlog") == 0 })
 }
 
 func TestModulesHaveTheirOwnRandomState(t *testing.T) {
@@ -220,15 +219,15 @@ func TestModulesHaveTheirOwnRandomState(t *testing.T) {
 	c.addVectors(0, 100, 2)
 	var drawn []string
 	for range 20 {
-		drawn = append(drawn, c.do("EVAL", "math.randomseed(7) return redis.call('VRANDMEMBER', 'large')", "0"))
+		drawn = append(drawn, c.Try("EVAL", "math.randomseed(7) return redis.call('VRANDMEMBER', 'large')", "0"))
 	}
 	if len(slices.Compact(drawn)) == 1 {
 		t.Errorf("VRANDMEMBER always gives %s", drawn[0])
 	}
 	const script = "math.randomseed(7) %s return math.random(1e9)"
-	c.want(c.do("EVAL", fmt.Sprintf(script, ""), "0"), "EVAL", fmt.Sprintf(script, "redis.call('VRANDMEMBER', 'large', -5)"), "0")
-	c.want("1", "VSETATTR large 1", `{"a":[1]}`)
-	c.want("[1]", "EVAL", "cjson.decode_max_depth(1) return redis.call('VSIM', 'large', 'ELE', '1', 'FILTER', '1 in .a')", "0")
+	c.Want(c.Try("EVAL", fmt.Sprintf(script, ""), "0"), "EVAL", fmt.Sprintf(script, "redis.call('VRANDMEMBER', 'large', -5)"), "0")
+	c.Want("1", "VSETATTR large 1", `{"a":[1]}`)
+	c.Want("[1]", "EVAL", "cjson.decode_max_depth(1) return redis.call('VSIM', 'large', 'ELE', '1', 'FILTER', '1 in .a')", "0")
 }
 
 // The attributes are as the encoders of Python, JavaScript, Go and PHP write them.
@@ -239,7 +238,7 @@ func TestFiltersOnRealJSON(t *testing.T) {
 	for i, value := range values {
 		for j, form := range []string{`{"a": %s}`, `{"z":{"a":7,"s":"}"},"a":%s,"y":[]}`, "{\n  \"a\" : %s\n}"} {
 			for _, c := range []conn{theirs, ours} {
-				c.want("1", fmt.Sprintf("VADD k VALUES 2 1 %d", i), fmt.Sprint(j, ":", value), "SETATTR", fmt.Sprintf(form, value))
+				c.Want("1", fmt.Sprintf("VADD k VALUES 2 1 %d", i), fmt.Sprint(j, ":", value), "SETATTR", fmt.Sprintf(form, value))
 			}
 		}
 	}
@@ -247,8 +246,8 @@ func TestFiltersOnRealJSON(t *testing.T) {
 		"1 in .a", `"x" in .a`, `"é" in .a`, `.a in ["x", 1]`, `"b" in .a`, "1 or .a"} {
 		var found [2][]string
 		for i, c := range []conn{ours, theirs} {
-			c.send("VSIM k VALUES 2 1 1 COUNT 200 TRUTH FILTER", filter)
-			for _, e := range c.receive().Elems {
+			c.Send("VSIM k VALUES 2 1 1 COUNT 200 TRUTH FILTER", filter)
+			for _, e := range c.Receive().Elems {
 				found[i] = append(found[i], e.Text)
 			}
 		}

@@ -3,17 +3,19 @@ package modules
 import (
 	"strings"
 	"testing"
+
+	"github.com/evald/evald/internal/testutil/proctest"
 )
 
 // playGuide loads the library in the first block of a page, and compares the session in the second.
 func playGuide(c conn, blocks []string) {
-	c.t.Helper()
-	c.do("FUNCTION LOAD", blocks[0])
+	c.TB.Helper()
+	c.Try("FUNCTION LOAD", blocks[0])
 	for _, step := range strings.Split(blocks[1], "> ")[1:] {
 		line, want, _ := strings.Cut(strings.TrimSpace(step), "\n")
-		c.send(line)
-		if got := strings.TrimSpace(c.receive().String()); got != want {
-			c.t.Errorf("%s: %s", line, got)
+		c.Send(line)
+		if got := strings.TrimSpace(c.Receive().String()); got != want {
+			c.TB.Errorf("%s: %s", line, got)
 		}
 	}
 }
@@ -29,7 +31,7 @@ func TestGuideOfMaps(t *testing.T) {
 		AUTH ann x => OK
 		JOURNAL.LATEST room=a => [pump of ann: leaking]
 		AUTH default x => OK`)
-	c.want("OK", "RESTORE restored 0", c.do("DUMP pump"))
+	c.Want("OK", "RESTORE restored 0", c.Try("DUMP pump"))
 	s.Restart()
 	dial(t, s.Addr()).play(`PEXPIREAT spare 1 => 1
 		JOURNAL.LATEST kind=pump room=a => [pump of ann: leaking restored of ann: leaking]
@@ -101,19 +103,19 @@ func TestMapMethods(t *testing.T) {
 		pieces[name] = piece[0]
 	}
 	c := serve(t)
-	c.want("maplab", "FUNCTION LOAD", mapLab(pieces))
+	c.Want("maplab", "FUNCTION LOAD", mapLab(pieces))
 	for name, piece := range cases {
-		c.want(piece[1], "M."+name, name)
+		c.Want(piece[1], "M."+name, name)
 		if strings.HasPrefix(piece[1], "ERR") {
-			c.want("0", "EXISTS", name)
+			c.Want("0", "EXISTS", name)
 		}
-		c.do("DEL", name)
+		c.Try("DEL", name)
 	}
 }
 
 func TestUndeclaredKeys(t *testing.T) {
 	c := serve(t)
-	c.want("maplab", "FUNCTION LOAD", mapLab(map[string]string{
+	c.Want("maplab", "FUNCTION LOAD", mapLab(map[string]string{
 		"add": "m:set(k(m:count()), '') return m:count()", "size": "return m:count()", "yes": "return true",
 		"nested": "m:set('a', '') redis.call('M.add', key) return m:count()",
 		"grow":   "for i = 1, 1e6 do m:set(k(i), ('x'):rep(1000)) end",
@@ -150,13 +152,13 @@ func TestUndeclaredKeys(t *testing.T) {
 
 func TestUndeclaredReadsAreTracked(t *testing.T) {
 	c := serve(t)
-	c.want("maplab", "FUNCTION LOAD", mapLab(map[string]string{"size": "return m:count()", "add": "m:set('a', '') return 1"}))
+	c.Want("maplab", "FUNCTION LOAD", mapLab(map[string]string{"size": "return m:count()", "add": "m:set('a', '') return 1"}))
 	c.play(`M.size a => 0
 		HELLO 3 => ...
 		CLIENT TRACKING ON => OK
 		U.size a => 0`)
-	dial(t, c.addr).want("1", "M.add a")
-	if got := flat(c.receive()); got != "[invalidate [a]]" {
+	dial(t, c.Addr).Want("1", "M.add a")
+	if got := proctest.Text(c.Receive()); got != "[invalidate [a]]" {
 		t.Error(got)
 	}
 }

@@ -37,9 +37,9 @@ func TestVectorMethods(t *testing.T) {
 	for name, test := range cases {
 		pieces[name] = onGrid + test[0]
 	}
-	c.want("maplab", "FUNCTION LOAD", mapLab(pieces))
+	c.Want("maplab", "FUNCTION LOAD", mapLab(pieces))
 	for name, test := range cases {
-		c.want(test[1], "M."+name, name)
+		c.Want(test[1], "M."+name, name)
 	}
 	c.play("R.put apart => ...read-only...\nINFO stats => ...vector_graphs:0...")
 }
@@ -47,7 +47,7 @@ func TestVectorMethods(t *testing.T) {
 func TestVectorGraphFollowsValue(t *testing.T) {
 	s, c := serveOnDisk(t)
 	const find = "s:nearest(at(510.25), 2, {effort = 30})"
-	c.want("maplab", "FUNCTION LOAD", mapLab(map[string]string{
+	c.Want("maplab", "FUNCTION LOAD", mapLab(map[string]string{
 		"fill": onGrid + "s = v:vectors(1, {dimensions = 2, metric = 'l2'}) fill(1500)",
 		"find": onGrid + "return (" + find + ")",
 		"edit": onGrid + "s:remove('p510') s:put('new', at(510.25)) module.check(key ~= 'a', 'ERR ' .. table.concat((" + find + "), ' '))",
@@ -55,38 +55,38 @@ func TestVectorGraphFollowsValue(t *testing.T) {
 	}))
 	finds := func(c conn, key, want string) {
 		t.Helper()
-		c.want(want, "R.find", key)
-		proctest.Await(t, "the graph", func() bool { return c.info("vector_graph_backlog") == 0 })
-		c.want(want, "R.find", key)
+		c.Want(want, "R.find", key)
+		proctest.Await(t, "the graph", func() bool { return c.Number("vector_graph_backlog") == 0 })
+		c.Want(want, "R.find", key)
 	}
-	c.do("M.fill a")
+	c.Try("M.fill a")
 	finds(c, "a", "[p510 p511]")
 	c.play("M.edit a => ERR new p511\nR.find a => [p510 p511]\nCOPY a b => 1")
-	c.want("OK", "RESTORE c 0", c.do("DUMP a"))
+	c.Want("OK", "RESTORE c 0", c.Try("DUMP a"))
 	finds(c, "c", "[p510 p511]")
 
 	slow := dial(t, s.Addr())
-	slow.send("R.slow a")
-	proctest.Await(t, "a preemption", func() bool { return c.info("turns_beside_scripts") > 0 })
-	proctest.Await(t, "the kill", func() bool { return c.do("FUNCTION KILL") == "OK" })
-	slow.receive()
+	slow.Send("R.slow a")
+	proctest.Await(t, "a preemption", func() bool { return c.Number("turns_beside_scripts") > 0 })
+	proctest.Await(t, "the kill", func() bool { return c.Try("FUNCTION KILL") == "OK" })
+	slow.Receive()
 	c.play("R.find a => [p510 p511]\nINFO stats => ...vector_graphs:3...\nDEL a c => 2\nINFO stats => ...vector_graphs:1...")
 
 	replica := serve(t)
-	c.do("CONFIG SET repl-diskless-sync-delay 0")
-	replica.do("REPLICAOF " + strings.Replace(c.addr, ":", " ", 1))
-	proctest.Await(t, "the first sync", func() bool { return replica.do("EXISTS b") == "1" })
+	c.Try("CONFIG SET repl-diskless-sync-delay 0")
+	replica.Try("REPLICAOF " + strings.Replace(c.Addr, ":", " ", 1))
+	proctest.Await(t, "the first sync", func() bool { return replica.Try("EXISTS b") == "1" })
 	finds(replica, "b", "[p510 p511]")
-	c.do("M.edit b")
-	proctest.Await(t, "the patch", func() bool { return replica.do("R.find b") == "[new p511]" })
-	replica.do("REPLICAOF NO ONE")
+	c.Try("M.edit b")
+	proctest.Await(t, "the patch", func() bool { return replica.Try("R.find b") == "[new p511]" })
+	replica.Try("REPLICAOF NO ONE")
 	check(t, s.Restart())
 	finds(dial(t, s.Addr()), "b", "[new p511]")
 }
 
 func TestLinksInSave(t *testing.T) {
 	c := serve(t)
-	c.want("links", "FUNCTION LOAD", `#!lua name=links
+	c.Want("links", "FUNCTION LOAD", `#!lua name=links
 		local module = redis.register_module{}
 		local function reach(s, id, seen)
 			local n = 1
@@ -98,14 +98,14 @@ func TestLinksInSave(t *testing.T) {
 			save = function(v, write) write('s', 'reached ' .. reach(v:vectors(1), 'p1', {}) .. '!') end}}
 		module.command{syntax = 'FILL key n:integer', callback = function(key, n) local v = T.create(key) `+onGrid+` fill(n) end}`)
 	for _, n := range []string{"1", "5", "1100"} {
-		c.do("FILL k", n)
-		c.want("...reached "+n+"!...", "DUMP k")
+		c.Try("FILL k", n)
+		c.Want("...reached "+n+"!...", "DUMP k")
 	}
 }
 
 func TestMapScan(t *testing.T) {
 	c := serve(t)
-	c.want("maplab", "FUNCTION LOAD", mapLab(map[string]string{
+	c.Want("maplab", "FUNCTION LOAD", mapLab(map[string]string{
 		"churn": `for i = 1, 600 do m:set(k(i), '') end
 			local cursor, seen = 0, 0
 			repeat

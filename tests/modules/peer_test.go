@@ -38,7 +38,7 @@ func TestRedisBloomHasTheSameState(t *testing.T) {
 	theirs, ours, r := redisBloom(t), serve(t), rand.New(rand.NewPCG(1, 2))
 	both := func(format string, args ...any) {
 		line := fmt.Sprintf(format, args...)
-		ours.want(theirs.do(line), line)
+		ours.Want(theirs.Try(line), line)
 	}
 	for round := 0; round < 20 && !t.Failed(); round++ {
 		both("FLUSHALL")
@@ -50,9 +50,9 @@ func TestRedisBloomHasTheSameState(t *testing.T) {
 			both([]string{"BF.ADD bf %d", "CF.ADD cf %d", "CF.DEL cf %d", "CMS.INCRBY cms %d 3", "TOPK.ADD top %d"}[r.IntN(5)], r.IntN(150))
 		}
 		for _, key := range []string{"bf", "cf", "cms"} {
-			a, err := rdb.Decode([]byte(ours.do("DUMP", key)))
+			a, err := rdb.Decode([]byte(ours.Try("DUMP", key)))
 			check(t, err)
-			b, err := rdb.Decode([]byte(theirs.do("DUMP", key)))
+			b, err := rdb.Decode([]byte(theirs.Try("DUMP", key)))
 			check(t, err)
 			double := func(f rdb.ModuleField) bool { return f.Tag == rdb.DoubleField } // logarithms differ in the last bit
 			if !reflect.DeepEqual(slices.DeleteFunc(a.Module.Fields, double), slices.DeleteFunc(b.Module.Fields, double)) {
@@ -67,20 +67,20 @@ func TestRedisBloomBothWays(t *testing.T) {
 	for _, way := range [][2]conn{{theirs, ours}, {ours, theirs}} {
 		from, to := way[0], way[1]
 		replicate(t, from, to)
-		to.do("FLUSHALL")
+		to.Try("FLUSHALL")
 		for _, s := range sketches {
-			to.want("OK", "RESTORE", s[0], "0", from.do("DUMP", s[0]))
+			to.Want("OK", "RESTORE", s[0], "0", from.Try("DUMP", s[0]))
 		}
 		to.agrees(from)
 		for _, key := range []string{"bf", "cf"} {
-			to.do("DEL", key)
+			to.Try("DEL", key)
 			for at := "0"; ; {
-				from.send(key+".SCANDUMP", key, at)
-				chunk := from.receive().Elems
+				from.Send(key+".SCANDUMP", key, at)
+				chunk := from.Receive().Elems
 				if at = chunk[0].Text; at == "0" {
 					break
 				}
-				to.want("OK", key+".LOADCHUNK", key, at, chunk[1].Text)
+				to.Want("OK", key+".LOADCHUNK", key, at, chunk[1].Text)
 			}
 		}
 		to.agrees(from)
@@ -95,14 +95,14 @@ func TestRedisBloomFiles(t *testing.T) {
 	theirs.play(`BF.INSERT full CAPACITY 1 NONSCALING ITEMS a b => [1 ERR...
 		BF.ADD full c => ERR...
 		SAVE => OK`)
-	for _, source := range []string{dir + "/dump.rdb", dir + "/appendonlydir", "--from=" + theirs.addr} {
-		ours.do("FLUSHALL")
-		tool(t, bin, "import", "--to", ours.addr, source)
+	for _, source := range []string{dir + "/dump.rdb", dir + "/appendonlydir", "--from=" + theirs.Addr} {
+		ours.Try("FLUSHALL")
+		tool(t, bin, "import", "--to", ours.Addr, source)
 		ours.agrees(theirs)
 	}
-	tool(t, bin, "export", "--addr", ours.addr, "--rdb", back+"/dump.rdb")
+	tool(t, bin, "export", "--addr", ours.Addr, "--rdb", back+"/dump.rdb")
 	redisBloom(t, "--dir", back).agrees(theirs)
-	tool(t, bin, "migrate", "--from", theirs.addr, "--to", serve(t).addr)
+	tool(t, bin, "migrate", "--from", theirs.Addr, "--to", serve(t).Addr)
 }
 
 // TestCost prints the server's CPU time per call, as medians of alternating rounds, and the memory of each key.
@@ -136,7 +136,7 @@ func TestCost(t *testing.T) {
 		}
 		for i, c := range both {
 			slices.Sort(micros[i])
-			memory[i] = number(t, c.do("MEMORY USAGE", strings.Fields(w.line)[1]))
+			memory[i] = number(t, c.Try("MEMORY USAGE", strings.Fields(w.line)[1]))
 		}
 		a, b := micros[0][rounds/2], micros[1][rounds/2]
 		t.Logf("%-24s evald %6.2f µs, RedisBloom %5.2f µs: %5.2fx; memory %.2fx", w.line, a, b, a/b, memory[0]/memory[1])
@@ -152,7 +152,7 @@ func TestCostOfExamples(t *testing.T) {
 	both := [2]conn{dial(t, proctest.Start(t, *binary)), redisBloom(t)}
 	source, err := os.ReadFile("../../examples/modules/multiboard.lua")
 	check(t, err)
-	both[0].want("multiboard", "FUNCTION LOAD", string(source))
+	both[0].Want("multiboard", "FUNCTION LOAD", string(source))
 	var micros [2][]float64
 	for i := range 2 * rounds {
 		score := strconv.Itoa(i/2*7%5) + "e-3"
@@ -170,10 +170,10 @@ func (c conn) cpuPerCall(line string, first, calls int) float64 {
 	const pipeline = 16
 	var clients [50]conn
 	for i := range clients {
-		clients[i] = dial(c.t, c.addr)
-		defer clients[i].net.Close()
+		clients[i] = dial(c.TB, c.Addr)
+		defer clients[i].Close()
 	}
-	cpu := func() float64 { return c.info("used_cpu_sys") + c.info("used_cpu_user") }
+	cpu := func() float64 { return c.Number("used_cpu_sys") + c.Number("used_cpu_user") }
 	before := cpu()
 	for n := first; n < first+calls; {
 		var batches [len(clients)][]byte
@@ -183,12 +183,12 @@ func (c conn) cpuPerCall(line string, first, calls int) float64 {
 			n++
 		}
 		for i, client := range clients {
-			_, err := client.net.Write(batches[i])
-			check(c.t, err)
+			_, err := client.Write(batches[i])
+			check(c.TB, err)
 		}
 		for i := range len(clients) * pipeline {
-			if v := clients[i/pipeline].receive(); v.Kind == '-' {
-				c.t.Fatal(v.Text)
+			if v := clients[i/pipeline].Receive(); v.Kind == '-' {
+				c.TB.Fatal(v.Text)
 			}
 		}
 	}

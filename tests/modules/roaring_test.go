@@ -74,7 +74,7 @@ func TestRoaringReplies(t *testing.T) {
 		R.BITCOUNT zero => 0
 		R.SETRANGE e 1 2 => OK
 		R.BITOP NOT e e 4294967295 => 4294967295`)
-	if size := number(t, c.do("MEMORY USAGE a")); size > 200 {
+	if size := number(t, c.Try("MEMORY USAGE a")); size > 200 {
 		t.Errorf("one bit takes %v bytes", size)
 	}
 }
@@ -100,9 +100,9 @@ func (m *bitmapModel) prefix() string { return map[bool]string{false: "R.", true
 
 func (m *bitmapModel) start(servers ...conn) {
 	for _, c := range servers {
-		c.do("FLUSHALL")
+		c.Try("FLUSHALL")
 		for _, key := range bitmapKeys {
-			c.want("OK", m.prefix()+"SETRANGE", key, "0", "0")
+			c.Want("OK", m.prefix()+"SETRANGE", key, "0", "0")
 		}
 	}
 }
@@ -210,14 +210,14 @@ func (m *bitmapModel) reads(key string) map[string]any {
 
 // dumped reads a key's payload with the Go library.
 func (m *bitmapModel) dumped(c conn, key string) *roaring64.Bitmap {
-	v, err := rdb.Decode([]byte(c.do("DUMP", key)))
-	check(c.t, err)
+	v, err := rdb.Decode([]byte(c.Try("DUMP", key)))
+	check(c.TB, err)
 	portable, b := v.Module.Fields[0].String, roaring64.New()
 	if !m.wide { // as the only bucket of a wide one
 		portable = append([]byte{0: 1, 11: 0}, portable[1:]...)
 	}
 	_, err = b.ReadFrom(bytes.NewReader(portable))
-	check(c.t, err)
+	check(c.TB, err)
 	return b
 }
 
@@ -229,12 +229,12 @@ func TestRoaringAgainstTheLibrary(t *testing.T) {
 		for step := 0; step < 500 && !t.Failed(); step++ {
 			key := bitmapKeys[m.IntN(3)]
 			line, want := m.write(key)
-			c.want(fmt.Sprint(want), m.prefix()+line)
+			c.Want(fmt.Sprint(want), m.prefix()+line)
 			if m.IntN(10) == 0 {
-				c.want("OK", "RESTORE", key, "0", c.do("DUMP", key), "REPLACE")
+				c.Want("OK", "RESTORE", key, "0", c.Try("DUMP", key), "REPLACE")
 			}
 			for read, want := range m.reads(key) {
-				c.want(fmt.Sprint(want), m.prefix()+read)
+				c.Want(fmt.Sprint(want), m.prefix()+read)
 			}
 			if !slices.Equal(m.dumped(c, key).ToArray(), m.keys[key].ToArray()) {
 				t.Fatalf("seed %d, step %d: the payload differs after %.80s", seed, step, line)
@@ -248,16 +248,16 @@ func TestRoaringCorruptPayloads(t *testing.T) {
 	c, rng := serve(t), rand.New(rand.NewPCG(1, 2))
 	for _, prefix := range []string{"R.", "R64."} {
 		c.play("FLUSHALL => OK\n" + prefix + "SETINTARRAY k 1 5 9 70000 4000000000 => OK\n" + prefix + "SETRANGE k 196600 196700 => OK")
-		v, err := rdb.Decode([]byte(c.do("DUMP k")))
+		v, err := rdb.Decode([]byte(c.Try("DUMP k")))
 		check(t, err)
 		good, refused := v.Module.Fields[0].String, 0
 		for range 1500 {
 			bad := slices.Clone(good)[:len(good)-rng.IntN(20)/19]
 			bad[rng.IntN(len(bad))] = []byte{0, 1, 255, byte(rng.Uint32())}[rng.IntN(4)]
 			v.Module.Fields[0].String = bad
-			if got := c.do("RESTORE copy 0", string(new(rdb.Writer).Module(*v.Module)), "REPLACE"); got != "OK" {
+			if got := c.Try("RESTORE copy 0", string(new(rdb.Writer).Module(*v.Module)), "REPLACE"); got != "OK" {
 				refused++
-			} else if n := len(strings.Fields(strings.Trim(c.do(prefix+"GETINTARRAY copy"), "[]"))); c.do(prefix+"BITCOUNT copy") != fmt.Sprint(n) {
+			} else if n := len(strings.Fields(strings.Trim(c.Try(prefix+"GETINTARRAY copy"), "[]"))); c.Try(prefix+"BITCOUNT copy") != fmt.Sprint(n) {
 				t.Fatalf("%x gives an inconsistent bitmap", bad)
 			}
 		}
@@ -276,15 +276,15 @@ func TestRoaringAgainstTheModule(t *testing.T) {
 		for step := 0; step < 500 && !t.Failed(); step++ {
 			key := bitmapKeys[m.IntN(3)]
 			line, _ := m.write(key)
-			ours.want(theirs.do(m.prefix()+line), m.prefix()+line)
+			ours.Want(theirs.Try(m.prefix()+line), m.prefix()+line)
 			if way := m.IntN(10); way < 2 {
 				from, to := []conn{ours, theirs}[way], []conn{theirs, ours}[way]
-				to.want("OK", "RESTORE", key, "0", from.do("DUMP", key), "REPLACE")
+				to.Want("OK", "RESTORE", key, "0", from.Try("DUMP", key), "REPLACE")
 			}
 			reads := m.reads(key)
 			reads["JACCARD a b"] = nil
 			for read := range reads {
-				ours.want(theirs.do(m.prefix()+read), m.prefix()+read)
+				ours.Want(theirs.Try(m.prefix()+read), m.prefix()+read)
 			}
 		}
 	}
@@ -294,20 +294,20 @@ func replicateBitmaps(t *testing.T, primary, replica conn) {
 	for seed := range uint64(2) {
 		m := newBitmapModel(seed)
 		m.start(primary)
-		replica.want("OK", "REPLICAOF "+strings.Replace(primary.addr, ":", " ", 1))
+		replica.Want("OK", "REPLICAOF "+strings.Replace(primary.Addr, ":", " ", 1))
 		for range 10 {
 			for range 20 {
 				line, _ := m.write(bitmapKeys[m.IntN(3)])
-				primary.do(m.prefix() + line)
+				primary.Try(m.prefix() + line)
 			}
 			replica.follow(primary)
 			for _, key := range bitmapKeys {
 				for read, want := range m.reads(key) {
-					replica.want(fmt.Sprint(want), m.prefix()+read)
+					replica.Want(fmt.Sprint(want), m.prefix()+read)
 				}
 			}
 		}
-		replica.want("OK", "REPLICAOF NO ONE")
+		replica.Want("OK", "REPLICAOF NO ONE")
 	}
 }
 
@@ -319,7 +319,7 @@ func TestRoaringMigration(t *testing.T) {
 	replicateBitmaps(t, theirs, ours)
 	theirs.play("R.SETFULL full => OK\nR.SETINTARRAY few 1 70000 => OK\nR.SETBIT empty 1 1 => 0\nR.CLEAR empty => 1")
 	target := serve(t)
-	tool(t, bin, "migrate", "--from", theirs.addr, "--to", target.addr)
+	tool(t, bin, "migrate", "--from", theirs.Addr, "--to", target.Addr)
 	target.play("R.BITCOUNT full => 4294967296\nR.GETINTARRAY few => [1 70000]\nTYPE empty => reroaring")
 }
 
@@ -341,16 +341,16 @@ func TestRoaringCost(t *testing.T) {
 		}{{"dense", "", 4e6}, {"sparse", "000", 4e8}} {
 			var memory [2]float64
 			for i, c := range both {
-				c.do("FLUSHALL")
-				before, rng := c.info("used_memory"), rand.New(rand.NewPCG(1, 2))
+				c.Try("FLUSHALL")
+				before, rng := c.Number("used_memory"), rand.New(rand.NewPCG(1, 2))
 				for batch := range 200 {
 					list := make([]string, 10_000)
 					for j := range list {
 						list[j] = strconv.Itoa(rng.IntN(shape.span))
 					}
-					c.want("OK", "R.APPENDINTARRAY "+bitmapKeys[batch%2], list...)
+					c.Want("OK", "R.APPENDINTARRAY "+bitmapKeys[batch%2], list...)
 				}
-				memory[i] = c.info("used_memory") - before
+				memory[i] = c.Number("used_memory") - before
 			}
 			t.Logf("appendonly %s, %s: memory %.2fx", policy, shape.name, memory[0]/memory[1])
 			for _, line := range []string{"R.BITOP AND c a b", "R.BITOP OR c a b", "R.GETBIT a 1#" + shape.factor,
@@ -373,17 +373,17 @@ func (c conn) cpuOf(line string, round int) float64 {
 	if strings.Contains(line, "#") {
 		return c.cpuPerCall(line, round*pipelined, pipelined)
 	}
-	before := c.info("used_cpu_sys") + c.info("used_cpu_user")
+	before := c.Number("used_cpu_sys") + c.Number("used_cpu_user")
 	for range single {
-		c.do("DEL c")
-		c.do(line)
+		c.Try("DEL c")
+		c.Try(line)
 	}
-	return (c.info("used_cpu_sys") + c.info("used_cpu_user") - before) * 1e6 / single
+	return (c.Number("used_cpu_sys") + c.Number("used_cpu_user") - before) * 1e6 / single
 }
 
 func TestBitPositionsAndMerge(t *testing.T) {
 	c := serve(t)
-	c.want("lab", "FUNCTION LOAD", lab)
+	c.Want("lab", "FUNCTION LOAD", lab)
 	const bits = "local b = module.buffer(9) b:set_bits_at(module.array('u8', {71, 0, 9, 9}), true) "
 	const steps = "local function every(n) return module.array('u32', 30000 / n):fill(n):accumulate() end "
 	for code, want := range map[string]string{
@@ -398,18 +398,18 @@ func TestBitPositionsAndMerge(t *testing.T) {
 		steps + "return {every(2):merge(every(3), 'bandnot'):sum(), #every(3):merge(every(1), 'bxor')}": "[150000000 20000]",
 		"module.array('u8', 1):merge(module.array('u16', 1), 'bor')":                                    "...same integer type...",
 	} {
-		c.want(want, "LAB k", code)
+		c.Want(want, "LAB k", code)
 	}
 }
 
 // Earlier releases let a library use these names.
 func TestOwnModuleNamedRoaring(t *testing.T) {
 	c := serve(t)
-	c.want("roaring", "FUNCTION LOAD", `#!lua name=roaring
+	c.Want("roaring", "FUNCTION LOAD", `#!lua name=roaring
 		local m = redis.register_module{name = 'roaring', category = 'roaring'}
 		local T = m.type{name = 'reroaring', fields = {'n'}}
 		m.command{syntax = 'R.MAX key', callback = function(key) local v = T.open(key) or T.create(key); v.n = v.n + 1; return v.n end}`)
 	c.play("R.MAX k => 1\nR.SETBIT k 1 1 => ERR ...version...\nR.SETBIT b 7 1 => 0\nR.MIN b => 7\nR.MAX b => ERR ...version...")
-	c.want("OK", "RESTORE copy 0", c.do("DUMP k"))
-	c.want("2", "R.MAX copy")
+	c.Want("OK", "RESTORE copy 0", c.Try("DUMP k"))
+	c.Want("2", "R.MAX copy")
 }

@@ -178,8 +178,8 @@ func (f *family) command(rng *rand.Rand) (args []string) {
 
 // copyOf restores a key's DUMP as the key "copy".
 func (c conn) copyOf(key string) error {
-	payload := c.do("DUMP", key)
-	if got := c.do("RESTORE copy 0", payload, "REPLACE"); got != "OK" || engine.OnlyEvaldReads([]byte(payload)) {
+	payload := c.Try("DUMP", key)
+	if got := c.Try("RESTORE copy 0", payload, "REPLACE"); got != "OK" || engine.OnlyEvaldReads([]byte(payload)) {
 		return fmt.Errorf("RESTORE of %q: %s, payload %.200q", key, got, payload)
 	}
 	return nil
@@ -187,14 +187,14 @@ func (c conn) copyOf(key string) error {
 
 // roundTrip compares a key with its copy, and returns its type.
 func (c conn) roundTrip(key string) (string, error) {
-	typeName := c.do("TYPE", key)
+	typeName := c.Try("TYPE", key)
 	if typeName == "none" {
 		return typeName, nil
 	}
 	if err := c.copyOf(key); err != nil {
 		return typeName, err
 	}
-	c.do("PERSIST", key)
+	c.Try("PERSIST", key)
 	reads := []string{"DEBUG DIGEST-VALUE KEY"}
 	if i := slices.IndexFunc(families, func(f family) bool { return f.typeName == typeName }); i >= 0 {
 		// The payloads of these have the key's name, a graph, or containers that RESTORE may make smaller.
@@ -207,7 +207,7 @@ func (c conn) roundTrip(key string) (string, error) {
 	for _, read := range reads {
 		words := strings.Fields(read)
 		at := slices.Index(words, "KEY")
-		ask := func(key string) string { return c.do("", slices.Concat(words[:at], []string{key}, words[at+1:])...) }
+		ask := func(key string) string { return c.Try("", slices.Concat(words[:at], []string{key}, words[at+1:])...) }
 		if a, b := ask(key), ask("copy"); a != strings.Replace(b, "'copy'", "'"+key+"'", 1) || strings.HasPrefix(a, "ERR") {
 			return typeName, fmt.Errorf("%s of %q is\n%.600q, and of its copy\n%.600q", read, key, a, b)
 		}
@@ -221,11 +221,11 @@ func randomly(t *testing.T, steps int, wantTypes []string, start func(seed uint6
 		Config: map[string]string{"enable-debug-command": "yes"}})
 	c := dial(t, s.Addr())
 	for seed := range uint64(*seeds) {
-		c.do("FLUSHALL")
+		c.Try("FLUSHALL")
 		next := start(seed)
 		for range steps {
 			args, keys := next()
-			c.do("", args...)
+			c.Try("", args...)
 			for _, key := range keys {
 				typeName, err := c.roundTrip(key)
 				if err != nil {
@@ -273,20 +273,20 @@ func TestGroupThatHasReadTheMostEntries(t *testing.T) {
 		XGROUP CREATE s g 1 ENTRIESREAD 9223372036854775807 => OK
 		XREADGROUP GROUP g a STREAMS s > => ...2-0...`)
 	check(t, c.copyOf("s"))
-	c.want("...entries-read 9223372036854775807 ...", "XINFO GROUPS copy")
+	c.Want("...entries-read 9223372036854775807 ...", "XINFO GROUPS copy")
 }
 
 func TestDigestMergedIntoItself(t *testing.T) {
 	c := serve(t)
 	for _, compression := range []string{"1", "2", "100"} {
-		c.do("DEL t")
-		c.want("OK", "TDIGEST.CREATE t COMPRESSION", compression)
+		c.Try("DEL t")
+		c.Want("OK", "TDIGEST.CREATE t COMPRESSION", compression)
 		for round := range 70 { // the last rounds overflow
-			c.do("TDIGEST.ADD t", items(round*20, 20)...)
-			c.do("TDIGEST.MERGE t 1 t")
+			c.Try("TDIGEST.ADD t", items(round*20, 20)...)
+			c.Try("TDIGEST.MERGE t 1 t")
 			_, err := c.roundTrip("t")
 			check(t, err)
-			if info := strings.Fields(c.do("TDIGEST.INFO t")); number(t, info[6]) > number(t, info[3]) {
+			if info := strings.Fields(c.Try("TDIGEST.INFO t")); number(t, info[6]) > number(t, info[3]) {
 				t.Fatal("more centroids than the capacity:", info)
 			}
 		}
@@ -305,9 +305,9 @@ func TestDigestOverItsCapacity(t *testing.T) {
 		dumped = append(dumped, double(float64(i+1)))
 	}
 	dumped = append(dumped, slices.Repeat([]rdb.ModuleField{double(1 << 54)}, centroids)...)
-	c.want("OK", "RESTORE dumped 0", string(w.Module(rdb.ModuleData{Name: "TDIS-TYPE", Fields: dumped})))
+	c.Want("OK", "RESTORE dumped 0", string(w.Module(rdb.ModuleData{Name: "TDIS-TYPE", Fields: dumped})))
 
-	c.want("old", "FUNCTION LOAD", `#!lua name=old
+	c.Want("old", "FUNCTION LOAD", `#!lua name=old
 		local module = redis.register_module{}
 		local Digest = module.type{name = 'TDIS-TYPE', fields = {'compression', 'min', 'max', 'weight', 'compressions'}}
 		module.command{syntax = 'OLD.STORE key', callback = function(key)
@@ -320,7 +320,7 @@ func TestDigestOverItsCapacity(t *testing.T) {
 	for _, key := range []string{"dumped", "stored"} {
 		check(t, c.copyOf(key))
 		c.play("TDIGEST.QUANTILE copy 0 0.5 1 => [1 5... 100]\nTDIGEST.INFO copy => ...Observations 1801439850948198400 ...")
-		if v, err := rdb.Decode([]byte(c.do("DUMP", key))); err != nil || v.Module.Fields[4].Int > 16 {
+		if v, err := rdb.Decode([]byte(c.Try("DUMP", key))); err != nil || v.Module.Fields[4].Int > 16 {
 			t.Errorf("%s: RedisBloom and evald 0.2.0 would refuse the DUMP: %v", key, err)
 		}
 	}
@@ -331,10 +331,10 @@ func TestCountersAtTheirLimit(t *testing.T) {
 	c := serve(t)
 	c.play("BF.ADD bf a => 1\nCF.INSERT cf ITEMS a => [1]")
 	for _, prefix := range []string{"bf", "cf"} {
-		c.send(prefix+".SCANDUMP", prefix, "0")
-		header := "\xff\xff\xff\xff\xff\xff\x03\x00" + c.receive().Elems[1].Text[8:]
-		c.want("OK", prefix+".LOADCHUNK", "full"+prefix, "1", header)
-		c.want("[1 1 1]", prefix+".INSERT", "full"+prefix, "ITEMS", "x", "y", "z")
+		c.Send(prefix+".SCANDUMP", prefix, "0")
+		header := "\xff\xff\xff\xff\xff\xff\x03\x00" + c.Receive().Elems[1].Text[8:]
+		c.Want("OK", prefix+".LOADCHUNK", "full"+prefix, "1", header)
+		c.Want("[1 1 1]", prefix+".INSERT", "full"+prefix, "ITEMS", "x", "y", "z")
 		check(t, c.copyOf("full"+prefix))
 	}
 }
@@ -342,14 +342,14 @@ func TestCountersAtTheirLimit(t *testing.T) {
 func TestFilesThatCannotBeLoadedAreNotWritten(t *testing.T) {
 	bin, dir := proctest.Build(t), t.TempDir()
 	c := dial(t, redistest.StartServer(t, bin, "--dir", dir))
-	c.want("picky", "FUNCTION LOAD", strings.NewReplacer("name=lab", "name=picky",
+	c.Want("picky", "FUNCTION LOAD", strings.NewReplacer("name=lab", "name=picky",
 		"while v.n == 13 do end", "module.check(v.n ~= 13, 'unlucky')").Replace(lab))
 	c.play("LAB k 'v.n = 5' => nil\nSAVE => OK")
 	good, err := os.ReadFile(dir + "/dump.rdb")
 	check(t, err)
 	c.play(`LAB k 'v.n = 13' => nil
 		SAVE => ERR ..."k"...unlucky...`)
-	for _, more := range [][]string{{c.addr}, {"redis://" + c.addr + "/0"}, {c.addr, "--for", "redis"}} {
+	for _, more := range [][]string{{c.Addr}, {"redis://" + c.Addr + "/0"}, {c.Addr, "--for", "redis"}} {
 		out, err := proctest.Command(bin, append([]string{"export", "--replace", "--rdb", dir + "/dump.rdb", "--addr"}, more...)...).
 			CombinedOutput()
 		if err == nil || !strings.Contains(string(out), `"k"`) || !strings.Contains(string(out), "unlucky") {
@@ -365,12 +365,12 @@ func TestFilesThatCannotBeLoadedAreNotWritten(t *testing.T) {
 // The export loads the libraries without a server, to check the values of their types.
 func TestExportWithEveryKindOfLibrary(t *testing.T) {
 	c := serve(t)
-	c.want("lab", "FUNCTION LOAD", lab)
-	c.want("shop", "FUNCTION LOAD", blocks(t, "triggers.md")[0])
-	c.want("all", "FUNCTION LOAD", `#!lua name=all
+	c.Want("lab", "FUNCTION LOAD", lab)
+	c.Want("shop", "FUNCTION LOAD", blocks(t, "triggers.md")[0])
+	c.Want("all", "FUNCTION LOAD", `#!lua name=all
 		redis.require('lock') redis.require('lab')
 		redis.register_command{name = 'bf.card', callback = function() end}`)
-	c.want("tdigest", "FUNCTION LOAD", modules.Source("tdigest"))
+	c.Want("tdigest", "FUNCTION LOAD", modules.Source("tdigest"))
 	c.play("LAB k 'v.n = 5' => nil\nTDIGEST.CREATE t => OK\nJSON.SET j $ [] => OK\nBF.ADD b x => 1")
-	tool(t, proctest.Build(t), "export", "--addr", c.addr, "--rdb", t.TempDir()+"/dump.rdb")
+	tool(t, proctest.Build(t), "export", "--addr", c.Addr, "--rdb", t.TempDir()+"/dump.rdb")
 }

@@ -65,7 +65,7 @@ func TestSuggestionsAgainstModel(t *testing.T) {
 	for len(words) < 600 { // more than a batch
 		if w := word(); !slices.Contains(words, w) {
 			words = append(words, w)
-			c.want(fmt.Sprint(len(words)), "FT.SUGADD s", w, fmt.Sprint(r.IntN(9)))
+			c.Want(fmt.Sprint(len(words)), "FT.SUGADD s", w, fmt.Sprint(r.IntN(9)))
 		}
 	}
 	slices.Sort(words)
@@ -75,8 +75,8 @@ func TestSuggestionsAgainstModel(t *testing.T) {
 			return !beginsWith([]rune(strings.ToLower(w)), []rune(strings.ToLower(prefix)), edits)
 		})
 		ask := "FT.SUGGET s " + prefix + strings.Repeat(" FUZZY", edits)
-		got := strings.Fields(strings.Trim(c.do(ask+" MAX 999"), "[]"))
-		c.want(fmt.Sprint(got[:min(5, len(got))]), ask)
+		got := strings.Fields(strings.Trim(c.Try(ask+" MAX 999"), "[]"))
+		c.Want(fmt.Sprint(got[:min(5, len(got))]), ask)
 		slices.Sort(got)
 		if !slices.Equal(got, want) {
 			t.Fatalf("%s = %v, want %v", ask, got, want)

@@ -29,7 +29,7 @@ func TestRecordedReplies(t *testing.T) {
 	for _, f := range files {
 		f.Record(t, true, target)
 		for _, resp3 := range []bool{false, true} {
-			f.Test(t, target(corpus.TCP(serve(t).addr), resp3), resp3)
+			f.Test(t, target(corpus.TCP(serve(t).Addr), resp3), resp3)
 		}
 		for _, b := range f.Blocks {
 			for _, l := range b.Lines {
@@ -50,8 +50,8 @@ func TestErrorRates(t *testing.T) {
 	for create, rate := range map[string]float64{"BF.RESERVE k 0.01 4000": 0.01, "BF.RESERVE k 0.001 4000": 0.001,
 		"BF.RESERVE k 0.01 500": 0.01, "CF.RESERVE k 8000": 4.0 / 255} {
 		c.play("DEL k => ...\n" + create + " => OK")
-		c.do(create[:2]+".INSERT k ITEMS", items(0, n)...)
-		hits := func(from, n int) int { return strings.Count(c.do(create[:2]+".MEXISTS k", items(from, n)...), "1") }
+		c.Try(create[:2]+".INSERT k ITEMS", items(0, n)...)
+		hits := func(from, n int) int { return strings.Count(c.Try(create[:2]+".MEXISTS k", items(from, n)...), "1") }
 		found, measured := hits(0, n), float64(hits(n, trials))/trials
 		if found != n || measured > rate {
 			t.Errorf("%s: %d found, false positives %v", create, found, measured)
@@ -67,17 +67,17 @@ func TestErrorRates(t *testing.T) {
 		stream, pairs = append(stream, fmt.Sprint(item)), append(pairs, fmt.Sprint(item), "1")
 		shuffled = append(shuffled, fmt.Sprint(i))
 	}
-	c.do("CMS.INCRBY cms", pairs...)
-	c.do("TOPK.ADD top", stream...)
-	c.do("TDIGEST.ADD td", shuffled...)
-	c.want("[0 1 2]", "TOPK.LIST top")
-	for i, text := range strings.Fields(c.do("CMS.QUERY cms", items(0, len(counts))...)) {
+	c.Try("CMS.INCRBY cms", pairs...)
+	c.Try("TOPK.ADD top", stream...)
+	c.Try("TDIGEST.ADD td", shuffled...)
+	c.Want("[0 1 2]", "TOPK.LIST top")
+	for i, text := range strings.Fields(c.Try("CMS.QUERY cms", items(0, len(counts))...)) {
 		if excess := number(t, text) - counts[i]; excess < 0 || excess > 0.01*n {
 			t.Errorf("item %d is counted %v too often", i, excess)
 		}
 	}
 	for _, q := range []float64{0.001, 0.1, 0.5, 0.99} {
-		if got := number(t, c.do("TDIGEST.QUANTILE td", fmt.Sprint(q))) / n; math.Abs(got-q) > 0.04*q*(1-q)+1.0/n {
+		if got := number(t, c.Try("TDIGEST.QUANTILE td", fmt.Sprint(q))) / n; math.Abs(got-q) > 0.04*q*(1-q)+1.0/n {
 			t.Errorf("quantile %v is at %v", q, got)
 		}
 	}
@@ -87,12 +87,12 @@ func TestAddLogsLittle(t *testing.T) {
 	_, c := serveOnDisk(t)
 	for _, capacity := range []int{600, 10_000, 1_000_000} {
 		key, most := strconv.Itoa(capacity), 0.0
-		c.want("OK", "BF.RESERVE", key, "0.01", key)
-		c.do("BF.MADD "+key, items(0, min(capacity/2, 20_000))...)
+		c.Want("OK", "BF.RESERVE", key, "0.01", key)
+		c.Try("BF.MADD "+key, items(0, min(capacity/2, 20_000))...)
 		for _, item := range items(-20, 20) {
-			before := c.info("store_commit_bytes")
-			c.do("BF.ADD", key, item)
-			most = max(most, c.info("store_commit_bytes")-before)
+			before := c.Number("store_commit_bytes")
+			c.Try("BF.ADD", key, item)
+			most = max(most, c.Number("store_commit_bytes")-before)
 		}
 		t.Logf("capacity %d: BF.ADD logs up to %v bytes", capacity, most)
 		if most == 0 || most > 2048 {
@@ -112,21 +112,21 @@ var sketches = [][4]string{
 
 func (c conn) fill(from, n int) {
 	for _, s := range sketches {
-		c.do(s[1])
-		c.do(s[2], items(from, n)...)
+		c.Try(s[1])
+		c.Try(s[2], items(from, n)...)
 	}
 }
 
 // agrees compares the answers of two servers.
 func (c conn) agrees(other conn) {
-	c.t.Helper()
+	c.TB.Helper()
 	for _, s := range sketches {
 		asked := items(0, 5000)
 		if s[0] == "td" {
 			s[3], asked = "TDIGEST.RANK td", []string{"-1", "0", "1e9"} // in between, replicas may differ
 		}
-		if a, b := c.do(s[3], asked...), other.do(s[3], asked...); a != b || a[0] != '[' {
-			c.t.Errorf("%s: %.100s and %.100s", s[3], a, b)
+		if a, b := c.Try(s[3], asked...), other.Try(s[3], asked...); a != b || a[0] != '[' {
+			c.TB.Errorf("%s: %.100s and %.100s", s[3], a, b)
 		}
 	}
 }
@@ -136,7 +136,7 @@ func TestForgedPayloads(t *testing.T) {
 	c, w := serve(t), rdb.Writer{}
 	c.fill(0, 10)
 	for _, s := range sketches {
-		v, err := rdb.Decode([]byte(c.do("DUMP", s[0])))
+		v, err := rdb.Decode([]byte(c.Try("DUMP", s[0])))
 		check(t, err)
 		for i, f := range v.Module.Fields {
 			for _, forged := range []rdb.ModuleField{{}, {Int: 1 << 40, Float: math.Inf(1), String: []byte("x")},
@@ -144,15 +144,15 @@ func TestForgedPayloads(t *testing.T) {
 				d := *v.Module
 				d.Fields, forged.Tag = slices.Clone(d.Fields), f.Tag
 				d.Fields[i] = forged
-				before := c.do("DUMP", s[0])
-				got := c.do("RESTORE", s[0], "0", string(w.Module(d)), "REPLACE")
-				if got != "OK" && (!strings.HasPrefix(got, "ERR Bad data format") || c.do("DUMP", s[0]) != before) {
+				before := c.Try("DUMP", s[0])
+				got := c.Try("RESTORE", s[0], "0", string(w.Module(d)), "REPLACE")
+				if got != "OK" && (!strings.HasPrefix(got, "ERR Bad data format") || c.Try("DUMP", s[0]) != before) {
 					t.Errorf("%s, field %d: %s", s[0], i, got)
 				}
-				if got += c.do(s[2], "1", "2") + c.do(s[3], "1"); strings.Contains(got, "user_function") {
+				if got += c.Try(s[2], "1", "2") + c.Try(s[3], "1"); strings.Contains(got, "user_function") {
 					t.Errorf("%s, field %d: %s", s[0], i, got)
 				}
-				c.want("OK", "RESTORE", s[0], "0", c.do("DUMP", s[0]), "REPLACE")
+				c.Want("OK", "RESTORE", s[0], "0", c.Try("DUMP", s[0]), "REPLACE")
 			}
 		}
 	}
@@ -161,12 +161,12 @@ func TestForgedPayloads(t *testing.T) {
 func replicate(t *testing.T, primary, replica conn) {
 	primary.play("FLUSHALL => OK\nCONFIG SET repl-diskless-sync-delay 0 => OK")
 	primary.fill(0, 600)
-	replica.want("OK", "REPLICAOF "+strings.Replace(primary.addr, ":", " ", 1))
+	replica.Want("OK", "REPLICAOF "+strings.Replace(primary.Addr, ":", " ", 1))
 	caughtUp := func() float64 {
-		n := primary.do("INCR mark")
-		proctest.Await(t, "the replica", func() bool { return replica.do("GET mark") == n })
+		n := primary.Try("INCR mark")
+		proctest.Await(t, "the replica", func() bool { return replica.Try("GET mark") == n })
 		replica.agrees(primary)
-		return primary.info("master_repl_offset")
+		return primary.Number("master_repl_offset")
 	}
 	caughtUp()
 	primary.fill(600, 2000)
@@ -184,10 +184,10 @@ func replicate(t *testing.T, primary, replica conn) {
 		EVAL "redis.call('CMS.INCRBY', 'cms', 2, 1) redis.pcall('CMS.INCRBY', 'cms', 2, 1, 3, -1)" 0 => nil`)
 	// An evald replica gets the three changes as EVALD-PATCH commands, which take about 640 bytes here, more than the commands
 	// themselves. A whole value would exceed the bound: the smallest, the cuckoo filter, has at least 1,024 bytes.
-	if n := caughtUp() - before; n > 1000 || primary.info("sync_full") != 1 {
-		t.Errorf("small changes took %v bytes; %v full syncs", n, primary.info("sync_full"))
+	if n := caughtUp() - before; n > 1000 || primary.Number("sync_full") != 1 {
+		t.Errorf("small changes took %v bytes; %v full syncs", n, primary.Number("sync_full"))
 	}
-	replica.want("OK", "REPLICAOF NO ONE")
+	replica.Want("OK", "REPLICAOF NO ONE")
 }
 
 func TestReplication(t *testing.T) {

@@ -101,23 +101,23 @@ func (q rangeQuery) answer(samples map[int]float64) (list []sample) {
 }
 
 func (c conn) samples(line string) (list []sample) {
-	c.send(line)
-	v := c.receive()
+	c.Send(line)
+	v := c.Receive()
 	if v.Kind == '-' {
-		c.t.Fatalf("%s: %s", line, v.Text)
+		c.TB.Fatalf("%s: %s", line, v.Text)
 	}
 	for _, e := range v.Elems {
-		list = append(list, sample{int(number(c.t, e.Elems[0].Text)), number(c.t, e.Elems[1].Text)})
+		list = append(list, sample{int(number(c.TB, e.Elems[0].Text)), number(c.TB, e.Elems[1].Text)})
 	}
 	return list
 }
 
 func (c conn) wantSamples(want []sample, line string) {
-	c.t.Helper()
+	c.TB.Helper()
 	if got := c.samples(line); !slices.EqualFunc(got, want, func(a, b sample) bool {
 		return a.time == b.time && (math.Abs(a.value-b.value) < 1e-6 || math.IsNaN(a.value) && math.IsNaN(b.value))
 	}) {
-		c.t.Fatalf("%s\n got %.900s\nwant %.900s", line, fmt.Sprint(got), fmt.Sprint(want))
+		c.TB.Fatalf("%s\n got %.900s\nwant %.900s", line, fmt.Sprint(got), fmt.Sprint(want))
 	}
 }
 
@@ -138,14 +138,14 @@ func TestSeriesAgainstModel(t *testing.T) {
 				from := r.IntN(last + 9)
 				to, before := from+r.IntN(1+r.IntN(200)), len(model)
 				maps.DeleteFunc(model, func(time int, _ float64) bool { return time >= from && time <= to })
-				c.want(fmt.Sprint(before-len(model)), fmt.Sprint("TS.DEL s ", from, to))
+				c.Want(fmt.Sprint(before-len(model)), fmt.Sprint("TS.DEL s ", from, to))
 			case n < 4:
-				c.want("OK", "RESTORE s 0", c.do("DUMP s"), "REPLACE")
+				c.Want("OK", "RESTORE s 0", c.Try("DUMP s"), "REPLACE")
 			case n < 25:
 				q := randomQuery(r, last+9, plain)
 				c.wantSamples(q.answer(model), q.line("s"))
 				c.wantSamples(rule.answer(model), "TS.RANGE d - + LATEST")
-				c.want(fmt.Sprintf("[totalSamples %d ...", len(model)), "TS.INFO s")
+				c.Want(fmt.Sprintf("[totalSamples %d ...", len(model)), "TS.INFO s")
 			case n < 45:
 				time = r.IntN(last + 1)
 				fallthrough
@@ -159,7 +159,7 @@ func TestSeriesAgainstModel(t *testing.T) {
 				if taken && policy == "BLOCK" {
 					want = "ERR ...BLOCK..."
 				}
-				c.want(want, fmt.Sprint("TS.ADD s ", time, value, " ON_DUPLICATE ", policy))
+				c.Want(want, fmt.Sprint("TS.ADD s ", time, value, " ON_DUPLICATE ", policy))
 				last = max(last, time)
 			}
 			if step == 800 && seed < 2 {

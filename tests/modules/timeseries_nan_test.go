@@ -26,13 +26,13 @@ func TestSeriesWithNaN(t *testing.T) {
 
 func TestRulesWithNaN(t *testing.T) {
 	c := serve(t)
-	c.want("OK", "TS.CREATE a CHUNK_SIZE 48")
+	c.Want("OK", "TS.CREATE a CHUNK_SIZE 48")
 	for _, name := range []string{"avg", "twa", "countnan", "countall"} {
-		c.want("OK", "TS.CREATE", name)
-		c.want("OK", "TS.CREATERULE a", name, "AGGREGATION", name, "10")
+		c.Want("OK", "TS.CREATE", name)
+		c.Want("OK", "TS.CREATERULE a", name, "AGGREGATION", name, "10")
 	}
-	c.want("[1 2 11 21 22]", "TS.MADD a 1 2 a 2 nan a 11 nan a 21 nan a 22 2")
-	c.want("OK", "RESTORE a 0", c.do("DUMP a"), "REPLACE")
+	c.Want("[1 2 11 21 22]", "TS.MADD a 1 2 a 2 nan a 11 nan a 21 nan a 22 2")
+	c.Want("OK", "RESTORE a 0", c.Try("DUMP a"), "REPLACE")
 	c.play(`TS.ADD a 31 nan => 31
 		TS.RANGE avg - + LATEST => [[0 2] [20 2]]
 		TS.RANGE twa - + => [[0 2] [20 2]]

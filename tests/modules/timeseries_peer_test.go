@@ -38,11 +38,11 @@ func TestRedisTimeSeriesGivesTheRecordedReplies(t *testing.T) {
 		return
 	}
 	check(t, os.WriteFile(seriesReplies, []byte(replies), 0o644))
-	theirs.do("FLUSHALL")
+	theirs.Try("FLUSHALL")
 	keys, payloads := theirs.createSeries(), ""
 	theirs.addSamples(0, 75)
 	for _, key := range keys {
-		payloads += key + " " + base64.StdEncoding.EncodeToString([]byte(theirs.do("DUMP", key))) + "\n"
+		payloads += key + " " + base64.StdEncoding.EncodeToString([]byte(theirs.Try("DUMP", key))) + "\n"
 	}
 	check(t, os.WriteFile(seriesPayloads, []byte(payloads), 0o644))
 }
@@ -59,7 +59,7 @@ func TestRedisTimeSeriesHasTheSameState(t *testing.T) {
 	for seed := range uint64(5 * *seeds) {
 		r, last := rand.New(rand.NewPCG(seed, 52)), 0
 		for _, c := range []conn{ours, theirs} {
-			c.do("FLUSHALL")
+			c.Try("FLUSHALL")
 			c.createSeries()
 		}
 		for range 1000 {
@@ -97,12 +97,12 @@ func TestRedisTimeSeriesBothWays(t *testing.T) {
 	for _, way := range [][2]conn{{theirs, ours}, {ours, theirs}} {
 		from, to := way[0], way[1]
 		replicateSeries(t, from, to)
-		from.do("FLUSHALL")
-		to.do("FLUSHALL")
+		from.Try("FLUSHALL")
+		to.Try("FLUSHALL")
 		keys := from.createSeries()
 		from.addSamples(0, 300)
 		for _, key := range keys {
-			to.want("OK", "RESTORE", key, "0", from.do("DUMP", key))
+			to.Want("OK", "RESTORE", key, "0", from.Try("DUMP", key))
 		}
 		from.addSamples(300, 330)
 		to.addSamples(300, 330)
@@ -116,15 +116,15 @@ func TestRedisTimeSeriesFiles(t *testing.T) {
 	ours, bin := serve74(t), proctest.Build(t)
 	theirs.createSeries()
 	theirs.addSamples(0, 300)
-	theirs.want("OK", "SAVE")
-	for _, source := range []string{dir + "/dump.rdb", dir + "/appendonlydir", "--from=" + theirs.addr} {
-		ours.do("FLUSHALL")
-		tool(t, bin, "import", "--to", ours.addr, source)
+	theirs.Want("OK", "SAVE")
+	for _, source := range []string{dir + "/dump.rdb", dir + "/appendonlydir", "--from=" + theirs.Addr} {
+		ours.Try("FLUSHALL")
+		tool(t, bin, "import", "--to", ours.Addr, source)
 		ours.sameSeries(theirs)
 	}
-	tool(t, bin, "export", "--addr", ours.addr, "--rdb", back+"/dump.rdb")
+	tool(t, bin, "export", "--addr", ours.Addr, "--rdb", back+"/dump.rdb")
 	redisTimeSeries(t, "--dir", back).sameSeries(theirs)
-	tool(t, bin, "migrate", "--from", theirs.addr, "--to", serve74(t).addr)
+	tool(t, bin, "migrate", "--from", theirs.Addr, "--to", serve74(t).Addr)
 }
 
 // TestSeriesCost prints the server's CPU time per call, as medians of alternating rounds, and the memory of series.
@@ -138,8 +138,8 @@ func TestSeriesCost(t *testing.T) {
 		"gauge": "math.floor(200 + 50 * math.sin(i / 99) + i * i % 7) / 10"} {
 		var memory [2]float64
 		for i, c := range both {
-			c.want("nil", "EVAL", "for i = 1, 100000 do redis.call('TS.ADD', KEYS[1], i * 1000, "+value+") end", "1", key)
-			memory[i] = number(t, c.do("MEMORY USAGE", key))
+			c.Want("nil", "EVAL", "for i = 1, 100000 do redis.call('TS.ADD', KEYS[1], i * 1000, "+value+") end", "1", key)
+			memory[i] = number(t, c.Try("MEMORY USAGE", key))
 		}
 		t.Logf("100,000 samples of a %-8s evald %7.0f bytes, RedisTimeSeries %7.0f: %.2fx", key, memory[1], memory[0], memory[1]/memory[0])
 	}
@@ -165,18 +165,18 @@ func TestSeriesCost(t *testing.T) {
 // cpuInOrder is cpuPerCall with one client and pipelines of 400, so that samples arrive in order.
 func (c conn) cpuInOrder(line string, first, calls int) float64 {
 	const pipeline = 400
-	cpu := func() float64 { return c.info("used_cpu_sys") + c.info("used_cpu_user") }
+	cpu := func() float64 { return c.Number("used_cpu_sys") + c.Number("used_cpu_user") }
 	before := cpu()
 	for n := first; n < first+calls; n += pipeline {
 		var batch []byte
 		for _, item := range items(n, pipeline) {
 			batch = respclient.AppendCommand(batch, strings.Fields(strings.Replace(line, "#", item, 1))...)
 		}
-		_, err := c.net.Write(batch)
-		check(c.t, err)
+		_, err := c.Write(batch)
+		check(c.TB, err)
 		for range pipeline {
-			if v := c.receive(); v.Kind == '-' {
-				c.t.Fatal(v.Text)
+			if v := c.Receive(); v.Kind == '-' {
+				c.TB.Fatal(v.Text)
 			}
 		}
 	}

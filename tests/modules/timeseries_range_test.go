@@ -39,7 +39,7 @@ func TestFiltersHideNeighbors(t *testing.T) {
 		for _, span := range []string{"- +", "20 79", "20 45", "45 55", "0 9", "95 130"} {
 			for _, filter := range []string{"FILTER_BY_VALUE 0 9", "FILTER_BY_TS 10 50 90"} {
 				for _, form := range []string{"TS.RANGE %s %s %s AGGREGATION %s 7", "TS.REVRANGE %s %s %s AGGREGATION %s 7 EMPTY"} {
-					c.want(c.do(fmt.Sprintf(form, "kept", span, "", aggregator)), fmt.Sprintf(form, "all", span, filter, aggregator))
+					c.Want(c.Try(fmt.Sprintf(form, "kept", span, "", aggregator)), fmt.Sprintf(form, "all", span, filter, aggregator))
 				}
 			}
 		}

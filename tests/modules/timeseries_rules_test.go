@@ -14,17 +14,17 @@ import (
 
 // steps runs commands that are separated by '|'. RESTORE gets the payload of the last DUMP.
 func (c conn) steps(text string) {
-	c.t.Helper()
+	c.TB.Helper()
 	payload := ""
 	for step := range strings.SplitSeq(text, "|") {
 		switch name, key, _ := strings.Cut(step, " "); name {
 		case "DUMP":
-			payload = c.do(step)
+			payload = c.Try(step)
 		case "RESTORE":
-			c.want("OK", "RESTORE", key, "0", payload, "REPLACE")
+			c.Want("OK", "RESTORE", key, "0", payload, "REPLACE")
 		default:
-			if got := c.do(step); strings.HasPrefix(got, "ERR") {
-				c.t.Fatalf("%s: %s", step, got)
+			if got := c.Try(step); strings.HasPrefix(got, "ERR") {
+				c.TB.Fatalf("%s: %s", step, got)
 			}
 		}
 	}
@@ -75,24 +75,24 @@ func TestRuleFollowsItsOwnSeries(t *testing.T) {
 		for _, db := range []string{"0", "3"} {
 			t.Run(test.steps+" in "+db, func(t *testing.T) {
 				c := c
-				c.t = t
+				c.TB = t
 				c.steps("FLUSHALL|SELECT " + db + "|" + newRule + "|TS.ADD src 1 1|" + strings.ReplaceAll(test.steps, "#", db))
-				keys := strings.Fields(strings.Trim(c.do("KEYS *"), "[]"))
+				keys := strings.Fields(strings.Trim(c.Try("KEYS *"), "[]"))
 				for _, key := range keys { // the others close their buckets first
 					if key != test.source && key != test.destination {
 						c.steps("TS.ADD " + key + " 100 7|TS.ADD " + key + " 200 7")
-						c.want("...sourceKey nil rules [] ...", "TS.INFO", key)
+						c.Want("...sourceKey nil rules [] ...", "TS.INFO", key)
 					}
 				}
 				if test.source != "" {
-					c.want("...sourceKey "+test.source+" ...", "TS.INFO", test.destination)
+					c.Want("...sourceKey "+test.source+" ...", "TS.INFO", test.destination)
 					c.steps(fmt.Sprintf("TS.ADD %s 10 2|TS.ADD %[1]s 20 3", test.source))
-					c.want("[[0 1] [10 2] [20 3]]", "TS.RANGE "+test.destination+" - + LATEST")
+					c.Want("[[0 1] [10 2] [20 3]]", "TS.RANGE "+test.destination+" - + LATEST")
 				}
 				for _, key := range keys {
 					if key != test.source && key != test.destination {
-						c.want("[[100 7] [200 7]]", "TS.RANGE "+key+" 2 + LATEST")
-						c.want("[]", "TS.RANGE "+key+" 0 0")
+						c.Want("[[100 7] [200 7]]", "TS.RANGE "+key+" 2 + LATEST")
+						c.Want("[]", "TS.RANGE "+key+" 0 0")
 					}
 				}
 			})
@@ -161,7 +161,7 @@ func TestRestoredRulesAfterRename(t *testing.T) {
 		var log bytes.Buffer
 		c := dial(t, evaldtest.StartWith(t, evaldtest.Options{Log: logs.New(&log)}).Addr())
 		c.steps(newRule + "|TS.CREATE max|TS.CREATERULE src max AGGREGATION max 10|TS.MADD src 1 1 src 2 2|" + test.steps)
-		for key := range strings.FieldsSeq(strings.Trim(c.do("KEYS *"), "[]")) {
+		for key := range strings.FieldsSeq(strings.Trim(c.Try("KEYS *"), "[]")) {
 			c.steps("DUMP " + key + "|RESTORE " + key)
 		}
 		c.steps("TS.ADD " + test.source + " 10 5")
@@ -171,7 +171,7 @@ func TestRestoredRulesAfterRename(t *testing.T) {
 			if value != "" {
 				want = "[[0 " + value + "]]"
 			}
-			if got := c.do("TS.RANGE " + key + " - +"); got != want {
+			if got := c.Try("TS.RANGE " + key + " - +"); got != want {
 				t.Errorf("%s: %s has %s, want %s", test.steps, key, got, want)
 			}
 		}

@@ -48,8 +48,8 @@ func shape(v reply.Value) string {
 var storageFigures = regexp.MustCompile(`(memoryUsage|chunkCount) :\d+`)
 
 func (c conn) shape(line string) string {
-	c.send(line)
-	return storageFigures.ReplaceAllString(shape(c.receive()), "$1")
+	c.Send(line)
+	return storageFigures.ReplaceAllString(shape(c.Receive()), "$1")
 }
 
 // answers adds to each command of a text its reply in RESP2, and in RESP3 if that differs.
@@ -104,8 +104,8 @@ func (c conn) createSeries() (keys []string) {
 		TS.CREATE empty => OK`)
 	for _, name := range aggregators {
 		keys = append(keys, "by:"+name)
-		c.want("OK", "TS.CREATE by:"+name+" CHUNK_SIZE 64 LABELS group g")
-		c.want("OK", "TS.CREATERULE raw by:"+name+" AGGREGATION "+name+" 100 7")
+		c.Want("OK", "TS.CREATE by:"+name+" CHUNK_SIZE 64 LABELS group g")
+		c.Want("OK", "TS.CREATERULE raw by:"+name+" AGGREGATION "+name+" 100 7")
 	}
 	return append(keys, "raw", "plain", "empty")
 }
@@ -116,13 +116,13 @@ func (c conn) addSamples(from, to int) {
 		at += []int64{10, 10, 10, 12, 3, 100, 900, 9, 15000, 4, 1 << 20, 5, 1 << 40, 2, 2}[i%15]
 		value := []float64{1, 1, 2, 3, -3, float64(i) / 7, 0, 1e-9 * float64(i), 20.5, 20.5 + 1.0/(1<<40), 21}[i%11]
 		if i >= from {
-			c.want(fmt.Sprint([]int64{at, at}), fmt.Sprint("TS.MADD raw ", at, " ", value, " plain ", at, " ", value))
+			c.Want(fmt.Sprint([]int64{at, at}), fmt.Sprint("TS.MADD raw ", at, " ", value, " plain ", at, " ", value))
 		}
 	}
 }
 
 func (c conn) sameSeries(other conn) {
-	c.t.Helper()
+	c.TB.Helper()
 	for _, line := range []string{"TS.MRANGE - + LATEST WITHLABELS FILTER group=g", "TS.INFO raw", "TS.INFO plain",
 		"TS.INFO by:twa", "TS.INFO empty"} {
 		if a, b := c.shape(line), other.shape(line); a != b || len(a) < 100 {
@@ -130,7 +130,7 @@ func (c conn) sameSeries(other conn) {
 			for at < min(len(a), len(b)) && a[at] == b[at] {
 				at++
 			}
-			c.t.Errorf("%s differs at %d:\n%.200s\n%.200s", line, at, a[max(0, at-80):], b[max(0, at-80):])
+			c.TB.Errorf("%s differs at %d:\n%.200s\n%.200s", line, at, a[max(0, at-80):], b[max(0, at-80):])
 		}
 	}
 }
@@ -142,7 +142,7 @@ func TestSeriesRecordedPayloads(t *testing.T) {
 		key, text, _ := strings.Cut(strings.TrimSpace(line), " ")
 		payload, err := base64.StdEncoding.DecodeString(text)
 		check(t, err)
-		restored.want("OK", "RESTORE", key, "0", string(payload))
+		restored.Want("OK", "RESTORE", key, "0", string(payload))
 	}
 	built.createSeries()
 	built.addSamples(0, 75)
@@ -158,7 +158,7 @@ func TestSeriesForgedPayloads(t *testing.T) {
 	c.createSeries()
 	c.addSamples(0, 15)
 	for _, key := range []string{"raw", "plain"} {
-		v, err := rdb.Decode([]byte(c.do("DUMP", key)))
+		v, err := rdb.Decode([]byte(c.Try("DUMP", key)))
 		check(t, err)
 		if string(v.Module.Fields[0].String) != key {
 			t.Errorf("the payload of %s names %q", key, v.Module.Fields[0].String)
@@ -169,9 +169,9 @@ func TestSeriesForgedPayloads(t *testing.T) {
 				d := *v.Module
 				d.Fields, forged.Tag = slices.Clone(d.Fields), f.Tag
 				d.Fields[i] = forged
-				got := c.do("RESTORE", key, "0", string(w.Module(d)), "REPLACE")
+				got := c.Try("RESTORE", key, "0", string(w.Module(d)), "REPLACE")
 				if got == "OK" {
-					got += c.do("TS.ADD", key, "4400000000000", "1") + c.do("TS.RANGE", key, "-", "+") + fmt.Sprint(c.copyOf(key))
+					got += c.Try("TS.ADD", key, "4400000000000", "1") + c.Try("TS.RANGE", key, "-", "+") + fmt.Sprint(c.copyOf(key))
 				}
 				if !strings.HasPrefix(got, "ERR Bad data format") && (strings.Contains(got, "user_function") || !strings.HasSuffix(got, "<nil>")) {
 					t.Errorf("%s, field %d: %.300s", key, i, got)
@@ -186,17 +186,17 @@ func TestSeriesOfVersion9(t *testing.T) {
 	c := serve(t)
 	c.play("TS.ADD s 1 1 UNCOMPRESSED => 1\nTS.ADD s 2 3 => 2\nTS.CREATE d => OK")
 	c.play("TS.CREATERULE s d AGGREGATION sum 10 => OK\nTS.ADD s 3 5 => 3")
-	v, err := rdb.Decode([]byte(c.do("DUMP s")))
+	v, err := rdb.Decode([]byte(c.Try("DUMP s")))
 	check(t, err)
 	d := *v.Module
 	d.Version, d.Fields = 9, slices.Insert(d.Fields, 18, rdb.ModuleField{Tag: rdb.IntField, Int: 1})
 	copy(d.Fields[len(d.Fields)-1].String[8:], "\x00\x00\x00\x00\x00\x00\xf8\x7f")
-	c.want("OK", "RESTORE s 0", string(new(rdb.Writer).Module(d)), "REPLACE")
+	c.Want("OK", "RESTORE s 0", string(new(rdb.Writer).Module(d)), "REPLACE")
 	c.play(`TS.RANGE s - + => [[1 NaN] [2 3] [3 5]]
 		TS.RANGE s - + AGGREGATION avg 10 => [[0 4]]
 		TS.GET d LATEST => [0 5]`)
 	d.Version = 10
-	c.want("ERR ...", "RESTORE s 0", string(new(rdb.Writer).Module(d)), "REPLACE")
+	c.Want("ERR ...", "RESTORE s 0", string(new(rdb.Writer).Module(d)), "REPLACE")
 }
 
 func TestGuideOfSeries(t *testing.T) { playExamples(t, "timeseries.md") }
@@ -207,7 +207,7 @@ func playExamples(t *testing.T, page string) {
 		c := serve(t)
 		for _, step := range strings.Split("\n"+block, "\n> ")[1:] {
 			line, want, _ := strings.Cut(strings.TrimSpace(step), "\n")
-			if c.send(line); strings.TrimSpace(c.receive().String()) != want {
+			if c.Send(line); strings.TrimSpace(c.Receive().String()) != want {
 				t.Errorf("%s does not reply %s", line, want)
 			}
 		}
@@ -273,11 +273,11 @@ func TestAddToManySeries(t *testing.T) {
 	c := serve(t)
 	var args []string
 	for _, i := range items(0, 200) {
-		c.do("TS.CREATE", i[:1]+i[len(i)-1:])
+		c.Try("TS.CREATE", i[:1]+i[len(i)-1:])
 		args = append(args, i[:1]+i[len(i)-1:], i, "1")
 	}
-	c.want(fmt.Sprint(items(0, 200)), "TS.MADD", args...)
-	c.want("[[0 11]]", "TS.RANGE 12 - + AGGREGATION count 999")
+	c.Want(fmt.Sprint(items(0, 200)), "TS.MADD", args...)
+	c.Want("[[0 11]]", "TS.RANGE 12 - + AGGREGATION count 999")
 }
 
 func TestSeriesStayBounded(t *testing.T) {
@@ -292,22 +292,22 @@ func TestSeriesStayBounded(t *testing.T) {
 		TS.INFO short => [totalSamples 101 ...
 		EVAL "for i = 1, 100000 do redis.call('TS.ADD', 'flat', i * 1000, 1) end" 0 => nil`)
 	for key, most := range map[string]float64{"short": 8000, "flat": 36000} {
-		if n := number(t, c.do("MEMORY USAGE", key)); n > most {
+		if n := number(t, c.Try("MEMORY USAGE", key)); n > most {
 			t.Errorf("%s takes %v bytes", key, n)
 		}
 	}
 	check(t, c.copyOf("flat"))
-	c.want("[[0 100000]]", "TS.RANGE copy - + AGGREGATION sum 1000000000")
+	c.Want("[[0 100000]]", "TS.RANGE copy - + AGGREGATION sum 1000000000")
 }
 
 func replicateSeries(t *testing.T, primary, replica conn) {
 	primary.play("FLUSHALL => OK\nCONFIG SET repl-diskless-sync-delay 0 => OK")
 	primary.createSeries()
 	primary.addSamples(0, 75)
-	replica.want("OK", "REPLICAOF "+strings.Replace(primary.addr, ":", " ", 1))
+	replica.Want("OK", "REPLICAOF "+strings.Replace(primary.Addr, ":", " ", 1))
 	caughtUp := func() {
-		n := primary.do("INCR mark")
-		proctest.Await(t, "the replica", func() bool { return replica.do("GET mark") == n })
+		n := primary.Try("INCR mark")
+		proctest.Await(t, "the replica", func() bool { return replica.Try("GET mark") == n })
 		replica.sameSeries(primary)
 	}
 	caughtUp()
@@ -321,15 +321,15 @@ func replicateSeries(t *testing.T, primary, replica conn) {
 		TS.ALTER by:min LABELS group g more labels => OK
 		TS.DELETERULE raw by:max => OK
 		TS.CREATERULE plain by:max AGGREGATION sum 10 => OK`)
-	primary.want("nil", "EVAL", "for i = 2, 900 do redis.call('TS.ADD', 'clock', i, i / 7) end", "0")
+	primary.Want("nil", "EVAL", "for i = 2, 900 do redis.call('TS.ADD', 'clock', i, i / 7) end", "0")
 	caughtUp()
-	before := primary.info("master_repl_offset")
+	before := primary.Number("master_repl_offset")
 	primary.play(`TS.ADD clock * 2 ON_DUPLICATE LAST => ...
 		TS.DECRBY clock 0.5 TIMESTAMP 9000000000000 => 9000000000000
 		TS.MADD clock 1000 1 clock 1000 2 => [1000 ERR...`)
 	caughtUp()
-	if n := primary.info("master_repl_offset") - before; n > 4000 || primary.info("sync_full") != 1 {
-		t.Errorf("small changes took %v bytes; %v full syncs", n, primary.info("sync_full"))
+	if n := primary.Number("master_repl_offset") - before; n > 4000 || primary.Number("sync_full") != 1 {
+		t.Errorf("small changes took %v bytes; %v full syncs", n, primary.Number("sync_full"))
 	}
 	for i, write := range []string{"TS.ADD @ 25 1", "TS.MADD @ 2 1 @ 25 1", "TS.INCRBY @ 1 TIMESTAMP 25", "TS.DEL @ 1 1",
 		"TS.CREATERULE @ @:max AGGREGATION max 10", "TS.DELETERULE @ @:min"} {
@@ -343,7 +343,7 @@ func replicateSeries(t *testing.T, primary, replica conn) {
 					" @:min AGGREGATION min 10|RENAME old", 1)
 			}
 			for step := range strings.SplitSeq(strings.ReplaceAll(strings.ReplaceAll(steps, "#", renamed), "@", key), "|") {
-				if got := primary.do(step); strings.Contains(got, "ERR") {
+				if got := primary.Try(step); strings.Contains(got, "ERR") {
 					t.Fatalf("%s: %s", step, got)
 				}
 			}
@@ -353,7 +353,7 @@ func replicateSeries(t *testing.T, primary, replica conn) {
 			}
 		}
 	}
-	replica.want("OK", "REPLICAOF NO ONE")
+	replica.Want("OK", "REPLICAOF NO ONE")
 }
 
 func TestSeriesReplication(t *testing.T) {

@@ -49,8 +49,8 @@ func TestVectorSet(t *testing.T) {
 		EXISTS new => 0
 		CONFIG SET query-max-memory 1mb => OK
 		VRANDMEMBER v -9000000000 => ...query-max-memory...`)
-	c.want("OK", "RESTORE copy 0", c.do("DUMP v"))
-	c.want(c.do("VSIM v ELE b WITHSCORES WITHATTRIBS"), "VSIM copy ELE b WITHSCORES WITHATTRIBS")
+	c.Want("OK", "RESTORE copy 0", c.Try("DUMP v"))
+	c.Want(c.Try("VSIM v ELE b WITHSCORES WITHATTRIBS"), "VSIM copy ELE b WITHSCORES WITHATTRIBS")
 }
 
 // nearlyEqual compares two replies, and allows for the rounding of quantized vectors.
@@ -110,17 +110,17 @@ func (g vectorCommands) next(writes bool) string {
 }
 
 func (g vectorCommands) compare(a, b conn, n int, writes bool) {
-	a.t.Helper()
+	a.TB.Helper()
 	for range n {
 		line := g.next(writes && g.IntN(3) == 0)
-		a.send(line)
-		b.send(line)
-		x, y := a.receive(), b.receive()
+		a.Send(line)
+		b.Send(line)
+		x, y := a.Receive(), b.Receive()
 		if strings.HasSuffix(line, "WITHSCORES") {
 			x, y = byName(x), byName(y)
 		}
 		if !nearlyEqual(x, y) {
-			a.t.Fatalf("%s\n%c %s\n%c %s", line, x.Kind, flat(x), y.Kind, flat(y))
+			a.TB.Fatalf("%s\n%c %s\n%c %s", line, x.Kind, proctest.Text(x), y.Kind, proctest.Text(y))
 		}
 	}
 }
@@ -131,38 +131,38 @@ func TestVectorSetsAgainstRedis(t *testing.T) {
 	theirs.play(vectorSetReplies + "\nFLUSHALL => OK")
 	g := vectorCommands{rand.New(rand.NewPCG(1, 2))}
 	for _, protocol := range []string{"3", "2"} {
-		ours.do("HELLO", protocol)
-		theirs.do("HELLO", protocol)
+		ours.Try("HELLO", protocol)
+		theirs.Try("HELLO", protocol)
 		g.compare(ours, theirs, 3000, true)
 	}
 	for _, way := range [][2]conn{{theirs, ours}, {ours, theirs}} {
 		from, to := way[0], way[1]
-		to.do("FLUSHALL")
+		to.Try("FLUSHALL")
 		for _, key := range []string{"NOQUANT", "Q8", "BIN", "reduced"} {
-			to.want("OK", "RESTORE", key, "0", from.do("DUMP", key))
+			to.Want("OK", "RESTORE", key, "0", from.Try("DUMP", key))
 		}
 		g.compare(ours, theirs, 300, true)
-		to.want("OK", "REPLICAOF "+strings.Replace(from.addr, ":", " ", 1))
+		to.Want("OK", "REPLICAOF "+strings.Replace(from.Addr, ":", " ", 1))
 		for round := range 2 { // the snapshot, then the stream
 			for range 200 * round {
-				if line := g.next(true); from.do(line) == "0" && from == theirs && strings.HasPrefix(line, "VADD") {
-					from.do("VREM", strings.Fields(line)[1], regexp.MustCompile(`e\d+`).FindString(line)) // Redis replicates no replacement
+				if line := g.next(true); from.Try(line) == "0" && from == theirs && strings.HasPrefix(line, "VADD") {
+					from.Try("VREM", strings.Fields(line)[1], regexp.MustCompile(`e\d+`).FindString(line)) // Redis replicates no replacement
 				}
 			}
-			mark := from.do("INCR mark")
-			proctest.Await(t, "the replica", func() bool { return to.do("GET mark") == mark })
+			mark := from.Try("INCR mark")
+			proctest.Await(t, "the replica", func() bool { return to.Try("GET mark") == mark })
 			g.compare(ours, theirs, 200, false)
 		}
-		to.want("OK", "REPLICAOF NO ONE")
+		to.Want("OK", "REPLICAOF NO ONE")
 	}
-	theirs.want("OK", "SAVE")
-	ours.do("FLUSHALL")
-	tool(t, bin, "import", "--to", ours.addr, dir+"/dump.rdb")
-	tool(t, bin, "export", "--addr", ours.addr, "--rdb", back+"/dump.rdb")
+	theirs.Want("OK", "SAVE")
+	ours.Try("FLUSHALL")
+	tool(t, bin, "import", "--to", ours.Addr, dir+"/dump.rdb")
+	tool(t, bin, "export", "--addr", ours.Addr, "--rdb", back+"/dump.rdb")
 	g.compare(dial(t, redistest.Redis88.Start(t, "--dir", back)), theirs, 300, true)
 
 	ours.addVectors(0, 3000, 16)
-	theirs.want("OK", "RESTORE large 0", ours.do("DUMP large"))
+	theirs.Want("OK", "RESTORE large 0", ours.Try("DUMP large"))
 	if got := theirs.recall(16); got < 0.95 {
 		t.Errorf("recall of Redis on an exported graph = %.2f, want at least 0.95", got)
 	}
@@ -181,11 +181,11 @@ func clusteredVector(i, dimensions int) string {
 func (c conn) addVectors(from, to, dimensions int) {
 	for first := from; first < to; first += 100 {
 		for i := first; i < first+100; i++ {
-			c.send("VADD large FP32", clusteredVector(i, dimensions), strconv.Itoa(i))
+			c.Send("VADD large FP32", clusteredVector(i, dimensions), strconv.Itoa(i))
 		}
 		for range 100 {
-			if got := flat(c.receive()); got != "1" {
-				c.t.Fatal(got)
+			if got := proctest.Text(c.Receive()); got != "1" {
+				c.TB.Fatal(got)
 			}
 		}
 	}
@@ -195,8 +195,8 @@ func (c conn) recall(dimensions int) (share float64) {
 	const queries = 50
 	for i := range queries {
 		query := clusteredVector(1e9+i, dimensions)
-		exact := strings.Fields(strings.Trim(c.do("VSIM large FP32", query, "TRUTH"), "[]"))
-		for _, found := range strings.Fields(strings.Trim(c.do("VSIM large FP32", query), "[]")) {
+		exact := strings.Fields(strings.Trim(c.Try("VSIM large FP32", query, "TRUTH"), "[]"))
+		for _, found := range strings.Fields(strings.Trim(c.Try("VSIM large FP32", query), "[]")) {
 			if slices.Contains(exact, found) {
 				share += 0.1 / queries
 			}
@@ -211,14 +211,14 @@ func TestVectorSetCost(t *testing.T) {
 		t.Skip("measures: make bench-vector-sets")
 	}
 	const size, dimensions, rounds, queries = 100_000, 128, 5, 1000
-	cpu := func(c conn) float64 { return c.info("used_cpu_sys") + c.info("used_cpu_user") }
+	cpu := func(c conn) float64 { return c.Number("used_cpu_sys") + c.Number("used_cpu_user") }
 	both := []conn{dial(t, proctest.Start(t, *binary)), dial(t, redistest.Redis88.Start(t))}
 	var adds, searches [2][]float64
 	for round := range rounds {
 		for i, c := range both {
 			before := cpu(c)
 			c.addVectors(round*size/rounds, (round+1)*size/rounds, dimensions)
-			c.do("VSIM large ELE 0")
+			c.Try("VSIM large ELE 0")
 			for last := before; cpu(c) > last+0.03; <-time.After(200 * time.Millisecond) {
 				last = cpu(c)
 			}
@@ -229,7 +229,7 @@ func TestVectorSetCost(t *testing.T) {
 		for i, c := range both {
 			before := cpu(c)
 			for q := range queries {
-				c.do("VSIM large FP32", clusteredVector(1e9+q, dimensions))
+				c.Try("VSIM large FP32", clusteredVector(1e9+q, dimensions))
 			}
 			searches[i] = append(searches[i], (cpu(c)-before)*1e6/queries)
 		}
@@ -243,7 +243,7 @@ func TestVectorSetCost(t *testing.T) {
 			c, calls := both[i%2], map[bool]int{true: 1, false: 100}[line[0] == 'D']
 			before := cpu(c)
 			for n := range calls {
-				c.do(strings.Replace(line, "5", strconv.Itoa(n), 1))
+				c.Try(strings.Replace(line, "5", strconv.Itoa(n), 1))
 			}
 			micros[i%2] = append(micros[i%2], (cpu(c)-before)*1e6/float64(calls))
 		}
@@ -255,18 +255,18 @@ func TestVectorSetCost(t *testing.T) {
 		slices.Sort(adds[i])
 		slices.Sort(searches[i])
 		t.Logf("%s: VADD %.0f us, VSIM %.0f us, recall %.3f, %.0f MB", name, adds[i][rounds/2], searches[i][rounds/2],
-			both[i].recall(dimensions), both[i].info("used_memory")/1e6)
+			both[i].recall(dimensions), both[i].Number("used_memory")/1e6)
 	}
 }
 
 // Earlier releases let a library use the name.
 func TestOwnTypeNamedVectorSet(t *testing.T) {
 	c := serve(t)
-	c.want("mine", "FUNCTION LOAD", `#!lua name=mine
+	c.Want("mine", "FUNCTION LOAD", `#!lua name=mine
 		local m = redis.register_module{}
 		local T = m.type{name = 'vectorset', fields = {'n'}}
 		m.command{syntax = 'MY.INCR key', callback = function(key) local v = T.open(key) or T.create(key); v.n = v.n + 1; return v.n end}`)
 	c.play("MY.INCR k => 1\nVADD k VALUES 1 1 x => ERR ...version...\nVADD v VALUES 1 1 x => 1\nMY.INCR v => ERR ...version...")
-	c.want("OK", "RESTORE copy 0", c.do("DUMP k"))
-	c.want("2", "MY.INCR copy")
+	c.Want("OK", "RESTORE copy 0", c.Try("DUMP k"))
+	c.Want("2", "MY.INCR copy")
 }
