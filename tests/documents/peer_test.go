@@ -35,12 +35,12 @@ func TestAgainstValkeyJSON(t *testing.T) {
 	ours, _ := serve(t, *binary, "--in-memory")
 	theirs := dial(t, redistest.StartServer(t, *valkey, "--loadmodule", *module))
 	for key, text := range map[string]string{"sample": sample, "1KB": catalog(10), "1MB": catalog(10000)} {
-		ours.want("OK", "JSON.SET", key, "$", text)
-		theirs.want("OK", "RESTORE", key, "0", ours.do("DUMP", key))
-		ours.want("OK", "RESTORE", key, "0", theirs.do("DUMP", key), "REPLACE")
-		ours.want(text, "JSON.GET", key)
+		ours.Want("OK", "JSON.SET", key, "$", text)
+		theirs.Want("OK", "RESTORE", key, "0", ours.Try("DUMP", key))
+		ours.Want("OK", "RESTORE", key, "0", theirs.Try("DUMP", key), "REPLACE")
+		ours.Want(text, "JSON.GET", key)
 		t.Logf("memory for %d bytes of text: evald %s, valkey-json %s", len(text),
-			ours.do("MEMORY", "USAGE", key), theirs.do("MEMORY", "USAGE", key))
+			ours.Try("MEMORY USAGE", key), theirs.Try("MEMORY USAGE", key))
 	}
 	for _, line := range []string{
 		"JSON.GET 1KB $", "JSON.SET 1KB $ " + catalog(10), "JSON.GET 1KB $.items[5].name", "JSON.SET 1KB $.items[5].id #",
@@ -63,22 +63,17 @@ func (c conn) cpuPerCall(line string) float64 {
 	const calls, pipeline = 10000, 16
 	before := c.cpuSeconds()
 	for i := 0; i < calls; i += pipeline {
-		for j := range pipeline {
-			c.Send(strings.SplitN(strings.ReplaceAll(line, "#", strconv.Itoa((i+j)*7919%calls)), " ", 4)...)
+		batch := make([][]string, pipeline)
+		for j := range batch {
+			batch[j] = strings.SplitN(strings.ReplaceAll(line, "#", strconv.Itoa((i+j)*7919%calls)), " ", 4)
 		}
-		err := c.Flush()
-		for j := 0; j < pipeline && err == nil; j++ {
-			_, err = c.Receive()
-		}
-		if err != nil {
-			c.t.Fatal(err)
-		}
+		c.DoAll(batch...)
 	}
 	return (c.cpuSeconds() - before) * 1e6 / calls
 }
 
 func (c conn) cpuSeconds() (sum float64) {
-	for _, m := range regexp.MustCompile(`used_cpu_(?:sys|user):(\S+)`).FindAllStringSubmatch(c.do("INFO", "cpu"), -1) {
+	for _, m := range regexp.MustCompile(`used_cpu_(?:sys|user):(\S+)`).FindAllStringSubmatch(c.Try("INFO cpu"), -1) {
 		seconds, _ := strconv.ParseFloat(m[1], 64)
 		sum += seconds
 	}

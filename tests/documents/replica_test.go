@@ -1,33 +1,20 @@
 package documents
 
-import (
-	"regexp"
-	"strconv"
-	"strings"
-
-	"github.com/evald/evald/internal/testutil/proctest"
-)
-
-func (c conn) info(field string) int {
-	n, _ := strconv.Atoi(regexp.MustCompile(field + `:(\d+)`).FindStringSubmatch(c.do("INFO"))[1])
-	return n
-}
+import "strings"
 
 // testReplica checks that each small update of a large document reaches a replica, in few bytes.
 func testReplica(primary, replica conn) {
-	primary.want("OK", "JSON.SET", "k", "$", catalog(200))
-	replica.want("OK", "REPLICAOF", "127.0.0.1", strconv.Itoa(primary.info("tcp_port")))
-	proctest.Await(primary.t, "the full sync", func() bool { return replica.do("EXISTS", "k") == "1" })
-	run := func(line string) (sent int) {
-		before := primary.info("master_repl_offset")
-		if reply := primary.do(strings.Fields(line)...); reply[0] == '-' {
-			primary.t.Fatal(line, reply)
+	primary.Want("OK", "JSON.SET k $", catalog(200))
+	replica.Want("OK", "REPLICAOF 127.0.0.1", primary.Info("tcp_port"))
+	replica.Await("1", "EXISTS k")
+	run := func(line string) (sent float64) {
+		before := primary.Number("master_repl_offset")
+		primary.Do("", strings.Fields(line)...)
+		primary.Want("1", "WAIT 1 30000")
+		if replica.Try("JSON.GET k") != primary.Try("JSON.GET k") {
+			primary.TB.Fatalf("the replica differs after %s", line)
 		}
-		primary.want("1", "WAIT", "1", "30000")
-		if replica.do("JSON.GET", "k") != primary.do("JSON.GET", "k") {
-			primary.t.Fatalf("the replica differs after %s", line)
-		}
-		return primary.info("master_repl_offset") - before
+		return primary.Number("master_repl_offset") - before
 	}
 	for line := range strings.SplitSeq(`JSON.NUMMULTBY k $.items[?@.id<2].price 1.1
 		JSON.TOGGLE k $.items[-1]..open
@@ -44,7 +31,7 @@ func testReplica(primary, replica conn) {
 		JSON.DEL k $.items[10].stock.*
 		EVAL return(redis.json.arrappend('k','items',('x'):rep(200))) 0`, "\n") {
 		if sent := run(line); sent == 0 || sent > 1000 {
-			primary.t.Errorf("%s sends %d bytes", line, sent)
+			primary.TB.Errorf("%s sends %v bytes", line, sent)
 		}
 	}
 	run(`JSON.MSET k $.b 1 k $['"]'] 2 k $.a 3`)

@@ -25,7 +25,7 @@ func compareCost(a, b conn, rounds int, line string) {
 		cpu[i] = (c.cpuSeconds() - cpu[i]) * perCall / float64(rounds)
 	}
 	x, y := elapsed[0][rounds/2], elapsed[1][rounds/2]
-	a.t.Logf("%-42s elapsed %6.2f, %6.2f: %.2fx; CPU %6.2f, %6.2f: %.2fx", line, x, y, y/x, cpu[0], cpu[1], cpu[1]/cpu[0])
+	a.TB.Logf("%-42s elapsed %6.2f, %6.2f: %.2fx; CPU %6.2f, %6.2f: %.2fx", line, x, y, y/x, cpu[0], cpu[1], cpu[1]/cpu[0])
 }
 
 func TestSearchCost(t *testing.T) {
@@ -43,8 +43,8 @@ func TestSearchCost(t *testing.T) {
 		c, _ := serve(t, *binary, "--in-memory")
 		c.populate(n)
 		start := time.Now()
-		c.say("OK", createIndex)
-		c.say("[10]", "FT.SEARCH i w7 LIMIT 0 0")
+		c.Want("OK", createIndex)
+		c.Want("[10]", "FT.SEARCH i w7 LIMIT 0 0")
 		t.Logf("indexing %d documents took %v", n, time.Since(start).Round(time.Millisecond))
 		servers = append(servers, c)
 	}

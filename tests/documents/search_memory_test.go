@@ -4,7 +4,6 @@ package documents
 
 import (
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -18,14 +17,9 @@ const fillTagged = `for i = tonumber(ARGV[1]), tonumber(ARGV[2]) do
 	redis.call('HSET', 'd:' .. i, 'tags', table.concat(tags, ','), 'n', i)
 end`
 
-func (c conn) number(field string) int {
-	n, _ := strconv.Atoi(regexp.MustCompile(`\n` + field + `:(\d+)`).FindStringSubmatch(c.do("INFO", "memory"))[1])
-	return n
-}
-
 func (c conn) createTagIndexes(n int) {
 	for i := range n {
-		c.say("OK", fmt.Sprintf("FT.CREATE tags%d PREFIX 1 d: SCHEMA tags TAG", i))
+		c.Want("OK", fmt.Sprintf("FT.CREATE tags%d PREFIX 1 d: SCHEMA tags TAG", i))
 	}
 }
 
@@ -36,31 +30,31 @@ func (c conn) awaitIndexes(t *testing.T, answering, n int) (stopped []string) {
 		stopped = nil
 		for i := range n {
 			name := fmt.Sprint("tags", i)
-			switch info := c.do("FT.INFO", name); {
+			switch info := c.Try("FT.INFO", name); {
 			case strings.Contains(info, "OOM failure"):
 				stopped = append(stopped, name)
 			case !strings.Contains(info, "indexing 0"):
 				return false
 			}
 		}
-		return (answering < 0 || len(stopped) == n-answering) && c.number("search_stopped_indexes") == len(stopped)
+		return (answering < 0 || len(stopped) == n-answering) && c.Number("search_stopped_indexes") == float64(len(stopped))
 	})
 	return stopped
 }
 
-func (c conn) peakBelow(t *testing.T, mb int) {
+func (c conn) peakBelow(t *testing.T, mb float64) {
 	t.Helper()
-	if peak := c.number("used_memory_peak"); peak > mb<<20 {
-		t.Errorf("used_memory has reached %d", peak)
+	if peak := c.Number("used_memory_peak"); peak > mb*(1<<20) {
+		t.Errorf("used_memory has reached %.0f", peak)
 	}
 }
 
 func TestIndexBuildsStopAtMaxMemory(t *testing.T) {
 	bin, args := proctest.Build(t), []string{"--dir", t.TempDir(), "--set", "maxmemory=12mb"}
 	c, p := serve(t, bin, args...)
-	c.do("EVAL", fillTagged, "0", "1", "2000")
+	c.Try("EVAL", fillTagged, "0", "1", "2000")
 	c.createTagIndexes(8)
-	c.say("OK", "FT.CREATE small PREFIX 1 d: SCHEMA n NUMERIC")
+	c.Want("OK", "FT.CREATE small PREFIX 1 d: SCHEMA n NUMERIC")
 	for start := range 2 {
 		if start > 0 {
 			p.Kill()
@@ -69,49 +63,47 @@ func TestIndexBuildsStopAtMaxMemory(t *testing.T) {
 		name := c.awaitIndexes(t, 1, 8)[0]
 		for _, query := range [][]string{{"FT.SEARCH", name, "*"}, {"FT.AGGREGATE", name, "*"}, {"FT.TAGVALS", name, "tags"},
 			{"EVAL", "return redis.call('FT.SEARCH', ARGV[1], '*')", "0", name}} {
-			if got := c.do(query...); !strings.Contains(got, "OOM the index does not fit into maxmemory") {
-				t.Errorf("%q: %.200s", query, got)
-			}
+			c.Want("...OOM the index does not fit into maxmemory...", "", query...)
 		}
-		c.say("[2000]", "FT.SEARCH small * LIMIT 0 0")
+		c.Want("[2000]", "FT.SEARCH small * LIMIT 0 0")
 		c.peakBelow(t, 13)
-		proctest.Await(t, "the log", func() bool { return strings.Contains(p.Log(), "Stopped building a search index") })
+		p.AwaitLog(t, "Stopped building a search index")
 	}
-	c.say("OK", "CONFIG SET maxmemory 17mb")
+	c.Want("OK", "CONFIG SET maxmemory 17mb")
 	c.awaitIndexes(t, 2, 8)
-	c.do("EVAL", "for i = 101, 2000 do redis.call('DEL', 'd:' .. i) end", "0")
+	c.Try("EVAL", "for i = 101, 2000 do redis.call('DEL', 'd:' .. i) end", "0")
 	c.awaitIndexes(t, 8, 8)
-	c.say("[100]", "FT.SEARCH tags7 * LIMIT 0 0")
+	c.Want("[100]", "FT.SEARCH tags7 * LIMIT 0 0")
 
-	c.do("EVAL", fillTagged, "0", "101", "4000") // admitted as a whole
-	proctest.Await(t, "a stopped index", func() bool { return c.number("search_stopped_indexes") > 0 })
+	c.Try("EVAL", fillTagged, "0", "101", "4000") // admitted as a whole
+	proctest.Await(t, "a stopped index", func() bool { return c.Number("search_stopped_indexes") > 0 })
 	name := c.awaitIndexes(t, 1, 8)[0]
 	c.peakBelow(t, 22)
-	c.say("OK", "FT.DROPINDEX "+name+" DD")
-	c.say("0", "DBSIZE")
+	c.Want("OK", "FT.DROPINDEX "+name+" DD")
+	c.Want("0", "DBSIZE")
 }
 
 func TestRestartWithStoppedIndexesStaysWritable(t *testing.T) {
 	bin, args := proctest.Build(t), []string{"--dir", t.TempDir(), "--set", "maxmemory=12mb"}
 	c, p := serve(t, bin, args...)
-	c.do("EVAL", fillTagged, "0", "1", "300")
-	c.say("OK", "CONFIG SET maxmemory 0")
+	c.Try("EVAL", fillTagged, "0", "1", "300")
+	c.Want("OK", "CONFIG SET maxmemory 0")
 	c.createTagIndexes(60)
 	p.Kill()
 	c, _ = serve(t, bin, args...)
 	if stopped := c.awaitIndexes(t, -1, 60); len(stopped) == 0 || len(stopped) == 60 {
 		t.Fatalf("%d indexes are stopped", len(stopped))
 	}
-	c.say("OK", "SET k v")
+	c.Want("OK", "SET k v")
 }
 
 func TestIndexBuildsAndEviction(t *testing.T) {
 	c, _ := serve(t, proctest.Build(t), "--in-memory", "--set", "maxmemory=8mb", "--set", "maxmemory-policy=volatile-lru")
-	c.do("EVAL", fillTagged, "0", "1", "2000")
+	c.Try("EVAL", fillTagged, "0", "1", "2000")
 	c.createTagIndexes(2)
 	c.awaitIndexes(t, 0, 2) // no key has a TTL
-	c.say("2000", "DBSIZE")
-	c.say("OK", "CONFIG SET maxmemory-policy allkeys-lru")
+	c.Want("2000", "DBSIZE")
+	c.Want("OK", "CONFIG SET maxmemory-policy allkeys-lru")
 	c.awaitIndexes(t, 2, 2)
 	c.peakBelow(t, 9)
 }
@@ -121,23 +113,23 @@ func TestFullServerGetsItsIndexBack(t *testing.T) {
 	c, p := serve(t, bin, args...)
 	c.createTagIndexes(1)
 	n := 0
-	for ; !strings.Contains(c.do("EVAL", fillTagged, "0", strconv.Itoa(n+1), strconv.Itoa(n+50)), "OOM"); n += 50 {
-		c.do("FT.INFO", "tags0")
+	for ; !strings.Contains(c.Try("EVAL", fillTagged, "0", strconv.Itoa(n+1), strconv.Itoa(n+50)), "OOM"); n += 50 {
+		c.Try("FT.INFO tags0")
 	}
 	p.Kill()
 	c, _ = serve(t, bin, args...)
-	c.say(fmt.Sprintf("[%d]", n), "FT.SEARCH tags0 * LIMIT 0 0")
+	c.Want(fmt.Sprintf("[%d]", n), "FT.SEARCH tags0 * LIMIT 0 0")
 }
 
 func TestIndexBuildsStopOnFollowers(t *testing.T) {
 	// The data with one index takes about 9 MB, and with two about 13 MB. A follower's limit is 1/16 above maxmemory.
 	cluster := proctest.StartCluster(t, proctest.Build(t), 3, "--set", "maxmemory=11mb")
-	c := dial(t, cluster.Addrs[cluster.Leader(t)])
-	c.do("EVAL", fillTagged, "0", "1", "2000")
+	c := conn{cluster.DialLeader(t)}
+	c.Try("EVAL", fillTagged, "0", "1", "2000")
 	c.createTagIndexes(4)
 	for _, addr := range cluster.Addrs {
 		node := dial(t, addr)
-		proctest.Await(t, "three stopped indexes", func() bool { return node.number("search_stopped_indexes") == 3 })
+		proctest.Await(t, "three stopped indexes", func() bool { return node.Number("search_stopped_indexes") == 3 })
 		node.peakBelow(t, 12)
 	}
 }
