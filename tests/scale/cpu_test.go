@@ -32,13 +32,13 @@ func TestCopyCPU(t *testing.T) {
 			{"stream", "'XADD', 'k', i, 'field', 'value:' .. i"},
 		} {
 			t.Run(mode.name+"/"+kind.name, func(t *testing.T) {
-				ours := dial(t, serve(t, *binary, t.TempDir(), mode.evald).Addr)
+				ours := dial(t, proctest.StartNode(t, *binary, mode.evald).Addr)
 				theirs := dial(t, redistest.StartServer(t, *peer, "--appendonly", mode.appendonly, "--appendfsync", "always",
 					"--auto-aof-rewrite-percentage", "0"))
 				for _, c := range []conn{ours, theirs} {
-					c.do("EVAL", "for i = 1, 1e6 do redis.call("+kind.add+") end", "0")
+					c.Do("EVAL", "for i = 1, 1e6 do redis.call("+kind.add+") end", "0")
 				}
-				for _, command := range [][]string{{"COPY", "k", "new"}, {"RESTORE", "new", "0", ours.do("DUMP", "k")}} {
+				for _, command := range [][]string{{"COPY", "k", "new"}, {"RESTORE", "new", "0", ours.Do("DUMP k").Text}} {
 					a, b := ours.medianCPU(command), theirs.medianCPU(command)
 					t.Logf("%-7s %-6s %-7s evald %5.0f ms, peer %4.0f ms: %.1fx", mode.name, kind.name, command[0], a, b, a/b)
 				}
@@ -50,9 +50,9 @@ func TestCopyCPU(t *testing.T) {
 func (c conn) medianCPU(command []string) float64 {
 	var times []float64
 	for range *rounds {
-		c.do("DEL", "new")
+		c.Do("DEL new")
 		before := c.idleCPU()
-		c.do(command...)
+		c.Do("", command...)
 		times = append(times, c.idleCPU()-before)
 	}
 	slices.Sort(times)
@@ -61,8 +61,8 @@ func (c conn) medianCPU(command []string) float64 {
 
 // idleCPU waits for background work to end, and returns the CPU time of the process in ms.
 func (c conn) idleCPU() float64 {
-	for last := -1e9; ; c.do("BLPOP", "nothing", "0.1") {
-		now := 1000 * (c.info("cpu", "used_cpu_user") + c.info("cpu", "used_cpu_sys"))
+	for last := -1e9; ; c.Do("BLPOP nothing 0.1") {
+		now := 1000 * (c.Number("used_cpu_user") + c.Number("used_cpu_sys"))
 		if now-last < 3 {
 			return now
 		}

@@ -24,21 +24,21 @@ func noise(n int) string {
 // A target is a server, or the leader of a cluster, with the default configuration.
 type target struct {
 	conn
-	bin, addr string
+	bin string
 }
 
 func (c target) tool(args ...string) {
 	if out, err := proctest.Command(c.bin, args...).CombinedOutput(); err != nil {
-		c.t.Fatalf("%s: %v\n%s", args, err, out)
+		c.TB.Fatalf("%s: %v\n%s", args, err, out)
 	}
 }
 
 // reimport replaces the data with its own export.
 func (c target) reimport() {
-	file := filepath.Join(c.t.TempDir(), "all.rdb")
-	c.tool("export", "--rdb", file, "--addr", c.addr)
-	c.do("FLUSHALL")
-	c.tool("import", "--to", c.addr, file)
+	file := filepath.Join(c.TB.TempDir(), "all.rdb")
+	c.tool("export", "--rdb", file, "--addr", c.Addr)
+	c.Do("FLUSHALL")
+	c.tool("import", "--to", c.Addr, file)
 }
 
 const (
@@ -55,7 +55,7 @@ var accepted = []struct {
 	run   func(c target) (script, want string)
 }{
 	{"setbit", true, func(c target) (string, string) {
-		c.do("SETBIT", "k", "600000000", "1")
+		c.Do("SETBIT k 600000000 1")
 		return "return redis.call('GETBIT', 'k', 600000000)", "1"
 	}},
 	{"long-script", true, func(c target) (string, string) {
@@ -63,46 +63,46 @@ var accepted = []struct {
 		for i := range 40_000 {
 			fmt.Fprintf(&b, "redis.call('HSET', 'k', 'f%d', 'v%d')\n", i, i)
 		}
-		c.do("EVAL", b.String(), "0")
+		c.Do("EVAL", b.String(), "0")
 		return "return redis.call('HGET', 'k', 'f39999')", "v39999"
 	}},
 	{"last-bit", false, func(c target) (string, string) {
-		c.do("EVAL", "redis.call('SETBIT', 'k', '4294967295', 1)", "0")
+		c.Do("EVAL", "redis.call('SETBIT', 'k', '4294967295', 1)", "0")
 		return "return redis.call('GETBIT', 'k', '4294967295')", "1"
 	}},
 	{"set-copy-restore", false, func(c target) (string, string) {
 		value := noise(100 << 20)
-		c.do("SET", "a", value)
-		c.do("COPY", "a", "b")
-		c.do("RESTORE", "c", "0", c.do("DUMP", "b"))
-		c.do("EVAL", "redis.call('COPY', 'c', 'k')", "0")
+		c.Do("SET a", value)
+		c.Do("COPY a b")
+		c.Do("RESTORE c 0", c.Do("DUMP b").Text)
+		c.Do("EVAL", "redis.call('COPY', 'c', 'k')", "0")
 		return sumOfK, sum(value)
 	}},
 	{"longest-string", false, func(c target) (string, string) {
 		value := noise(512 << 20)
-		c.do("SET", "k", value)
+		c.Do("SET k", value)
 		return "return redis.call('GETRANGE', 'k', -99, -1)", value[len(value)-99:]
 	}},
 	{"expire", false, func(c target) (string, string) {
-		c.do("EVAL", "for i = 1, 70 do redis.call('SET', i, ARGV[1]) end", "0", noise(1<<20))
+		c.Do("EVAL", "for i = 1, 70 do redis.call('SET', i, ARGV[1]) end", "0", noise(1<<20))
 		if n := c.logged("EVAL", "for i = 1, 70 do redis.call('EXPIREAT', i, 9999999999) end", "0"); n > 8192 {
-			c.t.Errorf("%v bytes logged", n)
+			c.TB.Errorf("%v bytes logged", n)
 		}
 		return "return redis.call('EXPIRETIME', 70)", "9999999999"
 	}},
 	{"import-list", false, func(c target) (string, string) {
-		c.do("EVAL", "for i = 1, 15000 do redis.call('RPUSH', 'k', ARGV[1]) end", "0", noise(10_500))
+		c.Do("EVAL", "for i = 1, 15000 do redis.call('RPUSH', 'k', ARGV[1]) end", "0", noise(10_500))
 		c.reimport()
 		return "return redis.call('LLEN', 'k')", "15000"
 	}},
 	{"import-zset", false, func(c target) (string, string) {
-		c.do("EVAL", "for i = 1, 1.5e6 do redis.call('ZADD', 'k', i, 'a-member-with-a-long-name:' .. i) end", "0")
+		c.Do("EVAL", "for i = 1, 1.5e6 do redis.call('ZADD', 'k', i, 'a-member-with-a-long-name:' .. i) end", "0")
 		c.reimport()
 		return "return redis.call('ZCARD', 'k')", "1500000"
 	}},
 	{"delete-million", false, func(c target) (string, string) {
-		c.do("EVAL", "for i = 1, 1e6 do redis.call('SET', 'cache:' .. i, i) end", "0")
-		c.do("EVAL", deleteAll, "0")
+		c.Do("EVAL", "for i = 1, 1e6 do redis.call('SET', 'cache:' .. i, i) end", "0")
+		c.Do("EVAL", deleteAll, "0")
 		return "return redis.call('DBSIZE')", "0"
 	}},
 }
@@ -114,11 +114,10 @@ func TestDefaults(t *testing.T) {
 			continue
 		}
 		t.Run("single/"+job.name, func(t *testing.T) {
-			dir := t.TempDir()
-			p := serve(t, bin, dir)
-			script, want := job.run(target{dial(t, p.Addr), bin, p.Addr})
-			p.Kill()
-			dial(t, serve(t, bin, dir).Addr).want(want, "EVAL", script, "0")
+			p := proctest.StartNode(t, bin)
+			script, want := job.run(target{dial(t, p.Addr), bin})
+			p.Restart()
+			dial(t, p.Addr).Want(want, "EVAL", script, "0")
 		})
 		if *large {
 			t.Run("cluster/"+job.name, func(t *testing.T) { inCluster(t, bin, job.run) })
@@ -131,24 +130,24 @@ func inCluster(t *testing.T, bin string, run func(target) (script, want string))
 	leader := cluster.Leader(t)
 	c := dial(t, cluster.Addrs[leader])
 	term := func() string {
-		_, rest, _ := strings.Cut(c.do("CLUSTER", "INFO"), "cluster_current_epoch:")
+		_, rest, _ := strings.Cut(c.Do("CLUSTER INFO").Text, "cluster_current_epoch:")
 		return strings.Fields(rest)[0]
 	}
 	before := term()
-	script, want := run(target{c, bin, cluster.Addrs[leader]})
-	c.do("SET", "done", "1")
-	c.do("DEL", "done")
-	c.want("2", "WAIT", "2", "60000")
+	script, want := run(target{c, bin})
+	c.Do("SET done 1")
+	c.Do("DEL done")
+	c.Want("2", "WAIT 2 60000")
 	for _, addr := range cluster.Addrs {
 		node := dial(t, addr)
-		node.do("READONLY")
+		node.Do("READONLY")
 		for range 600 { // a follower may still be applying the log
-			if v, _ := node.Do("EVAL_RO", script, "0"); v.String() == want {
+			if node.Try("EVAL_RO", script, "0") == want {
 				break
 			}
-			c.do("BLPOP", "nothing", "0.1")
+			c.Do("BLPOP nothing 0.1")
 		}
-		node.want(want, "EVAL_RO", script, "0")
+		node.Want(want, "EVAL_RO", script, "0")
 	}
 	if after := term(); after != before {
 		t.Errorf("an election: term %s, then %s", before, after)
@@ -158,30 +157,25 @@ func inCluster(t *testing.T, bin string, run func(target) (script, want string))
 func TestLimits(t *testing.T) {
 	bin := proctest.Build(t)
 	addr := proctest.Start(t, bin)
-	c := target{dial(t, addr), bin, addr}
-	refused := func(parameter string, args ...string) {
-		if _, err := c.Do(args...); err == nil || !strings.Contains(err.Error(), parameter) {
-			t.Errorf("%.60q: %v, want an error that names %s", args, err, parameter)
-		}
-	}
-	c.do("EVAL", "for i = 1, 50000 do redis.call('SET', 'cache:' .. i, i) end", "0")
-	c.do("CONFIG", "SET", "script-max-memory", "10mb", "lua-max-script-size", "1000")
-	refused("lua-max-script-size", "EVAL", strings.Repeat(" ", 1001), "0")
-	refused("script-max-memory", "EVAL", "redis.call('DEL', 'cache:1') return string.rep('x', 2e7)", "0")
-	c.want("50000", "DBSIZE")
-	c.do("EVAL", deleteAll, "0") // fits only without the undo records
+	c := target{dial(t, addr), bin}
+	c.Do("EVAL", "for i = 1, 50000 do redis.call('SET', 'cache:' .. i, i) end", "0")
+	c.Do("CONFIG SET script-max-memory 10mb lua-max-script-size 1000")
+	c.Want("ERR ...lua-max-script-size...", "EVAL", strings.Repeat(" ", 1001), "0")
+	c.Want("ERR ...script-max-memory...", "EVAL", "redis.call('DEL', 'cache:1') return string.rep('x', 2e7)", "0")
+	c.Want("50000", "DBSIZE")
+	c.Do("EVAL", deleteAll, "0") // fits only without the undo records
 
 	file := filepath.Join(t.TempDir(), "all.rdb")
-	c.do("MSET", "a", "1", "b", "2", "large", noise(2<<20))
+	c.Do("MSET a 1 b 2 large", noise(2<<20))
 	c.tool("export", "--rdb", file, "--addr", addr)
-	c.do("FLUSHALL")
+	c.Do("FLUSHALL")
 	for _, parameter := range []string{"max-unit-bytes", "proto-max-bulk-len"} {
-		c.do("CONFIG", "SET", parameter, "1mb")
+		c.Do("CONFIG SET", parameter, "1mb")
 		out, err := proctest.Command(bin, "import", "--to", addr, file).CombinedOutput()
 		if err == nil || !strings.Contains(string(out), parameter) {
 			t.Errorf("import over %s: %v: %s", parameter, err, out)
 		}
-		c.want("0", "DBSIZE")
-		c.do("CONFIG", "SET", parameter, "9mb")
+		c.Want("0", "DBSIZE")
+		c.Do("CONFIG SET", parameter, "9mb")
 	}
 }

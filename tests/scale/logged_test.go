@@ -117,29 +117,29 @@ var noSmallChange = map[string]string{
 
 // logged returns the bytes that a command adds to the WAL.
 func (c conn) logged(args ...string) float64 {
-	c.t.Helper()
-	before := c.info("persistence", "store_commit_bytes")
-	c.do(args...)
-	return c.info("persistence", "store_commit_bytes") - before
+	c.TB.Helper()
+	before := c.Number("store_commit_bytes")
+	c.Do("", args...)
+	return c.Number("store_commit_bytes") - before
 }
 
 // compare measures at one and at ten times the size, and returns the first result. The larger value may be in chunks: a
 // removal then also writes the rows of one or two buckets of its hash table.
 func (c conn) compare(name string, size int, measure func(size int) float64) float64 {
-	c.do("FLUSHALL")
+	c.Do("FLUSHALL")
 	small := measure(size)
-	c.do("FLUSHALL")
+	c.Do("FLUSHALL")
 	if large := measure(10 * size); large > 8192 || large > 1.5*small+1500 {
-		c.t.Errorf("%s logs %v bytes, and %v at ten times the size", name, small, large)
+		c.TB.Errorf("%s logs %v bytes, and %v at ten times the size", name, small, large)
 	}
 	return small
 }
 
 func TestBytesLogged(t *testing.T) {
-	addr := serve(t, proctest.Build(t), t.TempDir(), "--appendfsync", "no").Addr
+	addr := proctest.StartNode(t, proctest.Build(t), "--appendfsync", "no").Addr
 	// A listpack is one row, bounded by these parameters. Without them small test values stand for large ones.
-	dial(t, addr).do(strings.Fields(`CONFIG SET hash-max-listpack-entries 0 set-max-listpack-entries 0
-		set-max-intset-entries 0 zset-max-listpack-entries 0 list-max-listpack-size 1`)...)
+	dial(t, addr).Do(`CONFIG SET hash-max-listpack-entries 0 set-max-listpack-entries 0
+		set-max-intset-entries 0 zset-max-listpack-entries 0 list-max-listpack-size 1`)
 	t.Run("commands", func(t *testing.T) { testCommands(dial(t, addr)) })
 	t.Run("functions", func(t *testing.T) { testFunctions(dial(t, addr)) })
 }
@@ -154,20 +154,16 @@ func testCommands(c conn) {
 		words := strings.Fields(strings.ToLower(line))
 		covered = append(covered, words[0], words[0]+"|"+words[1])
 		n := c.compare(line, 60, func(size int) float64 {
-			c.do(append([]string{"EVAL", fill, "0", strconv.Itoa(size)}, strings.Fields(line)...)...)
+			c.Do("", append([]string{"EVAL", fill, "0", strconv.Itoa(size)}, strings.Fields(line)...)...)
 			return c.logged(strings.Fields(command)...)
 		})
 		if n == 0 {
-			c.t.Errorf("%s changes nothing", line)
+			c.TB.Errorf("%s changes nothing", line)
 		}
 	}
-	all, err := c.Do("ACL", "CAT", "write")
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	for _, name := range all.Array() {
-		if !slices.Contains(covered, name.String()) {
-			c.t.Errorf("%s is missing from smallChanges", name)
+	for _, name := range c.Do("ACL CAT write").Elems {
+		if !slices.Contains(covered, name.Text) {
+			c.TB.Errorf("%s is missing from smallChanges", name.Text)
 		}
 	}
 }
@@ -177,13 +173,13 @@ func testFunctions(c conn) {
 	for _, library := range scripts.Libraries() {
 		for _, f := range library.Functions {
 			if len(f.Cases().Bench) == 0 && len(f.Cases().Refused)+len(f.Cases().Repeated) > 0 {
-				c.t.Errorf("%s has no benchmark", f.Name)
+				c.TB.Errorf("%s has no benchmark", f.Name)
 			}
 			for _, bench := range f.Cases().Bench {
 				c.compare(f.Name, 20, func(size int) float64 {
 					c.grow(bench, size)
 					if f.Name == "lb_rollover" { // refuses an existing archive
-						c.do("DEL", "@a", "@j")
+						c.Do("DEL @a @j")
 					}
 					return c.logged(numbered(bench.Call, size)...)
 				})
@@ -192,33 +188,24 @@ func testFunctions(c conn) {
 	}
 	c.compare("bloom_add on a large filter", 10_000_000, func(bits int) float64 {
 		add := []string{"FCALL", "bloom_add", "2", "a", "b", strconv.Itoa(bits), "7", "600000"}
-		c.do(append(add, "first")...)
+		c.Do("", append(add, "first")...)
 		return c.logged(append(add, "second")...)
 	})
 }
 
 // grow prepares the calls up to number size. It makes every other one, so that data grows even if a call consumes it.
 func (c conn) grow(bench scripts.Case, size int) {
-	c.Send("MULTI")
-	replies := 2
+	commands := [][]string{{"MULTI"}}
 	for i := 1; i <= size; i++ {
 		calls := bench.Before
 		if i%2 == 1 {
 			calls = append(slices.Clone(calls), bench.Call)
 		}
 		for _, call := range calls {
-			c.Send(numbered(call, i)...)
-			replies++
+			commands = append(commands, numbered(call, i))
 		}
 	}
-	c.Send("EXEC") // errors inside it are expected: some calls succeed only once for a key
-	err := c.Flush()
-	for ; replies > 0 && err == nil; replies-- {
-		_, err = c.Receive()
-	}
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	c.DoAll(append(commands, []string{"EXEC"})...) // errors inside EXEC are expected: some calls succeed only once for a key
 }
 
 // numbered returns a call with i in its arguments. Its keys are the same for every i.

@@ -48,7 +48,7 @@ func TestWaits(t *testing.T) {
 			s := &subject{name: name}
 			switch name {
 			case "evald":
-				s.addr = serve(t, *binary, t.TempDir(), "--appendfsync=everysec").Addr
+				s.addr = proctest.StartNode(t, *binary, "--appendfsync=everysec").Addr
 			case "group":
 				c := proctest.StartCluster(t, *binary, 3)
 				leader := c.Leader(t)
@@ -70,18 +70,11 @@ func (s *subject) repeat(n int, call string) {
 	const step, pipeline = 500, 20
 	script := "for i = tonumber(ARGV[1]), tonumber(ARGV[2]) do redis.call(" + call + ") end"
 	for from := 1; from <= n; {
-		sent := 0
-		for ; sent < pipeline && from <= n; sent, from = sent+1, from+step {
-			s.Send("EVAL", script, "0", strconv.Itoa(from), strconv.Itoa(min(n, from+step-1)))
+		var batch [][]string
+		for ; len(batch) < pipeline && from <= n; from += step {
+			batch = append(batch, []string{"EVAL", script, "0", strconv.Itoa(from), strconv.Itoa(min(n, from+step-1))})
 		}
-		for err := s.Flush(); sent > 0; sent-- {
-			if err == nil {
-				_, err = s.Receive()
-			}
-			if err != nil {
-				s.t.Fatal(err)
-			}
-		}
+		s.DoAll(batch...)
 	}
 }
 
@@ -89,8 +82,9 @@ func (s *subject) repeat(n int, call string) {
 func (s *subject) probe(ctx context.Context, c conn, args ...string) (longest time.Duration) {
 	for pace := time.Tick(time.Millisecond); ctx.Err() == nil; <-pace {
 		began := time.Now()
-		if _, err := c.Do(args...); err != nil && !strings.HasPrefix(err.Error(), "MOVED") { // a follower that lags redirects
-			s.t.Errorf("%s: %v", args[0], err)
+		c.SendAll(args)
+		if v := c.Receive(); v.Kind == '-' && !strings.HasPrefix(v.Text, "MOVED") { // a follower that lags redirects
+			s.TB.Errorf("%s: %s", args[0], v.Text)
 			break
 		}
 		longest = max(longest, time.Since(began))
@@ -100,21 +94,21 @@ func (s *subject) probe(ctx context.Context, c conn, args ...string) (longest ti
 
 // measure prints how long work takes, and the longest waits of a lock and of a follower's reader, until a second later.
 func (s *subject) measure(what string, work func()) {
-	ctx, stop := context.WithCancel(s.t.Context())
+	ctx, stop := context.WithCancel(s.TB.Context())
 	defer stop()
 	var probes sync.WaitGroup
 	var lock, read time.Duration
-	c := dial(s.t, s.addr)
+	c := dial(s.TB, s.addr)
 	probes.Go(func() { lock = s.probe(ctx, c, "EVAL", lockScript, "1", "lock") })
 	if s.follower != "" {
-		c := dial(s.t, s.follower)
-		c.do("READONLY")
+		c := dial(s.TB, s.follower)
+		c.Do("READONLY")
 		probes.Go(func() { read = s.probe(ctx, c, "GET", "unchanged") })
 	}
 	began := time.Now()
 	work()
 	took := time.Since(began)
-	s.do("BLPOP", "nothing", "1")
+	s.Do("BLPOP nothing 1")
 	stop()
 	probes.Wait()
 	fmt.Printf("| %s | %s | lock %d ms | follower %d ms | took %d ms |\n", s.name, what, lock.Milliseconds(), read.Milliseconds(),
@@ -125,14 +119,14 @@ func (s *subject) measure(what string, work func()) {
 func (s *subject) raw(args ...string) {
 	c, err := net.Dial("tcp", s.addr)
 	if err != nil {
-		s.t.Fatal(err)
+		s.TB.Fatal(err)
 	}
 	defer c.Close()
 	_, _ = c.Write(respclient.AppendCommand(respclient.AppendCommand(nil, args...), "QUIT"))
 	r := bufio.NewReaderSize(c, 1<<16)
 	if first, _ := r.Peek(1); string(first) == "-" {
 		line, _ := r.ReadString('\n')
-		s.t.Errorf("%s: %s", args[0], line)
+		s.TB.Errorf("%s: %s", args[0], line)
 	}
 	_, _ = io.Copy(io.Discard, r)
 }
@@ -159,23 +153,23 @@ func (s *subject) commands() {
 			continue
 		}
 		s.repeat(group.size, group.fill)
-		s.do("BLPOP", "nothing", "2")
+		s.Do("BLPOP nothing 2")
 		for _, line := range group.commands {
 			s.measure(line, func() { s.raw(strings.Fields(line)...) })
 		}
-		s.do("FLUSHALL")
+		s.Do("FLUSHALL")
 	}
 }
 
 // until polls a condition, however long it takes.
 func (s *subject) until(done func() bool) {
 	for !done() {
-		s.do("BLPOP", "nothing", "0.1")
+		s.Do("BLPOP nothing 0.1")
 	}
 }
 
 func (s *subject) keys() int {
-	n, _ := strconv.Atoi(s.do("DBSIZE"))
+	n, _ := strconv.Atoi(s.Do("DBSIZE").Text)
 	return n
 }
 
@@ -183,8 +177,8 @@ func (s *subject) keys() int {
 func (s *subject) wholeServer(n int) {
 	s.measure(fmt.Sprintf("growth to %d keys", n), func() { s.repeat(n, "'SET', 'session:' .. i, 'user:' .. i, 'EX', 86400 + i % 1000") })
 	s.measure("backup", func() {
-		s.until(func() bool { _, err := s.Do("BGSAVE"); return err == nil }) // Redis refuses during a rewrite
-		s.until(func() bool { return s.info("persistence", "rdb_bgsave_in_progress") == 0 })
+		s.until(func() bool { return strings.HasPrefix(s.Try("BGSAVE"), "Background") }) // Redis refuses during a rewrite
+		s.until(func() bool { return s.Number("rdb_bgsave_in_progress") == 0 })
 	})
 	s.measure("full sync", s.fullSync)
 
@@ -195,37 +189,37 @@ func (s *subject) wholeServer(n int) {
 		s.until(func() bool { return s.keys() <= n-n/4+1 || time.Since(at) > 30*time.Second })
 	})
 
-	limit := s.info("memory", "used_memory") * 3 / 4
+	limit := s.Number("used_memory") * 3 / 4
 	s.measure("eviction of a quarter", func() {
-		s.do("CONFIG", "SET", "maxmemory-policy", "allkeys-lru", "maxmemory", strconv.Itoa(int(limit)))
-		s.until(func() bool { return s.keys() < n*6/10 || s.info("memory", "used_memory") <= limit*1.01 })
+		s.Do("CONFIG SET maxmemory-policy allkeys-lru maxmemory", strconv.Itoa(int(limit)))
+		s.until(func() bool { return s.keys() < n*6/10 || s.Number("used_memory") <= limit*1.01 })
 	})
-	s.do("CONFIG", "SET", "maxmemory", "0")
+	s.Do("CONFIG SET maxmemory 0")
 
 	s.measure("FLUSHALL, until the memory has returned or for a minute", func() {
-		s.do("FLUSHALL", "ASYNC")
+		s.Do("FLUSHALL ASYNC")
 		end := time.Now().Add(time.Minute)
-		s.until(func() bool { return s.info("memory", "used_memory_rss") < 100<<20 || time.Now().After(end) })
+		s.until(func() bool { return s.Number("used_memory_rss") < 100<<20 || time.Now().After(end) })
 	})
-	fmt.Printf("| %s | RSS then | %.0f MB |\n", s.name, s.info("memory", "used_memory_rss")/(1<<20))
+	fmt.Printf("| %s | RSS then | %.0f MB |\n", s.name, s.Number("used_memory_rss")/(1<<20))
 }
 
 // fullSync receives a snapshot as a Redis replica does.
 func (s *subject) fullSync() {
 	c, err := net.Dial("tcp", s.addr)
 	if err != nil {
-		s.t.Fatal(err)
+		s.TB.Fatal(err)
 	}
 	defer c.Close()
 	_, _ = c.Write(respclient.AppendCommand(nil, "PSYNC", "?", "-1"))
 	for r := bufio.NewReaderSize(c, 1<<16); ; {
 		line, err := r.ReadString('\n')
 		if err != nil || line[0] == '-' {
-			s.t.Fatalf("full sync: %q, %v", line, err)
+			s.TB.Fatalf("full sync: %q, %v", line, err)
 		}
 		if size, err := strconv.Atoi(strings.TrimSpace(line[1:])); line[0] == '$' && err == nil {
 			if _, err := r.Discard(size); err != nil {
-				s.t.Fatal(err)
+				s.TB.Fatal(err)
 			}
 			return
 		}
