@@ -82,18 +82,18 @@ func TestMixedBoardCalls(t *testing.T) {
 
 func mixBoardCalls(t *testing.T, addr string) {
 	newClient(t, addr)
-	c := dial(t, addr)
+	c := proctest.Dial(t, addr)
 	for seed, kind := range slices.Repeat(boardKinds(), 6) {
 		calls, r := kind.history(uint64(seed)), rand.New(rand.NewPCG(uint64(seed), 2))
 		play := func(createAt int, legacy func(i int) bool) (replies []string) {
-			c.do("FLUSHALL")
+			c.Do("FLUSHALL")
 			for i, call := range calls {
 				if i == createAt {
 					for _, line := range kind.create() {
-						c.do(line)
+						c.Do(line)
 					}
 				}
-				replies = append(replies, text(c.do(call.form(legacy(i)))))
+				replies = append(replies, text(c.Do(call.form(legacy(i)))))
 			}
 			return replies
 		}
@@ -112,7 +112,7 @@ func mixBoardCalls(t *testing.T, addr string) {
 
 func TestAdoptedBoards(t *testing.T) {
 	addr := start(t, proctest.Build(t), "--in-memory", "--dir", t.TempDir()).Addr
-	dial(t, addr).stopClock(0)
+	stopClock(proctest.Dial(t, addr), 0)
 	for name, steps := range map[string][]string{
 		"the expiry stays": {
 			"FCALL lb_submit 2 @ @:stamps f ann 1 set desc 0 3471292900000",
@@ -149,13 +149,13 @@ func TestAdoptedBoards(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := dial(t, addr)
-			c.do("FLUSHALL")
+			c := proctest.Dial(t, addr)
+			c.Do("FLUSHALL")
 			for _, step := range steps {
 				line, want, checked := strings.Cut(strings.ReplaceAll(step, " @", " lb:{g}:b"), " => ")
 				if !checked {
-					c.do(line)
-				} else if got := text(c.try(line)); got != want {
+					c.Do(line)
+				} else if got := text(try(c, line)); got != want {
 					t.Errorf("%s: got %s, want %s", line, got, want)
 				}
 			}

@@ -24,26 +24,10 @@ func release030(t *testing.T) string {
 
 func awaitInfo(t *testing.T, addr, want string) {
 	t.Helper()
-	await(t, want+" at "+addr, func() bool {
+	proctest.Await(t, want+" at "+addr, func() bool {
 		info, _ := proctest.Do(addr, "INFO", "persistence")
 		return strings.Contains(info, want)
 	})
-}
-
-// awaitExit waits until a process has ended, and checks the reason in its log.
-func awaitExit(t *testing.T, p *proctest.Process, reason string) {
-	t.Helper()
-	await(t, "the exit of the old release", func() bool {
-		select {
-		case <-p.Done:
-			return true
-		default:
-			return false
-		}
-	})
-	if !strings.Contains(p.Log(), reason) {
-		t.Errorf("the log lacks %q:\n%s", reason, p.Log())
-	}
 }
 
 func TestOldNodeHoldsBackOtherShards(t *testing.T) {
@@ -56,15 +40,15 @@ func TestOldNodeHoldsBackOtherShards(t *testing.T) {
 	check(t, os.Symlink(old, installed))
 	late := proctest.NewShards(t, installed, 1, 1, "--set", secret, "--join", first.Addrs[0])
 	late.Start(t, 0)
-	awaitExit(t, late.Nodes[0], "upgrade this node")
+	late.Nodes[0].AwaitExit(t, "upgrade this node")
 
 	// Shard 0 runs 0.3.0, and shard 1 gets half of its slots.
 	first = proctest.StartShards(t, installed, 1, 1, "--set", secret)
 	second := proctest.StartShards(t, current, 1, 1, "--set", secret, "--join", first.Addrs[0])
 	run(t, ".", current, "cluster", "rebalance", "--addr", first.Addrs[0])
-	await(t, "a time series, which 0.3.0 reads, on shard 1", func() bool {
-		c := dial(t, second.Addrs[0])
-		return c.try("TS.ADD a * 1").Kind == ':' || c.try("TS.ADD b * 1").Kind == ':'
+	proctest.Await(t, "a time series, which 0.3.0 reads, on shard 1", func() bool {
+		c := proctest.Dial(t, second.Addrs[0])
+		return try(c, "TS.ADD a * 1").Kind == ':' || try(c, "TS.ADD b * 1").Kind == ':'
 	})
 	awaitInfo(t, second.Addrs[0], "\nstore_format:9\r\nusable_store_format:7")
 
@@ -101,11 +85,11 @@ func TestUpgradeWithClusterPort(t *testing.T) {
 			t.Errorf("no warning in the log:\n%s", p.Log())
 		}
 	}
-	await(t, "a failover", func() bool {
+	proctest.Await(t, "a failover", func() bool {
 		return proctest.Command(current, "cluster", "failover", "--addr", group.Addrs[1], group.Addrs[0]).Run() == nil
 	})
 	meet := "CLUSTER MEET 127.0.0.1 " + proctest.FreePort(t) + " " + proctest.FreePort(t)
-	if got := dial(t, group.Addrs[0]).try(meet).Text; !strings.Contains(got, "upgrade every") {
+	if got := try(proctest.Dial(t, group.Addrs[0]), meet).Text; !strings.Contains(got, "upgrade every") {
 		t.Errorf("a node with its own peer port: %s", got)
 	}
 }
@@ -121,8 +105,8 @@ func TestOldNodeHoldsBackTimeSeries(t *testing.T) {
 	second := proctest.StartShards(t, current, 1, 1, "--set", secret, "--join", first.Addrs[0])
 	run(t, ".", current, "cluster", "rebalance", "--addr", first.Addrs[0])
 	awaitInfo(t, second.Addrs[0], "usable_store_format:6")
-	c := dial(t, second.Addrs[0])
-	if got := c.try("TS.ADD a 1 1").Text + c.try("TS.ADD b 1 1").Text; !strings.Contains(got, "needs store format 7") {
+	c := proctest.Dial(t, second.Addrs[0])
+	if got := try(c, "TS.ADD a 1 1").Text + try(c, "TS.ADD b 1 1").Text; !strings.Contains(got, "needs store format 7") {
 		t.Errorf("TS.ADD on either half of the slots: %s", got)
 	}
 }

@@ -14,18 +14,19 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/scripts"
 )
 
 func functionReplies(t *testing.T, b build, promised facts) facts {
-	c, f := dial(t, start(t, b.bin, "--in-memory", "--dir", t.TempDir()).Addr), facts{}
-	c.stopClock(0)
+	c, f := start(t, b.bin, "--in-memory", "--dir", t.TempDir()).Dial(), facts{}
+	stopClock(c, 0)
 	scenarios := recordedScenarios(promised)
 	if *record != "" {
-		scenarios = append(scenarios, newScenarios(t, c.hasOnlyLegacyCalls())...)
+		scenarios = append(scenarios, newScenarios(t, hasOnlyLegacyCalls(c))...)
 	}
 	for _, scenario := range scenarios {
-		c.do("FLUSHALL")
+		c.Do("FLUSHALL")
 		steps := play(c, scenario, unchanged)
 		replies := slices.Collect(maps.Values(steps))
 		if *record == "" || !slices.Contains(replies, "-BADARG") && !slices.Contains(replies, "-ERR") {
@@ -33,13 +34,13 @@ func functionReplies(t *testing.T, b build, promised facts) facts {
 		}
 	}
 	for _, lib := range scripts.Libraries() {
-		if c.try("FCALL_RO "+lib.Name+"_version 0").Kind == '$' {
+		if try(c, "FCALL_RO "+lib.Name+"_version 0").Kind == '$' {
 			f[lib.Name+"_version"] = ""
 		}
 	}
 	if *record == "" {
 		for _, scenario := range scenarios {
-			c.do("FLUSHALL")
+			c.Do("FLUSHALL")
 			for step, got := range play(c, scenario, bySHA) {
 				if got != f[step] {
 					t.Errorf("%s: %s, but by EVALSHA %s", step, f[step], got)
@@ -51,7 +52,7 @@ func functionReplies(t *testing.T, b build, promised facts) facts {
 }
 
 // hasOnlyLegacyCalls reports whether the server is from before lb_create.
-func (c conn) hasOnlyLegacyCalls() bool { return text(c.try("FCALL lb_create 0")) == "-ERR" }
+func hasOnlyLegacyCalls(c *proctest.Conn) bool { return text(try(c, "FCALL lb_create 0")) == "-ERR" }
 
 func unchanged(line string) string { return line }
 
@@ -64,10 +65,10 @@ func bySHA(line string) string {
 	return line
 }
 
-func play(c conn, scenario []string, rewrite func(string) string) facts {
+func play(c *proctest.Conn, scenario []string, rewrite func(string) string) facts {
 	id, steps := crc32.ChecksumIEEE([]byte(strings.Join(scenario, "\n"))), facts{}
 	for i, line := range scenario {
-		steps[fmt.Sprintf("%08x.%03d %s", id, i, line)] = text(c.try(rewrite(line)))
+		steps[fmt.Sprintf("%08x.%03d %s", id, i, line)] = text(try(c, rewrite(line)))
 	}
 	return steps
 }

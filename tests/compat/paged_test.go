@@ -32,31 +32,31 @@ func TestRollingUpgradeToPages(t *testing.T) {
 		cluster.Nodes[i].Kill()
 		if wipe {
 			check(t, os.RemoveAll(cluster.Dir(i)))
-			dial(t, cluster.Addrs[cluster.Leader(t)]).do("BLPOP nothing 1.5") // until the leader counts it as down
+			cluster.DialLeader(t).Do("BLPOP nothing 1.5") // until the leader counts it as down
 		}
 		check(t, os.Remove(installed))
 		check(t, os.Symlink(bin, installed))
 		cluster.Start(t, i)
 		cluster.AwaitWhole(t)
-		await(t, "a read through the node", func() bool { _, err := cluster.Do(i, "STRLEN", "long"); return err == nil })
+		proctest.Await(t, "a read through the node", func() bool { _, err := cluster.Do(i, "STRLEN", "long"); return err == nil })
 	}
 	tail := "x"
-	dial(t, cluster.Addrs[cluster.Leader(t)]).do("SETRANGE long 100000 x")
+	cluster.DialLeader(t).Do("SETRANGE long 100000 x")
 	// paged makes node i the leader, and reports whether an APPEND logs little there.
 	paged := func(i int) bool {
 		if leader := cluster.Leader(t); leader != i {
 			run(t, ".", current, "cluster", "failover", "--addr", cluster.Addrs[leader], cluster.Addrs[i])
 		}
-		c := dial(t, cluster.Addrs[i])
+		c := cluster.Dial(t, i)
 		logged := func() int {
-			c.do("APPEND long y")
+			c.Do("APPEND long y")
 			tail += "y"
-			n, _ := strconv.Atoi(regexp.MustCompile(`commit_bytes:(\d+)`).FindStringSubmatch(c.do("INFO persistence").Text)[1])
+			n, _ := strconv.Atoi(regexp.MustCompile(`commit_bytes:(\d+)`).FindStringSubmatch(c.Do("INFO persistence").Text)[1])
 			return n
 		}
-		c.do("BLPOP nothing 0.5") // the leader hears from every member meanwhile
+		c.Do("BLPOP nothing 0.5") // the leader hears from every member meanwhile
 		before, after := logged(), logged()
-		if got := c.do("GETRANGE long 100000 -1").Text; got != tail {
+		if got := c.Do("GETRANGE long 100000 -1").Text; got != tail {
 			t.Fatalf("node %d has %q, want %q", i, got, tail)
 		}
 		return after-before < 8192

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -53,8 +52,7 @@ func upgrade(t *testing.T, old, current string, signal os.Signal) {
 				run(t, ".", current, "cluster", "failover", "--addr", leader, addr)
 			}
 			for i := range writers {
-				goal := writers[i].acknowledged.Load() + 20
-				await(t, "writes through "+cluster.Addrs[i%3], func() bool { return writers[i].acknowledged.Load() >= goal })
+				writers[i].AwaitWrites(t, 20)
 				writers[i].verify(t, addr)
 			}
 		}
@@ -77,28 +75,25 @@ func upgrade(t *testing.T, old, current string, signal os.Signal) {
 	cluster.AwaitWhole(t)
 	for i := range writers {
 		writers[i].verify(t, cluster.Addrs[cluster.Leader(t)])
-		t.Logf("%s: %d acknowledged submissions", writers[i].name, writers[i].acknowledged.Load())
+		t.Logf("%s: %d acknowledged submissions", writers[i].name, writers[i].Acknowledged())
 	}
 }
 
-// A writer submits the members 1, 2, 3 ... to its board, each until it is acknowledged, and draws fencing tokens.
+// A writer submits the members 1, 2, 3 ... to its board, and draws fencing tokens.
 type writer struct {
-	name         string
-	acknowledged atomic.Int64
+	proctest.Ledger
+	name string
 }
 
 func (w *writer) run(ctx context.Context, t *testing.T, addr string) {
 	rdb := redis.NewClient(&redis.Options{Addr: addr, MaxRetries: -1})
 	defer rdb.Close()
 	board := client.NewBoard(client.New(rdb, client.Options{}), w.name, "a", client.BoardOptions{FirstCome: true})
-	pace := time.NewTicker(time.Millisecond)
-	defer pace.Stop()
-	for fence := int64(0); ctx.Err() == nil; <-pace.C {
-		n := w.acknowledged.Load() + 1
+	var fence int64
+	w.Run(ctx, time.Millisecond, func(n int) error {
 		if _, err := board.Submit(ctx, fmt.Sprint(n), float64(n), client.Set, "meta"); err != nil {
-			continue
+			return err
 		}
-		w.acknowledged.Store(n)
 		keys := []string{fmt.Sprintf("{%s}:lock:%d", w.name, n), "{" + w.name + "}:fence"}
 		if got, err := rdb.FCall(ctx, "lock_acquire", keys, "me", 1000).Int64Slice(); err == nil {
 			if got[1] <= fence {
@@ -106,25 +101,13 @@ func (w *writer) run(ctx context.Context, t *testing.T, addr string) {
 			}
 			fence = got[1]
 		}
-	}
+		return nil
+	})
 }
 
 // verify checks that a node has every acknowledged submission.
 func (w *writer) verify(t *testing.T, addr string) {
-	want := fmt.Sprint(w.acknowledged.Load())
-	if got := dial(t, addr).do("ZCOUNT lb:{" + w.name + "}:a 1 " + want).Text; got != want {
-		t.Fatalf("%s has %s of %s acknowledged submissions of %s", addr, got, want, w.name)
-	}
-}
-
-func await(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	poll, late := time.Tick(10*time.Millisecond), time.After(30*time.Second)
-	for !done() {
-		select {
-		case <-poll:
-		case <-late:
-			t.Fatal("timed out waiting for ", what)
-		}
-	}
+	const scores = `local all, scores = redis.call('ZRANGE', KEYS[1], 0, -1, 'WITHSCORES'), {}
+		for i = 2, #all, 2 do scores[i / 2] = all[i] end return scores`
+	w.Verify(proctest.Dial(t, addr), "EVAL_RO", scores, "1", "lb:{"+w.name+"}:a")
 }

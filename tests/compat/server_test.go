@@ -15,9 +15,9 @@ import (
 )
 
 func serverNames(t *testing.T, b build, promised facts) facts {
-	c, f := dial(t, start(t, b.bin, "--dir", t.TempDir()).Addr), facts{}
-	addCommands(f, promised, c.do("COMMAND").Elems)
-	config := c.do("CONFIG GET *").Elems
+	c, f := start(t, b.bin, "--dir", t.TempDir()).Dial(), facts{}
+	addCommands(f, promised, c.Do("COMMAND").Elems)
+	config := c.Do("CONFIG GET *").Elems
 	for i := 0; i < len(config); i += 2 {
 		name, value := config[i].Text, config[i+1].Text
 		if name == "dir" || name == "port" || name == "maxclients" { // these depend on the run or the machine
@@ -25,12 +25,12 @@ func serverNames(t *testing.T, b build, promised facts) facts {
 		}
 		f["parameter "+name] = value
 	}
-	for _, line := range lines(c.do("INFO").Text) {
+	for _, line := range lines(c.Do("INFO").Text) {
 		if name, _, ok := strings.Cut(line, ":"); ok {
 			f["info "+name] = ""
 		}
 	}
-	for _, name := range c.do(`EVAL "local l = {} for name in pairs(redis) do l[#l + 1] = name end return l" 0`).Elems {
+	for _, name := range c.Do(`EVAL "local l = {} for name in pairs(redis) do l[#l + 1] = name end return l" 0`).Elems {
 		f["lua redis."+name.Text] = ""
 	}
 	return f
@@ -86,10 +86,10 @@ func routesAndMetrics(t *testing.T, b build, _ facts) facts {
 
 // addMetrics adds the type and the labels of each metric, after commands that make the optional series appear.
 func addMetrics(t *testing.T, f facts, addr, port string) {
-	c := dial(t, addr)
-	c.do("SET a b EX 1000")
-	c.do("FCALL lock_acquire 1 lock me 100000")
-	c.try(`EVAL "return redis.call('INCR', KEYS[1])" 1 a`)
+	c := proctest.Dial(t, addr)
+	c.Do("SET a b EX 1000")
+	c.Do("FCALL lock_acquire 1 lock me 100000")
+	try(c, `EVAL "return redis.call('INCR', KEYS[1])" 1 a`)
 	_, page := request(t, port, "GET /metrics")
 	for _, m := range metricType.FindAllStringSubmatch(page, -1) {
 		f["metric "+m[1]] = m[2]

@@ -57,8 +57,8 @@ func (f fixture) extract(t *testing.T) string {
 }
 
 // open starts a server on a directory, at a time after the epoch.
-func (f fixture) open(t *testing.T, bin, dir string, after time.Duration) (*proctest.Process, conn) {
-	addr, args := "127.0.0.1:"+proctest.FreePort(t), []string{"--dir", dir}
+func (f fixture) open(t *testing.T, bin, dir string, after time.Duration) (*proctest.Node, *proctest.Conn) {
+	addr, args := proctest.FreeAddr(t), []string{"--dir", dir}
 	t.Setenv("EVALD_CALL_ID_TTL", "86400") // a variable, because older releases would refuse the flag
 	isNode := strings.HasPrefix(string(f), "raft")
 	if isNode {
@@ -67,12 +67,12 @@ func (f fixture) open(t *testing.T, bin, dir string, after time.Duration) (*proc
 		check(t, err)
 		ln.Close()
 	}
-	p := startAt(t, bin, addr, args...)
+	p := proctest.StartNodeAt(t, bin, addr, append(args, "--set", "enable-debug-command=yes")...)
 	if isNode {
 		(&proctest.Cluster{Addrs: []string{addr}}).Leader(t)
 	}
-	c := dial(t, addr)
-	c.stopClock(after)
+	c := proctest.Dial(t, addr)
+	stopClock(c, after)
 	return p, c
 }
 
@@ -83,10 +83,10 @@ func TestStores(t *testing.T) {
 			want, dir := parseFacts(readFile(t, f.file(".txt"))), f.extract(t)
 			run(t, ".", bin, "check", dir)
 			p, c := f.open(t, bin, dir, time.Hour)
-			c.do("SET upgraded yes")
+			c.Do("SET upgraded yes")
 			p.Kill()
 			_, c = f.open(t, bin, dir, 2*time.Hour)
-			if c.do("DEL upgraded").Text != "1" {
+			if c.Do("DEL upgraded").Text != "1" {
 				t.Error("a write after the upgrade is lost")
 			}
 			compare(t, want, play(c, recordedScenarios(want)[0], unchanged))
@@ -100,10 +100,10 @@ func TestRuleOfFormat7FollowsItsSeries(t *testing.T) {
 	_, c := f.open(t, proctest.Build(t), f.extract(t), time.Hour)
 	for _, line := range []string{"COPY ts a", "COPY ts:sum b", "RENAME ts source", "RENAME ts:sum sums", "TS.CREATE ts", "TS.CREATE ts:sum",
 		"TS.CREATERULE ts ts:sum AGGREGATION max 10", "TS.ADD a 100 1", "TS.ADD source 70 9", "TS.ADD source 80 10"} {
-		c.do(line)
+		c.Do(line)
 	}
 	for key, want := range map[string]string{"sums": `[[60 "8"] [70 "9"] [80 "10"]]`, "b": "[]", "ts:sum": "[]"} {
-		if got := text(c.do("TS.RANGE " + key + " 60 + LATEST")); got != want {
+		if got := text(c.Do("TS.RANGE " + key + " 60 + LATEST")); got != want {
 			t.Errorf("%s has %s, want %s", key, got, want)
 		}
 	}
@@ -118,22 +118,22 @@ func TestRecordFixture(t *testing.T) {
 	var legacy bool
 	for phase, signal := range []os.Signal{syscall.SIGTERM, syscall.SIGKILL} {
 		p, c := f.open(t, bin, dir, time.Duration(phase)*time.Minute)
-		legacy = c.hasOnlyLegacyCalls()
+		legacy = hasOnlyLegacyCalls(c)
 		if phase == 0 {
-			c.do(loadZones())
+			c.Do(loadZones())
 		}
 		for _, line := range lines(blocks[phase]) {
 			if legacy {
 				line = indexFirst(line)
 			}
-			c.do(line)
+			c.Do(line)
 		}
 		for _, kind := range boardKinds() {
 			if !legacy {
-				c.do(kind.create()[0])
+				c.Do(kind.create()[0])
 			}
 			for i, member := range [][]string{{"cy", "ann"}, {"di", "bob"}}[phase] {
-				c.do(kind.submit(member, 1+i*(1-phase), "set").form(legacy))
+				c.Do(kind.submit(member, 1+i*(1-phase), "set").form(legacy))
 			}
 		}
 		p.Signal(signal)
@@ -150,9 +150,9 @@ func TestRecordFixture(t *testing.T) {
 }
 
 // keyspaceReads returns the commands that read the value and the expiry of every key.
-func keyspaceReads(c conn) []string {
+func keyspaceReads(c *proctest.Conn) []string {
 	reads := []string{"DBSIZE"}
-	for _, key := range c.do("KEYS *").Elems {
+	for _, key := range c.Do("KEYS *").Elems {
 		read := map[string]string{
 			"string": "GET %s", "hash": "FCALL sorted_hash 1 %s", "list": "LRANGE %s 0 -1", "set": "SORT %s ALPHA",
 			"zset": "ZRANGE %s 0 -1 WITHSCORES", "stream": "XRANGE %s - +", "ReJSON-RL": "JSON.GET %s",
@@ -160,7 +160,7 @@ func keyspaceReads(c conn) []string {
 			"TopK-TYPE": "TOPK.LIST %s WITHCOUNT", "TDIS-TYPE": "TDIGEST.QUANTILE %s 0 0.5 1", "TSDB-TYPE": "TS.RANGE %s - + LATEST",
 			"array": "ARSCAN %s 0 18446744073709551614 LIMIT 9", "vectorset": "VSIM %s VALUES 2 0 1 COUNT 3", "alarm": "ALARM.GET %s",
 			"reroaring": "R.STAT %s", "roaring64": "R64.GETINTARRAY %s",
-		}[c.do("TYPE "+key.Text).Text]
+		}[c.Do("TYPE "+key.Text).Text]
 		reads = append(reads, fmt.Sprintf(read, key.Text), "PEXPIRETIME "+key.Text)
 	}
 	slices.Sort(reads)

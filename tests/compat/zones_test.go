@@ -28,9 +28,9 @@ func TestUpgradeMovesCronJobs(t *testing.T) {
 		t.Skip("run by make upgrade")
 	}
 	dir, f := t.TempDir(), fixture("store")
-	awaitHour := func(c conn, hour int64) {
-		await(t, fmt.Sprintf("a job at %d:00 UTC", hour), func() bool {
-			jobs := c.do("TRIGGER JOBS c 0").Elems[1].Elems
+	awaitHour := func(c *proctest.Conn, hour int64) {
+		proctest.Await(t, fmt.Sprintf("a job at %d:00 UTC", hour), func() bool {
+			jobs := c.Do("TRIGGER JOBS c 0").Elems[1].Elems
 			var due int64
 			if len(jobs) == 1 {
 				fmt.Sscan(jobs[0].Elems[3].Text, &due)
@@ -39,7 +39,7 @@ func TestUpgradeMovesCronJobs(t *testing.T) {
 		})
 	}
 	p, c := f.open(t, buildCommit(t, "396e59e4").bin, dir, 0)
-	c.do(`FUNCTION LOAD "#!lua name=lib\n` +
+	c.Do(`FUNCTION LOAD "#!lua name=lib\n` +
 		`redis.register_cron{name = 'c', schedule = '0 9 1 1 *', timezone = 'America/Vancouver', callback = function() end}"`)
 	awaitHour(c, 17)
 	p.Signal(syscall.SIGTERM)
@@ -57,28 +57,28 @@ func TestOldNodeHoldsBackFormat8(t *testing.T) {
 	cluster := proctest.StartCluster(t, installed, 3)
 	check(t, os.Remove(installed))
 	check(t, os.Symlink(current, installed))
-	upgrade := func(i int) conn {
+	upgrade := func(i int) *proctest.Conn {
 		cluster.Nodes[i].Signal(syscall.SIGTERM)
 		<-cluster.Nodes[i].Done
 		cluster.Start(t, i)
 		cluster.AwaitWhole(t)
-		await(t, "a failover", func() bool {
+		proctest.Await(t, "a failover", func() bool {
 			leader := cluster.Leader(t)
 			return leader == i || proctest.Command(current, "cluster", "failover", "--addr", cluster.Addrs[leader], cluster.Addrs[i]).Run() == nil
 		})
-		c := dial(t, cluster.Addrs[i])
-		c.do("SELECT 1")
+		c := cluster.Dial(t, i)
+		c.Do("SELECT 1")
 		return c
 	}
 	upgrade(0)
 	c := upgrade(1)
-	await(t, "a library with a timer", func() bool {
-		return c.try(`FUNCTION LOAD "#!lua name=lib\nlocal t = redis.register_timer{name = 't', callback = function() end}\n`+
+	proctest.Await(t, "a library with a timer", func() bool {
+		return try(c, `FUNCTION LOAD "#!lua name=lib\nlocal t = redis.register_timer{name = 't', callback = function() end}\n`+
 			`redis.register_function('f', function() return t.after('k', 1e6) end)"`).Kind != '-'
 	})
 	lines := []string{loadZones(), "ACL SETUSER u +tzdata|load", "FCALL f 0"}
 	for _, line := range lines {
-		if got := c.try(line).Text; !strings.Contains(got, "store format 8") {
+		if got := try(c, line).Text; !strings.Contains(got, "store format 8") {
 			t.Errorf("%.20s with a node of 0.3.0: %s", line, got)
 		}
 	}
@@ -87,15 +87,15 @@ func TestOldNodeHoldsBackFormat8(t *testing.T) {
 
 	// The new features need no particular node, and the old release cannot come back.
 	cluster.Nodes[2].Kill()
-	c = dial(t, cluster.Addrs[cluster.Leader(t)])
-	c.do("SELECT 1")
+	c = cluster.DialLeader(t)
+	c.Do("SELECT 1")
 	for _, line := range lines {
-		c.do(line)
+		c.Do(line)
 	}
 	check(t, os.Remove(installed))
 	check(t, os.Symlink(old, installed))
 	cluster.Start(t, 2)
-	awaitExit(t, cluster.Nodes[2], "newer version")
+	cluster.Nodes[2].AwaitExit(t, "newer version")
 	check(t, os.Remove(installed))
 	check(t, os.Symlink(current, installed))
 	cluster.Start(t, 2)
