@@ -18,9 +18,9 @@ import (
 
 // script runs commands that are separated by semicolons, and returns their replies.
 func (s *server) script(lines string) (replies string) {
-	s.t.Helper()
+	s.TB.Helper()
 	for line := range strings.SplitSeq(lines, ";") {
-		replies += fmt.Sprintln(s.do(strings.Fields(line)...))
+		replies += proctest.Text(s.Do("", strings.Fields(line)...)) + "\n"
 	}
 	return replies
 }
@@ -49,10 +49,8 @@ func TestFormats(t *testing.T) {
 }
 
 func (s *server) rewriteAOF() {
-	s.do("BGREWRITEAOF")
-	proctest.Await(s.t, "the rewrite", func() bool {
-		return strings.Contains(s.script("INFO persistence"), "aof_rewrite_in_progress:0")
-	})
+	s.Do("BGREWRITEAOF")
+	s.Await("...aof_rewrite_in_progress:0...", "INFO persistence")
 }
 
 // thereAndBack imports a peer's data in every way, and starts the peer on an export.
@@ -60,10 +58,10 @@ func thereAndBack(t *testing.T, bin string, peer redistest.Peer) {
 	dir := t.TempDir()
 	src := connect(t, peer.Start(t, "--dir", dir, "--appendonly", "yes", "--appendfsync", "always", "--aof-timestamp-enabled", "yes"))
 	own := startEvald(t, bin)
-	src.do("FUNCTION", "LOAD", fmt.Sprintf(library, "one", "one", "one"))
+	src.Do("FUNCTION LOAD", fmt.Sprintf(library, "one", "one", "one"))
 	src.script("SET n 5 EX 9999;RPUSH l a b;SADD s a;ZADD z 1.5 a;HSET h a 1 b 2;XADD x 1 a b;XADD x 2 a b;XGROUP CREATE x g 0")
 	src.rewriteAOF()
-	src.do("FUNCTION", "LOAD", fmt.Sprintf(library, "two", "two", "two"))
+	src.Do("FUNCTION LOAD", fmt.Sprintf(library, "two", "two", "two"))
 	src.script("MULTI;INCR n;LPOP l;EXEC;XREADGROUP GROUP g c STREAMS x >;PFADD p a;PFCOUNT p;SELECT 3;SET k v;SELECT 0")
 	reads := "DBSIZE;GET n;PEXPIRETIME n;LRANGE l 0 -1;SMEMBERS s;ZSCORE z a;HMGET h a b;XRANGE x - +;XPENDING x g;" +
 		"XPENDING x g IDLE 600000 1 1 1;FCALL one 0;FCALL two 0;SELECT 3;GET k;SELECT 0"
@@ -83,31 +81,24 @@ func thereAndBack(t *testing.T, bin string, peer redistest.Peer) {
 	}
 	load := func(from string) {
 		own.script("FLUSHALL;FUNCTION FLUSH")
-		succeeds(t, bin, nil, "import", "--to", own.addr, from)
+		succeeds(t, bin, nil, "import", "--to", own.Addr, from)
 		compare(from, own)
 	}
 	load(filepath.Join(dir, "appendonlydir"))
 	src.script("CONFIG SET aof-use-rdb-preamble no")
 	src.rewriteAOF()
-	heir, err := proctest.Run(bin, "--dir", dir, "--set", "appendonly=yes")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer heir.Kill()
-	if err := heir.Ready(time.Minute); err != nil {
-		t.Fatal(err, heir.Log())
-	}
+	heir := proctest.StartNode(t, bin, "--dir", dir, "--set", "appendonly=yes")
 	compare("start on the AOF", connect(t, heir.Addr))
-	src.do("SAVE")
+	src.Do("SAVE")
 	load(filepath.Join(dir, "dump.rdb"))
-	load("--from=" + src.addr)
+	load("--from=" + src.Addr)
 
-	own.do("FUNCTION", "LOAD", "#!lua name=shared\nredis.export{}")
-	own.do("FUNCTION", "LOAD", "#!lua name=user\nlocal r = redis r.require('shared') r.register_function('u', function() end)")
-	own.do("FUNCTION", "LOAD", "#!lua name=undo\nredis.register_function{function_name='r', callback=function() end, flags={'rollback'}}")
-	own.do("FUNCTION", "LOAD", "#!lua name=alias\nserver.register_function('s', function() end)")
+	own.Do("FUNCTION LOAD", "#!lua name=shared\nredis.export{}")
+	own.Do("FUNCTION LOAD", "#!lua name=user\nlocal r = redis r.require('shared') r.register_function('u', function() end)")
+	own.Do("FUNCTION LOAD", "#!lua name=undo\nredis.register_function{function_name='r', callback=function() end, flags={'rollback'}}")
+	own.Do("FUNCTION LOAD", "#!lua name=alias\nserver.register_function('s', function() end)")
 	back := t.TempDir()
-	export := []string{"export", "--addr", own.addr, "--replace", "--rdb", filepath.Join(back, "dump.rdb")}
+	export := []string{"export", "--addr", own.Addr, "--replace", "--rdb", filepath.Join(back, "dump.rdb")}
 	succeeds(t, bin, []string{"Redis will not start"}, export...)
 	succeeds(t, bin, []string{"left out library user: it uses 'require'", "library shared", "library undo"},
 		append(export, "--for", strings.TrimRight(peer.Name, "0123456789"))...)
@@ -131,12 +122,12 @@ func unsupportedKeys(t *testing.T, bin string) {
 		if err := os.WriteFile(from, data, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		refused(t, bin, append(keys, "--skip-unsupported", "nothing was written"), "import", "--to", own.addr, from)
-		if own.do("DBSIZE").Integer() != 0 {
+		refused(t, bin, append(keys, "--skip-unsupported", "nothing was written"), "import", "--to", own.Addr, from)
+		if own.Int("DBSIZE") != 0 {
 			t.Fatalf("%s: keys were written", from)
 		}
-		succeeds(t, bin, append(keys, "2 keys", "2 unsupported keys skipped"), "import", "--skip-unsupported", "--to", own.addr, from)
-		own.do("FLUSHALL")
+		succeeds(t, bin, append(keys, "2 keys", "2 unsupported keys skipped"), "import", "--skip-unsupported", "--to", own.Addr, from)
+		own.Do("FLUSHALL")
 	}
 }
 
@@ -146,17 +137,17 @@ func producers(t *testing.T, bin string) {
 	src.script("CONFIG SET stream-idmp-duration 9999;SET plain v;SELECT 1;XADD old IDMP p i * a b;XADD gone IDMP p i * a b")
 	src.rewriteAOF()
 	src.script("RENAME old renamed;SET gone v;VADD vectors VALUES 2 1 2 e;XADD once IDMP p i * a b;XGROUP CREATE once g 0;SAVE")
-	for _, from := range []string{filepath.Join(dir, "dump.rdb"), filepath.Join(dir, "appendonlydir"), "--from=" + src.addr} {
+	for _, from := range []string{filepath.Join(dir, "dump.rdb"), filepath.Join(dir, "appendonlydir"), "--from=" + src.Addr} {
 		own.script("FLUSHALL;SELECT 1")
-		succeeds(t, bin, []string{"5 keys"}, "import", "--to", own.addr, from)
+		succeeds(t, bin, []string{"5 keys"}, "import", "--to", own.Addr, from)
 		for _, key := range []string{"renamed", "once"} {
 			retry := []string{"XADD", key, "IDMP", "p", "i", "*", "a", "b"}
-			if got, want := own.do(retry...).String(), src.do(retry...).String(); got != want {
+			if got, want := proctest.Text(own.Do("", retry...)), proctest.Text(src.Do("", retry...)); got != want {
 				t.Errorf("%s: a retry on %s = %s, want %s", from, key, got, want)
 			}
 		}
 	}
-	export := []string{"export", "--addr", src.addr, "--rdb", filepath.Join(dir, "out.rdb"), "--for"}
+	export := []string{"export", "--addr", src.Addr, "--rdb", filepath.Join(dir, "out.rdb"), "--for"}
 	succeeds(t, bin, []string{`modules, such as key "vectors"`}, append(export, "redis")...)
 	src.script("FLUSHDB;ARSET array 0 a")
 	refused(t, bin, []string{"array"}, append(export, "valkey", "--replace")...)
@@ -173,11 +164,11 @@ func expandingPayload(t *testing.T, bin string) {
 		src.script("FLUSHALL;SELECT 0;SET small v;SELECT 1;" + fill + ";SAVE")
 		own.script("FLUSHALL;CONFIG SET max-unit-bytes 100000")
 		want := []string{`key "big"`, "raise max-unit-bytes"}
-		refused(t, bin, want, "import", "--check", "--to", own.addr, dump)
-		refused(t, bin, append(want, "nothing was written"), "import", "--to", own.addr, dump)
-		refused(t, bin, append(want, "nothing was written"), "import", "--to", own.addr, "--from", src.addr)
+		refused(t, bin, want, "import", "--check", "--to", own.Addr, dump)
+		refused(t, bin, append(want, "nothing was written"), "import", "--to", own.Addr, dump)
+		refused(t, bin, append(want, "nothing was written"), "import", "--to", own.Addr, "--from", src.Addr)
 		own.script("CONFIG SET max-unit-bytes 250000")
-		succeeds(t, bin, []string{"2 keys"}, "import", "--to", own.addr, dump)
+		succeeds(t, bin, []string{"2 keys"}, "import", "--to", own.Addr, dump)
 	}
 }
 
@@ -186,7 +177,7 @@ func refusedBatches(t *testing.T, bin string) {
 	dir := t.TempDir()
 	src, own := startRedis(t, "--dir", dir), startEvald(t, bin)
 	src.script("DEBUG POPULATE 700;SELECT 1;DEBUG POPULATE 10;SAVE")
-	args := []string{"import", "--to", own.addr, filepath.Join(dir, "dump.rdb")}
+	args := []string{"import", "--to", own.Addr, filepath.Join(dir, "dump.rdb")}
 	own.script("SET key:5 mine")
 	refused(t, bin, []string{`key "key:5" of database 0: BUSYKEY`}, args...)
 	if got := own.script("GET key:5;INFO commandstats"); !strings.HasPrefix(got, "mine") || !strings.Contains(got, "msetnx") {

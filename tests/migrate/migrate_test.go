@@ -4,7 +4,6 @@ package migrate
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -16,29 +15,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tidwall/resp"
-
-	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
 )
 
-// server is a running server with a connection to it.
-type server struct {
-	t    testing.TB
-	addr string
-	c    *respclient.Client
-}
+// server is a connection to evald or Redis, with ways to read all its data.
+type server struct{ *proctest.Conn }
 
-func connect(t testing.TB, addr string) *server {
-	t.Helper()
-	c, err := respclient.Dial(context.Background(), addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { c.Close() })
-	return &server{t, addr, c}
-}
+func connect(t testing.TB, addr string) *server { return &server{proctest.Dial(t, addr)} }
 
 func startRedis(t testing.TB, args ...string) *server {
 	t.Helper()
@@ -50,31 +34,22 @@ func startEvald(t testing.TB, bin string) *server {
 	return connect(t, proctest.Start(t, bin, "--set", "enable-debug-command=yes"))
 }
 
-func (s *server) do(args ...string) resp.Value {
-	s.t.Helper()
-	v, err := s.c.Do(args...)
-	if err != nil {
-		s.t.Fatalf("%s: %.100q: %v", s.addr, args, err)
-	}
-	return v
-}
-
 // state is all that a copy must keep: the digest of all keys, their times of expiry, the functions.
 func (s *server) state() string {
-	s.t.Helper()
+	s.TB.Helper()
 	var b strings.Builder
-	fmt.Fprintln(&b, "digest", s.do("DEBUG", "DIGEST"))
+	fmt.Fprintln(&b, "digest", s.Do("DEBUG DIGEST"))
 	for _, db := range []string{"0", "3", "15"} {
-		s.do("SELECT", db)
-		fmt.Fprintln(&b, "database", db, s.do("DBSIZE"))
-		for _, k := range s.do("SORT", "expiring", "ALPHA").Array() {
-			fmt.Fprintln(&b, k, s.do("PEXPIRETIME", k.String()))
+		s.Do("SELECT", db)
+		fmt.Fprintln(&b, "database", db, s.Do("DBSIZE"))
+		for _, k := range s.Do("SORT expiring ALPHA").Elems {
+			fmt.Fprintln(&b, k, s.Do("PEXPIRETIME", k.Text))
 		}
 	}
-	s.do("SELECT", "0")
+	s.Do("SELECT 0")
 	var libraries []string // servers list them in no order
-	for _, l := range s.do("FUNCTION", "LIST", "WITHCODE").Array() {
-		libraries = append(libraries, l.String())
+	for _, l := range s.Do("FUNCTION LIST WITHCODE").Elems {
+		libraries = append(libraries, proctest.Text(l))
 	}
 	slices.Sort(libraries)
 	fmt.Fprintln(&b, libraries)
@@ -88,7 +63,7 @@ redis.register_function{function_name='%s', callback=function(keys, args) return
 func fill(s *server, seed uint64) {
 	r := rand.New(rand.NewPCG(seed, seed))
 	for _, name := range []string{"one", "two"} {
-		s.do("FUNCTION", "LOAD", fmt.Sprintf(library, name, name, name))
+		s.Do("FUNCTION LOAD", fmt.Sprintf(library, name, name, name))
 	}
 	text := func(n int) string {
 		b := make([]byte, n)
@@ -99,58 +74,47 @@ func fill(s *server, seed uint64) {
 	}
 	expiry := time.Now().Add(time.Hour).UnixMilli()
 	for _, db := range []string{"0", "3", "15"} {
-		s.do("SELECT", db)
+		s.Do("SELECT", db)
 		for i, n := range []int{1, 5, 60, 130, 600, 3000} {
 			name := func(kind string) string { return fmt.Sprintf("%s:%d\x00\r\n", kind, i) }
-			s.do("SET", name("text"), text(n*10))
-			s.do("SET", name("int"), strconv.Itoa(n*n*n-5))
-			s.do("SETBIT", name("bits"), strconv.Itoa(n), "1")
+			s.Do("SET", name("text"), text(n*10))
+			s.Do("SET", name("int"), strconv.Itoa(n*n*n-5))
+			s.Do("SETBIT", name("bits"), strconv.Itoa(n), "1")
 			for j := range n {
 				item := strconv.Itoa(j)
-				s.c.Send("RPUSH", name("list"), text(r.IntN(40)))
-				s.c.Send("SADD", name("ints"), strconv.Itoa(r.IntN(1<<(4*(i+1)))))
-				s.c.Send("SADD", name("set"), "member "+item)
-				s.c.Send("ZADD", name("zset"), strconv.FormatFloat(r.NormFloat64()*1000, 'g', -1, 64), "member "+item)
-				s.c.Send("HSET", name("hash"), "field "+item, text(r.IntN(30)))
-				s.c.Send("PFADD", name("hll"), item)
-				s.c.Send("XADD", name("stream"), fmt.Sprintf("%d-%d", 1000+j/3, j%3+1), "f", item, "g"+strconv.Itoa(j%2), text(5))
-				s.flush(7)
+				s.DoAll(
+					[]string{"RPUSH", name("list"), text(r.IntN(40))},
+					[]string{"SADD", name("ints"), strconv.Itoa(r.IntN(1 << (4 * (i + 1))))},
+					[]string{"SADD", name("set"), "member " + item},
+					[]string{"ZADD", name("zset"), strconv.FormatFloat(r.NormFloat64()*1000, 'g', -1, 64), "member " + item},
+					[]string{"HSET", name("hash"), "field " + item, text(r.IntN(30))},
+					[]string{"PFADD", name("hll"), item},
+					[]string{"XADD", name("stream"), fmt.Sprintf("%d-%d", 1000+j/3, j%3+1), "f", item, "g" + strconv.Itoa(j%2), text(5)},
+				)
 			}
-			s.do("ZADD", name("zset"), "inf", "a", "-inf", "b", "0.1", "c", "12345678901234567890", "d")
-			s.do("XGROUP", "CREATE", name("stream"), "g", "0")
-			s.do("XREADGROUP", "GROUP", "g", "alice", "COUNT", strconv.Itoa(n/2+1), "STREAMS", name("stream"), ">")
-			s.do("XDEL", name("stream"), "1000-1")
-			s.do("XGROUP", "CREATECONSUMER", name("stream"), "g", "bob")
+			s.Do("ZADD", name("zset"), "inf", "a", "-inf", "b", "0.1", "c", "12345678901234567890", "d")
+			s.Do("XGROUP CREATE", name("stream"), "g", "0")
+			s.Do("XREADGROUP GROUP g alice COUNT", strconv.Itoa(n/2+1), "STREAMS", name("stream"), ">")
+			s.Do("XDEL", name("stream"), "1000-1")
+			s.Do("XGROUP CREATECONSUMER", name("stream"), "g", "bob")
 			for _, kind := range []string{"text", "list", "zset", "stream"} {
 				expiry++
-				s.do("PEXPIREAT", name(kind), strconv.FormatInt(expiry, 10))
-				s.do("SADD", "expiring", name(kind))
+				s.Do("PEXPIREAT", name(kind), strconv.FormatInt(expiry, 10))
+				s.Do("SADD expiring", name(kind))
 			}
 		}
 	}
-	s.do("SELECT", "0")
-	s.do("HSET", "a hash with a long value", "f", text(200), "g", strings.Repeat("compress me ", 1000))
-	s.do("RPUSH", "a list with a long element", text(10), text(20000), "3")
-	s.do("ZADD", "one element", "1", text(300))
-}
-
-func (s *server) flush(n int) {
-	s.t.Helper()
-	if err := s.c.Flush(); err != nil {
-		s.t.Fatal(err)
-	}
-	for range n {
-		if _, err := s.c.Receive(); err != nil {
-			s.t.Fatal(err)
-		}
-	}
+	s.Do("SELECT 0")
+	s.Do("HSET", "a hash with a long value", "f", text(200), "g", strings.Repeat("compress me ", 1000))
+	s.Do("RPUSH", "a list with a long element", text(10), text(20000), "3")
+	s.Do("ZADD", "one element", "1", text(300))
 }
 
 // save returns the file that SAVE writes.
 func (s *server) save() string {
-	s.t.Helper()
-	s.do("SAVE")
-	dir := s.do("CONFIG", "GET", "dir").Array()[1].String()
+	s.TB.Helper()
+	s.Do("SAVE")
+	dir := s.Do("CONFIG GET dir").Elems[1].Text
 	return filepath.Join(dir, "dump.rdb")
 }
 
@@ -203,16 +167,16 @@ func TestFiles(t *testing.T) {
 		t.Error(out)
 	}
 	evald := startEvald(t, bin)
-	succeed(t, bin, "import", dump, "--to", evald.addr)
+	succeed(t, bin, "import", dump, "--to", evald.Addr)
 	if got := evald.state(); got != want {
 		t.Fatalf("imported from a file:\n%.3000s\nwant\n%.3000s", got, want)
 	}
-	if got := evald.do("FCALL", "two", "0").String(); got != "from two" {
+	if got := evald.Do("FCALL two 0").Text; got != "from two" {
 		t.Errorf("the function says %q", got)
 	}
 
 	file := filepath.Join(t.TempDir(), "out.rdb")
-	out := succeed(t, bin, "export", "--rdb", file, "--addr", evald.addr)
+	out := succeed(t, bin, "export", "--rdb", file, "--addr", evald.Addr)
 	if !strings.Contains(out, "RDB version 10") {
 		t.Error(out)
 	}
@@ -220,7 +184,7 @@ func TestFiles(t *testing.T) {
 	if got := loaded.state(); got != want {
 		t.Fatalf("exported and loaded:\n%.3000s\nwant\n%.3000s", got, want)
 	}
-	if _, errs, ok := run(t, bin, "export", "--rdb", file, "--addr", evald.addr); ok || !strings.Contains(errs, "already exists") {
+	if _, errs, ok := run(t, bin, "export", "--rdb", file, "--addr", evald.Addr); ok || !strings.Contains(errs, "already exists") {
 		t.Errorf("export over a file: %s", errs)
 	}
 	if left, _ := filepath.Glob(filepath.Join(filepath.Dir(file), "*.part")); len(left) > 0 {
@@ -228,12 +192,12 @@ func TestFiles(t *testing.T) {
 	}
 
 	live := startEvald(t, bin)
-	succeed(t, bin, "import", "--from", "redis://"+redis.addr, "--to", live.addr)
+	succeed(t, bin, "import", "--from", "redis://"+redis.Addr, "--to", live.Addr)
 	if got := live.state(); got != want {
 		t.Fatalf("copied live:\n%.3000s\nwant\n%.3000s", got, want)
 	}
 	back := startRedis(t)
-	succeed(t, bin, "import", "--from", live.addr, "--to", "redis://"+back.addr+"/")
+	succeed(t, bin, "import", "--from", live.Addr, "--to", "redis://"+back.Addr+"/")
 	if got := back.state(); got != want {
 		t.Fatalf("copied back live:\n%.3000s\nwant\n%.3000s", got, want)
 	}
@@ -247,82 +211,82 @@ func TestExpiringFields(t *testing.T) {
 	for _, n := range []int{2, 2000} {
 		key := strconv.Itoa(n)
 		for i := range n {
-			evald.do("HSET", key, strconv.Itoa(i), "v")
+			evald.Do("HSET", key, strconv.Itoa(i), "v")
 		}
-		evald.do("HPEXPIREAT", key, at, "FIELDS", "1", "1")
+		evald.Do("HPEXPIREAT", key, at, "FIELDS", "1", "1")
 	}
 	file := filepath.Join(t.TempDir(), "out.rdb")
-	if out := succeed(t, bin, "export", "--rdb", file, "--addr", evald.addr); !strings.Contains(out, "RDB version 12") {
+	if out := succeed(t, bin, "export", "--rdb", file, "--addr", evald.Addr); !strings.Contains(out, "RDB version 12") {
 		t.Error(out)
 	}
 	again := startEvald(t, bin)
-	succeed(t, bin, "import", file, "--to", again.addr)
-	if evald.do("DEBUG", "DIGEST").String() != again.do("DEBUG", "DIGEST").String() {
+	succeed(t, bin, "import", file, "--to", again.Addr)
+	if evald.Do("DEBUG DIGEST").Text != again.Do("DEBUG DIGEST").Text {
 		t.Error("the copies differ")
 	}
 	for _, key := range []string{"2", "2000"} {
-		if got := again.do("HPEXPIRETIME", key, "FIELDS", "2", "0", "1").String(); got != "[-1 "+at+"]" {
+		if got := proctest.Text(again.Do("HPEXPIRETIME", key, "FIELDS", "2", "0", "1")); got != "[-1 "+at+"]" {
 			t.Errorf("fields of %s expire at %s", key, got)
 		}
 	}
 	redis := startRedis(t)
 	refused(t, bin, []string{`such as key "2`, "a hash with field TTLs", "version or checksum are wrong", "nothing was written"},
-		"import", file, "--to", redis.addr)
+		"import", file, "--to", redis.Addr)
 }
 
 func TestOptions(t *testing.T) {
 	redis := startRedis(t)
 	bin := proctest.Build(t)
-	redis.do("CONFIG", "SET", "requirepass", "p@ss:word")
-	redis.do("AUTH", "p@ss:word")
-	redis.do("FUNCTION", "LOAD", fmt.Sprintf(library, "one", "one", "one"))
-	redis.do("SET", "a", "0")
-	redis.do("SELECT", "3")
-	redis.do("SET", "a", "3")
-	redis.do("SET", "gone", "x", "PX", "1")
+	redis.Do("CONFIG SET requirepass p@ss:word")
+	redis.Do("AUTH p@ss:word")
+	redis.Do("FUNCTION LOAD", fmt.Sprintf(library, "one", "one", "one"))
+	redis.Do("SET a 0")
+	redis.Do("SELECT 3")
+	redis.Do("SET a 3")
+	redis.Do("SET gone x PX 1")
 	dump := redis.save()
 	evald := startEvald(t, bin)
 
-	refused(t, bin, []string{"NOAUTH", "nothing was written"}, "import", "--from", redis.addr, "--to", evald.addr)
-	refused(t, bin, []string{"log in to", "WRONGPASS"}, "import", "--from", "redis://:wrong@"+redis.addr, "--to", evald.addr)
-	url := "redis://default:p%40ss%3Aword@" + redis.addr
+	refused(t, bin, []string{"NOAUTH", "nothing was written"}, "import", "--from", redis.Addr, "--to", evald.Addr)
+	refused(t, bin, []string{"log in to", "WRONGPASS"}, "import", "--from", "redis://:wrong@"+redis.Addr, "--to", evald.Addr)
+	url := "redis://default:p%40ss%3Aword@" + redis.Addr
 	refused(t, bin, []string{"the same server"}, "import", "--from", url, "--to", url)
-	refused(t, bin, []string{"--from names database 1, --db 3"}, "import", "--from", url+"/1", "--to", evald.addr, "--db", "3")
+	refused(t, bin, []string{"--from names database 1, --db 3"}, "import", "--from", url+"/1", "--to", evald.Addr, "--db", "3")
 
-	if out := succeed(t, bin, "import", "--from", url+"/3", "--to", evald.addr); out != "1 keys written\n" {
+	if out := succeed(t, bin, "import", "--from", url+"/3", "--to", evald.Addr); out != "1 keys written\n" {
 		t.Error(out)
 	}
-	evald.do("SELECT", "3")
-	if got := evald.do("GET", "a").String(); got != "3" {
+	evald.Do("SELECT 3")
+	if got := evald.Do("GET a").Text; got != "3" {
 		t.Errorf("database 3 has %q", got)
 	}
-	if got := len(evald.do("FUNCTION", "LIST").Array()); got != 0 {
+	if got := len(evald.Do("FUNCTION LIST").Elems); got != 0 {
 		t.Errorf("%d libraries came with one database", got)
 	}
-	evald.do("SET", "a", "mine")
-	refused(t, bin, []string{"holds 1 keys in database 3", "nothing was written"}, "import", "--from", url, "--to", evald.addr)
+	evald.Do("SET a mine")
+	refused(t, bin, []string{"holds 1 keys in database 3", "nothing was written"}, "import", "--from", url, "--to", evald.Addr)
 	// Flags stand behind the file as before it.
-	refused(t, bin, []string{`refused key "a" of database 3`, "BUSYKEY", "1 keys were written"}, "import", dump, "--to", evald.addr)
-	refused(t, bin, []string{"already exists", "--replace", "0 keys were written"}, "import", dump, "--to", evald.addr)
-	if got := evald.do("GET", "a").String(); got != "mine" {
+	refused(t, bin, []string{`refused key "a" of database 3`, "BUSYKEY", "1 keys were written"}, "import", dump, "--to", evald.Addr)
+	refused(t, bin, []string{"already exists", "--replace", "0 keys were written"}, "import", dump, "--to", evald.Addr)
+	if got := evald.Do("GET a").Text; got != "mine" {
 		t.Errorf("overwritten without being asked: %q", got)
 	}
-	if out := succeed(t, bin, "import", "--replace", dump, "--to", evald.addr); !strings.HasPrefix(out, "2 keys and 1 function libraries written") {
+	if out := succeed(t, bin, "import", "--replace", dump, "--to", evald.Addr); !strings.HasPrefix(out, "2 keys and 1 function libraries written") {
 		t.Error(out)
 	}
-	if got := evald.do("GET", "a").String(); got != "3" {
+	if got := evald.Do("GET a").Text; got != "3" {
 		t.Errorf("not overwritten: %q", got)
 	}
-	if out := succeed(t, bin, "import", dump, "--db", "0", "--replace", "--to", evald.addr); !strings.HasPrefix(out, "1 keys and 0 function libraries") {
+	if out := succeed(t, bin, "import", dump, "--db", "0", "--replace", "--to", evald.Addr); !strings.HasPrefix(out, "1 keys and 0 function libraries") {
 		t.Error(out)
 	}
 
 	few := startRedis(t, "--databases", "2")
-	refused(t, bin, []string{"refused database 3", "1 keys were written"}, "import", dump, "--to", few.addr)
-	refused(t, bin, []string{"takes either"}, "import", "--to", few.addr)
-	refused(t, bin, []string{"takes either"}, "import", dump, "--from", few.addr)
-	refused(t, bin, []string{"no such file"}, "import", "none.rdb", "--to", few.addr)
-	refused(t, bin, []string{"is a directory"}, "import", filepath.Dir(dump), "--to", few.addr)
+	refused(t, bin, []string{"refused database 3", "1 keys were written"}, "import", dump, "--to", few.Addr)
+	refused(t, bin, []string{"takes either"}, "import", "--to", few.Addr)
+	refused(t, bin, []string{"takes either"}, "import", dump, "--from", few.Addr)
+	refused(t, bin, []string{"no such file"}, "import", "none.rdb", "--to", few.Addr)
+	refused(t, bin, []string{"is a directory"}, "import", filepath.Dir(dump), "--to", few.Addr)
 	refused(t, bin, []string{"refused"}, "import", dump, "--to", "127.0.0.1:1")
 	refused(t, bin, []string{"URL of the form"}, "import", dump, "--to", "http://x")
 	refused(t, bin, []string{"not a database number"}, "import", "--from", "redis://x/y")
@@ -332,8 +296,8 @@ func TestOptions(t *testing.T) {
 func TestDamaged(t *testing.T) {
 	redis := startRedis(t)
 	bin := proctest.Build(t)
-	redis.do("SET", "k", strings.Repeat("v", 100))
-	redis.do("RPUSH", "l", "a", "b", "c")
+	redis.Do("SET k", strings.Repeat("v", 100))
+	redis.Do("RPUSH l a b c")
 	b, err := os.ReadFile(redis.save())
 	if err != nil {
 		t.Fatal(err)
@@ -347,11 +311,11 @@ func TestDamaged(t *testing.T) {
 			if err := os.WriteFile(path, damaged, 0o600); err != nil {
 				t.Fatal(err)
 			}
-			refused(t, bin, []string{path, "nothing was written"}, "import", path, "--to", evald.addr)
+			refused(t, bin, []string{path, "nothing was written"}, "import", path, "--to", evald.Addr)
 			refused(t, bin, []string{path}, "import", path, "--check")
 		}
 	}
-	if n := evald.do("DBSIZE").Integer(); n != 0 {
+	if n := evald.Int("DBSIZE"); n != 0 {
 		t.Errorf("%d keys came from damaged files", n)
 	}
 
@@ -361,8 +325,8 @@ func TestDamaged(t *testing.T) {
 		t.Fatal(err)
 	}
 	refused(t, bin, []string{`key "h" of database 0`, "bad data format"}, "import", path, "--check")
-	refused(t, bin, []string{`key "h" of database 0`, "bad data format", "nothing was written"}, "import", path, "--to", evald.addr)
-	if n := evald.do("DBSIZE").Integer(); n != 0 {
+	refused(t, bin, []string{`key "h" of database 0`, "bad data format", "nothing was written"}, "import", path, "--to", evald.Addr)
+	if n := evald.Int("DBSIZE"); n != 0 {
 		t.Errorf("%d keys came from a hostile file", n)
 	}
 }

@@ -80,17 +80,17 @@ func (r *relay) pass(client net.Conn, server string) {
 // many makes enough keys for several pages and saves of the state, in two databases.
 func many(s *server) {
 	for _, db := range []string{"0", "3"} {
-		s.do("SELECT", db)
-		s.do("EVAL", "for i = 1, 25000 do redis.call('SET', 'key:' .. i, 'value ' .. i .. ' of ' .. ARGV[1]) end", "0", db)
+		s.Do("SELECT", db)
+		s.Do("EVAL", "for i = 1, 25000 do redis.call('SET', 'key:' .. i, 'value ' .. i .. ' of ' .. ARGV[1]) end", "0", db)
 	}
-	s.do("SELECT", "0")
+	s.Do("SELECT 0")
 }
 
 // keys is how many keys a server has in all.
 func (s *server) keys() (n int) {
 	for _, db := range []string{"0", "3"} {
-		s.do("SELECT", db)
-		n += s.do("DBSIZE").Integer()
+		s.Do("SELECT", db)
+		n += s.Int("DBSIZE")
 	}
 	return n
 }
@@ -101,9 +101,9 @@ func TestSourceDies(t *testing.T) {
 	bin := proctest.Build(t)
 	many(redis)
 	evald := startEvald(t, bin)
-	r := newRelay(t, redis.addr)
+	r := newRelay(t, redis.Addr)
 	state := filepath.Join(t.TempDir(), "state")
-	args := []string{"import", "--from", r.addr, "--to", evald.addr, "--resume", state, "--single-pass"}
+	args := []string{"import", "--from", r.addr, "--to", evald.Addr, "--resume", state, "--single-pass"}
 
 	r.left.Store(10)
 	refused(t, bin, []string{r.addr, "nothing was written"}, args...)
@@ -125,9 +125,9 @@ func TestSourceDies(t *testing.T) {
 	}
 	r.left.Store(unlimited)
 	other := startEvald(t, bin)
-	refused(t, bin, []string{"belongs to another import"}, "import", "--from", r.addr, "--to", other.addr, "--resume", state)
+	refused(t, bin, []string{"belongs to another import"}, "import", "--from", r.addr, "--to", other.Addr, "--resume", state)
 	out := succeed(t, bin, args...)
-	if redis.do("DEBUG", "DIGEST").String() != evald.do("DEBUG", "DIGEST").String() {
+	if redis.Do("DEBUG DIGEST").Text != evald.Do("DEBUG DIGEST").Text {
 		t.Errorf("the copies differ: %d keys; %s", evald.keys(), out)
 	}
 	if strings.HasPrefix(out, "50000 ") {
@@ -144,9 +144,9 @@ func TestKilled(t *testing.T) {
 	bin := proctest.Build(t)
 	many(redis)
 	evald := startEvald(t, bin)
-	r := newRelay(t, redis.addr)
+	r := newRelay(t, redis.Addr)
 	state := filepath.Join(t.TempDir(), "state")
-	args := []string{"import", "--from", r.addr, "--to", evald.addr, "--resume", state, "--single-pass"}
+	args := []string{"import", "--from", r.addr, "--to", evald.Addr, "--resume", state, "--single-pass"}
 
 	r.hold.Store(true)
 	r.left.Store(2_000_000)
@@ -173,7 +173,7 @@ func TestKilled(t *testing.T) {
 	}
 	r.left.Store(unlimited)
 	out := succeed(t, bin, args...)
-	if redis.do("DEBUG", "DIGEST").String() != evald.do("DEBUG", "DIGEST").String() {
+	if redis.Do("DEBUG DIGEST").Text != evald.Do("DEBUG DIGEST").Text {
 		t.Errorf("the copies differ: %d keys; %s", evald.keys(), out)
 	}
 	if strings.HasPrefix(out, "50000 ") {
@@ -187,9 +187,9 @@ func TestSourceRestarted(t *testing.T) {
 	bin := proctest.Build(t)
 	many(redis)
 	evald := startEvald(t, bin)
-	r := newRelay(t, redis.addr)
+	r := newRelay(t, redis.Addr)
 	state := filepath.Join(t.TempDir(), "state")
-	args := []string{"import", "--from", r.addr, "--to", evald.addr, "--resume", state, "--single-pass"}
+	args := []string{"import", "--from", r.addr, "--to", evald.Addr, "--resume", state, "--single-pass"}
 	r.left.Store(900_000)
 	refused(t, bin, []string{r.addr}, args...)
 	text, err := os.ReadFile(state)
@@ -217,26 +217,26 @@ func TestTargetDies(t *testing.T) {
 	bin := proctest.Build(t)
 	many(redis)
 	evald := startEvald(t, bin)
-	r := newRelay(t, evald.addr)
+	r := newRelay(t, evald.Addr)
 	state := filepath.Join(t.TempDir(), "state")
-	args := []string{"import", "--from", redis.addr, "--to", r.addr, "--resume", state}
+	args := []string{"import", "--from", redis.Addr, "--to", r.addr, "--resume", state}
 	r.left.Store(100_000)
 	refused(t, bin, []string{r.addr, "at least "}, args...)
 	r.left.Store(unlimited)
 	succeed(t, bin, args...)
-	want := redis.do("DEBUG", "DIGEST").String()
-	if evald.do("DEBUG", "DIGEST").String() != want {
+	want := redis.Do("DEBUG DIGEST").Text
+	if evald.Do("DEBUG DIGEST").Text != want {
 		t.Errorf("the copies differ: %d keys", evald.keys())
 	}
 
-	evald.do("FLUSHALL")
-	evald.do("CONFIG", "SET", "notify-keyspace-events", "Eg") // a reply per key, for the relay to count
+	evald.Do("FLUSHALL")
+	evald.Do("CONFIG SET notify-keyspace-events Eg") // a reply per key, for the relay to count
 	dump := redis.save()
 	r.left.Store(100_000)
 	refused(t, bin, []string{r.addr, "at least "}, "import", dump, "--to", r.addr)
 	r.left.Store(unlimited)
 	succeed(t, bin, "import", dump, "--to", r.addr, "--replace")
-	if evald.do("DEBUG", "DIGEST").String() != want {
+	if evald.Do("DEBUG DIGEST").Text != want {
 		t.Errorf("the file and the server differ: %d keys", evald.keys())
 	}
 }
