@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
 	"github.com/evald/evald/tests/diff"
 )
@@ -65,8 +66,8 @@ func TestEqualData(t *testing.T) {
 	withPeers(t, func(t *testing.T, peer redistest.Peer) {
 		old, own := startPeerWithAOF(t, peer), startEvald(t)
 		names := map[string]bool{}
-		for _, name := range old.do("COMMAND LIST").Array() {
-			names[name.String()] = true
+		for _, name := range old.Do("COMMAND LIST").Elems {
+			names[name.Text] = true
 		}
 		inbound := true
 		known := func(args []string) bool {
@@ -83,28 +84,28 @@ func TestEqualData(t *testing.T) {
 				from.pipeline(dense(next))
 				verify(from, to)
 				for _, read := range []string{"LRANGE L 0 -1", "XRANGE X - +", "XPENDING X g", "GET S", "PEXPIRETIME Z"} {
-					to.expect(read, from.try(read)) // independent of the verifier
+					to.Want(from.Try(read), read) // independent of the verifier
 				}
 			}
 		}
-		old.do("FUNCTION LOAD", library("before", ""))
+		old.Do("FUNCTION LOAD", library("before", ""))
 		old.pipeline(slices.Concat(generated(next, known), dense(next)))
-		mustMigrate(t, old.addr, own.addr)
+		mustMigrate(t, old.Addr, own.Addr)
 		rounds(old, own, scale(4, 300))
 		startEvald(t, "--in-memory").importAOF(old)
 
-		mustMigrate(t, old.addr, own.addr, "--cutover")
-		own.do("FUNCTION LOAD", library("after", ""))
+		mustMigrate(t, old.Addr, own.Addr, "--cutover")
+		own.Do("FUNCTION LOAD", library("after", ""))
 		rounds(own, old, scale(8, 300))
 		old.expectInfo("unexpected_error_replies", "0")
 
 		fresh, stop := startPeer(t, peer), count(t, own)
-		fresh.replicaOf(own.addr)
+		fresh.replicaOf(own.Addr)
 		verify(own, fresh)
 		stop()
 		rounds(own, fresh, 1)
 
-		mustMigrate(t, old.addr, own.addr, "--back", "--force")
+		mustMigrate(t, old.Addr, own.Addr, "--back", "--force")
 		rounds(old, own, 1)
 		old.expectInfo("sync_full", "1")
 		own.expectInfo("sync_full", "1")
@@ -119,12 +120,12 @@ func library(name, body string) string {
 func TestLateCommandsSeeExpiredKeys(t *testing.T) {
 	withPeers(t, func(t *testing.T, peer redistest.Peer) {
 		old, own := startPeer(t, peer), startEvald(t, "--in-memory")
-		link := startProxy(t, old.addr)
+		link := startProxy(t, old.Addr)
 		own.replicaOf(link.addr)
 		catchUp(old, own)
 		send := func(lines string) {
 			for line := range strings.SplitSeq(lines, ",") {
-				old.try(line) // not every peer has every command
+				old.Try(line) // not every peer has every command
 			}
 		}
 		send("SET counter 5 PX 600,HSET h a 5 b 5,HPEXPIRE h 600 FIELDS 1 a,SET gone 1 PX 600")
@@ -133,9 +134,9 @@ func TestLateCommandsSeeExpiredKeys(t *testing.T) {
 		send("INCR counter,PERSIST counter,SET lock me PX 200,PEXPIRE lock 300,GETEX lock PX 200,PERSIST lock," +
 			"MSETEX 1 m 1 PX 200,INCREX m PX 200,PERSIST m,HINCRBY h a 1,HPEXPIRE h 200 FIELDS 1 b,HSETEX h PX 200 FIELDS 1 c 1," +
 			"HPERSIST h FIELDS 3 a b c,HEXPIREAT h 33177117421000 FIELDS 1 c")
-		await(t, "readers miss the expired key", func() bool { return own.try("EXISTS gone counter") == "0" })
+		proctest.Await(t, "readers miss the expired key", func() bool { return own.Try("EXISTS gone counter") == "0" })
 		link.hold.Unlock()
 		verify(old, own)
-		own.expect("MGET counter lock", old.try("MGET counter lock"))
+		own.Want(old.Try("MGET counter lock"), "MGET counter lock")
 	}, redistest.Redis88, redistest.Valkey91)
 }

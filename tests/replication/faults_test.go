@@ -22,35 +22,35 @@ import (
 // awaitProgress waits for new writes of count, and checks that no read sees half of one.
 func (n *node) awaitProgress() {
 	n.t.Helper()
-	first := n.try("GET a")
-	await(n.t, "new writes", func() bool {
-		v := n.do("MGET a b").Array()
-		if v[0].String() != v[1].String() {
+	first := n.Try("GET a")
+	proctest.Await(n.t, "new writes", func() bool {
+		v := n.Do("MGET a b").Elems
+		if proctest.Text(v[0]) != proctest.Text(v[1]) {
 			n.t.Fatalf("a reader sees half a transaction: %v", v)
 		}
-		return v[0].String() != first
+		return proctest.Text(v[0]) != first
 	})
 }
 
 func TestCrashesAndCutsResumeByPartialSync(t *testing.T) {
 	withPeers(t, func(t *testing.T, peer redistest.Peer) {
 		old := startPeer(t, peer)
-		link, rng := startProxy(t, old.addr), rand.New(rand.NewPCG(*seed, 0))
+		link, rng := startProxy(t, old.Addr), rand.New(rand.NewPCG(*seed, 0))
 		own := startEvald(t, "--set", "replicaof="+hostPort(link.addr))
-		own.expect("SET k v", "-READONLY")
+		own.Want("READONLY...", "SET k v")
 		catchUp(old, own)
-		old.do("SELECT 3") // a resumed stream repeats no SELECT
-		old.do("INCR n")
+		old.Do("SELECT 3") // a resumed stream repeats no SELECT
+		old.Do("INCR n")
 		catchUp(old, own)
 		own.restart()
-		old.do("INCR n")
-		old.do("SELECT 0")
+		old.Do("INCR n")
+		old.Do("SELECT 0")
 		stop := count(t, old)
 		for i := range int64(scale(20, 200)) {
 			own.awaitProgress()
 			link.cutAfter.Store(1 + rng.Int64N(200))
-			await(t, "the cut", func() bool { return link.cuts.Load() > i })
-			await(t, "the link", func() bool { return old.try("INCR n") != "" && old.try("WAIT 1 100") == "1" })
+			proctest.Await(t, "the cut", func() bool { return link.cuts.Load() > i })
+			proctest.Await(t, "the link", func() bool { return old.Try("INCR n") != "" && old.Try("WAIT 1 100") == "1" })
 			if i%10 == 0 {
 				own.restart()
 				catchUp(old, own)
@@ -58,12 +58,12 @@ func TestCrashesAndCutsResumeByPartialSync(t *testing.T) {
 		}
 		total := stop()
 		verify(old, own)
-		own.expect("GET a", total)
+		own.Want(total, "GET a")
 		old.expectInfo("sync_full", "1")
 
-		own.do("REPLICAOF NO ONE")
+		own.Do("REPLICAOF NO ONE")
 		own.restart() // the stale parameter must not demote it
-		own.expect("SET k v", "OK")
+		own.Want("OK", "SET k v")
 	}, redistest.Redis70)
 }
 
@@ -74,8 +74,8 @@ func TestRaftGroup(t *testing.T) {
 		leader := func() *node { return connect(t, group.Addrs[group.Leader(t)]) }
 		follower := func() string { return group.Addrs[(group.Leader(t)+1)%3] }
 		stop := count(t, old)
-		mustMigrate(t, old.addr, follower())
-		out, err := proctest.Command(evald(t), "cluster", "failover", "--addr", leader().addr, follower()).CombinedOutput()
+		mustMigrate(t, old.Addr, follower())
+		out, err := proctest.Command(evald(t), "cluster", "failover", "--addr", leader().Addr, follower()).CombinedOutput()
 		if err != nil {
 			t.Fatalf("transfer the leadership: %v: %s", err, out)
 		}
@@ -83,52 +83,51 @@ func TestRaftGroup(t *testing.T) {
 			i := group.Leader(t)
 			group.Nodes[i].Kill()
 			own := leader()
-			own.expect("SET k v", "-READONLY")
+			own.Want("READONLY...", "SET k v")
 			own.awaitProgress()
 			group.Start(t, i)
 			check(t, group.Nodes[i].Ready(20*time.Second))
 		}
-		mustMigrate(t, old.addr, follower(), "--cutover")
-		leader().expect("GET a", stop())
-		leader().do("SET k moved")
-		mustMigrate(t, old.addr, follower(), "--back")
-		old.expect("GET k", "moved")
+		mustMigrate(t, old.Addr, follower(), "--cutover")
+		leader().Want(stop(), "GET a")
+		leader().Do("SET k moved")
+		mustMigrate(t, old.Addr, follower(), "--back")
+		old.Want("moved", "GET k")
 		old.expectInfo("sync_full", "1")
 
 		// An offset that no majority has must not be acknowledged.
 		own := leader()
 		signalFollowers := func(s syscall.Signal) {
 			for i, p := range group.Nodes {
-				if group.Addrs[i] != own.addr {
+				if group.Addrs[i] != own.Addr {
 					p.Signal(s)
 				}
 			}
 		}
 		catchUp(old, own)
 		signalFollowers(syscall.SIGSTOP)
-		old.do("INCR n")
-		old.expect("WAIT 1 100", "0")
+		old.Do("INCR n")
+		old.Want("0", "WAIT 1 100")
 		signalFollowers(syscall.SIGCONT)
-		old.expect("WAIT 1 0", "1")
+		old.Want("1", "WAIT 1 0")
 
 		own = leader()
-		own.do("REPLICAOF NO ONE")
+		own.Do("REPLICAOF NO ONE")
 		relayed := startPeer(t, peer)
 		relayed.replicaOf(follower())
-		old.replicaOf(own.addr)
+		old.replicaOf(own.Addr)
 		verify(own, relayed)
 		verify(own, old)
 
 		// A write that no majority has must not reach the replica.
 		for i, p := range group.Nodes {
-			if group.Addrs[i] != own.addr {
+			if group.Addrs[i] != own.Addr {
 				p.Kill()
 			}
 		}
-		own.Send("SET", "k", "uncommitted")
-		check(t, own.Flush())
+		own.Send("SET k uncommitted")
 		old.awaitInfo("master_link_status", "down")
-		old.expect("GET k", "moved")
+		old.Want("moved", "GET k")
 	}, redistest.Valkey91)
 }
 
@@ -144,21 +143,21 @@ func TestLostCutoverMessages(t *testing.T) {
 				if direction == "back" {
 					from, to = to, from
 				}
-				path := startProxy(t, to.addr)
-				to.do("CONFIG SET replica-announce-port", portOf(path.addr))
-				mustMigrate(t, from.addr, to.addr)
+				path := startProxy(t, to.Addr)
+				to.Do("CONFIG SET replica-announce-port", portOf(path.addr))
+				mustMigrate(t, from.Addr, to.Addr)
 				from.awaitInfo("slave0", "online")
 				stop := count(t, from, to)
 				path.lose.Store(lost)
-				from.do("FAILOVER TO " + hostPort(path.addr))
-				await(t, "the loss", func() bool { return path.cuts.Load() > 0 })
+				from.Do("FAILOVER TO " + hostPort(path.addr))
+				proctest.Await(t, "the loss", func() bool { return path.cuts.Load() > 0 })
 				if from != own { // Redis would try again for ever
-					from.try("FAILOVER ABORT")
+					from.Try("FAILOVER ABORT")
 				}
 				from.awaitInfo("master_failover_state", "no-failover")
 				total := stop()
 				for range 2 {
-					if from.try("DEL none") == "0" && to.try("DEL none") == "0" {
+					if from.Try("DEL none") == "0" && to.Try("DEL none") == "0" {
 						t.Fatal("both sides accept writes")
 					}
 					if *long {
@@ -166,9 +165,9 @@ func TestLostCutoverMessages(t *testing.T) {
 					}
 				}
 				path.lose.Store("")
-				mustMigrate(t, from.addr, to.addr, "--cutover")
-				to.expect("INCRBY a 0", total)
-				from.expect("INCR a", "-READONLY")
+				mustMigrate(t, from.Addr, to.Addr, "--cutover")
+				to.Want(total, "INCRBY a 0")
+				from.Want("READONLY...", "INCR a")
 			})
 		}
 	}, redistest.Redis88)
@@ -195,7 +194,7 @@ func fakePrimary(t *testing.T, answer *atomic.Value) string {
 // fetchRDB returns what redis-cli --rdb saves.
 func fetchRDB(t *testing.T, peer redistest.Peer, n *node) string {
 	file := filepath.Join(t.TempDir(), "dump.rdb")
-	out, err := proctest.Command(peer.Path(t, "redis-cli"), "-p", portOf(n.addr), "--rdb", file).CombinedOutput()
+	out, err := proctest.Command(peer.Path(t, "redis-cli"), "-p", portOf(n.Addr), "--rdb", file).CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
@@ -207,9 +206,9 @@ func fetchRDB(t *testing.T, peer redistest.Peer, n *node) string {
 func TestBadInputStopsTheLink(t *testing.T) {
 	t.Parallel()
 	own := startEvald(t, "--set", "rename-command=FLUSHALL")
-	own.do("SET k synced")
+	own.Do("SET k synced")
 	file := fetchRDB(t, redistest.Redis70, own)
-	own.do("SET k old")
+	own.Do("SET k old")
 	var answer atomic.Value
 	primary := fakePrimary(t, &answer)
 	sync := fmt.Sprintf("+FULLRESYNC %040d 100\r\n$%d\r\n", 1, len(file))
@@ -226,8 +225,8 @@ func TestBadInputStopsTheLink(t *testing.T) {
 		{sync + "REDIS0042\x63\x01k" + file[12:], "stopped", "newer"},
 	} {
 		serve(c[0], c[1], c[2])
-		own.do("REPLICAOF NO ONE")
-		own.expect("GET k", "old")
+		own.Do("REPLICAOF NO ONE")
+		own.Want("old", "GET k")
 	}
 	command := func(line string) string { return string(redisrepl.Command(strings.Fields(line)...)) }
 	for bad, reason := range map[string]string{
@@ -237,23 +236,23 @@ func TestBadInputStopsTheLink(t *testing.T) {
 	} {
 		good := command("INCR n")
 		serve(sync+file+good+command("MULTI")+good+bad+command("EXEC")+good, "stopped", reason)
-		own.expect("MGET k n", "[synced 1]")
+		own.Want("[synced 1]", "MGET k n")
 		own.expectInfo("link_offset", fmt.Sprint(100+len(good)))
-		own.do("REPLICAOF NO ONE")
+		own.Do("REPLICAOF NO ONE")
 	}
-	own.do("CONFIG SET replica-serve-stale-data no")
+	own.Do("CONFIG SET replica-serve-stale-data no")
 	serve("-LOADING wait\r\n", "connecting", "LOADING")
-	own.expect("GET k", "-MASTERDOWN")
-	own.do("REPLICAOF NO ONE")
+	own.Want("MASTERDOWN...", "GET k")
+	own.Do("REPLICAOF NO ONE")
 
 	// An incomplete load is neither served nor promoted, even after a restart.
-	own.do("CONFIG SET maxmemory 1")
+	own.Do("CONFIG SET maxmemory 1")
 	serve(sync+file, "stopped", "OOM")
 	answer.Store("-ERR gone\r\n")
 	own.replicaOf(primary) // its reply waits for the commit
 	own.restart()
-	own.expect("GET k", "-LOADING")
-	own.expect("REPLICAOF NO ONE", "-ERR the full sync is incomplete")
-	own.do("REPLICAOF DISCARD SYNC")
-	own.expect("INCR n", "1")
+	own.Want("LOADING...", "GET k")
+	own.Want("ERR the full sync is incomplete...", "REPLICAOF NO ONE")
+	own.Do("REPLICAOF DISCARD SYNC")
+	own.Want("1", "INCR n")
 }

@@ -16,8 +16,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tidwall/resp"
-
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
@@ -78,40 +76,21 @@ func aloneWithPeers(t *testing.T, test func(*testing.T, redistest.Peer), peers .
 	}
 }
 
-func await(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	poll := time.NewTicker(5 * time.Millisecond)
-	defer poll.Stop()
-	for deadline := time.Now().Add(30 * time.Second); !done(); <-poll.C {
-		if time.Now().After(deadline) {
-			t.Fatalf("timeout: %s", what)
-		}
-	}
-}
-
-// node is a connection to a server.
+// node is a connection to a primary or a replica.
 type node struct {
-	*respclient.Client
-	t    *testing.T
-	addr string
-
-	process *proctest.Process // of a single evald
-	program string
-	args    []string
+	*proctest.Conn
+	t      *testing.T
+	server *proctest.Node // of a single evald
 }
 
+// dial opens a connection for raw bytes.
 func dial(t *testing.T, addr string) net.Conn {
-	t.Helper()
-	c, err := net.Dial("tcp", addr)
-	check(t, err)
+	c := proctest.Dial(t, addr).Conn
 	c.SetDeadline(time.Now().Add(5 * time.Minute))
-	t.Cleanup(func() { c.Close() })
 	return c
 }
 
-func connect(t *testing.T, addr string) *node {
-	return &node{Client: respclient.New(dial(t, addr)), t: t, addr: addr}
-}
+func connect(t *testing.T, addr string) *node { return &node{Conn: proctest.Dial(t, addr), t: t} }
 
 func startPeer(t *testing.T, peer redistest.Peer, args ...string) *node {
 	log := filepath.Join(t.TempDir(), "log")
@@ -127,95 +106,43 @@ func startPeer(t *testing.T, peer redistest.Peer, args ...string) *node {
 func startEvald(t *testing.T, args ...string) *node { return startProgram(t, evald(t), args...) }
 
 func startProgram(t *testing.T, program string, args ...string) *node {
-	n := &node{t: t, program: program, addr: "127.0.0.1:" + proctest.FreePort(t), args: append([]string{"--dir", t.TempDir()}, args...)}
-	n.restart()
-	t.Cleanup(func() {
-		n.process.Kill()
-		if log := n.process.Log(); t.Failed() || strings.Contains(log, "panic") {
-			t.Errorf("evald:\n%s", log[max(0, len(log)-3000):])
-		}
-	})
-	return n
+	server := proctest.StartNode(t, program, args...)
+	return &node{server.Dial(), t, server}
 }
 
 // restart is kill -9 and a new start.
 func (n *node) restart() {
-	if n.process != nil {
-		n.process.Kill()
-	}
-	var err error
-	n.process, err = proctest.RunAt(n.program, n.addr, n.args...)
-	check(n.t, err)
-	check(n.t, n.process.Ready(20*time.Second))
-	n.Client = respclient.New(dial(n.t, n.addr))
-}
-
-// do runs the words of line and further arguments as a command, which must succeed.
-func (n *node) do(line string, args ...string) resp.Value {
-	n.t.Helper()
-	v, err := n.Do(append(strings.Fields(line), args...)...)
-	if err != nil {
-		n.t.Fatalf("%s: %v", line, err)
-	}
-	return v
-}
-
-// try returns the reply or the error as text.
-func (n *node) try(line string) string {
-	v, err := n.Do(strings.Fields(line)...)
-	if err != nil {
-		return "-" + err.Error()
-	}
-	return v.String()
-}
-
-// expect compares a reply, or the beginning of an error.
-func (n *node) expect(line, want string) {
-	n.t.Helper()
-	if got := n.try(line); got != want && !(strings.HasPrefix(want, "-") && strings.HasPrefix(got, want)) {
-		n.t.Fatalf("%s: got %q, want %q", line, got, want)
-	}
-}
-
-func (n *node) info(name string) string {
-	_, after, _ := strings.Cut(n.do("INFO").String(), "\n"+name+":")
-	value, _, _ := strings.Cut(after, "\r")
-	return value
+	n.server.Restart()
+	n.Conn = n.server.Dial()
 }
 
 func (n *node) expectInfo(name, want string) {
 	n.t.Helper()
-	if got := n.info(name); got != want {
+	if got := n.Info(name); got != want {
 		n.t.Fatalf("%s is %q, want %q", name, got, want)
 	}
 }
 
 func (n *node) awaitInfo(name, part string) {
 	n.t.Helper()
-	await(n.t, name+" has "+part, func() bool { return strings.Contains(n.info(name), part) })
+	proctest.Await(n.t, name+" has "+part, func() bool { return strings.Contains(n.Info(name), part) })
 }
 
 func hostPort(addr string) string { return strings.Replace(addr, ":", " ", 1) }
 func portOf(addr string) string   { return addr[strings.LastIndex(addr, ":")+1:] }
 
-func (n *node) replicaOf(addr string) { n.do("REPLICAOF " + hostPort(addr)) }
+func (n *node) replicaOf(addr string) { n.Do("REPLICAOF " + hostPort(addr)) }
 
 // pipeline ignores error replies.
 func (n *node) pipeline(commands [][]string) {
-	for _, args := range commands {
-		n.Send(args...)
-	}
-	check(n.t, n.Flush())
-	for _, args := range commands {
-		_, err := n.Receive()
-		if _, isReply := err.(respclient.Error); err != nil && !isReply {
-			n.t.Fatalf("%q: %v", args, err)
-		}
+	n.SendAll(commands...)
+	for range commands {
+		n.Receive()
 	}
 }
 
 func migration(from, to *node) *migrate.Migration {
-	server := func(n *node) *migrate.Server { return &migrate.Server{Addr: n.addr, Conn: dial(n.t, n.addr)} }
+	server := func(n *node) *migrate.Server { return &migrate.Server{Addr: n.Addr, Conn: dial(n.t, n.Addr)} }
 	return &migrate.Migration{From: server(from), To: server(to), Out: io.Discard, MaxPause: 5 * time.Second,
 		Timeout: 20 * time.Second}
 }
@@ -328,27 +255,29 @@ func repeat(t *testing.T, interval time.Duration, step func()) (stop func()) {
 
 // count increments the keys a and b together on whichever server accepts it. stop returns the acknowledged total.
 func count(t *testing.T, servers ...*node) (stop func() string) {
-	var conns []*node
+	var conns []*respclient.Client
 	for _, s := range servers {
-		conns = append(conns, connect(t, s.addr))
+		conns = append(conns, respclient.New(dial(t, s.Addr)))
 	}
 	total := 0
 	end := repeat(t, time.Millisecond, func() {
 		for i, c := range conns {
-			if i > 0 && c.try("EXISTS b") == "0" { // it has not got the data yet
-				continue
+			if i > 0 {
+				if v, _ := c.Do("EXISTS", "b"); v.String() == "0" { // it has not got the data yet
+					continue
+				}
 			}
 			v, err := c.Do("EVAL", "redis.call('INCR', 'a') return redis.call('INCR', 'b')", "0")
 			if err == nil && v.Integer() != total+1 {
-				t.Errorf("%s counted %d after %d", c.addr, v.Integer(), total)
+				t.Errorf("%s counted %d after %d", servers[i].Addr, v.Integer(), total)
 			}
 			if _, isReply := err.(respclient.Error); err == nil {
 				total = v.Integer()
 			} else if !isReply { // Redis disconnects paused writers when it becomes a replica
-				c.Client = respclient.New(dial(t, c.addr))
+				conns[i] = respclient.New(dial(t, servers[i].Addr))
 			}
 		}
 	})
-	await(t, "the first write", func() bool { return servers[0].try("EXISTS b") == "1" })
+	proctest.Await(t, "the first write", func() bool { return servers[0].Try("EXISTS b") == "1" })
 	return func() string { end(); return strconv.Itoa(total) }
 }

@@ -29,7 +29,7 @@ func sets(from, to int) (list [][]string) {
 
 // load writes at writeRate, and publishes the time of each pipeline. stop returns the rate that it has reached.
 func load(n *node) (stop func() float64) {
-	c, began, sent := connect(n.t, n.addr), time.Now(), 0
+	c, began, sent := proctest.DialClient(n.t, n.Addr), time.Now(), 0
 	end := repeat(n.t, time.Millisecond, func() {
 		due := int(time.Since(began).Seconds() * writeRate)
 		list := append(sets(sent, due), []string{"PUBLISH", "clock", fmt.Sprint(time.Now().UnixMicro())})
@@ -47,14 +47,13 @@ func load(n *node) (stop func() float64) {
 
 // lagP99 is the time in ms from sending a write to the primary until a subscriber of the replica learns of it.
 func lagP99(replica *node) float64 {
-	c := connect(replica.t, replica.addr)
+	c := connect(replica.t, replica.Addr)
 	defer c.Close()
-	c.do("SUBSCRIBE clock")
+	c.Do("SUBSCRIBE clock")
 	var lags []float64
 	for began := time.Now(); time.Since(began) < 2*time.Second; {
-		v, err := c.Receive()
-		check(c.t, err)
-		lags = append(lags, float64(time.Now().UnixMicro()-int64(v.Array()[2].Integer()))/1000)
+		sent, _ := strconv.ParseInt(c.Receive().Elems[2].Text, 10, 64)
+		lags = append(lags, float64(time.Now().UnixMicro()-sent)/1000)
 	}
 	slices.Sort(lags)
 	return lags[len(lags)*99/100]
@@ -62,17 +61,18 @@ func lagP99(replica *node) float64 {
 
 // cutoverPause is the longest time in ms between two acknowledged writes of a client that knows both servers.
 func cutoverPause(from, to *node) float64 {
-	c, next, last := connect(from.t, from.addr), connect(to.t, to.addr), time.Now()
+	c, next, last := proctest.DialClient(from.t, from.Addr), proctest.DialClient(to.t, to.Addr), time.Now()
+	addr := from.Addr
 	var longest time.Duration
 	stop := repeat(from.t, time.Millisecond, func() {
-		if c.try("SET moved "+c.addr) == "OK" {
+		if _, err := c.Do("SET", "moved", addr); err == nil {
 			longest, last = max(longest, time.Since(last)), time.Now()
 		} else {
-			c = next
+			c, addr = next, to.Addr
 		}
 	})
-	mustMigrate(from.t, from.addr, to.addr, "--cutover", "--no-verify")
-	await(to.t, "a write", func() bool { return to.try("GET moved") == to.addr })
+	mustMigrate(from.t, from.Addr, to.Addr, "--cutover", "--no-verify")
+	proctest.Await(to.t, "a write", func() bool { return to.Try("GET moved") == to.Addr })
 	stop()
 	return longest.Seconds() * 1000
 }
@@ -80,8 +80,8 @@ func cutoverPause(from, to *node) float64 {
 // cpuPerSet is in ns.
 func cpuPerSet(n *node, pipelines int) float64 {
 	cpu := func() float64 {
-		user, _ := strconv.ParseFloat(n.info("used_cpu_user"), 64)
-		sys, _ := strconv.ParseFloat(n.info("used_cpu_sys"), 64)
+		user, _ := strconv.ParseFloat(n.Info("used_cpu_user"), 64)
+		sys, _ := strconv.ParseFloat(n.Info("used_cpu_sys"), 64)
 		return user + sys
 	}
 	before := cpu()
@@ -102,7 +102,7 @@ func TestMeasure(t *testing.T) {
 	if *previous != "" {
 		memory["previous binary"] = connect(t, proctest.Start(t, *previous))
 	}
-	mustMigrate(t, old.addr, own.addr)
+	mustMigrate(t, old.Addr, own.Addr)
 	move := func(name string, from, to *node) {
 		stop := load(from)
 		add(name+": lag p99, ms (target: 100)", lagP99(to))

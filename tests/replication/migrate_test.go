@@ -27,14 +27,14 @@ func TestGuide(t *testing.T) {
 		stop := count(t, old, own)
 		programs := map[string]string{"evald": evald(t), "redis-cli": peer.Path(t, "redis-cli")}
 		for _, step := range steps {
-			args := strings.Fields(strings.NewReplacer("$OLD", "redis://"+old.addr, "$NEW", "redis://"+own.addr).Replace(step[1]))
+			args := strings.Fields(strings.NewReplacer("$OLD", "redis://"+old.Addr, "$NEW", "redis://"+own.Addr).Replace(step[1]))
 			if out, err := proctest.Command(programs[args[0]], args[1:]...).CombinedOutput(); err != nil ||
 				!strings.Contains(string(out), step[2]) {
 				t.Fatalf("%s: %v\n%s", step[0], err, out)
 			}
 			old.awaitProgress()
 		}
-		old.expect("INCRBY a 0", stop())
+		old.Want(stop(), "INCRBY a 0")
 	}, redistest.Redis70)
 }
 
@@ -43,53 +43,53 @@ func TestRefusals(t *testing.T) {
 	old, own := startPeer(t, redistest.Redis88, "--databases", "20"), startEvald(t, "--in-memory")
 	refused := func(flags string, reasons ...string) {
 		t.Helper()
-		out, err := runMigrate(t, old.addr, own.addr, strings.Fields(flags)...)
+		out, err := runMigrate(t, old.Addr, own.Addr, strings.Fields(flags)...)
 		for _, reason := range reasons {
 			if err == nil || !strings.Contains(out, reason) {
 				t.Fatalf("want a failure with %q, got %v\n%s", reason, err, out)
 			}
 		}
 	}
-	own.do("SET mine 1")
-	old.do("ARSET list 0 x")
+	own.Do("SET mine 1")
+	old.Do("ARSET list 0 x")
 	valkey := startPeer(t, redistest.Valkey91)
-	if out, err := runMigrate(t, old.addr, valkey.addr); err == nil || !strings.Contains(out, `key "list" of type array`) {
+	if out, err := runMigrate(t, old.Addr, valkey.Addr); err == nil || !strings.Contains(out, `key "list" of type array`) {
 		t.Fatalf("an array for Valkey: %v\n%s", err, out)
 	}
-	old.do("DEL list")
-	old.do("XADD list 1 a b")
-	old.do("XCFGSET list IDMP-DURATION 1000")
-	old.do("XADD list IDMP p i * a b")
-	old.do("COPY list list DB 19")
-	if out, err := runMigrate(t, old.addr, valkey.addr); err == nil || !strings.Contains(out, `"xcfgset"`) {
+	old.Do("DEL list")
+	old.Do("XADD list 1 a b")
+	old.Do("XCFGSET list IDMP-DURATION 1000")
+	old.Do("XADD list IDMP p i * a b")
+	old.Do("COPY list list DB 19")
+	if out, err := runMigrate(t, old.Addr, valkey.Addr); err == nil || !strings.Contains(out, `"xcfgset"`) {
 		t.Fatalf("XCFGSET for Valkey: %v\n%s", err, out)
 	}
 	refused("", "--replace", "database 19")
-	own.expect("INCR mine", "2")
+	own.Want("2", "INCR mine")
 	old.pipeline([][]string{{"SELECT", "19"}, {"FLUSHDB"}, {"SELECT", "0"}})
 	repeated := new(rdb.Writer).IntSet(2, slices.Values([]int64{1, 1})) // Redis does not check the members
-	old.do("RESTORE list 0", string(repeated), "REPLACE")
+	old.Do("RESTORE list 0", string(repeated), "REPLACE")
 	refused("--replace --force", "replication has stopped", `key "list"`)
-	own.expect("GET mine", "2")
+	own.Want("2", "GET mine")
 
-	old.do("DEL list")
-	old.do("CONFIG RESETSTAT")
+	old.Do("DEL list")
+	old.Do("CONFIG RESETSTAT")
 	for line := range strings.SplitSeq("MSET value 1 ttl 1 missing 1,HSET field a 1,ZADD score 1 a,RPUSH order a b,"+
 		"XADD pending 1 a b,XGROUP CREATE pending g 0,XREADGROUP GROUP g c STREAMS pending >,PFADD hll a,SADD set a", ",") {
-		old.do(line)
+		old.Do(line)
 	}
-	mustMigrate(t, old.addr, own.addr, "--cutover")
-	mustMigrate(t, old.addr, own.addr, "--cutover")
+	mustMigrate(t, old.Addr, own.Addr, "--cutover")
+	mustMigrate(t, old.Addr, own.Addr, "--cutover")
 	refused("--replace", "is a replica of")
-	old.do("CONFIG SET replica-read-only no")
+	old.Do("CONFIG SET replica-read-only no")
 	var keys []string
 	for line := range strings.SplitSeq("SET value 2,EXPIRE ttl 999,DEL missing,SET extra 1,HEXPIRE field 999 FIELDS 1 a,"+
 		"ZADD score 2 a,RPOPLPUSH order order,XACK pending g 1,PFADD hll b,SADD set b", ",") {
-		old.do(line)
+		old.Do(line)
 		keys = append(keys, `"`+strings.Fields(line)[1]+`"`)
 	}
 	refused("--back", keys...)
-	own.expect("INCR value", "2")
+	own.Want("2", "INCR value")
 }
 
 func TestTLSAndACL(t *testing.T) {
@@ -102,30 +102,30 @@ func TestTLSAndACL(t *testing.T) {
 			peerArgs, ownArgs = append(peerArgs, "--"+name, value), append(ownArgs, "--set", name+"="+value)
 		}
 		old, own := startPeer(t, peer, peerArgs...), startEvald(t, ownArgs...)
-		old.do("ACL SETUSER repl on >copy +psync +replconf")
-		old.do("ACL SETUSER app on >word (~k +get)")
-		old.do("SETRANGE k 0 v")
+		old.Do("ACL SETUSER repl on >copy +psync +replconf")
+		old.Do("ACL SETUSER app on >word (~k +get)")
+		old.Do("SETRANGE k 0 v")
 		for n, password := range map[*node]string{old: "old-secret", own: "new-secret"} {
-			n.do("CONFIG SET requirepass", password)
-			n.do("AUTH", password)
+			n.Do("CONFIG SET requirepass", password)
+			n.Do("AUTH", password)
 		}
-		own.do("CONFIG SET primaryuser repl primaryauth wrong")
+		own.Do("CONFIG SET primaryuser repl primaryauth wrong")
 		own.replicaOf("127.0.0.1:" + oldPort)
 		own.awaitInfo("link_error", "WRONGPASS")
-		own.do("CONFIG SET masterauth copy")
+		own.Do("CONFIG SET masterauth copy")
 		own.awaitInfo("link_state", "up")
 
 		cert, key := ca.Issue("client", nil)
 		for _, step := range []string{"--cutover", "--back"} {
 			out := mustMigrate(t, "rediss://:old-secret@127.0.0.1:"+oldPort, "rediss://:new-secret@127.0.0.1:"+ownPort, step,
 				"--cacert", ca.CA, "--cert", cert, "--key", key)
-			if strings.Contains(out+own.process.Log(), "-secret") {
+			if strings.Contains(out+own.server.Log(), "-secret") {
 				t.Errorf("a password is shown:\n%s", out)
 			}
 		}
-		own.do("AUTH app word")
-		own.expect("GET k", "v")
-		own.expect("SYNC", "-NOPERM")
+		own.Do("AUTH app word")
+		own.Want("v", "GET k")
+		own.Want("NOPERM...", "SYNC")
 	}, redistest.Redis70)
 }
 
@@ -136,7 +136,7 @@ func TestBullMQ(t *testing.T) {
 			t.Skip("needs BullMQ from npm: make replication")
 		}
 		old, own := startPeer(t, peer), startEvald(t)
-		name := startProxy(t, old.addr)
+		name := startProxy(t, old.Addr)
 		cmd := proctest.Command("node", "../clients/migrate.mjs", portOf(name.addr))
 		cmd.Stderr = os.Stderr
 		in, _ := cmd.StdinPipe()
@@ -144,15 +144,15 @@ func TestBullMQ(t *testing.T) {
 		check(t, cmd.Start())
 		defer cmd.Process.Kill()
 		work := func(n *node) {
-			name.target.Store(n.addr)
-			completed := func() int { return n.do("ZCARD bull:jobs:completed").Integer() }
+			name.target.Store(n.Addr)
+			completed := func() int { return n.Int("ZCARD bull:jobs:completed") }
 			goal := completed() + 1000
-			await(t, "completed jobs", func() bool { return completed() >= goal })
+			proctest.Await(t, "completed jobs", func() bool { return completed() >= goal })
 		}
 		work(old)
-		mustMigrate(t, old.addr, own.addr, "--cutover")
+		mustMigrate(t, old.Addr, own.Addr, "--cutover")
 		work(own)
-		mustMigrate(t, old.addr, own.addr, "--back")
+		mustMigrate(t, old.Addr, own.Addr, "--back")
 		work(old)
 		in.Close()
 		result, _ := bufio.NewReader(out).ReadString('\n')

@@ -41,7 +41,7 @@ module.command{syntax = 'BLOB.BOTH a:key b:key', callback = function(a, b)
 end}`
 
 func loadBlob(n *node, version string) {
-	n.do("FUNCTION LOAD REPLACE", strings.Replace(blobModule, "VERSION", version, 1))
+	n.Do("FUNCTION LOAD REPLACE", strings.Replace(blobModule, "VERSION", version, 1))
 }
 
 func TestModulePatches(t *testing.T) {
@@ -49,10 +49,10 @@ func TestModulePatches(t *testing.T) {
 	replica := startEvald(t, "--set", "enable-debug-command=yes")
 	edit := func(from, to int) {
 		for i := from; i < to; i++ {
-			primary.try(fmt.Sprint("BLOB.EDIT k", i%2, " ", i*7919))
+			primary.Try(fmt.Sprint("BLOB.EDIT k", i%2, " ", i*7919))
 			if i%50 == 0 {
-				primary.try(fmt.Sprint("EXPIRE k0 ", 1000+i))
-				primary.do("BF.ADD filter " + strconv.Itoa(i))
+				primary.Try(fmt.Sprint("EXPIRE k0 ", 1000+i))
+				primary.Do("BF.ADD filter " + strconv.Itoa(i))
 			}
 		}
 	}
@@ -60,19 +60,19 @@ func TestModulePatches(t *testing.T) {
 		t.Helper()
 		catchUp(primary, replica)
 		for _, line := range []string{"DEBUG DIGEST", "PEXPIRETIME k0"} {
-			if want, got := primary.try(line), replica.try(line); got != want || strings.Contains(got, "ERR") {
+			if want, got := primary.Try(line), replica.Try(line); got != want || strings.Contains(got, "ERR") {
 				t.Fatalf("%s: %s on the replica, %s on the primary", line, got, want)
 			}
 		}
 	}
 	offset := func() int {
-		n, _ := strconv.Atoi(primary.info("master_repl_offset"))
+		n, _ := strconv.Atoi(primary.Info("master_repl_offset"))
 		return n
 	}
 	loadBlob(primary, "1")
-	primary.do("BF.RESERVE filter 0.01 100000")
+	primary.Do("BF.RESERVE filter 0.01 100000")
 	edit(0, 40)
-	replica.replicaOf(primary.addr)
+	replica.replicaOf(primary.Addr)
 	replica.awaitInfo("master_link_status", "up")
 	same()
 	before := offset()
@@ -84,17 +84,17 @@ func TestModulePatches(t *testing.T) {
 	if sent := offset() - before; sent <= 0 || sent > 100_000 {
 		t.Errorf("the changes took %d bytes", sent)
 	}
-	primary.do("COPY k0 copy")
+	primary.Do("COPY k0 copy")
 	same()
 
 	// A replica that has not asked for patches gets the named commands.
-	plain := dial(t, primary.addr)
+	plain := dial(t, primary.Addr)
 	defer plain.Close()
 	io.WriteString(plain, "SYNC\r\n")
 	primary.awaitInfo("slave1", "online")
-	replica.do("REPLICAOF NO ONE")
-	primary.do("BLOB.BOTH k0 k1")
-	primary.do("BF.ADD filter last")
+	replica.Do("REPLICAOF NO ONE")
+	primary.Do("BLOB.BOTH k0 k1")
+	primary.Do("BF.ADD filter last")
 	plain.SetReadDeadline(time.Now().Add(20 * time.Second))
 	stream := ""
 	for buf := make([]byte, 1<<20); !strings.Contains(stream, "bf.add\r\n$6\r\nfilter\r\n$4\r\nlast"); {

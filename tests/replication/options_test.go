@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
 	"github.com/evald/evald/server"
@@ -17,22 +16,21 @@ import (
 // arranged runs each call on its own key, and returns the replies. An error begins with "error".
 func (n *node) arranged(a diff.Arrangements, prefix string) (replies []string) {
 	for calls := range slices.Chunk(a.Calls, 200) {
+		var commands [][]string
 		for i, call := range calls {
 			for _, line := range append(slices.Clone(a.Setup), call) {
-				n.Send(strings.Fields(strings.ReplaceAll(line, "@", fmt.Sprint(prefix, len(replies)+i, ":")))...)
+				commands = append(commands, strings.Fields(strings.ReplaceAll(line, "@", fmt.Sprint(prefix, len(replies)+i, ":"))))
 			}
 		}
-		check(n.t, n.Flush())
-		for _, call := range calls {
+		n.SendAll(commands...)
+		for range calls {
 			for range a.Setup {
 				n.Receive()
 			}
-			v, err := n.Receive()
-			text := v.String()
-			if _, isReply := err.(respclient.Error); isReply {
-				text = "error " + err.Error()
-			} else if err != nil {
-				n.t.Fatalf("%s: %v", call, err)
+			v := n.Receive()
+			text := proctest.Text(v)
+			if v.Kind == '-' {
+				text = "error " + text
 			}
 			replies = append(replies, text)
 		}
@@ -43,11 +41,11 @@ func (n *node) arranged(a diff.Arrangements, prefix string) (replies []string) {
 // importAOF replaces the data of n by the append-only files of a peer.
 func (n *node) importAOF(peer *node) {
 	n.t.Helper()
-	n.do("FLUSHALL")
-	n.do("FUNCTION FLUSH")
-	peer.do("CONFIG SET appendfsync always") // from now on no write stays in its buffer
-	dir := filepath.Join(peer.do("CONFIG GET dir").Array()[1].String(), "appendonlydir")
-	if out, err := proctest.Command(evald(n.t), "import", "--to", n.addr, dir).CombinedOutput(); err != nil {
+	n.Do("FLUSHALL")
+	n.Do("FUNCTION FLUSH")
+	peer.Do("CONFIG SET appendfsync always") // from now on no write stays in its buffer
+	dir := filepath.Join(peer.Do("CONFIG GET dir").Elems[1].Text, "appendonlydir")
+	if out, err := proctest.Command(evald(n.t), "import", "--to", n.Addr, dir).CombinedOutput(); err != nil {
 		n.t.Fatalf("import: %v\n%s", err, out)
 	}
 }
@@ -60,7 +58,7 @@ func startPeerWithAOF(t *testing.T, peer redistest.Peer) *node {
 func TestOptionsInAnyOrder(t *testing.T) {
 	withPeers(t, func(t *testing.T, peer redistest.Peer) {
 		old, direct, replica := startPeerWithAOF(t, peer), startEvald(t, "--in-memory"), startEvald(t, "--in-memory")
-		replica.replicaOf(old.addr)
+		replica.replicaOf(old.Addr)
 		catchUp(old, replica)
 		for n, a := range diff.Arrange(scale(2, 3)) {
 			prefix, differences := fmt.Sprint(a.Name, n, ":"), 0

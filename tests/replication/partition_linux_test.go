@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/netlab"
 	"github.com/evald/evald/internal/testutil/proctest"
 )
@@ -45,25 +44,25 @@ func TestDroppedPackets(t *testing.T) {
 		{"evald to Redis", primary, startInLab(t, lab, near, "7006", "redis-server")},
 	}
 	for _, l := range links {
-		l.replica.replicaOf(l.primary.addr)
-		l.primary.do("SET k before")
+		l.replica.replicaOf(l.primary.Addr)
+		l.primary.Do("SET k before")
 	}
 	for _, l := range links {
-		await(t, l.name, func() bool { return l.replica.try("GET k") == "before" })
+		proctest.Await(t, l.name, func() bool { return l.replica.Try("GET k") == "before" })
 	}
-	blocked := startTool(t, "cli", "--addr", primary.addr, "BLPOP", "list", "0")
-	patient := startTool(t, "cli", "--addr", stalled.addr, "BLPOP", "list", "0")
+	blocked := startTool(t, "cli", "--addr", primary.Addr, "BLPOP", "list", "0")
+	patient := startTool(t, "cli", "--addr", stalled.Addr, "BLPOP", "list", "0")
 	primary.awaitInfo("blocked_clients", "1")
 	stalled.awaitInfo("blocked_clients", "1")
 
 	check(t, proctest.Suspend(stalled.cmd.Process.Pid))
 	lab.Cut(far, near)
 	healAt := time.After(*cutTime)
-	primary.do("SET k during")
-	redisPrimary.do("SET k during")
-	dialling := startTool(t, "backup", "--addr", primary.addr, "--to", t.TempDir())
+	primary.Do("SET k during")
+	redisPrimary.Do("SET k during")
+	dialling := startTool(t, "backup", "--addr", primary.Addr, "--to", t.TempDir())
 	<-healAt
-	if got := primary.info("connected_slaves"); got != "1" {
+	if got := primary.Info("connected_slaves"); got != "1" {
 		t.Errorf("the primary has %s replicas during the cut, want only the Redis one", got)
 	}
 	for want, tool := range map[string]chan string{"is unreachable": blocked, "timed out": dialling} {
@@ -79,9 +78,9 @@ func TestDroppedPackets(t *testing.T) {
 	lab.Heal()
 	healed := time.Now()
 	check(t, stalled.cmd.Process.Signal(syscall.SIGCONT))
-	stalled.do("SET k during")
+	stalled.Do("SET k during")
 	for _, l := range links {
-		await(t, l.name, func() bool { return l.replica.try("GET k") == "during" })
+		proctest.Await(t, l.name, func() bool { return l.replica.Try("GET k") == "during" })
 		took := time.Since(healed)
 		t.Logf("%s: current %v after the heal", l.name, took)
 		// A Redis replica does not reconnect, so it depends on an option of Linux 6.15.
@@ -90,7 +89,7 @@ func TestDroppedPackets(t *testing.T) {
 		}
 	}
 	stalled.expectInfo("sync_partial_ok", "0")
-	stalled.do("RPUSH list element")
+	stalled.Do("RPUSH list element")
 	if out := <-patient; !strings.Contains(out, "element") {
 		t.Errorf("BLPOP on a stalled server ended with %q, want the element", out)
 	}
@@ -115,15 +114,13 @@ func startInLab(t *testing.T, lab *netlab.Lab, machine int, port, program string
 		args = []string{program, "--port", port, "--dir", dir, "--unixsocket", socket, "--protected-mode", "no",
 			"--repl-diskless-sync-delay", "0"}
 	}
-	n := &labNode{&node{t: t, addr: addr}, lab.Command(machine, args...)}
+	n := &labNode{&node{t: t}, lab.Command(machine, args...)}
 	n.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	check(t, n.cmd.Start())
 	t.Cleanup(func() { n.cmd.Process.Kill(); n.cmd.Wait() })
-	await(t, addr, func() bool {
-		n.Client, _ = respclient.Dial(t.Context(), socket)
-		return n.Client != nil
-	})
-	await(t, addr, func() bool { return n.try("PING") == "PONG" })
+	n.Conn = proctest.DialWhenUp(t, socket)
+	n.Addr = addr
+	n.Await("PONG", "PING")
 	return n
 }
 

@@ -8,57 +8,56 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
 )
 
 func TestPrimary(t *testing.T) {
 	withPeers(t, func(t *testing.T, peer redistest.Peer) {
 		own, replica := startEvald(t, "--in-memory"), startPeer(t, peer)
-		own.do("EVAL", `for i = 1, 5000 do redis.call('RPUSH', 'l', i) redis.call('HSET', 'h', i, i)
+		own.Do("EVAL", `for i = 1, 5000 do redis.call('RPUSH', 'l', i) redis.call('HSET', 'h', i, i)
 			redis.call('ZADD', 'z', i, i) redis.call('SADD', 's', i) redis.call('XADD', 'x', i, 'f', i) end`, "0")
-		own.do("SETRANGE long 1000000 x")
-		own.do("CONFIG SET min-replicas-to-write 1 multi-rollback yes")
-		own.expect("SET k v", "-NOREPLICAS")
-		replica.replicaOf(own.addr)
+		own.Do("SETRANGE long 1000000 x")
+		own.Do("CONFIG SET min-replicas-to-write 1 multi-rollback yes")
+		own.Want("NOREPLICAS...", "SET k v")
+		replica.replicaOf(own.Addr)
 		verify(own, replica)
-		own.expect("WAIT 1 0", "1")
-		own.expect("WAIT 2 10", "1")
-		own.expect("WAIT 0 0", "1") // replies at once: nothing was written since the acknowledgement
+		own.Want("1", "WAIT 1 0")
+		own.Want("1", "WAIT 2 10")
+		own.Want("1", "WAIT 0 0") // replies at once: nothing was written since the acknowledgement
 
 		// Small changes of large values stay small.
-		before, _ := strconv.Atoi(own.info("feed_offset"))
+		before, _ := strconv.Atoi(own.Info("feed_offset"))
 		for line := range strings.SplitSeq("SETBIT long 77 1,APPEND long y,EXPIRE long 999,LREM l 1 2500,LINSERT l AFTER 9 y,"+
 			"HDEL h 1,ZINCRBY z 1 1,SPOP s,XTRIM x MAXLEN 4000,XGROUP CREATE x g 0,XREADGROUP GROUP g c COUNT 1 STREAMS x >", ",") {
-			own.do(line)
+			own.Do(line)
 		}
-		if after, _ := strconv.Atoi(own.info("feed_offset")); after-before > 2000 {
+		if after, _ := strconv.Atoi(own.Info("feed_offset")); after-before > 2000 {
 			t.Errorf("the stream has grown by %d bytes", after-before)
 		}
 
 		// What rolls back is not sent.
-		listener := connect(t, replica.addr)
-		listener.do("SUBSCRIBE news")
+		listener := connect(t, replica.Addr)
+		listener.Do("SUBSCRIBE news")
 		own.pipeline([][]string{{"MULTI"}, {"SET", "undone", "v"}, {"PUBLISH", "news", "undone"}, {"INCR", "l"}, {"EXEC"},
 			{"PUBLISH", "news", "kept"}})
-		if v, _ := listener.Receive(); v.String() != "[message news kept]" {
-			t.Errorf("the subscriber got %v", v)
-		}
-		replica.expect("EXISTS undone", "0")
+		listener.WantNext("[message news kept]")
+		replica.Want("0", "EXISTS undone")
 
-		own.do("CONFIG SET min-replicas-to-write 0")
-		own.expect("CLIENT KILL TYPE replica", "1")
-		own.do("LPOP l")
+		own.Do("CONFIG SET min-replicas-to-write 0")
+		own.Want("1", "CLIENT KILL TYPE replica")
+		own.Do("LPOP l")
 		verify(own, replica)
 		own.expectInfo("sync_partial_ok", "1")
-		own.expect("FAILOVER TO 127.0.0.1 "+portOf(own.addr), "-ERR FAILOVER target")
+		own.Want("ERR FAILOVER target...", "FAILOVER TO 127.0.0.1 "+portOf(own.Addr))
 
 		// A replica that stops reading is dropped.
-		replica.do("REPLICAOF NO ONE")
-		own.do("CONFIG SET client-output-buffer-limit", "replica 2mb 0 0")
-		fmt.Fprint(dial(t, own.addr), "PSYNC ? -1\r\n")
-		await(t, "the drop", func() bool {
-			own.do("COPY long copy REPLACE")
-			return own.info("feed_dropped_replicas") == "1"
+		replica.Do("REPLICAOF NO ONE")
+		own.Do("CONFIG SET client-output-buffer-limit", "replica 2mb 0 0")
+		fmt.Fprint(dial(t, own.Addr), "PSYNC ? -1\r\n")
+		proctest.Await(t, "the drop", func() bool {
+			own.Do("COPY long copy REPLACE")
+			return own.Info("feed_dropped_replicas") == "1"
 		})
 	}, redistest.Redis70)
 }
@@ -66,14 +65,14 @@ func TestPrimary(t *testing.T) {
 func TestSnapshotLoadsInThePeer(t *testing.T) {
 	withPeers(t, func(t *testing.T, peer redistest.Peer) {
 		own, dir := startEvald(t), t.TempDir()
-		own.do("FUNCTION LOAD", library("plain", ""))
-		own.do("FUNCTION LOAD", library("extended", "local _ = redis.require"))
+		own.Do("FUNCTION LOAD", library("plain", ""))
+		own.Do("FUNCTION LOAD", library("extended", "local _ = redis.require"))
 		count(t, own)
 		check(t, os.WriteFile(filepath.Join(dir, "dump.rdb"), []byte(fetchRDB(t, peer, own)), 0o600))
 		own.expectInfo("repl_backlog_active", "0")
 		loaded := startPeer(t, peer, "--dir", dir)
-		loaded.expect("INCRBY a 0", loaded.try("GET b"))
-		loaded.expect("FCALL plain 0", "1")
+		loaded.Want(loaded.Try("GET b"), "INCRBY a 0")
+		loaded.Want("1", "FCALL plain 0")
 	}, redistest.Redis88)
 }
 
@@ -82,26 +81,23 @@ func TestBetweenEvaldServers(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "redis.conf")
 	check(t, os.WriteFile(file, []byte("replicaof no one\nrename-command SYNC \"\"\nuser r on nopass +psync +replconf\n"), 0o600))
 	a, b := startEvald(t), startEvald(t, "--config", file)
-	a.do(`JSON.SET doc $ {"list":[1]}`)
-	connect(t, b.addr).do("MONITOR")
-	a.do("FUNCTION LOAD", library("extended", "local _ = redis.require"))
-	blocked := connect(t, b.addr)
-	blocked.Send("BLPOP", "q", "0")
-	check(t, blocked.Flush())
+	a.Do("JSON.SET doc $", `{"list":[1]}`)
+	connect(t, b.Addr).Do("MONITOR")
+	a.Do("FUNCTION LOAD", library("extended", "local _ = redis.require"))
+	blocked := connect(t, b.Addr)
+	blocked.Send("BLPOP q 0")
 	b.awaitInfo("blocked_clients", "1")
 	stop := count(t, a)
-	mustMigrate(t, a.addr, b.addr)
-	if _, err := blocked.Receive(); !strings.HasPrefix(fmt.Sprint(err), "UNBLOCKED") {
-		t.Errorf("a blocked writer got %v", err)
-	}
-	b.expect("CONFIG GET replicaof", "[replicaof "+hostPort(a.addr)+"]")
-	a.do("FUNCTION LOAD", library("later", "local _ = redis.require"))
-	a.do("JSON.ARRAPPEND doc $.list 2")
-	mustMigrate(t, a.addr, b.addr, "--cutover")
-	b.expect("JSON.GET doc", `{"list":[1,2]}`)
-	b.expect("INCRBY a 0", stop())
+	mustMigrate(t, a.Addr, b.Addr)
+	blocked.WantNext("UNBLOCKED...")
+	b.Want("[replicaof "+hostPort(a.Addr)+"]", "CONFIG GET replicaof")
+	a.Do("FUNCTION LOAD", library("later", "local _ = redis.require"))
+	a.Do("JSON.ARRAPPEND doc $.list 2")
+	mustMigrate(t, a.Addr, b.Addr, "--cutover")
+	b.Want(`{"list":[1,2]}`, "JSON.GET doc")
+	b.Want(stop(), "INCRBY a 0")
 	b.expectInfo("sync_full", "0")
 	b.restart() // from the rewritten file
-	b.expect("SET k v", "OK")
+	b.Want("OK", "SET k v")
 	verify(b, a)
 }

@@ -12,20 +12,20 @@ func TestProducersCrossTheLink(t *testing.T) {
 	ids := map[string]string{}
 	produce := func(n *node, message string) {
 		for line, id := range ids {
-			n.expect(line, id)
+			n.Want(id, line)
 		}
 		for _, line := range []string{"XADD s IDMP p " + message + " * a b", "XADD s IDMPAUTO q * a b a b c " + message,
 			"XADD " + message + " IDMP p i MAXLEN 0 * a b"} {
-			ids[line] = n.do(line).String()
+			ids[line] = n.Do(line).Text
 		}
 	}
 	produce(old, "snapshot")
-	mustMigrate(t, old.addr, own.addr)
+	mustMigrate(t, old.Addr, own.Addr)
 	produce(old, "inbound")
-	mustMigrate(t, old.addr, own.addr, "--cutover")
+	mustMigrate(t, old.Addr, own.Addr, "--cutover")
 	fresh, older := startPeer(t, redistest.Redis88), startPeer(t, redistest.Valkey91)
 	for _, replica := range []*node{fresh, older} {
-		replica.replicaOf(own.addr)
+		replica.replicaOf(own.Addr)
 		verify(own, replica)
 	}
 	produce(own, "outbound")
@@ -33,9 +33,9 @@ func TestProducersCrossTheLink(t *testing.T) {
 	for _, replica := range []*node{old, fresh} {
 		verify(own, replica)
 		replica.expectInfo("unexpected_error_replies", "0")
-		replica.do("REPLICAOF NO ONE")
+		replica.Do("REPLICAOF NO ONE")
 		for line, id := range ids {
-			replica.expect(line, id)
+			replica.Want(id, line)
 		}
 	}
 }
@@ -43,14 +43,14 @@ func TestProducersCrossTheLink(t *testing.T) {
 // An RDB payload does not say when a message was recorded.
 func TestRestoredMessagesExpire(t *testing.T) {
 	own := startEvald(t, "--set", "enable-debug-command=yes")
-	own.do("XADD s 99999999999999-0 a b")
-	own.do("XADD s IDMP p 1 * a b")
-	own.do("XADD s IDMP p 2 * a b")
-	payload := own.do("DUMP s").String()
-	own.do("RESTORE early 0", payload)
-	own.do("RESTORE late 0", payload)
+	own.Do("XADD s 99999999999999-0 a b")
+	own.Do("XADD s IDMP p 1 * a b")
+	own.Do("XADD s IDMP p 2 * a b")
+	payload := own.Do("DUMP s").Text
+	own.Do("RESTORE early 0", payload)
+	own.Do("RESTORE late 0", payload)
 	own.restart()
-	own.expect("XADD early IDMP p 2 * a b", "99999999999999-2")
-	own.do("DEBUG CLOCK 4000000000000000")
-	own.expect("XADD late IDMP p 2 * a b", "99999999999999-3")
+	own.Want("99999999999999-2", "XADD early IDMP p 2 * a b")
+	own.Do("DEBUG CLOCK 4000000000000000")
+	own.Want("99999999999999-3", "XADD late IDMP p 2 * a b")
 }
