@@ -21,7 +21,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
-	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/metrics"
 	"github.com/evald/evald/persistence"
 	"github.com/evald/evald/server"
@@ -73,7 +73,7 @@ func start(t *testing.T, dir string, config map[string]string) *node {
 	n.Start()
 	t.Cleanup(n.Close)
 	t.Cleanup(d.release)
-	n.dial().until("DBSIZE", func(reply string) bool { return !strings.Contains(reply, "LOADING") })
+	n.dial().AwaitMatch(`^\d+$`, "DBSIZE") // not LOADING
 	return n
 }
 
@@ -81,7 +81,7 @@ func start(t *testing.T, dir string, config map[string]string) *node {
 func startStalling(t *testing.T) *node {
 	t.Helper()
 	n := start(t, t.TempDir(), nil)
-	n.dial().want("SET before 1", "OK")
+	n.dial().Want("OK", "SET before 1")
 	n.disk.stalling.Store(true)
 	return n
 }
@@ -101,71 +101,16 @@ func (n *node) turns() (turns int64) {
 	return turns
 }
 
-type client struct {
-	*respclient.Client
-	t    *testing.T
-	conn net.Conn
-}
-
-func (n *node) dial() *client {
-	conn, err := net.Dial("tcp", n.Addr())
-	if err != nil {
-		n.t.Fatal(err)
-	}
-	conn.SetDeadline(time.Now().Add(timeout))
-	n.t.Cleanup(func() { conn.Close() })
-	return &client{respclient.New(conn), n.t, conn}
-}
-
-func (c *client) send(line string) {
-	c.Send(strings.Fields(line)...)
-	if err := c.Flush(); err != nil {
-		c.t.Fatal(err)
-	}
-}
-
-func (c *client) read(what string) string {
-	c.t.Helper()
-	v, err := c.Receive()
-	if refusal, ok := err.(respclient.Error); ok {
-		return string(refusal)
-	}
-	if err != nil {
-		c.t.Fatalf("%s got no reply: %v", what, err)
-	}
-	return v.String()
-}
-
-func (c *client) do(line string) string {
-	c.t.Helper()
-	c.send(line)
-	return c.read(line)
-}
-
-func (c *client) want(line, want string) {
-	c.t.Helper()
-	if got := c.do(line); got != want {
-		c.t.Fatalf("%s = %q, want %q", line, got, want)
-	}
-}
-
-// until repeats a command until its reply is good. The connection's deadline ends it otherwise.
-func (c *client) until(line string, good func(reply string) bool) {
-	c.t.Helper()
-	for !good(c.do(line)) {
-	}
-}
-
-func contains(part string) func(string) bool {
-	return func(reply string) bool { return strings.Contains(reply, part) }
+func (n *node) dial() *proctest.Conn {
+	c := proctest.Dial(n.t, n.Addr())
+	c.Timeout = timeout
+	return c
 }
 
 func TestMonitoringDoesNotWait(t *testing.T) {
 	command := func(line, want string) func(*node) {
 		return func(n *node) {
-			if got := n.dial().do(line); !strings.Contains(got, want) {
-				n.t.Errorf("%s = %q, want %q in it", line, got, want)
-			}
+			n.dial().Want("..."+want+"...", line)
 		}
 	}
 	for name, ask := range map[string]func(*node){
@@ -179,7 +124,7 @@ func TestMonitoringDoesNotWait(t *testing.T) {
 			defer n.disk.release()
 			n.awaitStall()
 			ask(n)
-			n.dial().want("GET before", "1")
+			n.dial().Want("1", "GET before")
 		})
 	}
 }
@@ -214,20 +159,18 @@ func (n *node) useWhileStalled() {
 	n.t.Helper()
 	n.awaitStall()
 	reader, writer, hasty, admin := n.dial(), n.dial(), n.dial(), n.dial()
-	reader.want("GET before", "1")
-	reader.want("CLIENT UNPAUSE", "OK") // which must not let the writes in
-	writer.send("INCR after")
-	hasty.send("SETNX unread 1")
-	hasty.conn.Close()
-	reader.until("CLIENT LIST", func(list string) bool {
-		return strings.Contains(list, "cmd=incr") && strings.Contains(list, "cmd=setnx")
-	})
-	reader.want("EXISTS after unread", "0")
-	reader.do("TIME")
-	reader.want("GET before", "1")
+	reader.Want("1", "GET before")
+	reader.Want("OK", "CLIENT UNPAUSE") // which must not let the writes in
+	writer.Send("INCR after")
+	hasty.Send("SETNX unread 1")
+	hasty.Close()
+	reader.AwaitMatch("(?s)cmd=incr.*cmd=setnx|cmd=setnx.*cmd=incr", "CLIENT LIST")
+	reader.Want("0", "EXISTS after unread")
+	reader.Do("TIME")
+	reader.Want("1", "GET before")
 
 	turns := n.turns()
-	admin.send("ACL SETUSER late") // no pause stops it, and every reply waits for its commit
+	admin.Send("ACL SETUSER late") // no pause stops it, and every reply waits for its commit
 	setuser, _ := n.Table().Resolve([][]byte{[]byte("acl"), []byte("setuser"), []byte("late")})
 	for ran := false; !ran; {
 		n.Do(func() { ran = setuser.Usage().Calls > 0 })
@@ -237,47 +180,40 @@ func (n *node) useWhileStalled() {
 	}
 
 	n.disk.release()
-	if got := writer.read("INCR") + admin.read("ACL SETUSER"); got != "1OK" {
-		n.t.Errorf("INCR and ACL SETUSER = %q, want 1 and OK", got)
-	}
-	reader.until("GET unread", contains("1"))
+	writer.WantNext("1")
+	admin.WantNext("OK")
+	reader.Await("1", "GET unread")
 }
 
 func checkBackup(t *testing.T, dir string) {
 	t.Helper()
 	c := start(t, dir, nil).dial()
-	c.want("KEYS *", "[before]")
-	c.want("ACL USERS", "[default]")
+	c.Want("[before]", "KEYS *")
+	c.Want("[default]", "ACL USERS")
 }
 
 func TestBackup(t *testing.T) {
 	n := startStalling(t)
 	c, second := n.dial(), n.dial()
-	c.send("BACKUP copy")
+	c.Send("BACKUP copy")
 	n.awaitStall()
-	second.send("BACKUP copy")
-	n.dial().until("INFO clients", contains("blocked_clients:2"))
+	second.Send("BACKUP copy")
+	n.dial().Await("...blocked_clients:2...", "INFO clients")
 	n.useWhileStalled()
-	if got := c.read("BACKUP"); got != "OK" {
-		t.Fatalf("BACKUP = %q, want OK", got)
-	}
-	if got := second.read("BACKUP"); !strings.Contains(got, "already exists") {
-		t.Errorf("a second BACKUP to the same directory = %q, want an error", got)
-	}
+	c.WantNext("OK")
+	second.WantNext("...already exists...")
 	checkBackup(t, filepath.Join(n.dir, "copy"))
 }
 
 func TestBackgroundSave(t *testing.T) {
 	n := startStalling(t)
 	c := n.dial()
-	c.send("BGSAVE")
+	c.Send("BGSAVE")
 	n.awaitStall()
-	n.dial().until("INFO clients", contains("blocked_clients:1")) // the reply promises that the checkpoint exists
+	n.dial().Await("...blocked_clients:1...", "INFO clients") // the reply promises that the checkpoint exists
 	n.useWhileStalled()
-	if got := c.read("BGSAVE"); got != "Background saving started" {
-		t.Fatalf("BGSAVE = %q", got)
-	}
-	c.until("INFO persistence", contains("rdb_saves:1"))
+	c.WantNext("Background saving started")
+	c.Await("...rdb_saves:1...", "INFO persistence")
 	copies, _ := filepath.Glob(filepath.Join(n.dir, "backup", "*"))
 	if len(copies) != 1 {
 		t.Fatalf("checkpoints = %q, want one", copies)
@@ -288,10 +224,11 @@ func TestBackgroundSave(t *testing.T) {
 func TestFullSync(t *testing.T) {
 	n := startStalling(t)
 	replica := n.dial()
-	replica.send("PSYNC ? -1")
+	replica.Send("PSYNC ? -1")
 	n.useWhileStalled()
 
-	in := bufio.NewReader(replica.conn)
+	replica.SetDeadline(time.Now().Add(timeout))
+	in := bufio.NewReader(replica)
 	line := func() (text string) {
 		for text == "" { // empty lines are keep-alives
 			raw, err := in.ReadString('\n')
@@ -329,22 +266,21 @@ func TestACLLoad(t *testing.T) {
 		t.Fatal(err)
 	}
 	loader, saver, other := n.dial(), n.dial(), n.dial()
-	loader.send("ACL LOAD")
+	loader.Send("ACL LOAD")
 	pipe, err := os.OpenFile(path, os.O_WRONLY, 0) // returns once the server has opened it
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer pipe.Close()
 	os.Remove(path)
-	saver.send("ACL SAVE")
-	other.until("CLIENT LIST", contains("cmd=acl|save"))
-	other.want("SET k 1", "OK")
-	other.want("GET k", "1")
+	saver.Send("ACL SAVE")
+	other.Await("...cmd=acl|save...", "CLIENT LIST")
+	other.Want("OK", "SET k 1")
+	other.Want("1", "GET k")
 	fmt.Fprintln(pipe, "user loaded on")
 	pipe.Close()
-	if got := loader.read("ACL LOAD") + saver.read("ACL SAVE"); got != "OKOK" {
-		t.Fatalf("ACL LOAD and ACL SAVE = %q, want OK twice", got)
-	}
+	loader.WantNext("OK")
+	saver.WantNext("OK")
 	if text, _ := os.ReadFile(path); !strings.Contains(string(text), "user loaded") {
 		t.Errorf("ACL SAVE wrote %q, want the users of the earlier ACL LOAD", text)
 	}
