@@ -15,12 +15,10 @@ const gala = "shop:q:{gala}:ready shop:q:{gala}:delayed shop:q:{gala}:leased sho
 func sellTickets(t *testing.T, s *site) (source string) {
 	t.Helper()
 	text, err := os.ReadFile("../../examples/tickets/tickets.lua")
-	if err == nil {
-		_, err = s.client.Do("FUNCTION", "LOAD", string(text))
-	}
 	if err != nil {
 		t.Fatal(err)
 	}
+	s.client.Do("FUNCTION LOAD", string(text))
 	s.do(t, "FCALL tickets_open 1 shop:show:{gala} gala 870", "FCALL queue_add 5 "+gala+" bounced 0 0 1 ann@example",
 		"FCALL queue_lease 5 "+gala+" 1 600000", "FCALL queue_nack 5 "+gala+" bounced 1 0")
 	for _, seat := range []string{"1", "2", "3"} {
@@ -40,9 +38,7 @@ func testApplication(t *testing.T, browser context.Context, s *site) {
 	s.do(t, "CONFIG SET slowlog-log-slower-than -1")
 	get := func(want string, command ...string) {
 		t.Helper()
-		if v, err := s.client.Do(command...); v.String() != want || err != nil {
-			t.Errorf("%v: %q, %v, want %q", command, v.String(), err, want)
-		}
+		s.client.Want(want, "", command...)
 	}
 	p := newTab(t, browser)
 	p.open(s.url + "#/uses?rule=other+gcra+99+1+600000;buy+gcra+5+1+600000")
@@ -68,7 +64,7 @@ func testApplication(t *testing.T, browser context.Context, s *site) {
 	if n := p.eval(red); n != "0" {
 		t.Errorf("a declared error is red in %s places", n)
 	}
-	s.client.Do("FCALL", "tickets_left", "0") // fails: its key is missing
+	s.client.Try("FCALL tickets_left 0") // fails: its key is missing
 	p.open(s.url + "#/functions?sort=name")
 	p.awaits(red + " === 2")
 

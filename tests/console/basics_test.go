@@ -39,9 +39,7 @@ func testAddAndSearch(t *testing.T, browser context.Context, s *site) {
 	} {
 		p.open(s.url + "#/keys")
 		fill("New key", c.kind+"\t"+c.kind+"\t"+c.first, "Pin")
-		if _, err := s.client.Do("EVAL", "for i = 1, 300 do redis.call("+c.more+") end", "0"); err != nil {
-			t.Fatal(err)
-		}
+		s.client.Do("EVAL", "for i = 1, 300 do redis.call("+c.more+") end", "0")
 		fill("Add", c.second, "302 ")
 		p.click("Search in")
 		p.press("pin" + kb.Enter)

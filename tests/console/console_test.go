@@ -5,58 +5,39 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/chromedp/chromedp"
 
-	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/proctest"
 )
 
 // site is a server with a console.
 type site struct {
-	*proctest.Process
+	*proctest.Node
 	url, port string
-	client    *respclient.Client
+	client    *proctest.Conn
 }
 
 func newSite(t *testing.T, bin string, args ...string) *site {
 	t.Helper()
 	port := proctest.FreePort(t)
 	s := &site{url: "http://127.0.0.1:" + port + "/console/", port: port}
-	s.start(t, bin, "", append([]string{"--dir", t.TempDir(), "--set", "http-port=" + port}, args...))
+	s.start(t, bin, proctest.FreeAddr(t), append([]string{"--set", "http-port=" + port}, args...))
 	return s
 }
 
-// start starts the server, at an address or anywhere.
+// start starts the server, and connects to it.
 func (s *site) start(t *testing.T, bin, addr string, args []string) {
 	t.Helper()
-	var err error
-	if addr == "" {
-		s.Process, err = proctest.Run(bin, args...)
-	} else {
-		s.Process, err = proctest.RunAt(bin, addr, args...)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(s.Kill)
-	if err := s.Ready(20 * time.Second); err != nil {
-		t.Fatal(err)
-	}
-	if s.client, err = respclient.Dial(context.Background(), s.Addr); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { s.client.Close() })
+	s.Node = proctest.StartNodeAt(t, bin, addr, args...)
+	s.client = s.Dial()
 }
 
 // do runs commands, whose words are separated by spaces.
 func (s *site) do(t *testing.T, commands ...string) {
 	t.Helper()
 	for _, c := range commands {
-		if _, err := s.client.Do(strings.Split(c, " ")...); err != nil {
-			t.Fatalf("%s: %v", c, err)
-		}
+		s.client.Do("", strings.Split(c, " ")...)
 	}
 }
 
@@ -119,12 +100,12 @@ func testViews(t *testing.T, browser context.Context, s *site) {
 	p.press("lock:{b}\t\tyou\t5000") // the optional fence stays empty
 	p.click("Dry run")
 	p.sees("Dry-run writes", "set lock:{b} you PX 5000")
-	if v, _ := s.client.Do("EXISTS", "lock:{b}"); v.Integer() != 0 {
+	if s.client.Int("EXISTS lock:{b}") != 0 {
 		t.Error("the dry run has written")
 	}
 	p.click("Run for real")
 	p.sees("lock_acquire has run")
-	if v, _ := s.client.Do("EXISTS", "lock:{b}"); v.Integer() != 1 {
+	if s.client.Int("EXISTS lock:{b}") != 1 {
 		t.Error("the run has not written")
 	}
 	p.click("Profile lines")
@@ -151,9 +132,7 @@ func testKeys(t *testing.T, browser context.Context, s *site) {
 		"ZADD board 10 bob 20 ann", "RPUSH queue a b", "XADD log * event login", "SET note hello EX 1000")
 	get := func(want string, command ...string) {
 		t.Helper()
-		if v, err := s.client.Do(command...); v.String() != want || err != nil {
-			t.Errorf("%v: %q, %v, want %q", command, v.String(), err, want)
-		}
+		s.client.Want(want, "", command...)
 	}
 	p := newTab(t, browser)
 	p.open(s.url + "#/keys")
@@ -179,8 +158,8 @@ func testKeys(t *testing.T, browser context.Context, s *site) {
 	p.click("Undo")
 	p.sees("Key restored", "hello")
 	get("hello", "GET", "note")
-	if v, _ := s.client.Do("TTL", "note"); v.Integer() < 900 {
-		t.Errorf("the key is back with a time to live of %d s", v.Integer())
+	if ttl := s.client.Int("TTL note"); ttl < 900 {
+		t.Errorf("the key is back with a time to live of %d s", ttl)
 	}
 	// The last member takes the key along, and brings it back with its time to live.
 	s.do(t, "SADD tags red", "EXPIRE tags 1000")
@@ -195,8 +174,8 @@ func testKeys(t *testing.T, browser context.Context, s *site) {
 	get("0", "EXISTS", "tags")
 	p.click("Undo")
 	p.sees("Change undone", "1 members")
-	if v, _ := s.client.Do("TTL", "tags"); v.Integer() < 900 {
-		t.Errorf("the set is back with a time to live of %d s", v.Integer())
+	if ttl := s.client.Int("TTL tags"); ttl < 900 {
+		t.Errorf("the set is back with a time to live of %d s", ttl)
 	}
 	// A worker has taken an element of the list: what stands in its place now is not the one to change.
 	p.open(s.url + "#/keys/0/queue")
@@ -241,15 +220,11 @@ func testLibrary(t *testing.T, browser context.Context, s *site) {
 		p.sees("No problems found", "Not loaded yet")
 		p.click("Load")
 		p.sees("greet is loaded", "This is loaded", "Versions")
-		if v, err := s.client.Do("FCALL", "greet", "0"); err != nil || v.String() != strings.Trim(word, "'") {
-			t.Errorf("greet: %q, %v", v.String(), err)
-		}
+		s.client.Want(strings.Trim(word, "'"), "FCALL greet 0")
 	}
 	p.click("Roll back")
 	p.sees("Version 1 is current again")
-	if v, _ := s.client.Do("FCALL", "greet", "0"); v.String() != "one" {
-		t.Errorf("after going back greet says %q", v.String())
-	}
+	s.client.Want("one", "FCALL greet 0")
 }
 
 // testFewRights logs in as somebody who may only read some keys.
@@ -296,12 +271,8 @@ func testHostileData(t *testing.T, browser context.Context, s *site) {
 	const evil = `<img/src=x/onerror=hacked=1><script>hacked=1</script>`
 	s.do(t, "SET "+evil+" "+evil, "HSET h "+evil+" "+evil, "SADD s "+evil, "ZADD lb:{"+evil+"} 1 "+evil, "RPUSH l "+evil, "XADD x * "+evil+" "+evil,
 		"SET lock:{"+evil+"} "+evil, "CLIENT SETNAME "+evil, "ACL SETUSER "+evil+" on ~"+evil, "CONFIG SET slowlog-log-slower-than 0")
-	if _, err := s.client.Do("EVAL", "-- "+evil+"\nreturn redis.error_reply('"+evil+" x')", "1", evil); err == nil {
-		t.Fatal("the script gives no error")
-	}
-	if _, err := s.client.Do("FUNCTION", "LOAD", "#!lua name=evil\n-- "+evil+"\nredis.register_function('evil', function() return '"+evil+"' end)"); err != nil {
-		t.Fatal(err)
-	}
+	s.client.Want("..."+evil+" x...", "EVAL", "-- "+evil+"\nreturn redis.error_reply('"+evil+" x')", "1", evil)
+	s.client.Do("FUNCTION LOAD", "#!lua name=evil\n-- "+evil+"\nredis.register_function('evil', function() return '"+evil+"' end)")
 	s.do(t, "FCALL evil 0")
 	p := newTab(t, browser)
 	p.open(s.url)
@@ -323,10 +294,7 @@ func testStandstill(t *testing.T, browser context.Context, s *site) {
 	p := newTab(t, browser)
 	p.open(s.url)
 	p.sees("up ")
-	s.client.Send("DEBUG", "SLEEP", "9")
-	if err := s.client.Flush(); err != nil {
-		t.Fatal(err)
-	}
+	s.client.Send("DEBUG SLEEP 9")
 	p.sees("The event loop has been busy for", " up ")
 }
 

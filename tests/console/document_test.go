@@ -16,9 +16,7 @@ func testDocument(t *testing.T, browser context.Context, s *site) {
 	expect := func(shown, stored string) {
 		t.Helper()
 		p.sees(shown)
-		if v, err := s.client.Do("JSON.GET", "doc", ".*"); v.String() != stored {
-			t.Errorf("after %q: %s, %v", shown, v.String(), err)
-		}
+		s.client.Want(stored, "JSON.GET doc .*")
 	}
 	save := func(text string) {
 		p.do(chromedp.Evaluate[chromedp.Void]("document.querySelector('td textarea').select()"))

@@ -10,17 +10,15 @@ import (
 // testErrors shows the scaffold's hints, two errors with one code, and a dry run that is rolled back.
 func testErrors(t *testing.T, browser context.Context, s *site) {
 	scaffold, err := os.ReadFile("../../project/template/NAME.lua")
-	if err == nil {
-		_, err = s.client.Do("FUNCTION", "LOAD", strings.ReplaceAll(string(scaffold), "NAME", "fresh")+`
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.client.Do("FUNCTION LOAD", strings.ReplaceAll(string(scaffold), "NAME", "fresh")+`
 redis.register_function('pay', function(keys, args)
   if args[1] then error('no ' .. args[1]) end
   redis.call('SET', 'paid', 1)
   redis.rollback()
 end)`)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
 	p := newTab(t, browser)
 	p.open(s.url + "#/functions/fresh_take")
 	p.sees("Returns left: count")
@@ -33,7 +31,8 @@ end)`)
 	p.click("Dry run")
 	p.sees("Nothing: the error rolls back all writes.")
 	for _, args := range [][]string{{}, {}, {"<b>card"}} {
-		if _, err := s.client.Do(append([]string{"FCALL", "pay", "0"}, args...)...); err == nil {
+		s.client.Send("FCALL pay 0", args...)
+		if s.client.Receive().Kind != '-' {
 			t.Fatal("pay has succeeded")
 		}
 	}
@@ -43,7 +42,7 @@ end)`)
 	p.sees("default, 127.0.0.1:", "fresh:23", "evald replay 2")
 
 	for _, code := range []string{"A", "B", "C", "D"} {
-		s.client.Do("EVAL", "return redis.error_reply('"+code+" failed')", "0")
+		s.client.Try("EVAL", "return redis.error_reply('"+code+" failed')", "0")
 	}
 	p.click("Show 1 older")
 	p.sees("D failed", "Script rolled back")
@@ -53,10 +52,8 @@ end)`)
 
 	for _, source := range []string{"#!lua name=money\nredis.export{cents = function() error('no') end}",
 		"#!lua name=till\nredis.register_function('price', function() return redis.require('money').cents() end)"} {
-		if _, err := s.client.Do("FUNCTION", "LOAD", source); err != nil {
-			t.Fatal(err)
-		}
+		s.client.Do("FUNCTION LOAD", source)
 	}
-	s.client.Do("FCALL", "price", "0")
+	s.client.Try("FCALL price 0")
 	p.sees("at money:2, version 1, once")
 }

@@ -95,8 +95,5 @@ func testBoardExample(t *testing.T, browser context.Context, bin string) {
 
 	player.open("about:blank")
 	spectator.open("about:blank")
-	proctest.Await(t, "the end of the subscriptions", func() bool {
-		v, err := s.client.Do("PUBSUB", "LIVE")
-		return err == nil && len(v.Array()) == 0
-	})
+	s.client.Await("[]", "PUBSUB LIVE")
 }

@@ -20,8 +20,9 @@ var (
 func TestManyKeys(t *testing.T) {
 	browser, s := newBrowser(t), newSite(t, proctest.Build(t), "--in-memory", "--set", "enable-debug-command=yes")
 	s.do(t, fmt.Sprintf("DEBUG POPULATE %d user 32", *keys), "SET needle:1 found", "CONFIG SET slowlog-log-slower-than 1000", "SLOWLOG RESET")
+	client := proctest.DialClient(t, s.Addr)
 	for i := range 500 {
-		if _, err := s.client.Do("EVAL", fmt.Sprintf("-- script %d\nreturn %d", i, i), "0"); err != nil {
+		if _, err := client.Do("EVAL", fmt.Sprintf("-- script %d\nreturn %d", i, i), "0"); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -38,13 +39,13 @@ func TestManyKeys(t *testing.T) {
 	p.sees("found")
 	p.press("gu")
 	p.sees("keys were scanned")
-	slow, err := s.client.Do("SLOWLOG", "GET", "1000")
+	slow, err := client.Do("SLOWLOG", "GET", "1000")
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Logf("%d commands took a millisecond or longer", len(slow.Array()))
 	// A machine with other work makes single commands long, but hardly their mean.
-	stats, err := s.client.Do("INFO", "commandstats")
+	stats, err := client.Do("INFO", "commandstats")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,8 +10,8 @@ func testScripts(t *testing.T, browser context.Context, s *site) {
 	s.do(t, "DEBUG POPULATE 210000 user", "DEBUG POPULATE 300 leaderboard:cached", "ZADD leaderboard:chess 7 ann",
 		"CONFIG SET slowlog-log-slower-than 0")
 	const script = "--[[\n  Fails.\n]]\n--#line 4 includes/f.lua\nreturn redis.call('INCR', 'leaderboard:chess')\n"
-	s.client.Do("SCRIPT", "DEPLOY", "moveJob", script)
-	s.client.Do("EVAL", "return redis.call('INCR', 'leaderboard:chess')", "0")
+	s.client.Do("SCRIPT DEPLOY moveJob", script)
+	s.client.Try("EVAL", "return redis.call('INCR', 'leaderboard:chess')", "0")
 	s.client.Do("EVAL", "--[[\n  Has no name.\n]] return 1", "0")
 	s.do(t, "CONFIG SET slowlog-log-slower-than 10000000")
 	p := newTab(t, browser)

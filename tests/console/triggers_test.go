@@ -13,17 +13,12 @@ import (
 
 // testTriggers lists a registration, and retries its dead letter.
 func testTriggers(t *testing.T, browser context.Context, s *site) {
-	if _, err := s.client.Do("FUNCTION", "LOAD", "#!lua name=mailer\nredis.register_consumer{name = 'outbox', "+
+	s.client.Do("FUNCTION LOAD", "#!lua name=mailer\nredis.register_consumer{name = 'outbox', "+
 		"prefix = 'mail', retries = 0, callback = function(e) redis.call('INCR', 'sent') end}\n"+
-		"redis.register_cron{name = 'digest', schedule = '0 0 29 2 *', callback = function() end}"); err != nil {
-		t.Fatal(err)
-	}
+		"redis.register_cron{name = 'digest', schedule = '0 0 29 2 *', callback = function() end}")
 	s.do(t, "SET sent none")
 	s.do(t, "XADD mail * to <b>ann"+strings.Repeat("W", 300))
-	proctest.Await(t, "the dead letter", func() bool {
-		v, _ := s.client.Do("TRIGGER", "DEAD", "outbox", "LIST")
-		return len(v.Array()) == 1
-	})
+	proctest.Await(t, "the dead letter", func() bool { return len(s.client.Do("TRIGGER DEAD outbox LIST").Elems) == 1 })
 	p := newTab(t, browser)
 	p.open(s.url + "#/triggers")
 	p.sees("outbox", "consumer", "mailer")
@@ -50,19 +45,14 @@ func testTriggers(t *testing.T, browser context.Context, s *site) {
 	s.do(t, "DEL sent")
 	p.click("Retry")
 	p.sees("No dead letters.")
-	if v, err := s.client.Do("GET", "sent"); v.String() != "1" {
-		t.Errorf("sent is %v, %v", v, err)
-	}
+	s.client.Want("1", "GET sent")
 
 	// One letter more than a page holds.
 	s.do(t, "SET sent none")
 	for i := range 51 {
 		s.do(t, fmt.Sprintf("XADD mail * to user%d.", i))
 	}
-	proctest.Await(t, "the dead letters", func() bool {
-		v, _ := s.client.Do("TRIGGER", "DEAD", "outbox", "LIST")
-		return len(v.Array()) == 51
-	})
+	proctest.Await(t, "the dead letters", func() bool { return len(s.client.Do("TRIGGER DEAD outbox LIST").Elems) == 51 })
 	p.open(s.url + "#/triggers/outbox/0")
 	p.sees("user0.", "user49.")
 	p.click("Newer")
