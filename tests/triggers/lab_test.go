@@ -45,16 +45,9 @@ func must(t testing.TB, err error) {
 	}
 }
 
-func dial(t testing.TB, addr string) *respclient.Client {
-	c, err := respclient.Dial(t.Context(), addr)
-	must(t, err)
-	t.Cleanup(func() { c.Close() })
-	return c
-}
-
 func (l *lab) conn(name string) *respclient.Client {
 	if l.conns[name] == nil {
-		l.conns[name] = dial(l.t, l.server.Addr())
+		l.conns[name] = proctest.DialClient(l.t, l.server.Addr())
 	}
 	return l.conns[name]
 }
@@ -88,8 +81,7 @@ func matches(got, want string) bool {
 	if want == "" {
 		return !strings.HasPrefix(got, "-")
 	}
-	ok, _ := regexp.MatchString("(?s)^"+strings.ReplaceAll(regexp.QuoteMeta(want), `\.\.\.`, ".*")+"$", got)
-	return ok
+	return proctest.Matches(got, want)
 }
 
 // prelude begins the second line of each library.

@@ -15,12 +15,9 @@ import (
 
 // TestPausesFailNoCallback stops a real process, for longer than the limit, while it is busy with callbacks.
 func TestPausesFailNoCallback(t *testing.T) {
-	p, err := proctest.Run(proctest.Build(t), "--dir", t.TempDir(), "--appendfsync", "no",
+	p := proctest.StartNode(t, proctest.Build(t), "--appendfsync", "no",
 		"--set", "trigger-max-runtime=50", "--set", "busy-reply-threshold=50")
-	must(t, err)
-	t.Cleanup(p.Kill)
-	must(t, p.Ready(time.Minute))
-	l := &lab{t: t, conns: map[string]*respclient.Client{"": dial(t, p.Addr)}}
+	l := &lab{t: t, conns: map[string]*respclient.Client{"": proctest.DialClient(t, p.Addr)}}
 	l.play(`load a
   local function work() local t = os.clock() repeat until os.clock() > t + 0.001 end
   local later = redis.register_timer{name = 'later', retries = 0, callback = work}
@@ -29,7 +26,7 @@ func TestPausesFailNoCallback(t *testing.T) {
   end}
   redis.register_trigger{name = 'second', prefix = 'n', callback = work}`)
 	const pauses, writes = 8, 20
-	c, other := l.conn(""), dial(t, p.Addr)
+	c, other := l.conn(""), proctest.DialClient(t, p.Addr)
 	for round := range pauses {
 		for i := range writes {
 			c.Send("SET", fmt.Sprint("k", round, "-", i), "v", "PX", "1")
@@ -90,11 +87,9 @@ func TestFailingEvictionTriggerKeepsTheCache(t *testing.T) {
 func TestStoreFullOfDeadLettersRecovers(t *testing.T) {
 	bin, dir := proctest.Build(t), t.TempDir()
 	run := func(script string, args ...string) {
-		p, err := proctest.Run(bin, append([]string{"--dir", dir}, args...)...)
-		must(t, err)
+		p := proctest.StartNode(t, bin, append([]string{"--dir", dir}, args...)...)
 		defer p.Kill()
-		must(t, p.Ready(time.Minute))
-		(&lab{t: t, conns: map[string]*respclient.Client{"": dial(t, p.Addr)}}).play(script)
+		(&lab{t: t, conns: map[string]*respclient.Client{"": proctest.DialClient(t, p.Addr)}}).play(script)
 	}
 	run(failingEviction + `EVAL "for i = 1, 200 do redis.call('SET', 'k' .. i, string.rep('x', 50000), 'PX', 1) end" 0
 await TRIGGER LIST => ...dead_letters 200 ...

@@ -50,7 +50,7 @@ func newMeter(t *testing.T, bin, script string, args ...string) meter {
 	must(t, err)
 	t.Cleanup(p.Kill)
 	must(t, p.Ready(time.Minute))
-	m := meter{&lab{t: t, conns: map[string]*respclient.Client{"": dial(t, p.Addr)}}, p.Addr}
+	m := meter{&lab{t: t, conns: map[string]*respclient.Client{"": proctest.DialClient(t, p.Addr)}}, p.Addr}
 	m.play(script)
 	return m
 }

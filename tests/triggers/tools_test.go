@@ -26,7 +26,7 @@ func TestTools(t *testing.T) {
 	evald("", "check", example)
 	evald("3 passed", "test", example)
 	evald("deployed", "deploy", example, "--to", addr)
-	l := &lab{t: t, conns: map[string]*respclient.Client{"": dial(t, addr)}}
+	l := &lab{t: t, conns: map[string]*respclient.Client{"": proctest.DialClient(t, addr)}}
 	l.play("FCALL seat_request 2 seat waiting ann => held")
 
 	page, err := http.Get("http://127.0.0.1:" + port + "/metrics")
