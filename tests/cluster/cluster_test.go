@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/proctest"
 )
 
@@ -25,9 +24,7 @@ func TestNodesComeAndGo(t *testing.T) {
 	c := proctest.StartCluster(t, proctest.Build(t), 3)
 	set := func(key string) {
 		t.Helper()
-		if reply, err := c.Do(c.Leader(t), "SET", key, "v"); reply != "OK" {
-			t.Fatalf("SET %s: %q, %v", key, reply, err)
-		}
+		c.Want(t, c.Leader(t), "OK", "SET", key, "v")
 	}
 	// all makes sure that every node has the keys, once the leader says that it has everything.
 	all := func(keys ...string) {
@@ -35,9 +32,7 @@ func TestNodesComeAndGo(t *testing.T) {
 		c.AwaitWhole(t)
 		for i := range c.Addrs {
 			for _, key := range keys {
-				if reply, err := c.Do(i, "GET", key); reply != "v" {
-					t.Errorf("node %d: GET %s: %q, %v", i, key, reply, err)
-				}
+				c.Want(t, i, "v", "GET", key)
 			}
 		}
 	}
@@ -46,9 +41,7 @@ func TestNodesComeAndGo(t *testing.T) {
 	old := c.Leader(t)
 	c.Nodes[old].Kill()
 	set("second")
-	if reply, err := c.Do(c.Leader(t), "GET", "first"); reply != "v" {
-		t.Fatalf("the new leader has lost a write: %q, %v", reply, err)
-	}
+	c.Want(t, c.Leader(t), "v", "GET", "first")
 	c.Start(t, old)
 	all("first", "second")
 
@@ -134,25 +127,11 @@ func TestRestore(t *testing.T) {
 	if err := os.Rename(backup, c.Dir(1)); err != nil {
 		t.Fatal(err)
 	}
-	single, err := proctest.Run(bin, "--dir", c.Dir(0))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer single.Kill()
-	if err := single.Ready(20 * time.Second); err != nil {
-		t.Fatal(err)
-	}
-	client, err := respclient.Dial(t.Context(), single.Addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer client.Close()
+	single := proctest.StartNode(t, bin, "--dir", c.Dir(0))
+	client := single.Dial()
 	for range 50 { // its commits have higher numbers than the backup's
-		for _, command := range [][]string{{"SET", "gone", "v"}, {"DEL", "gone"}} {
-			if _, err := client.Do(command...); err != nil {
-				t.Fatal(err)
-			}
-		}
+		client.Do("SET gone v")
+		client.Do("DEL gone")
 	}
 	single.Kill()
 	for i := range c.Nodes {
@@ -160,8 +139,6 @@ func TestRestore(t *testing.T) {
 	}
 	c.AwaitWhole(t)
 	for i := range c.Nodes {
-		if reply, err := c.Do(i, "GET", "k"); reply != "v" {
-			t.Errorf("node %d: GET k: %q, %v", i, reply, err)
-		}
+		c.Want(t, i, "v", "GET", "k")
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/wire/reply"
 )
@@ -20,24 +19,13 @@ func info(c *proctest.Cluster, i int) reply.Info {
 	return reply.ParseInfo(text)
 }
 
-func dial(t *testing.T, addr string) *respclient.Client {
-	conn, err := respclient.Dial(t.Context(), addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { conn.Close() })
-	return conn
-}
-
 // A leader loses its quorum with a write in flight. It keeps its keyspace and its idle clients, unless that write was a flush.
 func TestDeposedLeader(t *testing.T) {
 	c := proctest.StartCluster(t, proctest.Build(t), 3, "--set", "enable-debug-command=yes")
-	fill := dial(t, c.Addrs[c.Leader(t)])
+	fill := c.DialLeader(t)
 	for from := 0; from < *deposedKeys; from += 10_000 {
 		const script = `for i = ARGV[1], ARGV[1] + 9999 do redis.call('SET', 'key:' .. i, i) end redis.call('HSET', 'h', ARGV[1], 1)`
-		if _, err := fill.Do("EVAL", script, "0", fmt.Sprint(from)); err != nil {
-			t.Fatal(err)
-		}
+		fill.Do("EVAL", script, "0", fmt.Sprint(from))
 	}
 	for _, round := range []struct{ counter, command string }{
 		{"keyspace_repairs", "SET key:1 lost"},
@@ -53,7 +41,7 @@ func TestDeposedLeader(t *testing.T) {
 		proctest.Await(t, "the digests are equal", func() bool {
 			digests := map[string]bool{}
 			for _, addr := range c.Addrs {
-				conn := dial(t, addr)
+				conn := proctest.DialClient(t, addr)
 				v, err := conn.Do("DEBUG", "DIGEST")
 				if conn.Close(); err != nil {
 					return false
@@ -70,7 +58,7 @@ func TestDeposedLeader(t *testing.T) {
 func deposeDuring(t *testing.T, c *proctest.Cluster, command, counter string) bool {
 	c.AwaitWhole(t)
 	old := c.Leader(t)
-	idle, writer, before := dial(t, c.Addrs[old]), dial(t, c.Addrs[old]), info(c, old).Int(counter)
+	idle, writer, before := proctest.DialClient(t, c.Addrs[old]), proctest.DialClient(t, c.Addrs[old]), info(c, old).Int(counter)
 	signal := func(s syscall.Signal) {
 		c.Nodes[(old+1)%3].Signal(s)
 		c.Nodes[(old+2)%3].Signal(s)

@@ -50,9 +50,7 @@ func testLegacyPeers(t *testing.T, args ...string) {
 		c.AwaitWhole(t)
 		for i := range c.Addrs {
 			count++
-			if got, err := c.Do(i, "INCR", "n"); got != strconv.Itoa(count) {
-				t.Fatalf("INCR on node %d: %q, %v, want %d", i, got, err, count)
-			}
+			c.Want(t, i, strconv.Itoa(count), "INCR", "n")
 		}
 	}
 	logs := func(i int, text string) {

@@ -80,7 +80,7 @@ func TestSystemdStates(t *testing.T) {
 	c := proctest.StartCluster(t, bin, 3, "--set", "supervised=systemd")
 	outsider := proctest.NewCluster(t, bin, 1, "--set", "supervised=systemd") // its start must end, so that a script can add it
 	outsider.Start(t, 0, "--cluster", strings.Join(append(c.Addrs[:3:3], outsider.Addrs...), ","))
-	awaitLog(t, outsider.Nodes[0], "run evald cluster add")
+	outsider.Nodes[0].AwaitLog(t, "run evald cluster add")
 	c.Nodes[1].Signal(syscall.SIGTERM)
 	<-c.Nodes[1].Done
 	if _, err := manager.WriteTo([]byte("END"), manager.LocalAddr()); err != nil {
@@ -123,12 +123,12 @@ func TestFullDisk(t *testing.T) {
 	})
 	r := newReader(t, c.Addrs[0])
 	for _, read := range [][]string{{"GET", "k"}, {"KEYS", "*"}, {"EVAL", "return redis.call('GET', 'k')", "0"}} {
-		if got := r.do(read...); !strings.Contains(got, "MOVED") && !strings.Contains(got, "non local key") {
+		if got := r.Try("", read...); !strings.Contains(got, "MOVED") && !strings.Contains(got, "non local key") {
 			t.Errorf("%s on a stale follower: %q", read, got)
 		}
 	}
 	free()
-	r.until(value, "GET", "k")
+	r.Await(value, "GET k")
 }
 
 // TestStatusCheck kills one follower, and then the other.

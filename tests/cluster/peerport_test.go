@@ -35,9 +35,7 @@ func TestPeerPorts(t *testing.T) {
 		c.AwaitWhole(t)
 		for i := range c.Addrs {
 			count++
-			if got, err := c.Do(i, "INCR", "n"); got != strconv.Itoa(count) {
-				t.Fatalf("INCR on node %d: %q, %v, want %d", i, got, err, count)
-			}
+			c.Want(t, i, strconv.Itoa(count), "INCR", "n")
 			proctest.Await(t, "the peer ports in CLUSTER NODES", func() bool {
 				nodes, _ := c.Do(i, "CLUSTER", "NODES")
 				return !slices.ContainsFunc(list, func(addr string) bool { return !strings.Contains(nodes, " "+addr+" ") })

@@ -26,9 +26,7 @@ func TestPriorityAndNonVotingReplica(t *testing.T) {
 		}
 	}
 	proctest.Await(t, "the preferred node leads", placed(3))
-	if got, err := c.Do(2, "CONFIG", "SET", "replica-priority", "5"); got != "OK" {
-		t.Fatal(got, err)
-	}
+	c.Want(t, 2, "OK", "CONFIG", "SET", "replica-priority", "5")
 	proctest.Await(t, "the new priority applies", placed(2))
 
 	if out, _ := proctest.Command(bin, "cluster", "failover", "--addr", c.Addrs[2], c.Addrs[replica]).CombinedOutput(); !strings.Contains(
@@ -40,16 +38,14 @@ func TestPriorityAndNonVotingReplica(t *testing.T) {
 	if err := os.RemoveAll(c.Dir(replica)); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := c.Do(2, "SET", "k", "v"); got != "OK" {
-		t.Fatal(got, err)
-	}
+	c.Want(t, 2, "OK", "SET", "k", "v")
 	c.Start(t, replica, "--set", "cluster-vote=no")
 	if err := c.Nodes[replica].Ready(time.Minute); err != nil {
 		t.Fatal(err)
 	}
 	proctest.Await(t, "the replica has replaced its former self", placed(2))
 	proctest.Await(t, "the replica serves reads", func() bool {
-		conn := dial(t, c.Addrs[replica])
+		conn := proctest.DialClient(t, c.Addrs[replica])
 		defer conn.Close()
 		_, _ = conn.Do("READONLY")
 		v, _ := conn.Do("GET", "k")
@@ -86,9 +82,7 @@ func TestCanStop(t *testing.T) {
 	for i := range 40 { // each stays far below the time limit of a load
 		name := fmt.Sprint("lib", i)
 		library := strings.NewReplacer("name=slow", "name="+name, "'f'", "'"+name+"'").Replace(slowToLoad)
-		if got, err := c.Do(leader, "FUNCTION", "LOAD", library); got != name {
-			t.Fatal(got, err)
-		}
+		c.Want(t, leader, name, "FUNCTION", "LOAD", library)
 	}
 	c.Nodes[slow].Kill()
 	if out, ok := run("can-stop", "--timeout", "0s", c.Addrs[other]); ok || !strings.Contains(out, c.Addrs[slow]) {
@@ -108,7 +102,5 @@ func TestCanStop(t *testing.T) {
 	if out, ok := run("can-stop", "--timeout", "1m", c.Addrs[other]); !ok {
 		t.Fatal(out)
 	}
-	if got, err := c.Do(slow, "PING"); got != "PONG" {
-		t.Errorf("a node may stop while another answers %s, %v", got, err)
-	}
+	c.Want(t, slow, "PONG", "PING")
 }

@@ -22,37 +22,11 @@ import (
 
 const readyLine = "Ready to accept connections"
 
-// awaitLog waits until a process has logged text.
-func awaitLog(t *testing.T, p *proctest.Process, text string) {
-	t.Helper()
-	proctest.Await(t, "the log line "+text, func() bool { return strings.Contains(p.Log(), text) })
-}
-
-// connect returns a client that fails the test if the connection is refused or dropped.
-func connect(t *testing.T, addr string) reader {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-	t.Cleanup(cancel)
-	c, err := respclient.Dial(ctx, addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	context.AfterFunc(ctx, func() { c.Close() })
-	return reader{t, c}
-}
-
-func (r reader) expect(prefix string, args ...string) {
-	r.t.Helper()
-	if got := r.do(args...); !strings.HasPrefix(got, prefix) {
-		r.t.Fatalf("%q = %q, want %s", args, got, prefix)
-	}
-}
-
 // awaitPong repeats PING while it gets LOADING.
-func (r reader) awaitPong() {
-	r.t.Helper()
-	proctest.Await(r.t, "the end of LOADING", func() bool { return !strings.HasPrefix(r.do("PING"), "LOADING") })
-	r.expect("PONG", "PING")
+func awaitPong(r *proctest.Conn) {
+	r.TB.Helper()
+	proctest.Await(r.TB, "the end of LOADING", func() bool { return !strings.HasPrefix(r.Try("PING"), "LOADING") })
+	r.Want("PONG", "PING")
 }
 
 func httpStatus(t *testing.T, port, path string) int {
@@ -75,14 +49,14 @@ func TestFormingGroupKeepsClients(t *testing.T) {
 	}
 	c := proctest.NewCluster(t, bin, 3, "--set", "requirepass=pw", "--set", "cluster-secret=s")
 	c.Start(t, 1, "--set", "http-port="+web)
-	awaitLog(t, c.Nodes[1], "waiting to join the cluster")
-	r := connect(t, c.Addrs[1])
-	r.expect("LOADING", "AUTH", "stored-user", "unknown so far")
-	r.expect("OK", "AUTH", "pw")
+	c.Nodes[1].AwaitLog(t, "waiting to join the cluster")
+	r := c.Dial(t, 1)
+	r.Want("LOADING...", "AUTH stored-user", "unknown so far")
+	r.Want("OK", "AUTH pw")
 	for _, command := range []string{"PING", "GET k", "SET k v", "TIME", "CLUSTER SLOTS", "CONFIG SET maxmemory 1gb", "PUBLISH c m"} {
-		r.expect("LOADING", strings.Fields(command)...)
+		r.Want("LOADING...", command)
 	}
-	if info := r.do("INFO", "everything"); !strings.Contains(info, "\nloading:1") || !strings.Contains(info, "role:slave") {
+	if info := r.Try("INFO everything"); !strings.Contains(info, "\nloading:1") || !strings.Contains(info, "role:slave") {
 		t.Errorf("INFO does not show a loading follower:\n%s", info)
 	}
 	for path, want := range map[string]int{"/readyz": 503, "/healthz": 200, "/metrics": 200} {
@@ -105,12 +79,12 @@ func TestFormingGroupKeepsClients(t *testing.T) {
 	}
 	c.Start(t, 0)
 	c.Start(t, 2)
-	r.awaitPong()
+	awaitPong(r)
 	rest, _ := io.ReadAll(messages)
 	if err := deploy.Wait(); err != nil {
 		t.Fatalf("deploy: %v: %s", err, rest)
 	}
-	r.expect("hi", "FCALL", "hello", "0")
+	r.Want("hi", "FCALL hello 0")
 	if n := strings.Count(c.Nodes[1].Log(), readyLine); n != 1 {
 		t.Errorf("the follower was ready %d times, want once", n)
 	}
@@ -123,33 +97,23 @@ func TestNodeIsNotReadyBeforeItsSnapshot(t *testing.T) {
 	c := proctest.NewCluster(t, bin, 2)
 	c.Start(t, 0, "--cluster", c.Addrs[0])
 	c.Start(t, 1)
-	awaitLog(t, c.Nodes[1], "run evald cluster add")
-	r := connect(t, c.Addrs[1])
-	r.expect("LOADING", "PING")
+	c.Nodes[1].AwaitLog(t, "run evald cluster add")
+	r := c.Dial(t, 1)
+	r.Want("LOADING...", "PING")
 	if strings.Contains(c.Nodes[1].Log(), readyLine) {
 		t.Error("the node says that it is ready before it has joined")
 	}
 	r.Send("SHUTDOWN")
-	if err := r.Flush(); err != nil {
-		t.Fatal(err)
-	}
-	proctest.Await(t, "the end of the waiting node", func() bool {
-		select {
-		case <-c.Nodes[1].Done:
-			return true
-		default:
-			return false
-		}
-	})
+	c.Nodes[1].AwaitExit(t, "")
 
 	c.Start(t, 1)
 	proctest.Await(t, "the port", func() bool { _, err := c.Do(1, "INFO"); return err == nil })
-	r = connect(t, c.Addrs[1])
+	r = c.Dial(t, 1)
 	if out, err := exec.Command(bin, "cluster", "add", "--addr", c.Addrs[0], c.Addrs[1]).CombinedOutput(); err != nil {
 		t.Fatalf("cluster add: %v: %s", err, out)
 	}
-	r.awaitPong()
-	r.expect("OK", "SET", "k", "v")
+	awaitPong(r)
+	r.Want("OK", "SET k v")
 }
 
 // A leader with an uncommitted flush loses its majority, and reloads. All its ports stay open, also one that CONFIG SET has opened.
@@ -172,16 +136,13 @@ func TestReloadRefusesNoConnection(t *testing.T) {
 	if leader := c.Leader(t); leader != 0 {
 		t.Fatalf("node %d is the leader, want the bootstrap node", leader)
 	}
-	r, secure := connect(t, c.Addrs[0]), proctest.FreePort(t)
-	r.expect("OK", "CONFIG", "SET", "tls-port", secure)
-	r.expect("OK", "SET", "k", "v")
+	r, secure := c.Dial(t, 0), proctest.FreePort(t)
+	r.Want("OK", "CONFIG SET tls-port", secure)
+	r.Want("OK", "SET k v")
 	loads := func() int { return strings.Count(c.Nodes[0].Log(), "Loaded the data") }
 	before := loads()
 	c.Nodes[1].Kill()
 	r.Send("FLUSHALL")
-	if err := r.Flush(); err != nil {
-		t.Fatal(err)
-	}
 	// A gap between two servers lasts only milliseconds.
 	ctx, reloaded := context.WithCancel(t.Context())
 	defer reloaded()
@@ -200,9 +161,8 @@ func TestReloadRefusesNoConnection(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer conn.Close()
-	reader{t, respclient.New(conn)}.awaitPong()
-	connect(t, "127.0.0.1:"+sentinel).expect("PONG", "PING")
+	awaitPong(proctest.NewConn(t, "127.0.0.1:"+secure, conn))
+	proctest.Dial(t, "127.0.0.1:"+sentinel).Want("PONG", "PING")
 
 	c.Nodes[0].Signal(syscall.SIGTERM)
 	<-c.Nodes[0].Done

@@ -17,9 +17,7 @@ func TestRecoverFromOneSurvivor(t *testing.T) {
 	c := proctest.StartCluster(t, bin, 3, "--set", "databases=20")
 	do := func(want string, args ...string) {
 		t.Helper()
-		if got, err := c.Do(c.Leader(t), args...); got != want {
-			t.Fatalf("%.60q: %q, %v; want %q", args, got, err, want)
-		}
+		c.Want(t, c.Leader(t), want, args...)
 	}
 	evald := func(ok bool, want string, args ...string) {
 		t.Helper()

@@ -48,7 +48,7 @@ func testSecretRotation(t *testing.T, shards int, keys ...string) {
 	if install(current); *rotateFrom != "" {
 		install(*rotateFrom)
 	}
-	r := &rotation{T: t, Shards: proctest.NewShards(t, link, shards, 3), acknowledged: make([]atomic.Int64, len(keys))}
+	r := &rotation{T: t, Shards: proctest.NewShards(t, link, shards, 3), ledgers: make([]proctest.Ledger, len(keys))}
 	for machine := range r.Addrs {
 		r.Shards.Start(t, machine, oldSecret...)
 	}
@@ -76,19 +76,18 @@ func testSecretRotation(t *testing.T, shards int, keys ...string) {
 	stop()
 	writers.Wait()
 	for shard, key := range keys {
-		want := strconv.FormatInt(r.acknowledged[shard].Load(), 10)
 		proctest.Eventually(t, func() error {
-			if got, err := proctest.Do(r.LeaderAddr(t, shard), "ZCOUNT", key, "1", want); got != want {
-				return fmt.Errorf("shard %d has %s of %s acknowledged writes: %v", shard, got, want, err)
-			}
-			return nil
+			return r.ledgers[shard].Check(func() []string {
+				members, _ := proctest.Do(r.LeaderAddr(t, shard), "ZRANGE", key, "0", "-1")
+				return strings.Fields(strings.Trim(members, "[]"))
+			})
 		})
 	}
 
 	r.stop(0)
 	r.Shards.Start(t, 0, oldSecret...)
 	for _, addr := range r.Addrs[1:] {
-		awaitLog(t, r.Nodes[0], "no connection to "+addr+": it has a different cluster-secret")
+		r.Nodes[0].AwaitLog(t, "no connection to "+addr+": it has a different cluster-secret")
 	}
 }
 
@@ -96,36 +95,30 @@ func testSecretRotation(t *testing.T, shards int, keys ...string) {
 type rotation struct {
 	*testing.T
 	*proctest.Shards
-	acknowledged []atomic.Int64 // by shard: the members from 1 to this number were added
-	entry        atomic.Int64   // the machine that writers dial
-	handover     atomic.Int64   // odd from a machine's SIGTERM until the others have taken writes without it
+	ledgers  []proctest.Ledger // by shard
+	entry    atomic.Int64      // the machine that writers dial
+	handover atomic.Int64      // odd from a machine's SIGTERM until the others have taken writes without it
 }
 
-// write adds the members 1, 2, 3 ... to a sorted set, each until it is acknowledged.
+// write adds the numbers of a shard's ledger to a sorted set.
 func (r *rotation) write(ctx context.Context, shard int, key string) {
-	pace := time.NewTicker(5 * time.Millisecond)
-	defer pace.Stop()
-	for ; ctx.Err() == nil; <-pace.C {
-		n := strconv.FormatInt(r.acknowledged[shard].Load()+1, 10)
-		handover := r.handover.Load()
+	r.ledgers[shard].Run(ctx, 5*time.Millisecond, func(number int) error {
+		n, handover := strconv.Itoa(number), r.handover.Load()
 		_, err := proctest.Do(r.Addr(shard, int(r.entry.Load())), "ZADD", key, n, n)
 		if err != nil && strings.Contains(err.Error(), "MOVED ") {
 			words := strings.Fields(err.Error())
 			_, err = proctest.Do(words[len(words)-1], "ZADD", key, n, n)
 		}
-		switch {
-		case err == nil:
-			r.acknowledged[shard].Add(1)
-		case strings.Contains(err.Error(), "CLUSTERDOWN") && handover%2 == 0 && handover == r.handover.Load():
+		if err != nil && strings.Contains(err.Error(), "CLUSTERDOWN") && handover%2 == 0 && handover == r.handover.Load() {
 			r.Errorf("write to shard %d outside a planned failover: %v", shard, err)
 		}
-	}
+		return err
+	})
 }
 
 func (r *rotation) awaitWrites() {
-	for shard := range r.acknowledged {
-		goal := r.acknowledged[shard].Load() + 5
-		proctest.Await(r, fmt.Sprint("writes to shard ", shard), func() bool { return r.acknowledged[shard].Load() >= goal })
+	for shard := range r.ledgers {
+		r.ledgers[shard].AwaitWrites(r, 5)
 	}
 }
 
@@ -169,14 +162,14 @@ func (r *rotation) restart(machine int, secrets []string) {
 // awaitAlternatePeers waits until each process of a machine reports its group's members on the given machines, and no process
 // of another machine.
 func (r *rotation) awaitAlternatePeers(machine int, want ...int) {
-	for shard := range r.acknowledged {
+	for shard := range r.ledgers {
 		proctest.Eventually(r, func() error {
 			peers, err := alternatePeers(r.Addr(shard, machine))
 			for _, other := range want {
 				if !peers[r.Addr(shard, other)] {
 					return fmt.Errorf("%s reports %v, want %s too: %v", r.Addr(shard, machine), peers, r.Addr(shard, other), err)
 				}
-				for shard := range r.acknowledged {
+				for shard := range r.ledgers {
 					delete(peers, r.Addr(shard, other))
 				}
 			}
@@ -227,7 +220,7 @@ func TestAlternateSecretOfUnreplicatedShards(t *testing.T) {
 	private := proctest.StartShards(t, bin, 1, 1)
 	refused := proctest.NewShards(t, bin, 1, 1, append([]string{"--join", private.Addrs[0]}, oldSecret...)...)
 	refused.Start(t, 0)
-	awaitLog(t, refused.Nodes[0], "different cluster-secret")
+	refused.Nodes[0].AwaitLog(t, "different cluster-secret")
 }
 
 // A shard that crashes after the configuration file has got the next secret keeps its supervisor's secret, and tls-cluster.

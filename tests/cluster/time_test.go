@@ -37,9 +37,7 @@ func strandWrite(t *testing.T, c *proctest.Cluster) (leader, survivor int) {
 	leader = c.Leader(t)
 	survivor = (leader + 1) % 3
 	c.Nodes[(leader+2)%3].Kill()
-	if reply, err := c.Do(leader, "SET", "short", "v", "PX", "2000"); reply != "OK" {
-		t.Fatal(reply, err)
-	}
+	c.Want(t, leader, "OK", "SET", "short", "v", "PX", "2000")
 	c.Nodes[survivor].Kill()
 	c.Do(leader, "SET", "stranded", "v") // it fails when the leader gives up
 	c.Nodes[leader].Kill()
@@ -57,9 +55,7 @@ func TestTimePassesDuringAnOutage(t *testing.T) {
 	if _, off := serverTime(t, c.Addrs[c.Leader(t)]); off > time.Second {
 		t.Errorf("TIME is off by %v after the outage", off)
 	}
-	if reply, err := c.Do(c.Leader(t), "EXISTS", "short"); reply != "0" {
-		t.Errorf("EXISTS of a key that expired during the outage: %q, %v", reply, err)
-	}
+	c.Want(t, c.Leader(t), "0", "EXISTS", "short")
 	expectOneHolder(t, c)
 }
 
@@ -68,9 +64,7 @@ func expectOneHolder(t *testing.T, c *proctest.Cluster) {
 	t.Helper()
 	const ttl = 2 * time.Second
 	old, asked := c.Leader(t), time.Now()
-	if reply, err := c.Do(old, "SET", "lock", "first", "PX", fmt.Sprint(ttl.Milliseconds())); reply != "OK" {
-		t.Fatal(reply, err)
-	}
+	c.Want(t, old, "OK", "SET", "lock", "first", "PX", fmt.Sprint(ttl.Milliseconds()))
 	proctest.Eventually(t, func() error {
 		_, err := c.Do(old, "CLUSTER", "FAILOVER")
 		return err
@@ -90,9 +84,7 @@ func TestClusterThatIsBehind(t *testing.T) {
 	bin := proctest.Build(t)
 	c := proctest.StartCluster(t, bin, 3, "--set", "enable-debug-command=yes")
 	for i := range c.Addrs {
-		if reply, err := c.Do(i, "DEBUG", "CLOCK", "STEP", "3600000000"); reply != "OK" {
-			t.Fatal(reply, err)
-		}
+		c.Want(t, i, "OK", "DEBUG", "CLOCK", "STEP", "3600000000")
 	}
 	expectOneHolder(t, c)
 	leader := c.Leader(t)
@@ -112,43 +104,29 @@ func TestClusterThatIsBehind(t *testing.T) {
 	}
 }
 
-func startSingle(t *testing.T, bin, dir string) *proctest.Process {
-	p, err := proctest.Run(bin, "--dir", dir, "--set", "enable-debug-command=yes")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(p.Kill)
-	if err := p.Ready(30 * time.Second); err != nil {
-		t.Fatal(err)
-	}
-	return p
-}
-
 // The server only reads while its time gets ahead of the wall clock that it will have after kill -9.
 func TestTimeSurvivesARestart(t *testing.T) {
 	t.Parallel()
-	bin, dir := proctest.Build(t), t.TempDir()
-	p := startSingle(t, bin, dir)
-	proctest.Do(p.Addr, "DEBUG", "CLOCK", fmt.Sprint(time.Now().Add(time.Hour).UnixMicro()))
-	proctest.Do(p.Addr, "DEBUG", "CLOCK", "REAL")
+	p := proctest.StartNode(t, proctest.Build(t), "--set", "enable-debug-command=yes")
+	c := p.Dial()
+	c.Do("DEBUG CLOCK", fmt.Sprint(time.Now().Add(time.Hour).UnixMicro()))
+	c.Do("DEBUG CLOCK REAL")
 	var seen time.Time
 	for first, _ := serverTime(t, p.Addr); seen.Sub(first) < 80*time.Millisecond; {
 		seen, _ = serverTime(t, p.Addr)
 	}
-	p.Kill()
-	if now, _ := serverTime(t, startSingle(t, bin, dir).Addr); now.Before(seen) {
+	p.Restart()
+	if now, _ := serverTime(t, p.Addr); now.Before(seen) {
 		t.Errorf("time ran backwards by %v", seen.Sub(now))
 	}
 }
 
 func TestWallClockStepEndsNoTTL(t *testing.T) {
 	t.Parallel()
-	p := startSingle(t, proctest.Build(t), t.TempDir())
-	proctest.Do(p.Addr, "SET", "lock", "first", "EX", "600")
-	proctest.Do(p.Addr, "DEBUG", "CLOCK", "STEP", "3600000000")
-	if reply, err := proctest.Do(p.Addr, "GET", "lock"); reply != "first" {
-		t.Errorf("GET after the wall clock was set ahead: %q, %v", reply, err)
-	}
+	c := proctest.StartNode(t, proctest.Build(t), "--set", "enable-debug-command=yes").Dial()
+	c.Do("SET lock first EX 600")
+	c.Do("DEBUG CLOCK STEP 3600000000")
+	c.Want("first", "GET lock")
 }
 
 // The follower is paused while the leader's last messages arrive. It must not take them for new when it resumes.
