@@ -15,21 +15,21 @@ func TestBackupIsAConsistentCut(t *testing.T) {
 	t.Parallel()
 	bin, dir := proctest.Build(t), filepath.Join(t.TempDir(), "backup")
 	s := proctest.StartShards(t, bin, 2, 1, "--set", "appendfsync=no")
-	first, last, admin := talkTo(t, s.Addr(0, 0)), talkTo(t, s.Addr(1, 0)), talkTo(t, s.Addr(1, 0))
-	admin.want("lib", "FUNCTION LOAD", returning(1))
+	first, last, admin := s.DialShard(t, 0, 0), s.DialShard(t, 1, 0), s.DialShard(t, 1, 0)
+	admin.WantMatch("lib", "FUNCTION LOAD", returning(1))
 	var writing sync.WaitGroup
 	var stop atomic.Bool
 	writing.Go(func() {
 		for !stop.Load() && !t.Failed() {
-			first.want(`^\d`, "INCR b")
-			last.want(`^\d`, "INCR a")
+			first.WantMatch(`^\d`, "INCR b")
+			last.WantMatch(`^\d`, "INCR a")
 		}
 	})
 	defer writing.Wait()
-	admin.await(`^\d`, "GET a")
-	wantOutput(t, bin, true, "backup\n$", "backup", "--addr", admin.addr, "--to", dir)
+	admin.AwaitMatch(`^\d`, "GET a")
+	wantOutput(t, bin, true, "backup\n$", "backup", "--addr", admin.Addr, "--to", dir)
 	stop.Store(true)
-	admin.want("not empty", "BACKUP", dir)
+	admin.WantMatch("not empty", "BACKUP", dir)
 	wantOutput(t, bin, true, "(?s)shard 0.*shard 1", "check", dir)
 
 	for _, machines := range []int{1, 3} {
@@ -40,15 +40,14 @@ func TestBackupIsAConsistentCut(t *testing.T) {
 			r.Start(t, i)
 		}
 		r.AwaitWhole(t)
-		first, last := talkTo(t, r.LeaderAddr(t, 0)), talkTo(t, r.LeaderAddr(t, 1))
-		b, _ := first.Do("GET", "b")
-		a, err := last.Do("GET", "a")
-		if ahead := b.Integer() - a.Integer(); a.Integer() == 0 || ahead < 0 || ahead > 1 {
-			t.Errorf("b = %v, a = %v, %v", b, a, err)
+		first, last := r.DialLeader(t, 0), r.DialLeader(t, 1)
+		b, a := first.Int("GET b"), last.Int("GET a")
+		if ahead := b - a; a == 0 || ahead < 0 || ahead > 1 {
+			t.Errorf("b = %v, a = %v", b, a)
 		}
-		last.want("^1", "FCALL f 0")
-		last.await("OK", "FUNCTION FLUSH")
-		last.want("^OK$", "BACKUP again")
+		last.WantMatch("^1", "FCALL f 0")
+		last.AwaitMatch("OK", "FUNCTION FLUSH")
+		last.WantMatch("^OK$", "BACKUP again")
 	}
 
 	part, to := filepath.Join(t.TempDir(), "part"), t.TempDir()
@@ -62,18 +61,17 @@ func TestBackupIsAConsistentCut(t *testing.T) {
 func TestBackupPausesWritesUntilItGivesUp(t *testing.T) {
 	t.Parallel()
 	s := proctest.StartShards(t, proctest.Build(t), 2, 1, "--set", "enable-debug-command=yes", "--set", "appendfsync=no")
-	stalled, writer, admin := talkTo(t, s.Addr(0, 0)), talkTo(t, s.Addr(1, 0)), talkTo(t, s.Addr(1, 0))
-	stalled.Send("DEBUG", "SLEEP", "4")
-	stalled.Flush()
+	stalled, writer, admin := s.DialShard(t, 0, 0), s.DialShard(t, 1, 0), s.DialShard(t, 1, 0)
+	stalled.Send("DEBUG SLEEP 4")
 	var ended atomic.Bool
 	go func() {
-		admin.want("the backup failed: shard 0", "BACKUP copy")
-		ended.Store(true)
+		defer ended.Store(true)
+		admin.WantMatch("the backup failed: shard 0", "BACKUP copy")
 	}()
 	var longest time.Duration
 	for !ended.Load() {
 		began := time.Now()
-		writer.want(`^\d`, "INCR a")
+		writer.WantMatch(`^\d`, "INCR a")
 		longest = max(longest, time.Since(began))
 	}
 	if longest < time.Second {

@@ -20,7 +20,7 @@ func TestShardThatIsDownHoldsNoFormatBack(t *testing.T) {
 	if err := first.Nodes[0].Ready(20 * time.Second); err != nil {
 		t.Fatal(err)
 	}
-	c := talkTo(t, first.Addrs[0])
-	c.want("usable_store_format:9", "INFO persistence")
-	c.want("^1$", "TS.ADD series 1 1")
+	c := proctest.DialWhenUp(t, first.Addrs[0])
+	c.WantMatch("usable_store_format:9", "INFO persistence")
+	c.WantMatch("^1$", "TS.ADD series 1 1")
 }

@@ -38,31 +38,31 @@ module.command{syntax = 'TAG.SUM [FAIL]', flags = {'no-writes'},
 func TestMergedCommand(t *testing.T) {
 	t.Parallel()
 	p := startMovePair(t, proctest.Build(t), 1)
-	first, last := talkTo(t, p.Addr(0, 0)), talkTo(t, p.Addr(1, 0))
-	first.want("^tag$", "FUNCTION LOAD", tagModule)
+	first, last := p.DialShard(t, 0, 0), p.DialShard(t, 1, 0)
+	first.WantMatch("^tag$", "FUNCTION LOAD", tagModule)
 	for i := range 10 {
-		first.want("OK", fmt.Sprint("TAG.SET {b}", i))
-		last.want("OK", fmt.Sprint("TAG.SET {a}", i))
+		first.WantMatch("OK", fmt.Sprint("TAG.SET {b}", i))
+		last.WantMatch("OK", fmt.Sprint("TAG.SET {a}", i))
 	}
-	first.want("OK", "TAG.SET {bar}")
-	for _, d := range []dialogue{first, last} {
-		d.want("^21 2.5$", "TAG.SUM")
-		d.want("^ERR as asked", "TAG.SUM FAIL")
-		d.want("^pong$", "TAG.PING")
-		d.want("only a command that merges", "TAG.LOCAL")
-		d.want("reads all shards", `EVAL "return redis.call('TAG.SUM')" 0`)
+	first.WantMatch("OK", "TAG.SET {bar}")
+	for _, d := range []*proctest.Conn{first, last} {
+		d.WantMatch("^21 2.5$", "TAG.SUM")
+		d.WantMatch("^ERR as asked", "TAG.SUM FAIL")
+		d.WantMatch("^pong$", "TAG.PING")
+		d.WantMatch("only a command that merges", "TAG.LOCAL")
+		d.WantMatch("reads all shards", `EVAL "return redis.call('TAG.SUM')" 0`)
 	}
-	first.want("OK", "ACL SETUSER ann on nopass +@all ~{b}1 ~{a}[12]")
-	ann := talkTo(t, p.Addr(1, 0))
-	ann.want("OK", "AUTH ann x")
-	ann.want("^3 ", "TAG.SUM")
+	first.WantMatch("OK", "ACL SETUSER ann on nopass +@all ~{b}1 ~{a}[12]")
+	ann := p.DialShard(t, 1, 0)
+	ann.WantMatch("OK", "AUTH ann x")
+	ann.WantMatch("^3 ", "TAG.SUM")
 
 	var stop atomic.Bool
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		for !stop.Load() && !t.Failed() {
-			last.want("^21 |^TRYAGAIN", "TAG.SUM")
+			last.WantMatch("^21 |^TRYAGAIN", "TAG.SUM")
 		}
 	}()
 	defer func() { stop.Store(true); <-done }()
@@ -71,6 +71,6 @@ func TestMergedCommand(t *testing.T) {
 	stop.Store(true)
 	<-done
 
-	defer last.suspend()()
-	talkTo(t, p.Addr(0, 0)).want("^CLUSTERDOWN", "TAG.SUM")
+	defer suspend(last)()
+	p.DialShard(t, 0, 0).WantMatch("^CLUSTERDOWN", "TAG.SUM")
 }

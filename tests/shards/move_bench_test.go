@@ -37,7 +37,7 @@ func TestMeasureShards(t *testing.T) {
 
 // fill writes n keys of 100 bytes to the slots from first to last.
 func (p movePair) fill(addr string, n int, first, last uint16) {
-	c, value := p.dial(addr), strings.Repeat("v", 100)
+	c, value := proctest.DialClient(p.t, addr), strings.Repeat("v", 100)
 	for i := 0; n > 0; n -= 1000 {
 		for sent := 0; sent < 1000; i++ {
 			key := "key:" + strconv.Itoa(i)
@@ -148,7 +148,7 @@ func (p movePair) rate(line string, addrs ...string) float64 {
 	var clients sync.WaitGroup
 	start := time.Now()
 	for i := range 16 {
-		c, args := p.dial(addrs[i%2]), strings.Fields(line)
+		c, args := proctest.DialClient(p.t, addrs[i%2]), strings.Fields(line)
 		key, tag := slices.Index(args, "#"), []string{"key:{b}:", "key:{a}:"}[i%2]
 		clients.Go(func() {
 			defer c.Close()

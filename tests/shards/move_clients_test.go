@@ -13,38 +13,23 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tidwall/resp"
-
-	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/proctest"
 )
 
 // session runs commands on a new connection.
-func (p movePair) session(shard int, lines ...string) *respclient.Client {
+func (p movePair) session(shard int, lines ...string) *proctest.Conn {
 	p.t.Helper()
-	c := p.dial(p.LeaderAddr(p.t, shard))
+	c := p.DialLeader(p.t, shard)
 	for _, line := range lines {
-		if _, err := c.Do(strings.Fields(line)...); err != nil {
-			p.t.Fatalf("%s: %v", line, err)
-		}
+		c.Do(line)
 	}
 	return c
 }
 
-func (p movePair) send(c *respclient.Client, line string) *respclient.Client {
-	c.Send(strings.Fields(line)...)
-	if err := c.Flush(); err != nil {
-		p.t.Fatal(err)
-	}
-	return c
-}
-
-func (p movePair) receive(c *respclient.Client, want string) {
+func (p movePair) receive(c *proctest.Conn, want string) {
 	p.t.Helper()
-	defer time.AfterFunc(10*time.Second, func() { c.Close() }).Stop()
-	if got := fmt.Sprint(c.Receive()); !strings.Contains(got, want) {
-		p.t.Fatalf("got %q, want %q", got, want)
-	}
+	c.Timeout = 10 * time.Second
+	c.WantNext("..." + want + "...")
 }
 
 // replica attaches like a Redis replica, and returns the snapshot and the stream that follows.
@@ -87,12 +72,14 @@ func TestMoveHandover(t *testing.T) {
 	}
 	p.session(0, "FCALL doom@id 1 n{b}", "HSET {b}doc n 1")
 	p.await(0, "TRIGGER DEAD doomed LIST", "no luck")
-	blocked, channel := p.send(p.session(0), "BLPOP list{b} 0"), p.session(0, "SSUBSCRIBE news{b}")
+	blocked, channel := p.session(0), p.session(0, "SSUBSCRIBE news{b}")
+	blocked.Send("BLPOP list{b} 0")
 	watcher, cache := p.session(0, "WATCH absent{b}"), p.session(0)
-	id, _ := cache.Do("CLIENT", "ID")
-	p.receive(p.send(cache, "SUBSCRIBE __redis__:invalidate"), "subscribe")
-	p.session(0, "CLIENT TRACKING ON REDIRECT "+id.String(), "GET n{b}")
-	events := []*respclient.Client{p.session(0, "PSUBSCRIBE *doc"), p.session(1, "PSUBSCRIBE *doc")}
+	id := cache.Do("CLIENT ID").Text
+	cache.Send("SUBSCRIBE __redis__:invalidate")
+	p.receive(cache, "subscribe")
+	p.session(0, "CLIENT TRACKING ON REDIRECT "+id, "GET n{b}")
+	events := []*proctest.Conn{p.session(0, "PSUBSCRIBE *doc"), p.session(1, "PSUBSCRIBE *doc")}
 	_, stream := p.replica(1)
 
 	p.move(0, "3300 3300", "success")
@@ -103,7 +90,8 @@ func TestMoveHandover(t *testing.T) {
 	p.receive(channel, "sunsubscribe news{b} 0")
 	p.receive(cache, "n{b}")
 	for _, c := range events {
-		p.receive(p.send(c, "PING"), "pong")
+		c.Send("PING")
+		p.receive(c, "pong")
 	}
 	p.want(1, "FCALL doom@id 1 n{b}", "^1$")
 	p.want(1, "INFO", "protected_keys:1")
@@ -116,10 +104,9 @@ func TestMoveHandover(t *testing.T) {
 
 	p.move(1, "3300 3300", "success")
 	p.want(0, "EXISTS twice{b}", "^0$")
-	p.receive(p.send(watcher, "MULTI"), "OK")
-	if v, err := watcher.Do("EXEC"); err != nil || !v.IsNull() {
-		t.Errorf("WATCH has survived a move and a move back: %v %v", v, err)
-	}
+	watcher.Send("MULTI")
+	p.receive(watcher, "OK")
+	watcher.Want("nil", "EXEC") // WATCH must not survive a move and a move back
 }
 
 // Scripts that are preempted follow each other without a gap, on another slot and on the moving one.
@@ -160,7 +147,8 @@ func TestMoveRefusals(t *testing.T) {
 	p.want(0, "CLUSTER GETSLOTMIGRATIONS", `^\[\]$`)
 	p.want(0, "CLUSTER CANCELSLOTMIGRATIONS", "No migrations ongoing")
 	user := p.session(0, "ACL SETUSER app on nopass +@all -@admin", "AUTH app x")
-	p.receive(p.send(user, "CLUSTER MIGRATESLOTS SLOTSRANGE 1 2"+other), "NOPERM")
+	user.Send("CLUSTER MIGRATESLOTS SLOTSRANGE 1 2" + other)
+	p.receive(user, "NOPERM")
 
 	p.session(1, "SETRANGE big{a} 30000000 x")
 	p.session(0, "SETRANGE big{b} 30000000 x", "CONFIG SET max-unit-bytes 1mb proto-max-bulk-len 1mb")
@@ -175,36 +163,21 @@ func TestMoveRefusals(t *testing.T) {
 	p.want(1, "GETRANGE big{b} 30000000 -1", "^x$")
 }
 
-func moveField(c *respclient.Client, name string) (n int) {
-	info, _ := c.Do("INFO")
-	_, value, _ := strings.Cut(info.String(), "\n"+name+":")
-	_, _ = fmt.Sscan(value, &n)
-	return n
-}
-
 // stall starts a move, and pauses the source when the target has some keys.
 func (p movePair) stall(keys int) {
 	p.t.Helper()
 	source, target := p.session(0), p.session(1)
-	source.Send("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", "3300", "3300", "NODE", p.do(1, "CLUSTER MYID").String())
+	step := [][]string{{"CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", "3300", "3300", "NODE", p.do(1, "CLUSTER MYID").String()}}
 	for {
-		source.Send("CLIENT", "PAUSE", "60000", "WRITE")
-		p.send(source, "ECHO paused")
-		for v := (resp.Value{}); v.String() != "paused"; {
-			var err error
-			if v, err = source.Receive(); err != nil {
-				p.t.Fatal(err)
-			}
-		}
-		if moveField(target, "slot_hidden_keys") >= keys {
+		source.DoAll(append(step, []string{"CLIENT", "PAUSE", "60000", "WRITE"})...)
+		if int(target.Number("slot_hidden_keys")) >= keys {
 			return
 		}
-		if moveField(source, "slot_moves_active") == 0 {
+		if source.Number("slot_moves_active") == 0 {
 			p.t.Fatal("the move has ended")
 		}
 		// In one pipeline with the next pause, so that the move takes few steps however slow this client is.
-		source.Send("CLIENT", "UNPAUSE")
-		source.Send("BLPOP", "absent{c}", "0.001")
+		step = [][]string{{"CLIENT", "UNPAUSE"}, {"BLPOP", "absent{c}", "0.001"}}
 	}
 }
 
@@ -228,7 +201,7 @@ func TestMoveInterrupted(t *testing.T) {
 	} {
 		p.want(1, line, want)
 	}
-	p.want(1, "CONFIG SET maxmemory-policy allkeys-lru maxmemory", "OK", fmt.Sprint(moveField(p.session(1), "used_memory")-1<<20))
+	p.want(1, "CONFIG SET maxmemory-policy allkeys-lru maxmemory", "OK", fmt.Sprint(int(p.session(1).Number("used_memory"))-1<<20))
 	p.want(1, "INCR own{a}", "^2$")
 	p.want(1, "CONFIG SET maxmemory 0", "OK")
 	if rdb, _ := p.replica(1); strings.Contains(rdb, "moving") || !strings.Contains(rdb, "own{a}") {
@@ -244,7 +217,8 @@ func TestMoveInterrupted(t *testing.T) {
 	p.want(0, "DBSIZE", "^60000$")
 
 	p.stall(1)
-	flush := p.send(p.session(0), "FLUSHDB")
+	flush := p.session(0)
+	flush.Send("FLUSHDB")
 	ends("flushed")
 	p.receive(flush, "OK")
 	p.want(1, "DBSIZE", "^0$")

@@ -33,19 +33,9 @@ func startMovePair(t *testing.T, bin string, machines int, args ...string) moveP
 	return movePair{proctest.StartShards(t, bin, 2, machines, append(args, "--set", "enable-debug-command=yes")...), t}
 }
 
-func (p movePair) dial(addr string) *respclient.Client {
-	p.t.Helper()
-	c, err := respclient.Dial(p.t.Context(), addr)
-	if err != nil {
-		p.t.Fatal(err)
-	}
-	p.t.Cleanup(func() { c.Close() })
-	return c
-}
-
 // do runs a command on the leader of a shard. An error is a reply like any other.
 func (p movePair) do(shard int, line string, more ...string) resp.Value {
-	c := p.dial(p.LeaderAddr(p.t, shard))
+	c := proctest.DialClient(p.t, p.LeaderAddr(p.t, shard))
 	defer c.Close()
 	v, err := c.Do(append(strings.Fields(line), more...)...)
 	if err != nil {
@@ -194,7 +184,7 @@ func moveUnderWrites(p movePair, bin string) {
 	defer finish()
 	killing.Store(len(p.Addrs) > 1) // leaderships still move to their preferred nodes
 	for seed := range 6 {
-		c := p.dial(oracle)
+		c := proctest.DialClient(p.t, oracle)
 		writers.Go(func() { (&moveWriter{movePair: p, killing: &killing}).run(seed, c, &calls, &stop) })
 	}
 	progress := func() {
@@ -251,7 +241,7 @@ func moveUnderWrites(p movePair, bin string) {
 
 // killDuringMove kills a leader when the move has reached a random state.
 func (p movePair) killDuringMove(from, victim int) {
-	c, addr := p.dial(p.LeaderAddr(p.t, from)), p.LeaderAddr(p.t, victim)
+	c, addr := proctest.DialClient(p.t, p.LeaderAddr(p.t, from)), p.LeaderAddr(p.t, victim)
 	early := []string{"queued connecting", "queued connecting copying", "queued connecting copying frozen"}[rand.IntN(3)]
 	p.start(from, "0 8191")
 	state, message := "", ""
@@ -263,7 +253,7 @@ func (p movePair) killDuringMove(from, victim int) {
 		status := respclient.Fields(v.Array()[0])
 		state, message = status["state"].String(), status["message"].String()
 	}
-	watch := p.dial(addr)
+	watch := proctest.DialClient(p.t, addr)
 	p.KillShard(p.t, addr)
 	_, _ = watch.Receive() // returns when the process has gone
 	p.settle()

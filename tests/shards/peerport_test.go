@@ -29,18 +29,18 @@ func TestClusterPort(t *testing.T) {
 		}
 		s.AwaitWhole(t)
 		added.AwaitWhole(t)
-		c := talkTo(t, added.Addrs[0])
+		c := proctest.DialWhenUp(t, added.Addrs[0])
 		for _, addr := range []string{s.Addr(0, 0), s.Addr(1, 2), added.Addrs[0]} {
-			c.await(" "+addr+"@"+peerPort(addr)+" ", "CLUSTER NODES")
+			c.AwaitMatch(" "+addr+"@"+peerPort(addr)+" ", "CLUSTER NODES")
 		}
-		talkTo(t, s.Addr(1, 1)).want(peerPort(s.Addr(1, 1)), "CONFIG GET cluster-port")
-		c.await("OK", "ACL SETUSER u on") // through shard 0 to all others
+		s.DialShard(t, 1, 1).WantMatch(peerPort(s.Addr(1, 1)), "CONFIG GET cluster-port")
+		c.AwaitMatch("OK", "ACL SETUSER u on") // through shard 0 to all others
 		for _, p := range append(s.Nodes[:3:3], added.Nodes...) {
 			topoTest{T: t}.stop(p)
 		}
 	}
 	s.Start(t, 0)
-	topoTest{T: t}.ends(s.Nodes[0], "start it with the old port")
+	s.Nodes[0].AwaitExit(t, "start it with the old port")
 	added.Start(t, 0)
-	topoTest{T: t}.ends(added.Nodes[0], "start it with the old address")
+	added.Nodes[0].AwaitExit(t, "start it with the old address")
 }

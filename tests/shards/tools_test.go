@@ -128,7 +128,7 @@ func (t toolTest) growth() {
 	s := proctest.NewShards(t, t.bin, 2, 1)
 	s.Count, t.addr = 0, s.Addr(0, 0)
 	s.Start(t, 0)
-	talkTo(t.T, t.addr).await("OK", "SET a 1")
+	proctest.DialWhenUp(t, t.addr).AwaitMatch("OK", "SET a 1")
 	t.run("!not sharded", "cluster rebalance @")
 	s.Nodes[0].Kill()
 	s.Count = 2
@@ -144,14 +144,14 @@ func (t toolTest) growth() {
 	t.run("^2\n3\n$", "cli @", "GET a", "GET b")
 	t.run("MOVED", "cli @", "WATCH b", "SET a 4")
 
-	last := talkTo(t.T, s.Addr(1, 0))
-	last.want("PONG", "PING")
+	last := s.DialShard(t, 1, 0)
+	last.WantMatch("PONG", "PING")
 	s.Nodes[0].Signal(syscall.SIGSTOP) // so that it does not restart the shard
-	s.KillShard(t, last.addr)
+	s.KillShard(t, last.Addr)
 	t.run("!shard 1 is unavailable.*nothing was moved", "cluster rebalance @ --drain 0")
 	t.run(`\n1 +8192 +\? +\? +none`, "cluster status @")
 	for _, line := range []string{"cluster status @ --check", "cli @ --scan", "export @ --rdb " + t.TempDir() + "/f"} {
-		t.run("!"+last.addr, line)
+		t.run("!"+last.Addr, line)
 	}
 }
 
@@ -159,7 +159,7 @@ func (t toolTest) copy() {
 	t.start(2)
 	source, file := t.addr, filepath.Join(t.TempDir(), "dump.rdb")
 	t.fill(source)
-	talkTo(t.T, source).want("lib", "FUNCTION LOAD", returning(7))
+	proctest.DialWhenUp(t, source).WantMatch("lib", "FUNCTION LOAD", returning(7))
 	t.run("", "cli @ -e -n 3", "SET a 1", "SET b 2", "BF.ADD d x", "JSON.SET e $ [1]")
 	if n := strings.Count(t.run("", "cli @ --scan"), "\n"); n != 1000 {
 		t.Errorf("--scan lists %d keys", n)
@@ -195,7 +195,7 @@ func (t toolTest) copy() {
 	}
 	t.run("1008 keys", "export @ --replace --rdb "+file)
 
-	talkTo(t.T, t.addr).want("timers", "FUNCTION LOAD", "#!lua name=timers\n"+
+	proctest.DialWhenUp(t, t.addr).WantMatch("timers", "FUNCTION LOAD", "#!lua name=timers\n"+
 		"local t = redis.register_timer{name='later', callback=function() end}\n"+
 		"redis.register_function('arm', function(k) return t.after(k[1], 1e7) end)")
 	t.run("", "cli @ -e", "FCALL arm 1 foo", "FCALL arm 1 bar", "FCALL arm 1 c")
@@ -204,15 +204,15 @@ func (t toolTest) copy() {
 
 func (t toolTest) scripts() {
 	s, dir := t.start(2), t.TempDir()
-	first, last := talkTo(t.T, t.addr), talkTo(t.T, s.Addr(1, 0))
+	first, last := proctest.DialWhenUp(t, t.addr), s.DialShard(t, 1, 0)
 	const library = "#!lua name=lib\nredis.register_function('f', function(keys) return redis.call('INCR', keys[1]) end)"
 	t.must(os.WriteFile(filepath.Join(dir, "lib.lua"), []byte(library), 0o600))
-	dev := proctest.Command(t.bin, "dev", "--to", last.addr, dir)
+	dev := proctest.Command(t.bin, "dev", "--to", last.Addr, dir)
 	t.must(dev.Start())
 	defer dev.Wait()
 	defer dev.Process.Kill()
-	first.await("^1", "FCALL f 1 b")
-	last.await("^1", "FCALL f 1 a")
+	first.AwaitMatch("^1", "FCALL f 1 b")
+	last.AwaitMatch("^1", "FCALL f 1 a")
 	t.run(`\(integer\) 2`, "debug @ f a", "c")
 
 	var report strings.Builder

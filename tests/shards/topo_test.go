@@ -92,28 +92,16 @@ func (t topoTest) soon(addr string, lines ...string) {
 	proctest.Eventually(t, func() error { return t.say(addr, lines...) })
 }
 
-func (t topoTest) ends(p *proctest.Process, want string) {
-	t.Helper()
-	select {
-	case <-p.Done:
-	case <-time.After(30 * time.Second):
-		t.Fatalf("still running, want %q", want)
-	}
-	if !strings.Contains(p.Log(), want) {
-		t.Fatalf("the log lacks %q", want)
-	}
-}
-
 func (t topoTest) stop(p *proctest.Process) {
 	t.Helper()
 	p.Signal(syscall.SIGTERM)
-	t.ends(p, "Stopped")
+	p.AwaitExit(t, "Stopped")
 }
 
 func (t topoTest) refuses(s *proctest.Shards, count int, want string, args ...string) {
 	t.Helper()
 	(&proctest.Shards{Cluster: s.Cluster, Count: count}).Start(t, 0, args...)
-	t.ends(s.Nodes[0], want)
+	s.Nodes[0].AwaitExit(t, want)
 }
 
 func (t topoTest) page(c *http.Client, url string, want ...string) {
@@ -181,7 +169,7 @@ func (t topoTest) routing() {
 	t.soon(b, "INFO replication => does not own slot 5061")
 
 	s.KillShard(t, b)
-	t.ends(s.Nodes[0], "so all shards stop")
+	s.Nodes[0].AwaitExit(t, "so all shards stop")
 }
 
 func (t topoTest) directories() {
@@ -215,7 +203,7 @@ func (t topoTest) directories() {
 	s.Start(t, 0, "--reset-shard", "1")
 	t.soon(b, "EXISTS foo => =0")
 	t.now(b, "SHUTDOWN => ")
-	t.ends(s.Nodes[0], "shard=0")
+	s.Nodes[0].AwaitExit(t, "shard=0")
 }
 
 func (t topoTest) growth() {
@@ -246,7 +234,7 @@ func (t topoTest) growth() {
 	s.Count = 1
 	s.Start(t, 0)
 	t.soon(a, "CLUSTER FORGETSHARD 2 => OK")
-	t.ends(joined.Nodes[0], "removed from the cluster")
+	joined.Nodes[0].AwaitExit(t, "removed from the cluster")
 }
 
 // staleCopy starts an old copy of a shard while no other shard can tell it of the move that it lacks.
@@ -403,7 +391,7 @@ func (t topoTest) rolling() {
 	t.now(s.Addrs[1], "CLUSTER FORGETSHARD 2 => add FORCE")
 	t.soon(s.Addrs[1], "CLUSTER FORGETSHARD 2 FORCE => OK")
 	joined.Start(t, 0)
-	t.ends(joined.Nodes[0], "removed from the cluster")
+	joined.Nodes[0].AwaitExit(t, "removed from the cluster")
 }
 
 func (t topoTest) drain() {
