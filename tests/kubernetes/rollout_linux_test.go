@@ -12,13 +12,13 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/tidwall/resp"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/testutil/proctest"
 )
 
 // A client connects through the client Service, and again after an error. It follows redirects, which only shards send.
@@ -83,60 +83,19 @@ func (cl *client) insist(args ...string) (v resp.Value) {
 	return v
 }
 
-// A writer appends the numbers from 1 up to a list, and sends none twice.
+// A writer appends the numbers of its ledger to a list.
 type writer struct {
-	key    string
-	count  atomic.Int64 // of acked
-	acked  []int
-	times  []time.Time // of acked
-	errors map[string]int
+	proctest.Ledger
+	key string
 }
 
 func (w *writer) run(ctx context.Context, c *cluster) {
 	cl := client{c: c, timeout: 5 * time.Second}
 	defer cl.close()
-	pace := time.NewTicker(5 * time.Millisecond)
-	defer pace.Stop()
-	for n := 1; ctx.Err() == nil; n++ {
-		if _, err := cl.do("RPUSH", w.key, strconv.Itoa(n)); err != nil {
-			w.errors[respclient.RootCause(err).Error()]++
-		} else {
-			w.acked, w.times = append(w.acked, n), append(w.times, time.Now())
-			w.count.Add(1)
-		}
-		<-pace.C
-	}
-}
-
-// audit checks that each acknowledged number is stored once and in order. One without a reply may be stored, but only once.
-func (w *writer) audit(stored []resp.Value) error {
-	seen, missing := map[int]bool{}, w.acked
-	for _, v := range stored {
-		n := v.Integer()
-		if seen[n] {
-			return fmt.Errorf("%s has %d twice", w.key, n)
-		}
-		if seen[n] = true; len(missing) > 0 && missing[0] == n {
-			missing = missing[1:]
-		}
-	}
-	if len(missing) > 0 {
-		return fmt.Errorf("the acknowledged write %d of %s is lost or out of order", missing[0], w.key)
-	}
-	return nil
-}
-
-func TestAudit(t *testing.T) {
-	w := writer{acked: []int{1, 3}}
-	for stored, ok := range map[string]bool{"1 3": true, "1 3 2": true, "1 2": false, "3 1": false, "1 2 2 3": false} {
-		var values []resp.Value
-		for _, n := range strings.Fields(stored) {
-			values = append(values, resp.StringValue(n))
-		}
-		if err := w.audit(values); (err == nil) != ok {
-			t.Errorf("audit of %s with 1 and 3 acknowledged = %v", stored, err)
-		}
-	}
+	w.Run(ctx, 5*time.Millisecond, func(n int) error {
+		_, err := cl.do("RPUSH", w.key, strconv.Itoa(n))
+		return err
+	})
 }
 
 // longestPause returns the longest time between two neighbours of a sorted list, and when it began.
@@ -172,13 +131,13 @@ func underWrites(c *cluster, change func()) {
 	defer stop()
 	writers := make([]*writer, 6)
 	for i := range writers {
-		writers[i] = &writer{key: fmt.Sprint("ledger:", i), errors: map[string]int{}}
+		writers[i] = &writer{key: fmt.Sprint("ledger:", i)}
 		running.Go(func() { writers[i].run(ctx, c) })
 	}
 	awaitWrites := func() { // so that every pause lies between two acknowledgements
 		for _, w := range writers {
-			before := w.count.Load()
-			c.await("a write to "+w.key, func() bool { return w.count.Load() > before })
+			before := w.Acknowledged()
+			c.await("a write to "+w.key, func() bool { return w.Acknowledged() > before })
 		}
 	}
 	awaitWrites()
@@ -189,8 +148,14 @@ func underWrites(c *cluster, change func()) {
 
 	defer admin.close()
 	for _, w := range writers {
-		if err := w.audit(admin.insist("LRANGE", w.key, "0", "-1").Array()); err != nil {
-			t.Fatal(err)
+		err := w.Check(func() (stored []string) {
+			for _, v := range admin.insist("LRANGE", w.key, "0", "-1").Array() {
+				stored = append(stored, v.String())
+			}
+			return stored
+		})
+		if err != nil {
+			t.Fatalf("%s: %v", w.key, err)
 		}
 	}
 	if n := eachBatch(admin, "if redis.call('GET', key) == string.format('%064d', i) then n = n + 1 end"); n != *keys {
@@ -205,11 +170,12 @@ func report(t *testing.T, writers []*writer) {
 	var singleFrom time.Time
 	failed := map[string]int{}
 	for _, w := range writers {
-		all = append(all, w.times...)
-		if pause, from := longestPause(w.times); pause > single {
+		times, failures := w.History()
+		all = append(all, times...)
+		if pause, from := longestPause(times); pause > single {
 			single, singleFrom = pause, from
 		}
-		for text, n := range w.errors {
+		for text, n := range failures {
 			failed[text] += n
 		}
 	}
