@@ -52,15 +52,7 @@ func serve(t *testing.T, bin, dir string, settings ...string) *proctest.Process 
 	for _, s := range settings {
 		args = append(args, "--set", s)
 	}
-	p, err := proctest.Run(bin, args...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(p.Kill)
-	if err := p.Ready(20 * time.Second); err != nil {
-		t.Fatal(err)
-	}
-	return p
+	return proctest.StartNode(t, bin, args...).Process
 }
 
 func shutDown(p *proctest.Process) {

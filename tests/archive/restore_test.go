@@ -14,7 +14,6 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/proctest"
 )
 
@@ -52,15 +51,11 @@ func TestUndoAFlush(t *testing.T) {
 	want(t, live.Addr, "5000", "EVAL", "for i = 1, 5000 do redis.call('HSET', KEYS[1], i, i) end return 5000", "1", "user:big")
 	want(t, live.Addr, "1", "BF.ADD", "user:filter", "x")
 	want(t, live.Addr, "OK", "SWAPDB", "1", "2")
-	ann, err := respclient.Dial(t.Context(), live.Addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer ann.Close()
-	ann.Do("AUTH", "ann", "pw")
-	ann.Do("CLIENT", "SETNAME", "deploy")
+	ann := proctest.Dial(t, live.Addr)
+	ann.Do("AUTH ann pw")
+	ann.Do("CLIENT SETNAME deploy")
 	ann.Do("FLUSHALL")
-	ann.Do("FUNCTION", "FLUSH")
+	ann.Do("FUNCTION FLUSH")
 	ann.Do("EVAL", "return redis.call('FLUSHDB')", "0")
 	want(t, live.Addr, "OK", "SET", "user:1", "new")
 	archived(t, live.Addr)

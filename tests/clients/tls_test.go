@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -29,14 +28,7 @@ func TestTLS(t *testing.T) {
 	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	p, err := proctest.Run(proctest.Build(t), "--in-memory", "--config", config)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer p.Kill()
-	if err := p.Ready(20 * time.Second); err != nil {
-		t.Fatal(err)
-	}
+	proctest.Start(t, proctest.Build(t), "--config", config)
 	for _, protocol := range []int{2, 3} {
 		t.Run(fmt.Sprintf("go-redis/RESP%d", protocol), func(t *testing.T) {
 			runSession(t, &redis.Options{Addr: addr, Protocol: protocol, TLSConfig: a.Client("tester")})

@@ -1,7 +1,6 @@
 package crash
 
 import (
-	"context"
 	"errors"
 	"flag"
 	"fmt"
@@ -22,18 +21,9 @@ var rounds = flag.Int("rounds", 9, "how often the server is killed")
 // start runs the server and waits until it has loaded its store.
 func start(t *testing.T, binary, dir, policy string) *proctest.Process {
 	t.Helper()
-	s, err := proctest.Run(binary, "--dir", dir, "--appendfsync", policy, "--set", "enable-debug-command=local")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(s.Kill)
-	if err := s.Ready(time.Minute); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := proctest.Do(s.Addr, "FUNCTION", "LOAD", "REPLACE", ledger.Shelf); err != nil {
-		t.Fatal(err)
-	}
-	return s
+	s := proctest.StartNode(t, binary, "--dir", dir, "--appendfsync", policy, "--set", "enable-debug-command=local")
+	s.Dial().Do("FUNCTION LOAD REPLACE", ledger.Shelf)
+	return s.Process
 }
 
 // TestKillLosesNothing kills the server under load from eight clients. After every restart each client finds what was acknowledged to it:
@@ -84,38 +74,21 @@ func preemptOften(t *testing.T, s *proctest.Process) {
 // flushAll kills the server while it removes everything, or right after it has said so, and starts it again: all is there or nothing.
 func flushAll(t *testing.T, s *proctest.Process, all []*client, binary, dir, policy string, acknowledged bool) *proctest.Process {
 	t.Helper()
-	conn, err := respclient.Dial(context.Background(), s.Addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
+	conn := proctest.Dial(t, s.Addr)
 	conn.Send("FLUSHALL")
-	if err := conn.Flush(); err != nil {
-		t.Fatal(err)
-	}
 	if acknowledged {
-		if _, err := conn.Receive(); err != nil {
-			t.Fatal(err)
-		}
+		conn.WantNext("OK")
 	}
 	s.Kill()
 	s = start(t, binary, dir, policy)
-	again, err := respclient.Dial(context.Background(), s.Addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer again.Close()
-	v, err := again.Do("INFO", "keyspace")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if empty := !strings.Contains(v.String(), "keys="); empty {
+	keyspace := proctest.Dial(t, s.Addr).Do("INFO keyspace").Text
+	if empty := !strings.Contains(keyspace, "keys="); empty {
 		for _, c := range all {
 			c.model.flush()
 			c.count, c.seen = 0, map[string]int64{}
 		}
 	} else if acknowledged {
-		t.Fatalf("%s: FLUSHALL was acknowledged and has not happened: %s", policy, v.String())
+		t.Fatalf("%s: FLUSHALL was acknowledged and has not happened: %s", policy, keyspace)
 	}
 	verify(t, s, all, policy+", after FLUSHALL")
 	return s
@@ -131,10 +104,7 @@ func newClients() []*client {
 
 func verify(t *testing.T, s *proctest.Process, all []*client, when string) {
 	t.Helper()
-	conn, err := respclient.Dial(context.Background(), s.Addr)
-	if err != nil {
-		t.Fatal(err)
-	}
+	conn := proctest.DialClient(t, s.Addr)
 	defer conn.Close()
 	for _, c := range all {
 		if err := c.verify(conn); err != nil {

@@ -24,16 +24,6 @@ const (
 	killGoal      = 20 * time.Millisecond
 )
 
-func dial(t *testing.T, addr string) *respclient.Client {
-	t.Helper()
-	c, err := respclient.Dial(context.Background(), addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { c.Close() })
-	return c
-}
-
 func text(c *respclient.Client, args ...string) string {
 	v, err := c.Do(args...)
 	if err != nil {
@@ -81,7 +71,7 @@ type trial struct {
 
 // run starts the script, lets a bystander ask for a while, stops it, and returns the bystander and how long it took to stop.
 func (tr trial) run(t *testing.T, addr string, length time.Duration) (*bystander, time.Duration) {
-	caller, killer, asker := dial(t, addr), dial(t, addr), dial(t, addr)
+	caller, killer, asker := proctest.DialClient(t, addr), proctest.DialClient(t, addr), proctest.DialClient(t, addr)
 	ended := make(chan string, 1)
 	idle := text(killer, "FUNCTION", "STATS")
 	go func() { ended <- text(caller, tr.call...) }()
@@ -155,7 +145,7 @@ func testKill(t *testing.T, concurrency string) {
 		length = 300 * time.Millisecond
 	}
 	addr := start(t, concurrency)
-	c := dial(t, addr)
+	c := proctest.DialClient(t, addr)
 	fill(t, c)
 	all := trials(t, c)
 	if !*strict {
@@ -169,7 +159,7 @@ func testKill(t *testing.T, concurrency string) {
 	}
 	goal := bystanderGoal
 	b := &bystander{stop: make(chan struct{}), done: make(chan struct{})}
-	go b.ask(dial(t, addr))
+	go b.ask(proctest.DialClient(t, addr))
 	<-time.After(5 * length)
 	close(b.stop)
 	<-b.done
@@ -206,7 +196,7 @@ func TestShutdownWhileBusy(t *testing.T) {
 	bin := proctest.Build(t)
 	for _, before := range []string{"", afterWrites} {
 		addr := proctest.Start(t, bin, "--set", "busy-reply-threshold=1", "--set", "script-concurrency=no")
-		caller, other := dial(t, addr), dial(t, addr)
+		caller, other := proctest.DialClient(t, addr), proctest.DialClient(t, addr)
 		fill(t, other)
 		ended := make(chan string, 1)
 		go func() { ended <- text(caller, "EVAL", before+hostile()["find"], "0") }()

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
 )
 
@@ -40,7 +41,7 @@ func TestRedisCLI(t *testing.T) {
 			} else {
 				addr = start(t)
 			}
-			other := dial(t, addr)
+			other := proctest.DialClient(t, addr)
 			if extension {
 				expect(t, other, `"lib"`, "FUNCTION", "LOAD", library)
 			}

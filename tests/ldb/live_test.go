@@ -11,6 +11,7 @@ import (
 	"github.com/tidwall/resp"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/server"
 )
 
@@ -52,7 +53,7 @@ func stopped(line int, reason, source string) string {
 // debug begins a session of the script and expects it to stop at its first line.
 func debug(t *testing.T, addr, mode, script string) *respclient.Client {
 	t.Helper()
-	c := dial(t, addr)
+	c := proctest.DialClient(t, addr)
 	expect(t, c, "+OK", "SCRIPT", "DEBUG", mode)
 	first, _, _ := strings.Cut(script, "\n")
 	expect(t, c, stopped(1, "step over", first), "EVAL", script, "0")
@@ -85,7 +86,7 @@ func eventually(t *testing.T, c *respclient.Client, want string, args ...string)
 
 func TestOthersAreServedAsDuringALongScript(t *testing.T) {
 	addr := start(t)
-	other := dial(t, addr)
+	other := proctest.DialClient(t, addr)
 	expect(t, other, "+OK", "SET", "k", "0")
 	expect(t, other, "+OK", "CONFIG", "SET", "busy-reply-threshold", "1")
 	for _, mode := range []string{"YES", "SYNC"} {
@@ -118,7 +119,7 @@ func TestNamesOfTheServerInASession(t *testing.T) {
 
 func TestScriptKillEndsASession(t *testing.T) {
 	addr := start(t)
-	other := dial(t, addr)
+	other := proctest.DialClient(t, addr)
 	c := debug(t, addr, "YES", writing)
 	if _, err := c.Do("s"); err != nil {
 		t.Fatal(err)
@@ -147,7 +148,7 @@ func TestScriptKillEndsASession(t *testing.T) {
 
 func TestASessionEndsWithItsConnection(t *testing.T) {
 	addr := start(t)
-	other := dial(t, addr)
+	other := proctest.DialClient(t, addr)
 	c := debug(t, addr, "YES", writing)
 	if _, err := c.Do("s"); err != nil {
 		t.Fatal(err)
@@ -167,7 +168,7 @@ func TestASessionEndsWithItsConnection(t *testing.T) {
 // Whoever closes a session and then sends a command on another connection is not told that the session is under way.
 func TestNobodyIsBusyAfterASession(t *testing.T) {
 	addr := start(t)
-	other := dial(t, addr)
+	other := proctest.DialClient(t, addr)
 	for i := range 600 {
 		expect(t, other, "+OK", "CONFIG", "SET", "script-concurrency", []string{"yes", "no"}[i%2])
 		c := debug(t, addr, "SYNC", "return 1")
@@ -178,7 +179,7 @@ func TestNobodyIsBusyAfterASession(t *testing.T) {
 
 func TestASessionWaitsForItsUserOnlySoLong(t *testing.T) {
 	addr := start(t)
-	other := dial(t, addr)
+	other := proctest.DialClient(t, addr)
 	expect(t, other, "+OK", "CONFIG", "SET", "script-debug-timeout", "1")
 	c := debug(t, addr, "YES", writing)
 	receive(t, c, "[+<endsession>]")
@@ -195,7 +196,7 @@ func TestASessionWaitsForItsUserOnlySoLong(t *testing.T) {
 
 func TestAnEndlessLoopStops(t *testing.T) {
 	addr := start(t)
-	expect(t, dial(t, addr), "+OK", "CONFIG", "SET", "busy-reply-threshold", "20")
+	expect(t, proctest.DialClient(t, addr), "+OK", "CONFIG", "SET", "busy-reply-threshold", "20")
 	for _, loop := range []string{"while true do end", "local n = 0 repeat n = n + 1 until n < 0", "for i = 1, 1e15 do end", "local function f() return f() end f()"} {
 		c := debug(t, addr, "YES", loop)
 		for range 2 {
@@ -236,7 +237,7 @@ func TestCommandsInOneWrite(t *testing.T) {
 
 func TestRefusals(t *testing.T) {
 	addr := start(t)
-	c := dial(t, addr)
+	c := proctest.DialClient(t, addr)
 	expect(t, c, "-ERR Use SCRIPT DEBUG YES/SYNC/NO", "SCRIPT", "DEBUG", "MAYBE")
 	expect(t, c, "+OK", "SCRIPT", "DEBUG", "YES")
 	expect(t, c, "+OK", "MULTI")

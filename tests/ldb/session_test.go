@@ -2,7 +2,6 @@
 package ldb
 
 import (
-	"context"
 	"flag"
 	"fmt"
 	"os"
@@ -14,6 +13,7 @@ import (
 	"github.com/tidwall/resp"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/internal/testutil/redistest"
 	"github.com/evald/evald/persistence"
 	"github.com/evald/evald/server"
@@ -51,16 +51,6 @@ type play struct {
 	out    strings.Builder
 }
 
-func dial(t *testing.T, addr string) *respclient.Client {
-	t.Helper()
-	c, err := respclient.Dial(context.Background(), addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { c.Close() })
-	return c
-}
-
 // start runs an evald with a store in this process and returns its address.
 func start(t *testing.T) string {
 	t.Helper()
@@ -94,7 +84,7 @@ func TestSessions(t *testing.T) {
 			} else {
 				addr = start(t)
 			}
-			p := &play{t: t, addr: addr, other: dial(t, addr)}
+			p := &play{t: t, addr: addr, other: proctest.DialClient(t, addr)}
 			for _, line := range strings.Split(strings.TrimSuffix(string(want), "\n"), "\n") {
 				p.line(line)
 			}
@@ -170,7 +160,7 @@ func (p *play) begin(mode string, words []string) {
 	if p.client != nil {
 		p.client.Close()
 	}
-	p.client = dial(p.t, p.addr)
+	p.client = proctest.DialClient(p.t, p.addr)
 	if _, err := p.client.Do("SCRIPT", "DEBUG", mode); err != nil {
 		p.t.Fatal(err)
 	}

@@ -2,7 +2,6 @@
 package memory
 
 import (
-	"context"
 	"flag"
 	"fmt"
 	"os"
@@ -25,16 +24,6 @@ const (
 
 // A machine that is busy with other things tells nothing about times.
 var strict = flag.Bool("strict", false, "fail if SCRIPT KILL takes longer than 100 ms")
-
-func dial(t *testing.T, addr string) *respclient.Client {
-	t.Helper()
-	c, err := respclient.Dial(context.Background(), addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { c.Close() })
-	return c
-}
 
 func text(c *respclient.Client, args ...string) string {
 	v, err := c.Do(args...)
@@ -141,7 +130,7 @@ func TestScriptsStayWithinTheirLimit(t *testing.T) {
 			addr := proctest.Start(t, bin, append(store.args, "--set", "maxmemory=1gb", "--set", "max-unit-bytes=64mb",
 				"--set", fmt.Sprint("script-max-memory=", limit),
 				"--set", "busy-reply-threshold=5")...)
-			c := dial(t, addr)
+			c := proctest.DialClient(t, addr)
 			fill(t, c)
 			for _, h := range scripts {
 				h.run(t, addr, c, store.bound)
@@ -152,7 +141,7 @@ func TestScriptsStayWithinTheirLimit(t *testing.T) {
 
 // run runs one script, and kills it if it is one that does not end by itself.
 func (h hostile) run(t *testing.T, addr string, c *respclient.Client, bound int) {
-	caller, listener := dial(t, addr), dial(t, addr)
+	caller, listener := proctest.DialClient(t, addr), proctest.DialClient(t, addr)
 	defer caller.Close()
 	defer listener.Close()
 	text(listener, "SUBSCRIBE", "news")

@@ -13,7 +13,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/proctest"
 	"github.com/evald/evald/metrics"
 	"github.com/evald/evald/server"
@@ -48,30 +47,18 @@ func TestAlerts(t *testing.T) {
 
 // connect returns a function that runs a command. It ignores the reply: most conditions are caused by errors.
 func connect(t *testing.T, addr string) func(args ...string) {
-	c, err := respclient.Dial(t.Context(), addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { c.Close() })
+	c := proctest.DialClient(t, addr)
 	return func(args ...string) { c.Do(args...) }
 }
 
 func serverAlerts(t *testing.T) {
 	bin, dir, port := proctest.Build(t), t.TempDir(), proctest.FreePort(t)
 	proctest.SmallDisk(t, dir)
-	var s *proctest.Process
-	start := func() {
-		var err error
-		if s, err = proctest.Run(bin, "--dir", dir, "--set", "http-port="+port, "--set", "enable-debug-command=yes",
-			"--set", "busy-reply-threshold=10"); err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(s.Kill)
-	}
-	start()
+	s := proctest.StartNode(t, bin, "--dir", dir, "--set", "http-port="+port, "--set", "enable-debug-command=yes",
+		"--set", "busy-reply-threshold=10")
 	p := startPrometheus(t, port)
 	p.fires(t, "EvaldDown", s.Kill, nil)
-	p.fires(t, "EvaldRestarted", start, nil)
+	p.fires(t, "EvaldRestarted", func() { s.Restart() }, nil)
 	do, other := connect(t, s.Addr), connect(t, s.Addr)
 	p.fires(t, "EvaldScriptFails", nil, func() { do("EVAL", "error('no')", "0") })
 	p.fires(t, "EvaldScriptKilled", func() { go other("EVAL", "while true do end", "0") }, func() { do("SCRIPT", "KILL") })
@@ -107,14 +94,10 @@ func jobAlerts(t *testing.T) {
 
 func archiveAlerts(t *testing.T) {
 	port, archive := proctest.FreePort(t), t.TempDir()+"/archive"
-	s, err := proctest.Run(proctest.Build(t), "--dir", t.TempDir(), "--set", "http-port="+port, "--set", "archive-url=file://"+archive,
+	s := proctest.StartNode(t, proctest.Build(t), "--set", "http-port="+port, "--set", "archive-url=file://"+archive,
 		"--set", "archive-buffer-size=1mb")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(s.Kill)
 	p := startPrometheus(t, port)
-	proctest.Await(t, "a checkpoint", func() bool { return strings.Contains(s.Log(), "Archived a checkpoint") })
+	s.AwaitLog(t, "Archived a checkpoint")
 	do := connect(t, s.Addr)
 	p.fires(t, "EvaldArchiveBehind", func() { os.Rename(archive, archive+".away") }, nil)
 	p.fires(t, "EvaldArchiveGap", nil, func() { do("SET", "k", strings.Repeat("x", 500_000)) })

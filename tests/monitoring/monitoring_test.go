@@ -10,9 +10,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/proctest"
 )
 
@@ -25,22 +23,10 @@ var onlySome = []string{"evald_replica_lag_seconds", "evald_replica_up", "evald_
 // TestMonitoring runs one server for all of its parts.
 func TestMonitoring(t *testing.T) {
 	port := proctest.FreePort(t)
-	p, err := proctest.Run(proctest.Build(t), "--dir", t.TempDir(), "--set", "http-port="+port, "--set", "trace-endpoint=http://127.0.0.1:1",
-		"--set", "archive-url=file://"+t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(p.Kill)
-	if err := p.Ready(20 * time.Second); err != nil {
-		t.Fatal(err)
-	}
-	c, err := respclient.Dial(t.Context(), p.Addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-	c.Do("EVAL", "redis.call('SET', KEYS[1], 1) return redis.error_reply('MINE x')", "1", "k")
-	c.Do("FUNCTION", "LOAD", failingConsumer)
+	c := proctest.StartNode(t, proctest.Build(t), "--set", "http-port="+port, "--set", "trace-endpoint=http://127.0.0.1:1",
+		"--set", "archive-url=file://"+t.TempDir()).Dial()
+	c.Want("MINE x", "EVAL", "redis.call('SET', KEYS[1], 1) return redis.error_reply('MINE x')", "1", "k")
+	c.Do("FUNCTION LOAD", failingConsumer)
 	site := "http://127.0.0.1:" + port
 	page := get(t, site+"/metrics")
 	t.Run("Names", func(t *testing.T) { checkNames(t, page) })

@@ -99,7 +99,7 @@ func (d drill) restoreShards() {
 	d.evald("--shards 2", "restore", "--from", backup, "--dir", p.first.Dir(0))
 	p.first.Count = 2
 	p.first.Start(d, 0)
-	d.refuses(p.first.Nodes[0], "stop all its nodes")
+	p.first.Nodes[0].AwaitExit(d, "stop all its nodes")
 	p.joined.Nodes[0].Kill()
 	p.first.Start(d, 0)
 	d.healthy(p.a, p.first.Addr(1, 0), "1111")
@@ -157,7 +157,7 @@ func (d drill) firstWiped() {
 
 	old := d.lose(p.first.Cluster, 0)
 	p.first.Start(d, 0)
-	d.refuses(p.first.Nodes[0], "evald cluster recover --addr "+p.b)
+	p.first.Nodes[0].AwaitExit(d, "evald cluster recover --addr "+p.b)
 	d.status("!shard 0 is unavailable", p.b)
 
 	dir := p.first.Dir(0)
@@ -175,7 +175,7 @@ func (d drill) firstWiped() {
 	// The lost directory turns up again.
 	p.first.Nodes[0].Kill()
 	p.first.Start(d, 0, "--dir", old)
-	d.refuses(p.first.Nodes[0], "predates")
+	p.first.Nodes[0].AwaitExit(d, "predates")
 	d.hasCatalog(p.b)
 }
 
@@ -291,7 +291,7 @@ func (d drill) reset() {
 	d.lose(p.joined.Cluster, 0)
 	next, b := d.replacement("--join", p.a)
 	next.Start(d, 0, "--reset-shard", "5")
-	d.refuses(next.Nodes[0], "no shard 5")
+	next.Nodes[0].AwaitExit(d, "no shard 5")
 	next.Start(d, 0, "--reset-shard", "1")
 	d.await("shard:1\r\nshards:2", b, "INFO", "cluster")
 	d.healthy(p.a, b, "11--")
@@ -312,7 +312,7 @@ func (d drill) outdated() {
 	d.must(os.RemoveAll(store))
 	d.must(os.CopyFS(store, os.DirFS(filepath.Join(backup, "shard-1", "store"))))
 	s.Start(d, 0)
-	d.refuses(s.Nodes[0], "predates a slot move")
+	s.Nodes[0].AwaitExit(d, "predates a slot move")
 	d.recoverAlone("all with --shards 2", d.lose(s.Cluster, 0), s.Dir(0))
 	s.Start(d, 0)
 	d.healthy(a, b, "2221")
@@ -345,7 +345,7 @@ func (d drill) outdatedJoined() {
 	d.lose(p.joined.Cluster, 0)
 	before := d.lastWritten(p.a, old)
 	p.joined.Start(d, 0, "--dir", old)
-	d.refuses(p.joined.Nodes[0], "predates a slot move")
+	p.joined.Nodes[0].AwaitExit(d, "predates a slot move")
 	_, log, _ := strings.Cut(p.joined.Nodes[0].Log(), "dir="+old)
 	if after := d.lastWritten(p.a, old); log == "" || strings.Contains(log, "Ready to accept") || after != before {
 		d.Errorf("last written %s, and then %s:\n%s", before, after, log)

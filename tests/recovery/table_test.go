@@ -12,7 +12,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/evald/evald/client/respclient"
 	"github.com/evald/evald/internal/testutil/proctest"
@@ -242,25 +241,4 @@ func (d drill) lose(c *proctest.Cluster, machine int) string {
 	old := filepath.Join(d.TempDir(), "old")
 	d.must(os.Rename(c.Dir(machine), old))
 	return old
-}
-
-// refuses waits until a process has ended with a message.
-func (d drill) refuses(p *proctest.Process, want string) {
-	d.Helper()
-	d.logs(p, want)
-	select {
-	case <-p.Done:
-	case <-time.After(30 * time.Second):
-		d.Fatalf("%s has logged %q, but still runs", p.Addr, want)
-	}
-}
-
-func (d drill) logs(p *proctest.Process, want string) {
-	d.Helper()
-	proctest.Eventually(d, func() error {
-		if !strings.Contains(p.Log(), want) {
-			return fmt.Errorf("the log of %s lacks %q", p.Addr, want)
-		}
-		return nil
-	})
 }

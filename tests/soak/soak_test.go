@@ -47,19 +47,12 @@ func settings() []string {
 }
 
 func start(t *testing.T) *server {
-	args := []string{"--dir", t.TempDir()}
+	var args []string
 	for pair := range slices.Chunk(settings(), 2) {
 		args = append(args, "--set", pair[0]+"="+pair[1])
 	}
-	p, err := proctest.Run(proctest.Build(t), args...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(p.Kill)
-	if err := p.Ready(time.Minute); err != nil {
-		t.Fatal(err)
-	}
-	return &server{p.Addr, p.PID(), dial(t, p.Addr), *strict}
+	p := proctest.StartNode(t, proctest.Build(t), args...)
+	return &server{p.Addr, p.PID(), proctest.DialClient(t, p.Addr), *strict}
 }
 
 func startRedis(t *testing.T) *server {
@@ -68,18 +61,9 @@ func startRedis(t *testing.T) *server {
 		args = append(args, "--"+pair[0], pair[1])
 	}
 	s := &server{addr: redistest.Start(t, args...)}
-	s.ask = dial(t, s.addr)
+	s.ask = proctest.DialClient(t, s.addr)
 	s.pid = s.number(t, "process_id:", "INFO", "server")
 	return s
-}
-
-func dial(t *testing.T, addr string) *respclient.Client {
-	c, err := respclient.Dial(context.Background(), addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { c.Close() })
-	return c
 }
 
 // number returns the number that pattern finds in the reply to a command.
@@ -162,7 +146,7 @@ func TestSoakBesideRedis(t *testing.T) {
 func (s *server) clients(t *testing.T) []*respclient.Client {
 	honest := make([]*respclient.Client, *connections-*connections/10)
 	for i := range honest {
-		honest[i] = dial(t, s.addr)
+		honest[i] = proctest.DialClient(t, s.addr)
 	}
 	fill(t, honest[0])
 	return honest
