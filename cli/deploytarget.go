@@ -7,15 +7,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"regexp"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/tidwall/resp"
 
 	"github.com/evald/evald/client/respclient"
+	"github.com/evald/evald/internal/base/ctxtime"
+	"github.com/evald/evald/internal/tool/remote"
 	"github.com/evald/evald/internal/wire/reply"
 	"github.com/evald/evald/project"
 )
@@ -34,7 +34,7 @@ type loadedLibrary struct {
 	source    string
 	functions []string
 	flags     map[string][]string // by function
-	ownership ownership
+	ownership remote.Ownership
 }
 
 // named adds the server's address to an error.
@@ -66,10 +66,10 @@ func (s *deployTarget) open() error {
 		return s.named(err)
 	}
 	s.dump = v.String()
-	info, err := serverInfo(s.conn) // the user may lack the permission
+	info, err := remote.ReadInfo(s.conn, "server") // the user may lack the permission
 	s.redis = err == nil && info["evald_version"] == ""
 	if !s.redis {
-		for name, o := range ownerships(s.conn) {
+		for name, o := range remote.Ownerships(s.conn) {
 			lib := s.libraries[name]
 			lib.ownership = o
 			s.libraries[name] = lib
@@ -91,11 +91,9 @@ func isStarting(err error) bool {
 
 // awaitPrimaries is primaries, but waits for servers that are starting, and says so on w. Such a server may also drop a connection.
 func (e endpoint) awaitPrimaries(ctx context.Context, w io.Writer) ([]*deployTarget, error) {
-	retry := time.NewTicker(100 * time.Millisecond)
-	defer retry.Stop()
 	for start, waiting := time.Now(), false; ; waiting = true {
 		list, err := e.primaries(ctx)
-		if !isStarting(err) && (err == nil || !waiting || isRefusal(err)) {
+		if !isStarting(err) && (err == nil || !waiting || remote.Refused(err)) {
 			return list, err
 		}
 		for _, s := range list {
@@ -107,9 +105,7 @@ func (e endpoint) awaitPrimaries(ctx context.Context, w io.Writer) ([]*deployTar
 		if !waiting {
 			fmt.Fprintf(w, "waiting up to %v: %s\n", startTime, reply.Harmless(err.Error()))
 		}
-		select {
-		case <-retry.C:
-		case <-ctx.Done():
+		if !ctxtime.Sleep(ctx, 100*time.Millisecond) {
 			return nil, ctx.Err()
 		}
 	}
@@ -131,25 +127,23 @@ func (e endpoint) primaries(ctx context.Context) ([]*deployTarget, error) {
 			return list, err
 		}
 	}
-	slots, err := slotMap(conn, e.addr)
+	slots, err := remote.ReadSlotMap(conn, e.addr)
 	if isStarting(err) {
 		return list, first.named(err)
 	}
-	if err != nil && !isRefusal(err) {
+	if err != nil && !remote.Refused(err) {
 		return list, err
 	}
 	if err != nil {
-		if info, _ := serverInfo(conn); sharded(info) {
+		if info, _ := remote.ReadInfo(conn, "server"); remote.IsRedisCluster(info) {
 			return list, fmt.Errorf("%s is a Redis Cluster node, and its primaries cannot be listed: %w", e.addr, err)
 		}
 	}
 	if len(slots) > 0 {
 		conn.Close()
 		list = nil
-		for _, addr := range primaryAddrs(slots) {
-			node := e
-			node.addr = addr
-			conn, err := node.dial(ctx)
+		for _, addr := range slots.Primaries() {
+			conn, err := e.at(addr).dial(ctx)
 			if err != nil {
 				return list, err
 			}
@@ -170,14 +164,6 @@ func isStandalone(conn *respclient.Client) bool {
 	return respclient.Fields(hello)["mode"].String() == "standalone"
 }
 
-// nodeAddress is the address of a node that CLUSTER SLOTS names. Without a host it is the one that was asked.
-func nodeAddress(asked, host string, port int) string {
-	if host == "" || host == "?" {
-		host, _, _ = net.SplitHostPort(asked)
-	}
-	return net.JoinHostPort(host, strconv.Itoa(port))
-}
-
 // prepare sends the libraries to every primary, in a transaction that is yet to run. So a primary that is out of reach, or
 // refuses the user, is found before anything changes.
 func (a *App) prepare(primaries []*deployTarget, libs []project.File) error {
@@ -192,7 +178,7 @@ func (a *App) prepare(primaries []*deployTarget, libs []project.File) error {
 		}
 		restore := []string{"FUNCTION", "RESTORE", payload, "REPLACE"}
 		_, err := s.conn.Do(restore...)
-		if s == primaries[0] && isRefusal(err) && strings.Contains(err.Error(), "changes all shards") {
+		if s == primaries[0] && remote.Refused(err) && strings.Contains(err.Error(), "changes all shards") {
 			s.direct = restore
 			_, err = s.conn.Do("DISCARD")
 			return err
@@ -230,7 +216,7 @@ func commit(primaries []*deployTarget) error {
 		case strings.HasPrefix(err.Error(), "UNCONFIRMED "):
 			return changedError{err}
 		}
-		certain := isRefusal(err)
+		certain := remote.Refused(err)
 		if !certain {
 			err = fmt.Errorf("%w. Whether it has the new code is unknown: deploy again", err)
 		}

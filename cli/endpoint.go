@@ -22,6 +22,7 @@ import (
 	"github.com/evald/evald/internal/base/tcpconn"
 	"github.com/evald/evald/internal/base/textfile"
 	"github.com/evald/evald/internal/tool/remote"
+	"github.com/evald/evald/internal/tool/transfer"
 )
 
 // endpoint is the address of a server, and how to get in.
@@ -34,7 +35,7 @@ type endpoint struct {
 	db             int         // the database the URL names, allDatabases if it names none
 }
 
-const allDatabases = -1
+const allDatabases = transfer.AllDatabases
 
 // addressForms says in the help of a flag what it takes.
 const addressForms = "`HOST:PORT`, the path of a Unix socket or redis[s]://[user[:password]@]host[:port]"
@@ -160,12 +161,7 @@ func parseEndpoint(s string) (endpoint, error) {
 
 // dial connects and logs in. The connection closes when ctx ends.
 func (e endpoint) dial(ctx context.Context) (*respclient.Client, error) {
-	conn, err := e.open(ctx)
-	if err != nil {
-		return nil, err
-	}
-	context.AfterFunc(ctx, func() { conn.Close() })
-	return respclient.New(conn), nil
+	return remote.Dial(e.openNode).Client(ctx, e.addr)
 }
 
 // open returns a connection that is logged in.

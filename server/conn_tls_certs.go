@@ -12,6 +12,8 @@ import (
 	"github.com/evald/evald/server/acl"
 	"github.com/evald/evald/server/certs"
 	"github.com/evald/evald/server/config"
+	"github.com/evald/evald/server/internal/info"
+	"github.com/evald/evald/server/internal/listen"
 	"github.com/evald/evald/server/internal/stats"
 )
 
@@ -26,6 +28,7 @@ type encryption struct {
 	inbox       *inbox
 	established func(*conn) // called when a handshake has succeeded
 	receive     func(*conn) // reads from the connection again
+	listeners   *listen.Set
 
 	active                        *certs.InForce
 	handshakes                    handshakes
@@ -55,16 +58,16 @@ func (s *Server) ReloadCertificates() {
 	})
 }
 
-// applyTLS reads the certificates again, and moves the port. Open connections go on as they are. If it fails, the old
+// apply reads the certificates again, and moves the port. Open connections go on as they are. If it fails, the old
 // certificates stay in force.
-func (s *Server) applyTLS() error {
-	if s.sockets.poll == nil {
+func (e *encryption) apply() error {
+	if e.sockets.poll == nil {
 		return nil // New calls loadCertificates once, when it knows every value
 	}
-	if err := s.tls.loadCertificates(); err != nil {
+	if err := e.loadCertificates(); err != nil {
 		return config.Error("Unable to update TLS configuration: " + err.Error())
 	}
-	return s.listeners.Rebind()
+	return e.listeners.Rebind()
 }
 
 // loadCertificates puts what the parameters name into force.
@@ -144,12 +147,12 @@ func (e *encryption) info(b *strings.Builder) {
 			secured++
 		}
 	}
-	writeFields(b, "tls_connected_clients", secured, "tls_handshakes_in_progress", e.handshakes.all.Len(),
+	info.Fields(b, "tls_connected_clients", secured, "tls_handshakes_in_progress", e.handshakes.all.Len(),
 		"tls_failed_handshakes", e.stats.FailedHandshakes)
 	e.writeCertificates(b, "server", loaded.Server)
 	e.writeCertificates(b, "client", cmp.Or(loaded.Client, loaded.Server))
 	e.writeCertificates(b, "ca", loaded.CAs...)
-	writeFields(b, "tls_ca_cert_count", len(loaded.CAs))
+	info.Fields(b, "tls_ca_cert_count", len(loaded.CAs))
 }
 
 // writeCertificates describes the certificate that ends first.
@@ -163,5 +166,5 @@ func (e *encryption) writeCertificates(b *strings.Builder, role string, list ...
 			serial, left = fmt.Sprintf("%X", c.SerialNumber), ends
 		}
 	}
-	writeFields(b, "tls_"+role+"_cert_serial", serial, "tls_"+role+"_cert_expires_in_seconds", left)
+	info.Fields(b, "tls_"+role+"_cert_serial", serial, "tls_"+role+"_cert_expires_in_seconds", left)
 }

@@ -50,9 +50,9 @@ func (s *Server) tick() {
 	s.clock.Tick(s.ks)
 	s.refreshView()
 	s.paused.endPause()
-	s.applyWriteRefusal()
+	s.disk.applyWriteRefusal()
 	s.applyStoresTime()
-	s.ks.FeedsChanges = s.repl.down.backlog != nil
+	s.ks.FeedsChanges = s.repl.Streams()
 }
 
 // countTurn notes how long the turn that ends now has taken. It returns the ns since the clock was read.
