@@ -140,7 +140,8 @@ func (o *observers) watch(ctx context.Context, n *node) {
 			shown = parseStamp(update.Value)
 			o.values[n.addr] = shown
 		})
-		_, addr, moved = remote.ParseMoved(fmt.Sprint(err))
+		to, ok := remote.ParseRedirect(addr, fmt.Sprint(err))
+		addr, moved = to.Addr, ok && !to.Ask
 	}
 }
 

@@ -133,8 +133,8 @@ func (s *shardRun) visitorOf(addr string, rng *rand.Rand) ledger.Do {
 			if v, err = at.ask(args...); err == nil {
 				break
 			}
-			var moved bool
-			if _, at.addr, moved = remote.ParseMoved(err.Error()); !moved {
+			to, ok := remote.ParseRedirect(at.addr, err.Error())
+			if at.addr = to.Addr; !ok || to.Ask {
 				at.addr = s.world.nodes[rng.IntN(len(s.world.nodes))]
 				break
 			}

@@ -160,8 +160,8 @@ func call(addr string, args ...string) string {
 	if err == nil {
 		return reply
 	}
-	if _, to, ok := remote.ParseMoved(strings.TrimPrefix(err.Error(), addr+": ")); ok {
-		if reply, err = proctest.Do(to, args...); err == nil {
+	if to, ok := remote.ParseRedirect(addr, strings.TrimPrefix(err.Error(), addr+": ")); ok && !to.Ask {
+		if reply, err = proctest.Do(to.Addr, args...); err == nil {
 			return reply
 		}
 	}
