@@ -32,12 +32,12 @@ func TestAgainstValkeyJSON(t *testing.T) {
 	ours, _ := serve(t, proctest.Build(t), "--in-memory")
 	theirs := dial(t, redistest.StartServer(t, *valkey, "--loadmodule", *module))
 	for key, text := range map[string]string{"sample": sample, "1KB": catalog(10), "1MB": catalog(10000)} {
-		ours.want("OK", "JSON.SET", key, "$", text)
-		theirs.want("OK", "RESTORE", key, "0", ours.do("DUMP", key))
-		ours.want("OK", "RESTORE", key, "0", theirs.do("DUMP", key), "REPLACE")
-		ours.want(text, "JSON.GET", key)
+		ours.Want("OK", "JSON.SET", key, "$", text)
+		theirs.Want("OK", "RESTORE", key, "0", ours.Try("DUMP", key))
+		ours.Want("OK", "RESTORE", key, "0", theirs.Try("DUMP", key), "REPLACE")
+		ours.Want(text, "JSON.GET", key)
 		t.Logf("memory for %d bytes of text: evald %s, valkey-json %s", len(text),
-			ours.do("MEMORY", "USAGE", key), theirs.do("MEMORY", "USAGE", key))
+			ours.Try("MEMORY USAGE", key), theirs.Try("MEMORY USAGE", key))
 	}
 	testReplica(ours, theirs)
 }

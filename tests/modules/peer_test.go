@@ -27,7 +27,7 @@ func TestRedisBloomHasTheSameState(t *testing.T) {
 	theirs, ours, r := redisBloom(t), serve(t), rand.New(rand.NewPCG(1, 2))
 	both := func(format string, args ...any) {
 		line := fmt.Sprintf(format, args...)
-		ours.want(theirs.do(line), line)
+		ours.Want(theirs.Try(line), line)
 	}
 	for round := 0; round < 20 && !t.Failed(); round++ {
 		both("FLUSHALL")
@@ -39,9 +39,9 @@ func TestRedisBloomHasTheSameState(t *testing.T) {
 			both([]string{"BF.ADD bf %d", "CF.ADD cf %d", "CF.DEL cf %d", "CMS.INCRBY cms %d 3", "TOPK.ADD top %d"}[r.IntN(5)], r.IntN(150))
 		}
 		for _, key := range []string{"bf", "cf", "cms"} {
-			a, err := rdb.Decode([]byte(ours.do("DUMP", key)))
+			a, err := rdb.Decode([]byte(ours.Try("DUMP", key)))
 			check(t, err)
-			b, err := rdb.Decode([]byte(theirs.do("DUMP", key)))
+			b, err := rdb.Decode([]byte(theirs.Try("DUMP", key)))
 			check(t, err)
 			double := func(f rdb.ModuleField) bool { return f.Tag == rdb.DoubleField } // logarithms differ in the last bit
 			if !reflect.DeepEqual(slices.DeleteFunc(a.Module.Fields, double), slices.DeleteFunc(b.Module.Fields, double)) {
@@ -56,20 +56,20 @@ func TestRedisBloomBothWays(t *testing.T) {
 	for _, way := range [][2]conn{{theirs, ours}, {ours, theirs}} {
 		from, to := way[0], way[1]
 		replicate(t, from, to)
-		to.do("FLUSHALL")
+		to.Try("FLUSHALL")
 		for _, s := range sketches {
-			to.want("OK", "RESTORE", s[0], "0", from.do("DUMP", s[0]))
+			to.Want("OK", "RESTORE", s[0], "0", from.Try("DUMP", s[0]))
 		}
 		to.agrees(from)
 		for _, key := range []string{"bf", "cf"} {
-			to.do("DEL", key)
+			to.Try("DEL", key)
 			for at := "0"; ; {
-				from.send(key+".SCANDUMP", key, at)
-				chunk := from.receive().Elems
+				from.Send(key+".SCANDUMP", key, at)
+				chunk := from.Receive().Elems
 				if at = chunk[0].Text; at == "0" {
 					break
 				}
-				to.want("OK", key+".LOADCHUNK", key, at, chunk[1].Text)
+				to.Want("OK", key+".LOADCHUNK", key, at, chunk[1].Text)
 			}
 		}
 		to.agrees(from)
@@ -84,12 +84,12 @@ func TestRedisBloomFiles(t *testing.T) {
 	theirs.play(`BF.INSERT full CAPACITY 1 NONSCALING ITEMS a b => [1 ERR...
 		BF.ADD full c => ERR...
 		SAVE => OK`)
-	for _, source := range []string{dir + "/dump.rdb", dir + "/appendonlydir", "--from=" + theirs.addr} {
-		ours.do("FLUSHALL")
-		tool(t, bin, "import", "--to", ours.addr, source)
+	for _, source := range []string{dir + "/dump.rdb", dir + "/appendonlydir", "--from=" + theirs.Addr} {
+		ours.Try("FLUSHALL")
+		tool(t, bin, "import", "--to", ours.Addr, source)
 		ours.agrees(theirs)
 	}
-	tool(t, bin, "export", "--addr", ours.addr, "--rdb", back+"/dump.rdb")
+	tool(t, bin, "export", "--addr", ours.Addr, "--rdb", back+"/dump.rdb")
 	redisBloom(t, "--dir", back).agrees(theirs)
-	tool(t, bin, "migrate", "--from", theirs.addr, "--to", serve(t).addr)
+	tool(t, bin, "migrate", "--from", theirs.Addr, "--to", serve(t).Addr)
 }

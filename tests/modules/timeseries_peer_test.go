@@ -37,11 +37,11 @@ func TestRedisTimeSeriesGivesTheRecordedReplies(t *testing.T) {
 		return
 	}
 	check(t, os.WriteFile(seriesReplies, []byte(replies), 0o644))
-	theirs.do("FLUSHALL")
+	theirs.Try("FLUSHALL")
 	keys, payloads := theirs.createSeries(), ""
 	theirs.addSamples(0, 75)
 	for _, key := range keys {
-		payloads += key + " " + base64.StdEncoding.EncodeToString([]byte(theirs.do("DUMP", key))) + "\n"
+		payloads += key + " " + base64.StdEncoding.EncodeToString([]byte(theirs.Try("DUMP", key))) + "\n"
 	}
 	check(t, os.WriteFile(seriesPayloads, []byte(payloads), 0o644))
 }
@@ -58,7 +58,7 @@ func TestRedisTimeSeriesHasTheSameState(t *testing.T) {
 	for seed := range uint64(5 * *seeds) {
 		r, last := rand.New(rand.NewPCG(seed, 52)), 0
 		for _, c := range []conn{ours, theirs} {
-			c.do("FLUSHALL")
+			c.Try("FLUSHALL")
 			c.createSeries()
 		}
 		for range 1000 {
@@ -96,12 +96,12 @@ func TestRedisTimeSeriesBothWays(t *testing.T) {
 	for _, way := range [][2]conn{{theirs, ours}, {ours, theirs}} {
 		from, to := way[0], way[1]
 		replicateSeries(t, from, to)
-		from.do("FLUSHALL")
-		to.do("FLUSHALL")
+		from.Try("FLUSHALL")
+		to.Try("FLUSHALL")
 		keys := from.createSeries()
 		from.addSamples(0, 300)
 		for _, key := range keys {
-			to.want("OK", "RESTORE", key, "0", from.do("DUMP", key))
+			to.Want("OK", "RESTORE", key, "0", from.Try("DUMP", key))
 		}
 		from.addSamples(300, 330)
 		to.addSamples(300, 330)
@@ -115,13 +115,13 @@ func TestRedisTimeSeriesFiles(t *testing.T) {
 	ours, bin := serve74(t), proctest.Build(t)
 	theirs.createSeries()
 	theirs.addSamples(0, 300)
-	theirs.want("OK", "SAVE")
-	for _, source := range []string{dir + "/dump.rdb", dir + "/appendonlydir", "--from=" + theirs.addr} {
-		ours.do("FLUSHALL")
-		tool(t, bin, "import", "--to", ours.addr, source)
+	theirs.Want("OK", "SAVE")
+	for _, source := range []string{dir + "/dump.rdb", dir + "/appendonlydir", "--from=" + theirs.Addr} {
+		ours.Try("FLUSHALL")
+		tool(t, bin, "import", "--to", ours.Addr, source)
 		ours.sameSeries(theirs)
 	}
-	tool(t, bin, "export", "--addr", ours.addr, "--rdb", back+"/dump.rdb")
+	tool(t, bin, "export", "--addr", ours.Addr, "--rdb", back+"/dump.rdb")
 	redisTimeSeries(t, "--dir", back).sameSeries(theirs)
-	tool(t, bin, "migrate", "--from", theirs.addr, "--to", serve74(t).addr)
+	tool(t, bin, "migrate", "--from", theirs.Addr, "--to", serve74(t).Addr)
 }
