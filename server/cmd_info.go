@@ -227,7 +227,7 @@ func (s *Server) infoPersistence(b *strings.Builder) {
 		"rdb_bgsave_in_progress", saving, "rdb_last_save_time", s.saving.lastSave,
 		"rdb_last_bgsave_status", status, "rdb_last_bgsave_time_sec", last,
 		"rdb_current_bgsave_time_sec", current, "rdb_saves", s.saving.finished, "rdb_last_cow_size", 0,
-		"rdb_last_load_keys_expired", 0, "rdb_last_load_keys_loaded", s.progress.done, "aof_enabled", appendOnly,
+		"rdb_last_load_keys_expired", 0, "rdb_last_load_keys_loaded", s.progress.keys, "aof_enabled", appendOnly,
 		"aof_rewrite_in_progress", 0, "aof_rewrite_scheduled", 0, "aof_last_rewrite_time_sec", -1,
 		"aof_current_rewrite_time_sec", -1, "aof_last_bgrewrite_status", "ok", "aof_last_write_status", written,
 		"aof_last_cow_size", 0, "aof_rewrites", 0, "aof_rewrites_consecutive_failures", 0,

@@ -361,3 +361,14 @@ func (g *accepted) state() map[string]string {
 	}
 	return s
 }
+
+// The store also has rows that are no keys, such as the tester's.
+func TestInfoCountsLoadedKeys(t *testing.T) {
+	l := newLife(t)
+	l.must("MSET a 1 b 2", "SELECT 3", "HSET h f 1 g 2")
+	l.restart()
+	l.send("INFO persistence")
+	if info, err := l.next(); err != nil || !strings.Contains(info, `rdb_last_load_keys_loaded:3\r\n`) {
+		t.Errorf("want 3 keys, got %q, %v", info, err)
+	}
+}

@@ -249,6 +249,7 @@ func (s *Server) loadRDB() error {
 		return fmt.Errorf("cannot load %s: %w. Replace the file or move it away", path, err)
 	}
 	s.env.Loading, s.saving.savedDirty = false, s.ks.Stats().Dirty
+	s.progress.countKeys(s.ks)
 	s.opts.Log.Info("Loaded the RDB file", "file", path)
 	return nil
 }

@@ -440,6 +440,14 @@ func (s *Server) logReady() {
 type loadProgress struct {
 	done, total int   // rows
 	start       int64 // unix us
+	keys        int   // at its end
+}
+
+func (p *loadProgress) countKeys(ks *engine.Keyspace) {
+	p.keys = 0
+	for i := range ks.Databases() {
+		p.keys += ks.DB(i).Len()
+	}
 }
 
 // load fills the keyspace from the store. It serves clients between the rows.
@@ -485,11 +493,8 @@ func (s *Server) load() error {
 	s.passShownTimes()
 	s.acl.reading, s.env.Loading = false, false
 	s.quarantine.warn()
-	keys := 0
-	for i := range s.ks.Databases() {
-		keys += s.ks.DB(i).Len()
-	}
-	s.opts.Log.Info("Loaded the data", "keys", keys, "took", time.Since(start).Round(time.Microsecond))
+	s.progress.countKeys(s.ks)
+	s.opts.Log.Info("Loaded the data", "keys", s.progress.keys, "took", time.Since(start).Round(time.Microsecond))
 	s.gate.durable = s.store.Durable()
 	return nil
 }
