@@ -42,10 +42,7 @@ type LuaWriter struct {
 	shapes [16]*lua.Table // recent metatables of objects
 }
 
-// ToLua converts one value. It can raise the errors of the script's memory limit.
-func (v Value) ToLua(s *lua.State) lua.Value { return (&LuaWriter{State: s}).Value(v) }
-
-// Value converts v. Missing becomes nil.
+// Value converts v. Missing becomes nil. It can raise the errors of the script's memory limit.
 func (w *LuaWriter) Value(v Value) lua.Value {
 	kind, n := v.Kind(), v.Len()
 	if w.Continue != nil && !w.Continue(n) {
